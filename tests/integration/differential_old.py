@@ -69,6 +69,11 @@ def _is_newer_refusal(words, a, b):
     return words[0].lower() == b"hello" and "Syntax error in HELLO" in str(b)
 
 
+def _is_left_by_hello(words):
+    """A HELLO that was refused for a wrong option has set the name, and the user, in 7.0."""
+    return [word.lower() for word in words[:2]] in ([b"client", b"getname"], [b"acl", b"whoami"])
+
+
 def _is_stale_errno(words, a, b):
     """SORT does not clear errno before strtod(), so after some number out of range it refuses others too."""
     return words[0].lower() in (b"sort", b"sort_ro") and "can't be converted" in str(a) and isinstance(b, list)
@@ -81,5 +86,7 @@ def may_differ(words, a, b):
     words = called(words)
     if [word.lower() for word in words[:2]] == [b"command", b"getkeysandflags"]:
         return True  # compared in test_commands_command.py, where the few differences are named
-    return _is_newer_cursor(words, b) or _is_stale_errno(words, a, b) or words[0].lower().startswith((b"z", b"bz")) and _same_scores(a, b) or \
+    if _is_newer_cursor(words, b) or _is_stale_errno(words, a, b) or _is_left_by_hello(words):
+        return True
+    return words[0].lower().startswith((b"z", b"bz")) and _same_scores(a, b) or \
         words[0].lower() == b"object" and (a, b) in ENCODINGS
