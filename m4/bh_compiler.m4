@@ -92,7 +92,7 @@ AS_VAR_IF([bh_lto],[yes],
    CFLAGS="$CFLAGS -Werror -flto=auto -ffat-lto-objects"
    AC_LINK_IFELSE([AC_LANG_PROGRAM],
      [AC_MSG_RESULT([yes])
-      LTO_CFLAGS="-flto=auto -ffat-lto-objects" LTO_LDFLAGS="-flto=auto -Wno-maybe-uninitialized" NO_LTO_LDFLAGS=-fno-lto],
+      LTO_CFLAGS="-flto=auto -ffat-lto-objects -fno-plt" LTO_LDFLAGS="-flto=auto -Wno-maybe-uninitialized" NO_LTO_LDFLAGS=-fno-lto],
      [AC_MSG_RESULT([no]); bh_lto=no])
    CFLAGS=$bh_cflags_saved])
 # A structure of 100 to 500 bytes is cleared by stores: the string instruction that gcc would take needs longer to start.

@@ -21,27 +21,16 @@ void buf_free(struct buf *b)
 	buf_init(b);
 }
 
-void buf_reserve(struct buf *b, size_t n)
+void buf_grow(struct buf *b, size_t n)
 {
 	size_t cap = b->cap ? b->cap : BUF_CAP_MIN;
 
-	if (n <= b->cap - b->len && b->data)
-		return;
 	if (n > BUF_SIZE_MAX - b->len)
 		panic("buffer of %zu bytes cannot take %zu more", b->len, n);
 	while (cap < b->len + n)
 		cap *= 2;
 	b->data = mem_realloc(b->data, cap);
 	b->cap = cap;
-}
-
-void buf_append(struct buf *b, const void *p, size_t n)
-{
-	if (n == 0)
-		return;
-	buf_reserve(b, n);
-	memcpy(b->data + b->len, p, n);
-	b->len += n;
 }
 
 void buf_append_str(struct buf *b, const char *s)

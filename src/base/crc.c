@@ -66,6 +66,12 @@ uint16_t crc16_xmodem(const void *p, size_t n)
 			next ^= crc16_table[CRC_SLICES - 1 - k][at[k]];
 		crc = next;
 	}
+	if (n >= 4) { /* keys are short, and each step waits for the one before it */
+		crc = crc16_table[3][(crc >> 8) ^ at[0]] ^ crc16_table[2][(crc & 0xff) ^ at[1]] ^
+		      crc16_table[1][at[2]] ^ crc16_table[0][at[3]];
+		n -= 4;
+		at += 4;
+	}
 	for (; n > 0; n--, at++)
 		crc = ((crc << 8) & 0xffff) ^ crc16_table[0][(crc >> 8) ^ *at];
 	return (uint16_t)crc;

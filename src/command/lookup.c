@@ -1,9 +1,9 @@
 /* From a name to its row, in any role, for every command of every client: a few nanoseconds.
  *
- * A hash table with open addressing, built before main(). A name is lowered into four machine
- * words padded with zero bytes, so hashing and comparing it take a handful of instructions. A
- * subcommand's entry is keyed by the row of its container as well; internal rows have none, so no
- * client can reach them.
+ * A hash table with open addressing, built before main(). The first eight bytes of a name are
+ * lowered into one machine word, so for most names hashing and comparing take a handful of
+ * instructions. A subcommand's entry is keyed by the row of its container as well; internal rows
+ * have none, so no client can reach them.
  */
 #include <string.h>
 
@@ -11,8 +11,8 @@
 #include "bulkhead/command/table.h"
 
 enum {
-	NAME_WORDS = 4,
-	NAME_BYTES_MAX = NAME_WORDS * 8,
+	WORD_BYTES = 8,
+	NAME_BYTES_MAX = 32,
 	SLOT_BITS = 10,
 	SLOTS = 1 << SLOT_BITS,
 	NO_PARENT = -1,
@@ -20,7 +20,7 @@ enum {
 _Static_assert(COMMAND__COUNT * 2 <= SLOTS, "probe sequences stay short: raise SLOT_BITS");
 
 struct name {
-	uint64_t word[NAME_WORDS];
+	uint64_t head; /* the first word */
 	uint32_t len;
 	int32_t parent;
 };
@@ -58,50 +58,45 @@ static inline uint64_t load_short(const uint8_t *p, size_t len)
 	return low | (uint64_t)high << 8 * (len - sizeof(high));
 }
 
-static inline bool name_init(struct name *n, const void *ptr, size_t len, int parent)
+/* The first word of the `len` > 0 bytes at p, lowered. */
+static inline uint64_t word_at(const uint8_t *p, size_t len)
 {
-	const uint8_t *p = ptr;
-	size_t words = 0, rest = len;
-	if (len == 0 || len > NAME_BYTES_MAX)
-		return false;
-	for (; rest >= 8; rest -= 8, p += 8) {
-		uint64_t w;
+	uint64_t w;
+	if (len < WORD_BYTES)
+		w = load_short(p, len);
+	else
 		memcpy(&w, p, sizeof(w));
-		n->word[words++] = lower_word(w);
-	}
-	if (rest > 0)
-		n->word[words++] = lower_word(load_short(p, rest));
-	while (words < NAME_WORDS)
-		n->word[words++] = 0;
-	n->len = (uint32_t)len;
-	n->parent = parent;
-	return true;
+	return lower_word(w);
 }
 
-static inline bool name_equal(const struct name *a, const struct name *b)
+/* Two names of one length, behind their first words. */
+static bool rest_equal(const uint8_t *a, const uint8_t *b, size_t len)
 {
-	return ((a->word[0] ^ b->word[0]) | (a->word[1] ^ b->word[1]) | (a->word[2] ^ b->word[2]) |
-		(a->word[3] ^ b->word[3]) | (a->len ^ b->len)) == 0 &&
-	       a->parent == b->parent;
+	for (size_t at = WORD_BYTES; at < len; at += WORD_BYTES) {
+		if (word_at(a + at, len - at) != word_at(b + at, len - at))
+			return false;
+	}
+	return true;
 }
 
 static inline unsigned name_slot(const struct name *n)
 {
 	const uint64_t odd = 0x9e3779b97f4a7c15ull;
-	uint64_t h = (uint64_t)(n->parent + 1) << 32 ^ n->len;
-	for (size_t i = 0; i * 8 < n->len; i++)
-		h = (h ^ n->word[i] ^ h >> 29) * odd;
-	return (unsigned)(h >> (64 - SLOT_BITS));
+	uint64_t h = ((uint64_t)(n->parent + 1) << 40 ^ n->head) + n->len;
+	return (unsigned)(h * odd >> (64 - SLOT_BITS));
 }
 
 static inline const struct command *find(const void *ptr, size_t len, int parent)
 {
-	struct name wanted;
-	if (!name_init(&wanted, ptr, len, parent))
+	if (len == 0 || len > NAME_BYTES_MAX)
 		return NULL;
+	const struct name wanted = { word_at(ptr, len), (uint32_t)len, parent };
 	for (unsigned at = name_slot(&wanted); slots[at] != 0; at = (at + 1) % SLOTS) {
-		if (name_equal(&names[slots[at] - 1], &wanted))
-			return &command_table[slots[at] - 1];
+		const struct name *n = &names[slots[at] - 1];
+		const struct command *cmd = &command_table[slots[at] - 1];
+		if (n->head == wanted.head && n->len == len && n->parent == parent &&
+		    rest_equal(ptr, (const uint8_t *)cmd->display, len))
+			return cmd;
 	}
 	return NULL;
 }
@@ -114,8 +109,10 @@ __attribute__((constructor)) static void build(void)
 			continue;
 		if (cmd->parent >= 0)
 			has_subcommands[cmd->parent] = true;
-		BH_ASSERT(name_init(&names[row], cmd->display, strlen(cmd->display), cmd->parent));
-		BH_ASSERT(!find(cmd->display, strlen(cmd->display), cmd->parent));
+		const uint8_t *text = (const uint8_t *)cmd->display;
+		uint32_t len = (uint32_t)strlen(cmd->display);
+		BH_ASSERT(len > 0 && len <= NAME_BYTES_MAX && !find(text, len, cmd->parent));
+		names[row] = (struct name){ word_at(text, len), len, cmd->parent };
 		unsigned at = name_slot(&names[row]);
 		while (slots[at] != 0)
 			at = (at + 1) % SLOTS;

@@ -45,10 +45,10 @@ uint64_t reply_ring_write(struct reply_segment *seg, unsigned slot, unsigned ind
 		tail += size - offset;
 		record = (struct reply_head *)(void *)ring;
 	}
-	*record = *head;
-	record->bytes = bytes;
-	if (head->len != 0)
-		memcpy(record + 1, payload, head->len);
+	/* Field by field, as it has just been stored: a wider load would wait for those stores. */
+	*record = (struct reply_head){ bytes,       head->kind, head->flags,
+				       head->token, head->len,  head->usec };
+	copy_short((uint8_t *)(record + 1), payload, head->len);
 	return tail + bytes;
 }
 

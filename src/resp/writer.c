@@ -22,8 +22,7 @@ static const char digit_pairs[] = "000102030405060708091011121314151617181920212
 
 static inline char *room(struct buf *b, size_t n)
 {
-	if (b->cap - b->len < n)
-		buf_reserve(b, n);
+	buf_reserve(b, n);
 	return b->data + b->len;
 }
 

@@ -8,6 +8,7 @@
 #define BULKHEAD_BASE_BUF_H
 
 #include <stddef.h>
+#include <string.h>
 
 /* Most bytes one buffer may hold: above every configurable limit, below any overflow. */
 #define BUF_SIZE_MAX ((size_t)1 << 40)
@@ -24,11 +25,25 @@ void buf_init(struct buf *b);
 /* Frees the memory; the buffer is empty and usable again. */
 void buf_free(struct buf *b);
 
+/* The slow half of buf_reserve(). */
+void buf_grow(struct buf *b, size_t n) __attribute__((noinline));
+
 /* Makes room for `n` bytes behind the used ones: data[len .. len + n) may then be written. */
-void buf_reserve(struct buf *b, size_t n);
+static inline void buf_reserve(struct buf *b, size_t n)
+{
+	if (__builtin_expect(n > b->cap - b->len || (n == 0 && !b->data), 0))
+		buf_grow(b, n);
+}
 
 /* Appends `n` bytes from `p`, which must not lie inside the buffer; p may be NULL if n is 0. */
-void buf_append(struct buf *b, const void *p, size_t n);
+static inline void buf_append(struct buf *b, const void *p, size_t n)
+{
+	if (n == 0)
+		return;
+	buf_reserve(b, n);
+	b->len += n;
+	memcpy(b->data + b->len - n, p, n);
+}
 
 /* Appends the characters of `s` without its terminator. */
 void buf_append_str(struct buf *b, const char *s);
