@@ -101,7 +101,7 @@ void tx_begin(struct shard *sh)
 	BH_ASSERT(!tx->is_open);
 	tx->undo = (uint8_t *)sh->page + SHARDPAGE_UNDO_OFFSET;
 	tx->begun_id = ++tx->id;
-	tx->fast_len = undo_max(sh) < SAVED_FROM ? 0 : SAVED_FROM;
+	tx->fast_len = undo_max(sh) < 2 * SAVED_FROM ? 0 : SAVED_FROM;
 	tx->is_open = true;
 	undo_check_begin(sh);
 }
@@ -145,8 +145,7 @@ static bool was_saved(struct tx *tx, const void *ptr, size_t len)
 	return false;
 }
 
-/* Appends a record; see the head of tx.h for the order of its stores. */
-static void save_image(struct shard *sh, const void *ptr, size_t len)
+void tx_touch_quiet_any(struct shard *sh, const void *ptr, size_t len)
 {
 	struct tx *tx = &sh->tx;
 	if (!tx->is_open)
@@ -158,17 +157,7 @@ static void save_image(struct shard *sh, const void *ptr, size_t len)
 	uint64_t image_bytes = tx_image_bytes(len);
 	if (image_bytes + sizeof(struct tx_foot) > tx_undo_room(sh))
 		tx_out_of_room(sh, TX_SHORT_OF_UNDO, "tx: undo area exhausted");
-	struct tx_foot foot = {
-		.address = (uintptr_t)ptr,
-		.len = (uint32_t)len,
-		.check = tx_foot_check((uintptr_t)ptr, (uint32_t)len, tx->undo_len),
-	};
-	memcpy(tx->undo + tx->undo_len, ptr, len);
-	memcpy(tx->undo + tx->undo_len + image_bytes, &foot, sizeof(foot));
-	tx->undo_len += image_bytes + sizeof(foot);
-	atomic_signal_fence(memory_order_seq_cst);
-	atomic_store_explicit(&sh->page->undo_len, tx->undo_len, memory_order_relaxed);
-	atomic_signal_fence(memory_order_seq_cst);
+	tx_record(sh, ptr, len);
 }
 
 /* Direct readers must find seq odd if they see any store that follows. Pairs with the acquire fence
@@ -201,12 +190,10 @@ void tx_touch_any(struct shard *sh, const void *ptr, size_t len)
 			tx->fast_span = sh->arena->bytes - TX_INLINE_MAX;
 		}
 	}
-	save_image(sh, ptr, len);
-}
-
-void tx_touch_quiet(struct shard *sh, const void *ptr, size_t len)
-{
-	save_image(sh, ptr, len);
+	if ((uintptr_t)ptr - tx->fast_base < tx->fast_span && tx_is_quick(tx, len))
+		tx_record(sh, ptr, len);
+	else
+		tx_touch_quiet_any(sh, ptr, len);
 }
 
 void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block)
@@ -251,7 +238,7 @@ static void finish(struct shard *sh, bool is_committed)
 {
 	struct tx *tx = &sh->tx;
 	uint64_t undo_len = tx->undo_len;
-	tx->fast_span = 0;
+	tx->fast_span = tx->fast_len = 0;
 	tx->undo_len = 0;
 	if (tx->freed_count > tx->freed_peak)
 		tx->freed_peak = tx->freed_count;

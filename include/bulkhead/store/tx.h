@@ -61,35 +61,60 @@ static inline uint64_t tx_image_bytes(uint64_t len)
 }
 
 FAULT_FUNCTION void tx_begin(struct shard *sh);
-/* The general form of tx_touch(), for callers that pass on a length. */
+/* The general forms of tx_touch() and tx_touch_quiet(), for callers that pass on a length. */
 void tx_touch_any(struct shard *sh, const void *ptr, size_t len);
-/* The same for words that direct readers do not look at (link positions, counters): leaves seq
- * alone. */
-void tx_touch_quiet(struct shard *sh, const void *ptr, size_t len);
+void tx_touch_quiet_any(struct shard *sh, const void *ptr, size_t len);
+
+/* Appends a record for which there is room; not for direct use. */
+static inline __attribute__((always_inline)) void tx_record(struct shard *sh, const void *ptr,
+							    size_t len)
+{
+	struct tx *tx = &sh->tx;
+	uint64_t at = tx->undo_len, end = at + tx_image_bytes(len) + sizeof(struct tx_foot);
+	uint8_t *image = tx->undo + at;
+	*(struct tx_foot *)(void *)(image + tx_image_bytes(len)) = (struct tx_foot){
+		.address = (uintptr_t)ptr,
+		.len = (uint32_t)len,
+		.check = tx_foot_check((uintptr_t)ptr, (uint32_t)len, at),
+	};
+	memcpy(image, ptr, len);
+	tx->undo_len = end;
+	atomic_signal_fence(memory_order_seq_cst);
+	atomic_store_explicit(&sh->page->undo_len, end, memory_order_relaxed);
+	atomic_signal_fence(memory_order_seq_cst);
+}
+
+/* A short image in a transaction that is open and small: there is room, and it is not worth asking
+ * whether it was saved before. */
+static inline bool tx_is_quick(const struct tx *tx, size_t len)
+{
+	return len - 1 < TX_INLINE_MAX && __builtin_expect(tx->undo_len < tx->fast_len, 1);
+}
 
 /* Saves [ptr, ptr+len); len 1 … TX_TOUCH_MAX. Panics outside the arena and the page's header,
  * when no transaction is open; without room for the image it does as tx_out_of_room() says. */
-static inline void tx_touch(struct shard *sh, const void *ptr, size_t len)
+static inline __attribute__((always_inline)) void tx_touch(struct shard *sh, const void *ptr,
+							   size_t len)
 {
-	struct tx *tx = &sh->tx;
-	if (!__builtin_constant_p(len) || len > TX_INLINE_MAX || len == 0 ||
-	    __builtin_expect((uintptr_t)ptr - tx->fast_base >= tx->fast_span, 0) ||
-	    __builtin_expect(tx->undo_len >= tx->fast_len, 0)) {
+	const struct tx *tx = &sh->tx;
+	if (__builtin_constant_p(len) && (uintptr_t)ptr - tx->fast_base < tx->fast_span &&
+	    tx_is_quick(tx, len))
+		tx_record(sh, ptr, len);
+	else
 		tx_touch_any(sh, ptr, len);
-		return;
-	}
-	uint8_t *image = tx->undo + tx->undo_len;
-	struct tx_foot foot = {
-		.address = (uintptr_t)ptr,
-		.len = (uint32_t)len,
-		.check = tx_foot_check((uintptr_t)ptr, (uint32_t)len, tx->undo_len),
-	};
-	memcpy(image, ptr, len);
-	memcpy(image + tx_image_bytes(len), &foot, sizeof(foot));
-	tx->undo_len += tx_image_bytes(len) + sizeof(foot);
-	atomic_signal_fence(memory_order_seq_cst);
-	atomic_store_explicit(&sh->page->undo_len, tx->undo_len, memory_order_relaxed);
-	atomic_signal_fence(memory_order_seq_cst);
+}
+
+/* The same for words that direct readers do not look at (link positions, counters): leaves seq
+ * alone. */
+static inline __attribute__((always_inline)) void tx_touch_quiet(struct shard *sh, const void *ptr,
+								 size_t len)
+{
+	uintptr_t offset = (uintptr_t)ptr - (uintptr_t)sh->page;
+	if (__builtin_constant_p(len) && offset >= offsetof(struct shardpage, hlc) &&
+	    offset < SHARDPAGE_UNDO_OFFSET - TX_INLINE_MAX && tx_is_quick(&sh->tx, len))
+		tx_record(sh, ptr, len);
+	else
+		tx_touch_quiet_any(sh, ptr, len);
 }
 
 /* Declares [ptr, ptr+len) dead: nothing in it means anything now, so stores into it need no
