@@ -19,6 +19,7 @@ enum {
 	SAFE_BYTES_MAX = 8192,      /* of a pack whose limit is a number of elements */
 	FILL_MAX = 32767,           /* larger settings mean this */
 	FREE_AT_ONCE_MAX = 32,      /* nodes; more are freed in steps later */
+	LONG_NODES = 16, /* from here on room that one node does not use is of no weight */
 	LIST_KIND = TYPE_LIST << 4 | ENCODING_QUICKLIST,
 };
 
@@ -323,13 +324,27 @@ static void merge_next(struct shard *sh, struct list *list, struct list_node *no
 
 /* --- elements --------------------------------------------------------------------------------- */
 
+/* A list that has filled many nodes will fill the next one, which so gets its whole block at once
+ * instead of growing into some twenty-five of them. `full` is the node at that end. */
+static void push_to_new(struct shard *sh, struct list *list, struct list_node *full, bool at_head,
+			const void *bytes, uint64_t len)
+{
+	uint64_t room = pack_element_bytes(bytes, len);
+	if (list->nodes >= LONG_NODES && full->pack->count > 1 &&
+	    room * LONG_NODES < pack_bytes(full->pack))
+		room = pack_bytes(full->pack);
+	struct pack *pk = pack_create(sh, room, !at_head);
+	pack_insert(sh, &pk, NULL, bytes, len, PACK_TIGHT);
+	(void)add_node(sh, list, at_head ? NULL : full, pk);
+}
+
 void list_push(struct shard *sh, struct list *list, bool at_head, const void *bytes, uint64_t len)
 {
 	struct list_node *node = at_head ? list->first : list->last;
 	if (node != NULL && list_pack_takes(sh, node->pack, len))
 		insert_in(sh, node, at_head ? pack_first(node->pack) : NULL, bytes, len);
 	else
-		(void)add_value(sh, list, at_head ? NULL : node, bytes, len, !at_head);
+		push_to_new(sh, list, node, at_head, bytes, len);
 }
 
 /* Moves what lies from `at` on to a new node behind this one. */
