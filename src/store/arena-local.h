@@ -212,6 +212,8 @@ void chunks_drop_tail(struct arena_heap *h, uint32_t first, uint64_t pages);
 
 void *small_alloc(struct shard *sh, unsigned class);
 void small_release(struct shard *sh, uint32_t index, void *block);
+/* The empty chunks that classes keep for their next block go back to the runs. */
+void small_give_empty(struct shard *sh);
 /* Number of the block at `ptr` in a chunk of this class, or -1 if no block begins there. */
 int small_block_number(const struct size_class *class, const void *ptr);
 

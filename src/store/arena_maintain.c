@@ -6,6 +6,9 @@
  * target the longest runs go back to the kernel. The distance between the two marks is what keeps
  * pages from being given back and taken again.
  *
+ * An arena that has neither grown nor shrunk for a second is at rest, and gives back all but the
+ * least reserve. That stays its target until requests use it up faster than it is filled.
+ *
  * A kill may fall between the kernel's part and ours. Both orders leave what is true enough: a
  * run is declared warm before it is populated, and pages are given back while the run still
  * counts as warm; such a run only costs the faults it was meant to save. */
@@ -20,25 +23,34 @@ enum {
 	RESERVE_MIN = 32,   /* chunks: 2 MiB */
 	RESERVE_MAX = 256,  /* 16 MiB */
 	RESERVE_SHARE = 64, /* one chunk of reserve per so many chunks in use */
+	REST_MS = 1000,
 	HIGH_FACTOR = 4,
 	HIGH_MIN = 128,  /* 8 MiB */
 	REFILL_STEP = 4, /* chunks populated in one call */
 	PUNCH_STEP = 64, /* chunks given back in one call */
 };
 
-static uint32_t reserve_target(const struct arena_heap *h)
+static uint64_t chunks_in_use(const struct arena_heap *h)
 {
-	uint64_t in_use = h->hot.small_chunks + h->hot.large_pages / ARENA_CHUNK_PAGES;
-	uint64_t target = in_use / RESERVE_SHARE + RESERVE_MIN;
+	return h->hot.small_chunks + h->hot.large_pages / ARENA_CHUNK_PAGES;
+}
+
+static uint32_t reserve_target(const struct shard *sh)
+{
+	const struct arena_heap *h = heap_of(sh);
+	uint64_t target =
+		RESERVE_MIN + (sh->rest.needs_little ? 0 : chunks_in_use(h) / RESERVE_SHARE);
 	uint64_t fits = h->chunk_count / RESERVE_SHARE;
 	if (target > RESERVE_MAX)
 		target = RESERVE_MAX;
 	return (uint32_t)(target < fits ? target : fits);
 }
 
-static uint32_t reserve_high(const struct arena_heap *h)
+static uint32_t reserve_high(const struct shard *sh)
 {
-	uint32_t high = reserve_target(h) * HIGH_FACTOR;
+	if (sh->rest.ms >= REST_MS)
+		return reserve_target(sh) + REFILL_STEP;
+	uint32_t high = reserve_target(sh) * HIGH_FACTOR;
 	return high > HIGH_MIN ? high : HIGH_MIN;
 }
 
@@ -62,7 +74,7 @@ static bool refill(struct shard *sh)
 		return false;
 	chunks_use(h, first, REFILL_STEP * ARENA_CHUNK_PAGES, REFILL_STEP * ARENA_CHUNK_PAGES);
 	populate_bitmaps(h, first, REFILL_STEP);
-	return h->hot.warm_chunks < reserve_target(h);
+	return h->hot.warm_chunks < reserve_target(sh);
 }
 
 /* One step towards at most `keep` warm chunks. */
@@ -92,18 +104,38 @@ bool arena_maintain(struct shard *sh)
 {
 	struct arena_heap *h = heap_of(sh);
 	BH_ASSERT(!sh->tx.is_open);
-	if (h->hot.warm_chunks < reserve_target(h))
+	if (chunks_in_use(h) != sh->rest.chunks) {
+		sh->rest.chunks = chunks_in_use(h);
+		sh->rest.ms = 0;
+		sh->rest.needs_little &= !arena_reserve_is_low(sh);
+	}
+	if (h->hot.warm_chunks < reserve_target(sh))
 		return refill(sh);
-	if (h->hot.warm_chunks <= reserve_high(h))
+	if (h->hot.warm_chunks <= reserve_high(sh))
 		return false;
-	give_back(sh, reserve_high(h));
-	return h->hot.warm_chunks > reserve_high(h);
+	give_back(sh, reserve_high(sh));
+	return h->hot.warm_chunks > reserve_high(sh);
+}
+
+void arena_tick(struct shard *sh, unsigned elapsed_ms)
+{
+	struct arena_rest *rest = &sh->rest;
+	if (rest->ms >= REST_MS || chunks_in_use(heap_of(sh)) != rest->chunks)
+		return;
+	rest->ms += elapsed_ms;
+	if (rest->ms < REST_MS)
+		return;
+	tx_begin(sh);
+	small_give_empty(sh);
+	tx_commit(sh);
+	rest->chunks = chunks_in_use(heap_of(sh));
+	rest->needs_little = true;
 }
 
 bool arena_reserve_is_low(const struct shard *sh)
 {
 	const struct arena_heap *h = heap_of(sh);
-	return h->hot.warm_chunks < reserve_target(h) / 2;
+	return h->hot.warm_chunks < reserve_target(sh) / 2;
 }
 
 bool arena_trim(struct shard *sh)

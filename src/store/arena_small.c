@@ -127,6 +127,16 @@ static void give_chunk(struct shard *sh, uint32_t index)
 	chunks_give(sh, index);
 }
 
+void small_give_empty(struct shard *sh)
+{
+	struct arena_heap *h = heap_of(sh);
+	for (unsigned i = 0; i < ARENA_CLASSES; i++) {
+		uint32_t head = h->partial[i].head;
+		if (head != 0 && chunk_at(h, head)->used_words == 0)
+			give_chunk(sh, head);
+	}
+}
+
 void small_release(struct shard *sh, uint32_t index, void *block)
 {
 	struct arena_heap *h = heap_of(sh);

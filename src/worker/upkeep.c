@@ -147,7 +147,9 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	(void)upkeep_make_room(w);
 	set_pressure(w, PRESSURE_FULL, !arena_has_room(&w->shard, upkeep_arena_reserve(w)));
 	publish_figures(w);
-	order_watch(w, elapsed_ms(w));
+	unsigned elapsed = elapsed_ms(w);
+	order_watch(w, elapsed);
+	arena_tick(&w->shard, elapsed);
 	waiters_tick(w);
 	links_tick(w);
 	saver_tick(w);

@@ -318,6 +318,32 @@ START_TEST(test_arena_gives_memory_back)
 }
 END_TEST
 
+START_TEST(test_arena_at_rest_keeps_the_least_reserve)
+{
+	store_open(&s);
+	maintain();
+	uint64_t least = arena_held_bytes(&s.sh);
+	for (size_t bytes = 16; bytes < 8000; bytes += bytes / 4)
+		free_one(alloc_filled(bytes)); /* each class keeps a chunk */
+	free_one(alloc_filled(6u << 20));
+	maintain();
+	arena_tick(&s.sh, 900);
+	void *block = alloc_filled(100000); /* the time begins anew */
+	maintain();
+	free_one(block);
+	maintain();
+	arena_tick(&s.sh, 900);
+	maintain();
+	ck_assert_uint_gt(arena_held_bytes(&s.sh), 6u << 20);
+	arena_tick(&s.sh, 100);
+	maintain();
+	ck_assert_uint_le(arena_held_bytes(&s.sh), least + (256u << 10));
+	ck_assert(!arena_reserve_is_low(&s.sh));
+	assert_empty();
+	store_close(&s);
+}
+END_TEST
+
 START_TEST(test_arena_undone_allocation_gives_memory_back)
 {
 	enum { SIZE = 50u << 20 };
@@ -827,6 +853,7 @@ int main(void)
 	tcase_add_loop_test(tc, test_arena_undone_growth_leaves_no_tail_resident, 0, 2);
 	tcase_add_test(tc, test_arena_growth_into_the_reserve_leaves_no_tail_resident);
 	tcase_add_test(tc, test_arena_gives_memory_back);
+	tcase_add_test(tc, test_arena_at_rest_keeps_the_least_reserve);
 	tcase_add_loop_test(tc, test_arena_undone_allocation_gives_memory_back, 0, 4);
 	tcase_add_test(tc, test_arena_reserve_is_resident_and_used_first);
 #ifndef ARENA_TRACKS_FRESH

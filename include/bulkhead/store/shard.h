@@ -58,6 +58,13 @@ struct tx {
 	struct undo_check *check; /* NULL except with BH_UNDO_CHECK */
 };
 
+/* For how long the arena has kept its size; store/arena_maintain.c. */
+struct arena_rest {
+	uint64_t chunks; /* in use */
+	unsigned ms;
+	bool needs_little; /* the least reserve has been enough since it was at rest */
+};
+
 struct pack;
 
 /* What the open transaction saved of packs; store/pack.c. */
@@ -174,8 +181,9 @@ struct shard {
 	/* CLIENT PAUSE: what has expired stays where it is, unseen. Only for commands that do not
 	 * write: a write needs the place of the key. */
 	bool keeps_expired;
-	bool is_importing;        /* the setting import-mode: nothing expires */
-	bool wants_trim;          /* MEMORY PURGE: give free memory back when the request is done */
+	bool is_importing; /* the setting import-mode: nothing expires */
+	bool wants_trim;   /* MEMORY PURGE: give free memory back when the request is done */
+	struct arena_rest rest;
 	uint64_t scripts_flushed; /* SCRIPT FLUSHes of this process */
 	uint64_t rng_state[4];
 	/* where background work goes on; a successor starts over */
