@@ -15,6 +15,8 @@ enum {
 	RETRY_MS = 100, /* after a failure */
 	SYNC_MS = 1000, /* appendfsync everysec */
 	FILL_BYTES = 256 << 10,
+	/* Zeros that last for a few writes only cost the disk more than they save it. */
+	FILL_WRITE_MAX = FILL_BYTES / 4,
 };
 
 static void take_next(struct worker_log *log)
@@ -84,8 +86,10 @@ static bool wants_sync(struct worker_log *log)
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
-	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS ? FILL_BYTES : 0;
-	if (wal_write(&log->writer, committed(log)) != 0)
+	uint64_t to = committed(log);
+	bool is_short = to - words(log)->written <= FILL_WRITE_MAX;
+	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS && is_short ? FILL_BYTES : 0;
+	if (wal_write(&log->writer, to) != 0)
 		return false;
 	if (!wants_sync(log))
 		return true;
