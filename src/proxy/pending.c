@@ -170,6 +170,13 @@ static void free_extras(struct pending *p)
 	p->sender = NULL;
 }
 
+static void give(struct pending *p)
+{
+	p->next = pool.free;
+	pool.free = p;
+	pool.in_use--;
+}
+
 static void release(struct pending *p)
 {
 	BH_ASSERT(p->parts_left == 0);
@@ -179,9 +186,7 @@ static void release(struct pending *p)
 		buf_free(&p->reply);
 	else
 		buf_clear(&p->reply);
-	p->next = pool.free;
-	pool.free = p;
-	pool.in_use--;
+	give(p);
 }
 
 /* Counts what p keeps as its client's: it is owed, though it cannot be sent yet. */
@@ -238,16 +243,20 @@ static void leave(struct client *c, struct pending *p)
 		release(p);
 }
 
+static struct pending *take_first(struct client *c)
+{
+	struct pending *p = c->first;
+	c->first = p->next;
+	if (!c->first)
+		c->last = NULL;
+	return p;
+}
+
 /* Moves finished replies from the head of the client's FIFO to its output. */
 static void flush(struct client *c)
 {
-	while (c->first && c->first->state == PENDING_DONE) {
-		struct pending *p = c->first;
-		c->first = p->next;
-		if (!c->first)
-			c->last = NULL;
-		leave(c, p);
-	}
+	while (c->first && c->first->state == PENDING_DONE)
+		leave(c, take_first(c));
 	if (!c->first) {
 		c->busy_shards = 0;
 		c->flags &= ~(uint32_t)CLIENT_FENCED;
@@ -471,8 +480,33 @@ void pending_renew(struct pending *p, unsigned parts)
 	p->generation++;
 }
 
+/* Most replies: the only part, for a client that wants it, and nothing else hangs on it. */
+static bool is_plain(const struct pending *p)
+{
+	return p->client && p->state == PENDING_OPEN && p->parts_total == 1 && !p->is_silent &&
+	       !p->wants_again && p->reply.len == 0 && !has_extras(p);
+}
+
+/* The reply of the first of its client's FIFO. */
+static void pass_through(struct pending *p, const void *bytes, size_t n)
+{
+	struct client *c = p->client;
+	buf_append(output_tail(&c->out), bytes, n);
+	client_wrote(c);
+	uncount(c, take_first(c));
+	p->client = NULL;
+	p->parts_left = 0;
+	give(p);
+	if (!c->first || c->first->state == PENDING_DONE)
+		flush(c);
+}
+
 void pending_part(struct pending *p, unsigned shard, const void *bytes, size_t n, bool is_error)
 {
+	if (is_plain(p) && p->client->first == p) {
+		pass_through(p, bytes, n);
+		return;
+	}
 	buf_append(pending_part_begin(p, shard), bytes, n);
 	pending_part_end(p, shard, is_error);
 }

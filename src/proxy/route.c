@@ -223,7 +223,7 @@ static bool secure(struct client *c, struct draft *drafts, unsigned n, struct ta
 	return fill_blocks(c, drafts, n, t);
 }
 
-static void put(const struct draft *d, struct request_head *head)
+static inline void put(const struct draft *d, struct request_head *head)
 {
 	struct shard_link *l = &proxy.shards[d->shard];
 	head->argc = d->argc;
@@ -286,8 +286,8 @@ static void draft_rules(struct draft *d, const struct client *c)
 	draft_arg(d, &(struct arg){ (const uint8_t *)rules->data, (uint32_t)rules->len });
 }
 
-static struct request_head head_for(const struct client *c, const struct command *cmd,
-				    uint32_t flags, struct pending *p)
+static inline struct request_head head_for(const struct client *c, const struct command *cmd,
+					   uint32_t flags, struct pending *p)
 {
 	return (struct request_head){
 		.command = cmd->id,
@@ -300,6 +300,22 @@ static struct request_head head_for(const struct client *c, const struct command
 }
 
 /* ---- one shard ---- */
+
+/* Sends the draft, for which everything is secured. */
+static inline struct pending *send_single(struct client *c, const struct command *cmd,
+					  uint32_t flags, const struct draft *d,
+					  struct request_head *ret_head)
+{
+	struct pending *p = pending_create(c, cmd, 1);
+	*ret_head = head_for(c, cmd, flags, p);
+	ret_head->kind = REQUEST_SINGLE;
+	ret_head->shards = p->shard_mask = 1ull << d->shard;
+	ret_head->order = shards_horizon(d->shard);
+	c->busy_shards |= p->shard_mask;
+	put(d, ret_head);
+	proxy_stats()->commands_processed++;
+	return p;
+}
 
 /* `flags` (enum command_flag) are those of what is run. */
 static enum dispatch_result route_single(struct client *c, const struct command *cmd,
@@ -330,14 +346,8 @@ static enum dispatch_result route_single(struct client *c, const struct command 
 		return DISPATCH_PARK;
 	if (!secure(c, &d, 1, &t, &c->waits_for))
 		return DISPATCH_PARK;
-	struct pending *p = pending_create(c, cmd, 1);
-	struct request_head head = head_for(c, cmd, flags, p);
-	head.kind = REQUEST_SINGLE;
-	head.shards = 1ull << shard;
-	head.order = shards_horizon(shard);
-	p->shard_mask = head.shards;
-	c->busy_shards |= head.shards;
-	put(&d, &head);
+	struct request_head head;
+	struct pending *p = send_single(c, cmd, flags, &d, &head);
 	/* A script may come to other shards' keys, and then all of them have to take part. */
 	bool may_spread = (flags & CMD_SCRIPT) && proxy.shard_count > 1;
 	if (may_spread) {
@@ -349,8 +359,32 @@ static enum dispatch_result route_single(struct client *c, const struct command 
 	if (may_wait)
 		blocked_begin(p);
 	take_over(p, c, &t);
-	proxy_stats()->commands_processed++;
 	return DISPATCH_DONE;
+}
+
+/* Most commands: one key, a short record, a shard that takes it now. False: this is another one,
+ * and nothing has been done. */
+static bool route_plain(struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv)
+{
+	struct request_source args[ARGS_ON_STACK];
+	struct draft d = { .args = args, .argc = argc };
+	if (cmd->first_key != 1 || cmd->last_key != 1 || cmd->find_keys || argc < 2 ||
+	    argc > ARGS_ON_STACK || (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING)) ||
+	    (cmd->key_flags & KEY_NOT_KEY))
+		return false;
+	for (uint32_t i = 0; i < argc; i++) {
+		if (argv[i].len >= REQUEST_INLINE_MAX)
+			return false;
+		args[i] = (struct request_source){ .data = argv[i].ptr, .len = argv[i].len };
+		d.body_bytes += sizeof(struct request_arg) + argv[i].len;
+	}
+	d.shard = route_shard_of(argv[1].ptr, argv[1].len);
+	if (shards_refusal(d.shard) || !is_body_inline(&d) || !fits_ring(&d, true))
+		return false;
+	struct request_head head;
+	(void)send_single(c, cmd, cmd->flags, &d, &head);
+	return true;
 }
 
 bool route_head(struct pending *p, unsigned shard, const struct request_head *given, uint32_t argc,
@@ -845,6 +879,9 @@ enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t
 			   const struct arg *argv)
 {
 	switch ((enum run_where)cmd->where) {
+	case RUN_ONE:
+		return route_plain(c, cmd, argc, argv) ? DISPATCH_DONE
+						       : route_by_keys(c, cmd, argc, argv);
 	case RUN_SCAN:
 		return route_single(c, cmd, cmd->flags, next_scan_shard(c, &argv[1]), argc, argv);
 	case RUN_CHANNEL:
