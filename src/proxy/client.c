@@ -46,6 +46,10 @@ enum { SPARE_BYTES_MAX = 4 * PROXY_READ_BYTES };
  * be owed to have a command run while the node's memory is full. */
 enum { TURN_OUTPUT_BYTES = 256 << 10, FULL_OUTPUT_BYTES = 64 << 10 };
 
+/* After so many commands the other clients are read in the next turn. If all were read first,
+ * proxy, workers and clients would work one after the other instead of side by side. */
+enum { TURN_COMMANDS = 256 };
+
 /* A client whose replies are not known yet is taken for one that asks for long values. Each reply
  * moves what is expected of the next: up at once, down by this part of the difference. */
 enum { REPLY_BYTES_FIRST = 1 << 20, REPLY_BYTES_DECAY = 8 };
@@ -380,8 +384,10 @@ static bool run_command(struct client *c)
 		return false;
 	}
 	c->total_commands++;
-	move_end(c);
-	give_back_bigs(c); /* those that went to a shard have been taken over */
+	if (c->move)
+		move_end(c);
+	if (c->parser.big_count > 0)
+		give_back_bigs(c); /* those that went to a shard have been taken over */
 	return true;
 }
 
@@ -542,14 +548,14 @@ static size_t big_read_bytes(void)
 	return n < PROXY_READ_BIG ? n : PROXY_READ_BIG;
 }
 
-/* One read(2), into the slab if a large argument is on its way, else behind the query buffer. */
+/* One recv(2), into the slab if a large argument is on its way, else behind the query buffer. */
 static ssize_t read_some(struct client *c)
 {
 	size_t want;
 	void *cursor = resp_parser_big_cursor(&c->parser, &want);
 	if (cursor) {
 		size_t most = big_read_bytes();
-		ssize_t n = read(c->fd, cursor, want < most ? want : most);
+		ssize_t n = recv(c->fd, cursor, want < most ? want : most, 0);
 		if (n > 0)
 			resp_parser_big_advance(&c->parser, (size_t)n);
 		return n;
@@ -559,7 +565,7 @@ static ssize_t read_some(struct client *c)
 		buf_init(&proxy.spare);
 	}
 	buf_reserve(&c->in, PROXY_READ_BYTES);
-	ssize_t n = read(c->fd, c->in.data + c->in.len, PROXY_READ_BYTES);
+	ssize_t n = recv(c->fd, c->in.data + c->in.len, PROXY_READ_BYTES, 0);
 	if (n > 0)
 		c->in.len += (size_t)n;
 	return n;
@@ -639,13 +645,16 @@ static void read_client(struct client *c)
 	client_process(c);
 }
 
-void client_read_all(void)
+void client_read_some(void)
 {
-	while (!list_empty(&proxy.readable)) {
+	uint64_t commands = 0;
+	while (!list_empty(&proxy.readable) && commands < TURN_COMMANDS) {
 		struct client *c = list_container(proxy.readable.next, struct client, readable);
+		uint64_t before = c->total_commands;
 		list_remove(&c->readable);
 		if (ev_is_active(&c->reader)) /* or another one's command has stopped it */
 			read_client(c);
+		commands += c->total_commands - before;
 	}
 }
 

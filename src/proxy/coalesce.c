@@ -9,9 +9,9 @@
  *
  * A nap must not become what clients wait for. It is taken only while COALESCE_CLIENTS different
  * ones send something within a millisecond: if each waits for its answer before it sends again,
- * that many do not run dry in one nap. A few clients never see a nap, whatever their rate. Nor do
- * clients that pipeline, which spread the cost of a wake-up over many commands anyway. And if
- * nothing comes in one, the proxy sleeps as usual next time.
+ * that many do not run dry in one nap. A few clients never see a nap, whatever their rate. Clients
+ * that pipeline spread the cost of a wake-up over many commands anyway: they see one only while
+ * workers have their requests. And if nothing comes in one, the proxy sleeps as usual next time.
  *
  * Nor must it keep a proxy from its work that has hardly the time for it: where clients ask faster
  * than it answers, nobody has to wake it anyway.
@@ -78,8 +78,8 @@ static bool is_busy(void)
 	return is_busy;
 }
 
-/* Since this was asked last: has anything come, and was it single commands? */
-static bool have_singles_come(void)
+/* Since this was asked last: has anything come, and is it worth gathering more of it? */
+static bool is_worth_gathering(void)
 {
 	static uint64_t reads_before, commands_before;
 	const struct proxy_stats *st = proxy_stats();
@@ -88,13 +88,13 @@ static bool have_singles_come(void)
 
 	reads_before = st->reads;
 	commands_before = st->commands_processed;
-	return reads > 0 && commands < reads * PIPELINE_COMMANDS;
+	return reads > 0 && (commands < reads * PIPELINE_COMMANDS || shards_in_flight() > 0);
 }
 
 bool coalesce_nap(void)
 {
 	turn_window();
-	if (!have_singles_come() || proxy.settings.coalesce_usec == 0 ||
+	if (!is_worth_gathering() || proxy.settings.coalesce_usec == 0 ||
 	    (clients_before < COALESCE_CLIENTS && clients_now < COALESCE_CLIENTS) || is_busy())
 		return false;
 	proxy_stats()->naps++;

@@ -191,6 +191,17 @@ static bool spin_for_replies(void)
 	return false;
 }
 
+static void look_for_events(bool has_work)
+{
+	if (has_work || spin_for_replies() || coalesce_nap()) {
+		ev_run(proxy.loop, EVRUN_NOWAIT);
+		return;
+	}
+	sleep_word_begin(&proxy.page->sleep);
+	ev_run(proxy.loop, shards_have_replies() ? EVRUN_NOWAIT : EVRUN_ONCE);
+	sleep_word_end(&proxy.page->sleep);
+}
+
 static void turn(void)
 {
 	crashpage_beat(proxy.crash);
@@ -216,14 +227,9 @@ static void turn(void)
 	client_flush_all();
 	audience_step();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
-	if (any || spin_for_replies() || coalesce_nap()) {
-		ev_run(proxy.loop, EVRUN_NOWAIT);
-	} else {
-		sleep_word_begin(&proxy.page->sleep);
-		ev_run(proxy.loop, shards_have_replies() ? EVRUN_NOWAIT : EVRUN_ONCE);
-		sleep_word_end(&proxy.page->sleep);
-	}
-	client_read_all();
+	if (list_empty(&proxy.readable))
+		look_for_events(any);
+	client_read_some();
 	proxy_read_clocks();
 	if (proxy.turn_bytes > proxy_stats()->turn_bytes_max)
 		proxy_stats()->turn_bytes_max = proxy.turn_bytes;

@@ -311,8 +311,9 @@ void client_close(struct client *c);
 void client_waits(struct client *c);
 /* It will send no more; for clients that are not read. */
 bool client_has_left(const struct client *c);
-/* After the loop has looked at the sockets: reads those that have something. */
-void client_read_all(void);
+/* After the loop has looked at the sockets: reads those that have something, or the first of them;
+ * the others stay in proxy.readable. */
+void client_read_some(void);
 /* Reads and runs as many complete commands as it may. */
 void client_process(struct client *c);
 /* Where a reply of the running command goes, in order; end with client_reply_end(). */
