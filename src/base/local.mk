@@ -2,6 +2,7 @@
 noinst_LIBRARIES += src/base/libbase.a
 BASE_LIBS = src/base/libbase.a $(INIH_LIBS) -lm
 src_base_libbase_a_SOURCES = \
+	include/bulkhead/base/arg.h \
 	include/bulkhead/base/bits.h \
 	include/bulkhead/base/buf.h \
 	include/bulkhead/base/clock.h \

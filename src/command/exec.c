@@ -181,11 +181,8 @@ static void copy_key(const struct arg *a, struct key *ret)
 void exec_key(struct exec *x, uint32_t i, struct key *ret)
 {
 	const struct arg *a = &x->argv[i];
-	const struct key *hint = x->hint;
-	/* The hint's bytes are private already: equal bytes now make the copy superfluous. */
-	if (hint != NULL && hint->len == a->len && (int32_t)i == x->cmd->first_key &&
-	    memcmp(hint->ptr, a->ptr, a->len) == 0)
-		*ret = *hint;
+	if (x->hashed != x->hashed_end && x->hashed->ptr == a->ptr && x->hashed->len == a->len)
+		*ret = *x->hashed++;
 	else if (x->cmd->flags & CMD_COPIES_ARGS)
 		key_init(ret, a->ptr, a->len);
 	else

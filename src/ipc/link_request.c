@@ -3,12 +3,11 @@
  *
  * What the reader guarantees, whatever bytes a hostile proxy leaves in its segment or changes
  * meanwhile: no read outside the ring or the slab, no allocation above REQUEST_BODY_MAX plus the
- * arrays for REQUEST_ARGC_MAX arguments, and no loop longer than the record. A broken rule is
+ * vector for REQUEST_ARGC_MAX arguments, and no loop longer than the record. A broken rule is
  * RING_VIOLATION or false, never an assertion.
  *
  * Most requests are small, so request_body_load() copies the whole body with one memcpy into memory
- * that the last request used, and the arrays of pointers and lengths lie in front of it in the same
- * block.
+ * that the last request used, and the vector of arguments lies in front of it in the same block.
  */
 #include <string.h>
 
@@ -234,20 +233,16 @@ static void body_resize(struct request_body *body, size_t need)
 	body->capacity = capacity;
 }
 
-/* Divides the block: arg[argc], len[argc rounded up to even], then the copy, 8-byte aligned for its
- * table. Returns where the copy goes. */
+/* Divides the block: argv[argc], then the copy. Returns where that goes. */
 static uint8_t *body_divide(struct request_body *body, uint32_t argc, uint32_t body_bytes)
 {
-	size_t arg_bytes = (size_t)argc * sizeof(*body->arg);
-	size_t len_bytes = (((size_t)argc + 1) & ~(size_t)1) * sizeof(*body->len);
-	size_t need = arg_bytes + len_bytes + body_bytes;
+	size_t need = argc * sizeof(*body->argv) + body_bytes;
 
 	if (__builtin_expect(need > body->capacity, 0) ||
 	    __builtin_expect(body->capacity > BODY_MEMORY_KEEP && need <= BODY_MEMORY_KEEP, 0))
 		body_resize(body, need);
-	body->arg = body->memory;
-	body->len = (uint32_t *)(void *)((uint8_t *)body->memory + arg_bytes);
-	return (uint8_t *)body->memory + arg_bytes + len_bytes;
+	body->argv = body->memory;
+	return (uint8_t *)(body->argv + argc);
 }
 
 /* One valid encoding: the inline bytes end exactly where the body ends. */
@@ -257,20 +252,23 @@ static bool body_read_table(const struct request_reader *r, const uint8_t *copy,
 	const struct request_arg *table = (const struct request_arg *)(const void *)copy;
 	const uint8_t *next = copy + (size_t)argc * sizeof(*table);
 	const uint8_t *end = copy + body_bytes;
+	struct arg *argv = out->argv;
 
+	out->is_private = true;
 	for (uint32_t i = 0; i < argc; i++) {
 		uint32_t len = table[i].len;
 
-		out->len[i] = len;
+		argv[i].len = len;
 		if (table[i].unit == 0) {
 			if (len >= REQUEST_INLINE_MAX || len > (size_t)(end - next))
 				return false;
-			out->arg[i] = next;
+			argv[i].ptr = next;
 			next += len;
 		} else {
-			out->arg[i] = request_slab_at(r, table[i].unit, len);
-			if (out->arg[i] == NULL)
+			argv[i].ptr = request_slab_at(r, table[i].unit, len);
+			if (argv[i].ptr == NULL)
 				return false;
+			out->is_private = false;
 		}
 	}
 	return next == end;

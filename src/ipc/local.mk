@@ -30,7 +30,6 @@ src_ipc_libipc_a_SOURCES = \
 	src/ipc/doorbell.c \
 	src/ipc/fence.c \
 	src/ipc/ipc-local.h \
-	src/ipc/link_peek.c \
 	src/ipc/link_reply.c \
 	src/ipc/link_request.c \
 	src/ipc/link_segment.c \

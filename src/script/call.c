@@ -377,7 +377,7 @@ static int run_call(lua_State *L, bool is_raised)
 	y.argc = call.argc;
 	y.db = run->db;
 	y.resp = run->resp;
-	y.hint = NULL;
+	y.hashed = y.hashed_end;
 	y.reply = &call.reply;
 	y.is_error = false;
 	y.in_script = true;

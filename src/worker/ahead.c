@@ -1,113 +1,100 @@
-/* Looking ahead in a ring: the keys of the next records are hashed and their cache lines asked for
- * before the first of these records runs (store/prefetch.c), and so are those of their elements.
- * The key's hash is kept, with the bytes it belongs to, and used again when the record's turn comes
- * and the bytes are still the same.
- */
-#include "worker.h"
+/* Reading ahead in a ring; see the header. */
+#include "ahead.h"
 
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
+#include "bulkhead/command/table.h"
 
-static struct ahead *ahead_take(struct worker *w)
-{
-	return w->ahead_count < WORKER_AHEAD ? &w->ahead[w->ahead_count++] : NULL;
-}
+/* Each record keeps the memory of its longest body, and all should fit the cache. */
+enum { BODY_BYTES_MAX = 2560 };
 
-/* What follows the key of a command on a set or a hash is mostly one of its elements. */
-static uint64_t hash_element(const struct link *l, const struct ahead *a,
-			     const struct request_head *head, const struct command *cmd)
+static void add_key(struct ahead *a, unsigned db, const struct arg *name, uint64_t element_hash)
 {
-	uint8_t bytes[AHEAD_BYTES_MAX];
-	if (!(cmd->acl & (ACL_SET | ACL_HASH)))
-		return 0;
-	uint32_t index = (uint32_t)cmd->first_key + 1;
-	uint32_t len = request_peek_arg(&l->reader, a->position, head, index, bytes, sizeof(bytes));
-	return len > 0 ? hash_bytes(bytes, len) : 0;
-}
-
-/* `before` is the one in front of it, or NULL: often one key is asked for again and again. */
-static void look_at(struct worker *w, const struct link *l, const struct ahead *before,
-		    struct ahead *a, const struct request_head *head)
-{
-	a->key.len = 0;
-	if (head->command >= COMMAND__COUNT || head->db >= BH_DBS ||
-	    command_table[head->command].first_key <= 0)
-		return;
-	const struct command *cmd = &command_table[head->command];
-	uint32_t index = (uint32_t)cmd->first_key;
-	uint32_t len =
-		request_peek_arg(&l->reader, a->position, head, index, a->bytes, sizeof(a->bytes));
-	if (len == 0)
-		return;
-	a->db = head->db;
-	if (before && before->key.len == len && memcmp(before->bytes, a->bytes, len) == 0) {
-		a->key = before->key;
-		a->key.ptr = a->bytes;
+	struct key *k = &a->key[a->key_count];
+	if (k > a->key && k[-1].len == name->len && memcmp(k[-1].ptr, name->ptr, name->len) == 0) {
+		*k = k[-1];
+		k->ptr = name->ptr;
 	} else {
-		key_init(&a->key, a->bytes, len);
+		key_init(k, name->ptr, name->len);
 	}
-	a->element_hash = hash_element(l, a, head, cmd);
-	keyspace_prefetch_bucket(&w->shard, a->db, &a->key);
+	a->wanted[a->key_count++] = (struct prefetch){ k, db, element_hash };
 }
 
-/* One step of all records after the other, so that each finds what the last one asked for. */
-static void prefetch(struct worker *w)
+/* The first key; or, where keys go on to the last argument, as many as there is room for. */
+static void add_keys(struct ahead *a, const struct ahead_record *rec)
 {
-	bool has_elements = false;
-	for (unsigned i = 0; i < w->ahead_count; i++) {
-		struct ahead *a = &w->ahead[i];
-		a->entry = NULL;
-		if (a->key.len == 0)
-			continue;
-		a->entry = keyspace_prefetch_entry(&w->shard, a->db, &a->key);
-		has_elements |= a->element_hash != 0;
-	}
-	if (!has_elements)
+	const struct command *cmd = &command_table[rec->head.command];
+	const struct arg *argv = rec->body.argv;
+	uint32_t i = (uint32_t)cmd->first_key, argc = rec->body.argc;
+	if (cmd->first_key <= 0 || i >= argc)
 		return;
-	for (unsigned i = 0; i < w->ahead_count; i++) {
-		struct ahead *a = &w->ahead[i];
-		a->bucket = NULL;
-		if (a->entry && a->element_hash)
-			a->bucket = entry_prefetch_bucket(a->entry, a->element_hash);
+	if (cmd->last_key == -1) {
+		for (; i < argc && a->key_count < PREFETCH_MAX; i += (uint32_t)cmd->key_step)
+			add_key(a, rec->head.db, &argv[i], 0);
+		return;
 	}
-	for (unsigned i = 0; i < w->ahead_count; i++) {
-		if (w->ahead[i].bucket)
-			entry_prefetch_element(w->ahead[i].bucket, w->ahead[i].element_hash);
-	}
+	/* What follows the key of a set or a hash is mostly one of its elements. */
+	bool has_element = (cmd->acl & (ACL_SET | ACL_HASH)) && i + 1 < argc;
+	add_key(a, rec->head.db, &argv[i],
+		has_element ? hash_bytes(argv[i + 1].ptr, argv[i + 1].len) : 0);
 }
 
-void ahead_look(struct worker *w, const struct link *l, uint64_t tail)
+static void load(struct ahead *a, struct ahead_record *rec)
 {
-	uint64_t position = link_position(w, l)->applied;
-	struct request_head head;
-	w->ahead_link = l;
-	w->ahead_count = 0;
-	w->ahead_next = 0;
-	for (unsigned n = 0; n < WORKER_AHEAD; n++) {
-		if (request_ring_next(&l->reader, tail, &position, &head) != RING_RECORD)
-			break;
-		struct ahead *a = ahead_take(w);
-		a->position = position;
-		look_at(w, l, n > 0 ? a - 1 : NULL, a, &head);
-		position += head.bytes;
-	}
-	prefetch(w);
+	const struct request_head *head = &rec->head;
+	rec->is_loaded = head->kind != REQUEST_SAMPLE && head->command < COMMAND__COUNT &&
+			 head->argc > 0 && head->body_bytes <= BODY_BYTES_MAX &&
+			 request_body_load(a->reader, rec->position, head, &rec->body) &&
+			 rec->body.is_private;
+	rec->hashed = a->key + a->key_count;
+	if (rec->is_loaded)
+		add_keys(a, rec);
+	rec->hashed_end = a->key + a->key_count;
 }
 
-const struct key *ahead_key(struct worker *w, const struct link *l, uint64_t position)
+/* Returns what it has found at `position`. */
+static enum ring_result read_on(struct ahead *a, uint64_t tail, uint64_t position)
 {
-	if (l != w->ahead_link)
-		return NULL; /* a multi in another ring came first */
-	while (w->ahead_next < w->ahead_count) {
-		const struct ahead *a = &w->ahead[w->ahead_next++];
-		if (a->position == position)
-			return a->key.len > 0 ? &a->key : NULL;
+	a->count = a->next = a->key_count = 0;
+	while (a->count < AHEAD_RECORDS && a->key_count < PREFETCH_MAX / 2) {
+		struct ahead_record *rec = &a->record[a->count];
+		enum ring_result found = request_ring_next(a->reader, tail, &position, &rec->head);
+		if (found != RING_RECORD)
+			return a->count > 0 ? RING_RECORD : found;
+		rec->position = position;
+		position += rec->head.bytes;
+		load(a, rec);
+		a->count++;
+	}
+	return RING_RECORD;
+}
+
+struct ahead_record *ahead_find(struct ahead *a, const struct request_reader *r, uint64_t position)
+{
+	if (r != a->reader)
+		return NULL;
+	for (; a->next < a->count; a->next++) {
+		if (a->record[a->next].position == position)
+			return &a->record[a->next];
 	}
 	return NULL;
 }
 
-bool ahead_is_over(const struct worker *w)
+enum ring_result ahead_next(struct ahead *a, const struct shard *sh, const struct request_reader *r,
+			    uint64_t tail, uint64_t *position, const struct request_head **ret)
 {
-	return w->ahead_next >= w->ahead_count;
+	const struct ahead_record *rec = ahead_find(a, r, *position);
+	if (!rec) {
+		a->reader = r;
+		enum ring_result found = read_on(a, tail, *position);
+		if (found != RING_RECORD)
+			return found;
+		if (a->key_count > 1)
+			(void)keyspace_prefetch(sh, a->wanted, a->key_count);
+		rec = &a->record[0];
+		*position = rec->position;
+	}
+	*ret = &rec->head;
+	return RING_RECORD;
 }

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_WORKER_FENCE_LOCAL_H
 #define BULKHEAD_WORKER_FENCE_LOCAL_H
 
+#include "bulkhead/base/scratch.h"
 #include "worker.h"
 
 enum {

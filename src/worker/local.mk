@@ -4,6 +4,7 @@ noinst_LIBRARIES += src/worker/libworker.a
 WORKER_LIBS = src/worker/libworker.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 src_worker_libworker_a_SOURCES = \
 	src/worker/ahead.c \
+	src/worker/ahead.h \
 	src/worker/attach.c \
 	src/worker/blob.c \
 	src/worker/budget.c \

@@ -65,17 +65,17 @@ static void count(struct worker *w, const struct exec *x, enum request_kind kind
 }
 
 /* Makes the arguments private copies. */
-static void copy_args(struct worker *w, uint32_t argc)
+static void copy_args(struct worker *w, uint32_t argc, struct arg *argv)
 {
 	uint64_t bytes = 0;
 	for (uint32_t i = 0; i < argc; i++)
-		bytes += w->argv[i].len;
+		bytes += argv[i].len;
 	buf_clear(&w->copies);
 	buf_reserve(&w->copies, bytes + 1); /* never NULL, and it does not move from here on */
 	for (uint32_t i = 0; i < argc; i++) {
 		const char *to = w->copies.data + w->copies.len;
-		buf_append(&w->copies, w->argv[i].ptr, w->argv[i].len);
-		w->argv[i].ptr = (const uint8_t *)to;
+		buf_append(&w->copies, argv[i].ptr, argv[i].len);
+		argv[i].ptr = (const uint8_t *)to;
 	}
 }
 
@@ -92,10 +92,9 @@ static struct permissions permissions_of(const struct worker *w, const struct re
 /* Takes the user's rules from the end of the arguments. False: there are none. */
 static bool take_rules(struct worker *w, struct exec *x)
 {
-	x->argc--;
-	uint32_t len = w->body.len[x->argc];
-	return x->argc > 0 && len <= ACL_NAME_MAX + 1 + ACL_USER_BYTES_MAX &&
-	       rules_read(w, w->body.arg[x->argc], len, &x->may);
+	const struct arg *rules = &x->argv[--x->argc];
+	return x->argc > 0 && rules->len <= ACL_NAME_MAX + 1 + ACL_USER_BYTES_MAX &&
+	       rules_read(w, rules->ptr, rules->len, &x->may);
 }
 
 /* Private argument vector of the request; the worker checks again what it can, for the proxy is
@@ -103,23 +102,27 @@ static bool take_rules(struct worker *w, struct exec *x)
 static bool load(struct worker *w, struct link *l, const struct request_head *head,
 		 uint64_t position, struct exec *x)
 {
-	if (!request_body_load(&l->reader, position, head, &w->body))
+	const struct ahead_record *read = ahead_find(&w->ahead, &l->reader, position);
+	const struct request_body *body = &w->body;
+	if (read && read->is_loaded) {
+		body = &read->body;
+		x->hashed = read->hashed;
+		x->hashed_end = read->hashed_end;
+	} else if (!request_body_load(&l->reader, position, head, &w->body)) {
 		return false;
+	}
 	if (head->command >= COMMAND__COUNT)
 		return false;
-	x->argc = head->argc;
+	x->argc = body->argc;
+	x->argv = body->argv;
 	x->cmd = &command_table[head->command];
 	if ((head->flags & REQUEST_HAS_RULES) && (x->argc == 0 || !take_rules(w, x)))
 		return false;
 	if (!command_handler(x->cmd->id) || !command_arity_ok(x->cmd, x->argc) ||
 	    permission_refusal(&x->may, x->cmd))
 		return false;
-	w->argv = scratch_take(&w->argv_memory, x->argc * sizeof(*w->argv));
-	for (uint32_t i = 0; i < x->argc; i++)
-		w->argv[i] = (struct arg){ .ptr = w->body.arg[i], .len = w->body.len[i] };
-	if (x->cmd->flags & CMD_COPIES_ARGS)
-		copy_args(w, x->argc);
-	x->argv = w->argv;
+	if (!body->is_private && (x->cmd->flags & CMD_COPIES_ARGS))
+		copy_args(w, x->argc, body->argv);
 	return true;
 }
 
@@ -185,7 +188,7 @@ static bool run_sample(struct worker *w, unsigned db)
 {
 	for (uint32_t i = 0; i < w->body.argc; i++) {
 		struct key k;
-		key_init(&k, w->body.arg[i], w->body.len[i]);
+		key_init(&k, w->body.argv[i].ptr, w->body.argv[i].len);
 		if (partition_shard(k.partition, w->shards) != w->index)
 			return false;
 		struct entry *e = keyspace_find(&w->shard, db, &k);
@@ -456,7 +459,6 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		fence_lead(w, l, head, position, &x);
 		return;
 	}
-	x.hint = ahead_key(w, l, position);
 	serve_mark_open(w, l, position, &x);
 	w->shard.keeps_expired = w->is_paused && !serve_may_write(&x);
 	struct attempt a = { w, l, head, position, &x, admitted(w, &x, head) };
@@ -555,7 +557,6 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 	uint64_t tail = pos->applied;
 	w->last_ns = clock_mono_ns();
 	budget_look(w); /* the proxy goes by the same measurement */
-	w->ahead_count = w->ahead_next = 0;
 	while (n < WORKER_BATCH && !l->is_broken) {
 		uint64_t position = pos->applied;
 		/* Only when all that was known has run, or more than that, by a multi: the proxy
@@ -565,8 +566,9 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 			if (tail != position)
 				serve_look_around(w);
 		}
-		struct request_head head;
-		enum ring_result r = request_ring_next(&l->reader, tail, &position, &head);
+		const struct request_head *head;
+		enum ring_result r =
+			ahead_next(&w->ahead, &w->shard, &l->reader, tail, &position, &head);
 		if (r == RING_EMPTY)
 			break;
 		if (r == RING_VIOLATION) {
@@ -580,11 +582,9 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 				break;
 			}
 		}
-		if (ahead_is_over(w))
-			ahead_look(w, l, tail);
 		bool is_blocked = false;
-		if (prepare(w, l, &head, &is_blocked))
-			serve_request(w, l, &head, position, false);
+		if (prepare(w, l, head, &is_blocked))
+			serve_request(w, l, head, position, false);
 		if (is_blocked) {
 			*blocked = true;
 			break;
@@ -592,6 +592,7 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 		if (++n % WORKER_PUBLISH_EVERY == 0)
 			serve_publish(w, l);
 	}
+	ahead_forget(&w->ahead);
 	serve_publish(w, l);
 	return n;
 }

@@ -11,7 +11,7 @@
  *   fence*.c    one request of several shards that is run by one of them (PROTOCOLS 4)
  *   waiters*.c  clients that wait for data
  *   script.c    what scripts need of their worker: being killed, memory that runs out
- *   ahead.c     fetching the memory of the next requests before their turn
+ *   ahead.c     reading the next requests, and fetching their memory, before their turn
  *   blob.c      replies too big for a ring
  *   budget.c    what is left for this shard of the node's memory
  *   log*.c      the log: its files, the thread that writes them, loading it
@@ -28,7 +28,6 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/buf.h"
-#include "bulkhead/base/scratch.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/ipc/clockpage.h"
@@ -42,13 +41,12 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
+#include "ahead.h"
 
 enum {
 	WORKER_LINKS_MAX = BH_LINKS_MAX,
 	WORKER_BATCH = 64,         /* requests of one link before the next link gets its turn */
 	WORKER_PUBLISH_EVERY = 16, /* requests after which replies become visible inside a batch */
-	WORKER_AHEAD = 16,         /* records looked at together before the first of them runs */
-	AHEAD_BYTES_MAX = 64,      /* of a key, or an element, that is looked at */
 	WORKER_HELD_MAX = 8,       /* syncs of the log that one link's replies may wait for apart */
 	WORKER_BLOCKED_SPINS =
 		200, /* turns to poll for another proxy's publication before sleeping a little */
@@ -101,17 +99,6 @@ struct link {
 	struct ring_rest rest; /* of the replies */
 };
 
-/* A record whose first key has been hashed and whose memory is on its way. */
-struct ahead {
-	uint64_t position;
-	struct key key; /* len 0: nothing is known */
-	unsigned db;
-	const struct entry *entry;        /* of the key, most likely; or NULL */
-	const struct dict_bucket *bucket; /* of the element in it; or NULL */
-	uint64_t element_hash;            /* 0: the command has no element */
-	uint8_t bytes[AHEAD_BYTES_MAX];
-};
-
 struct worker {
 	unsigned index;
 	uint32_t generation;
@@ -143,12 +130,8 @@ struct worker {
 	struct buf copies;           /* arguments of the running request, see CMD_COPIES_ARGS */
 	struct exec_waiting waiting; /* of the running request */
 	struct waiters *waiters;     /* NULL: nobody has waited yet */
-	struct request_body body;
-	struct arg *argv; /* the running request's arguments, in: */
-	struct scratch argv_memory;
-	struct ahead ahead[WORKER_AHEAD];
-	unsigned ahead_count, ahead_next;
-	const struct link *ahead_link;
+	struct request_body body;    /* of the running request, unless it was read ahead */
+	struct ahead ahead;
 	uint64_t last_ns;           /* end of the request before: start of this one */
 	unsigned shards;            /* of the node */
 	const struct exec *running; /* for the crash page; NULL between requests */
@@ -428,13 +411,6 @@ void script_host_forget(struct worker *w);
 
 /* stop.c: everything committed is published; what is open is rolled back by the successor. */
 _Noreturn void worker_stop(struct worker *w);
-
-/* ahead.c */
-/* Looks at the next records of the link. */
-void ahead_look(struct worker *w, const struct link *l, uint64_t tail);
-/* The first key of the record at `position` as hashed when it was looked at, or NULL. */
-const struct key *ahead_key(struct worker *w, const struct link *l, uint64_t position);
-bool ahead_is_over(const struct worker *w);
 
 /* blob.c */
 /* In a transaction: stores the reply in the arena and fills the record's payload. `ring_end` is set

@@ -90,7 +90,7 @@ static void worker_turn(struct bench *b)
 					    .len = sizeof(ok) - 1 };
 
 		BH_ASSERT(request_body_load(&b->reader, b->applied, &head, &b->body));
-		b->sum += b->body.arg[head.argc - 1][0];
+		b->sum += b->body.argv[head.argc - 1].ptr[0];
 		BH_ASSERT(reply_ring_room(b->replies, b->reply_tail,
 					  reply_head_load(b->reader.ring)) >=
 			  2 * reply_record_bytes(reply.len));

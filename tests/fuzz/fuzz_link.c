@@ -58,19 +58,20 @@ static void check_body(void)
 	uint64_t inline_sum = 0, again = 0;
 
 	for (uint32_t i = 0; i < l.body.argc; i++) {
-		bool is_private =
-			inside(l.body.arg[i], l.body.len[i], l.body.memory, l.body.capacity);
+		bool is_private = inside(l.body.argv[i].ptr, l.body.argv[i].len, l.body.memory,
+					 l.body.capacity);
 
-		BH_ASSERT(is_private || inside(l.body.arg[i], l.body.len[i], l.slab, SLAB));
-		touch(l.body.arg[i], l.body.len[i]);
-		for (uint32_t k = 0; is_private && k < l.body.len[i]; k++)
-			inline_sum += l.body.arg[i][k] * (k + 1ull);
+		BH_ASSERT(is_private ||
+			  inside(l.body.argv[i].ptr, l.body.argv[i].len, l.slab, SLAB));
+		touch(l.body.argv[i].ptr, l.body.argv[i].len);
+		for (uint32_t k = 0; is_private && k < l.body.argv[i].len; k++)
+			inline_sum += l.body.argv[i].ptr[k] * (k + 1ull);
 	}
 	memset(l.ring, 0xa5, RING);
 	for (uint32_t i = 0; i < l.body.argc; i++)
-		if (inside(l.body.arg[i], l.body.len[i], l.body.memory, l.body.capacity))
-			for (uint32_t k = 0; k < l.body.len[i]; k++)
-				again += l.body.arg[i][k] * (k + 1ull);
+		if (inside(l.body.argv[i].ptr, l.body.argv[i].len, l.body.memory, l.body.capacity))
+			for (uint32_t k = 0; k < l.body.argv[i].len; k++)
+				again += l.body.argv[i].ptr[k] * (k + 1ull);
 	BH_ASSERT(inline_sum == again);
 }
 

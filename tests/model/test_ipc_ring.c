@@ -150,11 +150,11 @@ static void compare_request(const struct sent_request *sent, const struct reques
 	ck_assert(request_body_load(&l.reader, l.applied, got, &l.body));
 	ck_assert_uint_eq(l.body.argc, sent->head.argc);
 	for (uint32_t i = 0; i < l.body.argc; i++) {
-		ck_assert_uint_eq(l.body.len[i], sent->len[i]);
+		ck_assert_uint_eq(l.body.argv[i].len, sent->len[i]);
 		if (sent->unit[i] != 0)
-			ck_assert_ptr_eq(l.body.arg[i], l.slab + sent->unit[i] * SLAB_UNIT);
+			ck_assert_ptr_eq(l.body.argv[i].ptr, l.slab + sent->unit[i] * SLAB_UNIT);
 		else if (sent->len[i] != 0)
-			ck_assert_mem_eq(l.body.arg[i], sent->bytes[i], sent->len[i]);
+			ck_assert_mem_eq(l.body.argv[i].ptr, sent->bytes[i], sent->len[i]);
 	}
 }
 
@@ -413,8 +413,8 @@ static void read_all_arguments(void)
 	volatile uint8_t sum = 0;
 
 	for (uint32_t i = 0; i < l.body.argc; i++) {
-		const uint8_t *a = l.body.arg[i];
-		uint32_t len = l.body.len[i];
+		const uint8_t *a = l.body.argv[i].ptr;
+		uint32_t len = l.body.argv[i].len;
 
 		ck_assert((a >= private && a + len <= private_end) ||
 			  (a >= l.slab && a + len <= l.slab + SLAB));

@@ -223,8 +223,8 @@ static void execute(struct consumer *c, const struct request_head *head)
 		      (unsigned long long)c->now.count);
 	BH_ASSERT(c->body.argc == s.argc);
 	for (uint32_t i = 0; i < s.argc; i++) {
-		BH_ASSERT(c->body.len[i] == s.len[i]);
-		verify(c->body.arg[i], head->token, i, s.len[i]);
+		BH_ASSERT(c->body.argv[i].len == s.len[i]);
+		verify(c->body.argv[i].ptr, head->token, i, s.len[i]);
 	}
 	fill(answer, head->token, ARGS_MAX, s.reply_len);
 	c->now.reply_tail =

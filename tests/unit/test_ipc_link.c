@@ -166,13 +166,13 @@ START_TEST(test_request_arrives_as_sent)
 	ck_assert(request_body_load(&l.reader, l.applied, &got, &l.body));
 	ck_assert_uint_eq(l.body.argc, 4);
 	for (uint32_t i = 0; i < 4; i++) {
-		ck_assert_uint_eq(l.body.len[i], args[i].len);
+		ck_assert_uint_eq(l.body.argv[i].len, args[i].len);
 		if (args[i].unit == 0)
-			ck_assert_mem_eq(l.body.arg[i], args[i].data, args[i].len);
+			ck_assert_mem_eq(l.body.argv[i].ptr, args[i].data, args[i].len);
 	}
-	ck_assert_ptr_eq(l.body.arg[2], l.slab + 5 * SLAB_UNIT);
+	ck_assert_ptr_eq(l.body.argv[2].ptr, l.slab + 5 * SLAB_UNIT);
 	memset(l.ring, 0xee, RING); /* inline arguments are private copies */
-	ck_assert_mem_eq(l.body.arg[3], "0123456789abcdefg", 17);
+	ck_assert_mem_eq(l.body.argv[3].ptr, "0123456789abcdefg", 17);
 	done_with(&got);
 	ck_assert_int_eq(next(&got), RING_EMPTY);
 	link_close(&l);
@@ -214,8 +214,8 @@ START_TEST(test_body_in_the_slab)
 	ck_assert(request_body_load(&l.reader, l.applied, &got, &l.body));
 	memset(l.slab, 0, SLAB);
 	for (uint32_t i = 0; i < 8; i++) {
-		ck_assert_uint_eq(l.body.len[i], args[i].len);
-		ck_assert_mem_eq(l.body.arg[i], bytes, args[i].len);
+		ck_assert_uint_eq(l.body.argv[i].len, args[i].len);
+		ck_assert_mem_eq(l.body.argv[i].ptr, bytes, args[i].len);
 	}
 	link_close(&l);
 }

@@ -49,9 +49,9 @@ static void answer(const struct request_head *head)
 {
 	struct reply_head reply = { .kind = REPLY_INLINE, .token = head->token };
 
-	reply.len = l.body.len[1];
+	reply.len = l.body.argv[1].len;
 	l.reply_tail = reply_ring_write(l.replies, LINK_SLOT, LINK_INDEX, l.reply_tail, &reply,
-					l.body.arg[1]);
+					l.body.argv[1].ptr);
 }
 
 static bool reply_fits(void)

@@ -308,12 +308,15 @@ START_TEST(test_prefetch)
 	struct entry *e = mut_set_close(&ed);
 	tx_commit(&store.sh);
 	ck_assert_int_eq(entry_encoding(e), ENCODING_HASHTABLE);
-	ck_assert_ptr_eq(keyspace_prefetch_entry(&store.sh, 0, &set), e);
-	ck_assert_ptr_null(keyspace_prefetch_entry(&store.sh, 0, &absent));
-	const struct dict_bucket *b = entry_prefetch_bucket(e, hash_bytes("m7", 2));
-	ck_assert_ptr_nonnull(b);
-	entry_prefetch_element(b, hash_bytes("m7", 2));
-	ck_assert_ptr_null(entry_prefetch_bucket(find(&store, 0, "text"), text.hash));
+	for (unsigned i = 0; i < 1000; i++) { /* some lie further down a chain */
+		uint64_t hash = hash_bytes(name, (size_t)sprintf(name, "m%u", i));
+		const struct prefetch wanted[] = {
+			{ &set, 0, 0 },     { &set, 0, hash },    { &set, 1, hash },
+			{ &text, 0, hash }, { &absent, 0, hash },
+		};
+		ck_assert_uint_eq(keyspace_prefetch(&store.sh, wanted, 5),
+				  3); /* set, member, text */
+	}
 	keys_close(&store);
 }
 END_TEST

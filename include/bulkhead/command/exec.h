@@ -110,9 +110,9 @@ struct exec {
 	bool tracks;            /* the client may keep in a cache what it reads */
 	uint64_t client_id;
 	unsigned link; /* number of the link that the request came by; BH_LINKS_MAX: none */
-	/* The first key as it was hashed earlier, over bytes of its own, or NULL: saves hashing it
-	 * again if the argument still has these bytes. */
-	const struct key *hint;
+	/* Keys that were hashed earlier and not yet taken, in the order of the arguments, whose own
+	 * private bytes they name. */
+	const struct key *hashed, *hashed_end;
 	struct buf *reply;
 	/* NULL: all keys are this shard's. */
 	struct exec_home *home;

@@ -9,10 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct arg {
-	const uint8_t *ptr;
-	uint32_t len;
-};
+#include "bulkhead/base/arg.h"
 
 enum run_where {
 	RUN_PROXY,     /* no shard is involved; handler proxy_<id> in src/proxy */

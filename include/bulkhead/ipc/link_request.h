@@ -21,6 +21,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/base/arg.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link_layout.h"
 
@@ -155,15 +156,15 @@ struct request_reader {
 	uint32_t slot;
 };
 
-/* A request's arguments. arg[i] of inline arguments point to private memory. Those in the slab
+/* A request's arguments. Those that came inline point to private memory. Those in the slab
  * point to shared memory: a hostile proxy can change the bytes at any time, so they are copied
  * before they are validated or looked at twice, and opaque values are copied exactly once. All of
  * it is valid until the next load. Owned by the caller; the memory is reused. */
 struct request_body {
 	uint32_t argc;
-	const uint8_t **arg;
-	uint32_t *len;
-	void *memory; /* holds arg, len and the private copy */
+	bool is_private; /* none is in the slab */
+	struct arg *argv;
+	void *memory; /* holds argv and the private copy */
 	size_t capacity;
 };
 
@@ -195,13 +196,6 @@ void request_body_fini(struct request_body *body);
  * and fills *out. False means a violation; *out then holds no arguments. Allocates only to grow. */
 bool request_body_load(const struct request_reader *r, uint64_t position,
 		       const struct request_head *head, struct request_body *out);
-
-/* Copies argument `index` of a record found by request_ring_next() to `copy` and returns its
- * length; 0 if it is not inline, longer than copy_max, or one of the first few. A hint only:
- * nothing is validated beyond what keeps the copy inside the record. */
-uint32_t request_peek_arg(const struct request_reader *r, uint64_t position,
-			  const struct request_head *head, uint32_t index, uint8_t *copy,
-			  uint32_t copy_max);
 
 /* Address of slab unit `unit` if `len` bytes from there lie in the slab, else NULL. Unit 0 is never
  * used. */

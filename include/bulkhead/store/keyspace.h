@@ -55,16 +55,18 @@ extern const struct dict_type entry_dict_type;
 void keyspace_format(struct shard *sh);
 
 struct entry *keyspace_find(const struct shard *sh, unsigned db, const struct key *k);
-/* Ask for the cache lines that keyspace_find() of this key will read: first its bucket; then, once
- * that has arrived, the entry that the bucket names, which is returned: NULL, or most likely the
- * key's. Hints without effect on anything else. */
-void keyspace_prefetch_bucket(const struct shard *sh, unsigned db, const struct key *k);
-const struct entry *keyspace_prefetch_entry(const struct shard *sh, unsigned db,
-					    const struct key *k);
-/* The same for an element with this hash of the set or hash `e`, in two steps as well. NULL: the
- * value is something else, or small. */
-const struct dict_bucket *entry_prefetch_bucket(const struct entry *e, uint64_t hash);
-void entry_prefetch_element(const struct dict_bucket *b, uint64_t hash);
+
+/* A lookup that is to come. */
+struct prefetch {
+	const struct key *key;
+	unsigned db;
+	uint64_t element_hash; /* of a member or field, if the key is a set or a hash; 0: none */
+};
+enum { PREFETCH_MAX = 64 };
+/* Brings into the cache what these lookups will read, n <= PREFETCH_MAX, and changes nothing.
+ * Returns how many entries and elements it has come to, for tests. Between transactions. */
+unsigned keyspace_prefetch(const struct shard *sh, const struct prefetch *wanted, unsigned n);
+
 struct keyspace *keyspace_at(const struct shard *sh, unsigned db,
 			     unsigned partition); /* may be NULL */
 uint64_t keyspace_count(const struct shard *sh, unsigned db);
