@@ -261,6 +261,7 @@ uint32_t chunks_take(struct shard *sh, uint32_t n, enum chunk_kind kind)
 		first = grow_last_run(sh, n);
 	if (first == 0)
 		tx_out_of_room(sh, TX_SHORT_OF_ARENA, "arena: address space exhausted");
+	sh->rest.ms = 0;
 	mark_run(sh, first, n, kind);
 	return first;
 }

@@ -6,8 +6,8 @@
  * target the longest runs go back to the kernel. The distance between the two marks is what keeps
  * pages from being given back and taken again.
  *
- * An arena that has neither grown nor shrunk for a second is at rest, and gives back all but the
- * least reserve. That stays its target until requests use it up faster than it is filled.
+ * An arena that has needed no chunk for a second is at rest, and gives back all but the least
+ * reserve. That stays its target until requests use it up faster than it is filled.
  *
  * A kill may fall between the kernel's part and ours. Both orders leave what is true enough: a
  * run is declared warm before it is populated, and pages are given back while the run still
@@ -30,16 +30,11 @@ enum {
 	PUNCH_STEP = 64, /* chunks given back in one call */
 };
 
-static uint64_t chunks_in_use(const struct arena_heap *h)
-{
-	return h->hot.small_chunks + h->hot.large_pages / ARENA_CHUNK_PAGES;
-}
-
 static uint32_t reserve_target(const struct shard *sh)
 {
 	const struct arena_heap *h = heap_of(sh);
-	uint64_t target =
-		RESERVE_MIN + (sh->rest.needs_little ? 0 : chunks_in_use(h) / RESERVE_SHARE);
+	uint64_t in_use = h->hot.small_chunks + h->hot.large_pages / ARENA_CHUNK_PAGES;
+	uint64_t target = RESERVE_MIN + (sh->rest.needs_little ? 0 : in_use / RESERVE_SHARE);
 	uint64_t fits = h->chunk_count / RESERVE_SHARE;
 	if (target > RESERVE_MAX)
 		target = RESERVE_MAX;
@@ -104,11 +99,8 @@ bool arena_maintain(struct shard *sh)
 {
 	struct arena_heap *h = heap_of(sh);
 	BH_ASSERT(!sh->tx.is_open);
-	if (chunks_in_use(h) != sh->rest.chunks) {
-		sh->rest.chunks = chunks_in_use(h);
-		sh->rest.ms = 0;
-		sh->rest.needs_little &= !arena_reserve_is_low(sh);
-	}
+	if (arena_reserve_is_low(sh))
+		sh->rest.needs_little = false;
 	if (h->hot.warm_chunks < reserve_target(sh))
 		return refill(sh);
 	if (h->hot.warm_chunks <= reserve_high(sh))
@@ -120,7 +112,7 @@ bool arena_maintain(struct shard *sh)
 void arena_tick(struct shard *sh, unsigned elapsed_ms)
 {
 	struct arena_rest *rest = &sh->rest;
-	if (rest->ms >= REST_MS || chunks_in_use(heap_of(sh)) != rest->chunks)
+	if (rest->ms >= REST_MS)
 		return;
 	rest->ms += elapsed_ms;
 	if (rest->ms < REST_MS)
@@ -128,7 +120,6 @@ void arena_tick(struct shard *sh, unsigned elapsed_ms)
 	tx_begin(sh);
 	small_give_empty(sh);
 	tx_commit(sh);
-	rest->chunks = chunks_in_use(heap_of(sh));
 	rest->needs_little = true;
 }
 

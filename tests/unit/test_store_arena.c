@@ -328,10 +328,7 @@ START_TEST(test_arena_at_rest_keeps_the_least_reserve)
 	free_one(alloc_filled(6u << 20));
 	maintain();
 	arena_tick(&s.sh, 900);
-	void *block = alloc_filled(100000); /* the time begins anew */
-	maintain();
-	free_one(block);
-	maintain();
+	free_one(alloc_filled(100000)); /* its size is the same, but it is at work */
 	arena_tick(&s.sh, 900);
 	maintain();
 	ck_assert_uint_gt(arena_held_bytes(&s.sh), 6u << 20);

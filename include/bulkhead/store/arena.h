@@ -81,8 +81,8 @@ bool arena_resize_inplace(struct shard *sh, void *block, size_t bytes);
  * kernel and keeps a reserve of pre-faulted free pages so that requests do not fault. One call
  * takes well under a millisecond. Returns true if there is more to do now. */
 bool arena_maintain(struct shard *sh);
-/* So much time has passed; outside any transaction. Of an arena that has kept its size for a while,
- * arena_maintain() gives more back. */
+/* So much time has passed; outside any transaction. Of an arena that has needed no more memory for
+ * a while, arena_maintain() gives more back. */
 void arena_tick(struct shard *sh, unsigned elapsed_ms);
 /* Should arena_maintain() be called even though requests wait? Half of the reserve is gone. */
 bool arena_reserve_is_low(const struct shard *sh);

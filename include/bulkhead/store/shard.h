@@ -58,9 +58,8 @@ struct tx {
 	struct undo_check *check; /* NULL except with BH_UNDO_CHECK */
 };
 
-/* For how long the arena has kept its size; store/arena_maintain.c. */
+/* For how long the arena has needed no chunk; store/arena_maintain.c. */
 struct arena_rest {
-	uint64_t chunks; /* in use */
 	unsigned ms;
 	bool needs_little; /* the least reserve has been enough since it was at rest */
 };
