@@ -324,6 +324,19 @@ static void merge_next(struct shard *sh, struct list *list, struct list_node *no
 
 /* --- elements --------------------------------------------------------------------------------- */
 
+/* Nothing more is pushed to this node, which so needs no room. */
+static void tighten(struct shard *sh, struct list_node *node)
+{
+	struct pack *pk = node->pack;
+	if (pk->count == 1 && is_large(sh, pack_bytes(pk)))
+		return;
+	if (arena_rounded(sizeof(*pk) + pack_bytes(pk)) >= arena_usable(sh, pk))
+		return;
+	list_node_set_pack(sh, node,
+			   pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count));
+	arena_free(sh, pk);
+}
+
 /* A list that has filled many nodes will fill the next one, which so gets its whole block at once
  * instead of growing into some twenty-five of them. `full` is the node at that end. */
 static void push_to_new(struct shard *sh, struct list *list, struct list_node *full, bool at_head,
@@ -333,6 +346,8 @@ static void push_to_new(struct shard *sh, struct list *list, struct list_node *f
 	if (list->nodes >= LONG_NODES && full->pack->count > 1 &&
 	    room * LONG_NODES < pack_bytes(full->pack))
 		room = pack_bytes(full->pack);
+	if (full != NULL)
+		tighten(sh, full);
 	struct pack *pk = pack_create(sh, room, !at_head);
 	pack_insert(sh, &pk, NULL, bytes, len, PACK_TIGHT);
 	(void)add_node(sh, list, at_head ? NULL : full, pk);

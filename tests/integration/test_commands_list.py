@@ -243,3 +243,10 @@ def test_against_a_model(server, fill):
             assert wire("LLEN", "l") == len(model.list)
     for i in range(-len(model.list), len(model.list)):
         assert wire("LINDEX", "l", i) == model.list[i]
+
+
+def test_nodes_that_a_long_value_has_ended_keep_no_room(node):
+    wire = node.wire()
+    values = ["x" * 100] * 80 + ["y" * 9000]
+    wire.pipeline([("RPUSH", "l", *values)] * 100)
+    assert wire("MEMORY", "USAGE", "l", "SAMPLES", 0) < 1.3 * 100 * sum(map(len, values))
