@@ -7,6 +7,7 @@
 
 /* From this share of all fields on, the choice is made among a list of them. */
 enum { LIST_SHARE = 3, ITEM_REPLY_OVERHEAD = 32 };
+enum { DRAW_COST = 16 }; /* fields that are listed in the time of one draw */
 /* More elements than any reply can have. */
 #define COUNT_MAX (1ull << 31)
 
@@ -23,6 +24,21 @@ static hash_ref *all_refs(const struct choice *c)
 	hash_ref *refs = mem_alloc(c->fields * sizeof(*refs));
 	(void)hash_refs(c->e, shard_expiry_ms(c->x->sh), refs);
 	return refs;
+}
+
+/* Is drawing n fields, and those that have expired in vain, cheaper than a list of all? */
+static bool should_draw(const struct choice *c, uint64_t n)
+{
+	return entry_encoding(c->e) == ENCODING_HASHTABLE &&
+	       (n < c->fields / DRAW_COST || c->fields > hash_count(c->e, HASH_EVERY) / 2);
+}
+
+static hash_ref draw(struct choice *c)
+{
+	hash_ref ref = NULL;
+	while (ref == NULL)
+		ref = hash_random(c->e, shard_expiry_ms(c->x->sh), rng_u64(&c->rng));
+	return ref;
 }
 
 static void write_item(const struct choice *c, hash_ref ref)
@@ -45,12 +61,12 @@ static void write_head(const struct choice *c, uint64_t n)
 /* Fields that may repeat. */
 static void any(struct choice *c, uint64_t n)
 {
-	bool has_random = hash_has_random(c->e, shard_expiry_ms(c->x->sh));
+	bool has_random = should_draw(c, n);
 	hash_ref *refs = has_random ? NULL : all_refs(c);
 	write_head(c, n);
 	for (; n > 0; n--) {
 		if (has_random)
-			write_item(c, hash_random(c->e, rng_u64(&c->rng)));
+			write_item(c, draw(c));
 		else
 			write_item(c, refs[rng_below(&c->rng, c->fields)]);
 		/* A field is as long as it is: what could not be known before is judged here. */
@@ -94,7 +110,7 @@ static void distinct_of_table(struct choice *c, uint64_t n)
 	hash_ref *seen = mem_calloc(room, sizeof(*seen));
 	write_head(c, n);
 	while (n > 0) {
-		hash_ref ref = hash_random(c->e, rng_u64(&c->rng));
+		hash_ref ref = draw(c);
 		if (!remember(seen, room - 1, ref))
 			continue;
 		write_item(c, ref);
@@ -107,7 +123,7 @@ static void distinct(struct choice *c, uint64_t n)
 {
 	if (n > c->fields)
 		n = c->fields;
-	if (hash_has_random(c->e, shard_expiry_ms(c->x->sh)) && n < c->fields / LIST_SHARE)
+	if (should_draw(c, n) && n < c->fields / LIST_SHARE)
 		distinct_of_table(c, n);
 	else
 		distinct_of_list(c, n);
@@ -115,8 +131,8 @@ static void distinct(struct choice *c, uint64_t n)
 
 static void one(struct choice *c)
 {
-	if (hash_has_random(c->e, shard_expiry_ms(c->x->sh))) {
-		write_item(c, hash_random(c->e, rng_u64(&c->rng)));
+	if (should_draw(c, 1)) {
+		write_item(c, draw(c));
 		return;
 	}
 	hash_ref *refs = all_refs(c);

@@ -205,16 +205,11 @@ uint64_t hash_refs(const struct entry *e, uint64_t now_ms, hash_ref *out)
 	return c.n;
 }
 
-bool hash_has_random(const struct entry *e, uint64_t now_ms)
-{
-	struct hash h = hash_of(e);
-	return h.encoding == ENCODING_HASHTABLE && !is_hidden(hash_earliest(&h), now_ms);
-}
-
-hash_ref hash_random(const struct entry *e, uint64_t rnd)
+hash_ref hash_random(const struct entry *e, uint64_t now_ms, uint64_t rnd)
 {
 	const struct hash_table *t = entry_value(e);
-	return dict_random(&t->fields, rnd);
+	const struct hash_field *f = dict_random(&t->fields, rnd);
+	return is_hidden(hash_field_expire(f), now_ms) ? NULL : f;
 }
 
 /* ---- changing ---- */

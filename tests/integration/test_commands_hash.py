@@ -368,3 +368,18 @@ def test_info_counts_hashes_with_expiring_fields(node):
     wire("HPERSIST", "h1", "FIELDS", 1, "a")
     assert "subexpiry=0" in wire("INFO", "keyspace").decode()
 
+
+
+@pytest.mark.parametrize("left", (5, 500, 4000))
+def test_random_fields_among_expired_ones_that_are_still_there(start, left):
+    wire = start("one_shard").wire()
+    wire("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    fill(wire, "h", 5000)
+    names = [b"f%d" % i for i in range(5000)]
+    wire("HPEXPIRE", "h", 1, "FIELDS", 5000 - left, *names[left:])
+    await_event("they have expired", lambda: wire("HEXISTS", "h", names[-1]) == 0)
+    assert wire("HRANDFIELD", "h") in names[:left]
+    for count in (4, -4, 20, -20, 1000, -1000):
+        got = wire("HRANDFIELD", "h", count)
+        assert set(got) <= set(names[:left])
+        assert len(got) == -count if count < 0 else len(set(got)) == min(count, left)

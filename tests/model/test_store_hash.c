@@ -317,7 +317,10 @@ START_TEST(test_expired_fields_are_not_seen)
 	tx_commit(&store.sh);
 	ck_assert_uint_eq(hash_count(e, store.sh.now_ms), 1);
 	ck_assert_uint_gt(hash_count(e, HASH_EVERY), 900);
-	ck_assert(!hash_has_random(e, store.sh.now_ms));
+	unsigned seen = 0;
+	for (uint64_t rnd = 0; rnd < 100; rnd++)
+		seen += hash_random(e, store.sh.now_ms, rnd) != NULL;
+	ck_assert_uint_lt(seen, 10);
 	drop(&store, 0, "hash");
 	fill(1000, store.sh.now_ms + 5);
 	store.sh.now_ms += 5;

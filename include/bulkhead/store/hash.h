@@ -55,9 +55,8 @@ typedef const void *hash_ref;
 void hash_item_at(const struct entry *e, hash_ref ref, struct hash_item *ret);
 /* All fields; room in `out` for hash_count() many. Returns how many. */
 uint64_t hash_refs(const struct entry *e, uint64_t now_ms, hash_ref *out);
-/* Can hash_random() be asked? True for a table in which nothing is hidden at `now_ms`. */
-bool hash_has_random(const struct entry *e, uint64_t now_ms);
-/* Some field, each as likely as another; the hash is not empty. `rnd` is a random number. */
-hash_ref hash_random(const struct entry *e, uint64_t rnd);
+/* Some field of a hash that is a table, each as likely as another; NULL if that one is hidden at
+ * `now_ms`. `rnd` is a random number. */
+hash_ref hash_random(const struct entry *e, uint64_t now_ms, uint64_t rnd);
 
 #endif
