@@ -27,7 +27,7 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "worker.h"
 
-enum { TURNS_PER_POLL = 64, IDLE_STEP_EVERY = 256, BLOCKED_SLEEP_NS = 100000 };
+enum { TURNS_PER_POLL = 64, BLOCKED_SLEEP_NS = 100000 };
 
 static void on_control(struct ev_loop *loop, struct ev_io *io, int events)
 {
@@ -147,10 +147,11 @@ static void run(struct worker *w)
 		}
 		upkeep_busy_step(w);
 		(void)saver_turn(w);
-		if (++turns % TURNS_PER_POLL == 0)
+		bool is_due = w->busy_ns >= WORKER_TURN_NS;
+		if (++turns % TURNS_PER_POLL == 0 || is_due)
 			ev_run(w->loop, EVRUN_NOWAIT);
-		if (turns % IDLE_STEP_EVERY == 0)
-			(void)upkeep_idle_step(w);
+		if (is_due)
+			upkeep_take_share(w);
 	}
 }
 

@@ -555,9 +555,9 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 	unsigned n = 0;
 	struct link_position *pos = link_position(w, l);
 	uint64_t tail = pos->applied;
-	w->last_ns = clock_mono_ns();
+	uint64_t begin_ns = w->last_ns = clock_mono_ns();
 	budget_look(w); /* the proxy goes by the same measurement */
-	while (n < WORKER_BATCH && !l->is_broken) {
+	while (n < WORKER_BATCH && w->last_ns - begin_ns < WORKER_TURN_NS && !l->is_broken) {
 		uint64_t position = pos->applied;
 		/* Only when all that was known has run, or more than that, by a multi: the proxy
 		 * writes the tail with every request, so each look waits for its cache. */
@@ -592,6 +592,7 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 		if (++n % WORKER_PUBLISH_EVERY == 0)
 			serve_publish(w, l);
 	}
+	w->busy_ns += w->last_ns - begin_ns;
 	ahead_forget(&w->ahead);
 	serve_publish(w, l);
 	return n;

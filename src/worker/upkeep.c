@@ -17,6 +17,8 @@
 #include "worker.h"
 
 enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500, EVICT_STEP_US = 500 };
+/* Where requests never end, upkeep gets 1/n of their time, but not much of it in one piece. */
+enum { BUSY_SHARE = 4, SHARE_NS_MAX = 2000000 };
 enum { RESERVE_STEPS = 8 }; /* of filling up the allocator's reserve in one turn */
 /* 1/n of the arena is kept for what cannot be refused: parts of multis. */
 enum { ARENA_RESERVE_SHARE = 64 };
@@ -172,8 +174,34 @@ void upkeep_start(struct worker *w)
 	ev_timer_again(w->loop, &w->upkeep_timer);
 }
 
+static void note_freeing(struct worker *w)
+{
+	w->freeing_at = lazyfree_pending(&w->shard) > 0 ? memory_data_bytes(&w->shard) : 0;
+}
+
+/* While something waits to be freed, as much of it goes as requests have added: else those that
+ * replace big values would fill the memory, for they leave more than a step frees. That takes about
+ * as long as they did. */
+static void keep_up_with_requests(struct worker *w)
+{
+	struct shard *sh = &w->shard;
+	while (w->freeing_at != 0 && memory_data_bytes(sh) > w->freeing_at && lazyfree_step(sh, 0))
+		crashpage_beat(w->crash);
+	note_freeing(w);
+}
+
+void upkeep_take_share(struct worker *w)
+{
+	uint64_t share_ns = w->busy_ns / BUSY_SHARE;
+	uint64_t until = clock_mono_ns() + (share_ns < SHARE_NS_MAX ? share_ns : SHARE_NS_MAX);
+	w->busy_ns = 0;
+	while (upkeep_idle_step(w) && clock_mono_ns() < until)
+		;
+}
+
 void upkeep_busy_step(struct worker *w)
 {
+	keep_up_with_requests(w);
 	if (w->evict_is_behind)
 		(void)upkeep_make_room(w);
 	for (unsigned n = 0; n < RESERVE_STEPS && !w->is_tight; n++) {
@@ -196,6 +224,7 @@ bool upkeep_idle_step(struct worker *w)
 	if (w->evict_is_behind)
 		(void)upkeep_make_room(w);
 	bool more = lazyfree_step(sh, LAZYFREE_STEP_US);
+	note_freeing(w);
 	more |= tracking_step(sh);
 	more |= script_idle_step();
 	if (sh->wants_trim)

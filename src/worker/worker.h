@@ -46,6 +46,7 @@
 enum {
 	WORKER_LINKS_MAX = BH_LINKS_MAX,
 	WORKER_BATCH = 64,         /* requests of one link before the next link gets its turn */
+	WORKER_TURN_NS = 2000000,  /* or their time; after so much, timers and upkeep get theirs */
 	WORKER_PUBLISH_EVERY = 16, /* requests after which replies become visible inside a batch */
 	WORKER_HELD_MAX = 8,       /* syncs of the log that one link's replies may wait for apart */
 	WORKER_BLOCKED_SPINS =
@@ -145,6 +146,8 @@ struct worker {
 	struct ev_io control_watcher, bell_watcher;
 	struct ev_timer upkeep_timer;
 	struct ev_signal term_watcher;
+	uint64_t busy_ns;    /* that requests have taken since upkeep had its share */
+	uint64_t freeing_at; /* bytes of data when last something waited to be freed; 0: nothing */
 	bool expire_is_behind, evict_is_behind;
 	uint64_t overhead_bytes; /* of the allocator, as of the last tick */
 	uint64_t budget_sample;  /* the measurement that the limits follow from */
@@ -443,6 +446,8 @@ uint64_t upkeep_arena_reserve(const struct worker *w);
 /* The share of a turn under load that eviction and the allocator's reserve of pages need, or they
  * would never catch up. */
 void upkeep_busy_step(struct worker *w);
+/* Steps as when idle, for a part of the time that requests have taken. */
+void upkeep_take_share(struct worker *w);
 /* Small background step between turns; true if there is more to do right now. */
 bool upkeep_idle_step(struct worker *w);
 /* Memory figures as of now; the allocator's overhead as of the last tick. After each batch. */

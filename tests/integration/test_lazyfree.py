@@ -91,3 +91,23 @@ def test_neighbours_are_not_held_up(shard, kind):
               f"neighbour: {neighbour.count} answers, longest {neighbour.longest * 1000:.1f} ms")
         assert max(replied, neighbour.longest) < max(STALL_MAX_S, freed * STALL_MAX_PART)
     shard.restore()
+
+
+def test_what_is_given_up_does_not_pile_up_behind_a_pipeline(start):
+    """Each command leaves more than a step frees, and the worker is never idle."""
+    node = start("one_shard", appendonly="no")
+    wire = node.wire(timeout=120)
+    wire("SADD", "s", *(f"member:{i}" for i in range(30_000)))
+    one = wire("MEMORY", "USAGE", "s", "SAMPLES", 0)
+    before = int(node.info("memory", wire)["used_memory_peak"])
+    assert set(wire.pipeline([("COPY", "s", "d", "REPLACE")] * 100)) == {1}
+    assert int(node.info("memory", wire)["used_memory_peak"]) - before < 15 * one
+
+
+def test_keys_expire_while_requests_never_end(start):
+    node = start("one_shard", appendonly="no")
+    wire = node.wire(timeout=120)
+    count = ("EVAL", "return redis.call('dbsize')", 0)
+    wire.pipeline([count] * 100)  # its replies are known to be short, so all that follows is sent on at once
+    keys = [("SET", i, "v", "PX", 1) for i in range(20)]
+    assert wire.pipeline(keys + [("DEBUG", "SLEEP", "0.01")] * 60 + [count])[-1] == 0
