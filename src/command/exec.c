@@ -49,7 +49,7 @@ void exec_abort(struct exec *x, const char *text)
 const char *exec_log_refusal(const struct shardpage *page)
 {
 	static char text[256];
-	uint32_t error = atomic_load_explicit(&page->log.error, memory_order_relaxed);
+	uint32_t error = log_words_refusal(&page->log);
 	if (__builtin_expect(error == 0, 1))
 		return NULL;
 	snprintf(text, sizeof(text), "MISCONF Errors writing to the AOF file: %s",

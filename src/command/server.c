@@ -91,7 +91,7 @@ void run_shard_reload(struct exec *x)
 {
 	struct checkpoint_words *c = &x->sh->page->checkpoint;
 	int with_checkpoint;
-	if (atomic_load_explicit(&x->sh->page->log.error, memory_order_relaxed) != 0) {
+	if (log_words_refusal(&x->sh->page->log) != 0) {
 		exec_error(x, "MISCONF the log cannot be written now");
 		return;
 	}

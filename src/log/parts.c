@@ -153,11 +153,38 @@ bool wal_is_final(const struct log_words *log, uint64_t position)
 	return load(&log->stable) >= position || FAULT_BREAKS("checkpoint.final");
 }
 
+/* Shards that wait for each other must not keep an error alive that none of them has any more. */
+static uint32_t find_others_error(struct log_words *log, const struct wal_peers *peers)
+{
+	uint64_t refusing = 0;
+	uint32_t error = 0;
+	for (unsigned s = 0; s < peers->shards && log->part_head < log->part_tail; s++) {
+		const struct log_words *other = s != peers->own ? peers->of(peers->arg, s) : NULL;
+		if (!other || log_words_refusal(other) == 0)
+			continue;
+		refusing |= 1ull << s;
+		if (error == 0)
+			error = atomic_load_explicit(&other->error, memory_order_acquire);
+	}
+	for (uint64_t i = log->part_head; error != 0 && i < log->part_tail; i++) {
+		if (part_at(log, i)->shards & refusing)
+			return error;
+	}
+	return 0;
+}
+
+void wal_note_others_error(struct log_words *log, const struct wal_peers *peers)
+{
+	uint32_t error = find_others_error(log, peers);
+	if (error != atomic_load_explicit(&log->others_error, memory_order_relaxed))
+		atomic_store_explicit(&log->others_error, error, memory_order_release);
+}
+
 bool wal_give_up(struct log_words *log, struct wal_patience *p, uint64_t now_ms)
 {
 	uint64_t synced = load(&log->synced), head = log->part_head;
 	uint64_t part = head < log->part_tail ? head + 1 : 0;
-	if (part != p->part)
+	if (part != p->part || log_words_refusal(log) != 0)
 		*p = (struct wal_patience){ part, now_ms };
 	if (now_ms - p->since_ms < WAL_PATIENCE_MS)
 		return false;

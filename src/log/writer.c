@@ -65,6 +65,7 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 		log->stable = log->synced;
 	log->long_begin = log->long_end = 0;
 	log->part_head = log->part_tail = 0;
+	log->others_error = 0;
 	log->last_key = end->key;
 }
 

@@ -260,6 +260,7 @@ static void forget_log(struct shardpage *page)
 		atomic_store_explicit(&c->error, ECANCELED, memory_order_relaxed);
 	page->log.number = 0;
 	atomic_store_explicit(&page->log.base, LOG_BASE_NONE, memory_order_relaxed);
+	atomic_store_explicit(&page->log.others_error, 0, memory_order_relaxed);
 	atomic_store_explicit(&page->log.error, 0, memory_order_release);
 	atomic_store_explicit(&c->waits_for, 0, memory_order_release);
 	atomic_store_explicit(&c->begun_ms, 0, memory_order_release);
@@ -275,9 +276,11 @@ void log_attach(struct worker *w)
 		forget_log(w->page);
 }
 
-/* No shard is held up by another one for ever. */
+/* No client waits for another shard for ever. */
 static void watch_parts(struct worker_log *log)
 {
+	if (counts(log))
+		wal_note_others_error(words(log->w), &log->peers);
 	if (!wal_give_up(words(log->w), &log->patience, clock_mono_ms()))
 		return;
 	if (log->fsync == FSYNC_ALWAYS)
@@ -311,7 +314,8 @@ void log_turn(struct worker *w)
 	hand_over(log);
 	free_long_frame(log);
 	uint64_t synced = load(&words(w)->synced);
-	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail) {
+	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail ||
+	    words(w)->others_error != 0) {
 		log->last_synced = synced;
 		uint64_t tell = wal_settle(w->page, &log->peers);
 		/* Each operation is final when the others have heard of the one before it. Where
@@ -347,9 +351,10 @@ bool log_leaves_file(const struct worker *w)
 
 /* ---- operations over several shards ---- */
 
+/* While a disk refuses none will become free, and parts share a place. */
 static bool has_room_for_part(struct worker_log *log)
 {
-	return wal_has_room_for_part(words(log->w));
+	return wal_has_room_for_part(words(log->w)) || log_words_refusal(words(log->w)) != 0;
 }
 
 void log_make_room_for_part(struct worker *w)
@@ -394,7 +399,7 @@ bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *re
 	uint64_t stable = FAULT_BREAKS("log.reply") ? now.end : load(&words(w)->stable);
 	while (n < l->held_count && l->held[n].end <= stable)
 		n++;
-	if (n < l->held_count && words(w)->error != 0) {
+	if (n < l->held_count && log_words_refusal(words(w)) != 0) {
 		uint64_t from = n > 0 ? l->held[n - 1].reply_tail : l->published_tail;
 		reply_ring_flag(w->replies, l->slot, l->index, from, now.reply_tail,
 				REPLY_IS_UNSAVED);
@@ -414,8 +419,9 @@ bool log_has_news(struct worker *w)
 	if (!w->log || w->log->fsync != FSYNC_ALWAYS)
 		return false;
 	uint64_t before = load(&words(w)->stable);
+	uint32_t error = words(w)->others_error;
 	log_turn(w);
-	return load(&words(w)->stable) != before;
+	return load(&words(w)->stable) != before || words(w)->others_error != error;
 }
 
 /* What is run while the writer syncs is answered after the next sync at the earliest. So nobody

@@ -360,7 +360,7 @@ static uint64_t decide(struct worker_log *log, const struct wal_found *found)
 		pause_for_others(log);
 	if (limit != UINT64_MAX)
 		log_warn("the log is cut at position %" PRIu64 ": an operation over several shards "
-			 "did not reach the disk on all of them; no client was told of it",
+			 "did not reach the disk on all of them",
 			 limit);
 	return limit;
 }

@@ -373,7 +373,7 @@ static bool finish_writing(struct saver *s)
 /* Where the log cannot be written, it may be the checkpoint that takes its room. */
 static bool wait_for_log(struct saver *s)
 {
-	uint32_t error = atomic_load_explicit(&s->w->page->log.error, memory_order_acquire);
+	uint32_t error = log_words_refusal(&s->w->page->log);
 	if (error != 0) {
 		fail(s, -(int)error, "the log cannot be written");
 		return true;
@@ -538,7 +538,7 @@ static void watch_beginning(struct saver *s)
 {
 	uint32_t error = atomic_load_explicit(&words(s)->error, memory_order_relaxed);
 	if (error == 0)
-		error = atomic_load_explicit(&s->w->page->log.error, memory_order_relaxed);
+		error = log_words_refusal(&s->w->page->log);
 	if (error == 0 || s->has_given_up)
 		return;
 	s->has_given_up = true;

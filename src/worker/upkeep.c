@@ -76,7 +76,7 @@ void upkeep_publish_memory(struct worker *w)
 void upkeep_look_at_pause(struct worker *w)
 {
 	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
-		       atomic_load_explicit(&w->page->log.error, memory_order_relaxed) != 0;
+		       log_words_refusal(&w->page->log) != 0;
 }
 
 enum evict_result upkeep_make_room(struct worker *w)

@@ -358,21 +358,45 @@ def test_a_disk_that_takes_no_more_files(small_disk, make_cluster):
     assert client.save()
 
 
-def test_a_disk_holds_up_its_own_shard_only(make_cluster):
-    """With always an operation waits for the disks of all its shards, but not for ever."""
-    cluster = make_cluster(shards=2, **logged("always"))
-    cluster.expect_errors(r"cannot be written")
-    here, there = cluster.keys_on(0, 1)[0], cluster.keys_on(1, 1)[0]
-    _, hard = resource.prlimit(cluster.pid("worker", 1), resource.RLIMIT_FSIZE)
-    resource.prlimit(cluster.pid("worker", 1), resource.RLIMIT_FSIZE, (0, hard))
-    with pytest.raises(redis.ResponseError, match="MISCONF"):
-        cluster.client().mset({here: 1, there: 1})
-    assert cluster.client().incr(here) == 2
-    resource.prlimit(cluster.pid("worker", 1), resource.RLIMIT_FSIZE, (hard, hard))
+def limit_files_of(cluster, shard, size):
+    resource.prlimit(cluster.pid("worker", shard), resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
 
-    def is_taken():
-        with contextlib.suppress(redis.ResponseError):
-            return cluster.client().incr(there) > 1
+
+def takes_writes(client, key):
+    try:
+        return client.set(key, 1)
+    except redis.ResponseError as error:
+        assert "MISCONF" in str(error)
         return False
 
-    await_event("the other shard takes writes again", is_taken)
+
+def test_a_disk_that_refuses_stops_the_shards_that_depend_on_it(make_cluster):
+    """What they wrote behind a shared operation could be cut off with it. Reads, and other shards, go on."""
+    cluster = make_cluster(shards=3, **logged("always"))
+    cluster.expect_errors(r"cannot be written")
+    client = cluster.client()
+    here, there, apart = (cluster.keys_on(shard, 1)[0] for shard in range(3))
+    limit_files_of(cluster, 1, 0)
+    with pytest.raises(redis.ResponseError, match="MISCONF"):
+        client.mset({here: 7, there: 7})
+    assert not takes_writes(client, here) and client.get(here) == "7"
+    assert takes_writes(client, apart)
+    limit_files_of(cluster, 1, resource.RLIM_INFINITY)
+    await_event("both take writes again", lambda: takes_writes(client, here) and takes_writes(client, there))
+
+
+@pytest.mark.parametrize("mode", ["always", "everysec"])
+def test_a_rename_to_a_disk_that_refuses_does_not_destroy_the_value(make_cluster, mode):
+    cluster = make_cluster(shards=2, **logged(mode))
+    cluster.expect_errors(r"cannot be written")
+    client = cluster.client()
+    here, there = cluster.keys_on(0, 1)[0], cluster.keys_on(1, 1)[0]
+    client.set(here, "safe")
+    assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
+    limit_files_of(cluster, 1, 0)
+    with contextlib.suppress(redis.ResponseError):
+        client.rename(here, there)
+    time.sleep(5.5)  # longer than a shard waits for one that is busy, and takes to note that in its file
+    kill_everything(cluster)
+    cluster.start_again()
+    assert cluster.client().mget(here, there) == ["safe", None]

@@ -163,6 +163,8 @@ struct log_words {
 	 * often it was looked for what others lack; the first key of that; whether what is kept is
 	 * on the disk. */
 	_Atomic uint64_t found_end, found_key, looks, cut_key, is_settled;
+	/* errno of another shard's log, without which this one cannot become final; 0: none */
+	_Atomic uint32_t others_error;
 	/* Written by the thread that writes the files. */
 	_Alignas(64) _Atomic uint64_t written; /* everything before it is in files */
 	_Atomic uint64_t synced;               /* and on the disk */
@@ -173,6 +175,13 @@ struct log_words {
 	uint64_t syncs, failures;
 	struct log_part part[LOG_PARTS_MAX]; /* by number % LOG_PARTS_MAX */
 };
+
+/* errno of what keeps a write from being saved, and so from being taken; 0: nothing. */
+static inline uint32_t log_words_refusal(const struct log_words *log)
+{
+	uint32_t own = atomic_load_explicit(&log->error, memory_order_acquire);
+	return own != 0 ? own : atomic_load_explicit(&log->others_error, memory_order_acquire);
+}
 
 /* Checkpoints of the shard (worker/saver.c). Times are wall clock. */
 struct checkpoint_words {
