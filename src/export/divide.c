@@ -47,30 +47,51 @@ static int write_checkpoint(struct shard *sh, unsigned shards, int fd)
 	enum checkpoint_state state = CHECKPOINT_GOES_ON;
 	int err = 0;
 	while (state == CHECKPOINT_GOES_ON && err == 0) {
-		state = checkpoint_step(c, 0, CHECKPOINT_FOLLOW_BYTES, STEP_BYTES, &out);
+		state = checkpoint_step(c, WAL_FIRST_POSITION, CHECKPOINT_FOLLOW_BYTES, STEP_BYTES,
+					&out);
 		err = io_write_all(fd, out.data, out.len);
 		buf_clear(&out);
 	}
 	checkpoint_end(c);
 	buf_free(&out);
-	return err == 0 && fsync(fd) != 0 ? -errno : err;
+	return err;
+}
+
+/* Without frames; but its position tells a start that a checkpoint has to be there. */
+static int write_log(struct shard *sh, unsigned shards, int fd)
+{
+	const struct wal_file f = { .fd = fd, .number = FIRST_FILE, .begin = WAL_FIRST_POSITION };
+	return wal_write_head(&wal_disk, &f, sh->index, shards);
+}
+
+static int make_file(struct shard *sh, unsigned shards, int dir, const char *suffix,
+		     int (*fill)(struct shard *sh, unsigned shards, int fd))
+{
+	char name[LOG_NAME_BYTES];
+	log_file_name(name, FIRST_FILE, suffix);
+	int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0640);
+	if (fd < 0)
+		return -errno;
+	int err = fill(sh, shards, fd);
+	if (err == 0 && fsync(fd) != 0)
+		err = -errno;
+	close(fd);
+	return err;
 }
 
 static int write_shard(struct shard *sh, unsigned shards, int new_dir)
 {
-	char file[LOG_NAME_BYTES], name[2 * LOG_NAME_BYTES];
-	log_file_name(file, FIRST_FILE, CHECKPOINT_SUFFIX);
-	snprintf(name, sizeof(name), "shard-%u/%s", sh->index, file);
-	int fd = openat(new_dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0640);
-	int err = fd < 0 ? -errno : write_checkpoint(sh, shards, fd);
-	if (fd >= 0)
-		close(fd);
+	char name[LOG_NAME_BYTES];
 	snprintf(name, sizeof(name), "shard-%u", sh->index);
 	int dir = openat(new_dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (err == 0 && (dir < 0 || fsync(dir) != 0))
+	if (dir < 0)
+		return -errno;
+	int err = make_file(sh, shards, dir, CHECKPOINT_SUFFIX, write_checkpoint);
+	if (err == 0)
+		err = make_file(sh, shards, dir, LOG_SUFFIX, write_log);
+	if (err == 0 && fsync(dir) != 0)
 		err = -errno;
-	if (dir >= 0)
-		close(dir);
+	close(dir);
 	return err;
 }
 

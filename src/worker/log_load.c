@@ -31,7 +31,6 @@ enum {
 	BEAT_FRAMES = 1024,
 	SAY_EVERY_MS = 5000,
 	FATAL_DEATHS_MAX = 2,
-	FIRST_POSITION = 8, /* of a log that begins with data */
 };
 
 static struct log_words *words(const struct worker_log *log)
@@ -247,7 +246,7 @@ static void begin_log(struct worker_log *log)
 	struct worker *w = log->w;
 	struct log_words *l = words(log);
 	struct checkpoint_words *c = &w->page->checkpoint;
-	uint64_t at = l->end != 0 ? l->end : FIRST_POSITION;
+	uint64_t at = l->end != 0 ? l->end : WAL_FIRST_POSITION;
 	l->begun_key = atomic_load_explicit(&w->page->done, memory_order_relaxed);
 	atomic_store_explicit(&l->base, LOG_BASE_NONE, memory_order_relaxed);
 	atomic_store_explicit(&l->error, 0, memory_order_relaxed);

@@ -84,3 +84,14 @@ def test_a_damaged_log_is_not_divided(make_cluster):
     cluster.start_again()
     assert cluster.client().get("s5") == "v" * 5
     start_with(cluster, 2)
+
+
+def test_the_checkpoint_of_a_division_is_missed(make_cluster):
+    cluster = make_cluster(shards=2, **logged())
+    cluster.client().mset({f"k{i}": i for i in range(100)})
+    start_with(cluster, 3)
+    assert cluster.stop() == 0
+    cluster.expect_errors(r"cannot start", r"lacks its first files", r"is held", r"exit 78")
+    (cluster.directory / "wal/shard-1/000000000001.checkpoint").unlink()
+    cluster.launch()
+    assert cluster.process.wait(60) == 78

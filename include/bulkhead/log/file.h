@@ -17,6 +17,8 @@
 
 #define WAL_MAGIC 0x31676f6c70484275ull
 enum { WAL_VERSION = 1, WAL_MARK_AT = 64, WAL_FRAMES_AT = 4096 };
+/* Of a log that begins behind a checkpoint. One that begins at 0 needs none. */
+enum { WAL_FIRST_POSITION = 8 };
 
 struct wal_head {
 	uint64_t magic;
