@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/mutate.h"
@@ -144,6 +145,15 @@ static bool apply_to_all(struct shard *sh, const struct effect *e, unsigned firs
 	return true;
 }
 
+/* What recovery must not go by: several effects share a stamp, and keys take theirs elsewhere. */
+static bool seems_applied(const struct shard *sh, const struct effect *e)
+{
+	struct key k;
+	key_init(&k, e->key, e->key_len);
+	const struct entry *entry = keyspace_find(sh, e->db, &k);
+	return entry != NULL && entry->stamp >= e->stamp;
+}
+
 static const char *apply_effects(struct shard *sh, const struct wal_view *frame, unsigned first,
 				 unsigned last)
 {
@@ -156,6 +166,8 @@ static const char *apply_effects(struct shard *sh, const struct wal_view *frame,
 		at += n;
 		bool is_for_all = e.partition == EFFECT_ALL_PARTITIONS;
 		if (!is_for_all && (e.partition < first || e.partition > last))
+			continue;
+		if (!is_for_all && FAULT_BREAKS("log.stamps") && seems_applied(sh, &e))
 			continue;
 		if (is_for_all ? !apply_to_all(sh, &e, first, last) : !effect_apply(sh, &e))
 			return "it does not fit what comes before it";

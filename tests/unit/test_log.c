@@ -905,6 +905,7 @@ static const struct broken_rule {
 	{ "log.directory", 1, 0 },    /* a file counts whose name may be lost */
 	{ "log.checksum", 1, 0 },     /* a torn end is taken for frames */
 	{ "log.cut", 1, 0 },          /* frames that the checkpoint has are applied again */
+	{ "log.stamps", 1, 0 },       /* effects that are no newer than their key are left out */
 	{ "log.told", 2, 0 },         /* answered before all shards have it on the disk */
 	{ "log.kept", 2, 0 },         /* a start keeps the half of an operation */
 	{ "log.complete", 3, 0 },     /* final here before others have it, in a start */
@@ -951,9 +952,8 @@ END_TEST
 START_TEST(test_log_frame_is_valid_in_its_place_only)
 {
 	static const struct wal_frame empty;
-	struct buf frame;
+	struct buf frame = { 0 };
 	struct wal_view v;
-	buf_init(&frame);
 	buf_append(&frame, &empty, sizeof(empty));
 	buf_append_str(&frame, "some effects");
 	wal_frame_seal(&frame, 4000, 3000, 77, 5);
