@@ -146,18 +146,23 @@ bool import_flush(struct import *im)
 	return true;
 }
 
-static bool is_empty(struct import *im)
+/* Without an answer it is taken to. */
+static bool says(struct import *im, const char *question, const char *text)
 {
-	const struct buf *answer = client_call(im->server, "INFO keyspace");
+	const struct buf *answer = client_call(im->server, question);
 
-	return answer && !memmem(answer->data, answer->len, "keys=", 5);
+	return !answer || memmem(answer->data, answer->len, text, strlen(text));
 }
 
 bool import_begin_commands(struct import *im)
 {
 	if (im->keeps_expired)
 		return true;
-	if (!im->flushes && !is_empty(im))
+	if (!im->flushes && says(im, "INFO persistence", "\nloading:1"))
+		return import_fail(
+			im, EX_TEMPFAIL,
+			"the server is still loading its own data: try again when it has");
+	if (!im->flushes && says(im, "INFO keyspace", "keys="))
 		return import_fail(
 			im, EX_CANTCREAT,
 			"the server holds data already, and these commands are right only "

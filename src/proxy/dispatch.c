@@ -1,7 +1,7 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
  *
- *   known? → arity → DEBUG allowed? → authenticated? → user's rules → quarantined? → paused?
- *     → barrier → proxy handler | directly | shards
+ *   known? → arity → DEBUG allowed? → authenticated? → user's rules → quarantined? → loading?
+ *     → paused? → barrier → proxy handler | directly | shards
  */
 #include <stdio.h>
 #include <string.h>
@@ -25,6 +25,8 @@
 #include "users.h"
 
 enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
+/* A start from files that takes no longer is a pause to clients, not an error. */
+enum { LOADING_PATIENCE_MS = 1000 };
 
 /* Redis quotes the name and the first arguments, cut, so that the user sees the typing error. */
 static void unknown_command(struct client *c, uint32_t argc, const struct arg *argv)
@@ -296,6 +298,24 @@ static bool is_held(struct client *c, const struct command *cmd, uint32_t argc,
 	return true;
 }
 
+static enum dispatch_result reject(struct client *c, const struct command *cmd)
+{
+	proxy.page->commands[cmd->id].rejected++;
+	transaction_spoil(c);
+	return DISPATCH_DONE;
+}
+
+static enum dispatch_result await_data(struct client *c, const struct command *cmd,
+				       const struct shard_link *loading)
+{
+	if (proxy.mono_ms - loading->down_since_ms < LOADING_PATIENCE_MS) {
+		c->waits_for = loading->index;
+		return DISPATCH_PARK;
+	}
+	refuse(c, cmd, "LOADING Redis is loading the dataset in memory"); /* clients match it */
+	return reject(c, cmd);
+}
+
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	bool unknown_sub = false;
@@ -309,11 +329,11 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		transaction_spoil(c);
 		return DISPATCH_DONE;
 	}
-	if (refused(c, cmd, unknown_sub, argc, argv)) {
-		proxy.page->commands[cmd->id].rejected++;
-		transaction_spoil(c);
-		return DISPATCH_DONE;
-	}
+	if (refused(c, cmd, unknown_sub, argc, argv))
+		return reject(c, cmd);
+	const struct shard_link *loading = shards_loading();
+	if (loading && !(cmd->flags & CMD_LOADING))
+		return await_data(c, cmd, loading);
 	if (c->transaction && transaction_takes(cmd)) {
 		transaction_queue(c, cmd, argc, argv);
 		return DISPATCH_DONE;

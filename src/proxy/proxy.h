@@ -530,6 +530,8 @@ void shards_set_state(const struct control_shard_state *state);
 const char *shards_refusal(unsigned shard);
 /* The same for what may wait there for a slow script. */
 const char *shards_absence(unsigned shard);
+/* A shard that has not got its data yet, while the node starts from files; else NULL. */
+const struct shard_link *shards_loading(void);
 /* Where to run what any shard can: the first one, unless something long occupies it. */
 unsigned shards_any(void);
 

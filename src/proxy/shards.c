@@ -369,6 +369,18 @@ const char *shards_absence(unsigned shard)
 	return NULL;
 }
 
+const struct shard_link *shards_loading(void)
+{
+	static unsigned loaded;
+	for (; loaded < proxy.shard_count; loaded++) {
+		const struct shard_link *l = &proxy.shards[loaded];
+		if (proxy.settings.appendonly && l->state != SHARD_UP && l->state != SHARD_HELD &&
+		    !__atomic_load_n(&l->page->log.is_complete, __ATOMIC_ACQUIRE))
+			return l;
+	}
+	return NULL;
+}
+
 const char *shards_refusal(unsigned shard)
 {
 	bool is_up = proxy.shards[shard].state == SHARD_UP;

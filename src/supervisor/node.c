@@ -30,6 +30,7 @@
 #include "publication.h"
 #include "roles.h"
 #include "settings_sync.h"
+#include "status.h"
 #include "tickets.h"
 
 /* How often and by how much a start that takes long asks systemd for patience. */
@@ -214,6 +215,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	handshake_retry(sup);
 	logswitch_turn(sup);
 	ask_for_patience(sup);
+	status_draw_progress(sup);
 }
 
 /* The supervisor lives and turns its loop; what a stuck role needs is its business, not

@@ -66,16 +66,24 @@ static uint32_t rings_alive(const struct supervisor *sup, uint32_t proxy)
 	return n;
 }
 
+static bool is_loading(const struct slot *slot, uint32_t *ret_thousandths)
+{
+	if (slot->policy.state != SLOT_LOADING || !slot->is_granted ||
+	    atomic_load_explicit(&slot->crashpage->phase, memory_order_relaxed) !=
+		    CRASH_PHASE_LOADING)
+		return false;
+	*ret_thousandths = atomic_load_explicit(&slot->crashpage->progress, memory_order_relaxed);
+	return true;
+}
+
 /* What an operator should know about this slot besides the columns. */
 static void format_note(const struct slot *slot, char *dst, size_t size)
 {
 	const struct supervisor *sup = slot->sup;
-
-	uint32_t phase = atomic_load_explicit(&slot->crashpage->phase, memory_order_relaxed);
-	uint32_t done = atomic_load_explicit(&slot->crashpage->progress, memory_order_relaxed);
+	uint32_t done;
 
 	dst[0] = '\0';
-	if (slot->policy.state == SLOT_LOADING && slot->is_granted && phase == CRASH_PHASE_LOADING)
+	if (is_loading(slot, &done))
 		snprintf(dst, size, "loading: %u.%u %%", done / 10, done % 10);
 	else if (slot->policy.state != SLOT_UP && slot->reason[0])
 		snprintf(dst, size, "%s", slot->reason);
@@ -278,4 +286,23 @@ void status_ps(struct supervisor *sup, struct buf *out)
 	}
 	if (archiver_pid(sup) > 0)
 		ps_line(out, "archiver", archiver_pid(sup), 0);
+}
+
+void status_draw_progress(const struct supervisor *sup)
+{
+	static const char bar[] = "####################";
+	const unsigned width = sizeof(bar) - 1;
+	unsigned loading = 0, least = 1000;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		uint32_t done;
+
+		if (!is_loading(&sup->worker[i], &done))
+			continue;
+		loading++;
+		least = done < least ? done : least;
+	}
+	if (loading > 0 && isatty(STDERR_FILENO))
+		dprintf(STDERR_FILENO, "loading [%-*.*s] %3u %%\r", (int)width,
+			(int)(least * width / 1000), bar, least / 10);
 }

@@ -11,4 +11,8 @@ void status_text(struct supervisor *sup, struct buf *out);
 void status_json(struct supervisor *sup, struct buf *out);
 void status_ps(struct supervisor *sup, struct buf *out);
 
+/* Draws how far the shards have loaded their files, if stderr is a terminal. The next line of the
+ * log covers it. */
+void status_draw_progress(const struct supervisor *sup);
+
 #endif
