@@ -34,6 +34,7 @@ static void add(struct wal_index *index, const struct wal_segment *s)
 		index->count--;
 	index->segment = mem_realloc(index->segment, (index->count + 1) * sizeof(*s));
 	index->segment[index->count++] = *s;
+	index->emptied = 0;
 }
 
 static void leave_out_covered(struct wal_index *index, uint64_t base)
@@ -58,6 +59,8 @@ void wal_find_segments(const struct wal_files *files, struct wal_index *ret)
 		int err = read_head(files, number, &s, &state);
 		if (err == 0 && state == WAL_HEAD_GOOD)
 			add(ret, &s);
+		if (err == 0 && state == WAL_HEAD_NONE && number < files->last)
+			ret->emptied = number;
 		if (err == 0 && state != WAL_HEAD_FOREIGN)
 			continue;
 		ret->end = (struct wal_end){ .verdict = err ? WAL_NO_DISK : WAL_DAMAGED,

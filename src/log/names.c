@@ -27,10 +27,10 @@ unsigned log_count_shards(int dir_fd)
 {
 	char name[LOG_NAME_BYTES];
 	struct stat st;
-	unsigned n = 0;
-	for (; n < BH_SHARDS_MAX; n++) {
-		log_shard_dir(name, n);
-		if (fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0)
+	unsigned n = BH_SHARDS_MAX;
+	for (; n > 0; n--) { /* from the top: one that is gone must be missed */
+		log_shard_dir(name, n - 1);
+		if (fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
 			break;
 	}
 	return n;

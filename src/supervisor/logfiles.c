@@ -93,7 +93,9 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
-		fatal(EX_CONFIG, "the log cannot be divided among %s shards: set shards back to %u",
+		fatal(EX_CONFIG,
+		      "the log cannot be divided among %s shards: mend what is said above, "
+		      "or set shards back to %u",
 		      shards, found);
 }
 

@@ -33,6 +33,8 @@ enum {
 	FATAL_DEATHS_MAX = 2,
 };
 
+#define IF_GONE "; if it is gone for good, make an empty one and start with --recover=truncate"
+
 static struct log_words *words(const struct worker_log *log)
 {
 	return &log->w->page->log;
@@ -52,7 +54,8 @@ static int find_files(struct worker_log *log, struct wal_files *ret)
 	while ((fd = log_ask(log, LOG_DIRECTORY, 0, &told)) == -EWOULDBLOCK)
 		nanosleep(&(struct timespec){ .tv_nsec = WAIT_NS }, NULL);
 	if (fd < 0)
-		fatal(EX_CONFIG, "the log's directory cannot be used: %s", strerror(-fd));
+		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
+		      strerror(-fd), fd == -ENOENT ? IF_GONE : "");
 	*ret = (struct wal_files){ .io = &wal_disk,
 				   .shard = log->w->index,
 				   .first = told.first,
@@ -139,20 +142,20 @@ static void judge_end(const struct load *ld, const struct wal_end *end)
 			 dir, w->index, end->number, end->offset);
 		return;
 	case WAL_NO_DISK:
-		fatal(EX_CONFIG, "%s%u/%012" PRIu64 ".log cannot be read: %s", dir, w->index,
-		      end->number, strerror(end->error));
+		fatal(EX_CONFIG, "%s%u/%012" PRIu64 ".log cannot be read: %s%s", dir, w->index,
+		      end->number, strerror(end->error), end->error == ENOENT ? IF_GONE : "");
 	case WAL_DAMAGED:
 	case WAL_REFUSED:
 		break;
 	}
 	const char *why = ld->why ? ld->why : "its checksum or what should follow is wrong";
-	if (w->settings.log_recovery == RECOVERY_STRICT)
+	if (w->settings.recover == RECOVERY_STRICT)
 		fatal(EX_CONFIG,
 		      "%s%u/%012" PRIu64 ".log is damaged at offset %" PRIu64 ": %s; "
-		      "--log-recovery truncate starts with what comes before it",
+		      "--recover=truncate starts with what comes before it",
 		      dir, w->index, end->number, end->offset, why);
 	log_error("%s%u/%012" PRIu64 ".log is damaged at offset %" PRIu64 ": %s; what comes after "
-		  "it is LOST, as log-recovery = truncate allows",
+		  "it is LOST, as recover = truncate allows",
 		  dir, w->index, end->number, end->offset, why);
 }
 
@@ -323,7 +326,7 @@ static void load_shard(struct worker_log *log)
 /* Before the others hear how little could be read, and cut theirs. */
 static void refuse_unusable(struct worker_log *log, const struct wal_end *end)
 {
-	bool is_strict = log->w->settings.log_recovery == RECOVERY_STRICT;
+	bool is_strict = log->w->settings.recover == RECOVERY_STRICT;
 	if (end->verdict == WAL_NO_DISK || (end->verdict == WAL_DAMAGED && is_strict))
 		judge_end(&(struct load){ .log = log }, end);
 }
@@ -340,12 +343,12 @@ static void refuse_lost(struct worker_log *log, const struct wal_index *index,
 		pause_for_others(log);
 	if (!others_have_frames)
 		return;
-	if (log->w->settings.log_recovery == RECOVERY_STRICT)
+	if (log->w->settings.recover == RECOVERY_STRICT)
 		fatal(EX_CONFIG,
 		      "the files in wal/shard-%u are gone: other shards have data; "
-		      "--log-recovery truncate starts without what this one had",
+		      "--recover=truncate starts without what this one had",
 		      shard);
-	log_error("the files in wal/shard-%u are gone: what it had is LOST, as log-recovery = "
+	log_error("the files in wal/shard-%u are gone: what it had is LOST, as recover = "
 		  "truncate allows",
 		  shard);
 }
@@ -375,7 +378,16 @@ static void load_node(struct worker_log *log)
 	log_check_reach(log, &files, &index);
 	uint32_t shards = index.count > 0 ? index.segment[index.count - 1].shards : log->w->shards;
 	if (shards != log->w->shards)
-		fatal(EX_CONFIG, "the log was written with %u shards: set shards back", shards);
+		fatal(EX_CONFIG,
+		      "the log was written by %u shards, and wal has the directories of %u%s",
+		      shards, log->w->shards,
+		      shards > log->w->shards ? ": one is missing" IF_GONE : "");
+	/* No refusal: a power failure while two files were being begun leaves the same. */
+	if (index.emptied != 0)
+		log_warn("wal/shard-%u/%012" PRIu64
+			 ".log is empty although there is a later one: if somebody has "
+			 "emptied it, what it held is LOST",
+			 log->w->index, index.emptied);
 	found.last_key = files.operation;
 	struct wal_end last = wal_survey(&files, &index, &found);
 	refuse_unusable(log, index.end.verdict != WAL_WHOLE ? &index.end : &last);

@@ -2,7 +2,10 @@
 import contextlib
 import fcntl
 import os
+import pty
 import resource
+import select
+import shutil
 import signal
 import subprocess
 import threading
@@ -216,13 +219,13 @@ def test_a_damaged_log_is_refused(make_cluster):
     cluster.launch()
     assert cluster.process.wait(60) == 78
     assert f"{path.name} is damaged at offset" in cluster.log()
-    cluster.settings["log_recovery"] = "truncate"
+    cluster.settings["recover"] = "truncate"
     cluster.start_again()
     client = cluster.client()
     assert client.get("k49") == "49" and client.get("k50") is None
     client.set("k50", "again")
     assert cluster.stop() == 0
-    del cluster.settings["log_recovery"]
+    del cluster.settings["recover"]
     cluster.start_again()
     assert cluster.client().get("k50") == "again" and cluster.client().dbsize() == 51
 
@@ -240,6 +243,54 @@ def test_a_log_without_its_first_file_is_refused(make_cluster):
         assert why in cluster.log()
         for path in segments(cluster, 0):
             path.unlink()
+
+
+@pytest.mark.parametrize("name", ["shard-0", "shard-1/000000000002.log"])
+def test_the_advice_about_what_is_gone_leads_to_a_start(make_cluster, name):
+    cluster = make_cluster(shards=2, **logged())
+    cluster.expect_errors(r"cannot start", r"gone for good", r"LOST", r"is held", r"exit 78")
+    for key in cluster.keys_on(1, 3):  # each start begins a file
+        cluster.client().set(key, 1)
+        assert cluster.stop() == 0
+        cluster.start_again()
+    assert cluster.stop() == 0
+    path = cluster.directory / "wal" / name
+    remove, make = (shutil.rmtree, Path.mkdir) if path.is_dir() else (Path.unlink, Path.touch)
+    remove(path)
+    cluster.launch()
+    assert cluster.process.wait(60) == 78
+    assert "make an empty one" in cluster.log()
+    make(path)
+    cluster.settings["recover"] = "truncate"
+    cluster.start_again()
+    assert cluster.client().get(cluster.keys_on(1, 1)[0]) == "1"
+
+
+def test_while_the_node_loads(make_cluster):
+    """Clients are told so, and get no figures of half of the data; a terminal shows a bar."""
+    cluster = make_cluster(shards=2, **logged())
+    cluster.client().mset({f"k{i}": i for i in range(50)})
+    assert cluster.stop() == 0
+    screen, terminal = pty.openpty()
+    directory = os.open(cluster.directory / "wal/shard-1", os.O_RDONLY)
+    fcntl.flock(directory, fcntl.LOCK_EX)  # its worker waits for that
+    log_path, cluster.log_path = cluster.log_path, os.ttyname(terminal)
+    cluster.launch()
+    cluster.log_path = log_path
+    shown = b""
+    while b"loading [" not in shown:
+        assert select.select([screen], [], [], 60)[0], shown
+        shown += os.read(screen, 4096)
+    client = cluster.client()
+    for words in ("PING",), ("DBSIZE",), ("GET", "k1"):
+        with pytest.raises(redis.BusyLoadingError):
+            client.execute_command(*words)
+    assert client.info("persistence")["loading"] == 1
+    os.close(directory)
+    assert cluster._await_ready() and client.dbsize() == 50  # pylint: disable=protected-access
+    assert cluster.stop() == 0
+    os.close(screen)
+    os.close(terminal)
 
 
 def test_a_torn_end_is_cut(make_cluster):
@@ -372,7 +423,7 @@ def takes_writes(client, key):
 
 def test_a_disk_that_refuses_stops_the_shards_that_depend_on_it(make_cluster):
     """What they wrote behind a shared operation could be cut off with it. Reads, and other shards, go on."""
-    cluster = make_cluster(shards=3, **logged("always"))
+    cluster = make_cluster(shards=4, **logged("always"))
     cluster.expect_errors(r"cannot be written")
     client = cluster.client()
     here, there, apart = (cluster.keys_on(shard, 1)[0] for shard in range(3))

@@ -56,7 +56,7 @@ enum settings_debug_command { DEBUG_COMMAND_NO, DEBUG_COMMAND_YES, DEBUG_COMMAND
 enum settings_loglevel { LOGLEVEL_DEBUG, LOGLEVEL_VERBOSE, LOGLEVEL_NOTICE, LOGLEVEL_WARNING };
 enum settings_acl_pubsub { ACL_PUBSUB_RESETCHANNELS, ACL_PUBSUB_ALLCHANNELS };
 enum settings_appendfsync { FSYNC_ALWAYS, FSYNC_EVERYSEC, FSYNC_NO };
-enum settings_log_recovery { RECOVERY_STRICT, RECOVERY_TRUNCATE };
+enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
 enum settings_maxmemory_policy {
 	POLICY_VOLATILE_LRU,
 	POLICY_VOLATILE_LFU,
