@@ -36,6 +36,15 @@ static bool allows_key(const struct acl_selector *s, const struct arg *key, uint
 	return false;
 }
 
+bool acl_knows_key(const struct acl_user *u, const struct arg *key)
+{
+	for (uint32_t i = 0; i < u->selector_count; i++) {
+		if (allows_key(&u->selectors[i], key, 0))
+			return true;
+	}
+	return false;
+}
+
 /* A pattern must be one of the user's, word for word: what it matches cannot be compared. */
 static bool allows_channel(const struct acl_selector *s, const struct arg *channel, bool is_pattern)
 {

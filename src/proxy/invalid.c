@@ -14,6 +14,7 @@
 #include "proxy.h"
 #include "pubsub.h"
 #include "tracking.h"
+#include "users.h"
 
 enum { KEEP_BYTES = 1 << 20 };
 
@@ -212,16 +213,23 @@ static size_t sort_changes(struct changed *all, size_t n)
 	return kept;
 }
 
-/* The keys with the prefix, without those that `but` has changed; 0: with all. */
+static bool is_kept_from(const struct client *c, const struct changed *ch)
+{
+	const struct arg key = { (const uint8_t *)names.data + ch->at, ch->len };
+	return ((c->tracking.options & TRACKING_NOLOOP) && ch->client == c->id) ||
+	       ((c->flags & CLIENT_RESTRICTED) && !acl_knows_key(&c->user->rights, &key));
+}
+
+/* The keys with the prefix that c is to hear of; NULL: all of them. */
 static struct invalid choose(const struct changed *all, size_t n, const struct audience *a,
-			     uint64_t but, struct buf *packed)
+			     const struct client *c, struct buf *packed)
 {
 	struct invalid v = { 0 };
 	buf_clear(packed);
 	for (size_t i = 0; i < n; i++) {
 		const char *name = names.data + all[i].at;
 		if (all[i].len < a->len || (a->len && memcmp(name, a->name, a->len) != 0) ||
-		    (but != 0 && all[i].client == but))
+		    (c && is_kept_from(c, &all[i])))
 			continue;
 		buf_append(packed, &all[i].len, sizeof(all[i].len));
 		buf_append(packed, name, all[i].len);
@@ -236,7 +244,7 @@ static void tell_all(const struct list *subscriptions, const struct changed *all
 		     const struct audience *a)
 {
 	static struct buf common, own;
-	struct invalid v = choose(all, n, a, 0, &common);
+	struct invalid v = choose(all, n, a, NULL, &common);
 	if (v.count == 0)
 		return;
 	list_each (it, subscriptions) {
@@ -244,11 +252,11 @@ static void tell_all(const struct list *subscriptions, const struct changed *all
 		struct client *c = s->client;
 		if (s->state == SUBSCRIPTION_LEAVES)
 			continue;
-		if (!(c->tracking.options & TRACKING_NOLOOP)) {
+		if (!(c->tracking.options & TRACKING_NOLOOP) && !(c->flags & CLIENT_RESTRICTED)) {
 			tell(c, &v, 0, PUSH_LAST);
 			continue;
 		}
-		struct invalid others = choose(all, n, a, c->id, &own);
+		struct invalid others = choose(all, n, a, c, &own);
 		if (others.count > 0)
 			tell(c, &others, 0, PUSH_LAST);
 	}
