@@ -64,6 +64,8 @@ const char *exec_shortage(const struct shardpage *page, enum tx_shortage what)
 		const char *refusal = exec_log_refusal(page);
 		return refusal ? refusal : ERR_LOG_FULL;
 	}
+	if (what == TX_SHORT_OF_FORMAT)
+		return ERR_ELEMENT_TOO_LARGE;
 	return what == TX_SHORT_OF_ARENA ? ERR_OOM_ARENA : ERR_TOO_MANY_CHANGES;
 }
 

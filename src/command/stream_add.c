@@ -186,7 +186,7 @@ static bool encode_fields(struct exec *x, uint32_t i, const struct stream *s,
 	for (uint32_t j = i; j < x->argc; j++)
 		bytes += x->argv[j].len + ELEMENT_OVERHEAD;
 	if (bytes > STREAM_ENTRY_BYTES_MAX) {
-		exec_error(x, "ERR Elements are too large to be stored");
+		exec_error(x, ERR_ELEMENT_TOO_LARGE);
 		return false;
 	}
 	uint64_t growth = bytes + (s ? stream_append_cost(s) : 0);

@@ -46,19 +46,16 @@ static bool place_is_valid(const struct effect *e)
 	if (!is_about_a_key(e->kind))
 		return e->partition == EFFECT_ALL_PARTITIONS &&
 		       (e->db < BH_DBS || (e->db == EFFECT_ALL_DBS && e->kind == EFFECT_FLUSH));
-	return e->db < BH_DBS && e->key_len <= EFFECT_BYTES_MAX &&
-	       key_slot(e->key, e->key_len) >> 6 == e->partition;
+	return e->db < BH_DBS && key_slot(e->key, e->key_len) >> 6 == e->partition;
 }
 
 bool effect_is_valid(const struct effect *e)
 {
-	if (!place_is_valid(e) || e->expire_ms > INT64_MAX || e->value_len > EFFECT_BYTES_MAX ||
-	    e->member_len > EFFECT_BYTES_MAX || e->delta_text_len > EFFECT_DECIMAL_MAX ||
-	    e->reason > REMOVE_OVERWRITTEN || isnan(e->score))
+	if (effect_is_too_long(e) || !place_is_valid(e) || e->expire_ms > INT64_MAX ||
+	    e->delta_text_len > EFFECT_DECIMAL_MAX || e->reason > REMOVE_OVERWRITTEN ||
+	    isnan(e->score))
 		return false;
 	switch (e->kind) {
-	case EFFECT_STRING_PATCH:
-		return e->offset <= EFFECT_BYTES_MAX - e->value_len;
 	case EFFECT_COUNTER_ADD_FLOAT:
 	case EFFECT_HASH_ADD_FLOAT:
 		return e->value_len <= EFFECT_DECIMAL_MAX;

@@ -43,6 +43,9 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	struct buf *frame = &wal->sh->journal.frame;
 	uint64_t bytes = (uint64_t)e->key_len + e->value_len + e->member_len + e->delta_text_len;
 	BH_ASSERT(wal->sh->tx.is_open && !wal->sh->tx.is_prepared);
+	if (effect_is_too_long(e))
+		tx_out_of_room(wal->sh, TX_SHORT_OF_FORMAT,
+			       "the log takes no effect of this length");
 	if (frame->len + bytes + 256 > WAL_PAYLOAD_MAX)
 		tx_out_of_room(wal->sh, TX_SHORT_OF_UNDO, "the log takes no frame of this length");
 	if (frame->len == 0)

@@ -57,6 +57,10 @@ static void end_record(struct checkpoint *c)
 
 void checkpoint_tell(struct checkpoint *c, const struct effect *e)
 {
+	if (effect_is_too_long(e)) {
+		c->has_too_long = true;
+		return;
+	}
 	effect_encode(e, c->out);
 	end_record(c);
 }
@@ -130,7 +134,8 @@ static void hear(struct checkpoint *c, const struct effect *e)
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct checkpoint *c = (struct checkpoint *)(void *)sink;
-	if (!c->is_lost && concerns_written(c, e))
+	/* What is too long is refused by the log, and undone. */
+	if (!c->is_lost && !effect_is_too_long(e) && concerns_written(c, e))
 		hear(c, e);
 	effect_tap_pass(&c->tap, e);
 }
@@ -372,6 +377,8 @@ enum checkpoint_state checkpoint_step(struct checkpoint *c, uint64_t position, u
 		write_end(c, position);
 	close_block(c);
 	c->out = NULL;
+	if (c->has_too_long)
+		return CHECKPOINT_TOO_LONG;
 	return c->is_done ? CHECKPOINT_DONE : CHECKPOINT_GOES_ON;
 }
 

@@ -222,6 +222,8 @@ static uint8_t *splice(struct shard *sh, struct pack **place, struct splice *sp)
 	bool is_front;
 	sp->front = sp->at - pk->begin;
 	sp->back = pk->end - sp->at - sp->cut;
+	if (sp->front + sp->add + sp->back > PACK_BYTES_MAX)
+		tx_out_of_room(sh, TX_SHORT_OF_FORMAT, "pack: too long");
 	if (is_worth_shrinking(sp, usable) || !splice_side(pk, sp, usable, &is_front))
 		return splice_into_new(sh, place, sp);
 	bool is_move = sp->add != sp->cut && (is_front ? sp->front : sp->back) > 0;
@@ -256,7 +258,7 @@ const uint8_t *pack_insert(struct shard *sh, struct pack **pk, const uint8_t *at
 	struct element e;
 	element_plan(&e, bytes, len);
 	struct splice sp = { .at = offset_of(*pk, at), .add = e.size, .growth = growth };
-	BH_ASSERT((*pk)->count < PACK_COUNT_MAX && pack_bytes(*pk) + e.size <= PACK_BYTES_MAX);
+	BH_ASSERT((*pk)->count < PACK_COUNT_MAX);
 	uint8_t *gap = splice(sh, pk, &sp);
 	element_write(&e, gap);
 	(*pk)->count++;
@@ -268,7 +270,7 @@ const uint8_t *pack_insert_elements(struct shard *sh, struct pack **pk, const ui
 				    enum pack_growth growth)
 {
 	struct splice sp = { .at = offset_of(*pk, at), .add = n, .growth = growth };
-	BH_ASSERT((*pk)->count + count <= PACK_COUNT_MAX && pack_bytes(*pk) + n <= PACK_BYTES_MAX);
+	BH_ASSERT((*pk)->count + count <= PACK_COUNT_MAX);
 	uint8_t *gap = splice(sh, pk, &sp);
 	memcpy(gap, p, n);
 	(*pk)->count = (uint16_t)((*pk)->count + count);
@@ -282,7 +284,6 @@ const uint8_t *pack_replace(struct shard *sh, struct pack **pk, const uint8_t *a
 	element_plan(&e, bytes, len);
 	struct splice sp = { .at = offset_of(*pk, at), .add = e.size, .growth = growth };
 	sp.cut = pack_element_size(at);
-	BH_ASSERT(pack_bytes(*pk) - sp.cut + e.size <= PACK_BYTES_MAX);
 	uint8_t *gap = splice(sh, pk, &sp);
 	element_write(&e, gap);
 	return gap;

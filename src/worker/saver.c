@@ -344,6 +344,9 @@ static bool copy(struct saver *s)
 	case CHECKPOINT_LOST:
 		fail(s, -ENOBUFS, "the data changes faster than the disk takes it");
 		break;
+	case CHECKPOINT_TOO_LONG:
+		fail(s, -EFBIG, "a key, string or element is longer than 512 MiB");
+		break;
 	case CHECKPOINT_DONE:
 		note_cut(s);
 		break;

@@ -320,3 +320,23 @@ def test_supervisors_killed_meanwhile(service):  # noqa: F811  pylint: disable=r
     cluster.start_again()
     assert not cluster.status()["took_over"] and digest(cluster) == before
     assert cluster.stop() == 0
+
+
+@pytest.mark.skipif(not long_or_short(True, False), reason="moves gigabytes")
+def test_a_string_that_is_too_long_for_the_log(make_cluster):
+    """It is refused with a log, and the log is refused with it; the other data stays."""
+    cluster = make_cluster(shards=1, appendonly="no", script_memory="3gb", proto_max_bulk_len="1gb")
+    cluster.expect_errors(r"longer than 512 MiB", r"appendonly", r"cannot begin its log")
+    client = cluster.client()
+    client.set("k", 1)
+    client.setrange("x", 513 << 20, "a")
+    client.config_set("proto-max-bulk-len", "512mb")
+    client.config_set("appendonly", "yes")
+    await_event("it is set back", lambda: client.config_get("appendonly") == {"appendonly": "no"})
+    assert client.delete("x") == 1
+    client.config_set("appendonly", "yes")
+    assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
+    with pytest.raises(redis.ResponseError, match="too large to be stored"):
+        client.eval("return redis.call('set', KEYS[1], ('x'):rep(2^20):rep(513))", 1, "x")
+    assert client.keys() == ["k"]
+    client.config_set("appendonly", "no")  # descriptors are compared with those of the start

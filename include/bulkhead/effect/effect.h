@@ -30,6 +30,14 @@ struct shard;
 /* Longest text of a decimal number. */
 #define EFFECT_DECIMAL_MAX 5120u
 
+/* Without a log longer things may be stored than can be encoded. */
+static inline bool effect_is_too_long(const struct effect *e)
+{
+	return e->key_len > EFFECT_BYTES_MAX || e->value_len > EFFECT_BYTES_MAX ||
+	       e->member_len > EFFECT_BYTES_MAX ||
+	       (e->kind == EFFECT_STRING_PATCH && e->offset > EFFECT_BYTES_MAX - e->value_len);
+}
+
 /* Is this an effect that a mutator can have emitted: kind, ranges, and a key that lies in its
  * partition? */
 bool effect_is_valid(const struct effect *e);

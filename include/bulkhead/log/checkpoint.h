@@ -59,8 +59,9 @@ enum { CHECKPOINT_BLOCK_BYTES = 64 << 10 };
 
 enum checkpoint_state {
 	CHECKPOINT_GOES_ON,
-	CHECKPOINT_DONE, /* complete, once the bytes are on the disk */
-	CHECKPOINT_LOST, /* too much has changed since the last step: abandon it, begin again */
+	CHECKPOINT_DONE,     /* complete, once the bytes are on the disk */
+	CHECKPOINT_LOST,     /* too much has changed since the last step: abandon it, begin again */
+	CHECKPOINT_TOO_LONG, /* something stored is longer than an effect can be: abandon it */
 };
 
 /* Between transactions. From here on every transaction is followed. One at a time. `shards`: how

@@ -135,9 +135,10 @@ static inline void tx_fresh(struct shard *sh, const void *ptr, size_t len)
 /* What a transaction may run out of. */
 enum tx_shortage {
 	TX_SHORT_OF_NOTHING,
-	TX_SHORT_OF_UNDO,  /* the undo area cannot take the image of what is to be changed */
-	TX_SHORT_OF_ARENA, /* no address space for a new block */
-	TX_SHORT_OF_LOG,   /* the log cannot be written, and its buffer is full */
+	TX_SHORT_OF_UNDO,   /* the undo area cannot take the image of what is to be changed */
+	TX_SHORT_OF_ARENA,  /* no address space for a new block */
+	TX_SHORT_OF_LOG,    /* the log cannot be written, and its buffer is full */
+	TX_SHORT_OF_FORMAT, /* an element is longer than a pack, or an effect, can hold */
 };
 
 /* Runs fn(arg) in the open transaction. If it runs out of something, it does not go on: what it
