@@ -1,8 +1,10 @@
-"""One test for each published hole of Redis that strings, keys, the protocol, COMMAND or CONFIG could have
-(reference: peers.md 5.4). All but the limits of memory run against redis-server too."""
+"""At least one test for each row of the table of Redis' published holes (reference: peers.md 5.4): first those of
+strings, keys, the protocol, COMMAND and CONFIG, then collections, Lua and ACL. They run against redis-server too,
+except where Debian's differs or might crash. What takes gigabytes runs only with BULKHEAD_LONG=1."""
 import contextlib
 import os
 import random
+import re
 import socket
 import stat
 import subprocess
@@ -12,7 +14,7 @@ import pytest
 
 import harness
 import rdb
-from servers import IS_SANITIZED, MIB, await_event, memory_pss_kib
+from servers import IS_LONG, IS_SANITIZED, MIB, await_event, memory_pss_kib
 from wire import Connection, ReplyError, encode
 
 GB = 1 << 30
@@ -475,3 +477,404 @@ def test_redis_8052_every_command_gets_exactly_one_reply(server):
             expected = b"marker:%d" % (at // 2 + i)
             assert reply == b"$%d\r\n%s\r\n" % (len(expected), expected), commands[at + 2 * i]
     wire.close()
+
+
+# ---- collections -------------------------------------------------------------------------------
+
+
+def test_cve_2021_29478_and_32687_intsets_without_a_limit(node):
+    """Whatever the setting says, an intset ends long before its size could wrap. The fullest is widened and
+    copied."""
+    wire = node.wire()
+    node.config_set("set-max-intset-entries", 2**31 - 1, wire)
+    members = [*range(32766), 2**31 - 1, -2**63]
+    for part in (members[:-2], members[-2:-1], members[-1:]):
+        assert wire("SADD", "k", *part) == len(part)
+    assert wire("COPY", "k", "copy") == 1
+    assert wire("SADD", "k", 2**63 - 1) == 1
+    for key, encoding, expected in (("copy", b"intset", members), ("k", b"hashtable", members + [2**63 - 1])):
+        assert wire("OBJECT", "ENCODING", key) == encoding
+        assert sorted(map(int, wire("SMEMBERS", key))) == sorted(expected)
+
+
+def lift_listpack_limits(server):
+    for name in ("hash-max-listpack-value", "set-max-listpack-value", "zset-max-listpack-value"):
+        server.config_set(name, 2**31 - 1)
+    server.config_set("list-max-listpack-size", 2**31 - 1)
+    server.config_set("stream-node-max-bytes", 0)
+
+
+@pytest.mark.parametrize("add", ["HSET", "RPUSH", "SADD", "ZADD", "XADD"])
+@pytest.mark.parametrize("size", [MIB + 1] + [GB + 1] * IS_LONG)
+def test_cve_2021_32627_and_32628_huge_elements_of_listpacks(start, size, add):
+    """An element that the settings would let into a listpack comes back whole, and so does its neighbour.
+    Streams and lists refuse one of more than 1 GB."""
+    server = start("one_shard", slab_bytes="8gb", proto_max_bulk_len="2gb", client_query_buffer_limit="2gb",
+                   worker_stall_ms=600_000)
+    lift_listpack_limits(server)
+    wire, big = server.wire(timeout=600), b"z".rjust(size, b"x")
+    first, second, get = {"HSET": (("f",), ("g",), ("HVALS", "k")),
+                          "RPUSH": ((), (), ("LRANGE", "k", 0, -1)),
+                          "SADD": ((), (), ("SMEMBERS", "k")),
+                          "ZADD": ((1,), (2,), ("ZRANGE", "k", 0, -1)),
+                          "XADD": ((1, "f"), (2, "f"), ("XRANGE", "k", "-", "+"))}[add]
+    expected = [[b"1-0", [b"f", b"a"]], [b"2-0", [b"f", big]]] if add == "XADD" else [b"a", big]
+    wire(add, "k", *first, "a")
+    reply = wire.any(add, "k", *second, big)
+    if add in ("XADD", "RPUSH") and size > GB:
+        assert reply == ReplyError("ERR Elements are too large to be stored")
+        expected.pop()
+    else:
+        assert reply == {"RPUSH": 2, "XADD": b"2-0"}.get(add, 1)
+    is_whole = sorted(wire(*get)) == expected  # pytest would print a gigabyte
+    assert is_whole
+
+
+@pytest.mark.skipif(not IS_LONG, reason="takes more than 4 GB")
+def test_cve_2021_32627_and_32628_listpacks_of_more_than_4_gb(start):
+    server = start("one_shard")
+    lift_listpack_limits(server)
+    wire, big = server.wire(), b"z".rjust(64 * MIB, b"x")
+    for i in range(65):
+        assert wire("HSET", "k", i, big) == 1
+    assert wire("OBJECT", "ENCODING", "k") == b"hashtable"
+    assert [wire("HGET", "k", i) == big for i in (0, 32, 64)] == [True] * 3
+    assert wire("FLUSHALL", "SYNC") == "OK"
+    for i in range(1, 66):
+        assert wire("XADD", "k", i, "f", big) == b"%d-0" % i
+    assert [wire("XRANGE", "k", i, i) == [[b"%d-0" % i, [b"f", big]]] for i in (1, 33, 65)] == [True] * 3
+
+
+def pending_entries(wire, count):
+    """The ids of a new stream "s", all of which the group "g" has read."""
+    ids = [b"%d-0" % (i + 1) for i in range(count)]
+    assert wire.pipeline([("XADD", "s", i, "f", "v") for i in ids]) == ids
+    wire("XGROUP", "CREATE", "s", "g", 0)
+    wire("XREADGROUP", "GROUP", "g", "reader", "STREAMS", "s", ">")
+    return ids
+
+
+def test_cve_2022_31144_and_35951_xautoclaim(wire):
+    """More deleted entries than COUNT, and a COUNT that wraps when it is multiplied."""
+    ids = pending_entries(wire, 50)
+    assert wire("XDEL", "s", *ids[:40]) == 40
+    claim = ("XAUTOCLAIM", "s", "g", "other", 0, 0, "JUSTID", "COUNT")
+    for count in (2**63 - 1, 2**60 + 1, 2**59, 0, -1, -2**63):
+        assert wire.error(*claim, count) == "ERR COUNT must be > 0"
+    assert wire(*claim, 1) == [ids[1], [], ids[:1]]
+    assert wire(*claim, 41) == [ids[42], ids[40:42], ids[1:40]]
+    assert wire("XPENDING", "s", "g") == [10, ids[40], ids[49], [[b"other", b"2"], [b"reader", b"8"]]]
+
+
+def test_cve_2022_35951_xautoclaim_takes_no_memory_by_count(node):
+    wire = node.wire()
+    ids = pending_entries(wire, 3)
+    for count in (2**31, 2**32 + 1, 2**59 - 1):
+        assert wire("XAUTOCLAIM", "s", "g", "other", 0, 0, "JUSTID", "COUNT", count) == [b"0-0", ids, []]
+
+
+def test_cve_2025_62507_more_ids_than_fit_the_stack(node):
+    """XACKDEL and XDELEX do not exist here; who adds them tests them here, like XACK and XDEL."""
+    wire = node.wire()
+    for count in (8, 9, 1000):
+        ids = pending_entries(wire, count + 1)[1:]
+        for words in (("XACKDEL", "s", "g"), ("XDELEX", "s")):
+            assert wire.error(*words, "IDS", count, *ids).startswith(f"ERR unknown command '{words[0]}'")
+        assert wire("XACK", "s", "g", *ids) == wire("XDEL", "s", *ids) == count
+        assert wire("XLEN", "s") == wire("XPENDING", "s", "g")[0] == 1
+        wire("DEL", "s")
+
+
+def test_cve_2022_35977_sort_limit_overflow(wire):
+    items, most = [b"1", b"2", b"3"], 2**63 - 1
+    wire("RPUSH", "list", *items)
+    wire("SADD", "set", *items)
+    wire("ZADD", "zset", 1, 1, 2, 2, 3, 3)
+    for offset, count, expected in ((most, -2, []), (most, most, []), (2**32, 1, []), (2, most, items[2:]),
+                                    (1, -2**63, items[1:]), (-2**63, most, items), (0, 2**32 + 1, items)):
+        for source in (("list",), ("set",), ("zset",), ("list", "BY", "nosort"), ("zset", "BY", "nosort")):
+            words = (*source, "LIMIT", offset, count)
+            assert wire("SORT_RO", *words) == expected, words
+            assert wire("SORT", *words, "STORE", "out") == len(expected), words
+
+
+@pytest.mark.parametrize("words", [("SRANDMEMBER",), ("HRANDFIELD",), ("HRANDFIELD", "WITHVALUES"),
+                                   ("ZRANDMEMBER",), ("ZRANDMEMBER", "WITHSCORES")], ids="-".join)
+def test_cve_2023_22458_and_25155_counts_of_random_members(node, words):
+    """Counts that cannot be negated or doubled, or that no reply could hold."""
+    wire, (name, *options) = node.wire(), words
+    too_many = "ERR value is out of range"
+    if words in (("SRANDMEMBER",), ("HRANDFIELD",)):  # in range for Redis, which begins to answer
+        too_many = "OOM command not allowed when used memory > 'node-memory'."
+    for member in (b"m", b"m" * 100):  # a listpack, a table
+        wire(*{"S": ("SADD", "k", member), "H": ("HSET", "k", member, 1), "Z": ("ZADD", "k", 1, member)}[name[0]])
+        assert wire.error(name, "k", -2**63, *options) == \
+            f"ERR value is out of range, value must between {1 - 2**63} and {2**63 - 1}"
+        for count in (1 - 2**63, -9223372036854770000, -2**62):
+            assert wire.error(name, "k", count, *options) == too_many
+        item = [member, b"1"] if options else [member]
+        assert wire(name, "k", 2**62 - 1, *options) == item
+        assert wire(name, "k", -3, *options) == item * 3
+        wire("DEL", "k")
+
+
+def test_cve_2023_28856_hincrbyfloat_leaves_no_empty_hash(wire):
+    wire("HSET", "k", "f", "1.5")
+    for key in ("k", "new"):
+        for bad in ("inf", "-inf"):
+            assert wire.error("HINCRBYFLOAT", key, "f", bad) == "ERR value is NaN or Infinity"
+        for bad in ("nan", "1" * 6000):
+            assert wire.error("HINCRBYFLOAT", key, "f", bad) == "ERR value is not a valid float"
+    assert wire("HGETALL", "k") == [b"f", b"1.5"]
+    assert wire("EXISTS", "new") == 0
+
+
+# ---- Lua ---------------------------------------------------------------------------------------
+
+
+def login(server, name, *rules, resp=2):
+    """A connection of a new user who may run every command."""
+    wire = server.wire(resp)
+    assert wire("ACL", "SETUSER", name, "on", ">secret", "+@all", *rules) == "OK"
+    assert wire("AUTH", name, "secret") == "OK"
+    return wire
+
+
+def lua_error(wire, script, *arguments):
+    """The error that a script must end with, less the places that it names."""
+    text = wire.error("EVAL", script, 0, *arguments)
+    return re.sub(r"^ERR |user_script:\d+: | script: [0-9a-f]{40}, on .*", "", text)
+
+
+def test_cve_2021_32672_there_is_no_debugger(node):
+    wire = node.wire()
+    assert wire.error("SCRIPT", "DEBUG", "YES\0") == "ERR Use SCRIPT DEBUG YES/SYNC/NO"
+    for mode in ("YES", "SYNC"):
+        assert wire.error("SCRIPT", "DEBUG", mode) == "ERR SCRIPT DEBUG is not supported: there is no debugger"
+        assert wire("EVAL", "return ARGV[1]", 0, "a\0b") == b"a\0b"
+
+
+DEEP_TABLE = "local t = {} for i = 1, 10000 do t = {t} end "
+
+
+def test_cve_2021_32626_the_stack_of_lua(node):
+    """Tables without a bottom as replies and arguments, recursion through C, and very many arguments."""
+    wire = node.wire()
+    for script in (DEEP_TABLE + "return t", "local t = {} t[1] = t return t"):
+        assert wire.raw_call("EVAL", script, 0).replace(b"*1\r\n", b"") == b"-ERR reached lua stack limit\r\n"
+    assert lua_error(wire, DEEP_TABLE + "redis.call('ECHO', t)") == \
+        "Lua redis lib command arguments must be strings or integers"
+    assert lua_error(wire, "local function f() string.gsub('a', 'a', f) end f()") == "C stack overflow"
+    items = [b"%d" % i for i in range(9000)]
+    assert wire("EVAL", "return redis.call('RPUSH', KEYS[1], unpack(ARGV))", 1, "k", *items) == 9000
+    assert wire("EVAL", "return {unpack(redis.call('LRANGE', KEYS[1], 0, -1))}", 1, "k") == items
+
+
+def test_cve_2022_24735_and_2025_46818_one_user_poisons_another(start):
+    """On one shard, so that both have the same interpreter."""
+    server = start("one_shard")
+    attacker, victim = login(server, "attacker"), login(server, "victim")
+    for script in ("redis.call = type", "redis = {}", "planted = 1", "string.upper = type", "cjson.encode = type",
+                   "rawset(_G, 'planted', 1)", "rawset(redis, 'call', type)", "setmetatable(_G, {})",
+                   "setmetatable(string, {})", "getmetatable('').__index = {}", "getmetatable(_G).__index = {}",
+                   "getmetatable('').__index.upper = type", "loadstring('planted = 1', '@user_script')()",
+                   "select(2, pairs(string)).upper = type", "table.insert(string, 1)"):
+        assert lua_error(attacker, script) == "Attempt to modify a readonly table", script
+    for value in ("nil", "1", "true", "type", "coroutine.create(function() end)"):
+        assert attacker("EVAL", f"return type(getmetatable({value}))", 0) == b"nil"
+    probe = "return {redis.call('ECHO', 'a'), ('b'):upper(), cjson.encode({1}), type(rawget(_G, 'planted'))}"
+    assert victim("EVAL", probe, 0) == [b"a", b"B", b"[1]", b"nil"]
+
+
+def test_cve_2022_24736_bytecode_and_malformed_scripts(node):
+    wire = node.wire()
+    refused = "attempt to load a binary chunk (mode is 't')"
+    for code in (b"\x1b", b"\x1bLua", b"\x1bLuaQ\0\1\4\x08\4\x08\0", b"\x1bLuaS\0\x19\x93\r\n\x1a\n" + b"\xff" * 50):
+        assert lua_error(wire, code) == "Error compiling script (new function): " + refused
+        for call in ("loadstring(ARGV[1])", "load(ARGV[1], 'x', 'b')", "load(ARGV[1]:gmatch('.'))"):
+            assert wire("EVAL", f"return select(2, {call})", 0, code) == refused.encode()
+    # This would leave a function that was wrapped around the text.
+    assert lua_error(wire, "end planted = function()") == \
+        "Error compiling script (new function): <eof> expected near 'end'"
+
+
+def test_cve_2022_24834_cjson_and_cmsgpack(node):
+    """Nesting without end, lengths that promise more than there is, and text that grows sixfold."""
+    wire = node.wire()
+    assert lua_error(wire, DEEP_TABLE + "cjson.encode(t)") == "Cannot serialise, excessive nesting (1001)"
+    assert lua_error(wire, "cjson.decode(ARGV[1])", "[" * 100000) == \
+        "Found too many nested data structures (1001) at character 1001"
+    assert wire("EVAL", DEEP_TABLE + "return cmsgpack.pack(t)", 0) == b"\x91" * 16 + b"\xc0"
+    assert lua_error(wire, "cmsgpack.unpack(ARGV[1])", b"\x91" * 100000) == "too many nested data structures"
+    for head in (b"\xdb", b"\xdd", b"\xdf"):  # string, array, map
+        for length in (2**31 - 1, 2**31, 2**32 - 5, 2**32 - 1):
+            assert lua_error(wire, "cmsgpack.unpack(ARGV[1])", head + length.to_bytes(4, "big") + b"ab") == \
+                "Missing bytes in input."
+    assert wire("EVAL", "return cjson.encode(ARGV[1])", 0, bytes(20000)) == b'"' + b"\\u0000" * 20000 + b'"'
+
+
+@pytest.mark.skipif(not IS_LONG, reason="takes gigabytes")
+def test_cve_2022_24834_strings_whose_sixfold_length_wraps(start):
+    wire = start("one_shard", script_memory="8gb", worker_stall_ms=600_000).wire(timeout=600)
+    for mib in (342, 683):  # times six: just over 2^31 and 2^32
+        script = "local s = ('x'):rep(2^20):rep(ARGV[1]) return {#cjson.encode(s), #cmsgpack.pack(s)}"
+        assert wire("EVAL", script, 0, mib) == [mib * MIB + 2, mib * MIB + 5]
+
+
+def test_cve_2024_31449_bit_tohex(node):
+    wire = node.wire()
+    for digits, expected in ((-2**31, b"0000FFFF"), (1 - 2**31, b"0000FFFF"), (2**31 - 1, b"0000ffff"), (0, b"")):
+        assert wire("EVAL", f"return bit.tohex(65535, {digits})", 0) == expected
+
+
+def test_cve_2025_49844_garbage_is_collected_while_compiling(node):
+    """The name of a chunk, which nothing else refers to, outlives the parser."""
+    script = """
+        local messages = {}
+        for i = 1, 20 do
+            local read = ("local s = '" .. ('x'):rep(50000) .. "' error('end')"):gmatch('[^ ]+ ?')
+            local chunk = load(function() collectgarbage() return read() end, '=name' .. i)
+            collectgarbage()
+            messages[i] = select(2, pcall(chunk))
+        end
+        return messages"""
+    assert node.wire()("EVAL", script, 0) == [b"name%d:1: end" % i for i in range(1, 21)]
+
+
+@pytest.mark.parametrize("mode", ["SYNC", "ASYNC"])
+def test_cve_2024_46981_and_2026_23631_flush_under_a_script(start, mode):
+    """No finalizer runs, the collector cannot be tuned, and a running script keeps its interpreter."""
+    server = start("one_shard", busy_reply_threshold=10)
+    wire, runner = server.wire(), server.wire()
+    body = """
+        collectgarbage('stop') collectgarbage('setpause', 0) collectgarbage('setstepmul', 0)
+        while true do setmetatable({}, {__gc = function() error('finalized') end}) collectgarbage() end"""
+    wire("FUNCTION", "LOAD", f"#!lua name=lib\nredis.register_function('f', function() {body} end)")
+    for family, words, gone in (
+            ("SCRIPT", ("EVALSHA", wire("SCRIPT", "LOAD", body), 0), "NOSCRIPT No matching script. Please use EVAL."),
+            ("FUNCTION", ("FCALL", "f", 0), "ERR Function not found")):
+        runner.send(*words)
+        await_event("the script is slow", lambda: wire("FUNCTION", "STATS")[1])
+        assert wire.error(family, "FLUSH", mode).startswith("BUSY ")
+        assert wire(family, "KILL") == "OK"
+        assert str(runner.read()).startswith("ERR Script killed by user")
+        assert runner(family, "FLUSH", mode) == "OK"
+        assert runner.error(*words) == gone
+
+
+def test_cve_2025_46817_ranges_of_unpack(node):
+    wire = node.wire()
+    for first, last in ((1, 2**31 - 1), (0, 2**31 - 1), (-2**31, 2**31 - 1), (0, 2**32), (-2**62, 2**62)):
+        assert lua_error(wire, f"return unpack({{}}, {first}, {last})") == "too many results to unpack"
+    for at in (-2**31, 2**31 - 1):
+        assert wire("EVAL", f"return {{unpack({{[{at}] = 7}}, {at}, {at})}}", 0) == [7]
+
+
+def test_cve_2025_46819_long_brackets(node):
+    wire = node.wire()
+    for level in ("=", "=" * 100000):
+        assert wire("EVAL", f"return [{level}[a]]b]{level}]", 0) == b"a]]b"
+        for script, words in ((f"return [{level}", "invalid long string delimiter"),
+                              (f"return [{level}[a]{level}", "unfinished long string (starting at line 1)"),
+                              (f"--[{level}[a]", "unfinished long comment (starting at line 1)")):
+            assert lua_error(wire, script).split(" near ")[0] == "Error compiling script (new function): " + words
+    if IS_LONG:  # far fewer signs than an int counts reach the lexer
+        assert lua_error(wire, "loadstring('return [' .. ('='):rep(2^13):rep(2^13))") == "chunk too long"
+
+
+def test_cve_2015_8080_sizes_in_struct(node):
+    wire = node.wire()
+    for size, words in ((2**31, "integral size overflow"), (2**32 + 1, "integral size overflow"),
+                        (33, "integral size 33 is larger than limit of 32")):
+        for name in ("pack", "unpack"):
+            assert lua_error(wire, f"struct.{name}('>I{size}', '10')") == words
+
+
+def test_cve_2022_0543_no_way_out_of_the_sandbox(node):
+    wire = node.wire()
+    for name in ("package", "require", "module", "loadlib", "io", "debug", "dofile", "loadfile", "newproxy",
+                 "getfenv", "setfenv"):
+        assert lua_error(wire, f"return {name}") == f"Script attempted to access nonexistent global variable '{name}'"
+    assert wire("EVAL", "local t = {} for name in pairs(os) do t[#t + 1] = name end return t", 0) == [b"clock"]
+
+
+# ---- ACL ---------------------------------------------------------------------------------------
+
+NO_KEY = "NOPERM No permissions to access a key"
+
+# Each uses the key "b"; some hide it behind an option that is given twice, or a name that looks like an option.
+FOREIGN_KEYS = [
+    "SORT_RO b", "SORT a STORE b", "SORT a STORE a2 STORE b", "SORT a LIMIT 0 1 STORE b",
+    "GEORADIUS ageo 0 0 1 km STORE b", "GEORADIUS ageo 0 0 1 km STORE a2 STORE b",
+    "GEORADIUS ageo 0 0 1 km STORE a2 STOREDIST b", "GEORADIUSBYMEMBER ageo m 1 km STOREDIST a2 STOREDIST b",
+    "XREAD STREAMS a2 b 0 0", "XREAD COUNT 1 STREAMS b 0", "XREADGROUP GROUP STREAMS a STREAMS b >",
+    "XREADGROUP COUNT 1 GROUP STREAMS a STREAMS b >", "ZUNION 2 a2 b", "ZINTER 2 a2 b", "ZDIFF 2 a2 b",
+    "ZUNIONSTORE b 1 ageo", "ZINTERSTORE a2 1 b", "ZDIFFSTORE a2 1 b", "ZINTERCARD 2 a2 b", "SINTERCARD 2 a2 b",
+    "LMPOP 2 a2 b LEFT", "BLMPOP 1 2 a2 b LEFT", "ZMPOP 2 a2 b MIN", "BZMPOP 1 2 a2 b MIN",
+]
+
+
+def expect_no_access(wire, *words):
+    """Neither by the proxy, which judges a client's commands, nor by the worker, which judges a script's."""
+    assert wire.error(*words) == NO_KEY, words
+    assert lua_error(wire, "return redis.call(unpack(ARGV))", *words) == \
+        "ACL failure in script: No permissions to access a key", words
+
+
+def test_cve_2023_41053_and_redis_15478_movable_keys(node):
+    admin, wire = node.wire(), login(node, "limited", "~a*")
+    admin("MSET", "b", "secret", "b1", "secret")
+    wire("RPUSH", "a", 1)
+    wire("GEOADD", "ageo", 0, 0, "m")
+    for line in FOREIGN_KEYS:
+        expect_no_access(wire, *line.split())
+    for name in ("EVAL", "EVAL_RO", "EVALSHA", "EVALSHA_RO", "FCALL", "FCALL_RO"):
+        assert wire.error(name, "x", 2, "a", "b") == NO_KEY
+    assert wire.error("MIGRATE", "127.0.0.1", 1, "", 0, 1, "AUTH", "KEYS", "KEYS", "a", "b") == NO_KEY
+    for name in ("SORT", "SORT_RO"):
+        assert wire(name, "a") == [b"1"]
+        for option in ("BY", "GET"):
+            denied = f"{option} option of SORT denied due to insufficient ACL permissions."
+            assert wire.error(name, "a", option, "b*") == "ERR " + denied
+            assert lua_error(wire, "return redis.call(unpack(ARGV))", name, "a", option, "b*") == denied
+    assert admin("GET", "b") == b"secret"
+    assert admin("DBSIZE") == 4
+
+
+def test_cve_2024_31227_and_51741_malformed_rules(start, tmp_path):
+    """Refused by SETUSER and by LOAD; the user stays as he was, and can be described."""
+    path = tmp_path / "users.acl"
+    path.write_text("user u on nopass ~a* +get\n")
+    wire = start("one_shard", aclfile=str(path)).wire()
+    before = wire("ACL", "GETUSER", "u"), wire("ACL", "LIST")
+    errors = {rule: f"Error in ACL SETUSER modifier '{rule}': Syntax error"
+              for rule in ("%", "%~", "%~k", "%Rk", "%X~k", "(%~k)", "(%)", ")", "((+get)")}
+    errors |= {rule: f"Unmatched parenthesis in acl selector starting at '{rule}'."
+               for rule in ("(", "(+get", "((+get))")}
+    for rule, words in errors.items():
+        assert wire.error("ACL", "SETUSER", "u", "+set", rule) == "ERR " + words
+        path.write_text(f"user u on nopass +set {rule}\n")
+        assert wire.error("ACL", "LOAD").endswith("no change to the previously active ACL rules was performed")
+        assert (wire("ACL", "GETUSER", "u"), wire("ACL", "LIST")) == before
+    # A permission without a pattern is one for the empty name.
+    assert wire("ACL", "SETUSER", "v", "%R") == "OK"
+    assert wire("ACL", "LIST")[-1].endswith(b" %R~ resetchannels -@all")
+
+
+def test_redis_8_6_every_key_of_msetex_is_checked(node):
+    wire = login(node, "limited", "~a*", "%R~b")
+    for line in ("1 b a", "2 b a a1 a", "2 a1 a b a EX 1000", "3 a1 a a2 a c a NX"):
+        expect_no_access(wire, "MSETEX", *line.split())
+    assert wire("DBSIZE") == 0
+    assert wire("MSETEX", 2, "a1", "b", "a2", "c", "EX", 1000) == 1
+    assert wire("MGET", "a1", "a2") == [b"b", b"c"]
+
+
+@pytest.mark.parametrize("options", [(), ("PREFIX", "{t}")], ids=["all", "prefix"])
+def test_redis_15371_bcast_names_no_foreign_keys(node, options):
+    """The keys are of one shard, so a message about the forbidden one would come first."""
+    admin, wire = node.wire(), login(node, "limited", "~{t}a*", resp=3)
+    assert wire("CLIENT", "TRACKING", "ON", "BCAST", *options) == "OK"
+    admin("SET", "{t}secret", 1)
+    admin("MSET", "{t}a", 1, "{t}secret", 2)
+    assert wire.read() == [b"invalidate", [b"{t}a"]]
