@@ -65,6 +65,16 @@ static int has_same_begin(struct archiver *a, const struct history *h, unsigned 
 	return 0;
 }
 
+/* Another log's position may be in the middle of a frame of this one, and look like damage. */
+static enum tail_state look_at_end(struct tail *t, const struct history *h)
+{
+	const struct archived_frame *last = &h->last[t->shard];
+	uint64_t end = history_end(h, t->shard);
+	enum tail_state state = last->is_known ? TAIL_GOOD : tail_check_boundary(t, end);
+
+	return state == TAIL_GOOD ? tail_look(t, end, last) : state;
+}
+
 static int is_continued(struct archiver *a, const struct history *h, bool *ret)
 {
 	bool has_frame = false, is_same = h->shards == a->shards;
@@ -72,7 +82,7 @@ static int is_continued(struct archiver *a, const struct history *h, bool *ret)
 
 	*ret = false;
 	for (unsigned i = 0; i < h->shards && is_same; i++) {
-		enum tail_state state = tail_look(&a->tail[i], history_end(h, i), &h->last[i]);
+		enum tail_state state = look_at_end(&a->tail[i], h);
 
 		if (state == TAIL_LATER)
 			return -EAGAIN;

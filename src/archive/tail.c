@@ -149,6 +149,22 @@ enum tail_state tail_look(struct tail *t, uint64_t end, const struct archived_fr
 	return TAIL_GOOD;
 }
 
+enum tail_state tail_check_boundary(struct tail *t, uint64_t position)
+{
+	enum tail_state state = find_files(t, position);
+	struct archived_frame last;
+	struct wal_end read;
+
+	if (state != TAIL_GOOD || position == 0)
+		return state;
+	if (t->index.count == 0 || t->index.segment[0].begin > position)
+		return TAIL_ANOTHER;
+	read = read_frames(t, t->index.segment[0].begin, position, take_last, &last);
+	if (read.verdict == WAL_NO_DISK)
+		return TAIL_LATER;
+	return read.lsn == position ? TAIL_GOOD : TAIL_ANOTHER;
+}
+
 static bool take_frame(void *arg, const struct wal_view *frame)
 {
 	struct tail_round *r = arg;

@@ -32,6 +32,9 @@ void tail_open(struct tail *t, int dir_fd, unsigned shard);
 
 /* Looks at what there is behind `end`, where the copy ends with the frame *last. */
 enum tail_state tail_look(struct tail *t, uint64_t end, const struct archived_frame *last);
+/* TAIL_ANOTHER unless a frame of this log ends at the position, or a file begins. tail_look() takes
+ * that for granted where it knows no last frame. Reads up to a whole file. */
+enum tail_state tail_check_boundary(struct tail *t, uint64_t position);
 /* What is copied next: from `end`, where there is something final, so many whole frames that they
  * have `bytes`, or all that are final. */
 struct tail_round {

@@ -2,6 +2,7 @@
 earlier time. In a directory, and in a bucket of a real S3 server from the npm registry."""
 import contextlib
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -28,6 +29,13 @@ def state(cluster):
 
 def archiver_pid(cluster):
     return await_event("there is an archiver", lambda: state(cluster)["pid"])
+
+
+def restart_with(cluster, settings):
+    assert cluster.stop() == 0
+    cluster.settings = settings
+    cluster.start_again()
+    cluster.before = cluster.census()  # with an archiver
 
 
 def now_ms():
@@ -141,6 +149,30 @@ def test_another_history(make_cluster, archive, place):
     assert archive.start_from(place, "--history", "1").client().get("a") == "late"
     assert "no history 3" in restore(place, "unused", "--history", "3", code=65)
     assert "history 2 has no state" in restore(place, "unused", "--history", "2", "--to-time", str(early), code=65)
+
+
+@pytest.mark.parametrize("shares_frames, length", [(False, 200000), (True, 200000), (True, 1)])
+def test_a_history_that_ends_where_no_frame_does(make_cluster, place, shares_frames, length):
+    """Of shard 0 it has only a checkpoint, whose cut is in the middle of a frame of this log, or behind its end. It
+    is another one, even if the two servers were one once and shard 1 has done nothing since."""
+    old = make_cluster(shards=2, **logged())
+    key = old.keys_on(0, 1)[0]
+    old.client().set(key, "x" * 5000)
+    assert old.client().save()
+    if shares_frames:
+        old.client().set(old.keys_on(1, 1)[0], 1)
+    restart_with(old, archived(place))
+    await_event("checkpoints are copied", lambda: (place / "manifest").exists() and
+                (place / "manifest").read_text().count("checkpoint") == 2)
+    assert old.stop() == 0
+    assert "history 1 is continued" in archive_by_hand(old, place, "history", "cannot be written")
+    new = make_cluster(shards=2, **logged())
+    new.client().set(key, "y" * length)
+    assert new.stop() == 0
+    if shares_frames:
+        shutil.rmtree(new.directory / "wal/shard-1")
+        shutil.copytree(old.directory / "wal/shard-1", new.directory / "wal/shard-1")
+    assert "history 2 begins" in archive_by_hand(new, place, "history", "cannot be written")
 
 
 # ---- an earlier time ----
