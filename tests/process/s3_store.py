@@ -1,5 +1,6 @@
 """An S3 store that is as strict as AWS' where s3rver is not: it checks signatures (version 4) and what was signed, and
-knows the conditions If-Match and If-None-Match."""
+knows the conditions If-Match and If-None-Match. It fails where a test says so."""
+import contextlib
 import hashlib
 import hmac
 import re
@@ -7,6 +8,8 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 KEY, SECRET = "strict", "secret/+="
+# The first two come instead of what was asked for, the others when that has been done.
+FAULTS = ["error", "cut", "error afterwards", "lost reply", "half a reply"]
 
 
 def _hmac(key, text):
@@ -28,13 +31,27 @@ def signature(method, path, headers, authorization):
 class Handler(BaseHTTPRequestHandler):
     """One connection."""
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    fault = None  # of the request at hand
+
+    def handle(self):
+        with contextlib.suppress(OSError):  # a client may go at any time
+            super().handle()
 
     def answer(self, status, body=b"", **headers):
+        if self.fault in ("cut", "lost reply") or (self.fault == "half a reply" and not body):
+            self.close_connection = True
+            return
+        if self.fault == "error afterwards":
+            status, body, headers = 500, b"<Error><Code>InternalError</Code></Error>", {}
         self.send_response(status)
         for name, value in headers.items():
             self.send_header(name, value)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
+        if self.fault == "half a reply":
+            self.close_connection = True
+            body = body[:len(body) // 2]
         if self.command != "HEAD":
             self.wfile.write(body)
 
@@ -55,7 +72,10 @@ class Handler(BaseHTTPRequestHandler):
             return
         with store.lock:
             there = store.objects.get(self.path)
-            if self.command == "PUT":
+            self.fault = store.choose_fault(self.command, self.path)
+            if self.fault in ("error", "cut"):
+                self.refuse(503, "SlowDown")
+            elif self.command == "PUT":
                 self.put(store, there, body)
             elif self.command == "DELETE":
                 store.objects.pop(self.path, None)
@@ -90,6 +110,7 @@ class Store:
         self.objects = {}
         self.refusals = 0  # so many conditions fail, as if somebody else had been faster
         self.conditions = 0  # that were kept
+        self.choose_fault = lambda method, path: None  # or one of FAULTS; called under the lock
         self.lock = threading.Lock()
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.server.daemon_threads = True

@@ -1,22 +1,27 @@
 """The archive of a running server: a copy of its logs and checkpoints, and the way back from it, to now and to an
 earlier time. In a directory, and in a bucket of a real S3 server from the npm registry."""
+import collections
 import contextlib
 import os
+import random
+import re
 import shutil
 import signal
 import socket
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import BIN, TOP, await_event, free_port, long_or_short, seeded
-from s3_store import KEY, SECRET, Store
+from s3_store import FAULTS, KEY, SECRET, Store
 from test_checkpoint import checkpoints
 from test_log import digest, fill, kill_everything, logged, segments
 
 S3RVER = "s3rver@3.7.1"
 KEYS = {"AWS_ACCESS_KEY_ID": "S3RVER", "AWS_SECRET_ACCESS_KEY": "S3RVER"}
+STRICT_KEYS = {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
 
 
 def archived(place, **settings):
@@ -558,7 +563,7 @@ def test_s3_credentials(make_cluster, archive, s3, tmp_path):
 def test_s3_to_the_letter(make_cluster, archive, tmp_path):
     """Signatures are right, and a manifest that somebody else has written is not replaced unread."""
     store = Store()
-    keys = {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
+    keys = dict(STRICT_KEYS)
     options = ["--endpoint", store.url]
     cluster = make_cluster(shards=2, environment=keys, **archived("s3://b/p", archive_endpoint=store.url))
     cluster.expect_errors(r"412 PreconditionFailed")
@@ -573,3 +578,131 @@ def test_s3_to_the_letter(make_cluster, archive, tmp_path):
     keys["AWS_SECRET_ACCESS_KEY"] = "wrong"
     assert "403 SignatureDoesNotMatch" in restore("s3://b/p", tmp_path / "x", *options, environment=keys, code=69)
     store.close()
+
+
+# ---- faults at random ----
+
+KILLS = {"kill": "cut", "kill afterwards": "lost reply"}  # and what becomes of the request that it waits for
+
+
+def random_write(rng):
+    n, member, value = rng.randrange(8), rng.randrange(200), "v" * rng.choice([0, 10, 100, 5000])
+    key = f"{rng.choice('snlhtzx')}{n}"
+    return rng.choice([
+        ("SET", f"s{n}", value), ("APPEND", f"s{n}", member), ("INCRBY", f"n{n}", member),
+        ("RPUSH", f"l{n}", member, value), ("LMOVE", f"l{n}", f"l{member % 8}", "LEFT", "RIGHT"),
+        ("HSET", f"h{n}", member, value), ("HDEL", f"h{n}", member), ("SADD", f"t{n}", member, value),
+        ("SPOP", f"t{n}"), ("ZINCRBY", f"z{n}", n, member), ("ZPOPMIN", f"z{n}"),
+        ("XADD", f"x{n}", "MAXLEN", 20, "*", member, value), ("EXPIRE", key, 1000000), ("DEL", key)])
+
+
+class Victim:
+    """A server, and a store of its own that fails and kills its archiver. Each transaction writes to all shards, so
+    the only whole states are those that the server had between two of them."""
+
+    def __init__(self, make_cluster, rng):
+        self.rng = random.Random(rng.random())
+        self.store = Store()
+        self.store.choose_fault = self.choose_fault
+        self.cluster = make_cluster(shards=2, enable_debug_command="yes", environment=STRICT_KEYS, **logged())
+        self.cluster.expect_errors(r"the archive cannot be written: .*(127.0.0.1|another archiver)",
+                                   r"the archiver was killed by signal 9")
+        self.client = self.cluster.client()
+        self.keys = [self.cluster.keys_on(shard, 1)[0] for shard in range(2)]
+        self.digests = []  # after each transaction
+        self.moments = []  # what the store has held, since it is enough for a restore
+        self.plan = []  # (fault, pattern of "METHOD path") for requests to come
+        self.faults = collections.Counter()
+
+    def begin(self, first):
+        """With checkpoints that have to be copied."""
+        self.write()
+        assert self.client.save()
+        self.plan = [first]
+        restart_with(self.cluster, archived("s3://b/p", archive_endpoint=self.store.url, checkpoint_rate=0,
+                                            enable_debug_command="yes"))
+
+    def histories(self):
+        return self.store.objects.get("/b/p/manifest", ("", b""))[1].decode().split("history")[1:]
+
+    def has_checkpoints(self):
+        return any(last.count("checkpoint") >= 2 for last in self.histories()[-1:])
+
+    def choose_fault(self, method, path):
+        if self.has_checkpoints() and self.moments[-1:] != [self.store.objects]:
+            self.moments.append(dict(self.store.objects))
+        if not self.plan or not re.search(self.plan[0][1], f"{method} {path}"):
+            return None
+        fault, _ = self.plan.pop(0)
+        self.faults[fault] += 1
+        if fault in KILLS:
+            os.kill(archiver_pid(self.cluster), signal.SIGKILL)
+        return KILLS.get(fault, fault)
+
+    def write(self):
+        pipe = self.client.pipeline()
+        pipe.mset({key: len(self.digests) for key in self.keys})
+        for _ in range(self.rng.randint(1, 12)):
+            pipe.execute_command(*random_write(self.rng))
+        pipe.execute()
+        self.digests.append(self.client.execute_command("DEBUG", "DIGEST"))
+
+    def write_until(self, what, condition):
+        def step():
+            self.write()
+            if self.rng.random() < 0.03:
+                assert self.client.save()
+            return condition()
+        await_event(what, step, 120, every=0.04)
+
+    def suffer(self, plans):
+        """The archiver recovers between two plans: its pauses double with each failure in a row."""
+        for plan in plans:
+            reached_ms = state(self.cluster)["reached_ms"]
+            self.write_until("the copy goes on", lambda old=reached_ms: state(self.cluster)["reached_ms"] > old)
+            with self.store.lock:
+                self.plan += plan
+            self.write_until("the faults have come", lambda: not self.plan)
+        await_archived(self.cluster)
+        await_event("checkpoints are copied", self.has_checkpoints, 120)
+
+
+def test_faults_at_random(make_cluster, archive):
+    """Whatever the store holds at any moment is a state that the server had, and in the end its last one. Archivers
+    mostly wait after a fault, so several suffer side by side. The seed fixes writes and faults, not their times."""
+    def restored(objects):
+        healthy.objects = objects
+        cluster = archive.start_from("s3://b/p", "--endpoint", healthy.url, environment=STRICT_KEYS)
+        found = digest(cluster)
+        assert cluster.stop() == 0
+        shutil.rmtree(cluster.directory / "wal")
+        return found
+
+    def random_plan():
+        first = (rng.choice(faults), rng.choice(["PUT .*-0/.*log", "PUT .*-1/.*log", "PUT .*manifest", "GET"]))
+        return [first, *[(None, "")] * rng.randrange(8), (rng.choice(faults), "")]  # the last one in its recovery
+
+    rng = seeded()
+    faults = [*FAULTS, *KILLS]
+    certain = [("lost reply", "PUT .*manifest"), ("kill afterwards", "PUT .*manifest"), ("error", "PUT .*log"),
+               ("kill", "PUT .*-1/.*log")]
+    plans = [[[one], *(random_plan() for _ in range(long_or_short(30, 0)))] for one in certain]
+    victims = [Victim(make_cluster, rng) for _ in plans]
+    for victim, fault in zip(victims, ["cut", *rng.sample(faults, 3)]):
+        victim.begin((fault, "PUT .*checkpoint"))
+    with ThreadPoolExecutor(len(victims)) as pool:
+        list(pool.map(Victim.suffer, victims, plans))
+    with contextlib.closing(Store()) as healthy:
+        for victim in victims:
+            with victim.store.lock:
+                moments, last = list(victim.moments), dict(victim.store.objects)
+            print(f"{len(victim.digests)} transactions, {len(moments)} moments, {dict(victim.faults)}")
+            assert victim.cluster.stop() == 0
+            victim.store.close()
+            given_up = re.findall(r"log \d+ (\d+) (\d+)", "".join(victim.histories()[:-1]))
+            assert all(begin == end for begin, end in given_up), "a history with frames was not continued"
+            assert restored(last) == victim.digests[-1]
+            chosen = sorted(rng.sample(range(len(moments)), min(len(moments), long_or_short(25, 2))))
+            found = [restored(moments[i]) for i in chosen]
+            assert set(found) <= set(victim.digests), "the server never had that state"
+            assert found == sorted(found, key=victim.digests.index), "the archive has gone back"
