@@ -4,6 +4,8 @@ import contextlib
 import hashlib
 import hmac
 import re
+import ssl
+import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -103,10 +105,21 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
-class Store:
-    """Objects by path, on a port of its own."""
+def make_certificate(path, address=None, issuer=None):
+    """That of an authority, or with an issuer that of a server. Its key lies beside it."""
+    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+               "-subj", f"/CN={path.stem}", "-out", path, "-keyout", path.with_suffix(".key")]
+    if issuer:
+        command += ["-CA", issuer, "-CAkey", issuer.with_suffix(".key"), "-addext", f"subjectAltName=IP:{address}",
+                    "-addext", "basicConstraints=CA:FALSE"]
+    subprocess.run(command, check=True, capture_output=True, timeout=60)
+    return path
 
-    def __init__(self):
+
+class Store:
+    """Objects by path, on a port of its own; with a certificate over https."""
+
+    def __init__(self, certificate=None):
         self.objects = {}
         self.refusals = 0  # so many conditions fail, as if somebody else had been faster
         self.conditions = 0  # that were kept
@@ -115,8 +128,12 @@ class Store:
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.server.daemon_threads = True
         self.server.store = self
+        if certificate:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(certificate, certificate.with_suffix(".key"))
+            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True, do_handshake_on_connect=False)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        self.url = f"{'https' if certificate else 'http'}://127.0.0.1:{self.server.server_port}"
 
     def close(self):
         self.server.shutdown()

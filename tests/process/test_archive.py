@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import BIN, TOP, await_event, free_port, long_or_short, seeded
-from s3_store import FAULTS, KEY, SECRET, Store
+from s3_store import FAULTS, KEY, SECRET, Store, make_certificate
 from test_checkpoint import checkpoints
 from test_log import digest, fill, kill_everything, logged, segments
 
@@ -578,6 +578,36 @@ def test_s3_to_the_letter(make_cluster, archive, tmp_path):
     keys["AWS_SECRET_ACCESS_KEY"] = "wrong"
     assert "403 SignatureDoesNotMatch" in restore("s3://b/p", tmp_path / "x", *options, environment=keys, code=69)
     store.close()
+
+
+def test_https(make_cluster, archive, tmp_path):
+    """There and back, with the certificate of a private authority."""
+    authority = make_certificate(tmp_path / "ours.pem")
+    environment = {**STRICT_KEYS, "AWS_CA_BUNDLE": str(authority)}
+    with contextlib.closing(Store(make_certificate(tmp_path / "store.pem", "127.0.0.1", authority))) as store:
+        cluster = make_cluster(enable_debug_command="yes", environment=environment,
+                               **archived("s3://b/p", archive_endpoint=store.url))
+        before = fill(cluster)
+        await_archived(cluster)
+        assert cluster.stop() == 0
+        assert digest(archive.start_from("s3://b/p", "--endpoint", store.url, environment=environment)) == before
+
+
+@pytest.mark.parametrize("trusted, address", [("system", "127.0.0.1"), ("other", "127.0.0.1"), ("ours", "127.0.0.2")])
+def test_https_to_a_stranger(make_cluster, tmp_path, trusted, address):
+    """A store gets no request if its certificate is from an unknown authority, or for another host."""
+    authorities = {name: make_certificate(tmp_path / f"{name}.pem") for name in ("ours", "other")}
+    environment = {**STRICT_KEYS, "AWS_CA_BUNDLE": str(authorities.get(trusted, ""))}
+    requests = []
+    with contextlib.closing(Store(make_certificate(tmp_path / "store.pem", address, authorities["ours"]))) as store:
+        store.choose_fault = lambda method, path: requests.append(path)
+        cluster = make_cluster(environment=environment, **archived("s3://b/p", archive_endpoint=store.url))
+        cluster.expect_errors(r"the archive cannot be written: .*certificate")
+        assert "certificate" in await_event("it is told", lambda: requests or state(cluster)["failure"])
+        assert cluster.stop() == 0
+        assert "certificate" in restore("s3://b/p", tmp_path / "x", "--endpoint", store.url, environment=environment,
+                                        code=69)
+    assert not requests
 
 
 # ---- faults at random ----
