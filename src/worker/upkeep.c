@@ -180,12 +180,14 @@ static void note_freeing(struct worker *w)
 }
 
 /* While something waits to be freed, as much of it goes as requests have added: else those that
- * replace big values would fill the memory, for they leave more than a step frees. That takes about
- * as long as they did. */
+ * replace big values would fill the memory, for they leave more than a step frees. But for no
+ * longer than they took: one long string weighs as much as millions of small keys. */
 static void keep_up_with_requests(struct worker *w)
 {
 	struct shard *sh = &w->shard;
-	while (w->freeing_at != 0 && memory_data_bytes(sh) > w->freeing_at && lazyfree_step(sh, 0))
+	uint64_t until = w->freeing_at != 0 ? clock_mono_ns() + w->busy_ns : 0;
+	while (until != 0 && memory_data_bytes(sh) > w->freeing_at && lazyfree_step(sh, 0) &&
+	       clock_mono_ns() < until)
 		crashpage_beat(w->crash);
 	note_freeing(w);
 }
