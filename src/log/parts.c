@@ -154,7 +154,8 @@ bool wal_is_final(const struct log_words *log, uint64_t position)
 }
 
 /* Shards that wait for each other must not keep an error alive that none of them has any more. */
-static uint32_t find_others_error(struct log_words *log, const struct wal_peers *peers)
+static uint32_t find_others_error(struct log_words *log, const struct wal_peers *peers,
+				  bool is_overdue)
 {
 	uint64_t refusing = 0;
 	uint32_t error = 0;
@@ -167,16 +168,21 @@ static uint32_t find_others_error(struct log_words *log, const struct wal_peers 
 			error = atomic_load_explicit(&other->error, memory_order_acquire);
 	}
 	for (uint64_t i = log->part_head; error != 0 && i < log->part_tail; i++) {
-		if (part_at(log, i)->shards & refusing)
+		if (is_overdue || (part_at(log, i)->shards & refusing))
 			return error;
 	}
 	return 0;
 }
 
-void wal_note_others_error(struct log_words *log, const struct wal_peers *peers)
+/* Along a chain of shards the news may travel for longer than the last one's patience lasts. */
+void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
+			   const struct wal_patience *p, uint64_t now_ms)
 {
-	uint32_t error = find_others_error(log, peers);
-	if (error != atomic_load_explicit(&log->others_error, memory_order_relaxed))
+	uint32_t before = atomic_load_explicit(&log->others_error, memory_order_relaxed);
+	bool is_overdue = p->part == log->part_head + 1 &&
+			  (before != 0 || now_ms - p->since_ms >= WAL_PATIENCE_MS);
+	uint32_t error = find_others_error(log, peers, is_overdue);
+	if (error != before)
 		atomic_store_explicit(&log->others_error, error, memory_order_release);
 }
 

@@ -279,9 +279,10 @@ void log_attach(struct worker *w)
 /* No client waits for another shard for ever. */
 static void watch_parts(struct worker_log *log)
 {
+	uint64_t now_ms = clock_mono_ms();
 	if (counts(log))
-		wal_note_others_error(words(log->w), &log->peers);
-	if (!wal_give_up(words(log->w), &log->patience, clock_mono_ms()))
+		wal_note_others_error(words(log->w), &log->peers, &log->patience, now_ms);
+	if (!wal_give_up(words(log->w), &log->patience, now_ms))
 		return;
 	if (log->fsync == FSYNC_ALWAYS)
 		log_warn("shard %u has waited %d ms for other shards' disks, and does not any more",

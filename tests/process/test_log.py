@@ -451,3 +451,23 @@ def test_a_rename_to_a_disk_that_refuses_does_not_destroy_the_value(make_cluster
     kill_everything(cluster)
     cluster.start_again()
     assert cluster.client().mget(here, there) == ["safe", None]
+
+
+def test_nothing_is_given_up_while_any_disk_refuses(make_cluster):
+    """The shard that is waited for may itself wait for that disk, and not have said so yet."""
+    cluster = make_cluster(shards=4, **logged("always"))
+    cluster.expect_errors(r"cannot be written")
+    client, sender = cluster.client(), cluster.connect()
+    full, here, silent = (cluster.keys_on(shard, 1)[0] for shard in range(3))
+    client.mset({here: 0, silent: 0})
+    limit_files_of(cluster, 0, 0)
+    assert not takes_writes(client, full)
+    worker = cluster.pid("worker", 2)
+    os.kill(worker, signal.SIGSTOP)
+    try:
+        sender.sendall(harness.resp("MSET", here, "7", silent, "7"))
+        await_event("it refuses writes, too", lambda: not takes_writes(client, here), 20)
+    finally:
+        os.kill(worker, signal.SIGCONT)
+    await_event("it takes them again", lambda: takes_writes(client, here))
+    limit_files_of(cluster, 0, resource.RLIM_INFINITY)

@@ -56,12 +56,14 @@ struct wal_patience {
 };
 enum { WAL_PATIENCE_MS = 3000 };
 /* Sets log->others_error while an operation waits for a shard whose disk refuses, directly or by
- * way of others. That is never given up: the server may well be stopped before there is room, and
- * half of a RENAME would destroy what was safe. After each wal_settle(). */
-void wal_note_others_error(struct log_words *log, const struct wal_peers *peers);
+ * way of others, or has waited too long while any disk refuses. That is never given up: the server
+ * may well be stopped before there is room, and half of a RENAME would destroy what was safe. After
+ * each wal_settle(). */
+void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
+			   const struct wal_patience *p, uint64_t now_ms);
 /* Another shard is down or busy, and nobody knows for how long: when an operation has waited for so
  * long, all that are on this shard's disk count as final. True: there was something. After
- * wal_note_others_error(); `now_ms` is monotonic. */
+ * wal_note_others_error(), with the same monotonic `now_ms`. */
 bool wal_give_up(struct log_words *log, struct wal_patience *p, uint64_t now_ms);
 
 /* ---- a start from files ---- */
