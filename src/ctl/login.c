@@ -71,7 +71,7 @@ static int authenticate(struct client *c, char *error, size_t error_size)
 	if (answer->data[0] != '-')
 		return 0;
 	snprintf(error, error_size, "%.*s", (int)answer->len - 3, answer->data + 1);
-	return EX_NOPERM;
+	return strncmp(error, "LOADING", 7) == 0 ? EX_TEMPFAIL : EX_NOPERM;
 }
 
 struct client *login(const char *address, struct losses *losses, int *ret_code, char *error,

@@ -21,6 +21,8 @@
 	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
 #define HELD "WORKERLOST the shard is held by its operator: outcome unknown"
 
+static unsigned loaded; /* so many shards are known to have no files to read for the node's start */
+
 void shards_start(void)
 {
 	unsigned index = (unsigned)(proxy.generation % BH_RING_GENERATIONS);
@@ -35,6 +37,7 @@ void shards_start(void)
 		buf_init(&l->sample);
 		list_init(&l->loans);
 	}
+	loaded = proxy.settings.appendonly ? 0 : proxy.shard_count;
 	blocked_start();
 }
 
@@ -371,10 +374,9 @@ const char *shards_absence(unsigned shard)
 
 const struct shard_link *shards_loading(void)
 {
-	static unsigned loaded;
 	for (; loaded < proxy.shard_count; loaded++) {
 		const struct shard_link *l = &proxy.shards[loaded];
-		if (proxy.settings.appendonly && l->state != SHARD_UP && l->state != SHARD_HELD &&
+		if (l->state != SHARD_UP && l->state != SHARD_HELD &&
 		    !__atomic_load_n(&l->page->log.is_complete, __ATOMIC_ACQUIRE))
 			return l;
 	}
