@@ -244,6 +244,8 @@ def test_the_log_of_little_data_is_short(make_cluster):
         client.mset({f"k{i}": "v" * 1000 for i in range(300)})
 
     def size():
+        # What was written during the last checkpoint stays until the next one.
+        client.mset({f"k{i}": "v" * 1000 for i in range(10)})
         with contextlib.suppress(FileNotFoundError):  # it goes just now
             return sum(path.stat().st_size for path in (cluster.directory / "wal").rglob("*.*"))
         return 1 << 30

@@ -30,7 +30,8 @@ def kill_everything(cluster):
     cluster.remember_pids()
     os.kill(pids.pop(("supervisor", 0)), signal.SIGSTOP)
     for pid in pids.values():
-        os.kill(pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):  # it has just given way to a successor
+            os.kill(pid, signal.SIGKILL)
     cluster.process.kill()
     cluster.process.wait()
 
@@ -96,7 +97,8 @@ def test_killed_workers_lose_nothing(make_cluster, mode):
 
 
 @pytest.mark.parametrize("mode", ["always", "everysec"])
-def test_a_crashed_worker_loses_its_request_only(make_cluster, mode):
+@pytest.mark.parametrize("_node", range(long_or_short(10, 1)))  # on one node the pauses would grow to a minute
+def test_a_crashed_worker_loses_its_request_only(make_cluster, mode, _node):
     """SIGSEGV in the middle of a request: the dataset is not trusted any more, and comes back from the log."""
     victim = 1
     rng = seeded()
@@ -104,7 +106,7 @@ def test_a_crashed_worker_loses_its_request_only(make_cluster, mode):
     cluster.expect_errors(r"worker 1 .*SIGSEGV", r"worker\[1\].*WORKERLOST", r"quarantine")
     load = cluster.load(clients=20, probes=1, fill=5000, crashing=victim, patience=60,
                         mix="set=3,get=3,incr=3").await_running()
-    for _ in range(long_or_short(20, 2)):
+    for _ in range(2):
         slot = cluster.slot("worker", victim)
         harness.step_kill("--pid", slot["pid"], "--shard", victim, "--steps", rng.randrange(3000),
                           "--signal", int(signal.SIGSEGV))
