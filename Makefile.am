@@ -41,6 +41,7 @@ include src/script/local.mk
 include src/supervisor/local.mk
 include src/proxy/local.mk
 include src/worker/local.mk
+include src/escrow/local.mk
 include src/export/local.mk
 include src/archive/local.mk
 include src/migrate/local.mk

@@ -258,6 +258,7 @@ EXTRA_DIST += \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \
 	tests/model/log.pml \
+	tests/model/escrow.pml \
 	tests/model/fence.pml \
 	tests/model/order.pml \
 	tests/model/run-spin \
@@ -289,6 +290,7 @@ EXTRA_DIST += \
 	tests/process/test_checker.py \
 	tests/process/test_core.py \
 	tests/process/test_divide.py \
+	tests/process/test_escrow.py \
 	tests/process/test_fdstore.py \
 	tests/process/test_blocking.py \
 	tests/process/test_checkpoint.py \

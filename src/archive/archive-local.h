@@ -18,6 +18,7 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/ipc/archive.h"
 #include "bulkhead/log/checkpoint.h"
+#include "bulkhead/log/escrow.h"
 #include "manifest.h"
 #include "place.h"
 #include "tail.h"
@@ -62,7 +63,8 @@ struct archiver {
 	unsigned shards;
 	uint64_t interval_ms, keep_ms; /* keep_ms 0: for ever */
 	char session[SESSION_BYTES];
-	bool has_ended; /* the server: all of its logs is final */
+	struct escrow escrow; /* its head only */
+	bool has_ended;       /* the server: all of its logs is final */
 
 	/* The archive, as this process has read or written it last. */
 	struct manifest manifest;
@@ -115,6 +117,10 @@ int archiver_open_checkpoint(struct archiver *a, unsigned shard, int *ret_fd,
 /* Begins to copy one if that is due, or copies its next piece. *ret_has_more: there is another. */
 int archiver_copy_checkpoint(struct archiver *a, bool *ret_has_more);
 void archiver_drop_checkpoint(struct archiver *a);
+/* The escrow is not copied: the archive waits for the shards that owe something. Reading it gives 0
+ * or -EAGAIN; after that, and a look at the shard's tail, it can be told whether this one does. */
+int archiver_read_escrow(struct archiver *a);
+bool archiver_is_owing(struct archiver *a, unsigned shard);
 
 /* prune.c */
 int archiver_prune(struct archiver *a);

@@ -63,6 +63,26 @@ int archiver_open_checkpoint(struct archiver *a, unsigned shard, int *ret_fd,
 	return 0;
 }
 
+int archiver_read_escrow(struct archiver *a)
+{
+	int err = escrow_read(log_open_name(a->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY), false,
+			      &a->escrow);
+
+	return err != 0 ? -EAGAIN : 0;
+}
+
+bool archiver_is_owing(struct archiver *a, unsigned shard)
+{
+	struct archived_checkpoint c = { 0 };
+	int fd;
+
+	if (a->tail[shard].key >= a->escrow.head.owed[shard])
+		return false;
+	if (archiver_open_checkpoint(a, shard, &fd, &c) == 0 && fd >= 0)
+		close(fd);
+	return c.operation < a->escrow.head.owed[shard];
+}
+
 void archiver_drop_checkpoint(struct archiver *a)
 {
 	if (a->copying.is_active)
@@ -97,17 +117,22 @@ static bool is_due(const struct archiver *a, unsigned shard)
 	return behind >= LOG_BYTES_MIN && behind >= last->bytes;
 }
 
-/* How far all logs have been written by now, and when that was at the latest. */
+/* How far all logs have been written by now, and when that was at the latest. The checkpoint has to
+ * wait while one of them lacks what it may hold the other half of. */
 static int note_reach(struct archiver *a, struct copying *copying)
 {
 	const struct history *h = archiver_history(a);
 
+	if (archiver_read_escrow(a) != 0)
+		return -EAGAIN;
 	copying->c.taken_ms = clock_real_ms();
 	for (unsigned i = 0; i < a->shards; i++) {
 		struct tail *t = &a->tail[i];
 
 		if (tail_look(t, history_end(h, i), &h->last[i]) != TAIL_GOOD)
 			return -EAGAIN;
+		if (archiver_is_owing(a, i))
+			copying->is_active = false;
 		copying->reach[i] = t->end;
 		if (t->last_ms > copying->c.taken_ms)
 			copying->c.taken_ms = t->last_ms;

@@ -135,7 +135,7 @@ int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
 {
 	struct history *h = archiver_history(a);
 	uint64_t reached_ms = UINT64_MAX;
-	int err = 0;
+	int err = archiver_read_escrow(a);
 
 	*ret_has_more = false;
 	a->looked_ms = clock_mono_ms();
@@ -143,6 +143,8 @@ int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
 		uint64_t shard_ms = 0;
 
 		err = copy_shard(a, i, &shard_ms);
+		if (err == 0 && archiver_is_owing(a, i))
+			shard_ms = 0; /* a restore would cut the others there */
 		if (shard_ms < reached_ms)
 			reached_ms = shard_ms;
 		*ret_has_more |= err == 0 && history_end(h, i) < a->tail[i].final;

@@ -26,12 +26,8 @@ void tail_open(struct tail *t, int dir_fd, unsigned shard)
 static int open_file(void *arg, uint64_t number)
 {
 	const struct tail *t = arg;
-	char name[LOG_NAME_BYTES];
-	int fd;
 
-	log_file_name(name, number, LOG_SUFFIX);
-	fd = openat(t->dir, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY);
-	return fd < 0 ? -errno : fd;
+	return log_open_file(t->dir, number, O_RDONLY);
 }
 
 /* ---- frames --------------------------------------------------------------------------------- */
@@ -118,6 +114,7 @@ static enum tail_state check_last(struct tail *t, uint64_t end, const struct arc
 	if (!last->is_known)
 		return TAIL_GOOD;
 	read = read_frames(t, last->at, end, take_last, &there);
+	t->key = read.key;
 	if (read.verdict == WAL_NO_DISK)
 		return TAIL_LATER;
 	return read.lsn == end && there.at == last->at && there.crc == last->crc ? TAIL_GOOD
@@ -145,6 +142,8 @@ enum tail_state tail_look(struct tail *t, uint64_t end, const struct archived_fr
 	if (read.verdict != WAL_WHOLE && read.verdict != WAL_TORN)
 		return TAIL_LATER;
 	t->end = read.lsn;
+	if (read.lsn > end)
+		t->key = read.key;
 	t->final = read.stable < read.lsn ? read.stable : read.lsn;
 	return TAIL_GOOD;
 }

@@ -17,6 +17,7 @@ struct tail {
 	/* By the last look: */
 	uint64_t final, end; /* final up to here; there are frames up to there */
 	uint64_t last_ms;    /* wall clock of the newest of them; 0: not known */
+	uint64_t key;        /* of the last operation over several shards in them; 0: not known */
 	struct wal_files files;
 	struct wal_index index;
 };

@@ -1,4 +1,5 @@
 /* What handlers share. Worker only; a worker runs one command at a time. */
+#include <errno.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -53,7 +54,7 @@ const char *exec_log_refusal(const struct shardpage *page)
 	if (__builtin_expect(error == 0, 1))
 		return NULL;
 	snprintf(text, sizeof(text), "MISCONF Errors writing to the AOF file: %s",
-		 strerror((int)error));
+		 error == ETIME ? "the disk does not answer" : strerror((int)error));
 	return text;
 }
 

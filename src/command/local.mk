@@ -9,6 +9,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/migrate.h \
 	include/bulkhead/command/permission.h \
 	include/bulkhead/command/redis_version.h \
+	include/bulkhead/command/redo.h \
 	include/bulkhead/command/run.h \
 	include/bulkhead/command/transaction.h \
 	include/bulkhead/command/fingerprint.h \
@@ -67,6 +68,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/migrate.c \
 	src/command/object.c \
 	src/command/permission.c \
+	src/command/redo.c \
 	src/command/resetstat.c \
 	src/command/run.c \
 	src/command/scan.c \

@@ -27,27 +27,12 @@
 
 /* ---- the queue ---- */
 
-static bool read_head(const struct arg *a, struct transaction_head *ret)
-{
-	if (a->len < sizeof(*ret))
-		return false;
-	memcpy(ret, a->ptr, sizeof(*ret));
-	return a->len == sizeof(*ret) + (uint64_t)ret->count * sizeof(struct transaction_entry);
-}
-
-static struct transaction_entry entry_at(const struct exec *x, uint32_t i)
-{
-	struct transaction_entry e;
-	memcpy(&e, x->argv[1].ptr + sizeof(struct transaction_head) + i * sizeof(e), sizeof(e));
-	return e;
-}
-
 /* A proxy wrote it: every command must be one that a shard runs, with arguments that are there. */
 static bool is_valid(const struct exec *x, const struct transaction_head *h)
 {
 	uint64_t args = TRANSACTION_ARGS;
 	for (uint32_t i = 0; i < h->count; i++) {
-		struct transaction_entry e = entry_at(x, i);
+		struct transaction_entry e = transaction_entry_at(x, i);
 		args += e.argc;
 		if (e.command >= COMMAND__COUNT || !command_handler(e.command) ||
 		    e.command == COMMAND_shard_exec || e.db >= BH_DBS || args > x->argc)
@@ -62,8 +47,7 @@ static bool is_valid(const struct exec *x, const struct transaction_head *h)
 uint32_t exec_flags(const struct exec *x)
 {
 	struct transaction_head h;
-	if (x->cmd->id != COMMAND_shard_exec || x->argc < TRANSACTION_ARGS ||
-	    !read_head(&x->argv[1], &h))
+	if (x->cmd->id != COMMAND_shard_exec || !transaction_read_head(x, &h))
 		return x->cmd->flags;
 	return h.flags;
 }
@@ -125,7 +109,7 @@ void run_shard_exec(struct exec *x)
 	struct transaction_head h;
 	struct buf reply = { 0 };
 	uint32_t at = TRANSACTION_ARGS;
-	if (!read_head(&x->argv[1], &h) || !is_valid(x, &h)) {
+	if (!transaction_read_head(x, &h) || !is_valid(x, &h)) {
 		x->is_foreign = true; /* of a proxy that breaks the rules */
 		return;
 	}
@@ -135,7 +119,7 @@ void run_shard_exec(struct exec *x)
 	}
 	resp_write_array_head(x->reply, h.count);
 	for (uint32_t i = 0; i < h.count && !x->is_aborted && !x->is_foreign; i++) {
-		struct transaction_entry e = entry_at(x, i);
+		struct transaction_entry e = transaction_entry_at(x, i);
 		struct exec y = *x;
 		y.waiting = NULL; /* it answers that there is nothing, as in Redis */
 		y.cmd = &command_table[e.command];

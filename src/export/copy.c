@@ -105,6 +105,10 @@ void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned l
 		load_checkpoint(c, s, first, last);
 	wal_read_segments(&s->files, &s->index, 0, s->limit, apply, &a, &end);
 	source_check_end(s, &end, a.why);
+	const struct wal_view redone = { .payload = (const uint8_t *)s->redone.data,
+					 .payload_bytes = s->redone.len };
+	if (s->redone.len > 0 && !apply(&a, &redone))
+		panic("what shard %u owed: %s", s->shard, a.why);
 }
 
 void copy_end(struct copy *c)

@@ -1,8 +1,16 @@
 /* A stopped server's logs may end in the middle of an operation over several shards. What a start
- * would cut off is left out here, by the same rules (log/parts.h). */
+ * would cut off is left out here, and what it would complete is, by the same rules (log/parts.h,
+ * log/escrow.h). */
+#include <errno.h>
+#include <inttypes.h>
+
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/redo.h"
+#include "bulkhead/effect/effect.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/store/tx.h"
 #include "export-local.h"
 
 /* Every shard has its first file before one of them gets a frame. */
@@ -16,8 +24,58 @@ static void refuse_lost(const struct source *sources, unsigned n, uint64_t longe
 	}
 }
 
-void cut_logs(struct source *sources, unsigned n)
+struct recorder {
+	struct effect_sink sink;
+	struct copy copy;
+};
+
+/* To where a rollback takes them back. */
+static void record(struct effect_sink *sink, const struct effect *e)
 {
+	effect_encode(e, &((struct recorder *)(void *)sink)->copy.sh.journal.frame);
+}
+
+/* Commands need all of their shard, whatever memory was allowed; their effects do not. */
+static void redo(struct source *s, unsigned shards, const struct escrow *e, uint64_t after)
+{
+	static struct recorder r = { .sink.emit = record };
+	struct shard *sh = &r.copy.sh;
+	struct escrow_part part;
+	const void *commands;
+	size_t at = 0;
+	copy_begin(&r.copy, s->shard, source_bytes(s) + e->parts.len);
+	copy_add(&r.copy, s, 0, BH_PARTITIONS - 1);
+	sh->sink = &r.sink;
+	sh->now_ms = e->head.made_ms;
+	while ((commands = escrow_next(e, s->shard, after, &at, &part))) {
+		tx_begin(sh);
+		const char *why = redo_run(sh, shards, commands, part.bytes);
+		if (why)
+			log_error("the part of shard %u in operation %" PRIu64 " is left out: %s",
+				  s->shard, part.key, why);
+		buf_append(&s->redone, sh->journal.frame.data, sh->journal.frame.len);
+		tx_commit(sh);
+	}
+	copy_end(&r.copy);
+}
+
+/* The log has its operations up to this key when it is cut at the limit. */
+static uint64_t key_before(const struct wal_found *found, uint64_t limit)
+{
+	for (size_t i = 0; i < found->count; i++) {
+		if (found->part[i].begin >= limit)
+			return found->part[i].key - 1;
+	}
+	return found->last_key;
+}
+
+void cut_logs(struct source *sources, unsigned n, int escrow_fd)
+{
+	struct escrow escrow;
+	int err = escrow_read(escrow_fd, true, &escrow);
+	if (err != 0)
+		fatal(EX_DATAERR, LOG_DIR "/" ESCROW_NAME " cannot be used: %s",
+		      err == -EBADMSG ? "it is damaged" : strerror(-err));
 	struct wal_found *found = mem_calloc(n, sizeof(*found));
 	uint64_t *limit = mem_calloc(n, sizeof(*limit)), longest = 0;
 	for (unsigned i = 0; i < n; i++) {
@@ -28,6 +86,9 @@ void cut_logs(struct source *sources, unsigned n)
 		found[i].last_key = s->facts.operation;
 		struct wal_end end = wal_survey(&s->files, &s->index, &found[i]);
 		source_check_end(s, &end, NULL);
+		if (found[i].last_key < escrow.head.kept[i])
+			fatal(EX_DATAERR, "the log of shard %u ends before what it had once", i);
+		escrow_spare(&escrow, i, &found[i]);
 		if (end.lsn > longest)
 			longest = end.lsn;
 	}
@@ -35,8 +96,12 @@ void cut_logs(struct source *sources, unsigned n)
 	wal_judge_all(found, n, limit);
 	for (unsigned i = 0; i < n; i++) {
 		sources[i].limit = limit[i];
+		uint64_t key = key_before(&found[i], limit[i]);
+		if (key < escrow.head.owed[i])
+			redo(&sources[i], n, &escrow, key);
 		mem_free(found[i].part);
 	}
+	buf_free(&escrow.parts);
 	mem_free(found);
 	mem_free(limit);
 }

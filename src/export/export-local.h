@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "bulkhead/log/escrow.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/rdb/save.h"
 #include "bulkhead/store/shard.h"
@@ -32,7 +33,8 @@ struct source {
 	uint64_t log_bytes;
 	struct wal_files files;
 	struct wal_index index;
-	uint64_t limit; /* frames beyond this position do not count */
+	uint64_t limit;    /* frames beyond this position do not count */
+	struct buf redone; /* effects that a start would add behind them */
 };
 
 /* Opens the newest checkpoint. Of a server that does not run, waits until none of its processes is
@@ -48,8 +50,9 @@ void source_check_end(const struct source *s, const struct wal_end *end, const c
 
 /* ---- cut.c ---- */
 
-/* Sets the limits of all sources as a start of the server would. */
-void cut_logs(struct source *sources, unsigned n);
+/* Sets the limits of all sources as a start of the server would, and what it would add. `escrow_fd`
+ * as of escrow_read(). */
+void cut_logs(struct source *sources, unsigned n, int escrow_fd);
 
 /* ---- copy.c ---- */
 

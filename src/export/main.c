@@ -124,10 +124,12 @@ static void open_sources(struct export *x)
 		source_open_log(&x->sources[i]);
 	if (x->is_running)
 		close(EXPORT_HOLD_FD);
+	int escrow = x->is_running ? -ENOENT
+				   : log_open_name(x->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
 	if (x->new_shards == 0)
 		shut_in(x);
 	if (!x->is_running)
-		cut_logs(x->sources, x->shards);
+		cut_logs(x->sources, x->shards, escrow);
 	if (lock >= 0)
 		close(lock);
 }

@@ -100,7 +100,7 @@ void source_open_log(struct source *s)
 
 uint64_t source_bytes(const struct source *s)
 {
-	return s->file.size + s->log_bytes;
+	return s->file.size + s->log_bytes + s->redone.len;
 }
 
 void source_check_end(const struct source *s, const struct wal_end *end, const char *why)

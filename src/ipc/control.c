@@ -52,6 +52,8 @@ static const struct control_rule {
 	[CONTROL_EXPORTER] = { sizeof(struct control_export), true },
 	[CONTROL_MIGRATE] = { sizeof(struct control_request), false },
 	[CONTROL_MIGRATOR] = { sizeof(struct control_request), true },
+	[CONTROL_ESCROW] = { sizeof(struct control_escrow), true },
+	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
 };
 
 static void attach_fd(struct msghdr *msg, union control_ancillary *ancillary, int fd)

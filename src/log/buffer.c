@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
@@ -109,6 +110,7 @@ static void append(struct shard *sh)
 	}
 	tx_touch_quiet(sh, &log->end, sizeof(log->end));
 	atomic_store_explicit(&log->end, lsn + len, memory_order_relaxed);
+	FAULT_POINT("log.appended");
 }
 
 void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal))

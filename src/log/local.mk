@@ -4,6 +4,7 @@ LOG_LIBS = src/log/liblog.a $(EFFECT_LIBS)
 src_log_liblog_a_SOURCES = \
 	include/bulkhead/log/buffer.h \
 	include/bulkhead/log/checkpoint.h \
+	include/bulkhead/log/escrow.h \
 	include/bulkhead/log/file.h \
 	include/bulkhead/log/frame.h \
 	include/bulkhead/log/names.h \
@@ -17,6 +18,7 @@ src_log_liblog_a_SOURCES = \
 	src/log/checkpoint_libraries.c \
 	src/log/checkpoint_read.c \
 	src/log/checkpoint_sum.c \
+	src/log/escrow.c \
 	src/log/file.c \
 	src/log/files.c \
 	src/log/frame.c \

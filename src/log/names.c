@@ -13,6 +13,8 @@
 
 #include "bulkhead/ipc/shardpage.h"
 
+enum { RESERVED_BYTES = 64 << 10 }; /* each start of the server takes so much for each shard */
+
 void log_shard_dir(char name[LOG_NAME_BYTES], unsigned shard)
 {
 	snprintf(name, LOG_NAME_BYTES, LOG_DIR "/shard-%u", shard);
@@ -21,6 +23,36 @@ void log_shard_dir(char name[LOG_NAME_BYTES], unsigned shard)
 void log_file_name(char name[LOG_NAME_BYTES], uint64_t number, const char *suffix)
 {
 	snprintf(name, LOG_NAME_BYTES, "%012" PRIu64 "%s", number, suffix);
+}
+
+int log_open_name(int dir_fd, const char *name, int flags)
+{
+	int fd = openat(dir_fd, name, flags | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY, 0640);
+	return fd < 0 ? -errno : fd;
+}
+
+int log_open_file(int dir_fd, uint64_t number, int flags)
+{
+	char name[LOG_NAME_BYTES];
+	log_file_name(name, number, LOG_SUFFIX);
+	return log_open_name(dir_fd, name, flags);
+}
+
+/* It has some room of its own: a start begins with a new file, and on a full disk there would be
+ * none, not even for reads. Not every file system can do that. */
+int log_open_next(int dir_fd, uint64_t last, uint64_t *ret_number)
+{
+	struct stat st;
+	int fd = last > 0 ? log_open_file(dir_fd, last, O_RDWR) : -ENOENT;
+	*ret_number = last;
+	if (fd < 0 || fstat(fd, &st) != 0 || st.st_size != 0) {
+		if (fd >= 0)
+			close(fd);
+		fd = log_open_file(dir_fd, ++*ret_number, O_RDWR | O_CREAT | O_EXCL);
+	}
+	if (fd >= 0)
+		(void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, RESERVED_BYTES);
+	return fd;
 }
 
 unsigned log_count_shards(int dir_fd)

@@ -1,6 +1,8 @@
 /* Operations over several shards in their logs; the rules are in the header. */
 #include "bulkhead/log/parts.h"
 
+#include <errno.h>
+
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 
@@ -153,6 +155,33 @@ bool wal_is_final(const struct log_words *log, uint64_t position)
 	return load(&log->stable) >= position || FAULT_BREAKS("checkpoint.final");
 }
 
+/* A place that stands for several is kept with the last of them only. */
+void wal_keep(struct log_words *log, uint64_t key)
+{
+	while (log->part_head < log->part_tail && part_at(log, log->part_head)->last_key <= key)
+		log->part_head++;
+}
+
+/* Not the oldest one alone is watched: each may be final soon after the one before it, and the last
+ * ever later. */
+bool wal_needs_escrow(const struct log_words *log, struct wal_patience *p, uint64_t now_ms,
+		      uint64_t wait_ms)
+{
+	if (log->part_head == log->part_tail) {
+		*p = (struct wal_patience){ 0 };
+		return false;
+	}
+	if (log->part[log->part_head % LOG_PARTS_MAX].key > p->key)
+		*p = (struct wal_patience){ log->last_key, load(&log->end), now_ms, 0, 0 };
+	if (now_ms - p->since_ms < wait_ms || load(&log->synced) < p->end ||
+	    (p->last_ms != 0 && now_ms - p->last_ms < WAL_ASK_AGAIN_MS))
+		return false;
+	if (p->first_ms == 0)
+		p->first_ms = now_ms;
+	p->last_ms = now_ms;
+	return true;
+}
+
 /* Shards that wait for each other must not keep an error alive that none of them has any more. */
 static uint32_t find_others_error(struct log_words *log, const struct wal_peers *peers,
 				  bool is_overdue)
@@ -167,36 +196,22 @@ static uint32_t find_others_error(struct log_words *log, const struct wal_peers 
 		if (error == 0)
 			error = atomic_load_explicit(&other->error, memory_order_acquire);
 	}
+	if (is_overdue)
+		return error != 0 ? error : ETIME;
 	for (uint64_t i = log->part_head; error != 0 && i < log->part_tail; i++) {
-		if (is_overdue || (part_at(log, i)->shards & refusing))
+		if (part_at(log, i)->shards & refusing)
 			return error;
 	}
 	return 0;
 }
 
-/* Along a chain of shards the news may travel for longer than the last one's patience lasts. */
 void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
 			   const struct wal_patience *p, uint64_t now_ms)
 {
-	uint32_t before = atomic_load_explicit(&log->others_error, memory_order_relaxed);
-	bool is_overdue = p->part == log->part_head + 1 &&
-			  (before != 0 || now_ms - p->since_ms >= WAL_PATIENCE_MS);
+	bool is_overdue = p->first_ms != 0 && now_ms - p->first_ms >= WAL_OVERDUE_MS;
 	uint32_t error = find_others_error(log, peers, is_overdue);
-	if (error != before)
+	if (error != atomic_load_explicit(&log->others_error, memory_order_relaxed))
 		atomic_store_explicit(&log->others_error, error, memory_order_release);
-}
-
-bool wal_give_up(struct log_words *log, struct wal_patience *p, uint64_t now_ms)
-{
-	uint64_t synced = load(&log->synced), head = log->part_head;
-	uint64_t part = head < log->part_tail ? head + 1 : 0;
-	if (part != p->part || log_words_refusal(log) != 0)
-		*p = (struct wal_patience){ part, now_ms };
-	if (now_ms - p->since_ms < WAL_PATIENCE_MS)
-		return false;
-	while (log->part_head < log->part_tail && part_at(log, log->part_head)->end <= synced)
-		log->part_head++;
-	return log->part_head != head;
 }
 
 /* ---- a start from files ---- */
@@ -325,10 +340,12 @@ void wal_judge_all(const struct wal_found *found, unsigned n, uint64_t *ret_limi
 	mem_free(words);
 }
 
-bool wal_all_settled(const struct wal_peers *peers)
+bool wal_reach_stage(struct log_words *log, enum wal_stage stage, const struct wal_peers *peers)
 {
+	if (load(&log->stage) < stage)
+		store(&log->stage, stage);
 	for (unsigned s = 0; s < peers->shards; s++) {
-		if (s != peers->own && load(&peers->of(peers->arg, s)->is_settled) == 0)
+		if (s != peers->own && load(&peers->of(peers->arg, s)->stage) < stage)
 			return false;
 	}
 	return true;

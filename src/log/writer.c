@@ -67,12 +67,32 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 	log->part_head = log->part_tail = 0;
 	log->others_error = 0;
 	log->last_key = end->key;
+	wal_hand_over(log, end->lsn, end->key);
 }
 
 void wal_resume(struct wal_writer *w, const struct wal_file *file)
 {
 	set_file(w, file);
 	w->is_spoiled = atomic_load_explicit(&w->page->log.is_doubtful, memory_order_relaxed) != 0;
+}
+
+int wal_resume_newest(struct wal_writer *w, const struct wal_files *files)
+{
+	for (uint64_t number = files->last; number >= files->first && number > 0; number--) {
+		struct wal_file f = { .number = number, .fd = files->open(files->arg, number) };
+		enum wal_head_state state;
+		uint32_t shards;
+		uint64_t stable;
+		if (f.fd < 0)
+			return f.fd;
+		int err = wal_read_head(w->io, &f, w->shard, &state, &shards, &stable);
+		if (err == 0 && state == WAL_HEAD_GOOD) {
+			wal_resume(w, &f);
+			return 0;
+		}
+		w->io->close(f.fd);
+	}
+	return -ENODATA;
 }
 
 /* ---- the next file ---- */

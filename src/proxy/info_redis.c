@@ -173,7 +173,7 @@ static void info_log(const struct info *i, const struct checkpoints *saves)
 		syncs += log->syncs;
 		failures += log->failures;
 		waits += proxy.shards[s].page->stats.log_waits;
-		is_good = is_good && log->error == 0;
+		is_good = is_good && log_words_refusal(log) == 0;
 	}
 	info_line(i, "aof_last_write_status", is_good ? "ok" : "err");
 	if (!proxy.settings.appendonly)
@@ -186,6 +186,9 @@ static void info_log(const struct info *i, const struct checkpoints *saves)
 	info_number(i, "log_syncs", syncs);
 	info_number(i, "log_failures", failures);
 	info_number(i, "log_buffer_waits", waits);
+	info_number(i, "log_escrows", proxy.clock->escrow.made);
+	info_number(i, "log_escrow_failures", proxy.clock->escrow.failures);
+	info_number(i, "log_escrow_bytes", proxy.clock->escrow.bytes);
 }
 
 static void info_seconds(const struct info *i, const char *name, bool is_known, uint64_t ms)

@@ -117,3 +117,20 @@ void tx_discard(struct shard *sh)
 	tx_readers_stop(sh);
 	close_undo(sh);
 }
+
+uint64_t tx_word_before(struct shardpage *page, const void *word)
+{
+	const struct shard sh = { .page = page };
+	struct tx_record r;
+	uint64_t now, before;
+	memcpy(&now, word, sizeof(now));
+	before = now;
+	for (uint64_t at = page->undo_len; at > 0;) {
+		if (!tx_record_before(&sh, &at, &r))
+			return now;
+		uint64_t offset = (uintptr_t)word - (uintptr_t)r.target;
+		if (offset < r.len && r.len - offset >= sizeof(before))
+			memcpy(&before, r.image + offset, sizeof(before));
+	}
+	return before;
+}

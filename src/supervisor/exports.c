@@ -108,7 +108,7 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	close(x->pidfd);
 	x->pid = 0;
 	note_end(x, info.si_code == CLD_EXITED && info.si_status == 0);
-	node_exporter_ended(x->sup);
+	node_helper_ended(x->sup);
 }
 
 /* ---- the start ------------------------------------------------------------------------------ */

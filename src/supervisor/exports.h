@@ -18,7 +18,7 @@ bool exports_hold_files(const struct supervisor *sup);
 /* Does the node leave an RDB file behind when it has stopped? */
 void exports_owe_file(struct supervisor *sup, bool is_owed);
 /* All shards have ended. False: there is nothing to write, or nothing any more. Else
- * node_exporter_ended() follows. */
+ * node_helper_ended() follows. */
 bool exports_finish(struct supervisor *sup);
 
 /* Of the exporter; 0: there is none. */

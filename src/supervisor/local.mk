@@ -18,6 +18,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/datadir.h \
 	src/supervisor/deaths.c \
 	src/supervisor/deaths.h \
+	src/supervisor/escrow.c \
+	src/supervisor/escrow.h \
 	src/supervisor/exports.c \
 	src/supervisor/exports.h \
 	src/supervisor/fdstore.c \

@@ -31,6 +31,7 @@
 #include "bulkhead/log/names.h"
 
 #include "archiver.h"
+#include "escrow.h"
 #include "exports.h"
 #include "logswitch.h"
 #include "notify.h"
@@ -38,7 +39,6 @@
 #include "spawn.h"
 
 #define NEW_CHECKPOINT "checkpoint.new"
-enum { RESERVED_BYTES = 64 << 10 }; /* each start of the server takes so much for each shard */
 enum {
 	PATIENCE_MS = 30000, /* that systemd is asked for at a time */
 	ERRNO_MAX = 4096,
@@ -147,43 +147,9 @@ void logfiles_open(struct supervisor *sup)
 
 /* ---- files ---------------------------------------------------------------------------------- */
 
-static int open_name(int dir, const char *name, int flags)
-{
-	int fd = openat(dir, name, flags | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY, 0640);
-
-	return fd < 0 ? -errno : fd;
-}
-
-static int open_file(int dir, uint64_t number, int flags)
-{
-	char name[LOG_NAME_BYTES];
-
-	log_file_name(name, number, LOG_SUFFIX);
-	return open_name(dir, name, flags);
-}
-
-/* An empty one that a predecessor did not come to use, or a new one. It has some room of its own: a
- * start begins with a new file, and on a full disk there would be none, not even for reads. Not
- * every file system can do that. */
-static int open_next(int dir, struct control_log *answer)
-{
-	struct stat st;
-	int fd = answer->last > 0 ? open_file(dir, answer->last, O_RDWR) : -ENOENT;
-
-	answer->number = answer->last;
-	if (fd < 0 || fstat(fd, &st) != 0 || st.st_size != 0) {
-		if (fd >= 0)
-			close(fd);
-		fd = open_file(dir, ++answer->number, O_RDWR | O_CREAT | O_EXCL);
-	}
-	if (fd >= 0)
-		(void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, RESERVED_BYTES);
-	return fd;
-}
-
 static int open_directory(int dir)
 {
-	return open_name(dir, ".", O_RDONLY | O_DIRECTORY);
+	return log_open_name(dir, ".", O_RDONLY | O_DIRECTORY);
 }
 
 static int lock_directory(int dir)
@@ -206,14 +172,14 @@ static int open_checkpoint(int dir, const struct log_inventory *there, struct co
 	if (answer->number == 0)
 		return -ENOENT;
 	log_file_name(name, answer->number, CHECKPOINT_SUFFIX);
-	return open_name(dir, name, O_RDONLY);
+	return log_open_name(dir, name, O_RDONLY);
 }
 
 /* Never one that was there before: an exporter may still read that. */
 static int make_checkpoint(int dir)
 {
 	(void)unlinkat(dir, NEW_CHECKPOINT, 0);
-	return open_name(dir, NEW_CHECKPOINT, O_RDWR | O_CREAT | O_EXCL);
+	return log_open_name(dir, NEW_CHECKPOINT, O_RDWR | O_CREAT | O_EXCL);
 }
 
 /* If there is one of this number, they change names, and the old one is removed as a covered file:
@@ -233,7 +199,7 @@ static int keep_checkpoint(int dir, uint64_t number)
  * that is left to who receives it. */
 static int remove_name(int dir, const char *name)
 {
-	int fd = open_name(dir, name, O_RDONLY);
+	int fd = log_open_name(dir, name, O_RDONLY);
 	int err;
 
 	if (fd < 0 || unlinkat(dir, name, 0) == 0)
@@ -285,11 +251,13 @@ static int perform(const struct slot *worker, int dir, struct control_log *answe
 	case LOG_DIRECTORY:
 		return lock_directory(dir);
 	case LOG_READ:
-		return open_file(dir, answer->number, O_RDONLY);
+		return log_open_file(dir, answer->number, O_RDONLY);
 	case LOG_GO_ON:
-		return open_file(dir, answer->number, O_RDWR);
+		return log_open_file(dir, answer->number, O_RDWR);
 	case LOG_NEXT:
-		return open_next(dir, answer);
+		return log_open_next(dir, answer->last, &answer->number);
+	case LOG_ESCROW:
+		return log_open_name(worker->sup->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
 	case LOG_CHECKPOINT:
 		return open_checkpoint(dir, &there, answer);
 	case LOG_CHECKPOINT_NEW:
@@ -302,6 +270,7 @@ static int perform(const struct slot *worker, int dir, struct control_log *answe
 		return remove_covered(worker, dir, &there, answer->number);
 	case LOG_BASE:
 	case LOG_GIVE_UP:
+	case LOG_WANT_ESCROW:
 	case LOG_REQUEST__COUNT:
 		break;
 	}
@@ -314,7 +283,7 @@ static int perform(const struct slot *worker, int dir, struct control_log *answe
 static bool is_expected(uint32_t request, int err)
 {
 	return (err == -ENOENT && (request == LOG_REMOVE || request == LOG_CHECKPOINT ||
-				   request == LOG_CHECKPOINT_DROP)) ||
+				   request == LOG_CHECKPOINT_DROP || request == LOG_ESCROW)) ||
 	       (err == -EAGAIN && (request == LOG_DIRECTORY || request == LOG_REMOVE)) ||
 	       (err == -EBUSY && request == LOG_REMOVE);
 }
@@ -366,6 +335,10 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 
 	if (worker->log == 0 || request->request >= LOG_REQUEST__COUNT) {
 		slot_violation(worker, "it asks for a log that there is not");
+		return;
+	}
+	if (request->request == LOG_WANT_ESCROW) {
+		escrow_want(worker->sup, request->number);
 		return;
 	}
 	if (request->request == LOG_BASE || request->request == LOG_GIVE_UP) {

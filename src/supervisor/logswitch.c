@@ -33,6 +33,11 @@ static void set_state(struct supervisor *sup, enum logswitch_state state)
 			      memory_order_release);
 }
 
+bool logswitch_is_on(const struct supervisor *sup)
+{
+	return sup->log.state == LOGSWITCH_BEGINS || sup->log.state == LOGSWITCH_WHOLE;
+}
+
 bool logswitch_has_all(const struct supervisor *sup)
 {
 	return sup->log.state == LOGSWITCH_WHOLE;
@@ -194,9 +199,7 @@ bool logswitch_saved(struct slot *worker)
 
 static uint32_t number_now(const struct supervisor *sup)
 {
-	bool is_on = sup->log.state == LOGSWITCH_BEGINS || sup->log.state == LOGSWITCH_WHOLE;
-
-	return is_on ? sup->log.number : 0;
+	return logswitch_is_on(sup) ? sup->log.number : 0;
 }
 
 void logswitch_greet(struct slot *worker, struct control_go *go)

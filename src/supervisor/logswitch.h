@@ -45,6 +45,8 @@ void logswitch_give_up(struct supervisor *sup, int error);
 /* The change of settings that this asks for has come to its end; NULL: it is in force. */
 void logswitch_set_back(struct supervisor *sup, const char *error);
 
+/* Is a worker that starts now given a log? */
+bool logswitch_is_on(const struct supervisor *sup);
 /* Does the data come back from the files if the server starts anew, or, for a worker, its shard's
  * if that crashes? */
 bool logswitch_has_all(const struct supervisor *sup);

@@ -37,6 +37,7 @@
 #include "datadir.h"
 #include "deaths.h"
 #include "archiver.h"
+#include "escrow.h"
 #include "exports.h"
 #include "fdstore.h"
 #include "hold.h"
@@ -155,6 +156,7 @@ static void create_node(struct supervisor *sup)
 	settings_sync_init(sup);
 	admin_open(sup);
 	exports_open(sup);
+	escrow_open(sup);
 	archiver_open(sup);
 	datadir_write_pid(sup);
 }

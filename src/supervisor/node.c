@@ -21,6 +21,7 @@
 
 #include "admin.h"
 #include "clock.h"
+#include "escrow.h"
 #include "exports.h"
 #include "handshake.h"
 #include "heartbeat.h"
@@ -86,7 +87,8 @@ static void continue_stop(struct supervisor *sup)
 		log_info("all proxies have stopped; stopping the workers");
 		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
 	}
-	if (are_down(sup->worker, sup->shards) && (sup->is_now || !exports_finish(sup)))
+	if (are_down(sup->worker, sup->shards) &&
+	    (sup->is_now || (!escrow_finish(sup) && !exports_finish(sup))))
 		ev_break(sup->loop, EVBREAK_ALL);
 }
 
@@ -128,6 +130,7 @@ static void become_ready(struct supervisor *sup)
 	char text[1024];
 
 	sup->was_ready = true;
+	escrow_discharge(sup);
 	node_describe(sup, text, sizeof(text));
 	log_info("ready: %s, pid %d", text, (int)getpid());
 	proctitle_set("bulkheadd: %s", text);
@@ -147,7 +150,7 @@ static void report_status(struct supervisor *sup)
 		notify_send("STATUS=%u of %u roles are up", up, all);
 }
 
-void node_exporter_ended(struct supervisor *sup)
+void node_helper_ended(struct supervisor *sup)
 {
 	if (sup->is_stopping)
 		continue_stop(sup);
@@ -167,6 +170,8 @@ void node_slot_changed(struct slot *slot)
 		node_stop(sup);
 		return;
 	}
+	if (slot->role == ROLE_WORKER && !policy_is_live(slot->policy.state))
+		escrow_want(sup, 0);
 	report_status(sup);
 }
 
@@ -214,6 +219,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	tickets_tick(sup);
 	handshake_retry(sup);
 	logswitch_turn(sup);
+	escrow_turn(sup);
 	ask_for_patience(sup);
 	status_draw_progress(sup);
 }

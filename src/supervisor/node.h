@@ -13,8 +13,8 @@ void node_stop(struct supervisor *sup);
 /* A slot's state may have changed. */
 void node_slot_changed(struct slot *slot);
 
-/* One that exports_finish() waits for, maybe. */
-void node_exporter_ended(struct supervisor *sup);
+/* One that escrow_finish() or exports_finish() waits for, maybe. */
+void node_helper_ended(struct supervisor *sup);
 
 /* "127.0.0.1:6379, 2 shards, 1 proxy" */
 void node_describe(const struct supervisor *sup, char *dst, size_t size);

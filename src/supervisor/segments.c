@@ -241,17 +241,17 @@ void segments_open(struct supervisor *sup)
 
 /* ---- handing out -------------------------------------------------------------------------- */
 
-static void send_segment(struct slot *to, enum segment_kind kind, uint32_t index, uint64_t bytes,
+static void send_segment(struct channel *to, enum segment_kind kind, uint32_t index, uint64_t bytes,
 			 bool writable, int fd)
 {
 	struct control_segment msg = {
 		.kind = kind, .index = index, .bytes = bytes, .writable = writable
 	};
 
-	channel_send(&to->channel, CONTROL_SEGMENT, &msg, sizeof(msg), fd);
+	channel_send(to, CONTROL_SEGMENT, &msg, sizeof(msg), fd);
 }
 
-static void send_requests(struct slot *to, uint32_t slot, const struct request_generation *req,
+static void send_requests(struct channel *to, uint32_t slot, const struct request_generation *req,
 			  bool writable)
 {
 	struct control_segment msg = {
@@ -264,8 +264,7 @@ static void send_requests(struct slot *to, uint32_t slot, const struct request_g
 		.void_from = req->void_from,
 	};
 
-	channel_send(&to->channel, CONTROL_SEGMENT, &msg, sizeof(msg),
-		     writable ? req->fd : req->fd_ro);
+	channel_send(to, CONTROL_SEGMENT, &msg, sizeof(msg), writable ? req->fd : req->fd_ro);
 }
 
 static void send_bell(struct slot *to, enum role role, uint32_t index, int fd)
@@ -277,8 +276,10 @@ static void send_bell(struct slot *to, enum role role, uint32_t index, int fd)
 
 static void send_common(struct slot *to)
 {
-	send_segment(to, SEGMENT_CRASHPAGE, to->index, CRASHPAGE_BYTES, true, to->crashpage_fd);
-	send_segment(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, to->sup->segments.clock_ro);
+	send_segment(&to->channel, SEGMENT_CRASHPAGE, to->index, CRASHPAGE_BYTES, true,
+		     to->crashpage_fd);
+	send_segment(&to->channel, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false,
+		     to->sup->segments.clock_ro);
 }
 
 static void send_proxypages(struct slot *to)
@@ -289,7 +290,7 @@ static void send_proxypages(struct slot *to)
 		const struct proxy_segments *p = &sup->segments.proxy[i];
 		bool is_own = to->role == ROLE_PROXY && to->index == i;
 
-		send_segment(to, SEGMENT_PROXYPAGE, i, PROXYPAGE_BYTES, is_own,
+		send_segment(&to->channel, SEGMENT_PROXYPAGE, i, PROXYPAGE_BYTES, is_own,
 			     is_own ? p->page : p->page_ro);
 	}
 }
@@ -301,17 +302,20 @@ void segments_send_worker(struct slot *worker)
 	const struct shard_segments *s = &seg->shard[worker->index];
 
 	send_common(worker);
-	send_segment(worker, SEGMENT_ARENA, worker->index, seg->arena_bytes, true, s->arena);
-	send_segment(worker, SEGMENT_SHARDPAGE, worker->index, seg->page_bytes, true, s->page);
-	send_segment(worker, SEGMENT_REPLIES, worker->index, seg->replies_bytes, true, s->replies);
+	send_segment(&worker->channel, SEGMENT_ARENA, worker->index, seg->arena_bytes, true,
+		     s->arena);
+	send_segment(&worker->channel, SEGMENT_SHARDPAGE, worker->index, seg->page_bytes, true,
+		     s->page);
+	send_segment(&worker->channel, SEGMENT_REPLIES, worker->index, seg->replies_bytes, true,
+		     s->replies);
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		send_bell(worker, ROLE_WORKER, i, seg->shard[i].bell);
 		if (i == worker->index)
 			continue;
 		/* For operations over several shards: ipc/fence.h. */
-		send_segment(worker, SEGMENT_ARENA, i, seg->arena_bytes, false,
+		send_segment(&worker->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
 			     seg->shard[i].arena_ro);
-		send_segment(worker, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+		send_segment(&worker->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
 			     seg->shard[i].page_ro);
 	}
 	send_proxypages(worker);
@@ -323,7 +327,25 @@ void segments_send_worker(struct slot *worker)
 			const struct request_generation *req = &p->requests[g];
 
 			if (req->generation != 0 && !(req->drained >> worker->index & 1))
-				send_requests(worker, i, req, false);
+				send_requests(&worker->channel, i, req, false);
+		}
+	}
+}
+
+void segments_send_agent(const struct supervisor *sup, struct channel *to)
+{
+	const struct segments *seg = &sup->segments;
+
+	send_segment(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, seg->clock_ro);
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		send_segment(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, seg->shard[i].page);
+		send_segment(to, SEGMENT_REPLIES, i, seg->replies_bytes, false,
+			     seg->shard[i].replies_ro);
+	}
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
+			if (seg->proxy[i].requests[g].generation != 0)
+				send_requests(to, i, &seg->proxy[i].requests[g], false);
 		}
 	}
 }
@@ -340,14 +362,17 @@ void segments_send_proxy(struct slot *proxy)
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		const struct shard_segments *s = &seg->shard[i];
 
-		send_segment(proxy, SEGMENT_ARENA, i, seg->arena_bytes, false, s->arena_ro);
-		send_segment(proxy, SEGMENT_SHARDPAGE, i, seg->page_bytes, false, s->page_ro);
-		send_segment(proxy, SEGMENT_REPLIES, i, seg->replies_bytes, false, s->replies_ro);
+		send_segment(&proxy->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
+			     s->arena_ro);
+		send_segment(&proxy->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+			     s->page_ro);
+		send_segment(&proxy->channel, SEGMENT_REPLIES, i, seg->replies_bytes, false,
+			     s->replies_ro);
 		send_bell(proxy, ROLE_WORKER, i, s->bell);
 	}
 	send_proxypages(proxy);
 	send_bell(proxy, ROLE_PROXY, proxy->index, seg->proxy[proxy->index].bell);
-	send_requests(proxy, proxy->index, req, true);
+	send_requests(&proxy->channel, proxy->index, req, true);
 	for (uint32_t i = 0; i < sup->listeners; i++) {
 		struct control_bell msg = { .role = ROLE_PROXY, .index = i };
 
@@ -413,7 +438,7 @@ int segments_add_requests(struct slot *proxy)
 	};
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (sup->worker[i].is_granted)
-			send_requests(&sup->worker[i], proxy->index, req, false);
+			send_requests(&sup->worker[i].channel, proxy->index, req, false);
 	}
 	return 0;
 }

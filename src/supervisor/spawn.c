@@ -67,6 +67,14 @@ static bool find_program(const struct supervisor *sup, const char *name,
 	return false;
 }
 
+static void need_program(const struct supervisor *sup, const char *name,
+			 char path[PROGRAM_PATH_MAX])
+{
+	if (!find_program(sup, name, path))
+		fatal(EX_OSFILE, "%s: no such program in %s%s%s", name, sup->program_dir[0],
+		      sup->program_dir[1][0] ? " or " : "", sup->program_dir[1]);
+}
+
 void spawn_locate(struct supervisor *sup)
 {
 	char *own = sup->program_dir[0], *slash;
@@ -82,11 +90,8 @@ void spawn_locate(struct supervisor *sup)
 #ifdef PKGLIBEXECDIR
 	snprintf(sup->program_dir[1], sizeof(sup->program_dir[1]), "%s", PKGLIBEXECDIR);
 #endif
-	if (!find_program(sup, program_name(ROLE_PROXY), path) ||
-	    !find_program(sup, program_name(ROLE_WORKER), path))
-		fatal(EX_OSFILE, "%s: no such program in %s%s%s", strrchr(path, '/') + 1,
-		      sup->program_dir[0], sup->program_dir[1][0] ? " or " : "",
-		      sup->program_dir[1]);
+	need_program(sup, program_name(ROLE_PROXY), path);
+	need_program(sup, program_name(ROLE_WORKER), path);
 }
 
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role
@@ -254,18 +259,32 @@ int spawn_role(struct slot *slot)
 /* ---- helpers -------------------------------------------------------------------------------- */
 
 /* Where ipc/export.h wants the exporter's. */
-enum { HELPER_HOLD_FD = EXPORT_HOLD_FD };
+enum { HELPER_HOLD_FD = EXPORT_HOLD_FD, HELPER_PROGRAM_FD, HELPER_FIRST_FREE };
+
+int spawn_pin(const struct supervisor *sup, const char *name)
+{
+	char path[PROGRAM_PATH_MAX];
+	int fd;
+
+	need_program(sup, name, path);
+	fd = open(path, O_PATH | O_CLOEXEC);
+	if (fd < 0)
+		fatal(EX_OSFILE, "cannot open %s: %m", path);
+	return fd;
+}
 
 /* Each of them out of the others' way first. */
 static bool set_helper_descriptors(const struct helper *h)
 {
-	int in = fcntl(h->in, F_DUPFD, HELPER_HOLD_FD + 1);
-	int out = fcntl(h->out, F_DUPFD, HELPER_HOLD_FD + 1);
-	int hold = fcntl(h->hold, F_DUPFD, HELPER_HOLD_FD + 1);
+	int in = fcntl(h->in, F_DUPFD, HELPER_FIRST_FREE);
+	int out = fcntl(h->out, F_DUPFD, HELPER_FIRST_FREE);
+	int hold = fcntl(h->hold, F_DUPFD, HELPER_FIRST_FREE);
+	int program = fcntl(h->program, F_DUPFD, HELPER_FIRST_FREE);
 
 	return in >= 0 && out >= 0 && hold >= 0 && dup2(in, STDIN_FILENO) >= 0 &&
 	       dup2(out, STDOUT_FILENO) >= 0 && dup2(hold, HELPER_HOLD_FD) >= 0 &&
-	       close_range(HELPER_HOLD_FD + 1, ~0u, 0) == 0;
+	       dup3(program, HELPER_PROGRAM_FD, O_CLOEXEC) >= 0 &&
+	       close_range(HELPER_FIRST_FREE, ~0u, 0) == 0;
 }
 
 /* The child's side of the fork. It has nothing to finish when the supervisor dies. */
@@ -285,8 +304,11 @@ static _Noreturn void become_helper(const struct helper *h, pid_t supervisor, co
 		log_error("descriptors of %s: %m", h->argv[0]);
 		_exit(EX_OSERR);
 	}
-	execv(path, h->argv);
-	log_error("cannot execute %s: %m", path);
+	if (h->program != 0)
+		fexecve(HELPER_PROGRAM_FD, h->argv, environ);
+	else
+		execv(path, h->argv);
+	log_error("cannot execute %s: %m", h->argv[0]);
 	_exit(EX_OSFILE);
 }
 
@@ -296,7 +318,7 @@ int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *re
 	pid_t supervisor = getpid(), pid;
 	int pidfd;
 
-	if (!find_program(sup, h->argv[0], path))
+	if (h->program == 0 && !find_program(sup, h->argv[0], path))
 		return -ENOENT;
 	pid = fork();
 	if (pid == 0)

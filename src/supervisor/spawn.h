@@ -19,9 +19,14 @@ int spawn_role(struct slot *slot);
 /* A program that is no role: it does one thing and ends. */
 struct helper {
 	char *const *argv; /* its name first, NULL last */
+	int program;       /* by spawn_pin(); 0: what has that name now */
 	int in, out, hold; /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
 	int nice;          /* more than the roles have */
 };
+
+/* A descriptor of the program, which stays the same when another one is installed. At start:
+ * fatal(EX_OSFILE) if it is not there. */
+int spawn_pin(const struct supervisor *sup, const char *name);
 
 /* Starts it. Returns a pidfd, which is the caller's, or a negative errno. */
 int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *ret_pid);

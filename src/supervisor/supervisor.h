@@ -172,6 +172,7 @@ struct crash_log;     /* crashes.c */
 struct admin;         /* admin.c */
 struct exports;       /* exports.c */
 struct archiver;      /* archiver.c */
+struct escrow_agent;  /* escrow.c */
 
 struct supervisor {
 	struct ev_loop *loop;
@@ -201,6 +202,7 @@ struct supervisor {
 	struct crash_log *crashes;
 	struct admin *admin;
 	struct exports *exports;
+	struct escrow_agent *escrow;
 	struct archiver *archiver; /* NULL: there is no archive */
 	unsigned migrators;        /* that run: migrators.c */
 

@@ -19,6 +19,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/log-local.h \
 	src/worker/log.c \
 	src/worker/log_checkpoint.c \
+	src/worker/log_escrow.c \
 	src/worker/log_files.c \
 	src/worker/log_load.c \
 	src/worker/log_thread.c \

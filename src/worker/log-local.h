@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "bulkhead/log/buffer.h"
+#include "bulkhead/log/escrow.h"
 #include "bulkhead/log/parts.h"
 #include "bulkhead/log/reader.h"
 #include "bulkhead/log/writer.h"
@@ -20,8 +21,9 @@ struct worker_log {
 	struct wal wal;
 	struct worker *w;
 	struct wal_peers peers;
-	uint64_t last_synced; /* when the log was settled last */
-	uint64_t napped_at;   /* what was committed at the last nap */
+	struct wal_files files; /* as the predecessor has left them */
+	uint64_t last_synced;   /* when the log was settled last */
+	uint64_t napped_at;     /* what was committed at the last nap */
 	uint64_t stopped_ms;
 	uint64_t freed_long;       /* end of the last long frame whose memory was given back */
 	uint64_t room_tx, room_ms; /* the transaction that waits for room, and since when */
@@ -39,14 +41,13 @@ struct worker_log {
 
 	/* From the main thread to the writer. */
 	struct sleep_word sleep;
-	_Atomic uint64_t committed; /* what lies before it is to be written */
-	_Atomic int fsync;          /* enum settings_appendfsync */
-	_Atomic int order;          /* enum writer_order */
-	_Atomic bool must_sync;     /* somebody waits for it */
-	_Atomic bool is_napping;    /* the main thread, until the writer has done something */
-	_Atomic bool leaves_file;   /* for the next one; the writer takes it back when that is so */
-	_Atomic int next_fd;        /* the next file, taken by the writer; -1: none */
-	uint64_t next_number;       /* stored before next_fd */
+	_Atomic int fsync;        /* enum settings_appendfsync */
+	_Atomic int order;        /* enum writer_order */
+	_Atomic bool must_sync;   /* somebody waits for it */
+	_Atomic bool is_napping;  /* the main thread, until the writer has done something */
+	_Atomic bool leaves_file; /* for the next one; the writer takes it back when that is so */
+	_Atomic int next_fd;      /* the next file, taken by the writer; -1: none */
+	uint64_t next_number;     /* stored before next_fd */
 
 	/* From the writer to the main thread. */
 	_Atomic bool wants_next;
@@ -56,6 +57,7 @@ struct worker_log {
 	struct wal_writer writer;
 	struct doorbell worker_bell;
 	uint64_t synced_ns;
+	uint64_t synced_key; /* of the last operation over several shards that was synced */
 };
 
 /* log_thread.c */
@@ -80,10 +82,18 @@ void log_load_checkpoint(struct worker_log *log, struct wal_files *files);
 void log_check_reach(const struct worker_log *log, const struct wal_files *files,
 		     const struct wal_index *index);
 
+/* log_escrow.c */
+/* Reads the escrow, and takes out of *found what is final by it. The caller frees it. */
+void log_read_escrow(struct worker_log *log, struct wal_found *found, struct escrow *ret);
+/* Runs and logs the shard's parts that its log does not have. */
+void log_redo(struct worker_log *log, const struct escrow *e);
+
 /* log_load.c */
 /* What is applied next lies at this place. If it ended two workers, that is no accident, and the
  * process ends here so that there is no third one. */
 void log_begin_apply(struct worker_log *log, uint64_t place);
+/* The same, but returns false then. */
+bool log_try_apply(struct worker_log *log, uint64_t place);
 void log_end_apply(struct worker_log *log);
 /* `done` of `all` is loaded. The other shards may wait to hear what is final here. */
 void log_show_progress(struct worker_log *log, const char *what, uint64_t done, uint64_t all);
@@ -93,6 +103,8 @@ void log_show_progress(struct worker_log *log, const char *what, uint64_t done, 
 void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_begun);
 /* The writer has its directory and its file, and begins to work. */
 void log_begin_files(struct worker_log *log);
+/* Finds out how far the log is final. Returns as wal_settle(). */
+uint64_t log_settle(struct worker_log *log);
 /* Says in the server's log whether the disk refuses, if that has changed. */
 void log_report(struct worker_log *log);
 /* Waits until the writer has done what `is_done` asks for. */

@@ -33,6 +33,10 @@ enum {
 	SEGMENT_BYTES = 64 << 20,
 	STOP_MS = 5000,  /* for a disk that refuses */
 	ROOM_MS = 10000, /* for room in the buffer */
+	/* For other shards, until an escrow is asked for: where clients wait meanwhile; and where
+	 * they do not, and each shard syncs once a second. */
+	OTHERS_ALWAYS_MS = 200,
+	OTHERS_MS = 1500,
 	NAP_NS = 250000,
 	NEXT_MS = 1000, /* between two attempts to get a file */
 };
@@ -117,7 +121,7 @@ static void kick(struct worker_log *log)
 void log_begin_files(struct worker_log *log)
 {
 	bool has_spare = log->writer.spare.fd >= 0; /* the writer's own from the next line on */
-	log->committed = words(log->w)->end;
+	wal_hand_over(words(log->w), words(log->w)->end, words(log->w)->last_key);
 	atomic_store_explicit(&log->order, WRITER_RUNS, memory_order_release);
 	if (!has_spare)
 		log_ask_next(log);
@@ -126,12 +130,12 @@ void log_begin_files(struct worker_log *log)
 
 static bool is_written(struct worker_log *log)
 {
-	return load(&words(log->w)->written) == load(&log->committed);
+	return load(&words(log->w)->written) == load(&words(log->w)->committed);
 }
 
 bool log_is_synced(struct worker_log *log)
 {
-	return is_written(log) && load(&words(log->w)->synced) == load(&log->committed) &&
+	return is_written(log) && load(&words(log->w)->synced) == load(&words(log->w)->committed) &&
 	       log->writer.file.fd >= 0;
 }
 
@@ -218,10 +222,11 @@ void log_stop(struct worker *w)
 
 static void hand_over(struct worker_log *log)
 {
-	uint64_t end = load(&words(log->w)->end);
-	if (end == log->committed)
+	struct log_words *l = words(log->w);
+	uint64_t end = load(&l->end);
+	if (end == load(&l->committed))
 		return;
-	atomic_store_explicit(&log->committed, end, memory_order_release);
+	wal_hand_over(l, end, l->last_key);
 	doorbell_ring(&log->writer_bell);
 }
 
@@ -243,7 +248,7 @@ static void wait_for_writer(struct wal *wal)
 	struct worker *w = log->w;
 	bool is_hopeless = has_waited_long(log);
 	w->page->stats.log_waits++;
-	atomic_store_explicit(&log->committed, words(w)->end, memory_order_release);
+	hand_over(log); /* the open transaction has no frame yet */
 	log_report(log);
 	if ((log->told_error != 0 || is_hopeless) && w->shard.tx.refuge)
 		tx_out_of_room(&w->shard, TX_SHORT_OF_LOG, "the log cannot be written");
@@ -270,24 +275,31 @@ static void forget_log(struct shardpage *page)
 
 void log_attach(struct worker *w)
 {
-	if (w->log)
-		wal_attach(&w->log->wal, &w->shard, wait_for_writer);
-	else
+	if (!w->log)
 		forget_log(w->page);
+	else if (!w->shard.journal.wal)
+		wal_attach(&w->log->wal, &w->shard, wait_for_writer);
 }
 
-/* No client waits for another shard for ever. */
+uint64_t log_settle(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	wal_keep(words(w), load(&w->clock->escrow.kept[w->index]));
+	return wal_settle(w->page, &log->peers);
+}
+
+/* No client waits for another shard for long. */
 static void watch_parts(struct worker_log *log)
 {
+	struct log_words *l = words(log->w);
 	uint64_t now_ms = clock_mono_ms();
-	if (counts(log))
-		wal_note_others_error(words(log->w), &log->peers, &log->patience, now_ms);
-	if (!wal_give_up(words(log->w), &log->patience, now_ms))
+	if (!l->is_complete)
 		return;
-	if (log->fsync == FSYNC_ALWAYS)
-		log_warn("shard %u has waited %d ms for other shards' disks, and does not any more",
-			 log->w->index, WAL_PATIENCE_MS);
-	fence_ring(log->w, wal_settle(log->w->page, &log->peers));
+	if (wal_needs_escrow(l, &log->patience, now_ms,
+			     log->fsync == FSYNC_ALWAYS ? OTHERS_ALWAYS_MS : OTHERS_MS))
+		log_send(log, LOG_WANT_ESCROW, l->last_key - l->key_base);
+	if (counts(log))
+		wal_note_others_error(l, &log->peers, &log->patience, now_ms);
 }
 
 /* Not by the writer: until `written` has passed the frame, a successor may need it. */
@@ -318,7 +330,7 @@ void log_turn(struct worker *w)
 	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail ||
 	    words(w)->others_error != 0) {
 		log->last_synced = synced;
-		uint64_t tell = wal_settle(w->page, &log->peers);
+		uint64_t tell = log_settle(log);
 		/* Each operation is final when the others have heard of the one before it. Where
 		 * shards work, they hear of it soon; where all is quiet, they sleep. */
 		bool is_quiet = synced == load(&words(w)->end);
@@ -360,18 +372,17 @@ static bool has_room_for_part(struct worker_log *log)
 
 void log_make_room_for_part(struct worker *w)
 {
-	if (w->log && w->log->fsync == FSYNC_ALWAYS && !has_room_for_part(w->log))
+	if (w->log && w->log->fsync == FSYNC_ALWAYS && is_wanted(w->log) &&
+	    !has_room_for_part(w->log))
 		log_await(w->log, has_room_for_part);
 }
 
-/* The same for all that take part: whether the command may write is in the table, whatever it does
- * this time. */
 void log_note_part(struct worker *w, const struct request_head *head)
 {
 	uint64_t all = w->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << w->shards) - 1;
 	struct journal *j = &w->shard.journal;
 	if (!w->log || head->kind != REQUEST_MULTI || head->command >= COMMAND__COUNT ||
-	    !(command_table[head->command].flags & (CMD_WRITE | CMD_SCRIPT)))
+	    !command_is_logged(&command_table[head->command]))
 		return;
 	j->key = head->order;
 	j->shards = (head->shards & all) | 1ull << w->index;
@@ -434,7 +445,7 @@ bool log_nap(struct worker *w)
 	struct worker_log *log = w->log;
 	if (!log || log->fsync != FSYNC_ALWAYS || !counts(log))
 		return false;
-	uint64_t committed = load(&log->committed);
+	uint64_t committed = load(&words(log->w)->committed);
 	if (committed == log->last_synced || committed == log->napped_at)
 		return false;
 	log->napped_at = committed;

@@ -5,8 +5,8 @@
  *
  * When the node starts, the files are all there is. Their ends may differ from shard to shard, so
  * it is first decided together what is kept (log/parts.h); then each shard applies its frames, and
- * begins a new file. Nobody serves before all have what they keep on the disk: from there on it is
- * final.
+ * begins a new file. When all have what they keep on the disk, they run what they owe
+ * (log/escrow.h). Nobody serves before that is there, too: from then on it is final.
  *
  * Whatever ends the process on the way, the next one does all of it again, with the same result. A
  * frame whose application ends two of them is not tried a third time: the shard is held.
@@ -45,24 +45,31 @@ static int open_for_reading(void *arg, uint64_t number)
 	return log_ask(arg, LOG_READ, number, NULL);
 }
 
-/* Waits for a worker of an earlier supervisor that still writes the log's end. Returns the
- * directory's descriptor. */
-static int find_files(struct worker_log *log, struct wal_files *ret)
+static int open_for_writing(void *arg, uint64_t number)
 {
+	return log_ask(arg, LOG_GO_ON, number, NULL);
+}
+
+/* A worker of an earlier supervisor may still write the log's end, or the escrow's agent. */
+void log_lock(struct worker *w)
+{
+	struct worker_log *log = w->log;
 	struct control_log told;
 	int fd;
+	if (!log)
+		return;
 	while ((fd = log_ask(log, LOG_DIRECTORY, 0, &told)) == -EWOULDBLOCK)
 		nanosleep(&(struct timespec){ .tv_nsec = WAIT_NS }, NULL);
 	if (fd < 0)
 		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
 		      strerror(-fd), fd == -ENOENT ? IF_GONE : "");
-	*ret = (struct wal_files){ .io = &wal_disk,
-				   .shard = log->w->index,
-				   .first = told.first,
-				   .last = told.last,
-				   .open = open_for_reading,
-				   .arg = log };
-	return fd;
+	log->files = (struct wal_files){ .io = &wal_disk,
+					 .shard = log->w->index,
+					 .first = told.first,
+					 .last = told.last,
+					 .open = open_for_reading,
+					 .arg = log };
+	log->writer.dir_fd = fd;
 }
 
 /* ---- applying ---- */
@@ -77,7 +84,7 @@ struct load {
 void log_show_progress(struct worker_log *log, const char *what, uint64_t done, uint64_t all)
 {
 	struct worker *w = log->w;
-	fence_ring(w, wal_settle(w->page, &log->peers));
+	fence_ring(w, log_settle(log));
 	uint64_t now = clock_mono_ms(), thousandths = all > 0 ? done * 1000 / all : 1000;
 	crashpage_beat(w->crash);
 	crashpage_set_progress(w->crash, (uint32_t)thousandths);
@@ -100,11 +107,17 @@ static void count_death(struct log_words *l)
 	l->applying = 0;
 }
 
-void log_begin_apply(struct worker_log *log, uint64_t place)
+bool log_try_apply(struct worker_log *log, uint64_t place)
 {
 	struct log_words *l = words(log);
 	l->applying = place + 1;
-	if (l->applying != l->deadly || l->deaths < FATAL_DEATHS_MAX)
+	return l->applying != l->deadly || l->deaths < FATAL_DEATHS_MAX;
+}
+
+void log_begin_apply(struct worker_log *log, uint64_t place)
+{
+	struct log_words *l = words(log);
+	if (log_try_apply(log, place))
 		return;
 	l->applying = l->deadly = 0; /* whoever has it started again may try again */
 	bool is_frame = place >> 63 == 0;
@@ -209,24 +222,14 @@ static void pause_for_others(struct worker_log *log)
 /* ---- this worker alone ---- */
 
 /* The file that is written now: the newest that was begun. */
-static void open_last(struct worker_log *log, const struct wal_files *files)
+static void open_last(struct worker_log *log)
 {
-	for (uint64_t number = files->last; number >= files->first && number > 0; number--) {
-		struct wal_file f = { .number = number };
-		enum wal_head_state state;
-		uint32_t shards;
-		uint64_t stable;
-		f.fd = log_ask(log, LOG_GO_ON, number, NULL);
-		if (f.fd < 0)
-			fatal(EX_CONFIG, "the log cannot be continued: %s", strerror(-f.fd));
-		int err = wal_read_head(&wal_disk, &f, log->w->index, &state, &shards, &stable);
-		if (err == 0 && state == WAL_HEAD_GOOD) {
-			wal_resume(&log->writer, &f);
-			return;
-		}
-		close(f.fd);
-	}
-	if (words(log)->base != LOG_BASE_NONE)
+	struct wal_files files = log->files;
+	files.open = open_for_writing;
+	int err = wal_resume_newest(&log->writer, &files);
+	if (err != 0 && err != -ENODATA)
+		fatal(EX_CONFIG, "the log cannot be continued: %s", strerror(-err));
+	if (err != 0 && words(log)->base != LOG_BASE_NONE)
 		log_error("the log's files are gone: what was written before is not in the log any "
 			  "more");
 }
@@ -258,7 +261,7 @@ static void begin_log(struct worker_log *log)
 		  &(struct wal_end){ .lsn = at, .stable = at, .key = l->key_base + l->begun_key });
 	l->applying = l->deadly = l->deaths = 0;
 	l->is_complete = 1;
-	atomic_store_explicit(&l->is_settled, 1, memory_order_relaxed);
+	atomic_store_explicit(&l->stage, WAL_STAGE_REDONE, memory_order_relaxed);
 	c->cut = at;
 	c->bytes = c->first_file = c->deaths = 0;
 	c->changes = l->changes;
@@ -270,10 +273,8 @@ static void begin_log(struct worker_log *log)
 
 void log_resume(struct worker *w)
 {
-	struct wal_files files;
 	if (!w->log)
 		return;
-	w->log->writer.dir_fd = find_files(w->log, &files);
 	if (words(w->log)->number != w->go.log) {
 		begin_log(w->log);
 		fetch_spare(w->log);
@@ -282,7 +283,7 @@ void log_resume(struct worker *w)
 		fence_ring(w, UINT64_MAX); /* they wait until all have begun */
 		return;
 	}
-	open_last(w->log, &files);
+	open_last(w->log);
 	fetch_spare(w->log);
 	log_begin_files(w->log);
 }
@@ -291,6 +292,7 @@ void log_resume(struct worker *w)
 static void write_rest(struct worker_log *log)
 {
 	struct wal_writer *writer = &log->writer;
+	wal_hand_over(words(log), words(log)->end, words(log)->last_key);
 	while (wal_write(writer, words(log)->end) != 0 || wal_sync(writer) != 0) {
 		fetch_spare(log);
 		log_report(log);
@@ -300,10 +302,9 @@ static void write_rest(struct worker_log *log)
 
 static void load_shard(struct worker_log *log)
 {
-	struct wal_files files;
+	struct wal_files files = log->files;
 	struct wal_index index;
-	log->writer.dir_fd = find_files(log, &files);
-	open_last(log, &files);
+	open_last(log);
 	write_rest(log);
 	files.last = log->writer.file.number;
 	log_load_checkpoint(log, &files);
@@ -367,12 +368,35 @@ static uint64_t decide(struct worker_log *log, const struct wal_found *found)
 	return limit;
 }
 
+static void reach_stage(struct worker_log *log, enum wal_stage stage)
+{
+	log_await(log, log_is_synced);
+	while (!wal_reach_stage(words(log), stage, &log->peers))
+		pause_for_others(log);
+}
+
+/* A log that gets an operation looks as if it had all before it. So what others have of those has
+ * to be cut off for good first: the power may fail again. */
+static void complete(struct worker_log *log, const struct escrow *escrow)
+{
+	struct log_words *l = words(log);
+	if (l->key_base <= escrow->head.key) /* after damage: no key is used twice */
+		l->key_base = escrow->head.key + 1;
+	reach_stage(log, WAL_STAGE_CUT);
+	log_attach(log->w);
+	log_redo(log, escrow);
+	reach_stage(log, WAL_STAGE_REDONE);
+	wal_keep(l, l->last_key);
+	l->is_complete = 1;
+	(void)log_settle(log);
+}
+
 static void load_node(struct worker_log *log)
 {
 	struct wal_found found = { 0 };
-	struct wal_files files;
+	struct escrow escrow;
+	struct wal_files files = log->files;
 	struct wal_index index;
-	log->writer.dir_fd = find_files(log, &files);
 	log_load_checkpoint(log, &files);
 	wal_find_segments(&files, &index);
 	log_check_reach(log, &files, &index);
@@ -392,18 +416,15 @@ static void load_node(struct worker_log *log)
 	struct wal_end last = wal_survey(&files, &index, &found);
 	refuse_unusable(log, index.end.verdict != WAL_WHOLE ? &index.end : &last);
 	refuse_lost(log, &index, &last);
+	log_read_escrow(log, &found, &escrow);
 	uint64_t limit = decide(log, &found);
 	struct wal_end end = load_files(log, &files, &index, limit, last.lsn);
 	go_on_behind(log, &index, &end);
 	log_begin_files(log);
-	log_await(log, log_is_synced);
+	complete(log, &escrow);
+	buf_free(&escrow.parts);
 	mem_free(found.part);
 	wal_index_fini(&index);
-	atomic_store_explicit(&words(log)->is_settled, 1, memory_order_release);
-	while (!wal_all_settled(&log->peers))
-		pause_for_others(log);
-	words(log)->is_complete = 1;
-	(void)wal_settle(log->w->page, &log->peers);
 }
 
 bool log_has_data(const struct worker *w)

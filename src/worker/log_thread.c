@@ -30,11 +30,6 @@ static void take_next(struct worker_log *log)
 	atomic_store_explicit(&log->wants_next, log->writer.spare.fd < 0, memory_order_release);
 }
 
-static uint64_t committed(const struct worker_log *log)
-{
-	return atomic_load_explicit(&log->committed, memory_order_acquire);
-}
-
 static int order(const struct worker_log *log)
 {
 	return atomic_load_explicit(&log->order, memory_order_acquire);
@@ -48,6 +43,22 @@ static int mode(const struct worker_log *log)
 static const struct log_words *words(const struct worker_log *log)
 {
 	return &log->writer.page->log;
+}
+
+static uint64_t committed(const struct worker_log *log)
+{
+	return atomic_load_explicit(&words(log)->committed, memory_order_acquire);
+}
+
+static uint64_t committed_key(const struct worker_log *log)
+{
+	return atomic_load_explicit(&words(log)->committed_key, memory_order_acquire);
+}
+
+/* With `no` as well, where other shards' logs are not final without it. */
+static bool syncs_each_second(const struct worker_log *log)
+{
+	return mode(log) == FSYNC_EVERYSEC || committed_key(log) != log->synced_key;
 }
 
 static bool is_all_synced(const struct worker_log *log)
@@ -77,7 +88,7 @@ static bool wants_sync(struct worker_log *log)
 	if (must_sync || log->writer.file.fd < 0 || order(log) == WRITER_ENDS ||
 	    mode(log) == FSYNC_ALWAYS)
 		return true;
-	if (mode(log) == FSYNC_EVERYSEC && ms_since_sync(log) >= SYNC_MS)
+	if (syncs_each_second(log) && ms_since_sync(log) >= SYNC_MS)
 		return true;
 	/* Also where nobody asks for it, a file is whole before the next one is begun. */
 	return words(log)->written - log->writer.file.begin >= log->writer.segment_bytes;
@@ -86,7 +97,7 @@ static bool wants_sync(struct worker_log *log)
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
-	uint64_t to = committed(log);
+	uint64_t key = committed_key(log), to = committed(log);
 	bool is_short = to - words(log)->written <= FILL_WRITE_MAX;
 	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS && is_short ? FILL_BYTES : 0;
 	if (wal_write(&log->writer, to) != 0)
@@ -96,6 +107,7 @@ static bool work(struct worker_log *log)
 	if (wal_sync(&log->writer) != 0)
 		return false;
 	log->synced_ns = clock_mono_ns();
+	log->synced_key = key;
 	if (!log->writer.is_full)
 		atomic_store_explicit(&log->leaves_file, false, memory_order_release);
 	return true;
@@ -117,7 +129,7 @@ static int idle_ms(const struct worker_log *log)
 {
 	if (order(log) == WRITER_WAITS)
 		return -1;
-	if (!is_all_synced(log) && mode(log) == FSYNC_EVERYSEC) {
+	if (!is_all_synced(log) && syncs_each_second(log)) {
 		uint64_t ms = ms_since_sync(log);
 		return ms < SYNC_MS ? (int)(SYNC_MS - ms) : 0;
 	}

@@ -96,6 +96,7 @@ static void start(struct worker *w)
 	saver_prepare(w);
 	/* Before anything that a proxy has written is looked at. */
 	sandbox_enter(ROLE_WORKER, w->settings.sandbox);
+	log_lock(w);
 	worker_take_over(w);
 	w->was_started = true;
 	upkeep_start(w);

@@ -92,8 +92,7 @@ static void run_through(struct worker *w, struct link *l)
 			return;
 		}
 		if (position == m.position) {
-			bool is_void =
-				l->is_dead && l->void_from != 0 && m.key >> 8 >= l->void_from;
+			bool is_void = l->is_dead && bakery_is_void(m.key, l->void_from);
 			l->multi_head++;
 			serve_request(w, l, &head, position, is_void);
 			return;

@@ -190,6 +190,8 @@ void worker_format(struct worker *w);
 /* Before the sandbox: begins the thread that writes. */
 void log_prepare(struct worker *w);
 void log_apply_settings(struct worker *w);
+/* Before the page is touched: waits until nobody else writes the log. */
+void log_lock(struct worker *w);
 /* A successor whose arena is in order goes on with its predecessor's files. */
 void log_resume(struct worker *w);
 /* Fills the empty arena. False: there is no log, or a new one that has not got this shard's data

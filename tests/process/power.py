@@ -24,6 +24,10 @@ class Disk:
         self.contents = {}  # of files, by inode
         self.names = {}  # of each directory: from name to inode
 
+    def _directories(self):
+        wal = self.directory / "wal"
+        return [wal, *wal.glob("shard-*")]
+
     def _records(self):
         for record in self.trace.read_bytes().split(MARK)[1:]:
             if len(record) < HEAD.size:
@@ -62,7 +66,7 @@ class Disk:
 
     def fail(self):
         """All processes are dead. Afterwards the node can start again."""
-        directories = {shard.stat().st_ino for shard in (self.directory / "wal").iterdir()}
+        directories = {directory.stat().st_ino for directory in self._directories()}
         changes, synced, syncing, made = {}, {}, {}, {}
         numbers = itertools.count(-1, -1)
         for kind, inode, at, data in self._records():
@@ -88,8 +92,8 @@ class Disk:
         """What there is now is the next failure's beginning."""
         contents, names = self.contents, self.names
         self.contents, self.names = {}, {}
-        for shard in (self.directory / "wal").iterdir():
-            for path in shard.iterdir():
+        for shard in self._directories():
+            for path in [path for path in shard.iterdir() if path.is_file()]:
                 path.unlink()
             inode = shard.stat().st_ino
             self.names[inode] = {}

@@ -26,10 +26,10 @@ def logged(mode="everysec", **settings):
 
 def kill_everything(cluster):
     """SIGKILL to all processes at once; the supervisor first, so that it restarts nobody."""
-    pids = cluster.pids()
     cluster.remember_pids()
-    os.kill(pids.pop(("supervisor", 0)), signal.SIGSTOP)
-    for pid in pids.values():
+    os.kill(cluster.process.pid, signal.SIGSTOP)
+    await_event("the supervisor stands still", lambda: harness.process_state(cluster.process.pid) == "T")
+    for pid in harness.children_of(cluster.process.pid):
         with contextlib.suppress(ProcessLookupError):  # it has just given way to a successor
             os.kill(pid, signal.SIGKILL)
     cluster.process.kill()
@@ -449,27 +449,7 @@ def test_a_rename_to_a_disk_that_refuses_does_not_destroy_the_value(make_cluster
     limit_files_of(cluster, 1, 0)
     with contextlib.suppress(redis.ResponseError):
         client.rename(here, there)
-    time.sleep(5.5)  # longer than a shard waits for one that is busy, and takes to note that in its file
+    await_event("no escrow can be made", lambda: client.info("persistence")["log_escrow_failures"], every=0.1)
     kill_everything(cluster)
     cluster.start_again()
     assert cluster.client().mget(here, there) == ["safe", None]
-
-
-def test_nothing_is_given_up_while_any_disk_refuses(make_cluster):
-    """The shard that is waited for may itself wait for that disk, and not have said so yet."""
-    cluster = make_cluster(shards=4, **logged("always"))
-    cluster.expect_errors(r"cannot be written")
-    client, sender = cluster.client(), cluster.connect()
-    full, here, silent = (cluster.keys_on(shard, 1)[0] for shard in range(3))
-    client.mset({here: 0, silent: 0})
-    limit_files_of(cluster, 0, 0)
-    assert not takes_writes(client, full)
-    worker = cluster.pid("worker", 2)
-    os.kill(worker, signal.SIGSTOP)
-    try:
-        sender.sendall(harness.resp("MSET", here, "7", silent, "7"))
-        await_event("it refuses writes, too", lambda: not takes_writes(client, here), 20)
-    finally:
-        os.kill(worker, signal.SIGCONT)
-    await_event("it takes them again", lambda: takes_writes(client, here))
-    limit_files_of(cluster, 0, resource.RLIM_INFINITY)

@@ -72,6 +72,7 @@ class Node:
         shutil.copy((BIN / "bulkheadd").resolve(), self.bin / "bulkheadd")
         for role in ("worker", "proxy"):
             (self.bin / f"bulkhead-{role}").symlink_to(FAKE.resolve())
+        (self.bin / "bulkhead-escrow").symlink_to("/bin/true")
         self.port = free_port()
         self.env = dict(os.environ, FAKE_DIR=str(self.fake), ASAN_OPTIONS="handle_segv=0:detect_leaks=0")
         self.proc = None

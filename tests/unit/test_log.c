@@ -685,7 +685,7 @@ START_TEST(test_log_many_operations_are_judged_at_once)
 }
 END_TEST
 
-/* However long there was none before: else its client would be told of it too early. */
+/* However long that takes; only an escrow ends it. */
 START_TEST(test_log_every_operation_waits_for_other_disks)
 {
 	struct wal_patience p = { 0 };
@@ -695,9 +695,9 @@ START_TEST(test_log_every_operation_waits_for_other_disks)
 	change_several();
 	write_some(&node[0], true);
 	ck_assert_uint_lt(log->part_head, log->part_tail);
-	ck_assert(!wal_give_up(log, &p, 100000));
-	ck_assert(!wal_give_up(log, &p, 100000 + WAL_PATIENCE_MS - 1));
-	ck_assert(wal_give_up(log, &p, 100000 + WAL_PATIENCE_MS));
+	ck_assert(!wal_needs_escrow(log, &p, 9000, 200) && wal_needs_escrow(log, &p, 9200, 200));
+	ck_assert_uint_lt(log->stable, log->end);
+	wal_keep(log, log->last_key);
 	ck_assert_uint_eq(log->part_head, log->part_tail);
 	end_life(false);
 	end_node();

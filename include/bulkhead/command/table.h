@@ -152,6 +152,13 @@ const struct command *command_find(uint32_t argc, const struct arg *argv, bool *
 /* Row by full name "client|list" or "get". */
 const struct command *command_by_name(const char *name, size_t len);
 
+/* As an operation over several shards: does each of them log a part? They have to agree, so it is
+ * the table that says whether the command may write, whatever it does this time. */
+static inline bool command_is_logged(const struct command *cmd)
+{
+	return (cmd->flags & (CMD_WRITE | CMD_SCRIPT)) != 0;
+}
+
 bool command_arity_ok(const struct command *cmd, uint32_t argc);
 /* Number of keys, refs in `out` (room for `max`; more keys than max: call again with more). -1: the
  * arguments are not of the command's form. All positions are checked against argc. */

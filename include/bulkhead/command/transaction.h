@@ -10,6 +10,7 @@
 #define BULKHEAD_COMMAND_TRANSACTION_H
 
 #include <stdint.h>
+#include <string.h>
 
 #include "bulkhead/command/exec.h"
 #include "bulkhead/store/watch.h"
@@ -33,6 +34,23 @@ enum {
 	TRANSACTION_ARGS = 2, /* in front of those of the commands */
 	TRANSACTION_BY_KEYS = 255,
 };
+
+/* Of a shard_exec. False: it has none, or not as many entries as that says. */
+static inline bool transaction_read_head(const struct exec *x, struct transaction_head *ret)
+{
+	if (x->argc < TRANSACTION_ARGS || x->argv[1].len < sizeof(*ret))
+		return false;
+	memcpy(ret, x->argv[1].ptr, sizeof(*ret));
+	return x->argv[1].len ==
+	       sizeof(*ret) + (uint64_t)ret->count * sizeof(struct transaction_entry);
+}
+
+static inline struct transaction_entry transaction_entry_at(const struct exec *x, uint32_t i)
+{
+	struct transaction_entry e;
+	memcpy(&e, x->argv[1].ptr + sizeof(struct transaction_head) + i * sizeof(e), sizeof(e));
+	return e;
+}
 
 /* What kind of command is it: its row's flags, for a shard_exec those of what it runs. Worker; x's
  * arguments are private copies. */

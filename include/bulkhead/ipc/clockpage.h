@@ -14,6 +14,8 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "bulkhead/ipc/limits.h"
+
 #define CLOCKPAGE_MAGIC 0x6b636f6c63484275ull
 #define CLOCKPAGE_BYTES 4096u
 
@@ -53,6 +55,13 @@ struct node_archive {
 	_Atomic uint32_t pad;
 };
 
+/* The escrow that is on the disk (log/escrow.h). */
+struct node_escrow {
+	_Atomic uint64_t made, failures; /* counts */
+	_Atomic uint64_t bytes;          /* of its parts */
+	_Atomic uint64_t kept[BH_SHARDS_MAX];
+};
+
 struct clockpage {
 	uint64_t magic;
 	_Atomic int64_t offset_us; /* wall clock = CLOCK_MONOTONIC + offset_us */
@@ -63,6 +72,7 @@ struct clockpage {
 	_Alignas(64) _Atomic uint64_t ticket_limit; /* ipc/proxypage.h; only grows */
 	_Alignas(64) struct node_exports exports;
 	_Alignas(64) struct node_archive archive;
+	_Alignas(64) struct node_escrow escrow;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 

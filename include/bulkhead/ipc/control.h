@@ -20,6 +20,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/ipc/limits.h"
+
 enum role { ROLE_SUPERVISOR, ROLE_PROXY, ROLE_WORKER, ROLE_CTL, ROLE__COUNT };
 const char *role_name(enum role role); /* "worker" */
 
@@ -54,6 +56,8 @@ enum control_type {
 	CONTROL_EXPORTER,       /* → proxy: likewise + fd, the exporter's orders (ipc/export.h) */
 	CONTROL_MIGRATE,        /* ← proxy: struct control_request: start a migrator */
 	CONTROL_MIGRATOR,       /* → proxy: likewise + fd, its socket (ipc/migrate.h) */
+	CONTROL_ESCROW,         /* → agent: struct control_escrow + fd, the log's directory */
+	CONTROL_ESCROW_MADE,    /* ← agent: struct control_escrow_made */
 	CONTROL__COUNT
 };
 
@@ -156,9 +160,10 @@ enum log_request {
 	/* answer: first and last number there are, and the directory, to sync it and to hold its
 	 * lock; EWOULDBLOCK: another process has that still */
 	LOG_DIRECTORY,
-	LOG_READ,  /* answer: file `number`, to be read */
-	LOG_GO_ON, /* answer: the last file, to be read and written */
-	LOG_NEXT,  /* answer: an empty file behind the last one, to be read and written */
+	LOG_READ,   /* answer: file `number`, to be read */
+	LOG_GO_ON,  /* answer: the last file, to be read and written */
+	LOG_NEXT,   /* answer: an empty file behind the last one, to be read and written */
+	LOG_ESCROW, /* answer: the escrow (log/escrow.h), to be read; or ENOENT */
 	/* A checkpoint has the number of the file with which the log goes on behind it; the files
 	 * before that one, and older checkpoints, are covered by it. */
 	LOG_CHECKPOINT,      /* answer: the newest one before `number`, to be read; or ENOENT */
@@ -173,12 +178,25 @@ enum log_request {
 	 * for all shards: the directory that has the log from now on, to sync it. */
 	LOG_BASE,
 	LOG_GIVE_UP, /* a new log cannot be begun, for what `number` says, an errno; no answer */
+	LOG_WANT_ESCROW, /* of the operations up to the key `number`; the clock page answers */
 	LOG_REQUEST__COUNT
 };
 struct control_log {
 	uint32_t request; /* enum log_request */
 	int32_t error;    /* answer: 0 or an errno, and then there is no file */
 	uint64_t number, first, last;
+};
+
+/* The order of bulkhead-escrow, behind the segments that it needs. */
+struct control_escrow {
+	uint32_t abi, shards;
+	uint32_t log;     /* its number */
+	uint32_t is_last; /* all roles have ended: for all operations, whatever `key` is */
+	uint64_t key;     /* up to which one; 0: only the logs of shards without a worker */
+};
+struct control_escrow_made {
+	uint64_t owing, bytes; /* set of the shards that have parts in it, and their size */
+	uint64_t kept[BH_SHARDS_MAX];
 };
 
 struct control_message {

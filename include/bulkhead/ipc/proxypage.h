@@ -120,6 +120,12 @@ static inline uint64_t bakery_key(uint64_t ticket, uint32_t slot)
 	return ticket << 8 | slot;
 }
 
+/* Of a proxy that died with the intent `void_from`: was it publishing this multi? */
+static inline bool bakery_is_void(uint64_t key, uint64_t void_from)
+{
+	return void_from != 0 && key >> 8 >= void_from;
+}
+
 /* ---- the proxy's side ---- */
 
 /* Largest key of a multi that any proxy has sent to `shard` (acquire): what a single request is

@@ -1,7 +1,8 @@
 /* shardpage[s]: what a shard's worker keeps outside the dataset, and what must outlive the process.
  *
  * One writer: the shard's worker (after waitid of the predecessor, its successor). Readers:
- * proxies, other workers, the supervisor once the writer is dead.
+ * proxies, other workers, the supervisor once the writer is dead. Between two workers the escrow's
+ * agent may write the log's end (src/escrow/stand_in.c).
  *
  *   0        header, seq, done, state, pressure
  *   ...      sleep word, link positions, statistics
@@ -160,11 +161,14 @@ struct log_words {
 	_Alignas(64) _Atomic uint64_t synced_key;
 	_Atomic uint64_t open_key, blocked_key, turns;
 	/* And while the node starts from files: where the log ends, + 1; last key in it, + 1; how
-	 * often it was looked for what others lack; the first key of that; whether what is kept is
-	 * on the disk. */
-	_Atomic uint64_t found_end, found_key, looks, cut_key, is_settled;
-	/* errno of another shard's log, without which this one cannot become final; 0: none */
+	 * often it was looked for what others lack; the first key of that; enum wal_stage. */
+	_Atomic uint64_t found_end, found_key, looks, cut_key, stage;
+	/* errno of another shard's log, without which this one cannot become final; ETIME if
+	 * there is none to tell; 0: all is well */
 	_Atomic uint32_t others_error;
+	/* `end` and `last_key` as they were between two transactions: what is to be written. */
+	_Alignas(64) _Atomic uint64_t committed;
+	_Atomic uint64_t committed_key;
 	/* Written by the thread that writes the files. */
 	_Alignas(64) _Atomic uint64_t written; /* everything before it is in files */
 	_Atomic uint64_t synced;               /* and on the disk */

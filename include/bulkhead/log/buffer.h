@@ -31,6 +31,14 @@ struct wal {
  * other sink yet. */
 void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal));
 
+/* What lies before `end` is committed, and `key` is the last operation in it. Who loads the key
+ * first finds it in what it loads then. */
+static inline void wal_hand_over(struct log_words *log, uint64_t end, uint64_t key)
+{
+	atomic_store_explicit(&log->committed, end, memory_order_release);
+	atomic_store_explicit(&log->committed_key, key, memory_order_release);
+}
+
 /* Is there room for a frame of so many bytes? */
 bool wal_has_room(const struct log_words *log, uint64_t bytes);
 

@@ -1,5 +1,5 @@
 /* The names of the log's files and of checkpoints: LOG_DIR/shard-N/NUMBER.log and
- * NUMBER.checkpoint. For those who open them: the supervisor and the exporter. */
+ * NUMBER.checkpoint. For those who open them: the supervisor and its helpers. */
 #ifndef BULKHEAD_LOG_NAMES_H
 #define BULKHEAD_LOG_NAMES_H
 
@@ -10,11 +10,19 @@
 #define LOG_OLD_PREFIX "wal.off-" /* and a time: was LOG_DIR until the log was turned off */
 #define LOG_SUFFIX ".log"
 #define CHECKPOINT_SUFFIX ".checkpoint"
+#define ESCROW_NAME "escrow" /* in LOG_DIR: log/escrow.h */
 enum { LOG_NAME_BYTES = 64 };
 
 /* Below the server's directory. */
 void log_shard_dir(char name[LOG_NAME_BYTES], unsigned shard);
 void log_file_name(char name[LOG_NAME_BYTES], uint64_t number, const char *suffix);
+
+/* These return a descriptor or a negative errno, and follow no link. `flags` as of open(2). */
+int log_open_name(int dir_fd, const char *name, int flags);
+int log_open_file(int dir_fd, uint64_t number, int flags);
+/* An empty file for the log to go on in: `last`, if a predecessor did not come to use it, or a new
+ * one behind it. */
+int log_open_next(int dir_fd, uint64_t last, uint64_t *ret_number);
 
 /* Shards whose directories there are in the server's one; at most BH_SHARDS_MAX. */
 unsigned log_count_shards(int dir_fd);

@@ -26,6 +26,9 @@
  * never see an operation as synced whose predecessors they do not see. The model is
  * tests/model/log.pml.
  *
+ * Where that takes long, because a shard is down or busy, the escrow says what is final
+ * (log/escrow.h). Nothing ever becomes final by waiting alone.
+ *
  * When the node starts from files, wal_judge() decides what is kept.
  */
 #ifndef BULKHEAD_LOG_PARTS_H
@@ -49,22 +52,25 @@ uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers);
  * when that holds for its cut. Any process. */
 bool wal_is_final(const struct log_words *log, uint64_t position);
 
-/* The operation that waits for other shards' disks, and since when; zeros at first. */
+/* The escrow keeps this shard's operations up to the key. Before wal_settle(). */
+void wal_keep(struct log_words *log, uint64_t key);
+
+/* The operations that are waited for; zeros at first. Times are monotonic. */
 struct wal_patience {
-	uint64_t part; /* its number, + 1; 0: there is none */
+	uint64_t key, end; /* the last of them, and where the log ended then; 0: there are none */
 	uint64_t since_ms;
+	uint64_t first_ms, last_ms; /* when an escrow was asked for; 0: not yet */
 };
-enum { WAL_PATIENCE_MS = 3000 };
+enum { WAL_ASK_AGAIN_MS = 1000, WAL_OVERDUE_MS = 10000 };
+/* Are operations on this shard's disk, and not final `wait_ms` after they were run? Then an escrow
+ * is to be asked for. After each wal_settle(). */
+bool wal_needs_escrow(const struct log_words *log, struct wal_patience *p, uint64_t now_ms,
+		      uint64_t wait_ms);
 /* Sets log->others_error while an operation waits for a shard whose disk refuses, directly or by
- * way of others, or has waited too long while any disk refuses. That is never given up: the server
- * may well be stopped before there is room, and half of a RENAME would destroy what was safe. After
- * each wal_settle(). */
+ * way of others, or for an escrow that is overdue: what is written behind it could be cut off with
+ * it. After wal_needs_escrow(). */
 void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
 			   const struct wal_patience *p, uint64_t now_ms);
-/* Another shard is down or busy, and nobody knows for how long: when an operation has waited for so
- * long, all that are on this shard's disk count as final. True: there was something. After
- * wal_note_others_error(), with the same monotonic `now_ms`. */
-bool wal_give_up(struct log_words *log, struct wal_patience *p, uint64_t now_ms);
 
 /* ---- a start from files ---- */
 
@@ -97,7 +103,13 @@ enum wal_judgement wal_judge(struct log_words *log, const struct wal_found *foun
  * far the log with found[i] is good, UINT64_MAX for all of it. */
 void wal_judge_all(const struct wal_found *found, unsigned n, uint64_t *ret_limit);
 
-/* Have all others what they keep on the disk? */
-bool wal_all_settled(const struct wal_peers *peers);
+/* What a shard has on the disk. */
+enum wal_stage {
+	WAL_STAGE_NONE,
+	WAL_STAGE_CUT,    /* what it keeps, and no more */
+	WAL_STAGE_REDONE, /* and what it owed */
+};
+/* Tells the others that it has come so far. True: all of them have. */
+bool wal_reach_stage(struct log_words *log, enum wal_stage stage, const struct wal_peers *peers);
 
 #endif

@@ -202,6 +202,9 @@ void tx_recover_commit(struct shard *sh);
 /* Cold start after corruption: forgets the undo records without applying them and stops readers.
  * The [tx] words of the page are then as the crash left them: the caller rebuilds them. */
 void tx_discard(struct shard *sh);
+/* What a [tx] word of the page will be after tx_recover(), or tx_discard() if it comes to that.
+ * Changes nothing. Any process that has the page at its own address, while it has no worker. */
+uint64_t tx_word_before(struct shardpage *page, const void *word);
 
 /* Cold start: direct readers stay away (seq odd) between these two, whatever transactions run.
  * Both are idempotent. */

@@ -1,0 +1,70 @@
+/* The shards work while they are looked at, one after the other. Still what comes out is true of
+ * all of them together (tests/model/escrow.pml):
+ *
+ *   1. of all shards: up to which key it has its operations on the disk; that is what it keeps
+ *   2. of each: what lies in its rings behind that, up to the escrow's key
+ *   3. then: that it has run none of this; else all begins again
+ *
+ * A shard that works is soon beyond the escrow's key, and one that stands still runs nothing.
+ */
+#include "agent.h"
+
+static uint64_t load(const _Atomic uint64_t *word)
+{
+	return atomic_load_explicit(word, memory_order_acquire);
+}
+
+/* A log that grows is never synced to its end, but soon to where it ended before. */
+static void look_at_disk(struct agent_shard *s)
+{
+	const struct log_words *log = &s->page->log;
+	if (load(&log->synced) < s->next_end)
+		return;
+	s->disk_key = s->next_key;
+	s->next_key = load(&log->committed_key); /* first: wal_hand_over() */
+	s->next_end = load(&log->committed);
+	if (load(&log->synced) >= s->next_end)
+		s->disk_key = s->next_key;
+}
+
+/* Of a worker that lives also what is only prepared counts: it may be committed any moment. */
+static bool has_gone_on(struct agent *a, unsigned shard, const struct escrow *e)
+{
+	const struct log_words *log = &a->shard[shard].page->log;
+	uint64_t kept = e->head.kept[shard];
+	atomic_thread_fence(memory_order_acquire); /* after all that was read in the rings */
+	if (kept == e->head.key || __atomic_load_n(&log->last_key, __ATOMIC_RELAXED) <= kept)
+		return false;
+	return !stand_in(a, shard) || load(&log->committed_key) > kept;
+}
+
+/* What a home has read here must not be lost when what it made of that is kept. */
+static bool is_synced(struct agent *a, unsigned shard)
+{
+	const struct log_words *log = &a->shard[shard].page->log;
+	uint64_t end = stand_in(a, shard) ? load(&log->committed) : load(&log->end);
+	return load(&log->synced) >= end;
+}
+
+bool survey_all(struct agent *a, struct escrow *e, unsigned *ret_shard)
+{
+	bool is_early = false;
+	e->head = (struct escrow_head){ .key = e->head.key };
+	buf_clear(&e->parts);
+	for (unsigned s = 0; s < a->order.shards; s++) {
+		struct agent_shard *shard = &a->shard[s];
+		if (has_log(a, s))
+			look_at_disk(shard);
+		e->head.kept[s] = shard->disk_key < e->head.key ? shard->disk_key : e->head.key;
+		if (!has_log(a, s) || has_gone_on(a, s, e)) { /* nothing is copied in vain */
+			*ret_shard = s;
+			is_early = true;
+		}
+	}
+	for (unsigned s = 0; s < a->order.shards && !is_early; s++) {
+		bool was_read = e->head.kept[s] < e->head.key && rings_copy(a, s, e);
+		*ret_shard = s;
+		is_early = has_gone_on(a, s, e) || (was_read && !is_synced(a, s));
+	}
+	return !is_early;
+}

@@ -1,0 +1,242 @@
+#include "escrow.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/log/names.h"
+
+#include "logswitch.h"
+#include "node.h"
+#include "segments.h"
+#include "spawn.h"
+
+#define PROGRAM "bulkhead-escrow"
+enum {
+	PAUSE_MS = 1000,   /* after a failure */
+	FINISH_MS = 10000, /* that the node's end waits for a disk */
+};
+
+struct escrow_agent {
+	struct supervisor *sup;
+	/* As it was at our start: a shard may be held just because newer programs are installed. */
+	int program;
+	pid_t pid; /* 0: none runs */
+	int pidfd;
+	ev_io death;
+	struct channel channel;
+	struct control_escrow order; /* of the last one */
+
+	bool is_wanted;
+	uint64_t wanted_key, made_key; /* the largest so far */
+	uint64_t owing;                /* shards, by the last escrow */
+	uint64_t next_ms;              /* none is started before */
+	uint64_t finish_ms;            /* when the node ends at the latest; 0: it does not yet */
+	bool has_finished;
+};
+
+static void on_message(void *arg, struct control_message *msg)
+{
+	struct escrow_agent *a = arg;
+	struct node_escrow *words = &a->sup->segments.clock_map->escrow;
+	const struct control_escrow_made *made = control_payload(msg, sizeof(*made));
+
+	if (msg->fd >= 0)
+		close(msg->fd);
+	if (msg->head.type != CONTROL_ESCROW_MADE || !made)
+		return;
+	for (uint32_t s = 0; s < a->sup->shards; s++) {
+		atomic_store_explicit(&words->kept[s], made->kept[s], memory_order_release);
+		doorbell_kick(a->sup->segments.shard[s].bell);
+		if ((made->owing & ~a->owing) >> s & 1)
+			log_info("shard %u is behind in operations over several shards: its parts "
+				 "are safe in " LOG_DIR "/" ESCROW_NAME ", and the others go on",
+				 s);
+	}
+	words->bytes = made->bytes;
+	words->made++;
+	a->owing = made->owing;
+	a->made_key = a->order.key;
+}
+
+static void on_broken(void *arg, const char *why)
+{
+	(void)arg;
+	log_warn(PROGRAM ": %s", why);
+}
+
+static void note_failure(struct escrow_agent *a)
+{
+	a->sup->segments.clock_map->escrow.failures++;
+	a->next_ms = clock_mono_ms() + PAUSE_MS;
+}
+
+static void on_death(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct escrow_agent *a = w->data;
+	siginfo_t info;
+
+	(void)events;
+	if (!spawn_has_ended(a->pidfd, &info))
+		return;
+	if (info.si_code != CLD_EXITED) {
+		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)a->pid, info.si_status);
+		a->is_wanted = true;
+	}
+	if (info.si_status != 0)
+		note_failure(a);
+	channel_finish(&a->channel);
+	ev_io_stop(loop, &a->death);
+	close(a->pidfd);
+	a->pid = 0;
+	escrow_turn(a->sup);
+}
+
+/* 0 or a negative errno. */
+static int spawn(struct escrow_agent *a)
+{
+	char *argv[] = { (char *)PROGRAM, NULL };
+	struct helper h = { .argv = argv, .program = a->program, .out = STDERR_FILENO };
+	int pair[2];
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
+		return -errno;
+	h.in = h.hold = pair[1];
+	a->pidfd = spawn_helper(a->sup, &h, &a->pid);
+	close(pair[1]);
+	if (a->pidfd < 0) {
+		close(pair[0]);
+		return a->pidfd;
+	}
+	io_set_nonblock(pair[0], true);
+	channel_open(&a->channel, pair[0], 0);
+	ev_io_set(&a->death, a->pidfd, EV_READ);
+	ev_io_start(a->sup->loop, &a->death);
+	return 0;
+}
+
+static void start(struct escrow_agent *a)
+{
+	struct supervisor *sup = a->sup;
+	int dir = openat(sup->dir_fd, logswitch_dir(sup), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int err = dir < 0 ? -errno : spawn(a);
+
+	a->order =
+		(struct control_escrow){ .abi = BH_ABI,
+					 .shards = sup->shards,
+					 .log = sup->log.number,
+					 .is_last = a->finish_ms != 0,
+					 .key = a->wanted_key > a->made_key ? a->wanted_key : 0 };
+	a->is_wanted = err != 0;
+	if (err == 0) {
+		segments_send_agent(sup, &a->channel);
+		channel_send(&a->channel, CONTROL_ESCROW, &a->order, sizeof(a->order), dir);
+	} else {
+		log_warn("cannot start " PROGRAM ": %s", strerror(-err));
+		note_failure(a);
+	}
+	if (dir >= 0)
+		close(dir);
+}
+
+/* Is every operation up to the key in all of its rings, or known to be void? The agent hears of no
+ * proxy that dies later. */
+static bool is_published(const struct supervisor *sup, uint64_t key)
+{
+	const struct proxypage *pages[BH_PROXIES_MAX];
+	uint64_t live = 0;
+	unsigned slot;
+
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		pages[i] = sup->segments.proxy[i].page_map;
+		live |= (uint64_t)sup->proxy[i].is_granted << i;
+	}
+	return bakery_settled(pages, sup->proxies, live, key, &slot);
+}
+
+void escrow_turn(struct supervisor *sup)
+{
+	struct escrow_agent *a = sup->escrow;
+
+	if (a->has_finished)
+		return;
+	if (!logswitch_is_on(sup))
+		a->is_wanted = false;
+	if (a->finish_ms != 0)
+		node_helper_ended(sup); /* or has had its time */
+	else if (a->is_wanted && a->pid == 0 && clock_mono_ms() >= a->next_ms &&
+		 is_published(sup, a->wanted_key))
+		start(a);
+}
+
+void escrow_want(struct supervisor *sup, uint64_t key)
+{
+	struct escrow_agent *a = sup->escrow;
+
+	if (key > a->wanted_key)
+		a->wanted_key = key;
+	a->is_wanted |= key == 0 || key > a->made_key;
+	escrow_turn(sup);
+}
+
+void escrow_open(struct supervisor *sup)
+{
+	struct escrow_agent *a = sup->escrow = mem_calloc(1, sizeof(*a));
+
+	a->sup = sup;
+	a->program = spawn_pin(sup, PROGRAM);
+	channel_init(&a->channel, sup->loop, on_message, on_broken, a);
+	ev_init(&a->death, on_death);
+	a->death.data = a;
+}
+
+/* It would do no harm, but it holds somebody's data. */
+void escrow_discharge(const struct supervisor *sup)
+{
+	if (sup->is_adopted || !logswitch_has_all(sup) || sup->escrow->wanted_key != 0)
+		return;
+	int dir = openat(sup->dir_fd, LOG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0)
+		return;
+	(void)unlinkat(dir, ESCROW_NAME, 0);
+	close(dir);
+}
+
+static bool is_all_final(const struct supervisor *sup)
+{
+	bool is_final = true;
+
+	for (uint32_t s = 0; s < sup->shards && is_final; s++) {
+		struct shardpage *page =
+			region_map(sup->segments.shard[s].page_ro, 0, SHARDPAGE_UNDO_OFFSET, false);
+
+		if (!page)
+			return false;
+		is_final = !page->log.is_complete || page->log.stable == page->log.end;
+		region_unmap(page, SHARDPAGE_UNDO_OFFSET);
+	}
+	return is_final;
+}
+
+bool escrow_finish(struct supervisor *sup)
+{
+	struct escrow_agent *a = sup->escrow;
+
+	if (a->finish_ms == 0)
+		a->finish_ms = clock_mono_ms() + FINISH_MS;
+	if (a->pid == 0 && !a->order.is_last && logswitch_has_all(sup) && !is_all_final(sup))
+		start(a);
+	a->has_finished = a->pid == 0 || clock_mono_ms() >= a->finish_ms;
+	return !a->has_finished;
+}

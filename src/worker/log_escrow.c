@@ -1,0 +1,82 @@
+/* At a start from files: what the shard owes by the escrow (log/escrow.h) is run, and logged as it
+ * would have been. */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/fault.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/command/redo.h"
+#include "bulkhead/log/names.h"
+#include "bulkhead/store/tx.h"
+#include "log-local.h"
+
+#define FILE_NAME LOG_DIR "/" ESCROW_NAME
+/* Places in it, as log_try_apply() knows them. */
+#define IN_ESCROW (1ull << 62)
+
+static void refuse(const struct worker *w, const char *why)
+{
+	if (w->settings.recover == RECOVERY_STRICT)
+		fatal(EX_CONFIG,
+		      FILE_NAME " cannot be used for shard %u: %s; --recover=truncate starts "
+				"without it, and of operations over several shards a part may be "
+				"missing then",
+		      w->index, why);
+	log_error(FILE_NAME " cannot be used for shard %u: %s; what it holds is LOST, as recover = "
+			    "truncate allows",
+		  w->index, why);
+}
+
+void log_read_escrow(struct worker_log *log, struct wal_found *found, struct escrow *ret)
+{
+	const struct worker *w = log->w;
+	int err = escrow_read(log_ask(log, LOG_ESCROW, 0, NULL), true, ret);
+	if (err != 0)
+		refuse(w, err == -EBADMSG ? "it is damaged" : strerror(-err));
+	if (found->last_key < ret->head.kept[w->index]) {
+		refuse(w, "the log ends before what it had once");
+		buf_free(&ret->parts);
+	}
+	escrow_spare(ret, w->index, found);
+}
+
+/* What cannot be run would have been answered an error. That is no reason to keep a node down. */
+static void redo_part(struct worker_log *log, const struct escrow_part *part, const void *commands)
+{
+	struct shard *sh = &log->w->shard;
+	const char *why = "it has ended the workers that tried";
+	bool may_try = log_try_apply(log, IN_ESCROW | part->key);
+	tx_begin(sh);
+	if (may_try)
+		why = redo_run(sh, log->w->shards, commands, part->bytes);
+	if (why)
+		log_error("the part of shard %u in operation %" PRIu64 " is LOST: %s", sh->index,
+			  part->key, why);
+	sh->journal.key = part->key - sh->page->log.key_base;
+	sh->journal.shards = part->shards;
+	tx_commit(sh);
+	log_end_apply(log);
+	FAULT_POINT("escrow.redone");
+}
+
+void log_redo(struct worker_log *log, const struct escrow *e)
+{
+	struct worker *w = log->w;
+	uint64_t after = w->page->log.last_key, now_ms = w->shard.now_ms, count = 0;
+	struct escrow_part part;
+	const void *commands;
+	size_t at = 0;
+	w->shard.now_ms = e->head.made_ms;
+	for (; (commands = escrow_next(e, w->index, after, &at, &part)); count++) {
+		redo_part(log, &part, commands);
+		crashpage_beat(w->crash);
+	}
+	w->shard.now_ms = now_ms;
+	log_turn(w);
+	if (count > 0)
+		log_info("completed %" PRIu64 " operations over several shards from " FILE_NAME,
+			 count);
+}

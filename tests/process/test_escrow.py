@@ -1,0 +1,348 @@
+"""A shard stands still in operations that others have run, and then the server ends. The others have gone on, and
+have lost nothing; the operations are whole (ADR 28)."""
+import contextlib
+import itertools
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import time
+
+import pytest
+import redis
+from harness import BIN, await_event, cpu_seconds, long_or_short, process_state, resp, seeded
+from power import Disk
+from test_archive import archive, archived, await_archived, now_ms, place, state  # noqa: F401
+from test_checkpoint import LIBRARY
+from test_log import MODES, kill_everything, logged, takes_writes
+
+
+class Node:
+    """On a disk that forgets all that it may, with programs of its own, so that a shard can be kept down."""
+
+    def __init__(self, make_cluster, tmp_path, mode="always", programs=BIN, environment=(), rng=None, **settings):
+        self.bin, self.programs = tmp_path / "bin", programs.resolve()
+        self.bin.mkdir()
+        shutil.copy(programs / "bulkheadd", self.bin)
+        for program in self.programs.glob("bulkhead-*"):
+            (self.bin / program.name).symlink_to(program)
+        self.disk = Disk(tmp_path / "node0", rng or seeded(), keeps=0.5 if rng else 0)
+        self.cluster = make_cluster(programs=self.bin, environment={**self.disk.environment, **dict(environment)},
+                                    shutdown_deadline_ms=500, **{**logged(mode), **settings})
+        self.cluster.expect_errors(r"worker \d .*(exit 78|is held|killed by SIGKILL)", r"proxy \d .*SIGTERM")
+        self.file = self.cluster.directory / "wal/escrow"
+        self.here, self.there = self.cluster.keys_on(0, 6), self.cluster.keys_on(1, 6)
+        self.client = self.cluster.client()
+
+    def halt(self, shard):
+        slot, _ = self.cluster.kill("worker", shard, signal.SIGSTOP)
+        await_event("it has stopped", lambda: process_state(slot["pid"]) == "T")
+
+    def refuse_workers(self):
+        (self.bin / "bulkhead-worker").unlink()
+        (self.bin / "bulkhead-worker").write_text("#!/bin/sh\nexit 78\n")
+        (self.bin / "bulkhead-worker").chmod(0o755)
+
+    def allow_workers(self):
+        (self.bin / "bulkhead-worker").unlink()
+        (self.bin / "bulkhead-worker").symlink_to(self.programs / "bulkhead-worker")
+
+    def hold(self, shard):
+        self.refuse_workers()
+        self.cluster.kill("worker", shard)
+        await_event("it is held", lambda: self.cluster.slot("worker", shard)["state"] == "held")
+
+    def send(self, *commands):
+        """By a client that waits for nothing."""
+        self.cluster.connect().sendall(b"".join(resp(*command) for command in commands))
+
+    def info(self, name):
+        return self.client.info("persistence")[name]
+
+    def lose_power(self):
+        kill_everything(self.cluster)
+        self.disk.fail()
+
+    def start_again(self):
+        self.allow_workers()
+        self.cluster.start_again()
+        self.client = self.cluster.client()
+
+    def owe(self):
+        """Shard 1 has not run its half of a transaction, which counts."""
+        self.client.mset({self.here[0]: 1, self.there[0]: 1})
+        self.halt(1)
+        self.send(["MULTI"], ["INCR", self.here[0]], ["INCR", self.there[0]], ["EXEC"])
+        await_event("shard 0 has run its half", lambda: self.client.get(self.here[0]) == "2")
+
+    def is_whole(self):
+        return self.client.mget(self.here[0], self.there[0]) == ["2", "2"]
+
+
+@pytest.fixture
+def make_node(make_cluster, tmp_path):
+    return lambda *args, **options: Node(make_cluster, tmp_path, *args, **options)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_the_others_go_on_and_lose_nothing(make_node, mode):
+    node = make_node(mode)
+    node.owe()
+    node.hold(1)
+    await_event("there is an escrow", lambda: node.info("log_escrow_bytes"))
+    node.client.set(node.here[1], "behind it")
+    node.lose_power()
+    node.start_again()
+    assert node.is_whole() and (mode != "always" or node.client.get(node.here[1]) == "behind it")
+    assert not node.file.exists()
+    node.lose_power()  # which brings the file back
+    node.start_again()
+    assert node.is_whole()
+
+
+@pytest.mark.parametrize("rule", ["redo", "kept", "directory", "once"])
+def test_a_broken_rule_is_noticed(make_node, fault_programs, rule):
+    node = make_node(programs=fault_programs, environment={"BULKHEAD_BREAK": f"escrow.{rule}"})
+    node.owe()
+    for _ in range(2 if rule == "once" else 1):
+        node.lose_power()
+        node.start_again()
+    assert not node.is_whole()
+
+
+def test_an_orderly_stop_does_not_wait_for_the_time_to_pass(make_node):
+    node = make_node("everysec")
+    node.owe()
+    node.client.set(node.here[1], "behind it")
+    node.hold(1)
+    assert node.cluster.stop() == 0
+    node.disk.fail()
+    node.start_again()
+    assert node.is_whole() and node.client.get(node.here[1]) == "behind it"
+
+
+def test_the_log_of_a_shard_on_hold_is_saved(make_node):
+    """Also where nobody waits for it, and the programs that are installed now do not fit."""
+    node = make_node("no")
+    node.client.set(node.there[0], "acknowledged")
+    (node.bin / "bulkhead-escrow").rename(node.bin / "old")
+    node.hold(1)
+    await_event("it is saved", lambda: node.info("log_unsynced_bytes") == 0)
+    node.lose_power()
+    (node.bin / "old").rename(node.bin / "bulkhead-escrow")
+    node.start_again()
+    assert node.client.get(node.there[0]) == "acknowledged"
+
+
+def test_a_shard_that_comes_back_runs_its_part_once(make_node):
+    node = make_node()
+    node.owe()
+    node.cluster.kill("worker", 1, signal.SIGCONT)
+    assert node.is_whole() and node.client.save()
+    node.lose_power()
+    node.start_again()
+    assert node.is_whole()
+
+
+@pytest.mark.parametrize("way", ["start", "divide", "export"])
+def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
+    """Behind a script that never ends, and from several proxies."""
+    node = make_node(proxies=2, busy_reply_threshold=600000, notify_keyspace_events="KEA")
+    here, there, long = node.here, node.there, "v" * 300000
+    node.client.function_load(LIBRARY)
+    library = node.client.function_list()[0][1]
+    node.client.mset({here[0]: 0, there[0]: 0, there[1]: "no list"})
+    for db in (1, 3):
+        node.cluster.client(db=db).set(there[0], db)
+    worker = node.cluster.pid("worker", 1)
+    idle = cpu_seconds(worker)
+    node.send(["EVAL", "redis.call('SET', KEYS[1], 'never') while true do end", "1", there[1]])
+    await_event("the script runs", lambda: cpu_seconds(worker) > idle + 0.1)
+    for commands in ([["DEL", here[0], there[0]]], [["MSET", here[2], long, there[2], long]], [["SWAPDB", "1", "2"]],
+                     [["SELECT", "3"], ["FLUSHDB"]], [["FUNCTION", "DELETE", library]],
+                     [["MULTI"], ["SET", there[3], "v", "EX", "1000"], ["GET", there[3]], ["RPUSH", there[1], "fails"],
+                      ["RENAME", there[2], there[4]], ["SET", here[3], "last"], ["EXEC"]]):
+        before = node.info("aof_current_size")
+        node.send(*commands)
+        await_event("shard 0 has run its part", lambda: node.info("aof_current_size") > before)
+    node.client.set(here[3], "after")
+    node.lose_power()
+    if way == "export":
+        subprocess.run([BIN / "bulkheadctl", "--dir", node.cluster.directory, "export", tmp_path / "x.rdb"], check=True)
+        cluster = make_cluster()
+        cluster.ctl("import", tmp_path / "x.rdb")
+    else:
+        cluster = node.cluster
+        cluster.shards = 3 if way == "divide" else 2
+        node.start_again()
+        cluster.before = cluster.census()
+    client = cluster.client()
+    assert client.mget(there[:5]) == [None, "no list", None, "v", long] and client.get(here[3]) == "after"
+    assert 900 < client.ttl(there[3]) <= 1000
+    assert [cluster.client(db=db).get(there[0]) for db in (1, 2, 3)] == [None, "1", None]
+    with pytest.raises(redis.ResponseError, match="not found"):
+        client.fcall("seven", 1, there[0])
+
+
+# A worker dies there; its successor is held. Whether the operation has happened.
+DEATHS = [("RENAME", "fence.verdict", True), ("RENAME", "fence.decided", True), ("RENAME", "fence.committed", True),
+          ("RENAME", "fence.before_decision", False), ("COPY", "fence.verdict", True)]
+
+
+@pytest.mark.parametrize("command, point, has_happened", DEATHS)
+def test_a_death_at_a_step_of_an_operation_with_a_home(make_node, fault_programs, command, point, has_happened):
+    node = make_node(programs=fault_programs, environment={"BULKHEAD_FAULT": f"{point}:1:kill"})
+    node.client.set(node.here[0], "value")
+    node.refuse_workers()
+    node.send([command, node.here[0], node.there[0]])
+    held = await_event("one is held", lambda: [s for s in range(2) if node.cluster.slot("worker", s)["state"] == "held"])
+    other = (node.there, node.here)[held[0]][1]
+    node.client.set(other, "behind it")
+    node.lose_power()
+    node.start_again()
+    assert node.client.get(other) == "behind it"
+    source, target = node.client.mget(node.here[0], node.there[0])
+    assert (source is None, target is not None) == (has_happened and command == "RENAME", has_happened)
+
+
+@pytest.mark.parametrize("rule, found", [("", None), ("escrow.undo", "value")])
+def test_a_death_at_a_step_before_the_commit_saves_nothing(make_node, fault_programs, rule, found):
+    node = make_node(programs=fault_programs,
+                     environment={"BULKHEAD_FAULT": "log.appended:1:kill", "BULKHEAD_BREAK": rule})
+    node.refuse_workers()
+    node.send(["SET", node.there[0], "value"])
+    await_event("it is held", lambda: node.cluster.slot("worker", 1)["state"] == "held")
+    assert node.cluster.stop() == 0
+    node.start_again()
+    assert node.client.get(node.there[0]) == found
+
+
+def test_the_power_fails_again_at_a_step_of_the_start(make_node, fault_programs):
+    node = make_node(programs=fault_programs)
+    node.owe()
+    node.lose_power()
+    node.cluster.environment["BULKHEAD_FAULT"] = "escrow.redone:1:stop"
+    node.cluster.launch()
+
+    def has_stopped():
+        with contextlib.suppress(OSError, ValueError):
+            return process_state(node.cluster.pid("worker", 1)) == "T"
+        return False
+    await_event("it has run its part", has_stopped)
+    slot, _ = node.cluster.kill("worker", 1)
+    await_event("so has its successor", lambda: node.cluster.pid("worker", 1) != slot["pid"] and has_stopped())
+    node.lose_power()
+    del node.cluster.environment["BULKHEAD_FAULT"]
+    node.start_again()
+    assert node.is_whole()
+
+
+def test_without_an_escrow_writes_are_refused(make_node):
+    node = make_node("everysec")
+    node.cluster.expect_errors(r"wal/escrow cannot be written")
+    node.file.mkdir()
+    node.owe()
+    await_event("shard 0 refuses", lambda: not takes_writes(node.client, node.here[1]), every=0.1)
+    assert node.info("aof_last_write_status") == "err" and node.info("log_escrow_failures") > 0
+    node.file.rmdir()
+    node.cluster.kill("worker", 1, signal.SIGCONT)
+    await_event("it takes them again", lambda: takes_writes(node.client, node.here[1]))
+
+
+@pytest.mark.parametrize("at", [20, -1])
+def test_a_damaged_escrow_is_refused(make_node, at):
+    node = make_node()
+    node.cluster.expect_errors(r"wal/escrow cannot be used .* damaged", r"cannot start")
+    node.owe()
+    node.lose_power()
+    content = bytearray(node.file.read_bytes())
+    content[at] ^= 1
+    node.file.write_bytes(content)
+    node.cluster.launch()
+    assert node.cluster.process.wait(60) == os.EX_CONFIG
+    node.cluster.settings["recover"] = "truncate"
+    node.start_again()
+    assert node.client.get(node.there[0]) == "1"
+
+
+def owe_to_archive(node, where):
+    """Returns a time at which shard 1 owed already."""
+    node.client.mset({node.here[1]: 1, node.there[1]: 1})
+    await_archived(node.cluster)
+    node.owe()
+    owed_ms, manifest = now_ms(), where / "manifest"
+    for _ in range(3):  # rounds of the archiver
+        before = manifest.read_text()
+        await_event("more is copied", lambda: node.client.incr(node.here[1]) and manifest.read_text() != before,
+                    every=0.1)
+    return owed_ms
+
+
+def test_the_archive_waits_for_who_owes(make_node, archive, place):  # noqa: F811
+    node = make_node(**archived(place, appendfsync="always"))
+    owed_ms = owe_to_archive(node, place)
+    assert state(node.cluster)["reached_ms"] < owed_ms
+    assert len(set(archive.start_from(place).client().mget(node.here[0], node.there[0]))) == 1
+    node.cluster.kill("worker", 1, signal.SIGCONT)
+    await_archived(node.cluster)
+    assert archive.start_from(place).client().mget(node.here[0], node.there[0]) == ["2", "2"]
+
+
+def test_a_broken_restore_is_noticed(make_node, make_cluster, fault_programs, place, tmp_path):  # noqa: F811
+    """The archive has one half here, for certain."""
+    node = make_node(**archived(place, appendfsync="always"))
+    owe_to_archive(node, place)
+    subprocess.run([fault_programs / "bulkheadctl", "restore", "--from", place, "--dir", tmp_path / "node1"],
+                   env={**os.environ, "BULKHEAD_BREAK": "log.kept"}, check=True)
+    assert len(set(make_cluster(**logged()).client().mget(node.here[0], node.there[0]))) == 2
+    node.cluster.kill("worker", 1, signal.SIGCONT)
+
+
+class Pair(threading.Thread):
+    """Counts in two keys at once, in parts or with a home, until that fails."""
+    SCRIPT = "redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+
+    def __init__(self, cluster, keys, has_home):
+        super().__init__()
+        self.client, self.keys, self.has_home = cluster.client(), keys, has_home
+        self.answered = 0
+        self.start()
+
+    def run(self):
+        with contextlib.suppress(redis.RedisError):
+            while True:
+                self.answered = (self.client.eval(self.SCRIPT, 2, *self.keys) if self.has_home else
+                                 self.client.pipeline().incr(self.keys[0]).incr(self.keys[1]).execute()[0])
+
+
+def test_at_random(make_node):
+    """Four shards work together in all pairs, and make checkpoints. Some are stopped or held, and may come back."""
+    rng = seeded()
+    node = make_node(shards=4, proxies=2, rng=rng, auto_aof_rewrite_min_size="16kb")
+    cluster = node.cluster
+    spare = [cluster.keys_on(shard, 6) for shard in range(4)]
+    work = [([spare[s].pop() for s in shards], has_home)
+            for shards in itertools.combinations(range(4), 2) for has_home in (False, True)]
+    escrows = 0
+    for _ in range(long_or_short(100, 5)):
+        pairs = [Pair(cluster, *one) for one in work]
+        await_event("all count", lambda: all(p.answered for p in pairs))
+        victims = rng.sample(range(4), rng.choice([1, 1, 2]))
+        for shard in victims:
+            rng.choice([node.halt, node.hold, node.hold])(shard)
+        time.sleep(0.2 + rng.random() * 0.6)  # the moments are what is random here
+        if rng.random() < 0.3:
+            node.allow_workers()
+            for shard in [s for s in victims if cluster.pid("worker", s)]:
+                cluster.kill("worker", shard, rng.choice([signal.SIGCONT, signal.SIGKILL]))
+            time.sleep(rng.random() * 0.03)
+        node.lose_power()
+        for p in pairs:
+            p.join()
+        escrows += node.file.exists()
+        node.start_again()
+        for p in pairs:
+            one, other = map(int, node.client.mget(p.keys))
+            assert one == other and p.answered <= one <= p.answered + 1, p.keys
+    print(f"{escrows} escrows; {cluster.log().count('completed')} shards completed operations from one")
