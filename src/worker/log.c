@@ -448,6 +448,8 @@ bool log_nap(struct worker *w)
 	uint64_t committed = load(&words(log->w)->committed);
 	if (committed == log->last_synced || committed == log->napped_at)
 		return false;
+	if (load(&words(w)->stable) < log->last_synced)
+		return false; /* replies wait for a word of other shards, which ring for sleepers */
 	log->napped_at = committed;
 	atomic_store_explicit(&log->is_napping, true, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst); /* with that of tell_main_thread() */

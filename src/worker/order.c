@@ -126,10 +126,7 @@ enum advance_result order_advance(struct worker *w, uint64_t key)
 		if (!l || l->multis[l->multi_head].key > key)
 			return ADVANCE_DONE;
 		run_through(w, l);
-		serve_publish(w, l);
-		/* Whoever waits for this multi need not wait for those behind it. */
-		if (!l->is_dead)
-			doorbell_ring(&w->proxy_bells[l->slot]);
+		serve_announce(w, l); /* who waits for this multi need not for those behind it */
 	}
 }
 

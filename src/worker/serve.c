@@ -512,6 +512,17 @@ void serve_publish(struct worker *w, struct link *l)
 	reply_ring_consume(w->replies, l->slot, l->index, applied);
 }
 
+void serve_announce(struct worker *w, struct link *l)
+{
+	serve_publish(w, l);
+	if (l->is_dead ||
+	    (l->belled_applied == l->published_applied && l->belled_tail == l->published_tail))
+		return;
+	l->belled_applied = l->published_applied;
+	l->belled_tail = l->published_tail;
+	doorbell_ring(&w->proxy_bells[l->slot]);
+}
+
 /* Makes the head of a ring runnable. Returns true if it is a single that may run now.
  *
  * A horizon comes from other proxies' pages, and one of them may lie: it may name a key that is
@@ -604,15 +615,8 @@ static void ring_bells(struct worker *w)
 {
 	for (unsigned i = 0; i < w->links_used; i++) {
 		struct link *l = &w->links[i];
-		if (!l->in_use || !l->is_ready || l->is_dead)
-			continue;
-		serve_publish(w, l);
-		if (l->belled_applied == l->published_applied &&
-		    l->belled_tail == l->published_tail)
-			continue;
-		l->belled_applied = l->published_applied;
-		l->belled_tail = l->published_tail;
-		doorbell_ring(&w->proxy_bells[l->slot]);
+		if (l->in_use && l->is_ready && !l->is_dead)
+			serve_announce(w, l);
 	}
 }
 

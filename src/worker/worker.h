@@ -279,6 +279,8 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 		   uint64_t position, bool is_void);
 /* Makes everything committed on this link visible and wakes its proxy. */
 void serve_publish(struct worker *w, struct link *l);
+/* The same, and rings for the proxy if there is something that it was not rung for. */
+void serve_announce(struct worker *w, struct link *l);
 /* Answers the record at `position` with an error without running it. */
 void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
 		  uint64_t position, const char *text);
