@@ -59,6 +59,8 @@ void wal_find_segments(const struct wal_files *files, struct wal_index *ret)
 		int err = read_head(files, number, &s, &state);
 		if (err == 0 && state == WAL_HEAD_GOOD)
 			add(ret, &s);
+		if (err == 0 && state == WAL_HEAD_BAD && number == files->first)
+			ret->is_first_damaged = true;
 		if (err == 0 && state == WAL_HEAD_NONE && number < files->last)
 			ret->emptied = number;
 		if (err == 0 && state != WAL_HEAD_FOREIGN)

@@ -78,9 +78,10 @@ void log_send(struct worker_log *log, enum log_request request, uint64_t number)
 /* Fills the empty shard from the newest checkpoint that is good, and says in *files from where on
  * the log is needed. */
 void log_load_checkpoint(struct worker_log *log, struct wal_files *files);
-/* Ends the process if the log does not reach back that far. */
+/* Ends the process if the log does not reach back that far; but if that is for damage at its very
+ * begin, makes the index say so. */
 void log_check_reach(const struct worker_log *log, const struct wal_files *files,
-		     const struct wal_index *index);
+		     struct wal_index *index);
 
 /* log_escrow.c */
 /* Reads the escrow, and takes out of *found what is final by it. The caller frees it. */

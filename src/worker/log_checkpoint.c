@@ -112,11 +112,16 @@ void log_load_checkpoint(struct worker_log *log, struct wal_files *files)
 }
 
 void log_check_reach(const struct worker_log *log, const struct wal_files *files,
-		     const struct wal_index *index)
+		     struct wal_index *index)
 {
 	bool is_there = index->count > 0;
 	/* Without a checkpoint nothing has ever been removed. */
 	bool is_new = !is_there && files->base == 0 && files->first <= 1;
+	/* No damage that could be cut off: every start would stop there again. */
+	if (index->end.verdict == WAL_DAMAGED)
+		fatal(EX_CONFIG,
+		      "wal/shard-%u/%012" PRIu64 ".log is of another shard, number or version",
+		      log->w->index, index->end.number);
 	if (index->end.verdict != WAL_WHOLE || is_new ||
 	    (is_there && index->segment[0].begin <= files->base))
 		return;
@@ -125,6 +130,11 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 		      "wal/shard-%u/%012" PRIu64 ".checkpoint is damaged at offset %" PRIu64
 		      ", and the log does not reach back to an older one",
 		      log->w->index, log->damaged, log->damaged_at);
+	if (index->is_first_damaged && (files->base != 0 || files->first == 1)) {
+		index->count = 0;
+		index->end = (struct wal_end){ .verdict = WAL_DAMAGED, .number = files->first };
+		return;
+	}
 	fatal(EX_CONFIG,
 	      "the log of shard %u lacks its first files: it should go on at position %" PRIu64
 	      ", and begins at %" PRIu64,

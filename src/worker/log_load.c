@@ -338,7 +338,7 @@ static void refuse_lost(struct worker_log *log, const struct wal_index *index,
 	unsigned shard = log->w->index;
 	bool others_have_frames;
 	wal_tell_end(words(log), end->lsn);
-	if (index->count > 0)
+	if (index->count > 0 || index->end.verdict == WAL_DAMAGED)
 		return;
 	while (wal_judge_others(&log->peers, &others_have_frames) == WAL_JUDGE_LATER)
 		pause_for_others(log);

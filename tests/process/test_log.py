@@ -232,6 +232,38 @@ def test_a_damaged_log_is_refused(make_cluster):
     assert cluster.client().get("k50") == "again" and cluster.client().dbsize() == 51
 
 
+@pytest.mark.parametrize("has_checkpoint", [False, True])
+def test_a_damaged_head_is_damage_like_any_other(make_cluster, has_checkpoint):
+    cluster = make_cluster(shards=1, **logged())
+    cluster.expect_errors(r"damaged at offset 0", r"cannot start", r"exit 78")
+    cluster.client().set("early", 1)
+    assert not has_checkpoint or cluster.client().save()
+    cluster.client().set("late", 1)
+    assert cluster.stop() == 0
+    first = newest_with_frames(cluster, 0)
+    cluster.start_again()
+    cluster.client().set("late", 2)
+    assert cluster.stop() == 0
+    first.write_bytes(b"x" + first.read_bytes()[1:])
+    cluster.launch()
+    assert cluster.process.wait(60) == 78 and f"{first.name} is damaged at offset 0" in cluster.log()
+    for starts, recover in enumerate(["truncate", "strict"], 1):
+        cluster.settings["recover"] = recover
+        cluster.start_again()
+        assert cluster.client().mget("early", "late") == ["1" if has_checkpoint else None, None]
+        assert cluster.client().incr("starts") == starts
+        assert cluster.stop() == 0
+
+
+def test_a_file_of_another_shard_is_never_accepted(make_cluster):
+    cluster = make_cluster(shards=2, recover="truncate", **logged())
+    cluster.expect_errors(r"is of another shard", r"cannot start", r"exit 78")
+    assert cluster.stop() == 0
+    shutil.copy(segments(cluster, 0)[0], segments(cluster, 1)[0])
+    cluster.launch()
+    assert cluster.process.wait(60) == 78
+
+
 def test_a_log_without_its_first_file_is_refused(make_cluster):
     """Also if no other one has begun yet, or there is none at all: the shard would be empty."""
     cluster = make_cluster(shards=2, **logged())
