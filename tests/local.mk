@@ -73,6 +73,7 @@ MODEL_TESTS = \
 	tests/model/test_base_hash \
 	tests/model/test_base_num \
 	tests/model/test_command_effects \
+	tests/model/test_command_redo \
 	tests/model/test_ipc_ring \
 	tests/model/test_log_checkpoint \
 	tests/model/test_resp_parser_split \
@@ -116,6 +117,9 @@ tests_unit_test_command_lazyfree_SOURCES = tests/unit/test_command_lazyfree.c te
 tests_unit_test_command_room_SOURCES = tests/unit/test_command_room.c tests/unit/harness.c
 tests_unit_test_effect_SOURCES = tests/unit/test_effect.c tests/unit/harness.c
 tests_model_test_command_effects_SOURCES = tests/model/test_command_effects.c \
+	tests/model/commands.c tests/unit/harness.c
+
+tests_model_test_command_redo_SOURCES = tests/model/test_command_redo.c \
 	tests/model/commands.c tests/unit/harness.c
 
 tests_model_test_log_checkpoint_SOURCES = tests/model/test_log_checkpoint.c \

@@ -14,7 +14,7 @@ import redis
 from harness import BIN, await_event, cpu_seconds, long_or_short, process_state, resp, seeded
 from power import Disk
 from test_archive import archive, archived, await_archived, now_ms, place, state  # noqa: F401
-from test_checkpoint import LIBRARY
+from test_checkpoint import LIBRARY, checkpoints
 from test_log import MODES, kill_everything, logged, takes_writes
 
 
@@ -266,25 +266,30 @@ def test_a_damaged_escrow_is_refused(make_node, at):
     assert node.client.get(node.there[0]) == "1"
 
 
-def owe_to_archive(node, where):
+def owe_to_archive(node, where, megabytes=0):
     """Returns a time at which shard 1 owed already."""
     node.client.mset({node.here[1]: 1, node.there[1]: 1})
     await_archived(node.cluster)
     node.owe()
     owed_ms, manifest = now_ms(), where / "manifest"
+    for _ in range(megabytes):
+        node.client.set(node.here[2], bytes(1 << 20))
+    await_event("shard 0 has a checkpoint", lambda: not megabytes or checkpoints(node.cluster, 0))
     for _ in range(3):  # rounds of the archiver
         before = manifest.read_text()
-        await_event("more is copied", lambda: node.client.incr(node.here[1]) and manifest.read_text() != before,
-                    every=0.1)
+        await_event("more is copied", lambda: node.client.incr(node.here[1]) and manifest.read_text() != before and
+                    state(node.cluster)["waiting"] < 1 << 20, every=0.1)
     return owed_ms
 
 
 def test_the_archive_waits_for_who_owes(make_node, archive, place):  # noqa: F811
-    node = make_node(**archived(place, appendfsync="always"))
-    owed_ms = owe_to_archive(node, place)
+    """Also with a checkpoint that has one half, and so much log that it is due."""
+    node = make_node(environment={"LD_PRELOAD": ""}, worker_stall_ms=600000, **archived(place, appendfsync="always"))
+    owed_ms = owe_to_archive(node, place, 260)
     assert state(node.cluster)["reached_ms"] < owed_ms
     assert len(set(archive.start_from(place).client().mget(node.here[0], node.there[0]))) == 1
     node.cluster.kill("worker", 1, signal.SIGCONT)
+    await_event("the checkpoint is copied", lambda: "checkpoint" in (place / "manifest").read_text())
     await_archived(node.cluster)
     assert archive.start_from(place).client().mget(node.here[0], node.there[0]) == ["2", "2"]
 
