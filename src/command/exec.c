@@ -54,7 +54,7 @@ const char *exec_log_refusal(const struct shardpage *page)
 	if (__builtin_expect(error == 0, 1))
 		return NULL;
 	snprintf(text, sizeof(text), "MISCONF Errors writing to the AOF file: %s",
-		 error == ETIME ? "the disk does not answer" : strerror((int)error));
+		 error == ETIME ? "another shard's log is not on the disk" : strerror((int)error));
 	return text;
 }
 

@@ -17,9 +17,7 @@ struct agent_shard {
 	struct shardpage *page; /* written by stand_in.c only */
 	const struct reply_segment *replies;
 	int dir;
-	uint64_t disk_key;           /* its operations up to this one are on the disk */
-	uint64_t next_key, next_end; /* and those up to that, when the log is synced so far */
-	bool has_refused;            /* its disk, what was written for a dead worker */
+	bool has_refused; /* its disk, what was written for a dead worker */
 };
 
 struct agent_requests {

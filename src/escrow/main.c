@@ -112,7 +112,7 @@ static void save(const struct agent *a, struct escrow *e, int dir)
 		fatal(EX_IOERR, LOG_DIR "/" ESCROW_NAME " cannot be written: %s", strerror(-err));
 	for (unsigned s = 0; s < a->order.shards; s++) {
 		made.kept[s] = e->head.kept[s];
-		made.owing |= (uint64_t)(e->head.owed[s] != 0) << s;
+		made.owed[s] = e->head.owed[s];
 	}
 	(void)control_send(PROCFD_CONTROL, 0, CONTROL_ESCROW_MADE, &made, sizeof(made), NULL, 0,
 			   -1);

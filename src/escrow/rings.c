@@ -8,6 +8,7 @@ struct cursor {
 	const struct reply_ring *replies;
 	struct request_reader reader;
 	uint64_t position, tail;
+	uint64_t copied;          /* bytes of arguments */
 	struct request_head head; /* of the record at the position */
 	bool has_ended;
 };
@@ -63,6 +64,8 @@ static struct cursor *smallest(struct cursor *cursors, unsigned n)
 static bool is_owed(const struct agent *a, const struct cursor *c)
 {
 	const struct request_head *head = &c->head;
+	if ((head->order & 255) != c->told->index)
+		return false; /* it would hide the operation of the proxy whose key that is */
 	if (c->told->dead && bakery_is_void(head->order, c->told->void_from))
 		return false;
 	if (head->command >= COMMAND__COUNT || !command_is_logged(&command_table[head->command]))
@@ -73,14 +76,23 @@ static bool is_owed(const struct agent *a, const struct cursor *c)
 	       fence_verdict(&a->shard[head->home].page->fence, head->order) == FENCE_COMMIT;
 }
 
+/* Honest arguments do not share their bytes. */
+static bool fits_segment(struct cursor *c, const struct request_body *body)
+{
+	for (uint32_t i = 0; i < body->argc; i++)
+		c->copied += sizeof(struct request_arg) + body->argv[i].len;
+	return c->copied <= c->told->bytes;
+}
+
 /* Who has written for a home has that in its log buffer; so here it owes an empty frame only. */
-static void copy_part(const struct cursor *c, struct escrow_part *part, struct escrow *e)
+static void copy_part(struct cursor *c, struct escrow_part *part, struct escrow *e)
 {
 	struct request_body body;
 	struct buf commands = { 0 };
 	request_body_init(&body);
 	if (!(c->head.flags & REQUEST_FENCED) &&
-	    request_body_load(&c->reader, c->position, &c->head, &body) && body.argc > 0) {
+	    request_body_load(&c->reader, c->position, &c->head, &body) && body.argc > 0 &&
+	    fits_segment(c, &body)) {
 		const struct exec x = { .cmd = &command_table[c->head.command],
 					.db = c->head.db,
 					.argc = body.argc - !!(c->head.flags & REQUEST_HAS_RULES),
@@ -97,12 +109,13 @@ bool rings_copy(const struct agent *a, unsigned shard, struct escrow *e)
 {
 	struct cursor cursors[BH_LINKS_MAX], *c;
 	uint64_t base = a->shard[shard].page->log.key_base, after = e->head.kept[shard];
+	uint64_t all = UINT64_MAX >> (BH_SHARDS_MAX - a->order.shards);
 	bool was_read = false;
 	for (unsigned i = 0; i < a->request_count; i++)
 		open_cursor(&cursors[i], &a->requests[i], shard, a->shard[shard].replies);
 	while ((c = smallest(cursors, a->request_count)) && c->head.order <= e->head.key - base) {
 		struct escrow_part part = { .key = base + c->head.order,
-					    .shards = c->head.shards,
+					    .shards = (c->head.shards & all) | 1ull << shard,
 					    .shard = shard };
 		if (part.key > after && is_owed(a, c)) {
 			copy_part(c, &part, e);

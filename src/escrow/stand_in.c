@@ -57,7 +57,7 @@ static int write_rest(struct agent_shard *s, struct wal_writer *w)
 		err = w->spare.fd < 0 ? w->spare.fd : 0;
 	}
 	if (err == 0)
-		err = wal_write(w, s->page->log.committed);
+		err = wal_write_committed(w);
 	return err == 0 ? wal_sync(w) : err;
 }
 
@@ -96,7 +96,9 @@ bool stand_in(struct agent *a, unsigned shard)
 	else
 		wal_hand_over(log, tx_word_before(s->page, &log->end),
 			      tx_word_before(s->page, &log->last_key));
-	if (log->synced != log->committed && !s->has_refused)
+	if (log->synced == log->committed)
+		log->disk_key = log->committed_key;
+	else if (!s->has_refused)
 		save_rest(a, shard);
 	(void)flock(s->dir, LOCK_UN);
 	return true;

@@ -14,19 +14,6 @@ static uint64_t load(const _Atomic uint64_t *word)
 	return atomic_load_explicit(word, memory_order_acquire);
 }
 
-/* A log that grows is never synced to its end, but soon to where it ended before. */
-static void look_at_disk(struct agent_shard *s)
-{
-	const struct log_words *log = &s->page->log;
-	if (load(&log->synced) < s->next_end)
-		return;
-	s->disk_key = s->next_key;
-	s->next_key = load(&log->committed_key); /* first: wal_hand_over() */
-	s->next_end = load(&log->committed);
-	if (load(&log->synced) >= s->next_end)
-		s->disk_key = s->next_key;
-}
-
 /* Of a worker that lives also what is only prepared counts: it may be committed any moment. */
 static bool has_gone_on(struct agent *a, unsigned shard, const struct escrow *e)
 {
@@ -52,10 +39,8 @@ bool survey_all(struct agent *a, struct escrow *e, unsigned *ret_shard)
 	e->head = (struct escrow_head){ .key = e->head.key };
 	buf_clear(&e->parts);
 	for (unsigned s = 0; s < a->order.shards; s++) {
-		struct agent_shard *shard = &a->shard[s];
-		if (has_log(a, s))
-			look_at_disk(shard);
-		e->head.kept[s] = shard->disk_key < e->head.key ? shard->disk_key : e->head.key;
+		uint64_t key = load(&a->shard[s].page->log.disk_key);
+		e->head.kept[s] = key < e->head.key ? key : e->head.key;
 		if (!has_log(a, s) || has_gone_on(a, s, e)) { /* nothing is copied in vain */
 			*ret_shard = s;
 			is_early = true;

@@ -86,7 +86,7 @@ void cut_logs(struct source *sources, unsigned n, int escrow_fd)
 		found[i].last_key = s->facts.operation;
 		struct wal_end end = wal_survey(&s->files, &s->index, &found[i]);
 		source_check_end(s, &end, NULL);
-		if (found[i].last_key < escrow.head.kept[i])
+		if (!escrow_fits(&escrow, i, found[i].last_key))
 			fatal(EX_DATAERR, "the log of shard %u ends before what it had once", i);
 		escrow_spare(&escrow, i, &found[i]);
 		if (end.lsn > longest)

@@ -162,26 +162,6 @@ void wal_keep(struct log_words *log, uint64_t key)
 		log->part_head++;
 }
 
-/* Not the oldest one alone is watched: each may be final soon after the one before it, and the last
- * ever later. */
-bool wal_needs_escrow(const struct log_words *log, struct wal_patience *p, uint64_t now_ms,
-		      uint64_t wait_ms)
-{
-	if (log->part_head == log->part_tail) {
-		*p = (struct wal_patience){ 0 };
-		return false;
-	}
-	if (log->part[log->part_head % LOG_PARTS_MAX].key > p->key)
-		*p = (struct wal_patience){ log->last_key, load(&log->end), now_ms, 0, 0 };
-	if (now_ms - p->since_ms < wait_ms || load(&log->synced) < p->end ||
-	    (p->last_ms != 0 && now_ms - p->last_ms < WAL_ASK_AGAIN_MS))
-		return false;
-	if (p->first_ms == 0)
-		p->first_ms = now_ms;
-	p->last_ms = now_ms;
-	return true;
-}
-
 /* Shards that wait for each other must not keep an error alive that none of them has any more. */
 static uint32_t find_others_error(struct log_words *log, const struct wal_peers *peers,
 				  bool is_overdue)
@@ -205,10 +185,14 @@ static uint32_t find_others_error(struct log_words *log, const struct wal_peers 
 	return 0;
 }
 
+/* Not the oldest one alone is watched: each may be final soon after the one before it, and the last
+ * ever later. */
 void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
-			   const struct wal_patience *p, uint64_t now_ms)
+			   struct wal_patience *p, uint64_t now_ms)
 {
-	bool is_overdue = p->first_ms != 0 && now_ms - p->first_ms >= WAL_OVERDUE_MS;
+	if (key_at(log, log->part_head) > p->key)
+		*p = (struct wal_patience){ load(&log->disk_key), now_ms };
+	bool is_overdue = now_ms - p->since_ms >= WAL_OVERDUE_MS;
 	uint32_t error = find_others_error(log, peers, is_overdue);
 	if (error != atomic_load_explicit(&log->others_error, memory_order_relaxed))
 		atomic_store_explicit(&log->others_error, error, memory_order_release);

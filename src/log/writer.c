@@ -67,6 +67,7 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 	log->part_head = log->part_tail = 0;
 	log->others_error = 0;
 	log->last_key = end->key;
+	log->disk_key = w->written_key = 0;
 	wal_hand_over(log, end->lsn, end->key);
 }
 
@@ -221,7 +222,17 @@ int wal_write(struct wal_writer *w, uint64_t to)
 	return err == 0 ? note(w, 0) : fail(w, err);
 }
 
-int wal_sync(struct wal_writer *w)
+int wal_write_committed(struct wal_writer *w)
+{
+	const struct log_words *log = &w->page->log;
+	uint64_t key = atomic_load_explicit(&log->committed_key, memory_order_acquire);
+	int err = wal_write(w, atomic_load_explicit(&log->committed, memory_order_acquire));
+	if (err == 0)
+		w->written_key = key;
+	return err;
+}
+
+static int sync_written(struct wal_writer *w)
 {
 	uint64_t to = written(w);
 	if (to == synced(w) && !w->is_spoiled && !w->is_full && w->file.fd >= 0)
@@ -244,6 +255,14 @@ int wal_sync(struct wal_writer *w)
 			return fail(w, err);
 	}
 	return note(w, 0);
+}
+
+int wal_sync(struct wal_writer *w)
+{
+	int err = sync_written(w);
+	if (err == 0)
+		atomic_store_explicit(&w->page->log.disk_key, w->written_key, memory_order_release);
+	return err;
 }
 
 int wal_mark(struct wal_writer *w, uint64_t stable)

@@ -2,18 +2,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/panic.h"
-#include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 
@@ -24,6 +20,10 @@
 
 #define PROGRAM "bulkhead-escrow"
 enum {
+	/* That operations may take to become final: where clients wait meanwhile, a tick; where
+	 * they do not, each shard syncs once a second. */
+	ALWAYS_MS = TICK_MS * 3 / 4,
+	OTHERWISE_MS = 1300,
 	PAUSE_MS = 1000,   /* after a failure */
 	FINISH_MS = 10000, /* that the node's end waits for a disk */
 };
@@ -38,11 +38,14 @@ struct escrow_agent {
 	struct channel channel;
 	struct control_escrow order; /* of the last one */
 
-	bool is_wanted;
-	uint64_t wanted_key, made_key; /* the largest so far */
-	uint64_t owing;                /* shards, by the last escrow */
-	uint64_t next_ms;              /* none is started before */
-	uint64_t finish_ms;            /* when the node ends at the latest; 0: it does not yet */
+	struct watched {
+		uint64_t key, since_ms; /* the shard's last operation at that time */
+		uint64_t owed;          /* key of its last part in the escrow; 0: none */
+	} shard[BH_SHARDS_MAX];
+	uint64_t key;        /* the largest that an escrow was ordered for */
+	bool needs_stand_in; /* for a shard without a worker */
+	uint64_t next_ms;    /* none is started before */
+	uint64_t finish_ms;  /* when the node ends at the latest; 0: it does not yet */
 	bool has_finished;
 };
 
@@ -59,15 +62,14 @@ static void on_message(void *arg, struct control_message *msg)
 	for (uint32_t s = 0; s < a->sup->shards; s++) {
 		atomic_store_explicit(&words->kept[s], made->kept[s], memory_order_release);
 		doorbell_kick(a->sup->segments.shard[s].bell);
-		if ((made->owing & ~a->owing) >> s & 1)
+		if (made->owed[s] != 0 && a->shard[s].owed == 0)
 			log_info("shard %u is behind in operations over several shards: its parts "
 				 "are safe in " LOG_DIR "/" ESCROW_NAME ", and the others go on",
 				 s);
+		a->shard[s].owed = made->owed[s];
 	}
 	words->bytes = made->bytes;
 	words->made++;
-	a->owing = made->owing;
-	a->made_key = a->order.key;
 }
 
 static void on_broken(void *arg, const char *why)
@@ -79,6 +81,7 @@ static void on_broken(void *arg, const char *why)
 static void note_failure(struct escrow_agent *a)
 {
 	a->sup->segments.clock_map->escrow.failures++;
+	a->needs_stand_in |= a->order.key == 0;
 	a->next_ms = clock_mono_ms() + PAUSE_MS;
 }
 
@@ -90,17 +93,16 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	(void)events;
 	if (!spawn_has_ended(a->pidfd, &info))
 		return;
-	if (info.si_code != CLD_EXITED) {
+	if (info.si_code != CLD_EXITED)
 		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)a->pid, info.si_status);
-		a->is_wanted = true;
-	}
 	if (info.si_status != 0)
 		note_failure(a);
 	channel_finish(&a->channel);
 	ev_io_stop(loop, &a->death);
 	close(a->pidfd);
 	a->pid = 0;
-	escrow_turn(a->sup);
+	if (a->finish_ms != 0)
+		escrow_turn(a->sup);
 }
 
 /* 0 or a negative errno. */
@@ -126,19 +128,18 @@ static int spawn(struct escrow_agent *a)
 	return 0;
 }
 
-static void start(struct escrow_agent *a)
+static void start(struct escrow_agent *a, uint64_t key)
 {
 	struct supervisor *sup = a->sup;
 	int dir = openat(sup->dir_fd, logswitch_dir(sup), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int err = dir < 0 ? -errno : spawn(a);
 
-	a->order =
-		(struct control_escrow){ .abi = BH_ABI,
-					 .shards = sup->shards,
-					 .log = sup->log.number,
-					 .is_last = a->finish_ms != 0,
-					 .key = a->wanted_key > a->made_key ? a->wanted_key : 0 };
-	a->is_wanted = err != 0;
+	a->order = (struct control_escrow){ .abi = BH_ABI,
+					    .shards = sup->shards,
+					    .log = sup->log.number,
+					    .is_last = a->finish_ms != 0,
+					    .key = key };
+	a->needs_stand_in = false;
 	if (err == 0) {
 		segments_send_agent(sup, &a->channel);
 		channel_send(&a->channel, CONTROL_ESCROW, &a->order, sizeof(a->order), dir);
@@ -162,31 +163,68 @@ static bool is_published(const struct supervisor *sup, uint64_t key)
 		pages[i] = sup->segments.proxy[i].page_map;
 		live |= (uint64_t)sup->proxy[i].is_granted << i;
 	}
-	return bakery_settled(pages, sup->proxies, live, key, &slot);
+	return key <= bakery_bound(pages, sup->proxies) &&
+	       bakery_settled(pages, sup->proxies, live, key, &slot);
+}
+
+/* A copy, without the parts, good until the next call; NULL: the shard does not write this log yet.
+ * Its worker may be changing the words. They only decide when an agent is started. */
+static const struct log_words *read_words(const struct supervisor *sup, uint32_t shard)
+{
+	static struct log_words log;
+	const size_t bytes = offsetof(struct log_words, part);
+	ssize_t got = pread(sup->segments.shard[shard].page_ro, &log, bytes,
+			    offsetof(struct shardpage, log));
+
+	return got == (ssize_t)bytes && log.is_complete && log.number == sup->log.number ? &log
+											 : NULL;
+}
+
+/* The key up to which the shard needs a new escrow; 0: it needs none. One that has paid what it
+ * owed does, too: its data shall not stay there. */
+static uint64_t look_at(struct escrow_agent *a, uint32_t shard, uint64_t now_ms)
+{
+	const struct log_words *log = read_words(a->sup, shard);
+	uint64_t kept = a->sup->segments.clock_map->escrow.kept[shard];
+	uint64_t wait_ms = a->sup->settings.appendfsync == FSYNC_ALWAYS ? ALWAYS_MS : OTHERWISE_MS;
+	struct watched *w = &a->shard[shard];
+
+	if (!log)
+		return 0;
+	if (w->key <= kept || w->key <= log->key_base ||
+	    (w->key <= log->synced_key && w->key < log->open_key)) {
+		w->key = log->committed_key;
+		w->since_ms = now_ms;
+	} else if (now_ms - w->since_ms >= wait_ms && w->key <= log->disk_key) {
+		return log->disk_key - log->key_base;
+	}
+	return w->owed != 0 && w->owed <= log->disk_key ? a->key : 0;
 }
 
 void escrow_turn(struct supervisor *sup)
 {
 	struct escrow_agent *a = sup->escrow;
+	uint64_t now_ms = clock_mono_ms(), key = 0;
 
-	if (a->has_finished)
-		return;
-	if (!logswitch_is_on(sup))
-		a->is_wanted = false;
-	if (a->finish_ms != 0)
+	if (a->finish_ms != 0 && !a->has_finished)
 		node_helper_ended(sup); /* or has had its time */
-	else if (a->is_wanted && a->pid == 0 && clock_mono_ms() >= a->next_ms &&
-		 is_published(sup, a->wanted_key))
-		start(a);
+	if (a->finish_ms != 0 || !logswitch_is_on(sup))
+		return;
+	for (uint32_t s = 0; s < sup->shards; s++) {
+		uint64_t needed = look_at(a, s, now_ms);
+
+		if (needed > key && is_published(sup, needed))
+			key = needed;
+	}
+	if (key > a->key)
+		a->key = key;
+	if ((key != 0 || a->needs_stand_in) && a->pid == 0 && now_ms >= a->next_ms)
+		start(a, key != 0 ? a->key : 0);
 }
 
-void escrow_want(struct supervisor *sup, uint64_t key)
+void escrow_stand_in(struct supervisor *sup)
 {
-	struct escrow_agent *a = sup->escrow;
-
-	if (key > a->wanted_key)
-		a->wanted_key = key;
-	a->is_wanted |= key == 0 || key > a->made_key;
+	sup->escrow->needs_stand_in = true;
 	escrow_turn(sup);
 }
 
@@ -204,7 +242,7 @@ void escrow_open(struct supervisor *sup)
 /* It would do no harm, but it holds somebody's data. */
 void escrow_discharge(const struct supervisor *sup)
 {
-	if (sup->is_adopted || !logswitch_has_all(sup) || sup->escrow->wanted_key != 0)
+	if (sup->is_adopted || !logswitch_has_all(sup) || sup->escrow->key != 0)
 		return;
 	int dir = openat(sup->dir_fd, LOG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0)
@@ -215,18 +253,13 @@ void escrow_discharge(const struct supervisor *sup)
 
 static bool is_all_final(const struct supervisor *sup)
 {
-	bool is_final = true;
+	for (uint32_t s = 0; s < sup->shards; s++) {
+		const struct log_words *log = read_words(sup, s);
 
-	for (uint32_t s = 0; s < sup->shards && is_final; s++) {
-		struct shardpage *page =
-			region_map(sup->segments.shard[s].page_ro, 0, SHARDPAGE_UNDO_OFFSET, false);
-
-		if (!page)
+		if (log && log->stable != log->end)
 			return false;
-		is_final = !page->log.is_complete || page->log.stable == page->log.end;
-		region_unmap(page, SHARDPAGE_UNDO_OFFSET);
 	}
-	return is_final;
+	return true;
 }
 
 bool escrow_finish(struct supervisor *sup)
@@ -236,7 +269,7 @@ bool escrow_finish(struct supervisor *sup)
 	if (a->finish_ms == 0)
 		a->finish_ms = clock_mono_ms() + FINISH_MS;
 	if (a->pid == 0 && !a->order.is_last && logswitch_has_all(sup) && !is_all_final(sup))
-		start(a);
+		start(a, 0);
 	a->has_finished = a->pid == 0 || clock_mono_ms() >= a->finish_ms;
 	return !a->has_finished;
 }

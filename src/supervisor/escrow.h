@@ -8,10 +8,10 @@
 /* Once, at start: fatal(EX_OSFILE) if the program is not there. */
 void escrow_open(struct supervisor *sup);
 
-/* A worker has run the operation with this key, and waits for other shards. 0: a shard will be
- * without a worker for a while, and the end of its log is to be saved. */
-void escrow_want(struct supervisor *sup, uint64_t key);
-/* With each tick. */
+/* A shard will be without a worker for a while: the end of its log is to be saved. */
+void escrow_stand_in(struct supervisor *sup);
+/* With each tick: looks whether a log waits for others for too long. Its worker could not be
+ * relied on to say so, for it may stand still itself. */
 void escrow_turn(struct supervisor *sup);
 
 /* All shards are up for the first time: a start from files has done what the escrow said. */

@@ -31,7 +31,6 @@
 #include "bulkhead/log/names.h"
 
 #include "archiver.h"
-#include "escrow.h"
 #include "exports.h"
 #include "logswitch.h"
 #include "notify.h"
@@ -270,7 +269,6 @@ static int perform(const struct slot *worker, int dir, struct control_log *answe
 		return remove_covered(worker, dir, &there, answer->number);
 	case LOG_BASE:
 	case LOG_GIVE_UP:
-	case LOG_WANT_ESCROW:
 	case LOG_REQUEST__COUNT:
 		break;
 	}
@@ -335,10 +333,6 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 
 	if (worker->log == 0 || request->request >= LOG_REQUEST__COUNT) {
 		slot_violation(worker, "it asks for a log that there is not");
-		return;
-	}
-	if (request->request == LOG_WANT_ESCROW) {
-		escrow_want(worker->sup, request->number);
 		return;
 	}
 	if (request->request == LOG_BASE || request->request == LOG_GIVE_UP) {

@@ -171,7 +171,7 @@ void node_slot_changed(struct slot *slot)
 		return;
 	}
 	if (slot->role == ROLE_WORKER && !policy_is_live(slot->policy.state))
-		escrow_want(sup, 0);
+		escrow_stand_in(sup);
 	report_status(sup);
 }
 

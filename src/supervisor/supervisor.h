@@ -2,9 +2,9 @@
  * The supervisor's state, shared by its modules. One process, one thread, one loop, no locks.
  *
  * This process must never: touch shared memory that another process can write while that process
- * lives (the exceptions are the heartbeat and the phase in a crash page, and the intent and the
- * ticket in a bakery page), exit because one role failed, or link anything that parses data from a
- * network. The last rule is enforced here and by a test.
+ * lives (the exceptions are the heartbeat and the phase in a crash page, the intent and the
+ * ticket in a bakery page, and how far the logs are), exit because one role failed, or link
+ * anything that parses data from a network. The last rule is enforced here and by a test.
  */
 #ifndef BULKHEAD_SUPERVISOR_SUPERVISOR_H
 #define BULKHEAD_SUPERVISOR_SUPERVISOR_H

@@ -57,7 +57,6 @@ struct worker_log {
 	struct wal_writer writer;
 	struct doorbell worker_bell;
 	uint64_t synced_ns;
-	uint64_t synced_key; /* of the last operation over several shards that was synced */
 };
 
 /* log_thread.c */

@@ -33,10 +33,6 @@ enum {
 	SEGMENT_BYTES = 64 << 20,
 	STOP_MS = 5000,  /* for a disk that refuses */
 	ROOM_MS = 10000, /* for room in the buffer */
-	/* For other shards, until an escrow is asked for: where clients wait meanwhile; and where
-	 * they do not, and each shard syncs once a second. */
-	OTHERS_ALWAYS_MS = 200,
-	OTHERS_MS = 1500,
 	NAP_NS = 250000,
 	NEXT_MS = 1000, /* between two attempts to get a file */
 };
@@ -288,20 +284,6 @@ uint64_t log_settle(struct worker_log *log)
 	return wal_settle(w->page, &log->peers);
 }
 
-/* No client waits for another shard for long. */
-static void watch_parts(struct worker_log *log)
-{
-	struct log_words *l = words(log->w);
-	uint64_t now_ms = clock_mono_ms();
-	if (!l->is_complete)
-		return;
-	if (wal_needs_escrow(l, &log->patience, now_ms,
-			     log->fsync == FSYNC_ALWAYS ? OTHERS_ALWAYS_MS : OTHERS_MS))
-		log_send(log, LOG_WANT_ESCROW, l->last_key - l->key_base);
-	if (counts(log))
-		wal_note_others_error(l, &log->peers, &log->patience, now_ms);
-}
-
 /* Not by the writer: until `written` has passed the frame, a successor may need it. */
 static void free_long_frame(struct worker_log *log)
 {
@@ -336,7 +318,9 @@ void log_turn(struct worker *w)
 		bool is_quiet = synced == load(&words(w)->end);
 		if (tell != 0 && (log->fsync == FSYNC_ALWAYS || is_quiet))
 			fence_ring(w, tell);
-		watch_parts(log);
+		if (counts(log) && words(w)->is_complete)
+			wal_note_others_error(words(w), &log->peers, &log->patience,
+					      clock_mono_ms());
 	}
 	log_report(log);
 	if (wants_next(log))

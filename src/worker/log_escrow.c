@@ -36,11 +36,29 @@ void log_read_escrow(struct worker_log *log, struct wal_found *found, struct esc
 	int err = escrow_read(log_ask(log, LOG_ESCROW, 0, NULL), true, ret);
 	if (err != 0)
 		refuse(w, err == -EBADMSG ? "it is damaged" : strerror(-err));
-	if (found->last_key < ret->head.kept[w->index]) {
+	if (!escrow_fits(ret, w->index, found->last_key)) {
 		refuse(w, "the log ends before what it had once");
 		buf_free(&ret->parts);
 	}
 	escrow_spare(ret, w->index, found);
+}
+
+/* Each successor begins with the first part, so all that end workers are remembered; and behind
+ * too many of them nothing is tried any more. */
+static bool may_try(struct worker_log *log, uint64_t key)
+{
+	uint64_t *given_up = log->w->page->log.given_up;
+	unsigned n = 0;
+	for (; n < LOG_GIVEN_UP_MAX && given_up[n] != 0; n++) {
+		if (given_up[n] == key)
+			return false;
+	}
+	if (n == LOG_GIVEN_UP_MAX)
+		return key < given_up[n - 1];
+	if (log_try_apply(log, IN_ESCROW | key))
+		return true;
+	given_up[n] = key;
+	return false;
 }
 
 /* What cannot be run would have been answered an error. That is no reason to keep a node down. */
@@ -48,10 +66,12 @@ static void redo_part(struct worker_log *log, const struct escrow_part *part, co
 {
 	struct shard *sh = &log->w->shard;
 	const char *why = "it has ended the workers that tried";
-	bool may_try = log_try_apply(log, IN_ESCROW | part->key);
+	bool tries = may_try(log, part->key);
 	tx_begin(sh);
-	if (may_try)
+	if (tries) {
+		FAULT_POINT("escrow.redo");
 		why = redo_run(sh, log->w->shards, commands, part->bytes);
+	}
 	if (why)
 		log_error("the part of shard %u in operation %" PRIu64 " is LOST: %s", sh->index,
 			  part->key, why);

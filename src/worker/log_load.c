@@ -293,7 +293,7 @@ static void write_rest(struct worker_log *log)
 {
 	struct wal_writer *writer = &log->writer;
 	wal_hand_over(words(log), words(log)->end, words(log)->last_key);
-	while (wal_write(writer, words(log)->end) != 0 || wal_sync(writer) != 0) {
+	while (wal_write_committed(writer) != 0 || wal_sync(writer) != 0) {
 		fetch_spare(log);
 		log_report(log);
 		pause_for_others(log);

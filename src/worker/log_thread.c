@@ -50,15 +50,11 @@ static uint64_t committed(const struct worker_log *log)
 	return atomic_load_explicit(&words(log)->committed, memory_order_acquire);
 }
 
-static uint64_t committed_key(const struct worker_log *log)
+/* Other shards' logs are not final without these: they are synced within a second in any mode. */
+static bool has_unsynced_parts(const struct worker_log *log)
 {
-	return atomic_load_explicit(&words(log)->committed_key, memory_order_acquire);
-}
-
-/* With `no` as well, where other shards' logs are not final without it. */
-static bool syncs_each_second(const struct worker_log *log)
-{
-	return mode(log) == FSYNC_EVERYSEC || committed_key(log) != log->synced_key;
+	return atomic_load_explicit(&words(log)->committed_key, memory_order_relaxed) !=
+	       atomic_load_explicit(&words(log)->disk_key, memory_order_relaxed);
 }
 
 static bool is_all_synced(const struct worker_log *log)
@@ -88,7 +84,8 @@ static bool wants_sync(struct worker_log *log)
 	if (must_sync || log->writer.file.fd < 0 || order(log) == WRITER_ENDS ||
 	    mode(log) == FSYNC_ALWAYS)
 		return true;
-	if (syncs_each_second(log) && ms_since_sync(log) >= SYNC_MS)
+	if ((mode(log) == FSYNC_EVERYSEC || has_unsynced_parts(log)) &&
+	    ms_since_sync(log) >= SYNC_MS)
 		return true;
 	/* Also where nobody asks for it, a file is whole before the next one is begun. */
 	return words(log)->written - log->writer.file.begin >= log->writer.segment_bytes;
@@ -97,17 +94,15 @@ static bool wants_sync(struct worker_log *log)
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
-	uint64_t key = committed_key(log), to = committed(log);
-	bool is_short = to - words(log)->written <= FILL_WRITE_MAX;
+	bool is_short = committed(log) - words(log)->written <= FILL_WRITE_MAX;
 	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS && is_short ? FILL_BYTES : 0;
-	if (wal_write(&log->writer, to) != 0)
+	if (wal_write_committed(&log->writer) != 0)
 		return false;
 	if (!wants_sync(log))
 		return true;
 	if (wal_sync(&log->writer) != 0)
 		return false;
 	log->synced_ns = clock_mono_ns();
-	log->synced_key = key;
 	if (!log->writer.is_full)
 		atomic_store_explicit(&log->leaves_file, false, memory_order_release);
 	return true;
@@ -129,7 +124,7 @@ static int idle_ms(const struct worker_log *log)
 {
 	if (order(log) == WRITER_WAITS)
 		return -1;
-	if (!is_all_synced(log) && syncs_each_second(log)) {
+	if ((!is_all_synced(log) && mode(log) == FSYNC_EVERYSEC) || has_unsynced_parts(log)) {
 		uint64_t ms = ms_since_sync(log);
 		return ms < SYNC_MS ? (int)(SYNC_MS - ms) : 0;
 	}

@@ -90,7 +90,7 @@ def test_the_others_go_on_and_lose_nothing(make_node, mode):
     node = make_node(mode)
     node.owe()
     node.hold(1)
-    await_event("there is an escrow", lambda: node.info("log_escrow_bytes"))
+    await_event("there is an escrow", lambda: node.client.incr(node.here[2]) and node.info("log_escrow_bytes"))
     node.client.set(node.here[1], "behind it")
     node.lose_power()
     node.start_again()
@@ -140,9 +140,49 @@ def test_a_shard_that_comes_back_runs_its_part_once(make_node):
     node.owe()
     node.cluster.kill("worker", 1, signal.SIGCONT)
     assert node.is_whole() and node.client.save()
+    await_event("the escrow holds nothing any more", lambda: node.info("log_escrow_bytes") == 0)
     node.lose_power()
     node.start_again()
     assert node.is_whole()
+
+
+def test_one_of_two_comes_back(make_node):
+    """It needs another escrow, for the same operation."""
+    node = make_node(shards=4)
+    keys = [node.cluster.keys_on(shard, 1)[0] for shard in range(3)]
+    node.client.mset(dict.fromkeys(keys, 1))
+    node.halt(1)
+    node.halt(2)
+    node.send(["DEL", *keys])
+    await_event("there is an escrow", lambda: node.info("log_escrow_bytes"))
+    node.cluster.kill("worker", 1, signal.SIGCONT)
+    node.client.set(node.there[1], "behind it")
+    node.lose_power()
+    node.start_again()
+    assert node.client.mget(*keys, node.there[1]) == [None, None, None, "behind it"]
+
+
+def test_who_waits_goes_down_as_well(make_node):
+    node = make_node("no")
+    node.owe()
+    node.client.set(node.here[1], "behind it")
+    node.hold(0)
+    node.hold(1)
+    await_event("there is an escrow", lambda: node.info("log_escrow_bytes"))
+    node.lose_power()
+    node.start_again()
+    assert node.is_whole() and node.client.get(node.here[1]) == "behind it"
+
+
+def test_parts_that_end_workers_at_a_step_do_not_keep_the_node_down(make_node, fault_programs):
+    node = make_node(programs=fault_programs, environment={"BULKHEAD_FAULT": "escrow.redo:1:kill"})
+    node.cluster.expect_errors(r"is LOST: it has ended the workers")
+    node.owe()
+    node.send(["DEL", node.here[0], node.there[0]])
+    await_event("shard 0 has run its half", lambda: not node.client.exists(node.here[0]))
+    node.lose_power()
+    node.start_again()
+    assert node.cluster.log().count("is LOST: it has ended") >= 2
 
 
 @pytest.mark.parametrize("way", ["start", "divide", "export"])
@@ -347,6 +387,9 @@ def test_at_random(make_node):
             p.join()
         escrows += node.file.exists()
         node.start_again()
+        if rng.random() < 0.5:  # the escrow may come back, to logs that were cut
+            node.lose_power()
+            node.start_again()
         for p in pairs:
             one, other = map(int, node.client.mget(p.keys))
             assert one == other and p.answered <= one <= p.answered + 1, p.keys

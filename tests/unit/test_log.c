@@ -107,7 +107,8 @@ static void write_some(struct node_shard *n, bool with_sync)
 {
 	if (n->writer.spare.fd < 0)
 		n->writer.spare = sim_next(n->writer.shard);
-	if (wal_write(&n->writer, log_of(n)->end) == 0 && with_sync)
+	wal_hand_over(log_of(n), log_of(n)->end, log_of(n)->last_key);
+	if (wal_write_committed(&n->writer) == 0 && with_sync)
 		(void)wal_sync(&n->writer);
 	(void)wal_settle(n->h.sh.page, &n->peers);
 }
@@ -685,7 +686,6 @@ START_TEST(test_log_many_operations_are_judged_at_once)
 }
 END_TEST
 
-/* However long that takes; only an escrow ends it. */
 START_TEST(test_log_every_operation_waits_for_other_disks)
 {
 	struct wal_patience p = { 0 };
@@ -694,9 +694,9 @@ START_TEST(test_log_every_operation_waits_for_other_disks)
 	struct log_words *log = log_of(&node[0]);
 	change_several();
 	write_some(&node[0], true);
-	ck_assert_uint_lt(log->part_head, log->part_tail);
-	ck_assert(!wal_needs_escrow(log, &p, 9000, 200) && wal_needs_escrow(log, &p, 9200, 200));
-	ck_assert_uint_lt(log->stable, log->end);
+	wal_note_others_error(log, &node[0].peers, &p, 5);
+	wal_note_others_error(log, &node[0].peers, &p, 5 + WAL_OVERDUE_MS);
+	ck_assert(log->stable < log->end && log->others_error == ETIME);
 	wal_keep(log, log->last_key);
 	ck_assert_uint_eq(log->part_head, log->part_tail);
 	end_life(false);

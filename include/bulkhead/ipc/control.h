@@ -178,7 +178,6 @@ enum log_request {
 	 * for all shards: the directory that has the log from now on, to sync it. */
 	LOG_BASE,
 	LOG_GIVE_UP, /* a new log cannot be begun, for what `number` says, an errno; no answer */
-	LOG_WANT_ESCROW, /* of the operations up to the key `number`; the clock page answers */
 	LOG_REQUEST__COUNT
 };
 struct control_log {
@@ -195,8 +194,8 @@ struct control_escrow {
 	uint64_t key;     /* up to which one; 0: only the logs of shards without a worker */
 };
 struct control_escrow_made {
-	uint64_t owing, bytes; /* set of the shards that have parts in it, and their size */
-	uint64_t kept[BH_SHARDS_MAX];
+	uint64_t bytes; /* all as in struct escrow_head */
+	uint64_t kept[BH_SHARDS_MAX], owed[BH_SHARDS_MAX];
 };
 
 struct control_message {

@@ -130,6 +130,8 @@ enum { LOG_PARTS_MAX = 64 };
 enum { LOG_PARTS_MAX = 4096 };
 #endif
 
+enum { LOG_GIVEN_UP_MAX = 8 };
+
 /* What a new log's files hold. Until they count, a start of the server does not read them. */
 enum log_base {
 	LOG_BASE_NONE,   /* changes only, not what was there before */
@@ -151,6 +153,7 @@ struct log_words {
 	/* Places + 1: what is being applied at a start, and what ended workers before, and how
 	 * many. 0: nothing. */
 	uint64_t applying, deadly, deaths;
+	uint64_t given_up[LOG_GIVEN_UP_MAX]; /* keys of parts in the escrow that did; 0: free */
 	/* Which log all this is about (struct control_go), stored last; 0: there is none. */
 	_Atomic uint32_t number;
 	_Atomic uint32_t base; /* enum log_base */
@@ -172,6 +175,7 @@ struct log_words {
 	/* Written by the thread that writes the files. */
 	_Alignas(64) _Atomic uint64_t written; /* everything before it is in files */
 	_Atomic uint64_t synced;               /* and on the disk */
+	_Atomic uint64_t disk_key;             /* operations up to this key are in that */
 	_Atomic uint64_t file;                 /* number of the one that is written now; 0: none */
 	_Atomic uint32_t error;                /* errno of what keeps it from writing; 0: nothing */
 	/* A sync was begun and did not succeed: nobody knows what of the file is on the disk. */

@@ -53,6 +53,12 @@ void escrow_add(struct escrow *e, const struct escrow_part *part, const void *co
  * which lie in the escrow; NULL: there is none. */
 const void *escrow_next(const struct escrow *e, unsigned shard, uint64_t after, size_t *at,
 			struct escrow_part *ret);
+/* Does the log, whose last operation has this key, reach to where the shard's parts go on? If not,
+ * it was damaged. */
+static inline bool escrow_fits(const struct escrow *e, unsigned shard, uint64_t last_key)
+{
+	return e->head.owed[shard] == 0 || last_key >= e->head.kept[shard];
+}
 /* Takes the operations that are final by the escrow out of what wal_judge() is to decide about. */
 void escrow_spare(const struct escrow *e, unsigned shard, struct wal_found *found);
 

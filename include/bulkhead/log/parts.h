@@ -55,22 +55,17 @@ bool wal_is_final(const struct log_words *log, uint64_t position);
 /* The escrow keeps this shard's operations up to the key. Before wal_settle(). */
 void wal_keep(struct log_words *log, uint64_t key);
 
-/* The operations that are waited for; zeros at first. Times are monotonic. */
+/* Operations on this shard's disk that wait for others: the last of them, and since when. Zeros at
+ * first. */
 struct wal_patience {
-	uint64_t key, end; /* the last of them, and where the log ended then; 0: there are none */
-	uint64_t since_ms;
-	uint64_t first_ms, last_ms; /* when an escrow was asked for; 0: not yet */
+	uint64_t key, since_ms;
 };
-enum { WAL_ASK_AGAIN_MS = 1000, WAL_OVERDUE_MS = 10000 };
-/* Are operations on this shard's disk, and not final `wait_ms` after they were run? Then an escrow
- * is to be asked for. After each wal_settle(). */
-bool wal_needs_escrow(const struct log_words *log, struct wal_patience *p, uint64_t now_ms,
-		      uint64_t wait_ms);
+enum { WAL_OVERDUE_MS = 10000 };
 /* Sets log->others_error while an operation waits for a shard whose disk refuses, directly or by
  * way of others, or for an escrow that is overdue: what is written behind it could be cut off with
- * it. After wal_needs_escrow(). */
+ * it. After each wal_settle(); `now_ms` is monotonic. */
 void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
-			   const struct wal_patience *p, uint64_t now_ms);
+			   struct wal_patience *p, uint64_t now_ms);
 
 /* ---- a start from files ---- */
 

@@ -27,8 +27,9 @@ struct wal_writer {
 	struct wal_file file;   /* written now; fd -1: the spare is to be begun first */
 	struct wal_file spare;  /* empty; fd -1: none */
 	uint64_t marked;
-	bool is_spoiled; /* the file is not to be written any more */
-	bool is_full;    /* the next sync goes on to the next file, however short this one is */
+	uint64_t written_key; /* operations up to this key are written */
+	bool is_spoiled;      /* the file is not to be written any more */
+	bool is_full; /* the next sync goes on to the next file, however short this one is */
 };
 
 struct wal_end;
@@ -45,6 +46,8 @@ int wal_resume_newest(struct wal_writer *w, const struct wal_files *files);
 
 /* Writes what lies before `to`, which was committed. 0, or a negative errno. */
 int wal_write(struct wal_writer *w, uint64_t to);
+/* The same for all that was handed over. The next sync tells of its operations, by disk_key. */
+int wal_write_committed(struct wal_writer *w);
 /* Everything written is on the disk afterwards. May go on to the next file. 0, or a negative
  * errno. */
 int wal_sync(struct wal_writer *w);
