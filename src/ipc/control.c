@@ -2,6 +2,7 @@
  * before anybody looks at it; descriptors of a message that is refused are closed here too.
  */
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -137,14 +138,17 @@ static bool message_valid(const struct control_header *head, size_t received, un
 	return fds == head->has_fd && rules[head->type].has_fd == (fds == 1);
 }
 
-bool control_is_stop_next(int socket)
+unsigned control_peek(int socket)
 {
+	struct pollfd end = { .fd = socket };
 	struct control_header head;
 	struct iovec iov = { &head, sizeof(head) };
 	struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
-	ssize_t n = recvmsg(socket, &msg, MSG_PEEK | MSG_DONTWAIT);
 
-	return n == 0 || (n == (ssize_t)sizeof(head) && head.type == CONTROL_STOP);
+	if (poll(&end, 1, 0) == 1 && (end.revents & POLLHUP))
+		return CONTROL_STOP;
+	return recvmsg(socket, &msg, MSG_PEEK | MSG_DONTWAIT) == (ssize_t)sizeof(head) ? head.type
+										       : 0;
 }
 
 /* ECONNRESET only says that the peer closed with unread messages of ours. The error is reported

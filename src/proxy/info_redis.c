@@ -175,7 +175,8 @@ static void info_log(const struct info *i, const struct checkpoints *saves)
 		waits += proxy.shards[s].page->stats.log_waits;
 		is_good = is_good && log_words_refusal(log) == 0;
 	}
-	info_line(i, "aof_last_write_status", is_good ? "ok" : "err");
+	info_line(i, "aof_last_write_status",
+		  is_good && !proxy.clock->escrow.is_missing ? "ok" : "err");
 	if (!proxy.settings.appendonly)
 		return;
 	info_number(i, "aof_current_size", saves->bytes + saves->log_bytes);

@@ -70,6 +70,7 @@ static void on_message(void *arg, struct control_message *msg)
 	}
 	words->bytes = made->bytes;
 	words->made++;
+	words->is_missing = 0;
 }
 
 static void on_broken(void *arg, const char *why)
@@ -81,6 +82,10 @@ static void on_broken(void *arg, const char *why)
 static void note_failure(struct escrow_agent *a)
 {
 	a->sup->segments.clock_map->escrow.failures++;
+	a->sup->segments.clock_map->escrow.is_missing = a->order.key != 0;
+	if (a->order.is_last)
+		log_error("the end of the logs, or their escrow, cannot be written: unless the "
+			  "memory is kept, the last writes may be LOST");
 	a->needs_stand_in |= a->order.key == 0;
 	a->next_ms = clock_mono_ms() + PAUSE_MS;
 }
@@ -208,14 +213,17 @@ void escrow_turn(struct supervisor *sup)
 
 	if (a->finish_ms != 0 && !a->has_finished)
 		node_helper_ended(sup); /* or has had its time */
-	if (a->finish_ms != 0 || !logswitch_is_on(sup))
+	if (a->finish_ms != 0)
 		return;
-	for (uint32_t s = 0; s < sup->shards; s++) {
+	a->needs_stand_in &= logswitch_is_on(sup);
+	for (uint32_t s = 0; s < sup->shards && logswitch_is_on(sup); s++) {
 		uint64_t needed = look_at(a, s, now_ms);
 
 		if (needed > key && is_published(sup, needed))
 			key = needed;
 	}
+	if (key == 0)
+		sup->segments.clock_map->escrow.is_missing = 0;
 	if (key > a->key)
 		a->key = key;
 	if ((key != 0 || a->needs_stand_in) && a->pid == 0 && now_ms >= a->next_ms)

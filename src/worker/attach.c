@@ -190,12 +190,15 @@ static void take_config(struct worker *w, const struct control_message *msg)
 	control_take_config(PROCFD_CONTROL, w->generation, msg, &w->settings, apply_settings, w);
 }
 
-static void take_proxy_dead(struct worker *w, const struct control_message *msg)
+static void take_proxy_dead(struct worker *w, const struct control_message *msg, bool is_in_request)
 {
 	const struct control_proxy_dead *dead = control_payload(msg, sizeof(*dead));
 	if (!dead)
 		panic("short PROXY_DEAD");
-	links_proxy_dead(w, dead);
+	if (is_in_request)
+		w->deaths[w->death_count++] = *dead;
+	else
+		links_proxy_dead(w, dead);
 	(void)control_send(PROCFD_CONTROL, w->generation, CONTROL_PROXY_DEAD_ACK, dead,
 			   sizeof(*dead), NULL, 0, -1);
 }
@@ -235,7 +238,7 @@ static void dispatch(struct worker *w, struct control_message *msg)
 		take_bell(w, msg);
 		break;
 	case CONTROL_PROXY_DEAD:
-		take_proxy_dead(w, msg);
+		take_proxy_dead(w, msg, false);
 		break;
 	case CONTROL_GO:
 		take_go(w, msg);
@@ -277,5 +280,25 @@ void worker_read_control(struct worker *w)
 			close(msg.fd);
 		if (w->is_going && !w->was_started)
 			return; /* main() takes over before it reads on */
+	}
+}
+
+/* The next generation of a proxy waits for the acknowledgement because it clears the intent. That
+ * is not looked at again before the request has ended. */
+bool worker_glance_at_control(struct worker *w)
+{
+	static struct control_message msg;
+	for (;;) {
+		unsigned type = control_peek(PROCFD_CONTROL);
+		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
+		if ((!is_death && type != CONTROL_SEGMENT) ||
+		    control_recv(PROCFD_CONTROL, &msg) != 1)
+			return type == CONTROL_STOP;
+		if (is_death) {
+			take_proxy_dead(w, &msg, true);
+		} else {
+			take_segment(w, &msg);
+			close(msg.fd);
+		}
 	}
 }

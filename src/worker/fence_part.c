@@ -297,7 +297,7 @@ static void look_outside(struct part *p)
 		atomic_load_explicit(&w->page->generation, memory_order_relaxed) == w->generation;
 	if (own_state(p) != FENCE_READY)
 		return;
-	if (control_is_stop_next(PROCFD_CONTROL))
+	if (worker_glance_at_control(w))
 		worker_stop(w);
 	if (!is_up)
 		(void)withdraw(p);

@@ -94,7 +94,7 @@ static bool is_killed(const struct worker *w)
 	return false;
 }
 
-/* Only whether it is to stop: what else may come in is for between requests. */
+/* Most of what else may come in is for between requests. */
 static void look_at_stop(struct worker *w)
 {
 	ev_io_stop(w->loop, &w->control_watcher);
@@ -104,7 +104,7 @@ static void look_at_stop(struct worker *w)
 	ev_io_start(w->loop, &w->control_watcher);
 	ev_io_start(w->loop, &w->bell_watcher);
 	ev_timer_again(w->loop, &w->upkeep_timer);
-	if (w->is_stopping || control_is_stop_next(PROCFD_CONTROL))
+	if (w->is_stopping || worker_glance_at_control(w))
 		worker_stop(w);
 }
 

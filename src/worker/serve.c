@@ -476,6 +476,8 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 		   uint64_t position, bool is_void)
 {
 	serve(w, l, head, position, is_void);
+	while (w->death_count > 0)
+		links_proxy_dead(w, &w->deaths[--w->death_count]);
 	/* They come before whatever is run next. */
 	if (waiters_are_ready(w) && !waiters_are_stuck(w))
 		waiters_serve_ready(w);

@@ -139,6 +139,9 @@ struct worker {
 	unsigned blocked_turns;
 	/* The operation over several shards that is being resumed has crashed a predecessor. */
 	bool is_lost;
+	/* Deaths of proxies that were acknowledged in the running request, and count after it. */
+	struct control_proxy_dead deaths[WORKER_LINKS_MAX];
+	unsigned death_count;
 	bool has_broken_links; /* whose waiters have not been dropped yet */
 	bool is_going, was_started, is_stopping, is_orphan;
 	void *arena_memory;
@@ -177,8 +180,11 @@ struct worker {
 };
 
 /* attach.c */
-void worker_read_control(
-	struct worker *w); /* handles every message that is waiting; exits at end of file */
+/* Handles every message that is waiting; at end of file the worker is to stop. */
+void worker_read_control(struct worker *w);
+/* In the middle of a request that takes long: takes the messages without which no proxy could be
+ * replaced. True: the worker is to stop. */
+bool worker_glance_at_control(struct worker *w);
 void worker_apply_settings(struct worker *w);
 
 /* successor.c */

@@ -283,6 +283,9 @@ def test_without_an_escrow_writes_are_refused(make_node):
     node.cluster.expect_errors(r"wal/escrow cannot be written")
     node.file.mkdir()
     node.owe()
+    await_event("an attempt has failed", lambda: node.info("log_escrow_failures"), every=0.1)
+    with pytest.raises(redis.ResponseError, match="Errors trying"):
+        node.client.shutdown()
     await_event("shard 0 refuses", lambda: not takes_writes(node.client, node.here[1]), every=0.1)
     assert node.info("aof_last_write_status") == "err" and node.info("log_escrow_failures") > 0
     node.file.rmdir()

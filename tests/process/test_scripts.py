@@ -223,3 +223,39 @@ def test_scripts_and_functions_outlive_workers(cluster):
         assert client.fcall("f", 1, key) == "function"
         assert client.evalsha("edcef0653a7090ff4b758b33a5921760ce30467e", 1, key) == "eval"
     assert all(cluster.shard_info(shard)["starts_cold"] == 0 for shard in range(cluster.shards))
+
+
+def spin_on(cluster, shards):
+    """A script that never ends. Returns its keys."""
+    keys = [cluster.keys_on(shard, 1)[0] for shard in shards]
+    worker = [cluster.pid("worker", shard) for shard in shards]
+    idle = sum(map(harness.cpu_seconds, worker))
+    cluster.connect().sendall(harness.resp("EVAL", "while true do end", str(len(keys)), *keys))
+    harness.await_event("it runs", lambda: sum(map(harness.cpu_seconds, worker)) > idle + 0.2)
+    return keys
+
+
+@pytest.mark.parametrize("shards", [[1], [0, 1]])
+def test_proxies_are_replaced_while_a_script_runs(make_cluster, shards):
+    """Else nobody could kill it."""
+    cluster = make_cluster(shards=2, proxies=1, busy_reply_threshold=50)
+    keys = spin_on(cluster, shards)
+    for _ in range(2):
+        cluster.await_successor(cluster.kill("proxy", 0)[0], 20)
+    assert cluster.client().script_kill()
+    harness.await_event("it has ended", lambda: "every shard has drained" in cluster.log())
+    assert cluster.client().mset(dict.fromkeys(keys, 1))
+
+
+def test_a_script_does_not_outlive_the_supervisor_behind_another_message(make_cluster):
+    cluster = make_cluster(shards=2)
+    worker = cluster.pid("worker", 1)
+    spin_on(cluster, [1])
+    cluster.connect().sendall(harness.resp("CONFIG", "SET", "maxmemory-samples", "7"))
+    client = cluster.client()
+    harness.await_event("it is sent", lambda: client.config_get("maxmemory-samples")["maxmemory-samples"] == "7", 20)
+    pids = cluster.pids().values()
+    cluster.remember_pids()
+    cluster.process.kill()
+    cluster.process.wait()
+    harness.await_event(f"all are gone, {worker} too", lambda: not any(map(harness.is_alive, pids)), 20)

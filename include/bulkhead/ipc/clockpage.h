@@ -60,6 +60,7 @@ struct node_escrow {
 	_Atomic uint64_t made, failures; /* counts */
 	_Atomic uint64_t bytes;          /* of its parts */
 	_Atomic uint64_t kept[BH_SHARDS_MAX];
+	_Atomic uint64_t is_missing; /* a newer one is needed, and the last attempt has failed */
 };
 
 struct clockpage {

@@ -211,9 +211,9 @@ struct control_message {
 int control_send(int socket, uint32_t generation, enum control_type type, const void *payload,
 		 size_t len, const void *tail, size_t tail_len, int fd);
 
-/* Is the next message CONTROL_STOP, or the peer gone? Leaves it there. For who is in the middle of
- * something that no other message may interrupt. Does not block. */
-bool control_is_stop_next(int socket);
+/* The type of the next message, which stays there; 0: there is none. CONTROL_STOP also if the peer
+ * is gone, whatever it has sent before. Does not block. Worker. */
+unsigned control_peek(int socket);
 
 /* Receives one message into *msg; msg->fd is then the caller's. Returns 1; 0 at end of file;
  * -EAGAIN; -EPROTO for anything that breaks the rules above, a payload shorter than its type's

@@ -172,6 +172,10 @@ static bool would_lose_data(uint32_t flags)
 			log_warn("SHUTDOWN SAVE refused: this server has no persistence");
 		return (flags & SHUTDOWN_SAVE) != 0;
 	}
+	if (proxy.clock->escrow.is_missing) {
+		log_warn("SHUTDOWN refused: logs wait for an escrow, which cannot be made");
+		return true;
+	}
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		const struct log_words *log = &proxy.shards[i].page->log;
 		uint32_t base = atomic_load_explicit(&log->base, memory_order_acquire);
