@@ -478,6 +478,8 @@ class Cluster:
         self.allowed_errors += patterns
 
     def unexpected_errors(self):
+        if "the node cannot start" in self.log():  # which is how a role ends that has not said HELLO by then
+            self.expect_errors(r"generation 1\): killed by SIGKILL")
         return [line for line in self.log().splitlines()
                 if re.match(r"\S+ \S+ (error|panic): ", line) and
                 not any(re.search(p, line) for p in self.allowed_errors)]

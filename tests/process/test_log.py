@@ -405,6 +405,8 @@ def test_a_start_on_a_full_disk(small_disk, make_cluster):
     cluster = make_cluster(**logged("always"))
     cluster.expect_errors("No space left on device")
     cluster.client().mset({f"k{i}": i for i in range(100)})
+    await_event("each log has its next file", lambda: all(
+        len(segments(cluster, shard)) > 1 and segments(cluster, shard)[-1].stat().st_blocks for shard in range(2)))
     kill_everything(cluster)
     ballast = small_disk / "ballast"
     with contextlib.suppress(OSError), ballast.open("wb", buffering=0) as f:
