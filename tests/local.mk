@@ -188,6 +188,9 @@ bench: $(BENCHMARKS)
 include tests/process/local.mk
 
 EXTRA_DIST += \
+	tests/fixtures/v1/README.md \
+	tests/fixtures/v1/wal.json.gz \
+	tests/fixtures/v1/wal.tar.gz \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/conftest.py \
@@ -300,6 +303,7 @@ EXTRA_DIST += \
 	tests/process/test_checkpoint.py \
 	tests/process/histories.py \
 	tests/process/test_fence.py \
+	tests/process/test_format_v1.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \

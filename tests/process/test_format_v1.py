@@ -1,0 +1,61 @@
+"""Files in format version 1 open with all their data. See tests/fixtures/v1/README.md."""
+import gzip
+import json
+import subprocess
+
+import pytest
+from harness import TOP
+from test_log import logged
+
+FIXTURES = TOP / "tests/fixtures/v1"
+
+
+def unpack(name, directory):
+    directory.mkdir()
+    subprocess.run(["tar", "--no-same-owner", "-xzf", FIXTURES / f"{name}.tar.gz", "-C", directory], check=True)
+
+
+def value_of(call, kind, key):
+    if kind == "hash":
+        return [[field, call("HGET", key, field), call("HPEXPIRETIME", key, "FIELDS", 1, field)]
+                for field in sorted(call("HKEYS", key))]
+    if kind == "stream":
+        return [call("XRANGE", key, "-", "+"), call("XINFO", "GROUPS", key)]
+    if kind == "set":
+        return sorted(call("SMEMBERS", key))
+    if kind == "zset":
+        return call("ZRANGE", key, 0, -1, "WITHSCORES")
+    return call("LRANGE", key, 0, -1) if kind == "list" else call("GET", key)
+
+
+def contents(cluster):
+    found = {}
+    for db in range(16):
+        client = cluster.client(db=db, encoding="latin-1")
+        client.response_callbacks.clear()
+        call = client.execute_command
+        for key in call("KEYS", "*"):
+            kind = call("TYPE", key)
+            found[f"{db}/{key}"] = [kind, call("PEXPIRETIME", key), value_of(call, kind, key)]
+    return found
+
+
+def libraries(cluster):
+    return sorted(library[1] for library in cluster.client().function_list())
+
+
+@pytest.mark.parametrize("shards", [3, 2], ids=["same_shards", "resharded"])
+def test_checkpoint_and_wal(make_cluster, tmp_path, shards):
+    expected = json.loads(gzip.decompress((FIXTURES / "wal.json.gz").read_bytes()))
+    unpack("wal", tmp_path / "node0")
+    cluster = make_cluster(shards=shards, **logged())
+    assert contents(cluster) == expected
+    assert libraries(cluster) == ["logged", "saved"]
+
+    # Recovery from the old files followed by new ones.
+    cluster.client().mset({f"new{i}": i for i in range(20)})
+    expected |= {f"0/new{i}": ["string", -1, str(i)] for i in range(20)}
+    assert cluster.stop() == 0
+    cluster.start_again()
+    assert contents(cluster) == expected
+    assert libraries(cluster) == ["logged", "saved"]
