@@ -8,9 +8,12 @@ EXTRA_DIST += \
 	scripts/deps \
 	scripts/fuzz \
 	scripts/lint \
+	scripts/lint-exempt \
+	scripts/lint-select \
 	scripts/newer-redis \
 	scripts/redis-tcl \
 	scripts/run \
 	scripts/style-exceptions \
 	scripts/test \
+	scripts/test-fresh \
 	scripts/test-long

@@ -326,6 +326,9 @@ EXTRA_DIST += \
 	tests/process/test_tracking.py \
 	tests/process/test_supervisor.py \
 	tests/process/tx_kill.c \
+	tests/tools/conftest.py \
+	tests/tools/test_build.py \
+	tests/tools/test_lint.py \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \
 	tests/unit/harness.c \
 	tests/model/commands.h \

@@ -1,0 +1,21 @@
+"""When scripts/build runs configure."""
+
+
+def test_a_change_of_installed_packages_reconfigures(tree):
+    tree.script("scripts/autogen.sh", "true")
+    tree.script(".build/tree/configure", "touch config.status; echo all: >Makefile; echo >>../runs")
+
+    def configure_runs(status_of_check):
+        tree.script("bin/dpkg-query", f'case " $* " in *" check "*) echo {status_of_check} ;; esac')
+        result = tree.run("scripts/build")
+        assert result.returncode == 0, result.stdout
+        return len((tree.path / ".build/runs").read_text())
+
+    assert configure_runs("not-installed check") == 1
+    program = tree.write(".build/default/src/bulkhead-worker", "")
+    assert configure_runs("not-installed check") == 1
+    assert configure_runs("installed check 1") == 2
+    assert configure_runs("installed check 1") == 2
+    assert configure_runs("installed check 2") == 3
+    assert configure_runs("config-files check 2") == 4
+    assert program.exists()
