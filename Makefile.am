@@ -29,6 +29,7 @@ EXTRA_DIST = CONTRIBUTING.md LICENSE README.md .clang-format .clang-tidy .editor
 include src/base/local.mk
 include src/ipc/local.mk
 include src/sandbox/local.mk
+include src/tls/local.mk
 include src/resp/local.mk
 include src/store/local.mk
 include src/effect/local.mk

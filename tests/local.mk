@@ -65,6 +65,7 @@ UNIT_TESTS = \
 	tests/unit/test_supervisor_nodepage \
 	tests/unit/test_supervisor_policy \
 	tests/unit/test_supervisor_users \
+	tests/unit/test_tls \
 	tests/unit/test_worker_links
 
 MODEL_TESTS = \
@@ -109,6 +110,8 @@ tests_unit_test_script_sandbox_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 tests_unit_test_log_SOURCES = tests/unit/test_log.c tests/model/commands.c tests/unit/harness.c
 tests_unit_test_log_LDADD = $(LOG_LIBS) $(LDADD)
 tests_unit_test_sandbox_LDADD = $(SANDBOX_LIBS) $(CHECK_LIBS)
+tests_unit_test_tls_LDADD = $(TLS_LIBS) $(SANDBOX_LIBS) $(CHECK_LIBS)
+tests_unit_test_tls_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)
 tests_unit_test_supervisor_policy_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_users_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_worker_links_LDADD = $(WORKER_LIBS) $(LDADD)

@@ -6,6 +6,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/bits.h \
 	include/bulkhead/base/buf.h \
 	include/bulkhead/base/clock.h \
+	include/bulkhead/base/credentials.h \
 	include/bulkhead/base/fault.h \
 	include/bulkhead/base/glob.h \
 	include/bulkhead/base/hash.h \
@@ -28,6 +29,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/clock.c \
 	src/base/crc.c \
 	src/base/crc32c.c \
+	src/base/credentials.c \
 	src/base/fault.c \
 	src/base/glob.c \
 	src/base/hash.c \

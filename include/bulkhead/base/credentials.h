@@ -1,0 +1,56 @@
+/* Certificates and private keys as opaque bytes, for processes that cannot open files.
+ *
+ * The supervisor copies the files into a sealed memfd, the bundle, without parsing them. A role
+ * maps the bundle, builds its TLS contexts (tls/context.h) and unmaps it. The mapping is excluded
+ * from core dumps, and no copy is left on the heap or stack of either process.
+ */
+#ifndef BULKHEAD_BASE_CREDENTIALS_H
+#define BULKHEAD_BASE_CREDENTIALS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+	CREDENTIAL_BYTES_MAX = 8 << 20, /* of one file, or of all files in a CA directory */
+	CREDENTIALS_TICKET_KEY_BYTES = 80,
+	CREDENTIALS_ERROR_MAX = 512,
+};
+
+enum credential_kind {
+	CREDENTIAL_CERT,
+	CREDENTIAL_KEY,
+	CREDENTIAL_CLIENT_CERT,
+	CREDENTIAL_CLIENT_KEY,
+	CREDENTIAL_CA,
+	CREDENTIAL_CA_DIR, /* the files named *.pem, *.crt or HASH.N, concatenated */
+	CREDENTIAL_DH_PARAMS,
+	CREDENTIAL__COUNT
+};
+
+struct credential {
+	const char *name; /* the path, for error messages; NULL: not configured */
+	const char *pem;
+	size_t len;
+};
+
+/* A mapped bundle. All zero is a valid empty one. */
+struct credentials {
+	struct credential file[CREDENTIAL__COUNT];
+	const uint8_t *ticket_key; /* random; lets one proxy resume the sessions of another */
+	void *base;
+	size_t bytes;
+};
+
+/* Reads the files into a new bundle; a NULL or empty path is skipped. Returns a close-on-exec
+ * descriptor, or -1 with the file name and the cause in `error`. May block on the disk. */
+int credentials_bundle(const char *const paths[CREDENTIAL__COUNT],
+		       char error[CREDENTIALS_ERROR_MAX]);
+
+/* Maps a bundle; `fd` may be closed afterwards. Fatal if the kernel refuses. Works in a sandbox. */
+void credentials_open(struct credentials *credentials, int fd);
+
+/* Unmaps the bundle and leaves `credentials` empty. */
+void credentials_close(struct credentials *credentials);
+
+#endif

@@ -1,0 +1,14 @@
+# tls: contexts and sessions over OpenSSL. The supervisor and the worker must not link it.
+noinst_LIBRARIES += src/tls/libtls.a
+TLS_LIBS = src/tls/libtls.a $(BASE_LIBS) $(OPENSSL_LIBS)
+src_tls_libtls_a_SOURCES = \
+	include/bulkhead/tls/context.h \
+	include/bulkhead/tls/session.h \
+	src/tls/context.c \
+	src/tls/error.c \
+	src/tls/heap.c \
+	src/tls/pem.c \
+	src/tls/psk.c \
+	src/tls/session.c \
+	src/tls/tls-local.h
+src_tls_libtls_a_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)
