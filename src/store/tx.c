@@ -155,7 +155,10 @@ void tx_touch_quiet_any(struct shard *sh, const void *ptr, size_t len)
 	if (tx->undo_len >= SAVED_FROM && was_saved(tx, ptr, len))
 		return;
 	uint64_t image_bytes = tx_image_bytes(len);
-	if (image_bytes + sizeof(struct tx_foot) > tx_undo_room(sh))
+	/* A lowered limit applies only where exhaustion can become an error reply. Maintenance and
+	 * the error reply itself are small, but cannot fail: they have the whole area. */
+	uint64_t room = tx->refuge ? tx_undo_room(sh) : SHARDPAGE_UNDO_BYTES - tx->undo_len;
+	if (image_bytes + sizeof(struct tx_foot) > room)
 		tx_out_of_room(sh, TX_SHORT_OF_UNDO, "tx: undo area exhausted");
 	tx_record(sh, ptr, len);
 }

@@ -436,6 +436,45 @@ static void take_all(void *arg)
 		memset(arena_alloc(&s.sh, 100000), 'x', 100000);
 }
 
+START_TEST(test_tx_lowered_limit_applies_only_in_try)
+{
+	store_open(&s);
+	uint8_t *block = new_block(1000, 'a');
+	s.sh.undo_bytes_max = 1;
+	tx_begin(&s.sh);
+	touch_all(block);
+	tx_commit(&s.sh);
+	ck_assert(is_filled(block, 1000, 'b'));
+	store_close(&s);
+}
+END_TEST
+
+static void commit(void *arg)
+{
+	tx_commit(arg);
+}
+
+/* A participant prepares outside tx_try(), relying on tx_can_end(). */
+START_TEST(test_tx_can_end_reserves_enough)
+{
+	enum { BLOCKS = 4000 };
+	static void *blocks[BLOCKS];
+	store_open(&s);
+	tx_begin(&s.sh);
+	for (size_t i = 0; i < BLOCKS; i++)
+		blocks[i] = arena_alloc(&s.sh, i % 200 == 0 ? 100000 : 16 + i % 1000);
+	tx_commit(&s.sh);
+	s.sh.undo_bytes_max = 1;
+	tx_begin(&s.sh);
+	for (size_t i = 0; i < BLOCKS; i++)
+		arena_free(&s.sh, blocks[i * 7 % BLOCKS]);
+	while (!tx_can_end(&s.sh))
+		s.sh.undo_bytes_max += 1024;
+	ck_assert_int_eq(tx_try(&s.sh, commit, &s.sh), TX_SHORT_OF_NOTHING);
+	store_close(&s);
+}
+END_TEST
+
 START_TEST(test_tx_try_returns_when_something_is_short)
 {
 	store_open(&s);
@@ -669,6 +708,8 @@ int main(void)
 	tcase_add_test(tc, test_tx_savepoints_of_a_big_transaction);
 	tcase_add_test(tc, test_tx_savepoint_between_changes_of_a_pack);
 	tcase_add_test(tc, test_tx_goes_on_after_it_was_prepared);
+	tcase_add_test(tc, test_tx_lowered_limit_applies_only_in_try);
+	tcase_add_test(tc, test_tx_can_end_reserves_enough);
 	tcase_add_test(tc, test_tx_try_returns_when_something_is_short);
 	tcase_add_test(tc, test_tx_stamps_only_grow);
 	tcase_add_loop_test(tc, test_tx_misuse_panics, 0, 6);
