@@ -60,6 +60,20 @@ void exec_refuse(struct exec *x, const char *text)
 		exec_error(x, text);
 }
 
+void exec_fail_part(struct exec *x)
+{
+	struct transaction_head h;
+	if (x->cmd->id != COMMAND_shard_exec || !transaction_read_head(x, &h))
+		return;
+	struct buf error = *x->reply;
+	buf_init(x->reply);
+	resp_write_array_head(x->reply, h.count);
+	for (uint32_t i = 0; i < h.count; i++)
+		buf_append(x->reply, error.data, error.len);
+	buf_free(&error);
+	x->is_error = false;
+}
+
 /* ---- WATCH ---- */
 
 /* Of one shard; -1 also if that cannot be told. */

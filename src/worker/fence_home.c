@@ -145,9 +145,16 @@ static enum exec_shipping have_run(struct lead *ld, unsigned shard, enum fence_r
 	return f->answer_is_error ? EXEC_SHIP_ERROR : EXEC_SHIPPED;
 }
 
-/* A message that another shard has left: for this one, or to be passed on. */
+/* Appends the reply to the last request that the shard has answered. */
+static void append_reply_of(const struct worker *w, unsigned shard, struct buf *out)
+{
+	buf_append(out, fence_outbox(w->peers[shard].page), fence_of(w, shard)->reply_bytes);
+}
+
+/* A message that another shard has left: for this one, or to be passed on. If its command fails,
+ * the error reply is appended to `error`. */
 static enum exec_shipping follow(struct lead *ld, struct exec *x, uint64_t shard,
-				 const uint8_t *message, uint64_t bytes)
+				 const uint8_t *message, uint64_t bytes, struct buf *error)
 {
 	static struct fence_args args;
 	struct worker *w = ld->op.w;
@@ -158,17 +165,23 @@ static enum exec_shipping follow(struct lead *ld, struct exec *x, uint64_t shard
 		return EXEC_SHIP_ERROR;
 	if (shard != w->index) {
 		memcpy(fence_outbox(w->page), message, bytes);
-		return have_run(ld, (unsigned)shard, FENCE_RUN, bytes);
+		enum exec_shipping r = have_run(ld, (unsigned)shard, FENCE_RUN, bytes);
+		if (r == EXEC_SHIP_ERROR)
+			append_reply_of(w, (unsigned)shard, error);
+		return r;
 	}
 	struct exec y = fence_exec(w, &args, &msg, &dropped);
 	y.client_id = x->client_id;
 	command_handler(y.cmd->id)(&y);
+	if (y.is_error)
+		buf_append(error, dropped.data, dropped.len);
 	buf_free(&dropped);
 	return y.is_error || y.is_foreign ? EXEC_SHIP_ERROR : EXEC_SHIPPED;
 }
 
-/* All of them. What fails here has no reply to tell it by: the operation ends. */
-static enum exec_shipping follow_all(struct lead *ld, struct exec *x, const struct buf *orders)
+/* All of them. A failure aborts the transaction: the command that left them has already run. */
+static enum exec_shipping follow_all(struct lead *ld, struct exec *x, const struct buf *orders,
+				     struct buf *error)
 {
 	size_t at = 0;
 	while (at < orders->len) {
@@ -180,7 +193,7 @@ static enum exec_shipping follow_all(struct lead *ld, struct exec *x, const stru
 		if (o.bytes > orders->len - at)
 			return EXEC_SHIP_LOST;
 		enum exec_shipping r =
-			follow(ld, x, o.shard, (const uint8_t *)orders->data + at, o.bytes);
+			follow(ld, x, o.shard, (const uint8_t *)orders->data + at, o.bytes, error);
 		if (r != EXEC_SHIPPED)
 			return EXEC_SHIP_LOST;
 		at += o.bytes;
@@ -200,8 +213,7 @@ static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *
 		buf_free(b);
 	enum exec_shipping r = have_run(ld, shard, FENCE_RUN_ALL, bytes);
 	if (r == EXEC_SHIP_ERROR)
-		buf_append(reply, fence_outbox(w->peers[shard].page),
-			   fence_of(w, shard)->reply_bytes);
+		append_reply_of(w, shard, reply);
 	return r;
 }
 
@@ -246,7 +258,7 @@ static enum exec_shipping ship(struct exec *x, unsigned shard, const struct comm
 	struct lead *ld = x->home->arg;
 	struct worker *w = ld->op.w;
 	uint64_t bytes = fence_message_bytes(argc, argv);
-	struct buf message = { 0 }, orders = { 0 };
+	struct buf message = { 0 }, orders = { 0 }, error = { 0 };
 	if (bytes > SHARDPAGE_OUTBOX_BYTES || !memory_allows(&w->shard, 2 * bytes))
 		return EXEC_SHIP_NO_ROOM;
 	fence_write_message(&message, x, cmd, argc, argv, as_home);
@@ -258,10 +270,16 @@ static enum exec_shipping ship(struct exec *x, unsigned shard, const struct comm
 		return result;
 	const struct fence_words *f = fence_of(w, shard);
 	const uint8_t *answer = fence_outbox(w->peers[shard].page);
-	buf_append(reply, answer, f->reply_bytes);
+	size_t reply_at = reply->len;
+	append_reply_of(w, shard, reply);
 	buf_append(&orders, answer + f->reply_bytes, f->answer_bytes - f->reply_bytes);
 	if (result == EXEC_SHIPPED)
-		result = follow_all(ld, x, &orders);
+		result = follow_all(ld, x, &orders, &error);
+	if (result == EXEC_SHIP_LOST) {
+		reply->len = reply_at; /* it reported success */
+		buf_append(reply, error.data, error.len);
+	}
+	buf_free(&error);
 	buf_free(&orders);
 	return result;
 }

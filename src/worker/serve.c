@@ -467,6 +467,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);
 	if (shortage != TX_SHORT_OF_NOTHING) {
 		exec_abort_short(&x, shortage);
+		if (head->kind == REQUEST_MULTI)
+			exec_fail_part(&x);
 		conclude(&a);
 		blob_count(w); /* a reply that was put there first is gone */
 	}

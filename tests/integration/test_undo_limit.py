@@ -99,3 +99,117 @@ def test_what_another_shard_does_later(limited):
     assert wire("DEBUG", "DIGEST") == before
     assert wire("EVAL", script + "redis.call('GET', KEYS[2])", len(far) + 1, near, *far) == b"x"
     assert wire("GET", far[-1]) == b"x" and limited.is_well()
+
+
+# ---- background maintenance ----
+
+def limit_undo(wire, size):
+    """The limit applies at once, so a very small one fails the command that sets it."""
+    assert wire.any("DEBUG", "UNDO-BYTES", size) in ("OK", ReplyError(TOO_MUCH))
+
+
+@pytest.mark.parametrize("removal", ["unlink", "expiry", "eviction"])
+def test_maintenance_is_not_limited(limited, removal):
+    """Maintenance has no client to fail, and one of its steps needs more than this limit."""
+    wire = limited.wire()
+    fill(wire)
+    names = ["set", "hash", "zset"]
+    wire.pipeline([("EXPIRE", name, 1000) for name in names])
+    await_event("earlier values are freed", lambda: limited.info("memory", wire)["lazyfree_pending_objects"] == "0")
+    limit_undo(wire, 4000)
+    if removal == "eviction":
+        limited.config_set("maxmemory-policy", "volatile-random", wire)
+        limited.config_set("maxmemory", 1000, wire)
+    else:
+        for name in names:
+            assert (wire("UNLINK", name) if removal == "unlink" else wire("PEXPIRE", name, 1)) == 1
+    await_event("the keys are removed", lambda: wire("DBSIZE") <= 2)
+    await_event("the values are freed", lambda: limited.info("memory", wire)["lazyfree_pending_objects"] == "0")
+    assert wire("LLEN", "list") == 2 * ELEMENTS
+    assert limited.is_well()
+
+
+# ---- every step of a cross-shard transaction ----
+
+RECORD_BYTES = 24  # the smallest undo record: raising the limit by this much skips no step
+WINDOW_BYTES = 2400  # more than one of the small commands below needs
+
+
+def on_shard(shard, name):
+    return keys_on(shard, 4, 1, name)[0]
+
+
+TEXT, LIST, SET, NEW = ([on_shard(shard, name) for shard in range(4)] for name in ("text", "list", "set", "new"))
+DATASET = [("FLUSHALL",)] + [words for shard in range(4) for words in (
+    ("SET", TEXT[shard], "t" * 500), ("RPUSH", LIST[shard], "a", "b"), ("SADD", SET[shard], shard, "member"))]
+# Takes more undo space than a participant reserves for its commit, so that the shard of KEYS[1] runs out first.
+BALLAST = "for i = 1, 600 do redis.call('SETRANGE', KEYS[1], 0, string.rep(i % 10, 100)) end "
+
+
+def evaluation(body, *keys):
+    return [("EVAL", body, len(keys), *keys)]
+
+
+def transaction(*commands):
+    return [("MULTI",), *commands, ("EXEC",)]
+
+
+CROSS_SHARD = {
+    "participants read": [("SUNIONSTORE", NEW[0], *SET)],
+    "participant deletes": [("RENAME", TEXT[1], TEXT[0])],
+    "participant pops": [("LMOVE", LIST[1], LIST[2], "LEFT", "RIGHT")],
+    "all write": [("MSETNX", *(word for key in NEW for word in (key, 1)))],
+    "deferred writes": evaluation("for i = 1, 4 do redis.call('SET', KEYS[i], 'x') end", *TEXT),
+    "participant reopens": transaction(("COPY", TEXT[1], NEW[0]), ("RPUSH", LIST[1], "x"), ("DEL", TEXT[1])),
+    "participant forwards to the coordinator": evaluation(
+        BALLAST + "redis.call('RENAME', KEYS[2], KEYS[3])", TEXT[0], SET[0], NEW[1]),
+    "participant forwards to another": evaluation(
+        "redis.call('RENAME', KEYS[2], KEYS[3])", TEXT[0], TEXT[2], NEW[1]),
+    "coordinator prepares last": evaluation(
+        BALLAST + "redis.call('DEL', KEYS[1], KEYS[2]) return string.rep('r', 300000)", TEXT[0], LIST[3]),
+    "coordinated EXEC": transaction(("APPEND", TEXT[0], "x"), ("SMOVE", SET[1], SET[2], 1), ("DEL", LIST[3])),
+    "split EXEC": transaction(("LPOP", LIST[0]), ("DEL", TEXT[1]), ("SADD", NEW[1], "x"), ("DEL", SET[1])),
+}
+
+
+class Sweep:
+    """Runs commands under different limits and checks that the data agrees with each reply."""
+
+    def __init__(self, wire, commands):
+        self.wire, self.commands = wire, commands
+        self.unchanged = self.digest_after([])
+
+    def digest_after(self, commands):
+        """Without a limit. Leaves the initial dataset behind."""
+        return self.wire.pipeline([*DATASET, *commands, ("DEBUG", "DIGEST"), *DATASET])[-1 - len(DATASET)]
+
+    def fits(self, limit):
+        limit_undo(self.wire, limit)
+        reply, _, digest = self.wire.pipeline([*self.commands, ("DEBUG", "UNDO-BYTES", 0), ("DEBUG", "DIGEST")])[-3:]
+        if isinstance(reply, ReplyError):
+            assert str(reply).startswith((TOO_MUCH, "EXECABORT")), limit
+            assert digest == self.unchanged, limit
+            return False
+        results = list(zip(self.commands[1:], reply)) if len(self.commands) > 1 else [(self.commands[0], reply)]
+        succeeded = [words for words, result in results if result != ReplyError(TOO_MUCH)]
+        assert digest == self.digest_after(succeeded), (limit, reply)
+        return len(succeeded) == len(results)
+
+    def first_fit(self, begin, end, step):
+        return next((limit for limit in range(begin, end, step) if self.fits(limit)), None)
+
+
+@pytest.mark.parametrize("case", CROSS_SHARD)
+def test_exhaustion_at_every_step(start, case):
+    """Small limits stop the handlers. Those just below what is enough stop the participant's reservation, the
+    keyspace events, the reply, the WAL append and the release of freed blocks."""
+    server = start("four_shards", appendonly="yes")
+    wire = server.wire()
+    server.config_set("notify-keyspace-events", "Eg", wire)
+    server.wire()("PSUBSCRIBE", "*")
+    sweep = Sweep(wire, CROSS_SHARD[case])
+    assert not sweep.fits(1)
+    if sweep.first_fit(RECORD_BYTES, WINDOW_BYTES, RECORD_BYTES) is None:
+        enough = sweep.first_fit(WINDOW_BYTES, 1 << 20, WINDOW_BYTES)
+        assert enough and sweep.first_fit(max(enough - 2 * WINDOW_BYTES, 1), 1 << 20, RECORD_BYTES)
+    assert server.is_well()

@@ -57,5 +57,9 @@ static inline struct transaction_entry transaction_entry_at(const struct exec *x
 uint32_t exec_flags(const struct exec *x);
 /* The error that refuses it as a whole. `text` says why. */
 void exec_refuse(struct exec *x, const char *text);
+/* x is one shard's part of a split command and has been aborted; the other parts commit regardless.
+ * For EXEC, turns the error into one error per command, so that the client sees exactly which
+ * commands took effect. */
+void exec_fail_part(struct exec *x);
 
 #endif
