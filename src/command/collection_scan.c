@@ -6,6 +6,7 @@
 
 #include "bulkhead/base/glob.h"
 #include "bulkhead/resp/writer.h"
+#include "scan_cursor.h"
 
 enum {
 	COUNT_DEFAULT = 10,
@@ -70,7 +71,8 @@ void collection_scan(struct exec *x, const struct entry *e, uint64_t cursor,
 	/* As in Redis, options are not judged if there is nothing to scan. */
 	if (e != NULL && !read_options(x, &s, may_omit_values))
 		return;
-	cursor = e != NULL ? walk(e, cursor, step, &s) : 0;
+	cursor =
+		e != NULL ? scan_cursor_reverse(walk(e, scan_cursor_reverse(cursor), step, &s)) : 0;
 	if (exec_may_reply(x, s.out.len)) {
 		int len = snprintf(text, sizeof(text), "%" PRIu64, cursor);
 		resp_write_array_head(x->reply, 2);

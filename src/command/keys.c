@@ -7,6 +7,7 @@
 #include "bulkhead/command/table.h"
 #include "bulkhead/store/keyspace.h"
 #include "finders.h"
+#include "scan_cursor.h"
 
 static void put(struct key_ref *out, uint32_t max, uint32_t n, uint32_t index, uint32_t flags)
 {
@@ -404,11 +405,10 @@ uint64_t command_unnamed_shards(const struct command *cmd, uint32_t argc, const 
 unsigned command_scan_shard(const struct arg *cursor, unsigned shards)
 {
 	uint64_t v = 0;
-	for (uint32_t i = 0; i < cursor->len && i < 20; i++) {
+	for (uint32_t i = 0; i < cursor->len; i++) {
 		if (cursor->ptr[i] < '0' || cursor->ptr[i] > '9')
 			return 0;
 		v = v * 10 + (uint64_t)(cursor->ptr[i] - '0');
 	}
-	uint64_t partition = v >> 48;
-	return partition < BH_PARTITIONS ? partition_shard((unsigned)partition, shards) : 0;
+	return partition_shard(scan_cursor_partition(v), shards);
 }

@@ -72,6 +72,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/resetstat.c \
 	src/command/run.c \
 	src/command/scan.c \
+	src/command/scan_cursor.h \
 	src/command/script_flags.c \
 	src/command/script_local.h \
 	src/command/scripts.c \

@@ -315,14 +315,12 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 		else
 			run_everywhere(x, y);
 		break;
-	case RUN_SCAN:
-		run_on(x, y, command_scan_shard(&y->argv[1], x->shards));
-		break;
 	case RUN_CHANNEL:
 		run_on(x, y, owner(x, &y->argv[1]));
 		break;
 	case RUN_SCRIPT: /* is the home of what it does */
 	case RUN_HOME_ALL:
+	case RUN_SCAN:
 		run_here(y);
 		break;
 	default:

@@ -1,10 +1,9 @@
-/* SCAN over this shard's part of the keyspace.
+/* SCAN: the partitions in order, and so the shards one after the other.
  *
- * A cursor is partition << 48 | position, and the proxy sends it to the shard that owns the
- * partition. When this shard's range is done the answer names the first partition of the next
- * shard; after the last one it is 0. So a whole iteration visits the shards one after the other,
- * and a cursor stays good whatever happens to the workers meanwhile. The proxy passes over shards
- * without keys, so a cursor may name a partition of one before this.
+ * The proxy sends the command to the shard that owns the cursor's partition (scan_cursor.h), or to
+ * a later one if the shards in between are empty. Most calls use up their COUNT there. A call that
+ * reaches the end of the shard first is retried as a cross-shard command, whose coordinator reads
+ * the other shards' tables. That happens at most once per shard in a whole iteration.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,11 +13,14 @@
 #include "bulkhead/resp/writer.h"
 #include "handlers.h"
 #include "exec-local.h"
+#include "scan_cursor.h"
 
 enum {
-	PARTITION_SHIFT = 48,
 	COUNT_DEFAULT = 10,
 	STEPS_PER_COUNT = 10, /* buckets looked at, however few keys they hold */
+	/* 100 million keys under one hash tag take up to 2^25 buckets. The cursor of
+	 * every fourth of them fits in 31 bits, so a call goes on to the next such bucket. */
+	EXTRA_STEPS_MAX = 3,
 };
 
 struct scan {
@@ -28,7 +30,8 @@ struct scan {
 	char type[16];
 	int64_t count;
 	/* of this call */
-	int64_t visited;
+	int64_t visited, steps;
+	unsigned extra_steps;
 	struct buf keys; /* bulk strings */
 	size_t found;
 };
@@ -114,26 +117,46 @@ static void visit(struct entry *e, void *arg)
 	s->found++;
 }
 
-/* Visits keys from `cursor` on and returns where to go on. */
+static bool may_step(struct scan *s, uint64_t cursor)
+{
+	if (s->visited < s->count && s->steps / STEPS_PER_COUNT < s->count)
+		return true;
+	return scan_cursor_encode(cursor) > INT32_MAX && s->extra_steps++ < EXTRA_STEPS_MAX;
+}
+
+/* NULL: the shard is not a participant. */
+static const struct shard *readable_shard(const struct exec *x, unsigned index)
+{
+	if (index == x->sh->index)
+		return x->sh;
+	return x->home && (x->home->shards >> index & 1) ? &x->home->peers[index] : NULL;
+}
+
+static uint64_t shard_begin(const struct exec *x, unsigned index)
+{
+	return (uint64_t)partition_first(index, x->shards) << DICT_CURSOR_BITS;
+}
+
+/* Visits keys from `cursor`, one of keyspace_scan(), and returns where to go on. */
 static uint64_t walk(struct scan *s, uint64_t cursor)
 {
 	struct exec *x = s->x;
-	uint64_t partition = cursor >> PARTITION_SHIFT;
-	unsigned first = partition_first(x->sh->index, x->shards);
-	unsigned last = partition_first(x->sh->index + 1, x->shards) - 1;
-	if (partition >= BH_PARTITIONS)
-		return 0;
-	if (partition < first)
-		cursor = (uint64_t)first << PARTITION_SHIFT;
-	if (partition > last)
-		cursor = (partition + 1) << PARTITION_SHIFT; /* not ours: as if it were empty */
-	else {
-		int64_t steps = s->count < INT64_MAX / STEPS_PER_COUNT ? s->count * STEPS_PER_COUNT
-								       : INT64_MAX;
-		while (cursor >> PARTITION_SHIFT <= last && s->visited < s->count && steps-- > 0)
-			cursor = keyspace_scan(x->sh, x->db, cursor, last, visit, s);
+	if (!x->home && !x->in_script && cursor < shard_begin(x, x->sh->index))
+		cursor = shard_begin(x, x->sh->index); /* the proxy has skipped empty shards */
+	while (cursor >> DICT_CURSOR_BITS < BH_PARTITIONS && may_step(s, cursor)) {
+		unsigned index = partition_shard((unsigned)(cursor >> DICT_CURSOR_BITS), x->shards);
+		const struct shard *sh = readable_shard(x, index);
+		if (!sh) {
+			/* Scripts and top-level requests can be retried. A part of a split EXEC,
+			 * which an older version's redo file may hold, cannot. */
+			x->needs_all = x->in_script || x->waiting;
+			break;
+		}
+		unsigned last = partition_first(index + 1, x->shards) - 1;
+		cursor = keyspace_scan(sh, x->db, cursor, last, visit, s);
+		s->steps += cursor < shard_begin(x, index + 1); /* empty shards are free */
 	}
-	return cursor >> PARTITION_SHIFT >= BH_PARTITIONS ? 0 : cursor;
+	return cursor;
 }
 
 void run_scan(struct exec *x)
@@ -142,9 +165,10 @@ void run_scan(struct exec *x)
 	uint64_t cursor;
 	buf_init(&s.pattern);
 	buf_init(&s.keys);
-	if (exec_cursor(x, 1, &cursor) && read_options(x, &s)) {
+	exec_catch_up(x);
+	if (!x->is_aborted && exec_cursor(x, 1, &cursor) && read_options(x, &s)) {
 		char text[24];
-		cursor = walk(&s, cursor);
+		cursor = scan_cursor_encode(walk(&s, scan_cursor_decode(cursor)));
 		int len = snprintf(text, sizeof(text), "%" PRIu64, cursor);
 		resp_write_array_head(x->reply, 2);
 		resp_write_bulk(x->reply, text, (size_t)len);

@@ -419,8 +419,6 @@ struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_
 				 const struct arg *argv);
 unsigned route_shard_of(const void *key, size_t len);
 uint64_t route_all_shards(void);
-/* Of a SCAN cursor; a malformed one is shard 0's, which words the error. */
-unsigned route_scan_shard(const struct arg *cursor);
 
 /* Runs a command with CMD_DIRECT without the shard's worker. False: it is the worker's this time.
  */

@@ -348,8 +348,8 @@ static enum dispatch_result route_single(struct client *c, const struct command 
 		return DISPATCH_PARK;
 	struct request_head head;
 	struct pending *p = send_single(c, cmd, flags, &d, &head);
-	/* A script may come to other shards' keys, and then all of them have to take part. */
-	bool may_spread = (flags & CMD_SCRIPT) && proxy.shard_count > 1;
+	/* A script or SCAN may reach other shards, and then all of them have to take part. */
+	bool may_spread = ((flags & CMD_SCRIPT) || cmd->where == RUN_SCAN) && proxy.shard_count > 1;
 	if (may_spread) {
 		head.home = shard;
 		c->flags |= CLIENT_FENCED;
@@ -858,16 +858,11 @@ static enum dispatch_result route_by_keys(struct client *c, const struct command
 	return r;
 }
 
-unsigned route_scan_shard(const struct arg *cursor)
-{
-	return command_scan_shard(cursor, proxy.shard_count);
-}
-
-/* Shards without keys are passed over: their pages would be empty, and many programs take an empty
- * page for the end. What this client has under way may be about to make keys there. */
+/* Empty shards are skipped, which saves a retry with all shards. What this client has under way may
+ * be about to make keys there. */
 static unsigned next_scan_shard(const struct client *c, const struct arg *cursor)
 {
-	unsigned s = route_scan_shard(cursor);
+	unsigned s = command_scan_shard(cursor, proxy.shard_count);
 	while (s + 1 < proxy.shard_count && proxy.shards[s].state == SHARD_UP &&
 	       !(c->busy_shards >> s & 1) &&
 	       arena_read_is_empty(&proxy.shards[s].view, c->db, shards_horizon(s)))

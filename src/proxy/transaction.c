@@ -114,11 +114,9 @@ static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct
 {
 	struct key_ref few[KEYS_ON_STACK], *keys = few;
 	uint64_t shards = 0;
-	if (cmd->where == RUN_ALL || cmd->where == RUN_HOME_ALL ||
+	if (cmd->where == RUN_ALL || cmd->where == RUN_HOME_ALL || cmd->where == RUN_SCAN ||
 	    ((cmd->flags & CMD_SCRIPT) && scripts_wants_all(&argv[1])))
 		return route_all_shards();
-	if (cmd->where == RUN_SCAN)
-		return 1ull << route_scan_shard(&argv[1]);
 	if (cmd->where == RUN_CHANNEL)
 		return 1ull << route_shard_of(argv[1].ptr, argv[1].len);
 	int n = command_keys(cmd, argc, argv, few, KEYS_ON_STACK);
@@ -142,7 +140,6 @@ static bool is_of_one(const struct command *cmd, uint64_t shards)
 	case RUN_ONE:
 	case RUN_SPLIT:
 	case RUN_HOME:
-	case RUN_SCAN:
 	case RUN_CHANNEL:
 		return shards != 0 && (shards & (shards - 1)) == 0;
 	default:

@@ -437,7 +437,7 @@ static bool is_home(struct worker *w, const struct exec *x)
 {
 	/* These write elsewhere by other shards only. */
 	if (x->cmd->id == COMMAND_shard_exec || x->cmd->where == RUN_SCRIPT ||
-	    x->cmd->where == RUN_HOME_ALL)
+	    x->cmd->where == RUN_HOME_ALL || x->cmd->where == RUN_SCAN)
 		return true;
 	struct key_ref few[KEYS_ON_STACK], *keys = few;
 	int n = command_keys(x->cmd, x->argc, x->argv, few, KEYS_ON_STACK);

@@ -211,3 +211,70 @@ def test_form_of_the_reply(server):
         cursor, names = wire("SCAN", 0, "COUNT", 1000)
         assert isinstance(cursor, bytes) and not isinstance(cursor, Status)
         assert isinstance(names, list)
+
+
+def scan_directly(wire, *words):
+    return wire("SCAN", *words)
+
+
+def scan_in_multi(wire, *words):
+    return wire.pipeline([("MULTI",), ("GET", "a"), ("SCAN", *words), ("EXEC",)])[-1][1]
+
+
+def scan_in_script(wire, *words):
+    """On the last shard, with the cursor as a Lua number."""
+    return wire("EVAL", "return redis.call('SCAN', tostring(tonumber(ARGV[1])), unpack(ARGV, 2))",
+                1, *keys_on(3, 4, 1), *words)
+
+
+CALLERS = [scan_directly, scan_in_multi, scan_in_script]
+
+
+@pytest.mark.parametrize("scan", CALLERS)
+@pytest.mark.parametrize("count, options", [(0, ()), (4, ()), (20, ("COUNT", 10000))])
+def test_a_small_database_takes_one_call(wire, scan, count, options):
+    fill(wire, count)
+    cursor, names = scan(wire, 0, *options)
+    assert (cursor, sorted(names)) == (b"0", sorted(b"key:%d" % i for i in range(count)))
+
+
+@pytest.mark.parametrize("scan", CALLERS)
+def test_pages_are_full_and_cursors_small(wire, scan):
+    fill(wire, 5000)
+    cursor, found = b"0", []
+    while True:
+        cursor, names = scan(wire, cursor, "COUNT", 300)
+        found += names
+        assert int(cursor) < 2**14 and len(names) < 350
+        if cursor == b"0":
+            break
+        assert len(names) >= 300
+    assert len(found) == len(set(found)) == 5000
+
+
+@pytest.mark.parametrize("add, scan, width", [("SADD", "SSCAN", 1), ("HSET", "HSCAN", 2), ("ZADD", "ZSCAN", 2)])
+def test_collection_cursors_are_small(wire, add, scan, width):
+    wire(add, "k", *(i for i in range(2000) for _ in range(width)))
+    cursor, found = b"0", []
+    while True:
+        cursor, items = wire(scan, "k", cursor, "COUNT", 50)
+        found += items[::width]
+        assert int(cursor) < 2**12
+        if cursor == b"0":
+            break
+    assert sorted(map(int, found)) == list(range(2000))
+
+
+def test_scan_sees_earlier_writes_and_no_later_ones(wire):
+    names = sorted(keys_on(shard, 4, 1)[0].encode() for shard in range(4))
+    commands = [*(("SET", name, 1) for name in names), ("SCAN", 0), *(("DEL", name) for name in names)]
+    assert sorted(wire.pipeline(commands)[4][1]) == names
+    assert sorted(wire.pipeline([("MULTI",), *commands, ("EXEC",)])[-1][4][1]) == names
+
+
+def test_a_call_over_shards_counts_once(server):
+    wire = server.wire()
+    fill(wire, 8)
+    wire("CONFIG", "RESETSTAT")
+    assert wire("SCAN", 0)[0] == b"0"
+    assert server.info("commandstats", wire)["cmdstat_scan"].startswith("calls=1,")

@@ -9,6 +9,8 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
+#include "../../src/store/dict-local.h"
+#include "../../src/store/keyspace-local.h"
 #include "harness.h"
 #include "test_base.h"
 
@@ -178,7 +180,7 @@ END_TEST
 START_TEST(test_scan_of_one_shard_of_four)
 {
 	struct scanned s = { .calls = 0 };
-	uint64_t cursor = 64ull << 48;
+	uint64_t cursor = 64;
 	unsigned own = 0;
 	harness_open(&h, 1, 4);
 	for (unsigned i = 0; i < SCAN_KEYS; i++) {
@@ -189,23 +191,51 @@ START_TEST(test_scan_of_one_shard_of_four)
 			own++;
 		}
 	}
-	while (cursor >> 48 < 128 && s.calls < 10000) {
+	while (cursor % 256 < 128 && s.calls < 10000) {
 		uint64_t before = cursor;
 		cursor = scan(&s, cursor, "");
-		ck_assert_uint_gt(cursor >> 48, (before >> 48) - 1);
+		ck_assert_uint_ge(cursor % 256, before % 256);
 	}
-	ck_assert_uint_eq(cursor, 128ull << 48);
+	ck_assert_uint_eq(cursor, 128);
 	for (unsigned i = 0; i < SCAN_KEYS; i++)
 		own -= s.seen[i];
 	ck_assert_uint_eq(own, 0);
 	/* The proxy has passed over shards in front of this one. */
-	ck_assert_uint_eq(scan(&s, 5ull << 48 | 3, ""), scan(&s, 64ull << 48, ""));
+	ck_assert_uint_eq(scan(&s, 3 * 256 + 5, ""), scan(&s, 64, ""));
 	memset(&s, 0, sizeof(s));
-	ck_assert_uint_eq(scan(&s, 255ull << 48, ""), 0);
-	ck_assert_uint_eq(scan(&s, 256ull << 48, ""), 0);
-	ck_assert_uint_eq(scan(&s, UINT64_MAX, ""), 0);
+	/* A later shard's partition is not skipped. */
+	ck_assert_uint_eq(scan(&s, 255, ""), 255);
+	ck_assert_uint_eq(scan(&s, UINT64_MAX, "") % 256, 255);
 	for (unsigned i = 0; i < SCAN_KEYS; i++)
 		ck_assert_uint_eq(s.seen[i], 0);
+	harness_close(&h);
+}
+END_TEST
+
+/* The table of 100 million keys under one hash tag, made of one empty segment. */
+START_TEST(test_scan_cursors_of_a_huge_partition_fit_in_31_bits)
+{
+	enum { LEVEL = 25, SEGMENTS = 1 << (LEVEL - DICT_SEGMENT_SHIFT), CALLS = 50 };
+	static struct dict_bucket segment[DICT_SEGMENT_BUCKETS], *directory[SEGMENTS];
+	struct scanned s = { .calls = 0 };
+	uint64_t cursor = 0;
+	harness_open(&h, 0, 1);
+	set_key(0);
+	for (size_t i = 0; i < SEGMENTS; i++)
+		directory[i] = segment;
+	struct dict *keys = &keyspace_at(&h.sh, 0, key_slot("key:0", 5) >> 6)->keys, real = *keys;
+	*keys = (struct dict){
+		.count = 1, .level = LEVEL, .table = directory, .directory_cap = SEGMENTS
+	};
+	tx_check_reset(&h.sh);
+	while (s.calls < CALLS) {
+		uint64_t before = dict_position(cursor / 256);
+		cursor = scan(&s, cursor, "COUNT 1");
+		ck_assert_uint_le(cursor, INT32_MAX);
+		ck_assert_uint_gt(dict_position(cursor / 256), before);
+	}
+	*keys = real;
+	tx_check_reset(&h.sh);
 	harness_close(&h);
 }
 END_TEST
@@ -363,6 +393,7 @@ int main(void)
 		TEST(test_scan_visits_every_key),
 		TEST_SLOW(test_scan_while_the_table_grows_and_shrinks),
 		TEST(test_scan_of_one_shard_of_four),
+		TEST(test_scan_cursors_of_a_huge_partition_fit_in_31_bits),
 		TEST(test_expired_keys_are_absent),
 		TEST(test_carried_keys_keep_expiry_and_encoding),
 		TEST(test_use_of_keys),
