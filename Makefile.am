@@ -37,6 +37,7 @@ include src/rdb/local.mk
 include src/log/local.mk
 include src/command/local.mk
 include src/script/local.mk
+include src/replica/local.mk
 
 # Roles and tools: one program each.
 include src/supervisor/local.mk

@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/image.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tx.h"
 
@@ -43,6 +44,7 @@ static bool apply_to_key(struct shard *sh, const struct effect *e)
 	struct key k;
 	int type = effect_type(e->kind);
 	key_init(&k, e->key, e->key_len);
+	k.partition = (uint8_t)e->partition; /* differs for derived names of hidden keys */
 	struct entry *old = keyspace_find(sh, e->db, &k);
 	if (type >= 0)
 		return (old == NULL || (int)entry_type(old) == type) && by_type[type] != NULL &&
@@ -82,6 +84,13 @@ static bool apply(struct shard *sh, const struct effect *e)
 		return true;
 	case EFFECT_LIBRARY_REMOVE:
 		return remove_library(sh, e);
+	case EFFECT_MEMBERSHIP:
+		mut_membership(sh, (unsigned)e->offset, (unsigned)e->count);
+		return true;
+	case EFFECT_VECTOR_ADD: {
+		const struct span span = replicated_span_of(e);
+		return mut_vector_add(sh, e->partition, &span);
+	}
 	case EFFECT_FLUSH:
 		mut_flush(sh, e->db);
 		return true;
@@ -101,7 +110,10 @@ bool effect_apply(struct shard *sh, const struct effect *e)
 	sh->sink = NULL; /* the mutators would emit their own stamps */
 	if (then_ms < now_ms)
 		sh->now_ms = then_ms; /* that is when the key was used */
+	uint64_t fixed_stamp = sh->tx.fixed_stamp;
+	sh->tx.fixed_stamp = e->stamp;
 	bool fits = apply(sh, e);
+	sh->tx.fixed_stamp = fixed_stamp;
 	sh->now_ms = now_ms;
 	sh->sink = sink;
 	if (!fits)

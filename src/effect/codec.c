@@ -11,6 +11,7 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/image.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 
 enum {
@@ -27,7 +28,8 @@ _Static_assert((int)EFFECT__COUNT <= (int)HEAD_KIND + 1, "the kind has six bits"
 static bool is_about_a_key(enum effect_kind kind)
 {
 	return kind != EFFECT_FLUSH && kind != EFFECT_SWAPDB && kind != EFFECT_LIBRARY_PUT &&
-	       kind != EFFECT_LIBRARY_REMOVE;
+	       kind != EFFECT_LIBRARY_REMOVE && kind != EFFECT_MEMBERSHIP &&
+	       kind != EFFECT_VECTOR_ADD;
 }
 
 static bool is_library(const struct effect *e)
@@ -43,10 +45,14 @@ static bool place_is_valid(const struct effect *e)
 	if (e->kind <= EFFECT__NONE || e->kind >= EFFECT__COUNT || e->scope > EFFECT_LOCAL ||
 	    e->scope < effect_scope(e->kind))
 		return false;
+	if (e->kind == EFFECT_VECTOR_ADD)
+		return e->partition < BH_PARTITIONS && e->db == 0;
 	if (!is_about_a_key(e->kind))
 		return e->partition == EFFECT_ALL_PARTITIONS &&
 		       (e->db < BH_DBS || (e->db == EFFECT_ALL_DBS && e->kind == EFFECT_FLUSH));
-	return e->db < BH_DBS && key_slot(e->key, e->key_len) >> 6 == e->partition;
+	if (e->db >= BH_DBS)
+		return e->db < ALL_DBS && e->partition < BH_PARTITIONS;
+	return key_slot(e->key, e->key_len) >> 6 == e->partition;
 }
 
 bool effect_is_valid(const struct effect *e)
@@ -63,6 +69,12 @@ bool effect_is_valid(const struct effect *e)
 		return e->offset < BH_DBS;
 	case EFFECT_LIBRARY_PUT:
 		return is_library(e);
+	case EFFECT_MEMBERSHIP:
+		return e->offset <= MEMBERSHIP_ALL && e->count <= NODE_ID_MAX;
+	case EFFECT_VECTOR_ADD: {
+		const struct span span = replicated_span_of(e);
+		return span_is_valid(&span);
+	}
 	case EFFECT_IMAGE_SET:
 		return e->count <= UINT8_MAX && e->offset <= IMAGE_ACCESS_MAX;
 	default:

@@ -6,6 +6,7 @@
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/stream.h"
 
 /* ---- the file ---- */
@@ -33,7 +34,8 @@ enum note_kind {
 };
 
 #define CHECKPOINT_MAGIC 0x3174706b63484275ull
-enum { CHECKPOINT_VERSION = 1 };
+/* Version 2 adds replication metadata; only members of a cluster write it. */
+enum { CHECKPOINT_VERSION = 1, CHECKPOINT_VERSION_REPLICATED = 2 };
 
 struct note_begin {
 	uint64_t magic;

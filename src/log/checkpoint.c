@@ -99,7 +99,9 @@ static bool concerns_written(const struct checkpoint *c, const struct effect *e)
 {
 	if (e->partition == EFFECT_ALL_PARTITIONS)
 		return e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB;
-	unsigned row = c->sh->arena->root->db_of[e->db];
+	if (e->kind == EFFECT_VECTOR_ADD)
+		return false; /* vectors are written at the end */
+	unsigned row = e->db < BH_DBS ? c->sh->arena->root->db_of[e->db] : e->db;
 	if (row != c->row)
 		return row < c->row;
 	if (e->partition != c->partition)
@@ -194,6 +196,8 @@ static unsigned db_of_row(const struct checkpoint *c)
 {
 	const uint8_t *db_of = c->sh->arena->root->db_of;
 	unsigned db = 0;
+	if (c->row >= BH_DBS)
+		return c->row;
 	while (db_of[db] != c->row)
 		db++;
 	return db;
@@ -275,12 +279,12 @@ static void stand_at(struct checkpoint *c, const struct found *f)
 /* Writes the bucket at the cursor, up to a value that takes more than this step. */
 static void write_bucket(struct checkpoint *c)
 {
-	const struct keyspace *ks = c->sh->arena->root->space[c->row][c->partition];
+	unsigned db = db_of_row(c);
+	const struct keyspace *ks = keyspace_at(c->sh, db, c->partition);
 	if (ks == NULL || ks->keys.count == 0) {
 		next_partition(c);
 		return;
 	}
-	unsigned db = db_of_row(c);
 	buf_clear(&c->found);
 	c->looks++;
 	c->has_pieces = false;
@@ -321,15 +325,31 @@ struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards)
 
 static void write_begin(struct checkpoint *c)
 {
+	bool is_replicated = replicated_membership(c->sh) != 0;
 	const struct note_begin begin = {
 		.magic = CHECKPOINT_MAGIC,
-		.version = CHECKPOINT_VERSION,
+		.version = is_replicated ? CHECKPOINT_VERSION_REPLICATED : CHECKPOINT_VERSION,
 		.shard = c->sh->index,
 		.shards = c->shards,
 		.begun_ms = c->sh->now_ms,
 	};
 	checkpoint_note(c, NOTE_BEGIN, &begin, sizeof(begin), NULL, 0);
 	c->has_begun = true;
+	if (is_replicated) {
+		const struct effect membership = replicated_membership_effect(c->sh);
+		checkpoint_tell(c, &membership);
+	}
+}
+
+static void write_vectors(struct checkpoint *c)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct vector *v = replicated_vector(c->sh, p);
+		for (uint64_t i = 0; i < v->count; i++) {
+			const struct effect span = replicated_span_effect(c->sh, p, &v->span[i]);
+			checkpoint_tell(c, &span);
+		}
+	}
 }
 
 static void write_end(struct checkpoint *c, uint64_t position)
@@ -340,6 +360,7 @@ static void write_end(struct checkpoint *c, uint64_t position)
 				.operation = page->log.last_key };
 	for (unsigned db = 0; db < BH_DBS; db++)
 		end.keys += keyspace_count(c->sh, db);
+	write_vectors(c);
 	checkpoint_note(c, NOTE_END, &end, sizeof(end), NULL, 0);
 	c->is_done = true;
 }
@@ -347,10 +368,11 @@ static void write_end(struct checkpoint *c, uint64_t position)
 /* Writes what comes next, until it is enough. True: there is nothing more. */
 static bool go_on(struct checkpoint *c)
 {
+	unsigned rows = replicated_membership(c->sh) != 0 ? ALL_DBS : BH_DBS;
 	while (!checkpoint_has_enough(c)) {
 		if (c->value.is_active)
 			(void)piecemeal_go_on(c);
-		else if (c->row < BH_DBS)
+		else if (c->row < rows)
 			write_bucket(c);
 		else
 			return checkpoint_libraries_go_on(c);

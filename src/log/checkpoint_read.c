@@ -38,7 +38,8 @@ static bool read_begin(struct checkpoint_reader *r, const uint8_t *p, uint32_t n
 	if (r->has_begun || n != sizeof(begin))
 		return damaged(r, "a begin where there is none");
 	memcpy(&begin, p, sizeof(begin));
-	if (begin.magic != CHECKPOINT_MAGIC || begin.version != CHECKPOINT_VERSION)
+	if (begin.magic != CHECKPOINT_MAGIC || begin.version < CHECKPOINT_VERSION ||
+	    begin.version > CHECKPOINT_VERSION_REPLICATED)
 		return damaged(r, "not a checkpoint that this version reads");
 	if (begin.shards == 0 || begin.shards > BH_SHARDS_MAX || begin.shard >= begin.shards)
 		return damaged(r, "a shard that cannot be");
@@ -128,6 +129,8 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 static bool apply_to_dbs(struct checkpoint_reader *r, const struct effect *e)
 {
 	unsigned first, last;
+	if (e->kind == EFFECT_MEMBERSHIP)
+		return effect_apply(r->sh, e);
 	if (e->kind != EFFECT_FLUSH && e->kind != EFFECT_SWAPDB)
 		return damaged(r, "a record that does not belong there");
 	taken(r, &first, &last);

@@ -160,6 +160,7 @@ bool piecemeal_go_on(struct checkpoint *c)
 	struct piecemeal *v = &c->value;
 	struct key k;
 	key_init(&k, c->last.data, c->last.len);
+	k.partition = (uint8_t)c->partition; /* differs for derived names of hidden keys */
 	const struct entry *e = v->is_followed ? NULL : keyspace_find(c->sh, v->db, &k);
 	/* Without an entry its elements have gone one by one, and with them the written ones. */
 	if (e != NULL) {
@@ -250,7 +251,7 @@ void piecemeal_follow(struct checkpoint *c, struct effect *e)
 		follow_value(c, e);
 		return;
 	}
-	if (e->kind == EFFECT_FLUSH && (e->db == v->db || e->db == EFFECT_ALL_DBS))
+	if (e->kind == EFFECT_FLUSH && (e->db == visible_db(v->db) || e->db == EFFECT_ALL_DBS))
 		v->is_followed = true;
 	else if (e->kind == EFFECT_SWAPDB)
 		follow_swap(v, e);

@@ -84,7 +84,7 @@ static enum expire_sweep sweep_db(struct shard *sh, const struct expiring *what,
 	uint64_t seen = 0, due = 0;
 	unsigned ends = 0;
 	for (;;) {
-		struct expire_look look = { .what = what, .now_ms = shard_expiry_ms(sh) };
+		struct expire_look look = { .what = what, .now_ms = shard_reclaim_ms(sh) };
 		ends += look_and_remove(sh, db, cursor, &look, deadline_ns);
 		seen += look.seen;
 		due += look.due_len;

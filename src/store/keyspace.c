@@ -10,6 +10,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 
 #define POSITION_MASK ((1ull << DICT_CURSOR_BITS) - 1)
@@ -51,13 +52,18 @@ void keyspace_format(struct shard *sh)
 
 struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned partition)
 {
-	return keyspace_row(sh, db)[partition];
+	if (__builtin_expect(db < BH_DBS, 1))
+		return keyspace_row(sh, db)[partition];
+	const struct replicated_partition *p = keyspace_root_of(sh)->replicated[partition];
+	return p != NULL ? p->hidden[db - BH_DBS] : NULL;
 }
 
 struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition)
 {
 	struct keyspace_root *root = keyspace_root_of(sh);
-	struct keyspace **place = &root->space[root->db_of[db]][partition];
+	struct keyspace **place =
+		db < BH_DBS ? &root->space[root->db_of[db]][partition]
+			    : &replicated_partition_make(sh, partition)->hidden[db - BH_DBS];
 	if (__builtin_expect(*place == NULL, 0)) {
 		struct keyspace *ks = arena_alloc(sh, sizeof(*ks));
 		dict_init(&ks->keys);

@@ -13,6 +13,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/hash.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/replicated.h"
 
 enum { GRAIN_SHIFT = 4 }; /* blocks begin at multiples of 16 bytes */
 
@@ -141,7 +142,7 @@ static bool check_entry(void *item, void *arg)
 	const uint8_t *key = entry_key(e, &key_len);
 	struct key k;
 	key_init(&k, key, key_len);
-	if (a->is_alive && k.partition != a->partition)
+	if (a->is_alive && a->partition < BH_PARTITIONS && k.partition != a->partition)
 		return fail(a, "an entry is in the wrong partition");
 	if (e->flags & ENTRY_TTL) {
 		a->expiring++;
@@ -218,6 +219,18 @@ static bool check_db(struct audit *a, unsigned db)
 	    subexpires != page->subexpires[db])
 		return fail(a, "the page's counters differ from the tables");
 	return true;
+}
+
+static bool check_replicated(struct audit *a, const struct replicated_partition *p)
+{
+	if (!claim(a, p, sizeof(*p)))
+		return false;
+	a->partition = BH_PARTITIONS; /* a hidden key's name does not give its partition */
+	for (unsigned i = 0; i < HIDDEN_DBS; i++) {
+		if (p->hidden[i] != NULL && !check_keyspace(a, p->hidden[i]))
+			return false;
+	}
+	return vector_is_valid(&p->vector) || fail(a, "a corrupt version vector");
 }
 
 /* ---- subscriptions ---- */
@@ -360,6 +373,9 @@ static bool check_all(struct audit *a, keyspace_others_fn others)
 	a->is_alive = true;
 	for (unsigned db = 0; db < BH_DBS; db++)
 		if (!check_db(a, db))
+			return false;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		if (root->replicated[p] != NULL && !check_replicated(a, root->replicated[p]))
 			return false;
 	a->is_alive = false;
 	for (const struct keyspace *ks = root->graveyard; ks != NULL; ks = ks->next) {

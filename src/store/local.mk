@@ -24,6 +24,8 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/pack.h \
 	include/bulkhead/store/post.h \
 	include/bulkhead/store/reader.h \
+	include/bulkhead/store/replicated.h \
+	include/bulkhead/store/vector.h \
 	include/bulkhead/store/scripts.h \
 	include/bulkhead/store/set.h \
 	include/bulkhead/store/shard.h \
@@ -90,6 +92,8 @@ src_store_libstore_a_SOURCES = \
 	src/store/post.c \
 	src/store/prefetch.c \
 	src/store/reader.c \
+	src/store/replicated.c \
+	src/store/vector.c \
 	src/store/stream-local.h \
 	src/store/stream.c \
 	src/store/stream_change.c \

@@ -7,6 +7,7 @@
 #include "value-local.h"
 
 #include "bulkhead/store/mutate.h"
+#include "bulkhead/store/replicated.h"
 
 /* Makes the key's entry what the plan says, under a new stamp and counted as an access: creates it
  * if `old` is NULL, else changes it in place or moves it. Keeps the tables and the counters right

@@ -32,12 +32,12 @@ struct effect mut_effect(enum effect_kind kind, unsigned db, const struct key *k
 }
 
 /* The page's counters: no business of direct readers. */
-static void count(struct shard *sh, uint64_t *counter, int64_t by)
+static void count(struct shard *sh, uint64_t counters[BH_DBS], unsigned db, int64_t by)
 {
-	if (by == 0)
+	if (by == 0 || db >= BH_DBS)
 		return;
-	tx_touch_quiet(sh, counter, sizeof(*counter));
-	*counter += (uint64_t)by;
+	tx_touch_quiet(sh, &counters[db], sizeof(counters[db]));
+	counters[db] += (uint64_t)by;
 }
 
 /* An index of expiry after the key's entry, which had been in it or not, went from `old` to `e`. */
@@ -58,13 +58,13 @@ static void index_expiry(struct shard *sh, unsigned db, struct keyspace *ks, uin
 {
 	bool had_ttl = (had & ENTRY_TTL) != 0, has_ttl = (e->flags & ENTRY_TTL) != 0;
 	index_entry(sh, &ks->expires, hash, had_ttl, old, has_ttl, e);
-	count(sh, &sh->page->expires[db], has_ttl - had_ttl);
+	count(sh, sh->page->expires, db, has_ttl - had_ttl);
 	if (((had | e->flags) & ENTRY_FIELD_TTL) == 0)
 		return;
 	had_ttl = (had & ENTRY_FIELD_TTL) != 0;
 	has_ttl = (e->flags & ENTRY_FIELD_TTL) != 0;
 	index_entry(sh, &ks->subexpires, hash, had_ttl, old, has_ttl, e);
-	count(sh, &sh->page->subexpires[db], has_ttl - had_ttl);
+	count(sh, sh->page->subexpires, db, has_ttl - had_ttl);
 }
 
 struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, struct entry *old,
@@ -90,10 +90,14 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	if (old_value != plan->block && !plan->has_moved_old)
 		value_release(sh, old_kind, old_value);
 	index_expiry(sh, db, ks, k->hash, had, old, e);
-	count(sh, &sh->page->keys[db], old == NULL);
+	count(sh, sh->page->keys, db, old == NULL);
+	if (db >= BH_DBS)
+		return e;
 	if (old == NULL && !sh->post.is_replacing)
 		notify(sh, db, k, NOTIFY_NEW, "new");
 	sh->post.is_replacing = false;
+	if (replicated_is_recording(sh) && old == NULL && plan->type != TYPE_STRING)
+		sh->recording.recorder->created(sh, db, k);
 	return e;
 }
 
@@ -112,13 +116,13 @@ void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry
 	dict_remove(sh, &ks->keys, k->hash, e);
 	if (e->flags & ENTRY_TTL) {
 		dict_remove(sh, &ks->expires, k->hash, e);
-		count(sh, &sh->page->expires[db], -1);
+		count(sh, sh->page->expires, db, -1);
 	}
 	if (e->flags & ENTRY_FIELD_TTL) {
 		dict_remove(sh, &ks->subexpires, k->hash, e);
-		count(sh, &sh->page->subexpires[db], -1);
+		count(sh, sh->page->subexpires, db, -1);
 	}
-	count(sh, &sh->page->keys[db], -1);
+	count(sh, sh->page->keys, db, -1);
 	arena_free(sh, e);
 }
 
@@ -142,6 +146,8 @@ static void emit_remove(struct shard *sh, unsigned db, const struct key *k, cons
 void mut_key_remove(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
 		    enum remove_reason why)
 {
+	if (why == REMOVE_EXPIRED)
+		replicated_before(sh, e, NULL, 0);
 	mut_discard(sh, db, k, e);
 	emit_remove(sh, db, k, e, why);
 	switch (why) {

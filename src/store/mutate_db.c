@@ -50,12 +50,28 @@ static void add_counts(struct counts *sum, const struct keyspace *ks)
 	sum->subexpires += ks->subexpires.count;
 }
 
+static void flush_hidden(struct shard *sh, unsigned db, unsigned first, unsigned last)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
+	for (unsigned p = first; p <= last; p++) {
+		for (unsigned plane = 0; root->replicated[p] && plane < PLANE__COUNT; plane++) {
+			struct keyspace **place =
+				&root->replicated[p]->hidden[hidden_db(db, plane) - BH_DBS];
+			if (*place != NULL)
+				detach(sh, root, place);
+		}
+	}
+}
+
 static void flush_one(struct shard *sh, unsigned db, unsigned first, unsigned last)
 {
 	struct keyspace_root *root = keyspace_root_of(sh);
 	struct keyspace **row = root->space[root->db_of[db]];
 	struct counts lost = { 0 };
 	static const struct counts nothing;
+	if (root->member.membership != 0)
+		flush_hidden(sh, db, first, last);
 	if (sh->page->keys[db] == 0)
 		return;
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));

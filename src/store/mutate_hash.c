@@ -78,6 +78,7 @@ struct entry *mut_hash_add(struct shard *sh, unsigned db, const struct key *k, s
 	char digits[NUM_I64_MAX];
 	size_t len = num_format_i64(digits, result);
 	struct hash h = hash_at(e);
+	replicated_before(sh, e, field, field_len);
 	(void)hash_put(sh, &h, field, field_len, digits, len, HASH_TTL_KEEP);
 	e = place(sh, db, k, e, &h);
 	if (sh->sink != NULL) {
@@ -94,6 +95,7 @@ struct entry *mut_hash_add_float(struct shard *sh, unsigned db, const struct key
 				 size_t result_len)
 {
 	struct hash h = hash_at(e);
+	replicated_before(sh, e, field, field_len);
 	(void)hash_put(sh, &h, field, field_len, result, result_len, HASH_TTL_KEEP);
 	e = place(sh, db, k, e, &h);
 	if (sh->sink != NULL) {
@@ -112,6 +114,7 @@ struct entry *mut_hash_ttl_set(struct shard *sh, unsigned db, const struct key *
 			       const void *field, uint64_t field_len, uint64_t expire_ms)
 {
 	struct hash h = hash_of(e);
+	replicated_before(sh, e, field, field_len);
 	hash_retime(sh, &h, field, field_len, expire_ms);
 	e = place(sh, db, k, e, &h);
 	if (sh->sink != NULL) {
@@ -158,6 +161,8 @@ struct entry *mut_hash_remove(struct shard *sh, unsigned db, const struct key *k
 	/* Removing moves the texts of a pack. */
 	void *name = mem_memdup(field, field_len);
 	bool is_last = hash_fields(&h) == 1;
+	if (why == REMOVE_EXPIRED)
+		replicated_before(sh, e, field, field_len);
 	memcpy(lru, e->lru, sizeof(lru));
 	if (!is_last) {
 		hash_take(sh, &h, name, field_len);

@@ -116,6 +116,7 @@ struct entry *mut_string_fill(struct shard *sh, unsigned db, const struct key *k
 {
 	uint8_t embedded[ENTRY_EMBED_MAX], *bytes = embedded;
 	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
+	replicated_before(sh, old, NULL, 0);
 	plan.expire_ms = expire_for(old, expire_ms);
 	if (len <= ENTRY_EMBED_MAX) {
 		plan.bytes = embedded;
@@ -135,6 +136,7 @@ struct entry *mut_string_fill(struct shard *sh, unsigned db, const struct key *k
 struct entry *mut_counter_add(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
 			      int64_t delta, int64_t result)
 {
+	replicated_before(sh, e, NULL, 0);
 	e = place_int(sh, db, k, e, result, expire_for(e, TTL_KEEP));
 	if (sh->sink != NULL) {
 		struct effect effect = mut_effect(EFFECT_COUNTER_ADD, db, k, e);
@@ -148,6 +150,7 @@ struct entry *mut_counter_add_float(struct shard *sh, unsigned db, const struct 
 				    struct entry *e, const char *delta, size_t delta_len,
 				    const char *result, size_t result_len)
 {
+	replicated_before(sh, e, NULL, 0);
 	e = place_text(sh, db, k, e, result, result_len, expire_for(e, TTL_KEEP));
 	if (sh->sink != NULL) {
 		struct effect effect = mut_effect(EFFECT_COUNTER_ADD_FLOAT, db, k, e);
@@ -247,6 +250,7 @@ struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *
 	uint8_t embedded[ENTRY_EMBED_MAX];
 	struct patch p = { .offset = offset, .bytes = bytes, .len = len };
 	const uint8_t *old = e != NULL ? entry_string(e, digits, &p.old_len) : NULL;
+	replicated_before(sh, e, NULL, 0);
 	p.new_len = offset + len > p.old_len ? offset + len : p.old_len;
 	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
 	plan.expire_ms = expire_for(e, TTL_KEEP);

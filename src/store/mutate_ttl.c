@@ -5,6 +5,7 @@ struct entry *mut_ttl_set(struct shard *sh, unsigned db, const struct key *k, st
 			  uint64_t expire_ms)
 {
 	struct entry_plan plan = entry_plan_of(e);
+	replicated_before(sh, e, NULL, 0);
 	plan.expire_ms = expire_ms;
 	e = mut_place(sh, db, k, e, &plan);
 	if (sh->sink != NULL) {

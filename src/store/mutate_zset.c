@@ -266,6 +266,8 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 	if (*ret != ZSET_ADDED && *ret != ZSET_UPDATED)
 		return e;
 	const struct zset_element element = { member, len, *score };
+	if (flags & ZSET_ADD_INCR)
+		replicated_before(sh, e, member, len);
 	if (*ret == ZSET_ADDED)
 		add(&t, &element);
 	else

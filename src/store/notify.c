@@ -21,7 +21,7 @@ void notify_post(struct shard *sh, unsigned db, const struct key *k, unsigned cl
 		 const char *event)
 {
 	uint32_t len = (uint32_t)strlen(event);
-	if (!(sh->notify & class))
+	if (!(sh->notify & class) || db >= BH_DBS)
 		return;
 	if (sh->notify & NOTIFY_KEYSPACE)
 		publish(sh, "keyspace", db, k->ptr, k->len, event, len);

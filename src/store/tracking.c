@@ -9,6 +9,7 @@
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace-local.h"
 #include "set-local.h"
@@ -135,7 +136,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	struct tracking_tap *tap = (struct tracking_tap *)(void *)sink;
 	struct shard *sh = tap->sh;
 	/* Of whole databases the mutators tell themselves, for that is for all clients. */
-	if (e->partition != EFFECT_ALL_PARTITIONS) {
+	if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e)) {
 		uint64_t hash = hash_bytes(e->key, e->key_len);
 		struct tracked *t = find(sh, hash, e->key, e->key_len);
 		if (t)

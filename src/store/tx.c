@@ -24,6 +24,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/post.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/watch.h"
 
 /* Room for lists of freed blocks that is kept from one transaction to the next. */
@@ -236,6 +237,18 @@ static void cut_journal(struct shard *sh, size_t len)
 		buf_free(b);
 }
 
+static void cut_recording(struct shard *sh, size_t len)
+{
+	struct recording *rec = &sh->recording;
+	sh->tx.fixed_stamp = 0;
+	if (rec->recorder == NULL)
+		return;
+	rec->intent.use = STRING_PLAIN;
+	rec->ops.len = len;
+	if (len == 0 && rec->ops.cap > JOURNAL_KEEP_BYTES)
+		buf_free(&rec->ops);
+}
+
 /* Common end of commit and rollback. The store to undo_len is the commit point. */
 static void finish(struct shard *sh, bool is_committed)
 {
@@ -266,6 +279,7 @@ static void finish(struct shard *sh, bool is_committed)
 	if (sh->journal.frame.len > 0)
 		cut_journal(sh, 0);
 	sh->journal.shards = 0;
+	cut_recording(sh, 0);
 	if (undo_len > sh->page->stats.undo_bytes_peak)
 		sh->page->stats.undo_bytes_peak = undo_len;
 	if (__builtin_expect(tx->saved != NULL, 0)) {
@@ -283,6 +297,8 @@ void tx_prepare(struct shard *sh)
 	BH_ASSERT(sh->tx.is_open);
 	if (!sh->tx.is_prepared) {
 		post_deliver(sh);
+		if (sh->recording.ops.len > 0)
+			sh->recording.recorder->prepare(sh);
 		if (sh->journal.append)
 			sh->journal.append(sh);
 	}
@@ -319,8 +335,9 @@ struct tx_savepoint tx_save(struct shard *sh)
 	struct tx *tx = &sh->tx;
 	BH_ASSERT(tx->is_open && !tx->is_prepared);
 	tx->id++; /* nothing counts as saved in this transaction */
-	return (struct tx_savepoint){ tx->undo_len, tx->freed_count, tx->fresh_count,
-				      sh->post.letters.len, sh->journal.frame.len };
+	return (struct tx_savepoint){ tx->undo_len,          tx->freed_count,
+				      tx->fresh_count,       sh->post.letters.len,
+				      sh->journal.frame.len, sh->recording.ops.len };
 }
 
 void tx_rollback_to(struct shard *sh, const struct tx_savepoint *point)
@@ -338,6 +355,7 @@ void tx_rollback_to(struct shard *sh, const struct tx_savepoint *point)
 	tx->freed_count = point->freed_count;
 	post_cut(sh, point->post_len);
 	cut_journal(sh, point->journal_len);
+	cut_recording(sh, point->ops_len);
 	tx->id++; /* the images are gone */
 }
 
@@ -364,6 +382,8 @@ void tx_readers_resume(struct shard *sh)
 uint64_t tx_stamp(struct shard *sh)
 {
 	enum { ACTOR_BITS = 12, LOGICAL_BITS = 11 };
+	if (sh->tx.fixed_stamp != 0)
+		return sh->tx.fixed_stamp;
 	uint64_t now = sh->now_ms > TX_STAMP_EPOCH_MS ? sh->now_ms - TX_STAMP_EPOCH_MS : 0;
 	uint64_t time = now << LOGICAL_BITS;
 	uint64_t after = (sh->page->hlc >> ACTOR_BITS) + 1;
@@ -396,6 +416,7 @@ void tx_fini(struct shard *sh)
 	mem_free(tx->fresh);
 	buf_free(&sh->post.letters);
 	buf_free(&sh->journal.frame);
+	buf_free(&sh->recording.ops);
 	undo_check_fini(sh);
 	*tx = (struct tx){ .id = tx->id };
 }

@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/effect.h"
+#include "bulkhead/store/replicated.h"
 
 enum { BUCKETS = 4096, KEY_BUCKETS_MIN = 4096 };
 
@@ -104,7 +105,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	struct watch_table *t = (struct watch_table *)(void *)sink;
 	if (e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB)
 		dbs_changed(t, e);
-	else if (e->partition != EFFECT_ALL_PARTITIONS)
+	else if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e))
 		key_changed(t, e);
 	effect_tap_pass(&t->tap, e);
 }

@@ -15,6 +15,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/replicated.h"
 #include "waiters-local.h"
 
 enum {
@@ -89,6 +90,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	case EFFECT_LIBRARY_REMOVE:
 		break; /* no key */
 	default:
+		if (effect_is_hidden(e))
+			break;
 		key_init(&k, e->key, e->key_len);
 		struct awaited *a = *place_of(t, e->db, &k);
 		if (a)

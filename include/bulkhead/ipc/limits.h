@@ -5,7 +5,7 @@
 /* One number for every layout in include/bulkhead/ipc and include/bulkhead/store. A role whose
  * number differs from the supervisor's is held, not restarted: `bulkheadctl version --abi` prints
  * it. */
-#define BH_ABI 14u
+#define BH_ABI 15u
 
 enum {
 	BH_SHARDS_MAX = 64, /* a set of shards fits one 64-bit mask */
@@ -24,7 +24,7 @@ enum {
 #define BH_ARENA_BASE 0x110000000000ull
 #define BH_ARENA_STRIDE 0x8000000000ull /* 512 GiB of address space per shard */
 #define BH_SHARDPAGE_BASE 0x400000000000ull
-#define BH_SHARDPAGE_STRIDE 0x100000000ull /* 4 GiB */
+#define BH_SHARDPAGE_STRIDE 0x200000000ull /* 8 GiB */
 #define BH_MAP_BEGIN BH_ARENA_BASE
 #define BH_MAP_END (BH_SHARDPAGE_BASE + BH_SHARDPAGE_STRIDE * BH_SHARDS_MAX)
 

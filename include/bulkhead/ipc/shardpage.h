@@ -9,6 +9,7 @@
  *   1 MiB    undo area (SHARDPAGE_UNDO_BYTES, sparse)
  *   …        outbox (SHARDPAGE_OUTBOX_BYTES, sparse): what other workers are to read; ipc/fence.h
  *   …        log buffer: frames on their way to the log's files; log/wal.h
+ *   …        replication backlog (sparse); replica/backlog.h
  *
  * Words marked [tx] change only inside a transaction, through tx_touch(), so a rollback restores
  * them together with the arena. All others are plain counters or publication words.
@@ -35,7 +36,9 @@
 #define SHARDPAGE_LOG_OFFSET (SHARDPAGE_OUTBOX_OFFSET + SHARDPAGE_OUTBOX_BYTES)
 #define SHARDPAGE_LONG_FRAME_OFFSET (SHARDPAGE_LOG_OFFSET + 0x1000000ull)
 #define SHARDPAGE_LONG_FRAME_BYTES 0x3e000000ull /* 992 MiB, sparse */
-#define SHARDPAGE_BYTES (SHARDPAGE_LONG_FRAME_OFFSET + SHARDPAGE_LONG_FRAME_BYTES)
+#define SHARDPAGE_BACKLOG_OFFSET (SHARDPAGE_LONG_FRAME_OFFSET + SHARDPAGE_LONG_FRAME_BYTES)
+#define SHARDPAGE_BACKLOG_BYTES 0x40000000ull /* 1 GiB */
+#define SHARDPAGE_BYTES (SHARDPAGE_BACKLOG_OFFSET + SHARDPAGE_BACKLOG_BYTES)
 #ifdef BH_TINY_SLABS
 #define SHARDPAGE_LOG_BYTES 0x10000ull
 #else
@@ -215,6 +218,21 @@ struct checkpoint_words {
 	_Atomic uint64_t reloaded;
 };
 
+/* Conflicts are counted by enum value_type, and last those between two types. */
+enum { CONFLICT_OF_TYPES = 6, CONFLICT_KINDS };
+
+/* Replication. Positions are byte counts in the backlog (replica/backlog.h) that only grow. */
+struct replica_words {
+	uint64_t end;     /* [tx] after the last record */
+	uint64_t own_end; /* [tx] after the last delta that this node wrote */
+	uint64_t deltas_made, deltas_merged, states_merged, conflicts[CONFLICT_KINDS];
+	_Alignas(64) _Atomic uint64_t size; /* of the ring; 0: the shard is not replicated */
+	_Atomic uint64_t begin;             /* the oldest record that is intact */
+	/* `end`, `own_end` and shardpage.done between two transactions, stored in this order, and
+	 * before the replies of those transactions are published. */
+	_Atomic uint64_t committed, committed_own, committed_done;
+};
+
 struct shardpage {
 	uint64_t magic;
 	uint32_t abi;
@@ -260,6 +278,7 @@ struct shardpage {
 	/* [tx] bytes that the checkpoint under way was told of; log/checkpoint.h */
 	uint64_t followed;
 	_Alignas(64) struct checkpoint_words checkpoint;
+	_Alignas(64) struct replica_words replica;
 };
 /* Time for telling whether a request has been running for long: a bit more than a millisecond. */
 static inline uint32_t shardpage_tick(uint64_t mono_ns)

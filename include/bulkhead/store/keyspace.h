@@ -36,6 +36,14 @@ struct keyspace {
 	struct keyspace *next;  /* in the graveyard */
 };
 
+/* The shard as a member of a cluster; store/replicated.h. */
+struct cluster_member {
+	uint32_t membership; /* enum membership */
+	uint32_t node_id;
+	uint64_t life_ms; /* not in files: every recovery starts a new life */
+};
+struct replicated_partition;
+
 /* Everything here is [tx]. */
 struct keyspace_root {
 	struct keyspace *space[BH_DBS][BH_PARTITIONS]; /* NULL: never used, or flushed */
@@ -47,6 +55,8 @@ struct keyspace_root {
 	struct channels channels; /* who is subscribed to what */
 	struct tracking tracking; /* who may hold which key in a cache */
 	struct scripts scripts;
+	struct cluster_member member;
+	struct replicated_partition *replicated[BH_PARTITIONS];
 };
 
 extern const struct dict_type entry_dict_type;

@@ -17,6 +17,7 @@ struct effect_sink;
 struct tracking_tap;
 struct wal;
 struct watch_table;
+struct write_recorder;
 struct entry;
 
 enum evict_policy {
@@ -52,6 +53,9 @@ struct tx {
 	struct tx_saved *saved;   /* what is in the undo area; NULL while that is not much */
 	struct tx_refuge *refuge; /* see tx_try(); NULL outside */
 	uint64_t lost_bytes;      /* of this process' heap: what those who were left had taken */
+	/* Not 0: tx_stamp() returns this, and writes are not recorded for peers. Set while an effect
+	 * is replayed, a peer's write is merged or metadata is written; any rollback clears it. */
+	uint64_t fixed_stamp;
 	bool is_open;
 	bool is_prepared;         /* the freed blocks have been returned */
 	bool made_odd;            /* this transaction made seq odd and has to make it even */
@@ -135,6 +139,23 @@ struct journal {
 	uint64_t key, shards;
 };
 
+/* What a string is used as, which decides how concurrent writes merge. Part of files. */
+enum string_use { STRING_PLAIN, STRING_BITMAP, STRING_HLL, STRING_USE__COUNT };
+
+struct string_intent {
+	enum string_use use;
+	uint64_t first_bit, bits; /* of a bitmap */
+};
+
+/* What the open transaction will send to peers; store/replicated.h. */
+struct recording {
+	const struct write_recorder *recorder; /* NULL on a standalone node */
+	struct buf ops;
+	struct string_intent intent;
+	/* A peer may still have extended a TTL that ends after this time. 0: there are no peers. */
+	uint64_t reclaim_ms;
+};
+
 /* Whose request the open transaction runs; all 0: nobody's. */
 struct origin {
 	uint64_t client; /* id */
@@ -155,6 +176,7 @@ struct shard {
 	struct origin origin;
 	struct post post;
 	struct journal journal;
+	struct recording recording;
 	unsigned notify;      /* events that are wanted: enum settings_notify; see store/notify.h */
 	uint64_t links_alive; /* links whose proxies live, a bit each; see store/channels.h */
 	uint64_t now_ms;      /* wall clock of the running request; one value for all it does */
@@ -198,6 +220,14 @@ struct shard {
 static inline uint64_t shard_expiry_ms(const struct shard *sh)
 {
 	return sh->is_importing ? 0 : sh->now_ms;
+}
+
+/* Returns the time up to which expired keys and fields are removed even if no write needs their
+ * place. */
+static inline uint64_t shard_reclaim_ms(const struct shard *sh)
+{
+	uint64_t expired = shard_expiry_ms(sh), limit = sh->recording.reclaim_ms;
+	return limit != 0 && limit < expired ? limit : expired;
 }
 
 #endif

@@ -174,7 +174,7 @@ void tx_rollback(struct shard *sh);
  * anew, even if it had been saved before. */
 struct tx_savepoint {
 	uint64_t undo_len;
-	size_t freed_count, fresh_count, post_len, journal_len;
+	size_t freed_count, fresh_count, post_len, journal_len, ops_len;
 };
 struct tx_savepoint tx_save(struct shard *sh);
 /* Undoes what has been done since; the transaction stays open. Savepoints taken since mean nothing
@@ -221,6 +221,12 @@ enum { TX_STAMP_MS_SHIFT = 23 };
 static inline uint64_t tx_stamp_ms(uint64_t stamp)
 {
 	return (stamp >> TX_STAMP_MS_SHIFT) + TX_STAMP_EPOCH_MS;
+}
+
+/* Returns the smallest stamp of a wall-clock time. */
+static inline uint64_t tx_stamp_at(uint64_t ms)
+{
+	return ms > TX_STAMP_EPOCH_MS ? (ms - TX_STAMP_EPOCH_MS) << TX_STAMP_MS_SHIFT : 0;
 }
 
 /* A stamp that was given out elsewhere, or earlier: the next one here is larger. In a

@@ -1,0 +1,120 @@
+/* What the store keeps for replication, and the hooks through which src/replica records writes.
+ * A standalone shard has none of it.
+ *
+ * Metadata lives in hidden databases, numbered from BH_DBS on, as ordinary values written by the
+ * ordinary mutators. So undo, the WAL, checkpoints, resharding, lazy freeing and memory accounting
+ * cover it with no code of their own. Each visible database has one hidden database per plane.
+ * Hidden keys are never counted, expired, evicted or announced, a flush takes them along, and their
+ * partition is whatever `struct key` says, so that a name may be derived from a visible key's.
+ *
+ * Worker only. Functions named mut_ run in the open transaction.
+ */
+#ifndef BULKHEAD_STORE_REPLICATED_H
+#define BULKHEAD_STORE_REPLICATED_H
+
+#include "bulkhead/store/effect.h"
+#include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/vector.h"
+
+/* The numbers are part of files. */
+enum plane {
+	PLANE_SHADOW = 0,                        /* + type: a value hidden by one of another type */
+	PLANE_META = PLANE_SHADOW + TYPE__COUNT, /* + type: metadata, under the key's own name */
+	PLANE_DERIVED = PLANE_META + TYPE__COUNT, /* more metadata, under derived names */
+	PLANE_PATCHES,                            /* stamps of recently patched ranges of strings */
+	PLANE__COUNT
+};
+enum { HIDDEN_DBS = BH_DBS * PLANE__COUNT, ALL_DBS = BH_DBS + HIDDEN_DBS };
+_Static_assert((int)ALL_DBS <= (int)EFFECT_ALL_DBS, "an effect has one byte for its database");
+
+static inline unsigned hidden_db(unsigned db, unsigned plane)
+{
+	return BH_DBS + db * PLANE__COUNT + plane;
+}
+
+/* Returns the visible database that `db` is, or belongs to. */
+static inline unsigned visible_db(unsigned db)
+{
+	return db < BH_DBS ? db : (db - BH_DBS) / PLANE__COUNT;
+}
+
+/* Returns true for a visible or shadow database, false for one with metadata. */
+static inline bool db_holds_data(unsigned db)
+{
+	return db < BH_DBS || (db - BH_DBS) % PLANE__COUNT < PLANE_META;
+}
+
+/* Returns true if the effect changes nothing that a client can see. */
+static inline bool effect_is_hidden(const struct effect *e)
+{
+	return e->kind >= EFFECT_MEMBERSHIP || (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
+}
+
+/* Allocated with a partition's first replicated write. All [tx]. */
+struct replicated_partition {
+	struct keyspace *hidden[HIDDEN_DBS];
+	struct vector vector;
+};
+
+/* Bits of keyspace_root.membership; 0 on a standalone shard. Part of files. */
+enum membership {
+	MEMBERSHIP_BEGUN = 1,     /* writes get dots */
+	MEMBERSHIP_CONVERTED = 2, /* and so has all data from before */
+	MEMBERSHIP_HAD_DATA = 4,  /* there was such data */
+	MEMBERSHIP_ALL = 7,
+};
+
+unsigned replicated_membership(const struct shard *sh);
+void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
+struct effect replicated_membership_effect(const struct shard *sh);
+
+/* Returns the partition's state, allocating it if needed. In the open transaction. */
+struct replicated_partition *replicated_partition_make(struct shard *sh, unsigned partition);
+/* Returns the partition's vector, which may be empty; never NULL. */
+const struct vector *replicated_vector(const struct shard *sh, unsigned partition);
+/* Adds a span to it. Returns false, with nothing changed, if the vector is full. */
+bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s);
+struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
+				     const struct span *s);
+struct span replicated_span_of(const struct effect *e);
+
+/* Tells src/replica what effects alone do not. */
+struct write_recorder {
+	/* The next effect depends on the present state of the key `e` (NULL: absent), or of its
+	 * element if `member` is not NULL: an increment, a patch, a new TTL or an expiry. */
+	void (*before)(struct shard *sh, const struct entry *e, const void *member, uint64_t len);
+	/* A collection was stored under a key that was absent. */
+	void (*created)(struct shard *sh, unsigned db, const struct key *k);
+	/* A client has published a message. */
+	void (*published)(struct shard *sh, enum channel_kind kind, const void *channel,
+			  uint32_t channel_len, const void *message, size_t len);
+	/* The transaction has operations in sh->recording.ops and is about to commit. */
+	void (*prepare)(struct shard *sh);
+};
+
+/* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */
+static inline bool replicated_is_recording(const struct shard *sh)
+{
+	return __builtin_expect(sh->recording.recorder != NULL, 0) && sh->tx.fixed_stamp == 0;
+}
+
+static inline void replicated_before(struct shard *sh, const struct entry *e, const void *member,
+				     uint64_t len)
+{
+	if (replicated_is_recording(sh))
+		sh->recording.recorder->before(sh, e, member, len);
+}
+
+/* Declares that the next string patch writes only these bits of a bitmap. */
+static inline void replicated_intend_bits(struct shard *sh, uint64_t first, uint64_t count)
+{
+	sh->recording.intent = (struct string_intent){ STRING_BITMAP, first, count };
+}
+
+/* Declares that the next string patch or fill updates a HyperLogLog. */
+static inline void replicated_intend_hll(struct shard *sh)
+{
+	sh->recording.intent = (struct string_intent){ .use = STRING_HLL };
+}
+
+#endif
