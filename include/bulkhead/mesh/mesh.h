@@ -1,0 +1,151 @@
+/* The peer protocol (docs/PEER-PROTOCOL.md) as a state machine with no I/O and no clock. The gossip
+ * process and the simulator drive it, from one thread:
+ *
+ *   loop:
+ *     report events    mesh_accept, mesh_connected, mesh_attach_worker, mesh_receive, mesh_close
+ *     deadline = mesh_step(now)
+ *     while (s = mesh_dial()) start connecting
+ *     for each stream  write mesh_output(); close it if mesh_is_finished()
+ *     sleep until the deadline or an event; read only streams with mesh_wants_input()
+ *
+ * The driver authenticates and encrypts; the mesh sees the plain bytes of authenticated peers and
+ * trusts none of them. It keeps nothing that has to survive it.
+ */
+#ifndef BULKHEAD_MESH_MESH_H
+#define BULKHEAD_MESH_MESH_H
+
+#include "bulkhead/ipc/limits.h"
+#include "bulkhead/replica/wire.h"
+
+struct mesh;
+struct mesh_stream; /* one connection, to a peer or to a worker */
+struct shardpage;
+
+enum {
+	MESH_PEERS_MAX = 32,                  /* configured addresses, and also other nodes */
+	MESH_STATUS_MAX = 2 * MESH_PEERS_MAX, /* rows of status */
+	MESH_CONNECTIONS_MAX = 3 * MESH_PEERS_MAX,
+	/* Sizes of texts, with the terminator. */
+	MESH_NAME_SIZE = 128,
+	MESH_ADDRESS_SIZE = 272,
+	MESH_ERROR_SIZE = 256,
+};
+
+struct mesh_time {
+	uint64_t mono_us;
+	uint64_t wall_ms; /* the clock that the workers stamp writes with */
+};
+
+/* Fixed for the life of a mesh. */
+struct mesh_config {
+	unsigned node_id;
+	const char *cluster_name; /* copied */
+	uint64_t instance;        /* random, not 0, new for each mesh */
+	unsigned shards;
+	const struct shardpage *pages[BH_SHARDS_MAX]; /* only read, including the backlog */
+	/* Gets one printable line per event; an error that repeats is logged once. May be NULL. */
+	void (*log)(void *context, bool is_warning, const char *line);
+	void *log_context;
+};
+
+/* May change at any time. */
+struct mesh_options {
+	const char *peers[MESH_PEERS_MAX]; /* copied; opaque here; may include this node */
+	unsigned peer_count;
+	bool sends_only_durable; /* the WAL is on, with appendfsync always */
+	bool merge_data;         /* cluster-merge-data */
+};
+
+struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,
+			 struct mesh_time now);
+/* Frees all streams too. */
+void mesh_destroy(struct mesh *m);
+void mesh_configure(struct mesh *m, const struct mesh_options *options);
+
+/* Handles all input and timers and produces output. Returns the mono_us at which to call it again
+ * at the latest. Call it after any event too. */
+uint64_t mesh_step(struct mesh *m, struct mesh_time now);
+
+/* ---- streams: each is valid until the driver passes it to mesh_close() ---- */
+
+/* Returns a stream for a configured address that is due to be dialed, or NULL. *ret_address lives
+ * as long as the stream. The mesh times the attempt out. */
+struct mesh_stream *mesh_dial(struct mesh *m, const char **ret_address);
+/* The dialed connection is established and authenticated. */
+void mesh_connected(struct mesh *m, struct mesh_stream *s);
+/* An inbound connection is authenticated. Returns NULL if there are too many. */
+struct mesh_stream *mesh_accept(struct mesh *m, const char *remote_address);
+/* An inbound connection failed to authenticate: for the log and the status. */
+void mesh_reject(struct mesh *m, const char *remote_address, const char *cause);
+/* A new socket to a worker. The shard's previous stream must have been closed. */
+struct mesh_stream *mesh_attach_worker(struct mesh *m, unsigned shard);
+/* The driver has closed the socket or failed to connect. `cause` becomes the peer's last error
+ * unless the mesh has one of its own; it may be NULL. */
+void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause);
+
+/* While this is false, the driver must not read the socket. */
+bool mesh_wants_input(const struct mesh_stream *s);
+/* Copies bytes that were read, in pieces of any size. */
+void mesh_receive(struct mesh_stream *s, struct slice bytes);
+/* Returns the bytes to write. Until they are reported sent they stay the same, but they may move
+ * and more may follow. */
+struct slice mesh_output(const struct mesh_stream *s);
+void mesh_sent(struct mesh_stream *s, uint64_t bytes);
+/* If true, try once to write the output, then close. For a worker it means a malformed message. */
+bool mesh_is_finished(const struct mesh_stream *s);
+
+/* ---- status: plain data, fit for shared memory; texts are printable ASCII ---- */
+
+enum mesh_peer_state {
+	MESH_PEER_DOWN,
+	MESH_PEER_CONNECTING, /* the first attempt */
+	MESH_PEER_REFUSED,    /* by either side, in the handshake */
+	MESH_PEER_PAUSED,  /* connected, but either side cannot merge some of the other's writes */
+	MESH_PEER_SYNCING, /* connected, with a state sync in either direction */
+	MESH_PEER_ONLINE,
+};
+
+struct mesh_peer_status {
+	char address[MESH_ADDRESS_SIZE];
+	char last_error[MESH_ERROR_SIZE]; /* kept after recovery */
+	uint32_t node_id;                 /* 0: not known yet */
+	uint32_t state;                   /* enum mesh_peer_state */
+	uint32_t is_configured;           /* 0: it dialed in */
+	uint32_t sync_done, sync_total;   /* partitions of the running state sync from this peer */
+	uint64_t last_contact_ms, last_error_ms; /* wall clock; 0: never */
+	uint64_t lag_bytes, lag_ms; /* backlog that it has not acknowledged, and for how long */
+	uint64_t bytes_sent, bytes_received;
+	uint64_t states_sent, states_received; /* partitions */
+};
+
+struct mesh_status {
+	uint64_t heard_ms, settled_ms; /* the lowest of all shards; see PORT_HORIZON */
+	uint64_t rejected;             /* inbound connections that never became a peer's */
+	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE]; /* "address: cause" */
+	uint32_t paused_partitions;        /* that a local worker refuses to merge into */
+	char pause_cause[MESH_ERROR_SIZE]; /* of one of them */
+	uint32_t peer_count;
+	struct mesh_peer_status peer[MESH_STATUS_MAX]; /* without this node */
+};
+
+/* Meant to be called a few times a second. */
+void mesh_status(const struct mesh *m, struct mesh_status *ret);
+
+static inline const char *mesh_peer_state_name(enum mesh_peer_state state)
+{
+	static const char *const names[] = { "down",   "connecting", "refused",
+					     "paused", "syncing",    "online" };
+	return state <= MESH_PEER_ONLINE ? names[state] : "unknown";
+}
+
+/* ---- WAIT. Each connected node has one slot below MESH_PEERS_MAX, unrelated to status rows. ---- */
+
+/* Returns the id of the node that is connected in the slot, or 0. */
+unsigned mesh_slot_node(const struct mesh *m, unsigned slot);
+/* Returns the position in the shard's backlog up to which that node has applied all writes of this
+ * node: compare it with replica.committed_own. Starts at 0 with each connection. */
+uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard);
+/* Returns a number that changes whenever a result of the two functions above does. */
+uint64_t mesh_acked_version(const struct mesh *m);
+
+#endif
