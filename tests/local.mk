@@ -80,6 +80,7 @@ MODEL_TESTS = \
 	tests/model/test_resp_parser_split \
 	tests/model/test_store_alloc \
 	tests/model/test_store_dict \
+	tests/model/test_store_dots \
 	tests/model/test_store_hash \
 	tests/model/test_store_keyspace \
 	tests/model/test_store_list \
@@ -130,6 +131,9 @@ tests_model_test_log_checkpoint_SOURCES = tests/model/test_log_checkpoint.c \
 tests_unit_test_log_checkpoint_SOURCES = tests/unit/test_log_checkpoint.c tests/unit/harness.c
 tests_unit_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
 tests_model_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
+tests_model_test_store_dots_SOURCES = tests/model/test_store_dots.c \
+	tests/model/commands.c tests/unit/harness.c
+tests_model_test_store_dots_LDADD = $(LOG_LIBS) $(LDADD)
 
 # Tests let processes die of SIGSEGV on purpose, so AddressSanitizer must leave the signal alone. A
 # check's time limit is there to end a hang, and sanitizers are slow.

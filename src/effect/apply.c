@@ -29,11 +29,15 @@ static const apply_fn by_type[TYPE__COUNT] = {
 
 static bool set_image(struct shard *sh, const struct effect *e, const struct key *k)
 {
+	uint64_t dot_count = e->count >> IMAGE_DOTS_SHIFT;
+	uint64_t len = e->value_len - dot_count * sizeof(uint64_t);
 	const struct image image = {
 		.type_enc = (uint8_t)e->count,
 		.access = (uint32_t)e->offset,
 		.bytes = e->value,
-		.len = e->value_len,
+		.len = len,
+		.dots = dot_count > 0 ? e->value + len : NULL,
+		.dot_count = dot_count,
 	};
 	struct entry *entry = image_set(sh, e->db, k, &image, e->expire_ms);
 	return entry != NULL && apply_stamp(sh, entry, e);

@@ -2,6 +2,7 @@
 #include "apply-local.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/mutate_set.h"
+#include "bulkhead/store/replicated.h"
 
 bool apply_set(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old)
 {
@@ -11,7 +12,14 @@ bool apply_set(struct shard *sh, const struct effect *e, const struct key *k, st
 	mut_set_open(&ed, sh, e->db, k, old);
 	switch (e->kind) {
 	case EFFECT_SET_ADD:
-		fits = mut_set_add(&ed, &m);
+		/* With dots, adding a present member would change it. */
+		fits = !(replicated_membership(sh) != 0 && old != NULL && set_holds(old, &m)) &&
+		       mut_set_add(&ed, &m);
+		break;
+	case EFFECT_SET_REFRESH:
+		fits = old != NULL && set_holds(old, &m);
+		if (fits)
+			(void)mut_set_add(&ed, &m);
 		break;
 	case EFFECT_SET_REMOVE:
 		fits = mut_set_remove(&ed, &m);

@@ -14,6 +14,14 @@ static bool add(struct shard *sh, const struct effect *e, const struct key *k, s
 	return added != ZSET_NAN && apply_stamp(sh, old, e);
 }
 
+static bool refresh(struct shard *sh, const struct effect *e, const struct key *k,
+		    struct entry *old)
+{
+	double score;
+	return old != NULL && zset_score(old, e->member, e->member_len, &score) &&
+	       score == e->score && add(sh, e, k, old, 0);
+}
+
 static bool remove_member(struct shard *sh, const struct effect *e, const struct key *k,
 			  struct entry *old)
 {
@@ -31,6 +39,8 @@ bool apply_zset(struct shard *sh, const struct effect *e, const struct key *k, s
 		return add(sh, e, k, old, 0);
 	case EFFECT_ZSET_ADD:
 		return add(sh, e, k, old, ZSET_ADD_INCR);
+	case EFFECT_ZSET_REFRESH:
+		return refresh(sh, e, k, old);
 	case EFFECT_ZSET_REMOVE:
 		return remove_member(sh, e, k, old);
 	default:

@@ -76,7 +76,8 @@ bool effect_is_valid(const struct effect *e)
 		return span_is_valid(&span);
 	}
 	case EFFECT_IMAGE_SET:
-		return e->count <= UINT8_MAX && e->offset <= IMAGE_ACCESS_MAX;
+		return e->count >> IMAGE_DOTS_SHIFT <= e->value_len / sizeof(uint64_t) &&
+		       e->offset <= IMAGE_ACCESS_MAX;
 	default:
 		return true;
 	}

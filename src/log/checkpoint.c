@@ -98,7 +98,8 @@ static bool is_up_to_last(const struct checkpoint *c, const void *key, uint32_t 
 static bool concerns_written(const struct checkpoint *c, const struct effect *e)
 {
 	if (e->partition == EFFECT_ALL_PARTITIONS)
-		return e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB;
+		return e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB ||
+		       e->kind == EFFECT_MEMBERSHIP;
 	if (e->kind == EFFECT_VECTOR_ADD)
 		return false; /* vectors are written at the end */
 	unsigned row = e->db < BH_DBS ? c->sh->arena->root->db_of[e->db] : e->db;
@@ -206,7 +207,8 @@ static unsigned db_of_row(const struct checkpoint *c)
 /* Is it written at once? */
 static bool is_whole(const struct entry *e, struct image *ret)
 {
-	return image_of(e, ret) && ret->len <= EFFECT_BYTES_MAX &&
+	return image_of(e, ret) &&
+	       ret->len + ret->dot_count * sizeof(uint64_t) <= EFFECT_BYTES_MAX &&
 	       (entry_type(e) != TYPE_STRING || ret->len <= WHOLE_STRING_MAX);
 }
 
@@ -259,9 +261,16 @@ static bool write_whole(struct checkpoint *c, unsigned db, const struct entry *e
 	set.scope = effect_scope(set.kind);
 	set.expire_ms = entry_expire(e);
 	set.offset = image.access;
-	set.count = image.type_enc;
+	set.count = image.dot_count << IMAGE_DOTS_SHIFT | image.type_enc;
 	set.value = image.bytes;
 	set.value_len = image.len;
+	if (image.dot_count > 0) {
+		buf_clear(&c->scratch);
+		buf_append(&c->scratch, image.bytes, image.len);
+		buf_append(&c->scratch, image.dots, image.dot_count * sizeof(uint64_t));
+		set.value = (const uint8_t *)c->scratch.data;
+		set.value_len = c->scratch.len;
+	}
 	checkpoint_tell(c, &set);
 	return true;
 }

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/dots.h"
 #include "bulkhead/store/hash.h"
 #include "bulkhead/store/list.h"
 #include "bulkhead/store/set.h"
@@ -21,6 +22,7 @@ enum { STRING_PIECE = 32768 };
 struct telling {
 	struct checkpoint *c;
 	struct effect effect;
+	const struct entry *entry;
 };
 
 void piecemeal_begin(struct checkpoint *c, unsigned db, const struct entry *e)
@@ -45,6 +47,8 @@ static void tell_member(struct telling *t, const void *member, uint64_t len)
 {
 	if (is_written(&t->c->value, member, len))
 		return; /* a bucket may begin before the cursor */
+	uint64_t dot = element_dot(t->entry, member, len);
+	t->effect.stamp = dot != 0 ? dot : t->entry->stamp;
 	t->effect.member = member;
 	t->effect.member_len = len;
 	checkpoint_tell(t->c, &t->effect);
@@ -140,7 +144,7 @@ static bool write_some(struct checkpoint *c, const struct effect *base, const st
 		[TYPE_SET] = EFFECT_SET_ADD,         [TYPE_ZSET] = EFFECT_ZSET_SET,
 		[TYPE_HASH] = EFFECT_HASH_SET,
 	};
-	struct telling t = { c, *base };
+	struct telling t = { c, *base, e };
 	BH_ASSERT(entry_type(e) == c->value.type);
 	t.effect.kind = kinds[c->value.type];
 	switch (c->value.type) {
@@ -244,8 +248,8 @@ static void follow_swap(struct piecemeal *v, const struct effect *e)
 void piecemeal_follow(struct checkpoint *c, struct effect *e)
 {
 	struct piecemeal *v = &c->value;
-	bool is_of_value = !v->is_followed && e->partition != EFFECT_ALL_PARTITIONS &&
-			   e->db == v->db && e->key_len == c->last.len &&
+	bool is_of_value = !v->is_followed && e->partition == c->partition && e->db == v->db &&
+			   e->key_len == c->last.len &&
 			   memcmp(e->key, c->last.data, e->key_len) == 0;
 	if (is_of_value) {
 		follow_value(c, e);

@@ -7,7 +7,7 @@
 
 enum {
 	ENTRY_KEY_LEN_BIG = 0xffff, /* in key_len: the length precedes the key */
-	ENTRY_FLAGS = ENTRY_TTL | ENTRY_POINTER | ENTRY_BIG_KEY | ENTRY_FIELD_TTL,
+	ENTRY_FLAGS = ENTRY_TTL | ENTRY_POINTER | ENTRY_BIG_KEY | ENTRY_FIELD_TTL | ENTRY_DOTS,
 	ENTRY_INT_BYTES = sizeof(int64_t),
 	ENTRY_EMBSTR_MAX = 44, /* Redis' limit of the encoding's name */
 };
@@ -20,7 +20,22 @@ static inline uint32_t entry_pointer_offset(uint8_t flags)
 
 static inline uint32_t entry_key_offset(uint8_t flags)
 {
-	return entry_pointer_offset(flags) + (flags & ENTRY_POINTER ? 8 : 0);
+	return entry_pointer_offset(flags) + (flags & ENTRY_POINTER ? 8 : 0) +
+	       (flags & ENTRY_DOTS ? 8 : 0);
+}
+
+static inline uint32_t entry_dots_offset(uint8_t flags)
+{
+	return entry_pointer_offset(flags) + 8;
+}
+
+/* Returns the value's dot array (dots-local.h), or NULL. */
+static inline uint64_t *entry_dots(const struct entry *e)
+{
+	uint64_t *dots = NULL;
+	if (e->flags & ENTRY_DOTS)
+		memcpy(&dots, e->rest + entry_dots_offset(e->flags), sizeof(dots));
+	return dots;
 }
 
 /* Bytes that an entry needs. */
@@ -46,6 +61,7 @@ struct entry_plan {
 	const void *bytes;  /* embedded value of `len` bytes, when block is NULL; it may be the */
 	uint32_t len;       /* entry's present one, where it is */
 	void *block;        /* value with a block of its own, as entry_value() */
+	uint64_t *dots;     /* the block's dot array, owned and freed with it; or NULL */
 	bool has_field_ttl; /* a hash with fields that expire */
 	/* The old value's block was freed, or belongs to something else now. */
 	bool has_moved_old;

@@ -89,6 +89,8 @@ struct entry_plan entry_plan_of(const struct entry *e)
 	if (plan.block == NULL) {
 		plan.bytes = entry_embedded(e);
 		plan.len = e->value_len;
+	} else {
+		plan.dots = entry_dots(e);
 	}
 	return plan;
 }
@@ -97,6 +99,7 @@ static uint8_t flags_for(uint32_t key_len, const struct entry_plan *plan)
 {
 	return (uint8_t)((plan->expire_ms != 0 ? ENTRY_TTL : 0) |
 			 (plan->block != NULL ? ENTRY_POINTER : 0) |
+			 (plan->dots != NULL ? ENTRY_DOTS : 0) |
 			 (plan->has_field_ttl ? ENTRY_FIELD_TTL : 0) |
 			 (key_len >= ENTRY_KEY_LEN_BIG ? ENTRY_BIG_KEY : 0));
 }
@@ -118,6 +121,11 @@ static void set_block(struct entry *e, const void *block)
 	memcpy(e->rest + entry_pointer_offset(e->flags), &block, sizeof(block));
 }
 
+static void set_dots(struct entry *e, const uint64_t *dots)
+{
+	memcpy(e->rest + entry_dots_offset(e->flags), &dots, sizeof(dots));
+}
+
 struct entry *entry_create(struct shard *sh, const void *key, uint32_t key_len,
 			   const struct entry_plan *plan)
 {
@@ -131,6 +139,8 @@ struct entry *entry_create(struct shard *sh, const void *key, uint32_t key_len,
 		set_expire(e, plan->expire_ms);
 	if (flags & ENTRY_POINTER)
 		set_block(e, plan->block);
+	if (flags & ENTRY_DOTS)
+		set_dots(e, plan->dots);
 	uint8_t *at = e->rest + entry_key_offset(flags);
 	if (flags & ENTRY_BIG_KEY) {
 		memcpy(at, &key_len, sizeof(key_len));
@@ -155,6 +165,10 @@ static void rewrite_same_shape(struct shard *sh, struct entry *e, const struct e
 		if (entry_value(e) != plan->block) {
 			tx_touch(sh, e->rest + entry_pointer_offset(e->flags), sizeof(void *));
 			set_block(e, plan->block);
+		}
+		if (entry_dots(e) != plan->dots) {
+			tx_touch(sh, e->rest + entry_dots_offset(e->flags), sizeof(void *));
+			set_dots(e, plan->dots);
 		}
 	} else if (plan->bytes != entry_embedded(e)) {
 		uint8_t *value = entry_embedded(e);
@@ -193,6 +207,8 @@ static void rearrange(struct shard *sh, struct entry *e, uint8_t flags, uint64_t
 		set_expire(e, plan->expire_ms);
 	if (flags & ENTRY_POINTER)
 		set_block(e, plan->block);
+	if (flags & ENTRY_DOTS)
+		set_dots(e, plan->dots);
 	set_kind(e, plan);
 }
 

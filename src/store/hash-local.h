@@ -8,6 +8,7 @@
 
 #include "bulkhead/store/hash.h"
 #include "bulkhead/store/otree.h"
+#include "dots-local.h"
 #include "value-local.h"
 
 /* A field of a table.
@@ -16,6 +17,7 @@
  *   4  value_len  4   FIELD_TTL: there is a place for an expiry
  *   8  [expiry    8]  0: none
  *      field, value
+ *      [dot       8]  if the table has dots
  */
 struct hash_field {
 	uint32_t field_len;
@@ -63,6 +65,11 @@ static inline uint8_t *hash_field_value(const struct hash_field *f)
 	return hash_field_name(f) + f->field_len;
 }
 
+static inline void *hash_field_slot(const struct hash_field *f)
+{
+	return hash_field_value(f) + hash_field_value_len(f);
+}
+
 /* Bytes of a field; `has_ttl`: with a place for an expiry. */
 static inline uint64_t hash_field_bytes(uint64_t field_len, uint64_t value_len, bool has_ttl)
 {
@@ -71,15 +78,18 @@ static inline uint64_t hash_field_bytes(uint64_t field_len, uint64_t value_len, 
 
 /* ---- tables ---- */
 
-struct hash_table *hash_table_create(struct shard *sh);
+struct hash_table *hash_table_create(struct shard *sh, bool has_dots);
+/* The dots of the copy are 0. */
+struct hash_table *hash_table_copy(struct shard *sh, const struct hash_table *t, bool has_dots);
 struct hash_field *hash_table_find(const struct hash_table *t, const void *field, uint64_t len);
 void hash_table_item(const struct hash_field *f, struct hash_item *ret);
-/* As hash_put() and so on. */
-bool hash_table_put(struct shard *sh, struct hash_table *t, const void *field, uint64_t field_len,
-		    const void *value, uint64_t value_len, uint64_t expire_ms);
+/* As hash_put() and so on. Those that write a field return it; the caller sets its dot. */
+struct hash_field *hash_table_put(struct shard *sh, struct hash_table *t, const void *field,
+				  uint64_t field_len, const void *value, uint64_t value_len,
+				  uint64_t expire_ms);
 void hash_table_take(struct shard *sh, struct hash_table *t, const void *field, uint64_t len);
-void hash_table_retime(struct shard *sh, struct hash_table *t, const void *field, uint64_t len,
-		       uint64_t expire_ms);
+struct hash_field *hash_table_retime(struct shard *sh, struct hash_table *t, const void *field,
+				     uint64_t len, uint64_t expire_ms);
 
 /* ---- packs ---- */
 
@@ -97,9 +107,10 @@ void hash_pack_item(const struct pack *pk, unsigned width, const uint8_t *at,
 const uint8_t *hash_pack_next(const struct pack *pk, unsigned width, const uint8_t *at);
 const uint8_t *hash_pack_find(const struct pack *pk, unsigned width, const void *field,
 			      uint64_t len);
-/* Adds a field that is not there, with its expiry if the width is 3. */
-void hash_pack_add(struct shard *sh, struct pack **pk, unsigned width, const void *field,
-		   uint64_t field_len, const void *value, uint64_t value_len, uint64_t expire_ms);
+/* Adds a field that is not there, with its expiry if the width is 3. Returns its place. */
+const uint8_t *hash_pack_add(struct shard *sh, struct pack **pk, unsigned width, const void *field,
+			     uint64_t field_len, const void *value, uint64_t value_len,
+			     uint64_t expire_ms);
 
 /* ---- both ---- */
 
@@ -107,6 +118,10 @@ void hash_pack_add(struct shard *sh, struct pack **pk, unsigned width, const voi
 struct hash {
 	uint8_t encoding; /* enum value_encoding */
 	void *value;
+	/* For changes only: */
+	bool has_dots;
+	uint64_t *dots; /* of a pack */
+	void *slot;     /* with dots: of the field that was written last, for the caller to fill */
 };
 
 static inline struct hash hash_of(const struct entry *e)

@@ -216,17 +216,21 @@ hash_ref hash_random(const struct entry *e, uint64_t now_ms, uint64_t rnd)
 
 static void to_table(struct shard *sh, struct hash *h)
 {
-	struct hash_table *t = hash_table_create(sh);
+	struct hash_table *t = hash_table_create(sh, h->has_dots);
 	unsigned width = hash_pack_width(h->encoding);
 	const uint8_t *at = NULL;
-	while ((at = hash_pack_next(h->value, width, at)) != NULL) {
+	for (uint64_t i = 0; (at = hash_pack_next(h->value, width, at)) != NULL; i++) {
 		struct hash_item item;
 		hash_pack_item(h->value, width, at, &item);
-		(void)hash_table_put(sh, t, item.field, item.field_len, item.value, item.value_len,
-				     item.expire_ms);
+		const struct hash_field *f =
+			hash_table_put(sh, t, item.field, item.field_len, item.value,
+				       item.value_len, item.expire_ms);
+		if (h->dots != NULL)
+			dot_init(hash_field_slot(f), h->dots[i]);
 	}
 	arena_free(sh, h->value);
-	*h = (struct hash){ .encoding = ENCODING_HASHTABLE, .value = t };
+	dot_array_free(sh, h->dots);
+	*h = (struct hash){ .encoding = ENCODING_HASHTABLE, .value = t, .has_dots = h->has_dots };
 }
 
 static void to_triples(struct shard *sh, struct hash *h)
@@ -241,7 +245,8 @@ static void to_triples(struct shard *sh, struct hash *h)
 			      0);
 	}
 	arena_free(sh, old);
-	*h = (struct hash){ .encoding = ENCODING_LISTPACK_EX, .value = pk };
+	h->encoding = ENCODING_LISTPACK_EX;
+	h->value = pk;
 }
 
 /* Would a pack be too big with this field? */
@@ -261,11 +266,30 @@ static void create(struct shard *sh, struct hash *h, uint64_t field_len, uint64_
 {
 	if (needs_table(sh, h, field_len, value_len, true)) {
 		h->encoding = ENCODING_HASHTABLE;
-		h->value = hash_table_create(sh);
+		h->value = hash_table_create(sh, h->has_dots);
 	} else {
 		h->encoding = expires ? ENCODING_LISTPACK_EX : ENCODING_LISTPACK;
 		h->value = pack_create(sh, field_len + value_len + FIELD_OVERHEAD_MAX / 2, true);
 	}
+}
+
+static bool table_put(struct shard *sh, struct hash *h, const void *field, uint64_t field_len,
+		      const void *value, uint64_t value_len, uint64_t expire_ms)
+{
+	struct hash_table *t = h->value;
+	uint64_t count = t->fields.count;
+	h->slot = hash_field_slot(
+		hash_table_put(sh, t, field, field_len, value, value_len, expire_ms));
+	return t->fields.count > count;
+}
+
+static void pack_take(struct shard *sh, struct hash *h, struct pack **pk, const uint8_t *at)
+{
+	unsigned width = hash_pack_width(h->encoding);
+	if (h->has_dots)
+		dot_array_remove(sh, &h->dots, (*pk)->count / width, pack_index(*pk, at) / width,
+				 1);
+	(void)pack_remove(sh, pk, at, width);
 }
 
 static bool pack_put(struct shard *sh, struct hash *h, const void *field, uint64_t field_len,
@@ -279,7 +303,7 @@ static bool pack_put(struct shard *sh, struct hash *h, const void *field, uint64
 		expire_ms = had;
 	if (needs_table(sh, h, field_len, value_len, is_new)) {
 		to_table(sh, h);
-		return hash_table_put(sh, h->value, field, field_len, value, value_len, expire_ms);
+		return table_put(sh, h, field, field_len, value, value_len, expire_ms);
 	}
 	if (expire_ms != 0 && width == 2) {
 		to_triples(sh, h);
@@ -288,11 +312,16 @@ static bool pack_put(struct shard *sh, struct hash *h, const void *field, uint64
 	}
 	struct pack *pk = h->value;
 	if (at != NULL && expire_ms == had) {
+		if (h->has_dots)
+			h->slot = h->dots + pack_index(pk, at) / width;
 		(void)pack_replace(sh, &pk, pack_next(pk, at), value, value_len, PACK_ROOMY);
 	} else {
 		if (at != NULL)
-			(void)pack_remove(sh, &pk, at, width);
-		hash_pack_add(sh, &pk, width, field, field_len, value, value_len, expire_ms);
+			pack_take(sh, h, &pk, at);
+		at = hash_pack_add(sh, &pk, width, field, field_len, value, value_len, expire_ms);
+		if (h->has_dots)
+			h->slot = dot_array_insert(sh, &h->dots, pk->count / width - 1,
+						   pack_index(pk, at) / width);
 	}
 	h->value = pk;
 	return is_new;
@@ -304,7 +333,7 @@ bool hash_put(struct shard *sh, struct hash *h, const void *field, uint64_t fiel
 	if (h->value == NULL)
 		create(sh, h, field_len, value_len, expire_ms != 0 && expire_ms != HASH_TTL_KEEP);
 	if (h->encoding == ENCODING_HASHTABLE)
-		return hash_table_put(sh, h->value, field, field_len, value, value_len, expire_ms);
+		return table_put(sh, h, field, field_len, value, value_len, expire_ms);
 	return pack_put(sh, h, field, field_len, value, value_len, expire_ms);
 }
 
@@ -318,7 +347,7 @@ void hash_take(struct shard *sh, struct hash *h, const void *field, uint64_t len
 	struct pack *pk = h->value;
 	const uint8_t *at = hash_pack_find(pk, width, field, len);
 	BH_ASSERT(at != NULL);
-	(void)pack_remove(sh, &pk, at, width);
+	pack_take(sh, h, &pk, at);
 	h->value = pk;
 }
 
@@ -326,7 +355,7 @@ void hash_retime(struct shard *sh, struct hash *h, const void *field, uint64_t l
 		 uint64_t expire_ms)
 {
 	if (h->encoding == ENCODING_HASHTABLE) {
-		hash_table_retime(sh, h->value, field, len, expire_ms);
+		h->slot = hash_field_slot(hash_table_retime(sh, h->value, field, len, expire_ms));
 		return;
 	}
 	struct hash_item item;

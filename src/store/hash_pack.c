@@ -55,8 +55,9 @@ static const uint8_t *place_for(const struct pack *pk, unsigned width, uint64_t 
 	return NULL;
 }
 
-void hash_pack_add(struct shard *sh, struct pack **pk, unsigned width, const void *field,
-		   uint64_t field_len, const void *value, uint64_t value_len, uint64_t expire_ms)
+const uint8_t *hash_pack_add(struct shard *sh, struct pack **pk, unsigned width, const void *field,
+			     uint64_t field_len, const void *value, uint64_t value_len,
+			     uint64_t expire_ms)
 {
 	uint8_t room[TOGETHER_MAX];
 	char digits[NUM_I64_MAX];
@@ -76,13 +77,12 @@ void hash_pack_add(struct shard *sh, struct pack **pk, unsigned width, const voi
 		if (width == 3)
 			at = pack_insert(sh, pk, at, digits, digits_len, PACK_ROOMY);
 		at = pack_insert(sh, pk, at, value, value_len, PACK_ROOMY);
-		(void)pack_insert(sh, pk, at, field, field_len, PACK_ROOMY);
-		return;
+		return pack_insert(sh, pk, at, field, field_len, PACK_ROOMY);
 	}
 	uint8_t *to = room;
 	for (unsigned i = 0; i < width; i++) {
 		element_write(&e[i], to);
 		to += e[i].size;
 	}
-	(void)pack_insert_elements(sh, pk, at, room, n, (uint16_t)width, PACK_ROOMY);
+	return pack_insert_elements(sh, pk, at, room, n, (uint16_t)width, PACK_ROOMY);
 }

@@ -46,10 +46,11 @@ const struct otree_type hash_due_type = {
 	.compare = compare_due,
 };
 
-struct hash_table *hash_table_create(struct shard *sh)
+struct hash_table *hash_table_create(struct shard *sh, bool has_dots)
 {
 	struct hash_table *t = arena_alloc(sh, sizeof(*t));
 	memset(t, 0, sizeof(*t));
+	t->head.has_dots = has_dots;
 	dict_init_new(sh, &t->fields);
 	otree_init(&t->expiring);
 	return t;
@@ -75,12 +76,14 @@ void hash_table_item(const struct hash_field *f, struct hash_item *ret)
 	ret->expire_ms = hash_field_expire(f);
 }
 
-static struct hash_field *field_create(struct shard *sh, const void *field, uint64_t field_len,
-				       const void *value, uint64_t value_len, uint64_t expire_ms)
+static struct hash_field *field_create(struct shard *sh, const struct hash_table *t,
+				       const void *field, uint64_t field_len, const void *value,
+				       uint64_t value_len, uint64_t expire_ms)
 {
 	BH_ASSERT(field_len < FIELD_TTL && value_len < FIELD_TTL);
 	bool has_ttl = expire_ms != 0 || field_len + value_len > BIG_FIELD;
-	struct hash_field *f = arena_alloc(sh, hash_field_bytes(field_len, value_len, has_ttl));
+	struct hash_field *f = arena_alloc(sh, hash_field_bytes(field_len, value_len, has_ttl) +
+						       dot_bytes(&t->head));
 	f->field_len = (uint32_t)field_len;
 	f->value_len = (uint32_t)value_len | (has_ttl ? FIELD_TTL : 0);
 	if (has_ttl)
@@ -89,6 +92,8 @@ static struct hash_field *field_create(struct shard *sh, const void *field, uint
 		memcpy(hash_field_name(f), field, field_len);
 	if (value_len > 0)
 		memcpy(hash_field_value(f), value, value_len);
+	if (t->head.has_dots)
+		dot_init(hash_field_slot(f), 0);
 	return f;
 }
 
@@ -107,11 +112,13 @@ static void index_drop(struct shard *sh, struct hash_table *t, struct hash_field
 }
 
 /* Puts the value where the old one is. */
-static bool overwrite(struct shard *sh, struct hash_field *f, const void *value, uint64_t value_len)
+static bool overwrite(struct shard *sh, const struct hash_table *t, struct hash_field *f,
+		      const void *value, uint64_t value_len)
 {
-	uint64_t old_len = hash_field_value_len(f);
+	uint64_t old_len = hash_field_value_len(f) + dot_bytes(&t->head);
+	uint64_t new_len = value_len + dot_bytes(&t->head);
 	uint32_t ttl = f->value_len & FIELD_TTL;
-	uint64_t need = hash_field_bytes(f->field_len, value_len, ttl != 0);
+	uint64_t need = hash_field_bytes(f->field_len, new_len, ttl != 0);
 	size_t usable = arena_usable(sh, f);
 	if (old_len > OVERWRITE_MAX || need > usable ||
 	    (usable > KEEP_SMALL && arena_rounded(need) * 2 < usable))
@@ -120,8 +127,8 @@ static bool overwrite(struct shard *sh, struct hash_field *f, const void *value,
 	tx_touch(sh, f, sizeof(*f));
 	if (old_len > 0)
 		tx_touch(sh, to, old_len);
-	if (value_len > old_len)
-		tx_fresh(sh, to + old_len, value_len - old_len);
+	if (new_len > old_len)
+		tx_fresh(sh, to + old_len, new_len - old_len);
 	if (value_len > 0)
 		memcpy(to, value, value_len);
 	f->value_len = (uint32_t)value_len | ttl;
@@ -129,33 +136,36 @@ static bool overwrite(struct shard *sh, struct hash_field *f, const void *value,
 }
 
 /* A new block takes the place of the old one. */
-static void renew(struct shard *sh, struct hash_table *t, uint64_t hash, struct hash_field *old,
-		  const void *value, uint64_t value_len, uint64_t expire_ms)
+static struct hash_field *renew(struct shard *sh, struct hash_table *t, uint64_t hash,
+				struct hash_field *old, const void *value, uint64_t value_len,
+				uint64_t expire_ms)
 {
-	struct hash_field *f =
-		field_create(sh, hash_field_name(old), old->field_len, value, value_len, expire_ms);
+	struct hash_field *f = field_create(sh, t, hash_field_name(old), old->field_len, value,
+					    value_len, expire_ms);
 	index_drop(sh, t, old);
 	dict_replace(sh, &t->fields, hash, old, f);
 	index_add(sh, t, f);
 	arena_free(sh, old);
+	return f;
 }
 
-bool hash_table_put(struct shard *sh, struct hash_table *t, const void *field, uint64_t field_len,
-		    const void *value, uint64_t value_len, uint64_t expire_ms)
+struct hash_field *hash_table_put(struct shard *sh, struct hash_table *t, const void *field,
+				  uint64_t field_len, const void *value, uint64_t value_len,
+				  uint64_t expire_ms)
 {
 	uint64_t hash = hash_bytes(field, field_len);
 	struct hash_field *f = find(t, hash, field, field_len);
 	if (expire_ms == HASH_TTL_KEEP)
 		expire_ms = f != NULL ? hash_field_expire(f) : 0;
 	if (f == NULL) {
-		f = field_create(sh, field, field_len, value, value_len, expire_ms);
+		f = field_create(sh, t, field, field_len, value, value_len, expire_ms);
 		dict_insert(sh, &t->fields, &hash_field_type, hash, f);
 		index_add(sh, t, f);
-		return true;
+		return f;
 	}
-	if (expire_ms != hash_field_expire(f) || !overwrite(sh, f, value, value_len))
-		renew(sh, t, hash, f, value, value_len, expire_ms);
-	return false;
+	if (expire_ms != hash_field_expire(f) || !overwrite(sh, t, f, value, value_len))
+		return renew(sh, t, hash, f, value, value_len, expire_ms);
+	return f;
 }
 
 void hash_table_take(struct shard *sh, struct hash_table *t, const void *field, uint64_t len)
@@ -168,18 +178,18 @@ void hash_table_take(struct shard *sh, struct hash_table *t, const void *field, 
 	arena_free(sh, f);
 }
 
-void hash_table_retime(struct shard *sh, struct hash_table *t, const void *field, uint64_t len,
-		       uint64_t expire_ms)
+struct hash_field *hash_table_retime(struct shard *sh, struct hash_table *t, const void *field,
+				     uint64_t len, uint64_t expire_ms)
 {
 	uint64_t hash = hash_bytes(field, len);
 	struct hash_field *f = find(t, hash, field, len);
 	BH_ASSERT(f != NULL);
-	if ((f->value_len & FIELD_TTL) == 0) {
-		renew(sh, t, hash, f, hash_field_value(f), hash_field_value_len(f), expire_ms);
-		return;
-	}
+	if ((f->value_len & FIELD_TTL) == 0)
+		return renew(sh, t, hash, f, hash_field_value(f), hash_field_value_len(f),
+			     expire_ms);
 	index_drop(sh, t, f);
 	tx_touch(sh, f->rest, sizeof(expire_ms));
 	memcpy(f->rest, &expire_ms, sizeof(expire_ms));
 	index_add(sh, t, f);
+	return f;
 }

@@ -13,6 +13,12 @@ bool image_of(const struct entry *e, struct image *ret)
 	const void *value = entry_value(e);
 	ret->type_enc = e->type_enc;
 	ret->access = (uint32_t)(e->lru[0] | e->lru[1] << 8 | e->lru[2] << 16);
+	ret->dots = entry_dots(e);
+	ret->dot_count = 0;
+	if (ret->dots != NULL) {
+		const struct entry_plan plan = entry_plan_of(e);
+		ret->dot_count = dots_array_length(&plan);
+	}
 	if (value == NULL) {
 		ret->bytes = entry_embedded(e);
 		ret->len = e->value_len;
@@ -41,7 +47,7 @@ static bool plan_string(struct shard *sh, const struct image *image, struct entr
 	bool is_good = plan->encoding == ENCODING_INT      ? image->len == ENTRY_INT_BYTES
 		       : plan->encoding == ENCODING_EMBSTR ? image->len <= ENTRY_EMBSTR_MAX
 							   : plan->encoding == ENCODING_RAW;
-	if (!is_good)
+	if (!is_good || image->dot_count > 0)
 		return false;
 	if (image->len <= ENTRY_EMBED_MAX) {
 		plan->bytes = image->bytes;
@@ -94,12 +100,17 @@ static bool plan_block(struct shard *sh, const struct image *image, struct entry
 		plan->encoding == ENCODING_INTSET ? intset_from(sh, image) : pack_from(sh, image);
 	if (plan->block == NULL)
 		return false;
-	if (!ops->check(&check, plan->block, &why)) {
+	if (!ops->check(&check, plan->block, &why) ||
+	    (image->dot_count > 0 && image->dot_count != dots_array_length(plan))) {
 		arena_free(sh, plan->block);
 		return false;
 	}
+	if (image->dot_count > 0) {
+		plan->dots = arena_alloc(sh, image->dot_count * DOT_BYTES);
+		memcpy(plan->dots, image->dots, image->dot_count * DOT_BYTES);
+	}
 	if (plan->encoding == ENCODING_LISTPACK_EX) {
-		const struct hash h = { ENCODING_LISTPACK_EX, plan->block };
+		const struct hash h = { .encoding = ENCODING_LISTPACK_EX, .value = plan->block };
 		plan->has_field_ttl = hash_earliest(&h) != 0;
 	}
 	return true;

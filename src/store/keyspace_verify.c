@@ -5,6 +5,7 @@
  * start remembers the claims; in the end their number and bytes must be the allocator's. A leaked
  * block would be missing there, a block with two owners fails at its second claim. */
 #include "dict-local.h"
+#include "dots-local.h"
 #include "entry-local.h"
 #include "keyspace-local.h"
 #include "set-local.h"
@@ -100,6 +101,18 @@ static bool check_value(struct audit *a, const struct entry *e)
 	return true;
 }
 
+/* The value itself has been checked. */
+static bool check_dots(struct audit *a, const struct entry *e)
+{
+	if ((e->flags & ENTRY_DOTS) == 0)
+		return true;
+	const struct entry_plan plan = entry_plan_of(e);
+	uint64_t count = dots_array_length(&plan);
+	if (count == 0)
+		return fail(a, "a dot array on a value that cannot have one");
+	return claim(a, plan.dots, count * DOT_BYTES);
+}
+
 static bool check_dead_values(struct audit *a)
 {
 	const struct keyspace_root *root = keyspace_root_of(a->sh);
@@ -136,7 +149,8 @@ static bool check_entry(void *item, void *arg)
 {
 	struct audit *a = arg;
 	const struct entry *e = item;
-	if (!claim(a, e, sizeof(*e)) || !check_header(a, e) || !check_value(a, e))
+	if (!claim(a, e, sizeof(*e)) || !check_header(a, e) || !check_value(a, e) ||
+	    !check_dots(a, e))
 		return false;
 	uint32_t key_len;
 	const uint8_t *key = entry_key(e, &key_len);

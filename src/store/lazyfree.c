@@ -4,6 +4,7 @@
  * Of each keyspace the indexes of expiry go first: they name entries of the other table, so they
  * never name one that is gone. */
 #include "entry-local.h"
+#include "dots-local.h"
 #include "keyspace-local.h"
 #include "value-local.h"
 
@@ -20,6 +21,7 @@ static void free_entry(void *item, void *arg)
 	struct shard *sh = arg;
 	const struct entry *e = item;
 	value_release(sh, e->type_enc, entry_value(e));
+	dot_array_free(sh, entry_dots(e));
 	arena_free(sh, item);
 }
 

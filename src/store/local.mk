@@ -5,6 +5,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/arena.h \
 	include/bulkhead/store/channels.h \
 	include/bulkhead/store/dict.h \
+	include/bulkhead/store/dots.h \
 	include/bulkhead/store/effect.def \
 	include/bulkhead/store/effect.h \
 	include/bulkhead/store/entry.h \
@@ -49,6 +50,9 @@ src_store_libstore_a_SOURCES = \
 	src/store/dict-local.h \
 	src/store/dict.c \
 	src/store/dict_scan.c \
+	src/store/dot_array.c \
+	src/store/dots-local.h \
+	src/store/dots.c \
 	src/store/effect.c \
 	src/store/entry-local.h \
 	src/store/entry.c \

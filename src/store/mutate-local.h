@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_STORE_MUTATE_LOCAL_H
 #define BULKHEAD_STORE_MUTATE_LOCAL_H
 
+#include "dots-local.h"
 #include "entry-local.h"
 #include "keyspace-local.h"
 #include "value-local.h"

@@ -73,6 +73,7 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	struct keyspace *ks = keyspace_make(sh, db, k->partition);
 	uint8_t old_kind = old != NULL ? old->type_enc : 0;
 	void *old_value = old != NULL ? entry_value(old) : NULL;
+	uint64_t *old_dots = old != NULL ? entry_dots(old) : NULL;
 	uint8_t had = old != NULL ? old->flags : 0;
 	struct entry *e = old;
 	uint8_t word[3];
@@ -87,8 +88,10 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	}
 	e->stamp = tx_stamp(sh);
 	memcpy(e->lru, word, sizeof(word));
-	if (old_value != plan->block && !plan->has_moved_old)
+	if (old_value != plan->block && !plan->has_moved_old) {
 		value_release(sh, old_kind, old_value);
+		dot_array_free(sh, old_dots);
+	}
 	index_expiry(sh, db, ks, k->hash, had, old, e);
 	count(sh, sh->page->keys, db, old == NULL);
 	if (db >= BH_DBS)
@@ -130,6 +133,7 @@ void mut_discard(struct shard *sh, unsigned db, const struct key *k, struct entr
 {
 	mut_detach(sh, db, k, e);
 	value_release(sh, e->type_enc, entry_value(e));
+	dot_array_free(sh, entry_dots(e));
 }
 
 static void emit_remove(struct shard *sh, unsigned db, const struct key *k, const struct entry *e,
@@ -161,7 +165,7 @@ void mut_key_remove(struct shard *sh, unsigned db, const struct key *k, struct e
 		notify(sh, db, k, NOTIFY_EVICTED, "evicted");
 		break;
 	case REMOVE_OVERWRITTEN:
-		sh->post.is_replacing = true;
+		sh->post.is_replacing |= db < BH_DBS;
 		break;
 	}
 }
@@ -214,7 +218,8 @@ struct entry *mut_value_copy(struct shard *sh, const struct entry *from, unsigne
 	struct entry_plan plan = entry_plan_of(from);
 	if (plan.block != NULL)
 		plan.block = value_copy(sh, from->type_enc, plan.block);
-	struct entry *e = mut_place(sh, db, k, old, &plan);
+	plan.dots = NULL;
+	struct entry *e = dots_place_whole(sh, db, k, old, &plan, true);
 	mut_emit_value(sh, db, k, e, old != NULL);
 	return e;
 }
@@ -224,7 +229,7 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 			     struct entry *old)
 {
 	struct entry_plan plan = entry_plan_of(from);
-	struct entry *e = mut_place(sh, db, k, old, &plan);
+	struct entry *e = dots_place_whole(sh, db, k, old, &plan, false);
 	mut_detach(sh, from_db, from_key, from);
 	mut_emit_value(sh, db, k, e, old != NULL);
 	emit_remove(sh, from_db, from_key, from, REMOVE_DELETED);

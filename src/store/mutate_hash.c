@@ -22,7 +22,7 @@ static struct entry *place(struct shard *sh, unsigned db, const struct key *k, s
 {
 	bool has_ttl = hash_earliest(h) != 0;
 	if (e != NULL && entry_value(e) == h->value && entry_encoding(e) == h->encoding &&
-	    ((e->flags & ENTRY_FIELD_TTL) != 0) == has_ttl) {
+	    entry_dots(e) == h->dots && ((e->flags & ENTRY_FIELD_TTL) != 0) == has_ttl) {
 		mut_renew(sh, e);
 		return e;
 	}
@@ -31,15 +31,35 @@ static struct entry *place(struct shard *sh, unsigned db, const struct key *k, s
 		.encoding = h->encoding,
 		.expire_ms = e != NULL ? entry_expire(e) : 0,
 		.block = h->value,
+		.dots = h->dots,
 		.has_field_ttl = has_ttl,
 		.has_moved_old = true,
 	};
 	return mut_place(sh, db, k, e, &plan);
 }
 
-static struct hash hash_at(const struct entry *e)
+/* The same after a field was written, which gets the new stamp as its dot. */
+static struct entry *place_written(struct shard *sh, unsigned db, const struct key *k,
+				   struct entry *e, const struct hash *h)
 {
-	return e != NULL ? hash_of(e) : (struct hash){ 0 };
+	e = place(sh, db, k, e, h);
+	if (h->has_dots)
+		dot_store(sh, h->slot, e->stamp);
+	return e;
+}
+
+/* Returns the hash of *e (NULL: none yet), ready for a change. The entry may move. */
+static struct hash open_hash(struct shard *sh, unsigned db, const struct key *k, struct entry **e)
+{
+	bool has_dots = dots_are_on(sh, db);
+	if (*e == NULL)
+		return (struct hash){ .has_dots = has_dots };
+	if (has_dots || entry_dots(*e) != NULL)
+		*e = dots_adapt_entry(sh, db, k, *e);
+	struct hash h = hash_of(*e);
+	h.has_dots = has_dots;
+	h.dots = entry_dots(*e);
+	return h;
 }
 
 static struct effect effect_on_field(enum effect_kind kind, unsigned db, const struct key *k,
@@ -55,9 +75,9 @@ struct entry *mut_hash_set(struct shard *sh, unsigned db, const struct key *k, s
 			   const void *field, uint64_t field_len, const void *value,
 			   uint64_t value_len, uint64_t expire_ms, bool *ret_created)
 {
-	struct hash h = hash_at(e);
+	struct hash h = open_hash(sh, db, k, &e);
 	bool is_new = hash_put(sh, &h, field, field_len, value, value_len, expire_ms);
-	e = place(sh, db, k, e, &h);
+	e = place_written(sh, db, k, e, &h);
 	if (ret_created != NULL)
 		*ret_created = is_new;
 	if (sh->sink != NULL) {
@@ -77,10 +97,10 @@ struct entry *mut_hash_add(struct shard *sh, unsigned db, const struct key *k, s
 {
 	char digits[NUM_I64_MAX];
 	size_t len = num_format_i64(digits, result);
-	struct hash h = hash_at(e);
+	struct hash h = open_hash(sh, db, k, &e);
 	replicated_before(sh, e, field, field_len);
 	(void)hash_put(sh, &h, field, field_len, digits, len, HASH_TTL_KEEP);
-	e = place(sh, db, k, e, &h);
+	e = place_written(sh, db, k, e, &h);
 	if (sh->sink != NULL) {
 		struct effect effect = effect_on_field(EFFECT_HASH_ADD, db, k, e, field, field_len);
 		effect.delta = delta;
@@ -94,10 +114,10 @@ struct entry *mut_hash_add_float(struct shard *sh, unsigned db, const struct key
 				 const char *delta, size_t delta_len, const char *result,
 				 size_t result_len)
 {
-	struct hash h = hash_at(e);
+	struct hash h = open_hash(sh, db, k, &e);
 	replicated_before(sh, e, field, field_len);
 	(void)hash_put(sh, &h, field, field_len, result, result_len, HASH_TTL_KEEP);
-	e = place(sh, db, k, e, &h);
+	e = place_written(sh, db, k, e, &h);
 	if (sh->sink != NULL) {
 		struct effect effect =
 			effect_on_field(EFFECT_HASH_ADD_FLOAT, db, k, e, field, field_len);
@@ -113,10 +133,10 @@ struct entry *mut_hash_add_float(struct shard *sh, unsigned db, const struct key
 struct entry *mut_hash_ttl_set(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
 			       const void *field, uint64_t field_len, uint64_t expire_ms)
 {
-	struct hash h = hash_of(e);
+	struct hash h = open_hash(sh, db, k, &e);
 	replicated_before(sh, e, field, field_len);
 	hash_retime(sh, &h, field, field_len, expire_ms);
-	e = place(sh, db, k, e, &h);
+	e = place_written(sh, db, k, e, &h);
 	if (sh->sink != NULL) {
 		struct effect effect =
 			effect_on_field(EFFECT_HASH_TTL_SET, db, k, e, field, field_len);
@@ -165,6 +185,7 @@ struct entry *mut_hash_remove(struct shard *sh, unsigned db, const struct key *k
 		replicated_before(sh, e, field, field_len);
 	memcpy(lru, e->lru, sizeof(lru));
 	if (!is_last) {
+		h = open_hash(sh, db, k, &e);
 		hash_take(sh, &h, name, field_len);
 		e = place(sh, db, k, e, &h);
 		keep_access(e, lru, why);

@@ -22,11 +22,13 @@ void mut_set_open(struct set_edit *ed, struct shard *sh, unsigned db, const stru
 		  struct entry *e)
 {
 	*ed = (struct set_edit){ .sh = sh, .key = k, .entry = e, .db = db };
-	if (sh->sink != NULL)
+	ed->writes_dots = dots_are_on(sh, db);
+	if (sh->sink != NULL || ed->writes_dots)
 		ed->stamp = tx_stamp(sh);
 	if (e == NULL)
 		return;
 	ed->value = entry_value(e);
+	ed->dots = entry_dots(e);
 	ed->encoding = entry_encoding(e);
 }
 
@@ -40,22 +42,28 @@ void mut_set_open_new(struct set_edit *ed, struct shard *sh, unsigned db, const 
 	*ed = (struct set_edit){ .sh = sh, .key = k, .db = db };
 }
 
-static struct entry *place(struct set_edit *ed, struct entry *old, uint64_t expire_ms,
-			   bool has_moved_old)
+static struct entry_plan plan_of(const struct set_edit *ed)
 {
-	const struct entry_plan plan = {
+	return (struct entry_plan){
 		.type = TYPE_SET,
 		.encoding = ed->encoding,
-		.expire_ms = expire_ms,
 		.block = ed->value,
-		.has_moved_old = has_moved_old,
+		.dots = ed->dots,
 	};
+}
+
+static struct entry *place(struct set_edit *ed, struct entry *old)
+{
+	struct entry_plan plan = plan_of(ed);
+	plan.expire_ms = old != NULL ? entry_expire(old) : TTL_NONE;
+	plan.has_moved_old = true;
 	return mut_place(ed->sh, ed->db, ed->key, old, &plan);
 }
 
 static void release(struct set_edit *ed)
 {
 	value_release(ed->sh, (uint8_t)(TYPE_SET << 4 | ed->encoding), ed->value);
+	dot_array_free(ed->sh, ed->dots);
 }
 
 struct entry *mut_set_replace(struct set_edit *ed, struct entry *old)
@@ -66,7 +74,8 @@ struct entry *mut_set_replace(struct set_edit *ed, struct entry *old)
 			mut_key_remove(ed->sh, ed->db, ed->key, old, REMOVE_DELETED);
 		return NULL;
 	}
-	struct entry *e = place(ed, old, TTL_NONE, false);
+	struct entry_plan plan = plan_of(ed);
+	struct entry *e = dots_place_whole(ed->sh, ed->db, ed->key, old, &plan, true);
 	mut_emit_value(ed->sh, ed->db, ed->key, e, old != NULL);
 	return e;
 }
@@ -84,10 +93,11 @@ struct entry *mut_set_close(struct set_edit *ed)
 	}
 	if (!ed->has_changed)
 		return e;
-	if (e != NULL && entry_value(e) == ed->value && entry_encoding(e) == ed->encoding)
+	if (e != NULL && entry_value(e) == ed->value && entry_encoding(e) == ed->encoding &&
+	    entry_dots(e) == ed->dots)
 		mut_renew(ed->sh, e);
 	else
-		e = place(ed, e, e != NULL ? entry_expire(e) : TTL_NONE, true);
+		e = place(ed, e);
 	if (ed->stamp != 0)
 		e->stamp = ed->stamp; /* saved by either */
 	return e;
@@ -129,6 +139,7 @@ struct filling {
 	struct shard *sh;
 	struct pack *pack; /* one of the two */
 	struct set_table *table;
+	const uint64_t *next_dot; /* or NULL */
 };
 
 static bool fill_pack(struct set_member *m, void *arg)
@@ -141,23 +152,27 @@ static bool fill_pack(struct set_member *m, void *arg)
 static bool fill_table(struct set_member *m, void *arg)
 {
 	struct filling *f = arg;
-	set_table_insert(f->sh, f->table, m);
+	set_table_insert(f->sh, f->table, m, f->next_dot != NULL ? *f->next_dot++ : 0);
 	return true;
 }
 
 /* Every member goes to a value of the other encoding; the old one, which is one block, is freed. */
 static void convert(struct set_edit *ed, enum value_encoding encoding)
 {
-	struct filling f = { .sh = ed->sh };
+	struct filling f = { .sh = ed->sh, .next_dot = ed->dots };
 	bool is_pack = encoding == ENCODING_LISTPACK;
 	if (is_pack)
 		f.pack = pack_create(ed->sh, arena_usable(ed->sh, ed->value), true);
 	else
-		f.table = set_table_create(ed->sh);
+		f.table = set_table_create(ed->sh, dots_are_on(ed->sh, ed->db));
 	(void)set_value_each(ed->encoding, ed->value, is_pack ? fill_pack : fill_table, &f);
 	arena_free(ed->sh, ed->value);
 	ed->value = is_pack ? (void *)f.pack : f.table;
 	ed->encoding = encoding;
+	if (!is_pack) {
+		dot_array_free(ed->sh, ed->dots);
+		ed->dots = NULL;
+	}
 }
 
 /* Would a pack take this text beside `n` other members? */
@@ -193,30 +208,54 @@ static void start(struct set_edit *ed, struct set_member *m)
 		ed->value = pack_create(sh, pack_element_bytes(m->bytes, m->len), true);
 		ed->encoding = ENCODING_LISTPACK;
 	} else {
-		ed->value = set_table_create(sh);
+		ed->value = set_table_create(sh, dots_are_on(sh, ed->db));
 		ed->encoding = ENCODING_HASHTABLE;
 	}
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
+/* The set may be from before membership began. */
+static void adapt_dots(struct set_edit *ed)
+{
+	struct entry_plan plan = plan_of(ed);
+	(void)dots_adapt(ed->sh, ed->db, &plan);
+	ed->value = plan.block;
+	ed->dots = plan.dots;
+}
+
+static void insert_dot(struct set_edit *ed, uint64_t count, uint64_t index)
+{
+	if (ed->writes_dots)
+		dot_store(ed->sh, dot_array_insert(ed->sh, &ed->dots, count, index), ed->stamp);
+}
+
 static bool add_to_table(struct set_edit *ed, struct set_member *m)
 {
-	if (set_table_find(ed->value, m) != NULL)
+	const struct set_item *item = set_table_find(ed->value, m);
+	if (item != NULL) {
+		if (ed->writes_dots)
+			dot_store(ed->sh, set_item_slot(item), ed->stamp);
 		return false;
-	set_table_insert(ed->sh, ed->value, m);
+	}
+	set_table_insert(ed->sh, ed->value, m, ed->stamp);
 	return true;
 }
 
 static bool add_to_pack(struct set_edit *ed, struct set_member *m)
 {
 	struct pack *pk = ed->value;
-	if (set_pack_find(pk, m) != NULL)
+	const uint8_t *at = set_pack_find(pk, m);
+	if (at != NULL) {
+		if (ed->writes_dots)
+			dot_store(ed->sh, ed->dots + pack_index(pk, at), ed->stamp);
 		return false;
+	}
 	if (ed->expected > pack_max(ed->sh) || !pack_takes(ed->sh, pk->count, pack_bytes(pk), m)) {
 		convert(ed, ENCODING_HASHTABLE);
 		return add_to_table(ed, m);
 	}
+	insert_dot(ed, pk->count, pk->count);
 	(void)pack_insert(ed->sh, &pk, NULL, m->bytes, m->len, PACK_ROOMY);
 	ed->value = pk;
 	return true;
@@ -235,12 +274,16 @@ static bool add_to_intset(struct set_edit *ed, struct set_member *m)
 			convert(ed, ENCODING_HASHTABLE);
 		return ed->encoding == ENCODING_LISTPACK ? add_to_pack(ed, m) : add_to_table(ed, m);
 	}
-	if (intset_find(set, m->number, &index))
+	if (intset_find(set, m->number, &index)) {
+		if (ed->writes_dots)
+			dot_store(ed->sh, ed->dots + index, ed->stamp);
 		return false;
+	}
 	if (set->count >= intset_max(sh) || ed->expected > intset_max(sh)) {
 		convert(ed, ENCODING_HASHTABLE);
 		return add_to_table(ed, m);
 	}
+	insert_dot(ed, set->count, index);
 	intset_insert(sh, &set, index, m->number);
 	ed->value = set;
 	return true;
@@ -251,6 +294,8 @@ bool mut_set_add(struct set_edit *ed, struct set_member *m)
 	bool is_new;
 	if (ed->value == NULL)
 		start(ed, m);
+	else if (ed->writes_dots || ed->dots != NULL)
+		adapt_dots(ed);
 	switch (ed->encoding) {
 	case ENCODING_INTSET:
 		is_new = add_to_intset(ed, m);
@@ -261,15 +306,18 @@ bool mut_set_add(struct set_edit *ed, struct set_member *m)
 	default:
 		is_new = add_to_table(ed, m);
 	}
-	if (is_new)
-		emit(ed, EFFECT_SET_ADD, m);
-	ed->has_changed |= is_new;
+	if (is_new || ed->writes_dots) {
+		emit(ed, is_new ? EFFECT_SET_ADD : EFFECT_SET_REFRESH, m);
+		ed->has_changed = true;
+	}
 	return is_new;
 }
 
 static void drop_from_intset(struct set_edit *ed, uint32_t index)
 {
 	struct intset *set = ed->value;
+	if (ed->dots != NULL)
+		dot_array_remove(ed->sh, &ed->dots, set->count, index, 1);
 	intset_remove(ed->sh, &set, index);
 	ed->value = set;
 }
@@ -277,6 +325,8 @@ static void drop_from_intset(struct set_edit *ed, uint32_t index)
 static void drop_from_pack(struct set_edit *ed, const uint8_t *at)
 {
 	struct pack *pk = ed->value;
+	if (ed->dots != NULL)
+		dot_array_remove(ed->sh, &ed->dots, pk->count, pack_index(pk, at), 1);
 	(void)pack_remove(ed->sh, &pk, at, 1);
 	ed->value = pk;
 }

@@ -30,7 +30,16 @@ struct target {
 	unsigned db;
 	const struct key *k;
 	struct entry *e;
+	bool has_dots;  /* a member that is written gets one */
+	uint64_t *dots; /* of a pack */
 };
+
+static struct target target_of(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
+{
+	return (struct target){
+		sh, db, k, e, dots_are_on(sh, db), e != NULL ? entry_dots(e) : NULL
+	};
+}
 
 /* --- effects -------------------------------------------------------------------------------- */
 
@@ -41,7 +50,8 @@ static void emit(const struct target *t, enum effect_kind kind, const struct zse
 	struct effect effect = mut_effect(kind, t->db, t->k, t->e);
 	effect.member = element->bytes;
 	effect.member_len = element->len;
-	effect.score = kind != EFFECT_ZSET_REMOVE ? element->score : 0;
+	effect.score =
+		kind != EFFECT_ZSET_REMOVE ? zset_stored_score(element->score, t->has_dots) : 0;
 	mut_emit(t->sh, &effect);
 }
 
@@ -83,9 +93,33 @@ static void pack_insert_pair(struct shard *sh, struct pack **pk, const uint8_t *
 	(void)pack_insert(sh, pk, pack_next(*pk, at), score, score_len, PACK_TIGHT);
 }
 
+/* Inserts the element in order. This and the other functions that write a member return the slot
+ * for its dot, which is meaningful only if t->has_dots. */
+static void *pack_add_pair(struct target *t, struct pack **pk, const struct zset_element *element)
+{
+	const uint8_t *at = pack_lower(*pk, element);
+	void *slot = NULL;
+	if (t->has_dots)
+		slot = dot_array_insert(t->sh, &t->dots, (*pk)->count / 2, pack_index(*pk, at) / 2);
+	pack_insert_pair(t->sh, pk, at, element);
+	return slot;
+}
+
+static void pack_remove_pairs(struct target *t, struct pack **pk, const uint8_t *at, uint32_t n)
+{
+	if (t->dots != NULL)
+		dot_array_remove(t->sh, &t->dots, (*pk)->count / 2, pack_index(*pk, at) / 2, n);
+	(void)pack_remove(t->sh, pk, at, n * 2);
+}
+
+static void *pack_slot(const struct target *t, const struct pack *pk, const uint8_t *at)
+{
+	return t->has_dots ? t->dots + pack_index(pk, at) / 2 : NULL;
+}
+
 /* Gives the pair at `at` another score, and with it another place if need be. */
-static void pack_move_pair(struct shard *sh, struct pack **pk, const uint8_t *at,
-			   const struct zset_element *element)
+static void *pack_move_pair(struct target *t, struct pack **pk, const uint8_t *at,
+			    const struct zset_element *element)
 {
 	char digits[PACK_DIGITS_MAX], text[ZSET_SCORE_TEXT_MAX];
 	const uint8_t *score = pack_next(*pk, at), *next = pack_next(*pk, score);
@@ -101,12 +135,13 @@ static void pack_move_pair(struct shard *sh, struct pack **pk, const uint8_t *at
 		is_below = zset_compare(element, &after) < 0;
 	}
 	if (is_above && is_below) {
-		(void)pack_replace(sh, pk, score, text, zset_score_text(element->score, text),
+		void *slot = pack_slot(t, *pk, at);
+		(void)pack_replace(t->sh, pk, score, text, zset_score_text(element->score, text),
 				   PACK_TIGHT);
-		return;
+		return slot;
 	}
-	(void)pack_remove(sh, pk, at, 2);
-	pack_insert_pair(sh, pk, pack_lower(*pk, element), element);
+	pack_remove_pairs(t, pk, at, 1);
+	return pack_add_pair(t, pk, element);
 }
 
 static bool pack_fits(const struct shard *sh, uint64_t members, uint64_t bytes, uint64_t longest)
@@ -118,26 +153,30 @@ static bool pack_fits(const struct shard *sh, uint64_t members, uint64_t bytes, 
 /* The entry gets the pack, which may have moved. */
 static void set_pack(struct target *t, const struct pack *before, struct pack *pk)
 {
-	if (pk == before) {
+	if (pk == before && t->dots == entry_dots(t->e)) {
 		mut_renew(t->sh, t->e);
 		return;
 	}
 	struct entry_plan plan = entry_plan_of(t->e);
 	plan.block = pk;
+	plan.dots = t->dots;
 	plan.has_moved_old = true;
 	t->e = mut_place(t->sh, t->db, t->k, t->e, &plan);
 }
 
-static struct zset *tree_of_pack(struct shard *sh, const struct pack *pk)
+static struct zset *tree_of_pack(struct shard *sh, const struct pack *pk, const uint64_t *dots)
 {
 	char digits[PACK_DIGITS_MAX];
 	struct zset *z = arena_alloc(sh, sizeof(*z));
 	memset(z, 0, sizeof(*z));
+	z->head.has_dots = dots != NULL;
 	otree_init(&z->order);
 	dict_init_new(sh, &z->members);
 	for (const uint8_t *at = pack_first(pk); at != NULL; at = next_pair(pk, at)) {
 		const struct zset_element element = zset_pack_element(pk, at, digits);
-		zset_tree_add(sh, z, &element);
+		struct zset_member *m = zset_tree_add(sh, z, &element);
+		if (dots != NULL)
+			dot_init(zset_member_slot(m), *dots++);
 	}
 	return z;
 }
@@ -146,7 +185,8 @@ static void convert(struct target *t)
 {
 	struct entry_plan plan = entry_plan_of(t->e);
 	plan.encoding = ENCODING_SKIPLIST;
-	plan.block = tree_of_pack(t->sh, plan.block);
+	plan.block = tree_of_pack(t->sh, plan.block, plan.dots);
+	plan.dots = t->dots = NULL;
 	t->e = mut_place(t->sh, t->db, t->k, t->e, &plan);
 }
 
@@ -190,30 +230,26 @@ static void create(struct target *t, const struct zset_element *element)
 		plan.block = pk;
 	} else {
 		plan.encoding = ENCODING_SKIPLIST;
-		plan.block = zset_tree_build(t->sh, element, 1);
+		plan.block = zset_tree_build(t->sh, element, 1, t->has_dots);
 	}
-	t->e = mut_place(t->sh, t->db, t->k, NULL, &plan);
+	t->e = dots_place_whole(t->sh, t->db, t->k, NULL, &plan, true);
 }
 
-static void add(struct target *t, const struct zset_element *element)
+static void *add(struct target *t, const struct zset_element *element)
 {
-	if (t->e == NULL) {
-		create(t, element);
-		return;
-	}
 	if (entry_encoding(t->e) == ENCODING_LISTPACK) {
 		struct pack *pk = entry_value(t->e), *before = pk;
 		if (pack_fits(t->sh, pk->count / 2 + 1u, pack_bytes(pk) + element->len,
 			      element->len)) {
-			pack_insert_pair(t->sh, &pk, pack_lower(pk, element), element);
+			void *slot = pack_add_pair(t, &pk, element);
 			set_pack(t, before, pk);
-			return;
+			return slot;
 		}
 		convert(t);
 	} else {
 		mut_renew(t->sh, t->e);
 	}
-	zset_tree_add(t->sh, entry_value(t->e), element);
+	return zset_member_slot(zset_tree_add(t->sh, entry_value(t->e), element));
 }
 
 static void tree_move(struct shard *sh, struct zset *z, struct zset_member *m, double score)
@@ -227,16 +263,37 @@ static void tree_move(struct shard *sh, struct zset *z, struct zset_member *m, d
 	otree_insert(sh, &z->order, &zset_order_type, &element, &item);
 }
 
-static void update(struct target *t, const struct found *f, const struct zset_element *element)
+static void *update(struct target *t, const struct found *f, const struct zset_element *element)
 {
 	if (entry_encoding(t->e) == ENCODING_LISTPACK) {
 		struct pack *pk = entry_value(t->e), *before = pk;
-		pack_move_pair(t->sh, &pk, f->at, element);
+		void *slot = pack_move_pair(t, &pk, f->at, element);
 		set_pack(t, before, pk);
-	} else {
-		tree_move(t->sh, entry_value(t->e), f->member, element->score);
-		mut_renew(t->sh, t->e);
+		return slot;
 	}
+	tree_move(t->sh, entry_value(t->e), f->member,
+		  zset_stored_score(element->score, t->has_dots));
+	mut_renew(t->sh, t->e);
+	return zset_member_slot(f->member);
+}
+
+static void refresh(struct target *t, const struct found *f, const struct zset_element *element)
+{
+	void *slot = f->member != NULL ? zset_member_slot(f->member)
+				       : pack_slot(t, entry_value(t->e), f->at);
+	mut_renew(t->sh, t->e);
+	dot_store(t->sh, slot, t->e->stamp);
+	emit(t, EFFECT_ZSET_REFRESH, element);
+}
+
+/* The set may be from before membership began. */
+static void adapt_dots(struct target *t, struct found *f, const struct zset_element *element)
+{
+	const void *before = entry_value(t->e);
+	t->e = dots_adapt_entry(t->sh, t->db, t->k, t->e);
+	t->dots = entry_dots(t->e);
+	if (entry_value(t->e) != before)
+		*f = find(t->e, element->bytes, element->len);
 }
 
 static enum zset_added judge(const struct found *f, unsigned flags, double *score)
@@ -259,19 +316,29 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 			   const void *member, uint64_t len, unsigned flags, double *score,
 			   enum zset_added *ret)
 {
-	struct target t = { sh, db, k, e };
+	struct target t = target_of(sh, db, k, e);
 	struct zset_element given = { member, len, *score };
-	const struct found f = find(e, member, len);
+	struct found f = find(e, member, len);
 	*ret = judge(&f, flags, score);
-	if (*ret != ZSET_ADDED && *ret != ZSET_UPDATED)
+	bool is_refresh = t.has_dots && *ret == ZSET_KEPT && !(flags & ZSET_ADD_INCR);
+	if (*ret != ZSET_ADDED && *ret != ZSET_UPDATED && !is_refresh)
 		return e;
 	const struct zset_element element = { member, len, *score };
 	if (flags & ZSET_ADD_INCR)
 		replicated_before(sh, e, member, len);
-	if (*ret == ZSET_ADDED)
-		add(&t, &element);
-	else
-		update(&t, &f, &element);
+	if (e != NULL && (t.has_dots || t.dots != NULL))
+		adapt_dots(&t, &f, &element);
+	if (is_refresh) {
+		refresh(&t, &f, &element);
+		return t.e;
+	}
+	if (e == NULL) {
+		create(&t, &element);
+	} else {
+		void *slot = *ret == ZSET_ADDED ? add(&t, &element) : update(&t, &f, &element);
+		if (t.has_dots)
+			dot_store(sh, slot, t.e->stamp);
+	}
 	emit(&t, flags & ZSET_ADD_INCR ? EFFECT_ZSET_ADD : EFFECT_ZSET_SET, &given);
 	return t.e;
 }
@@ -279,7 +346,7 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 struct entry *mut_zset_build(struct shard *sh, unsigned db, const struct key *k,
 			     const struct zset_element *elements, uint64_t n)
 {
-	struct target t = { sh, db, k, NULL };
+	struct target t = target_of(sh, db, k, NULL);
 	struct entry_plan plan = { .type = TYPE_ZSET, .encoding = ENCODING_SKIPLIST };
 	uint64_t bytes = 0, longest = 0;
 	BH_ASSERT(n > 0);
@@ -294,9 +361,9 @@ struct entry *mut_zset_build(struct shard *sh, unsigned db, const struct key *k,
 		plan.encoding = ENCODING_LISTPACK;
 		plan.block = pk;
 	} else {
-		plan.block = zset_tree_build(sh, elements, n);
+		plan.block = zset_tree_build(sh, elements, n, t.has_dots);
 	}
-	t.e = mut_place(sh, db, k, NULL, &plan);
+	t.e = dots_place_whole(sh, db, k, NULL, &plan, true);
 	for (uint64_t i = 0; sh->sink != NULL && i < n; i++)
 		emit(&t, EFFECT_ZSET_SET, &elements[i]);
 	return t.e;
@@ -330,7 +397,7 @@ static void discard(struct target *t, uint64_t rank, uint64_t n)
 struct entry *mut_zset_remove(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
 			      const void *member, uint64_t len, bool *ret_found)
 {
-	struct target t = { sh, db, k, e };
+	struct target t = target_of(sh, db, k, e);
 	const struct found f = find(e, member, len);
 	const struct zset_element element = { member, len, f.score };
 	*ret_found = f.is_there;
@@ -342,7 +409,7 @@ struct entry *mut_zset_remove(struct shard *sh, unsigned db, const struct key *k
 	}
 	if (entry_encoding(e) == ENCODING_LISTPACK) {
 		struct pack *pk = entry_value(e), *before = pk;
-		(void)pack_remove(sh, &pk, f.at, 2);
+		pack_remove_pairs(&t, &pk, f.at, 1);
 		set_pack(&t, before, pk);
 	} else {
 		tree_remove(sh, entry_value(e), f.member);
@@ -363,12 +430,13 @@ static void pack_remove_range(struct target *t, uint64_t rank, uint64_t n)
 	for (uint64_t i = 0; t->sh->sink != NULL && i < n; i++)
 		if (zset_iter_next(&it, &element))
 			emit(t, EFFECT_ZSET_REMOVE, &element);
-	(void)pack_remove(t->sh, &pk, pack_at(pk, (int64_t)rank * 2), (uint32_t)n * 2);
-	if (pk == before)
+	pack_remove_pairs(t, &pk, pack_at(pk, (int64_t)rank * 2), (uint32_t)n);
+	if (pk == before && t->dots == entry_dots(t->e))
 		return;
 	struct entry_plan plan = entry_plan_of(t->e);
 	uint64_t stamp = t->e->stamp;
 	plan.block = pk;
+	plan.dots = t->dots;
 	plan.has_moved_old = true;
 	t->e = mut_place(t->sh, t->db, t->k, t->e, &plan);
 	t->e->stamp = stamp; /* that of the effects */
@@ -377,7 +445,7 @@ static void pack_remove_range(struct target *t, uint64_t rank, uint64_t n)
 struct entry *mut_zset_remove_range(struct shard *sh, unsigned db, const struct key *k,
 				    struct entry *e, uint64_t rank, uint64_t n)
 {
-	struct target t = { sh, db, k, e };
+	struct target t = target_of(sh, db, k, e);
 	if (n == 0)
 		return e;
 	if (n == zset_count(e)) {

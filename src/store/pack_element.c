@@ -132,6 +132,16 @@ const uint8_t *pack_at(const struct pack *pk, int64_t index)
 	return at;
 }
 
+uint32_t pack_index(const struct pack *pk, const uint8_t *at)
+{
+	uint32_t index = 0;
+	if (at == NULL)
+		return pk->count;
+	for (const uint8_t *p = pack_begin(pk); p < at; p += pack_element_size(p))
+		index++;
+	return index;
+}
+
 /* --- values ----------------------------------------------------------------------------------- */
 
 static inline struct pack_value text_value(const uint8_t *at, unsigned head, uint64_t len)

@@ -5,6 +5,7 @@
 #include "bulkhead/store/dict.h"
 #include "bulkhead/store/pack.h"
 #include "bulkhead/store/set.h"
+#include "dots-local.h"
 #include "value-local.h"
 
 /* ---- intset.c ---- */
@@ -38,7 +39,8 @@ struct set_table {
 	struct dict dict; /* of struct set_item */
 };
 
-/* One member: its length in a byte, or 0xff and four bytes, and its text. */
+/* One member: its length in a byte, or 0xff and four bytes, its text, and its dot if the table
+ * has dots. */
 struct set_item {
 	uint8_t len;
 	uint8_t rest[];
@@ -47,13 +49,16 @@ enum { SET_ITEM_LEN_LONG = 0xff };
 
 extern const struct dict_type set_dict_type;
 
-struct set_table *set_table_create(struct shard *sh);
+struct set_table *set_table_create(struct shard *sh, bool has_dots);
+/* The dots of the copy are 0. */
+struct set_table *set_table_copy(struct shard *sh, const struct set_table *t, bool has_dots);
+void *set_item_slot(const struct set_item *item);
 struct set_member set_item_member(const struct set_item *item);
 /* Is what lies in a block of `usable` bytes an item? Trusts nothing. */
 bool set_item_verify(const struct set_item *item, uint64_t usable);
 struct set_item *set_table_find(const struct set_table *t, struct set_member *m);
-/* Must not be in it yet. */
-void set_table_insert(struct shard *sh, struct set_table *t, struct set_member *m);
+/* Must not be in it yet. A table without dots ignores `dot`. */
+void set_table_insert(struct shard *sh, struct set_table *t, struct set_member *m, uint64_t dot);
 /* Takes an item out and frees it; it stays readable until the end of the transaction. */
 void set_table_remove(struct shard *sh, struct set_table *t, uint64_t hash, struct set_item *item);
 

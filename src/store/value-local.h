@@ -13,7 +13,8 @@
 struct value_head {
 	struct value_head *next; /* in the graveyard */
 	uint8_t type_enc;        /* as in the entry */
-	uint8_t pad[7];
+	uint8_t has_dots;        /* of a hash, set or sorted set; dots-local.h */
+	uint8_t pad[6];
 };
 
 /* What a check of a value may ask. Nothing in the value is to be trusted, so a pointer is claimed
@@ -38,7 +39,7 @@ struct value_ops {
 	bool (*shed)(struct shard *sh, void *value, unsigned blocks);
 	/* See value_bytes(). NULL: the one block. */
 	uint64_t (*bytes)(const struct shard *sh, const void *value, uint64_t samples);
-	/* A copy in new blocks, in the open transaction. */
+	/* A copy in new blocks, in the open transaction. Dots are not copied. */
 	void *(*copy)(struct shard *sh, const void *value);
 	/* Adds what the value means, not how it is stored, to `sum`, which was all zeros. */
 	void (*digest)(const void *value, uint8_t sum[VALUE_DIGEST_BYTES]);

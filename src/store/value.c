@@ -94,7 +94,10 @@ uint64_t value_bytes(const struct shard *sh, const struct entry *e, uint64_t sam
 	if (value == NULL)
 		return 0;
 	const struct value_ops *ops = must_find(e->type_enc);
-	return ops->bytes != NULL ? ops->bytes(sh, value, samples) : arena_usable(sh, value);
+	if (ops->bytes != NULL)
+		return ops->bytes(sh, value, samples);
+	const uint64_t *dots = entry_dots(e);
+	return arena_usable(sh, value) + (dots != NULL ? arena_usable(sh, dots) : 0);
 }
 
 /* ---- digests ---- */

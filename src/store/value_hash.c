@@ -220,11 +220,17 @@ static void copy_field(void *field, void *arg)
 			     item.expire_ms);
 }
 
+struct hash_table *hash_table_copy(struct shard *sh, const struct hash_table *t, bool has_dots)
+{
+	struct copying c = { .sh = sh, .to = hash_table_create(sh, has_dots) };
+	table_each(t, copy_field, &c);
+	return c.to;
+}
+
 static void *table_copy(struct shard *sh, const void *value)
 {
-	struct copying c = { .sh = sh, .to = hash_table_create(sh) };
-	table_each(value, copy_field, &c);
-	return c.to;
+	const struct value_head *head = value;
+	return hash_table_copy(sh, value, head->has_dots);
 }
 
 static void digest_of_field(void *field, void *arg)
@@ -269,17 +275,17 @@ static bool claim_block(const void *ptr, uint64_t bytes, void *arg)
 	return a->c->claim(a->c, ptr, bytes);
 }
 
-static bool fits_block(const struct shard *sh, const struct hash_field *f)
+static bool fits_block(const struct audit *a, const struct hash_field *f)
 {
-	return hash_field_bytes(f->field_len, hash_field_value_len(f),
-				(f->value_len & FIELD_TTL) != 0) <= arena_usable(sh, f);
+	return hash_field_bytes(f->field_len, hash_field_value_len(f) + dot_bytes(&a->t->head),
+				(f->value_len & FIELD_TTL) != 0) <= arena_usable(a->c->sh, f);
 }
 
 static bool check_field(void *item, void *arg)
 {
 	struct audit *a = arg;
 	const struct hash_field *f = item;
-	if (!a->c->claim(a->c, f, sizeof(*f)) || !fits_block(a->c->sh, f))
+	if (!a->c->claim(a->c, f, sizeof(*f)) || !fits_block(a, f))
 		return false;
 	a->expiring += hash_field_expire(f) != 0;
 	return true;
@@ -292,7 +298,7 @@ static bool check_due(void *item, void *arg)
 	const struct hash_due *due = item;
 	const struct hash_field *f = due->field;
 	return arena_is_block(a->c->sh, f) && arena_usable(a->c->sh, f) >= sizeof(*f) &&
-	       fits_block(a->c->sh, f) && hash_field_expire(f) == due->expire_ms &&
+	       fits_block(a, f) && hash_field_expire(f) == due->expire_ms &&
 	       dict_holds(&a->t->fields, hash_field_type.hash(f), f);
 }
 

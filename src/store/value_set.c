@@ -166,18 +166,23 @@ static void copy_item(void *item, void *arg)
 {
 	struct filling *f = arg;
 	struct set_member m = set_item_member(item);
-	set_table_insert(f->sh, f->table, &m);
+	set_table_insert(f->sh, f->table, &m, 0);
 }
 
-static void *copy_table(struct shard *sh, const void *value)
+struct set_table *set_table_copy(struct shard *sh, const struct set_table *t, bool has_dots)
 {
-	const struct set_table *t = value;
-	struct filling f = { .sh = sh, .table = set_table_create(sh) };
+	struct filling f = { .sh = sh, .table = set_table_create(sh, has_dots) };
 	uint64_t cursor = 0;
 	do
 		cursor = dict_scan(&t->dict, cursor, copy_item, &f);
 	while (cursor != 0);
 	return f.table;
+}
+
+static void *copy_table(struct shard *sh, const void *value)
+{
+	const struct value_head *head = value;
+	return set_table_copy(sh, value, head->has_dots);
 }
 
 static void digest_table(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
@@ -198,12 +203,22 @@ static bool check_item(void *item, void *arg)
 	       set_item_verify(item, arena_usable(c->sh, item));
 }
 
+static bool check_item_with_dot(void *item, void *arg)
+{
+	struct value_check *c = arg;
+	return c->claim(c, item, sizeof(struct set_item) + DOT_BYTES) &&
+	       set_item_verify(item, arena_usable(c->sh, item) - DOT_BYTES);
+}
+
 /* In the graveyard it may be empty. */
 static bool check_table(struct value_check *c, const void *value, const char **ret_why)
 {
 	const struct set_table *t = value;
-	const struct dict_check check = { claim_bucket, check_item, c };
-	return c->claim(c, t, sizeof(*t)) && dict_verify(&t->dict, &set_dict_type, &check, ret_why);
+	if (!c->claim(c, t, sizeof(*t)))
+		return false;
+	const struct dict_check check = { claim_bucket,
+					  t->head.has_dots ? check_item_with_dot : check_item, c };
+	return dict_verify(&t->dict, &set_dict_type, &check, ret_why);
 }
 
 static void emit_table(struct shard *sh, const struct effect *base, const void *value)

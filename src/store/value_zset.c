@@ -138,17 +138,22 @@ static uint64_t tree_bytes(const struct shard *sh, const void *value, uint64_t s
 	       (z->members.count / MEMBERS_PER_BUCKET + 1 + z->members.chained) * BUCKET_BYTES;
 }
 
-static void *tree_copy(struct shard *sh, const void *value)
+struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots)
 {
-	const struct zset *z = value;
 	uint64_t n = 0;
 	struct zset_element *elements = mem_alloc(z->order.count * sizeof(*elements));
 	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
 	     pos = otree_next(&zset_order_type, pos))
 		elements[n++] = zset_member_element(member_at(pos));
-	struct zset *copy = zset_tree_build(sh, elements, n);
+	struct zset *copy = zset_tree_build(sh, elements, n, has_dots);
 	mem_free(elements);
 	return copy;
+}
+
+static void *tree_copy(struct shard *sh, const void *value)
+{
+	const struct value_head *head = value;
+	return zset_tree_copy(sh, value, head->has_dots);
 }
 
 static void tree_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
@@ -184,16 +189,17 @@ static bool claim_node(const void *ptr, uint64_t bytes, void *arg)
 	return t->c->claim(t->c, ptr, bytes);
 }
 
-static bool member_fits(const struct shard *sh, const struct zset_member *m)
+static bool member_fits(const struct tree_check *t, const struct zset_member *m)
 {
-	return m->len <= arena_usable(sh, m) - ZSET_MEMBER_HEAD && !isnan(m->score);
+	return m->len + dot_bytes(&t->z->head) <= arena_usable(t->c->sh, m) - ZSET_MEMBER_HEAD &&
+	       !isnan(m->score);
 }
 
 static bool claim_item(void *item, void *arg)
 {
 	struct tree_check *t = arg;
 	const struct zset_item *i = item;
-	return t->c->claim(t->c, i->member, ZSET_MEMBER_HEAD) && member_fits(t->c->sh, i->member) &&
+	return t->c->claim(t->c, i->member, ZSET_MEMBER_HEAD) && member_fits(t, i->member) &&
 	       i->score == i->member->score;
 }
 
@@ -203,7 +209,7 @@ static bool is_in_tree(void *item, void *arg)
 	struct tree_check *t = arg;
 	const struct zset_member *m = item;
 	if (!arena_is_block(t->c->sh, m) || arena_usable(t->c->sh, m) < ZSET_MEMBER_HEAD ||
-	    !member_fits(t->c->sh, m))
+	    !member_fits(t, m))
 		return false;
 	const struct zset_element key = zset_member_element(m);
 	const struct zset_item *found = otree_find(&t->z->order, &zset_order_type, &key);

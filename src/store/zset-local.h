@@ -4,14 +4,26 @@
 
 #include "bulkhead/store/dict.h"
 #include "bulkhead/store/zset.h"
+#include "dots-local.h"
 #include "value-local.h"
 
 struct zset_member {
 	double score;
 	uint32_t len;
-	uint8_t bytes[];
+	uint8_t bytes[]; /* followed by the dot, if the set has dots */
 };
 enum { ZSET_MEMBER_HEAD = offsetof(struct zset_member, bytes) };
+
+static inline void *zset_member_slot(struct zset_member *m)
+{
+	return m->bytes + m->len;
+}
+
+/* Returns the score to store. With dots, trees drop the sign of a zero as packs do. */
+static inline double zset_stored_score(double score, bool has_dots)
+{
+	return has_dots && score == 0 ? 0 : score;
+}
 
 /* An item of the tree. */
 struct zset_item {
@@ -41,9 +53,13 @@ struct zset_member *zset_find_member(const struct zset *z, const void *bytes, ui
 struct zset_element zset_member_element(const struct zset_member *m);
 
 /* A new member in a new block, put into both tables. */
-void zset_tree_add(struct shard *sh, struct zset *z, const struct zset_element *element);
+struct zset_member *zset_tree_add(struct shard *sh, struct zset *z,
+				  const struct zset_element *element);
 /* A set of n elements, in order, in new blocks. */
-struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n);
+struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n,
+			     bool has_dots);
+/* Here and above, new members have the dot 0. */
+struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots);
 
 extern const struct value_ops value_ops_zset_pack, value_ops_zset_tree;
 

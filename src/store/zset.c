@@ -135,25 +135,32 @@ struct zset_member *zset_find_member(const struct zset *z, const void *bytes, ui
 static struct zset_member *create_member(struct shard *sh, struct zset *z,
 					 const struct zset_element *element)
 {
-	struct zset_member *m = arena_alloc(sh, ZSET_MEMBER_HEAD + element->len);
-	m->score = element->score;
+	struct zset_member *m =
+		arena_alloc(sh, ZSET_MEMBER_HEAD + element->len + dot_bytes(&z->head));
+	m->score = zset_stored_score(element->score, z->head.has_dots);
 	m->len = (uint32_t)element->len;
 	memcpy(m->bytes, element->bytes, element->len);
+	if (z->head.has_dots)
+		dot_init(zset_member_slot(m), 0);
 	dict_insert(sh, &z->members, &zset_member_type, hash_member(m), m);
 	return m;
 }
 
-void zset_tree_add(struct shard *sh, struct zset *z, const struct zset_element *element)
+struct zset_member *zset_tree_add(struct shard *sh, struct zset *z,
+				  const struct zset_element *element)
 {
 	const struct zset_item item = { element->score, create_member(sh, z, element) };
 	otree_insert(sh, &z->order, &zset_order_type, element, &item);
+	return item.member;
 }
 
-struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n)
+struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n,
+			     bool has_dots)
 {
 	struct zset *z = arena_alloc(sh, sizeof(*z));
 	struct zset_item *items = mem_alloc(n * sizeof(*items));
 	memset(z, 0, sizeof(*z));
+	z->head.has_dots = has_dots;
 	otree_init(&z->order);
 	dict_init_new(sh, &z->members);
 	for (uint64_t i = 0; i < n; i++)

@@ -556,6 +556,8 @@ static bool is_of_kind(enum command_id row, enum effect_kind kind)
 		return row == COMMAND_swapdb;
 	if (kind == EFFECT_IMAGE_SET || kind == EFFECT_LIBRARY_PUT || kind == EFFECT_LIBRARY_REMOVE)
 		return false;
+	if (kind >= EFFECT_MEMBERSHIP)
+		return false; /* only cluster members emit these */
 	return type < 0 || ((command_table[row].flags & CMD_WRITE) &&
 			    strcmp(command_table[row].group, groups[type]) == 0);
 }

@@ -8,6 +8,7 @@
  *   15  flags      1
  *   16  [expire    8   ms since the epoch, if ENTRY_TTL]
  *       [value     8   pointer to the value's own block, if ENTRY_POINTER]
+ *       [dots      8   pointer to the dot array of a pack or intset, if ENTRY_DOTS]
  *       key bytes
  *       [embedded value bytes]
  *
@@ -52,6 +53,7 @@ enum entry_flag {
 	ENTRY_POINTER = 2,
 	ENTRY_BIG_KEY = 4,
 	ENTRY_FIELD_TTL = 8, /* a hash with fields that expire */
+	ENTRY_DOTS = 16,     /* only with ENTRY_POINTER; store/dots.h */
 };
 
 enum { ENTRY_EMBED_MAX = 192 }; /* longer values get their own block */

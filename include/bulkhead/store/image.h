@@ -13,12 +13,16 @@
 #include "bulkhead/store/keyspace.h"
 
 #define IMAGE_ACCESS_MAX 0xffffffu
+/* In EFFECT_IMAGE_SET, `count` holds dot_count above type_enc, and `value` ends with the dots. */
+enum { IMAGE_DOTS_SHIFT = 8 };
 
 struct image {
 	uint8_t type_enc; /* as in the entry */
 	uint32_t access;  /* the entry's word for LRU or LFU */
 	const uint8_t *bytes;
 	uint64_t len;
+	const void *dots;   /* one u64 per element, little endian, unaligned; store/dots.h */
+	uint64_t dot_count; /* 0: the value has no dots */
 };
 
 /* The bytes lie in the arena. False: the value has several blocks. Changes nothing. */

@@ -14,11 +14,13 @@ struct set_edit {
 	const struct key *key;
 	struct entry *entry; /* NULL: the key is absent */
 	void *value;         /* NULL: there is none yet */
+	uint64_t *dots;      /* of an intset or pack; store/dots.h */
 	enum value_encoding encoding;
 	unsigned db;
 	uint64_t stamp;    /* of the effects; 0: nobody wants them */
 	uint64_t expected; /* members to come; 0: not known */
 	bool has_changed;
+	bool writes_dots; /* each added member gets `stamp` as its dot */
 };
 
 /* `e` is the live entry of `k`, a set, or NULL. */
@@ -36,7 +38,8 @@ struct entry *mut_set_replace(struct set_edit *ed, struct entry *old);
 /* Says that up to n members are about to be added: more than its encoding is for, and the first one
  * that is new makes the set a table. */
 void mut_set_expect(struct set_edit *ed, uint64_t n);
-/* The text may lie anywhere but in this set. False: it is a member already. */
+/* The text may lie anywhere but in this set. False: it is a member already; with dots it
+ * gets a new one. */
 bool mut_set_add(struct set_edit *ed, struct set_member *m);
 /* The text may lie in this set too; then it means nothing afterwards. False: it is no member. */
 bool mut_set_remove(struct set_edit *ed, struct set_member *m);

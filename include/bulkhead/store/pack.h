@@ -64,6 +64,8 @@ const uint8_t *pack_next(const struct pack *pk, const uint8_t *at);
 const uint8_t *pack_prev(const struct pack *pk, const uint8_t *at);
 /* Element `index`, negative ones from the end; walks from the nearer end. */
 const uint8_t *pack_at(const struct pack *pk, int64_t index);
+/* Returns the index of the element at `at`, or the count for NULL. Linear time. */
+uint32_t pack_index(const struct pack *pk, const uint8_t *at);
 struct pack_value pack_get(const uint8_t *at);
 /* The value's text: in the pack, or written to `digits` if it is a number. */
 const uint8_t *pack_text(const uint8_t *at, char digits[PACK_DIGITS_MAX], uint64_t *ret_len);

@@ -1,0 +1,41 @@
+/* Per-element dots of hashes, sets and sorted sets.
+ *
+ * On a cluster member, in databases for which db_holds_data() is true, every element carries the
+ * stamp of the last effect that wrote it, whether or not a sink received that effect. Storing a
+ * whole value (a copy, a move, a *STORE result) gives all its elements one new dot. Writing a set
+ * or sorted set member again unchanged gives it a new dot too, and emits a REFRESH effect. Replay
+ * and merges choose the dot through sh->tx.fixed_stamp.
+ *
+ * An element written before membership began has the dot 0; after a checkpoint it may have its
+ * key's stamp instead. A sorted set with dots stores a score of -0 as 0, so that replicas agree
+ * whatever their encodings.
+ *
+ * Worker only.
+ */
+#ifndef BULKHEAD_STORE_DOTS_H
+#define BULKHEAD_STORE_DOTS_H
+
+#include "bulkhead/store/replicated.h"
+
+/* Fields that the type does not have are 0. The bytes are valid during the visit only. */
+struct element {
+	const uint8_t *member, *value;
+	uint64_t member_len, value_len, expire_ms, dot;
+	double score;
+};
+
+/* Returns the element's dot, or 0 if it is absent. Expired hash fields count as present. `e` holds
+ * a hash, a set or a sorted set, or is NULL. */
+uint64_t element_dot(const struct entry *e, const void *member, uint64_t len);
+/* Visits every element once, expired fields included, in linear time. `e` is as above. `visit` may
+ * change other keys, but not this one. */
+void elements_each(const struct entry *e, void (*visit)(const struct element *el, void *arg),
+		   void *arg);
+
+/* Rewrites a value of any type onto itself under a new stamp and emits it as an overwrite. Keeps
+ * the TTL and the LRU data. A table without dots is copied, and the original is freed lazily.
+ * Returns the entry, which may have moved. In the open transaction. */
+struct entry *mut_value_restamp(struct shard *sh, unsigned db, const struct key *k,
+				struct entry *e);
+
+#endif
