@@ -8,6 +8,7 @@
 #include "bulkhead/base/bits.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/replicated.h"
 #include "bitmap.h"
 #include "exec-local.h"
 #include "handlers.h"
@@ -158,6 +159,7 @@ static struct entry *write_field(struct exec *x, const struct key *k, struct ent
 	if (begin < len)
 		memcpy(window, bytes + begin, (end < len ? end : len) - begin);
 	bits_store(window, op->first % BYTE_BITS, op->width, (uint64_t)value);
+	replicated_intend_bits(x->sh, op->first, op->width);
 	return mut_string_patch(x->sh, x->db, k, e, begin, window, end - begin);
 }
 

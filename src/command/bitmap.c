@@ -5,6 +5,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/replicated.h"
 #include "bitmap.h"
 #include "exec-local.h"
 #include "handlers.h"
@@ -60,12 +61,13 @@ bool bitmap_may_write(struct exec *x, const struct entry *e, uint64_t last_bit, 
 void bitmap_end_write(struct exec *x, const struct key *k, struct entry *e, uint64_t last_bit)
 {
 	uint64_t len = length_of(e), wanted = last_bit / BYTE_BITS + 1;
-	if (wanted > len)
-		mut_string_patch(x->sh, x->db, k, e, wanted, NULL, 0);
-	else if (entry_encoding(e) != ENCODING_RAW)
-		mut_string_patch(x->sh, x->db, k, e, len, NULL, 0);
-	else if (!x->no_touch)
+	if (wanted > len || entry_encoding(e) != ENCODING_RAW) {
+		uint64_t end = wanted > len ? wanted : len;
+		replicated_intend_bits(x->sh, end * BYTE_BITS, 0);
+		mut_string_patch(x->sh, x->db, k, e, end, NULL, 0);
+	} else if (!x->no_touch) {
 		mut_touch_access(x->sh, e);
+	}
 }
 
 /* ---- single bits ---- */
@@ -95,6 +97,7 @@ void run_setbit(struct exec *x)
 		if (!x->no_touch)
 			mut_touch_access(x->sh, e);
 	} else if (at < len || exec_may_hold_string(x, at + 1)) {
+		replicated_intend_bits(x->sh, offset, 1);
 		mut_string_patch(x->sh, x->db, &k, e, at, &new, 1);
 	} else {
 		return;

@@ -8,6 +8,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
+#include "bulkhead/store/replicated.h"
 #include "handlers.h"
 #include "exec-local.h"
 
@@ -45,10 +46,13 @@ static void publish(struct exec *x, enum channel_kind kind)
 		x->is_foreign = true; /* of a proxy that breaks the rules */
 		return;
 	}
-	if (may_publish(x, message->len))
-		resp_write_int(x->reply,
-			       (int64_t)post_publish(x->sh, kind, channel->ptr, channel->len,
-						     message->ptr, message->len));
+	if (!may_publish(x, message->len))
+		return;
+	if (replicated_is_recording(x->sh))
+		x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
+						     message->ptr, message->len);
+	resp_write_int(x->reply, (int64_t)post_publish(x->sh, kind, channel->ptr, channel->len,
+						       message->ptr, message->len));
 }
 
 void run_publish(struct exec *x)

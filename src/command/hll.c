@@ -1,5 +1,5 @@
 /* HyperLogLog values, see hll.h. */
-#include "hll.h"
+#include "bulkhead/command/hll.h"
 
 #include <math.h>
 #include <string.h>

@@ -9,7 +9,8 @@
 #include "bulkhead/resp/writer.h"
 #include "exec-local.h"
 #include "handlers.h"
-#include "hll.h"
+#include "bulkhead/command/hll.h"
+#include "bulkhead/store/replicated.h"
 
 static const char error_corrupt[] = "INVALIDOBJ Corrupted HLL object detected";
 
@@ -58,6 +59,19 @@ static void fill(uint8_t *bytes, uint64_t len, void *arg)
 	memcpy(bytes, h->bytes, len);
 }
 
+static void write_whole(struct exec *x, const struct key *k, struct entry *e)
+{
+	replicated_intend_hll(x->sh);
+	mut_string_fill(x->sh, x->db, k, e, work.len, TTL_KEEP, fill, &work);
+}
+
+static struct entry *write_part(struct exec *x, const struct key *k, struct entry *e,
+				uint64_t offset, const void *bytes, uint64_t len)
+{
+	replicated_intend_hll(x->sh);
+	return mut_string_patch(x->sh, x->db, k, e, offset, bytes, len);
+}
+
 /* A string that this command looked at is "raw" from then on. */
 static struct entry *make_raw(struct exec *x, const struct key *k, struct entry *e)
 {
@@ -66,7 +80,7 @@ static struct entry *make_raw(struct exec *x, const struct key *k, struct entry 
 	if (entry_encoding(e) == ENCODING_RAW)
 		return e;
 	(void)entry_string(e, digits, &len);
-	return mut_string_patch(x->sh, x->db, k, e, len, NULL, 0);
+	return write_part(x, k, e, len, NULL, 0);
 }
 
 /* Writes `work` over the key's value, as much of it as differs. */
@@ -76,7 +90,7 @@ static void store(struct exec *x, const struct key *k, struct entry *e)
 	uint64_t len = 0, from = 0, to = work.len;
 	const uint8_t *old = e ? entry_string(e, digits, &len) : NULL;
 	if (len == 0 || work.len < len) {
-		mut_string_fill(x->sh, x->db, k, e, work.len, TTL_KEEP, fill, &work);
+		write_whole(x, k, e);
 		return;
 	}
 	while (from < len && old[from] == work.bytes[from])
@@ -84,7 +98,7 @@ static void store(struct exec *x, const struct key *k, struct entry *e)
 	while (to > from && to <= len && old[to - 1] == work.bytes[to - 1])
 		to--;
 	if (from < to)
-		mut_string_patch(x->sh, x->db, k, e, from, work.bytes + from, to - from);
+		write_part(x, k, e, from, work.bytes + from, to - from);
 	else
 		(void)make_raw(x, k, e);
 }
@@ -106,11 +120,10 @@ static struct entry *raise_in_place(struct exec *x, const struct key *k, struct 
 		uint8_t header[HLL_HEADER_BYTES];
 		memcpy(header, bytes, sizeof(header));
 		hll_outdate(header);
-		e = mut_string_patch(x->sh, x->db, k, e, sizeof(header) - 1,
-				     header + sizeof(header) - 1, 1);
+		e = write_part(x, k, e, sizeof(header) - 1, header + sizeof(header) - 1, 1);
 	}
 	*changed = true;
-	return mut_string_patch(x->sh, x->db, k, e, patch.at, patch.bytes, patch.len);
+	return write_part(x, k, e, patch.at, patch.bytes, patch.len);
 }
 
 /* Adds the elements to `work`. False: aborted. */
@@ -182,7 +195,7 @@ static void count_one(struct exec *x)
 			return;
 		}
 		hll_set_cached(header, count);
-		mut_string_patch(x->sh, x->db, &k, e, at, header + at, sizeof(count));
+		write_part(x, &k, e, at, header + at, sizeof(count));
 	}
 	resp_write_int(x->reply, (int64_t)count);
 }
@@ -298,7 +311,7 @@ static bool make_dense(struct exec *x, const struct key *k, struct entry *e, boo
 		exec_error(x, error_corrupt);
 		return false;
 	}
-	mut_string_fill(x->sh, x->db, k, e, work.len, TTL_KEEP, fill, &work);
+	write_whole(x, k, e);
 	return true;
 }
 

@@ -54,7 +54,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/hash_random.c \
 	src/command/hash_scan.c \
 	src/command/hll.c \
-	src/command/hll.h \
+	include/bulkhead/command/hll.h \
 	src/command/hyperloglog.c \
 	src/command/keys.c \
 	src/command/kept_text.c \

@@ -1,0 +1,233 @@
+#include "key.h"
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/notify.h"
+#include "collection.h"
+#include "record.h"
+#include "replica-local.h"
+#include "string_cell.h"
+
+_Static_assert((int)CONFLICT_OF_TYPES == (int)TYPE__COUNT, "one counter per type comes first");
+
+enum { DERIVED_SUFFIX_BYTES = 1 + sizeof(uint64_t) };
+
+const struct object_type *const object_types[TYPE__COUNT] = {
+	[TYPE_STRING] = &string_object,   [TYPE_LIST] = &list_object,
+	[TYPE_SET] = &collection_object,  [TYPE_ZSET] = &collection_object,
+	[TYPE_HASH] = &collection_object, [TYPE_STREAM] = &stream_object,
+};
+
+/* ---- names ---- */
+
+struct key key_in_partition(unsigned partition, struct slice name)
+{
+	return (struct key){ .ptr = name.ptr,
+			     .len = (uint32_t)name.len,
+			     .partition = (uint8_t)partition,
+			     .hash = hash_bytes(name.ptr, name.len) };
+}
+
+bool key_decode(struct wire *in, unsigned partition, struct key *ret)
+{
+	struct slice name = wire_bytes(in);
+	if (!wire_require(in, name.len <= EFFECT_BYTES_MAX))
+		return false;
+	key_init(ret, name.ptr, name.len);
+	return wire_require(in, ret->partition == partition);
+}
+
+struct key object_derive_key(const struct object *o, uint64_t number, struct buf *name)
+{
+	buf_clear(name);
+	buf_append(name, o->key->ptr, o->key->len);
+	wire_put_u8(name, o->type);
+	wire_put_u64(name, number);
+	return key_in_partition(o->key->partition, slice_of_buf(name));
+}
+
+struct key key_of_derived(const struct key *derived, uint64_t *ret_number)
+{
+	memcpy(ret_number, derived->ptr + derived->len - sizeof(uint64_t), sizeof(uint64_t));
+	return key_in_partition(derived->partition,
+				(struct slice){ derived->ptr,
+						derived->len - DERIVED_SUFFIX_BYTES });
+}
+
+/* ---- objects ---- */
+
+struct entry *object_data(const struct object *o)
+{
+	return keyspace_find(o->sh, o->data_db, o->key);
+}
+
+struct entry *object_meta(const struct object *o)
+{
+	return keyspace_find(o->sh, o->meta_db, o->key);
+}
+
+void object_drop(const struct object *o, unsigned db, const struct key *k)
+{
+	struct entry *e = keyspace_find(o->sh, db, k);
+	if (e != NULL)
+		mut_key_remove(o->sh, db, k, e, db < BH_DBS ? o->reason : REMOVE_DELETED);
+}
+
+void object_count_conflict(const struct object *o)
+{
+	o->sh->page->replica.conflicts[o->type]++;
+}
+
+struct object key_object(struct replica *r, unsigned db, const struct key *k, unsigned type)
+{
+	return (struct object){ .r = r,
+				.sh = r->sh,
+				.key = k,
+				.type = type,
+				.db = db,
+				.data_db = db,
+				.meta_db = hidden_db(db, PLANE_META + type) };
+}
+
+struct object key_locate(struct replica *r, unsigned db, const struct key *k, unsigned type)
+{
+	struct object o = key_object(r, db, k, type);
+	const struct entry *visible = object_data(&o);
+	unsigned shadow = hidden_db(db, PLANE_SHADOW + type);
+	if (visible != NULL ? entry_type(visible) != type : keyspace_find(r->sh, shadow, k) != NULL)
+		o.data_db = shadow;
+	return o;
+}
+
+/* ---- finding objects ---- */
+
+unsigned key_planes_in_use(const struct shard *sh, unsigned db, unsigned partition)
+{
+	const struct replicated_partition *p = sh->arena->root->replicated[partition];
+	unsigned planes = 0;
+	for (unsigned plane = 0; p != NULL && plane < PLANE_DERIVED; plane++) {
+		const struct keyspace *ks = p->hidden[hidden_db(db, plane) - BH_DBS];
+		if (ks != NULL && ks->keys.count > 0)
+			planes |= 1u << plane;
+	}
+	return planes;
+}
+
+/* Returns those of the planes that have the key. */
+static unsigned planes_with(const struct shard *sh, unsigned db, const struct key *k,
+			    unsigned planes)
+{
+	for (unsigned left = planes; left != 0; left &= left - 1) {
+		unsigned plane = (unsigned)__builtin_ctz(left);
+		if (keyspace_find(sh, hidden_db(db, plane), k) == NULL)
+			planes &= ~(1u << plane);
+	}
+	return planes;
+}
+
+unsigned key_types(const struct shard *sh, unsigned db, const struct key *k)
+{
+	const struct entry *visible = keyspace_find(sh, db, k);
+	unsigned planes = planes_with(sh, db, k, key_planes_in_use(sh, db, k->partition));
+	unsigned types = (planes >> PLANE_SHADOW | planes >> PLANE_META) & ALL_TYPES;
+	return visible != NULL ? types | 1u << entry_type(visible) : types;
+}
+
+struct listing {
+	const struct shard *sh;
+	unsigned db, partition;
+	bool is_hidden;
+	unsigned planes_done;
+	struct buf *out;
+};
+
+static void list_entry(void *item, void *arg)
+{
+	const struct listing *l = arg;
+	uint32_t len;
+	const uint8_t *ptr = entry_key(item, &len);
+	const struct slice name = { ptr, len };
+	if (l->is_hidden) {
+		const struct key k = key_in_partition(l->partition, name);
+		if (keyspace_find(l->sh, l->db, &k) ||
+		    planes_with(l->sh, l->db, &k, l->planes_done))
+			return;
+	}
+	wire_put_bytes(l->out, name);
+}
+
+static void list_table(struct listing *l, unsigned db)
+{
+	const struct keyspace *ks = keyspace_at(l->sh, db, l->partition);
+	uint64_t cursor = 0;
+	if (ks == NULL || ks->keys.count == 0)
+		return;
+	do
+		cursor = dict_scan(&ks->keys, cursor, list_entry, l);
+	while (cursor != 0);
+}
+
+void key_list(const struct shard *sh, unsigned db, unsigned partition, struct buf *out)
+{
+	struct listing l = { .sh = sh, .db = db, .partition = partition, .out = out };
+	list_table(&l, db);
+	l.is_hidden = true;
+	for (unsigned left = key_planes_in_use(sh, db, partition); left != 0; left &= left - 1) {
+		unsigned plane = (unsigned)__builtin_ctz(left);
+		list_table(&l, hidden_db(db, plane));
+		l.planes_done |= 1u << plane;
+	}
+}
+
+/* ---- type conflicts ---- */
+
+/* Moves a value between its visible and its shadow database; its dots stay. */
+static void move(struct replica *r, unsigned from, unsigned to, const struct key *k)
+{
+	struct shard *sh = r->sh;
+	struct entry *e = keyspace_find(sh, from, k);
+	struct object o = key_object(r, visible_db(to), k, entry_type(e));
+	uint64_t stamp = sh->tx.fixed_stamp;
+	if (object_types[o.type] == &collection_object) {
+		o.data_db = to;
+		o.reason = REMOVE_OVERWRITTEN;
+		collection_copy(&o, e);
+		object_drop(&o, from, k);
+	} else {
+		sh->tx.fixed_stamp = e->stamp;
+		(void)mut_value_move(sh, from, k, e, to, k, NULL);
+	}
+	sh->tx.fixed_stamp = stamp;
+}
+
+void key_settle(struct replica *r, unsigned db, const struct key *k)
+{
+	struct shard *sh = r->sh;
+	unsigned planes = key_planes_in_use(sh, db, k->partition);
+	unsigned shadows =
+		planes_with(sh, db, k, planes & ALL_TYPES << PLANE_SHADOW) >> PLANE_SHADOW;
+	struct entry *e = keyspace_find(sh, db, k);
+	if (shadows != 0) {
+		unsigned best = 31 - (unsigned)__builtin_clz(shadows);
+		sh->page->replica.conflicts[CONFLICT_OF_TYPES] += e != NULL;
+		if (e != NULL && entry_type(e) < best) {
+			move(r, db, hidden_db(db, PLANE_SHADOW + entry_type(e)), k);
+			e = NULL;
+		}
+		if (e == NULL) {
+			move(r, hidden_db(db, PLANE_SHADOW + best), db, k);
+			notify(sh, db, k, NOTIFY_GENERIC, "restore");
+			e = keyspace_find(sh, db, k);
+		}
+	}
+	if (e == NULL || entry_type(e) == TYPE_STRING)
+		return;
+	struct object string = key_object(r, db, k, TYPE_STRING);
+	string.data_db = hidden_db(db, PLANE_SHADOW + TYPE_STRING);
+	uint64_t expire_ms = planes != 0 ? string_expiry(&string) : 0;
+	if (expire_ms != entry_expire(e)) {
+		(void)mut_ttl_set(sh, db, k, e, expire_ms);
+		notify(sh, db, k, NOTIFY_GENERIC, expire_ms != 0 ? "expire" : "persist");
+	}
+}

@@ -1,0 +1,66 @@
+/* The private state of a replica. Nothing in it has to survive the process. */
+#ifndef BULKHEAD_REPLICA_REPLICA_LOCAL_H
+#define BULKHEAD_REPLICA_REPLICA_LOCAL_H
+
+#include "bulkhead/replica/delta.h"
+#include "bulkhead/replica/replica.h"
+#include "bulkhead/store/tx.h"
+#include "object.h"
+
+/* A string or an element as it was before the write that is being recorded. */
+struct prior {
+	uint64_t tx; /* tx.id; 0 once its effect has been recorded */
+	bool exists;
+	enum string_use use; /* by its content */
+	uint64_t dot, expire_ms;
+	struct buf value; /* only if it may be a number or is a sparse HyperLogLog */
+};
+
+/* A place in the keys of one plane, or of the visible databases. */
+struct walk {
+	unsigned table; /* partitions passed * BH_DBS + database */
+	uint64_t cursor;
+};
+
+enum { SWEEPS = 4 };
+
+struct replica {
+	struct effect_tap tap;
+	struct write_recorder recorder;
+	struct shard *sh;
+	struct replica_config config;
+	unsigned first, end; /* the shard's partitions */
+	uint64_t life_ms;
+	/* recording */
+	struct prior prior;
+	size_t op_begin;
+	/* replica_buffer() */
+	struct buf **buffers;
+	unsigned buffers_used, buffers_count;
+	/* the gossip process */
+	bool is_reported[BH_PARTITIONS]; /* it knows the partition's vector */
+	bool wants_wake;
+	uint64_t wake_after;
+	uint64_t heard_ms, settled_ms;
+	bool has_peers;
+	/* background work */
+	struct walk conversion, sweeps[SWEEPS];
+	uint64_t samples;
+};
+
+static inline bool replica_owns(const struct replica *r, unsigned partition)
+{
+	return partition >= r->first && partition < r->end;
+}
+
+/* Runs fn in a transaction of its own, which is committed unless fn refuses or runs out of room. */
+enum refusal replica_transact(struct replica *r, enum refusal (*fn)(struct replica *r, void *arg),
+			      void *arg);
+/* Returns the span of the partition's dots that this node may continue, without an upper end. */
+struct span replica_own_span(const struct replica *r, unsigned partition);
+/* Updates sh->recording.reclaim_ms. */
+void replica_set_reclaim(struct replica *r);
+/* Returns true if a TTL has ended so recently that a peer's write to its value may be under way. */
+bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms);
+
+#endif
