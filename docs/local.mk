@@ -1,12 +1,20 @@
 # docs: texts, and the manual pages, whose version configure fills in.
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
+	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
+	docs/CHECKPOINTS.md \
 	docs/COMPATIBILITY.md \
 	docs/DURABILITY.md \
+	docs/GLOSSARY.md \
 	docs/MIGRATION.md \
+	docs/OPERATIONS.md \
+	docs/PROTOCOLS.md \
+	docs/RECOVERY.md \
 	docs/SCRIPTS.md \
+	docs/SECURITY.md \
 	docs/SHM-LAYOUT.md \
+	docs/WAL.md \
 	docs/adr/0001-supervisor-hands-out-links.md \
 	docs/adr/0002-reply-room.md \
 	docs/adr/0003-frees-inside-the-transaction.md \
