@@ -319,6 +319,7 @@ EXTRA_DIST += \
 	tests/process/test_loans.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_oom.py \
+	tests/process/test_overrides.py \
 	tests/process/test_power.py \
 	tests/process/test_proxy_death.py \
 	tests/process/test_restart.py \

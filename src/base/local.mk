@@ -12,6 +12,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/hash.h \
 	include/bulkhead/base/input.h \
 	include/bulkhead/base/io.h \
+	include/bulkhead/base/lines.h \
 	include/bulkhead/base/list.h \
 	include/bulkhead/base/log.h \
 	include/bulkhead/base/mem.h \
@@ -35,6 +36,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/hash.c \
 	src/base/input.c \
 	src/base/io.c \
+	src/base/lines.c \
 	src/base/log.c \
 	src/base/mem.c \
 	src/base/net.c \

@@ -330,7 +330,8 @@ static void on_connection(struct ev_loop *loop, ev_io *w, int events)
 	add_client(admin, fd);
 }
 
-void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *error)
+void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *error,
+		       const struct buf *warnings)
 {
 	list_each (it, &sup->admin->clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);
@@ -341,6 +342,8 @@ void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *e
 			admin_err(client, "reload refused, nothing was changed:\n%s\n", error);
 		else
 			admin_out(client, "configuration reloaded\n");
+		if (!error && warnings->len > 0)
+			admin_err(client, "warning:\n%.*s", (int)warnings->len, warnings->data);
 		admin_end(client, error ? 1 : 0);
 		return;
 	}

@@ -55,7 +55,8 @@ void admin_end(struct admin_client *client, int code);
 
 /* The reload that this client asked for is decided; `error` NULL: done. An id of 0 or of a
  * client that is gone is ignored. */
-void admin_reload_done(struct supervisor *sup, uint64_t client, const char *error);
+void admin_reload_done(struct supervisor *sup, uint64_t client, const char *error,
+		       const struct buf *warnings);
 
 /* Runs one command line; implemented in admin_commands.c. */
 void admin_run(struct admin_client *client, char *line);

@@ -12,6 +12,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/channel.h \
 	src/supervisor/clock.c \
 	src/supervisor/clock.h \
+	src/supervisor/config_merge.c \
+	src/supervisor/config_merge.h \
 	src/supervisor/crashes.c \
 	src/supervisor/crashes.h \
 	src/supervisor/datadir.c \
@@ -52,6 +54,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/notify.h \
 	src/supervisor/options.c \
 	src/supervisor/options.h \
+	src/supervisor/overrides.c \
+	src/supervisor/overrides.h \
 	src/supervisor/policy.c \
 	src/supervisor/policy.h \
 	src/supervisor/proc.c \

@@ -46,11 +46,13 @@
 #include "node.h"
 #include "notify.h"
 #include "options.h"
+#include "overrides.h"
 #include "roles.h"
 #include "segments.h"
 #include "settings_sync.h"
 #include "spawn.h"
 #include "tickets.h"
+#include "users.h"
 
 /* More descriptors than this help nobody, and some tools loop over all of them. */
 #define OPEN_FILES_MAX 1048576
@@ -105,6 +107,10 @@ static void load_settings(struct supervisor *sup)
 	}
 	buf_free(&errors);
 	buf_append(&sup->given_users, sup->users.data, sup->users.len);
+	sup->given_settings = sup->settings;
+	if (sup->settings.requirepass[0] && !users_require_auth(&sup->users))
+		log_warn("requirepass has no effect: the user default is defined with nopass, so "
+			 "clients need no password");
 	if (sup->options.is_check_only) {
 		printf("configuration is good: %d shards, %d proxies, port %d\n",
 		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
@@ -144,6 +150,7 @@ static void create_node(struct supervisor *sup)
 	datadir_open(sup);
 	sup->options.is_in_dir = true;
 	datadir_open_log(sup);
+	overrides_restore(sup);
 	sup->is_adopted = nodepage_open(sup);
 	if (!sup->is_adopted)
 		hold_end();
@@ -159,6 +166,7 @@ static void create_node(struct supervisor *sup)
 	escrow_open(sup);
 	archiver_open(sup);
 	datadir_write_pid(sup);
+	overrides_save(sup);
 }
 
 int main(int argc, char **argv, char **envp)
@@ -182,6 +190,8 @@ int main(int argc, char **argv, char **envp)
 	hold_end();
 	code = node_run(sup);
 	archiver_close(sup);
+	if (code == 0 && sup->was_ready)
+		overrides_discard(sup);
 	datadir_close(sup);
 	return code;
 }

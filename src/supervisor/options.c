@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -180,4 +181,13 @@ void options_log_errors(const struct buf *errors)
 		log_error("%.*s", (int)n, at);
 		at += n + 1;
 	}
+}
+
+void options_log_warnings(const struct buf *warnings)
+{
+	const char *at = warnings->data;
+	struct text_line line;
+
+	while (at && lines_next(&at, warnings->data + warnings->len, &line))
+		log_warn("%.*s", (int)line.len, line.start);
 }

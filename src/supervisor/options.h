@@ -19,5 +19,6 @@ bool options_load(const struct options *options, struct settings *out, struct bu
 
 /* Writes each line of `errors` to the log. */
 void options_log_errors(const struct buf *errors);
+void options_log_warnings(const struct buf *warnings);
 
 #endif

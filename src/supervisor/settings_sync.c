@@ -29,9 +29,11 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin.h"
+#include "config_merge.h"
 #include "logswitch.h"
 #include "notify.h"
 #include "options.h"
+#include "overrides.h"
 #include "roles.h"
 #include "users.h"
 
@@ -60,7 +62,9 @@ struct settings_sync {
 	struct change *change;    /* under way */
 	struct settings next;     /* its outcome, if all accept */
 	struct buf next_users;
-	struct buf next_given; /* RELOAD: those of the files */
+	struct buf next_given;               /* RELOAD: those of the files */
+	struct settings next_given_settings; /* RELOAD: likewise */
+	struct buf warnings;                 /* lines for the operator if the change commits */
 	int next_blob[ROLE__COUNT];
 	uint64_t next_generation;
 	bool is_awaited[SLOTS_MAX];
@@ -185,7 +189,7 @@ static void answer(struct settings_sync *sync, const struct change *change, cons
 	else
 		log_info("configuration reloaded");
 	notify_send("READY=1\nSTATUS=%s", error ? "Reload refused, see the log" : "Running");
-	admin_reload_done(sync->sup, change->client, error);
+	admin_reload_done(sync->sup, change->client, error, &sync->warnings);
 }
 
 static void finish(struct settings_sync *sync, const char *error)
@@ -196,6 +200,8 @@ static void finish(struct settings_sync *sync, const char *error)
 	memset(sync->is_awaited, 0, sizeof(sync->is_awaited));
 	sync->change = NULL;
 	answer(sync, change, error);
+	buf_free(&sync->warnings);
+	settings_wipe(&sync->next_given_settings);
 	mem_free(change);
 	converge(sync);
 	start_next(sync);
@@ -231,17 +237,6 @@ static void move_users(struct buf *to, struct buf *from)
 	*from = (struct buf){ 0 };
 }
 
-static bool has_equal_users(const struct buf *a, const struct buf *b)
-{
-	return a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
-}
-
-static void copy_users(struct buf *to, const struct buf *from)
-{
-	buf_clear(to);
-	buf_append(to, from->data, from->len);
-}
-
 static void drop_next(struct settings_sync *sync)
 {
 	settings_wipe(&sync->next);
@@ -253,9 +248,14 @@ static void commit(struct settings_sync *sync)
 {
 	struct settings old = sync->sup->settings;
 
-	if (!has_equal_users(&sync->sup->users, &sync->next_users))
+	if (!users_are_equal(&sync->sup->users, &sync->next_users))
 		log_info("users changed%s%s", sync->change->proxy ? " by a client of " : "",
 			 sync->change->proxy ? slot_name(sync->change->proxy) : "");
+	if (sync->change->kind == CHANGE_RELOAD)
+		sync->sup->given_settings = sync->next_given_settings;
+	else if (users_require_auth(&sync->sup->users) && !users_require_auth(&sync->next_users))
+		log_warn(USERS_AUTH_OFF);
+	options_log_warnings(&sync->warnings);
 	move_users(&sync->sup->users, &sync->next_users);
 	if (sync->next_given.len > 0)
 		move_users(&sync->sup->given_users, &sync->next_given);
@@ -268,6 +268,7 @@ static void commit(struct settings_sync *sync)
 	settings_wipe(&old);
 	settings_wipe(&sync->next);
 	settings_apply_log_level(&sync->sup->settings);
+	overrides_save(sync->sup);
 	finish(sync, NULL);
 	logswitch_turn(sync->sup);
 }
@@ -338,7 +339,7 @@ static void propose(struct settings_sync *sync)
 static void copy_present(struct settings_sync *sync)
 {
 	sync->next = sync->sup->settings;
-	copy_users(&sync->next_users, &sync->sup->users);
+	users_copy(&sync->next_users, &sync->sup->users);
 }
 
 /* requirepass is the default user's password. */
@@ -373,31 +374,20 @@ static void begin_set(struct settings_sync *sync)
 		propose(sync);
 }
 
-/* Do the files give the users that they gave last? Another requirepass alone gives no others,
- * though it is the password of a default user that they do not mention. */
-static bool are_given_again(const struct settings_sync *sync, const struct buf *given)
+/* sync->next holds the files' settings, and then what a reload makes of them. */
+static const char *merge_reload(struct settings_sync *sync, struct buf *given)
 {
-	struct buf last = { 0 };
-	bool is_same;
+	const struct supervisor *sup = sync->sup;
+	const struct config_merge merge = {
+		.base = { &sup->given_settings, &sup->given_users },
+		.running = { &sup->settings, &sup->users },
+		.files = { &sync->next_given_settings, &sync->next_given },
+	};
 
-	copy_users(&last, &sync->sup->given_users);
-	is_same = has_equal_users(given, &last) ||
-		  (!users_set_password(&last, sync->next.requirepass) &&
-		   has_equal_users(given, &last));
-	buf_free(&last);
-	return is_same;
-}
-
-/* Users that clients have changed stay as they are, unless somebody has changed them in the files.
- */
-static const char *choose_users(struct settings_sync *sync, struct buf *given)
-{
-	bool is_changed = !are_given_again(sync, given);
-
-	if (is_changed)
-		copy_users(&sync->next_users, given);
+	sync->next_given_settings = sync->next;
 	move_users(&sync->next_given, given);
-	return is_changed ? NULL : follow_requirepass(sync);
+	return config_merge(&merge, CONFIG_KEEP_PASSWORDS, &sync->next, &sync->next_users,
+			    &sync->warnings);
 }
 
 static void begin_reload(struct settings_sync *sync)
@@ -419,7 +409,7 @@ static void begin_reload(struct settings_sync *sync)
 		buf_append_str(&errors, "to change these: systemctl restart bulkhead\n");
 		is_good = false;
 	}
-	why = is_good ? choose_users(sync, &given) : NULL;
+	why = is_good ? merge_reload(sync, &given) : NULL;
 	if (why) {
 		buf_append_str(&errors, why);
 		is_good = false;
@@ -444,13 +434,15 @@ static void begin_users(struct settings_sync *sync)
 	users_change(&sync->next, change->text, change->len, &sync->next_users, &result);
 	change->deleted = result.deleted;
 	if (result.is_in_file)
-		copy_users(&sync->next_given, &sync->next_users);
-	if (!result.error[0] && !has_equal_users(&sync->next_users, &sync->sup->users)) {
+		users_copy(&sync->next_given, &sync->next_users);
+	if (!result.error[0] && !users_are_equal(&sync->next_users, &sync->sup->users)) {
 		propose(sync);
 		return;
 	}
-	if (result.is_in_file)
+	if (result.is_in_file) {
 		move_users(&sync->sup->given_users, &sync->next_given);
+		overrides_save(sync->sup);
+	}
 	end_early(sync, result.error[0] ? result.error : NULL);
 }
 
@@ -559,12 +551,20 @@ static bool rewrite(struct supervisor *sup, char reason[SETTINGS_REASON_MAX])
 	bool is_said = sup->settings.aclfile[0] ||
 		       (settings_parse_file(&scratch, path, &lines, &errors) &&
 			users_load(&sup->settings, path, &lines, NULL, &given, &errors) &&
-			has_equal_users(&given, &sup->users));
+			users_are_equal(&given, &sup->users));
 	bool is_good =
 		settings_rewrite_file(&sup->settings, is_said ? NULL : &sup->users, path, reason);
 
 	if (is_good && !sup->settings.aclfile[0])
-		copy_users(&sup->given_users, &sup->users);
+		users_copy(&sup->given_users, &sup->users);
+	if (is_good) {
+		/* Read back, because the command line still overrides the file. */
+		buf_clear(&given);
+		buf_clear(&errors);
+		if (!options_load(&sup->options, &sup->given_settings, &given, &errors))
+			sup->given_settings = sup->settings;
+		overrides_save(sup);
+	}
 	settings_wipe(&scratch);
 	buf_free(&lines);
 	buf_free(&given);

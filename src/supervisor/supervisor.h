@@ -180,7 +180,11 @@ struct supervisor {
 	struct settings settings; /* in force: every live role has acknowledged it */
 	struct buf users;         /* likewise: users.h */
 	struct buf given_users;   /* those that the files gave last */
-	struct rng rng;           /* jitter */
+
+	struct settings given_settings; /* from the files and the command line */
+	ev_timer overrides_retry;       /* overrides.c */
+
+	struct rng rng; /* jitter */
 	char program_dir[2]
 			[1024]; /* where role programs are looked for, in this order; "" : none */
 	char dir[1024];         /* absolute */

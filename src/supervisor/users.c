@@ -157,6 +157,57 @@ unsigned users_delete(struct buf *users, uint32_t n, const struct arg *names)
 	return deleted;
 }
 
+void users_copy(struct buf *to, const struct buf *from)
+{
+	buf_clear(to);
+	buf_append(to, from->data, from->len);
+}
+
+bool users_are_equal(const struct buf *a, const struct buf *b)
+{
+	return a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
+}
+
+/* Points into `users`. */
+static struct buf default_line(const struct buf *users)
+{
+	struct place p = find(users, &default_name);
+
+	return (struct buf){ .data = users->data + p.begin, .len = p.end - p.begin };
+}
+
+bool users_have_same_default(const struct buf *a, const struct buf *b)
+{
+	const struct buf line_a = default_line(a), line_b = default_line(b);
+
+	return users_are_equal(&line_a, &line_b);
+}
+
+const char *users_copy_default(struct buf *users, const struct buf *from)
+{
+	const struct buf line = default_line(from);
+	struct place p = find(users, &default_name);
+
+	if (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX)
+		return TOO_MANY;
+	splice(users, &p, &line);
+	return NULL;
+}
+
+bool users_require_auth(const struct buf *users)
+{
+	struct place p = find(users, &default_name);
+	struct acl_user u;
+	bool is_open;
+
+	acl_user_init(&u, false);
+	is_open = p.is_there &&
+		  !acl_user_parse(&u, users->data + p.rules, p.end - p.rules - 1, false) &&
+		  u.is_on && u.has_nopass;
+	acl_user_free(&u);
+	return !is_open;
+}
+
 /* ---- files ---------------------------------------------------------------------------------- */
 
 struct entry {

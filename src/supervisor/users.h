@@ -23,8 +23,17 @@ bool users_load(const struct settings *s, const char *source, const struct buf *
 const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
 		      const struct arg *rules, bool opens_channels);
 const char *users_set_password(struct buf *users, const char *requirepass);
+const char *users_copy_default(struct buf *users, const struct buf *from);
 /* Returns how many there were. The user "default" stays. */
 unsigned users_delete(struct buf *users, uint32_t n, const struct arg *names);
+
+void users_copy(struct buf *to, const struct buf *from);
+bool users_are_equal(const struct buf *a, const struct buf *b);
+bool users_have_same_default(const struct buf *a, const struct buf *b);
+
+/* False if a new connection is logged in as the default user without AUTH. */
+bool users_require_auth(const struct buf *users);
+#define USERS_AUTH_OFF "authentication is now disabled: the default user needs no password"
 
 /* What a proxy's CONTROL_USERS (ipc/users.h) comes to. */
 enum { USERS_ERROR_MAX = 5120 };

@@ -296,7 +296,7 @@ def test_kept_memory_and_another_value(service):  # noqa: F811  pylint: disable=
 
 
 def test_supervisors_killed_meanwhile(service):  # noqa: F811  pylint: disable=redefined-outer-name
-    """Whatever the last one was at, the next one brings it to its end, with the value that the files give."""
+    """Whatever the last one was at, the next one brings it to its end."""
     rng = seeded()
     cluster = service(shards=4, proxies=2, enable_debug_command="yes", checkpoint_rate="5mb")
     cluster.expect_errors(r"killed by SIGKILL")
