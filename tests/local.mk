@@ -298,6 +298,7 @@ EXTRA_DIST += \
 	tests/process/step_shard.c \
 	tests/process/test_archive.py \
 	tests/process/test_checker.py \
+	tests/process/test_config_files.py \
 	tests/process/test_core.py \
 	tests/process/test_divide.py \
 	tests/process/test_escrow.py \

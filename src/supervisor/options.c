@@ -78,6 +78,15 @@ static char *absolute_path(const char *path)
 	return copy;
 }
 
+/* Quotes no more than an option's name: the rest may be a password. */
+static _Noreturn void refuse_argument(const char *argument, int position)
+{
+	if (strncmp(argument, "--", 2) != 0)
+		fatal(EX_USAGE, "unknown option at position %d; see bulkheadd --help", position);
+	fatal(EX_USAGE, "unknown option %.*s; see bulkheadd --help",
+	      (int)strcspn(argument, "=: \t"), argument);
+}
+
 void options_parse(struct options *options, int argc, char *const *argv)
 {
 	char reason[SETTINGS_REASON_MAX];
@@ -104,7 +113,7 @@ void options_parse(struct options *options, int argc, char *const *argv)
 		}
 		took = settings_apply_option(NULL, argc, argv, i, reason);
 		if (took == 0)
-			fatal(EX_USAGE, "unknown option %s; see bulkheadd --help", argv[i]);
+			refuse_argument(argv[i], i);
 		if (took < 0)
 			fatal(EX_USAGE, "%s", reason);
 		i += took - 1;

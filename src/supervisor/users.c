@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/lines.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 
@@ -240,7 +241,9 @@ static void take_line(struct load *l, int number, const char *line, size_t len)
 
 	while (end > line && strchr(" \t\r", end[-1]))
 		end--;
-	if (end == line)
+	while (line < end && (*line == ' ' || *line == '\t'))
+		line++;
+	if (end == line || *line == '#')
 		return;
 	name = end - line > USER_LEN && memcmp(line, USER, USER_LEN) == 0 ? line + USER_LEN : end;
 	blank = memchr(name, ' ', (size_t)(end - name));
@@ -248,6 +251,11 @@ static void take_line(struct load *l, int number, const char *line, size_t len)
 	e.name = (struct arg){ (const uint8_t *)name, (uint32_t)(blank - name) };
 	if (!is_name(&e.name)) {
 		blame(l, number, "should start with user keyword followed by the username");
+		return;
+	}
+	if (blank == end && memmem(name, e.name.len, LINES_NO_BREAK_SPACE, 2)) {
+		blame(l, number,
+		      "rules are separated by no-break spaces (U+00A0); use plain spaces");
 		return;
 	}
 	acl_user_init(&u, l->opens_channels);
@@ -269,15 +277,15 @@ static void take_line(struct load *l, int number, const char *line, size_t len)
 
 static void take_lines(struct load *l, const struct buf *text)
 {
-	const char *at = text->data, *end = at + text->len;
+	const char *at = text->data + lines_bom_len(text->data, text->len);
+	struct text_line line;
 
-	for (int number = 1; at < end; number++) {
-		const char *newline = memchr(at, '\n', (size_t)(end - at));
-		const char *line_end = newline ? newline : end;
-
-		take_line(l, number, at, (size_t)(line_end - at));
-		at = newline ? newline + 1 : end;
+	if (lines_are_utf16(text->data, text->len)) {
+		blame(l, 1, "the file is encoded in UTF-16; save it as UTF-8");
+		return;
 	}
+	for (int number = 1; lines_next(&at, text->data + text->len, &line); number++)
+		take_line(l, number, line.start, line.len);
 }
 
 static int by_name(const void *a, const void *b)

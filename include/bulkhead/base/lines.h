@@ -5,6 +5,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* U+00A0, which text copied from a web page often has in place of a space. */
+#define LINES_NO_BREAK_SPACE "\xc2\xa0"
+
 struct text_line {
 	const char *start;
 	size_t len;       /* without the line ending */

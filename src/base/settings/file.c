@@ -6,6 +6,9 @@
  * a line of its own (a ';' behind a value belongs to the value), and a value never continues on the
  * next line. A string may stand in double quotes, which keeps blanks at its ends; between the outer
  * quotes nothing is special.
+ *
+ * A malformed line can have a password anywhere in it, so errors quote at most one word of a name
+ * or value, and only where that word is unlikely to be a password.
  */
 #include "settings-local.h"
 
@@ -18,20 +21,23 @@
 #include <sys/stat.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/lines.h"
+#include "bulkhead/base/log.h"
 
 #define LINE_MAX_BYTES SETTINGS_LINE_MAX
+#define BLANKS " \t\v\f"
 
 struct parse {
 	struct settings *s;
 	const char *source;
-	const char *text;
-	size_t len, pos;
+	const char *pos, *end;
 	int line;                    /* the one handed to inih last, from 1 */
 	int line_of[SETTINGS_COUNT]; /* where a setting was set; 0 not yet */
 	struct buf *errors;
 	int error_count;
 	struct buf *users; /* or NULL */
 	int user_lines;    /* in it */
+	int after_secret;  /* the line after the last one that may hold a password */
 };
 
 static void report(struct parse *p, int line, const char *fmt, ...)
@@ -51,6 +57,15 @@ static void report(struct parse *p, int line, const char *fmt, ...)
 	buf_printf(p->errors, "%s:%d: %s\n", p->source, line, reason);
 }
 
+/* inih would ignore whatever follows "[section]". Only a comment is allowed there. */
+static bool has_text_after_section(const char *line)
+{
+	line += lines_bom_len(line, strlen(line));
+	line += strspn(line, BLANKS);
+	line = *line == '[' ? strchr(line, ']') : NULL;
+	return line && !strchr("#;\n", line[1 + strspn(line + 1, BLANKS)]);
+}
+
 /*
  * Gives inih the next line, like fgets(). A line it could not take whole, or one with a NUL inside
  * that would hide what follows, is reported and replaced by an empty one.
@@ -58,25 +73,24 @@ static void report(struct parse *p, int line, const char *fmt, ...)
 static char *next_line(char *dst, int dst_bytes, void *arg)
 {
 	struct parse *p = arg;
-	size_t rest = p->len - p->pos, n;
-	const char *start, *end;
+	struct text_line line;
+	size_t n;
 
-	if (rest == 0)
+	if (!lines_next(&p->pos, p->end, &line))
 		return NULL;
-	start = p->text + p->pos;
-	end = memchr(start, '\n', rest);
-	n = end ? (size_t)(end - start) : rest;
-	p->pos += n + (end ? 1 : 0);
+	n = line.len;
 	p->line++;
 	if (n + 2 > (size_t)dst_bytes) {
 		report(p, p->line, "line is longer than %d bytes", dst_bytes - 2);
 		n = 0;
-	} else if (memchr(start, '\0', n)) {
+	} else if (memchr(line.start, '\0', n)) {
 		report(p, p->line, "line has a NUL byte");
 		n = 0;
 	}
-	memcpy(dst, start, n);
+	memcpy(dst, line.start, n);
 	memcpy(dst + n, "\n", 2);
+	if (has_text_after_section(dst))
+		report(p, p->line, "text after [section]; put each setting on its own line");
 	return dst;
 }
 
@@ -107,6 +121,52 @@ static void take_user(struct parse *p, const char *section, const char *value)
 	p->user_lines++;
 }
 
+/* `name` is whatever precedes the first '=' or ':', which may lie inside a password. */
+static void report_unknown(struct parse *p, const char *name, const char *value)
+{
+	size_t word = settings_name_len(name);
+	bool is_known = settings_find(name, word) >= 0 ||
+			(word == 4 && strncasecmp(name, "user", word) == 0);
+	bool is_base64 = name[word] == '\0' && value[strspn(value, "=")] == '\0';
+	bool is_plain = word > 0 && strspn(name, "abcdefghijklmnopqrstuvwxyz-_") == word &&
+			(name[word] == '\0' || strchr(BLANKS, name[word]));
+
+	if (is_known)
+		report(p, p->line, "expected '=' after %.*s", (int)word, name);
+	else if (is_plain && !is_base64 && p->line != p->after_secret)
+		report(p, p->line, "unknown setting '%.*s'", (int)word, name);
+	else
+		report(p, p->line, "unknown setting (not shown: it may be part of a password)");
+}
+
+static void report_bad_value(struct parse *p, const struct settings_row *row, const char *value,
+			     const char *reason)
+{
+	size_t word = strcspn(value, BLANKS "=:");
+	int shown = word < 64 ? (int)word : 64;
+
+	if (row->flags & SETTING_SENSITIVE)
+		report(p, p->line, "bad value for %s: %s", row->name, reason);
+	else
+		report(p, p->line, "bad value '%.*s%s' for %s: %s", shown, value,
+		       value[shown] ? "..." : "", row->name, reason);
+}
+
+/* Valid, but probably not what was meant. A value in quotes is taken as intended. */
+static void warn_about_value(const struct parse *p, const char *name, const char *value)
+{
+	if (value[0] == '"' && value[strlen(value) - 1] == '"')
+		return;
+	if (strstr(value, LINES_NO_BREAK_SPACE))
+		log_warn("%s:%d: the value of %s contains a no-break space (U+00A0)", p->source,
+			 p->line, name);
+	if (strstr(value, " #") || strstr(value, "\t#") || strstr(value, " ;") ||
+	    strstr(value, "\t;"))
+		log_warn("%s:%d: what looks like a comment is part of the value of %s; move it to "
+			 "its own line, or quote the value",
+			 p->source, p->line, name);
+}
+
 /* Called by inih for every "name = value". Returns 1: errors are reported here, not by inih. */
 static int take_pair(void *arg, const char *section, const char *name, const char *value)
 {
@@ -117,8 +177,9 @@ static int take_pair(void *arg, const char *section, const char *name, const cha
 
 	if (strcasecmp(name, "user") == 0) {
 		take_user(p, section, value);
+		p->after_secret = p->line + 1;
 	} else if (id < 0) {
-		report(p, p->line, "unknown setting '%s'", name);
+		report_unknown(p, name, value);
 	} else if (section[0] != '\0' && strcasecmp(section, row->section) != 0) {
 		report(p, p->line, "setting '%s' belongs in section [%s], not [%s]", name,
 		       row->section, section);
@@ -126,15 +187,14 @@ static int take_pair(void *arg, const char *section, const char *name, const cha
 		report(p, p->line, "setting '%s' was already set in line %d", name, p->line_of[id]);
 	} else {
 		p->line_of[id] = p->line;
+		if (p->users) /* a file, not a message between processes */
+			warn_about_value(p, row->name, value);
 		unquote(row, value, plain);
-		if (settings_set_row(p->s, (enum settings_id)id, plain, reason))
-			return 1;
-		if (row->flags & SETTING_SENSITIVE)
-			report(p, p->line, "bad value for %s: %s", row->name, reason);
-		else
-			report(p, p->line, "bad value '%.64s' for %s: %s", plain, row->name,
-			       reason);
+		if (!settings_set_row(p->s, (enum settings_id)id, plain, reason))
+			report_bad_value(p, row, plain, reason);
 	}
+	if (id >= 0 && (row->flags & SETTING_SENSITIVE))
+		p->after_secret = p->line + 1;
 	return 1;
 }
 
@@ -156,8 +216,8 @@ static bool parse_text(struct settings *s, const char *source, const char *text,
 	struct parse p = {
 		.s = &next,
 		.source = source,
-		.text = text,
-		.len = len,
+		.pos = text,
+		.end = len > 0 ? text + len : text,
 		.errors = errors,
 		.users = users,
 	};
@@ -201,6 +261,8 @@ bool settings_parse_file(struct settings *s, const char *path, struct buf *users
 	error = io_read_file(path, SETTINGS_FILE_MAX, &text);
 	if (error != 0)
 		buf_printf(errors, "%s: cannot be read: %s\n", path, strerror(-error));
+	else if (lines_are_utf16(text.data, text.len))
+		buf_printf(errors, "%s: is encoded in UTF-16; save it as UTF-8\n", path);
 	else
 		is_good = parse_text(s, path, text.data, text.len, users, errors);
 	if (text.len > 0)

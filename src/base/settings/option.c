@@ -37,15 +37,15 @@ static int find_option(const char *arg, const char **value)
 static bool apply_pair(struct settings *s, const char *pair, char *reason)
 {
 	char why[SETTINGS_REASON_MAX];
-	const char *equals = strchr(pair, '=');
-	int id;
+	size_t name_len = settings_name_len(pair); /* the rest may be a password */
+	const char *equals = pair + name_len;
+	int id = settings_find(pair, name_len);
 
-	if (!equals)
-		return settings_refuse(reason, "--set %.64s: NAME=VALUE expected", pair);
-	id = settings_find(pair, (size_t)(equals - pair));
-	if (id < 0)
-		return settings_refuse(reason, "--set %.*s: unknown setting", (int)(equals - pair),
+	if (*equals != '=')
+		return settings_refuse(reason, "--set %.*s: NAME=VALUE expected", (int)name_len,
 				       pair);
+	if (id < 0)
+		return settings_refuse(reason, "--set %.*s: unknown setting", (int)name_len, pair);
 	if (!settings_set_row(s, (enum settings_id)id, equals + 1, why))
 		return settings_refuse(reason, "--set %s: %.*s", settings_rows[id].name,
 				       SETTINGS_REASON_MAX - 64, why);

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bulkhead/base/lines.h"
+
 static bool is_user(const char *line, const char *end)
 {
 	while (line < end && strchr(" \t", *line))
@@ -39,21 +41,20 @@ static bool put_users(const struct buf *users, struct buf *out)
 
 bool settings_rewrite_users(const struct buf *users, const struct buf *text, struct buf *out)
 {
-	const char *at = text->data, *end = at + text->len;
+	size_t bom = lines_bom_len(text->data, text->len);
+	const char *at = text->data + bom, *end = text->data + text->len;
+	struct text_line line;
 	bool is_written = false;
 
-	while (at < end) {
-		const char *newline = memchr(at, '\n', (size_t)(end - at));
-		const char *next = newline ? newline + 1 : end;
-
-		if (!is_user(at, next)) {
-			buf_append(out, at, (size_t)(next - at));
+	buf_append(out, text->data, bom);
+	while (lines_next(&at, end, &line)) {
+		if (!is_user(line.start, line.next)) {
+			buf_append(out, line.start, (size_t)(line.next - line.start));
 		} else if (!is_written) {
 			if (!put_users(users, out))
 				return false;
 			is_written = true;
 		}
-		at = next;
 	}
 	if (is_written || users->len == 0)
 		return true;

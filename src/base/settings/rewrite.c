@@ -12,8 +12,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bulkhead/base/lines.h"
+
 #define BLANKS " \t\v\f\r"
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define SECTIONS_MAX 16
 
 /* A section of the table, in its order, and where the file has it. */
@@ -32,29 +33,6 @@ struct rewrite {
 	struct buf *out;
 };
 
-/* One line without its end, which may be "\n", "\r\n" or nothing. */
-struct line {
-	const char *start;
-	size_t len;
-	const char *next;
-};
-
-static bool next_line(const char **pos, const char *end, struct line *line)
-{
-	const char *newline;
-
-	if (*pos == end)
-		return false;
-	newline = memchr(*pos, '\n', (size_t)(end - *pos));
-	line->start = *pos;
-	line->next = newline ? newline + 1 : end;
-	line->len = (size_t)((newline ? newline : end) - *pos);
-	if (line->len > 0 && line->start[line->len - 1] == '\r')
-		line->len--;
-	*pos = line->next;
-	return true;
-}
-
 /* Cuts blanks off both ends. */
 static void trim(const char **p, size_t *len)
 {
@@ -67,7 +45,7 @@ static void trim(const char **p, size_t *len)
 }
 
 /* Returns which setting this line sets, or -1: no name begins like a comment or a section. */
-static int setting_of(const struct line *line)
+static int setting_of(const struct text_line *line)
 {
 	const char *p = line->start;
 	size_t len = line->len, name_len = 0;
@@ -80,7 +58,7 @@ static int setting_of(const struct line *line)
 }
 
 /* Returns the section this line opens, or NULL; names that are not ours count for nothing. */
-static struct section *section_of(struct rewrite *rw, const struct line *line)
+static struct section *section_of(struct rewrite *rw, const struct text_line *line)
 {
 	const char *p = line->start, *close;
 	size_t len = line->len;
@@ -104,9 +82,9 @@ static struct section *section_of(struct rewrite *rw, const struct line *line)
 static void survey(struct rewrite *rw, const char *text, const char *end)
 {
 	struct section *current = NULL;
-	struct line line;
+	struct text_line line;
 
-	for (const char *pos = text; next_line(&pos, end, &line);) {
+	for (const char *pos = text; lines_next(&pos, end, &line);) {
 		struct section *opened = section_of(rw, &line);
 		int id = setting_of(&line);
 
@@ -162,7 +140,7 @@ static void put_missing(struct rewrite *rw, const char *section)
 	}
 }
 
-static void put_line(struct rewrite *rw, const struct line *line)
+static void put_line(struct rewrite *rw, const struct text_line *line)
 {
 	int id = setting_of(line);
 	const char *line_end = line->start + line->len;
@@ -179,9 +157,9 @@ static void put_line(struct rewrite *rw, const struct line *line)
 
 static void put_file(struct rewrite *rw, const char *text, const char *end)
 {
-	struct line line;
+	struct text_line line;
 
-	for (const char *pos = text; next_line(&pos, end, &line);) {
+	for (const char *pos = text; lines_next(&pos, end, &line);) {
 		put_line(rw, &line);
 		for (int i = 0; i < rw->section_count; i++) {
 			if (rw->sections[i].insert_at == line.next)
@@ -233,10 +211,10 @@ bool settings_rewrite(const struct settings *s, const char *text, size_t len, st
 		settings_first_error(&errors, reason);
 	buf_free(&errors);
 	if (is_good) {
-		if (len >= 3 && memcmp(text, BYTE_ORDER_MARK, 3) == 0) {
-			buf_append(out, text, 3);
-			text += 3;
-		}
+		size_t bom = lines_bom_len(text, len);
+
+		buf_append(out, text, bom);
+		text += bom;
 		list_sections(&rw);
 		survey(&rw, text, end);
 		put_file(&rw, text, end);

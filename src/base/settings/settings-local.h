@@ -57,6 +57,9 @@ static inline const void *settings_field_const(const struct settings *s,
 /* Tells which name of `row` this is, in any case: 0 the canonical one, 1 the alias, -1 neither. */
 int settings_row_match(const struct settings_row *row, const char *name, size_t len);
 
+/* How many leading bytes of `text` could be the name of a setting. */
+size_t settings_name_len(const char *text);
+
 /* settings_find() that also tells in *which what settings_row_match() told. */
 int settings_lookup(const char *name, size_t len, int *which);
 

@@ -1,6 +1,7 @@
 /* The rows of settings.def as data, and finding one by name. */
 #include "settings-local.h"
 
+#include <ctype.h>
 #include <limits.h>
 #include <string.h>
 #include <strings.h>
@@ -53,6 +54,15 @@ int settings_row_match(const struct settings_row *row, const char *name, size_t 
 	if (same_name(row->name, name, len))
 		return 0;
 	return same_name(row->alias, name, len) ? 1 : -1;
+}
+
+size_t settings_name_len(const char *text)
+{
+	size_t n = 0;
+
+	while (isalnum((unsigned char)text[n]) || text[n] == '-' || text[n] == '_')
+		n++;
+	return n;
 }
 
 int settings_lookup(const char *name, size_t len, int *which)

@@ -73,8 +73,8 @@ bool settings_addrs_parse(const struct settings_row *row, void *field, const cha
 			return settings_refuse(reason, "Too many bind addresses specified.");
 		if (n >= sizeof(word) || !is_address(address))
 			return settings_refuse(
-				reason, "'%s' is not a numeric IPv4 or IPv6 address, * or ::*",
-				word);
+				reason, "'%.*s' is not a numeric IPv4 or IPv6 address, * or ::*",
+				(int)strcspn(word, "="), word);
 		if (has_address(&addrs, address))
 			return settings_refuse(reason, "address '%s' is given twice", address);
 		slot->is_optional = is_optional;

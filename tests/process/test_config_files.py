@@ -1,0 +1,101 @@
+"""Configuration and ACL files as editors save them and people mistype them."""
+import subprocess
+
+import pytest
+import redis
+from harness import BIN
+
+encodings = pytest.mark.parametrize("bom, newline", [("", "\r"), ("", "\r\n"), ("\ufeff", "\n")])
+
+
+@pytest.fixture
+def check(tmp_path):
+    def run(text, *arguments, encoding="utf-8"):
+        (tmp_path / "c").write_text(text, encoding=encoding)
+        done = subprocess.run([BIN / "bulkheadd", "--check", "--config", "c", *arguments], cwd=tmp_path,
+                              capture_output=True, text=True, timeout=60, check=False)
+        return done.returncode, (done.stdout + done.stderr).replace(str(tmp_path), "")
+    return run
+
+
+@encodings
+def test_configuration_is_read_and_rewritten(make_cluster, bom, newline):
+    lines = ["user = bob on >builder", "# comment", "[server] ; comment", "requirepass = one", "hz = 11", ""]
+    node = make_cluster(config=bom + newline.join(lines))
+    client = node.client(password="one")
+    client.config_set("requirepass", "two", "timeout", 900)
+    client.execute_command("ACL SETUSER", "carl")
+    client.config_rewrite()
+    before = client.config_get(), client.acl_list()
+    assert node.stop() == 0
+    node.config = (node.directory / "bulkhead.conf").read_bytes().decode()
+    assert f"# comment{newline}[server] ; comment{newline}requirepass = two{newline}hz = 11" in node.config
+    node.start_again()
+    client = node.client(password="two")
+    assert (client.config_get(), client.acl_list()) == before
+
+
+@encodings
+def test_acl_file(make_cluster, tmp_path, bom, newline):
+    path = tmp_path / "users.acl"
+    path.write_text(bom + newline.join(["# users", "user bob on +ping >builder", "", " \tuser default off"]))
+    node = make_cluster(aclfile=path)
+    assert node.client(username="bob", password="builder").ping()
+    with pytest.raises(redis.AuthenticationError):
+        node.client().ping()
+
+
+@pytest.mark.parametrize("text, message", [
+    ("[server] requirepass = hunter", ":1: text after [section]"),
+    ("\ufeff [server]requirepass = hunter", ":1: text after [section]"),
+    ("#\r#\r\n#\nrequirepass hunter==", ":4: expected '=' after requirepass"),
+    ("requirepass\thunter:2", ":1: expected '=' after requirepass"),
+    ("requirepass\u00a0hunter=2", ":1: expected '=' after requirepass"),
+    ("user bob on >hunter ~app:*", ":1: expected '=' after user"),
+    ("requirepas hunter=2", ":1: unknown setting 'requirepas'"),
+    ("requirepas = hunter", ":1: unknown setting 'requirepas'"),
+    ("requirepass hunter", ":1: neither"),
+    ("requirepass =\n  hunter=two", ":2: unknown setting"),
+    ("user = bob on\n  >hunter ~app:*", ":2: unknown setting"),
+    ("hunter==", ":1: unknown setting"),
+    ("hz = 10 requirepass = hunter", ":1: bad value '10...' for hz"),
+    ("hz = 10requirepass=hunter", ":1: bad value"),
+    ("bind = 127.0.0.1 requirepass=hunter", ":1: bad value"),
+    ("user = bob on hunter", ":1: Syntax error"),
+    ("user = default\u00a0on\u00a0>hunter", ":1: rules are separated by no-break spaces"),
+])
+def test_a_malformed_line_is_refused_without_its_password(check, text, message):
+    code, output = check(text)
+    assert code == 78 and message in output and "hunter" not in output
+
+
+@pytest.mark.parametrize("arguments, status", [
+    (["--requirepas=hunter"], 64),
+    (["--set", "requirepass", "hunter"], 64),
+    (["--set", "requirepass hunter"], 78),
+    (["--set", "requirepass:hunter=="], 78),
+])
+def test_a_malformed_option_is_refused_without_its_password(check, arguments, status):
+    code, output = check("", *arguments)
+    assert code == status and "hunter" not in output
+
+
+def test_utf16_is_named(check, tmp_path):
+    (tmp_path / "users.acl").write_text("user default off\n", encoding="utf-16")
+    for code, output in (check("hz = 11\n", encoding="utf-16"), check("aclfile = users.acl\n")):
+        assert code == 78 and "save it as UTF-8" in output
+
+
+@pytest.mark.parametrize("text, warning", [
+    ("requirepass = hunter\nuser = default on nopass +@all", "requirepass has no effect"),
+    ("requirepass = hunter # production", ":1: what looks like a comment"),
+    ("requirepass =\u00a0hunter", ":1: the value of requirepass contains a no-break space"),
+])
+def test_a_doubtful_password_warns(check, text, warning):
+    code, output = check(text)
+    assert code == 0 and warning in output and "hunter" not in output
+
+
+def test_a_quoted_value_does_not_warn(check):
+    code, output = check('requirepass = "a # b"')
+    assert code == 0 and "comment" not in output
