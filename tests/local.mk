@@ -330,6 +330,9 @@ EXTRA_DIST += \
 	tests/process/test_stress.py \
 	tests/process/test_tracking.py \
 	tests/process/test_supervisor.py \
+	tests/process/certificates.py \
+	tests/process/test_tls.py \
+	tests/process/test_unixsocket.py \
 	tests/process/tx_kill.c \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \

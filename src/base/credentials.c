@@ -19,6 +19,7 @@
 #include "bulkhead/base/panic.h"
 
 struct header {
+	struct credentials_options options;
 	uint8_t ticket_key[CREDENTIALS_TICKET_KEY_BYTES];
 	struct {
 		size_t name_offset; /* 0: not configured */
@@ -105,19 +106,21 @@ static bool append_credential(int bundle, int kind, const char *path, size_t *le
 	return !cause;
 }
 
-static bool seal(int bundle, struct header *header)
+static bool seal(int bundle, struct header *header, const struct credentials_options *options)
 {
 	const int seals = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE;
-	bool is_sealed = getentropy(header->ticket_key, sizeof(header->ticket_key)) == 0 &&
-			 pwrite(bundle, header, sizeof(*header), 0) == (ssize_t)sizeof(*header) &&
-			 fcntl(bundle, F_ADD_SEALS, seals) == 0;
+	bool is_sealed;
 
-	explicit_bzero(header->ticket_key, sizeof(header->ticket_key));
+	header->options = *options;
+	is_sealed = getentropy(header->ticket_key, sizeof(header->ticket_key)) == 0 &&
+		    pwrite(bundle, header, sizeof(*header), 0) == (ssize_t)sizeof(*header) &&
+		    fcntl(bundle, F_ADD_SEALS, seals) == 0;
+	explicit_bzero(header, sizeof(*header));
 	return is_sealed;
 }
 
 int credentials_bundle(const char *const paths[CREDENTIAL__COUNT],
-		       char error[CREDENTIALS_ERROR_MAX])
+		       const struct credentials_options *options, char error[CREDENTIALS_ERROR_MAX])
 {
 	struct header header = { 0 };
 	size_t offset = sizeof(header);
@@ -136,7 +139,7 @@ int credentials_bundle(const char *const paths[CREDENTIAL__COUNT],
 		header.file[kind].name_offset = offset;
 		offset += strlen(paths[kind]) + 1 + header.file[kind].len;
 	}
-	if (is_open && seal(bundle, &header))
+	if (is_open && seal(bundle, &header, options))
 		return bundle;
 	snprintf(error, CREDENTIALS_ERROR_MAX, "cannot store the certificates in memory: %s",
 		 strerror(errno));
@@ -157,6 +160,7 @@ void credentials_open(struct credentials *credentials, int fd)
 		fatal(EX_OSERR, "cannot map the certificates: %s", strerror(errno));
 	header = base;
 	*credentials = (struct credentials){ .ticket_key = header->ticket_key,
+					     .options = &header->options,
 					     .base = base,
 					     .bytes = (size_t)st.st_size };
 	for (int kind = 0; kind < CREDENTIAL__COUNT; kind++) {

@@ -61,6 +61,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/save-points.c \
 	src/base/settings/settings-local.h \
 	src/base/settings/table.c \
+	src/base/settings/tls.c \
 	src/base/settings/value-lists.c \
 	src/base/settings/value.c \
 	src/base/sha1.c \

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
@@ -289,11 +290,28 @@ uint64_t client_info(struct client *c, const char *section, const char *name)
 	return at ? strtoull(at + strlen(line), NULL, 10) : 0;
 }
 
+static int connect_unix(const char *path, char *error, size_t error_size)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
+	if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0)
+		return fd;
+	snprintf(error, error_size, "cannot connect to %s: %s", strrchr(path, '/') + 1,
+		 strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return -1;
+}
+
 int client_connect(const char *address, char *error, size_t error_size)
 {
 	char host[256];
 	char *port, *name = host;
 
+	if (address[0] == '/')
+		return connect_unix(address, error, error_size);
 	snprintf(host, sizeof(host), "%s", address);
 	port = strrchr(host, ':');
 	if (!port) {

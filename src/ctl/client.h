@@ -52,8 +52,8 @@ struct client {
 	struct client_request requests[CLIENT_PENDING_MAX];
 };
 
-/* Connects within 10 s to "host:port" or "[address]:port"; the descriptor blocks. On failure it
- * returns -1 and says why in `error`. */
+/* Connects within 10 s to "host:port", "[address]:port" or "/path"; the descriptor blocks. On
+ * failure it returns -1 and says why in `error`. */
 int client_connect(const char *address, char *error, size_t error_size);
 
 /* The same as a client. Returns NULL and says why in `error` if that fails. */

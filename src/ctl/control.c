@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -34,27 +35,44 @@ static int connect_in(int dir_fd, const char *name)
 	return fd;
 }
 
-int control_connect(const struct control_place *o)
+/* Opens the directory of the control socket; *ret_name, its name there, points into `path`. */
+static int open_directory(const struct control_place *o, char path[PATH_MAX], const char **ret_name)
 {
-	char path[4096];
 	char *slash;
-	int dir_fd, fd, saved, n;
+	int n;
 
 	if (o->socket_path)
-		n = snprintf(path, sizeof(path), "%s%s", strchr(o->socket_path, '/') ? "" : "./",
+		n = snprintf(path, PATH_MAX, "%s%s", strchr(o->socket_path, '/') ? "" : "./",
 			     o->socket_path);
 	else
-		n = snprintf(path, sizeof(path), "%s/%s", o->dir, ADMIN_SOCKET_NAME);
-	if (n < 0 || (size_t)n >= sizeof(path)) {
+		n = snprintf(path, PATH_MAX, "%s/%s", o->dir, ADMIN_SOCKET_NAME);
+	if (n < 0 || (size_t)n >= PATH_MAX) {
 		errno = ENAMETOOLONG;
 		return -1;
 	}
 	slash = strrchr(path, '/');
 	*slash = '\0';
-	dir_fd = open(path[0] ? path : "/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	*ret_name = slash + 1;
+	return open(path[0] ? path : "/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+}
+
+int control_open_directory(const struct control_place *place)
+{
+	char path[PATH_MAX];
+	const char *name;
+
+	return open_directory(place, path, &name);
+}
+
+int control_connect(const struct control_place *o)
+{
+	char path[PATH_MAX];
+	const char *name = NULL;
+	int dir_fd = open_directory(o, path, &name), fd, saved;
+
 	if (dir_fd < 0)
 		return -1;
-	fd = connect_in(dir_fd, slash + 1);
+	fd = connect_in(dir_fd, name);
 	saved = errno;
 	close(dir_fd);
 	errno = saved;

@@ -11,6 +11,9 @@ struct control_place {
 	const char *dir;
 };
 
+/* Returns an O_PATH descriptor of the socket's directory, or -1 with errno set. */
+int control_open_directory(const struct control_place *place);
+
 /* Returns a connected socket, or -1 with errno set. */
 int control_connect(const struct control_place *place);
 

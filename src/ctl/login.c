@@ -24,6 +24,12 @@ void login_find_address(const struct control_place *place, const char *who,
 		exit(EX_UNAVAILABLE);
 	fclose(out);
 	close(fd);
+	if (strstr(status, "\"type\":\"ctl\"")) {
+		/* A socket address is too short for some paths. The directory stays open. */
+		snprintf(address, LOGIN_ADDRESS_MAX, "/proc/self/fd/%d/" ADMIN_CLIENT_SOCKET_NAME,
+			 control_open_directory(place));
+		return;
+	}
 	at = strstr(status, key);
 	if (!at) {
 		fprintf(stderr, "%s: the server listens on no TCP port\n", who);

@@ -9,8 +9,8 @@
 
 enum { LOGIN_ADDRESS_MAX = 160 };
 
-/* The first address that the server listens on, as the control socket tells it. Ends the program if
- * there is none; `who` begins the message. */
+/* The first address that the server listens on, as the control socket tells it; without a plain TCP
+ * port, its private Unix socket. Ends the program if there is none; `who` begins the message. */
 void login_find_address(const struct control_place *place, const char *who,
 			char address[LOGIN_ADDRESS_MAX]);
 

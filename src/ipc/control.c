@@ -27,6 +27,7 @@ static const struct control_rule {
 } rules[CONTROL__COUNT] = {
 	[CONTROL_HELLO] = { sizeof(struct control_hello), false },
 	[CONTROL_CONFIG] = { sizeof(struct control_config), true },
+	[CONTROL_CREDENTIALS] = { 0, true },
 	[CONTROL_CONFIG_ACK] = { sizeof(struct control_config_ack), false },
 	[CONTROL_SEGMENT] = { sizeof(struct control_segment), true },
 	[CONTROL_BELL] = { sizeof(struct control_bell), true },

@@ -27,6 +27,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/migrate.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/tls/stream.h"
 
 enum {
 	HEAD_BYTES_MAX = 32,
@@ -42,9 +43,10 @@ static struct {
 	struct input in; /* from the proxy */
 	struct buf out;  /* to the target */
 	int target, timeout_ms;
-	uint64_t since_ms;   /* when the target was to do what it has not done yet */
-	const char *failure; /* NULL: none */
-	bool is_closed;      /* by the target, which is the failure */
+	struct tls_session *tls; /* NULL: plain TCP */
+	uint64_t since_ms;       /* when the target was to do what it has not done yet */
+	const char *failure;     /* NULL: none */
+	bool is_closed;          /* by the target, which is the failure */
 	char line[MIGRATE_LINE_MAX];
 	size_t line_len;          /* of the answer that is coming; what does not fit is left out */
 	struct buf answer;        /* to the proxy */
@@ -98,9 +100,8 @@ static void take_bytes(const char *p, size_t n)
 static void await(short events, const char *failure)
 {
 	char bytes[4096];
-	struct pollfd p = { .fd = m.target, .events = events };
 	int64_t left = (int64_t)(m.since_ms + (uint64_t)m.timeout_ms - clock_mono_ms());
-	int ready = left > 0 ? poll(&p, 1, (int)left) : 0;
+	int ready = left > 0 ? tls_stream_poll(m.tls, m.target, events, (int)left) : 0;
 
 	if (ready < 0 && errno == EINTR)
 		return;
@@ -108,9 +109,9 @@ static void await(short events, const char *failure)
 		m.failure = failure;
 		return;
 	}
-	if (!(p.revents & (POLLIN | POLLHUP | POLLERR)))
+	if (!(ready & (POLLIN | POLLHUP | POLLERR)))
 		return;
-	ssize_t n = recv(m.target, bytes, sizeof(bytes), MSG_DONTWAIT);
+	ssize_t n = tls_stream_recv(m.tls, m.target, bytes, sizeof(bytes));
 	if (n > 0)
 		take_bytes(bytes, (size_t)n);
 	else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
@@ -123,8 +124,7 @@ static void send_out(void)
 {
 	m.since_ms = clock_mono_ms();
 	for (size_t at = 0; at < m.out.len && !m.failure;) {
-		ssize_t n = send(m.target, m.out.data + at, m.out.len - at,
-				 MSG_DONTWAIT | MSG_NOSIGNAL);
+		ssize_t n = tls_stream_send(m.tls, m.target, m.out.data + at, m.out.len - at);
 		if (n >= 0)
 			at += (size_t)n;
 		else if (errno == EAGAIN)
@@ -204,13 +204,33 @@ static bool run_round(void)
 		await(POLLIN, NOT_READ);
 	if (m.is_closed && m.answered == 0 && m.has_answered)
 		return false; /* it may have done so long ago: the proxy knows what to do */
+	if (m.tls && tls_error(m.tls)[0])
+		log_warn("MIGRATE: TLS connection failed: %s", tls_error(m.tls));
 	m.has_answered |= m.answered > 0;
 	for (; m.answered < m.count; m.answered++)
 		resp_write_bulk_str(&m.answer, m.failure);
 	return io_write_all(MIGRATE_SOCKET_FD, m.answer.data, m.answer.len) == 0;
 }
 
-int main(void)
+/* As in Redis, any certificate from a trusted CA is accepted, whichever host it names. */
+static void start_tls(void)
+{
+	char error[TLS_ERROR_MAX];
+	struct tls_context *context =
+		tls_context_from_bundle(MIGRATE_BUNDLE_FD, TLS_MODE_CLIENT, error);
+
+	close(MIGRATE_BUNDLE_FD);
+	if (context)
+		m.tls = tls_stream_connect(context, m.target, NULL, m.timeout_ms, error,
+					   sizeof(error));
+	tls_context_destroy(context);
+	if (!m.tls) {
+		m.failure = NOT_CONNECTED;
+		log_warn("MIGRATE: %s", error);
+	}
+}
+
+int main(int argc, char **argv)
 {
 	struct migrate_order order;
 	char why[256];
@@ -233,8 +253,11 @@ int main(void)
 		/* Redis only notices a refusal when it writes. */
 		m.failure = errno == 0 || errno == ETIMEDOUT ? NOT_CONNECTED : NOT_WRITTEN;
 		log_info("MIGRATE: %s", why);
+	} else if (argc > 1 && strcmp(argv[1], MIGRATE_TLS_OPTION) == 0) {
+		start_tls();
 	}
 	while (run_round())
 		;
+	tls_session_destroy(m.tls);
 	return EX_OK;
 }

@@ -12,9 +12,14 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/un.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/tls/stream.h"
+#include "client_tls.h"
 #include "proxy.h"
 #include "users.h"
 
@@ -23,6 +28,8 @@
 
 /* Clients that descriptors allow; the rest is a reserve for what the supervisor sends. */
 static uint64_t clients_max = UINT64_MAX;
+
+static bool is_tls_listener[PROXY_LISTENERS_MAX];
 
 static uint64_t clients_of_all_proxies(void)
 {
@@ -39,6 +46,9 @@ static void describe(const struct sockaddr_storage *sa, char *dst, size_t n)
 		const struct sockaddr_in *in = (const void *)sa;
 		inet_ntop(AF_INET, &in->sin_addr, host, sizeof(host));
 		snprintf(dst, n, "%s:%u", host, ntohs(in->sin_port));
+	} else if (sa->ss_family == AF_UNIX) {
+		const struct sockaddr_un *un = (const void *)sa;
+		snprintf(dst, n, "%.*s:0", (int)(n - sizeof(":0")), un->sun_path);
 	} else {
 		const struct sockaddr_in6 *in6 = (const void *)sa;
 		inet_ntop(AF_INET6, &in6->sin6_addr, host, sizeof(host));
@@ -57,11 +67,12 @@ static bool is_loopback(const struct sockaddr_storage *sa)
 }
 
 /* Says why on a fresh socket and closes it; a client that does not read is not waited for. */
-static void turn_away(int fd, const char *text)
+static void turn_away(const struct accepted *connection, const char *text)
 {
 	proxy_stats()->connections_rejected++; /* before anybody hears of it */
-	(void)!send(fd, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT);
-	close(fd);
+	(void)tls_stream_send(connection->tls, connection->fd, text, strlen(text));
+	tls_session_destroy(connection->tls);
+	close(connection->fd);
 }
 
 static void set_options(int fd)
@@ -77,7 +88,7 @@ static void set_options(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
 }
 
-static void welcome(int fd, const struct sockaddr_storage *from)
+void accept_admit(const struct accepted *connection)
 {
 	static const char full[] = "-ERR max number of clients reached\r\n";
 	static const char closed[] =
@@ -86,22 +97,41 @@ static void welcome(int fd, const struct sockaddr_storage *from)
 		"Set requirepass, or bind, or protected-mode no.\r\n";
 	proxy_stats()->connections_received++;
 	if (clients_of_all_proxies() >= (uint64_t)proxy.settings.maxclients) {
-		turn_away(fd, full);
+		turn_away(connection, full);
 		return;
 	}
 	if (proxy.settings.protected_mode && users_default()->rights.has_nopass &&
-	    !is_loopback(from)) {
-		turn_away(fd, closed);
+	    !connection->is_local) {
+		turn_away(connection, closed);
 		return;
 	}
-	struct sockaddr_storage own;
+	client_create(connection);
+}
+
+static void welcome(int fd, const struct sockaddr_storage *from, bool is_tls)
+{
+	struct accepted connection = { .fd = fd, .is_unix = from->ss_family == AF_UNIX };
+	struct sockaddr_storage own = { 0 };
 	socklen_t len = sizeof(own);
-	char peer[64], local[64] = "";
-	describe(from, peer, sizeof(peer));
 	if (getsockname(fd, (struct sockaddr *)&own, &len) == 0)
-		describe(&own, local, sizeof(local));
-	set_options(fd);
-	client_create(fd, peer, local);
+		describe(&own, connection.local, sizeof(connection.local));
+	describe(connection.is_unix ? &own : from, connection.peer, sizeof(connection.peer));
+	connection.is_local = connection.is_unix || is_loopback(from);
+	if (!connection.is_unix)
+		set_options(fd);
+	if (is_tls)
+		client_tls_begin(&connection);
+	else
+		accept_admit(&connection);
+}
+
+static void resume_later(void)
+{
+	if (ev_is_active(&proxy.accept_timer))
+		return;
+	/* A timer that has run out keeps no time of its own for the next start. */
+	ev_timer_set(&proxy.accept_timer, ACCEPT_PAUSE_S, 0);
+	ev_timer_start(proxy.loop, &proxy.accept_timer);
 }
 
 /* No descriptor or memory for another connection: the listeners rest for a moment. Said once per
@@ -114,17 +144,20 @@ static void pause_accepting(int error)
 		log_warn("cannot accept a connection: %s; trying again soon", strerror(error));
 	}
 	accept_stop();
-	/* A timer that has run out keeps no time of its own for the next start. */
-	ev_timer_set(&proxy.accept_timer, ACCEPT_PAUSE_S, 0);
-	ev_timer_start(proxy.loop, &proxy.accept_timer);
+	resume_later();
 }
 
 static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
 {
-	(void)loop;
 	(void)events;
+	bool is_tls = is_tls_listener[io - proxy.listener_watchers];
 	for (unsigned n = 0; n < PROXY_ACCEPTS_PER_TURN; n++) {
-		if (proxy.client_count >= clients_max) {
+		if (is_tls && !client_tls_make_room()) {
+			ev_io_stop(loop, io);
+			resume_later();
+			return;
+		}
+		if (proxy.client_count + client_tls_handshakes() >= clients_max) {
 			pause_accepting(EMFILE);
 			return;
 		}
@@ -133,7 +166,7 @@ static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
 		int fd = accept4(io->fd, (struct sockaddr *)&from, &len,
 				 SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd >= 0) {
-			welcome(fd, &from);
+			welcome(fd, &from, is_tls);
 			continue;
 		}
 		if (errno == EAGAIN)
@@ -156,6 +189,20 @@ static void on_pause_over(struct ev_loop *loop, struct ev_timer *timer, int even
 		ev_io_start(loop, &proxy.listener_watchers[i]);
 }
 
+static bool is_on_tls_port(int listener)
+{
+	union {
+		struct sockaddr any;
+		struct sockaddr_in in;
+		struct sockaddr_in6 in6;
+	} own = { .in6 = { 0 } };
+	socklen_t len = sizeof(own);
+	if (getsockname(listener, &own.any, &len) != 0)
+		fatal(EX_OSERR, "cannot read a listener's address: %s", strerror(errno));
+	in_port_t port = own.any.sa_family == AF_INET ? own.in.sin_port : own.in6.sin6_port;
+	return own.any.sa_family != AF_UNIX && ntohs(port) == proxy.settings.tls_port;
+}
+
 void accept_start(void)
 {
 	struct rlimit files;
@@ -167,6 +214,7 @@ void accept_start(void)
 	}
 	ev_timer_init(&proxy.accept_timer, on_pause_over, ACCEPT_PAUSE_S, 0);
 	for (unsigned i = 0; i < proxy.listener_count; i++) {
+		is_tls_listener[i] = is_on_tls_port(proxy.listeners[i]);
 		ev_io_init(&proxy.listener_watchers[i], on_connection, proxy.listeners[i], EV_READ);
 		ev_io_start(proxy.loop, &proxy.listener_watchers[i]);
 	}

@@ -10,6 +10,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "client_tls.h"
 #include "export.h"
 #include "migrate.h"
 #include "proxy.h"
@@ -142,6 +143,9 @@ static void dispatch_control(struct control_message *msg)
 	switch (msg->head.type) {
 	case CONTROL_CONFIG:
 		take_config(msg);
+		break;
+	case CONTROL_CREDENTIALS:
+		client_tls_load(msg->fd);
 		break;
 	case CONTROL_SEGMENT:
 		take_segment(msg);

@@ -20,6 +20,7 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/tls/stream.h"
 #include "bigmem.h"
 #include "blocked.h"
 #include "budget.h"
@@ -70,24 +71,43 @@ struct client *client_find(uint64_t id)
 	return c && c->id == id ? c : NULL;
 }
 
-struct client *client_create(int fd, const char *peer, const char *local)
+/* The kernel cannot report input that the TLS session has buffered. A fed event is delivered with
+ * the next poll, so other clients get their turn first. */
+static void report_buffered_input(struct client *c)
 {
+	if (c->tls && ev_is_active(&c->reader) && tls_has_input(c->tls))
+		ev_feed_event(proxy.loop, &c->reader, EV_READ);
+}
+
+static void start_reading(struct client *c)
+{
+	ev_io_start(proxy.loop, &c->reader);
+	report_buffered_input(c);
+}
+
+struct client *client_create(const struct accepted *connection)
+{
+	int fd = connection->fd;
 	struct client *c = mem_calloc(1, sizeof(*c));
 	/* Ids are unique over the node: the slot lies in the low bits. */
 	c->id = ++proxy.next_client_id * BH_PROXIES_MAX + proxy.slot;
 	c->fd = fd;
+	c->tls = connection->tls;
+	c->is_unix = connection->is_unix;
 	c->resp = 2;
 	c->reply_bytes = REPLY_BYTES_FIRST;
 	c->created_ms = c->active_ms = proxy.mono_ms;
-	snprintf(c->peer, sizeof(c->peer), "%s", peer);
-	snprintf(c->local, sizeof(c->local), "%s", local);
+	snprintf(c->peer, sizeof(c->peer), "%s", connection->peer);
+	snprintf(c->local, sizeof(c->local), "%s", connection->local);
 	resp_parser_init(&c->parser, &proxy.limits);
 	output_init(&c->out);
 	auth_reset(c);
+	if (c->tls)
+		auth_by_certificate(c);
 	ev_io_init(&c->reader, on_readable, fd, EV_READ);
 	ev_io_init(&c->writer, client_on_writable, fd, EV_WRITE);
 	c->reader.data = c->writer.data = c;
-	ev_io_start(proxy.loop, &c->reader);
+	start_reading(c);
 	list_init(&c->readable);
 	list_append(&proxy.clients, &c->all);
 	table_add(&by_id, &c->by_id, hash_id(c->id));
@@ -141,6 +161,8 @@ void client_close(struct client *c)
 	list_append(&proxy.closing, &c->all);
 	proxy.client_count--;
 	proxy_stats()->connected_clients = proxy.client_count;
+	tls_session_destroy(c->tls);
+	c->tls = NULL;
 	close(c->fd);
 	c->fd = -1;
 }
@@ -525,7 +547,7 @@ void client_process(struct client *c)
 	return_memory(c);
 	resp_parser_rest(&c->parser);
 	if (may_read(c))
-		ev_io_start(proxy.loop, &c->reader);
+		start_reading(c);
 	else
 		ev_io_stop(proxy.loop, &c->reader);
 }
@@ -555,7 +577,7 @@ static ssize_t read_some(struct client *c)
 	void *cursor = resp_parser_big_cursor(&c->parser, &want);
 	if (cursor) {
 		size_t most = big_read_bytes();
-		ssize_t n = recv(c->fd, cursor, want < most ? want : most, 0);
+		ssize_t n = tls_stream_recv(c->tls, c->fd, cursor, want < most ? want : most);
 		if (n > 0)
 			resp_parser_big_advance(&c->parser, (size_t)n);
 		return n;
@@ -565,7 +587,7 @@ static ssize_t read_some(struct client *c)
 		buf_init(&proxy.spare);
 	}
 	buf_reserve(&c->in, PROXY_READ_BYTES);
-	ssize_t n = recv(c->fd, c->in.data + c->in.len, PROXY_READ_BYTES, 0);
+	ssize_t n = tls_stream_recv(c->tls, c->fd, c->in.data + c->in.len, PROXY_READ_BYTES);
 	if (n > 0)
 		c->in.len += (size_t)n;
 	return n;
@@ -582,8 +604,13 @@ static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
 	list_insert(&proxy.readable, &c->readable);
 }
 
-bool client_has_left(const struct client *c)
+bool client_has_left(struct client *c)
 {
+	if (c->tls) {
+		bool has_ended = tls_has_ended(c->tls);
+		report_buffered_input(c);
+		return has_ended;
+	}
 	char byte;
 	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
 }
@@ -603,7 +630,7 @@ static void end_of_input(struct client *c)
 void client_waits(struct client *c)
 {
 	if (may_read(c))
-		ev_io_start(proxy.loop, &c->reader);
+		start_reading(c);
 }
 
 static bool has_sent_too_much(const struct client *c)

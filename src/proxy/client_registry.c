@@ -33,6 +33,8 @@ static const char *flag_letters(const struct client *c, char dst[16])
 		*at++ = 'c';
 	if (c->flags & CLIENT_CLOSING)
 		*at++ = 'A';
+	if (c->is_unix)
+		*at++ = 'U';
 	if (c->flags & CLIENT_NO_EVICT)
 		*at++ = 'e';
 	if (c->flags & CLIENT_NO_TOUCH)

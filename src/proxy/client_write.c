@@ -122,7 +122,7 @@ static size_t slice_bytes(void)
 /* One slice. False: the client has been closed. */
 static bool send_slice(struct client *c, size_t *sent)
 {
-	enum output_result r = output_send(&c->out, c->fd, slice_bytes(), sent);
+	enum output_result r = output_send(&c->out, c->fd, c->tls, slice_bytes(), sent);
 	if (r == OUTPUT_LOST)
 		log_warn("client %llu closed in the middle of a reply: its shard has lost the rest",
 			 (unsigned long long)c->id);

@@ -56,4 +56,7 @@ void info_line(const struct info *info, const char *name, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 void info_number(const struct info *info, const char *name, uint64_t v);
 
+/* Part of the stats section; nothing without tls-port. */
+void info_tls(const struct info *info);
+
 #endif

@@ -1,4 +1,5 @@
 /* The section of INFO that is about Bulkhead's own parts. */
+#include "client_tls.h"
 #include "info.h"
 #include "proxy.h"
 
@@ -86,4 +87,26 @@ void info_bulkhead(const struct info *i)
 		write_proxy(i, proxy.page_slot[k], &proxy.pages[k]->stats);
 	for (unsigned k = 0; k < proxy.shard_count; k++)
 		write_shard(i, &proxy.shards[k]);
+}
+
+void info_tls(const struct info *info)
+{
+	struct proxy_tls_stats sum = { 0 };
+	if (proxy.settings.tls_port == 0)
+		return;
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		const struct proxy_tls_stats *one = &proxy.pages[i]->tls;
+		sum.handshakes += one->handshakes;
+		sum.handshakes_resumed += one->handshakes_resumed;
+		sum.handshakes_failed += one->handshakes_failed;
+		sum.budget_exhausted += one->budget_exhausted;
+		sum.users_denied += one->users_denied;
+	}
+	info_number(info, "tls_handshakes", sum.handshakes);
+	info_number(info, "tls_handshakes_resumed", sum.handshakes_resumed);
+	info_number(info, "tls_handshakes_failed", sum.handshakes_failed);
+	info_number(info, "tls_handshake_budget_exhausted", sum.budget_exhausted);
+	info_line(info, "tls_server_cert_expires_in_seconds", "%lld",
+		  (long long)(client_tls_expiry_s() - (int64_t)(proxy.now_ms / 1000)));
+	info_number(info, "acl_access_denied_tls_cert", sum.users_denied);
 }

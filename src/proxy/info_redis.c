@@ -41,7 +41,8 @@ void info_server(const struct info *i)
 	/* The supervisor: the process that is the server to the outside. */
 	info_line(i, "process_id", "%d", (int)getppid());
 	info_line(i, "run_id", "%.40s", (const char *)proxy.clock->run_id);
-	info_line(i, "tcp_port", "%d", proxy.settings.port);
+	info_line(i, "tcp_port", "%d",
+		  proxy.settings.port ? proxy.settings.port : proxy.settings.tls_port);
 	info_number(i, "server_time_usec", now_us);
 	info_number(i, "uptime_in_seconds", up_s);
 	info_number(i, "uptime_in_days", up_s / 86400);
@@ -281,6 +282,7 @@ void info_stats(const struct info *i)
 	info_line(i, "instantaneous_input_kbps", "%.2f", rates.input_kb);
 	info_line(i, "instantaneous_output_kbps", "%.2f", rates.output_kb);
 	info_number(i, "rejected_connections", p->connections_rejected);
+	info_tls(i);
 	info_number(i, "sync_full", 0);
 	info_number(i, "sync_partial_ok", 0);
 	info_number(i, "sync_partial_err", 0);

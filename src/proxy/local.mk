@@ -1,7 +1,7 @@
 # proxy: client connections, routing, reply order.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
-PROXY_LIBS = src/proxy/libproxy.a $(COMMAND_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_LIBS = src/proxy/libproxy.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/accept.c \
 	src/proxy/acl_log.c \
@@ -24,6 +24,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client_eviction.h \
 	src/proxy/client_registry.c \
 	src/proxy/client_registry.h \
+	src/proxy/client_tls.c \
+	src/proxy/client_tls.h \
 	src/proxy/client_write.c \
 	src/proxy/coalesce.c \
 	src/proxy/coalesce.h \

@@ -9,6 +9,7 @@
  */
 #include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -24,12 +25,14 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/sandbox/sandbox.h"
+#include "bulkhead/tls/context.h"
 #include "again.h"
 #include "audience.h"
 #include "bigmem.h"
 #include "blocked.h"
 #include "budget.h"
 #include "client_eviction.h"
+#include "client_tls.h"
 #include "coalesce.h"
 #include "export.h"
 #include "loan.h"
@@ -100,6 +103,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	(void)timer;
 	(void)events;
 	close_idle_clients();
+	client_tls_cron();
 	pause_cron();
 	client_output_cron();
 	shards_cron();
@@ -193,7 +197,7 @@ static bool spin_for_replies(void)
 
 static void look_for_events(bool has_work)
 {
-	if (has_work || spin_for_replies() || coalesce_nap()) {
+	if (has_work || ev_pending_count(proxy.loop) > 0 || spin_for_replies() || coalesce_nap()) {
 		ev_run(proxy.loop, EVRUN_NOWAIT);
 		return;
 	}
@@ -228,7 +232,7 @@ static void turn(void)
 	audience_step();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
-		look_for_events(any);
+		look_for_events(client_tls_step() || any);
 	client_read_some();
 	proxy_read_clocks();
 	if (proxy.turn_bytes > proxy_stats()->turn_bytes_max)
@@ -261,8 +265,19 @@ static unsigned parse_number(const char *text, const char *what, unsigned long m
 	return (unsigned)v;
 }
 
+static int check_certificates(void)
+{
+	char error[TLS_ERROR_MAX];
+	int code = tls_check_bundle(STDIN_FILENO, error);
+	if (code != EX_OK)
+		fputs(error, stdout);
+	return code;
+}
+
 int main(int argc, char **argv, char **envp)
 {
+	if (argc == 2 && strcmp(argv[1], CREDENTIALS_CHECK_OPTION) == 0)
+		return check_certificates();
 	mem_keep_freed();
 	if (!region_reserve_window())
 		fatal(EX_OSERR, "the address window for shared memory is taken");

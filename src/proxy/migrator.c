@@ -45,7 +45,7 @@ static void on_writable(struct ev_loop *loop, struct ev_io *io, int events)
 	struct migrator *m = io->data;
 	size_t sent;
 	(void)events;
-	enum output_result r = output_send(&m->out, m->fd, OUTPUT_SLICE_BYTES, &sent);
+	enum output_result r = output_send(&m->out, m->fd, NULL, OUTPUT_SLICE_BYTES, &sent);
 	m->is_lost = r == OUTPUT_LOST;
 	if (r == OUTPUT_SENT && sent > 0)
 		m->moved_ms = proxy.mono_ms;

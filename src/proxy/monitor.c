@@ -151,8 +151,13 @@ void monitor_feed(const struct client *c, const struct command *cmd, uint32_t ar
 		  const struct arg *argv)
 {
 	struct redacted r;
+	char path[sizeof("unix:") + sizeof(c->peer)];
+	if (c->is_unix)
+		snprintf(path, sizeof(path), "unix:%.*s", (int)(strlen(c->peer) - strlen(":0")),
+			 c->peer);
 	argv = redact(&r, cmd, argc, argv);
-	feed((uint64_t)clockpage_now_us(proxy.clock), c->db, c->peer, argc, argv);
+	feed((uint64_t)clockpage_now_us(proxy.clock), c->db, c->is_unix ? path : c->peer, argc,
+	     argv);
 	redact_end(&r);
 }
 

@@ -16,6 +16,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/tls/session.h"
 #include "bigmem.h"
 #include "loan.h"
 #include "merge.h"
@@ -355,13 +356,16 @@ static void output_advance(struct output *o, size_t n)
 		tail_advance(o, n);
 }
 
-enum output_result output_send(struct output *o, int fd, size_t max, size_t *sent)
+enum output_result output_send(struct output *o, int fd, struct tls_session *tls, size_t max,
+			       size_t *sent)
 {
 	static char slice[OUTPUT_SLICE_BYTES];
 	const char *bytes = o->tail.data + o->tail_sent;
 	size_t n = o->tail.len - o->tail_sent;
 	if (max > OUTPUT_SLICE_BYTES)
 		max = OUTPUT_SLICE_BYTES;
+	if (tls && max > TLS_WRITE_MAX)
+		max = TLS_WRITE_MAX;
 	if (!list_empty(&o->chunks)) {
 		if (!gather(o, slice, max, &n))
 			return OUTPUT_LOST;
@@ -370,7 +374,8 @@ enum output_result output_send(struct output *o, int fd, size_t max, size_t *sen
 	*sent = 0;
 	if (n == 0)
 		return OUTPUT_SENT;
-	ssize_t rc = write(fd, bytes, n < max ? n : max);
+	n = n < max ? n : max;
+	ssize_t rc = tls ? tls_write(tls, bytes, n) : write(fd, bytes, n);
 	if (rc < 0)
 		return errno == EAGAIN || errno == EINTR ? OUTPUT_SENT : OUTPUT_FAILED;
 	*sent = (size_t)rc;

@@ -13,6 +13,7 @@
 struct loan;
 struct merge;
 struct shared;
+struct tls_session;
 
 enum {
 	OUTPUT_SLICE_BYTES = 256 << 10, /* sent to one client in one turn */
@@ -48,8 +49,9 @@ enum output_result {
 	OUTPUT_LOST,   /* a reply that has begun cannot be ended: its shard has lost it */
 };
 
-/* One write(2) of at most `max` bytes, itself at most OUTPUT_SLICE_BYTES. */
-enum output_result output_send(struct output *o, int fd, size_t max, size_t *sent);
+/* One write(2) of at most `max` bytes, itself at most OUTPUT_SLICE_BYTES. `tls` may be NULL. */
+enum output_result output_send(struct output *o, int fd, struct tls_session *tls, size_t max,
+			       size_t *sent);
 
 /* ---- chunks; each function takes over what it is given ---- */
 

@@ -67,9 +67,9 @@ struct slow_sender;
 struct transaction;
 
 enum {
-	PROXY_READ_BYTES = 64 << 10, /* one read(2) */
-	PROXY_READ_BIG = 256 << 10,  /* one of a long argument */
-	PROXY_LISTENERS_MAX = 32,
+	PROXY_READ_BYTES = 64 << 10,                      /* one read(2) */
+	PROXY_READ_BIG = 256 << 10,                       /* one of a long argument */
+	PROXY_LISTENERS_MAX = 2 * SETTINGS_ADDRS_MAX + 1, /* port, tls-port, unixsocket */
 	PROXY_ACCEPTS_PER_TURN = 64,
 	PROXY_FDS_RESERVED = 32,       /* descriptors that clients never get */
 	PROXY_REPLIES_PER_TURN = 4096, /* of one shard, before clients get their turn */
@@ -254,6 +254,7 @@ struct client {
 	uint64_t id;
 	int fd;
 	uint32_t flags;
+	struct tls_session *tls; /* NULL: a plain connection */
 	const struct user *user; /* "default" until AUTH */
 	struct table_node by_id;
 	struct list all;      /* proxy.clients */
@@ -299,10 +300,20 @@ struct client {
 	uint64_t soft_limit_since_ms;
 	const struct command *last_command;
 	uint64_t total_in, total_out, total_commands;
+	bool is_unix;
 	bool is_holding; /* the parser's complete command has not been run yet */
 };
 
-struct client *client_create(int fd, const char *peer, const char *local);
+/* A connection that is not a client yet. */
+struct accepted {
+	int fd;
+	struct tls_session *tls;
+	bool is_unix, is_local;
+	char peer[64], local[64];
+};
+
+/* Takes over the socket and the session. */
+struct client *client_create(const struct accepted *connection);
 /* The client of this proxy, or NULL. */
 struct client *client_find(uint64_t id);
 /* Closes the connection and frees it once no callback uses it: at the end of the turn. */
@@ -310,7 +321,7 @@ void client_close(struct client *c);
 /* Its command has found nothing, and waits for data: its departure matters from now on. */
 void client_waits(struct client *c);
 /* It will send no more; for clients that are not read. */
-bool client_has_left(const struct client *c);
+bool client_has_left(struct client *c);
 /* After the loop has looked at the sockets: reads those that have something, or the first of them;
  * the others stay in proxy.readable. */
 void client_read_some(void);
@@ -509,6 +520,8 @@ void attach_read_control(void);
 /* accept.c */
 void accept_start(void);
 void accept_stop(void);
+/* Makes a client of the connection, or closes it with an error: maxclients, protected-mode. */
+void accept_admit(const struct accepted *connection);
 
 /* shards.c */
 void shards_start(void);

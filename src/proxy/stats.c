@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/tls/context.h"
 #include "proxy.h"
 
 enum { RATE_SAMPLES = 16 };
@@ -43,7 +44,8 @@ static void add_proxy_stats(struct proxy_stats *sum, const struct proxy_stats *o
 void stats_totals(struct totals *out)
 {
 	*out = (struct totals){ 0 };
-	proxy_stats()->used_memory = mem_used(); /* others' are as old as their last look */
+	/* others' are as old as their last look */
+	proxy_stats()->used_memory = mem_used() + tls_memory_used();
 	for (unsigned i = 0; i < proxy.page_count; i++)
 		add_proxy_stats(&out->proxy, &proxy.pages[i]->stats);
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
@@ -254,7 +256,7 @@ void stats_cron(void)
 	struct proxy_stats *st = proxy_stats();
 	struct rusage ru;
 	sample();
-	st->used_memory = mem_used();
+	st->used_memory = mem_used() + tls_memory_used();
 	if (st->used_memory > st->used_memory_peak)
 		st->used_memory_peak = st->used_memory;
 	st->resident_bytes = resident_bytes();
@@ -289,6 +291,7 @@ void stats_reset(void)
 	memset(proxy.page->latency, 0, sizeof(proxy.page->latency));
 	memset(proxy.page->extra_parts, 0, sizeof(proxy.page->extra_parts));
 	memset(proxy.page->errors, 0, sizeof(proxy.page->errors));
+	memset(&proxy.page->tls, 0, sizeof(proxy.page->tls));
 	memset(ns_rest, 0, sizeof(ns_rest));
 }
 

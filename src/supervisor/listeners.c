@@ -9,6 +9,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -16,8 +17,10 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/admin.h"
 
 #include "fdstore.h"
+#include "unixsocket.h"
 
 enum { STORE_NAME_MAX = 32, PATIENCE_MS = 10000, RETRY_MS = 10 };
 
@@ -183,10 +186,12 @@ static int open_patiently(const struct addrinfo *address, int backlog, int patie
 }
 
 /* Puts a listener into the table. */
-static void add(struct supervisor *sup, int fd, bool is_kept, const char *text)
+static void add(struct supervisor *sup, enum listener_type type, int fd, bool is_kept,
+		const char *text)
 {
 	struct listener *l = &sup->listener[sup->listeners++];
 
+	l->type = type;
 	l->fd = fd;
 	l->is_kept = is_kept;
 	snprintf(l->text, sizeof(l->text), "%s", text);
@@ -199,39 +204,79 @@ static void describe(const struct addrinfo *address, const char *text, int port,
 		 port);
 }
 
+/* These are not in the service manager's store: a kept socket may have lost its file. */
+static void open_unix(struct supervisor *sup, int patience_ms)
+{
+	const struct settings *s = &sup->settings;
+	mode_t mode = (mode_t)strtoul(s->unixsocketperm, NULL, 8);
+
+	if (s->unixsocket[0])
+		add(sup, LISTENER_UNIX,
+		    unixsocket_listen(s->unixsocket, mode, s->tcp_backlog, patience_ms), false,
+		    s->unixsocket);
+	if (s->port == 0 && sup->listeners > 0)
+		add(sup, LISTENER_CTL,
+		    unixsocket_listen(ADMIN_CLIENT_SOCKET_NAME, 0600, s->tcp_backlog, patience_ms),
+		    false, ADMIN_CLIENT_SOCKET_NAME);
+}
+
 void listeners_open(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
-	int n = s->port != 0 ? s->bind.count : 0, fds[SETTINGS_ADDRS_MAX], patience_ms = 0;
-	struct addrinfo *found[SETTINGS_ADDRS_MAX];
+	int plain = s->port != 0 ? s->bind.count : 0;
+	int n = plain + (s->tls_port != 0 ? s->bind.count : 0), fds[LISTENERS_MAX], patience_ms = 0;
+	struct addrinfo *found[LISTENERS_MAX];
 	struct kept kept = { 0 };
 
 	take_kept(&kept);
 	for (int i = 0; i < n; i++) {
-		found[i] = resolve(s->bind.addr[i].text, s->port);
+		found[i] = resolve(s->bind.addr[i % s->bind.count].text,
+				   i < plain ? s->port : s->tls_port);
 		fds[i] = take_kept_at(&kept, found[i], s->tcp_backlog);
 	}
 	/* Processes of a node whose supervisor died finish what they do before they go. */
 	if (drop_rest(&kept) || sup->is_after_crash)
 		patience_ms = PATIENCE_MS;
 	for (int i = 0; i < n; i++) {
-		const struct settings_addr *addr = &s->bind.addr[i];
+		const struct settings_addr *addr = &s->bind.addr[i % s->bind.count];
+		int port = i < plain ? s->port : s->tls_port;
 		bool is_kept = fds[i] >= 0;
 		char text[LISTENER_TEXT_MAX];
 
-		describe(found[i], addr->text, s->port, text);
+		describe(found[i], addr->text, port, text);
 		if (!is_kept)
 			fds[i] = open_patiently(found[i], s->tcp_backlog, patience_ms);
 		freeaddrinfo(found[i]);
 		if (fds[i] >= 0)
-			add(sup, fds[i], is_kept, text);
+			add(sup, i < plain ? LISTENER_TCP : LISTENER_TLS, fds[i], is_kept, text);
 		else if (!addr->is_optional ||
 			 (fds[i] != -EADDRNOTAVAIL && fds[i] != -EAFNOSUPPORT))
-			refuse(text, s->port, fds[i]);
+			refuse(text, port, fds[i]);
 		else
 			log_info("%s: this machine has no such address; going on without it", text);
 	}
 	store_new(sup, &kept);
-	if (s->port != 0 && sup->listeners == 0)
+	if ((s->port != 0 || s->tls_port != 0) && sup->listeners == 0)
 		fatal(EX_CONFIG, "none of the addresses in bind can be listened on");
+	open_unix(sup, patience_ms);
+}
+
+void listeners_close(const struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->listeners; i++) {
+		const struct listener *l = &sup->listener[i];
+
+		if ((l->type == LISTENER_UNIX || l->type == LISTENER_CTL) && unlink(l->text) != 0)
+			log_warn("cannot remove the Unix socket %s: %m", l->text);
+	}
+}
+
+const char *listener_type_name(const struct listener *listener)
+{
+	static const char *const names[] = { [LISTENER_TCP] = "tcp",
+					     [LISTENER_TLS] = "tls",
+					     [LISTENER_UNIX] = "unix",
+					     [LISTENER_CTL] = "ctl" };
+
+	return names[listener->type];
 }

@@ -1,4 +1,4 @@
-/* TCP listeners: opened once by the supervisor, inherited by every proxy of every generation. */
+/* Listeners: opened once by the supervisor, inherited by every proxy of every generation. */
 #ifndef BULKHEAD_SUPERVISOR_LISTENERS_H
 #define BULKHEAD_SUPERVISOR_LISTENERS_H
 
@@ -8,5 +8,11 @@
  * be had: EX_TEMPFAIL when it is in use, EX_CONFIG when this machine has no such address. Once,
  * at start. */
 void listeners_open(struct supervisor *sup);
+
+/* Removes the files of the Unix sockets. */
+void listeners_close(const struct supervisor *sup);
+
+/* "tcp", "tls", "unix" or "ctl". */
+const char *listener_type_name(const struct listener *listener);
 
 #endif

@@ -8,6 +8,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin_commands.c \
 	src/supervisor/archiver.c \
 	src/supervisor/archiver.h \
+	src/supervisor/certificates.c \
+	src/supervisor/certificates.h \
 	src/supervisor/channel.c \
 	src/supervisor/channel.h \
 	src/supervisor/clock.c \
@@ -79,6 +81,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/supervisor.h \
 	src/supervisor/tickets.c \
 	src/supervisor/tickets.h \
+	src/supervisor/unixsocket.c \
+	src/supervisor/unixsocket.h \
 	src/supervisor/users.c \
 	src/supervisor/users.h \
 	src/supervisor/users_change.c

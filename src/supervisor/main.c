@@ -32,6 +32,7 @@
 #include "bulkhead/base/rand.h"
 
 #include "admin.h"
+#include "certificates.h"
 #include "clock.h"
 #include "crashes.h"
 #include "datadir.h"
@@ -112,6 +113,7 @@ static void load_settings(struct supervisor *sup)
 		log_warn("requirepass has no effect: the user default is defined with nopass, so "
 			 "clients need no password");
 	if (sup->options.is_check_only) {
+		certificates_open(sup, sup->settings.dir);
 		printf("configuration is good: %d shards, %d proxies, port %d\n",
 		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
 		exit(0);
@@ -151,6 +153,7 @@ static void create_node(struct supervisor *sup)
 	sup->options.is_in_dir = true;
 	datadir_open_log(sup);
 	overrides_restore(sup);
+	certificates_open(sup, sup->dir);
 	sup->is_adopted = nodepage_open(sup);
 	if (!sup->is_adopted)
 		hold_end();
@@ -189,6 +192,7 @@ int main(int argc, char **argv, char **envp)
 	create_node(sup);
 	hold_end();
 	code = node_run(sup);
+	listeners_close(sup);
 	archiver_close(sup);
 	if (code == 0 && sup->was_ready)
 		overrides_discard(sup);

@@ -15,6 +15,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/migrate.h"
 
+#include "certificates.h"
 #include "spawn.h"
 
 /* Those that a proxy has given up may need a while to notice. */
@@ -47,7 +48,9 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 /* Returns the end of its socket that the proxy gets, or a negative errno. */
 static int start(struct supervisor *sup)
 {
-	char *argv[] = { (char *)"bulkhead-migrate", NULL };
+	bool is_tls = sup->settings.tls_cluster;
+	char *argv[] = { (char *)"bulkhead-migrate", is_tls ? (char *)MIGRATE_TLS_OPTION : NULL,
+			 NULL };
 	struct migrator *m;
 	int pair[2], pidfd;
 	pid_t pid;
@@ -58,8 +61,10 @@ static int start(struct supervisor *sup)
 		return -errno;
 	io_set_nonblock(pair[0], true); /* the proxy's end only */
 	pidfd = spawn_helper(sup,
-			     &(struct helper){
-				     .argv = argv, .in = pair[1], .out = pair[1], .hold = pair[1] },
+			     &(struct helper){ .argv = argv,
+					       .in = pair[1],
+					       .out = pair[1],
+					       .hold = is_tls ? certificates_bundle() : pair[1] },
 			     &pid);
 	close(pair[1]);
 	if (pidfd < 0) {

@@ -41,9 +41,13 @@ void node_describe(const struct supervisor *sup, char *dst, size_t size)
 {
 	size_t n = 0;
 
-	for (uint32_t i = 0; i < sup->listeners && n < size; i++)
-		n += (size_t)snprintf(dst + n, size - n, "%s%s", i > 0 ? " " : "",
-				      sup->listener[i].text);
+	for (uint32_t i = 0; i < sup->listeners && n < size; i++) {
+		const struct listener *l = &sup->listener[i];
+
+		if (l->type != LISTENER_CTL)
+			n += (size_t)snprintf(dst + n, size - n, "%s%s%s", i > 0 ? " " : "",
+					      l->text, l->type == LISTENER_TLS ? " (TLS)" : "");
+	}
 	if (sup->listeners == 0)
 		n = (size_t)snprintf(dst, size, "no TCP port");
 	if (n < size)

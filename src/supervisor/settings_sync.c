@@ -29,6 +29,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin.h"
+#include "certificates.h"
 #include "config_merge.h"
 #include "logswitch.h"
 #include "notify.h"
@@ -239,6 +240,7 @@ static void move_users(struct buf *to, struct buf *from)
 
 static void drop_next(struct settings_sync *sync)
 {
+	certificates_discard();
 	settings_wipe(&sync->next);
 	buf_free(&sync->next_users);
 	buf_free(&sync->next_given);
@@ -269,6 +271,7 @@ static void commit(struct settings_sync *sync)
 	settings_wipe(&sync->next);
 	settings_apply_log_level(&sync->sup->settings);
 	overrides_save(sync->sup);
+	certificates_commit(sync->sup);
 	finish(sync, NULL);
 	logswitch_turn(sync->sup);
 }
@@ -357,6 +360,17 @@ static void end_early(struct settings_sync *sync, const char *error)
 	finish(sync, error);
 }
 
+/* Like propose(), with the TLS files read again. */
+static void propose_with_certificates(struct settings_sync *sync)
+{
+	char error[CREDENTIALS_ERROR_MAX];
+
+	if (certificates_stage(sync->sup, &sync->next, error))
+		propose(sync);
+	else
+		end_early(sync, error);
+}
+
 static void begin_set(struct settings_sync *sync)
 {
 	char reason[SETTINGS_REASON_MAX];
@@ -368,7 +382,9 @@ static void begin_set(struct settings_sync *sync)
 		return;
 	}
 	why = follow_requirepass(sync);
-	if (why || settings_diff(&sync->sup->settings, &sync->next, NULL, NULL) == 0)
+	if (!why && settings_changes_name_tls(sync->change->text, sync->change->len))
+		propose_with_certificates(sync);
+	else if (why || settings_diff(&sync->sup->settings, &sync->next, NULL, NULL) == 0)
 		end_early(sync, why);
 	else
 		propose(sync);
@@ -398,6 +414,12 @@ static void begin_reload(struct settings_sync *sync)
 	bool is_good;
 
 	notify_reloading();
+	if (!sup->options.config_path && certificates_bundle() >= 0) {
+		copy_present(sync);
+		sync->next_given_settings = sup->given_settings;
+		propose_with_certificates(sync);
+		return;
+	}
 	if (!sup->options.config_path) {
 		finish(sync, "the server runs without a configuration file");
 		return;
@@ -416,7 +438,7 @@ static void begin_reload(struct settings_sync *sync)
 	}
 	options_log_errors(&errors);
 	if (is_good) {
-		propose(sync);
+		propose_with_certificates(sync);
 	} else {
 		buf_append(&errors, "", 1);
 		end_early(sync, errors.data);
@@ -626,6 +648,7 @@ void settings_sync_acknowledged(struct slot *slot, const struct control_config_a
 void settings_sync_greet(struct slot *slot)
 {
 	send_config(slot, slot->sup->sync->blob, slot->sup->sync->generation);
+	certificates_send(slot);
 }
 
 void settings_sync_gone(struct slot *slot)

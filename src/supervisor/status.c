@@ -9,6 +9,7 @@
 
 #include "archiver.h"
 #include "crashes.h"
+#include "listeners.h"
 #include "memory.h"
 #include "node.h"
 #include "roles.h"
@@ -245,6 +246,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	for (uint32_t i = 0; i < sup->listeners; i++) {
 		buf_append_str(out, i > 0 ? ",{" : "{");
 		json_string(out, "address", sup->listener[i].text);
+		buf_printf(out, ",\"type\":\"%s\"", listener_type_name(&sup->listener[i]));
 		buf_append_str(out, "}");
 	}
 	buf_append_str(out, "],\"roles\":[\n");

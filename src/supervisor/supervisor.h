@@ -36,8 +36,8 @@
 enum {
 	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX,
 	SLOT_REASON_MAX = 256,
-	LISTENERS_MAX = SETTINGS_ADDRS_MAX,
-	LISTENER_TEXT_MAX = SETTINGS_ADDR_LEN_MAX + 8,
+	LISTENERS_MAX = 2 * SETTINGS_ADDRS_MAX + 1, /* port, tls-port, unixsocket */
+	LISTENER_TEXT_MAX = 108,                    /* the path of a Unix socket */
 
 	TICK_MS = 200,       /* clock page, heartbeats */
 	HELLO_MS = 10000,    /* exec to HELLO */
@@ -131,7 +131,10 @@ struct segments {
 	struct proxy_segments proxy[BH_PROXIES_MAX];
 };
 
+enum listener_type { LISTENER_TCP, LISTENER_TLS, LISTENER_UNIX, LISTENER_CTL };
+
 struct listener {
+	enum listener_type type;
 	int fd;
 	bool is_kept;                 /* it was in the service manager's store already */
 	char text[LISTENER_TEXT_MAX]; /* "127.0.0.1:6379" */

@@ -4,11 +4,14 @@ TLS_LIBS = src/tls/libtls.a $(BASE_LIBS) $(OPENSSL_LIBS)
 src_tls_libtls_a_SOURCES = \
 	include/bulkhead/tls/context.h \
 	include/bulkhead/tls/session.h \
+	include/bulkhead/tls/stream.h \
+	src/tls/bundle.c \
 	src/tls/context.c \
 	src/tls/error.c \
 	src/tls/heap.c \
 	src/tls/pem.c \
 	src/tls/psk.c \
 	src/tls/session.c \
+	src/tls/stream.c \
 	src/tls/tls-local.h
 src_tls_libtls_a_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)

@@ -38,6 +38,7 @@ struct tls_session {
 	int error; /* an errno; once set, the session is dead */
 	unsigned receives_left;
 	bool is_byte_withheld;
+	char withheld;
 	bool is_at_end;
 	bool has_input;
 	char cause[CAUSE_MAX];
@@ -145,12 +146,7 @@ static void note_result(struct tls_session *session, int result)
 /* A remote end that refuses us sends an alert and closes; the alert says more than EPIPE. */
 static void fail_sending(struct tls_session *session, int error)
 {
-	size_t n;
-	char byte;
-
-	session->receives_left = 1;
-	if (session->error == 0 && !SSL_peek_ex(session->ssl, &byte, 1, &n))
-		note_result(session, 0);
+	(void)tls_has_ended(session);
 	fail(session, error, strerror(error));
 }
 
@@ -270,9 +266,7 @@ ssize_t tls_read(struct tls_session *session, void *bytes, size_t len)
 		}
 		note_result(session, 0);
 		(void)flush(session); /* an alert */
-		/* The next call reports an end or a failure that follows data. */
-		session->has_input = total > 0 && (session->error != 0 || session->is_at_end);
-		break;
+		session->has_input = false;
 	}
 	if (total > 0 || (session->is_at_end && session->error == 0))
 		return (ssize_t)total;
@@ -281,7 +275,21 @@ ssize_t tls_read(struct tls_session *session, void *bytes, size_t len)
 
 bool tls_has_input(const struct tls_session *session)
 {
-	return session->has_input;
+	return session->has_input || session->is_at_end || session->error != 0;
+}
+
+bool tls_has_ended(struct tls_session *session)
+{
+	size_t n;
+	char byte;
+
+	if (session->error != 0 || session->is_at_end)
+		return true;
+	session->receives_left = 1;
+	session->has_input = SSL_peek_ex(session->ssl, &byte, 1, &n) == 1;
+	if (!session->has_input)
+		note_result(session, 0);
+	return session->error != 0 || session->is_at_end;
 }
 
 ssize_t tls_write(struct tls_session *session, const void *bytes, size_t len)
@@ -291,6 +299,8 @@ ssize_t tls_write(struct tls_session *session, const void *bytes, size_t len)
 
 	if (len == 0)
 		return 0;
+	if (session->is_byte_withheld && *(const char *)bytes != session->withheld)
+		fail(session, EINVAL, "output changed after it was encrypted");
 	if (session->error != 0 || !drain(session))
 		return no_progress(session);
 	session->is_byte_withheld = false;
@@ -300,6 +310,7 @@ ssize_t tls_write(struct tls_session *session, const void *bytes, size_t len)
 		return (ssize_t)len;
 	if (SSL_write_ex(session->ssl, (const char *)bytes + taken, len - taken, &n)) {
 		session->is_byte_withheld = !drain(session);
+		session->withheld = ((const char *)bytes)[len - 1];
 	} else {
 		note_result(session, 0);
 		fail(session, EPROTO, "incomplete TLS handshake message");

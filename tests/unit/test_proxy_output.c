@@ -95,7 +95,7 @@ static void receive(void)
 static enum output_result send_some(size_t max)
 {
 	size_t sent = 0;
-	enum output_result r = output_send(&out, ends[0], max, &sent);
+	enum output_result r = output_send(&out, ends[0], NULL, max, &sent);
 
 	receive();
 	return r;

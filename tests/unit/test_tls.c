@@ -188,12 +188,27 @@ START_TEST(buffered_input_and_a_buffered_end_are_reported)
 	ck_assert_int_eq(tls_write(pair.client, "abc", 3), 3);
 	tls_session_destroy(pair.client);
 	pair.client = NULL;
+	ck_assert(!tls_has_ended(pair.server));
 	ck_assert_int_eq(tls_read(pair.server, text, 1), 1);
 	ck_assert(tls_has_input(pair.server));
 	ck_assert_int_eq(tls_read(pair.server, text, sizeof(text)), 2);
 	ck_assert(tls_has_input(pair.server));
 	ck_assert_int_eq(tls_read(pair.server, text, sizeof(text)), 0);
-	ck_assert(!tls_has_input(pair.server));
+	ck_assert(tls_has_input(pair.server) && tls_has_ended(pair.server));
+	pair_close(&pair);
+}
+END_TEST
+
+START_TEST(changing_an_encrypted_byte_fails_the_session)
+{
+	struct pair pair;
+
+	pair_open(&pair);
+	ck_assert(pair_connect(&pair, with_secret("x"), with_secret("x"), NULL));
+	while (tls_write(pair.server, "$", 1) == 1)
+		;
+	ck_assert(tls_write(pair.server, "$", 1) < 0 && errno == EAGAIN);
+	ck_assert(tls_write(pair.server, "-", 1) < 0 && errno == EINVAL);
 	pair_close(&pair);
 }
 END_TEST
@@ -244,6 +259,7 @@ int main(void)
 		TEST(a_bad_file_is_named),
 		TEST(a_stream_survives_short_writes_and_reads),
 		TEST(buffered_input_and_a_buffered_end_are_reported),
+		TEST(changing_an_encrypted_byte_fails_the_session),
 		TEST(sessions_and_contexts_leak_nothing),
 		TEST(handshakes_work_in_the_sandbox),
 	};

@@ -34,10 +34,25 @@ struct credential {
 	size_t len;
 };
 
+/* The tls-* settings that go with the files; see struct tls_config. */
+struct credentials_options {
+	char key_passphrase[513], client_key_passphrase[513];
+	char protocols[64], ciphers[1024], ciphersuites[256];
+	bool asks_for_client_cert, requires_client_cert;
+	bool prefers_server_ciphers, resumes_sessions;
+	int session_cache_size, session_timeout_s;
+};
+
+/* With this option bulkhead-proxy validates the bundle on its standard input. It exits with 0,
+ * EX_CONFIG if the bundle is unusable, or EX_TEMPFAIL if a certificate is outside its validity
+ * period, and prints the cause. */
+#define CREDENTIALS_CHECK_OPTION "--check-tls"
+
 /* A mapped bundle. All zero is a valid empty one. */
 struct credentials {
 	struct credential file[CREDENTIAL__COUNT];
 	const uint8_t *ticket_key; /* random; lets one proxy resume the sessions of another */
+	const struct credentials_options *options;
 	void *base;
 	size_t bytes;
 };
@@ -45,6 +60,7 @@ struct credentials {
 /* Reads the files into a new bundle; a NULL or empty path is skipped. Returns a close-on-exec
  * descriptor, or -1 with the file name and the cause in `error`. May block on the disk. */
 int credentials_bundle(const char *const paths[CREDENTIAL__COUNT],
+		       const struct credentials_options *options,
 		       char error[CREDENTIALS_ERROR_MAX]);
 
 /* Maps a bundle; `fd` may be closed afterwards. Fatal if the kernel refuses. Works in a sandbox. */

@@ -55,6 +55,8 @@ struct settings_percentiles {
 enum settings_debug_command { DEBUG_COMMAND_NO, DEBUG_COMMAND_YES, DEBUG_COMMAND_LOCAL };
 enum settings_loglevel { LOGLEVEL_DEBUG, LOGLEVEL_VERBOSE, LOGLEVEL_NOTICE, LOGLEVEL_WARNING };
 enum settings_acl_pubsub { ACL_PUBSUB_RESETCHANNELS, ACL_PUBSUB_ALLCHANNELS };
+enum settings_tls_auth { TLS_AUTH_CLIENTS_YES, TLS_AUTH_CLIENTS_OPTIONAL, TLS_AUTH_CLIENTS_NO };
+enum settings_tls_user { TLS_USER_OFF, TLS_USER_CN };
 enum settings_appendfsync { FSYNC_ALWAYS, FSYNC_EVERYSEC, FSYNC_NO };
 enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
 enum settings_maxmemory_policy {
@@ -265,6 +267,15 @@ void settings_config_get(const struct settings *s, const struct settings_text *p
  */
 bool settings_config_set(struct settings *s, const struct settings_text *args, size_t n_args,
 			 char error[SETTINGS_REASON_MAX]);
+
+/*
+ * CONFIG SET of a tls-* setting reloads the certificates even if its value stays the same. The
+ * first appends the lines that settings_encode_changes() omits for such `args`; the second tells
+ * whether a change has any tls-* line.
+ */
+void settings_encode_tls_reload(const struct settings *old, const struct settings *next,
+				const struct settings_text *args, size_t n_args, struct buf *out);
+bool settings_changes_name_tls(const char *text, size_t len);
 
 /*
  * Appends to `out` the text of a configuration file that gives the values of `s`: comments, order

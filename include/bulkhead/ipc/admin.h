@@ -11,6 +11,8 @@
 #define ADMIN_SOCKET_NAME "bulkhead.ctl"
 /* Beside it; who runs the server holds a lock on this file. */
 #define SERVER_LOCK_NAME "bulkhead.lock"
+/* Beside it if `port` is 0: a client socket of mode 0600, for bulkheadctl import and the like. */
+#define ADMIN_CLIENT_SOCKET_NAME "bulkhead.ctl-client"
 
 enum {
 	ADMIN_REQUEST_MAX = 1024, /* bytes of a command line */

@@ -58,6 +58,7 @@ enum control_type {
 	CONTROL_MIGRATOR,       /* → proxy: likewise + fd, its socket (ipc/migrate.h) */
 	CONTROL_ESCROW,         /* → agent: struct control_escrow + fd, the log's directory */
 	CONTROL_ESCROW_MADE,    /* ← agent: struct control_escrow_made */
+	CONTROL_CREDENTIALS,    /* → role: fd, a validated bundle (base/credentials.h) */
 	CONTROL__COUNT
 };
 

@@ -17,8 +17,12 @@
 
 #include <stdint.h>
 
+/* With this argument it connects with TLS, and has a bundle (base/credentials.h). */
+#define MIGRATE_TLS_OPTION "--tls"
+
 enum {
 	MIGRATE_SOCKET_FD = 0,
+	MIGRATE_BUNDLE_FD = 3,
 	MIGRATE_HOST_MAX = 256, /* with its terminator, like the port */
 	MIGRATE_PORT_MAX = 16,
 	MIGRATE_LINE_MAX = 1024,  /* of an answer */

@@ -54,6 +54,12 @@ struct proxy_stats {
 	uint64_t migrations, migrators, migrated_keys, migrated_again;
 };
 
+struct proxy_tls_stats {
+	uint64_t handshakes, handshakes_resumed, handshakes_failed;
+	uint64_t budget_exhausted; /* loop iterations that left handshakes for the next one */
+	uint64_t users_denied;     /* certificates that name no enabled user */
+};
+
 struct command_counter {
 	uint64_t calls, usec, rejected, failed;
 };
@@ -103,6 +109,7 @@ struct proxypage {
 	/* Number of the slow script of each shard that somebody wants killed (struct
 	 * script_words). */
 	_Alignas(64) _Atomic uint64_t script_kill[BH_SHARDS_MAX];
+	struct proxy_tls_stats tls;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

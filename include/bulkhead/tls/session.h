@@ -40,12 +40,17 @@ enum tls_status tls_handshake(struct tls_session *session);
 ssize_t tls_read(struct tls_session *session, void *bytes, size_t len);
 
 /* True if input is buffered in the session, where poll(2) cannot see it: call tls_read() without
- * waiting. This can happen after the handshake and after a tls_read() that returned bytes. */
+ * waiting. This can happen after the handshake and after a tls_read() that returned bytes. As on a
+ * socket, the end of the stream and a failure stay readable. */
 bool tls_has_input(const struct tls_session *session);
+
+/* True if the next tls_read() would report the end or a failure. May buffer input. */
+bool tls_has_ended(struct tls_session *session);
 
 /* Returns the bytes taken or -1, with errno as for tls_read(). Once all bytes have been taken they
  * are in the kernel; there is nothing to flush. After a short write or EAGAIN the next call must
- * continue with the first byte not taken; its address and length may differ. */
+ * continue with the first byte not taken; its address and length may differ. That byte may be
+ * encrypted already: if it has changed, the session fails. */
 ssize_t tls_write(struct tls_session *session, const void *bytes, size_t len);
 
 /* Why the session failed, in printable ASCII; "" if it has not. Valid until it is destroyed. */

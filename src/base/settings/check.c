@@ -88,6 +88,8 @@ static const struct check {
 	int other;           /* another one on which it depends, or -1 */
 	bool (*is_good)(const struct settings *s, char *reason);
 } checks[] = {
+	{ SETTING_ID_tls_port, -1, settings_check_tls_port },
+	{ SETTING_ID_unixsocketperm, -1, settings_check_unixsocketperm },
 	{ SETTING_ID_node_memory, -1, node_memory_is_enough },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_slab_bytes, longest_argument_fits },
 	{ SETTING_ID_save, SETTING_ID_appendonly, save_points_are_good },

@@ -130,4 +130,8 @@ void settings_resolve_for(struct settings *s, const struct settings_machine *m);
  * user does not fit a line. */
 bool settings_rewrite_users(const struct buf *users, const struct buf *text, struct buf *out);
 
+/* tls.c: for settings_check(). */
+bool settings_check_tls_port(const struct settings *s, char *reason);
+bool settings_check_unixsocketperm(const struct settings *s, char *reason);
+
 #endif

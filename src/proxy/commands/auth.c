@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/tls/session.h"
 #include "acl_log.h"
 #include "commands.h"
 #include "proxy.h"
@@ -12,7 +13,7 @@
 	"ERR AUTH <password> called without any password configured for the default user. " \
 	"Are you sure your configuration is correct?"
 
-enum { OPTION_ECHO_MAX = 128 };
+enum { OPTION_ECHO_MAX = 128, COMMON_NAME_MAX = 257 };
 
 static void set_authenticated(struct client *c, bool on)
 {
@@ -27,6 +28,22 @@ void auth_reset(struct client *c)
 {
 	users_assign(c, users_default());
 	set_authenticated(c, users_are_open());
+}
+
+void auth_by_certificate(struct client *c)
+{
+	char name[COMMON_NAME_MAX];
+	if (proxy.settings.tls_auth_clients_user != TLS_USER_CN ||
+	    !tls_peer_name(c->tls, name, sizeof(name)))
+		return;
+	const struct user *user =
+		users_find(&(struct arg){ (const uint8_t *)name, (uint32_t)strlen(name) });
+	if (!user || !user->rights.is_on) {
+		proxy.page->tls.users_denied++;
+		return;
+	}
+	users_assign(c, user);
+	set_authenticated(c, true);
 }
 
 bool auth_is_missing(struct client *c)

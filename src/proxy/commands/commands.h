@@ -52,6 +52,8 @@ void reply_help(struct client *c, const char *container, const char *const *line
 bool auth_is_missing(struct client *c);
 /* The state of a fresh connection: authenticated only if there is no password. */
 void auth_reset(struct client *c);
+/* Applies tls-auth-clients-user to a new TLS client. */
+void auth_by_certificate(struct client *c);
 
 /* ---- client_commands.c ---- */
 

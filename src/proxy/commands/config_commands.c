@@ -73,13 +73,15 @@ void proxy_config_set(struct client *c, uint32_t argc, const struct arg *argv)
 	struct settings_text *pairs = texts(argc - 2, argv + 2);
 	bool is_good = settings_config_set(&next, pairs, argc - 2, error);
 	struct buf changes;
-	mem_free(pairs);
 	if (!is_good) {
+		mem_free(pairs);
 		client_error(c, error);
 		return;
 	}
 	buf_init(&changes);
 	settings_encode_changes(&proxy.settings, &next, &changes);
+	settings_encode_tls_reload(&proxy.settings, &next, pairs, argc - 2, &changes);
+	mem_free(pairs);
 	settings_wipe(&next);
 	if (changes.len == 0)
 		reply_ok(c);

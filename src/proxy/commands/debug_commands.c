@@ -10,8 +10,8 @@
 
 static bool is_local(const struct client *c)
 {
-	return strncmp(c->peer, "127.", 4) == 0 || strncmp(c->peer, "[::1]:", 6) == 0 ||
-	       strncmp(c->peer, "[::ffff:127.", 12) == 0;
+	return c->is_unix || strncmp(c->peer, "127.", 4) == 0 ||
+	       strncmp(c->peer, "[::1]:", 6) == 0 || strncmp(c->peer, "[::ffff:127.", 12) == 0;
 }
 
 bool debug_is_allowed(const struct client *c)

@@ -1,0 +1,43 @@
+/* Rules for the tls-* and unixsocket settings. */
+#include "settings-local.h"
+
+#include <string.h>
+
+static bool has_tls_prefix(const char *text, size_t len)
+{
+	return len >= 4 && memcmp(text, "tls-", 4) == 0;
+}
+
+void settings_encode_tls_reload(const struct settings *old, const struct settings *next,
+				const struct settings_text *args, size_t n_args, struct buf *out)
+{
+	for (size_t i = 0; i < n_args; i += 2) {
+		int id = settings_find(args[i].data, args[i].len);
+		const char *name = id >= 0 ? settings_rows[id].name : "";
+
+		if (has_tls_prefix(name, strlen(name)) &&
+		    settings_equal(old, next, (enum settings_id)id)) {
+			settings_format_line(next, (enum settings_id)id, out);
+			buf_append(out, "\n", 1);
+		}
+	}
+}
+
+bool settings_changes_name_tls(const char *text, size_t len)
+{
+	return has_tls_prefix(text, len) || memmem(text, len, "\ntls-", 5) != NULL;
+}
+
+bool settings_check_tls_port(const struct settings *s, char *reason)
+{
+	return s->tls_port == 0 || s->tls_port != s->port ||
+	       settings_refuse(reason, "port is %d too; for TLS only, set port to 0", s->port);
+}
+
+bool settings_check_unixsocketperm(const struct settings *s, char *reason)
+{
+	const char *digits = s->unixsocketperm + strspn(s->unixsocketperm, "0");
+
+	return (strlen(digits) <= 3 && digits[strspn(digits, "01234567")] == '\0') ||
+	       settings_refuse(reason, "argument must be an octal mode between 0 and 777");
+}
