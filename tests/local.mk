@@ -302,6 +302,7 @@ EXTRA_DIST += \
 	tests/process/step_shard.c \
 	tests/process/test_archive.py \
 	tests/process/test_checker.py \
+	tests/process/test_config_files.py \
 	tests/process/test_core.py \
 	tests/process/test_divide.py \
 	tests/process/test_escrow.py \
@@ -323,6 +324,7 @@ EXTRA_DIST += \
 	tests/process/test_loans.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_oom.py \
+	tests/process/test_overrides.py \
 	tests/process/test_power.py \
 	tests/process/test_proxy_death.py \
 	tests/process/test_restart.py \
@@ -332,6 +334,9 @@ EXTRA_DIST += \
 	tests/process/test_stress.py \
 	tests/process/test_tracking.py \
 	tests/process/test_supervisor.py \
+	tests/process/certificates.py \
+	tests/process/test_tls.py \
+	tests/process/test_unixsocket.py \
 	tests/process/tx_kill.c \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \

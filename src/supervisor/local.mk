@@ -8,10 +8,14 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin_commands.c \
 	src/supervisor/archiver.c \
 	src/supervisor/archiver.h \
+	src/supervisor/certificates.c \
+	src/supervisor/certificates.h \
 	src/supervisor/channel.c \
 	src/supervisor/channel.h \
 	src/supervisor/clock.c \
 	src/supervisor/clock.h \
+	src/supervisor/config_merge.c \
+	src/supervisor/config_merge.h \
 	src/supervisor/crashes.c \
 	src/supervisor/crashes.h \
 	src/supervisor/datadir.c \
@@ -52,6 +56,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/notify.h \
 	src/supervisor/options.c \
 	src/supervisor/options.h \
+	src/supervisor/overrides.c \
+	src/supervisor/overrides.h \
 	src/supervisor/policy.c \
 	src/supervisor/policy.h \
 	src/supervisor/proc.c \
@@ -75,6 +81,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/supervisor.h \
 	src/supervisor/tickets.c \
 	src/supervisor/tickets.h \
+	src/supervisor/unixsocket.c \
+	src/supervisor/unixsocket.h \
 	src/supervisor/users.c \
 	src/supervisor/users.h \
 	src/supervisor/users_change.c

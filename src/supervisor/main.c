@@ -32,6 +32,7 @@
 #include "bulkhead/base/rand.h"
 
 #include "admin.h"
+#include "certificates.h"
 #include "clock.h"
 #include "crashes.h"
 #include "datadir.h"
@@ -46,11 +47,13 @@
 #include "node.h"
 #include "notify.h"
 #include "options.h"
+#include "overrides.h"
 #include "roles.h"
 #include "segments.h"
 #include "settings_sync.h"
 #include "spawn.h"
 #include "tickets.h"
+#include "users.h"
 
 /* More descriptors than this help nobody, and some tools loop over all of them. */
 #define OPEN_FILES_MAX 1048576
@@ -105,7 +108,12 @@ static void load_settings(struct supervisor *sup)
 	}
 	buf_free(&errors);
 	buf_append(&sup->given_users, sup->users.data, sup->users.len);
+	sup->given_settings = sup->settings;
+	if (sup->settings.requirepass[0] && !users_require_auth(&sup->users))
+		log_warn("requirepass has no effect: the user default is defined with nopass, so "
+			 "clients need no password");
 	if (sup->options.is_check_only) {
+		certificates_open(sup, sup->settings.dir);
 		printf("configuration is good: %d shards, %d proxies, port %d\n",
 		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
 		exit(0);
@@ -144,6 +152,8 @@ static void create_node(struct supervisor *sup)
 	datadir_open(sup);
 	sup->options.is_in_dir = true;
 	datadir_open_log(sup);
+	overrides_restore(sup);
+	certificates_open(sup, sup->dir);
 	sup->is_adopted = nodepage_open(sup);
 	if (!sup->is_adopted)
 		hold_end();
@@ -159,6 +169,7 @@ static void create_node(struct supervisor *sup)
 	escrow_open(sup);
 	archiver_open(sup);
 	datadir_write_pid(sup);
+	overrides_save(sup);
 }
 
 int main(int argc, char **argv, char **envp)
@@ -181,7 +192,10 @@ int main(int argc, char **argv, char **envp)
 	create_node(sup);
 	hold_end();
 	code = node_run(sup);
+	listeners_close(sup);
 	archiver_close(sup);
+	if (code == 0 && sup->was_ready)
+		overrides_discard(sup);
 	datadir_close(sup);
 	return code;
 }

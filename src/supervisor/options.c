@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -77,6 +78,15 @@ static char *absolute_path(const char *path)
 	return copy;
 }
 
+/* Quotes no more than an option's name: the rest may be a password. */
+static _Noreturn void refuse_argument(const char *argument, int position)
+{
+	if (strncmp(argument, "--", 2) != 0)
+		fatal(EX_USAGE, "unknown option at position %d; see bulkheadd --help", position);
+	fatal(EX_USAGE, "unknown option %.*s; see bulkheadd --help",
+	      (int)strcspn(argument, "=: \t"), argument);
+}
+
 void options_parse(struct options *options, int argc, char *const *argv)
 {
 	char reason[SETTINGS_REASON_MAX];
@@ -103,7 +113,7 @@ void options_parse(struct options *options, int argc, char *const *argv)
 		}
 		took = settings_apply_option(NULL, argc, argv, i, reason);
 		if (took == 0)
-			fatal(EX_USAGE, "unknown option %s; see bulkheadd --help", argv[i]);
+			refuse_argument(argv[i], i);
 		if (took < 0)
 			fatal(EX_USAGE, "%s", reason);
 		i += took - 1;
@@ -180,4 +190,13 @@ void options_log_errors(const struct buf *errors)
 		log_error("%.*s", (int)n, at);
 		at += n + 1;
 	}
+}
+
+void options_log_warnings(const struct buf *warnings)
+{
+	const char *at = warnings->data;
+	struct text_line line;
+
+	while (at && lines_next(&at, warnings->data + warnings->len, &line))
+		log_warn("%.*s", (int)line.len, line.start);
 }

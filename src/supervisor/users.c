@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/lines.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 
@@ -157,6 +158,57 @@ unsigned users_delete(struct buf *users, uint32_t n, const struct arg *names)
 	return deleted;
 }
 
+void users_copy(struct buf *to, const struct buf *from)
+{
+	buf_clear(to);
+	buf_append(to, from->data, from->len);
+}
+
+bool users_are_equal(const struct buf *a, const struct buf *b)
+{
+	return a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
+}
+
+/* Points into `users`. */
+static struct buf default_line(const struct buf *users)
+{
+	struct place p = find(users, &default_name);
+
+	return (struct buf){ .data = users->data + p.begin, .len = p.end - p.begin };
+}
+
+bool users_have_same_default(const struct buf *a, const struct buf *b)
+{
+	const struct buf line_a = default_line(a), line_b = default_line(b);
+
+	return users_are_equal(&line_a, &line_b);
+}
+
+const char *users_copy_default(struct buf *users, const struct buf *from)
+{
+	const struct buf line = default_line(from);
+	struct place p = find(users, &default_name);
+
+	if (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX)
+		return TOO_MANY;
+	splice(users, &p, &line);
+	return NULL;
+}
+
+bool users_require_auth(const struct buf *users)
+{
+	struct place p = find(users, &default_name);
+	struct acl_user u;
+	bool is_open;
+
+	acl_user_init(&u, false);
+	is_open = p.is_there &&
+		  !acl_user_parse(&u, users->data + p.rules, p.end - p.rules - 1, false) &&
+		  u.is_on && u.has_nopass;
+	acl_user_free(&u);
+	return !is_open;
+}
+
 /* ---- files ---------------------------------------------------------------------------------- */
 
 struct entry {
@@ -189,7 +241,9 @@ static void take_line(struct load *l, int number, const char *line, size_t len)
 
 	while (end > line && strchr(" \t\r", end[-1]))
 		end--;
-	if (end == line)
+	while (line < end && (*line == ' ' || *line == '\t'))
+		line++;
+	if (end == line || *line == '#')
 		return;
 	name = end - line > USER_LEN && memcmp(line, USER, USER_LEN) == 0 ? line + USER_LEN : end;
 	blank = memchr(name, ' ', (size_t)(end - name));
@@ -197,6 +251,11 @@ static void take_line(struct load *l, int number, const char *line, size_t len)
 	e.name = (struct arg){ (const uint8_t *)name, (uint32_t)(blank - name) };
 	if (!is_name(&e.name)) {
 		blame(l, number, "should start with user keyword followed by the username");
+		return;
+	}
+	if (blank == end && memmem(name, e.name.len, LINES_NO_BREAK_SPACE, 2)) {
+		blame(l, number,
+		      "rules are separated by no-break spaces (U+00A0); use plain spaces");
 		return;
 	}
 	acl_user_init(&u, l->opens_channels);
@@ -218,15 +277,15 @@ static void take_line(struct load *l, int number, const char *line, size_t len)
 
 static void take_lines(struct load *l, const struct buf *text)
 {
-	const char *at = text->data, *end = at + text->len;
+	const char *at = text->data + lines_bom_len(text->data, text->len);
+	struct text_line line;
 
-	for (int number = 1; at < end; number++) {
-		const char *newline = memchr(at, '\n', (size_t)(end - at));
-		const char *line_end = newline ? newline : end;
-
-		take_line(l, number, at, (size_t)(line_end - at));
-		at = newline ? newline + 1 : end;
+	if (lines_are_utf16(text->data, text->len)) {
+		blame(l, 1, "the file is encoded in UTF-16; save it as UTF-8");
+		return;
 	}
+	for (int number = 1; lines_next(&at, text->data + text->len, &line); number++)
+		take_line(l, number, line.start, line.len);
 }
 
 static int by_name(const void *a, const void *b)
