@@ -43,6 +43,7 @@ UNIT_TESTS = \
 	tests/unit/test_proxy_slowlog \
 	tests/unit/test_rdb_file \
 	tests/unit/test_rdb_ziplist \
+	tests/unit/test_replica \
 	tests/unit/test_resp_parser \
 	tests/unit/test_resp_writer \
 	tests/unit/test_sandbox \
@@ -77,6 +78,7 @@ MODEL_TESTS = \
 	tests/model/test_command_redo \
 	tests/model/test_ipc_ring \
 	tests/model/test_log_checkpoint \
+	tests/model/test_replica_laws \
 	tests/model/test_resp_parser_split \
 	tests/model/test_store_alloc \
 	tests/model/test_store_dict \
@@ -110,6 +112,12 @@ tests_unit_test_script_sandbox_LDADD = $(SCRIPT_LIBS) $(CHECK_LIBS)
 tests_unit_test_script_sandbox_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 tests_unit_test_log_SOURCES = tests/unit/test_log.c tests/model/commands.c tests/unit/harness.c
 tests_unit_test_log_LDADD = $(LOG_LIBS) $(LDADD)
+REPLICA_NET = tests/unit/replica_net.c tests/unit/replica_net.h tests/unit/harness.c
+tests_unit_test_replica_SOURCES = tests/unit/test_replica.c $(REPLICA_NET)
+tests_unit_test_replica_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
+tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
+	$(REPLICA_NET)
+tests_model_test_replica_laws_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
 tests_unit_test_sandbox_LDADD = $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_LDADD = $(TLS_LIBS) $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)

@@ -44,6 +44,10 @@ void run_swapdb(struct exec *x)
 		exec_error(x, "ERR DB index is out of range");
 		return;
 	}
+	if (x->sh->recording.recorder != NULL) {
+		exec_error(x, "ERR SWAPDB is not supported on a replicated node");
+		return;
+	}
 	if (a != b)
 		mut_swapdb(x->sh, (unsigned)a, (unsigned)b);
 	resp_write_ok(x->reply);

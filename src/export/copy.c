@@ -10,6 +10,7 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tx.h"
 #include "export-local.h"
@@ -39,6 +40,7 @@ static uint64_t space_for(uint64_t file_bytes)
 void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes)
 {
 	struct shard *sh = &c->sh;
+	c->sources = 0;
 	c->space = space_for(file_bytes);
 	*sh = (struct shard){ .index = shard,
 			      .now_ms = clock_real_ms(),
@@ -96,10 +98,27 @@ static void forget_libraries(struct shard *sh)
 	tx_commit(sh);
 }
 
+static void set_member(struct shard *sh, struct cluster_member member)
+{
+	tx_begin(sh);
+	mut_membership(sh, member.membership, member.node_id);
+	tx_commit(sh);
+}
+
+/* A shard made of several is converted for replication only if all of them were. */
+static struct cluster_member join_members(struct cluster_member a, struct cluster_member b)
+{
+	unsigned disputed = (a.membership ^ b.membership) & MEMBERSHIP_CONVERTED;
+	return (struct cluster_member){ .membership = (a.membership | b.membership) & ~disputed,
+					.node_id = b.node_id != 0 ? b.node_id : a.node_id };
+}
+
 void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last)
 {
 	struct applying a = { .copy = c, .first = first, .last = last };
 	struct wal_end end;
+	const struct cluster_member *member = &c->sh.arena->root->member, earlier = *member;
+	set_member(&c->sh, (struct cluster_member){ 0 });
 	forget_libraries(&c->sh);
 	if (s->checkpoint != 0)
 		load_checkpoint(c, s, first, last);
@@ -109,6 +128,8 @@ void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned l
 					 .payload_bytes = s->redone.len };
 	if (s->redone.len > 0 && !apply(&a, &redone))
 		panic("what shard %u owed: %s", s->shard, a.why);
+	if (c->sources++ > 0)
+		set_member(&c->sh, join_members(earlier, *member));
 }
 
 void copy_end(struct copy *c)

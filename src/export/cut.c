@@ -10,6 +10,9 @@
 #include "bulkhead/command/redo.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/replica/backlog.h"
+#include "bulkhead/replica/replica.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 #include "export-local.h"
 
@@ -35,6 +38,15 @@ static void record(struct effect_sink *sink, const struct effect *e)
 	effect_encode(e, &((struct recorder *)(void *)sink)->copy.sh.journal.frame);
 }
 
+/* Writes of a cluster's member need dots, under a life of their own. NULL for standalone data. */
+static struct replica *start_replica(struct shard *sh, unsigned shards)
+{
+	const struct replica_config config = { .node_id = sh->arena->root->member.node_id,
+					       .shards = shards,
+					       .backlog_bytes = BACKLOG_BYTES_MIN };
+	return config.node_id != 0 ? replica_create(sh, &config) : NULL;
+}
+
 /* Commands need all of their shard, whatever memory was allowed; their effects do not. */
 static void redo(struct source *s, unsigned shards, const struct escrow *e, uint64_t after)
 {
@@ -46,6 +58,7 @@ static void redo(struct source *s, unsigned shards, const struct escrow *e, uint
 	copy_begin(&r.copy, s->shard, source_bytes(s) + e->parts.len);
 	copy_add(&r.copy, s, 0, BH_PARTITIONS - 1);
 	sh->sink = &r.sink;
+	struct replica *replica = start_replica(sh, shards);
 	sh->now_ms = e->head.made_ms;
 	while ((commands = escrow_next(e, s->shard, after, &at, &part))) {
 		tx_begin(sh);
@@ -53,9 +66,11 @@ static void redo(struct source *s, unsigned shards, const struct escrow *e, uint
 		if (why)
 			log_error("the part of shard %u in operation %" PRIu64 " is left out: %s",
 				  s->shard, part.key, why);
+		tx_prepare(sh);
 		buf_append(&s->redone, sh->journal.frame.data, sh->journal.frame.len);
 		tx_commit(sh);
 	}
+	replica_destroy(replica);
 	copy_end(&r.copy);
 }
 

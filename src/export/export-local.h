@@ -59,7 +59,8 @@ void cut_logs(struct source *sources, unsigned n, int escrow_fd);
 /* Data in this process' own memory, as a worker has it. One at a time. */
 struct copy {
 	struct shard sh;
-	uint64_t space; /* of its arena */
+	unsigned sources; /* added so far */
+	uint64_t space;   /* of its arena */
 };
 
 /* An empty one of this number, for the data of files that have `file_bytes`. */

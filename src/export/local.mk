@@ -9,4 +9,4 @@ src_bulkhead_export_SOURCES = \
 	src/export/main.c \
 	src/export/output.c \
 	src/export/sources.c
-src_bulkhead_export_LDADD = src/log/liblog.a $(COMMAND_LIBS) $(SANDBOX_LIBS)
+src_bulkhead_export_LDADD = src/log/liblog.a $(REPLICA_LIBS) $(SANDBOX_LIBS)

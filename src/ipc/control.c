@@ -53,6 +53,7 @@ static const struct control_rule {
 	[CONTROL_EXPORT] = { sizeof(struct control_export), false },
 	[CONTROL_EXPORTER] = { sizeof(struct control_export), true },
 	[CONTROL_MIGRATE] = { sizeof(struct control_request), false },
+	[CONTROL_PORT] = { sizeof(uint32_t), true },
 	[CONTROL_MIGRATOR] = { sizeof(struct control_request), true },
 	[CONTROL_ESCROW] = { sizeof(struct control_escrow), true },
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },

@@ -3,6 +3,7 @@
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage. Its removal is an ordinary write, so convergence never depends on it. */
 #include "bulkhead/replica/backlog.h"
+#include "bulkhead/store/dots.h"
 #include "collection.h"
 #include "key.h"
 #include "patch.h"

@@ -247,6 +247,10 @@ static void dispatch(struct worker *w, struct control_message *msg)
 	case CONTROL_LOG_TOLD:
 		log_told(w, msg);
 		break;
+	case CONTROL_PORT:
+		replication_connect(w, msg->fd);
+		msg->fd = -1; /* kept */
+		break;
 	case CONTROL_STOP:
 		w->is_stopping = true;
 		break;
@@ -291,11 +295,13 @@ bool worker_glance_at_control(struct worker *w)
 	for (;;) {
 		unsigned type = control_peek(PROCFD_CONTROL);
 		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
-		if ((!is_death && type != CONTROL_SEGMENT) ||
+		if ((!is_death && type != CONTROL_SEGMENT && type != CONTROL_PORT) ||
 		    control_recv(PROCFD_CONTROL, &msg) != 1)
 			return type == CONTROL_STOP;
 		if (is_death) {
 			take_proxy_dead(w, &msg, true);
+		} else if (type == CONTROL_PORT) {
+			replication_connect(w, msg.fd);
 		} else {
 			take_segment(w, &msg);
 			close(msg.fd);

@@ -461,7 +461,7 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 		return;
 	}
 	w->room = upkeep_make_room(w);
-	w->shard.keeps_expired = w->is_paused && !serve_may_write(x);
+	w->shard.keeps_expired = serve_keeps_expired(w, x);
 	struct fence_commit *slot = start(&ld.op);
 	serve_mark_open(w, l, position, x);
 	if (slot)

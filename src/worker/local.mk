@@ -1,7 +1,7 @@
 # worker: owns one shard and executes its commands. It must never link the network modules.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/worker/libworker.a
-WORKER_LIBS = src/worker/libworker.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+WORKER_LIBS = src/worker/libworker.a src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 src_worker_libworker_a_SOURCES = \
 	src/worker/ahead.c \
 	src/worker/ahead.h \
@@ -25,6 +25,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/log_thread.c \
 	src/worker/messages.c \
 	src/worker/order.c \
+	src/worker/replication.c \
+	src/worker/replication.h \
 	src/worker/reply.c \
 	src/worker/rules.c \
 	src/worker/saver-local.h \

@@ -384,6 +384,7 @@ static void complete(struct worker_log *log, const struct escrow *escrow)
 		l->key_base = escrow->head.key + 1;
 	reach_stage(log, WAL_STAGE_CUT);
 	log_attach(log->w);
+	replication_start(log->w);
 	log_redo(log, escrow);
 	reach_stage(log, WAL_STAGE_REDONE);
 	wal_keep(l, l->last_key);

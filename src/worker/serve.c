@@ -342,6 +342,12 @@ bool serve_may_write(const struct exec *x)
 	return (flags & CMD_WRITE) || ((flags & CMD_SCRIPT) && !(flags & CMD_READONLY));
 }
 
+/* A peer may have extended the TTL, so on a replica no read removes a key. */
+bool serve_keeps_expired(const struct worker *w, const struct exec *x)
+{
+	return (w->is_paused || w->replication.replica != NULL) && !serve_may_write(x);
+}
+
 bool serve_open(struct worker *w, struct link *l, const struct request_head *head,
 		uint64_t position, struct exec *x)
 {
@@ -460,7 +466,7 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		return;
 	}
 	serve_mark_open(w, l, position, &x);
-	w->shard.keeps_expired = w->is_paused && !serve_may_write(&x);
+	w->shard.keeps_expired = serve_keeps_expired(w, &x);
 	struct attempt a = { w, l, head, position, &x, admitted(w, &x, head) };
 	serve_set_origin(w, head);
 	tx_begin(&w->shard);
@@ -509,6 +515,7 @@ void serve_publish(struct worker *w, struct link *l)
 	if ((l->published_applied == applied && l->published_tail == tail) ||
 	    (w->log && !log_shows(w, l, &applied, &tail)))
 		return;
+	replication_flush(w);     /* WAIT after a reply covers the request */
 	upkeep_publish_memory(w); /* INFO after a reply shows what the request did */
 	l->published_tail = tail;
 	l->published_applied = applied;
@@ -655,6 +662,7 @@ bool serve_turn(struct worker *w)
 	}
 	log_turn(w);
 	ring_bells(w);
+	replication_flush(w);
 	w->next_link++;
 	w->blocked_turns = blocked && done == 0 ? w->blocked_turns + 1 : 0;
 	w->page->stats.batch_max =

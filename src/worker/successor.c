@@ -194,6 +194,7 @@ void worker_take_over(struct worker *w)
 		break;
 	}
 	log_attach(w);
+	replication_start(w);
 	blob_count(w);
 	messages_start(w);
 	tracking_listen(&w->shard);

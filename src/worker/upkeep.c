@@ -155,6 +155,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	waiters_tick(w);
 	links_tick(w);
 	saver_tick(w);
+	w->replication.needs_maintenance = true;
 	look_at_lost_memory(w);
 	return_memory(w);
 }
@@ -229,6 +230,7 @@ bool upkeep_idle_step(struct worker *w)
 	note_freeing(w);
 	more |= tracking_step(sh);
 	more |= script_idle_step();
+	more |= replication_maintain(w);
 	if (sh->wants_trim)
 		sh->wants_trim = arena_trim(sh);
 	else if (!w->is_tight)

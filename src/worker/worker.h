@@ -42,6 +42,7 @@
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
 #include "ahead.h"
+#include "replication.h"
 
 enum {
 	WORKER_LINKS_MAX = BH_LINKS_MAX,
@@ -177,6 +178,7 @@ struct worker {
 	struct exec_host host;
 	struct worker_log *log; /* NULL: appendonly is off */
 	struct saver *saver;    /* likewise */
+	struct replication replication;
 };
 
 /* attach.c */
@@ -302,6 +304,8 @@ bool serve_open(struct worker *w, struct link *l, const struct request_head *hea
 		uint64_t position, struct exec *x);
 /* Scripts may write unless their command says otherwise. */
 bool serve_may_write(const struct exec *x);
+/* Returns true if expired keys stay in place, unseen, while this command runs. */
+bool serve_keeps_expired(const struct worker *w, const struct exec *x);
 /* What the next transaction changes, it changes in this request. */
 void serve_set_origin(struct worker *w, const struct request_head *head);
 /* From here on a crash is this request's. */

@@ -59,6 +59,7 @@ enum control_type {
 	CONTROL_ESCROW,         /* → agent: struct control_escrow + fd, the log's directory */
 	CONTROL_ESCROW_MADE,    /* ← agent: struct control_escrow_made */
 	CONTROL_CREDENTIALS,    /* → role: fd, a validated bundle (base/credentials.h) */
+	CONTROL_PORT, /* → worker, gossip: uint32_t shard + fd, a socket (replica/port.h) */
 	CONTROL__COUNT
 };
 

@@ -1,0 +1,230 @@
+#include "replication.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/replica/backlog.h"
+#include "bulkhead/replica/replica.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/replicated.h"
+#include "log-local.h"
+
+enum {
+	READ_BYTES = 128 << 10,
+	KEEP_BYTES = 1 << 20, /* of an empty buffer */
+	UNSENT_MAX = 1 << 20, /* no request is handled while more than this waits for gossip */
+	/* Several peers write as fast as this node's clients, so they get the longer turn. */
+	PORT_TURN_NS = 2 * WORKER_TURN_NS,
+};
+
+/* ---- start ---- */
+
+/* Peers must not get converted data that a power failure could take back: a second conversion
+ * would give the same list elements new dots, and they would add up. */
+static void convert(struct worker *w)
+{
+	uint64_t begun_ms = clock_mono_ms();
+	for (bool more = true; more;) {
+		enum refusal refusal = replica_convert(w->replication.replica, &more);
+		if (refusal != REFUSAL_NONE)
+			fatal(EX_CONFIG,
+			      "shard %u: cannot convert the data for replication: %s; no data is lost, and bulkheadctl export can read it",
+			      w->index, refusal_text(refusal));
+		while (lazyfree_step(&w->shard, 0))
+			crashpage_beat(w->crash);
+		log_turn(w);
+		crashpage_beat(w->crash);
+	}
+	if (!(replicated_membership(&w->shard) & MEMBERSHIP_HAD_DATA))
+		return;
+	log_await(w->log, log_is_synced);
+	log_info("shard %u: converted the standalone data for replication in %" PRIu64 " ms",
+		 w->index, clock_mono_ms() - begun_ms);
+}
+
+void replication_start(struct worker *w)
+{
+	const struct settings *s = &w->settings;
+	unsigned membership = replicated_membership(&w->shard);
+	if (s->node_id == 0 && membership != 0)
+		fatal(EX_CONFIG,
+		      "shard %u: the data belongs to node %u of a cluster, and node-id is not set; "
+		      "set it (peers may be empty), or export the data and import it into a new directory",
+		      w->index, w->shard.arena->root->member.node_id);
+	if (s->node_id == 0 || w->replication.replica != NULL)
+		return;
+	BH_ASSERT(w->log != NULL);
+	uint64_t backlog = s->peer_backlog_size / w->shards;
+	const struct replica_config config = {
+		.node_id = (unsigned)s->node_id,
+		.shards = w->shards,
+		.backlog_bytes =
+			backlog < SHARDPAGE_BACKLOG_BYTES ? backlog : SHARDPAGE_BACKLOG_BYTES,
+		.expire_hold_ms = (uint64_t)s->peer_expire_hold * 1000,
+	};
+	w->shard.now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
+	w->replication.replica = replica_create(&w->shard, &config);
+	if (!(membership & MEMBERSHIP_CONVERTED))
+		convert(w);
+}
+
+/* ---- the socket ---- */
+
+static void disconnect(struct worker *w)
+{
+	struct replication *r = &w->replication;
+	if (r->is_connected) {
+		ev_io_stop(w->loop, &r->port);
+		close(r->port.fd);
+	}
+	r->is_connected = false;
+	r->sent = 0;
+	buf_free(&r->in);
+	buf_free(&r->out);
+	if (r->replica != NULL)
+		replica_connect(r->replica);
+}
+
+static bool is_congested(const struct replication *r)
+{
+	return r->out.len > UNSENT_MAX;
+}
+
+static void drop_front(struct buf *b, size_t n)
+{
+	if (n > 0)
+		buf_consume(b, n);
+	if (b->len == 0 && b->cap > KEEP_BYTES)
+		buf_free(b);
+}
+
+static void send_answers(struct worker *w)
+{
+	struct replication *r = &w->replication;
+	if (r->out.len == 0)
+		return;
+	ssize_t n = write(r->port.fd, r->out.data + r->sent, r->out.len - r->sent);
+	if (n < 0 && errno != EAGAIN && errno != EINTR) {
+		disconnect(w);
+		return;
+	}
+	r->sent += n > 0 ? (size_t)n : 0;
+	if (r->sent == r->out.len) {
+		drop_front(&r->out, r->sent);
+		r->sent = 0;
+	}
+	int events = (is_congested(r) ? 0 : EV_READ) | (r->out.len > 0 ? EV_WRITE : 0);
+	if (events != (r->port.events & (EV_READ | EV_WRITE))) {
+		ev_io_stop(w->loop, &r->port);
+		ev_io_set(&r->port, r->port.fd, events);
+		ev_io_start(w->loop, &r->port);
+	}
+}
+
+/* Merges may exceed maxmemory, which evicts or refuses clients; they wait at the hard limits. */
+static enum refusal pressure(struct worker *w, uint64_t bytes)
+{
+	(void)upkeep_make_room(w);
+	if (log_words_refusal(&w->page->log) != 0)
+		return REFUSAL_DISK;
+	if (w->is_full || !memory_allows(&w->shard, bytes) ||
+	    !arena_has_room(&w->shard, upkeep_arena_reserve(w)))
+		return REFUSAL_MEMORY;
+	return REFUSAL_NONE;
+}
+
+/* Handles the whole requests that were read. Returns false if one is malformed. */
+static bool serve_requests(struct worker *w)
+{
+	struct replication *r = &w->replication;
+	size_t at = 0;
+	for (uint32_t len; r->in.len - at >= sizeof(len) && !is_congested(r);) {
+		memcpy(&len, r->in.data + at, sizeof(len));
+		if (len > PORT_MESSAGE_MAX)
+			return false;
+		if (len > r->in.len - at - sizeof(len))
+			break;
+		const struct slice message = { (const uint8_t *)r->in.data + at + sizeof(len),
+					       len };
+		at += sizeof(len) + len;
+		serve_look_around(w);
+		crashpage_beat(w->crash);
+		if (!replica_serve(r->replica, message, pressure(w, len), &r->out))
+			return false;
+	}
+	drop_front(&r->in, at);
+	return true;
+}
+
+/* Returns true if more may be waiting in the socket. */
+static bool receive(struct worker *w)
+{
+	struct replication *r = &w->replication;
+	buf_reserve(&r->in, READ_BYTES);
+	ssize_t n = read(r->port.fd, r->in.data + r->in.len, READ_BYTES);
+	if (n > 0)
+		r->in.len += (size_t)n;
+	else if (n == 0 || (errno != EAGAIN && errno != EINTR))
+		disconnect(w);
+	return n == READ_BYTES;
+}
+
+static void on_port(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	struct worker *w = io->data;
+	struct replication *r = &w->replication;
+	uint64_t until_ns = clock_mono_ns() + PORT_TURN_NS;
+	(void)loop;
+	(void)events;
+	send_answers(w);
+	for (bool more = true; more && r->is_connected && !is_congested(r);) {
+		more = receive(w);
+		if (!serve_requests(w)) {
+			log_error(
+				"shard %u: malformed message from the gossip process; restart gossip",
+				w->index);
+			disconnect(w);
+		}
+		/* Requests that congestion left in the buffer raise no further event. */
+		more = is_congested(r) || (more && clock_mono_ns() < until_ns);
+		send_answers(w);
+	}
+}
+
+void replication_connect(struct worker *w, int fd)
+{
+	struct replication *r = &w->replication;
+	disconnect(w);
+	r->is_connected = true;
+	ev_io_init(&r->port, on_port, fd, EV_READ);
+	r->port.data = w;
+	ev_io_start(w->loop, &r->port);
+}
+
+void replication_flush(struct worker *w)
+{
+	struct replication *r = &w->replication;
+	if (r->replica == NULL)
+		return;
+	bool is_sending = r->out.len > 0;
+	replica_flush(r->replica, &r->out);
+	if (!is_sending)
+		send_answers(w);
+}
+
+bool replication_maintain(struct worker *w)
+{
+	struct replication *r = &w->replication;
+	if (r->replica == NULL)
+		return false;
+	r->needs_maintenance =
+		r->needs_maintenance && !w->is_paused && replica_maintain(r->replica);
+	replication_flush(w);
+	return r->needs_maintenance;
+}
