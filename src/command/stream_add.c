@@ -1,6 +1,7 @@
 /* Commands that change the entries of a stream: XADD, XDEL, XTRIM, XSETID. */
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/replicated.h"
 #include "handlers.h"
 #include "stream_args.h"
 
@@ -220,6 +221,8 @@ static void add(struct exec *x, const struct options *o)
 	mut_stream_open(&ed, x->sh, x->db, &k, e);
 	if (!next_id(x, o, ed.stream, &id) || !encode_fields(x, o->id_at + 1, ed.stream, &fields))
 		return;
+	if (!o->has_id && replicated_is_recording(x->sh))
+		id = mut_stream_unique_id(&ed, id);
 	mut_stream_add(&ed, id, &fields);
 	exec_notify(x, &k, NOTIFY_STREAM, "xadd");
 	uint64_t count = o->trims ? stream_trim_count(ed.stream, &o->trim) : 0;

@@ -26,10 +26,6 @@ static inline struct stream_name stream_arg_name(const struct arg *a)
 /* For messages with "%.*s". */
 #define ARG_TEXT(a) (int)((a)->len < 512 ? (a)->len : 512), (const char *)(a)->ptr
 
-static inline struct stream_name stream_group_name(const struct stream_group *g)
-{
-	return (struct stream_name){ g->name, g->name_len };
-}
 static inline struct stream_name stream_consumer_name(const struct stream_consumer *c)
 {
 	return (struct stream_name){ c->name, c->name_len };

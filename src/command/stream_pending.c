@@ -302,8 +302,7 @@ void run_xclaim(struct exec *x)
 		return;
 	begin(x, &c, &k, e);
 	if (stream_id_compare(c.last, c.group->last) > 0)
-		(void)mut_group_set(&c.ed, stream_group_name(c.group), c.last,
-				    c.group->entries_read);
+		mut_group_advance(&c.ed, c.group, c.last, c.group->entries_read);
 	size_t at = x->reply->len;
 	for (uint32_t i = 5; i < ids_end; i++) {
 		struct stream_id id;

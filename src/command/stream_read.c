@@ -8,6 +8,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "handlers.h"
 #include "stream_args.h"
@@ -247,6 +248,14 @@ static void count_read(struct delivery *d, const struct stream *s, struct stream
 	d->last = id;
 }
 
+static bool was_delivered(const struct delivery *d, struct stream_id id)
+{
+	struct shard *sh = d->ed.sh;
+	return replicated_is_recording(sh) &&
+	       sh->recording.recorder->was_delivered(sh, d->ed.db, d->ed.key, d->group->name,
+						     d->group->name_len, id);
+}
+
 /* New entries. What they make pending is bounded by what one transaction can remember; a client
  * gets the rest with its next command. */
 static bool deliver_new(struct exec *x, const struct reading *r, struct delivery *d)
@@ -261,6 +270,10 @@ static bool deliver_new(struct exec *x, const struct reading *r, struct delivery
 		struct stream_id id = e.id;
 		if (stream_id_compare(id, d->last) <= 0)
 			continue;
+		if (was_delivered(d, id)) {
+			count_read(d, s, id);
+			continue;
+		}
 		if (!reply_stream_entry(x, &e))
 			return false;
 		count_read(d, s, id);
@@ -349,7 +362,7 @@ static bool serve_group(struct exec *x, const struct reading *r, const struct so
 		}
 	}
 	if (d.count > 0)
-		(void)mut_group_set(&d.ed, stream_group_name(d.group), d.last, d.entries_read);
+		mut_group_advance(&d.ed, d.group, d.last, d.entries_read);
 	bool is_active = d.count > 0 && !r->no_ack;
 	if (is_active || d.consumer->seen_ms != now)
 		(void)mut_consumer_set(&d.ed, d.group, name, now,

@@ -14,11 +14,19 @@ static struct stream_name consumer_name(const struct effect *e)
 
 /* ---- entries ---- */
 
+static bool takes_id(const struct stream *s, const struct effect *e)
+{
+	struct stream_entry unused;
+	if (stream_id_compare(e->id, s != NULL ? s->last : STREAM_ID_MIN) > 0)
+		return true;
+	return e->kind == EFFECT_STREAM_INSERT && stream_id_compare(e->id, STREAM_ID_MIN) > 0 &&
+	       !stream_find(s, e->id, &unused);
+}
+
 static bool add(struct stream_edit *ed, const struct effect *e)
 {
 	struct stream_fields f = { .elements = e->value, .bytes = e->value_len };
-	struct stream_id last = ed->stream != NULL ? ed->stream->last : STREAM_ID_MIN;
-	if (stream_id_compare(e->id, last) <= 0 || e->value_len > STREAM_ENTRY_BYTES_MAX ||
+	if (!takes_id(ed->stream, e) || e->value_len > STREAM_ENTRY_BYTES_MAX ||
 	    !pack_check(f.elements, f.bytes, &f.fields) || f.fields == 0 || f.fields % 2 != 0)
 		return false;
 	f.fields /= 2;
@@ -98,6 +106,7 @@ static bool apply(struct stream_edit *ed, const struct effect *e)
 {
 	switch (e->kind) {
 	case EFFECT_STREAM_ADD:
+	case EFFECT_STREAM_INSERT:
 		return add(ed, e);
 	case EFFECT_STREAM_REMOVE:
 		return mut_stream_remove(ed, e->id);

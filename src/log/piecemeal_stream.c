@@ -99,6 +99,11 @@ bool piecemeal_stream_go_on(struct checkpoint *c, const struct effect *base, con
 static bool has_entry(struct piecemeal *v, struct effect *e)
 {
 	switch (e->kind) {
+	case EFFECT_STREAM_INSERT:
+		if (stream_id_compare(e->id, v->entry) > 0)
+			return false;
+		v->at++;
+		return true;
 	case EFFECT_STREAM_REMOVE:
 		if (stream_id_compare(e->id, v->entry) > 0)
 			return false;

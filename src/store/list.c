@@ -182,6 +182,38 @@ bool list_next_pack(struct list_place *place)
 	return true;
 }
 
+bool list_lower_bound(const struct entry *e,
+		      int (*compare)(const uint8_t *element, const void *key), const void *key,
+		      struct list_place *ret)
+{
+	struct list_place low, high;
+	if (!list_seek(e, -1, &high) || compare(high.at, key) < 0 || !list_seek(e, 0, &low))
+		return false;
+	/* `low` begins a pack and `high` ends one. Both close in on the pack with the element. */
+	while (low.node != high.node) {
+		const struct list_node *before = high.node->prev;
+		if (compare(pack_last(low.pack), key) >= 0) {
+			high = (struct list_place){ low.node, low.pack, pack_last(low.pack),
+						    low.index + low.pack->count - 1 };
+		} else if (compare(pack_last(before->pack), key) < 0) {
+			low = (struct list_place){ high.node, high.pack, pack_first(high.pack),
+						   high.index + 1 - high.pack->count };
+		} else {
+			low.index += low.pack->count;
+			(void)list_next_pack(&low);
+			high = (struct list_place){ before, before->pack, pack_last(before->pack),
+						    high.index - high.pack->count };
+		}
+	}
+	for (; compare(low.at, key) < 0; (void)list_next(&low)) {
+		*ret = high;
+		if (!list_prev(&high) || compare(high.at, key) < 0)
+			return true;
+	}
+	*ret = low;
+	return true;
+}
+
 /* --- nodes ------------------------------------------------------------------------------------ */
 
 static void touch_ends(struct shard *sh, struct list *list)

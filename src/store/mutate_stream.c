@@ -48,15 +48,32 @@ static struct effect effect_of(const struct stream_edit *ed, enum effect_kind ki
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
+struct stream_id mut_stream_unique_id(struct stream_edit *ed, struct stream_id lowest)
+{
+	renew(ed);
+	struct stream_id id = stream_id_of_stamp(ed->entry->stamp);
+	if (stream_id_compare(id, lowest) >= 0)
+		return id;
+	/* An explicit id is ahead of the clock: take the next one that ends in the node id. */
+	id.seq = lowest.seq + ((id.seq - lowest.seq) & NODE_ID_MAX);
+	id.ms = lowest.ms + (id.seq < lowest.seq);
+	return id.ms >= lowest.ms ? id : lowest;
+}
+
 void mut_stream_add(struct stream_edit *ed, struct stream_id id, const struct stream_fields *f)
 {
 	renew(ed);
 	struct stream *s = ed->stream;
-	stream_append(ed->sh, s, id, f);
+	bool is_last = stream_id_compare(id, s->last) > 0;
+	if (is_last)
+		stream_append(ed->sh, s, id, f);
+	else
+		stream_insert(ed->sh, s, id, f);
 	tx_touch(ed->sh, &s->added, sizeof(s->added));
 	s->added++;
 	if (is_wanted(ed)) {
-		struct effect effect = effect_of(ed, EFFECT_STREAM_ADD);
+		struct effect effect =
+			effect_of(ed, is_last ? EFFECT_STREAM_ADD : EFFECT_STREAM_INSERT);
 		effect.id = id;
 		effect.value = f->elements;
 		effect.value_len = f->bytes;
@@ -91,10 +108,13 @@ void mut_stream_trim(struct stream_edit *ed, uint64_t count)
 	if (count == 0)
 		return;
 	renew(ed);
+	const struct stream_id first =
+		replicated_is_recording(ed->sh) ? stream_first_id(ed->stream) : STREAM_ID_MIN;
 	stream_drop_oldest(ed->sh, ed->stream, count);
 	if (is_wanted(ed)) {
 		struct effect effect = effect_of(ed, EFFECT_STREAM_TRIM);
 		effect.count = count;
+		effect.id = first;
 		mut_emit(ed->sh, &effect);
 	}
 }
@@ -136,8 +156,8 @@ static struct effect group_effect(const struct stream_edit *ed, enum effect_kind
 	return effect;
 }
 
-struct stream_group *mut_group_set(struct stream_edit *ed, struct stream_name name,
-				   struct stream_id last, int64_t entries_read)
+static struct stream_group *set_group(struct stream_edit *ed, struct stream_name name,
+				      struct stream_id last, int64_t entries_read, bool by_reading)
 {
 	renew(ed);
 	struct stream_group *g = stream_group_find(ed->stream, name);
@@ -151,9 +171,23 @@ struct stream_group *mut_group_set(struct stream_edit *ed, struct stream_name na
 		struct effect effect = group_effect(ed, EFFECT_GROUP_SET, g, NULL);
 		effect.id = last;
 		effect.offset = (uint64_t)entries_read + 1;
+		if (by_reading && replicated_is_recording(ed->sh))
+			effect.count = GROUP_SET_BY_READING;
 		mut_emit(ed->sh, &effect);
 	}
 	return g;
+}
+
+struct stream_group *mut_group_set(struct stream_edit *ed, struct stream_name name,
+				   struct stream_id last, int64_t entries_read)
+{
+	return set_group(ed, name, last, entries_read, false);
+}
+
+void mut_group_advance(struct stream_edit *ed, const struct stream_group *g, struct stream_id last,
+		       int64_t entries_read)
+{
+	(void)set_group(ed, (struct stream_name){ g->name, g->name_len }, last, entries_read, true);
 }
 
 void mut_group_remove(struct stream_edit *ed, struct stream_group *g)

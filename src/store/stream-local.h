@@ -20,9 +20,14 @@ extern const struct value_ops value_ops_stream_group;
  * end is returned. */
 const uint8_t *stream_entry_read(struct stream_node *node, struct stream_id first, const uint8_t *p,
 				 struct stream_entry *ret, bool *ret_deleted);
+/* The last node that begins at the id or before it; the end if there is none. */
+struct otree_pos stream_node_before(const struct stream *s, struct stream_id id);
 
 /* ---- changing entries: stream_change.c ---- */
 
+/* The id is not above s->last, and no entry has it. Sets length, but not `added`. */
+void stream_insert(struct shard *sh, struct stream *s, struct stream_id id,
+		   const struct stream_fields *f);
 /* False: there is none. */
 bool stream_remove(struct shard *sh, struct stream *s, struct stream_id id);
 /* Removes the oldest entries, `count` ≤ length of them. */

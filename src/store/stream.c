@@ -5,6 +5,9 @@
 #include "pack-local.h"
 #include "stream-local.h"
 
+#include "bulkhead/base/buf.h"
+#include "bulkhead/store/tx.h"
+
 int stream_id_compare(struct stream_id a, struct stream_id b)
 {
 	if (a.ms != b.ms)
@@ -28,6 +31,16 @@ bool stream_id_decrement(struct stream_id *id)
 		return false;
 	}
 	return true;
+}
+
+struct stream_id stream_id_of_stamp(uint64_t stamp)
+{
+	return (struct stream_id){ tx_stamp_ms(stamp), stamp & ((1ull << TX_STAMP_MS_SHIFT) - 1) };
+}
+
+uint64_t stream_id_stamp(struct stream_id id)
+{
+	return tx_stamp_at(id.ms) | id.seq;
 }
 
 static int compare_item(const void *item, const void *key)
@@ -94,10 +107,20 @@ void stream_entry_pair(struct stream_entry *e, const uint8_t **ret_name, const u
 	e->values += pack_element_size(e->values);
 }
 
+void stream_entry_copy_fields(struct stream_entry *e, struct buf *out)
+{
+	buf_clear(out);
+	for (uint64_t i = 0; i < e->fields; i++) {
+		const uint8_t *name, *value;
+		stream_entry_pair(e, &name, &value);
+		buf_append(out, name, pack_element_size(name));
+		buf_append(out, value, pack_element_size(value));
+	}
+}
+
 /* ---- walking --------------------------------------------------------------------------------- */
 
-/* The last node that begins at the id or before it; the end if there is none. */
-static struct otree_pos node_before(const struct stream *s, struct stream_id id)
+struct otree_pos stream_node_before(const struct stream *s, struct stream_id id)
 {
 	struct otree_pos pos = otree_lower(&s->nodes, &stream_item_type, &id);
 	if (otree_is_end(pos))
@@ -112,7 +135,7 @@ void stream_walk_init(struct stream_walk *w, const struct stream *s, struct stre
 		      struct stream_id high, bool is_backward)
 {
 	*w = (struct stream_walk){ .low = low, .high = high, .is_backward = is_backward };
-	w->node = node_before(s, is_backward ? high : low);
+	w->node = stream_node_before(s, is_backward ? high : low);
 	if (!is_backward && otree_is_end(w->node))
 		w->node = otree_first(&s->nodes);
 }
@@ -206,7 +229,7 @@ static uint64_t count_before(const struct stream_item *item, struct stream_id mi
 		struct stream_entry e;
 		bool is_deleted;
 		p = stream_entry_read(node, item->id, p, &e, &is_deleted);
-		if (stream_id_compare(e.id, min) >= 0)
+		if (!is_deleted && stream_id_compare(e.id, min) >= 0)
 			break;
 		n += !is_deleted;
 	}
@@ -227,12 +250,13 @@ uint64_t stream_trim_count(const struct stream *s, const struct stream_trim *t)
 			break;
 		bool is_whole = t->by_id ? stream_id_compare(last_id_of(item), t->min) < 0
 					 : left >= t->length && left - t->length >= node->live;
-		if (!is_whole) {
-			if (!t->is_whole_only)
-				goes += count_before(item, t->min);
+		if (!is_whole && t->is_whole_only)
 			break;
-		}
-		goes += node->live;
+		/* A removed entry may be above those of the next node. */
+		uint64_t n = is_whole ? node->live : count_before(item, t->min);
+		goes += n;
+		if (n < node->live)
+			break;
 	}
 	return goes;
 }

@@ -220,7 +220,7 @@ static struct stream_item *node_begin(struct shard *sh, struct stream *s, struct
 	node->bytes = node->names_bytes;
 	const struct stream_item item = { id, node };
 	otree_insert(sh, &s->nodes, &stream_item_type, &id, &item);
-	return otree_item(&stream_item_type, otree_last(&s->nodes));
+	return otree_find(&s->nodes, &stream_item_type, &id);
 }
 
 static struct stream_item *last_item(const struct stream *s)
@@ -229,25 +229,38 @@ static struct stream_item *last_item(const struct stream *s)
 	return otree_is_end(pos) ? NULL : otree_item(&stream_item_type, pos);
 }
 
+/* Puts an entry in front of the node's last `tail` bytes. */
+static void node_put(struct shard *sh, struct stream *s, struct stream_item *item, uint32_t tail,
+		     struct stream_id id, const struct stream_fields *f)
+{
+	const struct plan p = plan_entry(item->ptr, item->id, id, f);
+	struct stream_node *node = node_grow(sh, s, item, p.bytes);
+	uint8_t *at = node->data + node->bytes - tail;
+	BH_ASSERT(node->bytes + p.bytes <= UINT32_MAX);
+	touch(sh, s, node, sizeof(*node));
+	if (s->state != STREAM_BUILDING)
+		tx_fresh(sh, node->data + node->bytes, p.bytes);
+	if (tail > 0) {
+		touch(sh, s, at, tail);
+		memmove(at + p.bytes, at, tail);
+	}
+	write_entry(at, &p, f);
+	node->bytes += (uint32_t)p.bytes;
+	node->live++;
+}
+
 void stream_append(struct shard *sh, struct stream *s, struct stream_id id,
 		   const struct stream_fields *f)
 {
 	struct stream_item *item = last_item(s);
+	BH_ASSERT(stream_id_compare(id, s->last) > 0);
 	if (item != NULL && is_full(sh, item->ptr, f)) {
 		node_close(sh, s, item);
 		item = NULL;
 	}
 	if (item == NULL)
 		item = node_begin(sh, s, id, f);
-	const struct plan p = plan_entry(item->ptr, item->id, id, f);
-	struct stream_node *node = node_grow(sh, s, item, p.bytes);
-	BH_ASSERT(stream_id_compare(id, s->last) > 0 && node->bytes + p.bytes <= UINT32_MAX);
-	touch(sh, s, node, sizeof(*node));
-	if (s->state != STREAM_BUILDING)
-		tx_fresh(sh, node->data + node->bytes, p.bytes);
-	write_entry(node->data + node->bytes, &p, f);
-	node->bytes += (uint32_t)p.bytes;
-	node->live++;
+	node_put(sh, s, item, 0, id, f);
 	touch(sh, s, &s->length, sizeof(s->length) + sizeof(s->last));
 	s->length++;
 	s->last = id;
@@ -355,4 +368,100 @@ void stream_drop_oldest(struct shard *sh, struct stream *s, uint64_t count)
 		count -= node->live;
 		node_remove(sh, s, item->id, node);
 	}
+}
+
+/* ---- inserting ------------------------------------------------------------------------------- */
+
+/* Returns the bytes from the node's first entry above the id to its end. */
+static uint32_t bytes_above(struct otree_pos pos, struct stream_id id)
+{
+	const struct stream_item *item = otree_item(&stream_item_type, pos);
+	const struct stream_node *node = item->ptr;
+	const uint8_t *end = node->data + node->bytes, *at = end;
+	struct stream_entry e;
+	struct stream_walk w = {
+		.node = pos, .low = id, .high = STREAM_ID_MAX, .is_backward = true
+	};
+	while (stream_walk_next(&w, &e))
+		at = e.at;
+	return (uint32_t)(end - at);
+}
+
+/* Appends an entry that ends at `end` to a new node with the same names and another first id. */
+static void copy_entry(const struct stream_item *to, const struct stream_entry *e,
+		       const uint8_t *end)
+{
+	struct stream_node *node = to->ptr;
+	const uint8_t *rest = e->at;
+	struct plan p = { 0 };
+	plan_head(&p, e->names != NULL ? STREAM_ENTRY_SAME_NAMES : 0);
+	plan_head(&p, e->id.ms - to->id.ms);
+	plan_head(&p, e->id.seq - to->id.seq);
+	for (unsigned i = 0; i < p.heads; i++) {
+		element_write(&p.head[i], node->data + node->bytes);
+		node->bytes += (uint32_t)p.head[i].size;
+		rest += pack_element_size(rest);
+	}
+	memcpy(node->data + node->bytes, rest, (size_t)(end - rest));
+	node->bytes += (uint32_t)(end - rest);
+	node->live++;
+}
+
+/* Makes a node of `count` live entries of another, from `p` on. Returns where they end. */
+static const uint8_t *node_extract(struct shard *sh, struct stream *s,
+				   const struct stream_item *from, const uint8_t *p, uint32_t count)
+{
+	struct stream_node *old = from->ptr;
+	uint64_t id_bytes_max = 2 * number_bytes(INT64_MAX);
+	struct stream_node *node =
+		arena_alloc(sh, sizeof(*node) + old->bytes + count * id_bytes_max);
+	struct stream_item item = { .ptr = node };
+	*node = (struct stream_node){ .names = old->names, .names_bytes = old->names_bytes };
+	memcpy(node->data, old->data, old->names_bytes);
+	node->bytes = old->names_bytes;
+	while (node->live < count) {
+		struct stream_entry e;
+		bool is_deleted;
+		p = stream_entry_read(old, from->id, p, &e, &is_deleted);
+		if (node->live == 0)
+			item.id = e.id;
+		if (!is_deleted)
+			copy_entry(&item, &e, p);
+	}
+	otree_insert(sh, &s->nodes, &stream_item_type, &item.id, &item);
+	node_close(sh, s, otree_find(&s->nodes, &stream_item_type, &item.id));
+	return p;
+}
+
+/* Replaces a node with its halves, without its removed entries. */
+static void node_split(struct shard *sh, struct stream *s, struct stream_item item)
+{
+	struct stream_node *node = item.ptr;
+	const uint8_t *p = node->data + node->names_bytes;
+	(void)otree_remove(sh, &s->nodes, &stream_item_type, &item.id);
+	if (node->live > 1)
+		p = node_extract(sh, s, &item, p, node->live / 2);
+	(void)node_extract(sh, s, &item, p, node->live - node->live / 2);
+	arena_free(sh, node);
+}
+
+void stream_insert(struct shard *sh, struct stream *s, struct stream_id id,
+		   const struct stream_fields *f)
+{
+	struct otree_pos pos;
+	set_length(sh, s, s->length + 1);
+	while (!otree_is_end(pos = stream_node_before(s, id))) {
+		struct stream_item *item = otree_item(&stream_item_type, pos);
+		uint32_t tail = bytes_above(pos, id);
+		if (!is_full(sh, item->ptr, f)) {
+			node_put(sh, s, item, tail, id, f);
+			return;
+		}
+		if (tail == 0) {
+			node_close(sh, s, item);
+			break;
+		}
+		node_split(sh, s, *item);
+	}
+	node_put(sh, s, node_begin(sh, s, id, f), 0, id, f);
 }

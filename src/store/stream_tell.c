@@ -14,13 +14,7 @@ void stream_tell_entry(struct effect_sink *to, const struct effect *base, struct
 		       struct buf *scratch)
 {
 	struct effect add = effect_of(base, EFFECT_STREAM_ADD);
-	buf_clear(scratch);
-	for (uint64_t i = 0; i < e->fields; i++) {
-		const uint8_t *name, *value;
-		stream_entry_pair(e, &name, &value);
-		buf_append(scratch, name, pack_element_size(name));
-		buf_append(scratch, value, pack_element_size(value));
-	}
+	stream_entry_copy_fields(e, scratch);
 	add.id = e->id;
 	add.value = (const uint8_t *)scratch->data;
 	add.value_len = scratch->len;

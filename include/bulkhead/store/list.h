@@ -30,5 +30,10 @@ bool list_next(struct list_place *place);
 bool list_prev(struct list_place *place);
 /* To the first element of the next pack; place->index is not kept up. */
 bool list_next_pack(struct list_place *place);
+/* In a sorted list, finds the first element for which compare() is not negative. Searches from both
+ * ends at once. Returns false if there is none. */
+bool list_lower_bound(const struct entry *e,
+		      int (*compare)(const uint8_t *element, const void *key), const void *key,
+		      struct list_place *ret);
 
 #endif

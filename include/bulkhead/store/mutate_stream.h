@@ -20,6 +20,11 @@ struct stream_edit {
 	bool is_renewed;
 };
 
+/* While writes are recorded for replication, two effects have a field that is not encoded:
+ * STREAM_TRIM has the first removed id in `id`, and the GROUP_SET of mut_group_advance() has this in
+ * `count`. */
+enum { GROUP_SET_BY_READING = 1 };
+
 /* A new entry: names and values in turn, as elements of packs. */
 struct stream_fields {
 	const uint8_t *elements;
@@ -36,7 +41,11 @@ uint64_t stream_append_cost(const struct stream *s);
 void mut_stream_open(struct stream_edit *ed, struct shard *sh, unsigned db, const struct key *k,
 		     struct entry *e);
 
-/* The id is above stream->last. The elements must not lie in this stream. */
+/* For XADD * on a cluster member: returns an id, `lowest` or above, that no other node generates.
+ * Counts as a change. */
+struct stream_id mut_stream_unique_id(struct stream_edit *ed, struct stream_id lowest);
+/* The id is above stream->last; in a merge, any unused id but 0-0. The elements must not lie in this
+ * stream. */
 void mut_stream_add(struct stream_edit *ed, struct stream_id id, const struct stream_fields *f);
 /* False, and nothing changes, if there is no such entry. */
 bool mut_stream_remove(struct stream_edit *ed, struct stream_id id);
@@ -49,6 +58,9 @@ void mut_stream_set_id(struct stream_edit *ed, struct stream_id last, struct str
 /* Creates the group, or changes what it has read. */
 struct stream_group *mut_group_set(struct stream_edit *ed, struct stream_name name,
 				   struct stream_id last, int64_t entries_read);
+/* The same for a group that moves forward by reading. */
+void mut_group_advance(struct stream_edit *ed, const struct stream_group *g, struct stream_id last,
+		       int64_t entries_read);
 void mut_group_remove(struct stream_edit *ed, struct stream_group *g);
 /* Creates the consumer, or changes its times. */
 struct stream_consumer *mut_consumer_set(struct stream_edit *ed, struct stream_group *g,

@@ -47,7 +47,8 @@ static inline bool db_holds_data(unsigned db)
 /* Returns true if the effect changes nothing that a client can see. */
 static inline bool effect_is_hidden(const struct effect *e)
 {
-	return e->kind >= EFFECT_MEMBERSHIP || (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
+	return (e->kind >= EFFECT_MEMBERSHIP && e->kind != EFFECT_STREAM_INSERT) ||
+	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
 }
 
 /* Allocated with a partition's first replicated write. All [tx]. */
@@ -90,6 +91,10 @@ struct write_recorder {
 			  uint32_t channel_len, const void *message, size_t len);
 	/* The transaction has operations in sh->recording.ops and is about to commit. */
 	void (*prepare)(struct shard *sh);
+	/* Returns true if XREADGROUP must skip an entry above the group's last delivered id: a peer
+	 * has consumed it, or it was delivered before a late entry moved that id back. */
+	bool (*was_delivered)(struct shard *sh, unsigned db, const struct key *k, const void *group,
+			      uint32_t group_len, struct stream_id id);
 };
 
 /* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */

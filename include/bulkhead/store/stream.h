@@ -110,6 +110,9 @@ int stream_id_compare(struct stream_id a, struct stream_id b);
 /* The next id, the one before; false if there is none. */
 bool stream_id_increment(struct stream_id *id);
 bool stream_id_decrement(struct stream_id *id);
+/* The id that spells a stamp: its time, then its counter and node id. And the inverse. */
+struct stream_id stream_id_of_stamp(uint64_t stamp);
+uint64_t stream_id_stamp(struct stream_id id);
 
 static inline struct stream *stream_of(const struct entry *e)
 {
@@ -130,6 +133,8 @@ struct stream_entry {
 
 /* The next name and value of the entry; to be called `fields` times. */
 void stream_entry_pair(struct stream_entry *e, const uint8_t **ret_name, const uint8_t **ret_value);
+/* Instead of that: replaces `out` with all names and values in turn, as elements. */
+void stream_entry_copy_fields(struct stream_entry *e, struct buf *out);
 
 /* A way through the entries from one id to another, both included. Good until the stream is
  * changed. */
