@@ -11,3 +11,12 @@ src_replica_libreplica_a_SOURCES = \
 	src/replica/delta.c \
 	src/replica/object.h \
 	src/replica/refusal.c
+src_replica_libreplica_a_SOURCES += \
+	src/replica/list.c \
+	src/replica/list_id.c \
+	src/replica/list_id.h \
+	src/replica/stream-local.h \
+	src/replica/stream.c \
+	src/replica/stream_entries.c \
+	src/replica/stream_groups.c \
+	src/replica/stream_heads.c

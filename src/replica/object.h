@@ -38,6 +38,7 @@ struct object {
 struct op {
 	uint64_t dot;
 	const struct vector *seen; /* by the origin, this whole delta included */
+	const struct vector *ours; /* the partition's, from before the delta */
 	const struct span *origin; /* the origin's own span */
 	bool saw_everything;       /* `seen` includes the partition's vector */
 	struct wire payload;
@@ -70,6 +71,8 @@ struct object_type {
 };
 
 extern const struct object_type string_object, collection_object, list_object, stream_object;
+/* See write_recorder.was_delivered. Changes nothing. */
+bool stream_object_was_delivered(struct object *o, struct slice group, struct stream_id id);
 
 /* Return the entry of the value, or of the metadata; NULL if there is none. */
 struct entry *object_data(const struct object *o);

@@ -21,7 +21,7 @@ struct stream_edit {
 };
 
 /* While writes are recorded for replication, two effects have a field that is not encoded:
- * STREAM_TRIM has the first removed id in `id`, and the GROUP_SET of mut_group_advance() has this in
+ * STREAM_TRIM has the first removed id in `id`, and the GROUP_SET of mut_group_advance() this in
  * `count`. */
 enum { GROUP_SET_BY_READING = 1 };
 
@@ -44,7 +44,7 @@ void mut_stream_open(struct stream_edit *ed, struct shard *sh, unsigned db, cons
 /* For XADD * on a cluster member: returns an id, `lowest` or above, that no other node generates.
  * Counts as a change. */
 struct stream_id mut_stream_unique_id(struct stream_edit *ed, struct stream_id lowest);
-/* The id is above stream->last; in a merge, any unused id but 0-0. The elements must not lie in this
+/* The id is above stream->last; in a merge, any free id but 0-0. The elements must not lie in this
  * stream. */
 void mut_stream_add(struct stream_edit *ed, struct stream_id id, const struct stream_fields *f);
 /* False, and nothing changes, if there is no such entry. */
