@@ -13,6 +13,7 @@
 #include "bulkhead/replica/backlog.h"
 #include "bulkhead/replica/replica.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "export-local.h"
 

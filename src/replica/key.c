@@ -225,7 +225,7 @@ void key_settle(struct replica *r, unsigned db, const struct key *k)
 		return;
 	struct object string = key_object(r, db, k, TYPE_STRING);
 	string.data_db = hidden_db(db, PLANE_SHADOW + TYPE_STRING);
-	uint64_t expire_ms = planes != 0 ? string_expiry(&string) : 0;
+	uint64_t expire_ms = planes != 0 ? string_key_ttl(&string) : 0;
 	if (expire_ms != entry_expire(e)) {
 		(void)mut_ttl_set(sh, db, k, e, expire_ms);
 		notify(sh, db, k, NOTIFY_GENERIC, expire_ms != 0 ? "expire" : "persist");

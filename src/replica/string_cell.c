@@ -86,7 +86,7 @@ struct string_cell string_load_prior(const struct object *o, const struct prior 
 	return load(o, &data, prior->expire_ms);
 }
 
-uint64_t string_expiry(const struct object *o)
+uint64_t string_key_ttl(const struct object *o)
 {
 	const struct string_cell s = string_load(o);
 	return cell_expiry(&s.cell);

@@ -41,7 +41,7 @@ struct place string_place(const struct object *o, const struct cell *c, const st
 /* Returns the string there; empty if there is none. */
 struct slice string_read(const struct object *o, const struct place *place);
 /* Returns the key's TTL; 0: none. */
-uint64_t string_expiry(const struct object *o);
+uint64_t string_key_ttl(const struct object *o);
 /* Fills the empty `out` with up to `len` bytes from `offset` of what clients read of a cell that is no counter or
  * HyperLogLog: its latest value, or the union of its bitmaps if that is one. */
 void string_visible_range(const struct cell *c, uint64_t offset, uint64_t len, struct buf *out);

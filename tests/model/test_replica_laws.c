@@ -8,6 +8,7 @@
 #include "../unit/replica_net.h"
 #include "../unit/test_base.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/keyspace.h"
 #include "commands.h"
 
 enum { WRITERS = 3, LEFT = 3, RIGHT = 4, NODES = 5, STEPS = 120, LINES_MAX = 16 };
