@@ -38,6 +38,7 @@ include src/log/local.mk
 include src/command/local.mk
 include src/script/local.mk
 include src/replica/local.mk
+include src/mesh/local.mk
 
 # Roles and tools: one program each.
 include src/supervisor/local.mk

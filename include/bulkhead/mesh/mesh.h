@@ -138,7 +138,7 @@ static inline const char *mesh_peer_state_name(enum mesh_peer_state state)
 	return state <= MESH_PEER_ONLINE ? names[state] : "unknown";
 }
 
-/* ---- WAIT. Each connected node has one slot below MESH_PEERS_MAX, unrelated to status rows. ---- */
+/* ---- WAIT. A connected node has a slot below MESH_PEERS_MAX, unrelated to status rows. ---- */
 
 /* Returns the id of the node that is connected in the slot, or 0. */
 unsigned mesh_slot_node(const struct mesh *m, unsigned slot);

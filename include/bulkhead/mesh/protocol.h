@@ -1,0 +1,66 @@
+/* The messages between peers; docs/PEER-PROTOCOL.md says how they are used.
+ *
+ * A message is a section (replica/wire.h) that starts with its type, one byte. PEER_BYE and the
+ * first two fields of PEER_HELLO are the same in every version.
+ */
+#ifndef BULKHEAD_MESH_PROTOCOL_H
+#define BULKHEAD_MESH_PROTOCOL_H
+
+#include "bulkhead/replica/delta.h"
+
+#define PEER_MAGIC 0x646165686b6c7542ull /* "Bulkhead" */
+enum { PEER_VERSION = 1 };
+
+/* Longest message before and after the handshake. */
+#define PEER_HANDSHAKE_MAX (32ull << 10)
+#define PEER_MESSAGE_MAX (2 * DELTA_BYTES_MAX + 64)
+
+enum peer_type {
+	/* Magic u64, version varint, cluster name, node id varint, instance u64, epoch varint,
+	 * wall_ms u64, shards u8, then the fields of PEER_ORIGINS. */
+	PEER_HELLO = 1,
+	/* enum peer_bye u8, cause. */
+	PEER_BYE,
+	/* No fields. */
+	PEER_WELCOME,
+	/* merge_data u8, then three lists of node ids, varints ended by 0: those in the sender's
+	 * vectors, those converted with standalone data, those known to have had none. */
+	PEER_ORIGINS,
+	/* wall_ms u64, enum refusal u8. Per shard: is_stalled u8, clock_ms u64, pushed_ms u64,
+	 * roster u64. Then partition u8 and vector for each partition that changed. */
+	PEER_REPORT,
+	/* Repeated: enum peer_item u8, byte string. */
+	PEER_BATCH,
+	/* Repeated: partition u8, the receiver's latest span that the sender has applied there. */
+	PEER_ACK,
+	/* Repeated: partition u8, vector. Asks for the deltas of all origins beyond the vector. */
+	PEER_PULL,
+	/* Repeated: partition u8. These two enclose the batches that answer PEER_PULL. */
+	PEER_REPLAY_BEGIN,
+	PEER_REPLAY_END,
+	/* Partition u8. */
+	PEER_STATE_GET,
+	/* is_last u8, then the next bytes of a state. States are not interleaved. */
+	PEER_STATE_CHUNK,
+	/* Partition u8, enum refusal u8. */
+	PEER_STATE_REFUSED,
+};
+
+enum peer_item { PEER_ITEM_DELTA, PEER_ITEM_PUBLISH };
+
+enum peer_bye {
+	PEER_BYE_FAILED,
+	PEER_BYE_REFUSED,   /* lasts until an operator acts */
+	PEER_BYE_REDUNDANT, /* not an error: a second connection, or one to the node itself */
+	PEER_BYE_REMOVED,   /* from the sender's peer list */
+};
+
+/* Starts a message; wire_end_section() ends it. */
+static inline size_t peer_begin(struct buf *out, enum peer_type type)
+{
+	size_t begin = wire_begin_section(out);
+	wire_put_u8(out, type);
+	return begin;
+}
+
+#endif

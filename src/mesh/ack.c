@@ -1,0 +1,112 @@
+/* Acknowledgements, for WAIT.
+ *
+ * Delivery is causal per partition, so a peer that has our latest stamp in a partition has all our
+ * writes there, by whatever route. It acknowledges stamps; here they become backlog positions.
+ */
+#include "core.h"
+
+static const struct span *latest_span(const struct vector *v, unsigned node_id)
+{
+	for (uint64_t i = v->count; i-- > 0;) {
+		if (stamp_node(v->span[i].last) == node_id)
+			return &v->span[i];
+	}
+	return NULL;
+}
+
+static void send_acks(const struct mesh *m, struct link *l)
+{
+	struct buf *out = link_out(l);
+	size_t begin = 0;
+	PARTSET_EACH (p, &l->ack.changed) {
+		const struct span *span =
+			latest_span(stored_get(&m->partition[p].applied), l->peer->node_id);
+		if (span == NULL || span->last == l->ack.sent[p])
+			continue;
+		if (begin == 0)
+			begin = peer_begin(out, PEER_ACK);
+		wire_put_u8(out, p);
+		wire_put_span(out, span);
+		l->ack.sent[p] = span->last;
+	}
+	if (begin != 0)
+		wire_end_section(out, begin);
+	l->ack.changed = (struct partset){ 0 };
+}
+
+void ack_on_ack(struct link *l, struct wire *in)
+{
+	while (in->left > 0) {
+		unsigned p = wire_u8(in);
+		l->ack.applied[p] = wire_span(in);
+		if (span_covers(&l->ack.applied[p], l->ack.awaited[p]) || FAULT_BREAKS("mesh-ack"))
+			partset_remove(&l->ack.waiting, p);
+	}
+}
+
+/* Returns true if the peer has every awaited stamp of the shard. Only its latest span is known, so
+ * a stamp of an earlier life is vouched for by our latest. */
+static bool is_reached(const struct mesh *m, struct link_ack *ack, const struct port *port)
+{
+	PARTSET_RANGE (p, &ack->waiting, port->first, port->end) {
+		if (ack->applied[p].last < ack->awaited[p])
+			return false;
+		ack->awaited[p] = m->partition[p].own_last;
+		if (!span_covers(&ack->applied[p], ack->awaited[p]))
+			return false;
+		partset_remove(&ack->waiting, p);
+	}
+	return true;
+}
+
+static void set_goal(const struct mesh *m, struct link_ack *ack, const struct port *port)
+{
+	ack->goal[port->shard] = port->scanned;
+	ack->goal_us[port->shard] = m->now.mono_us;
+	PARTSET_RANGE (p, &m->written, port->first, port->end) {
+		uint64_t stamp = m->partition[p].own_last;
+		if (stamp != ack->awaited[p] && !span_covers(&ack->applied[p], stamp))
+			partset_add(&ack->waiting, p);
+		ack->awaited[p] = stamp;
+	}
+}
+
+static void advance(struct mesh *m, struct link *l, const struct port *port)
+{
+	struct link_ack *ack = &l->ack;
+	unsigned shard = port->shard;
+	while (ack->acked[shard] < port->scanned) {
+		if (ack->goal[shard] == ack->acked[shard])
+			set_goal(m, ack, port);
+		if (!is_reached(m, ack, port))
+			return;
+		l->peer->acked[shard] = ack->acked[shard] = ack->goal[shard];
+		l->peer->acked_us[shard] = ack->goal_us[shard];
+		m->acked_version++;
+	}
+	l->peer->acked_us[shard] = m->now.mono_us;
+}
+
+void ack_step(struct mesh *m, struct link *l)
+{
+	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX))
+		send_acks(m, l);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		advance(m, l, &m->port[i]);
+}
+
+unsigned mesh_slot_node(const struct mesh *m, unsigned slot)
+{
+	return m->peer[slot].link != NULL ? m->peer[slot].node_id : 0;
+}
+
+uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard)
+{
+	const struct link *l = m->peer[slot].link;
+	return l != NULL ? l->ack.acked[shard] : 0;
+}
+
+uint64_t mesh_acked_version(const struct mesh *m)
+{
+	return m->acked_version;
+}

@@ -1,0 +1,416 @@
+/* The state of a mesh, and what its files call of each other.
+ *
+ *   address  an entry of the peer list
+ *   peer     another node, remembered across connections
+ *   link     the one established connection to a peer, and all that is valid only while it lasts
+ *   port     a local shard: its backlog and the socket to its worker
+ *
+ * A function named *_on_* handles one message and reports a malformed one through `in`.
+ */
+#ifndef BULKHEAD_MESH_CORE_H
+#define BULKHEAD_MESH_CORE_H
+
+#include "bulkhead/base/fault.h"
+#include "bulkhead/mesh/mesh.h"
+#include "bulkhead/mesh/protocol.h"
+#include "bulkhead/replica/backlog.h"
+#include "bulkhead/replica/port.h"
+#include "containers.h"
+
+enum {
+	BATCH_US = 1000,
+	TICK_US = 50 * 1000,      /* polls, reports, horizons and timeouts */
+	SILENCE_US = 1000 * 1000, /* after this, a link is no longer relied on */
+	STALL_US = 2000 * 1000,   /* likewise a worker or a disk */
+};
+
+#ifdef BH_TINY_SLABS
+enum { CHUNK_BYTES = 256, HELD_BYTES_MAX = 2048 };
+#else
+enum { CHUNK_BYTES = 64 << 10, HELD_BYTES_MAX = 8 << 20 };
+#endif
+enum {
+	WINDOW_BYTES = 4 * CHUNK_BYTES, /* a stream with this much output takes no more deltas */
+	OUTPUT_BYTES_MAX = 8 << 20,     /* nor, with this much, reports, states or messages */
+	RECENT_WARNINGS = 2 * MESH_STATUS_MAX,
+};
+
+struct nodeset {
+	uint64_t word[(NODE_ID_MAX + 1) / 64];
+};
+
+/* See PEER_ORIGINS. */
+struct origins {
+	struct nodeset seen, with_data, without_data;
+	bool merge_data;
+};
+
+struct identity {
+	unsigned node_id, shards;
+	uint64_t instance;
+	uint64_t epoch; /* grows when a worker may have lost writes */
+};
+
+struct last_error {
+	char text[MESH_ERROR_SIZE];
+	uint64_t wall_ms;
+};
+
+enum phase {
+	PHASE_DIALING,
+	PHASE_CONNECTED,
+	PHASE_HELLO_SENT,
+	PHASE_IDENTIFIED,
+	PHASE_WELCOME_SENT,
+	PHASE_ESTABLISHED,
+};
+
+struct mesh_stream {
+	struct fifo in, out;
+	uint64_t bytes_received, bytes_sent; /* since the last step */
+	uint64_t received_us, sent_us;       /* last progress, or last time that none was due */
+	bool is_finished, is_closing;
+	struct port *port; /* NULL: a connection to a peer, which the rest is about */
+	struct link *link;
+	struct address *dialed;
+	bool is_inbound, is_welcomed;
+	enum phase phase;
+	uint64_t opened_us, identified_us;
+	struct identity remote;
+	struct origins origins;
+	char address[MESH_ADDRESS_SIZE];
+};
+
+struct address {
+	char text[MESH_ADDRESS_SIZE];
+	struct identity remote; /* who answered last */
+	struct mesh_stream *stream;
+	bool is_self, is_refused;
+	unsigned failures;
+	uint64_t dial_us;
+	struct last_error error;
+};
+
+struct peer {
+	unsigned node_id; /* 0: the slot is free */
+	bool is_removed;  /* from a peer list: forgotten without delay */
+	struct link *link;
+	char address[MESH_ADDRESS_SIZE];
+	struct last_error error;
+	struct mesh_time contact;
+	uint64_t bytes_sent, bytes_received, states_sent, states_received;
+	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
+	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
+};
+
+/* How far a link has got in one local backlog. */
+struct cursor {
+	uint64_t position;
+	uint64_t live;       /* the furthest position so far; ahead of `position` in a replay */
+	uint64_t replay_end; /* 0: no replay */
+	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
+	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
+};
+
+struct link_push {
+	struct cursor cursor[BH_SHARDS_MAX];
+	unsigned first_shard; /* rotates, for fairness */
+	bool has_more;
+	struct partset requested, replaying;
+	struct stored_vector theirs[BH_PARTITIONS]; /* what the peer has after the replay so far */
+	uint64_t resume[BH_PARTITIONS];             /* `theirs` covers all records before this */
+};
+
+struct link_inbox {
+	struct fifo held[BH_PARTITIONS]; /* deltas, as byte strings */
+	uint64_t held_bytes;
+	uint64_t progress_us; /* last time that it was below its limit, or released a delta */
+	struct partset stuck; /* discarded, and no delta was usable since */
+};
+
+struct remote_shard {
+	bool is_stalled;
+	uint64_t clock_ms, pushed_ms, roster;
+	uint64_t previous_ms; /* clock of the report before */
+	uint64_t roster_ms;   /* a greater clock was reported with the present roster */
+};
+
+/* A reported vector that the local worker has yet to reach. It stays fixed while newer ones arrive,
+ * so it is reached even under constant writes. */
+struct target {
+	struct stored_vector vector;
+	uint64_t clock_ms, since_us;
+	uint64_t heard_ms; /* clock of the last report that was reached */
+};
+
+struct link_report {
+	struct partset changed; /* local vectors to report */
+	struct remote_shard shard[BH_SHARDS_MAX];
+	struct stored_vector latest[BH_PARTITIONS];
+	struct partset behind; /* those with a target */
+	struct target target[BH_PARTITIONS];
+	enum refusal refusal; /* why the peer does not merge our writes */
+};
+
+struct link_ack {
+	struct partset changed;
+	uint64_t sent[BH_PARTITIONS];       /* the peer's stamp that we acknowledged */
+	struct span applied[BH_PARTITIONS]; /* our span that it acknowledged */
+	/* A shard's `acked` becomes its `goal` once the peer has the awaited stamps. */
+	uint64_t acked[BH_SHARDS_MAX], goal[BH_SHARDS_MAX], goal_us[BH_SHARDS_MAX];
+	struct partset waiting;
+	uint64_t awaited[BH_PARTITIONS];
+};
+
+struct link_repair {
+	struct partset to_pull;
+	struct partset needs_state; /* the peer's backlog did not reach the target */
+	unsigned synced;            /* partitions that left that set since it was empty */
+};
+
+struct link_transfer {
+	struct partset wanted; /* by the peer */
+	struct fifo chunks;    /* messages for it */
+	struct partset asked;  /* by us, at any time */
+	struct buf incoming;
+};
+
+/* Each part belongs to the file of its name. */
+struct link {
+	struct mesh_stream *stream;
+	struct peer *peer;
+	uint64_t origins_version;
+	struct link_push push;
+	struct link_inbox inbox;
+	struct link_report report;
+	struct link_ack ack;
+	struct link_repair repair;
+	struct link_transfer transfer;
+};
+
+/* The state that a worker is making for a peer. */
+struct dump {
+	enum { DUMP_NONE, DUMP_REQUESTED, DUMP_MADE } stage;
+	struct link *link; /* NULL: closed meanwhile */
+	unsigned partition, turn;
+	uint64_t lsn, since_us;
+	struct buf state;
+};
+
+struct port {
+	unsigned shard, first, end; /* its partitions are first … end - 1 */
+	const struct shardpage *page;
+	struct mesh_stream *stream;
+	bool has_reported; /* ever */
+	bool is_ready;     /* it has on this stream */
+	bool is_polling, wants_poll, is_sleeping;
+	uint64_t polled_us, polled_roster;
+	uint64_t clock_ms, roster, arena_epoch;    /* as of the last PORT_VECTORS */
+	uint64_t committed, committed_done;        /* as of the last look at the backlog */
+	uint64_t scanned;                          /* own_last includes all records before this */
+	uint64_t heard_ms, settled_ms, horizon_us; /* of the last PORT_HORIZON */
+	bool had_peers;
+	size_t open_batch;     /* start of the unfinished PORT_DELTAS, or 0 */
+	unsigned next_release; /* rotates over the partitions, for fairness */
+	struct buf chunk;      /* scratch space */
+	struct dump dump;
+};
+
+struct repair {
+	enum { REPAIR_NONE, REPAIR_PULL, REPAIR_REPLAY, REPAIR_REPLAYED, REPAIR_STATE } stage;
+	struct link *source;
+	struct stored_vector goal;
+	unsigned turn; /* of the sources */
+	enum refusal refusal;
+	struct stored_vector refused; /* the refusal is over once this is applied */
+	uint64_t retry_us, backoff_us;
+};
+
+struct mesh_partition {
+	struct port *port;
+	struct stored_vector applied; /* as the worker reported */
+	struct stored_vector fed;     /* once it has handled all that it was sent */
+	uint64_t own_last;            /* this node's latest stamp */
+	unsigned release_turn;        /* rotates over the links, for fairness */
+	struct repair repair;
+};
+
+struct mesh {
+	struct identity self;
+	char cluster_name[MESH_NAME_SIZE];
+	bool sends_only_durable;
+	void (*log)(void *context, bool is_warning, const char *line);
+	void *log_context;
+
+	struct mesh_time now;
+	uint64_t created_us, deadline_us, tick_us, batch_us;
+
+	struct address *address[MESH_PEERS_MAX];
+	struct mesh_stream *connection[MESH_CONNECTIONS_MAX];
+	struct link *link[MESH_PEERS_MAX];
+	unsigned addresses, connections, links;
+	struct peer peer[MESH_PEERS_MAX];
+	struct port port[BH_SHARDS_MAX];
+	struct mesh_partition partition[BH_PARTITIONS];
+
+	struct partset written;    /* own_last is not 0 */
+	struct partset releasable; /* a held delta may have become usable */
+	struct partset repairing, paused;
+	unsigned next_repair;
+	bool is_repair_due;
+	bool had_data; /* a local shard was converted with standalone data */
+	struct origins origins;
+	uint64_t origins_version, acked_version;
+
+	uint64_t rejected;
+	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
+	uint64_t warning[RECENT_WARNINGS], warnings; /* hashes of the last ones logged */
+};
+
+static inline uint64_t min_u64(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static inline uint64_t max_u64(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+static inline uint64_t load_acquire(const _Atomic uint64_t *word)
+{
+	return atomic_load_explicit(word, memory_order_acquire);
+}
+
+static inline uint64_t elapsed_us(const struct mesh *m, uint64_t since_us)
+{
+	return m->now.mono_us - since_us;
+}
+
+static inline void wake_in(struct mesh *m, uint64_t us)
+{
+	m->deadline_us = min_u64(m->deadline_us, m->now.mono_us + us);
+}
+
+static inline struct buf *link_out(const struct link *l)
+{
+	return &l->stream->out.buf;
+}
+
+static inline bool link_has_room(const struct link *l, uint64_t limit)
+{
+	return fifo_len(&l->stream->out) < limit;
+}
+
+static inline bool port_has_room(const struct port *port, uint64_t limit)
+{
+	return port->is_ready && fifo_len(&port->stream->out) < limit;
+}
+
+/* ---- connection.c ---- */
+struct mesh_stream *connection_create(struct mesh *m, const char *address);
+void connection_destroy(struct mesh *m, struct mesh_stream *s);
+/* Tells the peer and the operator why. The link stays until the step has handled all input. */
+void connection_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, const char *fmt, ...)
+	__attribute__((format(printf, 4, 5)));
+void connection_read(struct mesh *m, struct mesh_stream *s);
+void connection_tick(struct mesh *m, struct mesh_stream *s);
+void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer);
+void link_destroy(struct mesh *m, struct link *l);
+struct link *link_of_node(const struct mesh *m, unsigned node_id);
+
+/* ---- handshake.c ---- */
+void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in);
+void handshake_step(struct mesh *m, struct mesh_stream *s);
+/* Ends the connection and returns false if the peer's clock is too far ahead. */
+bool handshake_check_clock(struct mesh *m, struct mesh_stream *s, uint64_t wall_ms);
+
+/* ---- members.c ---- */
+/* Returns NULL if there are too many. */
+struct peer *members_admit(struct mesh *m, const struct mesh_stream *s);
+void members_note_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, const char *cause);
+void members_tick(struct mesh *m);
+struct link *members_link_at(const struct mesh *m, const struct address *a);
+bool members_is_listed(const struct mesh *m, unsigned node_id);
+/* Returns a hash of the identities of all members, or 0 unless all are connected. */
+uint64_t members_roster(const struct mesh *m);
+
+/* ---- origins.c ---- */
+void origins_put(const struct mesh *m, struct buf *out);
+void origins_read(struct wire *in, struct origins *ret);
+void origins_add(struct mesh *m, struct nodeset *set, unsigned node_id);
+/* Ends the connection and returns false if it would merge two standalone datasets. */
+bool origins_check(struct mesh *m, struct mesh_stream *s);
+void origins_adopt(struct mesh *m, const struct origins *theirs);
+void origins_send(const struct mesh *m, struct link *l);
+
+/* ---- port.c ---- */
+void port_read(struct mesh *m, struct port *port);
+void port_detach(struct mesh *m, struct port *port);
+/* Looks at the backlog. Returns true if it has grown. */
+bool port_scan(struct mesh *m, struct port *port);
+void port_put_delta(struct port *port, struct slice delta);
+void port_put(struct port *port, enum port_type type, struct slice fields);
+/* Completes the output of a step. */
+void port_flush(struct mesh *m, struct port *port);
+/* Returns the LSN before which the WAL is durable. */
+uint64_t port_durable_lsn(const struct port *port);
+bool ports_have_reported(const struct mesh *m);
+
+/* ---- push.c ---- */
+void push_open(const struct mesh *m, struct link *l);
+void push_on_pull(struct link *l, struct wire *in);
+void push_send(struct mesh *m, struct link *l);
+
+/* ---- inbox.c ---- */
+void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in);
+void inbox_step(struct mesh *m);
+void inbox_discard(struct link *l, unsigned p);
+/* Returns true if a held delta waits only for the worker. */
+bool inbox_is_flowing(const struct mesh *m, unsigned p);
+
+/* ---- report.c ---- */
+void report_send(struct mesh *m, struct link *l);
+void report_on_report(struct mesh *m, struct link *l, struct wire *in);
+void report_note_applied(const struct mesh *m, struct link *l, unsigned p);
+const struct remote_shard *report_shard(const struct link *l, unsigned p);
+void report_horizon(struct mesh *m, struct port *port, uint64_t roster);
+
+/* ---- ack.c ---- */
+void ack_on_ack(struct link *l, struct wire *in);
+void ack_step(struct mesh *m, struct link *l);
+
+/* ---- repair.c ---- */
+void repair_step(struct mesh *m);
+/* The link's target for the partition needs no state any more. */
+void repair_note_reached(struct link *l, unsigned p);
+void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in);
+void repair_merge_state(struct mesh *m, struct link *l, struct wire *state);
+/* Gives up the partition's current attempt, if any; another follows if it still lags. */
+void repair_cancel(struct mesh *m, unsigned p);
+/* Also delays the next attempt. `refused` includes the writes that were not merged. */
+void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused);
+/* Returns why writes that the peer has are not merged here. */
+enum refusal repair_refusal(const struct mesh *m, const struct link *l);
+
+/* ---- transfer.c ---- */
+void transfer_request(struct link *l, unsigned p);
+void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in);
+void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in);
+void transfer_on_dump(struct port *port, struct wire *in);
+void transfer_refuse(struct port *port, enum refusal refusal);
+void transfer_dump(struct mesh *m, struct port *port);
+void transfer_send(struct mesh *m, struct link *l);
+
+/* ---- status.c ---- */
+/* Copies as much as fits, with '?' for each byte that is not printable ASCII. */
+void status_copy_text(char *to, size_t size, struct slice text);
+void status_copy_string(char *to, size_t size, const char *text);
+void status_log(struct mesh *m, bool is_warning, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
+void status_set_error(struct mesh *m, struct last_error *error, const char *address,
+		      const char *cause);
+/* After a recovery: earlier warnings are logged again if they recur. */
+void status_forget_warnings(struct mesh *m);
+
+#endif

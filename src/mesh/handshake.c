@@ -1,0 +1,175 @@
+/* Both sides send HELLO. The node with the higher id then sends WELCOME, and the other answers
+ * with WELCOME on one connection only, so both keep the same one when they dial each other. */
+#include <inttypes.h>
+
+#include "core.h"
+
+enum {
+	WORKERS_WAIT_US = 1000 * 1000,
+	/* Input on the old connection this long after a new HELLO shows that its sender lives. */
+	RIVAL_PROOF_US = 500 * 1000,
+};
+
+static struct slice cluster_name(const struct mesh *m)
+{
+	return (struct slice){ (const uint8_t *)m->cluster_name, strlen(m->cluster_name) };
+}
+
+static void send_hello(const struct mesh *m, struct mesh_stream *s)
+{
+	struct buf *out = &s->out.buf;
+	size_t begin = peer_begin(out, PEER_HELLO);
+	wire_put_u64(out, PEER_MAGIC);
+	wire_put_varint(out, PEER_VERSION);
+	wire_put_bytes(out, cluster_name(m));
+	wire_put_varint(out, m->self.node_id);
+	wire_put_u64(out, m->self.instance);
+	wire_put_varint(out, m->self.epoch);
+	wire_put_u64(out, m->now.wall_ms);
+	wire_put_u8(out, m->self.shards);
+	origins_put(m, out);
+	wire_end_section(out, begin);
+	s->phase = PHASE_HELLO_SENT;
+}
+
+/* Delay makes a clock look late, never early, so only the node that is behind can tell. */
+bool handshake_check_clock(struct mesh *m, struct mesh_stream *s, uint64_t wall_ms)
+{
+	/* Outside a step, m->now may be old. */
+	if (wall_ms <= m->now.wall_ms + CLOCK_SKEW_MAX_MS || s->is_closing)
+		return true;
+	connection_end(m, s, PEER_BYE_REFUSED,
+		       "the clock of node %u is about %" PRIu64
+		       " s ahead of node %u (the limit is %d ms); synchronize the clocks",
+		       s->remote.node_id, (wall_ms - m->now.wall_ms + 500) / 1000, m->self.node_id,
+		       CLOCK_SKEW_MAX_MS);
+	return false;
+}
+
+static void refuse_duplicate(struct mesh *m, struct mesh_stream *s)
+{
+	connection_end(m, s, PEER_BYE_REFUSED, "duplicate node-id %u: two running nodes use it",
+		       s->remote.node_id);
+}
+
+static bool check_cluster(struct mesh *m, struct mesh_stream *s, struct wire *in)
+{
+	(void)wire_require(in, wire_u64(in) == PEER_MAGIC);
+	uint64_t version = wire_varint(in);
+	if (!in->is_bad && version != PEER_VERSION) {
+		connection_end(m, s, PEER_BYE_REFUSED,
+			       "unsupported peer protocol version %" PRIu64
+			       ": node %u speaks version %d",
+			       version, m->self.node_id, PEER_VERSION);
+		return false;
+	}
+	struct slice name = wire_bytes(in);
+	if (!in->is_bad && !slice_equals(name, cluster_name(m))) {
+		char text[MESH_NAME_SIZE];
+		status_copy_text(text, sizeof(text), name);
+		connection_end(m, s, PEER_BYE_REFUSED,
+			       "foreign cluster '%s': node %u belongs to cluster '%s'", text,
+			       m->self.node_id, m->cluster_name);
+		return false;
+	}
+	return !in->is_bad;
+}
+
+void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
+{
+	if (!check_cluster(m, s, in))
+		return;
+	uint64_t node_id = wire_varint(in);
+	uint64_t instance = wire_u64(in);
+	uint64_t epoch = wire_varint(in);
+	uint64_t wall_ms = wire_u64(in);
+	unsigned shards = wire_u8(in);
+	origins_read(in, &s->origins);
+	if (!wire_require(in, node_id >= 1 && node_id <= NODE_ID_MAX && shards >= 1 &&
+				      shards <= BH_SHARDS_MAX))
+		return;
+	s->remote = (struct identity){ (unsigned)node_id, shards, instance, epoch };
+	s->phase = PHASE_IDENTIFIED;
+	s->identified_us = m->now.mono_us;
+	bool is_self = node_id == m->self.node_id && instance == m->self.instance;
+	if (s->dialed != NULL) {
+		s->dialed->remote = s->remote;
+		s->dialed->is_self = is_self;
+	}
+	if (is_self)
+		connection_end(m, s, PEER_BYE_REDUNDANT, "connected to itself");
+	else if (node_id == m->self.node_id)
+		refuse_duplicate(m, s);
+	else
+		(void)handshake_check_clock(m, s, wall_ms);
+}
+
+/* Returns true unless a link to the same node id is in the way. That link may be the remains of a
+ * node that has restarted, so the new connection waits until it proves alive or falls silent. */
+static bool outlasts_rival(struct mesh *m, struct mesh_stream *s, bool is_decider)
+{
+	const struct link *l = link_of_node(m, s->remote.node_id);
+	if (l == NULL || l->stream->is_finished)
+		return true;
+	const struct mesh_stream *rival = l->stream;
+	bool is_same = rival->remote.instance == s->remote.instance;
+	if (is_same && (!is_decider || s->remote.epoch > rival->remote.epoch))
+		return true;
+	if (rival->received_us < s->identified_us + RIVAL_PROOF_US)
+		return elapsed_us(m, rival->received_us) > SILENCE_US;
+	if (is_same)
+		connection_end(m, s, PEER_BYE_REDUNDANT, "already connected");
+	else
+		refuse_duplicate(m, s);
+	return false;
+}
+
+static void send_welcome(struct mesh_stream *s)
+{
+	wire_end_section(&s->out.buf, peer_begin(&s->out.buf, PEER_WELCOME));
+	s->phase = PHASE_WELCOME_SENT;
+}
+
+static void establish(struct mesh *m, struct mesh_stream *s)
+{
+	if (!origins_check(m, s))
+		return;
+	struct link *old = link_of_node(m, s->remote.node_id);
+	if (old != NULL) {
+		connection_end(m, old->stream, PEER_BYE_FAILED, "replaced by a new connection");
+		link_destroy(m, old);
+	}
+	struct peer *peer = members_admit(m, s);
+	if (peer == NULL) {
+		connection_end(m, s, PEER_BYE_REFUSED, "node %u already has %d peers",
+			       m->self.node_id, MESH_PEERS_MAX);
+		return;
+	}
+	if (s->phase != PHASE_WELCOME_SENT)
+		send_welcome(s);
+	s->phase = PHASE_ESTABLISHED;
+	origins_adopt(m, &s->origins);
+	link_create(m, s, peer);
+	status_forget_warnings(m);
+	status_log(m, false, "peer %s: connected to node %u", s->address, peer->node_id);
+}
+
+void handshake_step(struct mesh *m, struct mesh_stream *s)
+{
+	if (s->is_finished)
+		return;
+	if (s->phase == PHASE_CONNECTED &&
+	    (ports_have_reported(m) || elapsed_us(m, m->created_us) > WORKERS_WAIT_US))
+		send_hello(m, s);
+	if (s->phase < PHASE_IDENTIFIED)
+		return;
+	if (m->self.node_id < s->remote.node_id) {
+		if (s->is_welcomed && outlasts_rival(m, s, true))
+			establish(m, s);
+		return;
+	}
+	if (s->phase == PHASE_IDENTIFIED && outlasts_rival(m, s, false) && origins_check(m, s))
+		send_welcome(s);
+	if (s->phase == PHASE_WELCOME_SENT && s->is_welcomed)
+		establish(m, s);
+}

@@ -1,0 +1,170 @@
+/* Feeds the peers' deltas to the workers, in causal order per partition.
+ *
+ * A delta whose context is missing, or whose worker is busy, is held in a queue per link and
+ * partition. A link that holds too much is not read, which slows the sender down. If its queues do
+ * not move either, they are discarded so that the other partitions go on. That is always safe: the
+ * vectors still show the lag, and repair.c fetches the deltas again.
+ */
+#include "core.h"
+
+enum { STUCK_US = 250 * 1000 };
+
+enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP };
+
+static enum verdict judge(const struct mesh *m, const struct delta *delta)
+{
+	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
+	if (vector_conflicts(fed, &delta->span))
+		return VERDICT_OVERLAP;
+	if (vector_covers(fed, delta->span.last))
+		return VERDICT_KNOWN;
+	return vector_includes(fed, &delta->context) ? VERDICT_USABLE : VERDICT_EARLY;
+}
+
+/* Returns false if the delta has to be held. */
+static bool feed(struct mesh *m, struct link *l, const struct delta *delta, struct slice bytes)
+{
+	struct mesh_partition *part = &m->partition[delta->partition];
+	if (!port_has_room(part->port, WINDOW_BYTES)) {
+		partset_add(&m->releasable, delta->partition);
+		return false;
+	}
+	enum verdict verdict = judge(m, delta);
+	if (verdict == VERDICT_EARLY)
+		return false;
+	/* Refusing an overlap is left to the worker. */
+	if (verdict != VERDICT_KNOWN)
+		port_put_delta(part->port, bytes);
+	if (verdict == VERDICT_USABLE) {
+		stored_add(&part->fed, &delta->span);
+		partset_add(&m->releasable, delta->partition);
+	}
+	partset_remove(&l->inbox.stuck, delta->partition);
+	return true;
+}
+
+static bool on_delta(struct mesh *m, struct link *l, struct slice bytes)
+{
+	struct delta delta;
+	if (!delta_decode(bytes, &delta))
+		return false;
+	struct fifo *held = &l->inbox.held[delta.partition];
+	uint64_t before = fifo_len(held);
+	if (before > 0 || !feed(m, l, &delta, bytes)) {
+		wire_put_bytes(&held->buf, bytes);
+		l->inbox.held_bytes += fifo_len(held) - before;
+	}
+	return true;
+}
+
+static bool on_publish(struct mesh *m, struct slice bytes)
+{
+	if (bytes.len == 0)
+		return false;
+	struct port *port = m->partition[bytes.ptr[0]].port;
+	if (port_has_room(port, OUTPUT_BYTES_MAX))
+		port_put(port, PORT_PUBLISH, bytes);
+	return true;
+}
+
+void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in)
+{
+	while (in->left > 0) {
+		unsigned item = wire_u8(in);
+		struct slice bytes = wire_bytes(in);
+		if (item == PEER_ITEM_DELTA)
+			(void)wire_require(in, on_delta(m, l, bytes));
+		else
+			(void)wire_require(in, item == PEER_ITEM_PUBLISH && on_publish(m, bytes));
+	}
+}
+
+void inbox_discard(struct link *l, unsigned p)
+{
+	l->inbox.held_bytes -= fifo_len(&l->inbox.held[p]);
+	fifo_free(&l->inbox.held[p]);
+}
+
+bool inbox_is_flowing(const struct mesh *m, unsigned p)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		struct wire in = wire_of(fifo_bytes(&m->link[i]->inbox.held[p]));
+		struct delta delta;
+		if (in.left > 0 && delta_decode(wire_bytes(&in), &delta) &&
+		    judge(m, &delta) != VERDICT_EARLY)
+			return true;
+	}
+	return false;
+}
+
+static void release_queue(struct mesh *m, struct link *l, unsigned p)
+{
+	struct fifo *held = &l->inbox.held[p];
+	while (fifo_len(held) > 0) {
+		struct wire in = wire_of(fifo_bytes(held));
+		struct slice bytes = wire_bytes(&in);
+		struct delta delta;
+		if (!delta_decode(bytes, &delta) || !feed(m, l, &delta, bytes))
+			return;
+		l->inbox.held_bytes -= fifo_len(held) - in.left;
+		l->inbox.progress_us = m->now.mono_us;
+		fifo_consume(held, fifo_len(held) - in.left);
+	}
+	fifo_free(held);
+}
+
+static void release_port(struct mesh *m, struct port *port)
+{
+	while (port_has_room(port, WINDOW_BYTES)) {
+		unsigned p = partset_next(&m->releasable, port->next_release);
+		if (p >= port->end)
+			p = partset_next(&m->releasable, port->first);
+		if (p >= port->end)
+			return;
+		port->next_release = p + 1;
+		partset_remove(&m->releasable, p);
+		unsigned first = m->partition[p].release_turn++;
+		for (unsigned i = 0; i < m->links; i++)
+			release_queue(m, m->link[(first + i) % m->links], p);
+		if (!port_has_room(port, WINDOW_BYTES))
+			wake_in(m, 0);
+	}
+}
+
+static void shed(struct mesh *m, struct link *l)
+{
+	bool is_stuck = elapsed_us(m, l->inbox.progress_us) > STUCK_US;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct repair *repair = &m->partition[p].repair;
+		bool is_hopeless = partset_has(&l->inbox.stuck, p) || partset_has(&m->paused, p) ||
+				   partset_has(&l->repair.needs_state, p);
+		bool is_replayed = repair->source == l && (repair->stage == REPAIR_REPLAY ||
+							   repair->stage == REPAIR_REPLAYED);
+		if (fifo_len(&l->inbox.held[p]) == 0 ||
+		    !(is_stuck || (is_hopeless && !is_replayed)))
+			continue;
+		/* Otherwise it would look as if the peer's backlog did not reach. */
+		if (is_replayed && inbox_is_flowing(m, p))
+			repair_cancel(m, p);
+		inbox_discard(l, p);
+		partset_add(&l->inbox.stuck, p);
+	}
+}
+
+void inbox_step(struct mesh *m)
+{
+	uint64_t held_bytes = 0;
+	for (unsigned i = 0; i < m->links; i++)
+		held_bytes += m->link[i]->inbox.held_bytes;
+	if (held_bytes == 0)
+		m->releasable = (struct partset){ 0 };
+	for (unsigned i = 0; i < m->self.shards && held_bytes > 0; i++)
+		release_port(m, &m->port[i]);
+	for (unsigned i = 0; i < m->links; i++) {
+		struct link *l = m->link[i];
+		if (l->inbox.held_bytes >= HELD_BYTES_MAX)
+			shed(m, l);
+		if (l->inbox.held_bytes < HELD_BYTES_MAX)
+			l->inbox.progress_us = m->now.mono_us;
+	}
+}

@@ -1,0 +1,22 @@
+# mesh: the peer protocol as a state machine without I/O.
+noinst_LIBRARIES += src/mesh/libmesh.a
+MESH_LIBS = src/mesh/libmesh.a $(REPLICA_LIBS)
+src_mesh_libmesh_a_SOURCES = \
+	include/bulkhead/mesh/mesh.h \
+	include/bulkhead/mesh/protocol.h \
+	src/mesh/ack.c \
+	src/mesh/connection.c \
+	src/mesh/containers.c \
+	src/mesh/containers.h \
+	src/mesh/core.h \
+	src/mesh/handshake.c \
+	src/mesh/inbox.c \
+	src/mesh/members.c \
+	src/mesh/mesh.c \
+	src/mesh/origins.c \
+	src/mesh/port.c \
+	src/mesh/push.c \
+	src/mesh/repair.c \
+	src/mesh/report.c \
+	src/mesh/status.c \
+	src/mesh/transfer.c

@@ -1,0 +1,217 @@
+/* The driver's interface, and the order of work within a step. */
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/keyspace.h"
+#include "core.h"
+
+struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,
+			 struct mesh_time now)
+{
+	BH_ASSERT(config->node_id >= 1 && config->node_id <= NODE_ID_MAX);
+	BH_ASSERT(config->shards >= 1 && config->shards <= BH_SHARDS_MAX);
+	BH_ASSERT(strlen(config->cluster_name) < MESH_NAME_SIZE);
+	struct mesh *m = mem_calloc(1, sizeof(*m));
+	m->self = (struct identity){ config->node_id, config->shards, config->instance, 0 };
+	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
+	m->log = config->log;
+	m->log_context = config->log_context;
+	m->now = now;
+	m->created_us = now.mono_us;
+	for (unsigned i = 0; i < config->shards; i++) {
+		struct port *port = &m->port[i];
+		port->shard = i;
+		port->page = config->pages[i];
+		port->first = port->next_release = partition_first(i, config->shards);
+		port->end = partition_first(i + 1, config->shards);
+		for (unsigned p = port->first; p < port->end; p++)
+			m->partition[p].port = port;
+	}
+	mesh_configure(m, options);
+	return m;
+}
+
+void mesh_destroy(struct mesh *m)
+{
+	while (m->connections > 0)
+		connection_destroy(m, m->connection[0]);
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (m->port[i].stream != NULL)
+			port_detach(m, &m->port[i]);
+		buf_free(&m->port[i].chunk);
+	}
+	for (unsigned i = 0; i < m->addresses; i++)
+		mem_free(m->address[i]);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		stored_free(&m->partition[p].applied);
+		stored_free(&m->partition[p].fed);
+		stored_free(&m->partition[p].repair.goal);
+		stored_free(&m->partition[p].repair.refused);
+	}
+	mem_free(m);
+}
+
+static void note_traffic(const struct mesh *m, struct mesh_stream *s)
+{
+	if (s->bytes_received > 0 || !mesh_wants_input(s))
+		s->received_us = m->now.mono_us;
+	if (s->bytes_sent > 0 || fifo_len(&s->out) == 0)
+		s->sent_us = m->now.mono_us;
+	if (s->link != NULL) {
+		struct peer *peer = s->link->peer;
+		peer->bytes_sent += s->bytes_sent;
+		peer->bytes_received += s->bytes_received;
+		if (s->bytes_received > 0)
+			peer->contact = m->now;
+	}
+	s->bytes_sent = s->bytes_received = 0;
+}
+
+static void read_input(struct mesh *m, bool is_tick)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (m->port[i].stream != NULL) {
+			note_traffic(m, m->port[i].stream);
+			port_read(m, &m->port[i]);
+		}
+	}
+	for (unsigned i = 0; i < m->connections; i++) {
+		struct mesh_stream *s = m->connection[i];
+		note_traffic(m, s);
+		if (s->phase != PHASE_ESTABLISHED)
+			handshake_step(m, s);
+		if (fifo_len(&s->in) > 0)
+			connection_read(m, s);
+		if (is_tick)
+			connection_tick(m, s);
+	}
+	for (unsigned i = m->links; i-- > 0;) {
+		if (m->link[i]->stream->is_finished)
+			link_destroy(m, m->link[i]);
+	}
+}
+
+/* Returns true if there are new records. While they keep coming, it looks once per BATCH_US. */
+static bool scan_backlogs(struct mesh *m)
+{
+	bool has_grown = false;
+	if (m->links > 0 && m->now.mono_us >= m->batch_us) {
+		for (unsigned i = 0; i < m->self.shards; i++)
+			has_grown |= port_scan(m, &m->port[i]);
+		if (has_grown)
+			m->batch_us = m->now.mono_us + BATCH_US;
+	}
+	if (m->now.mono_us < m->batch_us)
+		wake_in(m, m->batch_us - m->now.mono_us);
+	return has_grown;
+}
+
+/* The driver may drain a full stream without another event. */
+static void watch_if_full(struct mesh *m, const struct mesh_stream *s)
+{
+	if (s != NULL && fifo_len(&s->out) >= WINDOW_BYTES && elapsed_us(m, s->sent_us) < TICK_US)
+		wake_in(m, BATCH_US);
+}
+
+static void write_links(struct mesh *m, bool is_tick)
+{
+	bool has_grown = scan_backlogs(m);
+	for (unsigned i = 0; i < m->links; i++) {
+		struct link *l = m->link[i];
+		bool has_room = link_has_room(l, WINDOW_BYTES);
+		origins_send(m, l);
+		ack_step(m, l);
+		l->push.has_more |= has_grown;
+		if (has_room && l->push.has_more)
+			push_send(m, l);
+		if (has_room)
+			transfer_send(m, l);
+		if (is_tick)
+			report_send(m, l);
+		watch_if_full(m, l->stream);
+	}
+}
+
+static void tick(struct mesh *m)
+{
+	members_tick(m);
+	uint64_t roster = members_roster(m);
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		report_horizon(m, &m->port[i], roster);
+		m->port[i].wants_poll = true;
+	}
+	m->is_repair_due = true;
+}
+
+uint64_t mesh_step(struct mesh *m, struct mesh_time now)
+{
+	bool is_tick = now.mono_us >= m->tick_us;
+	m->now = now;
+	if (is_tick)
+		m->tick_us = now.mono_us - now.mono_us % TICK_US + TICK_US;
+	m->deadline_us = m->tick_us;
+
+	read_input(m, is_tick);
+	inbox_step(m);
+	if (is_tick)
+		tick(m);
+	if (m->is_repair_due)
+		repair_step(m);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		transfer_dump(m, &m->port[i]);
+	write_links(m, is_tick);
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		port_flush(m, &m->port[i]);
+		watch_if_full(m, m->port[i].stream);
+	}
+	return m->deadline_us;
+}
+
+void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)
+{
+	if (s->port != NULL) {
+		port_detach(m, s->port);
+		return;
+	}
+	/* The last bytes may hold the peer's last writes, or its reason. */
+	s->is_closing = true;
+	note_traffic(m, s);
+	connection_read(m, s);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		port_flush(m, &m->port[i]);
+	bool is_truncated = s->phase >= PHASE_HELLO_SENT && fifo_len(&s->in) > 0;
+	connection_end(m, s, PEER_BYE_FAILED, "%s%s", is_truncated ? "truncated message: " : "",
+		       cause != NULL ? cause : "connection closed");
+	connection_destroy(m, s);
+}
+
+bool mesh_wants_input(const struct mesh_stream *s)
+{
+	if (s->is_finished)
+		return false;
+	if (s->link != NULL)
+		return s->link->inbox.held_bytes < HELD_BYTES_MAX;
+	return s->port != NULL || fifo_len(&s->in) < 2 * PEER_HANDSHAKE_MAX;
+}
+
+void mesh_receive(struct mesh_stream *s, struct slice bytes)
+{
+	buf_append(&s->in.buf, bytes.ptr, bytes.len);
+	s->bytes_received += bytes.len;
+}
+
+struct slice mesh_output(const struct mesh_stream *s)
+{
+	return fifo_bytes(&s->out);
+}
+
+void mesh_sent(struct mesh_stream *s, uint64_t bytes)
+{
+	BH_ASSERT(bytes <= fifo_len(&s->out));
+	fifo_consume(&s->out, bytes);
+	s->bytes_sent += bytes;
+}
+
+bool mesh_is_finished(const struct mesh_stream *s)
+{
+	return s->is_finished;
+}

@@ -1,0 +1,255 @@
+/* Anti-entropy: decides which lagging partition is fetched from which peer, and how.
+ *
+ *   NONE → PULL → REPLAY → REPLAYED → NONE    from the backlog of each peer that is ahead, in turn
+ *   NONE → STATE → NONE                       once none of those backlogs reaches
+ *
+ * A partition has one source at a time. Writes that are merely slow to arrive are not repaired,
+ * since that would add load to an overloaded node.
+ */
+#include "bulkhead/store/tx.h"
+#include "core.h"
+
+enum {
+	GRACE_US = 100 * 1000,
+	STATES_IN_FLIGHT_MAX = 8,
+	RETRY_MIN_US = 100 * 1000,
+	RETRY_MAX_US = 2000 * 1000,
+	RETRY_TOO_LARGE_US = 30 * 1000 * 1000, /* each attempt pauses a worker for long */
+	PAUSE_LAPSE_US = 2000 * 1000,
+};
+
+static void finish(struct mesh *m, unsigned p)
+{
+	m->partition[p].repair.stage = REPAIR_NONE;
+	m->partition[p].repair.source = NULL;
+	partset_remove(&m->repairing, p);
+}
+
+void repair_cancel(struct mesh *m, unsigned p)
+{
+	m->partition[p].repair.turn += partset_has(&m->repairing, p);
+	finish(m, p);
+}
+
+void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused)
+{
+	struct repair *r = &m->partition[p].repair;
+	finish(m, p);
+	if (m->now.mono_us >= r->retry_us) {
+		r->backoff_us =
+			min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
+				refusal == REFUSAL_TOO_LARGE ? RETRY_TOO_LARGE_US : RETRY_MAX_US);
+		r->retry_us = m->now.mono_us + r->backoff_us;
+		r->turn++;
+	}
+	r->refusal = refusal;
+	stored_join(&r->refused, refused);
+	partset_add(&m->paused, p);
+	status_log(m, true, "replication into shard %u is paused and will be retried: %s",
+		   m->partition[p].port->shard, refusal_text(refusal));
+}
+
+enum refusal repair_refusal(const struct mesh *m, const struct link *l)
+{
+	PARTSET_EACH (p, &m->paused) {
+		if (partset_has(&l->report.behind, p))
+			return m->partition[p].repair.refusal;
+	}
+	return REFUSAL_NONE;
+}
+
+/* A pause also lapses if no peer offers the refused writes any more. */
+static void review_pause(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	bool has_lapsed = r->stage == REPAIR_NONE && m->now.mono_us > r->retry_us + PAUSE_LAPSE_US;
+	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_LIVES &&
+			 stored_includes(&m->partition[p].applied, &r->refused);
+	if (!has_lapsed && !is_merged)
+		return;
+	r->refusal = REFUSAL_NONE;
+	r->retry_us = r->backoff_us = 0;
+	stored_free(&r->refused);
+	partset_remove(&m->paused, p);
+	if (partset_is_empty(&m->paused)) {
+		status_forget_warnings(m);
+		status_log(m, false, "replication is no longer paused");
+	}
+}
+
+void repair_note_reached(struct link *l, unsigned p)
+{
+	if (!partset_has(&l->repair.needs_state, p))
+		return;
+	partset_remove(&l->repair.needs_state, p);
+	l->repair.synced = partset_is_empty(&l->repair.needs_state) ? 0 : l->repair.synced + 1;
+}
+
+void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in)
+{
+	while (in->left > 0) {
+		unsigned p = wire_u8(in);
+		struct repair *r = &m->partition[p].repair;
+		if (r->source != l)
+			continue;
+		if (type == PEER_REPLAY_BEGIN && r->stage == REPAIR_PULL) {
+			/* The replay repeats these deltas, after those that they wait for. */
+			inbox_discard(l, p);
+			r->stage = REPAIR_REPLAY;
+		} else if (type == PEER_REPLAY_END && r->stage == REPAIR_REPLAY) {
+			r->stage = REPAIR_REPLAYED;
+			m->is_repair_due = true;
+		}
+	}
+}
+
+/* A state that arrives after its request was given up is still used if there is room. */
+void repair_merge_state(struct mesh *m, struct link *l, struct wire *state)
+{
+	const struct slice bytes = { state->at, state->left };
+	struct vector v;
+	unsigned p = wire_u8(state);
+	if (!wire_vector(state, &v))
+		return;
+	struct mesh_partition *part = &m->partition[p];
+	if (part->repair.source == l && part->repair.stage == REPAIR_STATE)
+		finish(m, p);
+	else if (!port_has_room(part->port, OUTPUT_BYTES_MAX))
+		return;
+	m->is_repair_due = true;
+	l->peer->states_received++;
+	for (unsigned i = 0; i < m->links; i++)
+		repair_note_reached(m->link[i], p);
+	if (vector_includes(stored_get(&part->fed), &v))
+		return;
+	port_put(part->port, PORT_STATE_PUT, bytes);
+	part->port->wants_poll = true;
+	stored_join(&part->fed, &v);
+	partset_add(&m->releasable, p);
+}
+
+static bool is_responsive(const struct mesh *m, const struct link *l, unsigned p)
+{
+	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
+	       !report_shard(l, p)->is_stalled;
+}
+
+/* Returns true if the link's target has writes that will not arrive by themselves. */
+static bool is_overdue(const struct mesh *m, const struct link *l, unsigned p)
+{
+	const struct target *target = &l->report.target[p];
+	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US)
+		return false;
+	const struct vector *fed = stored_get(&m->partition[p].fed),
+			    *v = stored_get(&target->vector);
+	bool is_missing = false;
+	for (uint64_t i = 0; i < v->count; i++) {
+		if (vector_covers_span(fed, &v->span[i]))
+			continue;
+		const struct link *origin = link_of_node(m, stamp_node(v->span[i].last));
+		if (origin != NULL && is_responsive(m, origin, p) &&
+		    report_shard(origin, p)->pushed_ms <= tx_stamp_ms(v->span[i].last))
+			return false;
+		is_missing = true;
+	}
+	return is_missing;
+}
+
+/* Prefers a peer whose backlog has not been tried. */
+static struct link *choose_source(const struct mesh *m, unsigned p)
+{
+	struct link *for_state = NULL;
+	for (unsigned i = 0; i < m->links; i++) {
+		struct link *l = m->link[(m->partition[p].repair.turn + i) % m->links];
+		if (!is_overdue(m, l, p) || !is_responsive(m, l, p) ||
+		    !link_has_room(l, OUTPUT_BYTES_MAX))
+			continue;
+		if (!partset_has(&l->repair.needs_state, p))
+			return l;
+		if (for_state == NULL)
+			for_state = l;
+	}
+	return for_state;
+}
+
+static void start(struct mesh *m, unsigned p, unsigned *states)
+{
+	const struct port *port = m->partition[p].port;
+	struct repair *r = &m->partition[p].repair;
+	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us ||
+	    !port_has_room(port, OUTPUT_BYTES_MAX) ||
+	    (port->is_polling && elapsed_us(m, port->polled_us) > 4 * TICK_US))
+		return;
+	struct link *l = choose_source(m, p);
+	if (l == NULL || inbox_is_flowing(m, p))
+		return;
+	if (!partset_has(&l->repair.needs_state, p)) {
+		partset_add(&l->repair.to_pull, p);
+		r->stage = REPAIR_PULL;
+	} else if (*states < STATES_IN_FLIGHT_MAX) {
+		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE)
+			status_log(m, false,
+				   "peer %s: state sync from node %u, whose backlog does not reach",
+				   l->peer->address, l->peer->node_id);
+		++*states;
+		m->next_repair = p + 1;
+		transfer_request(l, p);
+		r->stage = REPAIR_STATE;
+	} else {
+		return;
+	}
+	r->source = l;
+	stored_set(&r->goal, stored_get(&l->report.target[p].vector));
+	partset_add(&m->repairing, p);
+}
+
+static void review(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	if (r->stage != REPAIR_REPLAYED) {
+		if (!is_responsive(m, r->source, p))
+			repair_cancel(m, p);
+	} else if (stored_includes(&m->partition[p].fed, &r->goal)) {
+		finish(m, p);
+	} else if (!inbox_is_flowing(m, p)) {
+		if (partset_has(&r->source->report.behind, p))
+			partset_add(&r->source->repair.needs_state, p);
+		finish(m, p);
+	}
+}
+
+static void send_pull(const struct mesh *m, struct link *l)
+{
+	if (partset_is_empty(&l->repair.to_pull))
+		return;
+	size_t begin = peer_begin(link_out(l), PEER_PULL);
+	PARTSET_EACH (p, &l->repair.to_pull) {
+		wire_put_u8(link_out(l), p);
+		wire_put_vector(link_out(l), stored_get(&m->partition[p].fed));
+	}
+	wire_end_section(link_out(l), begin);
+	l->repair.to_pull = (struct partset){ 0 };
+}
+
+void repair_step(struct mesh *m)
+{
+	unsigned states = 0;
+	struct partset lagging = { 0 };
+	m->is_repair_due = false;
+	PARTSET_EACH (p, &m->paused)
+		review_pause(m, p);
+	PARTSET_EACH (p, &m->repairing) {
+		review(m, p);
+		states += m->partition[p].repair.stage == REPAIR_STATE;
+	}
+	for (unsigned i = 0; i < m->links; i++)
+		partset_join(&lagging, &m->link[i]->report.behind);
+	/* Goes round, so that a partition that keeps falling behind does not starve the rest. */
+	unsigned first = m->next_repair;
+	PARTSET_RANGE (p, &lagging, first, BH_PARTITIONS)
+		start(m, p, &states);
+	PARTSET_RANGE (p, &lagging, 0, first)
+		start(m, p, &states);
+	for (unsigned i = 0; i < m->links; i++)
+		send_pull(m, m->link[i]);
+}

@@ -1,0 +1,186 @@
+/* What operators see: log lines, last errors and the status table. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core.h"
+
+enum { LINE_SIZE = MESH_ADDRESS_SIZE + MESH_ERROR_SIZE + 64 };
+
+void status_copy_text(char *to, size_t size, struct slice text)
+{
+	size_t len = min_u64(text.len, size - 1);
+	for (size_t i = 0; i < len; i++)
+		to[i] = (char)(text.ptr[i] >= ' ' && text.ptr[i] <= '~' ? text.ptr[i] : '?');
+	to[len] = '\0';
+}
+
+void status_copy_string(char *to, size_t size, const char *text)
+{
+	status_copy_text(to, size, (struct slice){ (const uint8_t *)text, strlen(text) });
+}
+
+/* Returns true if the text is not among the recent warnings, and adds it. */
+static bool is_news(struct mesh *m, const char *text)
+{
+	uint64_t hash = 0;
+	for (; *text != '\0'; text++)
+		hash = hash * 131 + (uint8_t)*text;
+	for (uint64_t i = 0; i < min_u64(m->warnings, RECENT_WARNINGS); i++) {
+		if (m->warning[i] == hash)
+			return false;
+	}
+	m->warning[m->warnings++ % RECENT_WARNINGS] = hash;
+	return true;
+}
+
+void status_forget_warnings(struct mesh *m)
+{
+	m->warnings = 0;
+}
+
+void status_log(struct mesh *m, bool is_warning, const char *fmt, ...)
+{
+	if (m->log == NULL)
+		return;
+	char line[LINE_SIZE];
+	va_list args;
+	va_start(args, fmt);
+	vsnprintf(line, sizeof(line), fmt, args);
+	va_end(args);
+	if (!is_warning || is_news(m, line))
+		m->log(m->log_context, is_warning, line);
+}
+
+void status_set_error(struct mesh *m, struct last_error *error, const char *address,
+		      const char *cause)
+{
+	status_copy_string(error->text, sizeof(error->text), cause);
+	error->wall_ms = m->now.wall_ms;
+	status_log(m, true, "peer %s: %s", address, error->text);
+}
+
+void mesh_reject(struct mesh *m, const char *remote_address, const char *cause)
+{
+	char line[LINE_SIZE];
+	snprintf(line, sizeof(line), "%s: %s", remote_address, cause);
+	status_copy_string(m->last_rejection, sizeof(m->last_rejection), line);
+	m->rejected++;
+	/* The address has a new port each time. */
+	if (is_news(m, cause))
+		status_log(m, true, "rejected a peer connection from %s", m->last_rejection);
+}
+
+static void describe_error(const struct last_error *error, struct mesh_peer_status *row)
+{
+	if (error->wall_ms <= row->last_error_ms)
+		return;
+	memcpy(row->last_error, error->text, sizeof(row->last_error));
+	row->last_error_ms = error->wall_ms;
+}
+
+static void describe_link(const struct mesh *m, const struct link *l, struct mesh_peer_status *row)
+{
+	row->sync_done = l->repair.synced;
+	row->sync_total = l->repair.synced + partset_count(&l->repair.needs_state);
+	if (l->report.refusal != REFUSAL_NONE || repair_refusal(m, l) != REFUSAL_NONE)
+		row->state = MESH_PEER_PAUSED;
+	else if (row->sync_total > 0 || !partset_is_empty(&l->transfer.wanted) ||
+		 fifo_len(&l->transfer.chunks) > 0)
+		row->state = MESH_PEER_SYNCING;
+	else
+		row->state = MESH_PEER_ONLINE;
+}
+
+/* `peer` is NULL for a node that has never connected. */
+static void describe_lag(const struct mesh *m, const struct peer *peer,
+			 struct mesh_peer_status *row)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct replica_words *words = &m->port[i].page->replica;
+		uint64_t end = load_acquire(&words->committed_own);
+		uint64_t acked = peer != NULL ? peer->acked[i] : 0;
+		if (acked == 0)
+			acked = load_acquire(&words->begin);
+		if (end <= acked)
+			continue;
+		uint64_t since_us = peer != NULL ? peer->acked_us[i] : m->created_us;
+		row->lag_bytes += end - acked;
+		row->lag_ms = max_u64(row->lag_ms, elapsed_us(m, since_us) / 1000);
+	}
+}
+
+static void describe_peer(const struct mesh *m, const struct peer *peer,
+			  struct mesh_peer_status *row)
+{
+	row->node_id = peer->node_id;
+	row->last_contact_ms = peer->contact.wall_ms;
+	row->bytes_sent = peer->bytes_sent;
+	row->bytes_received = peer->bytes_received;
+	row->states_sent = peer->states_sent;
+	row->states_received = peer->states_received;
+	describe_error(&peer->error, row);
+	describe_lag(m, peer, row);
+	if (peer->link != NULL)
+		describe_link(m, peer->link, row);
+}
+
+static void describe_address(const struct mesh *m, const struct address *a,
+			     struct mesh_peer_status *row)
+{
+	*row = (struct mesh_peer_status){ .node_id = a->remote.node_id, .is_configured = true };
+	memcpy(row->address, a->text, sizeof(row->address));
+	describe_error(&a->error, row);
+	if (a->is_refused)
+		row->state = MESH_PEER_REFUSED;
+	for (unsigned i = 0; i < MESH_PEERS_MAX && row->node_id != 0; i++) {
+		if (m->peer[i].node_id == row->node_id &&
+		    m->peer[i].link == members_link_at(m, a)) {
+			describe_peer(m, &m->peer[i], row);
+			return;
+		}
+	}
+	if (a->failures == 0)
+		row->state = MESH_PEER_CONNECTING;
+	describe_lag(m, NULL, row);
+}
+
+static bool has_row(const struct mesh *m, const struct peer *peer)
+{
+	for (unsigned i = 0; i < m->addresses; i++) {
+		const struct address *a = m->address[i];
+		if (a->remote.node_id == peer->node_id && members_link_at(m, a) == peer->link)
+			return true;
+	}
+	return false;
+}
+
+void mesh_status(const struct mesh *m, struct mesh_status *ret)
+{
+	memset(ret, 0, offsetof(struct mesh_status, peer));
+	ret->heard_ms = ret->settled_ms = UINT64_MAX;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		ret->heard_ms = min_u64(ret->heard_ms, m->port[i].heard_ms);
+		ret->settled_ms = min_u64(ret->settled_ms, m->port[i].settled_ms);
+	}
+	ret->rejected = m->rejected;
+	memcpy(ret->last_rejection, m->last_rejection, sizeof(ret->last_rejection));
+	ret->paused_partitions = partset_count(&m->paused);
+	if (ret->paused_partitions > 0) {
+		enum refusal refusal = m->partition[partset_next(&m->paused, 0)].repair.refusal;
+		status_copy_string(ret->pause_cause, sizeof(ret->pause_cause),
+				   refusal_text(refusal));
+	}
+	for (unsigned i = 0; i < m->addresses; i++) {
+		if (!m->address[i]->is_self)
+			describe_address(m, m->address[i], &ret->peer[ret->peer_count++]);
+	}
+	for (unsigned i = 0; i < MESH_PEERS_MAX; i++) {
+		const struct peer *peer = &m->peer[i];
+		if (peer->node_id == 0 || has_row(m, peer))
+			continue;
+		struct mesh_peer_status *row = &ret->peer[ret->peer_count++];
+		*row = (struct mesh_peer_status){ .state = MESH_PEER_DOWN };
+		memcpy(row->address, peer->address, sizeof(row->address));
+		describe_peer(m, peer, row);
+	}
+}
