@@ -190,7 +190,7 @@ static bool apply_op(struct merge *m, struct op *op)
 static enum refusal apply_delta(struct replica *r, void *arg)
 {
 	struct merge *m = arg;
-	struct op op = { .seen = m->theirs, .origin = m->span };
+	struct op op = { .seen = m->theirs, .origin = m->span, .ours = &m->ours };
 	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
 		return REFUSAL_LIVES;
 	op.saw_everything = vector_includes(m->theirs, &m->ours);

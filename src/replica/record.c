@@ -194,6 +194,17 @@ static void published(struct shard *sh, enum channel_kind kind, const void *chan
 	wire_end_section(out, r->op_begin);
 }
 
+static bool was_delivered(struct shard *sh, unsigned db, const struct key *k, const void *group,
+			  uint64_t len, struct stream_id id)
+{
+	struct replica *r = replica_of(sh);
+	struct object o = key_object(r, db, k, TYPE_STREAM);
+	unsigned mark = replica_mark(r);
+	bool was = stream_object_was_delivered(&o, (struct slice){ group, len }, id);
+	replica_release(r, mark);
+	return was;
+}
+
 /* ---- deltas ---- */
 
 struct tagged {
@@ -291,7 +302,7 @@ void record_seal(struct replica *r, unsigned partition, uint64_t first_ms)
 
 void record_attach(struct replica *r)
 {
-	r->recorder = (struct write_recorder){ before, created, published, prepare };
+	r->recorder = (struct write_recorder){ before, created, published, prepare, was_delivered };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->tap.sink.emit = emit;
