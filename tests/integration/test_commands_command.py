@@ -246,6 +246,15 @@ def test_docs_are_written_for_people(node, peer):
         assert name in ("lolwut", "monitor", "psync", "sync") or doc[b"complexity"], name
 
 
+def test_key_notes_are_not_copied(node, peer):
+    def notes(server):
+        specs = [spec for info in by_name(server.wire()("COMMAND")).values() for spec in info[8]]
+        return {spec[1] for spec in specs if spec[0] == b"notes"}
+
+    ours, theirs = notes(node), notes(peer)
+    assert ours and theirs and not ours & theirs
+
+
 def test_docs_of_some(node):
     wire = node.wire()
     docs = wire("COMMAND", "DOCS")
