@@ -151,8 +151,8 @@ static const char *change_text(const struct settings_row *row)
 	if (row->flags & SETTING_RELOADABLE)
 		return "Can change at run time";
 	if (row->flags & SETTING_RESTART_ROLE)
-		return "After a reload it counts for processes that start later";
-	return "Fixed while the server runs";
+		return "Changes apply to processes started later";
+	return "Changing it requires a restart";
 }
 
 static void put_facts(FILE *out, const struct style *style, const struct settings_row *row)
@@ -179,33 +179,33 @@ static void put_default(FILE *out, const struct settings_row *row)
 /* ---- Example file ------------------------------------------------------------------------- */
 
 static const char *const format_paragraphs[] = {
-	"A line is a [section], NAME = VALUE, or a comment that begins with # or ; as its first "
-	"character. A comment needs a line of its own: what stands behind = is the value up to the "
-	"end of the line. Text may be put in double quotes, which keeps blanks at its ends.",
-	"Sizes take a unit: 1k is 1000 bytes, 1kb is 1024; m, mb, g and gb likewise. Where a value "
-	"may be auto, the server works it out from the CPUs and the memory of this machine.",
-	"The server refuses to start, with exit status 78, if it does not understand the file. "
-	"bulkheadd --check --config FILE tells beforehand. Settings that can change at run time "
-	"change with CONFIG SET, or here and then by SIGHUP to the supervisor; CONFIG "
-	"REWRITE writes the values in effect back into the file.",
+	"Each line is a [section], NAME = VALUE, or a comment starting with # or ;. "
+	"Comments must be on their own line, because a value extends to the end of the "
+	"line. Double quotes preserve leading and trailing spaces.",
+	"Sizes take a unit: 1k is 1000 bytes and 1kb is 1024; likewise m, mb, g and gb. "
+	"The value auto is computed from the CPUs and memory of the machine.",
+	"An invalid file stops startup with exit status 78; validate it with bulkheadd "
+	"--check --config FILE. To change a setting at run time, use CONFIG SET, or edit "
+	"the file and run bulkheadctl reload. CONFIG REWRITE saves the current values to "
+	"the file.",
 };
 #define FORMAT_PARAGRAPHS (sizeof(format_paragraphs) / sizeof(format_paragraphs[0]))
 
 /* Users are no settings, but lines of the same file. */
 static const char users_text[] =
-	"Users and what they may do, in Redis' words for rules: a line user = NAME RULES for each. "
-	"Passwords may be given as text (>secret) or hashed (#...). Rules may take up to 4 KiB, "
-	"which is the length of a line; for more, and to keep users apart from the settings, there "
-	"is aclfile. Without a line for it, the user default may do everything. CONFIG REWRITE "
-	"writes the users here; a reload takes them over if these lines have changed.";
+	"ACL users, one user = NAME RULES line each, in Redis' rule syntax. Passwords are "
+	"plain (>secret) or hashed (#...). A line is limited to 4 KiB; use aclfile for "
+	"longer rules or a separate file. Unless it is defined here, the default user has "
+	"all permissions. CONFIG REWRITE saves users here, and a reload applies these "
+	"lines if they have changed.";
 static const char users_example[] = "user = alice on >secret ~app:* &app:* +@read +@write";
 
 void settings_print_example(FILE *out)
 {
 	put_paragraph(
 		out, &plain_comment,
-		"Configuration of Bulkhead. Every setting is here with its default; to change "
-		"one, take the # off its line and edit the value.");
+		"Bulkhead configuration. Every setting is listed with its default; uncomment a "
+		"line to change it.");
 	for (size_t i = 0; i < FORMAT_PARAGRAPHS; i++) {
 		fputs("#\n", out);
 		put_paragraph(out, &plain_comment, format_paragraphs[i]);
@@ -260,8 +260,8 @@ void settings_print_man(FILE *out)
 	      out);
 	put_paragraph(
 		out, &roff,
-		"The supervisor, bulkheadd, reads this file when it starts and on SIGHUP. Options "
-		"on its command line (--set NAME=VALUE) count more than the file.");
+		"bulkheadd reads this file at startup and on SIGHUP. Command-line options (--set "
+		"NAME=VALUE) override it.");
 	for (size_t i = 0; i < FORMAT_PARAGRAPHS; i++) {
 		fputs(".PP\n", out);
 		put_paragraph(out, &roff, format_paragraphs[i]);
@@ -295,7 +295,7 @@ static void put_help_setting(FILE *out, const struct settings_row *row)
 void settings_print_help(FILE *out)
 {
 	fputs("Settings and their defaults, for the configuration file or --set NAME=VALUE.\n"
-	      "Those with -- in front are options of their own too: --port=7000 or --port 7000.\n",
+	      "Those shown with -- are also options: --port=7000 or --port 7000.\n",
 	      out);
 	for (int id = 0; id < SETTINGS_COUNT; id++) {
 		if (starts_section(id))
