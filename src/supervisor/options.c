@@ -25,16 +25,16 @@ static _Noreturn void print_help(void)
 	       "worker per shard.\n"
 	       "\n"
 	       "  --config FILE          read this configuration file\n"
-	       "  --check                say whether the configuration is good, and exit\n"
+	       "  --check                validate the configuration and exit\n"
 	       "  --help                 print this text and exit\n"
 	       "  --version              print version and ABI and exit\n"
 	       "\n");
 	settings_print_help(stdout);
 	printf("\n"
-	       "Signals: SIGTERM, SIGQUIT, SIGINT stop in order (a second SIGINT at once);\n"
-	       "SIGHUP reloads the configuration file.\n"
+	       "Signals: SIGTERM, SIGQUIT, SIGINT shut down gracefully; a second SIGINT\n"
+	       "stops immediately; SIGHUP reloads the configuration file.\n"
 	       "Exit status: 0 stopped, 64 usage, 72 a program is missing, 75 address or\n"
-	       "directory in use, 78 configuration; see bulkheadd(8).\n");
+	       "directory in use, 78 bad configuration or data files; see bulkheadd(8).\n");
 	exit(0);
 }
 
