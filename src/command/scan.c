@@ -147,9 +147,7 @@ static uint64_t walk(struct scan *s, uint64_t cursor)
 		unsigned index = partition_shard((unsigned)(cursor >> DICT_CURSOR_BITS), x->shards);
 		const struct shard *sh = readable_shard(x, index);
 		if (!sh) {
-			/* Scripts and top-level requests can be retried. A part of a split EXEC,
-			 * which an older version's redo file may hold, cannot. */
-			x->needs_all = x->in_script || x->waiting;
+			x->needs_all = true;
 			break;
 		}
 		unsigned last = partition_first(index + 1, x->shards) - 1;
