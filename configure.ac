@@ -71,7 +71,7 @@ PKG_CHECK_MODULES([CURL],[libcurl >= 7.87])
 # Lua's archive, not its shared object: --wrap lets the calls between its objects that decide about
 # numbers arrive in src/script/numbers.c instead. What is tested here is that they can be caught.
 PKG_CHECK_MODULES([LUA],[lua5.3 >= 5.3.6])
-LUA_LIBS="-Wl,--wrap=luaO_str2num,--wrap=luaO_tostring,--wrap=luaL_tolstring"
+LUA_LIBS="-Wl,--wrap=luaO_str2num,--wrap=luaO_tostring,--wrap=luaL_tolstring,--wrap=luaS_hash"
 LUA_LIBS="$LUA_LIBS -Wl,--wrap=lua_pushinteger,--wrap=lua_tointegerx,--wrap=fmod -l:liblua5.3.a -lm"
 bh_cflags_saved=$CFLAGS
 CFLAGS="$CFLAGS $LUA_CFLAGS"
@@ -85,6 +85,7 @@ void __wrap_luaO_tostring(lua_State *L, void *value) { caught |= !!L + !value; }
 void __wrap_lua_pushinteger(lua_State *L, lua_Integer n) { lua_pushnumber(L, (lua_Number)n); }
 lua_Integer __wrap_lua_tointegerx(lua_State *L, int i, int *ok) { return !L + i + !ok; }
 const char *__wrap_luaL_tolstring(lua_State *L, int i, size_t *n) { return L && i && n ? "" : 0; }
+unsigned __wrap_luaS_hash(const char *text, size_t n, unsigned seed) { return text && n && seed; }
 double __wrap_fmod(double a, double b) { return a - b; }
 ]],[[lua_State *L = luaL_newstate(); return luaL_loadstring(L, "1") + caught;]])],
   [AC_MSG_RESULT([yes])],

@@ -34,9 +34,11 @@ src_script_libscript_a_SOURCES = \
 	src/script/math.c \
 	src/script/numbers.c \
 	src/script/outbuf.c \
+	src/script/pattern.c \
 	src/script/protect.c \
 	src/script/sandbox.c \
 	src/script/script-local.h \
+	src/script/source.c \
 	src/script/string.c \
 	src/script/struct.c \
 	src/script/table.c

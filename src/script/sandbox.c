@@ -12,6 +12,21 @@
 #include "bulkhead/script/sandbox.h"
 #include "script-local.h"
 
+/* A fixed seed for Lua's string hash, so that pairs(), cjson and cmsgpack visit the keys of a table
+ * in the same order in every process, as in Lua 5.1. Scripts that compare encoded records need it.
+ *
+ * lua_newstate() derives the seed by hashing some addresses and the time. That is the only call of
+ * luaS_hash() from outside its own object file, and so the only one that the linker redirects here
+ * (see numbers.c). */
+unsigned __wrap_luaS_hash(const char *bytes, size_t len, unsigned seed);
+unsigned __wrap_luaS_hash(const char *bytes, size_t len, unsigned seed)
+{
+	(void)bytes;
+	(void)len;
+	(void)seed;
+	return 0; /* stored data depends on the order: never change this */
+}
+
 void script_pick(lua_State *L, lua_CFunction opener, const char *const *names, const luaL_Reg *own)
 {
 	luaL_checkstack(L, 4, "opening a library");
@@ -102,9 +117,4 @@ void script_sandbox_open(lua_State *L)
 	lua_setfield(L, -2, "_G");
 	set_string_metatable(L);
 	lua_rawseti(L, LUA_REGISTRYINDEX, LUA_RIDX_GLOBALS);
-}
-
-int script_sandbox_load(lua_State *L, const char *text, size_t len, const char *name)
-{
-	return luaL_loadbufferx(L, text, len, name, "t");
 }

@@ -82,5 +82,8 @@ void script_pick(lua_State *L, lua_CFunction opener, const char *const *names, c
 
 /* string.format() as Lua 5.1 has it. */
 int script_format(lua_State *L);
+/* string.gsub() and string.gmatch() likewise. Their upvalue is Lua's string.find(). */
+int script_gsub(lua_State *L);
+int script_gmatch(lua_State *L);
 
 #endif

@@ -31,43 +31,6 @@ static int string_rep(lua_State *L)
 	return 1;
 }
 
-static bool is_digit(char c)
-{
-	return '0' <= c && c <= '9';
-}
-
-/*
- * gsub(): in a replacement text, Lua 5.1 takes '%' before anything but a digit as "that character",
- * where 5.3 raises an error. Such a '%' is doubled or dropped before Lua's gsub, the upvalue, sees
- * it.
- */
-static int string_gsub(lua_State *L)
-{
-	size_t len;
-	const char *text = lua_type(L, 3) == LUA_TSTRING ? lua_tolstring(L, 3, &len) : NULL;
-	if (text != NULL && memchr(text, '%', len) != NULL) {
-		struct outbuf plain;
-		outbuf_init(&plain, L);
-		for (size_t i = 0; i < len; i++) {
-			if (text[i] == '%' && i + 1 < len) {
-				i++;
-				if (is_digit(text[i]) || text[i] == '%')
-					outbuf_add_byte(&plain, '%');
-			} else if (text[i] == '%') {
-				outbuf_add_byte(&plain, '\0'); /* what stands behind a text's end */
-				continue;
-			}
-			outbuf_add_byte(&plain, text[i]);
-		}
-		outbuf_push(&plain);
-		lua_replace(L, 3);
-		lua_pop(L, 1);
-	}
-	/* Not by lua_call(): its messages shall name the function that the script called, and
-	 * where. */
-	return lua_tocfunction(L, lua_upvalueindex(1))(L);
-}
-
 /* find() and match(), the upvalue: a start behind the end is the end, where 5.3 finds nothing. */
 static int string_search(lua_State *L)
 {
@@ -90,18 +53,24 @@ static void wrap_member(lua_State *L, const char *name, lua_CFunction function)
 
 void script_open_string(lua_State *L)
 {
-	static const char *const names[] = { "byte",  "char",  "find",    "gmatch", "gsub",  "len",
-					     "lower", "match", "reverse", "sub",    "upper", NULL };
+	static const char *const names[] = { "byte",  "char",    "find", "len",   "lower",
+					     "match", "reverse", "sub",  "upper", NULL };
 	static const luaL_Reg own[] = {
 		{ "format", script_format },
 		{ "rep", string_rep },
 		{ NULL, NULL },
 	};
+	static const luaL_Reg over_find[] = {
+		{ "gmatch", script_gmatch },
+		{ "gsub", script_gsub },
+		{ NULL, NULL },
+	};
 
 	script_pick(L, luaopen_string, names, own);
+	lua_getfield(L, -1, "find");
+	luaL_setfuncs(L, over_find, 1);
 	lua_getfield(L, -1, "gmatch");
 	lua_setfield(L, -2, "gfind");
-	wrap_member(L, "gsub", string_gsub);
 	wrap_member(L, "find", string_search);
 	wrap_member(L, "match", string_search);
 }

@@ -414,3 +414,37 @@ local c = cjson.new() return c.decode_invalid_numbers('null')
 local c = cjson.new() c.decode_max_depth(2) return c.decode('[[[]]]')
 local c = cjson.new() c.encode_max_depth(2) return c.encode({{1}}), pcall(c.encode, {{{}}})
 local c = cjson.new() c.x = 1 return c.x, c.encode({1}), cjson.new(1)._VERSION
+
+-- The table arg.
+local function f(a, ...) return a, arg.n, arg[1], arg[3] end return f(1, 2, nil, 4, nil)
+local function f(...) return arg.n, #arg end return f()
+local function f(...) local arg = arg or {...} return arg.n, #arg end local function g(...) return arg, ... end return g(f(1, 2))
+local function f(...) return function() return arg[1] end end return f('outer')()
+local function f(...) local function g(...) return ... end return g(arg[2]) end return f(1, 2)
+local function f(...) local function g(...) return arg[1] end return g('in'), arg[1] end return f('out')
+local function f(...) if true then for i = 1, 2 do end end repeat until true return 'x'..arg[1] end return f(1)
+local function f(... --[[ ) end ]] ) local s = 'end ...' .. [=[ ]] end ... ]=] return s, arg.n end return f(1)
+local select, t = 1, {} function t:f(...) (t).n = arg.n end t:f(1, 2) return t.n
+for _, arg in ipairs({}) do end local function f(...) return unpack(arg) end return f(1, 2)
+return pcall(loadstring('local function f(...) -- end it\'s\n\nerror(arg[1]) end f("x")', '=s'))
+
+-- Unknown escapes.
+return '\.\-\d\%\/', "\q\"\\q", '\xZ\x4', '\u0041', [[\q]], '\65\n'
+
+-- goto as a name.
+local goto = 1 local t = {goto = goto + 1} return goto, t.goto, t['goto'], '::'
+local t = {} function t:goto(n) return n end return t:goto(3)
+
+-- Empty matches.
+return ('abc'):gsub('b*', 'x')
+return ('abc'):gsub('.*', '[%0]')
+return ('a b'):gsub('%w*', function(w) return #w end)
+return ('ab'):gsub('()(a?)', '%1%2', 2)
+return ('aaa'):gsub('^a', 'x'), ('aaa'):gsub('^a', 'x', 0), ('aaa'):gsub('a', 1.5), (''):gsub('', '%1x')
+return ('a=1'):gsub('(%w)=(%w)', {a = 'x'}), ('a=1'):gsub('(%w)=(%w)', function(k, v) return v .. k end)
+return ('a'):gsub('a', {a = {}})
+return ('one two'):gsub('%f[%w]%w', string.upper), #('a'):rep(2000):gsub('(a)', '%1%1')
+local t = {} for w in ('a,,b'):gmatch('[^,]*') do t[#t+1] = '<' .. w .. '>' end return t
+local t = {} for at, w in ('^a^b'):gmatch('^()(%a)') do t[#t+1] = at .. w end return t
+local f = string.gmatch(12, '.') return f(), f(), f(), select('#', f())
+for w in ('a'):gmatch('[a') do end

@@ -6,4 +6,3 @@ CASE("return loadstring('x x', '=name')", "true|nil|name:1: syntax error near 'x
 CASE("return loadstring('x x', '@file')", "true|nil|file:1: syntax error near 'x'")
 CASE("return load(function() return {} end)", "true|nil|reader function must return a string")
 CASE("return string.char(256)", "false|user_script:1: bad argument #1 to 'char' (value out of range)")
-CASE("return string.gsub('abc', '(a)', '%2')", "false|user_script:1: invalid capture index %2")

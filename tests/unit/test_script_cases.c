@@ -98,10 +98,52 @@ START_TEST(test_scripts_answer_as_with_redis)
 }
 END_TEST
 
+static void assert_answer(const char *script, const char *expected)
+{
+	struct script_memory memory = { .max = (size_t)64 << 20 };
+	lua_State *L = open_script_state(&memory);
+	ck_assert_str_eq(run_script(L, script, strlen(script)), expected);
+	lua_close(L);
+}
+
+/* Applications store encoded records, so the order must not change between versions either. */
+START_TEST(test_table_order_is_fixed)
+{
+	assert_answer(
+		"local s = '' for k in pairs({id = 1, queue = 1, tries = 1, owner = 1, "
+		"kind = 1, due = 1, [('x'):rep(50)] = 1}) do s = s .. k:sub(1, 1) end return s",
+		"xdkitoq");
+}
+END_TEST
+
+START_TEST(test_syntax_of_lua_53_still_works)
+{
+	assert_answer("loadstring('local goto') "
+		      "return loadstring('goto x do return 1 end ::x:: return 2')()",
+		      "2");
+	assert_answer("return '\\x41\\u{42}\\z \n C'", "ABC");
+	assert_answer("local function f(arg, ...) return arg .. ... end return f(1, 2)", "12");
+	assert_answer("local arg = 1 return (function(...) return arg + ... end)(2)", "3");
+}
+END_TEST
+
+START_TEST(test_malformed_source_is_rejected)
+{
+	assert_answer(
+		"for _, s in ipairs({'x = \"\\\\', '... [=[', '... --[[', 'end end ...', "
+		"'function(... end', ('return function(...) '):rep(300) .. ('end '):rep(300)}) "
+		"do if loadstring(s) then return s end end return 'none'",
+		"none");
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST(test_scripts_answer_as_with_redis),
+		TEST(test_table_order_is_fixed),
+		TEST(test_syntax_of_lua_53_still_works),
+		TEST(test_malformed_source_is_rejected),
 	};
 
 	return RUN_TESTS("script/cases", tests);
