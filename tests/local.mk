@@ -254,6 +254,7 @@ EXTRA_DIST += \
 	tests/integration/test_keyspace_events.py \
 	tests/integration/test_commands_zset.py \
 	tests/integration/test_cve.py \
+	tests/integration/test_debug_populate.py \
 	tests/integration/test_differential.py \
 	tests/integration/test_lazyfree.py \
 	tests/integration/test_protocol.py \

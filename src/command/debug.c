@@ -56,6 +56,66 @@ void run_debug_digest_value(struct exec *x)
 	}
 }
 
+/* ---- test data ---- */
+
+/* Each shard creates its keys in one transaction, which must end before it counts as stalled. */
+enum { POPULATE_KEYS_MAX = 10000000, POPULATE_PREFIX_MAX = 1024 };
+
+/* "value:<number>", truncated or padded with zero bytes to `size` unless that is 0. */
+static void format_value(struct buf *value, int64_t number, size_t size)
+{
+	buf_clear(value);
+	buf_printf(value, "value:%lld", (long long)number);
+	if (size > value->len) {
+		buf_reserve(value, size - value->len);
+		memset(value->data + value->len, 0, size - value->len);
+	}
+	if (size > 0)
+		value->len = size;
+}
+
+static void populate(struct exec *x, int64_t count, const struct arg *prefix, size_t size)
+{
+	char name[POPULATE_PREFIX_MAX + 1 + NUM_I64_MAX];
+	struct buf value = { 0 };
+	memcpy(name, prefix->ptr, prefix->len);
+	name[prefix->len] = ':';
+	for (int64_t i = 0; i < count; i++) {
+		struct key k;
+		size_t len = prefix->len + 1 + num_format_i64(name + prefix->len + 1, i);
+		key_init(&k, name, (uint32_t)len);
+		if (!exec_is_own(x, &k) || exec_lookup_write(x, &k))
+			continue;
+		if (!exec_may_store(x, len + size, 1))
+			break;
+		format_value(&value, i, size);
+		(void)mut_string_set(x->sh, x->db, &k, NULL, value.data, value.len, TTL_NONE);
+	}
+	buf_free(&value);
+	if (!x->is_aborted)
+		resp_write_ok(x->reply);
+}
+
+void run_debug_populate(struct exec *x)
+{
+	static const char negative[] = "ERR value is out of range, must be positive";
+	const struct arg prefix = x->argc > 3 ? x->argv[3] : exec_word("key");
+	int64_t count, size = 0;
+	if (!exec_i64_within(x, 2, 0, INT64_MAX, negative, &count) ||
+	    (x->argc > 4 && !exec_i64_within(x, 4, 0, INT64_MAX, negative, &size)))
+		return;
+	if (x->argc > 5)
+		exec_error(x, ERR_SYNTAX);
+	else if (count > POPULATE_KEYS_MAX)
+		exec_errorf(x, "ERR count must be at most %d", POPULATE_KEYS_MAX);
+	else if (prefix.len > POPULATE_PREFIX_MAX)
+		exec_errorf(x, "ERR prefix must be at most %d bytes", POPULATE_PREFIX_MAX);
+	else if ((uint64_t)size > exec_string_max(x))
+		exec_error(x, "ERR size must be at most proto-max-bulk-len");
+	else
+		populate(x, count, &prefix, (size_t)size);
+}
+
 /* ---- behaviour ---- */
 
 void run_debug_sleep(struct exec *x)

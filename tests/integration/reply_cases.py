@@ -1836,6 +1836,12 @@ debug quicklist-packed-threshold 5gb
 debug quicklist-packed-threshold 100b
 debug jmap x
 debug object k x
+debug error "LOADING not yet"
+debug error "two\r\nlines"
+debug populate x
+debug populate -1
+debug populate 1 p -1
+debug populate 0
 debug protocol
 debug protocol x
 debug protocol string

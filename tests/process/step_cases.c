@@ -273,6 +273,7 @@ const struct step_case step_cases[] = {
 	COMMAND_CASE("COPY of a set", "", "COPY e3 x"),
 	COMMAND_CASE("RESTORE of a set", "", "RESTORE x 0 %dump:e3"),
 	COMMAND_CASE("DEL of a set", "", "DEL e3"),
+	COMMAND_CASE("DEBUG POPULATE", "", "DEBUG POPULATE 3 p 20"),
 	COMMAND_CASE("FLUSHDB", "", "FLUSHDB"),
 	COMMAND_CASE("FLUSHDB ASYNC", "", "FLUSHDB ASYNC db:3"),
 	COMMAND_CASE("FLUSHALL", "", "FLUSHALL SYNC"),

@@ -27,6 +27,8 @@ void proxy_debug_help(struct client *c, uint32_t argc, const struct arg *argv)
 		"    Return a hash of the whole dataset.",
 		"DIGEST-VALUE <key> [<key> ...]",
 		"    Return hashes of values.",
+		"ERROR <string>",
+		"    Return the string as an error reply.",
 		"JMAP",
 		"    Return which memory is mapped where.",
 		"LOADAOF",
@@ -37,6 +39,8 @@ void proxy_debug_help(struct client *c, uint32_t argc, const struct arg *argv)
 		"    Make a shard run out of memory.",
 		"PANIC",
 		"    Make a shard end itself with a panic.",
+		"POPULATE <count> [<prefix> [<size>]]",
+		"    Create <count> string keys named <prefix>:<number>. Existing keys are kept.",
 		"PROTOCOL (" DEBUG_PROTOCOL_TYPES ")",
 		"    Answer with a reply of this type.",
 		"QUICKLIST-PACKED-THRESHOLD <size>",
@@ -58,6 +62,21 @@ void proxy_debug_help(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argc;
 	(void)argv;
 	reply_help(c, "DEBUG", lines);
+}
+
+void proxy_debug_error(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	struct buf *out = client_reply(c);
+	(void)argc;
+	buf_append_str(out, "-");
+	size_t begin = out->len;
+	buf_append(out, argv[2].ptr, argv[2].len);
+	for (size_t i = begin; i < out->len; i++) {
+		if (out->data[i] == '\r' || out->data[i] == '\n')
+			out->data[i] = ' ';
+	}
+	buf_append_str(out, "\r\n");
+	client_reply_end(c);
 }
 
 /* The segments that this proxy shares with the workers, and how much of each is in use. */
