@@ -423,6 +423,20 @@ void info_cluster(const struct info *i)
 	info_number(i, "cluster_enabled", 0);
 }
 
+/* The shards' estimates, weighted by their numbers of expiring keys. */
+static uint64_t avg_ttl_ms(unsigned db)
+{
+	double sum = 0, keys = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct shardpage *page = proxy.shards[s].page;
+		double avg = (double)page->stats.avg_ttl_ms[db];
+		double weight = avg > 0 ? (double)page->expires[db] : 0;
+		sum += avg * weight;
+		keys += weight;
+	}
+	return keys > 0 ? (uint64_t)(sum / keys) : 0;
+}
+
 void info_keyspace(const struct info *i)
 {
 	for (unsigned db = 0; db < BH_DBS; db++) {
@@ -430,8 +444,9 @@ void info_keyspace(const struct info *i)
 		if (!i->t->keys[db])
 			continue;
 		snprintf(name, sizeof(name), "db%u", db);
-		info_line(i, name, "keys=%llu,expires=%llu,avg_ttl=0,subexpiry=%llu",
+		info_line(i, name, "keys=%llu,expires=%llu,avg_ttl=%llu,subexpiry=%llu",
 			  (unsigned long long)i->t->keys[db], (unsigned long long)i->t->expires[db],
+			  (unsigned long long)avg_ttl_ms(db),
 			  (unsigned long long)i->t->subexpires[db]);
 	}
 }

@@ -25,6 +25,8 @@ struct expire_look {
 	const struct expiring *what;
 	uint64_t now_ms;
 	unsigned seen, due_len;
+	double ttl_sum_ms; /* of the keys that are not due */
+	unsigned ttl_count;
 	bool is_full; /* there was one more than fits */
 	struct entry *due[EXPIRE_LOOK_MAX];
 };

@@ -19,6 +19,7 @@ enum {
 	BUCKETS_PER_LOOK = 16,  /* between two looks at the clock, at most */
 	SAMPLE_ENTRIES = 400,   /* of a stretch, at effort 1 */
 	STALE_PERCENT_MAX = 10, /* of a stretch, at effort 1: more make the sweep go on */
+	AVG_TTL_KEYS = 10000,   /* that the moving average spans, at most */
 };
 
 enum expire_sweep { SWEEP_DONE, SWEEP_TIMEOUT_CALM, SWEEP_TIMEOUT_STALE };
@@ -46,8 +47,13 @@ static void look_at(void *item, void *arg)
 {
 	struct expire_look *look = arg;
 	look->seen++;
-	if (!look->what->is_due(item, look->now_ms))
+	if (!look->what->is_due(item, look->now_ms)) {
+		if (look->what == &expiring_keys) {
+			look->ttl_sum_ms += (double)(entry_expire(item) - look->now_ms);
+			look->ttl_count++;
+		}
 		return;
+	}
 	if (look->due_len < EXPIRE_LOOK_MAX)
 		look->due[look->due_len++] = item;
 	else
@@ -74,6 +80,18 @@ static bool look_and_remove(struct shard *sh, unsigned db, uint64_t *cursor,
 	return next == 0 && !look->is_full;
 }
 
+/* Folds the keys of a look into the moving average that INFO reports. */
+static void update_avg_ttl(struct shard *sh, unsigned db, const struct expire_look *look)
+{
+	uint64_t *avg = &sh->page->stats.avg_ttl_ms[db], keys = sh->page->expires[db];
+	uint64_t span = keys < AVG_TTL_KEYS ? keys : AVG_TTL_KEYS;
+	if (look->ttl_count == 0 || look->now_ms != sh->now_ms) /* import-mode stops the clock */
+		return;
+	double weight = *avg == 0 || look->ttl_count >= span ? 1 : look->ttl_count / (double)span;
+	*avg = (uint64_t)((double)*avg * (1 - weight) +
+			  look->ttl_sum_ms / look->ttl_count * weight);
+}
+
 /* One database, at most once round. */
 static enum expire_sweep sweep_db(struct shard *sh, const struct expiring *what, unsigned db,
 				  uint64_t *cursor, unsigned effort, uint64_t deadline_ns)
@@ -86,6 +104,7 @@ static enum expire_sweep sweep_db(struct shard *sh, const struct expiring *what,
 	for (;;) {
 		struct expire_look look = { .what = what, .now_ms = shard_expiry_ms(sh) };
 		ends += look_and_remove(sh, db, cursor, &look, deadline_ns);
+		update_avg_ttl(sh, db, &look);
 		seen += look.seen;
 		due += look.due_len;
 		bool is_stale = due * 100 > seen * stale_percent;
@@ -135,6 +154,10 @@ bool expire_cycle(struct shard *sh, unsigned effort, uint64_t budget_us)
 	BH_ASSERT(effort >= 1 && effort <= EFFORT_MAX);
 	if (sh->expire_is_off)
 		return false;
+	for (unsigned db = 0; db < BH_DBS; db++) {
+		if (sh->page->expires[db] == 0)
+			sh->page->stats.avg_ttl_ms[db] = 0;
+	}
 	/* Fields get half of the time, so that neither starves. */
 	bool is_behind = sweep_dbs(sh, &expiring_fields, &sh->subexpire_db, sh->subexpire_cursor,
 				   effort, budget_us / 2);

@@ -56,6 +56,7 @@ static void flush_one(struct shard *sh, unsigned db, unsigned first, unsigned la
 	struct keyspace **row = root->space[root->db_of[db]];
 	struct counts lost = { 0 };
 	static const struct counts nothing;
+	sh->page->stats.avg_ttl_ms[db] = 0;
 	if (sh->page->keys[db] == 0)
 		return;
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
@@ -110,6 +111,7 @@ void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
 	set_counter(sh, &page->expires[b], expires);
 	set_counter(sh, &page->subexpires[a], page->subexpires[b]);
 	set_counter(sh, &page->subexpires[b], subexpires);
+	page->stats.avg_ttl_ms[a] = page->stats.avg_ttl_ms[b] = 0;
 	tracking_flushed(sh);
 	if (sh->sink == NULL)
 		return;

@@ -215,6 +215,18 @@ def test_info_counts_keys_with_expiry(server):
     assert 0 < int(fields["avg_ttl"]) <= 1000000 or fields["avg_ttl"] == "0"
 
 
+def test_avg_ttl_is_weighted_over_shards(node):
+    wire = node.wire()
+
+    def avg_ttl_s():
+        return int(dict(f.split("=") for f in node.info("keyspace", wire)["db0"].split(","))["avg_ttl"]) / 1000
+    ttls = {**dict.fromkeys(keys_on(0, 4, 3), 100000), **dict.fromkeys(keys_on(3, 4, 1), 500000)}
+    wire.pipeline([("SET", name, "v", "EX", ttl) for name, ttl in ttls.items()] + [("SET", "persistent", "v")])
+    await_event("the average of all four keys", lambda: 199000 < avg_ttl_s() <= 200000)
+    wire("DEL", *ttls)
+    assert avg_ttl_s() == 0
+
+
 def test_import_mode_lets_nothing_expire(node):
     """Neither what a command would remove at once, nor what others look for; and all of it goes afterwards."""
     wire = node.wire()

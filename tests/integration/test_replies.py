@@ -122,7 +122,7 @@ UNSTEADY_DIFFERENCES = [
     ("smembers .*|spop .*|srandmember .*|s(inter|union|diff) .*", same_members, "members have no order"),
     (r'"get\\x00" k', is_error("ERR unknown command"), "Redis finds GET when both happen to have one hash bucket"),
     ("xpending s g.*", STREAM_JUDGES[b"xpending"], "milliseconds since a delivery"),
-    ("info keyspace|info KEYSPACE modules nothing", same_keyspace, "avg_ttl is not computed"),
+    ("info keyspace|info KEYSPACE modules nothing", same_keyspace, "avg_ttl is an estimate"),
     ("object freq k", is_nearly, "it decays by the minute"),
     ("command list FILTERBY PATTERN .*|acl cat (transaction|scripting)", same_members, "the order says nothing"),
 ]

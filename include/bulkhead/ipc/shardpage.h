@@ -97,6 +97,7 @@ struct shard_stats {
 	uint64_t scripts, libraries, functions;
 	uint64_t log_waits; /* times that a transaction waited for room in the log buffer */
 	int64_t last_start_pause_us; /* death of the predecessor to first request served */
+	uint64_t avg_ttl_ms[BH_DBS]; /* estimated by the expiry cycle; 0: unknown */
 	struct command_counter commands[BH_COMMANDS_MAX];
 	uint64_t latency[BH_COMMANDS_MAX][LATENCY_BUCKETS]; /* see ipc/histogram.h */
 };
