@@ -97,6 +97,21 @@ static void close_idle_clients(void)
 	}
 }
 
+/* Pooled connections would otherwise keep a buffer as large as their largest reply. */
+static void trim_idle_clients(void)
+{
+	enum { IDLE_MS = 1000 };
+	static uint64_t last_ms;
+	if (proxy.mono_ms - last_ms < IDLE_MS)
+		return;
+	last_ms = proxy.mono_ms;
+	list_each (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (proxy.mono_ms - c->active_ms >= IDLE_MS)
+			output_trim(&c->out);
+	}
+}
+
 static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 {
 	(void)loop;
@@ -104,6 +119,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	(void)events;
 	close_idle_clients();
 	client_tls_cron();
+	trim_idle_clients();
 	pause_cron();
 	client_output_cron();
 	shards_cron();

@@ -256,6 +256,12 @@ size_t output_memory(const struct output *o)
 	return o->chunk_bytes + o->tail.cap;
 }
 
+void output_trim(struct output *o)
+{
+	if (o->tail.len == 0)
+		buf_free(&o->tail);
+}
+
 /* ---- sending ---- */
 
 /* Nothing of a reply has been sent and its shard has lost it: an error takes its place. */

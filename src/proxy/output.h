@@ -42,6 +42,8 @@ void output_add(struct output *o, struct chunk *c);
 size_t output_bytes(const struct output *o);
 /* Memory that is held for it. */
 size_t output_memory(const struct output *o);
+/* Frees the buffer for short replies if it is empty. */
+void output_trim(struct output *o);
 
 enum output_result {
 	OUTPUT_SENT,   /* *sent bytes: maybe none, if the socket takes none */

@@ -585,3 +585,14 @@ def test_output_has_a_soft_limit(server):
     await_alone(server, wire)
     assert time.monotonic() - begin > 0.9
     s.close()
+
+
+def test_an_idle_connection_frees_its_buffers(node):
+    idle, wire = node.wire(), node.wire()
+    number, value = idle("CLIENT", "ID"), b"x" * 30000
+    idle("SET", "page", value)
+    idle("EXISTS", *range(1000))
+    assert idle("GET", "page") == value
+    await_event("the buffers are freed",
+                lambda: int(wire("CLIENT", "LIST", "ID", number).split(b"tot-mem=")[1].split()[0]) < 4000)
+    assert idle("GET", "page") == value
