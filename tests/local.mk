@@ -251,6 +251,7 @@ EXTRA_DIST += \
 	tests/integration/test_export.py \
 	tests/integration/test_migrate.py \
 	tests/integration/test_import.py \
+	tests/integration/test_import_safety.py \
 	tests/integration/test_keyspace_events.py \
 	tests/integration/test_commands_zset.py \
 	tests/integration/test_cve.py \

@@ -5,6 +5,7 @@
  *   import_follow.c    a running Redis, as its replica
  *   import_rdb.c       an RDB file's items, to commands
  *   import_commands.c  commands, to be run again
+ *   import_spool.c     a temporary copy of input that cannot be read twice
  *
  * Functions that return bool say false when the import cannot go on; then `failure` says why.
  */
@@ -30,11 +31,17 @@ struct import {
 	bool replaces, flushes, until_synced;
 	int64_t only_db; /* IMPORT_DB_ALL */
 	/* the server */
+	const struct control_place *place;
 	char address[LOGIN_ADDRESS_MAX];
 	struct client *server;
 	uint64_t databases, string_max;
-	int64_t selected_db; /* of the connection; IMPORT_DB_NONE: not known */
-	bool keeps_expired;  /* its setting import-mode is on, by us */
+	int64_t selected_db;  /* of the connection; IMPORT_DB_NONE: not known */
+	int mode_fd;          /* control connection that holds import mode; -1: none */
+	bool is_flush_due;    /* the target is flushed once the source has been validated */
+	bool keeps_libraries; /* it has function libraries that this import must not flush */
+	/* validation: the input is parsed, and nothing is sent */
+	bool is_checking;
+	bool has_content; /* an RDB file or a complete command was seen */
 	/* the commands that are run again */
 	uint64_t stream_db;
 	bool is_in_transaction;
@@ -65,7 +72,7 @@ bool import_fail(struct import *im, int code, const char *fmt, ...)
  * do nothing. */
 bool import_begin_commands(struct import *im);
 
-/* Empties the server. */
+/* Empties the server, or only the database that --db names. */
 bool import_flush(struct import *im);
 
 /* Chooses the database for what is sent next. False if it is to be left out: because the operator
@@ -92,6 +99,20 @@ enum import_command {
 /* Runs the next command at the input; `position` is remembered for it (client.h), plus its length.
  * */
 enum import_command import_next_command(struct import *im, struct input *in, uint64_t position);
+
+struct import_spool {
+	struct import *im;
+	struct input *in;
+	input_fill_fn fill; /* the input's own */
+	void *arg;
+	int fd;
+};
+
+/* Starts copying the input, from its next byte on, to an unnamed file in $TMPDIR or /var/tmp. A
+ * write error ends the input and fails the import. */
+bool import_spool_begin(struct import_spool *s, struct import *im, struct input *in);
+/* Stops copying. Returns the file, positioned at its start; the caller closes it. */
+int import_spool_end(struct import_spool *s);
 
 /* Imports a file, "-" or the folder of an append-only file. */
 bool import_path(struct import *im, const char *path);

@@ -7,11 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/ipc/admin.h"
 #include "import-local.h"
 
 enum {
@@ -32,7 +34,8 @@ static const char usage[] =
 	"                  written by then: redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
 	"  --until-synced  with --from: end by itself as soon as nothing is behind\n"
 	"  --replace       overwrite keys that exist; without it they are left as they are\n"
-	"  --flush         empty the server first: append-only files and --from need an empty one\n"
+	"  --flush         validate the source, then empty the server (with --db: that database);\n"
+	"                  append-only files and --from need an empty one\n"
 	"  --db N          take only this database\n"
 	"\n"
 	"  $BULKHEAD_PASSWORD, or a question on the terminal, gives the server's password.\n"
@@ -140,8 +143,19 @@ static bool is_refused(const struct buf *answer)
 
 bool import_flush(struct import *im)
 {
-	if (is_refused(client_call(im->server, "FLUSHALL")) ||
-	    is_refused(client_call(im->server, "FUNCTION FLUSH")))
+	const bool is_all = im->only_db == IMPORT_DB_ALL;
+	char select[32];
+
+	/* FLUSHDB is sent only after SELECT has succeeded. */
+	snprintf(select, sizeof(select), "SELECT %" PRId64, im->only_db);
+	im->selected_db = IMPORT_DB_NONE;
+	if (!is_all && is_refused(client_call(im->server, select)))
+		return import_fail(im, EX_UNAVAILABLE, "the server refuses %s", select);
+	im->is_flush_due = false;
+	if (is_all && im->flushes)
+		im->keeps_libraries = false;
+	if (is_refused(client_call(im->server, is_all ? "FLUSHALL" : "FLUSHDB")) ||
+	    (!im->keeps_libraries && is_refused(client_call(im->server, "FUNCTION FLUSH"))))
 		return import_fail(im, EX_UNAVAILABLE, "the server could not be emptied");
 	return true;
 }
@@ -154,43 +168,56 @@ static bool says(struct import *im, const char *question, const char *text)
 	return !answer || memmem(answer->data, answer->len, text, strlen(text));
 }
 
+static bool has_keys(struct import *im)
+{
+	char text[32] = "keys=";
+
+	if (im->only_db != IMPORT_DB_ALL)
+		snprintf(text, sizeof(text), "db%" PRId64 ":keys=", im->only_db);
+	return says(im, "INFO keyspace", text);
+}
+
+static bool begin_import_mode(struct import *im)
+{
+	im->mode_fd = control_connect(im->place);
+	if (im->mode_fd < 0)
+		return import_fail(im, EX_UNAVAILABLE, "cannot connect to the control socket: %s",
+				   strerror(errno));
+	return control_converse(im->mode_fd, ADMIN_IMPORT_MODE, strlen(ADMIN_IMPORT_MODE),
+				stderr) == 0 ||
+	       import_fail(
+		       im, EX_UNAVAILABLE,
+		       "the server refuses import mode; if it runs an older version than bulkheadctl, restart it");
+}
+
 bool import_begin_commands(struct import *im)
 {
-	if (im->keeps_expired)
+	if (im->mode_fd >= 0)
 		return true;
 	if (!im->flushes && says(im, "INFO persistence", "\nloading:1"))
 		return import_fail(
 			im, EX_TEMPFAIL,
 			"the server is still loading its own data: try again when it has");
-	if (!im->flushes && says(im, "INFO keyspace", "keys="))
+	if (!im->flushes && has_keys(im))
 		return import_fail(
 			im, EX_CANTCREAT,
 			"the server holds data already, and these commands are right only "
 			"on an empty one: --flush empties it");
-	if (is_refused(client_call(im->server, "CONFIG SET import-mode yes")))
-		return import_fail(im, EX_UNAVAILABLE, "CONFIG SET import-mode was refused");
-	im->keeps_expired = true;
-	return true;
+	return begin_import_mode(im);
 }
 
-/* Lets keys expire again, over a new connection if that is what it takes. */
+/* Returns once keys expire again. */
 static void end_commands(struct import *im)
 {
-	struct client *old = im->server;
+	char byte;
 
-	if (!im->keeps_expired)
-		return;
 	if (im->is_in_transaction)
 		(void)client_call(im->server, "DISCARD");
-	if (!is_refused(client_call(im->server, "CONFIG SET import-mode no")))
+	if (im->mode_fd < 0)
 		return;
-	if (connect_server(im) && !is_refused(client_call(im->server, "CONFIG SET import-mode no")))
-		client_close(old);
-	else
-		fprintf(stderr, "bulkheadctl import: nothing expires in the server before you "
-				"say: CONFIG SET import-mode no\n");
-	if (!im->server)
-		im->server = old; /* for the summary */
+	if (shutdown(im->mode_fd, SHUT_WR) == 0)
+		(void)!recv(im->mode_fd, &byte, sizeof(byte), 0);
+	close(im->mode_fd);
 }
 
 /* ---- the whole ---- */
@@ -227,8 +254,8 @@ static bool run(struct import *im, char *from, const char *path)
 	if (!connect_server(im))
 		return false;
 	im->evicted_before = client_info(im->server, "stats", "evicted_keys");
-	if (im->flushes && !import_flush(im))
-		return false;
+	im->is_flush_due = im->flushes;
+	im->keeps_libraries = says(im, "FUNCTION LIST", "library_name");
 	is_good = from ? import_follow(im, from) : import_path(im, path);
 	client_finish(im->server);
 	import_progress_end(im);
@@ -285,20 +312,26 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 
 int import_run(const struct control_place *place, int argc, char **argv)
 {
-	static struct import im = { .only_db = IMPORT_DB_ALL, .lag = -1, .doing = "importing" };
+	static struct import im = {
+		.only_db = IMPORT_DB_ALL, .mode_fd = -1, .lag = -1, .doing = "importing"
+	};
 	struct arguments a = { 0 };
 	const struct sigaction act = { .sa_handler = on_interrupt }; /* calls end with EINTR */
 
 	parse(&im, &a, argc, argv);
+	im.place = place;
 	login_find_address(place, "bulkheadctl import", im.address);
 	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
 	sigaction(SIGINT, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);
 	im.begun_ms = im.shown_ms = clock_mono_ms();
 	if (!run(&im, a.from, a.path) && !im.failure[0])
-		(void)import_fail(&im, INTERRUPTED, "interrupted: only a part is there");
+		(void)import_fail(&im, INTERRUPTED, "interrupted%s",
+				  im.is_flush_due ? "" : ": only a part is there");
 	if (im.failure[0])
 		fprintf(stderr, "bulkheadctl import: %s\n", im.failure);
+	if (im.is_flush_due)
+		fputs("bulkheadctl import: the server was not flushed\n", stderr);
 	if (im.server)
 		client_close(im.server);
 	return im.code;

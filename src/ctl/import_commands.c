@@ -117,6 +117,12 @@ static bool has_no_db(const struct command *c)
 	return false;
 }
 
+static bool flushes_libraries(const struct command *c)
+{
+	return is_arg(c, 0, "FUNCTION") &&
+	       (is_arg(c, 1, "FLUSH") || (is_arg(c, 1, "RESTORE") && is_arg(c, 3, "FLUSH")));
+}
+
 static void pass_on(struct import *im, const struct command *c, uint64_t position)
 {
 	const char *why = NULL;
@@ -138,6 +144,11 @@ static void pass_on(struct import *im, const struct command *c, uint64_t positio
 		}
 		return;
 	}
+	if (im->keeps_libraries && flushes_libraries(c)) {
+		lose_command(im, c, position,
+			     "it would remove the server's own function libraries");
+		return;
+	}
 	if (!has_no_db(c) && !import_select(im, im->stream_db, &why)) {
 		if (why)
 			lose_command(im, c, position, why);
@@ -157,6 +168,12 @@ static enum import_command run(struct import *im, const struct command *c, uint6
 					  position);
 			return IMPORT_COMMAND_BAD;
 		}
+		return IMPORT_COMMAND_RUN;
+	}
+	if (im->is_checking) {
+		if (is_arg(c, 0, "MULTI") || is_arg(c, 0, "EXEC"))
+			im->is_in_transaction = is_arg(c, 0, "MULTI");
+		im->has_content |= !im->is_in_transaction;
 		return IMPORT_COMMAND_RUN;
 	}
 	if (is_arg(c, 0, "REPLCONF"))

@@ -14,24 +14,45 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/mem.h"
 
 #define MANIFEST_END ".manifest"
 
 enum {
 	MANIFEST_BYTES_MAX = 16 << 20,
 	WAIT_MS = 200,
+	PING_MS = 500,
+	SOURCES_MAX = 1024, /* files in a manifest */
 };
 
 struct source {
 	struct import *im;
-	const char *name;
+	char *name;
 	int fd;
+	off_t start; /* -1: it cannot be read twice */
+	uint64_t pinged_ms;
 };
+
+/* All files are opened before any is read: a running Redis may replace or remove them. */
+struct sources {
+	size_t count;
+	struct source at[SOURCES_MAX];
+};
+
+/* Keeps the server from closing the connection as idle during validation. */
+static void keep_alive(struct source *s)
+{
+	if (!s->im->is_checking || clock_mono_ms() - s->pinged_ms < PING_MS)
+		return;
+	s->pinged_ms = clock_mono_ms();
+	(void)client_call(s->im->server, "PING");
+}
 
 static size_t fill(void *arg, void *dst, size_t n)
 {
-	const struct source *s = arg;
+	struct source *s = arg;
 	struct pollfd p = { .fd = s->fd, .events = POLLIN };
 	ssize_t got;
 	int ready;
@@ -40,6 +61,7 @@ static size_t fill(void *arg, void *dst, size_t n)
 	 * it. */
 	do {
 		import_progress(s->im);
+		keep_alive(s);
 		if (import_interrupts > 0 || s->im->server->failure[0])
 			return 0;
 		ready = poll(&p, 1, WAIT_MS);
@@ -59,6 +81,8 @@ static void lose_end(struct import *im, const char *name, uint64_t position, con
 {
 	char what[256];
 
+	if (im->is_checking)
+		return;
 	snprintf(what, sizeof(what), "the end of %s, from byte %" PRIu64 " on", name, position);
 	losses_add(&im->losses, what, why);
 }
@@ -113,24 +137,76 @@ static bool import_input(struct import *im, struct input *in, const char *name, 
 	return true;
 }
 
-static bool import_file(struct import *im, int dir_fd, const char *path, bool is_last)
+static bool import_source(struct source *s, bool is_last)
 {
-	const bool is_stdin = dir_fd == AT_FDCWD && strcmp(path, "-") == 0;
-	struct source s = { .im = im, .name = is_stdin ? "standard input" : path };
+	struct import *im = s->im;
+	struct import_spool spool;
 	struct input in;
-	bool is_good;
+	bool is_good = false;
 
-	s.fd = is_stdin ? STDIN_FILENO : openat(dir_fd, path, O_RDONLY | O_CLOEXEC);
-	im->input_name = s.name;
-	if (s.fd < 0)
-		return import_fail(im, EX_NOINPUT, "%s", strerror(errno));
-	input_init(&in, fill, &s);
-	is_good = import_input(im, &in, s.name, is_last);
+	im->input_name = s->name;
+	input_init(&in, fill, s);
+	if (s->start >= 0 && lseek(s->fd, s->start, SEEK_SET) < 0) {
+		(void)import_fail(im, EX_IOERR, "%s", strerror(errno));
+	} else if (s->start >= 0 || !im->is_checking) {
+		is_good = import_input(im, &in, s->name, is_last);
+	} else if (import_spool_begin(&spool, im, &in)) {
+		is_good = import_input(im, &in, s->name, is_last);
+		close(s->fd);
+		s->fd = import_spool_end(&spool);
+	}
 	input_fini(&in);
 	im->input_name = NULL;
-	if (!is_stdin)
-		close(s.fd);
+	return is_good && !im->failure[0];
+}
+
+static bool import_sources(struct sources *all)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		if (!import_source(&all->at[i], i + 1 == all->count))
+			return false;
+	}
+	return true;
+}
+
+/* Reads all input without changing the server's data. */
+static bool check_sources(struct import *im, struct sources *all)
+{
+	bool is_good;
+
+	im->is_checking = true;
+	im->doing = "validating";
+	is_good = import_sources(all) && import_interrupts == 0;
+	im->doing = "importing";
+	im->is_checking = im->is_in_transaction = false;
+	im->bytes = im->stream_db = 0;
+	if (is_good && !im->has_content)
+		return import_fail(im, EX_DATAERR,
+				   "the input has no RDB data and no complete command");
 	return is_good;
+}
+
+static bool open_source(struct import *im, struct sources *all, int dir_fd, const char *path)
+{
+	const bool is_stdin = dir_fd == AT_FDCWD && strcmp(path, "-") == 0;
+	const char *name = is_stdin ? "standard input" : path;
+	struct source s = { .im = im, .start = -1 };
+	struct stat st;
+
+	if (all->count == SOURCES_MAX)
+		return import_fail(im, EX_DATAERR, "the manifest lists more than %d files",
+				   SOURCES_MAX);
+	s.fd = is_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+			: openat(dir_fd, path, O_RDONLY | O_CLOEXEC);
+	if (s.fd < 0)
+		return import_fail(im, EX_NOINPUT, "%s: %s", name, strerror(errno));
+	if (fstat(s.fd, &st) == 0 && S_ISREG(st.st_mode)) {
+		s.start = lseek(s.fd, 0, SEEK_CUR);
+		im->bytes_expected += (uint64_t)st.st_size;
+	}
+	s.name = mem_strdup(name);
+	all->at[all->count++] = s;
+	return true;
 }
 
 /* ---- the folder ---- */
@@ -151,48 +227,37 @@ static bool read_part(const char *line, struct part *p)
 	return n == 2 && strchr("bih", p->type) && !strchr(p->name, '/');
 }
 
-/* Runs through the lines: with `is_run` imports the parts, else adds up their sizes. */
-static bool each_part(struct import *im, int dir_fd, char *text, bool is_run)
+static bool open_parts(struct import *im, struct sources *all, int dir_fd, char *text)
 {
 	char *rest = NULL;
-	struct part next, part = { .type = 'h' };
-	struct stat st;
+	struct part part;
 
-	for (char *line = strtok_r(text, "\r\n", &rest);; line = strtok_r(NULL, "\r\n", &rest)) {
-		if (line && line[0] == '#')
+	for (char *line = strtok_r(text, "\r\n", &rest); line;
+	     line = strtok_r(NULL, "\r\n", &rest)) {
+		if (line[0] == '#')
 			continue;
-		if (line && !read_part(line, &next))
+		if (!read_part(line, &part))
 			return import_fail(im, EX_DATAERR,
 					   "the manifest has a line of no known form: %s", line);
-		if (line && next.type == 'h')
-			continue;
-		if (is_run && part.type != 'h' && !import_file(im, dir_fd, part.name, line == NULL))
+		if (part.type != 'h' && !open_source(im, all, dir_fd, part.name))
 			return false;
-		if (!line)
-			return true;
-		part = next;
-		if (!is_run && fstatat(dir_fd, part.name, &st, 0) == 0)
-			im->bytes_expected += (uint64_t)st.st_size;
 	}
+	return all->count > 0 || import_fail(im, EX_DATAERR, "the manifest lists no files");
 }
 
-static bool import_manifest(struct import *im, int dir_fd, const char *name)
+static bool open_manifest(struct import *im, struct sources *all, int dir_fd, const char *name)
 {
 	char path[300];
-	struct buf text, copy;
+	struct buf text;
 	bool is_good;
 	int err;
 
 	buf_init(&text);
-	buf_init(&copy);
 	snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", dir_fd, name);
 	err = io_read_file(path, MANIFEST_BYTES_MAX, &text);
 	buf_append(&text, "", 1);
-	buf_append(&copy, text.data, text.len);
-	is_good = err == 0 ? each_part(im, dir_fd, copy.data, false) && import_begin_commands(im) &&
-				     each_part(im, dir_fd, text.data, true)
+	is_good = err == 0 ? open_parts(im, all, dir_fd, text.data) && import_begin_commands(im)
 			   : import_fail(im, EX_NOINPUT, "%s: %s", name, strerror(-err));
-	buf_free(&copy);
 	buf_free(&text);
 	return is_good;
 }
@@ -226,7 +291,7 @@ static bool find_manifest(struct import *im, const char *path, char name[256])
 			   path, found == 0 ? "no manifest" : "several manifests");
 }
 
-bool import_path(struct import *im, const char *path)
+static bool open_path(struct import *im, struct sources *all, const char *path)
 {
 	char folder[4096], name[256] = "";
 	const char *slash = strrchr(path, '/');
@@ -235,10 +300,8 @@ bool import_path(struct import *im, const char *path)
 	int dir_fd;
 
 	(void)stat(path, &st);
-	if (!S_ISDIR(st.st_mode) && !is_manifest(path)) {
-		im->bytes_expected = S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
-		return import_file(im, AT_FDCWD, path, true);
-	}
+	if (!S_ISDIR(st.st_mode) && !is_manifest(path))
+		return open_source(im, all, AT_FDCWD, path);
 	snprintf(folder, sizeof(folder), "%s", path);
 	if (S_ISDIR(st.st_mode)) {
 		if (!find_manifest(im, path, name))
@@ -251,7 +314,25 @@ bool import_path(struct import *im, const char *path)
 	dir_fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (dir_fd < 0)
 		return import_fail(im, EX_NOINPUT, "%s: %s", folder, strerror(errno));
-	is_good = import_manifest(im, dir_fd, name);
+	is_good = open_manifest(im, all, dir_fd, name);
 	close(dir_fd);
+	return is_good;
+}
+
+bool import_path(struct import *im, const char *path)
+{
+	struct sources *all = mem_calloc(1, sizeof(*all));
+	bool is_good = open_path(im, all, path);
+
+	if (is_good && (im->flushes || im->replaces))
+		is_good = check_sources(im, all);
+	if (is_good && im->flushes)
+		is_good = import_flush(im);
+	is_good = is_good && import_sources(all);
+	for (size_t i = 0; i < all->count; i++) {
+		close(all->at[i].fd);
+		mem_free(all->at[i].name);
+	}
+	mem_free(all);
 	return is_good;
 }

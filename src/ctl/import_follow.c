@@ -42,6 +42,7 @@ enum {
 enum phase {
 	PHASE_GREETING,
 	PHASE_LOADING,
+	PHASE_SPOOLED, /* the file has arrived, and is loaded from its temporary copy */
 	PHASE_STREAM,
 };
 
@@ -51,6 +52,7 @@ struct source {
 	char *user, *password;
 	int fd;
 	struct input in;
+	int spool_fd;
 	enum phase phase;
 	bool is_wanted;    /* an acknowledgement, at once */
 	uint64_t heard_ms; /* since when it is waited for */
@@ -202,6 +204,8 @@ static void tick(struct source *s)
 		(void)client_call(s->im->server, "PING"); /* its idle clients are disconnected */
 		if (s->phase == PHASE_STREAM)
 			acknowledge(s);
+		if (s->phase == PHASE_SPOOLED) /* the source drops a silent replica */
+			say(s, 3, (const char *const[]){ "REPLCONF", "ACK", "0" });
 		s->acked_ms = now;
 		if (s->phase == PHASE_STREAM && ask_offset(s, &reached))
 			s->im->lag = reached > s->offset ? (int64_t)(reached - s->offset) : 0;
@@ -320,12 +324,72 @@ static bool connect_source(struct source *s)
 
 /* ---- the first copy ---- */
 
+static bool receive_file(struct source *s, const char *mark)
+{
+	const uint8_t *end;
+	bool has_commands;
+
+	if (!import_rdb(s->im, &s->in, &has_commands)) {
+		if (s->in.has_ended && s->im->code == EX_DATAERR) { /* not the file's fault */
+			s->im->failure[0] = '\0';
+			s->im->code = 0;
+		}
+		return false;
+	}
+	s->im->bytes_expected = 0;
+	end = mark[0] ? input_take(&s->in, MARK_BYTES) : (const uint8_t *)mark;
+	if (end && memcmp(end, mark, strlen(mark)) != 0)
+		return import_fail(s->im, EX_PROTOCOL, "%s: the file does not end where it should",
+				   s->address);
+	return end != NULL;
+}
+
+static size_t fill_from_spool(void *arg, void *dst, size_t n)
+{
+	struct source *s = arg;
+	ssize_t got;
+
+	tick(s);
+	if (import_interrupts > 0)
+		return 0;
+	got = read(s->spool_fd, dst, n);
+	if (got < 0)
+		(void)import_fail(s->im, EX_IOERR, "cannot read the temporary copy: %s",
+				  strerror(errno));
+	return got > 0 ? (size_t)got : 0;
+}
+
+/* Replaces the server's data, but only after the whole file has arrived and is valid. */
+static bool replace_data(struct source *s, const char *mark)
+{
+	struct import *im = s->im;
+	struct import_spool spool;
+	struct input in;
+	bool has_commands, is_good;
+
+	if (!import_spool_begin(&spool, im, &s->in))
+		return false;
+	im->doing = "validating";
+	im->is_checking = true;
+	is_good = receive_file(s, mark);
+	im->is_checking = false;
+	s->spool_fd = import_spool_end(&spool);
+	is_good = is_good && import_interrupts == 0 && import_flush(im);
+	if (is_good) {
+		im->doing = "loading";
+		s->phase = PHASE_SPOOLED;
+		input_init(&in, fill_from_spool, s);
+		is_good = import_rdb(im, &in, &has_commands);
+		input_fini(&in);
+	}
+	close(s->spool_fd);
+	return is_good;
+}
+
 /* "$1234" or "$EOF:" and a mark that follows the file. */
 static bool load(struct source *s)
 {
 	char line[LINE_BYTES], mark[MARK_BYTES + 1] = "";
-	const uint8_t *end;
-	bool has_commands;
 
 	s->im->doing = "waiting for the source's file";
 	if (!read_line(s, line))
@@ -338,19 +402,7 @@ static bool load(struct source *s)
 		s->im->bytes_expected = s->im->bytes + strtoull(line + 1, NULL, 10);
 	s->im->doing = "loading";
 	input_release(&s->in);
-	if (!import_rdb(s->im, &s->in, &has_commands)) {
-		if (s->in.has_ended) { /* not the file's fault */
-			s->im->failure[0] = '\0';
-			s->im->code = 0;
-		}
-		return false;
-	}
-	s->im->bytes_expected = 0;
-	end = mark[0] ? input_take(&s->in, MARK_BYTES) : (const uint8_t *)mark;
-	if (end && memcmp(end, mark, strlen(mark)) != 0)
-		return import_fail(s->im, EX_PROTOCOL, "%s: the file does not end where it should",
-				   s->address);
-	return end != NULL;
+	return s->im->is_flush_due ? replace_data(s, mark) : receive_file(s, mark);
 }
 
 static bool begin_anew(struct source *s, const char *line)
@@ -367,8 +419,7 @@ static bool begin_anew(struct source *s, const char *line)
 	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0) {
 		import_progress_end(s->im);
 		fprintf(stderr, "all is copied again, to an emptied server\n");
-		if (!import_flush(s->im))
-			return false;
+		s->im->is_flush_due = true;
 	}
 	s->im->keys = s->im->libraries = s->im->commands = s->im->server->refused_keys = 0;
 	s->offset = 0;

@@ -238,11 +238,12 @@ static bool import_key(struct import *im, struct rdb_file *f)
 static void import_library(struct import *im, const struct rdb_file *f)
 {
 	struct buf *out = &im->server->out;
+	const bool replaces = im->replaces || im->flushes;
 
-	resp_write_array_head(out, 3u + im->replaces);
+	resp_write_array_head(out, 3u + replaces);
 	resp_write_bulk_str(out, "FUNCTION");
 	resp_write_bulk_str(out, "LOAD");
-	if (im->replaces)
+	if (replaces)
 		resp_write_bulk_str(out, "REPLACE");
 	resp_write_bulk(out, f->text.data, f->text.len);
 	client_sent(im->server, ABOUT_LIBRARY, 0, 0, NULL, 0);
@@ -252,6 +253,12 @@ static void import_library(struct import *im, const struct rdb_file *f)
 static bool is_name(const struct rdb_file *f, const char *name)
 {
 	return f->name.len == strlen(name) && memcmp(f->name.data, name, f->name.len) == 0;
+}
+
+static bool announces_commands(const struct rdb_file *f)
+{
+	return (is_name(f, "aof-preamble") || is_name(f, "aof-base")) && f->text.len == 1 &&
+	       f->text.data[0] == '1';
 }
 
 /* Most facts are about the server that wrote the file: its version, memory, role. */
@@ -269,8 +276,7 @@ static bool import_fact(struct import *im, const struct rdb_file *f, bool *has_c
 	/* A replica passes on its master's stream, whose SELECT came before. */
 	if (is_name(f, "repl-stream-db"))
 		(void)num_parse_u64(f->text.data, f->text.len, &im->stream_db);
-	if ((is_name(f, "aof-preamble") || is_name(f, "aof-base")) && f->text.len == 1 &&
-	    f->text.data[0] == '1') {
+	if (announces_commands(f)) {
 		*has_commands = true;
 		return import_begin_commands(im);
 	}
@@ -314,6 +320,22 @@ static bool import_items(struct import *im, struct rdb_file *f, bool *has_comman
 	}
 }
 
+/* Parses all items and verifies the checksum. */
+static bool check_items(struct import *im, struct rdb_file *f, bool *has_commands)
+{
+	enum rdb_item item;
+
+	im->has_content = true;
+	while ((item = rdb_file_next(f)) > RDB_ITEM_END) {
+		if (item == RDB_ITEM_AUX && announces_commands(f))
+			*has_commands = true;
+		if (item == RDB_ITEM_KEY && f->fit == RDB_VALUE_LARGE &&
+		    !rdb_file_elements(f, skip_element, NULL) && f->error)
+			return false;
+	}
+	return item == RDB_ITEM_END;
+}
+
 bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 {
 	struct rdb_file f;
@@ -323,7 +345,8 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 	if (im->string_max < f.value_max)
 		f.value_max = im->string_max;
 	f.value_max -= 1 + FOOTER_BYTES; /* which a payload has besides */
-	is_good = rdb_file_open(&f) && import_items(im, &f, has_commands);
+	is_good = rdb_file_open(&f) && (im->is_checking ? check_items(im, &f, has_commands)
+							: import_items(im, &f, has_commands));
 	client_finish(im->server);
 	if (f.error && (!in->has_ended || import_interrupts == 0))
 		(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": %s", f.error_at, f.error);

@@ -18,6 +18,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import_files.c \
 	src/ctl/import_follow.c \
 	src/ctl/import_rdb.c \
+	src/ctl/import_spool.c \
 	src/ctl/login.c \
 	src/ctl/login.h \
 	src/ctl/losses.c \

@@ -53,6 +53,8 @@ static void free_client(struct admin_client *client)
 	ev_io_stop(loop, &client->writer);
 	ev_timer_stop(loop, &client->idle);
 	drop_queue(client);
+	if (client->holds_import_mode && --client->sup->segments.clock_map->import.holders == 0)
+		log_info("import mode released: the last importer has disconnected");
 	close(client->fd);
 	if (client->job)
 		log_info("the operator's restart command went away; what it began goes on");
@@ -210,8 +212,23 @@ void admin_end(struct admin_client *client, int code)
 	send_datagram(client, ADMIN_END, text, (size_t)n);
 	client->is_ended = true;
 	client->waits_for_stop = false;
-	if (!client->is_gone)
+	if (!client->is_gone && !client->holds_import_mode)
 		set_idle_limit(client);
+}
+
+void admin_hold_import_mode(struct admin_client *client)
+{
+	struct node_import *import = &client->sup->segments.clock_map->import;
+
+	if (import->holders >= ADMIN_IMPORTS_MAX) {
+		admin_err(client, "%d imports are already running\n", ADMIN_IMPORTS_MAX);
+		admin_end(client, EX_TEMPFAIL);
+		return;
+	}
+	client->holds_import_mode = true;
+	if (import->holders++ == 0)
+		log_info("import mode: keys do not expire while an importer is connected");
+	admin_end(client, 0);
 }
 
 /* ---- requests
@@ -292,7 +309,8 @@ static void add_client(struct admin *admin, int fd)
 /* Nobody works for it: it has not asked yet, or has its whole answer. */
 static bool is_idle(const struct admin_client *client)
 {
-	return !client->has_request || client->is_ended || client->is_gone;
+	return !client->has_request || (client->is_ended && !client->holds_import_mode) ||
+	       client->is_gone;
 }
 
 /* False if every client waits for something that is under way. */

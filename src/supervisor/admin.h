@@ -9,6 +9,7 @@
 
 enum {
 	ADMIN_CLIENTS_MAX = 16,
+	ADMIN_IMPORTS_MAX = 8, /* of them that hold import mode */
 	ADMIN_QUEUE_MAX = 256, /* datagrams that wait for a client to read */
 	ADMIN_IDLE_MS = 10000, /* to send the request, and to close after the answer */
 };
@@ -27,6 +28,7 @@ struct admin_client {
 	bool has_request, is_ended, is_gone;
 	struct restart_job *job; /* NULL: none */
 	bool waits_for_stop;
+	bool holds_import_mode;
 };
 
 struct admin {
@@ -57,6 +59,9 @@ void admin_end(struct admin_client *client, int code);
  * client that is gone is ignored. */
 void admin_reload_done(struct supervisor *sup, uint64_t client, const char *error,
 		       const struct buf *warnings);
+
+/* Suspends expiry until this client disconnects, and ends its answer. */
+void admin_hold_import_mode(struct admin_client *client);
 
 /* Runs one command line; implemented in admin_commands.c. */
 void admin_run(struct admin_client *client, char *line);

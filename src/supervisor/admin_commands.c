@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/ipc/admin.h"
 
 #include "admin.h"
 #include "crashes.h"
@@ -238,15 +239,26 @@ static void run_version(struct admin_client *client, const struct words *args)
 	admin_end(client, 0);
 }
 
+static void run_import_mode(struct admin_client *client, const struct words *args)
+{
+	(void)args;
+	admin_hold_import_mode(client);
+}
+
 static const struct {
 	const char *name;
 	command_fn run;
 	uint32_t words_max; /* the name included */
 } commands[] = {
-	{ "status", run_status, 2 },         { "ps", run_ps, 1 },
-	{ "restart", run_restart, 4 },       { "stop", run_stop, 1 },
-	{ "reload", run_reload, 1 },         { "crash", run_crash, 3 },
-	{ "quarantine", run_quarantine, 4 }, { "abi", run_version, 1 },
+	{ "status", run_status, 2 },
+	{ "ps", run_ps, 1 },
+	{ "restart", run_restart, 4 },
+	{ "stop", run_stop, 1 },
+	{ "reload", run_reload, 1 },
+	{ "crash", run_crash, 3 },
+	{ "quarantine", run_quarantine, 4 },
+	{ "abi", run_version, 1 },
+	{ ADMIN_IMPORT_MODE, run_import_mode, 1 },
 };
 
 void admin_run(struct admin_client *client, char *line)

@@ -44,6 +44,7 @@ static void begin_run(struct clockpage *page)
 		page->run_id[2 * i + 1] = (uint8_t)hex[id[i] & 15];
 	}
 	page->node_started_ms = clock_real_ms();
+	page->import.holders = 0; /* their connections ended with the previous supervisor */
 }
 
 void clock_page_init(struct clockpage *page)

@@ -124,6 +124,18 @@ static void text_archive(const struct supervisor *sup, struct buf *out)
 		buf_printf(out, "archive fails: %s\n", r->why);
 }
 
+static void text_import(const struct supervisor *sup, struct buf *out)
+{
+	const uint32_t importers = sup->segments.clock_map->import.holders;
+
+	if (importers > 0)
+		buf_printf(out, "import mode: keys do not expire while %u import%s running\n",
+			   importers, importers == 1 ? " is" : "s are");
+	if (sup->settings.import_mode)
+		buf_append_str(out,
+			       "import mode: keys do not expire until CONFIG SET import-mode no\n");
+}
+
 void status_text(struct supervisor *sup, struct buf *out)
 {
 	char text[1024], age[32];
@@ -139,6 +151,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 		buf_append_str(out, "it has taken over the memory of an earlier node\n");
 	text_memory(sup, out);
 	text_archive(sup, out);
+	text_import(sup, out);
 	buf_printf(out, "\n%-10s  %-8s  %8s  %10s  %-8s  %6s  %-5s  %s\n", "role", "state", "pid",
 		   "generation", "up", "deaths", "start", "note");
 	slots_each(slot, i, sup)
@@ -227,6 +240,14 @@ static void json_archive(struct buf *out, const struct supervisor *sup)
 	buf_append_str(out, "},");
 }
 
+static void json_import(struct buf *out, const struct supervisor *sup)
+{
+	const uint32_t importers = sup->segments.clock_map->import.holders;
+
+	buf_printf(out, "\"import_mode\":%s,\"importers\":%u,",
+		   importers > 0 || sup->settings.import_mode ? "true" : "false", importers);
+}
+
 void status_json(struct supervisor *sup, struct buf *out)
 {
 	struct slot *slot;
@@ -241,6 +262,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 		   sup->is_adopted ? "true" : "false");
 	json_memory(out, sup);
 	json_archive(out, sup);
+	json_import(out, sup);
 	json_string(out, "dir", sup->dir);
 	buf_append_str(out, ",\"listeners\":[");
 	for (uint32_t i = 0; i < sup->listeners; i++) {

@@ -157,7 +157,6 @@ void worker_apply_settings(struct worker *w)
 	sh->notify = s->notify_keyspace_events & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)
 			     ? s->notify_keyspace_events
 			     : 0;
-	sh->is_importing = s->import_mode;
 	sh->policy = policy_of(s->maxmemory_policy);
 	sh->maxmemory_samples = (unsigned)s->maxmemory_samples;
 	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;

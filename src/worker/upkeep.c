@@ -77,6 +77,9 @@ void upkeep_look_at_pause(struct worker *w)
 {
 	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
 		       log_words_refusal(&w->page->log) != 0;
+	w->shard.is_importing =
+		w->settings.import_mode ||
+		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;
 }
 
 enum evict_result upkeep_make_room(struct worker *w)

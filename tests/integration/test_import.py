@@ -426,7 +426,7 @@ def test_follow_until_synced(node, source):
     """Over a password, one database only, and into a server that must be emptied."""
     redis = source(repl_diskless_sync_delay=0)
     redis.wire()("CONFIG", "SET", "requirepass", "a:b@c")
-    node.wire()("SET", "old", 1)
+    node.client(db=5).set("old", 1)
     url = f"redis://:a%3ab%40c@127.0.0.1:{redis.port}/5"
     code, _, err = ctl(node, "--until-synced", "--from", url)
     assert code == 73 and "--flush empties it" in err

@@ -25,4 +25,7 @@ enum admin_answer {
 	ADMIN_END = 'x', /* the exit code in decimal */
 };
 
+/* Request that suspends expiry until the connection is closed. The answer ends at once. */
+#define ADMIN_IMPORT_MODE "hold-import-mode"
+
 #endif

@@ -63,6 +63,11 @@ struct node_escrow {
 	_Atomic uint64_t is_missing; /* a newer one is needed, and the last attempt has failed */
 };
 
+struct node_import {
+	_Atomic uint32_t holders;    /* imports that need expiry suspended */
+	_Atomic uint32_t is_loading; /* Redis files are being loaded at startup (ADR 30) */
+};
+
 struct clockpage {
 	uint64_t magic;
 	_Atomic int64_t offset_us; /* wall clock = CLOCK_MONOTONIC + offset_us */
@@ -74,6 +79,7 @@ struct clockpage {
 	_Alignas(64) struct node_exports exports;
 	_Alignas(64) struct node_archive archive;
 	_Alignas(64) struct node_escrow escrow;
+	_Alignas(64) struct node_import import;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 

@@ -1,0 +1,145 @@
+"""`bulkheadctl import` destroys nothing before its source is validated, and leaves no mode behind."""
+import contextlib
+import os
+import signal
+import socket
+import threading
+
+import pytest
+
+from servers import await_event, harness
+from test_import import await_followed, ctl, damaged, everything, following, import_ok, key, rdb_file
+
+LIBRARY = "#!lua name=own\nredis.register_function('own', function() return 1 end)"
+GOOD = rdb_file(key(b"a"), key(b"b"))
+SET = harness.resp("SET", "a", "new")
+BAD = {name: data for name, data, _ in damaged()} | {
+    "text": b"hello", "comments": b"# notes\n", "garbage after commands": SET + b"garbage\r\n" + SET}
+
+
+@contextlib.contextmanager
+def unchanged(node):
+    wire = node.wire()
+    wire("MSET", "a", "old", "precious", 1)
+    wire("FUNCTION", "LOAD", LIBRARY)
+    before = everything(node, [0])
+    yield
+    assert everything(node, [0]) == before
+    assert wire("FCALL", "own", 0) == 1
+    assert not node.status()["import_mode"]
+
+
+@contextlib.contextmanager
+def fake_source(data):
+    """A server that answers PSYNC with this file. Yields its URL."""
+    replies = {b"PING": b"+PONG\r\n", b"capa": b"+OK\r\n", b"INFO": b"$0\r\n\r\n",
+               b"PSYNC": b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (b"0" * 40, len(data), data)}
+
+    def serve():
+        with contextlib.suppress(OSError), listener.accept()[0] as peer:
+            while request := peer.recv(4096):
+                peer.sendall(b"".join(reply for word, reply in replies.items() if word in request))
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        for _ in ("INFO", "PSYNC"):
+            threading.Thread(target=serve, daemon=True).start()
+        yield f"redis://127.0.0.1:{listener.getsockname()[1]}"
+
+
+@pytest.mark.parametrize("name", BAD)
+def test_invalid_file_changes_nothing(node, tmp_path, name):
+    (tmp_path / "f").write_bytes(BAD[name])
+    with unchanged(node):
+        code, _, err = ctl(node, "--flush", tmp_path / "f")
+        assert code == 65 and "was not flushed" in err, err
+        assert ctl(node, "--flush", "-", stdin=None, input=BAD[name])[0] == 65
+
+
+def test_replace_validates_first(node, tmp_path):
+    (tmp_path / "f").write_bytes(BAD["a wrong checksum"])
+    with unchanged(node):
+        assert ctl(node, "--replace", tmp_path / "f")[0] == 65
+
+
+def test_missing_source_changes_nothing(node, tmp_path):
+    with unchanged(node):
+        assert ctl(node, "--flush", tmp_path / "typo.rdb")[0] == 66
+        assert ctl(node, "--flush", tmp_path)[0] == 66
+        assert ctl(node, "--flush", "--from", "typo")[0] == 64
+        assert ctl(node, "--flush", "--from", f"redis://127.0.0.1:{harness.free_port()}")[0] == 69
+
+
+def test_every_file_of_a_manifest_is_validated(node, tmp_path):
+    (tmp_path / "base").write_bytes(GOOD)
+    with unchanged(node):
+        (tmp_path / "x.manifest").write_text("")
+        assert ctl(node, "--flush", tmp_path)[0] == 65
+        (tmp_path / "x.manifest").write_text("file base seq 1 type b\nfile incr seq 1 type i\n")
+        assert ctl(node, "--flush", tmp_path)[0] == 66
+        (tmp_path / "incr").write_bytes(BAD["garbage after commands"])
+        assert ctl(node, "--flush", tmp_path)[0] == 65
+
+
+@pytest.mark.parametrize("name", ["a newer version", "a wrong checksum"])
+def test_invalid_file_from_a_server_changes_nothing(node, name):
+    with unchanged(node), fake_source(BAD[name]) as url:
+        code, _, err = ctl(node, "--flush", "--from", url)
+        assert code == 65, err
+
+
+def test_pipe_is_spooled(node, tmp_path):
+    data = b"".join(harness.resp("SET", i, "x" * 1000) for i in range(1000))
+    options = {"stdin": None, "input": data, "env": {**os.environ, "TMPDIR": str(tmp_path / "spool")}}
+    with unchanged(node):
+        code, _, err = ctl(node, "--flush", "-", **options)
+        assert code == 74 and "set TMPDIR" in err
+    (tmp_path / "spool").mkdir()
+    import_ok(node, "--flush", "-", **options)
+    assert node.wire()("DBSIZE") == 1000 and node.wire()("FUNCTION", "LIST") == []
+    assert not list((tmp_path / "spool").iterdir())
+
+
+def test_db_limits_the_flush(node, start, tmp_path):
+    redis = start("redis", repl_diskless_sync_delay=0)
+    redis.client(db=3).set("new", 1)
+    redis.wire()("SAVE")
+    dump = redis.directory / "dump.rdb"
+    (tmp_path / "aof").write_bytes(harness.resp("FLUSHALL") + harness.resp("FUNCTION", "FLUSH"))
+    with unchanged(node):
+        for words in (["--db", 3, dump], ["--until-synced", "--from", f"redis://127.0.0.1:{redis.port}/3"]):
+            node.client(db=3).set("stale", 1)
+            import_ok(node, "--flush", *words)
+            assert node.client(db=3).keys() == ["new"]
+        code, _, err = ctl(node, "--flush", "--db", 99, dump)
+        assert code == 69 and "SELECT 99" in err
+        code, _, err = ctl(node, "--flush", "--db", 3, tmp_path / "aof")
+        assert code == 1 and "own function libraries" in err
+
+
+@pytest.mark.parametrize("sig", [signal.SIGHUP, signal.SIGKILL], ids=["SIGHUP", "SIGKILL"])
+def test_import_mode_ends_with_the_last_importer(start, sig):
+    node = start("four_shards", config="[server]\nhz = 10\n")
+    sources = [start("redis", repl_diskless_sync_delay=0) for _ in range(2)]
+    wire = node.wire()
+    with following(node, sources[0], "--db", "1") as first, following(node, sources[1], "--db", "2") as second:
+        for redis in sources:
+            await_followed(redis)
+        assert "keys do not expire while 2 imports are running" in node.ctl("status")
+        wire("SET", "overdue", 1, "PXAT", 1)
+        node.ctl("reload")
+        node.ctl("restart", "worker", "0")
+        node.pids_seen = node.pids()
+        wire("CONFIG", "REWRITE")
+        assert "import-mode" not in (node.directory / "bulkhead.conf").read_text()
+        first.send_signal(sig)
+        await_event("one importer is left", lambda: node.status()["importers"] == 1)
+        assert wire("GET", "overdue") == b"1"
+        second.send_signal(sig)
+        await_event("import mode ends", lambda: not node.status()["import_mode"])
+    assert wire("GET", "overdue") is None
+    assert "import mode" not in node.ctl("status")
+
+
+def test_status_shows_the_import_mode_setting(node):
+    node.config_set("import-mode", "yes")
+    assert node.status()["import_mode"] and "until CONFIG SET import-mode no" in node.ctl("status")
