@@ -43,6 +43,7 @@ EXTRA_DIST += \
 	docs/adr/0026-a-log-begins-behind-checkpoints.md \
 	docs/adr/0027-a-sync-writes-frames-only.md \
 	docs/adr/0028-an-escrow-for-who-stands-still.md \
+	docs/adr/0030-load-redis-files-at-startup.md \
 	docs/adr/0031-run-time-settings-survive-a-crash.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \

@@ -330,11 +330,14 @@ struct client *client_open(const char *address, struct losses *losses, char *err
 			   size_t error_size)
 {
 	int fd = client_connect(address, error, error_size);
-	struct client *c;
 
-	if (fd < 0)
-		return NULL;
-	c = mem_calloc(1, sizeof(*c));
+	return fd < 0 ? NULL : client_adopt(fd, losses);
+}
+
+struct client *client_adopt(int fd, struct losses *losses)
+{
+	struct client *c = mem_calloc(1, sizeof(*c));
+
 	c->fd = fd;
 	c->losses = losses;
 	c->timeout_ms = -1;

@@ -59,6 +59,8 @@ int client_connect(const char *address, char *error, size_t error_size);
 /* The same as a client. Returns NULL and says why in `error` if that fails. */
 struct client *client_open(const char *address, struct losses *losses, char *error,
 			   size_t error_size);
+/* The same for a connected socket, which it takes over. */
+struct client *client_adopt(int fd, struct losses *losses);
 void client_close(struct client *c);
 
 /* Bytes of the request that is being written, without a copy if there are many. */

@@ -29,6 +29,9 @@ enum {
 struct import {
 	/* options */
 	bool replaces, flushes, until_synced;
+	/* Run by bulkheadd (ADR 30): standard input is the connection to the server. */
+	bool is_startup;
+	bool awaits_wal; /* succeed only when the data is durable */
 	int64_t only_db; /* IMPORT_DB_ALL */
 	/* the server */
 	const struct control_place *place;

@@ -104,9 +104,10 @@ void import_progress_end(struct import *im)
 static bool connect_server(struct import *im)
 {
 	char error[256], value[32];
-	int code;
+	int code = 0;
 
-	im->server = login(im->address, &im->losses, &code, error, sizeof(error));
+	im->server = im->is_startup ? client_adopt(STDIN_FILENO, &im->losses)
+				    : login(im->address, &im->losses, &code, error, sizeof(error));
 	if (!im->server)
 		return import_fail(im, code, "%s", error);
 	im->selected_db = 0;
@@ -185,16 +186,16 @@ static bool begin_import_mode(struct import *im)
 				   strerror(errno));
 	return control_converse(im->mode_fd, ADMIN_IMPORT_MODE, strlen(ADMIN_IMPORT_MODE),
 				stderr) == 0 ||
-	       import_fail(
-		       im, EX_UNAVAILABLE,
-		       "the server refuses import mode; if it runs an older version than bulkheadctl, restart it");
+	       import_fail(im, EX_UNAVAILABLE,
+			   "the server refuses import mode; restart it "
+			   "if it is older than bulkheadctl");
 }
 
 bool import_begin_commands(struct import *im)
 {
 	if (im->mode_fd >= 0)
 		return true;
-	if (!im->flushes && says(im, "INFO persistence", "\nloading:1"))
+	if (!im->flushes && !im->is_startup && says(im, "INFO persistence", "\nloading:1"))
 		return import_fail(
 			im, EX_TEMPFAIL,
 			"the server is still loading its own data: try again when it has");
@@ -220,6 +221,20 @@ static void end_commands(struct import *im)
 	close(im->mode_fd);
 }
 
+static bool await_wal(struct import *im)
+{
+	char mode[16];
+	const bool never_syncs =
+		strcmp(client_setting(im->server, "appendfsync", mode, sizeof(mode)), "no") == 0;
+
+	if ((never_syncs &&
+	     is_refused(client_call(im->server, "CONFIG SET appendfsync everysec"))) ||
+	    is_refused(client_call(im->server, "WAITAOF 1 0 0")) ||
+	    (never_syncs && is_refused(client_call(im->server, "CONFIG SET appendfsync no"))))
+		return import_fail(im, EX_IOERR, "the WAL could not be synced");
+	return true;
+}
+
 /* ---- the whole ---- */
 
 static void print_summary(struct import *im)
@@ -243,7 +258,7 @@ static void print_summary(struct import *im)
 			"  %" PRIu64 " keys were evicted meanwhile: maxmemory is too small\n",
 			evicted - im->evicted_before);
 	losses_print(&im->losses);
-	if (im->losses.count > 0 || evicted > im->evicted_before)
+	if (im->losses.count > 0 || (evicted > im->evicted_before && !im->is_startup))
 		im->code = im->code ? im->code : 1;
 }
 
@@ -265,6 +280,8 @@ static bool run(struct import *im, char *from, const char *path)
 		is_good = false;
 	}
 	end_commands(im);
+	if (is_good && im->awaits_wal)
+		is_good = await_wal(im);
 	print_summary(im);
 	return is_good;
 }
@@ -289,6 +306,10 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 			im->replaces = true;
 		} else if (strcmp(arg, "--flush") == 0) {
 			im->flushes = true;
+		} else if (strcmp(arg, "--startup") == 0) {
+			im->is_startup = true;
+		} else if (strcmp(arg, "--await-wal") == 0) {
+			im->awaits_wal = true;
 		} else if (strcmp(arg, "--until-synced") == 0) {
 			im->until_synced = true;
 		} else if (strcmp(arg, "--from") == 0 && has_value) {
@@ -320,7 +341,8 @@ int import_run(const struct control_place *place, int argc, char **argv)
 
 	parse(&im, &a, argc, argv);
 	im.place = place;
-	login_find_address(place, "bulkheadctl import", im.address);
+	if (!im.is_startup)
+		login_find_address(place, "bulkheadctl import", im.address);
 	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
 	sigaction(SIGINT, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);

@@ -162,6 +162,7 @@ static void pass_on(struct import *im, const struct command *c, uint64_t positio
 
 static enum import_command run(struct import *im, const struct command *c, uint64_t position)
 {
+	im->has_content = true;
 	if (is_arg(c, 0, "SELECT")) {
 		if (!read_db(c, 1, &im->stream_db)) {
 			(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": SELECT of no number",
@@ -173,7 +174,6 @@ static enum import_command run(struct import *im, const struct command *c, uint6
 	if (im->is_checking) {
 		if (is_arg(c, 0, "MULTI") || is_arg(c, 0, "EXEC"))
 			im->is_in_transaction = is_arg(c, 0, "MULTI");
-		im->has_content |= !im->is_in_transaction;
 		return IMPORT_COMMAND_RUN;
 	}
 	if (is_arg(c, 0, "REPLCONF"))

@@ -84,7 +84,10 @@ static void lose_end(struct import *im, const char *name, uint64_t position, con
 	if (im->is_checking)
 		return;
 	snprintf(what, sizeof(what), "the end of %s, from byte %" PRIu64 " on", name, position);
-	losses_add(&im->losses, what, why);
+	if (im->is_startup) /* Redis starts from such a file too */
+		fprintf(stderr, "ignored: %s: %s\n", what, why);
+	else
+		losses_add(&im->losses, what, why);
 }
 
 /* Commands up to the end of the file. What a crash of Redis cut off at the end of the last file is
@@ -114,6 +117,13 @@ static bool import_commands(struct import *im, struct input *in, const char *nam
 	}
 }
 
+static bool ends_with(const char *name, const char *suffix)
+{
+	const size_t n = strlen(name), end = strlen(suffix);
+
+	return n > end && strcmp(name + n - end, suffix) == 0;
+}
+
 static bool import_input(struct import *im, struct input *in, const char *name, bool is_last)
 {
 	bool has_commands = false;
@@ -122,6 +132,8 @@ static bool import_input(struct import *im, struct input *in, const char *name, 
 	if (!input_peek(in, &first)) {
 		if (im->failure[0] || im->server->failure[0] || import_interrupts > 0)
 			return false;
+		if (im->is_startup && ends_with(name, ".aof")) /* of a Redis without data */
+			return true;
 		/* Behind a base file the last one may have no commands yet. */
 		return !is_last || im->bytes > 0 || import_fail(im, EX_DATAERR, "it is empty");
 	}
@@ -169,6 +181,13 @@ static bool import_sources(struct sources *all)
 	return true;
 }
 
+/* Refuses text that only looks like an append-only file cut off in its first command. */
+static bool require_content(struct import *im)
+{
+	return im->has_content || im->bytes == 0 ||
+	       import_fail(im, EX_DATAERR, "the input has no RDB data and no complete command");
+}
+
 /* Reads all input without changing the server's data. */
 static bool check_sources(struct import *im, struct sources *all)
 {
@@ -179,10 +198,8 @@ static bool check_sources(struct import *im, struct sources *all)
 	is_good = import_sources(all) && import_interrupts == 0;
 	im->doing = "importing";
 	im->is_checking = im->is_in_transaction = false;
+	is_good = is_good && require_content(im);
 	im->bytes = im->stream_db = 0;
-	if (is_good && !im->has_content)
-		return import_fail(im, EX_DATAERR,
-				   "the input has no RDB data and no complete command");
 	return is_good;
 }
 
@@ -264,9 +281,7 @@ static bool open_manifest(struct import *im, struct sources *all, int dir_fd, co
 
 static bool is_manifest(const char *name)
 {
-	const size_t n = strlen(name), end = strlen(MANIFEST_END);
-
-	return n > end && strcmp(name + n - end, MANIFEST_END) == 0;
+	return ends_with(name, MANIFEST_END);
 }
 
 /* The name of the only manifest in the folder. */
@@ -328,7 +343,7 @@ bool import_path(struct import *im, const char *path)
 		is_good = check_sources(im, all);
 	if (is_good && im->flushes)
 		is_good = import_flush(im);
-	is_good = is_good && import_sources(all);
+	is_good = is_good && import_sources(all) && (!im->is_startup || require_content(im));
 	for (size_t i = 0; i < all->count; i++) {
 		close(all->at[i].fd);
 		mem_free(all->at[i].name);

@@ -321,11 +321,10 @@ static bool import_items(struct import *im, struct rdb_file *f, bool *has_comman
 }
 
 /* Parses all items and verifies the checksum. */
-static bool check_items(struct import *im, struct rdb_file *f, bool *has_commands)
+static bool check_items(struct rdb_file *f, bool *has_commands)
 {
 	enum rdb_item item;
 
-	im->has_content = true;
 	while ((item = rdb_file_next(f)) > RDB_ITEM_END) {
 		if (item == RDB_ITEM_AUX && announces_commands(f))
 			*has_commands = true;
@@ -341,11 +340,12 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 	struct rdb_file f;
 	bool is_good;
 
+	im->has_content = true;
 	rdb_file_init(&f, in);
 	if (im->string_max < f.value_max)
 		f.value_max = im->string_max;
 	f.value_max -= 1 + FOOTER_BYTES; /* which a payload has besides */
-	is_good = rdb_file_open(&f) && (im->is_checking ? check_items(im, &f, has_commands)
+	is_good = rdb_file_open(&f) && (im->is_checking ? check_items(&f, has_commands)
 							: import_items(im, &f, has_commands));
 	client_finish(im->server);
 	if (f.error && (!in->has_ended || import_interrupts == 0))

@@ -137,6 +137,8 @@ void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shard
 		err = write_shard(&copy.sh, shards, new_dir);
 		copy_end(&copy);
 	}
+	if (err == 0)
+		(void)linkat(dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, new_dir, WAL_RDB_ID_NAME, 0);
 	/* In one step, so that there is never no log. */
 	if (err == 0 && renameat2(dir_fd, LOG_NEW_DIR, dir_fd, LOG_DIR, RENAME_EXCHANGE) != 0)
 		err = -errno;

@@ -87,8 +87,9 @@ void output_end(struct output *o);
 
 /* ---- file.c ---- */
 
-/* Returns a descriptor for writing. The file gets its name in file_end(), or none. */
-int file_begin(const char *dir, const char *name);
+/* Returns a descriptor for writing. The file gets its name in file_end(), or none. A file of
+ * that name which this server did not write is renamed, not replaced. */
+int file_begin(int dir_fd, const char *dir, const char *name);
 void file_end(const char *name);
 
 /* ---- divide.c ---- */

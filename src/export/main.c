@@ -109,8 +109,19 @@ static int lock_stopped(const struct export *x)
 static void shut_in(struct export *x)
 {
 	if (x->to)
-		x->to_fd = file_begin(x->dir, x->to);
+		x->to_fd = file_begin(x->dir_fd, x->dir, x->to);
 	sandbox_enter_exporter();
+}
+
+/* Such an export would look like a good backup, and might replace the dump that failed to load. */
+static void refuse_incomplete(const struct export *x)
+{
+	bool has_files = false;
+	for (unsigned i = 0; i < x->shards; i++)
+		has_files |= x->sources[i].files.last > 0;
+	if (!has_files || faccessat(x->dir_fd, WAL_LOADING_PATH, F_OK, 0) == 0)
+		fatal(EX_NOINPUT, "nothing to export: no server has completed its start in %s",
+		      x->dir);
 }
 
 static void open_sources(struct export *x)
@@ -126,8 +137,10 @@ static void open_sources(struct export *x)
 		close(EXPORT_HOLD_FD);
 	int escrow = x->is_running ? -ENOENT
 				   : log_open_name(x->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
-	if (x->new_shards == 0)
+	if (x->new_shards == 0) {
+		refuse_incomplete(x);
 		shut_in(x);
+	}
 	if (!x->is_running)
 		cut_logs(x->sources, x->shards, escrow);
 	if (lock >= 0)

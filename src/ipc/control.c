@@ -56,6 +56,7 @@ static const struct control_rule {
 	[CONTROL_MIGRATOR] = { sizeof(struct control_request), true },
 	[CONTROL_ESCROW] = { sizeof(struct control_escrow), true },
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
+	[CONTROL_LOADER] = { 0, true },
 };
 
 static void attach_fd(struct msghdr *msg, union control_ancillary *ancillary, int fd)

@@ -12,6 +12,7 @@
 #include "bulkhead/ipc/region.h"
 #include "client_tls.h"
 #include "export.h"
+#include "loader.h"
 #include "migrate.h"
 #include "proxy.h"
 #include "users.h"
@@ -179,6 +180,10 @@ static void dispatch_control(struct control_message *msg)
 		break;
 	case CONTROL_MIGRATOR:
 		migrate_given(msg);
+		break;
+	case CONTROL_LOADER:
+		loader_accept(msg->fd);
+		msg->fd = -1; /* kept */
 		break;
 	case CONTROL_STOP:
 		proxy.is_stopping = true;

@@ -13,6 +13,7 @@
 #include "blocked.h"
 #include "commands/commands.h"
 #include "latency.h"
+#include "loader.h"
 #include "monitor.h"
 #include "pause.h"
 #include "proxy.h"
@@ -308,7 +309,7 @@ static enum dispatch_result reject(struct client *c, const struct command *cmd)
 static enum dispatch_result await_data(struct client *c, const struct command *cmd,
 				       const struct shard_link *loading)
 {
-	if (proxy.mono_ms - loading->down_since_ms < LOADING_PATIENCE_MS) {
+	if (loading && proxy.mono_ms - loading->down_since_ms < LOADING_PATIENCE_MS) {
 		c->waits_for = loading->index;
 		return DISPATCH_PARK;
 	}
@@ -332,7 +333,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if (refused(c, cmd, unknown_sub, argc, argv))
 		return reject(c, cmd);
 	const struct shard_link *loading = shards_loading();
-	if (loading && !(cmd->flags & CMD_LOADING))
+	if ((loading || loader_excludes(c)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
 	if (c->transaction && transaction_takes(cmd)) {
 		transaction_queue(c, cmd, argc, argv);

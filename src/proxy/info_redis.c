@@ -10,6 +10,7 @@
 #include "checkpoints.h"
 #include "commands/commands.h"
 #include "info.h"
+#include "loader.h"
 #include "proxy.h"
 
 enum { LRU_BITS = 24 };
@@ -234,7 +235,8 @@ void info_persistence(const struct info *i)
 	uint64_t current_ms = now_ms > s.begun_ms ? now_ms - s.begun_ms : 0;
 	bool is_active = s.begun_ms != 0, has_ended = s.count > 0 || s.has_failed;
 	const char *status = s.has_failed ? "err" : "ok";
-	info_number(i, "loading", i->t->shards_loading > 0 || shards_loading());
+	info_number(i, "loading",
+		    i->t->shards_loading > 0 || shards_loading() || loader_is_active());
 	info_number(i, "async_loading", 0);
 	info_number(i, "rdb_changes_since_last_save", s.changes);
 	info_number(i, "rdb_bgsave_in_progress", s.is_under_way);

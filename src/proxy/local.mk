@@ -89,6 +89,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/latency.c \
 	src/proxy/latency.h \
 	src/proxy/latency_series.c \
+	src/proxy/loader.c \
+	src/proxy/loader.h \
 	src/proxy/loan.c \
 	src/proxy/loan.h \
 	src/proxy/merge.c \

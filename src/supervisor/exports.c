@@ -223,7 +223,7 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 		refuse(proxy, request, 1, x->sup->settings.appendonly ? NEW_LOG : NO_LOG);
 		return;
 	}
-	if (x->pid != 0) {
+	if (x->pid != 0 || x->sup->loader) {
 		refuse(proxy, request, EXPORT_IS_BUSY, "");
 		return;
 	}
@@ -244,7 +244,7 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 
 void exports_owe_file(struct supervisor *sup, bool is_owed)
 {
-	sup->exports->is_file_owed = is_owed;
+	sup->exports->is_file_owed = is_owed && !sup->loader;
 }
 
 bool exports_finish(struct supervisor *sup)

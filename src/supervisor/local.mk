@@ -38,6 +38,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/hold.h \
 	src/supervisor/listeners.c \
 	src/supervisor/listeners.h \
+	src/supervisor/loader.c \
+	src/supervisor/loader.h \
+	src/supervisor/loader_wal.c \
+	src/supervisor/loader_wal.h \
 	src/supervisor/logfiles.c \
 	src/supervisor/logfiles.h \
 	src/supervisor/logswitch.c \
@@ -87,7 +91,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/users.h \
 	src/supervisor/users_change.c
 # Where an installed supervisor finds the programs of the roles.
-src_supervisor_libsupervisor_a_CPPFLAGS = $(AM_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
+src_supervisor_libsupervisor_a_CPPFLAGS = $(AM_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"' \
+	-DBINDIR='"$(bindir)"'
 
 sbin_PROGRAMS += src/bulkheadd
 src_bulkheadd_SOURCES = src/supervisor/main.c

@@ -32,6 +32,7 @@
 
 #include "archiver.h"
 #include "exports.h"
+#include "loader.h"
 #include "logswitch.h"
 #include "notify.h"
 #include "roles.h"
@@ -127,6 +128,7 @@ void logfiles_open(struct supervisor *sup)
 	struct settings *s = &sup->settings;
 	uint32_t found = log_count_shards(sup->dir_fd);
 
+	loader_find(sup);
 	if (!s->appendonly)
 		return;
 	if (found == 0) {

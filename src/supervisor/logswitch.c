@@ -260,7 +260,7 @@ void logswitch_turn(struct supervisor *sup)
 {
 	int err;
 
-	if (sup->is_stopping)
+	if (sup->is_stopping || sup->loader)
 		return;
 	follow_setting(sup);
 	if (!have_all_followed(sup))

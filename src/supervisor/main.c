@@ -43,6 +43,7 @@
 #include "fdstore.h"
 #include "hold.h"
 #include "listeners.h"
+#include "loader.h"
 #include "logswitch.h"
 #include "node.h"
 #include "notify.h"
@@ -134,7 +135,8 @@ static void open_memory(struct supervisor *sup)
 	if (sup->is_adopted)
 		deaths_of_earlier_node(sup);
 	fdstore_discard();
-	nodepage_complete(sup);
+	if (!sup->loader)
+		nodepage_complete(sup);
 }
 
 static void create_node(struct supervisor *sup)
@@ -167,7 +169,10 @@ static void create_node(struct supervisor *sup)
 	admin_open(sup);
 	exports_open(sup);
 	escrow_open(sup);
-	archiver_open(sup);
+	if (sup->loader)
+		loader_open(sup);
+	else
+		archiver_open(sup);
 	datadir_write_pid(sup);
 	overrides_save(sup);
 }
@@ -193,6 +198,7 @@ int main(int argc, char **argv, char **envp)
 	hold_end();
 	code = node_run(sup);
 	listeners_close(sup);
+	loader_close(sup);
 	archiver_close(sup);
 	if (code == 0 && sup->was_ready)
 		overrides_discard(sup);

@@ -20,11 +20,13 @@
 #include "bulkhead/base/proctitle.h"
 
 #include "admin.h"
+#include "archiver.h"
 #include "clock.h"
 #include "escrow.h"
 #include "exports.h"
 #include "handshake.h"
 #include "heartbeat.h"
+#include "loader.h"
 #include "logswitch.h"
 #include "memory.h"
 #include "notify.h"
@@ -148,10 +150,17 @@ static void report_status(struct supervisor *sup)
 	if (up == sup->last_up || sup->is_stopping)
 		return;
 	sup->last_up = up;
-	if (!sup->was_ready && up == all)
+	if (!sup->was_ready && !sup->loader && up == all)
 		become_ready(sup);
 	else
 		notify_send("STATUS=%u of %u roles are up", up, all);
+}
+
+void node_loaded(struct supervisor *sup)
+{
+	archiver_open(sup);
+	if (count_up(sup) == sup->proxies + sup->shards)
+		become_ready(sup);
 }
 
 void node_helper_ended(struct supervisor *sup)
@@ -197,7 +206,8 @@ static void ask_for_patience(struct supervisor *sup)
 	sup->patience_ms = now_ms;
 	slots_each(slot, i, sup)
 	{
-		if (slot->policy.state == SLOT_LOADING && slot->still_ms < PATIENCE_EVERY_MS) {
+		if ((slot->policy.state == SLOT_LOADING || sup->loader) &&
+		    slot->still_ms < PATIENCE_EVERY_MS) {
 			notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 			return;
 		}
@@ -222,6 +232,8 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);
+	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
+		loader_start(sup);
 	logswitch_turn(sup);
 	escrow_turn(sup);
 	ask_for_patience(sup);

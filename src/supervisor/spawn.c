@@ -89,6 +89,7 @@ void spawn_locate(struct supervisor *sup)
 		*slash = '\0';
 #ifdef PKGLIBEXECDIR
 	snprintf(sup->program_dir[1], sizeof(sup->program_dir[1]), "%s", PKGLIBEXECDIR);
+	snprintf(sup->program_dir[2], sizeof(sup->program_dir[2]), "%s", BINDIR); /* bulkheadctl */
 #endif
 	need_program(sup, program_name(ROLE_PROXY), path);
 	need_program(sup, program_name(ROLE_WORKER), path);

@@ -128,6 +128,8 @@ static void text_import(const struct supervisor *sup, struct buf *out)
 {
 	const uint32_t importers = sup->segments.clock_map->import.holders;
 
+	if (sup->loader)
+		buf_append_str(out, "loading Redis files: clients get LOADING\n");
 	if (importers > 0)
 		buf_printf(out, "import mode: keys do not expire while %u import%s running\n",
 			   importers, importers == 1 ? " is" : "s are");

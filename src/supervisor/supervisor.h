@@ -176,6 +176,7 @@ struct admin;         /* admin.c */
 struct exports;       /* exports.c */
 struct archiver;      /* archiver.c */
 struct escrow_agent;  /* escrow.c */
+struct loader;        /* loader.c */
 
 struct supervisor {
 	struct ev_loop *loop;
@@ -188,7 +189,7 @@ struct supervisor {
 	ev_timer overrides_retry;       /* overrides.c */
 
 	struct rng rng; /* jitter */
-	char program_dir[2]
+	char program_dir[3]
 			[1024]; /* where role programs are looked for, in this order; "" : none */
 	char dir[1024];         /* absolute */
 	int dir_fd, lock_fd;
@@ -210,6 +211,7 @@ struct supervisor {
 	struct admin *admin;
 	struct exports *exports;
 	struct escrow_agent *escrow;
+	struct loader *loader;     /* NULL: no Redis files are left to load */
 	struct archiver *archiver; /* NULL: there is no archive */
 	unsigned migrators;        /* that run: migrators.c */
 

@@ -60,6 +60,28 @@ def test_what_is_kept(service):
     await_event("the dead generation's segment is given back", lambda: cluster.manager.names() == sorted(want))
 
 
+def test_only_a_complete_load_is_taken_over(service):
+    cluster = service()
+    assert cluster.stop() == 0
+    cluster.manager.forget()
+    dump = cluster.directory / "dump.rdb"
+    os.mkfifo(dump)
+    with dump.open("r+b", buffering=0) as fifo:
+        fifo.write(b"REDIS0004\x00\x07partial\x01v")
+        cluster.launch()
+        await_event("the load has begun", lambda: f"loading {dump}" in cluster.log())
+        client = cluster.client()
+        await_event("a key is loaded", lambda: client.info("keyspace"))
+        kill_all(cluster, make_rng())
+    dump.unlink()
+    dump.write_bytes(b"REDIS0004\x00\x05whole\x01v\xff")
+    cluster.start_again()
+    assert cluster.client().keys() == ["whole"] and cluster.client().set("whole", "newer")
+    kill_all(cluster, make_rng())
+    cluster.start_again()
+    assert cluster.status()["took_over"] and cluster.client().get("whole") == "newer"
+
+
 def test_killed_tree_comes_back_warm(service):
     """Ten times SIGKILL to everything under load: no connection is refused, nothing acknowledged is lost,
     nothing is done twice, no MSET is half there."""

@@ -59,6 +59,7 @@ enum control_type {
 	CONTROL_ESCROW,         /* → agent: struct control_escrow + fd, the log's directory */
 	CONTROL_ESCROW_MADE,    /* ← agent: struct control_escrow_made */
 	CONTROL_CREDENTIALS,    /* → role: fd, a validated bundle (base/credentials.h) */
+	CONTROL_LOADER,         /* → proxy: fd, the connection of the startup loader (ADR 30) */
 	CONTROL__COUNT
 };
 

@@ -11,6 +11,10 @@
 #define LOG_SUFFIX ".log"
 #define CHECKPOINT_SUFFIX ".checkpoint"
 #define ESCROW_NAME "escrow" /* in LOG_DIR: log/escrow.h */
+/* Exists while the WAL holds an incomplete load of Redis files (ADR 30). */
+#define WAL_LOADING_PATH LOG_DIR "/loading"
+/* In LOG_DIR: identifies the RDB file that rdb-on-save wrote last. */
+#define WAL_RDB_ID_NAME "rdb-id"
 enum { LOG_NAME_BYTES = 64 };
 
 /* Below the server's directory. */
