@@ -303,6 +303,7 @@ EXTRA_DIST += \
 	tests/process/test_checker.py \
 	tests/process/test_config_files.py \
 	tests/process/test_core.py \
+	tests/process/test_destructive.py \
 	tests/process/test_divide.py \
 	tests/process/test_escrow.py \
 	tests/process/test_fdstore.py \

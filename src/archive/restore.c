@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <time.h>
@@ -16,6 +17,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/admin.h"
 #include "bulkhead/log/names.h"
 
 enum { FILE_NUMBER = 1 };
@@ -300,6 +302,25 @@ static void open_dir(struct job *j, const char *dir)
 		      dir);
 }
 
+/* Keeps servers and other restores, which also use LOG_NEW_DIR, out until this process ends. */
+static void lock_dir(const struct job *j, const char *dir)
+{
+	int fd = openat(j->dir_fd, SERVER_LOCK_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	struct stat st;
+
+	if (fd >= 0 && fstat(j->dir_fd, &st) == 0)
+		(void)!fchown(fd, st.st_uid, st.st_gid); /* root restores for the server's user */
+	if (fd < 0 && errno == EEXIST)
+		fd = openat(j->dir_fd, SERVER_LOCK_NAME, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+	if (fd < 0)
+		fatal(EX_CANTCREAT, "cannot open %s/" SERVER_LOCK_NAME ": %m", dir);
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+		return;
+	if (errno != EWOULDBLOCK)
+		fatal(EX_OSERR, "cannot lock %s/" SERVER_LOCK_NAME ": %m", dir);
+	fatal(EX_TEMPFAIL, "%s is in use by a server or another restore", dir);
+}
+
 void restore(struct place *place, const char *dir, uint64_t history, uint64_t time_ms)
 {
 	static struct job j;
@@ -310,6 +331,7 @@ void restore(struct place *place, const char *dir, uint64_t history, uint64_t ti
 	read_manifest(&j, &m);
 	choose(&j, &m, history);
 	open_dir(&j, dir);
+	lock_dir(&j, dir);
 	j.new_dir = log_make_new_dir(j.dir_fd, j.h->shards);
 	if (j.new_dir < 0)
 		no_disk(&j, j.new_dir);

@@ -215,6 +215,16 @@ static int write_into(const struct control_place *place, const char *path)
 	return code;
 }
 
+/* `path` has no symbolic links. */
+static bool is_in_wal(const struct control_place *place, const char *path)
+{
+	char name[PATH_MAX + 8], wal[PATH_MAX];
+
+	snprintf(name, sizeof(name), "%s/wal", find_dir(place));
+	return realpath(name, wal) && strncmp(path, wal, strlen(wal)) == 0 &&
+	       path[strlen(wal)] == '/';
+}
+
 static int write_file(const struct control_place *place, const char *path)
 {
 	static char target[PATH_MAX]; /* of a link */
@@ -226,6 +236,8 @@ static int write_file(const struct control_place *place, const char *path)
 		return write_into(place, path);
 	if (realpath(path, target))
 		path = target;
+	if (is_in_wal(place, path))
+		return complain(EX_CANTCREAT, path, "it is in the server's WAL directory");
 	snprintf(pid, sizeof(pid), "%ld", (long)getpid());
 	err = newfile_open(&file, path, pid);
 	if (err != 0)

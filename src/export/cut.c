@@ -83,6 +83,9 @@ void cut_logs(struct source *sources, unsigned n, int escrow_fd)
 		if (s->index.count > 0 && s->index.segment[s->index.count - 1].shards != n)
 			fatal(EX_DATAERR, "the log was written with %u shards, and there are %u",
 			      s->index.segment[s->index.count - 1].shards, n);
+		if (s->index.emptied != 0)
+			fatal(EX_DATAERR, LOG_DIR "/shard-%u/%012" PRIu64 ".log has been emptied",
+			      i, s->index.emptied);
 		found[i].last_key = s->facts.operation;
 		struct wal_end end = wal_survey(&s->files, &s->index, &found[i]);
 		source_check_end(s, &end, NULL);

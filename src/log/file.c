@@ -82,8 +82,8 @@ int wal_read_head(const struct wal_io *io, struct wal_file *f, uint32_t shard,
 		head.version == WAL_VERSION && head.shard == shard && head.number == f->number;
 	if (is_whole)
 		*ret = is_ours ? WAL_HEAD_GOOD : WAL_HEAD_FOREIGN;
-	else
-		*ret = got == 0 ? WAL_HEAD_NONE : WAL_HEAD_BAD;
+	else /* the first write to a file is at the mark or after it */
+		*ret = got <= WAL_MARK_AT ? WAL_HEAD_NONE : WAL_HEAD_BAD;
 	f->begin = head.begin;
 	*ret_shards = head.shards;
 	bool is_marked = mark.crc == crc32c(0, &mark, offsetof(struct wal_mark, crc));

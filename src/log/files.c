@@ -63,6 +63,8 @@ void wal_find_segments(const struct wal_files *files, struct wal_index *ret)
 			ret->is_first_damaged = true;
 		if (err == 0 && state == WAL_HEAD_NONE && number < files->last)
 			ret->emptied = number;
+		if (ret->emptied != 0 && number == files->first)
+			ret->is_first_damaged = true;
 		if (err == 0 && state != WAL_HEAD_FOREIGN)
 			continue;
 		ret->end = (struct wal_end){ .verdict = err ? WAL_NO_DISK : WAL_DAMAGED,

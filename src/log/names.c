@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/log/file.h"
 
 enum { RESERVED_BYTES = 64 << 10 }; /* each start of the server takes so much for each shard */
 
@@ -38,6 +39,16 @@ int log_open_file(int dir_fd, uint64_t number, int flags)
 	return log_open_name(dir_fd, name, flags);
 }
 
+/* Recovery takes an empty file before the last one for lost data, so a file must be durably
+ * non-empty before it gets a successor. One with a header was synced before that was written. */
+static int sync_unfinished(int fd)
+{
+	uint64_t magic;
+	if (pread(fd, &magic, sizeof(magic), 0) == sizeof(magic) && magic == WAL_MAGIC)
+		return 0;
+	return fdatasync(fd) == 0 ? 0 : -errno;
+}
+
 /* It has some room of its own: a start begins with a new file, and on a full disk there would be
  * none, not even for reads. Not every file system can do that. */
 int log_open_next(int dir_fd, uint64_t last, uint64_t *ret_number)
@@ -45,9 +56,14 @@ int log_open_next(int dir_fd, uint64_t last, uint64_t *ret_number)
 	struct stat st;
 	int fd = last > 0 ? log_open_file(dir_fd, last, O_RDWR) : -ENOENT;
 	*ret_number = last;
+	if (fd < 0 && fd != -ENOENT)
+		return fd;
 	if (fd < 0 || fstat(fd, &st) != 0 || st.st_size != 0) {
+		int err = fd >= 0 ? sync_unfinished(fd) : 0;
 		if (fd >= 0)
 			close(fd);
+		if (err != 0)
+			return err;
 		fd = log_open_file(dir_fd, ++*ret_number, O_RDWR | O_CREAT | O_EXCL);
 	}
 	if (fd >= 0)

@@ -52,9 +52,15 @@ static void take_lock(struct supervisor *sup)
 			      O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (sup->lock_fd < 0)
 		fatal(EX_CANTCREAT, "cannot open %s/%s: %m", sup->dir, SERVER_LOCK_NAME);
-	if (!has_lock(sup))
+	if (!has_lock(sup)) {
+		if (read_holder(sup) == 0)
+			fatal(EX_TEMPFAIL,
+			      "the directory %s is in use by another bulkheadd, "
+			      "a restore or an export",
+			      sup->dir);
 		fatal(EX_TEMPFAIL, "the directory %s is in use by another bulkheadd (pid %d)",
 		      sup->dir, (int)read_holder(sup));
+	}
 	sup->is_after_crash = read_holder(sup) != 0; /* it is emptied at an orderly end */
 	if (ftruncate(sup->lock_fd, 0) != 0 || dprintf(sup->lock_fd, "%d\n", (int)getpid()) < 0)
 		log_warn("%s/%s cannot be written: %m", sup->dir, SERVER_LOCK_NAME);

@@ -60,23 +60,35 @@ const char *logswitch_dir(const struct supervisor *sup)
 
 /* ---- directories ---------------------------------------------------------------------------- */
 
-/* It holds somebody's data, so it is not removed, and no start reads it by mistake. 0 or a negative
- * errno. */
-static int put_aside(const struct supervisor *sup, const char *from)
+static void make_aside_name(char name[LOG_NAME_BYTES])
 {
 	uint64_t now_ms = clock_real_ms();
 	time_t now = (time_t)(now_ms / 1000);
 	struct tm tm;
-	char date[32], name[64];
+	char date[32];
 
 	gmtime_r(&now, &tm);
 	strftime(date, sizeof(date), "%Y%m%dT%H%M%S", &tm);
-	snprintf(name, sizeof(name), LOG_OLD_PREFIX "%s.%03uZ", date, (unsigned)(now_ms % 1000));
-	if (renameat(sup->dir_fd, from, sup->dir_fd, name) != 0)
-		return errno == ENOENT ? 0 : -errno;
+	snprintf(name, LOG_NAME_BYTES, LOG_OLD_PREFIX "%s.%03uZ", date, (unsigned)(now_ms % 1000));
+}
+
+static void report_aside(const struct supervisor *sup, const char *name)
+{
 	log_warn("the log as it was up to now is kept in %s/%s; no start reads it: remove it, or, "
 		 "to go back to that data, give it the name " LOG_DIR " while the server is down",
 		 sup->dir, name);
+}
+
+/* It holds somebody's data, so it is not removed, and no start reads it by mistake. 0 or a negative
+ * errno. */
+static int put_aside(const struct supervisor *sup)
+{
+	char name[LOG_NAME_BYTES];
+
+	make_aside_name(name);
+	if (renameat(sup->dir_fd, LOG_DIR, sup->dir_fd, name) != 0)
+		return errno == ENOENT ? 0 : -errno;
+	report_aside(sup, name);
 	return 0;
 }
 
@@ -152,21 +164,26 @@ void logswitch_set_back(struct supervisor *sup, const char *error)
 		log_warn("appendonly cannot be set back yet: %s", error);
 }
 
-static bool exchange(const struct supervisor *sup)
-{
-	return renameat2(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, LOG_DIR, RENAME_EXCHANGE) == 0;
-}
-
 /* In one step, whatever there was before; a power failure leaves one or the other. Workers sync the
  * name before they say that it counts. */
 static int make_it_count(struct supervisor *sup)
 {
+	char name[LOG_NAME_BYTES];
 	int err;
 
-	if (!exchange(sup))
-		return renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, LOG_DIR) == 0 ? 0 : -errno;
-	err = put_aside(sup, LOG_NEW_DIR);
-	return err != 0 && exchange(sup) ? err : 0;
+	if (renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, LOG_DIR) == 0)
+		return 0;
+	/* The old WAL must never be named LOG_NEW_DIR, which a start after a crash removes. */
+	make_aside_name(name);
+	if (renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, name) != 0)
+		return -errno;
+	if (renameat2(sup->dir_fd, name, sup->dir_fd, LOG_DIR, RENAME_EXCHANGE) != 0) {
+		err = -errno;
+		(void)renameat(sup->dir_fd, name, sup->dir_fd, LOG_NEW_DIR);
+		return err;
+	}
+	report_aside(sup, name);
+	return 0;
 }
 
 bool logswitch_saved(struct slot *worker)
@@ -266,7 +283,7 @@ void logswitch_turn(struct supervisor *sup)
 	if (!have_all_followed(sup))
 		return;
 	if (sup->log.state == LOGSWITCH_ENDS) {
-		err = put_aside(sup, LOG_DIR);
+		err = put_aside(sup);
 		if (err != 0)
 			log_error("the log that ends here keeps its name %s/%s, and the next start "
 				  "with appendonly = yes will read it: %s",
@@ -292,7 +309,7 @@ static void go_on(struct supervisor *sup)
 	    log_count_shards(sup->dir_fd) == sup->shards)
 		return;
 	if (sup->log.state == LOGSWITCH_WHOLE || sup->log.state == LOGSWITCH_ENDS)
-		err = put_aside(sup, LOG_DIR);
+		err = put_aside(sup);
 	set_state(sup, LOGSWITCH_OFF);
 	if (is_wanted && sup->settings.archive[0])
 		fatal(EX_CONFIG,

@@ -332,6 +332,20 @@ static void refuse_unusable(struct worker_log *log, const struct wal_end *end)
 		judge_end(&(struct load){ .log = log }, end);
 }
 
+static void refuse_emptied(const struct worker_log *log, const struct wal_index *index)
+{
+	if (index->emptied == 0)
+		return;
+	if (log->w->settings.recover == RECOVERY_STRICT)
+		fatal(EX_CONFIG,
+		      "wal/shard-%u/%012" PRIu64 ".log has been emptied: restore it, or "
+		      "start without its writes with --recover=truncate",
+		      log->w->index, index->emptied);
+	log_error("wal/shard-%u/%012" PRIu64 ".log has been emptied: its writes are LOST, as "
+		  "recover = truncate allows",
+		  log->w->index, index->emptied);
+}
+
 static void refuse_lost(struct worker_log *log, const struct wal_index *index,
 			const struct wal_end *end)
 {
@@ -406,12 +420,7 @@ static void load_node(struct worker_log *log)
 		      "the log was written by %u shards, and wal has the directories of %u%s",
 		      shards, log->w->shards,
 		      shards > log->w->shards ? ": one is missing" IF_GONE : "");
-	/* No refusal: a power failure while two files were being begun leaves the same. */
-	if (index.emptied != 0)
-		log_warn("wal/shard-%u/%012" PRIu64
-			 ".log is empty although there is a later one: if somebody has "
-			 "emptied it, what it held is LOST",
-			 log->w->index, index.emptied);
+	refuse_emptied(log, &index);
 	found.last_key = files.operation;
 	struct wal_end last = wal_survey(&files, &index, &found);
 	refuse_unusable(log, index.end.verdict != WAL_WHOLE ? &index.end : &last);
