@@ -144,8 +144,10 @@ static bool is_taken(const char *name)
 	return false;
 }
 
-void fdstore_discard(void)
+int fdstore_discard(bool may_wait)
 {
+	int err = 0;
+
 	for (size_t i = 0; i < returned_count; i++) {
 		struct returned *r = &returned[i];
 
@@ -153,8 +155,11 @@ void fdstore_discard(void)
 			continue;
 		log_info("the service manager's descriptor '%.64s' is of no use any more: closed",
 			 r->name);
-		if (!is_taken(r->name))
-			(void)fdstore_remove(r->name, false);
+		if (!is_taken(r->name)) {
+			int result = fdstore_remove(r->name, may_wait && err == 0);
+
+			err = err != 0 ? err : result;
+		}
 		close(r->fd);
 		r->fd = -1;
 		r->name = "";
@@ -164,4 +169,5 @@ void fdstore_discard(void)
 	returned = NULL;
 	returned_names = NULL;
 	returned_count = 0;
+	return err;
 }

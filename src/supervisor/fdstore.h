@@ -23,8 +23,9 @@ uint64_t fdstore_bytes(const char *name);
 /* The descriptor of this name, from now on the caller's; -1: none came back. */
 int fdstore_take(const char *name);
 
-/* Closes what nobody has taken, and has the store forget it. */
-void fdstore_discard(void);
+/* Closes what nobody has taken, and has the store forget it.
+ * Returns 0, or a negative errno if the store may still hold one. */
+int fdstore_discard(bool may_wait);
 
 /* Gives the store a copy, in place of what came back under this name and was not taken. Returns 0
  * (also without a manager, and then nothing is kept); -EAGAIN: try again later; or another negative

@@ -125,6 +125,8 @@ static void load_settings(struct supervisor *sup)
 /* Memory, new or an earlier node's, and what the processes that wrote it have left behind. */
 static void open_memory(struct supervisor *sup)
 {
+	int err;
+
 	segments_open(sup);
 	if (sup->is_adopted)
 		clock_page_resume(sup->segments.clock_map);
@@ -134,7 +136,10 @@ static void open_memory(struct supervisor *sup)
 	crashes_open(sup);
 	if (sup->is_adopted)
 		deaths_of_earlier_node(sup);
-	fdstore_discard();
+	/* A new instance reuses the names of request segments, which stale ones would shadow. */
+	err = fdstore_discard(!sup->is_adopted && !nodepage_is_torn(sup));
+	if (err != 0 && !sup->is_adopted && !nodepage_is_torn(sup))
+		nodepage_tear(sup, "FDSTOREREMOVE", err);
 	if (!sup->loader)
 		nodepage_complete(sup);
 }

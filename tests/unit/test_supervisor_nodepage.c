@@ -134,7 +134,7 @@ START_TEST(test_descriptors_come_back_by_name)
 	ck_assert_int_eq(fdstore_take("node"), LISTEN_FIRST + 1);
 	ck_assert_int_eq(fdstore_take("node"), -1);
 	ck_assert(!fdstore_has("node"));
-	fdstore_discard();
+	(void)fdstore_discard(false);
 	ck_assert_int_eq(fcntl(LISTEN_FIRST, F_GETFD), -1);
 	ck_assert_int_ge(fcntl(LISTEN_FIRST + 1, F_GETFD), 0);
 	ck_assert(!fdstore_has("arena-0"));
@@ -147,7 +147,7 @@ START_TEST(test_descriptors_for_others_are_left_alone)
 	setenv("LISTEN_PID", "1", 1);
 	fdstore_open();
 	ck_assert(!fdstore_has("a") && !fdstore_has("b"));
-	fdstore_discard();
+	(void)fdstore_discard(false);
 	ck_assert_int_ge(fcntl(LISTEN_FIRST, F_GETFD), 0);
 	ck_assert_ptr_null(getenv("LISTEN_FDS"));
 }
@@ -159,12 +159,12 @@ START_TEST(test_fewer_names_than_descriptors)
 	fdstore_open();
 	ck_assert_int_eq(fdstore_take("only"), LISTEN_FIRST);
 	ck_assert(!fdstore_has("only"));
-	fdstore_discard();
+	(void)fdstore_discard(false);
 	ck_assert_int_eq(fcntl(LISTEN_FIRST + 1, F_GETFD), -1);
 	hand_back(NULL);
 	fdstore_open();
 	ck_assert_int_eq(fdstore_take("stored"), -1);
-	fdstore_discard();
+	(void)fdstore_discard(false);
 }
 END_TEST
 
@@ -227,7 +227,7 @@ START_TEST(test_messages_to_the_store)
 	ck_assert_int_eq(hear(text), -1);
 	ck_assert_str_eq(text, "FDSTOREREMOVE=1\nFDNAME=twice");
 	ck_assert_int_ge(hear(text), 0);
-	fdstore_discard();
+	(void)fdstore_discard(false);
 	ck_assert_int_eq(hear(text), -1);
 	ck_assert_str_eq(text, "FDSTOREREMOVE=1\nFDNAME=other");
 	/* A manager that does not read is not waited for. */
