@@ -192,6 +192,8 @@ include tests/process/local.mk
 
 EXTRA_DIST += \
 	tests/fixtures/v1/README.md \
+	tests/fixtures/v1/archive.tar.gz \
+	tests/fixtures/v1/escrow.tar.gz \
 	tests/fixtures/v1/wal.json.gz \
 	tests/fixtures/v1/wal.tar.gz \
 	tests/fuzz/rdb_seeds.py \
