@@ -179,6 +179,7 @@ START_TEST(test_crashpage_and_clockpage)
 	DRAWN_AT(clockpage, hash_seed, 0x40);
 	DRAWN_AT(clockpage, memory, 0x80);
 	DRAWN_AT(clockpage, ticket_limit, 0x100);
+	DRAWN_AT(clockpage, import, 0x400);
 	DRAWN_AT(node_memory, limit, 0x08);
 	DRAWN_AT(node_memory, used, 0x10);
 	DRAWN_AT(node_memory, arenas, 0x18);
