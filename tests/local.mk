@@ -204,6 +204,8 @@ include tests/process/local.mk
 
 EXTRA_DIST += \
 	tests/fixtures/v1/README.md \
+	tests/fixtures/v1/archive.tar.gz \
+	tests/fixtures/v1/escrow.tar.gz \
 	tests/fixtures/v1/wal.json.gz \
 	tests/fixtures/v1/wal.tar.gz \
 	tests/fuzz/rdb_seeds.py \
@@ -263,15 +265,18 @@ EXTRA_DIST += \
 	tests/integration/test_export.py \
 	tests/integration/test_migrate.py \
 	tests/integration/test_import.py \
+	tests/integration/test_import_safety.py \
 	tests/integration/test_keyspace_events.py \
 	tests/integration/test_commands_zset.py \
 	tests/integration/test_cve.py \
+	tests/integration/test_debug_populate.py \
 	tests/integration/test_differential.py \
 	tests/integration/test_lazyfree.py \
 	tests/integration/test_protocol.py \
 	tests/integration/test_redis_py.py \
 	tests/integration/test_replies.py \
 	tests/integration/test_several_shards.py \
+	tests/integration/test_startup_load.py \
 	tests/integration/test_turns.py \
 	tests/integration/test_undo_limit.py \
 	tests/integration/test_words.py \
@@ -312,6 +317,7 @@ EXTRA_DIST += \
 	tests/process/test_checker.py \
 	tests/process/test_config_files.py \
 	tests/process/test_core.py \
+	tests/process/test_destructive.py \
 	tests/process/test_divide.py \
 	tests/process/test_escrow.py \
 	tests/process/test_fdstore.py \

@@ -117,6 +117,12 @@ static bool has_no_db(const struct command *c)
 	return false;
 }
 
+static bool flushes_libraries(const struct command *c)
+{
+	return is_arg(c, 0, "FUNCTION") &&
+	       (is_arg(c, 1, "FLUSH") || (is_arg(c, 1, "RESTORE") && is_arg(c, 3, "FLUSH")));
+}
+
 static void pass_on(struct import *im, const struct command *c, uint64_t position)
 {
 	const char *why = NULL;
@@ -138,6 +144,11 @@ static void pass_on(struct import *im, const struct command *c, uint64_t positio
 		}
 		return;
 	}
+	if (im->keeps_libraries && flushes_libraries(c)) {
+		lose_command(im, c, position,
+			     "it would remove the server's own function libraries");
+		return;
+	}
 	if (!has_no_db(c) && !import_select(im, im->stream_db, &why)) {
 		if (why)
 			lose_command(im, c, position, why);
@@ -151,12 +162,18 @@ static void pass_on(struct import *im, const struct command *c, uint64_t positio
 
 static enum import_command run(struct import *im, const struct command *c, uint64_t position)
 {
+	im->has_content = true;
 	if (is_arg(c, 0, "SELECT")) {
 		if (!read_db(c, 1, &im->stream_db)) {
 			(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": SELECT of no number",
 					  position);
 			return IMPORT_COMMAND_BAD;
 		}
+		return IMPORT_COMMAND_RUN;
+	}
+	if (im->is_checking) {
+		if (is_arg(c, 0, "MULTI") || is_arg(c, 0, "EXEC"))
+			im->is_in_transaction = is_arg(c, 0, "MULTI");
 		return IMPORT_COMMAND_RUN;
 	}
 	if (is_arg(c, 0, "REPLCONF"))

@@ -10,6 +10,7 @@
 #include "checkpoints.h"
 #include "commands/commands.h"
 #include "info.h"
+#include "loader.h"
 #include "proxy.h"
 
 enum { LRU_BITS = 24 };
@@ -234,7 +235,8 @@ void info_persistence(const struct info *i)
 	uint64_t current_ms = now_ms > s.begun_ms ? now_ms - s.begun_ms : 0;
 	bool is_active = s.begun_ms != 0, has_ended = s.count > 0 || s.has_failed;
 	const char *status = s.has_failed ? "err" : "ok";
-	info_number(i, "loading", i->t->shards_loading > 0 || shards_loading());
+	info_number(i, "loading",
+		    i->t->shards_loading > 0 || shards_loading() || loader_is_active());
 	info_number(i, "async_loading", 0);
 	info_number(i, "rdb_changes_since_last_save", s.changes);
 	info_number(i, "rdb_bgsave_in_progress", s.is_under_way);
@@ -423,6 +425,20 @@ void info_cluster(const struct info *i)
 	info_number(i, "cluster_enabled", 0);
 }
 
+/* The shards' estimates, weighted by their numbers of expiring keys. */
+static uint64_t avg_ttl_ms(unsigned db)
+{
+	double sum = 0, keys = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct shardpage *page = proxy.shards[s].page;
+		double avg = (double)page->stats.avg_ttl_ms[db];
+		double weight = avg > 0 ? (double)page->expires[db] : 0;
+		sum += avg * weight;
+		keys += weight;
+	}
+	return keys > 0 ? (uint64_t)(sum / keys) : 0;
+}
+
 void info_keyspace(const struct info *i)
 {
 	for (unsigned db = 0; db < BH_DBS; db++) {
@@ -430,8 +446,9 @@ void info_keyspace(const struct info *i)
 		if (!i->t->keys[db])
 			continue;
 		snprintf(name, sizeof(name), "db%u", db);
-		info_line(i, name, "keys=%llu,expires=%llu,avg_ttl=0,subexpiry=%llu",
+		info_line(i, name, "keys=%llu,expires=%llu,avg_ttl=%llu,subexpiry=%llu",
 			  (unsigned long long)i->t->keys[db], (unsigned long long)i->t->expires[db],
+			  (unsigned long long)avg_ttl_ms(db),
 			  (unsigned long long)i->t->subexpires[db]);
 	}
 }

@@ -72,6 +72,7 @@ static void flush_one(struct shard *sh, unsigned db, unsigned first, unsigned la
 	static const struct counts nothing;
 	if (root->member.membership != 0)
 		flush_hidden(sh, db, first, last);
+	sh->page->stats.avg_ttl_ms[db] = 0;
 	if (sh->page->keys[db] == 0)
 		return;
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
@@ -126,6 +127,7 @@ void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
 	set_counter(sh, &page->expires[b], expires);
 	set_counter(sh, &page->subexpires[a], page->subexpires[b]);
 	set_counter(sh, &page->subexpires[b], subexpires);
+	page->stats.avg_ttl_ms[a] = page->stats.avg_ttl_ms[b] = 0;
 	tracking_flushed(sh);
 	if (sh->sink == NULL)
 		return;

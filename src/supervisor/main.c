@@ -43,6 +43,7 @@
 #include "fdstore.h"
 #include "hold.h"
 #include "listeners.h"
+#include "loader.h"
 #include "logswitch.h"
 #include "node.h"
 #include "notify.h"
@@ -124,6 +125,8 @@ static void load_settings(struct supervisor *sup)
 /* Memory, new or an earlier node's, and what the processes that wrote it have left behind. */
 static void open_memory(struct supervisor *sup)
 {
+	int err;
+
 	segments_open(sup);
 	if (sup->is_adopted)
 		clock_page_resume(sup->segments.clock_map);
@@ -133,8 +136,12 @@ static void open_memory(struct supervisor *sup)
 	crashes_open(sup);
 	if (sup->is_adopted)
 		deaths_of_earlier_node(sup);
-	fdstore_discard();
-	nodepage_complete(sup);
+	/* A new instance reuses the names of request segments, which stale ones would shadow. */
+	err = fdstore_discard(!sup->is_adopted && !nodepage_is_torn(sup));
+	if (err != 0 && !sup->is_adopted && !nodepage_is_torn(sup))
+		nodepage_tear(sup, "FDSTOREREMOVE", err);
+	if (!sup->loader)
+		nodepage_complete(sup);
 }
 
 static void create_node(struct supervisor *sup)
@@ -167,7 +174,10 @@ static void create_node(struct supervisor *sup)
 	admin_open(sup);
 	exports_open(sup);
 	escrow_open(sup);
-	archiver_open(sup);
+	if (sup->loader)
+		loader_open(sup);
+	else
+		archiver_open(sup);
 	datadir_write_pid(sup);
 	overrides_save(sup);
 }
@@ -193,6 +203,7 @@ int main(int argc, char **argv, char **envp)
 	hold_end();
 	code = node_run(sup);
 	listeners_close(sup);
+	loader_close(sup);
 	archiver_close(sup);
 	if (code == 0 && sup->was_ready)
 		overrides_discard(sup);
