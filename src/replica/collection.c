@@ -257,9 +257,11 @@ static void visit_field(const struct hash_item *field, void *arg)
 		visit_slot(v, &s);
 }
 
-/* The function must not change the two values that are visited. */
-static void visit_all(struct visit v)
+/* The function must not change the object. */
+static void visit_all(const struct object *o,
+		      void (*fn)(const struct object *o, struct slot *s, void *arg), void *arg)
 {
+	struct visit v = { o, object_data(o), object_meta(o), fn, arg };
 	if (v.data != NULL)
 		elements_each(v.data, visit_element, &v);
 	if (v.meta != NULL)
@@ -296,24 +298,30 @@ static void record(struct object *o, const struct effect *e)
 	send_change(o, &s, &change, change_event_of(e));
 }
 
-static void keep_resets(const struct object *o, struct slot *s, void *arg)
+static void copy_field(const struct hash_item *field, void *arg)
 {
-	(void)arg;
-	struct change change = change_make(o, &s->cell, CLEAR_OVERWRITE);
-	(void)cell_apply(&s->cell, &change);
-	s->has_meta = false;
-	store_meta(o, s);
-	if (change.items.count > 0)
-		send_change(o, s, &change, EVENT_NONE);
+	wire_put_bytes(arg, (struct slice){ field->field, field->field_len });
+	wire_put_bytes(arg, (struct slice){ field->value, field->value_len });
 }
 
-/* The old metadata stays readable until the transaction ends. */
+/* Only the reset parts of other nodes' counters stay. */
 static void record_removal(struct object *o)
 {
-	const struct entry *meta = object_meta(o);
-	object_drop(o, o->meta_db, o->key);
+	struct buf *cells = replica_buffer(o->r);
+	unsigned mark = replica_mark(o->r);
 	if (o->type != TYPE_SET)
-		visit_all((struct visit){ o, NULL, meta, keep_resets, NULL });
+		hash_each(object_meta(o), HASH_EVERY, copy_field, cells);
+	object_drop(o, o->meta_db, o->key);
+	for (struct wire in = wire_of(slice_of_buf(cells)); in.left > 0;) {
+		struct slot s = { .member = wire_bytes(&in), .cell = cell_make(o->r) };
+		BH_ASSERT(cell_decode(&s.cell, 0, wire_bytes(&in)));
+		const struct change change = change_make(o, &s.cell, CLEAR_OVERWRITE);
+		(void)cell_apply(&s.cell, &change);
+		store_meta(o, &s);
+		if (change.items.count > 0)
+			send_change(o, &s, &change, EVENT_NONE);
+		replica_release(o->r, mark);
+	}
 }
 
 static void list_field(const struct hash_item *field, void *arg)
@@ -386,7 +394,7 @@ static void clear_all(struct object *o, struct change change, const struct names
 			      .spared = spared,
 			      .members = replica_buffer(o->r) };
 	unsigned mark = replica_mark(o->r);
-	visit_all((struct visit){ o, object_data(o), object_meta(o), plan_clearing, &c });
+	visit_all(o, plan_clearing, &c);
 	if (!c.keeps_data)
 		object_drop(o, o->data_db, o->key);
 	if (!c.keeps_meta) {
@@ -423,7 +431,7 @@ static void dump_slot(const struct object *o, struct slot *s, void *arg)
 
 static void dump(struct object *o, struct buf *out)
 {
-	visit_all((struct visit){ o, object_data(o), object_meta(o), dump_slot, out });
+	visit_all(o, dump_slot, out);
 }
 
 static bool merge(struct object *o, struct wire *state, const struct sides *sides)

@@ -97,7 +97,7 @@ static void run_conflicts(bool by_state)
 		expect_everywhere(c->read, c->reply, c->first);
 		run_all(2, "DEL k to new");
 		net_settle(&net);
-		expect_everywhere("DBSIZE", ":0", c->first);
+		expect_everywhere("KEYS *", "*0", c->first);
 		for (unsigned node = 0; node < net.count; node++)
 			ck_assert_msg(net_metadata(&net, node) == 0, "metadata is left by row %zu",
 				      i);
