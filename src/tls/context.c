@@ -132,6 +132,17 @@ static bool set_trust(SSL_CTX *ssl, const struct tls_config *config, char *error
 	return tls_refuse(error, "a CA certificate is required to verify the remote end");
 }
 
+/* Takes missing intermediates from the trusted CAs once; OpenSSL would do it in every handshake. */
+static void complete_chain(SSL_CTX *ssl)
+{
+	const long flags = SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR;
+	STACK_OF(X509) *chain = NULL;
+
+	SSL_CTX_get0_chain_certs(ssl, &chain);
+	if (SSL_CTX_get0_certificate(ssl) && !chain && SSL_CTX_build_cert_chain(ssl, flags) > 0)
+		SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
+}
+
 static bool configure(SSL_CTX *ssl, const struct tls_config *config, char *error)
 {
 	bool is_peer = config->mode == TLS_MODE_PEER;
@@ -149,9 +160,11 @@ static bool configure(SSL_CTX *ssl, const struct tls_config *config, char *error
 				  tls_library_error());
 	if (!config->credentials)
 		return tls_refuse(error, "a secret or certificates are required");
-	return set_ciphers(ssl, config, error) && set_identity(ssl, config, error) &&
-	       set_trust(ssl, config, error) &&
-	       tls_load_dh_params(ssl, &config->credentials->file[CREDENTIAL_DH_PARAMS], error);
+	if (!set_ciphers(ssl, config, error) || !set_identity(ssl, config, error) ||
+	    !set_trust(ssl, config, error))
+		return false;
+	complete_chain(ssl);
+	return tls_load_dh_params(ssl, &config->credentials->file[CREDENTIAL_DH_PARAMS], error);
 }
 
 struct tls_context *tls_context_create(const struct tls_config *config, char error[TLS_ERROR_MAX])

@@ -171,6 +171,14 @@ def test_chain_encrypted_key_and_ca_directory(make_node, ca, other_ca, tmp_path)
     assert "sesame" not in str(node.client().config_get("*")) + node.log()
 
 
+def test_an_intermediate_in_the_ca_file_is_sent(make_node, ca, tmp_path):
+    intermediate = Authority(tmp_path / "intermediate", ca)
+    node = make_node(intermediate.server)
+    assert not is_served(node, ca.context())
+    node.client().config_set("tls-ca-cert-file", str(intermediate.cert))
+    assert is_served(node, ca.context())
+
+
 def test_protocols_and_ciphers(make_node, ca):
     ciphers = {TLS_1_2: "ECDHE-ECDSA-AES128-GCM-SHA256", TLS_1_3: "TLS_CHACHA20_POLY1305_SHA256"}
     node = make_node(tls_ciphers=ciphers[TLS_1_2] + ":HIGH", tls_ciphersuites=ciphers[TLS_1_3],
