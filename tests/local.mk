@@ -183,6 +183,7 @@ BENCHMARKS = \
 	tests/bench/bench_store_tx
 tests_bench_bench_checkpoint_SOURCES = tests/bench/bench_checkpoint.c tests/unit/harness.c
 tests_bench_bench_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
+tests_bench_bench_client_LDADD = $(TLS_LIBS) $(RESP_LIBS)
 tests_bench_bench_sandbox_LDADD = $(SANDBOX_LIBS)
 EXTRA_PROGRAMS += $(BENCHMARKS)
 bench: $(BENCHMARKS)
@@ -253,6 +254,7 @@ EXTRA_DIST += \
 	tests/integration/test_export.py \
 	tests/integration/test_migrate.py \
 	tests/integration/test_import.py \
+	tests/integration/test_import_tls.py \
 	tests/integration/test_import_safety.py \
 	tests/integration/test_keyspace_events.py \
 	tests/integration/test_commands_zset.py \

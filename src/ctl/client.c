@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/net.h"
+#include "bulkhead/tls/stream.h"
 
 enum {
 	SEND_BYTES = 64 << 10, /* that are sent at once, if there are more requests */
@@ -137,7 +138,7 @@ static void receive(struct client *c)
 
 		buf_reserve(&c->in, RECEIVE_BYTES);
 		errno = 0;
-		n = recv(c->fd, c->in.data + c->in.len, RECEIVE_BYTES, MSG_DONTWAIT);
+		n = tls_stream_recv(c->tls, c->fd, c->in.data + c->in.len, RECEIVE_BYTES);
 		if (n < 0 && (errno == EAGAIN || errno == EINTR))
 			return;
 		if (n <= 0) {
@@ -155,20 +156,18 @@ static void receive(struct client *c)
 
 static void await(struct client *c, short events)
 {
-	struct pollfd p = { .fd = c->fd, .events = events };
-
-	int n = poll(&p, 1, c->timeout_ms);
+	int n = tls_stream_poll(c->tls, c->fd, events, c->timeout_ms);
 
 	if (n == 0)
 		fail(c, "the server", "does not answer", 15);
-	else if (n > 0 && (p.revents & (POLLIN | POLLHUP | POLLERR)))
+	else if (n > 0 && (n & (POLLIN | POLLHUP | POLLERR)))
 		receive(c);
 }
 
 static void send_bytes(struct client *c, const char *p, size_t n)
 {
 	while (n > 0 && !c->failure[0]) {
-		ssize_t sent = send(c->fd, p, n, MSG_DONTWAIT | MSG_NOSIGNAL);
+		ssize_t sent = tls_stream_send(c->tls, c->fd, p, n);
 
 		if (sent >= 0) {
 			p += sent;
@@ -350,6 +349,7 @@ struct client *client_adopt(int fd, struct losses *losses)
 
 void client_close(struct client *c)
 {
+	tls_session_destroy(c->tls);
 	close(c->fd);
 	buf_free(&c->out);
 	buf_free(&c->in);

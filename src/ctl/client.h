@@ -40,6 +40,7 @@ struct client_request {
 
 struct client {
 	int fd;
+	struct tls_session *tls; /* NULL: plain; destroyed with the client */
 	struct losses *losses;
 	struct buf out; /* requests that wait to be sent; append to it, then client_sent() */
 	struct buf in, answer;

@@ -17,6 +17,7 @@
 
 #include "bulkhead/base/input.h"
 #include "client.h"
+#include "import_tls.h"
 #include "login.h"
 #include "losses.h"
 
@@ -33,6 +34,7 @@ struct import {
 	bool is_startup;
 	bool awaits_wal; /* succeed only when the data is durable */
 	int64_t only_db; /* IMPORT_DB_ALL */
+	struct import_tls tls;
 	/* the server */
 	const struct control_place *place;
 	char address[LOGIN_ADDRESS_MAX];

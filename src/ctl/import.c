@@ -38,6 +38,12 @@ static const char usage[] =
 	"                  append-only files and --from need an empty one\n"
 	"  --db N          take only this database\n"
 	"\n"
+	"  A rediss:// URL connects with TLS:\n"
+	"  --cacert FILE, --cacertdir DIR  trust these CAs instead of the system's\n"
+	"  --cert FILE --key FILE          client certificate; see $BULKHEAD_KEY_PASSPHRASE\n"
+	"  --sni NAME                      verify this name instead of the URL's host\n"
+	"  --insecure                      do not verify the source's certificate\n"
+	"\n"
 	"  $BULKHEAD_PASSWORD, or a question on the terminal, gives the server's password.\n"
 	"  Exit codes: 0 all is there; 1 something was not imported, and is named; 65 the input\n"
 	"  is damaged; 69 a server does not answer; 130 interrupted.\n";
@@ -299,6 +305,8 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 		const char *arg = argv[i];
 		const bool has_value = i + 1 < argc;
 
+		if (import_tls_take_option(&im->tls, argc, argv, &i))
+			continue;
 		if (strcmp(arg, "--help") == 0) {
 			fputs(usage, stdout);
 			exit(0);
@@ -327,6 +335,8 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 	}
 	if (!a->from == !a->path)
 		die_usage("either a file or --from is needed", "");
+	if (im->tls.has_options && !(a->from && import_tls_is_url(a->from)))
+		die_usage("TLS options require --from rediss://", "");
 	if (im->until_synced && !a->from)
 		die_usage("--until-synced goes with --from", "");
 }

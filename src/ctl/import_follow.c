@@ -26,8 +26,8 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/tls/stream.h"
 
 enum {
 	TICK_MS = 100,
@@ -51,6 +51,7 @@ struct source {
 	char address[300];
 	char *user, *password;
 	int fd;
+	struct tls_session *tls; /* NULL: plain TCP */
 	struct input in;
 	int spool_fd;
 	enum phase phase;
@@ -92,15 +93,16 @@ static void decode(char *s)
 	*out = '\0';
 }
 
-/* redis://[[user]:password@]host[:port][/db]. The password is wiped from the command line. */
+/* redis[s]://[[user]:password@]host[:port][/db]. The password is wiped from the command line. */
 static bool read_url(struct source *s, char *url)
 {
-	static const char scheme[] = "redis://";
+	const char *scheme = import_tls_is_url(url) ? "rediss://" : "redis://";
 	char *host = url + strlen(scheme), *at, *slash, *colon;
 	uint64_t db;
 
 	if (strncmp(url, scheme, strlen(scheme)) != 0)
-		return import_fail(s->im, EX_USAGE, "the URL must begin with redis://");
+		return import_fail(s->im, EX_USAGE,
+				   "the URL must begin with redis:// or rediss://");
 	at = strrchr(host, '@');
 	if (at) {
 		*at = '\0';
@@ -140,7 +142,16 @@ static void say(struct source *s, uint32_t argc, const char *const *argv)
 	resp_write_array_head(&out, argc);
 	for (uint32_t i = 0; i < argc; i++)
 		resp_write_bulk_str(&out, argv[i]);
-	(void)io_write_all(s->fd, out.data, out.len); /* if it failed, reading will tell */
+	for (size_t at = 0; at < out.len;) {
+		ssize_t n = tls_stream_send(s->tls, s->fd, out.data + at, out.len - at);
+
+		if (n >= 0)
+			at += (size_t)n;
+		else if (errno == EAGAIN)
+			(void)tls_stream_poll(s->tls, s->fd, POLLOUT, -1);
+		else
+			break; /* reading will tell */
+	}
 	buf_free(&out);
 }
 
@@ -163,10 +174,13 @@ static bool open_asked(struct source *s)
 				     s->password };
 	const char *const old[] = { "AUTH", s->password };
 	const struct buf *answer;
+	struct tls_session *tls;
+	int fd = import_tls_connect(&s->im->tls, s->address, &tls, error, sizeof(error));
 
-	s->asked = client_open(s->address, &s->unused, error, sizeof(error));
-	if (!s->asked)
+	if (fd < 0)
 		return false;
+	s->asked = client_adopt(fd, &s->unused);
+	s->asked->tls = tls;
 	s->asked->timeout_ms = ASK_MS;
 	if (!s->password)
 		return true;
@@ -243,7 +257,7 @@ static size_t fill(void *arg, void *dst, size_t n)
 		tick(s);
 		if (is_over(s))
 			return 0;
-		got = recv(s->fd, dst, n, MSG_DONTWAIT);
+		got = tls_stream_recv(s->tls, s->fd, dst, n);
 		if (got > 0) {
 			s->im->bytes += (size_t)got;
 			return (size_t)got;
@@ -255,8 +269,28 @@ static size_t fill(void *arg, void *dst, size_t n)
 	}
 }
 
+/* Final on the first connection; later ones are retried. */
+static void report_unreachable(struct source *s, const char *error)
+{
+	if (s->id[0] == '\0') {
+		(void)import_fail(s->im, EX_UNAVAILABLE, "%s", error);
+		return;
+	}
+	import_progress_end(s->im);
+	fprintf(stderr, "%s\n", error);
+}
+
 static void disconnect(struct source *s)
 {
+	/* In TLS 1.3 the refusal of our certificate arrives after the handshake. */
+	if (s->tls && tls_error(s->tls)[0]) {
+		char error[sizeof(s->address) + TLS_ERROR_MAX];
+
+		snprintf(error, sizeof(error), "%s: TLS: %s", s->address, tls_error(s->tls));
+		report_unreachable(s, error);
+	}
+	tls_session_destroy(s->tls);
+	s->tls = NULL;
 	if (s->fd >= 0)
 		close(s->fd);
 	s->fd = -1;
@@ -312,11 +346,10 @@ static bool connect_source(struct source *s)
 	char error[256];
 
 	s->phase = PHASE_GREETING;
-	s->fd = client_connect(s->address, error, sizeof(error));
+	s->fd = import_tls_connect(&s->im->tls, s->address, &s->tls, error, sizeof(error));
 	input_init(&s->in, fill, s);
 	if (s->fd < 0) {
-		if (s->id[0] == '\0')
-			(void)import_fail(s->im, EX_UNAVAILABLE, "%s", error);
+		report_unreachable(s, error);
 		return false;
 	}
 	return log_in(s) && greet(s, 1, ping) && greet(s, 5, capabilities);
@@ -508,11 +541,19 @@ static void follow(struct source *s)
 	}
 }
 
+static bool open_tls(struct import *im, const char *url)
+{
+	char error[TLS_ERROR_MAX];
+
+	return !import_tls_is_url(url) || import_tls_open(&im->tls, error) ||
+	       import_fail(im, EX_CONFIG, "%s", error);
+}
+
 bool import_follow(struct import *im, char *url)
 {
 	struct source s = { .im = im, .fd = -1 };
 	uint64_t reached;
-	bool is_ready = read_url(&s, url) && import_begin_commands(im);
+	bool is_ready = read_url(&s, url) && open_tls(im, url) && import_begin_commands(im);
 
 	/* Whether it says how far it is shows before the long copy. */
 	if (is_ready)

@@ -1,7 +1,7 @@
 # ctl: bulkheadctl.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/ctl/libctl.a
-CTL_LIBS = src/ctl/libctl.a $(RDB_LIBS) $(RESP_LIBS) $(IPC_LIBS)
+CTL_LIBS = src/ctl/libctl.a $(TLS_LIBS) $(RDB_LIBS) $(RESP_LIBS) $(IPC_LIBS)
 src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.c \
 	src/ctl/checkpoint.h \
@@ -19,6 +19,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import_follow.c \
 	src/ctl/import_rdb.c \
 	src/ctl/import_spool.c \
+	src/ctl/import_tls.c \
+	src/ctl/import_tls.h \
 	src/ctl/login.c \
 	src/ctl/login.h \
 	src/ctl/losses.c \

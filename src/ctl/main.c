@@ -47,7 +47,7 @@ static const char usage[] =
 	"  quarantine add FINGERPRINT [SECONDS]\n"
 	"  quarantine clear [FINGERPRINT]\n"
 	"  import FILE                  load data from Redis; see import --help\n"
-	"  import --from redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
+	"  import --from redis[s]://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
 	"  export FILE                  write an RDB file; see export --help\n"
 	"  restore --from ARCHIVE --dir DIR\n"
 	"                               restore a data directory; see restore --help\n"

@@ -1,0 +1,86 @@
+#include "import_tls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bulkhead/tls/stream.h"
+#include "client.h"
+
+enum { HANDSHAKE_MS = 10000 };
+
+bool import_tls_is_url(const char *url)
+{
+	return strncmp(url, "rediss://", strlen("rediss://")) == 0;
+}
+
+static const char **value_of(struct import_tls *tls, const char *option)
+{
+	if (strcmp(option, "--cacert") == 0)
+		return &tls->paths[CREDENTIAL_CA];
+	if (strcmp(option, "--cacertdir") == 0)
+		return &tls->paths[CREDENTIAL_CA_DIR];
+	if (strcmp(option, "--cert") == 0)
+		return &tls->paths[CREDENTIAL_CERT];
+	if (strcmp(option, "--key") == 0)
+		return &tls->paths[CREDENTIAL_KEY];
+	return strcmp(option, "--sni") == 0 ? &tls->sni : NULL;
+}
+
+bool import_tls_take_option(struct import_tls *tls, int argc, char **argv, int *i)
+{
+	const char **value = value_of(tls, argv[*i]);
+
+	if (strcmp(argv[*i], "--insecure") == 0)
+		tls->is_insecure = true;
+	else if (value && *i + 1 < argc && argv[*i + 1][0] != '\0')
+		*value = argv[++*i];
+	else
+		return false;
+	tls->has_options = true;
+	return true;
+}
+
+bool import_tls_open(struct import_tls *tls, char error[TLS_ERROR_MAX])
+{
+	struct credentials credentials;
+	const struct tls_config config = {
+		.mode = TLS_MODE_CLIENT,
+		.credentials = &credentials,
+		.key_passphrase = getenv("BULKHEAD_KEY_PASSPHRASE"),
+		.verify = tls->is_insecure ? TLS_VERIFY_NONE : TLS_VERIFY_REQUIRED,
+		.trusts_system_cas = true,
+	};
+	int bundle = credentials_bundle(tls->paths, &(struct credentials_options){ 0 }, error);
+
+	if (bundle < 0)
+		return false;
+	tls_init();
+	credentials_open(&credentials, bundle);
+	close(bundle);
+	tls->context = tls_context_create(&config, error);
+	credentials_close(&credentials);
+	return tls->context != NULL;
+}
+
+int import_tls_connect(const struct import_tls *tls, const char *address,
+		       struct tls_session **ret_session, char *error, size_t error_size)
+{
+	int fd = client_connect(address, error, error_size);
+	int bracket = address[0] == '[';
+	char host[256], cause[160];
+
+	*ret_session = NULL;
+	if (fd < 0 || !tls->context)
+		return fd;
+	snprintf(host, sizeof(host), "%.*s", (int)(strrchr(address, ':') - address) - 2 * bracket,
+		 address + bracket);
+	*ret_session = tls_stream_connect(tls->context, fd, tls->sni ? tls->sni : host,
+					  HANDSHAKE_MS, cause, sizeof(cause));
+	if (*ret_session)
+		return fd;
+	snprintf(error, error_size, "%s: %s", address, cause);
+	close(fd);
+	return -1;
+}
