@@ -5,6 +5,8 @@
  *                                              prints: requests/s p50-ms p99-ms errors
  *   bench_client PORT CLIENTS sink <commands   sends them once, reads until killed
  *
+ * With --tls before PORT it uses TLS and does not verify the server.
+ *
  * The commands are RESP as it goes over the wire; each "__rand_int__" in them becomes a number
  * below NUMBERS (100000), of twelve digits, another one every time.
  */
@@ -25,6 +27,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/tls/stream.h"
 
 enum { NUMBERS = 100000, DIGITS = 12, READ_BYTES = 64 << 10, EVENTS = 64 };
 static const char placeholder[] = "__rand_int__";
@@ -32,6 +35,7 @@ _Static_assert(sizeof(placeholder) - 1 == DIGITS, "replaced in place");
 
 struct client {
 	int fd;
+	struct tls_session *tls;
 	uint64_t sent_ns;
 	unsigned replies_left;
 	struct buf in;
@@ -44,6 +48,7 @@ static struct {
 	size_t *places; /* of placeholders */
 	size_t place_count;
 	struct rng rng;
+	struct tls_context *tls;
 	unsigned replies;
 	uint64_t numbers;
 	uint64_t wanted, begun, done, errors;
@@ -74,7 +79,9 @@ static void send_request(struct client *c)
 	c->replies_left = load.replies;
 	size_t sent = 0;
 	while (sent < load.commands.len) {
-		ssize_t n = write(c->fd, load.commands.data + sent, load.commands.len - sent);
+		const char *rest = load.commands.data + sent;
+		size_t len = load.commands.len - sent;
+		ssize_t n = c->tls ? tls_write(c->tls, rest, len) : write(c->fd, rest, len);
 		if (n < 0 && errno != EAGAIN)
 			fatal(EX_IOERR, "write: %s", strerror(errno));
 		sent += n > 0 ? (size_t)n : 0;
@@ -112,7 +119,8 @@ static void take_replies(struct client *c)
 static void read_some(struct client *c, bool is_sink)
 {
 	buf_reserve(&c->in, READ_BYTES);
-	ssize_t n = read(c->fd, c->in.data + c->in.len, READ_BYTES);
+	char *room = c->in.data + c->in.len;
+	ssize_t n = c->tls ? tls_read(c->tls, room, READ_BYTES) : read(c->fd, room, READ_BYTES);
 	if (n == 0 || (n < 0 && errno != EAGAIN))
 		fatal(EX_IOERR, "the server has closed the connection");
 	if (n < 0 || is_sink)
@@ -130,6 +138,12 @@ static void connect_to(struct client *c, int port)
 	if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&to, sizeof(to)) < 0)
 		fatal(EX_UNAVAILABLE, "connect: %s", strerror(errno));
 	(void)setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+	if (load.tls) {
+		char error[TLS_ERROR_MAX];
+		c->tls = tls_stream_connect(load.tls, c->fd, NULL, 60000, error, sizeof(error));
+		if (!c->tls)
+			fatal(EX_UNAVAILABLE, "%s", error);
+	}
 	buf_init(&c->in);
 	resp_skipper_init(&c->skipper);
 }
@@ -161,8 +175,26 @@ static void read_commands(void)
 	find_places();
 }
 
+static void use_tls(void)
+{
+	const struct credentials none = { 0 };
+	const struct tls_config config = { .mode = TLS_MODE_CLIENT,
+					   .credentials = &none,
+					   .verify = TLS_VERIFY_NONE };
+	char error[TLS_ERROR_MAX];
+	tls_init();
+	load.tls = tls_context_create(&config, error);
+	if (!load.tls)
+		fatal(EX_CONFIG, "%s", error);
+}
+
 int main(int argc, char **argv)
 {
+	if (argc > 1 && strcmp(argv[1], "--tls") == 0) {
+		use_tls();
+		argc--;
+		argv++;
+	}
 	if (argc < 4)
 		fatal(EX_USAGE,
 		      "usage: bench_client PORT CLIENTS (REQUESTS REPLIES [NUMBERS] | sink)");
@@ -188,8 +220,12 @@ int main(int argc, char **argv)
 		send_request(&all[i]);
 	while (is_sink || load.done < load.wanted) {
 		int n = epoll_wait(poll, events, EVENTS, -1);
-		for (int i = 0; i < n; i++)
-			read_some(events[i].data.ptr, is_sink);
+		for (int i = 0; i < n; i++) {
+			struct client *c = events[i].data.ptr;
+			do
+				read_some(c, is_sink);
+			while (c->tls && tls_has_input(c->tls));
+		}
 	}
 	report(clock_mono_ns() - begin);
 	return 0;
