@@ -14,6 +14,7 @@ EXTRA_DIST += \
 	docs/SCRIPTS.md \
 	docs/SECURITY.md \
 	docs/SHM-LAYOUT.md \
+	docs/TLS.md \
 	docs/WAL.md \
 	docs/adr/0001-supervisor-hands-out-links.md \
 	docs/adr/0002-reply-room.md \
@@ -45,6 +46,7 @@ EXTRA_DIST += \
 	docs/adr/0028-an-escrow-for-who-stands-still.md \
 	docs/adr/0030-load-redis-files-at-startup.md \
 	docs/adr/0031-run-time-settings-survive-a-crash.md \
+	docs/adr/0032-tls-keys-travel-in-a-validated-bundle.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/models.md
