@@ -213,6 +213,10 @@ EXTRA_DIST += \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/conftest.py \
 	tests/bench/complexity.py \
+	tests/bench/replication.py \
+	tests/integration/members.py \
+	tests/integration/test_member.py \
+	tests/redis-tcl-member.skip \
 	tests/integration/differential.py \
 	tests/integration/differential_new.py \
 	tests/integration/differential_old.py \
