@@ -295,6 +295,7 @@ EXTRA_DIST += \
 	tests/process/load_wire.c \
 	tests/process/manager.py \
 	tests/process/power.py \
+	tests/process/prerequisites.py \
 	tests/process/reader_stress.c \
 	tests/process/ring_stress.c \
 	tests/process/s3_store.py \
@@ -330,6 +331,7 @@ EXTRA_DIST += \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \
 	tests/process/test_power.py \
+	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \
 	tests/process/test_restart.py \
 	tests/process/test_sandbox.py \
@@ -345,6 +347,7 @@ EXTRA_DIST += \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \
 	tests/tools/test_lint.py \
+	tests/tools/test_runner.py \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \
 	tests/unit/harness.c \
 	tests/model/commands.h \

@@ -12,6 +12,7 @@ BULKHEAD_SEED=… runs the same commands again.
 """
 import os
 import random
+import shutil
 import time
 
 import pytest
@@ -19,6 +20,7 @@ import pytest
 import differential
 from differential import Lane, Trouble, shrink_lines, shrink_list, shrink_words
 from grammar import Grammar
+from prerequisites import unavailable
 from servers import IS_LONG, NEWER_SERVER, environment_seed
 
 IS_SEARCH = IS_LONG or "BULKHEAD_FUZZ_SECONDS" in os.environ
@@ -47,7 +49,9 @@ def lanes(pool):
 @pytest.fixture
 def newer_lanes(pool):
     if not NEWER_SERVER.exists():
-        pytest.skip("there is no Redis 7.4: see scripts/newer-redis")
+        if not shutil.which("micromamba"):  # optional: Debian does not have it
+            pytest.skip("Redis 7.4 is installed with micromamba, which is missing")
+        unavailable("Redis 7.4 is missing: run scripts/newer-redis")
     yield from lanes_to(pool, "newer_redis", ["four_shards"])
 
 

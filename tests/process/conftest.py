@@ -26,6 +26,15 @@ def fault_programs():
     return Path(os.environ["BULKHEAD_FAULT_BIN"])
 
 
+def pytest_configure(config):
+    config.addinivalue_line("markers", "fault: uses fault_programs; scripts/test runs it in the stage fault_steps")
+
+
+def pytest_itemcollected(item):
+    if "fault_programs" in item.fixturenames:
+        item.add_marker("fault")
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     """A failed test shows the logs of its nodes and loads."""

@@ -22,8 +22,8 @@ import threading
 import time
 from pathlib import Path
 
-import pytest
 import redis
+from prerequisites import check_ptrace
 
 TOP = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("BULKHEAD_BIN") or TOP / "src").resolve()
@@ -175,8 +175,7 @@ def step_kill(*args, seconds=300):
     """tests/process/step_kill, second form: a signal at an instruction."""
     done = subprocess.run([str(TOOLS / "step_kill"), *map(str, args)], capture_output=True, text=True,
                           timeout=seconds, check=False)
-    if "cannot trace" in done.stderr or "ptrace is not allowed" in done.stderr:
-        pytest.skip("ptrace is not allowed here: " + done.stderr.strip())
+    check_ptrace(done.stderr, TOOLS)
     assert done.returncode in (0, 1), done.stderr
     return done
 
@@ -191,8 +190,7 @@ def step_kill_in_background(*args, seconds=300):
             _, errors = process.communicate(timeout=seconds)
         finally:
             process.kill()
-    if "cannot trace" in errors:
-        pytest.skip("ptrace is not allowed here: " + errors.strip())
+    check_ptrace(errors, TOOLS)
     assert process.returncode == 0, errors
 
 
@@ -200,8 +198,7 @@ def inject(pid, number, *args):
     """tests/process/inject: the process performs a system call. ("result", N) or ("signal", N)."""
     done = subprocess.run([str(TOOLS / "inject"), str(pid), str(number), *map(str, args)],
                           capture_output=True, text=True, timeout=60, check=False)
-    if "cannot trace" in done.stderr:
-        pytest.skip("ptrace is not allowed here: " + done.stderr.strip())
+    check_ptrace(done.stderr, TOOLS)
     assert done.returncode == 0, done.stderr
     word, value = done.stdout.split()
     return word, int(value)

@@ -160,8 +160,10 @@ static _Noreturn void be_traced(const struct step_case *c, bool is_successor)
 	shard_open(&sh, &live);
 	if (!is_successor)
 		shard_prepare(&sh, c);
-	if (ptrace(PTRACE_TRACEME, 0, NULL, NULL) != 0)
+	if (ptrace(PTRACE_TRACEME, 0, NULL, NULL) != 0) {
+		perror("step_kill: cannot trace");
 		_exit(2);
+	}
 	raise(SIGSTOP);
 	if (is_successor)
 		shard_recover(&sh);
@@ -193,8 +195,7 @@ static pid_t start_traced(const struct step_case *c, bool is_successor)
 	if (pid == 0)
 		be_traced(c, is_successor);
 	if (await_stop(pid) != SIGSTOP) {
-		fprintf(stderr, "step_kill: '%s' did not start, or ptrace is not allowed here\n",
-			c->name);
+		fprintf(stderr, "step_kill: '%s' died before its first instruction\n", c->name);
 		exit(2);
 	}
 	ptrace(PTRACE_SETOPTIONS, pid, NULL, PTRACE_O_EXITKILL);

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import BIN, TOP, await_event, free_port, long_or_short, seeded
+from prerequisites import npm_install
 from s3_store import FAULTS, KEY, SECRET, Store, make_certificate
 from test_checkpoint import checkpoints
 from test_log import digest, fill, kill_everything, logged, segments
@@ -505,14 +506,7 @@ class S3:
 
 @pytest.fixture(scope="session")
 def s3rver():
-    """From the npm registry, once for each build folder."""
-    directory = TOP / ".build/s3rver"
-    if not (directory / "node_modules/s3rver").exists():
-        directory.mkdir(parents=True, exist_ok=True)
-        done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--prefix", directory, S3RVER], check=False,
-                              timeout=600, stdout=subprocess.DEVNULL)
-        if done.returncode != 0:
-            pytest.skip("the npm registry cannot be reached")
+    npm_install(S3RVER)
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from harness import await_event, receive
+from prerequisites import unavailable
 
 INTENT, TICKET, LAST_MULTI = 0x40, 0x48, 0x80  # docs/SHM-LAYOUT.md, proxypage
 U64_MAX = 2**64 - 1
@@ -32,7 +33,7 @@ class Page:
                 memory.seek(self.base + offset)
                 memory.write(struct.pack(f"<{len(values)}Q", *values))
         except PermissionError as e:
-            pytest.skip(f"the memory of another process cannot be written here: {e}")
+            unavailable(f"the memory of another process cannot be written here: {e}")
 
     def read(self, offset):
         with open(self.path, "rb", buffering=0) as memory:

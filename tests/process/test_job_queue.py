@@ -5,22 +5,14 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness import TOP
+from prerequisites import npm_install
 
 BULLMQ = "bullmq@5.81.6"
 
 
 @pytest.fixture(scope="session")
 def modules():
-    """From the npm registry, once for each build folder."""
-    directory = TOP / ".build/bullmq"
-    if not (directory / "node_modules/bullmq").exists():
-        directory.mkdir(parents=True, exist_ok=True)
-        done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", directory, BULLMQ],
-                              check=False, timeout=600, stdout=subprocess.DEVNULL)
-        if done.returncode != 0:
-            pytest.skip("the npm registry cannot be reached")
-    return directory / "node_modules/"
+    return npm_install(BULLMQ)
 
 
 def test_bullmq(make_cluster, modules):

@@ -1,0 +1,48 @@
+"""What tests need from the machine. A missing prerequisite skips a test, except with CI=true."""
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+BUILD = Path(__file__).resolve().parents[2] / ".build"
+
+
+def unavailable(reason):
+    if os.environ.get("CI") == "true":
+        pytest.fail(f"{reason} (CI=true does not allow this skip)", pytrace=False)
+    pytest.skip(reason)
+
+
+def npm_install(package):
+    """Installs NAME@VERSION into .build/NAME, once, and returns its node_modules."""
+    directory = BUILD / package.rpartition("@")[0]
+    stamp = directory / "installed"
+    if not stamp.exists() or stamp.read_text() != package:
+        directory.mkdir(parents=True, exist_ok=True)
+        done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts",
+                               "--prefix", directory, package],
+                              capture_output=True, text=True, timeout=600, check=False)
+        if done.returncode != 0:
+            unavailable(f"npm install {package} failed: {' '.join(done.stderr.split())[-300:]}")
+        stamp.write_text(package)
+    return directory / "node_modules"
+
+
+def _is_ptrace_eperm(errors):
+    return "cannot trace" in errors and "Operation not permitted" in errors
+
+
+def check_ptrace(errors, tools):
+    """Ends the test if `errors`, of step_kill or inject, come from a machine that forbids ptrace. Attaching to
+    a process that has just died gives EPERM too, so the refusal must also hold for a healthy one."""
+    if not _is_ptrace_eperm(errors):
+        return
+    with subprocess.Popen(["sleep", "600"]) as healthy:
+        try:
+            probe = subprocess.run([tools / "step_kill", "--pid", str(healthy.pid), "--steps", "0"],
+                                   capture_output=True, text=True, timeout=60, check=False)
+        finally:
+            healthy.kill()
+    if _is_ptrace_eperm(probe.stderr):
+        unavailable("ptrace is not permitted on this machine")
