@@ -12,7 +12,23 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-from servers import KINDS, NEWER_SERVER, NODES, Node, RedisServer  # pylint: disable=wrong-import-position
+from servers import IS_SANITIZED, KINDS, NEWER_SERVER, NODES, Node, RedisServer  # pylint: disable=wrong-import-position
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "repeated: a further configuration of a test; only scripts/test-long runs it")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    """Marks the run against Redis, or under a sanitizer the run on one shard, if the same case runs on four shards."""
+    repeated = "one_shard" if IS_SANITIZED else "redis"
+    collected = {item.nodeid for item in items}
+    for item in items:
+        test, _, case = item.nodeid.partition("[")
+        twin = "-".join("four_shards" if word == repeated else word for word in case[:-1].split("-"))
+        if twin != case[:-1] and f"{test}[{twin}]" in collected:
+            item.add_marker("repeated")
 
 
 class Pool:
