@@ -36,8 +36,7 @@ static void merge_setting(const struct config_merge *m, enum config_keep keep, e
 	/* A passphrase is reset together with the path of its key. */
 	bool is_passphrase =
 		id == SETTING_ID_tls_key_file_pass || id == SETTING_ID_tls_client_key_file_pass;
-	bool is_password =
-		(settings_flags(id) & SETTING_SENSITIVE) && !is_passphrase && value[0] != '\0';
+	bool is_password = id == SETTING_ID_requirepass && !is_passphrase && value[0] != '\0';
 	bool is_edited = differs(m->base.settings, m->files.settings, id);
 
 	if (!is_edited && (keep == CONFIG_KEEP_ALL || is_password)) {

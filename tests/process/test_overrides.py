@@ -145,6 +145,12 @@ def test_a_reload_that_ends_authentication_warns(make_cluster, config):
     assert reply(node, "PING") == "+PONG"
 
 
+def test_a_reload_resets_a_key_passphrase_like_its_key_file(make_cluster):
+    node = make_cluster(config="tls-key-file-pass = configured\n")
+    node.client().config_set("tls-key-file-pass", "other")
+    assert "tls-key-file-pass: the configured value replaces" in reload(node)
+
+
 def test_removing_requirepass_keeps_the_default_users_own_password(make_cluster):
     user = "user = default on >secret +ping\n"
     node = make_cluster(config=user + "requirepass = other\n")
