@@ -117,6 +117,7 @@ void backlog_reset(struct shard *sh, uint64_t bytes)
 	uint64_t end = (begin > committed ? begin : committed) + 1;
 	BH_ASSERT(bytes >= BACKLOG_BYTES_MIN && bytes <= SHARDPAGE_BACKLOG_BYTES);
 	store(&words->begin, end);
+	atomic_thread_fence(memory_order_release); /* before the next append overwrites a record */
 	store(&words->size, bytes);
 	tx_begin(sh);
 	tx_touch_quiet(sh, &words->end, sizeof(words->end) + sizeof(words->own_end));
