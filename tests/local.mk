@@ -53,6 +53,7 @@ UNIT_TESTS = \
 	tests/unit/test_settings_files \
 	tests/unit/test_store_arena \
 	tests/unit/test_store_dict \
+	tests/unit/test_store_dots \
 	tests/unit/test_store_entry \
 	tests/unit/test_store_channels \
 	tests/unit/test_store_tracking \
@@ -139,6 +140,7 @@ tests_model_test_log_checkpoint_SOURCES = tests/model/test_log_checkpoint.c \
 tests_unit_test_log_checkpoint_SOURCES = tests/unit/test_log_checkpoint.c tests/unit/harness.c
 tests_unit_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
 tests_model_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
+tests_unit_test_store_dots_SOURCES = tests/unit/test_store_dots.c tests/unit/harness.c
 tests_model_test_store_dots_SOURCES = tests/model/test_store_dots.c \
 	tests/model/commands.c tests/unit/harness.c
 tests_model_test_store_dots_LDADD = $(LOG_LIBS) $(LDADD)
@@ -290,6 +292,8 @@ EXTRA_DIST += \
 	tests/model/escrow.pml \
 	tests/model/fence.pml \
 	tests/model/order.pml \
+	tests/model/replica.pml \
+	tests/model/backlog.pml \
 	tests/model/run-spin \
 	tests/process/conftest.py \
 	tests/process/disk_trace.c \

@@ -1,5 +1,7 @@
 /* Effects: encoding and decoding, what a decoder must refuse, and what applying them does. */
 #include "bulkhead/effect/effect.h"
+#include "bulkhead/store/image.h"
+#include "bulkhead/store/replicated.h"
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/rand.h"
@@ -50,6 +52,18 @@ static struct effect sample(enum effect_kind kind)
 	if (kind == EFFECT_FLUSH || kind == EFFECT_SWAPDB) {
 		e.partition = EFFECT_ALL_PARTITIONS;
 		e.offset = kind == EFFECT_SWAPDB ? 7 : 0;
+		return e;
+	}
+	if (kind == EFFECT_MEMBERSHIP) {
+		e.partition = EFFECT_ALL_PARTITIONS;
+		e.offset = MEMBERSHIP_ALL;
+		e.count = NODE_ID_MAX;
+		return e;
+	}
+	if (kind == EFFECT_VECTOR_ADD) {
+		e.db = 0;
+		e.id = (struct stream_id){ tx_stamp_ms(STAMP), STAMP | 1 };
+		e.count = 300;
 		return e;
 	}
 	e.key = bytes_of("key");
@@ -194,7 +208,10 @@ START_TEST(test_effect_refuses_what_no_mutator_emits)
 	e.partition ^= 1;
 	ck_assert(!effect_is_valid(&e));
 	e = sample(EFFECT_STRING_SET);
-	e.db = BH_DBS;
+	e.db = ALL_DBS;
+	ck_assert(!effect_is_valid(&e));
+	e = sample(EFFECT_IMAGE_SET);
+	e.count |= 1 << IMAGE_DOTS_SHIFT; /* more dots than bytes */
 	ck_assert(!effect_is_valid(&e));
 	e = sample(EFFECT_STRING_SET);
 	e.expire_ms = 1ull << 63;

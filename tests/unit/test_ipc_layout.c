@@ -25,7 +25,7 @@ START_TEST(test_addresses)
 	ck_assert_uint_eq(BH_SHARDPAGE_BASE, 0x400000000000);
 	ck_assert_uint_eq(BH_SHARDPAGE_BASE + BH_SHARDPAGE_STRIDE, 0x400200000000);
 	ck_assert_uint_eq(BH_MAP_BEGIN, BH_ARENA_BASE);
-	ck_assert_uint_eq(BH_MAP_END, 0x404000000000);
+	ck_assert_uint_eq(BH_MAP_END, 0x408000000000);
 }
 END_TEST
 
