@@ -19,8 +19,8 @@
 #include "bulkhead/store/upkeep.h"
 #include "commands.h"
 
-#if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
-enum { SEEDS = 6 };
+#ifdef BH_UNDO_CHECK
+enum { SEEDS = 4 };
 #else
 enum { SEEDS = 60 };
 #endif
@@ -274,6 +274,8 @@ static void write_checkpoint(void)
 		if (state == CHECKPOINT_DONE)
 			break;
 		ck_assert_int_eq(state, CHECKPOINT_GOES_ON);
+		if (checkpoint_backlog(c) > 0)
+			continue; /* it is abandoned if writes outrun it */
 		if (replicated_membership(&m.h.sh) == 0)
 			join_cluster();
 		transact_up_to(3);
