@@ -5,7 +5,7 @@
  * element's dot must equal. Other shards then recover from the WAL alone, and from a
  * checkpoint plus the WAL, and must hold the same values and dots in all databases.
  *
- * BULKHEAD_TEST_SEED: first seed; BULKHEAD_TEST_ROUNDS: number of seeds.
+ * BULKHEAD_TEST_SEED: first seed; ROUNDS: number of seeds.
  */
 #include "../unit/test_base.h"
 #include "bulkhead/base/hash.h"
@@ -20,7 +20,7 @@
 #include "commands.h"
 
 #ifdef BH_UNDO_CHECK
-enum { SEEDS = 4 };
+enum { SEEDS = 10 };
 #else
 enum { SEEDS = 60 };
 #endif
