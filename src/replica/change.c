@@ -77,7 +77,7 @@ static unsigned clear_for(const struct object *o, const struct cell *c, enum cha
 	case EVENT_PERSIST:
 		return CLEAR_TTLS;
 	case EVENT_EXPIRED:
-		/* The TTL stays for a while, or an increment that is under way would never expire. */
+		/* The TTL stays for a while, or an increment in flight would never expire. */
 		if (replica_holds_ttl(o->r, cell_expiry(c)))
 			return CLEAR_VALUES | CLEAR_OWN_PARTS;
 		return CLEAR_OVERWRITE;

@@ -61,7 +61,7 @@ struct object_type {
 	/* Applies an operation that record() made on a peer. A merge cannot fail: false means that
 	 * the payload is malformed, and the transaction is rolled back. */
 	bool (*apply)(struct object *o, struct op *op);
-	/* Applies a peer's removal of the whole value. NULL: merge() with an empty state does it. */
+	/* Applies a peer's removal of the whole value. NULL: merge() with an empty state. */
 	void (*remove)(struct object *o, const struct op *op);
 	/* Appends the object's state, value included. Changes nothing. */
 	void (*dump)(struct object *o, struct buf *out);

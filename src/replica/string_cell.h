@@ -42,8 +42,8 @@ struct place string_place(const struct object *o, const struct cell *c, const st
 struct slice string_read(const struct object *o, const struct place *place);
 /* Returns the key's TTL; 0: none. */
 uint64_t string_key_ttl(const struct object *o);
-/* Fills the empty `out` with up to `len` bytes from `offset` of what clients read of a cell that is no counter or
- * HyperLogLog: its latest value, or the union of its bitmaps if that is one. */
+/* Fills the empty `out` with up to `len` bytes from `offset` of what clients read of a cell that
+ * is no counter or HyperLogLog: its latest value, or the union of its bitmaps if that is one. */
 void string_visible_range(const struct cell *c, uint64_t offset, uint64_t len, struct buf *out);
 
 /* A local write that only clears. */

@@ -34,7 +34,8 @@ static void convert(struct worker *w)
 		enum refusal refusal = replica_convert(w->replication.replica, &more);
 		if (refusal != REFUSAL_NONE)
 			fatal(EX_CONFIG,
-			      "shard %u: cannot convert the data for replication: %s; no data is lost, and bulkheadctl export can read it",
+			      "shard %u: cannot convert the data for replication: %s; no data is "
+			      "lost, and bulkheadctl export can read it",
 			      w->index, refusal_text(refusal));
 		while (lazyfree_step(&w->shard, 0))
 			crashpage_beat(w->crash);
@@ -55,7 +56,8 @@ void replication_start(struct worker *w)
 	if (s->node_id == 0 && membership != 0)
 		fatal(EX_CONFIG,
 		      "shard %u: the data belongs to node %u of a cluster, and node-id is not set; "
-		      "set it (peers may be empty), or export the data and import it into a new directory",
+		      "set it (peers may be empty), or export the data and import it into a "
+		      "new directory",
 		      w->index, w->shard.arena->root->member.node_id);
 	if (s->node_id == 0 || w->replication.replica != NULL)
 		return;
@@ -186,9 +188,8 @@ static void on_port(struct ev_loop *loop, struct ev_io *io, int events)
 	for (bool more = true; more && r->is_connected && !is_congested(r);) {
 		more = receive(w);
 		if (!serve_requests(w)) {
-			log_error(
-				"shard %u: malformed message from the gossip process; restart gossip",
-				w->index);
+			log_error("shard %u: malformed message from gossip; restart gossip",
+				  w->index);
 			disconnect(w);
 		}
 		/* Requests that congestion left in the buffer raise no further event. */

@@ -20,9 +20,9 @@ struct shard;
 enum { BACKLOG_BYTES_MIN = 4096 };
 
 enum backlog_kind {
-	BACKLOG_OWN,    /* a delta of this node */
-	BACKLOG_MERGED, /* a delta from a peer */
-	BACKLOG_OMITTED, /* empty: a transaction of this node was too large, peers need a state sync */
+	BACKLOG_OWN,     /* a delta of this node */
+	BACKLOG_MERGED,  /* a delta from a peer */
+	BACKLOG_OMITTED, /* empty: a local transaction was too large, peers need a state sync */
 	BACKLOG_PUBLISH, /* a client's message: partition u8, then bytes private to src/replica */
 };
 

@@ -27,7 +27,7 @@ enum port_type {
 	/* A state, to be merged in one transaction, or refused. */
 	PORT_STATE_PUT,
 	/* heard_ms u64, settled_ms u64, has_peers u8. The shard has every write stamped before
-	 * heard_ms that a member has reported; expired keys are reclaimed up to it. No write stamped
+	 * heard_ms that a member has reported; expired keys are freed up to it. No write stamped
 	 * before settled_ms can ever arrive, not even one that its origin lost; metadata is dropped
 	 * and, if there are peers, lives are sealed up to it. */
 	PORT_HORIZON,
@@ -35,9 +35,9 @@ enum port_type {
 	PORT_PUBLISH,
 
 	/* ---- worker to gossip ---- */
-	/* clock_ms u64, backlog position u64, lsn u64, had_data u8; then partition u8 and vector for
+	/* clock_ms u64, backlog position u64, lsn u64, had_data u8; then partition u8, vector for
 	 * each partition that changed since the last answer on this socket (the first: all). Later
-	 * writes are stamped clock_ms or later. The vectors are as of the position, and durable once
+	 * writes are stamped clock_ms or later. The vectors are as of the position, durable once
 	 * log.stable reaches the LSN. had_data: the shard was converted with standalone data. */
 	PORT_VECTORS,
 	/* No fields. */

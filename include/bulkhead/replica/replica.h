@@ -40,7 +40,7 @@ enum refusal replica_dump_state(struct replica *r, unsigned partition, struct bu
 /* A new socket to the gossip process: forgets what was said on the last one. */
 void replica_connect(struct replica *r);
 /* Handles one message (type and fields, without the length) and appends the answers. Merges are
- * refused with `pressure` unless that is REFUSAL_NONE. Returns false if the message is malformed. */
+ * refused with `pressure` unless that is REFUSAL_NONE. Returns false if it is malformed. */
 bool replica_serve(struct replica *r, struct slice message, enum refusal pressure, struct buf *out);
 /* Publishes the backlog and appends PORT_WAKE if it is due. After each batch of transactions. */
 void replica_flush(struct replica *r, struct buf *out);

@@ -53,7 +53,7 @@ struct tx {
 	struct tx_saved *saved;   /* what is in the undo area; NULL while that is not much */
 	struct tx_refuge *refuge; /* see tx_try(); NULL outside */
 	uint64_t lost_bytes;      /* of this process' heap: what those who were left had taken */
-	/* Not 0: tx_stamp() returns this, and writes are not recorded for peers. Set while an effect
+	/* Not 0: tx_stamp() returns this, and writes are not recorded. Set while an effect
 	 * is replayed, a peer's write is merged or metadata is written; any rollback clears it. */
 	uint64_t fixed_stamp;
 	bool is_open;
