@@ -47,6 +47,7 @@ EXTRA_DIST += \
 	docs/adr/0030-load-redis-files-at-startup.md \
 	docs/adr/0031-run-time-settings-survive-a-crash.md \
 	docs/adr/0032-tls-keys-travel-in-a-validated-bundle.md \
+	docs/adr/0033-replication-by-dots-in-hidden-databases.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/models.md
