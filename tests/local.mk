@@ -294,6 +294,7 @@ EXTRA_DIST += \
 	tests/process/load_report.c \
 	tests/process/load_wire.c \
 	tests/process/manager.py \
+	tests/process/manual.py \
 	tests/process/power.py \
 	tests/process/prerequisites.py \
 	tests/process/reader_stress.c \
@@ -326,6 +327,7 @@ EXTRA_DIST += \
 	tests/process/test_limits.py \
 	tests/process/test_log.py \
 	tests/process/test_logswitch.py \
+	tests/process/test_manual.py \
 	tests/process/test_loans.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_oom.py \

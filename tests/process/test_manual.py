@@ -1,0 +1,294 @@
+"""The manual's commands and configuration examples work as printed, and its links resolve. See manual.py."""
+import re
+import shutil
+import signal
+import time
+
+import pytest
+import redis
+
+import harness
+import manual
+
+DATA = {f"key:{i}": f"value:{i}" for i in range(50)}
+CTL = "bulkheadctl --dir /var/lib/bulkhead"
+TESTED = {"OPERATIONS.md#configure", "BACKUP.md#archive-to-a-directory"}  # by the fixtures
+
+
+def follows(*sections):
+    """Runs a test once per section, and records that their commands are tested."""
+    TESTED.update(sections)
+    return pytest.mark.parametrize("section", sections)
+
+
+@pytest.fixture
+def operator(tmp_path_factory):
+    made = manual.Operator(tmp_path_factory.mktemp("m"))  # socket paths are limited to 107 bytes
+    yield made
+    made.end()
+
+
+@pytest.fixture
+def configured(operator):
+    operator.follow("OPERATIONS.md#configure")
+    return operator
+
+
+@pytest.fixture
+def running(configured):
+    configured.start()
+    configured.client().mset(DATA)
+    return configured
+
+
+@pytest.fixture
+def archived(configured):
+    configured.follow("BACKUP.md#archive-to-a-directory")
+    configured.start("bulkheadd --config /etc/bulkhead/bulkhead.conf --set archive-interval=1")
+    configured.client().mset(DATA)
+    await_archive(configured)
+    return configured
+
+
+def await_archive(operator):
+    """Waits until the archive covers all of the current second, and returns that second."""
+    client = operator.client()
+    now = client.time()[0]
+    harness.await_event("the archive", lambda: client.info("persistence")["archive_reached_time"] > now, every=0.05)
+    return now
+
+
+def contents(operator):
+    client = operator.client()
+    return {key: client.get(key) for key in client.keys()}
+
+
+def corrupt(operator, pattern, text):
+    """Overwrites `text` in the files of shard 0 that match `pattern`."""
+    files = [path for path in (operator.data / "wal/shard-0").glob(pattern) if text in path.read_bytes()]
+    assert files
+    for path in files:
+        path.write_bytes(path.read_bytes().replace(text, b"?" * len(text)))
+
+
+def break_shard(operator, pattern, text):
+    """Stops the server and corrupts shard 0, so that the next start fails as RECOVERY.md says."""
+    operator.stop()
+    corrupt(operator, pattern, text)
+    assert "wal/shard-0/" in operator.run("bulkheadd --config /etc/bulkhead/bulkhead.conf", status=78)
+
+
+def checkpoint(operator):
+    """Writes a checkpoint and waits until recovery can no longer do without it."""
+    operator.run(f"{CTL} checkpoint")
+    harness.await_event("WAL deletion", lambda: not (operator.data / "wal/shard-0/000000000001.log").exists())
+
+
+@follows("README.md#bulkhead")
+def test_quick_start(operator, section):
+    operator.start("bulkheadd --dir data")
+    operator.follow(section)
+    assert contents(operator) == {"greeting": "hello"}
+
+
+@follows("OPERATIONS.md#start-and-stop")
+def test_start(configured, section):
+    configured.follow(section)
+    assert configured.client().config_get("maxmemory") == {"maxmemory": str(2 << 30)}
+
+
+@follows("OPERATIONS.md#inspect", "OPERATIONS.md#change-settings", "OPERATIONS.md#restart-a-process",
+         "CHECKPOINTS.md#triggers", "SCRIPTS.md#numbers")
+def test_commands_succeed_and_keep_the_data(running, section):
+    running.follow(section)
+    assert contents(running) == DATA
+
+
+@follows("OPERATIONS.md#change-the-number-of-shards")
+def test_reshard(running, section):
+    running.follow(section)
+    assert running.client().config_get("shards") == {"shards": "4"}
+    assert contents(running) == DATA
+
+
+@follows("DURABILITY.md#enable-the-wal-at-run-time")
+def test_enable_wal(configured, section):
+    configured.start("bulkheadd --config /etc/bulkhead/bulkhead.conf --set appendonly=no")
+    configured.client().mset(DATA)
+    configured.follow(section)
+    configured.stop()
+    configured.start()
+    assert contents(configured) == DATA
+
+
+@follows("BACKUP.md#check-the-archive")
+def test_list_archive(archived, section):
+    assert re.search(r"^ +1 +2 +\S+Z +\S+Z$", archived.follow(section), re.M)
+
+
+@follows("BACKUP.md#restore-the-latest-state")
+def test_restore(archived, section):
+    archived.stop()
+    archived.follow(section)
+    assert contents(archived) == DATA
+
+
+@follows("BACKUP.md#restore-to-a-point-in-time")
+def test_restore_undoes_a_flush(archived, section):
+    before = time.gmtime(await_archive(archived))
+    archived.placeholders["2026-05-17T08:21:03Z"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", before)
+    archived.client().flushall()
+    await_archive(archived)
+    archived.follow(section)
+    assert contents(archived) == DATA
+
+
+@follows("BACKUP.md#export-an-rdb-file")
+def test_export(running, section):
+    running.follow(section)
+    for name in ("dump.rdb", "remote.rdb"):
+        running.client().flushall()
+        running.run(f"{CTL} import {name}")
+        assert contents(running) == DATA
+
+
+def make_certificates(operator, directory):
+    """Writes one self-signed certificate and its key under all the names that the examples use."""
+    operator.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost "
+                 "-addext subjectAltName=IP:127.0.0.1 -keyout self.key -out self.crt")
+    for name in ("ca.crt", "server.crt", "server.key", "client.crt", "client.key"):
+        target = directory / name
+        shutil.copy(operator.root / f"self{target.suffix}", target)
+
+
+def start_redis(operator, *options):
+    """Starts a redis-server that holds DATA, in place of the manual's old-host, and returns a client."""
+    port = harness.free_port()
+    operator.spawn(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--requirepass", "PASSWORD",
+                    "--repl-diskless-sync-delay", "0", *options], "Ready to accept")
+    operator.placeholders["old-host:6379"] = f"127.0.0.1:{port}"
+    client = redis.Redis("127.0.0.1", port, password="PASSWORD")
+    client.mset(DATA)
+    return client
+
+
+@follows("MIGRATION.md#import-from-files")
+def test_import_file(configured, section):
+    start_redis(configured).save()
+    configured.start()
+    configured.follow(section)
+    assert contents(configured) == DATA
+
+
+def check_live_import(operator, section, source):
+    (command,) = [block.text for block in manual.BLOCKS if block.section == section]
+    importer = operator.spawn(operator.argv(command))
+    harness.await_event("the initial copy", lambda: contents(operator) == DATA, every=0.05)
+    source.set("late", "write")
+    harness.await_event("replication", lambda: operator.client().get("late"), every=0.05)
+    importer.send_signal(signal.SIGINT)
+    assert importer.wait(60) == 0
+
+
+@follows("MIGRATION.md#import-from-a-running-redis")
+def test_import_live(configured, section):
+    configured.start()
+    check_live_import(configured, section, start_redis(configured))
+
+
+@follows("TLS.md#tools")
+def test_import_over_tls(operator, section):
+    make_certificates(operator, operator.root)
+    port = str(harness.free_port())
+    operator.placeholders["redis.example.com:6380"] = f"127.0.0.1:{port}"
+    operator.start("bulkheadd --dir .")
+    source = start_redis(operator, "--tls-port", port, "--tls-cert-file", "server.crt", "--tls-key-file", "server.key",
+                         "--tls-ca-cert-file", "ca.crt")
+    check_live_import(operator, section, source)
+
+
+@follows("TLS.md#try-it")
+def test_tls(operator, section):
+    operator.placeholders["6380"] = str(harness.free_port())
+    assert operator.follow(section).endswith("PONG\n")
+
+
+def test_checkpoint_repairs_a_running_shard(running):
+    checkpoint(running)
+    corrupt(running, "*.checkpoint", b"value:")
+    checkpoint(running)
+    running.stop()
+    running.start()
+    assert contents(running) == DATA
+
+
+@follows("RECOVERY.md#restore-from-the-archive")
+def test_repair_from_archive(archived, section):
+    break_shard(archived, "*.log", b"value:")
+    archived.follow(section)
+    assert contents(archived) == DATA
+
+
+@follows("RECOVERY.md#restore-from-an-rdb-file")
+def test_repair_from_export(running, section):
+    running.run(f"{CTL} export dump.rdb")
+    checkpoint(running)
+    break_shard(running, "*.checkpoint", b"value:")
+    running.follow(section)
+    assert contents(running) == DATA
+
+
+@follows("RECOVERY.md#truncate-the-wal")
+def test_repair_by_truncation(running, section):
+    client = running.client()
+    for key, value in (("b", "corrupted"), ("c", "lost"), ("a", "kept")):  # only a is on shard 1
+        client.set(key, value)
+        client.execute_command("WAITAOF", 1, 0, 0)
+    break_shard(running, "*.log", b"corrupted")
+    running.follow(section)
+    running.stop()
+    running.start()
+    assert contents(running) == {**DATA, "a": "kept"}
+
+
+@follows("RECOVERY.md#discard-the-shard")
+def test_repair_by_discarding(running, section):
+    checkpoint(running)
+    break_shard(running, "*.checkpoint", b"value:")
+    running.follow(section)
+    running.stop()
+    running.start()
+    assert contents(running) == {key: value for key, value in DATA.items() if redis.crc.key_slot(key.encode()) >= 8192}
+
+
+def test_every_command_example_is_tested():
+    assert {block.section for block in manual.BLOCKS if block.language in ("sh", "console")} == TESTED
+
+
+@pytest.mark.parametrize("block", [b for b in manual.BLOCKS if b.language == "ini"], ids=lambda b: b.section)
+def test_configuration_example(operator, block):
+    (credentials,) = [b.text for b in manual.BLOCKS if b.text.startswith("aws_access_key_id")]
+    operator.config.with_name("s3").write_text(credentials)
+    make_certificates(operator, operator.config.parent)
+    operator.config.write_text(operator.localize(block.text))
+    assert not re.search(r"^[^#\n]*=.* #", block.text, re.M), "a trailing comment becomes part of the value"
+    operator.run("bulkheadd --check --config /etc/bulkhead/bulkhead.conf")
+
+
+def test_links_resolve():
+    broken = []
+    for page in (*manual.PAGES, harness.TOP / "CONTRIBUTING.md", *(harness.TOP / "docs/adr").glob("*.md")):
+        for name, anchor in re.findall(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)", page.read_text("utf-8")):
+            target = page.parent / name if name else page
+            if not target.exists():
+                broken.append(f"{page.name}: {name}")
+            elif anchor and anchor not in map(manual.anchor, manual.HEADING.findall(target.read_text("utf-8"))):
+                broken.append(f"{page.name}: {name}#{anchor}")
+    assert not broken
+
+
+def test_man_page_has_every_server_option(operator):
+    options = set(re.findall(r"^  (--[\w-]+)", operator.run("bulkheadd --help"), re.M))
+    page = (harness.TOP / "docs/man/bulkheadd.8").read_text("utf-8").replace("\\-", "-")
+    assert options
+    assert not options - set(re.findall(r"--[\w-]+", page))
