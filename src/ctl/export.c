@@ -32,11 +32,11 @@ static const char usage[] =
 	"\n"
 	"  FILE   an RDB file to write, or - for standard output\n"
 	"\n"
-	"  Writes all data in the format of Redis 7.0, whether the server runs or not. It needs\n"
+	"  Writes a snapshot of a running or stopped server in Redis 7.0's format. Requires\n"
 	"  appendonly = yes.\n"
-	"  $BULKHEAD_PASSWORD, or a question on the terminal, gives a running server's password.\n"
-	"  Exit codes: 0 all is there; 65 the data is damaged; 69 the server does not answer or\n"
-	"  refuses; 73, 74 the file cannot be written.\n";
+	"  A running server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
+	"  Exit codes: 0 success; 65 corrupt data; 69 server unreachable or request\n"
+	"  rejected; 73, 74 the file cannot be written.\n";
 
 static struct newfile file;
 static volatile sig_atomic_t is_unfinished;

@@ -28,15 +28,15 @@ static const char usage[] =
 	"usage: bulkheadctl [--socket PATH | --dir DIR] import [OPTIONS] FILE\n"
 	"       bulkheadctl [--socket PATH | --dir DIR] import [OPTIONS] --from URL\n"
 	"\n"
-	"  FILE            an RDB file; an append-only file; its folder, or the manifest in it;\n"
+	"  FILE            an RDB file, an append-only file, an AOF directory or its manifest,\n"
 	"                  or - for standard input\n"
-	"  --from URL      follow a running Redis until Ctrl-C, which ends after all that it has\n"
-	"                  written by then: redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
-	"  --until-synced  with --from: end by itself as soon as nothing is behind\n"
-	"  --replace       overwrite keys that exist; without it they are left as they are\n"
+	"  --from URL      replicate from a running Redis; Ctrl-C catches up and exits\n"
+	"                  URL: redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
+	"  --until-synced  with --from: exit as soon as the replication lag is zero\n"
+	"  --replace       overwrite existing keys; by default they are kept\n"
 	"  --flush         validate the source, then empty the server (with --db: that database);\n"
 	"                  append-only files and --from need an empty one\n"
-	"  --db N          take only this database\n"
+	"  --db N          import only this database\n"
 	"\n"
 	"  A rediss:// URL connects with TLS:\n"
 	"  --cacert FILE, --cacertdir DIR  trust these CAs instead of the system's\n"
@@ -44,9 +44,9 @@ static const char usage[] =
 	"  --sni NAME                      verify this name instead of the URL's host\n"
 	"  --insecure                      do not verify the source's certificate\n"
 	"\n"
-	"  $BULKHEAD_PASSWORD, or a question on the terminal, gives the server's password.\n"
-	"  Exit codes: 0 all is there; 1 something was not imported, and is named; 65 the input\n"
-	"  is damaged; 69 a server does not answer; 130 interrupted.\n";
+	"  The server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
+	"  Exit codes: 0 success; 1 some items were skipped and reported; 65 corrupt input;\n"
+	"  69 server unreachable; 130 interrupted.\n";
 
 static _Noreturn void die_usage(const char *why, const char *what)
 {
