@@ -44,6 +44,7 @@ include src/mesh/local.mk
 include src/supervisor/local.mk
 include src/proxy/local.mk
 include src/worker/local.mk
+include src/gossip/local.mk
 include src/escrow/local.mk
 include src/export/local.mk
 include src/archive/local.mk

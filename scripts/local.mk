@@ -13,6 +13,7 @@ EXTRA_DIST += \
 	scripts/newer-redis \
 	scripts/redis-tcl \
 	scripts/run \
+	scripts/run-cluster \
 	scripts/style-exceptions \
 	scripts/test \
 	scripts/test-fresh \

@@ -299,6 +299,7 @@ EXTRA_DIST += \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
 	tests/model/run-spin \
+	tests/process/cluster.py \
 	tests/process/conftest.py \
 	tests/process/disk_trace.c \
 	tests/process/fake_role.c \
@@ -328,6 +329,7 @@ EXTRA_DIST += \
 	tests/process/test_archive.py \
 	tests/process/test_checker.py \
 	tests/process/test_config_files.py \
+	tests/process/test_convergence.py \
 	tests/process/test_core.py \
 	tests/process/test_destructive.py \
 	tests/process/test_divide.py \

@@ -20,6 +20,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/newfile.h \
 	include/bulkhead/base/num.h \
 	include/bulkhead/base/panic.h \
+	include/bulkhead/base/peers.h \
 	include/bulkhead/base/proctitle.h \
 	include/bulkhead/base/rand.h \
 	include/bulkhead/base/scratch.h \
@@ -55,6 +56,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/loglevel.c \
 	src/base/settings/machine.c \
 	src/base/settings/option.c \
+	src/base/settings/replication.c \
 	src/base/settings/rewrite-file.c \
 	src/base/settings/rewrite-users.c \
 	src/base/settings/rewrite.c \

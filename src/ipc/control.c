@@ -58,6 +58,9 @@ static const struct control_rule {
 	[CONTROL_ESCROW] = { sizeof(struct control_escrow), true },
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
 	[CONTROL_LOADER] = { 0, true },
+	[CONTROL_DIALER] = { 0, true },
+	[CONTROL_DIALED] = { sizeof(struct control_dial), true },
+	[CONTROL_DIAL_FAILED] = { sizeof(struct control_dial), false },
 };
 
 static void attach_fd(struct msghdr *msg, union control_ancillary *ancillary, int fd)

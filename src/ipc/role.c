@@ -12,6 +12,8 @@ const char *role_name(enum role role)
 		return "worker";
 	case ROLE_CTL:
 		return "ctl";
+	case ROLE_GOSSIP:
+		return "gossip";
 	case ROLE__COUNT:
 		break;
 	}

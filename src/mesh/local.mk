@@ -3,6 +3,7 @@ noinst_LIBRARIES += src/mesh/libmesh.a
 MESH_LIBS = src/mesh/libmesh.a $(REPLICA_LIBS)
 src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/mesh.h \
+	include/bulkhead/mesh/page.h \
 	include/bulkhead/mesh/protocol.h \
 	src/mesh/ack.c \
 	src/mesh/connection.c \
@@ -14,6 +15,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/members.c \
 	src/mesh/mesh.c \
 	src/mesh/origins.c \
+	src/mesh/page.c \
 	src/mesh/port.c \
 	src/mesh/push.c \
 	src/mesh/repair.c \

@@ -80,6 +80,9 @@ static void take_segment(const struct control_message *msg)
 	case SEGMENT_PROXYPAGE:
 		take_proxypage(msg, seg);
 		break;
+	case SEGMENT_GOSSIPPAGE:
+		proxy.gossip = map(msg, seg, 0, false);
+		break;
 	case SEGMENT_REQUESTS:
 		proxy.requests = map(msg, seg, 0, true);
 		proxy.requests_bytes = seg->bytes;

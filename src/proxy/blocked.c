@@ -21,6 +21,7 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "again.h"
+#include "peer_wait.h"
 #include "proxy.h"
 #include "saving.h"
 #include "stats.h"
@@ -63,8 +64,10 @@ struct blocked {
 	bool is_cancelled; /* of one shard: a cancellation is under way */
 	unsigned count;    /* of errands */
 	struct errand *errands;
-	struct saving *saving; /* of WAITAOF */
-	char *denial;          /* the error, with ENDS_BY_DENIAL */
+	struct saving *saving;   /* of WAITAOF */
+	struct peer_wait *peers; /* of WAIT */
+	struct list peers_link;  /* in `peer_waits` */
+	char *denial;            /* the error, with ENDS_BY_DENIAL */
 };
 
 /* An order to a shard to forget a client; and the request that will not be answered any more. */
@@ -80,6 +83,7 @@ static struct {
 	uint64_t up_tail; /* of its reply ring when the worker came up */
 } shards[BH_SHARDS_MAX];
 static struct list all = { &all, &all };
+static struct list peer_waits = { &peer_waits, &peer_waits };
 static struct list cancels = { &cancels, &cancels };
 static struct ev_timer disk_timer; /* runs while somebody waits for the disk */
 static unsigned savings;
@@ -378,7 +382,7 @@ static void uncount(struct blocked *b)
 	proxy_stats()->blocked_clients--;
 }
 
-void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)
+static void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)
 {
 	p->parts_left = 0;
 	count(create(p), timeout_ms);
@@ -395,8 +399,8 @@ static void write_ending(const struct blocked *b)
 		stats_count_error(text, strlen(text));
 	} else if (b->saving) {
 		saving_write(b->saving, &p->reply);
-	} else if (p->command == COMMAND_wait) {
-		resp_write_int(&p->reply, 0);
+	} else if (b->peers) {
+		resp_write_int(&p->reply, peer_wait_count(b->peers));
 	} else {
 		resp_write_nil_array(&p->reply, p->resp);
 	}
@@ -532,6 +536,9 @@ void blocked_end(struct pending *p)
 		drop_errand(&b->errands[i]);
 	if (b->saving && --savings == 0)
 		ev_timer_stop(proxy.loop, &disk_timer);
+	if (b->peers)
+		list_remove(&b->peers_link);
+	peer_wait_destroy(b->peers);
 	mem_free(b->saving);
 	mem_free(b->denial);
 	mem_free(b->errands);
@@ -556,6 +563,24 @@ static void on_disk_timer(struct ev_loop *loop, struct ev_timer *timer, int even
 	list_each_safe (it, &all) {
 		struct blocked *b = list_container(it, struct blocked, link);
 		if (b->saving && saving_is_over(b->saving))
+			finish(b);
+	}
+}
+
+/* ---- peers ---- */
+
+void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms)
+{
+	blocked_begin_timer(p, timeout_ms);
+	p->blocked->peers = wait;
+	list_append(&peer_waits, &p->blocked->peers_link);
+}
+
+static void finish_peer_waits(void)
+{
+	list_each_safe (it, &peer_waits) {
+		struct blocked *b = list_container(it, struct blocked, peers_link);
+		if (b->is_counted && peer_wait_is_over(b->peers))
 			finish(b);
 	}
 }
@@ -745,6 +770,8 @@ void blocked_step(void)
 	}
 	if (!list_empty(&cancels))
 		send_cancels();
+	if (peer_wait_has_news())
+		finish_peer_waits();
 }
 
 void blocked_stop(void)

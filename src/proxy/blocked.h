@@ -22,6 +22,7 @@
 #include "bulkhead/command/table.h"
 
 struct client;
+struct peer_wait;
 struct pending;
 struct saving;
 
@@ -39,8 +40,8 @@ bool blocked_is_idle(const struct client *c);
 bool blocked_must_queue(unsigned shard);
 /* p's command, which may wait, has been sent, and again_keep() has its arguments. */
 void blocked_begin(struct pending *p);
-/* Nothing but time is waited for (WAIT). 0: for ever. */
-void blocked_begin_timer(struct pending *p, uint64_t timeout_ms);
+/* Waits for peers (WAIT) and takes over `wait`. A timeout of 0 is none. */
+void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms);
 /* Waits for the disk (WAITAOF). */
 void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64_t timeout_ms);
 /* The shard says that p's request waits; `bytes` are a struct reply_waiting and what follows it. */

@@ -59,4 +59,7 @@ void info_number(const struct info *info, const char *name, uint64_t v);
 /* Part of the stats section; nothing without tls-port. */
 void info_tls(const struct info *info);
 
+/* Part of the replication section; nothing on a standalone node. */
+void info_peers(const struct info *info);
+
 #endif

@@ -335,6 +335,7 @@ void info_replication(const struct info *i)
 	info_number(i, "repl_backlog_size", 0);
 	info_number(i, "repl_backlog_first_byte_offset", 0);
 	info_number(i, "repl_backlog_histlen", 0);
+	info_peers(i);
 }
 
 static void seconds_line(const struct info *i, const char *name, uint64_t us)

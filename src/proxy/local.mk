@@ -1,7 +1,7 @@
 # proxy: client connections, routing, reply order.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
-PROXY_LIBS = src/proxy/libproxy.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_LIBS = src/proxy/libproxy.a src/mesh/libmesh.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/accept.c \
 	src/proxy/acl_log.c \
@@ -85,6 +85,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/info.h \
 	src/proxy/info_bulkhead.c \
 	src/proxy/info_format.c \
+	src/proxy/info_peers.c \
 	src/proxy/info_redis.c \
 	src/proxy/latency.c \
 	src/proxy/latency.h \
@@ -110,6 +111,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/output.h \
 	src/proxy/pause.c \
 	src/proxy/pause.h \
+	src/proxy/peer_wait.c \
+	src/proxy/peer_wait.h \
 	src/proxy/pending.c \
 	src/proxy/proxy.h \
 	src/proxy/pubsub.c \

@@ -466,6 +466,7 @@ struct proxy {
 	struct resp_limits limits;
 	struct crashpage *crash;
 	const struct clockpage *clock;
+	const struct gossippage *gossip; /* NULL on a standalone node */
 	struct proxypage *page;
 	const struct proxypage *pages[BH_PROXIES_MAX]; /* by slot; own included */
 	unsigned page_slot[BH_PROXIES_MAX];

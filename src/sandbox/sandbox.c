@@ -42,9 +42,10 @@
 enum {
 	PROXY = 1u << ROLE_PROXY,
 	WORKER = 1u << ROLE_WORKER,
+	GOSSIP = 1u << ROLE_GOSSIP,
 	BOTH = PROXY | WORKER,
 	EXPORTER = 1u << ROLE__COUNT, /* no role, but it reads what workers have written */
-	ALL_OF_THEM = BOTH | EXPORTER,
+	ALL_OF_THEM = BOTH | GOSSIP | EXPORTER,
 };
 enum { CONDITIONS_MAX = 2 };
 #define ELEMENTS(array) (sizeof(array) / sizeof((array)[0]))
@@ -105,6 +106,14 @@ static const int proxies_may[] = {
 	SCMP_SYS(pread64),
 };
 
+static const int gossip_may[] = {
+	SCMP_SYS(ppoll),
+	SCMP_SYS(accept4),
+	SCMP_SYS(recvfrom),
+	/* from the supervisor, and connections from the dialer */
+	SCMP_SYS(recvmsg),
+};
+
 static const int exporters_may[] = {
 	/* the files, which it has opened before */
 	SCMP_SYS(pread64),
@@ -125,13 +134,13 @@ struct limited {
 #define ALL UINT64_MAX
 
 static const struct limited limited[] = {
-	{ PROXY, SCMP_SYS(sendto), { { 4, ALL, 0 } } },
+	{ PROXY | GOSSIP, SCMP_SYS(sendto), { { 4, ALL, 0 } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NODELAY } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPIDLE } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPINTVL } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPCNT } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
-	{ BOTH, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
+	{ BOTH | GOSSIP, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
 	{ BOTH, SCMP_SYS(recvmsg), { { 0, ALL, PROCFD_CONTROL } } },
 	{ ALL_OF_THEM, SCMP_SYS(fcntl), { { 1, ALL, F_GETFL } } },
 	{ ALL_OF_THEM, SCMP_SYS(fcntl), { { 1, ALL, F_GETFD } } },
@@ -210,6 +219,8 @@ static int add_rules(scmp_filter_ctx filter, unsigned who)
 		err = allow_all(filter, proxies_may, ELEMENTS(proxies_may));
 	if (err == 0 && who == WORKER)
 		err = allow_all(filter, workers_may, ELEMENTS(workers_may));
+	if (err == 0 && who == GOSSIP)
+		err = allow_all(filter, gossip_may, ELEMENTS(gossip_may));
 	if (err == 0 && who == EXPORTER)
 		err = allow_all(filter, exporters_may, ELEMENTS(exporters_may));
 	for (size_t i = 0; i < ELEMENTS(limited) && err == 0; i++) {
@@ -245,7 +256,7 @@ void sandbox_enter(enum role role, bool is_wanted)
 {
 	int err;
 
-	BH_ASSERT(role == ROLE_PROXY || role == ROLE_WORKER);
+	BH_ASSERT(role == ROLE_PROXY || role == ROLE_WORKER || role == ROLE_GOSSIP);
 	if (!sandbox_is_available()) {
 		log_info("the sandbox is off: this is an instrumented build");
 		return;

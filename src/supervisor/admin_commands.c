@@ -13,6 +13,7 @@
 #include "bulkhead/ipc/admin.h"
 
 #include "admin.h"
+#include "cluster_status.h"
 #include "crashes.h"
 #include "logswitch.h"
 #include "node.h"
@@ -75,6 +76,33 @@ static void run_ps(struct admin_client *client, const struct words *args)
 	end_with_text(client, &text);
 }
 
+/* Ends the command with an error on a standalone node. */
+static bool require_gossip(struct admin_client *client)
+{
+	if (client->sup->has_gossip)
+		return true;
+	admin_err(client, "this node is standalone: node-id is not set\n");
+	admin_end(client, 1);
+	return false;
+}
+
+static void run_cluster(struct admin_client *client, const struct words *args)
+{
+	struct buf text = { 0 };
+
+	if (!is_word(args, 1, "status") || (args->n > 2 && !is_word(args, 2, "--json"))) {
+		refuse(client, "usage: cluster status [--json]");
+		return;
+	}
+	if (!require_gossip(client))
+		return;
+	if (args->n > 2)
+		cluster_status_json(client->sup, &text);
+	else
+		cluster_status_text(client->sup, &text);
+	end_with_text(client, &text);
+}
+
 /* ---- restart
  * ---------------------------------------------------------------------------------- */
 
@@ -89,7 +117,21 @@ static void restart_rolling(struct admin_client *client)
 		slots[n++] = &sup->worker[i];
 	for (uint32_t i = 0; i < sup->proxies; i++)
 		slots[n++] = &sup->proxy[i];
+	if (sup->has_gossip)
+		slots[n++] = &sup->gossip;
 	restart_begin(client, slots, n, false);
+}
+
+/* The slot number, as status shows it, is optional. */
+static void restart_gossip(struct admin_client *client, const struct words *args)
+{
+	struct slot *slot = &client->sup->gossip;
+	bool is_now = is_word(args, args->n - 1, "--now");
+
+	if (args->n != 2u + is_word(args, 2, "0") + is_now)
+		refuse(client, "usage: restart gossip [--now]");
+	else if (require_gossip(client))
+		restart_begin(client, &slot, 1, is_now);
 }
 
 static void run_restart(struct admin_client *client, const struct words *args)
@@ -108,11 +150,15 @@ static void run_restart(struct admin_client *client, const struct words *args)
 		restart_rolling(client);
 		return;
 	}
+	if (is_word(args, 1, "gossip")) {
+		restart_gossip(client, args);
+		return;
+	}
 	if ((!is_worker && !is_word(args, 1, "proxy")) || args->n < 3 || args->n > 4 ||
 	    !num_parse_u64(args->word[2], strlen(args->word[2]), &index) ||
 	    (args->n == 4 && !is_word(args, 3, "--now"))) {
 		refuse(client, "usage: restart worker N [--now] | restart proxy N [--now] | "
-			       "restart --rolling");
+			       "restart gossip [--now] | restart --rolling");
 		return;
 	}
 	if (index >= (is_worker ? sup->shards : sup->proxies)) {
@@ -250,15 +296,11 @@ static const struct {
 	command_fn run;
 	uint32_t words_max; /* the name included */
 } commands[] = {
-	{ "status", run_status, 2 },
-	{ "ps", run_ps, 1 },
-	{ "restart", run_restart, 4 },
-	{ "stop", run_stop, 1 },
-	{ "reload", run_reload, 1 },
-	{ "crash", run_crash, 3 },
-	{ "quarantine", run_quarantine, 4 },
-	{ "abi", run_version, 1 },
-	{ ADMIN_IMPORT_MODE, run_import_mode, 1 },
+	{ "status", run_status, 2 }, { "cluster", run_cluster, 3 },
+	{ "ps", run_ps, 1 },         { "restart", run_restart, 4 },
+	{ "stop", run_stop, 1 },     { "reload", run_reload, 1 },
+	{ "crash", run_crash, 3 },   { "quarantine", run_quarantine, 4 },
+	{ "abi", run_version, 1 },   { ADMIN_IMPORT_MODE, run_import_mode, 1 },
 };
 
 void admin_run(struct admin_client *client, char *line)

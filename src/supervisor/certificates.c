@@ -16,32 +16,41 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 
+#include "cluster_secret.h"
 #include "roles.h"
 #include "spawn.h"
 
 enum { CHECK_TIMEOUT_MS = 10000 };
 
 static int current = -1, staged = -1;
+static int current_secret = -1, staged_secret = -1; /* cluster_secret.h */
 static int checker; /* pinned: an upgrade on the disk must not change the bundle's reader */
 
-/* A role that uses certificates is added to these two. They depend on immutable settings only. */
 static bool is_used_by(enum role role, const struct settings *s)
 {
+	if (role == ROLE_GOSSIP)
+		return s->node_id != 0 && !cluster_secret_is_used(s);
 	return role == ROLE_PROXY && s->tls_port != 0;
 }
 
 static bool is_used(const struct settings *s)
 {
-	return is_used_by(ROLE_PROXY, s) || s->tls_cluster;
+	return is_used_by(ROLE_PROXY, s) || is_used_by(ROLE_GOSSIP, s) || s->tls_cluster;
 }
 
 static const char *missing_setting(const struct settings *s)
 {
+	bool has_ca = s->tls_ca_cert_file[0] || s->tls_ca_cert_dir[0];
+
+	if (is_used_by(ROLE_GOSSIP, s) && (!s->tls_cert_file[0] || !has_ca))
+		return "a node with a node-id must authenticate its peers: set cluster-secret, "
+		       "cluster-secret-file, or certificates (tls-cert-file, tls-key-file and "
+		       "tls-ca-cert-file)";
 	if (!s->tls_cert_file[0] || !s->tls_key_file[0])
 		return "tls-cert-file and tls-key-file are required";
 	if (!s->tls_client_cert_file[0] != !s->tls_client_key_file[0])
 		return "tls-client-cert-file and tls-client-key-file must be set together";
-	if (s->tls_ca_cert_file[0] || s->tls_ca_cert_dir[0])
+	if (has_ca)
 		return NULL;
 	if (s->tls_cluster)
 		return "tls-cluster requires tls-ca-cert-file or tls-ca-cert-dir";
@@ -149,11 +158,23 @@ static int check(const struct supervisor *sup, int bundle, char *error)
 	return code;
 }
 
+static void warn_about_shared_ca(const struct settings *s)
+{
+	if (is_used_by(ROLE_GOSSIP, s) && is_used_by(ROLE_PROXY, s))
+		log_warn("TLS: peers and clients share a CA, so a client certificate can join the "
+			 "cluster and bypass ACLs; set cluster-secret to prevent that");
+}
+
 void certificates_open(struct supervisor *sup, const char *dir)
 {
 	char error[CREDENTIALS_ERROR_MAX];
 	int code;
 
+	if (cluster_secret_is_used(&sup->settings)) {
+		current_secret = cluster_secret_bundle(&sup->settings, dir, error);
+		if (current_secret < 0)
+			fatal(EX_CONFIG, "%s", error);
+	}
 	if (!is_used(&sup->settings))
 		return;
 	spawn_locate(sup); /* --check has not done it */
@@ -165,6 +186,7 @@ void certificates_open(struct supervisor *sup, const char *dir)
 		log_warn("TLS: %s; clients will refuse it", error);
 	else if (code != 0)
 		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
+	warn_about_shared_ca(&sup->settings);
 }
 
 int certificates_bundle(void)
@@ -176,12 +198,19 @@ void certificates_send(struct slot *slot)
 {
 	if (is_used_by(slot->role, &slot->sup->settings))
 		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current);
+	else if (slot->role == ROLE_GOSSIP)
+		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current_secret);
 }
 
 bool certificates_stage(struct supervisor *sup, const struct settings *next,
 			char error[CREDENTIALS_ERROR_MAX])
 {
-	BH_ASSERT(staged < 0);
+	BH_ASSERT(staged < 0 && staged_secret < 0);
+	if (cluster_secret_is_used(next)) {
+		staged_secret = cluster_secret_bundle(next, sup->dir, error);
+		if (staged_secret < 0)
+			return false;
+	}
 	if (!is_used(next))
 		return true;
 	staged = read_files(next, sup->dir, error);
@@ -192,26 +221,34 @@ bool certificates_stage(struct supervisor *sup, const struct settings *next,
 	return false;
 }
 
+static void replace(int *bundle, int next)
+{
+	if (*bundle >= 0)
+		close(*bundle);
+	*bundle = next;
+}
+
 void certificates_commit(struct supervisor *sup)
 {
 	struct slot *slot;
 
-	if (staged < 0)
+	if (staged < 0 && staged_secret < 0)
 		return;
-	close(current);
-	current = staged;
-	staged = -1;
+	replace(&current, staged);
+	replace(&current_secret, staged_secret);
+	staged = staged_secret = -1;
 	slots_each(slot, i, sup)
 	{
 		if (slot->is_granted)
 			certificates_send(slot);
 	}
-	log_info("TLS: certificates reloaded");
+	if (current >= 0)
+		log_info("TLS: certificates reloaded");
+	warn_about_shared_ca(&sup->settings);
 }
 
 void certificates_discard(void)
 {
-	if (staged >= 0)
-		close(staged);
-	staged = -1;
+	replace(&staged, -1);
+	replace(&staged_secret, -1);
 }

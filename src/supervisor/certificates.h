@@ -13,7 +13,7 @@ void certificates_open(struct supervisor *sup, const char *dir);
 /* The bundle in use (base/credentials.h), or -1. The descriptor stays this module's. */
 int certificates_bundle(void);
 
-/* Sends CONTROL_CREDENTIALS if the role uses certificates. After CONFIG and before GO. */
+/* Sends CONTROL_CREDENTIALS if the role uses certificates or the cluster secret. Before GO. */
 void certificates_send(struct slot *slot);
 
 /* A reload has two steps, so that it succeeds or fails with the rest of a settings change.

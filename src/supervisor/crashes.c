@@ -95,7 +95,8 @@ static bool is_terminated(const char *text, size_t size)
 
 static bool is_crash_whole(const struct crash *c, uint64_t id)
 {
-	return c->id == id && (c->role == ROLE_PROXY || c->role == ROLE_WORKER) &&
+	return c->id == id &&
+	       (c->role == ROLE_PROXY || c->role == ROLE_WORKER || c->role == ROLE_GOSSIP) &&
 	       c->slot < BH_SHARDS_MAX && is_terminated(c->cause, sizeof(c->cause)) &&
 	       is_terminated(c->text, sizeof(c->text)) &&
 	       is_terminated(c->request.command, sizeof(c->request.command));

@@ -222,6 +222,7 @@ static void forget_process(struct slot *slot)
 	slot->pid = 0;
 	slot->is_granted = slot->is_reaped = slot->has_accused = false;
 	slot->is_wait_reported = false;
+	slot->gossip_generation = 0;
 	slot->granted_ns = slot->ready_ns = 0;
 	slot->still_ms = slot->eof_ms = 0;
 	slot->is_warned = slot->was_stalled = slot->was_halted = false;
@@ -249,7 +250,7 @@ static void buried(struct slot *slot, const struct death *d)
 	settings_sync_gone(slot);
 	if (slot->role == ROLE_WORKER)
 		proxydeath_worker_gone(slot);
-	else if (was_granted)
+	else if (slot->role == ROLE_PROXY && was_granted)
 		proxydeath_begin(slot);
 	slot_event(slot, event);
 }
@@ -344,6 +345,8 @@ void deaths_of_earlier_node(struct supervisor *sup)
 		uint64_t word = slot->role == ROLE_WORKER ? page->worker[slot->index]
 							  : page->proxy[slot->index];
 
+		if (slot->role == ROLE_GOSSIP)
+			continue;
 		judge_unseen(slot, nodepage_unpack(word));
 		nodepage_note(slot, false, false);
 	}

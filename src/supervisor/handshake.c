@@ -17,6 +17,7 @@
 #include "bulkhead/base/log.h"
 
 #include "crashes.h"
+#include "gossip.h"
 #include "logswitch.h"
 #include "proxydeath.h"
 #include "restart.h"
@@ -80,6 +81,13 @@ static void grant_worker(struct slot *slot)
 	send_go(slot);
 }
 
+static void grant_gossip(struct slot *slot)
+{
+	settings_sync_greet(slot);
+	segments_send_gossip(slot);
+	send_go(slot);
+}
+
 static void send_shard_states(struct slot *proxy)
 {
 	for (uint32_t i = 0; i < proxy->sup->shards; i++) {
@@ -137,6 +145,8 @@ void handshake_greet(struct slot *slot)
 {
 	if (slot->role == ROLE_WORKER)
 		grant_worker(slot);
+	else if (slot->role == ROLE_GOSSIP)
+		grant_gossip(slot);
 	else
 		try_grant_proxy(slot);
 }
@@ -175,6 +185,7 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	else
 		log_info("%s: ready%s", slot_label(slot), pause);
 	slot_event(slot, SLOT_READY);
+	gossip_reconcile(slot->sup);
 	restart_observe(slot, RESTART_READY);
 	logswitch_turn(slot->sup);
 }

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -220,6 +221,33 @@ static void open_unix(struct supervisor *sup, int patience_ms)
 		    false, ADMIN_CLIENT_SOCKET_NAME);
 }
 
+/* Not in the service manager's store either: peers redial. */
+static void open_for_peers(struct supervisor *sup, int patience_ms)
+{
+	const struct settings *s = &sup->settings;
+	const int on = 1;
+
+	for (int i = 0; i < s->peer_bind.count; i++) {
+		const struct settings_addr *addr = &s->peer_bind.addr[i];
+		struct addrinfo *found = resolve(addr->text, s->peer_port);
+		int fd = open_patiently(found, s->tcp_backlog, patience_ms);
+		char text[LISTENER_TEXT_MAX], label[LISTENER_TEXT_MAX + 16];
+
+		describe(found, addr->text, s->peer_port, text);
+		freeaddrinfo(found);
+		snprintf(label, sizeof(label), "peer-port %s", text);
+		if (addr->is_optional && (fd == -EADDRNOTAVAIL || fd == -EAFNOSUPPORT))
+			continue;
+		if (fd < 0)
+			refuse(label, s->peer_port, fd);
+		setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); /* accept(2) copies it */
+		sup->peer_listener[sup->peer_listeners++] = fd;
+		log_info("node %d: listening for peers on %s", s->node_id, text);
+	}
+	if (sup->peer_listeners == 0)
+		fatal(EX_CONFIG, "none of the addresses in peer-bind can be listened on");
+}
+
 void listeners_open(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
@@ -258,6 +286,8 @@ void listeners_open(struct supervisor *sup)
 	store_new(sup, &kept);
 	if ((s->port != 0 || s->tls_port != 0) && sup->listeners == 0)
 		fatal(EX_CONFIG, "none of the addresses in bind can be listened on");
+	if (sup->has_gossip && s->peer_port != 0)
+		open_for_peers(sup, patience_ms);
 	open_unix(sup, patience_ms);
 }
 

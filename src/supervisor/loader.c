@@ -80,6 +80,12 @@ void loader_find(struct supervisor *sup)
 	consider(sup, "appendonlydir", true);
 	consider(sup, "appendonly.aof", true);
 	consider(sup, sup->settings.dbfilename, false);
+	if (sup->loader && sup->settings.node_id != 0)
+		fatal(EX_CONFIG,
+		      "a node with a node-id does not load %s: an old copy would bring deleted "
+		      "data back on every peer. Move it away to get the data from the peers, or "
+		      "start once without node-id and peers to load it",
+		      sup->loader->path.data);
 }
 
 void loader_open(struct supervisor *sup)

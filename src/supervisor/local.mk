@@ -1,7 +1,7 @@
 # supervisor: bulkheadd. It must never link what can parse data from a network, OpenSSL or Lua.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/supervisor/libsupervisor.a
-SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/log/liblog.a $(COMMAND_LIBS) $(EV_LIBS)
+SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
 src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin.c \
 	src/supervisor/admin.h \
@@ -14,6 +14,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/channel.h \
 	src/supervisor/clock.c \
 	src/supervisor/clock.h \
+	src/supervisor/cluster_secret.c \
+	src/supervisor/cluster_secret.h \
+	src/supervisor/cluster_status.c \
+	src/supervisor/cluster_status.h \
 	src/supervisor/config_merge.c \
 	src/supervisor/config_merge.h \
 	src/supervisor/crashes.c \
@@ -30,6 +34,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/fdstore.h \
 	src/supervisor/fencedeath.c \
 	src/supervisor/fencedeath.h \
+	src/supervisor/gossip.c \
+	src/supervisor/gossip.h \
 	src/supervisor/handshake.c \
 	src/supervisor/handshake.h \
 	src/supervisor/heartbeat.c \

@@ -166,6 +166,7 @@ static void create_node(struct supervisor *sup)
 		hold_end();
 	sup->shards = (uint32_t)sup->settings.shards;
 	sup->proxies = (uint32_t)sup->settings.proxies;
+	sup->has_gossip = sup->settings.node_id != 0;
 	listeners_open(sup);
 	roles_init(sup);
 	open_memory(sup);

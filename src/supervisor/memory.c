@@ -80,6 +80,8 @@ static void add_segments(const struct supervisor *sup, struct figures *f)
 	const struct segments *seg = &sup->segments;
 
 	f->pages += segment_bytes(seg->clock);
+	if (sup->has_gossip)
+		f->pages += segment_bytes(seg->gossip);
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		f->arenas += segment_bytes(seg->shard[i].arena);
 		f->shardpages += segment_bytes(seg->shard[i].page);
@@ -120,6 +122,8 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		add_process(f, exports_pid(sup));
 		f->private += memory_of_process(exports_pid(sup)).shared_bytes;
 	}
+	if (sup->dialer.pid > 0)
+		add_process(f, sup->dialer.pid);
 	if (archiver_pid(sup) > 0)
 		add_process(f, archiver_pid(sup));
 }

@@ -178,9 +178,16 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 };
 
+static bool is_of_role(enum role role, const struct permission *p)
+{
+	if (role == ROLE_GOSSIP)
+		return p->handle == on_hello || p->handle == on_ready || p->handle == on_config_ack;
+	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
+}
+
 static bool is_permitted(const struct slot *slot, const struct permission *p)
 {
-	if (!p->handle || !(slot->role == ROLE_PROXY ? p->by_proxy : p->by_worker))
+	if (!p->handle || !is_of_role(slot->role, p))
 		return false;
 	if (p->before_go)
 		return slot->policy.state == SLOT_STARTING;

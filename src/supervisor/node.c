@@ -24,6 +24,7 @@
 #include "clock.h"
 #include "escrow.h"
 #include "exports.h"
+#include "gossip.h"
 #include "handshake.h"
 #include "heartbeat.h"
 #include "loader.h"
@@ -58,12 +59,13 @@ void node_describe(const struct supervisor *sup, char *dst, size_t size)
 			 sup->proxies == 1 ? "y" : "ies");
 }
 
+/* Without gossip: the node is ready when it can serve clients. */
 static uint32_t count_up(struct supervisor *sup)
 {
 	struct slot *slot;
 	uint32_t n = 0;
 
-	slots_each(slot, i, sup) n += slot->policy.state == SLOT_UP;
+	slots_each(slot, i, sup) n += slot->role != ROLE_GOSSIP && slot->policy.state == SLOT_UP;
 	return n;
 }
 
@@ -90,6 +92,12 @@ static void continue_stop(struct supervisor *sup)
 		return;
 	if (!sup->are_proxies_gone) {
 		sup->are_proxies_gone = true;
+		slot_event(&sup->gossip, SLOT_SHUTDOWN); /* it sends the last writes */
+	}
+	if (!are_down(&sup->gossip, 1))
+		return;
+	if (!sup->is_gossip_gone) {
+		sup->is_gossip_gone = true;
 		log_info("all proxies have stopped; stopping the workers");
 		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
 	}
@@ -124,6 +132,7 @@ static void stop_now(struct supervisor *sup)
 	node_stop(sup);
 	sup->is_now = true;
 	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN_NOW);
+	slot_event(&sup->gossip, SLOT_SHUTDOWN_NOW);
 	stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN_NOW);
 	continue_stop(sup);
 }
@@ -177,6 +186,8 @@ void node_slot_changed(struct slot *slot)
 		continue_stop(sup);
 		return;
 	}
+	if (slot->role == ROLE_GOSSIP)
+		return;
 	if (!sup->was_ready && !sup->is_adopted && slot->policy.state == SLOT_HELD) {
 		log_error("the node cannot start because %s cannot", slot_name(slot));
 		sup->exit_code = EX_CONFIG;
@@ -232,6 +243,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);
+	gossip_reconcile(sup);
 	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
 		loader_start(sup);
 	logswitch_turn(sup);
@@ -321,6 +333,7 @@ int node_run(struct supervisor *sup)
 	memory_measure(sup);
 	roles_start(sup);
 	ev_run(sup->loop, 0);
+	gossip_stop_dialer(sup);
 	admin_stopped(sup);
 	log_info("stopped");
 	return sup->exit_code;

@@ -56,7 +56,9 @@ void nodepage_note(const struct slot *slot, bool was_granted, bool was_ready)
 				  .was_granted = was_granted,
 				  .was_ready = was_ready };
 
-	atomic_store_explicit(word, nodepage_pack(p), memory_order_release);
+	/* Nothing of gossip is handed to the next supervisor. */
+	if (slot->role != ROLE_GOSSIP)
+		atomic_store_explicit(word, nodepage_pack(p), memory_order_release);
 }
 
 /* ---- does it fit ---------------------------------------------------------------------------- */

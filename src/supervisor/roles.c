@@ -23,6 +23,8 @@
 #include "restart.h"
 #include "spawn.h"
 
+enum { GOSSIP_STOP_MS = 3 * GOSSIP_DRAIN_MS }; /* STOP to SIGKILL */
+
 const char *slot_name(const struct slot *slot)
 {
 	static char text[48];
@@ -55,6 +57,12 @@ static void on_timer(struct ev_loop *loop, ev_timer *w, int events)
 		snprintf(why, sizeof(why), "it is not ready after %d ms", READY_MS);
 		break;
 	case SLOT_DRAINING:
+		if (slot->role == ROLE_GOSSIP) {
+			log_warn("%s has not finished within its deadline: SIGKILL",
+				 slot_label(slot));
+			slot_event(slot, SLOT_IN_THE_WAY);
+			return;
+		}
 		log_warn("%s has not finished within its deadline: SIGTERM", slot_label(slot));
 		break;
 	case SLOT_STOPPING:
@@ -91,6 +99,7 @@ void roles_init(struct supervisor *sup)
 		slot_init(&sup->worker[i], sup, ROLE_WORKER, i);
 	for (uint32_t i = 0; i < sup->proxies; i++)
 		slot_init(&sup->proxy[i], sup, ROLE_PROXY, i);
+	slot_init(&sup->gossip, sup, ROLE_GOSSIP, 0);
 }
 
 void roles_start(struct supervisor *sup)
@@ -104,6 +113,12 @@ static struct policy_limits limits_for(const struct slot *slot)
 {
 	const struct settings *s = &slot->sup->settings;
 
+	if (slot->role == ROLE_GOSSIP)
+		return (struct policy_limits){ .hello_ms = HELLO_MS,
+					       .ready_ms = READY_MS,
+					       .restart_ms = GOSSIP_STOP_MS,
+					       .shutdown_ms = GOSSIP_STOP_MS,
+					       .kill_ms = KILL_MS };
 	return (struct policy_limits){
 		.hello_ms = HELLO_MS,
 		/* How long it takes to read the log depends on the data. */

@@ -22,6 +22,7 @@
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/mesh/page.h"
 
 #include "crashes.h"
 #include "fdstore.h"
@@ -220,6 +221,23 @@ static void have_proxy(struct supervisor *sup, uint32_t i)
 		take_back_requests(sup, i, g);
 }
 
+/* These hold nothing that must survive the supervisor, so the service manager gets no copy. */
+static void create_gossip_segments(struct supervisor *sup)
+{
+	struct segments *seg = &sup->segments;
+	int err = create_pair("gossippage-0", GOSSIPPAGE_BYTES, &seg->gossip, &seg->gossip_ro);
+	int ro = -1;
+
+	if (err == 0)
+		err = create_pair("crash-gossip-0", CRASHPAGE_BYTES, &sup->gossip.crashpage_fd,
+				  &ro);
+	if (err != 0)
+		fatal(EX_OSERR, "cannot create the shared segments of gossip: %s", strerror(-err));
+	seg->gossip_map = must_map(seg->gossip_ro, GOSSIPPAGE_BYTES, false, "gossip page");
+	sup->gossip.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
+	close(ro);
+}
+
 void segments_open(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
@@ -237,6 +255,8 @@ void segments_open(struct supervisor *sup)
 		have_shard(sup, i);
 	for (uint32_t i = 0; i < sup->proxies; i++)
 		have_proxy(sup, i);
+	if (sup->has_gossip)
+		create_gossip_segments(sup);
 }
 
 /* ---- handing out -------------------------------------------------------------------------- */
@@ -371,6 +391,9 @@ void segments_send_proxy(struct slot *proxy)
 		send_bell(proxy, ROLE_WORKER, i, s->bell);
 	}
 	send_proxypages(proxy);
+	if (sup->has_gossip)
+		send_segment(&proxy->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
+			     seg->gossip_ro);
 	send_bell(proxy, ROLE_PROXY, proxy->index, seg->proxy[proxy->index].bell);
 	send_requests(&proxy->channel, proxy->index, req, true);
 	for (uint32_t i = 0; i < sup->listeners; i++) {
@@ -378,6 +401,27 @@ void segments_send_proxy(struct slot *proxy)
 
 		channel_send(&proxy->channel, CONTROL_LISTENER, &msg, sizeof(msg),
 			     sup->listener[i].fd);
+	}
+}
+
+void segments_send_gossip(struct slot *gossip)
+{
+	struct supervisor *sup = gossip->sup;
+	const struct segments *seg = &sup->segments;
+	struct channel *to = &gossip->channel;
+
+	send_common(gossip);
+	send_segment(to, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, true, seg->gossip);
+	for (uint32_t i = 0; i < sup->shards; i++)
+		send_segment(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+			     seg->shard[i].page_ro);
+	send_proxypages(gossip);
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		send_bell(gossip, ROLE_PROXY, i, seg->proxy[i].bell);
+	for (uint32_t i = 0; i < sup->peer_listeners; i++) {
+		struct control_bell msg = { .role = ROLE_GOSSIP, .index = i };
+
+		channel_send(to, CONTROL_LISTENER, &msg, sizeof(msg), sup->peer_listener[i]);
 	}
 }
 

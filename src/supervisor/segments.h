@@ -13,6 +13,7 @@ void segments_open(struct supervisor *sup);
 /* Hands a new process everything it may see, as messages on its channel. */
 void segments_send_worker(struct slot *worker);
 void segments_send_proxy(struct slot *proxy);
+void segments_send_gossip(struct slot *gossip);
 void segments_send_agent(const struct supervisor *sup, struct channel *to); /* escrow.h */
 
 /* The request segment of a proxy generation, or NULL. */

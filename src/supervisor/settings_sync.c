@@ -31,6 +31,7 @@
 #include "admin.h"
 #include "certificates.h"
 #include "config_merge.h"
+#include "gossip.h"
 #include "logswitch.h"
 #include "notify.h"
 #include "options.h"
@@ -124,7 +125,7 @@ static int make_blobs(const struct settings *s, const struct buf *users, int blo
 	blob[ROLE_PROXY] = make_blob(s, SETTING_ROLE_PROXY, users);
 	if (blob[ROLE_PROXY] < 0)
 		return blob[ROLE_PROXY];
-	blob[ROLE_WORKER] = make_blob(s, SETTING_ROLE_WORKER, NULL);
+	blob[ROLE_WORKER] = make_blob(s, SETTING_ROLE_WORKER | SETTING_ROLE_GOSSIP, NULL);
 	if (blob[ROLE_WORKER] < 0) {
 		int err = blob[ROLE_WORKER];
 
@@ -139,7 +140,8 @@ static void send_config(struct slot *slot, const int blob[ROLE__COUNT], uint64_t
 	struct control_config msg = { .config_generation = generation };
 
 	slot->config_generation = generation;
-	channel_send(&slot->channel, CONTROL_CONFIG, &msg, sizeof(msg), blob[slot->role]);
+	channel_send(&slot->channel, CONTROL_CONFIG, &msg, sizeof(msg),
+		     blob[slot->role == ROLE_GOSSIP ? ROLE_WORKER : slot->role]);
 }
 
 /* Everybody who was told something else than what is in force now learns it. */
@@ -272,6 +274,7 @@ static void commit(struct settings_sync *sync)
 	settings_apply_log_level(&sync->sup->settings);
 	overrides_save(sync->sup);
 	certificates_commit(sync->sup);
+	gossip_reconcile(sync->sup);
 	finish(sync, NULL);
 	logswitch_turn(sync->sup);
 }
@@ -327,7 +330,8 @@ static void propose(struct settings_sync *sync)
 	sync->next_generation = ++sync->last_generation;
 	slots_each(slot, i, sync->sup)
 	{
-		if (!slot->is_granted)
+		/* Nothing waits for gossip: converge() tells it the outcome. */
+		if (!slot->is_granted || slot->role == ROLE_GOSSIP)
 			continue;
 		sync->is_awaited[i] = true;
 		send_config(slot, sync->next_blob, sync->next_generation);
@@ -414,7 +418,7 @@ static void begin_reload(struct settings_sync *sync)
 	bool is_good;
 
 	notify_reloading();
-	if (!sup->options.config_path && certificates_bundle() >= 0) {
+	if (!sup->options.config_path && (certificates_bundle() >= 0 || sup->has_gossip)) {
 		copy_present(sync);
 		sync->next_given_settings = sup->given_settings;
 		propose_with_certificates(sync);
@@ -622,11 +626,19 @@ static void make_printable(char *text)
 	}
 }
 
+/* The inverse of supervisor_slot(). */
+static uint32_t position_of(const struct slot *slot)
+{
+	if (slot->role == ROLE_GOSSIP)
+		return slot->sup->proxies + slot->sup->shards;
+	return slot->role == ROLE_PROXY ? slot->index : slot->sup->proxies + slot->index;
+}
+
 void settings_sync_acknowledged(struct slot *slot, const struct control_config_ack *ack,
 				const char *reason, size_t reason_len)
 {
 	struct settings_sync *sync = slot->sup->sync;
-	uint32_t i = slot->role == ROLE_PROXY ? slot->index : slot->sup->proxies + slot->index;
+	uint32_t i = position_of(slot);
 	char why[SETTINGS_REASON_MAX];
 
 	if (!ack->accepted) {
@@ -654,7 +666,7 @@ void settings_sync_greet(struct slot *slot)
 void settings_sync_gone(struct slot *slot)
 {
 	struct settings_sync *sync = slot->sup->sync;
-	uint32_t i = slot->role == ROLE_PROXY ? slot->index : slot->sup->proxies + slot->index;
+	uint32_t i = position_of(slot);
 
 	if (!sync->change || !sync->is_awaited[i])
 		return;

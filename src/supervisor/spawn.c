@@ -50,6 +50,8 @@ enum { OOM_SCORE_WORKER = 500, OOM_SCORE_PROXY = -300, OOM_SCORE_HELPER = 1000 }
 
 static const char *program_name(enum role role)
 {
+	if (role == ROLE_GOSSIP)
+		return "bulkhead-gossip";
 	return role == ROLE_WORKER ? "bulkhead-worker" : "bulkhead-proxy";
 }
 
@@ -93,6 +95,10 @@ void spawn_locate(struct supervisor *sup)
 #endif
 	need_program(sup, program_name(ROLE_PROXY), path);
 	need_program(sup, program_name(ROLE_WORKER), path);
+	if (sup->settings.node_id != 0) {
+		need_program(sup, program_name(ROLE_GOSSIP), path);
+		need_program(sup, "bulkhead-dialer", path);
+	}
 }
 
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role
@@ -175,7 +181,7 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
 		log_warn("no_new_privs was refused: %m");
 	set_limits(slot);
-	set_oom_score(slot->role == ROLE_WORKER ? OOM_SCORE_WORKER : OOM_SCORE_PROXY);
+	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
 	snprintf(index, sizeof(index), "%u", slot->index);
 	snprintf(generation, sizeof(generation), "%u", slot->generation);
 	if (!set_descriptors(control, lifeline)) {

@@ -37,8 +37,7 @@ static const char *node_state(const struct supervisor *sup)
 	return sup->was_ready ? "ready" : "starting";
 }
 
-/* "3d 4h", "5m 6s", "7s" */
-static void format_age(uint64_t ms, char *dst, size_t size)
+void format_age(uint64_t ms, char *dst, size_t size)
 {
 	uint64_t s = ms / 1000;
 
@@ -173,7 +172,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 /* ---- JSON
  * ----------------------------------------------------------------------------------------- */
 
-static void json_string(struct buf *out, const char *name, const char *value)
+void json_string(struct buf *out, const char *name, const char *value)
 {
 	buf_printf(out, "\"%s\":\"", name);
 	for (; *value; value++) {
@@ -310,6 +309,8 @@ void status_ps(struct supervisor *sup, struct buf *out)
 		if (slot->pid > 0)
 			ps_line(out, slot_name(slot), slot->pid, slot->generation);
 	}
+	if (sup->dialer.pid > 0)
+		ps_line(out, "dialer", sup->dialer.pid, 0);
 	if (archiver_pid(sup) > 0)
 		ps_line(out, "archiver", archiver_pid(sup), 0);
 }

@@ -3,8 +3,9 @@
  *
  * This process must never: touch shared memory that another process can write while that process
  * lives (the exceptions are the heartbeat and the phase in a crash page, the intent and the
- * ticket in a bakery page, and how far the logs are), exit because one role failed, or link
- * anything that parses data from a network. The last rule is enforced here and by a test.
+ * ticket in a bakery page, how far the logs are, and the gossip page), exit because one role
+ * failed, or link anything that parses data from a network. The last rule is enforced here and by
+ * a test.
  */
 #ifndef BULKHEAD_SUPERVISOR_SUPERVISOR_H
 #define BULKHEAD_SUPERVISOR_SUPERVISOR_H
@@ -34,7 +35,7 @@
 #endif
 
 enum {
-	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX,
+	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 1,
 	SLOT_REASON_MAX = 256,
 	LISTENERS_MAX = 2 * SETTINGS_ADDRS_MAX + 1, /* port, tls-port, unixsocket */
 	LISTENER_TEXT_MAX = 108,                    /* the path of a Unix socket */
@@ -69,10 +70,11 @@ struct slot {
 	uint64_t config_generation; /* of the newest CONFIG sent to it */
 	uint64_t spawned_ns, granted_ns, ready_ns; /* monotonic; 0: not yet */
 	struct control_shard_state announced; /* what proxies were told last about this worker */
-	uint32_t log;            /* number of the log that this worker writes; 0: none */
-	bool awaits_base;        /* it is told when its new log counts */
-	bool is_wait_reported;   /* handshake.c: the log says that its start waits */
-	uint64_t stale_messages; /* dropped: of another generation */
+	uint32_t log;               /* number of the log that this worker writes; 0: none */
+	bool awaits_base;           /* it is told when its new log counts */
+	bool is_wait_reported;      /* handshake.c: the log says that its start waits */
+	uint32_t gossip_generation; /* to which this worker has a socket; 0: none */
+	uint64_t stale_messages;    /* dropped: of another generation */
 
 	/* heartbeat, see heartbeat.c */
 	uint64_t beat;
@@ -127,6 +129,8 @@ struct segments {
 	int clock, clock_ro;
 	struct clockpage *clock_map;
 	struct crash_log *crashes_map;
+	int gossip, gossip_ro;
+	const struct gossippage *gossip_map;
 	struct shard_segments shard[BH_SHARDS_MAX];
 	struct proxy_segments proxy[BH_PROXIES_MAX];
 };
@@ -159,6 +163,15 @@ struct logswitch {
 	pid_t remover;    /* ABANDONED: the child that removes the files; 0: none */
 	int error;        /* BEGINS: errno that ends it; 0: none */
 	bool is_set_back; /* because of that, the setting is on its way to no */
+};
+
+/* gossip.c: the process that opens connections for one gossip generation and one peer list. */
+struct dialer {
+	pid_t pid; /* 0: none */
+	ev_io death;
+	uint64_t started_ms;
+	uint32_t gossip_generation;
+	char peers[SETTINGS_VALUE_MAX];
 };
 
 /* The command line, kept for reloads. */
@@ -205,6 +218,12 @@ struct supervisor {
 	uint32_t listeners;
 	struct listener listener[LISTENERS_MAX];
 
+	bool has_gossip; /* node-id is set; otherwise the slot stays SLOT_DOWN */
+	struct slot gossip;
+	struct dialer dialer;
+	uint32_t peer_listeners;
+	int peer_listener[SETTINGS_ADDRS_MAX];
+
 	struct logswitch log;
 	struct settings_sync *sync;
 	struct crash_log *crashes;
@@ -218,7 +237,7 @@ struct supervisor {
 	bool was_ready; /* all roles were up once: the banner is out */
 	bool is_stopping;
 	bool is_now; /* the second SIGINT came: nobody is waited for */
-	bool are_proxies_gone;
+	bool are_proxies_gone, is_gossip_gone;
 	int exit_code;
 	bool is_slewing; /* clock.c */
 	enum memory_state memory_state;
@@ -230,13 +249,16 @@ struct supervisor {
 	ev_signal on_int, on_term, on_quit, on_hup;
 };
 
-/* Visits every slot, proxies first. `i` is a scratch counter. */
+/* Visits every slot, proxies first and gossip last. `i` is a scratch counter. */
 #define slots_each(slot, i, sup) \
-	for (uint32_t i = 0; \
-	     i < (sup)->proxies + (sup)->shards && ((slot) = supervisor_slot((sup), i)); i++)
+	for (uint32_t i = 0; i < (sup)->proxies + (sup)->shards + (sup)->has_gossip && \
+			     ((slot) = supervisor_slot((sup), i)); \
+	     i++)
 
 static inline struct slot *supervisor_slot(struct supervisor *sup, uint32_t i)
 {
+	if (i == sup->proxies + sup->shards)
+		return &sup->gossip;
 	return i < sup->proxies ? &sup->proxy[i] : &sup->worker[i - sup->proxies];
 }
 

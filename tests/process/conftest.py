@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import harness
+from cluster import Mesh
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -71,10 +72,27 @@ def make_cluster(request, tmp_path):
             cluster.end()
 
 
+@pytest.fixture
+def make_mesh(request, tmp_path, make_cluster):
+    """Starts replicated nodes (cluster.py) and waits until they are connected. make_cluster checks and ends them."""
+    made = []
+
+    def make(shards=(1, 2, 3), start=True, **options):
+        mesh = Mesh(tmp_path / f"mesh{len(made)}", shards, **options)
+        made.append(mesh)
+        request.node.clusters.extend(mesh)
+        return mesh.start() if start else mesh
+
+    yield make
+    for mesh in made:
+        for relay in mesh.relays.values():
+            relay.close()
+
+
 def check_afterwards(cluster):
     for load in cluster.loads:
         assert load.process.poll() is not None, "a test forgot its load"
-    if cluster.process.poll() is None:
+    if cluster.process and cluster.process.poll() is None:
         cluster.await_all_up()
         cluster.await_no_leaks()
         code = cluster.stop()

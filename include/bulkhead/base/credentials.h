@@ -15,6 +15,7 @@ enum {
 	CREDENTIAL_BYTES_MAX = 8 << 20, /* of one file, or of all files in a CA directory */
 	CREDENTIALS_TICKET_KEY_BYTES = 80,
 	CREDENTIALS_ERROR_MAX = 512,
+	CREDENTIALS_SECRET_MAX = 1024,
 };
 
 enum credential_kind {
@@ -37,6 +38,7 @@ struct credential {
 /* The tls-* settings that go with the files; see struct tls_config. */
 struct credentials_options {
 	char key_passphrase[513], client_key_passphrase[513];
+	char secret[CREDENTIALS_SECRET_MAX + 1]; /* only in the bundle of the gossip process */
 	char protocols[64], ciphers[1024], ciphersuites[256];
 	bool asks_for_client_cert, requires_client_cert;
 	bool prefers_server_ciphers, resumes_sessions;

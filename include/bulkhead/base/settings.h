@@ -135,7 +135,9 @@ enum settings_role {
 	SETTING_ROLE_SUPERVISOR = 1 << 0,
 	SETTING_ROLE_PROXY = 1 << 1,
 	SETTING_ROLE_WORKER = 1 << 2,
-	SETTING_ROLE_ALL = SETTING_ROLE_SUPERVISOR | SETTING_ROLE_PROXY | SETTING_ROLE_WORKER,
+	SETTING_ROLE_GOSSIP = 1 << 3,
+	SETTING_ROLE_ALL = SETTING_ROLE_SUPERVISOR | SETTING_ROLE_PROXY | SETTING_ROLE_WORKER |
+			   SETTING_ROLE_GOSSIP,
 };
 
 /* ---- One setting -------------------------------------------------------------------------- */
@@ -271,7 +273,7 @@ bool settings_config_set(struct settings *s, const struct settings_text *args, s
 /*
  * CONFIG SET of a tls-* setting reloads the certificates even if its value stays the same. The
  * first appends the lines that settings_encode_changes() omits for such `args`; the second tells
- * whether a change has any tls-* line.
+ * whether a change has any tls-* line. The cluster-secret* settings count as tls-* here.
  */
 void settings_encode_tls_reload(const struct settings *old, const struct settings *next,
 				const struct settings_text *args, size_t n_args, struct buf *out);

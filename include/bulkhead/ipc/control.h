@@ -22,7 +22,7 @@
 
 #include "bulkhead/ipc/limits.h"
 
-enum role { ROLE_SUPERVISOR, ROLE_PROXY, ROLE_WORKER, ROLE_CTL, ROLE__COUNT };
+enum role { ROLE_SUPERVISOR, ROLE_PROXY, ROLE_WORKER, ROLE_CTL, ROLE_GOSSIP, ROLE__COUNT };
 const char *role_name(enum role role); /* "worker" */
 
 enum control_type {
@@ -31,7 +31,7 @@ enum control_type {
 	CONTROL_CONFIG_ACK,     /* ← role: struct control_config_ack, reason text after it */
 	CONTROL_SEGMENT,        /* → role: struct control_segment + fd */
 	CONTROL_BELL,           /* → role: struct control_bell + fd */
-	CONTROL_LISTENER,       /* → proxy: struct control_bell (index) + fd */
+	CONTROL_LISTENER,       /* → proxy, gossip: struct control_bell (index) + fd */
 	CONTROL_GO,             /* → role: struct control_go */
 	CONTROL_READY,          /* ← role: struct control_ready */
 	CONTROL_SHARD_STATE,    /* → proxy: struct control_shard_state */
@@ -61,6 +61,9 @@ enum control_type {
 	CONTROL_CREDENTIALS,    /* → role: fd, a validated bundle (base/credentials.h) */
 	CONTROL_PORT,   /* → worker, gossip: uint32_t shard + fd, a socket (replica/port.h) */
 	CONTROL_LOADER, /* → proxy: fd, the connection of the startup loader (ADR 30) */
+	CONTROL_DIALER, /* → gossip: fd, the socket of a new bulkhead-dialer */
+	CONTROL_DIALED, /* dialer → gossip: struct control_dial + fd, a TCP connection */
+	CONTROL_DIAL_FAILED, /* dialer → gossip: struct control_dial */
 	CONTROL__COUNT
 };
 
@@ -91,11 +94,12 @@ struct control_config_ack {
 enum segment_kind {
 	SEGMENT_CRASHPAGE, /* own, writable */
 	SEGMENT_CLOCK,
-	SEGMENT_ARENA,     /* index = shard; writable for its worker, to all others read-only */
-	SEGMENT_SHARDPAGE, /* likewise */
-	SEGMENT_REPLIES,   /* index = shard; writable for its worker */
-	SEGMENT_PROXYPAGE, /* index = slot; writable for its proxy */
-	SEGMENT_REQUESTS,  /* index = slot, generation; writable for its proxy */
+	SEGMENT_ARENA,      /* index = shard; writable for its worker, to all others read-only */
+	SEGMENT_SHARDPAGE,  /* likewise */
+	SEGMENT_REPLIES,    /* index = shard; writable for its worker */
+	SEGMENT_PROXYPAGE,  /* index = slot; writable for its proxy */
+	SEGMENT_REQUESTS,   /* index = slot, generation; writable for its proxy */
+	SEGMENT_GOSSIPPAGE, /* writable for gossip (mesh/page.h) */
 };
 struct control_segment {
 	uint32_t kind, index;
@@ -200,6 +204,13 @@ struct control_escrow_made {
 	uint64_t bytes; /* all as in struct escrow_head */
 	uint64_t kept[BH_SHARDS_MAX], owed[BH_SHARDS_MAX];
 };
+
+struct control_dial {
+	char address[264], error[128];
+};
+
+/* After STOP, gossip waits at most this long for its peers' acknowledgements. */
+enum { GOSSIP_DRAIN_MS = 1000 };
 
 struct control_message {
 	struct control_header head;

@@ -110,6 +110,7 @@ struct proxypage {
 	 * script_words). */
 	_Alignas(64) _Atomic uint64_t script_kill[BH_SHARDS_MAX];
 	struct proxy_tls_stats tls;
+	_Atomic uint32_t peer_waits; /* clients in WAIT, for which gossip rings the doorbell */
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

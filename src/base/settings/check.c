@@ -31,6 +31,18 @@ static bool node_memory_is_enough(const struct settings *s, char *reason)
 			       min, s->shards, s->proxies);
 }
 
+/* The backlog fills up and never shrinks. */
+static bool backlog_fits(const struct settings *s, char *reason)
+{
+	uint64_t min = settings_node_memory_min(s) + ROLE_BYTES + s->peer_backlog_size;
+
+	return s->node_id == 0 || s->node_memory == 0 || s->node_memory >= min ||
+	       settings_refuse(reason,
+			       "replication needs at least %" PRIu64
+			       " bytes; raise node-memory or lower peer-backlog-size",
+			       min);
+}
+
 /* The slab gives blocks of a power of two, and one command no more than half of itself. */
 static bool longest_argument_fits(const struct settings *s, char *reason)
 {
@@ -97,6 +109,11 @@ static const struct check {
 	{ SETTING_ID_rdb_on_save, SETTING_ID_appendonly, has_log_for_rdb },
 	{ SETTING_ID_dbfilename, -1, is_file_name },
 	{ SETTING_ID_appendonly, -1, has_log_for_archive },
+	{ SETTING_ID_appendonly, -1, settings_check_replication_wal },
+	{ SETTING_ID_peers, -1, settings_check_peers },
+	{ SETTING_ID_peer_port, -1, settings_check_peer_port },
+	{ SETTING_ID_cluster_name, -1, settings_check_cluster_name },
+	{ SETTING_ID_node_memory, SETTING_ID_peer_backlog_size, backlog_fits },
 };
 
 /* What was there before, or follows the machine, is nobody's mistake now. */

@@ -134,4 +134,10 @@ bool settings_rewrite_users(const struct buf *users, const struct buf *text, str
 bool settings_check_tls_port(const struct settings *s, char *reason);
 bool settings_check_unixsocketperm(const struct settings *s, char *reason);
 
+/* replication.c: likewise. */
+bool settings_check_peers(const struct settings *s, char *reason);
+bool settings_check_peer_port(const struct settings *s, char *reason);
+bool settings_check_cluster_name(const struct settings *s, char *reason);
+bool settings_check_replication_wal(const struct settings *s, char *reason);
+
 #endif

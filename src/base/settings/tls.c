@@ -5,7 +5,8 @@
 
 static bool has_tls_prefix(const char *text, size_t len)
 {
-	return len >= 4 && memcmp(text, "tls-", 4) == 0;
+	return (len >= 4 && memcmp(text, "tls-", 4) == 0) ||
+	       (len >= 14 && memcmp(text, "cluster-secret", 14) == 0);
 }
 
 void settings_encode_tls_reload(const struct settings *old, const struct settings *next,
@@ -25,7 +26,8 @@ void settings_encode_tls_reload(const struct settings *old, const struct setting
 
 bool settings_changes_name_tls(const char *text, size_t len)
 {
-	return has_tls_prefix(text, len) || memmem(text, len, "\ntls-", 5) != NULL;
+	return has_tls_prefix(text, len) || memmem(text, len, "\ntls-", 5) != NULL ||
+	       memmem(text, len, "\ncluster-secret", 15) != NULL;
 }
 
 bool settings_check_tls_port(const struct settings *s, char *reason)

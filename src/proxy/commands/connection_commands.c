@@ -5,6 +5,7 @@
 #include "blocked.h"
 #include "commands.h"
 #include "monitor.h"
+#include "peer_wait.h"
 #include "proxy.h"
 #include "pubsub.h"
 #include "saving.h"
@@ -97,7 +98,6 @@ static bool wait_timeout(struct client *c, const struct arg *arg, int64_t *ret_m
 	return false;
 }
 
-/* There are no replicas: who wants some waits for them in vain, as with a lone Redis. */
 void proxy_wait(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	int64_t replicas, timeout_ms;
@@ -108,10 +108,13 @@ void proxy_wait(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	if (!wait_timeout(c, &argv[2], &timeout_ms))
 		return;
-	if (replicas <= 0 || c->capture)
-		reply_int(c, 0);
-	else
-		blocked_begin_timer(pending_create(c, c->last_command, 1), (uint64_t)timeout_ms);
+	struct peer_wait *wait = peer_wait_create(replicas);
+	if (c->capture || peer_wait_is_over(wait)) {
+		reply_int(c, peer_wait_count(wait));
+		peer_wait_destroy(wait);
+		return;
+	}
+	blocked_begin_peers(pending_create(c, c->last_command, 1), wait, (uint64_t)timeout_ms);
 }
 
 static const char *waitaof_refusal(const struct arg *argv, int64_t *ret_local,

@@ -1,0 +1,19 @@
+/* The value of the setting `peers`. Pure functions; any process. */
+#ifndef BULKHEAD_BASE_PEERS_H
+#define BULKHEAD_BASE_PEERS_H
+
+#include "bulkhead/base/settings.h"
+
+enum { PEERS_MAX = 32, PEER_TEXT_SIZE = 264 };
+
+struct peer_address {
+	char text[PEER_TEXT_SIZE]; /* "host:port" or "[IPv6]:port" */
+	char host[PEER_TEXT_SIZE];
+	char port[8];
+};
+
+/* Returns the number of addresses, or -1 with a reason. */
+int peers_parse(const char *text, struct peer_address ret[PEERS_MAX],
+		char reason[SETTINGS_REASON_MAX]);
+
+#endif

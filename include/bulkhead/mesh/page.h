@@ -1,0 +1,62 @@
+/* The gossip page: replication status and peers' acknowledgements in shared memory. The gossip
+ * process writes it; proxies and the supervisor read it and trust none of it.
+ *
+ * Each part has two buffers and a version whose low bit selects the current one. The writer fills
+ * the other buffer and then increments the version, so it can die or be stopped at any instruction
+ * without making a reader wait. A reader retries if the version has changed.
+ */
+#ifndef BULKHEAD_MESH_PAGE_H
+#define BULKHEAD_MESH_PAGE_H
+
+#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/mesh/mesh.h"
+
+#define GOSSIPPAGE_BYTES (128u << 10)
+
+enum {
+	GOSSIP_STATUS_PERIOD_MS = 100,
+	GOSSIP_STATUS_STALE_MS = 2000,
+	GOSSIP_PEER_UNKNOWN = MESH_PEER_ONLINE + 1, /* the state of every peer in a stale status */
+};
+
+/* Sums over the shards. */
+struct replica_totals {
+	uint64_t deltas_made, deltas_merged, states_merged, conflicts[CONFLICT_KINDS];
+};
+
+struct gossip_status {
+	uint64_t mono_ms; /* when it was written; 0: never */
+	struct replica_totals totals;
+	struct mesh_status mesh;
+};
+
+struct gossip_acks {
+	_Atomic uint64_t peers;                                   /* connected ones */
+	_Atomic uint64_t position[MESH_PEERS_MAX][BH_SHARDS_MAX]; /* mesh_acked() */
+};
+
+struct gossippage {
+	_Atomic uint64_t status_version, acks_version;
+	struct gossip_acks acks[2];
+	struct gossip_status status[2];
+};
+_Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment");
+
+/* Copies the status, with counts in range and texts printable. Returns false if it is stale. */
+bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct gossip_status *ret);
+
+/* Returns how many peers have acknowledged the given backlog position of every shard. */
+unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
+			       unsigned shards);
+
+unsigned gossip_status_connected(const struct gossip_status *status);
+
+/* Milliseconds since a wall-clock time of the status; -1 for never. */
+int64_t gossip_age_ms(uint64_t then_ms, uint64_t now_ms);
+
+void replica_totals_add(struct replica_totals *totals, const struct shardpage *page);
+
+/* "string", "list" and so on; "type" for a conflict between two types. */
+const char *conflict_kind_name(unsigned kind);
+
+#endif

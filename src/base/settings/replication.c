@@ -1,0 +1,87 @@
+/* Rules for the [replication] settings. The supervisor checks the secret: no role sees it. */
+#include "settings-local.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "bulkhead/base/num.h"
+#include "bulkhead/base/peers.h"
+
+#define BLANKS " \t"
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+
+static bool parse_address(const char *text, size_t len, struct peer_address *ret)
+{
+	const char *colon = memrchr(text, ':', len);
+	struct in6_addr ipv6;
+	size_t host_len;
+	uint64_t port;
+
+	if (len >= sizeof(ret->text) || !colon || colon == text)
+		return false;
+	host_len = (size_t)(colon - text);
+	if (!num_parse_u64(colon + 1, len - host_len - 1, &port) || port == 0 || port > UINT16_MAX)
+		return false;
+	memset(ret, 0, sizeof(*ret));
+	memcpy(ret->text, text, len);
+	snprintf(ret->port, sizeof(ret->port), "%u", (uint16_t)port);
+	if (text[0] == '[' && colon[-1] == ']') {
+		memcpy(ret->host, text + 1, host_len - 2);
+		return inet_pton(AF_INET6, ret->host, &ipv6) == 1;
+	}
+	memcpy(ret->host, text, host_len);
+	return strspn(ret->host, NAME_CHARACTERS) == host_len;
+}
+
+int peers_parse(const char *text, struct peer_address ret[PEERS_MAX],
+		char reason[SETTINGS_REASON_MAX])
+{
+	int count = 0;
+
+	for (text += strspn(text, BLANKS); *text != '\0'; text += strspn(text, BLANKS)) {
+		size_t len = strcspn(text, BLANKS);
+
+		if (count == PEERS_MAX) {
+			(void)settings_refuse(reason, "more than %d addresses", PEERS_MAX);
+			return -1;
+		}
+		if (!parse_address(text, len, &ret[count++])) {
+			(void)settings_refuse(reason,
+					      "address %d is not host:port or [IPv6]:port; "
+					      "separate addresses with spaces",
+					      count);
+			return -1;
+		}
+		text += len;
+	}
+	return count;
+}
+
+bool settings_check_peers(const struct settings *s, char *reason)
+{
+	struct peer_address peers[PEERS_MAX];
+	int count = peers_parse(s->peers, peers, reason);
+
+	if (count > 0 && s->node_id == 0)
+		return settings_refuse(reason, "peers requires a node-id, different on every node");
+	return count >= 0;
+}
+
+bool settings_check_peer_port(const struct settings *s, char *reason)
+{
+	return s->node_id == 0 || s->peer_port == 0 ||
+	       (s->peer_port != s->port && s->peer_port != s->tls_port) ||
+	       settings_refuse(reason, "%d is a client port; peers need their own", s->peer_port);
+}
+
+bool settings_check_cluster_name(const struct settings *s, char *reason)
+{
+	return s->cluster_name[strspn(s->cluster_name, NAME_CHARACTERS)] == '\0' ||
+	       settings_refuse(reason, "only letters, digits, '.', '-' and '_' are allowed");
+}
+
+bool settings_check_replication_wal(const struct settings *s, char *reason)
+{
+	return s->node_id == 0 || s->appendonly ||
+	       settings_refuse(reason, "a node with a node-id requires appendonly = yes");
+}

@@ -1,0 +1,182 @@
+/* Control messages from the supervisor. */
+#include <errno.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/peers.h"
+#include "bulkhead/base/rand.h"
+#include "bulkhead/ipc/control.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/ipc/region.h"
+#include "gossip.h"
+
+_Static_assert((int)PEERS_MAX <= MESH_PEERS_MAX && (int)PEER_TEXT_SIZE <= MESH_ADDRESS_SIZE,
+	       "the mesh takes every valid peer list");
+
+static void take_segment(struct gossip *g, const struct control_segment *segment, int fd)
+{
+	void *base = region_map(fd, 0, segment->bytes, segment->writable);
+	if (base == NULL)
+		fatal(EX_OSERR, "cannot map segment %u/%u: %m", segment->kind, segment->index);
+	switch (segment->kind) {
+	case SEGMENT_CRASHPAGE:
+		g->crash = base;
+		crashpage_own(g->crash, g->generation, NULL);
+		break;
+	case SEGMENT_CLOCK:
+		g->clock = base;
+		break;
+	case SEGMENT_GOSSIPPAGE:
+		g->page = base;
+		break;
+	case SEGMENT_SHARDPAGE:
+		BH_ASSERT(segment->index == g->shards && g->shards < BH_SHARDS_MAX);
+		g->shardpages[g->shards++] = base;
+		break;
+	case SEGMENT_PROXYPAGE:
+		BH_ASSERT(segment->index == g->proxies && g->proxies < BH_PROXIES_MAX);
+		g->proxypages[g->proxies++] = base;
+		break;
+	default:
+		panic("segment of unknown kind %u", segment->kind);
+	}
+}
+
+/* The addresses are valid until the next call. */
+static struct mesh_options options_of(const struct settings *s)
+{
+	static struct peer_address peers[PEERS_MAX];
+	char reason[SETTINGS_REASON_MAX];
+	int count = peers_parse(s->peers, peers, reason);
+	if (count < 0)
+		fatal(EX_CONFIG, "peers: %s", reason);
+	struct mesh_options options = {
+		.peer_count = (unsigned)count,
+		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
+		.merge_data = s->cluster_merge_data,
+	};
+	for (int i = 0; i < count; i++)
+		options.peers[i] = peers[i].text;
+	return options;
+}
+
+static void apply_settings(void *arg, const char *users, size_t len)
+{
+	struct gossip *g = arg;
+	const struct mesh_options options = options_of(&g->settings);
+	(void)users;
+	(void)len;
+	if (g->mesh != NULL)
+		mesh_configure(g->mesh, &options);
+}
+
+static void take_credentials(struct gossip *g, int bundle)
+{
+	char error[TLS_ERROR_MAX];
+	struct tls_context *next = tls_context_from_bundle(bundle, TLS_MODE_PEER, error);
+	if (next == NULL && g->tls == NULL)
+		fatal(EX_CONFIG, "TLS: %s", error);
+	if (next == NULL) {
+		log_error("TLS: %s; the previous credentials stay in use", error);
+		return;
+	}
+	tls_context_destroy(g->tls);
+	g->tls = next;
+}
+
+static void log_line(void *context, bool is_warning, const char *line)
+{
+	(void)context;
+	log_at(is_warning ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "%s", line);
+}
+
+static void create_mesh(struct gossip *g)
+{
+	const struct mesh_options options = options_of(&g->settings);
+	struct mesh_config config = {
+		.node_id = (unsigned)g->settings.node_id,
+		.cluster_name = g->settings.cluster_name,
+		.shards = g->shards,
+		.log = log_line,
+	};
+	BH_ASSERT(g->crash && g->clock && g->page && g->tls);
+	memcpy(config.pages, g->shardpages, sizeof(config.pages));
+	while (config.instance == 0)
+		rand_bytes(&config.instance, sizeof(config.instance));
+	gossip_read_clocks(g);
+	g->mesh = mesh_create(&config, &options, g->now);
+}
+
+static void take_port(struct gossip *g, uint32_t shard, int fd)
+{
+	BH_ASSERT(g->mesh != NULL && shard < g->shards);
+	list_each_safe (it, &g->connections) {
+		struct connection *old = list_container(it, struct connection, link);
+		if (old->state == CONNECTION_WORKER && old->shard == shard)
+			connection_close(g, old, NULL);
+	}
+	struct connection *c = connection_add(g, CONNECTION_WORKER, fd, "");
+	c->shard = shard;
+	c->stream = mesh_attach_worker(g->mesh, shard);
+}
+
+/* Returns true if it keeps the message's descriptor. */
+static bool dispatch(struct gossip *g, const struct control_message *msg)
+{
+	const void *payload = msg->payload;
+	const struct control_bell *bell = payload;
+	switch (msg->head.type) {
+	case CONTROL_CONFIG:
+		control_take_config(PROCFD_CONTROL, g->generation, msg, &g->settings,
+				    apply_settings, g);
+		return false;
+	case CONTROL_CREDENTIALS:
+		take_credentials(g, msg->fd);
+		return false;
+	case CONTROL_SEGMENT:
+		take_segment(g, payload, msg->fd);
+		return false;
+	case CONTROL_BELL:
+		BH_ASSERT(bell->index < BH_PROXIES_MAX);
+		g->proxy_bells[bell->index] = msg->fd;
+		return true;
+	case CONTROL_LISTENER:
+		BH_ASSERT(g->listener_count < SETTINGS_ADDRS_MAX);
+		g->listeners[g->listener_count++] = msg->fd;
+		return true;
+	case CONTROL_GO:
+		create_mesh(g);
+		return false;
+	case CONTROL_PORT:
+		take_port(g, *(const uint32_t *)payload, msg->fd);
+		return true;
+	case CONTROL_DIALER:
+		dial_attach(g, msg->fd);
+		return true;
+	case CONTROL_STOP:
+		g->is_stopping = true;
+		return false;
+	default:
+		log_warn("unexpected control message %u", msg->head.type);
+		return false;
+	}
+}
+
+void attach_read_control(struct gossip *g)
+{
+	static struct control_message msg;
+	int rc = control_recv(PROCFD_CONTROL, &msg);
+	if (rc == -EAGAIN)
+		return;
+	if (rc == 0) {
+		log_info("the supervisor is gone: stopping");
+		gossip_exit(g);
+	}
+	if (rc < 0)
+		panic("control socket: %s", strerror(-rc));
+	if (!dispatch(g, &msg) && msg.fd >= 0)
+		close(msg.fd);
+}

@@ -1,0 +1,14 @@
+# gossip: bulkhead-gossip, which drives the mesh over TLS, and bulkhead-dialer, which connects for it.
+pkglibexec_PROGRAMS += src/bulkhead-gossip src/bulkhead-dialer
+src_bulkhead_gossip_SOURCES = \
+	src/gossip/accept.c \
+	src/gossip/attach.c \
+	src/gossip/connection.c \
+	src/gossip/dial.c \
+	src/gossip/gossip.h \
+	src/gossip/main.c \
+	src/gossip/publish.c
+src_bulkhead_gossip_LDADD = $(MESH_LIBS) $(SANDBOX_LIBS) $(TLS_LIBS)
+
+src_bulkhead_dialer_SOURCES = src/gossip/dialer.c
+src_bulkhead_dialer_LDADD = $(IPC_LIBS) -lpthread

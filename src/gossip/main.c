@@ -1,0 +1,178 @@
+/* bulkhead-gossip: moves bytes between the mesh (mesh/mesh.h), the workers and the peers.
+ *
+ * It keeps no state that must survive it, and no other role waits for it. The loop uses ppoll(2)
+ * instead of libev because the mesh batches with deadlines of less than a millisecond.
+ */
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/proctitle.h"
+#include "bulkhead/ipc/control.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/sandbox/sandbox.h"
+#include "gossip.h"
+
+enum { HANDSHAKE_BUDGET_NS = 1000 * 1000 }; /* per iteration */
+enum { POLLED_CONTROL, POLLED_DIALER, POLLED_LISTENERS };
+
+static volatile sig_atomic_t is_terminated;
+
+static void on_terminate(int sig)
+{
+	(void)sig;
+	is_terminated = 1;
+}
+
+void gossip_read_clocks(struct gossip *g)
+{
+	g->now.mono_us = clock_mono_ns() / 1000;
+	g->now.wall_ms = (uint64_t)clockpage_now_us(g->clock) / 1000;
+}
+
+_Noreturn void gossip_exit(struct gossip *g)
+{
+	if (g->crash != NULL)
+		crashpage_set_phase(g->crash, CRASH_PHASE_DONE);
+	_exit(EX_OK);
+}
+
+/* `fds` has one element per connection, in list order. */
+static void handle_connections(struct gossip *g, const struct pollfd *fds, nfds_t count)
+{
+	struct list *next = g->connections.next;
+	uint64_t handshakes_ns = 0;
+	for (nfds_t i = 0; i < count; i++) {
+		struct connection *c = list_container(next, struct connection, link);
+		int revents = fds[i].revents | (connection_has_input(c) ? POLLIN : 0);
+		next = next->next;
+		if (revents == 0)
+			continue;
+		if (c->state != CONNECTION_HANDSHAKE) {
+			connection_handle(g, c, revents);
+		} else if (handshakes_ns < HANDSHAKE_BUDGET_NS) {
+			uint64_t begun_ns = clock_mono_ns();
+			connection_handle(g, c, revents);
+			handshakes_ns += clock_mono_ns() - begun_ns;
+		}
+	}
+}
+
+static void handle_events(struct gossip *g, uint64_t deadline_us)
+{
+	static struct pollfd fds[POLLED_LISTENERS + SETTINGS_ADDRS_MAX + CONNECTIONS_MAX];
+	nfds_t count = POLLED_LISTENERS;
+	fds[POLLED_CONTROL] = (struct pollfd){ .fd = PROCFD_CONTROL, .events = POLLIN };
+	fds[POLLED_DIALER] = (struct pollfd){ .fd = g->dialer, .events = POLLIN };
+	for (unsigned i = 0; i < g->listener_count && g->now.mono_us >= g->accept_after_us; i++)
+		fds[count++] = (struct pollfd){ .fd = g->listeners[i], .events = POLLIN };
+	const nfds_t first_connection = count;
+	list_each (it, &g->connections) {
+		const struct connection *c = list_container(it, struct connection, link);
+		BH_ASSERT(count - first_connection < CONNECTIONS_MAX);
+		fds[count++] = connection_interest(c);
+		if (connection_has_input(c))
+			deadline_us = 0;
+	}
+
+	uint64_t now_us = clock_mono_ns() / 1000;
+	long wait_us = deadline_us > now_us ? (long)(deadline_us - now_us) : 0;
+	const struct timespec timeout = { wait_us / 1000000, wait_us % 1000000 * 1000 };
+	if (ppoll(fds, count, &timeout, NULL) < 0 && errno != EINTR)
+		fatal(EX_OSERR, "ppoll: %m");
+
+	/* Connections first: the other handlers change their list. */
+	handle_connections(g, fds + first_connection, count - first_connection);
+	for (nfds_t i = POLLED_LISTENERS; i < first_connection; i++) {
+		if (fds[i].revents != 0)
+			accept_connections(g, fds[i].fd);
+	}
+	if (fds[POLLED_DIALER].revents != 0)
+		dial_read_result(g);
+	if (fds[POLLED_CONTROL].revents != 0)
+		attach_read_control(g);
+}
+
+/* Returns when the next step is due. */
+static uint64_t step(struct gossip *g)
+{
+	crashpage_beat(g->crash);
+	gossip_read_clocks(g);
+	uint64_t deadline_us = mesh_step(g->mesh, g->now);
+	list_each_safe (it, &g->connections) {
+		if (!connection_flush(g, list_container(it, struct connection, link)))
+			deadline_us = 0;
+	}
+	dial_due_peers(g);
+	if (mesh_acked_version(g->mesh) != g->acked_version)
+		publish_acks(g);
+	if (g->now.mono_us >= g->status_due_us) {
+		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
+		accept_expire(g);
+		publish_status(g);
+	}
+	return deadline_us < g->status_due_us ? deadline_us : g->status_due_us;
+}
+
+/* Gives connected peers a short time to acknowledge the writes made so far. */
+static void drain(struct gossip *g)
+{
+	uint64_t positions[BH_SHARDS_MAX] = { 0 };
+	uint64_t until_us = clock_mono_ns() / 1000 + GOSSIP_DRAIN_MS * 1000;
+	crashpage_set_phase(g->crash, CRASH_PHASE_STOPPING);
+	for (unsigned i = 0; i < g->shards; i++)
+		positions[i] = atomic_load(&g->shardpages[i]->replica.committed_own);
+	while (g->now.mono_us < until_us) {
+		uint64_t deadline_us = step(g);
+		uint64_t connected = g->page->acks[g->page->acks_version & 1].peers;
+		if (gossippage_count_acks(g->page, positions, g->shards) == connected)
+			return;
+		handle_events(g, deadline_us);
+	}
+	log_warn("a peer has not acknowledged the last writes; they are sent after the next start");
+}
+
+static void start(struct gossip *g)
+{
+	const struct control_ready ready = { 0 };
+	if (control_hello_send(PROCFD_CONTROL, ROLE_GOSSIP, 0, g->generation) < 0)
+		fatal(EX_OSERR, "no supervisor: this program is started by bulkheadd");
+	while (g->mesh == NULL)
+		attach_read_control(g);
+	io_set_nonblock(PROCFD_CONTROL, true);
+	proctitle_set("bulkhead-gossip: node %d", g->settings.node_id);
+	sandbox_enter(ROLE_GOSSIP, g->settings.sandbox);
+	publish_acks(g);
+	publish_status(g);
+	crashpage_set_phase(g->crash, CRASH_PHASE_RUNNING);
+	if (control_send(PROCFD_CONTROL, g->generation, CONTROL_READY, &ready, sizeof(ready), NULL,
+			 0, -1) < 0)
+		gossip_exit(g);
+}
+
+int main(int argc, char **argv, char **envp)
+{
+	static struct gossip g;
+	uint64_t generation;
+	if (argc != 3 || !num_parse_u64(argv[2], strlen(argv[2]), &generation))
+		fatal(EX_USAGE, "usage: bulkhead-gossip SLOT GENERATION (started by bulkheadd)");
+	g.generation = (uint32_t)generation;
+	g.dialer = -1;
+	list_init(&g.connections);
+	log_open("gossip", 0);
+	proctitle_init(argc, argv, envp);
+	signal(SIGTERM, on_terminate);
+	tls_init();
+	start(&g);
+	while (!g.is_stopping && !is_terminated)
+		handle_events(&g, step(&g));
+	drain(&g);
+	gossip_exit(&g);
+}

@@ -1,0 +1,43 @@
+/* The writer of the gossip page (mesh/page.h). */
+#include "bulkhead/ipc/doorbell.h"
+#include "gossip.h"
+
+/* The fence orders the new version before later stores to the old buffer, and before the load of
+ * a proxy's `peer_waits`, which the proxy stores before it loads the version. */
+static void flip(_Atomic uint64_t *version)
+{
+	atomic_store_explicit(version, atomic_load(version) + 1, memory_order_release);
+	atomic_thread_fence(memory_order_seq_cst);
+}
+
+void publish_acks(struct gossip *g)
+{
+	struct gossip_acks *acks = &g->page->acks[(g->page->acks_version + 1) & 1];
+	unsigned peers = 0;
+	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
+		if (mesh_slot_node(g->mesh, slot) == 0)
+			continue;
+		for (unsigned i = 0; i < g->shards; i++)
+			atomic_store_explicit(&acks->position[peers][i],
+					      mesh_acked(g->mesh, slot, i), memory_order_relaxed);
+		peers++;
+	}
+	atomic_store_explicit(&acks->peers, peers, memory_order_relaxed);
+	flip(&g->page->acks_version);
+	g->acked_version = mesh_acked_version(g->mesh);
+	for (unsigned i = 0; i < g->proxies; i++) {
+		if (atomic_load(&g->proxypages[i]->peer_waits) != 0)
+			doorbell_kick(g->proxy_bells[i]);
+	}
+}
+
+void publish_status(struct gossip *g)
+{
+	struct gossip_status *status = &g->page->status[(g->page->status_version + 1) & 1];
+	status->mono_ms = g->now.mono_us / 1000;
+	status->totals = (struct replica_totals){ 0 };
+	for (unsigned i = 0; i < g->shards; i++)
+		replica_totals_add(&status->totals, g->shardpages[i]);
+	mesh_status(g->mesh, &status->mesh);
+	flip(&g->page->status_version);
+}

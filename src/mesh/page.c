@@ -1,0 +1,103 @@
+/* Readers of the gossip page. Proxies and the supervisor link only this file of the mesh. */
+#include "bulkhead/mesh/page.h"
+
+#include <string.h>
+
+#include "bulkhead/store/entry.h"
+
+enum { READ_ATTEMPTS = 16 };
+
+static bool is_unchanged(const _Atomic uint64_t *version, uint64_t before)
+{
+	atomic_thread_fence(memory_order_acquire);
+	return atomic_load_explicit(version, memory_order_relaxed) == before;
+}
+
+static void copy_status(const struct gossippage *page, struct gossip_status *ret)
+{
+	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
+		uint64_t version = atomic_load(&page->status_version);
+		*ret = page->status[version & 1];
+		if (is_unchanged(&page->status_version, version))
+			return;
+	}
+	memset(ret, 0, sizeof(*ret));
+}
+
+static void make_printable(char *text, size_t size)
+{
+	text[size - 1] = '\0';
+	for (; *text != '\0'; text++) {
+		if (*text < ' ' || *text > '~')
+			*text = '?';
+	}
+}
+
+bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct gossip_status *ret)
+{
+	struct mesh_status *mesh = &ret->mesh;
+	copy_status(page, ret);
+	bool is_current = ret->mono_ms != 0 && ret->mono_ms + GOSSIP_STATUS_STALE_MS > mono_ms;
+	make_printable(mesh->last_rejection, sizeof(mesh->last_rejection));
+	make_printable(mesh->pause_cause, sizeof(mesh->pause_cause));
+	if (mesh->peer_count > MESH_STATUS_MAX)
+		mesh->peer_count = MESH_STATUS_MAX;
+	for (unsigned i = 0; i < mesh->peer_count; i++) {
+		struct mesh_peer_status *peer = &mesh->peer[i];
+		make_printable(peer->address, sizeof(peer->address));
+		make_printable(peer->last_error, sizeof(peer->last_error));
+		if (!is_current)
+			peer->state = GOSSIP_PEER_UNKNOWN;
+	}
+	return is_current;
+}
+
+unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
+			       unsigned shards)
+{
+	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
+		uint64_t version = atomic_load(&page->acks_version);
+		const struct gossip_acks *acks = &page->acks[version & 1];
+		unsigned count = 0;
+		for (unsigned peer = 0; peer < MESH_PEERS_MAX && peer < acks->peers; peer++) {
+			unsigned shard = 0;
+			while (shard < shards && acks->position[peer][shard] >= positions[shard])
+				shard++;
+			count += shard == shards;
+		}
+		if (is_unchanged(&page->acks_version, version))
+			return count;
+	}
+	return 0;
+}
+
+unsigned gossip_status_connected(const struct gossip_status *status)
+{
+	unsigned count = 0;
+	for (unsigned i = 0; i < status->mesh.peer_count; i++) {
+		uint32_t state = status->mesh.peer[i].state;
+		count += state >= MESH_PEER_PAUSED && state <= MESH_PEER_ONLINE;
+	}
+	return count;
+}
+
+int64_t gossip_age_ms(uint64_t then_ms, uint64_t now_ms)
+{
+	if (then_ms == 0)
+		return -1;
+	return now_ms > then_ms ? (int64_t)(now_ms - then_ms) : 0;
+}
+
+void replica_totals_add(struct replica_totals *totals, const struct shardpage *page)
+{
+	totals->deltas_made += page->replica.deltas_made;
+	totals->deltas_merged += page->replica.deltas_merged;
+	totals->states_merged += page->replica.states_merged;
+	for (unsigned kind = 0; kind < CONFLICT_KINDS; kind++)
+		totals->conflicts[kind] += page->replica.conflicts[kind];
+}
+
+const char *conflict_kind_name(unsigned kind)
+{
+	return kind == CONFLICT_OF_TYPES ? "type" : value_type_name((enum value_type)kind);
+}
