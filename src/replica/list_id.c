@@ -1,5 +1,7 @@
 #include "list_id.h"
 
+#include "bulkhead/store/vector.h"
+
 enum {
 	ORDINAL_BYTES = 5,
 	DIRECTION_DESCENDING = 0x40,
@@ -8,8 +10,14 @@ enum {
 	TERMINATOR = 0x80,
 };
 
-/* Encoded below the ordinal. */
+/* The encoding, usually 9 bytes. The tag is the ordinal above the flags.
+ *
+ *   time of the dot, above the tag's low bits   7 bytes
+ *   node of the dot | rest of the tag           varints
+ *   prefix | set_stamp                          byte string and varint, if FLAG_EXTENDED
+ */
 enum { FLAG_EXTENDED = 1, FLAG_DESCENDING = 2, FLAG_BITS = 2 };
+enum { WORD_BYTES = 7, NODE_BITS = 12, TAG_LOW_BITS = 4, TAG_LOW_MASK = (1 << TAG_LOW_BITS) - 1 };
 
 /* Returns a byte of the string that the id compares as, or -1 beyond its end. */
 static int byte_at(const struct list_id *id, uint64_t i)
@@ -99,9 +107,12 @@ struct list_id list_id_between(const struct list_id *left, const struct list_id 
 void wire_put_list_id(struct buf *out, const struct list_id *id)
 {
 	bool is_extended = id->prefix.len > 0 || id->set_stamp != 0;
-	wire_put_u64(out, id->dot);
-	wire_put_varint(out, id->ordinal << FLAG_BITS | (id->is_descending ? FLAG_DESCENDING : 0) |
-				     (is_extended ? FLAG_EXTENDED : 0));
+	uint64_t tag = id->ordinal << FLAG_BITS | (id->is_descending ? FLAG_DESCENDING : 0) |
+		       (is_extended ? FLAG_EXTENDED : 0);
+	uint64_t word = id->dot >> NODE_BITS << TAG_LOW_BITS | (tag & TAG_LOW_MASK);
+	buf_append(out, &word, WORD_BYTES);
+	wire_put_varint(out, stamp_node(id->dot));
+	wire_put_varint(out, tag >> TAG_LOW_BITS);
 	if (is_extended) {
 		wire_put_bytes(out, id->prefix);
 		wire_put_varint(out, id->set_stamp);
@@ -110,14 +121,17 @@ void wire_put_list_id(struct buf *out, const struct list_id *id)
 
 struct list_id wire_list_id(struct wire *in)
 {
-	struct list_id id = { .dot = wire_u64(in) };
-	uint64_t word = wire_varint(in);
-	id.is_descending = (word & FLAG_DESCENDING) != 0;
-	id.ordinal = word >> FLAG_BITS;
-	if (word & FLAG_EXTENDED) {
+	uint64_t word = wire_word(in, WORD_BYTES), node = wire_varint(in);
+	uint64_t tag = wire_varint(in) << TAG_LOW_BITS | (word & TAG_LOW_MASK);
+	struct list_id id = {
+		.is_descending = (tag & FLAG_DESCENDING) != 0,
+		.dot = word >> TAG_LOW_BITS << NODE_BITS | node,
+		.ordinal = tag >> FLAG_BITS,
+	};
+	if (tag & FLAG_EXTENDED) {
 		id.prefix = wire_bytes(in);
 		id.set_stamp = wire_varint(in);
 	}
-	(void)wire_require(in, id.ordinal >> 8 * ORDINAL_BYTES == 0);
+	(void)wire_require(in, node <= NODE_ID_MAX && id.ordinal >> 8 * ORDINAL_BYTES == 0);
 	return id;
 }
