@@ -92,8 +92,9 @@ bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 
 /* A client has created, repositioned or destroyed the group. */
 void stream_groups_define(struct replicated_stream *s, struct slice name);
-/* Adds the group's local progress to its state. Returns false if it has no state yet. */
-bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name);
+/* The group has reached or acknowledged the id: adds its progress to its state. Returns false if it
+ * has no state yet, or if an entry up to the id is still pending. */
+bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, struct stream_id id);
 /* Returns true if the open transaction has defined the group as having consumed the id. */
 bool stream_groups_just_skipped(struct replicated_stream *s, struct slice name,
 				struct stream_id id);
@@ -113,8 +114,6 @@ bool stream_groups_merge(struct replicated_stream *s, struct slice state,
 /* Return a group of the value, by name or by rank; NULL if there is none. */
 struct stream_group *stream_groups_find(const struct replicated_stream *s, struct slice name);
 struct stream_group *stream_groups_at(const struct replicated_stream *s, uint64_t rank);
-/* Returns true if an entry at or below the id is pending. */
-bool stream_group_awaits(const struct stream_group *g, struct stream_id id);
 
 static inline struct slice slice_of_group(const struct stream_group *g)
 {

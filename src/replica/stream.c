@@ -65,14 +65,12 @@ static void send_group(struct replicated_stream *s, struct slice name,
 	object_op_end(s->o);
 }
 
-/* The group is done with the id. That is progress unless an older entry is still pending. */
 static void record_progress(struct replicated_stream *s, struct slice name, struct stream_id id)
 {
 	unsigned buffers = replica_mark(s->o->r);
-	stream_groups_settle(s, name);
-	if (!stream_group_awaits(stream_groups_find(s, name), id) &&
-	    stream_groups_acknowledge(s, name))
+	if (stream_groups_acknowledge(s, name, id))
 		send_group(s, name, NULL);
+	stream_groups_settle(s, name);
 	replica_release(s->o->r, buffers);
 }
 

@@ -149,15 +149,19 @@ struct stream_group *stream_groups_at(const struct replicated_stream *s, uint64_
 	return *(struct stream_group **)otree_item(&stream_group_type, pos);
 }
 
-static struct stream_id oldest_pending(const struct stream_group *g)
+/* Ignores pending entries that were trimmed: no peer has to deliver them. */
+static const struct stream_item *oldest_pending(const struct replicated_stream *s,
+						const struct stream_group *g,
+						struct stream_id up_to)
 {
-	const struct stream_item *item = otree_item(&stream_item_type, otree_first(&g->pending));
-	return item->id;
-}
-
-bool stream_group_awaits(const struct stream_group *g, struct stream_id id)
-{
-	return g->pending.count > 0 && !stream_id_is_below(id, oldest_pending(g));
+	if (g->pending.count == 0)
+		return NULL;
+	const struct stream_id first = stream_first_id(s->data.stream);
+	const struct otree_pos pos = otree_lower(&g->pending, &stream_item_type, &first);
+	if (otree_is_end(pos))
+		return NULL;
+	const struct stream_item *item = otree_item(&stream_item_type, pos);
+	return stream_id_is_below(up_to, item->id) ? NULL : item;
 }
 
 /* ---- positions ---- */
@@ -276,7 +280,9 @@ static void reposition(struct replicated_stream *s, struct slice name, struct sl
 	store_marks(s, name, slice_of_buf(kept));
 	if (stream_id_is_below(top, position))
 		return; /* local deliveries are ahead of all marks */
-	int64_t entries_read = entries_read_at(marks, position);
+	/* A pending entry may be a late one that no mark has counted. */
+	bool has_pending = g != NULL && g->pending.count > 0;
+	int64_t entries_read = has_pending ? STREAM_READ_UNKNOWN : entries_read_at(marks, position);
 	if (g == NULL || stream_id_compare(position, g->last) != 0 ||
 	    entries_read != g->entries_read)
 		(void)mut_group_set(&s->data, name_of(name), position, entries_read);
@@ -334,9 +340,10 @@ static void exclude_pending(const struct replicated_stream *s, const struct stre
 {
 	struct stream_walk w;
 	struct stream_entry e;
-	if (!stream_group_awaits(g, m->bound) || FAULT_BREAKS("stream.pending_is_not_consumed"))
+	const struct stream_item *pending = oldest_pending(s, g, m->bound);
+	if (pending == NULL || FAULT_BREAKS("stream.pending_is_not_consumed"))
 		return;
-	struct stream_id below = oldest_pending(g);
+	struct stream_id below = pending->id;
 	(void)stream_id_decrement(&below);
 	stream_walk_init(&w, s->data.stream, STREAM_ID_MIN, below, true);
 	m->bound = stream_walk_next(&w, &e) ? e.id : STREAM_ID_MIN;
@@ -381,9 +388,11 @@ static void add_to_each_epoch(struct replica *r, struct buf *marks, struct slice
 	}
 }
 
-bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name)
+bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, struct stream_id id)
 {
 	const struct stream_group *g = stream_groups_find(s, name);
+	if (oldest_pending(s, g, id) != NULL)
+		return false;
 	const struct slice old = slice_of_buf(load_marks(s, name));
 	struct buf *marks = replica_buffer(s->o->r);
 	struct mark m;
