@@ -44,6 +44,8 @@ UNIT_TESTS = \
 	tests/unit/test_rdb_file \
 	tests/unit/test_rdb_ziplist \
 	tests/unit/test_replica \
+	tests/unit/test_replica_list \
+	tests/unit/test_replica_stream \
 	tests/unit/test_resp_parser \
 	tests/unit/test_resp_writer \
 	tests/unit/test_sandbox \
@@ -116,6 +118,11 @@ tests_unit_test_log_LDADD = $(LOG_LIBS) $(LDADD)
 REPLICA_NET = tests/unit/replica_net.c tests/unit/replica_net.h tests/unit/harness.c
 tests_unit_test_replica_SOURCES = tests/unit/test_replica.c $(REPLICA_NET)
 tests_unit_test_replica_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
+REPLICA_SCRIPT = tests/unit/replica_script.c tests/unit/replica_script.h $(REPLICA_NET)
+tests_unit_test_replica_list_SOURCES = tests/unit/test_replica_list.c $(REPLICA_SCRIPT)
+tests_unit_test_replica_list_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_stream_SOURCES = tests/unit/test_replica_stream.c $(REPLICA_SCRIPT)
+tests_unit_test_replica_stream_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
 tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
 	$(REPLICA_NET)
 tests_model_test_replica_laws_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)

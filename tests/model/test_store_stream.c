@@ -276,6 +276,31 @@ static void add(void)
 	model.added++;
 }
 
+/* Between two entries or before the first, as a merge does. */
+static void insert(void)
+{
+	if (model.count == 0 || model.count == ENTRIES)
+		return;
+	unsigned i = (unsigned)rng_below(&rng, model.count);
+	struct known_entry known = { .content = rng_u64(&rng) >> 8 };
+	if (i > 0)
+		known.id = model.entry[i - 1].id;
+	known.id.seq += 1 + (rng_u64(&rng) >> (20 + rng_below(&rng, 44)));
+	if (stream_id_compare(known.id, model.entry[i].id) >= 0)
+		return;
+	struct stream_edit ed = open_stream();
+	struct buf elements = { 0 };
+	make_elements(known.content, &elements);
+	const struct stream_fields f = { (const uint8_t *)elements.data, elements.len,
+					 fields_of(known.content) };
+	mut_stream_add(&ed, known.id, &f);
+	buf_free(&elements);
+	memmove(&model.entry[i + 1], &model.entry[i], (model.count - i) * sizeof(known));
+	model.entry[i] = known;
+	model.count++;
+	model.added++;
+}
+
 static void remove_one(void)
 {
 	struct stream_edit ed = open_stream();
@@ -516,6 +541,8 @@ static void operate(unsigned add_percent)
 	}
 	if (rng_below(&rng, 2) == 0)
 		change_group((unsigned)rng_below(&rng, GROUPS));
+	else if (rng_below(&rng, 4) == 0)
+		insert();
 	else if (rng_below(&rng, 100) < add_percent)
 		add();
 	else

@@ -9,6 +9,7 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/mutate_stream.h"
 #include "bulkhead/store/tx.h"
 #include "harness.h"
 #include "test_base.h"
@@ -251,6 +252,44 @@ START_TEST(test_a_stream_goes_back)
 	run(&a, "xadd big 2-1 f v");
 	while (step(c, 1000) == CHECKPOINT_GOES_ON)
 		;
+	checkpoint_end(c);
+	read_checkpoint(&b, &r);
+	assert_same(&a, &b);
+	close_two(&a, &b);
+}
+END_TEST
+
+static void insert_entry(struct shard *sh, struct stream_id id)
+{
+	static const uint8_t two_zeros[] = { 0, 1, 0, 1 };
+	struct stream_edit ed;
+	struct key k;
+	key_init(&k, "big", 3);
+	tx_begin(sh);
+	mut_stream_open(&ed, sh, 0, &k, keyspace_find(sh, 0, &k));
+	mut_stream_add(&ed, id, &(struct stream_fields){ two_zeros, sizeof(two_zeros), 1 });
+	tx_commit(sh);
+}
+
+/* A peer's entries arrive among those that were written, and among those that were not. */
+START_TEST(test_a_stream_gets_late_entries)
+{
+	struct harness a, b;
+	struct checkpoint_reader r;
+	harness_open(&a, 0, 2);
+	harness_open(&b, 1, 2);
+	a.shards = 1;
+	for (unsigned i = 1; i < 200; i++)
+		run_numbered(&a, "xadd big #-1 f v", i);
+	struct checkpoint *c = checkpoint_begin(&a.sh, 1);
+	buf_clear(&file);
+	ck_assert_int_eq(step(c, 1000), CHECKPOINT_GOES_ON);
+	insert_entry(&a.sh, (struct stream_id){ 1, 0 });
+	run(&a, "xtrim big minid 100");
+	for (uint64_t seq = 2; step(c, 1000) == CHECKPOINT_GOES_ON; seq++) {
+		insert_entry(&a.sh, (struct stream_id){ 100, seq });
+		insert_entry(&a.sh, (struct stream_id){ 198, seq });
+	}
 	checkpoint_end(c);
 	read_checkpoint(&b, &r);
 	assert_same(&a, &b);
@@ -531,6 +570,7 @@ int main(void)
 		TEST(test_all_that_a_shard_holds),
 		TEST_SLOW(test_values_change_while_they_are_written),
 		TEST(test_a_stream_goes_back),
+		TEST(test_a_stream_gets_late_entries),
 		TEST(test_libraries),
 		TEST(test_a_file_is_loaded),
 		TEST(test_other_numbers_of_shards),

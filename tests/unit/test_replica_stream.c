@@ -1,0 +1,244 @@
+/* Replicated streams and their groups. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "replica_script.h"
+
+static struct net net;
+
+#define ABC "0 XADD k 1 f a; 0 XADD k 2 f b; 0 XADD k 3 f c; 0 XGROUP CREATE k g 0; sync; "
+#define GIVES "; sync; * XRANGE k - + = "
+#define READ "XREADGROUP GROUP g c STREAMS k >"
+#define CONSUME "XREADGROUP GROUP g c NOACK STREAMS k >"
+
+static const struct script entry_scripts[] = {
+	{ "0 XADD k 2 f b; 1 XADD k 1 f a; 1 XADD k 3 g c" GIVES "1-0 f a 2-0 f b 3-0 g c; "
+	  "* XINFO STREAM k ~ last-generated-id 3-0 max-deleted-entry-id 0-0 entries-added 3",
+	  NULL },
+	/* The later entry with an id hides the other, until a node removes it without that one. */
+	{ "0 XADD k 1 f a; 1 XADD k 1 f b" GIVES "1-0 f b; 2 XDEL k 1; sync; * XLEN k = 0", NULL },
+	{ "0 XADD k 1 f a; 1 XADD k 1 f b; 0>2; 1>2; 1 XDEL k 1" GIVES "1-0 f a",
+	  "stream.keeps_losers" },
+	/* Removals take only what they have seen. */
+	{ "0 XADD k 1 f a; 0 XADD k 3 f c; 1 XADD k 2 f b; 0 XTRIM k MAXLEN 0" GIVES "2-0 f b",
+	  "stream.observed_remove" },
+	{ ABC "1 XADD k 4 f d; 0 DEL k" GIVES "4-0 f d; * XINFO STREAM k ~ groups 0", NULL },
+	{ ABC "0 XDEL k 3; 1 XDEL k 1" GIVES "2-0 f b; * XINFO STREAM k ~ max-deleted-entry-id 3-0",
+	  NULL },
+	/* What keeps a deleted stream alive, and what does not. */
+	{ ABC "0 DEL k; 1 XDEL k 1; sync; * EXISTS k = 1; * XLEN k = 0", NULL },
+	{ ABC "0 DEL k; 1 XGROUP CREATE k h 0; sync; * XINFO STREAM k ~ groups 1", NULL },
+	{ ABC "0 DEL k; 1 XTRIM k MAXLEN 1; 2 " CONSUME "; sync; * EXISTS k = 0", NULL },
+	{ ABC "0 XSETID k 9; 1 XSETID k 5; sync; * XINFO STREAM k ~ generated-id 9-0; "
+	      "2 XSETID k 4; sync; * XINFO STREAM k ~ generated-id 4-0",
+	  NULL },
+	/* Generated ids differ even when the stream is ahead of the clock. */
+	{ "0 XADD k 9000000000000-1 f a; sync; 0 XADD k * f b = 9000000000000-4097; "
+	  "1 XADD k * f c = 9000000000000-2; sync; * XLEN k = 3",
+	  NULL },
+	{ "1 XADD k 9000000000000-18446744073709551614 f a; 1 XADD k * f b = 9000000000001-2",
+	  NULL },
+};
+
+static const struct script group_scripts[] = {
+	/* A consumer that fails over continues at the oldest unacknowledged entry. */
+	{ ABC "0 " READ "; 0 XACK k g 1; sync; 1 XPENDING k g ~ 0 nil; 1 " READ
+	      " = k 2-0 f b 3-0 f c",
+	  "stream.pending_is_not_consumed" },
+	{ ABC "0 " READ "; 0 XACK k g 3 1 2; sync; * " READ " = nil; "
+	      "* XINFO GROUPS k ~ last-delivered-id 3-0 entries-read 3 lag 0",
+	  NULL },
+	{ ABC "0 " READ "; 0 XACK k g 1 2; 0 RENAME k {k}2; 0 RENAME {k}2 k; sync; 1 " READ
+	      " = k 3-0 f c",
+	  NULL },
+	/* An abandoned entry holds back progress only until it is trimmed. */
+	{ ABC "0 " READ "; 0 XTRIM k MAXLEN 2; 0 XACK k g 2; sync; 1 " READ " = k 3-0 f c", NULL },
+	/* A late entry is delivered, and nothing else again. */
+	{ ABC "1 XADD k 4 f d; 0 XADD k 5 f e; 0 " CONSUME "; sync; * " READ " = k 4-0 f d",
+	  "stream.delivers_late_entries" },
+	{ ABC "1 XADD k 4 f d; 0 XADD k 5 f e; 0 " READ "; sync; 0 " READ " = k 4-0 f d; 0 " READ
+	      " = nil",
+	  "stream.delivers_once" },
+	{ "1 XADD k 1 f a; 0 XADD k 2 f b; 0 XGROUP CREATE k g $; sync; * " READ " = k 1-0 f a",
+	  NULL },
+	{ "0 XGROUP CREATE k g 9 MKSTREAM; sync; 1 XADD k 1 f a; sync; * " READ " = nil", NULL },
+	/* What either side of a partition has consumed stays consumed. */
+	{ "* XGROUP CREATE k g 0 MKSTREAM; 0 XADD k 2 f b; 1 XADD k 1 f a; 1 XADD k 3 f c; "
+	  "* " CONSUME "; sync; * " READ " = nil; * XINFO GROUPS k ~ lag 0",
+	  NULL },
+	/* SETID and DESTROY beat acknowledgements, SETID beats DESTROY, the further SETID wins. */
+	{ ABC "0 XGROUP SETID k g 2; 1 " CONSUME "; sync; * " READ " = k 3-0 f c", NULL },
+	{ ABC "0 XGROUP DESTROY k g; 1 " CONSUME "; sync; * XINFO STREAM k ~ groups 0", NULL },
+	{ ABC "0 XGROUP SETID k g 2; 1 XGROUP DESTROY k g; sync; * " READ " = k 3-0 f c", NULL },
+	{ ABC "0 XGROUP SETID k g 2; 1 XGROUP SETID k g 1; sync; * " READ " = k 3-0 f c", NULL },
+};
+
+/* The last one generates other ids than a standalone shard does. */
+static const char *const commands[] = {
+	"XADD k ^ f @",
+	"XADD k ^ f @",
+	"XADD k ^ f @ g #",
+	"XADD k ^-* f @",
+	"XADD k ^-# f @",
+	"XADD k MAXLEN # ^ f @",
+	"XDEL k ^ ^ #",
+	"XTRIM k MINID ^",
+	"XTRIM k MAXLEN ~ #",
+	"XSETID k ^",
+	"XSETID k ^-9 ENTRIESADDED 2# MAXDELETEDID #",
+	"XGROUP CREATE k g 0 MKSTREAM",
+	"XGROUP CREATE k g $",
+	"XGROUP CREATE k h# ^ ENTRIESREAD #",
+	"XGROUP SETID k g ^",
+	"XGROUP DESTROY k g",
+	"XGROUP DELCONSUMER k g c",
+	"XREADGROUP GROUP g c COUNT 1 STREAMS k >",
+	READ,
+	CONSUME,
+	"XREADGROUP GROUP g c STREAMS k 0",
+	"XACK k g ^ ^ ^ ^",
+	"XCLAIM k g c 0 ^ ^ FORCE LASTID ^",
+	"XAUTOCLAIM k g c 0 0",
+	"COPY k {k}2",
+	"RENAME {k}2 k",
+	"DEL k",
+	"XADD k * f @",
+};
+
+static const struct workload workload = {
+	.commands = commands,
+	.commands_count = COUNT_OF(commands),
+	.quiesce = "XGROUP DELCONSUMER k g c",
+	.views = { "XRANGE k - +", "XINFO GROUPS k" },
+};
+
+START_TEST(test_concurrent_entries)
+{
+	script_check_all(entry_scripts, COUNT_OF(entry_scripts));
+}
+END_TEST
+
+START_TEST(test_concurrent_groups)
+{
+	script_check_all(group_scripts, COUNT_OF(group_scripts));
+}
+END_TEST
+
+START_TEST(test_convergence)
+{
+	script_check_convergence(&workload);
+}
+END_TEST
+
+START_TEST(test_lone_writer)
+{
+	struct workload explicit_ids = workload;
+	explicit_ids.commands_count--;
+	script_check_lone_writer(&explicit_ids);
+}
+END_TEST
+
+START_TEST(test_damage)
+{
+	script_check_damage(&workload);
+}
+END_TEST
+
+/* More insertions than a merge makes in place, with ids generated in the same milliseconds. */
+START_TEST(test_interleaved_streams)
+{
+	net_open(&net, 4);
+	for (unsigned i = 0; i < 600; i++) {
+		net.now_ms -= i % 4 != 0;
+		(void)net_run(&net, i % 2, "XADD k * f %u", i);
+	}
+	script_run(&net, "0>2; 1>2; 2 XLEN k = 600", true);
+	script_run(&net, "0>3; 1>3", false);
+	ck_assert_ptr_null(net_difference(&net, 2, 3));
+	ck_assert_uint_eq(net_metadata(&net, 2), 1); /* only the heads */
+	script_run(&net, "0 XTRIM k MAXLEN 0; 0>2", false);
+	ck_assert_ptr_null(net_difference(&net, 1, 2));
+	net_close(&net);
+}
+END_TEST
+
+/* ---- a work queue with producers on all nodes ---- */
+
+enum { JOBS = 100, ID_BYTES = 48 };
+
+struct job {
+	char id[ID_BYTES];
+	unsigned deliveries, acks;
+};
+
+static bool take_jobs(struct job *jobs, unsigned node)
+{
+	const char *at =
+		script_words(net_run(&net, node, "XREADGROUP GROUP g c COUNT 3 STREAMS k >"));
+	bool has_jobs = strcmp(at, "nil") != 0;
+	ck_assert(!has_jobs || strchr(at, 'f') != NULL);
+	while ((at = strchr(at, 'f')) != NULL)
+		jobs[strtoul(++at, NULL, 10)].deliveries++;
+	return has_jobs;
+}
+
+static void acknowledge(struct job *job, unsigned node)
+{
+	job->acks += strcmp(net_run(&net, node, "XACK k g %s", job->id), ":1\r\n") == 0;
+}
+
+/* Consumes on the first so many nodes. In the end only node 0 does. */
+static void run_queue(uint64_t seed, unsigned consumers)
+{
+	struct job jobs[JOBS] = { 0 };
+	struct rng rng;
+	rng_seed(&rng, seed);
+	net_open(&net, SCRIPT_WRITERS);
+	script_run(&net, "* XGROUP CREATE k g $ MKSTREAM", false);
+	for (unsigned i = 0; i < JOBS; i++) {
+		unsigned node = (unsigned)rng_below(&rng, SCRIPT_WRITERS);
+		snprintf(jobs[i].id, ID_BYTES, "%s",
+			 script_words(net_run(&net, node, "XADD k * f %u", i)));
+		script_gossip(&net, &rng);
+		node = (unsigned)rng_below(&rng, consumers);
+		(void)take_jobs(jobs, node);
+		for (unsigned j = 0; j <= i; j++) {
+			if (jobs[j].acks < jobs[j].deliveries && rng_below(&rng, 2) == 0)
+				acknowledge(&jobs[j], node);
+		}
+	}
+	net_sync(&net, false);
+	while (take_jobs(jobs, 0))
+		;
+	for (unsigned i = 0; i < JOBS; i++) {
+		acknowledge(&jobs[i], 0);
+		ck_assert_msg(jobs[i].acks >= 1 && jobs[i].deliveries <= consumers,
+			      "SEED=%" PRIu64 ": job %u has %u deliveries and %u acknowledgements",
+			      seed, i, jobs[i].deliveries, jobs[i].acks);
+	}
+	script_run(&net, "sync; * " READ " = nil; * XINFO GROUPS k ~ lag 0", false);
+	net_close(&net);
+}
+
+START_TEST(test_each_job_is_done_and_no_node_gets_it_twice)
+{
+	for (uint64_t round = 0; round < SCRIPT_ROUNDS(60); round++) {
+		uint64_t seed = script_seed() + round;
+		run_queue(seed, 1 + (unsigned)(seed % SCRIPT_WRITERS));
+	}
+}
+END_TEST
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		TEST_SLOW(test_concurrent_entries),
+		TEST_SLOW(test_concurrent_groups),
+		TEST_SLOW(test_convergence),
+		TEST_SLOW(test_lone_writer),
+		TEST_SLOW(test_damage),
+		TEST_SLOW(test_interleaved_streams),
+		TEST_SLOW(test_each_job_is_done_and_no_node_gets_it_twice),
+	};
+	return RUN_TESTS("replica/stream", tests);
+}
