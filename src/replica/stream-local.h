@@ -95,9 +95,6 @@ void stream_groups_define(struct replicated_stream *s, struct slice name);
 /* The group has reached or acknowledged the id: adds its progress to its state. Returns false if it
  * has no state yet, or if an entry up to the id is still pending. */
 bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, struct stream_id id);
-/* Returns true if the open transaction has defined the group as having consumed the id. */
-bool stream_groups_just_skipped(struct replicated_stream *s, struct slice name,
-				struct stream_id id);
 bool stream_groups_was_delivered(struct replicated_stream *s, struct slice name,
 				 struct stream_id id);
 /* Moves the group's position to just before the next entry that it has to deliver. */

@@ -131,7 +131,7 @@ static void record(struct object *o, const struct effect *e)
 {
 	const struct slice group = { e->member, e->member_len };
 	struct replicated_stream s;
-	if (e->kind == EFFECT_CONSUMER_SET)
+	if (e->kind == EFFECT_CONSUMER_SET || e->kind == EFFECT_PENDING_SET)
 		return;
 	open_stream(&s, o);
 	switch (e->kind) {
@@ -152,12 +152,6 @@ static void record(struct object *o, const struct effect *e)
 		if (e->count == GROUP_SET_BY_READING)
 			record_progress(&s, group, e->id);
 		else
-			record_definition(&s, group);
-		break;
-	case EFFECT_PENDING_SET:
-		/* A stream from another shard brings a group before its pending entries. */
-		if (!stream_id_is_below(stream_groups_find(&s, group)->last, e->id) &&
-		    stream_groups_just_skipped(&s, group, e->id))
 			record_definition(&s, group);
 		break;
 	case EFFECT_PENDING_REMOVE:

@@ -409,17 +409,6 @@ bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, s
 	return marks->len > 0;
 }
 
-bool stream_groups_just_skipped(struct replicated_stream *s, struct slice name, struct stream_id id)
-{
-	struct mark m;
-	FOR_EACH_MARK (m, slice_of_buf(load_marks(s, name))) {
-		if (m.epoch != EPOCH_LOCAL && !vector_covers(s->seen, m.epoch) &&
-		    !stream_id_is_below(m.bound, id))
-			return true;
-	}
-	return false;
-}
-
 /* ---- states ---- */
 
 void stream_groups_dump_one(struct replicated_stream *s, struct slice name, struct buf *out)
