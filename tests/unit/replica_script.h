@@ -10,7 +10,7 @@
 
 /* The undo check compares the whole shard after each transaction. */
 #ifdef BH_UNDO_CHECK
-#define SCRIPT_ROUNDS(n) (1 + test_rounds(n) / 100)
+#define SCRIPT_ROUNDS(n) (1 + test_rounds(n) / 20)
 #else
 #define SCRIPT_ROUNDS(n) test_rounds(n)
 #endif
