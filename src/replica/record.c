@@ -195,7 +195,7 @@ static void published(struct shard *sh, enum channel_kind kind, const void *chan
 }
 
 static bool was_delivered(struct shard *sh, unsigned db, const struct key *k, const void *group,
-			  uint64_t len, struct stream_id id)
+			  uint32_t len, struct stream_id id)
 {
 	struct replica *r = replica_of(sh);
 	struct object o = key_object(r, db, k, TYPE_STREAM);
