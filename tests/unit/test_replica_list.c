@@ -1,6 +1,6 @@
 /* Replicated lists. */
+#include "bulkhead/store/list.h"
 #include "bulkhead/store/replicated.h"
-#include "bulkhead/store/value.h"
 #include "replica_script.h"
 
 static struct net net;
@@ -106,15 +106,21 @@ START_TEST(test_interleaved_lists)
 }
 END_TEST
 
+/* Without the allocator's rounding, which depends on the build. */
 static uint64_t id_bytes(void)
 {
 	const struct shard *sh = &net.node[0].h.sh;
 	struct key k;
 	key_init(&k, "k", 1);
-	return value_bytes(sh, keyspace_find(sh, hidden_db(0, PLANE_META + TYPE_LIST), &k), 0);
+	struct list_place at;
+	ck_assert(list_seek(keyspace_find(sh, hidden_db(0, PLANE_META + TYPE_LIST), &k), 0, &at));
+	uint64_t bytes = pack_bytes(at.pack);
+	while (list_next_pack(&at))
+		bytes += pack_bytes(at.pack);
+	return bytes;
 }
 
-START_TEST(test_a_pushed_element_costs_12_bytes)
+START_TEST(test_a_pushed_element_costs_11_bytes)
 {
 	enum { PUSHES = 200, ELEMENTS = 100 };
 	struct arg argv[2 + ELEMENTS] = { { (const uint8_t *)"RPUSH", 5 } };
@@ -123,7 +129,7 @@ START_TEST(test_a_pushed_element_costs_12_bytes)
 	net_open(&net, 1);
 	for (unsigned i = 0; i < PUSHES; i++)
 		net_run_argv(&net, 0, COUNT_OF(argv), argv);
-	ck_assert_uint_le(id_bytes(), 12ull * PUSHES * ELEMENTS);
+	ck_assert_uint_eq(id_bytes(), 11ull * PUSHES * ELEMENTS);
 	net_close(&net);
 }
 END_TEST
@@ -151,7 +157,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_concurrent_writes), TEST_SLOW(test_convergence),
 		TEST_SLOW(test_lone_writer),       TEST_SLOW(test_damage),
-		TEST_SLOW(test_interleaved_lists), TEST_SLOW(test_a_pushed_element_costs_12_bytes),
+		TEST_SLOW(test_interleaved_lists), TEST_SLOW(test_a_pushed_element_costs_11_bytes),
 		TEST_SLOW(test_ids_stay_short),
 	};
 	return RUN_TESTS("replica/list", tests);
