@@ -350,6 +350,7 @@ EXTRA_DIST += \
 	tests/process/test_pubsub.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \
+	tests/process/test_gossip.py \
 	tests/process/test_hostile_proxy.py \
 	tests/process/test_job_queue.py \
 	tests/process/test_kill.py \
@@ -361,6 +362,7 @@ EXTRA_DIST += \
 	tests/process/test_node_memory.py \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \
+	tests/process/test_peer_input.py \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \

@@ -20,6 +20,8 @@ import socket
 import threading
 import time
 
+import redis
+
 import harness
 from harness import await_event
 
@@ -142,12 +144,6 @@ def _pipelined(client, commands):
     return pipe.execute()
 
 
-def _read_groups(call, key):
-    return {group[b"name"]: (group[b"last-delivered-id"],
-                             [entry[:2] for entry in call("XPENDING", key, group[b"name"], "-", "+", 1 << 30)])
-            for group in map(_pairs, call("XINFO", "GROUPS", key))}
-
-
 def _normalize(call, key, kind, value):
     if kind == b"string" and value and value.startswith(b"HYLL"):
         return "HyperLogLog", call("PFCOUNT", key)
@@ -157,7 +153,8 @@ def _normalize(call, key, kind, value):
         expiries = call("HPEXPIRETIME", key, "FIELDS", len(value) // 2, *value[::2])
         return dict(zip(value[::2], zip(value[1::2], expiries)))
     if kind == b"stream":
-        return value, _read_groups(call, key)
+        # Consumers, pending entries and the read position belong to one node.
+        return value, {_pairs(group)[b"name"] for group in call("XINFO", "GROUPS", key)}
     return value
 
 
@@ -225,9 +222,7 @@ class Mesh(list):
             assert acknowledged >= len(nodes) - 1, node.ctl("cluster", "status")
         return await_equal(nodes, seconds)
 
-    def end(self):
-        for node in self:
-            node.end()
+    def close_relays(self):
         for relay in self.relays.values():
             relay.close()
 
@@ -238,7 +233,7 @@ def await_equal(nodes, seconds=60.0):
         try:
             views = [contents(node) for node in nodes]
             different = differences(views)
-        except harness.redis.ResponseError as error:  # a merge changed a key between two reads
+        except redis.ResponseError as error:  # a merge changed a key between two reads
             different = {"error": error}
         if not different:
             return views[0]

@@ -85,8 +85,7 @@ def make_mesh(request, tmp_path, make_cluster):
 
     yield make
     for mesh in made:
-        for relay in mesh.relays.values():
-            relay.close()
+        mesh.close_relays()
 
 
 def check_afterwards(cluster):

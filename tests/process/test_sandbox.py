@@ -82,6 +82,11 @@ def test_forbidden_calls_end_the_role_and_are_named(make_cluster, role, words):
     assert cluster.client().set("k", "v")
 
 
+@pytest.mark.parametrize("words", FORBIDDEN["proxy"], ids=lambda words: words[0])
+def test_gossip_is_as_restricted_as_a_proxy(make_mesh, words):
+    expect_refusal(make_mesh([1], core_dump="no")[0], "gossip", *words)
+
+
 def test_harmless_calls_are_performed(make_cluster):
     """What inject does is not what ends the role."""
     cluster = make_cluster(shards=1, proxies=1)
