@@ -138,6 +138,8 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 {
 	unsigned s = route_shard_of(argv[1].ptr, argv[1].len);
 	struct shard_link *l = &proxy.shards[s];
+	if (proxy.settings.node_id != 0)
+		return false; /* peers get it from the worker */
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
 	    others_listen(l, kind) ||
 	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l))

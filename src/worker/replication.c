@@ -161,6 +161,7 @@ static bool serve_requests(struct worker *w)
 			return false;
 	}
 	drop_front(&r->in, at);
+	upkeep_publish_memory(w);
 	return true;
 }
 
