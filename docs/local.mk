@@ -11,6 +11,7 @@ EXTRA_DIST += \
 	docs/OPERATIONS.md \
 	docs/PROTOCOLS.md \
 	docs/RECOVERY.md \
+	docs/REPLICATION.md \
 	docs/SCRIPTS.md \
 	docs/SECURITY.md \
 	docs/SHM-LAYOUT.md \

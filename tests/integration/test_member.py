@@ -151,7 +151,8 @@ def test_random_commands_answer_as_redis_does_and_reach_the_peer(pair, pool):
     rng = random.Random(seed)
     grammar = Grammar(rng, lanes[0].known_commands())
     for _ in range(5000 if IS_LONG else 150):
-        commands = [words for words in grammar.sequence(rng.randint(1, SEQUENCE_MAX)) if b"swapdb" not in map(bytes.lower, words)]
+        commands = [words for words in grammar.sequence(rng.randint(1, SEQUENCE_MAX))
+                    if not {b"swapdb", b"wait", b"waitaof"} & set(map(bytes.lower, words))]  # these know of the peer
         batch = rng.choice(BATCHES)
         try:
             differential.run(lanes, commands, batch)

@@ -104,6 +104,13 @@ def test_commands_succeed_and_keep_the_data(running, section):
     assert contents(running) == DATA
 
 
+@follows("REPLICATION.md#set-up-a-cluster")
+def test_cluster_member(configured, section):
+    configured.placeholders["16379"] = str(harness.free_port())
+    assert "node 1 of cluster" in configured.follow(section)
+    assert configured.client().incr("served while the peers are down") == 1
+
+
 @follows("OPERATIONS.md#change-the-number-of-shards")
 def test_reshard(running, section):
     running.follow(section)
