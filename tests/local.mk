@@ -366,6 +366,7 @@ EXTRA_DIST += \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \
+	tests/process/test_replicated_queues.py \
 	tests/process/test_restart.py \
 	tests/process/test_sandbox.py \
 	tests/process/test_signals.py \
