@@ -339,7 +339,9 @@ static bool cancel_waiting(struct exec *x)
 bool serve_may_write(const struct exec *x)
 {
 	uint32_t flags = exec_flags(x);
-	return (flags & CMD_WRITE) || ((flags & CMD_SCRIPT) && !(flags & CMD_READONLY));
+	/* EXEC has the flags of all its commands, so CMD_READONLY may not be its script's. */
+	bool script_writes = !(flags & CMD_READONLY) || (flags & CMD_MAY_REPLICATE);
+	return (flags & CMD_WRITE) || ((flags & CMD_SCRIPT) && script_writes);
 }
 
 /* A peer may have extended the TTL, so on a replica no read removes a key. */

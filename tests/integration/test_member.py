@@ -111,6 +111,21 @@ def test_cross_shard_writes_and_scripts_replicate(pair):
     assert [reader("EXISTS", a), reader("LRANGE", b, 0, -1), reader("GET", c)] == [0, [b"1", b"2", b"3"], b"2"]
 
 
+def test_script_beside_a_read_in_multi_replaces_an_expired_key(pair):
+    wire = pair[0].wire()
+    for node in pair:
+        node.wire()("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    wire("SET", "k", 5, "PX", 1)
+    await_event("the key has expired", lambda: wire("EXISTS", "k") == 0)
+    for words in (["MULTI"], ["GET", "k"], ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "k"]):
+        wire(*words)
+    assert wire("EXEC") == [None, 1]
+    assert [wire("DBSIZE"), wire("GET", "k")] == [1, b"1"]
+    assert not members.differences(wire, pair[1].wire())
+    for node in pair:
+        node.wire()("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+
+
 def test_swapdb_is_refused(pair):
     assert "replicated" in pair[0].wire().error("SWAPDB", 0, 1)
 
