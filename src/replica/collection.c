@@ -298,19 +298,40 @@ static void record(struct object *o, const struct effect *e)
 	send_change(o, &s, &change, change_event_of(e));
 }
 
+/* Resetting a counter rewrites its cell and logs it with the key's name. Expiry and eviction cannot
+ * fail, so one removal may spend only this much on it. */
+enum { RESETS_BYTES_MAX = 8 << 20, RESET_OVERHEAD = 32 };
+
 static void copy_field(const struct hash_item *field, void *arg)
 {
-	wire_put_bytes(arg, (struct slice){ field->field, field->field_len });
-	wire_put_bytes(arg, (struct slice){ field->value, field->value_len });
+	struct buf *cells = arg;
+	if (cells->len > RESETS_BYTES_MAX)
+		return;
+	wire_put_bytes(cells, (struct slice){ field->field, field->field_len });
+	wire_put_bytes(cells, (struct slice){ field->value, field->value_len });
 }
 
-/* Only the reset parts of other nodes' counters stay. */
+/* Copies the explicit cells. Returns false if they are too many to be reset. */
+static bool copy_cells(const struct object *o, struct buf *cells)
+{
+	const struct entry *meta = object_meta(o);
+	uint64_t overhead = hash_count(meta, HASH_EVERY) * (o->key->len + RESET_OVERHEAD);
+	if (overhead <= RESETS_BYTES_MAX)
+		hash_each(meta, HASH_EVERY, copy_field, cells);
+	return overhead + cells->len <= RESETS_BYTES_MAX;
+}
+
+/* Only the reset parts of other nodes' counters stay. If they are too many, they are removed as by
+ * a flush, and concurrent increments of those parts with them. */
 static void record_removal(struct object *o)
 {
 	struct buf *cells = replica_buffer(o->r);
 	unsigned mark = replica_mark(o->r);
-	if (o->type != TYPE_SET)
-		hash_each(object_meta(o), HASH_EVERY, copy_field, cells);
+	if (o->type != TYPE_SET && !copy_cells(o, cells)) {
+		buf_clear(cells);
+		(void)object_op_begin(o);
+		object_op_end(o);
+	}
 	object_drop(o, o->meta_db, o->key);
 	for (struct wire in = wire_of(slice_of_buf(cells)); in.left > 0;) {
 		struct slot s = { .member = wire_bytes(&in), .cell = cell_make(o->r) };
@@ -356,18 +377,6 @@ void collection_sweep(struct object *o, struct sweep *sweep)
 
 /* ---- merging ---- */
 
-static bool apply(struct object *o, struct op *op)
-{
-	struct slice member = wire_bytes(&op->payload);
-	struct change change;
-	if (!change_decode(o, op, &change) || !is_valid(o, member, &change.items))
-		return false;
-	struct slot s = load(o, member);
-	if (!store(o, &s, cell_apply(&s.cell, &change)))
-		o->event = NULL;
-	return true;
-}
-
 struct clearing {
 	const struct change *change;
 	const struct nameset *spared; /* or NULL */
@@ -407,6 +416,22 @@ static void clear_all(struct object *o, struct change change, const struct names
 			change_set_event(o, EVENT_REMOVE);
 		replica_release(o->r, mark);
 	}
+}
+
+static bool apply(struct object *o, struct op *op)
+{
+	if (op->payload.left == 0) {
+		clear_all(o, (struct change){ .seen = op->seen, .clear = CLEAR_SEEN }, NULL);
+		return true;
+	}
+	struct slice member = wire_bytes(&op->payload);
+	struct change change;
+	if (!change_decode(o, op, &change) || !is_valid(o, member, &change.items))
+		return false;
+	struct slot s = load(o, member);
+	if (!store(o, &s, cell_apply(&s.cell, &change)))
+		o->event = NULL;
+	return true;
 }
 
 static void remove_seen(struct object *o, const struct op *op)

@@ -1,7 +1,7 @@
 /* Hashes, sets and sorted sets: a cell per element. An element's dot is stored with it
  * (store/dots.h); cells that are not implicit are fields of a hash in the metadata.
  *
- *   operation:  member as a byte string | change
+ *   operation:  member as a byte string | change; empty: remove every item that the origin saw
  *   state:      for each element, its member and its cell as byte strings
  */
 #ifndef BULKHEAD_REPLICA_COLLECTION_H

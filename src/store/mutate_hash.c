@@ -15,6 +15,9 @@
 
 /* Expired fields that a lookup removes at most; the others are hidden until the sweep comes. */
 enum { SETTLE_MAX = 32 };
+/* On a replica, a hash of up to this many fields that have all just expired is removed field by
+ * field. That keeps their TTLs for a while, so a peer's increment in flight expires too. */
+enum { HELD_FIELDS_MAX = 1024 };
 
 /* Makes the entry hold what became of its hash. */
 static struct entry *place(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
@@ -197,13 +200,14 @@ struct entry *mut_hash_remove(struct shard *sh, unsigned db, const struct key *k
 
 /* ---- expiry ---- */
 
-struct entry *mut_hash_expire(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
-			      unsigned max, uint64_t *ret_removed)
+static struct entry *expire_until(struct shard *sh, unsigned db, const struct key *k,
+				  struct entry *e, uint64_t until_ms, unsigned max,
+				  uint64_t *ret_removed)
 {
 	struct hash h = hash_of(e);
 	uint64_t removed = 0;
 	size_t mark = notify_mark(sh);
-	if (hash_is_over(&h, shard_expiry_ms(sh))) {
+	if (hash_is_over(&h, hash_fields(&h) > max ? until_ms : shard_reclaim_ms(sh))) {
 		removed = hash_fields(&h);
 		mut_key_remove(sh, db, k, e, REMOVE_EXPIRED);
 		e = NULL;
@@ -214,7 +218,7 @@ struct entry *mut_hash_expire(struct shard *sh, unsigned db, const struct key *k
 		struct hash_item item;
 		h = hash_of(e);
 		uint64_t earliest = hash_earliest(&h);
-		if (earliest == 0 || earliest > shard_expiry_ms(sh))
+		if (earliest == 0 || earliest > until_ms)
 			break;
 		hash_earliest_item(&h, &item);
 		e = mut_hash_remove(sh, db, k, e, item.field, item.field_len, REMOVE_EXPIRED);
@@ -228,13 +232,23 @@ struct entry *mut_hash_expire(struct shard *sh, unsigned db, const struct key *k
 	return e;
 }
 
+/* A replica keeps expired fields, hidden, while a peer may have extended their TTLs. */
+struct entry *mut_hash_expire(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+			      unsigned max, uint64_t *ret_removed)
+{
+	return expire_until(sh, db, k, e, shard_reclaim_ms(sh), max, ret_removed);
+}
+
 struct entry *mut_hash_settle(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
 {
 	struct hash h = hash_of(e);
 	if (hash_earliest(&h) > shard_expiry_ms(sh))
 		return e;
+	bool is_over = hash_is_over(&h, shard_expiry_ms(sh));
 	if (sh->keeps_expired)
-		return hash_is_over(&h, shard_expiry_ms(sh)) ? NULL : e;
+		return is_over ? NULL : e;
+	if (is_over)
+		return expire_until(sh, db, k, e, shard_expiry_ms(sh), HELD_FIELDS_MAX, NULL);
 	return mut_hash_expire(sh, db, k, e, SETTLE_MAX, NULL);
 }
 

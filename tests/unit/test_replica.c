@@ -5,6 +5,7 @@
 #include "bulkhead/replica/delta.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/upkeep.h"
 #include "replica_net.h"
 #include "test_base.h"
 
@@ -145,6 +146,69 @@ START_TEST(test_late_increment_expires_with_its_counter)
 }
 END_TEST
 
+START_TEST(test_late_increment_expires_with_the_last_field)
+{
+	net_open(&net, 2);
+	run_all(0, "HINCRBY k f 1;HPEXPIRE k 100 FIELDS 1 f");
+	net_sync(&net, false);
+	run_all(1, "HINCRBY k f 1");
+	net.now_ms += 200;
+	run_all(0, "HINCRBY k other 1");
+	net_sync(&net, false);
+	expect_everywhere("HKEYS k", "*1 $5 other", "expired");
+	net_close(&net);
+}
+END_TEST
+
+START_TEST(test_field_ttl_extended_on_a_peer_keeps_the_field)
+{
+	net_open(&net, 2);
+	run_all(0, "HSET swept old v f v;HPEXPIRE swept 10 FIELDS 1 old;"
+		   "HPEXPIRE swept 100 FIELDS 1 f;"
+		   "HSET written other v f v;HPEXPIRE written 100 FIELDS 1 f");
+	net.now_ms += 20;
+	net_settle(&net);
+	run_all(1, "HEXPIRE swept 1000 FIELDS 1 f;HEXPIRE written 1000 FIELDS 1 f");
+	net.now_ms += 200;
+	run_all(0, "HSET written other w");
+	(void)expire_cycle(&net.node[0].h.sh, 1, 60000000);
+	ck_assert_uint_eq(net.node[0].h.sh.page->stats.expired_fields, 1);
+	net_sync(&net, false);
+	expect_everywhere("HKEYS swept", "*1 $1 f", "active expiry");
+	expect_everywhere("HGET written f", "$1 v", "write to another field");
+	net_close(&net);
+}
+END_TEST
+
+/* Expiry and eviction cannot fail, so their WAL frame must not grow with the value. */
+START_TEST(test_removing_many_remote_counters_is_bounded)
+{
+	enum { FIELDS = 40 };
+	static uint8_t name[256 << 10];
+	uint8_t field = 0;
+	const struct arg key = { name, sizeof(name) };
+	const struct arg increment[] = {
+		{ (const uint8_t *)"HINCRBY", 7 }, key, { &field, 1 }, { (const uint8_t *)"1", 1 }
+	};
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		net_open(&net, 2);
+		for (field = 0; field < FIELDS; field++)
+			net_run_argv(&net, 1, 4, increment);
+		net_sync(&net, true);
+		size_t before = net.node[0].wal.len;
+		net_run_argv(&net, 0, 2, (struct arg[]){ { (const uint8_t *)"DEL", 3 }, key });
+		ck_assert_uint_lt(net.node[0].wal.len - before, 3 * sizeof(name));
+		for (field = FIELDS - 1; field <= FIELDS; field++)
+			net_run_argv(&net, 1, 4, increment);
+		net_sync(&net, by_state);
+		ck_assert_ptr_null(net_difference(&net, 0, 1));
+		net_run_argv(&net, 1, 2, (struct arg[]){ { (const uint8_t *)"HLEN", 4 }, key });
+		ck_assert_mem_eq(net.node[1].h.reply.data, ":1\r\n", 4);
+		net_close(&net);
+	}
+}
+END_TEST
+
 START_TEST(test_lost_writes_return_and_lives_are_sealed)
 {
 	struct key k;
@@ -276,6 +340,9 @@ int main(void)
 		TEST_SLOW(test_conflicts_by_states),
 		TEST(test_hidden_type_does_not_resurface),
 		TEST(test_late_increment_expires_with_its_counter),
+		TEST(test_late_increment_expires_with_the_last_field),
+		TEST(test_field_ttl_extended_on_a_peer_keeps_the_field),
+		TEST_SLOW(test_removing_many_remote_counters_is_bounded),
 		TEST(test_lost_writes_return_and_lives_are_sealed),
 		TEST_SLOW(test_append_traffic_is_linear),
 		TEST(test_plain_values_have_no_metadata),
