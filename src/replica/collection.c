@@ -95,10 +95,21 @@ static void put_element(const struct object *o, struct slice member, struct slic
 	o->sh->tx.fixed_stamp = stamp;
 }
 
+/* The resets that precede a key's expiry or eviction have no event, but may empty the key. */
+static bool ends_key(const struct object *o)
+{
+	if (o->event != NULL || o->reason == REMOVE_DELETED || o->type == TYPE_SET)
+		return false;
+	const struct entry *e = object_data(o);
+	return (o->type == TYPE_HASH ? hash_count(e, HASH_EVERY) : zset_count(e)) == 1;
+}
+
 static void remove_element(const struct object *o, struct slice member)
 {
 	bool is_found;
-	if (o->type == TYPE_HASH)
+	if (ends_key(o))
+		object_drop(o, o->data_db, o->key);
+	else if (o->type == TYPE_HASH)
 		(void)mut_hash_remove(o->sh, o->data_db, o->key, object_data(o), member.ptr,
 				      member.len, o->reason);
 	else if (o->type == TYPE_ZSET)

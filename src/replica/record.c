@@ -91,10 +91,13 @@ static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
 	}
 }
 
-static void remove_collection_metadata(struct replica *r, unsigned db, const struct key *k)
+static void remove_collection_metadata(struct replica *r, const struct effect *e,
+				       const struct key *k)
 {
 	for (unsigned type = TYPE_STRING + 1; type < TYPE__COUNT; type++) {
-		struct object o = key_object(r, db, k, type);
+		struct object o = key_object(r, e->db, k, type);
+		if (e->reason != REMOVE_OVERWRITTEN)
+			o.reason = e->reason;
 		if (object_meta(&o) != NULL)
 			object_types[type]->record_removal(&o);
 	}
@@ -110,7 +113,7 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 	if (planes & ALL_TYPES << PLANE_SHADOW)
 		remove_shadows(r, e->db, &k);
 	if (planes != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
-		remove_collection_metadata(r, e->db, &k);
+		remove_collection_metadata(r, e, &k);
 	o.reason = e->kind == EFFECT_STRING_SET ? REMOVE_OVERWRITTEN : e->reason;
 	object_types[o.type]->record(&o, e);
 }

@@ -91,6 +91,19 @@ def test_remote_writes_raise_keyspace_events(pair):
         assert [listener.read()[2].decode() for _ in events.split()] == events.split(), write
 
 
+@pytest.mark.parametrize("increment", ["HINCRBY", "ZINCRBY"])
+def test_counters_that_expire_on_a_peer_raise_the_expired_event(pair, increment):
+    pair[1].config_set("notify-keyspace-events", "KA")
+    owner, listener = pair[1].wire(), pair[1].wire()
+    owner("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    for i in (1, 2):
+        replicate(owner, increment, "k", i, i)
+    listener("SUBSCRIBE", "__keyspace@0__:k")
+    pair[0].wire()("PEXPIRE", "k", 50)
+    assert [listener.read()[2] for _ in range(2)] == [b"expire", b"expired"]
+    owner("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+
+
 @pytest.mark.parametrize("prefix", ["", "S"])
 def test_messages_reach_subscribers_on_a_peer_once(pair, prefix):
     listeners = [node.wire() for node in pair]
