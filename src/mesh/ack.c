@@ -39,7 +39,7 @@ void ack_on_ack(struct link *l, struct wire *in)
 	while (in->left > 0) {
 		unsigned p = wire_u8(in);
 		l->ack.applied[p] = wire_span(in);
-		if (span_covers(&l->ack.applied[p], l->ack.awaited[p]) || FAULT_BREAKS("mesh-ack"))
+		if (span_covers(&l->ack.applied[p], l->ack.awaited[p]) || FAULT_BREAKS("mesh.ack"))
 			partset_remove(&l->ack.waiting, p);
 	}
 }

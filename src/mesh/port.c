@@ -170,7 +170,7 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
  * that no longer hold. Reconnecting discards both, so within a link vectors only grow. */
 static void begin_epoch(struct mesh *m, const struct port *port)
 {
-	if (FAULT_BREAKS("mesh-epoch"))
+	if (FAULT_BREAKS("mesh.epoch"))
 		return;
 	m->self.epoch++;
 	for (unsigned i = 0; i < m->connections; i++) {
@@ -242,7 +242,7 @@ static void on_refused(struct mesh *m, struct port *port, struct wire *in)
 		repair_cancel(m, p);
 	else
 		repair_pause(m, p, refusal, stored_get(&m->partition[p].fed));
-	if (!FAULT_BREAKS("mesh-retry"))
+	if (!FAULT_BREAKS("mesh.retry"))
 		stored_set(&m->partition[p].fed, &v);
 }
 

@@ -148,7 +148,7 @@ static void take(struct batch *b, struct reader *r)
 		c->pushed_ms = tx_stamp_ms(wire_u64(&head));
 		sends = true;
 	} else if (record->kind == BACKLOG_PUBLISH) {
-		sends = is_live || FAULT_BREAKS("mesh-publish-once");
+		sends = is_live || FAULT_BREAKS("mesh.publish_once");
 	}
 	if (sends && record->payload.len <= DELTA_BYTES_MAX) {
 		wire_put_u8(b->out, is_delta(record) ? PEER_ITEM_DELTA : PEER_ITEM_PUBLISH);
@@ -192,9 +192,9 @@ static bool take_next(struct batch *b, struct reader *r)
 {
 	if (!is_delta(&r->head) || r->head.lsn < r->durable_lsn)
 		take(b, r);
-	else if (b->m->sends_only_durable && !FAULT_BREAKS("mesh-durable"))
+	else if (b->m->sends_only_durable && !FAULT_BREAKS("mesh.durable"))
 		return false;
-	else if (r->head.shards != 0 && !FAULT_BREAKS("mesh-cross-shard"))
+	else if (r->head.shards != 0 && !FAULT_BREAKS("mesh.cross_shard"))
 		return take_cross_shard(b, r->head.key, r->head.shards);
 	else
 		take_frame(b, r);

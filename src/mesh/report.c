@@ -146,7 +146,7 @@ static void advance_horizons(const struct mesh *m, struct port *port, uint64_t r
 		for (const struct remote_shard *s = report_shard(l, port->first); s <= last; s++)
 			limit_horizon(&h, s, s->clock_ms);
 		PARTSET_RANGE (p, &l->report.behind, port->first, port->end) {
-			if (!FAULT_BREAKS("mesh-horizon"))
+			if (!FAULT_BREAKS("mesh.horizon"))
 				limit_horizon(&h, report_shard(l, p), l->report.target[p].heard_ms);
 		}
 	}
