@@ -1,6 +1,7 @@
 # docs: texts, and the manual pages, whose version configure fills in.
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
+	docs/PEER-PROTOCOL.md \
 	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
 	docs/CHECKPOINTS.md \

@@ -160,6 +160,24 @@ AM_TESTS_ENVIRONMENT = \
 	CK_DEFAULT_TIMEOUT="$${CK_DEFAULT_TIMEOUT-120}"; \
 	export ASAN_OPTIONS UBSAN_OPTIONS CK_DEFAULT_TIMEOUT;
 
+# The cluster simulator; see tests/sim/sim.h.
+MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
+SIMULATOR = \
+	tests/sim/checks.c \
+	tests/sim/disk.c \
+	tests/sim/faults.c \
+	tests/sim/hello.h \
+	tests/sim/network.c \
+	tests/sim/node.c \
+	tests/sim/sim.c \
+	tests/sim/sim.h \
+	tests/sim/workload.c \
+	tests/model/commands.c $(REPLICA_NET)
+tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
+tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
+tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
+
 if HAVE_CHECK
 check_PROGRAMS += $(UNIT_TESTS) $(MODEL_TESTS)
 TESTS += $(check_PROGRAMS)
@@ -172,6 +190,7 @@ endif
 # Fuzz targets, built by `make fuzz` in a tree configured with --enable-fuzz. libFuzzer brings main().
 FUZZ_TARGETS = \
 	tests/fuzz/fuzz_link \
+	tests/fuzz/fuzz_peer \
 	tests/fuzz/fuzz_rdb \
 	tests/fuzz/fuzz_resp \
 	tests/fuzz/fuzz_restore \
@@ -183,7 +202,11 @@ tests_fuzz_fuzz_restore_LDADD = $(LDADD) $(FUZZ_LIBS)
 tests_fuzz_fuzz_script_LDADD = $(SCRIPT_LIBS) $(FUZZ_LIBS)
 tests_fuzz_fuzz_script_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 tests_fuzz_fuzz_restore_SOURCES = tests/fuzz/fuzz_restore.c tests/unit/harness.c
-EXTRA_PROGRAMS += $(FUZZ_TARGETS)
+tests_fuzz_fuzz_peer_SOURCES = tests/fuzz/fuzz_peer.c tests/fuzz/peer.h $(REPLICA_NET)
+tests_fuzz_fuzz_peer_LDADD = $(MESH_LIBS) $(FUZZ_LIBS)
+tests_fuzz_peer_seeds_SOURCES = tests/fuzz/peer_seeds.c $(REPLICA_NET)
+tests_fuzz_peer_seeds_LDADD = $(REPLICA_LIBS)
+EXTRA_PROGRAMS += $(FUZZ_TARGETS) tests/fuzz/peer_seeds
 if ENABLE_FUZZ
 fuzz: $(FUZZ_TARGETS)
 else

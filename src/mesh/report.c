@@ -171,7 +171,8 @@ void report_horizon(struct mesh *m, struct port *port, uint64_t roster)
 		advance_horizons(m, port, roster);
 	buf_clear(&port->chunk);
 	wire_put_u64(&port->chunk, port->heard_ms);
-	wire_put_u64(&port->chunk, port->settled_ms);
-	wire_put_u8(&port->chunk, has_peers);
+	wire_put_u64(&port->chunk, FAULT_BREAKS("mesh.settled") ? m->now.wall_ms - SETTLE_MARGIN_MS
+								: port->settled_ms);
+	wire_put_u8(&port->chunk, has_peers && !FAULT_BREAKS("mesh.seal"));
 	port_put(port, PORT_HORIZON, slice_of_buf(&port->chunk));
 }

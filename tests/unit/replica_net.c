@@ -209,6 +209,17 @@ static void digest(struct harness *h, unsigned db, const struct key *k, const st
 	}
 }
 
+bool net_same_key(struct harness *a, struct harness *b, unsigned db, const struct key *k)
+{
+	uint8_t own[KEYSPACE_DIGEST_BYTES], theirs[KEYSPACE_DIGEST_BYTES];
+	const struct entry *e = keyspace_find(&a->sh, db, k), *other = keyspace_find(&b->sh, db, k);
+	if (other == NULL || entry_expire(other) != entry_expire(e))
+		return false;
+	digest(a, db, k, e, own);
+	digest(b, db, k, other, theirs);
+	return memcmp(own, theirs, sizeof(own)) == 0;
+}
+
 struct comparison {
 	struct harness *a, *b;
 	unsigned db;
@@ -219,18 +230,12 @@ enum { TEXT_BYTES = 128 };
 static void compare_key(struct entry *e, void *arg)
 {
 	const struct comparison *c = arg;
-	uint8_t own[KEYSPACE_DIGEST_BYTES], theirs[KEYSPACE_DIGEST_BYTES];
 	struct key k;
 	uint32_t len;
 	const uint8_t *name = entry_key(e, &len);
 	key_init(&k, name, len);
-	const struct entry *other = keyspace_find(&c->b->sh, c->db, &k);
-	if (other != NULL && entry_expire(other) == entry_expire(e)) {
-		digest(c->a, c->db, &k, e, own);
-		digest(c->b, c->db, &k, other, theirs);
-		if (memcmp(own, theirs, sizeof(own)) == 0)
-			return;
-	}
+	if (net_same_key(c->a, c->b, c->db, &k))
+		return;
 	snprintf(c->text, TEXT_BYTES, "%s %.*s in database %u", value_type_name(entry_type(e)),
 		 (int)len, (const char *)name, c->db);
 }

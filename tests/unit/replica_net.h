@@ -49,6 +49,8 @@ void net_recover(struct net *n, unsigned node, size_t wal_bytes);
 /* Returns NULL if clients read the same on both nodes, else a key that differs. HyperLogLogs are
  * compared by registers, streams by entries. */
 const char *net_difference(struct net *n, unsigned a, unsigned b);
+/* The same comparison for one key, which `a` has. */
+bool net_same_key(struct harness *a, struct harness *b, unsigned db, const struct key *k);
 /* Returns the number of keys in hidden databases. */
 uint64_t net_metadata(const struct net *n, unsigned node);
 

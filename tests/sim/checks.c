@@ -1,0 +1,302 @@
+/* What must hold, whatever the faults. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "../unit/replica_net.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/set.h"
+#include "sim.h"
+
+#define HEAL_LIMIT_US (20 * SECOND)
+#define RECLAIM_LIMIT_US (20 * SECOND)
+
+static const struct entry *find(struct node *n, unsigned tag, const char *pattern, uint64_t number)
+{
+	char name[64];
+	struct key k;
+	harness_fill_in(name, sizeof(name), pattern, sim.tag[tag].text, number);
+	key_init(&k, name, strlen(name));
+	return keyspace_find(&node_worker(n, k.partition)->h.sh, TRACKED_DB, &k);
+}
+
+bool node_has(struct node *n, unsigned write)
+{
+	char digits[NUM_I64_MAX];
+	const struct entry *e = find(n, sim.write[write].tag, "@writes", 0);
+	struct set_member member = set_member_of(digits, num_format_i64(digits, write));
+	return e != NULL && set_holds(e, &member);
+}
+
+static struct worker *worker_for(struct node *n, const struct write *write)
+{
+	return node_worker(n, sim.tag[write->tag].partition);
+}
+
+static void check_horizon(struct worker *w, uint64_t heard_ms, uint64_t settled_ms)
+{
+	struct node *n = w->node;
+	for (; w->heard_checked < sim.writes; w->heard_checked++) {
+		const struct write *write = &sim.write[w->heard_checked];
+		if (write->stamp_ms >= heard_ms)
+			break;
+		sim_require(worker_for(n, write) != w || write->origin_lost ||
+				    n->has_partial_list || node_has(n, w->heard_checked),
+			    "heard_ms of node %u passed the missing write %u", n->id,
+			    w->heard_checked);
+	}
+	for (; w->settled_checked < sim.writes; w->settled_checked++) {
+		struct write *write = &sim.write[w->settled_checked];
+		if (write->stamp_ms >= settled_ms)
+			break;
+		if (worker_for(n, write) == w && !node_has(n, w->settled_checked))
+			write->settled_without |= 1u << n->index;
+	}
+}
+
+static void check_publish(const struct node *n, struct wire *in)
+{
+	unsigned number = 0;
+	(void)wire_take(in, 2);
+	(void)wire_bytes(in);
+	while (in->left > 0)
+		number = number * 10 + wire_u8(in) - '0';
+	struct write *write = &sim.write[number];
+	sim_require(write->origin != n->index && !(write->delivered >> n->index & 1),
+		    "message %u reached node %u twice", number, n->id);
+	write->delivered |= 1u << n->index;
+}
+
+void check_request(struct worker *w, struct slice message)
+{
+	struct wire in = wire_of(message);
+	unsigned type = wire_u8(&in);
+	if (type == PORT_HORIZON) {
+		uint64_t heard_ms = wire_u64(&in);
+		check_horizon(w, heard_ms, wire_u64(&in));
+	} else if (type == PORT_PUBLISH) {
+		check_publish(w->node, &in);
+	}
+}
+
+static void check_ack(struct node *n, unsigned number)
+{
+	struct write *write = &sim.write[number];
+	unsigned shard = worker_for(n, write)->h.sh.index;
+	for (unsigned slot = 0; slot < sim.nodes; slot++) {
+		if (mesh_acked(n->mesh, slot, shard) < write->position)
+			continue;
+		struct node *peer = &sim.node[mesh_slot_node(n->mesh, slot) - 1];
+		sim_require((write->acked >> peer->index & 1) || peer->lost_us >= write->at_us ||
+				    node_has(peer, number),
+			    "WAIT counted node %u, which lacks write %u", peer->id, number);
+		sim_require(!n->fsyncs_always ||
+				    n->worker[shard].h.sh.page->log.stable >= write->lsn,
+			    "write %u left before it was durable", number);
+		write->acked |= 1u << peer->index;
+	}
+}
+
+void check_acks(struct node *n)
+{
+	if (n->acked_version == mesh_acked_version(n->mesh))
+		return;
+	n->acked_version = mesh_acked_version(n->mesh);
+	unsigned peers = ((1u << sim.nodes) - 1) & ~(1u << n->index);
+	for (unsigned i = n->first_write; i < sim.writes; i++) {
+		const struct write *write = &sim.write[i];
+		if (write->origin == n->index && !write->origin_lost && write->acked != peers)
+			check_ack(n, i);
+		else
+			n->first_write += i == n->first_write;
+	}
+}
+
+void check_loss(struct node *n, enum loss loss)
+{
+	n->lost_us = sim.now_us;
+	for (unsigned i = 0; i < sim.writes; i++) {
+		struct write *write = &sim.write[i];
+		if ((write->origin != n->index && !write->origin_lost) || node_has(n, i))
+			continue;
+		bool survives = false;
+		EACH_NODE (other)
+			survives |= node_has(other, i);
+		if (!write->origin_lost) {
+			sim_require(loss != LOSE_NOTHING, "recovery lost write %u", i);
+			sim_require(!survives || loss != LOSE_TAIL || !n->fsyncs_always,
+				    "write %u left before it was durable", i);
+			sim.writes_rescued += survives;
+		}
+		write->origin_lost = true;
+		write->all_lost |= !survives;
+	}
+}
+
+static void check_sum(struct node *n, unsigned tag, const char *line, long long expected)
+{
+	const char *reply = workload_command(n, tag, line, 0);
+	long long found = strtoll(strchr(reply, '\n'), NULL, 10);
+	sim_require(found == expected, "wrong sum on node %u: %s of %s is %lld, not %lld", n->id,
+		    line, sim.tag[tag].text, found, expected);
+}
+
+void check_node(struct node *n)
+{
+	long long sum[TAGS_MAX] = { 0 };
+	for (unsigned i = 0; i < sim.writes; i++) {
+		const struct write *write = &sim.write[i];
+		bool has = node_has(n, i);
+		sim_require(!has || write->settled_without == 0,
+			    "write %u arrived after settled_ms", i);
+		sum[write->tag] += has ? write->amount : 0;
+		if (write->kind != WRITE_CREATE)
+			continue;
+		bool is_deleted = write->deleted_by != 0 && node_has(n, write->deleted_by);
+		bool exists = find(n, write->tag, "@key#", i) != NULL;
+		sim_require(!exists || !is_deleted, "deleted key %u returned on node %u", i, n->id);
+		sim_require(exists == has || is_deleted, "write %u is torn on node %u", i, n->id);
+	}
+	for (unsigned tag = 0; tag < sim.tags; tag++) {
+		check_sum(n, tag, "GET @sum", sum[tag]);
+		check_sum(n, tag, "HGET @hash sum", -sum[tag]);
+		check_sum(n, tag, "ZSCORE @zset sum", sum[tag]);
+	}
+}
+
+static const struct vector *vector_of(struct node *n, unsigned p)
+{
+	return replicated_vector(&node_worker(n, p)->h.sh, p);
+}
+
+static bool is_online(struct node *n)
+{
+	static struct mesh_status status;
+	if (n->mesh == NULL || n->cross.shards != 0)
+		return false;
+	mesh_status(n->mesh, &status);
+	for (unsigned i = 0; i < status.peer_count; i++) {
+		if (status.peer[i].state != MESH_PEER_ONLINE || status.peer[i].lag_bytes != 0)
+			return false;
+	}
+	return status.peer_count == sim.nodes - 1;
+}
+
+static bool has_converged(void)
+{
+	EACH_NODE (n) {
+		if (!is_online(n))
+			return false;
+	}
+	EACH_NODE (n) {
+		struct node *next = &sim.node[(n->index + 1) % sim.nodes];
+		for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+			if (!vector_includes(vector_of(n, p), vector_of(next, p)))
+				return false;
+		}
+	}
+	return true;
+}
+
+static void list_key(struct entry *e, void *arg)
+{
+	uint32_t len;
+	const uint8_t *name = entry_key(e, &len);
+	wire_put_bytes(arg, (struct slice){ name, len });
+}
+
+static void each_key(struct worker *w, void (*visit)(struct worker *, unsigned, const struct key *))
+{
+	struct buf names = { 0 };
+	for (unsigned db = 0; db < BH_DBS; db++) {
+		buf_clear(&names);
+		for (uint64_t cursor = 0; keyspace_count(&w->h.sh, db) > 0 &&
+					  cursor >> DICT_CURSOR_BITS < BH_PARTITIONS;)
+			cursor = keyspace_scan(&w->h.sh, db, cursor, BH_PARTITIONS - 1, list_key,
+					       &names);
+		for (struct wire in = wire_of(slice_of_buf(&names)); in.left > 0;) {
+			struct slice name = wire_bytes(&in);
+			struct key k;
+			key_init(&k, name.ptr, name.len);
+			visit(w, db, &k);
+		}
+	}
+	buf_free(&names);
+}
+
+static void compare_with_next(struct worker *w, unsigned db, const struct key *k)
+{
+	struct node *next = &sim.node[(w->node->index + 1) % sim.nodes];
+	sim_require(net_same_key(worker_enter(w), worker_enter(node_worker(next, k->partition)), db,
+				 k),
+		    "nodes %u and %u differ in %s %.*s of database %u", w->node->id, next->id,
+		    value_type_name(entry_type(keyspace_find(&w->h.sh, db, k))), (int)k->len,
+		    (const char *)k->ptr, db);
+}
+
+void check_convergence(void)
+{
+	sim_require(sim_run_until(has_converged, HEAL_LIMIT_US), "no convergence");
+	EACH_NODE (n)
+		check_node(n);
+	for (unsigned i = 0; i < sim.writes; i++)
+		sim_require(sim.write[i].all_lost || node_has(sim.node, i), "write %u is lost", i);
+	EACH_NODE (n) {
+		EACH_WORKER (w, n)
+			each_key(w, compare_with_next);
+	}
+}
+
+/* Keeps the sets that record the writes; they have no metadata. */
+static void delete_key(struct worker *w, unsigned db, const struct key *k)
+{
+	const struct arg argv[] = { { .ptr = (const uint8_t *)"DEL", .len = 3 },
+				    { .ptr = k->ptr, .len = k->len } };
+	worker_enter(w)->db = db;
+	if (memmem(k->ptr, k->len, "}writes", strlen("}writes")) == NULL)
+		BH_ASSERT(harness_run(&w->h, 2, argv));
+	worker_leave(w);
+}
+
+static bool is_partition_clean(struct node *n, unsigned p)
+{
+	const struct vector *v = vector_of(n, p);
+	for (uint64_t i = 1; i < v->count; i++) {
+		if (stamp_node(v->span[i].last) == stamp_node(v->span[i - 1].last))
+			return false;
+	}
+	for (unsigned db = BH_DBS; db < ALL_DBS && v->count > 0; db++) {
+		const struct keyspace *ks = keyspace_at(&node_worker(n, p)->h.sh, db, p);
+		if (ks != NULL && ks->keys.count > 0) {
+			sim_trace("node %u has metadata in partition %u, database %u, plane %u",
+				  n->id, p, visible_db(db), (db - BH_DBS) % PLANE__COUNT);
+			return false;
+		}
+	}
+	return true;
+}
+
+static bool is_clean(void)
+{
+	EACH_WORKER (w, sim.node)
+		each_key(w, delete_key);
+	EACH_NODE (n) {
+		EACH_WORKER (w, n) {
+			if (w->settled_checked < sim.writes)
+				return false;
+		}
+		for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+			if (!is_partition_clean(n, p))
+				return false;
+		}
+	}
+	return true;
+}
+
+void check_reclamation(void)
+{
+	sim_require(sim_run_until(is_clean, RECLAIM_LIMIT_US), "metadata is not reclaimed");
+	for (unsigned i = 0; i < sim.writes; i++)
+		sim_require(sim.write[i].settled_without == 0 || !node_has(sim.node, i),
+			    "write %u arrived after settled_ms", i);
+}

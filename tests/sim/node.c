@@ -1,0 +1,238 @@
+/* The event loops of a node's gossip process and workers. */
+#include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/upkeep.h"
+#include "sim.h"
+
+#define WALL_START_MS 1800000000000ull
+/* Budgets are in real time; this one is never used up, so runs repeat exactly. */
+#define NO_BUDGET_US (3600 * SECOND)
+enum { MAINTAIN_MS = 500, EXPIRE_HOLD_MS = 3000 };
+
+uint64_t node_wall_ms(const struct node *n)
+{
+	int64_t ms = (int64_t)(sim.now_us / MS);
+	bool is_wrong = sim.now_us < n->clock_wrong_until_us;
+	if (is_wrong && n->frozen_ms != 0)
+		return n->frozen_ms;
+	return WALL_START_MS + ms + n->skew_ms + ms * n->drift_ppm / 1000000 +
+	       (is_wrong ? n->jump_ms : 0);
+}
+
+static struct mesh_time node_time(const struct node *n)
+{
+	return (struct mesh_time){ sim.now_us + n->phase_us, node_wall_ms(n) };
+}
+
+struct worker *node_worker(struct node *n, unsigned partition)
+{
+	return &n->worker[partition_shard(partition, n->shards)];
+}
+
+bool worker_is_running(const struct worker *w)
+{
+	return w->replica != NULL && sim.now_us >= w->resume_us;
+}
+
+struct harness *worker_enter(struct worker *w)
+{
+	w->h.now_ms = w->h.sh.now_ms = node_wall_ms(w->node);
+	w->h.db = TRACKED_DB;
+	return &w->h;
+}
+
+void worker_leave(struct worker *w)
+{
+	const struct log_words *log = &w->h.sh.page->log;
+	replica_flush(w->replica, &w->answers);
+	if (log->stable < log->end && w->node->fsync_us == NEVER)
+		w->node->fsync_us = sim.now_us + (w->node->fsyncs_always ? 4 * MS : SECOND);
+}
+
+static void close_port(struct worker *w)
+{
+	if (w->stream != NULL && w->node->mesh != NULL)
+		mesh_close(w->node->mesh, w->stream, NULL);
+	w->stream = NULL;
+	pipe_clear(&w->requests);
+	buf_free(&w->input);
+	buf_free(&w->answers);
+}
+
+void worker_kill(struct worker *w, uint64_t for_us)
+{
+	close_port(w);
+	replica_destroy(w->replica);
+	w->replica = NULL;
+	w->resume_us = sim.now_us + for_us;
+}
+
+static void start_worker(struct worker *w)
+{
+	const struct node *n = w->node;
+	const struct replica_config config = { .node_id = n->id,
+					       .shards = n->shards,
+					       .backlog_bytes = n->backlog_bytes,
+					       .expire_hold_ms = EXPIRE_HOLD_MS };
+	w->replica = replica_create(&worker_enter(w)->sh, &config);
+	for (bool has_more = true; has_more;)
+		BH_ASSERT(replica_convert(w->replica, &has_more) == REFUSAL_NONE);
+	worker_leave(w);
+}
+
+static void serve(struct worker *w)
+{
+	enum refusal pressure = sim.now_us < w->pressure_until_us ? w->pressure : REFUSAL_NONE;
+	pipe_read(&w->requests, &w->input);
+	struct wire in = wire_of(slice_of_buf(&w->input));
+	uint64_t left = in.left;
+	(void)worker_enter(w);
+	for (struct slice message = wire_section(&in); !in.is_bad; message = wire_section(&in)) {
+		check_request(w, message);
+		sim.states_merged += message.ptr[0] == PORT_STATE_PUT;
+		sim.refusals += message.ptr[0] == PORT_DELTAS && pressure != REFUSAL_NONE;
+		BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));
+		left = in.left;
+	}
+	buf_consume(&w->input, w->input.len - left);
+	worker_leave(w);
+}
+
+static void run_worker(struct worker *w)
+{
+	if (sim.now_us < w->resume_us)
+		return;
+	if (w->replica == NULL)
+		start_worker(w);
+	if (w->requests.bytes.len > 0 && w->requests.next_us <= sim.now_us)
+		serve(w);
+	if (sim.now_us >= w->maintain_us) {
+		struct shard *sh = &worker_enter(w)->sh;
+		w->maintain_us =
+			sim.now_us + (replica_maintain(w->replica) ? 50 : MAINTAIN_MS) * MS;
+		(void)expire_cycle(sh, 1, NO_BUDGET_US);
+		(void)lazyfree_step(sh, NO_BUDGET_US);
+		worker_leave(w);
+	}
+}
+
+static struct mesh_options options_of(const struct node *n)
+{
+	static const char *const addresses[NODES_MAX] = { "a", "b", "c", "d", "e", "f", "g" };
+	struct mesh_options options = { .sends_only_durable = n->fsyncs_always,
+					.merge_data = n->merge_data };
+	for (unsigned i = 0; i < NODES_MAX; i++) {
+		if (n->listed >> i & 1)
+			options.peers[options.peer_count++] = addresses[i];
+	}
+	return options;
+}
+
+void node_configure(struct node *n)
+{
+	struct mesh_options options = options_of(n);
+	if (n->mesh != NULL)
+		mesh_configure(n->mesh, &options);
+}
+
+static void log_line(void *context, bool is_warning, const char *line)
+{
+	struct node *n = context;
+	sim_trace("node %u: %s", n->id, line);
+	if (is_warning)
+		buf_printf(&n->log, "%s\n", line);
+	sim_require(strstr(line, refusal_text(REFUSAL_MALFORMED)) == NULL, "%s", line);
+}
+
+static void start_gossip(struct node *n)
+{
+	struct mesh_config config = { .node_id = n->id,
+				      .cluster_name = n->cluster_name,
+				      .instance = rng_u64(&sim.rng) | 1,
+				      .shards = n->shards,
+				      .log = log_line,
+				      .log_context = n };
+	struct mesh_options options = options_of(n);
+	for (unsigned i = 0; i < n->shards; i++)
+		config.pages[i] = n->worker[i].h.sh.page;
+	n->mesh = mesh_create(&config, &options, node_time(n));
+	n->step_us = sim.now_us;
+}
+
+void node_kill_gossip(struct node *n, uint64_t for_us)
+{
+	if (n->mesh != NULL)
+		mesh_destroy(n->mesh);
+	n->mesh = NULL;
+	while (n->sockets > 0)
+		socket_close(n->socket[0], NULL);
+	EACH_WORKER (w, n)
+		close_port(w);
+	n->resume_us = sim.now_us + for_us;
+}
+
+static bool receive_answers(struct worker *w)
+{
+	if (w->stream == NULL && w->replica != NULL) {
+		w->stream = mesh_attach_worker(w->node->mesh, w->h.sh.index);
+		replica_connect(w->replica);
+	} else if (w->answers.len > 0) {
+		mesh_receive(w->stream, slice_of_buf(&w->answers));
+	} else {
+		return false;
+	}
+	buf_clear(&w->answers);
+	return true;
+}
+
+static void send_requests(struct worker *w)
+{
+	if (w->stream == NULL)
+		return;
+	BH_ASSERT(!mesh_is_finished(w->stream));
+	struct slice out = mesh_output(w->stream);
+	uint64_t delay_us = sim.now_us < w->slow_until_us ? 20 * MS : 0;
+	if (out.len > 0)
+		mesh_sent(w->stream, pipe_write(&w->requests, out, delay_us));
+}
+
+static void run_gossip(struct node *n)
+{
+	if (n->mesh == NULL)
+		start_gossip(n);
+	bool has_event = network_receive(n);
+	EACH_WORKER (w, n)
+		has_event |= receive_answers(w);
+	if (has_event || sim.now_us >= n->step_us) {
+		n->step_us = mesh_step(n->mesh, node_time(n)) - n->phase_us;
+		n->steps++;
+		check_acks(n);
+	}
+	network_send(n);
+	EACH_WORKER (w, n)
+		send_requests(w);
+	lower(&n->due_us, n->step_us);
+}
+
+void node_run(struct node *n)
+{
+	n->due_us = NEVER;
+	EACH_WORKER (w, n)
+		run_worker(w);
+	if (n->cross.shards != 0 && sim.now_us >= n->cross.due_us)
+		workload_end_cross_shard(n);
+	if (sim.now_us >= n->fsync_us)
+		disk_fsync(n);
+	if (sim.now_us >= n->resume_us)
+		run_gossip(n);
+	else
+		lower(&n->due_us, n->resume_us);
+
+	lower(&n->due_us, n->fsync_us);
+	if (n->cross.shards != 0 && n->cross.due_us > sim.now_us)
+		lower(&n->due_us, n->cross.due_us);
+	EACH_WORKER (w, n) {
+		lower(&n->due_us, worker_is_running(w) ? w->maintain_us : w->resume_us);
+		if (worker_is_running(w) && w->requests.bytes.len > 0)
+			lower(&n->due_us, w->requests.next_us);
+	}
+}

@@ -1,0 +1,94 @@
+/* The scheduler: always runs the node that is due first. */
+#include "sim.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct sim sim;
+
+void sim_init(uint64_t seed, unsigned nodes)
+{
+	memset(&sim, 0, sizeof(sim));
+	sim.seed = seed;
+	sim.now_us = SECOND;
+	sim.is_verbose = getenv("VERBOSE_SIM") != NULL;
+	sim.latency_us = 200;
+	sim.pipe_bytes = 256 << 10;
+	sim.nodes = nodes;
+	sim.tags = TAGS_MAX;
+	rng_seed(&sim.rng, seed);
+	for (unsigned i = 0; i < nodes; i++) {
+		struct node *n = &sim.node[i];
+		n->index = i;
+		n->id = i + 1;
+		n->shards = 1 + (i + 1) % 3;
+		n->cluster_name = "sim";
+		n->listed = (1u << nodes) - 1;
+		n->backlog_bytes = 1 << 20;
+	}
+}
+
+void sim_start(void)
+{
+	workload_init();
+	EACH_NODE (n)
+		disk_format(n);
+}
+
+void sim_finish(void)
+{
+	EACH_NODE (n) {
+		node_kill_gossip(n, 0);
+		EACH_WORKER (w, n) {
+			worker_kill(w, 0);
+			harness_verify(&w->h);
+		}
+		disk_close(n);
+		buf_free(&n->log);
+	}
+}
+
+void sim_run(uint64_t us)
+{
+	enum { SPINS_MAX = 100000 };
+	uint64_t end_us = sim.now_us + us;
+	EACH_NODE (n)
+		n->due_us = sim.now_us; /* the caller may have changed anything */
+	for (unsigned spins = 0;; spins++) {
+		struct node *next = sim.node;
+		EACH_NODE (n)
+			next = n->due_us < next->due_us ? n : next;
+		if (next->due_us > end_us)
+			break;
+		if (next->due_us > sim.now_us) {
+			sim.now_us = next->due_us;
+			spins = 0;
+		}
+		sim_require(spins < SPINS_MAX, "node %u never sleeps", next->id);
+		node_run(next);
+	}
+	sim.now_us = end_us;
+}
+
+bool sim_run_until(bool (*condition)(void), uint64_t limit_us)
+{
+	for (uint64_t end_us = sim.now_us + limit_us; sim.now_us < end_us;) {
+		sim_run(250 * MS);
+		if (condition())
+			return true;
+	}
+	return false;
+}
+
+void sim_trace(const char *fmt, ...)
+{
+	if (!sim.is_verbose)
+		return;
+	va_list args;
+	va_start(args, fmt);
+	fprintf(stderr, "%9.3f ", (double)sim.now_us / MS);
+	vfprintf(stderr, fmt, args);
+	fputc('\n', stderr);
+	va_end(args);
+}

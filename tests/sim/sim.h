@@ -1,0 +1,241 @@
+/* A deterministic simulator of a cluster. The mesh, the replicas, the store, the commands and the
+ * checkpoints are production code; time, sockets, processes and the WAL are simulated. All choices
+ * come from one seed. A violated check panics.
+ */
+#ifndef BULKHEAD_TESTS_SIM_SIM_H
+#define BULKHEAD_TESTS_SIM_SIM_H
+
+#include "../unit/harness.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/rand.h"
+#include "bulkhead/mesh/mesh.h"
+#include "bulkhead/replica/replica.h"
+#include "bulkhead/store/effect.h"
+
+#define MS 1000ull
+#define SECOND (1000 * MS)
+#define NEVER UINT64_MAX
+#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
+
+enum { NODES_MAX = 7, SHARDS_MAX = 4, TAGS_MAX = 12, WRITES_MAX = 4096 };
+/* Holds the writes whose outcome is predicted. Random commands stay out of it. */
+enum { TRACKED_DB = 9 };
+
+/* One direction of a socket. */
+struct pipe {
+	struct buf bytes;
+	struct buf segments; /* when each write arrives */
+	uint64_t next_us, last_us;
+};
+
+/* One end of a connection between nodes. */
+struct socket {
+	struct node *node;    /* NULL: the test plays this end */
+	struct socket *other; /* NULL: not connected yet, or closed */
+	struct mesh_stream *stream;
+	unsigned remote;     /* index of the other node */
+	uint64_t connect_us; /* 0: connected */
+	bool is_half_open;   /* never hears of the other end again */
+	struct pipe in;
+};
+
+struct disk {
+	struct buf checkpoint;
+	struct buf wal; /* a section of effects per transaction */
+	uint64_t first_lsn;
+	uint64_t cross_shard_lsn; /* of the first such frame that is not durable, or NEVER */
+};
+
+struct worker {
+	struct effect_sink sink;
+	struct harness h;
+	struct node *node;
+	struct replica *replica; /* NULL: dead */
+	struct mesh_stream *stream;
+	struct pipe requests;
+	struct buf input, answers;
+	struct disk disk;
+	uint64_t resume_us; /* dead or stopped until then */
+	uint64_t maintain_us, slow_until_us, pressure_until_us;
+	enum refusal pressure;
+	unsigned heard_checked, settled_checked; /* writes before these need no more checks */
+};
+
+struct node {
+	unsigned index, id, shards;
+	const char *cluster_name;
+	unsigned listed;       /* its peer list, a bit per index */
+	bool has_partial_list; /* now or earlier */
+	bool fsyncs_always, merge_data;
+	uint64_t backlog_bytes;
+	uint64_t phase_us; /* of its monotonic clock */
+	int64_t skew_ms, drift_ppm, jump_ms;
+	uint64_t frozen_ms; /* not 0: what its clock shows */
+	uint64_t clock_wrong_until_us, clock_safe_us;
+
+	struct worker worker[SHARDS_MAX];
+	struct mesh *mesh;  /* NULL: the gossip process is dead */
+	uint64_t resume_us; /* it is dead or stopped until then */
+	uint64_t due_us, step_us, fsync_us;
+	struct socket *socket[MESH_CONNECTIONS_MAX];
+	unsigned sockets;
+	uint64_t blocked_until_us[NODES_MAX]; /* traffic to each node */
+	uint64_t delayed_until_us, throttled_until_us;
+
+	/* The second part of a cross-shard transaction, while it is outstanding. */
+	struct {
+		uint64_t key, shards, due_us;
+		unsigned tag;
+	} cross;
+	uint64_t lost_us;     /* when it last lost writes */
+	unsigned first_write; /* earlier ones have no acknowledgement left to check */
+	uint64_t acked_version, steps;
+	struct buf log;
+};
+
+enum write_kind { WRITE_INCREMENT, WRITE_CREATE, WRITE_DELETE, WRITE_PUBLISH };
+
+/* Each tracked write also adds its number to a set in its partition, in the same transaction. That
+ * tells which nodes have it without trusting any vector. */
+struct write {
+	enum write_kind kind;
+	unsigned origin, tag;
+	unsigned amount;
+	unsigned deleted_by; /* number of a write, or 0 */
+	uint64_t at_us, stamp_ms, position, lsn;
+	bool origin_lost, all_lost;
+	unsigned acked, settled_without, delivered; /* a bit per node */
+};
+
+struct sim {
+	uint64_t seed, now_us;
+	struct rng rng;
+	uint64_t trace; /* hash of all traffic and its timing */
+	bool is_verbose;
+	uint64_t latency_us, pipe_bytes;
+	bool fragments, flushes;
+	enum effect_kind favorite; /* most random commands are of its type */
+	unsigned nodes, tags;
+	struct node node[NODES_MAX];
+	struct {
+		char text[16];
+		unsigned partition;
+	} tag[TAGS_MAX];
+	unsigned writes;
+	struct write write[WRITES_MAX];
+	uint64_t states_merged, refusals, writes_rescued;
+};
+
+extern struct sim sim;
+
+#define EACH_NODE(n) for (struct node *n = sim.node; n < sim.node + sim.nodes; n++)
+#define EACH_WORKER(w, n) for (struct worker *w = (n)->worker; w < (n)->worker + (n)->shards; w++)
+
+#define sim_require(condition, fmt, ...) \
+	((condition) ? (void)0 \
+		     : panic("seed %llu at %llu ms: " fmt, (unsigned long long)sim.seed, \
+			     sim.now_us / MS, ##__VA_ARGS__))
+
+static inline unsigned below(uint64_t n)
+{
+	return (unsigned)rng_below(&sim.rng, n);
+}
+
+static inline bool one_in(unsigned n)
+{
+	return below(n) == 0;
+}
+
+static inline void lower(uint64_t *time_us, uint64_t to)
+{
+	if (to < *time_us)
+		*time_us = to;
+}
+
+/* ---- sim.c ---- */
+/* Describes a healthy cluster, which the caller may change before sim_start(). */
+void sim_init(uint64_t seed, unsigned nodes);
+/* Formats the shards. Until time passes they are standalone. */
+void sim_start(void);
+void sim_finish(void);
+void sim_run(uint64_t us);
+/* Returns false if the condition does not come true in time. */
+bool sim_run_until(bool (*condition)(void), uint64_t limit_us);
+void sim_trace(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+
+/* ---- network.c ---- */
+/* Returns how many bytes fitted. */
+uint64_t pipe_write(struct pipe *p, struct slice bytes, uint64_t delay_us);
+/* Appends what has arrived. */
+void pipe_read(struct pipe *p, struct buf *out);
+void pipe_clear(struct pipe *p);
+/* Returns true if there was an event for the mesh. */
+bool network_receive(struct node *n);
+/* Also schedules the node for its next event. */
+void network_send(struct node *n);
+void socket_close(struct socket *s, const char *cause);
+/* Connects to a running node; the test plays the returned end. */
+struct socket *socket_open_raw(struct node *to);
+uint64_t socket_write(struct socket *s, struct slice bytes);
+
+/* ---- node.c ---- */
+uint64_t node_wall_ms(const struct node *n);
+void node_run(struct node *n);
+void node_configure(struct node *n);
+void node_kill_gossip(struct node *n, uint64_t for_us);
+struct worker *node_worker(struct node *n, unsigned partition);
+void worker_kill(struct worker *w, uint64_t for_us);
+bool worker_is_running(const struct worker *w);
+/* Sets the shard's clock. */
+struct harness *worker_enter(struct worker *w);
+/* After transactions. */
+void worker_leave(struct worker *w);
+
+/* ---- disk.c ---- */
+enum loss { LOSE_NOTHING, LOSE_TAIL, LOSE_WAL, LOSE_DISK };
+void disk_format(struct node *n);
+void disk_close(struct node *n);
+void disk_fsync(struct node *n);
+void disk_checkpoint(struct node *n);
+/* Kills all processes and recovers the shards from what is left. */
+void disk_power_off(struct node *n, enum loss loss, uint64_t for_us);
+void disk_reshard(struct node *n, unsigned shards, uint64_t for_us);
+/* The same for one worker, while the gossip process goes on. */
+void disk_reload(struct worker *w, enum loss loss, uint64_t for_us);
+
+/* ---- workload.c ---- */
+void workload_init(void);
+/* Runs a command in TRACKED_DB on the tag's shard, with the tag in place of each @ and the number
+ * in place of each #. Returns the reply. */
+const char *workload_command(struct node *n, unsigned tag, const char *line, uint64_t number);
+/* Return the write's number. The tag's worker must be running. */
+unsigned workload_increment(struct node *n, unsigned tag);
+unsigned workload_publish(struct node *n, unsigned tag);
+unsigned workload_begin_cross_shard(struct node *n, unsigned tag, unsigned other, uint64_t gap_us);
+void workload_end_cross_shard(struct node *n);
+/* Prepares a write and rolls it back, as the successor of a killed worker does. */
+void workload_abort(struct node *n, unsigned tag);
+void workload_random(struct node *n);
+
+/* ---- faults.c ---- */
+/* Chooses a cluster, and the faults that this seed uses. */
+void faults_configure(void);
+void faults_inject(void);
+void faults_heal(void);
+/* Prints how often each fault fired in this process. Returns the lowest count. */
+uint64_t faults_report(void);
+
+/* ---- checks.c ---- */
+bool node_has(struct node *n, unsigned write);
+/* Called with each message before a worker handles it. */
+void check_request(struct worker *w, struct slice message);
+void check_acks(struct node *n);
+void check_loss(struct node *n, enum loss loss);
+/* Counters and deleted keys agree with the writes that the node has. Holds at any time. */
+void check_node(struct node *n);
+/* Runs until all nodes have the same writes, then compares them. */
+void check_convergence(void);
+/* Deletes all keys and runs until no metadata is left. */
+void check_reclamation(void);
+
+#endif

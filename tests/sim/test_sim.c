@@ -1,0 +1,150 @@
+/* Random runs of the simulator: writes under faults, then healing, convergence and reclamation.
+ *
+ *   SEED=n          run only that seed; with ROUNDS, start there
+ *   ROUNDS=n        how many seeds
+ *   VERBOSE_SIM=1   print the configuration, and every command, fault and log line
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "../unit/test_base.h"
+#include "bulkhead/base/mem.h"
+#include "sim.h"
+
+enum { SEEDS = 200, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
+#if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
+enum { SLOWDOWN = 10 };
+#else
+enum { SLOWDOWN = 1 };
+#endif
+
+static uint64_t run_seed(uint64_t seed)
+{
+	static const unsigned sizes[] = { 3, 3, 4, 3, 5, 3, 4, 3, 6, 3, 4, 3, 5, 3, 3, 7 };
+	sim_init(seed, sizes[seed % COUNT_OF(sizes)]);
+	faults_configure();
+	sim_start();
+	unsigned calm = 2 + below(4), pace_ms = one_in(8) ? 600 : 120;
+	for (unsigned burst = 0; burst < BURSTS; burst++) {
+		sim_run(below(one_in(3) ? 3 : pace_ms) * MS);
+		for (unsigned left = 1 + below(12); left > 0; left--)
+			workload_random(&sim.node[below(sim.nodes)]);
+		if (one_in(calm)) {
+			sim_run(below(2 * sim.latency_us));
+			faults_inject();
+		}
+		if (one_in(8))
+			check_node(&sim.node[below(sim.nodes)]);
+	}
+	faults_heal();
+	check_convergence();
+	check_reclamation();
+	sim_finish();
+	return sim.trace;
+}
+
+static uint64_t number_from(const char *variable, uint64_t otherwise)
+{
+	const char *given = getenv(variable);
+	return given != NULL ? strtoull(given, NULL, 10) : otherwise;
+}
+
+/* Also for a panic in the code under test. */
+static void print_seed(int signal_number)
+{
+	/* NOLINTNEXTLINE(bugprone-signal-handler): the process is about to die */
+	fprintf(stderr, "replay with SEED=%" PRIu64 " VERBOSE_SIM=1\n", sim.seed);
+	signal(signal_number, SIG_DFL);
+}
+
+START_TEST(test_sim_converges_under_faults)
+{
+	uint64_t first = 1, count = (test_is_long() ? LONG_SEEDS : SEEDS) / SLOWDOWN;
+	uint64_t states = 0, refusals = 0, rescued = 0;
+	if (test_is_long())
+		rand_bytes(&first, sizeof(uint32_t));
+	first = number_from("SEED", first);
+	count = number_from("ROUNDS", getenv("SEED") != NULL ? 1 : count);
+	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
+	fflush(stdout);
+	signal(SIGABRT, print_seed);
+	signal(SIGSEGV, print_seed);
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		(void)run_seed(seed);
+		states += sim.states_merged;
+		refusals += sim.refusals;
+		rescued += sim.writes_rescued;
+	}
+	uint64_t rarest = faults_report();
+	printf("%10" PRIu64 " state syncs\n%10" PRIu64 " refused batches\n%10" PRIu64
+	       " writes that only peers kept\n",
+	       states, refusals, rescued);
+	fflush(stdout);
+	if (count >= SEEDS)
+		ck_assert(rarest > 0 && states > 0 && refusals > 0 && rescued > 0);
+}
+END_TEST
+
+START_TEST(test_sim_replays_exactly)
+{
+	uint64_t first = run_seed(1), second = run_seed(2);
+	ck_assert_uint_ne(first, second);
+	ck_assert_uint_eq(run_seed(2), second);
+	ck_assert_uint_eq(run_seed(1), first);
+}
+END_TEST
+
+#ifdef BH_FAULT
+/* The search for each starts at a seed that is known to find it, which only saves time. */
+static const struct planted {
+	const char *rule, *complaint;
+	uint64_t seed;
+} planted[] = {
+	{ "mesh.ack", "WAIT counted", 2 },
+{ "mesh.durable", "before it was durable", 1 },
+{ "mesh.horizon", "heard_ms", 1 },
+{ "mesh.publish_once", "twice", 1 },
+{ "mesh.retry", "no convergence", 3 },
+{ "mesh.seal", "not reclaimed", 1 },
+{ "mesh.settled", "after settled_ms", 1 },
+{ "replica.siblings", "differ in", 6 },
+{ "replica.union", "deleted key", 4 },
+{ "replica.lives", "wrong sum", 21 },
+}, *bug;
+static uint64_t bug_seed;
+
+static void run_with_bug(void)
+{
+	setenv("BULKHEAD_BREAK", bug->rule, 1);
+	(void)run_seed(bug_seed);
+}
+
+START_TEST(test_sim_catches_planted_bugs)
+{
+	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
+		struct child c = { 0 };
+		for (bug_seed = bug->seed; strstr(c.text, bug->complaint) == NULL; bug_seed++) {
+			ck_assert_msg(bug_seed < bug->seed + SEEDS, "%s is not caught", bug->rule);
+			child_run(&c, run_with_bug);
+		}
+		printf("%s: \"%s\" with seed %" PRIu64 "\n", bug->rule, bug->complaint,
+		       bug_seed - 1);
+		fflush(stdout);
+	}
+}
+END_TEST
+#endif
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		{ "test_sim_converges_under_faults", test_sim_converges_under_faults,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_sim_replays_exactly),
+#ifdef BH_FAULT
+		TEST_SLOW(test_sim_catches_planted_bugs),
+#endif
+	};
+	mem_keep_freed();
+	return run_tests("sim", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+}

@@ -1,0 +1,225 @@
+/* The clients: tracked writes, whose outcome checks.c predicts, and random commands of all types,
+ * which only have to converge. */
+#include <stdio.h>
+
+#include "../model/commands.h"
+#include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/tx.h"
+#include "sim.h"
+
+enum { LINE_BYTES = 128, RANDOM_TAGS = 2 };
+
+static struct commands generator;
+
+/* Tag i lies in the i-th of sim.tags equal ranges of partitions. */
+void workload_init(void)
+{
+	for (unsigned i = 0; i < sim.tags;) {
+		struct key k;
+		snprintf(sim.tag[i].text, sizeof(sim.tag[i].text), "{%u}", below(10000));
+		key_init(&k, sim.tag[i].text, strlen(sim.tag[i].text));
+		if (partition_shard(k.partition, sim.tags) == i)
+			sim.tag[i++].partition = k.partition;
+	}
+	rng_seed(&generator.rng, sim.seed);
+	buf_free(&generator.payload);
+}
+
+static struct worker *worker_of(struct node *n, unsigned tag)
+{
+	return node_worker(n, sim.tag[tag].partition);
+}
+
+const char *workload_command(struct node *n, unsigned tag, const char *line, uint64_t number)
+{
+	char text[LINE_BYTES];
+	struct worker *w = worker_of(n, tag);
+	harness_fill_in(text, sizeof(text), line, sim.tag[tag].text, number);
+	const char *reply = harness_reply(worker_enter(w), text);
+	if (w->replica != NULL)
+		worker_leave(w);
+	return reply;
+}
+
+static void run_in_tx(struct node *n, unsigned tag, const char *line, uint64_t number)
+{
+	char text[LINE_BYTES], *rest = text;
+	struct arg argv[WORDS_MAX];
+	uint32_t argc = 0;
+	bool is_unknown;
+	harness_fill_in(text, sizeof(text), line, sim.tag[tag].text, number);
+	sim_trace("node %u> %s", n->id, text);
+	for (const char *word; (word = strsep(&rest, " ")) != NULL;)
+		argv[argc++] =
+			(struct arg){ .ptr = (const uint8_t *)word, .len = (uint32_t)strlen(word) };
+	struct harness *h = &worker_of(n, tag)->h;
+	BH_ASSERT(harness_in_tx(h, command_find(argc, argv, &is_unknown), argc, argv));
+	sim_require(h->reply.data[0] != '-', "%s: %.*s", line, (int)h->reply.len, h->reply.data);
+}
+
+static struct write *begin_write(struct node *n, unsigned tag, enum write_kind kind)
+{
+	BH_ASSERT(sim.writes < WRITES_MAX && worker_is_running(worker_of(n, tag)));
+	tx_begin(&worker_enter(worker_of(n, tag))->sh);
+	run_in_tx(n, tag, "SADD @writes #", sim.writes);
+	sim.write[sim.writes] =
+		(struct write){ .kind = kind, .origin = n->index, .tag = tag, .at_us = sim.now_us };
+	return &sim.write[sim.writes];
+}
+
+static unsigned commit(struct write *write)
+{
+	struct worker *w = worker_of(&sim.node[write->origin], write->tag);
+	tx_commit(&w->h.sh);
+	worker_leave(w);
+	write->stamp_ms = tx_stamp_ms(w->h.sh.page->hlc);
+	write->position = w->h.sh.page->replica.committed_own;
+	write->lsn = w->h.sh.page->log.end;
+	return sim.writes++;
+}
+
+static struct write *begin_increment(struct node *n, unsigned tag)
+{
+	struct write *write = begin_write(n, tag, WRITE_INCREMENT);
+	write->amount = 1 + below(1000);
+	run_in_tx(n, tag, "INCRBY @sum #", write->amount);
+	run_in_tx(n, tag, "HINCRBY @hash sum -#", write->amount);
+	run_in_tx(n, tag, "ZINCRBY @zset # sum", write->amount);
+	return write;
+}
+
+unsigned workload_increment(struct node *n, unsigned tag)
+{
+	return commit(begin_increment(n, tag));
+}
+
+void workload_abort(struct node *n, unsigned tag)
+{
+	(void)begin_increment(n, tag);
+	tx_prepare(&worker_of(n, tag)->h.sh);
+	tx_rollback(&worker_of(n, tag)->h.sh);
+}
+
+unsigned workload_publish(struct node *n, unsigned tag)
+{
+	struct write *write = begin_write(n, tag, WRITE_PUBLISH);
+	run_in_tx(n, tag, "PUBLISH @channel #", sim.writes);
+	return commit(write);
+}
+
+static unsigned commit_part(struct node *n, unsigned tag)
+{
+	struct shard *sh = &worker_of(n, tag)->h.sh;
+	struct write *write = begin_increment(n, tag);
+	sh->journal.key = n->cross.key;
+	sh->journal.shards = n->cross.shards;
+	tx_touch(sh, &sh->page->done, sizeof(sh->page->done));
+	sh->page->done = n->cross.key;
+	return commit(write);
+}
+
+unsigned workload_begin_cross_shard(struct node *n, unsigned tag, unsigned other, uint64_t gap_us)
+{
+	n->cross.key++;
+	n->cross.shards =
+		1u << worker_of(n, tag)->h.sh.index | 1u << worker_of(n, other)->h.sh.index;
+	n->cross.tag = other;
+	n->cross.due_us = sim.now_us + gap_us;
+	return commit_part(n, tag);
+}
+
+void workload_end_cross_shard(struct node *n)
+{
+	if (!worker_is_running(worker_of(n, n->cross.tag)))
+		return;
+	(void)commit_part(n, n->cross.tag);
+	n->cross.shards = 0;
+}
+
+static void create_key(struct node *n, unsigned tag)
+{
+	static const char *const lines[] = {
+		"SET @key# v",    "INCR @key#",        "HSET @key# f v",   "SADD @key# m",
+		"ZADD @key# 1 m", "RPUSH @key# a b",   "XADD @key# * f v", "SETBIT @key# 9 1",
+		"PFADD @key# a",  "HINCRBY @key# f 1",
+	};
+	struct write *write = begin_write(n, tag, WRITE_CREATE);
+	run_in_tx(n, tag, lines[below(COUNT_OF(lines))], sim.writes);
+	if (one_in(16)) /* too large for the smallest backlog */
+		run_in_tx(n, tag, "BITOP NOT @large @padding", 0);
+	else if (one_in(8))
+		run_in_tx(n, tag, "SETRANGE @padding 3000 x", 0);
+	(void)commit(write);
+}
+
+static void delete_key(struct node *n, unsigned tag)
+{
+	for (unsigned i = 0; i < sim.writes; i++) {
+		struct write *created = &sim.write[i];
+		if (created->kind != WRITE_CREATE || created->tag != tag ||
+		    created->deleted_by != 0 || !node_has(n, i))
+			continue;
+		struct write *write = begin_write(n, tag, WRITE_DELETE);
+		run_in_tx(n, tag, "DEL @key#", i);
+		created->deleted_by = commit(write);
+		return;
+	}
+}
+
+static bool is_usable(const struct command *cmd)
+{
+	if (cmd->id == COMMAND_flushdb)
+		return sim.flushes;
+	return cmd->id == COMMAND_dump || cmd->id == COMMAND_pfcount ||
+	       ((cmd->flags & CMD_WRITE) && (cmd->first_key != 0 || cmd->find_keys != NULL));
+}
+
+static void trace_command(const struct node *n)
+{
+	struct buf line = { 0 };
+	for (uint32_t i = 0; i < generator.argc; i++)
+		buf_printf(&line, " %.*s",
+			   (int)(generator.argv[i].len < 40 ? generator.argv[i].len : 40),
+			   (const char *)generator.argv[i].ptr);
+	sim_trace("node %u>%.*s", n->id, (int)line.len, line.data);
+	buf_free(&line);
+}
+
+static void random_command(struct node *n, unsigned tag)
+{
+	const struct shapes *shapes;
+	generator.on = worker_enter(worker_of(n, tag));
+	generator.on->db = 0;
+	generator.tag = sim.tag[tag].text;
+	do
+		shapes = commands_row_for(&generator, sim.favorite);
+	while (!is_usable(&command_table[shapes->row]));
+	commands_row_line(&generator, shapes);
+	if (sim.is_verbose)
+		trace_command(n);
+	(void)harness_row(generator.on, &command_table[shapes->row], generator.argc,
+			  generator.argv);
+	if (shapes->row == COMMAND_dump)
+		commands_keep_payload(&generator);
+	worker_leave(worker_of(n, tag));
+}
+
+void workload_random(struct node *n)
+{
+	unsigned choice = below(20);
+	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
+	if (!worker_is_running(worker_of(n, tag)))
+		return;
+	if (choice >= 9)
+		random_command(n, tag);
+	else if (choice >= 7)
+		create_key(n, tag);
+	else if (choice >= 5)
+		delete_key(n, tag);
+	else if (choice == 4)
+		(void)workload_publish(n, tag);
+	else if (choice == 3 && n->cross.shards == 0 && worker_of(n, tag) != worker_of(n, other))
+		(void)workload_begin_cross_shard(n, tag, other, below(20) * MS);
+	else
+		(void)workload_increment(n, tag);
+}
