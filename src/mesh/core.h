@@ -408,7 +408,7 @@ void status_copy_text(char *to, size_t size, struct slice text);
 void status_copy_string(char *to, size_t size, const char *text);
 void status_log(struct mesh *m, bool is_warning, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
-void status_set_error(struct mesh *m, struct last_error *error, const char *address,
+void status_set_error(struct mesh *m, struct last_error *error, const struct mesh_stream *s,
 		      const char *cause);
 /* After a recovery: earlier warnings are logged again if they recur. */
 void status_forget_warnings(struct mesh *m);

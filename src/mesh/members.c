@@ -144,9 +144,9 @@ void members_note_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind,
 		return;
 	if (s->link != NULL) {
 		s->link->peer->is_removed |= kind == PEER_BYE_REMOVED;
-		status_set_error(m, &s->link->peer->error, s->address, cause);
+		status_set_error(m, &s->link->peer->error, s, cause);
 	} else if (a != NULL) {
-		status_set_error(m, &a->error, s->address, cause);
+		status_set_error(m, &a->error, s, cause);
 	} else {
 		mesh_reject(m, s->address, cause);
 	}

@@ -35,7 +35,7 @@ static void note_pause(struct mesh *m, struct link *l, unsigned node_id, enum re
 	char cause[MESH_ERROR_SIZE];
 	snprintf(cause, sizeof(cause), "node %u cannot merge writes: %s", node_id,
 		 refusal_text(refusal));
-	status_set_error(m, &l->peer->error, l->peer->address, cause);
+	status_set_error(m, &l->peer->error, l->stream, cause);
 }
 
 void report_send(struct mesh *m, struct link *l)

@@ -51,12 +51,16 @@ void status_log(struct mesh *m, bool is_warning, const char *fmt, ...)
 		m->log(m->log_context, is_warning, line);
 }
 
-void status_set_error(struct mesh *m, struct last_error *error, const char *address,
+void status_set_error(struct mesh *m, struct last_error *error, const struct mesh_stream *s,
 		      const char *cause)
 {
 	status_copy_string(error->text, sizeof(error->text), cause);
 	error->wall_ms = m->now.wall_ms;
-	status_log(m, true, "peer %s: %s", address, error->text);
+	if (s->link != NULL)
+		status_log(m, true, "peer %s (node %u): %s", s->address, s->remote.node_id,
+			   error->text);
+	else
+		status_log(m, true, "peer %s: %s", s->address, error->text);
 }
 
 void mesh_reject(struct mesh *m, const char *remote_address, const char *cause)
