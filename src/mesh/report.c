@@ -35,7 +35,7 @@ static void note_pause(struct mesh *m, struct link *l, unsigned node_id, enum re
 	char cause[MESH_ERROR_SIZE];
 	snprintf(cause, sizeof(cause), "node %u cannot merge writes: %s", node_id,
 		 refusal_text(refusal));
-	status_set_error(m, &l->peer->error, l->peer->address, cause);
+	status_set_error(m, &l->peer->error, l->stream, cause);
 }
 
 void report_send(struct mesh *m, struct link *l)
@@ -146,7 +146,7 @@ static void advance_horizons(const struct mesh *m, struct port *port, uint64_t r
 		for (const struct remote_shard *s = report_shard(l, port->first); s <= last; s++)
 			limit_horizon(&h, s, s->clock_ms);
 		PARTSET_RANGE (p, &l->report.behind, port->first, port->end) {
-			if (!FAULT_BREAKS("mesh-horizon"))
+			if (!FAULT_BREAKS("mesh.horizon"))
 				limit_horizon(&h, report_shard(l, p), l->report.target[p].heard_ms);
 		}
 	}
@@ -171,7 +171,8 @@ void report_horizon(struct mesh *m, struct port *port, uint64_t roster)
 		advance_horizons(m, port, roster);
 	buf_clear(&port->chunk);
 	wire_put_u64(&port->chunk, port->heard_ms);
-	wire_put_u64(&port->chunk, port->settled_ms);
-	wire_put_u8(&port->chunk, has_peers);
+	wire_put_u64(&port->chunk, FAULT_BREAKS("mesh.settled") ? m->now.wall_ms - SETTLE_MARGIN_MS
+								: port->settled_ms);
+	wire_put_u8(&port->chunk, has_peers && !FAULT_BREAKS("mesh.seal"));
 	port_put(port, PORT_HORIZON, slice_of_buf(&port->chunk));
 }

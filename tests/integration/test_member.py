@@ -91,6 +91,19 @@ def test_remote_writes_raise_keyspace_events(pair):
         assert [listener.read()[2].decode() for _ in events.split()] == events.split(), write
 
 
+@pytest.mark.parametrize("increment", ["HINCRBY", "ZINCRBY"])
+def test_counters_that_expire_on_a_peer_raise_the_expired_event(pair, increment):
+    pair[1].config_set("notify-keyspace-events", "KA")
+    owner, listener = pair[1].wire(), pair[1].wire()
+    owner("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    for i in (1, 2):
+        replicate(owner, increment, "k", i, i)
+    listener("SUBSCRIBE", "__keyspace@0__:k")
+    pair[0].wire()("PEXPIRE", "k", 50)
+    assert [listener.read()[2] for _ in range(2)] == [b"expire", b"expired"]
+    owner("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+
+
 @pytest.mark.parametrize("prefix", ["", "S"])
 def test_messages_reach_subscribers_on_a_peer_once(pair, prefix):
     listeners = [node.wire() for node in pair]
@@ -109,6 +122,21 @@ def test_cross_shard_writes_and_scripts_replicate(pair):
     # The second call finds an undeclared shard, so the first is rolled back and run again.
     replicate(writer, "EVAL", "redis.call('INCR', KEYS[1]) redis.call('RPUSH', ARGV[1], 3)", 1, c, b)
     assert [reader("EXISTS", a), reader("LRANGE", b, 0, -1), reader("GET", c)] == [0, [b"1", b"2", b"3"], b"2"]
+
+
+def test_script_beside_a_read_in_multi_replaces_an_expired_key(pair):
+    wire = pair[0].wire()
+    for node in pair:
+        node.wire()("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    wire("SET", "k", 5, "PX", 1)
+    await_event("the key has expired", lambda: wire("EXISTS", "k") == 0)
+    for words in (["MULTI"], ["GET", "k"], ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "k"]):
+        wire(*words)
+    assert wire("EXEC") == [None, 1]
+    assert [wire("DBSIZE"), wire("GET", "k")] == [1, b"1"]
+    assert not members.differences(wire, pair[1].wire())
+    for node in pair:
+        node.wire()("DEBUG", "SET-ACTIVE-EXPIRE", 1)
 
 
 def test_swapdb_is_refused(pair):
