@@ -3,6 +3,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/tx.h"
 
+enum { LINE_BYTES = 64, PREFETCH_FROM = 2048, PREFETCH_TO = PREFETCH_FROM + 3 * LINE_BYTES };
+
 /* A record is a head, a `struct cross_shard` if it says so, and the payload. No padding. */
 struct head {
 	uint32_t bytes; /* of the whole record */
@@ -164,6 +166,9 @@ void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice paylo
 		offset = copy_in(sh->page, size, offset, &cross, sizeof(cross));
 	if (payload.len > 0)
 		(void)copy_in(sh->page, size, offset, payload.ptr, payload.len);
+	/* The ring is larger than the cache, and make_room() reads ahead of the writes. */
+	for (uint64_t ahead = PREFETCH_FROM; ahead < PREFETCH_TO; ahead += LINE_BYTES)
+		__builtin_prefetch((char *)sh->page + SHARDPAGE_BACKLOG_OFFSET + offset + ahead, 1);
 	tx_touch_quiet(sh, &words->end, sizeof(words->end) + sizeof(words->own_end));
 	words->end += head.bytes;
 	if (kind == BACKLOG_OWN || kind == BACKLOG_OMITTED)

@@ -114,6 +114,9 @@ unsigned cell_merge(struct cell *c, const struct cell *theirs, const struct side
 
 /* `dot` need not be encoded for the first item. Without `with_values` they are left empty. */
 void cell_encode(const struct cell *c, uint64_t dot, bool with_values, struct buf *out);
+/* The same for one value and its TTL, both under `dot`. */
+void cell_encode_write(struct slice value, enum string_use use, uint64_t expire_ms,
+		       struct buf *out);
 /* Reads items to the end of the input. Returns false if they are malformed. */
 bool cell_decode(struct cell *c, uint64_t dot, struct slice bytes);
 

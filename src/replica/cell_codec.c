@@ -70,6 +70,15 @@ void cell_encode(const struct cell *c, uint64_t dot, bool with_values, struct bu
 	}
 }
 
+void cell_encode_write(struct slice value, enum string_use use, uint64_t expire_ms, struct buf *out)
+{
+	wire_put_u8(out, ITEM_VALUE | use << HEAD_USE_SHIFT | HEAD_SAME_DOT);
+	wire_put_varint(out, 0);
+	wire_put_bytes(out, value);
+	wire_put_u8(out, ITEM_TTL | HEAD_SAME_DOT);
+	wire_put_varint(out, expire_ms);
+}
+
 static void get_part(struct wire *in, unsigned head, struct item *item)
 {
 	item->added = get_tally(in, item->dot, head);

@@ -104,10 +104,10 @@ struct object key_locate(struct replica *r, unsigned db, const struct key *k, un
 
 unsigned key_planes_in_use(const struct shard *sh, unsigned db, unsigned partition)
 {
-	const struct replicated_partition *p = sh->arena->root->replicated[partition];
+	struct keyspace *const *hidden = sh->arena->root->replicated[partition].hidden;
 	unsigned planes = 0;
-	for (unsigned plane = 0; p != NULL && plane < PLANE_DERIVED; plane++) {
-		const struct keyspace *ks = p->hidden[hidden_db(db, plane) - BH_DBS];
+	for (unsigned plane = 0; hidden != NULL && plane < PLANE_DERIVED; plane++) {
+		const struct keyspace *ks = hidden[hidden_db(db, plane) - BH_DBS];
 		if (ks != NULL && ks->keys.count > 0)
 			planes |= 1u << plane;
 	}

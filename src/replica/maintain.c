@@ -3,6 +3,7 @@
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage. Its removal is an ordinary write, so convergence never depends on it. */
 #include "bulkhead/replica/backlog.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/dots.h"
 #include "collection.h"
 #include "key.h"
@@ -42,7 +43,7 @@ static bool walk_next(const struct replica *r, struct walk *walk, unsigned plane
 	for (; walk->table < (r->end - r->first) * BH_DBS; walk->table++, walk->cursor = 0) {
 		b->db = walk->table % BH_DBS;
 		b->partition = r->first + walk->table / BH_DBS;
-		if (plane != VISIBLE && replicated_vector(r->sh, b->partition)->count == 0) {
+		if (plane != VISIBLE && !r->sh->arena->root->replicated[b->partition].hidden) {
 			walk->table |= BH_DBS - 1;
 			continue;
 		}

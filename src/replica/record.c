@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/replica/backlog.h"
 #include "collection.h"
@@ -35,7 +36,7 @@ static struct buf *begin_tagged(struct replica *r, uint16_t tag)
 
 static struct buf *begin_op(const struct object *o, unsigned target, unsigned removes)
 {
-	(void)replicated_partition_make(o->sh, o->key->partition); /* a commit must not allocate */
+	replicated_reserve_span(o->sh, o->key->partition); /* a commit must not allocate */
 	struct buf *out = begin_tagged(o->r, o->key->partition);
 	wire_put_u8(out, o->db << OP_DB_SHIFT | target);
 	wire_put_u8(out, (unsigned)o->reason << OP_REASON_SHIFT | removes);
@@ -106,16 +107,22 @@ static void remove_collection_metadata(struct replica *r, const struct effect *e
 /* Effects without a type concern the string's cell, which also holds the TTL of any key. */
 static void record_key_effect(struct replica *r, const struct effect *e)
 {
-	const struct key k = key_in_partition(e->partition, (struct slice){ e->key, e->key_len });
+	struct key k = { .ptr = e->key, .len = e->key_len, .partition = (uint8_t)e->partition };
 	unsigned planes = key_planes_in_use(r->sh, e->db, e->partition);
 	int type = effect_type(e->kind);
 	struct object o = key_object(r, e->db, &k, type >= 0 ? (unsigned)type : TYPE_STRING);
+	bool is_set = e->kind == EFFECT_STRING_SET && r->sh->recording.intent.use == STRING_PLAIN;
+	if (planes != 0 || !is_set) /* else nothing is looked up */
+		k.hash = hash_bytes(k.ptr, k.len);
 	if (planes & ALL_TYPES << PLANE_SHADOW)
 		remove_shadows(r, e->db, &k);
 	if (planes != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
 		remove_collection_metadata(r, e, &k);
 	o.reason = e->kind == EFFECT_STRING_SET ? REMOVE_OVERWRITTEN : e->reason;
-	object_types[o.type]->record(&o, e);
+	if (is_set && (planes == 0 || object_meta(&o) == NULL))
+		string_record_plain_set(&o, e);
+	else
+		object_types[o.type]->record(&o, e);
 }
 
 static void emit(struct effect_sink *sink, const struct effect *e)

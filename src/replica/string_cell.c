@@ -4,6 +4,7 @@
 #include "bulkhead/base/panic.h"
 #include "counter.h"
 #include "hyperloglog.h"
+#include "record.h"
 #include "replica-local.h"
 
 static struct slice bytes_of(const struct object *o, const struct entry *e)
@@ -207,7 +208,18 @@ bool string_store(const struct object *o, struct string_cell *s, unsigned outcom
 	return is_written;
 }
 
-/* ---- writes that no client asked for ---- */
+/* ---- local writes ---- */
+
+void string_record_plain_set(const struct object *o, const struct effect *e)
+{
+	const struct slice value = { e->value, e->value_len };
+	struct buf *out = record_begin_overwrite(o);
+	wire_put_u8(out, STRING_OP_CHANGE);
+	wire_put_u8(out, EVENT_WRITE);
+	wire_put_u8(out, CLEAR_OVERWRITE);
+	cell_encode_write(value, hyperloglog_use_of(value), e->expire_ms, out);
+	object_op_end(o);
+}
 
 static void write_change(struct object *o, struct string_cell *s, const struct change *change)
 {

@@ -46,6 +46,8 @@ uint64_t string_key_ttl(const struct object *o);
  * is no counter or HyperLogLog: its latest value, or the union of its bitmaps if that is one. */
 void string_visible_range(const struct cell *c, uint64_t offset, uint64_t len, struct buf *out);
 
+/* Records the most common write, a SET of a key without metadata, without building its cell. */
+void string_record_plain_set(const struct object *o, const struct effect *e);
 /* A local write that only clears. */
 void string_clear(struct object *o, unsigned clear);
 /* Removes the cell's garbage. */

@@ -54,16 +54,15 @@ struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned parti
 {
 	if (__builtin_expect(db < BH_DBS, 1))
 		return keyspace_row(sh, db)[partition];
-	const struct replicated_partition *p = keyspace_root_of(sh)->replicated[partition];
-	return p != NULL ? p->hidden[db - BH_DBS] : NULL;
+	struct keyspace *const *hidden = keyspace_root_of(sh)->replicated[partition].hidden;
+	return hidden != NULL ? hidden[db - BH_DBS] : NULL;
 }
 
 struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition)
 {
 	struct keyspace_root *root = keyspace_root_of(sh);
-	struct keyspace **place =
-		db < BH_DBS ? &root->space[root->db_of[db]][partition]
-			    : &replicated_partition_make(sh, partition)->hidden[db - BH_DBS];
+	struct keyspace **place = db < BH_DBS ? &root->space[root->db_of[db]][partition]
+					      : replicated_hidden_make(sh, db, partition);
 	if (__builtin_expect(*place == NULL, 0)) {
 		struct keyspace *ks = arena_alloc(sh, sizeof(*ks));
 		dict_init(&ks->keys);

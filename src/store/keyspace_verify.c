@@ -237,14 +237,18 @@ static bool check_db(struct audit *a, unsigned db)
 
 static bool check_replicated(struct audit *a, const struct replicated_partition *p)
 {
-	if (!claim(a, p, sizeof(*p)))
+	if (p->hidden != NULL && !claim(a, p->hidden, HIDDEN_DBS * sizeof(*p->hidden)))
+		return false;
+	if (p->vector != NULL && !claim(a, p->vector, vector_bytes(p->capacity)))
 		return false;
 	a->partition = BH_PARTITIONS; /* a hidden key's name does not give its partition */
-	for (unsigned i = 0; i < HIDDEN_DBS; i++) {
+	for (unsigned i = 0; p->hidden != NULL && i < HIDDEN_DBS; i++) {
 		if (p->hidden[i] != NULL && !check_keyspace(a, p->hidden[i]))
 			return false;
 	}
-	return vector_is_valid(&p->vector) || fail(a, "a corrupt version vector");
+	return p->vector == NULL ||
+	       (p->vector->count <= p->capacity && vector_is_valid(p->vector)) ||
+	       fail(a, "a corrupt version vector");
 }
 
 /* ---- subscriptions ---- */
@@ -389,7 +393,7 @@ static bool check_all(struct audit *a, keyspace_others_fn others)
 		if (!check_db(a, db))
 			return false;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		if (root->replicated[p] != NULL && !check_replicated(a, root->replicated[p]))
+		if (!check_replicated(a, &root->replicated[p]))
 			return false;
 	a->is_alive = false;
 	for (const struct keyspace *ks = root->graveyard; ks != NULL; ks = ks->next) {

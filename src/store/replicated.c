@@ -31,23 +31,37 @@ void mut_membership(struct shard *sh, unsigned membership, unsigned node_id)
 	mut_emit(sh, &effect);
 }
 
-struct replicated_partition *replicated_partition_make(struct shard *sh, unsigned partition)
+struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition)
 {
-	struct replicated_partition **place = &keyspace_root_of(sh)->replicated[partition];
-	if (*place == NULL) {
-		struct replicated_partition *p = arena_alloc(sh, sizeof(*p));
-		memset(p, 0, sizeof(*p));
-		tx_touch(sh, place, sizeof(void *));
-		*place = p;
+	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
+	if (p->hidden == NULL) {
+		tx_touch(sh, p, sizeof(*p));
+		p->hidden = arena_alloc(sh, HIDDEN_DBS * sizeof(*p->hidden));
+		memset(p->hidden, 0, HIDDEN_DBS * sizeof(*p->hidden));
 	}
-	return *place;
+	return &p->hidden[db - BH_DBS];
 }
 
 const struct vector *replicated_vector(const struct shard *sh, unsigned partition)
 {
 	static const struct vector empty;
-	const struct replicated_partition *p = keyspace_root_of(sh)->replicated[partition];
-	return p != NULL ? &p->vector : &empty;
+	const struct vector *v = keyspace_root_of(sh)->replicated[partition].vector;
+	return v != NULL ? v : &empty;
+}
+
+void replicated_reserve_span(struct shard *sh, unsigned partition)
+{
+	enum { GROWTH = 5 }; /* at first two cache lines */
+	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
+	const struct vector *old = replicated_vector(sh, partition);
+	if (old->count < p->capacity)
+		return;
+	struct vector *grown = arena_alloc(sh, vector_bytes(old->count + GROWTH));
+	memcpy(grown, old, vector_bytes(old->count));
+	arena_free(sh, p->vector);
+	tx_touch(sh, p, sizeof(*p));
+	p->capacity = old->count + GROWTH;
+	p->vector = grown;
 }
 
 /* Its stamp is the local time, because the archive dates a frame by its first effect. */
@@ -88,10 +102,10 @@ static bool advance(struct shard *sh, struct vector *v, const struct span *s)
 
 bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s)
 {
-	struct vector *v = &replicated_partition_make(sh, partition)->vector;
+	replicated_reserve_span(sh, partition);
+	struct vector *v = keyspace_root_of(sh)->replicated[partition].vector;
 	if (!advance(sh, v, s)) {
-		uint64_t spans = v->count + (v->count < VECTOR_SPANS_MAX);
-		tx_touch(sh, v, offsetof(struct vector, span) + spans * sizeof(*s));
+		tx_touch(sh, v, vector_bytes(v->count + 1));
 		if (!vector_add(v, s))
 			return false;
 	}

@@ -107,6 +107,8 @@ class Bench:
             for kind in ("bulkhead", "valkey"):
                 for replicas in (0, 2):
                     with self.servers(kind, replicas) as nodes:
+                        for _ in range(3):  # touches all pages of the buffers and the backlog
+                            self.cpu_per_write(nodes, tests["SET"], 16)
                         for name, depth in loads:
                             found.setdefault((name, depth, kind, replicas), []).append(self.cpu_per_write(nodes, tests[name], depth))
         print("\n| origin's CPU per write, µs | alone | two peers | ratio | Valkey 9.1 alone | two replicas | ratio |")
@@ -210,7 +212,7 @@ class Bench:
             self.bench.pipeline_all(node, map(words_of, range(count)))
             return (used() - before) / count
         with self.servers("bulkhead", 0) as alone, self.cluster(1) as (member, _):
-            member[0].call("FLUSHALL")  # allocates the fixed part of every partition
+            member[0].call("FLUSHALL")  # allocates every partition's vector
             return {f"extra bytes per {name}": growth(member[0], words) - growth(alone[0], words) for name, words in kinds.items()}
 
 

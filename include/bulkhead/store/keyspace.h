@@ -42,7 +42,13 @@ struct cluster_member {
 	uint32_t node_id;
 	uint64_t life_ms; /* not in files: every recovery starts a new life */
 };
-struct replicated_partition;
+
+/* Both blocks are allocated at their first use, and small: every write reads them. */
+struct replicated_partition {
+	struct keyspace **hidden; /* HIDDEN_DBS of them */
+	struct vector *vector;    /* cut off after `capacity` spans */
+	uint64_t capacity;
+};
 
 /* Everything here is [tx]. */
 struct keyspace_root {
@@ -56,7 +62,7 @@ struct keyspace_root {
 	struct tracking tracking; /* who may hold which key in a cache */
 	struct scripts scripts;
 	struct cluster_member member;
-	struct replicated_partition *replicated[BH_PARTITIONS];
+	struct replicated_partition replicated[BH_PARTITIONS];
 };
 
 extern const struct dict_type entry_dict_type;

@@ -51,12 +51,6 @@ static inline bool effect_is_hidden(const struct effect *e)
 	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
 }
 
-/* Allocated with a partition's first replicated write. All [tx]. */
-struct replicated_partition {
-	struct keyspace *hidden[HIDDEN_DBS];
-	struct vector vector;
-};
-
 /* Bits of keyspace_root.membership; 0 on a standalone shard. Part of files. */
 enum membership {
 	MEMBERSHIP_BEGUN = 1,     /* writes get dots */
@@ -69,9 +63,13 @@ unsigned replicated_membership(const struct shard *sh);
 void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
 struct effect replicated_membership_effect(const struct shard *sh);
 
-/* Returns the partition's state, allocating it if needed. In the open transaction. */
-struct replicated_partition *replicated_partition_make(struct shard *sh, unsigned partition);
-/* Returns the partition's vector, which may be empty; never NULL. */
+/* Returns the place of a hidden keyspace, allocating the table if needed. In the open
+ * transaction. */
+struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition);
+/* Makes sure that the next mut_vector_add() allocates nothing. In the open transaction. */
+void replicated_reserve_span(struct shard *sh, unsigned partition);
+/* Returns the partition's vector, which may be empty; never NULL. Only its spans in use may be
+ * read, and it moves when it grows. */
 const struct vector *replicated_vector(const struct shard *sh, unsigned partition);
 /* Adds a span to it. Returns false, with nothing changed, if the vector is full. */
 bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s);

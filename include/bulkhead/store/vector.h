@@ -28,6 +28,11 @@ struct vector {
 	struct span span[VECTOR_SPANS_MAX];
 };
 
+static inline uint64_t vector_bytes(uint64_t spans)
+{
+	return sizeof(uint64_t) + spans * sizeof(struct span);
+}
+
 static inline unsigned stamp_node(uint64_t stamp)
 {
 	return (unsigned)(stamp & NODE_ID_MAX);
