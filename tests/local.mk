@@ -241,6 +241,8 @@ EXTRA_DIST += \
 	tests/fixtures/v1/escrow.tar.gz \
 	tests/fixtures/v1/wal.json.gz \
 	tests/fixtures/v1/wal.tar.gz \
+	tests/fixtures/v2/README.md \
+	tests/fixtures/v2/members.tar.gz \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/conftest.py \

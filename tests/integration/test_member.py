@@ -232,3 +232,17 @@ def test_ttl_extended_on_an_unreachable_peer_keeps_the_key(tmp_path, own_nodes):
     await_event("the key has expired", lambda: wire("HGET", "session", "user") is None)
     second.start_again()
     await_event("the longer TTL has won", lambda: wire("HGET", "session", "user") == b"u")
+
+
+@pytest.mark.parametrize("shards", [(2, 1), (1, 3)], ids=["same_shards", "resharded"])
+def test_format_version_2_opens_and_merges(tmp_path, own_nodes, shards):
+    unpack("../v2/members", tmp_path / "v2")
+    own_nodes += members.make_pair(tmp_path / "v2", shards)
+    wires = [node.start().wire() for node in own_nodes]
+    assert not members.differences(*wires)
+    assert {key.decode(): value[1:] for (_, key), value in members.contents(wires[0]).items()} == {
+        "string": (-1, b"b"), "counter": (-1, b"1"), "bits": (-1, b"C"), "hll": (-1, 3), "mixed": (-1, [b"m"]),
+        "hash": (-1, [(b"f", b"7", -1), (b"g", b"x", 4102444800000)]), "set": (-1, [b"a"]), "zset": (-1, [b"m", b"7"]),
+        "list": (4102444800000, [b"b", b"c"]),
+        "stream": (-1, [[b"1-1", [b"f", b"a"]], [b"2-1", [b"f", b"b"]], [b"3-1", [b"f", b"c"]]])}
+    assert len(wires[1]("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">")[0][1]) == 3
