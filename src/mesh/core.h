@@ -347,8 +347,8 @@ void origins_send(const struct mesh *m, struct link *l);
 /* ---- port.c ---- */
 void port_read(struct mesh *m, struct port *port);
 void port_detach(struct mesh *m, struct port *port);
-/* Looks at the backlog. Returns true if it has grown. */
-bool port_scan(struct mesh *m, struct port *port);
+/* Looks at the backlog and counts the new records. Returns true if it has grown. */
+bool port_scan(struct mesh *m, struct port *port, uint64_t *count);
 void port_put_delta(struct port *port, struct slice delta);
 void port_put(struct port *port, enum port_type type, struct slice fields);
 /* Completes the output of a step. */

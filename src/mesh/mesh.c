@@ -90,15 +90,19 @@ static void read_input(struct mesh *m, bool is_tick)
 	}
 }
 
-/* Returns true if there are new records. While they keep coming, it looks once per BATCH_US. */
+/* Returns true if there are new records. While they keep coming, it looks once per BATCH_US, and
+ * less often above about 30,000 a second: wakeups and system calls cost more than the deltas. */
 static bool scan_backlogs(struct mesh *m)
 {
+	enum { US_PER_RECORD = 32, BATCH_MAX_US = 3 * BATCH_US };
+	uint64_t records = 0;
 	bool has_grown = false;
 	if (m->links > 0 && m->now.mono_us >= m->batch_us) {
 		for (unsigned i = 0; i < m->self.shards; i++)
-			has_grown |= port_scan(m, &m->port[i]);
+			has_grown |= port_scan(m, &m->port[i], &records);
+		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
 		if (has_grown)
-			m->batch_us = m->now.mono_us + BATCH_US;
+			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
 	}
 	if (m->now.mono_us < m->batch_us)
 		wake_in(m, m->batch_us - m->now.mono_us);

@@ -109,7 +109,7 @@ static void note_own_stamp(struct mesh *m, unsigned p, uint64_t stamp)
 }
 
 /* Returns false if only the worker can tell what was written next. */
-static bool scan_chunk(struct mesh *m, struct port *port)
+static bool scan_chunk(struct mesh *m, struct port *port, uint64_t *count)
 {
 	if (!backlog_read(port->page, port->scanned, CHUNK_BYTES, &port->chunk))
 		return false;
@@ -127,12 +127,13 @@ static bool scan_chunk(struct mesh *m, struct port *port)
 			note_own_stamp(m, p, span.last);
 		}
 		port->scanned = end - records.left;
+		++*count;
 	}
 	return port->chunk.len > 0 && port->scanned == end;
 }
 
 /* Own writes are noted before they leave, since the peers' next deltas depend on them. */
-bool port_scan(struct mesh *m, struct port *port)
+bool port_scan(struct mesh *m, struct port *port, uint64_t *count)
 {
 	if (!port->has_reported)
 		return false;
@@ -140,7 +141,7 @@ bool port_scan(struct mesh *m, struct port *port)
 	port->committed_done = load_acquire(&port->page->replica.committed_done);
 	port->committed = load_acquire(&port->page->replica.committed);
 	while (port->is_ready && port->scanned < port->committed) {
-		if (!scan_chunk(m, port)) {
+		if (!scan_chunk(m, port, count)) {
 			port->wants_poll = true;
 			break;
 		}

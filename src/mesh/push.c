@@ -208,7 +208,7 @@ static bool is_full(const struct batch *b)
 
 static void fill(struct batch *b)
 {
-	unsigned shards = b->m->self.shards, first = b->link->push.first_shard++ % shards;
+	unsigned shards = b->m->self.shards, first = b->link->push.first_shard++;
 	uint64_t before;
 	do {
 		before = b->passed;
