@@ -103,6 +103,15 @@ bool budget_allows_argument(uint64_t bytes)
 	return bytes <= ARGUMENT_SMALL || (room >= 0 && ARGUMENT_COPIES * bytes <= (uint64_t)room);
 }
 
+/* A shard's PRESSURE_OOM is stale if another shard has freed memory since. */
+static bool is_over_maxmemory(void)
+{
+	uint64_t bytes = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		bytes += proxy.shards[s].page->usage.data_bytes;
+	return bytes > proxy.settings.maxmemory;
+}
+
 const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_t bytes)
 {
 	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
@@ -112,7 +121,7 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 		return refusal;
 	if (!(flags & CMD_DENYOOM))
 		return room < 0 ? ERR_OOM_NODE : NULL;
-	if (pressure & PRESSURE_OOM)
+	if ((pressure & PRESSURE_OOM) && is_over_maxmemory())
 		return ERR_OOM;
 	if ((pressure & PRESSURE_NODE) || room < 0 || bytes > (uint64_t)room)
 		return ERR_OOM_NODE;

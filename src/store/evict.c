@@ -17,7 +17,7 @@
 enum {
 	SAMPLES_MAX = 64,   /* of the setting maxmemory-samples */
 	SAMPLE_ROUNDS = 16, /* samples without a usable candidate before giving up */
-	LFU_MAX = 255,
+	RANK_TOLERANCE = 4, /* idle times or TTLs within 1/n of each other count as equal */
 };
 
 static bool is_volatile(const struct shard *sh)
@@ -30,7 +30,7 @@ static enum keyspace_table table_of(const struct shard *sh)
 	return is_volatile(sh) ? KEYSPACE_EXPIRES : KEYSPACE_KEYS;
 }
 
-static bool is_random(const struct shard *sh)
+bool evict_is_random(const struct shard *sh)
 {
 	return sh->policy == EVICT_ALLKEYS_RANDOM || sh->policy == EVICT_VOLATILE_RANDOM;
 }
@@ -38,6 +38,21 @@ static bool is_random(const struct shard *sh)
 static uint64_t candidates(const struct shard *sh, unsigned db)
 {
 	return is_volatile(sh) ? sh->page->expires[db] : sh->page->keys[db];
+}
+
+static bool is_lfu(const struct shard *sh)
+{
+	return sh->policy == EVICT_ALLKEYS_LFU || sh->policy == EVICT_VOLATILE_LFU;
+}
+
+uint64_t evict_candidate_count(const struct shard *sh)
+{
+	if (sh->policy == EVICT_NONE)
+		return 0;
+	uint64_t total = 0;
+	for (unsigned db = 0; db < BH_DBS; db++)
+		total += candidates(sh, db);
+	return total;
 }
 
 static void evict_key(struct shard *sh, unsigned db, struct entry *e)
@@ -54,9 +69,7 @@ static void evict_key(struct shard *sh, unsigned db, struct entry *e)
 
 static bool evict_random(struct shard *sh)
 {
-	uint64_t total = 0;
-	for (unsigned db = 0; db < BH_DBS; db++)
-		total += candidates(sh, db);
+	uint64_t total = evict_candidate_count(sh);
 	if (total == 0)
 		return false;
 	uint64_t n = shard_random(sh) % total;
@@ -71,17 +84,19 @@ static bool evict_random(struct shard *sh)
 
 /* --- the pool ------------------------------------------------------------------------------- */
 
+static uint64_t rank_of(const struct shard *sh, const struct entry *e)
+{
+	if (is_lfu(sh))
+		return entry_lfu(sh, e);
+	if (sh->policy == EVICT_VOLATILE_TTL)
+		return entry_expire(e);
+	uint64_t second_ms = sh->now_ms - sh->now_ms % 1000, idle_ms = entry_idle_ms(sh, e);
+	return second_ms > idle_ms ? second_ms - idle_ms : 0;
+}
+
 static uint64_t score_of(const struct shard *sh, const struct entry *e)
 {
-	switch (sh->policy) {
-	case EVICT_ALLKEYS_LFU:
-	case EVICT_VOLATILE_LFU:
-		return LFU_MAX - entry_lfu(sh, e);
-	case EVICT_VOLATILE_TTL:
-		return UINT64_MAX - entry_expire(e);
-	default:
-		return entry_idle_ms(sh, e);
-	}
+	return UINT64_MAX - rank_of(sh, e);
 }
 
 static void pool_remove(struct shard *sh, unsigned i)
@@ -135,39 +150,62 @@ static void pool_fill(struct shard *sh, unsigned db)
 	}
 }
 
-/* The best candidate that still is one; NULL: the pool is empty now. */
-static struct entry *pool_take(struct shard *sh, unsigned *ret_db)
+/* The best candidate that still is one, left last in the pool; NULL: the pool is empty now. */
+static const struct evict_candidate *pool_best(struct shard *sh)
 {
-	while (sh->evict_pool_len > 0) {
-		struct evict_candidate c = sh->evict_pool[--sh->evict_pool_len];
-		struct keyspace *ks = keyspace_at(sh, c.db, c.partition);
-		if (ks == NULL || !dict_holds(keyspace_dict(ks, table_of(sh)), c.hash, c.entry))
-			continue;
-		if (score_of(sh, c.entry) < c.score)
-			continue;
-		*ret_db = c.db;
-		return (struct entry *)c.entry;
+	for (; sh->evict_pool_len > 0; sh->evict_pool_len--) {
+		const struct evict_candidate *c = &sh->evict_pool[sh->evict_pool_len - 1];
+		struct keyspace *ks = keyspace_at(sh, c->db, c->partition);
+		if (ks != NULL && dict_holds(keyspace_dict(ks, table_of(sh)), c->hash, c->entry) &&
+		    score_of(sh, c->entry) >= c->score)
+			return c;
 	}
 	return NULL;
 }
 
-static bool evict_best(struct shard *sh)
+static const struct evict_candidate *sample_best(struct shard *sh)
 {
+	const struct evict_candidate *best = NULL;
 	if (sh->evict_pool_policy != sh->policy)
 		sh->evict_pool_len = 0;
 	sh->evict_pool_policy = sh->policy;
-	for (unsigned i = 0; i < SAMPLE_ROUNDS; i++) {
-		unsigned db;
-		for (db = 0; db < BH_DBS; db++)
+	for (unsigned i = 0; i < SAMPLE_ROUNDS && best == NULL; i++) {
+		for (unsigned db = 0; db < BH_DBS; db++)
 			if (candidates(sh, db) != 0)
 				pool_fill(sh, db);
-		struct entry *e = pool_take(sh, &db);
-		if (e != NULL) {
-			evict_key(sh, db, e);
-			return true;
-		}
+		best = pool_best(sh);
 	}
-	return false;
+	return best;
+}
+
+uint64_t evict_rank(struct shard *sh)
+{
+	if (evict_is_random(sh) || evict_candidate_count(sh) == 0)
+		return 0;
+	const struct evict_candidate *best = sample_best(sh);
+	return best != NULL ? rank_of(sh, best->entry) : 0;
+}
+
+bool evict_rank_is_close(const struct shard *sh, uint64_t rank, uint64_t best)
+{
+	if (rank <= best)
+		return true;
+	uint64_t distance_ms = best > sh->now_ms ? best - sh->now_ms : sh->now_ms - best;
+	return !is_lfu(sh) && rank - best <= distance_ms / RANK_TOLERANCE;
+}
+
+bool evict_one(struct shard *sh)
+{
+	if (sh->policy == EVICT_NONE)
+		return false;
+	if (evict_is_random(sh))
+		return evict_random(sh);
+	const struct evict_candidate *best = pool_best(sh);
+	if (best == NULL)
+		return false;
+	sh->evict_pool_len--;
+	evict_key(sh, best->db, (struct entry *)best->entry);
+	return true;
 }
 
 enum evict_result evict_to_limit(struct shard *sh, uint64_t budget_us)
@@ -182,9 +220,8 @@ enum evict_result evict_to_limit(struct shard *sh, uint64_t budget_us)
 		/* What was flushed goes first: nobody misses it. */
 		if (lazyfree_step(sh, (deadline - now) / 1000) || !memory_is_over(sh))
 			continue;
-		if (sh->policy == EVICT_NONE)
-			return EVICT_FAILED;
-		if (!(is_random(sh) ? evict_random(sh) : evict_best(sh)))
+		(void)evict_rank(sh);
+		if (!evict_one(sh))
 			return EVICT_FAILED;
 	}
 	return EVICT_OK;

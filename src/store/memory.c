@@ -12,10 +12,14 @@ bool memory_is_over_maxmemory(const struct shard *sh)
 	return sh->maxmemory != 0 && memory_data_bytes(sh) > sh->maxmemory;
 }
 
+bool memory_is_over_node_limit(const struct shard *sh)
+{
+	return sh->node_limit != 0 && memory_data_bytes(sh) > sh->node_limit;
+}
+
 bool memory_is_over(const struct shard *sh)
 {
-	return memory_is_over_maxmemory(sh) ||
-	       (sh->node_limit != 0 && memory_data_bytes(sh) > sh->node_limit);
+	return memory_is_over_maxmemory(sh) || memory_is_over_node_limit(sh);
 }
 
 bool memory_allows(const struct shard *sh, uint64_t bytes)

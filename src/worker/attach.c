@@ -161,16 +161,12 @@ void worker_apply_settings(struct worker *w)
 	sh->maxmemory_samples = (unsigned)s->maxmemory_samples;
 	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;
 	sh->lfu_decay_minutes = (unsigned)s->lfu_decay_time;
-	/* Rounded up: a share of 0 would be no limit at all. */
-	sh->maxmemory = s->maxmemory / w->shards + (s->maxmemory % w->shards != 0);
-	/* These add up to the whole, so some may have to remember nothing. */
-	uint64_t tracked = (uint64_t)s->tracking_table_max_keys;
-	sh->tracked_keys_max = tracked / w->shards + (w->index < tracked % w->shards);
-	sh->limits_tracked_keys = tracked != 0;
+	w->usage.is_current = false;
 	script_host_apply_settings(w);
 	log_apply_settings(w);
 	if (w->was_started) {
 		upkeep_look_at_pause(w);
+		eviction_publish_rank(w);
 		(void)upkeep_make_room(w); /* proxies go by what it tells */
 	}
 	if (w->upkeep_timer.data)

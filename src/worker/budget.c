@@ -7,9 +7,9 @@
  *   node_ceiling  = the same with the 97 % line
  *
  * Over the line the room is negative, and its part is as large as the arena's part in all arenas.
- * Below it the shards get equal parts, so that together they cannot take more than there is until
- * the supervisor looks again, however late that is. Of the 97 % line each may take half at once:
- * one big value must not be refused because there are many shards.
+ * Below it a shard may take what the others have not (usage.c), so that together they cannot take
+ * more than there is until the supervisor looks again, however late that is. Of the 97 % line each
+ * may take half at once: one big value must not be refused because there are many shards.
  *
  * What the arena holds includes its free pages and the unused parts of its chunks. They are room,
  * because using them takes nothing from the machine; and they keep a fragmented arena, which gives
@@ -43,7 +43,10 @@ static void apply(struct worker *w, const struct node_memory *m)
 	uint64_t all = atomic_load_explicit(&m->arenas, memory_order_relaxed);
 	w->is_tight = tight < 0;
 	w->is_full = full < 0;
-	sh->node_limit = limit_for(own, tight, w->shards, own, all);
+	sh->node_limit = limit_for(own, tight, 1, own, all);
+	w->usage.held_bytes = own;
+	w->usage.room_bytes = tight > 0 && tight != INT64_MAX ? (uint64_t)tight : 0;
+	w->usage.is_current = false;
 	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
 	if (w->is_full) {
 		uint64_t less = limit_for(memory_data_bytes(sh), full, 1, own, all);

@@ -10,6 +10,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/budget.c \
 	src/worker/calls.c \
 	src/worker/crash.c \
+	src/worker/eviction.c \
+	src/worker/eviction.h \
 	src/worker/fence-local.h \
 	src/worker/fence.c \
 	src/worker/fence_home.c \
@@ -38,6 +40,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/stop.c \
 	src/worker/successor.c \
 	src/worker/upkeep.c \
+	src/worker/usage.c \
+	src/worker/usage.h \
 	src/worker/waiters-local.h \
 	src/worker/waiters.c \
 	src/worker/waiters_serve.c \

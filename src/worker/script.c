@@ -14,6 +14,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/ipc/procfd.h"
+#include "bulkhead/store/memory.h"
 #include "worker.h"
 
 /* Between two looks at what may end a script from outside; and what it gets to end by itself when
@@ -33,7 +34,7 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 		return NULL;
 	uint32_t pressure =
 		atomic_load_explicit(&w->peers[shard].page->pressure, memory_order_relaxed);
-	if ((pressure & PRESSURE_OOM) && !is_hard)
+	if (w->room == EVICT_FAILED && memory_is_over_maxmemory(&w->shard) && !is_hard)
 		return ERR_OOM;
 	if (pressure & PRESSURE_NODE)
 		return ERR_OOM_NODE;

@@ -570,6 +570,7 @@ void serve_look_around(struct worker *w)
 {
 	w->shard.now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
 	upkeep_look_at_pause(w);
+	w->usage.is_current = false;
 }
 
 /* One link's turn. Returns how many records were run; sets *blocked if it waits for a publication.

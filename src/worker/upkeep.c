@@ -44,6 +44,8 @@ static void publish_figures(struct worker *w)
 		st->cpu_user_us = micros(&ru.ru_utime);
 		st->cpu_sys_us = micros(&ru.ru_stime);
 	}
+	usage_refresh(w);
+	eviction_publish_rank(w);
 	st->maxmemory_share = w->shard.maxmemory;
 	w->overhead_bytes = arena_overhead_bytes(&w->shard);
 	upkeep_publish_memory(w);
@@ -53,6 +55,7 @@ static void publish_figures(struct worker *w)
 void upkeep_publish_memory(struct worker *w)
 {
 	struct shard_stats *st = &w->page->stats;
+	usage_publish(w);
 	st->used_memory_dataset = memory_data_bytes(&w->shard);
 	st->reply_bytes = w->shard.reply_bytes;
 	st->lazyfree_pending = lazyfree_pending(&w->shard);
@@ -89,11 +92,11 @@ enum evict_result upkeep_make_room(struct worker *w)
 	bool is_maxmemory = false;
 	w->evict_is_behind = false;
 	budget_look(w);
+	usage_update(w);
 	if (w->is_paused)
 		return EVICT_OK;
 	if (memory_is_over(sh)) {
-		result = evict_to_limit(sh, EVICT_STEP_US);
-		w->evict_is_behind = result == EVICT_OK && memory_is_over(sh);
+		result = eviction_run(w, EVICT_STEP_US);
 		is_maxmemory = memory_is_over_maxmemory(sh);
 	}
 	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
@@ -227,13 +230,18 @@ bool upkeep_idle_step(struct worker *w)
 		w->expire_is_behind = expire_cycle(sh, (unsigned)w->settings.active_expire_effort,
 						   EXPIRE_STEP_US);
 	}
-	if (w->evict_is_behind)
+	usage_refresh(w); /* another shard may have woken this one to evict */
+	if (w->evict_is_behind || memory_is_over_maxmemory(sh)) {
+		sh->now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
 		(void)upkeep_make_room(w);
+		upkeep_publish_memory(w);
+	}
 	bool more = lazyfree_step(sh, LAZYFREE_STEP_US);
 	note_freeing(w);
 	more |= tracking_step(sh);
 	more |= script_idle_step();
 	more |= replication_maintain(w);
+	usage_publish(w);
 	if (sh->wants_trim)
 		sh->wants_trim = arena_trim(sh);
 	else if (!w->is_tight)

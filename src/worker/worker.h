@@ -14,6 +14,8 @@
  *   ahead.c     reading the next requests, and fetching their memory, before their turn
  *   blob.c      replies too big for a ring
  *   budget.c    what is left for this shard of the node's memory
+ *   usage.c     limits that the shards share
+ *   eviction.c  which shard evicts
  *   log*.c      the log: its files, the thread that writes them, loading it
  *   upkeep.c    expiry, eviction, memory, statistics
  *   successor.c taking over from a dead predecessor
@@ -42,7 +44,9 @@
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
 #include "ahead.h"
+#include "eviction.h"
 #include "replication.h"
+#include "usage.h"
 
 enum {
 	WORKER_LINKS_MAX = BH_LINKS_MAX,
@@ -153,6 +157,8 @@ struct worker {
 	uint64_t busy_ns;    /* that requests have taken since upkeep had its share */
 	uint64_t freeing_at; /* bytes of data when last something waited to be freed; 0: nothing */
 	bool expire_is_behind, evict_is_behind;
+	struct usage usage;
+	struct eviction eviction;
 	uint64_t overhead_bytes; /* of the allocator, as of the last tick */
 	uint64_t budget_sample;  /* the measurement that the limits follow from */
 	bool is_tight, is_full;  /* the node was over 90 %, over 97 % of its memory */

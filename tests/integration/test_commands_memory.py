@@ -1,6 +1,8 @@
 """maxmemory with each policy: what is evicted, that memory stays under the limit, and that a server which
 may not evict says so and goes on serving."""
+import os
 import random
+import signal
 
 import pytest
 
@@ -21,17 +23,6 @@ def used(server, wire):
 
 def dataset(server, wire):
     return int(server.info("memory", wire)["used_memory_dataset"])
-
-
-def is_under(server, wire, limit):
-    """Nothing more will be evicted: in Bulkhead when each shard is under its share, whatever the sum says,
-    because the last write of each may have been one too many until the next tick."""
-    if server.is_redis:
-        return used(server, wire) <= limit
-    lines = [v for k, v in server.info("bulkhead", wire).items() if k.startswith("shard") and "=" in v]
-    shards = [dict(f.split("=") for f in line.split(",")) for line in lines]
-    assert len(shards) == server.shards
-    return all(int(s["used_memory_dataset"]) <= int(s["maxmemory"]) for s in shards)
 
 
 def limit_to(server, wire, policy, megabytes):
@@ -66,7 +57,7 @@ def test_evicting_policies(server, policy):
         assert not errors, errors[:3]
         peak = max(peak, used(server, wire))
     assert peak < limit + 2 * MIB
-    await_event("memory is under the limit", lambda: is_under(server, wire, limit))
+    await_event("memory is under the limit", lambda: used(server, wire) <= limit)
     # The next tick may find the last write one too many, and keys go between any two looks.
     await_event("each key is there or counted as evicted",
                 lambda: int(server.info("stats", wire)["evicted_keys"]) + wire("DBSIZE") == 6000)
@@ -151,7 +142,7 @@ def test_noeviction(server):
 
 
 def test_a_limit_below_everything(server):
-    """Also if a shard's part of it is less than a byte. What is refused has not been called."""
+    """What is refused has not been called."""
     wire = server.wire()
     server.config_set("maxmemory", "1", wire)
     wire("CONFIG", "RESETSTAT")
@@ -195,30 +186,89 @@ def test_no_limit(server):
     assert int(server.info("stats", wire)["evicted_keys"]) == 0
 
 
-def test_a_full_shard_refuses_only_its_own(big_node):
-    """Each shard has its share; multi-key commands are refused as a whole."""
-    wire = big_node.wire()
-    limit_to(big_node, wire, "noeviction", 16)
-    full = keys_on(0, 4, 3000)
-    value = "v" * VALUE
-    replies = []
-    for begin in range(0, 3000, 500):
-        replies += wire.pipeline([("SET", n, value) for n in full[begin:begin + 500]])
-    assert ReplyError(OOM) in replies
-    other = iter(keys_on(2, 4, 1000, "other"))
-    assert wire("SET", next(other), "v") == "OK"
-    assert wire("GET", full[0]) == value.encode()
+def tag_on(shard):
+    return "{" + keys_on(shard, 4, 1)[0] + "}"
 
-    def is_refused():
-        names = next(other), full[1]
-        reply = wire.any("MSET", names[0], "new", names[1], value)
-        if reply == "OK":
-            return False
-        assert reply == ReplyError(OOM)
-        assert wire("EXISTS", names[0]) == 0, "half of an MSET was done"
-        return True
-    # The proxies learn a moment later that a shard is full.
-    await_event("MSET is refused as a whole", is_refused, every=0.02)
+
+def remaining(wire, prefix, count):
+    return wire("EXISTS", *[f"{prefix}:{i}" for i in range(count)])
+
+
+def test_one_shard_may_use_all_memory(big_node):
+    """Then every shard rejects writes, until a deletion on any shard makes room."""
+    wire = big_node.wire()
+    limit = limit_to(big_node, wire, "noeviction", 8)
+    assert set(map(str, fill(wire, 2500, prefix=tag_on(0)))) == {str(ReplyError(OOM))}
+    assert limit < dataset(big_node, wire) < limit + 4 * VALUE
+    others = [tag_on(1), tag_on(2)]
+    script = "return redis.call('SET', KEYS[2], 'v')"
+    for key in others:
+        assert wire.error("SET", key, "v") == OOM
+    assert wire.error("MSET", others[0], "v", others[1], "v") == OOM
+    assert wire.error("EVAL", script, 2, *others).startswith(OOM)
+    assert wire("EXISTS", *others) == 0
+    assert wire("DEL", *[f"{tag_on(0)}:{i}" for i in range(100)]) == 100
+    assert wire("MSET", others[0], "v", others[1], "v") == "OK"
+    assert wire("EVAL", script, 2, *others) == "OK"
+
+
+def test_a_large_key_stays_while_there_is_room(server):
+    wire = server.wire()
+    limit_to(server, wire, "allkeys-lru", 16)
+    for i in range(20):
+        assert wire("RPUSH", "queue", *["v" * VALUE] * 100) == 100 * (i + 1)
+    assert server.info("stats", wire)["evicted_keys"] == "0"
+
+
+def restore_cold(wire, prefix, count, policy):
+    wire("SET", "pattern", "v" * VALUE)
+    payload = wire("DUMP", "pattern")
+    wire("DEL", "pattern")
+    how = ("FREQ", 0) if policy.endswith("lfu") else ("IDLETIME", 90000)
+    assert wire.pipeline([("RESTORE", f"{prefix}:{i}", 1000000, payload, *how)
+                          for i in range(count)]) == ["OK"] * count
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_an_idle_shard_gives_up_its_cold_keys(big_node, policy):
+    wire = big_node.wire()
+    limit = limit_to(big_node, wire, policy, 8)
+    restore_cold(wire, tag_on(0), 1800, policy)
+    assert not fill(wire, 1200, prefix=tag_on(3), ttl=100000)
+    await_event("memory is under the limit", lambda: used(big_node, wire) <= limit)
+    assert used(big_node, wire) > limit - 16 * VALUE
+    assert remaining(wire, tag_on(0), 1800) < 1500
+    if policy.endswith("random"):
+        assert 500 < remaining(wire, tag_on(3), 1200) < 1200
+    else:
+        assert remaining(wire, tag_on(3), 1200) == 1200
+
+
+def test_a_lower_limit_evicts_the_cold_shard(big_node):
+    wire = big_node.wire()
+    limit = limit_to(big_node, wire, "allkeys-lru", 16) - 11 * MIB
+    restore_cold(wire, tag_on(0), 1500, "allkeys-lru")
+    assert not fill(wire, 1000, prefix=tag_on(3))
+    wire("CONFIG", "SET", "maxmemory", limit)
+    await_event("memory is under the limit", lambda: used(big_node, wire) <= limit)
+    assert remaining(wire, tag_on(3), 1000) == 1000
+
+
+def test_eviction_passes_over_a_stopped_worker(start):
+    node = start("four_shards", worker_stall_ms=120000)
+    wire = node.wire()
+    limit = limit_to(node, wire, "allkeys-lru", 8)
+    restore_cold(wire, tag_on(0), 1500, "allkeys-lru")
+    stopped = node.pids()["worker", 0]
+    os.kill(stopped, signal.SIGSTOP)
+    try:
+        assert not fill(wire, 1000, prefix=tag_on(3))
+        await_event("memory is under the limit", lambda: used(node, wire) <= limit)
+    finally:
+        os.kill(stopped, signal.SIGCONT)
+    assert remaining(wire, tag_on(0), 1500) == 1500
+    assert not fill(wire, 500, prefix=tag_on(3) + "more")
+    await_event("the resumed worker evicts", lambda: remaining(wire, tag_on(0), 1500) < 1100)
 
 
 def test_eviction_of_many_sizes(server):

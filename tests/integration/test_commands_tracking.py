@@ -410,7 +410,7 @@ def test_eviction_comes_before_the_reply(server):
     read(wire, "GET", same[0])
     memory = server.info("memory", other)
     used = int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
-    server.config_set("maxmemory", (used + 200_000) * server.shards)
+    server.config_set("maxmemory", used + 200_000)
     other("SETBIT", same[1], 8 * (used + 400_000), 0)
     assert wire("GETBIT", same[1], 0) == invalid(same[0])
     assert wire.read() == 0
@@ -428,6 +428,17 @@ def test_the_limit_of_the_table(server):
     assert len(set(gone)) == 400 and set(gone) < set(b(*keys))
     wire("PING")
     assert int(server.info("stats")["tracking_total_keys"]) == 100
+
+
+def test_one_hash_tag_may_fill_the_table(server):
+    server.config_set("tracking-table-max-keys", 100)
+    wire = tracking(server)
+    for i in range(100):
+        read(wire, "GET", f"{{tag}}:{i}")
+    assert server.info("stats")["tracking_total_keys"] == "100"
+    for i in range(20):
+        tracking(server)("GET", f"other:{i}")
+    await_event("the table is at its limit", lambda: server.info("stats")["tracking_total_keys"] == "100")
 
 
 # ---- what is told about it -----------------------------------------------------------------------

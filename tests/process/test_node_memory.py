@@ -105,8 +105,8 @@ def test_used_memory_tells_one_story(make_cluster):
 
     def is_settled():
         shards = [cluster.shard_info(s) for s in range(2)]
-        return all(s["used_memory_dataset"] <= s["maxmemory"] for s in shards)
-    await_event("each shard is under its share", is_settled)
+        return sum(s["used_memory_dataset"] for s in shards) <= 32 * MIB
+    await_event("the node is under the limit", is_settled)
     info = client.info("memory")
     counted = info["used_memory"] - info["mem_not_counted_for_evict"]
     assert counted == info["used_memory_dataset"]
@@ -388,3 +388,18 @@ def test_a_pipeline_of_long_replies_waits_for_its_reader(make_cluster, shards):
         if i % 50 == 0:
             peak = max(peak, memory(cluster)["used"])
     assert peak < 120 * MIB, f"{peak / MIB:.1f} MiB"
+
+
+def test_shards_share_the_room_between_two_samples(make_cluster):
+    """With the supervisor stopped there is no new sample. One shard may exceed an equal share; the sum holds."""
+    cluster = make_cluster(shards=4, proxies=1, node_memory="160mb", maxmemory="0", appendonly="no")
+    client = cluster.client()
+    client.ping()
+    room = 160 * MIB * 0.9 - await_event("memory is measured", lambda: memory(cluster)["used"])
+    os.kill(cluster.process.pid, signal.SIGSTOP)
+    try:
+        stored = [fill(client, f"{{{tag}}}", 3000, 60000)[0] * 60000 for tag in "abcd"]
+    finally:
+        os.kill(cluster.process.pid, signal.SIGCONT)
+    assert stored[0] > 0.4 * room
+    assert sum(stored) < 160 * MIB * 0.9

@@ -23,6 +23,7 @@ enum { SHARDS = 2, PROXIES = 2, RING = 64 << 10, SLAB = 64 << 10, ARGS_MAX = 8 }
 static struct worker w;
 static struct clockpage clock_page;
 static struct crashpage crash_page;
+static struct shardpage other_shard;
 static struct proxypage page[PROXIES];
 static const struct proxypage *const pages[PROXIES] = { &page[0], &page[1] };
 static struct request_segment *segment[PROXIES];
@@ -70,6 +71,7 @@ static void start_worker(void)
 	w.settings.hz = 10;
 	w.page = memory(BH_SHARDPAGE_BASE, SHARDPAGE_BYTES);
 	w.shard.page = w.page;
+	w.peers[1].page = &other_shard;
 	w.shard.rng_state[0] = 1;
 	w.arena_memory = memory(BH_ARENA_BASE, ARENA_BYTES);
 	w.replies = memory(0, reply_segment_bytes(reply_ring_bytes_for(RING)));

@@ -234,6 +234,24 @@ struct replica_words {
 	_Atomic uint64_t committed, committed_own, committed_done;
 };
 
+/* What a shard uses of the limits that all shards share (worker/usage.c, worker/eviction.c). */
+struct shard_usage {
+	_Atomic uint64_t data_bytes;     /* counted against maxmemory */
+	_Atomic uint64_t is_freeing;     /* some of them await lazy freeing */
+	_Atomic uint64_t evictable_keys; /* under the current policy */
+	_Atomic uint64_t evict_rank;     /* see evict_rank() */
+	_Atomic uint64_t evictions;
+	_Atomic uint64_t tracked_keys;
+	_Atomic uint64_t grown_bytes, sample; /* growth since that node-memory sample */
+};
+
+/* Stores only a changed value, so that the line stays in the readers' caches. */
+static inline void shard_usage_set(_Atomic uint64_t *word, uint64_t value)
+{
+	if (atomic_load_explicit(word, memory_order_relaxed) != value)
+		atomic_store_explicit(word, value, memory_order_release);
+}
+
 struct shardpage {
 	uint64_t magic;
 	uint32_t abi;
@@ -280,6 +298,7 @@ struct shardpage {
 	uint64_t followed;
 	_Alignas(64) struct checkpoint_words checkpoint;
 	_Alignas(64) struct replica_words replica;
+	_Alignas(64) struct shard_usage usage;
 };
 /* Time for telling whether a request has been running for long: a bit more than a millisecond. */
 static inline uint32_t shardpage_tick(uint64_t mono_ns)

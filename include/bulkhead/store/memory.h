@@ -22,10 +22,12 @@
 #include "bulkhead/store/shard.h"
 
 uint64_t memory_data_bytes(const struct shard *sh);
-/* The data is over the shard's share of maxmemory, or of node-memory: keys have to go. */
+/* The data is over what other shards leave of maxmemory or node-memory: keys have to go. */
 bool memory_is_over(const struct shard *sh);
 /* The same for maxmemory alone. */
 bool memory_is_over_maxmemory(const struct shard *sh);
+/* The same for node-memory alone. */
+bool memory_is_over_node_limit(const struct shard *sh);
 /* May a request take so many bytes at once, here or in buffers on their way to the client? */
 bool memory_allows(const struct shard *sh, uint64_t bytes);
 /* So many bytes go to another process's memory: until node-memory is measured again there is that

@@ -188,13 +188,13 @@ struct shard {
 	struct encoding_limits limits;
 	uint64_t list_large_bytes; /* DEBUG QUICKLIST-PACKED-THRESHOLD; 0: as limits say */
 	/* limits in bytes, 0: none; see store/memory.h */
-	uint64_t maxmemory;        /* of the data: this shard's share */
+	uint64_t maxmemory;        /* of the data: what the other shards leave */
 	uint64_t node_limit;       /* of the data, by what is left of node-memory */
 	uint64_t node_ceiling;     /* of all blocks, for what cannot be evicted again */
 	uint64_t reply_bytes;      /* in blocks that hold unread replies: no data */
 	uint64_t string_bytes_max; /* proto-max-bulk-len; 0: 512 MiB */
 	uint64_t undo_bytes_max;   /* DEBUG UNDO-BYTES; 0: the whole undo area */
-	/* tracking-table-max-keys: this shard's share, if there is a limit */
+	/* tracking-table-max-keys: what this shard may track, if there is a limit */
 	uint64_t tracked_keys_max;
 	bool limits_tracked_keys;
 	bool expire_is_off;   /* DEBUG SET-ACTIVE-EXPIRE 0 */

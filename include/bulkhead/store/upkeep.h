@@ -15,6 +15,16 @@ enum evict_result { EVICT_OK, EVICT_FAILED };
  * long. EVICT_FAILED: over a limit and nothing can go: the worker sets its pressure word and
  * refuses commands that need memory. */
 enum evict_result evict_to_limit(struct shard *sh, uint64_t budget_us);
+/* Evicts the key that evict_rank() has just ranked, or a random one. False: there is none. */
+bool evict_one(struct shard *sh);
+/* Returns the number of keys that the policy may evict. */
+uint64_t evict_candidate_count(const struct shard *sh);
+bool evict_is_random(const struct shard *sh);
+/* Samples keys and returns the best candidate's access time, LFU counter or expiry time. Ranks are
+ * comparable between shards, and the lowest goes first. Returns 0 if the policy ranks no key. */
+uint64_t evict_rank(struct shard *sh);
+/* Returns true if `rank` is no further above `best` than sampling error explains. */
+bool evict_rank_is_close(const struct shard *sh, uint64_t rank, uint64_t best);
 
 /* Keys and values that are given up and not yet freed. */
 uint64_t lazyfree_pending(const struct shard *sh);

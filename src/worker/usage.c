@@ -1,0 +1,74 @@
+/* Each worker publishes its usage in its shardpage and derives its limits from the others'.
+ *
+ * Usage is published before replies and read after requests arrive, so a command sees the memory
+ * that any acknowledged command took or freed. Concurrent writers can exceed a limit by
+ * REFRESH_BYTES and one request each. */
+#include "usage.h"
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/memory.h"
+#include "worker.h"
+
+enum { REFRESH_BYTES = 2048 };
+
+static uint64_t remainder_of(uint64_t limit, uint64_t used)
+{
+	return limit > used ? limit - used : 0;
+}
+
+void usage_publish(struct worker *w)
+{
+	const struct shard *sh = &w->shard;
+	struct shard_usage *own = &w->page->usage;
+	uint64_t data = memory_data_bytes(sh);
+	shard_usage_set(&own->data_bytes, data);
+	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
+	shard_usage_set(&own->evictable_keys, w->is_paused ? 0 : evict_candidate_count(sh));
+	shard_usage_set(&own->tracked_keys, w->page->tracked_keys);
+	shard_usage_set(&own->grown_bytes, remainder_of(data, w->usage.held_bytes));
+	shard_usage_set(&own->sample, w->budget_sample);
+}
+
+/* When the table is full, the shards that track more than an equal share give way. */
+static void limit_tracked_keys(struct worker *w, uint64_t others)
+{
+	BH_ASSERT(w->shards > 0);
+	uint64_t limit = (uint64_t)w->settings.tracking_table_max_keys;
+	uint64_t share = limit / w->shards + (w->index < limit % w->shards);
+	uint64_t left = remainder_of(limit, others);
+	w->shard.tracked_keys_max = left > share ? left : share;
+	w->shard.limits_tracked_keys = limit != 0;
+}
+
+void usage_refresh(struct worker *w)
+{
+	struct usage *u = &w->usage;
+	struct shard *sh = &w->shard;
+	uint64_t data = 0, grown = 0, tracked = 0;
+	usage_publish(w);
+	for (unsigned s = 0; s < w->shards; s++) {
+		if (s == w->index)
+			continue;
+		const struct shard_usage *other = &w->peers[s].page->usage;
+		data += other->data_bytes;
+		tracked += other->tracked_keys;
+		if (other->sample == w->budget_sample)
+			grown += other->grown_bytes;
+	}
+	u->is_current = true;
+	u->data_bytes = memory_data_bytes(sh);
+	u->node_bytes = u->data_bytes + data;
+	/* A limit is at least 1, because 0 means that there is none. */
+	uint64_t limit = w->settings.maxmemory;
+	sh->maxmemory = limit == 0 ? 0 : remainder_of(limit - 1, data) + 1;
+	if (u->room_bytes != 0)
+		sh->node_limit = u->held_bytes + remainder_of(u->room_bytes, grown) + 1;
+	limit_tracked_keys(w, tracked);
+}
+
+void usage_update(struct worker *w)
+{
+	bool has_grown = memory_data_bytes(&w->shard) > w->usage.data_bytes + REFRESH_BYTES;
+	if (has_grown || !w->usage.is_current || memory_is_over(&w->shard))
+		usage_refresh(w);
+}
