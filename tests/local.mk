@@ -247,6 +247,7 @@ EXTRA_DIST += \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/conftest.py \
 	tests/bench/complexity.py \
+	tests/bench/hit_rate.py \
 	tests/bench/replication.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \

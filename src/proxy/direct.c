@@ -3,8 +3,7 @@
  * GET is answered from the shard's arena (PROTOCOLS 3, store/reader.h). Legal only if this
  * connection has nothing in flight that the shard might still execute, and if every multi published
  * before the request arrived is done there. Anything unusual is the owner's business. The owner
- * hears of a sample of these reads, and of each of a key that it takes for idle, so that LRU and
- * LFU know the keys are in use.
+ * is told of these reads in batches, so that LRU and LFU know the keys are in use.
  *
  * PUBLISH is done here if nobody else's clients are subscribed to anything of that shard: then this
  * proxy knows all who get the message, and gives messages their order. What the shard has sent here
@@ -18,6 +17,8 @@
 
 enum { MESSAGE_MAX = 16 << 10 }; /* longer ones are counted against the node's memory first */
 enum { IDLE_TOLD_S = 60 };       /* a key that was not used for so long, as its owner believes */
+/* A batch is sent at this size, so that it fits any ring. */
+enum { SAMPLE_BYTES = 4096 };
 
 void direct_flush_samples(struct shard_link *l)
 {
@@ -53,24 +54,33 @@ void direct_flush_samples(struct shard_link *l)
 	buf_clear(&l->sample);
 }
 
-/* Takes the owner the key for idle? Under LFU it counts uses, of which a sample will do. */
-static bool seems_idle(uint32_t idle_s)
+/* Eviction needs every read that can change a key's access word. Under other policies, only OBJECT
+ * IDLETIME shows it, and a sample will do. */
+static bool should_report(struct shard_link *l, uint32_t idle_s)
 {
-	int policy = proxy.settings.maxmemory_policy;
-	return idle_s >= IDLE_TOLD_S && policy != POLICY_ALLKEYS_LFU &&
-	       policy != POLICY_VOLATILE_LFU;
+	switch (proxy.settings.maxmemory_policy) {
+	case POLICY_ALLKEYS_LFU:
+	case POLICY_VOLATILE_LFU:
+		return true;
+	case POLICY_ALLKEYS_LRU:
+	case POLICY_VOLATILE_LRU:
+		return idle_s > 0;
+	default:
+		return idle_s >= IDLE_TOLD_S ||
+		       (idle_s > 0 && ++l->sample_skip % SAMPLE_EVERY == 0);
+	}
 }
 
 static void sample(struct shard_link *l, unsigned db, const struct arg *key, uint32_t idle_s)
 {
-	if ((!seems_idle(idle_s) && ++l->sample_skip % SAMPLE_EVERY) || key->len >= 256)
+	if (!should_report(l, idle_s))
 		return;
 	if (l->sample_count && l->sample_db != db)
 		direct_flush_samples(l);
 	l->sample_db = db;
 	buf_append(&l->sample, &key->len, sizeof(key->len));
 	buf_append(&l->sample, key->ptr, key->len);
-	if (++l->sample_count == SAMPLE_KEYS)
+	if (++l->sample_count == SAMPLE_KEYS || l->sample.len >= SAMPLE_BYTES)
 		direct_flush_samples(l);
 }
 
@@ -154,7 +164,8 @@ bool direct_run(struct client *c, const struct command *cmd, const struct arg *a
 {
 	switch (cmd->id) {
 	case COMMAND_get:
-		return get(c, &argv[1]);
+		/* A read of a longer key could not be reported to the worker. */
+		return argv[1].len < REQUEST_INLINE_MAX && get(c, &argv[1]);
 	case COMMAND_publish:
 		return publish(c, CHANNEL_EXACT, argv);
 	case COMMAND_spublish:

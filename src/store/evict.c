@@ -15,9 +15,10 @@
 #include "bulkhead/store/upkeep.h"
 
 enum {
-	SAMPLES_MAX = 64,   /* of the setting maxmemory-samples */
-	SAMPLE_ROUNDS = 16, /* samples without a usable candidate before giving up */
-	RANK_TOLERANCE = 4, /* idle times or TTLs within 1/n of each other count as equal */
+	SAMPLES_MAX = 64,     /* of the setting maxmemory-samples */
+	SAMPLE_ROUNDS = 16,   /* samples without a usable candidate before giving up */
+	SAMPLE_SKIP_MAX = 16, /* about the longest bucket chain */
+	RANK_TOLERANCE = 4,   /* idle times or TTLs within 1/n of each other count as equal */
 };
 
 static bool is_volatile(const struct shard *sh)
@@ -131,7 +132,7 @@ static void pool_offer(struct shard *sh, const struct evict_candidate *c)
 
 static void pool_fill(struct shard *sh, unsigned db)
 {
-	void *items[SAMPLES_MAX];
+	void *items[SAMPLE_SKIP_MAX + SAMPLES_MAX];
 	unsigned samples = sh->maxmemory_samples;
 	struct evict_candidate c = { .db = (uint8_t)db };
 	unsigned partition;
@@ -141,8 +142,11 @@ static void pool_fill(struct shard *sh, unsigned db)
 	if (samples == 0 || samples > SAMPLES_MAX)
 		samples = samples == 0 ? 1 : SAMPLES_MAX;
 	c.partition = (uint8_t)partition;
-	size_t n = dict_sample(keyspace_dict(ks, table_of(sh)), shard_random(sh), items, samples);
-	for (size_t i = 0; i < n; i++) {
+	/* dict_sample() starts at a bucket's first slot; the last slots need a chance too. */
+	size_t skip = shard_random(sh) % SAMPLE_SKIP_MAX;
+	size_t n = dict_sample(keyspace_dict(ks, table_of(sh)), shard_random(sh), items,
+			       skip + samples);
+	for (size_t i = n > samples ? n - samples : 0; i < n; i++) {
 		c.entry = items[i];
 		c.hash = entry_dict_type.hash(c.entry);
 		c.score = score_of(sh, c.entry);

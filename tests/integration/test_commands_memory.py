@@ -116,6 +116,34 @@ def test_used_keys_stay(server, policy, hot, cold):
     assert left["hot"] >= 970 and left["cold"] < 800, left
 
 
+@pytest.mark.parametrize("length", [10, 300, 2047, 2048])
+def test_every_read_counts_for_lru(server, length):
+    wire = server.wire()
+    server.config_set("maxmemory-policy", "allkeys-lru", wire)
+    wire("SET", "clock", "v")
+    payload = wire("DUMP", "clock")
+    keys = [str(i).ljust(length, "k") for i in range(40)]
+    for key in keys + ["unread"]:
+        wire("RESTORE", key, 0, payload, "IDLETIME", 30)
+    for key in keys:
+        assert wire("GET", key) == b"v"
+    await_event("all reads are counted", lambda: all(
+        wire("OBJECT", "IDLETIME", key) < wire("OBJECT", "IDLETIME", "unread") - 15 for key in keys))
+
+
+@pytest.mark.parametrize("length", [10, 300, 2047, 2048])
+def test_every_read_counts_for_lfu(server, length):
+    wire = server.wire()
+    for name, value in (("maxmemory-policy", "allkeys-lfu"), ("lfu-log-factor", 0), ("lfu-decay-time", 0)):
+        server.config_set(name, value, wire)
+    key = "k" * length
+    wire("SET", key, "v")
+    before = wire("OBJECT", "FREQ", key)
+    for _ in range(50):
+        assert wire("GET", key) == b"v"
+    await_event("all reads are counted", lambda: wire("OBJECT", "FREQ", key) == before + 50)
+
+
 def test_noeviction(server):
     wire = server.wire()
     limit_to(server, wire, "noeviction", 6)
