@@ -320,6 +320,7 @@ EXTRA_DIST += \
 	tests/integration/test_startup_load.py \
 	tests/integration/test_turns.py \
 	tests/integration/test_undo_limit.py \
+	tests/integration/test_watch_noop.py \
 	tests/integration/test_words.py \
 	tests/integration/wire.py \
 	tests/model/commit.pml \

@@ -6,6 +6,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/watch.h"
 #include "bitmap.h"
 #include "exec-local.h"
 #include "handlers.h"
@@ -64,7 +65,10 @@ void bitmap_end_write(struct exec *x, const struct key *k, struct entry *e, uint
 	if (wanted > len || entry_encoding(e) != ENCODING_RAW) {
 		uint64_t end = wanted > len ? wanted : len;
 		replicated_intend_bits(x->sh, end * BYTE_BITS, 0);
+		const struct watcher *savepoint = watch_savepoint(x->sh);
 		mut_string_patch(x->sh, x->db, k, e, end, NULL, 0);
+		if (end == len)
+			watch_restore(x->sh, savepoint);
 	} else if (!x->no_touch) {
 		mut_touch_access(x->sh, e);
 	}
@@ -93,9 +97,8 @@ void run_setbit(struct exec *x)
 	uint64_t at = offset / BYTE_BITS;
 	uint8_t old = at < len ? bytes[at] : 0, mask = (uint8_t)(0x80u >> offset % BYTE_BITS);
 	uint8_t new = bit ? old | mask : old &(uint8_t)~mask;
-	if (at < len && new == old && entry_encoding(e) == ENCODING_RAW) {
-		if (!x->no_touch)
-			mut_touch_access(x->sh, e);
+	if (at < len && new == old) {
+		bitmap_end_write(x, &k, e, offset);
 	} else if (at < len || exec_may_hold_string(x, at + 1)) {
 		replicated_intend_bits(x->sh, offset, 1);
 		mut_string_patch(x->sh, x->db, &k, e, at, &new, 1);

@@ -11,6 +11,7 @@
 #include "handlers.h"
 #include "bulkhead/command/hll.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/watch.h"
 
 static const char error_corrupt[] = "INVALIDOBJ Corrupted HLL object detected";
 
@@ -264,6 +265,7 @@ void run_pfmerge(struct exec *x)
 		return;
 	raise_to(x, registers, is_dense);
 	store(x, &k, e);
+	watch_touch(x->sh, x->db, &k);
 	exec_notify(x, &k, NOTIFY_STRING, "pfadd"); /* as Redis names it */
 	resp_write_ok(x->reply);
 }

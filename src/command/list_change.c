@@ -1,6 +1,7 @@
 /* Commands that change lists inside: LSET, LINSERT, LREM, LTRIM. */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/value.h"
+#include "bulkhead/store/watch.h"
 #include "handlers.h"
 #include "list_common.h"
 
@@ -132,6 +133,7 @@ void run_ltrim(struct exec *x)
 	int64_t count = (int64_t)list_count(e);
 	bool is_empty = !exec_clip_range(count, &start, &end);
 	exec_notify(x, &k, NOTIFY_LIST, "ltrim");
+	watch_touch(x->sh, x->db, &k);
 	if (!is_empty && start == 0 && end == count - 1)
 		return;
 	mut_list_open(&ed, x->sh, x->db, &k, e);

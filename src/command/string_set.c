@@ -4,6 +4,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/watch.h"
 #include "handlers.h"
 #include "string_options.h"
 
@@ -16,6 +17,8 @@ static void store(struct exec *x, const struct key *k, struct entry *old, uint32
 	bool is_over = has_expiry && expire_ms <= shard_expiry_ms(x->sh);
 	if (!is_over)
 		mut_string_set(x->sh, x->db, k, old, a->ptr, a->len, expire_ms);
+	else
+		watch_touch(x->sh, x->db, k);
 	exec_notify(x, k, NOTIFY_STRING, "set");
 	if (has_expiry)
 		exec_notify(x, k, NOTIFY_GENERIC, "expire");

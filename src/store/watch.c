@@ -9,8 +9,6 @@
 
 enum { BUCKETS = 4096, KEY_BUCKETS_MIN = 4096 };
 
-struct watcher;
-
 struct watch {
 	struct watch *next_of_key; /* in its bucket */
 	struct watch *next_of_watcher;
@@ -65,6 +63,23 @@ static struct watch **bucket_of_key(const struct watch_table *t, const struct ke
 	return &t->by_key[k->hash & (t->key_buckets - 1)];
 }
 
+/* As in Redis, consumer groups and XSETID do not abort EXEC. MIGRATE has to see them. */
+static bool is_ignored(const struct watch *w, const struct effect *e)
+{
+	switch (e->kind) {
+	case EFFECT_STREAM_SET_ID:
+	case EFFECT_GROUP_SET:
+	case EFFECT_GROUP_REMOVE:
+	case EFFECT_CONSUMER_SET:
+	case EFFECT_CONSUMER_REMOVE:
+	case EFFECT_PENDING_SET:
+	case EFFECT_PENDING_REMOVE:
+		return w->existed && !w->watcher->claims;
+	default:
+		return false;
+	}
+}
+
 static void key_changed(struct watch_table *t, const struct effect *e)
 {
 	struct key k;
@@ -72,7 +87,7 @@ static void key_changed(struct watch_table *t, const struct effect *e)
 	for (struct watch *w = *bucket_of_key(t, &k); w; w = w->next_of_key) {
 		bool is_known = w->was_expired && e->kind == EFFECT_KEY_REMOVE &&
 				e->reason == REMOVE_EXPIRED;
-		if (is_of_key(w, e) && !is_known)
+		if (is_of_key(w, e) && !is_known && !is_ignored(w, e))
 			mark(t, w->watcher);
 	}
 }
@@ -121,6 +136,18 @@ void watch_settle(struct shard *sh, bool is_committed)
 	}
 }
 
+const struct watcher *watch_savepoint(const struct shard *sh)
+{
+	return sh->watches ? sh->watches->marked : NULL;
+}
+
+void watch_restore(struct shard *sh, const struct watcher *savepoint)
+{
+	struct watch_table *t = sh->watches;
+	for (; t && t->marked != savepoint; t->marked = t->marked->next_marked)
+		t->marked->is_marked = false;
+}
+
 /* ---- who watches ---- */
 
 static uint64_t bucket_of_id(const struct watcher_id *id)
@@ -156,6 +183,15 @@ static struct watch_table *table_of(struct shard *sh)
 static bool is_about(const struct watch *w, unsigned db, const struct key *k)
 {
 	return w->db == db && w->key.len == k->len && memcmp(w->bytes, k->ptr, k->len) == 0;
+}
+
+void watch_touch(struct shard *sh, unsigned db, const struct key *k)
+{
+	struct watch_table *t = sh->watches;
+	for (struct watch *w = t ? *bucket_of_key(t, k) : NULL; w; w = w->next_of_key) {
+		if (is_about(w, db, k))
+			mark(t, w->watcher);
+	}
 }
 
 static void make_room(struct watch_table *t)

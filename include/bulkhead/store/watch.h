@@ -29,6 +29,13 @@ int64_t watch_look(struct shard *sh, const struct watcher_id *id);
 void watch_remove(struct shard *sh, const struct watcher_id *id);
 /* Of all clients of a proxy that is dead. */
 void watch_remove_proxy(struct shard *sh, unsigned slot, uint64_t generation);
+/* Marks the key's watchers for a write that has no effect but aborts EXEC in Redis. */
+void watch_touch(struct shard *sh, unsigned db, const struct key *k);
+/* For effects that only change an encoding: watch_restore() unmarks the watchers marked since
+ * watch_savepoint(). No watcher may be removed in between. */
+struct watcher;
+const struct watcher *watch_savepoint(const struct shard *sh);
+void watch_restore(struct shard *sh, const struct watcher *savepoint);
 /* The open transaction ends. Called by tx.c if sh->watches is set. */
 void watch_settle(struct shard *sh, bool is_committed);
 
