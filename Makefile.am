@@ -36,6 +36,7 @@ include src/effect/local.mk
 include src/rdb/local.mk
 include src/log/local.mk
 include src/command/local.mk
+include src/info/local.mk
 include src/script/local.mk
 include src/replica/local.mk
 include src/mesh/local.mk

@@ -10,11 +10,11 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/ipc/link_layout.h"
+#include "bulkhead/ipc/proxypage.h"
 
 struct client;
 struct pending;
 
-enum acl_log_reason { ACL_LOG_COMMAND, ACL_LOG_KEY, ACL_LOG_CHANNEL, ACL_LOG_AUTH };
 enum acl_log_context { ACL_LOG_TOPLEVEL, ACL_LOG_MULTI, ACL_LOG_LUA };
 
 struct acl_event {

@@ -7,11 +7,12 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/resp/writer.h"
-#include "checkpoints.h"
 #include "outbox.h"
 #include "proxy.h"
+#include "stats.h"
 
 #define BUSY "ERR another export is under way, try again later"
 #define FAILED "ERR the export has failed: see the server's log"
@@ -379,7 +380,7 @@ static void begin_saved(void)
 	struct checkpoints s;
 	if (!proxy.settings.rdb_on_save || proxy.slot != 0 || !is_free())
 		return;
-	checkpoints_look(&s);
+	checkpoints_look(stats_view(), &s);
 	if (s.count > atomic_load_explicit(&proxy.clock->exports.tried_saves, memory_order_acquire))
 		(void)ask(s.count);
 }

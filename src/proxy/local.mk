@@ -1,7 +1,7 @@
 # proxy: client connections, routing, reply order.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
-PROXY_LIBS = src/proxy/libproxy.a src/mesh/libmesh.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_LIBS = src/proxy/libproxy.a src/info/libinfo.a src/mesh/libmesh.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/accept.c \
 	src/proxy/acl_log.c \
@@ -17,8 +17,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/blocked.h \
 	src/proxy/budget.c \
 	src/proxy/budget.h \
-	src/proxy/checkpoints.c \
-	src/proxy/checkpoints.h \
 	src/proxy/client.c \
 	src/proxy/client_eviction.c \
 	src/proxy/client_eviction.h \
@@ -80,13 +78,10 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/export.c \
 	src/proxy/export.h \
 	src/proxy/forward.c \
-	src/proxy/info.c \
 	src/proxy/invalid.c \
 	src/proxy/info.h \
 	src/proxy/info_bulkhead.c \
-	src/proxy/info_format.c \
 	src/proxy/info_peers.c \
-	src/proxy/info_redis.c \
 	src/proxy/latency.c \
 	src/proxy/latency.h \
 	src/proxy/latency_series.c \

@@ -1,8 +1,4 @@
-/* Figures: what this proxy counts, and the sums over all proxies and shards that INFO prints.
- *
- * Every process counts in a page of its own that all proxies can read, so a sum is a walk over the
- * pages. The pages change meanwhile; figures of one INFO need not fit each other to the last digit.
- */
+/* Figures: what this proxy counts, in a page that the other processes can read. */
 #include "stats.h"
 
 #include <fcntl.h>
@@ -13,7 +9,9 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/info/info.h"
 #include "bulkhead/tls/context.h"
+#include "loader.h"
 #include "proxy.h"
 
 enum { RATE_SAMPLES = 16 };
@@ -30,42 +28,27 @@ static long page_bytes;
 
 /* ---- sums ---- */
 
-/* struct proxy_stats consists of counters only. */
-_Static_assert(sizeof(struct proxy_stats) % sizeof(uint64_t) == 0, "an array of counters");
-
-static void add_proxy_stats(struct proxy_stats *sum, const struct proxy_stats *one)
+const struct node_view *stats_view(void)
 {
-	uint64_t *to = (uint64_t *)sum;
-	const uint64_t *from = (const uint64_t *)one;
-	for (size_t i = 0; i < sizeof(*sum) / sizeof(*to); i++)
-		to[i] += from[i];
-}
-
-void stats_totals(struct totals *out)
-{
-	*out = (struct totals){ 0 };
+	static struct node_view node;
 	/* others' are as old as their last look */
 	proxy_stats()->used_memory = mem_used() + tls_memory_used();
-	for (unsigned i = 0; i < proxy.page_count; i++)
-		add_proxy_stats(&out->proxy, &proxy.pages[i]->stats);
+	node = (struct node_view){
+		.settings = &proxy.settings,
+		.clock = proxy.clock,
+		.proxies = proxy.pages,
+		.shard_count = proxy.shard_count,
+		.proxy_count = proxy.page_count,
+		.rates = &proxy.page->rates,
+		.is_loading = shards_loading() || loader_is_active(),
+		.uses_epoll = ev_backend(proxy.loop) == EVBACKEND_EPOLL,
+	};
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		const struct shardpage *page = proxy.shards[s].page;
-#define X(member) out->shard.member += page->stats.member;
-		SHARD_TOTALS(X)
-#undef X
-		for (unsigned db = 0; db < BH_DBS; db++) {
-			out->keys[db] += page->keys[db];
-			out->expires[db] += page->expires[db];
-			out->subexpires[db] += page->subexpires[db];
-		}
-		out->shards_loading += proxy.shards[s].state == SHARD_LOADING;
+		node.shards[s] = proxy.shards[s].page;
+		node.held_shards |= (uint64_t)(proxy.shards[s].state == SHARD_HELD) << s;
+		node.is_loading |= proxy.shards[s].state == SHARD_LOADING;
 	}
-	out->used_memory = out->proxy.used_memory + out->shard.used_memory;
-	out->used_memory_peak = out->proxy.used_memory_peak + out->shard.used_memory_peak;
-	if (out->used_memory_peak < out->used_memory)
-		out->used_memory_peak = out->used_memory;
-	out->active_bytes = out->proxy.used_memory + out->shard.active_bytes;
-	out->resident_bytes = out->proxy.resident_bytes + out->shard.resident_bytes;
+	return &node;
 }
 
 uint64_t stats_keys(unsigned db)
@@ -74,37 +57,6 @@ uint64_t stats_keys(unsigned db)
 	for (unsigned s = 0; s < proxy.shard_count; s++)
 		n += proxy.shards[s].page->keys[db];
 	return n;
-}
-
-void stats_command(unsigned id, struct command_counter *out)
-{
-	uint64_t extra = 0;
-	*out = (struct command_counter){ 0 };
-	for (unsigned i = 0; i < proxy.page_count + proxy.shard_count; i++) {
-		const struct command_counter *c =
-			i < proxy.page_count
-				? &proxy.pages[i]->commands[id]
-				: &proxy.shards[i - proxy.page_count].page->stats.commands[id];
-		out->calls += c->calls;
-		out->usec += c->usec;
-		out->rejected += c->rejected;
-		out->failed += c->failed;
-		if (i < proxy.page_count)
-			extra += proxy.pages[i]->extra_parts[id];
-	}
-	/* Parts that are under way have not been counted by their shards yet. */
-	out->calls = out->calls > extra ? out->calls - extra : 0;
-}
-
-void stats_latency(unsigned id, uint64_t buckets[LATENCY_BUCKETS])
-{
-	memset(buckets, 0, LATENCY_BUCKETS * sizeof(*buckets));
-	for (unsigned b = 0; b < LATENCY_BUCKETS; b++) {
-		for (unsigned i = 0; i < proxy.page_count; i++)
-			buckets[b] += proxy.pages[i]->latency[id][b];
-		for (unsigned s = 0; s < proxy.shard_count; s++)
-			buckets[b] += proxy.shards[s].page->stats.latency[id][b];
-	}
 }
 
 /* ---- counting ---- */
@@ -139,27 +91,12 @@ static size_t error_code(const char *text, size_t len, const char **ret)
 	return n;
 }
 
-/* The counter of a code, a fresh one if there is room, or NULL. */
-static struct error_counter *counter_of(struct error_counter *table, size_t max, const char *code,
-					size_t n)
-{
-	for (size_t i = 0; i < max; i++) {
-		struct error_counter *e = &table[i];
-		if (e->code[0] == 0) {
-			memcpy(e->code, code, n);
-			return e;
-		}
-		if (strnlen(e->code, sizeof(e->code)) == n && memcmp(e->code, code, n) == 0)
-			return e;
-	}
-	return NULL;
-}
-
 void stats_count_errors(const char *text, size_t len, uint64_t times)
 {
 	const char *code;
 	size_t n = error_code(text, len, &code);
-	struct error_counter *e = counter_of(proxy.page->errors, ERROR_CODES_MAX, code, n);
+	struct error_counter *e =
+		totals_error_counter(proxy.page->errors, ERROR_CODES_MAX, code, n);
 	if (e)
 		e->count += times;
 	proxy_stats()->error_replies += times;
@@ -168,25 +105,6 @@ void stats_count_errors(const char *text, size_t len, uint64_t times)
 void stats_count_error(const char *text, size_t len)
 {
 	stats_count_errors(text, len, 1);
-}
-
-size_t stats_errors(struct error_counter *out, size_t max)
-{
-	size_t used = 0;
-	memset(out, 0, max * sizeof(*out));
-	for (unsigned i = 0; i < proxy.page_count; i++) {
-		for (unsigned k = 0; k < ERROR_CODES_MAX; k++) {
-			const struct error_counter *e = &proxy.pages[i]->errors[k];
-			size_t n = strnlen(e->code, sizeof(e->code) - 1);
-			struct error_counter *sum =
-				n && e->count ? counter_of(out, max, e->code, n) : NULL;
-			if (sum)
-				sum->count += e->count;
-		}
-	}
-	while (used < max && out[used].code[0])
-		used++;
-	return used;
 }
 
 /* ---- own figures and samples ---- */
@@ -227,9 +145,9 @@ static uint64_t grown(uint64_t now, uint64_t before)
 	return now > before ? now - before : 0; /* less after CONFIG RESETSTAT */
 }
 
-void stats_rates(struct stats_rates *out)
+static void publish_rates(void)
 {
-	*out = (struct stats_rates){ 0 };
+	struct proxy_rates *out = &proxy.page->rates;
 	if (next_sample < 2)
 		return;
 	const struct rate_sample *last = &samples[(next_sample - 1) % RATE_SAMPLES];
@@ -239,8 +157,8 @@ void stats_rates(struct stats_rates *out)
 	if (seconds <= 0)
 		return;
 	out->commands = (uint64_t)((double)grown(last->commands, first->commands) / seconds);
-	out->input_kb = (double)grown(last->input, first->input) / 1024 / seconds;
-	out->output_kb = (double)grown(last->output, first->output) / 1024 / seconds;
+	out->input_bytes = (uint64_t)((double)grown(last->input, first->input) / seconds);
+	out->output_bytes = (uint64_t)((double)grown(last->output, first->output) / seconds);
 }
 
 void stats_start(void)
@@ -248,6 +166,7 @@ void stats_start(void)
 	/* The last chance to open it: a running proxy opens no file. */
 	statm_fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
 	page_bytes = sysconf(_SC_PAGESIZE);
+	info_init();
 	stats_cron();
 }
 
@@ -256,6 +175,7 @@ void stats_cron(void)
 	struct proxy_stats *st = proxy_stats();
 	struct rusage ru;
 	sample();
+	publish_rates();
 	st->used_memory = mem_used() + tls_memory_used();
 	if (st->used_memory > st->used_memory_peak)
 		st->used_memory_peak = st->used_memory;

@@ -183,6 +183,12 @@ static bool run_here(struct exec *x, struct exec *y)
 	case COMMAND_waitaof:
 		run_wait(y);
 		return true;
+	case COMMAND_info:
+	case COMMAND_lastsave:
+		exec_catch_up(y);
+		if (!y->is_aborted)
+			x->host->report(x->host->arg, y);
+		return true;
 	case COMMAND_debug_protocol:
 		run_debug_protocol(y);
 		return true;
@@ -228,6 +234,9 @@ static bool is_runnable(const struct command *cmd)
 	case COMMAND_waitaof:
 	case COMMAND_debug_protocol:
 		return true;
+	case COMMAND_info:
+	case COMMAND_lastsave:
+		return script_run.x->host && script_run.x->host->report;
 	default:
 		return command_handler(cmd->id) && cmd->where != RUN_SCRIPT &&
 		       cmd->where != RUN_HOME_ALL;

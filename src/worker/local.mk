@@ -1,7 +1,7 @@
 # worker: owns one shard and executes its commands. It must never link the network modules.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/worker/libworker.a
-WORKER_LIBS = src/worker/libworker.a src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+WORKER_LIBS = src/worker/libworker.a src/info/libinfo.a src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 src_worker_libworker_a_SOURCES = \
 	src/worker/ahead.c \
 	src/worker/ahead.h \

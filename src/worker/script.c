@@ -13,7 +13,10 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/info/checkpoints.h"
+#include "bulkhead/info/info.h"
 #include "bulkhead/ipc/procfd.h"
+#include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
 #include "worker.h"
 
@@ -137,6 +140,32 @@ static void end(void *arg)
 		script_host_forget(w);
 }
 
+static void report(void *arg, struct exec *x)
+{
+	const struct worker *w = arg;
+	struct node_view node = {
+		.settings = &w->settings,
+		.clock = w->clock,
+		.proxies = w->proxypages,
+		.shard_count = w->shards,
+		.proxy_count = w->proxy_count,
+		.rates = &w->proxypages[w->script.x->link / BH_RING_GENERATIONS]->rates,
+		.uses_epoll = ev_backend(w->loop) == EVBACKEND_EPOLL,
+	};
+	for (unsigned s = 0; s < w->shards; s++)
+		node.shards[s] = s == w->index ? w->page : w->peers[s].page;
+	if (x->cmd->id == COMMAND_lastsave) {
+		struct checkpoints saves;
+		checkpoints_look(&node, &saves);
+		resp_write_int(x->reply, (int64_t)(checkpoints_last_ms(&node, &saves) / 1000));
+		return;
+	}
+	struct buf text = { 0 };
+	info_write(&node, x->argc, x->argv, NULL, &text);
+	resp_write_verbatim(x->reply, x->resp, "txt", text.data, text.len);
+	buf_free(&text);
+}
+
 void script_host_forget(struct worker *w)
 {
 	w->script.is_slow = false;
@@ -157,6 +186,8 @@ void script_host_start(struct worker *w)
 				      .failed = calls_note_error,
 				      .script_begin = begin,
 				      .script_look = look,
-				      .script_end = end };
+				      .script_end = end,
+				      .report = report };
+	info_init();
 	script_start();
 }

@@ -472,3 +472,23 @@ def test_scripts_of_many_clients(server):
         thread.join(120)
     assert not failures, failures
     assert sum(map(int, wire("MGET", *accounts))) == 400
+
+
+def test_info_in_a_script(server):
+    wire = server.wire()
+    wire("MSET", "a", 1, "b", 2, "c", 3, "d", 4)
+
+    def info(*sections):
+        text = wire("EVAL", "return redis.call('INFO', unpack(ARGV))", 0, *sections).decode()
+        return dict(line.split(":", 1) for line in text.split("\r\n") if ":" in line)
+    for section in ("server", "clients", "memory", "persistence", "stats", "replication", "cpu", "keyspace"):
+        assert info(section.upper()).keys() == server.info(section, wire).keys()
+    inside, outside = info(), server.info("default", wire)
+    for name in ("redis_version", "os", "process_id", "run_id", "tcp_port", "role", "maxmemory", "db0", "loading"):
+        assert inside[name] == outside[name]
+    assert info("everything")["cmdstat_mset"].startswith("calls=1,")
+    assert info("nothing") == {}
+    assert b"db0:keys=5," in wire("EVAL", "redis.call('SET', 'e', 5) return redis.call('INFO', 'keyspace')", 0)
+    assert wire("EVAL", "redis.setresp(3) return redis.call('INFO').verbatim_string.format", 0) == b"txt"
+    wire("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return redis.call('LASTSAVE') end)")
+    assert wire.pipeline([("MULTI",), ("FCALL", "f", 0), ("EXEC",)])[2] == [wire("LASTSAVE")]

@@ -94,6 +94,8 @@ struct exec_host {
 	/* Shows that it is alive, and tells everybody once it is slow. True: it shall be killed. */
 	bool (*script_look)(void *arg);
 	void (*script_end)(void *arg);
+	/* Replies to a script's INFO or LASTSAVE. */
+	void (*report)(void *arg, struct exec *x);
 };
 
 struct exec {

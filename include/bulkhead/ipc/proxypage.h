@@ -32,6 +32,8 @@
 #define PROXYPAGE_BYTES 1048576u
 
 /* Counters of one proxy; every reader sums over the slots. Not reset by a restart of the proxy. */
+enum acl_log_reason { ACL_LOG_COMMAND, ACL_LOG_KEY, ACL_LOG_CHANNEL, ACL_LOG_AUTH };
+
 struct proxy_stats {
 	uint64_t connections_received, connections_rejected, connected_clients, blocked_clients;
 	uint64_t commands_processed, net_input_bytes, net_output_bytes, error_replies;
@@ -58,6 +60,11 @@ struct proxy_tls_stats {
 	uint64_t handshakes, handshakes_resumed, handshakes_failed;
 	uint64_t budget_exhausted; /* loop iterations that left handshakes for the next one */
 	uint64_t users_denied;     /* certificates that name no enabled user */
+};
+
+/* Per second, over the last 1.6 seconds, of all proxies. */
+struct proxy_rates {
+	uint64_t commands, input_bytes, output_bytes;
 };
 
 struct command_counter {
@@ -110,6 +117,7 @@ struct proxypage {
 	 * script_words). */
 	_Alignas(64) _Atomic uint64_t script_kill[BH_SHARDS_MAX];
 	struct proxy_tls_stats tls;
+	struct proxy_rates rates;
 	_Atomic uint32_t peer_waits; /* clients in WAIT, for which gossip rings the doorbell */
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");

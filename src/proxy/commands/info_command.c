@@ -1,25 +1,27 @@
 /* INFO [section …] */
+#include <string.h>
+
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "info.h"
 #include "proxy.h"
+#include "stats.h"
+
+static void extend(const struct info *info, const char *section)
+{
+	if (strcmp(section, "stats") == 0)
+		info_tls(info);
+	else if (strcmp(section, "replication") == 0)
+		info_peers(info);
+	else if (strcmp(section, "bulkhead") == 0)
+		info_bulkhead(info);
+}
 
 void proxy_info(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	uint32_t sections = argc == 1 ? info_default_sections() : 0;
 	struct buf text;
-	for (uint32_t i = 1; i < argc; i++) {
-		if (arg_is(&argv[i], "default"))
-			sections |= info_default_sections();
-		else if (arg_is(&argv[i], "all"))
-			sections |= info_all_sections();
-		else if (arg_is(&argv[i], "everything"))
-			sections |= info_everything();
-		else
-			sections |= info_section((const char *)argv[i].ptr, argv[i].len);
-	}
 	buf_init(&text);
-	info_write(sections, &text);
+	info_write(stats_view(), argc, argv, extend, &text);
 	resp_write_verbatim(client_reply(c), c->resp, "txt", text.data, text.len);
 	client_reply_end(c);
 	buf_free(&text);

@@ -235,7 +235,7 @@ static bool write_histogram(struct buf *out, int resp, const struct command *cmd
 {
 	uint64_t buckets[LATENCY_BUCKETS], calls = 0, sum = 0, shown = 0;
 	size_t n = 0, at;
-	stats_latency(cmd->id, buckets);
+	totals_latency(stats_view(), cmd->id, buckets);
 	for (unsigned b = 0; b < LATENCY_BUCKETS; b++)
 		calls += buckets[b];
 	if (calls == 0)

@@ -65,7 +65,7 @@ void proxy_memory_stats(struct client *c, uint32_t argc, const struct arg *argv)
 	size_t at = m.out->len;
 	(void)argc;
 	(void)argv;
-	stats_totals(&t);
+	totals_sum(stats_view(), &t);
 	for (unsigned db = 0; db < BH_DBS; db++)
 		keys += t.keys[db];
 	put_int(&m, "peak.allocated", t.used_memory_peak);
@@ -158,7 +158,7 @@ void proxy_memory_doctor(struct client *c, uint32_t argc, const struct arg *argv
 	struct buf text;
 	(void)argc;
 	(void)argv;
-	stats_totals(&t);
+	totals_sum(stats_view(), &t);
 	buf_init(&text);
 	if (look(&t, &text) == 0)
 		buf_append_str(&text, "No memory problem was found.\n");

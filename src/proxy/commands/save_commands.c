@@ -11,11 +11,12 @@
 
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/info/checkpoints.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
-#include "checkpoints.h"
 #include "scripts.h"
+#include "stats.h"
 
 #define NEEDS_LOG "ERR checkpoints need a log: this server runs with appendonly = no"
 #define LOOK_S 0.01
@@ -62,7 +63,7 @@ void proxy_bgsave(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	if (!has_log(c))
 		return;
-	checkpoints_look(&s);
+	checkpoints_look(stats_view(), &s);
 	if (s.is_under_way && !may_join)
 		client_error(c, "ERR Background save already in progress");
 	else
@@ -77,7 +78,7 @@ void proxy_bgrewriteaof(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argv;
 	if (!has_log(c))
 		return;
-	checkpoints_look(&s);
+	checkpoints_look(stats_view(), &s);
 	ask_shards(c, is_later(c, &s) ? "Background append only file rewriting scheduled"
 				      : "Background append only file rewriting started");
 }
@@ -87,8 +88,8 @@ void proxy_lastsave(struct client *c, uint32_t argc, const struct arg *argv)
 	struct checkpoints s;
 	(void)argc;
 	(void)argv;
-	checkpoints_look(&s);
-	reply_int(c, (int64_t)(checkpoints_last_ms(&s) / 1000));
+	checkpoints_look(stats_view(), &s);
+	reply_int(c, (int64_t)(checkpoints_last_ms(stats_view(), &s) / 1000));
 }
 
 /* ---- SAVE and DEBUG RELOAD ---- */
@@ -145,7 +146,7 @@ static bool has_file(struct save *s, const char **ret_error)
 	const struct node_exports *x = &proxy.clock->exports;
 	struct checkpoints now;
 	if (s->saves == 0) {
-		checkpoints_look(&now);
+		checkpoints_look(stats_view(), &now);
 		s->saves = now.count;
 	}
 	if (atomic_load_explicit(&x->tried_saves, memory_order_acquire) < s->saves)

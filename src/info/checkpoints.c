@@ -1,13 +1,11 @@
-#include "checkpoints.h"
-
-#include "proxy.h"
+#include "bulkhead/info/checkpoints.h"
 
 static uint64_t load(const _Atomic uint64_t *word)
 {
 	return atomic_load_explicit(word, memory_order_acquire);
 }
 
-static void add(struct checkpoints *s, const struct shardpage *page)
+static void add(const struct node_view *node, struct checkpoints *s, const struct shardpage *page)
 {
 	const struct checkpoint_words *c = &page->checkpoint;
 	uint64_t begun = load(&c->begun_ms), log_end = load(&page->log.written);
@@ -24,15 +22,15 @@ static void add(struct checkpoints *s, const struct shardpage *page)
 	s->log_bytes += log_end > c->cut ? log_end - c->cut : 0;
 	s->has_failed |= atomic_load_explicit(&c->error, memory_order_relaxed) != 0;
 	/* A new log begins with one that nobody has asked for. */
-	s->is_under_way |= proxy.settings.appendonly &&
+	s->is_under_way |= node->settings->appendonly &&
 			   (begun != 0 || load(&c->wanted) != load(&c->answered) ||
 			    page->log.base != LOG_BASE_COUNTS);
 }
 
 /* With rdb-on-save a save is complete when the RDB file behind the checkpoints is there, too. */
-static void add_rdb(struct checkpoints *s)
+static void add_rdb(const struct node_view *node, struct checkpoints *s)
 {
-	const struct node_exports *x = &proxy.clock->exports;
+	const struct node_exports *x = &node->clock->exports;
 	uint64_t saved_ms = load(&x->saved_ms);
 	if (saved_ms < s->saved_ms)
 		s->saved_ms = saved_ms;
@@ -40,16 +38,16 @@ static void add_rdb(struct checkpoints *s)
 	s->has_failed |= atomic_load_explicit(&x->has_failed, memory_order_relaxed) != 0;
 }
 
-void checkpoints_look(struct checkpoints *ret)
+void checkpoints_look(const struct node_view *node, struct checkpoints *ret)
 {
 	unsigned active = 0;
 	uint64_t progress = 0;
 	*ret = (struct checkpoints){ .saved_ms = UINT64_MAX, .count = UINT64_MAX };
-	for (unsigned i = 0; i < proxy.shard_count; i++) {
-		const struct shardpage *page = proxy.shards[i].page;
-		if (proxy.shards[i].state == SHARD_HELD)
+	for (unsigned i = 0; i < node->shard_count; i++) {
+		const struct shardpage *page = node->shards[i];
+		if (node->held_shards >> i & 1)
 			continue; /* whatever it had begun */
-		add(ret, page);
+		add(node, ret, page);
 		if (load(&page->checkpoint.begun_ms) == 0)
 			continue;
 		active++;
@@ -58,11 +56,11 @@ void checkpoints_look(struct checkpoints *ret)
 	if (ret->saved_ms == UINT64_MAX)
 		ret->saved_ms = ret->count = 0;
 	ret->progress = active > 0 ? (unsigned)(progress / active) : 0;
-	if (proxy.settings.rdb_on_save)
-		add_rdb(ret);
+	if (node->settings->rdb_on_save)
+		add_rdb(node, ret);
 }
 
-uint64_t checkpoints_last_ms(const struct checkpoints *s)
+uint64_t checkpoints_last_ms(const struct node_view *node, const struct checkpoints *s)
 {
-	return s->saved_ms != 0 ? s->saved_ms : proxy.clock->node_started_ms;
+	return s->saved_ms != 0 ? s->saved_ms : node->clock->node_started_ms;
 }

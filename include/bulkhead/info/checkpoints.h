@@ -1,9 +1,11 @@
 /* Checkpoints of all shards, taken together: for INFO, LASTSAVE, and who waits for one. */
-#ifndef BULKHEAD_PROXY_CHECKPOINTS_H
-#define BULKHEAD_PROXY_CHECKPOINTS_H
+#ifndef BULKHEAD_INFO_CHECKPOINTS_H
+#define BULKHEAD_INFO_CHECKPOINTS_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "bulkhead/info/view.h"
 
 struct checkpoints {
 	uint64_t begun_ms;  /* wall clock: the oldest one that is under way; 0: none is */
@@ -17,8 +19,8 @@ struct checkpoints {
 	bool has_failed;    /* one of the last ones */
 	bool is_under_way;  /* or was asked for */
 };
-void checkpoints_look(struct checkpoints *ret);
+void checkpoints_look(const struct node_view *node, struct checkpoints *ret);
 /* When all shards were saved last; before the first time, when the node was started. */
-uint64_t checkpoints_last_ms(const struct checkpoints *s);
+uint64_t checkpoints_last_ms(const struct node_view *node, const struct checkpoints *s);
 
 #endif

@@ -1,19 +1,24 @@
 /* The sections of INFO that Redis has too, by its names. */
-#include <string.h>
+#include <stdio.h>
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "acl_log.h"
-#include "bulkhead/base/settings.h"
-#include "budget.h"
-#include "checkpoints.h"
-#include "commands/commands.h"
-#include "info.h"
-#include "loader.h"
-#include "proxy.h"
+#include "bulkhead/command/redis_version.h"
+#include "bulkhead/command/table.h"
+#include "bulkhead/info/checkpoints.h"
+#include "sections.h"
 
 enum { LRU_BITS = 24 };
+
+static struct utsname os;
+static pid_t supervisor;
+
+void info_init(void)
+{
+	supervisor = getppid();
+	(void)uname(&os);
+}
 
 static void size_line(const struct info *i, const char *name, uint64_t bytes)
 {
@@ -25,30 +30,26 @@ static void size_line(const struct info *i, const char *name, uint64_t bytes)
 
 void info_server(const struct info *i)
 {
-	struct utsname os;
-	uint64_t now_us = (uint64_t)clockpage_now_us(proxy.clock);
-	uint64_t up_s = (now_us / 1000 - proxy.clock->node_started_ms) / 1000;
-	if (uname(&os) != 0)
-		memset(&os, 0, sizeof(os));
+	uint64_t now_us = (uint64_t)clockpage_now_us(i->node->clock);
+	uint64_t up_s = (now_us / 1000 - i->node->clock->node_started_ms) / 1000;
 	info_line(i, "redis_version", "%s", REDIS_VERSION_SPOKEN);
 	info_line(i, "redis_mode", "standalone");
 	info_line(i, "os", "%.64s %.64s %.64s", os.sysname, os.release, os.machine);
 	info_line(i, "arch_bits", "%zu", sizeof(void *) * 8);
 	info_line(i, "monotonic_clock", "POSIX clock_gettime");
-	info_line(i, "multiplexing_api", "%s",
-		  ev_backend(proxy.loop) == EVBACKEND_EPOLL ? "epoll" : "poll");
+	info_line(i, "multiplexing_api", "%s", i->node->uses_epoll ? "epoll" : "poll");
 	info_line(i, "atomicvar_api", "c11-builtin");
 	info_line(i, "gcc_version", "%d.%d.%d", __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
 	/* The supervisor: the process that is the server to the outside. */
-	info_line(i, "process_id", "%d", (int)getppid());
-	info_line(i, "run_id", "%.40s", (const char *)proxy.clock->run_id);
+	info_line(i, "process_id", "%d", (int)supervisor);
+	info_line(i, "run_id", "%.40s", (const char *)i->node->clock->run_id);
 	info_line(i, "tcp_port", "%d",
-		  proxy.settings.port ? proxy.settings.port : proxy.settings.tls_port);
+		  i->node->settings->port ? i->node->settings->port : i->node->settings->tls_port);
 	info_number(i, "server_time_usec", now_us);
 	info_number(i, "uptime_in_seconds", up_s);
 	info_number(i, "uptime_in_days", up_s / 86400);
-	info_line(i, "hz", "%d", proxy.settings.hz);
-	info_line(i, "configured_hz", "%d", proxy.settings.hz);
+	info_line(i, "hz", "%d", i->node->settings->hz);
+	info_line(i, "configured_hz", "%d", i->node->settings->hz);
 	info_number(i, "lru_clock", now_us / 1000000 & ((1u << LRU_BITS) - 1));
 	info_number(i, "io_threads_active", 0);
 }
@@ -57,7 +58,7 @@ void info_clients(const struct info *i)
 {
 	info_number(i, "connected_clients", i->t->proxy.connected_clients);
 	info_number(i, "cluster_connections", 0);
-	info_line(i, "maxclients", "%d", proxy.settings.maxclients);
+	info_line(i, "maxclients", "%d", i->node->settings->maxclients);
 	info_number(i, "blocked_clients", i->t->proxy.blocked_clients);
 	info_number(i, "total_waiters", i->t->shard.waiters);
 	info_number(i, "total_blocking_keys", i->t->shard.awaited_keys);
@@ -82,16 +83,16 @@ static double ratio(uint64_t a, uint64_t b)
 /* The whole node against node-memory, as the supervisor measured it last. */
 static void node_memory(const struct info *i)
 {
-	const struct node_memory *m = &proxy.clock->memory;
+	const struct node_memory *m = &i->node->clock->memory;
 	uint64_t limit = atomic_load_explicit(&m->limit, memory_order_relaxed);
 	uint64_t used = atomic_load_explicit(&m->used, memory_order_relaxed);
 	size_line(i, "node_memory", limit);
 	size_line(i, "node_memory_used", used);
 	info_line(i, "node_memory_used_perc", "%.2f%%", 100 * ratio(used, limit));
 	info_line(i, "node_memory_state", "%s",
-		  budget_is_full()    ? "full"
-		  : budget_is_tight() ? "tight"
-				      : "easy");
+		  node_memory_room(m, NODE_FULL_PERCENT) < 0    ? "full"
+		  : node_memory_room(m, NODE_TIGHT_PERCENT) < 0 ? "tight"
+								: "easy");
 	info_number(i, "node_memory_arenas", m->arenas);
 	info_number(i, "node_memory_shardpages", m->shardpages);
 	info_number(i, "node_memory_replies", m->replies);
@@ -105,7 +106,7 @@ static void node_memory(const struct info *i)
 static void info_scripts(const struct info *i)
 {
 	const struct shard_totals *t = &i->t->shard;
-	const struct shard_stats *first = &proxy.shards[0].page->stats;
+	const struct shard_stats *first = &i->node->shards[0]->stats;
 	size_line(i, "used_memory_lua", t->eval_lua_bytes);
 	info_number(i, "used_memory_vm_eval", t->eval_lua_bytes);
 	info_number(i, "used_memory_scripts_eval", t->script_bytes);
@@ -124,7 +125,7 @@ void info_memory(const struct info *i)
 {
 	const struct totals *t = i->t;
 	char policy[SETTINGS_VALUE_MAX];
-	settings_get(&proxy.settings, SETTING_ID_maxmemory_policy, policy);
+	settings_get(i->node->settings, SETTING_ID_maxmemory_policy, policy);
 	size_line(i, "used_memory", t->used_memory);
 	size_line(i, "used_memory_rss", t->resident_bytes);
 	size_line(i, "used_memory_peak", t->used_memory_peak);
@@ -141,7 +142,7 @@ void info_memory(const struct info *i)
 	info_number(i, "allocator_frag_bytes", t->active_bytes - t->used_memory);
 	size_line(i, "total_system_memory", system_memory());
 	info_scripts(i);
-	size_line(i, "maxmemory", proxy.settings.maxmemory);
+	size_line(i, "maxmemory", i->node->settings->maxmemory);
 	info_line(i, "maxmemory_policy", "%.64s", policy);
 	info_line(i, "mem_fragmentation_ratio", "%.2f", ratio(t->resident_bytes, t->used_memory));
 	info_line(i, "mem_fragmentation_bytes", "%lld",
@@ -167,19 +168,19 @@ static void info_log(const struct info *i, const struct checkpoints *saves)
 {
 	uint64_t waiting = 0, unsynced = 0, syncs = 0, failures = 0, waits = 0;
 	bool is_good = true;
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		const struct log_words *log = &proxy.shards[s].page->log;
+	for (unsigned s = 0; s < i->node->shard_count; s++) {
+		const struct log_words *log = &i->node->shards[s]->log;
 		uint64_t synced = log->synced, written = log->written, end = log->end;
 		waiting += end - written;
 		unsynced += end - synced;
 		syncs += log->syncs;
 		failures += log->failures;
-		waits += proxy.shards[s].page->stats.log_waits;
+		waits += i->node->shards[s]->stats.log_waits;
 		is_good = is_good && log_words_refusal(log) == 0;
 	}
 	info_line(i, "aof_last_write_status",
-		  is_good && !proxy.clock->escrow.is_missing ? "ok" : "err");
-	if (!proxy.settings.appendonly)
+		  is_good && !i->node->clock->escrow.is_missing ? "ok" : "err");
+	if (!i->node->settings->appendonly)
 		return;
 	info_number(i, "aof_current_size", saves->bytes + saves->log_bytes);
 	info_number(i, "aof_base_size", saves->bytes);
@@ -189,9 +190,9 @@ static void info_log(const struct info *i, const struct checkpoints *saves)
 	info_number(i, "log_syncs", syncs);
 	info_number(i, "log_failures", failures);
 	info_number(i, "log_buffer_waits", waits);
-	info_number(i, "log_escrows", proxy.clock->escrow.made);
-	info_number(i, "log_escrow_failures", proxy.clock->escrow.failures);
-	info_number(i, "log_escrow_bytes", proxy.clock->escrow.bytes);
+	info_number(i, "log_escrows", i->node->clock->escrow.made);
+	info_number(i, "log_escrow_failures", i->node->clock->escrow.failures);
+	info_number(i, "log_escrow_bytes", i->node->clock->escrow.bytes);
 }
 
 static void info_seconds(const struct info *i, const char *name, bool is_known, uint64_t ms)
@@ -204,7 +205,7 @@ static void info_seconds(const struct info *i, const char *name, bool is_known, 
 
 static void info_exports(const struct info *i)
 {
-	const struct node_exports *x = &proxy.clock->exports;
+	const struct node_exports *x = &i->node->clock->exports;
 	info_number(i, "rdb_export_in_progress", x->begun_ms != 0);
 	info_number(i, "rdb_exports", x->done);
 	info_number(i, "rdb_exports_failed", x->failed);
@@ -212,9 +213,9 @@ static void info_exports(const struct info *i)
 
 static void info_archive(const struct info *i)
 {
-	const struct node_archive *a = &proxy.clock->archive;
+	const struct node_archive *a = &i->node->clock->archive;
 	const char *status = a->has_failed ? "err" : a->reached_ms != 0 ? "ok" : "starting";
-	bool is_on = proxy.settings.archive[0] != '\0';
+	bool is_on = i->node->settings->archive[0] != '\0';
 	info_number(i, "archive_enabled", is_on);
 	if (!is_on)
 		return;
@@ -230,23 +231,22 @@ static void info_archive(const struct info *i)
 void info_persistence(const struct info *i)
 {
 	struct checkpoints s;
-	checkpoints_look(&s);
-	uint64_t now_ms = (uint64_t)clockpage_now_us(proxy.clock) / 1000;
+	checkpoints_look(i->node, &s);
+	uint64_t now_ms = (uint64_t)clockpage_now_us(i->node->clock) / 1000;
 	uint64_t current_ms = now_ms > s.begun_ms ? now_ms - s.begun_ms : 0;
 	bool is_active = s.begun_ms != 0, has_ended = s.count > 0 || s.has_failed;
 	const char *status = s.has_failed ? "err" : "ok";
-	info_number(i, "loading",
-		    i->t->shards_loading > 0 || shards_loading() || loader_is_active());
+	info_number(i, "loading", i->node->is_loading);
 	info_number(i, "async_loading", 0);
 	info_number(i, "rdb_changes_since_last_save", s.changes);
 	info_number(i, "rdb_bgsave_in_progress", s.is_under_way);
-	info_number(i, "rdb_last_save_time", checkpoints_last_ms(&s) / 1000);
+	info_number(i, "rdb_last_save_time", checkpoints_last_ms(i->node, &s) / 1000);
 	info_line(i, "rdb_last_bgsave_status", "%s", status);
 	info_seconds(i, "rdb_last_bgsave_time_sec", has_ended, s.took_ms);
 	info_seconds(i, "rdb_current_bgsave_time_sec", is_active, current_ms);
 	info_number(i, "rdb_saves", s.count);
 	info_line(i, "current_save_perc", "%u.%u0", s.progress / 10, s.progress % 10);
-	info_number(i, "aof_enabled", proxy.settings.appendonly);
+	info_number(i, "aof_enabled", i->node->settings->appendonly);
 	info_number(i, "aof_rewrite_in_progress", s.is_under_way);
 	info_number(i, "aof_rewrite_scheduled", 0);
 	info_seconds(i, "aof_last_rewrite_time_sec", has_ended, s.took_ms);
@@ -259,11 +259,11 @@ void info_persistence(const struct info *i)
 }
 
 /* Each name belongs to one shard. */
-static uint64_t names_of(enum channel_kind kind)
+static uint64_t names_of(const struct info *i, enum channel_kind kind)
 {
 	uint64_t n = 0;
-	for (unsigned s = 0; s < proxy.shard_count; s++)
-		n += proxy.shards[s].page->channels[kind];
+	for (unsigned s = 0; s < i->node->shard_count; s++)
+		n += i->node->shards[s]->channels[kind];
 	return n;
 }
 
@@ -271,20 +271,18 @@ void info_stats(const struct info *i)
 {
 	const struct proxy_stats *p = &i->t->proxy;
 	const struct shard_totals *s = &i->t->shard;
-	struct stats_rates rates;
+	const struct proxy_rates *rates = i->node->rates;
 	uint64_t keys = 0, items = 0;
-	stats_rates(&rates);
 	info_number(i, "total_connections_received", p->connections_received);
 	info_number(i, "total_commands_processed", p->commands_processed);
-	info_number(i, "instantaneous_ops_per_sec", rates.commands);
+	info_number(i, "instantaneous_ops_per_sec", rates->commands);
 	info_number(i, "total_net_input_bytes", p->net_input_bytes);
 	info_number(i, "total_net_output_bytes", p->net_output_bytes);
 	info_number(i, "total_net_repl_input_bytes", 0);
 	info_number(i, "total_net_repl_output_bytes", 0);
-	info_line(i, "instantaneous_input_kbps", "%.2f", rates.input_kb);
-	info_line(i, "instantaneous_output_kbps", "%.2f", rates.output_kb);
+	info_line(i, "instantaneous_input_kbps", "%.2f", ratio(rates->input_bytes, 1024));
+	info_line(i, "instantaneous_output_kbps", "%.2f", ratio(rates->output_bytes, 1024));
 	info_number(i, "rejected_connections", p->connections_rejected);
-	info_tls(i);
 	info_number(i, "sync_full", 0);
 	info_number(i, "sync_partial_ok", 0);
 	info_number(i, "sync_partial_err", 0);
@@ -296,19 +294,19 @@ void info_stats(const struct info *i)
 	info_number(i, "evicted_clients", p->evicted_clients);
 	info_number(i, "keyspace_hits", p->keyspace_hits + s->keyspace_hits);
 	info_number(i, "keyspace_misses", p->keyspace_misses + s->keyspace_misses);
-	info_number(i, "pubsub_channels", names_of(CHANNEL_EXACT));
-	info_number(i, "pubsub_patterns", proxy.shards[0].page->channels[CHANNEL_PATTERN]);
-	info_number(i, "pubsubshard_channels", names_of(CHANNEL_SHARD));
+	info_number(i, "pubsub_channels", names_of(i, CHANNEL_EXACT));
+	info_number(i, "pubsub_patterns", i->node->shards[0]->channels[CHANNEL_PATTERN]);
+	info_number(i, "pubsubshard_channels", names_of(i, CHANNEL_SHARD));
 	info_number(i, "latest_fork_usec", 0);
 	info_number(i, "total_forks", 0);
 	info_number(i, "migrate_cached_sockets", p->migrators);
-	for (unsigned k = 0; k < proxy.shard_count; k++) {
-		keys += proxy.shards[k].page->tracked_keys;
-		items += proxy.shards[k].page->tracked_items;
+	for (unsigned k = 0; k < i->node->shard_count; k++) {
+		keys += i->node->shards[k]->tracked_keys;
+		items += i->node->shards[k]->tracked_items;
 	}
 	info_number(i, "tracking_total_keys", keys);
 	info_number(i, "tracking_total_items", items);
-	info_number(i, "tracking_total_prefixes", proxy.shards[0].page->channels[CHANNEL_PREFIX]);
+	info_number(i, "tracking_total_prefixes", i->node->shards[0]->channels[CHANNEL_PREFIX]);
 	info_number(i, "total_error_replies", p->error_replies);
 	info_number(i, "total_reads_processed", p->reads);
 	info_number(i, "total_writes_processed", p->writes);
@@ -327,7 +325,7 @@ void info_replication(const struct info *i)
 	info_line(i, "role", "master");
 	info_number(i, "connected_slaves", 0);
 	info_line(i, "master_failover_state", "no-failover");
-	info_line(i, "master_replid", "%.40s", (const char *)proxy.clock->run_id);
+	info_line(i, "master_replid", "%.40s", (const char *)i->node->clock->run_id);
 	info_line(i, "master_replid2", "%040d", 0);
 	info_number(i, "master_repl_offset", 0);
 	info_line(i, "second_repl_offset", "-1");
@@ -335,7 +333,6 @@ void info_replication(const struct info *i)
 	info_number(i, "repl_backlog_size", 0);
 	info_number(i, "repl_backlog_first_byte_offset", 0);
 	info_number(i, "repl_backlog_histlen", 0);
-	info_peers(i);
 }
 
 static void seconds_line(const struct info *i, const char *name, uint64_t us)
@@ -367,7 +364,7 @@ void info_commandstats(const struct info *i)
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
 		struct command_counter c;
 		char name[80];
-		stats_command(id, &c);
+		totals_command(i->node, id, &c);
 		if ((command_table[id].flags & CMD_INTERNAL) ||
 		    (!c.calls && !c.rejected && !c.failed))
 			continue;
@@ -384,7 +381,7 @@ void info_commandstats(const struct info *i)
 void info_errorstats(const struct info *i)
 {
 	struct error_counter errors[ERROR_CODES_MAX];
-	size_t n = stats_errors(errors, ERROR_CODES_MAX);
+	size_t n = totals_errors(i->node, errors, ERROR_CODES_MAX);
 	for (size_t k = 0; k < n; k++) {
 		char name[64];
 		snprintf(name, sizeof(name), "errorstat_%.*s", (int)sizeof(errors[k].code),
@@ -394,10 +391,11 @@ void info_errorstats(const struct info *i)
 }
 
 /* "p50=3.000,p99=12.000" by the setting latency-tracking-info-percentiles. */
-static void write_percentiles(const uint64_t buckets[LATENCY_BUCKETS], char *dst, size_t size)
+static void write_percentiles(const struct info *i, const uint64_t buckets[LATENCY_BUCKETS],
+			      char *dst, size_t size)
 {
 	const struct settings_percentiles *wanted =
-		&proxy.settings.latency_tracking_info_percentiles;
+		&i->node->settings->latency_tracking_info_percentiles;
 	size_t n = 0;
 	dst[0] = 0;
 	for (int k = 0; k < wanted->count && n < size; k++) {
@@ -409,14 +407,14 @@ static void write_percentiles(const uint64_t buckets[LATENCY_BUCKETS], char *dst
 
 void info_latencystats(const struct info *i)
 {
-	for (unsigned id = 0; proxy.settings.latency_tracking && id < COMMAND__COUNT; id++) {
+	for (unsigned id = 0; i->node->settings->latency_tracking && id < COMMAND__COUNT; id++) {
 		uint64_t buckets[LATENCY_BUCKETS];
 		char name[96], values[INFO_VALUE_MAX];
-		stats_latency(id, buckets);
+		totals_latency(i->node, id, buckets);
 		if ((command_table[id].flags & CMD_INTERNAL) || info_percentile(buckets, 100) == 0)
 			continue;
 		snprintf(name, sizeof(name), "latency_percentiles_usec_%s", command_table[id].name);
-		write_percentiles(buckets, values, sizeof(values));
+		write_percentiles(i, buckets, values, sizeof(values));
 		info_line(i, name, "%s", values);
 	}
 }
@@ -427,11 +425,11 @@ void info_cluster(const struct info *i)
 }
 
 /* The shards' estimates, weighted by their numbers of expiring keys. */
-static uint64_t avg_ttl_ms(unsigned db)
+static uint64_t avg_ttl_ms(const struct info *i, unsigned db)
 {
 	double sum = 0, keys = 0;
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		const struct shardpage *page = proxy.shards[s].page;
+	for (unsigned s = 0; s < i->node->shard_count; s++) {
+		const struct shardpage *page = i->node->shards[s];
 		double avg = (double)page->stats.avg_ttl_ms[db];
 		double weight = avg > 0 ? (double)page->expires[db] : 0;
 		sum += avg * weight;
@@ -449,7 +447,7 @@ void info_keyspace(const struct info *i)
 		snprintf(name, sizeof(name), "db%u", db);
 		info_line(i, name, "keys=%llu,expires=%llu,avg_ttl=%llu,subexpiry=%llu",
 			  (unsigned long long)i->t->keys[db], (unsigned long long)i->t->expires[db],
-			  (unsigned long long)avg_ttl_ms(db),
+			  (unsigned long long)avg_ttl_ms(i, db),
 			  (unsigned long long)i->t->subexpires[db]);
 	}
 }

@@ -1,10 +1,10 @@
 /* The text of INFO: which sections there are, and how lines look. What they say is in info_redis.c,
- * for the sections that Redis has too, and info_bulkhead.c.
+ * for the sections that Redis has too, and proxy/info_bulkhead.c.
  *
  * A field that stands for something Bulkhead does not have is left out, unless monitoring tools ask
  * for it and a plain 0 or "ok" is the truth.
  */
-#include "info.h"
+#include "bulkhead/info/info.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,13 +12,15 @@
 #include <strings.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/table.h"
+#include "sections.h"
 
 enum section_set { IN_DEFAULT = 1, IN_ALL = 2 };
 
 static const struct section {
 	const char *name, *heading;
 	unsigned sets;
-	info_section_fn write;
+	void (*write)(const struct info *info); /* NULL: only the caller knows its fields */
 } sections[] = {
 	{ "server", "Server", IN_DEFAULT | IN_ALL, info_server },
 	{ "clients", "Clients", IN_DEFAULT | IN_ALL, info_clients },
@@ -33,7 +35,7 @@ static const struct section {
 	{ "latencystats", "Latencystats", IN_ALL, info_latencystats },
 	{ "cluster", "Cluster", IN_DEFAULT | IN_ALL, info_cluster },
 	{ "keyspace", "Keyspace", IN_DEFAULT | IN_ALL, info_keyspace },
-	{ "bulkhead", "Bulkhead", IN_DEFAULT | IN_ALL, info_bulkhead },
+	{ "bulkhead", "Bulkhead", IN_DEFAULT | IN_ALL, NULL },
 };
 enum { SECTION_COUNT = sizeof(sections) / sizeof(sections[0]) };
 
@@ -47,43 +49,45 @@ static uint32_t sections_in(unsigned set)
 	return mask;
 }
 
-uint32_t info_default_sections(void)
+static bool is_named(const struct arg *arg, const char *name)
 {
-	return sections_in(IN_DEFAULT);
+	return strlen(name) == arg->len && strncasecmp(name, (const char *)arg->ptr, arg->len) == 0;
 }
 
-uint32_t info_all_sections(void)
+static uint32_t sections_named(const struct arg *arg)
 {
-	return sections_in(IN_ALL);
-}
-
-uint32_t info_everything(void)
-{
-	return sections_in(IN_DEFAULT | IN_ALL);
-}
-
-uint32_t info_section(const char *name, size_t len)
-{
+	if (is_named(arg, "default"))
+		return sections_in(IN_DEFAULT);
+	if (is_named(arg, "all"))
+		return sections_in(IN_ALL);
+	if (is_named(arg, "everything"))
+		return sections_in(IN_DEFAULT | IN_ALL);
 	for (unsigned i = 0; i < SECTION_COUNT; i++) {
-		if (strlen(sections[i].name) == len &&
-		    strncasecmp(sections[i].name, name, len) == 0)
+		if (is_named(arg, sections[i].name))
 			return 1u << i;
 	}
 	return 0;
 }
 
-void info_write(uint32_t mask, struct buf *out)
+void info_write(const struct node_view *node, uint32_t argc, const struct arg *argv,
+		info_extend_fn extend, struct buf *out)
 {
+	uint32_t mask = argc == 1 ? sections_in(IN_DEFAULT) : 0;
+	for (uint32_t i = 1; i < argc; i++)
+		mask |= sections_named(&argv[i]);
 	struct totals t;
-	struct info info = { .out = out, .t = &t };
-	stats_totals(&t);
+	struct info info = { .out = out, .node = node, .t = &t };
+	totals_sum(node, &t);
 	for (unsigned i = 0; i < SECTION_COUNT; i++) {
-		if (!(mask >> i & 1))
+		if (!(mask >> i & 1) || (!sections[i].write && !extend))
 			continue;
 		if (out->len)
 			buf_append_str(out, "\r\n");
 		buf_printf(out, "# %s\r\n", sections[i].heading);
-		sections[i].write(&info);
+		if (sections[i].write)
+			sections[i].write(&info);
+		if (extend)
+			extend(&info, sections[i].name);
 	}
 }
 

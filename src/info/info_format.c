@@ -1,7 +1,7 @@
 /* Figures of INFO in the form people read. */
 #include <stdio.h>
 
-#include "info.h"
+#include "bulkhead/info/info.h"
 
 const char *info_human(char dst[INFO_HUMAN_MAX], uint64_t bytes)
 {

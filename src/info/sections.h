@@ -1,0 +1,21 @@
+/* The sections of INFO that Redis has too. */
+#ifndef BULKHEAD_INFO_SECTIONS_H
+#define BULKHEAD_INFO_SECTIONS_H
+
+#include "bulkhead/info/info.h"
+
+void info_server(const struct info *info);
+void info_clients(const struct info *info);
+void info_memory(const struct info *info);
+void info_persistence(const struct info *info);
+void info_stats(const struct info *info);
+void info_replication(const struct info *info);
+void info_cpu(const struct info *info);
+void info_modules(const struct info *info);
+void info_commandstats(const struct info *info);
+void info_errorstats(const struct info *info);
+void info_latencystats(const struct info *info);
+void info_cluster(const struct info *info);
+void info_keyspace(const struct info *info);
+
+#endif
