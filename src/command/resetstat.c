@@ -14,6 +14,7 @@ void run_shard_resetstat(struct exec *x)
 	st->expired_keys = st->expired_fields = st->evicted_keys = 0;
 	st->expire_cycle_cpu_us = st->expired_time_cap_reached = 0;
 	st->lazyfreed_objects = st->error_replies = 0;
+	st->expired_stale_ppm = st->evicted_scripts = st->over_maxmemory_total_ms = 0;
 	memset(st->commands, 0, sizeof(st->commands));
 	memset(st->latency, 0, sizeof(st->latency));
 	resp_write_ok(x->reply);

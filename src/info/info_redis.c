@@ -54,12 +54,32 @@ void info_server(const struct info *i)
 	info_number(i, "io_threads_active", 0);
 }
 
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+static void info_client_buffers(const struct info *i)
+{
+	uint64_t input = 0, output = 0;
+	for (unsigned k = 0; k < i->node->proxy_count; k++) {
+		input = larger(input, i->node->proxies[k]->stats.recent_max_input_bytes);
+		output = larger(output, i->node->proxies[k]->stats.recent_max_output_bytes);
+	}
+	info_number(i, "client_recent_max_input_buffer", input);
+	info_number(i, "client_recent_max_output_buffer", output);
+}
+
 void info_clients(const struct info *i)
 {
 	info_number(i, "connected_clients", i->t->proxy.connected_clients);
 	info_number(i, "cluster_connections", 0);
 	info_line(i, "maxclients", "%d", i->node->settings->maxclients);
+	info_client_buffers(i);
 	info_number(i, "blocked_clients", i->t->proxy.blocked_clients);
+	info_number(i, "clients_in_timeout_table", i->t->proxy.clients_with_timeout);
+	info_number(i, "watching_clients", i->t->proxy.watching_clients);
+	info_number(i, "total_watched_keys", i->t->shard.watched_keys);
 	info_number(i, "total_waiters", i->t->shard.waiters);
 	info_number(i, "total_blocking_keys", i->t->shard.awaited_keys);
 	info_number(i, "total_blocking_keys_on_nokey", i->t->shard.awaited_group_keys);
@@ -132,6 +152,8 @@ void info_memory(const struct info *i)
 	info_line(i, "used_memory_peak_perc", "%.2f%%",
 		  100 * ratio(t->used_memory, t->used_memory_peak));
 	info_number(i, "used_memory_overhead", t->used_memory - t->shard.used_memory_dataset);
+	info_number(i, "used_memory_startup",
+		    t->proxy.used_memory_startup + t->shard.used_memory_startup);
 	info_number(i, "used_memory_dataset", t->shard.used_memory_dataset);
 	info_line(i, "used_memory_dataset_perc", "%.2f%%",
 		  100 * ratio(t->shard.used_memory_dataset, t->used_memory));
@@ -140,6 +162,9 @@ void info_memory(const struct info *i)
 	info_number(i, "allocator_resident", t->resident_bytes);
 	info_line(i, "allocator_frag_ratio", "%.2f", ratio(t->active_bytes, t->used_memory));
 	info_number(i, "allocator_frag_bytes", t->active_bytes - t->used_memory);
+	info_line(i, "allocator_rss_ratio", "%.2f", ratio(t->resident_bytes, t->active_bytes));
+	info_line(i, "allocator_rss_bytes", "%lld",
+		  (long long)(t->resident_bytes - t->active_bytes));
 	size_line(i, "total_system_memory", system_memory());
 	info_scripts(i);
 	size_line(i, "maxmemory", i->node->settings->maxmemory);
@@ -267,6 +292,37 @@ static uint64_t names_of(const struct info *i, enum channel_kind kind)
 	return n;
 }
 
+/* The shards' estimates, weighted by their numbers of expiring keys. */
+static double expired_stale_percent(const struct info *i)
+{
+	uint64_t sum_ppm = 0, keys = 0;
+	for (unsigned s = 0; s < i->node->shard_count; s++) {
+		const struct shardpage *page = i->node->shards[s];
+		for (unsigned db = 0; db < BH_DBS; db++) {
+			uint64_t expiring = page->expires[db];
+			sum_ppm += page->stats.expired_stale_ppm * expiring;
+			keys += expiring;
+		}
+	}
+	return ratio(sum_ppm, keys) / 10000;
+}
+
+/* Every shard caches the same scripts and observes the same limit. */
+static void info_eviction(const struct info *i)
+{
+	uint64_t scripts = 0, total_ms = 0, current_ms = 0;
+	for (unsigned s = 0; s < i->node->shard_count; s++) {
+		const struct shard_stats *st = &i->node->shards[s]->stats;
+		scripts = larger(scripts, st->evicted_scripts);
+		total_ms = larger(total_ms, st->over_maxmemory_total_ms);
+		if (!(i->node->held_shards >> s & 1))
+			current_ms = larger(current_ms, st->over_maxmemory_ms);
+	}
+	info_number(i, "evicted_scripts", scripts);
+	info_number(i, "total_eviction_exceeded_time", total_ms);
+	info_number(i, "current_eviction_exceeded_time", current_ms);
+}
+
 void info_stats(const struct info *i)
 {
 	const struct proxy_stats *p = &i->t->proxy;
@@ -288,10 +344,12 @@ void info_stats(const struct info *i)
 	info_number(i, "sync_partial_err", 0);
 	info_number(i, "expired_subkeys", s->expired_fields);
 	info_number(i, "expired_keys", s->expired_keys);
+	info_line(i, "expired_stale_perc", "%.2f", expired_stale_percent(i));
 	info_number(i, "expired_time_cap_reached_count", s->expired_time_cap_reached);
 	info_number(i, "expire_cycle_cpu_milliseconds", s->expire_cycle_cpu_us / 1000);
 	info_number(i, "evicted_keys", s->evicted_keys);
 	info_number(i, "evicted_clients", p->evicted_clients);
+	info_eviction(i);
 	info_number(i, "keyspace_hits", p->keyspace_hits + s->keyspace_hits);
 	info_number(i, "keyspace_misses", p->keyspace_misses + s->keyspace_misses);
 	info_number(i, "pubsub_channels", names_of(i, CHANNEL_EXACT));
@@ -310,6 +368,8 @@ void info_stats(const struct info *i)
 	info_number(i, "total_error_replies", p->error_replies);
 	info_number(i, "total_reads_processed", p->reads);
 	info_number(i, "total_writes_processed", p->writes);
+	info_number(i, "io_threaded_reads_processed", 0);
+	info_number(i, "io_threaded_writes_processed", 0);
 	info_number(i, "client_query_buffer_limit_disconnections",
 		    p->query_buffer_limit_disconnections);
 	info_number(i, "client_output_buffer_limit_disconnections",

@@ -58,7 +58,8 @@ struct blocked {
 	uint64_t client;
 	struct ev_timer timer;
 	enum ending ending;
-	bool is_counted;   /* it waits, as far as anybody can see */
+	bool is_counted; /* it waits, as far as anybody can see */
+	bool has_timeout;
 	bool is_of_one;    /* shard */
 	bool is_trying;    /* of several shards: the command is under way */
 	bool is_cancelled; /* of one shard: a cancellation is under way */
@@ -367,6 +368,8 @@ static void count(struct blocked *b, uint64_t timeout_ms)
 	client_waits(b->pending->client);
 	if (timeout_ms == 0)
 		return;
+	b->has_timeout = true;
+	proxy_stats()->clients_with_timeout++;
 	ev_now_update(proxy.loop);
 	ev_timer_set(&b->timer, (double)timeout_ms / 1000, 0);
 	ev_timer_start(proxy.loop, &b->timer);
@@ -380,6 +383,8 @@ static void uncount(struct blocked *b)
 	b->is_counted = false;
 	list_remove(&b->link);
 	proxy_stats()->blocked_clients--;
+	proxy_stats()->clients_with_timeout -= b->has_timeout;
+	b->has_timeout = false;
 }
 
 static void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)

@@ -185,11 +185,16 @@ static size_t announced_bytes(const struct client *c)
 	return bytes;
 }
 
+size_t client_input_memory(const struct client *c)
+{
+	return c->in.cap + announced_bytes(c);
+}
+
 size_t client_memory(const struct client *c)
 {
-	return sizeof(*c) + c->in.cap + output_memory(&c->out) + announced_bytes(c) +
-	       c->pending_bytes + c->pending_count * sizeof(struct pending) + transaction_bytes(c) +
-	       pubsub_bytes(c) + c->parser.argv_cap * sizeof(struct resp_arg);
+	return sizeof(*c) + client_input_memory(c) + output_memory(&c->out) + c->pending_bytes +
+	       c->pending_count * sizeof(struct pending) + transaction_bytes(c) + pubsub_bytes(c) +
+	       c->parser.argv_cap * sizeof(struct resp_arg);
 }
 
 struct buf *client_reply(struct client *c)

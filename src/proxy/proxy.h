@@ -353,6 +353,8 @@ void client_parked_cron(void);
 /* Once a turn: continues clients that gave way to others. True if there were any. */
 bool client_turns_step(void);
 size_t client_memory(const struct client *c);
+/* The part of it that holds unprocessed input. */
+size_t client_input_memory(const struct client *c);
 
 /* client_write.c */
 void client_write_start(void);

@@ -14,7 +14,7 @@
 #include "loader.h"
 #include "proxy.h"
 
-enum { RATE_SAMPLES = 16 };
+enum { RATE_SAMPLES = 16, RECENT_SECONDS = 8 };
 
 struct rate_sample {
 	uint64_t at_ns, commands, input, output;
@@ -161,6 +161,34 @@ static void publish_rates(void)
 	out->output_bytes = (uint64_t)((double)grown(last->output, first->output) / seconds);
 }
 
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* Once a second, because it visits every client. */
+static void sample_client_buffers(void)
+{
+	static uint64_t input[RECENT_SECONDS], output[RECENT_SECONDS], second;
+	if (second == proxy.mono_ms / 1000)
+		return;
+	second = proxy.mono_ms / 1000;
+	uint64_t in = 0, out = 0;
+	list_each (it, &proxy.clients) {
+		const struct client *c = list_container(it, struct client, all);
+		in = larger(in, client_input_memory(c));
+		out = larger(out, output_memory(&c->out) + c->pending_bytes);
+	}
+	input[second % RECENT_SECONDS] = in;
+	output[second % RECENT_SECONDS] = out;
+	for (unsigned i = 0; i < RECENT_SECONDS; i++) {
+		in = larger(in, input[i]);
+		out = larger(out, output[i]);
+	}
+	proxy_stats()->recent_max_input_bytes = in;
+	proxy_stats()->recent_max_output_bytes = out;
+}
+
 void stats_start(void)
 {
 	/* The last chance to open it: a running proxy opens no file. */
@@ -168,6 +196,9 @@ void stats_start(void)
 	page_bytes = sysconf(_SC_PAGESIZE);
 	info_init();
 	stats_cron();
+	struct proxy_stats *st = proxy_stats();
+	st->used_memory_startup = st->used_memory;
+	st->watching_clients = st->clients_with_timeout = 0;
 }
 
 void stats_cron(void)
@@ -176,6 +207,7 @@ void stats_cron(void)
 	struct rusage ru;
 	sample();
 	publish_rates();
+	sample_client_buffers();
 	st->used_memory = mem_used() + tls_memory_used();
 	if (st->used_memory > st->used_memory_peak)
 		st->used_memory_peak = st->used_memory;
@@ -204,6 +236,11 @@ void stats_reset(void)
 				    .resident_bytes = old.resident_bytes,
 				    .cpu_user_us = old.cpu_user_us,
 				    .cpu_sys_us = old.cpu_sys_us,
+				    .watching_clients = old.watching_clients,
+				    .clients_with_timeout = old.clients_with_timeout,
+				    .used_memory_startup = old.used_memory_startup,
+				    .recent_max_input_bytes = old.recent_max_input_bytes,
+				    .recent_max_output_bytes = old.recent_max_output_bytes,
 				    .lent_bytes = old.lent_bytes,
 				    .migrations = old.migrations,
 				    .migrators = old.migrators };

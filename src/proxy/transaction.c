@@ -324,6 +324,7 @@ enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const st
 	mem_free(all);
 	if (r != DISPATCH_DONE || c->last == before || c->last->state == PENDING_DONE)
 		return r; /* parked, or refused */
+	proxy_stats()->watching_clients += c->watch.shards == 0;
 	c->watch.shards |= shards;
 	c->last->on_done = on_watched;
 	c->last->on_done_arg = (void *)c->watch.ended;
@@ -371,6 +372,7 @@ void transaction_forget_watcher(uint64_t client, uint64_t shards)
 void transaction_unwatch(struct client *c)
 {
 	uint64_t shards = c->watch.shards;
+	proxy_stats()->watching_clients -= shards != 0;
 	c->watch.shards = 0;
 	c->watch.keys = 0;
 	c->watch.ended++;

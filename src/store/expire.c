@@ -19,6 +19,7 @@ enum {
 	BUCKETS_PER_LOOK = 16,  /* between two looks at the clock, at most */
 	SAMPLE_ENTRIES = 400,   /* of a stretch, at effort 1 */
 	STALE_PERCENT_MAX = 10, /* of a stretch, at effort 1: more make the sweep go on */
+	STALE_LOOKS = 20,       /* that the moving average of the expired share spans */
 	AVG_TTL_KEYS = 10000,   /* that the moving average spans, at most */
 };
 
@@ -92,6 +93,14 @@ static void update_avg_ttl(struct shard *sh, unsigned db, const struct expire_lo
 			  look->ttl_sum_ms / look->ttl_count * weight);
 }
 
+static void update_stale_share(struct shard *sh, const struct expire_look *look)
+{
+	uint64_t *ppm = &sh->page->stats.expired_stale_ppm;
+	if (look->what == &expiring_keys && look->seen != 0)
+		*ppm = (*ppm * (STALE_LOOKS - 1) + 1000000ULL * look->due_len / look->seen) /
+		       STALE_LOOKS;
+}
+
 /* One database, at most once round. */
 static enum expire_sweep sweep_db(struct shard *sh, const struct expiring *what, unsigned db,
 				  uint64_t *cursor, unsigned effort, uint64_t deadline_ns)
@@ -105,6 +114,7 @@ static enum expire_sweep sweep_db(struct shard *sh, const struct expiring *what,
 		struct expire_look look = { .what = what, .now_ms = shard_reclaim_ms(sh) };
 		ends += look_and_remove(sh, db, cursor, &look, deadline_ns);
 		update_avg_ttl(sh, db, &look);
+		update_stale_share(sh, &look);
 		seen += look.seen;
 		due += look.due_len;
 		bool is_stale = due * 100 > seen * stale_percent;
@@ -154,10 +164,14 @@ bool expire_cycle(struct shard *sh, unsigned effort, uint64_t budget_us)
 	BH_ASSERT(effort >= 1 && effort <= EFFORT_MAX);
 	if (sh->expire_is_off)
 		return false;
+	uint64_t expiring = 0;
 	for (unsigned db = 0; db < BH_DBS; db++) {
+		expiring += sh->page->expires[db];
 		if (sh->page->expires[db] == 0)
 			sh->page->stats.avg_ttl_ms[db] = 0;
 	}
+	if (expiring == 0)
+		sh->page->stats.expired_stale_ppm = 0;
 	/* Fields get half of the time, so that neither starves. */
 	bool is_behind = sweep_dbs(sh, &expiring_fields, &sh->subexpire_db, sh->subexpire_cursor,
 				   effort, budget_us / 2);

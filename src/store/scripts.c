@@ -96,8 +96,10 @@ bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void
 	}
 	struct scripts *s = touched(sh);
 	bool is_dropping = !is_kept && s->transient >= SCRIPTS_TRANSIENT_MAX;
-	for (unsigned i = 0; is_dropping && i < SCRIPTS_DROP && s->oldest; i++)
+	for (unsigned i = 0; is_dropping && i < SCRIPTS_DROP && s->oldest; i++) {
 		drop(sh, s, s->oldest);
+		sh->page->stats.evicted_scripts++;
+	}
 	t = arena_alloc(sh, sizeof(*t) + len);
 	*t = (struct script_text){ .len = len, .is_kept = is_kept };
 	memcpy(t->sha, sha, sizeof(t->sha));

@@ -194,6 +194,14 @@ void watch_touch(struct shard *sh, unsigned db, const struct key *k)
 	}
 }
 
+static bool is_watched(const struct watch_table *t, unsigned db, const struct key *k)
+{
+	const struct watch *w = *bucket_of_key(t, k);
+	while (w && !is_about(w, db, k))
+		w = w->next_of_key;
+	return w != NULL;
+}
+
 static void make_room(struct watch_table *t)
 {
 	if (t->watches < t->key_buckets)
@@ -229,6 +237,7 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 		if (w->watcher == watcher && is_about(w, db, k))
 			return false;
 	}
+	sh->page->stats.watched_keys += !is_watched(t, db, k);
 	struct watch *w = mem_calloc(1, sizeof(*w) + k->len);
 	const struct entry *e = keyspace_find(sh, db, k);
 	memcpy(w->bytes, k->ptr, k->len);
@@ -281,6 +290,7 @@ static void unlink_key(struct watch_table *t, struct watch *w)
 		at = &(*at)->next_of_key;
 	*at = w->next_of_key;
 	t->watches--;
+	t->sh->page->stats.watched_keys -= !is_watched(t, w->db, &w->key);
 }
 
 static void unmark(struct watch_table *t, struct watcher *watcher)

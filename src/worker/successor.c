@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/arena.h"
@@ -50,6 +51,7 @@ void worker_format(struct worker *w)
 	}
 	arena_format(&w->shard, w->arena_memory, w->arena_bytes);
 	keyspace_format(&w->shard);
+	page->stats.used_memory_startup = arena_used_bytes(&w->shard) + mem_used();
 	tx_check_reset(&w->shard);
 	tx_readers_resume(&w->shard);
 }
@@ -199,6 +201,7 @@ void worker_take_over(struct worker *w)
 	messages_start(w);
 	tracking_listen(&w->shard);
 	script_host_forget(w);
+	page->stats.watched_keys = 0;
 	links_refresh(w);
 	w->is_lost = is_fatal_again(page, open_link, open_position) || w->go.skip_open;
 	fence_resume(w, was_rolled_back);

@@ -144,6 +144,17 @@ static void return_memory(struct worker *w)
 	scratch_trim();
 }
 
+static void count_time_over_maxmemory(struct worker *w, unsigned ms)
+{
+	struct shard_stats *st = &w->page->stats;
+	if (!memory_is_over_maxmemory(&w->shard)) {
+		st->over_maxmemory_ms = 0;
+		return;
+	}
+	st->over_maxmemory_ms += ms;
+	st->over_maxmemory_total_ms += ms;
+}
+
 static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 {
 	(void)loop;
@@ -156,6 +167,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	set_pressure(w, PRESSURE_FULL, !arena_has_room(&w->shard, upkeep_arena_reserve(w)));
 	publish_figures(w);
 	unsigned elapsed = elapsed_ms(w);
+	count_time_over_maxmemory(w, elapsed);
 	order_watch(w, elapsed);
 	arena_tick(&w->shard, elapsed);
 	waiters_tick(w);

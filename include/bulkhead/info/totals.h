@@ -37,6 +37,8 @@
 	X(function_lua_bytes) \
 	X(script_bytes) \
 	X(library_bytes) \
+	X(used_memory_startup) \
+	X(watched_keys) \
 	X(loop_turns) \
 	X(bells)
 /* clang-format on */

@@ -54,6 +54,9 @@ struct proxy_stats {
 	/* MIGRATEs that run or wait; their connections; keys that have left; keys that were sent
 	 * again, because they had changed */
 	uint64_t migrations, migrators, migrated_keys, migrated_again;
+	uint64_t watching_clients, clients_with_timeout, used_memory_startup;
+	/* Largest buffers of one client in the last seconds. These do not add up. */
+	uint64_t recent_max_input_bytes, recent_max_output_bytes;
 };
 
 struct proxy_tls_stats {

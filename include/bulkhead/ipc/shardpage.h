@@ -101,6 +101,10 @@ struct shard_stats {
 	uint64_t log_waits; /* times that a transaction waited for room in the log buffer */
 	int64_t last_start_pause_us; /* death of the predecessor to first request served */
 	uint64_t avg_ttl_ms[BH_DBS]; /* estimated by the expiry cycle; 0: unknown */
+	uint64_t expired_stale_ppm;  /* likewise: share of the keys with a TTL that await removal */
+	uint64_t used_memory_startup, watched_keys, evicted_scripts;
+	/* Time over maxmemory, sampled by the timer: in total, and in the current period. */
+	uint64_t over_maxmemory_total_ms, over_maxmemory_ms;
 	struct command_counter commands[BH_COMMANDS_MAX];
 	uint64_t latency[BH_COMMANDS_MAX][LATENCY_BUCKETS]; /* see ipc/histogram.h */
 };
