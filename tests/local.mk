@@ -247,6 +247,7 @@ EXTRA_DIST += \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/conftest.py \
 	tests/bench/complexity.py \
+	tests/bench/hit_rate.py \
 	tests/bench/replication.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \
@@ -306,6 +307,7 @@ EXTRA_DIST += \
 	tests/integration/test_import.py \
 	tests/integration/test_import_tls.py \
 	tests/integration/test_import_safety.py \
+	tests/integration/test_info_fields.py \
 	tests/integration/test_keyspace_events.py \
 	tests/integration/test_commands_zset.py \
 	tests/integration/test_cve.py \
@@ -319,6 +321,7 @@ EXTRA_DIST += \
 	tests/integration/test_startup_load.py \
 	tests/integration/test_turns.py \
 	tests/integration/test_undo_limit.py \
+	tests/integration/test_watch_noop.py \
 	tests/integration/test_words.py \
 	tests/integration/wire.py \
 	tests/model/commit.pml \

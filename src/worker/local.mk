@@ -1,7 +1,7 @@
 # worker: owns one shard and executes its commands. It must never link the network modules.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/worker/libworker.a
-WORKER_LIBS = src/worker/libworker.a src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+WORKER_LIBS = src/worker/libworker.a src/info/libinfo.a src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 src_worker_libworker_a_SOURCES = \
 	src/worker/ahead.c \
 	src/worker/ahead.h \
@@ -10,6 +10,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/budget.c \
 	src/worker/calls.c \
 	src/worker/crash.c \
+	src/worker/eviction.c \
+	src/worker/eviction.h \
 	src/worker/fence-local.h \
 	src/worker/fence.c \
 	src/worker/fence_home.c \
@@ -38,6 +40,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/stop.c \
 	src/worker/successor.c \
 	src/worker/upkeep.c \
+	src/worker/usage.c \
+	src/worker/usage.h \
 	src/worker/waiters-local.h \
 	src/worker/waiters.c \
 	src/worker/waiters_serve.c \

@@ -44,6 +44,8 @@ static void publish_figures(struct worker *w)
 		st->cpu_user_us = micros(&ru.ru_utime);
 		st->cpu_sys_us = micros(&ru.ru_stime);
 	}
+	usage_refresh(w);
+	eviction_publish_rank(w);
 	st->maxmemory_share = w->shard.maxmemory;
 	w->overhead_bytes = arena_overhead_bytes(&w->shard);
 	upkeep_publish_memory(w);
@@ -53,6 +55,7 @@ static void publish_figures(struct worker *w)
 void upkeep_publish_memory(struct worker *w)
 {
 	struct shard_stats *st = &w->page->stats;
+	usage_publish(w);
 	st->used_memory_dataset = memory_data_bytes(&w->shard);
 	st->reply_bytes = w->shard.reply_bytes;
 	st->lazyfree_pending = lazyfree_pending(&w->shard);
@@ -89,11 +92,11 @@ enum evict_result upkeep_make_room(struct worker *w)
 	bool is_maxmemory = false;
 	w->evict_is_behind = false;
 	budget_look(w);
+	usage_update(w);
 	if (w->is_paused)
 		return EVICT_OK;
 	if (memory_is_over(sh)) {
-		result = evict_to_limit(sh, EVICT_STEP_US);
-		w->evict_is_behind = result == EVICT_OK && memory_is_over(sh);
+		result = eviction_run(w, EVICT_STEP_US);
 		is_maxmemory = memory_is_over_maxmemory(sh);
 	}
 	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
@@ -141,6 +144,17 @@ static void return_memory(struct worker *w)
 	scratch_trim();
 }
 
+static void count_time_over_maxmemory(struct worker *w, unsigned ms)
+{
+	struct shard_stats *st = &w->page->stats;
+	if (!memory_is_over_maxmemory(&w->shard)) {
+		st->over_maxmemory_ms = 0;
+		return;
+	}
+	st->over_maxmemory_ms += ms;
+	st->over_maxmemory_total_ms += ms;
+}
+
 static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 {
 	(void)loop;
@@ -153,6 +167,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	set_pressure(w, PRESSURE_FULL, !arena_has_room(&w->shard, upkeep_arena_reserve(w)));
 	publish_figures(w);
 	unsigned elapsed = elapsed_ms(w);
+	count_time_over_maxmemory(w, elapsed);
 	order_watch(w, elapsed);
 	arena_tick(&w->shard, elapsed);
 	waiters_tick(w);
@@ -227,13 +242,18 @@ bool upkeep_idle_step(struct worker *w)
 		w->expire_is_behind = expire_cycle(sh, (unsigned)w->settings.active_expire_effort,
 						   EXPIRE_STEP_US);
 	}
-	if (w->evict_is_behind)
+	usage_refresh(w); /* another shard may have woken this one to evict */
+	if (w->evict_is_behind || memory_is_over_maxmemory(sh)) {
+		sh->now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
 		(void)upkeep_make_room(w);
+		upkeep_publish_memory(w);
+	}
 	bool more = lazyfree_step(sh, LAZYFREE_STEP_US);
 	note_freeing(w);
 	more |= tracking_step(sh);
 	more |= script_idle_step();
 	more |= replication_maintain(w);
+	usage_publish(w);
 	if (sh->wants_trim)
 		sh->wants_trim = arena_trim(sh);
 	else if (!w->is_tight)

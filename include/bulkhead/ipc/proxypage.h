@@ -32,6 +32,8 @@
 #define PROXYPAGE_BYTES 1048576u
 
 /* Counters of one proxy; every reader sums over the slots. Not reset by a restart of the proxy. */
+enum acl_log_reason { ACL_LOG_COMMAND, ACL_LOG_KEY, ACL_LOG_CHANNEL, ACL_LOG_AUTH };
+
 struct proxy_stats {
 	uint64_t connections_received, connections_rejected, connected_clients, blocked_clients;
 	uint64_t commands_processed, net_input_bytes, net_output_bytes, error_replies;
@@ -52,12 +54,20 @@ struct proxy_stats {
 	/* MIGRATEs that run or wait; their connections; keys that have left; keys that were sent
 	 * again, because they had changed */
 	uint64_t migrations, migrators, migrated_keys, migrated_again;
+	uint64_t watching_clients, clients_with_timeout, used_memory_startup;
+	/* Largest buffers of one client in the last seconds. These do not add up. */
+	uint64_t recent_max_input_bytes, recent_max_output_bytes;
 };
 
 struct proxy_tls_stats {
 	uint64_t handshakes, handshakes_resumed, handshakes_failed;
 	uint64_t budget_exhausted; /* loop iterations that left handshakes for the next one */
 	uint64_t users_denied;     /* certificates that name no enabled user */
+};
+
+/* Per second, over the last 1.6 seconds, of all proxies. */
+struct proxy_rates {
+	uint64_t commands, input_bytes, output_bytes;
 };
 
 struct command_counter {
@@ -110,6 +120,7 @@ struct proxypage {
 	 * script_words). */
 	_Alignas(64) _Atomic uint64_t script_kill[BH_SHARDS_MAX];
 	struct proxy_tls_stats tls;
+	struct proxy_rates rates;
 	_Atomic uint32_t peer_waits; /* clients in WAIT, for which gossip rings the doorbell */
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");

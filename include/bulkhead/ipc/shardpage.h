@@ -101,6 +101,10 @@ struct shard_stats {
 	uint64_t log_waits; /* times that a transaction waited for room in the log buffer */
 	int64_t last_start_pause_us; /* death of the predecessor to first request served */
 	uint64_t avg_ttl_ms[BH_DBS]; /* estimated by the expiry cycle; 0: unknown */
+	uint64_t expired_stale_ppm;  /* likewise: share of the keys with a TTL that await removal */
+	uint64_t used_memory_startup, watched_keys, evicted_scripts;
+	/* Time over maxmemory, sampled by the timer: in total, and in the current period. */
+	uint64_t over_maxmemory_total_ms, over_maxmemory_ms;
 	struct command_counter commands[BH_COMMANDS_MAX];
 	uint64_t latency[BH_COMMANDS_MAX][LATENCY_BUCKETS]; /* see ipc/histogram.h */
 };
@@ -234,6 +238,24 @@ struct replica_words {
 	_Atomic uint64_t committed, committed_own, committed_done;
 };
 
+/* What a shard uses of the limits that all shards share (worker/usage.c, worker/eviction.c). */
+struct shard_usage {
+	_Atomic uint64_t data_bytes;     /* counted against maxmemory */
+	_Atomic uint64_t is_freeing;     /* some of them await lazy freeing */
+	_Atomic uint64_t evictable_keys; /* under the current policy */
+	_Atomic uint64_t evict_rank;     /* see evict_rank() */
+	_Atomic uint64_t evictions;
+	_Atomic uint64_t tracked_keys;
+	_Atomic uint64_t grown_bytes, sample; /* growth since that node-memory sample */
+};
+
+/* Stores only a changed value, so that the line stays in the readers' caches. */
+static inline void shard_usage_set(_Atomic uint64_t *word, uint64_t value)
+{
+	if (atomic_load_explicit(word, memory_order_relaxed) != value)
+		atomic_store_explicit(word, value, memory_order_release);
+}
+
 struct shardpage {
 	uint64_t magic;
 	uint32_t abi;
@@ -280,6 +302,7 @@ struct shardpage {
 	uint64_t followed;
 	_Alignas(64) struct checkpoint_words checkpoint;
 	_Alignas(64) struct replica_words replica;
+	_Alignas(64) struct shard_usage usage;
 };
 /* Time for telling whether a request has been running for long: a bit more than a millisecond. */
 static inline uint32_t shardpage_tick(uint64_t mono_ns)
