@@ -330,6 +330,7 @@ EXTRA_DIST += \
 	tests/model/order.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
+	tests/model/pipeline.pml \
 	tests/model/run-spin \
 	tests/process/cluster.py \
 	tests/process/conftest.py \
@@ -388,6 +389,7 @@ EXTRA_DIST += \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \
 	tests/process/test_peer_input.py \
+	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \

@@ -181,6 +181,8 @@ static bool head_valid(const struct request_reader *r, const struct request_head
 			return false;
 		break;
 	case REQUEST_SINGLE:
+	case REQUEST_BATCH_BEGIN:
+	case REQUEST_BATCH_END:
 		if (head->flags & REQUEST_FENCED)
 			return false;
 		break;

@@ -1,7 +1,7 @@
 /* Commands that a proxy does without the shard's worker.
  *
  * GET is answered from the shard's arena (PROTOCOLS 3, store/reader.h). Legal only if this
- * connection has nothing in flight that the shard might still execute, and if every multi published
+ * connection has nothing in flight that any shard might still execute, and if every multi published
  * before the request arrived is done there. Anything unusual is the owner's business. The owner
  * hears of a sample of these reads, and of each of a key that it takes for idle, so that LRU and
  * LFU know the keys are in use.
@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
+#include "batch.h"
 #include "proxy.h"
 #include "pubsub.h"
 
@@ -45,10 +46,10 @@ void direct_flush_samples(struct shard_link *l)
 	/* A full ring means that the owner has more important things to do: the sample is dropped.
 	 * */
 	if (head.body_bytes <= request_inline_body_max(&l->writer) &&
-	    request_writer_put(&l->writer, &head, keys, NULL)) {
-		request_writer_publish(&l->writer);
-		l->needs_bell = true;
-	}
+	    request_writer_leaves(&l->writer, request_record_bytes(head.body_bytes),
+				  BATCH_MARKER_ROOM) &&
+	    request_writer_put(&l->writer, &head, keys, NULL))
+		batch_submit(l);
 	l->sample_count = 0;
 	buf_clear(&l->sample);
 }
@@ -84,7 +85,7 @@ static bool get(struct client *c, const struct arg *arg)
 	key_init(&k, arg->ptr, arg->len);
 	unsigned s = partition_shard(k.partition, proxy.shard_count);
 	struct shard_link *l = &proxy.shards[s];
-	if (l->state != SHARD_UP || (c->busy_shards >> s & 1))
+	if (l->state != SHARD_UP || c->busy_shards != 0)
 		return false;
 	struct proxy_stats *st = proxy_stats();
 	buf_clear(&proxy.scratch);

@@ -11,6 +11,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/attach.c \
 	src/proxy/audience.c \
 	src/proxy/audience.h \
+	src/proxy/batch.c \
+	src/proxy/batch.h \
 	src/proxy/bigmem.c \
 	src/proxy/bigmem.h \
 	src/proxy/blocked.c \

@@ -11,6 +11,7 @@
  *   coalesce.c  requests in batches            client_write.c  replies to clients
  *   attach.c    what the supervisor hands over slab.c     memory for large arguments
  *   move.c      long arguments into the slab   bigmem.c   their memory before
+ *   batch.c     order of pipelined requests across shards
  *   again.c     commands over several shards that are sent again
  *   blocked.c   commands that wait for data
  *   loan.c      long replies that stay in the arena until they are sent
@@ -80,6 +81,7 @@ enum {
 	SHARD_DOWN_PATIENCE_MS = 15000, /* a shard away for longer gets no new requests */
 	SAMPLE_KEYS = 16,               /* directly read keys reported in one record */
 	SAMPLE_EVERY = 8,               /* one direct read in so many is reported */
+	RING_RESERVE_PART = 16,         /* commands leave 1/n of a request ring free */
 	QUARANTINE_MAX = 64,
 	CLIENT_PENDINGS_MAX = 65536, /* requests of one client that have not been answered */
 	PENDINGS_MAX = 1 << 24,      /* of all clients */
@@ -107,6 +109,7 @@ struct shard_link {
 	uint64_t replies_bytes;
 	bool has_reader;
 	struct request_writer writer;
+	struct request_head *batch_begin; /* in the ring; NULL: not in the open batch */
 	struct reply_reader reader;
 	uint64_t reply_position;
 	struct doorbell bell;
@@ -291,6 +294,8 @@ struct client {
 	size_t reply_bytes;   /* what its next reply may be expected to take */
 	unsigned waits_for;   /* of the last attempt to run its next command */
 	uint64_t busy_shards; /* shards that may have something of this connection in flight */
+	uint64_t last_shards; /* of its latest request; 0 when nothing is in flight */
+	bool is_last_ordered; /* a sequence number covers that request: batch.h */
 	unsigned db;
 	int resp;
 	uint32_t replconf; /* what it has said of itself: sync_commands.c */

@@ -18,6 +18,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "again.h"
+#include "batch.h"
 #include "blocked.h"
 #include "budget.h"
 #include "commands/commands.h"
@@ -27,7 +28,7 @@
 #include "slowlog.h"
 #include "users.h"
 
-enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1, RING_RESERVE_PART = 16 };
+enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };
 
 _Static_assert(REQUEST_ARGC_MAX == 1 << 20 && REQUEST_BODY_MAX == 256 << 20, "said below");
 #define TOO_LARGE \
@@ -118,13 +119,18 @@ static const char *size_refusal(const struct draft *drafts, unsigned n)
 	return slab > proxy.settings.slab_bytes / 2 ? TOO_LARGE_FOR_SLAB : NULL;
 }
 
+static uint32_t record_bytes(const struct draft *d)
+{
+	return request_record_bytes(is_body_inline(d) ? (uint32_t)d->body_bytes : 0);
+}
+
 /* The last part of each ring is kept for what proxies themselves have to tell all shards, for it
  * comes before commands that have nothing to do with the shard whose ring is full. */
 static bool fits_ring(const struct draft *d, bool is_command)
 {
 	struct request_writer *w = &proxy.shards[d->shard].writer;
-	uint32_t bytes = request_record_bytes(is_body_inline(d) ? (uint32_t)d->body_bytes : 0);
-	return request_writer_leaves(w, bytes, is_command ? w->size / RING_RESERVE_PART : 0);
+	return request_writer_leaves(w, record_bytes(d),
+				     is_command ? w->size / RING_RESERVE_PART : BATCH_MARKER_ROOM);
 }
 
 static uint32_t take_block(struct takings *t, uint64_t bytes)
@@ -232,8 +238,7 @@ static inline void put(const struct draft *d, struct request_head *head)
 	bool ok = request_writer_put(&l->writer, head, d->args,
 				     d->body_unit ? slab_at(d->body_unit) : NULL);
 	BH_ASSERT(ok);
-	request_writer_publish(&l->writer);
-	l->needs_bell = true;
+	batch_submit(l);
 	l->in_flight++;
 }
 
@@ -301,6 +306,13 @@ static inline struct request_head head_for(const struct client *c, const struct 
 
 /* ---- one shard ---- */
 
+/* Orders the draft after c's previous request. False: c must be parked. */
+static inline bool keep_order(struct client *c, const struct draft *d)
+{
+	return !batch_is_needed(c, 1ull << d->shard) ||
+	       (batch_cover_previous(c) && batch_join(c, d->shard, record_bytes(d)));
+}
+
 /* Sends the draft, for which everything is secured. */
 static inline struct pending *send_single(struct client *c, const struct command *cmd,
 					  uint32_t flags, const struct draft *d,
@@ -312,6 +324,8 @@ static inline struct pending *send_single(struct client *c, const struct command
 	ret_head->shards = p->shard_mask = 1ull << d->shard;
 	ret_head->order = shards_horizon(d->shard);
 	c->busy_shards |= p->shard_mask;
+	c->last_shards = p->shard_mask;
+	c->is_last_ordered = proxy.shards[d->shard].batch_begin != NULL;
 	put(d, ret_head);
 	proxy_stats()->commands_processed++;
 	return p;
@@ -344,7 +358,7 @@ static enum dispatch_result route_single(struct client *c, const struct command 
 	c->waits_for = shard;
 	if (may_wait && blocked_must_queue(shard))
 		return DISPATCH_PARK;
-	if (!secure(c, &d, 1, &t, &c->waits_for))
+	if (!keep_order(c, &d) || !secure(c, &d, 1, &t, &c->waits_for))
 		return DISPATCH_PARK;
 	struct request_head head;
 	struct pending *p = send_single(c, cmd, flags, &d, &head);
@@ -380,7 +394,8 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 		d.body_bytes += sizeof(struct request_arg) + argv[i].len;
 	}
 	d.shard = route_shard_of(argv[1].ptr, argv[1].len);
-	if (shards_refusal(d.shard) || !is_body_inline(&d) || !fits_ring(&d, true))
+	if (shards_refusal(d.shard) || !is_body_inline(&d) || !keep_order(c, &d) ||
+	    !fits_ring(&d, true))
 		return false;
 	struct request_head head;
 	(void)send_single(c, cmd, cmd->flags, &d, &head);
@@ -515,6 +530,9 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 					  struct multi *m, uint32_t argc, const struct arg *argv)
 {
 	const char *refusal = multi_refusal(m);
+	if (!refusal && batch_is_needed(c, m->mask) && !batch_cover_previous(c))
+		return DISPATCH_PARK;
+	batch_publish();
 	bool is_exhausted =
 		bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
 	if (is_exhausted && *bakery_limit >= BAKERY_TICKET_MAX)
@@ -533,6 +551,8 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 	struct pending *p = pending_create(c, cmd, m->parts);
 	struct request_head head = head_for(c, cmd, m->flags, p);
 	c->busy_shards |= m->mask;
+	c->last_shards = m->mask;
+	c->is_last_ordered = true;
 	if (m->merge != MERGE_NONE)
 		p->merge = m->merge;
 	p->key_part = m->key_part;
@@ -715,6 +735,7 @@ static struct pending *send_internal(struct client *c, const struct command *cmd
 		split_draft(&m, cmd, argc, argv);
 	else
 		all_drafts(&m, argc, argv);
+	batch_publish();
 	if (!multi_refusal(&m) &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
 	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.takings, &waits_for)) {
@@ -792,6 +813,7 @@ bool route_again(struct pending *p, const struct request_head *first,
 	scripts_look();
 	const char *busy = scripts_busy(m.mask);
 	*refusal = busy ? NULL : multi_refusal(&m);
+	batch_publish();
 	if (!busy && !*refusal &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
 	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.takings, &waits_for)) {
@@ -858,13 +880,13 @@ static enum dispatch_result route_by_keys(struct client *c, const struct command
 	return r;
 }
 
-/* Empty shards are skipped, which saves a retry with all shards. What this client has under way may
- * be about to make keys there. */
+/* Empty shards are skipped, which saves a retry with all shards. This is a direct read, so it
+ * must not overtake the client's requests in flight. */
 static unsigned next_scan_shard(const struct client *c, const struct arg *cursor)
 {
 	unsigned s = command_scan_shard(cursor, proxy.shard_count);
 	while (s + 1 < proxy.shard_count && proxy.shards[s].state == SHARD_UP &&
-	       !(c->busy_shards >> s & 1) &&
+	       c->busy_shards == 0 &&
 	       arena_read_is_empty(&proxy.shards[s].view, c->db, shards_horizon(s)))
 		s++;
 	return s;

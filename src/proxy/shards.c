@@ -7,6 +7,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "acl_log.h"
+#include "batch.h"
 #include "blocked.h"
 #include "budget.h"
 #include "latency.h"
@@ -286,6 +287,7 @@ bool shards_drain(void)
 
 void shards_ring_bells(void)
 {
+	batch_publish();
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
 		if (!l->needs_bell)

@@ -66,6 +66,8 @@ static enum ring_result read_on(struct ahead *a, uint64_t tail, uint64_t positio
 		position += rec->head.bytes;
 		load(a, rec);
 		a->count++;
+		if (rec->head.kind == REQUEST_BATCH_BEGIN)
+			break; /* another link's batch may come first */
 	}
 	return RING_RECORD;
 }

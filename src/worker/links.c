@@ -105,7 +105,7 @@ static bool has_early_multi(const struct link *l)
 	uint64_t tail = request_reader_tail(&l->reader), position = 0;
 	struct request_head head;
 	while (request_ring_next(&l->reader, tail, &position, &head) == RING_RECORD) {
-		if (head.kind == REQUEST_MULTI)
+		if (request_is_sequenced(&head))
 			return true;
 		position += head.bytes;
 	}

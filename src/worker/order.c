@@ -10,21 +10,35 @@
  *   3. run the smallest, with the singles in front of it in its ring, until none ≤ k is left.
  *
  * Multis above k that are seen in passing are not run: they need a wait of their own.
+ *
+ * A batch has a key too, but step 3 stops there. Its requests are singles, and serve_link() runs
+ * them with the usual prefetching, time limit and reply backpressure.
  */
+#include <string.h>
+
 #include "bulkhead/base/mem.h"
 #include "worker.h"
 
 enum { MULTIS_GROW = 64 };
+/* After this long without progress, a batch that others wait for runs without backpressure. */
+enum { BATCH_STALL_MS = 500 };
 
-static void remember(struct link *l, uint64_t key, uint64_t position)
+static void remember(struct link *l, const struct request_head *head, uint64_t position)
 {
-	if (l->multi_head == l->multi_count)
-		l->multi_head = l->multi_count = 0;
+	/* Under sustained load the queue may never become empty. */
+	if (l->multi_head > 0 && l->multi_head >= l->multi_count / 2) {
+		l->multi_count -= l->multi_head;
+		memmove(l->multis, l->multis + l->multi_head, l->multi_count * sizeof(*l->multis));
+		l->multi_head = 0;
+	}
 	if (l->multi_count == l->multi_cap) {
 		l->multi_cap += MULTIS_GROW + l->multi_cap / 2;
 		l->multis = mem_realloc(l->multis, l->multi_cap * sizeof(*l->multis));
 	}
-	l->multis[l->multi_count++] = (struct multi_ref){ .key = key, .position = position };
+	l->multis[l->multi_count++] =
+		(struct multi_ref){ .key = head->order,
+				    .position = position,
+				    .is_batch = head->kind == REQUEST_BATCH_END };
 }
 
 /* Is `key` one that this proxy can have made? Its ticket is in its page before any tail shows it.
@@ -54,12 +68,12 @@ static void scan(struct worker *w, struct link *l)
 			link_broken(w, l, "bad record");
 			return;
 		}
-		if (head.kind == REQUEST_MULTI) {
+		if (request_is_sequenced(&head)) {
 			if (!key_is_plausible(w, l, &head)) {
 				link_broken(w, l, "impossible key");
 				return;
 			}
-			remember(l, head.order, l->scan_position);
+			remember(l, &head, l->scan_position);
 		}
 		l->scan_position += head.bytes;
 	}
@@ -78,7 +92,36 @@ static struct link *smallest(struct worker *w)
 	return best;
 }
 
-/* Runs the records of one ring up to and including its first remembered multi. */
+/* Processes a marker of the link's first batch. A void batch is skipped up to its end marker. */
+static void run_marker(struct worker *w, struct link *l, struct request_head head,
+		       uint64_t position)
+{
+	struct multi_ref m = l->multis[l->multi_head];
+	bool is_end = head.kind == REQUEST_BATCH_END;
+	if (!m.is_batch || head.order != m.key ||
+	    (is_end ? position != m.position : position >= m.position)) {
+		link_broken(w, l, "batch markers do not match");
+		return;
+	}
+	if (is_end) {
+		l->multi_head++;
+		l->stalled_ms = 0;
+	} else if (l->is_dead && bakery_is_void(m.key, l->void_from)) {
+		head.bytes = (uint32_t)(m.position - position);
+	}
+	serve_request(w, l, &head, position, true);
+}
+
+bool order_take_marker(struct worker *w, struct link *l, const struct request_head *head,
+		       uint64_t position)
+{
+	if (smallest(w) != l)
+		return false;
+	run_marker(w, l, *head, position);
+	return true;
+}
+
+/* Runs the records of one ring up to and including its first remembered multi or marker. */
 static void run_through(struct worker *w, struct link *l)
 {
 	struct multi_ref m = l->multis[l->multi_head];
@@ -89,6 +132,10 @@ static void run_through(struct worker *w, struct link *l)
 			request_ring_next(&l->reader, l->scan_position, &position, &head);
 		if (r != RING_RECORD) {
 			link_broken(w, l, "record changed after it was published");
+			return;
+		}
+		if (request_is_marker(&head)) {
+			run_marker(w, l, head, position);
 			return;
 		}
 		if (position == m.position) {
@@ -125,6 +172,8 @@ enum advance_result order_advance(struct worker *w, uint64_t key)
 		struct link *l = smallest(w);
 		if (!l || l->multis[l->multi_head].key > key)
 			return ADVANCE_DONE;
+		if (l->multis[l->multi_head].is_batch && l->stalled_ms < BATCH_STALL_MS)
+			return ADVANCE_AT_BATCH;
 		run_through(w, l);
 		serve_announce(w, l); /* who waits for this multi need not for those behind it */
 	}
@@ -140,8 +189,19 @@ static bool is_held(struct worker *w, unsigned slot)
 	       bakery_key(intent, slot) <= w->held[slot].key;
 }
 
+static void watch_next_batch(struct worker *w, unsigned elapsed_ms)
+{
+	struct link *l = smallest(w);
+	if (!l || !l->multis[l->multi_head].is_batch)
+		return;
+	uint64_t applied = link_position(w, l)->applied;
+	l->stalled_ms = applied == l->stalled_at ? l->stalled_ms + elapsed_ms : 0;
+	l->stalled_at = applied;
+}
+
 void order_watch(struct worker *w, unsigned elapsed_ms)
 {
+	watch_next_batch(w, elapsed_ms);
 	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
 		if (!is_held(w, slot)) {
 			w->held[slot].key = 0;

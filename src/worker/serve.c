@@ -174,7 +174,7 @@ static void settle(struct worker *w, struct link_position *pos, const struct req
 		   uint64_t position)
 {
 	pos->applied = position + head->bytes;
-	if (head->kind == REQUEST_MULTI) {
+	if (request_is_sequenced(head)) {
 		uint64_t done = atomic_load_explicit(&w->page->done, memory_order_relaxed);
 		if (head->order <= done)
 			return; /* of a proxy that uses a key of the past */
@@ -298,7 +298,7 @@ void serve_abandon(struct worker *w, struct link *l, const char *why)
 	link_broken(w, l, why);
 }
 
-/* Skips a record without running it: a void multi, or one whose reply nobody would read. */
+/* Skips a record: a marker, a void multi, or one whose reply nobody would read. */
 static void skip(struct worker *w, struct link *l, const struct request_head *head,
 		 uint64_t position)
 {
@@ -536,6 +536,19 @@ void serve_announce(struct worker *w, struct link *l)
 	doorbell_ring(&w->proxy_bells[l->slot]);
 }
 
+/* Processes the marker at the head of a ring. Returns false if it has to wait. */
+static bool pass_marker(struct worker *w, struct link *l, const struct request_head *head,
+			uint64_t position)
+{
+	uint64_t before = link_position(w, l)->applied;
+	enum advance_result r = order_advance(w, head->order);
+	if (l->is_broken || link_position(w, l)->applied != before)
+		return true;
+	if (r == ADVANCE_DONE)
+		link_broken(w, l, "batch without an end marker");
+	return r == ADVANCE_AT_BATCH && order_take_marker(w, l, head, position);
+}
+
 /* Makes the head of a ring runnable. Returns true if it is a single that may run now.
  *
  * A horizon comes from other proxies' pages, and one of them may lie: it may name a key that is
@@ -557,7 +570,7 @@ static bool prepare(struct worker *w, struct link *l, const struct request_head 
 		uint64_t bound = bakery_bound(w->proxypages, w->proxy_count);
 		key = key < bound ? key : bound;
 	}
-	if (order_advance(w, key) == ADVANCE_BLOCKED) {
+	if (order_advance(w, key) != ADVANCE_DONE) {
 		*blocked = true;
 		return false;
 	}
@@ -607,7 +620,9 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 			}
 		}
 		bool is_blocked = false;
-		if (prepare(w, l, head, &is_blocked))
+		if (request_is_marker(head))
+			is_blocked = !pass_marker(w, l, head, position);
+		else if (prepare(w, l, head, &is_blocked))
 			serve_request(w, l, head, position, false);
 		if (is_blocked) {
 			*blocked = true;

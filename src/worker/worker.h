@@ -65,10 +65,11 @@ enum {
 struct blob;
 struct waiters;
 
-/* A multi seen in a ring and not yet run. */
+/* A multi, or a batch's end marker, seen in a ring and not yet run. */
 struct multi_ref {
 	uint64_t key;
 	uint64_t position;
+	bool is_batch;
 };
 
 /* A link's positions that are not shown before the log is final up to `end`. */
@@ -98,6 +99,8 @@ struct link {
 	struct multi_ref *multis;
 	size_t multi_head, multi_count, multi_cap;
 	uint64_t scan_position;
+	/* How long its batch has been next without progress, and at which position. */
+	uint64_t stalled_ms, stalled_at;
 	struct ring_rest rest; /* of the replies */
 };
 
@@ -267,9 +270,14 @@ void link_broken(struct worker *w, struct link *l, const char *why);
 void link_report(struct worker *w, unsigned slot, const char *why);
 
 /* order.c */
-enum advance_result { ADVANCE_DONE, ADVANCE_BLOCKED };
-/* Runs every multi with a key up to `key` that involves this shard, in key order. */
+enum advance_result { ADVANCE_DONE, ADVANCE_BLOCKED, ADVANCE_AT_BATCH };
+/* Runs every multi with a key up to `key` that involves this shard, in key order. Stops at
+ * a batch, which its link's own turn runs. */
 enum advance_result order_advance(struct worker *w, uint64_t key);
+/* After ADVANCE_AT_BATCH: processes the marker at the head of l if its batch is next. Returns false
+ * if it is not. */
+bool order_take_marker(struct worker *w, struct link *l, const struct request_head *head,
+		       uint64_t position);
 /* Reports proxies that stay in the middle of a publication for worker-stall-ms while somebody waits
  * for them. Called by the timer, `elapsed_ms` after the last time. */
 void order_watch(struct worker *w, unsigned elapsed_ms);

@@ -283,7 +283,7 @@ static bool judge_home(const struct request_head *h)
 
 static bool judge_fields(const struct request_head *h)
 {
-	if (h->kind < REQUEST_SINGLE || h->kind > REQUEST_SAMPLE || !judge_home(h))
+	if (h->kind < REQUEST_SINGLE || h->kind > REQUEST_BATCH_END || !judge_home(h))
 		return false;
 	if (h->kind == REQUEST_MULTI &&
 	    (!(h->shards >> LINK_SHARD & 1) || h->shards >> LINK_SHARDS != 0))

@@ -7,6 +7,7 @@ known (Kingsbury & Alvaro, Elle: Inferring Isolation Anomalies from Experimental
   wr   the writer of the last value that was read → the reader
   rw   a reader → the writer of the first value that it did not see
   rt   who had its answer → who was sent afterwards
+  co   a pipelined command → the next one of its connection
 
 A history is strictly serializable if these have no cycle. That no value is lost, doubled, or comes from a
 transaction that was answered not to have happened is checked first.
@@ -17,10 +18,10 @@ import itertools
 
 class Transaction:
     """`ops`: ("append", key, value) and ("read", key, values) in order. `completed` is None if nobody knows
-    whether it has happened."""
+    whether it has happened. `previous` is the transaction before it in its pipeline."""
 
-    def __init__(self, invoked, completed, ops):
-        self.invoked, self.completed, self.ops = invoked, completed, ops
+    def __init__(self, invoked, completed, ops, previous=None):
+        self.invoked, self.completed, self.ops, self.previous = invoked, completed, ops, previous
 
     def __repr__(self):
         def word(op):
@@ -72,6 +73,22 @@ def real_time(history):
             yield from ((f, i) for f in frontier)
         else:
             frontier = {f for f in frontier if history[f].completed >= history[i].invoked} | {i}
+
+
+def connection_order(history):
+    index = {t: i for i, t in enumerate(history)}
+    return ((index[t.previous], i, "co") for i, t in enumerate(history) if t.previous)
+
+
+def executed(history, observed):
+    """The transactions that were answered or observed, and those before them in their pipelines."""
+    known = set()
+    for t in history:
+        if t.completed or any(a in observed for a in t.of("append")):
+            while t and t not in known:
+                known.add(t)
+                t = t.previous
+    return [t for t in history if t in known]
 
 
 def dependencies(history, longest):
@@ -150,18 +167,18 @@ def check(transactions, final):
     history = transactions + [Transaction(end, end, [("read", key, values) for key, values in final.items()])]
     longest, wrong = versions_of(history)
     observed = {(key, value) for key, values in longest.items() for value in values}
-    # Whatever nobody knows of has happened if somebody saw it.
-    history = [t for t in history if t.completed or any(a in observed for a in t.of("append"))]
+    history = executed(history, observed)
     written = {a for t in history for a in t.of("append")}
     wrong += [f"nobody wrote {value}, which stands in {key}" for key, value in sorted(observed - written)]
-    wrong += [f"lost: {value} of {key}" for t in history if t.completed for key, value in t.of("append")
+    wrong += [f"lost: {value} of {key}" for t in history for key, value in t.of("append")
               if (key, value) not in observed]
     for t in history:
         wrong += inside(t)
     if wrong:
         return wrong
     edges, label = collections.defaultdict(set), {}
-    for a, b, why in itertools.chain(dependencies(history, longest), ((a, b, "rt") for a, b in real_time(history))):
+    for a, b, why in itertools.chain(dependencies(history, longest), connection_order(history),
+                                     ((a, b, "rt") for a, b in real_time(history))):
         if a != b:
             edges[a].add(b)
             label.setdefault((a, b), why)

@@ -1,5 +1,5 @@
 """Strict serializability of a node: clients append to lists and strings, and read them, on all shards through both
-proxies, in transactions, with WATCH, in scripts, by commands of one key and of several, while workers and proxies are killed;
+proxies, in pipelines, in transactions, with WATCH, in scripts, by commands of one key and of several, while workers and proxies are killed;
 tests/process/histories.py judges what they have seen. That it sees violations is shown with rules that are broken on
 purpose.
 """
@@ -23,7 +23,7 @@ KEYS = 6              # of each kind at a time
 KEY_APPENDS = 60      # then a key is left alone: the longer a list, the dearer a read
 
 COMMANDS = ["transact", "watch", "append", "read", "read_several"]
-ACTIONS = COMMANDS + ["script", "script_undeclared"]
+ACTIONS = COMMANDS + ["script", "script_undeclared", "pipeline"]
 
 # Runs ARGV: of each operation its kind, key and value.
 SCRIPT = """
@@ -107,6 +107,30 @@ class Workload:
             for at, answer in enumerate(pipe.execute()):
                 self._answer(ops, at, answer)
         return True
+
+    def pipeline(self, client, rng, index, _):
+        """Each command is a transaction, so this action records its own history."""
+        ops, sizes, begin, end = [], [], time.monotonic(), None
+        with client.pipeline(transaction=False) as pipe:
+            for kind in rng.choices(["append", "read", "mget"], [4, 4, 1], k=rng.randint(2, 8)):
+                if kind == "mget":
+                    ops += [("read", self._key(rng, "s"), ()) for _ in range(2)]
+                    pipe.mget(ops[-2][1], ops[-1][1])
+                else:
+                    self._queue(pipe, rng, index, ops, [kind])
+                sizes.append(2 if kind == "mget" else 1)
+            try:
+                answers = [a for size, reply in zip(sizes, pipe.execute()) for a in (reply if size > 1 else [reply])]
+                end = time.monotonic()
+                for at, answer in enumerate(answers):
+                    self._answer(ops, at, answer)
+            finally:
+                previous, rest = None, iter(ops)
+                for size in sizes:
+                    known = [op for op in itertools.islice(rest, size) if end or op[0] == "append"]
+                    previous = Transaction(begin, end, known, previous)
+                    self.history.append(previous)
+        return False
 
     def watch(self, client, rng, index, ops):
         """What it reads before EXEC is what there is at EXEC."""
@@ -208,6 +232,13 @@ def test_with_kills_of_workers_and_proxies(make_cluster):
     run_with_kills(cluster, Workload(cluster, rng, may_lose_connection=True), rng, ["worker", "proxy"])
 
 
+def test_pipelines_with_kills(make_cluster):
+    rng = seeded()
+    cluster = make_cluster(shards=SHARDS, proxies=2)
+    workload = Workload(cluster, rng, may_lose_connection=True, actions=["pipeline", "append", "read"])
+    run_with_kills(cluster, workload, rng, ["worker", "proxy"])
+
+
 # Rules, and what sees best that they are broken.
 RULES = {"order.horizon": ["append", "read_several"], "order.key": COMMANDS, "watch": COMMANDS}
 
@@ -269,6 +300,16 @@ def test_the_checker_accepts_what_is_right():
     assert not histories.check(GOOD, {"x": ("1", "2"), "y": ("1",)})
     unknown = [transaction(0, None, "x+1"), transaction(0, None, "x+2"), transaction(5, 6, "x:2")]
     assert not histories.check(unknown, {"x": ("2",)})
+
+
+@pytest.mark.parametrize("end, reads, final, complaint", [
+    (9, ["y:1", "x:"], {"x": ("1",), "y": ("1",)}, "co →"), (None, [], {"y": ("1",)}, "lost: 1 of x")])
+def test_the_checker_finds_a_reordered_pipeline(end, reads, final, complaint):
+    first, second = transaction(0, end, "x+1"), transaction(0, end, "y+1")
+    history = [first, second, transaction(1, 2, *reads)]
+    assert not histories.check(history, final)
+    second.previous = first
+    assert complaint in histories.check(history, final)[0]
 
 
 @pytest.mark.parametrize("what", BAD)

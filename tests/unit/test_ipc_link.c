@@ -379,7 +379,7 @@ START_TEST(test_malformed_heads)
 	VIOLATES(h->bytes = RING * 2);
 	VIOLATES(h->kind = REQUEST_PAD);
 	VIOLATES(h->kind = REQUEST_PAD, h->bytes = RING);
-	VIOLATES(h->kind = REQUEST_SAMPLE + 1);
+	VIOLATES(h->kind = REQUEST_BATCH_END + 1);
 	VIOLATES(h->kind = UINT16_MAX);
 	VIOLATES(h->command = BH_COMMANDS_MAX);
 	VIOLATES(h->db = BH_DBS);

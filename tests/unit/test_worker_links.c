@@ -344,6 +344,69 @@ START_TEST(short_publications_are_not_reported)
 }
 END_TEST
 
+/* Publishes a batch of one command on OWN and returns its sequence number. */
+static uint64_t send_batch(uint32_t slot, unsigned command, uint64_t horizon)
+{
+	uint64_t key = bakery_begin(&page[slot], pages, PROXIES, 0);
+
+	SEND(slot, REQUEST_BATCH_BEGIN, key, get, NULL);
+	send_record(slot, REQUEST_SINGLE, horizon, command,
+		    (const char *const[]){ command_table[command].name, OWN, NULL });
+	SEND(slot, REQUEST_BATCH_END, key, get, NULL);
+	bakery_end(&page[slot]);
+	return key;
+}
+
+START_TEST(batches_run_in_sequence_number_order)
+{
+	start_worker();
+	(void)send_batch(1, COMMAND_del, 0);
+	uint64_t key = send_batch(0, COMMAND_incr, 0);
+	serve();
+	ck_assert(has(OWN));
+	ck_assert_uint_eq(w.page->done, key);
+}
+END_TEST
+
+START_TEST(a_partly_published_batch_is_void)
+{
+	start_worker();
+	uint64_t key = send_batch(0, COMMAND_incr, 0);
+	page[0].intent = key >> 8;
+	serve();
+	links_proxy_dead(&w,
+			 &(struct control_proxy_dead){ .generation = 1, .void_from = key >> 8 });
+	(void)serve_turn(&w);
+	ck_assert(!has(OWN));
+	ck_assert_uint_eq(w.page->done, key);
+}
+END_TEST
+
+START_TEST(a_batch_without_an_end_breaks_the_link)
+{
+	start_worker();
+	SEND(1, REQUEST_BATCH_BEGIN, bakery_key(1, 1), get, NULL);
+	serve();
+	ck_assert_int_eq(accused(), 1);
+}
+END_TEST
+
+/* Proxy 0's request has a horizon beyond its own batch, so it can never run. */
+START_TEST(a_stalled_batch_does_not_block_other_links_for_ever)
+{
+	start_worker();
+	(void)send_batch(0, COMMAND_del, UINT64_MAX);
+	(void)send_batch(1, COMMAND_incr, 0);
+	serve();
+	ck_assert(!has(OWN));
+	for (int ms = 0; ms < 1000; ms += 100)
+		order_watch(&w, 100);
+	serve();
+	ck_assert(has(OWN));
+	ck_assert_int_eq(accused(), 0);
+}
+END_TEST
+
 START_TEST(the_keys_are_where_this_test_thinks)
 {
 	ck_assert_uint_eq(partition_shard(key_slot(OWN, 1) >> 6, SHARDS), 0);
@@ -376,6 +439,10 @@ int main(void)
 		TEST(a_horizon_that_never_comes_holds_nobody_up),
 		TEST(order_stays_behind_such_a_horizon),
 		TEST(done_only_grows),
+		TEST(batches_run_in_sequence_number_order),
+		TEST(a_partly_published_batch_is_void),
+		TEST(a_batch_without_an_end_breaks_the_link),
+		TEST(a_stalled_batch_does_not_block_other_links_for_ever),
 		TEST(an_intent_that_stays_is_reported),
 		TEST(short_publications_are_not_reported),
 	};

@@ -29,6 +29,9 @@ enum request_kind {
 	REQUEST_SINGLE = 1, /* `order` is the horizon: run only after that key is done */
 	REQUEST_MULTI = 2,  /* `order` is the key; `shards` the participants */
 	REQUEST_SAMPLE = 3, /* keys that the proxy read directly: refresh LRU/LFU; no reply */
+	/* Markers around singles that run at the sequence number in `order`; no body, no reply. */
+	REQUEST_BATCH_BEGIN = 4,
+	REQUEST_BATCH_END = 5,
 };
 
 enum { REQUEST_ALIGN = 16, REPLY_ALIGN = 16, SLAB_UNIT = 64 };
@@ -70,6 +73,17 @@ struct request_head {
 	uint32_t pad;
 };
 _Static_assert(sizeof(struct request_head) == 64, "one cache line");
+
+static inline bool request_is_marker(const struct request_head *head)
+{
+	return head->kind == REQUEST_BATCH_BEGIN || head->kind == REQUEST_BATCH_END;
+}
+
+/* Returns true if processing the record advances the shard's `done` to head->order. */
+static inline bool request_is_sequenced(const struct request_head *head)
+{
+	return head->kind == REQUEST_MULTI || head->kind == REQUEST_BATCH_END;
+}
 
 enum request_flag {
 	REQUEST_NO_TOUCH = 1u << 0, /* CLIENT NO-TOUCH: leave LRU/LFU alone */

@@ -32,7 +32,7 @@ struct request_writer {
 	uint8_t *bytes;
 	uint32_t size;
 	bool attached;     /* the worker serves our generation, so `consumed` is ours */
-	uint64_t tail;     /* published */
+	uint64_t tail;     /* published or staged */
 	uint64_t reserved; /* tail after the next request_writer_publish() */
 	uint64_t consumed; /* last value seen; read again only when the ring looks full */
 	uint64_t generation;
@@ -129,6 +129,12 @@ static inline struct request_head *request_writer_reserve(struct request_writer 
  * request_writer_publish(). */
 bool request_writer_put(struct request_writer *w, const struct request_head *head,
 			const struct request_source *args, void *body);
+
+/* Keeps the record just reserved, invisible until the next request_writer_publish(). */
+static inline void request_writer_stage(struct request_writer *w)
+{
+	w->tail = w->reserved;
+}
 
 /* Makes the record just reserved visible: one release store. Ring the doorbell after the batch. */
 static inline void request_writer_publish(struct request_writer *w)

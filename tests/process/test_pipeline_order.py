@@ -1,0 +1,121 @@
+"""A client that observes a connection's command observes its earlier ones (PROTOCOLS 3, "Pipelines")."""
+import contextlib
+import os
+import select
+import signal
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness import await_event, process_state, resp
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
+
+from wire import Connection  # pylint: disable=wrong-import-position
+
+SHARDS = 4
+
+
+def connect(cluster, per_proxy):
+    """Returns a list of connections for each proxy."""
+    sockets = cluster.connect_to_proxies(per_proxy)
+    wires = [[Connection(0, timeout=60, sock=s) for s in sockets[slot]] for slot in range(2)]
+    for wire in wires[0] + wires[1]:
+        call(wire, "KEYS", "")  # every shard has attached the proxy
+    return wires
+
+
+def call(wire, *words):
+    wire.send(*words)
+    return wire.read()
+
+
+def pipeline(wire, *commands):
+    wire.sock.sendall(b"".join(resp(*command) for command in commands))
+
+
+@contextlib.contextmanager
+def stopped(cluster, role, index):
+    pid = cluster.pid(role, index)
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        await_event("the process has stopped", lambda: process_state(pid) == "T")
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def allow_early_reply(wire):
+    """A correct server stays silent; an incorrect one gets time to reply."""
+    select.select([wire.sock], [], [], 0.1)
+
+
+@pytest.fixture
+def cluster(make_cluster):
+    return make_cluster(shards=SHARDS, proxies=2)
+
+
+@pytest.fixture
+def keys(cluster):
+    return [cluster.keys_on(shard, 1)[0] for shard in range(SHARDS)]
+
+
+@pytest.mark.parametrize("is_one_write", [True, False])
+@pytest.mark.parametrize("second", ["single-shard", "split", "two-phase", "script"])
+def test_a_later_write_implies_the_earlier_one(cluster, keys, second, is_one_write):
+    (producer,), (consumer,) = connect(cluster, 1)
+    job, flag, other, _ = keys
+    announce = {"single-shard": ("SET", flag, "1"), "split": ("MSET", flag, "1", other, "1"),
+                "two-phase": ("MSETNX", flag, "1", other, "1"),
+                "script": ("EVAL", "return redis.call('set', KEYS[1], 1)", "1", flag)}[second]
+    call(producer, *announce)  # a new script is sent to all shards, which would order it
+    call(producer, "FLUSHALL")
+    with stopped(cluster, "worker", 0):
+        if is_one_write:
+            pipeline(producer, ("SET", job, "body"), announce)
+        else:
+            producer.send("SET", job, "body")
+            allow_early_reply(producer)
+            producer.send(*announce)
+        await_event("the second write is visible", lambda: call(consumer, "GET", flag))
+        consumer.send("GET", job)
+        allow_early_reply(consumer)
+    assert consumer.read() == b"body"
+
+
+def test_a_blocked_consumer_finds_the_job_after_a_worker_restart(cluster, keys):
+    (producer,), (consumer,) = connect(cluster, 1)
+    pipeline(consumer, ("BRPOP", keys[1], "0"), ("GET", keys[0]))
+    pid = cluster.pid("worker", 0)
+    os.kill(pid, signal.SIGSTOP)
+    await_event("the worker has stopped", lambda: process_state(pid) == "T")
+    pipeline(producer, ("SET", keys[0], "body"), ("LPUSH", keys[1], "1"))
+    assert consumer.read()[1] == b"1"
+    cluster.kill("worker", 0)
+    assert consumer.read() == b"body"
+
+
+def test_pipelined_reads_keep_their_order(cluster, keys):
+    (reader,), (writer,) = connect(cluster, 1)
+    flag, data = keys[:2]
+    for i in map(str, range(8)):
+        with stopped(cluster, "worker", 0):
+            pipeline(reader, ("HGET", flag, "version"), ("GET", data))
+            allow_early_reply(reader)
+            call(writer, "SET", data, i)
+            writer.send("HSET", flag, "version", i)
+            allow_early_reply(writer)
+        writer.read()
+        assert int(reader.read() or -1) <= int(reader.read() or -1)
+
+
+def test_a_stopped_shard_does_not_block_other_pipelines(cluster, keys):
+    (user, near), (far, _) = connect(cluster, 2)
+    with stopped(cluster, "worker", 0):
+        for i in range(50):
+            pipeline(user, *[("INCRBY", key, "0") for key in keys])
+            for n, wire in enumerate((near, far), 1):
+                pipeline(wire, *[("INCR", key) for key in keys[1:]])
+                assert [wire.read() for _ in keys[1:]] == [2 * i + n] * 3
+    assert user.read() == 0
