@@ -385,6 +385,7 @@ EXTRA_DIST += \
 	tests/process/test_logswitch.py \
 	tests/process/test_manual.py \
 	tests/process/test_loans.py \
+	tests/process/test_message_order.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \

@@ -7,13 +7,14 @@
  * LFU know the keys are in use.
  *
  * PUBLISH is done here if nobody else's clients are subscribed to anything of that shard: then this
- * proxy knows all who get the message, and gives messages their order. What the shard has sent here
+ * proxy knows all who get the message, and gives messages their order. What any shard has sent here
  * before must have been given to them already.
  */
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
 #include "batch.h"
+#include "message_order.h"
 #include "proxy.h"
 #include "pubsub.h"
 
@@ -143,7 +144,8 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 		return false; /* peers get it from the worker */
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
 	    others_listen(l, kind) ||
-	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l))
+	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l) ||
+	    !message_order_is_idle())
 		return false;
 	uint64_t count = messages_give(kind, s, &argv[1], &argv[2]);
 	resp_write_int(client_reply(c), (int64_t)count);

@@ -14,6 +14,7 @@
 #include "commands/commands.h"
 #include "latency.h"
 #include "loader.h"
+#include "message_order.h"
 #include "monitor.h"
 #include "pause.h"
 #include "proxy.h"
@@ -344,9 +345,12 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if (c->first && ((cmd->flags & CMD_BARRIER) || (c->flags & CLIENT_FENCED) ||
 			 transaction_must_wait(c, cmd) || blocked_may_wait(cmd, argc, argv)))
 		return DISPATCH_WAIT;
-	if (must_wait_to_publish(c, cmd, argv))
+	uint64_t message_shards = message_order_shards(c, cmd, argv);
+	if (must_wait_to_publish(c, cmd, argv) || message_order_must_wait(c, message_shards))
 		return DISPATCH_WAIT;
 	enum dispatch_result r = run(c, cmd, argc, argv);
+	if (r == DISPATCH_DONE)
+		c->message_shards |= message_shards & c->busy_shards;
 	if (proxy.is_monitored && r == DISPATCH_DONE && monitor_shows(cmd))
 		monitor_feed(c, cmd, argc, argv);
 	return r;

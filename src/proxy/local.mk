@@ -98,6 +98,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/loan.h \
 	src/proxy/merge.c \
 	src/proxy/merge.h \
+	src/proxy/message_order.c \
+	src/proxy/message_order.h \
 	src/proxy/messages.c \
 	src/proxy/migrate.c \
 	src/proxy/migrate.h \

@@ -258,7 +258,7 @@ static void flush(struct client *c)
 	while (c->first && c->first->state == PENDING_DONE)
 		leave(c, take_first(c));
 	if (!c->first) {
-		c->busy_shards = c->last_shards = 0;
+		c->busy_shards = c->message_shards = c->last_shards = 0;
 		c->flags &= ~(uint32_t)CLIENT_FENCED;
 		if (c->flags & CLIENT_WAITING) {
 			c->flags &= ~(uint32_t)CLIENT_WAITING;

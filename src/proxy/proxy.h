@@ -124,6 +124,11 @@ struct shard_link {
 	uint64_t told_epoch; /* of the dataset that has been told about subscriptions */
 	uint64_t emptied_at; /* end of the replies that may be of the dataset before */
 	bool is_emptied;     /* and they have not all been taken out */
+	/* message_order.c */
+	uint64_t delivered_stamp;  /* of the last message taken from the ring */
+	uint64_t held_stamp;       /* of the message that waits at the ring's head; 0: none */
+	uint64_t awaited_since_ms; /* other rings wait for its next message; 0: they do not */
+	bool is_overdue;           /* that wait has timed out */
 };
 
 /* ---- pending replies ---- */
@@ -290,12 +295,13 @@ struct client {
 	struct pending *first, *last;
 	struct pending *pushed_last; /* a message among these that no other one may overtake */
 	uint32_t pending_count;
-	size_t pending_bytes; /* replies that are finished but not at their turn */
-	size_t reply_bytes;   /* what its next reply may be expected to take */
-	unsigned waits_for;   /* of the last attempt to run its next command */
-	uint64_t busy_shards; /* shards that may have something of this connection in flight */
-	uint64_t last_shards; /* of its latest request; 0 when nothing is in flight */
-	bool is_last_ordered; /* a sequence number covers that request: batch.h */
+	size_t pending_bytes;    /* replies that are finished but not at their turn */
+	size_t reply_bytes;      /* what its next reply may be expected to take */
+	unsigned waits_for;      /* of the last attempt to run its next command */
+	uint64_t busy_shards;    /* shards that may have something of this connection in flight */
+	uint64_t message_shards; /* those of them on which it may publish messages */
+	uint64_t last_shards;    /* of its latest request; 0 when nothing is in flight */
+	bool is_last_ordered;    /* a sequence number covers that request: batch.h */
 	unsigned db;
 	int resp;
 	uint32_t replconf; /* what it has said of itself: sync_commands.c */

@@ -12,6 +12,7 @@
 #include "budget.h"
 #include "latency.h"
 #include "loan.h"
+#include "message_order.h"
 #include "monitor.h"
 #include "proxy.h"
 #include "pubsub.h"
@@ -74,7 +75,8 @@ bool shards_have_replies(void)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
-		if (has_reader(l) && reply_reader_tail(&l->reader) != l->reply_position)
+		if (has_reader(l) && l->held_stamp == 0 &&
+		    reply_reader_tail(&l->reader) != l->reply_position)
 			return true;
 	}
 	return false;
@@ -170,7 +172,8 @@ static bool is_unsaved(const struct pending *p, const struct reply_head *head)
 	       (command_table[p->command].flags & (CMD_WRITE | CMD_SCRIPT));
 }
 
-/* False: it needs a loan and there are too many. It comes again when one has ended. */
+/* False: it needs a loan and there are too many. Or it is a message that must wait for
+ * another shard. The record is offered again later. */
 static bool deliver(struct shard_link *l, const struct reply_head *head, const uint8_t *payload)
 {
 	struct reply_blob blob = { 0 };
@@ -183,6 +186,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 		return true;
 	}
 	if (head->kind >= REPLY_MESSAGE && head->kind != REPLY_DENIED) {
+		if (head->token != 0 && !message_order_admit(l, head->token))
+			return false;
 		messages_take(l, head, payload);
 		return true;
 	}
@@ -243,6 +248,7 @@ static bool drain(struct shard_link *l, uint64_t worked)
 	uint64_t tail = reply_reader_tail(&l->reader);
 	if (tail == l->reply_position)
 		return false;
+	uint64_t held_before = l->held_stamp;
 	unsigned n = 0;
 	while (n < PROXY_REPLIES_PER_TURN && proxy.turn_bytes - worked < PROXY_TURN_BYTES) {
 		struct reply_head head;
@@ -261,16 +267,15 @@ static bool drain(struct shard_link *l, uint64_t worked)
 	reply_reader_release(proxy.requests, l->index, l->reply_position);
 	if (l->is_emptied)
 		messages_drained(l);
-	if (atomic_load_explicit(&l->reader.ring->backlog, memory_order_acquire) != 0)
+	if (n > 0 && atomic_load_explicit(&l->reader.ring->backlog, memory_order_acquire) != 0)
 		l->needs_bell = true;
-	return n > 0;
+	return n > 0 || l->held_stamp != held_before; /* which may release another ring */
 }
 
-bool shards_drain(void)
+static bool drain_each(uint64_t worked)
 {
 	static unsigned first; /* in turn, because long replies may leave nothing for the last */
 	bool any = false;
-	uint64_t worked = proxy.turn_bytes;
 	first = (first + 1) % proxy.shard_count;
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		unsigned s = (first + i) % proxy.shard_count;
@@ -283,6 +288,28 @@ bool shards_drain(void)
 		client_resume_parked(s);
 	}
 	return any;
+}
+
+static bool holds_messages(void)
+{
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (proxy.shards[s].held_stamp != 0)
+			return true;
+	}
+	return false;
+}
+
+bool shards_drain(void)
+{
+	enum { MERGE_PASSES_MAX = 256 };
+	uint64_t worked = proxy.turn_bytes;
+	if (!drain_each(worked))
+		return false;
+	for (unsigned pass = 1; pass < MERGE_PASSES_MAX && holds_messages(); pass++) {
+		if (!drain_each(worked))
+			break;
+	}
+	return true;
 }
 
 void shards_ring_bells(void)

@@ -23,12 +23,13 @@ enum {
 struct transaction {
 	struct buf queue; /* struct queued … */
 	uint32_t count, args;
-	unsigned db;       /* that the next command is for */
-	uint32_t flags;    /* of the shards' commands, without CMD_FREES */
-	bool only_frees;   /* all of them that write have it */
-	uint64_t shards;   /* whose keys they have */
-	uint32_t of_proxy; /* commands that no shard runs */
-	bool is_spread;    /* a command concerns several shards, or nobody knows */
+	unsigned db;             /* that the next command is for */
+	uint32_t flags;          /* of the shards' commands, without CMD_FREES */
+	bool only_frees;         /* all of them that write have it */
+	uint64_t channel_shards; /* of its PUBLISH and SPUBLISH commands */
+	uint64_t shards;         /* whose keys they have */
+	uint32_t of_proxy;       /* commands that no shard runs */
+	bool is_spread;          /* a command concerns several shards, or nobody knows */
 	bool is_spoilt;
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */

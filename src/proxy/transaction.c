@@ -94,6 +94,14 @@ const struct command *transaction_kind(const struct client *c)
 	return &command_table[writes ? COMMAND_shard_exec : COMMAND_exec];
 }
 
+uint64_t transaction_message_shards(const struct client *c)
+{
+	const struct transaction *t = c->transaction;
+	if (!t)
+		return 0;
+	return (t->flags & CMD_SCRIPT) ? route_all_shards() : t->channel_shards;
+}
+
 bool transaction_takes(const struct command *cmd)
 {
 	switch (cmd->id) {
@@ -235,6 +243,8 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 	} else {
 		uint64_t shards = shards_of(cmd, argc, argv);
 		t->shards |= shards; /* without keys any will do */
+		if (cmd->where == RUN_CHANNEL)
+			t->channel_shards |= shards;
 		if (is_of_one(cmd, shards))
 			shard = (unsigned)__builtin_ctzll(shards);
 		else
@@ -460,12 +470,13 @@ static enum dispatch_result send_whole(struct client *c)
 
 /* May each shard get its commands, and run them in the order of operations over several shards?
  * Then none waits for another. WATCH needs an answer first, and so do commands with keys of
- * several shards. */
+ * several shards. Messages on several shards must be created in order. */
 static bool is_splittable(const struct client *c)
 {
 	const struct transaction *t = c->transaction;
 	bool is_of_several = (t->shards & (t->shards - 1)) != 0;
-	return is_of_several && !t->is_spread && t->of_proxy == 0 && c->watch.shards == 0;
+	return is_of_several && !t->is_spread && t->of_proxy == 0 && c->watch.shards == 0 &&
+	       __builtin_popcountll(transaction_message_shards(c)) <= 1;
 }
 
 static enum dispatch_result send_split(struct client *c)

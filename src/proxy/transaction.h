@@ -31,6 +31,8 @@ enum dispatch_result transaction_exec(struct client *c);
 void transaction_continue(struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */
 const struct command *transaction_kind(const struct client *c);
+/* Returns the shards on which the queued commands may publish messages. */
+uint64_t transaction_message_shards(const struct client *c);
 /* WATCH: asks the shards of the keys. */
 enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv);
 /* c watches nothing any more. */

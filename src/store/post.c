@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/channels.h"
 
@@ -13,7 +14,9 @@ void post_add(struct shard *sh, uint64_t links, uint32_t kind, const void *chann
 	static const char zeros[LETTER_ALIGN];
 	struct buf *b = &sh->post.letters;
 	struct message_head head = { .kind = kind, .channel_len = channel_len };
-	struct post_letter letter = { .links = links, .bytes = sizeof(head) + channel_len + len };
+	struct post_letter letter = { .links = links,
+				      .bytes = sizeof(head) + channel_len + len,
+				      .stamp = kind < CHANNEL_KINDS ? clock_mono_ns() : 0 };
 	BH_ASSERT(sh->tx.is_open && !sh->tx.is_prepared);
 	buf_append(b, &letter, sizeof(letter));
 	buf_append(b, &head, sizeof(head));

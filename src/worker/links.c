@@ -122,6 +122,7 @@ static void reset_position(struct worker *w, struct link *l)
 	BH_ASSERT(pos->blob_first == NULL && !channels_has_link(sh, links_number(l)));
 	memset(pos, 0, sizeof(*pos));
 	pos->generation = l->generation;
+	messages_set_stamp(w, l, 0);
 	tx_commit(sh);
 }
 
@@ -218,7 +219,7 @@ void links_tick(struct worker *w)
 
 bool links_have_work(struct worker *w)
 {
-	if (messages_have_room(w))
+	if (w->unpublished != 0 || messages_have_room(w))
 		return true;
 	for (unsigned i = 0; i < w->links_used; i++) {
 		struct link *l = &w->links[i];

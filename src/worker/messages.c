@@ -23,7 +23,7 @@ enum { MESSAGES_PER_STEP = 64 };
 /* A message that waits. */
 struct waiting {
 	struct waiting *next;
-	uint64_t len;
+	uint64_t stamp, len;
 	char bytes[];
 };
 
@@ -47,10 +47,13 @@ static void note_behind(struct worker *w, const struct link *l)
 			      memory_order_release);
 }
 
-static bool tell(struct worker *w, struct link *l, enum reply_kind kind, char *bytes, size_t len)
+static bool tell(struct worker *w, struct link *l, enum reply_kind kind, uint64_t stamp,
+		 char *bytes, size_t len)
 {
-	struct reply_head head = { .kind = kind };
+	struct reply_head head = { .kind = kind, .token = stamp };
 	const struct buf payload = { .data = bytes, .len = len };
+	if (stamp != 0)
+		w->unpublished |= 1ull << links_number(l);
 	return reply_tell(w, l, &head, &payload);
 }
 
@@ -71,11 +74,13 @@ static bool may_keep(struct worker *w, const struct link *l, uint64_t len)
 	       arena_has_room(&w->shard, len + REQUEST_ARENA_SLACK);
 }
 
-static void let_wait(struct worker *w, struct link_backlog *b, const char *bytes, size_t len)
+static void let_wait(struct worker *w, struct link_backlog *b, uint64_t stamp, const char *bytes,
+		     size_t len)
 {
 	struct shard *sh = &w->shard;
 	struct waiting *m = arena_alloc(sh, sizeof(*m) + len), *last = b->last;
 	m->next = NULL;
+	m->stamp = stamp;
 	m->len = len;
 	memcpy(m->bytes, bytes, len);
 	if (last) {
@@ -89,20 +94,52 @@ static void let_wait(struct worker *w, struct link_backlog *b, const char *bytes
 	blob_count(w);
 }
 
-static void send(struct worker *w, struct link *l, char *bytes, size_t len)
+/* Returns false if the message is dropped. */
+static bool send(struct worker *w, struct link *l, uint64_t stamp, char *bytes, size_t len)
 {
 	struct link_backlog *b = backlog_of(w, l);
 	if (b->is_lost)
-		return; /* one more */
+		return false; /* one more */
 	bool may = reply_has_room(w, l, len) || may_keep(w, l, len);
-	if (may && !b->first && tell(w, l, REPLY_MESSAGE, bytes, len))
-		return;
+	if (may && !b->first && tell(w, l, REPLY_MESSAGE, stamp, bytes, len))
+		return true;
 	tx_touch_quiet(&w->shard, b, sizeof(*b));
 	if (may_keep(w, l, len))
-		let_wait(w, b, bytes, len);
+		let_wait(w, b, stamp, bytes, len);
 	else
 		b->is_lost = 1;
 	note_behind(w, l);
+	return !b->is_lost;
+}
+
+void messages_set_stamp(struct worker *w, const struct link *l, uint64_t stamp)
+{
+	_Atomic uint64_t *word = &w->page->message_stamp[l->slot][l->index];
+	tx_touch_quiet(&w->shard, word, sizeof(*word));
+	atomic_store_explicit(word, stamp, memory_order_release);
+}
+
+/* A link's stamps must increase, although notify_first() reorders a command's events. */
+static void send_stamped(struct worker *w, struct link *l, uint64_t stamp, char *bytes, size_t len)
+{
+	uint64_t last = w->page->message_stamp[l->slot][l->index];
+	if (stamp != 0 && stamp <= last)
+		stamp = last + 1;
+	if (send(w, l, stamp, bytes, len) && stamp != 0)
+		messages_set_stamp(w, l, stamp);
+}
+
+void messages_publish(struct worker *w)
+{
+	uint64_t links = w->unpublished;
+	w->unpublished = 0;
+	if (w->settings.appendonly && w->settings.appendfsync == FSYNC_ALWAYS)
+		return; /* they wait for the group commit */
+	for (; links != 0; links &= links - 1) {
+		struct link *l = links_by_number(w, (unsigned)__builtin_ctzll(links));
+		if (l && l->is_ready)
+			serve_publish(w, l);
+	}
 }
 
 static void deliver(struct shard *sh)
@@ -116,7 +153,7 @@ static void deliver(struct shard *sh)
 		for (uint64_t links = letter.links; links != 0; links &= links - 1) {
 			struct link *l = links_by_number(w, (unsigned)__builtin_ctzll(links));
 			if (l)
-				send(w, l, b->data + at, letter.bytes);
+				send_stamped(w, l, letter.stamp, b->data + at, letter.bytes);
 		}
 		at += (letter.bytes + 7) & ~7ull;
 	}
@@ -130,12 +167,12 @@ static bool send_first(struct worker *w, struct link *l, struct link_backlog *b)
 	struct shard *sh = &w->shard;
 	struct waiting *m = b->first;
 	if (!m) {
-		if (!b->is_lost || !tell(w, l, REPLY_MESSAGES_LOST, NULL, 0))
+		if (!b->is_lost || !tell(w, l, REPLY_MESSAGES_LOST, 0, NULL, 0))
 			return false;
 		b->is_lost = 0;
 		return true;
 	}
-	if (!tell(w, l, REPLY_MESSAGE, m->bytes, m->len))
+	if (!tell(w, l, REPLY_MESSAGE, m->stamp, m->bytes, m->len))
 		return false;
 	b->first = m->next;
 	if (!b->first)

@@ -491,6 +491,8 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 	/* They come before whatever is run next. */
 	if (waiters_are_ready(w) && !waiters_are_stuck(w))
 		waiters_serve_ready(w);
+	if (w->unpublished != 0)
+		messages_publish(w);
 }
 
 void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
@@ -663,6 +665,7 @@ bool serve_turn(struct worker *w)
 	bool blocked = false;
 	links_refresh(w);
 	messages_step(w);
+	messages_publish(w);
 	for (unsigned i = 0; i < w->links_used; i++) {
 		struct link *l = &w->links[(w->next_link + i) % w->links_used];
 		if (!l->in_use || !l->is_ready || l->is_broken)

@@ -46,6 +46,7 @@ void worker_format(struct worker *w)
 			page->link[slot][i].blob_first = page->link[slot][i].blob_last = NULL;
 			page->link[slot][i].blob_bytes = 0;
 			page->backlog[slot][i] = (struct link_backlog){ 0 };
+			page->message_stamp[slot][i] = 0;
 		}
 	}
 	arena_format(&w->shard, w->arena_memory, w->arena_bytes);

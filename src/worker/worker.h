@@ -131,6 +131,7 @@ struct worker {
 	unsigned links_used;         /* links[0..links_used) may be in use */
 	unsigned next_link;          /* round robin */
 	uint64_t behind;             /* links with messages that wait for room, a bit each */
+	uint64_t unpublished;        /* links with new messages in their rings, a bit each */
 	struct buf reply;            /* reply of the running request */
 	struct buf copies;           /* arguments of the running request, see CMD_COPIES_ARGS */
 	struct exec_waiting waiting; /* of the running request */
@@ -353,6 +354,11 @@ bool reply_has_room(struct worker *w, const struct link *l, uint64_t len);
 void messages_start(struct worker *w);
 /* Once a turn: messages that waited for room. Own transactions. */
 void messages_step(struct worker *w);
+/* Between transactions: makes new messages visible, because proxies hold back other shards'
+ * messages until then. */
+void messages_publish(struct worker *w);
+/* In a transaction: sets the link's shardpage.message_stamp. */
+void messages_set_stamp(struct worker *w, const struct link *l, uint64_t stamp);
 /* Would messages_step() do anything? */
 bool messages_have_room(struct worker *w);
 /* Nobody will read what waits for the link. Own transactions. */

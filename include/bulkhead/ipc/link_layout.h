@@ -112,7 +112,7 @@ enum reply_kind {
 	/* Slow-log entry about the request whose reply comes next, or a command that it ran: u32
 	 * argc, then of each argument its u32 length and its first bytes (SLOW_ARG_BYTES). */
 	REPLY_SLOW = 3,
-	/* Published on a channel: no reply, so the token means nothing. The payload is a struct
+	/* Published on a channel: the token is its stamp (0: unordered). The payload is a struct
 	 * message_head with what it announces, or a struct reply_blob that names all that. */
 	REPLY_MESSAGE = 4,
 	REPLY_MESSAGE_BLOB = 5,

@@ -280,6 +280,8 @@ struct shardpage {
 	uint64_t followed;
 	_Alignas(64) struct checkpoint_words checkpoint;
 	_Alignas(64) struct replica_words replica;
+	/* [tx] stamp of the last message written or queued for each link; index as for `link` */
+	_Alignas(64) _Atomic uint64_t message_stamp[BH_PROXIES_MAX][BH_RING_GENERATIONS];
 };
 /* Time for telling whether a request has been running for long: a bit more than a millisecond. */
 static inline uint32_t shardpage_tick(uint64_t mono_ns)

@@ -17,6 +17,7 @@
 struct post_letter {
 	uint64_t links; /* to which it goes, a bit each */
 	uint64_t bytes; /* of the payload */
+	uint64_t stamp; /* monotonic time of creation in ns; 0: not ordered across shards */
 };
 
 /* What one takes there. */
