@@ -167,7 +167,10 @@ static bool says_only_ok(const struct exec *y)
 /* All keys of y are that shard's. */
 static void run_there(struct exec *y, unsigned shard)
 {
-	if (!says_only_ok(y) || !y->home->put_off || !(y->home->shards >> shard & 1) ||
+	/* A deferred command would create its keyspace events out of order. */
+	bool has_events = (y->sh->notify & (NOTIFY_STRING | NOTIFY_NEW)) != 0;
+	if (has_events || !says_only_ok(y) || !y->home->put_off ||
+	    !(y->home->shards >> shard & 1) ||
 	    !y->home->put_off(y, shard, y->cmd, y->argc, y->argv))
 		(void)command_ship(y, shard, false);
 	else if (!y->is_aborted)

@@ -12,6 +12,23 @@
 /* Replies queue behind a held message, so the wait for a stalled shard is limited. */
 enum { MESSAGE_WAIT_MS = 1000 };
 
+bool message_order_has_events(uint32_t flags)
+{
+	const unsigned spaces = NOTIFY_KEYSPACE | NOTIFY_KEYEVENT;
+	unsigned events = (unsigned)proxy.settings.notify_keyspace_events;
+	if (!(events & spaces))
+		return false;
+	events &= ~(spaces | NOTIFY_EXPIRED | NOTIFY_EVICTED); /* these belong to no connection */
+	if (!((flags & CMD_WRITE) && events != 0) &&
+	    !((flags & CMD_READONLY) && (events & NOTIFY_MISS)))
+		return false;
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		if (__atomic_load_n(&proxy.pages[i]->stats.pubsub_clients, __ATOMIC_RELAXED) != 0)
+			return true;
+	}
+	return false;
+}
+
 uint64_t message_order_shards(const struct client *c, const struct command *cmd,
 			      const struct arg *argv)
 {
@@ -19,7 +36,13 @@ uint64_t message_order_shards(const struct client *c, const struct command *cmd,
 		return 1ull << route_shard_of(argv[1].ptr, argv[1].len);
 	if (cmd->id == COMMAND_exec)
 		return transaction_message_shards(c);
-	return (cmd->flags & CMD_SCRIPT) ? route_all_shards() : 0;
+	if (cmd->flags & CMD_SCRIPT)
+		return route_all_shards();
+	if (!message_order_has_events(cmd->flags))
+		return 0;
+	bool has_one_key = cmd->where == RUN_ONE && cmd->first_key == 1 &&
+			   !command_arity_ok(cmd, 1) && !cmd->find_keys;
+	return has_one_key ? 1ull << route_shard_of(argv[1].ptr, argv[1].len) : route_all_shards();
 }
 
 static unsigned ring_index(void)

@@ -4,6 +4,9 @@
 
 #include "proxy.h"
 
+/* Returns true if a command with these flags may cause a keyspace event that has a subscriber. */
+bool message_order_has_events(uint32_t flags);
+
 /* Returns the shards on which the command may publish messages. */
 uint64_t message_order_shards(const struct client *c, const struct command *cmd,
 			      const struct arg *argv);

@@ -17,6 +17,7 @@
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "commands/commands.h"
+#include "message_order.h"
 #include "monitor.h"
 #include "pubsub.h"
 #include "scripts.h"
@@ -99,7 +100,9 @@ uint64_t transaction_message_shards(const struct client *c)
 	const struct transaction *t = c->transaction;
 	if (!t)
 		return 0;
-	return (t->flags & CMD_SCRIPT) ? route_all_shards() : t->channel_shards;
+	if (t->flags & CMD_SCRIPT)
+		return route_all_shards();
+	return message_order_has_events(t->flags) ? t->shards : t->channel_shards;
 }
 
 bool transaction_takes(const struct command *cmd)

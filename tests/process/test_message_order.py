@@ -61,6 +61,16 @@ def test_messages_arrive_in_order(make_cluster, form, appendfsync):
     expect(subscribers, [command[2] for command in commands] * 2)
 
 
+@pytest.mark.parametrize("form", FORMS)
+def test_keyspace_events_arrive_in_order(make_cluster, form):
+    cluster = make_cluster(**NODE, notify_keyspace_events="E$")
+    writer, subscribers = subscribe(cluster)
+    keys = names_on_all_shards(cluster, 40)
+    with stopped(cluster, "proxy", 1):
+        run(writer, form, [("SET", key, "value") for key in keys])
+    expect(subscribers, keys)
+
+
 def test_order_holds_when_messages_overflow_the_ring(make_cluster):
     cluster = make_cluster(**NODE, ring_bytes="64kb")
     publisher, subscribers = subscribe(cluster)
