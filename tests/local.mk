@@ -333,6 +333,7 @@ EXTRA_DIST += \
 	tests/model/order.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
+	tests/model/pipeline.pml \
 	tests/model/run-spin \
 	tests/process/cluster.py \
 	tests/process/conftest.py \
@@ -387,10 +388,12 @@ EXTRA_DIST += \
 	tests/process/test_logswitch.py \
 	tests/process/test_manual.py \
 	tests/process/test_loans.py \
+	tests/process/test_message_order.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \
 	tests/process/test_peer_input.py \
+	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \

@@ -1,17 +1,19 @@
 /* Commands that a proxy does without the shard's worker.
  *
  * GET is answered from the shard's arena (PROTOCOLS 3, store/reader.h). Legal only if this
- * connection has nothing in flight that the shard might still execute, and if every multi published
+ * connection has nothing in flight that any shard might still execute, and if every multi published
  * before the request arrived is done there. Anything unusual is the owner's business. The owner
  * is told of these reads in batches, so that LRU and LFU know the keys are in use.
  *
  * PUBLISH is done here if nobody else's clients are subscribed to anything of that shard: then this
- * proxy knows all who get the message, and gives messages their order. What the shard has sent here
+ * proxy knows all who get the message, and gives messages their order. What any shard has sent here
  * before must have been given to them already.
  */
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
+#include "batch.h"
+#include "message_order.h"
 #include "proxy.h"
 #include "pubsub.h"
 
@@ -46,10 +48,10 @@ void direct_flush_samples(struct shard_link *l)
 	/* A full ring means that the owner has more important things to do: the sample is dropped.
 	 * */
 	if (head.body_bytes <= request_inline_body_max(&l->writer) &&
-	    request_writer_put(&l->writer, &head, keys, NULL)) {
-		request_writer_publish(&l->writer);
-		l->needs_bell = true;
-	}
+	    request_writer_leaves(&l->writer, request_record_bytes(head.body_bytes),
+				  BATCH_MARKER_ROOM) &&
+	    request_writer_put(&l->writer, &head, keys, NULL))
+		batch_submit(l);
 	l->sample_count = 0;
 	buf_clear(&l->sample);
 }
@@ -94,7 +96,7 @@ static bool get(struct client *c, const struct arg *arg)
 	key_init(&k, arg->ptr, arg->len);
 	unsigned s = partition_shard(k.partition, proxy.shard_count);
 	struct shard_link *l = &proxy.shards[s];
-	if (l->state != SHARD_UP || (c->busy_shards >> s & 1))
+	if (l->state != SHARD_UP || c->busy_shards != 0)
 		return false;
 	struct proxy_stats *st = proxy_stats();
 	buf_clear(&proxy.scratch);
@@ -152,7 +154,8 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 		return false; /* peers get it from the worker */
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
 	    others_listen(l, kind) ||
-	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l))
+	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l) ||
+	    !message_order_is_idle())
 		return false;
 	uint64_t count = messages_give(kind, s, &argv[1], &argv[2]);
 	resp_write_int(client_reply(c), (int64_t)count);

@@ -11,6 +11,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/attach.c \
 	src/proxy/audience.c \
 	src/proxy/audience.h \
+	src/proxy/batch.c \
+	src/proxy/batch.h \
 	src/proxy/bigmem.c \
 	src/proxy/bigmem.h \
 	src/proxy/blocked.c \
@@ -91,6 +93,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/loan.h \
 	src/proxy/merge.c \
 	src/proxy/merge.h \
+	src/proxy/message_order.c \
+	src/proxy/message_order.h \
 	src/proxy/messages.c \
 	src/proxy/migrate.c \
 	src/proxy/migrate.h \

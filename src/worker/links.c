@@ -105,7 +105,7 @@ static bool has_early_multi(const struct link *l)
 	uint64_t tail = request_reader_tail(&l->reader), position = 0;
 	struct request_head head;
 	while (request_ring_next(&l->reader, tail, &position, &head) == RING_RECORD) {
-		if (head.kind == REQUEST_MULTI)
+		if (request_is_sequenced(&head))
 			return true;
 		position += head.bytes;
 	}
@@ -122,6 +122,7 @@ static void reset_position(struct worker *w, struct link *l)
 	BH_ASSERT(pos->blob_first == NULL && !channels_has_link(sh, links_number(l)));
 	memset(pos, 0, sizeof(*pos));
 	pos->generation = l->generation;
+	messages_set_stamp(w, l, 0);
 	tx_commit(sh);
 }
 
@@ -218,7 +219,7 @@ void links_tick(struct worker *w)
 
 bool links_have_work(struct worker *w)
 {
-	if (messages_have_room(w))
+	if (w->unpublished != 0 || messages_have_room(w))
 		return true;
 	for (unsigned i = 0; i < w->links_used; i++) {
 		struct link *l = &w->links[i];

@@ -29,6 +29,9 @@ enum request_kind {
 	REQUEST_SINGLE = 1, /* `order` is the horizon: run only after that key is done */
 	REQUEST_MULTI = 2,  /* `order` is the key; `shards` the participants */
 	REQUEST_SAMPLE = 3, /* keys that the proxy read directly: refresh LRU/LFU; no reply */
+	/* Markers around singles that run at the sequence number in `order`; no body, no reply. */
+	REQUEST_BATCH_BEGIN = 4,
+	REQUEST_BATCH_END = 5,
 };
 
 enum { REQUEST_ALIGN = 16, REPLY_ALIGN = 16, SLAB_UNIT = 64 };
@@ -71,6 +74,17 @@ struct request_head {
 };
 _Static_assert(sizeof(struct request_head) == 64, "one cache line");
 
+static inline bool request_is_marker(const struct request_head *head)
+{
+	return head->kind == REQUEST_BATCH_BEGIN || head->kind == REQUEST_BATCH_END;
+}
+
+/* Returns true if processing the record advances the shard's `done` to head->order. */
+static inline bool request_is_sequenced(const struct request_head *head)
+{
+	return head->kind == REQUEST_MULTI || head->kind == REQUEST_BATCH_END;
+}
+
 enum request_flag {
 	REQUEST_NO_TOUCH = 1u << 0, /* CLIENT NO-TOUCH: leave LRU/LFU alone */
 	/* Of a multi: its shard `home` runs it, the others take part; ipc/fence.h. */
@@ -98,7 +112,7 @@ enum reply_kind {
 	/* Slow-log entry about the request whose reply comes next, or a command that it ran: u32
 	 * argc, then of each argument its u32 length and its first bytes (SLOW_ARG_BYTES). */
 	REPLY_SLOW = 3,
-	/* Published on a channel: no reply, so the token means nothing. The payload is a struct
+	/* Published on a channel: the token is its stamp (0: unordered). The payload is a struct
 	 * message_head with what it announces, or a struct reply_blob that names all that. */
 	REPLY_MESSAGE = 4,
 	REPLY_MESSAGE_BLOB = 5,
