@@ -50,6 +50,7 @@ EXTRA_DIST += \
 	docs/adr/0031-run-time-settings-survive-a-crash.md \
 	docs/adr/0032-tls-keys-travel-in-a-validated-bundle.md \
 	docs/adr/0033-replication-by-dots-in-hidden-databases.md \
+	docs/adr/0036-defragmentation-by-keyspace-walk.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/models.md

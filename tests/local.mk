@@ -77,6 +77,7 @@ MODEL_TESTS = \
 	tests/model/test_base_glob \
 	tests/model/test_base_hash \
 	tests/model/test_base_num \
+	tests/model/test_store_defrag \
 	tests/model/test_command_effects \
 	tests/model/test_command_redo \
 	tests/model/test_ipc_ring \
@@ -137,6 +138,9 @@ tests_unit_test_command_lazyfree_SOURCES = tests/unit/test_command_lazyfree.c te
 tests_unit_test_command_room_SOURCES = tests/unit/test_command_room.c tests/unit/harness.c
 tests_unit_test_effect_SOURCES = tests/unit/test_effect.c tests/unit/harness.c
 tests_model_test_command_effects_SOURCES = tests/model/test_command_effects.c \
+	tests/model/commands.c tests/unit/harness.c
+
+tests_model_test_store_defrag_SOURCES = tests/model/test_store_defrag.c \
 	tests/model/commands.c tests/unit/harness.c
 
 tests_model_test_command_redo_SOURCES = tests/model/test_command_redo.c \
@@ -363,6 +367,7 @@ EXTRA_DIST += \
 	tests/process/test_config_files.py \
 	tests/process/test_convergence.py \
 	tests/process/test_core.py \
+	tests/process/test_defrag.py \
 	tests/process/test_destructive.py \
 	tests/process/test_divide.py \
 	tests/process/test_escrow.py \

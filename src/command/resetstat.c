@@ -16,5 +16,7 @@ void run_shard_resetstat(struct exec *x)
 	st->lazyfreed_objects = st->error_replies = 0;
 	memset(st->commands, 0, sizeof(st->commands));
 	memset(st->latency, 0, sizeof(st->latency));
+	st->defrag_hits = st->defrag_misses = st->defrag_total_ms = 0;
+	st->defrag_key_hits = st->defrag_key_misses = 0;
 	resp_write_ok(x->reply);
 }

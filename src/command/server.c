@@ -59,6 +59,7 @@ void run_swapdb(struct exec *x)
 void run_memory_purge(struct exec *x)
 {
 	x->sh->wants_trim = true;
+	x->sh->wants_defrag = true;
 	resp_write_ok(x->reply);
 }
 

@@ -62,4 +62,8 @@ void info_tls(const struct info *info);
 /* Part of the replication section; nothing on a standalone node. */
 void info_peers(const struct info *info);
 
+/* info_defrag.c: parts of the sections memory and stats */
+void info_defrag_running(const struct info *i);
+void info_defrag_stats(const struct info *i);
+
 #endif

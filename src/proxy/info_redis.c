@@ -155,7 +155,7 @@ void info_memory(const struct info *i)
 	info_number(i, "mem_cluster_links", 0);
 	info_number(i, "mem_aof_buffer", 0);
 	info_line(i, "mem_allocator", "bulkhead-arena");
-	info_number(i, "active_defrag_running", 0);
+	info_defrag_running(i);
 	info_number(i, "lazyfree_pending_objects", t->shard.lazyfree_pending);
 	info_number(i, "lazyfreed_objects", t->shard.lazyfreed_objects);
 	node_memory(i);
@@ -293,6 +293,7 @@ void info_stats(const struct info *i)
 	info_number(i, "expired_time_cap_reached_count", s->expired_time_cap_reached);
 	info_number(i, "expire_cycle_cpu_milliseconds", s->expire_cycle_cpu_us / 1000);
 	info_number(i, "evicted_keys", s->evicted_keys);
+	info_defrag_stats(i);
 	info_number(i, "evicted_clients", p->evicted_clients);
 	info_number(i, "keyspace_hits", p->keyspace_hits + s->keyspace_hits);
 	info_number(i, "keyspace_misses", p->keyspace_misses + s->keyspace_misses);

@@ -82,6 +82,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/forward.c \
 	src/proxy/info.c \
 	src/proxy/invalid.c \
+	src/proxy/info_defrag.c \
 	src/proxy/info.h \
 	src/proxy/info_bulkhead.c \
 	src/proxy/info_format.c \

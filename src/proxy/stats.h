@@ -24,6 +24,10 @@ struct command;
 	X(expired_time_cap_reached) \
 	X(lazyfreed_objects) \
 	X(lazyfree_pending) \
+	X(defrag_hits) \
+	X(defrag_misses) \
+	X(defrag_key_hits) \
+	X(defrag_key_misses) \
 	X(waiters) \
 	X(awaited_keys) \
 	X(awaited_group_keys) \

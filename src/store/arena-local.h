@@ -67,9 +67,9 @@ enum chunk_kind {
 
 struct chunk {
 	uint8_t kind;
-	uint8_t class; /* CHUNK_SMALL */
-	uint16_t pad0;
-	uint32_t run; /* of a head: chunks in the run */
+	uint8_t class;  /* CHUNK_SMALL */
+	uint16_t epoch; /* CHUNK_SMALL: hot.epoch when it last joined the list of its class */
+	uint32_t run;   /* of a head: chunks in the run */
 	/* list of a size class (CHUNK_SMALL that is not full) or of a bin (free); 0 ends */
 	uint32_t prev, next;
 	uint64_t full_words; /* CHUNK_SMALL: bitmap words without a free block */
@@ -93,10 +93,11 @@ struct chunk_bins {
 struct arena_hot {
 	uint64_t used;        /* usable bytes of all blocks */
 	uint64_t large_pages; /* in large blocks */
+	uint64_t slack;       /* see arena_slack_bytes() */
 	uint32_t small_chunks;
 	uint32_t warm_chunks;
-	uint32_t end; /* chunks from here on were never part of a run, or no longer are */
-	uint32_t pad0;
+	uint32_t end;   /* chunks from here on were never part of a run, or no longer are */
+	uint32_t epoch; /* counts defragmentation passes */
 };
 
 struct arena_heap {
@@ -214,6 +215,9 @@ void *small_alloc(struct shard *sh, unsigned class);
 void small_release(struct shard *sh, uint32_t index, void *block);
 /* The empty chunks that classes keep for their next block go back to the runs. */
 void small_give_empty(struct shard *sh);
+/* Limits arena_should_move() to the chunks that have a free block now. A chunk that gets one later
+ * cannot be emptied, because the pass has left some of its blocks behind. */
+void small_begin_pass(struct shard *sh);
 /* Number of the block at `ptr` in a chunk of this class, or -1 if no block begins there. */
 int small_block_number(const struct size_class *class, const void *ptr);
 

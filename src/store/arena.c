@@ -232,6 +232,17 @@ uint64_t arena_overhead_bytes(const struct shard *sh)
 	return table_bytes(h) + taken_pages(h) * ARENA_PAGE_BYTES - h->hot.used;
 }
 
+uint64_t arena_fragmented_bytes(const struct shard *sh)
+{
+	const struct arena_heap *h = heap_of(sh);
+	return taken_pages(h) * ARENA_PAGE_BYTES - h->hot.used - h->hot.slack;
+}
+
+uint64_t arena_slack_bytes(const struct shard *sh)
+{
+	return heap_of(sh)->hot.slack;
+}
+
 /* Sum of the residency table. Eight bytes at a time: each is at most 16, so that fifteen words add
  * up without a carry from byte to byte. */
 static uint64_t resident_pages(struct arena_heap *h)

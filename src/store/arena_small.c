@@ -14,12 +14,15 @@
 
 #include "bulkhead/base/panic.h"
 
+enum { SPARSE_SHARE = 16 }; /* a chunk is sparse if 1/n of its blocks are free */
+
 static void list_append(struct shard *sh, unsigned class, uint32_t index)
 {
 	struct arena_heap *h = heap_of(sh);
 	struct chunk_list *list = &h->partial[class];
 	struct chunk *c = chunk_at(h, index);
 	touch_links(sh, c);
+	c->epoch = (uint16_t)h->hot.epoch;
 	c->prev = list->tail;
 	c->next = 0;
 	tx_touch(sh, list, sizeof(*list));
@@ -69,6 +72,7 @@ static uint32_t take_chunk(struct shard *sh, unsigned class)
 	c->used_words = 0;
 	touch_hot(sh);
 	h->hot.small_chunks++;
+	h->hot.slack += ARENA_CHUNK_BYTES % arena_class[class].bytes;
 	list_append(sh, class, index);
 	chunks_use(h, index, ARENA_CHUNK_PAGES, ARENA_CHUNK_PAGES);
 	ARENA_POISON(chunk_memory(h, index), ARENA_CHUNK_BYTES);
@@ -109,6 +113,33 @@ void *small_alloc(struct shard *sh, unsigned class)
 	return chunk_memory(h, index) + (word * 64 + bit) * (size_t)k->bytes;
 }
 
+void small_begin_pass(struct shard *sh)
+{
+	touch_hot(sh);
+	heap_of(sh)->hot.epoch++;
+}
+
+bool arena_should_move(const struct shard *sh, const void *block, bool is_thorough)
+{
+	struct arena_heap *h = heap_of(sh);
+	uint32_t index = chunk_of(h, block);
+	BH_ASSERT(index != UINT32_MAX);
+	const struct chunk *c = chunk_at(h, index);
+	if (c->kind != CHUNK_SMALL || h->partial[c->class].head == index ||
+	    c->epoch == (uint16_t)h->hot.epoch)
+		return false;
+	const struct size_class *k = &arena_class[c->class];
+	const uint64_t *bitmap = bitmap_of(h, index);
+	int free_blocks = 0;
+	for (uint64_t words = ~c->full_words; words != 0; words &= words - 1) {
+		unsigned word = (unsigned)__builtin_ctzll(words);
+		free_blocks += __builtin_popcountll(full_word(k, word) & ~bitmap[word]);
+		if (is_thorough || free_blocks * SPARSE_SHARE >= k->blocks)
+			return true;
+	}
+	return false;
+}
+
 int small_block_number(const struct size_class *class, const void *ptr)
 {
 	uint64_t offset = (uintptr_t)ptr & (ARENA_CHUNK_BYTES - 1);
@@ -124,6 +155,7 @@ static void give_chunk(struct shard *sh, uint32_t index)
 	list_remove(sh, chunk_at(h, index)->class, index);
 	touch_hot(sh);
 	h->hot.small_chunks--;
+	h->hot.slack -= ARENA_CHUNK_BYTES % arena_class[chunk_at(h, index)->class].bytes;
 	chunks_give(sh, index);
 }
 

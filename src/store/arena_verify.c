@@ -13,7 +13,7 @@ struct verification {
 	const struct shard *sh;
 	struct arena_heap *h;
 	const char *why;
-	uint64_t blocks, bytes, large_pages;
+	uint64_t blocks, bytes, large_pages, slack;
 	uint64_t small_chunks, warm_chunks, warm_runs, cold_runs;
 	uint64_t partial[ARENA_CLASSES];
 };
@@ -47,6 +47,7 @@ static bool check_small(struct verification *v, uint32_t index)
 	if (live == 0 && v->h->partial[c->class].head != index)
 		return fail(v, "empty chunk of small blocks kept");
 	v->small_chunks++;
+	v->slack += ARENA_CHUNK_BYTES % k->bytes;
 	v->partial[c->class] += live < k->blocks;
 	v->blocks += live;
 	v->bytes += live * (k->bytes - ARENA_REDZONE);
@@ -194,7 +195,7 @@ static bool check_bins(struct verification *v, const struct chunk_bins *bins, en
 static bool check_sums(struct verification *v)
 {
 	const struct arena_hot *hot = &v->h->hot;
-	if (hot->used != v->bytes || hot->large_pages != v->large_pages ||
+	if (hot->used != v->bytes || hot->large_pages != v->large_pages || hot->slack != v->slack ||
 	    hot->small_chunks != v->small_chunks || hot->warm_chunks != v->warm_chunks)
 		return fail(v, "sums in the header are wrong");
 	return true;

@@ -90,6 +90,9 @@ struct hash_field *hash_table_put(struct shard *sh, struct hash_table *t, const 
 void hash_table_take(struct shard *sh, struct hash_table *t, const void *field, uint64_t len);
 struct hash_field *hash_table_retime(struct shard *sh, struct hash_table *t, const void *field,
 				     uint64_t len, uint64_t expire_ms);
+/* Updates the expiry index after `f` has replaced `old` in the dict. */
+void hash_table_reindex(struct shard *sh, struct hash_table *t, struct hash_field *old,
+			struct hash_field *f);
 
 /* ---- packs ---- */
 

@@ -111,6 +111,13 @@ static void index_drop(struct shard *sh, struct hash_table *t, struct hash_field
 		panic("hash: a field that expires is not in the index");
 }
 
+void hash_table_reindex(struct shard *sh, struct hash_table *t, struct hash_field *old,
+			struct hash_field *f)
+{
+	index_drop(sh, t, old);
+	index_add(sh, t, f);
+}
+
 /* Puts the value where the old one is. */
 static bool overwrite(struct shard *sh, const struct hash_table *t, struct hash_field *f,
 		      const void *value, uint64_t value_len)
@@ -142,9 +149,8 @@ static struct hash_field *renew(struct shard *sh, struct hash_table *t, uint64_t
 {
 	struct hash_field *f = field_create(sh, t, hash_field_name(old), old->field_len, value,
 					    value_len, expire_ms);
-	index_drop(sh, t, old);
 	dict_replace(sh, &t->fields, hash, old, f);
-	index_add(sh, t, f);
+	hash_table_reindex(sh, t, old, f);
 	arena_free(sh, old);
 	return f;
 }

@@ -31,6 +31,8 @@ static inline struct dict *keyspace_dict(struct keyspace *ks, enum keyspace_tabl
 	}
 }
 
+/* Returns the address of the pointer to a keyspace. In a transaction. */
+struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition);
 /* Like keyspace_at(), but makes it if it is not there. In a transaction. */
 struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition);
 

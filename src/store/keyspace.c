@@ -58,11 +58,16 @@ struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned parti
 	return hidden != NULL ? hidden[db - BH_DBS] : NULL;
 }
 
-struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition)
+struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition)
 {
 	struct keyspace_root *root = keyspace_root_of(sh);
-	struct keyspace **place = db < BH_DBS ? &root->space[root->db_of[db]][partition]
-					      : replicated_hidden_make(sh, db, partition);
+	return db < BH_DBS ? &root->space[root->db_of[db]][partition]
+			   : replicated_hidden_make(sh, db, partition);
+}
+
+struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition)
+{
+	struct keyspace **place = keyspace_slot(sh, db, partition);
 	if (__builtin_expect(*place == NULL, 0)) {
 		struct keyspace *ks = arena_alloc(sh, sizeof(*ks));
 		dict_init(&ks->keys);

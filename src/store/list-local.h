@@ -16,6 +16,8 @@ struct list {
 	struct value_head head;
 	struct list_node *first, *last;
 	uint64_t count, nodes; /* elements, nodes */
+	/* Where defragmentation resumes: a node of this list, or NULL. */
+	struct list_node *defrag_next;
 };
 
 extern const struct value_ops value_ops_list_pack, value_ops_list;

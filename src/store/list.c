@@ -310,6 +310,13 @@ static void drop_chain(struct shard *sh, struct list *list, struct list_node *fi
 		       struct list_node *last, uint64_t n, uint64_t count)
 {
 	struct list_node *prev = first->prev, *next = last->next;
+	for (struct list_node *node = first; list->defrag_next != NULL && node != next;
+	     node = node->next) {
+		if (node == list->defrag_next) {
+			tx_touch(sh, &list->defrag_next, sizeof(list->defrag_next));
+			list->defrag_next = next;
+		}
+	}
 	touch_ends(sh, list);
 	join(sh, list, prev, next);
 	list->nodes -= n;

@@ -4,6 +4,7 @@ STORE_LIBS = src/store/libstore.a $(IPC_LIBS)
 src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/arena.h \
 	include/bulkhead/store/channels.h \
+	include/bulkhead/store/defrag.h \
 	include/bulkhead/store/dict.h \
 	include/bulkhead/store/dots.h \
 	include/bulkhead/store/effect.def \
@@ -47,6 +48,10 @@ src_store_libstore_a_SOURCES = \
 	src/store/arena_small.c \
 	src/store/arena_verify.c \
 	src/store/channels.c \
+	src/store/defrag-local.h \
+	src/store/defrag.c \
+	src/store/defrag_move.c \
+	src/store/defrag_value.c \
 	src/store/dict-local.h \
 	src/store/dict.c \
 	src/store/dict_scan.c \

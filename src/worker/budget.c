@@ -14,7 +14,8 @@
  * What the arena holds includes its free pages and the unused parts of its chunks. They are room,
  * because using them takes nothing from the machine; and they keep a fragmented arena, which gives
  * nothing back however much is evicted, from being emptied for that. Only over the 97 % line are
- * keys evicted whatever it holds.
+ * keys evicted whatever it holds. Chunk ends that no block fits are left out, and defragger.c makes
+ * the rest usable for every size.
  */
 #include "worker.h"
 
@@ -39,7 +40,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	struct shard *sh = &w->shard;
 	int64_t tight = node_memory_room(m, NODE_TIGHT_PERCENT);
 	int64_t full = node_memory_room(m, NODE_FULL_PERCENT);
-	uint64_t own = arena_held_bytes(sh);
+	uint64_t own = arena_held_bytes(sh) - arena_slack_bytes(sh);
 	uint64_t all = atomic_load_explicit(&m->arenas, memory_order_relaxed);
 	w->is_tight = tight < 0;
 	w->is_full = full < 0;
@@ -50,6 +51,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 		if (less < sh->node_limit)
 			sh->node_limit = less;
 	}
+	w->defragger.footprint_limit = limit_for(own, tight, w->shards, own, all);
 	if (w->is_tight)
 		sh->wants_trim = true;
 }
@@ -62,6 +64,13 @@ void budget_look(struct worker *w)
 		return;
 	w->budget_sample = sample;
 	apply(w, m);
+}
+
+void budget_note_release(struct worker *w)
+{
+	const struct shard *sh = &w->shard;
+	if (arena_held_bytes(sh) - arena_slack_bytes(sh) < sh->node_ceiling)
+		w->is_full = false;
 }
 
 uint64_t budget_blob_limit(const struct worker *w)

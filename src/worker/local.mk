@@ -9,6 +9,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/blob.c \
 	src/worker/budget.c \
 	src/worker/calls.c \
+	src/worker/defragger.c \
+	src/worker/defragger.h \
 	src/worker/crash.c \
 	src/worker/fence-local.h \
 	src/worker/fence.c \

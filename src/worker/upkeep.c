@@ -96,6 +96,7 @@ enum evict_result upkeep_make_room(struct worker *w)
 		w->evict_is_behind = result == EVICT_OK && memory_is_over(sh);
 		is_maxmemory = memory_is_over_maxmemory(sh);
 	}
+	defragger_keep_up(w);
 	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
 	set_pressure(w, PRESSURE_NODE, w->is_full || (result == EVICT_FAILED && !is_maxmemory));
 	return result;
@@ -158,6 +159,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	waiters_tick(w);
 	links_tick(w);
 	saver_tick(w);
+	defragger_tick(w);
 	w->replication.needs_maintenance = true;
 	look_at_lost_memory(w);
 	return_memory(w);
@@ -210,7 +212,8 @@ void upkeep_busy_step(struct worker *w)
 	keep_up_with_requests(w);
 	if (w->evict_is_behind)
 		(void)upkeep_make_room(w);
-	for (unsigned n = 0; n < RESERVE_STEPS && !w->is_tight; n++) {
+	for (unsigned n = 0; n < RESERVE_STEPS && !w->is_tight && !defragger_is_over_limit(w);
+	     n++) {
 		if (!arena_reserve_is_low(&w->shard) || !arena_maintain(&w->shard))
 			break;
 	}
@@ -232,11 +235,12 @@ bool upkeep_idle_step(struct worker *w)
 	bool more = lazyfree_step(sh, LAZYFREE_STEP_US);
 	note_freeing(w);
 	more |= tracking_step(sh);
+	more |= defragger_step(w);
 	more |= script_idle_step();
 	more |= replication_maintain(w);
 	if (sh->wants_trim)
 		sh->wants_trim = arena_trim(sh);
-	else if (!w->is_tight)
+	else if (!w->is_tight && !defragger_is_over_limit(w))
 		more |= arena_maintain(sh);
 	return more || sh->wants_trim || w->expire_is_behind || w->evict_is_behind;
 }

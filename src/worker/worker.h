@@ -42,6 +42,7 @@
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
 #include "ahead.h"
+#include "defragger.h"
 #include "replication.h"
 
 enum {
@@ -153,6 +154,7 @@ struct worker {
 	uint64_t busy_ns;    /* that requests have taken since upkeep had its share */
 	uint64_t freeing_at; /* bytes of data when last something waited to be freed; 0: nothing */
 	bool expire_is_behind, evict_is_behind;
+	struct defragger defragger;
 	uint64_t overhead_bytes; /* of the allocator, as of the last tick */
 	uint64_t budget_sample;  /* the measurement that the limits follow from */
 	bool is_tight, is_full;  /* the node was over 90 %, over 97 % of its memory */
@@ -445,6 +447,8 @@ void blob_count(struct worker *w);
 /* budget.c */
 /* Follows the supervisor's last measurement; cheap if there is none since the last call. */
 FAULT_FUNCTION void budget_look(struct worker *w);
+/* Clears is_full before the next sample if the arena has released its part of the excess. */
+void budget_note_release(struct worker *w);
 /* Unread big replies of one link from which on its singles wait. */
 uint64_t budget_blob_limit(const struct worker *w);
 

@@ -85,6 +85,8 @@ struct shard_stats {
 	uint64_t expired_keys, expired_fields, evicted_keys;
 	uint64_t expire_cycle_cpu_us, expired_time_cap_reached;
 	uint64_t lazyfreed_objects, lazyfree_pending, transactions, rollbacks, error_replies;
+	uint64_t defrag_hits, defrag_misses, defrag_key_hits, defrag_key_misses, defrag_total_ms;
+	uint64_t defrag_percent, defrag_current_ms; /* of the running pass; 0: none */
 	uint64_t undo_bytes_peak, cold_starts, warm_starts, worker_lost_replies;
 	/* used_memory: blocks of the arena, and this process's heap. Of the blocks,
 	 * used_memory_dataset counts against maxmemory_share, and reply_bytes hold unread replies.

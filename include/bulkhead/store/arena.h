@@ -103,6 +103,14 @@ uint64_t arena_held_bytes(const struct shard *sh);
  * a big block that were never written count as well. */
 uint64_t arena_resident_bytes(const struct shard *sh);
 
+/* Returns the bytes in free blocks of partly used chunks, which only their size class can use. */
+uint64_t arena_fragmented_bytes(const struct shard *sh);
+/* Returns the bytes at the ends of chunks that are too short for a block of their class. */
+uint64_t arena_slack_bytes(const struct shard *sh);
+/* Returns true if the block's chunk is worth draining: it is sparse or, with `is_thorough`, not
+ * full. The next block of that size then comes from another chunk that is in use already. */
+bool arena_should_move(const struct shard *sh, const void *block, bool is_thorough);
+
 /* Is `ptr` the start of a live block? For validation walks; slow. */
 bool arena_is_block(const struct shard *sh, const void *ptr);
 /* May a direct reader load [ptr, ptr+len)? True if all of it lies in memory that now belongs to

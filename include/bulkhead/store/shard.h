@@ -204,6 +204,7 @@ struct shard {
 	bool keeps_expired;
 	bool is_importing; /* the setting import-mode: nothing expires */
 	bool wants_trim;   /* MEMORY PURGE: give free memory back when the request is done */
+	bool wants_defrag; /* MEMORY PURGE: run a defragmentation pass */
 	struct arena_rest rest;
 	uint64_t scripts_flushed; /* SCRIPT FLUSHes of this process */
 	uint64_t rng_state[4];
