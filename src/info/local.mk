@@ -7,6 +7,7 @@ src_info_libinfo_a_SOURCES = \
 	include/bulkhead/info/view.h \
 	src/info/checkpoints.c \
 	src/info/info.c \
+	src/info/info_defrag.c \
 	src/info/info_format.c \
 	src/info/info_redis.c \
 	src/info/sections.h \

@@ -18,4 +18,8 @@ void info_latencystats(const struct info *info);
 void info_cluster(const struct info *info);
 void info_keyspace(const struct info *info);
 
+/* Parts of the sections memory and stats. */
+void info_defrag_running(const struct info *i);
+void info_defrag_stats(const struct info *i);
+
 #endif

@@ -45,6 +45,7 @@
 #include "bulkhead/store/upkeep.h"
 #include "ahead.h"
 #include "eviction.h"
+#include "defragger.h"
 #include "replication.h"
 #include "usage.h"
 
@@ -163,6 +164,7 @@ struct worker {
 	bool expire_is_behind, evict_is_behind;
 	struct usage usage;
 	struct eviction eviction;
+	struct defragger defragger;
 	uint64_t overhead_bytes; /* of the allocator, as of the last tick */
 	uint64_t budget_sample;  /* the measurement that the limits follow from */
 	bool is_tight, is_full;  /* the node was over 90 %, over 97 % of its memory */
@@ -465,6 +467,8 @@ void blob_count(struct worker *w);
 /* budget.c */
 /* Follows the supervisor's last measurement; cheap if there is none since the last call. */
 FAULT_FUNCTION void budget_look(struct worker *w);
+/* Clears is_full before the next sample if the arena has released its part of the excess. */
+void budget_note_release(struct worker *w);
 /* Unread big replies of one link from which on its singles wait. */
 uint64_t budget_blob_limit(const struct worker *w);
 
