@@ -112,6 +112,12 @@ static bool is_over_maxmemory(void)
 	return bytes > proxy.settings.maxmemory;
 }
 
+bool budget_awaits_release(uint32_t flags)
+{
+	return (flags & CMD_FREES) && proxy.settings.maxmemory != 0 &&
+	       proxy.settings.maxmemory_policy == POLICY_NOEVICTION && is_over_maxmemory();
+}
+
 const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_t bytes)
 {
 	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);

@@ -37,6 +37,9 @@ uint64_t budget_overrun(void);
 /* The error for a command over several shards, with these flags (enum command_flag), that must not
  * be published, or NULL. `bytes` is what its arguments take. */
 const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_t bytes);
+/* Returns true if a command with these flags may free the memory that the connection's next write
+ * needs, on any shard. */
+bool budget_awaits_release(uint32_t flags);
 /* From the cron: gives free slab memory back as long as memory is tight. */
 void budget_cron(void);
 

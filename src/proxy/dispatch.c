@@ -11,6 +11,7 @@
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/permission.h"
 #include "blocked.h"
+#include "budget.h"
 #include "commands/commands.h"
 #include "latency.h"
 #include "loader.h"
@@ -348,7 +349,10 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	uint64_t message_shards = message_order_shards(c, cmd, argv);
 	if (must_wait_to_publish(c, cmd, argv) || message_order_must_wait(c, message_shards))
 		return DISPATCH_WAIT;
+	bool awaits_release = budget_awaits_release(cmd->flags);
 	enum dispatch_result r = run(c, cmd, argc, argv);
+	if (awaits_release && c->first)
+		c->flags |= CLIENT_FENCED;
 	if (r == DISPATCH_DONE)
 		c->message_shards |= message_shards & c->busy_shards;
 	if (proxy.is_monitored && r == DISPATCH_DONE && monitor_shows(cmd))

@@ -71,6 +71,15 @@ static unsigned freeing_shard(struct worker *w)
 	return remaining <= w->settings.maxmemory ? found : NO_SHARD;
 }
 
+/* Returns true if unresponsive shards alone fill maxmemory: emptying the others would not help. */
+static bool is_futile(struct worker *w)
+{
+	uint64_t bytes = 0;
+	for (unsigned s = 0; s < w->shards; s++)
+		bytes += is_responsive(w, s) ? 0 : usage_of(w, s)->data_bytes;
+	return bytes >= w->settings.maxmemory;
+}
+
 /* Of shards with equal ranks, the one with the most keys is chosen. */
 static unsigned coldest_shard(struct worker *w)
 {
@@ -149,6 +158,8 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 {
 	struct shard *sh = &w->shard;
 	struct shard_usage *own = &w->page->usage;
+	if (!memory_is_over(sh))
+		return EVICT_OK;
 	if (w->shards == 1 || memory_is_over_node_limit(sh)) {
 		enum evict_result result = evict_to_limit(sh, budget_us);
 		w->evict_is_behind = result == EVICT_OK && memory_is_over(sh);
@@ -158,7 +169,7 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 	uint64_t deadline = clock_mono_ns() + budget_us * 1000;
 	do {
 		unsigned shard = own->is_freeing ? w->index : freeing_shard(w);
-		if (shard == NO_SHARD)
+		if (shard == NO_SHARD && !is_futile(w))
 			shard = choose_shard(w);
 		if (shard == NO_SHARD) {
 			usage_refresh(w); /* another shard may just have evicted its last key */

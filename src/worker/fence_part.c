@@ -349,8 +349,9 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 		link_broken(w, l, "operation over shards that do not exist");
 		return;
 	}
-	(void)upkeep_make_room(w);
 	if (fence_state_in(own, p.op.key) == FENCE_NONE) {
+		(void)upkeep_make_room(
+			w); /* once it has arrived, the coordinator reads the arena */
 		fence_arrive(own, p.op.key, w->index, p.op.home);
 		fence_ring(w, 1ull << p.op.home);
 	}

@@ -185,6 +185,8 @@ static void on_port(struct ev_loop *loop, struct ev_io *io, int events)
 	uint64_t until_ns = clock_mono_ns() + PORT_TURN_NS;
 	(void)loop;
 	(void)events;
+	if (w->running != NULL)
+		return; /* a slow script polls the loop for signals; the event comes again */
 	send_answers(w);
 	for (bool more = true; more && r->is_connected && !is_congested(r);) {
 		more = receive(w);

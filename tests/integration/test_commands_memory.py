@@ -282,6 +282,30 @@ def test_a_lower_limit_evicts_the_cold_shard(big_node):
     assert remaining(wire, tag_on(3), 1000) == 1000
 
 
+def test_a_pipelined_write_sees_the_memory_freed_before_it(big_node):
+    wire = big_node.wire()
+    limit_to(big_node, wire, "noeviction", 8)
+    for _ in range(10):
+        wire("SETRANGE", tag_on(0), 12 * MIB, "v")
+        assert wire.pipeline([("DEL", tag_on(0)), ("SET", tag_on(1), "v")]) == [1, "OK"]
+
+
+def test_nothing_is_evicted_for_a_stopped_worker_that_alone_fills_the_memory(start):
+    node = start("four_shards", worker_stall_ms=120000)
+    wire = node.wire()
+    limit = limit_to(node, wire, "allkeys-lru", 16) - 12 * MIB
+    restore_cold(wire, tag_on(0), 2000, "allkeys-lru")
+    assert not fill(wire, 10, prefix=tag_on(3))
+    stopped = node.pids()["worker", 0]
+    os.kill(stopped, signal.SIGSTOP)
+    try:
+        node.wire().send("CONFIG", "SET", "maxmemory", limit)  # its reply waits for the worker
+        await_event("writes are refused", lambda: wire.any("SET", tag_on(3), "v") != "OK")
+        assert remaining(wire, tag_on(3), 10) == 10
+    finally:
+        os.kill(stopped, signal.SIGCONT)
+
+
 def test_eviction_passes_over_a_stopped_worker(start):
     node = start("four_shards", worker_stall_ms=120000)
     wire = node.wire()

@@ -139,6 +139,14 @@ def test_script_beside_a_read_in_multi_replaces_an_expired_key(pair):
         node.wire()("DEBUG", "SET-ACTIVE-EXPIRE", 1)
 
 
+def test_remote_write_waits_for_a_slow_script(pair):
+    runner = pair[1].wire()
+    runner.send("EVAL", "local t = os.clock() while os.clock() - t < 1.5 do end redis.call('INCR', KEYS[1])", 1, "k")
+    replicate(pair[0].wire(), "INCR", "k")
+    assert runner.read() is None
+    assert runner("GET", "k") == b"2"
+
+
 def test_swapdb_is_refused(pair):
     assert "replicated" in pair[0].wire().error("SWAPDB", 0, 1)
 

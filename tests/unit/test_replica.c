@@ -192,13 +192,13 @@ START_TEST(test_removing_many_remote_counters_is_bounded)
 	};
 	for (unsigned by_state = 0; by_state < 2; by_state++) {
 		net_open(&net, 2);
-		for (field = 0; field < FIELDS; field++)
+		for (field = 0; field < (uint8_t)FIELDS; field++)
 			net_run_argv(&net, 1, 4, increment);
 		net_sync(&net, true);
 		size_t before = net.node[0].wal.len;
 		net_run_argv(&net, 0, 2, (struct arg[]){ { (const uint8_t *)"DEL", 3 }, key });
 		ck_assert_uint_lt(net.node[0].wal.len - before, 3 * sizeof(name));
-		for (field = FIELDS - 1; field <= FIELDS; field++)
+		for (field = FIELDS - 1; field <= (uint8_t)FIELDS; field++)
 			net_run_argv(&net, 1, 4, increment);
 		net_sync(&net, by_state);
 		ck_assert_ptr_null(net_difference(&net, 0, 1));
