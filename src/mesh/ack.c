@@ -38,34 +38,37 @@ void ack_on_ack(struct link *l, struct wire *in)
 {
 	while (in->left > 0) {
 		unsigned p = wire_u8(in);
-		l->ack.applied[p] = wire_span(in);
-		if (span_covers(&l->ack.applied[p], l->ack.awaited[p]) || FAULT_BREAKS("mesh.ack"))
+		l->peer->applied[p] = wire_span(in);
+		if (span_covers(&l->peer->applied[p], l->ack.awaited[p]) ||
+		    FAULT_BREAKS("mesh.ack"))
 			partset_remove(&l->ack.waiting, p);
 	}
 }
 
 /* Returns true if the peer has every awaited stamp of the shard. Only its latest span is known, so
  * a stamp of an earlier life is vouched for by our latest. */
-static bool is_reached(const struct mesh *m, struct link_ack *ack, const struct port *port)
+static bool is_reached(const struct mesh *m, struct link *l, const struct port *port)
 {
+	struct link_ack *ack = &l->ack;
 	PARTSET_RANGE (p, &ack->waiting, port->first, port->end) {
-		if (ack->applied[p].last < ack->awaited[p])
+		if (l->peer->applied[p].last < ack->awaited[p])
 			return false;
 		ack->awaited[p] = m->partition[p].own_last;
-		if (!span_covers(&ack->applied[p], ack->awaited[p]))
+		if (!span_covers(&l->peer->applied[p], ack->awaited[p]))
 			return false;
 		partset_remove(&ack->waiting, p);
 	}
 	return true;
 }
 
-static void set_goal(const struct mesh *m, struct link_ack *ack, const struct port *port)
+static void set_goal(const struct mesh *m, struct link *l, const struct port *port)
 {
+	struct link_ack *ack = &l->ack;
 	ack->goal[port->shard] = port->scanned;
 	ack->goal_us[port->shard] = m->now.mono_us;
 	PARTSET_RANGE (p, &m->written, port->first, port->end) {
 		uint64_t stamp = m->partition[p].own_last;
-		if (stamp != ack->awaited[p] && !span_covers(&ack->applied[p], stamp))
+		if (stamp != ack->awaited[p] && !span_covers(&l->peer->applied[p], stamp))
 			partset_add(&ack->waiting, p);
 		ack->awaited[p] = stamp;
 	}
@@ -77,8 +80,8 @@ static void advance(struct mesh *m, struct link *l, const struct port *port)
 	unsigned shard = port->shard;
 	while (ack->acked[shard] < port->scanned) {
 		if (ack->goal[shard] == ack->acked[shard])
-			set_goal(m, ack, port);
-		if (!is_reached(m, ack, port))
+			set_goal(m, l, port);
+		if (!is_reached(m, l, port))
 			return;
 		l->peer->acked[shard] = ack->acked[shard] = ack->goal[shard];
 		l->peer->acked_us[shard] = ack->goal_us[shard];

@@ -79,6 +79,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	struct link *l = mem_calloc(1, sizeof(*l));
 	l->stream = s;
 	l->peer = peer;
+	memset(peer->applied, 0, sizeof(peer->applied)); /* it may have lost writes */
 	l->inbox.progress_us = m->now.mono_us;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (stored_get(&m->partition[p].applied)->count > 0)

@@ -101,6 +101,7 @@ struct peer {
 	uint64_t bytes_sent, bytes_received, states_sent, states_received;
 	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
 	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
+	struct span applied[BH_PARTITIONS]; /* our span that it acknowledged on its latest link */
 };
 
 /* How far a link has got in one local backlog. */
@@ -154,8 +155,7 @@ struct link_report {
 
 struct link_ack {
 	struct partset changed;
-	uint64_t sent[BH_PARTITIONS];       /* the peer's stamp that we acknowledged */
-	struct span applied[BH_PARTITIONS]; /* our span that it acknowledged */
+	uint64_t sent[BH_PARTITIONS]; /* the peer's stamp that we acknowledged */
 	/* A shard's `acked` becomes its `goal` once the peer has the awaited stamps. */
 	uint64_t acked[BH_SHARDS_MAX], goal[BH_SHARDS_MAX], goal_us[BH_SHARDS_MAX];
 	struct partset waiting;

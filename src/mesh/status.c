@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "bulkhead/store/tx.h"
 #include "core.h"
 
 enum { LINE_SIZE = MESH_ADDRESS_SIZE + MESH_ERROR_SIZE + 64 };
@@ -110,6 +111,15 @@ static void describe_lag(const struct mesh *m, const struct peer *peer,
 		uint64_t since_us = peer != NULL ? peer->acked_us[i] : m->created_us;
 		row->lag_bytes += end - acked;
 		row->lag_ms = max_u64(row->lag_ms, elapsed_us(m, since_us) / 1000);
+	}
+	/* Backlog positions miss writes from before a restart, and those that the peer lost. */
+	PARTSET_EACH (p, &m->written) {
+		uint64_t stamp = m->partition[p].own_last;
+		if (peer != NULL && span_covers(&peer->applied[p], stamp))
+			continue;
+		uint64_t written_ms = min_u64(tx_stamp_ms(stamp), m->now.wall_ms);
+		row->lag_bytes = max_u64(row->lag_bytes, 1);
+		row->lag_ms = max_u64(row->lag_ms, m->now.wall_ms - written_ms);
 	}
 }
 

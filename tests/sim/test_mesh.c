@@ -258,6 +258,27 @@ START_TEST(test_mesh_empty_node_gets_each_state_once)
 }
 END_TEST
 
+START_TEST(test_mesh_lag_survives_a_restart)
+{
+	start_healthy();
+	node_kill_gossip(c, 60 * SECOND);
+	b->worker[0].pressure = REFUSAL_DISK;
+	b->worker[0].pressure_until_us = NEVER;
+	(void)workload_increment(a, FIRST_TAG);
+	disk_checkpoint(a);
+	disk_power_off(a, LOSE_NOTHING, 2 * SECOND);
+	sim_run(4 * SECOND);
+	ck_assert(row(a, "b")->lag_bytes > 0 && row(a, "b")->lag_ms >= 3900);
+	ck_assert(row(a, "c")->lag_bytes > 0 && row(a, "c")->lag_ms >= 3900);
+	b->worker[0].pressure_until_us = 0;
+	sim_run(5 * SECOND);
+	node_kill_gossip(b, 60 * SECOND);
+	sim_run(SECOND);
+	ck_assert(row(a, "b")->lag_bytes == 0 && row(a, "b")->lag_ms == 0);
+	finish();
+}
+END_TEST
+
 START_TEST(test_mesh_refusal_is_visible_and_retried)
 {
 	start_healthy();
@@ -504,6 +525,7 @@ int main(void)
 		TEST_SLOW(test_mesh_restarts_need_no_state_sync),
 		TEST_SLOW(test_mesh_relays_around_a_broken_link),
 		TEST_SLOW(test_mesh_empty_node_gets_each_state_once),
+		TEST_SLOW(test_mesh_lag_survives_a_restart),
 		TEST_SLOW(test_mesh_refusal_is_visible_and_retried),
 		TEST_SLOW(test_mesh_stopped_worker_blocks_no_other),
 		TEST_SLOW(test_mesh_overload_sends_nothing_twice),
