@@ -145,6 +145,7 @@ struct target {
 };
 
 struct link_report {
+	bool has_arrived;       /* the peer's first report */
 	struct partset changed; /* local vectors to report */
 	struct remote_shard shard[BH_SHARDS_MAX];
 	struct stored_vector latest[BH_PARTITIONS];
@@ -164,6 +165,7 @@ struct link_ack {
 
 struct link_repair {
 	struct partset to_pull;
+	struct partset catching_up; /* the target is from the first report, or needed a repair */
 	struct partset needs_state; /* the peer's backlog did not reach the target */
 	unsigned synced;            /* partitions that left that set since it was empty */
 };
@@ -382,7 +384,8 @@ void ack_step(struct mesh *m, struct link *l);
 
 /* ---- repair.c ---- */
 void repair_step(struct mesh *m);
-/* The link's target for the partition needs no state any more. */
+void repair_note_first_report(struct link *l);
+/* The worker has applied the link's target for the partition. */
 void repair_note_reached(struct link *l, unsigned p);
 void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in);
 void repair_merge_state(struct mesh *m, struct link *l, struct wire *state);
@@ -390,6 +393,8 @@ void repair_merge_state(struct mesh *m, struct link *l, struct wire *state);
 void repair_cancel(struct mesh *m, unsigned p);
 /* Also delays the next attempt. `refused` includes the writes that were not merged. */
 void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused);
+/* Returns true unless live deltas are all that is needed from the peer. */
+bool repair_is_catching_up(const struct mesh *m, const struct link *l);
 /* Returns why writes that the peer has are not merged here. */
 enum refusal repair_refusal(const struct mesh *m, const struct link *l);
 

@@ -77,12 +77,32 @@ static void review_pause(struct mesh *m, unsigned p)
 	}
 }
 
-void repair_note_reached(struct link *l, unsigned p)
+static void clear_needs_state(struct link *l, unsigned p)
 {
 	if (!partset_has(&l->repair.needs_state, p))
 		return;
 	partset_remove(&l->repair.needs_state, p);
 	l->repair.synced = partset_is_empty(&l->repair.needs_state) ? 0 : l->repair.synced + 1;
+}
+
+void repair_note_first_report(struct link *l)
+{
+	l->repair.catching_up = l->report.behind;
+}
+
+void repair_note_reached(struct link *l, unsigned p)
+{
+	partset_remove(&l->repair.catching_up, p);
+	clear_needs_state(l, p);
+}
+
+bool repair_is_catching_up(const struct mesh *m, const struct link *l)
+{
+	PARTSET_EACH (p, &m->repairing) {
+		if (m->partition[p].repair.source == l)
+			return true;
+	}
+	return !l->report.has_arrived || !partset_is_empty(&l->repair.catching_up);
 }
 
 void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in)
@@ -119,7 +139,7 @@ void repair_merge_state(struct mesh *m, struct link *l, struct wire *state)
 	m->is_repair_due = true;
 	l->peer->states_received++;
 	for (unsigned i = 0; i < m->links; i++)
-		repair_note_reached(m->link[i], p);
+		clear_needs_state(m->link[i], p);
 	if (vector_includes(stored_get(&part->fed), &v))
 		return;
 	port_put(part->port, PORT_STATE_PUT, bytes);
@@ -199,6 +219,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		return;
 	}
 	r->source = l;
+	partset_add(&l->repair.catching_up, p);
 	stored_set(&r->goal, stored_get(&l->report.target[p].vector));
 	partset_add(&m->repairing, p);
 }

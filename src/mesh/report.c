@@ -124,6 +124,9 @@ void report_on_report(struct mesh *m, struct link *l, struct wire *in)
 		if (!partset_has(&l->report.behind, p))
 			retarget(m, l, p, report_shard(l, p)->previous_ms);
 	}
+	if (!l->report.has_arrived)
+		repair_note_first_report(l);
+	l->report.has_arrived = true;
 }
 
 struct horizon {

@@ -89,8 +89,8 @@ static void describe_link(const struct mesh *m, const struct link *l, struct mes
 	row->sync_total = l->repair.synced + partset_count(&l->repair.needs_state);
 	if (l->report.refusal != REFUSAL_NONE || repair_refusal(m, l) != REFUSAL_NONE)
 		row->state = MESH_PEER_PAUSED;
-	else if (row->sync_total > 0 || !partset_is_empty(&l->transfer.wanted) ||
-		 fifo_len(&l->transfer.chunks) > 0)
+	else if (row->sync_total > 0 || repair_is_catching_up(m, l) ||
+		 !partset_is_empty(&l->transfer.wanted) || fifo_len(&l->transfer.chunks) > 0)
 		row->state = MESH_PEER_SYNCING;
 	else
 		row->state = MESH_PEER_ONLINE;

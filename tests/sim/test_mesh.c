@@ -279,6 +279,35 @@ START_TEST(test_mesh_lag_survives_a_restart)
 }
 END_TEST
 
+START_TEST(test_mesh_peer_is_online_only_once_its_data_is_applied)
+{
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		sim_init(1, 2);
+		if (by_state)
+			a->backlog_bytes = 4ull * BACKLOG_BYTES_MIN;
+		b->resume_us = NEVER;
+		start();
+		write_rounds(a, 40);
+		b->resume_us = 0;
+		b->worker[0].slow_until_us = NEVER;
+		sim_run(MS);
+		for (unsigned ms = 0; row(b, "a")->state != MESH_PEER_ONLINE; ms++) {
+			ck_assert_uint_lt(ms, 5000);
+			sim_run(MS);
+		}
+		for (unsigned i = 0; i < sim.writes; i++)
+			ck_assert(node_has(b, i));
+		ck_assert_uint_eq(sim.states_merged > 0, by_state);
+		for (unsigned ms = 0; ms < 500; ms++) {
+			(void)workload_increment(a, below(sim.tags));
+			sim_run(MS);
+			ck_assert_uint_eq(row(b, "a")->state, MESH_PEER_ONLINE);
+		}
+		finish();
+	}
+}
+END_TEST
+
 START_TEST(test_mesh_refusal_is_visible_and_retried)
 {
 	start_healthy();
@@ -526,6 +555,7 @@ int main(void)
 		TEST_SLOW(test_mesh_relays_around_a_broken_link),
 		TEST_SLOW(test_mesh_empty_node_gets_each_state_once),
 		TEST_SLOW(test_mesh_lag_survives_a_restart),
+		TEST_SLOW(test_mesh_peer_is_online_only_once_its_data_is_applied),
 		TEST_SLOW(test_mesh_refusal_is_visible_and_retried),
 		TEST_SLOW(test_mesh_stopped_worker_blocks_no_other),
 		TEST_SLOW(test_mesh_overload_sends_nothing_twice),

@@ -101,7 +101,7 @@ enum mesh_peer_state {
 	MESH_PEER_CONNECTING, /* the first attempt */
 	MESH_PEER_REFUSED,    /* by either side, in the handshake */
 	MESH_PEER_PAUSED,  /* connected, but either side cannot merge some of the other's writes */
-	MESH_PEER_SYNCING, /* connected, with a state sync in either direction */
+	MESH_PEER_SYNCING, /* connected; catching up from it, or sending it states */
 	MESH_PEER_ONLINE,
 };
 
