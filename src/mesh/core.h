@@ -171,9 +171,11 @@ struct link_repair {
 };
 
 struct link_transfer {
-	struct partset wanted; /* by the peer */
-	struct fifo chunks;    /* messages for it */
-	struct partset asked;  /* by us, at any time */
+	struct partset wanted;  /* by the peer */
+	struct fifo chunks;     /* messages for it */
+	struct partset asked;   /* by us, at any time */
+	struct partset pending; /* asked, and not yet answered in full */
+	uint64_t chunk_us;      /* when the last chunk arrived */
 	struct buf incoming;
 };
 
@@ -399,6 +401,7 @@ bool repair_is_catching_up(const struct mesh *m, const struct link *l);
 enum refusal repair_refusal(const struct mesh *m, const struct link *l);
 
 /* ---- transfer.c ---- */
+/* Does nothing while an earlier request is pending: the peer answers each one. */
 void transfer_request(struct link *l, unsigned p);
 void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in);
 void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in);

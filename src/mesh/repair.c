@@ -228,7 +228,10 @@ static void review(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_REPLAYED) {
-		if (!is_responsive(m, r->source, p))
+		/* A state that has been made no longer depends on the source's worker. */
+		bool is_arriving = r->stage == REPAIR_STATE &&
+				   elapsed_us(m, r->source->transfer.chunk_us) < SILENCE_US;
+		if (!is_arriving && !is_responsive(m, r->source, p))
 			repair_cancel(m, p);
 	} else if (stored_includes(&m->partition[p].fed, &r->goal)) {
 		finish(m, p);

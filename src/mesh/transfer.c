@@ -4,10 +4,13 @@
 
 void transfer_request(struct link *l, unsigned p)
 {
+	if (partset_has(&l->transfer.pending, p))
+		return;
 	size_t begin = peer_begin(link_out(l), PEER_STATE_GET);
 	wire_put_u8(link_out(l), p);
 	wire_end_section(link_out(l), begin);
 	partset_add(&l->transfer.asked, p);
+	partset_add(&l->transfer.pending, p);
 }
 
 void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in)
@@ -20,8 +23,11 @@ void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in)
 				       partset_has(&l->transfer.asked, chunk.ptr[0]))))
 		return;
 	buf_append(state, chunk.ptr, chunk.len);
+	unsigned p = (uint8_t)state->data[0];
+	l->transfer.chunk_us = m->now.mono_us;
 	if (!is_last)
 		return;
+	partset_remove(&l->transfer.pending, p);
 	struct wire whole = wire_of(slice_of_buf(state));
 	repair_merge_state(m, l, &whole);
 	(void)wire_require(in, !whole.is_bad);
@@ -32,6 +38,7 @@ void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in)
 {
 	unsigned p = wire_u8(in);
 	unsigned refusal = wire_u8(in);
+	partset_remove(&l->transfer.pending, p);
 	if (wire_require(in, refusal != REFUSAL_NONE && refusal < REFUSAL__COUNT &&
 				     partset_has(&l->transfer.asked, p)))
 		repair_pause(m, p, refusal, stored_get(&l->report.target[p].vector));

@@ -308,6 +308,40 @@ START_TEST(test_mesh_peer_is_online_only_once_its_data_is_applied)
 }
 END_TEST
 
+static bool is_state_sent(void)
+{
+	return row(a, "b")->states_sent > 0;
+}
+
+/* Runs until a is sending b a state of that size, at 256 KiB per `latency_us`. */
+static void begin_state_sync(unsigned megabytes, uint64_t latency_us)
+{
+	sim_init(1, 2);
+	sim.latency_us = latency_us;
+	a->backlog_bytes = 4 << 20;
+	b->resume_us = NEVER;
+	start();
+	for (unsigned i = 0; i < megabytes; i++)
+		(void)workload_command(a, FIRST_TAG, "SETRANGE @large# 1048000 x", i);
+	for (unsigned i = 0; i < 5; i++)
+		write_bulk(a, FIRST_TAG);
+	b->resume_us = 0;
+	ck_assert(sim_run_until(is_state_sent, 20 * SECOND));
+}
+
+START_TEST(test_mesh_stalled_source_sends_a_state_once)
+{
+	uint64_t *const stalled[] = { &a->worker[0].resume_us, &a->resume_us };
+	for (size_t i = 0; i < COUNT_OF(stalled); i++) {
+		begin_state_sync(4, 250 * MS);
+		*stalled[i] = sim.now_us + 2500 * MS;
+		sim_run(10 * SECOND);
+		ck_assert_uint_eq(row(a, "b")->states_sent, 1);
+		finish();
+	}
+}
+END_TEST
+
 START_TEST(test_mesh_refusal_is_visible_and_retried)
 {
 	start_healthy();
@@ -556,6 +590,7 @@ int main(void)
 		TEST_SLOW(test_mesh_empty_node_gets_each_state_once),
 		TEST_SLOW(test_mesh_lag_survives_a_restart),
 		TEST_SLOW(test_mesh_peer_is_online_only_once_its_data_is_applied),
+		TEST_SLOW(test_mesh_stalled_source_sends_a_state_once),
 		TEST_SLOW(test_mesh_refusal_is_visible_and_retried),
 		TEST_SLOW(test_mesh_stopped_worker_blocks_no_other),
 		TEST_SLOW(test_mesh_overload_sends_nothing_twice),
