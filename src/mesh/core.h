@@ -125,8 +125,9 @@ struct link_push {
 struct link_inbox {
 	struct fifo held[BH_PARTITIONS]; /* deltas, as byte strings */
 	uint64_t held_bytes;
-	uint64_t progress_us; /* last time that it was below its limit, or released a delta */
-	struct partset stuck; /* discarded, and no delta was usable since */
+	uint64_t exempt_bytes; /* of those, within the `hold_bytes` of their partition */
+	uint64_t progress_us;  /* last time that it was below its limit, or released a delta */
+	struct partset stuck;  /* discarded, and no delta was usable since */
 };
 
 struct remote_shard {
@@ -165,6 +166,7 @@ struct link_ack {
 
 struct link_repair {
 	struct partset to_pull;
+	struct partset got_state;   /* from the peer, and has lagged behind it ever since */
 	struct partset catching_up; /* the target is from the first report, or needed a repair */
 	struct partset needs_state; /* the peer's backlog did not reach the target */
 	unsigned synced;            /* partitions that left that set since it was empty */
@@ -228,6 +230,7 @@ struct repair {
 	enum refusal refusal;
 	struct stored_vector refused; /* the refusal is over once this is applied */
 	uint64_t retry_us, backoff_us;
+	uint64_t hold_bytes; /* extra room per link for the deltas that must follow a state */
 };
 
 struct mesh_partition {
@@ -260,6 +263,7 @@ struct mesh {
 	struct partset written;    /* own_last is not 0 */
 	struct partset releasable; /* a held delta may have become usable */
 	struct partset repairing, paused;
+	struct partset holding; /* hold_bytes is not 0 */
 	unsigned next_repair;
 	bool is_repair_due;
 	bool had_data; /* a local shard was converted with standalone data */
@@ -369,6 +373,7 @@ void push_send(struct mesh *m, struct link *l);
 /* ---- inbox.c ---- */
 void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in);
 void inbox_step(struct mesh *m);
+bool inbox_is_full(const struct link *l);
 void inbox_discard(struct link *l, unsigned p);
 /* Returns true if a held delta waits only for the worker. */
 bool inbox_is_flowing(const struct mesh *m, unsigned p);
@@ -390,6 +395,8 @@ void repair_note_first_report(struct link *l);
 /* The worker has applied the link's target for the partition. */
 void repair_note_reached(struct link *l, unsigned p);
 void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in);
+/* Makes room for the deltas that follow a state, of which `state_bytes` have arrived. */
+void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes);
 void repair_merge_state(struct mesh *m, struct link *l, struct wire *state);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */
 void repair_cancel(struct mesh *m, unsigned p);

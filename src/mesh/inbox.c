@@ -4,6 +4,8 @@
  * partition. A link that holds too much is not read, which slows the sender down. If its queues do
  * not move either, they are discarded so that the other partitions go on. That is always safe: the
  * vectors still show the lag, and repair.c fetches the deltas again.
+ *
+ * Deltas that wait for a state get extra room, since fetching them again may take another state.
  */
 #include "core.h"
 
@@ -140,7 +142,7 @@ static void shed(struct mesh *m, struct link *l)
 				   partset_has(&l->repair.needs_state, p);
 		bool is_replayed = repair->source == l && (repair->stage == REPAIR_REPLAY ||
 							   repair->stage == REPAIR_REPLAYED);
-		if (fifo_len(&l->inbox.held[p]) == 0 ||
+		if (fifo_len(&l->inbox.held[p]) <= repair->hold_bytes ||
 		    !(is_stuck || (is_hopeless && !is_replayed)))
 			continue;
 		/* Otherwise it would look as if the peer's backlog did not reach. */
@@ -149,6 +151,19 @@ static void shed(struct mesh *m, struct link *l)
 		inbox_discard(l, p);
 		partset_add(&l->inbox.stuck, p);
 	}
+}
+
+static void count_exempt(const struct mesh *m, struct link *l)
+{
+	l->inbox.exempt_bytes = 0;
+	PARTSET_EACH (p, &m->holding)
+		l->inbox.exempt_bytes +=
+			min_u64(fifo_len(&l->inbox.held[p]), m->partition[p].repair.hold_bytes);
+}
+
+bool inbox_is_full(const struct link *l)
+{
+	return l->inbox.held_bytes >= HELD_BYTES_MAX + l->inbox.exempt_bytes;
 }
 
 void inbox_step(struct mesh *m)
@@ -162,9 +177,12 @@ void inbox_step(struct mesh *m)
 		release_port(m, &m->port[i]);
 	for (unsigned i = 0; i < m->links; i++) {
 		struct link *l = m->link[i];
-		if (l->inbox.held_bytes >= HELD_BYTES_MAX)
+		count_exempt(m, l);
+		if (inbox_is_full(l)) {
 			shed(m, l);
-		if (l->inbox.held_bytes < HELD_BYTES_MAX)
+			count_exempt(m, l);
+		}
+		if (!inbox_is_full(l))
 			l->inbox.progress_us = m->now.mono_us;
 	}
 }

@@ -193,7 +193,7 @@ bool mesh_wants_input(const struct mesh_stream *s)
 	if (s->is_finished)
 		return false;
 	if (s->link != NULL)
-		return s->link->inbox.held_bytes < HELD_BYTES_MAX;
+		return !inbox_is_full(s->link);
 	return s->port != NULL || fifo_len(&s->in) < 2 * PEER_HANDSHAKE_MAX;
 }
 

@@ -93,6 +93,8 @@ void repair_note_first_report(struct link *l)
 void repair_note_reached(struct link *l, unsigned p)
 {
 	partset_remove(&l->repair.catching_up, p);
+	if (!partset_has(&l->report.behind, p))
+		partset_remove(&l->repair.got_state, p);
 	clear_needs_state(l, p);
 }
 
@@ -123,6 +125,29 @@ void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struc
 	}
 }
 
+/* Chunks and batches share a link evenly, so deltas that it can carry fit in the state's size. */
+void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes)
+{
+	struct repair *r = &m->partition[p].repair;
+	r->hold_bytes = max_u64(r->hold_bytes, HELD_BYTES_MAX + state_bytes);
+	partset_add(&m->holding, p);
+}
+
+/* The extra room lasts while the state is being transferred or merged. */
+static void review_hold(struct mesh *m, unsigned p)
+{
+	struct mesh_partition *part = &m->partition[p];
+	for (unsigned i = 0; i < m->links; i++) {
+		if (partset_has(&m->link[i]->transfer.pending, p))
+			return;
+	}
+	if (stored_includes(&part->fed, &part->repair.goal) &&
+	    !stored_includes(&part->applied, &part->repair.goal))
+		return;
+	part->repair.hold_bytes = 0;
+	partset_remove(&m->holding, p);
+}
+
 /* A state that arrives after its request was given up is still used if there is room. */
 void repair_merge_state(struct mesh *m, struct link *l, struct wire *state)
 {
@@ -138,6 +163,8 @@ void repair_merge_state(struct mesh *m, struct link *l, struct wire *state)
 		return;
 	m->is_repair_due = true;
 	l->peer->states_received++;
+	if (partset_has(&l->report.behind, p))
+		partset_add(&l->repair.got_state, p);
 	for (unsigned i = 0; i < m->links; i++)
 		clear_needs_state(m->link[i], p);
 	if (vector_includes(stored_get(&part->fed), &v))
@@ -211,9 +238,14 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 			status_log(m, false,
 				   "peer %s: state sync from node %u, whose backlog does not reach",
 				   l->peer->address, l->peer->node_id);
+		if (partset_has(&l->repair.got_state, p) && r->refusal == REFUSAL_NONE)
+			status_set_error(m, &l->peer->error, l->stream,
+					 "state sync repeats because writes outrun the backlog: "
+					 "raise peer-backlog-size on that peer");
 		++*states;
 		m->next_repair = p + 1;
 		transfer_request(l, p);
+		repair_hold_deltas(m, p, 0);
 		r->stage = REPAIR_STATE;
 	} else {
 		return;
@@ -262,6 +294,8 @@ void repair_step(struct mesh *m)
 	m->is_repair_due = false;
 	PARTSET_EACH (p, &m->paused)
 		review_pause(m, p);
+	PARTSET_EACH (p, &m->holding)
+		review_hold(m, p);
 	PARTSET_EACH (p, &m->repairing) {
 		review(m, p);
 		states += m->partition[p].repair.stage == REPAIR_STATE;

@@ -87,8 +87,8 @@ void report_note_applied(const struct mesh *m, struct link *l, unsigned p)
 	partset_add(&l->report.changed, p);
 	if (partset_has(&l->report.behind, p) &&
 	    stored_includes(&m->partition[p].applied, &target->vector)) {
-		repair_note_reached(l, p);
 		retarget(m, l, p, target->clock_ms);
+		repair_note_reached(l, p);
 	}
 }
 

@@ -25,6 +25,7 @@ void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in)
 	buf_append(state, chunk.ptr, chunk.len);
 	unsigned p = (uint8_t)state->data[0];
 	l->transfer.chunk_us = m->now.mono_us;
+	repair_hold_deltas(m, p, state->len);
 	if (!is_last)
 		return;
 	partset_remove(&l->transfer.pending, p);

@@ -342,6 +342,31 @@ START_TEST(test_mesh_stalled_source_sends_a_state_once)
 }
 END_TEST
 
+START_TEST(test_mesh_deltas_are_held_for_a_large_state)
+{
+	begin_state_sync(24, 20 * MS);
+	for (unsigned i = 0; i < 20; i++) {
+		write_bulk(a, FIRST_TAG);
+		sim_run(200 * MS);
+	}
+	check_convergence();
+	ck_assert_uint_eq(row(a, "b")->states_sent, 1);
+	ck_assert_ptr_null(strstr(row(b, "a")->last_error, "peer-backlog-size"));
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_mesh_repeated_state_sync_is_reported)
+{
+	begin_state_sync(4, 100 * MS);
+	for (unsigned i = 0; i < 5; i++)
+		write_bulk(a, FIRST_TAG);
+	check_convergence();
+	assert_row(b, "a", "online", "raise peer-backlog-size");
+	sim_finish();
+}
+END_TEST
+
 START_TEST(test_mesh_refusal_is_visible_and_retried)
 {
 	start_healthy();
@@ -591,6 +616,8 @@ int main(void)
 		TEST_SLOW(test_mesh_lag_survives_a_restart),
 		TEST_SLOW(test_mesh_peer_is_online_only_once_its_data_is_applied),
 		TEST_SLOW(test_mesh_stalled_source_sends_a_state_once),
+		TEST_SLOW(test_mesh_deltas_are_held_for_a_large_state),
+		TEST_SLOW(test_mesh_repeated_state_sync_is_reported),
 		TEST_SLOW(test_mesh_refusal_is_visible_and_retried),
 		TEST_SLOW(test_mesh_stopped_worker_blocks_no_other),
 		TEST_SLOW(test_mesh_overload_sends_nothing_twice),
