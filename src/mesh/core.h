@@ -359,6 +359,8 @@ void port_detach(struct mesh *m, struct port *port);
 bool port_scan(struct mesh *m, struct port *port, uint64_t *count);
 void port_put_delta(struct port *port, struct slice delta);
 void port_put(struct port *port, enum port_type type, struct slice fields);
+/* May take over the memory of `state`. The caller frees what is left. */
+void port_put_state(struct port *port, struct buf *state);
 /* Completes the output of a step. */
 void port_flush(struct mesh *m, struct port *port);
 /* Returns the LSN before which the WAL is durable. */
@@ -397,11 +399,13 @@ void repair_note_reached(struct link *l, unsigned p);
 void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in);
 /* Makes room for the deltas that follow a state, of which `state_bytes` have arrived. */
 void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes);
-void repair_merge_state(struct mesh *m, struct link *l, struct wire *state);
+/* Returns false if the state is malformed. May take over its memory. */
+bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */
 void repair_cancel(struct mesh *m, unsigned p);
 /* Also delays the next attempt. `refused` includes the writes that were not merged. */
-void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused);
+void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused,
+		  bool is_state);
 /* Returns true unless live deltas are all that is needed from the peer. */
 bool repair_is_catching_up(const struct mesh *m, const struct link *l);
 /* Returns why writes that the peer has are not merged here. */

@@ -72,6 +72,27 @@ void port_put(struct port *port, enum port_type type, struct slice fields)
 	wire_end_section(out, begin);
 }
 
+/* The shorter of the state and the queued output is copied into the buffer of the other. */
+void port_put_state(struct port *port, struct buf *state)
+{
+	struct fifo *out = &port->stream->out;
+	if (state->len <= fifo_len(out)) {
+		port_put(port, PORT_STATE_PUT, slice_of_buf(state));
+		return;
+	}
+	end_batch(port);
+	size_t begin = port_begin(&out->buf, PORT_STATE_PUT) - out->head;
+	struct slice queued = fifo_bytes(out);
+	buf_reserve(state, queued.len);
+	memmove(state->data + queued.len, state->data, state->len);
+	memcpy(state->data, queued.ptr, queued.len);
+	state->len += queued.len;
+	wire_end_section(state, begin);
+	fifo_free(out);
+	out->buf = *state;
+	buf_init(state);
+}
+
 void port_flush(struct mesh *m, struct port *port)
 {
 	if (port->stream == NULL)
@@ -242,7 +263,8 @@ static void on_refused(struct mesh *m, struct port *port, struct wire *in)
 	if (refusal == REFUSAL_GAP)
 		repair_cancel(m, p);
 	else
-		repair_pause(m, p, refusal, stored_get(&m->partition[p].fed));
+		repair_pause(m, p, refusal, stored_get(&m->partition[p].fed),
+			     request == PORT_STATE_PUT);
 	if (!FAULT_BREAKS("mesh.retry"))
 		stored_set(&m->partition[p].fed, &v);
 }

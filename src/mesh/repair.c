@@ -14,7 +14,7 @@ enum {
 	STATES_IN_FLIGHT_MAX = 8,
 	RETRY_MIN_US = 100 * 1000,
 	RETRY_MAX_US = 2000 * 1000,
-	RETRY_TOO_LARGE_US = 30 * 1000 * 1000, /* each attempt pauses a worker for long */
+	RETRY_COSTLY_US = 30 * 1000 * 1000, /* each attempt makes a whole state */
 	PAUSE_LAPSE_US = 2000 * 1000,
 };
 
@@ -31,14 +31,16 @@ void repair_cancel(struct mesh *m, unsigned p)
 	finish(m, p);
 }
 
-void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused)
+void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused,
+		  bool is_state)
 {
 	struct repair *r = &m->partition[p].repair;
 	finish(m, p);
 	if (m->now.mono_us >= r->retry_us) {
-		r->backoff_us =
-			min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
-				refusal == REFUSAL_TOO_LARGE ? RETRY_TOO_LARGE_US : RETRY_MAX_US);
+		bool is_costly =
+			refusal == REFUSAL_TOO_LARGE || (is_state && refusal == REFUSAL_MEMORY);
+		r->backoff_us = min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
+					is_costly ? RETRY_COSTLY_US : RETRY_MAX_US);
 		r->retry_us = m->now.mono_us + r->backoff_us;
 		r->turn++;
 	}
@@ -149,18 +151,18 @@ static void review_hold(struct mesh *m, unsigned p)
 }
 
 /* A state that arrives after its request was given up is still used if there is room. */
-void repair_merge_state(struct mesh *m, struct link *l, struct wire *state)
+bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
 {
-	const struct slice bytes = { state->at, state->left };
+	struct wire in = wire_of(slice_of_buf(state));
 	struct vector v;
-	unsigned p = wire_u8(state);
-	if (!wire_vector(state, &v))
-		return;
+	unsigned p = wire_u8(&in);
+	if (!wire_vector(&in, &v))
+		return false;
 	struct mesh_partition *part = &m->partition[p];
 	if (part->repair.source == l && part->repair.stage == REPAIR_STATE)
 		finish(m, p);
 	else if (!port_has_room(part->port, OUTPUT_BYTES_MAX))
-		return;
+		return true;
 	m->is_repair_due = true;
 	l->peer->states_received++;
 	if (partset_has(&l->report.behind, p))
@@ -168,11 +170,12 @@ void repair_merge_state(struct mesh *m, struct link *l, struct wire *state)
 	for (unsigned i = 0; i < m->links; i++)
 		clear_needs_state(m->link[i], p);
 	if (vector_includes(stored_get(&part->fed), &v))
-		return;
-	port_put(part->port, PORT_STATE_PUT, bytes);
+		return true;
+	port_put_state(part->port, state);
 	part->port->wants_poll = true;
 	stored_join(&part->fed, &v);
 	partset_add(&m->releasable, p);
+	return true;
 }
 
 static bool is_responsive(const struct mesh *m, const struct link *l, unsigned p)

@@ -29,9 +29,7 @@ void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in)
 	if (!is_last)
 		return;
 	partset_remove(&l->transfer.pending, p);
-	struct wire whole = wire_of(slice_of_buf(state));
-	repair_merge_state(m, l, &whole);
-	(void)wire_require(in, !whole.is_bad);
+	(void)wire_require(in, repair_merge_state(m, l, state));
 	buf_free(state);
 }
 
@@ -42,7 +40,7 @@ void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in)
 	partset_remove(&l->transfer.pending, p);
 	if (wire_require(in, refusal != REFUSAL_NONE && refusal < REFUSAL__COUNT &&
 				     partset_has(&l->transfer.asked, p)))
-		repair_pause(m, p, refusal, stored_get(&l->report.target[p].vector));
+		repair_pause(m, p, refusal, stored_get(&l->report.target[p].vector), true);
 }
 
 void transfer_on_dump(struct port *port, struct wire *in)

@@ -367,6 +367,22 @@ START_TEST(test_mesh_repeated_state_sync_is_reported)
 }
 END_TEST
 
+START_TEST(test_mesh_state_refused_for_memory_is_retried_rarely)
+{
+	begin_state_sync(1, 100 * MS);
+	b->worker[0].pressure = REFUSAL_MEMORY;
+	b->worker[0].pressure_until_us = NEVER;
+	sim_run(40 * SECOND);
+	uint64_t sent = row(a, "b")->states_sent;
+	sim_run(30 * SECOND);
+	ck_assert_uint_le(row(a, "b")->states_sent - sent, 1);
+	assert_row(b, "a", "paused", "out of memory");
+	b->worker[0].pressure_until_us = 0;
+	sim_run(30 * SECOND);
+	finish();
+}
+END_TEST
+
 START_TEST(test_mesh_refusal_is_visible_and_retried)
 {
 	start_healthy();
@@ -618,6 +634,7 @@ int main(void)
 		TEST_SLOW(test_mesh_stalled_source_sends_a_state_once),
 		TEST_SLOW(test_mesh_deltas_are_held_for_a_large_state),
 		TEST_SLOW(test_mesh_repeated_state_sync_is_reported),
+		TEST_SLOW(test_mesh_state_refused_for_memory_is_retried_rarely),
 		TEST_SLOW(test_mesh_refusal_is_visible_and_retried),
 		TEST_SLOW(test_mesh_stopped_worker_blocks_no_other),
 		TEST_SLOW(test_mesh_overload_sends_nothing_twice),
