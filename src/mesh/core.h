@@ -101,6 +101,7 @@ struct peer {
 	uint64_t bytes_sent, bytes_received, states_sent, states_received;
 	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
 	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
+	struct span applied[BH_PARTITIONS]; /* our span that it acknowledged on its latest link */
 };
 
 /* How far a link has got in one local backlog. */
@@ -124,8 +125,9 @@ struct link_push {
 struct link_inbox {
 	struct fifo held[BH_PARTITIONS]; /* deltas, as byte strings */
 	uint64_t held_bytes;
-	uint64_t progress_us; /* last time that it was below its limit, or released a delta */
-	struct partset stuck; /* discarded, and no delta was usable since */
+	uint64_t exempt_bytes; /* of those, within the `hold_bytes` of their partition */
+	uint64_t progress_us;  /* last time that it was below its limit, or released a delta */
+	struct partset stuck;  /* discarded, and no delta was usable since */
 };
 
 struct remote_shard {
@@ -144,6 +146,7 @@ struct target {
 };
 
 struct link_report {
+	bool has_arrived;       /* the peer's first report */
 	struct partset changed; /* local vectors to report */
 	struct remote_shard shard[BH_SHARDS_MAX];
 	struct stored_vector latest[BH_PARTITIONS];
@@ -154,8 +157,7 @@ struct link_report {
 
 struct link_ack {
 	struct partset changed;
-	uint64_t sent[BH_PARTITIONS];       /* the peer's stamp that we acknowledged */
-	struct span applied[BH_PARTITIONS]; /* our span that it acknowledged */
+	uint64_t sent[BH_PARTITIONS]; /* the peer's stamp that we acknowledged */
 	/* A shard's `acked` becomes its `goal` once the peer has the awaited stamps. */
 	uint64_t acked[BH_SHARDS_MAX], goal[BH_SHARDS_MAX], goal_us[BH_SHARDS_MAX];
 	struct partset waiting;
@@ -164,14 +166,18 @@ struct link_ack {
 
 struct link_repair {
 	struct partset to_pull;
+	struct partset got_state;   /* from the peer, and has lagged behind it ever since */
+	struct partset catching_up; /* the target is from the first report, or needed a repair */
 	struct partset needs_state; /* the peer's backlog did not reach the target */
 	unsigned synced;            /* partitions that left that set since it was empty */
 };
 
 struct link_transfer {
-	struct partset wanted; /* by the peer */
-	struct fifo chunks;    /* messages for it */
-	struct partset asked;  /* by us, at any time */
+	struct partset wanted;  /* by the peer */
+	struct fifo chunks;     /* messages for it */
+	struct partset asked;   /* by us, at any time */
+	struct partset pending; /* asked, and not yet answered in full */
+	uint64_t chunk_us;      /* when the last chunk arrived */
 	struct buf incoming;
 };
 
@@ -224,6 +230,7 @@ struct repair {
 	enum refusal refusal;
 	struct stored_vector refused; /* the refusal is over once this is applied */
 	uint64_t retry_us, backoff_us;
+	uint64_t hold_bytes; /* extra room per link for the deltas that must follow a state */
 };
 
 struct mesh_partition {
@@ -256,6 +263,7 @@ struct mesh {
 	struct partset written;    /* own_last is not 0 */
 	struct partset releasable; /* a held delta may have become usable */
 	struct partset repairing, paused;
+	struct partset holding; /* hold_bytes is not 0 */
 	unsigned next_repair;
 	bool is_repair_due;
 	bool had_data; /* a local shard was converted with standalone data */
@@ -351,6 +359,8 @@ void port_detach(struct mesh *m, struct port *port);
 bool port_scan(struct mesh *m, struct port *port, uint64_t *count);
 void port_put_delta(struct port *port, struct slice delta);
 void port_put(struct port *port, enum port_type type, struct slice fields);
+/* May take over the memory of `state`. The caller frees what is left. */
+void port_put_state(struct port *port, struct buf *state);
 /* Completes the output of a step. */
 void port_flush(struct mesh *m, struct port *port);
 /* Returns the LSN before which the WAL is durable. */
@@ -365,6 +375,7 @@ void push_send(struct mesh *m, struct link *l);
 /* ---- inbox.c ---- */
 void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in);
 void inbox_step(struct mesh *m);
+bool inbox_is_full(const struct link *l);
 void inbox_discard(struct link *l, unsigned p);
 /* Returns true if a held delta waits only for the worker. */
 bool inbox_is_flowing(const struct mesh *m, unsigned p);
@@ -382,18 +393,26 @@ void ack_step(struct mesh *m, struct link *l);
 
 /* ---- repair.c ---- */
 void repair_step(struct mesh *m);
-/* The link's target for the partition needs no state any more. */
+void repair_note_first_report(struct link *l);
+/* The worker has applied the link's target for the partition. */
 void repair_note_reached(struct link *l, unsigned p);
 void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in);
-void repair_merge_state(struct mesh *m, struct link *l, struct wire *state);
+/* Makes room for the deltas that follow a state, of which `state_bytes` have arrived. */
+void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes);
+/* Returns false if the state is malformed. May take over its memory. */
+bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */
 void repair_cancel(struct mesh *m, unsigned p);
 /* Also delays the next attempt. `refused` includes the writes that were not merged. */
-void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused);
+void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused,
+		  bool is_state);
+/* Returns true unless live deltas are all that is needed from the peer. */
+bool repair_is_catching_up(const struct mesh *m, const struct link *l);
 /* Returns why writes that the peer has are not merged here. */
 enum refusal repair_refusal(const struct mesh *m, const struct link *l);
 
 /* ---- transfer.c ---- */
+/* Does nothing while an earlier request is pending: the peer answers each one. */
 void transfer_request(struct link *l, unsigned p);
 void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in);
 void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in);

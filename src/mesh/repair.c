@@ -14,7 +14,7 @@ enum {
 	STATES_IN_FLIGHT_MAX = 8,
 	RETRY_MIN_US = 100 * 1000,
 	RETRY_MAX_US = 2000 * 1000,
-	RETRY_TOO_LARGE_US = 30 * 1000 * 1000, /* each attempt pauses a worker for long */
+	RETRY_COSTLY_US = 30 * 1000 * 1000, /* each attempt makes a whole state */
 	PAUSE_LAPSE_US = 2000 * 1000,
 };
 
@@ -31,14 +31,16 @@ void repair_cancel(struct mesh *m, unsigned p)
 	finish(m, p);
 }
 
-void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused)
+void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused,
+		  bool is_state)
 {
 	struct repair *r = &m->partition[p].repair;
 	finish(m, p);
 	if (m->now.mono_us >= r->retry_us) {
-		r->backoff_us =
-			min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
-				refusal == REFUSAL_TOO_LARGE ? RETRY_TOO_LARGE_US : RETRY_MAX_US);
+		bool is_costly =
+			refusal == REFUSAL_TOO_LARGE || (is_state && refusal == REFUSAL_MEMORY);
+		r->backoff_us = min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
+					is_costly ? RETRY_COSTLY_US : RETRY_MAX_US);
 		r->retry_us = m->now.mono_us + r->backoff_us;
 		r->turn++;
 	}
@@ -77,12 +79,34 @@ static void review_pause(struct mesh *m, unsigned p)
 	}
 }
 
-void repair_note_reached(struct link *l, unsigned p)
+static void clear_needs_state(struct link *l, unsigned p)
 {
 	if (!partset_has(&l->repair.needs_state, p))
 		return;
 	partset_remove(&l->repair.needs_state, p);
 	l->repair.synced = partset_is_empty(&l->repair.needs_state) ? 0 : l->repair.synced + 1;
+}
+
+void repair_note_first_report(struct link *l)
+{
+	l->repair.catching_up = l->report.behind;
+}
+
+void repair_note_reached(struct link *l, unsigned p)
+{
+	partset_remove(&l->repair.catching_up, p);
+	if (!partset_has(&l->report.behind, p))
+		partset_remove(&l->repair.got_state, p);
+	clear_needs_state(l, p);
+}
+
+bool repair_is_catching_up(const struct mesh *m, const struct link *l)
+{
+	PARTSET_EACH (p, &m->repairing) {
+		if (m->partition[p].repair.source == l)
+			return true;
+	}
+	return !l->report.has_arrived || !partset_is_empty(&l->repair.catching_up);
 }
 
 void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in)
@@ -103,29 +127,55 @@ void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struc
 	}
 }
 
-/* A state that arrives after its request was given up is still used if there is room. */
-void repair_merge_state(struct mesh *m, struct link *l, struct wire *state)
+/* Chunks and batches share a link evenly, so deltas that it can carry fit in the state's size. */
+void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes)
 {
-	const struct slice bytes = { state->at, state->left };
-	struct vector v;
-	unsigned p = wire_u8(state);
-	if (!wire_vector(state, &v))
+	struct repair *r = &m->partition[p].repair;
+	r->hold_bytes = max_u64(r->hold_bytes, HELD_BYTES_MAX + state_bytes);
+	partset_add(&m->holding, p);
+}
+
+/* The extra room lasts while the state is being transferred or merged. */
+static void review_hold(struct mesh *m, unsigned p)
+{
+	struct mesh_partition *part = &m->partition[p];
+	for (unsigned i = 0; i < m->links; i++) {
+		if (partset_has(&m->link[i]->transfer.pending, p))
+			return;
+	}
+	if (stored_includes(&part->fed, &part->repair.goal) &&
+	    !stored_includes(&part->applied, &part->repair.goal))
 		return;
+	part->repair.hold_bytes = 0;
+	partset_remove(&m->holding, p);
+}
+
+/* A state that arrives after its request was given up is still used if there is room. */
+bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
+{
+	struct wire in = wire_of(slice_of_buf(state));
+	struct vector v;
+	unsigned p = wire_u8(&in);
+	if (!wire_vector(&in, &v))
+		return false;
 	struct mesh_partition *part = &m->partition[p];
 	if (part->repair.source == l && part->repair.stage == REPAIR_STATE)
 		finish(m, p);
 	else if (!port_has_room(part->port, OUTPUT_BYTES_MAX))
-		return;
+		return true;
 	m->is_repair_due = true;
 	l->peer->states_received++;
+	if (partset_has(&l->report.behind, p))
+		partset_add(&l->repair.got_state, p);
 	for (unsigned i = 0; i < m->links; i++)
-		repair_note_reached(m->link[i], p);
+		clear_needs_state(m->link[i], p);
 	if (vector_includes(stored_get(&part->fed), &v))
-		return;
-	port_put(part->port, PORT_STATE_PUT, bytes);
+		return true;
+	port_put_state(part->port, state);
 	part->port->wants_poll = true;
 	stored_join(&part->fed, &v);
 	partset_add(&m->releasable, p);
+	return true;
 }
 
 static bool is_responsive(const struct mesh *m, const struct link *l, unsigned p)
@@ -191,14 +241,20 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 			status_log(m, false,
 				   "peer %s: state sync from node %u, whose backlog does not reach",
 				   l->peer->address, l->peer->node_id);
+		if (partset_has(&l->repair.got_state, p) && r->refusal == REFUSAL_NONE)
+			status_set_error(m, &l->peer->error, l->stream,
+					 "state sync repeats because writes outrun the backlog: "
+					 "raise peer-backlog-size on that peer");
 		++*states;
 		m->next_repair = p + 1;
 		transfer_request(l, p);
+		repair_hold_deltas(m, p, 0);
 		r->stage = REPAIR_STATE;
 	} else {
 		return;
 	}
 	r->source = l;
+	partset_add(&l->repair.catching_up, p);
 	stored_set(&r->goal, stored_get(&l->report.target[p].vector));
 	partset_add(&m->repairing, p);
 }
@@ -207,7 +263,10 @@ static void review(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_REPLAYED) {
-		if (!is_responsive(m, r->source, p))
+		/* A state that has been made no longer depends on the source's worker. */
+		bool is_arriving = r->stage == REPAIR_STATE &&
+				   elapsed_us(m, r->source->transfer.chunk_us) < SILENCE_US;
+		if (!is_arriving && !is_responsive(m, r->source, p))
 			repair_cancel(m, p);
 	} else if (stored_includes(&m->partition[p].fed, &r->goal)) {
 		finish(m, p);
@@ -238,6 +297,8 @@ void repair_step(struct mesh *m)
 	m->is_repair_due = false;
 	PARTSET_EACH (p, &m->paused)
 		review_pause(m, p);
+	PARTSET_EACH (p, &m->holding)
+		review_hold(m, p);
 	PARTSET_EACH (p, &m->repairing) {
 		review(m, p);
 		states += m->partition[p].repair.stage == REPAIR_STATE;

@@ -258,6 +258,131 @@ START_TEST(test_mesh_empty_node_gets_each_state_once)
 }
 END_TEST
 
+START_TEST(test_mesh_lag_survives_a_restart)
+{
+	start_healthy();
+	node_kill_gossip(c, 60 * SECOND);
+	b->worker[0].pressure = REFUSAL_DISK;
+	b->worker[0].pressure_until_us = NEVER;
+	(void)workload_increment(a, FIRST_TAG);
+	disk_checkpoint(a);
+	disk_power_off(a, LOSE_NOTHING, 2 * SECOND);
+	sim_run(4 * SECOND);
+	ck_assert(row(a, "b")->lag_bytes > 0 && row(a, "b")->lag_ms >= 3900);
+	ck_assert(row(a, "c")->lag_bytes > 0 && row(a, "c")->lag_ms >= 3900);
+	b->worker[0].pressure_until_us = 0;
+	sim_run(5 * SECOND);
+	node_kill_gossip(b, 60 * SECOND);
+	sim_run(SECOND);
+	ck_assert(row(a, "b")->lag_bytes == 0 && row(a, "b")->lag_ms == 0);
+	finish();
+}
+END_TEST
+
+START_TEST(test_mesh_peer_is_online_only_once_its_data_is_applied)
+{
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		sim_init(1, 2);
+		if (by_state)
+			a->backlog_bytes = 4ull * BACKLOG_BYTES_MIN;
+		b->resume_us = NEVER;
+		start();
+		write_rounds(a, 40);
+		b->resume_us = 0;
+		b->worker[0].slow_until_us = NEVER;
+		sim_run(MS);
+		for (unsigned ms = 0; row(b, "a")->state != MESH_PEER_ONLINE; ms++) {
+			ck_assert_uint_lt(ms, 5000);
+			sim_run(MS);
+		}
+		for (unsigned i = 0; i < sim.writes; i++)
+			ck_assert(node_has(b, i));
+		ck_assert_uint_eq(sim.states_merged > 0, by_state);
+		for (unsigned ms = 0; ms < 500; ms++) {
+			(void)workload_increment(a, below(sim.tags));
+			sim_run(MS);
+			ck_assert_uint_eq(row(b, "a")->state, MESH_PEER_ONLINE);
+		}
+		finish();
+	}
+}
+END_TEST
+
+static bool is_state_sent(void)
+{
+	return row(a, "b")->states_sent > 0;
+}
+
+/* Runs until a is sending b a state of that size, at 256 KiB per `latency_us`. */
+static void begin_state_sync(unsigned megabytes, uint64_t latency_us)
+{
+	sim_init(1, 2);
+	sim.latency_us = latency_us;
+	a->backlog_bytes = 4 << 20;
+	b->resume_us = NEVER;
+	start();
+	for (unsigned i = 0; i < megabytes; i++)
+		(void)workload_command(a, FIRST_TAG, "SETRANGE @large# 1048000 x", i);
+	for (unsigned i = 0; i < 5; i++)
+		write_bulk(a, FIRST_TAG);
+	b->resume_us = 0;
+	ck_assert(sim_run_until(is_state_sent, 20 * SECOND));
+}
+
+START_TEST(test_mesh_stalled_source_sends_a_state_once)
+{
+	uint64_t *const stalled[] = { &a->worker[0].resume_us, &a->resume_us };
+	for (size_t i = 0; i < COUNT_OF(stalled); i++) {
+		begin_state_sync(4, 250 * MS);
+		*stalled[i] = sim.now_us + 2500 * MS;
+		sim_run(10 * SECOND);
+		ck_assert_uint_eq(row(a, "b")->states_sent, 1);
+		finish();
+	}
+}
+END_TEST
+
+START_TEST(test_mesh_deltas_are_held_for_a_large_state)
+{
+	begin_state_sync(24, 20 * MS);
+	for (unsigned i = 0; i < 20; i++) {
+		write_bulk(a, FIRST_TAG);
+		sim_run(200 * MS);
+	}
+	check_convergence();
+	ck_assert_uint_eq(row(a, "b")->states_sent, 1);
+	ck_assert_ptr_null(strstr(row(b, "a")->last_error, "peer-backlog-size"));
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_mesh_repeated_state_sync_is_reported)
+{
+	begin_state_sync(4, 100 * MS);
+	for (unsigned i = 0; i < 5; i++)
+		write_bulk(a, FIRST_TAG);
+	check_convergence();
+	assert_row(b, "a", "online", "raise peer-backlog-size");
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_mesh_state_refused_for_memory_is_retried_rarely)
+{
+	begin_state_sync(1, 100 * MS);
+	b->worker[0].pressure = REFUSAL_MEMORY;
+	b->worker[0].pressure_until_us = NEVER;
+	sim_run(40 * SECOND);
+	uint64_t sent = row(a, "b")->states_sent;
+	sim_run(30 * SECOND);
+	ck_assert_uint_le(row(a, "b")->states_sent - sent, 1);
+	assert_row(b, "a", "paused", "out of memory");
+	b->worker[0].pressure_until_us = 0;
+	sim_run(30 * SECOND);
+	finish();
+}
+END_TEST
+
 START_TEST(test_mesh_refusal_is_visible_and_retried)
 {
 	start_healthy();
@@ -504,6 +629,12 @@ int main(void)
 		TEST_SLOW(test_mesh_restarts_need_no_state_sync),
 		TEST_SLOW(test_mesh_relays_around_a_broken_link),
 		TEST_SLOW(test_mesh_empty_node_gets_each_state_once),
+		TEST_SLOW(test_mesh_lag_survives_a_restart),
+		TEST_SLOW(test_mesh_peer_is_online_only_once_its_data_is_applied),
+		TEST_SLOW(test_mesh_stalled_source_sends_a_state_once),
+		TEST_SLOW(test_mesh_deltas_are_held_for_a_large_state),
+		TEST_SLOW(test_mesh_repeated_state_sync_is_reported),
+		TEST_SLOW(test_mesh_state_refused_for_memory_is_retried_rarely),
 		TEST_SLOW(test_mesh_refusal_is_visible_and_retried),
 		TEST_SLOW(test_mesh_stopped_worker_blocks_no_other),
 		TEST_SLOW(test_mesh_overload_sends_nothing_twice),
