@@ -10,12 +10,12 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
-#include "client_tls.h"
-#include "export.h"
-#include "loader.h"
-#include "migrate.h"
+#include "acl/users.h"
+#include "client/client_tls.h"
+#include "persist/export.h"
+#include "persist/loader.h"
+#include "persist/migrate.h"
 #include "proxy.h"
-#include "users.h"
 
 static void *map(const struct control_message *msg, const struct control_segment *seg,
 		 uint64_t address, bool writable)

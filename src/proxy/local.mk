@@ -2,33 +2,28 @@
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
 PROXY_LIBS = src/proxy/libproxy.a src/info/libinfo.a src/mesh/libmesh.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
 src_proxy_libproxy_a_SOURCES = \
-	src/proxy/accept.c \
-	src/proxy/acl_log.c \
-	src/proxy/acl_log.h \
-	src/proxy/again.c \
-	src/proxy/again.h \
+	src/proxy/acl/acl_log.c \
+	src/proxy/acl/acl_log.h \
+	src/proxy/acl/users.c \
+	src/proxy/acl/users.h \
 	src/proxy/attach.c \
-	src/proxy/audience.c \
-	src/proxy/audience.h \
-	src/proxy/batch.c \
-	src/proxy/batch.h \
-	src/proxy/bigmem.c \
-	src/proxy/bigmem.h \
-	src/proxy/blocked.c \
-	src/proxy/blocked.h \
 	src/proxy/budget.c \
 	src/proxy/budget.h \
-	src/proxy/client.c \
-	src/proxy/client_eviction.c \
-	src/proxy/client_eviction.h \
-	src/proxy/client_registry.c \
-	src/proxy/client_registry.h \
-	src/proxy/client_tls.c \
-	src/proxy/client_tls.h \
-	src/proxy/client_write.c \
-	src/proxy/coalesce.c \
-	src/proxy/coalesce.h \
+	src/proxy/client/accept.c \
+	src/proxy/client/client.c \
+	src/proxy/client/client_eviction.c \
+	src/proxy/client/client_eviction.h \
+	src/proxy/client/client_registry.c \
+	src/proxy/client/client_registry.h \
+	src/proxy/client/client_tls.c \
+	src/proxy/client/client_tls.h \
+	src/proxy/client/client_write.c \
+	src/proxy/client/coalesce.c \
+	src/proxy/client/coalesce.h \
+	src/proxy/client/pause.c \
+	src/proxy/client/pause.h \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \
@@ -57,7 +52,10 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/table.c \
 	src/proxy/commands/tracking_commands.c \
 	src/proxy/commands/transaction_commands.c \
-	src/proxy/direct.c \
+	src/proxy/control/outbox.c \
+	src/proxy/control/outbox.h \
+	src/proxy/control/relay.c \
+	src/proxy/control/relay.h \
 	src/proxy/dispatch.c \
 	src/proxy/docs/bitmap.def \
 	src/proxy/docs/cluster.def \
@@ -65,91 +63,94 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/docs/docs.c \
 	src/proxy/docs/docs.h \
 	src/proxy/docs/generic.def \
-	src/proxy/docs/list.def \
 	src/proxy/docs/geo.def \
+	src/proxy/docs/hash.def \
+	src/proxy/docs/hyperloglog.def \
+	src/proxy/docs/list.def \
 	src/proxy/docs/pubsub.def \
 	src/proxy/docs/scripting.def \
 	src/proxy/docs/server.def \
-	src/proxy/docs/sorted_set.def \
-	src/proxy/docs/hash.def \
-	src/proxy/docs/hyperloglog.def \
-	src/proxy/docs/stream.def \
 	src/proxy/docs/set.def \
+	src/proxy/docs/sorted_set.def \
+	src/proxy/docs/stream.def \
 	src/proxy/docs/string.def \
 	src/proxy/docs/transactions.def \
-	src/proxy/export.c \
-	src/proxy/export.h \
-	src/proxy/forward.c \
-	src/proxy/invalid.c \
-	src/proxy/info.h \
-	src/proxy/info_bulkhead.c \
-	src/proxy/info_peers.c \
-	src/proxy/latency.c \
-	src/proxy/latency.h \
-	src/proxy/latency_series.c \
-	src/proxy/loader.c \
-	src/proxy/loader.h \
-	src/proxy/loan.c \
-	src/proxy/loan.h \
-	src/proxy/merge.c \
-	src/proxy/merge.h \
-	src/proxy/message_order.c \
-	src/proxy/message_order.h \
-	src/proxy/messages.c \
-	src/proxy/migrate.c \
-	src/proxy/migrate.h \
-	src/proxy/migrator.c \
-	src/proxy/migrator.h \
-	src/proxy/monitor.c \
-	src/proxy/monitor.h \
-	src/proxy/move.c \
-	src/proxy/move.h \
-	src/proxy/outbox.c \
-	src/proxy/outbox.h \
-	src/proxy/output.c \
-	src/proxy/output.h \
-	src/proxy/pause.c \
-	src/proxy/pause.h \
-	src/proxy/peer_wait.c \
-	src/proxy/peer_wait.h \
-	src/proxy/pending.c \
+	src/proxy/multi/transaction-local.h \
+	src/proxy/multi/transaction.c \
+	src/proxy/multi/transaction.h \
+	src/proxy/multi/transaction_reply.c \
+	src/proxy/persist/export.c \
+	src/proxy/persist/export.h \
+	src/proxy/persist/loader.c \
+	src/proxy/persist/loader.h \
+	src/proxy/persist/migrate.c \
+	src/proxy/persist/migrate.h \
+	src/proxy/persist/migrator.c \
+	src/proxy/persist/migrator.h \
+	src/proxy/persist/peer_wait.c \
+	src/proxy/persist/peer_wait.h \
+	src/proxy/persist/saving.c \
+	src/proxy/persist/saving.h \
 	src/proxy/proxy.h \
-	src/proxy/pubsub.c \
-	src/proxy/pubsub.h \
-	src/proxy/push.c \
-	src/proxy/push.h \
-	src/proxy/quote.c \
-	src/proxy/quote.h \
-	src/proxy/redact.c \
-	src/proxy/redact.h \
-	src/proxy/relay.c \
-	src/proxy/relay.h \
-	src/proxy/route.c \
-	src/proxy/shards.c \
-	src/proxy/saving.c \
-	src/proxy/saving.h \
-	src/proxy/scripts.c \
-	src/proxy/scripts.h \
-	src/proxy/slab.c \
-	src/proxy/slowlog.c \
-	src/proxy/slowlog.h \
-	src/proxy/slowlog_line.c \
-	src/proxy/stats.c \
-	src/proxy/stats.h \
-	src/proxy/table.c \
-	src/proxy/table.h \
-	src/proxy/tracking.c \
-	src/proxy/tracking.h \
-	src/proxy/transaction-local.h \
-	src/proxy/transaction.c \
-	src/proxy/transaction.h \
-	src/proxy/transaction_reply.c \
-	src/proxy/users.c \
-	src/proxy/users.h
-# The commands lie in a folder of their own and share the proxy's private headers.
-src_proxy_libproxy_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
+	src/proxy/pubsub/audience.c \
+	src/proxy/pubsub/audience.h \
+	src/proxy/pubsub/forward.c \
+	src/proxy/pubsub/invalid.c \
+	src/proxy/pubsub/message_order.c \
+	src/proxy/pubsub/message_order.h \
+	src/proxy/pubsub/messages.c \
+	src/proxy/pubsub/pubsub.c \
+	src/proxy/pubsub/pubsub.h \
+	src/proxy/pubsub/tracking.c \
+	src/proxy/pubsub/tracking.h \
+	src/proxy/reply/loan.c \
+	src/proxy/reply/loan.h \
+	src/proxy/reply/merge.c \
+	src/proxy/reply/merge.h \
+	src/proxy/reply/output.c \
+	src/proxy/reply/output.h \
+	src/proxy/reply/pending.c \
+	src/proxy/reply/push.c \
+	src/proxy/reply/push.h \
+	src/proxy/routing/again.c \
+	src/proxy/routing/again.h \
+	src/proxy/routing/batch.c \
+	src/proxy/routing/batch.h \
+	src/proxy/routing/bigmem.c \
+	src/proxy/routing/bigmem.h \
+	src/proxy/routing/blocked.c \
+	src/proxy/routing/blocked.h \
+	src/proxy/routing/direct.c \
+	src/proxy/routing/move.c \
+	src/proxy/routing/move.h \
+	src/proxy/routing/route.c \
+	src/proxy/routing/scripts.c \
+	src/proxy/routing/scripts.h \
+	src/proxy/routing/shards.c \
+	src/proxy/routing/slab.c \
+	src/proxy/stats/info.h \
+	src/proxy/stats/info_bulkhead.c \
+	src/proxy/stats/info_peers.c \
+	src/proxy/stats/latency.c \
+	src/proxy/stats/latency.h \
+	src/proxy/stats/latency_series.c \
+	src/proxy/stats/monitor.c \
+	src/proxy/stats/monitor.h \
+	src/proxy/stats/slowlog.c \
+	src/proxy/stats/slowlog.h \
+	src/proxy/stats/slowlog_line.c \
+	src/proxy/stats/stats.c \
+	src/proxy/stats/stats.h \
+	src/proxy/util/quote.c \
+	src/proxy/util/quote.h \
+	src/proxy/util/redact.c \
+	src/proxy/util/redact.h \
+	src/proxy/util/table.c \
+	src/proxy/util/table.h
+src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-proxy
 src_bulkhead_proxy_SOURCES = src/proxy/main.c
+src_bulkhead_proxy_CPPFLAGS = $(PROXY_CPPFLAGS)
 src_bulkhead_proxy_LDFLAGS = $(HOT_LINK_OPTIONS)
 src_bulkhead_proxy_LDADD = $(PROXY_LIBS)

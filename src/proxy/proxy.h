@@ -52,9 +52,9 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/resp/parser.h"
 #include "bulkhead/store/reader.h"
-#include "output.h"
-#include "push.h"
-#include "table.h"
+#include "reply/output.h"
+#include "reply/push.h"
+#include "util/table.h"
 
 struct again;
 struct blocked;

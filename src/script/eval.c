@@ -1,8 +1,8 @@
 /* EVAL, EVALSHA, their read-only forms, and SCRIPT LOAD.
  *
  * A shard knows a script by its text in the arena (store/scripts.h); proxies see to it that EVAL's
- * are there (proxy/scripts.c). What has been compiled is kept here, by SHA-1, in a table with one
- * place for each few bits of it, so that its size is bounded.
+ * are there (proxy/routing/scripts.c). What has been compiled is kept here, by SHA-1, in a table
+ * with one place for each few bits of it, so that its size is bounded.
  */
 #include <stdio.h>
 #include <string.h>

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "../../src/proxy/commands/commands.h"
-#include "../../src/proxy/info.h"
-#include "../../src/proxy/latency.h"
+#include "../../src/proxy/stats/info.h"
+#include "../../src/proxy/stats/latency.h"
 #include "bulkhead/base/buf.h"
 
 START_TEST(sizes)

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../src/proxy/monitor.h"
-#include "../../src/proxy/quote.h"
-#include "../../src/proxy/redact.h"
+#include "../../src/proxy/stats/monitor.h"
+#include "../../src/proxy/util/quote.h"
+#include "../../src/proxy/util/redact.h"
 #include "bulkhead/base/buf.h"
 
 static struct buf out;

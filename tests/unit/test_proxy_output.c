@@ -6,9 +6,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../src/proxy/loan.h"
-#include "../../src/proxy/merge.h"
-#include "../../src/proxy/output.h"
+#include "../../src/proxy/reply/loan.h"
+#include "../../src/proxy/reply/merge.h"
+#include "../../src/proxy/reply/output.h"
 #include "../../src/proxy/proxy.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"

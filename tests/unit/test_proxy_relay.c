@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 
 #include "../../src/proxy/proxy.h"
-#include "../../src/proxy/relay.h"
+#include "../../src/proxy/control/relay.h"
 #include "bulkhead/ipc/procfd.h"
 #include "test_base.h"
 

@@ -1,7 +1,7 @@
 /* May somebody run a command? This is the only place that knows. It is asked
  *
  *   when a client sends a command, to be run or to be queued by MULTI    proxy/dispatch.c
- *   for each queued command once more when EXEC comes                    proxy/transaction.c
+ *   for each queued command once more when EXEC comes                    proxy/multi/transaction.c
  *   by the worker, for the request and for each command of an EXEC       worker/serve.c,
  *   for each command that a script calls                                 script/call.c
  */

@@ -8,11 +8,11 @@
 #include "bulkhead/command/permission.h"
 #include "bulkhead/ipc/users.h"
 #include "bulkhead/resp/writer.h"
-#include "acl_log.h"
+#include "acl/acl_log.h"
+#include "acl/users.h"
 #include "commands.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "relay.h"
-#include "users.h"
 
 enum { GENPASS_BITS = 256, GENPASS_BITS_MAX = 4096, NAME_ECHO_MAX = 128 };
 

@@ -3,10 +3,10 @@
 
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"
-#include "acl_log.h"
+#include "acl/acl_log.h"
+#include "acl/users.h"
 #include "commands.h"
 #include "proxy.h"
-#include "users.h"
 
 #define WRONG_PASSWORD "WRONGPASS invalid username-password pair or user is disabled."
 #define NO_PASSWORD_SET \

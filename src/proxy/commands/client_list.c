@@ -3,11 +3,11 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "client_registry.h"
+#include "acl/users.h"
+#include "client/client_registry.h"
 #include "commands.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "relay.h"
-#include "users.h"
 
 enum { LIST_IDS_MAX = 4096, TYPE_ECHO_MAX = 128 };
 _Static_assert(sizeof(struct client_list_filter) + LIST_IDS_MAX * sizeof(uint64_t) <=

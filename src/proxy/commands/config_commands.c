@@ -7,9 +7,9 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "relay.h"
-#include "stats.h"
+#include "stats/stats.h"
 
 void proxy_config_help(struct client *c, uint32_t argc, const struct arg *argv)
 {

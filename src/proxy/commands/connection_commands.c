@@ -2,15 +2,15 @@
 #include <stdint.h>
 
 #include "bulkhead/resp/writer.h"
-#include "blocked.h"
 #include "commands.h"
-#include "monitor.h"
-#include "peer_wait.h"
+#include "multi/transaction.h"
+#include "persist/peer_wait.h"
+#include "persist/saving.h"
 #include "proxy.h"
-#include "pubsub.h"
-#include "saving.h"
-#include "tracking.h"
-#include "transaction.h"
+#include "pubsub/pubsub.h"
+#include "pubsub/tracking.h"
+#include "routing/blocked.h"
+#include "stats/monitor.h"
 
 void proxy_ping(struct client *c, uint32_t argc, const struct arg *argv)
 {

@@ -3,9 +3,9 @@
 
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "info.h"
 #include "proxy.h"
-#include "stats.h"
+#include "stats/info.h"
+#include "stats/stats.h"
 
 static void extend(const struct info *info, const char *section)
 {

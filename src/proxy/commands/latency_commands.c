@@ -3,10 +3,10 @@
 
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "latency.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "relay.h"
-#include "stats.h"
+#include "stats/latency.h"
+#include "stats/stats.h"
 
 enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1, EVENT_ECHO_MAX = 128 };
 

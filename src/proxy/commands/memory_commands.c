@@ -6,7 +6,7 @@
 #include "budget.h"
 #include "commands.h"
 #include "proxy.h"
-#include "stats.h"
+#include "stats/stats.h"
 
 #define MIB (1024.0 * 1024.0)
 

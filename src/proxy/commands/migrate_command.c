@@ -6,7 +6,7 @@
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "commands.h"
-#include "migrate.h"
+#include "persist/migrate.h"
 #include "proxy.h"
 
 #define TIMEOUT_MS_DEFAULT 1000

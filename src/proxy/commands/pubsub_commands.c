@@ -1,6 +1,6 @@
 /* SUBSCRIBE and its kin; PUBLISH and most of PUBSUB run in shards. */
 #include "commands.h"
-#include "pubsub.h"
+#include "pubsub/pubsub.h"
 
 void proxy_subscribe(struct client *c, uint32_t argc, const struct arg *argv)
 {

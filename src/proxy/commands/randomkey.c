@@ -8,7 +8,7 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
-#include "stats.h"
+#include "stats/stats.h"
 
 struct random_ask {
 	struct pending *reply; /* the client's */

@@ -15,8 +15,8 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
-#include "scripts.h"
-#include "stats.h"
+#include "routing/scripts.h"
+#include "stats/stats.h"
 
 #define NEEDS_LOG "ERR checkpoints need a log: this server runs with appendonly = no"
 #define LOOK_S 0.01

@@ -6,7 +6,7 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
-#include "scripts.h"
+#include "routing/scripts.h"
 
 #define BUSY "BUSY Redis is busy running a script. You can only call "
 

@@ -4,11 +4,11 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "monitor.h"
-#include "outbox.h"
+#include "control/outbox.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "relay.h"
-#include "stats.h"
+#include "stats/monitor.h"
+#include "stats/stats.h"
 
 void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)
 {

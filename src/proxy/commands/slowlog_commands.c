@@ -3,9 +3,9 @@
 
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "relay.h"
-#include "slowlog.h"
+#include "stats/slowlog.h"
 
 enum { DEFAULT_COUNT = 10 };
 

@@ -9,7 +9,7 @@
 
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
-#include "export.h"
+#include "persist/export.h"
 #include "proxy.h"
 
 #define NO_REPLICAS \

@@ -5,10 +5,10 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "pubsub.h"
-#include "relay.h"
-#include "tracking.h"
+#include "pubsub/pubsub.h"
+#include "pubsub/tracking.h"
 
 enum { NAME_ECHO_MAX = 128 };
 

@@ -1,6 +1,6 @@
 /* MULTI, DISCARD, UNWATCH; EXEC and WATCH where they are wrong, else they are transaction.c's. */
 #include "commands.h"
-#include "transaction.h"
+#include "multi/transaction.h"
 
 void proxy_multi(struct client *c, uint32_t argc, const struct arg *argv)
 {

@@ -1,0 +1,327 @@
+/* Users in the proxy: a sorted array, brought up to date by one pass over the new text. Who has not
+ * changed keeps its place in memory, because clients point there.
+ */
+#include "acl/users.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/command/permission.h"
+#include "acl/acl_log.h"
+#include "proxy.h"
+#include "pubsub/pubsub.h"
+#include "routing/blocked.h"
+#include "routing/move.h"
+
+enum { NAME_ECHO_MAX = 128 };
+
+static struct {
+	struct user **at;
+	size_t count;
+	struct user *by_default;
+} users;
+
+size_t users_count(void)
+{
+	return users.count;
+}
+
+const struct user *users_at(size_t i)
+{
+	return users.at[i];
+}
+
+const struct user *users_default(void)
+{
+	return users.by_default;
+}
+
+bool users_are_open(void)
+{
+	const struct acl_user *u = &users.by_default->rights;
+	return u->has_nopass && u->is_on;
+}
+
+const struct user *users_find(const struct arg *name)
+{
+	size_t low = 0, high = users.count;
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+		int order = acl_compare(&users.at[middle]->name, name);
+		if (order == 0)
+			return users.at[middle];
+		if (order < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return NULL;
+}
+
+void users_assign(struct client *c, const struct user *u)
+{
+	c->user = u;
+	if (u->is_unlimited)
+		c->flags &= ~(uint32_t)CLIENT_RESTRICTED;
+	else
+		c->flags |= CLIENT_RESTRICTED;
+}
+
+/* ---- clients whose user has changed ---- */
+
+/* Somebody who is subscribed to what he may not hear any more is disconnected, as in Redis. */
+static bool hears_too_much(const struct client *c)
+{
+	static const enum channel_kind kinds[] = { CHANNEL_EXACT, CHANNEL_PATTERN, CHANNEL_SHARD };
+	bool is_denied = false;
+	for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]) && !is_denied; k++) {
+		unsigned n = pubsub_count(c, kinds[k]);
+		struct arg *names = n > 0 ? pubsub_names(c, kinds[k]) : NULL;
+		for (unsigned i = 0; i < n && !is_denied; i++)
+			is_denied = !acl_allows_channel(&c->user->rights, &names[i],
+							kinds[k] == CHANNEL_PATTERN);
+		mem_free(names);
+	}
+	return is_denied;
+}
+
+/* Who has asked for the change, maybe in a transaction, gets its answer first. */
+static void disconnect(struct client *c)
+{
+	const struct command *cmd = c->last_command;
+	bool has_asked =
+		(c->flags & CLIENT_BLOCKED) && cmd && (cmd->parent == COMMAND_acl || c->answering);
+	if (has_asked)
+		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	else
+		client_close(c);
+}
+
+static void follow(struct client *c)
+{
+	users_assign(c, c->user);
+	if (!(c->flags & CLIENT_RESTRICTED))
+		return;
+	if (pubsub_is_on(c) && hears_too_much(c))
+		disconnect(c);
+	else if (c->flags & CLIENT_WAITING)
+		blocked_judge(c);
+}
+
+/* One pass, however many users there are. */
+static void each_client_whose_user(enum user_fate fate, void (*fn)(struct client *))
+{
+	if (!proxy.is_going)
+		return; /* there are none yet */
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (c->user->fate == fate)
+			fn(c);
+	}
+}
+
+static void lose_user(struct client *c)
+{
+	users_assign(c, users.by_default);
+	c->flags &= ~(uint32_t)CLIENT_AUTHENTICATED;
+	disconnect(c);
+}
+
+/* ---- a new set ---- */
+
+static void free_rights(struct user *u)
+{
+	acl_user_free(&u->rights);
+	buf_clear(&u->rules);
+	buf_clear(&u->selectors);
+}
+
+static void set_rules(struct user *u, const struct arg *rules)
+{
+	const char *text = (const char *)rules->ptr;
+	acl_user_init(&u->rights, false);
+	const char *why = acl_user_parse(&u->rights, text, rules->len, false);
+	if (why) {
+		/* Who cannot be read is off, and the others can go on. */
+		log_error("the user '%.*s' is off: %s", (int)u->name.len, (const char *)u->name.ptr,
+			  why);
+		acl_user_free(&u->rights);
+		acl_user_init(&u->rights, false);
+	}
+	buf_append(&u->rules, text, rules->len);
+	buf_append(&u->selectors, u->name.ptr, u->name.len);
+	buf_append_str(&u->selectors, " ");
+	acl_describe_selectors(&u->rights, &u->selectors);
+	u->is_unlimited = acl_user_is_unlimited(&u->rights);
+}
+
+static struct user *create(const struct arg *name, const struct arg *rules)
+{
+	struct user *u = mem_calloc(1, sizeof(*u));
+	u->name = (struct arg){ mem_memdup(name->ptr, name->len), name->len };
+	set_rules(u, rules);
+	return u;
+}
+
+static void destroy(struct user *u)
+{
+	free_rights(u);
+	buf_free(&u->rules);
+	buf_free(&u->selectors);
+	mem_free((void *)(uintptr_t)u->name.ptr);
+	mem_free(u);
+}
+
+/* True if the rules are others. */
+static bool mark_change(struct user *u, const struct arg *rules)
+{
+	if (u->rules.len == rules->len && memcmp(u->rules.data, rules->ptr, rules->len) == 0)
+		return false;
+	u->fate = USER_CHANGES;
+	u->next = *rules;
+	return true;
+}
+
+static void change_marked(void)
+{
+	/* The old rules may be among what is moved. */
+	each_client_whose_user(USER_CHANGES, move_restart);
+	for (size_t i = 0; i < users.count; i++) {
+		struct user *u = users.at[i];
+		if (u->fate != USER_CHANGES)
+			continue;
+		free_rights(u);
+		set_rules(u, &u->next);
+	}
+	each_client_whose_user(USER_CHANGES, follow);
+	for (size_t i = 0; i < users.count; i++)
+		users.at[i]->fate = USER_STAYS;
+}
+
+static void destroy_all(struct user **gone, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		gone[i]->fate = USER_GOES;
+	if (n > 0)
+		each_client_whose_user(USER_GOES, lose_user);
+	for (size_t i = 0; i < n; i++)
+		destroy(gone[i]);
+}
+
+/* "user NAME RULES\n" */
+static const char *read_line(const char *at, const char *end, struct arg *name, struct arg *rules)
+{
+	const char *newline = memchr(at, '\n', (size_t)(end - at));
+	BH_ASSERT(newline && newline - at > 5 && memcmp(at, "user ", 5) == 0);
+	const char *begin = at + 5, *blank = memchr(begin, ' ', (size_t)(newline - begin));
+	BH_ASSERT(blank);
+	*name = (struct arg){ (const uint8_t *)begin, (uint32_t)(blank - begin) };
+	*rules = (struct arg){ (const uint8_t *)blank + 1, (uint32_t)(newline - blank - 1) };
+	return newline + 1;
+}
+
+static size_t count_lines(const char *text, size_t len)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < len; i++)
+		n += text[i] == '\n';
+	return n;
+}
+
+void users_take(const char *text, size_t len)
+{
+	struct user **old = users.at;
+	size_t old_count = users.count, i = 0;
+	struct arg name, rules;
+	users.at = mem_alloc((count_lines(text, len) + 1) * sizeof(struct user *));
+	users.count = 0;
+	/* Both are sorted; who is left out is destroyed last, when the default user is known. */
+	struct user **gone = mem_alloc((old_count + 1) * sizeof(struct user *));
+	size_t gone_count = 0;
+	bool is_changed = false;
+	for (const char *at = text; at < text + len;) {
+		at = read_line(at, text + len, &name, &rules);
+		while (i < old_count && acl_compare(&old[i]->name, &name) < 0)
+			gone[gone_count++] = old[i++];
+		if (i < old_count && acl_compare(&old[i]->name, &name) == 0) {
+			is_changed |= mark_change(old[i], &rules);
+			users.at[users.count++] = old[i++];
+		} else {
+			users.at[users.count++] = create(&name, &rules);
+		}
+	}
+	while (i < old_count)
+		gone[gone_count++] = old[i++];
+	static const struct arg by_default = { (const uint8_t *)"default", 7 };
+	users.by_default = (struct user *)(uintptr_t)users_find(&by_default);
+	BH_ASSERT(users.by_default);
+	if (is_changed)
+		change_marked();
+	destroy_all(gone, gone_count);
+	mem_free(gone);
+	mem_free(old);
+}
+
+/* ---- judging ---- */
+
+static enum acl_verdict judge(const struct client *c, const struct command *cmd, uint32_t argc,
+			      const struct arg *argv, uint32_t *ret_index)
+{
+	const struct permissions may = { .user = &c->user->rights };
+	return permission_judge(&may, cmd, argc, argv, ret_index);
+}
+
+static void note(struct client *c, enum acl_verdict verdict, const struct command *cmd,
+		 const struct arg *object)
+{
+	const struct arg name = { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
+	if (verdict == ACL_DENIED_SORT_BY || verdict == ACL_DENIED_SORT_GET)
+		return;
+	acl_log_add(c, &c->user->name,
+		    &(struct acl_event){
+			    .reason = verdict == ACL_DENIED_KEY       ? ACL_LOG_KEY
+				      : verdict == ACL_DENIED_CHANNEL ? ACL_LOG_CHANNEL
+								      : ACL_LOG_COMMAND,
+			    .context = c->transaction ? ACL_LOG_MULTI : ACL_LOG_TOPLEVEL,
+			    .object = verdict == ACL_DENIED_COMMAND ? name : *object });
+}
+
+const char *users_refusal(struct client *c, const struct command *cmd, uint32_t argc,
+			  const struct arg *argv)
+{
+	static char text[ACL_NAME_MAX + 128];
+	uint32_t index = 0;
+	enum acl_verdict verdict = judge(c, cmd, argc, argv, &index);
+	if (verdict == ACL_ALLOWED)
+		return NULL;
+	note(c, verdict, cmd, &argv[index]);
+	if (verdict == ACL_DENIED_SORT_BY)
+		return PERMISSION_SORT_BY;
+	if (verdict == ACL_DENIED_SORT_GET)
+		return PERMISSION_SORT_GET;
+	snprintf(text, sizeof(text), "NOPERM %s", permission_denial(&c->user->name, cmd, verdict));
+	return text;
+}
+
+#define NOT_ANY_MORE \
+	"NOPERM ACLs rules changed between the moment the transaction was accumulated and the " \
+	"EXEC call. This command is no longer allowed for the following reason: "
+
+const char *users_refusal_by_exec(const struct client *c, const struct command *cmd, uint32_t argc,
+				  const struct arg *argv)
+{
+	uint32_t index;
+	switch (judge(c, cmd, argc, argv, &index)) {
+	case ACL_DENIED_COMMAND:
+		return NOT_ANY_MORE "no permission to execute the command or subcommand";
+	case ACL_DENIED_KEY:
+		return NOT_ANY_MORE "no permission to touch the specified keys";
+	case ACL_DENIED_CHANNEL:
+		return NOT_ANY_MORE "no permission to access one of the channels used as arguments";
+	default:
+		return NOT_ANY_MORE "no permission";
+	}
+}

@@ -1,0 +1,53 @@
+/* The users (command/acl.h), as the supervisor has sent them, and whose clients they are.
+ *
+ * Every proxy has all of them, always the supervisor's newest; a change counts for connections that
+ * are there at once. A client whose user may do everything costs nothing: CLIENT_RESTRICTED is
+ * missing.
+ */
+#ifndef BULKHEAD_PROXY_ACL_USERS_H
+#define BULKHEAD_PROXY_ACL_USERS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/command/acl.h"
+
+struct client;
+
+/* What a new set of users does to one that is there. */
+enum user_fate { USER_STAYS, USER_CHANGES, USER_GOES };
+
+struct user {
+	struct arg name;
+	struct acl_user rights;
+	struct buf rules;     /* as text, passwords included: what ACL LIST shows behind the name */
+	struct buf selectors; /* as text behind the name: what goes with scripts */
+	bool is_unlimited;
+	enum user_fate fate;
+	struct arg next; /* CHANGES: to these rules */
+};
+
+/* All users take the place of those before: lines of the form "user NAME RULES", sorted by name. */
+void users_take(const char *text, size_t len);
+size_t users_count(void);
+const struct user *users_at(size_t i);
+/* NULL: there is none of that name. */
+const struct user *users_find(const struct arg *name);
+const struct user *users_default(void);
+
+/* From now on the client is this user's. */
+void users_assign(struct client *c, const struct user *u);
+
+/* May a client run commands without AUTH? */
+bool users_are_open(void);
+
+/* Why the rules of c's user are against the command line: the error, valid until the next call; or
+ * NULL. It goes into the log of ACL LOG. */
+const char *users_refusal(struct client *c, const struct command *cmd, uint32_t argc,
+			  const struct arg *argv);
+/* The same about a command that was allowed when it was queued by MULTI; without the log. */
+const char *users_refusal_by_exec(const struct client *c, const struct command *cmd, uint32_t argc,
+				  const struct arg *argv);
+
+#endif

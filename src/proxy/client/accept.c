@@ -1,0 +1,227 @@
+/* Listeners and the limits on connections. The listening sockets are the supervisor's, shared by
+ * all proxies.
+ *
+ * accept() failing for lack of descriptors is not an error of the listener: accepting pauses for a
+ * moment and goes on, and a reserve of descriptors is never given to clients.
+ */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/tls/stream.h"
+#include "acl/users.h"
+#include "client/client_tls.h"
+#include "proxy.h"
+
+#define ACCEPT_PAUSE_S 0.1
+#define ACCEPT_WARN_PERIOD_MS 60000
+
+/* Clients that descriptors allow; the rest is a reserve for what the supervisor sends. */
+static uint64_t clients_max = UINT64_MAX;
+
+static bool is_tls_listener[PROXY_LISTENERS_MAX];
+
+static uint64_t clients_of_all_proxies(void)
+{
+	uint64_t n = 0;
+	for (unsigned i = 0; i < proxy.page_count; i++)
+		n += proxy.pages[i]->stats.connected_clients;
+	return n;
+}
+
+static void describe(const struct sockaddr_storage *sa, char *dst, size_t n)
+{
+	char host[INET6_ADDRSTRLEN] = "?";
+	if (sa->ss_family == AF_INET) {
+		const struct sockaddr_in *in = (const void *)sa;
+		inet_ntop(AF_INET, &in->sin_addr, host, sizeof(host));
+		snprintf(dst, n, "%s:%u", host, ntohs(in->sin_port));
+	} else if (sa->ss_family == AF_UNIX) {
+		const struct sockaddr_un *un = (const void *)sa;
+		snprintf(dst, n, "%.*s:0", (int)(n - sizeof(":0")), un->sun_path);
+	} else {
+		const struct sockaddr_in6 *in6 = (const void *)sa;
+		inet_ntop(AF_INET6, &in6->sin6_addr, host, sizeof(host));
+		snprintf(dst, n, "[%s]:%u", host, ntohs(in6->sin6_port));
+	}
+}
+
+static bool is_loopback(const struct sockaddr_storage *sa)
+{
+	if (sa->ss_family == AF_INET)
+		return ntohl(((const struct sockaddr_in *)(const void *)sa)->sin_addr.s_addr) >>
+			       24 ==
+		       127;
+	const struct in6_addr *a = &((const struct sockaddr_in6 *)(const void *)sa)->sin6_addr;
+	return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == 127);
+}
+
+/* Says why on a fresh socket and closes it; a client that does not read is not waited for. */
+static void turn_away(const struct accepted *connection, const char *text)
+{
+	proxy_stats()->connections_rejected++; /* before anybody hears of it */
+	(void)tls_stream_send(connection->tls, connection->fd, text, strlen(text));
+	tls_session_destroy(connection->tls);
+	close(connection->fd);
+}
+
+static void set_options(int fd)
+{
+	int one = 1, idle = proxy.settings.tcp_keepalive;
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+	if (idle <= 0)
+		return;
+	int interval = idle / 3 > 0 ? idle / 3 : 1, count = 3;
+	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof(one));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof(interval));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
+}
+
+void accept_admit(const struct accepted *connection)
+{
+	static const char full[] = "-ERR max number of clients reached\r\n";
+	static const char closed[] =
+		"-DENIED Bulkhead is in protected mode because no password is set and the address "
+		"to listen on was not chosen: connections are only accepted from this machine. "
+		"Set requirepass, or bind, or protected-mode no.\r\n";
+	proxy_stats()->connections_received++;
+	if (clients_of_all_proxies() >= (uint64_t)proxy.settings.maxclients) {
+		turn_away(connection, full);
+		return;
+	}
+	if (proxy.settings.protected_mode && users_default()->rights.has_nopass &&
+	    !connection->is_local) {
+		turn_away(connection, closed);
+		return;
+	}
+	client_create(connection);
+}
+
+static void welcome(int fd, const struct sockaddr_storage *from, bool is_tls)
+{
+	struct accepted connection = { .fd = fd, .is_unix = from->ss_family == AF_UNIX };
+	struct sockaddr_storage own = { 0 };
+	socklen_t len = sizeof(own);
+	if (getsockname(fd, (struct sockaddr *)&own, &len) == 0)
+		describe(&own, connection.local, sizeof(connection.local));
+	describe(connection.is_unix ? &own : from, connection.peer, sizeof(connection.peer));
+	connection.is_local = connection.is_unix || is_loopback(from);
+	if (!connection.is_unix)
+		set_options(fd);
+	if (is_tls)
+		client_tls_begin(&connection);
+	else
+		accept_admit(&connection);
+}
+
+static void resume_later(void)
+{
+	if (ev_is_active(&proxy.accept_timer))
+		return;
+	/* A timer that has run out keeps no time of its own for the next start. */
+	ev_timer_set(&proxy.accept_timer, ACCEPT_PAUSE_S, 0);
+	ev_timer_start(proxy.loop, &proxy.accept_timer);
+}
+
+/* No descriptor or memory for another connection: the listeners rest for a moment. Said once per
+ * period, because a server at its limit comes here many times a second. */
+static void pause_accepting(int error)
+{
+	static uint64_t last_log_ms;
+	if (!last_log_ms || proxy.mono_ms - last_log_ms >= ACCEPT_WARN_PERIOD_MS) {
+		last_log_ms = proxy.mono_ms;
+		log_warn("cannot accept a connection: %s; trying again soon", strerror(error));
+	}
+	accept_stop();
+	resume_later();
+}
+
+static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	(void)events;
+	bool is_tls = is_tls_listener[io - proxy.listener_watchers];
+	for (unsigned n = 0; n < PROXY_ACCEPTS_PER_TURN; n++) {
+		if (is_tls && !client_tls_make_room()) {
+			ev_io_stop(loop, io);
+			resume_later();
+			return;
+		}
+		if (proxy.client_count + client_tls_handshakes() >= clients_max) {
+			pause_accepting(EMFILE);
+			return;
+		}
+		struct sockaddr_storage from;
+		socklen_t len = sizeof(from);
+		int fd = accept4(io->fd, (struct sockaddr *)&from, &len,
+				 SOCK_NONBLOCK | SOCK_CLOEXEC);
+		if (fd >= 0) {
+			welcome(fd, &from, is_tls);
+			continue;
+		}
+		if (errno == EAGAIN)
+			return;
+		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
+			pause_accepting(errno);
+			return;
+		}
+		/* ECONNABORTED and the like: that connection's matter, not the listener's. */
+	}
+}
+
+static void on_pause_over(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)events;
+	ev_timer_stop(loop, timer);
+	if (proxy.is_stopping)
+		return;
+	for (unsigned i = 0; i < proxy.listener_count; i++)
+		ev_io_start(loop, &proxy.listener_watchers[i]);
+}
+
+static bool is_on_tls_port(int listener)
+{
+	union {
+		struct sockaddr any;
+		struct sockaddr_in in;
+		struct sockaddr_in6 in6;
+	} own = { .in6 = { 0 } };
+	socklen_t len = sizeof(own);
+	if (getsockname(listener, &own.any, &len) != 0)
+		fatal(EX_OSERR, "cannot read a listener's address: %s", strerror(errno));
+	in_port_t port = own.any.sa_family == AF_INET ? own.in.sin_port : own.in6.sin6_port;
+	return own.any.sa_family != AF_UNIX && ntohs(port) == proxy.settings.tls_port;
+}
+
+void accept_start(void)
+{
+	struct rlimit files;
+	int lowest_free = dup(STDIN_FILENO);
+	if (lowest_free >= 0 && getrlimit(RLIMIT_NOFILE, &files) == 0) {
+		uint64_t taken = (uint64_t)lowest_free + PROXY_FDS_RESERVED;
+		clients_max = files.rlim_cur > taken ? files.rlim_cur - taken : 1;
+		close(lowest_free);
+	}
+	ev_timer_init(&proxy.accept_timer, on_pause_over, ACCEPT_PAUSE_S, 0);
+	for (unsigned i = 0; i < proxy.listener_count; i++) {
+		is_tls_listener[i] = is_on_tls_port(proxy.listeners[i]);
+		ev_io_init(&proxy.listener_watchers[i], on_connection, proxy.listeners[i], EV_READ);
+		ev_io_start(proxy.loop, &proxy.listener_watchers[i]);
+	}
+}
+
+void accept_stop(void)
+{
+	for (unsigned i = 0; i < proxy.listener_count; i++)
+		ev_io_stop(proxy.loop, &proxy.listener_watchers[i]);
+}

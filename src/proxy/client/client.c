@@ -1,0 +1,715 @@
+/* Client connections: reading, parsing, waiting. Writing is client_write.c.
+ *
+ * Bytes are read into one buffer per client, parsed where they lie, and dropped when the commands
+ * in front are done with. A large argument is read straight into a slab block.
+ *
+ * A client that must wait (no room in a ring or the slab, a barrier, an answer from elsewhere)
+ * keeps its unparsed bytes and stops being read until it goes on, so what it can make us hold is
+ * bounded.
+ */
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/scratch.h"
+#include "bulkhead/command/exec.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/tls/stream.h"
+#include "budget.h"
+#include "client/coalesce.h"
+#include "client/pause.h"
+#include "commands/commands.h"
+#include "multi/transaction.h"
+#include "persist/export.h"
+#include "proxy.h"
+#include "pubsub/pubsub.h"
+#include "pubsub/tracking.h"
+#include "routing/bigmem.h"
+#include "routing/blocked.h"
+#include "routing/move.h"
+#include "stats/monitor.h"
+#include "stats/stats.h"
+
+/* Arguments under way: the longest that may wait in the slab, and 1/n of the slab for all of them.
+ * */
+enum { BIG_IN_SLAB_MAX = 1 << 20, BIG_SLAB_SHARE = 4 };
+
+/* A read buffer that is longer, because of what a waiting client has sent, is not kept. */
+enum { SPARE_BYTES_MAX = 4 * PROXY_READ_BYTES };
+
+/* What the replies to one client's commands may add in a turn to what it is owed, and what it may
+ * be owed to have a command run while the node's memory is full. */
+enum { TURN_OUTPUT_BYTES = 256 << 10, FULL_OUTPUT_BYTES = 64 << 10 };
+
+/* After so many commands the other clients are read in the next turn. If all were read first,
+ * proxy, workers and clients would work one after the other instead of side by side. */
+enum { TURN_COMMANDS = 256 };
+
+/* A client whose replies are not known yet is taken for one that asks for long values. Each reply
+ * moves what is expected of the next: up at once, down by this part of the difference. */
+enum { REPLY_BYTES_FIRST = 1 << 20, REPLY_BYTES_DECAY = 8 };
+
+static void on_readable(struct ev_loop *loop, struct ev_io *io, int events);
+
+static struct table by_id;
+
+static uint64_t hash_id(uint64_t id)
+{
+	return id / BH_PROXIES_MAX; /* one after the other */
+}
+
+struct client *client_find(uint64_t id)
+{
+	struct table_node *node = table_find(&by_id, hash_id(id));
+	struct client *c = node ? list_container(node, struct client, by_id) : NULL;
+	return c && c->id == id ? c : NULL;
+}
+
+/* The kernel cannot report input that the TLS session has buffered. A fed event is delivered with
+ * the next poll, so other clients get their turn first. */
+static void report_buffered_input(struct client *c)
+{
+	if (c->tls && ev_is_active(&c->reader) && tls_has_input(c->tls))
+		ev_feed_event(proxy.loop, &c->reader, EV_READ);
+}
+
+static void start_reading(struct client *c)
+{
+	ev_io_start(proxy.loop, &c->reader);
+	report_buffered_input(c);
+}
+
+struct client *client_create(const struct accepted *connection)
+{
+	int fd = connection->fd;
+	struct client *c = mem_calloc(1, sizeof(*c));
+	/* Ids are unique over the node: the slot lies in the low bits. */
+	c->id = ++proxy.next_client_id * BH_PROXIES_MAX + proxy.slot;
+	c->fd = fd;
+	c->tls = connection->tls;
+	c->is_unix = connection->is_unix;
+	c->resp = 2;
+	c->reply_bytes = REPLY_BYTES_FIRST;
+	c->created_ms = c->active_ms = proxy.mono_ms;
+	snprintf(c->peer, sizeof(c->peer), "%s", connection->peer);
+	snprintf(c->local, sizeof(c->local), "%s", connection->local);
+	resp_parser_init(&c->parser, &proxy.limits);
+	output_init(&c->out);
+	auth_reset(c);
+	if (c->tls)
+		auth_by_certificate(c);
+	ev_io_init(&c->reader, on_readable, fd, EV_READ);
+	ev_io_init(&c->writer, client_on_writable, fd, EV_WRITE);
+	c->reader.data = c->writer.data = c;
+	start_reading(c);
+	list_init(&c->readable);
+	list_append(&proxy.clients, &c->all);
+	table_add(&by_id, &c->by_id, hash_id(c->id));
+	proxy.client_count++;
+	proxy_stats()->connected_clients = proxy.client_count;
+	return c;
+}
+
+/* Memory lent to an unfinished or refused command; what went to a shard has been taken out. */
+static void give_back_bigs(struct client *c)
+{
+	for (size_t i = 0; i < c->parser.big_count; i++) {
+		const struct resp_big *big = &c->parser.bigs[i];
+		uint32_t unit = slab_unit_of(big->memory);
+		if (unit)
+			slab_give(unit);
+		else if (big->memory)
+			bigmem_give(big->memory, big->len + RESP_BIG_TAIL);
+	}
+	c->parser.big_count = 0;
+}
+
+void client_close(struct client *c)
+{
+	if (c->flags & CLIENT_CLOSING)
+		return;
+	c->flags |= CLIENT_CLOSING;
+	ev_io_stop(proxy.loop, &c->reader);
+	list_remove(&c->readable);
+	client_write_stop(c);
+	table_remove(&by_id, &c->by_id);
+	pending_abandon(c);
+	pubsub_close(c);
+	tracking_close(c);
+	move_end(c);
+	give_back_bigs(c);
+	transaction_unwatch(c);
+	if (c->flags & CLIENT_MONITOR)
+		monitor_detach(c);
+	if (c->flags & CLIENT_TAKES_RDB)
+		export_forget(c);
+	if (c->flags & CLIENT_PAUSED)
+		pause_forget(c);
+	if (c->flags & CLIENT_DIRTY)
+		list_remove(&c->dirty);
+	if (c->flags & CLIENT_HOLDS_OUTPUT)
+		list_remove(&c->held);
+	if (c->flags & CLIENT_PARKED)
+		list_remove(&c->waiting);
+	list_remove(&c->all);
+	list_append(&proxy.closing, &c->all);
+	proxy.client_count--;
+	proxy_stats()->connected_clients = proxy.client_count;
+	tls_session_destroy(c->tls);
+	c->tls = NULL;
+	close(c->fd);
+	c->fd = -1;
+}
+
+static void destroy(struct client *c)
+{
+	transaction_close(c);
+	resp_parser_fini(&c->parser);
+	buf_free(&c->in);
+	output_fini(&c->out);
+	mem_free(c);
+}
+
+/* Large arguments of the command that is being received. */
+static size_t announced_bytes(const struct client *c)
+{
+	size_t bytes = 0;
+	for (size_t i = 0; i < c->parser.big_count; i++)
+		bytes += c->parser.bigs[i].len;
+	return bytes;
+}
+
+size_t client_input_memory(const struct client *c)
+{
+	return c->in.cap + announced_bytes(c);
+}
+
+size_t client_memory(const struct client *c)
+{
+	return sizeof(*c) + client_input_memory(c) + output_memory(&c->out) + c->pending_bytes +
+	       c->pending_count * sizeof(struct pending) + transaction_bytes(c) + pubsub_bytes(c) +
+	       c->parser.argv_cap * sizeof(struct resp_arg);
+}
+
+struct buf *client_reply(struct client *c)
+{
+	if (c->capture)
+		return c->capture;
+	if (!c->first && !(c->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_THIS)))
+		return output_tail(&c->out);
+	struct pending *p = pending_create(c, NULL, 1);
+	return &p->reply;
+}
+
+void client_reply_end(struct client *c)
+{
+	if (c->capture)
+		return;
+	if (!c->first) {
+		client_wrote(c);
+		return;
+	}
+	BH_ASSERT(c->last && c->last->state == PENDING_OPEN);
+	pending_finish(c->last);
+}
+
+/* The private memory of a long argument, which now is the caller's; NULL if `a` is not one. */
+static void *take_big(struct client *c, const struct arg *a)
+{
+	for (size_t i = 0; i < c->parser.big_count; i++) {
+		struct resp_big *big = &c->parser.bigs[i];
+		if (big->memory != a->ptr || slab_unit_of(a->ptr))
+			continue;
+		void *memory = big->memory;
+		big->memory = NULL;
+		return memory;
+	}
+	return NULL;
+}
+
+void client_reply_arg(struct client *c, const struct arg *a)
+{
+	struct buf *out = client_reply(c);
+	char *memory = c->capture ? NULL : take_big(c, a);
+	if (!memory) {
+		resp_write_bulk(out, a->ptr, a->len);
+		client_reply_end(c);
+		return;
+	}
+	_Static_assert(RESP_BIG_TAIL == 2, "CR LF");
+	memcpy(memory + a->len, "\r\n", RESP_BIG_TAIL);
+	buf_printf(out, "$%u\r\n", a->len);
+	struct chunk *bytes = chunk_mapped(memory, a->len + RESP_BIG_TAIL);
+	if (c->first)
+		c->last->big = bytes;
+	else
+		output_add(&c->out, bytes);
+	client_reply_end(c);
+}
+
+void client_error(struct client *c, const char *text)
+{
+	resp_write_error(client_reply(c), text);
+	client_reply_end(c);
+	stats_count_error(text, strlen(text));
+}
+
+void client_errorf(struct client *c, const char *fmt, ...)
+{
+	char text[1024];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	client_error(c, text);
+}
+
+void client_park(struct client *c)
+{
+	if (c->flags & CLIENT_PARKED)
+		return;
+	c->flags |= CLIENT_PARKED;
+	list_append(&proxy.parked[c->waits_for], &c->waiting);
+	proxy_stats()->parked++;
+}
+
+void client_resume(struct client *c)
+{
+	list_remove(&c->waiting);
+	c->flags &= ~CLIENT_PARKED;
+	if (c->answering)
+		client_wrote(c); /* it was a command of its transaction */
+	client_process(c);
+}
+
+void client_resume_parked(unsigned what)
+{
+	struct list *parked = &proxy.parked[what];
+	while (!list_empty(parked)) {
+		struct client *c = list_container(parked->next, struct client, waiting);
+		client_resume(c);
+		/* Still no room: those behind it would only take its place. */
+		if ((c->flags & CLIENT_PARKED) && c->waits_for == what)
+			break;
+	}
+}
+
+/* A client that waits for its replies depends on nobody else's. */
+static bool may_resume(const struct client *c)
+{
+	return (c->flags & CLIENT_PARKED) && c->waits_for == WAIT_FOR_REPLIES &&
+	       c->pending_count <= CLIENT_PENDINGS_MAX / 2 && !pending_is_crowded(c);
+}
+
+void client_parked_cron(void)
+{
+	for (unsigned what = 0; what < WAIT_FOR_REPLIES; what++)
+		client_resume_parked(what);
+	/* Once round, with a mark at the end, because a client that goes on may close others. */
+	struct list *parked = &proxy.parked[WAIT_FOR_REPLIES], end;
+	list_append(parked, &end);
+	while (parked->next != &end) {
+		struct client *c = list_container(parked->next, struct client, waiting);
+		list_remove(&c->waiting);
+		list_append(parked, &c->waiting);
+		if (may_resume(c))
+			client_resume(c);
+	}
+	list_remove(&end);
+}
+
+void client_note_reply(struct client *c, size_t bytes)
+{
+	if (bytes >= c->reply_bytes)
+		c->reply_bytes = bytes;
+	else
+		c->reply_bytes -=
+			(c->reply_bytes - bytes + REPLY_BYTES_DECAY - 1) / REPLY_BYTES_DECAY;
+}
+
+/* A pipeline may ask for more than the node has memory for: then the next command waits until its
+ * client has read what the earlier ones made, or will make. One at a time goes, unless so many long
+ * replies were made since memory was last measured that a worker might refuse it. */
+static bool must_read_first(const struct client *c, size_t owed)
+{
+	size_t expected = c->pending_count * c->reply_bytes;
+	if (c->reply_bytes < BUDGET_LONG_REPLY && owed + expected <= FULL_OUTPUT_BYTES)
+		return false;
+	if (c->reply_bytes >= BUDGET_LONG_REPLY && !budget_allows_replies(expected))
+		return true;
+	return owed + expected > 0 && owed + expected > budget_client_bytes();
+}
+
+/* Have this client's commands made so much, in this turn or with memory full, that others come
+ * first? `before` is what it was owed when its turn began. */
+static bool must_give_way(const struct client *c, size_t before)
+{
+	size_t owed = client_owed(c);
+	if (must_read_first(c, owed))
+		return true;
+	if (owed <= FULL_OUTPUT_BYTES)
+		return false;
+	return owed > before + TURN_OUTPUT_BYTES ||
+	       !budget_allows_output(owed > before ? owed - before : 0);
+}
+
+bool client_turns_step(void)
+{
+	struct list *parked = &proxy.parked[WAIT_FOR_TURN], end;
+	bool any = false;
+	list_append(parked, &end);
+	while (parked->next != &end) {
+		struct client *c = list_container(parked->next, struct client, waiting);
+		list_remove(&c->waiting);
+		list_append(parked, &c->waiting);
+		if (must_give_way(c, client_owed(c)))
+			continue;
+		any = true;
+		client_resume(c);
+	}
+	list_remove(&end);
+	return any;
+}
+
+static void protocol_error(struct client *c)
+{
+	struct buf *b = client_reply(c);
+	resp_write_error(b, c->parser.error);
+	client_reply_end(c);
+	stats_count_error(c->parser.error, strlen(c->parser.error));
+	proxy_stats()->protocol_errors++;
+	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+}
+
+/* Runs one complete command. False: it waits and comes again. */
+static bool run_command(struct client *c)
+{
+	_Static_assert(sizeof(struct arg) <= sizeof(struct resp_arg), "converted in one pass");
+	struct resp_parser *p = &c->parser;
+	static struct scratch table;
+	struct arg *argv = scratch_take(&table, p->argc * sizeof(*argv));
+	for (size_t i = 0; i < p->argc; i++)
+		argv[i] = (struct arg){ .ptr = (const uint8_t *)p->argv[i].ptr,
+					.len = (uint32_t)p->argv[i].len };
+	enum dispatch_result r = dispatch(c, (uint32_t)p->argc, argv);
+	if (r == DISPATCH_PARK) {
+		client_park(c);
+		return false;
+	}
+	if (r == DISPATCH_WAIT) {
+		c->flags |= CLIENT_BARRIER;
+		return false;
+	}
+	if (r == DISPATCH_HELD) {
+		pause_hold(c);
+		return false;
+	}
+	c->total_commands++;
+	if (c->move)
+		move_end(c);
+	if (c->parser.big_count > 0)
+		give_back_bigs(c); /* those that went to a shard have been taken over */
+	return true;
+}
+
+static bool may_run(const struct client *c)
+{
+	return !(c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
+			     CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING));
+}
+
+/* A client that waits for data is read on, or its departure would not be noticed: whatever it has
+ * sent stands in front of that. */
+static bool may_read(const struct client *c)
+{
+	const uint32_t busy = CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
+			      CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED;
+	return may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy));
+}
+
+/* What follows in the stream are bytes that nobody can take, so the connection ends with it. */
+static void refuse_argument(struct client *c)
+{
+	client_error(c, ERR_OOM_NODE);
+	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	c->in_at = c->in.len;
+}
+
+/* The parser wants memory for a large argument, which has only been announced. A block of the slab
+ * saves a copy later, but the slab belongs to requests that are complete: announcements get no more
+ * than a share of it, and none that is long. Private memory costs nothing until its bytes arrive.
+ * */
+static bool lend_memory(struct client *c)
+{
+	size_t bytes = c->parser.big_len + RESP_BIG_TAIL;
+	uint32_t unit = 0;
+	if (!budget_allows_argument(bytes)) {
+		refuse_argument(c);
+		return false;
+	}
+	if (bytes <= BIG_IN_SLAB_MAX && slab_used() < proxy.settings.slab_bytes / BIG_SLAB_SHARE)
+		unit = slab_take(bytes);
+	if (unit) {
+		resp_parser_big_memory(&c->parser, slab_at(unit));
+		return true;
+	}
+	void *memory = bigmem_take(bytes);
+	if (!memory) {
+		log_warn("client %llu closed: no memory for an argument of %zu bytes",
+			 (unsigned long long)c->id, c->parser.big_len);
+		client_close(c);
+		return false;
+	}
+	resp_parser_big_memory(&c->parser, memory);
+	return true;
+}
+
+/* Parses and runs one command or step. False: nothing more can be done now. */
+static bool step(struct client *c)
+{
+	enum resp_result r = RESP_COMMAND;
+	if (!c->is_holding)
+		r = resp_parse(&c->parser, c->in.data + c->in_at, c->in.len - c->in_at);
+	switch (r) {
+	case RESP_MORE:
+		return false;
+	case RESP_BIG:
+		return lend_memory(c);
+	case RESP_COMMAND:
+		c->is_holding = !run_command(c);
+		if (c->is_holding)
+			return false;
+		c->in_at += c->parser.consumed;
+		return true;
+	case RESP_EMPTY:
+		c->in_at += c->parser.consumed;
+		return true;
+	case RESP_ERROR:
+		break;
+	}
+	protocol_error(c);
+	c->in_at = c->in.len;
+	return false;
+}
+
+/* One read buffer goes round: a client holds memory only while it has an incomplete command. */
+static void return_memory(struct client *c)
+{
+	struct buf old = c->in;
+	bool is_long = old.cap > SPARE_BYTES_MAX, is_taken = !is_long && proxy.spare.cap == 0;
+	bool is_small = old.cap >= PROXY_READ_BYTES && old.len < old.cap / 8;
+	if (old.len > 0 && !(is_small && (is_taken || is_long)))
+		return;
+	buf_init(&c->in);
+	if (old.len > 0)
+		buf_append(&c->in, old.data, old.len);
+	buf_clear(&old);
+	if (is_taken)
+		proxy.spare = old;
+	else
+		buf_free(&old);
+}
+
+void client_process(struct client *c)
+{
+	size_t before = client_owed(c);
+	dispatch_begin();
+	/* A large argument may have been completed outside the buffer: parse even if nothing is in
+	 * it. */
+	while (may_run(c) && (c->in_at < c->in.len || c->is_holding || c->parser.big_count)) {
+		if (pending_is_crowded(c)) {
+			c->waits_for = WAIT_FOR_REPLIES;
+			client_park(c);
+		} else if (must_give_way(c, before)) {
+			c->waits_for = WAIT_FOR_TURN;
+			client_park(c);
+		} else if (!step(c)) {
+			break;
+		}
+	}
+	size_t owed = client_owed(c);
+	if (owed > before)
+		budget_spend(owed - before);
+	if (c->flags & CLIENT_CLOSING)
+		return;
+	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
+		client_wrote(c); /* CLIENT REPLY may have dropped the last one */
+	if (c->is_holding) {
+		/* Its arguments point into the buffer, which must not move until it has run. */
+		ev_io_stop(proxy.loop, &c->reader);
+		return;
+	}
+	if (c->in_at > 0 && c->in_at >= c->in.len / 2) { /* so that no byte is moved often */
+		buf_consume(&c->in, c->in_at);
+		c->in_at = 0;
+	}
+	return_memory(c);
+	resp_parser_rest(&c->parser);
+	if (may_read(c))
+		start_reading(c);
+	else
+		ev_io_stop(proxy.loop, &c->reader);
+}
+
+/* How much of a long argument may be read at once: a share, for there are about as many now as in
+ * the last turn. */
+static size_t big_read_bytes(void)
+{
+	static uint64_t turn;
+	static unsigned now, before;
+	if (turn != proxy.turns) {
+		before = turn + 1 == proxy.turns ? now : 0;
+		now = 0;
+		turn = proxy.turns;
+	}
+	now++;
+	size_t n = PROXY_TURN_BYTES / (before ? before : 1);
+	if (n < PROXY_READ_BYTES)
+		return PROXY_READ_BYTES;
+	return n < PROXY_READ_BIG ? n : PROXY_READ_BIG;
+}
+
+/* One recv(2), into the slab if a large argument is on its way, else behind the query buffer. */
+static ssize_t read_some(struct client *c)
+{
+	size_t want;
+	void *cursor = resp_parser_big_cursor(&c->parser, &want);
+	if (cursor) {
+		size_t most = big_read_bytes();
+		ssize_t n = tls_stream_recv(c->tls, c->fd, cursor, want < most ? want : most);
+		if (n > 0)
+			resp_parser_big_advance(&c->parser, (size_t)n);
+		return n;
+	}
+	if (c->in.cap == 0) {
+		c->in = proxy.spare;
+		buf_init(&proxy.spare);
+	}
+	buf_reserve(&c->in, PROXY_READ_BYTES);
+	ssize_t n = tls_stream_recv(c->tls, c->fd, c->in.data + c->in.len, PROXY_READ_BYTES);
+	if (n > 0)
+		c->in.len += (size_t)n;
+	return n;
+}
+
+/* libev calls back in the reverse of the order in which the kernel names the sockets; clients are
+ * served in that one, which is the order in which their bytes came. */
+static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	(void)loop;
+	(void)events;
+	struct client *c = io->data;
+	list_remove(&c->readable);
+	list_insert(&proxy.readable, &c->readable);
+}
+
+bool client_has_left(struct client *c)
+{
+	if (c->tls) {
+		bool has_ended = tls_has_ended(c->tls);
+		report_buffered_input(c);
+		return has_ended;
+	}
+	char byte;
+	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
+/* The client has said that it will send no more. It may still read, so it gets the replies to what
+ * it has sent, as from Redis, up to a command that waits for data. Whether one does may not be
+ * known yet: then it is read again, to come here once more (client_waits()). */
+static void end_of_input(struct client *c)
+{
+	ev_io_stop(proxy.loop, &c->reader);
+	if ((c->flags & CLIENT_WAITING) && !blocked_is_idle(c))
+		return;
+	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	client_wrote(c); /* the end of the turn closes it if it is owed nothing */
+}
+
+void client_waits(struct client *c)
+{
+	if (may_read(c))
+		start_reading(c);
+}
+
+static bool has_sent_too_much(const struct client *c)
+{
+	size_t kept = c->in.len - c->in_at;
+	return kept + announced_bytes(c) > proxy.settings.client_query_buffer_limit ||
+	       ((c->flags & CLIENT_WAITING) && !budget_allows_argument(kept));
+}
+
+static void read_client(struct client *c)
+{
+	ssize_t n = read_some(c);
+	/* The loop may have waited long before it came here; expiry is judged by this clock. */
+	proxy_read_clocks();
+	proxy_worked(n > 0 ? (size_t)n : 0);
+	if (n < 0 && (errno == EAGAIN || errno == EINTR))
+		return;
+	if (n < 0) {
+		client_close(c);
+		return;
+	}
+	if (n == 0) {
+		end_of_input(c);
+		return;
+	}
+	struct proxy_stats *st = proxy_stats();
+	st->net_input_bytes += (uint64_t)n;
+	st->reads++;
+	c->total_in += (uint64_t)n;
+	coalesce_note(c);
+	c->active_ms = proxy.mono_ms;
+	if (has_sent_too_much(c)) {
+		log_warn("client %llu closed: query buffer over client-query-buffer-limit",
+			 (unsigned long long)c->id);
+		st->query_buffer_limit_disconnections++;
+		client_close(c);
+		return;
+	}
+	client_process(c);
+}
+
+void client_read_some(void)
+{
+	uint64_t commands = 0;
+	while (!list_empty(&proxy.readable) && commands < TURN_COMMANDS) {
+		struct client *c = list_container(proxy.readable.next, struct client, readable);
+		uint64_t before = c->total_commands;
+		list_remove(&c->readable);
+		if (ev_is_active(&c->reader)) /* or another one's command has stopped it */
+			read_client(c);
+		commands += c->total_commands - before;
+	}
+}
+
+/* ---- going on ---- */
+
+bool client_continue(struct client *c)
+{
+	if ((c->flags & CLIENT_BARRIER) && !c->first) {
+		c->flags &= ~CLIENT_BARRIER;
+		client_process(c);
+		return true;
+	}
+	if (!may_resume(c))
+		return false;
+	client_resume(c);
+	return true;
+}
+
+void client_free_closed(void)
+{
+	while (!list_empty(&proxy.closing)) {
+		struct client *c = list_container(proxy.closing.next, struct client, all);
+		list_remove(&c->all);
+		destroy(c);
+	}
+}

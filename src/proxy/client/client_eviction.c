@@ -1,0 +1,121 @@
+/* maxmemory-clients: closes the clients with the largest buffers when all buffers together are too
+ * large.
+ *
+ * The limit is for the clients of all proxies. Each proxy publishes what its clients hold and how
+ * much the greediest of them does; only the proxy of the greediest of all closes one, and everybody
+ * looks again at the next tick. Clients with CLIENT NO-EVICT count, but stay.
+ *
+ * While the node's memory is tight, an eighth of it is such a limit too.
+ *
+ * The same when the node's memory stays full (node-memory): buffers that are large already are what
+ * is left to give back then, as many of them as it takes.
+ */
+#include "client/client_eviction.h"
+
+#include "bulkhead/base/log.h"
+#include "budget.h"
+#include "proxy.h"
+
+enum {
+	EVICTIONS_PER_TICK = 64,
+	FULL_TICKS = 5,         /* what shards evict, and free pages, come first */
+	QUIET_TICKS = 10,       /* without a limit the figures are only for INFO */
+	GREEDY_BYTES = 1 << 20, /* what a client may hold even then */
+	TIGHT_SHARE = 8,        /* of node-memory, for all clients together, while it is tight */
+};
+
+static struct client *measure(void)
+{
+	struct client *greediest = NULL;
+	uint64_t sum = 0, most = 0;
+	list_each (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		uint64_t bytes = client_memory(c);
+		sum += bytes;
+		if (bytes > most && !(c->flags & CLIENT_NO_EVICT)) {
+			most = bytes;
+			greediest = c;
+		}
+	}
+	proxy_stats()->client_memory_bytes = sum;
+	proxy_stats()->client_memory_largest = most;
+	return greediest;
+}
+
+/* What the settings say; 0: no limit. */
+static uint64_t set_limit(void)
+{
+	int64_t v = proxy.settings.maxmemory_clients;
+	if (v >= 0)
+		return (uint64_t)v;
+	return proxy.settings.maxmemory / 100 * (uint64_t)-v;
+}
+
+/* While memory stays tight, keys go for what clients do not read: then these get a share too. */
+static uint64_t limit_bytes(void)
+{
+	static unsigned tight_ticks;
+	uint64_t limit = set_limit(), share = budget_node_bytes() / TIGHT_SHARE;
+	tight_ticks = budget_is_tight() ? tight_ticks + 1 : 0;
+	if (tight_ticks <= FULL_TICKS || (limit != 0 && limit <= share))
+		return limit;
+	return share;
+}
+
+/* Over the limit, and nobody else has a greedier one? */
+static bool is_our_turn(uint64_t limit)
+{
+	const struct proxy_stats *own = proxy_stats();
+	uint64_t sum = 0;
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		sum += proxy.pages[i]->stats.client_memory_bytes;
+		if (proxy.pages[i]->stats.client_memory_largest > own->client_memory_largest)
+			return false;
+	}
+	return sum > limit;
+}
+
+static void evict(struct client *c, const char *why)
+{
+	log_warn("client %llu at %s evicted: it holds %zu bytes, and %s", (unsigned long long)c->id,
+		 c->peer, client_memory(c), why);
+	proxy_stats()->evicted_clients++;
+	client_close(c);
+}
+
+static void evict_for_node(void)
+{
+	uint64_t over = budget_overrun();
+	for (unsigned n = 0; n < EVICTIONS_PER_TICK && over > 0; n++) {
+		struct client *c = measure();
+		uint64_t bytes = c ? client_memory(c) : 0;
+		if (bytes <= GREEDY_BYTES || !is_our_turn(0))
+			return;
+		evict(c, "the node's memory is full (node-memory)");
+		over -= bytes < over ? bytes : over;
+	}
+}
+
+void client_eviction_cron(void)
+{
+	static unsigned ticks, full_ticks;
+	uint64_t limit = limit_bytes();
+	full_ticks = budget_is_full() ? full_ticks + 1 : 0;
+	bool is_full = full_ticks > FULL_TICKS;
+	if (limit == 0 && !is_full) {
+		if (ticks++ % QUIET_TICKS == 0)
+			(void)measure();
+		return;
+	}
+	for (unsigned n = 0; n < EVICTIONS_PER_TICK && limit != 0; n++) {
+		struct client *c = measure();
+		if (!c || !is_our_turn(limit))
+			break;
+		evict(c, limit == set_limit()
+				 ? "all clients together more than maxmemory-clients"
+				 : "all clients together more than an eighth of node-memory, "
+				   "which is short");
+	}
+	if (is_full)
+		evict_for_node();
+}

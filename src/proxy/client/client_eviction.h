@@ -1,0 +1,9 @@
+/* maxmemory-clients: closes the clients with the largest buffers when all buffers together are too
+ * large. */
+#ifndef BULKHEAD_PROXY_CLIENT_CLIENT_EVICTION_H
+#define BULKHEAD_PROXY_CLIENT_CLIENT_EVICTION_H
+
+/* Measures this proxy's clients and evicts while the limit is exceeded. From the timer. */
+void client_eviction_cron(void);
+
+#endif

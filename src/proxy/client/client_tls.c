@@ -1,0 +1,209 @@
+/* TLS handshakes of clients.
+ *
+ * A handshake costs as much CPU as a thousand requests. Socket events therefore only queue it, and
+ * each loop iteration works on the queue for BUDGET_NS: a burst of connections delays established
+ * clients by that plus one handshake step per iteration.
+ */
+#include "client/client_tls.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/tls/session.h"
+#include "proxy.h"
+
+enum {
+	BUDGET_NS = 500000,
+	HANDSHAKES_MAX = 1024,
+	TIMEOUT_MS = 10000,
+	CROWDED_TIMEOUT_MS = 2000, /* at HANDSHAKES_MAX */
+	LOG_PERIOD_MS = 10000,
+	LOGS_PER_PERIOD = 10,
+};
+
+struct handshake {
+	struct accepted connection; /* its session is created when the first bytes arrive */
+	struct ev_io watcher;       /* active unless queued */
+	struct list by_age, queued;
+	uint64_t begun_ms;
+};
+
+static struct tls_context *context;
+static struct list by_age = { &by_age, &by_age };
+static struct list queue = { &queue, &queue };
+static unsigned count;
+
+void client_tls_load(int bundle)
+{
+	char error[TLS_ERROR_MAX];
+	struct tls_context *next = tls_context_from_bundle(bundle, TLS_MODE_SERVER, error);
+
+	/* The bundle has been validated: memory is short, or OpenSSL's policy has changed. */
+	if (!next && !context)
+		fatal(EX_CONFIG, "TLS: %s", error);
+	if (!next) {
+		log_error("TLS: %s; the previous certificates stay in use", error);
+		return;
+	}
+	tls_context_destroy(context);
+	context = next;
+}
+
+int64_t client_tls_expiry_s(void)
+{
+	int64_t not_before_s, not_after_s;
+
+	return tls_context_validity(context, &not_before_s, &not_after_s) ? not_after_s : 0;
+}
+
+static void destroy(struct handshake *h)
+{
+	ev_io_stop(proxy.loop, &h->watcher);
+	list_remove(&h->by_age);
+	list_remove(&h->queued);
+	count--;
+	mem_free(h);
+}
+
+static void report_failure(const char *peer, const char *cause)
+{
+	static uint64_t period_begun_ms, logged;
+
+	if (proxy.mono_ms - period_begun_ms >= LOG_PERIOD_MS) {
+		period_begun_ms = proxy.mono_ms;
+		logged = 0;
+	}
+	logged++;
+	proxy.page->tls.handshakes_failed++;
+	log_at(logged <= LOGS_PER_PERIOD ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG,
+	       "TLS handshake with %s failed: %s", peer, cause);
+}
+
+/* `cause` NULL: not a failure. */
+static void disconnect(struct handshake *h, const char *cause)
+{
+	int fd = h->connection.fd;
+
+	if (cause)
+		report_failure(h->connection.peer, cause);
+	tls_session_destroy(h->connection.tls);
+	destroy(h);
+	close(fd);
+}
+
+static void complete(struct handshake *h)
+{
+	struct accepted connection = h->connection;
+
+	destroy(h);
+	proxy.page->tls.handshakes++;
+	proxy.page->tls.handshakes_resumed += tls_is_resumed(connection.tls);
+	accept_admit(&connection);
+}
+
+static void advance(struct handshake *h)
+{
+	struct accepted *connection = &h->connection;
+	enum tls_status status;
+	char byte;
+
+	if (!connection->tls) {
+		ssize_t n = recv(connection->fd, &byte, 1, MSG_PEEK);
+
+		if (n == 0 || (n < 0 && errno == ECONNRESET)) {
+			disconnect(h, NULL); /* a TCP health check */
+			return;
+		}
+		connection->tls = tls_session_accept(context, connection->fd);
+	}
+	status = tls_handshake(connection->tls);
+	if (status == TLS_DONE) {
+		complete(h);
+	} else if (status == TLS_FAILED) {
+		disconnect(h, tls_error(connection->tls));
+	} else {
+		ev_io_set(&h->watcher, connection->fd,
+			  status == TLS_WANT_READ ? EV_READ : EV_WRITE);
+		ev_io_start(proxy.loop, &h->watcher);
+	}
+}
+
+static void on_ready(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	struct handshake *h = io->data;
+
+	(void)events;
+	ev_io_stop(loop, io);
+	list_append(&queue, &h->queued);
+}
+
+void client_tls_begin(const struct accepted *connection)
+{
+	struct handshake *h = mem_calloc(1, sizeof(*h));
+
+	BH_ASSERT(context != NULL);
+	h->connection = *connection;
+	h->begun_ms = clock_mono_ms();
+	list_init(&h->queued);
+	list_append(&by_age, &h->by_age);
+	count++;
+	ev_io_init(&h->watcher, on_ready, connection->fd, EV_READ);
+	h->watcher.data = h;
+	ev_io_start(proxy.loop, &h->watcher);
+}
+
+unsigned client_tls_handshakes(void)
+{
+	return count;
+}
+
+bool client_tls_step(void)
+{
+	uint64_t deadline_ns;
+
+	if (list_empty(&queue) || proxy.is_stopping)
+		return false;
+	deadline_ns = clock_mono_ns() + BUDGET_NS;
+	do {
+		struct handshake *h = list_container(queue.next, struct handshake, queued);
+
+		list_remove(&h->queued);
+		advance(h);
+	} while (!list_empty(&queue) && clock_mono_ns() < deadline_ns);
+	proxy.page->tls.budget_exhausted += !list_empty(&queue);
+	return !list_empty(&queue);
+}
+
+static struct handshake *older_than(uint64_t age_ms)
+{
+	struct handshake *oldest;
+
+	if (list_empty(&by_age))
+		return NULL;
+	oldest = list_container(by_age.next, struct handshake, by_age);
+	return oldest->begun_ms + age_ms <= proxy.mono_ms ? oldest : NULL;
+}
+
+bool client_tls_make_room(void)
+{
+	struct handshake *oldest = count == HANDSHAKES_MAX ? older_than(CROWDED_TIMEOUT_MS) : NULL;
+
+	/* A queued one waits for this process, not for its client. */
+	if (oldest && ev_is_active(&oldest->watcher))
+		disconnect(oldest, "stalled while other connections were waiting");
+	return count < HANDSHAKES_MAX;
+}
+
+void client_tls_cron(void)
+{
+	struct handshake *h;
+
+	while ((h = older_than(TIMEOUT_MS)) != NULL)
+		disconnect(h, "timed out");
+}

@@ -1,0 +1,239 @@
+/* Writing to clients: replies collect in c->out and leave with one write(2) per client and turn of
+ * the loop, within the limits on what a client may be owed. A write is at most a slice, and the
+ * more clients there are that are owed more, the smaller is the slice: what one turn takes does not
+ * depend on what they ask for.
+ */
+#include "bulkhead/base/log.h"
+#include "multi/transaction.h"
+#include "proxy.h"
+#include "pubsub/pubsub.h"
+#include "routing/blocked.h"
+
+enum {
+	SLICE_BYTES_MIN = 16 << 10,
+	HOLD_BYTES_MAX = 16 << 10, /* output of a client that is held back */
+};
+#define HOLD_S 0.001 /* the longest that any is */
+
+void client_wrote(struct client *c)
+{
+	if (c->flags & (CLIENT_DIRTY | CLIENT_CLOSING))
+		return;
+	c->flags |= CLIENT_DIRTY;
+	list_append(&proxy.dirty, &c->dirty);
+}
+
+/* ---- limits ---- */
+
+static const struct settings_output_limit *output_limit(const struct client *c)
+{
+	enum settings_client_class class = CLIENT_CLASS_NORMAL;
+	if (c->flags & (CLIENT_MONITOR | CLIENT_TAKES_RDB))
+		class = CLIENT_CLASS_REPLICA;
+	else if (pubsub_is_on(c))
+		class = CLIENT_CLASS_PUBSUB;
+	return &proxy.settings.client_output_buffer_limit.of[class];
+}
+
+size_t client_owed(const struct client *c)
+{
+	return output_bytes(&c->out) + c->pending_bytes;
+}
+
+static bool over_hard_limit(const struct client *c)
+{
+	uint64_t limit = output_limit(c)->hard_bytes;
+	return limit && client_owed(c) > limit;
+}
+
+static bool over_soft_limit(struct client *c)
+{
+	const struct settings_output_limit *limit = output_limit(c);
+	if (!limit->soft_bytes || client_owed(c) <= limit->soft_bytes) {
+		c->soft_limit_since_ms = 0;
+		return false;
+	}
+	if (!c->soft_limit_since_ms)
+		c->soft_limit_since_ms = proxy.mono_ms;
+	return proxy.mono_ms - c->soft_limit_since_ms >= (uint64_t)limit->soft_seconds * 1000;
+}
+
+static bool over_unauthenticated_limit(const struct client *c)
+{
+	return !(c->flags & CLIENT_AUTHENTICATED) && client_owed(c) > UNAUTH_OUTPUT_MAX;
+}
+
+static void close_over_limit(struct client *c)
+{
+	log_warn("client %llu closed: output buffer over its limit", (unsigned long long)c->id);
+	proxy_stats()->output_buffer_limit_disconnections++;
+	client_close(c);
+}
+
+void client_output_cron(void)
+{
+	/* Monitors and subscribers have limits of their own. */
+	if (!proxy.monitors && proxy_stats()->pubsub_clients == 0 &&
+	    !proxy.settings.client_output_buffer_limit.of[CLIENT_CLASS_NORMAL].soft_bytes)
+		return;
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (client_owed(c) > 0 && over_soft_limit(c))
+			close_over_limit(c);
+	}
+}
+
+/* ---- sending ---- */
+
+static void release(struct client *c)
+{
+	if (!(c->flags & CLIENT_HOLDS_OUTPUT))
+		return;
+	c->flags &= ~(uint32_t)CLIENT_HOLDS_OUTPUT;
+	list_remove(&c->held);
+}
+
+static unsigned writers; /* clients that are owed more than the last write took */
+
+static void want_writable(struct client *c, bool on)
+{
+	if (on == (bool)ev_is_active(&c->writer))
+		return;
+	writers += on ? 1u : -1u;
+	if (on)
+		ev_io_start(proxy.loop, &c->writer);
+	else
+		ev_io_stop(proxy.loop, &c->writer);
+}
+
+void client_write_stop(struct client *c)
+{
+	want_writable(c, false);
+}
+
+static size_t slice_bytes(void)
+{
+	size_t n = writers ? PROXY_TURN_BYTES / writers : PROXY_TURN_BYTES;
+	if (n < SLICE_BYTES_MIN)
+		return SLICE_BYTES_MIN;
+	return n < OUTPUT_SLICE_BYTES ? n : OUTPUT_SLICE_BYTES;
+}
+
+/* One slice. False: the client has been closed. */
+static bool send_slice(struct client *c, size_t *sent)
+{
+	enum output_result r = output_send(&c->out, c->fd, c->tls, slice_bytes(), sent);
+	if (r == OUTPUT_LOST)
+		log_warn("client %llu closed in the middle of a reply: its shard has lost the rest",
+			 (unsigned long long)c->id);
+	if (r != OUTPUT_SENT) {
+		client_close(c);
+		return false;
+	}
+	if (*sent > 0) {
+		c->total_out += *sent;
+		proxy_stats()->net_output_bytes += *sent;
+		proxy_stats()->writes++;
+	}
+	return true;
+}
+
+static void write_out(struct client *c)
+{
+	size_t sent = 0;
+	release(c);
+	/* Before the kernel takes any of it: the limit is for what a client is owed, and does not
+	 * depend on the size of a socket's buffer. */
+	if (over_hard_limit(c)) {
+		close_over_limit(c);
+		return;
+	}
+	do {
+		if (!send_slice(c, &sent))
+			return;
+	} while (proxy.is_stopping && sent > 0);
+	if (output_bytes(&c->out) == 0) {
+		want_writable(c, false);
+		if ((c->flags & CLIENT_CLOSE_AFTER_REPLY) && (!c->first || blocked_is_idle(c)))
+			client_close(c);
+		return;
+	}
+	if (over_soft_limit(c) || over_unauthenticated_limit(c)) {
+		close_over_limit(c);
+		return;
+	}
+	want_writable(c, true);
+}
+
+void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	(void)loop;
+	(void)events;
+	write_out(io->data);
+}
+
+/* ---- holding back ---- */
+
+/* A client that sent several commands at once waits for all of them. What its first shards have
+ * answered is held back until the others have, so that it leaves with one write(2) and is read with
+ * one read(2); but not longer than the loop's timer takes, and never much. */
+static bool may_hold(const struct client *c)
+{
+	return c->first && output_bytes(&c->out) > 0 && !ev_is_active(&c->writer) &&
+	       client_owed(c) < HOLD_BYTES_MAX;
+}
+
+static void on_held_too_long(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
+	while (!list_empty(&proxy.held))
+		write_out(list_container(proxy.held.next, struct client, held));
+}
+
+static void hold(struct client *c)
+{
+	if (c->flags & CLIENT_HOLDS_OUTPUT)
+		return;
+	c->flags |= CLIENT_HOLDS_OUTPUT;
+	list_append(&proxy.held, &c->held);
+	if (ev_is_active(&proxy.held_timer))
+		return;
+	ev_timer_set(&proxy.held_timer, HOLD_S, 0);
+	ev_timer_start(proxy.loop, &proxy.held_timer);
+}
+
+/* End of the turn: continue what waited for replies, write what there is, free what was closed. */
+void client_flush_all(void)
+{
+	while (!list_empty(&proxy.dirty)) {
+		struct client *c = list_container(proxy.dirty.next, struct client, dirty);
+		list_remove(&c->dirty);
+		c->flags &= ~(uint32_t)CLIENT_DIRTY;
+		if (c->answering && !(c->flags & CLIENT_PARKED))
+			transaction_continue(c);
+		if (c->flags & CLIENT_CLOSING)
+			continue;
+		if (client_continue(c)) {
+			if (c->flags & CLIENT_CLOSING)
+				continue;
+			/* Unless it has sent an EXEC that is to be answered in this turn, too. */
+			if ((c->flags & CLIENT_DIRTY) && !c->answering) {
+				list_remove(&c->dirty);
+				c->flags &= ~(uint32_t)CLIENT_DIRTY;
+			}
+		}
+		if (may_hold(c))
+			hold(c);
+		else
+			write_out(c);
+	}
+	client_free_closed();
+}
+
+void client_write_start(void)
+{
+	list_init(&proxy.held);
+	ev_timer_init(&proxy.held_timer, on_held_too_long, HOLD_S, 0);
+}

@@ -1,0 +1,165 @@
+/* CLIENT PAUSE. A held client keeps its complete command in its parser and is not read from; when
+ * the pause ends, commands run in the order in which they were held. The end is always announced by
+ * the timer, never inside a command's handler, because running clients' commands is not reentrant.
+ *
+ * The bakery page says when the pause ends: workers, who neither expire nor evict meanwhile, read
+ * it there, and so does the next generation of this slot.
+ */
+#include "client/pause.h"
+
+#include <ev.h>
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/list.h"
+#include "control/relay.h"
+#include "proxy.h"
+
+#define TIMER_MAX_S 3600.0
+
+static struct pause_order current;
+static uint64_t asked_ms; /* until when clients want it, at least */
+static struct list held = { &held, &held };
+static struct ev_timer timer;
+
+static void on_timer(struct ev_loop *loop, struct ev_timer *t, int events);
+
+/* Workers may see the end before the mode is written: they do not look at the mode. */
+static void publish(void)
+{
+	uint64_t until = current.mode == PAUSE_NONE ? 0 : current.until_ms;
+	proxy.page->pause_mode = current.mode;
+	atomic_store_explicit(&proxy.page->pause_until_ms, until, memory_order_release);
+}
+
+static uint64_t now_ms(void)
+{
+	return clock_mono_ms();
+}
+
+static void arm(void)
+{
+	uint64_t now = now_ms();
+	double wait = current.until_ms > now ? (double)(current.until_ms - now) / 1000 : 0;
+	ev_timer_stop(proxy.loop, &timer);
+	ev_now_update(proxy.loop);
+	ev_timer_init(&timer, on_timer, wait < TIMER_MAX_S ? wait : TIMER_MAX_S, 0);
+	ev_timer_start(proxy.loop, &timer);
+}
+
+static void on_timer(struct ev_loop *loop, struct ev_timer *t, int events)
+{
+	(void)loop;
+	(void)t;
+	(void)events;
+	if (now_ms() < current.until_ms) {
+		arm();
+		return;
+	}
+	current = (struct pause_order){ 0 };
+	publish();
+	/* A new pause may begin inside; those who are held again then wait for its end. */
+	struct list batch;
+	list_init(&batch);
+	while (!list_empty(&held)) {
+		struct list *first = held.next;
+		list_remove(first);
+		list_append(&batch, first);
+	}
+	while (!list_empty(&batch)) {
+		struct client *c = list_container(batch.next, struct client, waiting);
+		list_remove(&c->waiting);
+		c->flags &= ~(uint32_t)CLIENT_PAUSED;
+		proxy_stats()->blocked_clients--;
+		client_process(c);
+	}
+}
+
+void pause_apply(const struct pause_order *order)
+{
+	if (order->mode == PAUSE_NONE) {
+		if (current.mode == PAUSE_NONE)
+			return;
+		current.until_ms = asked_ms = 0;
+	} else if (order->mode == PAUSE_MIGRATE_END) {
+		if (current.mode == PAUSE_NONE || current.until_ms != order->until_ms)
+			return; /* it is over, or somebody has made it longer */
+		current.until_ms = asked_ms;
+	} else {
+		bool is_over = current.until_ms <= now_ms();
+		uint32_t mode = order->mode == PAUSE_MIGRATE ? PAUSE_WRITE : order->mode;
+		if (is_over || mode > current.mode)
+			current.mode = mode;
+		if (order->until_ms > current.until_ms)
+			current.until_ms = order->until_ms;
+		if (order->mode != PAUSE_MIGRATE && order->until_ms > asked_ms)
+			asked_ms = order->until_ms;
+	}
+	publish();
+	arm();
+}
+
+void pause_start(void)
+{
+	struct pause_order left = { .mode = (uint32_t)proxy.page->pause_mode,
+				    .until_ms = atomic_load_explicit(&proxy.page->pause_until_ms,
+								     memory_order_relaxed) };
+	if (left.until_ms <= now_ms())
+		publish();
+	else if (left.mode == PAUSE_WRITE || left.mode == PAUSE_ALL)
+		pause_apply(&left);
+}
+
+bool pause_holds(const struct command *cmd)
+{
+	switch ((enum pause_mode)current.mode) {
+	case PAUSE_NONE:
+		return false;
+	case PAUSE_WRITE:
+		return (cmd->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0 &&
+		       now_ms() < current.until_ms;
+	case PAUSE_ALL:
+		return now_ms() < current.until_ms;
+	}
+	return false;
+}
+
+void pause_hold(struct client *c)
+{
+	c->flags |= CLIENT_PAUSED;
+	list_append(&held, &c->waiting);
+	proxy_stats()->blocked_clients++;
+}
+
+void pause_forget(struct client *c)
+{
+	list_remove(&c->waiting);
+	c->flags &= ~(uint32_t)CLIENT_PAUSED;
+	proxy_stats()->blocked_clients--;
+}
+
+void pause_cron(void)
+{
+	list_each_safe (it, &held) {
+		struct client *c = list_container(it, struct client, waiting);
+		if (client_has_left(c))
+			client_close(c);
+	}
+}
+
+void pause_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	struct pause_order order;
+	(void)from;
+	(void)out;
+	if (len != sizeof(order))
+		return;
+	memcpy(&order, question, sizeof(order));
+	if (order.mode <= PAUSE_MIGRATE_END)
+		pause_apply(&order);
+}
+
+void pause_tell(unsigned slot)
+{
+	(void)relay_tell(slot, RELAY_PAUSE, &current, sizeof(current));
+}

@@ -1,0 +1,48 @@
+/* CLIENT PAUSE: commands of all clients of all proxies are held for a while. */
+#ifndef BULKHEAD_PROXY_CLIENT_PAUSE_H
+#define BULKHEAD_PROXY_CLIENT_PAUSE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bulkhead/base/buf.h"
+
+struct client;
+struct command;
+
+enum pause_mode { PAUSE_NONE, PAUSE_WRITE, PAUSE_ALL };
+/* Orders of a MIGRATE: to hold writes, and to end the pause that it has ordered until `until_ms`,
+ * but for what clients have asked for. */
+enum { PAUSE_MIGRATE = PAUSE_ALL + 1, PAUSE_MIGRATE_END };
+
+/* Also the question RELAY_PAUSE. */
+struct pause_order {
+	uint32_t mode; /* enum pause_mode, or one of the above; PAUSE_NONE ends a pause */
+	uint32_t pad;
+	uint64_t until_ms; /* monotonic clock */
+};
+
+/* Goes on with the pause in which the slot's former generation ended, if there was one. Once, when
+ * the proxy starts. */
+void pause_start(void);
+
+/* A second order while the first lasts can only make it longer and stricter, as in Redis. */
+void pause_apply(const struct pause_order *order);
+
+/* Must this command wait? */
+bool pause_holds(const struct command *cmd);
+/* Holds the client, whose command the parser keeps, until the pause is over. */
+void pause_hold(struct client *c);
+/* A held client goes away. */
+void pause_forget(struct client *c);
+/* From the timer: closes held clients that have left, for they are not read; what they wanted to
+ * write must not happen long after. */
+void pause_cron(void);
+
+/* Messages; see relay.c. */
+void pause_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+/* Tells a proxy that has just started whether there is a pause; it may know of one that is over. */
+void pause_tell(unsigned slot);
+
+#endif

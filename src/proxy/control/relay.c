@@ -1,0 +1,413 @@
+/* Asking the supervisor and the other proxies on behalf of a client.
+ *
+ * Proxies talk through the supervisor, which only forwards (CONTROL_RELAY). One question is under
+ * way at a time, the others wait in a FIFO. An answer is cut into chunks, and the next chunk is
+ * sent when the last has been asked for, so no more than one message per pair of proxies lies in
+ * the supervisor's queues, however long the answers are.
+ *
+ *   asking                          asked
+ *     question           →            builds its answer, keeps it
+ *                        ←            chunk (last = 0)
+ *     next               →
+ *                        ←            chunk (last = 1), forgets it
+ *
+ * The reply of the asking client is a pending like any other, so it keeps its place among the
+ * replies.
+ */
+#include "control/relay.h"
+
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/resp/writer.h"
+#include "acl/acl_log.h"
+#include "client/client_registry.h"
+#include "client/pause.h"
+#include "control/outbox.h"
+#include "proxy.h"
+#include "pubsub/tracking.h"
+#include "routing/blocked.h"
+#include "stats/latency.h"
+#include "stats/monitor.h"
+#include "stats/slowlog.h"
+#include "stats/stats.h"
+
+/* Besides the kinds, relay.kind of an answer and of the request for its next chunk. */
+enum { RELAY_ANSWER = 0x100, RELAY_NEXT = 0x200 };
+
+struct question {
+	struct list link;
+	uint64_t id;
+	enum relay_kind kind;
+	relay_done_fn done;
+	struct pending *pending;
+	uint64_t deadline_ms; /* monotonic */
+	uint32_t awaited;     /* slots */
+	uint32_t answered;
+	struct buf answers[BH_PROXIES_MAX];
+	size_t len;
+	uint8_t bytes[];
+};
+
+/* An answer that another proxy takes chunk by chunk. */
+struct outgoing {
+	uint64_t id;
+	struct buf bytes;
+	size_t sent;
+};
+
+struct request {
+	struct list link;
+	uint64_t id;
+	struct pending *pending;
+	uint64_t deadline_ms;
+};
+
+static uint64_t last_id;
+static uint32_t present; /* slots that have been heard of and are not silent */
+static struct question *open_question;
+static struct list waiting = { &waiting, &waiting };
+static unsigned waiting_count;
+static struct outgoing outgoing[BH_PROXIES_MAX];
+static struct list requests = { &requests, &requests };
+static unsigned request_count;
+
+static void start_next(void);
+
+/* ---- the asking client ---- */
+
+/* The reply in `out` from offset `at` on may be an error. */
+static void count_error(const struct buf *out, size_t at)
+{
+	if (out->len > at && out->data[at] == '-')
+		stats_count_error(out->data + at + 1, out->len - at - 1);
+}
+
+/* ---- messages ---- */
+
+static bool send_relay(uint32_t to, uint64_t id, uint32_t kind, bool last, const void *bytes,
+		       size_t len)
+{
+	struct control_relay head = {
+		.from_slot = proxy.slot, .to_slot = to, .id = id, .kind = kind, .last = last
+	};
+	return outbox_send(CONTROL_RELAY, &head, sizeof(head), bytes, len);
+}
+
+bool relay_tell(uint32_t slot, enum relay_kind kind, const void *bytes, size_t len)
+{
+	BH_ASSERT(len <= RELAY_CHUNK_BYTES);
+	return send_relay(slot, 0, kind, true, bytes, len);
+}
+
+/* ---- asking ---- */
+
+static void finish(struct question *q)
+{
+	struct buf given[BH_PROXIES_MAX];
+	struct pending *p = q->pending;
+	struct relay_result r = {
+		.client = p->client, .question = q->bytes, .question_len = q->len, .answers = given
+	};
+	for (unsigned i = 0; i < BH_PROXIES_MAX; i++) {
+		if (q->answered >> i & 1)
+			given[r.answer_count++] = q->answers[i];
+	}
+	present &= ~(q->awaited & ~q->answered);
+	if (p->client)
+		p->client->flags &= ~(uint32_t)CLIENT_BLOCKED; /* as CLIENT LIST shall show it */
+	q->done(&r, p->resp, &p->reply);
+	for (unsigned i = 0; i < BH_PROXIES_MAX; i++)
+		buf_free(&q->answers[i]);
+	mem_free(q);
+	pending_unblock(p);
+}
+
+static void finish_open(void)
+{
+	struct question *q = open_question;
+	open_question = NULL;
+	finish(q);
+	start_next();
+}
+
+static void start(struct question *q)
+{
+	open_question = q;
+	q->awaited = present;
+	q->deadline_ms = clock_mono_ms() + RELAY_PATIENCE_MS;
+	for (unsigned i = 0; i < BH_PROXIES_MAX; i++) {
+		if ((q->awaited >> i & 1) && !send_relay(i, q->id, q->kind, true, q->bytes, q->len))
+			q->awaited &= ~(1u << i);
+	}
+}
+
+static void start_next(void)
+{
+	while (!open_question && !list_empty(&waiting)) {
+		struct question *q = list_container(waiting.next, struct question, link);
+		list_remove(&q->link);
+		waiting_count--;
+		start(q);
+		if (q->awaited == 0) {
+			open_question = NULL;
+			finish(q);
+		}
+	}
+}
+
+void relay_ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
+	       relay_done_fn done)
+{
+	BH_ASSERT(len <= RELAY_CHUNK_BYTES);
+	bool is_alone = present == 0 && !open_question && list_empty(&waiting);
+	if (is_alone) {
+		struct relay_result r = { .client = c, .question = question, .question_len = len };
+		struct buf *out = client_reply(c);
+		size_t at = out->len;
+		done(&r, c->resp, out);
+		count_error(out, at);
+		client_reply_end(c);
+		return;
+	}
+	if (waiting_count == RELAY_QUESTIONS_MAX) {
+		client_error(c,
+			     "ERR too many commands wait for the other proxies, try again later");
+		return;
+	}
+	struct question *q = mem_calloc(1, sizeof(*q) + len);
+	list_init(&q->link);
+	q->id = ++last_id;
+	q->kind = kind;
+	q->done = done;
+	q->pending = pending_block(c);
+	q->len = len;
+	if (len)
+		memcpy(q->bytes, question, len);
+	if (open_question || !list_empty(&waiting)) {
+		list_append(&waiting, &q->link);
+		waiting_count++;
+		return;
+	}
+	start(q);
+	/* Nobody could be told: end it from the timer, for a handler must not run other commands.
+	 */
+	if (q->awaited == 0)
+		q->deadline_ms = 0;
+}
+
+static void take_answer(const struct control_relay *head, const uint8_t *bytes, size_t len)
+{
+	struct question *q = open_question;
+	uint32_t bit = 1u << head->from_slot;
+	if (!q || q->id != head->id || !(q->awaited & bit) || (q->answered & bit))
+		return; /* late */
+	struct buf *b = &q->answers[head->from_slot];
+	if (b->len + len > RELAY_ANSWER_BYTES) {
+		log_warn("proxy %u answers with more than %u bytes", head->from_slot,
+			 (unsigned)RELAY_ANSWER_BYTES);
+		q->awaited &= ~bit;
+	} else {
+		buf_append(b, bytes, len);
+		if (head->last)
+			q->answered |= bit;
+		else if (!send_relay(head->from_slot, q->id, RELAY_NEXT, true, NULL, 0))
+			q->awaited &= ~bit;
+	}
+	if (q->answered == q->awaited)
+		finish_open();
+}
+
+/* ---- being asked ---- */
+
+static void nothing_to_do(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	(void)from;
+	(void)question;
+	(void)len;
+	(void)out;
+}
+
+/* A new generation in that slot: it knows nothing of a question to its predecessor. */
+static void greet(unsigned from)
+{
+	if (open_question && !(open_question->answered >> from & 1)) {
+		open_question->awaited &= ~(1u << from);
+		if (open_question->answered == open_question->awaited)
+			finish_open();
+	}
+	buf_free(&outgoing[from].bytes);
+	monitor_peer_started(from);
+	(void)relay_tell(from, RELAY_HERE, NULL, 0);
+	pause_tell(from);
+}
+
+static const relay_answer_fn answers[RELAY_KIND_COUNT] = {
+	[RELAY_HERE] = nothing_to_do,
+	[RELAY_MONITORS] = monitor_answer_recount,
+	[RELAY_PAUSE] = pause_answer,
+	[RELAY_CLIENT_LIST] = client_list_answer,
+	[RELAY_CLIENT_KILL] = client_kill_answer,
+	[RELAY_CLIENT_FIND] = tracking_find_answer,
+	[RELAY_CLIENT_UNBLOCK] = blocked_unblock_answer,
+	[RELAY_SLOWLOG_GET] = slowlog_answer_get,
+	[RELAY_SLOWLOG_LEN] = slowlog_answer_len,
+	[RELAY_SLOWLOG_RESET] = slowlog_answer_reset,
+	[RELAY_ACL_LOG_GET] = acl_log_answer_get,
+	[RELAY_ACL_LOG_RESET] = acl_log_answer_reset,
+	[RELAY_LATENCY_EVENTS] = latency_answer_events,
+	[RELAY_LATENCY_RESET] = latency_answer_reset,
+	[RELAY_STATS_RESET] = stats_answer_reset,
+};
+
+static void send_chunk(unsigned to)
+{
+	struct outgoing *o = &outgoing[to];
+	size_t left = o->bytes.len - o->sent;
+	size_t n = left < RELAY_CHUNK_BYTES ? left : RELAY_CHUNK_BYTES;
+	(void)send_relay(to, o->id, RELAY_ANSWER, n == left, n ? o->bytes.data + o->sent : NULL, n);
+	o->sent += n;
+	if (o->sent == o->bytes.len)
+		buf_free(&o->bytes);
+}
+
+/* Nobody asks for more than there is, unless it means harm. */
+static void take_next(const struct control_relay *head)
+{
+	const struct outgoing *o = &outgoing[head->from_slot];
+	if (o->id == head->id && o->sent < o->bytes.len)
+		send_chunk(head->from_slot);
+}
+
+static void answer(const struct control_relay *head, const uint8_t *bytes, size_t len)
+{
+	static struct buf nobody;
+	struct outgoing *o = &outgoing[head->from_slot];
+	if (head->id == 0) { /* a notice: nobody waits for the answer */
+		answers[head->kind](head->from_slot, bytes, len, &nobody);
+		buf_clear(&nobody);
+		return;
+	}
+	o->id = head->id;
+	o->sent = 0;
+	buf_clear(&o->bytes);
+	answers[head->kind](head->from_slot, bytes, len, &o->bytes);
+	send_chunk(head->from_slot);
+}
+
+void relay_message(const struct control_message *msg)
+{
+	const struct control_relay *head = control_payload(msg, sizeof(*head));
+	if (!head || head->from_slot >= BH_PROXIES_MAX || head->from_slot == proxy.slot) {
+		log_warn("a relayed message without a sender");
+		return;
+	}
+	const uint8_t *bytes = msg->payload + sizeof(*head);
+	size_t len = msg->head.len - sizeof(*head);
+	present |= 1u << head->from_slot;
+	switch (head->kind) {
+	case RELAY_HELLO:
+		greet(head->from_slot);
+		return;
+	case RELAY_MONITOR_TEXT:
+		monitor_take_text(head->from_slot, bytes, len);
+		return;
+	case RELAY_MONITOR_TAKEN:
+		monitor_text_taken(head->from_slot);
+		return;
+	case RELAY_ANSWER:
+		take_answer(head, bytes, len);
+		return;
+	case RELAY_NEXT:
+		take_next(head);
+		return;
+	default:
+		break;
+	}
+	if (head->kind < RELAY_KIND_COUNT && answers[head->kind])
+		answer(head, bytes, len);
+	else
+		log_warn("proxy %u sent a message of unknown kind %u", head->from_slot, head->kind);
+}
+
+/* ---- the supervisor ---- */
+
+void relay_request(struct client *c, enum control_type type, const void *tail, size_t tail_len)
+{
+	struct control_request head = { .id = ++last_id };
+	if (request_count == RELAY_REQUESTS_MAX) {
+		client_error(c, "ERR too many changes of settings are under way, try again later");
+		return;
+	}
+	if (!outbox_send(type, &head, sizeof(head), tail, tail_len)) {
+		client_error(c, "ERR the supervisor does not take the request, try again later");
+		return;
+	}
+	struct request *r = mem_calloc(1, sizeof(*r));
+	list_init(&r->link);
+	r->id = head.id;
+	r->deadline_ms = clock_mono_ms() + RELAY_RESULT_PATIENCE_MS;
+	r->pending = pending_block(c);
+	list_append(&requests, &r->link);
+	request_count++;
+}
+
+/* `text` is the error, or the reply if that is not "+OK". */
+static void end_request(struct request *r, bool is_error, const char *text, size_t len)
+{
+	if (is_error)
+		resp_write_error_n(&r->pending->reply, text, len);
+	else if (len > 0)
+		buf_append(&r->pending->reply, text, len);
+	else
+		resp_write_ok(&r->pending->reply);
+	list_remove(&r->link);
+	request_count--;
+	pending_unblock(r->pending);
+	mem_free(r);
+}
+
+void relay_result(const struct control_message *msg)
+{
+	const struct control_request *head = control_payload(msg, sizeof(*head));
+	if (!head)
+		return;
+	const char *text = (const char *)msg->payload + sizeof(*head);
+	size_t len = msg->head.len - sizeof(*head);
+	static const char no_reason[] = "ERR the supervisor refused without a reason";
+	list_each_safe (it, &requests) {
+		struct request *r = list_container(it, struct request, link);
+		if (r->id != head->id)
+			continue;
+		if (head->result != 0 && len == 0)
+			end_request(r, true, no_reason, sizeof(no_reason) - 1);
+		else
+			end_request(r, head->result != 0, text, len);
+		return;
+	}
+}
+
+/* ---- time ---- */
+
+void relay_start(void)
+{
+	(void)relay_tell(UINT32_MAX, RELAY_HELLO, NULL, 0);
+}
+
+void relay_cron(void)
+{
+	static const char late[] =
+		"ERR the supervisor did not answer in time: whether the change was made is unknown";
+	uint64_t now = clock_mono_ms();
+	if (open_question && now >= open_question->deadline_ms)
+		finish_open();
+	list_each_safe (it, &requests) {
+		struct request *r = list_container(it, struct request, link);
+		if (now >= r->deadline_ms)
+			end_request(r, true, late, sizeof(late) - 1);
+	}
+}

@@ -1,0 +1,89 @@
+/* Asking the supervisor and the other proxies on behalf of a client, who is blocked until the
+ * answer.
+ *
+ *   relay_ask()      a question to all other proxies; every one answers with bytes of any length
+ *   relay_tell()     a notice to them, which nobody answers
+ *   relay_request()  a request to the supervisor, answered by CONTROL_RESULT
+ *
+ * A client waits at most RELAY_PATIENCE_MS for proxies; those that did not answer are then left
+ * out. A proxy that fell silent is not waited for again until something is heard from it.
+ */
+#ifndef BULKHEAD_PROXY_CONTROL_RELAY_H
+#define BULKHEAD_PROXY_CONTROL_RELAY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/ipc/control.h"
+
+struct client;
+
+enum {
+	RELAY_CHUNK_BYTES = 60 << 10,     /* of one message */
+	RELAY_ANSWER_BYTES = 64 << 20,    /* of one proxy's answer */
+	RELAY_PATIENCE_MS = 5000,         /* as the supervisor has with a change of settings */
+	RELAY_RESULT_PATIENCE_MS = 10000, /* the supervisor waits for every role itself */
+	RELAY_QUESTIONS_MAX = 1024,
+	RELAY_REQUESTS_MAX = 256,
+};
+
+enum relay_kind {
+	RELAY_HELLO = 1,     /* notice: the sender has started */
+	RELAY_HERE,          /* notice: the answer to it */
+	RELAY_MONITOR_TEXT,  /* notice: lines for MONITOR clients */
+	RELAY_MONITOR_TAKEN, /* notice: the lines have been taken over */
+	RELAY_MONITORS,      /* question: count the MONITOR clients again */
+	RELAY_PAUSE,         /* question: begin or end a pause */
+	RELAY_CLIENT_LIST,
+	RELAY_CLIENT_KILL,
+	RELAY_CLIENT_FIND,
+	RELAY_CLIENT_UNBLOCK,
+	RELAY_SLOWLOG_GET,
+	RELAY_SLOWLOG_LEN,
+	RELAY_SLOWLOG_RESET,
+	RELAY_ACL_LOG_GET,
+	RELAY_ACL_LOG_RESET,
+	RELAY_LATENCY_EVENTS,
+	RELAY_LATENCY_RESET,
+	RELAY_STATS_RESET,
+	RELAY_KIND_COUNT,
+};
+
+/* At the asked proxy: appends the answer to `out`. `from` is the slot that asks. The bytes come
+ * from another process: validate. */
+typedef void (*relay_answer_fn)(unsigned from, const uint8_t *question, size_t len,
+				struct buf *out);
+
+/* What came back. */
+struct relay_result {
+	struct client *client; /* who asked; NULL: the connection is gone meanwhile */
+	const uint8_t *question;
+	size_t question_len;
+	const struct buf *answers; /* one for each proxy that answered in time */
+	unsigned answer_count;
+};
+/* At the asking proxy, once: does this proxy's own part and writes the reply to `out`, in protocol
+ * version `resp`. Must not run other clients' commands. */
+typedef void (*relay_done_fn)(const struct relay_result *r, int resp, struct buf *out);
+
+/* Called by a command's handler, as the last thing it does. With no other proxy `done` runs at
+ * once. */
+void relay_ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
+	       relay_done_fn done);
+
+/* To one slot, or to all others with UINT32_MAX; at most RELAY_CHUNK_BYTES. False: the way is full.
+ */
+bool relay_tell(uint32_t slot, enum relay_kind kind, const void *bytes, size_t len);
+
+/* SETTINGS_SET, SETTINGS_REWRITE or USERS with `tail` bytes; the client gets +OK, or the reply or
+ * error that came back. */
+void relay_request(struct client *c, enum control_type type, const void *tail, size_t tail_len);
+
+/* Announces this proxy to the others. Once, when it starts. */
+void relay_start(void);
+/* Gives up on answers that are late. Called from the proxy's timer. */
+void relay_cron(void);
+
+#endif

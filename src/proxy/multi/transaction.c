@@ -1,0 +1,615 @@
+/* MULTI … EXEC.
+ *
+ * Commands of keys go to their shard as one request (command/transaction.h). With keys on several,
+ * each shard gets its commands, like the parts of an MSET; or, if one needs an answer of another, a
+ * home gets all of them and has the others do their part. Those that a proxy runs (PING, SELECT,
+ * CLIENT …) stay here: transaction_reply.c.
+ */
+#include "multi/transaction-local.h"
+
+#include <string.h>
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/scratch.h"
+#include "bulkhead/resp/writer.h"
+#include "budget.h"
+#include "commands/commands.h"
+#include "pubsub/message_order.h"
+#include "pubsub/pubsub.h"
+#include "routing/scripts.h"
+#include "stats/monitor.h"
+#include "stats/stats.h"
+
+enum {
+	KEYS_ON_STACK = 16,
+	QUEUE_ARGS_MAX = REQUEST_ARGC_MAX - TRANSACTION_ARGS,
+	WATCHED_MAX = 1 << 20,
+};
+#define QUEUE_BYTES_MAX (1ull << 30)
+
+/* ---- the queue ---- */
+
+void transaction_begin(struct client *c)
+{
+	BH_ASSERT(!c->transaction);
+	c->transaction = mem_calloc(1, sizeof(*c->transaction));
+	c->transaction->db = c->db;
+	c->transaction->only_frees = true;
+}
+
+void transaction_free(struct transaction *t)
+{
+	buf_free(&t->queue);
+	buf_free(&t->of_shards);
+	if (t->answer)
+		pending_finish(t->answer); /* nobody waits for it */
+	mem_free(t);
+}
+
+void transaction_end(struct client *c)
+{
+	if (c->transaction)
+		transaction_free(c->transaction);
+	c->transaction = NULL;
+}
+
+void transaction_close(struct client *c)
+{
+	transaction_end(c);
+	if (c->answering)
+		transaction_free(c->answering);
+	c->answering = NULL;
+}
+
+void transaction_spoil(struct client *c)
+{
+	if (c->transaction)
+		c->transaction->is_spoilt = true;
+}
+
+int64_t transaction_length(const struct client *c)
+{
+	return c->transaction ? (int64_t)c->transaction->count : -1;
+}
+
+size_t transaction_bytes(const struct client *c)
+{
+	const struct transaction *t = c->answering ? c->answering : c->transaction;
+	if (!t)
+		return 0;
+	return sizeof(*t) + t->queue.cap + t->of_shards.cap +
+	       (t->answer ? t->answer->reply.cap : 0);
+}
+
+bool transaction_must_wait(const struct client *c, const struct command *cmd)
+{
+	return cmd->id == COMMAND_exec && c->transaction && c->transaction->of_proxy > 0;
+}
+
+const struct command *transaction_kind(const struct client *c)
+{
+	bool writes = c->transaction && (c->transaction->flags & (CMD_WRITE | CMD_MAY_REPLICATE));
+	return &command_table[writes ? COMMAND_shard_exec : COMMAND_exec];
+}
+
+uint64_t transaction_message_shards(const struct client *c)
+{
+	const struct transaction *t = c->transaction;
+	if (!t)
+		return 0;
+	if (t->flags & CMD_SCRIPT)
+		return route_all_shards();
+	return message_order_has_events(t->flags) ? t->shards : t->channel_shards;
+}
+
+bool transaction_takes(const struct command *cmd)
+{
+	switch (cmd->id) {
+	case COMMAND_multi:
+	case COMMAND_exec:
+	case COMMAND_discard:
+	case COMMAND_watch:
+	case COMMAND_quit:
+	case COMMAND_reset:
+		return false;
+	default:
+		return true;
+	}
+}
+
+/* Of a command's keys. */
+static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	struct key_ref few[KEYS_ON_STACK], *keys = few;
+	uint64_t shards = 0;
+	if (cmd->where == RUN_ALL || cmd->where == RUN_HOME_ALL || cmd->where == RUN_SCAN ||
+	    ((cmd->flags & CMD_SCRIPT) && scripts_wants_all(&argv[1])))
+		return route_all_shards();
+	if (cmd->where == RUN_CHANNEL)
+		return 1ull << route_shard_of(argv[1].ptr, argv[1].len);
+	int n = command_keys(cmd, argc, argv, few, KEYS_ON_STACK);
+	if (n > KEYS_ON_STACK) {
+		keys = mem_alloc((size_t)n * sizeof(*keys));
+		n = command_keys(cmd, argc, argv, keys, (uint32_t)n);
+	}
+	for (int i = 0; i < n; i++) {
+		const struct arg *a = &argv[keys[i].index];
+		shards |= 1ull << route_shard_of(a->ptr, a->len);
+	}
+	if (keys != few)
+		mem_free(keys);
+	return shards | command_unnamed_shards(cmd, argc, argv, proxy.shard_count);
+}
+
+/* Does its shard run it without any other? */
+static bool is_of_one(const struct command *cmd, uint64_t shards)
+{
+	switch ((enum run_where)cmd->where) {
+	case RUN_ONE:
+	case RUN_SPLIT:
+	case RUN_HOME:
+	case RUN_CHANNEL:
+		return shards != 0 && (shards & (shards - 1)) == 0;
+	default:
+		return false;
+	}
+}
+
+static void append(struct transaction *t, const struct command *cmd, unsigned shard, uint32_t argc,
+		   const struct arg *argv, uint64_t bytes)
+{
+	static const char zeros[8];
+	struct queued q = { .command = cmd->id,
+			    .db = (uint8_t)t->db,
+			    .shard = (uint8_t)shard,
+			    .argc = argc,
+			    .bytes = bytes };
+	size_t begin = t->queue.len;
+	buf_reserve(&t->queue, bytes);
+	buf_append(&t->queue, &q, sizeof(q));
+	for (uint32_t i = 0; i < argc; i++)
+		buf_append(&t->queue, &argv[i].len, sizeof(argv[i].len));
+	for (uint32_t i = 0; i < argc; i++)
+		buf_append(&t->queue, argv[i].ptr, argv[i].len);
+	buf_append(&t->queue, zeros, bytes - (t->queue.len - begin));
+	t->count++;
+	t->args += argc;
+}
+
+static void add_flags(struct transaction *t, uint32_t flags)
+{
+	t->flags |= flags & ~(uint32_t)CMD_FREES;
+	if ((flags & CMD_WRITE) && !(flags & CMD_FREES))
+		t->only_frees = false;
+}
+
+static uint32_t flags_of(const struct transaction *t)
+{
+	return t->flags | (t->only_frees ? (uint32_t)CMD_FREES : 0);
+}
+
+static void remember_select(struct transaction *t, const struct arg *argv)
+{
+	int64_t db;
+	if (arg_int(&argv[1], 0, proxy.settings.databases - 1, &db))
+		t->db = (unsigned)db;
+}
+
+static const char *refusal(const struct transaction *t, const struct command *cmd, uint32_t argc,
+			   uint64_t bytes)
+{
+	if (cmd->flags & CMD_NO_MULTI)
+		return "ERR Command not allowed inside a transaction";
+	if (t->queue.len + bytes > QUEUE_BYTES_MAX || argc > QUEUE_ARGS_MAX - t->args)
+		return "ERR transaction too large for this server";
+	return budget_allows_argument(bytes) ? NULL : ERR_OOM_NODE;
+}
+
+/* EXEC will ask again. */
+static const char *shards_refuse(const struct command *cmd, uint64_t shards, uint64_t bytes)
+{
+	const char *text = scripts_busy(shards);
+	for (; shards != 0 && !text; shards &= shards - 1) {
+		unsigned shard = (unsigned)__builtin_ctzll(shards);
+		text = budget_refusal(proxy.shards[shard].page, cmd->flags, bytes);
+	}
+	return text;
+}
+
+void transaction_queue(struct client *c, const struct command *cmd, uint32_t argc,
+		       const struct arg *argv)
+{
+	struct transaction *t = c->transaction;
+	uint64_t bytes = sizeof(struct queued) + argc * sizeof(uint32_t);
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += argv[i].len;
+	bytes = (bytes + 7) & ~7ull;
+	const char *text = refusal(t, cmd, argc, bytes);
+	if (!text && cmd->where != RUN_PROXY)
+		text = shards_refuse(cmd, shards_of(cmd, argc, argv), bytes);
+	if (text) {
+		t->is_spoilt = true;
+		client_error(c, text);
+		return;
+	}
+	unsigned shard = NO_SHARD;
+	/* What they answer is as of their turn. */
+	if (cmd->id == COMMAND_dbsize)
+		cmd = &command_table[COMMAND_shard_dbsize];
+	else if (cmd->id == COMMAND_randomkey)
+		cmd = &command_table[COMMAND_shard_randomkey];
+	if (cmd->where == RUN_PROXY) {
+		t->of_proxy++;
+	} else {
+		uint64_t shards = shards_of(cmd, argc, argv);
+		t->shards |= shards; /* without keys any will do */
+		if (cmd->where == RUN_CHANNEL)
+			t->channel_shards |= shards;
+		if (is_of_one(cmd, shards))
+			shard = (unsigned)__builtin_ctzll(shards);
+		else
+			t->is_spread = true;
+	}
+	if (cmd->where != RUN_PROXY)
+		add_flags(t, cmd->flags);
+	if (scripts_may_write(cmd, argc, argv))
+		t->flags |= CMD_MAY_REPLICATE;
+	/* Without room now its text is not known to other shards: EVALSHA will tell. */
+	if (cmd->flags & CMD_SCRIPT)
+		(void)scripts_announce(cmd, &argv[1]);
+	append(t, cmd, shard, argc, argv, bytes);
+	if (cmd->id == COMMAND_select)
+		remember_select(t, argv);
+	resp_write_simple(client_reply(c), "QUEUED");
+	client_reply_end(c);
+}
+
+/* ---- walking through it ---- */
+
+bool transaction_next(const struct transaction *t, size_t *at, struct transaction_item *ret)
+{
+	static struct scratch table;
+	if (*at == t->queue.len)
+		return false;
+	const char *p = t->queue.data + *at;
+	memcpy(&ret->q, p, sizeof(ret->q));
+	struct arg *argv = scratch_take(&table, ret->q.argc * sizeof(*argv));
+	const char *lengths = p + sizeof(ret->q), *bytes = lengths + ret->q.argc * sizeof(uint32_t);
+	for (uint32_t i = 0; i < ret->q.argc; i++) {
+		memcpy(&argv[i].len, lengths + i * sizeof(uint32_t), sizeof(uint32_t));
+		argv[i].ptr = (const uint8_t *)bytes;
+		bytes += argv[i].len;
+	}
+	ret->cmd = &command_table[ret->q.command];
+	ret->argv = argv;
+	*at += ret->q.bytes;
+	return true;
+}
+
+/* ---- WATCH ---- */
+
+struct watcher_id transaction_watcher(uint64_t client)
+{
+	return (struct watcher_id){ client, proxy.slot, proxy.generation };
+}
+
+/* What a WATCH has answered: keys that it has added; -1: an error. */
+static int64_t count_watched(const struct buf *reply)
+{
+	struct resp_head head;
+	bool is_count = resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE &&
+			head.type == ':';
+	return is_count ? head.value : -1;
+}
+
+static void on_watched(struct pending *p, void *arg)
+{
+	int64_t keys = count_watched(&p->reply);
+	if (!p->client || keys < 0)
+		return;
+	if (p->client->watch.ended == (uintptr_t)arg) /* or UNWATCH came right behind it */
+		p->client->watch.keys += keys;
+	buf_clear(&p->reply);
+	resp_write_ok(&p->reply);
+}
+
+enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	struct watcher_id id = transaction_watcher(c->id);
+	const struct pending *before = c->last;
+	struct arg *all = mem_alloc((argc + 1) * sizeof(*all));
+	uint64_t shards = 0;
+	if (c->watch.keys + argc > WATCHED_MAX) {
+		mem_free(all);
+		client_error(c, "ERR too many watched keys");
+		return DISPATCH_DONE;
+	}
+	all[0] = argv[0];
+	all[1] = (struct arg){ (const uint8_t *)&id, sizeof(id) };
+	for (uint32_t i = 1; i < argc; i++) {
+		all[i + 1] = argv[i];
+		shards |= 1ull << route_shard_of(argv[i].ptr, argv[i].len);
+	}
+	enum dispatch_result r = route(c, &command_table[COMMAND_shard_watch], argc + 1, all);
+	mem_free(all);
+	if (r != DISPATCH_DONE || c->last == before || c->last->state == PENDING_DONE)
+		return r; /* parked, or refused */
+	proxy_stats()->watching_clients += c->watch.shards == 0;
+	c->watch.shards |= shards;
+	c->last->on_done = on_watched;
+	c->last->on_done_arg = (void *)c->watch.ended;
+	return r;
+}
+
+/* Shards that have not been told yet, because their rings were full. */
+struct unwatch {
+	struct list link;
+	uint64_t client, shards;
+};
+static struct list unwatches = { &unwatches, &unwatches };
+
+/* Returns the shards that could not be told. */
+static uint64_t tell(uint64_t client, uint64_t shards)
+{
+	const struct command *cmd = &command_table[COMMAND_shard_unwatch];
+	struct watcher_id id = transaction_watcher(client);
+	const struct arg argv[] = { { (const uint8_t *)"shard_unwatch", 13 },
+				    { (const uint8_t *)&id, sizeof(id) } };
+	uint64_t left = 0;
+	for (; shards != 0; shards &= shards - 1) {
+		unsigned shard = (unsigned)__builtin_ctzll(shards);
+		struct pending *p = pending_create(NULL, cmd, 1);
+		if (route_to_shard(p, shard, cmd, 0, 2, 2, argv))
+			continue;
+		left |= 1ull << shard;
+		pending_finish(p);
+	}
+	return left;
+}
+
+void transaction_forget_watcher(uint64_t client, uint64_t shards)
+{
+	uint64_t left = tell(client, shards);
+	if (left == 0)
+		return;
+	struct unwatch *u = mem_calloc(1, sizeof(*u));
+	u->client = client;
+	u->shards = left;
+	list_init(&u->link);
+	list_append(&unwatches, &u->link);
+}
+
+void transaction_unwatch(struct client *c)
+{
+	uint64_t shards = c->watch.shards;
+	proxy_stats()->watching_clients -= shards != 0;
+	c->watch.shards = 0;
+	c->watch.keys = 0;
+	c->watch.ended++;
+	transaction_forget_watcher(c->id, shards);
+}
+
+void transaction_step(void)
+{
+	list_each_safe (it, &unwatches) {
+		struct unwatch *u = list_container(it, struct unwatch, link);
+		u->shards = tell(u->client, u->shards);
+		if (u->shards != 0)
+			continue;
+		list_remove(&u->link);
+		mem_free(u);
+	}
+}
+
+/* ---- EXEC ---- */
+
+/* A request; its arguments lie in the queue. */
+struct request {
+	struct arg *argv;
+	uint32_t argc;
+	uint32_t count; /* commands */
+	struct buf table;
+};
+
+static void request_init(struct request *r, uint32_t args)
+{
+	*r = (struct request){ .argc = TRANSACTION_ARGS };
+	r->argv = mem_alloc((args + TRANSACTION_ARGS) * sizeof(*r->argv));
+	buf_append(&r->table, &(struct transaction_head){ 0 }, sizeof(struct transaction_head));
+}
+
+static void request_free(struct request *r)
+{
+	mem_free(r->argv);
+	buf_free(&r->table);
+}
+
+static void request_add(struct request *r, const struct transaction_item *it)
+{
+	struct transaction_entry e = { it->q.command, it->q.db, it->q.shard, it->q.argc };
+	buf_append(&r->table, &e, sizeof(e));
+	memcpy(r->argv + r->argc, it->argv, it->q.argc * sizeof(*it->argv));
+	r->argc += it->q.argc;
+	r->count++;
+}
+
+static void request_end(struct request *r, const struct client *c)
+{
+	struct transaction_head head = {
+		.flags = flags_of(c->transaction),
+		.count = r->count,
+		.watching = c->watch.shards,
+		.watched = c->watch.keys,
+		.watcher = transaction_watcher(c->id),
+	};
+	memcpy(r->table.data, &head, sizeof(head));
+	r->argv[0] = (struct arg){ (const uint8_t *)"exec", 4 };
+	r->argv[1] = (struct arg){ (const uint8_t *)r->table.data, (uint32_t)r->table.len };
+}
+
+/* All of it for one shard, be it the home of others. */
+static enum dispatch_result send_whole(struct client *c)
+{
+	struct transaction *t = c->transaction;
+	struct request r;
+	struct transaction_item it;
+	size_t at = 0;
+	request_init(&r, t->args);
+	while (transaction_next(t, &at, &it)) {
+		if (!transaction_is_ours(&it))
+			request_add(&r, &it);
+	}
+	request_end(&r, c);
+	uint64_t shards = t->shards | c->watch.shards;
+	if (shards == 0)
+		shards = 1ull << shards_any();
+	unsigned home = (unsigned)__builtin_ctzll(t->shards ? t->shards : shards);
+	enum dispatch_result result =
+		route_transaction(c, flags_of(t), home, shards, r.argc, r.argv);
+	request_free(&r);
+	return result;
+}
+
+/* May each shard get its commands, and run them in the order of operations over several shards?
+ * Then none waits for another. WATCH needs an answer first, and so do commands with keys of
+ * several shards. Messages on several shards must be created in order. */
+static bool is_splittable(const struct client *c)
+{
+	const struct transaction *t = c->transaction;
+	bool is_of_several = (t->shards & (t->shards - 1)) != 0;
+	return is_of_several && !t->is_spread && t->of_proxy == 0 && c->watch.shards == 0 &&
+	       __builtin_popcountll(transaction_message_shards(c)) <= 1;
+}
+
+static enum dispatch_result send_split(struct client *c)
+{
+	struct transaction *t = c->transaction;
+	struct request by_shard[BH_SHARDS_MAX];
+	struct route_part parts[BH_SHARDS_MAX];
+	uint8_t *part_of = mem_alloc(t->count), number[BH_SHARDS_MAX];
+	struct transaction_item it;
+	size_t at = 0, i = 0;
+	unsigned n = 0;
+	for (uint64_t left = t->shards; left != 0; left &= left - 1) {
+		number[__builtin_ctzll(left)] = (uint8_t)n;
+		request_init(&by_shard[n++], t->args);
+	}
+	while (transaction_next(t, &at, &it)) {
+		part_of[i++] = number[it.q.shard];
+		request_add(&by_shard[number[it.q.shard]], &it);
+	}
+	for (uint64_t left = t->shards; left != 0; left &= left - 1) {
+		unsigned shard = (unsigned)__builtin_ctzll(left);
+		struct request *r = &by_shard[number[shard]];
+		request_end(r, c);
+		parts[number[shard]] = (struct route_part){ shard, r->argc, r->argv };
+	}
+	enum dispatch_result result =
+		route_transaction_parts(c, flags_of(t), parts, n, part_of, t->count);
+	for (unsigned k = 0; k < n; k++)
+		request_free(&by_shard[k]);
+	mem_free(part_of);
+	return result;
+}
+
+static void feed_monitors(struct client *c, const struct transaction *t)
+{
+	struct transaction_item it;
+	size_t at = 0;
+	while (transaction_next(t, &at, &it)) {
+		if (monitor_shows(it.cmd))
+			monitor_feed(c, it.cmd, it.q.argc, it.argv);
+	}
+}
+
+static bool is_of_elements(const struct buf *reply)
+{
+	struct resp_head head;
+	return resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE &&
+	       head.type == '*' && !head.is_nil;
+}
+
+static void on_reply(struct pending *p, void *arg)
+{
+	struct transaction *t = arg;
+	struct buf told = { 0 };
+	/* Not before: until now it might have been sent again. */
+	if (p->client)
+		transaction_unwatch(p->client);
+	if (!p->client || t->of_proxy == 0 || !is_of_elements(&p->reply)) {
+		transaction_free(t);
+		return;
+	}
+	/* What clients are told meanwhile stands behind the reply, which is yet to be made. */
+	pending_take_behind(p, &told);
+	if (told.len > 0)
+		pubsub_hold(p->client, told.data, told.len);
+	buf_free(&told);
+	transaction_answer(p->client, t, &p->reply);
+	t->answer->is_silent = p->is_silent; /* CLIENT REPLY SKIP was for this one */
+}
+
+static enum dispatch_result send(struct client *c)
+{
+	struct transaction *t = c->transaction;
+	const struct pending *before = c->last;
+	enum dispatch_result result = is_splittable(c) ? send_split(c) : send_whole(c);
+	if (result != DISPATCH_DONE)
+		return result;
+	if (c->last == before || c->last->state == PENDING_DONE) {
+		transaction_unwatch(c); /* it was refused */
+		return result;
+	}
+	c->flags |= CLIENT_FENCED; /* what is queued here may change the connection's state */
+	if (t->of_proxy > 0)
+		c->flags |= CLIENT_BARRIER; /* see transaction_answer() */
+	if (t->of_proxy > 0 || c->watch.shards != 0) {
+		c->last->on_done = on_reply;
+		c->last->on_done_arg = t;
+		c->transaction = NULL;
+	}
+	return result;
+}
+
+/* Rights may have changed since the commands were queued. */
+static void judge_again(struct client *c)
+{
+	struct transaction *t = c->transaction;
+	struct transaction_item it;
+	size_t at = 0;
+	for (size_t begin = 0; transaction_next(t, &at, &it); begin = at) {
+		if (it.q.shard == REFUSED || !dispatch_refusal(c, it.cmd, it.q.argc, it.argv))
+			continue;
+		t->of_proxy += !transaction_is_ours(&it);
+		it.q.shard = REFUSED;
+		memcpy(t->queue.data + begin, &it.q, sizeof(it.q));
+	}
+}
+
+enum dispatch_result transaction_exec(struct client *c)
+{
+	struct transaction *t = c->transaction;
+	if (t->is_spoilt) {
+		client_error(c, "EXECABORT Transaction discarded because of previous errors.");
+		transaction_end(c);
+		transaction_unwatch(c);
+		return DISPATCH_DONE;
+	}
+	judge_again(c);
+	bool is_ours = t->count == t->of_proxy && c->watch.shards == 0;
+	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);
+	if (result != DISPATCH_DONE)
+		return result;
+	if (proxy.is_monitored)
+		feed_monitors(c, t);
+	if (is_ours) {
+		c->transaction = NULL;
+		transaction_answer(c, t, NULL);
+	}
+	proxy.page->commands[COMMAND_exec].calls++;
+	transaction_end(c);
+	return result;
+}

@@ -1,0 +1,50 @@
+/* MULTI: a client's queue of commands, until EXEC sends it to the shards of their keys. */
+#ifndef BULKHEAD_PROXY_MULTI_TRANSACTION_H
+#define BULKHEAD_PROXY_MULTI_TRANSACTION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bulkhead/command/table.h"
+#include "bulkhead/store/watch.h"
+#include "proxy.h"
+
+/* c has none. */
+void transaction_begin(struct client *c);
+/* Forgets it, if there is one. */
+void transaction_end(struct client *c);
+/* c is gone. */
+void transaction_close(struct client *c);
+/* A command was refused: EXEC will be, too. */
+void transaction_spoil(struct client *c);
+/* Does this command go to the queue of c, which has one? */
+bool transaction_takes(const struct command *cmd);
+/* Puts it there and answers QUEUED, or an error. */
+void transaction_queue(struct client *c, const struct command *cmd, uint32_t argc,
+		       const struct arg *argv);
+/* Has this command to wait until all that c sent before has been answered? */
+bool transaction_must_wait(const struct client *c, const struct command *cmd);
+/* Runs the queue. */
+enum dispatch_result transaction_exec(struct client *c);
+/* Goes on with the reply of c's EXEC, which c->answering is about. */
+void transaction_continue(struct client *c);
+/* What CLIENT PAUSE takes an EXEC for. */
+const struct command *transaction_kind(const struct client *c);
+/* Returns the shards on which the queued commands may publish messages. */
+uint64_t transaction_message_shards(const struct client *c);
+/* WATCH: asks the shards of the keys. */
+enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv);
+/* c watches nothing any more. */
+void transaction_unwatch(struct client *c);
+/* Who watches, as shards know it. The client's id, or another number that is no client's. */
+struct watcher_id transaction_watcher(uint64_t client);
+/* That one watches nothing any more on these shards. */
+void transaction_forget_watcher(uint64_t client, uint64_t shards);
+/* Once a turn: tells shards that had no room before. */
+void transaction_step(void);
+/* For CLIENT LIST: commands in the queue, -1 without MULTI; and what it takes. */
+int64_t transaction_length(const struct client *c);
+size_t transaction_bytes(const struct client *c);
+
+#endif

@@ -1,0 +1,110 @@
+/* The reply of an EXEC that has commands for the proxy.
+ *
+ * These are run one after the other when the shards have answered, and their replies take their
+ * places among the shards'. Some have to ask other processes (CLIENT PAUSE, CONFIG SET, SUBSCRIBE
+ * …): their replies come as pendings behind that of EXEC, which stays open until it is whole, and
+ * so lets nothing else out.
+ */
+#include <string.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/resp/writer.h"
+#include "acl/users.h"
+#include "commands/commands.h"
+#include "multi/transaction-local.h"
+#include "pubsub/pubsub.h"
+
+/* As in Redis they may be queued, but never run. */
+static const char *refusal(const struct client *c, const struct transaction_item *it)
+{
+	if (it->q.shard == REFUSED)
+		return users_refusal_by_exec(c, it->cmd, it->q.argc, it->argv);
+	switch (it->cmd->id) {
+	case COMMAND_ssubscribe:
+		return "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client";
+	case COMMAND_monitor:
+		return "ERR MONITOR isn't allowed for DENY BLOCKING client";
+	default:
+		return NULL;
+	}
+}
+
+static void run_here(struct client *c, const struct transaction_item *it)
+{
+	static struct buf out; /* the handler may close its client */
+	const char *error = refusal(c, it);
+	buf_clear(&out);
+	c->capture = &out;
+	if (error)
+		client_error(c, error);
+	else
+		dispatch_queued(c, it->cmd, it->q.argc, it->argv);
+	c->capture = NULL;
+	if (!(c->flags & CLIENT_CLOSING))
+		buf_append(&c->answering->answer->reply, out.data, out.len);
+	if (out.cap > PROXY_READ_BYTES)
+		buf_free(&out);
+}
+
+static void take_element(struct transaction *t)
+{
+	size_t bytes;
+	const char *from = t->of_shards.data + t->used;
+	if (resp_skip(from, t->of_shards.len - t->used, &bytes) != RESP_READ_DONE) {
+		resp_write_error(&t->answer->reply, "ERR the shard left out a reply");
+		return;
+	}
+	buf_append(&t->answer->reply, from, bytes);
+	t->used += bytes;
+}
+
+static void end(struct client *c)
+{
+	struct transaction *t = c->answering;
+	struct pending *answer = t->answer;
+	c->answering = NULL;
+	t->answer = NULL;
+	transaction_free(t);
+	pending_finish(answer);
+	pubsub_release(c);
+}
+
+void transaction_continue(struct client *c)
+{
+	struct transaction *t = c->answering;
+	struct transaction_item it;
+	while (pending_gather(t->answer)) {
+		size_t at = t->at;
+		if (!transaction_next(t, &t->at, &it)) {
+			end(c);
+			return;
+		}
+		if (!transaction_is_ours(&it))
+			take_element(t);
+		else
+			run_here(c, &it);
+		if (c->flags & CLIENT_CLOSING)
+			return;
+		if (c->flags & CLIENT_PARKED) {
+			t->at = at; /* once more, when there is room */
+			return;
+		}
+	}
+}
+
+void transaction_answer(struct client *c, struct transaction *t, struct buf *of_shards)
+{
+	struct resp_head head;
+	t->answer = pending_create(c, &command_table[COMMAND_exec], 1);
+	if (of_shards) {
+		t->of_shards = *of_shards;
+		*of_shards = (struct buf){ 0 };
+		if (resp_read_head(t->of_shards.data, t->of_shards.len, &head) == RESP_READ_DONE)
+			t->used = head.bytes;
+	}
+	resp_write_array_head(&t->answer->reply, t->count);
+	c->answering = t;
+	/* What was sent behind EXEC waits: its error would stand in this reply. */
+	c->flags |= CLIENT_FENCED | CLIENT_BARRIER;
+	client_wrote(c);
+}

@@ -1,0 +1,419 @@
+#include "persist/export.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/info/checkpoints.h"
+#include "bulkhead/ipc/export.h"
+#include "bulkhead/resp/writer.h"
+#include "control/outbox.h"
+#include "proxy.h"
+#include "stats/stats.h"
+
+#define BUSY "ERR another export is under way, try again later"
+#define FAILED "ERR the export has failed: see the server's log"
+#define LATE "ERR the shards do not answer, or their logs cannot be written: try again later"
+
+#define LOOK_S 0.01 /* while something is waited for that nobody tells */
+#define SIGN_S 10.0 /* that we live, to a client that waits for the first byte */
+enum {
+	READ_BYTES = 256 << 10,
+	OWED_MAX = 1 << 20, /* to the client: then it reads first */
+	PATIENCE_MS = 60000,
+};
+/* Others' requests to the supervisor have smaller numbers. */
+#define FIRST_ID (1ull << 63)
+
+enum stage {
+	STAGE_NONE,
+	STAGE_ASKED,   /* the supervisor */
+	STAGE_STARTS,  /* the exporter */
+	STAGE_HOLDS,   /* it has its checkpoints: the shards are to be asked where their logs end */
+	STAGE_MARKS,   /* they have been */
+	STAGE_WRITES,  /* the logs are written up to there */
+	STAGE_ORDERED, /* the file comes */
+};
+
+static struct {
+	enum stage stage;
+	struct client *client; /* NULL: the file is for rdb-on-save */
+	uint64_t id, since_ms;
+	uint64_t wished_ms; /* when the client has sent its command */
+	const char *greeting;
+	bool has_begun; /* the client has been sent something of the file */
+	uint64_t taken; /* by the client, when it was looked after last */
+	int fd;
+	ev_io reader;
+	ev_timer timer;
+	struct pending *marks; /* the question to the shards */
+	struct export_order order;
+} x = { .id = FIRST_ID, .fd = -1 };
+
+/* A client that waits until another export has ended. */
+struct wish {
+	struct list link;
+	struct client *client;
+	uint32_t flags;
+	const char *greeting;
+	uint64_t since_ms;
+};
+static struct list wishes = { &wishes, &wishes };
+
+/* ---- the end ---- */
+
+static void end(void)
+{
+	if (x.fd >= 0) {
+		ev_io_stop(proxy.loop, &x.reader);
+		close(x.fd); /* the exporter ends by that, if it has not */
+	}
+	ev_timer_stop(proxy.loop, &x.timer);
+	if (x.marks)
+		x.marks->on_done = NULL;
+	x.marks = NULL;
+	x.client = NULL;
+	x.fd = -1;
+	x.stage = STAGE_NONE;
+}
+
+static void drop(struct wish *w)
+{
+	list_remove(&w->link);
+	mem_free(w);
+}
+
+void export_forget(const struct client *c)
+{
+	if (x.client == c)
+		end();
+	list_each_safe (it, &wishes) {
+		struct wish *w = list_container(it, struct wish, link);
+		if (w->client == c)
+			drop(w);
+	}
+}
+
+/* c goes on with other commands. */
+static void refuse(struct client *c, const char *error)
+{
+	c->flags &= ~(uint32_t)(CLIENT_BLOCKED | CLIENT_TAKES_RDB);
+	client_error(c, error);
+	client_process(c);
+}
+
+static void fail(const char *error)
+{
+	struct client *c = x.client;
+	bool has_begun = x.has_begun;
+	end();
+	if (!c)
+		log_warn("no RDB file after this checkpoint: %s", error);
+	else if (has_begun)
+		client_close(c); /* so that it cannot take a part for the whole */
+	else
+		refuse(c, error);
+}
+
+/* ---- the file ---- */
+
+static void pass_on(struct buf *bytes)
+{
+	struct client *c = x.client;
+	x.has_begun = true;
+	c->active_ms = proxy.mono_ms;
+	output_add(&c->out, chunk_bytes(bytes));
+	client_wrote(c);
+	if (client_owed(c) >= OWED_MAX)
+		ev_io_stop(proxy.loop, &x.reader);
+}
+
+static void complete(void)
+{
+	struct client *c = x.client;
+	if (!x.has_begun) {
+		fail(FAILED);
+		return;
+	}
+	end();
+	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	client_wrote(c);
+}
+
+void export_step(void)
+{
+	if (x.stage == STAGE_ORDERED && !ev_is_active(&x.reader) &&
+	    client_owed(x.client) < OWED_MAX / 2)
+		ev_io_start(proxy.loop, &x.reader);
+}
+
+/* ---- the order ---- */
+
+static void give_order(void)
+{
+	x.order.abi = BH_ABI;
+	x.order.shards = proxy.shard_count;
+	if (write(x.fd, &x.order, sizeof(x.order)) != (ssize_t)sizeof(x.order)) {
+		fail(FAILED);
+		return;
+	}
+	if (!x.client) {
+		end();
+		return;
+	}
+	x.stage = STAGE_ORDERED;
+	buf_append_str(output_tail(&x.client->out), x.greeting);
+	x.has_begun = x.greeting[0] != '\0';
+	client_wrote(x.client);
+	x.timer.repeat = SIGN_S;
+	ev_timer_again(proxy.loop, &x.timer);
+}
+
+/* False: some log is not written up to its mark. */
+static bool are_written(void)
+{
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		const struct log_words *log = &proxy.shards[i].page->log;
+		if (atomic_load_explicit(&log->written, memory_order_acquire) < x.order.position[i])
+			return false;
+	}
+	return true;
+}
+
+/* An array of numbers, one for each shard. */
+static bool take_marks(const struct buf *reply)
+{
+	struct resp_head head;
+	size_t at = 0;
+	for (unsigned i = 0; i <= proxy.shard_count; i++) {
+		if (resp_read_head(reply->data + at, reply->len - at, &head) != RESP_READ_DONE ||
+		    head.type != (i == 0 ? '*' : ':'))
+			return false;
+		at += head.bytes;
+		if (i > 0)
+			x.order.position[i - 1] = (uint64_t)head.value;
+		else if (head.value != (int64_t)proxy.shard_count)
+			return false;
+	}
+	return true;
+}
+
+static void on_marks(struct pending *p, void *arg)
+{
+	(void)arg;
+	x.marks = NULL;
+	if (take_marks(&p->reply))
+		x.stage = STAGE_WRITES;
+	else
+		x.since_ms = 0; /* the timer ends it */
+}
+
+/* One operation over all shards: whatever was answered before is in front of its place in each log,
+ * and of another operation over several shards all or nothing. */
+static void mark(void)
+{
+	static const char name[] = "shard_log_end";
+	const struct arg argv = { (const uint8_t *)name, sizeof(name) - 1 };
+	x.marks = route_for_nobody(&command_table[COMMAND_shard_log_end], 0, 1, &argv);
+	x.stage = STAGE_HOLDS;
+	if (!x.marks)
+		return; /* there is no room now: the timer comes again */
+	x.marks->on_done = on_marks;
+	x.stage = STAGE_MARKS;
+}
+
+static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	struct buf bytes = { 0 };
+	char ready;
+	(void)loop;
+	(void)events;
+	if (x.stage != STAGE_ORDERED) {
+		ssize_t n = read(io->fd, &ready, 1);
+		if (n < 0 && (errno == EAGAIN || errno == EINTR))
+			return;
+		if (n != 1 || ready != EXPORT_READY || x.stage != STAGE_STARTS)
+			fail(FAILED);
+		else
+			mark();
+		return;
+	}
+	buf_reserve(&bytes, READ_BYTES);
+	ssize_t n = read(io->fd, bytes.data, READ_BYTES);
+	if (n > 0) {
+		bytes.len = (size_t)n;
+		pass_on(&bytes);
+	}
+	buf_free(&bytes);
+	if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
+		complete();
+}
+
+/* While the file comes. A client that takes nothing more would keep everybody else waiting. */
+static void look_after_client(struct client *c)
+{
+	if (!x.has_begun) {
+		/* As Redis does while it writes its file. */
+		buf_append_str(output_tail(&c->out), "\n");
+		client_wrote(c);
+	} else if (c->total_out != x.taken) {
+		x.taken = c->total_out;
+		x.since_ms = proxy.mono_ms;
+	} else if (client_owed(c) > 0 && proxy.mono_ms - x.since_ms > PATIENCE_MS) {
+		log_warn("client %llu closed: it has taken nothing of its RDB file for %d s",
+			 (unsigned long long)c->id, PATIENCE_MS / 1000);
+		client_close(c);
+	}
+}
+
+static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
+	if (x.client && client_has_left(x.client)) {
+		client_close(x.client);
+	} else if (x.stage == STAGE_ORDERED) {
+		look_after_client(x.client);
+	} else if (proxy.mono_ms - x.since_ms > PATIENCE_MS) {
+		fail(LATE);
+	} else if (x.stage == STAGE_HOLDS) {
+		mark();
+	} else if (x.stage == STAGE_WRITES && are_written()) {
+		give_order();
+	}
+}
+
+/* ---- the begin ---- */
+
+/* False: the supervisor's socket is full. */
+static bool ask(uint64_t saves)
+{
+	const struct control_export request = { .request = { .id = ++x.id }, .saves = saves };
+	if (!outbox_send(CONTROL_EXPORT, &request, sizeof(request), NULL, 0))
+		return false;
+	x.stage = STAGE_ASKED;
+	x.since_ms = proxy.mono_ms;
+	x.has_begun = false;
+	x.order = (struct export_order){ 0 };
+	ev_timer_init(&x.timer, on_timer, LOOK_S, LOOK_S);
+	ev_timer_start(proxy.loop, &x.timer);
+	return true;
+}
+
+static bool is_free(void)
+{
+	return x.stage == STAGE_NONE &&
+	       atomic_load_explicit(&proxy.clock->exports.begun_ms, memory_order_acquire) == 0;
+}
+
+static void begin_next(void)
+{
+	if (list_empty(&wishes) || !is_free() || !ask(0))
+		return;
+	struct wish *w = list_container(wishes.next, struct wish, link);
+	x.client = w->client;
+	x.wished_ms = w->since_ms;
+	x.greeting = w->greeting;
+	x.order.flags = w->flags;
+	drop(w);
+}
+
+static void wish(struct client *c, uint32_t flags, const char *greeting, uint64_t since_ms)
+{
+	struct wish *w = mem_calloc(1, sizeof(*w));
+	w->client = c;
+	w->flags = flags;
+	w->greeting = greeting;
+	w->since_ms = since_ms;
+	list_append(&wishes, &w->link);
+}
+
+void export_begin(struct client *c, uint32_t flags, const char *greeting)
+{
+	c->flags |= CLIENT_BLOCKED | CLIENT_TAKES_RDB;
+	wish(c, flags, greeting, proxy.mono_ms);
+	begin_next();
+}
+
+void export_given(struct control_message *msg)
+{
+	const struct control_export *answer = control_payload(msg, sizeof(*answer));
+	if (!answer || answer->request.id != x.id || x.stage != STAGE_ASKED)
+		return; /* its client is gone: without us the exporter ends */
+	x.fd = msg->fd;
+	msg->fd = -1; /* kept */
+	x.stage = STAGE_STARTS;
+	ev_io_init(&x.reader, on_readable, x.fd, EV_READ);
+	ev_io_start(proxy.loop, &x.reader);
+}
+
+bool export_refused(const struct control_message *msg)
+{
+	const struct control_request *answer = control_payload(msg, sizeof(*answer));
+	char text[256];
+	if (!answer || answer->id <= FIRST_ID)
+		return false;
+	if (answer->id != x.id || x.stage != STAGE_ASKED)
+		return true;
+	size_t len = msg->head.len - sizeof(*answer);
+	if (len >= sizeof(text))
+		len = sizeof(text) - 1;
+	memcpy(text, answer + 1, len);
+	text[len] = '\0';
+	if (answer->result != EXPORT_IS_BUSY) {
+		fail(text);
+		return true;
+	}
+	if (x.client) /* another proxy was faster */
+		wish(x.client, x.order.flags, x.greeting, x.wished_ms);
+	end();
+	return true;
+}
+
+/* What rdb-on-save asks for. */
+static void begin_saved(void)
+{
+	struct checkpoints s;
+	if (!proxy.settings.rdb_on_save || proxy.slot != 0 || !is_free())
+		return;
+	checkpoints_look(stats_view(), &s);
+	if (s.count > atomic_load_explicit(&proxy.clock->exports.tried_saves, memory_order_acquire))
+		(void)ask(s.count);
+}
+
+static bool is_late(const struct wish *w)
+{
+	return proxy.mono_ms - w->since_ms > PATIENCE_MS;
+}
+
+/* One that has left or waited for too long; NULL: there is none. */
+static struct wish *find_over(void)
+{
+	list_each (it, &wishes) {
+		struct wish *w = list_container(it, struct wish, link);
+		if (is_late(w) || client_has_left(w->client))
+			return w;
+	}
+	return NULL;
+}
+
+void export_cron(void)
+{
+	struct wish *w;
+	begin_saved();
+	begin_next();
+	/* What a client has sent behind its SYNC may end others. */
+	while ((w = find_over())) {
+		struct client *c = w->client;
+		if (client_has_left(c)) {
+			client_close(c);
+		} else {
+			drop(w);
+			refuse(c, BUSY);
+		}
+	}
+}

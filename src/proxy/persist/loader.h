@@ -1,0 +1,25 @@
+/* The connection over which Redis files are loaded at startup (ADR 30). */
+#ifndef BULKHEAD_PROXY_PERSIST_LOADER_H
+#define BULKHEAD_PROXY_PERSIST_LOADER_H
+
+#include "acl/users.h"
+#include "proxy.h"
+
+extern struct user loader_user;
+
+/* Serves the socket, which comes from the supervisor, as a client with all permissions. */
+void loader_accept(int fd);
+
+/* Returns true while the load is incomplete. */
+static inline bool loader_is_active(void)
+{
+	return atomic_load_explicit(&proxy.clock->import.is_loading, memory_order_acquire);
+}
+
+/* Returns true if the client must not see or change the dataset yet. */
+static inline bool loader_excludes(const struct client *c)
+{
+	return loader_is_active() && c->user != &loader_user;
+}
+
+#endif

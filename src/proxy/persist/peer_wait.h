@@ -1,0 +1,26 @@
+/* WAIT: counting the peers that have applied this node's writes up to some moment.
+ *
+ * WAIT is a barrier, so the connection's earlier writes are committed when it starts. It covers
+ * other connections' earlier writes too; in return, writes need no bookkeeping in the proxy.
+ */
+#ifndef BULKHEAD_PROXY_PERSIST_PEER_WAIT_H
+#define BULKHEAD_PROXY_PERSIST_PEER_WAIT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct peer_wait;
+
+/* While one exists, the gossip process rings this proxy's doorbell for new acknowledgements. */
+struct peer_wait *peer_wait_create(int64_t wanted);
+/* NULL is allowed. */
+void peer_wait_destroy(struct peer_wait *w);
+
+/* Always 0 on a standalone node. */
+unsigned peer_wait_count(struct peer_wait *w);
+bool peer_wait_is_over(struct peer_wait *w);
+
+/* True if a wait exists and acknowledgements have changed since this last returned true. */
+bool peer_wait_has_news(void);
+
+#endif

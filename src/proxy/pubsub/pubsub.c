@@ -1,0 +1,394 @@
+/* Clients that subscribe.
+ *
+ * The commands are barriers of their connection, so a client has at most one of them under way. Its
+ * reply, a confirmation for each name, leaves when all shards concerned have answered: from then on
+ * every message that counts the client reaches it. Messages for a subscription that some of its
+ * shards know already are held back until then.
+ */
+#include "pubsub/pubsub.h"
+
+#include <string.h>
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/command/exec.h"
+#include "bulkhead/resp/writer.h"
+#include "budget.h"
+#include "proxy.h"
+#include "pubsub/audience.h"
+
+enum { NAME_BYTES_MAX = 1 << 20, NAME_SLAB_SHARE = 8 };
+
+struct pubsub {
+	struct list subscriptions[CHANNEL_KINDS];
+	uint32_t count[CHANNEL_KINDS]; /* without those that leave */
+	size_t bytes;
+	/* the command under way */
+	struct pending *reply; /* NULL: there is none */
+	uint32_t changing;     /* subscriptions that it waits for */
+	struct buf confirmations, held;
+};
+
+/* ---- what is known ---- */
+
+bool pubsub_is_on(const struct client *c)
+{
+	const struct pubsub *ps = c->pubsub;
+	return ps &&
+	       ps->count[CHANNEL_EXACT] + ps->count[CHANNEL_PATTERN] + ps->count[CHANNEL_SHARD] > 0;
+}
+
+unsigned pubsub_count(const struct client *c, enum channel_kind kind)
+{
+	return c->pubsub ? c->pubsub->count[kind] : 0;
+}
+
+struct arg *pubsub_names(const struct client *c, enum channel_kind kind)
+{
+	uint32_t n = 0;
+	struct arg *names = mem_calloc(pubsub_count(c, kind) + 1, sizeof(*names));
+	if (!c->pubsub)
+		return names;
+	list_each (it, &c->pubsub->subscriptions[kind]) {
+		const struct subscription *s = list_container(it, struct subscription, of_client);
+		const struct audience *a = s->audience;
+		if (s->state != SUBSCRIPTION_LEAVES)
+			names[n++] = (struct arg){ (const uint8_t *)a->name, a->len };
+	}
+	return names;
+}
+
+size_t pubsub_bytes(const struct client *c)
+{
+	return c->pubsub ? sizeof(*c->pubsub) + c->pubsub->bytes : 0;
+}
+
+static bool forbids(const struct client *c, const struct command *cmd)
+{
+	if (c->resp != 2 || !pubsub_is_on(c))
+		return false;
+	switch (cmd->id) {
+	case COMMAND_ping:
+	case COMMAND_quit:
+	case COMMAND_reset:
+	case COMMAND_subscribe:
+	case COMMAND_psubscribe:
+	case COMMAND_ssubscribe:
+	case COMMAND_unsubscribe:
+	case COMMAND_punsubscribe:
+	case COMMAND_sunsubscribe:
+		return false;
+	default:
+		return true;
+	}
+}
+
+bool pubsub_refuses(struct client *c, const struct command *cmd)
+{
+	if (!forbids(c, cmd))
+		return false;
+	client_errorf(c,
+		      "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+		      "QUIT / RESET are allowed in this context",
+		      cmd->name);
+	return true;
+}
+
+static struct pubsub *state_of(struct client *c)
+{
+	if (!c->pubsub) {
+		c->pubsub = mem_calloc(1, sizeof(*c->pubsub));
+		for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++)
+			list_init(&c->pubsub->subscriptions[kind]);
+	}
+	return c->pubsub;
+}
+
+static bool has_subscriptions(const struct pubsub *ps)
+{
+	for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++) {
+		if (!list_empty(&ps->subscriptions[kind]))
+			return true;
+	}
+	return false;
+}
+
+static void drop_if_unused(struct client *c)
+{
+	struct pubsub *ps = c->pubsub;
+	if (ps->reply || has_subscriptions(ps) || ps->held.len > 0)
+		return;
+	buf_free(&ps->confirmations);
+	buf_free(&ps->held);
+	mem_free(ps);
+	c->pubsub = NULL;
+}
+
+static void count(struct client *c, enum channel_kind kind, int change)
+{
+	bool was_on = pubsub_is_on(c);
+	c->pubsub->count[kind] += (uint32_t)change;
+	proxy_stats()->pubsub_clients += (uint64_t)((int)pubsub_is_on(c) - (int)was_on);
+}
+
+/* ---- the reply ---- */
+
+static void confirm(struct client *c, enum channel_kind kind, bool is_joining, const void *name,
+		    uint32_t len)
+{
+	static const char *const words[CHANNEL_KINDS][2] = {
+		[CHANNEL_EXACT] = { "unsubscribe", "subscribe" },
+		[CHANNEL_PATTERN] = { "punsubscribe", "psubscribe" },
+		[CHANNEL_SHARD] = { "sunsubscribe", "ssubscribe" },
+	};
+	const struct pubsub *ps = c->pubsub;
+	struct buf *out = &c->pubsub->confirmations;
+	if (kind == CHANNEL_PREFIX)
+		return;
+	uint32_t n = kind == CHANNEL_SHARD ? ps->count[CHANNEL_SHARD]
+					   : ps->count[CHANNEL_EXACT] + ps->count[CHANNEL_PATTERN];
+	resp_write_push_head(out, c->resp, 3);
+	resp_write_bulk_str(out, words[kind][is_joining]);
+	if (name)
+		resp_write_bulk(out, name, len);
+	else
+		resp_write_nil(out, c->resp);
+	resp_write_int(out, n);
+}
+
+static void write_direct(struct client *c, const struct buf *b)
+{
+	buf_append(output_tail(&c->out), b->data, b->len);
+	client_wrote(c);
+}
+
+/* What came meanwhile. */
+static void give_held(struct client *c, struct buf *out)
+{
+	struct buf *held = &c->pubsub->held;
+	if (!(c->flags & CLIENT_CLOSING)) /* or it has been forgotten */
+		c->pending_bytes -= held->len;
+	buf_append(out, held->data, held->len);
+	buf_free(held);
+	client_wrote(c);
+}
+
+/* All that was waited for has happened. */
+static void finish(struct client *c)
+{
+	struct pubsub *ps = c->pubsub;
+	struct pending *p = ps->reply;
+	ps->reply = NULL;
+	/* Else a shard was given up, and that was the reply. */
+	if (p->client)
+		buf_append(&p->reply, ps->confirmations.data, ps->confirmations.len);
+	buf_free(&ps->confirmations);
+	if (!c->answering)
+		give_held(c, p->client ? &p->reply : output_tail(&c->out));
+	drop_if_unused(c);
+	pending_finish(p);
+}
+
+/* CLIENT TRACKING is answered as other commands are, and what follows it may read keys: so that
+ * waits until all shards tell of their changes. */
+static void reply_ok_when_known(struct client *c, uint64_t shards)
+{
+	struct pubsub *ps = c->pubsub;
+	if (ps->changing == 0) {
+		drop_if_unused(c);
+		resp_write_ok(client_reply(c));
+		client_reply_end(c);
+		return;
+	}
+	resp_write_ok(&ps->confirmations);
+	ps->reply = pending_create(c, c->last_command, 1);
+	ps->reply->shard_mask = shards;
+	c->flags |= CLIENT_FENCED;
+	audience_tell_now();
+}
+
+/* CLIENT REPLY OFF is not for what a subscriber is told. */
+static void reply(struct client *c, enum channel_kind kind, uint64_t shards)
+{
+	struct pubsub *ps = c->pubsub;
+	if (kind == CHANNEL_PREFIX) {
+		reply_ok_when_known(c, shards);
+		return;
+	}
+	if (ps->changing == 0) {
+		if (c->capture)
+			buf_append(c->capture, ps->confirmations.data, ps->confirmations.len);
+		else
+			write_direct(c, &ps->confirmations);
+		buf_free(&ps->confirmations);
+		drop_if_unused(c);
+		return;
+	}
+	ps->reply = pending_create(c, c->last_command, 1);
+	ps->reply->is_silent = false;
+	ps->reply->shard_mask = shards;
+	audience_tell_now();
+}
+
+void pubsub_changed(struct client *c)
+{
+	struct pubsub *ps = c->pubsub;
+	if (!ps->reply || --ps->changing > 0)
+		return;
+	finish(c);
+}
+
+void pubsub_release(struct client *c)
+{
+	if (!c->pubsub)
+		return;
+	give_held(c, output_tail(&c->out));
+	drop_if_unused(c);
+}
+
+void pubsub_hold(struct client *c, const char *bytes, size_t len)
+{
+	buf_append(&state_of(c)->held, bytes, len);
+	c->pending_bytes += len;
+	client_wrote(c); /* the end of the turn looks at its limits */
+}
+
+/* ---- SUBSCRIBE ---- */
+
+static const char *refusal(const struct client *c, enum channel_kind kind, uint32_t added,
+			   const struct arg *names)
+{
+	uint64_t n = added, shards = 0, bytes = 0;
+	uint64_t longest = proxy.settings.slab_bytes / NAME_SLAB_SHARE;
+	if (longest > NAME_BYTES_MAX)
+		longest = NAME_BYTES_MAX;
+	for (unsigned k = 0; k < CHANNEL_KINDS; k++)
+		n += pubsub_count(c, (enum channel_kind)k);
+	if (n > (uint64_t)proxy.settings.subscriptions_per_client)
+		return "ERR too many subscriptions of this client (see subscriptions-per-client)";
+	for (uint32_t i = 0; i < added; i++) {
+		if (names[i].len > longest)
+			return "ERR the name of a channel is too long for this server";
+		shards |= audience_shards(kind, names[i].ptr, names[i].len);
+		bytes += sizeof(struct subscription) + sizeof(struct audience) + names[i].len;
+	}
+	if (!budget_allows_argument(bytes))
+		return ERR_OOM_NODE;
+	for (; shards != 0; shards &= shards - 1) {
+		const char *text = shards_refusal((unsigned)__builtin_ctzll(shards));
+		if (text)
+			return text;
+	}
+	return NULL;
+}
+
+bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n, const struct arg *names)
+{
+	const char *text = refusal(c, kind, n, names);
+	uint64_t shards = 0;
+	if (text) {
+		client_error(c, text);
+		return false;
+	}
+	struct pubsub *ps = state_of(c);
+	ps->changing = 0;
+	for (uint32_t i = 0; i < n; i++) {
+		const struct arg *a = &names[i];
+		if (!subscription_find(c, kind, a->ptr, a->len)) {
+			struct subscription *s = subscription_join(c, kind, a->ptr, a->len);
+			list_append(&ps->subscriptions[kind], &s->of_client);
+			ps->bytes += subscription_bytes(s);
+			ps->changing++;
+			shards |= s->audience->shards;
+			count(c, kind, 1);
+		}
+		confirm(c, kind, true, a->ptr, a->len);
+	}
+	reply(c, kind, shards);
+	return true;
+}
+
+/* ---- UNSUBSCRIBE ---- */
+
+void pubsub_forget(struct subscription *s)
+{
+	s->client->pubsub->bytes -= subscription_bytes(s);
+	list_remove(&s->of_client);
+}
+
+static bool is_answered_soon(uint64_t shards)
+{
+	for (; shards != 0; shards &= shards - 1) {
+		if (shards_refusal((unsigned)__builtin_ctzll(shards)))
+			return false;
+	}
+	return true;
+}
+
+static uint64_t leave(struct client *c, struct subscription *s)
+{
+	struct pubsub *ps = c->pubsub;
+	struct audience *a = s->audience;
+	uint64_t shards = a->shards;
+	count(c, a->kind, -1);
+	confirm(c, a->kind, false, a->name, a->len);
+	if (s->state == SUBSCRIPTION_STAYS && is_answered_soon(shards)) {
+		ps->changing++;
+		subscription_leave(s);
+		return shards;
+	}
+	pubsub_forget(s);
+	subscription_end(s);
+	return 0;
+}
+
+static uint64_t leave_all(struct client *c, enum channel_kind kind)
+{
+	uint64_t shards = 0;
+	if (pubsub_count(c, kind) == 0)
+		confirm(c, kind, false, NULL, 0);
+	list_each_safe (it, &c->pubsub->subscriptions[kind])
+		shards |= leave(c, list_container(it, struct subscription, of_client));
+	return shards;
+}
+
+void pubsub_unsubscribe(struct client *c, enum channel_kind kind, uint32_t n,
+			const struct arg *names)
+{
+	struct pubsub *ps = state_of(c);
+	uint64_t shards = 0;
+	ps->changing = 0;
+	if (n == 0)
+		shards = leave_all(c, kind);
+	for (uint32_t i = 0; i < n; i++) {
+		const struct arg *a = &names[i];
+		struct subscription *s = subscription_find(c, kind, a->ptr, a->len);
+		if (s)
+			shards |= leave(c, s);
+		else
+			confirm(c, kind, false, a->ptr, a->len);
+	}
+	reply(c, kind, shards);
+}
+
+void pubsub_close(struct client *c)
+{
+	struct pubsub *ps = c->pubsub;
+	if (!ps)
+		return;
+	for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++) {
+		if (ps->count[kind] > 0)
+			count(c, (enum channel_kind)kind, -(int)ps->count[kind]);
+		list_each_safe (it, &ps->subscriptions[kind]) {
+			struct subscription *s = list_container(it, struct subscription, of_client);
+			pubsub_forget(s);
+			subscription_end(s);
+		}
+	}
+	if (ps->reply) {
+		finish(c);
+		return;
+	}
+	buf_free(&ps->held);
+	drop_if_unused(c);
+}

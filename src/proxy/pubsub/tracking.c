@@ -1,0 +1,98 @@
+#include "pubsub/tracking.h"
+
+#include <string.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/command/table.h"
+#include "commands/commands.h"
+#include "proxy.h"
+#include "pubsub/pubsub.h"
+
+/* Has what c reads next to be remembered? */
+static void decide(struct client *c)
+{
+	uint32_t options = c->tracking.options;
+	bool is_said = (c->flags & CLIENT_CACHING) != 0;
+	bool tracks = (options & TRACKING_ON) && !(options & TRACKING_BCAST);
+	if (options & TRACKING_OPTIN)
+		tracks &= is_said;
+	if (options & TRACKING_OPTOUT)
+		tracks &= !is_said;
+	c->flags = tracks ? c->flags | CLIENT_TRACKS : c->flags & ~(uint32_t)CLIENT_TRACKS;
+}
+
+static void set(struct client *c, uint32_t options, uint64_t redirect)
+{
+	bool was_on = (c->tracking.options & TRACKING_ON) != 0;
+	bool is_on = (options & TRACKING_ON) != 0;
+	proxy_stats()->tracking_clients += (uint64_t)((int)is_on - (int)was_on);
+	c->tracking.options = options;
+	c->tracking.redirect = redirect;
+	if (!is_on)
+		c->flags &= ~(uint32_t)CLIENT_CACHING;
+	decide(c);
+}
+
+void tracking_start(struct client *c, const struct tracking_order *order)
+{
+	const struct arg all = { (const uint8_t *)"", 0 }; /* every name begins with it */
+	bool is_done = true;
+	if (!(order->options & TRACKING_BCAST))
+		reply_ok(c);
+	else if (order->prefix_count == 0)
+		is_done = pubsub_subscribe(c, CHANNEL_PREFIX, 1, &all);
+	else
+		is_done = pubsub_subscribe(c, CHANNEL_PREFIX, order->prefix_count, order->prefixes);
+	if (is_done)
+		set(c, order->options, order->redirect);
+}
+
+void tracking_stop(struct client *c)
+{
+	bool has_prefixes = pubsub_count(c, CHANNEL_PREFIX) > 0;
+	set(c, 0, 0);
+	if (has_prefixes)
+		pubsub_unsubscribe(c, CHANNEL_PREFIX, 0, NULL);
+	else
+		reply_ok(c);
+}
+
+int64_t tracking_redirect(const struct client *c)
+{
+	return c->tracking.options & TRACKING_ON ? (int64_t)c->tracking.redirect : -1;
+}
+
+void tracking_close(struct client *c)
+{
+	set(c, 0, 0);
+}
+
+void tracking_caching(struct client *c)
+{
+	c->flags |= CLIENT_CACHING;
+	decide(c);
+}
+
+void tracking_next_command(struct client *c)
+{
+	const struct command *last = c->last_command;
+	if (c->transaction || (last && last->parent == COMMAND_client))
+		return;
+	c->flags &= ~(uint32_t)CLIENT_CACHING;
+	decide(c);
+}
+
+void tracking_find_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	uint64_t id;
+	if (len < sizeof(id)) {
+		log_warn("proxy %u asks for a client without an id", from);
+		return;
+	}
+	memcpy(&id, question, sizeof(id));
+	struct client *c = client_find(id);
+	if (!c)
+		return;
+	c->flags |= CLIENT_IS_TARGET;
+	buf_append(out, "1", 1);
+}

@@ -1,0 +1,195 @@
+/* Commands that are sent again. */
+#include "routing/again.h"
+
+#include <string.h>
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/resp/writer.h"
+#include "proxy.h"
+#include "routing/scripts.h"
+
+/* From the first attempt on: longer than a worker takes to be replaced, shorter than clients
+ * wait. */
+enum { PATIENCE_MS = 10000 };
+
+/* An attempt that took longer was held up by somebody's script: patience begins anew. */
+enum { HELD_UP_MS = 1000 };
+
+struct again {
+	struct list link; /* in `waiting`, when it could not be sent */
+	struct pending *pending;
+	struct request_head head;
+	struct request_source *args;
+	uint32_t argc;
+	uint64_t until_ms; /* monotonic */
+	uint64_t sent_ms;  /* likewise, of the last attempt */
+	size_t kept_bytes; /* of it */
+	size_t own_bytes;  /* of arguments in memory of their own */
+	bool *owns;        /* which they are; NULL: none */
+	uint8_t bytes[];   /* of the arguments that are not in the slab */
+};
+
+static struct list waiting = { &waiting, &waiting };
+
+void again_keep(struct pending *p, const struct request_head *head,
+		const struct request_source *args, uint32_t argc)
+{
+	size_t bytes = 0;
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += args[i].unit ? 0 : args[i].len;
+	struct again *a = mem_calloc(1, sizeof(*a) + bytes);
+	a->kept_bytes = sizeof(*a) + bytes + argc * sizeof(*a->args);
+	list_init(&a->link);
+	a->pending = p;
+	a->head = *head;
+	a->argc = argc;
+	a->args = mem_alloc(argc * sizeof(*a->args));
+	a->sent_ms = proxy.mono_ms;
+	a->until_ms = a->sent_ms + PATIENCE_MS;
+	uint8_t *at = a->bytes;
+	for (uint32_t i = 0; i < argc; i++) {
+		a->args[i] = args[i];
+		if (args[i].unit) {
+			a->args[i].data = slab_at(args[i].unit);
+			continue;
+		}
+		memcpy(at, args[i].data, args[i].len);
+		a->args[i].data = at;
+		at += args[i].len;
+	}
+	p->again = a;
+}
+
+/* Sends it, or leaves it waiting, or answers why not. */
+static void try(struct again *a)
+{
+	const char *refusal = NULL;
+	struct pending *p = a->pending;
+	list_remove(&a->link);
+	list_init(&a->link);
+	/* A script that occupies its shards, if not for ever. */
+	scripts_look();
+	if (scripts_busy(a->head.shards) && proxy.mono_ms < a->until_ms) {
+		list_append(&waiting, &a->link);
+		return;
+	}
+	if (route_again(p, &a->head, a->args, a->argc, &refusal)) {
+		a->sent_ms = proxy.mono_ms;
+		return;
+	}
+	if (!refusal && proxy.mono_ms < a->until_ms) {
+		list_append(&waiting, &a->link);
+		return;
+	}
+	resp_write_error(&p->reply, refusal ? refusal : AGAIN_TOO_LONG);
+	pending_finish(p);
+}
+
+bool again_begin(struct pending *p)
+{
+	struct again *a = p->again;
+	if (!a || !pending_wants_reply(p))
+		return false;
+	if (proxy.mono_ms - a->sent_ms >= HELD_UP_MS)
+		a->until_ms = proxy.mono_ms + PATIENCE_MS;
+	if (proxy.mono_ms >= a->until_ms && !p->wants_all)
+		return false;
+	proxy_stats()->sent_again++;
+	if (p->wants_all) {
+		/* It came to a key that nobody had told of. */
+		a->head.shards = route_all_shards();
+		a->until_ms = proxy.mono_ms + PATIENCE_MS;
+		if ((command_table[p->command].flags & CMD_SCRIPT) && a->argc > 1)
+			scripts_note_all(a->args[1].data, a->args[1].len);
+	}
+	try(a);
+	return true;
+}
+
+void again_now(struct pending *p)
+{
+	p->again->until_ms = proxy.mono_ms + PATIENCE_MS;
+	try(p->again);
+}
+
+const struct request_head *again_head(const struct pending *p)
+{
+	return &p->again->head;
+}
+
+struct arg *again_args(const struct pending *p, uint32_t *ret_argc)
+{
+	const struct again *a = p->again;
+	struct arg *argv = mem_alloc(a->argc * sizeof(*argv));
+	for (uint32_t i = 0; i < a->argc; i++)
+		argv[i] = (struct arg){ a->args[i].data, a->args[i].len };
+	*ret_argc = a->argc;
+	return argv;
+}
+
+static void disown(struct again *a, uint32_t i)
+{
+	if (!a->owns || !a->owns[i])
+		return;
+	a->own_bytes -= a->args[i].len;
+	mem_free((void *)(uintptr_t)a->args[i].data);
+	a->owns[i] = false;
+}
+
+bool again_change(struct pending *p, uint32_t i, const void *bytes, uint32_t len)
+{
+	struct again *a = p->again;
+	if (i >= a->argc)
+		return false;
+	if (!a->owns)
+		a->owns = mem_calloc(a->argc, sizeof(*a->owns));
+	void *copy = mem_memdup(bytes, len);
+	disown(a, i);
+	a->args[i] = (struct request_source){ .data = copy, .len = len };
+	a->owns[i] = true;
+	a->own_bytes += len;
+	return true;
+}
+
+void again_leave_slab(struct pending *p)
+{
+	struct again *a = p->again;
+	for (uint32_t i = 0; i < a->argc; i++) {
+		if (a->args[i].unit)
+			(void)again_change(p, i, a->args[i].data, a->args[i].len);
+	}
+	pending_give_slab(p);
+}
+
+size_t again_bytes(const struct pending *p)
+{
+	const struct again *a = p->again;
+	return a ? a->kept_bytes + a->own_bytes : 0;
+}
+
+void again_end(struct pending *p)
+{
+	struct again *a = p->again;
+	if (!a)
+		return;
+	list_remove(&a->link);
+	for (uint32_t i = 0; i < a->argc; i++)
+		disown(a, i);
+	mem_free(a->owns);
+	mem_free(a->args);
+	mem_free(a);
+	p->again = NULL;
+}
+
+/* Once round, with a mark at the end: who still cannot be sent goes behind it. */
+void again_step(void)
+{
+	struct list end;
+	if (list_empty(&waiting))
+		return;
+	list_append(&waiting, &end);
+	while (waiting.next != &end)
+		try(list_container(waiting.next, struct again, link));
+	list_remove(&end);
+}

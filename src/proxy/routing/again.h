@@ -1,0 +1,45 @@
+/* Commands that one shard runs for several (PROTOCOLS 4) and that left no trace, because one of the
+ * shards died or was late: they are sent again, until that has been tried for too long. And scripts
+ * that came to a key of a shard that took no part: then all shards take part. Their client waits
+ * meanwhile with its next commands, so the order of its commands stays.
+ */
+#ifndef BULKHEAD_PROXY_ROUTING_AGAIN_H
+#define BULKHEAD_PROXY_ROUTING_AGAIN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "bulkhead/ipc/link_layout.h"
+#include "bulkhead/ipc/link_request.h"
+
+struct arg;
+struct pending;
+
+#define AGAIN_TOO_LONG "TRYAGAIN a shard of this command's keys was not there: nothing was changed"
+
+/* Keeps what p's command needs to be sent again. Arguments in the slab are p's and stay there. */
+void again_keep(struct pending *p, const struct request_head *head,
+		const struct request_source *args, uint32_t argc);
+/* All parts have answered and the shard that ran the command has undone it. False: it has been
+ * tried for too long, or nobody waits for it. */
+bool again_begin(struct pending *p);
+/* The same, now, for a command that has found nothing: a first attempt of its own. p may be
+ * answered at once, with an error. */
+void again_now(struct pending *p);
+/* The request as it was sent, and its arguments: the caller frees the array, but its bytes are
+ * p's. */
+const struct request_head *again_head(const struct pending *p);
+struct arg *again_args(const struct pending *p, uint32_t *ret_argc);
+/* An argument is another one from now on. False: there is no such argument. */
+bool again_change(struct pending *p, uint32_t i, const void *bytes, uint32_t len);
+/* p will take long: its arguments go to private memory, and their place in the slab is given
+ * back. */
+void again_leave_slab(struct pending *p);
+/* Private memory that is kept for p's command. */
+size_t again_bytes(const struct pending *p);
+/* p is answered, or its client gone. */
+void again_end(struct pending *p);
+/* Once a turn: sends what found no room before. */
+void again_step(void);
+
+#endif

@@ -1,0 +1,59 @@
+/* Orders pipelined requests across shards with one ticket per event-loop iteration (PROTOCOLS 3,
+ * "Pipelines"; tests/model/pipeline.pml).
+ *
+ * A shard joins the open batch with a begin marker. From then on its records are staged: written to
+ * the ring, but beyond the published tail. Every record leaves space for the end marker, so
+ * publication cannot fail.
+ */
+#include "routing/batch.h"
+
+static uint64_t open_shards;
+
+static struct request_head *stage_marker(struct shard_link *l, enum request_kind kind)
+{
+	struct request_head *marker = request_writer_reserve(&l->writer, sizeof(*marker));
+	BH_ASSERT(marker);
+	*marker = (struct request_head){ .bytes = sizeof(*marker), .kind = kind, .resp = 2 };
+	request_writer_stage(&l->writer);
+	return marker;
+}
+
+bool batch_join(struct client *c, unsigned shard, uint32_t record_bytes)
+{
+	struct shard_link *l = &proxy.shards[shard];
+	if (l->batch_begin)
+		return true;
+	if (open_shards == 0 &&
+	    bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8)) {
+		/* Once its replies have arrived, the client needs no ticket. */
+		c->waits_for = (unsigned)__builtin_ctzll(c->last_shards);
+		return false;
+	}
+	/* The record may need a PAD of almost its own size. */
+	uint32_t room = 2 * record_bytes + l->writer.size / RING_RESERVE_PART;
+	if (!shards_is_attached(l) ||
+	    !request_writer_leaves(&l->writer, sizeof(struct request_head), room)) {
+		c->waits_for = shard;
+		return false;
+	}
+	l->batch_begin = stage_marker(l, REQUEST_BATCH_BEGIN);
+	open_shards |= 1ull << shard;
+	return true;
+}
+
+void batch_publish(void)
+{
+	if (open_shards == 0)
+		return;
+	uint64_t key =
+		bakery_begin(proxy.page, proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
+	for (; open_shards != 0; open_shards &= open_shards - 1) {
+		struct shard_link *l = &proxy.shards[__builtin_ctzll(open_shards)];
+		l->batch_begin->order = key;
+		l->batch_begin = NULL;
+		stage_marker(l, REQUEST_BATCH_END)->order = key;
+		batch_submit(l);
+		bakery_sent(proxy.page, l->index, key);
+	}
+	bakery_end(proxy.page);
+}

@@ -1,0 +1,42 @@
+/* Keeps a connection's pipelined requests in order across shards. Proxy only; nothing blocks. */
+#ifndef BULKHEAD_PROXY_ROUTING_BATCH_H
+#define BULKHEAD_PROXY_ROUTING_BATCH_H
+
+#include "proxy.h"
+
+/* Ring space that every record must leave for the end marker and a PAD before it. */
+enum { BATCH_MARKER_ROOM = 2 * sizeof(struct request_head) };
+
+/* Returns true if no ring orders a request to `shards` after c's previous one. */
+static inline bool batch_is_needed(const struct client *c, uint64_t shards)
+{
+	return c->last_shards != 0 && (c->last_shards & shards) == 0;
+}
+
+/* Adds `shard` to the open batch, unless that leaves no space for a record of `record_bytes`.
+ * On failure, sets c->waits_for, and the caller parks the client. */
+bool batch_join(struct client *c, unsigned shard, uint32_t record_bytes);
+
+/* Ensures that a sequence number covers c's previous request. Fails like batch_join(). */
+static inline bool batch_cover_previous(struct client *c)
+{
+	if (!c->is_last_ordered)
+		c->is_last_ordered = batch_join(c, (unsigned)__builtin_ctzll(c->last_shards), 0);
+	return c->is_last_ordered;
+}
+
+/* Publishes the record just written, or stages it if the shard is in the open batch. */
+static inline void batch_submit(struct shard_link *l)
+{
+	if (l->batch_begin)
+		request_writer_stage(&l->writer);
+	else
+		request_writer_publish(&l->writer);
+	l->needs_bell = true;
+}
+
+/* Publishes the open batch, if any. Call before ringing doorbells, and before reserving ring space
+ * for a cross-shard transaction. */
+void batch_publish(void);
+
+#endif

@@ -1,0 +1,788 @@
+/* Clients that wait. An errand is a request that stays with a shard until there is something to
+ * tell: the command itself, if one shard has all of its keys, or else a shard_await request.
+ *
+ *   UNSENT → SENT → REGISTERED → (answered)
+ *      ↑________________|  the worker that had it is replaced
+ *
+ * Errands of a shard are kept in the order of their arrival, and sent again in it. A shard that
+ * comes back has published all that its predecessor had committed: errands that were answered, or
+ * taken over, by then are known as such when its replies have been taken out up to there. Those
+ * that the new worker has found in its ring bear its generation. So nothing is ever sent twice.
+ */
+#include "routing/blocked.h"
+
+#include <ev.h>
+#include <string.h>
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/command/exec.h"
+#include "bulkhead/resp/writer.h"
+#include "acl/users.h"
+#include "persist/peer_wait.h"
+#include "persist/saving.h"
+#include "proxy.h"
+#include "routing/again.h"
+#include "stats/stats.h"
+
+enum { KEYS_ON_STACK = 16 };
+
+#define LOOK_AT_DISK_S 0.01
+
+#define UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+
+enum errand_state {
+	ERRAND_IDLE, /* the shard knows nothing of it, or has told that there may be something */
+	ERRAND_UNSENT,
+	ERRAND_SENT,
+	ERRAND_REGISTERED,
+};
+
+struct errand {
+	struct list link; /* in its shard's list */
+	struct blocked *blocked;
+	struct pending *pending; /* that its answer comes to; NULL when idle */
+	unsigned shard;
+	uint32_t generation; /* of the worker that has registered it */
+	enum errand_state state;
+	bool is_known; /* by the shard, which keeps a place for it */
+};
+
+enum ending { NOT_ENDING, ENDS_BY_TIMEOUT, ENDS_BY_ERROR, ENDS_BY_DENIAL };
+
+struct blocked {
+	struct list link; /* in `all`, when it is counted */
+	struct pending *pending;
+	uint64_t client;
+	struct ev_timer timer;
+	enum ending ending;
+	bool is_counted; /* it waits, as far as anybody can see */
+	bool has_timeout;
+	bool is_of_one;    /* shard */
+	bool is_trying;    /* of several shards: the command is under way */
+	bool is_cancelled; /* of one shard: a cancellation is under way */
+	unsigned count;    /* of errands */
+	struct errand *errands;
+	struct saving *saving;   /* of WAITAOF */
+	struct peer_wait *peers; /* of WAIT */
+	struct list peers_link;  /* in `peer_waits` */
+	char *denial;            /* the error, with ENDS_BY_DENIAL */
+};
+
+/* An order to a shard to forget a client; and the request that will not be answered any more. */
+struct cancel {
+	struct list link; /* in `cancels`, until it could be sent */
+	unsigned shard;
+	uint64_t client, token;
+};
+
+static struct {
+	struct list errands; /* of one shard */
+	unsigned unsent;
+	uint64_t up_tail; /* of its reply ring when the worker came up */
+} shards[BH_SHARDS_MAX];
+static struct list all = { &all, &all };
+static struct list peer_waits = { &peer_waits, &peer_waits };
+static struct list cancels = { &cancels, &cancels };
+static struct ev_timer disk_timer; /* runs while somebody waits for the disk */
+static unsigned savings;
+
+static void try(struct blocked *b);
+static void on_disk_timer(struct ev_loop *loop, struct ev_timer *timer, int events);
+
+void blocked_start(void)
+{
+	ev_timer_init(&disk_timer, on_disk_timer, LOOK_AT_DISK_S, LOOK_AT_DISK_S);
+	for (unsigned s = 0; s < BH_SHARDS_MAX; s++)
+		list_init(&shards[s].errands);
+}
+
+/* ---- which commands ---- */
+
+static bool is_word(const struct arg *a, const char *word)
+{
+	return a->len == strlen(word) && strncasecmp((const char *)a->ptr, word, a->len) == 0;
+}
+
+bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	if (!(cmd->flags & CMD_BLOCKING) || cmd->where == RUN_PROXY)
+		return false;
+	if (cmd->id != COMMAND_xread && cmd->id != COMMAND_xreadgroup)
+		return true;
+	/* Wherever it is: a key of this name costs a little, a missed option the reply. */
+	for (uint32_t i = 1; i < argc; i++) {
+		if (is_word(&argv[i], "block"))
+			return true;
+	}
+	return false;
+}
+
+bool blocked_is_idle(const struct client *c)
+{
+	const struct blocked *b = c->first ? c->first->blocked : NULL;
+	return b && b->is_counted && !b->is_trying;
+}
+
+bool blocked_must_queue(unsigned shard)
+{
+	bool is_up = proxy.shards[shard].state == SHARD_UP;
+	return shards[shard].unsent > 0 || (!is_up && !list_empty(&shards[shard].errands));
+}
+
+/* ---- errands ---- */
+
+static void set_state(struct errand *e, enum errand_state state)
+{
+	shards[e->shard].unsent -= e->state == ERRAND_UNSENT;
+	shards[e->shard].unsent += state == ERRAND_UNSENT;
+	e->state = state;
+}
+
+/* The letter by which run_shard_await() knows what is waited for. */
+static const char *kind_of(uint16_t command)
+{
+	switch (command) {
+	case COMMAND_bzpopmin:
+	case COMMAND_bzpopmax:
+	case COMMAND_bzmpop:
+		return "z";
+	case COMMAND_xread:
+		return "s";
+	case COMMAND_xreadgroup:
+		return "g";
+	default:
+		return "l";
+	}
+}
+
+static bool gives_to_second_key(uint16_t command)
+{
+	return command == COMMAND_blmove || command == COMMAND_brpoplpush;
+}
+
+static const struct arg *group_of(uint32_t argc, const struct arg *argv)
+{
+	static const struct arg none = { (const uint8_t *)"", 0 };
+	for (uint32_t i = 1; i + 1 < argc; i++) {
+		if (is_word(&argv[i], "group"))
+			return &argv[i + 1];
+	}
+	return &none;
+}
+
+/* The keys that the command waits for: not the one that it writes. *ret is the caller's. */
+static int awaited_keys(const struct pending *p, uint32_t argc, const struct arg *argv,
+			struct key_ref **ret)
+{
+	const struct command *cmd = &command_table[p->command];
+	int n = command_keys(cmd, argc, argv, NULL, 0);
+	BH_ASSERT(n > 0);
+	*ret = mem_alloc((size_t)n * sizeof(**ret));
+	(void)command_keys(cmd, argc, argv, *ret, (uint32_t)n);
+	return gives_to_second_key(cmd->id) ? 1 : n;
+}
+
+/* Watches the command's keys that the errand's shard has. */
+static bool send_watch(struct errand *e)
+{
+	struct pending *p = e->blocked->pending;
+	uint32_t argc, n = 0;
+	struct arg *argv = again_args(p, &argc);
+	struct key_ref *keys;
+	int count = awaited_keys(p, argc, argv, &keys);
+	bool has_ids = p->command == COMMAND_xread || p->command == COMMAND_xreadgroup;
+	struct arg *out = mem_alloc((3 + 2 * (size_t)count) * sizeof(*out));
+	out[n++] = (struct arg){ (const uint8_t *)"shard_await", 11 };
+	out[n++] = (struct arg){ (const uint8_t *)kind_of(p->command), 1 };
+	out[n++] = *group_of(argc, argv);
+	for (int i = 0; i < count; i++) {
+		const struct arg *key = &argv[keys[i].index];
+		if (route_shard_of(key->ptr, key->len) != e->shard)
+			continue;
+		out[n++] = *key;
+		out[n++] = has_ids ? argv[keys[i].index + (uint32_t)count]
+				   : (struct arg){ (const uint8_t *)"", 0 };
+	}
+	struct request_head head = *again_head(p);
+	head.command = COMMAND_shard_await;
+	bool is_sent = route_head(e->pending, e->shard, &head, n, out);
+	mem_free(out);
+	mem_free(keys);
+	mem_free(argv);
+	return is_sent;
+}
+
+static bool send_command(struct errand *e)
+{
+	uint32_t argc;
+	struct arg *argv = again_args(e->pending, &argc);
+	bool is_sent = route_head(e->pending, e->shard, again_head(e->pending), argc, argv);
+	mem_free(argv);
+	return is_sent;
+}
+
+/* Is its shard there, and has everything that its predecessor left been seen? */
+static bool is_caught_up(unsigned shard)
+{
+	const struct shard_link *l = &proxy.shards[shard];
+	return l->state == SHARD_UP && l->reply_position >= shards[shard].up_tail;
+}
+
+static bool send(struct errand *e)
+{
+	bool is_sent = e->blocked->is_of_one ? send_command(e) : send_watch(e);
+	if (is_sent) {
+		e->pending->is_waiting = false;
+		e->is_known = true;
+		set_state(e, ERRAND_SENT);
+	}
+	return is_sent;
+}
+
+/* Sends what is to be sent to the shard, in order. */
+static void send_unsent(unsigned shard)
+{
+	if (!is_caught_up(shard))
+		return;
+	list_each_safe (it, &shards[shard].errands) {
+		struct errand *e = list_container(it, struct errand, link);
+		if (e->state == ERRAND_UNSENT && !send(e))
+			return;
+		if (shards[shard].unsent == 0)
+			return;
+	}
+}
+
+/* ---- cancelling ---- */
+
+static void finish(struct blocked *b);
+
+/* The shard has forgotten the client. If it had served it, its reply came before. */
+static void on_cancelled(struct pending *q, void *arg)
+{
+	struct pending *p = pending_find((uint64_t)(uintptr_t)arg);
+	(void)q;
+	if (!p)
+		return;
+	if (p->blocked && pending_wants_reply(p)) {
+		finish(p->blocked);
+		return;
+	}
+	p->on_done = NULL;
+	pending_finish(p);
+}
+
+static bool send_cancel(const struct cancel *x)
+{
+	_Static_assert(sizeof(void *) == sizeof(uint64_t), "a token is handed on as a pointer");
+	const struct command *cmd = &command_table[COMMAND_shard_cancel];
+	const struct arg name = { (const uint8_t *)"shard_cancel", 12 };
+	struct request_head head = { .command = cmd->id, .client_id = x->client, .resp = 2 };
+	struct pending *q = pending_create(NULL, cmd, 1);
+	if (!route_head(q, x->shard, &head, 1, &name)) {
+		pending_finish(q);
+		return false;
+	}
+	q->on_done = on_cancelled;
+	q->on_done_arg = (void *)(uintptr_t)x->token;
+	return true;
+}
+
+static void cancel(unsigned shard, uint64_t client, uint64_t token)
+{
+	struct cancel x = { .shard = shard, .client = client, .token = token };
+	if (list_empty(&cancels) && send_cancel(&x))
+		return;
+	struct cancel *later = mem_memdup(&x, sizeof(x));
+	list_init(&later->link);
+	list_append(&cancels, &later->link);
+}
+
+static void send_cancels(void)
+{
+	list_each_safe (it, &cancels) {
+		struct cancel *x = list_container(it, struct cancel, link);
+		if (!send_cancel(x))
+			return;
+		list_remove(&x->link);
+		mem_free(x);
+	}
+}
+
+/* ---- beginning ---- */
+
+static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events);
+
+static struct blocked *create(struct pending *p)
+{
+	struct blocked *b = mem_calloc(1, sizeof(*b));
+	b->pending = p;
+	b->client = p->client->id;
+	list_init(&b->link);
+	ev_timer_init(&b->timer, on_timer, 0, 0);
+	b->timer.data = b;
+	p->blocked = b;
+	p->client->flags |= CLIENT_WAITING;
+	return b;
+}
+
+static void add_errand(struct blocked *b, unsigned shard)
+{
+	b->errands = mem_realloc(b->errands, (b->count + 1) * sizeof(*b->errands));
+	b->errands[b->count++] = (struct errand){ .blocked = b, .shard = shard };
+}
+
+/* They do not move any more. */
+static void link_errands(struct blocked *b)
+{
+	for (unsigned i = 0; i < b->count; i++) {
+		list_init(&b->errands[i].link);
+		list_append(&shards[b->errands[i].shard].errands, &b->errands[i].link);
+	}
+}
+
+void blocked_begin(struct pending *p)
+{
+	struct blocked *b = create(p);
+	b->is_of_one = p->parts_total == 1;
+	b->is_trying = !b->is_of_one;
+	if (!b->is_of_one)
+		return;
+	add_errand(b, (unsigned)__builtin_ctzll(p->shard_mask));
+	link_errands(b);
+	b->errands[0].pending = p;
+	b->errands[0].is_known = true;
+	set_state(&b->errands[0], ERRAND_SENT);
+}
+
+static void count(struct blocked *b, uint64_t timeout_ms)
+{
+	if (b->is_counted)
+		return;
+	b->is_counted = true;
+	list_append(&all, &b->link);
+	proxy_stats()->blocked_clients++;
+	client_waits(b->pending->client);
+	if (timeout_ms == 0)
+		return;
+	b->has_timeout = true;
+	proxy_stats()->clients_with_timeout++;
+	ev_now_update(proxy.loop);
+	ev_timer_set(&b->timer, (double)timeout_ms / 1000, 0);
+	ev_timer_start(proxy.loop, &b->timer);
+}
+
+static void uncount(struct blocked *b)
+{
+	ev_timer_stop(proxy.loop, &b->timer);
+	if (!b->is_counted)
+		return;
+	b->is_counted = false;
+	list_remove(&b->link);
+	proxy_stats()->blocked_clients--;
+	proxy_stats()->clients_with_timeout -= b->has_timeout;
+	b->has_timeout = false;
+}
+
+static void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)
+{
+	p->parts_left = 0;
+	count(create(p), timeout_ms);
+}
+
+/* ---- ending ---- */
+
+static void write_ending(const struct blocked *b)
+{
+	struct pending *p = b->pending;
+	if (b->ending == ENDS_BY_ERROR || b->ending == ENDS_BY_DENIAL) {
+		const char *text = b->ending == ENDS_BY_ERROR ? UNBLOCKED : b->denial;
+		resp_write_error(&p->reply, text);
+		stats_count_error(text, strlen(text));
+	} else if (b->saving) {
+		saving_write(b->saving, &p->reply);
+	} else if (b->peers) {
+		resp_write_int(&p->reply, peer_wait_count(b->peers));
+	} else {
+		resp_write_nil_array(&p->reply, p->resp);
+	}
+}
+
+/* Nothing was found, and nothing will be. */
+static void finish(struct blocked *b)
+{
+	struct pending *p = b->pending;
+	buf_clear(&p->reply);
+	write_ending(b);
+	pending_finish(p);
+}
+
+static void finish_with(struct blocked *b, const char *text, size_t len)
+{
+	struct pending *p = b->pending;
+	buf_clear(&p->reply);
+	resp_write_error_n(&p->reply, text, len);
+	stats_count_error(text, len);
+	pending_finish(p);
+}
+
+/* Ends the waiting as soon as it is known that the command was not served. */
+static void end_waiting(struct blocked *b, enum ending ending)
+{
+	struct errand *e = b->errands;
+	if (b->ending != NOT_ENDING)
+		return;
+	b->ending = ending;
+	ev_timer_stop(proxy.loop, &b->timer);
+	if (!b->is_of_one) {
+		if (!b->is_trying)
+			finish(b);
+	} else if (e->state == ERRAND_UNSENT) {
+		finish(b);
+	} else {
+		b->is_cancelled = true;
+		cancel(e->shard, b->client, pending_token(b->pending));
+	}
+}
+
+static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)events;
+	end_waiting(timer->data, ENDS_BY_TIMEOUT);
+}
+
+void blocked_judge(struct client *c)
+{
+	struct pending *p = c->first;
+	while (p && !p->blocked)
+		p = p->next;
+	if (!p || !p->again)
+		return; /* WAIT has no keys */
+	uint32_t argc;
+	struct arg *argv = again_args(p, &argc);
+	const char *refusal = users_refusal(c, &command_table[p->command], argc, argv);
+	if (refusal && p->blocked->ending == NOT_ENDING) {
+		p->blocked->denial = mem_strdup(refusal);
+		end_waiting(p->blocked, ENDS_BY_DENIAL);
+	}
+	mem_free(argv);
+}
+
+uint64_t blocked_unblock(const struct unblock_order *order)
+{
+	list_each (it, &all) {
+		struct blocked *b = list_container(it, struct blocked, link);
+		if (b->client != order->client || b->ending != NOT_ENDING)
+			continue;
+		end_waiting(b, order->with_error ? ENDS_BY_ERROR : ENDS_BY_TIMEOUT);
+		return 1;
+	}
+	return 0;
+}
+
+void blocked_unblock_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	struct unblock_order order;
+	if (len != sizeof(order)) {
+		log_warn("proxy %u sent a malformed CLIENT UNBLOCK", from);
+		return;
+	}
+	memcpy(&order, question, sizeof(order));
+	uint64_t n = blocked_unblock(&order);
+	buf_append(out, &n, sizeof(n));
+}
+
+/* The command of one shard stays until the shard has said what became of it. */
+void blocked_abandon(struct pending *p)
+{
+	struct blocked *b = p->blocked;
+	struct errand *e = b->errands;
+	uncount(b);
+	if (!b->is_of_one || b->is_cancelled)
+		return;
+	b->ending = ENDS_BY_TIMEOUT;
+	if (e->state == ERRAND_UNSENT) {
+		p->parts_left = 0; /* its owner releases it */
+		return;
+	}
+	b->is_cancelled = true;
+	cancel(e->shard, b->client, pending_token(p));
+}
+
+/* The shard is not asked any more. */
+static void drop_errand(struct errand *e)
+{
+	struct pending *q = e->blocked->is_of_one ? NULL : e->pending;
+	enum errand_state state = e->state;
+	set_state(e, ERRAND_IDLE);
+	list_remove(&e->link);
+	if (e->blocked->is_of_one)
+		return;
+	if (q)
+		q->on_done = NULL;
+	if (e->is_known)
+		cancel(e->shard, e->blocked->client, q ? pending_token(q) : 0);
+	else if (q && state == ERRAND_UNSENT)
+		pending_finish(q);
+}
+
+void blocked_end(struct pending *p)
+{
+	struct blocked *b = p->blocked;
+	if (!b)
+		return;
+	p->blocked = NULL;
+	uncount(b);
+	for (unsigned i = 0; i < b->count; i++)
+		drop_errand(&b->errands[i]);
+	if (b->saving && --savings == 0)
+		ev_timer_stop(proxy.loop, &disk_timer);
+	if (b->peers)
+		list_remove(&b->peers_link);
+	peer_wait_destroy(b->peers);
+	mem_free(b->saving);
+	mem_free(b->denial);
+	mem_free(b->errands);
+	mem_free(b);
+}
+
+/* ---- the disk ---- */
+
+void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64_t timeout_ms)
+{
+	blocked_begin_timer(p, timeout_ms);
+	p->blocked->saving = mem_memdup(saving, sizeof(*saving));
+	if (savings++ == 0)
+		ev_timer_again(proxy.loop, &disk_timer);
+}
+
+static void on_disk_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
+	list_each_safe (it, &all) {
+		struct blocked *b = list_container(it, struct blocked, link);
+		if (b->saving && saving_is_over(b->saving))
+			finish(b);
+	}
+}
+
+/* ---- peers ---- */
+
+void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms)
+{
+	blocked_begin_timer(p, timeout_ms);
+	p->blocked->peers = wait;
+	list_append(&peer_waits, &p->blocked->peers_link);
+}
+
+static void finish_peer_waits(void)
+{
+	list_each_safe (it, &peer_waits) {
+		struct blocked *b = list_container(it, struct blocked, peers_link);
+		if (b->is_counted && peer_wait_is_over(b->peers))
+			finish(b);
+	}
+}
+
+/* ---- several shards ---- */
+
+/* The shard tells that one of the keys may be worth a try, or that it cannot watch them. */
+static void on_told(struct pending *q, void *arg)
+{
+	struct errand *e = arg;
+	struct blocked *b = e->blocked;
+	e->pending = NULL;
+	set_state(e, ERRAND_IDLE);
+	if (q->reply.len > 3 && q->reply.data[0] == '-') {
+		e->is_known = false;
+		finish_with(b, q->reply.data + 1, q->reply.len - 3);
+		return;
+	}
+	try(b);
+}
+
+/* The command over all its shards, unless it is under way: then what it misses will be told when
+ * the shard is asked again. */
+static void try(struct blocked *b)
+{
+	if (b->is_trying || b->ending != NOT_ENDING)
+		return;
+	b->is_trying = true;
+	again_now(b->pending);
+}
+
+static void watch(struct errand *e)
+{
+	struct pending *q = pending_create(NULL, &command_table[COMMAND_shard_await], 1);
+	q->on_done = on_told;
+	q->on_done_arg = e;
+	e->pending = q;
+	set_state(e, ERRAND_UNSENT);
+}
+
+static void make_errands(struct blocked *b)
+{
+	uint32_t argc;
+	uint64_t mask = 0;
+	struct arg *argv = again_args(b->pending, &argc);
+	struct key_ref *keys;
+	int n = awaited_keys(b->pending, argc, argv, &keys);
+	for (int i = 0; i < n; i++) {
+		const struct arg *key = &argv[keys[i].index];
+		mask |= 1ull << route_shard_of(key->ptr, key->len);
+	}
+	for (; mask != 0; mask &= mask - 1)
+		add_errand(b, (unsigned)__builtin_ctzll(mask));
+	link_errands(b);
+	mem_free(keys);
+	mem_free(argv);
+}
+
+bool blocked_found_nothing(struct pending *p)
+{
+	struct blocked *b = p->blocked;
+	b->is_trying = false;
+	if (!p->client)
+		return false;
+	if (b->ending != NOT_ENDING) {
+		finish(b);
+		return true;
+	}
+	if (b->count == 0)
+		make_errands(b);
+	for (unsigned i = 0; i < b->count; i++) {
+		if (b->errands[i].state == ERRAND_IDLE)
+			watch(&b->errands[i]);
+	}
+	client_waits(p->client);
+	return true;
+}
+
+/* ---- what shards say ---- */
+
+static bool take_changes(struct pending *p, const uint8_t *bytes, size_t len,
+			 struct reply_waiting *ret)
+{
+	if (len < sizeof(*ret))
+		return false;
+	memcpy(ret, bytes, sizeof(*ret));
+	size_t at = sizeof(*ret);
+	for (uint32_t i = 0; i < ret->changes; i++) {
+		struct exec_change c;
+		if (len - at < sizeof(c))
+			return false;
+		memcpy(&c, bytes + at, sizeof(c));
+		at += sizeof(c);
+		if (c.len > len - at || !again_change(p, c.arg, bytes + at, c.len))
+			return false;
+		at += c.len;
+	}
+	return true;
+}
+
+static void note_registered(struct errand *e, uint32_t generation)
+{
+	e->generation = generation;
+	e->pending->is_waiting = true;
+	set_state(e, ERRAND_REGISTERED);
+}
+
+void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len)
+{
+	struct reply_waiting w = { 0 };
+	struct blocked *b = p->blocked;
+	if (p->command == COMMAND_shard_await) {
+		/* Without its errand it is being cancelled. */
+		if (len >= sizeof(w))
+			memcpy(&w, bytes, sizeof(w));
+		if (p->on_done)
+			note_registered(p->on_done_arg, w.generation);
+		else
+			p->is_waiting = true;
+		return;
+	}
+	if (!b || !take_changes(p, bytes, len, &w)) {
+		log_error("shard %u keeps a request that cannot wait", shard);
+		resp_write_error(&p->reply, "ERR internal error: the command cannot wait");
+		pending_finish(p);
+		return;
+	}
+	if (b->is_of_one) {
+		note_registered(&b->errands[0], w.generation);
+		again_leave_slab(p);
+	} else {
+		p->found_nothing = true;
+	}
+	if (pending_wants_reply(p))
+		count(b, w.timeout_ms);
+	else if (b->is_of_one && !b->is_cancelled)
+		blocked_abandon(p);
+}
+
+void blocked_shard_up(unsigned shard)
+{
+	struct shard_link *l = &proxy.shards[shard];
+	shards[shard].up_tail = l->has_reader ? reply_reader_tail(&l->reader) : 0;
+}
+
+void blocked_shard_held(unsigned shard, const char *text)
+{
+	struct list mark;
+	list_append(&shards[shard].errands, &mark);
+	while (shards[shard].errands.next != &mark) {
+		struct list *first = shards[shard].errands.next;
+		struct errand *e = list_container(first, struct errand, link);
+		bool is_lost = e->state == ERRAND_REGISTERED || e->state == ERRAND_UNSENT;
+		list_remove(first);
+		list_append(&shards[shard].errands, first);
+		if (e->blocked->is_of_one ? is_lost : !e->blocked->is_trying)
+			finish_with(e->blocked, text, strlen(text));
+	}
+	list_remove(&mark);
+}
+
+/* The predecessor's: the worker of this generation has never heard of them. */
+static void forget_registrations(unsigned shard)
+{
+	uint32_t generation = (uint32_t)proxy.shards[shard].generation;
+	list_each (it, &shards[shard].errands) {
+		struct errand *e = list_container(it, struct errand, link);
+		bool is_older = (int32_t)(e->generation - generation) < 0;
+		if (e->state == ERRAND_REGISTERED && is_older && !e->blocked->is_cancelled)
+			set_state(e, ERRAND_UNSENT);
+	}
+}
+
+void blocked_step(void)
+{
+	static uint64_t seen[BH_SHARDS_MAX]; /* generation whose predecessors' were forgotten */
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (seen[s] != proxy.shards[s].generation && is_caught_up(s)) {
+			seen[s] = proxy.shards[s].generation;
+			forget_registrations(s);
+		}
+		if (shards[s].unsent == 0)
+			continue;
+		send_unsent(s);
+		if (shards[s].unsent == 0)
+			client_resume_parked(s);
+	}
+	if (!list_empty(&cancels))
+		send_cancels();
+	if (peer_wait_has_news())
+		finish_peer_waits();
+}
+
+void blocked_stop(void)
+{
+	while (!list_empty(&all)) {
+		struct blocked *b = list_container(all.next, struct blocked, link);
+		client_close(b->pending->client);
+	}
+}

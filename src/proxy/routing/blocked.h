@@ -1,0 +1,70 @@
+/* Clients that wait for data: BLPOP and its kind, XREAD and XREADGROUP with BLOCK; WAIT, WAITAOF.
+ *
+ * Such a command is a pending like any other, whose reply takes its time. While it waits, its
+ * client runs nothing else.
+ *
+ *   one shard       the shard answers when there is something (worker/waiters.c). Its successor
+ *                   does not know of it and is sent the command again.
+ *   several shards  each shard tells when one of its keys may be worth it, and the command is tried
+ *                   again over all of them; with nothing to show it goes on waiting.
+ *
+ * A timeout, CLIENT UNBLOCK or the end of the connection sends a cancellation after the command.
+ * Only its answer ends the waiting, for the shard may have served it before.
+ */
+#ifndef BULKHEAD_PROXY_ROUTING_BLOCKED_H
+#define BULKHEAD_PROXY_ROUTING_BLOCKED_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/command/table.h"
+
+struct client;
+struct peer_wait;
+struct pending;
+struct saving;
+
+struct unblock_order {
+	uint64_t client;
+	uint32_t with_error, pad;
+};
+
+void blocked_start(void);
+/* Is this a command that waits if there is nothing? */
+bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg *argv);
+/* Does c wait, and will it be answered only when something happens? */
+bool blocked_is_idle(const struct client *c);
+/* Must a new one wait until those before it have been sent to the shard's new worker? */
+bool blocked_must_queue(unsigned shard);
+/* p's command, which may wait, has been sent, and again_keep() has its arguments. */
+void blocked_begin(struct pending *p);
+/* Waits for peers (WAIT) and takes over `wait`. A timeout of 0 is none. */
+void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms);
+/* Waits for the disk (WAITAOF). */
+void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64_t timeout_ms);
+/* The shard says that p's request waits; `bytes` are a struct reply_waiting and what follows it. */
+void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len);
+/* All parts have answered, and the home that there is nothing. False: p is to be answered. */
+bool blocked_found_nothing(struct pending *p);
+/* p's client is gone. */
+void blocked_abandon(struct pending *p);
+/* p is answered: releases p->blocked. */
+void blocked_end(struct pending *p);
+/* The shard has a new worker, or will have none: `text` is then the error to answer. */
+void blocked_shard_up(unsigned shard);
+void blocked_shard_held(unsigned shard, const char *text);
+/* Once a turn: sends what could not be sent. */
+void blocked_step(void);
+/* Closes all who wait: the proxy stops. */
+void blocked_stop(void);
+
+/* c waits and its user's rules have changed: a command that they forbid ends with an error. */
+void blocked_judge(struct client *c);
+
+/* CLIENT UNBLOCK: 1 if the client waits, else 0. */
+uint64_t blocked_unblock(const struct unblock_order *order);
+void blocked_unblock_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+
+#endif

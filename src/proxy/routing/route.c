@@ -1,0 +1,918 @@
+/* From a command to request records in the rings of the shards that own its keys.
+ *
+ * One shard: a single, which carries the horizon it may not overtake. Several: a multi, one record
+ * per shard, all with one key from the bakery (PROTOCOLS 3). Everything a publication needs - room
+ * in every ring, slab blocks - is secured first; from the ticket to the last tail nothing waits,
+ * fails or calls the kernel.
+ *
+ * Arguments that are in the slab already (read there by client.c) are only referred to; others of
+ * REQUEST_INLINE_MAX or more bytes are copied there, after everything has been secured: an attempt
+ * that finds no room is repeated, so it must be cheap. Blocks belong to the pending until it is
+ * answered.
+ */
+#include <string.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/scratch.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/keyspace.h"
+#include "acl/users.h"
+#include "budget.h"
+#include "commands/commands.h"
+#include "proxy.h"
+#include "routing/again.h"
+#include "routing/batch.h"
+#include "routing/blocked.h"
+#include "routing/move.h"
+#include "routing/scripts.h"
+#include "stats/slowlog.h"
+
+enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };
+
+_Static_assert(REQUEST_ARGC_MAX == 1 << 20 && REQUEST_BODY_MAX == 256 << 20, "said below");
+#define TOO_LARGE \
+	"ERR command too large for this server: at most 1048576 arguments and 256 MiB of short " \
+	"arguments"
+#define TOO_LARGE_FOR_SLAB \
+	"ERR command too large for this server: its arguments need more than half of slab-bytes"
+
+#define NO_TICKET \
+	"ERR commands over several shards have no order any more: a proxy damaged the node's " \
+	"counter; restart the node"
+
+/* A request being put together for one shard. */
+struct draft {
+	unsigned shard;
+	uint32_t argc;
+	struct request_source *args;
+	uint64_t slab_bytes; /* of the blocks for long arguments */
+	uint64_t body_bytes; /* grows with the arguments; within REQUEST_BODY_MAX once secured */
+	uint32_t body_unit;
+};
+
+/* Slab blocks taken while drafting: given back if the publication cannot happen now. Or those that
+ * a move has filled, which are taken again in the same order, for the drafts are the same. */
+struct takings {
+	uint32_t *units;
+	uint32_t count, cap;
+	uint32_t moved; /* of units[], how many a move has filled */
+	uint32_t next;  /* of these */
+};
+
+static void note(struct takings *t, uint32_t unit)
+{
+	if (t->count == t->cap) {
+		t->cap = t->cap ? t->cap * 2 : 8;
+		t->units = mem_realloc(t->units, t->cap * sizeof(*t->units));
+	}
+	t->units[t->count++] = unit;
+}
+
+static void give_back(struct takings *t)
+{
+	for (uint32_t i = 0; i < t->count; i++)
+		slab_give(t->units[i]);
+	mem_free(t->units);
+	*t = (struct takings){ 0 };
+}
+
+unsigned route_shard_of(const void *key, size_t len)
+{
+	return partition_shard(key_slot(key, len) >> 6, proxy.shard_count);
+}
+
+static void draft_arg(struct draft *d, const struct arg *a)
+{
+	struct request_source *s = &d->args[d->argc++];
+	*s = (struct request_source){ .data = a->ptr, .len = a->len, .unit = slab_unit_of(a->ptr) };
+	d->body_bytes += sizeof(struct request_arg);
+	if (!s->unit && s->len < REQUEST_INLINE_MAX)
+		d->body_bytes += s->len;
+	else if (!s->unit)
+		d->slab_bytes += slab_block_bytes(s->len);
+}
+
+uint64_t route_all_shards(void)
+{
+	return proxy.shard_count == BH_SHARDS_MAX ? UINT64_MAX : (1ull << proxy.shard_count) - 1;
+}
+
+static bool is_body_inline(const struct draft *d)
+{
+	return d->body_bytes <= request_inline_body_max(&proxy.shards[d->shard].writer);
+}
+
+/* An error if the command can never be sent: what a link's reader would take for a violation, and
+ * what would wait for ever, because half of the slab is the largest block. */
+static const char *size_refusal(const struct draft *drafts, unsigned n)
+{
+	uint64_t slab = 0;
+	for (unsigned i = 0; i < n; i++) {
+		const struct draft *d = &drafts[i];
+		if (d->argc > REQUEST_ARGC_MAX || d->body_bytes > REQUEST_BODY_MAX)
+			return TOO_LARGE;
+		slab += d->slab_bytes;
+		if (!is_body_inline(d))
+			slab += slab_block_bytes(d->body_bytes);
+	}
+	return slab > proxy.settings.slab_bytes / 2 ? TOO_LARGE_FOR_SLAB : NULL;
+}
+
+static uint32_t record_bytes(const struct draft *d)
+{
+	return request_record_bytes(is_body_inline(d) ? (uint32_t)d->body_bytes : 0);
+}
+
+/* The last part of each ring is kept for what proxies themselves have to tell all shards, for it
+ * comes before commands that have nothing to do with the shard whose ring is full. */
+static bool fits_ring(const struct draft *d, bool is_command)
+{
+	struct request_writer *w = &proxy.shards[d->shard].writer;
+	return request_writer_leaves(w, record_bytes(d),
+				     is_command ? w->size / RING_RESERVE_PART : BATCH_MARKER_ROOM);
+}
+
+static uint32_t take_block(struct takings *t, uint64_t bytes)
+{
+	if (t->next < t->moved)
+		return t->units[t->next++];
+	uint32_t unit = slab_take(bytes);
+	if (unit)
+		note(t, unit);
+	return unit;
+}
+
+/* Blocks for all that does not go into the ring. False: the slab is full. */
+static bool take_blocks(struct draft *d, struct takings *t)
+{
+	for (uint32_t i = 0; i < d->argc; i++) {
+		struct request_source *s = &d->args[i];
+		if (s->unit || s->len < REQUEST_INLINE_MAX)
+			continue;
+		s->unit = take_block(t, s->len);
+		if (!s->unit)
+			return false;
+	}
+	if (!is_body_inline(d))
+		d->body_unit = take_block(t, d->body_bytes);
+	return is_body_inline(d) || d->body_unit;
+}
+
+/* Copying that is to be done: from where an argument is to its block. Drafts may share their
+ * arguments: `data` then is the block already. */
+static uint32_t copies(struct draft *drafts, unsigned n, struct move_step **steps, uint64_t *bytes)
+{
+	uint32_t count = 0, cap = 0;
+	*steps = NULL;
+	*bytes = 0;
+	for (unsigned i = 0; i < n; i++) {
+		for (uint32_t k = 0; k < drafts[i].argc; k++) {
+			struct request_source *s = &drafts[i].args[k];
+			if (!s->unit || s->data == slab_at(s->unit))
+				continue;
+			if (count == cap) {
+				cap = cap ? cap * 2 : 8;
+				*steps = mem_realloc(*steps, cap * sizeof(**steps));
+			}
+			(*steps)[count++] = (struct move_step){ .from = s->data,
+								.to = slab_at(s->unit),
+								.len = s->len };
+			s->data = slab_at(s->unit);
+			*bytes += s->len;
+		}
+	}
+	return count;
+}
+
+/* The arguments into their blocks. False: that takes more than one turn, and c has to wait. */
+static bool fill_blocks(struct client *c, struct draft *drafts, unsigned n, struct takings *t)
+{
+	struct move_step *steps;
+	uint64_t bytes;
+	if (t->count == 0)
+		return true;
+	uint32_t count = copies(drafts, n, &steps, &bytes);
+	bool is_slow = c && t->moved == 0 && bytes > MOVE_SLICE_BYTES;
+	if (is_slow) {
+		move_begin(c, t->units, t->count, steps, count);
+		*t = (struct takings){ 0 };
+		return false;
+	}
+	for (uint32_t i = 0; i < count && t->moved == 0; i++)
+		memcpy(steps[i].to, steps[i].from, steps[i].len);
+	mem_free(steps);
+	return true;
+}
+
+/* Room for all drafts, and their large arguments in it; or nothing is taken, and c waits for the
+ * shard that has no room in its ring, or something else. */
+static bool secure(struct client *c, struct draft *drafts, unsigned n, struct takings *t,
+		   unsigned *waits_for)
+{
+	for (unsigned i = 0; i < n; i++) {
+		*waits_for = drafts[i].shard;
+		if (!fits_ring(&drafts[i], c != NULL))
+			return false;
+	}
+	t->units = c ? move_take(c, &t->moved) : NULL;
+	t->count = t->cap = t->moved;
+	*waits_for = WAIT_FOR_SLAB;
+	for (unsigned i = 0; i < n; i++) {
+		if (!take_blocks(&drafts[i], t)) {
+			give_back(t);
+			return false;
+		}
+	}
+	BH_ASSERT(t->next == t->moved);
+	*waits_for = WAIT_FOR_MOVE;
+	return fill_blocks(c, drafts, n, t);
+}
+
+static inline void put(const struct draft *d, struct request_head *head)
+{
+	struct shard_link *l = &proxy.shards[d->shard];
+	head->argc = d->argc;
+	head->body_unit = d->body_unit;
+	head->body_bytes = (uint32_t)d->body_bytes;
+	bool ok = request_writer_put(&l->writer, head, d->args,
+				     d->body_unit ? slab_at(d->body_unit) : NULL);
+	BH_ASSERT(ok);
+	batch_submit(l);
+	l->in_flight++;
+}
+
+/* The command's large arguments now belong to the pending. */
+static void take_over(struct pending *p, struct client *c, struct takings *t)
+{
+	for (uint32_t i = 0; i < t->count; i++)
+		pending_keep_slab(p, t->units[i]);
+	mem_free(t->units);
+	*t = (struct takings){ 0 };
+	if (!c)
+		return;
+	for (size_t i = 0; i < c->parser.big_count; i++) {
+		uint32_t unit = slab_unit_of(c->parser.bigs[i].memory);
+		if (!unit)
+			continue;
+		pending_keep_slab(p, unit);
+		c->parser.bigs[i].memory = NULL;
+	}
+}
+
+/* An error instead of running the command. */
+static void refuse(struct client *c, const struct command *cmd, const char *text)
+{
+	proxy.page->commands[cmd->id].rejected++;
+	if (cmd->id == COMMAND_shard_exec)
+		client_errorf(c, "EXECABORT Transaction discarded because of: %s", text);
+	else
+		client_error(c, text);
+}
+
+static uint16_t request_flags(const struct client *c)
+{
+	uint16_t flags = (c->flags & CLIENT_NO_TOUCH) ? REQUEST_NO_TOUCH : 0;
+	if (c->flags & CLIENT_TRACKS)
+		flags |= REQUEST_TRACKS;
+	return debug_is_allowed(c) ? flags | REQUEST_MAY_DEBUG : flags;
+}
+
+/* `flags` (enum command_flag) are those of what is run. What scripts call is judged by their
+ * worker, so the rules of a restricted user go with them, as one more argument. */
+static bool needs_rules(const struct client *c, uint32_t flags)
+{
+	return (c->flags & CLIENT_RESTRICTED) && (flags & CMD_SCRIPT);
+}
+
+static void draft_rules(struct draft *d, const struct client *c)
+{
+	const struct buf *rules = &c->user->selectors;
+	draft_arg(d, &(struct arg){ (const uint8_t *)rules->data, (uint32_t)rules->len });
+}
+
+static inline struct request_head head_for(const struct client *c, const struct command *cmd,
+					   uint32_t flags, struct pending *p)
+{
+	return (struct request_head){
+		.command = cmd->id,
+		.token = pending_token(p),
+		.client_id = c->id,
+		.db = (uint8_t)c->db,
+		.resp = (uint8_t)c->resp,
+		.flags = request_flags(c) | (needs_rules(c, flags) ? REQUEST_HAS_RULES : 0),
+	};
+}
+
+/* ---- one shard ---- */
+
+/* Orders the draft after c's previous request. False: c must be parked. */
+static inline bool keep_order(struct client *c, const struct draft *d)
+{
+	return !batch_is_needed(c, 1ull << d->shard) ||
+	       (batch_cover_previous(c) && batch_join(c, d->shard, record_bytes(d)));
+}
+
+/* Sends the draft, for which everything is secured. */
+static inline struct pending *send_single(struct client *c, const struct command *cmd,
+					  uint32_t flags, const struct draft *d,
+					  struct request_head *ret_head)
+{
+	struct pending *p = pending_create(c, cmd, 1);
+	*ret_head = head_for(c, cmd, flags, p);
+	ret_head->kind = REQUEST_SINGLE;
+	ret_head->shards = p->shard_mask = 1ull << d->shard;
+	ret_head->order = shards_horizon(d->shard);
+	c->busy_shards |= p->shard_mask;
+	c->last_shards = p->shard_mask;
+	c->is_last_ordered = proxy.shards[d->shard].batch_begin != NULL;
+	put(d, ret_head);
+	proxy_stats()->commands_processed++;
+	return p;
+}
+
+/* `flags` (enum command_flag) are those of what is run. */
+static enum dispatch_result route_single(struct client *c, const struct command *cmd,
+					 uint32_t flags, unsigned shard, uint32_t argc,
+					 const struct arg *argv)
+{
+	static struct scratch args;
+	struct takings t = { 0 };
+	struct draft d = { .shard = shard };
+	const char *refusal = shards_refusal(shard);
+	if (refusal) {
+		refuse(c, cmd, refusal);
+		return DISPATCH_DONE;
+	}
+	d.args = scratch_take(&args, (argc + 1) * sizeof(*d.args));
+	for (uint32_t i = 0; i < argc; i++)
+		draft_arg(&d, &argv[i]);
+	if (needs_rules(c, flags))
+		draft_rules(&d, c);
+	refusal = size_refusal(&d, 1);
+	if (refusal) {
+		refuse(c, cmd, refusal);
+		return DISPATCH_DONE;
+	}
+	bool may_wait = blocked_may_wait(cmd, argc, argv);
+	c->waits_for = shard;
+	if (may_wait && blocked_must_queue(shard))
+		return DISPATCH_PARK;
+	if (!keep_order(c, &d) || !secure(c, &d, 1, &t, &c->waits_for))
+		return DISPATCH_PARK;
+	struct request_head head;
+	struct pending *p = send_single(c, cmd, flags, &d, &head);
+	/* A script or SCAN may reach other shards, and then all of them have to take part. */
+	bool may_spread = ((flags & CMD_SCRIPT) || cmd->where == RUN_SCAN) && proxy.shard_count > 1;
+	if (may_spread) {
+		head.home = shard;
+		c->flags |= CLIENT_FENCED;
+	}
+	if (may_wait || may_spread)
+		again_keep(p, &head, d.args, d.argc);
+	if (may_wait)
+		blocked_begin(p);
+	take_over(p, c, &t);
+	return DISPATCH_DONE;
+}
+
+/* Most commands: one key, a short record, a shard that takes it now. False: this is another one,
+ * and nothing has been done. */
+static bool route_plain(struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv)
+{
+	struct request_source args[ARGS_ON_STACK];
+	struct draft d = { .args = args, .argc = argc };
+	if (cmd->first_key != 1 || cmd->last_key != 1 || cmd->find_keys || argc < 2 ||
+	    argc > ARGS_ON_STACK || (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING)) ||
+	    (cmd->key_flags & KEY_NOT_KEY))
+		return false;
+	for (uint32_t i = 0; i < argc; i++) {
+		if (argv[i].len >= REQUEST_INLINE_MAX)
+			return false;
+		args[i] = (struct request_source){ .data = argv[i].ptr, .len = argv[i].len };
+		d.body_bytes += sizeof(struct request_arg) + argv[i].len;
+	}
+	d.shard = route_shard_of(argv[1].ptr, argv[1].len);
+	if (shards_refusal(d.shard) || !is_body_inline(&d) || !keep_order(c, &d) ||
+	    !fits_ring(&d, true))
+		return false;
+	struct request_head head;
+	(void)send_single(c, cmd, cmd->flags, &d, &head);
+	return true;
+}
+
+bool route_head(struct pending *p, unsigned shard, const struct request_head *given, uint32_t argc,
+		const struct arg *argv)
+{
+	struct request_source few[ARGS_ON_STACK];
+	struct draft d = { .shard = shard, .args = few };
+	struct takings t = { 0 };
+	unsigned full;
+	if (argc > ARGS_ON_STACK)
+		d.args = mem_alloc(argc * sizeof(*d.args));
+	for (uint32_t i = 0; i < argc; i++)
+		draft_arg(&d, &argv[i]);
+	bool is_secured = secure(NULL, &d, 1, &t, &full);
+	if (is_secured) {
+		struct request_head head = *given;
+		head.kind = REQUEST_SINGLE;
+		head.token = pending_token(p);
+		head.shards = 1ull << shard;
+		head.order = shards_horizon(shard);
+		head.flags &= (uint16_t)~REQUEST_FENCED;
+		head.home = 0;
+		p->shard_mask |= head.shards;
+		if (p->parts_total == 1 && p->client)
+			p->client->busy_shards |= head.shards;
+		put(&d, &head);
+		take_over(p, NULL, &t);
+	}
+	if (d.args != few)
+		mem_free(d.args);
+	return is_secured;
+}
+
+bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd, unsigned db,
+		    int resp, uint32_t argc, const struct arg *argv)
+{
+	const struct request_head head = { .command = cmd->id,
+					   .db = (uint8_t)db,
+					   .resp = (uint8_t)resp };
+	return route_head(p, shard, &head, argc, argv);
+}
+
+/* ---- several shards ---- */
+
+struct multi {
+	struct draft draft[BH_SHARDS_MAX]; /* by part */
+	int part_of_shard[BH_SHARDS_MAX];  /* -1: not involved */
+	unsigned parts;
+	uint64_t mask;
+	int home;       /* the shard that runs it for all, or NO_HOME */
+	uint32_t flags; /* of what is run (enum command_flag) */
+	struct takings takings;
+	struct request_source *args; /* all parts' arguments, one after the other */
+	uint8_t *key_part;
+	uint32_t key_count;
+	enum merge_how merge; /* of the replies; MERGE_NONE: as the command's row says */
+	bool may_be_late;     /* nobody waits for an answer, so slow scripts do not matter */
+};
+
+static void multi_init(struct multi *m, uint32_t flags)
+{
+	*m = (struct multi){ .home = NO_HOME, .flags = flags };
+	memset(m->part_of_shard, -1, sizeof(m->part_of_shard));
+}
+
+static void multi_free(struct multi *m)
+{
+	mem_free(m->args);
+	mem_free(m->key_part);
+}
+
+static uint64_t argument_bytes(const struct multi *m)
+{
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < m->parts; i++) {
+		for (uint32_t k = 0; k < m->draft[i].argc; k++)
+			bytes += m->draft[i].args[k].len;
+	}
+	return bytes;
+}
+
+/* Why this command cannot be sent at all, or NULL. */
+static const char *multi_refusal(const struct multi *m)
+{
+	const char *refusal = size_refusal(m->draft, m->parts);
+	uint64_t bytes = (m->flags & CMD_DENYOOM) ? argument_bytes(m) : 0;
+	for (unsigned i = 0; i < m->parts && !refusal; i++) {
+		unsigned shard = m->draft[i].shard;
+		refusal = m->may_be_late ? shards_absence(shard) : shards_refusal(shard);
+		if (!refusal)
+			refusal = budget_refusal(proxy.shards[shard].page, m->flags, bytes);
+	}
+	return refusal;
+}
+
+static bool all_take_multis(const struct multi *m)
+{
+	for (unsigned i = 0; i < m->parts; i++) {
+		if (!shards_is_attached(&proxy.shards[m->draft[i].shard]))
+			return false;
+	}
+	return true;
+}
+
+/* Sends the parts, for which everything is secured, under one key. */
+static void multi_send(const struct multi *m, struct request_head *head, struct pending *p)
+{
+	head->kind = REQUEST_MULTI;
+	head->shards = m->mask;
+	if (m->home != NO_HOME) {
+		head->flags |= REQUEST_FENCED;
+		head->home = (uint32_t)m->home;
+	}
+	p->shard_mask = m->mask;
+	head->order =
+		bakery_begin(proxy.page, proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
+	for (unsigned i = 0; i < m->parts; i++) {
+		if (m->parts > 1)
+			p->parts[i].shard = m->draft[i].shard;
+		put(&m->draft[i], head);
+		bakery_sent(proxy.page, m->draft[i].shard, head->order);
+	}
+	bakery_end(proxy.page);
+}
+
+/* Reserves everywhere, then publishes under one key. */
+static enum dispatch_result multi_publish(struct client *c, const struct command *cmd,
+					  struct multi *m, uint32_t argc, const struct arg *argv)
+{
+	const char *refusal = multi_refusal(m);
+	if (!refusal && batch_is_needed(c, m->mask) && !batch_cover_previous(c))
+		return DISPATCH_PARK;
+	batch_publish();
+	bool is_exhausted =
+		bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
+	if (is_exhausted && *bakery_limit >= BAKERY_TICKET_MAX)
+		refusal = NO_TICKET;
+	if (refusal) {
+		refuse(c, cmd, refusal);
+		return DISPATCH_DONE;
+	}
+	for (unsigned i = 0; i < m->parts; i++) {
+		c->waits_for = m->draft[i].shard;
+		if (is_exhausted || !shards_is_attached(&proxy.shards[c->waits_for]))
+			return DISPATCH_PARK;
+	}
+	if (!secure(c, m->draft, m->parts, &m->takings, &c->waits_for))
+		return DISPATCH_PARK;
+	struct pending *p = pending_create(c, cmd, m->parts);
+	struct request_head head = head_for(c, cmd, m->flags, p);
+	c->busy_shards |= m->mask;
+	c->last_shards = m->mask;
+	c->is_last_ordered = true;
+	if (m->merge != MERGE_NONE)
+		p->merge = m->merge;
+	p->key_part = m->key_part;
+	p->key_count = m->key_count;
+	m->key_part = NULL;
+	if (proxy.settings.slowlog_log_slower_than >= 0 && !(cmd->flags & CMD_SKIP_SLOWLOG))
+		slow_pack(&p->line, argc, argv);
+	multi_send(m, &head, p);
+	if (m->home == NO_HOME) {
+		proxy.page->extra_parts[cmd->id] += m->parts - 1;
+	} else {
+		again_keep(p, &head, m->draft[0].args, m->draft[0].argc);
+		c->flags |= CLIENT_FENCED;
+		if (blocked_may_wait(cmd, argc, argv))
+			blocked_begin(p);
+	}
+	take_over(p, c, &m->takings);
+	proxy_stats()->commands_processed++;
+	return DISPATCH_DONE;
+}
+
+static unsigned part_for(struct multi *m, unsigned shard)
+{
+	if (m->part_of_shard[shard] < 0) {
+		m->part_of_shard[shard] = (int)m->parts;
+		m->draft[m->parts++] = (struct draft){ .shard = shard };
+		m->mask |= 1ull << shard;
+	}
+	return (unsigned)m->part_of_shard[shard];
+}
+
+/* The same arguments for every shard. */
+static void all_drafts(struct multi *m, uint32_t argc, const struct arg *argv)
+{
+	m->args = mem_alloc(argc * sizeof(*m->args));
+	struct draft all = { .args = m->args };
+	for (uint32_t i = 0; i < argc; i++)
+		draft_arg(&all, &argv[i]);
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		struct draft *d = &m->draft[part_for(m, s)];
+		*d = all;
+		d->shard = s;
+		all.slab_bytes = 0; /* the blocks are shared */
+	}
+}
+
+/* Every shard runs the whole command. */
+static enum dispatch_result route_all(struct client *c, const struct command *cmd, uint32_t argc,
+				      const struct arg *argv)
+{
+	struct multi m;
+	multi_init(&m, cmd->flags);
+	all_drafts(&m, argc, argv);
+	enum dispatch_result r = multi_publish(c, cmd, &m, argc, argv);
+	multi_free(&m);
+	return r;
+}
+
+/* Each shard gets what stands in front of the first key, and its own keys, each with the arguments
+ * up to the next key. */
+static void split_draft(struct multi *m, const struct command *cmd, uint32_t argc,
+			const struct arg *argv)
+{
+	uint32_t step = (uint32_t)cmd->key_step, first = (uint32_t)cmd->first_key;
+	m->key_count = (argc - first) / step;
+	m->key_part = mem_alloc(m->key_count);
+	for (uint32_t k = 0; k < m->key_count; k++) {
+		const struct arg *key = &argv[first + k * step];
+		unsigned part = part_for(m, route_shard_of(key->ptr, key->len));
+		m->key_part[k] = (uint8_t)part;
+		m->draft[part].argc += step;
+	}
+	m->args = mem_alloc((argc + m->parts * first) * sizeof(*m->args));
+	struct request_source *at = m->args;
+	for (unsigned i = 0; i < m->parts; i++) {
+		struct draft *d = &m->draft[i];
+		d->args = at;
+		at += d->argc + first;
+		d->argc = 0;
+		while (d->argc < first)
+			draft_arg(d, &argv[d->argc]);
+	}
+	for (uint32_t k = 0; k < m->key_count; k++) {
+		struct draft *d = &m->draft[m->key_part[k]];
+		for (uint32_t j = 0; j < step; j++)
+			draft_arg(d, &argv[first + k * step + j]);
+	}
+}
+
+static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
+					const struct arg *argv)
+{
+	struct multi m;
+	multi_init(&m, cmd->flags);
+	split_draft(&m, cmd, argc, argv);
+	enum dispatch_result r = multi_publish(c, cmd, &m, argc, argv);
+	multi_free(&m);
+	return r;
+}
+
+/* ---- several shards, of which one runs the command ---- */
+
+/* The home, which gets the command, is the first part; the others only learn that they take part.
+ */
+static void home_draft(struct multi *m, uint32_t flags, unsigned home, uint64_t shards,
+		       uint32_t argc)
+{
+	multi_init(m, flags);
+	m->home = (int)home;
+	m->args = mem_alloc((size_t)argc * sizeof(*m->args));
+	m->draft[part_for(m, home)].args = m->args;
+	for (; shards != 0; shards &= shards - 1)
+		(void)part_for(m, (unsigned)__builtin_ctzll(shards));
+}
+
+static enum dispatch_result route_at_home(struct client *c, const struct command *cmd,
+					  uint32_t flags, unsigned home, uint64_t shards,
+					  uint32_t argc, const struct arg *argv)
+{
+	struct multi m;
+	home_draft(&m, flags, home, shards, argc + 1);
+	for (uint32_t i = 0; i < argc; i++)
+		draft_arg(&m.draft[0], &argv[i]);
+	if (needs_rules(c, flags))
+		draft_rules(&m.draft[0], c);
+	enum dispatch_result r = multi_publish(c, cmd, &m, argc, argv);
+	multi_free(&m);
+	return r;
+}
+
+/* `shards` are those that take part besides the ones of the keys. */
+static enum dispatch_result route_home(struct client *c, const struct command *cmd, uint32_t argc,
+				       const struct arg *argv, const struct key_ref *keys, int n,
+				       uint64_t shards)
+{
+	for (int i = 0; i < n; i++) {
+		const struct arg *a = &argv[keys[i].index];
+		shards |= 1ull << route_shard_of(a->ptr, a->len);
+	}
+	return route_at_home(c, cmd, cmd->flags, command_home(argv, keys, n, proxy.shard_count),
+			     shards, argc, argv);
+}
+
+enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigned home,
+				       uint64_t shards, uint32_t argc, const struct arg *argv)
+{
+	const struct command *cmd = &command_table[COMMAND_shard_exec];
+	if (shards == 1ull << home)
+		return route_single(c, cmd, flags, home, argc, argv);
+	return route_at_home(c, cmd, flags, home, shards, argc, argv);
+}
+
+/* A script goes to the shard of its keys, or to a home; without keys any shard will do: all know
+ * all scripts, and what a client has been answered before holds on each (PROTOCOLS 3). */
+static enum dispatch_result route_script(struct client *c, const struct command *cmd, uint32_t argc,
+					 const struct arg *argv, const struct key_ref *keys, int n)
+{
+	uint64_t shards = scripts_wants_all(&argv[1]) ? route_all_shards() : 0;
+	unsigned home = n > 0 ? command_home(argv, keys, n, proxy.shard_count) : shards_any();
+	for (int i = 0; i < n; i++) {
+		const struct arg *a = &argv[keys[i].index];
+		shards |= 1ull << route_shard_of(a->ptr, a->len);
+	}
+	if ((shards & ~(1ull << home)) == 0)
+		return route_single(c, cmd, cmd->flags, home, argc, argv);
+	return route_at_home(c, cmd, cmd->flags, home, shards, argc, argv);
+}
+
+/* An internal command of rows RUN_ALL or RUN_SPLIT, of c or of nobody; NULL: there is no room for
+ * it now. */
+static struct pending *send_internal(struct client *c, const struct command *cmd, unsigned db,
+				     uint32_t argc, const struct arg *argv)
+{
+	struct multi m;
+	unsigned waits_for;
+	struct pending *p = NULL;
+	multi_init(&m, cmd->flags);
+	m.may_be_late = cmd->id == COMMAND_shard_script_put;
+	if (cmd->where == RUN_SPLIT)
+		split_draft(&m, cmd, argc, argv);
+	else
+		all_drafts(&m, argc, argv);
+	batch_publish();
+	if (!multi_refusal(&m) &&
+	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
+	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.takings, &waits_for)) {
+		p = pending_create(c, cmd, m.parts);
+		struct request_head head = {
+			.command = cmd->id, .token = pending_token(p), .db = (uint8_t)db, .resp = 2
+		};
+		if (c) {
+			head = head_for(c, cmd, 0, p);
+			c->busy_shards |= m.mask;
+		}
+		p->is_silent = c != NULL;
+		p->resp = head.resp;
+		p->key_part = m.key_part;
+		p->key_count = m.key_count;
+		m.key_part = NULL;
+		multi_send(&m, &head, p);
+		proxy.page->extra_parts[cmd->id] += m.parts - 1;
+		take_over(p, NULL, &m.takings);
+	}
+	multi_free(&m);
+	return p;
+}
+
+bool route_silently(struct client *c, const struct command *cmd, uint32_t argc,
+		    const struct arg *argv)
+{
+	return send_internal(c, cmd, c->db, argc, argv) != NULL;
+}
+
+struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_t argc,
+				 const struct arg *argv)
+{
+	return send_internal(NULL, cmd, db, argc, argv);
+}
+
+enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,
+					     const struct route_part *parts, unsigned n,
+					     const uint8_t *part_of, uint32_t count)
+{
+	struct multi m;
+	uint32_t args = 0;
+	multi_init(&m, flags);
+	m.merge = MERGE_BY_KEY;
+	m.key_count = count;
+	m.key_part = mem_memdup(part_of, count);
+	for (unsigned i = 0; i < n; i++)
+		args += parts[i].argc;
+	m.args = mem_alloc(args * sizeof(*m.args));
+	struct request_source *at = m.args;
+	for (unsigned i = 0; i < n; i++) {
+		struct draft *d = &m.draft[part_for(&m, parts[i].shard)];
+		d->args = at;
+		at += parts[i].argc;
+		for (uint32_t k = 0; k < parts[i].argc; k++)
+			draft_arg(d, &parts[i].argv[k]);
+	}
+	enum dispatch_result r = multi_publish(c, &command_table[COMMAND_shard_exec], &m,
+					       parts[0].argc, parts[0].argv);
+	multi_free(&m);
+	return r;
+}
+
+bool route_again(struct pending *p, const struct request_head *first,
+		 const struct request_source *args, uint32_t argc, const char **refusal)
+{
+	struct multi m;
+	unsigned waits_for;
+	struct request_head head = *first;
+	home_draft(&m, 0, head.home, head.shards, argc); /* memory was asked for before */
+	for (uint32_t i = 0; i < argc; i++)
+		draft_arg(&m.draft[0], &(struct arg){ args[i].data, args[i].len });
+	bool is_sent = false;
+	/* A script that occupies them now is waited for: it is nobody's fault. */
+	scripts_look();
+	const char *busy = scripts_busy(m.mask);
+	*refusal = busy ? NULL : multi_refusal(&m);
+	batch_publish();
+	if (!busy && !*refusal &&
+	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
+	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.takings, &waits_for)) {
+		pending_renew(p, m.parts);
+		head.token = pending_token(p);
+		multi_send(&m, &head, p);
+		take_over(p, NULL, &m.takings);
+		is_sent = true;
+	}
+	multi_free(&m);
+	return is_sent;
+}
+
+/* ---- which of them ---- */
+
+/* The one shard of all keys, or -1 when they lie on several. */
+static int common_shard(const struct arg *argv, const struct key_ref *keys, int n)
+{
+	int shard = -1;
+	for (int i = 0; i < n; i++) {
+		const struct arg *a = &argv[keys[i].index];
+		int s = (int)route_shard_of(a->ptr, a->len);
+		if (shard >= 0 && s != shard)
+			return -1;
+		shard = s;
+	}
+	return shard;
+}
+
+/* Of keys that each come with a value, does the last value miss? */
+static bool lacks_value(const struct command *cmd, uint32_t argc)
+{
+	return cmd->key_step > 1 &&
+	       (argc - (uint32_t)cmd->first_key) % (uint32_t)cmd->key_step != 0;
+}
+
+static enum dispatch_result route_by_keys(struct client *c, const struct command *cmd,
+					  uint32_t argc, const struct arg *argv)
+{
+	struct key_ref few[KEYS_ON_STACK], *keys = few;
+	int n = command_keys(cmd, argc, argv, few, KEYS_ON_STACK);
+	if (n > KEYS_ON_STACK) {
+		keys = mem_alloc((size_t)n * sizeof(*keys));
+		n = command_keys(cmd, argc, argv, keys, (uint32_t)n);
+	}
+	enum dispatch_result r;
+	/* keys that cannot be found, or one without its value: the handler words the error */
+	int shard = 0;
+	if (n > 0 && !lacks_value(cmd, argc))
+		shard = common_shard(argv, keys, n);
+	else if (cmd->where != RUN_SCRIPT)
+		shard = (int)shards_any();
+	uint64_t unnamed = command_unnamed_shards(cmd, argc, argv, proxy.shard_count);
+	if (cmd->where == RUN_SCRIPT)
+		r = route_script(c, cmd, argc, argv, keys, n);
+	else if (shard >= 0 && (unnamed & ~(1ull << shard)) == 0)
+		r = route_single(c, cmd, cmd->flags, (unsigned)shard, argc, argv);
+	else if (cmd->where == RUN_SPLIT)
+		r = route_split(c, cmd, argc, argv);
+	else
+		r = route_home(c, cmd, argc, argv, keys, n, unnamed);
+	if (keys != few)
+		mem_free(keys);
+	return r;
+}
+
+/* Empty shards are skipped, which saves a retry with all shards. This is a direct read, so it
+ * must not overtake the client's requests in flight. */
+static unsigned next_scan_shard(const struct client *c, const struct arg *cursor)
+{
+	unsigned s = command_scan_shard(cursor, proxy.shard_count);
+	while (s + 1 < proxy.shard_count && proxy.shards[s].state == SHARD_UP &&
+	       c->busy_shards == 0 &&
+	       arena_read_is_empty(&proxy.shards[s].view, c->db, shards_horizon(s)))
+		s++;
+	return s;
+}
+
+enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t argc,
+			   const struct arg *argv)
+{
+	switch ((enum run_where)cmd->where) {
+	case RUN_ONE:
+		return route_plain(c, cmd, argc, argv) ? DISPATCH_DONE
+						       : route_by_keys(c, cmd, argc, argv);
+	case RUN_SCAN:
+		return route_single(c, cmd, cmd->flags, next_scan_shard(c, &argv[1]), argc, argv);
+	case RUN_CHANNEL:
+		return route_single(c, cmd, cmd->flags, route_shard_of(argv[1].ptr, argv[1].len),
+				    argc, argv);
+	case RUN_ALL:
+		if (proxy.shard_count == 1)
+			return route_single(c, cmd, cmd->flags, 0, argc, argv);
+		return route_all(c, cmd, argc, argv);
+	case RUN_HOME_ALL:
+		if (proxy.shard_count == 1)
+			return route_single(c, cmd, cmd->flags, 0, argc, argv);
+		return route_at_home(c, cmd, cmd->flags, 0, route_all_shards(), argc, argv);
+	default:
+		return route_by_keys(c, cmd, argc, argv);
+	}
+}

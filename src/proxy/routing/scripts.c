@@ -1,0 +1,242 @@
+/* What a proxy knows of scripts.
+ *
+ * All shards shall know the text of every script that was run by EVAL, because EVALSHA may go to
+ * any of them. So the first EVAL of a text that this proxy sees is preceded by a request that
+ * stores it everywhere; a set of hashes tells which ones were. Shards drop texts; then a number in
+ * their pages changes, and the set is emptied.
+ *
+ * Both sets have one place for each hash, so what they hold is bounded, and forgetting costs no
+ * more than one request more.
+ */
+#include "routing/scripts.h"
+
+#include <string.h>
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/command/script_flags.h"
+#include "bulkhead/store/scripts.h"
+#include "budget.h"
+#include "client/pause.h"
+#include "proxy.h"
+
+enum {
+	KNOWN_PLACES = 1024,
+	ALL_PLACES = 1024,
+	TRY_EVERY = 251, /* a prime: else scripts that take turns might never have theirs */
+};
+
+#define BUSY_SCRIPT \
+	"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+#define BUSY_FUNCTION \
+	"BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
+
+static uint64_t known[KNOWN_PLACES], needs_all[ALL_PLACES]; /* hashes; 0: free */
+static uint64_t epoch; /* of the shards' scripts, when `known` was begun */
+
+static struct {
+	uint64_t scripts, functions; /* shards that they occupy */
+} busy;
+
+static uint64_t hash_of(const void *p, size_t n)
+{
+	uint64_t h = hash_bytes(p, n);
+	return h ? h : 1;
+}
+
+/* ---- keys that are not declared ---- */
+
+bool scripts_wants_all(const struct arg *script)
+{
+	if (proxy.shard_count == 1)
+		return false;
+	static unsigned asked;
+	uint64_t h = hash_of(script->ptr, script->len);
+	if (needs_all[h % ALL_PLACES] != h)
+		return false;
+	if (++asked % TRY_EVERY != 0)
+		return true;
+	/* It may have been one call of thousands that did, and all shards wait for each. */
+	needs_all[h % ALL_PLACES] = 0;
+	return false;
+}
+
+void scripts_note_all(const void *script, size_t len)
+{
+	uint64_t h = hash_of(script, len);
+	needs_all[h % ALL_PLACES] = h;
+}
+
+/* ---- texts ---- */
+
+static uint64_t current_epoch(void)
+{
+	uint64_t sum = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct shardpage *page = proxy.shards[s].page;
+		sum += atomic_load_explicit(&page->scripts_epoch, memory_order_acquire) +
+		       atomic_load_explicit(&page->arena_epoch, memory_order_acquire);
+	}
+	return sum;
+}
+
+static void on_stored(struct pending *p, void *arg)
+{
+	uint64_t h = (uint64_t)(uintptr_t)arg;
+	if (p->reply.len > 0 && p->reply.data[0] == '-' && known[h % KNOWN_PLACES] == h)
+		known[h % KNOWN_PLACES] = 0;
+}
+
+/* Nobody waits for the answers: whoever asks for the script later comes behind this in each shard's
+ * order, and one of them may be busy for long. */
+static bool store(const struct arg *text, uint64_t h)
+{
+	/* What lies in the slab goes away with the command that brought it. */
+	void *copy = slab_unit_of(text->ptr) ? mem_memdup(text->ptr, text->len) : NULL;
+	const struct arg argv[] = { { (const uint8_t *)"shard_script_put", 16 },
+				    { (const uint8_t *)"eval", 4 },
+				    { copy ? copy : text->ptr, text->len } };
+	struct pending *p = route_for_nobody(&command_table[COMMAND_shard_script_put], 0, 3, argv);
+	mem_free(copy);
+	if (!p)
+		return false;
+	p->on_done = on_stored;
+	p->on_done_arg = (void *)(uintptr_t)h;
+	known[h % KNOWN_PLACES] = h;
+	return true;
+}
+
+/* Does no shard refuse? */
+static bool all_take(const char *(*refusal)(unsigned shard))
+{
+	unsigned s = 0;
+	while (s < proxy.shard_count && !refusal(s))
+		s++;
+	return s == proxy.shard_count;
+}
+
+bool scripts_announce(const struct command *cmd, const struct arg *text)
+{
+	bool is_eval = cmd->id == COMMAND_eval || cmd->id == COMMAND_eval_ro;
+	if (!is_eval || proxy.shard_count == 1 || text->len > SCRIPT_BYTES_MAX ||
+	    !budget_allows_argument(text->len))
+		return true;
+	uint64_t now = current_epoch(), h = hash_of(text->ptr, text->len);
+	if (now != epoch) {
+		memset(known, 0, sizeof(known));
+		epoch = now;
+	}
+	/* EVAL needs one shard only; the others are told next time, if one is away, or if a slow
+	 * script keeps its ring full. */
+	return known[h % KNOWN_PLACES] == h || !all_take(shards_absence) || store(text, h) ||
+	       !all_take(shards_refusal);
+}
+
+static uint64_t restoring; /* shards that were sent the request */
+
+static void on_restored(struct pending *p, void *arg)
+{
+	(void)p;
+	restoring &= ~(1ull << (uintptr_t)arg);
+}
+
+static void restore(unsigned shard)
+{
+	const struct command *cmd = &command_table[COMMAND_shard_script_fetch];
+	const struct request_head head = {
+		.command = cmd->id, .resp = 2, .shards = route_all_shards(), .home = shard
+	};
+	const struct request_source name = { .data = (const uint8_t *)cmd->name,
+					     .len = (uint32_t)strlen(cmd->name) };
+	const char *refusal;
+	struct pending *p = pending_create(NULL, cmd, 1);
+	if (!route_again(p, &head, &name, 1, &refusal)) {
+		pending_finish(p);
+		return;
+	}
+	p->on_done = on_restored;
+	p->on_done_arg = (void *)(uintptr_t)shard;
+	restoring |= 1ull << shard;
+}
+
+void scripts_restore(void)
+{
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct shardpage *page = proxy.shards[s].page;
+		if (atomic_load_explicit(&page->scripts_lost, memory_order_acquire) != 0 &&
+		    !(restoring >> s & 1) && all_take(shards_refusal))
+			restore(s);
+	}
+}
+
+bool scripts_may_write(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	struct script_line line;
+	uint32_t skip;
+	if (!(cmd->flags & CMD_SCRIPT) || (cmd->flags & CMD_READONLY))
+		return false;
+	if (cmd->id != COMMAND_eval || argc < 2)
+		return true;
+	script_line_read(argv[1].ptr, argv[1].len, &line, &skip);
+	return !(line.flags & SCRIPT_NO_WRITES);
+}
+
+static void on_told(struct pending *p, void *arg)
+{
+	struct client *c = client_find((uint64_t)(uintptr_t)arg);
+	bool writes = p->reply.len < 2 || memcmp(p->reply.data, ":0", 2) != 0;
+	if (writes || !c || !(c->flags & CLIENT_PAUSED))
+		return;
+	pause_forget(c);
+	c->flags |= CLIENT_ONLY_READS | CLIENT_BARRIER; /* the end of the turn continues it */
+	client_wrote(c);
+}
+
+void scripts_ask(struct client *c, const struct command *cmd, const struct arg *argv)
+{
+	const struct command *ask = &command_table[COMMAND_shard_script_writes];
+	const struct arg question[] = { { (const uint8_t *)ask->name, (uint32_t)strlen(ask->name) },
+					{ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
+					argv[1] };
+	struct pending *p = pending_create(NULL, ask, 1);
+	if (!route_to_shard(p, shards_any(), ask, 0, 2, 3, question)) {
+		pending_finish(p); /* it waits for the end of the pause */
+		return;
+	}
+	p->on_done = on_told;
+	p->on_done_arg = (void *)(uintptr_t)c->id;
+}
+
+/* ---- slow scripts ---- */
+
+void scripts_look(void)
+{
+	busy.scripts = busy.functions = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct script_words *w = &proxy.shards[s].page->script;
+		uint64_t shards = atomic_load_explicit(&w->shards, memory_order_acquire);
+		if (shards == 0)
+			continue;
+		if (w->is_function)
+			busy.functions |= shards;
+		else
+			busy.scripts |= shards;
+	}
+}
+
+const char *scripts_busy(uint64_t shards)
+{
+	if (busy.scripts & shards)
+		return BUSY_SCRIPT;
+	return (busy.functions & shards) ? BUSY_FUNCTION : NULL;
+}
+
+const struct shardpage *scripts_slow(unsigned *at)
+{
+	while (*at < proxy.shard_count) {
+		const struct shardpage *page = proxy.shards[(*at)++].page;
+		if (atomic_load_explicit(&page->script.shards, memory_order_acquire) != 0)
+			return page;
+	}
+	return NULL;
+}

@@ -1,0 +1,44 @@
+/* What a proxy knows of scripts: which texts all shards know, which scripts need all shards, and
+ * which shards are occupied by a slow one. */
+#ifndef BULKHEAD_PROXY_ROUTING_SCRIPTS_H
+#define BULKHEAD_PROXY_ROUTING_SCRIPTS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bulkhead/command/table.h"
+
+struct client;
+struct shardpage;
+
+/* Does this script (its text, SHA-1 or function) touch keys that it does not declare, as far as is
+ * known? Now and then the answer is no, to see whether it still does. */
+bool scripts_wants_all(const struct arg *script);
+/* It does. */
+void scripts_note_all(const void *script, size_t len);
+
+/* Before an EVAL: makes its text known to all shards, if it is not. False: there is no room for
+ * that now. */
+bool scripts_announce(const struct command *cmd, const struct arg *text);
+
+/* May the command write, as far as its line tells? For CLIENT PAUSE. */
+bool scripts_may_write(const struct command *cmd, uint32_t argc, const struct arg *argv);
+
+/* c is held because its EVALSHA or FCALL may write: asks a shard whether it does, and lets it go on
+ * if not. */
+void scripts_ask(struct client *c, const struct command *cmd, const struct arg *argv);
+
+/* Before commands are run: looks which shards are occupied. */
+void scripts_look(void);
+/* The error that commands for one of `shards` get while a slow script occupies it, or NULL. */
+const char *scripts_busy(uint64_t shards);
+/* The page of a shard that runs a slow script for others and itself, from *at on, which is moved
+ * behind it; NULL: there are no more. */
+const struct shardpage *scripts_slow(unsigned *at);
+
+/* Has shards that start anew, with nothing, given the scripts and functions of the others. Whenever
+ * a shard is up, and from the timer, for it may not be possible at once. */
+void scripts_restore(void);
+
+#endif

@@ -1,0 +1,94 @@
+/* Latency events of this proxy's clients. */
+#include "stats/latency.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "bulkhead/base/log.h"
+#include "proxy.h"
+
+static struct latency_series series[LATENCY_EVENT_COUNT];
+
+static const char *const names[LATENCY_EVENT_COUNT] = {
+	[LATENCY_COMMAND] = "command",
+	[LATENCY_FAST_COMMAND] = "fast-command",
+};
+
+const char *latency_name(enum latency_event event)
+{
+	return names[event];
+}
+
+int latency_find(const struct arg *name)
+{
+	for (int i = 0; i < LATENCY_EVENT_COUNT; i++) {
+		if (strlen(names[i]) == name->len &&
+		    strncasecmp(names[i], (const char *)name->ptr, name->len) == 0)
+			return i;
+	}
+	return -1;
+}
+
+void latency_command(const struct command *cmd, uint64_t usec)
+{
+	int64_t threshold = proxy.settings.latency_monitor_threshold;
+	uint64_t ms = usec / 1000;
+	if (threshold <= 0 || ms < (uint64_t)threshold)
+		return;
+	latency_series_add(&series[cmd->flags & CMD_FAST ? LATENCY_FAST_COMMAND : LATENCY_COMMAND],
+			   (uint64_t)clockpage_now_us(proxy.clock) / 1000000, ms);
+}
+
+/* A series out of another proxy's answer: false if its count is beyond the array. */
+static bool load(const struct buf *answer, enum latency_event event, struct latency_series *out)
+{
+	if (answer->len != sizeof(series))
+		return false;
+	memcpy(out, answer->data + (size_t)event * sizeof(*out), sizeof(*out));
+	return out->count <= LATENCY_SAMPLES;
+}
+
+void latency_collect(enum latency_event event, const struct buf *answers, unsigned n,
+		     struct latency_series *out)
+{
+	*out = series[event];
+	for (unsigned i = 0; i < n; i++) {
+		struct latency_series other;
+		if (load(&answers[i], event, &other))
+			latency_series_merge(out, &other);
+		else
+			log_warn("a proxy sent malformed latency events");
+	}
+}
+
+uint32_t latency_forget(uint32_t events)
+{
+	uint32_t had = 0;
+	for (unsigned i = 0; i < LATENCY_EVENT_COUNT; i++) {
+		if (!(events >> i & 1))
+			continue;
+		if (series[i].count)
+			had |= 1u << i;
+		memset(&series[i], 0, sizeof(series[i]));
+	}
+	return had;
+}
+
+void latency_answer_events(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	(void)from;
+	(void)question;
+	(void)len;
+	buf_append(out, series, sizeof(series));
+}
+
+void latency_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	uint32_t events;
+	(void)from;
+	if (len != sizeof(events))
+		return;
+	memcpy(&events, question, sizeof(events));
+	events = latency_forget(events);
+	buf_append(out, &events, sizeof(events));
+}

@@ -1,0 +1,233 @@
+/* MONITOR: every command that any proxy runs, as a line to every MONITOR client of any proxy.
+ *
+ * Nothing happens here unless proxy.is_monitored. Lines for MONITOR clients of another proxy
+ * collect in that proxy's feed, and go as one message at the end of the loop's turn, if the last
+ * has been taken. A feed that is full loses lines: commands never wait for somebody who watches
+ * them.
+ */
+#include "stats/monitor.h"
+
+#include <ev.h>
+#include <string.h>
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "control/relay.h"
+#include "proxy.h"
+#include "util/redact.h"
+
+struct feed {
+	struct buf lines;
+	bool is_under_way; /* a message has not been taken yet */
+	uint64_t dropped;
+};
+
+static struct list monitors = { &monitors, &monitors };
+static struct feed feeds[BH_PROXIES_MAX];
+static struct buf partial[BH_PROXIES_MAX]; /* begin of a line, from each other proxy */
+static uint32_t watched_by;                /* slots with MONITOR clients */
+static struct ev_prepare before_sleep;
+
+/* ---- who watches ---- */
+
+void monitor_recount(void)
+{
+	uint64_t all = proxy.monitors;
+	watched_by = 0;
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		unsigned slot = proxy.page_slot[i];
+		uint64_t n = proxy.pages[i]->stats.monitor_clients;
+		if (slot == proxy.slot || n == 0)
+			continue;
+		watched_by |= 1u << slot;
+		all += n;
+	}
+	proxy_stats()->monitors_all = all;
+	proxy.is_monitored = all > 0;
+}
+
+static void changed(void)
+{
+	proxy_stats()->monitor_clients = proxy.monitors;
+	monitor_recount();
+}
+
+void monitor_attach(struct client *c)
+{
+	c->flags |= CLIENT_MONITOR;
+	list_init(&c->monitor);
+	proxy.monitors++;
+	changed();
+}
+
+void monitor_begin(struct client *c)
+{
+	list_remove(&c->monitor);
+	list_append(&monitors, &c->monitor);
+}
+
+void monitor_detach(struct client *c)
+{
+	c->flags &= ~(uint32_t)CLIENT_MONITOR;
+	list_remove(&c->monitor);
+	proxy.monitors--;
+	changed();
+}
+
+void monitor_answer_recount(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	(void)from;
+	(void)question;
+	(void)len;
+	(void)out;
+	monitor_recount();
+}
+
+/* ---- lines ---- */
+
+static void show(const char *text, size_t len)
+{
+	list_each (it, &monitors) {
+		struct client *c = list_container(it, struct client, monitor);
+		buf_append(output_tail(&c->out), text, len);
+		proxy_worked(len);
+		client_wrote(c);
+	}
+}
+
+/* Sends one message of lines to `slot` if it has taken the last. */
+static void send_lines(unsigned slot)
+{
+	struct feed *f = &feeds[slot];
+	size_t n = f->lines.len < RELAY_CHUNK_BYTES ? f->lines.len : RELAY_CHUNK_BYTES;
+	if (f->is_under_way || n == 0 || !relay_tell(slot, RELAY_MONITOR_TEXT, f->lines.data, n))
+		return;
+	f->is_under_way = true;
+	buf_consume(&f->lines, n);
+}
+
+static void on_before_sleep(struct ev_loop *loop, struct ev_prepare *w, int events)
+{
+	(void)events;
+	for (unsigned slot = 0; slot < BH_PROXIES_MAX; slot++)
+		send_lines(slot);
+	ev_prepare_stop(loop, w);
+}
+
+static void add_to_feed(unsigned slot, const struct buf *line)
+{
+	struct feed *f = &feeds[slot];
+	if (f->lines.len + line->len > MONITOR_BACKLOG_BYTES) {
+		if (f->dropped++ % 100000 == 0)
+			log_warn("MONITOR clients of proxy %u are too slow: lines are dropped",
+				 slot);
+		return;
+	}
+	buf_append(&f->lines, line->data, line->len);
+	if (!ev_is_active(&before_sleep)) {
+		ev_prepare_init(&before_sleep, on_before_sleep);
+		ev_prepare_start(proxy.loop, &before_sleep);
+	}
+}
+
+/* To all who watch, here and elsewhere. */
+static void feed(uint64_t now_us, unsigned db, const char *peer, uint32_t argc,
+		 const struct arg *argv)
+{
+	static struct buf line;
+	buf_clear(&line);
+	monitor_line(&line, now_us, db, peer, argc, argv);
+	show(line.data, line.len);
+	for (unsigned slot = 0; slot < BH_PROXIES_MAX; slot++) {
+		if (watched_by >> slot & 1)
+			add_to_feed(slot, &line);
+	}
+	if (line.cap > MONITOR_BACKLOG_BYTES)
+		buf_free(&line);
+}
+
+void monitor_feed(const struct client *c, const struct command *cmd, uint32_t argc,
+		  const struct arg *argv)
+{
+	struct redacted r;
+	char path[sizeof("unix:") + sizeof(c->peer)];
+	if (c->is_unix)
+		snprintf(path, sizeof(path), "unix:%.*s", (int)(strlen(c->peer) - strlen(":0")),
+			 c->peer);
+	argv = redact(&r, cmd, argc, argv);
+	feed((uint64_t)clockpage_now_us(proxy.clock), c->db, c->is_unix ? path : c->peer, argc,
+	     argv);
+	redact_end(&r);
+}
+
+/* Of argc arguments; false: the bytes are not that. */
+static bool read_args(const uint8_t *p, size_t len, uint32_t argc, struct arg *argv)
+{
+	for (uint32_t i = 0; i < argc; i++) {
+		if (len < sizeof(argv[i].len))
+			return false;
+		memcpy(&argv[i].len, p, sizeof(argv[i].len));
+		p += sizeof(argv[i].len);
+		len -= sizeof(argv[i].len);
+		if (len < argv[i].len)
+			return false;
+		argv[i].ptr = p;
+		p += argv[i].len;
+		len -= argv[i].len;
+	}
+	return len == 0;
+}
+
+void monitor_take_called(const uint8_t *payload, size_t len)
+{
+	struct reply_called head;
+	uint32_t argc = 0;
+	size_t begin = sizeof(head) + sizeof(argc);
+	if (len >= begin) {
+		memcpy(&head, payload, sizeof(head));
+		memcpy(&argc, payload + sizeof(head), sizeof(argc));
+	}
+	/* Each argument takes room for its length at least. */
+	struct arg *argv =
+		argc <= len / sizeof(uint32_t) ? mem_alloc((argc + 1) * sizeof(*argv)) : NULL;
+	if (argv && argc > 0 && read_args(payload + begin, len - begin, argc, argv))
+		feed(head.time_us, (unsigned)head.db, "lua", argc, argv);
+	else
+		log_warn("a shard sent a malformed line for MONITOR");
+	mem_free(argv);
+}
+
+/* ---- from other proxies ---- */
+
+void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len)
+{
+	struct buf *b = &partial[from];
+	(void)relay_tell(from, RELAY_MONITOR_TAKEN, NULL, 0);
+	if (b->len + len > MONITOR_BACKLOG_BYTES + RELAY_CHUNK_BYTES) {
+		log_warn("proxy %u sends MONITOR lines without end", from);
+		buf_free(b);
+		return;
+	}
+	buf_append(b, bytes, len);
+	size_t whole = b->len;
+	while (whole > 0 && b->data[whole - 1] != '\n')
+		whole--;
+	show(b->data, whole);
+	buf_consume(b, whole);
+}
+
+void monitor_text_taken(unsigned from)
+{
+	feeds[from].is_under_way = false;
+	send_lines(from);
+}
+
+void monitor_peer_started(unsigned slot)
+{
+	struct feed *f = &feeds[slot];
+	buf_free(&f->lines);
+	f->is_under_way = false;
+	buf_free(&partial[slot]);
+	monitor_recount();
+}

@@ -1,0 +1,293 @@
+/* The slow log of this proxy's clients.
+ *
+ * A command that one shard runs comes with the reply as a REPLY_SLOW record. Of one that several
+ * shards run none knows the whole: the proxy keeps its command line until all have answered. Ids
+ * are unique over the proxies: a proxy gives out every page_count-th number, which with one proxy
+ * is every number, as in Redis.
+ */
+#include "stats/slowlog.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "acl/users.h"
+#include "control/relay.h"
+#include "proxy.h"
+#include "util/redact.h"
+
+struct node {
+	struct list link;
+	struct slow_entry entry;
+	struct buf line;
+	char peer[64];
+	char name[CLIENT_NAME_MAX];
+};
+
+/* An entry in an answer: this, then peer, name and line. */
+struct packed {
+	uint64_t id, time_us, usec;
+	uint32_t peer_len, name_len, line_len, pad;
+};
+
+static struct list log_entries = { &log_entries, &log_entries }; /* newest first */
+static uint64_t count, next_id;
+
+static void drop(struct node *n)
+{
+	list_remove(&n->link);
+	count--;
+	buf_free(&n->line);
+	mem_free(n);
+}
+
+struct slow_sender {
+	unsigned refs;
+	uint32_t user_len;
+	char user[ACL_NAME_MAX];
+	char peer[64];
+	char name[CLIENT_NAME_MAX];
+};
+
+struct slow_sender *slow_sender_create(const struct client *c)
+{
+	struct slow_sender *sender = mem_alloc(sizeof(*sender));
+	sender->refs = 1;
+	memcpy(sender->peer, c->peer, sizeof(sender->peer));
+	memcpy(sender->name, c->name, sizeof(sender->name));
+	sender->user_len = c->user->name.len;
+	memcpy(sender->user, c->user->name.ptr, sender->user_len);
+	return sender;
+}
+
+struct slow_sender *slow_sender_ref(struct slow_sender *sender)
+{
+	sender->refs++;
+	return sender;
+}
+
+struct arg slow_sender_user(const struct slow_sender *sender)
+{
+	return sender ? (struct arg){ (const uint8_t *)sender->user, sender->user_len }
+		      : (struct arg){ 0 };
+}
+
+void slow_sender_unref(struct slow_sender *sender)
+{
+	if (sender && --sender->refs == 0)
+		mem_free(sender);
+}
+
+static struct node *add(const char *peer, const char *name, uint64_t usec)
+{
+	struct node *n = mem_calloc(1, sizeof(*n));
+	list_init(&n->link);
+	n->entry.id = next_id++ * proxy.page_count + proxy.slot;
+	n->entry.time_us = (uint64_t)clockpage_now_us(proxy.clock);
+	n->entry.usec = usec;
+	snprintf(n->peer, sizeof(n->peer), "%s", peer);
+	snprintf(n->name, sizeof(n->name), "%s", name);
+	n->entry.peer = n->peer;
+	n->entry.name = n->name;
+	list_insert(&log_entries, &n->link);
+	count++;
+	while (count > (uint64_t)proxy.settings.slowlog_max_len)
+		drop(list_container(log_entries.prev, struct node, link));
+	return count ? n : NULL;
+}
+
+static void set_line(struct node *n)
+{
+	n->entry.line = (const uint8_t *)n->line.data;
+	n->entry.line_len = n->line.len;
+}
+
+static void pack(struct buf *line, const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	struct redacted r;
+	slow_pack(line, argc, redact(&r, cmd, argc, argv));
+	redact_end(&r);
+}
+
+void slowlog_add(const struct client *c, uint64_t usec, const struct command *cmd, uint32_t argc,
+		 const struct arg *argv)
+{
+	struct node *n = add(c->peer, c->name, usec);
+	if (!n)
+		return;
+	pack(&n->line, cmd, argc, argv);
+	set_line(n);
+}
+
+void slowlog_keep(struct pending *p, const struct command *cmd, uint32_t argc,
+		  const struct arg *argv)
+{
+	if (!(cmd->flags & CMD_SKIP_SLOWLOG))
+		pack(&p->line, cmd, argc, argv);
+}
+
+static void add_packed(const char *peer, const char *name, uint64_t usec, const void *line,
+		       size_t len)
+{
+	struct node *n = add(peer, name, usec);
+	if (!n)
+		return;
+	buf_append(&n->line, line, len);
+	set_line(n);
+}
+
+static void add_sent(const struct pending *p, uint64_t usec, const void *line, size_t len)
+{
+	const char *peer = p->client ? p->client->peer : p->sender ? p->sender->peer : "";
+	const char *name = p->client ? p->client->name : p->sender ? p->sender->name : "";
+	add_packed(peer, name, usec, line, len);
+}
+
+void slowlog_from_shard(const struct pending *p, const struct reply_head *head,
+			const uint8_t *payload)
+{
+	if (!slow_is_valid(payload, head->len))
+		log_warn("a shard sent a malformed slow-log entry");
+	else if (head->flags & REPLY_OF_SCRIPT)
+		add_packed("", "", head->usec, payload, head->len); /* nobody is connected */
+	else
+		add_sent(p, head->usec, payload, head->len);
+}
+
+void slowlog_several(const struct pending *p)
+{
+	int64_t slow = proxy.settings.slowlog_log_slower_than;
+	if (slow >= 0 && p->usec >= (uint64_t)slow && p->line.len > 0)
+		add_sent(p, p->usec, p->line.data, p->line.len);
+}
+
+uint64_t slowlog_len(void)
+{
+	return count;
+}
+
+void slowlog_reset(void)
+{
+	while (!list_empty(&log_entries))
+		drop(list_container(log_entries.next, struct node, link));
+}
+
+/* ---- all proxies' entries as one list ---- */
+
+static struct {
+	struct slow_entry *at;
+	size_t len, cap;
+} found;
+
+static void push(const struct slow_entry *e)
+{
+	if (found.len == found.cap) {
+		found.cap = found.cap ? found.cap * 2 : 64;
+		found.at = mem_realloc(found.at, found.cap * sizeof(*found.at));
+	}
+	found.at[found.len++] = *e;
+}
+
+/* Peer and name are stored with their terminators. */
+static bool is_text(const uint8_t *p, uint32_t len)
+{
+	return len > 0 && memchr(p, 0, len) == p + len - 1;
+}
+
+static void unpack(const struct buf *b)
+{
+	size_t at = 0;
+	while (b->len - at >= sizeof(struct packed)) {
+		struct packed head;
+		memcpy(&head, b->data + at, sizeof(head));
+		at += sizeof(head);
+		const uint8_t *p = (const uint8_t *)b->data + at;
+		uint64_t bytes = (uint64_t)head.peer_len + head.name_len + head.line_len;
+		if (bytes > b->len - at || !is_text(p, head.peer_len) ||
+		    !is_text(p + head.peer_len, head.name_len) ||
+		    !slow_is_valid(p + head.peer_len + head.name_len, head.line_len)) {
+			log_warn("a proxy sent a malformed slow log");
+			return;
+		}
+		struct slow_entry e = { .id = head.id,
+					.time_us = head.time_us,
+					.usec = head.usec,
+					.peer = (const char *)p,
+					.name = (const char *)p + head.peer_len,
+					.line = p + head.peer_len + head.name_len,
+					.line_len = head.line_len };
+		push(&e);
+		at += bytes;
+	}
+}
+
+static int newest_first(const void *a, const void *b)
+{
+	const struct slow_entry *x = a, *y = b;
+	if (x->time_us != y->time_us)
+		return x->time_us < y->time_us ? 1 : -1;
+	return x->id < y->id ? 1 : x->id > y->id ? -1 : 0;
+}
+
+size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
+		       const struct slow_entry **ret)
+{
+	found.len = 0;
+	list_each (it, &log_entries) {
+		if (found.len == max)
+			break;
+		push(&list_container(it, struct node, link)->entry);
+	}
+	for (unsigned i = 0; i < n; i++)
+		unpack(&answers[i]);
+	if (n > 0 && found.len > 0)
+		qsort(found.at, found.len, sizeof(*found.at), newest_first);
+	*ret = found.at;
+	return found.len < max ? found.len : max;
+}
+
+/* ---- messages ---- */
+
+void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	uint64_t max;
+	(void)from;
+	if (len != sizeof(max))
+		return;
+	memcpy(&max, question, sizeof(max));
+	list_each (it, &log_entries) {
+		const struct node *n = list_container(it, struct node, link);
+		struct packed head = { .id = n->entry.id,
+				       .time_us = n->entry.time_us,
+				       .usec = n->entry.usec,
+				       .peer_len = (uint32_t)strlen(n->peer) + 1,
+				       .name_len = (uint32_t)strlen(n->name) + 1,
+				       .line_len = (uint32_t)n->line.len };
+		if (max-- == 0 || out->len > RELAY_ANSWER_BYTES / 2)
+			return;
+		buf_append(out, &head, sizeof(head));
+		buf_append(out, n->peer, head.peer_len);
+		buf_append(out, n->name, head.name_len);
+		buf_append(out, n->line.data, n->line.len);
+	}
+}
+
+void slowlog_answer_len(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	(void)from;
+	(void)question;
+	(void)len;
+	buf_append(out, &count, sizeof(count));
+}
+
+void slowlog_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+{
+	(void)from;
+	(void)question;
+	(void)len;
+	(void)out;
+	slowlog_reset();
+}

@@ -1,0 +1,67 @@
+/* The slow log: commands that took longer than slowlog-log-slower-than, newest last. Every proxy
+ * keeps those of its own clients; SLOWLOG shows all of them as one list.
+ */
+#ifndef BULKHEAD_PROXY_STATS_SLOWLOG_H
+#define BULKHEAD_PROXY_STATS_SLOWLOG_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/command/table.h"
+#include "bulkhead/ipc/link_layout.h"
+
+struct client;
+struct pending;
+
+/* What is kept of a command line, in the form of a REPLY_SLOW. */
+#define SLOW_LINE_BYTES_MAX (4 + SLOW_ARGS_MAX * (4 + SLOW_ARG_BYTES))
+
+struct slow_entry {
+	uint64_t id;
+	uint64_t time_us; /* wall clock */
+	uint64_t usec;
+	const char *peer, *name; /* terminated */
+	const uint8_t *line;
+	size_t line_len;
+};
+
+/* Packs a command line. */
+void slow_pack(struct buf *out, uint32_t argc, const struct arg *argv);
+/* Is this a packed command line? */
+bool slow_is_valid(const uint8_t *line, size_t len);
+/* Calls fn for each text that SLOWLOG GET shows, with Redis' "... (N more bytes)" and "... (N more
+ * arguments)"; returns how many. fn may be NULL. */
+uint32_t slow_texts(const uint8_t *line, size_t len, void (*fn)(void *arg, const char *, size_t),
+		    void *arg);
+
+/* Who sent a command whose client may be gone before it is answered; shared by its pendings. */
+struct slow_sender;
+struct slow_sender *slow_sender_create(const struct client *c);
+struct slow_sender *slow_sender_ref(struct slow_sender *sender);
+/* The name of its user; `sender` may be NULL. */
+struct arg slow_sender_user(const struct slow_sender *sender);
+void slow_sender_unref(struct slow_sender *sender);
+
+/* A command that this proxy has run itself. */
+void slowlog_add(const struct client *c, uint64_t usec, const struct command *cmd, uint32_t argc,
+		 const struct arg *argv);
+
+/* One that it has begun: keeps what slowlog_several() needs when others have answered. */
+void slowlog_keep(struct pending *p, const struct command *cmd, uint32_t argc,
+		  const struct arg *argv);
+
+/* Entries of this proxy and of others' answers, newest first, at most `max`. The result and what
+ * its pointers mean is valid until the next call. */
+size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
+		       const struct slow_entry **ret);
+uint64_t slowlog_len(void);
+void slowlog_reset(void);
+
+/* Messages; see relay.c. The question of GET is how many there may be, a u64. */
+void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void slowlog_answer_len(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void slowlog_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+
+#endif

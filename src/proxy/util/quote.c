@@ -1,0 +1,48 @@
+/* Quoted words, and the lines of MONITOR, which are made of them. */
+#include "util/quote.h"
+
+#include <stdint.h>
+
+#include "stats/monitor.h"
+
+void quote_append(struct buf *out, const void *p, size_t n)
+{
+	static const char hex[] = "0123456789abcdef";
+	const uint8_t *s = p;
+	buf_reserve(out, n + 2);
+	buf_append(out, "\"", 1);
+	for (size_t i = 0; i < n; i++) {
+		static const char named[] = "\n\r\t\a\b\\\"";
+		static const char names[] = "nrtab\\\"";
+		unsigned k = 0;
+		while (k < sizeof(named) - 1 && (uint8_t)named[k] != s[i])
+			k++;
+		if (k < sizeof(named) - 1) {
+			const char pair[2] = { '\\', names[k] };
+			buf_append(out, pair, 2);
+		} else if (s[i] < 0x20 || s[i] > 0x7e) {
+			const char code[4] = { '\\', 'x', hex[s[i] >> 4], hex[s[i] & 15] };
+			buf_append(out, code, 4);
+		} else {
+			buf_append(out, &s[i], 1);
+		}
+	}
+	buf_append(out, "\"", 1);
+}
+
+void monitor_line(struct buf *out, uint64_t now_us, unsigned db, const char *peer, uint32_t argc,
+		  const struct arg *argv)
+{
+	buf_printf(out, "+%llu.%06llu [%u %s]", (unsigned long long)(now_us / 1000000),
+		   (unsigned long long)(now_us % 1000000), db, peer);
+	for (uint32_t i = 0; i < argc; i++) {
+		/* An escaped byte takes at most four. */
+		size_t room =
+			out->len < MONITOR_LINE_BYTES ? (MONITOR_LINE_BYTES - out->len) / 4 : 0;
+		buf_append(out, " ", 1);
+		quote_append(out, argv[i].ptr, argv[i].len < room ? argv[i].len : room);
+		if (argv[i].len > room)
+			break;
+	}
+	buf_append(out, "\r\n", 2);
+}
