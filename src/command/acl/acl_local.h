@@ -1,0 +1,27 @@
+/* Between the files of acl.h. */
+#ifndef BULKHEAD_COMMAND_ACL_ACL_LOCAL_H
+#define BULKHEAD_COMMAND_ACL_ACL_LOCAL_H
+
+#include <string.h>
+#include <strings.h>
+
+#include "bulkhead/command/acl.h"
+
+#define ACL_UNKNOWN_COMMAND "Unknown command or category name in ACL"
+
+/* In any case of its letters. */
+static inline bool acl_arg_is(const struct arg *a, const char *word)
+{
+	return a->len == strlen(word) && strncasecmp((const char *)a->ptr, word, a->len) == 0;
+}
+
+/* "+get", "-@read", "+select|0"; NULL, or Redis' reason against it. */
+const char *acl_rule_apply(struct acl_selector *s, const char *rule, size_t len);
+void acl_rules_free(struct acl_selector *s);
+/* All commands or none; earlier rules do not count any more. */
+void acl_rules_begin(struct acl_selector *s, bool allows_all);
+/* Does it allow the command with these arguments? */
+bool acl_rules_allow(const struct acl_selector *s, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv);
+
+#endif

@@ -1,0 +1,415 @@
+/* What handlers share. Worker only; a worker runs one command at a time. */
+#include <errno.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/num.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/value.h"
+#include "exec/exec-local.h"
+
+enum {
+	ERROR_TEXT_MAX = 1024,
+	KEY_COPIES = 2,
+	KEY_COPY_KEEP = 65536, /* larger copies are given back with the next use of their slot */
+	REPLY_BIG_BYTES = 16 << 10,  /* from here on memory is asked for before a reply is built */
+	ELEMENT_OVERHEAD_MAX = 128,  /* of an element in any collection, tables included */
+	STRING_GROW_SLACK = 2 << 20, /* spare room of a growing string, and rounding */
+	REPLY_COPIES = 3,            /* built by the worker, lent in the arena, kept by the proxy */
+};
+
+/* ---- errors ---- */
+
+void exec_error(struct exec *x, const char *text)
+{
+	x->is_error = true;
+	resp_write_error(x->reply, text);
+}
+
+void exec_errorf(struct exec *x, const char *fmt, ...)
+{
+	char text[ERROR_TEXT_MAX];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	exec_error(x, text);
+}
+
+void exec_abort(struct exec *x, const char *text)
+{
+	x->is_aborted = true;
+	buf_clear(x->reply);
+	exec_error(x, text);
+}
+
+const char *exec_log_refusal(const struct shardpage *page)
+{
+	static char text[256];
+	uint32_t error = log_words_refusal(&page->log);
+	if (__builtin_expect(error == 0, 1))
+		return NULL;
+	snprintf(text, sizeof(text), "MISCONF Errors writing to the AOF file: %s",
+		 error == ETIME ? "another shard's log is not on the disk" : strerror((int)error));
+	return text;
+}
+
+const char *exec_shortage(const struct shardpage *page, enum tx_shortage what)
+{
+	if (what == TX_SHORT_OF_LOG) {
+		/* A disk that hangs has told of no error yet. */
+		const char *refusal = exec_log_refusal(page);
+		return refusal ? refusal : ERR_LOG_FULL;
+	}
+	if (what == TX_SHORT_OF_FORMAT)
+		return ERR_ELEMENT_TOO_LARGE;
+	return what == TX_SHORT_OF_ARENA ? ERR_OOM_ARENA : ERR_TOO_MANY_CHANGES;
+}
+
+void exec_abort_short(struct exec *x, enum tx_shortage what)
+{
+	exec_abort(x, exec_shortage(x->sh->page, what));
+}
+
+/* ---- arguments ---- */
+
+bool exec_arg_is(const struct arg *a, const char *word)
+{
+	for (uint32_t i = 0; i < a->len; i++) {
+		unsigned char c = a->ptr[i];
+		c = (unsigned char)(c >= 'A' && c <= 'Z' ? c + ('a' - 'A') : c);
+		/* Ends at the word's terminator, unless the argument holds one there itself. */
+		if (word[i] == '\0' || c != (unsigned char)word[i])
+			return false;
+	}
+	return word[a->len] == '\0';
+}
+
+bool exec_i64(struct exec *x, uint32_t i, const char *error, int64_t *ret)
+{
+	char digits[NUM_I64_MAX];
+	const struct arg *a = &x->argv[i];
+	if (a->len < sizeof(digits)) {
+		memcpy(digits, a->ptr, a->len);
+		if (num_parse_i64(digits, a->len, ret))
+			return true;
+	}
+	exec_error(x, error ? error : ERR_NOT_INT);
+	return false;
+}
+
+bool exec_i64_within(struct exec *x, uint32_t i, int64_t min, int64_t max, const char *error,
+		     int64_t *ret)
+{
+	int64_t v;
+	if (!exec_i64(x, i, error, &v))
+		return false;
+	if (v < min || v > max) {
+		exec_error(x, error);
+		return false;
+	}
+	*ret = v;
+	return true;
+}
+
+bool exec_int(struct exec *x, uint32_t i, const char *error, int *ret)
+{
+	int64_t v;
+	if (!exec_i64(x, i, error, &v))
+		return false;
+	if (v < INT_MIN || v > INT_MAX) {
+		if (error)
+			exec_error(x, error);
+		else
+			exec_errorf(x, "ERR value is out of range, value must between %d and %d",
+				    INT_MIN, INT_MAX);
+		return false;
+	}
+	*ret = (int)v;
+	return true;
+}
+
+bool exec_double(struct exec *x, uint32_t i, const char *error, double *ret)
+{
+	const struct arg *a = &x->argv[i];
+	if (num_parse_double((const char *)a->ptr, a->len, ret))
+		return true;
+	exec_error(x, error ? error : ERR_NOT_FLOAT);
+	return false;
+}
+
+bool exec_clip_range(int64_t count, int64_t *start, int64_t *end)
+{
+	if (*start < 0)
+		*start = *start < -count ? 0 : *start + count;
+	if (*end < 0)
+		*end += count;
+	if (*end >= count)
+		*end = count - 1;
+	return *start <= *end && *start < count;
+}
+
+bool exec_db(struct exec *x, uint32_t i, unsigned *ret)
+{
+	int db;
+	if (!exec_int(x, i, NULL, &db))
+		return false;
+	if (db < 0 || db >= BH_DBS) {
+		exec_error(x, "ERR DB index is out of range");
+		return false;
+	}
+	*ret = (unsigned)db;
+	return true;
+}
+
+/* The argument as a key over a copy of its bytes. */
+static void copy_key(const struct arg *a, struct key *ret)
+{
+	static struct buf copies[KEY_COPIES];
+	static unsigned next;
+	struct buf *copy = &copies[next];
+	next = (next + 1) % KEY_COPIES;
+	buf_clear(copy);
+	if (copy->cap > KEY_COPY_KEEP)
+		buf_free(copy);
+	buf_reserve(copy, (size_t)a->len + 1); /* never NULL, also for the empty key */
+	buf_append(copy, a->ptr, a->len);
+	key_init(ret, copy->data, copy->len);
+}
+
+void exec_key(struct exec *x, uint32_t i, struct key *ret)
+{
+	const struct arg *a = &x->argv[i];
+	if (x->hashed != x->hashed_end && x->hashed->ptr == a->ptr && x->hashed->len == a->len)
+		*ret = *x->hashed++;
+	else if (x->cmd->flags & CMD_COPIES_ARGS)
+		key_init(ret, a->ptr, a->len);
+	else
+		copy_key(a, ret);
+	unsigned shard = partition_shard(ret->partition, x->shards);
+	if (shard != x->sh->index && !(x->home && (x->home->shards >> shard & 1)))
+		x->is_foreign = true;
+}
+
+/* ---- keys ---- */
+
+bool exec_is_own(const struct exec *x, const struct key *k)
+{
+	return partition_shard(k->partition, x->shards) == x->sh->index;
+}
+
+/* Of another shard. What has expired there is not there, but its own shard will remove it. */
+static struct entry *find_foreign(struct exec *x, const struct key *k)
+{
+	unsigned shard = partition_shard(k->partition, x->shards);
+	if (!x->home || !(x->home->shards >> shard & 1))
+		return NULL;
+	exec_catch_up(x);
+	if (x->is_aborted)
+		return NULL;
+	struct entry *e = keyspace_find(&x->home->peers[shard], x->db, k);
+	return e && !entry_is_expired(e, shard_expiry_ms(x->sh)) ? e : NULL;
+}
+
+static struct entry *read_foreign(struct exec *x, const struct key *k)
+{
+	struct entry *e = find_foreign(x, k);
+	struct shard_stats *stats = &x->sh->page->stats;
+	*(e ? &stats->keyspace_hits : &stats->keyspace_misses) += 1;
+	if (!e)
+		exec_notify(x, k, NOTIFY_MISS, "keymiss");
+	return e;
+}
+
+struct entry *exec_lookup(struct exec *x, const struct key *k)
+{
+	if (!exec_is_own(x, k))
+		return read_foreign(x, k);
+	return mut_lookup_read(x->sh, x->db, k, !x->no_touch);
+}
+
+struct entry *exec_peek(struct exec *x, const struct key *k)
+{
+	if (!exec_is_own(x, k))
+		return read_foreign(x, k);
+	return mut_lookup_read(x->sh, x->db, k, false);
+}
+
+struct entry *exec_lookup_write(struct exec *x, const struct key *k)
+{
+	if (!exec_is_own(x, k))
+		return find_foreign(x, k);
+	return mut_lookup_write(x->sh, x->db, k);
+}
+
+/* ---- other shards ---- */
+
+struct arg exec_word(const char *word)
+{
+	return (struct arg){ (const uint8_t *)word, (uint32_t)strlen(word) };
+}
+
+struct arg exec_key_arg(const struct key *k)
+{
+	return (struct arg){ k->ptr, k->len };
+}
+
+/* The error reply in `b`, from `at` on, becomes the command's own. */
+static void abort_with(struct exec *x, struct buf *b, size_t at)
+{
+	char text[ERROR_TEXT_MAX]; /* for `b` may be the reply */
+	size_t len = b->len - at;
+	while (len > 0 && (b->data[at + len - 1] == '\r' || b->data[at + len - 1] == '\n'))
+		len--;
+	if (len > 1 && b->data[at] == '-')
+		snprintf(text, sizeof(text), "%.*s", (int)len - 1, b->data + at + 1);
+	else
+		snprintf(text, sizeof(text), "ERR another shard could not do its part");
+	exec_abort(x, text);
+}
+
+void exec_run_put_off(struct exec *x)
+{
+	struct buf error = { 0 };
+	enum exec_shipping r = x->home->catch_up(x, &error);
+	if (r == EXEC_SHIP_ERROR)
+		abort_with(x, &error, 0);
+	else if (r != EXEC_SHIPPED)
+		exec_abort(x, "TRYAGAIN another shard was lost");
+	buf_free(&error);
+}
+
+bool exec_ship(struct exec *x, const struct key *k, uint16_t command, uint32_t argc,
+	       const struct arg *argv, struct buf *reply)
+{
+	static struct buf dropped;
+	unsigned shard = partition_shard(k->partition, x->shards);
+	if (!x->home || !(x->home->shards >> shard & 1)) {
+		exec_abort(x, "ERR another shard takes no part"); /* x->is_foreign tells why */
+		return false;
+	}
+	if (!reply && x->home->put_off &&
+	    x->home->put_off(x, shard, &command_table[command], argc, argv))
+		return !x->is_aborted;
+	exec_catch_up(x);
+	if (x->is_aborted)
+		return false;
+	buf_clear(&dropped);
+	struct buf *b = reply ? reply : &dropped;
+	size_t at = b->len;
+	switch (x->home->ship(x, shard, &command_table[command], argc, argv, b, false)) {
+	case EXEC_SHIPPED:
+		break;
+	case EXEC_SHIP_ERROR:
+		abort_with(x, b, at);
+		break;
+	case EXEC_SHIP_NO_ROOM:
+		exec_abort(x, ERR_OOM_NODE);
+		break;
+	case EXEC_SHIP_LOST:
+		exec_abort(x, "TRYAGAIN another shard was lost");
+		break;
+	}
+	buf_free(&dropped);
+	return !x->is_aborted;
+}
+
+uint64_t exec_value_bytes(const struct exec *x, const struct entry *e, uint64_t samples)
+{
+	uint64_t shard = arena_shard_of(e);
+	bool is_peers = x->home && shard < BH_SHARDS_MAX && shard != x->sh->index &&
+			(x->home->shards >> shard & 1);
+	return value_bytes(is_peers ? &x->home->peers[shard] : x->sh, e, samples);
+}
+
+/* ---- strings ---- */
+
+bool exec_is_type(struct exec *x, const struct entry *e, enum value_type type)
+{
+	if (!e || entry_type(e) == type)
+		return true;
+	exec_error(x, ERR_WRONGTYPE);
+	return false;
+}
+
+bool exec_is_string(struct exec *x, const struct entry *e)
+{
+	return exec_is_type(x, e, TYPE_STRING);
+}
+
+bool exec_may_store(struct exec *x, uint64_t bytes, uint64_t elements)
+{
+	const uint64_t each = ELEMENT_OVERHEAD_MAX;
+	const char *error = NULL;
+	if (!memory_allows(x->sh, bytes + elements * each))
+		error = ERR_OOM_NODE;
+	else if (!arena_has_room(x->sh, bytes + elements * each))
+		error = ERR_OOM_ARENA;
+	if (error)
+		exec_abort(x, error);
+	return error == NULL;
+}
+
+uint64_t exec_string_max(const struct exec *x)
+{
+	return x->sh->string_bytes_max ? x->sh->string_bytes_max : STRING_BYTES_MAX;
+}
+
+bool exec_may_hold_string(struct exec *x, uint64_t len)
+{
+	/* Growing may need a second block for the whole value while the first is still there; the
+	 * worker has only made sure of room for the bytes of the request. */
+	if (!memory_allows(x->sh, len))
+		exec_error(x, ERR_OOM_NODE);
+	else if (!arena_has_room_for_block(x->sh, len + STRING_GROW_SLACK))
+		exec_error(x, ERR_OOM_ARENA);
+	else
+		return true;
+	return false;
+}
+
+bool exec_may_reply(struct exec *x, uint64_t len)
+{
+	uint64_t all = x->reply->len + len;
+	if (all < REPLY_BIG_BYTES || memory_allows(x->sh, REPLY_COPIES * all))
+		return true;
+	buf_clear(x->reply);
+	exec_error(x, ERR_OOM_NODE);
+	return false;
+}
+
+bool exec_reply_string(struct exec *x, const struct entry *e)
+{
+	char digits[NUM_I64_MAX];
+	uint64_t len;
+	if (!e) {
+		resp_write_nil(x->reply, x->resp);
+		return true;
+	}
+	const uint8_t *bytes = entry_string(e, digits, &len);
+	if (!exec_may_reply(x, len))
+		return false;
+	resp_write_bulk(x->reply, bytes, len);
+	return true;
+}
+
+/* ---- expiry ---- */
+
+bool exec_expiry(int64_t value, bool in_seconds, int64_t base_ms, int64_t *ret_ms)
+{
+	int64_t ms;
+	if (__builtin_mul_overflow(value, in_seconds ? 1000 : 1, &ms) ||
+	    __builtin_add_overflow(ms, base_ms, &ms))
+		return false;
+	*ret_ms = ms;
+	return true;
+}
+
+void exec_error_expiry(struct exec *x)
+{
+	exec_errorf(x, "ERR invalid expire time in '%s' command", x->cmd->name);
+}

@@ -1,0 +1,39 @@
+/* From a row to the function that runs it. Only workers refer to this file, so only they link
+ * handlers.
+ */
+#include "exec/handlers.h"
+
+#include "bulkhead/base/panic.h"
+
+_Static_assert((int)COMMAND__COUNT <= (int)BH_COMMANDS_MAX,
+	       "every row has its counters in the shared pages");
+
+/* clang-format off */
+#define HANDLER_RUN_PROXY(row)
+#define HANDLER_RUN_CONTAINER(row)
+#define HANDLER_RUN_ONE(row) [COMMAND_##row] = run_##row,
+#define HANDLER_RUN_SPLIT(row) [COMMAND_##row] = run_##row,
+#define HANDLER_RUN_ALL(row) [COMMAND_##row] = run_##row,
+#define HANDLER_RUN_SCAN(row) [COMMAND_##row] = run_##row,
+#define HANDLER_RUN_CHANNEL(row) [COMMAND_##row] = run_##row,
+#define HANDLER_RUN_HOME(row) [COMMAND_##row] = run_##row,
+#define HANDLER_RUN_HOME_ALL(row)
+#define HANDLER_RUN_SCRIPT(row)
+
+static command_fn handlers[COMMAND__COUNT] = {
+#define COMMAND(row, name, parent, arity, where, ...) HANDLER_##where(row)
+#include "bulkhead/command/table.def"
+#undef COMMAND
+};
+/* clang-format on */
+
+command_fn command_handler(uint16_t id)
+{
+	return id < COMMAND__COUNT ? handlers[id] : NULL;
+}
+
+void command_set_handler(uint16_t id, command_fn fn)
+{
+	BH_ASSERT(id < COMMAND__COUNT && handlers[id] == NULL);
+	handlers[id] = fn;
+}

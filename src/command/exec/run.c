@@ -1,0 +1,347 @@
+/* Where a command of a transaction runs: see the header. */
+#include "bulkhead/command/run.h"
+
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/tx.h"
+#include "exec/exec-local.h"
+
+enum {
+	KEYS_ON_STACK = 16,
+	DIGEST_DIGITS = 40,
+	ASK_EVERY = 31, /* a prime: else a script that repeats itself might ask for one key only */
+};
+
+/* ---- one command here ---- */
+
+static void run_here(struct exec *y)
+{
+	struct tx_savepoint before = tx_save(y->sh);
+	uint64_t shipped = y->home ? y->home->shipped : 0;
+	command_handler(y->cmd->id)(y);
+	if (!y->is_aborted)
+		return;
+	/* What other shards have done for it cannot be undone alone. */
+	if (!y->home || y->home->shipped == shipped) {
+		tx_rollback_to(y->sh, &before);
+		y->is_aborted = false;
+	}
+}
+
+/* ---- one command on other shards ---- */
+
+bool command_ship(struct exec *y, unsigned shard, bool as_home)
+{
+	if (shard >= BH_SHARDS_MAX || !(y->home->shards >> shard & 1)) {
+		y->is_foreign = true; /* of a proxy that breaks the rules */
+		return true;
+	}
+	exec_catch_up(y);
+	if (y->is_aborted)
+		return false;
+	switch (y->home->ship(y, shard, y->cmd, y->argc, y->argv, y->reply, as_home)) {
+	case EXEC_SHIPPED:
+		return true;
+	case EXEC_SHIP_ERROR:
+		y->is_error = true;
+		return true;
+	case EXEC_SHIP_NO_ROOM:
+		exec_error(y, ERR_OOM_NODE);
+		return true;
+	case EXEC_SHIP_LOST:
+		break;
+	}
+	y->is_aborted = true;
+	return false;
+}
+
+static void add_digest(uint8_t sum[DIGEST_DIGITS], const struct buf *part)
+{
+	static const char hex[] = "0123456789abcdef";
+	for (unsigned i = 0; i < DIGEST_DIGITS && i + 1 < part->len; i++) {
+		const char *digit = memchr(hex, part->data[i + 1], sizeof(hex) - 1);
+		sum[i] ^= digit ? (uint8_t)(digit - hex) : 0;
+	}
+}
+
+/* The parts of all shards as one reply. */
+struct parts {
+	struct buf elements;
+	int64_t sum;
+	uint64_t count;
+	uint8_t digest[DIGEST_DIGITS];
+};
+
+/* The names are the same in all parts, and so as long; the counts behind them add up. */
+static void add_counts(struct buf *sums, const char *part, size_t len)
+{
+	struct buf out = { 0 };
+	struct resp_head mine, other;
+	size_t at = 0, from = 0, name;
+	while (from < len && resp_skip(part + from, len - from, &name) == RESP_READ_DONE &&
+	       resp_read_head(part + from + name, len - from - name, &other) == RESP_READ_DONE &&
+	       resp_read_head(sums->data + at + name, sums->len - at - name, &mine) ==
+		       RESP_READ_DONE) {
+		buf_append(&out, part + from, name);
+		resp_write_int(&out, mine.value + other.value);
+		at += name + mine.bytes;
+		from += name + other.bytes;
+	}
+	buf_free(sums);
+	*sums = out;
+}
+
+static void add_part(struct parts *p, const struct command *cmd, const struct buf *part)
+{
+	struct resp_head head;
+	if (resp_read_head(part->data, part->len, &head) != RESP_READ_DONE)
+		return;
+	if (cmd->merge == MERGE_DIGEST)
+		add_digest(p->digest, part);
+	else if (head.type == ':')
+		p->sum += head.value;
+	else if (cmd->merge == MERGE_COUNTS && p->count > 0)
+		add_counts(&p->elements, part->data + head.bytes, part->len - head.bytes);
+	else if (head.type == '*') {
+		p->count += (uint64_t)head.value;
+		buf_append(&p->elements, part->data + head.bytes, part->len - head.bytes);
+	}
+}
+
+static void reply_parts(struct exec *y, const struct parts *p, const struct buf *last)
+{
+	static const char hex[] = "0123456789abcdef";
+	char text[DIGEST_DIGITS + 1] = { 0 };
+	switch ((enum merge_how)y->cmd->merge) {
+	case MERGE_SUM:
+		resp_write_int(y->reply, p->sum);
+		break;
+	case MERGE_CONCAT:
+	case MERGE_COUNTS:
+		resp_write_array_head(y->reply, p->count);
+		buf_append(y->reply, p->elements.data, p->elements.len);
+		break;
+	case MERGE_DIGEST:
+		for (unsigned i = 0; i < DIGEST_DIGITS; i++)
+			text[i] = hex[p->digest[i]];
+		resp_write_simple(y->reply, text);
+		break;
+	default:
+		buf_append(y->reply, last->data, last->len);
+		break;
+	}
+}
+
+static void run_everywhere(struct exec *x, struct exec *y)
+{
+	struct buf *reply = y->reply, part = { 0 };
+	struct parts parts = { .sum = 0 };
+	y->reply = &part;
+	for (unsigned shard = 0; shard < x->shards && !y->is_error && !y->is_aborted; shard++) {
+		buf_clear(&part);
+		if (shard == x->sh->index)
+			run_here(y);
+		else
+			(void)command_ship(y, shard, false);
+		add_part(&parts, y->cmd, &part);
+	}
+	y->reply = reply;
+	if (y->is_error)
+		buf_append(reply, part.data, part.len);
+	else if (!y->is_aborted)
+		reply_parts(y, &parts, &part);
+	buf_free(&part);
+	buf_free(&parts.elements);
+}
+
+/* Is its reply known before it has run? */
+static bool says_only_ok(const struct exec *y)
+{
+	return (y->cmd->id == COMMAND_set && y->argc == 3) ||
+	       (y->cmd->id == COMMAND_mset && y->argc % 2 == 1);
+}
+
+/* All keys of y are that shard's. */
+static void run_there(struct exec *y, unsigned shard)
+{
+	/* A deferred command would create its keyspace events out of order. */
+	bool has_events = (y->sh->notify & (NOTIFY_STRING | NOTIFY_NEW)) != 0;
+	if (has_events || !says_only_ok(y) || !y->home->put_off ||
+	    !(y->home->shards >> shard & 1) ||
+	    !y->home->put_off(y, shard, y->cmd, y->argc, y->argv))
+		(void)command_ship(y, shard, false);
+	else if (!y->is_aborted)
+		resp_write_ok(y->reply);
+}
+
+/* Their handlers read other shards' keys, and do no more than that with any: asking the other shard
+ * would take many times as long. It is asked now and then, so that LRU and LFU know that its keys
+ * are in use; and always if somebody hears of keys that are missing: one shard tells all that
+ * happens to a key, so it is heard in order. */
+static bool reads_elsewhere(const struct exec *y)
+{
+	static unsigned reads;
+	bool is_read = y->cmd->id == COMMAND_get || y->cmd->id == COMMAND_mget ||
+		       y->cmd->id == COMMAND_exists;
+	return is_read && !(y->sh->notify & NOTIFY_MISS) && ++reads % ASK_EVERY != 0;
+}
+
+/* ---- which of them ---- */
+
+static unsigned owner(const struct exec *x, const struct arg *a)
+{
+	return partition_shard(key_slot(a->ptr, a->len) >> 6, x->shards);
+}
+
+/* Shards whose keys x may name. */
+static uint64_t participants(const struct exec *x)
+{
+	return x->home ? x->home->shards : 1ull << x->sh->index;
+}
+
+static uint64_t all_shards(const struct exec *x)
+{
+	return x->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << x->shards) - 1;
+}
+
+/* Where the keys of a command lie. */
+struct places {
+	uint64_t shards;
+	unsigned home; /* the one that it writes, if it writes one */
+};
+
+static struct places places_of(const struct exec *x, const struct exec *y)
+{
+	struct key_ref few[KEYS_ON_STACK], *keys = few;
+	struct places p = { .home = x->sh->index };
+	int n = command_keys(y->cmd, y->argc, y->argv, few, KEYS_ON_STACK);
+	if (n > KEYS_ON_STACK) {
+		keys = mem_alloc((size_t)n * sizeof(*keys));
+		n = command_keys(y->cmd, y->argc, y->argv, keys, (uint32_t)n);
+	}
+	p.shards = command_unnamed_shards(y->cmd, y->argc, y->argv, x->shards);
+	for (int i = 0; i < n; i++)
+		p.shards |= 1ull << owner(x, &y->argv[keys[i].index]);
+	if (n > 0 && command_writes_a_key(keys, n))
+		p.home = command_home(y->argv, keys, n, x->shards);
+	if (keys != few)
+		mem_free(keys);
+	return p;
+}
+
+static void run_by_keys(struct exec *x, struct exec *y)
+{
+	struct places p = places_of(x, y);
+	bool is_of_one = p.shards != 0 && (p.shards & (p.shards - 1)) == 0;
+	if (y->in_script && (p.shards & ~participants(x))) {
+		y->needs_all = true;
+		return;
+	}
+	if (is_of_one)
+		p.home = (unsigned)__builtin_ctzll(p.shards);
+	else if (y->cmd->where == RUN_SPLIT)
+		p.home = x->sh->index;
+	if (!x->home || p.home == x->sh->index || reads_elsewhere(y))
+		run_here(y);
+	else if (is_of_one)
+		run_there(y, p.home);
+	else
+		(void)command_ship(y, p.home, true);
+}
+
+static void run_on(struct exec *x, struct exec *y, unsigned shard)
+{
+	if (shard == x->sh->index)
+		run_here(y);
+	else if (y->in_script && !(participants(x) >> shard & 1))
+		y->needs_all = true;
+	else
+		(void)command_ship(y, shard, false);
+}
+
+/* A shard for RANDOMKEY, as likely as it has many keys; -1: those not in `except` have none. */
+static int random_shard(const struct exec *x, const struct exec *y, uint64_t except)
+{
+	uint64_t keys[BH_SHARDS_MAX] = { 0 }, total = 0;
+	for (unsigned s = 0; s < x->shards; s++) {
+		const struct shard *sh = s == x->sh->index ? x->sh : &x->home->peers[s];
+		keys[s] = except >> s & 1 ? 0 : sh->page->keys[y->db];
+		total += keys[s];
+	}
+	if (total == 0)
+		return -1;
+	uint64_t n = (clock_mono_ns() * 0x9e3779b97f4a7c15ull >> 16) % total;
+	unsigned s = 0;
+	while (n >= keys[s])
+		n -= keys[s++];
+	return (int)s;
+}
+
+/* All keys of a shard may have expired: then another one is asked. */
+static void run_randomkey(struct exec *x, struct exec *y)
+{
+	struct resp_head head = { .is_nil = true };
+	uint64_t asked = 0;
+	size_t at = y->reply->len;
+	int s;
+	exec_catch_up(y);
+	resp_write_nil(y->reply, y->resp);
+	while (head.is_nil && !y->is_aborted && (s = random_shard(x, y, asked)) >= 0) {
+		asked |= 1ull << s;
+		y->reply->len = at;
+		run_on(x, y, (unsigned)s);
+		if (resp_read_head(y->reply->data + at, y->reply->len - at, &head) !=
+		    RESP_READ_DONE)
+			return;
+	}
+}
+
+void command_run(struct exec *x, struct exec *y, unsigned shard)
+{
+	if (x->shards == 1 || (!x->home && !y->in_script)) {
+		run_here(y);
+		return;
+	}
+	if (shard != RUN_BY_KEYS) {
+		run_on(x, y, shard);
+		return;
+	}
+	switch ((enum run_where)y->cmd->where) {
+	case RUN_ALL:
+		if (y->in_script && participants(x) != all_shards(x))
+			y->needs_all = true;
+		else if (y->cmd->id == COMMAND_shard_randomkey)
+			run_randomkey(x, y);
+		else
+			run_everywhere(x, y);
+		break;
+	case RUN_CHANNEL:
+		run_on(x, y, owner(x, &y->argv[1]));
+		break;
+	case RUN_SCRIPT: /* is the home of what it does */
+	case RUN_HOME_ALL:
+	case RUN_SCAN:
+		run_here(y);
+		break;
+	default:
+		run_by_keys(x, y);
+		break;
+	}
+}
+
+void command_count(struct exec *y, uint64_t begin_ns)
+{
+	struct command_counter *c = &y->sh->page->stats.commands[y->cmd->id];
+	uint64_t usec = (clock_mono_ns() - begin_ns) / 1000;
+	if (y->needs_all)
+		return; /* it is undone, and comes again */
+	c->calls++;
+	c->usec += usec;
+	c->failed += y->is_error;
+	y->sh->page->stats.error_replies += y->is_error;
+	if (y->host)
+		y->host->ran(y->host->arg, y, usec);
+}

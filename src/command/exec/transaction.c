@@ -1,0 +1,160 @@
+/* EXEC: the queued commands, one after the other in one transaction, whose commit makes all of it
+ * visible at once. A command that fails answers its error, and what it had changed is undone; the
+ * others are not.
+ *
+ * With keys on several shards this is a home (exec.h). A command runs
+ *
+ *   here                   if its keys are this shard's, or if it writes here and reads elsewhere
+ *   on another shard       if all its keys are that shard's
+ *   on another shard,      if it writes there: it reads what it needs, and tells which commands on
+ *   as a home itself       further shards belong to it; they are run by this one
+ *   everywhere             FLUSHALL and the like: each shard's reply is a part
+ *
+ * As in Redis a transaction is refused as a whole for want of memory before it begins.
+ */
+#include "bulkhead/command/transaction.h"
+
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
+#include "bulkhead/command/run.h"
+#include "bulkhead/resp/writer.h"
+#include "exec/exec-local.h"
+#include "exec/handlers.h"
+
+#define NOT_RUN "EXECABORT Transaction discarded because of: "
+
+/* ---- the queue ---- */
+
+/* A proxy wrote it: every command must be one that a shard runs, with arguments that are there. */
+static bool is_valid(const struct exec *x, const struct transaction_head *h)
+{
+	uint64_t args = TRANSACTION_ARGS;
+	for (uint32_t i = 0; i < h->count; i++) {
+		struct transaction_entry e = transaction_entry_at(x, i);
+		args += e.argc;
+		if (e.command >= COMMAND__COUNT || !command_handler(e.command) ||
+		    e.command == COMMAND_shard_exec || e.db >= BH_DBS || args > x->argc)
+			return false;
+		const struct command *cmd = &command_table[e.command];
+		if (!command_arity_ok(cmd, e.argc) || permission_refusal(&x->may, cmd))
+			return false;
+	}
+	return args == x->argc;
+}
+
+uint32_t exec_flags(const struct exec *x)
+{
+	struct transaction_head h;
+	if (x->cmd->id != COMMAND_shard_exec || !transaction_read_head(x, &h))
+		return x->cmd->flags;
+	return h.flags;
+}
+
+void exec_refuse(struct exec *x, const char *text)
+{
+	if (x->cmd->id == COMMAND_shard_exec)
+		exec_errorf(x, NOT_RUN "%s", text);
+	else
+		exec_error(x, text);
+}
+
+void exec_fail_part(struct exec *x)
+{
+	struct transaction_head h;
+	if (x->cmd->id != COMMAND_shard_exec || !transaction_read_head(x, &h))
+		return;
+	struct buf error = *x->reply;
+	buf_init(x->reply);
+	resp_write_array_head(x->reply, h.count);
+	for (uint32_t i = 0; i < h.count; i++)
+		buf_append(x->reply, error.data, error.len);
+	buf_free(&error);
+	x->is_error = false;
+}
+
+/* ---- WATCH ---- */
+
+/* Of one shard; -1 also if that cannot be told. */
+static int64_t watched_on(struct exec *x, const struct transaction_head *h, unsigned shard)
+{
+	const struct arg argv[] = { exec_word("shard_watched"),
+				    { (const uint8_t *)&h->watcher, sizeof(h->watcher) } };
+	struct buf reply = { 0 };
+	struct resp_head head;
+	struct exec y = *x;
+	int64_t n = -1;
+	y.cmd = &command_table[COMMAND_shard_watched];
+	y.argv = argv;
+	y.argc = sizeof(argv) / sizeof(argv[0]);
+	y.reply = &reply;
+	if (shard == x->sh->index)
+		run_shard_watched(&y);
+	else if (!x->home || !command_ship(&y, shard, false))
+		x->is_aborted |= y.is_aborted;
+	x->is_foreign |= y.is_foreign;
+	if (resp_read_head(reply.data, reply.len, &head) == RESP_READ_DONE && head.type == ':')
+		n = head.value;
+	buf_free(&reply);
+	return n;
+}
+
+/* Are all keys that the client watches as they were? A shard whose worker was replaced knows of
+ * fewer. */
+static bool is_unchanged(struct exec *x, const struct transaction_head *h)
+{
+	int64_t sum = 0;
+	if (FAULT_BREAKS("watch"))
+		return true;
+	for (uint64_t left = h->watching; left != 0; left &= left - 1) {
+		int64_t n = watched_on(x, h, (unsigned)__builtin_ctzll(left));
+		if (n < 0)
+			return false;
+		sum += n;
+	}
+	return sum == h->watched;
+}
+
+/* ---- EXEC ---- */
+
+void run_shard_exec(struct exec *x)
+{
+	struct transaction_head h;
+	struct buf reply = { 0 };
+	uint32_t at = TRANSACTION_ARGS;
+	if (!transaction_read_head(x, &h) || !is_valid(x, &h)) {
+		x->is_foreign = true; /* of a proxy that breaks the rules */
+		return;
+	}
+	if (!is_unchanged(x, &h)) {
+		resp_write_nil_array(x->reply, x->resp);
+		return;
+	}
+	resp_write_array_head(x->reply, h.count);
+	for (uint32_t i = 0; i < h.count && !x->is_aborted && !x->is_foreign; i++) {
+		struct transaction_entry e = transaction_entry_at(x, i);
+		struct exec y = *x;
+		y.waiting = NULL; /* it answers that there is nothing, as in Redis */
+		y.cmd = &command_table[e.command];
+		y.argv = &x->argv[at];
+		y.argc = e.argc;
+		y.db = e.db;
+		y.reply = &reply;
+		at += e.argc;
+		buf_clear(&reply);
+		uint64_t begin_ns = clock_mono_ns();
+		command_run(x, &y, e.shard);
+		exec_track(&y);
+		command_count(&y, begin_ns);
+		x->is_foreign |= y.is_foreign;
+		x->needs_all |= y.needs_all; /* a script of it */
+		if (x->needs_all)
+			break;
+		if (y.is_aborted)
+			exec_abort(x, NOT_RUN "it could not be run to its end");
+		else
+			buf_append(x->reply, reply.data, reply.len);
+	}
+	buf_free(&reply);
+}

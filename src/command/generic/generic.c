@@ -1,0 +1,142 @@
+/* Commands that work on keys whatever they hold: removing, counting, listing. */
+#include <string.h>
+
+#include "bulkhead/base/glob.h"
+#include "bulkhead/resp/writer.h"
+#include "exec/exec-local.h"
+#include "exec/handlers.h"
+
+enum { RANDOMKEY_TRIES = 100 }; /* as Redis, when nearly all keys have expired */
+
+static bool remove_foreign(struct exec *x, const struct key *k)
+{
+	const struct arg argv[] = { exec_word("del"), exec_key_arg(k) };
+	return exec_ship(x, k, COMMAND_del, 2, argv, NULL);
+}
+
+static void remove_keys(struct exec *x)
+{
+	int64_t removed = 0;
+	for (uint32_t i = 1; i < x->argc; i++) {
+		struct key k;
+		exec_key(x, i, &k);
+		struct entry *e = exec_lookup_write(x, &k);
+		if (!e)
+			continue;
+		if (exec_is_own(x, &k))
+			mut_key_remove(x->sh, x->db, &k, e, REMOVE_DELETED);
+		else if (!remove_foreign(x, &k))
+			return;
+		removed++;
+	}
+	resp_write_int(x->reply, removed);
+}
+
+void run_del(struct exec *x)
+{
+	remove_keys(x);
+}
+
+void run_unlink(struct exec *x)
+{
+	remove_keys(x);
+}
+
+void run_exists(struct exec *x)
+{
+	int64_t found = 0;
+	for (uint32_t i = 1; i < x->argc; i++) {
+		struct key k;
+		exec_key(x, i, &k);
+		found += exec_peek(x, &k) != NULL;
+	}
+	resp_write_int(x->reply, found);
+}
+
+void run_touch(struct exec *x)
+{
+	int64_t found = 0;
+	for (uint32_t i = 1; i < x->argc; i++) {
+		struct key k;
+		exec_key(x, i, &k);
+		/* The one command that counts as use for a client in NO-TOUCH mode too. */
+		if (exec_is_own(x, &k))
+			found += mut_lookup_read(x->sh, x->db, &k, true) != NULL;
+		else
+			found += exec_peek(x, &k) != NULL;
+	}
+	resp_write_int(x->reply, found);
+}
+
+void run_type(struct exec *x)
+{
+	struct key k;
+	exec_key(x, 1, &k);
+	struct entry *e = exec_peek(x, &k);
+	resp_write_simple(x->reply, e ? value_type_name(entry_type(e)) : "none");
+}
+
+/* ---- listing ---- */
+
+struct keys_walk {
+	struct exec *x;
+	const char *pattern; /* NULL: all */
+	size_t pattern_len;
+	size_t count;
+};
+
+static void list_key(struct entry *e, void *arg)
+{
+	struct keys_walk *w = arg;
+	uint32_t len;
+	const uint8_t *key = entry_key(e, &len);
+	if (entry_is_expired(e, shard_expiry_ms(w->x->sh)))
+		return;
+	if (w->pattern && !glob_match(w->pattern, w->pattern_len, (const char *)key, len, false))
+		return;
+	resp_write_bulk(w->x->reply, key, len);
+	w->count++;
+}
+
+void run_keys(struct exec *x)
+{
+	struct buf pattern;
+	struct keys_walk w = { .x = x };
+	unsigned last = partition_first(x->sh->index + 1, x->shards) - 1;
+	uint64_t cursor = (uint64_t)partition_first(x->sh->index, x->shards) << 48;
+	size_t at = x->reply->len;
+	buf_init(&pattern);
+	buf_append(&pattern, x->argv[1].ptr, x->argv[1].len);
+	if (pattern.len != 1 || pattern.data[0] != '*') {
+		w.pattern = pattern.len > 0 ? pattern.data : "";
+		w.pattern_len = pattern.len;
+	}
+	while (cursor >> 48 <= last)
+		cursor = keyspace_scan(x->sh, x->db, cursor, last, list_key, &w);
+	resp_insert_head(x->reply, at, x->resp, '*', w.count);
+	buf_free(&pattern);
+}
+
+void run_shard_dbsize(struct exec *x)
+{
+	resp_write_int(x->reply, (int64_t)keyspace_count(x->sh, x->db));
+}
+
+void run_shard_randomkey(struct exec *x)
+{
+	for (unsigned i = 0; i < RANDOMKEY_TRIES; i++) {
+		struct key k;
+		uint32_t len;
+		const struct entry *e = keyspace_random(x->sh, x->db);
+		if (!e)
+			break;
+		const uint8_t *name = entry_key(e, &len);
+		key_init(&k, name, len);
+		/* Removes a key that has expired, so the next try has better odds. */
+		if (mut_lookup_write(x->sh, x->db, &k)) {
+			resp_write_bulk(x->reply, name, len);
+			return;
+		}
+	}
+	resp_write_nil(x->reply, x->resp);
+}

@@ -1,0 +1,178 @@
+/* SCAN: the partitions in order, and so the shards one after the other.
+ *
+ * The proxy sends the command to the shard that owns the cursor's partition (scan_cursor.h), or to
+ * a later one if the shards in between are empty. Most calls use up their COUNT there. A call that
+ * reaches the end of the shard first is retried as a cross-shard command, whose coordinator reads
+ * the other shards' tables. That happens at most once per shard in a whole iteration.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/glob.h"
+#include "bulkhead/resp/writer.h"
+#include "exec/exec-local.h"
+#include "exec/handlers.h"
+#include "generic/scan_cursor.h"
+
+enum {
+	COUNT_DEFAULT = 10,
+	STEPS_PER_COUNT = 10, /* buckets looked at, however few keys they hold */
+	/* 100 million keys under one hash tag take up to 2^25 buckets. The cursor of
+	 * every fourth of them fits in 31 bits, so a call goes on to the next such bucket. */
+	EXTRA_STEPS_MAX = 3,
+};
+
+struct scan {
+	struct exec *x;
+	struct buf pattern;
+	bool has_pattern, has_type;
+	char type[16];
+	int64_t count;
+	/* of this call */
+	int64_t visited, steps;
+	unsigned extra_steps;
+	struct buf keys; /* bulk strings */
+	size_t found;
+};
+
+bool exec_cursor(struct exec *x, uint32_t arg, uint64_t *ret)
+{
+	const struct arg *a = &x->argv[arg];
+	uint64_t v = 0;
+	uint32_t i = a->len > 0 && (a->ptr[0] == '-' || a->ptr[0] == '+');
+	bool is_negative = i > 0 && a->ptr[0] == '-', ok = i < a->len;
+	for (; ok && i < a->len; i++) {
+		unsigned digit = (unsigned)a->ptr[i] - '0';
+		ok = digit <= 9 && !__builtin_mul_overflow(v, 10, &v) &&
+		     !__builtin_add_overflow(v, digit, &v);
+	}
+	if (!ok || (is_negative && v != 0)) {
+		exec_error(x, "ERR invalid cursor");
+		return false;
+	}
+	*ret = v;
+	return true;
+}
+
+static void read_pattern(struct scan *s, const struct arg *a)
+{
+	buf_clear(&s->pattern);
+	buf_append(&s->pattern, a->ptr, a->len);
+	s->has_pattern = s->pattern.len != 1 || s->pattern.data[0] != '*';
+}
+
+/* A type that does not exist matches nothing, which is what Redis answers. */
+static void read_type(struct scan *s, const struct arg *a)
+{
+	size_t len = a->len < sizeof(s->type) ? a->len : 0;
+	memcpy(s->type, a->ptr, len);
+	memset(s->type + len, 0, sizeof(s->type) - len);
+	s->has_type = true;
+}
+
+static bool read_options(struct exec *x, struct scan *s)
+{
+	for (uint32_t i = 2; i < x->argc; i += 2) {
+		bool has_value = i + 1 < x->argc;
+		if (has_value && exec_arg_is(&x->argv[i], "count")) {
+			if (!exec_i64(x, i + 1, NULL, &s->count))
+				return false;
+			if (s->count >= 1)
+				continue;
+		} else if (has_value && exec_arg_is(&x->argv[i], "match")) {
+			read_pattern(s, &x->argv[i + 1]);
+			continue;
+		} else if (has_value && exec_arg_is(&x->argv[i], "type")) {
+			read_type(s, &x->argv[i + 1]);
+			continue;
+		}
+		exec_error(x, exec_arg_is(&x->argv[i], "novalues") ? ERR_NOVALUES : ERR_SYNTAX);
+		return false;
+	}
+	return true;
+}
+
+static bool is_of_type(const struct scan *s, const struct entry *e)
+{
+	const struct arg wanted = { .ptr = (const uint8_t *)s->type,
+				    .len = (uint32_t)strnlen(s->type, sizeof(s->type)) };
+	return exec_arg_is(&wanted, value_type_name(entry_type(e)));
+}
+
+static void visit(struct entry *e, void *arg)
+{
+	struct scan *s = arg;
+	uint32_t len;
+	const uint8_t *key = entry_key(e, &len);
+	s->visited++;
+	if (entry_is_expired(e, shard_expiry_ms(s->x->sh)))
+		return;
+	if (s->has_pattern &&
+	    !glob_match(s->pattern.data, s->pattern.len, (const char *)key, len, false))
+		return;
+	if (s->has_type && !is_of_type(s, e))
+		return;
+	resp_write_bulk(&s->keys, key, len);
+	s->found++;
+}
+
+static bool may_step(struct scan *s, uint64_t cursor)
+{
+	if (s->visited < s->count && s->steps / STEPS_PER_COUNT < s->count)
+		return true;
+	return scan_cursor_encode(cursor) > INT32_MAX && s->extra_steps++ < EXTRA_STEPS_MAX;
+}
+
+/* NULL: the shard is not a participant. */
+static const struct shard *readable_shard(const struct exec *x, unsigned index)
+{
+	if (index == x->sh->index)
+		return x->sh;
+	return x->home && (x->home->shards >> index & 1) ? &x->home->peers[index] : NULL;
+}
+
+static uint64_t shard_begin(const struct exec *x, unsigned index)
+{
+	return (uint64_t)partition_first(index, x->shards) << DICT_CURSOR_BITS;
+}
+
+/* Visits keys from `cursor`, one of keyspace_scan(), and returns where to go on. */
+static uint64_t walk(struct scan *s, uint64_t cursor)
+{
+	struct exec *x = s->x;
+	if (!x->home && !x->in_script && cursor < shard_begin(x, x->sh->index))
+		cursor = shard_begin(x, x->sh->index); /* the proxy has skipped empty shards */
+	while (cursor >> DICT_CURSOR_BITS < BH_PARTITIONS && may_step(s, cursor)) {
+		unsigned index = partition_shard((unsigned)(cursor >> DICT_CURSOR_BITS), x->shards);
+		const struct shard *sh = readable_shard(x, index);
+		if (!sh) {
+			x->needs_all = true;
+			break;
+		}
+		unsigned last = partition_first(index + 1, x->shards) - 1;
+		cursor = keyspace_scan(sh, x->db, cursor, last, visit, s);
+		s->steps += cursor < shard_begin(x, index + 1); /* empty shards are free */
+	}
+	return cursor;
+}
+
+void run_scan(struct exec *x)
+{
+	struct scan s = { .x = x, .count = COUNT_DEFAULT };
+	uint64_t cursor;
+	buf_init(&s.pattern);
+	buf_init(&s.keys);
+	exec_catch_up(x);
+	if (!x->is_aborted && exec_cursor(x, 1, &cursor) && read_options(x, &s)) {
+		char text[24];
+		cursor = scan_cursor_encode(walk(&s, scan_cursor_decode(cursor)));
+		int len = snprintf(text, sizeof(text), "%" PRIu64, cursor);
+		resp_write_array_head(x->reply, 2);
+		resp_write_bulk(x->reply, text, (size_t)len);
+		resp_write_array_head(x->reply, s.found);
+		buf_append(x->reply, s.keys.data, s.keys.len);
+	}
+	buf_free(&s.pattern);
+	buf_free(&s.keys);
+}

@@ -1,0 +1,281 @@
+/* Commands that read or write fields and remove them or change their expiry in the same step:
+ * HGETDEL, HGETEX, HSETEX. */
+#include <limits.h>
+
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/mutate_hash.h"
+#include "exec/handlers.h"
+#include "hash/hash-local.h"
+
+enum kind { GETEX, SETEX };
+
+enum expiry { UNSET, KEEP, PERSIST, TIME };
+
+struct options {
+	enum kind kind;
+	enum expiry expiry;
+	uint64_t at;       /* with TIME: absolute in ms */
+	bool only_if_none; /* FNX */
+	bool only_if_all;  /* FXX */
+	uint32_t first, n; /* the fields: argument of the first one; 0: not seen yet */
+};
+
+/* ---- options ---- */
+
+/* Texts of a field among the arguments. */
+static uint32_t width(const struct options *o)
+{
+	return o->kind == SETEX ? 2 : 1;
+}
+
+/* FIELDS is argument *i, which is then the last one of the fields. */
+static bool read_fields(struct exec *x, struct options *o, uint32_t *i)
+{
+	const char *bad_number = "ERR invalid number of fields";
+	int64_t n = 0;
+	if (o->first != 0) {
+		exec_error(x, "ERR FIELDS keyword specified multiple times");
+		return false;
+	}
+	if (*i + 1 < x->argc && !exec_i64_within(x, *i + 1, 1, INT_MAX, bad_number, &n))
+		return false;
+	if (*i + 1 >= x->argc || n * width(o) > x->argc - *i - 2) {
+		exec_error(x, "ERR wrong number of arguments");
+		return false;
+	}
+	o->first = *i + 2;
+	o->n = (uint32_t)n;
+	*i += 1 + o->n * width(o);
+	return true;
+}
+
+static bool set_expiry(struct exec *x, struct options *o, enum expiry expiry)
+{
+	if (o->expiry != UNSET) {
+		exec_errorf(x,
+			    "ERR Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",
+			    o->kind == SETEX ? "KEEPTTL" : "PERSIST");
+		return false;
+	}
+	o->expiry = expiry;
+	return true;
+}
+
+/* Is argument i EX, PX, EXAT or PXAT? */
+static bool is_time(const struct exec *x, uint32_t i, bool *ret_in_seconds, bool *ret_is_absolute)
+{
+	const struct arg *a = &x->argv[i];
+	*ret_in_seconds = exec_arg_is(a, "ex") || exec_arg_is(a, "exat");
+	*ret_is_absolute = exec_arg_is(a, "exat") || exec_arg_is(a, "pxat");
+	return *ret_in_seconds || *ret_is_absolute || exec_arg_is(a, "px");
+}
+
+static bool read_time(struct exec *x, struct options *o, uint32_t *i, bool in_seconds,
+		      bool is_absolute)
+{
+	if (!set_expiry(x, o, TIME))
+		return false;
+	if (*i + 1 >= x->argc) {
+		exec_error(x, "ERR missing expire time");
+		return false;
+	}
+	(*i)++;
+	return hash_read_time(x, *i, in_seconds, is_absolute, &o->at);
+}
+
+static bool read_condition(struct exec *x, struct options *o, bool if_all)
+{
+	if (o->only_if_all || o->only_if_none) {
+		exec_error(x, "ERR Only one of FXX or FNX arguments can be specified");
+		return false;
+	}
+	o->only_if_all = if_all;
+	o->only_if_none = !if_all;
+	return true;
+}
+
+static bool read_option(struct exec *x, struct options *o, uint32_t *i)
+{
+	const struct arg *a = &x->argv[*i];
+	bool is_set = o->kind == SETEX, in_seconds, is_absolute;
+	if (exec_arg_is(a, "fields"))
+		return read_fields(x, o, i);
+	if (is_time(x, *i, &in_seconds, &is_absolute))
+		return read_time(x, o, i, in_seconds, is_absolute);
+	if (is_set && exec_arg_is(a, "keepttl"))
+		return set_expiry(x, o, KEEP);
+	if (!is_set && exec_arg_is(a, "persist"))
+		return set_expiry(x, o, PERSIST);
+	if (is_set && (exec_arg_is(a, "fxx") || exec_arg_is(a, "fnx")))
+		return read_condition(x, o, exec_arg_is(a, "fxx"));
+	exec_errorf(x, "ERR unknown argument: %.*s", a->len < 128 ? (int)a->len : 128,
+		    (const char *)a->ptr);
+	return false;
+}
+
+/* Options and fields, in any order. */
+static bool read_options(struct exec *x, struct options *o)
+{
+	for (uint32_t i = 2; i < x->argc; i++)
+		if (!read_option(x, o, &i))
+			return false;
+	if (o->first == 0)
+		exec_error(x, "ERR missing FIELDS argument");
+	return o->first != 0;
+}
+
+/* ---- HGETDEL, HGETEX ---- */
+
+/* Answers the field of argument i as a bulk string, nil if it is absent. False: the command is
+ * aborted, as memory is too short for the reply. */
+static bool reply_field(struct exec *x, const struct key *k, struct entry **e, uint32_t i,
+			struct hash_item *ret, bool *ret_is_there)
+{
+	const struct arg *field = &x->argv[i];
+	*ret_is_there = mut_hash_lookup(x->sh, x->db, k, e, field->ptr, field->len, ret);
+	if (!*ret_is_there) {
+		resp_write_nil(x->reply, x->resp);
+		return true;
+	}
+	if (!exec_may_reply(x, ret->value_len)) {
+		exec_abort(x, ERR_OOM_NODE);
+		return false;
+	}
+	resp_write_bulk(x->reply, ret->value, ret->value_len);
+	return true;
+}
+
+void run_hgetdel(struct exec *x)
+{
+	struct key k;
+	struct entry *e;
+	uint32_t first;
+	if (!hash_lookup_write(x, &k, &e) || !hash_read_fields(x, 2, ERR_NO_FIELDS, &first))
+		return;
+	resp_write_array_head(x->reply, x->argc - first);
+	size_t mark = notify_mark(x->sh);
+	bool has_removed = false;
+	for (uint32_t i = first; i < x->argc; i++) {
+		const struct arg *field = &x->argv[i];
+		struct hash_item item;
+		bool is_there;
+		if (!reply_field(x, &k, &e, i, &item, &is_there))
+			return;
+		if (is_there)
+			e = mut_hash_remove(x->sh, x->db, &k, e, field->ptr, field->len,
+					    REMOVE_DELETED);
+		has_removed |= is_there;
+	}
+	if (has_removed)
+		notify_first(x->sh, mark, x->db, &k, NOTIFY_HASH, "hdel");
+}
+
+static struct entry *retime(struct exec *x, const struct options *o, const struct key *k,
+			    struct entry *e, uint32_t i, const struct hash_item *item)
+{
+	const struct arg *field = &x->argv[i];
+	if (o->expiry == TIME && o->at <= shard_expiry_ms(x->sh))
+		return mut_hash_remove(x->sh, x->db, k, e, field->ptr, field->len, REMOVE_DELETED);
+	if (o->expiry == TIME || (o->expiry == PERSIST && item->expire_ms != 0))
+		return mut_hash_ttl_set(x->sh, x->db, k, e, field->ptr, field->len,
+					o->expiry == TIME ? o->at : TTL_NONE);
+	return e;
+}
+
+/* `mark`: before the first field. */
+static void notify_retimed(struct exec *x, const struct options *o, const struct key *k,
+			   size_t mark)
+{
+	if (o->expiry == PERSIST)
+		notify_first(x->sh, mark, x->db, k, NOTIFY_HASH, "hpersist");
+	else if (o->expiry == TIME)
+		notify_first(x->sh, mark, x->db, k, NOTIFY_HASH,
+			     o->at <= shard_expiry_ms(x->sh) ? "hdel" : "hexpire");
+}
+
+void run_hgetex(struct exec *x)
+{
+	struct options o = { .kind = GETEX };
+	struct key k;
+	struct entry *e;
+	if (!hash_lookup_write(x, &k, &e) || !read_options(x, &o))
+		return;
+	if (o.expiry != UNSET && !hash_may_retime(x, e, o.n))
+		return;
+	resp_write_array_head(x->reply, o.n);
+	size_t mark = notify_mark(x->sh);
+	bool has_changed = false;
+	for (uint32_t i = o.first; i < o.first + o.n; i++) {
+		struct hash_item item;
+		bool is_there;
+		if (!reply_field(x, &k, &e, i, &item, &is_there))
+			return;
+		if (!is_there)
+			continue;
+		has_changed |= o.expiry == TIME || item.expire_ms != 0;
+		e = retime(x, &o, &k, e, i, &item);
+	}
+	if (has_changed)
+		notify_retimed(x, &o, &k, mark);
+}
+
+/* ---- HSETEX ---- */
+
+static bool holds(const struct exec *x, const struct options *o, const struct entry *e)
+{
+	struct hash_item item;
+	if (!o->only_if_all && !o->only_if_none)
+		return true;
+	for (uint32_t i = o->first; i < o->first + 2 * o->n; i += 2) {
+		const struct arg *field = &x->argv[i];
+		bool is_there = e != NULL &&
+				hash_find(e, shard_expiry_ms(x->sh), field->ptr, field->len, &item);
+		if (is_there != o->only_if_all)
+			return false;
+	}
+	return true;
+}
+
+/* Sets the field of argument i; at a time that is over, removes it instead. */
+static struct entry *set_field(struct exec *x, const struct options *o, const struct key *k,
+			       struct entry *e, uint32_t i)
+{
+	const struct arg *field = &x->argv[i], *value = &x->argv[i + 1];
+	struct hash_item item;
+	/* What has expired is gone: its expiry is not kept. */
+	bool is_there = mut_hash_lookup(x->sh, x->db, k, &e, field->ptr, field->len, &item);
+	uint64_t at = o->expiry == TIME ? o->at : o->expiry == KEEP ? HASH_TTL_KEEP : TTL_NONE;
+	if (o->expiry != TIME || at > shard_expiry_ms(x->sh))
+		return mut_hash_set(x->sh, x->db, k, e, field->ptr, field->len, value->ptr,
+				    value->len, at, NULL);
+	if (!is_there)
+		return e;
+	return mut_hash_remove(x->sh, x->db, k, e, field->ptr, field->len, REMOVE_DELETED);
+}
+
+void run_hsetex(struct exec *x)
+{
+	struct options o = { .kind = SETEX };
+	struct key k;
+	struct entry *e;
+	if (!read_options(x, &o) || !hash_lookup_write(x, &k, &e))
+		return;
+	if (!holds(x, &o, e)) {
+		resp_write_int(x->reply, 0);
+		return;
+	}
+	if (!hash_may_grow(x, e, o.n))
+		return;
+	size_t mark = notify_mark(x->sh);
+	for (uint32_t i = o.first; i < o.first + 2 * o.n; i += 2)
+		e = set_field(x, &o, &k, e, i);
+	if (o.expiry == TIME && o.at <= shard_expiry_ms(x->sh)) {
+		notify_retimed(x, &o, &k, mark);
+		notify_first(x->sh, mark, x->db, &k, NOTIFY_HASH, "hset");
+	} else {
+		exec_notify(x, &k, NOTIFY_HASH, "hset");
+		if (o.expiry == TIME)
+			exec_notify(x, &k, NOTIFY_HASH, "hexpire");
+	}
+	resp_write_int(x->reply, 1);
+}

@@ -1,0 +1,222 @@
+/* Publish and subscribe, as far as it runs in shards: a channel belongs to the shard that a key of
+ * its name would lie on. */
+#include <string.h>
+
+#include "bulkhead/base/glob.h"
+#include "bulkhead/command/channels.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/post.h"
+#include "bulkhead/store/replicated.h"
+#include "exec/exec-local.h"
+#include "exec/handlers.h"
+
+enum {
+	LONG_MESSAGE_BYTES = 16 << 10, /* from here on memory is asked for first */
+	NAME_ECHO_MAX = 128,
+};
+
+static unsigned owner_of(const struct exec *x, const void *name, uint32_t len)
+{
+	return partition_shard(key_slot(name, len) >> 6, x->shards);
+}
+
+static bool owns(const struct exec *x, enum channel_kind kind, const void *name, uint32_t len)
+{
+	return channels_are_everywhere(kind) || owner_of(x, name, len) == x->sh->index;
+}
+
+/* ---- PUBLISH ---- */
+
+/* It is copied for each proxy with subscribers, of which there are few. */
+static bool may_publish(struct exec *x, uint64_t len)
+{
+	uint64_t copies = 2 + (uint64_t)__builtin_popcountll(x->sh->links_alive);
+	if (len < LONG_MESSAGE_BYTES || memory_allows(x->sh, copies * len))
+		return true;
+	exec_error(x, ERR_OOM_NODE);
+	return false;
+}
+
+static void publish(struct exec *x, enum channel_kind kind)
+{
+	const struct arg *channel = &x->argv[1], *message = &x->argv[2];
+	if (!owns(x, kind, channel->ptr, channel->len)) {
+		x->is_foreign = true; /* of a proxy that breaks the rules */
+		return;
+	}
+	if (!may_publish(x, message->len))
+		return;
+	if (replicated_is_recording(x->sh))
+		x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
+						     message->ptr, message->len);
+	resp_write_int(x->reply, (int64_t)post_publish(x->sh, kind, channel->ptr, channel->len,
+						       message->ptr, message->len));
+}
+
+void run_publish(struct exec *x)
+{
+	publish(x, CHANNEL_EXACT);
+}
+
+void run_spublish(struct exec *x)
+{
+	publish(x, CHANNEL_SHARD);
+}
+
+/* ---- what proxies tell ---- */
+
+struct told {
+	struct channel_told head;
+	const uint8_t *name;
+};
+
+/* False: the end, or nonsense, which x->is_foreign tells. */
+static bool next_told(struct exec *x, uint32_t *at, struct told *ret)
+{
+	const struct arg *a = &x->argv[1];
+	if (*at == a->len)
+		return false;
+	x->is_foreign |= a->len - *at < sizeof(ret->head);
+	if (x->is_foreign)
+		return false;
+	memcpy(&ret->head, a->ptr + *at, sizeof(ret->head));
+	*at += (uint32_t)sizeof(ret->head);
+	ret->name = a->ptr + *at;
+	x->is_foreign |= ret->head.len > a->len - *at || ret->head.kind >= CHANNEL_KINDS;
+	if (x->is_foreign)
+		return false;
+	*at += ret->head.len;
+	return true;
+}
+
+/* Is there memory for the names that are new? */
+static bool may_remember(struct exec *x)
+{
+	struct told t;
+	uint64_t bytes = 0, names = 0;
+	for (uint32_t at = 0; next_told(x, &at, &t);) {
+		enum channel_kind kind = (enum channel_kind)t.head.kind;
+		if (t.head.clients == 0 ||
+		    channels_get(x->sh, x->link, kind, t.name, t.head.len) != 0)
+			continue;
+		bytes += channels_bytes_for(t.head.len);
+		names++;
+	}
+	if (names == 0 ||
+	    (memory_allows(x->sh, bytes) && arena_has_room_for_blocks(x->sh, bytes, 4 * names)))
+		return true;
+	exec_error(x, ERR_OOM_NODE);
+	return false;
+}
+
+void run_shard_subscribe(struct exec *x)
+{
+	struct told t;
+	x->is_foreign |= x->link >= BH_LINKS_MAX; /* in a transaction */
+	if (x->is_foreign || !may_remember(x) || x->is_foreign)
+		return;
+	for (uint32_t at = 0; next_told(x, &at, &t);) {
+		enum channel_kind kind = (enum channel_kind)t.head.kind;
+		channels_set(x->sh, x->link, kind, t.name, t.head.len, t.head.clients,
+			     owns(x, kind, t.name, t.head.len));
+	}
+	tracking_listen(x->sh);
+	resp_write_ok(x->reply);
+}
+
+/* ---- PUBSUB ---- */
+
+struct listing {
+	struct exec *x;
+	enum channel_kind kind;
+	const struct arg *pattern; /* NULL: all */
+	uint64_t count;
+	bool is_full;
+};
+
+static void list_one(const struct channel *c, void *arg)
+{
+	struct listing *l = arg;
+	if (l->is_full || !owns(l->x, l->kind, c->name, c->len))
+		return;
+	if (l->pattern && !glob_match((const char *)l->pattern->ptr, l->pattern->len,
+				      (const char *)c->name, c->len, false))
+		return;
+	l->is_full = !exec_may_reply(l->x, c->len);
+	if (l->is_full)
+		return;
+	resp_write_bulk(l->x->reply, c->name, c->len);
+	l->count++;
+}
+
+static void list(struct exec *x, enum channel_kind kind)
+{
+	struct listing l = { .x = x, .kind = kind };
+	size_t at = x->reply->len;
+	if (x->argc > 3) {
+		int len = x->argv[1].len < NAME_ECHO_MAX ? (int)x->argv[1].len : NAME_ECHO_MAX;
+		exec_errorf(x,
+			    "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
+			    "PUBSUB HELP.",
+			    len, (const char *)x->argv[1].ptr);
+		return;
+	}
+	l.pattern = x->argc == 3 ? &x->argv[2] : NULL;
+	channels_each(x->sh, kind, list_one, &l);
+	if (!l.is_full)
+		resp_insert_head(x->reply, at, 2, '*', l.count);
+}
+
+void run_pubsub_channels(struct exec *x)
+{
+	list(x, CHANNEL_EXACT);
+}
+
+void run_pubsub_shardchannels(struct exec *x)
+{
+	list(x, CHANNEL_SHARD);
+}
+
+/* Names of other shards count 0 here: their own shards count them. */
+static void count_each(struct exec *x, enum channel_kind kind)
+{
+	uint64_t links;
+	resp_write_array_head(x->reply, 2 * (size_t)(x->argc - 2));
+	for (uint32_t i = 2; i < x->argc; i++) {
+		const struct arg *a = &x->argv[i];
+		uint64_t n = 0;
+		if (owns(x, kind, a->ptr, a->len))
+			n = channels_count(x->sh, kind, a->ptr, a->len, &links);
+		if (!exec_may_reply(x, a->len))
+			return;
+		resp_write_bulk(x->reply, a->ptr, a->len);
+		resp_write_int(x->reply, (int64_t)n);
+	}
+}
+
+void run_pubsub_numsub(struct exec *x)
+{
+	count_each(x, CHANNEL_EXACT);
+}
+
+void run_pubsub_shardnumsub(struct exec *x)
+{
+	count_each(x, CHANNEL_SHARD);
+}
+
+static void add_one(const struct channel *c, void *arg)
+{
+	int64_t *n = arg;
+	(void)c;
+	++*n;
+}
+
+/* Every shard knows all patterns. */
+void run_pubsub_numpat(struct exec *x)
+{
+	int64_t n = 0;
+	channels_each(x->sh, CHANNEL_PATTERN, add_one, &n);
+	resp_write_int(x->reply, n);
+}

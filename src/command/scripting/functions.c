@@ -1,0 +1,213 @@
+/* Libraries of functions of one shard: what needs no Lua. All shards have the same ones, so the
+ * first shard answers for all. */
+#include <string.h>
+
+#include "bulkhead/base/glob.h"
+#include "bulkhead/command/script_flags.h"
+#include "bulkhead/rdb/rdb.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/scripts.h"
+#include "exec/exec-local.h"
+#include "exec/handlers.h"
+#include "scripting/script_local.h"
+
+enum { DUMP_LIBRARY = 0xf5, FOOTER_VERSION_BYTES = 2, FOOTER_BYTES = 10 };
+
+void run_function_delete(struct exec *x)
+{
+	const struct library *lib = libraries_find(x->sh, x->argv[2].ptr, x->argv[2].len);
+	if (!lib && x->sh->page->scripts_lost) {
+		resp_write_ok(x->reply); /* the others know whether it was there */
+		return;
+	}
+	if (!lib) {
+		exec_error(x, "ERR Library not found");
+		return;
+	}
+	libraries_remove(x->sh, lib);
+	resp_write_ok(x->reply);
+}
+
+void run_function_flush(struct exec *x)
+{
+	if (x->argc > 3) {
+		exec_error(x, "ERR unknown subcommand or wrong number of arguments for 'flush'. "
+			      "Try FUNCTION HELP.");
+		return;
+	}
+	if (!script_flush_mode_is_valid(x, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))
+		return;
+	libraries_flush(x->sh);
+	resp_write_ok(x->reply);
+}
+
+/* ---- shard_function_put ---- */
+
+/* Another shard or a proxy has made it. */
+static bool is_library(const struct library_head *h, const struct arg *data)
+{
+	uint64_t at = (uint64_t)h->name_len + h->code_len;
+	struct library_function f;
+	for (uint32_t i = 0; i < h->functions; i++) {
+		if (at > data->len || data->len - at < sizeof(f))
+			return false;
+		memcpy(&f, data->ptr + at, sizeof(f));
+		at += sizeof(f) + (uint64_t)f.name_len + f.text_len;
+	}
+	return at == data->len && h->functions <= FUNCTIONS_MAX;
+}
+
+void run_shard_function_put(struct exec *x)
+{
+	const struct arg *data = &x->argv[2];
+	struct library_head h;
+	if (x->argv[1].len != sizeof(h)) {
+		x->is_foreign = true; /* of a proxy that breaks the rules */
+		return;
+	}
+	memcpy(&h, x->argv[1].ptr, sizeof(h));
+	if (!is_library(&h, data)) {
+		x->is_foreign = true;
+		return;
+	}
+	if (!exec_may_store(x, data->len, 1))
+		return;
+	libraries_put(x->sh, h.name_len, h.code_len, h.functions, data->ptr, data->len);
+	resp_write_ok(x->reply);
+}
+
+/* ---- LIST ---- */
+
+struct list_options {
+	const struct arg *pattern;
+	bool with_code;
+};
+
+static bool read_list_options(struct exec *x, struct list_options *o)
+{
+	for (uint32_t i = 2; i < x->argc; i++) {
+		const struct arg *a = &x->argv[i];
+		if (!o->with_code && exec_arg_is(a, "withcode")) {
+			o->with_code = true;
+		} else if (!o->pattern && exec_arg_is(a, "libraryname")) {
+			if (++i == x->argc) {
+				exec_error(x, "ERR library name argument was not given");
+				return false;
+			}
+			o->pattern = &x->argv[i];
+		} else {
+			exec_errorf(x, "ERR Unknown argument %.*s",
+				    a->len < 128 ? (int)a->len : 128, (const char *)a->ptr);
+			return false;
+		}
+	}
+	return true;
+}
+
+static void write_function(struct exec *x, const struct library_function *f, const uint8_t *name,
+			   const uint8_t *text)
+{
+	struct buf *b = x->reply;
+	resp_write_map_head(b, x->resp, 3);
+	resp_write_bulk_str(b, "name");
+	resp_write_bulk(b, name, f->name_len);
+	resp_write_bulk_str(b, "description");
+	if (f->has_text)
+		resp_write_bulk(b, text, f->text_len);
+	else
+		resp_write_nil(b, x->resp);
+	resp_write_bulk_str(b, "flags");
+	resp_write_set_head(b, x->resp, (size_t)__builtin_popcount(f->flags));
+	for (unsigned i = 0; i < SCRIPT_FLAG_COUNT; i++) {
+		if (f->flags >> i & 1)
+			resp_write_simple(b, script_flag_word(i));
+	}
+}
+
+static void write_library(struct exec *x, const struct library *lib, bool with_code)
+{
+	struct library_function f;
+	const uint8_t *name, *text;
+	uint64_t at = 0;
+	struct buf *b = x->reply;
+	resp_write_map_head(b, x->resp, with_code ? 4 : 3);
+	resp_write_bulk_str(b, "library_name");
+	resp_write_bulk(b, library_name(lib), lib->name_len);
+	resp_write_bulk_str(b, "engine");
+	resp_write_bulk_str(b, "LUA");
+	resp_write_bulk_str(b, "functions");
+	resp_write_array_head(b, lib->functions);
+	while (library_next(lib, &at, &f, &name, &text))
+		write_function(x, &f, name, text);
+	if (!with_code)
+		return;
+	resp_write_bulk_str(b, "library_code");
+	resp_write_bulk(b, library_code(lib), lib->code_len);
+}
+
+void run_function_list(struct exec *x)
+{
+	struct list_options o = { .pattern = NULL };
+	uint64_t found = 0;
+	if (!read_list_options(x, &o) || !scripts_are_complete(x))
+		return;
+	if (!exec_may_reply(x, scripts_of(x->sh)->library_bytes))
+		return;
+	size_t begin = x->reply->len;
+	for (const struct library *lib = scripts_of(x->sh)->libraries; lib; lib = lib->next) {
+		if (o.pattern && !glob_match((const char *)o.pattern->ptr, o.pattern->len,
+					     (const char *)library_name(lib), lib->name_len, true))
+			continue;
+		write_library(x, lib, o.with_code);
+		found++;
+	}
+	resp_insert_head(x->reply, begin, x->resp, '*', found);
+}
+
+/* ---- DUMP ---- */
+
+static void put_le(struct buf *out, uint64_t v, unsigned bytes)
+{
+	for (unsigned i = 0; i < bytes; i++) {
+		uint8_t b = (uint8_t)(v >> 8 * i);
+		buf_append(out, &b, 1);
+	}
+}
+
+void run_function_dump(struct exec *x)
+{
+	struct buf payload = { 0 };
+	if (!scripts_are_complete(x) || !exec_may_reply(x, 2 * scripts_of(x->sh)->library_bytes))
+		return;
+	for (const struct library *lib = scripts_of(x->sh)->libraries; lib; lib = lib->next) {
+		put_le(&payload, DUMP_LIBRARY, 1);
+		rdb_text_write(&payload, library_code(lib), lib->code_len);
+	}
+	put_le(&payload, RDB_VERSION_WRITTEN, FOOTER_VERSION_BYTES);
+	put_le(&payload, crc64_jones(0, payload.data, payload.len), sizeof(uint64_t));
+	resp_write_bulk(x->reply, payload.data, payload.len);
+	buf_free(&payload);
+}
+
+bool library_dump_is_valid(const struct arg *payload, const uint8_t **ret_end)
+{
+	uint64_t crc = 0;
+	if (payload->len < FOOTER_BYTES)
+		return false;
+	const uint8_t *foot = payload->ptr + payload->len - FOOTER_BYTES;
+	for (unsigned i = 0; i < sizeof(crc); i++)
+		crc |= (uint64_t)foot[FOOTER_VERSION_BYTES + i] << 8 * i;
+	*ret_end = foot;
+	unsigned version = (unsigned)foot[0] | (unsigned)foot[1] << 8;
+	uint64_t covered = payload->len - sizeof(crc);
+	return version <= RDB_VERSION_MAX && crc == crc64_jones(0, payload->ptr, covered);
+}
+
+int library_dump_next(const uint8_t **at, const uint8_t *end, struct buf *code)
+{
+	if (*at == end)
+		return 0;
+	if (*(*at)++ != DUMP_LIBRARY)
+		return -1;
+	return rdb_text_read(at, end, SCRIPT_BYTES_MAX, code) ? 1 : -1;
+}

@@ -1,0 +1,105 @@
+/* Script texts of one shard: what needs no Lua. */
+#include <string.h>
+
+#include "bulkhead/command/script_flags.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/scripts.h"
+#include "exec/exec-local.h"
+#include "exec/handlers.h"
+#include "scripting/script_local.h"
+
+void scripts_have_changed(struct exec *x)
+{
+	atomic_fetch_add_explicit(&x->sh->page->scripts_epoch, 1, memory_order_release);
+}
+
+bool script_sha_parse(const struct arg *a, uint8_t ret[HASH_SHA1_SIZE])
+{
+	if (a->len != 2 * HASH_SHA1_SIZE)
+		return false;
+	for (uint32_t i = 0; i < a->len; i++) {
+		unsigned c = a->ptr[i], digit;
+		if (c >= '0' && c <= '9')
+			digit = c - '0';
+		else if ((c | 32) >= 'a' && (c | 32) <= 'f')
+			digit = (c | 32) - 'a' + 10;
+		else
+			return false;
+		ret[i / 2] = (uint8_t)(i % 2 ? ret[i / 2] | digit : digit << 4);
+	}
+	return true;
+}
+
+bool scripts_are_complete(struct exec *x)
+{
+	if (x->sh->page->scripts_lost == 0)
+		return true;
+	exec_error(x, "LOADING the shard gets its scripts and functions again");
+	return false;
+}
+
+void run_script_exists(struct exec *x)
+{
+	if (!scripts_are_complete(x))
+		return;
+	resp_write_array_head(x->reply, x->argc - 2);
+	for (uint32_t i = 2; i < x->argc; i++) {
+		uint8_t sha[HASH_SHA1_SIZE];
+		bool is_known = script_sha_parse(&x->argv[i], sha) && scripts_find(x->sh, sha);
+		resp_write_int(x->reply, is_known);
+	}
+}
+
+bool script_flush_mode_is_valid(struct exec *x, const char *error)
+{
+	if (x->argc == 2 || (x->argc == 3 && (exec_arg_is(&x->argv[2], "sync") ||
+					      exec_arg_is(&x->argv[2], "async"))))
+		return true;
+	exec_error(x, error);
+	return false;
+}
+
+void run_script_flush(struct exec *x)
+{
+	if (!script_flush_mode_is_valid(x, "ERR SCRIPT FLUSH only support SYNC|ASYNC option"))
+		return;
+	scripts_flush(x->sh);
+	scripts_have_changed(x);
+	resp_write_ok(x->reply);
+}
+
+/* A command, EVALSHA or FCALL, and what it is to run. One that is not known may come to be. */
+void run_shard_script_writes(struct exec *x)
+{
+	const struct arg *name = &x->argv[2];
+	struct library_function f = { .flags = 0 };
+	struct script_line line = { .flags = 0 };
+	uint8_t sha[HASH_SHA1_SIZE];
+	uint32_t skip;
+	if (exec_arg_is(&x->argv[1], "fcall")) {
+		(void)libraries_find_function(x->sh, name->ptr, name->len, &f);
+	} else if (script_sha_parse(name, sha)) {
+		const struct script_text *t = scripts_find(x->sh, sha);
+		if (t)
+			script_line_read(t->bytes, t->len, &line, &skip);
+	}
+	resp_write_int(x->reply, !((f.flags | line.flags) & SCRIPT_NO_WRITES));
+}
+
+/* From a proxy, or from the shard that runs SCRIPT LOAD: "keep" or something else, then the
+ * text. */
+void run_shard_script_put(struct exec *x)
+{
+	const struct arg *text = &x->argv[2];
+	uint8_t sha[HASH_SHA1_SIZE];
+	if (text->len > SCRIPT_BYTES_MAX) {
+		exec_error(x, ERR_SCRIPT_TOO_LONG);
+		return;
+	}
+	if (!exec_may_store(x, text->len, 1))
+		return;
+	hash_sha1(text->ptr, text->len, sha);
+	if (scripts_put(x->sh, sha, text->ptr, text->len, exec_arg_is(&x->argv[1], "keep")))
+		scripts_have_changed(x);
+	resp_write_ok(x->reply);
+}

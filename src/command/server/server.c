@@ -1,0 +1,109 @@
+/* Commands on whole databases, and MEMORY PURGE. Every shard runs them on its part. */
+#include <string.h>
+
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/tx.h"
+#include "exec/exec-local.h"
+#include "exec/handlers.h"
+
+/* SYNC and ASYNC do the same here: the keys are gone at once and for everybody, and their memory
+ * is freed in small steps, whatever the client asked for. */
+static bool flush_mode_is_valid(struct exec *x)
+{
+	if (x->argc == 1)
+		return true;
+	if (x->argc == 2 && (exec_arg_is(&x->argv[1], "sync") || exec_arg_is(&x->argv[1], "async")))
+		return true;
+	exec_error(x, ERR_SYNTAX);
+	return false;
+}
+
+void run_flushall(struct exec *x)
+{
+	if (!flush_mode_is_valid(x))
+		return;
+	mut_flush(x->sh, EFFECT_ALL_DBS);
+	resp_write_ok(x->reply);
+}
+
+void run_flushdb(struct exec *x)
+{
+	if (!flush_mode_is_valid(x))
+		return;
+	mut_flush(x->sh, x->db);
+	resp_write_ok(x->reply);
+}
+
+void run_swapdb(struct exec *x)
+{
+	int a, b;
+	if (!exec_int(x, 1, "ERR invalid first DB index", &a) ||
+	    !exec_int(x, 2, "ERR invalid second DB index", &b))
+		return;
+	if (a < 0 || a >= BH_DBS || b < 0 || b >= BH_DBS) {
+		exec_error(x, "ERR DB index is out of range");
+		return;
+	}
+	if (x->sh->recording.recorder != NULL) {
+		exec_error(x, "ERR SWAPDB is not supported on a replicated node");
+		return;
+	}
+	if (a != b)
+		mut_swapdb(x->sh, (unsigned)a, (unsigned)b);
+	resp_write_ok(x->reply);
+}
+
+/* The worker gives freed memory back to the kernel between requests anyway, so that the turn after
+ * this command ends with nothing left to give. */
+/* Trimming takes transactions of its own: the worker does it between requests. */
+void run_memory_purge(struct exec *x)
+{
+	x->sh->wants_trim = true;
+	x->sh->wants_defrag = true;
+	resp_write_ok(x->reply);
+}
+
+/* The worker sees to it between requests, or its successor if it has no log yet. Proxies do not ask
+ * this of a node without one. */
+static void want_one_more(struct exec *x, _Atomic uint64_t *wanted)
+{
+	tx_touch_quiet(x->sh, wanted, sizeof(*wanted));
+	atomic_store_explicit(wanted, *wanted + 1, memory_order_release);
+}
+
+/* Answers the text that it was given. */
+void run_shard_checkpoint(struct exec *x)
+{
+	char text[64] = "";
+	want_one_more(x, &x->sh->page->checkpoint.wanted);
+	memcpy(text, x->argv[1].ptr, x->argv[1].len < sizeof(text) ? x->argv[1].len : 0);
+	resp_write_simple(x->reply, text);
+}
+
+/* All that is before this position in the log comes before this operation. */
+void run_shard_log_end(struct exec *x)
+{
+	if (x->sh->journal.wal == NULL) {
+		exec_error(x, "ERR this shard has no log");
+		return;
+	}
+	resp_write_array_head(x->reply, 1);
+	resp_write_int(x->reply,
+		       (int64_t)atomic_load_explicit(&x->sh->page->log.end, memory_order_relaxed));
+}
+
+void run_shard_reload(struct exec *x)
+{
+	struct checkpoint_words *c = &x->sh->page->checkpoint;
+	int with_checkpoint;
+	if (log_words_refusal(&x->sh->page->log) != 0) {
+		exec_error(x, "MISCONF the log cannot be written now");
+		return;
+	}
+	if (!exec_int(x, 1, "ERR value is not an integer or out of range", &with_checkpoint))
+		return;
+	if (with_checkpoint != 0)
+		want_one_more(x, &c->wanted);
+	want_one_more(x, &c->reload_wanted);
+	resp_write_ok(x->reply);
+}

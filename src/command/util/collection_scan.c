@@ -1,0 +1,84 @@
+/* The walk of SSCAN, HSCAN and ZSCAN. */
+#include "util/collection_scan.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "bulkhead/base/glob.h"
+#include "bulkhead/resp/writer.h"
+#include "generic/scan_cursor.h"
+
+enum {
+	COUNT_DEFAULT = 10,
+	STEPS_PER_COUNT = 10, /* buckets looked at, however few elements they hold */
+	CURSOR_TEXT_MAX = 24,
+};
+
+bool collection_scan_takes(struct collection_scan *s, const void *name, uint64_t len)
+{
+	s->visited++;
+	return s->pattern == NULL ||
+	       glob_match((const char *)s->pattern->ptr, s->pattern->len, name, len, false);
+}
+
+void collection_scan_put(struct collection_scan *s, const void *bytes, uint64_t len)
+{
+	s->found++;
+	resp_write_bulk(&s->out, bytes, len);
+}
+
+static bool read_options(struct exec *x, struct collection_scan *s, bool may_omit_values)
+{
+	for (uint32_t i = 3; i < x->argc; i++) {
+		const struct arg *a = &x->argv[i];
+		bool has_value = i + 1 < x->argc;
+		if (has_value && exec_arg_is(a, "count")) {
+			if (!exec_i64(x, ++i, NULL, &s->count))
+				return false;
+			if (s->count >= 1)
+				continue;
+		} else if (has_value && exec_arg_is(a, "match")) {
+			s->pattern = &x->argv[++i];
+			continue;
+		} else if (may_omit_values && exec_arg_is(a, "novalues")) {
+			s->no_values = true;
+			continue;
+		}
+		exec_error(x, exec_arg_is(a, "novalues") ? ERR_NOVALUES : ERR_SYNTAX);
+		return false;
+	}
+	return true;
+}
+
+static uint64_t walk(const struct entry *e, uint64_t cursor, collection_step_fn step,
+		     struct collection_scan *s)
+{
+	uint64_t wanted = (uint64_t)s->count;
+	uint64_t steps =
+		wanted < UINT64_MAX / STEPS_PER_COUNT ? wanted * STEPS_PER_COUNT : UINT64_MAX;
+	do {
+		cursor = step(e, cursor, s);
+	} while (cursor != 0 && s->visited < wanted && --steps > 0);
+	return cursor;
+}
+
+void collection_scan(struct exec *x, const struct entry *e, uint64_t cursor,
+		     collection_step_fn step, bool may_omit_values)
+{
+	struct collection_scan s = { .count = COUNT_DEFAULT, .now_ms = shard_expiry_ms(x->sh) };
+	char text[CURSOR_TEXT_MAX];
+	buf_init(&s.out);
+	/* As in Redis, options are not judged if there is nothing to scan. */
+	if (e != NULL && !read_options(x, &s, may_omit_values))
+		return;
+	cursor =
+		e != NULL ? scan_cursor_reverse(walk(e, scan_cursor_reverse(cursor), step, &s)) : 0;
+	if (exec_may_reply(x, s.out.len)) {
+		int len = snprintf(text, sizeof(text), "%" PRIu64, cursor);
+		resp_write_array_head(x->reply, 2);
+		resp_write_bulk(x->reply, text, (size_t)len);
+		resp_write_array_head(x->reply, s.found);
+		buf_append(x->reply, s.out.data, s.out.len);
+	}
+	buf_free(&s.out);
+}

@@ -1,0 +1,18 @@
+/* Texts that an operation needs until its end. Those in an arena, of whatever shard, stay readable
+ * until the end of the transaction; others, which are the digits of numbers, are copied. */
+#ifndef BULKHEAD_COMMAND_UTIL_KEPT_TEXT_H
+#define BULKHEAD_COMMAND_UTIL_KEPT_TEXT_H
+
+#include <stdint.h>
+
+struct kept_text_block;
+
+struct kept_texts {
+	struct kept_text_block *blocks; /* NULL: none yet */
+};
+
+/* `bytes`, or where their copy is: until kept_text_fini(). */
+const uint8_t *kept_text(struct kept_texts *t, const void *bytes, uint64_t len);
+void kept_text_fini(struct kept_texts *t);
+
+#endif
