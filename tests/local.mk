@@ -100,6 +100,8 @@ MODEL_TESTS = \
 # because two roles may use the same name for different things.
 LDADD = $(COMMAND_LIBS) $(CHECK_LIBS)
 # Alone, so that the ThreadSanitizer stage need not build the rest.
+tests_unit_test_command_replies_CPPFLAGS = $(STORE_CPPFLAGS)
+tests_unit_test_store_arena_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_ipc_threads_LDADD = $(IPC_LIBS) $(CHECK_LIBS)
 tests_unit_test_archive_LDADD = $(ARCHIVER_LIBS) $(CHECK_LIBS)
 tests_unit_test_proxy_figures_CPPFLAGS = $(PROXY_CPPFLAGS)

@@ -1,6 +1,7 @@
 # store: arena, transactions, dict, expiry, eviction, mutators.
 noinst_LIBRARIES += src/store/libstore.a
 STORE_LIBS = src/store/libstore.a $(IPC_LIBS)
+STORE_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/store
 src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/arena.h \
 	include/bulkhead/store/channels.h \
@@ -16,18 +17,17 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/list.h \
 	include/bulkhead/store/memory.h \
 	include/bulkhead/store/mutate.h \
-	include/bulkhead/store/mutate_list.h \
-	include/bulkhead/store/mutate_zset.h \
 	include/bulkhead/store/mutate_hash.h \
+	include/bulkhead/store/mutate_list.h \
+	include/bulkhead/store/mutate_set.h \
 	include/bulkhead/store/mutate_stream.h \
+	include/bulkhead/store/mutate_zset.h \
 	include/bulkhead/store/notify.h \
 	include/bulkhead/store/otree.h \
-	include/bulkhead/store/mutate_set.h \
 	include/bulkhead/store/pack.h \
 	include/bulkhead/store/post.h \
 	include/bulkhead/store/reader.h \
 	include/bulkhead/store/replicated.h \
-	include/bulkhead/store/vector.h \
 	include/bulkhead/store/scripts.h \
 	include/bulkhead/store/set.h \
 	include/bulkhead/store/shard.h \
@@ -36,96 +36,98 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/tx.h \
 	include/bulkhead/store/upkeep.h \
 	include/bulkhead/store/value.h \
+	include/bulkhead/store/vector.h \
 	include/bulkhead/store/watch.h \
 	include/bulkhead/store/zset.h \
-	src/store/access.c \
-	src/store/arena-local.h \
-	src/store/arena.c \
-	src/store/arena_chunks.c \
-	src/store/arena_large.c \
-	src/store/arena_layout.c \
-	src/store/arena_maintain.c \
-	src/store/arena_small.c \
-	src/store/arena_verify.c \
-	src/store/channels.c \
-	src/store/defrag-local.h \
-	src/store/defrag.c \
-	src/store/defrag_move.c \
-	src/store/defrag_value.c \
-	src/store/dict-local.h \
-	src/store/dict.c \
-	src/store/dict_scan.c \
-	src/store/dot_array.c \
-	src/store/dots-local.h \
-	src/store/dots.c \
+	src/store/arena/arena-local.h \
+	src/store/arena/arena.c \
+	src/store/arena/arena_chunks.c \
+	src/store/arena/arena_large.c \
+	src/store/arena/arena_layout.c \
+	src/store/arena/arena_maintain.c \
+	src/store/arena/arena_small.c \
+	src/store/arena/arena_verify.c \
+	src/store/arena/memory.c \
+	src/store/container/dict-local.h \
+	src/store/container/dict.c \
+	src/store/container/dict_scan.c \
+	src/store/container/otree-local.h \
+	src/store/container/otree.c \
+	src/store/container/otree_build.c \
+	src/store/container/otree_verify.c \
+	src/store/container/pack-local.h \
+	src/store/container/pack.c \
+	src/store/container/pack_element.c \
 	src/store/effect.c \
-	src/store/entry-local.h \
-	src/store/entry.c \
-	src/store/evict.c \
-	src/store/expire-local.h \
-	src/store/expire.c \
-	src/store/image.c \
-	src/store/intset.c \
-	src/store/expire_fields.c \
-	src/store/hash-local.h \
-	src/store/hash.c \
-	src/store/hash_pack.c \
-	src/store/hash_table.c \
-	src/store/key.c \
-	src/store/keyspace-local.h \
-	src/store/keyspace.c \
-	src/store/keyspace_digest.c \
-	src/store/keyspace_verify.c \
-	src/store/lazyfree.c \
-	src/store/list-local.h \
-	src/store/list.c \
-	src/store/mutate-local.h \
-	src/store/memory.c \
-	src/store/mutate.c \
-	src/store/mutate_db.c \
-	src/store/mutate_list.c \
-	src/store/mutate_set.c \
-	src/store/mutate_hash.c \
-	src/store/mutate_stream.c \
-	src/store/mutate_string.c \
-	src/store/mutate_ttl.c \
-	src/store/mutate_zset.c \
-	src/store/notify.c \
-	src/store/otree-local.h \
-	src/store/otree.c \
-	src/store/otree_build.c \
-	src/store/otree_verify.c \
-	src/store/pack-local.h \
-	src/store/pack.c \
-	src/store/pack_element.c \
-	src/store/post.c \
-	src/store/prefetch.c \
-	src/store/reader.c \
-	src/store/replicated.c \
-	src/store/vector.c \
-	src/store/stream-local.h \
-	src/store/stream.c \
-	src/store/stream_change.c \
-	src/store/stream_group.c \
-	src/store/stream_tell.c \
-	src/store/set-local.h \
+	src/store/hash/hash-local.h \
+	src/store/hash/hash.c \
+	src/store/hash/hash_pack.c \
+	src/store/hash/hash_table.c \
+	src/store/hash/mutate_hash.c \
+	src/store/hash/value_hash.c \
+	src/store/keyspace/entry-local.h \
+	src/store/keyspace/entry.c \
+	src/store/keyspace/image.c \
+	src/store/keyspace/key.c \
+	src/store/keyspace/keyspace-local.h \
+	src/store/keyspace/keyspace.c \
+	src/store/keyspace/keyspace_digest.c \
+	src/store/keyspace/keyspace_verify.c \
+	src/store/keyspace/mutate-local.h \
+	src/store/keyspace/mutate.c \
+	src/store/keyspace/mutate_db.c \
+	src/store/keyspace/mutate_ttl.c \
+	src/store/keyspace/prefetch.c \
+	src/store/keyspace/reader.c \
+	src/store/keyspace/value-local.h \
+	src/store/keyspace/value.c \
+	src/store/list/list-local.h \
+	src/store/list/list.c \
+	src/store/list/mutate_list.c \
+	src/store/list/value_list.c \
+	src/store/notify/channels.c \
+	src/store/notify/notify.c \
+	src/store/notify/post.c \
+	src/store/notify/tracking.c \
+	src/store/notify/watch.c \
+	src/store/reclaim/access.c \
+	src/store/reclaim/defrag-local.h \
+	src/store/reclaim/defrag.c \
+	src/store/reclaim/defrag_move.c \
+	src/store/reclaim/defrag_value.c \
+	src/store/reclaim/evict.c \
+	src/store/reclaim/expire-local.h \
+	src/store/reclaim/expire.c \
+	src/store/reclaim/expire_fields.c \
+	src/store/reclaim/lazyfree.c \
+	src/store/replication/dot_array.c \
+	src/store/replication/dots-local.h \
+	src/store/replication/dots.c \
+	src/store/replication/replicated.c \
+	src/store/replication/vector.c \
 	src/store/scripts.c \
-	src/store/set.c \
-	src/store/set_table.c \
-	src/store/tracking.c \
-	src/store/tx-local.h \
-	src/store/tx.c \
-	src/store/tx_recover.c \
-	src/store/undo_check.c \
-	src/store/value-local.h \
-	src/store/value.c \
-	src/store/value_list.c \
-	src/store/value_string.c \
-	src/store/value_zset.c \
-	src/store/watch.c \
-	src/store/zset-local.h \
-	src/store/zset.c \
-	src/store/value_set.c \
-	src/store/value_hash.c \
-	src/store/value_stream.c \
-	src/store/value_stream_group.c
+	src/store/set/intset.c \
+	src/store/set/mutate_set.c \
+	src/store/set/set-local.h \
+	src/store/set/set.c \
+	src/store/set/set_table.c \
+	src/store/set/value_set.c \
+	src/store/stream/mutate_stream.c \
+	src/store/stream/stream-local.h \
+	src/store/stream/stream.c \
+	src/store/stream/stream_change.c \
+	src/store/stream/stream_group.c \
+	src/store/stream/stream_tell.c \
+	src/store/stream/value_stream.c \
+	src/store/stream/value_stream_group.c \
+	src/store/string/mutate_string.c \
+	src/store/string/value_string.c \
+	src/store/tx/tx-local.h \
+	src/store/tx/tx.c \
+	src/store/tx/tx_recover.c \
+	src/store/tx/undo_check.c \
+	src/store/zset/mutate_zset.c \
+	src/store/zset/value_zset.c \
+	src/store/zset/zset-local.h \
+	src/store/zset/zset.c
+src_store_libstore_a_CPPFLAGS = $(STORE_CPPFLAGS)

@@ -5,8 +5,8 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/tx.h"
-#include "keyspace-local.h"
-#include "mutate-local.h"
+#include "keyspace/keyspace-local.h"
+#include "keyspace/mutate-local.h"
 
 static uint64_t hash_text(const void *item)
 {

@@ -1,6 +1,6 @@
 /* Reading ahead in a ring. The next records are copied and validated together, their keys are
- * hashed, and the memory that they will need is fetched (store/prefetch.c) before the first of them
- * runs. All of it is private, so nothing is done again when a record's turn comes.
+ * hashed, and the memory that they will need is fetched (store/keyspace/prefetch.c) before the
+ * first of them runs. All of it is private, so nothing is done again when a record's turn comes.
  *
  * This only saves time: a record that is long, or breaks a rule, is left to who runs it. Nothing
  * here blocks.

@@ -9,8 +9,8 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
-#include "../../src/store/dict-local.h"
-#include "../../src/store/keyspace-local.h"
+#include "../../src/store/container/dict-local.h"
+#include "../../src/store/keyspace/keyspace-local.h"
 #include "harness.h"
 #include "test_base.h"
 

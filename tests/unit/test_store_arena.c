@@ -6,7 +6,7 @@
 
 #include "bulkhead/base/rand.h"
 
-#include "../../src/store/arena-local.h"
+#include "../../src/store/arena/arena-local.h"
 
 #include "test_base.h"
 #include "test_store.h"

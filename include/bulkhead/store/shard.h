@@ -62,7 +62,7 @@ struct tx {
 	struct undo_check *check; /* NULL except with BH_UNDO_CHECK */
 };
 
-/* For how long the arena has needed no chunk; store/arena_maintain.c. */
+/* For how long the arena has needed no chunk; store/arena/arena_maintain.c. */
 struct arena_rest {
 	unsigned ms;
 	bool needs_little; /* the least reserve has been enough since it was at rest */
@@ -70,7 +70,7 @@ struct arena_rest {
 
 struct pack;
 
-/* What the open transaction saved of packs; store/pack.c. */
+/* What the open transaction saved of packs; store/container/pack.c. */
 struct pack_saved {
 	uint64_t tx;             /* its id; the rest means nothing in another one */
 	const struct pack *pack; /* the one changed last, whose header is saved */
@@ -82,13 +82,13 @@ struct pack_saved {
 struct dict;
 struct intset;
 
-/* A table that was made in the open transaction; store/dict.c. */
+/* A table that was made in the open transaction; store/container/dict.c. */
 struct new_dict {
 	uint64_t tx; /* its id; the rest means nothing in another one */
 	const struct dict *dict;
 };
 
-/* What the open transaction saved of intsets; store/intset.c. */
+/* What the open transaction saved of intsets; store/set/intset.c. */
 struct intset_saved {
 	uint64_t tx; /* likewise */
 	const struct intset *set;

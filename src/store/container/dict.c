@@ -1,0 +1,468 @@
+/* The dict's buckets: finding, adding and removing items, growing and shrinking. Worker only.
+ *
+ * Linear hashing (Litwin 1980): buckets 0 … 2^level + split. Growing splits bucket `split` into
+ * itself and bucket split + 2^level by one more bit of the hash, then moves `split` on; shrinking
+ * is the reverse. A table is never more than one bucket away from the size that its load asks for.
+ *
+ *   up to 64 buckets   table ─→ buckets
+ *   more               table ─→ directory ─→ segments of 64   (the directory doubles by copying)
+ *
+ * The last segment, which may be the only one, is re-allocated every few buckets: there are a lot
+ * of small tables (a partition of a shard has two per database), and room for growth would be most
+ * of what they take.
+ *
+ * Buckets beyond the last one are dead memory, and so is a free slot. Either may have been alive
+ * when the transaction began, so storing into one takes a touch all the same.
+ *
+ * A split has to hash its items again and so to look at each of them. They are prefetched together:
+ * one wait for memory per split, not one per item.
+ *
+ * Panics: removing or replacing an item that is not there. */
+#include "container/dict-local.h"
+
+#include <string.h>
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/tx.h"
+
+/* Items per bucket, on average, over which the table grows and under which it shrinks. Splitting
+ * later would save little, as chains take what buckets do not, and make lookups longer. */
+enum { GROW_ITEMS = 11, GROW_PER_BUCKETS = 2, SHRINK_ITEMS = 4 };
+enum { DIRECTORY_CAP_MIN = 4 };
+
+/* --- chains --------------------------------------------------------------------------------- */
+
+/* Made in the open transaction, so all its blocks are too: nothing in them needs a touch. */
+static inline bool is_new(const struct shard *sh, const struct dict *d)
+{
+	return sh->new_dict.dict == d && sh->new_dict.tx == sh->tx.id;
+}
+
+static inline void touch_word(struct shard *sh, const struct dict *d, const uint64_t *word)
+{
+	if (!is_new(sh, d))
+		tx_touch(sh, word, sizeof(*word));
+}
+
+static void touch_tags(struct shard *sh, struct dict *d, struct dict_bucket *b)
+{
+	touch_word(sh, d, &b->tags);
+}
+
+static void store_slot(struct shard *sh, struct dict *d, struct dict_bucket *b, unsigned slot,
+		       void *item)
+{
+	if (!is_new(sh, d))
+		tx_touch(sh, &b->slot[slot], sizeof(b->slot[slot]));
+	b->slot[slot] = item;
+}
+
+static uint64_t tag_in(const struct dict_bucket *b, unsigned slot)
+{
+	return b->tags >> (slot * 8) & 0xff;
+}
+
+static uint64_t tag_mask(unsigned slot)
+{
+	return 0xffull << (slot * 8);
+}
+
+static void touch_chained(struct shard *sh, struct dict *d)
+{
+	touch_word(sh, d, &d->chained);
+}
+
+/* The full bucket `b` gets a successor, which takes the item out of the slot that names it. */
+static struct dict_bucket *chain_extend(struct shard *sh, struct dict *d, struct dict_bucket *b)
+{
+	struct dict_bucket *next = arena_alloc(sh, sizeof(*next));
+	next->tags = tag_in(b, DICT_CHAIN_SLOT);
+	next->slot[0] = b->slot[DICT_CHAIN_SLOT];
+	touch_tags(sh, d, b);
+	b->tags = (b->tags & ~tag_mask(DICT_CHAIN_SLOT)) | DICT_CHAINED;
+	store_slot(sh, d, b, DICT_CHAIN_SLOT, next);
+	touch_chained(sh, d);
+	d->chained++;
+	return next;
+}
+
+static void chain_add(struct shard *sh, struct dict *d, struct dict_bucket *b, uint64_t tag,
+		      void *item)
+{
+	while (dict_is_chained(b))
+		b = b->slot[DICT_CHAIN_SLOT];
+	uint64_t free = dict_match(b->tags, 0);
+	if (free == 0) {
+		b = chain_extend(sh, d, b);
+		free = dict_match(b->tags, 0);
+	}
+	unsigned slot = dict_slot(free);
+	touch_tags(sh, d, b);
+	b->tags |= tag << (slot * 8);
+	store_slot(sh, d, b, slot, item);
+}
+
+/* `last`, the end of a chain with one item left, goes; `before`, which named it, takes the item. */
+static void chain_collapse(struct shard *sh, struct dict *d, struct dict_bucket *before,
+			   struct dict_bucket *last)
+{
+	unsigned slot = dict_slot(dict_used(last->tags));
+	touch_tags(sh, d, before);
+	before->tags = (before->tags & ~DICT_CHAINED) | tag_in(last, slot) << (DICT_CHAIN_SLOT * 8);
+	store_slot(sh, d, before, DICT_CHAIN_SLOT, last->slot[slot]);
+	arena_free(sh, last);
+	touch_chained(sh, d);
+	d->chained--;
+}
+
+/* Takes the item at (b, slot) out of the chain that begins at `main`; an item from the end of the
+ * chain takes its place. Returns `b`, or if that bucket is gone now the one before it, whose last
+ * slot then holds the only item that was left in `b`. */
+static struct dict_bucket *chain_remove(struct shard *sh, struct dict *d, struct dict_bucket *main,
+					struct dict_bucket *b, unsigned slot)
+{
+	struct dict_bucket *last = main, *before = NULL;
+	while (dict_is_chained(last)) {
+		before = last;
+		last = last->slot[DICT_CHAIN_SLOT];
+	}
+	unsigned vacated = slot;
+	if (b != last) {
+		vacated = dict_slot(dict_used(last->tags));
+		touch_tags(sh, d, b);
+		b->tags = (b->tags & ~tag_mask(slot)) | tag_in(last, vacated) << (slot * 8);
+		store_slot(sh, d, b, slot, last->slot[vacated]);
+	}
+	touch_tags(sh, d, last);
+	last->tags &= ~tag_mask(vacated);
+	uint64_t used = dict_used(last->tags);
+	if (before == NULL || (used & (used - 1)) != 0)
+		return b;
+	chain_collapse(sh, d, before, last);
+	return b == last ? before : b;
+}
+
+static bool chain_find_item(struct dict_bucket *main, uint64_t hash, const void *item,
+			    struct dict_bucket **ret_bucket, unsigned *ret_slot)
+{
+	uint64_t tag = dict_tag(hash);
+	for (struct dict_bucket *b = main; b != NULL; b = dict_next(b)) {
+		for (uint64_t m = dict_match(b->tags, tag); m != 0; m &= m - 1) {
+			unsigned slot = dict_slot(m);
+			if (b->slot[slot] == item) {
+				*ret_bucket = b;
+				*ret_slot = slot;
+				return true;
+			}
+		}
+	}
+	return false;
+}
+
+static void chain_prefetch(const struct dict_bucket *b)
+{
+	for (; b != NULL; b = dict_next(b))
+		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1)
+			__builtin_prefetch(b->slot[dict_slot(m)]);
+}
+
+/* Moves the items of chain `from` whose hash has `bit` to chain `to`. */
+static void chain_split(struct shard *sh, struct dict *d, const struct dict_type *type,
+			struct dict_bucket *from, struct dict_bucket *to, uint64_t bit)
+{
+	chain_prefetch(from);
+	struct dict_bucket *b = from;
+	unsigned slot = 0;
+	for (;;) {
+		if (slot == (dict_is_chained(b) ? DICT_CHAIN_SLOT : DICT_SLOTS)) {
+			b = dict_next(b);
+			if (b == NULL)
+				return;
+			slot = 0;
+		}
+		uint64_t tag = tag_in(b, slot);
+		void *item = b->slot[slot];
+		if (tag == 0 || (type->hash(item) & bit) == 0) {
+			slot++;
+			continue;
+		}
+		chain_add(sh, d, to, tag, item);
+		struct dict_bucket *next = chain_remove(sh, d, from, b, slot);
+		if (next != b)
+			slot = DICT_CHAIN_SLOT;
+		b = next;
+	}
+}
+
+/* Moves all items of chain `from` to chain `to` and frees the overflow buckets of `from`. */
+static void chain_merge(struct shard *sh, struct dict *d, struct dict_bucket *from,
+			struct dict_bucket *to)
+{
+	for (struct dict_bucket *b = from; b != NULL;) {
+		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1) {
+			unsigned slot = dict_slot(m);
+			chain_add(sh, d, to, tag_in(b, slot), b->slot[slot]);
+		}
+		struct dict_bucket *next = dict_next(b);
+		if (b != from) {
+			arena_free(sh, b);
+			touch_chained(sh, d);
+			d->chained--;
+		}
+		b = next;
+	}
+}
+
+/* --- room for buckets ----------------------------------------------------------------------- */
+
+static void touch_place(struct shard *sh, struct dict *d)
+{
+	if (!is_new(sh, d))
+		tx_touch(sh, &d->table, sizeof(d->table) + sizeof(d->directory_cap));
+}
+
+static struct dict_bucket **segment_at(struct dict *d, uint64_t segment)
+{
+	if (d->directory_cap == 0)
+		return (struct dict_bucket **)&d->table;
+	return (struct dict_bucket **)d->table + segment;
+}
+
+/* Puts a segment with room for n buckets in its place. */
+static struct dict_bucket *segment_create(struct shard *sh, struct dict *d, uint64_t segment,
+					  uint64_t n)
+{
+	struct dict_bucket **place = segment_at(d, segment);
+	struct dict_bucket *buckets = arena_alloc(sh, dict_room(n) * sizeof(*buckets));
+	if (!is_new(sh, d))
+		tx_touch(sh, place, sizeof(*place));
+	*place = buckets;
+	return buckets;
+}
+
+/* The segment had `old_n` buckets and gets room for n; those that remain are copied. */
+static void segment_resize(struct shard *sh, struct dict *d, uint64_t segment, uint64_t old_n,
+			   uint64_t n)
+{
+	struct dict_bucket *old = *segment_at(d, segment);
+	if (dict_room(n) == dict_room(old_n))
+		return;
+	struct dict_bucket *buckets = segment_create(sh, d, segment, n);
+	memcpy(buckets, old, (n < old_n ? n : old_n) * sizeof(*buckets));
+	arena_free(sh, old);
+}
+
+static void resize_directory(struct shard *sh, struct dict *d, uint32_t cap, uint64_t used)
+{
+	if (d->directory_cap != 0 && cap > d->directory_cap &&
+	    arena_resize_inplace(sh, d->table, cap * sizeof(void *))) {
+		touch_place(sh, d);
+		d->directory_cap = cap;
+		return;
+	}
+	void **directory = arena_alloc(sh, cap * sizeof(*directory));
+	if (d->directory_cap == 0) {
+		directory[0] = d->table;
+	} else {
+		memcpy(directory, d->table, used * sizeof(*directory));
+		arena_free(sh, d->table);
+	}
+	touch_place(sh, d);
+	d->table = directory;
+	d->directory_cap = cap;
+}
+
+/* Makes bucket number `index`, the one behind the last, exist; it is empty. */
+static struct dict_bucket *add_bucket(struct shard *sh, struct dict *d, uint64_t index)
+{
+	uint64_t segment = index >> DICT_SEGMENT_SHIFT;
+	uint64_t n = index % DICT_SEGMENT_BUCKETS;
+	if (n != 0) {
+		segment_resize(sh, d, segment, n, n + 1);
+	} else {
+		if (segment == 1)
+			resize_directory(sh, d, DIRECTORY_CAP_MIN, 1);
+		else if (segment != 0 && segment == d->directory_cap)
+			resize_directory(sh, d, d->directory_cap * 2, segment);
+		(void)segment_create(sh, d, segment, 1);
+	}
+	struct dict_bucket *b = dict_bucket_at(d, index);
+	touch_tags(sh, d, b);
+	b->tags = 0;
+	return b;
+}
+
+/* Gives back what the table does not need now that `index`, which was its last bucket, is gone. */
+static void trim_room(struct shard *sh, struct dict *d, uint64_t index)
+{
+	uint64_t segment = index >> DICT_SEGMENT_SHIFT;
+	uint64_t n = index % DICT_SEGMENT_BUCKETS;
+	if (n != 0) {
+		segment_resize(sh, d, segment, n + 1, n);
+		return;
+	}
+	void **directory = d->table;
+	arena_free(sh, directory[segment]);
+	if (segment == 1) {
+		touch_place(sh, d);
+		d->table = directory[0];
+		d->directory_cap = 0;
+		arena_free(sh, directory);
+	} else if (segment * 4 <= d->directory_cap && d->directory_cap > DIRECTORY_CAP_MIN) {
+		resize_directory(sh, d, d->directory_cap / 2, segment);
+	}
+}
+
+static void touch_shape(struct shard *sh, struct dict *d)
+{
+	if (!is_new(sh, d))
+		tx_touch(sh, &d->level, sizeof(d->level) + sizeof(d->split));
+}
+
+static void grow(struct shard *sh, struct dict *d, const struct dict_type *type)
+{
+	if (d->level == DICT_LEVEL_MAX)
+		return;
+	uint64_t low = d->split;
+	uint64_t bit = 1ull << d->level;
+	struct dict_bucket *to = add_bucket(sh, d, low + bit);
+	chain_split(sh, d, type, dict_bucket_at(d, low), to, bit);
+	touch_shape(sh, d);
+	d->split++;
+	if (d->split == bit) {
+		d->level++;
+		d->split = 0;
+	}
+}
+
+/* The last bucket, which is not bucket 0, leaves the table. */
+static void drop_last(struct shard *sh, struct dict *d)
+{
+	touch_shape(sh, d);
+	if (d->split == 0) {
+		d->level--;
+		d->split = 1u << d->level;
+	}
+	d->split--;
+	trim_room(sh, d, (1ull << d->level) + d->split);
+}
+
+static void shrink(struct shard *sh, struct dict *d)
+{
+	uint64_t last = dict_buckets(d) - 1;
+	uint64_t bit = 1ull << (d->split != 0 ? d->level : d->level - 1);
+	chain_merge(sh, d, dict_bucket_at(d, last), dict_bucket_at(d, last - bit));
+	drop_last(sh, d);
+}
+
+/* --- the table ------------------------------------------------------------------------------ */
+
+void dict_init(struct dict *d)
+{
+	*d = (struct dict){ 0 };
+}
+
+void dict_init_new(struct shard *sh, struct dict *d)
+{
+	dict_init(d);
+	sh->new_dict.dict = d;
+	sh->new_dict.tx = sh->tx.id;
+}
+
+void dict_destroy(struct shard *sh, struct dict *d)
+{
+	bool more = true;
+	while (more)
+		(void)dict_shed(sh, d, NULL, NULL, &more);
+}
+
+uint64_t dict_bytes(const struct dict *d)
+{
+	uint64_t buckets = dict_buckets(d), full = buckets / DICT_SEGMENT_BUCKETS;
+	uint64_t room = full * DICT_SEGMENT_BUCKETS + dict_room(buckets % DICT_SEGMENT_BUCKETS);
+	return (room + d->chained) * sizeof(struct dict_bucket) + d->directory_cap * sizeof(void *);
+}
+
+void *dict_find(const struct dict *d, const struct dict_type *type, uint64_t hash, const void *key,
+		size_t len)
+{
+	return dict_find_inline(d, type, hash, key, len);
+}
+
+bool dict_holds(const struct dict *d, uint64_t hash, const void *item)
+{
+	struct dict_bucket *b;
+	unsigned slot;
+	return d->count != 0 && chain_find_item(dict_bucket_of(d, hash), hash, item, &b, &slot);
+}
+
+void dict_insert(struct shard *sh, struct dict *d, const struct dict_type *type, uint64_t hash,
+		 void *item)
+{
+	if (d->table == NULL)
+		(void)add_bucket(sh, d, 0);
+	chain_add(sh, d, dict_bucket_of(d, hash), dict_tag(hash), item);
+	touch_word(sh, d, &d->count);
+	d->count++;
+	if (d->count * GROW_PER_BUCKETS > dict_buckets(d) * GROW_ITEMS)
+		grow(sh, d, type);
+}
+
+void dict_replace(struct shard *sh, struct dict *d, uint64_t hash, const void *old_item,
+		  void *new_item)
+{
+	struct dict_bucket *b;
+	unsigned slot;
+	if (d->count == 0 || !chain_find_item(dict_bucket_of(d, hash), hash, old_item, &b, &slot))
+		panic("dict: replacing %p, which is not in the table", old_item);
+	store_slot(sh, d, b, slot, new_item);
+}
+
+void dict_remove(struct shard *sh, struct dict *d, uint64_t hash, const void *item)
+{
+	struct dict_bucket *main = d->count != 0 ? dict_bucket_of(d, hash) : NULL;
+	struct dict_bucket *b;
+	unsigned slot;
+	if (!chain_find_item(main, hash, item, &b, &slot))
+		panic("dict: removing %p, which is not in the table", item);
+	(void)chain_remove(sh, d, main, b, slot);
+	touch_word(sh, d, &d->count);
+	d->count--;
+	uint64_t buckets = dict_buckets(d);
+	if (buckets > 1 && d->count < buckets * SHRINK_ITEMS)
+		shrink(sh, d);
+}
+
+size_t dict_shed(struct shard *sh, struct dict *d, void (*visit)(void *item, void *arg), void *arg,
+		 bool *ret_more)
+{
+	uint64_t buckets = dict_buckets(d);
+	size_t n = 0;
+	*ret_more = buckets > 1;
+	if (buckets == 0)
+		return 0;
+	struct dict_bucket *main = dict_bucket_at(d, buckets - 1);
+	for (struct dict_bucket *b = main; b != NULL;) {
+		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1, n++)
+			if (visit != NULL)
+				visit(b->slot[dict_slot(m)], arg);
+		struct dict_bucket *next = dict_next(b);
+		if (b != main) {
+			arena_free(sh, b);
+			touch_chained(sh, d);
+			d->chained--;
+		}
+		b = next;
+	}
+	touch_word(sh, d, &d->count);
+	d->count -= n;
+	if (buckets > 1) {
+		drop_last(sh, d);
+	} else {
+		arena_free(sh, d->table);
+		touch_place(sh, d);
+		d->table = NULL;
+	}
+	return n;
+}

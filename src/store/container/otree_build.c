@@ -1,0 +1,91 @@
+/* Making a tree of many items at once: whole leaves, then the inner nodes level by level. All
+ * nodes are new blocks, so nothing but the tree's own words is touched. Worker only. */
+#include "container/otree-local.h"
+
+#include <string.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/tx.h"
+
+/* A node that has no parent yet. */
+struct orphan {
+	struct otree_link link;
+	const void *key; /* of the smallest item below it */
+};
+
+static uint64_t nodes_for(uint64_t n, uint64_t cap)
+{
+	return n / cap + (n % cap != 0);
+}
+
+static void build_leaves(struct shard *sh, const struct otree_type *type, const uint8_t *items,
+			 uint64_t n, struct orphan *ret)
+{
+	uint32_t cap = otree_leaf_cap(type);
+	bool is_root = n <= cap;
+	struct otree_leaf *prev = NULL;
+	for (uint64_t at = 0; at < n; at += cap, ret++) {
+		uint32_t count = (uint32_t)(n - at < cap ? n - at : cap);
+		struct otree_leaf *leaf =
+			arena_alloc(sh, otree_leaf_bytes(type, is_root ? count : cap));
+		*leaf = (struct otree_leaf){ .prev = prev, .count = count };
+		memcpy(leaf->items, items + at * type->item_bytes,
+		       (size_t)count * type->item_bytes);
+		if (prev != NULL)
+			prev->next = leaf;
+		prev = leaf;
+		*ret = (struct orphan){ { leaf, count }, leaf->items };
+	}
+}
+
+/* Puts n orphans below new nodes, which take their places in the array. */
+static void build_level(struct shard *sh, const struct otree_type *type, struct orphan *orphans,
+			uint64_t n)
+{
+	uint32_t cap = otree_inner_cap(type);
+	struct orphan *out = orphans;
+	for (uint64_t at = 0; at < n; at += cap, out++) {
+		struct otree_inner *inner = arena_alloc(sh, OTREE_INNER_BYTES);
+		struct orphan made = { { inner, 0 }, orphans[at].key };
+		inner->count = (uint32_t)(n - at < cap ? n - at : cap);
+		inner->pad0 = 0;
+		for (uint32_t i = 0; i < inner->count; i++) {
+			inner->link[i] = orphans[at + i].link;
+			made.link.count += inner->link[i].count;
+			memcpy(otree_inner_key(type, inner, i), orphans[at + i].key,
+			       otree_key_bytes(type));
+		}
+		*out = made;
+	}
+}
+
+void otree_build(struct shard *sh, struct otree *t, const struct otree_type *type,
+		 const void *items, uint64_t n)
+{
+	BH_ASSERT(t->root == NULL);
+	if (n == 0)
+		return;
+	uint32_t leaf_cap = otree_leaf_cap(type);
+	uint64_t level = nodes_for(n, leaf_cap), nodes = level;
+	uint16_t depth = 0;
+	struct orphan *orphans = mem_alloc(level * sizeof(*orphans));
+	build_leaves(sh, type, items, n, orphans);
+	while (level > 1) {
+		build_level(sh, type, orphans, level);
+		level = nodes_for(level, otree_inner_cap(type));
+		nodes += level;
+		depth++;
+	}
+	BH_ASSERT(nodes <= UINT32_MAX);
+	tx_touch(sh, t, sizeof(*t));
+	*t = (struct otree){
+		.count = n,
+		.root = orphans[0].link.child,
+		.depth = depth,
+		.leaf_cap = (uint16_t)(n < leaf_cap ? n : leaf_cap),
+		.nodes = (uint32_t)nodes,
+	};
+	mem_free(orphans);
+}

@@ -1,0 +1,134 @@
+#include "bulkhead/store/image.h"
+
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/tx.h"
+#include "hash/hash-local.h"
+#include "keyspace/mutate-local.h"
+#include "set/set-local.h"
+
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "images are the memory's own bytes");
+
+bool image_of(const struct entry *e, struct image *ret)
+{
+	const void *value = entry_value(e);
+	ret->type_enc = e->type_enc;
+	ret->access = (uint32_t)(e->lru[0] | e->lru[1] << 8 | e->lru[2] << 16);
+	ret->dots = entry_dots(e);
+	ret->dot_count = 0;
+	if (ret->dots != NULL) {
+		const struct entry_plan plan = entry_plan_of(e);
+		ret->dot_count = dots_array_length(&plan);
+	}
+	if (value == NULL) {
+		ret->bytes = entry_embedded(e);
+		ret->len = e->value_len;
+	} else if (entry_type(e) == TYPE_STRING) {
+		const struct string_block *block = value;
+		ret->bytes = block->bytes;
+		ret->len = block->len;
+	} else if (entry_encoding(e) == ENCODING_INTSET) {
+		const struct intset *set = value;
+		ret->bytes = value;
+		ret->len = sizeof(*set) + (uint64_t)set->count * set->width;
+	} else if (value_ops_of(e->type_enc)->blocks == NULL) {
+		const struct pack *pk = value;
+		ret->bytes = (const uint8_t *)pk + pk->begin;
+		ret->len = pack_bytes(pk);
+	} else {
+		return false;
+	}
+	return true;
+}
+
+/* ---- and back ---- */
+
+static bool plan_string(struct shard *sh, const struct image *image, struct entry_plan *plan)
+{
+	bool is_good = plan->encoding == ENCODING_INT      ? image->len == ENTRY_INT_BYTES
+		       : plan->encoding == ENCODING_EMBSTR ? image->len <= ENTRY_EMBSTR_MAX
+							   : plan->encoding == ENCODING_RAW;
+	if (!is_good || image->dot_count > 0)
+		return false;
+	if (image->len <= ENTRY_EMBED_MAX) {
+		plan->bytes = image->bytes;
+		plan->len = (uint32_t)image->len;
+		return true;
+	}
+	struct string_block *block = string_block_create(sh, image->len);
+	block->len = image->len;
+	memcpy(block->bytes, image->bytes, image->len);
+	plan->block = block;
+	return true;
+}
+
+static void *intset_from(struct shard *sh, const struct image *image)
+{
+	struct intset head;
+	if (image->len < sizeof(head))
+		return NULL;
+	memcpy(&head, image->bytes, sizeof(head));
+	if (image->len != sizeof(head) + (uint64_t)head.count * head.width)
+		return NULL;
+	void *set = arena_alloc(sh, image->len);
+	memcpy(set, image->bytes, image->len);
+	return set;
+}
+
+static void *pack_from(struct shard *sh, const struct image *image)
+{
+	uint64_t count;
+	if (image->len > PACK_BYTES_MAX || !pack_check(image->bytes, image->len, &count) ||
+	    count > PACK_COUNT_MAX)
+		return NULL;
+	return pack_create_from(sh, image->bytes, image->len, (uint16_t)count);
+}
+
+/* The block was made a moment ago. */
+static bool claim(struct value_check *c, const void *ptr, uint64_t bytes)
+{
+	return arena_usable(c->sh, ptr) >= bytes;
+}
+
+static bool plan_block(struct shard *sh, const struct image *image, struct entry_plan *plan)
+{
+	const struct value_ops *ops = value_ops_of(image->type_enc);
+	struct value_check check = { .sh = sh, .claim = claim };
+	const char *why;
+	if (ops == NULL || ops->blocks != NULL)
+		return false;
+	plan->block =
+		plan->encoding == ENCODING_INTSET ? intset_from(sh, image) : pack_from(sh, image);
+	if (plan->block == NULL)
+		return false;
+	if (!ops->check(&check, plan->block, &why) ||
+	    (image->dot_count > 0 && image->dot_count != dots_array_length(plan))) {
+		arena_free(sh, plan->block);
+		return false;
+	}
+	if (image->dot_count > 0) {
+		plan->dots = arena_alloc(sh, image->dot_count * DOT_BYTES);
+		memcpy(plan->dots, image->dots, image->dot_count * DOT_BYTES);
+	}
+	if (plan->encoding == ENCODING_LISTPACK_EX) {
+		const struct hash h = { .encoding = ENCODING_LISTPACK_EX, .value = plan->block };
+		plan->has_field_ttl = hash_earliest(&h) != 0;
+	}
+	return true;
+}
+
+struct entry *image_set(struct shard *sh, unsigned db, const struct key *k,
+			const struct image *image, uint64_t expire_ms)
+{
+	struct entry_plan plan = {
+		.type = image->type_enc >> 4,
+		.encoding = image->type_enc & 15,
+		.expire_ms = expire_ms,
+	};
+	if (!(plan.type == TYPE_STRING ? plan_string(sh, image, &plan)
+				       : plan_block(sh, image, &plan)))
+		return NULL;
+	struct entry *e = mut_place(sh, db, k, NULL, &plan);
+	for (unsigned i = 0; i < sizeof(e->lru); i++)
+		e->lru[i] = (uint8_t)(image->access >> 8 * i);
+	return e;
+}

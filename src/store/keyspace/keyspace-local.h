@@ -1,0 +1,51 @@
+/* What the store's own files need of the keyspace beyond keyspace.h. */
+#ifndef BULKHEAD_STORE_KEYSPACE_KEYSPACE_LOCAL_H
+#define BULKHEAD_STORE_KEYSPACE_KEYSPACE_LOCAL_H
+
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/keyspace.h"
+
+static inline struct keyspace_root *keyspace_root_of(const struct shard *sh)
+{
+	return sh->arena->root;
+}
+
+static inline struct keyspace *const *keyspace_row(const struct shard *sh, unsigned db)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	return root->space[root->db_of[db]];
+}
+
+/* The table of a keyspace that a walk is about. */
+enum keyspace_table { KEYSPACE_KEYS, KEYSPACE_EXPIRES, KEYSPACE_SUBEXPIRES };
+
+static inline struct dict *keyspace_dict(struct keyspace *ks, enum keyspace_table table)
+{
+	switch (table) {
+	case KEYSPACE_EXPIRES:
+		return &ks->expires;
+	case KEYSPACE_SUBEXPIRES:
+		return &ks->subexpires;
+	default:
+		return &ks->keys;
+	}
+}
+
+/* Returns the address of the pointer to a keyspace. In a transaction. */
+struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition);
+/* Like keyspace_at(), but makes it if it is not there. In a transaction. */
+struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition);
+
+/* One of the database's keyspaces with keys (or with keys that expire: no other table), each as
+ * likely as it has many; NULL if there is none. `rnd` is a random number. */
+struct keyspace *keyspace_pick(const struct shard *sh, unsigned db, enum keyspace_table table,
+			       uint64_t rnd, unsigned *ret_partition);
+
+/* keyspace_scan() over all partitions of this shard, for any table; 0 when done. */
+uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table table,
+			uint64_t cursor, void (*visit)(void *item, void *arg), void *arg);
+
+/* Next number of the shard's private generator. */
+uint64_t shard_random(struct shard *sh);
+
+#endif

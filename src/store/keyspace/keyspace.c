@@ -1,0 +1,175 @@
+/* Lookups in the keyspace, scanning, random keys. Worker only; nothing here changes data except
+ * format and keyspace_make().
+ *
+ * A keyspace, once made for a (database, partition), stays until a flush: it is small, and whoever
+ * used it will use it again. */
+#include "container/dict-local.h"
+#include "keyspace/entry-local.h"
+#include "keyspace/keyspace-local.h"
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/rand.h"
+#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/tx.h"
+
+#define POSITION_MASK ((1ull << DICT_CURSOR_BITS) - 1)
+
+static uint64_t hash_entry(const void *item)
+{
+	uint32_t len;
+	const uint8_t *key = entry_key(item, &len);
+	return hash_bytes(key, len);
+}
+
+static bool equal_entry(const void *item, const void *key, size_t len)
+{
+	uint32_t own_len;
+	const uint8_t *own = entry_key(item, &own_len);
+	return own_len == len && memcmp(own, key, len) == 0;
+}
+
+const struct dict_type entry_dict_type = { .hash = hash_entry, .equal = equal_entry };
+
+void keyspace_format(struct shard *sh)
+{
+	tx_begin(sh);
+	struct keyspace_root *root = arena_alloc(sh, sizeof(*root));
+	memset(root, 0, sizeof(*root));
+	for (unsigned db = 0; db < BH_DBS; db++)
+		root->db_of[db] = (uint8_t)db;
+	dict_init(&root->scripts.texts);
+	tx_touch(sh, &sh->arena->root, sizeof(sh->arena->root));
+	sh->arena->root = root;
+	tx_touch_quiet(sh, sh->page->keys, sizeof(sh->page->keys));
+	memset(sh->page->keys, 0, sizeof(sh->page->keys));
+	tx_touch_quiet(sh, sh->page->expires, sizeof(sh->page->expires));
+	memset(sh->page->expires, 0, sizeof(sh->page->expires));
+	tx_touch_quiet(sh, sh->page->subexpires, sizeof(sh->page->subexpires));
+	memset(sh->page->subexpires, 0, sizeof(sh->page->subexpires));
+	tx_commit(sh);
+}
+
+struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned partition)
+{
+	if (__builtin_expect(db < BH_DBS, 1))
+		return keyspace_row(sh, db)[partition];
+	struct keyspace *const *hidden = keyspace_root_of(sh)->replicated[partition].hidden;
+	return hidden != NULL ? hidden[db - BH_DBS] : NULL;
+}
+
+struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	return db < BH_DBS ? &root->space[root->db_of[db]][partition]
+			   : replicated_hidden_make(sh, db, partition);
+}
+
+struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition)
+{
+	struct keyspace **place = keyspace_slot(sh, db, partition);
+	if (__builtin_expect(*place == NULL, 0)) {
+		struct keyspace *ks = arena_alloc(sh, sizeof(*ks));
+		dict_init(&ks->keys);
+		dict_init(&ks->expires);
+		dict_init(&ks->subexpires);
+		ks->next = NULL;
+		tx_touch(sh, place, sizeof(*place));
+		*place = ks;
+	}
+	return *place;
+}
+
+struct entry *keyspace_find(const struct shard *sh, unsigned db, const struct key *k)
+{
+	const struct keyspace *ks = keyspace_at(sh, db, k->partition);
+	if (ks == NULL)
+		return NULL;
+	return dict_find_inline(&ks->keys, &entry_dict_type, k->hash, k->ptr, k->len);
+}
+
+uint64_t keyspace_count(const struct shard *sh, unsigned db)
+{
+	return sh->page->keys[db];
+}
+
+/* One bucket of the first non-empty partition from the cursor's on, up to `last`. */
+static uint64_t scan(const struct shard *sh, unsigned db, enum keyspace_table table,
+		     uint64_t cursor, unsigned last, void (*visit)(void *item, void *arg),
+		     void *arg)
+{
+	struct keyspace *const *row = keyspace_row(sh, db);
+	uint64_t partition = cursor >> DICT_CURSOR_BITS;
+	uint64_t position = cursor & POSITION_MASK;
+	for (; partition <= last; partition++, position = 0) {
+		if (row[partition] == NULL)
+			continue;
+		const struct dict *d = keyspace_dict(row[partition], table);
+		if (d->count == 0)
+			continue;
+		position = dict_scan(d, position, visit, arg);
+		return (partition + (position == 0)) << DICT_CURSOR_BITS | position;
+	}
+	return (last + 1ull) << DICT_CURSOR_BITS;
+}
+
+struct scan_visit {
+	void (*visit)(struct entry *e, void *arg);
+	void *arg;
+};
+
+static void visit_entry(void *item, void *arg)
+{
+	const struct scan_visit *v = arg;
+	v->visit(item, v->arg);
+}
+
+uint64_t keyspace_scan(const struct shard *sh, unsigned db, uint64_t cursor,
+		       unsigned last_partition, void (*visit)(struct entry *e, void *arg),
+		       void *arg)
+{
+	struct scan_visit v = { visit, arg };
+	BH_ASSERT(last_partition < BH_PARTITIONS);
+	return scan(sh, db, KEYSPACE_KEYS, cursor, last_partition, visit_entry, &v);
+}
+
+uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table table,
+			uint64_t cursor, void (*visit)(void *item, void *arg), void *arg)
+{
+	cursor = scan(sh, db, table, cursor, BH_PARTITIONS - 1, visit, arg);
+	return cursor >> DICT_CURSOR_BITS == BH_PARTITIONS ? 0 : cursor;
+}
+
+struct keyspace *keyspace_pick(const struct shard *sh, unsigned db, enum keyspace_table table,
+			       uint64_t rnd, unsigned *ret_partition)
+{
+	struct keyspace *const *row = keyspace_row(sh, db);
+	uint64_t total = table == KEYSPACE_EXPIRES ? sh->page->expires[db] : sh->page->keys[db];
+	uint64_t n = (uint64_t)((unsigned __int128)rnd * total >> 64);
+	for (unsigned p = 0; total != 0 && p < BH_PARTITIONS; p++) {
+		uint64_t here = row[p] != NULL ? keyspace_dict(row[p], table)->count : 0;
+		if (n < here) {
+			*ret_partition = p;
+			return row[p];
+		}
+		n -= here;
+	}
+	return NULL;
+}
+
+struct entry *keyspace_random(struct shard *sh, unsigned db)
+{
+	unsigned partition;
+	struct keyspace *ks = keyspace_pick(sh, db, KEYSPACE_KEYS, shard_random(sh), &partition);
+	return ks != NULL ? dict_random(&ks->keys, shard_random(sh)) : NULL;
+}
+
+uint64_t shard_random(struct shard *sh)
+{
+	struct rng rng;
+	_Static_assert(sizeof(rng.s) == sizeof(sh->rng_state), "the generator's state");
+	memcpy(rng.s, sh->rng_state, sizeof(rng.s));
+	uint64_t rnd = rng_u64(&rng);
+	memcpy(sh->rng_state, rng.s, sizeof(rng.s));
+	return rnd;
+}

@@ -1,0 +1,429 @@
+/* The check of everything that hangs in an arena. Worker only, outside transactions.
+ *
+ * It runs when the arena may be damaged, so every pointer is claimed before it is followed: it must
+ * be the start of a live block, big enough, that nobody claimed before. One bit per possible block
+ * start remembers the claims; in the end their number and bytes must be the allocator's. A leaked
+ * block would be missing there, a block with two owners fails at its second claim. */
+#include "container/dict-local.h"
+#include "keyspace/entry-local.h"
+#include "keyspace/keyspace-local.h"
+#include "keyspace/value-local.h"
+#include "replication/dots-local.h"
+#include "set/set-local.h"
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/store/hash.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/replicated.h"
+
+enum { GRAIN_SHIFT = 4 }; /* blocks begin at multiples of 16 bytes */
+
+struct audit {
+	const struct shard *sh;
+	uint64_t *claimed;
+	uint64_t grains;
+	uint64_t blocks, bytes;
+	const char *why;
+	/* the keyspace at hand */
+	const struct keyspace *ks;
+	unsigned partition;
+	bool is_alive; /* not in the graveyard */
+	uint64_t expiring, subexpiring;
+	uint64_t dead_keys;
+	uint64_t transient;     /* scripts */
+	uint64_t tracked_items; /* clients that may hold a key, added up */
+};
+
+static bool fail(struct audit *a, const char *why)
+{
+	if (a->why == NULL)
+		a->why = why;
+	return false;
+}
+
+static bool claim(struct audit *a, const void *ptr, uint64_t bytes)
+{
+	uint64_t grain = ((uintptr_t)ptr - (uintptr_t)a->sh->arena) >> GRAIN_SHIFT;
+	if (grain >= a->grains || !arena_is_block(a->sh, ptr))
+		return fail(a, "a pointer to something that is no block");
+	if (arena_usable(a->sh, ptr) < bytes)
+		return fail(a, "a block is too small for what it holds");
+	uint64_t bit = 1ull << (grain % 64);
+	if ((a->claimed[grain / 64] & bit) != 0)
+		return fail(a, "a block with two owners");
+	a->claimed[grain / 64] |= bit;
+	a->blocks++;
+	a->bytes += arena_usable(a->sh, ptr);
+	return true;
+}
+
+static bool claim_of_value(struct value_check *c, const void *ptr, uint64_t bytes)
+{
+	return claim(c->audit, ptr, bytes);
+}
+
+static bool claim_table(const void *ptr, uint64_t bytes, void *arg)
+{
+	return claim(arg, ptr, bytes);
+}
+
+static void claim_other(const void *block, void *arg)
+{
+	(void)claim(arg, block, 1);
+}
+
+/* A value with a block of its own. */
+static bool check_block(struct audit *a, uint8_t type_enc, const void *value)
+{
+	struct value_check c = { .sh = a->sh, .audit = a, .claim = claim_of_value };
+	const struct value_ops *ops = value_ops_of(type_enc);
+	const char *why = "a damaged value";
+	if (ops == NULL)
+		return fail(a, "a value of unknown type or encoding");
+	return ops->check(&c, value, &why) || fail(a, why);
+}
+
+static bool check_value(struct audit *a, const struct entry *e)
+{
+	if ((e->flags & ENTRY_POINTER) != 0) {
+		if (e->value_len != 0)
+			return fail(a, "an entry with a value here and there");
+		return check_block(a, e->type_enc, entry_value(e));
+	}
+	if (e->type_enc >> 4 != TYPE_STRING)
+		return fail(a, "an entry of unknown type");
+	if ((e->type_enc & 15) > ENCODING_RAW)
+		return fail(a, "an entry of unknown encoding");
+	if (e->value_len > ENTRY_EMBED_MAX)
+		return fail(a, "an embedded value is too long");
+	if (entry_encoding(e) == ENCODING_INT && e->value_len != ENTRY_INT_BYTES)
+		return fail(a, "an integer of the wrong size");
+	return true;
+}
+
+/* The value itself has been checked. */
+static bool check_dots(struct audit *a, const struct entry *e)
+{
+	if ((e->flags & ENTRY_DOTS) == 0)
+		return true;
+	const struct entry_plan plan = entry_plan_of(e);
+	uint64_t count = dots_array_length(&plan);
+	if (count == 0)
+		return fail(a, "a dot array on a value that cannot have one");
+	return claim(a, plan.dots, count * DOT_BYTES);
+}
+
+static bool check_dead_values(struct audit *a)
+{
+	const struct keyspace_root *root = keyspace_root_of(a->sh);
+	uint64_t n = 0;
+	for (const struct value_head *v = root->dead_values; v != NULL; v = v->next, n++) {
+		/* Its check claims it. */
+		if (!arena_is_block(a->sh, v) || arena_usable(a->sh, v) < sizeof(*v))
+			return fail(a, "a dead value that is no block");
+		if (!check_block(a, v->type_enc, v))
+			return false;
+	}
+	return n == root->dead_values_len ||
+	       fail(a, "the count of dead values differs from their list");
+}
+
+/* May the entry's parts be looked at? Its block is known to be live. */
+static bool check_header(struct audit *a, const struct entry *e)
+{
+	size_t usable = arena_usable(a->sh, e);
+	uint32_t key_len;
+	if (usable < sizeof(*e) || (e->flags & ~ENTRY_FLAGS) != 0 ||
+	    entry_bytes_for(e->flags, 0, 0) > usable)
+		return fail(a, "an entry with impossible flags");
+	(void)entry_key(e, &key_len);
+	bool is_big = (e->flags & ENTRY_BIG_KEY) != 0;
+	if (is_big != (key_len >= ENTRY_KEY_LEN_BIG) || is_big != (e->key_len == ENTRY_KEY_LEN_BIG))
+		return fail(a, "an entry's key length contradicts its flags");
+	if (entry_bytes_for(e->flags, key_len, e->value_len) > usable)
+		return fail(a, "an entry is longer than its block");
+	return true;
+}
+
+static bool check_entry(void *item, void *arg)
+{
+	struct audit *a = arg;
+	const struct entry *e = item;
+	if (!claim(a, e, sizeof(*e)) || !check_header(a, e) || !check_value(a, e) ||
+	    !check_dots(a, e))
+		return false;
+	uint32_t key_len;
+	const uint8_t *key = entry_key(e, &key_len);
+	struct key k;
+	key_init(&k, key, key_len);
+	if (a->is_alive && a->partition < BH_PARTITIONS && k.partition != a->partition)
+		return fail(a, "an entry is in the wrong partition");
+	if (e->flags & ENTRY_TTL) {
+		a->expiring++;
+		if (entry_expire(e) == 0)
+			return fail(a, "an entry that expires never");
+	}
+	bool has_field_ttl = (e->flags & ENTRY_FIELD_TTL) != 0;
+	a->subexpiring += has_field_ttl;
+	if (has_field_ttl != (entry_type(e) == TYPE_HASH && hash_first_expiry(e) != 0))
+		return fail(a, "a hash is wrong about the expiry of its fields");
+	return true;
+}
+
+static bool check_index(struct audit *a, const struct entry *e, uint8_t flag)
+{
+	if (!arena_is_block(a->sh, e))
+		return fail(a, "the expiry index names something that is no block");
+	if (!check_header(a, e))
+		return false;
+	if ((e->flags & flag) == 0)
+		return fail(a, "the expiry index names an entry that does not expire");
+	if (!dict_holds(&a->ks->keys, entry_dict_type.hash(e), e))
+		return fail(a, "the expiry index names an entry that is not in the table");
+	return true;
+}
+
+static bool check_expiring(void *item, void *arg)
+{
+	return check_index(arg, item, ENTRY_TTL);
+}
+
+static bool check_subexpiring(void *item, void *arg)
+{
+	return check_index(arg, item, ENTRY_FIELD_TTL);
+}
+
+static bool check_keyspace(struct audit *a, const struct keyspace *ks)
+{
+	const struct dict_check keys = { claim_table, check_entry, a };
+	const struct dict_check expires = { claim_table, check_expiring, a };
+	const struct dict_check subexpires = { claim_table, check_subexpiring, a };
+	const char *why = NULL;
+	if (!claim(a, ks, sizeof(*ks)))
+		return false;
+	a->ks = ks;
+	a->expiring = a->subexpiring = 0;
+	if (!dict_verify(&ks->keys, &entry_dict_type, &keys, &why) ||
+	    !dict_verify(&ks->expires, &entry_dict_type, &expires, &why) ||
+	    !dict_verify(&ks->subexpires, &entry_dict_type, &subexpires, &why))
+		return fail(a, why);
+	/* In the graveyard the indexes go first. */
+	if (a->is_alive &&
+	    (ks->expires.count != a->expiring || ks->subexpires.count != a->subexpiring))
+		return fail(a, "an entry that expires is not in the index");
+	return true;
+}
+
+static bool check_db(struct audit *a, unsigned db)
+{
+	struct keyspace *const *row = keyspace_row(a->sh, db);
+	uint64_t keys = 0, expires = 0, subexpires = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (row[p] == NULL)
+			continue;
+		a->partition = p;
+		if (!check_keyspace(a, row[p]))
+			return false;
+		keys += row[p]->keys.count;
+		expires += row[p]->expires.count;
+		subexpires += row[p]->subexpires.count;
+	}
+	const struct shardpage *page = a->sh->page;
+	if (keys != page->keys[db] || expires != page->expires[db] ||
+	    subexpires != page->subexpires[db])
+		return fail(a, "the page's counters differ from the tables");
+	return true;
+}
+
+static bool check_replicated(struct audit *a, const struct replicated_partition *p)
+{
+	if (p->hidden != NULL && !claim(a, p->hidden, HIDDEN_DBS * sizeof(*p->hidden)))
+		return false;
+	if (p->vector != NULL && !claim(a, p->vector, vector_bytes(p->capacity)))
+		return false;
+	a->partition = BH_PARTITIONS; /* a hidden key's name does not give its partition */
+	for (unsigned i = 0; p->hidden != NULL && i < HIDDEN_DBS; i++) {
+		if (p->hidden[i] != NULL && !check_keyspace(a, p->hidden[i]))
+			return false;
+	}
+	return p->vector == NULL ||
+	       (p->vector->count <= p->capacity && vector_is_valid(p->vector)) ||
+	       fail(a, "a corrupt version vector");
+}
+
+/* ---- subscriptions ---- */
+
+static bool check_channel(void *item, void *arg)
+{
+	struct audit *a = arg;
+	const struct channel *c = item;
+	if (!claim(a, c, sizeof(*c)))
+		return false;
+	if (arena_usable(a->sh, c) < sizeof(*c) + c->len || c->clients == 0)
+		return fail(a, "a damaged channel");
+	return true;
+}
+
+static bool check_channels(struct audit *a)
+{
+	const struct channels *ch = &keyspace_root_of(a->sh)->channels;
+	const struct dict_check check = { claim_table, check_channel, a };
+	const char *why = NULL;
+	for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++) {
+		for (unsigned link = 0; link < BH_LINKS_MAX; link++) {
+			const struct dict *d = &ch->of[kind][link];
+			if ((d->table != NULL) != (ch->links[kind] >> link & 1))
+				return fail(a, "a table of channels that nobody knows of");
+			if (!dict_verify(d, &channel_dict_type, &check, &why))
+				return fail(a, why);
+		}
+	}
+	return true;
+}
+
+/* ---- keys in clients' caches ---- */
+
+static bool check_tracked(void *item, void *arg)
+{
+	struct audit *a = arg;
+	const struct tracked *t = item;
+	if (!claim(a, t, sizeof(*t)) || !claim(a, t->clients, sizeof(*t->clients)))
+		return false;
+	if (arena_usable(a->sh, t) < sizeof(*t) + (uint64_t)t->len ||
+	    !intset_verify(t->clients, arena_usable(a->sh, t->clients)))
+		return fail(a, "a damaged tracked key");
+	a->tracked_items += t->clients->count;
+	return true;
+}
+
+static bool check_tracking_table(struct audit *a, const struct tracking_table *table)
+{
+	const struct dict_check check = { claim_table, check_tracked, a };
+	const char *why = NULL;
+	if (!claim(a, table, sizeof(*table)))
+		return false;
+	return dict_verify(&table->keys, &tracked_dict_type, &check, &why) || fail(a, why);
+}
+
+static bool check_tracking(struct audit *a)
+{
+	const struct tracking *tr = &keyspace_root_of(a->sh)->tracking;
+	const struct shardpage *page = a->sh->page;
+	if (tr->table && !check_tracking_table(a, tr->table))
+		return false;
+	if (page->tracked_keys != (tr->table ? tr->table->keys.count : 0) ||
+	    page->tracked_items != a->tracked_items)
+		return fail(a, "the page's counts of tracked keys differ from the table");
+	for (const struct tracking_table *t = tr->dead; t; t = t->next) {
+		if (!check_tracking_table(a, t))
+			return false;
+	}
+	return true;
+}
+
+/* ---- scripts ---- */
+
+static bool check_text(void *item, void *arg)
+{
+	struct audit *a = arg;
+	const struct script_text *t = item;
+	if (!claim(a, t, sizeof(*t)))
+		return false;
+	if (arena_usable(a->sh, t) < sizeof(*t) + (uint64_t)t->len)
+		return fail(a, "a script is longer than its block");
+	a->transient += !t->is_kept;
+	return true;
+}
+
+/* Does the block hold what it says it holds? */
+static bool check_library(struct audit *a, const struct library *lib)
+{
+	struct library_function f;
+	uint64_t room = arena_usable(a->sh, lib) - sizeof(*lib), functions = 0;
+	uint64_t at = (uint64_t)lib->name_len + lib->code_len;
+	if (lib->data_len > room)
+		return fail(a, "a library is longer than its block");
+	while (at < lib->data_len && lib->data_len - at >= sizeof(f)) {
+		memcpy(&f, lib->data + at, sizeof(f));
+		at += sizeof(f) + (uint64_t)f.name_len + f.text_len;
+		functions++;
+	}
+	return (at == lib->data_len && functions == lib->functions) ||
+	       fail(a, "a library's functions do not fill it");
+}
+
+static bool check_scripts(struct audit *a)
+{
+	const struct scripts *s = scripts_of(a->sh);
+	const struct dict_check texts = { claim_table, check_text, a };
+	const char *why = NULL;
+	uint64_t listed = 0, libraries = 0;
+	if (!dict_verify(&s->texts, &script_dict_type, &texts, &why))
+		return fail(a, why);
+	for (const struct script_text *t = s->oldest; t && listed <= a->transient; t = t->next)
+		listed++;
+	if (listed != a->transient || listed != s->transient)
+		return fail(a, "the list of scripts differs from their table");
+	for (const struct library *lib = s->libraries; lib; lib = lib->next, libraries++) {
+		if (!claim(a, lib, sizeof(*lib)) || !check_library(a, lib))
+			return false;
+	}
+	return libraries == s->library_count || fail(a, "the count of libraries is wrong");
+}
+
+static bool is_permutation(const uint8_t db_of[BH_DBS])
+{
+	uint32_t seen = 0;
+	for (unsigned db = 0; db < BH_DBS; db++)
+		if (db_of[db] < BH_DBS)
+			seen |= 1u << db_of[db];
+	return seen == (1u << BH_DBS) - 1;
+}
+
+static bool check_all(struct audit *a, keyspace_others_fn others)
+{
+	const struct keyspace_root *root = keyspace_root_of(a->sh);
+	uint64_t blocks, bytes;
+	if (!arena_verify(a->sh, &blocks, &bytes, &a->why) || !claim(a, root, sizeof(*root)))
+		return false;
+	if (!is_permutation(root->db_of))
+		return fail(a, "two databases share a row");
+	a->is_alive = true;
+	for (unsigned db = 0; db < BH_DBS; db++)
+		if (!check_db(a, db))
+			return false;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		if (!check_replicated(a, &root->replicated[p]))
+			return false;
+	a->is_alive = false;
+	for (const struct keyspace *ks = root->graveyard; ks != NULL; ks = ks->next) {
+		if (!check_keyspace(a, ks))
+			return false;
+		a->dead_keys += ks->keys.count;
+	}
+	if (a->dead_keys != root->graveyard_len)
+		return fail(a, "the graveyard's count differs from its tables");
+	if (!check_dead_values(a) || !check_channels(a) || !check_tracking(a) || !check_scripts(a))
+		return false;
+	if (others != NULL)
+		others(a->sh, claim_other, a);
+	if (a->why != NULL)
+		return false;
+	if (a->blocks != blocks || a->bytes != bytes)
+		return fail(a, "blocks that nobody owns");
+	return true;
+}
+
+bool keyspace_verify(const struct shard *sh, keyspace_others_fn others, const char **ret_why)
+{
+	uint64_t brk = atomic_load_explicit(&sh->arena->brk, memory_order_relaxed);
+	struct audit a = { .sh = sh, .grains = brk >> GRAIN_SHIFT };
+	BH_ASSERT(!sh->tx.is_open);
+	/* Fresh zero pages, of which only those for memory in use become resident. */
+	a.claimed = mem_calloc(a.grains / 64 + 1, sizeof(*a.claimed));
+	bool is_good = check_all(&a, others);
+	mem_free(a.claimed);
+	if (!is_good)
+		*ret_why = a.why;
+	return is_good;
+}

@@ -1,0 +1,48 @@
+/* What the mutators' files share. */
+#ifndef BULKHEAD_STORE_KEYSPACE_MUTATE_LOCAL_H
+#define BULKHEAD_STORE_KEYSPACE_MUTATE_LOCAL_H
+
+#include "keyspace/entry-local.h"
+#include "keyspace/keyspace-local.h"
+#include "keyspace/value-local.h"
+#include "replication/dots-local.h"
+
+#include "bulkhead/store/mutate.h"
+#include "bulkhead/store/replicated.h"
+
+/* Makes the key's entry what the plan says, under a new stamp and counted as an access: creates it
+ * if `old` is NULL, else changes it in place or moves it. Keeps the tables and the counters right
+ * and frees what the old entry owned and the plan does not name. */
+struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, struct entry *old,
+			const struct entry_plan *plan);
+
+/* The entry's value was changed where it lies: a new stamp, and counted as an access. */
+void mut_renew(struct shard *sh, struct entry *e);
+/* Takes the key out of the tables and the counters and frees its entry, which stays readable until
+ * the transaction's end. Its value's block stays. No effect. */
+void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry *e);
+/* The same with its value: for a collection whose last element was removed, which the effect of
+ * that removal tells. */
+void mut_discard(struct shard *sh, unsigned db, const struct key *k, struct entry *e);
+
+/* What a lookup finds of a hash with fields that expire: the entry without some of the fields that
+ * have expired, or NULL if all have. */
+struct entry *mut_hash_settle(struct shard *sh, unsigned db, const struct key *k, struct entry *e);
+
+/* Hands the effect to the sink, if there is one. */
+void mut_emit(struct shard *sh, const struct effect *effect);
+
+/* The effects that make the key's value elsewhere what it is here, in place of what was there if
+ * something was overwritten. */
+void mut_emit_value(struct shard *sh, unsigned db, const struct key *k, const struct entry *e,
+		    bool has_overwritten);
+
+/* An effect on the key, under the entry's stamp; of the kind's own fields the key's expiry is
+ * filled in. */
+struct effect mut_effect(enum effect_kind kind, unsigned db, const struct key *k,
+			 const struct entry *e);
+
+/* The access word that an entry gets now; `old` is its present one, or NULL for a new entry. */
+void access_word(struct shard *sh, const uint8_t *old, uint8_t out[3]);
+
+#endif

@@ -1,0 +1,164 @@
+/* Mutators of whole databases. Worker only, in the open transaction.
+ *
+ * Both take time in proportion to the number of partitions, not of keys: a flush moves the tables
+ * to the graveyard, where lazyfree_step() takes them apart, and a swap exchanges two rows'
+ * names. */
+#include "keyspace/mutate-local.h"
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/tx.h"
+
+static void set_counter(struct shard *sh, uint64_t *counter, uint64_t value)
+{
+	tx_touch_quiet(sh, counter, sizeof(*counter));
+	*counter = value;
+}
+
+static void detach(struct shard *sh, struct keyspace_root *root, struct keyspace **place)
+{
+	struct keyspace *ks = *place;
+	tx_touch(sh, place, sizeof(*place));
+	*place = NULL;
+	tx_touch(sh, &ks->next, sizeof(ks->next));
+	ks->next = root->graveyard;
+	root->graveyard = ks;
+	root->graveyard_len += ks->keys.count;
+}
+
+/* What a database counts of its keys. */
+struct counts {
+	uint64_t keys, expires, subexpires;
+};
+
+/* The database has lost these and got those. */
+static void recount(struct shard *sh, unsigned db, const struct counts *less,
+		    const struct counts *more)
+{
+	struct shardpage *page = sh->page;
+	set_counter(sh, &page->keys[db], page->keys[db] - less->keys + more->keys);
+	set_counter(sh, &page->expires[db], page->expires[db] - less->expires + more->expires);
+	set_counter(sh, &page->subexpires[db],
+		    page->subexpires[db] - less->subexpires + more->subexpires);
+}
+
+static void add_counts(struct counts *sum, const struct keyspace *ks)
+{
+	if (ks == NULL)
+		return;
+	sum->keys += ks->keys.count;
+	sum->expires += ks->expires.count;
+	sum->subexpires += ks->subexpires.count;
+}
+
+static void flush_hidden(struct shard *sh, unsigned db, unsigned first, unsigned last)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
+	for (unsigned p = first; p <= last; p++) {
+		for (unsigned plane = 0; root->replicated[p].hidden && plane < PLANE__COUNT;
+		     plane++) {
+			struct keyspace **place =
+				&root->replicated[p].hidden[hidden_db(db, plane) - BH_DBS];
+			if (*place != NULL)
+				detach(sh, root, place);
+		}
+	}
+}
+
+static void flush_one(struct shard *sh, unsigned db, unsigned first, unsigned last)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	struct keyspace **row = root->space[root->db_of[db]];
+	struct counts lost = { 0 };
+	static const struct counts nothing;
+	if (root->member.membership != 0)
+		flush_hidden(sh, db, first, last);
+	sh->page->stats.avg_ttl_ms[db] = 0;
+	if (sh->page->keys[db] == 0)
+		return;
+	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
+	for (unsigned p = first; p <= last; p++) {
+		if (row[p] == NULL)
+			continue;
+		add_counts(&lost, row[p]);
+		detach(sh, root, &row[p]);
+	}
+	recount(sh, db, &lost, &nothing);
+}
+
+void mut_flush_partitions(struct shard *sh, unsigned db, unsigned first, unsigned last)
+{
+	BH_ASSERT((db < BH_DBS || db == EFFECT_ALL_DBS) && last < BH_PARTITIONS);
+	for (unsigned i = 0; i < BH_DBS; i++)
+		if (db == EFFECT_ALL_DBS || db == i)
+			flush_one(sh, i, first, last);
+	sh->page->stats.lazyfree_pending = keyspace_root_of(sh)->graveyard_len;
+}
+
+void mut_flush(struct shard *sh, unsigned db)
+{
+	mut_flush_partitions(sh, db, 0, BH_PARTITIONS - 1);
+	tracking_flushed(sh);
+	if (sh->sink == NULL)
+		return;
+	struct effect effect = {
+		.kind = EFFECT_FLUSH,
+		.scope = EFFECT_GLOBAL,
+		.partition = EFFECT_ALL_PARTITIONS,
+		.db = (uint8_t)db,
+		.stamp = tx_stamp(sh),
+	};
+	mut_emit(sh, &effect);
+}
+
+void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	struct shardpage *page = sh->page;
+	BH_ASSERT(a < BH_DBS && b < BH_DBS);
+	uint64_t keys = page->keys[a], expires = page->expires[a];
+	uint64_t subexpires = page->subexpires[a];
+	uint8_t row = root->db_of[a];
+	tx_touch(sh, root->db_of, sizeof(root->db_of));
+	root->db_of[a] = root->db_of[b];
+	root->db_of[b] = row;
+	set_counter(sh, &page->keys[a], page->keys[b]);
+	set_counter(sh, &page->keys[b], keys);
+	set_counter(sh, &page->expires[a], page->expires[b]);
+	set_counter(sh, &page->expires[b], expires);
+	set_counter(sh, &page->subexpires[a], page->subexpires[b]);
+	set_counter(sh, &page->subexpires[b], subexpires);
+	page->stats.avg_ttl_ms[a] = page->stats.avg_ttl_ms[b] = 0;
+	tracking_flushed(sh);
+	if (sh->sink == NULL)
+		return;
+	struct effect effect = {
+		.kind = EFFECT_SWAPDB,
+		.scope = EFFECT_GLOBAL,
+		.partition = EFFECT_ALL_PARTITIONS,
+		.db = (uint8_t)a,
+		.offset = b,
+		.stamp = tx_stamp(sh),
+	};
+	mut_emit(sh, &effect);
+}
+
+void mut_swapdb_partitions(struct shard *sh, unsigned a, unsigned b, unsigned first, unsigned last)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	struct keyspace **row_a = root->space[root->db_of[a]],
+			**row_b = root->space[root->db_of[b]];
+	struct counts of_a = { 0 }, of_b = { 0 };
+	BH_ASSERT(a < BH_DBS && b < BH_DBS && last < BH_PARTITIONS);
+	for (unsigned p = first; p <= last; p++) {
+		struct keyspace *ks = row_a[p];
+		add_counts(&of_a, row_a[p]);
+		add_counts(&of_b, row_b[p]);
+		tx_touch(sh, &row_a[p], sizeof(row_a[p]));
+		tx_touch(sh, &row_b[p], sizeof(row_b[p]));
+		row_a[p] = row_b[p];
+		row_b[p] = ks;
+	}
+	recount(sh, a, &of_a, &of_b);
+	recount(sh, b, &of_b, &of_a);
+}

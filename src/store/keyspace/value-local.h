@@ -1,0 +1,76 @@
+/* What the store has to know of each kind of value, whatever its type: one row of functions per
+ * type and encoding. The functions of a row lie in the file of their type, value_string.c and its
+ * neighbours; who adds a type adds its rows to value.c.
+ */
+#ifndef BULKHEAD_STORE_KEYSPACE_VALUE_LOCAL_H
+#define BULKHEAD_STORE_KEYSPACE_VALUE_LOCAL_H
+
+#include "bulkhead/store/effect.h"
+#include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/value.h"
+
+/* First words of every value that has more than one block. */
+struct value_head {
+	struct value_head *next; /* in the graveyard */
+	uint8_t type_enc;        /* as in the entry */
+	uint8_t has_dots;        /* of a hash, set or sorted set; dots-local.h */
+	uint8_t pad[6];
+};
+
+/* What a check of a value may ask. Nothing in the value is to be trusted, so a pointer is claimed
+ * before it is followed. */
+struct value_check {
+	const struct shard *sh;
+	void *audit;
+	/* Is this the start of a live block of at least so many bytes that nobody has claimed
+	 * before? arena_usable() may be asked about it then. If not, the check has failed. */
+	bool (*claim)(struct value_check *c, const void *ptr, uint64_t bytes);
+};
+
+enum { VALUE_DIGEST_BYTES = KEYSPACE_DIGEST_BYTES };
+
+struct value_ops {
+	/* Number of blocks besides the root: what freeing costs. NULL: the value is one block
+	 * without a value_head, and the next function is NULL too. */
+	uint64_t (*blocks)(const void *value);
+	/* Frees about so many of its blocks, at least one, in the open transaction. True if only
+	 * the root is left. The value was given up: nobody looks at it any more, except this
+	 * transaction at what it has found there before. */
+	bool (*shed)(struct shard *sh, void *value, unsigned blocks);
+	/* See value_bytes(). NULL: the one block. */
+	uint64_t (*bytes)(const struct shard *sh, const void *value, uint64_t samples);
+	/* A copy in new blocks, in the open transaction. Dots are not copied. */
+	void *(*copy)(struct shard *sh, const void *value);
+	/* Adds what the value means, not how it is stored, to `sum`, which was all zeros. */
+	void (*digest)(const void *value, uint8_t sum[VALUE_DIGEST_BYTES]);
+	/* Claims every block, the root first, and checks all that is in them. False with a static
+	 * reason. */
+	bool (*check)(struct value_check *c, const void *value, const char **ret_why);
+	/* Emits the effects that make an absent key hold this value. `base` has everything but the
+	 * kind, the scope and the fields of the kind. */
+	void (*emit)(struct shard *sh, const struct effect *base, const void *value);
+};
+
+extern const struct value_ops value_ops_raw; /* a string in a block of its own */
+extern const struct value_ops value_ops_hash_pack, value_ops_hash_pack_ex, value_ops_hash_table;
+
+/* Row for entry.type_enc, or NULL: no value of its own block is stored like that. */
+const struct value_ops *value_ops_of(uint8_t type_enc);
+
+/* Gives up a value's own block (may be NULL): frees it at once if that is little work, else in
+ * steps later. In the open transaction. */
+void value_release(struct shard *sh, uint8_t type_enc, void *value);
+/* For lazyfree: one bounded step for a value in the graveyard; true if only its root is left. */
+bool value_shed(struct shard *sh, struct value_head *value, unsigned blocks);
+void *value_copy(struct shard *sh, uint8_t type_enc, const void *value);
+/* The effects that make the key hold the entry's value, which is no string. */
+void value_emit(struct shard *sh, unsigned db, const struct key *k, const struct entry *e);
+
+/* For digests: adds an element, given in one or two parts, so that the order of elements does not
+ * show (sets), or does (lists). */
+void value_digest_member(uint8_t sum[VALUE_DIGEST_BYTES], const void *a, uint64_t a_len,
+			 const void *b, uint64_t b_len);
+void value_digest_next(uint8_t sum[VALUE_DIGEST_BYTES], const void *a, uint64_t a_len,
+		       const void *b, uint64_t b_len);
+
+#endif

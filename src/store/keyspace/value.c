@@ -1,0 +1,132 @@
+/* Values of all types: from the type and encoding to the functions that know them. Worker only. */
+#include "keyspace/value-local.h"
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/tx.h"
+#include "keyspace/keyspace-local.h"
+#include "keyspace/mutate-local.h"
+#include "list/list-local.h"
+#include "set/set-local.h"
+#include "stream/stream-local.h"
+#include "zset/zset-local.h"
+
+/* Values of more blocks are freed in steps, outside the request that gives them up. */
+enum { RELEASE_AT_ONCE_MAX = 64 };
+
+static const struct value_ops *const rows[TYPE__COUNT][ENCODING__COUNT] = {
+	[TYPE_STRING] = { [ENCODING_RAW] = &value_ops_raw },
+	[TYPE_LIST] = { [ENCODING_LISTPACK] = &value_ops_list_pack,
+			[ENCODING_QUICKLIST] = &value_ops_list },
+	[TYPE_ZSET] = { [ENCODING_LISTPACK] = &value_ops_zset_pack,
+			[ENCODING_SKIPLIST] = &value_ops_zset_tree },
+	[TYPE_SET] = { [ENCODING_INTSET] = &value_ops_set_intset,
+		       [ENCODING_LISTPACK] = &value_ops_set_pack,
+		       [ENCODING_HASHTABLE] = &value_ops_set_table },
+	[TYPE_HASH] = { [ENCODING_LISTPACK] = &value_ops_hash_pack,
+			[ENCODING_LISTPACK_EX] = &value_ops_hash_pack_ex,
+			[ENCODING_HASHTABLE] = &value_ops_hash_table },
+	[TYPE_STREAM] = { [ENCODING_STREAM] = &value_ops_stream,
+			  [STREAM_GROUP_ENCODING] = &value_ops_stream_group },
+};
+
+const struct value_ops *value_ops_of(uint8_t type_enc)
+{
+	unsigned type = type_enc >> 4, encoding = type_enc & 15;
+	return type < TYPE__COUNT && encoding < ENCODING__COUNT ? rows[type][encoding] : NULL;
+}
+
+static const struct value_ops *must_find(uint8_t type_enc)
+{
+	const struct value_ops *ops = value_ops_of(type_enc);
+	BH_ASSERT(ops != NULL);
+	return ops;
+}
+
+/* To the graveyard. */
+static void bury(struct shard *sh, uint8_t type_enc, struct value_head *value)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	tx_touch(sh, value, sizeof(*value));
+	value->next = root->dead_values;
+	value->type_enc = type_enc;
+	tx_touch(sh, &root->dead_values, sizeof(root->dead_values) + sizeof(root->dead_values_len));
+	root->dead_values = value;
+	root->dead_values_len++;
+}
+
+void value_release(struct shard *sh, uint8_t type_enc, void *value)
+{
+	if (value == NULL)
+		return;
+	const struct value_ops *ops = must_find(type_enc);
+	if (ops->blocks != NULL) {
+		if (ops->blocks(value) > RELEASE_AT_ONCE_MAX) {
+			bury(sh, type_enc, value);
+			return;
+		}
+		while (!ops->shed(sh, value, RELEASE_AT_ONCE_MAX))
+			;
+	}
+	arena_free(sh, value);
+}
+
+bool value_shed(struct shard *sh, struct value_head *value, unsigned blocks)
+{
+	return must_find(value->type_enc)->shed(sh, value, blocks);
+}
+
+void *value_copy(struct shard *sh, uint8_t type_enc, const void *value)
+{
+	return must_find(type_enc)->copy(sh, value);
+}
+
+void value_emit(struct shard *sh, unsigned db, const struct key *k, const struct entry *e)
+{
+	const struct effect base = mut_effect(EFFECT_KEY_REMOVE, db, k, e);
+	must_find(e->type_enc)->emit(sh, &base, entry_value(e));
+}
+
+uint64_t value_bytes(const struct shard *sh, const struct entry *e, uint64_t samples)
+{
+	const void *value = entry_value(e);
+	if (value == NULL)
+		return 0;
+	const struct value_ops *ops = must_find(e->type_enc);
+	if (ops->bytes != NULL)
+		return ops->bytes(sh, value, samples);
+	const uint64_t *dots = entry_dots(e);
+	return arena_usable(sh, value) + (dots != NULL ? arena_usable(sh, dots) : 0);
+}
+
+/* ---- digests ---- */
+
+static void hash_parts(const void *a, uint64_t a_len, const void *b, uint64_t b_len,
+		       uint8_t out[HASH_SHA1_SIZE])
+{
+	struct {
+		uint64_t a_len, b_len;
+		uint8_t a[HASH_SHA1_SIZE], b[HASH_SHA1_SIZE];
+	} facts = { .a_len = a_len, .b_len = b_len };
+	hash_sha1(a, a_len, facts.a);
+	hash_sha1(b, b_len, facts.b);
+	hash_sha1(&facts, sizeof(facts), out);
+}
+
+void value_digest_member(uint8_t sum[VALUE_DIGEST_BYTES], const void *a, uint64_t a_len,
+			 const void *b, uint64_t b_len)
+{
+	uint8_t one[HASH_SHA1_SIZE];
+	hash_parts(a, a_len, b, b_len, one);
+	for (unsigned i = 0; i < sizeof(one); i++)
+		sum[i] ^= one[i];
+}
+
+void value_digest_next(uint8_t sum[VALUE_DIGEST_BYTES], const void *a, uint64_t a_len,
+		       const void *b, uint64_t b_len)
+{
+	uint8_t one[HASH_SHA1_SIZE];
+	hash_parts(a, a_len, b, b_len, one);
+	hash_parts(sum, VALUE_DIGEST_BYTES, one, sizeof(one), sum);
+}

@@ -1,0 +1,96 @@
+/* Taking apart what was given up: big values and flushed keyspaces, a few blocks per transaction.
+ * Worker only, between requests.
+ *
+ * Of each keyspace the indexes of expiry go first: they name entries of the other table, so they
+ * never name one that is gone. */
+#include "keyspace/entry-local.h"
+#include "keyspace/keyspace-local.h"
+#include "keyspace/value-local.h"
+#include "replication/dots-local.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/store/tx.h"
+#include "bulkhead/store/upkeep.h"
+
+/* Buckets have five or six keys each. A step ends with the bucket, or the node, in which the number
+ * of blocks was reached. */
+enum { BUCKETS_PER_TX = 24, BLOCKS_PER_TX = 128 };
+
+static void free_entry(void *item, void *arg)
+{
+	struct shard *sh = arg;
+	const struct entry *e = item;
+	value_release(sh, e->type_enc, entry_value(e));
+	dot_array_free(sh, entry_dots(e));
+	arena_free(sh, item);
+}
+
+static void touch_graveyard(struct shard *sh, struct keyspace_root *root)
+{
+	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
+}
+
+/* One transaction's worth of the first dead value; returns the number of values freed. */
+static size_t dismantle_value(struct shard *sh, struct keyspace_root *root)
+{
+	struct value_head *value = root->dead_values;
+	tx_begin(sh);
+	tx_touch(sh, &root->dead_values, sizeof(root->dead_values) + sizeof(root->dead_values_len));
+	bool is_done = value_shed(sh, value, BLOCKS_PER_TX);
+	if (is_done) {
+		root->dead_values = value->next;
+		root->dead_values_len--;
+		arena_free(sh, value);
+	}
+	tx_commit(sh);
+	return is_done;
+}
+
+/* One transaction's worth of the first keyspace; returns the number of keys freed. */
+static size_t dismantle(struct shard *sh, struct keyspace_root *root)
+{
+	struct keyspace *ks = root->graveyard;
+	bool more;
+	size_t keys = 0;
+	tx_begin(sh);
+	touch_graveyard(sh, root);
+	for (unsigned i = 0;
+	     i < BUCKETS_PER_TX && ks->keys.table != NULL && sh->tx.freed_count < BLOCKS_PER_TX;
+	     i++) {
+		if (ks->expires.table != NULL)
+			(void)dict_shed(sh, &ks->expires, NULL, NULL, &more);
+		else if (ks->subexpires.table != NULL)
+			(void)dict_shed(sh, &ks->subexpires, NULL, NULL, &more);
+		else
+			keys += dict_shed(sh, &ks->keys, free_entry, sh, &more);
+	}
+	if (ks->keys.table == NULL) {
+		root->graveyard = ks->next;
+		arena_free(sh, ks);
+	}
+	root->graveyard_len -= keys;
+	tx_commit(sh);
+	return keys;
+}
+
+uint64_t lazyfree_pending(const struct shard *sh)
+{
+	const struct keyspace_root *root = keyspace_root_of(sh);
+	return root->graveyard_len + root->dead_values_len;
+}
+
+bool lazyfree_step(struct shard *sh, uint64_t budget_us)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	struct shard_stats *stats = &sh->page->stats;
+	if (root->graveyard == NULL && root->dead_values == NULL)
+		return false;
+	uint64_t deadline = clock_mono_ns() + budget_us * 1000;
+	do {
+		stats->lazyfreed_objects +=
+			root->dead_values != NULL ? dismantle_value(sh, root) : dismantle(sh, root);
+		stats->lazyfree_pending = lazyfree_pending(sh);
+	} while ((root->graveyard != NULL || root->dead_values != NULL) &&
+		 clock_mono_ns() < deadline);
+	return root->graveyard != NULL || root->dead_values != NULL;
+}

@@ -1,0 +1,116 @@
+#include "bulkhead/store/replicated.h"
+
+#include "bulkhead/store/tx.h"
+#include "keyspace/mutate-local.h"
+
+unsigned replicated_membership(const struct shard *sh)
+{
+	return keyspace_root_of(sh)->member.membership;
+}
+
+struct effect replicated_membership_effect(const struct shard *sh)
+{
+	const struct cluster_member *member = &keyspace_root_of(sh)->member;
+	return (struct effect){
+		.kind = EFFECT_MEMBERSHIP,
+		.scope = EFFECT_LOCAL,
+		.partition = EFFECT_ALL_PARTITIONS,
+		.stamp = tx_stamp_at(sh->now_ms),
+		.offset = member->membership,
+		.count = member->node_id,
+	};
+}
+
+void mut_membership(struct shard *sh, unsigned membership, unsigned node_id)
+{
+	struct cluster_member *member = &keyspace_root_of(sh)->member;
+	tx_touch(sh, member, sizeof(*member));
+	member->membership = membership;
+	member->node_id = node_id;
+	const struct effect effect = replicated_membership_effect(sh);
+	mut_emit(sh, &effect);
+}
+
+struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition)
+{
+	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
+	if (p->hidden == NULL) {
+		tx_touch(sh, p, sizeof(*p));
+		p->hidden = arena_alloc(sh, HIDDEN_DBS * sizeof(*p->hidden));
+		memset(p->hidden, 0, HIDDEN_DBS * sizeof(*p->hidden));
+	}
+	return &p->hidden[db - BH_DBS];
+}
+
+const struct vector *replicated_vector(const struct shard *sh, unsigned partition)
+{
+	static const struct vector empty;
+	const struct vector *v = keyspace_root_of(sh)->replicated[partition].vector;
+	return v != NULL ? v : &empty;
+}
+
+void replicated_reserve_span(struct shard *sh, unsigned partition)
+{
+	enum { GROWTH = 5 }; /* at first two cache lines */
+	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
+	const struct vector *old = replicated_vector(sh, partition);
+	if (old->count < p->capacity)
+		return;
+	struct vector *grown = arena_alloc(sh, vector_bytes(old->count + GROWTH));
+	memcpy(grown, old, vector_bytes(old->count));
+	arena_free(sh, p->vector);
+	tx_touch(sh, p, sizeof(*p));
+	p->capacity = old->count + GROWTH;
+	p->vector = grown;
+}
+
+/* Its stamp is the local time, because the archive dates a frame by its first effect. */
+struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
+				     const struct span *s)
+{
+	return (struct effect){
+		.kind = EFFECT_VECTOR_ADD,
+		.scope = EFFECT_LOCAL,
+		.partition = (uint16_t)partition,
+		.stamp = tx_stamp_at(sh->now_ms),
+		.id = { s->life_ms, s->last },
+		.count = s->life_ms - s->first_ms,
+	};
+}
+
+struct span replicated_span_of(const struct effect *e)
+{
+	return (struct span){ e->id.ms - e->count, e->id.ms, e->id.seq };
+}
+
+/* The common case: the next write of the newest life known of its node. */
+static bool advance(struct shard *sh, struct vector *v, const struct span *s)
+{
+	for (uint64_t i = v->count; i-- > 0;) {
+		struct span *own = &v->span[i];
+		if (stamp_node(own->last) != stamp_node(s->last))
+			continue;
+		if (own->first_ms != s->first_ms || own->life_ms != s->life_ms ||
+		    own->last > s->last)
+			return false;
+		tx_touch(sh, &own->last, sizeof(own->last));
+		own->last = s->last;
+		return true;
+	}
+	return false;
+}
+
+bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s)
+{
+	replicated_reserve_span(sh, partition);
+	struct vector *v = keyspace_root_of(sh)->replicated[partition].vector;
+	if (!advance(sh, v, s)) {
+		tx_touch(sh, v, vector_bytes(v->count + 1));
+		if (!vector_add(v, s))
+			return false;
+	}
+	tx_stamp_seen(sh, s->last);
+	const struct effect effect = replicated_span_effect(sh, partition, s);
+	mut_emit(sh, &effect);
+	return true;
+}

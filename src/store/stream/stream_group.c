@@ -1,0 +1,211 @@
+/* Groups of consumers: finding, changing, and counting what they have read. Worker only; what takes
+ * the shard changes, in the open transaction.
+ *
+ * A pending entry is a block that two trees name: the group's and its consumer's. */
+#include <string.h>
+
+#include "stream/stream-local.h"
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/tx.h"
+
+/* ---- names ----------------------------------------------------------------------------------- */
+
+static int compare_names(const uint8_t *a, uint32_t a_len, const uint8_t *b, uint32_t b_len)
+{
+	uint32_t len = a_len < b_len ? a_len : b_len;
+	int order = len > 0 ? memcmp(a, b, len) : 0;
+	if (order != 0)
+		return order;
+	return a_len < b_len ? -1 : a_len > b_len;
+}
+
+static const struct stream_group *group_in(const void *item)
+{
+	return *(struct stream_group *const *)item;
+}
+
+static const struct stream_consumer *consumer_in(const void *item)
+{
+	return *(struct stream_consumer *const *)item;
+}
+
+static int compare_group(const void *item, const void *key)
+{
+	const struct stream_group *g = group_in(item);
+	const struct stream_name *name = key;
+	return compare_names(g->name, g->name_len, name->bytes, name->len);
+}
+
+static int compare_groups(const void *a, const void *b)
+{
+	const struct stream_group *g = group_in(b);
+	const struct stream_name name = { g->name, g->name_len };
+	return compare_group(a, &name);
+}
+
+static int compare_consumer(const void *item, const void *key)
+{
+	const struct stream_consumer *c = consumer_in(item);
+	const struct stream_name *name = key;
+	return compare_names(c->name, c->name_len, name->bytes, name->len);
+}
+
+static int compare_consumers(const void *a, const void *b)
+{
+	const struct stream_consumer *c = consumer_in(b);
+	const struct stream_name name = { c->name, c->name_len };
+	return compare_consumer(a, &name);
+}
+
+const struct otree_type stream_group_type = {
+	.item_bytes = sizeof(struct stream_group *),
+	.compare = compare_group,
+	.compare_items = compare_groups,
+};
+const struct otree_type stream_consumer_type = {
+	.item_bytes = sizeof(struct stream_consumer *),
+	.compare = compare_consumer,
+	.compare_items = compare_consumers,
+};
+
+/* ---- finding --------------------------------------------------------------------------------- */
+
+struct stream_group *stream_group_find(const struct stream *s, struct stream_name name)
+{
+	struct stream_group **item = otree_find(&s->groups, &stream_group_type, &name);
+	return item != NULL ? *item : NULL;
+}
+
+struct stream_consumer *stream_consumer_find(const struct stream_group *g, struct stream_name name)
+{
+	struct stream_consumer **item = otree_find(&g->consumers, &stream_consumer_type, &name);
+	return item != NULL ? *item : NULL;
+}
+
+struct stream_pending *stream_pending_find(const struct stream_group *g, struct stream_id id)
+{
+	const struct stream_item *item = otree_find(&g->pending, &stream_item_type, &id);
+	return item != NULL ? item->ptr : NULL;
+}
+
+bool stream_has_gap(const struct stream *s, struct stream_id first, struct stream_id from)
+{
+	return s->length > 0 && stream_id_compare(s->max_deleted, STREAM_ID_MIN) != 0 &&
+	       stream_id_compare(first, s->max_deleted) <= 0 &&
+	       stream_id_compare(from, s->max_deleted) <= 0;
+}
+
+int64_t stream_entries_up_to(const struct stream *s, struct stream_id first, struct stream_id id)
+{
+	if (s->added == 0)
+		return 0;
+	int to_last = stream_id_compare(id, s->last);
+	if (to_last == 0 || (s->length == 0 && to_last < 0))
+		return (int64_t)s->added;
+	if (to_last > 0)
+		return STREAM_READ_UNKNOWN;
+	bool has_gap = stream_id_compare(s->max_deleted, STREAM_ID_MIN) != 0 &&
+		       stream_id_compare(s->max_deleted, first) >= 0;
+	int to_first = stream_id_compare(id, first);
+	if (has_gap || to_first > 0)
+		return STREAM_READ_UNKNOWN;
+	return (int64_t)(s->added - s->length + (to_first == 0));
+}
+
+/* ---- changing -------------------------------------------------------------------------------- */
+
+struct stream_group *stream_group_add(struct shard *sh, struct stream *s, struct stream_name name)
+{
+	struct stream_group *g = arena_alloc(sh, sizeof(*g) + name.len);
+	*g = (struct stream_group){ .name_len = name.len };
+	if (name.len > 0)
+		memcpy(g->name, name.bytes, name.len);
+	otree_insert(sh, &s->groups, &stream_group_type, &name, &g);
+	return g;
+}
+
+void stream_group_remove(struct shard *sh, struct stream *s, struct stream_group *g)
+{
+	const struct stream_name name = { g->name, g->name_len };
+	bool found = otree_remove(sh, &s->groups, &stream_group_type, &name);
+	BH_ASSERT(found);
+	value_release(sh, TYPE_STREAM << 4 | STREAM_GROUP_ENCODING, g);
+}
+
+struct stream_consumer *stream_consumer_add(struct shard *sh, struct stream_group *g,
+					    struct stream_name name)
+{
+	struct stream_consumer *c = arena_alloc(sh, sizeof(*c) + name.len);
+	*c = (struct stream_consumer){ .active_ms = STREAM_NEVER_ACTIVE, .name_len = name.len };
+	if (name.len > 0)
+		memcpy(c->name, name.bytes, name.len);
+	otree_insert(sh, &g->consumers, &stream_consumer_type, &name, &c);
+	return c;
+}
+
+void stream_consumer_remove(struct shard *sh, struct stream_group *g, struct stream_consumer *c)
+{
+	const struct stream_name name = { c->name, c->name_len };
+	while (c->pending.count > 0) {
+		struct otree_pos pos = otree_last(&c->pending);
+		const struct stream_item *item = otree_item(&stream_item_type, pos);
+		bool found = stream_pending_remove(sh, g, item->id);
+		BH_ASSERT(found);
+	}
+	bool found = otree_remove(sh, &g->consumers, &stream_consumer_type, &name);
+	BH_ASSERT(found);
+	arena_free(sh, c);
+}
+
+struct stream_pending *stream_pending_create(struct shard *sh, uint64_t time_ms, uint64_t count)
+{
+	struct stream_pending *p = arena_alloc(sh, sizeof(*p));
+	*p = (struct stream_pending){ .time_ms = time_ms, .count = count };
+	return p;
+}
+
+static void put_pending(struct shard *sh, struct otree *t, struct stream_id id,
+			struct stream_pending *p)
+{
+	const struct stream_item item = { id, p };
+	otree_insert(sh, t, &stream_item_type, &id, &item);
+}
+
+static void take_pending(struct shard *sh, struct otree *t, struct stream_id id)
+{
+	bool found = otree_remove(sh, t, &stream_item_type, &id);
+	BH_ASSERT(found);
+}
+
+void stream_pending_set(struct shard *sh, struct stream_group *g, struct stream_consumer *c,
+			struct stream_id id, uint64_t time_ms, uint64_t count)
+{
+	struct stream_pending *p = stream_pending_find(g, id);
+	if (p == NULL) {
+		p = stream_pending_create(sh, time_ms, count);
+		put_pending(sh, &g->pending, id, p);
+	} else {
+		tx_touch(sh, p, sizeof(*p));
+		p->time_ms = time_ms;
+		p->count = count;
+	}
+	if (p->consumer == c)
+		return;
+	if (p->consumer != NULL)
+		take_pending(sh, &p->consumer->pending, id);
+	p->consumer = c;
+	put_pending(sh, &c->pending, id, p);
+}
+
+bool stream_pending_remove(struct shard *sh, struct stream_group *g, struct stream_id id)
+{
+	struct stream_pending *p = stream_pending_find(g, id);
+	if (p == NULL)
+		return false;
+	take_pending(sh, &p->consumer->pending, id);
+	take_pending(sh, &g->pending, id);
+	arena_free(sh, p);
+	return true;
+}

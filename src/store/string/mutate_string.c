@@ -1,0 +1,279 @@
+/* Mutators of strings: whole values, patches, counters. Worker only, in the open transaction.
+ *
+ *   the text of an integer   8 bytes in the entry                 "int"
+ *   up to ENTRY_EMBED_MAX    in the entry                         up to 44 bytes "embstr", or "raw"
+ *   longer                   a block of its own, with spare       "raw"
+ *                            capacity once it was patched
+ *
+ * A patched value is "raw" however short it is, as in Redis. Growing a block doubles its capacity
+ * up to 1 MiB and adds 1 MiB from there on, so appending costs constant time per byte. */
+#include "keyspace/mutate-local.h"
+
+#include "bulkhead/base/num.h"
+#include "bulkhead/store/tx.h"
+
+#define GROW_STEP_MAX (1ull << 20)
+
+enum {
+	INT_TEXT_MAX = 20,    /* longest text of an int64 */
+	OVERWRITE_MAX = 1024, /* longest string whose block is overwritten rather than changed */
+	PATCH_IN_PLACE_MAX = 64 << 10, /* longest piece that is always overwritten where it is */
+};
+
+static uint64_t expire_for(const struct entry *old, uint64_t expire_ms)
+{
+	if (expire_ms != TTL_KEEP)
+		return expire_ms;
+	return old != NULL ? entry_expire(old) : 0;
+}
+
+/* The old value's block if the new one is better written there, else a new block; filled. */
+static struct string_block *block_for(struct shard *sh, const struct entry *old, const void *value,
+				      uint64_t len)
+{
+	bool is_string = old != NULL && entry_type(old) == TYPE_STRING;
+	struct string_block *block = is_string ? entry_value(old) : NULL;
+	if (block != NULL && block->len <= OVERWRITE_MAX && len <= block->cap &&
+	    arena_resize_inplace(sh, block, sizeof(*block) + len)) {
+		tx_touch(sh, block, sizeof(*block) + block->len);
+		if (len > block->len)
+			tx_fresh(sh, block->bytes + block->len, len - block->len);
+	} else {
+		block = string_block_create(sh, len);
+	}
+	block->len = len;
+	memcpy(block->bytes, value, len);
+	return block;
+}
+
+/* Stores text as it is, under the encoding that Redis would name. */
+static struct entry *place_text(struct shard *sh, unsigned db, const struct key *k,
+				struct entry *old, const void *text, uint64_t len,
+				uint64_t expire_ms)
+{
+	struct entry_plan plan = { .type = TYPE_STRING, .expire_ms = expire_ms };
+	plan.encoding = len <= ENTRY_EMBSTR_MAX ? ENCODING_EMBSTR : ENCODING_RAW;
+	if (len <= ENTRY_EMBED_MAX) {
+		plan.bytes = text;
+		plan.len = (uint32_t)len;
+	} else {
+		plan.block = block_for(sh, old, text, len);
+	}
+	return mut_place(sh, db, k, old, &plan);
+}
+
+static struct entry *place_int(struct shard *sh, unsigned db, const struct key *k,
+			       struct entry *old, int64_t number, uint64_t expire_ms)
+{
+	const struct entry_plan plan = {
+		.type = TYPE_STRING,
+		.encoding = ENCODING_INT,
+		.expire_ms = expire_ms,
+		.bytes = &number,
+		.len = sizeof(number),
+	};
+	return mut_place(sh, db, k, old, &plan);
+}
+
+struct entry *mut_string_set(struct shard *sh, unsigned db, const struct key *k, struct entry *old,
+			     const void *value, uint64_t len, uint64_t expire_ms)
+{
+	int64_t number;
+	struct entry *e;
+	expire_ms = expire_for(old, expire_ms);
+	if (len <= INT_TEXT_MAX && num_parse_i64(value, len, &number))
+		e = place_int(sh, db, k, old, number, expire_ms);
+	else
+		e = place_text(sh, db, k, old, value, len, expire_ms);
+	if (sh->sink != NULL) {
+		struct effect effect = mut_effect(EFFECT_STRING_SET, db, k, e);
+		effect.value = value;
+		effect.value_len = len;
+		mut_emit(sh, &effect);
+	}
+	return e;
+}
+
+/* A short text becomes "raw" by an empty patch. */
+static void emit_raw(struct shard *sh, unsigned db, const struct key *k, const struct entry *e,
+		     const uint8_t *bytes, uint64_t len)
+{
+	if (sh->sink == NULL)
+		return;
+	struct effect set = mut_effect(EFFECT_STRING_SET, db, k, e);
+	set.value = bytes;
+	set.value_len = len;
+	mut_emit(sh, &set);
+	if (len <= ENTRY_EMBSTR_MAX) {
+		struct effect patch = mut_effect(EFFECT_STRING_PATCH, db, k, e);
+		patch.offset = len;
+		mut_emit(sh, &patch);
+	}
+}
+
+struct entry *mut_string_fill(struct shard *sh, unsigned db, const struct key *k, struct entry *old,
+			      uint64_t len, uint64_t expire_ms, string_fill_fn fill, void *arg)
+{
+	uint8_t embedded[ENTRY_EMBED_MAX], *bytes = embedded;
+	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
+	replicated_before(sh, old, NULL, 0);
+	plan.expire_ms = expire_for(old, expire_ms);
+	if (len <= ENTRY_EMBED_MAX) {
+		plan.bytes = embedded;
+		plan.len = (uint32_t)len;
+	} else {
+		struct string_block *block = string_block_create(sh, len);
+		block->len = len;
+		bytes = block->bytes;
+		plan.block = block;
+	}
+	fill(bytes, len, arg);
+	struct entry *e = mut_place(sh, db, k, old, &plan);
+	emit_raw(sh, db, k, e, bytes, len);
+	return e;
+}
+
+struct entry *mut_counter_add(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+			      int64_t delta, int64_t result)
+{
+	replicated_before(sh, e, NULL, 0);
+	e = place_int(sh, db, k, e, result, expire_for(e, TTL_KEEP));
+	if (sh->sink != NULL) {
+		struct effect effect = mut_effect(EFFECT_COUNTER_ADD, db, k, e);
+		effect.delta = delta;
+		mut_emit(sh, &effect);
+	}
+	return e;
+}
+
+struct entry *mut_counter_add_float(struct shard *sh, unsigned db, const struct key *k,
+				    struct entry *e, const char *delta, size_t delta_len,
+				    const char *result, size_t result_len)
+{
+	replicated_before(sh, e, NULL, 0);
+	e = place_text(sh, db, k, e, result, result_len, expire_for(e, TTL_KEEP));
+	if (sh->sink != NULL) {
+		struct effect effect = mut_effect(EFFECT_COUNTER_ADD_FLOAT, db, k, e);
+		effect.delta_text = (const uint8_t *)delta;
+		effect.delta_text_len = (uint32_t)delta_len;
+		effect.value = (const uint8_t *)result;
+		effect.value_len = result_len;
+		mut_emit(sh, &effect);
+	}
+	return e;
+}
+
+/* --- patches -------------------------------------------------------------------------------- */
+
+struct patch {
+	uint64_t offset;
+	const void *bytes;
+	uint64_t len;
+	uint64_t old_len, new_len; /* of the whole value */
+};
+
+/* Bytes of the old value that the patch overwrites. */
+static uint64_t patch_overlap(const struct patch *p)
+{
+	if (p->offset >= p->old_len)
+		return 0;
+	uint64_t rest = p->old_len - p->offset;
+	return p->len < rest ? p->len : rest;
+}
+
+/* Into memory that holds the old value. */
+static void patch_apply(uint8_t *value, const struct patch *p)
+{
+	if (p->offset > p->old_len)
+		memset(value + p->old_len, 0, p->offset - p->old_len);
+	if (p->len > 0)
+		memcpy(value + p->offset, p->bytes, p->len);
+}
+
+static uint64_t grown_capacity(uint64_t len)
+{
+	return len < GROW_STEP_MAX ? len * 2 : len + GROW_STEP_MAX;
+}
+
+/* Makes the block large enough where it is. */
+static bool block_grow(struct shard *sh, struct string_block *block, uint64_t len)
+{
+	if (len <= block->cap)
+		return true;
+	if (!arena_resize_inplace(sh, block, sizeof(*block) + grown_capacity(len)))
+		return false;
+	tx_touch(sh, block, sizeof(*block));
+	block->cap = arena_usable(sh, block) - sizeof(*block);
+	return true;
+}
+
+/* Saving what is overwritten costs a copy of it; beyond some length a copy of the whole value into
+ * a new block is no dearer and leaves the undo area alone. */
+static bool is_patched_in_place(const struct patch *p)
+{
+	uint64_t overlap = patch_overlap(p);
+	return overlap <= PATCH_IN_PLACE_MAX || overlap < p->old_len / 2;
+}
+
+static void block_patch(struct shard *sh, struct string_block *block, const struct patch *p)
+{
+	uint64_t overlap = patch_overlap(p);
+	tx_touch(sh, block, sizeof(*block));
+	if (overlap == 1)
+		tx_touch(sh, block->bytes + p->offset, 1);
+	else if (overlap > 0)
+		tx_touch(sh, block->bytes + p->offset, overlap);
+	if (p->new_len > p->old_len)
+		tx_fresh(sh, block->bytes + p->old_len, p->new_len - p->old_len);
+	patch_apply(block->bytes, p);
+	block->len = p->new_len;
+}
+
+static struct string_block *block_patched_copy(struct shard *sh, const uint8_t *old,
+					       const struct patch *p)
+{
+	/* A value that grows is likely to grow again. */
+	bool is_growing = p->old_len > 0 && p->new_len > p->old_len;
+	uint64_t cap = is_growing ? grown_capacity(p->new_len) : p->new_len;
+	struct string_block *block = string_block_create(sh, cap);
+	if (p->old_len > 0)
+		memcpy(block->bytes, old, p->old_len);
+	patch_apply(block->bytes, p);
+	block->len = p->new_len;
+	return block;
+}
+
+struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+			       uint64_t offset, const void *bytes, uint64_t len)
+{
+	char digits[24];
+	uint8_t embedded[ENTRY_EMBED_MAX];
+	struct patch p = { .offset = offset, .bytes = bytes, .len = len };
+	const uint8_t *old = e != NULL ? entry_string(e, digits, &p.old_len) : NULL;
+	replicated_before(sh, e, NULL, 0);
+	p.new_len = offset + len > p.old_len ? offset + len : p.old_len;
+	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
+	plan.expire_ms = expire_for(e, TTL_KEEP);
+	plan.block = e != NULL ? entry_value(e) : NULL;
+	if (p.new_len <= ENTRY_EMBED_MAX) {
+		if (p.old_len > 0)
+			memcpy(embedded, old, p.old_len);
+		patch_apply(embedded, &p);
+		plan.bytes = embedded;
+		plan.len = (uint32_t)p.new_len;
+	} else if (plan.block != NULL && is_patched_in_place(&p) &&
+		   block_grow(sh, plan.block, p.new_len)) {
+		block_patch(sh, plan.block, &p);
+	} else {
+		plan.block = block_patched_copy(sh, old, &p);
+	}
+	e = mut_place(sh, db, k, e, &plan);
+	if (sh->sink != NULL) {
+		struct effect effect = mut_effect(EFFECT_STRING_PATCH, db, k, e);
+		effect.offset = offset;
+		effect.value = bytes;
+		effect.value_len = len;
+		mut_emit(sh, &effect);
+	}
+	return e;
+}

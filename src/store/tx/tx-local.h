@@ -1,0 +1,70 @@
+/* The undo records and the hooks of the BH_UNDO_CHECK build. */
+#ifndef BULKHEAD_STORE_TX_TX_LOCAL_H
+#define BULKHEAD_STORE_TX_TX_LOCAL_H
+
+#include "bulkhead/store/tx.h"
+
+/* One undo record. */
+struct tx_record {
+	uint8_t *target;
+	const uint8_t *image;
+	uint64_t len;
+};
+
+/* Memory without meaning when the transaction began. */
+struct tx_range {
+	uintptr_t begin;
+	uint64_t len;
+	bool is_block; /* allocated in this transaction, as opposed to spare capacity */
+};
+
+/* May this range be saved and restored? Arena or page header, but not seq and undo_len
+ * themselves. */
+bool tx_range_is_legal(const struct shard *sh, uint64_t address, uint64_t len);
+/* Reads the record that ends at *at and moves *at to its begin. False if there is no record that
+ * makes sense; *at is 0 after the first record. */
+bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *ret);
+/* Restores all images from `from` on, newest first; false, with nothing changed, if a record makes
+ * no sense. */
+bool tx_apply_undo(struct shard *sh, bool with_arena, uint64_t from);
+/* Appends to tx.fresh. */
+void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block);
+
+#ifdef BH_UNDO_CHECK
+/* Proves that rolling back now would restore the state at the begin. */
+void undo_check_prepare(struct shard *sh);
+/* Right before the commit point: from here on this is the state to compare with. */
+void undo_check_commit(struct shard *sh);
+/* After a rollback: proves that the state is that at the begin. */
+void undo_check_rollback(struct shard *sh);
+void undo_check_begin(struct shard *sh);
+void undo_check_reset(struct shard *sh);
+void undo_check_fini(struct shard *sh);
+#else
+static inline void undo_check_prepare(struct shard *sh)
+{
+	(void)sh;
+}
+static inline void undo_check_commit(struct shard *sh)
+{
+	(void)sh;
+}
+static inline void undo_check_rollback(struct shard *sh)
+{
+	(void)sh;
+}
+static inline void undo_check_begin(struct shard *sh)
+{
+	(void)sh;
+}
+static inline void undo_check_reset(struct shard *sh)
+{
+	(void)sh;
+}
+static inline void undo_check_fini(struct shard *sh)
+{
+	(void)sh;
+}
+#endif
+
+#endif
