@@ -20,7 +20,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
 
-#include "fdstore.h"
+#include "systemd/fdstore.h"
 #include "unixsocket.h"
 
 enum { STORE_NAME_MAX = 32, PATIENCE_MS = 10000, RETRY_MS = 10 };

@@ -2,104 +2,106 @@
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/supervisor/libsupervisor.a
 SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
+SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/supervisor
 src_supervisor_libsupervisor_a_SOURCES = \
-	src/supervisor/admin.c \
-	src/supervisor/admin.h \
-	src/supervisor/admin_commands.c \
-	src/supervisor/archiver.c \
-	src/supervisor/archiver.h \
-	src/supervisor/certificates.c \
-	src/supervisor/certificates.h \
-	src/supervisor/channel.c \
-	src/supervisor/channel.h \
-	src/supervisor/clock.c \
-	src/supervisor/clock.h \
-	src/supervisor/cluster_secret.c \
-	src/supervisor/cluster_secret.h \
-	src/supervisor/cluster_status.c \
-	src/supervisor/cluster_status.h \
-	src/supervisor/config_merge.c \
-	src/supervisor/config_merge.h \
-	src/supervisor/crashes.c \
-	src/supervisor/crashes.h \
+	src/supervisor/admin/admin.c \
+	src/supervisor/admin/admin.h \
+	src/supervisor/admin/admin_commands.c \
+	src/supervisor/admin/status.c \
+	src/supervisor/admin/status.h \
+	src/supervisor/cluster/cluster_secret.c \
+	src/supervisor/cluster/cluster_secret.h \
+	src/supervisor/cluster/cluster_status.c \
+	src/supervisor/cluster/cluster_status.h \
+	src/supervisor/cluster/gossip.c \
+	src/supervisor/cluster/gossip.h \
+	src/supervisor/config/certificates.c \
+	src/supervisor/config/certificates.h \
+	src/supervisor/config/config_merge.c \
+	src/supervisor/config/config_merge.h \
+	src/supervisor/config/options.c \
+	src/supervisor/config/options.h \
+	src/supervisor/config/overrides.c \
+	src/supervisor/config/overrides.h \
+	src/supervisor/config/settings_sync.c \
+	src/supervisor/config/settings_sync.h \
+	src/supervisor/config/users.c \
+	src/supervisor/config/users.h \
+	src/supervisor/config/users_change.c \
+	src/supervisor/control/channel.c \
+	src/supervisor/control/channel.h \
+	src/supervisor/control/handshake.c \
+	src/supervisor/control/handshake.h \
+	src/supervisor/control/messages.c \
+	src/supervisor/control/messages.h \
+	src/supervisor/crossshard/fencedeath.c \
+	src/supervisor/crossshard/fencedeath.h \
+	src/supervisor/crossshard/proxydeath.c \
+	src/supervisor/crossshard/proxydeath.h \
+	src/supervisor/crossshard/publication.c \
+	src/supervisor/crossshard/publication.h \
+	src/supervisor/crossshard/tickets.c \
+	src/supervisor/crossshard/tickets.h \
 	src/supervisor/datadir.c \
 	src/supervisor/datadir.h \
-	src/supervisor/deaths.c \
-	src/supervisor/deaths.h \
-	src/supervisor/escrow.c \
-	src/supervisor/escrow.h \
-	src/supervisor/exports.c \
-	src/supervisor/exports.h \
-	src/supervisor/fdstore.c \
-	src/supervisor/fdstore.h \
-	src/supervisor/fencedeath.c \
-	src/supervisor/fencedeath.h \
-	src/supervisor/gossip.c \
-	src/supervisor/gossip.h \
-	src/supervisor/handshake.c \
-	src/supervisor/handshake.h \
-	src/supervisor/heartbeat.c \
-	src/supervisor/heartbeat.h \
-	src/supervisor/hold.c \
-	src/supervisor/hold.h \
+	src/supervisor/jobs/archiver.c \
+	src/supervisor/jobs/archiver.h \
+	src/supervisor/jobs/escrow.c \
+	src/supervisor/jobs/escrow.h \
+	src/supervisor/jobs/exports.c \
+	src/supervisor/jobs/exports.h \
+	src/supervisor/jobs/loader.c \
+	src/supervisor/jobs/loader.h \
+	src/supervisor/jobs/loader_wal.c \
+	src/supervisor/jobs/loader_wal.h \
+	src/supervisor/jobs/migrators.c \
+	src/supervisor/jobs/migrators.h \
 	src/supervisor/listeners.c \
 	src/supervisor/listeners.h \
-	src/supervisor/loader.c \
-	src/supervisor/loader.h \
-	src/supervisor/loader_wal.c \
-	src/supervisor/loader_wal.h \
-	src/supervisor/logfiles.c \
-	src/supervisor/logfiles.h \
-	src/supervisor/logswitch.c \
-	src/supervisor/logswitch.h \
-	src/supervisor/memory.c \
-	src/supervisor/memory.h \
-	src/supervisor/messages.c \
-	src/supervisor/messages.h \
-	src/supervisor/migrators.c \
-	src/supervisor/migrators.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
-	src/supervisor/nodepage.c \
-	src/supervisor/nodepage.h \
-	src/supervisor/notify.c \
-	src/supervisor/notify.h \
-	src/supervisor/options.c \
-	src/supervisor/options.h \
-	src/supervisor/overrides.c \
-	src/supervisor/overrides.h \
-	src/supervisor/policy.c \
-	src/supervisor/policy.h \
-	src/supervisor/proc.c \
-	src/supervisor/proc.h \
-	src/supervisor/proxydeath.c \
-	src/supervisor/proxydeath.h \
-	src/supervisor/publication.c \
-	src/supervisor/publication.h \
-	src/supervisor/restart.c \
-	src/supervisor/restart.h \
-	src/supervisor/roles.c \
-	src/supervisor/roles.h \
-	src/supervisor/segments.c \
-	src/supervisor/segments.h \
-	src/supervisor/settings_sync.c \
-	src/supervisor/settings_sync.h \
-	src/supervisor/spawn.c \
-	src/supervisor/spawn.h \
-	src/supervisor/status.c \
-	src/supervisor/status.h \
+	src/supervisor/process/crashes.c \
+	src/supervisor/process/crashes.h \
+	src/supervisor/process/deaths.c \
+	src/supervisor/process/deaths.h \
+	src/supervisor/process/heartbeat.c \
+	src/supervisor/process/heartbeat.h \
+	src/supervisor/process/policy.c \
+	src/supervisor/process/policy.h \
+	src/supervisor/process/proc.c \
+	src/supervisor/process/proc.h \
+	src/supervisor/process/restart.c \
+	src/supervisor/process/restart.h \
+	src/supervisor/process/roles.c \
+	src/supervisor/process/roles.h \
+	src/supervisor/process/spawn.c \
+	src/supervisor/process/spawn.h \
+	src/supervisor/shm/clock.c \
+	src/supervisor/shm/clock.h \
+	src/supervisor/shm/memory.c \
+	src/supervisor/shm/memory.h \
+	src/supervisor/shm/nodepage.c \
+	src/supervisor/shm/nodepage.h \
+	src/supervisor/shm/segments.c \
+	src/supervisor/shm/segments.h \
 	src/supervisor/supervisor.h \
-	src/supervisor/tickets.c \
-	src/supervisor/tickets.h \
+	src/supervisor/systemd/fdstore.c \
+	src/supervisor/systemd/fdstore.h \
+	src/supervisor/systemd/hold.c \
+	src/supervisor/systemd/hold.h \
+	src/supervisor/systemd/notify.c \
+	src/supervisor/systemd/notify.h \
 	src/supervisor/unixsocket.c \
 	src/supervisor/unixsocket.h \
-	src/supervisor/users.c \
-	src/supervisor/users.h \
-	src/supervisor/users_change.c
+	src/supervisor/wal/logfiles.c \
+	src/supervisor/wal/logfiles.h \
+	src/supervisor/wal/logswitch.c \
+	src/supervisor/wal/logswitch.h
 # Where an installed supervisor finds the programs of the roles.
-src_supervisor_libsupervisor_a_CPPFLAGS = $(AM_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"' \
+src_supervisor_libsupervisor_a_CPPFLAGS = $(SUPERVISOR_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DBINDIR='"$(bindir)"'
 
 sbin_PROGRAMS += src/bulkheadd
 src_bulkheadd_SOURCES = src/supervisor/main.c
+src_bulkheadd_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 src_bulkheadd_LDADD = $(SUPERVISOR_LIBS)

@@ -25,10 +25,10 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/proxypage.h"
 
-#include "channel.h"
-#include "nodepage.h"
-#include "policy.h"
-#include "publication.h"
+#include "control/channel.h"
+#include "crossshard/publication.h"
+#include "process/policy.h"
+#include "shm/nodepage.h"
 
 #if defined(HEADER_SSL_H) || defined(OPENSSL_SSL_H) || defined(lua_h)
 #error "the supervisor must not contain OpenSSL or Lua"

@@ -1,6 +1,6 @@
 /* This shard's part in node-memory.
  *
- * The supervisor measures the whole node a few times a second (supervisor/memory.c). Each
+ * The supervisor measures the whole node a few times a second (supervisor/shm/memory.c). Each
  * measurement becomes two limits for this shard, good until the next one:
  *
  *   node_limit    = what the arena holds now + its part of the room below the 90 % line

@@ -12,9 +12,9 @@
 
 #include "test_base.h"
 
-#include "../../src/supervisor/fdstore.h"
-#include "../../src/supervisor/nodepage.h"
-#include "../../src/supervisor/notify.h"
+#include "../../src/supervisor/systemd/fdstore.h"
+#include "../../src/supervisor/shm/nodepage.h"
+#include "../../src/supervisor/systemd/notify.h"
 
 #define LAYOUT 0x1234567890abcdefull
 

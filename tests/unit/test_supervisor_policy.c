@@ -10,9 +10,9 @@
 
 #include "bulkhead/base/rand.h"
 
-#include "../../src/supervisor/clock.h"
-#include "../../src/supervisor/policy.h"
-#include "../../src/supervisor/publication.h"
+#include "../../src/supervisor/shm/clock.h"
+#include "../../src/supervisor/process/policy.h"
+#include "../../src/supervisor/crossshard/publication.h"
 
 static const struct policy_limits limits = {
 	.hello_ms = 11,

@@ -1,5 +1,5 @@
 /* The users as the supervisor keeps them: changes, and what files say. */
-#include "../../src/supervisor/users.h"
+#include "../../src/supervisor/config/users.h"
 
 #include <string.h>
 

@@ -1,0 +1,432 @@
+/*
+ * Connections of bulkheadctl. The socket is made under a umask that lets only its owner in, before
+ * it listens: a mode set afterwards would leave a moment in which anybody could connect. The peer's
+ * user id is checked besides.
+ *
+ * A client that does not read its answers, sends nothing, or stays after the end of the answer is
+ * cut off; when all places are taken, the one that has been idle like that for longest makes room,
+ * so that silent connections, however many, keep no operator out. Clients are freed only in their
+ * own callbacks and, idle ones, when a new one comes, so whoever answers one may go on using it.
+ */
+#include "admin/admin.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/admin.h"
+
+#include "process/restart.h"
+
+struct datagram {
+	struct list link;
+	size_t len;
+	char bytes[];
+};
+
+/* ---- a client's end ------------------------------------------------------------------------- */
+
+static void drop_queue(struct admin_client *client)
+{
+	list_each_safe (it, &client->queue) {
+		list_remove(it);
+		mem_free(list_container(it, struct datagram, link));
+	}
+	client->queued = 0;
+}
+
+/* Only from this client's own callbacks, from make_room(), and at the node's end. */
+static void free_client(struct admin_client *client)
+{
+	struct ev_loop *loop = client->sup->loop;
+
+	ev_io_stop(loop, &client->reader);
+	ev_io_stop(loop, &client->writer);
+	ev_timer_stop(loop, &client->idle);
+	drop_queue(client);
+	if (client->holds_import_mode && --client->sup->segments.clock_map->import.holders == 0)
+		log_info("import mode released: the last importer has disconnected");
+	close(client->fd);
+	if (client->job)
+		log_info("the operator's restart command went away; what it began goes on");
+	mem_free(client->job);
+	list_remove(&client->link);
+	client->sup->admin->n_clients--;
+	mem_free(client);
+}
+
+/* Stops serving; the idle timer's callback frees the client in the next turn of the loop. */
+static void cut_off(struct admin_client *client)
+{
+	struct ev_loop *loop = client->sup->loop;
+
+	client->is_gone = true;
+	ev_io_stop(loop, &client->reader);
+	ev_io_stop(loop, &client->writer);
+	ev_timer_stop(loop, &client->idle);
+	ev_timer_set(&client->idle, 0.0, 0.0);
+	ev_timer_start(loop, &client->idle);
+}
+
+static void set_idle_limit(struct admin_client *client)
+{
+	ev_timer_stop(client->sup->loop, &client->idle);
+	ev_timer_set(&client->idle, ADMIN_IDLE_MS / 1000.0, 0.0);
+	ev_timer_start(client->sup->loop, &client->idle);
+}
+
+static void on_idle(struct ev_loop *loop, ev_timer *w, int events)
+{
+	(void)loop;
+	(void)events;
+	free_client(w->data);
+}
+
+/* ---- answers
+ * ---------------------------------------------------------------------------------- */
+
+/* Returns false if the datagram has to wait. */
+static bool send_now(struct admin_client *client, const char *bytes, size_t len)
+{
+	ssize_t n = send(client->fd, bytes, len, MSG_NOSIGNAL | MSG_DONTWAIT);
+
+	if (n >= 0)
+		return true;
+	if (errno == EAGAIN || errno == EINTR || errno == ENOBUFS)
+		return false;
+	cut_off(client);
+	return true;
+}
+
+static void flush_client(struct admin_client *client)
+{
+	while (!list_empty(&client->queue) && !client->is_gone) {
+		struct datagram *d = list_container(client->queue.next, struct datagram, link);
+
+		if (!send_now(client, d->bytes, d->len))
+			return;
+		list_remove(&d->link);
+		mem_free(d);
+		client->queued--;
+	}
+	ev_io_stop(client->sup->loop, &client->writer);
+}
+
+static void on_client_writable(struct ev_loop *loop, ev_io *w, int events)
+{
+	(void)loop;
+	(void)events;
+	flush_client(w->data);
+}
+
+static void send_datagram(struct admin_client *client, enum admin_answer kind, const char *text,
+			  size_t len)
+{
+	struct datagram *d;
+
+	BH_ASSERT(len < ADMIN_ANSWER_MAX);
+	if (client->is_gone || client->is_ended)
+		return;
+	if (client->queued >= ADMIN_QUEUE_MAX) {
+		log_warn("a bulkheadctl does not read its answer: disconnected");
+		cut_off(client);
+		return;
+	}
+	d = mem_alloc(sizeof(*d) + len + 1);
+	list_init(&d->link);
+	d->len = len + 1;
+	d->bytes[0] = (char)kind;
+	memcpy(d->bytes + 1, text, len);
+	list_append(&client->queue, &d->link);
+	client->queued++;
+	ev_io_start(client->sup->loop, &client->writer);
+	flush_client(client);
+}
+
+/* Splits behind the last line end that fits. */
+static void send_text(struct admin_client *client, enum admin_answer kind, const char *text,
+		      size_t len)
+{
+	while (len > 0) {
+		size_t n = len;
+
+		if (n >= ADMIN_ANSWER_MAX) {
+			const char *newline = memrchr(text, '\n', ADMIN_ANSWER_MAX - 1);
+
+			n = newline ? (size_t)(newline - text) + 1 : ADMIN_ANSWER_MAX - 1;
+		}
+		send_datagram(client, kind, text, n);
+		text += n;
+		len -= n;
+	}
+}
+
+static void send_format(struct admin_client *client, enum admin_answer kind, const char *fmt,
+			va_list ap)
+{
+	char text[2048];
+	int n = vsnprintf(text, sizeof(text), fmt, ap);
+
+	if (n > 0)
+		send_text(client, kind, text,
+			  (size_t)n < sizeof(text) ? (size_t)n : sizeof(text) - 1);
+}
+
+void admin_out(struct admin_client *client, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	send_format(client, ADMIN_OUT, fmt, ap);
+	va_end(ap);
+}
+
+void admin_err(struct admin_client *client, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	send_format(client, ADMIN_ERR, fmt, ap);
+	va_end(ap);
+}
+
+void admin_text(struct admin_client *client, const struct buf *text)
+{
+	send_text(client, ADMIN_OUT, text->data, text->len);
+}
+
+void admin_end(struct admin_client *client, int code)
+{
+	char text[16];
+	int n = snprintf(text, sizeof(text), "%d", code);
+
+	send_datagram(client, ADMIN_END, text, (size_t)n);
+	client->is_ended = true;
+	client->waits_for_stop = false;
+	if (!client->is_gone && !client->holds_import_mode)
+		set_idle_limit(client);
+}
+
+void admin_hold_import_mode(struct admin_client *client)
+{
+	struct node_import *import = &client->sup->segments.clock_map->import;
+
+	if (import->holders >= ADMIN_IMPORTS_MAX) {
+		admin_err(client, "%d imports are already running\n", ADMIN_IMPORTS_MAX);
+		admin_end(client, EX_TEMPFAIL);
+		return;
+	}
+	client->holds_import_mode = true;
+	if (import->holders++ == 0)
+		log_info("import mode: keys do not expire while an importer is connected");
+	admin_end(client, 0);
+}
+
+/* ---- requests
+ * ----------------------------------------------------------------------------------- */
+
+/* A request is one line of printable characters. */
+static bool is_request_valid(const char *text, ssize_t n)
+{
+	if (n <= 0 || n > ADMIN_REQUEST_MAX)
+		return false;
+	for (ssize_t i = 0; i < n; i++) {
+		if (text[i] < 0x20 || text[i] > 0x7e)
+			return false;
+	}
+	return true;
+}
+
+static void on_client_readable(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct admin_client *client = w->data;
+	char line[ADMIN_REQUEST_MAX + 2];
+	ssize_t n = recv(client->fd, line, sizeof(line) - 1, MSG_DONTWAIT);
+
+	(void)events;
+	if (n < 0 && (errno == EAGAIN || errno == EINTR))
+		return;
+	if (n <= 0) {
+		free_client(client);
+		return;
+	}
+	if (client->has_request)
+		return; /* one request per connection; the answer under way stays whole */
+	client->has_request = true;
+	ev_timer_stop(loop, &client->idle);
+	if (!is_request_valid(line, n)) {
+		admin_err(client, "not a request\n");
+		admin_end(client, 64);
+		return;
+	}
+	line[n] = '\0';
+	log_debug("bulkheadctl: %s", line);
+	admin_run(client, line);
+}
+
+/* Root and the server's own user may command it. */
+static bool is_peer_allowed(int fd)
+{
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0)
+		return false;
+	if (peer.uid == 0 || peer.uid == geteuid())
+		return true;
+	log_warn("control socket: user id %u was refused", (unsigned)peer.uid);
+	return false;
+}
+
+static void add_client(struct admin *admin, int fd)
+{
+	struct admin_client *client = mem_calloc(1, sizeof(*client));
+
+	client->sup = admin->sup;
+	client->id = ++admin->last_id;
+	client->fd = fd;
+	list_init(&client->link);
+	list_init(&client->queue);
+	ev_io_init(&client->reader, on_client_readable, fd, EV_READ);
+	ev_io_init(&client->writer, on_client_writable, fd, EV_WRITE);
+	ev_init(&client->idle, on_idle);
+	client->reader.data = client->writer.data = client->idle.data = client;
+	list_append(&admin->clients, &client->link);
+	admin->n_clients++;
+	ev_io_start(admin->sup->loop, &client->reader);
+	set_idle_limit(client);
+}
+
+/* Nobody works for it: it has not asked yet, or has its whole answer. */
+static bool is_idle(const struct admin_client *client)
+{
+	return !client->has_request || (client->is_ended && !client->holds_import_mode) ||
+	       client->is_gone;
+}
+
+/* False if every client waits for something that is under way. */
+static bool make_room(struct admin *admin)
+{
+	if (admin->n_clients < ADMIN_CLIENTS_MAX)
+		return true;
+	list_each_safe (it, &admin->clients) { /* oldest first */
+		struct admin_client *client = list_container(it, struct admin_client, link);
+
+		if (!is_idle(client))
+			continue;
+		log_debug("bulkheadctl: an idle connection makes room for another");
+		free_client(client);
+		return true;
+	}
+	log_warn("control socket: refused, %d commands are under way", ADMIN_CLIENTS_MAX);
+	return false;
+}
+
+static void on_connection(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct admin *admin = w->data;
+	int fd = accept4(admin->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+
+	(void)loop;
+	(void)events;
+	if (fd < 0)
+		return;
+	/* A stranger must not push anybody out. */
+	if (!is_peer_allowed(fd) || !make_room(admin)) {
+		close(fd);
+		return;
+	}
+	add_client(admin, fd);
+}
+
+void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *error,
+		       const struct buf *warnings)
+{
+	list_each (it, &sup->admin->clients) {
+		struct admin_client *client = list_container(it, struct admin_client, link);
+
+		if (client->id != client_id)
+			continue;
+		if (error)
+			admin_err(client, "reload refused, nothing was changed:\n%s\n", error);
+		else
+			admin_out(client, "configuration reloaded\n");
+		if (!error && warnings->len > 0)
+			admin_err(client, "warning:\n%.*s", (int)warnings->len, warnings->data);
+		admin_end(client, error ? 1 : 0);
+		return;
+	}
+}
+
+/* ---- the socket
+ * ------------------------------------------------------------------------------------ */
+
+/* Through /proc, so that the directory's path may be longer than a socket address. */
+static int bind_in_dir(int fd, int dir_fd)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	mode_t old;
+	int result;
+
+	snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s", dir_fd,
+		 ADMIN_SOCKET_NAME);
+	old = umask(0177);
+	result = bind(fd, (const struct sockaddr *)&address, sizeof(address));
+	umask(old);
+	return result;
+}
+
+void admin_open(struct supervisor *sup)
+{
+	struct admin *admin = mem_calloc(1, sizeof(*admin));
+
+	admin->sup = sup;
+	list_init(&admin->clients);
+	admin->fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (admin->fd < 0)
+		fatal(EX_OSERR, "no control socket: %m");
+	/* The directory's lock is ours, so whatever has this name is left over. */
+	if (unlinkat(sup->dir_fd, ADMIN_SOCKET_NAME, 0) != 0 && errno != ENOENT)
+		fatal(EX_CANTCREAT, "cannot remove the old %s/%s: %m", sup->dir, ADMIN_SOCKET_NAME);
+	if (bind_in_dir(admin->fd, sup->dir_fd) != 0 || listen(admin->fd, ADMIN_CLIENTS_MAX) != 0)
+		fatal(EX_CANTCREAT, "cannot create the control socket %s/%s: %m", sup->dir,
+		      ADMIN_SOCKET_NAME);
+	ev_io_init(&admin->acceptor, on_connection, admin->fd, EV_READ);
+	admin->acceptor.data = admin;
+	ev_io_start(sup->loop, &admin->acceptor);
+	sup->admin = admin;
+}
+
+void admin_stopped(struct supervisor *sup)
+{
+	struct admin *admin = sup->admin;
+
+	list_each_safe (it, &admin->clients) {
+		struct admin_client *client = list_container(it, struct admin_client, link);
+
+		if (client->waits_for_stop) {
+			admin_out(client, "stopped\n");
+			admin_end(client, sup->exit_code);
+		} else if (!client->is_ended) {
+			admin_err(client, "the node has stopped\n");
+			admin_end(client, 1);
+		}
+		mem_free(client->job);
+		client->job = NULL;
+		free_client(client);
+	}
+	ev_io_stop(sup->loop, &admin->acceptor);
+	unlinkat(sup->dir_fd, ADMIN_SOCKET_NAME, 0);
+	close(admin->fd);
+	mem_free(admin);
+	sup->admin = NULL;
+}

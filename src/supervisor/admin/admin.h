@@ -1,0 +1,69 @@
+/* The control socket for bulkheadctl (ipc/admin.h): connections and answers. */
+#ifndef BULKHEAD_SUPERVISOR_ADMIN_ADMIN_H
+#define BULKHEAD_SUPERVISOR_ADMIN_ADMIN_H
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/base/list.h"
+
+#include "supervisor.h"
+
+enum {
+	ADMIN_CLIENTS_MAX = 16,
+	ADMIN_IMPORTS_MAX = 8, /* of them that hold import mode */
+	ADMIN_QUEUE_MAX = 256, /* datagrams that wait for a client to read */
+	ADMIN_IDLE_MS = 10000, /* to send the request, and to close after the answer */
+};
+
+struct restart_job;
+
+struct admin_client {
+	struct list link;
+	struct supervisor *sup;
+	uint64_t id; /* from 1 on, never reused */
+	int fd;
+	ev_io reader, writer;
+	ev_timer idle;
+	struct list queue;
+	uint32_t queued;
+	bool has_request, is_ended, is_gone;
+	struct restart_job *job; /* NULL: none */
+	bool waits_for_stop;
+	bool holds_import_mode;
+};
+
+struct admin {
+	struct supervisor *sup;
+	int fd;
+	ev_io acceptor;
+	struct list clients;
+	uint32_t n_clients;
+	uint64_t last_id;
+};
+
+/* Opens the socket in the server's directory; fatal when that fails. Once, at start. */
+void admin_open(struct supervisor *sup);
+
+/* The node has stopped: ends all connections and removes the socket. */
+void admin_stopped(struct supervisor *sup);
+
+/* Answers. Text of any length is split at line ends. After admin_end() a client gets nothing
+ * more. */
+void admin_out(struct admin_client *client, const char *fmt, ...)
+	__attribute__((format(printf, 2, 3)));
+void admin_err(struct admin_client *client, const char *fmt, ...)
+	__attribute__((format(printf, 2, 3)));
+void admin_text(struct admin_client *client, const struct buf *text);
+void admin_end(struct admin_client *client, int code);
+
+/* The reload that this client asked for is decided; `error` NULL: done. An id of 0 or of a
+ * client that is gone is ignored. */
+void admin_reload_done(struct supervisor *sup, uint64_t client, const char *error,
+		       const struct buf *warnings);
+
+/* Suspends expiry until this client disconnects, and ends its answer. */
+void admin_hold_import_mode(struct admin_client *client);
+
+/* Runs one command line; implemented in admin_commands.c. */
+void admin_run(struct admin_client *client, char *line);
+
+#endif

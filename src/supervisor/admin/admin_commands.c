@@ -1,0 +1,330 @@
+/*
+ * The commands of bulkheadctl, one table. A command answers and ends at once, or leaves something
+ * behind that ends it later: a restart job, a reload, the node's stop.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/ipc/admin.h"
+
+#include "admin/admin.h"
+#include "admin/status.h"
+#include "cluster/cluster_status.h"
+#include "config/settings_sync.h"
+#include "node.h"
+#include "process/crashes.h"
+#include "process/restart.h"
+#include "process/roles.h"
+#include "systemd/notify.h"
+#include "wal/logswitch.h"
+
+enum { WORDS_MAX = 8 };
+
+struct words {
+	uint32_t n;
+	const char *word[WORDS_MAX];
+};
+
+typedef void (*command_fn)(struct admin_client *client, const struct words *args);
+
+static void refuse(struct admin_client *client, const char *why)
+{
+	admin_err(client, "%s\n", why);
+	admin_end(client, EX_USAGE);
+}
+
+static bool is_word(const struct words *w, uint32_t i, const char *text)
+{
+	return i < w->n && strcmp(w->word[i], text) == 0;
+}
+
+static void end_with_text(struct admin_client *client, struct buf *text)
+{
+	admin_text(client, text);
+	buf_free(text);
+	admin_end(client, 0);
+}
+
+static void run_status(struct admin_client *client, const struct words *args)
+{
+	struct buf text;
+
+	if (args->n > 1 && !is_word(args, 1, "--json")) {
+		refuse(client, "usage: status [--json]");
+		return;
+	}
+	buf_init(&text);
+	if (args->n > 1)
+		status_json(client->sup, &text);
+	else
+		status_text(client->sup, &text);
+	end_with_text(client, &text);
+}
+
+static void run_ps(struct admin_client *client, const struct words *args)
+{
+	struct buf text;
+
+	(void)args;
+	buf_init(&text);
+	status_ps(client->sup, &text);
+	end_with_text(client, &text);
+}
+
+/* Ends the command with an error on a standalone node. */
+static bool require_gossip(struct admin_client *client)
+{
+	if (client->sup->has_gossip)
+		return true;
+	admin_err(client, "this node is standalone: node-id is not set\n");
+	admin_end(client, 1);
+	return false;
+}
+
+static void run_cluster(struct admin_client *client, const struct words *args)
+{
+	struct buf text = { 0 };
+
+	if (!is_word(args, 1, "status") || (args->n > 2 && !is_word(args, 2, "--json"))) {
+		refuse(client, "usage: cluster status [--json]");
+		return;
+	}
+	if (!require_gossip(client))
+		return;
+	if (args->n > 2)
+		cluster_status_json(client->sup, &text);
+	else
+		cluster_status_text(client->sup, &text);
+	end_with_text(client, &text);
+}
+
+/* ---- restart
+ * ---------------------------------------------------------------------------------- */
+
+static void restart_rolling(struct admin_client *client)
+{
+	struct supervisor *sup = client->sup;
+	struct slot *slots[SLOTS_MAX];
+	uint32_t n = 0;
+
+	/* Workers first: a proxy of the next version may expect more of them, never the reverse. */
+	for (uint32_t i = 0; i < sup->shards; i++)
+		slots[n++] = &sup->worker[i];
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		slots[n++] = &sup->proxy[i];
+	if (sup->has_gossip)
+		slots[n++] = &sup->gossip;
+	restart_begin(client, slots, n, false);
+}
+
+/* The slot number, as status shows it, is optional. */
+static void restart_gossip(struct admin_client *client, const struct words *args)
+{
+	struct slot *slot = &client->sup->gossip;
+	bool is_now = is_word(args, args->n - 1, "--now");
+
+	if (args->n != 2u + is_word(args, 2, "0") + is_now)
+		refuse(client, "usage: restart gossip [--now]");
+	else if (require_gossip(client))
+		restart_begin(client, &slot, 1, is_now);
+}
+
+static void run_restart(struct admin_client *client, const struct words *args)
+{
+	struct supervisor *sup = client->sup;
+	bool is_worker = is_word(args, 1, "worker");
+	uint64_t index;
+	struct slot *slot;
+
+	if (sup->is_stopping) {
+		admin_err(client, "the node is stopping\n");
+		admin_end(client, EX_TEMPFAIL);
+		return;
+	}
+	if (args->n == 2 && is_word(args, 1, "--rolling")) {
+		restart_rolling(client);
+		return;
+	}
+	if (is_word(args, 1, "gossip")) {
+		restart_gossip(client, args);
+		return;
+	}
+	if ((!is_worker && !is_word(args, 1, "proxy")) || args->n < 3 || args->n > 4 ||
+	    !num_parse_u64(args->word[2], strlen(args->word[2]), &index) ||
+	    (args->n == 4 && !is_word(args, 3, "--now"))) {
+		refuse(client, "usage: restart worker N [--now] | restart proxy N [--now] | "
+			       "restart gossip [--now] | restart --rolling");
+		return;
+	}
+	if (index >= (is_worker ? sup->shards : sup->proxies)) {
+		admin_err(client, "there is no %s %" PRIu64 "\n", args->word[1], index);
+		admin_end(client, EX_USAGE);
+		return;
+	}
+	slot = is_worker ? &sup->worker[index] : &sup->proxy[index];
+	restart_begin(client, &slot, 1, args->n == 4);
+}
+
+/* ---- the rest
+ * ----------------------------------------------------------------------------------- */
+
+static void run_stop(struct admin_client *client, const struct words *args)
+{
+	(void)args;
+	if (!logswitch_has_all(client->sup))
+		admin_err(client,
+			  "warning: without persistence the data ends with the node; to keep it "
+			  "over an upgrade, use: bulkheadctl restart --rolling%s\n",
+			  notify_is_on() ? ", or: systemctl restart bulkhead" : "");
+	admin_out(client, "stopping\n");
+	client->waits_for_stop = true;
+	log_info("stop asked for by an operator");
+	node_stop(client->sup);
+}
+
+static void run_reload(struct admin_client *client, const struct words *args)
+{
+	(void)args;
+	log_info("reload asked for by an operator");
+	settings_sync_reload(client->sup, client->id);
+}
+
+static void run_crash(struct admin_client *client, const struct words *args)
+{
+	struct buf text;
+	uint64_t id;
+
+	buf_init(&text);
+	if (args->n == 2 && is_word(args, 1, "list")) {
+		crashes_list(client->sup, &text);
+		end_with_text(client, &text);
+	} else if (args->n == 2 && is_word(args, 1, "clear")) {
+		admin_out(client, "%u removed\n", crashes_count(client->sup));
+		crashes_clear(client->sup);
+		admin_end(client, 0);
+	} else if (args->n == 3 && is_word(args, 1, "show") &&
+		   num_parse_u64(args->word[2], strlen(args->word[2]), &id)) {
+		if (crashes_show(client->sup, id, &text)) {
+			end_with_text(client, &text);
+			return;
+		}
+		admin_err(client, "there is no crash %" PRIu64 "\n", id);
+		admin_end(client, 1);
+	} else {
+		refuse(client, "usage: crash list | crash show ID | crash clear");
+	}
+	buf_free(&text);
+}
+
+static bool parse_fingerprint(const char *text, uint64_t *out)
+{
+	char *end;
+
+	if (strlen(text) == 0 || strlen(text) > 16 ||
+	    strspn(text, "0123456789abcdefABCDEF") != strlen(text))
+		return false;
+	*out = strtoull(text, &end, 16);
+	return *out != 0;
+}
+
+static void add_to_quarantine(struct admin_client *client, const struct words *args,
+			      uint64_t fingerprint)
+{
+	uint64_t seconds = (uint64_t)client->sup->settings.quarantine_seconds;
+
+	if (args->n == 4 && (!num_parse_u64(args->word[3], strlen(args->word[3]), &seconds) ||
+			     seconds > UINT32_MAX)) {
+		refuse(client, "usage: quarantine add FINGERPRINT [SECONDS]");
+		return;
+	}
+	if (!quarantine_add(client->sup, fingerprint, (uint32_t)seconds)) {
+		admin_err(client, "the quarantine is full (%d entries)\n", QUARANTINE_MAX);
+		admin_end(client, 1);
+		return;
+	}
+	log_info("quarantine: fingerprint %016" PRIx64 " added by an operator for %" PRIu64 " s",
+		 fingerprint, seconds);
+	admin_out(client, "%016" PRIx64 " is refused for %" PRIu64 " s\n", fingerprint, seconds);
+	admin_end(client, 0);
+}
+
+static void run_quarantine(struct admin_client *client, const struct words *args)
+{
+	uint64_t fingerprint = 0;
+	bool is_named = args->n >= 3 && parse_fingerprint(args->word[2], &fingerprint);
+
+	if (args->n == 2 && is_word(args, 1, "list")) {
+		struct buf text;
+
+		buf_init(&text);
+		quarantine_list(client->sup, &text);
+		end_with_text(client, &text);
+	} else if (is_word(args, 1, "add") && is_named && args->n <= 4) {
+		add_to_quarantine(client, args, fingerprint);
+	} else if (is_word(args, 1, "clear") && (args->n == 2 || (args->n == 3 && is_named))) {
+		uint32_t n = quarantine_clear(client->sup, fingerprint);
+
+		log_info("quarantine: %u entries removed by an operator", n);
+		admin_out(client, "%u removed\n", n);
+		admin_end(client, 0);
+	} else {
+		refuse(client, "usage: quarantine list | quarantine add FINGERPRINT [SECONDS] | "
+			       "quarantine clear [FINGERPRINT]");
+	}
+}
+
+static void run_version(struct admin_client *client, const struct words *args)
+{
+	(void)args;
+	admin_out(client, "%u\n", BH_ABI);
+	admin_end(client, 0);
+}
+
+static void run_import_mode(struct admin_client *client, const struct words *args)
+{
+	(void)args;
+	admin_hold_import_mode(client);
+}
+
+static const struct {
+	const char *name;
+	command_fn run;
+	uint32_t words_max; /* the name included */
+} commands[] = {
+	{ "status", run_status, 2 }, { "cluster", run_cluster, 3 },
+	{ "ps", run_ps, 1 },         { "restart", run_restart, 4 },
+	{ "stop", run_stop, 1 },     { "reload", run_reload, 1 },
+	{ "crash", run_crash, 3 },   { "quarantine", run_quarantine, 4 },
+	{ "abi", run_version, 1 },   { ADMIN_IMPORT_MODE, run_import_mode, 1 },
+};
+
+void admin_run(struct admin_client *client, char *line)
+{
+	struct words args = { 0 };
+	char *save = NULL;
+
+	for (char *word = strtok_r(line, " ", &save); word; word = strtok_r(NULL, " ", &save)) {
+		if (args.n == WORDS_MAX) {
+			refuse(client, "too many words");
+			return;
+		}
+		args.word[args.n++] = word;
+	}
+	for (size_t i = 0; args.n > 0 && i < sizeof(commands) / sizeof(commands[0]); i++) {
+		if (strcmp(commands[i].name, args.word[0]) != 0)
+			continue;
+		if (args.n > commands[i].words_max)
+			refuse(client, "too many words");
+		else
+			commands[i].run(client, &args);
+		return;
+	}
+	admin_err(client, "unknown command%s%s\n", args.n > 0 ? ": " : "",
+		  args.n > 0 ? args.word[0] : "");
+	admin_end(client, EX_USAGE);
+}

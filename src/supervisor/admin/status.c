@@ -1,0 +1,335 @@
+#include "admin/status.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+
+#include "config/settings_sync.h"
+#include "jobs/archiver.h"
+#include "listeners.h"
+#include "node.h"
+#include "process/crashes.h"
+#include "process/roles.h"
+#include "shm/memory.h"
+
+static const char *start_name(const struct slot *slot)
+{
+	if (slot->role != ROLE_WORKER || slot->generation == 0)
+		return "-";
+	switch (slot->start.mode) {
+	case START_FRESH:
+		return "fresh";
+	case START_WARM:
+		return "warm";
+	case START_COLD:
+		return "cold";
+	}
+	return "?";
+}
+
+static const char *node_state(const struct supervisor *sup)
+{
+	if (sup->is_stopping)
+		return "stopping";
+	return sup->was_ready ? "ready" : "starting";
+}
+
+void format_age(uint64_t ms, char *dst, size_t size)
+{
+	uint64_t s = ms / 1000;
+
+	if (s >= 86400)
+		snprintf(dst, size, "%" PRIu64 "d %" PRIu64 "h", s / 86400, s % 86400 / 3600);
+	else if (s >= 3600)
+		snprintf(dst, size, "%" PRIu64 "h %" PRIu64 "m", s / 3600, s % 3600 / 60);
+	else if (s >= 60)
+		snprintf(dst, size, "%" PRIu64 "m %" PRIu64 "s", s / 60, s % 60);
+	else
+		snprintf(dst, size, "%" PRIu64 "s", s);
+}
+
+/* Time since READY, in ms; 0: not ready. */
+static uint64_t up_for_ms(const struct slot *slot)
+{
+	return slot->ready_ns == 0 ? 0 : (clock_mono_ns() - slot->ready_ns) / 1000000;
+}
+
+static uint32_t rings_alive(const struct supervisor *sup, uint32_t proxy)
+{
+	uint32_t n = 0;
+
+	for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++)
+		n += sup->segments.proxy[proxy].requests[g].generation != 0;
+	return n;
+}
+
+static bool is_loading(const struct slot *slot, uint32_t *ret_thousandths)
+{
+	if (slot->policy.state != SLOT_LOADING || !slot->is_granted ||
+	    atomic_load_explicit(&slot->crashpage->phase, memory_order_relaxed) !=
+		    CRASH_PHASE_LOADING)
+		return false;
+	*ret_thousandths = atomic_load_explicit(&slot->crashpage->progress, memory_order_relaxed);
+	return true;
+}
+
+/* What an operator should know about this slot besides the columns. */
+static void format_note(const struct slot *slot, char *dst, size_t size)
+{
+	const struct supervisor *sup = slot->sup;
+	uint32_t done;
+
+	dst[0] = '\0';
+	if (is_loading(slot, &done))
+		snprintf(dst, size, "loading: %u.%u %%", done / 10, done % 10);
+	else if (slot->policy.state != SLOT_UP && slot->reason[0])
+		snprintf(dst, size, "%s", slot->reason);
+	else if (slot->is_warned)
+		snprintf(dst, size, "no sign of life for %u ms", slot->still_ms);
+	else if (slot->role == ROLE_PROXY && rings_alive(sup, slot->index) > 1)
+		snprintf(dst, size, "%u earlier generations not drained",
+			 rings_alive(sup, slot->index) - 1);
+}
+
+/* The node's memory in one line; the figures are those of the last tick. */
+static void text_memory(const struct supervisor *sup, struct buf *out)
+{
+	const struct node_memory *m = &sup->segments.clock_map->memory;
+	const double mib = 1 << 20;
+
+	buf_printf(out, "memory: %.1f MiB", (double)m->used / mib);
+	if (m->limit != 0)
+		buf_printf(out, " of %.1f MiB (%.1f %%)", (double)m->limit / mib,
+			   100.0 * (double)m->used / (double)m->limit);
+	buf_printf(out, ", arenas %.1f, private %.1f; arena pages of %" PRIu64 " KiB\n",
+		   (double)m->arenas / mib, (double)m->private / mib, sup->arena_page_bytes / 1024);
+}
+
+static void text_archive(const struct supervisor *sup, struct buf *out)
+{
+	const struct archive_report *r = archiver_report(sup);
+	char age[32];
+
+	if (!r)
+		return;
+	format_age(clock_real_ms() - r->reached_ms, age, sizeof(age));
+	buf_printf(out, "archive: %s, %s%s, %.1f MiB wait\n", sup->settings.archive,
+		   r->reached_ms != 0 ? "complete up to the last " : "nothing is there yet",
+		   r->reached_ms != 0 ? age : "", (double)r->waiting / (1 << 20));
+	if (r->why[0])
+		buf_printf(out, "archive fails: %s\n", r->why);
+}
+
+static void text_import(const struct supervisor *sup, struct buf *out)
+{
+	const uint32_t importers = sup->segments.clock_map->import.holders;
+
+	if (sup->loader)
+		buf_append_str(out, "loading Redis files: clients get LOADING\n");
+	if (importers > 0)
+		buf_printf(out, "import mode: keys do not expire while %u import%s running\n",
+			   importers, importers == 1 ? " is" : "s are");
+	if (sup->settings.import_mode)
+		buf_append_str(out,
+			       "import mode: keys do not expire until CONFIG SET import-mode no\n");
+}
+
+void status_text(struct supervisor *sup, struct buf *out)
+{
+	char text[1024], age[32];
+	struct slot *slot;
+
+	node_describe(sup, text, sizeof(text));
+	format_age(clock_mono_ms() - sup->started_ms, age, sizeof(age));
+	buf_printf(out,
+		   "%s: %s, pid %d, up %s, settings generation %" PRIu64 ", %" PRIu64 " crashes\n",
+		   node_state(sup), text, (int)getpid(), age, settings_sync_generation(sup),
+		   crashes_total(sup));
+	if (sup->is_adopted)
+		buf_append_str(out, "it has taken over the memory of an earlier node\n");
+	text_memory(sup, out);
+	text_archive(sup, out);
+	text_import(sup, out);
+	buf_printf(out, "\n%-10s  %-8s  %8s  %10s  %-8s  %6s  %-5s  %s\n", "role", "state", "pid",
+		   "generation", "up", "deaths", "start", "note");
+	slots_each(slot, i, sup)
+	{
+		char note[SLOT_REASON_MAX], pid[16] = "-";
+
+		format_note(slot, note, sizeof(note));
+		format_age(up_for_ms(slot), age, sizeof(age));
+		if (slot->pid > 0)
+			snprintf(pid, sizeof(pid), "%d", (int)slot->pid);
+		buf_printf(out, "%-10s  %-8s  %8s  %10u  %-8s  %6u  %-5s  %s\n", slot_name(slot),
+			   slot_state_name(slot->policy.state), pid, slot->generation,
+			   slot->ready_ns != 0 ? age : "-", slot->deaths, start_name(slot), note);
+	}
+}
+
+/* ---- JSON
+ * ----------------------------------------------------------------------------------------- */
+
+void json_string(struct buf *out, const char *name, const char *value)
+{
+	buf_printf(out, "\"%s\":\"", name);
+	for (; *value; value++) {
+		unsigned char c = (unsigned char)*value;
+
+		if (c == '"' || c == '\\')
+			buf_printf(out, "\\%c", c);
+		else if (c < 0x20 || c >= 0x7f)
+			buf_printf(out, "\\u%04x", c);
+		else
+			buf_append(out, value, 1);
+	}
+	buf_append_str(out, "\"");
+}
+
+static void json_slot(struct buf *out, const struct slot *slot)
+{
+	buf_append_str(out, "{");
+	json_string(out, "role", role_name(slot->role));
+	buf_printf(out, ",\"slot\":%u,", slot->index);
+	json_string(out, "state", slot_state_name(slot->policy.state));
+	buf_printf(out, ",\"pid\":%d,\"generation\":%u,\"up_ms\":%" PRIu64 ",\"deaths\":%u,",
+		   (int)slot->pid, slot->generation, up_for_ms(slot), slot->deaths);
+	json_string(out, "start", start_name(slot));
+	buf_printf(out,
+		   ",\"keys_at_start\":%" PRIu64 ",\"bytes_at_start\":%" PRIu64
+		   ",\"still_ms\":%u,\"stale_messages\":%" PRIu64 ",",
+		   slot->keys, slot->bytes, slot->still_ms, slot->stale_messages);
+	if (slot->role == ROLE_PROXY)
+		buf_printf(out, "\"request_segments\":%u,", rings_alive(slot->sup, slot->index));
+	json_string(out, "reason", slot->reason);
+	buf_append_str(out, "}");
+}
+
+static void json_memory(struct buf *out, const struct supervisor *sup)
+{
+	const struct node_memory *m = &sup->segments.clock_map->memory;
+	static const char *const states[] = { "easy", "tight", "full" };
+	int state = (node_memory_room(m, NODE_TIGHT_PERCENT) < 0) +
+		    (node_memory_room(m, NODE_FULL_PERCENT) < 0);
+
+	buf_append_str(out, "\"memory\":{");
+	json_string(out, "state", states[state]);
+	buf_printf(out,
+		   ",\"limit\":%" PRIu64 ",\"used\":%" PRIu64 ",\"arenas\":%" PRIu64
+		   ",\"shardpages\":%" PRIu64 ",\"replies\":%" PRIu64 ",\"requests\":%" PRIu64
+		   ",\"pages\":%" PRIu64 ",\"page_tables\":%" PRIu64 ",\"private\":%" PRIu64
+		   ",\"arena_page_bytes\":%" PRIu64 "},",
+		   m->limit, m->used, m->arenas, m->shardpages, m->replies, m->requests, m->pages,
+		   m->page_tables, m->private, sup->arena_page_bytes);
+}
+
+static void json_archive(struct buf *out, const struct supervisor *sup)
+{
+	const struct archive_report *r = archiver_report(sup);
+
+	if (!r)
+		return;
+	buf_append_str(out, "\"archive\":{");
+	json_string(out, "to", sup->settings.archive);
+	buf_printf(out,
+		   ",\"pid\":%d,\"reached_ms\":%" PRIu64 ",\"waiting\":%" PRIu64
+		   ",\"copied\":%" PRIu64 ",\"failures\":%" PRIu64 ",",
+		   (int)archiver_pid(sup), r->reached_ms, r->waiting, r->copied, r->failures);
+	json_string(out, "failure", r->why);
+	buf_append_str(out, "},");
+}
+
+static void json_import(struct buf *out, const struct supervisor *sup)
+{
+	const uint32_t importers = sup->segments.clock_map->import.holders;
+
+	buf_printf(out, "\"import_mode\":%s,\"importers\":%u,",
+		   importers > 0 || sup->settings.import_mode ? "true" : "false", importers);
+}
+
+void status_json(struct supervisor *sup, struct buf *out)
+{
+	struct slot *slot;
+
+	buf_append_str(out, "{");
+	json_string(out, "state", node_state(sup));
+	buf_printf(out,
+		   ",\"pid\":%d,\"abi\":%u,\"up_ms\":%" PRIu64 ",\"settings_generation\":%" PRIu64
+		   ",\"crashes\":%" PRIu64 ",\"took_over\":%s,",
+		   (int)getpid(), BH_ABI, clock_mono_ms() - sup->started_ms,
+		   settings_sync_generation(sup), crashes_total(sup),
+		   sup->is_adopted ? "true" : "false");
+	json_memory(out, sup);
+	json_archive(out, sup);
+	json_import(out, sup);
+	json_string(out, "dir", sup->dir);
+	buf_append_str(out, ",\"listeners\":[");
+	for (uint32_t i = 0; i < sup->listeners; i++) {
+		buf_append_str(out, i > 0 ? ",{" : "{");
+		json_string(out, "address", sup->listener[i].text);
+		buf_printf(out, ",\"type\":\"%s\"", listener_type_name(&sup->listener[i]));
+		buf_append_str(out, "}");
+	}
+	buf_append_str(out, "],\"roles\":[\n");
+	slots_each(slot, i, sup)
+	{
+		if (i > 0)
+			buf_append_str(out, ",\n");
+		json_slot(out, slot);
+	}
+	buf_append_str(out, "\n]}\n");
+}
+
+/* ---- ps
+ * --------------------------------------------------------------------------------------------- */
+
+static void ps_line(struct buf *out, const char *name, pid_t pid, uint32_t generation)
+{
+	struct process_memory m = memory_of_process(pid);
+	char shown[16] = "-";
+
+	if (generation > 0)
+		snprintf(shown, sizeof(shown), "%u", generation);
+	buf_printf(out, "%8d  %-10s  %10s  %12" PRIu64 "  %12" PRIu64 "  %12" PRIu64 "\n", (int)pid,
+		   name, shown, m.private_bytes / 1024, m.shared_bytes / 1024,
+		   m.table_bytes / 1024);
+}
+
+void status_ps(struct supervisor *sup, struct buf *out)
+{
+	struct slot *slot;
+
+	buf_printf(out, "%8s  %-10s  %10s  %12s  %12s  %12s\n", "pid", "role", "generation",
+		   "private KiB", "shared KiB", "tables KiB");
+	ps_line(out, "supervisor", getpid(), 0);
+	slots_each(slot, i, sup)
+	{
+		if (slot->pid > 0)
+			ps_line(out, slot_name(slot), slot->pid, slot->generation);
+	}
+	if (sup->dialer.pid > 0)
+		ps_line(out, "dialer", sup->dialer.pid, 0);
+	if (archiver_pid(sup) > 0)
+		ps_line(out, "archiver", archiver_pid(sup), 0);
+}
+
+void status_draw_progress(const struct supervisor *sup)
+{
+	static const char bar[] = "####################";
+	const unsigned width = sizeof(bar) - 1;
+	unsigned loading = 0, least = 1000;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		uint32_t done;
+
+		if (!is_loading(&sup->worker[i], &done))
+			continue;
+		loading++;
+		least = done < least ? done : least;
+	}
+	if (loading > 0 && isatty(STDERR_FILENO))
+		dprintf(STDERR_FILENO, "loading [%-*.*s] %3u %%\r", (int)width,
+			(int)(least * width / 1000), bar, least / 10);
+}

@@ -1,0 +1,254 @@
+/* The supervisor copies the TLS files into a bundle but does not link OpenSSL, so a short-lived
+ * `bulkhead-proxy --check-tls` parses each new bundle first (ADR 32). Roles only receive bundles
+ * that have passed. A restarted role gets the bundle in use, whatever is on the disk by then.
+ */
+#include "config/certificates.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+
+#include "cluster/cluster_secret.h"
+#include "process/roles.h"
+#include "process/spawn.h"
+
+enum { CHECK_TIMEOUT_MS = 10000 };
+
+static int current = -1, staged = -1;
+static int current_secret = -1, staged_secret = -1; /* cluster_secret.h */
+static int checker; /* pinned: an upgrade on the disk must not change the bundle's reader */
+
+static bool is_used_by(enum role role, const struct settings *s)
+{
+	if (role == ROLE_GOSSIP)
+		return s->node_id != 0 && !cluster_secret_is_used(s);
+	return role == ROLE_PROXY && s->tls_port != 0;
+}
+
+static bool is_used(const struct settings *s)
+{
+	return is_used_by(ROLE_PROXY, s) || is_used_by(ROLE_GOSSIP, s) || s->tls_cluster;
+}
+
+static const char *missing_setting(const struct settings *s)
+{
+	bool has_ca = s->tls_ca_cert_file[0] || s->tls_ca_cert_dir[0];
+
+	if (is_used_by(ROLE_GOSSIP, s) && (!s->tls_cert_file[0] || !has_ca))
+		return "a node with a node-id must authenticate its peers: set cluster-secret, "
+		       "cluster-secret-file, or certificates (tls-cert-file, tls-key-file and "
+		       "tls-ca-cert-file)";
+	if (!s->tls_cert_file[0] || !s->tls_key_file[0])
+		return "tls-cert-file and tls-key-file are required";
+	if (!s->tls_client_cert_file[0] != !s->tls_client_key_file[0])
+		return "tls-client-cert-file and tls-client-key-file must be set together";
+	if (has_ca)
+		return NULL;
+	if (s->tls_cluster)
+		return "tls-cluster requires tls-ca-cert-file or tls-ca-cert-dir";
+	if (s->tls_auth_clients != TLS_AUTH_CLIENTS_NO)
+		return "tls-ca-cert-file or tls-ca-cert-dir is required "
+		       "unless tls-auth-clients is no";
+	return NULL;
+}
+
+#define COPY(to, from) \
+	do { \
+		_Static_assert(sizeof(to) == sizeof(from), "same limit as the setting"); \
+		snprintf(to, sizeof(to), "%s", from); \
+	} while (0)
+
+static void fill_options(const struct settings *s, struct credentials_options *options)
+{
+	*options = (struct credentials_options){
+		.asks_for_client_cert = s->tls_auth_clients != TLS_AUTH_CLIENTS_NO,
+		.requires_client_cert = s->tls_auth_clients == TLS_AUTH_CLIENTS_YES,
+		.prefers_server_ciphers = s->tls_prefer_server_ciphers,
+		.resumes_sessions = s->tls_session_caching,
+		.session_cache_size = s->tls_session_cache_size,
+		.session_timeout_s = s->tls_session_cache_timeout,
+	};
+	COPY(options->key_passphrase, s->tls_key_file_pass);
+	COPY(options->client_key_passphrase, s->tls_client_key_file_pass);
+	COPY(options->protocols, s->tls_protocols);
+	COPY(options->ciphers, s->tls_ciphers);
+	COPY(options->ciphersuites, s->tls_ciphersuites);
+}
+
+/* Relative paths are in `dir`. Returns the bundle or -1. */
+static int read_files(const struct settings *s, const char *dir, char *error)
+{
+	const char *paths[CREDENTIAL__COUNT] = {
+		[CREDENTIAL_CERT] = s->tls_cert_file,
+		[CREDENTIAL_KEY] = s->tls_key_file,
+		[CREDENTIAL_CLIENT_CERT] = s->tls_client_cert_file,
+		[CREDENTIAL_CLIENT_KEY] = s->tls_client_key_file,
+		[CREDENTIAL_CA] = s->tls_ca_cert_file,
+		[CREDENTIAL_CA_DIR] = s->tls_ca_cert_dir,
+		[CREDENTIAL_DH_PARAMS] = s->tls_dh_params_file,
+	};
+	char joined[CREDENTIAL__COUNT][2 * PATH_MAX];
+	const char *missing = missing_setting(s);
+	struct credentials_options options;
+	int bundle;
+
+	if (missing) {
+		snprintf(error, CREDENTIALS_ERROR_MAX, "%s", missing);
+		return -1;
+	}
+	for (int kind = 0; kind < CREDENTIAL__COUNT; kind++) {
+		if (paths[kind][0] == '\0' || paths[kind][0] == '/')
+			continue;
+		snprintf(joined[kind], sizeof(joined[kind]), "%s/%s", dir, paths[kind]);
+		paths[kind] = joined[kind];
+	}
+	fill_options(s, &options);
+	bundle = credentials_bundle(paths, &options, error);
+	explicit_bzero(&options, sizeof(options));
+	return bundle;
+}
+
+static int await_exit(int pidfd, pid_t pid)
+{
+	struct pollfd end = { .fd = pidfd, .events = POLLIN };
+	int status;
+
+	if (TEMP_FAILURE_RETRY(poll(&end, 1, CHECK_TIMEOUT_MS)) != 1)
+		kill(pid, SIGKILL);
+	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || !WIFEXITED(status))
+		return EX_SOFTWARE;
+	return WEXITSTATUS(status);
+}
+
+/* Returns the checker's exit code (base/credentials.h); `error` explains any but 0. */
+static int check(const struct supervisor *sup, int bundle, char *error)
+{
+	char *argv[] = { (char *)"bulkhead-proxy", (char *)CREDENTIALS_CHECK_OPTION, NULL };
+	struct helper helper = { .argv = argv, .program = checker, .in = bundle, .hold = bundle };
+	int output[2], pidfd, code = EX_OSERR;
+	ssize_t n;
+	pid_t pid;
+
+	if (pipe2(output, O_CLOEXEC | O_NONBLOCK) != 0) {
+		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %m");
+		return code;
+	}
+	helper.out = output[1];
+	pidfd = spawn_helper(sup, &helper, &pid);
+	if (pidfd >= 0) {
+		code = await_exit(pidfd, pid);
+		close(pidfd);
+	}
+	n = read(output[0], error, CREDENTIALS_ERROR_MAX - 1);
+	if (n > 0)
+		error[n] = '\0';
+	else if (code != 0)
+		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s",
+			 pidfd < 0 ? strerror(-pidfd) : "the checker failed or timed out");
+	close(output[0]);
+	close(output[1]);
+	return code;
+}
+
+static void warn_about_shared_ca(const struct settings *s)
+{
+	if (is_used_by(ROLE_GOSSIP, s) && is_used_by(ROLE_PROXY, s))
+		log_warn("TLS: peers and clients share a CA, so a client certificate can join the "
+			 "cluster and bypass ACLs; set cluster-secret to prevent that");
+}
+
+void certificates_open(struct supervisor *sup, const char *dir)
+{
+	char error[CREDENTIALS_ERROR_MAX];
+	int code;
+
+	if (cluster_secret_is_used(&sup->settings)) {
+		current_secret = cluster_secret_bundle(&sup->settings, dir, error);
+		if (current_secret < 0)
+			fatal(EX_CONFIG, "%s", error);
+	}
+	if (!is_used(&sup->settings))
+		return;
+	spawn_locate(sup); /* --check has not done it */
+	checker = spawn_pin(sup, "bulkhead-proxy");
+	current = read_files(&sup->settings, dir, error);
+	code = current < 0 ? EX_CONFIG : check(sup, current, error);
+	/* An expired certificate must not keep the data and the other listeners down. */
+	if (code == EX_TEMPFAIL)
+		log_warn("TLS: %s; clients will refuse it", error);
+	else if (code != 0)
+		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
+	warn_about_shared_ca(&sup->settings);
+}
+
+int certificates_bundle(void)
+{
+	return current;
+}
+
+void certificates_send(struct slot *slot)
+{
+	if (is_used_by(slot->role, &slot->sup->settings))
+		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current);
+	else if (slot->role == ROLE_GOSSIP)
+		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current_secret);
+}
+
+bool certificates_stage(struct supervisor *sup, const struct settings *next,
+			char error[CREDENTIALS_ERROR_MAX])
+{
+	BH_ASSERT(staged < 0 && staged_secret < 0);
+	if (cluster_secret_is_used(next)) {
+		staged_secret = cluster_secret_bundle(next, sup->dir, error);
+		if (staged_secret < 0)
+			return false;
+	}
+	if (!is_used(next))
+		return true;
+	staged = read_files(next, sup->dir, error);
+	if (staged >= 0 && check(sup, staged, error) == 0)
+		return true;
+	certificates_discard();
+	log_warn("TLS: %s; the previous certificates stay in use", error);
+	return false;
+}
+
+static void replace(int *bundle, int next)
+{
+	if (*bundle >= 0)
+		close(*bundle);
+	*bundle = next;
+}
+
+void certificates_commit(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	if (staged < 0 && staged_secret < 0)
+		return;
+	replace(&current, staged);
+	replace(&current_secret, staged_secret);
+	staged = staged_secret = -1;
+	slots_each(slot, i, sup)
+	{
+		if (slot->is_granted)
+			certificates_send(slot);
+	}
+	if (current >= 0)
+		log_info("TLS: certificates reloaded");
+	warn_about_shared_ca(&sup->settings);
+}
+
+void certificates_discard(void)
+{
+	replace(&staged, -1);
+	replace(&staged_secret, -1);
+}

@@ -1,0 +1,27 @@
+/* TLS certificates and keys: reading them, having them validated, and sending them to roles. */
+#ifndef BULKHEAD_SUPERVISOR_CONFIG_CERTIFICATES_H
+#define BULKHEAD_SUPERVISOR_CONFIG_CERTIFICATES_H
+
+#include "bulkhead/base/credentials.h"
+
+#include "supervisor.h"
+
+/* Loads the files of sup->settings, if TLS is in use. Relative paths are in `dir`. Once, at start;
+ * fatal(EX_CONFIG) if they are unusable. */
+void certificates_open(struct supervisor *sup, const char *dir);
+
+/* The bundle in use (base/credentials.h), or -1. The descriptor stays this module's. */
+int certificates_bundle(void);
+
+/* Sends CONTROL_CREDENTIALS if the role uses certificates or the cluster secret. Before GO. */
+void certificates_send(struct slot *slot);
+
+/* A reload has two steps, so that it succeeds or fails with the rest of a settings change.
+ * Staging reads and validates the files of `next`, and blocks for some tens of milliseconds; it
+ * returns false with the cause in `error`. Commit and discard do nothing if nothing is staged. */
+bool certificates_stage(struct supervisor *sup, const struct settings *next,
+			char error[CREDENTIALS_ERROR_MAX]);
+void certificates_commit(struct supervisor *sup);
+void certificates_discard(void);
+
+#endif

@@ -1,0 +1,125 @@
+#include "config/config_merge.h"
+
+#include <string.h>
+
+#include "bulkhead/base/panic.h"
+
+#include "config/users.h"
+
+const char *config_value(const struct settings *s, enum settings_id id,
+			 char scratch[SETTINGS_VALUE_MAX])
+{
+	settings_get(s, id, scratch);
+	return s->is_auto[id] ? "auto" : scratch;
+}
+
+static bool differs(const struct settings *a, const struct settings *b, enum settings_id id)
+{
+	char text_a[SETTINGS_VALUE_MAX], text_b[SETTINGS_VALUE_MAX];
+
+	return strcmp(config_value(a, id, text_a), config_value(b, id, text_b)) != 0;
+}
+
+bool config_is_overridden(const struct settings *base, const struct settings *running,
+			  enum settings_id id)
+{
+	/* import-mode suspends expiry for one import and must not outlive it. */
+	return (settings_flags(id) & SETTING_RELOADABLE) && id != SETTING_ID_import_mode &&
+	       differs(base, running, id);
+}
+
+static void merge_setting(const struct config_merge *m, enum config_keep keep, enum settings_id id,
+			  struct settings *out, struct buf *warnings)
+{
+	char scratch[SETTINGS_VALUE_MAX], reason[SETTINGS_REASON_MAX];
+	const char *value = config_value(m->running.settings, id, scratch);
+	/* A passphrase is reset together with the path of its key. */
+	bool is_passphrase =
+		id == SETTING_ID_tls_key_file_pass || id == SETTING_ID_tls_client_key_file_pass;
+	bool is_password = id == SETTING_ID_requirepass && !is_passphrase && value[0] != '\0';
+	bool is_edited = differs(m->base.settings, m->files.settings, id);
+
+	if (!is_edited && (keep == CONFIG_KEEP_ALL || is_password)) {
+		if (!settings_set(out, settings_name(id), value, reason))
+			panic("cannot copy %s: %s", settings_name(id), reason);
+	} else if (differs(m->running.settings, m->files.settings, id)) {
+		buf_printf(warnings, "%s: the configured value replaces the one set at run time\n",
+			   settings_name(id));
+	}
+	explicit_bzero(scratch, sizeof(scratch));
+}
+
+/* What was edited in the files' users. A new requirepass shows as a new password of the default
+ * user, unless the files define that user. */
+struct user_edits {
+	bool has_new_password; /* the default user differs in that alone */
+	bool has_new_default;  /* it differs in something else */
+	bool has_new_users;    /* anything differs, apart from has_new_password */
+};
+
+static struct user_edits find_user_edits(const struct config_merge *m)
+{
+	struct user_edits edits = { 0 };
+	struct buf base = { 0 };
+
+	users_copy(&base, m->base.users);
+	if (!users_have_same_default(&base, m->files.users)) {
+		edits.has_new_password =
+			!users_set_password(&base, m->files.settings->requirepass) &&
+			users_have_same_default(&base, m->files.users);
+		edits.has_new_default = !edits.has_new_password;
+	}
+	edits.has_new_users = !users_are_equal(&base, m->files.users);
+	buf_free(&base);
+	return edits;
+}
+
+static const char *merge_users(const struct config_merge *m, const char *password, struct buf *out,
+			       struct buf *warnings)
+{
+	struct user_edits edits = find_user_edits(m);
+	bool needs_password =
+		edits.has_new_password && strcmp(password, m->files.settings->requirepass) == 0;
+	const char *error = NULL;
+
+	users_copy(out, edits.has_new_users ? m->files.users : m->running.users);
+	if (!edits.has_new_users) {
+		needs_password |= strcmp(password, m->running.settings->requirepass) != 0;
+	} else {
+		/* An edit of another user must not unlock the default user. */
+		if (!edits.has_new_default && users_require_auth(m->running.users))
+			error = users_copy_default(out, m->running.users);
+		if (!users_are_equal(m->base.users, m->running.users))
+			buf_append_str(warnings, "the configured users have changed and replace "
+						 "those set at run time\n");
+	}
+	return !error && needs_password ? users_set_password(out, password) : error;
+}
+
+/* Authentication ends only if neither the files nor a kept password ask for it. */
+static const char *guard_auth(const struct config_merge *m, const char *password, struct buf *users,
+			      struct buf *warnings)
+{
+	if (!users_require_auth(m->running.users) || users_require_auth(users))
+		return NULL;
+	if (users_require_auth(m->files.users))
+		return users_copy_default(users, m->files.users);
+	if (password[0] != '\0' && strcmp(password, m->files.settings->requirepass) != 0)
+		return users_set_password(users, password);
+	buf_append_str(warnings, USERS_AUTH_OFF "\n");
+	return NULL;
+}
+
+const char *config_merge(const struct config_merge *m, enum config_keep keep,
+			 struct settings *settings, struct buf *users, struct buf *warnings)
+{
+	const char *error;
+
+	*settings = *m->files.settings;
+	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		if (config_is_overridden(m->base.settings, m->running.settings, id))
+			merge_setting(m, keep, id, settings, warnings);
+	}
+	error = merge_users(m, settings->requirepass, users, warnings);
+	return error ? error : guard_auth(m, settings->requirepass, users, warnings);
+}

@@ -1,0 +1,36 @@
+/* Three-way merge of run-time changes (CONFIG SET, ACL SETUSER) with a configuration that was read
+ * again. "The files" are the configuration file, the ACL file and the command line. No I/O. */
+#ifndef BULKHEAD_SUPERVISOR_CONFIG_CONFIG_MERGE_H
+#define BULKHEAD_SUPERVISOR_CONFIG_CONFIG_MERGE_H
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/base/settings.h"
+
+struct config_view {
+	const struct settings *settings;
+	const struct buf *users; /* users.h */
+};
+
+struct config_merge {
+	struct config_view base;    /* the files as they were read last time */
+	struct config_view running; /* base with the run-time changes */
+	struct config_view files;   /* the files now */
+};
+
+/* Which run-time settings stay. An edit of the same setting in the files always wins. */
+enum config_keep { CONFIG_KEEP_ALL, CONFIG_KEEP_PASSWORDS };
+
+/* Overwrites `settings` and `users` with the result, and appends a line to `warnings` for each
+ * run-time change that is dropped and if authentication ends. Returns NULL or an error text. */
+const char *config_merge(const struct config_merge *m, enum config_keep keep,
+			 struct settings *settings, struct buf *users, struct buf *warnings);
+
+/* True if the setting was changed at run time. */
+bool config_is_overridden(const struct settings *base, const struct settings *running,
+			  enum settings_id id);
+
+/* settings_get(), but "auto" for a computed value. Returns the text. */
+const char *config_value(const struct settings *s, enum settings_id id,
+			 char scratch[SETTINGS_VALUE_MAX]);
+
+#endif

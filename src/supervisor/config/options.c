@@ -1,0 +1,202 @@
+#include "config/options.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "bulkhead/base/lines.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+
+#include "config/users.h"
+
+#ifndef PACKAGE_VERSION
+#define PACKAGE_VERSION "unversioned"
+#endif
+
+static _Noreturn void print_help(void)
+{
+	printf("usage: bulkheadd [OPTION]...\n"
+	       "\n"
+	       "Runs a Bulkhead node in the foreground: one supervisor, its proxies, and one\n"
+	       "worker per shard.\n"
+	       "\n"
+	       "  --config FILE          read this configuration file\n"
+	       "  --check                validate the configuration and exit\n"
+	       "  --help                 print this text and exit\n"
+	       "  --version              print version and ABI and exit\n"
+	       "\n");
+	settings_print_help(stdout);
+	printf("\n"
+	       "Signals: SIGTERM, SIGQUIT, SIGINT shut down gracefully; a second SIGINT\n"
+	       "stops immediately; SIGHUP reloads the configuration file.\n"
+	       "Exit status: 0 stopped, 64 usage, 72 a program is missing, 75 address or\n"
+	       "directory in use, 78 bad configuration or data files; see bulkheadd(8).\n");
+	exit(0);
+}
+
+static _Noreturn void print_version(void)
+{
+	printf("bulkheadd %s, abi %u\n", PACKAGE_VERSION, BH_ABI);
+	exit(0);
+}
+
+/* The value of option `name` at argv[*i], as "--name VALUE" or "--name=VALUE"; NULL: another
+ * option. */
+static const char *option_value(const char *name, int argc, char *const *argv, int *i)
+{
+	size_t n = strlen(name);
+
+	if (strncmp(argv[*i], name, n) != 0)
+		return NULL;
+	if (argv[*i][n] == '=')
+		return argv[*i] + n + 1;
+	if (argv[*i][n] != '\0')
+		return NULL;
+	if (*i + 1 >= argc)
+		fatal(EX_USAGE, "option %s needs a value", name);
+	return argv[++*i];
+}
+
+/* An absolute path, because the server changes its directory. */
+static char *absolute_path(const char *path)
+{
+	char *full = realpath(path, NULL);
+	char *copy;
+	struct stat st;
+
+	/* The name behind a link of /proc to a pipe (/dev/stdin) is none. */
+	if (!full && stat(path, &st) == 0)
+		fatal(EX_CONFIG, "the configuration file %s is not a regular file", path);
+	if (!full)
+		fatal(EX_NOINPUT, "cannot read the configuration file %s: %m", path);
+	copy = mem_strdup(full);
+	free(full);
+	return copy;
+}
+
+/* Quotes no more than an option's name: the rest may be a password. */
+static _Noreturn void refuse_argument(const char *argument, int position)
+{
+	if (strncmp(argument, "--", 2) != 0)
+		fatal(EX_USAGE, "unknown option at position %d; see bulkheadd --help", position);
+	fatal(EX_USAGE, "unknown option %.*s; see bulkheadd --help",
+	      (int)strcspn(argument, "=: \t"), argument);
+}
+
+void options_parse(struct options *options, int argc, char *const *argv)
+{
+	char reason[SETTINGS_REASON_MAX];
+
+	*options = (struct options){ .argc = argc, .argv = argv };
+	for (int i = 1; i < argc; i++) {
+		const char *value;
+		int took;
+
+		if (strcmp(argv[i], "--help") == 0)
+			print_help();
+		if (strcmp(argv[i], "--version") == 0)
+			print_version();
+		if (strcmp(argv[i], "--check") == 0) {
+			options->is_check_only = true;
+			continue;
+		}
+		value = option_value("--config", argc, argv, &i);
+		if (value) {
+			if (options->config_path)
+				fatal(EX_USAGE, "option --config may be given once");
+			options->config_path = absolute_path(value);
+			continue;
+		}
+		took = settings_apply_option(NULL, argc, argv, i, reason);
+		if (took == 0)
+			refuse_argument(argv[i], i);
+		if (took < 0)
+			fatal(EX_USAGE, "%s", reason);
+		i += took - 1;
+	}
+}
+
+static bool apply_command_line(const struct options *options, struct settings *s,
+			       struct buf *errors)
+{
+	char reason[SETTINGS_REASON_MAX];
+	bool is_good = true;
+
+	for (int i = 1; i < options->argc; i++) {
+		int took = settings_apply_option(s, options->argc, options->argv, i, reason);
+
+		if (took > 0) {
+			i += took - 1;
+		} else if (took < 0) {
+			buf_printf(errors, "command line: %s\n", reason);
+			is_good = false;
+		} else if (strcmp(options->argv[i], "--config") == 0) {
+			i++;
+		}
+	}
+	return is_good;
+}
+
+static bool fits_together(const struct settings *s, struct buf *errors)
+{
+	char reason[SETTINGS_REASON_MAX];
+	int blamed = settings_check(NULL, s, reason);
+
+	if (blamed >= 0)
+		buf_printf(errors, "bad value for %s: %s\n",
+			   settings_name((enum settings_id)blamed), reason);
+	return blamed < 0;
+}
+
+bool options_load(const struct options *options, struct settings *out, struct buf *users,
+		  struct buf *errors)
+{
+	struct settings s;
+	struct buf lines = { 0 };
+	bool is_good = true;
+
+	settings_init_defaults(&s);
+	if (options->config_path)
+		is_good = settings_parse_file(&s, options->config_path, &lines, errors);
+	is_good = apply_command_line(options, &s, errors) && is_good;
+	if (is_good) {
+		settings_resolve(&s);
+		is_good = fits_together(&s, errors);
+	}
+	if (is_good)
+		is_good = users_load(&s, options->config_path, &lines,
+				     options->is_in_dir ? NULL : s.dir, users, errors);
+	if (lines.len > 0)
+		explicit_bzero(lines.data, lines.len);
+	buf_free(&lines);
+	if (is_good)
+		*out = s;
+	settings_wipe(&s);
+	return is_good;
+}
+
+void options_log_errors(const struct buf *errors)
+{
+	const char *at = errors->data, *end = at + errors->len;
+
+	while (at && at < end) {
+		const char *newline = memchr(at, '\n', (size_t)(end - at));
+		size_t n = (size_t)((newline ? newline : end) - at);
+
+		log_error("%.*s", (int)n, at);
+		at += n + 1;
+	}
+}
+
+void options_log_warnings(const struct buf *warnings)
+{
+	const char *at = warnings->data;
+	struct text_line line;
+
+	while (at && lines_next(&at, warnings->data + warnings->len, &line))
+		log_warn("%.*s", (int)line.len, line.start);
+}

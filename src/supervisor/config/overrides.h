@@ -1,0 +1,18 @@
+/* DIR/bulkhead.overrides: keeps run-time changes of settings and users across a crash of the
+ * supervisor (ADR 31). All functions need the directory's lock and block on the disk. */
+#ifndef BULKHEAD_SUPERVISOR_CONFIG_OVERRIDES_H
+#define BULKHEAD_SUPERVISOR_CONFIG_OVERRIDES_H
+
+#include "supervisor.h"
+
+/* At start: merges the file, if there is one, into sup->settings and sup->users. A file that cannot
+ * be read is fatal(EX_CONFIG), because it may hold the only password. */
+void overrides_restore(struct supervisor *sup);
+
+/* After each change: brings the file up to date. A failure is logged and retried every second. */
+void overrides_save(struct supervisor *sup);
+
+/* At a graceful shutdown: removes the file and logs which changes end with it. */
+void overrides_discard(struct supervisor *sup);
+
+#endif

@@ -1,0 +1,696 @@
+/*
+ * Settings in all processes. A change is a transaction of its own kind:
+ *
+ *   validate here ──> CONFIG (generation n) to every live role ─> all accept: n is in force
+ *                                                      └> one refuses, or is silent too long:
+ *                                                          the old settings go out as n + 1
+ *
+ * One change is under way at a time, the others wait in a queue that is bounded for each source, so
+ * that no proxy takes the place of another; an operator's reload goes before all of them. A role
+ * that starts meanwhile gets the settings in force; converge() brings it along when the change is
+ * decided. Each role gets a sealed memfd of "name = value" lines with what it needs to know: a
+ * worker never sees a password. Behind them and a NUL proxies find the users (users.h), which are
+ * changed and rolled back like a setting, and together with requirepass.
+ */
+#include "config/settings_sync.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+
+#include "admin/admin.h"
+#include "cluster/gossip.h"
+#include "config/certificates.h"
+#include "config/config_merge.h"
+#include "config/options.h"
+#include "config/overrides.h"
+#include "config/users.h"
+#include "process/roles.h"
+#include "systemd/notify.h"
+#include "wal/logswitch.h"
+
+enum { ERROR_MAX = USERS_ERROR_MAX + 64 };
+
+enum change_kind { CHANGE_SET, CHANGE_RELOAD, CHANGE_USERS };
+
+/* A change that waits or is under way. */
+struct change {
+	struct list link;
+	enum change_kind kind;
+	struct slot *proxy; /* who asked; NULL: RELOAD, or logswitch.c */
+	uint32_t proxy_generation;
+	uint64_t request_id;
+	uint64_t client;  /* RELOAD: admin client, 0: a signal */
+	unsigned deleted; /* USERS: struct users_change's */
+	size_t len;
+	char text[]; /* SET: lines; USERS: words (ipc/users.h) */
+};
+
+struct settings_sync {
+	struct supervisor *sup;
+	uint64_t last_generation; /* given out */
+	uint64_t generation;      /* of sup->settings */
+	int blob[ROLE__COUNT];    /* of sup->settings; -1: that role gets none */
+	struct change *change;    /* under way */
+	struct settings next;     /* its outcome, if all accept */
+	struct buf next_users;
+	struct buf next_given;               /* RELOAD: those of the files */
+	struct settings next_given_settings; /* RELOAD: likewise */
+	struct buf warnings;                 /* lines for the operator if the change commits */
+	int next_blob[ROLE__COUNT];
+	uint64_t next_generation;
+	bool is_awaited[SLOTS_MAX];
+	ev_timer deadline;
+	struct list queue;
+};
+
+static void start_next(struct settings_sync *sync);
+
+/* ---- blobs -------------------------------------------------------------------------------- */
+
+/* A sealed memfd with the settings for one role, and users or NULL; or a negative errno. */
+static int make_blob(const struct settings *s, unsigned roles, const struct buf *users)
+{
+	const unsigned seals = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE;
+	struct buf text;
+	int fd = memfd_create("bulkhead-settings", MFD_CLOEXEC | MFD_ALLOW_SEALING), err;
+
+	if (fd < 0)
+		return -errno;
+	buf_init(&text);
+	settings_encode(s, roles, &text);
+	if (users) {
+		buf_append(&text, "", 1);
+		buf_append(&text, users->data, users->len);
+	}
+	err = io_write_all(fd, text.data, text.len);
+	explicit_bzero(text.data, text.len);
+	buf_free(&text);
+	/* It may hold a password: nobody opens it again through /proc. */
+	if (err == 0 && (fcntl(fd, F_ADD_SEALS, seals) != 0 || fchmod(fd, 0) != 0))
+		err = -errno;
+	/* Readers share this file position. */
+	if (err == 0 && lseek(fd, 0, SEEK_SET) != 0)
+		err = -errno;
+	if (err != 0) {
+		close(fd);
+		return err;
+	}
+	return fd;
+}
+
+static void close_blobs(int blob[ROLE__COUNT])
+{
+	for (int role = 0; role < ROLE__COUNT; role++) {
+		if (blob[role] >= 0)
+			close(blob[role]);
+		blob[role] = -1;
+	}
+}
+
+static int make_blobs(const struct settings *s, const struct buf *users, int blob[ROLE__COUNT])
+{
+	for (int role = 0; role < ROLE__COUNT; role++)
+		blob[role] = -1;
+	blob[ROLE_PROXY] = make_blob(s, SETTING_ROLE_PROXY, users);
+	if (blob[ROLE_PROXY] < 0)
+		return blob[ROLE_PROXY];
+	blob[ROLE_WORKER] = make_blob(s, SETTING_ROLE_WORKER | SETTING_ROLE_GOSSIP, NULL);
+	if (blob[ROLE_WORKER] < 0) {
+		int err = blob[ROLE_WORKER];
+
+		close_blobs(blob);
+		return err;
+	}
+	return 0;
+}
+
+static void send_config(struct slot *slot, const int blob[ROLE__COUNT], uint64_t generation)
+{
+	struct control_config msg = { .config_generation = generation };
+
+	slot->config_generation = generation;
+	channel_send(&slot->channel, CONTROL_CONFIG, &msg, sizeof(msg),
+		     blob[slot->role == ROLE_GOSSIP ? ROLE_WORKER : slot->role]);
+}
+
+/* Everybody who was told something else than what is in force now learns it. */
+static void converge(struct settings_sync *sync)
+{
+	struct slot *slot;
+
+	slots_each(slot, i, sync->sup)
+	{
+		if (slot->is_granted && slot->config_generation != sync->generation)
+			send_config(slot, sync->blob, sync->generation);
+	}
+}
+
+/* ---- a change comes to its end -------------------------------------------------------------- */
+
+static void answer_proxy(const struct change *change, const char *error)
+{
+	char number[32] = ""; /* the reply, if it is not +OK */
+	struct control_request result = { .id = change->request_id, .result = error ? 1 : 0 };
+
+	if (change->proxy->generation != change->proxy_generation || !change->proxy->is_granted)
+		return;
+	if (!error && change->kind == CHANGE_USERS && change->deleted != USERS_NOT_DELETED)
+		snprintf(number, sizeof(number), ":%u\r\n", change->deleted);
+	channel_send_tail(&change->proxy->channel, CONTROL_RESULT, &result, sizeof(result),
+			  error ? error : number, strlen(error ? error : number), -1);
+}
+
+/* Tells whoever asked. `error` NULL: done. */
+static void answer(struct settings_sync *sync, const struct change *change, const char *error)
+{
+	if (change->kind == CHANGE_SET && !change->proxy) {
+		logswitch_set_back(sync->sup, error);
+		return;
+	}
+	if (change->kind != CHANGE_RELOAD) {
+		char text[ERROR_MAX];
+
+		if (error)
+			snprintf(text, sizeof(text), "ERR %s%s",
+				 change->kind == CHANGE_SET ? "CONFIG SET failed - " : "", error);
+		answer_proxy(change, error ? text : NULL);
+		return;
+	}
+	if (error)
+		log_error("reload refused, nothing was changed: %s", error);
+	else
+		log_info("configuration reloaded");
+	notify_send("READY=1\nSTATUS=%s", error ? "Reload refused, see the log" : "Running");
+	admin_reload_done(sync->sup, change->client, error, &sync->warnings);
+}
+
+static void finish(struct settings_sync *sync, const char *error)
+{
+	struct change *change = sync->change;
+
+	ev_timer_stop(sync->sup->loop, &sync->deadline);
+	memset(sync->is_awaited, 0, sizeof(sync->is_awaited));
+	sync->change = NULL;
+	answer(sync, change, error);
+	buf_free(&sync->warnings);
+	settings_wipe(&sync->next_given_settings);
+	mem_free(change);
+	converge(sync);
+	start_next(sync);
+}
+
+static void warn_about_restart(void *arg, enum settings_id id)
+{
+	(void)arg;
+	if (settings_flags(id) & SETTING_RESTART_ROLE)
+		log_warn("the new value of %s counts for roles started from now on; for all of "
+			 "them: bulkheadctl restart --rolling",
+			 settings_name(id));
+}
+
+static void log_change(void *arg, enum settings_id id)
+{
+	const struct settings *s = arg;
+	char value[SETTINGS_VALUE_MAX];
+
+	if (settings_flags(id) & SETTING_SENSITIVE) {
+		log_info("setting %s changed", settings_name(id));
+		return;
+	}
+	settings_get(s, id, value);
+	log_info("setting %s is now %s", settings_name(id), value[0] ? value : "empty");
+}
+
+/* `from` takes the place of *to. */
+static void move_users(struct buf *to, struct buf *from)
+{
+	buf_free(to);
+	*to = *from;
+	*from = (struct buf){ 0 };
+}
+
+static void drop_next(struct settings_sync *sync)
+{
+	certificates_discard();
+	settings_wipe(&sync->next);
+	buf_free(&sync->next_users);
+	buf_free(&sync->next_given);
+}
+
+static void commit(struct settings_sync *sync)
+{
+	struct settings old = sync->sup->settings;
+
+	if (!users_are_equal(&sync->sup->users, &sync->next_users))
+		log_info("users changed%s%s", sync->change->proxy ? " by a client of " : "",
+			 sync->change->proxy ? slot_name(sync->change->proxy) : "");
+	if (sync->change->kind == CHANGE_RELOAD)
+		sync->sup->given_settings = sync->next_given_settings;
+	else if (users_require_auth(&sync->sup->users) && !users_require_auth(&sync->next_users))
+		log_warn(USERS_AUTH_OFF);
+	options_log_warnings(&sync->warnings);
+	move_users(&sync->sup->users, &sync->next_users);
+	if (sync->next_given.len > 0)
+		move_users(&sync->sup->given_users, &sync->next_given);
+	sync->sup->settings = sync->next;
+	sync->generation = sync->next_generation;
+	close_blobs(sync->blob);
+	memcpy(sync->blob, sync->next_blob, sizeof(sync->blob));
+	settings_diff(&old, &sync->next, log_change, &sync->next);
+	settings_diff(&old, &sync->next, warn_about_restart, NULL);
+	settings_wipe(&old);
+	settings_wipe(&sync->next);
+	settings_apply_log_level(&sync->sup->settings);
+	overrides_save(sync->sup);
+	certificates_commit(sync->sup);
+	gossip_reconcile(sync->sup);
+	finish(sync, NULL);
+	logswitch_turn(sync->sup);
+}
+
+static void roll_back(struct settings_sync *sync, const char *why)
+{
+	close_blobs(sync->next_blob);
+	drop_next(sync);
+	/* A new number for the old content: generations only grow. */
+	sync->generation = ++sync->last_generation;
+	finish(sync, why);
+}
+
+static void commit_if_complete(struct settings_sync *sync)
+{
+	for (size_t i = 0; i < SLOTS_MAX; i++) {
+		if (sync->is_awaited[i])
+			return;
+	}
+	commit(sync);
+}
+
+static void on_deadline(struct ev_loop *loop, ev_timer *w, int events)
+{
+	struct settings_sync *sync = w->data;
+	char why[128];
+	uint32_t i = 0;
+
+	(void)loop;
+	(void)events;
+	while (i < SLOTS_MAX - 1 && !sync->is_awaited[i])
+		i++;
+	snprintf(why, sizeof(why), "%s did not answer within %d ms",
+		 slot_name(supervisor_slot(sync->sup, i)), SETTINGS_ACK_DEADLINE_MS);
+	log_warn("settings: %s", why);
+	roll_back(sync, why);
+}
+
+/* ---- a change begins
+ * -------------------------------------------------------------------------- */
+
+/* Brings sync->next to every role; decided later. */
+static void propose(struct settings_sync *sync)
+{
+	struct slot *slot;
+	int err = make_blobs(&sync->next, &sync->next_users, sync->next_blob);
+
+	if (err != 0) {
+		drop_next(sync);
+		finish(sync, strerror(-err));
+		return;
+	}
+	sync->next_generation = ++sync->last_generation;
+	slots_each(slot, i, sync->sup)
+	{
+		/* Nothing waits for gossip: converge() tells it the outcome. */
+		if (!slot->is_granted || slot->role == ROLE_GOSSIP)
+			continue;
+		sync->is_awaited[i] = true;
+		send_config(slot, sync->next_blob, sync->next_generation);
+	}
+	ev_now_update(sync->sup->loop);
+	ev_timer_set(&sync->deadline, SETTINGS_ACK_DEADLINE_MS / 1000.0, 0.0);
+	ev_timer_start(sync->sup->loop, &sync->deadline);
+	commit_if_complete(sync);
+}
+
+/* The next state begins as the present one. */
+static void copy_present(struct settings_sync *sync)
+{
+	sync->next = sync->sup->settings;
+	users_copy(&sync->next_users, &sync->sup->users);
+}
+
+/* requirepass is the default user's password. */
+static const char *follow_requirepass(struct settings_sync *sync)
+{
+	if (strcmp(sync->sup->settings.requirepass, sync->next.requirepass) == 0)
+		return NULL;
+	return users_set_password(&sync->next_users, sync->next.requirepass);
+}
+
+/* The change is found to be none, or wrong. */
+static void end_early(struct settings_sync *sync, const char *error)
+{
+	drop_next(sync);
+	finish(sync, error);
+}
+
+/* Like propose(), with the TLS files read again. */
+static void propose_with_certificates(struct settings_sync *sync)
+{
+	char error[CREDENTIALS_ERROR_MAX];
+
+	if (certificates_stage(sync->sup, &sync->next, error))
+		propose(sync);
+	else
+		end_early(sync, error);
+}
+
+static void begin_set(struct settings_sync *sync)
+{
+	char reason[SETTINGS_REASON_MAX];
+	const char *why;
+
+	copy_present(sync);
+	if (!settings_apply_changes(&sync->next, sync->change->text, sync->change->len, reason)) {
+		end_early(sync, reason);
+		return;
+	}
+	why = follow_requirepass(sync);
+	if (!why && settings_changes_name_tls(sync->change->text, sync->change->len))
+		propose_with_certificates(sync);
+	else if (why || settings_diff(&sync->sup->settings, &sync->next, NULL, NULL) == 0)
+		end_early(sync, why);
+	else
+		propose(sync);
+}
+
+/* sync->next holds the files' settings, and then what a reload makes of them. */
+static const char *merge_reload(struct settings_sync *sync, struct buf *given)
+{
+	const struct supervisor *sup = sync->sup;
+	const struct config_merge merge = {
+		.base = { &sup->given_settings, &sup->given_users },
+		.running = { &sup->settings, &sup->users },
+		.files = { &sync->next_given_settings, &sync->next_given },
+	};
+
+	sync->next_given_settings = sync->next;
+	move_users(&sync->next_given, given);
+	return config_merge(&merge, CONFIG_KEEP_PASSWORDS, &sync->next, &sync->next_users,
+			    &sync->warnings);
+}
+
+static void begin_reload(struct settings_sync *sync)
+{
+	struct supervisor *sup = sync->sup;
+	struct buf errors, given = { 0 };
+	const char *why;
+	bool is_good;
+
+	notify_reloading();
+	if (!sup->options.config_path && (certificates_bundle() >= 0 || sup->has_gossip)) {
+		copy_present(sync);
+		sync->next_given_settings = sup->given_settings;
+		propose_with_certificates(sync);
+		return;
+	}
+	if (!sup->options.config_path) {
+		finish(sync, "the server runs without a configuration file");
+		return;
+	}
+	buf_init(&errors);
+	copy_present(sync);
+	is_good = options_load(&sup->options, &sync->next, &given, &errors);
+	if (is_good && !settings_accept_reload(&sup->settings, &sync->next, &errors)) {
+		buf_append_str(&errors, "to change these: systemctl restart bulkhead\n");
+		is_good = false;
+	}
+	why = is_good ? merge_reload(sync, &given) : NULL;
+	if (why) {
+		buf_append_str(&errors, why);
+		is_good = false;
+	}
+	options_log_errors(&errors);
+	if (is_good) {
+		propose_with_certificates(sync);
+	} else {
+		buf_append(&errors, "", 1);
+		end_early(sync, errors.data);
+	}
+	buf_free(&errors);
+	buf_free(&given);
+}
+
+static void begin_users(struct settings_sync *sync)
+{
+	struct change *change = sync->change;
+	struct users_change result;
+
+	copy_present(sync);
+	users_change(&sync->next, change->text, change->len, &sync->next_users, &result);
+	change->deleted = result.deleted;
+	if (result.is_in_file)
+		users_copy(&sync->next_given, &sync->next_users);
+	if (!result.error[0] && !users_are_equal(&sync->next_users, &sync->sup->users)) {
+		propose(sync);
+		return;
+	}
+	if (result.is_in_file) {
+		move_users(&sync->sup->given_users, &sync->next_given);
+		overrides_save(sync->sup);
+	}
+	end_early(sync, result.error[0] ? result.error : NULL);
+}
+
+static void start_next(struct settings_sync *sync)
+{
+	struct list *first = sync->queue.next;
+
+	if (sync->change || list_empty(&sync->queue))
+		return;
+	list_remove(first);
+	sync->change = list_container(first, struct change, link);
+	switch (sync->change->kind) {
+	case CHANGE_SET:
+		begin_set(sync);
+		break;
+	case CHANGE_RELOAD:
+		begin_reload(sync);
+		break;
+	case CHANGE_USERS:
+		begin_users(sync);
+		break;
+	}
+}
+
+/* Changes in the queue that come from where this one does. */
+static unsigned count_waiting(struct settings_sync *sync, const struct change *like)
+{
+	unsigned n = 0;
+
+	list_each (it, &sync->queue)
+		n += list_container(it, struct change, link)->proxy == like->proxy;
+	return n;
+}
+
+/* Queues a change, or answers it at once if there are too many. */
+static void submit(struct settings_sync *sync, struct change *change)
+{
+	if (count_waiting(sync, change) >= SETTINGS_QUEUE_MAX) {
+		answer(sync, change, "too many changes are under way");
+		mem_free(change);
+		return;
+	}
+	if (change->kind == CHANGE_RELOAD)
+		list_insert(&sync->queue, &change->link);
+	else
+		list_append(&sync->queue, &change->link);
+	start_next(sync);
+}
+
+static struct change *new_change(enum change_kind kind, const char *text, size_t len)
+{
+	struct change *change = mem_calloc(1, sizeof(*change) + len);
+
+	list_init(&change->link);
+	change->kind = kind;
+	change->len = len;
+	if (len > 0)
+		memcpy(change->text, text, len);
+	return change;
+}
+
+/* ---- calls from other modules --------------------------------------------------------------- */
+
+static void submit_from(struct slot *proxy, enum change_kind kind,
+			const struct control_request *request, const char *text, size_t len)
+{
+	struct change *change = new_change(kind, text, len);
+
+	change->proxy = proxy;
+	change->proxy_generation = proxy->generation;
+	change->request_id = request->id;
+	submit(proxy->sup->sync, change);
+}
+
+void settings_sync_set(struct slot *proxy, const struct control_request *request, const char *text,
+		       size_t len)
+{
+	submit_from(proxy, CHANGE_SET, request, text, len);
+}
+
+void settings_sync_change(struct supervisor *sup, const char *text, size_t len)
+{
+	submit(sup->sync, new_change(CHANGE_SET, text, len));
+}
+
+void settings_sync_users(struct slot *proxy, const struct control_request *request,
+			 const char *words, size_t len)
+{
+	submit_from(proxy, CHANGE_USERS, request, words, len);
+}
+
+void settings_sync_reload(struct supervisor *sup, uint64_t client)
+{
+	struct change *change = new_change(CHANGE_RELOAD, NULL, 0);
+
+	change->client = client;
+	submit(sup->sync, change);
+}
+
+/* The file gets the users only if it would give others than there are. */
+static bool rewrite(struct supervisor *sup, char reason[SETTINGS_REASON_MAX])
+{
+	const char *path = sup->options.config_path;
+	struct buf lines = { 0 }, given = { 0 }, errors = { 0 };
+	struct settings scratch = sup->settings;
+	bool is_said = sup->settings.aclfile[0] ||
+		       (settings_parse_file(&scratch, path, &lines, &errors) &&
+			users_load(&sup->settings, path, &lines, NULL, &given, &errors) &&
+			users_are_equal(&given, &sup->users));
+	bool is_good =
+		settings_rewrite_file(&sup->settings, is_said ? NULL : &sup->users, path, reason);
+
+	if (is_good && !sup->settings.aclfile[0])
+		users_copy(&sup->given_users, &sup->users);
+	if (is_good) {
+		/* Read back, because the command line still overrides the file. */
+		buf_clear(&given);
+		buf_clear(&errors);
+		if (!options_load(&sup->options, &sup->given_settings, &given, &errors))
+			sup->given_settings = sup->settings;
+		overrides_save(sup);
+	}
+	settings_wipe(&scratch);
+	buf_free(&lines);
+	buf_free(&given);
+	buf_free(&errors);
+	return is_good;
+}
+
+void settings_sync_rewrite(struct slot *proxy, const struct control_request *request)
+{
+	struct supervisor *sup = proxy->sup;
+	struct control_request result = { .id = request->id };
+	char reason[SETTINGS_REASON_MAX], error[SETTINGS_REASON_MAX + 64] = "";
+
+	if (!sup->options.config_path)
+		snprintf(error, sizeof(error), "ERR The server is running without a config file");
+	else if (!rewrite(sup, reason))
+		snprintf(error, sizeof(error), "ERR Rewriting config file: %s", reason);
+	result.result = error[0] != '\0';
+	if (error[0])
+		log_info("CONFIG REWRITE: %s", error);
+	else
+		log_info("CONFIG REWRITE: %s was rewritten", sup->options.config_path);
+	channel_send_tail(&proxy->channel, CONTROL_RESULT, &result, sizeof(result), error,
+			  strlen(error), -1);
+}
+
+/* A role's words go to clients and to an operator's terminal. */
+static void make_printable(char *text)
+{
+	for (; *text; text++) {
+		if ((*text < 0x20 || *text > 0x7e) && *text != '\n')
+			*text = '?';
+	}
+}
+
+/* The inverse of supervisor_slot(). */
+static uint32_t position_of(const struct slot *slot)
+{
+	if (slot->role == ROLE_GOSSIP)
+		return slot->sup->proxies + slot->sup->shards;
+	return slot->role == ROLE_PROXY ? slot->index : slot->sup->proxies + slot->index;
+}
+
+void settings_sync_acknowledged(struct slot *slot, const struct control_config_ack *ack,
+				const char *reason, size_t reason_len)
+{
+	struct settings_sync *sync = slot->sup->sync;
+	uint32_t i = position_of(slot);
+	char why[SETTINGS_REASON_MAX];
+
+	if (!ack->accepted) {
+		snprintf(why, sizeof(why), "%s: %.*s", slot_name(slot),
+			 (int)strnlen(reason, reason_len), reason);
+		make_printable(why);
+		log_warn("settings refused by %s", why);
+	}
+	if (!sync->change || ack->config_generation != sync->next_generation ||
+	    !sync->is_awaited[i])
+		return;
+	sync->is_awaited[i] = false;
+	if (ack->accepted)
+		commit_if_complete(sync);
+	else
+		roll_back(sync, why);
+}
+
+void settings_sync_greet(struct slot *slot)
+{
+	send_config(slot, slot->sup->sync->blob, slot->sup->sync->generation);
+	certificates_send(slot);
+}
+
+void settings_sync_gone(struct slot *slot)
+{
+	struct settings_sync *sync = slot->sup->sync;
+	uint32_t i = position_of(slot);
+
+	if (!sync->change || !sync->is_awaited[i])
+		return;
+	sync->is_awaited[i] = false;
+	commit_if_complete(sync);
+}
+
+uint64_t settings_sync_generation(const struct supervisor *sup)
+{
+	return sup->sync->generation;
+}
+
+void settings_sync_init(struct supervisor *sup)
+{
+	struct settings_sync *sync = mem_calloc(1, sizeof(*sync));
+	int err;
+
+	sync->sup = sup;
+	sync->generation = sync->last_generation = 1;
+	list_init(&sync->queue);
+	ev_init(&sync->deadline, on_deadline);
+	sync->deadline.data = sync;
+	err = make_blobs(&sup->settings, &sup->users, sync->blob);
+	if (err != 0)
+		fatal(EX_OSERR, "cannot create the settings blob: %s", strerror(-err));
+	sup->sync = sync;
+}

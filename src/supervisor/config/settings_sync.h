@@ -1,0 +1,41 @@
+/* Settings in all processes: the blob each role gets, and changes that all of them take or none. */
+#ifndef BULKHEAD_SUPERVISOR_CONFIG_SETTINGS_SYNC_H
+#define BULKHEAD_SUPERVISOR_CONFIG_SETTINGS_SYNC_H
+
+#include "supervisor.h"
+
+enum {
+	SETTINGS_QUEUE_MAX = 64, /* changes of one proxy, or reloads, that wait for their turn */
+	SETTINGS_ACK_DEADLINE_MS = 5000,
+};
+
+/* Encodes sup->settings. Once, at start; fatal when the machine refuses a memfd. */
+void settings_sync_init(struct supervisor *sup);
+
+/* Sends the settings in force to a process that is about to get GO. */
+void settings_sync_greet(struct slot *slot);
+
+/* A process was reaped: nobody waits for its answer. */
+void settings_sync_gone(struct slot *slot);
+
+/* Messages. */
+void settings_sync_acknowledged(struct slot *slot, const struct control_config_ack *ack,
+				const char *reason, size_t reason_len);
+void settings_sync_set(struct slot *proxy, const struct control_request *request, const char *text,
+		       size_t len);
+void settings_sync_users(struct slot *proxy, const struct control_request *request,
+			 const char *words, size_t len);
+void settings_sync_rewrite(struct slot *proxy, const struct control_request *request);
+
+/* A change that this process makes itself: "name = value" lines. */
+void settings_sync_change(struct supervisor *sup, const char *text, size_t len);
+
+/* Reads the configuration file again. admin_reload_done() and the log tell the outcome; `client`
+ * is the admin client's id, 0 for SIGHUP. */
+void settings_sync_reload(struct supervisor *sup, uint64_t client);
+
+/* What settings need in this process itself: the log level. */
+
+uint64_t settings_sync_generation(const struct supervisor *sup);
+
+#endif

@@ -1,0 +1,376 @@
+#include "config/users.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/lines.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/command/acl.h"
+
+#define USER "user "
+#define TOO_LONG "the rules of the user take too much memory"
+#define TOO_MANY "there are too many users"
+#define NOT_DONE \
+	"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
+
+enum { USER_LEN = sizeof(USER) - 1, ERRORS_MAX = 4096 };
+
+static const struct arg default_name = { (const uint8_t *)"default", 7 };
+
+/* ---- one user in the text ----------------------------------------------------------------- */
+
+/* A user's line, or the place where it belongs. */
+struct place {
+	size_t begin, rules, end;
+	bool is_there;
+};
+
+static struct place find(const struct buf *users, const struct arg *name)
+{
+	size_t at = 0;
+
+	while (at < users->len) {
+		const char *begin = users->data + at + USER_LEN;
+		const char *blank = memchr(begin, ' ', users->len - at - USER_LEN);
+		const char *end = memchr(blank, '\n', (size_t)(users->data + users->len - blank));
+		const struct arg other = { (const uint8_t *)begin, (uint32_t)(blank - begin) };
+		int order = acl_compare(&other, name);
+
+		if (order == 0)
+			return (struct place){ at, (size_t)(blank + 1 - users->data),
+					       (size_t)(end + 1 - users->data), true };
+		if (order > 0)
+			break;
+		at = (size_t)(end + 1 - users->data);
+	}
+	return (struct place){ at, at, at, false };
+}
+
+/* Into an empty buffer. NULL, or why there can be no such line: every proxy must be able to read
+ * it.
+ */
+static const char *put_line(struct buf *out, const struct arg *name, const struct acl_user *u)
+{
+	size_t rules;
+	struct acl_user again;
+	const char *why;
+
+	buf_append(out, USER, USER_LEN);
+	buf_append(out, name->ptr, name->len);
+	buf_append(out, " ", 1);
+	rules = out->len;
+	acl_user_describe(u, out);
+	if (out->len >= ACL_USER_BYTES_MAX)
+		return TOO_LONG;
+	acl_user_init(&again, false);
+	why = acl_user_parse(&again, out->data + rules, out->len - rules, false);
+	acl_user_free(&again);
+	buf_append(out, "\n", 1);
+	return why;
+}
+
+/* `line` takes the place of what is at `p`. */
+static void splice(struct buf *users, const struct place *p, const struct buf *line)
+{
+	struct buf next = { 0 };
+
+	buf_reserve(&next, users->len + line->len + 1);
+	buf_append(&next, users->data, p->begin);
+	buf_append(&next, line->data, line->len);
+	buf_append(&next, users->data + p->end, users->len - p->end);
+	buf_free(users);
+	*users = next;
+}
+
+static uint32_t count(const struct buf *users)
+{
+	uint32_t n = 0;
+
+	for (size_t i = 0; i < users->len; i++)
+		n += users->data[i] == '\n';
+	return n;
+}
+
+static bool is_name(const struct arg *name)
+{
+	return name->len > 0 && name->len <= ACL_NAME_MAX && acl_is_word(name->ptr, name->len);
+}
+
+const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
+		      const struct arg *rules, bool opens_channels)
+{
+	struct place p = find(users, name);
+	struct acl_user u;
+	struct buf line = { 0 };
+	const char *why = NULL;
+
+	if (!is_name(name))
+		return "Usernames can't contain spaces or null characters";
+	acl_user_init(&u, !p.is_there && opens_channels);
+	if (p.is_there)
+		why = acl_user_parse(&u, users->data + p.rules, p.end - p.rules - 1, false);
+	if (!why)
+		why = acl_user_apply(&u, n, rules, opens_channels, NULL);
+	if (!why)
+		why = put_line(&line, name, &u);
+	if (!why && (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX ||
+		     (!p.is_there && count(users) >= ACL_USERS_MAX)))
+		why = TOO_MANY;
+	if (!why)
+		splice(users, &p, &line);
+	buf_free(&line);
+	acl_user_free(&u);
+	return why;
+}
+
+const char *users_set_password(struct buf *users, const char *requirepass)
+{
+	char password[SETTINGS_VALUE_MAX + 1];
+	int len = snprintf(password, sizeof(password), ">%s", requirepass);
+	struct arg rules[2] = { { (const uint8_t *)"resetpass", 9 },
+				{ (const uint8_t *)password, (uint32_t)len } };
+	const char *why;
+
+	if (!requirepass[0])
+		rules[1] = (struct arg){ (const uint8_t *)"nopass", 6 };
+	why = users_set(users, &default_name, 2, rules, false);
+	explicit_bzero(password, sizeof(password));
+	return why;
+}
+
+unsigned users_delete(struct buf *users, uint32_t n, const struct arg *names)
+{
+	const struct buf nothing = { 0 };
+	unsigned deleted = 0;
+
+	for (uint32_t i = 0; i < n; i++) {
+		struct place p = find(users, &names[i]);
+
+		if (!p.is_there || acl_compare(&names[i], &default_name) == 0)
+			continue;
+		splice(users, &p, &nothing);
+		deleted++;
+	}
+	return deleted;
+}
+
+void users_copy(struct buf *to, const struct buf *from)
+{
+	buf_clear(to);
+	buf_append(to, from->data, from->len);
+}
+
+bool users_are_equal(const struct buf *a, const struct buf *b)
+{
+	return a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
+}
+
+/* Points into `users`. */
+static struct buf default_line(const struct buf *users)
+{
+	struct place p = find(users, &default_name);
+
+	return (struct buf){ .data = users->data + p.begin, .len = p.end - p.begin };
+}
+
+bool users_have_same_default(const struct buf *a, const struct buf *b)
+{
+	const struct buf line_a = default_line(a), line_b = default_line(b);
+
+	return users_are_equal(&line_a, &line_b);
+}
+
+const char *users_copy_default(struct buf *users, const struct buf *from)
+{
+	const struct buf line = default_line(from);
+	struct place p = find(users, &default_name);
+
+	if (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX)
+		return TOO_MANY;
+	splice(users, &p, &line);
+	return NULL;
+}
+
+bool users_require_auth(const struct buf *users)
+{
+	struct place p = find(users, &default_name);
+	struct acl_user u;
+	bool is_open;
+
+	acl_user_init(&u, false);
+	is_open = p.is_there &&
+		  !acl_user_parse(&u, users->data + p.rules, p.end - p.rules - 1, false) &&
+		  u.is_on && u.has_nopass;
+	acl_user_free(&u);
+	return !is_open;
+}
+
+/* ---- files ---------------------------------------------------------------------------------- */
+
+struct entry {
+	struct arg name;
+	struct buf line;
+	int number; /* of its line in the file */
+};
+
+struct load {
+	const char *source;
+	bool opens_channels;
+	struct entry *at;
+	size_t count;
+	struct buf *errors;
+};
+
+static void blame(struct load *l, int number, const char *why)
+{
+	if (l->errors->len < ERRORS_MAX)
+		buf_printf(l->errors, "%s:%d: %s. ", l->source, number, why);
+}
+
+/* "user NAME RULES" */
+static void take_line(struct load *l, int number, const char *line, size_t len)
+{
+	const char *end = line + len, *name, *blank;
+	struct acl_user u;
+	struct entry e = { .number = number };
+	const char *why;
+
+	while (end > line && strchr(" \t\r", end[-1]))
+		end--;
+	while (line < end && (*line == ' ' || *line == '\t'))
+		line++;
+	if (end == line || *line == '#')
+		return;
+	name = end - line > USER_LEN && memcmp(line, USER, USER_LEN) == 0 ? line + USER_LEN : end;
+	blank = memchr(name, ' ', (size_t)(end - name));
+	blank = blank ? blank : end;
+	e.name = (struct arg){ (const uint8_t *)name, (uint32_t)(blank - name) };
+	if (!is_name(&e.name)) {
+		blame(l, number, "should start with user keyword followed by the username");
+		return;
+	}
+	if (blank == end && memmem(name, e.name.len, LINES_NO_BREAK_SPACE, 2)) {
+		blame(l, number,
+		      "rules are separated by no-break spaces (U+00A0); use plain spaces");
+		return;
+	}
+	acl_user_init(&u, l->opens_channels);
+	why = acl_user_parse(&u, blank, (size_t)(end - blank), l->opens_channels);
+	if (!why)
+		why = put_line(&e.line, &e.name, &u);
+	acl_user_free(&u);
+	if (!why && l->count == ACL_USERS_MAX)
+		why = TOO_MANY;
+	if (why) {
+		blame(l, number, why);
+		buf_free(&e.line);
+		return;
+	}
+	if ((l->count & (l->count - 1)) == 0)
+		l->at = mem_realloc(l->at, (l->count ? 2 * l->count : 1) * sizeof(*l->at));
+	l->at[l->count++] = e;
+}
+
+static void take_lines(struct load *l, const struct buf *text)
+{
+	const char *at = text->data + lines_bom_len(text->data, text->len);
+	struct text_line line;
+
+	if (lines_are_utf16(text->data, text->len)) {
+		blame(l, 1, "the file is encoded in UTF-16; save it as UTF-8");
+		return;
+	}
+	for (int number = 1; lines_next(&at, text->data + text->len, &line); number++)
+		take_line(l, number, line.start, line.len);
+}
+
+static int by_name(const void *a, const void *b)
+{
+	const struct entry *x = a, *y = b;
+	int order = acl_compare(&x->name, &y->name);
+
+	return order != 0 ? order : x->number - y->number;
+}
+
+static void put_all(struct load *l, struct buf *out)
+{
+	if (l->count > 0)
+		qsort(l->at, l->count, sizeof(*l->at), by_name);
+	for (size_t i = 0; i < l->count; i++) {
+		const struct entry *e = &l->at[i];
+
+		if (i > 0 && acl_compare(&e->name, &l->at[i - 1].name) == 0 &&
+		    l->errors->len < ERRORS_MAX)
+			buf_printf(l->errors, "WARNING: Duplicate user '%.*s' found on line %d. ",
+				   (int)e->name.len, (const char *)e->name.ptr, e->number);
+		buf_append(out, e->line.data, e->line.len);
+	}
+	if (out->len > ACL_TEXT_MAX)
+		buf_printf(l->errors, "%s: %s. ", l->source, TOO_MANY);
+}
+
+/* The user that is there without being asked for. NULL, or why there is no room for it. */
+static const char *add_default(const struct settings *s, struct buf *users)
+{
+	static const char *const rights[] = { "on", "~*", "&*", "+@all" };
+	struct arg rules[4];
+	const char *why;
+
+	if (find(users, &default_name).is_there)
+		return NULL;
+	for (size_t i = 0; i < 4; i++)
+		rules[i] = (struct arg){ (const uint8_t *)rights[i], (uint32_t)strlen(rights[i]) };
+	why = users_set(users, &default_name, 4, rules, false);
+	return why ? why : users_set_password(users, s->requirepass);
+}
+
+static bool read_acl_file(const char *file, const char *dir, struct buf *text, struct buf *errors)
+{
+	char path[PATH_MAX];
+	bool is_relative = dir && file[0] != '/';
+	int err;
+
+	snprintf(path, sizeof(path), "%s%s%s", is_relative ? dir : "", is_relative ? "/" : "",
+		 file);
+	err = io_read_file(path, ACL_TEXT_MAX, text);
+	if (err != 0)
+		buf_printf(errors, "Error loading ACLs, opening file '%s': %s", file,
+			   strerror(-err));
+	return err == 0;
+}
+
+bool users_load(const struct settings *s, const char *source, const struct buf *lines,
+		const char *dir, struct buf *out, struct buf *errors)
+{
+	struct load l = { .source = s->aclfile[0] ? s->aclfile : source,
+			  .opens_channels = s->acl_pubsub_default == ACL_PUBSUB_ALLCHANNELS,
+			  .errors = errors };
+	struct buf text = { 0 };
+	const char *why;
+
+	take_lines(&l, lines);
+	if (s->aclfile[0] && (l.count > 0 || errors->len > 0)) {
+		buf_clear(errors);
+		buf_append_str(errors, "users are defined in the configuration file and in an ACL "
+				       "file (aclfile): use one of the two");
+	} else if (!s->aclfile[0] || read_acl_file(s->aclfile, dir, &text, errors)) {
+		take_lines(&l, &text);
+		put_all(&l, out);
+		if (errors->len > 0)
+			buf_append_str(errors, NOT_DONE);
+	}
+	for (size_t i = 0; i < l.count; i++)
+		buf_free(&l.at[i].line);
+	mem_free(l.at);
+	if (text.len > 0)
+		explicit_bzero(text.data, text.len);
+	buf_free(&text);
+	why = errors->len == 0 ? add_default(s, out) : NULL;
+	if (why)
+		buf_append_str(errors, why);
+	return errors->len == 0;
+}

@@ -1,0 +1,82 @@
+/* Requests of proxies, which are less trusted: whatever the words are, what comes out are users. */
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/users.h"
+
+#include "config/users.h"
+
+#define NO_ACL_FILE \
+	"This Redis instance is not configured to use an ACL file. You may want to specify users " \
+	"via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis " \
+	"configuration file set) in order to store users in the Redis configuration."
+
+static bool is_word(const struct arg *a, const char *word)
+{
+	return a->len == strlen(word) && memcmp(a->ptr, word, a->len) == 0;
+}
+
+static void load(const struct settings *s, struct buf *users, struct users_change *ret)
+{
+	const struct buf none = { 0 };
+	struct buf errors = { 0 };
+
+	buf_clear(users);
+	ret->is_in_file = users_load(s, NULL, &none, NULL, users, &errors);
+	if (!ret->is_in_file)
+		snprintf(ret->error, sizeof(ret->error), "%.*s", (int)errors.len, errors.data);
+	buf_free(&errors);
+}
+
+static void save(const struct settings *s, const struct buf *users, struct users_change *ret)
+{
+	int err = settings_replace_file(s->aclfile, users);
+
+	ret->is_in_file = err == 0;
+	if (err == 0)
+		return;
+	snprintf(
+		ret->error, sizeof(ret->error),
+		"There was an error trying to save the ACLs. Please check the server logs for more "
+		"information");
+	log_warn("ACL SAVE: %s: %s", s->aclfile, strerror(-err));
+}
+
+static const char *change(const struct settings *s, uint32_t n, const struct arg *words,
+			  struct buf *users, struct users_change *ret)
+{
+	bool opens_channels = s->acl_pubsub_default == ACL_PUBSUB_ALLCHANNELS;
+
+	if (n >= 2 && is_word(words, "setuser"))
+		return users_set(users, &words[1], n - 2, words + 2, opens_channels);
+	if (n >= 2 && is_word(words, "deluser"))
+		ret->deleted = users_delete(users, n - 1, words + 1);
+	else if (n != 1 || (!is_word(words, "load") && !is_word(words, "save")))
+		return "a proxy has asked for what there is not";
+	else if (!s->aclfile[0])
+		return NO_ACL_FILE;
+	else if (is_word(words, "load"))
+		load(s, users, ret);
+	else
+		save(s, users, ret);
+	return NULL;
+}
+
+void users_change(const struct settings *s, const char *words, size_t len, struct buf *users,
+		  struct users_change *ret)
+{
+	const uint8_t *at = (const uint8_t *)words, *end = at + len;
+	struct arg *args = mem_alloc((len / 4 + 1) * sizeof(*args));
+	const char *why;
+	uint32_t n = 0;
+
+	*ret = (struct users_change){ .deleted = USERS_NOT_DELETED };
+	while (users_unpack(&at, end, &args[n].ptr, &args[n].len))
+		n++;
+	why = change(s, n, args, users, ret);
+	if (why)
+		snprintf(ret->error, sizeof(ret->error), "%s", why);
+	mem_free(args);
+}

@@ -1,0 +1,191 @@
+/*
+ * The handshake with a new process (ipc/control.h). A worker gets everything and GO at once. A
+ * proxy may have to wait: PROTOCOLS 3 gives a slot's bakery page to the next generation only after
+ * every live worker has acknowledged the death of the last one, and its request segment takes the
+ * place of the generation before the last three, which every shard must have drained.
+ *
+ * What a waiting proxy would have been told meanwhile it is told when it goes, so the moment in
+ * which a process gets its segments and the moment of GO are the same one: is_granted.
+ */
+#include "control/handshake.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+
+#include "cluster/gossip.h"
+#include "config/settings_sync.h"
+#include "crossshard/proxydeath.h"
+#include "process/crashes.h"
+#include "process/restart.h"
+#include "process/roles.h"
+#include "shm/segments.h"
+#include "wal/logswitch.h"
+
+void handshake_hello(struct slot *slot, const struct control_hello *hello)
+{
+	if (hello->role != slot->role || hello->slot != slot->index ||
+	    hello->generation != slot->generation || hello->pid != slot->pid) {
+		slot_violation(slot, "its HELLO names another process");
+		return;
+	}
+	if (hello->abi != BH_ABI) {
+		snprintf(slot->reason, sizeof(slot->reason),
+			 "its program has ABI %u, the running supervisor has ABI %u: restart the "
+			 "whole service",
+			 hello->abi, BH_ABI);
+		log_error("%s: %s", slot_label(slot), slot->reason);
+		slot_event(slot, SLOT_BAD_HELLO);
+		return;
+	}
+	slot_event(slot, SLOT_HELLO);
+}
+
+static const char *mode_name(const struct slot *slot)
+{
+	if (slot->role != ROLE_WORKER)
+		return "";
+	switch (slot->start.mode) {
+	case START_FRESH:
+		return ", fresh";
+	case START_WARM:
+		return ", warm";
+	case START_COLD:
+		return ", cold";
+	}
+	return "";
+}
+
+static void send_go(struct slot *slot)
+{
+	struct control_go go = { .mode = slot->start.mode,
+				 .skip_open = slot->start.skip_open,
+				 .died_mono_ns = slot->died_ns };
+
+	if (slot->role == ROLE_WORKER)
+		logswitch_greet(slot, &go);
+	channel_send(&slot->channel, CONTROL_GO, &go, sizeof(go), -1);
+	slot->is_granted = true;
+	slot->granted_ns = clock_mono_ns();
+	slot_event(slot, SLOT_GRANTED);
+}
+
+static void grant_worker(struct slot *slot)
+{
+	nodepage_note(slot, true, false);
+	settings_sync_greet(slot);
+	segments_send_worker(slot);
+	send_go(slot);
+}
+
+static void grant_gossip(struct slot *slot)
+{
+	settings_sync_greet(slot);
+	segments_send_gossip(slot);
+	send_go(slot);
+}
+
+static void send_shard_states(struct slot *proxy)
+{
+	for (uint32_t i = 0; i < proxy->sup->shards; i++) {
+		struct control_shard_state state = roles_shard_state(&proxy->sup->worker[i]);
+
+		channel_send(&proxy->channel, CONTROL_SHARD_STATE, &state, sizeof(state), -1);
+	}
+}
+
+/* Says once why a proxy waits, because clients notice. */
+static void report_wait(struct slot *slot, const char *why)
+{
+	if (slot->is_wait_reported)
+		return;
+	slot->is_wait_reported = true;
+	log_warn("%s waits with its start: %s", slot_name(slot), why);
+}
+
+static void grant_proxy(struct slot *slot)
+{
+	int err = segments_add_requests(slot);
+
+	if (err == -EAGAIN) {
+		report_wait(slot, "the service manager does not take its request segment");
+		return;
+	}
+	if (err != 0) {
+		char why[SLOT_REASON_MAX];
+
+		snprintf(why, sizeof(why), "no request segment: %s", strerror(-err));
+		slot_violation(slot, why);
+		return;
+	}
+	nodepage_note(slot, true, false);
+	settings_sync_greet(slot);
+	segments_send_proxy(slot);
+	send_shard_states(slot);
+	quarantine_send(slot);
+	send_go(slot);
+}
+
+static void try_grant_proxy(struct slot *slot)
+{
+	if (proxydeath_is_awaited(slot))
+		return; /* the usual case after a death; it takes microseconds */
+	if (!segments_can_add_requests(slot->sup, slot->index, slot->generation)) {
+		report_wait(slot, "a shard that is down has not drained the requests of an earlier "
+				  "generation");
+		return;
+	}
+	grant_proxy(slot);
+}
+
+void handshake_greet(struct slot *slot)
+{
+	if (slot->role == ROLE_WORKER)
+		grant_worker(slot);
+	else if (slot->role == ROLE_GOSSIP)
+		grant_gossip(slot);
+	else
+		try_grant_proxy(slot);
+}
+
+void handshake_retry(struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		struct slot *slot = &sup->proxy[i];
+
+		if (slot->policy.state == SLOT_LOADING && !slot->is_granted)
+			try_grant_proxy(slot);
+	}
+}
+
+void handshake_ready(struct slot *slot, const struct control_ready *ready)
+{
+	char pause[64] = "";
+
+	if (!slot->is_granted || slot->ready_ns != 0) {
+		slot_violation(slot, "READY out of turn");
+		return;
+	}
+	slot->ready_ns = clock_mono_ns();
+	slot->keys = ready->keys;
+	slot->bytes = ready->bytes;
+	/* A worker that could not use the memory it was told to use has started cold. */
+	if (slot->role == ROLE_WORKER && ready->mode == START_COLD)
+		slot->start.mode = START_COLD;
+	nodepage_note(slot, true, true);
+	if (slot->died_ns != 0)
+		snprintf(pause, sizeof(pause), ", %.1f ms after its predecessor's end",
+			 (double)(slot->ready_ns - slot->died_ns) / 1e6);
+	if (slot->role == ROLE_WORKER)
+		log_info("%s: ready%s, %llu keys%s", slot_label(slot), mode_name(slot),
+			 (unsigned long long)slot->keys, pause);
+	else
+		log_info("%s: ready%s", slot_label(slot), pause);
+	slot_event(slot, SLOT_READY);
+	gossip_reconcile(slot->sup);
+	restart_observe(slot, RESTART_READY);
+	logswitch_turn(slot->sup);
+}

@@ -1,0 +1,226 @@
+/*
+ * Messages from roles. A table says which role may send which message, and whether before GO;
+ * anything else is a violation and ends the process. The lengths were checked by control_recv(),
+ * but a handler still asks control_payload(), so that no handler depends on another file's table.
+ */
+#include "control/messages.h"
+
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+
+#include "config/settings_sync.h"
+#include "control/handshake.h"
+#include "crossshard/proxydeath.h"
+#include "jobs/exports.h"
+#include "jobs/migrators.h"
+#include "node.h"
+#include "process/roles.h"
+#include "wal/logfiles.h"
+
+typedef void (*message_fn)(struct slot *slot, const struct control_message *msg);
+
+struct permission {
+	message_fn handle;
+	size_t len_min;
+	bool by_proxy, by_worker;
+	bool before_go;
+};
+
+static void on_hello(struct slot *slot, const struct control_message *msg)
+{
+	/* A dead process must not be given anything: it has not touched its arena yet. */
+	if (!slot->is_reaped)
+		handshake_hello(slot, (const struct control_hello *)(const void *)msg->payload);
+}
+
+static void on_ready(struct slot *slot, const struct control_message *msg)
+{
+	handshake_ready(slot, (const struct control_ready *)(const void *)msg->payload);
+}
+
+static void on_config_ack(struct slot *slot, const struct control_message *msg)
+{
+	const struct control_config_ack *ack = (const void *)msg->payload;
+
+	settings_sync_acknowledged(slot, ack, (const char *)(ack + 1),
+				   msg->head.len - sizeof(*ack));
+}
+
+static void on_proxy_dead_ack(struct slot *slot, const struct control_message *msg)
+{
+	proxydeath_acknowledged(slot, (const void *)msg->payload);
+}
+
+static void on_ring_drained(struct slot *slot, const struct control_message *msg)
+{
+	proxydeath_drained(slot, (const void *)msg->payload);
+}
+
+static void on_settings_set(struct slot *slot, const struct control_message *msg)
+{
+	const struct control_request *request = (const void *)msg->payload;
+
+	settings_sync_set(slot, request, (const char *)(request + 1),
+			  msg->head.len - sizeof(*request));
+}
+
+static void on_settings_rewrite(struct slot *slot, const struct control_message *msg)
+{
+	settings_sync_rewrite(slot, (const void *)msg->payload);
+}
+
+static void on_users(struct slot *slot, const struct control_message *msg)
+{
+	const struct control_request *request = (const void *)msg->payload;
+
+	settings_sync_users(slot, request, (const char *)(request + 1),
+			    msg->head.len - sizeof(*request));
+}
+
+static void on_shutdown(struct slot *slot, const struct control_message *msg)
+{
+	const struct control_request *request = (const void *)msg->payload;
+	const struct settings *s = &slot->sup->settings;
+
+	log_info("SHUTDOWN by a client of %s", slot_name(slot));
+	if (s->rdb_on_save && !slot->sup->is_stopping)
+		exports_owe_file(slot->sup, (request->flags & SHUTDOWN_NOSAVE) == 0);
+	node_stop(slot->sup);
+}
+
+/* Proxy to proxy. Only the sender's name is ours to say; the rest is between the two. */
+static void on_relay(struct slot *slot, const struct control_message *msg)
+{
+	struct control_relay relay = *(const struct control_relay *)(const void *)msg->payload;
+	const uint8_t *bytes = msg->payload + sizeof(relay);
+	struct supervisor *sup = slot->sup;
+
+	relay.from_slot = slot->index;
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		struct slot *to = &sup->proxy[i];
+		bool is_addressed =
+			relay.to_slot == i || (relay.to_slot == UINT32_MAX && i != slot->index);
+
+		if (is_addressed && to->is_granted)
+			channel_offer(&to->channel, slot->index, CONTROL_RELAY, &relay,
+				      sizeof(relay), bytes, msg->head.len - sizeof(relay));
+	}
+}
+
+/*
+ * A proxy that broke a rule of its ring is killed. A worker is more trusted than the proxy that
+ * accuses it, so it is restarted in order: if the proxy lied, nothing is lost but milliseconds. A
+ * proxy ends itself after an accusation, so one that accuses again does mean harm.
+ */
+static void on_link_violation(struct slot *slot, const struct control_message *msg)
+{
+	const struct control_proxy_dead *about = (const void *)msg->payload;
+	struct supervisor *sup = slot->sup;
+	uint32_t peers = slot->role == ROLE_WORKER ? sup->proxies : sup->shards;
+	struct slot *peer;
+
+	if (about->slot >= peers) {
+		slot_violation(slot, "it accuses a role that does not exist");
+		return;
+	}
+	peer = slot->role == ROLE_WORKER ? &sup->proxy[about->slot] : &sup->worker[about->slot];
+	if (slot->role == ROLE_PROXY && slot->has_accused) {
+		slot_violation(slot, "it accuses more than once");
+		return;
+	}
+	slot->has_accused = true;
+	log_error("%s says that %s %u generation %llu broke a rule of its ring", slot_label(slot),
+		  role_name(peer->role), peer->index, (unsigned long long)about->generation);
+	if (peer->generation != about->generation || !peer->is_granted)
+		return;
+	if (peer->role == ROLE_PROXY)
+		slot_violation(peer, "it broke a rule of its request ring");
+	else
+		slot_event(peer, SLOT_RESTART);
+}
+
+static void on_log_ask(struct slot *slot, const struct control_message *msg)
+{
+	logfiles_asked(slot, (const void *)msg->payload);
+}
+
+static void on_export(struct slot *slot, const struct control_message *msg)
+{
+	exports_asked(slot, (const void *)msg->payload);
+}
+
+static void on_migrate(struct slot *slot, const struct control_message *msg)
+{
+	migrators_asked(slot, (const void *)msg->payload);
+}
+
+static const struct permission permissions[CONTROL__COUNT] = {
+	[CONTROL_HELLO] = { on_hello, sizeof(struct control_hello), true, true, true },
+	[CONTROL_READY] = { on_ready, sizeof(struct control_ready), true, true, false },
+	[CONTROL_CONFIG_ACK] = { on_config_ack, sizeof(struct control_config_ack), true, true,
+				 false },
+	[CONTROL_PROXY_DEAD_ACK] = { on_proxy_dead_ack, sizeof(struct control_proxy_dead), false,
+				     true, false },
+	[CONTROL_RING_DRAINED] = { on_ring_drained, sizeof(struct control_proxy_dead), false, true,
+				   false },
+	[CONTROL_SETTINGS_SET] = { on_settings_set, sizeof(struct control_request), true, false,
+				   false },
+	[CONTROL_SETTINGS_REWRITE] = { on_settings_rewrite, sizeof(struct control_request), true,
+				       false, false },
+	[CONTROL_USERS] = { on_users, sizeof(struct control_request), true, false, false },
+	[CONTROL_SHUTDOWN] = { on_shutdown, sizeof(struct control_request), true, false, false },
+	[CONTROL_RELAY] = { on_relay, sizeof(struct control_relay), true, false, false },
+	[CONTROL_LINK_VIOLATION] = { on_link_violation, sizeof(struct control_proxy_dead), true,
+				     true, false },
+	[CONTROL_LOG_ASK] = { on_log_ask, sizeof(struct control_log), false, true, false },
+	[CONTROL_EXPORT] = { on_export, sizeof(struct control_export), true, false, false },
+	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
+};
+
+static bool is_of_role(enum role role, const struct permission *p)
+{
+	if (role == ROLE_GOSSIP)
+		return p->handle == on_hello || p->handle == on_ready || p->handle == on_config_ack;
+	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
+}
+
+static bool is_permitted(const struct slot *slot, const struct permission *p)
+{
+	if (!p->handle || !is_of_role(slot->role, p))
+		return false;
+	if (p->before_go)
+		return slot->policy.state == SLOT_STARTING;
+	return slot->is_granted;
+}
+
+void messages_handle(void *arg, struct control_message *msg)
+{
+	struct slot *slot = arg;
+	const struct permission *p = &permissions[msg->head.type];
+
+	/* No message to the supervisor carries a descriptor. */
+	if (msg->fd >= 0) {
+		close(msg->fd);
+		slot_violation(slot, "it sent a descriptor");
+		return;
+	}
+	if (msg->head.generation != slot->generation) {
+		slot->stale_messages++;
+		return;
+	}
+	/* What a process says while it is being stopped for a fault is not asked for any more. */
+	if (slot->policy.state == SLOT_STOPPING)
+		return;
+	if (!is_permitted(slot, p) || !control_payload(msg, p->len_min)) {
+		log_error("%s sent message %u out of turn", slot_label(slot), msg->head.type);
+		slot_violation(slot, "it sent a message out of turn");
+		return;
+	}
+	p->handle(slot, msg);
+}
+
+void messages_broken(void *arg, const char *why)
+{
+	slot_violation(arg, why);
+}

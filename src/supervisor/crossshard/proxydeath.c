@@ -1,0 +1,120 @@
+/*
+ * Proxy death. The dead generation's bakery page is frozen: its `intent` tells from which ticket on
+ * its multis are void. Every worker must learn that before a new generation writes to the page, and
+ * must work off the dead generation's ring before the ring's memory goes.
+ *
+ *   reaped ──> PROXY_DEAD to live workers ──> all acknowledged: the next generation may go
+ *                   │                         (a worker that is down is told with its segments)
+ *                   └──> RING_DRAINED from every shard: the request segment is closed
+ */
+#include "crossshard/proxydeath.h"
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+
+#include "control/handshake.h"
+#include "crossshard/tickets.h"
+#include "process/roles.h"
+#include "shm/segments.h"
+
+static uint64_t all_shards(const struct supervisor *sup)
+{
+	return sup->shards == 64 ? UINT64_MAX : ((uint64_t)1 << sup->shards) - 1;
+}
+
+void proxydeath_begin(struct slot *proxy)
+{
+	struct supervisor *sup = proxy->sup;
+	struct proxy_segments *p = &sup->segments.proxy[proxy->index];
+	struct request_generation *req = segments_requests(sup, proxy->index, proxy->generation);
+	struct control_proxy_dead msg;
+
+	BH_ASSERT(req && !req->is_dead && proxy->pid == 0);
+	req->is_dead = true;
+	req->void_from = atomic_load_explicit(&p->page_map->intent, memory_order_acquire);
+	msg = (struct control_proxy_dead){ .slot = proxy->index,
+					   .generation = req->generation,
+					   .void_from = req->void_from };
+	segments_note_death(sup, proxy->index, req);
+	tickets_repair(sup, proxy->index);
+	/* Only live workers count; whoever owed an answer to an earlier death owes one to this. */
+	p->awaited = 0;
+	p->dead_generation = req->generation;
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		struct slot *worker = &sup->worker[i];
+
+		if (!worker->is_granted)
+			continue;
+		channel_send(&worker->channel, CONTROL_PROXY_DEAD, &msg, sizeof(msg), -1);
+		p->awaited |= (uint64_t)1 << i;
+	}
+	if (req->void_from != 0)
+		log_warn("proxy %u died while it published ticket %llu: that operation is void",
+			 proxy->index, (unsigned long long)req->void_from);
+}
+
+/* Validates what a worker says about a proxy's generation; NULL: it is about nothing we know. */
+static struct request_generation *named_by(struct slot *worker,
+					   const struct control_proxy_dead *msg)
+{
+	struct request_generation *req;
+
+	if (msg->slot >= worker->sup->proxies) {
+		slot_violation(worker, "it names a proxy that does not exist");
+		return NULL;
+	}
+	req = segments_requests(worker->sup, msg->slot, msg->generation);
+	if (!req || !req->is_dead) {
+		log_debug("%s speaks of proxy %u generation %llu, which is not dead",
+			  slot_label(worker), msg->slot, (unsigned long long)msg->generation);
+		return NULL;
+	}
+	return req;
+}
+
+/* The worker knows of this death. It answers in order, so the newest death's answer covers all
+ * before. */
+static void note_answer(struct slot *worker, const struct control_proxy_dead *msg)
+{
+	struct proxy_segments *p = &worker->sup->segments.proxy[msg->slot];
+
+	if (msg->generation == p->dead_generation)
+		p->awaited &= ~((uint64_t)1 << worker->index);
+}
+
+void proxydeath_acknowledged(struct slot *worker, const struct control_proxy_dead *msg)
+{
+	if (!named_by(worker, msg))
+		return;
+	note_answer(worker, msg);
+	handshake_retry(worker->sup);
+}
+
+void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *msg)
+{
+	struct request_generation *req = named_by(worker, msg);
+
+	if (!req)
+		return;
+	/* Who has drained the ring has read PROXY_DEAD, in whatever order it says so. */
+	note_answer(worker, msg);
+	req->drained |= (uint64_t)1 << worker->index;
+	if (req->drained == all_shards(worker->sup)) {
+		log_info("proxy %u: every shard has drained the requests of generation %llu",
+			 msg->slot, (unsigned long long)msg->generation);
+		segments_drop_requests(worker->sup, msg->slot, req);
+	}
+	handshake_retry(worker->sup);
+}
+
+void proxydeath_worker_gone(struct slot *worker)
+{
+	for (uint32_t i = 0; i < worker->sup->proxies; i++)
+		worker->sup->segments.proxy[i].awaited &= ~((uint64_t)1 << worker->index);
+	handshake_retry(worker->sup);
+}
+
+bool proxydeath_is_awaited(const struct slot *proxy)
+{
+	return proxy->sup->segments.proxy[proxy->index].awaited != 0;
+}

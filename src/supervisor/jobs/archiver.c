@@ -1,0 +1,309 @@
+/*
+ * Starts the archiver, again when it ends, and keeps what it reports: for INFO, for the status, and
+ * to know which files of the logs need not stay. Before its first report nobody knows what it
+ * needs, and every file stays.
+ */
+#include "jobs/archiver.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/archive.h"
+#include "bulkhead/log/names.h"
+
+#include "process/spawn.h"
+
+#ifndef P_PIDFD
+#define P_PIDFD 3
+#endif
+
+enum {
+	SAY_EVERY_MS = 60000,
+	ARCHIVER_NICE = 19,
+	LAST_COPY_MS = 2000, /* a restart takes so much longer where the archive is away */
+};
+
+struct archiver {
+	struct supervisor *sup;
+	pid_t pid; /* 0: it is to be started again */
+	int pidfd, reports;
+	ev_io death, report;
+	ev_timer again;
+	uint32_t failures;       /* ends in a row without a good report */
+	uint64_t copied, failed; /* by earlier processes */
+	uint64_t said_ms;        /* when the log told of files that were given up last */
+	struct archive_report last;
+};
+
+static struct node_archive *words(const struct archiver *a)
+{
+	return &a->sup->segments.clock_map->archive;
+}
+
+const struct archive_report *archiver_report(const struct supervisor *sup)
+{
+	return sup->archiver ? &sup->archiver->last : NULL;
+}
+
+pid_t archiver_pid(const struct supervisor *sup)
+{
+	return sup->archiver ? sup->archiver->pid : 0;
+}
+
+/* ---- what it reports ------------------------------------------------------------------------ */
+
+static void publish(const struct archiver *a)
+{
+	struct node_archive *n = words(a);
+
+	atomic_store_explicit(&n->reached_ms, a->last.reached_ms, memory_order_relaxed);
+	atomic_store_explicit(&n->waiting, a->last.waiting, memory_order_relaxed);
+	atomic_store_explicit(&n->copied, a->copied + a->last.copied, memory_order_relaxed);
+	atomic_store_explicit(&n->failures, a->failed + a->last.failures, memory_order_relaxed);
+	atomic_store_explicit(&n->has_failed, a->last.why[0] != '\0', memory_order_relaxed);
+}
+
+/* A new process knows less than its predecessor until it has written something. */
+static void take(struct archiver *a, const struct archive_report *report)
+{
+	struct archive_report before = a->last;
+
+	a->last = *report;
+	a->last.why[ARCHIVE_WHY_MAX - 1] = '\0';
+	if (report->reached_ms == 0) {
+		a->last.reached_ms = before.reached_ms;
+		a->last.waiting = before.waiting;
+		memcpy(a->last.needed, before.needed, sizeof(before.needed));
+	}
+	if (!a->last.why[0])
+		a->failures = 0;
+	publish(a);
+}
+
+static void on_report(struct ev_loop *loop, ev_io *w, int events)
+{
+	static struct archive_report report;
+	struct archiver *a = w->data;
+	ssize_t n;
+
+	(void)events;
+	while ((n = recv(a->reports, &report, sizeof(report), MSG_DONTWAIT)) == sizeof(report)) {
+		if (report.abi == BH_ABI && report.shards == a->sup->shards)
+			take(a, &report);
+	}
+	if (n >= 0)
+		ev_io_stop(loop, w); /* it has ended, or is none of ours */
+}
+
+/* ---- the process ---------------------------------------------------------------------------- */
+
+static int start(struct archiver *a, int reports)
+{
+	struct supervisor *sup = a->sup;
+	struct settings *s = &sup->settings;
+	char interval[24], keep[24];
+	char *argv[] = { (char *)"bulkhead-archiver",
+			 (char *)"--from",
+			 s->archive,
+			 (char *)"--dir",
+			 sup->dir,
+			 (char *)"--endpoint",
+			 s->archive_endpoint,
+			 (char *)"--region",
+			 s->archive_region,
+			 (char *)"--credentials",
+			 s->archive_credentials,
+			 (char *)"--interval",
+			 interval,
+			 (char *)"--keep",
+			 keep,
+			 NULL };
+
+	snprintf(interval, sizeof(interval), "%d", s->archive_interval);
+	snprintf(keep, sizeof(keep), "%" PRIu64, (uint64_t)s->archive_keep * 86400);
+	return spawn_helper(sup,
+			    &(struct helper){ .argv = argv,
+					      .in = reports,
+					      .out = STDOUT_FILENO,
+					      .hold = STDERR_FILENO,
+					      .nice = ARCHIVER_NICE },
+			    &a->pid);
+}
+
+static void start_later(struct archiver *a)
+{
+	uint32_t jitter = (uint32_t)rng_u64(&a->sup->rng);
+
+	/* The first of them would be no delay, and nobody is in a hurry. */
+	ev_timer_set(&a->again, policy_backoff_ms(++a->failures + 1, jitter) / 1000.0, 0.0);
+	ev_timer_start(a->sup->loop, &a->again);
+}
+
+static void begin(struct archiver *a)
+{
+	int pair[2], err = 0;
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
+		err = -errno;
+	if (err == 0) {
+		a->pidfd = start(a, pair[1]);
+		close(pair[1]);
+		err = a->pidfd < 0 ? a->pidfd : 0;
+		if (err != 0)
+			close(pair[0]);
+	}
+	if (err != 0) {
+		log_error("the archiver cannot be started: %s", strerror(-err));
+		start_later(a);
+		return;
+	}
+	a->reports = pair[0];
+	ev_io_set(&a->report, a->reports, EV_READ);
+	ev_io_start(a->sup->loop, &a->report);
+	ev_io_set(&a->death, a->pidfd, EV_READ);
+	ev_io_start(a->sup->loop, &a->death);
+	log_info("archive: started pid %d", (int)a->pid);
+}
+
+static void on_again(struct ev_loop *loop, ev_timer *w, int events)
+{
+	struct archiver *a = w->data;
+
+	(void)loop;
+	(void)events;
+	if (!a->sup->is_stopping)
+		begin(a);
+}
+
+static void note_end(struct archiver *a, const siginfo_t *info)
+{
+	char *why = a->last.why;
+
+	if (info->si_code == CLD_EXITED)
+		snprintf(why, ARCHIVE_WHY_MAX, "the archiver ended with code %d: the log says why",
+			 info->si_status);
+	else
+		snprintf(why, ARCHIVE_WHY_MAX, "the archiver was killed by signal %d",
+			 info->si_status);
+	log_error("%s; it is started again, and nothing else depends on it", why);
+	a->copied += a->last.copied;
+	a->failed += a->last.failures + 1;
+	a->last.copied = a->last.failures = 0;
+	publish(a);
+}
+
+static void on_death(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct archiver *a = w->data;
+	siginfo_t info;
+
+	(void)events;
+	if (!spawn_has_ended(a->pidfd, &info))
+		return;
+	on_report(loop, &a->report, 0);
+	ev_io_stop(loop, &a->report);
+	ev_io_stop(loop, &a->death);
+	close(a->reports);
+	close(a->pidfd);
+	a->pid = 0;
+	note_end(a, &info);
+	start_later(a);
+}
+
+void archiver_open(struct supervisor *sup)
+{
+	struct archiver *a;
+
+	/* An earlier supervisor's has ended with it. */
+	memset(&sup->segments.clock_map->archive, 0, sizeof(struct node_archive));
+	if (sup->settings.archive[0] == '\0')
+		return;
+	a = mem_calloc(1, sizeof(*a));
+	a->sup = sup;
+	a->last.shards = sup->shards;
+	ev_init(&a->death, on_death);
+	ev_init(&a->report, on_report);
+	ev_init(&a->again, on_again);
+	a->death.data = a->report.data = a->again.data = a;
+	sup->archiver = a;
+	begin(a);
+}
+
+void archiver_close(struct supervisor *sup)
+{
+	static const uint8_t order = ARCHIVE_HAS_ENDED;
+	struct archiver *a = sup->archiver;
+	struct pollfd end;
+
+	if (!a || a->pid == 0)
+		return;
+	end = (struct pollfd){ .fd = a->pidfd, .events = POLLIN };
+	if (!sup->is_now)
+		(void)send(a->reports, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
+	if (!sup->is_now && poll(&end, 1, LAST_COPY_MS) <= 0)
+		log_warn("the archive does not take the end of the log in time: the next start "
+			 "brings it there");
+	kill(a->pid, SIGKILL);
+	/* Not for ever: it may hang in a file system that is gone. */
+	(void)poll(&end, 1, LAST_COPY_MS);
+}
+
+/* ---- files that wait for it ----------------------------------------------------------------- */
+
+static uint64_t bytes_of_files(int dir, uint64_t first, uint64_t end)
+{
+	uint64_t bytes = 0;
+
+	for (uint64_t number = first; number < end; number++) {
+		char name[LOG_NAME_BYTES];
+		struct stat st;
+
+		log_file_name(name, number, LOG_SUFFIX);
+		if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+			bytes += (uint64_t)st.st_size;
+	}
+	return bytes;
+}
+
+/* What waits may take half of the room that the server has without it. */
+static bool takes_too_much(int dir, uint64_t bytes)
+{
+	struct statvfs fs;
+
+	return fstatvfs(dir, &fs) == 0 && bytes > (uint64_t)fs.f_bavail * fs.f_frsize;
+}
+
+bool archiver_needs(struct supervisor *sup, uint32_t shard, int dir, uint64_t first, uint64_t end)
+{
+	struct archiver *a = sup->archiver;
+	uint64_t limit = sup->settings.archive_backlog, now_ms = clock_mono_ms(), bytes;
+
+	if (!a || first < a->last.needed[shard])
+		return false;
+	bytes = bytes_of_files(dir, first, end) * sup->shards; /* the others may have as much */
+	if ((limit == 0 || bytes <= limit) && !takes_too_much(dir, bytes))
+		return true;
+	atomic_fetch_add_explicit(&words(a)->given_up, 1, memory_order_relaxed);
+	if (a->said_ms == 0 || now_ms - a->said_ms >= SAY_EVERY_MS) {
+		a->said_ms = now_ms;
+		log_error("the archive lags too far behind: logs are removed that it lacks, and it "
+			  "will have a gap; the server's own data is complete");
+	}
+	return false;
+}

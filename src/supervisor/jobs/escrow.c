@@ -1,0 +1,283 @@
+#include "jobs/escrow.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/log/names.h"
+
+#include "node.h"
+#include "process/spawn.h"
+#include "shm/segments.h"
+#include "wal/logswitch.h"
+
+#define PROGRAM "bulkhead-escrow"
+enum {
+	/* That operations may take to become final: where clients wait meanwhile, a tick; where
+	 * they do not, each shard syncs once a second. */
+	ALWAYS_MS = TICK_MS * 3 / 4,
+	OTHERWISE_MS = 1300,
+	PAUSE_MS = 1000,   /* after a failure */
+	FINISH_MS = 10000, /* that the node's end waits for a disk */
+};
+
+struct escrow_agent {
+	struct supervisor *sup;
+	/* As it was at our start: a shard may be held just because newer programs are installed. */
+	int program;
+	pid_t pid; /* 0: none runs */
+	int pidfd;
+	ev_io death;
+	struct channel channel;
+	struct control_escrow order; /* of the last one */
+
+	struct watched {
+		uint64_t key, since_ms; /* the shard's last operation at that time */
+		uint64_t owed;          /* key of its last part in the escrow; 0: none */
+	} shard[BH_SHARDS_MAX];
+	uint64_t key;        /* the largest that an escrow was ordered for */
+	bool needs_stand_in; /* for a shard without a worker */
+	uint64_t next_ms;    /* none is started before */
+	uint64_t finish_ms;  /* when the node ends at the latest; 0: it does not yet */
+	bool has_finished;
+};
+
+static void on_message(void *arg, struct control_message *msg)
+{
+	struct escrow_agent *a = arg;
+	struct node_escrow *words = &a->sup->segments.clock_map->escrow;
+	const struct control_escrow_made *made = control_payload(msg, sizeof(*made));
+
+	if (msg->fd >= 0)
+		close(msg->fd);
+	if (msg->head.type != CONTROL_ESCROW_MADE || !made)
+		return;
+	for (uint32_t s = 0; s < a->sup->shards; s++) {
+		atomic_store_explicit(&words->kept[s], made->kept[s], memory_order_release);
+		doorbell_kick(a->sup->segments.shard[s].bell);
+		if (made->owed[s] != 0 && a->shard[s].owed == 0)
+			log_info("shard %u is behind in operations over several shards: its parts "
+				 "are safe in " LOG_DIR "/" ESCROW_NAME ", and the others go on",
+				 s);
+		a->shard[s].owed = made->owed[s];
+	}
+	words->bytes = made->bytes;
+	words->made++;
+	words->is_missing = 0;
+}
+
+static void on_broken(void *arg, const char *why)
+{
+	(void)arg;
+	log_warn(PROGRAM ": %s", why);
+}
+
+static void note_failure(struct escrow_agent *a)
+{
+	a->sup->segments.clock_map->escrow.failures++;
+	a->sup->segments.clock_map->escrow.is_missing = a->order.key != 0;
+	if (a->order.is_last)
+		log_error("the end of the logs, or their escrow, cannot be written: unless the "
+			  "memory is kept, the last writes may be LOST");
+	a->needs_stand_in |= a->order.key == 0;
+	a->next_ms = clock_mono_ms() + PAUSE_MS;
+}
+
+static void on_death(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct escrow_agent *a = w->data;
+	siginfo_t info;
+
+	(void)events;
+	if (!spawn_has_ended(a->pidfd, &info))
+		return;
+	if (info.si_code != CLD_EXITED)
+		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)a->pid, info.si_status);
+	if (info.si_status != 0)
+		note_failure(a);
+	channel_finish(&a->channel);
+	ev_io_stop(loop, &a->death);
+	close(a->pidfd);
+	a->pid = 0;
+	if (a->finish_ms != 0)
+		escrow_turn(a->sup);
+}
+
+/* 0 or a negative errno. */
+static int spawn(struct escrow_agent *a)
+{
+	char *argv[] = { (char *)PROGRAM, NULL };
+	struct helper h = { .argv = argv, .program = a->program, .out = STDERR_FILENO };
+	int pair[2];
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
+		return -errno;
+	h.in = h.hold = pair[1];
+	a->pidfd = spawn_helper(a->sup, &h, &a->pid);
+	close(pair[1]);
+	if (a->pidfd < 0) {
+		close(pair[0]);
+		return a->pidfd;
+	}
+	io_set_nonblock(pair[0], true);
+	channel_open(&a->channel, pair[0], 0);
+	ev_io_set(&a->death, a->pidfd, EV_READ);
+	ev_io_start(a->sup->loop, &a->death);
+	return 0;
+}
+
+static void start(struct escrow_agent *a, uint64_t key)
+{
+	struct supervisor *sup = a->sup;
+	int dir = openat(sup->dir_fd, logswitch_dir(sup), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int err = dir < 0 ? -errno : spawn(a);
+
+	a->order = (struct control_escrow){ .abi = BH_ABI,
+					    .shards = sup->shards,
+					    .log = sup->log.number,
+					    .is_last = a->finish_ms != 0,
+					    .key = key };
+	a->needs_stand_in = false;
+	if (err == 0) {
+		segments_send_agent(sup, &a->channel);
+		channel_send(&a->channel, CONTROL_ESCROW, &a->order, sizeof(a->order), dir);
+	} else {
+		log_warn("cannot start " PROGRAM ": %s", strerror(-err));
+		note_failure(a);
+	}
+	if (dir >= 0)
+		close(dir);
+}
+
+/* Is every operation up to the key in all of its rings, or known to be void? The agent hears of no
+ * proxy that dies later. */
+static bool is_published(const struct supervisor *sup, uint64_t key)
+{
+	const struct proxypage *pages[BH_PROXIES_MAX];
+	uint64_t live = 0;
+	unsigned slot;
+
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		pages[i] = sup->segments.proxy[i].page_map;
+		live |= (uint64_t)sup->proxy[i].is_granted << i;
+	}
+	return key <= bakery_bound(pages, sup->proxies) &&
+	       bakery_settled(pages, sup->proxies, live, key, &slot);
+}
+
+/* A copy, without the parts, good until the next call; NULL: the shard does not write this log yet.
+ * Its worker may be changing the words. They only decide when an agent is started. */
+static const struct log_words *read_words(const struct supervisor *sup, uint32_t shard)
+{
+	static struct log_words log;
+	const size_t bytes = offsetof(struct log_words, part);
+	ssize_t got = pread(sup->segments.shard[shard].page_ro, &log, bytes,
+			    offsetof(struct shardpage, log));
+
+	return got == (ssize_t)bytes && log.is_complete && log.number == sup->log.number ? &log
+											 : NULL;
+}
+
+/* The key up to which the shard needs a new escrow; 0: it needs none. One that has paid what it
+ * owed does, too: its data shall not stay there. */
+static uint64_t look_at(struct escrow_agent *a, uint32_t shard, uint64_t now_ms)
+{
+	const struct log_words *log = read_words(a->sup, shard);
+	uint64_t kept = a->sup->segments.clock_map->escrow.kept[shard];
+	uint64_t wait_ms = a->sup->settings.appendfsync == FSYNC_ALWAYS ? ALWAYS_MS : OTHERWISE_MS;
+	struct watched *w = &a->shard[shard];
+
+	if (!log)
+		return 0;
+	if (w->key <= kept || w->key <= log->key_base ||
+	    (w->key <= log->synced_key && w->key < log->open_key)) {
+		w->key = log->committed_key;
+		w->since_ms = now_ms;
+	} else if (now_ms - w->since_ms >= wait_ms && w->key <= log->disk_key) {
+		return log->disk_key - log->key_base;
+	}
+	return w->owed != 0 && w->owed <= log->disk_key ? a->key : 0;
+}
+
+void escrow_turn(struct supervisor *sup)
+{
+	struct escrow_agent *a = sup->escrow;
+	uint64_t now_ms = clock_mono_ms(), key = 0;
+
+	if (a->finish_ms != 0 && !a->has_finished)
+		node_helper_ended(sup); /* or has had its time */
+	if (a->finish_ms != 0)
+		return;
+	a->needs_stand_in &= logswitch_is_on(sup);
+	for (uint32_t s = 0; s < sup->shards && logswitch_is_on(sup); s++) {
+		uint64_t needed = look_at(a, s, now_ms);
+
+		if (needed > key && is_published(sup, needed))
+			key = needed;
+	}
+	if (key == 0)
+		sup->segments.clock_map->escrow.is_missing = 0;
+	if (key > a->key)
+		a->key = key;
+	if ((key != 0 || a->needs_stand_in) && a->pid == 0 && now_ms >= a->next_ms)
+		start(a, key != 0 ? a->key : 0);
+}
+
+void escrow_stand_in(struct supervisor *sup)
+{
+	sup->escrow->needs_stand_in = true;
+	escrow_turn(sup);
+}
+
+void escrow_open(struct supervisor *sup)
+{
+	struct escrow_agent *a = sup->escrow = mem_calloc(1, sizeof(*a));
+
+	a->sup = sup;
+	a->program = spawn_pin(sup, PROGRAM);
+	channel_init(&a->channel, sup->loop, on_message, on_broken, a);
+	ev_init(&a->death, on_death);
+	a->death.data = a;
+}
+
+/* It would do no harm, but it holds somebody's data. */
+void escrow_discharge(const struct supervisor *sup)
+{
+	if (sup->is_adopted || !logswitch_has_all(sup) || sup->escrow->key != 0)
+		return;
+	int dir = openat(sup->dir_fd, LOG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0)
+		return;
+	(void)unlinkat(dir, ESCROW_NAME, 0);
+	close(dir);
+}
+
+static bool is_all_final(const struct supervisor *sup)
+{
+	for (uint32_t s = 0; s < sup->shards; s++) {
+		const struct log_words *log = read_words(sup, s);
+
+		if (log && log->stable != log->end)
+			return false;
+	}
+	return true;
+}
+
+bool escrow_finish(struct supervisor *sup)
+{
+	struct escrow_agent *a = sup->escrow;
+
+	if (a->finish_ms == 0)
+		a->finish_ms = clock_mono_ms() + FINISH_MS;
+	if (a->pid == 0 && !a->order.is_last && logswitch_has_all(sup) && !is_all_final(sup))
+		start(a, 0);
+	a->has_finished = a->pid == 0 || clock_mono_ms() >= a->finish_ms;
+	return !a->has_finished;
+}

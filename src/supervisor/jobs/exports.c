@@ -1,0 +1,282 @@
+/*
+ * Starts exporters and sees them end. What they write, and from where on, is between them and the
+ * proxy that has asked; this process only knows whether one is there, and how it ended.
+ */
+#include "jobs/exports.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/export.h"
+
+#include "node.h"
+#include "process/roles.h"
+#include "process/spawn.h"
+#include "wal/logswitch.h"
+
+#define NO_LOG \
+	"ERR an RDB file is made from checkpoints and logs: this server runs with appendonly = no"
+#define NEW_LOG \
+	"ERR an RDB file is made from checkpoints and logs, which do not hold all data yet: try " \
+	"again later"
+
+/* For the data that it holds at a time; less only makes it slower. */
+#define MEMORY_MIN (32ull << 20)
+#define MEMORY_MAX (4ull << 30)
+
+struct exports {
+	struct supervisor *sup;
+	pid_t pid; /* 0: there is none */
+	int pidfd;
+	int hold; /* closed at the other end when the exporter has its files; -1: it has them */
+	ev_io death, opened;
+	uint64_t saves;    /* as in struct control_export */
+	bool is_file_owed; /* when the node has stopped */
+};
+
+static struct node_exports *words(const struct exports *x)
+{
+	return &x->sup->segments.clock_map->exports;
+}
+
+bool exports_hold_files(const struct supervisor *sup)
+{
+	return sup->exports->hold >= 0;
+}
+
+pid_t exports_pid(const struct supervisor *sup)
+{
+	return sup->exports->pid;
+}
+
+/* ---- the end -------------------------------------------------------------------------------- */
+
+static void release_files(struct exports *x)
+{
+	if (x->hold < 0)
+		return;
+	ev_io_stop(x->sup->loop, &x->opened);
+	close(x->hold);
+	x->hold = -1;
+}
+
+static void on_opened(struct ev_loop *loop, ev_io *w, int events)
+{
+	(void)loop;
+	(void)events;
+	release_files(w->data);
+}
+
+static void note_end(struct exports *x, bool is_good)
+{
+	struct node_exports *n = words(x);
+
+	atomic_fetch_add_explicit(is_good ? &n->done : &n->failed, 1, memory_order_relaxed);
+	if (x->saves != 0) {
+		atomic_store_explicit(&n->has_failed, !is_good, memory_order_relaxed);
+		if (is_good)
+			atomic_store_explicit(&n->saved_ms, clock_real_ms(), memory_order_relaxed);
+		atomic_store_explicit(&n->tried_saves, x->saves, memory_order_release);
+	}
+	atomic_store_explicit(&n->begun_ms, 0, memory_order_release);
+}
+
+static void on_death(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct exports *x = w->data;
+	siginfo_t info;
+
+	(void)events;
+	if (!spawn_has_ended(x->pidfd, &info))
+		return;
+	if (info.si_code != CLD_EXITED)
+		log_error("the exporter (pid %d) was killed by signal %d; no data is touched by "
+			  "that",
+			  (int)x->pid, info.si_status);
+	release_files(x);
+	ev_io_stop(loop, &x->death);
+	close(x->pidfd);
+	x->pid = 0;
+	note_end(x, info.si_code == CLD_EXITED && info.si_status == 0);
+	node_helper_ended(x->sup);
+}
+
+/* ---- the start ------------------------------------------------------------------------------ */
+
+static uint64_t memory_for_export(const struct exports *x)
+{
+	int64_t room = node_memory_room(&x->sup->segments.clock_map->memory, NODE_TIGHT_PERCENT);
+
+	if (room / 2 < (int64_t)MEMORY_MIN)
+		return MEMORY_MIN;
+	return (uint64_t)room / 2 < MEMORY_MAX ? (uint64_t)room / 2 : MEMORY_MAX;
+}
+
+/* What the setting maxmemory-policy wants. */
+static uint32_t flag_of_policy(int policy)
+{
+	switch ((enum settings_maxmemory_policy)policy) {
+	case POLICY_ALLKEYS_LRU:
+	case POLICY_VOLATILE_LRU:
+		return EXPORT_LRU;
+	case POLICY_ALLKEYS_LFU:
+	case POLICY_VOLATILE_LFU:
+		return EXPORT_LFU;
+	default:
+		return 0;
+	}
+}
+
+static int start(struct exports *x, int orders, int hold, bool is_running)
+{
+	struct supervisor *sup = x->sup;
+	struct settings *s = &sup->settings;
+	char memory[24], flags[16], decay[16];
+	char *argv[] = { (char *)"bulkhead-export",
+			 is_running ? (char *)"--running" : (char *)"--stopped",
+			 (char *)"--memory",
+			 memory,
+			 (char *)"--flags",
+			 flags,
+			 (char *)"--lfu-decay",
+			 decay,
+			 sup->dir,
+			 x->saves != 0 || !is_running ? (char *)"--to" : NULL,
+			 s->dbfilename,
+			 NULL };
+
+	snprintf(memory, sizeof(memory), "%" PRIu64, memory_for_export(x));
+	snprintf(flags, sizeof(flags), "%" PRIu32, flag_of_policy(s->maxmemory_policy));
+	snprintf(decay, sizeof(decay), "%d", s->lfu_decay_time);
+	return spawn_helper(sup,
+			    &(struct helper){ .argv = argv,
+					      .in = orders,
+					      .out = orders,
+					      .hold = hold,
+					      .nice = EXPORTER_NICE },
+			    &x->pid);
+}
+
+static void watch(struct exports *x)
+{
+	ev_io_set(&x->death, x->pidfd, EV_READ);
+	ev_io_start(x->sup->loop, &x->death);
+	log_info("export: started pid %d", (int)x->pid);
+}
+
+/* Returns the end of the exporter's socket that the proxy gets, or a negative errno. */
+static int begin(struct exports *x)
+{
+	int orders[2], hold[2], err;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, orders) != 0)
+		return -errno;
+	io_set_nonblock(orders[0], true); /* the proxy's end only */
+	if (pipe2(hold, O_CLOEXEC) != 0) {
+		err = -errno;
+		close(orders[0]);
+		close(orders[1]);
+		return err;
+	}
+	x->pidfd = start(x, orders[1], hold[1], true);
+	close(orders[1]);
+	close(hold[1]);
+	if (x->pidfd < 0) {
+		close(orders[0]);
+		close(hold[0]);
+		return x->pidfd;
+	}
+	x->hold = hold[0];
+	ev_io_set(&x->opened, x->hold, EV_READ);
+	ev_io_start(x->sup->loop, &x->opened);
+	watch(x);
+	atomic_store_explicit(&words(x)->begun_ms, clock_real_ms(), memory_order_relaxed);
+	return orders[0];
+}
+
+static void refuse(struct slot *proxy, const struct control_export *request, uint32_t result,
+		   const char *why)
+{
+	struct control_request answer = { .id = request->request.id, .result = result };
+
+	channel_send_tail(&proxy->channel, CONTROL_RESULT, &answer, sizeof(answer), why,
+			  strlen(why), -1);
+}
+
+void exports_asked(struct slot *proxy, const struct control_export *request)
+{
+	struct exports *x = proxy->sup->exports;
+	char why[SLOT_REASON_MAX];
+	int fd;
+
+	if (!logswitch_has_all(x->sup)) {
+		refuse(proxy, request, 1, x->sup->settings.appendonly ? NEW_LOG : NO_LOG);
+		return;
+	}
+	if (x->pid != 0 || x->sup->loader) {
+		refuse(proxy, request, EXPORT_IS_BUSY, "");
+		return;
+	}
+	x->saves = request->saves;
+	fd = begin(x);
+	if (fd < 0) {
+		snprintf(why, sizeof(why), "ERR the exporter cannot be started: %s", strerror(-fd));
+		log_error("%s", why + strlen("ERR "));
+		note_end(x, false);
+		refuse(proxy, request, 1, why);
+		return;
+	}
+	channel_send(&proxy->channel, CONTROL_EXPORTER, request, sizeof(*request), fd);
+	close(fd);
+}
+
+/* ---- the node stops ------------------------------------------------------------------------- */
+
+void exports_owe_file(struct supervisor *sup, bool is_owed)
+{
+	sup->exports->is_file_owed = is_owed && !sup->loader;
+}
+
+bool exports_finish(struct supervisor *sup)
+{
+	struct exports *x = sup->exports;
+
+	if (!x->is_file_owed)
+		return false;
+	if (x->pid != 0)
+		return true; /* one that was begun earlier lacks what came later */
+	x->is_file_owed = false;
+	x->saves = 0;
+	x->pidfd = start(x, STDIN_FILENO, STDERR_FILENO, false);
+	if (x->pidfd < 0) {
+		log_error("the RDB file cannot be written: the exporter does not start: %s",
+			  strerror(-x->pidfd));
+		return false;
+	}
+	watch(x);
+	return true;
+}
+
+void exports_open(struct supervisor *sup)
+{
+	struct exports *x = mem_calloc(1, sizeof(*x));
+
+	x->sup = sup;
+	x->hold = x->pidfd = -1;
+	ev_init(&x->death, on_death);
+	ev_init(&x->opened, on_opened);
+	x->death.data = x->opened.data = x;
+	sup->exports = x;
+	/* An earlier supervisor's has ended with it. */
+	atomic_store_explicit(&words(x)->begun_ms, 0, memory_order_relaxed);
+}

@@ -1,0 +1,27 @@
+/* Exports: the data as an RDB file, written by a process of its own (ADR 22). One at a time. */
+#ifndef BULKHEAD_SUPERVISOR_JOBS_EXPORTS_H
+#define BULKHEAD_SUPERVISOR_JOBS_EXPORTS_H
+
+#include "supervisor.h"
+
+enum { EXPORTER_NICE = 10 };
+
+/* Once, at start. */
+void exports_open(struct supervisor *sup);
+
+/* A proxy's request; the answer goes to its channel. */
+void exports_asked(struct slot *proxy, const struct control_export *request);
+
+/* Is an exporter about to open files of the logs? Then none may be removed. */
+bool exports_hold_files(const struct supervisor *sup);
+
+/* Does the node leave an RDB file behind when it has stopped? */
+void exports_owe_file(struct supervisor *sup, bool is_owed);
+/* All shards have ended. False: there is nothing to write, or nothing any more. Else
+ * node_helper_ended() follows. */
+bool exports_finish(struct supervisor *sup);
+
+/* Of the exporter; 0: there is none. */
+pid_t exports_pid(const struct supervisor *sup);
+
+#endif

@@ -1,0 +1,207 @@
+/*
+ * The supervisor parses no data, so `bulkheadctl import` does the load, over a socket pair whose
+ * other end goes to proxy 0. Until it has succeeded, clients get LOADING, and the partial dataset
+ * is not exported, archived or handed to a later supervisor. The Redis files are only read.
+ */
+#include "jobs/loader.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/log/names.h"
+
+#include "jobs/loader_wal.h"
+#include "node.h"
+#include "process/crashes.h"
+#include "process/spawn.h"
+#include "wal/logswitch.h"
+
+struct loader {
+	struct buf path;
+	pid_t pid; /* 0: not started */
+	ev_io death;
+	uint64_t crashes_before;
+};
+
+static bool exists(const struct supervisor *sup, const char *name)
+{
+	struct stat st;
+
+	return fstatat(sup->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
+}
+
+/* Loads the file if it exists and nothing else takes precedence. */
+static void consider(struct supervisor *sup, const char *name, bool is_aof)
+{
+	const struct settings *s = &sup->settings;
+
+	if (!exists(sup, name))
+		return;
+	if (sup->loader) {
+		log_warn("%s/%s is not loaded: %s takes precedence", sup->dir, name,
+			 sup->loader->path.data);
+	} else if (is_aof && !s->appendonly) {
+		log_warn("%s/%s is not loaded: appendonly is no", sup->dir, name);
+	} else if (!s->appendonly || loader_wal_is_unused(sup->dir_fd)) {
+		sup->loader = mem_calloc(1, sizeof(*sup->loader));
+		buf_printf(&sup->loader->path, "%s/%s", sup->dir, name);
+		buf_append(&sup->loader->path, "", 1);
+	} else if (s->rdb_on_save && !is_aof) {
+		log_info("%s/%s is not loaded: the server has its own WAL", sup->dir, name);
+	} else {
+		log_warn("%s/%s is not loaded: the server has its own WAL; "
+			 "to load it, use bulkheadctl import",
+			 sup->dir, name);
+	}
+}
+
+static void roll_back(const struct supervisor *sup)
+{
+	const int err = loader_wal_roll_back(sup->dir_fd);
+
+	if (err != 0)
+		fatal(EX_IOERR, "cannot discard the incomplete load in %s/" LOG_DIR ": %s",
+		      sup->dir, strerror(-err));
+}
+
+void loader_find(struct supervisor *sup)
+{
+	roll_back(sup);
+	consider(sup, "appendonlydir", true);
+	consider(sup, "appendonly.aof", true);
+	consider(sup, sup->settings.dbfilename, false);
+	if (sup->loader && sup->settings.node_id != 0)
+		fatal(EX_CONFIG,
+		      "a node with a node-id does not load %s: an old copy would bring deleted "
+		      "data back on every peer. Move it away to get the data from the peers, or "
+		      "start once without node-id and peers to load it",
+		      sup->loader->path.data);
+}
+
+void loader_open(struct supervisor *sup)
+{
+	const int err = logswitch_has_all(sup) ? loader_wal_begin(sup->dir_fd) : 0;
+
+	if (err != 0)
+		fatal(EX_CANTCREAT, "cannot create %s/" WAL_LOADING_PATH ": %s", sup->dir,
+		      strerror(-err));
+	sup->segments.clock_map->import.is_loading = true;
+}
+
+static void destroy(struct supervisor *sup)
+{
+	buf_free(&sup->loader->path);
+	mem_free(sup->loader);
+	sup->loader = NULL;
+}
+
+static void refuse(struct supervisor *sup, const char *why)
+{
+	log_error(
+		"cannot load %s: %s. It is unchanged. Correct the cause, or move it away to start "
+		"without it; bulkheadctl import then loads the readable part",
+		sup->loader->path.data, why);
+	sup->exit_code = EX_CONFIG;
+	node_stop(sup);
+}
+
+static void commit(struct supervisor *sup)
+{
+	const int err = logswitch_has_all(sup) ? loader_wal_commit(sup->dir_fd) : 0;
+
+	if (err != 0) {
+		refuse(sup, strerror(-err));
+		return;
+	}
+	log_info("loaded %s", sup->loader->path.data);
+	destroy(sup);
+	nodepage_complete(sup);
+	sup->segments.clock_map->import.is_loading = false;
+	node_loaded(sup);
+}
+
+static void on_death(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct supervisor *sup = w->data;
+	siginfo_t info;
+
+	(void)events;
+	if (!spawn_has_ended(w->fd, &info))
+		return;
+	ev_io_stop(loop, w);
+	close(w->fd);
+	if (sup->is_stopping)
+		return;
+	if (info.si_code != CLD_EXITED)
+		refuse(sup, "the loader was killed");
+	else if (info.si_status != 0)
+		refuse(sup, "see the messages above");
+	else if (crashes_total(sup) != sup->loader->crashes_before)
+		refuse(sup, "a process crashed during the load");
+	else
+		commit(sup);
+}
+
+/* Returns a pidfd or a negative errno. */
+static int spawn(struct supervisor *sup)
+{
+	char *argv[] = { (char *)"bulkheadctl",
+			 (char *)"--dir",
+			 sup->dir,
+			 (char *)"import",
+			 (char *)"--startup",
+			 sup->loader->path.data,
+			 logswitch_has_all(sup) ? (char *)"--await-wal" : NULL,
+			 NULL };
+	struct helper helper = { .argv = argv, .out = STDERR_FILENO, .hold = STDERR_FILENO };
+	int pair[2], pidfd;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+		return -errno;
+	io_set_nonblock(pair[0], true);
+	helper.in = pair[1];
+	pidfd = spawn_helper(sup, &helper, &sup->loader->pid);
+	if (pidfd >= 0)
+		channel_send(&sup->proxy[0].channel, CONTROL_LOADER, "", 0, pair[0]);
+	close(pair[0]);
+	close(pair[1]);
+	return pidfd;
+}
+
+void loader_start(struct supervisor *sup)
+{
+	struct loader *loader = sup->loader;
+	int pidfd;
+
+	if (loader->pid != 0 || sup->is_stopping)
+		return;
+	log_info("loading %s", loader->path.data);
+	loader->crashes_before = crashes_total(sup);
+	pidfd = spawn(sup);
+	if (pidfd < 0) {
+		refuse(sup, pidfd == -ENOENT ? "bulkheadctl is not installed" : strerror(-pidfd));
+		return;
+	}
+	ev_io_init(&loader->death, on_death, pidfd, EV_READ);
+	loader->death.data = sup;
+	ev_io_start(sup->loop, &loader->death);
+}
+
+void loader_close(struct supervisor *sup)
+{
+	if (!sup->loader)
+		return;
+	ev_io_stop(sup->loop, &sup->loader->death);
+	destroy(sup);
+	roll_back(sup);
+}

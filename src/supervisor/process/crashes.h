@@ -1,0 +1,64 @@
+/* The crash list and the quarantine: what died, of what, and which requests are refused because
+ * of it. */
+#ifndef BULKHEAD_SUPERVISOR_PROCESS_CRASHES_H
+#define BULKHEAD_SUPERVISOR_PROCESS_CRASHES_H
+
+#include "bulkhead/base/buf.h"
+
+#include "supervisor.h"
+
+enum {
+	CRASHES_MAX = 64,
+	QUARANTINE_MAX = 64,
+	QUARANTINE_WINDOW_MS = 600000,   /* two crashes with one fingerprint within this time */
+	QUARANTINE_PENALTY_MAX_S = 3600, /* the penalty doubles up to this */
+	CRASH_TEXT_MAX = 512,
+	CRASHLOG_BYTES = 65536, /* of its segment */
+};
+
+/* A quarantined request is refused on every shard. */
+#define QUARANTINE_ALL_SHARDS UINT32_MAX
+
+/* One unexpected death. It outlives this program in shared memory: see struct crash_log. */
+struct crash {
+	uint64_t id; /* from 1 on; the name in `bulkheadctl crash show` */
+	uint64_t time_ms, mono_ms;
+	enum role role;
+	uint32_t slot, generation;
+	int32_t pid;
+	int signal, exit_code; /* signal 0: it exited */
+	bool is_core_dumped;
+	uint32_t phase;               /* enum crash_phase when it died */
+	struct crash_request request; /* fingerprint 0: none was running */
+	char cause[96];
+	char text[CRASH_TEXT_MAX]; /* last words; may be empty */
+};
+
+/* Opens the lists in their segment, which is new and zero, or an earlier node's. Of that, what is
+ * not whole is dropped. */
+void crashes_open(struct supervisor *sup);
+
+/* Adds a death, unless it is there already: an earlier supervisor may have seen it. A worker's
+ * request that has crashed twice goes into quarantine. */
+void crashes_add(struct supervisor *sup, const struct crash *crash);
+
+/* Texts for the admin socket, appended to *out. show returns false if there is no such crash. */
+void crashes_list(const struct supervisor *sup, struct buf *out);
+bool crashes_show(const struct supervisor *sup, uint64_t id, struct buf *out);
+void crashes_clear(struct supervisor *sup);
+/* Those that are kept, and all since the list was last cleared. */
+uint32_t crashes_count(const struct supervisor *sup);
+uint64_t crashes_total(const struct supervisor *sup);
+
+/* "'incr' with 2 arguments, key 'x'", or "" if no request was running. Bytes are escaped. */
+void crash_request_text(const struct crash_request *request, char *dst, size_t size);
+
+/* Sends the whole list to one proxy. */
+void quarantine_send(struct slot *proxy);
+void quarantine_list(const struct supervisor *sup, struct buf *out);
+/* Refuses a fingerprint for `seconds` on all shards; false if the list is full. */
+bool quarantine_add(struct supervisor *sup, uint64_t fingerprint, uint32_t seconds);
+/* Removes one fingerprint, or all with 0. Returns how many. */
+uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint);
+
+#endif

@@ -1,0 +1,100 @@
+/*
+ * A role increments a counter in its crash page once per turn of its loop, at least several times a
+ * second. A counter that stands still means a role that serves nobody.
+ *
+ * Standing still is counted in ticks of this process, each of at most two tick lengths: when the
+ * whole machine or control group was frozen for a minute, nobody is found guilty of that minute.
+ */
+#include "process/heartbeat.h"
+
+#include <stdio.h>
+
+#include "bulkhead/base/log.h"
+
+#include "process/proc.h"
+#include "process/roles.h"
+
+/* Closing the control socket without exiting: the role cannot be told anything any more. */
+static void check_channel(struct slot *slot, uint32_t elapsed_ms)
+{
+	if (!slot->channel.is_eof)
+		return;
+	slot->eof_ms += elapsed_ms;
+	if (slot->eof_ms >= EOF_GRACE_MS && slot->policy.state != SLOT_STOPPING)
+		slot_violation(slot, "it closed its control socket and did not exit");
+}
+
+static bool is_expected_to_beat(const struct slot *slot)
+{
+	return slot->is_granted && slot->policy.state != SLOT_STOPPING;
+}
+
+/* What may take long without a turn of the loop: giving an arena back to the kernel before a
+ * cold start, and whatever a role declares. A value that is no phase counts as none. */
+static bool is_long_work(uint32_t phase)
+{
+	return phase == CRASH_PHASE_STARTING || phase == CRASH_PHASE_LOADING ||
+	       phase == CRASH_PHASE_BUSY;
+}
+
+/* By a signal or a debugger: then what it was running is not to blame. */
+static bool is_stopped(const struct slot *slot)
+{
+	char state = proc_state(slot->pid);
+
+	return state == 'T' || state == 't';
+}
+
+static void check_beat(struct slot *slot, uint32_t elapsed_ms)
+{
+	const struct settings *s = &slot->sup->settings;
+	uint64_t beat = atomic_load_explicit(&slot->crashpage->heartbeat, memory_order_relaxed);
+	uint32_t phase = atomic_load_explicit(&slot->crashpage->phase, memory_order_relaxed);
+	uint64_t limit_ms = (uint64_t)s->worker_stall_ms;
+
+	if (beat != slot->beat) {
+		if (slot->is_warned)
+			log_info("%s shows signs of life again, after %u ms", slot_label(slot),
+				 slot->still_ms);
+		slot->beat = beat;
+		slot->still_ms = 0;
+		slot->is_warned = false;
+		return;
+	}
+	slot->still_ms += elapsed_ms;
+	if (is_long_work(phase))
+		limit_ms *= BUSY_FACTOR;
+	if (slot->still_ms >= limit_ms) {
+		snprintf(slot->reason, sizeof(slot->reason), "no sign of life for %u ms",
+			 slot->still_ms);
+		log_error("%s has shown no sign of life for %u ms: SIGABRT", slot_label(slot),
+			  slot->still_ms);
+		slot->was_stalled = true;
+		slot->was_halted = is_stopped(slot);
+		slot_event(slot, SLOT_STALLED);
+		return;
+	}
+	if (!slot->is_warned && slot->still_ms >= (uint32_t)s->worker_stall_warn_ms) {
+		slot->is_warned = true;
+		log_warn("%s has shown no sign of life for %u ms%s; at %llu ms it will be killed",
+			 slot_label(slot), slot->still_ms,
+			 is_long_work(phase) ? " (it declared long work)" : "",
+			 (unsigned long long)limit_ms);
+	}
+}
+
+void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms)
+{
+	struct slot *slot;
+
+	if (elapsed_ms > 2 * TICK_MS)
+		elapsed_ms = 2 * TICK_MS;
+	slots_each(slot, i, sup)
+	{
+		if (slot->pid == 0)
+			continue;
+		check_channel(slot, elapsed_ms);
+		if (is_expected_to_beat(slot))
+			check_beat(slot, elapsed_ms);
+	}
+}

@@ -1,0 +1,262 @@
+/*
+ * The slot table. Everything that happens to a role arrives here as an event; policy.c decides,
+ * this file carries it out and tells those who wait for the outcome: proxies (SHARD_STATE),
+ * operators (restart.c), the shutdown, the banner.
+ */
+#include "process/roles.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/shardpage.h"
+
+#include "control/handshake.h"
+#include "control/messages.h"
+#include "node.h"
+#include "process/deaths.h"
+#include "process/restart.h"
+#include "process/spawn.h"
+
+enum { GOSSIP_STOP_MS = 3 * GOSSIP_DRAIN_MS }; /* STOP to SIGKILL */
+
+const char *slot_name(const struct slot *slot)
+{
+	static char text[48];
+
+	snprintf(text, sizeof(text), "%s %u", role_name(slot->role), slot->index);
+	return text;
+}
+
+const char *slot_label(const struct slot *slot)
+{
+	static char text[96];
+
+	snprintf(text, sizeof(text), "%s %u (pid %d, generation %u)", role_name(slot->role),
+		 slot->index, (int)slot->pid, slot->generation);
+	return text;
+}
+
+static void on_timer(struct ev_loop *loop, ev_timer *w, int events)
+{
+	struct slot *slot = w->data;
+	char why[SLOT_REASON_MAX] = "";
+
+	(void)loop;
+	(void)events;
+	switch (slot->policy.state) {
+	case SLOT_STARTING:
+		snprintf(why, sizeof(why), "it has not said HELLO within %d ms", HELLO_MS);
+		break;
+	case SLOT_LOADING:
+		snprintf(why, sizeof(why), "it is not ready after %d ms", READY_MS);
+		break;
+	case SLOT_DRAINING:
+		if (slot->role == ROLE_GOSSIP) {
+			log_warn("%s has not finished within its deadline: SIGKILL",
+				 slot_label(slot));
+			slot_event(slot, SLOT_IN_THE_WAY);
+			return;
+		}
+		log_warn("%s has not finished within its deadline: SIGTERM", slot_label(slot));
+		break;
+	case SLOT_STOPPING:
+		log_warn("%s is still there after %d ms: SIGKILL", slot_label(slot), KILL_MS);
+		break;
+	default:
+		break;
+	}
+	if (why[0]) {
+		log_error("%s: %s", slot_label(slot), why);
+		snprintf(slot->reason, sizeof(slot->reason), "%s", why);
+	}
+	slot_event(slot, SLOT_TIMER);
+}
+
+static void slot_init(struct slot *slot, struct supervisor *sup, enum role role, uint32_t index)
+{
+	*slot = (struct slot){ .sup = sup,
+			       .role = role,
+			       .index = index,
+			       .pidfd = -1,
+			       .crashpage_fd = -1,
+			       .start = { .mode = START_FRESH } };
+	policy_init(&slot->policy);
+	ev_init(&slot->timer, on_timer);
+	slot->timer.data = slot;
+	deaths_init(slot);
+	channel_init(&slot->channel, sup->loop, messages_handle, messages_broken, slot);
+}
+
+void roles_init(struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->shards; i++)
+		slot_init(&sup->worker[i], sup, ROLE_WORKER, i);
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		slot_init(&sup->proxy[i], sup, ROLE_PROXY, i);
+	slot_init(&sup->gossip, sup, ROLE_GOSSIP, 0);
+}
+
+void roles_start(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	slots_each(slot, i, sup) slot_event(slot, SLOT_START);
+}
+
+static struct policy_limits limits_for(const struct slot *slot)
+{
+	const struct settings *s = &slot->sup->settings;
+
+	if (slot->role == ROLE_GOSSIP)
+		return (struct policy_limits){ .hello_ms = HELLO_MS,
+					       .ready_ms = READY_MS,
+					       .restart_ms = GOSSIP_STOP_MS,
+					       .shutdown_ms = GOSSIP_STOP_MS,
+					       .kill_ms = KILL_MS };
+	return (struct policy_limits){
+		.hello_ms = HELLO_MS,
+		/* How long it takes to read the log depends on the data. */
+		.ready_ms = slot->role == ROLE_WORKER &&
+					    (slot->start.mode == START_COLD || s->appendonly)
+				    ? 0
+				    : READY_MS,
+		.restart_ms = (uint32_t)s->restart_deadline_ms,
+		.shutdown_ms = (uint32_t)s->shutdown_deadline_ms,
+		.kill_ms = KILL_MS,
+	};
+}
+
+/* By pidfd, so a recycled process id is never hit. */
+static void send_signal(struct slot *slot, int sig)
+{
+	BH_ASSERT(slot->pidfd >= 0);
+	if (syscall(SYS_pidfd_send_signal, slot->pidfd, sig, NULL, 0u) != 0)
+		log_debug("signal %d to %s: %m", sig, slot_label(slot));
+}
+
+static void set_timer(struct slot *slot, const struct policy_step *step)
+{
+	if (step->actions & (SLOT_DO_ARM | SLOT_DO_DISARM))
+		ev_timer_stop(slot->sup->loop, &slot->timer);
+	if (step->actions & SLOT_DO_ARM) {
+		ev_now_update(slot->sup->loop);
+		ev_timer_set(&slot->timer, step->timer_ms / 1000.0, 0.0);
+		ev_timer_start(slot->sup->loop, &slot->timer);
+	}
+}
+
+static void start_process(struct slot *slot)
+{
+	int err = spawn_role(slot);
+
+	if (err == 0) {
+		restart_observe(slot, RESTART_STARTED);
+		return;
+	}
+	snprintf(slot->reason, sizeof(slot->reason), "cannot start: %s", strerror(-err));
+	log_error("%s %s", slot_name(slot), slot->reason);
+	slot_event(slot, SLOT_SPAWN_FAILED);
+}
+
+static void perform(struct slot *slot, const struct policy_step *step)
+{
+	set_timer(slot, step);
+	if (step->actions & SLOT_DO_ASK)
+		channel_send(&slot->channel, CONTROL_STOP, NULL, 0, -1);
+	if (step->actions & SLOT_DO_TERM)
+		send_signal(slot, SIGTERM);
+	if (step->actions & SLOT_DO_ABORT)
+		send_signal(slot, SIGABRT);
+	if (step->actions & SLOT_DO_KILL)
+		send_signal(slot, SIGKILL);
+	if (step->actions & SLOT_DO_GREET)
+		handshake_greet(slot);
+	if (step->actions & SLOT_DO_SPAWN)
+		start_process(slot);
+}
+
+struct control_shard_state roles_shard_state(const struct slot *worker)
+{
+	struct control_shard_state state = { .shard = worker->index,
+					     .generation = worker->generation };
+
+	if (worker->policy.state == SLOT_HELD) {
+		state.state = SHARD_HELD;
+		return state;
+	}
+	/* A draining worker still works; one that was signalled does not. */
+	if (worker->policy.state == SLOT_STOPPING || !worker->is_granted)
+		state.state = SHARD_DOWN;
+	else
+		state.state = worker->ready_ns != 0 ? SHARD_UP : SHARD_LOADING;
+	return state;
+}
+
+/* Tells all proxies when what they were told last is no longer true. */
+static void announce_shard(struct slot *worker)
+{
+	struct control_shard_state now = roles_shard_state(worker);
+
+	if (now.state == worker->announced.state && now.generation == worker->announced.generation)
+		return;
+	worker->announced = now;
+	roles_broadcast(worker->sup, ROLE_PROXY, CONTROL_SHARD_STATE, &now, sizeof(now), -1);
+}
+
+void roles_broadcast(struct supervisor *sup, enum role role, enum control_type type,
+		     const void *payload, size_t len, int fd)
+{
+	struct slot *slot;
+
+	slots_each(slot, i, sup)
+	{
+		if (slot->role == role && slot->is_granted)
+			channel_send(&slot->channel, type, payload, len, fd);
+	}
+}
+
+static void report_trouble(struct slot *slot, const struct policy_step *step)
+{
+	if (slot->policy.state == SLOT_BACKOFF)
+		log_warn("%s: next start in %u ms", slot_name(slot), step->timer_ms);
+	else if (slot->policy.state == SLOT_HELD)
+		log_error("%s is held: %s; correct that, then: bulkheadctl restart %s",
+			  slot_name(slot), slot->reason, slot_name(slot));
+	else
+		return;
+	restart_observe(slot, RESTART_TROUBLE);
+}
+
+void slot_event(struct slot *slot, enum slot_event event)
+{
+	struct policy_limits limits = limits_for(slot);
+	enum slot_state old = slot->policy.state;
+	struct policy_step step = policy_next(&slot->policy, event, &limits, clock_mono_ms(),
+					      (uint32_t)rng_u64(&slot->sup->rng));
+
+	log_debug("%s: %s: %s -> %s", slot_name(slot), slot_event_name(event), slot_state_name(old),
+		  slot_state_name(slot->policy.state));
+	if (step.is_ignored)
+		return;
+	report_trouble(slot, &step);
+	perform(slot, &step);
+
+	if (slot->role == ROLE_WORKER)
+		announce_shard(slot);
+	node_slot_changed(slot);
+}
+
+void slot_violation(struct slot *slot, const char *why)
+{
+	if (slot->policy.state == SLOT_STOPPING)
+		return;
+	log_error("%s: %s: SIGKILL", slot_label(slot), why);
+	snprintf(slot->reason, sizeof(slot->reason), "%s", why);
+	slot_event(slot, SLOT_VIOLATION);
+}

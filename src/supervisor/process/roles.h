@@ -1,0 +1,31 @@
+/* The slot table: applies the policy's decisions to processes. */
+#ifndef BULKHEAD_SUPERVISOR_PROCESS_ROLES_H
+#define BULKHEAD_SUPERVISOR_PROCESS_ROLES_H
+
+#include "supervisor.h"
+
+void roles_init(struct supervisor *sup);
+
+/* Starts every slot for the first time. */
+void roles_start(struct supervisor *sup);
+
+/* Feeds one event to a slot's policy and does what it decides. */
+void slot_event(struct slot *slot, enum slot_event event);
+
+/* "worker 3 (pid 123, generation 17)"; a static buffer that the next call of this function
+ * overwrites. */
+const char *slot_label(const struct slot *slot);
+/* "worker 3"; likewise. */
+const char *slot_name(const struct slot *slot);
+
+/* Sends a message to every granted process of a role. */
+void roles_broadcast(struct supervisor *sup, enum role role, enum control_type type,
+		     const void *payload, size_t len, int fd);
+
+/* The state of a shard as proxies are told. */
+struct control_shard_state roles_shard_state(const struct slot *worker);
+
+/* Protocol failure of this role: says so in the log and stops the process. */
+void slot_violation(struct slot *slot, const char *why);
+
+#endif

@@ -1,0 +1,352 @@
+/*
+ * fork and exec of a role. Runs in the supervisor; between fork and exec in the child.
+ *
+ * exec, never bare fork: a restart runs the newly installed program with a fresh address space and
+ * without a byte of the supervisor's heap. The child gets /dev/null, the log, and its control
+ * socket; every other descriptor is closed by number, so that one that lost its close-on-exec flag
+ * cannot leak.
+ *
+ * A role must not outlive the supervisor. The sign for that is end of file on the control socket,
+ * which lets it finish its work; PR_SET_PDEATHSIG sends SIGCONT, so that one that somebody stopped
+ * sees it too. One that is busy sees it when it has done what it does, so each holds a share in the
+ * lifeline (nodepage.h) for a supervisor that takes over its memory, and one that does not waits a
+ * while for the ports (listeners.c).
+ */
+#include "process/spawn.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/export.h"
+#include "bulkhead/ipc/procfd.h"
+
+#include "process/deaths.h"
+#include "shm/memory.h"
+
+#define PROGRAM_PATH_MAX 1200
+
+#ifndef P_PIDFD
+#define P_PIDFD 3
+#endif
+
+/* What the OOM killer should prefer (PROTOCOLS 6): it counts the arenas, which every role maps,
+ * against each process; killing a worker is a pause, killing a proxy loses connections. */
+enum { OOM_SCORE_WORKER = 500, OOM_SCORE_PROXY = -300, OOM_SCORE_HELPER = 1000 };
+
+static const char *program_name(enum role role)
+{
+	if (role == ROLE_GOSSIP)
+		return "bulkhead-gossip";
+	return role == ROLE_WORKER ? "bulkhead-worker" : "bulkhead-proxy";
+}
+
+/* The program's path, or false if no directory has it. */
+static bool find_program(const struct supervisor *sup, const char *name,
+			 char path[PROGRAM_PATH_MAX])
+{
+	for (size_t i = 0; i < sizeof(sup->program_dir) / sizeof(sup->program_dir[0]); i++) {
+		if (sup->program_dir[i][0] == '\0')
+			continue;
+		snprintf(path, PROGRAM_PATH_MAX, "%s/%s", sup->program_dir[i], name);
+		if (access(path, X_OK) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void need_program(const struct supervisor *sup, const char *name,
+			 char path[PROGRAM_PATH_MAX])
+{
+	if (!find_program(sup, name, path))
+		fatal(EX_OSFILE, "%s: no such program in %s%s%s", name, sup->program_dir[0],
+		      sup->program_dir[1][0] ? " or " : "", sup->program_dir[1]);
+}
+
+void spawn_locate(struct supervisor *sup)
+{
+	char *own = sup->program_dir[0], *slash;
+	char path[PROGRAM_PATH_MAX];
+	ssize_t n = readlink("/proc/self/exe", own, sizeof(sup->program_dir[0]) - 1);
+
+	if (n < 0)
+		fatal(EX_OSERR, "cannot read /proc/self/exe: %m");
+	own[n] = '\0';
+	slash = strrchr(own, '/');
+	if (slash)
+		*slash = '\0';
+#ifdef PKGLIBEXECDIR
+	snprintf(sup->program_dir[1], sizeof(sup->program_dir[1]), "%s", PKGLIBEXECDIR);
+	snprintf(sup->program_dir[2], sizeof(sup->program_dir[2]), "%s", BINDIR); /* bulkheadctl */
+#endif
+	need_program(sup, program_name(ROLE_PROXY), path);
+	need_program(sup, program_name(ROLE_WORKER), path);
+	if (sup->settings.node_id != 0) {
+		need_program(sup, program_name(ROLE_GOSSIP), path);
+		need_program(sup, "bulkhead-dialer", path);
+	}
+}
+
+/* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role
+ * that died of it would be a pause, or connections lost, for nothing. A file that may not grow is
+ * an error of the call. */
+static void reset_signals(void)
+{
+	static const int ignored[] = { SIGHUP,  SIGINT,  SIGQUIT,   SIGUSR1, SIGUSR2, SIGALRM,
+				       SIGPIPE, SIGXFSZ, SIGVTALRM, SIGPROF, SIGIO };
+	sigset_t none;
+
+	for (int sig = 1; sig < NSIG; sig++)
+		signal(sig, SIG_DFL);
+	for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
+		signal(ignored[i], SIG_IGN);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+/* Best effort: without the privilege to lower its score a role keeps the supervisor's. */
+static void set_oom_score(int score)
+{
+	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	if (dprintf(fd, "%d", score) < 0)
+		log_debug("oom_score_adj: %m");
+	close(fd);
+}
+
+static void set_limits(const struct slot *slot)
+{
+	const struct settings *s = &slot->sup->settings;
+	struct rlimit core;
+
+	if (getrlimit(RLIMIT_CORE, &core) == 0) {
+		core.rlim_cur = s->core_dump ? core.rlim_max : 0;
+		if (setrlimit(RLIMIT_CORE, &core) != 0)
+			log_warn("core dumps of %s cannot be switched: %m",
+				 program_name(slot->role));
+	}
+	if (slot->role == ROLE_WORKER && s->worker_sched_batch) {
+		struct sched_param zero = { 0 };
+
+		if (sched_setscheduler(0, SCHED_BATCH, &zero) != 0)
+			log_warn("SCHED_BATCH was refused: %m");
+	}
+}
+
+/* Gives the process exactly the descriptors of ipc/procfd.h; 1 and 2 are inherited. */
+static bool set_descriptors(int control, int lifeline)
+{
+	int null = open("/dev/null", O_RDONLY);
+
+	if (null < 0 || dup2(null, STDIN_FILENO) < 0)
+		return false;
+	/* Out of the way of each other. */
+	control = fcntl(control, F_DUPFD, PROCFD_FIRST_FREE);
+	lifeline = fcntl(lifeline, F_DUPFD, PROCFD_FIRST_FREE);
+	if (control < 0 || lifeline < 0 || dup2(control, PROCFD_CONTROL) < 0 ||
+	    dup2(lifeline, PROCFD_LIFELINE) < 0)
+		return false;
+	return close_range(PROCFD_FIRST_FREE, ~0u, 0) == 0;
+}
+
+/* The child's side of the fork. */
+static _Noreturn void become_role(const struct slot *slot, int control, int lifeline,
+				  pid_t supervisor, const char *path)
+{
+	char index[16], generation[16];
+	char *argv[] = { (char *)program_name(slot->role), index, generation, NULL };
+
+	setsid(); /* Ctrl-C in the supervisor's terminal is the supervisor's business */
+	reset_signals();
+	prctl(PR_SET_PDEATHSIG, SIGCONT);
+	if (getppid() != supervisor)
+		_exit(EX_TEMPFAIL);
+	/* For the role's seccomp filter, and so that no program it may start gains a privilege. */
+	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
+		log_warn("no_new_privs was refused: %m");
+	set_limits(slot);
+	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
+	snprintf(index, sizeof(index), "%u", slot->index);
+	snprintf(generation, sizeof(generation), "%u", slot->generation);
+	if (!set_descriptors(control, lifeline)) {
+		log_error("descriptors of %s: %m", program_name(slot->role));
+		_exit(EX_OSERR);
+	}
+	execv(path, argv);
+	log_error("cannot execute %s: %m", path);
+	_exit(EX_OSFILE);
+}
+
+/* A descriptor that tells of the child's end. On failure a negative errno, and the child is killed
+ * and reaped. */
+static int open_child(pid_t pid)
+{
+	int pidfd = (int)syscall(SYS_pidfd_open, pid, 0u);
+	int err;
+
+	if (pidfd < 0) {
+		err = -errno;
+		kill(pid, SIGKILL);
+		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+			;
+		return err;
+	}
+	io_set_cloexec(pidfd, true);
+	return pidfd;
+}
+
+/* Watches and remembers the child. */
+static int adopt(struct slot *slot, pid_t pid)
+{
+	int pidfd = open_child(pid);
+
+	if (pidfd < 0)
+		return pidfd;
+	slot->pid = pid;
+	slot->spawned_ns = clock_mono_ns();
+	deaths_watch(slot, pidfd);
+	return 0;
+}
+
+int spawn_role(struct slot *slot)
+{
+	char path[PROGRAM_PATH_MAX];
+	pid_t supervisor = getpid(), pid;
+	int pair[2], lifeline, err;
+
+	BH_ASSERT(slot->pid == 0);
+	slot->generation++;
+	nodepage_note(slot, false, false);
+	if (!find_program(slot->sup, program_name(slot->role), path))
+		return -ENOENT;
+	lifeline = nodepage_lifeline(slot->sup);
+	if (lifeline < 0)
+		return lifeline;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
+		err = -errno;
+		close(lifeline);
+		return err;
+	}
+	/* Only this end: the role decides about its own. */
+	io_set_nonblock(pair[0], true);
+	pid = fork();
+	if (pid == 0)
+		become_role(slot, pair[1], lifeline, supervisor, path);
+	err = pid < 0 ? -errno : adopt(slot, pid);
+	close(pair[1]);
+	close(lifeline);
+	if (err != 0) {
+		close(pair[0]);
+		return err;
+	}
+	channel_open(&slot->channel, pair[0], slot->generation);
+	log_info("%s %u: started pid %d, generation %u", role_name(slot->role), slot->index,
+		 (int)pid, slot->generation);
+	if (slot->role == ROLE_WORKER)
+		memory_probe_pages(slot->sup); /* while it starts, not before */
+	return 0;
+}
+
+/* ---- helpers -------------------------------------------------------------------------------- */
+
+/* Where ipc/export.h wants the exporter's. */
+enum { HELPER_HOLD_FD = EXPORT_HOLD_FD, HELPER_PROGRAM_FD, HELPER_FIRST_FREE };
+
+int spawn_pin(const struct supervisor *sup, const char *name)
+{
+	char path[PROGRAM_PATH_MAX];
+	int fd;
+
+	need_program(sup, name, path);
+	fd = open(path, O_PATH | O_CLOEXEC);
+	if (fd < 0)
+		fatal(EX_OSFILE, "cannot open %s: %m", path);
+	return fd;
+}
+
+/* Each of them out of the others' way first. */
+static bool set_helper_descriptors(const struct helper *h)
+{
+	int in = fcntl(h->in, F_DUPFD, HELPER_FIRST_FREE);
+	int out = fcntl(h->out, F_DUPFD, HELPER_FIRST_FREE);
+	int hold = fcntl(h->hold, F_DUPFD, HELPER_FIRST_FREE);
+	int program = fcntl(h->program, F_DUPFD, HELPER_FIRST_FREE);
+
+	return in >= 0 && out >= 0 && hold >= 0 && dup2(in, STDIN_FILENO) >= 0 &&
+	       dup2(out, STDOUT_FILENO) >= 0 && dup2(hold, HELPER_HOLD_FD) >= 0 &&
+	       dup3(program, HELPER_PROGRAM_FD, O_CLOEXEC) >= 0 &&
+	       close_range(HELPER_FIRST_FREE, ~0u, 0) == 0;
+}
+
+/* The child's side of the fork. It has nothing to finish when the supervisor dies. */
+static _Noreturn void become_helper(const struct helper *h, pid_t supervisor, const char *path)
+{
+	setsid();
+	reset_signals();
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != supervisor)
+		_exit(EX_TEMPFAIL);
+	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
+		log_warn("no_new_privs was refused: %m");
+	if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + h->nice) != 0)
+		log_debug("priority of %s: %m", h->argv[0]);
+	set_oom_score(OOM_SCORE_HELPER);
+	if (!set_helper_descriptors(h)) {
+		log_error("descriptors of %s: %m", h->argv[0]);
+		_exit(EX_OSERR);
+	}
+	if (h->program != 0)
+		fexecve(HELPER_PROGRAM_FD, h->argv, environ);
+	else
+		execv(path, h->argv);
+	log_error("cannot execute %s: %m", h->argv[0]);
+	_exit(EX_OSFILE);
+}
+
+int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *ret_pid)
+{
+	char path[PROGRAM_PATH_MAX];
+	pid_t supervisor = getpid(), pid;
+	int pidfd;
+
+	if (h->program == 0 && !find_program(sup, h->argv[0], path))
+		return -ENOENT;
+	pid = fork();
+	if (pid == 0)
+		become_helper(h, supervisor, path);
+	if (pid < 0)
+		return -errno;
+	pidfd = open_child(pid);
+	if (pidfd >= 0)
+		*ret_pid = pid;
+	return pidfd;
+}
+
+bool spawn_has_ended(int pidfd, siginfo_t *ret)
+{
+	int result;
+
+	*ret = (siginfo_t){ 0 };
+	do {
+		result = waitid(P_PIDFD, (id_t)pidfd, ret, WEXITED | WNOHANG);
+	} while (result != 0 && errno == EINTR);
+	if (result != 0)
+		panic("waitid: errno %d", errno);
+	return ret->si_pid != 0;
+}

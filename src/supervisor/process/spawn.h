@@ -1,0 +1,37 @@
+/* Starting a role's process: fork and exec, with the descriptors of ipc/procfd.h and nothing
+ * else. */
+#ifndef BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
+#define BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
+
+#include <signal.h>
+
+#include "supervisor.h"
+
+/* Finds out where role programs live: beside this program first (the build tree, tests), then in
+ * the installation's libexec directory. Once, at start: fatal(EX_OSFILE) if one is not there. */
+void spawn_locate(struct supervisor *sup);
+
+/* Starts the slot's next generation: sets generation, pid and pidfd, opens the channel and
+ * watches for the death. Returns 0, or a negative errno with everything as before but the
+ * generation. */
+int spawn_role(struct slot *slot);
+
+/* A program that is no role: it does one thing and ends. */
+struct helper {
+	char *const *argv; /* its name first, NULL last */
+	int program;       /* by spawn_pin(); 0: what has that name now */
+	int in, out, hold; /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
+	int nice;          /* more than the roles have */
+};
+
+/* A descriptor of the program, which stays the same when another one is installed. At start:
+ * fatal(EX_OSFILE) if it is not there. */
+int spawn_pin(const struct supervisor *sup, const char *name);
+
+/* Starts it. Returns a pidfd, which is the caller's, or a negative errno. */
+int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *ret_pid);
+
+/* Has the process of the pidfd ended? Then it is reaped, and *ret says how. */
+bool spawn_has_ended(int pidfd, siginfo_t *ret);
+
+#endif

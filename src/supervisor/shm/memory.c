@@ -1,0 +1,215 @@
+/*
+ * The node's books. An OOM kill frees no shared memory, so the node must notice before the kernel
+ * does; and the kernel's own figures for a control group cannot be used, because after a warm
+ * restart of the service the arenas are charged to the group that is gone.
+ *
+ * The supervisor holds a descriptor of every segment, and fstat(2) tells what each one takes,
+ * including pages that the allocator keeps free and holes that a reader filled. What is private,
+ * and page tables, /proc tells per process. Shared pages are counted once, with their segment;
+ * program text, which the page cache can drop, not at all; the kernel's socket buffers, which have
+ * limits of their own, neither.
+ *
+ * Readers decide what follows from the figures (worker/budget.c, proxy/budget.c). Here they are
+ * only logged.
+ */
+#include "shm/memory.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/ipc/region.h"
+
+#include "jobs/archiver.h"
+#include "jobs/exports.h"
+
+#define PROC_FILE_MAX 8192
+#define STAT_BLOCK_BYTES 512 /* whatever st_blksize says */
+#define MIB (1u << 20)
+
+/* ---- processes ------------------------------------------------------------------------------ */
+
+/* The number behind "Name:" in /proc/PID/status, in bytes; 0 if it is not there. */
+static uint64_t status_field(const char *text, const char *name)
+{
+	const char *at = strstr(text, name);
+	uint64_t kib = 0;
+
+	if (at)
+		sscanf(at + strlen(name), "%" SCNu64, &kib);
+	return kib * 1024;
+}
+
+struct process_memory memory_of_process(pid_t pid)
+{
+	struct process_memory m = { 0 };
+	char path[64];
+	struct buf file;
+
+	buf_init(&file);
+	snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
+	if (io_read_file(path, PROC_FILE_MAX, &file) == 0) {
+		buf_append(&file, "", 1);
+		m.private_bytes = status_field(file.data, "\nRssAnon:");
+		m.shared_bytes = status_field(file.data, "\nRssShmem:");
+		m.table_bytes = status_field(file.data, "\nVmPTE:");
+	}
+	buf_free(&file);
+	return m;
+}
+
+/* ---- the sum -------------------------------------------------------------------------------- */
+
+struct figures {
+	uint64_t arenas, shardpages, replies, requests, pages, page_tables, private;
+};
+
+static uint64_t segment_bytes(int fd)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 ? (uint64_t)st.st_blocks * STAT_BLOCK_BYTES : 0;
+}
+
+static void add_segments(const struct supervisor *sup, struct figures *f)
+{
+	const struct segments *seg = &sup->segments;
+
+	f->pages += segment_bytes(seg->clock);
+	if (sup->has_gossip)
+		f->pages += segment_bytes(seg->gossip);
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		f->arenas += segment_bytes(seg->shard[i].arena);
+		f->shardpages += segment_bytes(seg->shard[i].page);
+		f->replies += segment_bytes(seg->shard[i].replies);
+	}
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		const struct proxy_segments *p = &seg->proxy[i];
+
+		f->pages += segment_bytes(p->page);
+		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
+			if (p->requests[g].generation != 0)
+				f->requests += segment_bytes(p->requests[g].fd);
+		}
+	}
+}
+
+static void add_process(struct figures *f, pid_t pid)
+{
+	struct process_memory m = memory_of_process(pid);
+
+	f->private += m.private_bytes;
+	f->page_tables += m.table_bytes;
+}
+
+static void add_processes(struct supervisor *sup, struct figures *f)
+{
+	struct slot *slot;
+
+	add_process(f, getpid());
+	slots_each(slot, i, sup)
+	{
+		f->pages += segment_bytes(slot->crashpage_fd);
+		if (slot->pid > 0)
+			add_process(f, slot->pid);
+	}
+	/* What it maps is its own. */
+	if (exports_pid(sup) > 0) {
+		add_process(f, exports_pid(sup));
+		f->private += memory_of_process(exports_pid(sup)).shared_bytes;
+	}
+	if (sup->dialer.pid > 0)
+		add_process(f, sup->dialer.pid);
+	if (archiver_pid(sup) > 0)
+		add_process(f, archiver_pid(sup));
+}
+
+static void publish(struct node_memory *m, const struct figures *f, uint64_t limit)
+{
+	uint64_t used = f->arenas + f->shardpages + f->replies + f->requests + f->pages +
+			f->page_tables + f->private;
+	uint64_t sample = atomic_load_explicit(&m->sample, memory_order_relaxed);
+
+	atomic_store_explicit(&m->limit, limit, memory_order_relaxed);
+	atomic_store_explicit(&m->arenas, f->arenas, memory_order_relaxed);
+	atomic_store_explicit(&m->shardpages, f->shardpages, memory_order_relaxed);
+	atomic_store_explicit(&m->replies, f->replies, memory_order_relaxed);
+	atomic_store_explicit(&m->requests, f->requests, memory_order_relaxed);
+	atomic_store_explicit(&m->pages, f->pages, memory_order_relaxed);
+	atomic_store_explicit(&m->page_tables, f->page_tables, memory_order_relaxed);
+	atomic_store_explicit(&m->private, f->private, memory_order_relaxed);
+	atomic_store_explicit(&m->used, used, memory_order_relaxed);
+	atomic_store_explicit(&m->sample, sample + 1, memory_order_release);
+}
+
+/* ---- telling --------------------------------------------------------------------------------- */
+
+static void log_figures(const struct node_memory *m, const char *what)
+{
+	uint64_t used = m->used, limit = m->limit;
+
+	log_warn("memory: %" PRIu64 " of %" PRIu64 " MiB of node-memory are used (arenas %" PRIu64
+		 ", requests %" PRIu64 ", private %" PRIu64 " MiB): %s",
+		 used / MIB, limit / MIB, m->arenas / MIB, m->requests / MIB, m->private / MIB,
+		 what);
+}
+
+/* A node that works at a line crosses it all the time: the log hears of the way up, and of the
+ * way down only with some distance. */
+static void report(struct supervisor *sup)
+{
+	const struct node_memory *m = &sup->segments.clock_map->memory;
+	enum memory_state state = sup->memory_state;
+
+	if (node_memory_room(m, NODE_FULL_PERCENT) < 0)
+		state = MEMORY_FULL;
+	else if (node_memory_room(m, NODE_TIGHT_PERCENT) < 0)
+		state = state == MEMORY_FULL && node_memory_room(m, MEMORY_FULL_UNTIL) < 0
+				? MEMORY_FULL
+				: MEMORY_TIGHT;
+	else if (node_memory_room(m, MEMORY_TIGHT_UNTIL) >= 0)
+		state = MEMORY_EASY;
+	else if (state == MEMORY_FULL)
+		state = MEMORY_TIGHT;
+	if (state == sup->memory_state)
+		return;
+	if (state == MEMORY_FULL)
+		log_figures(m, "nearly all, so only what reads or removes is run");
+	else if (state == MEMORY_TIGHT && sup->memory_state == MEMORY_EASY)
+		log_figures(m, "the data cannot grow any more");
+	else if (state == MEMORY_EASY)
+		log_info("memory: enough is free again");
+	sup->memory_state = state;
+}
+
+void memory_measure(struct supervisor *sup)
+{
+	struct figures f = { 0 };
+
+	add_segments(sup, &f);
+	add_processes(sup, &f);
+	publish(&sup->segments.clock_map->memory, &f, sup->settings.node_memory);
+	report(sup);
+}
+
+void memory_probe_pages(struct supervisor *sup)
+{
+	bool wanted = sup->settings.huge_pages;
+	int64_t bytes = region_probe_page_bytes(wanted);
+
+	if (bytes < 0) {
+		log_debug("the size of pages cannot be found out: %s", strerror((int)-bytes));
+		return;
+	}
+	if ((uint64_t)bytes == sup->arena_page_bytes)
+		return;
+	sup->arena_page_bytes = (uint64_t)bytes;
+	log_info("arenas get pages of %" PRId64 " KiB from the kernel", bytes / 1024);
+	if (wanted && bytes < REGION_HUGE_BYTES)
+		log_warn("huge-pages is yes, but the kernel gives none: "
+			 "/sys/kernel/mm/transparent_hugepage/shmem_enabled should be advise");
+}

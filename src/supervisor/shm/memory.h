@@ -1,0 +1,21 @@
+/* How much memory the node uses, by the kernel's books. */
+#ifndef BULKHEAD_SUPERVISOR_SHM_MEMORY_H
+#define BULKHEAD_SUPERVISOR_SHM_MEMORY_H
+
+#include "supervisor.h"
+
+struct process_memory {
+	uint64_t private_bytes, shared_bytes, table_bytes; /* resident; 0 if there is no process */
+};
+
+/* What /proc tells about a process; some 30 us. */
+struct process_memory memory_of_process(pid_t pid);
+
+/* Measures the node and publishes the figures in the clock page. Once per tick. */
+void memory_measure(struct supervisor *sup);
+
+/* Finds out what pages the kernel gives for arenas now, and logs it if it is news. At start, and
+ * with each worker that is started. */
+void memory_probe_pages(struct supervisor *sup);
+
+#endif

@@ -1,0 +1,285 @@
+#include "shm/nodepage.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/region.h"
+#include "bulkhead/store/arena.h"
+
+#include "supervisor.h"
+#include "systemd/fdstore.h"
+#include "systemd/notify.h"
+#include "wal/logfiles.h"
+
+#define STORE_NAME "node"
+#define SEGMENT_NAME "bulkhead-node"
+
+/* Waiting for the last process of an earlier node: how often to look, and to say so. */
+enum { LOOK_EVERY_MS = 5, SAY_EVERY_MS = 5000, SAY_FIRST_MS = 1000 };
+
+/* ---- facts as words ------------------------------------------------------------------------- */
+
+enum { MODE_SHIFT = 32, SKIP_BIT = 40, GRANTED_BIT = 41, READY_BIT = 42 };
+
+uint64_t nodepage_pack(struct node_process p)
+{
+	return p.generation | (uint64_t)p.start.mode << MODE_SHIFT |
+	       (uint64_t)p.start.skip_open << SKIP_BIT | (uint64_t)p.was_granted << GRANTED_BIT |
+	       (uint64_t)p.was_ready << READY_BIT;
+}
+
+struct node_process nodepage_unpack(uint64_t word)
+{
+	return (struct node_process){
+		.generation = (uint32_t)word,
+		.start = { .mode = (enum start_mode)(word >> MODE_SHIFT & 0xff),
+			   .skip_open = word >> SKIP_BIT & 1 },
+		.was_granted = word >> GRANTED_BIT & 1,
+		.was_ready = word >> READY_BIT & 1,
+	};
+}
+
+void nodepage_note(const struct slot *slot, bool was_granted, bool was_ready)
+{
+	struct nodepage *page = slot->sup->segments.node_map;
+	_Atomic uint64_t *word =
+		slot->role == ROLE_WORKER ? &page->worker[slot->index] : &page->proxy[slot->index];
+	struct node_process p = { .generation = slot->generation,
+				  .start = slot->start,
+				  .was_granted = was_granted,
+				  .was_ready = was_ready };
+
+	/* Nothing of gossip is handed to the next supervisor. */
+	if (slot->role != ROLE_GOSSIP)
+		atomic_store_explicit(word, nodepage_pack(p), memory_order_release);
+}
+
+/* ---- does it fit ---------------------------------------------------------------------------- */
+
+static bool is_number_changed(const char *name, uint64_t is, uint64_t wanted, const char *unit,
+			      char *reason, size_t size)
+{
+	if (is == wanted)
+		return false;
+	snprintf(reason, size,
+		 "%s is %llu%s, but the data in memory was laid out with %llu%s: set it back", name,
+		 (unsigned long long)wanted, unit, (unsigned long long)is, unit);
+	return true;
+}
+
+bool nodepage_refuses(const struct nodepage *page, const struct node_shape *wanted,
+		      uint64_t layout_hash, char *reason, size_t size)
+{
+	const struct node_shape *is = &page->shape;
+
+	if (page->magic != NODEPAGE_MAGIC) {
+		snprintf(reason, size, "the node page is damaged");
+		return true;
+	}
+	if (page->abi != BH_ABI || page->layout_hash != layout_hash) {
+		snprintf(reason, size,
+			 "the data in memory was laid out by another version of Bulkhead (abi %u, "
+			 "layout %016llx; this is abi %u, layout %016llx): install that again",
+			 page->abi, (unsigned long long)page->layout_hash, BH_ABI,
+			 (unsigned long long)layout_hash);
+		return true;
+	}
+	if (is->shards < 1 || is->shards > BH_SHARDS_MAX || is->proxies < 1 ||
+	    is->proxies > BH_PROXIES_MAX) {
+		snprintf(reason, size, "the node page is damaged");
+		return true;
+	}
+	if (wanted->proxies < is->proxies) {
+		snprintf(reason, size,
+			 "proxies is %u, but the node in memory has %u, and can only get more",
+			 wanted->proxies, is->proxies);
+		return true;
+	}
+	return is_number_changed("shards", is->shards, wanted->shards, "", reason, size) ||
+	       is_number_changed("arena-gib", is->arena_bytes >> 30, wanted->arena_bytes >> 30, "",
+				 reason, size) ||
+	       is_number_changed("ring-bytes", is->ring_bytes, wanted->ring_bytes, "", reason,
+				 size);
+}
+
+static struct node_shape shape_of(const struct settings *s)
+{
+	return (struct node_shape){ .shards = (uint32_t)s->shards,
+				    .proxies = (uint32_t)s->proxies,
+				    .arena_bytes = (uint64_t)s->arena_gib << 30,
+				    .ring_bytes = (uint64_t)s->ring_bytes };
+}
+
+/* "auto" leaves the choice to us, and what lies in memory has chosen. */
+static void follow_shape(struct settings *s, const struct node_shape *shape)
+{
+	if (s->is_auto[SETTING_ID_shards])
+		s->shards = (int)shape->shards;
+	if (s->is_auto[SETTING_ID_proxies])
+		s->proxies = (int)shape->proxies;
+	if (s->is_auto[SETTING_ID_arena_gib])
+		s->arena_gib = (int)(shape->arena_bytes >> 30);
+}
+
+/* ---- the lifeline --------------------------------------------------------------------------- */
+
+/* A lock on an open file of its own: whoever holds the descriptor holds it, nobody else can let go
+ * of it. */
+static int lock_page(const struct supervisor *sup, int how)
+{
+	int fd = region_reopen_readonly(sup->segments.node), err;
+
+	if (fd < 0)
+		return fd;
+	if (flock(fd, how | LOCK_NB) == 0)
+		return fd;
+	err = -errno;
+	close(fd);
+	return err;
+}
+
+int nodepage_lifeline(const struct supervisor *sup)
+{
+	return lock_page(sup, LOCK_SH);
+}
+
+static void await_end_of_earlier_node(struct supervisor *sup)
+{
+	const struct timespec pause = { .tv_nsec = LOOK_EVERY_MS * 1000000 };
+	uint64_t begin_ms = clock_mono_ms(), say_ms = begin_ms + SAY_FIRST_MS;
+	int fd;
+
+	while ((fd = lock_page(sup, LOCK_EX)) == -EWOULDBLOCK) {
+		uint64_t now_ms = clock_mono_ms();
+
+		if (now_ms >= say_ms) {
+			log_warn("waiting for the last process of the earlier node to end; if it "
+				 "does not, find it with: pgrep -a bulkhead-");
+			notify_send("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for the last process "
+				    "of the earlier node to end",
+				    4 * SAY_EVERY_MS * 1000);
+			say_ms = now_ms + SAY_EVERY_MS;
+		}
+		nanosleep(&pause, NULL);
+	}
+	if (fd < 0)
+		fatal(EX_OSERR, "cannot lock the node page: %s", strerror(-fd));
+	/* Ours from now on, as one of many. */
+	if (flock(fd, LOCK_SH) != 0)
+		fatal(EX_OSERR, "cannot lock the node page: %m");
+	sup->lifeline_fd = fd;
+}
+
+/* ---- the page ------------------------------------------------------------------------------- */
+
+static void map_page(struct supervisor *sup)
+{
+	sup->segments.node_map = region_map(sup->segments.node, 0, NODEPAGE_BYTES, true);
+	if (!sup->segments.node_map)
+		fatal(EX_OSERR, "cannot map the node page: %m");
+}
+
+static void make_page(struct supervisor *sup)
+{
+	int fd = region_create(SEGMENT_NAME, NODEPAGE_BYTES), err;
+	struct nodepage *page;
+
+	if (fd < 0)
+		fatal(EX_OSERR, "cannot create the node page: %s", strerror(-fd));
+	sup->segments.node = fd;
+	map_page(sup);
+	page = sup->segments.node_map;
+	page->abi = BH_ABI;
+	page->layout_hash = arena_layout_hash();
+	page->shape = shape_of(&sup->settings);
+	page->magic = NODEPAGE_MAGIC;
+	await_end_of_earlier_node(sup); /* nobody else has it: takes the lock at once */
+	err = fdstore_put(STORE_NAME, fd, true);
+	if (err != 0)
+		nodepage_tear(sup, STORE_NAME, err);
+}
+
+/* The earlier node's page, if it has anything to take over. */
+static bool take_page(struct supervisor *sup)
+{
+	int fd = fdstore_take(STORE_NAME);
+	const char *why = region_refusal(fd, SEGMENT_NAME, NODEPAGE_BYTES);
+	uint32_t state;
+
+	if (why)
+		fatal(EX_DATAERR, "the node page that the service manager kept: %s", why);
+	sup->segments.node = fd;
+	await_end_of_earlier_node(sup);
+	map_page(sup);
+	state = atomic_load_explicit(&sup->segments.node_map->state, memory_order_acquire);
+	if (state == NODEPAGE_WHOLE)
+		return true;
+	if (state == NODEPAGE_TORN)
+		log_error("the service manager did not keep all of the earlier node's memory (is "
+			  "FileDescriptorStoreMax large enough?): %s",
+			  sup->settings.appendonly ? "the data comes back from the log"
+						   : "its data is LOST, starting empty");
+	region_unmap(sup->segments.node_map, NODEPAGE_BYTES);
+	close(sup->lifeline_fd);
+	close(fd);
+	(void)fdstore_remove(STORE_NAME, true);
+	return false;
+}
+
+bool nodepage_is_kept(void)
+{
+	return fdstore_has(STORE_NAME);
+}
+
+bool nodepage_open(struct supervisor *sup)
+{
+	struct node_shape wanted;
+	char reason[512];
+
+	if (!nodepage_is_kept() || !take_page(sup)) {
+		logfiles_open(sup); /* may choose the number of shards */
+		make_page(sup);
+		return false;
+	}
+	follow_shape(&sup->settings, &sup->segments.node_map->shape);
+	wanted = shape_of(&sup->settings);
+	if (nodepage_refuses(sup->segments.node_map, &wanted, arena_layout_hash(), reason,
+			     sizeof(reason)))
+		fatal(EX_CONFIG, "%s", reason);
+	log_info("taking over the memory of an earlier node of %u shards",
+		 sup->segments.node_map->shape.shards);
+	return true;
+}
+
+void nodepage_complete(struct supervisor *sup)
+{
+	struct nodepage *page = sup->segments.node_map;
+
+	page->shape.proxies = sup->proxies;
+	if (atomic_load_explicit(&page->state, memory_order_relaxed) == NODEPAGE_NEW)
+		atomic_store_explicit(&page->state, NODEPAGE_WHOLE, memory_order_release);
+}
+
+bool nodepage_is_torn(const struct supervisor *sup)
+{
+	return atomic_load_explicit(&sup->segments.node_map->state, memory_order_relaxed) ==
+	       NODEPAGE_TORN;
+}
+
+void nodepage_tear(struct supervisor *sup, const char *name, int err)
+{
+	struct nodepage *page = sup->segments.node_map;
+
+	log_warn("the service manager does not take '%s' (%s): a restart of the service will start "
+		 "%s",
+		 name, strerror(-err),
+		 sup->settings.appendonly ? "from the log, which takes longer" : "empty");
+	atomic_store_explicit(&page->state, NODEPAGE_TORN, memory_order_release);
+}

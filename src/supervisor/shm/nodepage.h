@@ -1,0 +1,111 @@
+/*
+ * The node page: what the next supervisor must know about the segments it gets back from the
+ * service manager (fdstore.h). Written by the supervisor alone; no role ever maps it.
+ *
+ * It must be true at every instant, because this process can be killed at any: each fact is one
+ * word, and whoever changes something stores in such an order that between two stores the page says
+ * the more careful thing.
+ *
+ * The page's file carries the lifeline, a shared flock(2) of every process of the node, through an
+ * open file of its own. When the next supervisor gets the exclusive lock, all of them are gone,
+ * whatever the service manager did or did not kill; only then may it look at what they wrote.
+ */
+#ifndef BULKHEAD_SUPERVISOR_SHM_NODEPAGE_H
+#define BULKHEAD_SUPERVISOR_SHM_NODEPAGE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bulkhead/ipc/limits.h"
+
+#include "process/policy.h"
+
+#define NODEPAGE_MAGIC 0x65646f6e70484275ull
+#define NODEPAGE_BYTES 16384u
+
+/* What the descriptors in the store are worth. */
+enum nodepage_state {
+	NODEPAGE_NEW,   /* some are not made yet: nobody has written anything into any */
+	NODEPAGE_WHOLE, /* all of them are in the store */
+	NODEPAGE_TORN,  /* the store has refused some that are in use */
+};
+
+/* Settings that shape the segments. */
+struct node_shape {
+	uint32_t shards, proxies;
+	uint64_t arena_bytes;
+	uint64_t ring_bytes;
+};
+
+/* A request segment. `fate` is 0 while its proxy lives, then NODEPAGE_DEAD and void_from. */
+struct node_requests {
+	_Atomic uint64_t generation; /* 0: none */
+	_Atomic uint64_t fate;
+};
+#define NODEPAGE_DEAD (1ull << 63)
+
+struct nodepage {
+	uint64_t magic;
+	uint32_t abi;
+	_Atomic uint32_t state; /* enum nodepage_state */
+	uint64_t layout_hash;   /* arena_layout_hash() of the build that made the segments */
+	struct node_shape shape;
+	_Atomic uint64_t worker[BH_SHARDS_MAX]; /* nodepage_pack() */
+	_Atomic uint64_t proxy[BH_PROXIES_MAX];
+	struct node_requests requests[BH_PROXIES_MAX][BH_RING_GENERATIONS];
+	_Atomic uint64_t log; /* logswitch.h */
+};
+_Static_assert(sizeof(struct nodepage) <= NODEPAGE_BYTES, "fits its segment");
+_Static_assert(offsetof(struct nodepage, worker) == 0x30, "docs/SHM-LAYOUT.md");
+_Static_assert(offsetof(struct nodepage, proxy) == 0x230, "docs/SHM-LAYOUT.md");
+_Static_assert(offsetof(struct nodepage, requests) == 0x2b0, "docs/SHM-LAYOUT.md");
+_Static_assert(offsetof(struct nodepage, log) == 0x6b0, "docs/SHM-LAYOUT.md");
+
+/* What is known about the process in a slot. */
+struct node_process {
+	uint32_t generation;
+	struct policy_start start; /* what it was told, or will be */
+	bool was_granted, was_ready;
+};
+
+/* As one word, and back. */
+uint64_t nodepage_pack(struct node_process process);
+struct node_process nodepage_unpack(uint64_t word);
+
+/* Why these segments cannot be used by this build with these settings, into `reason`; false: they
+ * can. `wanted` is what the configuration says. Pure. */
+bool nodepage_refuses(const struct nodepage *page, const struct node_shape *wanted,
+		      uint64_t layout_hash, char *reason, size_t size);
+
+struct supervisor;
+struct slot;
+
+/* True if an earlier node's page came back. */
+bool nodepage_is_kept(void);
+
+/*
+ * At the start, before anything else is made: takes the page that came back, or makes one. Waits
+ * until no process of the earlier node is left. Brings sup->settings into line where they leave the
+ * choice to us. Returns true if the earlier node's segments are to be taken over; fatal if they
+ * should be but do not fit.
+ */
+bool nodepage_open(struct supervisor *sup);
+
+/* From now on the next supervisor takes over. */
+void nodepage_complete(struct supervisor *sup);
+
+/* Something in use is not in the store: the next supervisor will not take over. */
+void nodepage_tear(struct supervisor *sup, const char *name, int err);
+
+bool nodepage_is_torn(const struct supervisor *sup);
+
+/* A share in the lifeline for a process that is about to be made, or a negative errno. */
+int nodepage_lifeline(const struct supervisor *sup);
+
+/* Facts about a slot; call it before whatever the fact allows. was_granted: it has, or is about to
+ * get, its segments. */
+void nodepage_note(const struct slot *slot, bool was_granted, bool was_ready);
+
+#endif

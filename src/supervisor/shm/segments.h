@@ -1,0 +1,40 @@
+/* All shared segments, doorbells and their descriptors: made here, held for as long as the node
+ * lives. */
+#ifndef BULKHEAD_SUPERVISOR_SHM_SEGMENTS_H
+#define BULKHEAD_SUPERVISOR_SHM_SEGMENTS_H
+
+#include "supervisor.h"
+
+/* Creates everything that lives as long as the node, or takes it over from an earlier one
+ * (sup->is_adopted). Fatal when the machine refuses, or what came back is not what it should be.
+ * Once, at start, after nodepage_open(). */
+void segments_open(struct supervisor *sup);
+
+/* Hands a new process everything it may see, as messages on its channel. */
+void segments_send_worker(struct slot *worker);
+void segments_send_proxy(struct slot *proxy);
+void segments_send_gossip(struct slot *gossip);
+void segments_send_agent(const struct supervisor *sup, struct channel *to); /* escrow.h */
+
+/* The request segment of a proxy generation, or NULL. */
+struct request_generation *segments_requests(struct supervisor *sup, uint32_t slot,
+					     uint64_t generation);
+
+/* True if the place for this generation's request segment is free: the generation that used it
+ * before has been drained by every shard. */
+bool segments_can_add_requests(const struct supervisor *sup, uint32_t slot, uint64_t generation);
+
+/* Creates the request segment of the proxy's generation and hands it to every worker that has
+ * its segments. Returns 0; -EAGAIN: the service manager does not listen just now, try again; or
+ * another negative errno. */
+int segments_add_requests(struct slot *proxy);
+
+/* The proxy of this request segment is dead, and void_from is known: before anybody else gets the
+ * bakery page. */
+void segments_note_death(struct supervisor *sup, uint32_t slot,
+			 const struct request_generation *req);
+
+/* The supervisor's hold on a drained request segment ends. */
+void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct request_generation *req);
+
+#endif

@@ -1,0 +1,173 @@
+#include "systemd/fdstore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
+
+#include "systemd/notify.h"
+
+enum {
+	LISTEN_FDS_START = 3, /* sd_listen_fds(3) */
+	LISTEN_FDS_MAX = 4096,
+	MESSAGE_MAX = 256,
+};
+
+struct returned {
+	const char *name;
+	int fd; /* -1: taken */
+};
+
+static struct returned *returned;
+static size_t returned_count;
+static char *returned_names; /* the table points into it */
+
+/* The number of descriptors that are meant for this process. */
+static size_t count_returned(void)
+{
+	const char *pid_text = getenv("LISTEN_PID"), *n_text = getenv("LISTEN_FDS");
+	uint64_t pid, n;
+
+	if (!pid_text || !n_text || !num_parse_u64(pid_text, strlen(pid_text), &pid) ||
+	    pid != (uint64_t)getpid() || !num_parse_u64(n_text, strlen(n_text), &n))
+		return 0;
+	return n <= LISTEN_FDS_MAX ? (size_t)n : LISTEN_FDS_MAX;
+}
+
+/* The next of the names between colons, or "" at their end. */
+static const char *next_name(char **names)
+{
+	char *name = *names ? strsep(names, ":") : NULL;
+
+	return name ? name : "";
+}
+
+void fdstore_open(void)
+{
+	const char *text = getenv("LISTEN_FDNAMES");
+	char *names;
+
+	returned_count = count_returned();
+	names = returned_names = mem_strdup(text ? text : "");
+	returned = mem_calloc(returned_count, sizeof(*returned));
+	for (size_t i = 0; i < returned_count; i++) {
+		int fd = LISTEN_FDS_START + (int)i;
+
+		returned[i].name = next_name(&names);
+		returned[i].fd = io_set_cloexec(fd, true) == 0 ? fd : -1;
+	}
+	unsetenv("LISTEN_PID");
+	unsetenv("LISTEN_FDS");
+	unsetenv("LISTEN_FDNAMES");
+	unsetenv("LISTEN_PIDFDID");
+}
+
+static struct returned *find(const char *name)
+{
+	for (size_t i = 0; i < returned_count; i++) {
+		if (returned[i].fd >= 0 && strcmp(returned[i].name, name) == 0)
+			return &returned[i];
+	}
+	return NULL;
+}
+
+bool fdstore_has(const char *name)
+{
+	return find(name) != NULL;
+}
+
+uint64_t fdstore_bytes(const char *name)
+{
+	const struct returned *r = find(name);
+	struct stat st;
+
+	return r && fstat(r->fd, &st) == 0 && st.st_size > 0 ? (uint64_t)st.st_size : 0;
+}
+
+int fdstore_take(const char *name)
+{
+	struct returned *r = find(name);
+	int fd = r ? r->fd : -1;
+
+	if (r)
+		r->fd = -1;
+	return fd;
+}
+
+static int tell(const char *what, const char *name, int fd, bool may_wait)
+{
+	char text[MESSAGE_MAX];
+	int n = snprintf(text, sizeof(text), "%s\nFDNAME=%s", what, name);
+
+	if (!notify_is_on())
+		return 0;
+	if (n < 0 || (size_t)n >= sizeof(text))
+		return -ENAMETOOLONG;
+	return notify_send_fd(text, fd, may_wait);
+}
+
+int fdstore_remove(const char *name, bool may_wait)
+{
+	return tell("FDSTOREREMOVE=1", name, -1, may_wait);
+}
+
+/* FDPOLL=0: the store must not drop a descriptor for what it sees on it. */
+int fdstore_put(const char *name, int fd, bool may_wait)
+{
+	int stale = fdstore_take(name), err;
+
+	if (stale >= 0) {
+		close(stale);
+		err = fdstore_remove(name, may_wait);
+		if (err != 0)
+			return err;
+	}
+	return tell("FDSTORE=1\nFDPOLL=0", name, fd, may_wait);
+}
+
+/* A second copy of something that is in use must not take the first one out of the store. */
+static bool is_taken(const char *name)
+{
+	for (size_t i = 0; i < returned_count; i++) {
+		if (returned[i].fd < 0 && strcmp(returned[i].name, name) == 0)
+			return true;
+	}
+	return false;
+}
+
+int fdstore_discard(bool may_wait)
+{
+	int err = 0;
+
+	for (size_t i = 0; i < returned_count; i++) {
+		struct returned *r = &returned[i];
+
+		if (r->fd < 0)
+			continue;
+		log_info("the service manager's descriptor '%.64s' is of no use any more: closed",
+			 r->name);
+		if (!is_taken(r->name)) {
+			int result = fdstore_remove(r->name, may_wait && err == 0);
+
+			err = err != 0 ? err : result;
+		}
+		close(r->fd);
+		r->fd = -1;
+		r->name = "";
+	}
+	mem_free(returned);
+	mem_free(returned_names);
+	returned = NULL;
+	returned_names = NULL;
+	returned_count = 0;
+	return err;
+}

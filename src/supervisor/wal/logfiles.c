@@ -1,0 +1,360 @@
+/*
+ * The directories and names of the logs' files, and of checkpoints.
+ *
+ * A worker can have the files of its own shard only, cannot choose a name, and can have a file
+ * removed only if a checkpoint covers it, which its name says. What it holds a descriptor of it may
+ * write as it likes: it is the shard's data, which the worker owns anyway.
+ *
+ * The descriptor of the directory carries a lock, which ends with the worker that got it. So no log
+ * is read while a worker that outlived its supervisor still writes its end.
+ *
+ * Numbers have no gaps. The last one is found by looking, for what another process, or an earlier
+ * one, may have done is then never forgotten.
+ */
+#include "wal/logfiles.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/log/names.h"
+
+#include "jobs/archiver.h"
+#include "jobs/exports.h"
+#include "jobs/loader.h"
+#include "process/roles.h"
+#include "process/spawn.h"
+#include "systemd/notify.h"
+#include "wal/logswitch.h"
+
+#define NEW_CHECKPOINT "checkpoint.new"
+enum {
+	PATIENCE_MS = 30000, /* that systemd is asked for at a time */
+	ERRNO_MAX = 4096,
+};
+
+/* ---- directories ---------------------------------------------------------------------------- */
+
+static void must_sync(int fd, const char *name)
+{
+	if (fsync(fd) != 0)
+		fatal(EX_IOERR, "cannot sync the directory %s: %m", name);
+}
+
+/* Under another name until all of it is on the disk: a start that was cut short leaves nothing that
+ * would be taken for a log of fewer shards. */
+static void make_all(const struct supervisor *sup, uint32_t shards)
+{
+	int fd = log_make_new_dir(sup->dir_fd, shards);
+
+	if (fd < 0 || renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, LOG_DIR) != 0)
+		fatal(EX_CANTCREAT, "cannot create the directory %s/%s: %s", sup->dir, LOG_DIR,
+		      strerror(fd < 0 ? -fd : errno));
+	close(fd);
+	must_sync(sup->dir_fd, sup->dir);
+}
+
+/* Another process does it, because this one parses no data. It takes as long as reading and writing
+ * all of that. */
+static void divide_anew(const struct supervisor *sup, uint32_t found)
+{
+	char shards[16];
+	char *argv[] = { (char *)"bulkhead-export", (char *)"--stopped",
+			 (char *)"--shards",        shards,
+			 (char *)sup->dir,          NULL };
+	const struct helper divider = { .argv = argv,
+					.in = STDIN_FILENO,
+					.out = STDOUT_FILENO,
+					.hold = STDERR_FILENO,
+					.nice = EXPORTER_NICE };
+	pid_t pid;
+	int pidfd, status = 0;
+
+	snprintf(shards, sizeof(shards), "%d", sup->settings.shards);
+	log_info("the log in %s/%s is that of %u shards: it is divided among %s", sup->dir, LOG_DIR,
+		 found, shards);
+	pidfd = spawn_helper(sup, &divider, &pid);
+	if (pidfd < 0)
+		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-pidfd));
+	while (poll(&(struct pollfd){ .fd = pidfd, .events = POLLIN }, 1, PATIENCE_MS / 2) <= 0)
+		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
+	close(pidfd);
+	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
+		fatal(EX_CONFIG,
+		      "the log cannot be divided among %s shards: mend what is said above, "
+		      "or set shards back to %u",
+		      shards, found);
+}
+
+/* Somebody may have turned the log off and forgotten that the configuration turns it on. */
+static void tell_of_old_logs(const struct supervisor *sup)
+{
+	int fd = openat(sup->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *d = fd >= 0 ? fdopendir(fd) : NULL;
+	struct dirent *entry;
+	char newest[256] = "";
+
+	if (!d) {
+		if (fd >= 0)
+			close(fd);
+		return;
+	}
+	while ((entry = readdir(d))) {
+		if (strncmp(entry->d_name, LOG_OLD_PREFIX, strlen(LOG_OLD_PREFIX)) == 0 &&
+		    strcmp(entry->d_name, newest) > 0)
+			snprintf(newest, sizeof(newest), "%s", entry->d_name);
+	}
+	closedir(d);
+	if (newest[0])
+		log_warn("the start is without data: the last log was turned off, and is in %s/%s",
+			 sup->dir, newest);
+}
+
+void logfiles_open(struct supervisor *sup)
+{
+	struct settings *s = &sup->settings;
+	uint32_t found = log_count_shards(sup->dir_fd);
+
+	loader_find(sup);
+	if (!s->appendonly)
+		return;
+	if (found == 0) {
+		tell_of_old_logs(sup);
+		make_all(sup, (uint32_t)s->shards);
+		return;
+	}
+	if (found == (uint32_t)s->shards)
+		return;
+	if (s->is_auto[SETTING_ID_shards]) {
+		log_info("shards: %u, as in the log in %s", found, sup->dir);
+		s->shards = (int)found;
+		return;
+	}
+	divide_anew(sup, found);
+}
+
+/* ---- files ---------------------------------------------------------------------------------- */
+
+static int open_directory(int dir)
+{
+	return log_open_name(dir, ".", O_RDONLY | O_DIRECTORY);
+}
+
+static int lock_directory(int dir)
+{
+	int fd = open_directory(dir);
+	int err;
+
+	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0)
+		return fd;
+	err = -errno;
+	close(fd);
+	return err;
+}
+
+static int open_checkpoint(int dir, const struct log_inventory *there, struct control_log *answer)
+{
+	char name[LOG_NAME_BYTES];
+
+	answer->number = there->checkpoint_last;
+	if (answer->number == 0)
+		return -ENOENT;
+	log_file_name(name, answer->number, CHECKPOINT_SUFFIX);
+	return log_open_name(dir, name, O_RDONLY);
+}
+
+/* Never one that was there before: an exporter may still read that. */
+static int make_checkpoint(int dir)
+{
+	(void)unlinkat(dir, NEW_CHECKPOINT, 0);
+	return log_open_name(dir, NEW_CHECKPOINT, O_RDWR | O_CREAT | O_EXCL);
+}
+
+/* If there is one of this number, they change names, and the old one is removed as a covered file:
+ * to replace it would free it here, which takes seconds where it is large. */
+static int keep_checkpoint(int dir, uint64_t number)
+{
+	char name[LOG_NAME_BYTES];
+
+	log_file_name(name, number, CHECKPOINT_SUFFIX);
+	if (renameat2(dir, NEW_CHECKPOINT, dir, name, RENAME_EXCHANGE) != 0 &&
+	    renameat(dir, NEW_CHECKPOINT, dir, name) != 0)
+		return -errno;
+	return open_directory(dir);
+}
+
+/* A large file is given back to the disk when its last descriptor is closed, which takes a while:
+ * that is left to who receives it. */
+static int remove_name(int dir, const char *name)
+{
+	int fd = log_open_name(dir, name, O_RDONLY);
+	int err;
+
+	if (fd < 0 || unlinkat(dir, name, 0) == 0)
+		return fd;
+	err = -errno;
+	close(fd);
+	return err;
+}
+
+/* One of the files that checkpoint `number` covers. Other checkpoints come first: none is left
+ * without the log behind it. One with a higher number was found damaged. */
+static int remove_covered(const struct slot *worker, int dir, const struct log_inventory *there,
+			  uint64_t number)
+{
+	char name[LOG_NAME_BYTES];
+	int fd;
+
+	log_file_name(name, number, CHECKPOINT_SUFFIX);
+	if (faccessat(dir, name, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
+		return -EINVAL;
+	fd = remove_name(dir, NEW_CHECKPOINT); /* the one that had the name before */
+	if (fd != -ENOENT)
+		return fd;
+	if (there->checkpoint_first != number)
+		log_file_name(name, there->checkpoint_first, CHECKPOINT_SUFFIX);
+	else if (there->checkpoint_last != number)
+		log_file_name(name, there->checkpoint_last, CHECKPOINT_SUFFIX);
+	else if (there->log_first >= number || there->log_first == 0)
+		return -ENOENT;
+	else if (archiver_needs(worker->sup, worker->index, dir, there->log_first, number))
+		return -EBUSY;
+	else
+		log_file_name(name, there->log_first, LOG_SUFFIX);
+	return remove_name(dir, name);
+}
+
+/* A descriptor or a negative errno. */
+static int perform(const struct slot *worker, int dir, struct control_log *answer)
+{
+	uint64_t before = answer->request == LOG_CHECKPOINT ? answer->number : UINT64_MAX;
+	struct log_inventory there;
+	int err = log_take_inventory(dir, before, &there);
+
+	if (err != 0)
+		return err;
+	answer->first = there.log_last > 0 ? there.log_first : 1;
+	answer->last = there.log_last;
+	switch ((enum log_request)answer->request) {
+	case LOG_DIRECTORY:
+		return lock_directory(dir);
+	case LOG_READ:
+		return log_open_file(dir, answer->number, O_RDONLY);
+	case LOG_GO_ON:
+		return log_open_file(dir, answer->number, O_RDWR);
+	case LOG_NEXT:
+		return log_open_next(dir, answer->last, &answer->number);
+	case LOG_ESCROW:
+		return log_open_name(worker->sup->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
+	case LOG_CHECKPOINT:
+		return open_checkpoint(dir, &there, answer);
+	case LOG_CHECKPOINT_NEW:
+		return make_checkpoint(dir);
+	case LOG_CHECKPOINT_KEEP:
+		return keep_checkpoint(dir, answer->number);
+	case LOG_CHECKPOINT_DROP:
+		return remove_name(dir, NEW_CHECKPOINT);
+	case LOG_REMOVE:
+		return remove_covered(worker, dir, &there, answer->number);
+	case LOG_BASE:
+	case LOG_GIVE_UP:
+	case LOG_REQUEST__COUNT:
+		break;
+	}
+	return -EINVAL;
+}
+
+/* There may be nothing more to remove, no checkpoint, or another process at work: an exporter that
+ * has not opened all files yet, an archiver that has not copied them, or a worker that outlived its
+ * supervisor. */
+static bool is_expected(uint32_t request, int err)
+{
+	return (err == -ENOENT && (request == LOG_REMOVE || request == LOG_CHECKPOINT ||
+				   request == LOG_CHECKPOINT_DROP || request == LOG_ESCROW)) ||
+	       (err == -EAGAIN && (request == LOG_DIRECTORY || request == LOG_REMOVE)) ||
+	       (err == -EBUSY && request == LOG_REMOVE);
+}
+
+static void answer_to(struct slot *worker, struct control_log *answer, int fd)
+{
+	if (fd < 0)
+		answer->error = -fd;
+	channel_send(&worker->channel, fd >= 0 ? CONTROL_LOG_FILE : CONTROL_LOG_TOLD, answer,
+		     sizeof(*answer), fd >= 0 ? fd : -1);
+}
+
+void logfiles_answer_base(struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		struct control_log answer = { .request = LOG_BASE };
+		int fd;
+
+		if (!sup->worker[i].awaits_base || !sup->worker[i].is_granted)
+			continue;
+		sup->worker[i].awaits_base = false;
+		fd = open_directory(sup->dir_fd);
+		answer_to(&sup->worker[i], &answer, fd);
+		if (fd >= 0)
+			close(fd);
+	}
+}
+
+/* About a new log as a whole. */
+static void asked_about_log(struct slot *worker, const struct control_log *request)
+{
+	if (request->request == LOG_GIVE_UP) {
+		log_error("%s cannot begin its log", slot_name(worker));
+		logswitch_give_up(worker->sup, request->number > 0 && request->number < ERRNO_MAX
+						       ? (int)request->number
+						       : EIO);
+		return;
+	}
+	worker->awaits_base = true;
+	if (logswitch_saved(worker))
+		logfiles_answer_base(worker->sup);
+}
+
+void logfiles_asked(struct slot *worker, const struct control_log *request)
+{
+	struct control_log answer = { .request = request->request, .number = request->number };
+	char name[LOG_NAME_BYTES];
+	int dir, fd;
+
+	if (worker->log == 0 || request->request >= LOG_REQUEST__COUNT) {
+		slot_violation(worker, "it asks for a log that there is not");
+		return;
+	}
+	if (request->request == LOG_BASE || request->request == LOG_GIVE_UP) {
+		asked_about_log(worker, request);
+		return;
+	}
+	snprintf(name, sizeof(name), "%s/shard-%u", logswitch_dir(worker->sup), worker->index);
+	dir = openat(worker->sup->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0)
+		fd = -errno;
+	else if (request->request == LOG_REMOVE && exports_hold_files(worker->sup))
+		fd = -EAGAIN;
+	else
+		fd = perform(worker, dir, &answer);
+	if (fd < 0 && !is_expected(request->request, fd))
+		log_warn("%s/%s, file %" PRIu64 ": %s", worker->sup->dir, name, answer.number,
+			 strerror(-fd));
+	answer_to(worker, &answer, fd);
+	if (fd >= 0)
+		close(fd);
+	if (dir >= 0)
+		close(dir);
+}

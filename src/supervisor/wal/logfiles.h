@@ -1,0 +1,20 @@
+/* The files of the shards' logs: DIR/wal/shard-N/NUMBER.log and NUMBER.checkpoint. Workers read and
+ * write them, and ask for them by number (ipc/control.h); names are known here only. */
+#ifndef BULKHEAD_SUPERVISOR_WAL_LOGFILES_H
+#define BULKHEAD_SUPERVISOR_WAL_LOGFILES_H
+
+#include "supervisor.h"
+
+/* Of a node that begins without memory of an earlier one. Makes the directories, if the log is
+ * wanted and they are not there. Else shards = auto follows them, and for any other number the data
+ * is divided anew. Once, at start, when sup->settings.shards is not used yet. Blocks on the disk.
+ */
+void logfiles_open(struct supervisor *sup);
+
+/* A worker's request; the answer goes to its channel. */
+void logfiles_asked(struct slot *worker, const struct control_log *request);
+
+/* The new log counts: who waits for that is told. */
+void logfiles_answer_base(struct supervisor *sup);
+
+#endif

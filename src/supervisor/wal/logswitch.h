@@ -1,0 +1,55 @@
+/*
+ * Whether the node has a log: the setting appendonly, followed while clients write (ADR 26).
+ *
+ *          appendonly = yes                 all shards are saved
+ *   OFF ───────────────────────> BEGINS ───────────────────────> WHOLE
+ *    ^    directories in wal.new    │ appendonly = no,             │ appendonly = no
+ *    │                              │ or a disk refuses            │
+ *    ├────────── ABANDONED <────────┘                              │
+ *    │     wal.new is removed                                      │
+ *    └────────────────────────── ENDS <────────────────────────────┘
+ *                      wal is put aside
+ *
+ * A worker gets its log with GO. So in each state those are replaced, warm and one after the other,
+ * that have another one than they should; what the arrow says is done when no worker is left that
+ * writes there. Each log has a number, so that a worker knows whether the words in its page are
+ * about the one that it is to write.
+ *
+ * The state is in the node page, too. The next supervisor, and memory that was kept while somebody
+ * has changed the configuration, are nothing special: it begins in that state.
+ */
+#ifndef BULKHEAD_SUPERVISOR_WAL_LOGSWITCH_H
+#define BULKHEAD_SUPERVISOR_WAL_LOGSWITCH_H
+
+#include "supervisor.h"
+
+/* Once, at start, when it is known whether there is an earlier node's memory. Blocks on the disk.
+ */
+void logswitch_open(struct supervisor *sup);
+
+/* Takes the next step, if one is due: after a change of settings, when a worker is ready, and with
+ * each tick. */
+void logswitch_turn(struct supervisor *sup);
+
+/* What a worker is told that starts now. */
+void logswitch_greet(struct slot *worker, struct control_go *go);
+
+/* The name of the directory below sup->dir in which the workers' log is now. */
+const char *logswitch_dir(const struct supervisor *sup);
+
+/* LOG_BASE: returns whether the log counts now. If not, the worker is answered later, by
+ * logfiles_answer_base(). */
+bool logswitch_saved(struct slot *worker);
+/* LOG_GIVE_UP, or this process cannot go on. */
+void logswitch_give_up(struct supervisor *sup, int error);
+/* The change of settings that this asks for has come to its end; NULL: it is in force. */
+void logswitch_set_back(struct supervisor *sup, const char *error);
+
+/* Is a worker that starts now given a log? */
+bool logswitch_is_on(const struct supervisor *sup);
+/* Does the data come back from the files if the server starts anew, or, for a worker, its shard's
+ * if that crashes? */
+bool logswitch_has_all(const struct supervisor *sup);
+bool logswitch_has_shard(const struct slot *worker);
+
+#endif
