@@ -144,6 +144,7 @@ tests_unit_test_supervisor_policy_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_policy_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_users_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_users_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
+tests_unit_test_worker_links_CPPFLAGS = $(WORKER_CPPFLAGS)
 tests_unit_test_worker_links_LDADD = $(WORKER_LIBS) $(LDADD)
 tests_unit_test_command_replies_SOURCES = tests/unit/test_command_replies.c tests/unit/harness.c
 tests_unit_test_command_lazyfree_SOURCES = tests/unit/test_command_lazyfree.c tests/unit/harness.c

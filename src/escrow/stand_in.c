@@ -25,7 +25,7 @@ bool has_log(const struct agent *a, unsigned shard)
 	       page->log.number == a->order.log && page->log.is_complete;
 }
 
-/* Will the successor commit what is open, as worker/fence_recover.c does? */
+/* Will the successor commit what is open, as worker/crossshard/fence_recover.c does? */
 static bool is_decided(const struct agent *a, unsigned shard)
 {
 	const struct fence_words *own = &a->shard[shard].page->fence;

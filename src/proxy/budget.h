@@ -1,4 +1,4 @@
-/* What a proxy does about node-memory (worker/budget.c is the other half). */
+/* What a proxy does about node-memory (worker/memory/budget.c is the other half). */
 #ifndef BULKHEAD_PROXY_BUDGET_H
 #define BULKHEAD_PROXY_BUDGET_H
 

@@ -2,54 +2,57 @@
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/worker/libworker.a
 WORKER_LIBS = src/worker/libworker.a src/info/libinfo.a src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+WORKER_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/worker
 src_worker_libworker_a_SOURCES = \
-	src/worker/ahead.c \
-	src/worker/ahead.h \
 	src/worker/attach.c \
-	src/worker/blob.c \
-	src/worker/budget.c \
-	src/worker/calls.c \
-	src/worker/defragger.c \
-	src/worker/defragger.h \
+	src/worker/blocking/waiters-local.h \
+	src/worker/blocking/waiters.c \
+	src/worker/blocking/waiters_serve.c \
+	src/worker/checkpoint/saver-local.h \
+	src/worker/checkpoint/saver.c \
+	src/worker/checkpoint/saver_rules.c \
+	src/worker/checkpoint/saver_thread.c \
 	src/worker/crash.c \
-	src/worker/eviction.c \
-	src/worker/eviction.h \
-	src/worker/fence-local.h \
-	src/worker/fence.c \
-	src/worker/fence_home.c \
-	src/worker/fence_part.c \
-	src/worker/fence_recover.c \
-	src/worker/links.c \
-	src/worker/log-local.h \
-	src/worker/log.c \
-	src/worker/log_checkpoint.c \
-	src/worker/log_escrow.c \
-	src/worker/log_files.c \
-	src/worker/log_load.c \
-	src/worker/log_thread.c \
-	src/worker/messages.c \
-	src/worker/order.c \
+	src/worker/crossshard/fence-local.h \
+	src/worker/crossshard/fence.c \
+	src/worker/crossshard/fence_home.c \
+	src/worker/crossshard/fence_part.c \
+	src/worker/crossshard/fence_recover.c \
+	src/worker/crossshard/order.c \
+	src/worker/memory/budget.c \
+	src/worker/memory/defragger.c \
+	src/worker/memory/defragger.h \
+	src/worker/memory/eviction.c \
+	src/worker/memory/eviction.h \
+	src/worker/memory/usage.c \
+	src/worker/memory/usage.h \
 	src/worker/replication.c \
 	src/worker/replication.h \
-	src/worker/reply.c \
-	src/worker/rules.c \
-	src/worker/saver-local.h \
-	src/worker/saver.c \
-	src/worker/saver_rules.c \
-	src/worker/saver_thread.c \
-	src/worker/script.c \
-	src/worker/serve.c \
+	src/worker/request/ahead.c \
+	src/worker/request/ahead.h \
+	src/worker/request/blob.c \
+	src/worker/request/calls.c \
+	src/worker/request/links.c \
+	src/worker/request/messages.c \
+	src/worker/request/reply.c \
+	src/worker/request/rules.c \
+	src/worker/request/script.c \
+	src/worker/request/serve.c \
 	src/worker/stop.c \
 	src/worker/successor.c \
 	src/worker/upkeep.c \
-	src/worker/usage.c \
-	src/worker/usage.h \
-	src/worker/waiters-local.h \
-	src/worker/waiters.c \
-	src/worker/waiters_serve.c \
+	src/worker/wal/log-local.h \
+	src/worker/wal/log.c \
+	src/worker/wal/log_checkpoint.c \
+	src/worker/wal/log_escrow.c \
+	src/worker/wal/log_files.c \
+	src/worker/wal/log_load.c \
+	src/worker/wal/log_thread.c \
 	src/worker/worker.h
+src_worker_libworker_a_CPPFLAGS = $(WORKER_CPPFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-worker
 src_bulkhead_worker_SOURCES = src/worker/main.c
+src_bulkhead_worker_CPPFLAGS = $(WORKER_CPPFLAGS)
 src_bulkhead_worker_LDFLAGS = $(HOT_LINK_OPTIONS)
 src_bulkhead_worker_LDADD = $(WORKER_LIBS)

@@ -13,7 +13,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
-#include "log-local.h"
+#include "wal/log-local.h"
 
 enum {
 	READ_BYTES = 128 << 10,

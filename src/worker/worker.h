@@ -43,11 +43,11 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
-#include "ahead.h"
-#include "eviction.h"
-#include "defragger.h"
+#include "memory/defragger.h"
+#include "memory/eviction.h"
+#include "memory/usage.h"
 #include "replication.h"
-#include "usage.h"
+#include "request/ahead.h"
 
 enum {
 	WORKER_LINKS_MAX = BH_LINKS_MAX,

@@ -50,7 +50,7 @@ struct past {
 	uint8_t digest[KEYSPACE_DIGEST_BYTES];
 };
 
-/* The checkpoint that is made (worker/saver.c). */
+/* The checkpoint that is made (worker/checkpoint/saver.c). */
 enum save_state { SAVE_RESTS, SAVE_WAITS_FOR_LOG, SAVE_IS_NAMED, SAVE_REMOVES };
 
 struct node_shard {
@@ -204,7 +204,7 @@ static void end_node(void)
 		buf_free(&node[i].commands.payload);
 }
 
-/* ---- a start from files, as worker/log_load.c does it ---- */
+/* ---- a start from files, as worker/wal/log_load.c does it ---- */
 
 struct start {
 	uint32_t shard;
@@ -489,7 +489,7 @@ static void change_several(void)
 	}
 }
 
-/* ---- checkpoints, as worker/saver.c makes them ---- */
+/* ---- checkpoints, as worker/checkpoint/saver.c makes them ---- */
 
 /* While the data changes. False: the disk refuses. */
 static bool copy_data(struct node_shard *n, int fd)

@@ -2,7 +2,7 @@
  *
  *   when a client sends a command, to be run or to be queued by MULTI    proxy/dispatch.c
  *   for each queued command once more when EXEC comes                    proxy/multi/transaction.c
- *   by the worker, for the request and for each command of an EXEC       worker/serve.c,
+ *   by the worker, for the request and for each command of an EXEC       worker/request/serve.c,
  *   for each command that a script calls                                 script/call.c
  */
 #ifndef BULKHEAD_COMMAND_PERMISSION_H

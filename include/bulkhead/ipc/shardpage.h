@@ -67,13 +67,13 @@ struct link_position {
 	uint64_t reply_tail; /* reply ring: everything before it belongs to committed requests */
 	uint64_t generation; /* of the proxy; positions of another generation are void */
 	uint64_t blob_bytes; /* arena bytes held by replies that this link has not consumed */
-	void *blob_first;    /* their list in the arena, oldest first; see worker/blob.c */
+	void *blob_first;    /* their list in the arena, oldest first; see worker/request/blob.c */
 	void *blob_last;
 };
 
 /* Messages of channels that found no room in a link's reply ring; index as above. All [tx]. */
 struct link_backlog {
-	void *first; /* their list in the arena, oldest first; see worker/messages.c */
+	void *first; /* their list in the arena, oldest first; see worker/request/messages.c */
 	void *last;
 	uint64_t bytes;
 	uint64_t is_lost; /* some were dropped, and the proxy has not been told yet */
@@ -201,7 +201,7 @@ static inline uint32_t log_words_refusal(const struct log_words *log)
 	return own != 0 ? own : atomic_load_explicit(&log->others_error, memory_order_acquire);
 }
 
-/* Checkpoints of the shard (worker/saver.c). Times are wall clock. */
+/* Checkpoints of the shard (worker/checkpoint/saver.c). Times are wall clock. */
 struct checkpoint_words {
 	_Atomic uint64_t wanted; /* [tx] how many were asked for */
 	_Atomic uint64_t
@@ -240,7 +240,8 @@ struct replica_words {
 	_Atomic uint64_t committed, committed_own, committed_done;
 };
 
-/* What a shard uses of the limits that all shards share (worker/usage.c, worker/eviction.c). */
+/* What a shard uses of the limits that all shards share (worker/memory/usage.c,
+ * worker/memory/eviction.c). */
 struct shard_usage {
 	_Atomic uint64_t data_bytes;     /* counted against maxmemory */
 	_Atomic uint64_t is_freeing;     /* some of them await lazy freeing */

@@ -9,8 +9,8 @@
  * used_memory less mem_not_counted_for_evict is that number again.
  *
  * What maxmemory leaves out, node-memory counts. The worker turns what is left of it into the two
- * limits of bytes below (worker/budget.c), because only it knows how much of the machine's memory
- * its arena holds already.
+ * limits of bytes below (worker/memory/budget.c), because only it knows how much of the machine's
+ * memory its arena holds already.
  *
  * Unused parts of chunks count nowhere here: removing a key moves its bytes from "used" to "unused
  * part of a chunk" until the chunk is empty, so a fragmented arena would evict far more than it

@@ -2,9 +2,9 @@
  * shard tell them when a key is worth another try, or end a waiting.
  *
  * A handler that finds nothing calls exec_wait() instead of answering. What becomes of it is the
- * worker's business (worker/waiters.c), or the proxy's, if the keys lie on several shards. It is
- * run again when a key may have become what it waits for; it must not count on that, for something
- * may have taken the element before.
+ * worker's business (worker/blocking/waiters.c), or the proxy's, if the keys lie on several shards.
+ * It is run again when a key may have become what it waits for; it must not count on that, for
+ * something may have taken the element before.
  */
 #include <math.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* What the arenas lend to this proxy; the worker's half is worker/blob.c.
+/* What the arenas lend to this proxy; the worker's half is worker/request/blob.c.
  *
  * A client that does not read must not hold a shard's memory for ever, nor all of the places for
  * loans. When a shard has lent too much, what it lent first is copied, a slice in each turn, and

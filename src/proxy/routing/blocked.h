@@ -3,8 +3,8 @@
  * Such a command is a pending like any other, whose reply takes its time. While it waits, its
  * client runs nothing else.
  *
- *   one shard       the shard answers when there is something (worker/waiters.c). Its successor
- *                   does not know of it and is sent the command again.
+ *   one shard       the shard answers when there is something (worker/blocking/waiters.c). Its
+ *                   successor does not know of it and is sent the command again.
  *   several shards  each shard tells when one of its keys may be worth it, and the command is tried
  *                   again over all of them; with nothing to show it goes on waiting.
  *

@@ -9,8 +9,8 @@
  * program text, which the page cache can drop, not at all; the kernel's socket buffers, which have
  * limits of their own, neither.
  *
- * Readers decide what follows from the figures (worker/budget.c, proxy/budget.c). Here they are
- * only logged.
+ * Readers decide what follows from the figures (worker/memory/budget.c, proxy/budget.c). Here they
+ * are only logged.
  */
 #include "shm/memory.h"
 

@@ -2,7 +2,7 @@
  * the setting `save`, which counts the changes of all shards. Shard 0 decides about that, and calls
  * the others by a word in its page. */
 #include "bulkhead/base/settings.h"
-#include "saver-local.h"
+#include "checkpoint/saver-local.h"
 #include "worker.h"
 
 enum { FILES_MAX = 16 };

@@ -1,6 +1,6 @@
 /* Eviction across shards: decides which shard evicts when the node is over maxmemory (ADR 35). */
-#ifndef BULKHEAD_WORKER_EVICTION_H
-#define BULKHEAD_WORKER_EVICTION_H
+#ifndef BULKHEAD_WORKER_MEMORY_EVICTION_H
+#define BULKHEAD_WORKER_MEMORY_EVICTION_H
 
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/store/upkeep.h"

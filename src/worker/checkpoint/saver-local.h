@@ -1,8 +1,8 @@
 /* What the files of the saver share.
  *
  * The thread that writes checkpoints: one job at a time, so that no request waits for the disk. */
-#ifndef BULKHEAD_WORKER_SAVER_LOCAL_H
-#define BULKHEAD_WORKER_SAVER_LOCAL_H
+#ifndef BULKHEAD_WORKER_CHECKPOINT_SAVER_LOCAL_H
+#define BULKHEAD_WORKER_CHECKPOINT_SAVER_LOCAL_H
 
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/log/file.h"

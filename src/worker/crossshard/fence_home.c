@@ -15,7 +15,7 @@
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
-#include "fence-local.h"
+#include "crossshard/fence-local.h"
 
 enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10 };
 

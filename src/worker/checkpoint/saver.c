@@ -31,8 +31,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/checkpoint.h"
-#include "log-local.h"
-#include "saver-local.h"
+#include "checkpoint/saver-local.h"
+#include "wal/log-local.h"
 
 enum {
 	STEP_BYTES = 8 << 10,    /* some 60 µs */

@@ -16,7 +16,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
-#include "waiters-local.h"
+#include "blocking/waiters-local.h"
 
 enum {
 	WAITERS_MAX = 1 << 20,     /* of a shard */

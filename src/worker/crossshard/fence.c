@@ -13,7 +13,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
-#include "fence-local.h"
+#include "crossshard/fence-local.h"
 
 enum {
 	SPIN_SHORT_NS = 2000,

@@ -1,6 +1,6 @@
 /* Limits that the shards share: maxmemory, node-memory and tracking-table-max-keys (ADR 35). */
-#ifndef BULKHEAD_WORKER_USAGE_H
-#define BULKHEAD_WORKER_USAGE_H
+#ifndef BULKHEAD_WORKER_MEMORY_USAGE_H
+#define BULKHEAD_WORKER_MEMORY_USAGE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -26,7 +26,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
-#include "log-local.h"
+#include "wal/log-local.h"
 
 enum {
 	AWAIT_NS = 200000,

@@ -2,7 +2,7 @@
  * the ranks that all shards publish, and either evicts or wakes the worker with the coldest key,
  * which does the same. The published words are hints: a stale one costs a wakeup or a less than
  * ideal victim, and there is no state to recover after a crash. */
-#include "eviction.h"
+#include "memory/eviction.h"
 
 #include <time.h>
 

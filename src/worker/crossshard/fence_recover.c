@@ -16,7 +16,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
-#include "fence-local.h"
+#include "crossshard/fence-local.h"
 
 enum { BLOCKED_SLEEP_NS = 100000 };
 

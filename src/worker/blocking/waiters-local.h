@@ -1,6 +1,6 @@
 /* What the files of the waiters share. */
-#ifndef BULKHEAD_WORKER_WAITERS_LOCAL_H
-#define BULKHEAD_WORKER_WAITERS_LOCAL_H
+#ifndef BULKHEAD_WORKER_BLOCKING_WAITERS_LOCAL_H
+#define BULKHEAD_WORKER_BLOCKING_WAITERS_LOCAL_H
 
 #include "bulkhead/base/list.h"
 #include "bulkhead/store/effect.h"

@@ -16,7 +16,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/zset.h"
-#include "waiters-local.h"
+#include "blocking/waiters-local.h"
 
 /* For so long an element is kept for a proxy that was told of it. */
 enum { TOLD_MS = 200 };

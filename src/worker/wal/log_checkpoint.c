@@ -14,7 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
-#include "log-local.h"
+#include "wal/log-local.h"
 
 enum { SHOW_EVERY_BYTES = 1 << 20 };
 /* Places in a checkpoint, as log_begin_apply() knows them. */

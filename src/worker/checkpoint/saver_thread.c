@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 
-#include "saver-local.h"
+#include "checkpoint/saver-local.h"
 
 static int perform(const struct wal_io *io, const struct disk_job *job)
 {

@@ -8,7 +8,7 @@
 #include <poll.h>
 
 #include "bulkhead/base/clock.h"
-#include "log-local.h"
+#include "wal/log-local.h"
 
 enum {
 	GATHER_MS = 2,  /* between two writes, where nobody waits for them */

@@ -1,5 +1,5 @@
 /* Reading ahead in a ring; see the header. */
-#include "ahead.h"
+#include "request/ahead.h"
 
 #include <string.h>
 

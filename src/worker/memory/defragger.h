@@ -1,6 +1,6 @@
 /* Decides when defragmentation runs, and how fast. All functions run between transactions. */
-#ifndef BULKHEAD_WORKER_DEFRAGGER_H
-#define BULKHEAD_WORKER_DEFRAGGER_H
+#ifndef BULKHEAD_WORKER_MEMORY_DEFRAGGER_H
+#define BULKHEAD_WORKER_MEMORY_DEFRAGGER_H
 
 #include <ev.h>
 

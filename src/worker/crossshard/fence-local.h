@@ -1,6 +1,6 @@
 /* What the files of the fence share. */
-#ifndef BULKHEAD_WORKER_FENCE_LOCAL_H
-#define BULKHEAD_WORKER_FENCE_LOCAL_H
+#ifndef BULKHEAD_WORKER_CROSSSHARD_FENCE_LOCAL_H
+#define BULKHEAD_WORKER_CROSSSHARD_FENCE_LOCAL_H
 
 #include "bulkhead/base/scratch.h"
 #include "worker.h"

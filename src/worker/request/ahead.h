@@ -5,8 +5,8 @@
  * This only saves time: a record that is long, or breaks a rule, is left to who runs it. Nothing
  * here blocks.
  */
-#ifndef BULKHEAD_WORKER_AHEAD_H
-#define BULKHEAD_WORKER_AHEAD_H
+#ifndef BULKHEAD_WORKER_REQUEST_AHEAD_H
+#define BULKHEAD_WORKER_REQUEST_AHEAD_H
 
 #include "bulkhead/ipc/link_request.h"
 #include "bulkhead/store/keyspace.h"

@@ -7,7 +7,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
-#include "log-local.h"
+#include "wal/log-local.h"
 
 enum { POLL_MS = 100 };
 

@@ -9,7 +9,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
-#include "fence-local.h"
+#include "crossshard/fence-local.h"
 
 enum {
 	OUTSIDE_EVERY_MS = 1000,

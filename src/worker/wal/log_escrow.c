@@ -11,7 +11,7 @@
 #include "bulkhead/command/redo.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/store/tx.h"
-#include "log-local.h"
+#include "wal/log-local.h"
 
 #define FILE_NAME LOG_DIR "/" ESCROW_NAME
 /* Places in it, as log_try_apply() knows them. */

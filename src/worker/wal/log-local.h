@@ -1,6 +1,6 @@
-/* The worker's log: what its two threads share, and what only src/worker/log*.c see. */
-#ifndef BULKHEAD_WORKER_LOG_LOCAL_H
-#define BULKHEAD_WORKER_LOG_LOCAL_H
+/* The worker's log: what its two threads share, and what only src/worker/wal/log*.c see. */
+#ifndef BULKHEAD_WORKER_WAL_LOG_LOCAL_H
+#define BULKHEAD_WORKER_WAL_LOG_LOCAL_H
 
 #include <pthread.h>
 

@@ -4,7 +4,7 @@
  * node-memory that is not enough: eviction frees blocks but hardly any chunks, so writes of another
  * size would fill the node. There, writes pay for the pass as they do for eviction.
  */
-#include "defragger.h"
+#include "memory/defragger.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/store/arena.h"

@@ -24,7 +24,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
-#include "log-local.h"
+#include "wal/log-local.h"
 
 enum {
 	WAIT_NS = 1000000,
