@@ -2,6 +2,7 @@
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/ctl/libctl.a
 CTL_LIBS = src/ctl/libctl.a $(TLS_LIBS) $(RDB_LIBS) $(RESP_LIBS) $(IPC_LIBS)
+CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl
 src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.c \
 	src/ctl/checkpoint.h \
@@ -11,24 +12,25 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/control.h \
 	src/ctl/export.c \
 	src/ctl/export.h \
-	src/ctl/import-local.h \
-	src/ctl/import.c \
-	src/ctl/import.h \
-	src/ctl/import_commands.c \
-	src/ctl/import_files.c \
-	src/ctl/import_follow.c \
-	src/ctl/import_rdb.c \
-	src/ctl/import_spool.c \
-	src/ctl/import_tls.c \
-	src/ctl/import_tls.h \
+	src/ctl/import/import-local.h \
+	src/ctl/import/import.c \
+	src/ctl/import/import.h \
+	src/ctl/import/import_commands.c \
+	src/ctl/import/import_files.c \
+	src/ctl/import/import_follow.c \
+	src/ctl/import/import_rdb.c \
+	src/ctl/import/import_spool.c \
+	src/ctl/import/import_tls.c \
+	src/ctl/import/import_tls.h \
 	src/ctl/login.c \
 	src/ctl/login.h \
 	src/ctl/losses.c \
 	src/ctl/losses.h \
 	src/ctl/program.c \
 	src/ctl/program.h
-src_ctl_libctl_a_CPPFLAGS = $(AM_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
+src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 
 bin_PROGRAMS += src/bulkheadctl
 src_bulkheadctl_SOURCES = src/ctl/main.c
+src_bulkheadctl_CPPFLAGS = $(CTL_CPPFLAGS)
 src_bulkheadctl_LDADD = $(CTL_LIBS)

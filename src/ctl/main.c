@@ -20,7 +20,7 @@
 #include "checkpoint.h"
 #include "control.h"
 #include "export.h"
-#include "import.h"
+#include "import/import.h"
 #include "program.h"
 
 #ifndef PACKAGE_VERSION

@@ -1,6 +1,6 @@
 /* Input is validated before the import destroys anything, so it is read twice. For pipes and
  * sockets the first pass leaves a copy for the second. */
-#include "import-local.h"
+#include "import/import-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

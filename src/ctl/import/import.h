@@ -1,6 +1,6 @@
 /* `bulkheadctl import`: data of a Redis, from its files or by following it. */
-#ifndef BULKHEAD_CTL_IMPORT_H
-#define BULKHEAD_CTL_IMPORT_H
+#ifndef BULKHEAD_CTL_IMPORT_IMPORT_H
+#define BULKHEAD_CTL_IMPORT_IMPORT_H
 
 #include "control.h"
 

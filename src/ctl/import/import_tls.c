@@ -1,4 +1,4 @@
-#include "import_tls.h"
+#include "import/import_tls.h"
 
 #include <stdio.h>
 #include <stdlib.h>

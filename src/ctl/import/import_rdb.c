@@ -1,7 +1,7 @@
 /* From the items of an RDB file to commands: a value as it lies there becomes the payload of a
  * RESTORE, and one that is too large for that comes in pieces, by the commands that a client would
  * use. */
-#include "import-local.h"
+#include "import/import-local.h"
 
 #include <endian.h>
 #include <inttypes.h>

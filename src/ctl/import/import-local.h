@@ -9,15 +9,15 @@
  *
  * Functions that return bool say false when the import cannot go on; then `failure` says why.
  */
-#ifndef BULKHEAD_CTL_IMPORT_LOCAL_H
-#define BULKHEAD_CTL_IMPORT_LOCAL_H
+#ifndef BULKHEAD_CTL_IMPORT_IMPORT_LOCAL_H
+#define BULKHEAD_CTL_IMPORT_IMPORT_LOCAL_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "bulkhead/base/input.h"
 #include "client.h"
-#include "import_tls.h"
+#include "import/import_tls.h"
 #include "login.h"
 #include "losses.h"
 

@@ -1,4 +1,4 @@
-#include "import.h"
+#include "import/import.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -14,7 +14,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/ipc/admin.h"
-#include "import-local.h"
+#include "import/import-local.h"
 
 enum {
 	SHOW_MS = 500,       /* between two looks at a terminal */

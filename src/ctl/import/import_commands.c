@@ -1,6 +1,6 @@
 /* Commands that a Redis has written down, or sends to its replicas, run again in their order. They
  * are passed on as they are, but for those about the connection itself. */
-#include "import-local.h"
+#include "import/import-local.h"
 
 #include <inttypes.h>
 #include <stdio.h>

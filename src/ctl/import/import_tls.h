@@ -1,6 +1,6 @@
 /* TLS for `import --from rediss://`. The options are named as in redis-cli. */
-#ifndef BULKHEAD_CTL_IMPORT_TLS_H
-#define BULKHEAD_CTL_IMPORT_TLS_H
+#ifndef BULKHEAD_CTL_IMPORT_IMPORT_TLS_H
+#define BULKHEAD_CTL_IMPORT_IMPORT_TLS_H
 
 #include "bulkhead/tls/session.h"
 

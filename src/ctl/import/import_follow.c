@@ -12,7 +12,7 @@
  * A broken connection is made anew, and goes on where it broke if the source still has what was
  * missed. Else everything begins again, on an emptied server.
  */
-#include "import-local.h"
+#include "import/import-local.h"
 
 #include <errno.h>
 #include <inttypes.h>

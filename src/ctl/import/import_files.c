@@ -1,7 +1,7 @@
 /* Files of a Redis: RDB; commands; an RDB file with commands behind it; and the folder that Redis
  * keeps since 7.0, in which a manifest names a first part, in either form, and the commands since
  * then. */
-#include "import-local.h"
+#include "import/import-local.h"
 
 #include <dirent.h>
 #include <errno.h>
