@@ -46,10 +46,10 @@ include src/supervisor/local.mk
 include src/proxy/local.mk
 include src/worker/local.mk
 include src/gossip/local.mk
-include src/escrow/local.mk
-include src/export/local.mk
-include src/archive/local.mk
-include src/migrate/local.mk
+include src/libexec/escrow/local.mk
+include src/libexec/export/local.mk
+include src/libexec/archive/local.mk
+include src/libexec/migrate/local.mk
 include src/ctl/local.mk
 
 include tests/local.mk

@@ -11,7 +11,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 
-#include "../../src/archive/archive-local.h"
+#include "../../src/libexec/archive/archive-local.h"
 
 #define SESSION "0123456789abcdef"
 #define NEXT_SESSION "fedcba9876543210"

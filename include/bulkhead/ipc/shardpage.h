@@ -2,7 +2,7 @@
  *
  * One writer: the shard's worker (after waitid of the predecessor, its successor). Readers:
  * proxies, other workers, the supervisor once the writer is dead. Between two workers the escrow's
- * agent may write the log's end (src/escrow/stand_in.c).
+ * agent may write the log's end (src/libexec/escrow/stand_in.c).
  *
  *   0        header, seq, done, state, pressure
  *   ...      sleep word, link positions, statistics

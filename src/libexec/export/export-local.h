@@ -9,8 +9,8 @@
  *   file.c     the file that it goes to, if that gets a name
  *   divide.c   the same data for another number of shards
  */
-#ifndef BULKHEAD_EXPORT_EXPORT_LOCAL_H
-#define BULKHEAD_EXPORT_EXPORT_LOCAL_H
+#ifndef BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
+#define BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,8 +5,8 @@
  *   rings.c     what a shard has not run yet
  *   stand_in.c  the end of the log of a shard that has no worker
  */
-#ifndef BULKHEAD_ESCROW_AGENT_H
-#define BULKHEAD_ESCROW_AGENT_H
+#ifndef BULKHEAD_LIBEXEC_ESCROW_AGENT_H
+#define BULKHEAD_LIBEXEC_ESCROW_AGENT_H
 
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/control.h"

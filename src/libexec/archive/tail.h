@@ -5,8 +5,8 @@
  *
  * Archiver. Blocks on the disk.
  */
-#ifndef BULKHEAD_ARCHIVE_TAIL_H
-#define BULKHEAD_ARCHIVE_TAIL_H
+#ifndef BULKHEAD_LIBEXEC_ARCHIVE_TAIL_H
+#define BULKHEAD_LIBEXEC_ARCHIVE_TAIL_H
 
 #include "bulkhead/log/reader.h"
 #include "manifest.h"

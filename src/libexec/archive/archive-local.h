@@ -12,8 +12,8 @@
  *
  *   manifest.c   what there is; tail.c the log's files; place.c, directory.c, s3.c where it lies
  */
-#ifndef BULKHEAD_ARCHIVE_ARCHIVE_LOCAL_H
-#define BULKHEAD_ARCHIVE_ARCHIVE_LOCAL_H
+#ifndef BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
+#define BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/ipc/archive.h"

@@ -1,6 +1,6 @@
 /* The kinds of places; place.h says what each function does. */
-#ifndef BULKHEAD_ARCHIVE_PLACE_LOCAL_H
-#define BULKHEAD_ARCHIVE_PLACE_LOCAL_H
+#ifndef BULKHEAD_LIBEXEC_ARCHIVE_PLACE_LOCAL_H
+#define BULKHEAD_LIBEXEC_ARCHIVE_PLACE_LOCAL_H
 
 #include "place.h"
 

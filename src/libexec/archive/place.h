@@ -4,8 +4,8 @@
  * All functions block, for as long as the disk or the network takes. They return 0 or a negative
  * errno, and then place_why() says more; none is fatal but place_open(). Archiver and restore.
  */
-#ifndef BULKHEAD_ARCHIVE_PLACE_H
-#define BULKHEAD_ARCHIVE_PLACE_H
+#ifndef BULKHEAD_LIBEXEC_ARCHIVE_PLACE_H
+#define BULKHEAD_LIBEXEC_ARCHIVE_PLACE_H
 
 #include <stdint.h>
 

@@ -23,8 +23,8 @@
  *
  * Pure functions over memory; any process.
  */
-#ifndef BULKHEAD_ARCHIVE_MANIFEST_H
-#define BULKHEAD_ARCHIVE_MANIFEST_H
+#ifndef BULKHEAD_LIBEXEC_ARCHIVE_MANIFEST_H
+#define BULKHEAD_LIBEXEC_ARCHIVE_MANIFEST_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,0 +1,29 @@
+# archive: bulkhead-archiver, the only program that links libcurl.
+# Everything but main() is an archive, so that tests can link it.
+noinst_LIBRARIES += src/libexec/archive/libarchiver.a
+ARCHIVER_LIBS = src/libexec/archive/libarchiver.a $(LOG_LIBS) $(CURL_LIBS)
+src_libexec_archive_libarchiver_a_SOURCES = \
+	src/libexec/archive/archive-local.h \
+	src/libexec/archive/archiver.c \
+	src/libexec/archive/checkpoints.c \
+	src/libexec/archive/cut.c \
+	src/libexec/archive/directory.c \
+	src/libexec/archive/join.c \
+	src/libexec/archive/logs.c \
+	src/libexec/archive/manifest.c \
+	src/libexec/archive/manifest.h \
+	src/libexec/archive/names.c \
+	src/libexec/archive/notes.c \
+	src/libexec/archive/place-local.h \
+	src/libexec/archive/place.c \
+	src/libexec/archive/place.h \
+	src/libexec/archive/prune.c \
+	src/libexec/archive/restore.c \
+	src/libexec/archive/s3.c \
+	src/libexec/archive/tail.c \
+	src/libexec/archive/tail.h
+src_libexec_archive_libarchiver_a_CPPFLAGS = $(AM_CPPFLAGS) $(CURL_CFLAGS)
+
+pkglibexec_PROGRAMS += src/bulkhead-archiver
+src_bulkhead_archiver_SOURCES = src/libexec/archive/main.c
+src_bulkhead_archiver_LDADD = $(ARCHIVER_LIBS)

@@ -1,0 +1,12 @@
+# export: bulkhead-export, which writes RDB files from checkpoints and logs.
+pkglibexec_PROGRAMS += src/bulkhead-export
+src_bulkhead_export_SOURCES = \
+	src/libexec/export/copy.c \
+	src/libexec/export/cut.c \
+	src/libexec/export/divide.c \
+	src/libexec/export/export-local.h \
+	src/libexec/export/file.c \
+	src/libexec/export/main.c \
+	src/libexec/export/output.c \
+	src/libexec/export/sources.c
+src_bulkhead_export_LDADD = src/log/liblog.a $(REPLICA_LIBS) $(SANDBOX_LIBS)
