@@ -11,11 +11,14 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "acl/users.h"
+#include "attach.h"
 #include "client/client_tls.h"
+#include "control/relay.h"
 #include "persist/export.h"
 #include "persist/loader.h"
 #include "persist/migrate.h"
 #include "proxy.h"
+#include "routing/shards.h"
 
 static void *map(const struct control_message *msg, const struct control_segment *seg,
 		 uint64_t address, bool writable)

@@ -6,6 +6,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "proxy.h"
+#include "routing/slab.h"
 
 enum {
 	ARGUMENT_COPIES = 2,

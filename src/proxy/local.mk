@@ -9,10 +9,13 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/users.c \
 	src/proxy/acl/users.h \
 	src/proxy/attach.c \
+	src/proxy/attach.h \
 	src/proxy/budget.c \
 	src/proxy/budget.h \
 	src/proxy/client/accept.c \
+	src/proxy/client/accept.h \
 	src/proxy/client/client.c \
+	src/proxy/client/client.h \
 	src/proxy/client/client_eviction.c \
 	src/proxy/client/client_eviction.h \
 	src/proxy/client/client_registry.c \
@@ -20,6 +23,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/client_tls.c \
 	src/proxy/client/client_tls.h \
 	src/proxy/client/client_write.c \
+	src/proxy/client/client_write.h \
 	src/proxy/client/coalesce.c \
 	src/proxy/client/coalesce.h \
 	src/proxy/client/pause.c \
@@ -50,6 +54,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/stream_commands.c \
 	src/proxy/commands/sync_commands.c \
 	src/proxy/commands/table.c \
+	src/proxy/commands/table.h \
 	src/proxy/commands/tracking_commands.c \
 	src/proxy/commands/transaction_commands.c \
 	src/proxy/control/outbox.c \
@@ -57,6 +62,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/control/relay.c \
 	src/proxy/control/relay.h \
 	src/proxy/dispatch.c \
+	src/proxy/dispatch.h \
 	src/proxy/docs/bitmap.def \
 	src/proxy/docs/cluster.def \
 	src/proxy/docs/connection.def \
@@ -110,6 +116,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/reply/output.c \
 	src/proxy/reply/output.h \
 	src/proxy/reply/pending.c \
+	src/proxy/reply/pending.h \
 	src/proxy/reply/push.c \
 	src/proxy/reply/push.h \
 	src/proxy/routing/again.c \
@@ -121,13 +128,17 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/blocked.c \
 	src/proxy/routing/blocked.h \
 	src/proxy/routing/direct.c \
+	src/proxy/routing/direct.h \
 	src/proxy/routing/move.c \
 	src/proxy/routing/move.h \
 	src/proxy/routing/route.c \
+	src/proxy/routing/route.h \
 	src/proxy/routing/scripts.c \
 	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
+	src/proxy/routing/shards.h \
 	src/proxy/routing/slab.c \
+	src/proxy/routing/slab.h \
 	src/proxy/stats/info.h \
 	src/proxy/stats/info_bulkhead.c \
 	src/proxy/stats/info_peers.c \

@@ -1,31 +1,5 @@
-/* Private to the proxy: its state and the modules it is made of.
- *
- *   client socket → client.c (read, parse) → dispatch.c (table, checks) ─┬→ commands/ … reply
- *                                                                       ├→ direct.c  … reply from
- * the arena
- *                                                                       └→ route.c → ring(s)
- *   ring(s) → shards.c → pending.c (order, merge.c) → output.c → client_write.c (one write per
- * client and turn)
- *
- *   main.c      start, loop                    accept.c   listeners, limits on connections
- *   coalesce.c  requests in batches            client_write.c  replies to clients
- *   attach.c    what the supervisor hands over slab.c     memory for large arguments
- *   move.c      long arguments into the slab   bigmem.c   their memory before
- *   batch.c     order of pipelined requests across shards
- *   again.c     commands over several shards that are sent again
- *   blocked.c   commands that wait for data
- *   loan.c      long replies that stay in the arena until they are sent
- *   budget.c    what is refused, and given back, when the node's memory runs out
- *   scripts.c   which scripts shards know, and which occupy them
- *   transaction.c  MULTI: the queue, and the replies to EXEC
- *   users.c     who may do what; acl_log.c  what was denied
- *   pubsub.c    who is subscribed to what; audience.c  telling it to the shards
- *   tracking.c, invalid.c, forward.c   who caches keys, and what is told to them
- *   push.c      the place of messages among the replies
- *   export.c    RDB files for clients
- *   relay.c     asking the supervisor and the other proxies, through outbox.c
- *   stats.c, info*.c, latency.c, slowlog*.c, monitor.c   what is told about all of it
- *   pause.c, client_eviction.c, client_registry.c        what is done to many clients
+/* The state that the proxy's modules share. Each module declares its functions in its own header;
+ * docs/ARCHITECTURE.md lists the folders.
  *
  * Replies keep the order of requests per connection: every request that cannot be answered at once
  * becomes a struct pending in its client's FIFO, and a reply leaves only when it is the first
@@ -185,46 +159,6 @@ struct pending {
 	uint32_t slab_count;
 };
 
-/* A pending at the tail of the client's FIFO. Never fails. */
-struct pending *pending_create(struct client *c, const struct command *cmd, unsigned parts);
-uint64_t pending_token(const struct pending *p);
-struct pending *pending_find(uint64_t token);
-/* A part's reply came (bytes are copied). Frees and flushes what is complete. */
-void pending_part(struct pending *p, unsigned shard, const void *bytes, size_t n, bool is_error);
-/* The same in two steps: append the part's bytes to what begin returns, then end. */
-struct buf *pending_part_begin(struct pending *p, unsigned shard);
-void pending_part_end(struct pending *p, unsigned shard, bool is_error);
-/* All parts have answered and p's command is sent again, in `parts` parts. */
-void pending_renew(struct pending *p, unsigned parts);
-/* Or, instead of appending: the part's bytes are the loan, which p takes over. */
-void pending_part_lend(struct pending *p, unsigned shard, struct loan *loan);
-/* Is anybody there to read what p's parts answer? */
-bool pending_wants_reply(const struct pending *p);
-void pending_free_parts(struct part *parts, unsigned n);
-/* Completes p, whose reply has been written to p->reply by the proxy itself. */
-void pending_finish(struct pending *p);
-/* The running command of c is answered later, by others than shards: until then c runs no more. */
-struct pending *pending_block(struct client *c);
-/* Completes such a one: the client goes on. Not to be called by a command's handler. */
-void pending_unblock(struct pending *p);
-/* Have those behind p all been answered? Then their replies become part of p's. */
-bool pending_gather(struct pending *p);
-/* The client is going away: nobody waits for its pendings any more. */
-void pending_abandon(struct client *c);
-/* Answers everything that waits for `shard` with an error. */
-void pending_fail_shard(unsigned shard, const char *text);
-void pending_keep_slab(struct pending *p, uint32_t unit);
-void pending_give_slab(struct pending *p);
-uint64_t pending_count(void);
-/* Puts bytes of no request between the replies to c, which has pendings: push.h. */
-void pending_push(struct client *c, const struct buf *text, unsigned shard, enum push_place place);
-/* Appends the replies behind p, all finished, to `out`, and forgets their pendings. */
-void pending_take_behind(struct pending *p, struct buf *out);
-/* Sends what stands behind c's first pending in front of it, as far as it is finished. */
-void pending_overtake(struct client *c);
-/* Must the client's next command wait until replies have left? */
-bool pending_is_crowded(const struct client *c);
-
 /* ---- clients ---- */
 
 enum client_flag {
@@ -323,65 +257,6 @@ struct accepted {
 	char peer[64], local[64];
 };
 
-/* Takes over the socket and the session. */
-struct client *client_create(const struct accepted *connection);
-/* The client of this proxy, or NULL. */
-struct client *client_find(uint64_t id);
-/* Closes the connection and frees it once no callback uses it: at the end of the turn. */
-void client_close(struct client *c);
-/* Its command has found nothing, and waits for data: its departure matters from now on. */
-void client_waits(struct client *c);
-/* It will send no more; for clients that are not read. */
-bool client_has_left(struct client *c);
-/* After the loop has looked at the sockets: reads those that have something, or the first of them;
- * the others stay in proxy.readable. */
-void client_read_some(void);
-/* Reads and runs as many complete commands as it may. */
-void client_process(struct client *c);
-/* Where a reply of the running command goes, in order; end with client_reply_end(). */
-struct buf *client_reply(struct client *c);
-void client_reply_end(struct client *c);
-/* The reply is this argument of the running command, whose memory may go with it. */
-void client_reply_arg(struct client *c, const struct arg *a);
-void client_error(struct client *c, const char *text);
-void client_errorf(struct client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Continues a client that waits for replies, if it has them. False: it does not, or not for
- * these. */
-bool client_continue(struct client *c);
-/* Frees the clients that were closed; at the end of a turn. */
-void client_free_closed(void);
-/* Parks the client until there may be what it waits for (c->waits_for). */
-void client_park(struct client *c);
-/* A shard has answered c with so many bytes. */
-void client_note_reply(struct client *c, size_t bytes);
-/* Continues a parked client. */
-void client_resume(struct client *c);
-/* Continues clients that wait for room in that shard's ring or in the slab, one after the other
- * until there is none. */
-void client_resume_parked(unsigned what);
-/* The same for everything that clients wait for, at leisure. */
-void client_parked_cron(void);
-/* Once a turn: continues clients that gave way to others. True if there were any. */
-bool client_turns_step(void);
-size_t client_memory(const struct client *c);
-/* The part of it that holds unprocessed input. */
-size_t client_input_memory(const struct client *c);
-
-/* client_write.c */
-void client_write_start(void);
-/* c goes away. */
-void client_write_stop(struct client *c);
-/* Bytes of replies that c has not been sent. */
-size_t client_owed(const struct client *c);
-/* Something was appended to c->out: write it at the end of the turn. */
-void client_wrote(struct client *c);
-/* The end of a turn: continues who waited for replies, writes, frees what was closed. */
-void client_flush_all(void);
-void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events);
-/* Closes clients that have been over their soft output limit for too long, whether or not there is
- * anything new to write to them. */
-void client_output_cron(void);
-
 /* ---- running commands ---- */
 
 enum dispatch_result {
@@ -390,84 +265,6 @@ enum dispatch_result {
 	DISPATCH_WAIT, /* barrier: the same command again when nothing is in flight */
 	DISPATCH_HELD, /* CLIENT PAUSE: the same command again when it is over */
 };
-enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv);
-/* An error that a client with these rights, or in this state, gets for the command; or NULL. Valid
- * until the next call. */
-const char *dispatch_refusal(struct client *c, const struct command *cmd, uint32_t argc,
-			     const struct arg *argv);
-/* Runs a command of a transaction that the proxy answers. */
-void dispatch_queued(struct client *c, const struct command *cmd, uint32_t argc,
-		     const struct arg *argv);
-/* Others have answered a command that this proxy had begun (pending_block()). */
-void dispatch_answered(struct pending *p);
-/* Before a run of commands: from here on time is counted as theirs. */
-void dispatch_begin(void);
-
-typedef void (*proxy_command_fn)(struct client *c, uint32_t argc, const struct arg *argv);
-/* Handler of a row with where = RUN_PROXY, else NULL. commands/table.c. */
-proxy_command_fn proxy_handler(uint16_t id);
-
-enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t argc,
-			   const struct arg *argv);
-/* One request to one shard, outside the order over shards, answered through `p` (one part). */
-bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd, unsigned db,
-		    int resp, uint32_t argc, const struct arg *argv);
-/* The same with a head whose command, db, resp, client and flags are given. */
-bool route_head(struct pending *p, unsigned shard, const struct request_head *head, uint32_t argc,
-		const struct arg *argv);
-/* Sends a command of several shards with a home again. False: not now, or never, if *refusal says
- * why. */
-bool route_again(struct pending *p, const struct request_head *first,
-		 const struct request_source *args, uint32_t argc, const char **refusal);
-/* A shard_exec request (command/transaction.h) whose keys are of `shards`, home included; `flags`
- * (enum command_flag) are those of its commands. */
-enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigned home,
-				       uint64_t shards, uint32_t argc, const struct arg *argv);
-/* The same in parts, each for its shard, which needs no other: one operation over several shards.
- * The reply to each has `part_of[i]`'s next element for command i of `count`. */
-struct route_part {
-	unsigned shard;
-	uint32_t argc;
-	const struct arg *argv;
-};
-enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,
-					     const struct route_part *parts, unsigned n,
-					     const uint8_t *part_of, uint32_t count);
-/* An internal command of rows RUN_ALL in front of c's next one, without a reply; the arguments are
- * copied. False: there is no room for it now. */
-bool route_silently(struct client *c, const struct command *cmd, uint32_t argc,
-		    const struct arg *argv);
-/* The same for no client, also of rows RUN_SPLIT, whose keys are of database `db`: the caller sets
- * on_done of what it returns, and gets the merged reply. NULL: there is no room for it now. */
-struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_t argc,
-				 const struct arg *argv);
-unsigned route_shard_of(const void *key, size_t len);
-uint64_t route_all_shards(void);
-
-/* Runs a command with CMD_DIRECT without the shard's worker. False: it is the worker's this time.
- */
-bool direct_run(struct client *c, const struct command *cmd, const struct arg *argv);
-void direct_flush_samples(struct shard_link *l);
-
-/* ---- slab ---- */
-
-void slab_init(uint8_t *base, uint64_t bytes);
-/* A block of at least `bytes`; its unit number, 0 when the slab is full. */
-uint32_t slab_take(uint64_t bytes);
-void slab_give(uint32_t unit);
-/* What a block for so many bytes takes from the slab. */
-uint64_t slab_block_bytes(uint64_t bytes);
-void *slab_at(uint32_t unit);
-/* Unit of a block that starts at `ptr`, 0 if ptr is not the start of one in use. */
-uint32_t slab_unit_of(const void *ptr);
-uint64_t slab_used(void);
-/* Gives the memory of all free blocks back to the kernel. */
-void slab_trim(void);
-/* Once a turn: a slice of what large blocks that were given back give back to the kernel. True if
- * there is more. */
-bool slab_step(void);
-/* Did a block become free since the last call? Then parked clients may find room. */
-bool slab_was_given(void);
 
 /* ---- the rest ---- */
 
@@ -527,51 +324,5 @@ static inline void proxy_worked(size_t bytes)
 {
 	proxy.turn_bytes += bytes;
 }
-
-/* attach.c */
-void attach_read_control(void);
-
-/* accept.c */
-void accept_start(void);
-void accept_stop(void);
-/* Makes a client of the connection, or closes it with an error: maxclients, protected-mode. */
-void accept_admit(const struct accepted *connection);
-
-/* shards.c */
-void shards_start(void);
-/* Takes all replies that are there; true if there were any. */
-bool shards_drain(void);
-bool shards_have_replies(void);
-/* Does the shard look at our ring? Until it does it does not wait for our publications either, so
- * no multi may be sent: it would run those of others first that have larger keys. */
-bool shards_is_attached(struct shard_link *l);
-void shards_ring_bells(void);
-/* From the cron: rings that nothing goes through give their memory back. */
-void shards_cron(void);
-uint64_t shards_in_flight(void);
-uint64_t shards_horizon(unsigned shard);
-void shards_set_state(const struct control_shard_state *state);
-/* NULL if new requests may be sent to the shard, else the error to answer. */
-const char *shards_refusal(unsigned shard);
-/* The same for what may wait there for a slow script. */
-const char *shards_absence(unsigned shard);
-/* A shard that has not got its data yet, while the node starts from files; else NULL. */
-const struct shard_link *shards_loading(void);
-/* Where to run what any shard can: the first one, unless something long occupies it. */
-unsigned shards_any(void);
-
-/* monitor.c: tells every MONITOR client about a command that has been run or sent to its shards. */
-void monitor_feed(const struct client *c, const struct command *cmd, uint32_t argc,
-		  const struct arg *argv);
-
-/* slowlog.c: an entry from a shard, for the client that asked. */
-void slowlog_from_shard(const struct pending *p, const struct reply_head *head,
-			const uint8_t *payload);
-/* slowlog.c: all parts of p have answered. */
-void slowlog_several(const struct pending *p);
-
-/* relay.c */
-void relay_message(const struct control_message *msg);
-void relay_result(const struct control_message *msg);
 
 #endif

@@ -6,10 +6,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "../../src/proxy/proxy.h"
 #include "../../src/proxy/reply/loan.h"
 #include "../../src/proxy/reply/merge.h"
 #include "../../src/proxy/reply/output.h"
-#include "../../src/proxy/proxy.h"
+#include "../../src/proxy/reply/pending.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"

@@ -11,6 +11,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/permission.h"
 #include "acl/acl_log.h"
+#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "routing/blocked.h"

@@ -20,6 +20,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/stream.h"
 #include "acl/users.h"
+#include "client/accept.h"
+#include "client/client.h"
 #include "client/client_tls.h"
 #include "proxy.h"
 

@@ -14,6 +14,7 @@
 
 #include "bulkhead/base/log.h"
 #include "budget.h"
+#include "client/client.h"
 #include "proxy.h"
 
 enum {

@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/log.h"
 #include "acl/users.h"
+#include "client/client.h"
 #include "control/relay.h"
 #include "multi/transaction.h"
 #include "proxy.h"

@@ -16,6 +16,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/session.h"
+#include "client/accept.h"
 #include "proxy.h"
 
 enum {

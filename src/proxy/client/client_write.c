@@ -4,6 +4,8 @@
  * depend on what they ask for.
  */
 #include "bulkhead/base/log.h"
+#include "client/client.h"
+#include "client/client_write.h"
 #include "multi/transaction.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"

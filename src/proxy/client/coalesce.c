@@ -23,6 +23,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "proxy.h"
+#include "routing/shards.h"
 
 enum {
 	COALESCE_CLIENTS = 16,

@@ -12,6 +12,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
+#include "client/client.h"
 #include "control/relay.h"
 #include "proxy.h"
 

@@ -10,6 +10,7 @@
 #include "bulkhead/resp/writer.h"
 #include "acl/acl_log.h"
 #include "acl/users.h"
+#include "client/client.h"
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"

@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
 

@@ -5,6 +5,7 @@
 #include "bulkhead/tls/session.h"
 #include "acl/acl_log.h"
 #include "acl/users.h"
+#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
 

@@ -3,6 +3,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "client/client_registry.h"
 #include "client/pause.h"
 #include "commands.h"

@@ -4,6 +4,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
+#include "client/client.h"
 #include "client/client_registry.h"
 #include "commands.h"
 #include "control/relay.h"

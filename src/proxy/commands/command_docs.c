@@ -1,5 +1,6 @@
 /* COMMAND DOCS: the documentation columns of the command table, and docs/. */
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "docs/docs.h"
 #include "proxy.h"

@@ -6,6 +6,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "docs/docs.h"
 #include "proxy.h"

@@ -6,9 +6,11 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "routing/route.h"
 #include "stats/stats.h"
 
 void proxy_config_help(struct client *c, uint32_t argc, const struct arg *argv)

@@ -2,6 +2,7 @@
 #include <stdint.h>
 
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "multi/transaction.h"
 #include "persist/peer_wait.h"
@@ -9,6 +10,7 @@
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "reply/pending.h"
 #include "routing/blocked.h"
 #include "stats/monitor.h"
 

@@ -5,8 +5,10 @@
 #include "bulkhead/base/glob.h"
 #include "bulkhead/command/debug_protocol.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "routing/slab.h"
 
 static bool is_local(const struct client *c)
 {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
 #include "stats/info.h"

@@ -4,6 +4,7 @@
 
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
+#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
 #include "stats/stats.h"

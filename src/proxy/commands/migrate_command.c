@@ -5,6 +5,7 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
+#include "client/client.h"
 #include "commands.h"
 #include "persist/migrate.h"
 #include "proxy.h"

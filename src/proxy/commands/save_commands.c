@@ -13,8 +13,11 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/pending.h"
+#include "routing/route.h"
 #include "routing/scripts.h"
 #include "stats/stats.h"
 

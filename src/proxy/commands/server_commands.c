@@ -3,6 +3,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "control/outbox.h"
 #include "control/relay.h"

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "bulkhead/ipc/export.h"
+#include "client/client.h"
 #include "commands.h"
 #include "persist/export.h"
 #include "proxy.h"

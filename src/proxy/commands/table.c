@@ -1,5 +1,6 @@
 /* From a row of the command table to the function that runs it in the proxy. */
 #include "commands.h"
+#include "commands/table.h"
 #include "proxy.h"
 
 /* clang-format off */

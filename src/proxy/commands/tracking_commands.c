@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"

@@ -1,4 +1,5 @@
 /* MULTI, DISCARD, UNWATCH; EXEC and WATCH where they are wrong, else they are transaction.c's. */
+#include "client/client.h"
 #include "commands.h"
 #include "multi/transaction.h"
 

@@ -17,6 +17,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/ipc/control.h"
+#include "proxy.h"
 
 struct client;
 
@@ -85,5 +86,8 @@ void relay_request(struct client *c, enum control_type type, const void *tail, s
 void relay_start(void);
 /* Gives up on answers that are late. Called from the proxy's timer. */
 void relay_cron(void);
+
+void relay_message(const struct control_message *msg);
+void relay_result(const struct control_message *msg);
 
 #endif

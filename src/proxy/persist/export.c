@@ -10,8 +10,11 @@
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
+#include "client/client_write.h"
 #include "control/outbox.h"
 #include "proxy.h"
+#include "routing/route.h"
 #include "stats/stats.h"
 
 #define BUSY "ERR another export is under way, try again later"

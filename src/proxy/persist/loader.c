@@ -1,6 +1,7 @@
 #include "persist/loader.h"
 
 #include "bulkhead/base/panic.h"
+#include "client/client.h"
 
 #define NAME "(loader)"
 

@@ -11,6 +11,7 @@
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
 #include "budget.h"
+#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/pubsub.h"

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/log.h"
 #include "multi/transaction.h"
+#include "routing/route.h"
 
 /* Replies queue behind a held message, so the wait for a stalled shard is limited. */
 enum { MESSAGE_WAIT_MS = 1000 };

@@ -9,6 +9,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
+#include "client/client_write.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/pubsub.h"

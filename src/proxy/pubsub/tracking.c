@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/table.h"
+#include "client/client.h"
 #include "commands/commands.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"

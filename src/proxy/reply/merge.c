@@ -13,6 +13,7 @@
 #include "proxy.h"
 #include "reply/loan.h"
 #include "reply/output.h"
+#include "reply/pending.h"
 #include "routing/again.h"
 #include "stats/stats.h"
 

@@ -6,6 +6,7 @@
  * publication cannot fail.
  */
 #include "routing/batch.h"
+#include "routing/shards.h"
 
 static uint64_t open_shards;
 

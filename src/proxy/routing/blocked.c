@@ -21,10 +21,13 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
+#include "client/client.h"
 #include "persist/peer_wait.h"
 #include "persist/saving.h"
 #include "proxy.h"
+#include "reply/pending.h"
 #include "routing/again.h"
+#include "routing/route.h"
 #include "stats/stats.h"
 
 enum { KEYS_ON_STACK = 16 };

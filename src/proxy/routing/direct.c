@@ -12,10 +12,14 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
 #include "routing/batch.h"
+#include "routing/direct.h"
+#include "routing/route.h"
+#include "routing/shards.h"
 
 enum { MESSAGE_MAX = 16 << 10 }; /* longer ones are counted against the node's memory first */
 enum { IDLE_TOLD_S = 60 };       /* a key that was not used for so long, as its owner believes */

@@ -19,13 +19,18 @@
 #include "bulkhead/store/keyspace.h"
 #include "acl/users.h"
 #include "budget.h"
+#include "client/client.h"
 #include "commands/commands.h"
 #include "proxy.h"
+#include "reply/pending.h"
 #include "routing/again.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
 #include "routing/move.h"
+#include "routing/route.h"
 #include "routing/scripts.h"
+#include "routing/shards.h"
+#include "routing/slab.h"
 #include "stats/slowlog.h"
 
 enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };

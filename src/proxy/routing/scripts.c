@@ -17,8 +17,14 @@
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/store/scripts.h"
 #include "budget.h"
+#include "client/client.h"
+#include "client/client_write.h"
 #include "client/pause.h"
 #include "proxy.h"
+#include "reply/pending.h"
+#include "routing/route.h"
+#include "routing/shards.h"
+#include "routing/slab.h"
 
 enum {
 	KNOWN_PLACES = 1024,

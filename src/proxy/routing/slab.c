@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "proxy.h"
+#include "routing/slab.h"
 
 enum {
 	PAGE_SHIFT = 12,

@@ -13,6 +13,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "client/client_write.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "util/redact.h"

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/command/table.h"
+#include "proxy.h"
 
 struct client;
 
@@ -46,5 +47,9 @@ void monitor_answer_recount(unsigned from, const uint8_t *question, size_t len, 
 void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len);
 void monitor_text_taken(unsigned from);
 void monitor_peer_started(unsigned slot);
+
+/* Tells every MONITOR client about a command that has been run or sent to its shards. */
+void monitor_feed(const struct client *c, const struct command *cmd, uint32_t argc,
+		  const struct arg *argv);
 
 #endif

@@ -11,6 +11,7 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/ipc/link_layout.h"
+#include "proxy.h"
 
 struct client;
 struct pending;
@@ -63,5 +64,11 @@ void slowlog_reset(void);
 void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out);
 void slowlog_answer_len(unsigned from, const uint8_t *question, size_t len, struct buf *out);
 void slowlog_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+
+/* An entry from a shard, for the client that asked. */
+void slowlog_from_shard(const struct pending *p, const struct reply_head *head,
+			const uint8_t *payload);
+/* All parts of p have answered. */
+void slowlog_several(const struct pending *p);
 
 #endif

@@ -11,8 +11,10 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/tls/context.h"
+#include "client/client.h"
 #include "persist/loader.h"
 #include "proxy.h"
+#include "routing/shards.h"
 
 enum { RATE_SAMPLES = 16, RECENT_SECONDS = 8 };
 

@@ -1,0 +1,9 @@
+/* Control messages from the supervisor. */
+#ifndef BULKHEAD_PROXY_ATTACH_H
+#define BULKHEAD_PROXY_ATTACH_H
+
+#include "proxy.h"
+
+void attach_read_control(void);
+
+#endif

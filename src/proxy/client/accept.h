@@ -1,0 +1,12 @@
+/* Listeners and connection limits. */
+#ifndef BULKHEAD_PROXY_CLIENT_ACCEPT_H
+#define BULKHEAD_PROXY_CLIENT_ACCEPT_H
+
+#include "proxy.h"
+
+void accept_start(void);
+void accept_stop(void);
+/* Makes a client of the connection, or closes it with an error: maxclients, protected-mode. */
+void accept_admit(const struct accepted *connection);
+
+#endif

@@ -1,0 +1,21 @@
+/* Writing replies to client sockets, within the output buffer limits. */
+#ifndef BULKHEAD_PROXY_CLIENT_CLIENT_WRITE_H
+#define BULKHEAD_PROXY_CLIENT_CLIENT_WRITE_H
+
+#include "proxy.h"
+
+void client_write_start(void);
+/* c goes away. */
+void client_write_stop(struct client *c);
+/* Bytes of replies that c has not been sent. */
+size_t client_owed(const struct client *c);
+/* Something was appended to c->out: write it at the end of the turn. */
+void client_wrote(struct client *c);
+/* The end of a turn: continues who waited for replies, writes, frees what was closed. */
+void client_flush_all(void);
+void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events);
+/* Closes clients that have been over their soft output limit for too long, whether or not there is
+ * anything new to write to them. */
+void client_output_cron(void);
+
+#endif

@@ -1,0 +1,47 @@
+/* Pending replies: the FIFO that keeps the replies of a connection in request order. */
+#ifndef BULKHEAD_PROXY_REPLY_PENDING_H
+#define BULKHEAD_PROXY_REPLY_PENDING_H
+
+#include "proxy.h"
+
+/* A pending at the tail of the client's FIFO. Never fails. */
+struct pending *pending_create(struct client *c, const struct command *cmd, unsigned parts);
+uint64_t pending_token(const struct pending *p);
+struct pending *pending_find(uint64_t token);
+/* A part's reply came (bytes are copied). Frees and flushes what is complete. */
+void pending_part(struct pending *p, unsigned shard, const void *bytes, size_t n, bool is_error);
+/* The same in two steps: append the part's bytes to what begin returns, then end. */
+struct buf *pending_part_begin(struct pending *p, unsigned shard);
+void pending_part_end(struct pending *p, unsigned shard, bool is_error);
+/* All parts have answered and p's command is sent again, in `parts` parts. */
+void pending_renew(struct pending *p, unsigned parts);
+/* Or, instead of appending: the part's bytes are the loan, which p takes over. */
+void pending_part_lend(struct pending *p, unsigned shard, struct loan *loan);
+/* Is anybody there to read what p's parts answer? */
+bool pending_wants_reply(const struct pending *p);
+void pending_free_parts(struct part *parts, unsigned n);
+/* Completes p, whose reply has been written to p->reply by the proxy itself. */
+void pending_finish(struct pending *p);
+/* The running command of c is answered later, by others than shards: until then c runs no more. */
+struct pending *pending_block(struct client *c);
+/* Completes such a one: the client goes on. Not to be called by a command's handler. */
+void pending_unblock(struct pending *p);
+/* Have those behind p all been answered? Then their replies become part of p's. */
+bool pending_gather(struct pending *p);
+/* The client is going away: nobody waits for its pendings any more. */
+void pending_abandon(struct client *c);
+/* Answers everything that waits for `shard` with an error. */
+void pending_fail_shard(unsigned shard, const char *text);
+void pending_keep_slab(struct pending *p, uint32_t unit);
+void pending_give_slab(struct pending *p);
+uint64_t pending_count(void);
+/* Puts bytes of no request between the replies to c, which has pendings: push.h. */
+void pending_push(struct client *c, const struct buf *text, unsigned shard, enum push_place place);
+/* Appends the replies behind p, all finished, to `out`, and forgets their pendings. */
+void pending_take_behind(struct pending *p, struct buf *out);
+/* Sends what stands behind c's first pending in front of it, as far as it is finished. */
+void pending_overtake(struct client *c);
+/* Must the client's next command wait until replies have left? */
+bool pending_is_crowded(const struct client *c);
+
+#endif

@@ -1,0 +1,44 @@
+/* Sends commands to the request rings of their shards. */
+#ifndef BULKHEAD_PROXY_ROUTING_ROUTE_H
+#define BULKHEAD_PROXY_ROUTING_ROUTE_H
+
+#include "proxy.h"
+
+enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t argc,
+			   const struct arg *argv);
+/* One request to one shard, outside the order over shards, answered through `p` (one part). */
+bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd, unsigned db,
+		    int resp, uint32_t argc, const struct arg *argv);
+/* The same with a head whose command, db, resp, client and flags are given. */
+bool route_head(struct pending *p, unsigned shard, const struct request_head *head, uint32_t argc,
+		const struct arg *argv);
+/* Sends a command of several shards with a home again. False: not now, or never, if *refusal says
+ * why. */
+bool route_again(struct pending *p, const struct request_head *first,
+		 const struct request_source *args, uint32_t argc, const char **refusal);
+/* A shard_exec request (command/transaction.h) whose keys are of `shards`, home included; `flags`
+ * (enum command_flag) are those of its commands. */
+enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigned home,
+				       uint64_t shards, uint32_t argc, const struct arg *argv);
+/* The same in parts, each for its shard, which needs no other: one operation over several shards.
+ * The reply to each has `part_of[i]`'s next element for command i of `count`. */
+struct route_part {
+	unsigned shard;
+	uint32_t argc;
+	const struct arg *argv;
+};
+enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,
+					     const struct route_part *parts, unsigned n,
+					     const uint8_t *part_of, uint32_t count);
+/* An internal command of rows RUN_ALL in front of c's next one, without a reply; the arguments are
+ * copied. False: there is no room for it now. */
+bool route_silently(struct client *c, const struct command *cmd, uint32_t argc,
+		    const struct arg *argv);
+/* The same for no client, also of rows RUN_SPLIT, whose keys are of database `db`: the caller sets
+ * on_done of what it returns, and gets the merged reply. NULL: there is no room for it now. */
+struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_t argc,
+				 const struct arg *argv);
+unsigned route_shard_of(const void *key, size_t len);
+uint64_t route_all_shards(void);
+
+#endif

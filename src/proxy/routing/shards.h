@@ -1,0 +1,29 @@
+/* The links to the shards: their state, doorbells and reply rings. */
+#ifndef BULKHEAD_PROXY_ROUTING_SHARDS_H
+#define BULKHEAD_PROXY_ROUTING_SHARDS_H
+
+#include "proxy.h"
+
+void shards_start(void);
+/* Takes all replies that are there; true if there were any. */
+bool shards_drain(void);
+bool shards_have_replies(void);
+/* Does the shard look at our ring? Until it does it does not wait for our publications either, so
+ * no multi may be sent: it would run those of others first that have larger keys. */
+bool shards_is_attached(struct shard_link *l);
+void shards_ring_bells(void);
+/* From the cron: rings that nothing goes through give their memory back. */
+void shards_cron(void);
+uint64_t shards_in_flight(void);
+uint64_t shards_horizon(unsigned shard);
+void shards_set_state(const struct control_shard_state *state);
+/* NULL if new requests may be sent to the shard, else the error to answer. */
+const char *shards_refusal(unsigned shard);
+/* The same for what may wait there for a slow script. */
+const char *shards_absence(unsigned shard);
+/* A shard that has not got its data yet, while the node starts from files; else NULL. */
+const struct shard_link *shards_loading(void);
+/* Where to run what any shard can: the first one, unless something long occupies it. */
+unsigned shards_any(void);
+
+#endif

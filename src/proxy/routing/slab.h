@@ -1,0 +1,25 @@
+/* The allocator for large arguments in the request segment. */
+#ifndef BULKHEAD_PROXY_ROUTING_SLAB_H
+#define BULKHEAD_PROXY_ROUTING_SLAB_H
+
+#include "proxy.h"
+
+void slab_init(uint8_t *base, uint64_t bytes);
+/* A block of at least `bytes`; its unit number, 0 when the slab is full. */
+uint32_t slab_take(uint64_t bytes);
+void slab_give(uint32_t unit);
+/* What a block for so many bytes takes from the slab. */
+uint64_t slab_block_bytes(uint64_t bytes);
+void *slab_at(uint32_t unit);
+/* Unit of a block that starts at `ptr`, 0 if ptr is not the start of one in use. */
+uint32_t slab_unit_of(const void *ptr);
+uint64_t slab_used(void);
+/* Gives the memory of all free blocks back to the kernel. */
+void slab_trim(void);
+/* Once a turn: a slice of what large blocks that were given back give back to the kernel. True if
+ * there is more. */
+bool slab_step(void);
+/* Did a block become free since the last call? Then parked clients may find room. */
+bool slab_was_given(void);
+
+#endif
