@@ -13,6 +13,12 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "attach.h"
+#include "crash.h"
+#include "request/links.h"
+#include "request/script.h"
+#include "upkeep.h"
+#include "wal/log.h"
 #include "worker.h"
 
 static void *map(const struct control_message *msg, const struct control_segment *seg,

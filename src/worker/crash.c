@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bulkhead/command/fingerprint.h"
+#include "crash.h"
 #include "worker.h"
 
 static const struct worker *watched;

@@ -5,21 +5,28 @@ WORKER_LIBS = src/worker/libworker.a src/info/libinfo.a src/replica/libreplica.a
 WORKER_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/worker
 src_worker_libworker_a_SOURCES = \
 	src/worker/attach.c \
+	src/worker/attach.h \
 	src/worker/blocking/waiters-local.h \
 	src/worker/blocking/waiters.c \
+	src/worker/blocking/waiters.h \
 	src/worker/blocking/waiters_serve.c \
 	src/worker/checkpoint/saver-local.h \
 	src/worker/checkpoint/saver.c \
+	src/worker/checkpoint/saver.h \
 	src/worker/checkpoint/saver_rules.c \
 	src/worker/checkpoint/saver_thread.c \
 	src/worker/crash.c \
+	src/worker/crash.h \
 	src/worker/crossshard/fence-local.h \
 	src/worker/crossshard/fence.c \
+	src/worker/crossshard/fence.h \
 	src/worker/crossshard/fence_home.c \
 	src/worker/crossshard/fence_part.c \
 	src/worker/crossshard/fence_recover.c \
 	src/worker/crossshard/order.c \
+	src/worker/crossshard/order.h \
 	src/worker/memory/budget.c \
+	src/worker/memory/budget.h \
 	src/worker/memory/defragger.c \
 	src/worker/memory/defragger.h \
 	src/worker/memory/eviction.c \
@@ -31,18 +38,30 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/ahead.c \
 	src/worker/request/ahead.h \
 	src/worker/request/blob.c \
+	src/worker/request/blob.h \
 	src/worker/request/calls.c \
+	src/worker/request/calls.h \
 	src/worker/request/links.c \
+	src/worker/request/links.h \
 	src/worker/request/messages.c \
+	src/worker/request/messages.h \
 	src/worker/request/reply.c \
+	src/worker/request/reply.h \
 	src/worker/request/rules.c \
+	src/worker/request/rules.h \
 	src/worker/request/script.c \
+	src/worker/request/script.h \
 	src/worker/request/serve.c \
+	src/worker/request/serve.h \
 	src/worker/stop.c \
+	src/worker/stop.h \
 	src/worker/successor.c \
+	src/worker/successor.h \
 	src/worker/upkeep.c \
+	src/worker/upkeep.h \
 	src/worker/wal/log-local.h \
 	src/worker/wal/log.c \
+	src/worker/wal/log.h \
 	src/worker/wal/log_checkpoint.c \
 	src/worker/wal/log_escrow.c \
 	src/worker/wal/log_files.c \

@@ -25,6 +25,15 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/sandbox/sandbox.h"
+#include "attach.h"
+#include "checkpoint/saver.h"
+#include "request/links.h"
+#include "request/script.h"
+#include "request/serve.h"
+#include "stop.h"
+#include "successor.h"
+#include "upkeep.h"
+#include "wal/log.h"
 #include "worker.h"
 
 enum { TURNS_PER_POLL = 64, BLOCKED_SLEEP_NS = 100000 };

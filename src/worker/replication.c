@@ -13,7 +13,10 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
+#include "request/serve.h"
+#include "upkeep.h"
 #include "wal/log-local.h"
+#include "wal/log.h"
 
 enum {
 	READ_BYTES = 128 << 10,

@@ -2,6 +2,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "checkpoint/saver.h"
+#include "stop.h"
+#include "wal/log.h"
 #include "worker.h"
 
 /* DONE is the last store to shared memory. */

@@ -21,6 +21,14 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
+#include "crossshard/fence.h"
+#include "request/blob.h"
+#include "request/links.h"
+#include "request/messages.h"
+#include "request/script.h"
+#include "request/serve.h"
+#include "successor.h"
+#include "wal/log.h"
 #include "worker.h"
 
 /* Workers that one request may take with it before it is answered instead of run again. */

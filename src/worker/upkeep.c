@@ -14,6 +14,12 @@
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/upkeep.h"
+#include "blocking/waiters.h"
+#include "checkpoint/saver.h"
+#include "crossshard/order.h"
+#include "memory/budget.h"
+#include "request/links.h"
+#include "upkeep.h"
 #include "worker.h"
 
 enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500, EVICT_STEP_US = 500 };

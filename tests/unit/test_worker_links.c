@@ -6,6 +6,10 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
+#include "../../src/worker/crossshard/order.h"
+#include "../../src/worker/request/links.h"
+#include "../../src/worker/request/serve.h"
+#include "../../src/worker/successor.h"
 #include "../../src/worker/worker.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/ipc/procfd.h"

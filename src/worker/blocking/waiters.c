@@ -17,6 +17,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "blocking/waiters-local.h"
+#include "blocking/waiters.h"
 
 enum {
 	WAITERS_MAX = 1 << 20,     /* of a shard */

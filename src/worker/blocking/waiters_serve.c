@@ -17,6 +17,10 @@
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/zset.h"
 #include "blocking/waiters-local.h"
+#include "blocking/waiters.h"
+#include "request/blob.h"
+#include "request/calls.h"
+#include "request/reply.h"
 
 /* For so long an element is kept for a proxy that was told of it. */
 enum { TOLD_MS = 200 };

@@ -32,7 +32,9 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/checkpoint.h"
 #include "checkpoint/saver-local.h"
+#include "checkpoint/saver.h"
 #include "wal/log-local.h"
+#include "wal/log.h"
 
 enum {
 	STEP_BYTES = 8 << 10,    /* some 60 µs */

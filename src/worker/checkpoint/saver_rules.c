@@ -3,6 +3,7 @@
  * the others by a word in its page. */
 #include "bulkhead/base/settings.h"
 #include "checkpoint/saver-local.h"
+#include "crossshard/order.h"
 #include "worker.h"
 
 enum { FILES_MAX = 16 };

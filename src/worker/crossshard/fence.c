@@ -14,6 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "crossshard/fence-local.h"
+#include "crossshard/fence.h"
 
 enum {
 	SPIN_SHORT_NS = 2000,

@@ -16,6 +16,12 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/fence-local.h"
+#include "crossshard/fence.h"
+#include "request/blob.h"
+#include "request/links.h"
+#include "request/serve.h"
+#include "upkeep.h"
+#include "wal/log.h"
 
 enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10 };
 

@@ -9,7 +9,15 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
+#include "attach.h"
 #include "crossshard/fence-local.h"
+#include "crossshard/fence.h"
+#include "request/blob.h"
+#include "request/links.h"
+#include "request/serve.h"
+#include "stop.h"
+#include "upkeep.h"
+#include "wal/log.h"
 
 enum {
 	OUTSIDE_EVERY_MS = 1000,

@@ -17,6 +17,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "crossshard/fence-local.h"
+#include "crossshard/fence.h"
+#include "crossshard/order.h"
 
 enum { BLOCKED_SLEEP_NS = 100000 };
 

@@ -17,6 +17,9 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "crossshard/order.h"
+#include "request/links.h"
+#include "request/serve.h"
 #include "worker.h"
 
 enum { MULTIS_GROW = 64 };

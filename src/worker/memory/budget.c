@@ -21,6 +21,7 @@
 
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
+#include "memory/budget.h"
 
 /* `base` bytes and this arena's part of the room; at least 1, because 0 is no limit. */
 static uint64_t limit_for(uint64_t base, int64_t room, unsigned divisor, uint64_t own, uint64_t all)

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/store/arena.h"
+#include "memory/budget.h"
 #include "worker.h"
 
 enum {

@@ -11,6 +11,8 @@
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
+#include "request/blob.h"
+#include "request/links.h"
 #include "worker.h"
 
 enum { BLOBS_PER_STEP = 64 };

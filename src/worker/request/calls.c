@@ -6,6 +6,8 @@
  */
 #include <string.h>
 
+#include "request/calls.h"
+#include "request/reply.h"
 #include "worker.h"
 
 enum { NOTES_BYTES_MAX = 1 << 20, DENIALS_MAX = 64, DENIED_NAME_MAX = 256, ERROR_SHOWN_MAX = 40 };

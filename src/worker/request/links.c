@@ -16,6 +16,11 @@
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/watch.h"
+#include "blocking/waiters.h"
+#include "request/blob.h"
+#include "request/links.h"
+#include "request/messages.h"
+#include "request/serve.h"
 #include "worker.h"
 
 struct link_position *link_position(struct worker *w, const struct link *l)

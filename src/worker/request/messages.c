@@ -16,6 +16,12 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
+#include "memory/budget.h"
+#include "request/blob.h"
+#include "request/links.h"
+#include "request/messages.h"
+#include "request/reply.h"
+#include "request/serve.h"
 #include "worker.h"
 
 enum { MESSAGES_PER_STEP = 64 };

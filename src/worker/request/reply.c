@@ -7,6 +7,9 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
+#include "request/blob.h"
+#include "request/links.h"
+#include "request/reply.h"
 #include "worker.h"
 
 enum {

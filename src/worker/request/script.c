@@ -18,6 +18,12 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
+#include "attach.h"
+#include "crossshard/fence.h"
+#include "request/calls.h"
+#include "request/script.h"
+#include "request/serve.h"
+#include "stop.h"
 #include "worker.h"
 
 /* Between two looks at what may end a script from outside; and what it gets to end by itself when

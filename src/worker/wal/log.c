@@ -26,7 +26,10 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
+#include "attach.h"
+#include "crossshard/fence.h"
 #include "wal/log-local.h"
+#include "wal/log.h"
 
 enum {
 	AWAIT_NS = 200000,

@@ -14,6 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
+#include "successor.h"
 #include "wal/log-local.h"
 
 enum { SHOW_EVERY_BYTES = 1 << 20 };

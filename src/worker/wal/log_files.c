@@ -7,7 +7,10 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
+#include "attach.h"
+#include "checkpoint/saver.h"
 #include "wal/log-local.h"
+#include "wal/log.h"
 
 enum { POLL_MS = 100 };
 

@@ -24,7 +24,10 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
+#include "attach.h"
+#include "crossshard/fence.h"
 #include "wal/log-local.h"
+#include "wal/log.h"
 
 enum {
 	WAIT_NS = 1000000,

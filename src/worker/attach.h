@@ -1,0 +1,14 @@
+/* Control messages from the supervisor: segments, doorbells, settings, proxy deaths. */
+#ifndef BULKHEAD_WORKER_ATTACH_H
+#define BULKHEAD_WORKER_ATTACH_H
+
+#include "worker.h"
+
+/* Handles every message that is waiting; at end of file the worker is to stop. */
+void worker_read_control(struct worker *w);
+/* In the middle of a request that takes long: takes the messages without which no proxy could be
+ * replaced. True: the worker is to stop. */
+bool worker_glance_at_control(struct worker *w);
+void worker_apply_settings(struct worker *w);
+
+#endif

@@ -1,0 +1,25 @@
+/* Blocked clients. */
+#ifndef BULKHEAD_WORKER_BLOCKING_WAITERS_H
+#define BULKHEAD_WORKER_BLOCKING_WAITERS_H
+
+#include "worker.h"
+
+/* NULL, or why the request, which found nothing, cannot wait. */
+const char *waiters_refusal(struct worker *w, const struct exec *x);
+/* After the commit of a record that says that it waits: takes it into the table. */
+void waiters_add(struct worker *w, struct link *l, const struct request_head *head,
+		 const struct exec *x);
+/* False: the client does not wait here. */
+bool waiters_cancel(struct worker *w, const struct link *l, uint64_t client);
+/* The link is gone. */
+void waiters_remove_link(struct worker *w, const struct link *l);
+/* Has something happened to a key that somebody waits for? */
+bool waiters_are_ready(const struct worker *w);
+/* Looks at all such keys. No transaction is open. */
+void waiters_serve_ready(struct worker *w);
+/* Did the last call find a reply ring full? */
+bool waiters_are_stuck(const struct worker *w);
+/* Called by the timer: what was kept for proxies that are late is others'. */
+void waiters_tick(struct worker *w);
+
+#endif

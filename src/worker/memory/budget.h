@@ -1,0 +1,14 @@
+/* This shard's share of the node's memory. */
+#ifndef BULKHEAD_WORKER_MEMORY_BUDGET_H
+#define BULKHEAD_WORKER_MEMORY_BUDGET_H
+
+#include "worker.h"
+
+/* Follows the supervisor's last measurement; cheap if there is none since the last call. */
+FAULT_FUNCTION void budget_look(struct worker *w);
+/* Clears is_full before the next sample if the arena has released its part of the excess. */
+void budget_note_release(struct worker *w);
+/* Unread big replies of one link from which on its singles wait. */
+uint64_t budget_blob_limit(const struct worker *w);
+
+#endif

@@ -1,0 +1,19 @@
+/* Replies that are too large for a ring. */
+#ifndef BULKHEAD_WORKER_REQUEST_BLOB_H
+#define BULKHEAD_WORKER_REQUEST_BLOB_H
+
+#include "worker.h"
+
+/* In a transaction: stores the reply in the arena and fills the record's payload. `ring_end` is set
+ * once the record is written. */
+struct blob *blob_put(struct worker *w, struct link_position *pos, const struct buf *reply,
+		      struct reply_blob *out);
+void blob_set_end(struct blob *b, uint64_t ring_end);
+/* Frees blobs that the proxy is done with, or all. Own transactions. */
+void blob_collect(struct worker *w, struct link *l, bool all);
+/* Bytes of blobs that the proxy has not seen yet, and of loans beyond what it may have. */
+uint64_t blob_unread_bytes(const struct link *l, const struct link_position *pos);
+/* Sets shard.reply_bytes; after a start. */
+void blob_count(struct worker *w);
+
+#endif

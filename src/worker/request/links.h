@@ -1,0 +1,24 @@
+/* The request rings that this worker drains, of live and dead proxies. */
+#ifndef BULKHEAD_WORKER_REQUEST_LINKS_H
+#define BULKHEAD_WORKER_REQUEST_LINKS_H
+
+#include "worker.h"
+
+void links_add(struct worker *w, const struct control_segment *info,
+	       const struct request_segment *seg);
+void links_proxy_dead(struct worker *w, const struct control_proxy_dead *dead);
+/* Adopts rings whose proxy has started meanwhile, drops dead ones that are drained. */
+void links_refresh(struct worker *w);
+struct link_position *link_position(struct worker *w, const struct link *l);
+/* As the bits of masks of links know it. */
+unsigned links_number(const struct link *l);
+struct link *links_by_number(struct worker *w, unsigned number);
+/* From the timer: rings that nothing goes through give their memory back. */
+void links_tick(struct worker *w);
+bool links_have_work(struct worker *w);
+void link_broken(struct worker *w, struct link *l, const char *why);
+/* Tells the supervisor that the live proxy in `slot` breaks a rule. What it has published stays
+ * valid: what becomes of the rest is decided after its death, for all shards alike. */
+void link_report(struct worker *w, unsigned slot, const char *why);
+
+#endif

@@ -1,0 +1,11 @@
+/* Taking over the shard from a dead worker. */
+#ifndef BULKHEAD_WORKER_SUCCESSOR_H
+#define BULKHEAD_WORKER_SUCCESSOR_H
+
+#include "worker.h"
+
+void worker_take_over(struct worker *w);
+/* An empty dataset over whatever the arena holds. Nothing is attached to the shard yet. */
+void worker_format(struct worker *w);
+
+#endif

@@ -1,0 +1,45 @@
+/* The shard's WAL. With the WAL disabled, these functions do nothing. */
+#ifndef BULKHEAD_WORKER_WAL_LOG_H
+#define BULKHEAD_WORKER_WAL_LOG_H
+
+#include "worker.h"
+
+/* Before the sandbox: begins the thread that writes. */
+void log_prepare(struct worker *w);
+void log_apply_settings(struct worker *w);
+/* Before the page is touched: waits until nobody else writes the log. */
+void log_lock(struct worker *w);
+/* A successor whose arena is in order goes on with its predecessor's files. */
+void log_resume(struct worker *w);
+/* Fills the empty arena. False: there is no log, or a new one that has not got this shard's data
+ * yet. */
+bool log_load(struct worker *w);
+/* Could the shard be loaded from its log? */
+bool log_has_data(const struct worker *w);
+/* From here on what transactions change is logged. */
+void log_attach(struct worker *w);
+/* Between transactions, at least once a turn: what was committed is handed over. */
+void log_turn(struct worker *w);
+/* Before an operation over several shards begins: with appendfsync always it may wait for the disk,
+ * for its reply would wait longer. */
+void log_make_room_for_part(struct worker *w);
+/* The open transaction is the shard's part in this one: its frame says so, even if it is empty. */
+void log_note_part(struct worker *w, const struct request_head *head);
+/* Which of the link's positions may be shown. False: none that has not been. */
+bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail);
+/* Instead of sleeping: naps until a sync ends, if one is under way, and returns true. */
+bool log_nap(struct worker *w);
+/* Before sleeping: may more be shown than in the last turn? */
+bool log_has_news(struct worker *w);
+/* Everything is on the disk afterwards, unless that refuses for long. */
+void log_stop(struct worker *w);
+/* Has the log synced soon, also where nobody else asks for it. */
+void log_hurry(struct worker *w);
+/* Has the log go on in a new file, so that a checkpoint whose cut lies there covers all before. */
+void log_leave_file(struct worker *w);
+/* False: it does, or it cannot be written. */
+bool log_leaves_file(const struct worker *w);
+/* log_files.c: an answer of the supervisor; takes the descriptor. */
+void log_told(struct worker *w, struct control_message *msg);
+
+#endif
