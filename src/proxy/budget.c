@@ -5,8 +5,8 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
+#include "memory/slab.h"
 #include "proxy.h"
-#include "routing/slab.h"
 
 enum {
 	ARGUMENT_COPIES = 2,

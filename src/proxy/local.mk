@@ -18,8 +18,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/client.h \
 	src/proxy/client/client_eviction.c \
 	src/proxy/client/client_eviction.h \
-	src/proxy/client/client_registry.c \
-	src/proxy/client/client_registry.h \
 	src/proxy/client/client_tls.c \
 	src/proxy/client/client_tls.h \
 	src/proxy/client/client_write.c \
@@ -57,6 +55,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/table.h \
 	src/proxy/commands/tracking_commands.c \
 	src/proxy/commands/transaction_commands.c \
+	src/proxy/control/client_registry.c \
+	src/proxy/control/client_registry.h \
 	src/proxy/control/outbox.c \
 	src/proxy/control/outbox.h \
 	src/proxy/control/relay.c \
@@ -81,6 +81,10 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/docs/stream.def \
 	src/proxy/docs/string.def \
 	src/proxy/docs/transactions.def \
+	src/proxy/memory/bigmem.c \
+	src/proxy/memory/bigmem.h \
+	src/proxy/memory/slab.c \
+	src/proxy/memory/slab.h \
 	src/proxy/multi/transaction-local.h \
 	src/proxy/multi/transaction.c \
 	src/proxy/multi/transaction.h \
@@ -123,8 +127,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/again.h \
 	src/proxy/routing/batch.c \
 	src/proxy/routing/batch.h \
-	src/proxy/routing/bigmem.c \
-	src/proxy/routing/bigmem.h \
 	src/proxy/routing/blocked.c \
 	src/proxy/routing/blocked.h \
 	src/proxy/routing/direct.c \
@@ -137,8 +139,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
 	src/proxy/routing/shards.h \
-	src/proxy/routing/slab.c \
-	src/proxy/routing/slab.h \
 	src/proxy/stats/info.h \
 	src/proxy/stats/info_bulkhead.c \
 	src/proxy/stats/info_peers.c \

@@ -11,7 +11,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "acl/users.h"
-#include "client/client_registry.h"
+#include "control/client_registry.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "stats/slowlog.h"

@@ -5,8 +5,8 @@
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
 #include "client/client.h"
-#include "client/client_registry.h"
 #include "commands.h"
+#include "control/client_registry.h"
 #include "control/relay.h"
 #include "proxy.h"
 

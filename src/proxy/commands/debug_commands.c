@@ -7,8 +7,8 @@
 #include "bulkhead/resp/writer.h"
 #include "client/client.h"
 #include "commands.h"
+#include "memory/slab.h"
 #include "proxy.h"
-#include "routing/slab.h"
 
 static bool is_local(const struct client *c)
 {

@@ -17,10 +17,10 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/session.h"
+#include "memory/bigmem.h"
 #include "proxy.h"
 #include "reply/loan.h"
 #include "reply/merge.h"
-#include "routing/bigmem.h"
 
 enum { TAIL_KEEP_BYTES = 32 << 10 };
 

@@ -6,11 +6,11 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
+#include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
-#include "routing/slab.h"
 
 /* From the first attempt on: longer than a worker takes to be replaced, shorter than clients
  * wait. */

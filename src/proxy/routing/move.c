@@ -13,8 +13,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "client/client.h"
+#include "memory/slab.h"
 #include "proxy.h"
-#include "routing/slab.h"
 
 struct move {
 	uint32_t *units; /* NULL: taken */

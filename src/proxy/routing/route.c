@@ -21,6 +21,7 @@
 #include "budget.h"
 #include "client/client.h"
 #include "commands/commands.h"
+#include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/again.h"
@@ -30,7 +31,6 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
-#include "routing/slab.h"
 #include "stats/slowlog.h"
 
 enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };

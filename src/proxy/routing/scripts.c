@@ -20,11 +20,11 @@
 #include "client/client.h"
 #include "client/client_write.h"
 #include "client/pause.h"
+#include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/route.h"
 #include "routing/shards.h"
-#include "routing/slab.h"
 
 enum {
 	KNOWN_PLACES = 1024,

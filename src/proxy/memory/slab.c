@@ -11,8 +11,8 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
+#include "memory/slab.h"
 #include "proxy.h"
-#include "routing/slab.h"
 
 enum {
 	PAGE_SHIFT = 12,

@@ -1,6 +1,6 @@
 /* The allocator for large arguments in the request segment. */
-#ifndef BULKHEAD_PROXY_ROUTING_SLAB_H
-#define BULKHEAD_PROXY_ROUTING_SLAB_H
+#ifndef BULKHEAD_PROXY_MEMORY_SLAB_H
+#define BULKHEAD_PROXY_MEMORY_SLAB_H
 
 #include "proxy.h"
 

@@ -1,6 +1,6 @@
 /* Private memory of long arguments: pages that exist only once their bytes have arrived. */
-#ifndef BULKHEAD_PROXY_ROUTING_BIGMEM_H
-#define BULKHEAD_PROXY_ROUTING_BIGMEM_H
+#ifndef BULKHEAD_PROXY_MEMORY_BIGMEM_H
+#define BULKHEAD_PROXY_MEMORY_BIGMEM_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "routing/bigmem.h"
+#include "memory/bigmem.h"
 
 #include <stdint.h>
 #include <sys/mman.h>
