@@ -101,6 +101,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/persist/peer_wait.h \
 	src/proxy/persist/saving.c \
 	src/proxy/persist/saving.h \
+	src/proxy/proxy.c \
 	src/proxy/proxy.h \
 	src/proxy/pubsub/audience.c \
 	src/proxy/pubsub/audience.h \

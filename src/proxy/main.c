@@ -59,14 +59,6 @@
 
 #define CRON_PERIOD_S 0.1
 
-struct proxy proxy;
-
-void proxy_read_clocks(void)
-{
-	proxy.now_ms = (uint64_t)clockpage_now_us(proxy.clock) / 1000;
-	proxy.mono_ms = clock_mono_ms();
-}
-
 static void on_control(struct ev_loop *loop, struct ev_io *io, int events)
 {
 	(void)loop;

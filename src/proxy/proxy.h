@@ -315,7 +315,7 @@ static inline struct proxy_stats *proxy_stats(void)
 	return &proxy.page->stats;
 }
 
-/* main.c: sets now_ms and mono_ms. */
+/* Sets now_ms and mono_ms. */
 void proxy_read_clocks(void);
 
 /* So many bytes were read, written or copied in this turn: all that is not small is counted, for

@@ -18,13 +18,6 @@
 
 enum { ARENA_BYTES = 4 << 20, EPOCH = 7 };
 
-/* Of main.c. */
-struct proxy proxy;
-
-void proxy_read_clocks(void)
-{
-}
-
 static struct shard_link *shard;
 static struct shardpage *page;
 static char *arena;

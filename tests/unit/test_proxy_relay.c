@@ -12,13 +12,6 @@
 
 enum { FROM = 1, FILLERS_MAX = 100000 };
 
-/* Of main.c. */
-struct proxy proxy;
-
-void proxy_read_clocks(void)
-{
-}
-
 static int supervisor;
 static struct control_message msg;
 
