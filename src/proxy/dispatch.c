@@ -22,6 +22,7 @@
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/direct.h"
 #include "routing/route.h"

@@ -124,6 +124,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/reply/pending.h \
 	src/proxy/reply/push.c \
 	src/proxy/reply/push.h \
+	src/proxy/reply/reply.c \
+	src/proxy/reply/reply.h \
 	src/proxy/routing/again.c \
 	src/proxy/routing/again.h \
 	src/proxy/routing/batch.c \

@@ -8,7 +8,6 @@
  * bounded.
  */
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -36,6 +35,7 @@
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/move.h"
 #include "stats/monitor.h"
@@ -200,79 +200,6 @@ size_t client_memory(const struct client *c)
 	return sizeof(*c) + client_input_memory(c) + output_memory(&c->out) + c->pending_bytes +
 	       c->pending_count * sizeof(struct pending) + transaction_bytes(c) + pubsub_bytes(c) +
 	       c->parser.argv_cap * sizeof(struct resp_arg);
-}
-
-struct buf *client_reply(struct client *c)
-{
-	if (c->capture)
-		return c->capture;
-	if (!c->first && !(c->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_THIS)))
-		return output_tail(&c->out);
-	struct pending *p = pending_create(c, NULL, 1);
-	return &p->reply;
-}
-
-void client_reply_end(struct client *c)
-{
-	if (c->capture)
-		return;
-	if (!c->first) {
-		client_wrote(c);
-		return;
-	}
-	BH_ASSERT(c->last && c->last->state == PENDING_OPEN);
-	pending_finish(c->last);
-}
-
-/* The private memory of a long argument, which now is the caller's; NULL if `a` is not one. */
-static void *take_big(struct client *c, const struct arg *a)
-{
-	for (size_t i = 0; i < c->parser.big_count; i++) {
-		struct resp_big *big = &c->parser.bigs[i];
-		if (big->memory != a->ptr || slab_unit_of(a->ptr))
-			continue;
-		void *memory = big->memory;
-		big->memory = NULL;
-		return memory;
-	}
-	return NULL;
-}
-
-void client_reply_arg(struct client *c, const struct arg *a)
-{
-	struct buf *out = client_reply(c);
-	char *memory = c->capture ? NULL : take_big(c, a);
-	if (!memory) {
-		resp_write_bulk(out, a->ptr, a->len);
-		client_reply_end(c);
-		return;
-	}
-	_Static_assert(RESP_BIG_TAIL == 2, "CR LF");
-	memcpy(memory + a->len, "\r\n", RESP_BIG_TAIL);
-	buf_printf(out, "$%u\r\n", a->len);
-	struct chunk *bytes = chunk_mapped(memory, a->len + RESP_BIG_TAIL);
-	if (c->first)
-		c->last->big = bytes;
-	else
-		output_add(&c->out, bytes);
-	client_reply_end(c);
-}
-
-void client_error(struct client *c, const char *text)
-{
-	resp_write_error(client_reply(c), text);
-	client_reply_end(c);
-	stats_count_error(text, strlen(text));
-}
-
-void client_errorf(struct client *c, const char *fmt, ...)
-{
-	char text[1024];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	client_error(c, text);
 }
 
 void client_park(struct client *c)

@@ -19,13 +19,6 @@ bool client_has_left(struct client *c);
 void client_read_some(void);
 /* Reads and runs as many complete commands as it may. */
 void client_process(struct client *c);
-/* Where a reply of the running command goes, in order; end with client_reply_end(). */
-struct buf *client_reply(struct client *c);
-void client_reply_end(struct client *c);
-/* The reply is this argument of the running command, whose memory may go with it. */
-void client_reply_arg(struct client *c, const struct arg *a);
-void client_error(struct client *c, const char *text);
-void client_errorf(struct client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Continues a client that waits for replies, if it has them. False: it does not, or not for
  * these. */
 bool client_continue(struct client *c);

@@ -17,14 +17,6 @@ enum {
 };
 #define HOLD_S 0.001 /* the longest that any is */
 
-void client_wrote(struct client *c)
-{
-	if (c->flags & (CLIENT_DIRTY | CLIENT_CLOSING))
-		return;
-	c->flags |= CLIENT_DIRTY;
-	list_append(&proxy.dirty, &c->dirty);
-}
-
 /* ---- limits ---- */
 
 static const struct settings_output_limit *output_limit(const struct client *c)

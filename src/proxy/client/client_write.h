@@ -9,8 +9,6 @@ void client_write_start(void);
 void client_write_stop(struct client *c);
 /* Bytes of replies that c has not been sent. */
 size_t client_owed(const struct client *c);
-/* Something was appended to c->out: write it at the end of the turn. */
-void client_wrote(struct client *c);
 /* The end of a turn: continues who waited for replies, writes, frees what was closed. */
 void client_flush_all(void);
 void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events);

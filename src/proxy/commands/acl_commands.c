@@ -10,10 +10,10 @@
 #include "bulkhead/resp/writer.h"
 #include "acl/acl_log.h"
 #include "acl/users.h"
-#include "client/client.h"
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 enum { GENPASS_BITS = 256, GENPASS_BITS_MAX = 4096, NAME_ECHO_MAX = 128 };
 

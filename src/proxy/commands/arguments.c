@@ -4,9 +4,9 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 enum { SUBCOMMAND_ECHO_MAX = 128 };
 

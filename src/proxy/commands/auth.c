@@ -5,9 +5,9 @@
 #include "bulkhead/tls/session.h"
 #include "acl/acl_log.h"
 #include "acl/users.h"
-#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 #define WRONG_PASSWORD "WRONGPASS invalid username-password pair or user is disabled."
 #define NO_PASSWORD_SET \

@@ -3,12 +3,12 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "client/pause.h"
 #include "commands.h"
 #include "control/client_registry.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
 
 void proxy_client_help(struct client *c, uint32_t argc, const struct arg *argv)

@@ -4,11 +4,11 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
-#include "client/client.h"
 #include "commands.h"
 #include "control/client_registry.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 enum { LIST_IDS_MAX = 4096, TYPE_ECHO_MAX = 128 };
 _Static_assert(sizeof(struct client_list_filter) + LIST_IDS_MAX * sizeof(uint64_t) <=

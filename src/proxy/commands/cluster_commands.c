@@ -1,9 +1,9 @@
 /* CLUSTER and MODULE as a Redis answers that is in no cluster and may load no modules. A node of
  * Bulkhead has all slots, and clients ask for this before they treat it as one server. */
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 /* clang-format off */
 #define CLUSTER_ROWS(ROW) \

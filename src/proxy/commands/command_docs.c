@@ -1,9 +1,9 @@
 /* COMMAND DOCS: the documentation columns of the command table, and docs/. */
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "docs/docs.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 static const char *const type_names[] = {
 	[ARG_KEY] = "key",          [ARG_STRING] = "string",   [ARG_INTEGER] = "integer",

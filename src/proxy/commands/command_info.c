@@ -6,10 +6,10 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "docs/docs.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 enum { SPEC_KEYS_MAX = 8, SPEC_ARGS_MAX = 8 };
 

@@ -10,6 +10,7 @@
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "routing/route.h"
 #include "stats/stats.h"
 

@@ -2,7 +2,6 @@
 #include <stdint.h>
 
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "multi/transaction.h"
 #include "persist/peer_wait.h"
@@ -11,6 +10,7 @@
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
 #include "stats/monitor.h"
 

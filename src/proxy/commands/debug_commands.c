@@ -5,10 +5,10 @@
 #include "bulkhead/base/glob.h"
 #include "bulkhead/command/debug_protocol.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "memory/slab.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 static bool is_local(const struct client *c)
 {

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "stats/info.h"
 #include "stats/stats.h"
 

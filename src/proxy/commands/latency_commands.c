@@ -2,10 +2,10 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "stats/latency.h"
 #include "stats/stats.h"
 

@@ -4,9 +4,9 @@
 
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "stats/stats.h"
 
 #define MIB (1024.0 * 1024.0)

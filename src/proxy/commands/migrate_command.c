@@ -5,10 +5,10 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "client/client.h"
 #include "commands.h"
 #include "persist/migrate.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 #define TIMEOUT_MS_DEFAULT 1000
 

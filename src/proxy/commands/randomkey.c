@@ -10,6 +10,7 @@
 #include "commands.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "stats/stats.h"

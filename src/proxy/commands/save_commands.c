@@ -17,6 +17,7 @@
 #include "commands.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "stats/stats.h"

@@ -4,9 +4,9 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "routing/scripts.h"
 
 #define BUSY "BUSY Redis is busy running a script. You can only call "

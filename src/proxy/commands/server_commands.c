@@ -3,11 +3,11 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "stats/monitor.h"
 #include "stats/stats.h"
 

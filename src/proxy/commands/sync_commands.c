@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "bulkhead/ipc/export.h"
-#include "client/client.h"
 #include "commands.h"
 #include "persist/export.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 #define NO_REPLICAS \
 	"ERR Bulkhead has no replicas of Redis' kind; redis-cli --rdb, or who has said REPLCONF " \

@@ -10,6 +10,7 @@
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "reply/reply.h"
 
 enum { NAME_ECHO_MAX = 128 };
 

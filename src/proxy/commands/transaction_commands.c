@@ -1,7 +1,7 @@
 /* MULTI, DISCARD, UNWATCH; EXEC and WATCH where they are wrong, else they are transaction.c's. */
-#include "client/client.h"
 #include "commands.h"
 #include "multi/transaction.h"
+#include "reply/reply.h"
 
 void proxy_multi(struct client *c, uint32_t argc, const struct arg *argv)
 {

@@ -10,13 +10,12 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
-#include "client/client.h"
-#include "client/client_write.h"
 #include "commands/commands.h"
 #include "dispatch.h"
 #include "multi/transaction-local.h"
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 
 /* As in Redis they may be queued, but never run. */
 static const char *refusal(const struct client *c, const struct transaction_item *it)

@@ -14,6 +14,7 @@
 #include "client/client_write.h"
 #include "control/outbox.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "routing/route.h"
 #include "stats/stats.h"
 

@@ -9,12 +9,12 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "client/client_write.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/loan.h"
+#include "reply/reply.h"
 
 enum {
 	SHARED_BYTES_MIN = 16 << 10,

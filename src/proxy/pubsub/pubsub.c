@@ -14,11 +14,10 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "client/client.h"
-#include "client/client_write.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/shards.h"
 
 enum { NAME_BYTES_MAX = 1 << 20, NAME_SLAB_SHARE = 8 };

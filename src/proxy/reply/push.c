@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "client/client.h"
-#include "client/client_write.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
 
 /* Ids of clients whose messages stand behind a command that may wait for data: then they must not

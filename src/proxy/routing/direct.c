@@ -12,10 +12,10 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
+#include "reply/reply.h"
 #include "routing/batch.h"
 #include "routing/direct.h"
 #include "routing/route.h"

@@ -18,11 +18,11 @@
 #include "bulkhead/store/scripts.h"
 #include "budget.h"
 #include "client/client.h"
-#include "client/client_write.h"
 #include "client/pause.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 

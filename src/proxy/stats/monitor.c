@@ -13,9 +13,9 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "client/client_write.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "reply/reply.h"
 #include "util/redact.h"
 
 struct feed {

@@ -1,0 +1,17 @@
+/* Queues replies for a client. Nothing here writes to a socket. */
+#ifndef BULKHEAD_PROXY_REPLY_REPLY_H
+#define BULKHEAD_PROXY_REPLY_REPLY_H
+
+#include "proxy.h"
+
+/* Where a reply of the running command goes, in order; end with client_reply_end(). */
+struct buf *client_reply(struct client *c);
+void client_reply_end(struct client *c);
+/* The reply is this argument of the running command, whose memory may go with it. */
+void client_reply_arg(struct client *c, const struct arg *a);
+void client_error(struct client *c, const char *text);
+void client_errorf(struct client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Something was appended to c->out: write it at the end of the turn. */
+void client_wrote(struct client *c);
+
+#endif
