@@ -24,6 +24,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/client_write.h \
 	src/proxy/client/coalesce.c \
 	src/proxy/client/coalesce.h \
+	src/proxy/client/hooks.h \
 	src/proxy/client/pause.c \
 	src/proxy/client/pause.h \
 	src/proxy/commands/acl_commands.c \
@@ -81,6 +82,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/docs/stream.def \
 	src/proxy/docs/string.def \
 	src/proxy/docs/transactions.def \
+	src/proxy/feature_hooks.c \
+	src/proxy/feature_hooks.h \
 	src/proxy/memory/bigmem.c \
 	src/proxy/memory/bigmem.h \
 	src/proxy/memory/slab.c \

@@ -36,6 +36,7 @@
 #include "client/coalesce.h"
 #include "client/pause.h"
 #include "control/relay.h"
+#include "feature_hooks.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
 #include "multi/transaction.h"
@@ -315,6 +316,7 @@ int main(int argc, char **argv, char **envp)
 	for (unsigned what = 0; what < WAITS; what++)
 		list_init(&proxy.parked[what]);
 	list_init(&proxy.closing);
+	proxy.client_hooks = &feature_hooks;
 	client_write_start();
 	proxy.limits = resp_limits_default;
 	receive_everything();

@@ -34,6 +34,7 @@ struct again;
 struct blocked;
 struct chunk;
 struct client;
+struct client_hooks;
 struct loan;
 struct move;
 struct pending;
@@ -307,6 +308,7 @@ struct proxy {
 	uint64_t turn_bytes; /* see proxy_worked() */
 	struct buf scratch;
 	struct buf spare; /* the read buffer that no client holds */
+	const struct client_hooks *client_hooks;
 };
 extern struct proxy proxy;
 

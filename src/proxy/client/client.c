@@ -24,21 +24,16 @@
 #include "client/client.h"
 #include "client/client_write.h"
 #include "client/coalesce.h"
+#include "client/hooks.h"
 #include "client/pause.h"
-#include "commands/commands.h"
 #include "dispatch.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
-#include "multi/transaction.h"
-#include "persist/export.h"
 #include "proxy.h"
-#include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/move.h"
-#include "stats/monitor.h"
 #include "stats/stats.h"
 
 /* Arguments under way: the longest that may wait in the slab, and 1/n of the slab for all of them.
@@ -106,9 +101,7 @@ struct client *client_create(const struct accepted *connection)
 	snprintf(c->local, sizeof(c->local), "%s", connection->local);
 	resp_parser_init(&c->parser, &proxy.limits);
 	output_init(&c->out);
-	auth_reset(c);
-	if (c->tls)
-		auth_by_certificate(c);
+	proxy.client_hooks->open(c);
 	ev_io_init(&c->reader, on_readable, fd, EV_READ);
 	ev_io_init(&c->writer, client_on_writable, fd, EV_WRITE);
 	c->reader.data = c->writer.data = c;
@@ -145,15 +138,10 @@ void client_close(struct client *c)
 	client_write_stop(c);
 	table_remove(&by_id, &c->by_id);
 	pending_abandon(c);
-	pubsub_close(c);
-	tracking_close(c);
+	proxy.client_hooks->unsubscribe(c);
 	move_end(c);
 	give_back_bigs(c);
-	transaction_unwatch(c);
-	if (c->flags & CLIENT_MONITOR)
-		monitor_detach(c);
-	if (c->flags & CLIENT_TAKES_RDB)
-		export_forget(c);
+	proxy.client_hooks->close(c);
 	if (c->flags & CLIENT_PAUSED)
 		pause_forget(c);
 	if (c->flags & CLIENT_DIRTY)
@@ -174,7 +162,7 @@ void client_close(struct client *c)
 
 static void destroy(struct client *c)
 {
-	transaction_close(c);
+	proxy.client_hooks->destroy(c);
 	resp_parser_fini(&c->parser);
 	buf_free(&c->in);
 	output_fini(&c->out);
@@ -198,7 +186,7 @@ size_t client_input_memory(const struct client *c)
 size_t client_memory(const struct client *c)
 {
 	return sizeof(*c) + client_input_memory(c) + output_memory(&c->out) + c->pending_bytes +
-	       c->pending_count * sizeof(struct pending) + transaction_bytes(c) + pubsub_bytes(c) +
+	       c->pending_count * sizeof(struct pending) + proxy.client_hooks->memory(c) +
 	       c->parser.argv_cap * sizeof(struct resp_arg);
 }
 

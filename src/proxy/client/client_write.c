@@ -6,9 +6,8 @@
 #include "bulkhead/base/log.h"
 #include "client/client.h"
 #include "client/client_write.h"
-#include "multi/transaction.h"
+#include "client/hooks.h"
 #include "proxy.h"
-#include "pubsub/pubsub.h"
 #include "routing/blocked.h"
 
 enum {
@@ -24,7 +23,7 @@ static const struct settings_output_limit *output_limit(const struct client *c)
 	enum settings_client_class class = CLIENT_CLASS_NORMAL;
 	if (c->flags & (CLIENT_MONITOR | CLIENT_TAKES_RDB))
 		class = CLIENT_CLASS_REPLICA;
-	else if (pubsub_is_on(c))
+	else if (c->pubsub && proxy.client_hooks->is_subscriber(c))
 		class = CLIENT_CLASS_PUBSUB;
 	return &proxy.settings.client_output_buffer_limit.of[class];
 }
@@ -206,7 +205,7 @@ void client_flush_all(void)
 		list_remove(&c->dirty);
 		c->flags &= ~(uint32_t)CLIENT_DIRTY;
 		if (c->answering && !(c->flags & CLIENT_PARKED))
-			transaction_continue(c);
+			proxy.client_hooks->continue_reply(c);
 		if (c->flags & CLIENT_CLOSING)
 			continue;
 		if (client_continue(c)) {

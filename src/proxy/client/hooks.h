@@ -1,0 +1,25 @@
+/* How the connection code calls the features that keep state per client. */
+#ifndef BULKHEAD_PROXY_CLIENT_HOOKS_H
+#define BULKHEAD_PROXY_CLIENT_HOOKS_H
+
+#include "proxy.h"
+
+/* All members are required. None is called for an ordinary command of an ordinary client. */
+struct client_hooks {
+	/* Authenticates a new client, before its first read. */
+	void (*open)(struct client *c);
+	/* Stops messages to a closing client, after its pending replies were abandoned. */
+	void (*unsubscribe)(struct client *c);
+	/* Detaches a closing client from the other features, after its arguments were freed. */
+	void (*close)(struct client *c);
+	/* Frees the features' state, just before the client itself. */
+	void (*destroy)(struct client *c);
+	/* Returns the bytes that the features hold for the client. */
+	size_t (*memory)(const struct client *c);
+	/* Returns true if the pubsub output limit applies. Called only if c->pubsub is set. */
+	bool (*is_subscriber)(const struct client *c);
+	/* Continues an unfinished reply before a flush. Called only if c->answering is set. */
+	void (*continue_reply)(struct client *c);
+};
+
+#endif
