@@ -429,6 +429,7 @@ EXTRA_DIST += \
 	tests/process/tx_kill.c \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \
+	tests/tools/test_layers.py \
 	tests/tools/test_lint.py \
 	tests/tools/test_runner.py \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \

@@ -1,0 +1,30 @@
+"""scripts/check-layers: the order of the proxy's stages."""
+import pytest
+
+
+def check(tree, source, header):
+    tree.write(f"src/proxy/{header}", "")
+    tree.write(f"src/proxy/{source}", f'#include "{header}"\n')
+    return tree.run("scripts/check-layers").stdout
+
+
+@pytest.mark.parametrize("source, header, is_allowed", [
+    ("client/a.c", "dispatch.h", True),
+    ("routing/a.c", "routing/b.h", True),
+    ("routing/a.c", "reply/b.h", True),
+    ("reply/pending.c", "dispatch.h", True),
+    ("reply/a.c", "dispatch.h", False),
+    ("reply/a.c", "routing/b.h", False),
+    ("dispatch.c", "client/b.h", False),
+    ("client/a.c", "pubsub/b.h", False),
+])
+def test_proxy_order(tree, source, header, is_allowed):
+    output = check(tree, source, header)
+    assert "check-layers: 2 files" in output
+    assert (f"src/proxy/{source}:1:" not in output) == is_allowed
+
+
+def test_unused_exception_is_reported(tree):
+    output = check(tree, "reply/pending.c", "dispatch.h")
+    assert "reply/pending.c no longer includes routing/again.h" in output
+    assert "reply/pending.c no longer includes dispatch.h" not in output
