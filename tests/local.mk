@@ -100,15 +100,25 @@ MODEL_TESTS = \
 # because two roles may use the same name for different things.
 LDADD = $(COMMAND_LIBS) $(CHECK_LIBS)
 # Alone, so that the ThreadSanitizer stage need not build the rest.
+tests_unit_test_command_replies_CPPFLAGS = $(STORE_CPPFLAGS)
+tests_unit_test_store_arena_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_ipc_threads_LDADD = $(IPC_LIBS) $(CHECK_LIBS)
 tests_unit_test_archive_LDADD = $(ARCHIVER_LIBS) $(CHECK_LIBS)
+tests_unit_test_proxy_figures_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_figures_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_proxy_monitor_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_monitor_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_proxy_table_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_table_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_proxy_output_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_output_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_proxy_relay_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_relay_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_proxy_slowlog_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_slowlog_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_supervisor_crashes_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_crashes_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
+tests_unit_test_supervisor_nodepage_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_nodepage_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_script_cases_LDADD = $(SCRIPT_LIBS) $(CHECK_LIBS)
 tests_unit_test_script_cases_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
@@ -130,8 +140,11 @@ tests_model_test_replica_laws_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
 tests_unit_test_sandbox_LDADD = $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_LDADD = $(TLS_LIBS) $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)
+tests_unit_test_supervisor_policy_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_policy_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
+tests_unit_test_supervisor_users_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_users_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
+tests_unit_test_worker_links_CPPFLAGS = $(WORKER_CPPFLAGS)
 tests_unit_test_worker_links_LDADD = $(WORKER_LIBS) $(LDADD)
 tests_unit_test_command_replies_SOURCES = tests/unit/test_command_replies.c tests/unit/harness.c
 tests_unit_test_command_lazyfree_SOURCES = tests/unit/test_command_lazyfree.c tests/unit/harness.c
@@ -416,6 +429,7 @@ EXTRA_DIST += \
 	tests/process/tx_kill.c \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \
+	tests/tools/test_layers.py \
 	tests/tools/test_lint.py \
 	tests/tools/test_runner.py \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \

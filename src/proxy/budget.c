@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
+#include "memory/slab.h"
 #include "proxy.h"
 
 enum {

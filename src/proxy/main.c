@@ -26,38 +26,39 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/tls/context.h"
-#include "again.h"
-#include "audience.h"
-#include "bigmem.h"
-#include "blocked.h"
+#include "attach.h"
 #include "budget.h"
-#include "client_eviction.h"
-#include "client_tls.h"
-#include "coalesce.h"
-#include "export.h"
-#include "loan.h"
-#include "migrate.h"
-#include "migrator.h"
-#include "monitor.h"
-#include "move.h"
-#include "pause.h"
+#include "client/accept.h"
+#include "client/client.h"
+#include "client/client_eviction.h"
+#include "client/client_tls.h"
+#include "client/client_write.h"
+#include "client/coalesce.h"
+#include "client/pause.h"
+#include "control/relay.h"
+#include "feature_hooks.h"
+#include "memory/bigmem.h"
+#include "memory/slab.h"
+#include "multi/transaction.h"
+#include "persist/export.h"
+#include "persist/migrate.h"
+#include "persist/migrator.h"
 #include "proxy.h"
-#include "pubsub.h"
-#include "relay.h"
-#include "scripts.h"
-#include "stats.h"
-#include "tracking.h"
-#include "transaction.h"
+#include "pubsub/audience.h"
+#include "pubsub/pubsub.h"
+#include "pubsub/tracking.h"
+#include "reply/loan.h"
+#include "reply/pending.h"
+#include "routing/again.h"
+#include "routing/blocked.h"
+#include "routing/direct.h"
+#include "routing/move.h"
+#include "routing/scripts.h"
+#include "routing/shards.h"
+#include "stats/monitor.h"
+#include "stats/stats.h"
 
 #define CRON_PERIOD_S 0.1
-
-struct proxy proxy;
-
-void proxy_read_clocks(void)
-{
-	proxy.now_ms = (uint64_t)clockpage_now_us(proxy.clock) / 1000;
-	proxy.mono_ms = clock_mono_ms();
-}
 
 static void on_control(struct ev_loop *loop, struct ev_io *io, int events)
 {
@@ -315,6 +316,7 @@ int main(int argc, char **argv, char **envp)
 	for (unsigned what = 0; what < WAITS; what++)
 		list_init(&proxy.parked[what]);
 	list_init(&proxy.closing);
+	proxy.client_hooks = &feature_hooks;
 	client_write_start();
 	proxy.limits = resp_limits_default;
 	receive_everything();

@@ -6,23 +6,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../src/proxy/loan.h"
-#include "../../src/proxy/merge.h"
-#include "../../src/proxy/output.h"
 #include "../../src/proxy/proxy.h"
+#include "../../src/proxy/reply/loan.h"
+#include "../../src/proxy/reply/merge.h"
+#include "../../src/proxy/reply/output.h"
+#include "../../src/proxy/reply/pending.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
 #include "test_base.h"
 
 enum { ARENA_BYTES = 4 << 20, EPOCH = 7 };
-
-/* Of main.c. */
-struct proxy proxy;
-
-void proxy_read_clocks(void)
-{
-}
 
 static struct shard_link *shard;
 static struct shardpage *page;

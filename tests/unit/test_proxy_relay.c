@@ -6,18 +6,11 @@
 #include <sys/socket.h>
 
 #include "../../src/proxy/proxy.h"
-#include "../../src/proxy/relay.h"
+#include "../../src/proxy/control/relay.h"
 #include "bulkhead/ipc/procfd.h"
 #include "test_base.h"
 
 enum { FROM = 1, FILLERS_MAX = 100000 };
-
-/* Of main.c. */
-struct proxy proxy;
-
-void proxy_read_clocks(void)
-{
-}
 
 static int supervisor;
 static struct control_message msg;

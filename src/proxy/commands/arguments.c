@@ -6,6 +6,7 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 enum { SUBCOMMAND_ECHO_MAX = 128 };
 

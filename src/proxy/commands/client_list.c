@@ -3,11 +3,12 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "client_registry.h"
+#include "acl/users.h"
 #include "commands.h"
+#include "control/client_registry.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "relay.h"
-#include "users.h"
+#include "reply/reply.h"
 
 enum { LIST_IDS_MAX = 4096, TYPE_ECHO_MAX = 128 };
 _Static_assert(sizeof(struct client_list_filter) + LIST_IDS_MAX * sizeof(uint64_t) <=

@@ -3,6 +3,7 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 /* clang-format off */
 #define CLUSTER_ROWS(ROW) \

@@ -3,6 +3,7 @@
 #include "commands.h"
 #include "docs/docs.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 static const char *const type_names[] = {
 	[ARG_KEY] = "key",          [ARG_STRING] = "string",   [ARG_INTEGER] = "integer",

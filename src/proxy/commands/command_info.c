@@ -9,6 +9,7 @@
 #include "commands.h"
 #include "docs/docs.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 enum { SPEC_KEYS_MAX = 8, SPEC_ARGS_MAX = 8 };
 

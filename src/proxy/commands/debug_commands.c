@@ -6,7 +6,9 @@
 #include "bulkhead/command/debug_protocol.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
+#include "memory/slab.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 static bool is_local(const struct client *c)
 {

@@ -6,7 +6,8 @@
 #include "budget.h"
 #include "commands.h"
 #include "proxy.h"
-#include "stats.h"
+#include "reply/reply.h"
+#include "stats/stats.h"
 
 #define MIB (1024.0 * 1024.0)
 

@@ -6,8 +6,9 @@
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "commands.h"
-#include "migrate.h"
+#include "persist/migrate.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 #define TIMEOUT_MS_DEFAULT 1000
 

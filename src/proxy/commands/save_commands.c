@@ -13,10 +13,14 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
-#include "scripts.h"
-#include "stats.h"
+#include "reply/pending.h"
+#include "reply/reply.h"
+#include "routing/route.h"
+#include "routing/scripts.h"
+#include "stats/stats.h"
 
 #define NEEDS_LOG "ERR checkpoints need a log: this server runs with appendonly = no"
 #define LOOK_S 0.01

@@ -6,7 +6,8 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
-#include "scripts.h"
+#include "reply/reply.h"
+#include "routing/scripts.h"
 
 #define BUSY "BUSY Redis is busy running a script. You can only call "
 

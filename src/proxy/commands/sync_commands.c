@@ -9,8 +9,9 @@
 
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
-#include "export.h"
+#include "persist/export.h"
 #include "proxy.h"
+#include "reply/reply.h"
 
 #define NO_REPLICAS \
 	"ERR Bulkhead has no replicas of Redis' kind; redis-cli --rdb, or who has said REPLCONF " \

@@ -4,11 +4,13 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
+#include "client/client.h"
 #include "commands.h"
+#include "control/relay.h"
 #include "proxy.h"
-#include "pubsub.h"
-#include "relay.h"
-#include "tracking.h"
+#include "pubsub/pubsub.h"
+#include "pubsub/tracking.h"
+#include "reply/reply.h"
 
 enum { NAME_ECHO_MAX = 128 };
 

@@ -1,0 +1,370 @@
+#include "import/import.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/ipc/admin.h"
+#include "import/import-local.h"
+
+enum {
+	SHOW_MS = 500,       /* between two looks at a terminal */
+	SHOW_LOG_MS = 10000, /* the same for what is no terminal */
+	INTERRUPTED = 130,   /* exit code, as shells have it */
+};
+
+volatile int import_interrupts;
+
+static const char usage[] =
+	"usage: bulkheadctl [--socket PATH | --dir DIR] import [OPTIONS] FILE\n"
+	"       bulkheadctl [--socket PATH | --dir DIR] import [OPTIONS] --from URL\n"
+	"\n"
+	"  FILE            an RDB file, an append-only file, an AOF directory or its manifest,\n"
+	"                  or - for standard input\n"
+	"  --from URL      replicate from a running Redis; Ctrl-C catches up and exits\n"
+	"                  URL: redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
+	"  --until-synced  with --from: exit as soon as the replication lag is zero\n"
+	"  --replace       overwrite existing keys; by default they are kept\n"
+	"  --flush         validate the source, then empty the server (with --db: that database);\n"
+	"                  append-only files and --from need an empty one\n"
+	"  --db N          import only this database\n"
+	"\n"
+	"  A rediss:// URL connects with TLS:\n"
+	"  --cacert FILE, --cacertdir DIR  trust these CAs instead of the system's\n"
+	"  --cert FILE --key FILE          client certificate; see $BULKHEAD_KEY_PASSPHRASE\n"
+	"  --sni NAME                      verify this name instead of the URL's host\n"
+	"  --insecure                      do not verify the source's certificate\n"
+	"\n"
+	"  The server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
+	"  Exit codes: 0 success; 1 some items were skipped and reported; 65 corrupt input;\n"
+	"  69 server unreachable; 130 interrupted.\n";
+
+static _Noreturn void die_usage(const char *why, const char *what)
+{
+	fprintf(stderr, "bulkheadctl import: %s%s\n%s", why, what, usage);
+	exit(EX_USAGE);
+}
+
+static void on_interrupt(int sig)
+{
+	(void)sig;
+	import_interrupts++;
+}
+
+bool import_fail(struct import *im, int code, const char *fmt, ...)
+{
+	va_list args;
+	size_t n = 0;
+
+	if (im->failure[0])
+		return false;
+	if (im->input_name)
+		n = (size_t)snprintf(im->failure, sizeof(im->failure) / 2, "%s: ", im->input_name);
+	if (n >= sizeof(im->failure) / 2)
+		n = 0;
+	va_start(args, fmt);
+	vsnprintf(im->failure + n, sizeof(im->failure) - n, fmt, args);
+	va_end(args);
+	im->code = code;
+	return false;
+}
+
+/* ---- progress ---- */
+
+void import_progress(struct import *im)
+{
+	const bool is_terminal = isatty(STDERR_FILENO);
+	const uint64_t now = clock_mono_ms();
+	char share[32] = "", lag[64] = "";
+
+	if (now - im->shown_ms < (is_terminal ? SHOW_MS : SHOW_LOG_MS))
+		return;
+	im->shown_ms = now;
+	if (im->bytes_expected > 0)
+		snprintf(share, sizeof(share), ", %" PRIu64 " %%",
+			 100 * im->bytes / im->bytes_expected);
+	if (im->lag >= 0)
+		snprintf(lag, sizeof(lag), ", %" PRId64 " bytes behind", im->lag);
+	fprintf(stderr, "%s%s: %" PRIu64 " keys, %" PRIu64 " commands, %.1f MB%s%s%s",
+		is_terminal ? "\r" : "", im->doing, im->keys, im->commands, (double)im->bytes / 1e6,
+		share, lag, is_terminal ? "\x1b[K" : "\n");
+}
+
+void import_progress_end(struct import *im)
+{
+	if (isatty(STDERR_FILENO) && im->shown_ms > im->begun_ms)
+		fputc('\n', stderr);
+}
+
+/* ---- the server ---- */
+
+static bool connect_server(struct import *im)
+{
+	char error[256], value[32];
+	int code = 0;
+
+	im->server = im->is_startup ? client_adopt(STDIN_FILENO, &im->losses)
+				    : login(im->address, &im->losses, &code, error, sizeof(error));
+	if (!im->server)
+		return import_fail(im, code, "%s", error);
+	im->selected_db = 0;
+	im->databases =
+		strtoull(client_setting(im->server, "databases", value, sizeof(value)), NULL, 10);
+	im->string_max =
+		strtoull(client_setting(im->server, "proto-max-bulk-len", value, sizeof(value)),
+			 NULL, 10);
+	return true;
+}
+
+bool import_select(struct import *im, uint64_t db, const char **ret_why)
+{
+	if (im->only_db != IMPORT_DB_ALL && (uint64_t)im->only_db != db)
+		return false;
+	if (db >= im->databases) {
+		*ret_why = "the server has no database of that number";
+		return false;
+	}
+	if ((uint64_t)im->selected_db != db) {
+		resp_write_array_head(&im->server->out, 2);
+		resp_write_bulk_str(&im->server->out, "SELECT");
+		resp_write_bulk_int(&im->server->out, (int64_t)db);
+		client_sent(im->server, ABOUT_NOTHING, (uint32_t)db, im->server->applied, NULL, 0);
+		im->selected_db = (int64_t)db;
+	}
+	return true;
+}
+
+static bool is_refused(const struct buf *answer)
+{
+	return !answer || answer->data[0] == '-';
+}
+
+bool import_flush(struct import *im)
+{
+	const bool is_all = im->only_db == IMPORT_DB_ALL;
+	char select[32];
+
+	/* FLUSHDB is sent only after SELECT has succeeded. */
+	snprintf(select, sizeof(select), "SELECT %" PRId64, im->only_db);
+	im->selected_db = IMPORT_DB_NONE;
+	if (!is_all && is_refused(client_call(im->server, select)))
+		return import_fail(im, EX_UNAVAILABLE, "the server refuses %s", select);
+	im->is_flush_due = false;
+	if (is_all && im->flushes)
+		im->keeps_libraries = false;
+	if (is_refused(client_call(im->server, is_all ? "FLUSHALL" : "FLUSHDB")) ||
+	    (!im->keeps_libraries && is_refused(client_call(im->server, "FUNCTION FLUSH"))))
+		return import_fail(im, EX_UNAVAILABLE, "the server could not be emptied");
+	return true;
+}
+
+/* Without an answer it is taken to. */
+static bool says(struct import *im, const char *question, const char *text)
+{
+	const struct buf *answer = client_call(im->server, question);
+
+	return !answer || memmem(answer->data, answer->len, text, strlen(text));
+}
+
+static bool has_keys(struct import *im)
+{
+	char text[32] = "keys=";
+
+	if (im->only_db != IMPORT_DB_ALL)
+		snprintf(text, sizeof(text), "db%" PRId64 ":keys=", im->only_db);
+	return says(im, "INFO keyspace", text);
+}
+
+static bool begin_import_mode(struct import *im)
+{
+	im->mode_fd = control_connect(im->place);
+	if (im->mode_fd < 0)
+		return import_fail(im, EX_UNAVAILABLE, "cannot connect to the control socket: %s",
+				   strerror(errno));
+	return control_converse(im->mode_fd, ADMIN_IMPORT_MODE, strlen(ADMIN_IMPORT_MODE),
+				stderr) == 0 ||
+	       import_fail(im, EX_UNAVAILABLE,
+			   "the server refuses import mode; restart it "
+			   "if it is older than bulkheadctl");
+}
+
+bool import_begin_commands(struct import *im)
+{
+	if (im->mode_fd >= 0)
+		return true;
+	if (!im->flushes && !im->is_startup && says(im, "INFO persistence", "\nloading:1"))
+		return import_fail(
+			im, EX_TEMPFAIL,
+			"the server is still loading its own data: try again when it has");
+	if (!im->flushes && has_keys(im))
+		return import_fail(
+			im, EX_CANTCREAT,
+			"the server holds data already, and these commands are right only "
+			"on an empty one: --flush empties it");
+	return begin_import_mode(im);
+}
+
+/* Returns once keys expire again. */
+static void end_commands(struct import *im)
+{
+	char byte;
+
+	if (im->is_in_transaction)
+		(void)client_call(im->server, "DISCARD");
+	if (im->mode_fd < 0)
+		return;
+	if (shutdown(im->mode_fd, SHUT_WR) == 0)
+		(void)!recv(im->mode_fd, &byte, sizeof(byte), 0);
+	close(im->mode_fd);
+}
+
+static bool await_wal(struct import *im)
+{
+	char mode[16];
+	const bool never_syncs =
+		strcmp(client_setting(im->server, "appendfsync", mode, sizeof(mode)), "no") == 0;
+
+	if ((never_syncs &&
+	     is_refused(client_call(im->server, "CONFIG SET appendfsync everysec"))) ||
+	    is_refused(client_call(im->server, "WAITAOF 1 0 0")) ||
+	    (never_syncs && is_refused(client_call(im->server, "CONFIG SET appendfsync no"))))
+		return import_fail(im, EX_IOERR, "the WAL could not be synced");
+	return true;
+}
+
+/* ---- the whole ---- */
+
+static void print_summary(struct import *im)
+{
+	const double seconds = (double)(clock_mono_ms() - im->begun_ms + 1) / 1000;
+	const uint64_t keys = im->keys - im->server->refused_keys;
+	uint64_t evicted;
+
+	/* Of what was under way when the server refused, nothing is known. */
+	printf("imported %s%" PRIu64 " keys", im->failure[0] ? "at most " : "", keys);
+	if (im->libraries > 0)
+		printf(", %" PRIu64 " %s of functions", im->libraries,
+		       im->libraries == 1 ? "library" : "libraries");
+	if (im->commands > 0)
+		printf(", %" PRIu64 " commands", im->commands);
+	printf(" from %.1f MB in %.1f s: %.1f MB/s, %.0f keys/s\n", (double)im->bytes / 1e6,
+	       seconds, (double)im->bytes / 1e6 / seconds, (double)keys / seconds);
+	evicted = client_info(im->server, "stats", "evicted_keys");
+	if (evicted > im->evicted_before)
+		fprintf(stderr,
+			"  %" PRIu64 " keys were evicted meanwhile: maxmemory is too small\n",
+			evicted - im->evicted_before);
+	losses_print(&im->losses);
+	if (im->losses.count > 0 || (evicted > im->evicted_before && !im->is_startup))
+		im->code = im->code ? im->code : 1;
+}
+
+static bool run(struct import *im, char *from, const char *path)
+{
+	bool is_good;
+
+	if (!connect_server(im))
+		return false;
+	im->evicted_before = client_info(im->server, "stats", "evicted_keys");
+	im->is_flush_due = im->flushes;
+	im->keeps_libraries = says(im, "FUNCTION LIST", "library_name");
+	is_good = from ? import_follow(im, from) : import_path(im, path);
+	client_finish(im->server);
+	import_progress_end(im);
+	if (im->server->failure[0]) {
+		im->failure[0] = '\0';
+		(void)import_fail(im, EX_UNAVAILABLE, "%s", im->server->failure);
+		is_good = false;
+	}
+	end_commands(im);
+	if (is_good && im->awaits_wal)
+		is_good = await_wal(im);
+	print_summary(im);
+	return is_good;
+}
+
+struct arguments {
+	char *from;
+	const char *path;
+};
+
+static void parse(struct import *im, struct arguments *a, int argc, char **argv)
+{
+	uint64_t db;
+
+	for (int i = 1; i < argc; i++) {
+		const char *arg = argv[i];
+		const bool has_value = i + 1 < argc;
+
+		if (import_tls_take_option(&im->tls, argc, argv, &i))
+			continue;
+		if (strcmp(arg, "--help") == 0) {
+			fputs(usage, stdout);
+			exit(0);
+		} else if (strcmp(arg, "--replace") == 0) {
+			im->replaces = true;
+		} else if (strcmp(arg, "--flush") == 0) {
+			im->flushes = true;
+		} else if (strcmp(arg, "--startup") == 0) {
+			im->is_startup = true;
+		} else if (strcmp(arg, "--await-wal") == 0) {
+			im->awaits_wal = true;
+		} else if (strcmp(arg, "--until-synced") == 0) {
+			im->until_synced = true;
+		} else if (strcmp(arg, "--from") == 0 && has_value) {
+			a->from = argv[++i];
+		} else if (strcmp(arg, "--db") == 0 && has_value) {
+			if (!num_parse_u64(argv[i + 1], strlen(argv[i + 1]), &db) || db > INT32_MAX)
+				die_usage("no number of a database: ", argv[i + 1]);
+			im->only_db = (int64_t)db;
+			i++;
+		} else if ((arg[0] == '-' && arg[1]) || a->path) {
+			die_usage("what is this: ", arg);
+		} else {
+			a->path = arg;
+		}
+	}
+	if (!a->from == !a->path)
+		die_usage("either a file or --from is needed", "");
+	if (im->tls.has_options && !(a->from && import_tls_is_url(a->from)))
+		die_usage("TLS options require --from rediss://", "");
+	if (im->until_synced && !a->from)
+		die_usage("--until-synced goes with --from", "");
+}
+
+int import_run(const struct control_place *place, int argc, char **argv)
+{
+	static struct import im = {
+		.only_db = IMPORT_DB_ALL, .mode_fd = -1, .lag = -1, .doing = "importing"
+	};
+	struct arguments a = { 0 };
+	const struct sigaction act = { .sa_handler = on_interrupt }; /* calls end with EINTR */
+
+	parse(&im, &a, argc, argv);
+	im.place = place;
+	if (!im.is_startup)
+		login_find_address(place, "bulkheadctl import", im.address);
+	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
+	sigaction(SIGINT, &act, NULL);
+	sigaction(SIGTERM, &act, NULL);
+	im.begun_ms = im.shown_ms = clock_mono_ms();
+	if (!run(&im, a.from, a.path) && !im.failure[0])
+		(void)import_fail(&im, INTERRUPTED, "interrupted%s",
+				  im.is_flush_due ? "" : ": only a part is there");
+	if (im.failure[0])
+		fprintf(stderr, "bulkheadctl import: %s\n", im.failure);
+	if (im.is_flush_due)
+		fputs("bulkheadctl import: the server was not flushed\n", stderr);
+	if (im.server)
+		client_close(im.server);
+	return im.code;
+}

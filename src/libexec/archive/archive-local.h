@@ -1,0 +1,167 @@
+/* What the files of bulkhead-archiver share.
+ *
+ *   main.c       orders
+ *   archiver.c   its loop
+ *   join.c       which history of the archive this server's log continues
+ *   logs.c       copying logs, and writing the manifest
+ *   checkpoints.c   copying checkpoints
+ *   prune.c      removing what nobody needs any more
+ *   notes.c      what the server's directory remembers of the archive
+ *   restore.c    the way back: a server's directory from an archive
+ *   cut.c        how much of the logs counts there
+ *
+ *   manifest.c   what there is; tail.c the log's files; place.c, directory.c, s3.c where it lies
+ */
+#ifndef BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
+#define BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/ipc/archive.h"
+#include "bulkhead/log/checkpoint.h"
+#include "bulkhead/log/escrow.h"
+#include "manifest.h"
+#include "place.h"
+#include "tail.h"
+
+#define MANIFEST_NAME "manifest"
+enum {
+	OBJECT_NAME_MAX = 96,
+	PIECE_BYTES = 16 << 20, /* of a log or checkpoint in one object, and in memory */
+};
+
+/* The object of a session's log that begins at this position; the next one begins where it ends. */
+void name_log(char name[OBJECT_NAME_MAX], const char *session, unsigned shard, uint64_t at);
+/* Piece number n of a checkpoint: PIECE_BYTES, or what is left. */
+void name_checkpoint(char name[OBJECT_NAME_MAX], const struct archived_checkpoint *c, uint64_t n);
+
+/* ---- the archiver --------------------------------------------------------------------------- */
+
+/* Where objects of the log begin: those since the last checkpoint, so that a restore need not look
+ * for them. Of too many every second one is forgotten. */
+struct beginnings {
+	uint64_t at[1024];
+	size_t count;
+};
+
+/* The checkpoint that is being copied. */
+struct copying {
+	bool is_active;
+	int fd;
+	uint64_t done; /* bytes */
+	struct archived_checkpoint c;
+	struct checkpoint_sum sum;
+	/* By shard: it counts when the copies of the logs have come here, for then they have
+	 * whatever it knows of operations over several shards. */
+	uint64_t reach[BH_SHARDS_MAX];
+};
+
+struct archiver {
+	struct place *place;
+	char name[ARCHIVE_WHY_MAX]; /* of the place, in one line */
+	const char *dir;            /* the server's */
+	int dir_fd;
+	unsigned shards;
+	uint64_t interval_ms, keep_ms; /* keep_ms 0: for ever */
+	char session[SESSION_BYTES];
+	struct escrow escrow; /* its head only */
+	bool has_ended;       /* the server: all of its logs is final */
+
+	/* The archive, as this process has read or written it last. */
+	struct manifest manifest;
+	char version[PLACE_VERSION_MAX];
+	bool is_joined;
+	size_t mine;      /* index of the history that is continued */
+	bool has_changed; /* the manifest is to be written */
+	struct manifest notes;
+	/* Monotonic: when the manifest was written, logs were looked at, and old things removed. */
+	uint64_t written_ms, looked_ms, pruned_ms;
+
+	struct tail tail[BH_SHARDS_MAX];
+	struct beginnings beginnings[BH_SHARDS_MAX];
+	struct copying copying;
+	/* By shard: when the checkpoint was begun that is known to be damaged. It is not read
+	 * again. */
+	uint64_t damaged_ms[BH_SHARDS_MAX];
+	struct archive_report report;
+	char why[ARCHIVE_WHY_MAX];  /* of what failed last */
+	char flaw[ARCHIVE_WHY_MAX]; /* what keeps a checkpoint from being copied; "": nothing */
+};
+
+/* All of these return 0; -EAGAIN: the files change at this moment, try again soon; or another
+ * negative errno and a->why. */
+
+static inline struct history *archiver_history(const struct archiver *a)
+{
+	return &a->manifest.history[a->mine];
+}
+
+/* Notes why the place refuses. */
+int archiver_refused(struct archiver *a, int error);
+
+/* join.c */
+/* Reads the manifest. From now on copies get new names. */
+int archiver_join(struct archiver *a);
+
+/* logs.c */
+/* *ret_has_more: there is more than one round takes. */
+int archiver_copy_logs(struct archiver *a, bool *ret_has_more);
+/* Between two steps of something long: copies logs if that is due. */
+int archiver_keep_up(struct archiver *a);
+/* Everything copied so far counts afterwards. */
+int archiver_write_manifest(struct archiver *a);
+
+/* checkpoints.c */
+/* Opens a checkpoint of the shard, if there is one. *ret_fd -1: there is none. */
+int archiver_open_checkpoint(struct archiver *a, unsigned shard, int *ret_fd,
+			     struct archived_checkpoint *ret);
+/* Begins to copy one if that is due, or copies its next piece. *ret_has_more: there is another. */
+int archiver_copy_checkpoint(struct archiver *a, bool *ret_has_more);
+void archiver_drop_checkpoint(struct archiver *a);
+/* The escrow is not copied: the archive waits for the shards that owe something. Reading it gives 0
+ * or -EAGAIN; after that, and a look at the shard's tail, it can be told whether this one does. */
+int archiver_read_escrow(struct archiver *a);
+bool archiver_is_owing(struct archiver *a, unsigned shard);
+
+/* prune.c */
+int archiver_prune(struct archiver *a);
+/* The objects of a session from `from` on, as many as are there without a gap, up to `to`. */
+int archiver_remove_log(struct archiver *a, const struct archived_log *log);
+int archiver_remove_checkpoint(struct archiver *a, const struct archived_checkpoint *c);
+
+/* notes.c */
+/* Once, at the begin. */
+void notes_read(struct archiver *a);
+/* The manifest is not there: -ENOENT if it has been. */
+int notes_miss_archive(struct archiver *a);
+/* After joining, before the first copy: writes the manifest, and removes what earlier sessions have
+ * left behind. */
+int notes_begin_session(struct archiver *a);
+/* Before its first piece is copied. */
+int notes_begin_checkpoint(struct archiver *a, const struct archived_checkpoint *c);
+
+_Noreturn void archiver_run(struct archiver *a);
+
+/* ---- the way back --------------------------------------------------------------------------- */
+
+/* Makes a server's directory of the state as of this wall clock time; UINT64_MAX: of the newest.
+ * The archive's histories count from 1; 0: the one that manifest_choose() takes. Ends the process
+ * if that cannot be. */
+void restore(struct place *place, const char *dir, uint64_t history, uint64_t time_ms);
+/* Prints the histories. */
+void restore_list(struct place *place);
+
+/* A shard's log in a file of its own. */
+struct restored {
+	unsigned shard, shards;
+	int fd;
+	uint64_t begin;     /* position of the first byte */
+	uint64_t base;      /* cut of the checkpoint; frames from here on count */
+	uint64_t operation; /* key of the last one over several shards in that */
+	uint64_t limit;     /* and up to here */
+};
+
+/* Sets the limits so that operations over several shards are whole, and nothing is newer than the
+ * time. `n` shards. */
+void restore_cut(struct restored *logs, unsigned n, uint64_t time_ms);
+
+#endif

@@ -1,0 +1,102 @@
+/* What the files of the exporter share. All of them end the process when something fails: there is
+ * nothing to go on with, and whoever reads what it writes sees that the end is missing.
+ *
+ *   main.c     orders, and the course of it all
+ *   sources.c  the files of one shard
+ *   cut.c      how much of the logs of a stopped server counts
+ *   copy.c     a part of a shard's data, loaded from its files
+ *   output.c   the RDB file, and what stands around it
+ *   file.c     the file that it goes to, if that gets a name
+ *   divide.c   the same data for another number of shards
+ */
+#ifndef BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
+#define BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "bulkhead/log/escrow.h"
+#include "bulkhead/log/recovery.h"
+#include "bulkhead/rdb/save.h"
+#include "bulkhead/store/shard.h"
+
+/* ---- sources.c ---- */
+
+/* A shard's files, which stay readable whoever removes them. */
+struct source {
+	unsigned shard;
+	int dir;
+	uint64_t checkpoint; /* its number; 0: there is none */
+	struct checkpoint_file file;
+	struct checkpoint_facts facts; /* as its end says them */
+	int *log;                      /* descriptors of the log's files from files.first on */
+	uint64_t log_bytes;
+	struct wal_files files;
+	struct wal_index index;
+	uint64_t limit;    /* frames beyond this position do not count */
+	struct buf redone; /* effects that a start would add behind them */
+};
+
+/* Opens the newest checkpoint. Of a server that does not run, waits until none of its processes is
+ * left, and keeps others away. */
+void source_open(struct source *s, int dir_fd, unsigned shard, bool is_running);
+/* Opens all of the log behind it. */
+void source_open_log(struct source *s);
+/* Of all its files: the data takes no more than about as much memory again. */
+uint64_t source_bytes(const struct source *s);
+/* Ends the process if reading has ended elsewhere than it should. `why`: of a frame that was
+ * refused, or NULL. */
+void source_check_end(const struct source *s, const struct wal_end *end, const char *why);
+
+/* ---- cut.c ---- */
+
+/* Sets the limits of all sources as a start of the server would, and what it would add. `escrow_fd`
+ * as of escrow_read(). */
+void cut_logs(struct source *sources, unsigned n, int escrow_fd);
+
+/* ---- copy.c ---- */
+
+/* Data in this process' own memory, as a worker has it. One at a time. */
+struct copy {
+	struct shard sh;
+	unsigned sources; /* added so far */
+	uint64_t space;   /* of its arena */
+};
+
+/* An empty one of this number, for the data of files that have `file_bytes`. */
+void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes);
+/* Loads partitions `first` to `last` of the source, which are not there yet, and its libraries in
+ * place of those that are. */
+void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last);
+void copy_end(struct copy *c);
+
+/* ---- output.c ---- */
+
+struct output {
+	struct rdb_save save;
+	int fd;         /* -1: only counted */
+	uint64_t bytes; /* written or counted */
+};
+
+void output_begin(struct output *o, int fd);
+/* Writes what the buffer holds, if that is much. */
+void output_step(struct output *o);
+/* of functions */
+void output_libraries(struct output *o, const struct shard *sh);
+void output_keys(struct output *o, const struct shard *sh, unsigned first, unsigned last);
+void output_end(struct output *o);
+
+/* ---- file.c ---- */
+
+/* Returns a descriptor for writing. The file gets its name in file_end(), or none. A file of
+ * that name which this server did not write is renamed, not replaced. */
+int file_begin(int dir_fd, const char *dir, const char *name);
+void file_end(const char *name);
+
+/* ---- divide.c ---- */
+
+/* Replaces the logs of `n` shards in the server's directory by those of `shards`, which begin with
+ * checkpoints of the same data. Whatever ends it leaves the one or the other. */
+void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards);
+
+#endif

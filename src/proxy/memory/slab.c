@@ -1,0 +1,230 @@
+/* Memory for large arguments: the sparse tail of this proxy's request segment, readable by every
+ * worker.
+ *
+ * A binary buddy allocator over 4 KiB pages whose bookkeeping is private. A block is used from
+ * the moment its bytes are read off the socket until the last shard concerned has answered. Blocks
+ * over 64 KiB give their memory back to the kernel before they are free, large ones a slice in each
+ * turn; small ones stay warm until the node's memory is tight.
+ */
+#include <sys/mman.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/region.h"
+#include "memory/slab.h"
+#include "proxy.h"
+
+enum {
+	PAGE_SHIFT = 12,
+	ORDERS = 25,
+	WARM_ORDER = 4,
+	SLICE_ORDER = 11, /* larger blocks leave in slices of this size, 8 MiB */
+	MARK_FREE = 0x80,
+	MARK_USED = 0x40,
+	MARK_ORDER = 0x3f
+};
+
+/* Per page: a mark on the first page of a block, and the links of free blocks' lists. Page 0 is
+ * never given out, so 0 ends a list and unit 0 means "no block". */
+static struct {
+	uint8_t *base;
+	uint32_t pages;
+	uint64_t used;
+	bool was_given;
+	uint8_t *mark;
+	uint32_t *next, *prev;
+	uint32_t free[ORDERS];
+	/* Blocks that give their memory back, linked by `next`, with their order in `prev`. */
+	uint32_t leaving_first, leaving_last;
+	uint32_t left_pages; /* of the first */
+} slab;
+
+static void free_push(uint32_t page, unsigned order)
+{
+	uint32_t first = slab.free[order];
+	slab.mark[page] = (uint8_t)(MARK_FREE | order);
+	slab.next[page] = first;
+	slab.prev[page] = 0;
+	if (first)
+		slab.prev[first] = page;
+	slab.free[order] = page;
+}
+
+static void free_remove(uint32_t page, unsigned order)
+{
+	uint32_t next = slab.next[page], prev = slab.prev[page];
+	if (prev)
+		slab.next[prev] = next;
+	else
+		slab.free[order] = next;
+	if (next)
+		slab.prev[next] = prev;
+	slab.mark[page] = 0;
+}
+
+/* Not from the heap: most of it is never touched, and used_memory would count it. */
+static void *table_create(uint64_t bytes)
+{
+	void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
+		       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	if (p == MAP_FAILED)
+		fatal(EX_OSERR, "no address space for the tables of the slab: %m");
+	return p;
+}
+
+void slab_init(uint8_t *base, uint64_t bytes)
+{
+	uint64_t pages = bytes >> PAGE_SHIFT;
+	BH_ASSERT(pages > 1 && pages <= UINT32_MAX);
+	slab.base = base;
+	slab.pages = (uint32_t)pages;
+	slab.mark = table_create(pages * sizeof(*slab.mark));
+	slab.next = table_create(pages * sizeof(*slab.next));
+	slab.prev = table_create(pages * sizeof(*slab.prev));
+	/* The largest aligned blocks that fill [1, pages). */
+	uint32_t page = 1;
+	while (page < slab.pages) {
+		unsigned order = (unsigned)__builtin_ctz(page);
+		while (order >= ORDERS || (uint64_t)page + (1u << order) > slab.pages)
+			order--;
+		free_push(page, order);
+		page += 1u << order;
+	}
+}
+
+static unsigned order_for(uint64_t bytes)
+{
+	uint64_t pages = (bytes + (1u << PAGE_SHIFT) - 1) >> PAGE_SHIFT;
+	unsigned order = 0;
+	while (order < ORDERS && ((uint64_t)1 << order) < pages)
+		order++;
+	return order;
+}
+
+uint64_t slab_block_bytes(uint64_t bytes)
+{
+	return (uint64_t)1 << (order_for(bytes) + PAGE_SHIFT);
+}
+
+uint32_t slab_take(uint64_t bytes)
+{
+	unsigned want = order_for(bytes), order = want;
+	while (order < ORDERS && !slab.free[order])
+		order++;
+	if (order >= ORDERS)
+		return 0;
+	uint32_t page = slab.free[order];
+	free_remove(page, order);
+	while (order > want) {
+		order--;
+		free_push(page + (1u << order), order);
+	}
+	slab.mark[page] = (uint8_t)(MARK_USED | order);
+	slab.used += (uint64_t)1 << (order + PAGE_SHIFT);
+	struct proxy_stats *st = proxy_stats();
+	st->slab_bytes_used = slab.used;
+	if (slab.used > st->slab_bytes_peak)
+		st->slab_bytes_peak = slab.used;
+	return page * ((1u << PAGE_SHIFT) / SLAB_UNIT);
+}
+
+static void punch(uint32_t page, unsigned order)
+{
+	(void)region_punch(slab.base, (uint64_t)page << PAGE_SHIFT,
+			   (uint64_t)1 << (order + PAGE_SHIFT));
+}
+
+/* Neighbours are merged, so there are few free blocks, most of them large and long empty. */
+void slab_trim(void)
+{
+	for (unsigned order = 0; order < ORDERS; order++) {
+		for (uint32_t page = slab.free[order]; page; page = slab.next[page])
+			punch(page, order);
+	}
+}
+
+/* The block, whose mark is 0, becomes free. */
+static void make_free(uint32_t page, unsigned order)
+{
+	slab.used -= (uint64_t)1 << (order + PAGE_SHIFT);
+	proxy_stats()->slab_bytes_used = slab.used;
+	while (order + 1 < ORDERS) {
+		uint32_t buddy = page ^ (1u << order);
+		if (buddy == 0 || buddy >= slab.pages || slab.mark[buddy] != (MARK_FREE | order))
+			break;
+		free_remove(buddy, order);
+		page &= ~(1u << order);
+		order++;
+	}
+	free_push(page, order);
+	slab.was_given = true;
+}
+
+static void leave(uint32_t page, unsigned order)
+{
+	slab.next[page] = 0;
+	slab.prev[page] = order;
+	if (slab.leaving_first)
+		slab.next[slab.leaving_last] = page;
+	else
+		slab.leaving_first = page;
+	slab.leaving_last = page;
+}
+
+bool slab_step(void)
+{
+	uint32_t page = slab.leaving_first;
+	if (!page)
+		return false;
+	unsigned order = slab.prev[page];
+	punch(page + slab.left_pages, SLICE_ORDER);
+	slab.left_pages += 1u << SLICE_ORDER;
+	if (slab.left_pages == 1u << order) {
+		slab.leaving_first = slab.next[page];
+		slab.left_pages = 0;
+		make_free(page, order);
+	}
+	return slab.leaving_first != 0;
+}
+
+void slab_give(uint32_t unit)
+{
+	uint32_t page = unit / ((1u << PAGE_SHIFT) / SLAB_UNIT);
+	BH_ASSERT(page < slab.pages && slab.mark[page] & MARK_USED);
+	unsigned order = slab.mark[page] & MARK_ORDER;
+	slab.mark[page] = 0;
+	if (order > SLICE_ORDER) {
+		leave(page, order);
+		return;
+	}
+	if (order > WARM_ORDER)
+		punch(page, order);
+	make_free(page, order);
+}
+
+bool slab_was_given(void)
+{
+	bool was = slab.was_given;
+	slab.was_given = false;
+	return was;
+}
+
+void *slab_at(uint32_t unit)
+{
+	return slab.base + (uint64_t)unit * SLAB_UNIT;
+}
+
+uint32_t slab_unit_of(const void *ptr)
+{
+	uintptr_t p = (uintptr_t)ptr, base = (uintptr_t)slab.base;
+	if (p < base || p - base >= (uint64_t)slab.pages << PAGE_SHIFT ||
+	    (p - base) % (1u << PAGE_SHIFT))
+		return 0;
+	uint32_t page = (uint32_t)((p - base) >> PAGE_SHIFT);
+	return slab.mark[page] & MARK_USED ? page * ((1u << PAGE_SHIFT) / SLAB_UNIT) : 0;
+}
+
+uint64_t slab_used(void)
+{
+	return slab.used;
+}

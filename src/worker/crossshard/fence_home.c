@@ -1,0 +1,480 @@
+/* Running a command whose keys lie on several shards: the home's side.
+ *
+ *   everybody READY → started → everybody still READY → the handler, which may ship commands
+ *     → those who ran one are PREPARED → decision → commit
+ *
+ * Whatever goes wrong before the decision leaves no trace: the proxy hears REPLY_IS_RETRY and sends
+ * the command again, or, if it was the command's own mistake, its error is the reply.
+ */
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/command/transaction.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/tx.h"
+#include "crossshard/fence-local.h"
+#include "crossshard/fence.h"
+#include "request/blob.h"
+#include "request/links.h"
+#include "request/serve.h"
+#include "upkeep.h"
+#include "wal/log.h"
+
+enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10 };
+
+/* By shard: commands that are put off, each behind a struct fence_order. */
+static struct buf put_off[BH_SHARDS_MAX];
+
+struct lead {
+	struct fence_op op;
+	uint64_t late;                 /* shards for which something is put off */
+	uint64_t asked[BH_SHARDS_MAX]; /* requests, by shard */
+	uint64_t changed;              /* shards that ran one */
+	uint64_t outbox_bytes;
+	bool is_lost; /* somebody is not there any more */
+};
+
+/* ---- gathering ---- */
+
+enum presence { SOMEBODY_IS_MISSING, ALL_ARE_READY, SOMEBODY_IS_GONE };
+
+static enum presence look(const struct fence_op *op)
+{
+	enum presence result = ALL_ARE_READY;
+	uint64_t others = op->shards & ~(1ull << op->home);
+	for (; others != 0; others &= others - 1) {
+		const struct fence_words *f = fence_of(op->w, (unsigned)__builtin_ctzll(others));
+		if (fence_is_ready(f, op->key, op->home))
+			continue;
+		if (fence_state_in(f, op->key) != FENCE_NONE)
+			return SOMEBODY_IS_GONE;
+		result = SOMEBODY_IS_MISSING;
+	}
+	return result;
+}
+
+static bool has_looked(const void *arg)
+{
+	return look(arg) != SOMEBODY_IS_MISSING;
+}
+
+static const struct fence_words *words_of(unsigned shard, void *arg)
+{
+	return fence_of(arg, shard);
+}
+
+/* Everybody is here and stays until the decision. NULL: not so. */
+static struct fence_commit *start(struct fence_op *op)
+{
+	struct worker *w = op->w;
+	struct fence_words *own = &w->page->fence;
+	if (fence_state_in(own, op->key) != FENCE_NONE)
+		return NULL; /* a predecessor died in it, and it was aborted */
+	fence_arrive(own, op->key, w->index, op->home);
+	fence_ring(w, op->shards);
+	if (!fence_wait(w, has_looked, op, op->deadline_ns)) {
+		fence_note_missing(op);
+		return NULL;
+	}
+	if (look(op) != ALL_ARE_READY)
+		return NULL;
+	fence_start(own, op->key);
+	FAULT_POINT("fence.started");
+	if (look(op) != ALL_ARE_READY)
+		return NULL;
+	return fence_commit_slot(own, op->home, words_of, w);
+}
+
+/* ---- asking ---- */
+
+struct expected {
+	const struct fence_words *words;
+	uint64_t key, number;
+};
+
+static bool is_there(const struct expected *e)
+{
+	enum fence_state state = fence_state_in(e->words, e->key);
+	return state == FENCE_READY || state == FENCE_PREPARED;
+}
+
+static bool has_answered(const void *arg)
+{
+	const struct expected *e = arg;
+	return !is_there(e) ||
+	       atomic_load_explicit(&e->words->answered, memory_order_acquire) == e->number;
+}
+
+static void ask(struct lead *ld, unsigned shard, enum fence_request kind, uint64_t bytes)
+{
+	struct worker *w = ld->op.w;
+	struct fence_lane *lane = &w->page->fence.lane[shard];
+	lane->kind = kind;
+	lane->bytes = bytes;
+	atomic_store_explicit(&lane->number, ++ld->asked[shard], memory_order_release);
+	fence_ring(w, 1ull << shard);
+}
+
+/* Until the participant has answered the last request. False: it is gone. */
+static bool await(struct lead *ld, unsigned shard)
+{
+	struct worker *w = ld->op.w;
+	struct expected e = { fence_of(w, shard), ld->op.key, ld->asked[shard] };
+	uint64_t deadline = fence_deadline(clock_mono_ns(), FENCE_ANSWER_MS);
+	if (!fence_wait(w, has_answered, &e, deadline)) {
+		log_warn("shard %u has not answered for %d ms: an operation over several shards "
+			 "begins again",
+			 shard, FENCE_ANSWER_MS);
+		return false;
+	}
+	return is_there(&e);
+}
+
+/* The shard runs what lies in this one's outbox. */
+static enum exec_shipping have_run(struct lead *ld, unsigned shard, enum fence_request kind,
+				   uint64_t bytes)
+{
+	ld->changed |= 1ull << shard;
+	if (bytes > ld->outbox_bytes)
+		ld->outbox_bytes = bytes;
+	FAULT_POINT("fence.ship");
+	ask(ld, shard, kind, bytes);
+	const struct fence_words *f = fence_of(ld->op.w, shard);
+	if (!await(ld, shard) || f->answer_bytes > SHARDPAGE_OUTBOX_BYTES ||
+	    f->reply_bytes > f->answer_bytes) {
+		ld->is_lost = true;
+		return EXEC_SHIP_LOST;
+	}
+	return f->answer_is_error ? EXEC_SHIP_ERROR : EXEC_SHIPPED;
+}
+
+/* Appends the reply to the last request that the shard has answered. */
+static void append_reply_of(const struct worker *w, unsigned shard, struct buf *out)
+{
+	buf_append(out, fence_outbox(w->peers[shard].page), fence_of(w, shard)->reply_bytes);
+}
+
+/* A message that another shard has left: for this one, or to be passed on. If its command fails,
+ * the error reply is appended to `error`. */
+static enum exec_shipping follow(struct lead *ld, struct exec *x, uint64_t shard,
+				 const uint8_t *message, uint64_t bytes, struct buf *error)
+{
+	static struct fence_args args;
+	struct worker *w = ld->op.w;
+	struct fence_message msg;
+	struct buf dropped = { 0 };
+	if (shard >= w->shards || !(ld->op.shards >> shard & 1) ||
+	    !fence_read_message(&args, message, bytes, &msg))
+		return EXEC_SHIP_ERROR;
+	if (shard != w->index) {
+		memcpy(fence_outbox(w->page), message, bytes);
+		enum exec_shipping r = have_run(ld, (unsigned)shard, FENCE_RUN, bytes);
+		if (r == EXEC_SHIP_ERROR)
+			append_reply_of(w, (unsigned)shard, error);
+		return r;
+	}
+	struct exec y = fence_exec(w, &args, &msg, &dropped);
+	y.client_id = x->client_id;
+	command_handler(y.cmd->id)(&y);
+	if (y.is_error)
+		buf_append(error, dropped.data, dropped.len);
+	buf_free(&dropped);
+	return y.is_error || y.is_foreign ? EXEC_SHIP_ERROR : EXEC_SHIPPED;
+}
+
+/* All of them. A failure aborts the transaction: the command that left them has already run. */
+static enum exec_shipping follow_all(struct lead *ld, struct exec *x, const struct buf *orders,
+				     struct buf *error)
+{
+	size_t at = 0;
+	while (at < orders->len) {
+		struct fence_order o;
+		if (orders->len - at < sizeof(o))
+			return EXEC_SHIP_LOST;
+		memcpy(&o, orders->data + at, sizeof(o));
+		at += sizeof(o);
+		if (o.bytes > orders->len - at)
+			return EXEC_SHIP_LOST;
+		enum exec_shipping r =
+			follow(ld, x, o.shard, (const uint8_t *)orders->data + at, o.bytes, error);
+		if (r != EXEC_SHIPPED)
+			return EXEC_SHIP_LOST;
+		at += o.bytes;
+	}
+	return EXEC_SHIPPED;
+}
+
+static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *reply)
+{
+	struct worker *w = ld->op.w;
+	struct buf *b = &put_off[shard];
+	size_t bytes = b->len;
+	ld->late &= ~(1ull << shard);
+	memcpy(fence_outbox(w->page), b->data, bytes);
+	buf_clear(b);
+	if (b->cap > 2 * PUT_OFF_BYTES_MAX)
+		buf_free(b);
+	enum exec_shipping r = have_run(ld, shard, FENCE_RUN_ALL, bytes);
+	if (r == EXEC_SHIP_ERROR)
+		append_reply_of(w, shard, reply);
+	return r;
+}
+
+/* An error is that of a command that has been answered: as another command is told, all of the
+ * operation must be undone, and `shipped` says that it cannot be undone alone. */
+static enum exec_shipping catch_up(struct exec *x, struct buf *reply)
+{
+	struct lead *ld = x->home->arg;
+	enum exec_shipping r = EXEC_SHIPPED;
+	while (ld->late != 0 && r == EXEC_SHIPPED)
+		r = run_late(ld, (unsigned)__builtin_ctzll(ld->late), reply);
+	x->home->is_behind = ld->late != 0;
+	x->home->shipped += r != EXEC_SHIPPED;
+	return r;
+}
+
+static bool put_off_command(struct exec *x, unsigned shard, const struct command *cmd,
+			    uint32_t argc, const struct arg *argv)
+{
+	struct lead *ld = x->home->arg;
+	struct buf *b = &put_off[shard];
+	struct fence_order o = { shard, fence_message_bytes(argc, argv) };
+	if (o.bytes > PUT_OFF_BYTES_MAX)
+		return false;
+	if (b->len + o.bytes > PUT_OFF_BYTES_MAX) {
+		exec_catch_up(x);
+		if (x->is_aborted)
+			return true;
+	}
+	buf_append(b, &o, sizeof(o));
+	fence_write_message(b, x, cmd, argc, argv, false);
+	ld->late |= 1ull << shard;
+	x->home->is_behind = true;
+	x->home->shipped++;
+	return true;
+}
+
+static enum exec_shipping ship(struct exec *x, unsigned shard, const struct command *cmd,
+			       uint32_t argc, const struct arg *argv, struct buf *reply,
+			       bool as_home)
+{
+	struct lead *ld = x->home->arg;
+	struct worker *w = ld->op.w;
+	uint64_t bytes = fence_message_bytes(argc, argv);
+	struct buf message = { 0 }, orders = { 0 }, error = { 0 };
+	if (bytes > SHARDPAGE_OUTBOX_BYTES || !memory_allows(&w->shard, 2 * bytes))
+		return EXEC_SHIP_NO_ROOM;
+	fence_write_message(&message, x, cmd, argc, argv, as_home);
+	memcpy(fence_outbox(w->page), message.data, message.len);
+	buf_free(&message);
+	x->home->shipped++;
+	enum exec_shipping result = have_run(ld, shard, FENCE_RUN, bytes);
+	if (result == EXEC_SHIP_LOST)
+		return result;
+	const struct fence_words *f = fence_of(w, shard);
+	const uint8_t *answer = fence_outbox(w->peers[shard].page);
+	size_t reply_at = reply->len;
+	append_reply_of(w, shard, reply);
+	buf_append(&orders, answer + f->reply_bytes, f->answer_bytes - f->reply_bytes);
+	if (result == EXEC_SHIPPED)
+		result = follow_all(ld, x, &orders, &error);
+	if (result == EXEC_SHIP_LOST) {
+		reply->len = reply_at; /* it reported success */
+		buf_append(reply, error.data, error.len);
+	}
+	buf_free(&error);
+	buf_free(&orders);
+	return result;
+}
+
+static bool is_prepared(const struct lead *ld, unsigned shard)
+{
+	return fence_state_in(fence_of(ld->op.w, shard), ld->op.key) == FENCE_PREPARED;
+}
+
+/* Asks all that have run something, and are PREPARED or not, as given. False: one is gone. */
+static bool ask_those(struct lead *ld, bool are_prepared, enum fence_request kind)
+{
+	uint64_t asked = 0;
+	for (uint64_t s = ld->changed; s != 0; s &= s - 1) {
+		unsigned shard = (unsigned)__builtin_ctzll(s);
+		if (is_prepared(ld, shard) != are_prepared)
+			continue;
+		ask(ld, shard, kind, 0);
+		asked |= 1ull << shard;
+	}
+	for (uint64_t s = asked; s != 0; s &= s - 1) {
+		unsigned shard = (unsigned)__builtin_ctzll(s);
+		if (!await(ld, shard) || is_prepared(ld, shard) == are_prepared)
+			return false;
+	}
+	return true;
+}
+
+/* Those who have changed something can now do no more than commit or roll back. */
+static bool prepare_others(struct lead *ld)
+{
+	return ask_those(ld, false, FENCE_PREPARE);
+}
+
+/* ---- the command ---- */
+
+/* No transaction is open: the record is settled with what stands in w->reply. */
+static void settle_alone(struct worker *w, struct link *l, const struct request_head *head,
+			 uint64_t position, const struct exec *x, uint16_t flags)
+{
+	tx_begin(&w->shard);
+	uint32_t usec = serve_record(w, l, head, position, x, flags);
+	tx_commit(&w->shard);
+	serve_close(w, head, x, flags == 0, usec);
+}
+
+static void retry(struct worker *w, struct link *l, const struct request_head *head,
+		  uint64_t position, struct exec *x)
+{
+	uint16_t flags = REPLY_IS_RETRY;
+	buf_clear(&w->reply);
+	x->is_error = false;
+	if (x->needs_all)
+		flags |= REPLY_NEEDS_ALL;
+	if (w->is_lost) {
+		fence_answer_lost(w, x);
+		flags = 0;
+	}
+	settle_alone(w, l, head, position, x, flags);
+}
+
+/* The command on its way to the decision, up to which all of it can be undone. */
+struct attempt {
+	struct lead *ld;
+	struct link *l;
+	const struct request_head *head;
+	uint64_t position;
+	struct exec *x;
+	uint32_t usec;
+	bool is_prepared;
+};
+
+static void attempt(void *arg)
+{
+	struct attempt *a = arg;
+	struct exec *x = a->x;
+	struct worker *w = a->ld->op.w;
+	command_handler(x->cmd->id)(x);
+	exec_track(x);
+	if (!x->is_aborted)
+		exec_catch_up(x);
+	if (x->is_foreign || x->is_aborted || x->needs_all || a->ld->is_lost ||
+	    !prepare_others(a->ld))
+		return;
+	x->home = NULL;
+	uint16_t flags = serve_note_waiting(w, x, false);
+	a->usec = serve_record(w, a->l, a->head, a->position, x, flags);
+	log_note_part(w, a->head);
+	tx_prepare(&w->shard);
+	a->is_prepared = true;
+}
+
+static void commit(struct lead *ld, struct fence_commit *slot, const struct attempt *a)
+{
+	struct worker *w = ld->op.w;
+	FAULT_POINT("fence.before_decision");
+	fence_decide(slot, ld->op.key, ld->op.shards);
+	FAULT_POINT("fence.decided");
+	tx_commit(&w->shard);
+	FAULT_POINT("fence.committed");
+	serve_close(w, a->head, a->x, true, a->usec);
+}
+
+bool fence_has_lost_one(const struct exec *x)
+{
+	struct lead *ld = x->home->arg;
+	/* This lasts: who is bound by a promise could neither stop nor be replaced. */
+	if (!ask_those(ld, true, FENCE_REOPEN) || look(&ld->op) != ALL_ARE_READY)
+		ld->is_lost = true;
+	return ld->is_lost;
+}
+
+/* False: the link is broken. */
+static bool run(struct lead *ld, struct fence_commit *slot, struct link *l,
+		const struct request_head *head, uint64_t position, struct exec *x)
+{
+	struct worker *w = ld->op.w;
+	struct exec_home home = {
+		.shards = ld->op.shards,
+		.peers = w->peers,
+		.ship = ship,
+		.put_off = put_off_command,
+		.catch_up = catch_up,
+		.arg = ld,
+	};
+	struct attempt a = { ld, l, head, position, x, 0, false };
+	x->home = &home;
+	for (unsigned shard = 0; shard < w->shards; shard++)
+		buf_clear(&put_off[shard]); /* of an operation that was undone */
+	serve_set_origin(w, head);
+	tx_begin(&w->shard);
+	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);
+	x->home = NULL;
+	if (shortage != TX_SHORT_OF_NOTHING)
+		exec_abort_short(x, shortage);
+	if (x->is_foreign) {
+		serve_abandon(w, l, "a key of a shard that takes no part");
+		return false;
+	}
+	if (a.is_prepared) {
+		commit(ld, slot, &a);
+		return true;
+	}
+	tx_rollback(&w->shard);
+	blob_count(w); /* a reply that was put there first is gone */
+	if (x->is_aborted && !x->needs_all && !ld->is_lost)
+		settle_alone(w, l, head, position, x, 0);
+	else
+		retry(w, l, head, position, x);
+	return true;
+}
+
+/* A proxy that lies about the home would have it write where it cannot. */
+static bool is_home(struct worker *w, const struct exec *x)
+{
+	/* These write elsewhere by other shards only. */
+	if (x->cmd->id == COMMAND_shard_exec || x->cmd->where == RUN_SCRIPT ||
+	    x->cmd->where == RUN_HOME_ALL || x->cmd->where == RUN_SCAN)
+		return true;
+	struct key_ref few[KEYS_ON_STACK], *keys = few;
+	int n = command_keys(x->cmd, x->argc, x->argv, few, KEYS_ON_STACK);
+	if (n > KEYS_ON_STACK) {
+		keys = mem_alloc((size_t)n * sizeof(*keys));
+		n = command_keys(x->cmd, x->argc, x->argv, keys, (uint32_t)n);
+	}
+	bool is_right = x->cmd->where == RUN_HOME && n > 0 &&
+			command_home(x->argv, keys, n, w->shards) == w->index;
+	if (keys != few)
+		mem_free(keys);
+	return is_right;
+}
+
+void fence_lead(struct worker *w, struct link *l, const struct request_head *head,
+		uint64_t position, struct exec *x)
+{
+	struct lead ld = { 0 };
+	if (!fence_op_init(&ld.op, w, head) || !is_home(w, x)) {
+		link_broken(w, l, "operation that cannot be run here");
+		return;
+	}
+	w->room = upkeep_make_room(w);
+	w->shard.keeps_expired = serve_keeps_expired(w, x);
+	struct fence_commit *slot = start(&ld.op);
+	serve_mark_open(w, l, position, x);
+	if (slot)
+		(void)run(&ld, slot, l, head, position, x);
+	else
+		retry(w, l, head, position, x);
+	fence_leave(w, ld.op.key);
+	fence_ring(w, ld.op.shards);
+	fence_trim_outbox(w, ld.outbox_bytes);
+}

@@ -1,0 +1,199 @@
+/* What scripts need of the worker that runs them.
+ *
+ * A script looks here every now and then (script_look). Its worker shows that it lives, and once
+ * the script is slow, says so in the shardpage: proxies answer BUSY then. Whoever wants it killed
+ * stores its number in its proxy's page, so that no later script is killed in its place. A worker
+ * that is to stop meanwhile does so at once, like one that is killed: its successor undoes the
+ * script and runs it again.
+ */
+#include "bulkhead/script/script.h"
+
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/fault.h"
+#include "bulkhead/info/checkpoints.h"
+#include "bulkhead/info/info.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/memory.h"
+#include "attach.h"
+#include "crossshard/fence.h"
+#include "request/calls.h"
+#include "request/script.h"
+#include "request/serve.h"
+#include "stop.h"
+#include "worker.h"
+
+/* Between two looks at what may end a script from outside; and what it gets to end by itself when
+ * its worker is to stop. */
+#define OUTSIDE_EVERY_NS 20000000ull
+#define STOP_PATIENCE_NS 1000000000ull
+
+static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool is_hard)
+{
+	struct worker *w = arg;
+	uint32_t flags = x->cmd->flags;
+	if (shard == w->index)
+		return serve_memory_refusal(w, x, w->room, is_hard);
+	if ((flags & CMD_WRITE) && exec_log_refusal(w->peers[shard].page))
+		return exec_log_refusal(w->peers[shard].page);
+	if (!(flags & CMD_WRITE) || !(flags & CMD_DENYOOM) || (flags & CMD_FREES))
+		return NULL;
+	uint32_t pressure =
+		atomic_load_explicit(&w->peers[shard].page->pressure, memory_order_relaxed);
+	if (w->room == EVICT_FAILED && memory_is_over_maxmemory(&w->shard) && !is_hard)
+		return ERR_OOM;
+	if (pressure & PRESSURE_NODE)
+		return ERR_OOM_NODE;
+	return (pressure & PRESSURE_FULL) ? ERR_OOM_ARENA : NULL;
+}
+
+static void begin(void *arg, const struct exec *x, bool is_function, const char *name, size_t len)
+{
+	struct worker *w = arg;
+	w->script.begin_ns = w->script.looked_ns = clock_mono_ns();
+	w->script.shards = 1ull << w->index | (x->home ? x->home->shards : 0);
+	w->script.x = x;
+	w->script.is_function = is_function;
+	w->script.is_slow = false;
+	w->script.is_watched = calls_are_watched(w);
+	w->script.name_len = len < SCRIPT_NAME_MAX ? (uint32_t)len : SCRIPT_NAME_MAX;
+	memcpy(w->script.name, name, w->script.name_len);
+}
+
+/* The command as far as there is room. */
+static void write_line(struct script_words *s, const struct exec *x)
+{
+	uint32_t at = 0, n = 0;
+	for (; n < x->argc && SCRIPT_LINE_MAX - at > sizeof(uint32_t); n++) {
+		uint32_t room = SCRIPT_LINE_MAX - at - (uint32_t)sizeof(uint32_t);
+		uint32_t len = x->argv[n].len < room ? x->argv[n].len : room;
+		memcpy(s->line + at, &len, sizeof(len));
+		memcpy(s->line + at + sizeof(len), x->argv[n].ptr, len);
+		at += (uint32_t)sizeof(len) + len;
+	}
+	s->argc = n;
+	s->line_len = at;
+}
+
+static void tell(struct worker *w)
+{
+	struct script_words *s = &w->page->script;
+	atomic_fetch_add_explicit(&s->number, 1, memory_order_relaxed);
+	atomic_store_explicit(&s->begin_ms, w->script.begin_ns / 1000000, memory_order_relaxed);
+	s->is_function = w->script.is_function;
+	s->name_len = w->script.name_len;
+	memcpy(s->name, w->script.name, w->script.name_len);
+	write_line(s, w->script.x);
+	atomic_store_explicit(&s->shards, w->script.shards, memory_order_release);
+	w->script.is_slow = true;
+	log_warn("a %s has been running for %d ms", w->script.is_function ? "function" : "script",
+		 w->settings.busy_reply_threshold);
+}
+
+static bool is_killed(const struct worker *w)
+{
+	uint64_t number = atomic_load_explicit(&w->page->script.number, memory_order_relaxed);
+	for (unsigned i = 0; i < w->proxy_count; i++) {
+		if (atomic_load_explicit(&w->proxypages[i]->script_kill[w->index],
+					 memory_order_relaxed) == number)
+			return true;
+	}
+	return false;
+}
+
+/* Most of what else may come in is for between requests. */
+static void look_at_stop(struct worker *w)
+{
+	ev_io_stop(w->loop, &w->control_watcher);
+	ev_io_stop(w->loop, &w->bell_watcher);
+	ev_timer_stop(w->loop, &w->upkeep_timer);
+	ev_run(w->loop, EVRUN_NOWAIT);
+	ev_io_start(w->loop, &w->control_watcher);
+	ev_io_start(w->loop, &w->bell_watcher);
+	ev_timer_again(w->loop, &w->upkeep_timer);
+	if (w->is_stopping || worker_glance_at_control(w))
+		worker_stop(w);
+}
+
+static bool look(void *arg)
+{
+	struct worker *w = arg;
+	uint64_t now = clock_mono_ns();
+	uint64_t limit = (uint64_t)w->settings.busy_reply_threshold * 1000000;
+	crashpage_beat(w->crash);
+	FAULT_POINT("script.look");
+	if (!w->script.is_slow && now - w->script.begin_ns >= limit)
+		tell(w);
+	if (now - w->script.looked_ns >= OUTSIDE_EVERY_NS) {
+		w->script.looked_ns = now;
+		if (now - w->script.begin_ns >= STOP_PATIENCE_NS)
+			look_at_stop(w);
+		/* Its successor is not ready before this operation is over. */
+		if (w->script.x->home && fence_has_lost_one(w->script.x))
+			return true;
+	}
+	return w->script.is_slow && is_killed(w);
+}
+
+static void end(void *arg)
+{
+	struct worker *w = arg;
+	w->script.begin_ns = 0;
+	if (w->script.is_slow)
+		script_host_forget(w);
+}
+
+static void report(void *arg, struct exec *x)
+{
+	const struct worker *w = arg;
+	struct node_view node = {
+		.settings = &w->settings,
+		.clock = w->clock,
+		.proxies = w->proxypages,
+		.shard_count = w->shards,
+		.proxy_count = w->proxy_count,
+		.rates = &w->proxypages[w->script.x->link / BH_RING_GENERATIONS]->rates,
+		.uses_epoll = ev_backend(w->loop) == EVBACKEND_EPOLL,
+	};
+	for (unsigned s = 0; s < w->shards; s++)
+		node.shards[s] = s == w->index ? w->page : w->peers[s].page;
+	if (x->cmd->id == COMMAND_lastsave) {
+		struct checkpoints saves;
+		checkpoints_look(&node, &saves);
+		resp_write_int(x->reply, (int64_t)(checkpoints_last_ms(&node, &saves) / 1000));
+		return;
+	}
+	struct buf text = { 0 };
+	info_write(&node, x->argc, x->argv, NULL, &text);
+	resp_write_verbatim(x->reply, x->resp, "txt", text.data, text.len);
+	buf_free(&text);
+}
+
+void script_host_forget(struct worker *w)
+{
+	w->script.is_slow = false;
+	atomic_store_explicit(&w->page->script.shards, 0, memory_order_release);
+}
+
+void script_host_apply_settings(struct worker *w)
+{
+	script_set_memory((uint64_t)w->settings.script_memory);
+}
+
+void script_host_start(struct worker *w)
+{
+	w->host = (struct exec_host){ .arg = w,
+				      .refusal = refusal,
+				      .ran = calls_note,
+				      .denied = calls_note_denied,
+				      .failed = calls_note_error,
+				      .script_begin = begin,
+				      .script_look = look,
+				      .script_end = end,
+				      .report = report };
+	info_init();
+	script_start();
+}

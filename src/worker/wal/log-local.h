@@ -1,0 +1,114 @@
+/* The worker's log: what its two threads share, and what only src/worker/wal/log*.c see. */
+#ifndef BULKHEAD_WORKER_WAL_LOG_LOCAL_H
+#define BULKHEAD_WORKER_WAL_LOG_LOCAL_H
+
+#include <pthread.h>
+
+#include "bulkhead/log/buffer.h"
+#include "bulkhead/log/escrow.h"
+#include "bulkhead/log/parts.h"
+#include "bulkhead/log/reader.h"
+#include "bulkhead/log/writer.h"
+#include "worker.h"
+
+enum writer_order {
+	WRITER_WAITS, /* there are no files yet */
+	WRITER_RUNS,
+	WRITER_ENDS, /* when everything is on the disk, it ends */
+};
+
+struct worker_log {
+	struct wal wal;
+	struct worker *w;
+	struct wal_peers peers;
+	struct wal_files files; /* as the predecessor has left them */
+	uint64_t last_synced;   /* when the log was settled last */
+	uint64_t napped_at;     /* what was committed at the last nap */
+	uint64_t stopped_ms;
+	uint64_t freed_long;       /* end of the last long frame whose memory was given back */
+	uint64_t room_tx, room_ms; /* the transaction that waits for room, and since when */
+	struct wal_patience patience;
+	bool is_next_asked;
+	uint64_t next_failed_ms; /* when there was none to be had; 0: the last time there was */
+	uint64_t damaged, damaged_at; /* number of the newest damaged checkpoint, and the offset */
+	uint64_t said_ms;             /* when the log told of a start's progress last */
+	uint32_t told_error;
+	struct doorbell writer_bell; /* the main thread's */
+	/* The last answer to a question that was waited for. */
+	struct control_log answer;
+	int answer_fd;
+	bool is_answered;
+
+	/* From the main thread to the writer. */
+	struct sleep_word sleep;
+	_Atomic int fsync;        /* enum settings_appendfsync */
+	_Atomic int order;        /* enum writer_order */
+	_Atomic bool must_sync;   /* somebody waits for it */
+	_Atomic bool is_napping;  /* the main thread, until the writer has done something */
+	_Atomic bool leaves_file; /* for the next one; the writer takes it back when that is so */
+	_Atomic int next_fd;      /* the next file, taken by the writer; -1: none */
+	uint64_t next_number;     /* stored before next_fd */
+
+	/* From the writer to the main thread. */
+	_Atomic bool wants_next;
+	_Atomic bool has_begun, has_ended;
+
+	/* The writer's own, once it runs. */
+	struct wal_writer writer;
+	struct doorbell worker_bell;
+	uint64_t synced_ns;
+};
+
+/* log_thread.c */
+void *log_writer_main(void *arg);
+
+/* log_files.c: what the supervisor is asked for. */
+/* Waits for the answer: a descriptor, which is the caller's, or a negative errno. *ret may be NULL.
+ * Leaves the process if the supervisor is gone. */
+int log_ask(struct worker_log *log, enum log_request request, uint64_t number,
+	    struct control_log *ret);
+/* Has the next file brought, and does not wait for it. */
+void log_ask_next(struct worker_log *log);
+
+/* Sends a request whose answer comes to saver_told(). */
+void log_send(struct worker_log *log, enum log_request request, uint64_t number);
+
+/* log_checkpoint.c */
+/* Fills the empty shard from the newest checkpoint that is good, and says in *files from where on
+ * the log is needed. */
+void log_load_checkpoint(struct worker_log *log, struct wal_files *files);
+/* Ends the process if the log does not reach back that far; but if that is for damage at its very
+ * begin, makes the index say so. */
+void log_check_reach(const struct worker_log *log, const struct wal_files *files,
+		     struct wal_index *index);
+
+/* log_escrow.c */
+/* Reads the escrow, and takes out of *found what is final by it. The caller frees it. */
+void log_read_escrow(struct worker_log *log, struct wal_found *found, struct escrow *ret);
+/* Runs and logs the shard's parts that its log does not have. */
+void log_redo(struct worker_log *log, const struct escrow *e);
+
+/* log_load.c */
+/* What is applied next lies at this place. If it ended two workers, that is no accident, and the
+ * process ends here so that there is no third one. */
+void log_begin_apply(struct worker_log *log, uint64_t place);
+/* The same, but returns false then. */
+bool log_try_apply(struct worker_log *log, uint64_t place);
+void log_end_apply(struct worker_log *log);
+/* `done` of `all` is loaded. The other shards may wait to hear what is final here. */
+void log_show_progress(struct worker_log *log, const char *what, uint64_t done, uint64_t all);
+
+/* log.c */
+/* Begins a thread, which sets *has_begun. Before the sandbox. */
+void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_begun);
+/* The writer has its directory and its file, and begins to work. */
+void log_begin_files(struct worker_log *log);
+/* Finds out how far the log is final. Returns as wal_settle(). */
+uint64_t log_settle(struct worker_log *log);
+/* Says in the server's log whether the disk refuses, if that has changed. */
+void log_report(struct worker_log *log);
+/* Waits until the writer has done what `is_done` asks for. */
+void log_await(struct worker_log *log, bool (*is_done)(struct worker_log *log));
+bool log_is_synced(struct worker_log *log);
+
+#endif

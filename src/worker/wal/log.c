@@ -1,0 +1,450 @@
+/* The shard's log as the worker's main thread sees it.
+ *
+ *   request → tx_commit: data, positions, reply and frame at once
+ *     → log_turn: the writer may have it
+ *     → appendfsync everysec, no: the reply is shown at once; the frame is in memory that survives
+ *       this process
+ *     → always: the reply is shown when everything that was committed before it is final
+ *       (log/parts.h); meanwhile the next requests run, and one sync serves all that wait
+ *
+ * When the disk refuses, writes are refused, by the proxies and here. What was committed before
+ * stays in the buffer and is written when the disk takes it.
+ */
+#include <errno.h>
+#include <malloc.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sysexits.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/ipc/region.h"
+#include "bulkhead/store/tx.h"
+#include "attach.h"
+#include "crossshard/fence.h"
+#include "wal/log-local.h"
+#include "wal/log.h"
+
+enum {
+	AWAIT_NS = 200000,
+	SEGMENT_BYTES = 64 << 20,
+	STOP_MS = 5000,  /* for a disk that refuses */
+	ROOM_MS = 10000, /* for room in the buffer */
+	NAP_NS = 250000,
+	NEXT_MS = 1000, /* between two attempts to get a file */
+};
+
+static uint64_t load(const _Atomic uint64_t *word)
+{
+	return atomic_load_explicit(word, memory_order_acquire);
+}
+
+static struct log_words *words(const struct worker *w)
+{
+	return &w->page->log;
+}
+
+/* ---- start and end ---- */
+
+static const struct log_words *peer_words(void *arg, unsigned shard)
+{
+	const struct worker *w = arg;
+	return &w->peers[shard].page->log;
+}
+
+/* All signals are the main thread's, but those of its own faults. Returns when the thread runs its
+ * own code: what libc does before it asks the kernel for more than the sandbox allows. */
+void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_begun)
+{
+	static const int faults[] = { SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGSYS };
+	sigset_t others, old;
+	pthread_t thread;
+	sigfillset(&others);
+	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+		sigdelset(&others, faults[i]);
+	pthread_sigmask(SIG_SETMASK, &others, &old);
+	int err = pthread_create(&thread, NULL, run, arg);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	if (err != 0)
+		fatal(EX_OSERR, "no thread to write files: %s", strerror(err));
+	while (!atomic_load_explicit(has_begun, memory_order_acquire))
+		nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
+}
+
+void log_prepare(struct worker *w)
+{
+	if (w->go.log == 0)
+		return;
+	static struct worker_log the_log;
+	struct worker_log *log = &the_log;
+	int bell = doorbell_create();
+	if (bell < 0)
+		fatal(EX_OSERR, "no eventfd for the log: %s", strerror(-bell));
+	log->w = w;
+	log->peers = (struct wal_peers){ w->index, w->shards, peer_words, w };
+	log->answer_fd = log->next_fd = -1;
+	log->writer_bell = (struct doorbell){ .fd = bell, .sleeper = &log->sleep };
+	log->worker_bell = (struct doorbell){ .fd = w->own_bell, .sleeper = &w->page->sleep };
+	log->writer = (struct wal_writer){ .page = w->page,
+					   .io = &wal_disk,
+					   .shard = w->index,
+					   .shards = w->shards,
+					   .segment_bytes = SEGMENT_BYTES,
+					   .dir_fd = -1,
+					   .file.fd = -1,
+					   .spare.fd = -1 };
+	w->log = log;
+	log_apply_settings(w);
+	(void)mallopt(M_ARENA_MAX, 1); /* the thread shares the heap: others need more calls */
+	log_start_thread(log_writer_main, log, &log->has_begun);
+}
+
+void log_apply_settings(struct worker *w)
+{
+	if (w->log)
+		atomic_store_explicit(&w->log->fsync, w->settings.appendfsync,
+				      memory_order_relaxed);
+}
+
+static void kick(struct worker_log *log)
+{
+	doorbell_kick(log->writer_bell.fd);
+}
+
+void log_begin_files(struct worker_log *log)
+{
+	bool has_spare = log->writer.spare.fd >= 0; /* the writer's own from the next line on */
+	wal_hand_over(words(log->w), words(log->w)->end, words(log->w)->last_key);
+	atomic_store_explicit(&log->order, WRITER_RUNS, memory_order_release);
+	if (!has_spare)
+		log_ask_next(log);
+	kick(log);
+}
+
+static bool is_written(struct worker_log *log)
+{
+	return load(&words(log->w)->written) == load(&words(log->w)->committed);
+}
+
+bool log_is_synced(struct worker_log *log)
+{
+	return is_written(log) && load(&words(log->w)->synced) == load(&words(log->w)->committed) &&
+	       log->writer.file.fd >= 0;
+}
+
+void log_report(struct worker_log *log)
+{
+	uint32_t error = atomic_load_explicit(&words(log->w)->error, memory_order_acquire);
+	if (error == log->told_error)
+		return;
+	log->told_error = error;
+	if (error != 0)
+		log_error("the log of shard %u cannot be written: %s; writes are refused, and what "
+			  "was written before is kept in memory until the disk takes it",
+			  log->w->index, strerror((int)error));
+	else
+		log_info("the log of shard %u is written again", log->w->index);
+}
+
+void log_await(struct worker_log *log, bool (*is_done)(struct worker_log *log))
+{
+	while (!is_done(log)) {
+		atomic_store_explicit(&log->must_sync, true, memory_order_release);
+		kick(log);
+		if (!log->w->was_started)
+			worker_read_control(log->w); /* brings the next file */
+		if (log->w->is_orphan && !log->w->was_started)
+			_exit(EX_OK);
+		log_turn(log->w);
+		crashpage_beat(log->w->crash);
+		nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
+	}
+}
+
+/* Until then nobody waits for its disk. */
+static bool counts(const struct worker_log *log)
+{
+	return atomic_load_explicit(&words(log->w)->base, memory_order_relaxed) == LOG_BASE_COUNTS;
+}
+
+/* Does a successor need what the disk does not take? */
+static bool is_wanted(const struct worker_log *log)
+{
+	return log->w->settings.appendonly && counts(log);
+}
+
+/* A disk that refuses has had its time. */
+static bool refuses_for_long(const struct worker_log *log)
+{
+	uint64_t patience_ms = is_wanted(log) ? STOP_MS : 0;
+	return log->told_error != 0 && clock_mono_ms() - log->stopped_ms >= patience_ms;
+}
+
+static bool has_synced_all(struct worker_log *log)
+{
+	return log_is_synced(log) || refuses_for_long(log);
+}
+
+/* Only how far the log is final may be missing then. */
+static bool has_ended(struct worker_log *log)
+{
+	return atomic_load_explicit(&log->has_ended, memory_order_acquire) || refuses_for_long(log);
+}
+
+void log_stop(struct worker *w)
+{
+	struct worker_log *log = w->log;
+	if (!log || log->order != WRITER_RUNS)
+		return;
+	log->stopped_ms = clock_mono_ms();
+	log_turn(w);
+	log_await(log, has_synced_all);
+	if (!log_is_synced(log)) {
+		if (!is_wanted(log))
+			return;
+		log_error("the end of the log is not on the disk: a successor of this worker can "
+			  "write it, the next start of the server cannot");
+		return;
+	}
+	log_turn(w); /* how far it is final is the last thing that is written */
+	atomic_store_explicit(&log->order, WRITER_ENDS, memory_order_release);
+	log_await(log, has_ended);
+}
+
+/* ---- while it runs ---- */
+
+static void hand_over(struct worker_log *log)
+{
+	struct log_words *l = words(log->w);
+	uint64_t end = load(&l->end);
+	if (end == load(&l->committed))
+		return;
+	wal_hand_over(l, end, l->last_key);
+	doorbell_ring(&log->writer_bell);
+}
+
+/* Has the open transaction waited for so long that it can only be the disk? */
+static bool has_waited_long(struct worker_log *log)
+{
+	uint64_t now = clock_mono_ms();
+	if (log->room_tx != log->w->shard.tx.id) {
+		log->room_tx = log->w->shard.tx.id;
+		log->room_ms = now;
+	}
+	return now - log->room_ms > ROOM_MS;
+}
+
+/* The buffer is full: the disk is slower than the clients. In an open transaction. */
+static void wait_for_writer(struct wal *wal)
+{
+	struct worker_log *log = (struct worker_log *)(void *)wal;
+	struct worker *w = log->w;
+	bool is_hopeless = has_waited_long(log);
+	w->page->stats.log_waits++;
+	hand_over(log); /* the open transaction has no frame yet */
+	log_report(log);
+	if ((log->told_error != 0 || is_hopeless) && w->shard.tx.refuge)
+		tx_out_of_room(&w->shard, TX_SHORT_OF_LOG, "the log cannot be written");
+	kick(log);
+	crashpage_beat(w->crash);
+	nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
+}
+
+/* A predecessor's log has ended: who waits for it is answered. */
+static void forget_log(struct shardpage *page)
+{
+	struct checkpoint_words *c = &page->checkpoint;
+	if (c->wanted != c->answered || c->reload_wanted != c->reloaded)
+		atomic_store_explicit(&c->error, ECANCELED, memory_order_relaxed);
+	page->log.number = 0;
+	atomic_store_explicit(&page->log.base, LOG_BASE_NONE, memory_order_relaxed);
+	atomic_store_explicit(&page->log.others_error, 0, memory_order_relaxed);
+	atomic_store_explicit(&page->log.error, 0, memory_order_release);
+	atomic_store_explicit(&c->waits_for, 0, memory_order_release);
+	atomic_store_explicit(&c->begun_ms, 0, memory_order_release);
+	atomic_store_explicit(&c->reloaded, c->reload_wanted, memory_order_release);
+	atomic_store_explicit(&c->answered, c->wanted, memory_order_release);
+}
+
+void log_attach(struct worker *w)
+{
+	if (!w->log)
+		forget_log(w->page);
+	else if (!w->shard.journal.wal)
+		wal_attach(&w->log->wal, &w->shard, wait_for_writer);
+}
+
+uint64_t log_settle(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	wal_keep(words(w), load(&w->clock->escrow.kept[w->index]));
+	return wal_settle(w->page, &log->peers);
+}
+
+/* Not by the writer: until `written` has passed the frame, a successor may need it. */
+static void free_long_frame(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	uint64_t end = load(&words(w)->long_end);
+	if (end == log->freed_long || load(&words(w)->written) < end)
+		return;
+	log->freed_long = end;
+	(void)region_punch(w->page, SHARDPAGE_LONG_FRAME_OFFSET, SHARDPAGE_LONG_FRAME_BYTES);
+}
+
+static bool wants_next(const struct worker_log *log)
+{
+	return atomic_load_explicit(&log->wants_next, memory_order_relaxed) && log->next_fd < 0 &&
+	       (log->next_failed_ms == 0 || clock_mono_ms() - log->next_failed_ms >= NEXT_MS);
+}
+
+void log_turn(struct worker *w)
+{
+	struct worker_log *log = w->log;
+	if (!log || log->order == WRITER_WAITS)
+		return;
+	hand_over(log);
+	free_long_frame(log);
+	uint64_t synced = load(&words(w)->synced);
+	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail ||
+	    words(w)->others_error != 0) {
+		log->last_synced = synced;
+		uint64_t tell = log_settle(log);
+		/* Each operation is final when the others have heard of the one before it. Where
+		 * shards work, they hear of it soon; where all is quiet, they sleep. */
+		bool is_quiet = synced == load(&words(w)->end);
+		if (tell != 0 && (log->fsync == FSYNC_ALWAYS || is_quiet))
+			fence_ring(w, tell);
+		if (counts(log) && words(w)->is_complete)
+			wal_note_others_error(words(w), &log->peers, &log->patience,
+					      clock_mono_ms());
+	}
+	log_report(log);
+	if (wants_next(log))
+		log_ask_next(log);
+}
+
+void log_hurry(struct worker *w)
+{
+	atomic_store_explicit(&w->log->must_sync, true, memory_order_release);
+	kick(w->log);
+}
+
+void log_leave_file(struct worker *w)
+{
+	atomic_store_explicit(&w->log->leaves_file, true, memory_order_release);
+	kick(w->log);
+}
+
+bool log_leaves_file(const struct worker *w)
+{
+	return atomic_load_explicit(&w->log->leaves_file, memory_order_acquire) &&
+	       w->log->next_failed_ms == 0 &&
+	       atomic_load_explicit(&w->page->log.error, memory_order_relaxed) == 0;
+}
+
+/* ---- operations over several shards ---- */
+
+/* While a disk refuses none will become free, and parts share a place. */
+static bool has_room_for_part(struct worker_log *log)
+{
+	return wal_has_room_for_part(words(log->w)) || log_words_refusal(words(log->w)) != 0;
+}
+
+void log_make_room_for_part(struct worker *w)
+{
+	if (w->log && w->log->fsync == FSYNC_ALWAYS && is_wanted(w->log) &&
+	    !has_room_for_part(w->log))
+		log_await(w->log, has_room_for_part);
+}
+
+void log_note_part(struct worker *w, const struct request_head *head)
+{
+	uint64_t all = w->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << w->shards) - 1;
+	struct journal *j = &w->shard.journal;
+	if (!w->log || head->kind != REQUEST_MULTI || head->command >= COMMAND__COUNT ||
+	    !command_is_logged(&command_table[head->command]))
+		return;
+	j->key = head->order;
+	j->shards = (head->shards & all) | 1ull << w->index;
+}
+
+/* ---- replies ---- */
+
+/* All of them wait, for a read may have seen what is not on the disk yet. When the disk refuses,
+ * reads must go on: then writes are answered that they are not saved, and nobody waits. */
+bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail)
+{
+	struct worker_log *log = w->log;
+	hand_over(log); /* the next request may take long */
+	if (log->fsync != FSYNC_ALWAYS || !counts(log)) {
+		l->held_count = 0;
+		return true;
+	}
+	struct held_replies now = { load(&words(w)->end), *applied, *reply_tail };
+	struct held_replies *last = l->held_count > 0 ? &l->held[l->held_count - 1] : NULL;
+	if (!last || last->applied != now.applied || last->reply_tail != now.reply_tail) {
+		if (l->held_count < WORKER_HELD_MAX)
+			last = &l->held[l->held_count++];
+		*last = now;
+	}
+	unsigned n = 0;
+	uint64_t stable = FAULT_BREAKS("log.reply") ? now.end : load(&words(w)->stable);
+	while (n < l->held_count && l->held[n].end <= stable)
+		n++;
+	if (n < l->held_count && log_words_refusal(words(w)) != 0) {
+		uint64_t from = n > 0 ? l->held[n - 1].reply_tail : l->published_tail;
+		reply_ring_flag(w->replies, l->slot, l->index, from, now.reply_tail,
+				REPLY_IS_UNSAVED);
+		n = l->held_count;
+	}
+	if (n == 0)
+		return false;
+	*applied = l->held[n - 1].applied;
+	*reply_tail = l->held[n - 1].reply_tail;
+	l->held_count -= n;
+	memmove(l->held, l->held + n, l->held_count * sizeof(l->held[0]));
+	return true;
+}
+
+bool log_has_news(struct worker *w)
+{
+	if (!w->log || w->log->fsync != FSYNC_ALWAYS)
+		return false;
+	uint64_t before = load(&words(w)->stable);
+	uint32_t error = words(w)->others_error;
+	log_turn(w);
+	return load(&words(w)->stable) != before || words(w)->others_error != error;
+}
+
+/* What is run while the writer syncs is answered after the next sync at the earliest. So nobody
+ * wakes this thread for each request then: it runs together what has come, and that shares a sync.
+ * Other shards may wait for this one, so a nap is short; and when nothing has come in one, the next
+ * is a sleep. */
+bool log_nap(struct worker *w)
+{
+	struct worker_log *log = w->log;
+	if (!log || log->fsync != FSYNC_ALWAYS || !counts(log))
+		return false;
+	uint64_t committed = load(&words(log->w)->committed);
+	if (committed == log->last_synced || committed == log->napped_at)
+		return false;
+	if (load(&words(w)->stable) < log->last_synced)
+		return false; /* replies wait for a word of other shards, which ring for sleepers */
+	log->napped_at = committed;
+	atomic_store_explicit(&log->is_napping, true, memory_order_relaxed);
+	atomic_thread_fence(memory_order_seq_cst); /* with that of tell_main_thread() */
+	if (load(&words(w)->synced) == log->last_synced) {
+		struct pollfd bell = { .fd = w->own_bell, .events = POLLIN };
+		(void)ppoll(&bell, 1, &(struct timespec){ .tv_nsec = NAP_NS }, NULL);
+	}
+	atomic_store_explicit(&log->is_napping, false, memory_order_relaxed);
+	doorbell_clear(w->own_bell);
+	return true;
+}

@@ -1,0 +1,469 @@
+/* The dataset comes from the log's files, and from a checkpoint if there is one.
+ *
+ * A worker that crashed alone has lost nothing but its arena: what it had committed is in the files
+ * or in the log buffer, whose rest is written first.
+ *
+ * When the node starts, the files are all there is. Their ends may differ from shard to shard, so
+ * it is first decided together what is kept (log/parts.h); then each shard applies its frames, and
+ * begins a new file. When all have what they keep on the disk, they run what they owe
+ * (log/escrow.h). Nobody serves before that is there, too: from then on it is final.
+ *
+ * Whatever ends the process on the way, the next one does all of it again, with the same result. A
+ * frame whose application ends two of them is not tried a third time: the shard is held.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sysexits.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/log/recovery.h"
+#include "bulkhead/store/tx.h"
+#include "attach.h"
+#include "crossshard/fence.h"
+#include "wal/log-local.h"
+#include "wal/log.h"
+
+enum {
+	WAIT_NS = 1000000,
+	BEAT_FRAMES = 1024,
+	SAY_EVERY_MS = 5000,
+	FATAL_DEATHS_MAX = 2,
+};
+
+#define IF_GONE "; if it is gone for good, make an empty one and start with --recover=truncate"
+
+static struct log_words *words(const struct worker_log *log)
+{
+	return &log->w->page->log;
+}
+
+static int open_for_reading(void *arg, uint64_t number)
+{
+	return log_ask(arg, LOG_READ, number, NULL);
+}
+
+static int open_for_writing(void *arg, uint64_t number)
+{
+	return log_ask(arg, LOG_GO_ON, number, NULL);
+}
+
+/* A worker of an earlier supervisor may still write the log's end, or the escrow's agent. */
+void log_lock(struct worker *w)
+{
+	struct worker_log *log = w->log;
+	struct control_log told;
+	int fd;
+	if (!log)
+		return;
+	while ((fd = log_ask(log, LOG_DIRECTORY, 0, &told)) == -EWOULDBLOCK)
+		nanosleep(&(struct timespec){ .tv_nsec = WAIT_NS }, NULL);
+	if (fd < 0)
+		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
+		      strerror(-fd), fd == -ENOENT ? IF_GONE : "");
+	log->files = (struct wal_files){ .io = &wal_disk,
+					 .shard = log->w->index,
+					 .first = told.first,
+					 .last = told.last,
+					 .open = open_for_reading,
+					 .arg = log };
+	log->writer.dir_fd = fd;
+}
+
+/* ---- applying ---- */
+
+struct load {
+	struct worker_log *log;
+	uint64_t begin, end; /* what there is to load */
+	uint64_t frames, begun_ms;
+	const char *why; /* a frame was refused */
+};
+
+void log_show_progress(struct worker_log *log, const char *what, uint64_t done, uint64_t all)
+{
+	struct worker *w = log->w;
+	fence_ring(w, log_settle(log));
+	uint64_t now = clock_mono_ms(), thousandths = all > 0 ? done * 1000 / all : 1000;
+	crashpage_beat(w->crash);
+	crashpage_set_progress(w->crash, (uint32_t)thousandths);
+	if (log->said_ms == 0)
+		log->said_ms = now;
+	if (now - log->said_ms < SAY_EVERY_MS)
+		return;
+	log->said_ms = now;
+	log_info("loading the %s: %" PRIu64 ".%" PRIu64 " %%", what, thousandths / 10,
+		 thousandths % 10);
+}
+
+/* Did something that was applied end the predecessor? */
+static void count_death(struct log_words *l)
+{
+	if (l->applying == 0)
+		return;
+	l->deaths = l->applying == l->deadly ? l->deaths + 1 : 1;
+	l->deadly = l->applying;
+	l->applying = 0;
+}
+
+bool log_try_apply(struct worker_log *log, uint64_t place)
+{
+	struct log_words *l = words(log);
+	l->applying = place + 1;
+	return l->applying != l->deadly || l->deaths < FATAL_DEATHS_MAX;
+}
+
+void log_begin_apply(struct worker_log *log, uint64_t place)
+{
+	struct log_words *l = words(log);
+	if (log_try_apply(log, place))
+		return;
+	l->applying = l->deadly = 0; /* whoever has it started again may try again */
+	bool is_frame = place >> 63 == 0;
+	fatal(EX_CONFIG, "applying %s %" PRIu64 " has ended %d workers",
+	      is_frame ? "the log's frame at position" : "the checkpoint's block at offset",
+	      place << 1 >> 1, FATAL_DEATHS_MAX);
+}
+
+void log_end_apply(struct worker_log *log)
+{
+	words(log)->applying = 0;
+}
+
+static bool apply(void *arg, const struct wal_view *frame)
+{
+	struct load *ld = arg;
+	log_begin_apply(ld->log, frame->lsn);
+	ld->why = wal_apply(&ld->log->w->shard, frame, 0, BH_PARTITIONS - 1);
+	if (++ld->frames % BEAT_FRAMES == 0)
+		log_show_progress(ld->log, "log", frame->lsn - ld->begin, ld->end - ld->begin);
+	return !ld->why;
+}
+
+/* What is wrong with the log, if anything is, ends the start, or only the log. */
+static void judge_end(const struct load *ld, const struct wal_end *end)
+{
+	struct worker *w = ld->log->w;
+	const char *dir = "wal/shard-";
+	switch (end->verdict) {
+	case WAL_WHOLE:
+		return;
+	case WAL_TORN:
+		log_warn("%s%u/%012" PRIu64 ".log ends in the middle of a write, at offset %" PRIu64
+			 ": the server was stopped there; nothing that was promised is missing",
+			 dir, w->index, end->number, end->offset);
+		return;
+	case WAL_NO_DISK:
+		fatal(EX_CONFIG, "%s%u/%012" PRIu64 ".log cannot be read: %s%s", dir, w->index,
+		      end->number, strerror(end->error), end->error == ENOENT ? IF_GONE : "");
+	case WAL_DAMAGED:
+	case WAL_REFUSED:
+		break;
+	}
+	const char *why = ld->why ? ld->why : "its checksum or what should follow is wrong";
+	if (w->settings.recover == RECOVERY_STRICT)
+		fatal(EX_CONFIG,
+		      "%s%u/%012" PRIu64 ".log is damaged at offset %" PRIu64 ": %s; "
+		      "--recover=truncate starts with what comes before it",
+		      dir, w->index, end->number, end->offset, why);
+	log_error("%s%u/%012" PRIu64 ".log is damaged at offset %" PRIu64 ": %s; what comes after "
+		  "it is LOST, as recover = truncate allows",
+		  dir, w->index, end->number, end->offset, why);
+}
+
+static struct wal_end load_files(struct worker_log *log, const struct wal_files *files,
+				 const struct wal_index *index, uint64_t limit,
+				 uint64_t expected_end)
+{
+	struct load ld = {
+		.log = log, .begin = files->base, .end = expected_end, .begun_ms = clock_mono_ms()
+	};
+	struct wal_end end;
+	crashpage_set_phase(log->w->crash, CRASH_PHASE_LOADING);
+	wal_read_segments(files, index, 0, limit, apply, &ld, &end);
+	log_end_apply(log);
+	judge_end(&ld, &end);
+	uint64_t ms = clock_mono_ms() - ld.begun_ms;
+	log_info("loaded the log: %" PRIu64 " frames, %" PRIu64 " bytes in %" PRIu64 " ms",
+		 ld.frames, end.lsn - files->base, ms);
+	return end;
+}
+
+/* The log goes on in a new file, which begins with what may not be on the disk. */
+static void go_on_behind(struct worker_log *log, const struct wal_index *index,
+			 const struct wal_end *end)
+{
+	struct wal_file last = { .fd = -1 };
+	for (size_t i = 0; i < index->count; i++) {
+		if (index->segment[i].number != end->number)
+			continue;
+		last.number = end->number;
+		last.begin = index->segment[i].begin;
+		last.fd = log_ask(log, LOG_GO_ON, end->number, NULL);
+		if (last.fd < 0)
+			fatal(EX_CONFIG, "the log cannot be continued: %s", strerror(-last.fd));
+	}
+	wal_begin(&log->writer, &last, end);
+	tx_check_reset(&log->w->shard);
+}
+
+static void pause_for_others(struct worker_log *log)
+{
+	worker_read_control(log->w);
+	if (log->w->is_stopping) {
+		crashpage_set_phase(log->w->crash, CRASH_PHASE_DONE);
+		_exit(EX_OK);
+	}
+	crashpage_beat(log->w->crash);
+	nanosleep(&(struct timespec){ .tv_nsec = WAIT_NS }, NULL);
+}
+
+/* ---- this worker alone ---- */
+
+/* The file that is written now: the newest that was begun. */
+static void open_last(struct worker_log *log)
+{
+	struct wal_files files = log->files;
+	files.open = open_for_writing;
+	int err = wal_resume_newest(&log->writer, &files);
+	if (err != 0 && err != -ENODATA)
+		fatal(EX_CONFIG, "the log cannot be continued: %s", strerror(-err));
+	if (err != 0 && words(log)->base != LOG_BASE_NONE)
+		log_error("the log's files are gone: what was written before is not in the log any "
+			  "more");
+}
+
+/* The file may be one that is not to be written any more. Once requests run, the next one might be
+ * waited for by who has to fetch it. */
+static void fetch_spare(struct worker_log *log)
+{
+	struct control_log told;
+	int fd = log->writer.spare.fd < 0 ? log_ask(log, LOG_NEXT, 0, &told) : -1;
+	if (fd >= 0)
+		log->writer.spare = (struct wal_file){ .fd = fd, .number = told.number };
+}
+
+/* A new log, behind the position where an older one may have ended. What the shard has done before
+ * comes into the files with the first checkpoint, so for the other shards all operations so far
+ * are on this one's disk (ADR 26). A position of 0 would say that there is no checkpoint. */
+static void begin_log(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	struct log_words *l = words(log);
+	struct checkpoint_words *c = &w->page->checkpoint;
+	uint64_t at = l->end != 0 ? l->end : WAL_FIRST_POSITION;
+	l->begun_key = atomic_load_explicit(&w->page->done, memory_order_relaxed);
+	atomic_store_explicit(&l->base, LOG_BASE_NONE, memory_order_relaxed);
+	atomic_store_explicit(&l->error, 0, memory_order_relaxed);
+	atomic_store_explicit(&l->is_doubtful, 0, memory_order_relaxed);
+	wal_begin(&log->writer, &(struct wal_file){ .fd = -1 },
+		  &(struct wal_end){ .lsn = at, .stable = at, .key = l->key_base + l->begun_key });
+	l->applying = l->deadly = l->deaths = 0;
+	l->is_complete = 1;
+	atomic_store_explicit(&l->stage, WAL_STAGE_REDONE, memory_order_relaxed);
+	c->cut = at;
+	c->bytes = c->first_file = c->deaths = 0;
+	c->changes = l->changes;
+	atomic_store_explicit(&c->error, 0, memory_order_relaxed);
+	atomic_store_explicit(&l->number, w->go.log, memory_order_release);
+	tx_check_reset(&w->shard);
+	log_info("the log of shard %u begins", w->index);
+}
+
+void log_resume(struct worker *w)
+{
+	if (!w->log)
+		return;
+	if (words(w->log)->number != w->go.log) {
+		begin_log(w->log);
+		fetch_spare(w->log);
+		log_begin_files(w->log);
+		(void)wal_settle(w->page, &w->log->peers);
+		fence_ring(w, UINT64_MAX); /* they wait until all have begun */
+		return;
+	}
+	open_last(w->log);
+	fetch_spare(w->log);
+	log_begin_files(w->log);
+}
+
+/* What the predecessor had not written. The thread has nothing to do yet. */
+static void write_rest(struct worker_log *log)
+{
+	struct wal_writer *writer = &log->writer;
+	wal_hand_over(words(log), words(log)->end, words(log)->last_key);
+	while (wal_write_committed(writer) != 0 || wal_sync(writer) != 0) {
+		fetch_spare(log);
+		log_report(log);
+		pause_for_others(log);
+	}
+}
+
+static void load_shard(struct worker_log *log)
+{
+	struct wal_files files = log->files;
+	struct wal_index index;
+	open_last(log);
+	write_rest(log);
+	files.last = log->writer.file.number;
+	log_load_checkpoint(log, &files);
+	wal_find_segments(&files, &index);
+	log_check_reach(log, &files, &index);
+	struct wal_end end = load_files(log, &files, &index, UINT64_MAX, words(log)->end);
+	if (end.lsn != words(log)->end) {
+		log_error("the crash has damaged the end of the log: it ends at %" PRIu64
+			  " instead of %" PRIu64,
+			  end.lsn, (uint64_t)words(log)->end);
+		go_on_behind(log, &index, &end);
+	}
+	wal_index_fini(&index);
+	fetch_spare(log);
+	log_begin_files(log);
+}
+
+/* ---- the node ---- */
+
+/* Before the others hear how little could be read, and cut theirs. */
+static void refuse_unusable(struct worker_log *log, const struct wal_end *end)
+{
+	bool is_strict = log->w->settings.recover == RECOVERY_STRICT;
+	if (end->verdict == WAL_NO_DISK || (end->verdict == WAL_DAMAGED && is_strict))
+		judge_end(&(struct load){ .log = log }, end);
+}
+
+static void refuse_emptied(const struct worker_log *log, const struct wal_index *index)
+{
+	if (index->emptied == 0)
+		return;
+	if (log->w->settings.recover == RECOVERY_STRICT)
+		fatal(EX_CONFIG,
+		      "wal/shard-%u/%012" PRIu64 ".log has been emptied: restore it, or "
+		      "start without its writes with --recover=truncate",
+		      log->w->index, index->emptied);
+	log_error("wal/shard-%u/%012" PRIu64 ".log has been emptied: its writes are LOST, as "
+		  "recover = truncate allows",
+		  log->w->index, index->emptied);
+}
+
+static void refuse_lost(struct worker_log *log, const struct wal_index *index,
+			const struct wal_end *end)
+{
+	unsigned shard = log->w->index;
+	bool others_have_frames;
+	wal_tell_end(words(log), end->lsn);
+	if (index->count > 0 || index->end.verdict == WAL_DAMAGED)
+		return;
+	while (wal_judge_others(&log->peers, &others_have_frames) == WAL_JUDGE_LATER)
+		pause_for_others(log);
+	if (!others_have_frames)
+		return;
+	if (log->w->settings.recover == RECOVERY_STRICT)
+		fatal(EX_CONFIG,
+		      "the files in wal/shard-%u are gone: other shards have data; "
+		      "--recover=truncate starts without what this one had",
+		      shard);
+	log_error("the files in wal/shard-%u are gone: what it had is LOST, as recover = "
+		  "truncate allows",
+		  shard);
+}
+
+/* How much of the log is kept. */
+static uint64_t decide(struct worker_log *log, const struct wal_found *found)
+{
+	uint64_t limit;
+	wal_tell_found(words(log), found);
+	while (wal_judge(words(log), found, &log->peers, &limit) == WAL_JUDGE_LATER)
+		pause_for_others(log);
+	if (limit != UINT64_MAX)
+		log_warn("the log is cut at position %" PRIu64 ": an operation over several shards "
+			 "did not reach the disk on all of them",
+			 limit);
+	return limit;
+}
+
+static void reach_stage(struct worker_log *log, enum wal_stage stage)
+{
+	log_await(log, log_is_synced);
+	while (!wal_reach_stage(words(log), stage, &log->peers))
+		pause_for_others(log);
+}
+
+/* A log that gets an operation looks as if it had all before it. So what others have of those has
+ * to be cut off for good first: the power may fail again. */
+static void complete(struct worker_log *log, const struct escrow *escrow)
+{
+	struct log_words *l = words(log);
+	if (l->key_base <= escrow->head.key) /* after damage: no key is used twice */
+		l->key_base = escrow->head.key + 1;
+	reach_stage(log, WAL_STAGE_CUT);
+	log_attach(log->w);
+	replication_start(log->w);
+	log_redo(log, escrow);
+	reach_stage(log, WAL_STAGE_REDONE);
+	wal_keep(l, l->last_key);
+	l->is_complete = 1;
+	(void)log_settle(log);
+}
+
+static void load_node(struct worker_log *log)
+{
+	struct wal_found found = { 0 };
+	struct escrow escrow;
+	struct wal_files files = log->files;
+	struct wal_index index;
+	log_load_checkpoint(log, &files);
+	wal_find_segments(&files, &index);
+	log_check_reach(log, &files, &index);
+	uint32_t shards = index.count > 0 ? index.segment[index.count - 1].shards : log->w->shards;
+	if (shards != log->w->shards)
+		fatal(EX_CONFIG,
+		      "the log was written by %u shards, and wal has the directories of %u%s",
+		      shards, log->w->shards,
+		      shards > log->w->shards ? ": one is missing" IF_GONE : "");
+	refuse_emptied(log, &index);
+	found.last_key = files.operation;
+	struct wal_end last = wal_survey(&files, &index, &found);
+	refuse_unusable(log, index.end.verdict != WAL_WHOLE ? &index.end : &last);
+	refuse_lost(log, &index, &last);
+	log_read_escrow(log, &found, &escrow);
+	uint64_t limit = decide(log, &found);
+	struct wal_end end = load_files(log, &files, &index, limit, last.lsn);
+	go_on_behind(log, &index, &end);
+	log_begin_files(log);
+	complete(log, &escrow);
+	buf_free(&escrow.parts);
+	mem_free(found.part);
+	wal_index_fini(&index);
+}
+
+bool log_has_data(const struct worker *w)
+{
+	const struct log_words *l = &w->page->log;
+	return l->number == w->go.log &&
+	       atomic_load_explicit(&l->base, memory_order_relaxed) != LOG_BASE_NONE;
+}
+
+bool log_load(struct worker *w)
+{
+	if (!w->log)
+		return false;
+	count_death(words(w->log));
+	if (w->go.log_is_new && !log_has_data(w)) {
+		log_resume(w);
+		return false;
+	}
+	if (words(w->log)->number != w->go.log) {
+		atomic_store_explicit(&words(w->log)->base, LOG_BASE_COUNTS, memory_order_release);
+		words(w->log)->number = w->go.log;
+	}
+	if (words(w->log)->is_complete)
+		load_shard(w->log);
+	else
+		load_node(w->log);
+	words(w->log)->deadly = 0;
+	return true;
+}
