@@ -276,6 +276,7 @@ def test_every_command_example_is_tested():
 def test_configuration_example(operator, block):
     (credentials,) = [b.text for b in manual.BLOCKS if b.text.startswith("aws_access_key_id")]
     operator.config.with_name("s3").write_text(credentials)
+    operator.config.with_name("cluster.secret").write_text(64 * "a")
     make_certificates(operator, operator.config.parent)
     operator.config.write_text(operator.localize(block.text))
     assert not re.search(r"^[^#\n]*=.* #", block.text, re.M), "a trailing comment becomes part of the value"

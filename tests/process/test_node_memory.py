@@ -395,7 +395,13 @@ def test_shards_share_the_room_between_two_samples(make_cluster):
     cluster = make_cluster(shards=4, proxies=1, node_memory="160mb", maxmemory="0", appendonly="no")
     client = cluster.client()
     client.ping()
-    room = 160 * MIB * 0.9 - await_event("memory is measured", lambda: memory(cluster)["used"])
+    samples = [0]
+
+    def is_steady():  # the first sample can precede the workers' page reserves
+        samples.append(memory(cluster)["used"])
+        return len(samples) > 3 and max(samples[-3:]) - min(samples[-3:]) < MIB / 4 < samples[-1]
+    await_event("memory is measured", is_steady, every=0.3)
+    room = 160 * MIB * 0.9 - samples[-1]
     os.kill(cluster.process.pid, signal.SIGSTOP)
     try:
         stored = [fill(client, f"{{{tag}}}", 3000, 60000)[0] * 60000 for tag in "abcd"]
