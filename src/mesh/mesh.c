@@ -94,7 +94,7 @@ static void read_input(struct mesh *m, bool is_tick)
  * less often above about 30,000 a second: wakeups and system calls cost more than the deltas. */
 static bool scan_backlogs(struct mesh *m)
 {
-	enum { US_PER_RECORD = 32, BATCH_MAX_US = 3 * BATCH_US };
+	enum { US_PER_RECORD = 32, BATCH_MAX_US = 8 * BATCH_US };
 	uint64_t records = 0;
 	bool has_grown = false;
 	if (m->links > 0 && m->now.mono_us >= m->batch_us) {
