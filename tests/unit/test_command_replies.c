@@ -4,6 +4,7 @@
  */
 #include <stdio.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
@@ -47,6 +48,7 @@ static const struct {
 START_TEST(test_replies_are_those_of_redis)
 {
 	harness_open(&h, 0, 1);
+	h.now_ms = clock_real_ms(); /* some replies depend on no time passing */
 	for (size_t i = 0; i < sizeof(session) / sizeof(session[0]); i++) {
 		if (strcmp(session[i].line, "#select") == 0)
 			h.db = (unsigned)atoi(session[i].reply);
