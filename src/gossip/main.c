@@ -142,8 +142,7 @@ static void drain(struct gossip *g)
 static void start(struct gossip *g)
 {
 	const struct control_ready ready = { 0 };
-	if (control_hello_send(PROCFD_CONTROL, ROLE_GOSSIP, 0, g->generation) < 0)
-		fatal(EX_OSERR, "no supervisor: this program is started by bulkheadd");
+	control_greet(PROCFD_CONTROL, ROLE_GOSSIP, 0, g->generation);
 	while (g->mesh == NULL)
 		attach_read_control(g);
 	io_set_nonblock(PROCFD_CONTROL, true);

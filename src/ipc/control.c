@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/panic.h"
@@ -204,4 +205,14 @@ int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t gener
 	};
 
 	return control_send(socket, generation, CONTROL_HELLO, &hello, sizeof(hello), NULL, 0, -1);
+}
+
+void control_greet(int socket, enum role role, uint32_t slot, uint32_t generation)
+{
+	int rc = control_hello_send(socket, role, slot, generation);
+
+	if (rc < 0 && rc != -EPIPE)
+		fatal(EX_OSERR,
+		      "no supervisor on descriptor %d: this program is started by bulkheadd",
+		      socket);
 }

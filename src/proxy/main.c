@@ -147,10 +147,7 @@ static void watch(struct ev_io *io, void (*cb)(struct ev_loop *, struct ev_io *,
 
 static void receive_everything(void)
 {
-	if (control_hello_send(PROCFD_CONTROL, ROLE_PROXY, proxy.slot, proxy.generation) < 0)
-		fatal(EX_OSERR,
-		      "no supervisor on descriptor %d: this program is started by bulkheadd",
-		      PROCFD_CONTROL);
+	control_greet(PROCFD_CONTROL, ROLE_PROXY, proxy.slot, proxy.generation);
 	while (!proxy.is_going) {
 		attach_read_control();
 		if (proxy.is_stopping)

@@ -65,10 +65,7 @@ static void on_term(struct ev_loop *loop, struct ev_signal *sig, int events)
 /* Blocks until everything up to GO has arrived. */
 static void receive_everything(struct worker *w)
 {
-	if (control_hello_send(PROCFD_CONTROL, ROLE_WORKER, w->index, w->generation) < 0)
-		fatal(EX_OSERR,
-		      "no supervisor on descriptor %d: this program is started by bulkheadd",
-		      PROCFD_CONTROL);
+	control_greet(PROCFD_CONTROL, ROLE_WORKER, w->index, w->generation);
 	while (!w->is_going) {
 		worker_read_control(w);
 		if (w->is_stopping)

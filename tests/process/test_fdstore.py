@@ -4,6 +4,8 @@ import contextlib
 import os
 import random
 import signal
+import socket
+import subprocess
 import time
 
 import harness
@@ -422,3 +424,14 @@ def test_stop_warns_that_the_store_ends_with_the_service(service):
     assert done.returncode == 0 and "without persistence the data ends with the node" in done.stderr
     assert "systemctl restart" in done.stderr
     assert cluster.process.wait(60) == 0
+
+
+@pytest.mark.parametrize("role", ["worker", "proxy", "gossip"])
+def test_supervisor_dies_before_a_role_greets_it(role):
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    ours.close()
+    with theirs:
+        ended = subprocess.run(["sh", "-c", 'exec "$0" 0 1 3<&0', harness.BIN / f"bulkhead-{role}"], stdin=theirs,
+                               capture_output=True, text=True, timeout=60, check=False)
+    assert ended.returncode == 0, ended.stderr
+    assert "the supervisor is gone" in ended.stderr and "error" not in ended.stderr

@@ -247,6 +247,10 @@ void control_take_config(int socket, uint32_t generation, const struct control_m
 /* Role's side: sends HELLO. Returns as control_send(). */
 int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t generation);
 
+/* Sends HELLO at the start of a role. Fatal if `socket` is not a control socket. A supervisor that
+ * has died since the fork is no error: the role's next read finds the end of the stream. */
+void control_greet(int socket, enum role role, uint32_t slot, uint32_t generation);
+
 /* Payload of at least `n` bytes, or NULL when the message is shorter: validates before use. */
 static inline const void *control_payload(const struct control_message *msg, size_t n)
 {
