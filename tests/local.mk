@@ -388,6 +388,7 @@ EXTRA_DIST += \
 	tests/process/test_destructive.py \
 	tests/process/test_divide.py \
 	tests/process/test_escrow.py \
+	tests/process/test_ctl_options.py \
 	tests/process/test_fdstore.py \
 	tests/process/test_blocking.py \
 	tests/process/test_checkpoint.py \

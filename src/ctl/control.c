@@ -85,10 +85,11 @@ int control_connect_or_die(const struct control_place *o)
 
 	if (fd >= 0)
 		return fd;
-	fprintf(stderr, "bulkheadctl: no server answers at %s%s%s: %s\n",
+	fprintf(stderr, "bulkheadctl: no server answers at %s%s%s: %s%s\n",
 		o->socket_path ? o->socket_path : o->dir, o->socket_path ? "" : "/",
 		o->socket_path ? "" : ADMIN_SOCKET_NAME,
-		errno == ECONNREFUSED || errno == ENOENT ? "is it running?" : strerror(errno));
+		errno == ECONNREFUSED || errno == ENOENT ? "is it running?" : strerror(errno),
+		errno == EACCES ? "; run this as root or as the server's user" : "");
 	exit(EX_UNAVAILABLE);
 }
 

@@ -26,6 +26,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/login.h \
 	src/ctl/losses.c \
 	src/ctl/losses.h \
+	src/ctl/options.c \
+	src/ctl/options.h \
 	src/ctl/program.c \
 	src/ctl/program.h
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'

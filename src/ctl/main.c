@@ -17,20 +17,20 @@
 
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/limits.h"
+#include "bulkhead/ipc/service.h"
 #include "checkpoint.h"
 #include "control.h"
 #include "export.h"
 #include "import/import.h"
+#include "options.h"
 #include "program.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
 #endif
 
-#define SOCKET_ENVIRONMENT "BULKHEAD_SOCKET"
-
 static const char usage[] =
-	"usage: bulkheadctl [--socket PATH | --dir DIR] COMMAND\n"
+	"usage: bulkheadctl [OPTION]... COMMAND\n"
 	"\n"
 	"  status [--json]              show process state, uptime and last error\n"
 	"  ps                           show memory use per process\n"
@@ -54,16 +54,14 @@ static const char usage[] =
 	"  restore --from ARCHIVE --dir DIR\n"
 	"                               restore a data directory; see restore --help\n"
 	"  version [--abi]              print the version, or compare the ABI with the server's\n"
+	"  help [COMMAND]               print this text, or a command's own\n"
 	"\n"
-	"  --socket PATH  the server's control socket; default: $" SOCKET_ENVIRONMENT
-	", else ./" ADMIN_SOCKET_NAME "\n"
-	"  --dir DIR      the server's data directory, which holds the control socket\n"
-	"  --help         print this text and exit\n";
-
-struct options {
-	struct control_place place;
-	int first; /* index of the command in argv */
-};
+	"Options, before or after the command:\n"
+	"  --socket PATH  the server's control socket; default: $" SOCKET_ENVIRONMENT "\n"
+	"  --dir DIR      the server's data directory, which holds the control socket; default:\n"
+	"                 the current directory if it is one, else " SERVICE_STATE_DIR "\n"
+	"  --help         print this text and exit\n"
+	"  --version      print the version and exit\n";
 
 static _Noreturn void die_usage(const char *why, const char *what)
 {
@@ -71,38 +69,12 @@ static _Noreturn void die_usage(const char *why, const char *what)
 	exit(EX_USAGE);
 }
 
-static void parse_options(struct options *o, int argc, char **argv)
-{
-	*o = (struct options){ .place = { getenv(SOCKET_ENVIRONMENT), "." } };
-	for (o->first = 1; o->first < argc && argv[o->first][0] == '-'; o->first++) {
-		const char *arg = argv[o->first];
-
-		if (strcmp(arg, "--help") == 0) {
-			fputs(usage, stdout);
-			exit(0);
-		}
-		if (strcmp(arg, "--socket") != 0 && strcmp(arg, "--dir") != 0)
-			die_usage("unknown option ", arg);
-		if (o->first + 1 >= argc)
-			die_usage(arg, " needs a value");
-		o->first++;
-		if (strcmp(arg, "--socket") == 0) {
-			o->place.socket_path = argv[o->first];
-		} else {
-			o->place.dir = argv[o->first];
-			o->place.socket_path = NULL;
-		}
-	}
-	if (o->first >= argc)
-		die_usage("no command", "");
-}
-
 /* Joins the words with blanks. The server splits at blanks, so a word must not hold one. */
-static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **argv, int first)
+static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **argv)
 {
 	size_t n = 0;
 
-	for (int i = first; i < argc; i++) {
+	for (int i = 0; i < argc; i++) {
 		size_t len = strlen(argv[i]);
 
 		if (len == 0 || strpbrk(argv[i], " \t\r\n"))
@@ -117,22 +89,26 @@ static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **ar
 	return n;
 }
 
+static int print_version(void)
+{
+	printf("bulkheadctl %s, abi %u\n", PACKAGE_VERSION, BH_ABI);
+	return 0;
+}
+
 /* `version --abi` prints this installation's number, and fails if a server runs with another
  * one: then a role restarted now would be held. */
-static int run_version(const struct options *o, int argc, char **argv)
+static int run_version(const struct control_place *place, int argc, char **argv)
 {
 	char theirs[32] = "";
 	FILE *capture;
 	int fd, code;
 
-	if (o->first + 1 == argc) {
-		printf("bulkheadctl %s, abi %u\n", PACKAGE_VERSION, BH_ABI);
-		return 0;
-	}
-	if (o->first + 2 != argc || strcmp(argv[o->first + 1], "--abi") != 0)
+	if (argc == 1)
+		return print_version();
+	if (argc != 2 || strcmp(argv[1], "--abi") != 0)
 		die_usage("usage: version [--abi]", "");
 	printf("%u\n", BH_ABI);
-	fd = control_connect(&o->place);
+	fd = control_connect(place);
 	if (fd < 0)
 		return 0;
 	capture = fmemopen(theirs, sizeof(theirs), "w");
@@ -148,10 +124,11 @@ static int run_version(const struct options *o, int argc, char **argv)
 }
 
 /* It needs libcurl, and this program does not. */
-static int run_restore(char **argv, int argc)
+static int run_restore(const struct control_place *place, int argc, char **argv)
 {
 	char *args[32] = { (char *)"bulkhead-archiver" };
 
+	(void)place;
 	if (argc + 2 > (int)(sizeof(args) / sizeof(args[0])))
 		die_usage("too many options", "");
 	memcpy(args + 1, argv, (size_t)argc * sizeof(*argv));
@@ -160,28 +137,65 @@ static int run_restore(char **argv, int argc)
 	return EX_OSFILE;
 }
 
-int main(int argc, char **argv)
+static int run_checkpoint(const struct control_place *place, int argc, char **argv)
+{
+	(void)argv;
+	if (argc > 1)
+		die_usage("usage: checkpoint", "");
+	return checkpoint_run(place);
+}
+
+static int run_on_server(const struct control_place *place, int argc, char **argv)
 {
 	char request[ADMIN_REQUEST_MAX];
-	struct options o;
-	size_t len;
-	int fd;
+	size_t len = build_request(request, argc, argv);
 
-	parse_options(&o, argc, argv);
-	if (strcmp(argv[o.first], "version") == 0)
-		return run_version(&o, argc, argv);
-	if (strcmp(argv[o.first], "import") == 0)
-		return import_run(&o.place, argc - o.first, argv + o.first);
-	if (strcmp(argv[o.first], "export") == 0)
-		return export_run(&o.place, argc - o.first, argv + o.first);
-	if (strcmp(argv[o.first], "checkpoint") == 0) {
-		if (o.first + 1 < argc)
-			die_usage("usage: checkpoint", "");
-		return checkpoint_run(&o.place);
+	return control_converse(control_connect_or_die(place), request, len, stdout);
+}
+
+/* The commands that run in this program; the server gets every other one. */
+static const struct local_command {
+	const char *name;
+	int (*run)(const struct control_place *place, int argc, char **argv); /* argv[0]: name */
+	bool has_help; /* it prints its own text for --help */
+} local_commands[] = {
+	{ .name = "checkpoint", .run = run_checkpoint },
+	{ .name = "export", .run = export_run, .has_help = true },
+	{ .name = "import", .run = import_run, .has_help = true },
+	{ .name = "restore", .run = run_restore, .has_help = true },
+	{ .name = "version", .run = run_version },
+};
+
+static const struct local_command *find_local_command(const char *name)
+{
+	for (size_t i = 0; i < sizeof(local_commands) / sizeof(local_commands[0]); i++) {
+		if (strcmp(name, local_commands[i].name) == 0)
+			return &local_commands[i];
 	}
-	if (strcmp(argv[o.first], "restore") == 0)
-		return run_restore(argv + o.first, argc - o.first);
-	len = build_request(request, argc, argv, o.first);
-	fd = control_connect_or_die(&o.place);
-	return control_converse(fd, request, len, stdout);
+	return NULL;
+}
+
+static int print_help(const struct ctl_options *o, const struct local_command *command)
+{
+	if (command && command->has_help)
+		return command->run(&o->place, 2, (char *[]){ o->argv[0], (char *)"--help", NULL });
+	fputs(usage, stdout);
+	return 0;
+}
+
+int main(int argc, char **argv)
+{
+	const struct local_command *command;
+	struct ctl_options o;
+
+	if (!ctl_options_parse(&o, argc, argv))
+		die_usage(o.error, "");
+	command = o.argc > 0 ? find_local_command(o.argv[0]) : NULL;
+	if (o.wants_help)
+		return print_help(&o, command);
+	if (o.wants_version)
+		return print_version();
+	if (o.argc == 0)
+		die_usage("no command", "");
+	return (command ? command->run : run_on_server)(&o.place, o.argc, o.argv);
 }

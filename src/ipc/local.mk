@@ -21,6 +21,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/procfd.h \
 	include/bulkhead/ipc/proxypage.h \
 	include/bulkhead/ipc/region.h \
+	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
 	include/bulkhead/ipc/users.h \
 	src/ipc/clockpage.c \

@@ -327,7 +327,7 @@ def test_cve_2025_27151_long_paths_and_arguments(tmp_path):
                         ["bulkheadd", "--check", "--config", name], ["bulkheadd", "--check", "--dir", name],
                         ["bulkheadd", "--check", "--set", f"logfile={name}"], ["bulkheadd", name]):
             done = subprocess.run([str(harness.BIN / command[0]), *command[1:]], capture_output=True, timeout=60,
-                                  check=False)
+                                  check=False, env={**os.environ, "BULKHEAD_SOCKET": str(tmp_path / "none")})
             assert 0 <= done.returncode < 126, (command[:3], length, done.stderr[-300:])
             assert done.returncode != 0 or (length == 1023 and "--check" in command), command[:3]
 

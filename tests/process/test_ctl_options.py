@@ -1,0 +1,49 @@
+"""bulkheadctl's command line."""
+import json
+import subprocess
+
+import harness
+import pytest
+
+
+@pytest.fixture
+def ctl(tmp_path):
+    """Runs bulkheadctl. By default it talks to a socket of this test that does not exist."""
+    def run(*words, cwd=None):
+        env = {} if cwd else {"BULKHEAD_SOCKET": str(tmp_path / "none")}
+        return subprocess.run([harness.BIN / "bulkheadctl", *map(str, words)], cwd=cwd, env=env, capture_output=True,
+                              text=True, timeout=60, check=False)
+    return run
+
+
+def test_options_before_and_after_the_command(ctl, make_cluster, tmp_path):
+    node = make_cluster(shards=1, appendonly="yes")
+    where, socket = node.directory, node.directory / "bulkhead.ctl"
+    for words in (["--dir", where, "status", "--json"], ["status", "--json", "--dir", where],
+                  ["status", f"--dir={where}", "--json"], ["--dir", tmp_path, "status", "--socket", socket, "--json"]):
+        assert json.loads(ctl(*words).stdout)["state"] == "ready", words
+    assert json.loads(ctl("status", "--json", cwd=where).stdout)["state"] == "ready"
+    assert node.stop() == 0
+    assert ctl("export", tmp_path / "a.rdb", "--dir", where).returncode == 0
+    assert ctl("export", tmp_path / "b.rdb", cwd=where).returncode == 0
+    assert (tmp_path / "a.rdb").read_bytes()[:5] == (tmp_path / "b.rdb").read_bytes()[:5] == b"REDIS"
+
+
+@pytest.mark.parametrize("words, begins", [
+    ("help", "usage: bulkheadctl [OPTION]"), ("-h", "usage: bulkheadctl [OPTION]"),
+    ("stop --help", "usage: bulkheadctl [OPTION]"), ("help stop", "usage: bulkheadctl [OPTION]"),
+    ("help export", "usage: bulkheadctl [--socket PATH | --dir DIR] export"),
+    ("import dump.rdb --help", "usage: bulkheadctl [--socket PATH | --dir DIR] import"),
+    ("help restore", "usage: bulkheadctl restore"), ("restore --help", "usage: bulkheadctl restore"),
+    ("--version", "bulkheadctl "), ("version", "bulkheadctl ")])
+def test_help_and_version_need_no_server(ctl, words, begins):
+    done = ctl(*words.split())
+    assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith(begins)
+
+
+@pytest.mark.parametrize("words, why", [
+    ("", "no command"), ("status --dir", "no value for --dir"), ("status --socket=", "no value for --socket"),
+    ("--password=secret status", "unknown option --password\n")])
+def test_bad_options(ctl, words, why):
+    done = ctl(*words.split())
+    assert done.returncode == 64 and done.stderr.startswith(f"bulkheadctl: {why}")
