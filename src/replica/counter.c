@@ -125,3 +125,23 @@ void counter_increment(const struct object *o, struct cell *c, const struct effe
 	}
 	cell_put(&change->items, &part);
 }
+
+struct item *counter_plain_part(const struct cell *c, const struct span *own, struct slice prior)
+{
+	struct item *part = NULL;
+	unsigned __int128 sum = 0;
+	int64_t number;
+	CELL_EACH (item, c) {
+		if (item->kind == ITEM_TTL)
+			continue;
+		if (!item_is_live_part(item) || item->value.len > 0 || item->added.real != 0 ||
+		    item->reset.real != 0)
+			return NULL;
+		sum += item->added.whole - item->reset.whole;
+		if (span_covers(own, item->dot))
+			part = item;
+	}
+	bool is_exact = num_parse_i64((const char *)prior.ptr, prior.len, &number) &&
+			sum == (unsigned __int128)number;
+	return is_exact ? part : NULL;
+}

@@ -20,4 +20,9 @@ struct slice counter_value(const struct object *o, const struct cell *c);
 void counter_increment(const struct object *o, struct cell *c, const struct effect *e,
 		       struct slice prior, struct change *change);
 
+/* Returns the part that an integer increment only has to add to, or NULL if the cell needs
+ * counter_increment(): it must consist of integer parts, one of them live and in `own`, whose exact
+ * sum is `prior`. */
+struct item *counter_plain_part(const struct cell *c, const struct span *own, struct slice prior);
+
 #endif

@@ -170,6 +170,8 @@ static void record(struct object *o, const struct effect *e)
 	const struct prior *prior = record_prior(o->r);
 	if (prior == NULL && effect_type(e->kind) == TYPE_STRING)
 		return; /* it follows a whole value and only sets the encoding */
+	if (e->kind == EFFECT_COUNTER_ADD && string_record_plain_increment(o, e, prior))
+		return;
 	struct string_cell s = string_load_prior(o, prior);
 	if (e->kind == EFFECT_STRING_PATCH || o->sh->recording.intent.use == STRING_HLL)
 		record_in_place(o, &s, e);

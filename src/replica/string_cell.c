@@ -221,6 +221,33 @@ void string_record_plain_set(const struct object *o, const struct effect *e)
 	object_op_end(o);
 }
 
+bool string_record_plain_increment(const struct object *o, const struct effect *e,
+				   const struct prior *prior)
+{
+	struct entry *meta = object_meta(o);
+	if (meta == NULL)
+		return false;
+	struct cell cell = cell_make(o->r);
+	BH_ASSERT(cell_decode(&cell, 0, bytes_of(o, meta)));
+	const struct span own = replica_own_span(o->r, o->key->partition);
+	struct item *part = counter_plain_part(&cell, &own, slice_of_buf(&prior->value));
+	if (part == NULL)
+		return false;
+	part->added.whole += (unsigned __int128)e->delta;
+	part->added.stamp = e->stamp;
+
+	struct buf *bytes = replica_buffer(o->r);
+	cell_encode(&cell, 0, false, bytes);
+	(void)mut_string_set(o->sh, o->meta_db, o->key, meta, bytes->data, bytes->len, TTL_NONE);
+
+	const struct change change = { .dot = e->stamp, .items = { .items = part, .count = 1 } };
+	struct buf *out = object_op_begin(o);
+	wire_put_u8(out, STRING_OP_CHANGE);
+	change_encode(&change, EVENT_INCREMENT, out);
+	object_op_end(o);
+	return true;
+}
+
 static void write_change(struct object *o, struct string_cell *s, const struct change *change)
 {
 	unsigned outcome = cell_apply(&s->cell, change);

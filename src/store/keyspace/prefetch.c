@@ -6,6 +6,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "hash/hash-local.h"
 #include "set/set-local.h"
 
@@ -56,7 +57,7 @@ static unsigned follow(struct probe *probes, unsigned n, struct probe *found)
 
 /* Often one key is asked for again and again: such a row has one probe. */
 static unsigned aim_at_keys(const struct shard *sh, const struct prefetch *wanted, unsigned n,
-			    struct probe *probes)
+			    bool in_metadata, struct probe *probes)
 {
 	unsigned count = 0;
 	for (unsigned i = 0, end = 0; i < n; i = end) {
@@ -65,7 +66,9 @@ static unsigned aim_at_keys(const struct shard *sh, const struct prefetch *wante
 			end++;
 		while (end < n && wanted[end].key->hash == k->hash &&
 		       wanted[end].db == wanted[i].db);
-		const struct keyspace *ks = keyspace_at(sh, wanted[i].db, k->partition);
+		unsigned db = in_metadata ? hidden_db(wanted[i].db, PLANE_META + TYPE_STRING)
+					  : wanted[i].db;
+		const struct keyspace *ks = keyspace_at(sh, db, k->partition);
 		if (ks != NULL && ks->keys.count != 0)
 			probes[count++] = (struct probe){ dict_bucket_of(&ks->keys, k->hash),
 							  k->hash, i, end };
@@ -105,6 +108,8 @@ unsigned keyspace_prefetch(const struct shard *sh, const struct prefetch *wanted
 {
 	struct probe probes[PREFETCH_MAX], found[PREFETCH_MAX];
 	BH_ASSERT(n <= PREFETCH_MAX);
-	unsigned entries = follow(probes, aim_at_keys(sh, wanted, n, probes), found);
+	if (sh->recording.recorder != NULL) /* counters and TTLs have a second entry */
+		(void)follow(probes, aim_at_keys(sh, wanted, n, true, probes), found);
+	unsigned entries = follow(probes, aim_at_keys(sh, wanted, n, false, probes), found);
 	return entries + follow(probes, aim_at_elements(wanted, found, entries, probes), found);
 }
