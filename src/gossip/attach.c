@@ -103,6 +103,7 @@ static void create_mesh(struct gossip *g)
 		.log = log_line,
 	};
 	BH_ASSERT(g->crash && g->clock && g->page && g->tls);
+	config.escrow_key_bound = &g->clock->escrow.key_bound;
 	memcpy(config.pages, g->shardpages, sizeof(config.pages));
 	while (config.instance == 0)
 		rand_bytes(&config.instance, sizeof(config.instance));

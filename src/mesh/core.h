@@ -246,6 +246,7 @@ struct mesh {
 	struct identity self;
 	char cluster_name[MESH_NAME_SIZE];
 	bool sends_only_durable;
+	const _Atomic uint64_t *escrow_key_bound;
 	void (*log)(void *context, bool is_warning, const char *line);
 	void *log_context;
 
@@ -365,6 +366,8 @@ void port_put_state(struct port *port, struct buf *state);
 void port_flush(struct mesh *m, struct port *port);
 /* Returns the LSN before which the WAL is durable. */
 uint64_t port_durable_lsn(const struct port *port);
+/* Returns true if what the worker has published so far may leave only once it is durable. */
+bool port_sends_only_durable(const struct mesh *m, const struct port *port);
 bool ports_have_reported(const struct mesh *m);
 
 /* ---- push.c ---- */

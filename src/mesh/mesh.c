@@ -13,6 +13,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	struct mesh *m = mem_calloc(1, sizeof(*m));
 	m->self = (struct identity){ config->node_id, config->shards, config->instance, 0 };
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
+	m->escrow_key_bound = config->escrow_key_bound;
 	m->log = config->log;
 	m->log_context = config->log_context;
 	m->now = now;

@@ -45,6 +45,25 @@ uint64_t port_durable_lsn(const struct port *port)
 	return has_wal ? load_acquire(&port->page->log.stable) : UINT64_MAX;
 }
 
+/* Recovery runs an escrowed part again under a new dot unless the WAL has it, so a peer's copy
+ * would be a second one. The agent saves only parts that have not run when it looks, which is after
+ * the bound has been raised: a part that had run before this check is covered or never saved. */
+static bool may_be_redone(const struct mesh *m, const struct log_words *log)
+{
+	if (m->escrow_key_bound == NULL || FAULT_BREAKS("mesh.escrow"))
+		return false;
+	uint64_t bound = atomic_load(m->escrow_key_bound);
+	uint64_t synced_key = load_acquire(&log->synced_key);
+	uint64_t last_key = __atomic_load_n(&log->last_key, __ATOMIC_RELAXED);
+	return bound != 0 && (load_acquire(&log->open_key) <= bound ||
+			      (synced_key < bound && synced_key < last_key));
+}
+
+bool port_sends_only_durable(const struct mesh *m, const struct port *port)
+{
+	return m->sends_only_durable || may_be_redone(m, &port->page->log);
+}
+
 static void end_batch(struct port *port)
 {
 	if (port->open_batch != 0)

@@ -18,6 +18,7 @@ struct reader {
 	struct port *port;
 	struct cursor *cursor;
 	uint64_t durable_lsn;
+	bool sends_only_durable;
 	struct wire rest;
 	struct backlog_record head;
 	uint64_t head_bytes; /* 0: not decoded yet */
@@ -170,12 +171,20 @@ static void take_frame(struct batch *b, struct reader *r)
 		take(b, r);
 }
 
+static bool awaits_fsync(const struct reader *r)
+{
+	return r->sends_only_durable && r->head.lsn >= r->durable_lsn &&
+	       !FAULT_BREAKS("mesh.durable");
+}
+
 static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
 {
 	for (unsigned i = 0; i < b->m->self.shards; i++) {
 		struct reader *r = &b->reader[i];
-		if ((shards >> i & 1) &&
-		    (peek(r) != NULL ? r->head.key : r->port->committed_done) < key)
+		if (!(shards >> i & 1))
+			continue;
+		if ((peek(r) != NULL ? r->head.key : r->port->committed_done) < key ||
+		    (peek(r) != NULL && r->head.key == key && awaits_fsync(r)))
 			return false;
 	}
 	uint64_t before = b->passed;
@@ -192,7 +201,7 @@ static bool take_next(struct batch *b, struct reader *r)
 {
 	if (!is_delta(&r->head) || r->head.lsn < r->durable_lsn)
 		take(b, r);
-	else if (b->m->sends_only_durable && !FAULT_BREAKS("mesh.durable"))
+	else if (awaits_fsync(r))
 		return false;
 	else if (r->head.shards != 0 && !FAULT_BREAKS("mesh.cross_shard"))
 		return take_cross_shard(b, r->head.key, r->head.shards);
@@ -228,9 +237,12 @@ void push_send(struct mesh *m, struct link *l)
 	struct reader reader[BH_SHARDS_MAX];
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		begin_replay(l, &m->port[i]);
-		reader[i] = (struct reader){ .port = &m->port[i],
-					     .cursor = &l->push.cursor[i],
-					     .durable_lsn = port_durable_lsn(&m->port[i]) };
+		reader[i] = (struct reader){
+			.port = &m->port[i],
+			.cursor = &l->push.cursor[i],
+			.durable_lsn = port_durable_lsn(&m->port[i]),
+			.sends_only_durable = port_sends_only_durable(m, &m->port[i]),
+		};
 	}
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
 	size_t len_before = b.out->len;

@@ -112,7 +112,7 @@ void transfer_dump(struct mesh *m, struct port *port)
 {
 	struct dump *dump = &port->dump;
 	if (dump->stage == DUMP_MADE) {
-		if (dump->link != NULL && m->sends_only_durable &&
+		if (dump->link != NULL && port_sends_only_durable(m, port) &&
 		    port_durable_lsn(port) < dump->lsn) {
 			wake_in(m, max_u64(BATCH_US, elapsed_us(m, dump->since_us) / 4));
 			return;

@@ -3,6 +3,7 @@
  * so that a test can tell what a disk would have after a power failure (power.py).
  *
  *	BULKHEAD_DISK_TRACE   the file, to which all processes append
+ *	BULKHEAD_SYNC_MS      how much longer each sync takes
  *
  * A record is the mark, then a struct record, then its bytes; one that a killed process has not
  * finished is followed by the next mark. A worker opens nothing once it is in its sandbox, so the
@@ -35,12 +36,14 @@ struct record {
 };
 
 static int trace = -1;
+static unsigned sync_ms;
 
 __attribute__((constructor)) static void open_trace(void)
 {
-	const char *path = getenv("BULKHEAD_DISK_TRACE");
+	const char *path = getenv("BULKHEAD_DISK_TRACE"), *delay = getenv("BULKHEAD_SYNC_MS");
 	int fd = path ? open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600) : -1;
 
+	sync_ms = delay ? (unsigned)atoi(delay) : 0;
 	if (fd < 0)
 		return;
 	trace = fcntl(fd, F_DUPFD_CLOEXEC, TRACE_FD);
@@ -105,6 +108,8 @@ static int sync_by(long call, int fd)
 	uint64_t inode = inode_of(fd), thread = (uint64_t)syscall(SYS_gettid);
 
 	note(SYNC_BEGINS, inode, thread, "", 0);
+	if (sync_ms != 0)
+		usleep(sync_ms * 1000);
 	int result = (int)syscall(call, fd);
 	if (result == 0)
 		note(SYNC_ENDS, inode, thread, "", 0);

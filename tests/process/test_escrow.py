@@ -101,6 +101,26 @@ def test_the_others_go_on_and_lose_nothing(make_node, mode):
     assert node.is_whole()
 
 
+def test_a_part_that_reached_a_peer_is_not_redone(make_mesh):
+    """The power fails as soon as the peer shows the late part. A slow disk lets the network win that race."""
+    mesh = make_mesh([2, 1], start=False)
+    origin, peer = mesh
+    disk = Disk(origin.directory, seeded(), keeps=0)
+    origin.environment = {**disk.environment, "BULKHEAD_SYNC_MS": "100"}
+    mesh.start()
+    here, there = origin.keys_on(0, 1)[0], origin.keys_on(1, 1)[0]
+    slot, _ = origin.kill("worker", 1, signal.SIGSTOP)
+    await_event("it has stopped", lambda: process_state(slot["pid"]) == "T")
+    origin.connect().sendall(resp("MULTI") + resp("INCR", here) + resp("INCR", there) + resp("EXEC"))
+    await_event("there is an escrow", lambda: origin.redis.info("persistence")["log_escrow_bytes"])
+    os.kill(slot["pid"], signal.SIGCONT)
+    await_event("the peer has the late part", lambda: peer.redis.get(there))
+    kill_everything(origin)
+    disk.fail()
+    origin.start()
+    assert {key: item.value for (_, key), item in mesh.await_converged().items()} == {here.encode(): b"1", there.encode(): b"1"}
+
+
 @pytest.mark.parametrize("rule", ["redo", "kept", "directory", "once"])
 def test_a_broken_rule_is_noticed(make_node, fault_programs, rule):
     node = make_node(programs=fault_programs, environment={"BULKHEAD_BREAK": f"escrow.{rule}"})

@@ -149,6 +149,7 @@ static void start_gossip(struct node *n)
 				      .cluster_name = n->cluster_name,
 				      .instance = rng_u64(&sim.rng) | 1,
 				      .shards = n->shards,
+				      .escrow_key_bound = &n->escrow_key_bound,
 				      .log = log_line,
 				      .log_context = n };
 	struct mesh_options options = options_of(n);

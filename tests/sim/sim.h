@@ -67,6 +67,7 @@ struct node {
 	unsigned listed;       /* its peer list, a bit per index */
 	bool has_partial_list; /* now or earlier */
 	bool fsyncs_always, merge_data;
+	_Atomic uint64_t escrow_key_bound;
 	uint64_t backlog_bytes;
 	uint64_t phase_us; /* of its monotonic clock */
 	int64_t skew_ms, drift_ppm, jump_ms;

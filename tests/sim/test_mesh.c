@@ -199,6 +199,31 @@ START_TEST(test_mesh_fsync_always_holds_back_deltas_and_states)
 }
 END_TEST
 
+/* The second shard runs its part late, when an escrow may hold it. */
+START_TEST(test_mesh_escrowed_parts_leave_only_when_durable)
+{
+	start_healthy();
+	struct log_words *prompt = &a->worker[0].h.sh.page->log,
+			 *late = &a->worker[1].h.sh.page->log;
+	unsigned first = workload_begin_cross_shard(a, FIRST_TAG, LAST_TAG, 100 * MS);
+	a->fsync_us = sim.now_us + 4 * SECOND;
+	a->escrow_key_bound = prompt->synced_key = late->last_key = a->cross.key;
+	prompt->open_key = late->open_key = UINT64_MAX;
+	sim_run(SECOND);
+	ck_assert(sim.writes == 2 && !node_has(c, first + 1));
+
+	late->synced_key = late->open_key = a->cross.key;
+	sim_run(SECOND);
+	ck_assert(!node_has(c, first + 1));
+
+	late->open_key = UINT64_MAX;
+	unsigned later = workload_increment(a, LAST_TAG);
+	sim_run(SECOND);
+	ck_assert(node_has(c, first + 1) && node_has(c, later) && late->stable < late->end);
+	finish();
+}
+END_TEST
+
 /* ---- repair ---- */
 
 START_TEST(test_mesh_restarts_need_no_state_sync)
@@ -626,6 +651,7 @@ int main(void)
 		TEST_SLOW(test_mesh_peer_lists_may_differ_and_change),
 		TEST_SLOW(test_mesh_cross_shard_parts_leave_together),
 		TEST_SLOW(test_mesh_fsync_always_holds_back_deltas_and_states),
+		TEST_SLOW(test_mesh_escrowed_parts_leave_only_when_durable),
 		TEST_SLOW(test_mesh_restarts_need_no_state_sync),
 		TEST_SLOW(test_mesh_relays_around_a_broken_link),
 		TEST_SLOW(test_mesh_empty_node_gets_each_state_once),

@@ -61,6 +61,8 @@ struct node_escrow {
 	_Atomic uint64_t bytes;          /* of its parts */
 	_Atomic uint64_t kept[BH_SHARDS_MAX];
 	_Atomic uint64_t is_missing; /* a newer one is needed, and the last attempt has failed */
+	/* No escrow holds a part with a larger WAL key. Raised before the agent starts. */
+	_Atomic uint64_t key_bound;
 };
 
 struct node_import {

@@ -43,6 +43,7 @@ struct mesh_config {
 	uint64_t instance;        /* random, not 0, new for each mesh */
 	unsigned shards;
 	const struct shardpage *pages[BH_SHARDS_MAX]; /* only read, including the backlog */
+	const _Atomic uint64_t *escrow_key_bound; /* ipc/clockpage.h; NULL: there are no escrows */
 	/* Gets one printable line per event; an error that repeats is logged once. May be NULL. */
 	void (*log)(void *context, bool is_warning, const char *line);
 	void *log_context;

@@ -133,12 +133,41 @@ static int spawn(struct escrow_agent *a)
 	return 0;
 }
 
+/* A copy, without the parts, good until the next call; NULL: the shard does not write this log yet.
+ * Its worker may be changing the words. They only decide when an agent is started. */
+static const struct log_words *read_words(const struct supervisor *sup, uint32_t shard)
+{
+	static struct log_words log;
+	const size_t bytes = offsetof(struct log_words, part);
+	ssize_t got = pread(sup->segments.shard[shard].page_ro, &log, bytes,
+			    offsetof(struct shardpage, log));
+
+	return got == (ssize_t)bytes && log.is_complete && log.number == sup->log.number ? &log
+											 : NULL;
+}
+
+/* Gossip must know which transactions a recovery may redo before the agent looks at any. */
+static void raise_key_bound(const struct escrow_agent *a, uint64_t key)
+{
+	_Atomic uint64_t *bound = &a->sup->segments.clock_map->escrow.key_bound;
+
+	for (uint32_t s = 0; s < a->sup->shards; s++) {
+		const struct log_words *log = read_words(a->sup, s);
+
+		if (log && key != 0 && log->key_base + key > *bound)
+			*bound = log->key_base + key;
+		if (log && a->finish_ms != 0 && log->committed_key > *bound)
+			*bound = log->committed_key;
+	}
+}
+
 static void start(struct escrow_agent *a, uint64_t key)
 {
 	struct supervisor *sup = a->sup;
 	int dir = openat(sup->dir_fd, logswitch_dir(sup), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int err = dir < 0 ? -errno : spawn(a);
 
+	raise_key_bound(a, key);
 	a->order = (struct control_escrow){ .abi = BH_ABI,
 					    .shards = sup->shards,
 					    .log = sup->log.number,
@@ -170,19 +199,6 @@ static bool is_published(const struct supervisor *sup, uint64_t key)
 	}
 	return key <= bakery_bound(pages, sup->proxies) &&
 	       bakery_settled(pages, sup->proxies, live, key, &slot);
-}
-
-/* A copy, without the parts, good until the next call; NULL: the shard does not write this log yet.
- * Its worker may be changing the words. They only decide when an agent is started. */
-static const struct log_words *read_words(const struct supervisor *sup, uint32_t shard)
-{
-	static struct log_words log;
-	const size_t bytes = offsetof(struct log_words, part);
-	ssize_t got = pread(sup->segments.shard[shard].page_ro, &log, bytes,
-			    offsetof(struct shardpage, log));
-
-	return got == (ssize_t)bytes && log.is_complete && log.number == sup->log.number ? &log
-											 : NULL;
 }
 
 /* The key up to which the shard needs a new escrow; 0: it needs none. One that has paid what it
