@@ -29,9 +29,9 @@ static void fail(struct client *c, const char *what, const char *why, size_t n)
 
 static void fail_errno(struct client *c)
 {
-	const char *why = errno != 0 ? strerror(errno) : "it was closed";
+	const char *why = errno != 0 ? strerror(errno) : "connection closed";
 
-	fail(c, "the connection to the server broke", why, strlen(why));
+	fail(c, "lost the connection to the server", why, strlen(why));
 }
 
 /* ---- replies ---- */
@@ -46,7 +46,7 @@ static void describe(char *out, size_t size, const struct client_request *r)
 		snprintf(out, size, "key %s%s in database %u", name,
 			 known < r->name_len ? "..." : "", r->db);
 	else if (r->about == ABOUT_LIBRARY)
-		snprintf(out, size, "a library of functions");
+		snprintf(out, size, "a function library");
 	else
 		snprintf(out, size, "%s at byte %llu, database %u", name,
 			 (unsigned long long)r->position, r->db);
@@ -72,7 +72,7 @@ static void take_error(struct client *c, const struct client_request *r, const c
 	char what[256], why[REASON_BYTES];
 
 	if (is_final(error, n)) {
-		fail(c, "the server refuses more", error, n);
+		fail(c, "the server rejects further data", error, n);
 		return;
 	}
 	if (r->about == ABOUT_NOTHING)
@@ -118,7 +118,7 @@ static void take_replies(struct client *c)
 			resp_skipper_next(&c->skipper, c->in.data + at, c->in.len - at, &used);
 
 		if (found == RESP_READ_BAD)
-			fail(c, "the server", "answers no RESP", 15);
+			fail(c, "the server", "sent a reply that is not RESP", 15);
 		if (found != RESP_READ_DONE)
 			break;
 		take_reply(c, r, c->in.data + at, used);

@@ -87,8 +87,8 @@ static int copy_file(int from, int out, const char *mark)
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n <= 0)
-			return complain(EX_UNAVAILABLE, "the server broke off",
-					"its log says more");
+			return complain(EX_UNAVAILABLE, "the server aborted the export",
+					"see the server log");
 		held += (size_t)n;
 		if (held < MARK_BYTES)
 			continue;
@@ -120,11 +120,11 @@ static int take_file(struct client *c, int out)
 		}
 	}
 	if (io_write_all(c->fd, sync, sizeof(sync) - 1) != 0)
-		return complain(EX_UNAVAILABLE, "the connection to the server broke", "");
+		return complain(EX_UNAVAILABLE, "lost the connection to the server", "");
 	/* Empty lines say that it is still at work. */
 	while (line[0] == '\0') {
 		if (!read_line(c->fd, line))
-			return complain(EX_UNAVAILABLE, "the connection to the server broke", "");
+			return complain(EX_UNAVAILABLE, "lost the connection to the server", "");
 	}
 	if (strncmp(line, eof, sizeof(eof) - 1) != 0 ||
 	    strlen(line) != sizeof(eof) - 1 + MARK_BYTES)

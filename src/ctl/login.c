@@ -32,7 +32,7 @@ void login_find_address(const struct control_place *place, const char *who,
 	}
 	at = strstr(status, key);
 	if (!at) {
-		fprintf(stderr, "%s: the server listens on no TCP port\n", who);
+		fprintf(stderr, "%s: the server has no TCP port\n", who);
 		exit(EX_UNAVAILABLE);
 	}
 	snprintf(address, LOGIN_ADDRESS_MAX, "%.*s", (int)strcspn(at + strlen(key), "\""),
@@ -64,7 +64,7 @@ static int authenticate(struct client *c, char *error, size_t error_size)
 		argv[1] = find_password();
 		if (!argv[1]) {
 			snprintf(error, error_size,
-				 "the server wants a password: set " PASSWORD_ENVIRONMENT
+				 "the server requires a password: set " PASSWORD_ENVIRONMENT
 				 " in the environment");
 			return EX_NOPERM;
 		}

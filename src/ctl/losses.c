@@ -29,7 +29,7 @@ void losses_add(struct losses *l, const char *what, const char *why)
 	if (++l->count <= LOSSES_LINES_MAX)
 		fprintf(stderr, "not imported: %s: %s\n", what, why);
 	if (l->count == LOSSES_LINES_MAX)
-		fprintf(stderr, "not imported: what follows is only counted\n");
+		fprintf(stderr, "not imported: further items are only counted\n");
 }
 
 void losses_print(const struct losses *l)

@@ -78,7 +78,7 @@ static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **ar
 		size_t len = strlen(argv[i]);
 
 		if (len == 0 || strpbrk(argv[i], " \t\r\n"))
-			die_usage("not a word: ", argv[i]);
+			die_usage("invalid argument: ", argv[i]);
 		if (n + len + 1 > ADMIN_REQUEST_MAX)
 			die_usage("the command is too long", "");
 		if (n > 0)

@@ -134,7 +134,7 @@ static void store_new(struct supervisor *sup, struct kept *kept)
 		kept->is_used[free_name] = true;
 		store_name(name, free_name);
 		if (fdstore_put(name, sup->listener[i].fd, true) != 0)
-			log_warn("the service manager does not keep the listener at %s",
+			log_warn("the service manager did not store the listening socket for %s",
 				 sup->listener[i].text);
 	}
 }
@@ -164,9 +164,8 @@ static _Noreturn void refuse(const char *text, int port, int err)
 {
 	if (err == -EADDRINUSE)
 		fatal(EX_TEMPFAIL,
-		      "%s: another program listens there; find it with: "
-		      "ss -ltnp 'sport = :%d' (a bulkhead-proxy is left of a bulkheadd that was "
-		      "killed: end it)",
+		      "%s: address in use; find the process with: ss -ltnp 'sport = :%d' (if it "
+		      "is a bulkhead-proxy left by a killed bulkheadd, stop it)",
 		      text, port);
 	if (err == -EADDRNOTAVAIL)
 		fatal(EX_CONFIG, "%s: this machine has no such address", text);
@@ -245,7 +244,7 @@ static void open_for_peers(struct supervisor *sup, int patience_ms)
 		log_info("node %d: listening for peers on %s", s->node_id, text);
 	}
 	if (sup->peer_listeners == 0)
-		fatal(EX_CONFIG, "none of the addresses in peer-bind can be listened on");
+		fatal(EX_CONFIG, "cannot listen on any address in peer-bind");
 }
 
 void listeners_open(struct supervisor *sup)
@@ -281,11 +280,11 @@ void listeners_open(struct supervisor *sup)
 			 (fds[i] != -EADDRNOTAVAIL && fds[i] != -EAFNOSUPPORT))
 			refuse(text, port, fds[i]);
 		else
-			log_info("%s: this machine has no such address; going on without it", text);
+			log_info("%s: this machine has no such address; skipping it", text);
 	}
 	store_new(sup, &kept);
 	if ((s->port != 0 || s->tls_port != 0) && sup->listeners == 0)
-		fatal(EX_CONFIG, "none of the addresses in bind can be listened on");
+		fatal(EX_CONFIG, "cannot listen on any address in bind");
 	if (sup->has_gossip && s->peer_port != 0)
 		open_for_peers(sup, patience_ms);
 	open_unix(sup, patience_ms);

@@ -83,7 +83,7 @@ static void raise_open_files(void)
 	else
 		limit.rlim_cur = limit.rlim_max;
 	if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
-		log_warn("the limit of open files cannot be raised: %m");
+		log_warn("cannot raise the open file limit: %m");
 }
 
 /* Without the privilege the score stays as it is; the unit file sets it too. */
@@ -105,7 +105,7 @@ static void load_settings(struct supervisor *sup)
 	buf_init(&errors);
 	if (!options_load(&sup->options, &sup->settings, &sup->users, &errors)) {
 		options_log_errors(&errors);
-		fatal(EX_CONFIG, "the configuration is not usable");
+		fatal(EX_CONFIG, "invalid configuration");
 	}
 	buf_free(&errors);
 	buf_append(&sup->given_users, sup->users.data, sup->users.len);

@@ -116,7 +116,8 @@ void node_stop(struct supervisor *sup)
 	sup->is_stopping = true;
 	log_info("stopping: the proxies finish their requests first");
 	if (s->appendonly && !logswitch_has_all(sup))
-		log_warn("the new log does not hold all data yet, and ends with the memory");
+		log_warn("stopping before the first checkpoint is complete: the data is in "
+			 "memory only");
 	notify_send("STOPPING=1\nEXTEND_TIMEOUT_USEC=%llu\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
 	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN);
@@ -128,7 +129,7 @@ static void stop_now(struct supervisor *sup)
 {
 	if (sup->is_now)
 		return;
-	log_warn("stopping at once: SIGKILL to all roles");
+	log_warn("stopping immediately: sending SIGKILL to all child processes");
 	node_stop(sup);
 	sup->is_now = true;
 	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN_NOW);
@@ -162,7 +163,7 @@ static void report_status(struct supervisor *sup)
 	if (!sup->was_ready && !sup->loader && up == all)
 		become_ready(sup);
 	else
-		notify_send("STATUS=%u of %u roles are up", up, all);
+		notify_send("STATUS=%u of %u processes are up", up, all);
 }
 
 void node_loaded(struct supervisor *sup)
@@ -189,7 +190,7 @@ void node_slot_changed(struct slot *slot)
 	if (slot->role == ROLE_GOSSIP)
 		return;
 	if (!sup->was_ready && !sup->is_adopted && slot->policy.state == SLOT_HELD) {
-		log_error("the node cannot start because %s cannot", slot_name(slot));
+		log_error("the node cannot start: %s failed to start", slot_name(slot));
 		sup->exit_code = EX_CONFIG;
 		node_stop(sup);
 		return;
@@ -272,7 +273,7 @@ static void on_interrupt(struct ev_loop *loop, ev_signal *w, int events)
 		stop_now(sup);
 		return;
 	}
-	log_info("SIGINT: once more stops at once");
+	log_info("SIGINT: shutting down; send it again to stop immediately");
 	node_stop(sup);
 }
 

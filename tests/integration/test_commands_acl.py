@@ -127,7 +127,7 @@ def test_limits(node):
     assert wire.error("ACL", "SETUSER", "u", "~" + "k" * 40000).startswith("ERR the rules take more than")
     for i in range(3):
         last = wire.any("ACL", "SETUSER", "u", *[f"~{'k' * 100}{i}-{j}" for j in range(200)])
-    assert last == ReplyError("ERR the rules of the user take too much memory")
+    assert last == ReplyError("ERR the user's rules are too large")
     assert len(rules_of(wire, "u")) < 33000
     wire("ACL", "SETUSER", "u", "on", ">" + "p" * 30000)
     assert node.wire()("AUTH", "u", "p" * 30000) == "OK"

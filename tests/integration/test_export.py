@@ -16,7 +16,7 @@ from test_import import SMALL, assert_same, content, everything, fill, import_ok
 from wire import Closed
 
 LIBRARY = "#!lua name=mine\nredis.register_function('f', function() return 7 end)"
-NO_LOG = "ERR an RDB file is made from checkpoints and logs: this server runs with appendonly = no"
+NO_LOG = "ERR RDB export requires the WAL, but appendonly is no"
 
 
 def ctl(node, *words):

@@ -118,7 +118,7 @@ def test_rdb_file(node, source, thresholds):
     redis = source(**{k.replace("-", "_"): v for k, v in thresholds.items()})
     redis.wire()("SAVE")
     out = import_ok(node, redis.directory / "dump.rdb")
-    assert out.startswith("imported 26 keys, 1 library of functions from ")
+    assert out.startswith("imported 26 keys, 1 function library from ")
     assert_same(node, redis)
     assert node.wire()("FCALL", "f", 0) == 7
 
@@ -197,7 +197,7 @@ def test_what_cannot_be_imported_is_named(node, tmp_path):
     code, out, err = ctl(node, tmp_path / "f")
     assert code == 1 and out.startswith("imported 2 keys")
     assert "key m in database 0: a value of the module AAAAAAAAA" in err
-    assert "key far in database 32: the server has no database of that number" in err
+    assert "key far in database 32: the server has no such database" in err
     assert node.wire()("MGET", "a", "m", "far", "b") == [b"v", None, None, b"v"]
 
 
@@ -205,11 +205,11 @@ def damaged():
     good = rdb_file(key(b"a"), key(b"b"))
     yield "no RDB file", b"Rubbish of some length", "byte 9: no RDB file"
     yield "a newer version", rdb_file(version=99), "the file's version is not known"
-    yield "cut off", good[:-12], "byte 16: the file ends in the middle"
+    yield "truncated", good[:-12], "byte 16: the file ends in the middle"
     yield "a wrong checksum", good[:-1] + b"\x00", "the checksum is wrong"
     yield "an unknown kind", rdb_file(key(b"a"), key(b"b", b"\x63\x00")), "a value of a kind that is not known"
     yield "a length beyond all", rdb_file(key(b"a"), key(b"b", b"\x00\x81" + b"\xff" * 8)), "the file ends"
-    yield "half a line end", b"*1\r\n$4\nPING\r\n", "byte 0: no command is here"
+    yield "half a line end", b"*1\r\n$4\nPING\r\n", "byte 0: expected a command"
     yield "empty", b"", "it is empty"
 
 
@@ -229,7 +229,7 @@ def test_interrupted(node):
         await_event("the first key is there", lambda: wire("EXISTS", "a") == 1)
         process.send_signal(signal.SIGINT)
         _, err = process.communicate(timeout=60)
-    assert process.returncode == 130 and b"only a part is there" in err
+    assert process.returncode == 130 and b"the import is incomplete" in err
 
 
 def test_memory_that_is_full(node, tmp_path):
@@ -288,7 +288,7 @@ def test_append_only_folder(node, source, preamble):
     import_ok(node, folder)
     assert_same(node, redis)
     code, _, err = ctl(node, manifest)
-    assert code == 73 and "--flush empties it" in err
+    assert code == 73 and "use --flush to empty it" in err
     import_ok(node, "--flush", manifest)
     assert_same(node, redis)
 
@@ -308,7 +308,7 @@ def test_single_append_only_file(node, source, tmp_path):
     cut = b"*1\r\n$5\r\nMULTI\r\n*3\r\n$3\r\nSET\r\n$6\r\nnumber\r\n$1\r\n0\r\n*3\r\n$3\r\nSE"
     (tmp_path / "f").write_bytes(data + cut)
     code, _, err = ctl(node, "--flush", tmp_path / "f")
-    assert code == 1 and f"from byte {len(data)} on: it is cut off" in err
+    assert code == 1 and f"from byte {len(data)} on: it is truncated" in err
     assert_same(node, redis)
 
 
@@ -399,7 +399,7 @@ def test_follow(node, source, diskless):
     finally:
         load.stop()
     assert process.returncode == 0, err + out
-    assert "the connection to" in err and "all is copied again" not in err
+    assert "the connection to" in err and "full resync" not in err
     assert redis.info("stats")["sync_partial_ok"] == "1"
     assert_same(node, redis)
 
@@ -418,7 +418,7 @@ def test_follow_begins_again_when_too_much_was_missed(node, source):
         process.send_signal(signal.SIGINT)
         out, err = process.communicate(timeout=60)
     assert process.returncode == 0, err + out
-    assert "all is copied again" in err
+    assert "full resync" in err
     assert_same(node, redis)
 
 
@@ -429,7 +429,7 @@ def test_follow_until_synced(node, source):
     node.client(db=5).set("old", 1)
     url = f"redis://:a%3ab%40c@127.0.0.1:{redis.port}/5"
     code, _, err = ctl(node, "--until-synced", "--from", url)
-    assert code == 73 and "--flush empties it" in err
+    assert code == 73 and "use --flush to empty it" in err
     import_ok(node, "--flush", "--until-synced", "--from", url)
     assert everything(node) == {(5, b"number"): ("string", b"5", -1)}
     code, _, err = ctl(node, "--flush", "--from", f"redis://127.0.0.1:{redis.port}")

@@ -67,7 +67,7 @@ def test_appendonly_chooses_the_file(fresh, start):
     assert fresh.stop() == 0
     fresh.settings["appendonly"] = "yes"
     assert_same(fresh.start(), redis)
-    assert "it is cut off" in fresh.log() and not fresh.status()["import_mode"]
+    assert "it is truncated" in fresh.log() and not fresh.status()["import_mode"]
 
 
 @pytest.mark.parametrize("shards", [2, 3])

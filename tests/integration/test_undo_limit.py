@@ -76,7 +76,7 @@ def test_who_loses_much_memory_gives_way(start):
         wire.pipeline([("RESTORE", "zset2", 0, payload)] * 20)
         wire("DEL", "zset2")  # the successor has no such limit
         return server.slot("worker", 0)["generation"] > worker["generation"]
-    server.expect_errors(r"worker 0 .*exit 0; its data is in place")
+    server.expect_errors(r"worker 0 .*exit 0; its data is intact")
     await_event("a successor", has_given_way)
     assert wire("DEBUG", "DIGEST") == before
 

@@ -333,7 +333,7 @@ def test_a_place_that_is_away(make_cluster, archive, place):
     client.set("b", 2)
     await_event("it is noticed", lambda: client.info("persistence")["archive_status"] == "err")
     assert "No such file" in state(cluster)["failure"]
-    assert "archive fails: cannot " in cluster.ctl("status")
+    assert "archive error: cannot " in cluster.ctl("status")
     for i in range(3):
         client.set(f"c{i}", i)
         assert client.save()

@@ -47,7 +47,7 @@ def test_an_end_while_the_data_is_divided(make_cluster):
     """Whatever the moment, the next start finds everything, with the old number or the new one."""
     rng = seeded()
     cluster = make_cluster(shards=2, enable_debug_command="yes", **logged())
-    cluster.expect_errors(r"cannot be divided", r"killed by SIGKILL", r"no supervisor")
+    cluster.expect_errors(r"cannot reshard", r"killed by SIGKILL", r"no supervisor")
     fill(cluster)
     before = digest(cluster)
     for i in range(long_or_short(50, 6)):

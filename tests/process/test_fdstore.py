@@ -106,7 +106,7 @@ def test_killed_tree_comes_back_warm(service):
         assert all(r["generation"] == i + 2 for r in status["roles"]), status
         load.await_progress(20)
     report = load.stop_clean()
-    void = cluster.log().count("that operation is void")
+    void = cluster.log().count("that cross-shard transaction is aborted")
     await_event("no dead generation is left", lambda: all(
         r["request_segments"] == 1 for r in cluster.status()["roles"] if r["role"] == "proxy"))
     assert sum(name.startswith("requests") for name in cluster.manager.names()) == 2
@@ -200,7 +200,7 @@ def test_tree_killed_in_the_middle_of_a_publication(service):
         load.await_progress(20)
     load.stop_clean()
     assert starts(cluster) == ["warm"] * 4
-    assert cluster.log().count("of the earlier node died while it published") >= 1
+    assert cluster.log().count("of the previous instance died while publishing") >= 1
 
 
 def is_sleeping(pid):
@@ -305,7 +305,7 @@ def assert_held(cluster, words):
     await_event("it says why", lambda: words in cluster.log())
     await_event("the manager hears of it", lambda: cluster.manager.has_said("STATUS=Failed, keeping the data: "))
     assert "EXTEND_TIMEOUT_USEC=30000000" in cluster.manager.has_said("STATUS=Failed")
-    assert cluster.process.poll() is None and "data is still kept" in cluster.log()
+    assert cluster.process.poll() is None and "data is still in shared memory" in cluster.log()
     cluster.process.terminate()
     assert cluster.process.wait(60) == -signal.SIGTERM
     cluster.manager.settle()
@@ -320,19 +320,19 @@ def test_what_does_not_fit_is_refused_and_kept(service):
     names = cluster.manager.names()
     assert cluster.stop() == 0
     cluster.shards = 3
-    assert_held(cluster, "shards is 3, but the data in memory was laid out with 2")
+    assert_held(cluster, "shards is 3, but the data in memory was created with 2")
     cluster.shards = 2
     cluster.proxies = 1
     assert_held(cluster, "proxies is 1, but the node in memory has 2")
     cluster.proxies = 2
     cluster.settings["arena_gib"] = 4
-    assert_held(cluster, "arena-gib is 4, but the data in memory was laid out with 2")
+    assert_held(cluster, "arena-gib is 4, but the data in memory was created with 2")
     cluster.settings["arena_gib"] = 2
     cluster.settings["ring_bytes"] = "2mb"
     assert_held(cluster, "ring-bytes is 2097152, but")
     del cluster.settings["ring_bytes"]
     cluster.settings["maxmemory_policy"] = "nonsense"
-    assert_held(cluster, "the configuration is not usable")
+    assert_held(cluster, "invalid configuration")
     del cluster.settings["maxmemory_policy"]
     cluster.start_again()
     assert starts(cluster) == ["warm", "warm"]
@@ -384,7 +384,7 @@ def test_store_that_is_too_small(service):
     cluster.client().set("k", "v")
     await_event("something does not fit", lambda: cluster.manager.dropped)
     cluster.stop()
-    assert_held(cluster, "of the earlier node cannot be taken over: it is not among what came back")
+    assert_held(cluster, "of the previous instance: the service manager did not return it")
 
 
 def test_damaged_store(service):
@@ -396,7 +396,7 @@ def test_damaged_store(service):
     swapped = [(n, kept["replies-1"] if n == "replies-0" else kept["replies-0"] if n == "replies-1" else fd)
                for n, fd in cluster.manager.store]
     cluster.manager.store, right = swapped, cluster.manager.store
-    assert_held(cluster, "the segment replies-0 of the earlier node cannot be taken over: it has another name")
+    assert_held(cluster, "cannot take over segment replies-0 of the previous instance: it has another name")
     cluster.manager.store = right
     cluster.start_again()
 
@@ -421,7 +421,7 @@ def test_manager_that_hangs_at_the_start(service):
 def test_stop_warns_that_the_store_ends_with_the_service(service):
     cluster = service(shards=2, proxies=1)
     done = cluster.ctl("stop", check=False)
-    assert done.returncode == 0 and "without persistence the data ends with the node" in done.stderr
+    assert done.returncode == 0 and "without persistence stopping the node discards its data" in done.stderr
     assert "systemctl restart" in done.stderr
     assert cluster.process.wait(60) == 0
 

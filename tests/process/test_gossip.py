@@ -87,10 +87,10 @@ def test_member_does_not_start_with_a_redis_dump(make_mesh):
 
 def test_busy_peer_port_is_named(make_mesh):
     node, = make_mesh([1], start=False)
-    node.expect_errors("another program")
+    node.expect_errors("address in use")
     with socket.create_server(("127.0.0.1", node.peer_port)):
         node.launch()
-        assert node.process.wait(60) == 75 and f"peer-port {node.peer_address}: another program" in node.log()
+        assert node.process.wait(60) == 75 and f"peer-port {node.peer_address}: address in use" in node.log()
 
 
 def test_standalone_node_has_no_gossip(make_cluster):
@@ -201,11 +201,11 @@ def test_stopped_gossip_blocks_nothing(make_mesh):
 
 def test_stalled_gossip_is_replaced(make_mesh):
     node, = make_mesh([1], core_dump="no", worker_stall_ms=1500)
-    node.expect_errors("no sign of life", "killed by SIG")
+    node.expect_errors("no heartbeat", "killed by SIG")
     before = node.slot("gossip", 0)
     with stopped(node, "gossip"):
         await_event("it is signalled", lambda: node.slot("gossip", 0)["state"] != "up", every=0.05)
-    assert "no sign of life" in node.await_successor(before)["reason"]
+    assert "no heartbeat" in node.await_successor(before)["reason"]
 
 
 def test_node_is_ready_without_gossip(make_mesh, tmp_path):
@@ -347,4 +347,4 @@ def test_run_cluster(tmp_path):
     assert (tmp_path / "secret").stat().st_mode & 0o777 == 0o600
     with socket.create_server(("127.0.0.1", ports[1])):
         done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 75 and "another program listens" in done.stderr
+    assert done.returncode == 75 and "address in use" in done.stderr

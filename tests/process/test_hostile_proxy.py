@@ -15,7 +15,7 @@ INTENT, TICKET, LAST_MULTI = 0x40, 0x48, 0x80  # docs/SHM-LAYOUT.md, proxypage
 U64_MAX = 2**64 - 1
 TICKET_MAX, STRIDE = 2**55 - 1, 2**30  # include/bulkhead/ipc/proxypage.h
 LARGE = STRIDE // 2  # a ticket that may be taken
-FOUND_OUT = r"proxy 0 .*it took a ticket that nobody can have", r"proxy 0 .*killed by SIGKILL"
+FOUND_OUT = r"proxy 0 .*it took an invalid ticket", r"proxy 0 .*killed by SIGKILL"
 
 
 class Page:
@@ -122,7 +122,7 @@ def test_an_intent_that_stays(make_cluster):
     workers report it."""
     cluster = make_cluster(shards=2, proxies=2, worker_stall_ms=3000, worker_stall_warn_ms=2900,
                            publish_stall_ms=0)
-    cluster.expect_errors(r"proxy 0 generation 1: it has been publishing", r"says that proxy 0 .* broke a rule",
+    cluster.expect_errors(r"proxy 0 generation 1: it has been publishing", r"ring protocol violation by proxy 0 ",
                           r"proxy 0 .*SIGKILL")
     load = honest_load(cluster, 1)
     page, slot = Page(cluster, 0), cluster.slot("proxy", 0)
@@ -130,13 +130,13 @@ def test_an_intent_that_stays(make_cluster):
     cluster.await_successor(slot)
     load.await_progress(100, tags=[1])
     assert load.stop_clean()["reconnects"] == 0
-    assert "broke a rule of its request ring" in cluster.log()
+    assert "violated the request ring protocol" in cluster.log()
 
 
 def test_a_worker_that_breaks_its_reply_ring(make_cluster):
     """The proxy that finds it says so and ends; the worker it named, and no later one, restarts in order."""
     cluster = make_cluster(shards=2, proxies=1, core_dump="no")
-    cluster.expect_errors(r"broke a rule of its ring", r"proxy\[0\] panic: shard 0 broke its reply ring",
+    cluster.expect_errors(r"reports a ring protocol violation", r"proxy\[0\] panic: shard 0 broke its reply ring",
                           r"proxy 0 .*SIGABRT")
     client = cluster.client()
     assert client.mset({f"k{i}": i for i in range(100)})
@@ -146,6 +146,6 @@ def test_a_worker_that_breaks_its_reply_ring(make_cluster):
     page.write(ring, page.read(ring) + 8)  # no record is so small
     cluster.await_successor(worker)
     cluster.await_successor(proxy)
-    assert f"worker 0 generation {worker['generation']} broke a rule" in cluster.log()
+    assert f"violation by worker 0 generation {worker['generation']}" in cluster.log()
     assert cluster.slot("worker", 0)["deaths"] == 0
     assert cluster.client().mget([f"k{i}" for i in range(100)]) == [str(i) for i in range(100)]

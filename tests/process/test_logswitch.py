@@ -93,7 +93,7 @@ def test_no_to_yes_and_back(make_cluster, mode):
     assert cluster.stop() == 0
     cluster.start_again()
     assert cluster.client().dbsize() == 0, "nothing stale is read"
-    assert "the last log was turned off, and is in" in cluster.log()
+    assert "the WAL was disabled earlier, and its old files are in" in cluster.log()
     assert cluster.stop() == 0
     (cluster.directory / "wal").rename(cluster.directory / "empty")
     next(cluster.directory.glob("wal.off-*")).rename(cluster.directory / "wal")
@@ -107,7 +107,7 @@ def test_workers_killed_meanwhile(make_cluster, mode):
     """At any moment; every answer stays true, and when the log counts it holds everything."""
     rng = seeded()
     cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes", appendfsync=mode)
-    cluster.expect_errors(r"have died while they saved it", r"cannot begin its log", r"the log cannot be begun")
+    cluster.expect_errors(r"have died while they saved it", r"cannot create its WAL", r"cannot enable the WAL")
     load = cluster.load(clients=20, probes=1, fill=5000, patience=60, mix="mset=3,set=3,get=3,incr=3").await_running()
     whole = 0
     for i in range(long_or_short(60, 6)):
@@ -200,7 +200,7 @@ def test_a_crash_meanwhile(make_cluster):
 def test_a_disk_that_refuses(make_cluster):
     """There is no log then, and clients are served."""
     cluster = make_cluster(shards=2, checkpoint_rate="100kb")
-    cluster.expect_errors(r"cannot be written", r"has failed", r"cannot begin its log", r"the log cannot be begun")
+    cluster.expect_errors(r"cannot be written", r"has failed", r"cannot create its WAL", r"cannot enable the WAL")
     client = cluster.client()
     client.mset({f"k{n}": "v" * 20000 for n in range(200)})
     client.config_set("save", "900 1", "appendonly", "yes")
@@ -242,7 +242,7 @@ def test_a_log_from_before(make_cluster):
     cluster.settings["appendonly"] = "no"
     assert cluster.stop() == 0
     cluster.start_again()
-    assert "which is not read" in cluster.log()
+    assert "is not loaded because appendonly is no" in cluster.log()
     cluster.client().set("new", 1)
     cluster.client().config_set("appendonly", "yes")
     assert cluster.client().save()
@@ -326,7 +326,7 @@ def test_supervisors_killed_meanwhile(service):  # noqa: F811  pylint: disable=r
 def test_a_string_that_is_too_long_for_the_log(make_cluster):
     """It is refused with a log, and the log is refused with it; the other data stays."""
     cluster = make_cluster(shards=1, appendonly="no", script_memory="3gb", proto_max_bulk_len="1gb")
-    cluster.expect_errors(r"longer than 512 MiB", r"appendonly", r"cannot begin its log")
+    cluster.expect_errors(r"longer than 512 MiB", r"appendonly", r"cannot create its WAL")
     client = cluster.client()
     client.set("k", 1)
     client.setrange("x", 513 << 20, "a")

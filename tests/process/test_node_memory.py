@@ -130,11 +130,11 @@ def test_huge_pages_are_asked_for_or_refused(make_cluster, setting, flag):
     else:
         raise AssertionError("the worker does not map its arena")
     told = memory(cluster)["arena_page_bytes"]
-    assert f"arenas get pages of {told // 1024} KiB" in cluster.log()
+    assert f"arenas use pages of {told // 1024} KiB" in cluster.log()
     policy = Path("/sys/kernel/mm/transparent_hugepage/shmem_enabled").read_text()
     if setting == "no" and "[force]" not in policy or "[never]" in policy or "[deny]" in policy:
         assert told == os.sysconf("SC_PAGE_SIZE")
-    assert ("the kernel gives none" in cluster.log()) == (setting == "yes" and told < 2 * MIB)
+    assert ("the kernel provides none" in cluster.log()) == (setting == "yes" and told < 2 * MIB)
 
 
 # ---- data that grows -----------------------------------------------------------------------------
@@ -205,7 +205,7 @@ def test_a_full_node_still_reads_and_removes(make_cluster):
     await_state(cluster, "easy")
     await_event("writes work again", lambda: answer_of(client, "SET", "a", "v") is True)
     log = cluster.log()
-    assert "only what reads or removes is run" in log and "enough is free again" in log
+    assert "only reads and deletions are accepted" in log and "usage is back below the limit" in log
 
 
 def test_a_full_node_evicts_its_way_back(make_cluster):

@@ -201,7 +201,7 @@ def test_a_damaged_file_stops_the_start(make_cluster):
         node.launch()
         assert node.process.wait(60) == 78
         assert path.read_text() == damaged
-    assert f"{path}: it is damaged" in node.log() and "s3cret" not in node.log()
+    assert f"{path}: it is corrupt" in node.log() and "s3cret" not in node.log()
 
 
 def test_a_failed_write_is_retried(make_cluster):

@@ -33,7 +33,7 @@ def test_kill_9_of_proxies_under_msets(make_cluster):
     await_event("no dead generation is left", lambda: all(
         r["request_segments"] == 1 for r in cluster.status()["roles"] if r["role"] == "proxy"))
     assert all(r["deaths"] == 0 for r in cluster.status()["roles"] if r["role"] == "worker")
-    void = cluster.log().count("that operation is void")
+    void = cluster.log().count("that cross-shard transaction is aborted")
     print(f"kill -9 of a proxy x {kills}: {report['ops']} answers checked, {report['unknown']} requests "
           f"without an answer, {void} died in the middle of a publication; back after {describe(outages)}")
 
@@ -49,7 +49,7 @@ def test_killed_in_the_middle_of_a_publication(make_cluster):
     done = 0
 
     def voided():
-        return cluster.log().count("that operation is void")
+        return cluster.log().count("that cross-shard transaction is aborted")
 
     # Where exactly a proxy is when it dies is chance: go on until enough died between intent and last tail.
     while done < kills or voided() < kills // 3:

@@ -71,7 +71,7 @@ def test_stopped_worker_during_multis(make_cluster):
 def test_worker_that_stands_still_is_replaced(make_cluster):
     """After worker-stall-ms it is aborted, then killed; the successor is warm, nobody gets an error."""
     cluster = make_cluster(shards=2, proxies=1, worker_stall_ms=3000, worker_stall_warn_ms=1000)
-    cluster.expect_errors(r"no sign of life", r"worker 0.*SIGKILL", r"worker 0 .*killed by")
+    cluster.expect_errors(r"no heartbeat", r"worker 0.*SIGKILL", r"worker 0 .*killed by")
     load = cluster.load(clients=10, probes=1).await_running()
     slot, at = cluster.kill("worker", 0, signal.SIGSTOP)
     load.await_progress(50, shards=[1])
@@ -135,8 +135,8 @@ def test_proxy_stopped_in_the_middle_of_a_publication(make_cluster, at):
     load.await_progress(20, tags=[0, 1])
     load.stop_clean()
     print(f"proxy stopped while it published: the other one's clients went on after {took * 1000:.0f} ms")
-    assert "that operation is void" in cluster.log()
-    assert after["deaths"] == 1 and "while it published ticket" in cluster.log()
+    assert "that cross-shard transaction is aborted" in cluster.log()
+    assert after["deaths"] == 1 and "while publishing ticket" in cluster.log()
     assert all(r["deaths"] == 0 for r in cluster.status()["roles"] if r["role"] == "worker")
 
 
@@ -210,7 +210,7 @@ def test_sigterm_stops_in_order(make_cluster):
     answers = (first + rest).split()
     assert answers == [b":%d" % n for n in range(1, len(answers) + 1)]
     print(f"SIGTERM with 1000 requests under way: {len(answers)} answered, stopped after {took * 1000:.0f} ms")
-    assert "has not finished within its deadline" not in cluster.log()
+    assert "did not stop in time" not in cluster.log()
     assert not [pid for pid in cluster.known_pids if harness.is_alive(pid)]
 
 
@@ -252,7 +252,7 @@ def test_sigterm_under_load(make_cluster):
     cluster = make_cluster(shards=4, proxies=2)
     load = cluster.load(clients=50, pipeline=16).await_running()
     assert cluster.stop() == 0
-    assert "has not finished within its deadline" not in cluster.log(), "the roles did not stop by themselves"
+    assert "did not stop in time" not in cluster.log(), "the roles did not stop by themselves"
     load.abandon()
 
 
@@ -270,7 +270,7 @@ def test_second_sigint_stops_at_once(make_cluster):
     pids = cluster.pids()
     os.kill(pids["proxy", 0], signal.SIGSTOP)
     cluster.process.send_signal(signal.SIGINT)
-    await_event("stopping", lambda: "once more stops at once" in cluster.log())
+    await_event("stopping", lambda: "send it again to stop immediately" in cluster.log())
     began = time.monotonic()
     cluster.process.send_signal(signal.SIGINT)
     cluster.process.wait(60)

@@ -290,7 +290,7 @@ def test_deaf_roles_are_terminated_at_the_deadline(make_node):
     assert node.stop() == 0
     assert time.monotonic() - begin > 0.5
     for label in ("proxy 0", "worker 0"):  # the others may be late, too, on a busy machine
-        assert re.search(rf"{label} .*has not finished within its deadline: SIGTERM", node.log())
+        assert re.search(rf"{label} .*did not stop in time; sending SIGTERM", node.log())
 
 
 def test_second_interrupt_kills(make_node):
@@ -298,7 +298,7 @@ def test_second_interrupt_kills(make_node):
     for role, slot in (("proxy", 0), ("worker", 0), ("worker", 1)):
         node.set(role, slot, "deaf")
     node.proc.send_signal(signal.SIGINT)
-    node.wait_log("once more stops at once")
+    node.wait_log("send it again to stop immediately")
     time.sleep(0.2)
     assert node.proc.poll() is None
     assert node.stop(signal.SIGINT) == 0
@@ -428,7 +428,7 @@ def test_port_in_use_is_75(make_node):
         s.bind(("127.0.0.1", node.port))
         s.listen()
         code, text = fails(node)
-    assert code == 75 and f"127.0.0.1:{node.port}: another program listens there" in text
+    assert code == 75 and f"127.0.0.1:{node.port}: address in use" in text
 
 
 def test_directory_in_use_is_75(node, make_node):
@@ -484,7 +484,8 @@ def test_warm_is_a_whitelist(node, how, go):
     assert node.role("proxy", 0)["generation"] == 1
     wait_for(lambda: [h for h in node.heard("proxy", 0) if h.startswith("shard 0 ")][-3:] ==
              [f"shard 0 state={s} generation=2" for s in (0, 1, 2)])
-    words = {"exit": "exit 0 before", "fatal": "exit 71", "done": "gives way", "panic": "as the test wished"}
+    words = {"exit": "exited prematurely with code 0", "fatal": "exit 71", "done": "restarting at its own request",
+             "panic": "as the test wished"}
     assert re.search(words.get(how) if isinstance(how, str) else how.name, node.log())
 
 
@@ -600,8 +601,8 @@ def test_stuck_worker_is_warned_about_then_aborted(make_node):
     node = make_node().start("--set", "worker-stall-warn-ms=400", "--set", "worker-stall-ms=1200")
     old = node.role("worker", 0)
     node.set("worker", 0, "stuck")
-    node.wait_log("no sign of life for 4..? ms; at 1200 ms it will be killed|no sign of life for [4-8].. ms; at 1200")
-    node.wait_log(r"no sign of life for 1[2-6].. ms: SIGABRT")
+    node.wait_log("no heartbeat for (4..?|[4-8]..) ms; it will be killed at 1200 ms")
+    node.wait_log(r"no heartbeat for 1[2-6].. ms; sending SIGABRT")
     node.unset("worker", 0, "stuck")
     new = node.next_generation("worker", 0, old)
     assert mode_of(node, 0, new["generation"]) == "go mode=1 skip=1 died=1"
@@ -612,9 +613,9 @@ def test_recovered_worker_is_left_alone(make_node):
     node = make_node().start("--set", "worker-stall-warn-ms=300", "--set", "worker-stall-ms=600000")
     pid = node.role("worker", 0)["pid"]
     os.kill(pid, signal.SIGSTOP)
-    node.wait_log("no sign of life")
+    node.wait_log("no heartbeat")
     os.kill(pid, signal.SIGCONT)
-    node.wait_log("shows signs of life again")
+    node.wait_log("heartbeat resumed")
     assert node.role("worker", 0)["pid"] == pid
     assert node.stop() == 0
 
@@ -624,7 +625,7 @@ def test_stopped_proxy_is_killed_when_abort_does_not_help(make_node):
     old = node.role("proxy", 0)
     os.kill(old["pid"], signal.SIGSTOP)
     node.next_generation("proxy", 0, old)
-    assert "is still there after 5000 ms: SIGKILL" in node.log()
+    assert "is still running after 5000 ms; sending SIGKILL" in node.log()
     assert node.stop() == 0
 
 
@@ -651,8 +652,8 @@ def test_publisher_that_does_not_run_is_killed_without_blame(make_node):
         with contextlib.suppress(ProcessLookupError):
             os.kill(now["pid"], signal.SIGSTOP)
     new = node.next_generation("proxy", 0, old)
-    node.wait_log(r"proxy 0 \(pid \d+, generation 2\) is halted \([ST]\) for [4-9]\d\d+ ms while it published "
-                  r"ticket 5, and all others wait for it: SIGKILL")
+    node.wait_log(r"proxy 0 \(pid \d+, generation 2\) is halted \([ST]\) for [4-9]\d\d+ ms while publishing "
+                  r"ticket 5 and blocks all cross-shard transactions; sending SIGKILL")
     assert node.wait_heard("worker", 1, "dead proxy 0 generation=2 void=5")
     assert new["generation"] == 3 and "next start in" not in node.log()
     assert node.stop() == 0
@@ -664,7 +665,7 @@ def test_publisher_that_runs_gets_longer(make_node):
     node.start("--set", "publish-stall-ms=100", "--set", "core-dump=no")
     old = publish_forever(node)
     node.next_generation("proxy", 0, old)
-    node.wait_log(r"proxy 0 \(pid \d+, generation 2\) is stuck \(R\) for [1-9]\d{3,} ms while it published ticket 5")
+    node.wait_log(r"proxy 0 \(pid \d+, generation 2\) is stuck \(R\) for [1-9]\d{3,} ms while publishing ticket 5")
     assert node.stop() == 0
 
 
@@ -767,7 +768,7 @@ def test_undrained_rings_follow_worker_generations_and_limit_proxies(node):
     # The fifth has no place.
     old = node.role("proxy", 0)
     os.kill(old["pid"], signal.SIGKILL)
-    node.wait_log("proxy 0 waits with its start")
+    node.wait_log("proxy 0: start delayed")
     # A new generation of the worker gets all four; one of a shard that has drained them gets none.
     for w in (0, 1):
         os.kill(node.role("worker", w)["pid"], signal.SIGKILL)
@@ -862,7 +863,7 @@ def test_reload(make_node, tmp_path):
     conf.write_text("[server]\nmaxclients = 501\n[cluster]\ncore-dump = no\n")
     assert "reloaded" in node.ctl("reload").stdout
     assert "config maxclients=501" in node.heard("worker", 0)
-    node.wait_log("core-dump counts for roles started from now on.*restart --rolling")
+    node.wait_log("core-dump applies only to newly started processes.*restart --rolling")
     # All or nothing, with the place and the command to run.
     conf.write_text("[server]\nmaxclients = 502\nnonsense = 2\n")
     bad = node.ctl("reload", check=False)
@@ -903,7 +904,7 @@ def test_accused_proxy_is_killed_and_accused_worker_restarts_in_order(node):
     node.next_generation("worker", 1, worker)
     assert "stop" in node.heard("worker", 1, 1)
     node.say("worker", 0, "accuse 0 99")  # an old generation: nothing happens
-    node.wait_log("generation 99 broke a rule")
+    node.wait_log("ring protocol violation by .* generation 99")
     assert node.role("proxy", 0)["pid"] == proxy["pid"]
     node.say("worker", 0, "accuse 0 1")
     node.next_generation("proxy", 0, proxy)
@@ -916,7 +917,7 @@ def test_proxy_that_accuses_twice_is_killed(node):
     node.next_generation("worker", 0, worker)
     node.say("proxy", 0, "accuse 1 1")
     node.next_generation("proxy", 0, proxy)
-    node.wait_log("it accuses more than once")
+    node.wait_log("it reported more than one protocol violation")
     assert node.role("worker", 1)["pid"] == other["pid"]
 
 
@@ -932,7 +933,7 @@ def test_relays_do_not_fill_the_queue_of_another(make_node):
     node.unset("proxy", 1, "stuck")
     node.wait_heard("proxy", 1, "relay from 2: hello")
     assert [node.role("proxy", p)["pid"] for p in range(3)] == before
-    node.wait_log("messages of proxy 0 to another role are dropped")
+    node.wait_log("dropping messages from proxy 0")
 
 
 def test_relay_reaches_the_other_proxies(make_node):

@@ -72,7 +72,7 @@ START_TEST(test_what_fits)
 	assert_refused(&page, wanted, "proxies is 1, but the node in memory has 2");
 	wanted = same;
 	wanted.shards = 5;
-	assert_refused(&page, wanted, "shards is 5, but the data in memory was laid out with 4");
+	assert_refused(&page, wanted, "shards is 5, but the data in memory was created with 4");
 	wanted = same;
 	wanted.arena_bytes = 65ull << 30;
 	assert_refused(&page, wanted, "arena-gib is 65");

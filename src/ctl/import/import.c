@@ -130,7 +130,7 @@ bool import_select(struct import *im, uint64_t db, const char **ret_why)
 	if (im->only_db != IMPORT_DB_ALL && (uint64_t)im->only_db != db)
 		return false;
 	if (db >= im->databases) {
-		*ret_why = "the server has no database of that number";
+		*ret_why = "the server has no such database";
 		return false;
 	}
 	if ((uint64_t)im->selected_db != db) {
@@ -157,7 +157,7 @@ bool import_flush(struct import *im)
 	snprintf(select, sizeof(select), "SELECT %" PRId64, im->only_db);
 	im->selected_db = IMPORT_DB_NONE;
 	if (!is_all && is_refused(client_call(im->server, select)))
-		return import_fail(im, EX_UNAVAILABLE, "the server refuses %s", select);
+		return import_fail(im, EX_UNAVAILABLE, "the server rejected %s", select);
 	im->is_flush_due = false;
 	if (is_all && im->flushes)
 		im->keeps_libraries = false;
@@ -202,14 +202,13 @@ bool import_begin_commands(struct import *im)
 	if (im->mode_fd >= 0)
 		return true;
 	if (!im->flushes && !im->is_startup && says(im, "INFO persistence", "\nloading:1"))
-		return import_fail(
-			im, EX_TEMPFAIL,
-			"the server is still loading its own data: try again when it has");
+		return import_fail(im, EX_TEMPFAIL,
+				   "the server is still loading its data; try again later");
 	if (!im->flushes && has_keys(im))
 		return import_fail(
 			im, EX_CANTCREAT,
-			"the server holds data already, and these commands are right only "
-			"on an empty one: --flush empties it");
+			"the server is not empty, and replaying commands requires an empty one; "
+			"use --flush to empty it");
 	return begin_import_mode(im);
 }
 
@@ -252,7 +251,7 @@ static void print_summary(struct import *im)
 	/* Of what was under way when the server refused, nothing is known. */
 	printf("imported %s%" PRIu64 " keys", im->failure[0] ? "at most " : "", keys);
 	if (im->libraries > 0)
-		printf(", %" PRIu64 " %s of functions", im->libraries,
+		printf(", %" PRIu64 " function %s", im->libraries,
 		       im->libraries == 1 ? "library" : "libraries");
 	if (im->commands > 0)
 		printf(", %" PRIu64 " commands", im->commands);
@@ -324,11 +323,11 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 			a->from = argv[++i];
 		} else if (strcmp(arg, "--db") == 0 && has_value) {
 			if (!num_parse_u64(argv[i + 1], strlen(argv[i + 1]), &db) || db > INT32_MAX)
-				die_usage("no number of a database: ", argv[i + 1]);
+				die_usage("invalid database number: ", argv[i + 1]);
 			im->only_db = (int64_t)db;
 			i++;
 		} else if ((arg[0] == '-' && arg[1]) || a->path) {
-			die_usage("what is this: ", arg);
+			die_usage("unknown argument: ", arg);
 		} else {
 			a->path = arg;
 		}
@@ -338,7 +337,7 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 	if (im->tls.has_options && !(a->from && import_tls_is_url(a->from)))
 		die_usage("TLS options require --from rediss://", "");
 	if (im->until_synced && !a->from)
-		die_usage("--until-synced goes with --from", "");
+		die_usage("--until-synced requires --from", "");
 }
 
 int import_run(const struct control_place *place, int argc, char **argv)
@@ -359,7 +358,7 @@ int import_run(const struct control_place *place, int argc, char **argv)
 	im.begun_ms = im.shown_ms = clock_mono_ms();
 	if (!run(&im, a.from, a.path) && !im.failure[0])
 		(void)import_fail(&im, INTERRUPTED, "interrupted%s",
-				  im.is_flush_due ? "" : ": only a part is there");
+				  im.is_flush_due ? "" : ": the import is incomplete");
 	if (im.failure[0])
 		fprintf(stderr, "bulkheadctl import: %s\n", im.failure);
 	if (im.is_flush_due)

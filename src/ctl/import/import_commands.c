@@ -57,9 +57,8 @@ static bool read_args(struct import *im, struct input *in, struct command *c)
 		(void)input_held(in, &at);
 		if (len > im->string_max || at - begin + len > COMMAND_BYTES_MAX)
 			return import_fail(im, EX_DATAERR,
-					   "byte %" PRIu64 ": a command with %" PRIu64
-					   " bytes is longer than the server takes "
-					   "(proto-max-bulk-len)",
+					   "byte %" PRIu64 ": a command of %" PRIu64 " bytes "
+					   "exceeds proto-max-bulk-len",
 					   input_offset(in), len);
 		p = input_take(in, len + 2);
 		if (!p || p[len] != '\r' || p[len + 1] != '\n')
@@ -133,7 +132,7 @@ static void pass_on(struct import *im, const struct command *c, uint64_t positio
 	if (im->only_db != IMPORT_DB_ALL && crosses_dbs(c, &other) && other != first) {
 		if (other == (uint64_t)im->only_db || first == (uint64_t)im->only_db)
 			lose_command(im, c, position,
-				     "it is about two databases, and --db names one");
+				     "it involves two databases, but --db selects one");
 		return;
 	}
 	if (im->only_db != IMPORT_DB_ALL && is_arg(c, 0, "FLUSHALL")) {
@@ -165,7 +164,9 @@ static enum import_command run(struct import *im, const struct command *c, uint6
 	im->has_content = true;
 	if (is_arg(c, 0, "SELECT")) {
 		if (!read_db(c, 1, &im->stream_db)) {
-			(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": SELECT of no number",
+			(void)import_fail(im, EX_DATAERR,
+					  "byte %" PRIu64
+					  ": SELECT with an invalid database number",
 					  position);
 			return IMPORT_COMMAND_BAD;
 		}
@@ -219,7 +220,7 @@ enum import_command import_next_command(struct import *im, struct input *in, uin
 	else if (in->has_ended)
 		return IMPORT_COMMAND_CUT;
 	else
-		return import_fail(im, EX_DATAERR, "byte %" PRIu64 ": no command is here", begin)
+		return import_fail(im, EX_DATAERR, "byte %" PRIu64 ": expected a command", begin)
 			       ? IMPORT_COMMAND_RUN
 			       : IMPORT_COMMAND_BAD;
 	input_release(in);

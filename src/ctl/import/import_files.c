@@ -111,8 +111,9 @@ static bool import_commands(struct import *im, struct input *in, const char *nam
 			return !im->failure[0];
 		if (!is_last)
 			return import_fail(im, EX_DATAERR,
-					   "it ends in the middle of a command, and others follow");
-		lose_end(im, name, whole, "it is cut off, as by a crash");
+					   "it ends in the middle of a command, but is not the "
+					   "last file");
+		lose_end(im, name, whole, "it is truncated, probably by a crash");
 		return true;
 	}
 }
@@ -145,7 +146,7 @@ static bool import_input(struct import *im, struct input *in, const char *name, 
 		return !im->failure[0];
 	if (has_commands)
 		return import_commands(im, in, name, is_last);
-	lose_end(im, name, input_offset(in), "it stands behind the end of an RDB file");
+	lose_end(im, name, input_offset(in), "it is trailing data after the RDB file");
 	return true;
 }
 
@@ -254,8 +255,8 @@ static bool open_parts(struct import *im, struct sources *all, int dir_fd, char 
 		if (line[0] == '#')
 			continue;
 		if (!read_part(line, &part))
-			return import_fail(im, EX_DATAERR,
-					   "the manifest has a line of no known form: %s", line);
+			return import_fail(im, EX_DATAERR, "invalid line in the manifest: %s",
+					   line);
 		if (part.type != 'h' && !open_source(im, all, dir_fd, part.name))
 			return false;
 	}
@@ -302,7 +303,7 @@ static bool find_manifest(struct import *im, const char *path, char name[256])
 	closedir(dir);
 	return found == 1 ||
 	       import_fail(im, EX_NOINPUT,
-			   "%s has %s: give the folder that Redis calls appenddirname, or one file",
+			   "%s has %s: specify Redis' appenddirname directory, or a single file",
 			   path, found == 0 ? "no manifest" : "several manifests");
 }
 

@@ -110,7 +110,8 @@ static bool read_url(struct source *s, char *url)
 		memset(host, '*', strlen(host));
 		colon = strchr(s->user, ':');
 		if (!colon)
-			return import_fail(s->im, EX_USAGE, "the URL has a name but no password");
+			return import_fail(s->im, EX_USAGE,
+					   "the URL has a user name but no password");
 		*colon = '\0';
 		s->password = colon + 1;
 		decode(s->password);
@@ -121,7 +122,7 @@ static bool read_url(struct source *s, char *url)
 	if (slash && slash[1]) {
 		if (!num_parse_u64(slash + 1, strlen(slash + 1), &db) || db > INT32_MAX)
 			return import_fail(s->im, EX_USAGE,
-					   "the URL ends in no number of a database");
+					   "the URL has an invalid database number");
 		s->im->only_db = (int64_t)db;
 	}
 	if (slash)
@@ -203,7 +204,8 @@ static bool ask_offset(struct source *s, uint64_t *ret)
 		return false;
 	if (strncmp(s->asked->answer.data, "-NOPERM", 7) == 0)
 		return import_fail(s->im, EX_NOPERM,
-				   "%s: the user may not run INFO, which tells where to stop",
+				   "%s: the user may not run INFO, which is needed to read the "
+				   "replication offset",
 				   s->address);
 	return s->asked->answer.data[0] != '-';
 }
@@ -372,8 +374,8 @@ static bool receive_file(struct source *s, const char *mark)
 	s->im->bytes_expected = 0;
 	end = mark[0] ? input_take(&s->in, MARK_BYTES) : (const uint8_t *)mark;
 	if (end && memcmp(end, mark, strlen(mark)) != 0)
-		return import_fail(s->im, EX_PROTOCOL, "%s: the file does not end where it should",
-				   s->address);
+		return import_fail(s->im, EX_PROTOCOL,
+				   "%s: the RDB transfer has no valid end marker", s->address);
 	return end != NULL;
 }
 
@@ -424,11 +426,12 @@ static bool load(struct source *s)
 {
 	char line[LINE_BYTES], mark[MARK_BYTES + 1] = "";
 
-	s->im->doing = "waiting for the source's file";
+	s->im->doing = "waiting for the source's RDB file";
 	if (!read_line(s, line))
 		return false;
 	if (line[0] != '$')
-		return import_fail(s->im, EX_PROTOCOL, "%s sends no file: %s", s->address, line);
+		return import_fail(s->im, EX_PROTOCOL, "%s did not send an RDB file: %s",
+				   s->address, line);
 	if (strncmp(line, "$EOF:", 5) == 0)
 		snprintf(mark, sizeof(mark), "%.*s", MARK_BYTES, line + 5);
 	else
@@ -451,7 +454,7 @@ static bool begin_anew(struct source *s, const char *line)
 	s->im->selected_db = IMPORT_DB_NONE;
 	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0) {
 		import_progress_end(s->im);
-		fprintf(stderr, "all is copied again, to an emptied server\n");
+		fprintf(stderr, "full resync: flushing the server and copying all data again\n");
 		s->im->is_flush_due = true;
 	}
 	s->im->keys = s->im->libraries = s->im->commands = s->im->server->refused_keys = 0;
@@ -518,8 +521,8 @@ static bool may_go_on(struct source *s)
 		return import_interrupts == 0;
 	if (s->id[0] && s->id[0] != '?')
 		(void)import_fail(s->im, 1,
-				  "%s does not answer: what it sent is here, but perhaps not all "
-				  "that it wrote",
+				  "%s does not answer: all received data was imported, but its "
+				  "latest writes may be missing",
 				  s->address);
 	return false;
 }
@@ -535,7 +538,7 @@ static void follow(struct source *s)
 		if (!may_go_on(s))
 			return;
 		import_progress_end(s->im);
-		fprintf(stderr, "the connection to %s broke; trying again\n", s->address);
+		fprintf(stderr, "lost the connection to %s; reconnecting\n", s->address);
 		s->im->doing = "connecting";
 		(void)nanosleep(&pause, NULL);
 	}

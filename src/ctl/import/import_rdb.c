@@ -224,8 +224,7 @@ static bool import_key(struct import *im, struct rdb_file *f)
 	else if (f->fit == RDB_VALUE_LARGE && !import_large(im, f))
 		return false;
 	if (f->fit == RDB_VALUE_TOO_LONG)
-		lose_key(im, f,
-			 "its value, or an element of it, is longer than proto-max-bulk-len");
+		lose_key(im, f, "its value or one of its elements exceeds proto-max-bulk-len");
 	if (f->fit == RDB_VALUE_MODULE) {
 		snprintf(module, sizeof(module), "a value of the module %.*s", (int)f->text.len,
 			 f->text.data);
@@ -287,9 +286,9 @@ static void lose_module(struct import *im, const struct rdb_file *f)
 {
 	char what[80];
 
-	snprintf(what, sizeof(what), "data of the module %.*s that belongs to no key",
-		 (int)f->text.len, f->text.data);
-	losses_add(&im->losses, what, "there are no modules here");
+	snprintf(what, sizeof(what), "auxiliary data of the module %.*s", (int)f->text.len,
+		 f->text.data);
+	losses_add(&im->losses, what, "modules are not supported");
 }
 
 static bool import_items(struct import *im, struct rdb_file *f, bool *has_commands)

@@ -57,7 +57,7 @@ static void free_client(struct admin_client *client)
 		log_info("import mode released: the last importer has disconnected");
 	close(client->fd);
 	if (client->job)
-		log_info("the operator's restart command went away; what it began goes on");
+		log_info("bulkheadctl disconnected; the restart it requested continues");
 	mem_free(client->job);
 	list_remove(&client->link);
 	client->sup->admin->n_clients--;
@@ -137,7 +137,8 @@ static void send_datagram(struct admin_client *client, enum admin_answer kind, c
 	if (client->is_gone || client->is_ended)
 		return;
 	if (client->queued >= ADMIN_QUEUE_MAX) {
-		log_warn("a bulkheadctl does not read its answer: disconnected");
+		log_warn(
+			"control socket: disconnected a bulkheadctl that is not reading its reply");
 		cut_off(client);
 		return;
 	}
@@ -264,7 +265,7 @@ static void on_client_readable(struct ev_loop *loop, ev_io *w, int events)
 	client->has_request = true;
 	ev_timer_stop(loop, &client->idle);
 	if (!is_request_valid(line, n)) {
-		admin_err(client, "not a request\n");
+		admin_err(client, "malformed request\n");
 		admin_end(client, 64);
 		return;
 	}
@@ -323,11 +324,12 @@ static bool make_room(struct admin *admin)
 
 		if (!is_idle(client))
 			continue;
-		log_debug("bulkheadctl: an idle connection makes room for another");
+		log_debug("control socket: closed an idle connection to accept a new one");
 		free_client(client);
 		return true;
 	}
-	log_warn("control socket: refused, %d commands are under way", ADMIN_CLIENTS_MAX);
+	log_warn("control socket: connection refused, %d commands are in progress",
+		 ADMIN_CLIENTS_MAX);
 	return false;
 }
 
@@ -393,7 +395,7 @@ void admin_open(struct supervisor *sup)
 	list_init(&admin->clients);
 	admin->fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (admin->fd < 0)
-		fatal(EX_OSERR, "no control socket: %m");
+		fatal(EX_OSERR, "cannot create the control socket: %m");
 	/* The directory's lock is ours, so whatever has this name is left over. */
 	if (unlinkat(sup->dir_fd, ADMIN_SOCKET_NAME, 0) != 0 && errno != ENOENT)
 		fatal(EX_CANTCREAT, "cannot remove the old %s/%s: %m", sup->dir, ADMIN_SOCKET_NAME);

@@ -178,19 +178,19 @@ static void run_stop(struct admin_client *client, const struct words *args)
 	(void)args;
 	if (!logswitch_has_all(client->sup))
 		admin_err(client,
-			  "warning: without persistence the data ends with the node; to keep it "
-			  "over an upgrade, use: bulkheadctl restart --rolling%s\n",
+			  "warning: without persistence stopping the node discards its data; to "
+			  "keep it across an upgrade, use: bulkheadctl restart --rolling%s\n",
 			  notify_is_on() ? ", or: systemctl restart bulkhead" : "");
 	admin_out(client, "stopping\n");
 	client->waits_for_stop = true;
-	log_info("stop asked for by an operator");
+	log_info("shutdown requested by an operator");
 	node_stop(client->sup);
 }
 
 static void run_reload(struct admin_client *client, const struct words *args)
 {
 	(void)args;
-	log_info("reload asked for by an operator");
+	log_info("reload requested by an operator");
 	settings_sync_reload(client->sup, client->id);
 }
 

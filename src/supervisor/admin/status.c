@@ -88,7 +88,7 @@ static void format_note(const struct slot *slot, char *dst, size_t size)
 	else if (slot->policy.state != SLOT_UP && slot->reason[0])
 		snprintf(dst, size, "%s", slot->reason);
 	else if (slot->is_warned)
-		snprintf(dst, size, "no sign of life for %u ms", slot->still_ms);
+		snprintf(dst, size, "no heartbeat for %u ms", slot->still_ms);
 	else if (slot->role == ROLE_PROXY && rings_alive(sup, slot->index) > 1)
 		snprintf(dst, size, "%u earlier generations not drained",
 			 rings_alive(sup, slot->index) - 1);
@@ -116,11 +116,11 @@ static void text_archive(const struct supervisor *sup, struct buf *out)
 	if (!r)
 		return;
 	format_age(clock_real_ms() - r->reached_ms, age, sizeof(age));
-	buf_printf(out, "archive: %s, %s%s, %.1f MiB wait\n", sup->settings.archive,
-		   r->reached_ms != 0 ? "complete up to the last " : "nothing is there yet",
+	buf_printf(out, "archive: %s, %s%s, %.1f MiB pending\n", sup->settings.archive,
+		   r->reached_ms != 0 ? "complete up to the last " : "no restore point yet",
 		   r->reached_ms != 0 ? age : "", (double)r->waiting / (1 << 20));
 	if (r->why[0])
-		buf_printf(out, "archive fails: %s\n", r->why);
+		buf_printf(out, "archive error: %s\n", r->why);
 }
 
 static void text_import(const struct supervisor *sup, struct buf *out)
@@ -149,7 +149,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 		   node_state(sup), text, (int)getpid(), age, settings_sync_generation(sup),
 		   crashes_total(sup));
 	if (sup->is_adopted)
-		buf_append_str(out, "it has taken over the memory of an earlier node\n");
+		buf_append_str(out, "shared memory was taken over from the previous instance\n");
 	text_memory(sup, out);
 	text_archive(sup, out);
 	text_import(sup, out);

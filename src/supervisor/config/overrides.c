@@ -253,7 +253,7 @@ void overrides_restore(struct supervisor *sup)
 	base.settings = running.settings = sup->given_settings;
 	buf_append(&text, "", 1);
 	if (!decode(text.data, &base, &running))
-		refuse_start(sup, "it is damaged or from a newer version");
+		refuse_start(sup, "it is corrupt or from a newer version");
 	apply(sup, &base, &running);
 	log_changes(sup, "unclean shutdown: restored");
 	settings_apply_log_level(&sup->settings);

@@ -191,7 +191,7 @@ static void answer(struct settings_sync *sync, const struct change *change, cons
 		log_error("reload refused, nothing was changed: %s", error);
 	else
 		log_info("configuration reloaded");
-	notify_send("READY=1\nSTATUS=%s", error ? "Reload refused, see the log" : "Running");
+	notify_send("READY=1\nSTATUS=%s", error ? "Reload refused, see the server log" : "Running");
 	admin_reload_done(sync->sup, change->client, error, &sync->warnings);
 }
 
@@ -214,8 +214,8 @@ static void warn_about_restart(void *arg, enum settings_id id)
 {
 	(void)arg;
 	if (settings_flags(id) & SETTING_RESTART_ROLE)
-		log_warn("the new value of %s counts for roles started from now on; for all of "
-			 "them: bulkheadctl restart --rolling",
+		log_warn("the new value of %s applies only to newly started processes; to apply "
+			 "it to all, run: bulkheadctl restart --rolling",
 			 settings_name(id));
 }
 
@@ -507,7 +507,7 @@ static unsigned count_waiting(struct settings_sync *sync, const struct change *l
 static void submit(struct settings_sync *sync, struct change *change)
 {
 	if (count_waiting(sync, change) >= SETTINGS_QUEUE_MAX) {
-		answer(sync, change, "too many changes are under way");
+		answer(sync, change, "too many changes are in progress; try again");
 		mem_free(change);
 		return;
 	}

@@ -12,7 +12,7 @@
 #include "bulkhead/command/acl.h"
 
 #define USER "user "
-#define TOO_LONG "the rules of the user take too much memory"
+#define TOO_LONG "the user's rules are too large"
 #define TOO_MANY "there are too many users"
 #define NOT_DONE \
 	"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"

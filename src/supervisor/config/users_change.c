@@ -54,7 +54,7 @@ static const char *change(const struct settings *s, uint32_t n, const struct arg
 	if (n >= 2 && is_word(words, "deluser"))
 		ret->deleted = users_delete(users, n - 1, words + 1);
 	else if (n != 1 || (!is_word(words, "load") && !is_word(words, "save")))
-		return "a proxy has asked for what there is not";
+		return "invalid request from a proxy";
 	else if (!s->aclfile[0])
 		return NO_ACL_FILE;
 	else if (is_word(words, "load"))

@@ -74,8 +74,8 @@ static bool is_settled(struct channel *ch, int result)
 		return false;
 	default:
 		errno = -result;
-		log_error("control message could not be sent: %m");
-		break_channel(ch, "its control socket takes no message");
+		log_error("cannot send a control message: %m");
+		break_channel(ch, "cannot write to its control socket");
 		return true;
 	}
 }
@@ -130,7 +130,7 @@ static void read_messages(struct channel *ch, int limit)
 			ev_io_stop(ch->loop, &ch->reader);
 			return;
 		}
-		break_channel(ch, "it sent a message that breaks the rules");
+		break_channel(ch, "it sent an invalid control message");
 	}
 }
 
@@ -188,7 +188,7 @@ static void enqueue(struct channel *ch, uint32_t source, enum control_type type,
 		copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
 		if (copy < 0) {
 			log_error("cannot queue a control message with a descriptor: %m");
-			break_channel(ch, "the supervisor has no descriptor left for it");
+			break_channel(ch, "the supervisor is out of file descriptors");
 			return;
 		}
 	}
@@ -231,8 +231,8 @@ void channel_offer(struct channel *ch, uint32_t source, enum control_type type, 
 		return;
 	if (ch->offered[source] == CHANNEL_OFFERS_MAX) {
 		if (ch->dropped++ == 0)
-			log_warn("messages of proxy %u to another role are dropped: they come "
-				 "faster than it reads",
+			log_warn("dropping messages from proxy %u: the receiving process is not "
+				 "keeping up",
 				 source);
 		return;
 	}

@@ -29,7 +29,7 @@ void handshake_hello(struct slot *slot, const struct control_hello *hello)
 {
 	if (hello->role != slot->role || hello->slot != slot->index ||
 	    hello->generation != slot->generation || hello->pid != slot->pid) {
-		slot_violation(slot, "its HELLO names another process");
+		slot_violation(slot, "its HELLO message identifies another process");
 		return;
 	}
 	if (hello->abi != BH_ABI) {
@@ -103,7 +103,7 @@ static void report_wait(struct slot *slot, const char *why)
 	if (slot->is_wait_reported)
 		return;
 	slot->is_wait_reported = true;
-	log_warn("%s waits with its start: %s", slot_name(slot), why);
+	log_warn("%s: start delayed: %s", slot_name(slot), why);
 }
 
 static void grant_proxy(struct slot *slot)
@@ -111,7 +111,7 @@ static void grant_proxy(struct slot *slot)
 	int err = segments_add_requests(slot);
 
 	if (err == -EAGAIN) {
-		report_wait(slot, "the service manager does not take its request segment");
+		report_wait(slot, "the service manager did not store its request segment");
 		return;
 	}
 	if (err != 0) {
@@ -134,7 +134,7 @@ static void try_grant_proxy(struct slot *slot)
 	if (proxydeath_is_awaited(slot))
 		return; /* the usual case after a death; it takes microseconds */
 	if (!segments_can_add_requests(slot->sup, slot->index, slot->generation)) {
-		report_wait(slot, "a shard that is down has not drained the requests of an earlier "
+		report_wait(slot, "an unavailable shard has not drained the requests of an earlier "
 				  "generation");
 		return;
 	}
@@ -166,7 +166,7 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	char pause[64] = "";
 
 	if (!slot->is_granted || slot->ready_ns != 0) {
-		slot_violation(slot, "READY out of turn");
+		slot_violation(slot, "unexpected READY message");
 		return;
 	}
 	slot->ready_ns = clock_mono_ns();
@@ -177,7 +177,7 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 		slot->start.mode = START_COLD;
 	nodepage_note(slot, true, true);
 	if (slot->died_ns != 0)
-		snprintf(pause, sizeof(pause), ", %.1f ms after its predecessor's end",
+		snprintf(pause, sizeof(pause), ", %.1f ms after its predecessor exited",
 			 (double)(slot->ready_ns - slot->died_ns) / 1e6);
 	if (slot->role == ROLE_WORKER)
 		log_info("%s: ready%s, %llu keys%s", slot_label(slot), mode_name(slot),

@@ -121,21 +121,21 @@ static void on_link_violation(struct slot *slot, const struct control_message *m
 	struct slot *peer;
 
 	if (about->slot >= peers) {
-		slot_violation(slot, "it accuses a role that does not exist");
+		slot_violation(slot, "it reported a protocol violation by a nonexistent process");
 		return;
 	}
 	peer = slot->role == ROLE_WORKER ? &sup->proxy[about->slot] : &sup->worker[about->slot];
 	if (slot->role == ROLE_PROXY && slot->has_accused) {
-		slot_violation(slot, "it accuses more than once");
+		slot_violation(slot, "it reported more than one protocol violation");
 		return;
 	}
 	slot->has_accused = true;
-	log_error("%s says that %s %u generation %llu broke a rule of its ring", slot_label(slot),
+	log_error("%s reports a ring protocol violation by %s %u generation %llu", slot_label(slot),
 		  role_name(peer->role), peer->index, (unsigned long long)about->generation);
 	if (peer->generation != about->generation || !peer->is_granted)
 		return;
 	if (peer->role == ROLE_PROXY)
-		slot_violation(peer, "it broke a rule of its request ring");
+		slot_violation(peer, "it violated the request ring protocol");
 	else
 		slot_event(peer, SLOT_RESTART);
 }
@@ -202,7 +202,7 @@ void messages_handle(void *arg, struct control_message *msg)
 	/* No message to the supervisor carries a descriptor. */
 	if (msg->fd >= 0) {
 		close(msg->fd);
-		slot_violation(slot, "it sent a descriptor");
+		slot_violation(slot, "it sent an unexpected file descriptor");
 		return;
 	}
 	if (msg->head.generation != slot->generation) {
@@ -213,8 +213,9 @@ void messages_handle(void *arg, struct control_message *msg)
 	if (slot->policy.state == SLOT_STOPPING)
 		return;
 	if (!is_permitted(slot, p) || !control_payload(msg, p->len_min)) {
-		log_error("%s sent message %u out of turn", slot_label(slot), msg->head.type);
-		slot_violation(slot, "it sent a message out of turn");
+		log_error("%s sent unexpected control message %u", slot_label(slot),
+			  msg->head.type);
+		slot_violation(slot, "it sent an unexpected control message");
 		return;
 	}
 	p->handle(slot, msg);

@@ -26,7 +26,8 @@ void fencedeath_settle(struct slot *worker)
 	region_unmap(page, SHARDPAGE_UNDO_OFFSET);
 	if (!is_aborted)
 		return;
-	log_info("%s: the operation over several shards that it ran is undone", slot_label(worker));
+	log_info("%s: the cross-shard transaction it coordinated was rolled back",
+		 slot_label(worker));
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (i != worker->index)
 			doorbell_kick(sup->segments.shard[i].bell);

@@ -49,7 +49,8 @@ void proxydeath_begin(struct slot *proxy)
 		p->awaited |= (uint64_t)1 << i;
 	}
 	if (req->void_from != 0)
-		log_warn("proxy %u died while it published ticket %llu: that operation is void",
+		log_warn("proxy %u died while publishing ticket %llu: that cross-shard "
+			 "transaction is aborted",
 			 proxy->index, (unsigned long long)req->void_from);
 }
 
@@ -60,12 +61,12 @@ static struct request_generation *named_by(struct slot *worker,
 	struct request_generation *req;
 
 	if (msg->slot >= worker->sup->proxies) {
-		slot_violation(worker, "it names a proxy that does not exist");
+		slot_violation(worker, "it referred to a nonexistent proxy");
 		return NULL;
 	}
 	req = segments_requests(worker->sup, msg->slot, msg->generation);
 	if (!req || !req->is_dead) {
-		log_debug("%s speaks of proxy %u generation %llu, which is not dead",
+		log_debug("%s reports proxy %u generation %llu as drained, but it is still running",
 			  slot_label(worker), msg->slot, (unsigned long long)msg->generation);
 		return NULL;
 	}

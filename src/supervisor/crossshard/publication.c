@@ -52,10 +52,10 @@ enum publication_verdict publication_next(struct publication_watch *watch,
 static void say(struct slot *proxy, const char *how, char state, uint32_t ms)
 {
 	snprintf(proxy->reason, sizeof(proxy->reason),
-		 "%s (%c) for %u ms while it published ticket %llu", how, state, ms,
+		 "%s (%c) for %u ms while publishing ticket %llu", how, state, ms,
 		 (unsigned long long)proxy->publication.intent);
-	log_error("%s is %s, and all others wait for it: SIGKILL", slot_label(proxy),
-		  proxy->reason);
+	log_error("%s is %s and blocks all cross-shard transactions; sending SIGKILL",
+		  slot_label(proxy), proxy->reason);
 }
 
 static void check(struct slot *proxy, uint32_t elapsed_ms)

@@ -68,7 +68,7 @@ void tickets_tick(struct supervisor *sup)
 	raise_limit(sup, largest(sup));
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		if (sup->proxy[i].ready_ns != 0 && ticket_of(sup, i) > limit_of(sup))
-			slot_violation(&sup->proxy[i], "it took a ticket that nobody can have");
+			slot_violation(&sup->proxy[i], "it took an invalid ticket");
 	}
 }
 
@@ -81,8 +81,8 @@ void tickets_repair(struct supervisor *sup, uint32_t slot)
 		return;
 	page = region_map(sup->segments.proxy[slot].page, 0, PROXYPAGE_BYTES, true);
 	if (!page)
-		fatal(EX_OSERR, "cannot map the bakery page of proxy %u: %m", slot);
-	log_warn("proxy %u left a ticket that nobody can have: it is taken for %llu", slot,
+		fatal(EX_OSERR, "cannot map the ticket page of proxy %u: %m", slot);
+	log_warn("proxy %u left an invalid ticket; using %llu instead", slot,
 		 (unsigned long long)limit);
 	raise_limit(sup, limit);
 	atomic_store_explicit(&page->ticket, limit, memory_order_release);

@@ -169,7 +169,7 @@ static void begin(struct archiver *a)
 			close(pair[0]);
 	}
 	if (err != 0) {
-		log_error("the archiver cannot be started: %s", strerror(-err));
+		log_error("cannot start the archiver: %s", strerror(-err));
 		start_later(a);
 		return;
 	}
@@ -196,12 +196,12 @@ static void note_end(struct archiver *a, const siginfo_t *info)
 	char *why = a->last.why;
 
 	if (info->si_code == CLD_EXITED)
-		snprintf(why, ARCHIVE_WHY_MAX, "the archiver ended with code %d: the log says why",
-			 info->si_status);
+		snprintf(why, ARCHIVE_WHY_MAX,
+			 "the archiver exited with code %d; see the server log", info->si_status);
 	else
 		snprintf(why, ARCHIVE_WHY_MAX, "the archiver was killed by signal %d",
 			 info->si_status);
-	log_error("%s; it is started again, and nothing else depends on it", why);
+	log_error("%s; restarting it, clients are not affected", why);
 	a->copied += a->last.copied;
 	a->failed += a->last.failures + 1;
 	a->last.copied = a->last.failures = 0;
@@ -257,8 +257,8 @@ void archiver_close(struct supervisor *sup)
 	if (!sup->is_now)
 		(void)send(a->reports, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
 	if (!sup->is_now && poll(&end, 1, LAST_COPY_MS) <= 0)
-		log_warn("the archive does not take the end of the log in time: the next start "
-			 "brings it there");
+		log_warn("archive: timed out uploading the end of the WAL; the next start will "
+			 "upload it");
 	kill(a->pid, SIGKILL);
 	/* Not for ever: it may hang in a file system that is gone. */
 	(void)poll(&end, 1, LAST_COPY_MS);
@@ -302,8 +302,9 @@ bool archiver_needs(struct supervisor *sup, uint32_t shard, int dir, uint64_t fi
 	atomic_fetch_add_explicit(&words(a)->given_up, 1, memory_order_relaxed);
 	if (a->said_ms == 0 || now_ms - a->said_ms >= SAY_EVERY_MS) {
 		a->said_ms = now_ms;
-		log_error("the archive lags too far behind: logs are removed that it lacks, and it "
-			  "will have a gap; the server's own data is complete");
+		log_error("the archive lags too far behind: removing WAL files that are not "
+			  "archived yet, which leaves a gap in the archive; local data is "
+			  "complete");
 	}
 	return false;
 }

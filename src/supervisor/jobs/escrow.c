@@ -63,8 +63,9 @@ static void on_message(void *arg, struct control_message *msg)
 		atomic_store_explicit(&words->kept[s], made->kept[s], memory_order_release);
 		doorbell_kick(a->sup->segments.shard[s].bell);
 		if (made->owed[s] != 0 && a->shard[s].owed == 0)
-			log_info("shard %u is behind in operations over several shards: its parts "
-				 "are safe in " LOG_DIR "/" ESCROW_NAME ", and the others go on",
+			log_info("shard %u lags in cross-shard transactions: its pending writes "
+				 "are saved in " LOG_DIR "/" ESCROW_NAME
+				 ", and the other shards continue",
 				 s);
 		a->shard[s].owed = made->owed[s];
 	}
@@ -84,8 +85,8 @@ static void note_failure(struct escrow_agent *a)
 	a->sup->segments.clock_map->escrow.failures++;
 	a->sup->segments.clock_map->escrow.is_missing = a->order.key != 0;
 	if (a->order.is_last)
-		log_error("the end of the logs, or their escrow, cannot be written: unless the "
-			  "memory is kept, the last writes may be LOST");
+		log_error("cannot write the end of the WALs or their escrow file: unless shared "
+			  "memory is preserved, the last writes may be LOST");
 	a->needs_stand_in |= a->order.key == 0;
 	a->next_ms = clock_mono_ms() + PAUSE_MS;
 }

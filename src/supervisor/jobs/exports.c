@@ -24,11 +24,8 @@
 #include "process/spawn.h"
 #include "wal/logswitch.h"
 
-#define NO_LOG \
-	"ERR an RDB file is made from checkpoints and logs: this server runs with appendonly = no"
-#define NEW_LOG \
-	"ERR an RDB file is made from checkpoints and logs, which do not hold all data yet: try " \
-	"again later"
+#define NO_LOG "ERR RDB export requires the WAL, but appendonly is no"
+#define NEW_LOG "ERR RDB export requires a complete first checkpoint; try again later"
 
 /* For the data that it holds at a time; less only makes it slower. */
 #define MEMORY_MIN (32ull << 20)
@@ -100,8 +97,8 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	if (!spawn_has_ended(x->pidfd, &info))
 		return;
 	if (info.si_code != CLD_EXITED)
-		log_error("the exporter (pid %d) was killed by signal %d; no data is touched by "
-			  "that",
+		log_error("the exporter (pid %d) was killed by signal %d; the dataset is not "
+			  "affected",
 			  (int)x->pid, info.si_status);
 	release_files(x);
 	ev_io_stop(loop, &x->death);
@@ -230,7 +227,7 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 	x->saves = request->saves;
 	fd = begin(x);
 	if (fd < 0) {
-		snprintf(why, sizeof(why), "ERR the exporter cannot be started: %s", strerror(-fd));
+		snprintf(why, sizeof(why), "ERR cannot start the exporter: %s", strerror(-fd));
 		log_error("%s", why + strlen("ERR "));
 		note_end(x, false);
 		refuse(proxy, request, 1, why);
@@ -259,7 +256,7 @@ bool exports_finish(struct supervisor *sup)
 	x->saves = 0;
 	x->pidfd = start(x, STDIN_FILENO, STDERR_FILENO, false);
 	if (x->pidfd < 0) {
-		log_error("the RDB file cannot be written: the exporter does not start: %s",
+		log_error("cannot write the RDB file: cannot start the exporter: %s",
 			  strerror(-x->pidfd));
 		return false;
 	}

@@ -93,8 +93,7 @@ void migrators_asked(struct slot *proxy, const struct control_request *request)
 		close(fd);
 		return;
 	}
-	snprintf(why, sizeof(why), "ERR the process that migrates keys cannot be started: %s",
-		 strerror(-fd));
+	snprintf(why, sizeof(why), "ERR cannot start bulkhead-migrate: %s", strerror(-fd));
 	log_warn("%s", why + strlen("ERR "));
 	channel_send_tail(&proxy->channel, CONTROL_RESULT, &answer, sizeof(answer), why,
 			  strlen(why), -1);

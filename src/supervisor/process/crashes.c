@@ -152,8 +152,8 @@ void crashes_open(struct supervisor *sup)
 		return;
 	}
 	if (log->magic != 0)
-		log_warn("the earlier node's crash list and quarantine are not as this version "
-			 "knows them: both start empty");
+		log_warn("the previous instance's crash list and quarantine have an unknown "
+			 "format; clearing both");
 	memset(log, 0, sizeof(*log));
 	log->crash_bytes = sizeof(struct crash);
 	log->quarantined_bytes = sizeof(struct quarantined);
@@ -256,7 +256,7 @@ static void judge(struct supervisor *sup, const struct crash *crash)
 		return;
 	q = entry_for(sup->crashes, fingerprint);
 	if (!q) {
-		log_error("quarantine is full: fingerprint %016" PRIx64 " stays allowed",
+		log_error("quarantine is full: fingerprint %016" PRIx64 " was not added",
 			  fingerprint);
 		return;
 	}

@@ -132,9 +132,11 @@ static void describe_cause(const struct death *d, char *dst, size_t size)
 			 d->info.si_code == CLD_DUMPED ? ", core dumped" : "",
 			 d->panicked == UINT32_MAX ? ", panic" : "");
 	else if (d->info.si_status == 0 && !is_clean(d))
-		snprintf(dst, size, "exit 0 before its work was done");
+		snprintf(dst, size, "exited prematurely with code 0");
 	else if (d->info.si_status == EX_CONFIG)
-		snprintf(dst, size, "exit %d: it refuses its configuration, see its own log line",
+		snprintf(dst, size,
+			 "exit %d: it rejected its configuration or data files, see its "
+			 "messages in the server log",
 			 d->info.si_status);
 	else
 		snprintf(dst, size, "exit %d", d->info.si_status);
@@ -185,12 +187,13 @@ static void log_death(const struct slot *slot, const struct crash *c)
 
 	crash_request_text(&c->request, request, sizeof(request));
 	if (slot->role == ROLE_WORKER && !slot->sup->is_stopping)
-		next = slot->start.mode != START_COLD ? "; its data is in place (warm start)"
+		next = slot->start.mode != START_COLD
+			       ? "; its data is intact in shared memory (warm start)"
 		       : logswitch_has_shard(slot)
-			       ? "; its data comes back from the log (cold start)"
+			       ? "; its data will be recovered from disk (cold start)"
 			       : "; its data is LOST (cold start)";
 	log_error("%s: %s%s%s%s%s%s", slot_label(slot), c->cause,
-		  request[0] ? " while it ran " : "", request, c->text[0] ? ": " : "", c->text,
+		  request[0] ? " while running " : "", request, c->text[0] ? ": " : "", c->text,
 		  next);
 }
 
@@ -204,7 +207,7 @@ static void record(struct slot *slot, const struct death *d)
 		snprintf(slot->reason, sizeof(slot->reason), "%s", crash.cause);
 	if (is_clean(d)) {
 		log_info("%s: %s", slot_label(slot),
-			 d->is_asked ? "stopped" : "gives way to a successor");
+			 d->is_asked ? "stopped" : "restarting at its own request");
 		return;
 	}
 	log_death(slot, &crash);

@@ -54,7 +54,7 @@ static void check_beat(struct slot *slot, uint32_t elapsed_ms)
 
 	if (beat != slot->beat) {
 		if (slot->is_warned)
-			log_info("%s shows signs of life again, after %u ms", slot_label(slot),
+			log_info("%s: heartbeat resumed after %u ms", slot_label(slot),
 				 slot->still_ms);
 		slot->beat = beat;
 		slot->still_ms = 0;
@@ -65,9 +65,9 @@ static void check_beat(struct slot *slot, uint32_t elapsed_ms)
 	if (is_long_work(phase))
 		limit_ms *= BUSY_FACTOR;
 	if (slot->still_ms >= limit_ms) {
-		snprintf(slot->reason, sizeof(slot->reason), "no sign of life for %u ms",
+		snprintf(slot->reason, sizeof(slot->reason), "no heartbeat for %u ms",
 			 slot->still_ms);
-		log_error("%s has shown no sign of life for %u ms: SIGABRT", slot_label(slot),
+		log_error("%s: no heartbeat for %u ms; sending SIGABRT", slot_label(slot),
 			  slot->still_ms);
 		slot->was_stalled = true;
 		slot->was_halted = is_stopped(slot);
@@ -76,9 +76,9 @@ static void check_beat(struct slot *slot, uint32_t elapsed_ms)
 	}
 	if (!slot->is_warned && slot->still_ms >= (uint32_t)s->worker_stall_warn_ms) {
 		slot->is_warned = true;
-		log_warn("%s has shown no sign of life for %u ms%s; at %llu ms it will be killed",
+		log_warn("%s: no heartbeat for %u ms%s; it will be killed at %llu ms",
 			 slot_label(slot), slot->still_ms,
-			 is_long_work(phase) ? " (it declared long work)" : "",
+			 is_long_work(phase) ? " (in a long operation)" : "",
 			 (unsigned long long)limit_ms);
 	}
 }

@@ -36,12 +36,12 @@ static void ask(struct restart_job *job)
 		admin_out(job->client, "%s: is %s (%s); starting it\n", slot_name(slot),
 			  slot_state_name(slot->policy.state), slot->reason);
 	else if (slot->policy.state == SLOT_STOPPING)
-		admin_out(job->client, "%s: is being stopped already\n", slot_name(slot));
+		admin_out(job->client, "%s: is already stopping\n", slot_name(slot));
 	else
 		admin_out(job->client, "%s: %s (pid %d, generation %u)\n", slot_name(slot),
 			  job->is_now ? "killed" : "asked to stop", (int)slot->pid,
 			  slot->generation);
-	log_info("%s: restart%s asked for by an operator", slot_label(slot),
+	log_info("%s: restart%s requested by an operator", slot_label(slot),
 		 job->is_now ? " without waiting" : "");
 	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
 }

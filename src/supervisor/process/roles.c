@@ -51,22 +51,22 @@ static void on_timer(struct ev_loop *loop, ev_timer *w, int events)
 	(void)events;
 	switch (slot->policy.state) {
 	case SLOT_STARTING:
-		snprintf(why, sizeof(why), "it has not said HELLO within %d ms", HELLO_MS);
+		snprintf(why, sizeof(why), "it did not send HELLO within %d ms", HELLO_MS);
 		break;
 	case SLOT_LOADING:
 		snprintf(why, sizeof(why), "it is not ready after %d ms", READY_MS);
 		break;
 	case SLOT_DRAINING:
 		if (slot->role == ROLE_GOSSIP) {
-			log_warn("%s has not finished within its deadline: SIGKILL",
-				 slot_label(slot));
+			log_warn("%s did not stop in time; sending SIGKILL", slot_label(slot));
 			slot_event(slot, SLOT_IN_THE_WAY);
 			return;
 		}
-		log_warn("%s has not finished within its deadline: SIGTERM", slot_label(slot));
+		log_warn("%s did not stop in time; sending SIGTERM", slot_label(slot));
 		break;
 	case SLOT_STOPPING:
-		log_warn("%s is still there after %d ms: SIGKILL", slot_label(slot), KILL_MS);
+		log_warn("%s is still running after %d ms; sending SIGKILL", slot_label(slot),
+			 KILL_MS);
 		break;
 	default:
 		break;
@@ -226,7 +226,7 @@ static void report_trouble(struct slot *slot, const struct policy_step *step)
 	if (slot->policy.state == SLOT_BACKOFF)
 		log_warn("%s: next start in %u ms", slot_name(slot), step->timer_ms);
 	else if (slot->policy.state == SLOT_HELD)
-		log_error("%s is held: %s; correct that, then: bulkheadctl restart %s",
+		log_error("%s is held: %s; fix the cause, then run: bulkheadctl restart %s",
 			  slot_name(slot), slot->reason, slot_name(slot));
 	else
 		return;

@@ -138,14 +138,14 @@ static void set_limits(const struct slot *slot)
 	if (getrlimit(RLIMIT_CORE, &core) == 0) {
 		core.rlim_cur = s->core_dump ? core.rlim_max : 0;
 		if (setrlimit(RLIMIT_CORE, &core) != 0)
-			log_warn("core dumps of %s cannot be switched: %m",
+			log_warn("cannot configure core dumps for %s: %m",
 				 program_name(slot->role));
 	}
 	if (slot->role == ROLE_WORKER && s->worker_sched_batch) {
 		struct sched_param zero = { 0 };
 
 		if (sched_setscheduler(0, SCHED_BATCH, &zero) != 0)
-			log_warn("SCHED_BATCH was refused: %m");
+			log_warn("cannot set SCHED_BATCH: %m");
 	}
 }
 
@@ -179,13 +179,13 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 		_exit(EX_TEMPFAIL);
 	/* For the role's seccomp filter, and so that no program it may start gains a privilege. */
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
-		log_warn("no_new_privs was refused: %m");
+		log_warn("cannot set no_new_privs: %m");
 	set_limits(slot);
 	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
 	snprintf(index, sizeof(index), "%u", slot->index);
 	snprintf(generation, sizeof(generation), "%u", slot->generation);
 	if (!set_descriptors(control, lifeline)) {
-		log_error("descriptors of %s: %m", program_name(slot->role));
+		log_error("cannot set up file descriptors for %s: %m", program_name(slot->role));
 		_exit(EX_OSERR);
 	}
 	execv(path, argv);
@@ -303,12 +303,12 @@ static _Noreturn void become_helper(const struct helper *h, pid_t supervisor, co
 	if (getppid() != supervisor)
 		_exit(EX_TEMPFAIL);
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
-		log_warn("no_new_privs was refused: %m");
+		log_warn("cannot set no_new_privs: %m");
 	if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + h->nice) != 0)
 		log_debug("priority of %s: %m", h->argv[0]);
 	set_oom_score(OOM_SCORE_HELPER);
 	if (!set_helper_descriptors(h)) {
-		log_error("descriptors of %s: %m", h->argv[0]);
+		log_error("cannot set up file descriptors for %s: %m", h->argv[0]);
 		_exit(EX_OSERR);
 	}
 	if (h->program != 0)

@@ -59,7 +59,7 @@ void clock_page_init(struct clockpage *page)
 void clock_page_resume(struct clockpage *page)
 {
 	if (page->magic != CLOCKPAGE_MAGIC)
-		fatal(EX_DATAERR, "the earlier node's clock page is damaged");
+		fatal(EX_DATAERR, "the previous instance's clock page is corrupt");
 	begin_run(page);
 }
 
@@ -82,7 +82,7 @@ void clock_page_update(struct supervisor *sup, uint32_t elapsed_ms)
 	bool is_slewing = next_us != target_us;
 
 	if (is_slewing && !sup->is_slewing)
-		log_warn("the system clock was set by %.3f s; the node's clock follows by %d %%, "
+		log_warn("the system clock jumped by %.3f s; slewing the node's clock by %d %% "
 			 "until they agree",
 			 (double)(target_us - now_us) / 1e6, CLOCK_SLEW_PERCENT);
 	if (!is_slewing && sup->is_slewing)

@@ -178,11 +178,11 @@ static void report(struct supervisor *sup)
 	if (state == sup->memory_state)
 		return;
 	if (state == MEMORY_FULL)
-		log_figures(m, "nearly all, so only what reads or removes is run");
+		log_figures(m, "nearly exhausted, only reads and deletions are accepted");
 	else if (state == MEMORY_TIGHT && sup->memory_state == MEMORY_EASY)
-		log_figures(m, "the data cannot grow any more");
+		log_figures(m, "writes that need more memory are rejected");
 	else if (state == MEMORY_EASY)
-		log_info("memory: enough is free again");
+		log_info("memory: usage is back below the limit");
 	sup->memory_state = state;
 }
 
@@ -202,14 +202,14 @@ void memory_probe_pages(struct supervisor *sup)
 	int64_t bytes = region_probe_page_bytes(wanted);
 
 	if (bytes < 0) {
-		log_debug("the size of pages cannot be found out: %s", strerror((int)-bytes));
+		log_debug("cannot determine the page size: %s", strerror((int)-bytes));
 		return;
 	}
 	if ((uint64_t)bytes == sup->arena_page_bytes)
 		return;
 	sup->arena_page_bytes = (uint64_t)bytes;
-	log_info("arenas get pages of %" PRId64 " KiB from the kernel", bytes / 1024);
+	log_info("arenas use pages of %" PRId64 " KiB", bytes / 1024);
 	if (wanted && bytes < REGION_HUGE_BYTES)
-		log_warn("huge-pages is yes, but the kernel gives none: "
-			 "/sys/kernel/mm/transparent_hugepage/shmem_enabled should be advise");
+		log_warn("huge-pages is yes, but the kernel provides none; set "
+			 "/sys/kernel/mm/transparent_hugepage/shmem_enabled to advise");
 }

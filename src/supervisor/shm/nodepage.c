@@ -69,7 +69,7 @@ static bool is_number_changed(const char *name, uint64_t is, uint64_t wanted, co
 	if (is == wanted)
 		return false;
 	snprintf(reason, size,
-		 "%s is %llu%s, but the data in memory was laid out with %llu%s: set it back", name,
+		 "%s is %llu%s, but the data in memory was created with %llu%s: set it back", name,
 		 (unsigned long long)wanted, unit, (unsigned long long)is, unit);
 	return true;
 }
@@ -80,25 +80,27 @@ bool nodepage_refuses(const struct nodepage *page, const struct node_shape *want
 	const struct node_shape *is = &page->shape;
 
 	if (page->magic != NODEPAGE_MAGIC) {
-		snprintf(reason, size, "the node page is damaged");
+		snprintf(reason, size, "the node page is corrupt");
 		return true;
 	}
 	if (page->abi != BH_ABI || page->layout_hash != layout_hash) {
 		snprintf(reason, size,
-			 "the data in memory was laid out by another version of Bulkhead (abi %u, "
-			 "layout %016llx; this is abi %u, layout %016llx): install that again",
+			 "the data in memory was created by another version of Bulkhead (abi "
+			 "%u, layout %016llx; this is abi %u, layout %016llx): reinstall that "
+			 "version",
 			 page->abi, (unsigned long long)page->layout_hash, BH_ABI,
 			 (unsigned long long)layout_hash);
 		return true;
 	}
 	if (is->shards < 1 || is->shards > BH_SHARDS_MAX || is->proxies < 1 ||
 	    is->proxies > BH_PROXIES_MAX) {
-		snprintf(reason, size, "the node page is damaged");
+		snprintf(reason, size, "the node page is corrupt");
 		return true;
 	}
 	if (wanted->proxies < is->proxies) {
 		snprintf(reason, size,
-			 "proxies is %u, but the node in memory has %u, and can only get more",
+			 "proxies is %u, but the node in memory has %u; reducing it requires a "
+			 "full stop",
 			 wanted->proxies, is->proxies);
 		return true;
 	}
@@ -160,10 +162,10 @@ static void await_end_of_earlier_node(struct supervisor *sup)
 		uint64_t now_ms = clock_mono_ms();
 
 		if (now_ms >= say_ms) {
-			log_warn("waiting for the last process of the earlier node to end; if it "
-				 "does not, find it with: pgrep -a bulkhead-");
-			notify_send("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for the last process "
-				    "of the earlier node to end",
+			log_warn("waiting for the last process of the previous instance to "
+				 "exit; if it does not, find it with: pgrep -a bulkhead-");
+			notify_send("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for the last "
+				    "process of the previous instance to exit",
 				    4 * SAY_EVERY_MS * 1000);
 			say_ms = now_ms + SAY_EVERY_MS;
 		}
@@ -214,7 +216,8 @@ static bool take_page(struct supervisor *sup)
 	uint32_t state;
 
 	if (why)
-		fatal(EX_DATAERR, "the node page that the service manager kept: %s", why);
+		fatal(EX_DATAERR, "cannot use the node page stored by the service manager: %s",
+		      why);
 	sup->segments.node = fd;
 	await_end_of_earlier_node(sup);
 	map_page(sup);
@@ -222,9 +225,9 @@ static bool take_page(struct supervisor *sup)
 	if (state == NODEPAGE_WHOLE)
 		return true;
 	if (state == NODEPAGE_TORN)
-		log_error("the service manager did not keep all of the earlier node's memory (is "
-			  "FileDescriptorStoreMax large enough?): %s",
-			  sup->settings.appendonly ? "the data comes back from the log"
+		log_error("the service manager did not keep all of the previous instance's "
+			  "memory (is FileDescriptorStoreMax large enough?): %s",
+			  sup->settings.appendonly ? "recovering the data from disk"
 						   : "its data is LOST, starting empty");
 	region_unmap(sup->segments.node_map, NODEPAGE_BYTES);
 	close(sup->lifeline_fd);
@@ -253,7 +256,7 @@ bool nodepage_open(struct supervisor *sup)
 	if (nodepage_refuses(sup->segments.node_map, &wanted, arena_layout_hash(), reason,
 			     sizeof(reason)))
 		fatal(EX_CONFIG, "%s", reason);
-	log_info("taking over the memory of an earlier node of %u shards",
+	log_info("taking over the shared memory of the previous instance (%u shards)",
 		 sup->segments.node_map->shape.shards);
 	return true;
 }
@@ -277,9 +280,10 @@ void nodepage_tear(struct supervisor *sup, const char *name, int err)
 {
 	struct nodepage *page = sup->segments.node_map;
 
-	log_warn("the service manager does not take '%s' (%s): a restart of the service will start "
-		 "%s",
+	log_warn("the service manager did not store '%s' (%s): a restart of the service will "
+		 "start %s",
 		 name, strerror(-err),
-		 sup->settings.appendonly ? "from the log, which takes longer" : "empty");
+		 sup->settings.appendonly ? "with a recovery from disk, which takes longer"
+					  : "empty");
 	atomic_store_explicit(&page->state, NODEPAGE_TORN, memory_order_release);
 }

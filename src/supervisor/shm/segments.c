@@ -56,18 +56,18 @@ static int create_pair(const char *name, uint64_t bytes, int *fd, int *fd_ro)
 static void must_take_back(const char *name, uint64_t bytes, int *fd, int *fd_ro)
 {
 	char memfd_name[sizeof(MEMFD_PREFIX) + NAME_BYTES];
-	const char *why = "it is not among what came back";
+	const char *why = "the service manager did not return it";
 	int rw = fdstore_take(name), ro;
 
 	snprintf(memfd_name, sizeof(memfd_name), MEMFD_PREFIX "%s", name);
 	if (rw >= 0)
 		why = region_refusal(rw, memfd_name, bytes);
 	if (why)
-		fatal(EX_DATAERR, "the segment %s of the earlier node cannot be taken over: %s",
-		      name, why);
+		fatal(EX_DATAERR, "cannot take over segment %s of the previous instance: %s", name,
+		      why);
 	ro = region_reopen_readonly(rw);
 	if (ro < 0)
-		fatal(EX_OSERR, "cannot open the segment %s again: %s", name, strerror(-ro));
+		fatal(EX_OSERR, "cannot reopen segment %s: %s", name, strerror(-ro));
 	*fd = rw;
 	*fd_ro = ro;
 }
@@ -155,7 +155,7 @@ static void have_shard(struct supervisor *sup, uint32_t i)
 
 static void write_proxypage_header(int fd, uint32_t slot)
 {
-	struct proxypage *page = must_map(fd, PROXYPAGE_BYTES, true, "bakery page");
+	struct proxypage *page = must_map(fd, PROXYPAGE_BYTES, true, "ticket page");
 
 	page->abi = BH_ABI;
 	page->slot = slot;
@@ -192,8 +192,8 @@ static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t p
 		fate = NODEPAGE_DEAD |
 		       atomic_load_explicit(&p->page_map->intent, memory_order_acquire);
 		if (fate != NODEPAGE_DEAD)
-			log_warn("proxy %u of the earlier node died while it published ticket "
-				 "%llu: that operation is void",
+			log_warn("proxy %u of the previous instance died while publishing "
+				 "ticket %llu: that cross-shard transaction is aborted",
 				 slot, (unsigned long long)(fate & ~NODEPAGE_DEAD));
 	}
 	atomic_store_explicit(&note->fate, fate, memory_order_release);
@@ -214,7 +214,7 @@ static void have_proxy(struct supervisor *sup, uint32_t i)
 	must_have(sup, is_kept, "proxypage", i, PROXYPAGE_BYTES, &p->page, &p->page_ro);
 	if (!is_kept)
 		write_proxypage_header(p->page, i);
-	p->page_map = must_map(p->page_ro, PROXYPAGE_BYTES, false, "bakery page");
+	p->page_map = must_map(p->page_ro, PROXYPAGE_BYTES, false, "ticket page");
 	p->bell = must_create_bell();
 	have_crashpage(&sup->proxy[i], is_kept);
 	for (uint32_t g = 0; is_kept && g < BH_RING_GENERATIONS; g++)

@@ -153,8 +153,7 @@ int fdstore_discard(bool may_wait)
 
 		if (r->fd < 0)
 			continue;
-		log_info("the service manager's descriptor '%.64s' is of no use any more: closed",
-			 r->name);
+		log_info("closed the unused descriptor '%.64s' from the service manager", r->name);
 		if (!is_taken(r->name)) {
 			int result = fdstore_remove(r->name, may_wait && err == 0);
 

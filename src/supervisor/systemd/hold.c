@@ -13,10 +13,9 @@ enum { ASK_EVERY_S = 10 };
  * begins anew with the same descriptors. */
 static void wait_for_operator(const char *text)
 {
-	log_error(
-		"this start has failed, but the earlier node's data is still kept. Correct the "
-		"cause, then: systemctl restart. To begin without that memory, with what is on the "
-		"disk: systemctl stop, then start");
+	log_error("startup failed, but the previous instance's data is still in shared memory. "
+		  "Fix the cause, then run systemctl restart. To discard that memory and recover "
+		  "from disk, run systemctl stop, then start");
 	for (;;) {
 		notify_send("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Failed, keeping the data: %.400s",
 			    3 * ASK_EVERY_S * 1000000, text);

@@ -52,7 +52,7 @@ static void read_address(const char *path)
 
 	if ((path[0] != '/' && path[0] != '@') || len < 2 ||
 	    len >= sizeof(notify_address.sun_path)) {
-		log_warn("NOTIFY_SOCKET is no usable address; systemd will not be notified");
+		log_warn("NOTIFY_SOCKET is not a valid address; systemd will not be notified");
 		return;
 	}
 	notify_address.sun_family = AF_UNIX;
@@ -62,7 +62,7 @@ static void read_address(const char *path)
 	/* It blocks, and every call but those that may wait says otherwise. */
 	notify_socket = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (notify_socket < 0) {
-		log_warn("no socket to notify systemd: %m");
+		log_warn("cannot create a socket to notify systemd: %m");
 		return;
 	}
 	setsockopt(notify_socket, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));

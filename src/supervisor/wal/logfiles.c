@@ -82,8 +82,8 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 	int pidfd, status = 0;
 
 	snprintf(shards, sizeof(shards), "%d", sup->settings.shards);
-	log_info("the log in %s/%s is that of %u shards: it is divided among %s", sup->dir, LOG_DIR,
-		 found, shards);
+	log_info("the WAL in %s/%s has %u shards; resharding to %s", sup->dir, LOG_DIR, found,
+		 shards);
 	pidfd = spawn_helper(sup, &divider, &pid);
 	if (pidfd < 0)
 		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-pidfd));
@@ -94,8 +94,7 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 		;
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
 		fatal(EX_CONFIG,
-		      "the log cannot be divided among %s shards: mend what is said above, "
-		      "or set shards back to %u",
+		      "cannot reshard to %s shards: fix the error above, or set shards back to %u",
 		      shards, found);
 }
 
@@ -119,7 +118,8 @@ static void tell_of_old_logs(const struct supervisor *sup)
 	}
 	closedir(d);
 	if (newest[0])
-		log_warn("the start is without data: the last log was turned off, and is in %s/%s",
+		log_warn("starting empty: the WAL was disabled earlier, and its old files are "
+			 "in %s/%s",
 			 sup->dir, newest);
 }
 
@@ -139,7 +139,7 @@ void logfiles_open(struct supervisor *sup)
 	if (found == (uint32_t)s->shards)
 		return;
 	if (s->is_auto[SETTING_ID_shards]) {
-		log_info("shards: %u, as in the log in %s", found, sup->dir);
+		log_info("shards: %u, taken from the WAL in %s", found, sup->dir);
 		s->shards = (int)found;
 		return;
 	}
@@ -316,7 +316,7 @@ void logfiles_answer_base(struct supervisor *sup)
 static void asked_about_log(struct slot *worker, const struct control_log *request)
 {
 	if (request->request == LOG_GIVE_UP) {
-		log_error("%s cannot begin its log", slot_name(worker));
+		log_error("%s cannot create its WAL", slot_name(worker));
 		logswitch_give_up(worker->sup, request->number > 0 && request->number < ERRNO_MAX
 						       ? (int)request->number
 						       : EIO);
@@ -334,7 +334,7 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 	int dir, fd;
 
 	if (worker->log == 0 || request->request >= LOG_REQUEST__COUNT) {
-		slot_violation(worker, "it asks for a log that there is not");
+		slot_violation(worker, "it requested a nonexistent WAL file");
 		return;
 	}
 	if (request->request == LOG_BASE || request->request == LOG_GIVE_UP) {

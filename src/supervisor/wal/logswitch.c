@@ -74,8 +74,8 @@ static void make_aside_name(char name[LOG_NAME_BYTES])
 
 static void report_aside(const struct supervisor *sup, const char *name)
 {
-	log_warn("the log as it was up to now is kept in %s/%s; no start reads it: remove it, or, "
-		 "to go back to that data, give it the name " LOG_DIR " while the server is down",
+	log_warn("the old WAL is kept in %s/%s and will not be loaded: remove it or, to restore "
+		 "that data, rename it to " LOG_DIR " while the server is stopped",
 		 sup->dir, name);
 }
 
@@ -116,11 +116,11 @@ static bool remove_new(struct supervisor *sup)
 		sup->log.remover = remove_in_background(sup);
 		if (sup->log.remover > 0)
 			return false;
-		log_warn("%s/%s is left: %m", sup->dir, LOG_NEW_DIR);
+		log_warn("cannot remove %s/%s: %m", sup->dir, LOG_NEW_DIR);
 	} else if (waitpid(sup->log.remover, &status, WNOHANG) == 0) {
 		return false;
 	} else if (status != 0) {
-		log_warn("%s/%s cannot be removed", sup->dir, LOG_NEW_DIR);
+		log_warn("cannot remove %s/%s", sup->dir, LOG_NEW_DIR);
 	}
 	sup->log.remover = 0;
 	return true;
@@ -139,8 +139,8 @@ static int begin(struct supervisor *sup)
 	sup->log.number++;
 	sup->log.saved = 0;
 	set_state(sup, LOGSWITCH_BEGINS);
-	log_info("a log begins in %s/%s; it counts when all shards have been saved there, and "
-		 "until then the data is in memory only",
+	log_info("enabling the WAL in %s/%s; the data is in memory only until every shard has a "
+		 "checkpoint there",
 		 sup->dir, LOG_NEW_DIR);
 	return 0;
 }
@@ -152,8 +152,8 @@ void logswitch_give_up(struct supervisor *sup, int error)
 	if (!is_beginning || sup->log.error != 0)
 		return;
 	sup->log.error = error;
-	log_error("the log cannot be begun: %s; appendonly is set back to no, and the data is in "
-		  "memory only, as before",
+	log_error("cannot enable the WAL: %s; appendonly is reset to no, and the data remains "
+		  "in memory only",
 		  strerror(error));
 }
 
@@ -161,7 +161,7 @@ void logswitch_set_back(struct supervisor *sup, const char *error)
 {
 	sup->log.is_set_back = false;
 	if (error)
-		log_warn("appendonly cannot be set back yet: %s", error);
+		log_warn("cannot reset appendonly yet: %s", error);
 }
 
 /* In one step, whatever there was before; a power failure leaves one or the other. Workers sync the
@@ -206,7 +206,7 @@ bool logswitch_saved(struct slot *worker)
 		return false;
 	}
 	set_state(sup, LOGSWITCH_WHOLE);
-	log_info("all shards have been saved: the log in %s/%s counts from now on", sup->dir,
+	log_info("all shards have a checkpoint: the WAL in %s/%s is now in effect", sup->dir,
 		 LOG_DIR);
 	logfiles_answer_base(sup);
 	return true;
@@ -240,7 +240,7 @@ static bool have_all_followed(struct supervisor *sup)
 			return false;
 		if (worker->log == number)
 			continue;
-		log_info("%s: gives way to a successor %s a log", slot_label(worker),
+		log_info("%s: restarting %s a WAL", slot_label(worker),
 			 number != 0 ? "with" : "without");
 		slot_event(worker, SLOT_RESTART);
 		return false;
@@ -285,8 +285,8 @@ void logswitch_turn(struct supervisor *sup)
 	if (sup->log.state == LOGSWITCH_ENDS) {
 		err = put_aside(sup);
 		if (err != 0)
-			log_error("the log that ends here keeps its name %s/%s, and the next start "
-				  "with appendonly = yes will read it: %s",
+			log_error("cannot rename the disabled WAL %s/%s, so the next start with "
+				  "appendonly = yes will load its stale data: %s",
 				  sup->dir, LOG_DIR, strerror(-err));
 		set_state(sup, LOGSWITCH_OFF);
 	} else if (sup->log.state == LOGSWITCH_ABANDONED && remove_new(sup)) {
@@ -313,12 +313,13 @@ static void go_on(struct supervisor *sup)
 	set_state(sup, LOGSWITCH_OFF);
 	if (is_wanted && sup->settings.archive[0])
 		fatal(EX_CONFIG,
-		      "an archive is made of a log that counts, and one begins only now: "
-		      "start without archive first");
+		      "cannot archive before the first checkpoint is complete: start once "
+		      "without archive");
 	if (err == 0 && is_wanted)
 		err = begin(sup);
 	if (err != 0)
-		fatal(EX_CANTCREAT, "the log's directories in %s: %s", sup->dir, strerror(-err));
+		fatal(EX_CANTCREAT, "cannot prepare the WAL directories in %s: %s", sup->dir,
+		      strerror(-err));
 }
 
 void logswitch_open(struct supervisor *sup)
@@ -331,7 +332,7 @@ void logswitch_open(struct supervisor *sup)
 	sup->log.number = 1;
 	set_state(sup, sup->settings.appendonly ? LOGSWITCH_WHOLE : LOGSWITCH_OFF);
 	if (!sup->settings.appendonly && log_count_shards(sup->dir_fd) > 0)
-		log_warn("there is data in %s/%s, which is not read, because appendonly is no; a "
-			 "start with yes reads it",
+		log_warn("the data in %s/%s is not loaded because appendonly is no; start with "
+			 "appendonly = yes to load it",
 			 sup->dir, LOG_DIR);
 }
