@@ -94,7 +94,7 @@ static void arm_from_environment(void)
 		size_t n = strcspn(spec, ",");
 
 		if (!arm_point(spec, n))
-			fatal(EX_CONFIG, "%s: cannot understand \"%s\"", FAULT_VARIABLE, spec);
+			fatal(EX_CONFIG, "%s: cannot parse \"%s\"", FAULT_VARIABLE, spec);
 		spec += n;
 		spec += *spec == ',';
 	}

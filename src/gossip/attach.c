@@ -173,7 +173,7 @@ void attach_read_control(struct gossip *g)
 	if (rc == -EAGAIN)
 		return;
 	if (rc == 0) {
-		log_info("the supervisor is gone: stopping");
+		log_info("the supervisor has exited; stopping");
 		gossip_exit(g);
 	}
 	if (rc < 0)

@@ -125,15 +125,15 @@ const char *region_refusal(int fd, const char *name, uint64_t bytes)
 	struct stat st;
 
 	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || seals < 0)
-		return "it is no shared memory";
+		return "it is not shared memory";
 	if (!has_name(fd, name))
-		return "it has another name";
+		return "its name does not match";
 	if (st.st_size < 0 || (uint64_t)st.st_size != bytes)
-		return "it has another size";
+		return "its size does not match";
 	if ((seals & wanted) != wanted || (seals & unwanted) != 0)
-		return "its size or its content is not sealed as it should be";
+		return "it lacks the required seals";
 	if (st.st_uid != geteuid() || (st.st_mode & 07777 & ~(mode_t)S_IRUSR) != 0)
-		return "others may open it";
+		return "its permissions let other users open it";
 	if ((fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR)
 		return "it is not open for writing";
 	return NULL;

@@ -36,13 +36,13 @@ static bool read_begin(struct checkpoint_reader *r, const uint8_t *p, uint32_t n
 {
 	struct note_begin begin;
 	if (r->has_begun || n != sizeof(begin))
-		return damaged(r, "a begin where there is none");
+		return damaged(r, "unexpected header record");
 	memcpy(&begin, p, sizeof(begin));
 	if (begin.magic != CHECKPOINT_MAGIC || begin.version < CHECKPOINT_VERSION ||
 	    begin.version > CHECKPOINT_VERSION_REPLICATED)
-		return damaged(r, "not a checkpoint that this version reads");
+		return damaged(r, "unsupported checkpoint format");
 	if (begin.shards == 0 || begin.shards > BH_SHARDS_MAX || begin.shard >= begin.shards)
-		return damaged(r, "a shard that cannot be");
+		return damaged(r, "invalid shard number");
 	r->facts.shard = begin.shard;
 	r->facts.shards = begin.shards;
 	r->facts.begun_ms = begin.begun_ms;
@@ -67,13 +67,13 @@ static bool read_end(struct checkpoint_reader *r, const uint8_t *p, uint32_t n)
 	struct note_end end;
 	unsigned first, last;
 	if (n != sizeof(end))
-		return damaged(r, "a damaged end");
+		return damaged(r, "corrupt end record");
 	memcpy(&end, p, sizeof(end));
 	taken(r, &first, &last);
 	bool has_all = last + 1 - first == partition_first(r->facts.shard + 1, r->facts.shards) -
 						   partition_first(r->facts.shard, r->facts.shards);
 	if (has_all && count_keys(r->sh, first, last) != end.keys)
-		return damaged(r, "fewer or more keys than were written");
+		return damaged(r, "key count mismatch");
 	tx_stamp_seen(r->sh, end.hlc);
 	r->facts.cut = end.cut;
 	r->facts.operation = end.operation;
@@ -86,12 +86,12 @@ static bool read_library(struct checkpoint_reader *r, const uint8_t *p, uint32_t
 {
 	struct note_library head;
 	if (n < sizeof(head))
-		return damaged(r, "a damaged library");
+		return damaged(r, "corrupt function library");
 	memcpy(&head, p, sizeof(head));
 	p += sizeof(head);
 	n -= (uint32_t)sizeof(head);
 	if (!library_is_valid(head.name_len, head.code_len, head.functions, p, n))
-		return damaged(r, "a damaged library");
+		return damaged(r, "corrupt function library");
 	libraries_put(r->sh, head.name_len, head.code_len, head.functions, p, n);
 	return true;
 }
@@ -100,14 +100,14 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 {
 	struct note note;
 	if ((size_t)(end - *at) < sizeof(note))
-		return damaged(r, "a record that is cut off");
+		return damaged(r, "truncated record");
 	memcpy(&note, *at, sizeof(note));
 	const uint8_t *p = *at + sizeof(note);
 	if (note.bytes > (size_t)(end - p))
-		return damaged(r, "a record that is cut off");
+		return damaged(r, "truncated record");
 	*at = p + note.bytes;
 	if (note.kind != NOTE_BEGIN && !r->has_begun)
-		return damaged(r, "no begin");
+		return damaged(r, "missing header record");
 	switch (note.kind) {
 	case NOTE_BEGIN:
 		return read_begin(r, p, note.bytes);
@@ -119,7 +119,7 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 	case NOTE_LIBRARY:
 		return read_library(r, p, note.bytes);
 	default:
-		return damaged(r, "a record of an unknown kind");
+		return damaged(r, "unknown record type");
 	}
 }
 
@@ -132,7 +132,7 @@ static bool apply_to_dbs(struct checkpoint_reader *r, const struct effect *e)
 	if (e->kind == EFFECT_MEMBERSHIP)
 		return effect_apply(r->sh, e);
 	if (e->kind != EFFECT_FLUSH && e->kind != EFFECT_SWAPDB)
-		return damaged(r, "a record that does not belong there");
+		return damaged(r, "unexpected record");
 	taken(r, &first, &last);
 	if (first > last)
 		return true;
@@ -148,7 +148,7 @@ static bool read_effect(struct checkpoint_reader *r, const uint8_t **at, const u
 	struct effect e;
 	size_t used = effect_decode(*at, (size_t)(end - *at), &e);
 	if (used == 0 || !r->has_begun)
-		return damaged(r, "a record that is none");
+		return damaged(r, "malformed record");
 	*at += used;
 	if (e.partition == EFFECT_ALL_PARTITIONS)
 		return apply_to_dbs(r, &e);
@@ -156,7 +156,8 @@ static bool read_effect(struct checkpoint_reader *r, const uint8_t **at, const u
 		return damaged(r, "a key of another shard");
 	if (e.partition < r->first || e.partition > r->last)
 		return true;
-	return effect_apply(r->sh, &e) || damaged(r, "a record that does not fit those before it");
+	return effect_apply(r->sh, &e) ||
+	       damaged(r, "a record is inconsistent with earlier records");
 }
 
 /* ---- blocks ---- */
@@ -173,7 +174,7 @@ static void read_records(void *arg)
 	bool is_good = true;
 	while (is_good && rd->p < rd->end) {
 		if (rd->r->is_complete)
-			is_good = damaged(rd->r, "records behind the end");
+			is_good = damaged(rd->r, "data after the end record");
 		else if (*rd->p == 0)
 			is_good = read_note(rd->r, &rd->p, rd->end);
 		else
@@ -206,7 +207,7 @@ enum checkpoint_read checkpoint_read(struct checkpoint_reader *r, const void *p,
 		memcpy(&head, p, sizeof(head));
 	r->needs = sizeof(head) + head.bytes;
 	if (r->is_complete || head.bytes > BLOCK_BYTES_MAX) {
-		(void)damaged(r, "no block of this file");
+		(void)damaged(r, "invalid block header");
 		return CHECKPOINT_DAMAGED;
 	}
 	if (n < r->needs)
@@ -215,7 +216,7 @@ enum checkpoint_read checkpoint_read(struct checkpoint_reader *r, const void *p,
 	uint32_t crc = crc32c(r->crc, &head.bytes, sizeof(head.bytes));
 	crc = crc32c(crc, records, head.bytes);
 	if (head.bytes == 0 || crc != head.crc) {
-		(void)damaged(r, "a wrong checksum");
+		(void)damaged(r, "checksum mismatch");
 		return CHECKPOINT_DAMAGED;
 	}
 	r->crc = crc;

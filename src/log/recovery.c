@@ -84,7 +84,7 @@ static enum checkpoint_read read_blocks(struct checkpoint_reader *r, struct chec
 	}
 	if (state != CHECKPOINT_SHORT)
 		return state;
-	r->why = f->error != 0 ? strerror(f->error) : "it ends too early";
+	r->why = f->error != 0 ? strerror(f->error) : "it is truncated";
 	return CHECKPOINT_DAMAGED;
 }
 
@@ -162,7 +162,7 @@ static const char *apply_effects(struct shard *sh, const struct wal_view *frame,
 		struct effect e;
 		size_t n = effect_decode(at, (size_t)(end - at), &e);
 		if (n == 0)
-			return "it holds no effects";
+			return "malformed WAL record";
 		at += n;
 		bool is_for_all = e.partition == EFFECT_ALL_PARTITIONS;
 		if (!is_for_all && (e.partition < first || e.partition > last))
@@ -170,7 +170,7 @@ static const char *apply_effects(struct shard *sh, const struct wal_view *frame,
 		if (!is_for_all && FAULT_BREAKS("log.stamps") && seems_applied(sh, &e))
 			continue;
 		if (is_for_all ? !apply_to_all(sh, &e, first, last) : !effect_apply(sh, &e))
-			return "it does not fit what comes before it";
+			return "a record is inconsistent with earlier records";
 	}
 	return NULL;
 }

@@ -239,7 +239,8 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	} else if (*states < STATES_IN_FLIGHT_MAX) {
 		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE)
 			status_log(m, false,
-				   "peer %s: state sync from node %u, whose backlog does not reach",
+				   "peer %s: state sync from node %u, whose backlog no longer "
+				   "has the missing writes",
 				   l->peer->address, l->peer->node_id);
 		if (partset_has(&l->repair.got_state, p) && r->refusal == REFUSAL_NONE)
 			status_set_error(m, &l->peer->error, l->stream,

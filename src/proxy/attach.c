@@ -195,7 +195,7 @@ static void dispatch_control(struct control_message *msg)
 		proxy.is_stopping = true;
 		break;
 	default:
-		log_warn("control message %u is not for a proxy", msg->head.type);
+		log_warn("unexpected control message %u", msg->head.type);
 		break;
 	}
 }
@@ -208,7 +208,7 @@ void attach_read_control(void)
 		if (rc == -EAGAIN)
 			return;
 		if (rc == 0) {
-			log_info("the supervisor is gone: stopping");
+			log_info("the supervisor has exited; stopping");
 			proxy.is_stopping = proxy.is_orphan = true;
 			return;
 		}
@@ -216,7 +216,8 @@ void attach_read_control(void)
 			panic("control socket: %s", strerror(-rc));
 		bool was_going = proxy.is_going;
 		if (msg.head.generation != proxy.generation)
-			log_warn("control message of generation %u dropped", msg.head.generation);
+			log_warn("dropped a control message for generation %u",
+				 msg.head.generation);
 		else
 			dispatch_control(&msg);
 		if (msg.fd >= 0)

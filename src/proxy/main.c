@@ -295,7 +295,7 @@ int main(int argc, char **argv, char **envp)
 		return check_certificates();
 	mem_keep_freed();
 	if (!region_reserve_window())
-		fatal(EX_OSERR, "the address window for shared memory is taken");
+		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-proxy SLOT GENERATION (started by bulkheadd)");
 	proxy.slot = parse_number(argv[1], "slot", BH_PROXIES_MAX - 1);
@@ -305,7 +305,7 @@ int main(int argc, char **argv, char **envp)
 	proctitle_set("bulkhead-proxy: slot %u", proxy.slot);
 	proxy.loop = ev_default_loop(EVFLAG_AUTO);
 	if (!proxy.loop)
-		fatal(EX_OSERR, "no event loop");
+		fatal(EX_OSERR, "cannot create the event loop");
 	signal(SIGPIPE, SIG_IGN);
 	list_init(&proxy.clients);
 	list_init(&proxy.dirty);

@@ -94,7 +94,7 @@ static bool take_element(struct taking *t)
 	is_good = is_good && give(t, number, s);
 	rdb_string_fini(&s[0]);
 	rdb_string_fini(&s[1]);
-	return is_good || rdb_file_fail(t->f, "a damaged element");
+	return is_good || rdb_file_fail(t->f, "corrupt element");
 }
 
 bool rdb_file_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)

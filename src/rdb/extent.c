@@ -53,7 +53,7 @@ static bool len_after(struct rdb_file *f, unsigned head, uint64_t *ret)
 	unsigned more = head >> 6 == LEN_6 ? 0 : head >> 6 == LEN_14 ? 1 : head == LEN_32 ? 4 : 8;
 	uint64_t v = more <= 1 ? head & LEN_MASK : 0;
 	if (more == 8 && head != LEN_64)
-		return rdb_file_fail(f, "a length of no known form");
+		return rdb_file_fail(f, "unknown length encoding");
 	const uint8_t *p = rdb_file_take(f, more);
 	if (p == NULL)
 		return false;
@@ -95,10 +95,10 @@ bool rdb_file_text(struct rdb_file *f, struct buf *out)
 	if (!rdb_file_pass_string(f))
 		return false;
 	if (f->is_dropping)
-		return rdb_file_fail(f, "a name or text that is longer than any may be");
+		return rdb_file_fail(f, "a name or string exceeds the maximum length");
 	const uint8_t *p = input_held(f->in, &n);
 	if (!rdb_text_read(&p, p + n, f->value_max, out))
-		return rdb_file_fail(f, "a damaged string");
+		return rdb_file_fail(f, "corrupt string");
 	rdb_file_release(f);
 	return true;
 }
@@ -190,7 +190,7 @@ bool rdb_file_pass_module(struct rdb_file *f)
 		else if (piece == STRING)
 			is_good = rdb_file_pass_string(f);
 		else
-			is_good = rdb_file_fail(f, "data of a module that cannot be skipped");
+			is_good = rdb_file_fail(f, "module data that cannot be skipped");
 		if (!is_good)
 			return false;
 		rdb_file_release(f);
@@ -252,7 +252,7 @@ static bool pass_value(struct rdb_file *f)
 		break;
 	}
 	if (form == NULL || !form->is_known)
-		return rdb_file_fail(f, "a value of a kind that is not known");
+		return rdb_file_fail(f, "unknown value type");
 	f->collection = form->collection;
 	return form->collection == RDB_COLLECTION_NONE ? pass_elements(f, form)
 						       : probe_elements(f, form);

@@ -48,7 +48,7 @@ const uint8_t *rdb_file_take(struct rdb_file *f, size_t n)
 {
 	const uint8_t *p = input_take(f->in, n);
 	if (p == NULL)
-		(void)rdb_file_fail(f, "the file ends in the middle");
+		(void)rdb_file_fail(f, "the file is truncated");
 	return p;
 }
 
@@ -91,11 +91,11 @@ bool rdb_file_open(struct rdb_file *f)
 		return false;
 	for (unsigned i = MAGIC_BYTES; i < HEAD_BYTES; i++) {
 		if (p[i] < '0' || p[i] > '9')
-			return rdb_file_fail(f, "no RDB file: it lacks a version");
+			return rdb_file_fail(f, "not an RDB file: the version is missing");
 		version = 10 * version + (uint64_t)(p[i] - '0');
 	}
 	if (memcmp(p, "REDIS", MAGIC_BYTES) != 0)
-		return rdb_file_fail(f, "no RDB file: it does not begin with REDIS");
+		return rdb_file_fail(f, "not an RDB file: it does not begin with REDIS");
 	f->version = (unsigned)version;
 	if (version < 1 || version > RDB_VERSION_MAX)
 		return rdb_file_fail(f, "the file's version is not known: it is newer than Redis "
@@ -125,8 +125,9 @@ static bool is_checksum_right(struct rdb_file *f)
 		return false;
 	input_release(f->in);
 	return told == 0 || told == counted ||
-	       rdb_file_fail(f, "the checksum is wrong: something in the file is damaged, and may "
-				"have been taken for good");
+	       rdb_file_fail(f,
+			     "checksum mismatch: the file is corrupt, and keys already read from "
+			     "it may be wrong");
 }
 
 /* An operation that tells something of the next key, or of the file, but gives no item. */
@@ -160,7 +161,7 @@ static bool note(struct rdb_file *f, unsigned operation)
 		is_good = rdb_file_len(f, &unused) && rdb_file_len(f, &unused);
 		break;
 	default:
-		return rdb_file_fail(f, "an operation that is not known");
+		return rdb_file_fail(f, "unknown opcode");
 	}
 	if (is_good)
 		rdb_file_release(f);
@@ -198,7 +199,8 @@ enum rdb_item rdb_file_next(struct rdb_file *f)
 		case RDB_OP_LIBRARY:
 			return when(rdb_file_text(f, &f->text), RDB_ITEM_LIBRARY);
 		case RDB_OP_LIBRARY_BEFORE_7_0:
-			(void)rdb_file_fail(f, "a function of a test version of Redis 7.0");
+			(void)rdb_file_fail(
+				f, "a function in the format of a Redis 7.0 release candidate");
 			return RDB_ITEM_BAD;
 		case RDB_OP_MODULE:
 			f->is_dropping = true;

@@ -262,15 +262,14 @@ void sandbox_enter(enum role role, bool is_wanted)
 		return;
 	}
 	if (!is_wanted) {
-		log_warn("the sandbox is off: this process may ask anything of the kernel");
+		log_warn("the sandbox is off: system calls are not restricted");
 		return;
 	}
 	tzset(); /* reads a file; the first gmtime_r() would do it */
 	crashpage_name_calls(sandbox_call_name);
 	err = load(1u << role);
 	if (err != 0)
-		fatal(EX_CONFIG,
-		      "the kernel refuses the sandbox's filter: %s; see the setting sandbox",
+		fatal(EX_CONFIG, "cannot install the seccomp filter: %s; see the setting sandbox",
 		      strerror(-err));
 }
 
@@ -283,5 +282,5 @@ void sandbox_enter_exporter(void)
 	tzset();
 	err = load(EXPORTER);
 	if (err != 0)
-		log_warn("the kernel refuses the sandbox's filter: %s", strerror(-err));
+		log_warn("cannot install the seccomp filter: %s", strerror(-err));
 }

@@ -72,7 +72,7 @@ static void fetch(struct exec *x)
 		libraries_flush(x->sh);
 		copy_texts(x->sh, from);
 		copy_libraries(x->sh, from);
-		log_info("%llu scripts and %llu libraries are here again",
+		log_info("reloaded %llu scripts and %llu function libraries",
 			 (unsigned long long)from->texts.count,
 			 (unsigned long long)from->library_count);
 	}

@@ -50,7 +50,7 @@ void interrupt_start(lua_Hook fn)
 	hook = fn;
 	if (sigaction(SIGALRM, &action, NULL) != 0 ||
 	    timer_create(CLOCK_MONOTONIC, &event, &timer) != 0)
-		fatal(EX_OSERR, "no timer for scripts: %s", strerror(errno));
+		fatal(EX_OSERR, "cannot create the script timer: %s", strerror(errno));
 }
 
 void interrupt_begin(lua_State *L)

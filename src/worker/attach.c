@@ -256,7 +256,7 @@ static void dispatch(struct worker *w, struct control_message *msg)
 		w->is_stopping = true;
 		break;
 	default:
-		log_warn("control message %u is not for a worker", msg->head.type);
+		log_warn("unexpected control message %u", msg->head.type);
 		break;
 	}
 }
@@ -269,7 +269,7 @@ void worker_read_control(struct worker *w)
 		if (rc == -EAGAIN)
 			return;
 		if (rc == 0) {
-			log_info("the supervisor is gone: stopping");
+			log_info("the supervisor has exited; stopping");
 			w->is_stopping = true;
 			w->is_orphan = true;
 			return;
@@ -277,7 +277,8 @@ void worker_read_control(struct worker *w)
 		if (rc < 0)
 			panic("control socket: %s", strerror(-rc));
 		if (msg.head.generation != w->generation) {
-			log_warn("control message of generation %u dropped", msg.head.generation);
+			log_warn("dropped a control message for generation %u",
+				 msg.head.generation);
 		} else {
 			dispatch(w, &msg);
 		}

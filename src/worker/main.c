@@ -176,7 +176,7 @@ int main(int argc, char **argv, char **envp)
 {
 	static struct worker w;
 	if (!region_reserve_window())
-		fatal(EX_OSERR, "the address window for shared memory is taken");
+		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-worker SHARD GENERATION (started by bulkheadd)");
 	w.index = parse_number(argv[1], "shard", BH_SHARDS_MAX - 1);
@@ -186,7 +186,7 @@ int main(int argc, char **argv, char **envp)
 	proctitle_set("bulkhead-worker: shard %u", w.index);
 	w.loop = ev_default_loop(EVFLAG_AUTO);
 	if (!w.loop)
-		fatal(EX_OSERR, "no event loop");
+		fatal(EX_OSERR, "cannot create the event loop");
 	signal(SIGPIPE, SIG_IGN);
 	buf_init(&w.reply);
 	request_body_init(&w.body);

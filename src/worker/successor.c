@@ -85,14 +85,15 @@ static bool page_is_usable(const struct shardpage *page)
 static bool start_warm(struct worker *w, bool *ret_rolled_back)
 {
 	if (!page_is_usable(w->page) || !arena_attach(&w->shard, w->arena_memory, w->arena_bytes)) {
-		log_error("the memory of shard %u cannot be used by this build: cold start",
+		log_error("the shared memory of shard %u is incompatible with this build: cold "
+			  "start",
 			  w->index);
 		return false;
 	}
 	if (fence_recover(w, true)) {
 		tx_recover_commit(&w->shard);
 		w->page->stats.warm_starts++;
-		log_info("committed the request that was open, as the other shards did");
+		log_info("committed the interrupted request, as the other shards did");
 		return true;
 	}
 	switch (tx_recover(&w->shard, true)) {
@@ -100,10 +101,10 @@ static bool start_warm(struct worker *w, bool *ret_rolled_back)
 		break;
 	case TX_RECOVERY_ROLLED_BACK:
 		*ret_rolled_back = true;
-		log_info("rolled back the request that was open");
+		log_info("rolled back the interrupted request");
 		break;
 	case TX_RECOVERY_CORRUPT:
-		log_error("the undo area of shard %u contradicts itself: cold start", w->index);
+		log_error("the undo area of shard %u is corrupt: cold start", w->index);
 		return false;
 	}
 	w->page->stats.warm_starts++;
@@ -136,10 +137,10 @@ static void start_cold(struct worker *w)
 	if (log_load(w)) {
 		struct checkpoint_words *c = &w->page->checkpoint;
 		atomic_store_explicit(&c->reloaded, c->reload_wanted, memory_order_release);
-		log_warn("cold start of shard %u: its data is back from the log", w->index);
+		log_warn("cold start of shard %u: its data was recovered from disk", w->index);
 		return;
 	}
-	log_error("COLD START of shard %u: its %llu keys are gone (no log to recover from)",
+	log_error("COLD START of shard %u: its %llu keys are gone (no WAL to recover from)",
 		  w->index, (unsigned long long)keys);
 }
 
@@ -159,7 +160,7 @@ static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t o
 		if (request_ring_next(&l->reader, tail, &position, &head) != RING_RECORD ||
 		    position != open_position)
 			return;
-		log_error("the request that was running is answered WORKERLOST");
+		log_error("the interrupted request fails with WORKERLOST");
 		w->page->stats.worker_lost_replies++;
 		serve_refuse(w, l, &head, position, WORKERLOST);
 		doorbell_kick(w->proxy_bells[l->slot].fd);

@@ -132,8 +132,8 @@ static void look_at_lost_memory(struct worker *w)
 {
 	if (w->shard.tx.lost_bytes < WORKER_LOST_BYTES_MAX || w->is_stopping)
 		return;
-	log_info("%" PRIu64 " bytes of memory were lost by commands that ran out of undo space or "
-		 "arena: a successor takes over",
+	log_info("commands that ran out of undo space or arena leaked %" PRIu64 " bytes; "
+		 "restarting the worker to free them",
 		 w->shard.tx.lost_bytes);
 	w->is_stopping = true;
 }

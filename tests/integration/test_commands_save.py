@@ -6,7 +6,7 @@ import pytest
 
 from servers import KINDS, NODES, await_event, harness
 
-NO_LOG = "ERR checkpoints need a log: this server runs with appendonly = no"
+NO_LOG = "ERR checkpoints require the WAL, but appendonly is no"
 
 
 @pytest.fixture(params=KINDS)

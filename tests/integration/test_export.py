@@ -236,7 +236,7 @@ def test_replicas_are_refused(start):
     """There are no changes to send them after the file."""
     node = start("one_shard", appendonly="yes")
     wire = node.wire()
-    refusal = "ERR Bulkhead has no replicas of Redis' kind"
+    refusal = "ERR Redis replication is not supported"
     assert wire("REPLCONF", "listening-port", 6380, "capa", "eof", "capa", "psync2") == "OK"
     assert wire.error("PSYNC", "?", -1).startswith(refusal)
     assert wire.error("SYNC").startswith(refusal)
@@ -395,7 +395,7 @@ def test_damage_is_named(start, tmp_path):
     data[len(data) // 2] ^= 1
     path.write_bytes(data)
     code, _, err = ctl(node, tmp_path / "export.rdb")
-    assert code == 65 and f"wal/shard-0/{path.name} is damaged at offset" in err
+    assert code == 65 and f"wal/shard-0/{path.name} is corrupt at offset" in err
     assert not list(tmp_path.glob("export*"))
 
 
@@ -453,7 +453,7 @@ def test_rdb_on_save_fails(start):
 def test_settings(node):
     """Needs a log; a name is no path, and no client can choose it."""
     wire = node.wire()
-    assert "an RDB file is made from checkpoints: appendonly = yes" in wire.error("CONFIG", "SET", "rdb-on-save", "yes")
+    assert "RDB export requires appendonly = yes" in wire.error("CONFIG", "SET", "rdb-on-save", "yes")
     assert "immutable" in wire.error("CONFIG", "SET", "dbfilename", "other.rdb")
     done = subprocess.run([str(harness.BIN / "bulkheadd"), "--check", "--set", "dbfilename=../x"], capture_output=True,
                           text=True, check=False)

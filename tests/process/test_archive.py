@@ -154,7 +154,7 @@ def test_another_history(make_cluster, archive, place):
     assert first.split()[:2] == ["1", "2"] and first.split()[2] < second.split()[2] <= second.split()[3]
     assert archive.start_from(place, "--history", "1").client().get("a") == "late"
     assert "no history 3" in restore(place, "unused", "--history", "3", code=65)
-    assert "history 2 has no state" in restore(place, "unused", "--history", "2", "--to-time", str(early), code=65)
+    assert "history 2 has no restore point" in restore(place, "unused", "--history", "2", "--to-time", str(early), code=65)
 
 
 @pytest.mark.parametrize("shares_frames, length", [(False, 200000), (True, 200000), (True, 1)])
@@ -171,14 +171,14 @@ def test_a_history_that_ends_where_no_frame_does(make_cluster, place, shares_fra
     await_event("checkpoints are copied", lambda: (place / "manifest").exists() and
                 (place / "manifest").read_text().count("checkpoint") == 2)
     assert old.stop() == 0
-    assert "history 1 is continued" in archive_by_hand(old, place, "history", "cannot be written")
+    assert "continuing history 1" in archive_by_hand(old, place, "history", "cannot be written")
     new = make_cluster(shards=2, **logged())
     new.client().set(key, "y" * length)
     assert new.stop() == 0
     if shares_frames:
         shutil.rmtree(new.directory / "wal/shard-1")
         shutil.copytree(old.directory / "wal/shard-1", new.directory / "wal/shard-1")
-    assert "history 2 begins" in archive_by_hand(new, place, "history", "cannot be written")
+    assert "starting history 2" in archive_by_hand(new, place, "history", "cannot be written")
 
 
 # ---- an earlier time ----
@@ -241,11 +241,11 @@ def test_times_that_are_not_there(make_cluster, place, tmp_path):
     cluster.client().set("a", 1)
     await_archived(cluster)
     assert "does not reach back to 2001" in restore(place, tmp_path / "x", "--to-time", "2001-01-01T00:00:00Z", code=65)
-    assert "does not reach to 2060" in restore(place, tmp_path / "x", "--to-time", "2060-01-01T00:00:00Z", code=65)
-    assert "is no time" in restore(place, tmp_path / "x", "--to-time", "yesterday", code=64)
+    assert "does not reach 2060" in restore(place, tmp_path / "x", "--to-time", "2060-01-01T00:00:00Z", code=65)
+    assert "invalid time" in restore(place, tmp_path / "x", "--to-time", "yesterday", code=64)
     assert "there is no archive" in restore(tmp_path, tmp_path / "x", code=66)
     restore(place, tmp_path / "x")
-    assert "is there already" in restore(place, tmp_path / "x", code=73)
+    assert "already exists" in restore(place, tmp_path / "x", code=73)
 
 
 # ---- whoever dies, whatever fails ----
@@ -288,7 +288,7 @@ def test_a_killed_archiver(make_cluster, archive, place):
                                  if line.startswith("log 0")).split()
     for at in (int(end), int(end) + 5):
         (place / session / f"shard-0/{at:020}.log").write_text("never")
-    archive_by_hand(cluster, place, "is continued")
+    archive_by_hand(cluster, place, "continuing history")
     assert {p for p in place.rglob("*") if p.parent != place and p.is_file()} == named(place)
 
 
@@ -362,7 +362,7 @@ def test_another_place_in_its_stead(make_cluster, place):
     assert not (place / "manifest").exists()
     place.rename(place.parent / "empty")
     (place.parent / "unmounted").rename(place)
-    assert "history 1" in archive_by_hand(cluster, place, "is continued")
+    assert "history 1" in archive_by_hand(cluster, place, "continuing history")
 
 
 def test_too_much_waits(make_cluster, archive, place):
@@ -401,7 +401,7 @@ def archive_by_hand(cluster, place, *said):
 
 def keep_one_second(cluster, place):
     """What an archiver says that removes everything older."""
-    return archive_by_hand(cluster, place, "keeps nothing", "is damaged")
+    return archive_by_hand(cluster, place, "pruned files", "is corrupt")
 
 
 def test_a_damaged_checkpoint(make_cluster, archive, place):
@@ -413,7 +413,7 @@ def test_a_damaged_checkpoint(make_cluster, archive, place):
     original = checkpoints(cluster, 0)[0]
     whole = original.read_bytes()
     original.write_bytes(whole[:100] + bytes([whole[100] ^ 1]) + whole[101:])
-    assert "checkpoint of shard 0 is damaged" in archive_by_hand(cluster, place, "lacks a checkpoint")
+    assert "checkpoint of shard 0 is corrupt" in archive_by_hand(cluster, place, "lacks a checkpoint")
     assert [p.parent.name for p in place.rglob("*.checkpoint.*")] == ["shard-1"]
     original.write_bytes(whole)
     cluster.settings = archived(place)
@@ -445,10 +445,10 @@ def test_what_is_too_old_is_removed(make_cluster, archive, place):
     copy = next(place.rglob("*.checkpoint.*"))
     whole = copy.read_bytes()
     copy.write_bytes(whole[:-1] + bytes([whole[-1] ^ 1]))
-    assert "is damaged: nothing before it is removed" in keep_one_second(cluster, place)
+    assert "is corrupt: older files are not pruned" in keep_one_second(cluster, place)
     assert set(place.rglob("*.log")) == before
     copy.write_bytes(whole)
-    assert "keeps nothing" in keep_one_second(cluster, place)
+    assert "pruned files" in keep_one_second(cluster, place)
     assert (place / "manifest").read_text().count("history") == 1
     assert set(place.rglob("*.log")) < before
     assert archive.start_from(place, shards=1).client().get("a") == "2"
@@ -461,7 +461,7 @@ def test_two_servers_have_one_archive(make_cluster, archive, place):
     await_archived(server)
     tried_out = archive.start_from(place, shards=1, **archived(place))
     for cluster in (server, tried_out):
-        cluster.expect_errors(r"the archive cannot be written: another archiver has written there")
+        cluster.expect_errors(r"the archive cannot be written: another archiver has written to the archive")
     tried_out.client().set("a", 2)
     await_archived(tried_out)
     server.client().set("b", 3)
@@ -470,7 +470,7 @@ def test_two_servers_have_one_archive(make_cluster, archive, place):
     await_archived(server)
     assert server.stop() == 0
     time.sleep(1.1)  # so that it is older than a second
-    assert "keeps nothing" in keep_one_second(server, place)
+    assert "pruned files" in keep_one_second(server, place)
     assert (place / "manifest").read_text().count("history") == 1
     assert archive.start_from(place, shards=1).client().mget("a", "b") == ["1", "3"]
 

@@ -95,7 +95,7 @@ def test_data_that_changes_while_it_is_saved(make_cluster):
 def test_workers_killed_while_they_save(make_cluster, mode):
     rng = seeded()
     cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes", checkpoint_rate="1mb", **logged(mode))
-    cluster.expect_errors(r"have died while they saved it")
+    cluster.expect_errors(r"workers died repeatedly while writing it")
     load = cluster.load(clients=20, probes=1, fill=5000, patience=60).await_running()
     for i in range(long_or_short(100, 6)):
         with contextlib.suppress(redis.ResponseError):  # one is under way
@@ -152,10 +152,10 @@ def test_a_damaged_checkpoint(make_cluster, tmp_path):
     data = bytearray(newest.read_bytes())
     data[len(data) // 2] ^= 1
     newest.write_bytes(data)
-    cluster.expect_errors(r"is damaged at offset", r"cannot start", r"is held", r"exit 78")
+    cluster.expect_errors(r"is corrupt at offset", r"cannot start", r"is held", r"exit 78")
     cluster.launch()
     assert cluster.process.wait(60) == 78
-    assert f"{newest.name} is damaged at offset" in cluster.log()
+    assert f"{newest.name} is corrupt at offset" in cluster.log()
     for path in (tmp_path / "older").iterdir():
         if not (directory / path.name).exists():
             shutil.copy(path, directory)
@@ -183,7 +183,7 @@ def test_long_elements(make_cluster):
 def test_what_ends_two_workers_is_not_tried_again(make_cluster):
     """They die while they apply the same frame: the shard is held, until its operator has it tried once more."""
     cluster = make_cluster(shards=1, **logged())
-    cluster.expect_errors(r"worker 0 .*SIGSEGV", r"quarantine", r"exit 78", r"has ended 2 workers", r"is held")
+    cluster.expect_errors(r"worker 0 .*SIGSEGV", r"quarantine", r"exit 78", r"the worker died 2 times", r"is held")
     client = cluster.client()
     client.mset({f"k{i}": i for i in range(500000)})  # one frame that takes a while
     cluster.function_address("worker", 0, "effect_apply")  # it takes long only the first time
@@ -200,7 +200,7 @@ def test_what_ends_two_workers_is_not_tried_again(make_cluster):
         return slot["state"] == "held"
 
     await_event("the shard is held", is_held)
-    assert "applying the log's frame at position" in cluster.log()
+    assert "replay failed at WAL LSN" in cluster.log()
     cluster.ctl("restart", "worker", "0")
     assert cluster.client().dbsize() == 500000
 

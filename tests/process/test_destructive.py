@@ -18,7 +18,7 @@ def wal_files(cluster):
 def stopped_with_data(make_cluster, between):
     """Shard 1 has one key in an older file and one in its newest WAL file."""
     cluster = make_cluster(shards=2, **logged("always"))
-    cluster.expect_errors("cannot start", "exit 78", "is held", "has been emptied", "damaged", "set shards back")
+    cluster.expect_errors("cannot start", "exit 78", "is held", "has been emptied", "corrupt", "set shards back")
     keys = cluster.keys_on(1, 2)
     cluster.client().set(cluster.keys_on(0, 1)[0], "other")
     cluster.client().set(keys[0], "early")
@@ -50,7 +50,7 @@ def assert_all_refuse(cluster, tmp_path):
 @pytest.mark.parametrize("between,left", [("restart", b""), ("restart", b"\n"), ("checkpoint", b"")])
 def test_an_emptied_newest_file_is_refused(make_cluster, tmp_path, between, left):
     cluster, keys = stopped_with_data(make_cluster, between)
-    cluster.expect_errors("lacks its first files")
+    cluster.expect_errors("oldest WAL files of shard")
     path = newest_with_frames(cluster, 1)
     path.write_bytes(left)
     assert_all_refuse(cluster, tmp_path)

@@ -76,7 +76,7 @@ def test_a_damaged_log_is_not_divided(make_cluster):
     whole = bytes(data)
     data[len(data) // 2] ^= 1
     path.write_bytes(data)
-    cluster.expect_errors(r"is damaged at offset", r"set shards back to 2")
+    cluster.expect_errors(r"is corrupt at offset", r"set shards back to 2")
     cluster.shards = 3
     cluster.launch()
     assert cluster.process.wait(60) == 78
@@ -91,7 +91,7 @@ def test_the_checkpoint_of_a_division_is_missed(make_cluster):
     cluster.client().mset({f"k{i}": i for i in range(100)})
     start_with(cluster, 3)
     assert cluster.stop() == 0
-    cluster.expect_errors(r"cannot start", r"lacks its first files", r"is held", r"exit 78")
+    cluster.expect_errors(r"cannot start", r"oldest WAL files of shard", r"is held", r"exit 78")
     (cluster.directory / "wal/shard-1/000000000001.checkpoint").unlink()
     cluster.launch()
     assert cluster.process.wait(60) == 78

@@ -196,13 +196,13 @@ def test_who_waits_goes_down_as_well(make_node):
 
 def test_parts_that_end_workers_at_a_step_do_not_keep_the_node_down(make_node, fault_programs):
     node = make_node(programs=fault_programs, environment={"BULKHEAD_FAULT": "escrow.redo:1:kill"})
-    node.cluster.expect_errors(r"is LOST: it has ended the workers")
+    node.cluster.expect_errors(r"is LOST: workers died repeatedly")
     node.owe()
     node.send(["DEL", node.here[0], node.there[0]])
     await_event("shard 0 has run its half", lambda: not node.client.exists(node.here[0]))
     node.lose_power()
     node.start_again()
-    assert node.cluster.log().count("is LOST: it has ended") >= 2
+    assert node.cluster.log().count("is LOST: workers died") >= 2
 
 
 @pytest.mark.parametrize("way", ["start", "divide", "export"])
@@ -316,7 +316,7 @@ def test_without_an_escrow_writes_are_refused(make_node):
 @pytest.mark.parametrize("at", [20, -1])
 def test_a_damaged_escrow_is_refused(make_node, at):
     node = make_node()
-    node.cluster.expect_errors(r"wal/escrow cannot be used .* damaged", r"cannot start")
+    node.cluster.expect_errors(r"wal/escrow cannot be used .* corrupt", r"cannot start")
     node.owe()
     node.lose_power()
     content = bytearray(node.file.read_bytes())

@@ -396,7 +396,7 @@ def test_damaged_store(service):
     swapped = [(n, kept["replies-1"] if n == "replies-0" else kept["replies-0"] if n == "replies-1" else fd)
                for n, fd in cluster.manager.store]
     cluster.manager.store, right = swapped, cluster.manager.store
-    assert_held(cluster, "cannot take over segment replies-0 of the previous instance: it has another name")
+    assert_held(cluster, "cannot take over segment replies-0 of the previous instance: its name does not match")
     cluster.manager.store = right
     cluster.start_again()
 
@@ -434,4 +434,4 @@ def test_supervisor_dies_before_a_role_greets_it(role):
         ended = subprocess.run(["sh", "-c", 'exec "$0" 0 1 3<&0', harness.BIN / f"bulkhead-{role}"], stdin=theirs,
                                capture_output=True, text=True, timeout=60, check=False)
     assert ended.returncode == 0, ended.stderr
-    assert "the supervisor is gone" in ended.stderr and "error" not in ended.stderr
+    assert "the supervisor has exited" in ended.stderr and "error" not in ended.stderr

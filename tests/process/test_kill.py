@@ -140,7 +140,7 @@ def test_a_request_that_ends_every_worker(make_cluster):
     """DEBUG OOM wants more memory than there is. That is no crash, so each successor is warm and would run
     it again; after the third death it is answered, and what was there before is still there."""
     cluster = make_cluster(shards=1, proxies=1, enable_debug_command="yes", core_dump="no")
-    cluster.expect_errors(r"out of memory", r"worker 0 .*exit \d+", r"answered WORKERLOST")
+    cluster.expect_errors(r"out of memory", r"worker 0 .*exit \d+", r"fails with WORKERLOST")
     client = cluster.client()
     client.set("k", "v")
     with pytest.raises(redis.ResponseError, match="WORKERLOST"):

@@ -86,7 +86,7 @@ def test_a_restart_finds_everything(make_cluster, mode):
 def test_killed_workers_lose_nothing(make_cluster, mode):
     rng = seeded()
     cluster = make_cluster(shards=2, proxies=2, **logged(mode))
-    cluster.expect_errors("have died while they saved it")  # its log has become long, and kills have no pause
+    cluster.expect_errors("workers died repeatedly while writing it")  # its log has become long, and kills have no pause
     load = cluster.load(clients=20, probes=1, fill=5000, patience=60).await_running()
     for i in range(long_or_short(100, 6)):
         time.sleep(rng.random() * 0.1)  # the moment is what is random here
@@ -217,10 +217,10 @@ def test_a_damaged_log_is_refused(make_cluster):
     at = data.index(b"k50")
     data[at] ^= 1
     path.write_bytes(data)
-    cluster.expect_errors(r"cannot start", r"damaged", r"is held", r"exit 78")
+    cluster.expect_errors(r"cannot start", r"corrupt", r"is held", r"exit 78")
     cluster.launch()
     assert cluster.process.wait(60) == 78
-    assert f"{path.name} is damaged at offset" in cluster.log()
+    assert f"{path.name} is corrupt at offset" in cluster.log()
     cluster.settings["recover"] = "truncate"
     cluster.start_again()
     client = cluster.client()
@@ -235,7 +235,7 @@ def test_a_damaged_log_is_refused(make_cluster):
 @pytest.mark.parametrize("has_checkpoint", [False, True])
 def test_a_damaged_head_is_damage_like_any_other(make_cluster, has_checkpoint):
     cluster = make_cluster(shards=1, **logged())
-    cluster.expect_errors(r"damaged at offset 0", r"cannot start", r"exit 78")
+    cluster.expect_errors(r"corrupt at offset 0", r"cannot start", r"exit 78")
     cluster.client().set("early", 1)
     assert not has_checkpoint or cluster.client().save()
     cluster.client().set("late", 1)
@@ -246,7 +246,7 @@ def test_a_damaged_head_is_damage_like_any_other(make_cluster, has_checkpoint):
     assert cluster.stop() == 0
     first.write_bytes(b"x" + first.read_bytes()[1:])
     cluster.launch()
-    assert cluster.process.wait(60) == 78 and f"{first.name} is damaged at offset 0" in cluster.log()
+    assert cluster.process.wait(60) == 78 and f"{first.name} is corrupt at offset 0" in cluster.log()
     for starts, recover in enumerate(["truncate", "strict"], 1):
         cluster.settings["recover"] = recover
         cluster.start_again()
@@ -257,7 +257,7 @@ def test_a_damaged_head_is_damage_like_any_other(make_cluster, has_checkpoint):
 
 def test_a_file_of_another_shard_is_never_accepted(make_cluster):
     cluster = make_cluster(shards=2, recover="truncate", **logged())
-    cluster.expect_errors(r"is of another shard", r"cannot start", r"exit 78")
+    cluster.expect_errors(r"has the wrong shard", r"cannot start", r"exit 78")
     assert cluster.stop() == 0
     shutil.copy(segments(cluster, 0)[0], segments(cluster, 1)[0])
     cluster.launch()
@@ -269,9 +269,9 @@ def test_a_log_without_its_first_file_is_refused(make_cluster):
     cluster = make_cluster(shards=2, **logged())
     cluster.client().mset({f"k{i}": i for i in range(50)})
     assert cluster.stop() == 0
-    cluster.expect_errors(r"cannot start", r"lacks its first files", r"are gone", r"is held", r"exit 78")
+    cluster.expect_errors(r"cannot start", r"oldest WAL files of shard", r"are missing, but", r"is held", r"exit 78")
     newest_with_frames(cluster, 0).unlink()
-    for why in "lacks its first files", "the files in wal/shard-0 are gone":
+    for why in "oldest WAL files of shard", "the files in wal/shard-0 are missing":
         cluster.launch()
         assert cluster.process.wait(60) == 78
         assert why in cluster.log()
@@ -282,7 +282,7 @@ def test_a_log_without_its_first_file_is_refused(make_cluster):
 @pytest.mark.parametrize("name", ["shard-0", "shard-1/000000000002.log"])
 def test_the_advice_about_what_is_gone_leads_to_a_start(make_cluster, name):
     cluster = make_cluster(shards=2, **logged())
-    cluster.expect_errors(r"cannot start", r"gone for good", r"LOST", r"is held", r"exit 78")
+    cluster.expect_errors(r"cannot start", r"permanently lost", r"LOST", r"is held", r"exit 78")
     for key in cluster.keys_on(1, 3):  # each start begins a file
         cluster.client().set(key, 1)
         assert cluster.stop() == 0
@@ -293,7 +293,7 @@ def test_the_advice_about_what_is_gone_leads_to_a_start(make_cluster, name):
     remove(path)
     cluster.launch()
     assert cluster.process.wait(60) == 78
-    assert "make an empty one" in cluster.log()
+    assert "create an empty one" in cluster.log()
     make(path)
     cluster.settings["recover"] = "truncate"
     cluster.start_again()
@@ -337,7 +337,7 @@ def test_a_torn_end_is_cut(make_cluster):
         file.write(b"\x17" * 100)
     cluster.start_again()
     assert cluster.client().get("a") == "1"
-    assert "ends in the middle of a write" in cluster.log()
+    assert "ends with an incomplete write" in cluster.log()
 
 
 def kill_everything_when_written(cluster):

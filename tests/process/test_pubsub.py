@@ -265,4 +265,4 @@ def test_a_proxy_that_is_too_far_behind_disconnects_its_subscribers(make_cluster
     assert wires[0]("PING") == "PONG"
     wires[0]("PUBLISH", channel, "end")
     check(subscribers[1:], {channel: count})
-    assert "too slow for the messages" in cluster.log()
+    assert "could not keep up with the messages" in cluster.log()

@@ -31,6 +31,6 @@ def test_running_workers_at_random_instructions(make_cluster, monkeypatch):
         cluster.await_successor(slot)
         load.await_progress(5)
     report = load.stop_clean()
-    print(f"{kills} workers killed at a random instruction, {cluster.log().count('rolled back the request')} "
+    print(f"{kills} workers killed at a random instruction, {cluster.log().count('rolled back the interrupted request')} "
           f"of them inside a transaction; {report['ops']} answers checked")
-    assert cluster.log().count("rolled back the request") >= kills // 3
+    assert cluster.log().count("rolled back the interrupted request") >= kills // 3

@@ -157,17 +157,17 @@ START_TEST(test_refusal_of_what_is_not_ours)
 	assert_refused(fd, "test", BYTES * 2, "size");
 	assert_refused(ro, "test", BYTES, "writing");
 	ck_assert_int_eq(fchmod(fd, 0440), 0);
-	assert_refused(fd, "test", BYTES, "others");
-	assert_refused(-1, "test", BYTES, "no shared memory");
+	assert_refused(fd, "test", BYTES, "other users");
+	assert_refused(-1, "test", BYTES, "not shared memory");
 	ck_assert_int_eq(pipe(pair), 0);
-	assert_refused(pair[1], "test", BYTES, "no shared memory");
+	assert_refused(pair[1], "test", BYTES, "not shared memory");
 
 	other = memfd_create("test", MFD_ALLOW_SEALING);
 	ck_assert_int_eq(ftruncate(other, BYTES), 0);
 	ck_assert_int_eq(fchmod(other, 0), 0);
-	assert_refused(other, "test", BYTES, "sealed");
+	assert_refused(other, "test", BYTES, "seals");
 	ck_assert_int_eq(fcntl(other, F_ADD_SEALS, seals | F_SEAL_WRITE), 0);
-	assert_refused(other, "test", BYTES, "sealed");
+	assert_refused(other, "test", BYTES, "seals");
 }
 END_TEST
 

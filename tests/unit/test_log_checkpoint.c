@@ -400,7 +400,7 @@ START_TEST(test_a_file_is_loaded)
 	for (size_t less = 1; less < file.len; less += file.len / 10) {
 		harness_open(&b, 1, 2);
 		ck_assert_int_eq(load(&b, &r, file.len - less), CHECKPOINT_DAMAGED);
-		ck_assert_str_eq(r.why, "it ends too early");
+		ck_assert_str_eq(r.why, "it is truncated");
 		harness_close(&b);
 	}
 	harness_open(&b, 1, 2);

@@ -182,7 +182,7 @@ const char *exec_log_refusal(const struct shardpage *page);
 #define ERR_OOM_NODE "OOM command not allowed when used memory > 'node-memory'."
 #define ERR_ELEMENT_TOO_LARGE "ERR Elements are too large to be stored"
 #define ERR_TOO_MANY_CHANGES "ERR the command changes too many elements at once"
-#define ERR_LOG_FULL "MISCONF Errors writing to the AOF file: the disk takes no data"
+#define ERR_LOG_FULL "MISCONF Errors writing to the AOF file: disk writes are stalled"
 #define ERR_OOM_ARENA "OOM the shard's arena is full (see arena-gib)"
 
 #endif

@@ -66,13 +66,13 @@ static bool save_points_are_good(const struct settings *s, char *reason)
 	if (n < 0)
 		return settings_refuse(reason, "Invalid save parameters");
 	return n == 0 || s->appendonly ||
-	       settings_refuse(reason, "checkpoints need a log: appendonly = yes");
+	       settings_refuse(reason, "checkpoints require appendonly = yes");
 }
 
 static bool has_log_for_rdb(const struct settings *s, char *reason)
 {
 	return !s->rdb_on_save || s->appendonly ||
-	       settings_refuse(reason, "an RDB file is made from checkpoints: appendonly = yes");
+	       settings_refuse(reason, "RDB export requires appendonly = yes");
 }
 
 static bool is_file_name(const struct settings *s, char *reason)
@@ -86,13 +86,13 @@ static bool is_file_name(const struct settings *s, char *reason)
 static bool log_takes_longest(const struct settings *s, char *reason)
 {
 	return !s->appendonly || s->proto_max_bulk_len <= 512 * MIB ||
-	       settings_refuse(reason, "with appendonly = yes the longest is 512mb");
+	       settings_refuse(reason, "the maximum is 512mb with appendonly = yes");
 }
 
 static bool has_log_for_archive(const struct settings *s, char *reason)
 {
 	return s->appendonly || !s->archive[0] ||
-	       settings_refuse(reason, "an archive is made of logs: it needs appendonly = yes");
+	       settings_refuse(reason, "archiving requires appendonly = yes");
 }
 
 static const struct check {

@@ -54,7 +54,7 @@ const char *exec_log_refusal(const struct shardpage *page)
 	if (__builtin_expect(error == 0, 1))
 		return NULL;
 	snprintf(text, sizeof(text), "MISCONF Errors writing to the AOF file: %s",
-		 error == ETIME ? "another shard's log is not on the disk" : strerror((int)error));
+		 error == ETIME ? "another shard's WAL is not synced" : strerror((int)error));
 	return text;
 }
 
@@ -268,7 +268,8 @@ static void abort_with(struct exec *x, struct buf *b, size_t at)
 	if (len > 1 && b->data[at] == '-')
 		snprintf(text, sizeof(text), "%.*s", (int)len - 1, b->data + at + 1);
 	else
-		snprintf(text, sizeof(text), "ERR another shard could not do its part");
+		snprintf(text, sizeof(text),
+			 "ERR another shard failed to execute its part of the command");
 	exec_abort(x, text);
 }
 
@@ -289,7 +290,9 @@ bool exec_ship(struct exec *x, const struct key *k, uint16_t command, uint32_t a
 	static struct buf dropped;
 	unsigned shard = partition_shard(k->partition, x->shards);
 	if (!x->home || !(x->home->shards >> shard & 1)) {
-		exec_abort(x, "ERR another shard takes no part"); /* x->is_foreign tells why */
+		exec_abort(
+			x,
+			"ERR a required shard is not a participant of this transaction"); /* x->is_foreign tells why */
 		return false;
 	}
 	if (!reply && x->home->put_off &&

@@ -145,7 +145,7 @@ const char *redo_run(struct shard *sh, unsigned shards, const void *commands, si
 			  .at = commands,
 			  .left = bytes };
 	if (tx_try(sh, run_all, &r) != TX_SHORT_OF_NOTHING)
-		r.why = "there is no room for it";
+		r.why = "not enough memory";
 	if (r.why) {
 		tx_rollback(sh);
 		tx_begin(sh);

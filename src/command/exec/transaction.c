@@ -152,7 +152,7 @@ void run_shard_exec(struct exec *x)
 		if (x->needs_all)
 			break;
 		if (y.is_aborted)
-			exec_abort(x, NOT_RUN "it could not be run to its end");
+			exec_abort(x, NOT_RUN "it could not be completed");
 		else
 			buf_append(x->reply, reply.data, reply.len);
 	}

@@ -34,7 +34,7 @@ bool scripts_are_complete(struct exec *x)
 {
 	if (x->sh->page->scripts_lost == 0)
 		return true;
-	exec_error(x, "LOADING the shard gets its scripts and functions again");
+	exec_error(x, "LOADING the shard is reloading its scripts and functions");
 	return false;
 }
 

@@ -84,7 +84,7 @@ void run_shard_checkpoint(struct exec *x)
 void run_shard_log_end(struct exec *x)
 {
 	if (x->sh->journal.wal == NULL) {
-		exec_error(x, "ERR this shard has no log");
+		exec_error(x, "ERR this shard has no WAL");
 		return;
 	}
 	resp_write_array_head(x->reply, 1);
@@ -97,7 +97,7 @@ void run_shard_reload(struct exec *x)
 	struct checkpoint_words *c = &x->sh->page->checkpoint;
 	int with_checkpoint;
 	if (log_words_refusal(&x->sh->page->log) != 0) {
-		exec_error(x, "MISCONF the log cannot be written now");
+		exec_error(x, "MISCONF the WAL cannot be written now");
 		return;
 	}
 	if (!exec_int(x, 1, "ERR value is not an integer or out of range", &with_checkpoint))

@@ -49,13 +49,13 @@ static void tell(struct archiver *a, struct course *c)
 		return;
 	memcpy(c->told, why, sizeof(c->told));
 	if (c->failures > 0)
-		log_error("the archive cannot be written: %s; what it lacks is kept, and tried "
-			  "again",
+		log_error("the archive cannot be written: %s; keeping the unarchived files and "
+			  "retrying",
 			  why);
 	else if (why[0])
 		log_error("the archive lacks a checkpoint: %s", why);
 	else
-		log_info("the archive is written again");
+		log_info("archiving has resumed");
 }
 
 /* ---- the course ----------------------------------------------------------------------------- */
@@ -99,7 +99,7 @@ static uint64_t judge(struct archiver *a, struct course *c, int err, bool has_mo
 	if (err == -EAGAIN && ++c->soon < SOON_MAX)
 		return SOON_MS;
 	if (err == -EAGAIN)
-		snprintf(a->why, sizeof(a->why), "the files of the log cannot be read");
+		snprintf(a->why, sizeof(a->why), "cannot read the WAL files");
 	c->soon = 0;
 	if (err != 0) {
 		a->report.failures++;
@@ -131,7 +131,7 @@ static _Noreturn void finish(struct archiver *a)
 			soon++;
 	}
 	if (err != 0)
-		log_warn("the archive lacks the end of the log: the next start brings it there");
+		log_warn("the end of the WAL is not archived yet; the next start will upload it");
 	exit(EX_OK);
 }
 

@@ -22,8 +22,8 @@
 static int damaged(struct archiver *a, unsigned shard, const char *why)
 {
 	snprintf(a->why, sizeof(a->why),
-		 "the server's newest checkpoint of shard %u is damaged: %s; bulkheadctl "
-		 "checkpoint makes another one",
+		 "the newest checkpoint of shard %u is corrupt: %s; run bulkheadctl checkpoint "
+		 "to write a new one",
 		 shard, why);
 	return -EBADMSG;
 }
@@ -49,7 +49,7 @@ int archiver_open_checkpoint(struct archiver *a, unsigned shard, int *ret_fd,
 		return -EAGAIN;
 	if (checkpoint_file_init(&file, &wal_disk, fd) != 0 || !checkpoint_peek(&file, &facts)) {
 		close(fd);
-		return damaged(a, shard, "its end is missing");
+		return damaged(a, shard, "it is truncated");
 	}
 	*ret = (struct archived_checkpoint){
 		.shard = shard,
@@ -150,7 +150,7 @@ static int begin_one(struct archiver *a, unsigned shard)
 	if (err != 0 || new.fd < 0)
 		return err;
 	if (new.c.begun_ms == a->damaged_ms[shard])
-		err = damaged(a, shard, "a checksum is wrong");
+		err = damaged(a, shard, "checksum mismatch");
 	else if (!last || new.c.cut > last->cut)
 		err = note_reach(a, &new);
 	else

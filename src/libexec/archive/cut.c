@@ -32,9 +32,9 @@ static void note_part(struct wal_found *found, const struct wal_view *frame)
 static void warn_of_clock(const struct restored *log, uint64_t ms)
 {
 	if (ms > clock_real_ms())
-		log_warn("the server's clock was ahead once, and from then on it is not known when "
-			 "something was written to shard %u: all of that is left out; without "
-			 "--to-time it is there",
+		log_warn("shard %u: the server's clock was once ahead, so later writes have no "
+			 "reliable time and are omitted; restore without --to-time to include "
+			 "them",
 			 log->shard);
 }
 
@@ -58,8 +58,8 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 	}
 	if (next != WAL_FRAME && log->base < log->limit && r.lsn != log->limit)
 		fatal(EX_DATAERR,
-		      "the archive's log of shard %u is damaged at position %" PRIu64
-		      ": restore to a time before that with --to-time",
+		      "the archived WAL of shard %u is corrupt at LSN %" PRIu64 ": use "
+		      "--to-time to restore to an earlier time",
 		      log->shard, r.lsn);
 	wal_reader_fini(&r);
 }

@@ -112,7 +112,7 @@ static int replace(struct place *p, const char *name, const struct buf *data, ch
 	if (err != 0 && err != -ENOENT)
 		return err;
 	if (strcmp(there, version) != 0)
-		return place_fail(p, -ESTALE, "somebody else has written", name);
+		return place_fail(p, -ESTALE, "another writer has modified", name);
 	err = write_file(p, name, data);
 	if (err == 0)
 		place_sum(data, version);

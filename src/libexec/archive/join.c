@@ -32,7 +32,7 @@ static int read_manifest(struct archiver *a)
 	if (err == 0) {
 		why = manifest_read(&a->manifest, text.data, text.len);
 		if (why) {
-			snprintf(a->why, sizeof(a->why), "the archive's manifest is damaged: %s",
+			snprintf(a->why, sizeof(a->why), "the archive's manifest is corrupt: %s",
 				 why);
 			err = -EBADMSG;
 		}
@@ -124,7 +124,7 @@ static int begin_history(struct archiver *a)
 		a->manifest.histories--;
 		return err;
 	}
-	log_info("the archive has nothing that this log continues: history %zu begins",
+	log_info("archive: this WAL continues no existing timeline; starting history %zu",
 		 a->mine + 1);
 	a->has_changed = true;
 	return 0;
@@ -148,6 +148,6 @@ int archiver_join(struct archiver *a)
 		err = notes_begin_session(a);
 	a->is_joined &= err == 0;
 	if (a->is_joined && is_mine)
-		log_info("the archive's history %zu is continued", a->mine + 1);
+		log_info("archive: continuing history %zu", a->mine + 1);
 	return err;
 }

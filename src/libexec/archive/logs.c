@@ -71,7 +71,8 @@ static int copy_shard(struct archiver *a, unsigned shard, uint64_t *reached_ms)
 	case TAIL_LATER:
 		return -EAGAIN;
 	case TAIL_ANOTHER:
-		log_warn("the log of shard %u does not go on where its copy ends", shard);
+		log_warn("the WAL of shard %u does not continue where its archived copy ends",
+			 shard);
 		a->is_joined = false;
 		return -EAGAIN;
 	case TAIL_GOOD:
@@ -110,8 +111,8 @@ int archiver_write_manifest(struct archiver *a)
 	if (err == -ESTALE) {
 		a->is_joined = false;
 		snprintf(a->why, sizeof(a->why),
-			 "another archiver has written there meanwhile (%.300s); if that comes "
-			 "again, two servers have the same archive",
+			 "another archiver has written to the archive (%.300s); if this "
+			 "repeats, two servers share one archive",
 			 place_why(a->place));
 		return err;
 	}

@@ -108,7 +108,8 @@ static uint64_t parse_time(const char *text)
 		return seconds * 1000 + 999;
 	end = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
 	if (!end || (strcmp(end, "Z") != 0 && end[0] != '\0') || timegm(&tm) < 0) {
-		fprintf(stderr, "%s is no time like 2026-05-17T08:21:03Z\n", text);
+		fprintf(stderr, "invalid time %s; expected a format like 2026-05-17T08:21:03Z\n",
+			text);
 		exit(EX_USAGE);
 	}
 	return (uint64_t)timegm(&tm) * 1000 + 999; /* all of that second */
@@ -134,7 +135,7 @@ static _Noreturn void archive(const struct options *o)
 		fatal(EX_NOINPUT, "cannot open the directory %s: %m", o->dir);
 	a.shards = log_count_shards(a.dir_fd);
 	if (a.shards == 0)
-		fatal(EX_NOINPUT, "there is no log in %s", o->dir);
+		fatal(EX_NOINPUT, "there is no WAL in %s", o->dir);
 	a.dir = o->dir;
 	snprintf(a.name, sizeof(a.name), "%s%s%s", o->place.to, o->place.endpoint[0] ? " at " : "",
 		 o->place.endpoint);

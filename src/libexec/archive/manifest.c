@@ -400,16 +400,16 @@ const char *manifest_read(struct manifest *m, const char *text, size_t n)
 
 	*m = (struct manifest){ 0 };
 	if (n < sizeof(FIRST_LINE) - 1 || memcmp(text, FIRST_LINE, sizeof(FIRST_LINE) - 1) != 0)
-		return "it is not one that this version reads";
+		return "unsupported format version";
 	if (!is_whole(text, n))
-		return "its checksum is wrong";
+		return "checksum mismatch";
 	while (at < end) {
 		const char *lf = memchr(at, '\n', (size_t)(end - at));
 		struct line line = { at, lf };
 
 		if (!lf || !read_line(&line, m)) {
 			manifest_fini(m);
-			return "it has a line that makes no sense";
+			return "it has a malformed line";
 		}
 		at = lf + 1;
 	}

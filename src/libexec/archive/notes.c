@@ -79,8 +79,8 @@ int notes_miss_archive(struct archiver *a)
 	if (!was_there)
 		return 0;
 	snprintf(a->why, sizeof(a->why),
-		 "there is no archive any more at %.200s: is it mounted? To begin a new one, "
-		 "remove %.200s/" NOTES_NAME,
+		 "the archive at %.200s is missing: is it mounted? To start a new one, remove "
+		 "%.200s/" NOTES_NAME,
 		 a->name, a->dir);
 	return -ENOENT;
 }
@@ -182,7 +182,7 @@ int notes_begin_session(struct archiver *a)
 			forget(notes, 0);
 	}
 	if (err != 0)
-		log_warn("what an earlier archiver has left behind cannot be removed: %s", a->why);
+		log_warn("cannot remove the leftover files of a previous archiver: %s", a->why);
 	a->has_changed = true; /* the next manifest says how far the copy reaches */
 	err = save(a);
 	return err == 0 && !a->is_joined ? -EAGAIN : err;

@@ -61,8 +61,8 @@ static int check_oldest(struct archiver *a, size_t first, uint64_t time_ms, bool
 		copy = *c; /* the list may move meanwhile */
 		err = read_back(a, &copy, ret_are_good);
 		if (err == 0 && !*ret_are_good)
-			log_error("the archive's checkpoint of shard %u at %" PRIu64
-				  " is damaged: nothing before it is removed",
+			log_error("the archived checkpoint of shard %u at LSN %" PRIu64 " is "
+				  "corrupt: older files are not pruned",
 				  i, copy.cut);
 	}
 	return err;
@@ -91,8 +91,7 @@ int archiver_remove_log(struct archiver *a, const struct archived_log *log)
 		err = place_size(a->place, name, &bytes);
 		if (err == -ENOENT || (err == 0 && bytes == 0)) {
 			if (log->to != UINT64_MAX)
-				log_warn("the archive lacks %s: what follows it is not removed",
-					 name);
+				log_warn("the archive lacks %s: later files are not pruned", name);
 			return 0;
 		}
 		err = err == 0 ? remove_object(a, name) : archiver_refused(a, err);
@@ -166,7 +165,7 @@ int archiver_prune(struct archiver *a)
 	for (size_t i = 0; i < old.histories && err == 0; i++)
 		err = remove_all(a, &old.history[i]);
 	if (err == 0)
-		log_info("the archive keeps nothing any more that only older states need");
+		log_info("archive: pruned files older than archive-keep");
 	manifest_fini(&old);
 	return err;
 }

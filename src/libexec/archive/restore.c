@@ -51,7 +51,7 @@ static _Noreturn void refused(const struct job *j, int err)
 static _Noreturn void no_disk(const struct job *j, int err)
 {
 	(void)log_remove_new_dir(j->dir_fd);
-	fatal(EX_CANTCREAT, "the files cannot be written: %s", strerror(-err));
+	fatal(EX_CANTCREAT, "cannot write the restored files: %s", strerror(-err));
 }
 
 /* ---- what is wanted ------------------------------------------------------------------------- */
@@ -63,7 +63,7 @@ static _Noreturn void has_no_state(const struct manifest *m, uint64_t time_ms)
 	if (time_ms != UINT64_MAX && manifest_choose(m, UINT64_MAX))
 		fatal(EX_DATAERR, "the archive does not reach back to %s",
 		      show_time(time_ms, text));
-	fatal(EX_DATAERR, "the archive does not hold all of a server's data yet");
+	fatal(EX_DATAERR, "the archive has no complete restore point yet");
 }
 
 static void read_manifest(const struct job *j, struct manifest *m)
@@ -78,7 +78,7 @@ static void read_manifest(const struct job *j, struct manifest *m)
 	if (err != 0)
 		refused(j, err);
 	if (why)
-		fatal(EX_DATAERR, "the archive's manifest is damaged: %s", why);
+		fatal(EX_DATAERR, "the archive's manifest is corrupt: %s", why);
 	buf_free(&text);
 }
 
@@ -92,15 +92,15 @@ static void choose(struct job *j, const struct manifest *m, uint64_t history)
 	j->h = history == 0 ? manifest_choose(m, j->time_ms) : &m->history[history - 1];
 	if (history != 0 && !history_has(j->h, j->time_ms))
 		fatal(EX_DATAERR,
-		      "history %" PRIu64 " has no state as of that time: --list shows "
-		      "its times",
+		      "history %" PRIu64 " has no restore point at that time: --list shows its "
+		      "time range",
 		      history);
 	if (!j->h)
 		has_no_state(m, j->time_ms);
 	if (j->time_ms != UINT64_MAX && j->time_ms > j->h->reached_ms)
 		fatal(EX_DATAERR,
-		      "the archive does not reach to %s yet, only to %s; without --to-time all of "
-		      "it is restored",
+		      "the archive does not reach %s yet, only %s; omit --to-time to restore "
+		      "the latest state",
 		      show_time(j->time_ms, wanted), show_time(j->h->reached_ms, reached));
 }
 
@@ -161,7 +161,7 @@ static void fetch_checkpoint(struct job *j, const struct archived_checkpoint *c)
 		if (data.len == 0 || !checkpoint_sum_add(&sum, data.data, data.len)) {
 			(void)log_remove_new_dir(j->dir_fd);
 			fatal(EX_DATAERR,
-			      "%s is damaged: restore to an earlier time with --to-time", name);
+			      "%s is corrupt: restore to an earlier time with --to-time", name);
 		}
 		err = io_write_all(fd, data.data, data.len);
 		if (err != 0)
@@ -297,8 +297,7 @@ static void open_dir(struct job *j, const char *dir)
 		fatal(EX_CANTCREAT, "cannot open the directory %s: %m", dir);
 	if (fstatat(j->dir_fd, LOG_DIR, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		fatal(EX_CANTCREAT,
-		      "%s/" LOG_DIR " is there already: move it away, or take another "
-		      "directory",
+		      "%s/" LOG_DIR " already exists: move it away, or choose another directory",
 		      dir);
 }
 

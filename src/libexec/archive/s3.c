@@ -152,8 +152,9 @@ static int judge_status(struct request *r, long status)
 		return 0;
 	find_text(&r->error, "<Code>", code, sizeof(code));
 	find_text(&r->error, "<Message>", text, sizeof(text));
-	snprintf(r->s3->place.why, PLACE_WHY_MAX, "the store refuses %s %.200s/%s: %ld %s%s%s",
-		 r->method, r->s3->base, r->name, status, code, text[0] ? ": " : "", text);
+	snprintf(r->s3->place.why, PLACE_WHY_MAX,
+		 "the object store rejected %s %.200s/%s: %ld %s%s%s", r->method, r->s3->base,
+		 r->name, status, code, text[0] ? ": " : "", text);
 	switch (status) {
 	case 404:
 		/* A bucket that is not there is no object that is not there. */
@@ -225,7 +226,7 @@ static int check_version(struct place *p, const char *name, const char *version)
 		return err;
 	return strcmp(there, version) == 0
 		       ? 0
-		       : place_fail(p, -ESTALE, "somebody else has written", name);
+		       : place_fail(p, -ESTALE, "another writer has modified", name);
 }
 
 static int put(struct place *p, const char *name, const struct buf *data, char *version)
@@ -342,7 +343,7 @@ static void set_base(struct s3 *s3, const struct place_options *o, const char *r
 		      "%s is not s3://BUCKET/PREFIX of letters, digits and the characters -._/",
 		      o->to);
 	if (endpoint + len + strlen(region) + 32 > sizeof(s3->base))
-		fatal(EX_CONFIG, "the name of the archive is too long");
+		fatal(EX_CONFIG, "the archive URL is too long");
 	if (endpoint > 0)
 		snprintf(s3->base, sizeof(s3->base), "%.*s/%.*s", (int)endpoint, o->endpoint,
 			 (int)len, path);
@@ -385,7 +386,7 @@ struct place *s3_open(const struct place_options *options)
 	snprintf(s3->provider, sizeof(s3->provider), "aws:amz:%s:s3", region);
 	s3->curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : NULL;
 	if (!s3->curl)
-		fatal(EX_OSERR, "libcurl cannot be started");
+		fatal(EX_OSERR, "cannot initialize libcurl");
 	set_options(s3);
 	return &s3->place;
 }

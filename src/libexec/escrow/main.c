@@ -54,10 +54,12 @@ static int take_order(struct agent *a)
 	while ((got = control_recv(PROCFD_CONTROL, &msg)) == 1 && msg.head.type == CONTROL_SEGMENT)
 		take_segment(a, (const void *)msg.payload, msg.fd);
 	if (got != 1 || msg.head.type != CONTROL_ESCROW)
-		fatal(EX_USAGE, "no order: this program is started by bulkheadd");
+		fatal(EX_USAGE, "no request received: this program is started by bulkheadd");
 	memcpy(&a->order, msg.payload, sizeof(a->order));
 	if (a->order.abi != BH_ABI)
-		fatal(EX_CONFIG, "bulkhead-escrow is of another version than bulkheadd");
+		fatal(EX_CONFIG,
+		      "bulkhead-escrow and bulkheadd have different versions: restart the "
+		      "service");
 	return msg.fd;
 }
 
@@ -65,7 +67,7 @@ static void open_dirs(struct agent *a, int dir)
 {
 	char name[LOG_NAME_BYTES];
 	if (flock(dir, LOCK_EX) != 0) /* the agent of an earlier supervisor may still be dying */
-		fatal(EX_OSERR, "cannot lock the log's directory: %m");
+		fatal(EX_OSERR, "cannot lock the WAL directory: %m");
 	for (unsigned s = 0; s < a->order.shards; s++) {
 		snprintf(name, sizeof(name), "shard-%u", s);
 		a->shard[s].dir = openat(dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -93,8 +95,8 @@ static bool fill(struct agent *a, struct escrow *e)
 	unsigned shard;
 	while (!survey_all(a, e, &shard)) {
 		if (clock_mono_ms() >= until_ms) {
-			log_warn("the log of shard %u does not reach the disk: those that share "
-				 "operations with it are not safe behind these",
+			log_warn("shard %u: WAL not synced; on shards that share a transaction "
+				 "with it, later writes are not durable",
 				 shard);
 			return false;
 		}
@@ -123,7 +125,7 @@ int main(void)
 	static struct agent a;
 	static struct escrow e;
 	if (!region_reserve_window())
-		fatal(EX_OSERR, "the address window for shared memory is taken");
+		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
 	log_open("escrow", -1);
 	int dir = take_order(&a);
 	open_dirs(&a, dir);

@@ -75,10 +75,10 @@ static void save_rest(struct agent *a, unsigned shard)
 	int err = write_rest(s, &w);
 	s->has_refused = err != 0;
 	if (err != 0)
-		log_warn("shard %u has no worker, and the end of its log cannot be written: %s",
+		log_warn("shard %u has no worker, and the end of its WAL cannot be written: %s",
 			 shard, strerror(-err));
 	else
-		log_info("shard %u has no worker: the end of its log is on the disk now", shard);
+		log_info("shard %u has no worker: the end of its WAL is now synced", shard);
 	if (w.file.fd >= 0)
 		close(w.file.fd);
 	if (w.spare.fd >= 0)

@@ -66,13 +66,13 @@ static void load_checkpoint(struct copy *c, const struct source *s, unsigned fir
 	enum checkpoint_read state = checkpoint_load(&r, &file);
 	if (state == CHECKPOINT_COMPLETE &&
 	    (r.facts.shard != s->shard || r.facts.cut != s->facts.cut))
-		r.why = "it is of another shard";
+		r.why = "it belongs to another shard";
 	else if (state == CHECKPOINT_COMPLETE)
 		return;
 	else if (state == CHECKPOINT_NO_ROOM)
 		r.why = "its data does not fit into memory";
 	fatal(EX_DATAERR,
-	      LOG_DIR "/shard-%u/%012" PRIu64 CHECKPOINT_SUFFIX " is damaged at offset %" PRIu64
+	      LOG_DIR "/shard-%u/%012" PRIu64 CHECKPOINT_SUFFIX " is corrupt at offset %" PRIu64
 		      ": %s",
 	      s->shard, s->checkpoint, file.at, r.why);
 }

@@ -23,7 +23,8 @@ static void refuse_lost(const struct source *sources, unsigned n, uint64_t longe
 	for (unsigned i = 0; i < n && longest > 0; i++) {
 		if (sources[i].index.count == 0)
 			fatal(EX_DATAERR,
-			      "the files in " LOG_DIR "/shard-%u are gone: other shards have data",
+			      "the files in " LOG_DIR
+			      "/shard-%u are missing, but other shards have data",
 			      i);
 	}
 }
@@ -65,7 +66,8 @@ static void redo(struct source *s, unsigned shards, const struct escrow *e, uint
 		tx_begin(sh);
 		const char *why = redo_run(sh, shards, commands, part.bytes);
 		if (why)
-			log_error("the part of shard %u in operation %" PRIu64 " is left out: %s",
+			log_error("shard %u: omitting its part of cross-shard transaction "
+				  "%" PRIu64 ": %s",
 				  s->shard, part.key, why);
 		tx_prepare(sh);
 		buf_append(&s->redone, sh->journal.frame.data, sh->journal.frame.len);
@@ -91,13 +93,13 @@ void cut_logs(struct source *sources, unsigned n, int escrow_fd)
 	int err = escrow_read(escrow_fd, true, &escrow);
 	if (err != 0)
 		fatal(EX_DATAERR, LOG_DIR "/" ESCROW_NAME " cannot be used: %s",
-		      err == -EBADMSG ? "it is damaged" : strerror(-err));
+		      err == -EBADMSG ? "it is corrupt" : strerror(-err));
 	struct wal_found *found = mem_calloc(n, sizeof(*found));
 	uint64_t *limit = mem_calloc(n, sizeof(*limit)), longest = 0;
 	for (unsigned i = 0; i < n; i++) {
 		struct source *s = &sources[i];
 		if (s->index.count > 0 && s->index.segment[s->index.count - 1].shards != n)
-			fatal(EX_DATAERR, "the log was written with %u shards, and there are %u",
+			fatal(EX_DATAERR, "the WAL was written with %u shards, but there are %u",
 			      s->index.segment[s->index.count - 1].shards, n);
 		if (s->index.emptied != 0)
 			fatal(EX_DATAERR, LOG_DIR "/shard-%u/%012" PRIu64 ".log has been emptied",
@@ -106,7 +108,8 @@ void cut_logs(struct source *sources, unsigned n, int escrow_fd)
 		struct wal_end end = wal_survey(&s->files, &s->index, &found[i]);
 		source_check_end(s, &end, NULL);
 		if (!escrow_fits(&escrow, i, found[i].last_key))
-			fatal(EX_DATAERR, "the log of shard %u ends before what it had once", i);
+			fatal(EX_DATAERR, "the WAL of shard %u has lost records that were synced",
+			      i);
 		escrow_spare(&escrow, i, &found[i]);
 		if (end.lsn > longest)
 			longest = end.lsn;

@@ -98,8 +98,7 @@ static int write_shard(struct shard *sh, unsigned shards, int new_dir)
 static _Noreturn void give_up(int dir_fd, int err)
 {
 	(void)log_remove_new_dir(dir_fd);
-	fatal(EX_CANTCREAT, "the logs of another number of shards cannot be written: %s",
-	      strerror(-err));
+	fatal(EX_CANTCREAT, "cannot write the resharded WALs: %s", strerror(-err));
 }
 
 /* What cannot work in the end is not begun. */
@@ -108,11 +107,11 @@ static void check_place(int dir_fd)
 	static const char a[] = LOG_NEW_DIR ".a", b[] = LOG_NEW_DIR ".b";
 	struct stat dir, log;
 	if (fstat(dir_fd, &dir) != 0 || fstatat(dir_fd, LOG_DIR, &log, AT_SYMLINK_NOFOLLOW) != 0)
-		fatal(EX_NOINPUT, "cannot look at " LOG_DIR ": %m");
+		fatal(EX_NOINPUT, "cannot stat " LOG_DIR ": %m");
 	if (!S_ISDIR(log.st_mode) || log.st_dev != dir.st_dev)
 		fatal(EX_CONFIG,
-		      LOG_DIR " is a link or a mount point: new directories cannot take "
-			      "its place. Make the whole data directory (dir) that instead");
+		      LOG_DIR " is a symlink or a mount point, which resharding cannot replace. "
+			      "Link or mount the whole data directory (dir) instead");
 	bool can_swap = (mkdirat(dir_fd, a, 0700) == 0 || errno == EEXIST) &&
 			(mkdirat(dir_fd, b, 0700) == 0 || errno == EEXIST) &&
 			renameat2(dir_fd, a, dir_fd, b, RENAME_EXCHANGE) == 0;
@@ -120,7 +119,9 @@ static void check_place(int dir_fd)
 	(void)unlinkat(dir_fd, a, AT_REMOVEDIR);
 	(void)unlinkat(dir_fd, b, AT_REMOVEDIR);
 	if (!can_swap)
-		fatal(EX_CONFIG, "two directories cannot exchange names in this file system: %s",
+		fatal(EX_CONFIG,
+		      "cannot reshard: this file system cannot exchange two directories "
+		      "atomically: %s",
 		      strerror(err));
 }
 
@@ -145,10 +146,10 @@ void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shard
 	if (err != 0)
 		give_up(dir_fd, err);
 	if (fsync(dir_fd) != 0)
-		fatal(EX_IOERR, "the server's directory cannot be synced: %m");
+		fatal(EX_IOERR, "cannot sync the data directory: %m");
 	err = log_remove_new_dir(dir_fd); /* the old ones */
 	if (err != 0)
 		log_warn(LOG_NEW_DIR " cannot be removed: %s", strerror(-err));
-	log_info("%" PRIu64 " keys of %u shards were divided among %u in %" PRIu64 " ms", keys, n,
+	log_info("resharded %" PRIu64 " keys from %u to %u shards in %" PRIu64 " ms", keys, n,
 		 shards, clock_mono_ms() - begun_ms);
 }

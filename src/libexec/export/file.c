@@ -122,7 +122,7 @@ int file_begin(int dir_fd, const char *dir, const char *name)
 	if (err != 0)
 		refused(name, err);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
-		fatal(EX_OSERR, "no socket: %m");
+		fatal(EX_OSERR, "cannot create a socket: %m");
 	pid_t pid = fork();
 	if (pid < 0)
 		fatal(EX_OSERR, "cannot fork: %m");

@@ -66,8 +66,8 @@ static void open_dir(struct export *x)
 	x->shards = log_count_shards(x->dir_fd);
 	if (x->shards == 0)
 		fatal(EX_NOINPUT,
-		      "there is no log in %s: a server that is not running has data to export only "
-		      "if it ran with appendonly = yes",
+		      "there is no WAL in %s: a stopped server can be exported only if it ran "
+		      "with appendonly = yes",
 		      x->dir);
 }
 
@@ -87,7 +87,7 @@ static void take_order(struct export *x)
 		got += (size_t)n;
 	}
 	if (order.abi != BH_ABI || order.shards != x->shards)
-		fatal(EX_CONFIG, "the server that runs is of another version: restart it first");
+		fatal(EX_CONFIG, "the running server is a different version: restart it first");
 	x->flags |= order.flags;
 	for (unsigned i = 0; i < x->shards; i++)
 		x->sources[i].limit = order.position[i];
@@ -100,8 +100,8 @@ static int lock_stopped(const struct export *x)
 	if (fd < 0 && errno != ENOENT)
 		fatal(EX_NOPERM, "cannot open %s/%s: %m", x->dir, SERVER_LOCK_NAME);
 	if (fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0)
-		fatal(EX_TEMPFAIL, "a server runs in %s, and its control socket does not answer",
-		      x->dir);
+		fatal(EX_TEMPFAIL,
+		      "a server is running in %s, but its control socket does not answer", x->dir);
 	return fd;
 }
 
@@ -274,7 +274,7 @@ static void parse(struct export *x, int argc, char **argv)
 		else if (!x->dir && argv[i][0] != '-')
 			x->dir = argv[i];
 		else
-			fatal(EX_USAGE, "what is this: %s", argv[i]);
+			fatal(EX_USAGE, "unknown argument: %s", argv[i]);
 	}
 	if (!x->dir)
 		fatal(EX_USAGE,
@@ -298,7 +298,7 @@ int main(int argc, char **argv)
 {
 	static struct export x = { .memory = MEMORY_DEFAULT };
 	if (!region_reserve_window())
-		fatal(EX_OSERR, "the address window for shared memory is taken");
+		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
 	log_open("export", -1);
 	signal(SIGPIPE, SIG_IGN);
 	raise_open_files();

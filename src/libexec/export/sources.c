@@ -57,7 +57,7 @@ void source_open(struct source *s, int dir_fd, unsigned shard, bool is_running)
 	if (err != 0)
 		refuse(s, s->checkpoint, CHECKPOINT_SUFFIX, strerror(-err));
 	if (!checkpoint_peek(&s->file, &s->facts))
-		refuse(s, s->checkpoint, CHECKPOINT_SUFFIX, "is damaged: its end is missing");
+		refuse(s, s->checkpoint, CHECKPOINT_SUFFIX, "is corrupt: it is truncated");
 }
 
 static int open_again(void *arg, uint64_t number)
@@ -95,7 +95,7 @@ void source_open_log(struct source *s)
 	if (s->index.end.verdict != WAL_WHOLE)
 		source_check_end(s, &s->index.end, NULL);
 	if (s->index.count > 0 ? s->index.segment[0].begin > s->files.base : s->files.base > 0)
-		fatal(EX_DATAERR, "the log of shard %u lacks its first files", s->shard);
+		fatal(EX_DATAERR, "the oldest WAL files of shard %u are missing", s->shard);
 }
 
 uint64_t source_bytes(const struct source *s)
@@ -110,7 +110,7 @@ void source_check_end(const struct source *s, const struct wal_end *end, const c
 		refuse(s, end->number, LOG_SUFFIX, strerror(end->error));
 	if (end->verdict == WAL_DAMAGED || end->verdict == WAL_REFUSED || is_short)
 		fatal(EX_DATAERR,
-		      LOG_DIR "/shard-%u/%012" PRIu64 ".log is damaged at offset %" PRIu64 ": %s",
+		      LOG_DIR "/shard-%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s",
 		      s->shard, end->number, end->offset,
-		      why ? why : "its checksum or what should follow is wrong");
+		      why ? why : "checksum mismatch or missing data");
 }

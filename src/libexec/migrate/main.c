@@ -245,7 +245,9 @@ int main(int argc, char **argv)
 	memcpy(&order, bytes, sizeof(order));
 	input_release(&m.in);
 	if (order.abi != BH_ABI)
-		fatal(EX_PROTOCOL, "this program is of another version than the proxy");
+		fatal(EX_PROTOCOL,
+		      "bulkhead-migrate and the proxy have different versions: restart "
+		      "the service");
 	order.host[sizeof(order.host) - 1] = order.port[sizeof(order.port) - 1] = '\0';
 	m.timeout_ms = (int)order.timeout_ms;
 	m.target = net_connect(order.host, order.port, m.timeout_ms, why, sizeof(why));

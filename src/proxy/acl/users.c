@@ -147,8 +147,8 @@ static void set_rules(struct user *u, const struct arg *rules)
 	const char *why = acl_user_parse(&u->rights, text, rules->len, false);
 	if (why) {
 		/* Who cannot be read is off, and the others can go on. */
-		log_error("the user '%.*s' is off: %s", (int)u->name.len, (const char *)u->name.ptr,
-			  why);
+		log_error("the user '%.*s' is disabled: %s", (int)u->name.len,
+			  (const char *)u->name.ptr, why);
 		acl_user_free(&u->rights);
 		acl_user_init(&u->rights, false);
 	}

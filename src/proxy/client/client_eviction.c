@@ -113,9 +113,8 @@ void client_eviction_cron(void)
 		if (!c || !is_our_turn(limit))
 			break;
 		evict(c, limit == set_limit()
-				 ? "all clients together more than maxmemory-clients"
-				 : "all clients together more than an eighth of node-memory, "
-				   "which is short");
+				 ? "total client memory exceeds maxmemory-clients"
+				 : "node-memory is low and clients hold more than an eighth of it");
 	}
 	if (is_full)
 		evict_for_node();

@@ -117,7 +117,8 @@ static bool send_slice(struct client *c, size_t *sent)
 {
 	enum output_result r = output_send(&c->out, c->fd, c->tls, slice_bytes(), sent);
 	if (r == OUTPUT_LOST)
-		log_warn("client %llu closed in the middle of a reply: its shard has lost the rest",
+		log_warn("client %llu closed in the middle of a reply: its shard lost the rest "
+			 "in a cold start",
 			 (unsigned long long)c->id);
 	if (r != OUTPUT_SENT) {
 		client_close(c);

@@ -184,8 +184,8 @@ static void advise(struct buf *text, uint32_t seen)
 		buf_append_str(
 			text,
 			"- Commands whose time grows with the data (KEYS, FLUSHALL SYNC, long "
-			"ranges) hold up all clients of their shard: use SCAN, UNLINK, ASYNC, "
-			"and smaller values.\n");
+			"ranges) block all clients of their shard: use SCAN, UNLINK, ASYNC, and "
+			"smaller values.\n");
 	if (seen & 1u << LATENCY_FAST_COMMAND)
 		buf_append_str(
 			text,

@@ -107,7 +107,7 @@ static unsigned look(const struct totals *t, struct buf *text)
 		buf_printf(text, "- The data takes %.0f %% of maxmemory. At 100 %% %s.\n",
 			   percent(t->shard.used_memory_dataset, limit),
 			   proxy.settings.maxmemory_policy == POLICY_NOEVICTION
-				   ? "writes are refused (maxmemory-policy is noeviction)"
+				   ? "writes are rejected (maxmemory-policy is noeviction)"
 				   : "keys are evicted (maxmemory-policy)");
 		found++;
 	}
@@ -123,16 +123,15 @@ static unsigned look(const struct totals *t, struct buf *text)
 			"- All processes together take %.1f MiB, more than %d %% of node-memory. "
 			"The data cannot grow%s.\n",
 			(double)proxy.clock->memory.used / MIB, NODE_TIGHT_PERCENT,
-			budget_is_full() ? ", and only what reads or removes is run" : "");
+			budget_is_full() ? ", and only reads and deletions are accepted" : "");
 		found++;
 	}
 	if (t->resident_bytes > t->used_memory + t->used_memory / 2 &&
 	    t->resident_bytes - t->used_memory > 64 << 20) {
-		buf_printf(
-			text,
-			"- %.1f MiB of RAM are held beyond what is in use. MEMORY PURGE gives back "
-			"what is free.\n",
-			(double)(t->resident_bytes - t->used_memory) / MIB);
+		buf_printf(text,
+			   "- %.1f MiB of RAM are held beyond what is in use. MEMORY PURGE "
+			   "releases free memory.\n",
+			   (double)(t->resident_bytes - t->used_memory) / MIB);
 		found++;
 	}
 	if (t->used_memory_peak > t->used_memory + t->used_memory / 2 &&

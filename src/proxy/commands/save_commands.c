@@ -22,7 +22,7 @@
 #include "routing/scripts.h"
 #include "stats/stats.h"
 
-#define NEEDS_LOG "ERR checkpoints need a log: this server runs with appendonly = no"
+#define NEEDS_LOG "ERR checkpoints require the WAL, but appendonly is no"
 #define LOOK_S 0.01
 
 static uint64_t load(const _Atomic uint64_t *word)
@@ -134,7 +134,7 @@ static bool is_over(const struct save *s, const char **ret_error)
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		const struct checkpoint_words *c = &proxy.shards[i].page->checkpoint;
 		if (proxy.shards[i].state == SHARD_HELD)
-			*ret_error = "ERR a shard is held by its operator, and is not saved";
+			*ret_error = "ERR cannot save: a shard is held; see bulkheadctl status";
 		else if (load(&c->answered) < s->saved[i] || load(&c->reloaded) < s->reloaded[i])
 			return false;
 		else if (s->with_checkpoint &&
@@ -201,7 +201,7 @@ static void have_done(struct client *c, enum command_id id, const char *arg, boo
 		return;
 	if (!route_silently(c, cmd, 2, words)) {
 		const char *busy = scripts_busy(route_all_shards());
-		client_error(c, busy ? busy : "LOADING a shard is not there now, try again later");
+		client_error(c, busy ? busy : "LOADING a shard is unavailable, try again later");
 		return;
 	}
 	struct save *s = mem_calloc(1, sizeof(*s));

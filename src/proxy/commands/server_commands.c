@@ -174,7 +174,7 @@ static bool would_lose_data(uint32_t flags)
 		return (flags & SHUTDOWN_SAVE) != 0;
 	}
 	if (proxy.clock->escrow.is_missing) {
-		log_warn("SHUTDOWN refused: logs wait for an escrow, which cannot be made");
+		log_warn("SHUTDOWN refused: the WALs need an escrow file, which cannot be written");
 		return true;
 	}
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
@@ -183,8 +183,8 @@ static bool would_lose_data(uint32_t flags)
 		uint32_t error = atomic_load_explicit(&log->error, memory_order_acquire);
 		if (error == 0 && base == LOG_BASE_COUNTS)
 			continue;
-		log_warn("SHUTDOWN refused: the log of shard %u %s", i,
-			 error != 0 ? "cannot be written" : "does not hold all data yet");
+		log_warn("SHUTDOWN refused: the WAL of shard %u %s", i,
+			 error != 0 ? "cannot be written" : "has no complete first checkpoint yet");
 		return true;
 	}
 	return false;

@@ -14,8 +14,8 @@
 #include "reply/reply.h"
 
 #define NO_REPLICAS \
-	"ERR Bulkhead has no replicas of Redis' kind; redis-cli --rdb, or who has said REPLCONF " \
-	"rdb-only 1, gets an RDB file"
+	"ERR Redis replication is not supported; for an RDB file use redis-cli --rdb or " \
+	"REPLCONF rdb-only 1"
 
 enum replconf {
 	REPLCONF_MARKS = 1 << 0,

@@ -165,7 +165,7 @@ void client_list_answer(unsigned from, const uint8_t *question, size_t len, stru
 {
 	const struct client_list_filter *f = (const void *)question;
 	if (len < sizeof(*f) || (len - sizeof(*f)) / sizeof(f->ids[0]) < f->id_count) {
-		log_warn("proxy %u asks for a malformed list of clients", from);
+		log_warn("proxy %u sent a malformed CLIENT LIST request", from);
 		return;
 	}
 	client_list(f, out);

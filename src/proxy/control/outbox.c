@@ -76,6 +76,6 @@ bool outbox_send(enum control_type type, const void *payload, size_t len, const 
 	if (rc == -EAGAIN)
 		return enqueue(type, payload, len, tail, tail_len);
 	if (rc < 0)
-		log_warn("message %d to the supervisor: %s", (int)type, strerror(-rc));
+		log_warn("cannot send message %d to the supervisor: %s", (int)type, strerror(-rc));
 	return rc == 0;
 }

@@ -177,8 +177,8 @@ void relay_ask(struct client *c, enum relay_kind kind, const void *question, siz
 		return;
 	}
 	if (waiting_count == RELAY_QUESTIONS_MAX) {
-		client_error(c,
-			     "ERR too many commands wait for the other proxies, try again later");
+		client_error(
+			c, "ERR too many commands are waiting for other proxies, try again later");
 		return;
 	}
 	struct question *q = mem_calloc(1, sizeof(*q) + len);
@@ -210,7 +210,7 @@ static void take_answer(const struct control_relay *head, const uint8_t *bytes, 
 		return; /* late */
 	struct buf *b = &q->answers[head->from_slot];
 	if (b->len + len > RELAY_ANSWER_BYTES) {
-		log_warn("proxy %u answers with more than %u bytes", head->from_slot,
+		log_warn("the reply of proxy %u exceeds %u bytes", head->from_slot,
 			 (unsigned)RELAY_ANSWER_BYTES);
 		q->awaited &= ~bit;
 	} else {
@@ -342,11 +342,12 @@ void relay_request(struct client *c, enum control_type type, const void *tail, s
 {
 	struct control_request head = { .id = ++last_id };
 	if (request_count == RELAY_REQUESTS_MAX) {
-		client_error(c, "ERR too many changes of settings are under way, try again later");
+		client_error(c,
+			     "ERR too many configuration changes are in progress, try again later");
 		return;
 	}
 	if (!outbox_send(type, &head, sizeof(head), tail, tail_len)) {
-		client_error(c, "ERR the supervisor does not take the request, try again later");
+		client_error(c, "ERR cannot send the request to the supervisor, try again later");
 		return;
 	}
 	struct request *r = mem_calloc(1, sizeof(*r));
@@ -403,7 +404,8 @@ void relay_start(void)
 void relay_cron(void)
 {
 	static const char late[] =
-		"ERR the supervisor did not answer in time: whether the change was made is unknown";
+		"ERR the supervisor did not answer in time: the change may or may not have been "
+		"applied";
 	uint64_t now = clock_mono_ms();
 	if (open_question && now >= open_question->deadline_ms)
 		finish_open();

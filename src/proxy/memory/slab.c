@@ -68,7 +68,7 @@ static void *table_create(uint64_t bytes)
 	void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
 		       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	if (p == MAP_FAILED)
-		fatal(EX_OSERR, "no address space for the tables of the slab: %m");
+		fatal(EX_OSERR, "cannot map the slab tables: %m");
 	return p;
 }
 

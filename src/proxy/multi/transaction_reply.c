@@ -54,7 +54,8 @@ static void take_element(struct transaction *t)
 	size_t bytes;
 	const char *from = t->of_shards.data + t->used;
 	if (resp_skip(from, t->of_shards.len - t->used, &bytes) != RESP_READ_DONE) {
-		resp_write_error(&t->answer->reply, "ERR the shard left out a reply");
+		resp_write_error(&t->answer->reply,
+				 "ERR internal error: a shard's reply is missing");
 		return;
 	}
 	buf_append(&t->answer->reply, from, bytes);

@@ -18,9 +18,9 @@
 #include "routing/route.h"
 #include "stats/stats.h"
 
-#define BUSY "ERR another export is under way, try again later"
+#define BUSY "ERR another export is in progress, try again later"
 #define FAILED "ERR the export has failed: see the server's log"
-#define LATE "ERR the shards do not answer, or their logs cannot be written: try again later"
+#define LATE "ERR the shards do not answer, or their WALs cannot be written: try again later"
 
 #define LOOK_S 0.01 /* while something is waited for that nobody tells */
 #define SIGN_S 10.0 /* that we live, to a client that waits for the first byte */
@@ -267,7 +267,7 @@ static void look_after_client(struct client *c)
 		x.taken = c->total_out;
 		x.since_ms = proxy.mono_ms;
 	} else if (client_owed(c) > 0 && proxy.mono_ms - x.since_ms > PATIENCE_MS) {
-		log_warn("client %llu closed: it has taken nothing of its RDB file for %d s",
+		log_warn("client %llu closed: it has not read its RDB file for %d s",
 			 (unsigned long long)c->id, PATIENCE_MS / 1000);
 		client_close(c);
 	}

@@ -40,11 +40,11 @@
 #include "util/table.h"
 
 #define LATE "ERR the shards do not answer: the keys may be on both servers"
-#define LOST "ERR a shard has lost what it was about to send, try again"
+#define LOST "ERR a shard restarted before it sent its keys, try again"
 #define BROKEN "IOERR error or timeout reading to target instance"
-#define CUT_SHORT "ERR internal error: something was not said about each key"
-#define GIVEN_UP "ERR the client has left" /* read by nobody */
-#define RESTLESS "TRYAGAIN the keys are being changed all the time: they may be on both servers"
+#define CUT_SHORT "ERR internal error: no result for some keys"
+#define GIVEN_UP "ERR the client has disconnected" /* read by nobody */
+#define RESTLESS "TRYAGAIN the keys keep changing during the migration: they may be on both servers"
 
 enum {
 	PATIENCE_MS = 60000, /* with shards and the supervisor; the migrator has its own */
@@ -249,7 +249,7 @@ static void ask_supervisor(struct migration *m)
 	const struct control_request request = { .id = ++last_id };
 	m->id = request.id;
 	if (!outbox_send(CONTROL_MIGRATE, &request, sizeof(request), NULL, 0))
-		fail(m, "ERR the supervisor does not take the request, try again later");
+		fail(m, "ERR cannot send the request to the supervisor, try again later");
 }
 
 static struct migration *find(uint64_t id)

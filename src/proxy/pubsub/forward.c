@@ -159,7 +159,7 @@ void forward_take(unsigned shard, const char *bytes, size_t len)
 {
 	struct message_forwarded head;
 	if (len < sizeof(head)) {
-		log_error("shard %u sent a message of no known form", shard);
+		log_error("shard %u sent a malformed message", shard);
 		return;
 	}
 	memcpy(&head, bytes, sizeof(head));

@@ -304,7 +304,7 @@ void invalid_take(unsigned shard, const struct message_head *head, const char *p
 		return;
 	}
 	if (len < sizeof(cause) || head->kind > MESSAGE_FLUSHED) {
-		log_error("shard %u sent a message of no known form", shard);
+		log_error("shard %u sent a malformed message", shard);
 		return;
 	}
 	memcpy(&cause, rest, sizeof(cause));

@@ -144,7 +144,7 @@ static void take(unsigned shard, const char *payload, size_t len)
 	struct message_head head;
 	memcpy(&head, payload, sizeof(head));
 	if (head.kind == CHANNEL_PREFIX || head.channel_len > len - sizeof(head)) {
-		log_error("shard %u sent a message of no known form", shard);
+		log_error("shard %u sent a malformed message", shard);
 		return;
 	}
 	if (head.kind >= CHANNEL_KINDS) {
@@ -190,9 +190,9 @@ void messages_take(struct shard_link *l, const struct reply_head *head, const ui
 	if (head->kind == REPLY_MESSAGE)
 		take(l->index, (const char *)payload, head->len);
 	else if (head->kind == REPLY_MESSAGES_LOST)
-		lose(l, "this proxy was too slow for the messages");
+		lose(l, "this proxy could not keep up with the messages");
 	else if (!take_blob(l, payload))
-		lose(l, "a cold start took the messages");
+		lose(l, "a cold start discarded the messages");
 }
 
 void messages_drained(struct shard_link *l)

@@ -87,7 +87,7 @@ void tracking_find_answer(unsigned from, const uint8_t *question, size_t len, st
 {
 	uint64_t id;
 	if (len < sizeof(id)) {
-		log_warn("proxy %u asks for a client without an id", from);
+		log_warn("proxy %u sent a client lookup without an id", from);
 		return;
 	}
 	memcpy(&id, question, sizeof(id));

@@ -317,10 +317,10 @@ void merge_parts(struct pending *p)
 		return;
 	}
 	if (!merge(p, &p->reply)) {
-		log_error("the shards' replies to %s do not fit together",
+		log_error("the shards' replies to %s are inconsistent",
 			  command_table[p->command].name);
 		buf_clear(&p->reply);
 		resp_write_error(&p->reply,
-				 "ERR internal error: the shards' replies do not fit together");
+				 "ERR internal error: the shards' replies are inconsistent");
 	}
 }

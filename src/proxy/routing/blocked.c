@@ -711,8 +711,8 @@ void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, si
 		return;
 	}
 	if (!b || !take_changes(p, bytes, len, &w)) {
-		log_error("shard %u keeps a request that cannot wait", shard);
-		resp_write_error(&p->reply, "ERR internal error: the command cannot wait");
+		log_error("shard %u blocked a non-blocking request", shard);
+		resp_write_error(&p->reply, "ERR internal error: the command cannot block");
 		pending_finish(p);
 		return;
 	}

@@ -43,8 +43,8 @@ _Static_assert(REQUEST_ARGC_MAX == 1 << 20 && REQUEST_BODY_MAX == 256 << 20, "sa
 	"ERR command too large for this server: its arguments need more than half of slab-bytes"
 
 #define NO_TICKET \
-	"ERR commands over several shards have no order any more: a proxy damaged the node's " \
-	"counter; restart the node"
+	"ERR cross-shard commands are unavailable: a proxy corrupted the sequence counter; " \
+	"restart the node"
 
 /* A request being put together for one shard. */
 struct draft {

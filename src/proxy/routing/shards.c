@@ -197,7 +197,7 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	}
 	struct pending *p = pending_find(head->token);
 	if (!p) {
-		log_error("shard %u answered a request that is not open", l->index);
+		log_error("shard %u sent a reply to an unknown request", l->index);
 		return true;
 	}
 	if (head->kind == REPLY_DENIED) {
@@ -343,7 +343,7 @@ void shards_cron(void)
 void shards_set_state(const struct control_shard_state *state)
 {
 	if (state->shard >= proxy.shard_count || state->state > SHARD_HELD) {
-		log_warn("state %u of shard %u is not known", state->state, state->shard);
+		log_warn("unknown state %u of shard %u", state->state, state->shard);
 		return;
 	}
 	struct shard_link *l = &proxy.shards[state->shard];

@@ -206,7 +206,7 @@ void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len)
 	struct buf *b = &partial[from];
 	(void)relay_tell(from, RELAY_MONITOR_TAKEN, NULL, 0);
 	if (b->len + len > MONITOR_BACKLOG_BYTES + RELAY_CHUNK_BYTES) {
-		log_warn("proxy %u sends MONITOR lines without end", from);
+		log_warn("proxy %u sent an unterminated or oversized MONITOR line", from);
 		buf_free(b);
 		return;
 	}

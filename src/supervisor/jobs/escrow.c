@@ -85,8 +85,8 @@ static void note_failure(struct escrow_agent *a)
 	a->sup->segments.clock_map->escrow.failures++;
 	a->sup->segments.clock_map->escrow.is_missing = a->order.key != 0;
 	if (a->order.is_last)
-		log_error("cannot write the end of the WALs or their escrow file: unless shared "
-			  "memory is preserved, the last writes may be LOST");
+		log_error("the end of the WALs, or their escrow file, cannot be written: unless "
+			  "shared memory is preserved, the last writes may be LOST");
 	a->needs_stand_in |= a->order.key == 0;
 	a->next_ms = clock_mono_ms() + PAUSE_MS;
 }

@@ -224,7 +224,7 @@ const char *waiters_refusal(struct worker *w, const struct exec *x)
 	if (keys > WAITER_KEYS_MAX)
 		return "ERR the command would wait for too many keys";
 	if (w->waiters && w->waiters->count >= WAITERS_MAX)
-		return "ERR too many clients wait for keys of this shard";
+		return "ERR too many clients are blocked on this shard";
 	if (!memory_allows(&w->shard, bytes_of(x) + keys * sizeof(struct wait)))
 		return ERR_OOM_NODE;
 	return NULL;

@@ -125,7 +125,7 @@ void saver_prepare(struct worker *w)
 		return;
 	int bell = doorbell_create();
 	if (bell < 0)
-		fatal(EX_OSERR, "no eventfd for checkpoints: %s", strerror(-bell));
+		fatal(EX_OSERR, "cannot create an eventfd for checkpoints: %s", strerror(-bell));
 	s->w = w;
 	s->fd = -1;
 	s->state = SAVER_GIVES_UP; /* what a predecessor may have begun */
@@ -136,7 +136,8 @@ void saver_prepare(struct worker *w)
 	bool is_same_log = w->page->log.number == w->go.log;
 	if (is_same_log && load(&c->begun_ms) != 0 &&
 	    (++c->deaths == DEATHS_MAX || w->go.mode == START_COLD)) {
-		log_error("workers of shard %u have died while they saved it: that is given up",
+		log_error("shard %u: checkpoint abandoned because workers died repeatedly while "
+			  "writing it",
 			  w->index);
 		s->again_ms = clock_mono_ms() + AGAIN_MS;
 		atomic_store_explicit(&c->error, ECANCELED, memory_order_relaxed);
@@ -212,8 +213,8 @@ static void end(struct saver *s, int error)
 /* Everybody who has asked so far is told. */
 static void fail(struct saver *s, int err, const char *what)
 {
-	log_error("the checkpoint of shard %u has failed: %s: %s; the log goes on as it is",
-		  s->w->index, what, strerror(-err));
+	log_error("the checkpoint of shard %u has failed: %s: %s; the WAL is kept", s->w->index,
+		  what, strerror(-err));
 	ev_timer_stop(s->w->loop, &s->pace);
 	checkpoint_end(s->checkpoint);
 	s->checkpoint = NULL;
@@ -242,8 +243,7 @@ static void succeed(struct saver *s)
 	c->saved_ms = (uint64_t)clockpage_now_us(s->w->clock) / 1000;
 	c->saves++;
 	end(s, 0);
-	log_info("a checkpoint of %" PRIu64 " bytes was saved in %" PRIu64 " ms", s->at,
-		 c->took_ms);
+	log_info("checkpoint complete: %" PRIu64 " bytes in %" PRIu64 " ms", s->at, c->took_ms);
 }
 
 /* ---- writing ---- */
@@ -344,7 +344,7 @@ static bool copy(struct saver *s)
 		words(s)->progress = checkpoint_progress(s->checkpoint);
 		break;
 	case CHECKPOINT_LOST:
-		fail(s, -ENOBUFS, "the data changes faster than the disk takes it");
+		fail(s, -ENOBUFS, "the data changes faster than the disk can write it");
 		break;
 	case CHECKPOINT_TOO_LONG:
 		fail(s, -EFBIG, "a key, string or element is longer than 512 MiB");
@@ -365,7 +365,7 @@ static bool finish_writing(struct saver *s)
 	} else if (s->out.len > 0) {
 		write_out(s, true);
 	} else if (s->file == 0) {
-		fail(s, -EAGAIN, "the log has no file");
+		fail(s, -EAGAIN, "no WAL file is open");
 	} else {
 		close_file(s);
 		store(&words(s)->waits_for, s->cut);
@@ -380,7 +380,7 @@ static bool wait_for_log(struct saver *s)
 {
 	uint32_t error = log_words_refusal(&s->w->page->log);
 	if (error != 0) {
-		fail(s, -(int)error, "the log cannot be written");
+		fail(s, -(int)error, "the WAL cannot be written");
 		return true;
 	}
 	if (!wal_is_final(&s->w->page->log, s->cut))
@@ -494,7 +494,8 @@ static bool go_on(struct saver *s)
 	case SAVER_RESTS:
 		return rest(s);
 	case SAVER_ASKS:
-		return !log_leaves_file(s->w) && take_answer(s, begin_copy, "no file for it");
+		return !log_leaves_file(s->w) &&
+		       take_answer(s, begin_copy, "cannot create its file");
 	case SAVER_COPIES:
 		return copy(s);
 	case SAVER_WRITES:
@@ -502,11 +503,11 @@ static bool go_on(struct saver *s)
 	case SAVER_WAITS:
 		return wait_for_log(s);
 	case SAVER_NAMES:
-		return take_answer(s, sync_directory, "it cannot be named");
+		return take_answer(s, sync_directory, "cannot rename its file");
 	case SAVER_SYNCS:
 		return count_it(s);
 	case SAVER_JOINS:
-		return take_answer(s, join, "the log cannot be named");
+		return take_answer(s, join, "cannot rename the WAL file");
 	case SAVER_REMOVES:
 		return remove_covered(s);
 	case SAVER_GIVES_UP:

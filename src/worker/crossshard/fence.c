@@ -169,7 +169,7 @@ bool fence_op_init(struct fence_op *op, struct worker *w, const struct request_h
 
 void fence_answer_lost(struct worker *w, struct exec *x)
 {
-	log_error("the operation over several shards that was running is answered WORKERLOST");
+	log_error("the interrupted cross-shard transaction fails with WORKERLOST");
 	w->page->stats.worker_lost_replies++;
 	exec_error(x, WORKERLOST);
 }

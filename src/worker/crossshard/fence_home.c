@@ -125,8 +125,8 @@ static bool await(struct lead *ld, unsigned shard)
 	struct expected e = { fence_of(w, shard), ld->op.key, ld->asked[shard] };
 	uint64_t deadline = fence_deadline(clock_mono_ns(), FENCE_ANSWER_MS);
 	if (!fence_wait(w, has_answered, &e, deadline)) {
-		log_warn("shard %u has not answered for %d ms: an operation over several shards "
-			 "begins again",
+		log_warn("shard %u has not answered for %d ms; retrying the cross-shard "
+			 "transaction",
 			 shard, FENCE_ANSWER_MS);
 		return false;
 	}
@@ -422,7 +422,7 @@ static bool run(struct lead *ld, struct fence_commit *slot, struct link *l,
 	if (shortage != TX_SHORT_OF_NOTHING)
 		exec_abort_short(x, shortage);
 	if (x->is_foreign) {
-		serve_abandon(w, l, "a key of a shard that takes no part");
+		serve_abandon(w, l, "key of a non-participating shard");
 		return false;
 	}
 	if (a.is_prepared) {
@@ -463,7 +463,7 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 {
 	struct lead ld = { 0 };
 	if (!fence_op_init(&ld.op, w, head) || !is_home(w, x)) {
-		link_broken(w, l, "operation that cannot be run here");
+		link_broken(w, l, "invalid cross-shard transaction for this shard");
 		return;
 	}
 	w->room = upkeep_make_room(w);

@@ -70,7 +70,7 @@ static void tell_answer(struct part *p)
 /* The reply, and what others are to run for it. */
 static void write_answer(struct part *p, const struct buf *reply, bool is_error)
 {
-	static const char too_long[] = "-ERR the reply of one shard to another is too long\r\n";
+	static const char too_long[] = "-ERR a cross-shard reply is too long\r\n";
 	struct worker *w = p->op.w;
 	struct fence_words *own = &w->page->fence;
 	const struct buf refusal = { .data = (char *)(uintptr_t)too_long,
@@ -128,7 +128,7 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	struct fence_message msg;
 	buf_clear(&w->reply);
 	if (!fence_read_message(&args, at, bytes, &msg)) {
-		log_error("shard %u asks for something that is no command", p->op.home);
+		log_error("shard %u sent an invalid command", p->op.home);
 		return false;
 	}
 	struct exec x = fence_exec(w, &args, &msg, &w->reply);
@@ -354,7 +354,7 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 	struct part p = { .link = l, .head = head, .position = position };
 	struct fence_words *own = &w->page->fence;
 	if (!fence_op_init(&p.op, w, head)) {
-		link_broken(w, l, "operation over shards that do not exist");
+		link_broken(w, l, "cross-shard transaction names nonexistent shards");
 		return;
 	}
 	if (fence_state_in(own, p.op.key) == FENCE_NONE) {

@@ -81,8 +81,8 @@ bool fence_recover(struct worker *w, bool keeps_arena)
 	case FENCE_PREPARED:
 		if (undo == 0)
 			return false;
-		log_info("waits for the decision of the operation that its predecessor had "
-			 "prepared");
+		log_info("waiting for the outcome of a cross-shard transaction that the "
+			 "previous worker prepared");
 		(void)fence_wait(w, has_ended_doubt, &d, FENCE_FOR_EVER);
 		if (!is_decided(&d))
 			withdraw(w);

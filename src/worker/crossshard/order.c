@@ -73,7 +73,7 @@ static void scan(struct worker *w, struct link *l)
 		}
 		if (request_is_sequenced(&head)) {
 			if (!key_is_plausible(w, l, &head)) {
-				link_broken(w, l, "impossible key");
+				link_broken(w, l, "invalid sequence number");
 				return;
 			}
 			remember(l, &head, l->scan_position);
@@ -148,7 +148,9 @@ static void run_through(struct worker *w, struct link *l)
 			return;
 		}
 		if (head.kind == REQUEST_MULTI || head.order >= m.key) {
-			link_broken(w, l, "single with a horizon beyond the multi behind it");
+			link_broken(w, l,
+				    "a request's horizon is beyond the next cross-shard "
+				    "transaction");
 			return;
 		}
 		serve_request(w, l, &head, position, false);
@@ -215,6 +217,7 @@ void order_watch(struct worker *w, unsigned elapsed_ms)
 		if (w->held[slot].ms < (uint64_t)w->settings.worker_stall_ms)
 			continue;
 		w->held[slot].ms = 0; /* once more if the supervisor does not act */
-		link_report(w, slot, "it has been publishing one operation for too long");
+		link_report(w, slot,
+			    "it has been publishing one cross-shard transaction for too long");
 	}
 }

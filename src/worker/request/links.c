@@ -140,7 +140,9 @@ static void adopt(struct worker *w, struct link *l)
 	struct link_position *pos = link_position(w, l);
 	if (pos->generation != l->generation) {
 		if (has_early_multi(l)) {
-			link_broken(w, l, "a multi before the shard was there");
+			link_broken(w, l,
+				    "cross-shard transaction published before the shard was "
+				    "attached");
 			return;
 		}
 		reset_position(w, l);
@@ -253,8 +255,8 @@ static void accuse(struct worker *w, const struct link *l)
 
 void link_broken(struct worker *w, struct link *l, const char *why)
 {
-	log_error("proxy %u generation %llu broke its ring: %s; its link is dropped", l->slot,
-		  (unsigned long long)l->generation, why);
+	log_error("proxy %u generation %llu violated the ring protocol: %s; disconnecting it",
+		  l->slot, (unsigned long long)l->generation, why);
 	l->is_broken = true;
 	w->has_broken_links = true;
 	if (!l->is_dead)

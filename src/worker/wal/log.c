@@ -72,7 +72,7 @@ void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_b
 	int err = pthread_create(&thread, NULL, run, arg);
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	if (err != 0)
-		fatal(EX_OSERR, "no thread to write files: %s", strerror(err));
+		fatal(EX_OSERR, "cannot create the I/O thread: %s", strerror(err));
 	while (!atomic_load_explicit(has_begun, memory_order_acquire))
 		nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
 }
@@ -85,7 +85,7 @@ void log_prepare(struct worker *w)
 	struct worker_log *log = &the_log;
 	int bell = doorbell_create();
 	if (bell < 0)
-		fatal(EX_OSERR, "no eventfd for the log: %s", strerror(-bell));
+		fatal(EX_OSERR, "cannot create an eventfd for the WAL: %s", strerror(-bell));
 	log->w = w;
 	log->peers = (struct wal_peers){ w->index, w->shards, peer_words, w };
 	log->answer_fd = log->next_fd = -1;
@@ -145,11 +145,11 @@ void log_report(struct worker_log *log)
 		return;
 	log->told_error = error;
 	if (error != 0)
-		log_error("the log of shard %u cannot be written: %s; writes are refused, and what "
-			  "was written before is kept in memory until the disk takes it",
+		log_error("the WAL of shard %u cannot be written: %s; rejecting writes, and "
+			  "keeping earlier ones in memory until the disk accepts them",
 			  log->w->index, strerror((int)error));
 	else
-		log_info("the log of shard %u is written again", log->w->index);
+		log_info("the WAL of shard %u is writable again", log->w->index);
 }
 
 void log_await(struct worker_log *log, bool (*is_done)(struct worker_log *log))
@@ -208,8 +208,8 @@ void log_stop(struct worker *w)
 	if (!log_is_synced(log)) {
 		if (!is_wanted(log))
 			return;
-		log_error("the end of the log is not on the disk: a successor of this worker can "
-			  "write it, the next start of the server cannot");
+		log_error("the end of the WAL is not on disk: a restarted worker can still "
+			  "write it, but it is lost if the whole server stops");
 		return;
 	}
 	log_turn(w); /* how far it is final is the last thing that is written */
@@ -250,7 +250,7 @@ static void wait_for_writer(struct wal *wal)
 	hand_over(log); /* the open transaction has no frame yet */
 	log_report(log);
 	if ((log->told_error != 0 || is_hopeless) && w->shard.tx.refuge)
-		tx_out_of_room(&w->shard, TX_SHORT_OF_LOG, "the log cannot be written");
+		tx_out_of_room(&w->shard, TX_SHORT_OF_LOG, "the WAL cannot be written");
 	kick(log);
 	crashpage_beat(w->crash);
 	nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);

@@ -51,7 +51,7 @@ static enum checkpoint_read read_file(struct loading *ld, int fd)
 		      strerror(err != 0 ? -err : ld->file.error));
 	if (state != CHECKPOINT_COMPLETE || ld->reader.facts.shard == ld->log->w->index)
 		return state;
-	ld->reader.why = "it is of another shard";
+	ld->reader.why = "it belongs to another shard";
 	return CHECKPOINT_DAMAGED;
 }
 
@@ -82,7 +82,7 @@ static bool load_file(struct worker_log *log, int fd, uint64_t number, struct wa
 		take_facts(&ld, files);
 		return true;
 	}
-	log_error("wal/shard-%u/%012" PRIu64 ".checkpoint is damaged at offset %" PRIu64 ": %s",
+	log_error("wal/shard-%u/%012" PRIu64 ".checkpoint is corrupt at offset %" PRIu64 ": %s",
 		  w->index, number, ld.file.at, ld.reader.why);
 	if (log->damaged == 0) {
 		log->damaged = number;
@@ -121,15 +121,16 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 	/* No damage that could be cut off: every start would stop there again. */
 	if (index->end.verdict == WAL_DAMAGED)
 		fatal(EX_CONFIG,
-		      "wal/shard-%u/%012" PRIu64 ".log is of another shard, number or version",
+		      "wal/shard-%u/%012" PRIu64 ".log has the wrong shard, file number or "
+		      "format version in its header",
 		      log->w->index, index->end.number);
 	if (index->end.verdict != WAL_WHOLE || is_new ||
 	    (is_there && index->segment[0].begin <= files->base))
 		return;
 	if (log->damaged != 0)
 		fatal(EX_CONFIG,
-		      "wal/shard-%u/%012" PRIu64 ".checkpoint is damaged at offset %" PRIu64
-		      ", and the log does not reach back to an older one",
+		      "wal/shard-%u/%012" PRIu64 ".checkpoint is corrupt at offset %" PRIu64 ", "
+		      "and the WAL does not reach back to an older one",
 		      log->w->index, log->damaged, log->damaged_at);
 	if (index->is_first_damaged && (files->base != 0 || files->first == 1)) {
 		index->count = 0;
@@ -137,7 +138,7 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 		return;
 	}
 	fatal(EX_CONFIG,
-	      "the log of shard %u lacks its first files: it should go on at position %" PRIu64
-	      ", and begins at %" PRIu64,
+	      "the oldest WAL files of shard %u are missing: expected LSN %" PRIu64 ", found "
+	      "%" PRIu64,
 	      log->w->index, files->base, is_there ? index->segment[0].begin : 0);
 }

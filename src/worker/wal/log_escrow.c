@@ -23,10 +23,10 @@ static void refuse(const struct worker *w, const char *why)
 	if (w->settings.recover == RECOVERY_STRICT)
 		fatal(EX_CONFIG,
 		      FILE_NAME " cannot be used for shard %u: %s; --recover=truncate starts "
-				"without it, and of operations over several shards a part may be "
-				"missing then",
+				"without it, which may leave cross-shard transactions partly "
+				"applied",
 		      w->index, why);
-	log_error(FILE_NAME " cannot be used for shard %u: %s; what it holds is LOST, as recover = "
+	log_error(FILE_NAME " cannot be used for shard %u: %s; its writes are LOST, as recover = "
 			    "truncate allows",
 		  w->index, why);
 }
@@ -36,9 +36,9 @@ void log_read_escrow(struct worker_log *log, struct wal_found *found, struct esc
 	const struct worker *w = log->w;
 	int err = escrow_read(log_ask(log, LOG_ESCROW, 0, NULL), true, ret);
 	if (err != 0)
-		refuse(w, err == -EBADMSG ? "it is damaged" : strerror(-err));
+		refuse(w, err == -EBADMSG ? "it is corrupt" : strerror(-err));
 	if (!escrow_fits(ret, w->index, found->last_key)) {
-		refuse(w, "the log ends before what it had once");
+		refuse(w, "the WAL has lost records that were synced");
 		buf_free(&ret->parts);
 	}
 	escrow_spare(ret, w->index, found);
@@ -66,7 +66,7 @@ static bool may_try(struct worker_log *log, uint64_t key)
 static void redo_part(struct worker_log *log, const struct escrow_part *part, const void *commands)
 {
 	struct shard *sh = &log->w->shard;
-	const char *why = "it has ended the workers that tried";
+	const char *why = "workers died repeatedly while replaying it";
 	bool tries = may_try(log, part->key);
 	tx_begin(sh);
 	if (tries) {
@@ -74,8 +74,8 @@ static void redo_part(struct worker_log *log, const struct escrow_part *part, co
 		why = redo_run(sh, log->w->shards, commands, part->bytes);
 	}
 	if (why)
-		log_error("the part of shard %u in operation %" PRIu64 " is LOST: %s", sh->index,
-			  part->key, why);
+		log_error("the part of shard %u in cross-shard transaction %" PRIu64 " is LOST: %s",
+			  sh->index, part->key, why);
 	sh->journal.key = part->key - sh->page->log.key_base;
 	sh->journal.shards = part->shards;
 	tx_commit(sh);
@@ -98,6 +98,5 @@ void log_redo(struct worker_log *log, const struct escrow *e)
 	w->shard.now_ms = now_ms;
 	log_turn(w);
 	if (count > 0)
-		log_info("completed %" PRIu64 " operations over several shards from " FILE_NAME,
-			 count);
+		log_info("completed %" PRIu64 " cross-shard transactions from " FILE_NAME, count);
 }

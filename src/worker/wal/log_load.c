@@ -36,7 +36,7 @@ enum {
 	FATAL_DEATHS_MAX = 2,
 };
 
-#define IF_GONE "; if it is gone for good, make an empty one and start with --recover=truncate"
+#define IF_GONE "; if it is permanently lost, create an empty one and start with --recover=truncate"
 
 static struct log_words *words(const struct worker_log *log)
 {
@@ -124,9 +124,8 @@ void log_begin_apply(struct worker_log *log, uint64_t place)
 		return;
 	l->applying = l->deadly = 0; /* whoever has it started again may try again */
 	bool is_frame = place >> 63 == 0;
-	fatal(EX_CONFIG, "applying %s %" PRIu64 " has ended %d workers",
-	      is_frame ? "the log's frame at position" : "the checkpoint's block at offset",
-	      place << 1 >> 1, FATAL_DEATHS_MAX);
+	fatal(EX_CONFIG, "replay failed at %s %" PRIu64 ": the worker died %d times",
+	      is_frame ? "WAL LSN" : "checkpoint offset", place << 1 >> 1, FATAL_DEATHS_MAX);
 }
 
 void log_end_apply(struct worker_log *log)
@@ -140,7 +139,7 @@ static bool apply(void *arg, const struct wal_view *frame)
 	log_begin_apply(ld->log, frame->lsn);
 	ld->why = wal_apply(&ld->log->w->shard, frame, 0, BH_PARTITIONS - 1);
 	if (++ld->frames % BEAT_FRAMES == 0)
-		log_show_progress(ld->log, "log", frame->lsn - ld->begin, ld->end - ld->begin);
+		log_show_progress(ld->log, "WAL", frame->lsn - ld->begin, ld->end - ld->begin);
 	return !ld->why;
 }
 
@@ -153,8 +152,8 @@ static void judge_end(const struct load *ld, const struct wal_end *end)
 	case WAL_WHOLE:
 		return;
 	case WAL_TORN:
-		log_warn("%s%u/%012" PRIu64 ".log ends in the middle of a write, at offset %" PRIu64
-			 ": the server was stopped there; nothing that was promised is missing",
+		log_warn("%s%u/%012" PRIu64 ".log ends with an incomplete write at offset "
+			 "%" PRIu64 ": discarding it; no durable write is lost",
 			 dir, w->index, end->number, end->offset);
 		return;
 	case WAL_NO_DISK:
@@ -164,14 +163,14 @@ static void judge_end(const struct load *ld, const struct wal_end *end)
 	case WAL_REFUSED:
 		break;
 	}
-	const char *why = ld->why ? ld->why : "its checksum or what should follow is wrong";
+	const char *why = ld->why ? ld->why : "checksum mismatch or missing data";
 	if (w->settings.recover == RECOVERY_STRICT)
 		fatal(EX_CONFIG,
-		      "%s%u/%012" PRIu64 ".log is damaged at offset %" PRIu64 ": %s; "
-		      "--recover=truncate starts with what comes before it",
+		      "%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; "
+		      "--recover=truncate discards the WAL from there on",
 		      dir, w->index, end->number, end->offset, why);
-	log_error("%s%u/%012" PRIu64 ".log is damaged at offset %" PRIu64 ": %s; what comes after "
-		  "it is LOST, as recover = truncate allows",
+	log_error("%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; later writes "
+		  "are LOST, as recover = truncate allows",
 		  dir, w->index, end->number, end->offset, why);
 }
 
@@ -188,7 +187,7 @@ static struct wal_end load_files(struct worker_log *log, const struct wal_files 
 	log_end_apply(log);
 	judge_end(&ld, &end);
 	uint64_t ms = clock_mono_ms() - ld.begun_ms;
-	log_info("loaded the log: %" PRIu64 " frames, %" PRIu64 " bytes in %" PRIu64 " ms",
+	log_info("replayed the WAL: %" PRIu64 " frames, %" PRIu64 " bytes in %" PRIu64 " ms",
 		 ld.frames, end.lsn - files->base, ms);
 	return end;
 }
@@ -205,7 +204,7 @@ static void go_on_behind(struct worker_log *log, const struct wal_index *index,
 		last.begin = index->segment[i].begin;
 		last.fd = log_ask(log, LOG_GO_ON, end->number, NULL);
 		if (last.fd < 0)
-			fatal(EX_CONFIG, "the log cannot be continued: %s", strerror(-last.fd));
+			fatal(EX_CONFIG, "cannot append to the WAL: %s", strerror(-last.fd));
 	}
 	wal_begin(&log->writer, &last, end);
 	tx_check_reset(&log->w->shard);
@@ -231,10 +230,9 @@ static void open_last(struct worker_log *log)
 	files.open = open_for_writing;
 	int err = wal_resume_newest(&log->writer, &files);
 	if (err != 0 && err != -ENODATA)
-		fatal(EX_CONFIG, "the log cannot be continued: %s", strerror(-err));
+		fatal(EX_CONFIG, "cannot append to the WAL: %s", strerror(-err));
 	if (err != 0 && words(log)->base != LOG_BASE_NONE)
-		log_error("the log's files are gone: what was written before is not in the log any "
-			  "more");
+		log_error("the WAL files have disappeared: earlier writes are no longer on disk");
 }
 
 /* The file may be one that is not to be written any more. Once requests run, the next one might be
@@ -271,7 +269,7 @@ static void begin_log(struct worker_log *log)
 	atomic_store_explicit(&c->error, 0, memory_order_relaxed);
 	atomic_store_explicit(&l->number, w->go.log, memory_order_release);
 	tx_check_reset(&w->shard);
-	log_info("the log of shard %u begins", w->index);
+	log_info("shard %u: starting a new WAL", w->index);
 }
 
 void log_resume(struct worker *w)
@@ -315,8 +313,8 @@ static void load_shard(struct worker_log *log)
 	log_check_reach(log, &files, &index);
 	struct wal_end end = load_files(log, &files, &index, UINT64_MAX, words(log)->end);
 	if (end.lsn != words(log)->end) {
-		log_error("the crash has damaged the end of the log: it ends at %" PRIu64
-			  " instead of %" PRIu64,
+		log_error("the crash corrupted the end of the WAL: it ends at LSN %" PRIu64 " "
+			  "instead of %" PRIu64,
 			  end.lsn, (uint64_t)words(log)->end);
 		go_on_behind(log, &index, &end);
 	}
@@ -363,10 +361,10 @@ static void refuse_lost(struct worker_log *log, const struct wal_index *index,
 		return;
 	if (log->w->settings.recover == RECOVERY_STRICT)
 		fatal(EX_CONFIG,
-		      "the files in wal/shard-%u are gone: other shards have data; "
-		      "--recover=truncate starts without what this one had",
+		      "the files in wal/shard-%u are missing, but other shards have data; "
+		      "--recover=truncate starts this shard empty",
 		      shard);
-	log_error("the files in wal/shard-%u are gone: what it had is LOST, as recover = "
+	log_error("the files in wal/shard-%u are missing: its data is LOST, as recover = "
 		  "truncate allows",
 		  shard);
 }
@@ -379,8 +377,8 @@ static uint64_t decide(struct worker_log *log, const struct wal_found *found)
 	while (wal_judge(words(log), found, &log->peers, &limit) == WAL_JUDGE_LATER)
 		pause_for_others(log);
 	if (limit != UINT64_MAX)
-		log_warn("the log is cut at position %" PRIu64 ": an operation over several shards "
-			 "did not reach the disk on all of them",
+		log_warn("WAL truncated at LSN %" PRIu64 ": a cross-shard transaction was not "
+			 "synced on all of its shards",
 			 limit);
 	return limit;
 }
@@ -421,7 +419,7 @@ static void load_node(struct worker_log *log)
 	uint32_t shards = index.count > 0 ? index.segment[index.count - 1].shards : log->w->shards;
 	if (shards != log->w->shards)
 		fatal(EX_CONFIG,
-		      "the log was written by %u shards, and wal has the directories of %u%s",
+		      "the WAL was written by %u shards, and wal has the directories of %u%s",
 		      shards, log->w->shards,
 		      shards > log->w->shards ? ": one is missing" IF_GONE : "");
 	refuse_emptied(log, &index);
