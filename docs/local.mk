@@ -53,6 +53,7 @@ EXTRA_DIST += \
 	docs/adr/0035-shards-share-maxmemory.md \
 	docs/adr/0034-connection-order-across-shards.md \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
+	docs/adr/0037-saving-without-a-wal.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/models.md

@@ -32,8 +32,8 @@ static const char usage[] =
 	"\n"
 	"  FILE   an RDB file to write, or - for standard output\n"
 	"\n"
-	"  Writes a snapshot of a running or stopped server in Redis 7.0's format. Requires\n"
-	"  appendonly = yes.\n"
+	"  Writes a snapshot of a running or stopped server in Redis 7.0's format. A stopped\n"
+	"  server must have run with appendonly = yes.\n"
 	"  A running server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
 	"  Exit codes: 0 success; 65 corrupt data; 69 server unreachable or request\n"
 	"  rejected; 73, 74 the file cannot be written.\n";

@@ -5,7 +5,7 @@ static uint64_t load(const _Atomic uint64_t *word)
 	return atomic_load_explicit(word, memory_order_acquire);
 }
 
-static void add(const struct node_view *node, struct checkpoints *s, const struct shardpage *page)
+static void add(struct checkpoints *s, const struct shardpage *page)
 {
 	const struct checkpoint_words *c = &page->checkpoint;
 	uint64_t begun = load(&c->begun_ms), log_end = load(&page->log.written);
@@ -22,9 +22,8 @@ static void add(const struct node_view *node, struct checkpoints *s, const struc
 	s->log_bytes += log_end > c->cut ? log_end - c->cut : 0;
 	s->has_failed |= atomic_load_explicit(&c->error, memory_order_relaxed) != 0;
 	/* A new log begins with one that nobody has asked for. */
-	s->is_under_way |= node->settings->appendonly &&
-			   (begun != 0 || load(&c->wanted) != load(&c->answered) ||
-			    page->log.base != LOG_BASE_COUNTS);
+	s->is_under_way |= begun != 0 || load(&c->wanted) != load(&c->answered) ||
+			   page->log.base != LOG_BASE_COUNTS;
 }
 
 /* With rdb-on-save a save is complete when the RDB file behind the checkpoints is there, too. */
@@ -38,16 +37,44 @@ static void add_rdb(const struct node_view *node, struct checkpoints *s)
 	s->has_failed |= atomic_load_explicit(&x->has_failed, memory_order_relaxed) != 0;
 }
 
+static void look_at_snapshots(const struct node_view *node, struct checkpoints *ret)
+{
+	const struct node_snapshots *n = &node->clock->snapshots;
+	bool is_requested = load(&node->shards[0]->checkpoint.wanted) > load(&n->answered);
+	uint64_t begun_ms = load(&n->begun_ms), saved_changes = load(&n->changes);
+	uint64_t changes = 0, progress = 0;
+	for (unsigned i = 0; i < node->shard_count; i++) {
+		changes += node->shards[i]->changes;
+		progress += node->shards[i]->checkpoint.progress;
+	}
+	*ret = (struct checkpoints){
+		.begun_ms = begun_ms,
+		.progress = begun_ms != 0 && progress != 0
+				    ? (unsigned)(progress / node->shard_count)
+				    : 0,
+		.saved_ms = load(&n->saved_ms),
+		.took_ms = load(&n->took_ms),
+		.count = load(&n->saves),
+		.changes = changes - saved_changes,
+		.has_failed = load(&n->has_failed) != 0,
+		.is_under_way = begun_ms != 0 || is_requested,
+	};
+}
+
 void checkpoints_look(const struct node_view *node, struct checkpoints *ret)
 {
 	unsigned active = 0;
 	uint64_t progress = 0;
+	if (!node->settings->appendonly) {
+		look_at_snapshots(node, ret);
+		return;
+	}
 	*ret = (struct checkpoints){ .saved_ms = UINT64_MAX, .count = UINT64_MAX };
 	for (unsigned i = 0; i < node->shard_count; i++) {
 		const struct shardpage *page = node->shards[i];
 		if (node->held_shards >> i & 1)
 			continue; /* whatever it had begun */
-		add(node, ret, page);
+		add(ret, page);
 		if (load(&page->checkpoint.begun_ms) == 0)
 			continue;
 		active++;

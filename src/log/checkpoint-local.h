@@ -87,7 +87,7 @@ struct checkpoint {
 	struct buf heard;
 	size_t told;
 	uint64_t heard_at; /* shardpage.followed when the first byte behind these came */
-	bool has_begun, is_lost, has_too_long, is_done;
+	bool has_begun, is_lost, has_too_long, is_copied, is_end_deferred, is_done;
 	/* The cursor. Keys are written by row of the keyspace's root, which SWAPDB does not change,
 	 * partition, dict_position(), and, should two be in one place, by their bytes: there all up
 	 * to `last` have been written. */

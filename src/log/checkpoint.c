@@ -137,8 +137,9 @@ static void hear(struct checkpoint *c, const struct effect *e)
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct checkpoint *c = (struct checkpoint *)(void *)sink;
-	/* What is too long is refused by the log, and undone. */
-	if (!c->is_lost && !effect_is_too_long(e) && concerns_written(c, e))
+	if (effect_is_too_long(e)) /* a WAL rejects it and rolls the transaction back */
+		c->has_too_long |= c->sh->journal.wal == NULL;
+	else if (!c->is_lost && concerns_written(c, e))
 		hear(c, e);
 	effect_tap_pass(&c->tap, e);
 }
@@ -404,13 +405,26 @@ enum checkpoint_state checkpoint_step(struct checkpoint *c, uint64_t position, u
 	c->budget = bytes;
 	c->looks = 0;
 	/* What was heard was judged by the cursor's place, so that stands still until then. */
-	if (is_up_to_date && go_on(c))
-		write_end(c, position);
+	if (is_up_to_date && go_on(c)) {
+		c->is_copied = true;
+		if (!c->is_end_deferred)
+			write_end(c, position);
+	}
 	close_block(c);
 	c->out = NULL;
 	if (c->has_too_long)
 		return CHECKPOINT_TOO_LONG;
 	return c->is_done ? CHECKPOINT_DONE : CHECKPOINT_GOES_ON;
+}
+
+void checkpoint_defer_end(struct checkpoint *c, bool is_deferred)
+{
+	c->is_end_deferred = is_deferred;
+}
+
+bool checkpoint_is_copied(const struct checkpoint *c)
+{
+	return c->is_copied;
 }
 
 uint64_t checkpoint_backlog(const struct checkpoint *c)

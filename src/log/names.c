@@ -21,6 +21,11 @@ void log_shard_dir(char name[LOG_NAME_BYTES], unsigned shard)
 	snprintf(name, LOG_NAME_BYTES, LOG_DIR "/shard-%u", shard);
 }
 
+void snapshot_file_name(char name[LOG_NAME_BYTES], unsigned shard)
+{
+	snprintf(name, LOG_NAME_BYTES, "snapshot-%u.tmp", shard);
+}
+
 void log_file_name(char name[LOG_NAME_BYTES], uint64_t number, const char *suffix)
 {
 	snprintf(name, LOG_NAME_BYTES, "%012" PRIu64 "%s", number, suffix);

@@ -17,6 +17,7 @@
 #include "persist/export.h"
 #include "persist/loader.h"
 #include "persist/migrate.h"
+#include "persist/snapshot.h"
 #include "proxy.h"
 #include "routing/shards.h"
 
@@ -183,6 +184,9 @@ static void dispatch_control(struct control_message *msg)
 		break;
 	case CONTROL_EXPORTER:
 		export_given(msg);
+		break;
+	case CONTROL_SNAPSHOT_CUT:
+		snapshot_send_cut(msg);
 		break;
 	case CONTROL_MIGRATOR:
 		migrate_given(msg);

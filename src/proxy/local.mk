@@ -104,6 +104,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/persist/peer_wait.h \
 	src/proxy/persist/saving.c \
 	src/proxy/persist/saving.h \
+	src/proxy/persist/snapshot.c \
+	src/proxy/persist/snapshot.h \
 	src/proxy/proxy.c \
 	src/proxy/proxy.h \
 	src/proxy/pubsub/audience.c \

@@ -231,6 +231,7 @@ void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint3
 	hash_sha1(library_code(lib), code_len, lib->sha);
 	s->libraries = lib;
 	s->library_changes++;
+	sh->page->changes++;
 	s->library_count++;
 	s->function_count += functions;
 	s->library_bytes += arena_usable(sh, lib);
@@ -254,6 +255,7 @@ void libraries_remove(struct shard *sh, const struct library *lib)
 	tx_touch(sh, at, sizeof(*at));
 	*at = lib->next;
 	s->library_changes++;
+	sh->page->changes++;
 	s->library_count--;
 	s->function_count -= lib->functions;
 	s->library_bytes -= arena_usable(sh, lib);

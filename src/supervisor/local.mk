@@ -56,6 +56,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/jobs/loader_wal.h \
 	src/supervisor/jobs/migrators.c \
 	src/supervisor/jobs/migrators.h \
+	src/supervisor/jobs/snapshots.c \
+	src/supervisor/jobs/snapshots.h \
 	src/supervisor/listeners.c \
 	src/supervisor/listeners.h \
 	src/supervisor/node.c \

@@ -43,6 +43,7 @@
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
 #include "jobs/loader.h"
+#include "jobs/snapshots.h"
 #include "listeners.h"
 #include "node.h"
 #include "process/crashes.h"
@@ -174,6 +175,7 @@ static void create_node(struct supervisor *sup)
 	settings_sync_init(sup);
 	admin_open(sup);
 	exports_open(sup);
+	snapshots_open(sup);
 	escrow_open(sup);
 	if (sup->loader)
 		loader_open(sup);

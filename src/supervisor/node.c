@@ -30,6 +30,7 @@
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
 #include "jobs/loader.h"
+#include "jobs/snapshots.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "shm/clock.h"
@@ -95,6 +96,8 @@ static void continue_stop(struct supervisor *sup)
 		slot_event(&sup->gossip, SLOT_SHUTDOWN); /* it sends the last writes */
 	}
 	if (!are_down(&sup->gossip, 1))
+		return;
+	if (!sup->is_now && snapshots_finish(sup))
 		return;
 	if (!sup->is_gossip_gone) {
 		sup->is_gossip_gone = true;
@@ -169,6 +172,7 @@ static void report_status(struct supervisor *sup)
 void node_loaded(struct supervisor *sup)
 {
 	archiver_open(sup);
+	snapshots_loaded(sup);
 	if (count_up(sup) == sup->proxies + sup->shards)
 		become_ready(sup);
 }
@@ -209,7 +213,7 @@ static void ask_for_patience(struct supervisor *sup)
 
 	if (now_ms - sup->patience_ms < PATIENCE_EVERY_MS)
 		return;
-	if (sup->is_stopping && exports_pid(sup) != 0) {
+	if (sup->is_stopping && (exports_pid(sup) != 0 || snapshots_are_busy(sup))) {
 		sup->patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 	}
@@ -249,6 +253,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		loader_start(sup);
 	logswitch_turn(sup);
 	escrow_turn(sup);
+	snapshots_turn(sup);
 	ask_for_patience(sup);
 	status_draw_progress(sup);
 }

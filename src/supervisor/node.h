@@ -13,7 +13,7 @@ void node_stop(struct supervisor *sup);
 /* A slot's state may have changed. */
 void node_slot_changed(struct slot *slot);
 
-/* One that escrow_finish() or exports_finish() waits for, maybe. */
+/* One that snapshots_finish(), escrow_finish() or exports_finish() waits for, maybe. */
 void node_helper_ended(struct supervisor *sup);
 
 /* "127.0.0.1:6379, 2 shards, 1 proxy" */

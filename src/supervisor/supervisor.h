@@ -187,6 +187,7 @@ struct settings_sync; /* settings_sync.c */
 struct crash_log;     /* crashes.c */
 struct admin;         /* admin.c */
 struct exports;       /* exports.c */
+struct snapshots;     /* snapshots.c */
 struct archiver;      /* archiver.c */
 struct escrow_agent;  /* escrow.c */
 struct loader;        /* loader.c */
@@ -229,6 +230,7 @@ struct supervisor {
 	struct crash_log *crashes;
 	struct admin *admin;
 	struct exports *exports;
+	struct snapshots *snapshots;
 	struct escrow_agent *escrow;
 	struct loader *loader;     /* NULL: no Redis files are left to load */
 	struct archiver *archiver; /* NULL: there is no archive */

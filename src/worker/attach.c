@@ -14,6 +14,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "attach.h"
+#include "checkpoint/snapshot.h"
 #include "crash.h"
 #include "request/links.h"
 #include "request/script.h"
@@ -248,6 +249,10 @@ static void dispatch(struct worker *w, struct control_message *msg)
 	case CONTROL_LOG_TOLD:
 		log_told(w, msg);
 		break;
+	case CONTROL_SNAPSHOT:
+	case CONTROL_SNAPSHOT_END:
+		snapshot_told(w, msg);
+		break;
 	case CONTROL_PORT:
 		replication_connect(w, msg->fd);
 		msg->fd = -1; /* kept */
@@ -297,11 +302,15 @@ bool worker_glance_at_control(struct worker *w)
 	for (;;) {
 		unsigned type = control_peek(PROCFD_CONTROL);
 		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
-		if ((!is_death && type != CONTROL_SEGMENT && type != CONTROL_PORT) ||
+		bool is_snapshot = type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END;
+		if ((!is_death && !is_snapshot && type != CONTROL_SEGMENT &&
+		     type != CONTROL_PORT) ||
 		    control_recv(PROCFD_CONTROL, &msg) != 1)
 			return type == CONTROL_STOP;
 		if (is_death) {
 			take_proxy_dead(w, &msg, true);
+		} else if (is_snapshot) {
+			snapshot_told(w, &msg);
 		} else if (type == CONTROL_PORT) {
 			replication_connect(w, msg.fd);
 		} else {

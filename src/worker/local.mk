@@ -10,11 +10,15 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/blocking/waiters.c \
 	src/worker/blocking/waiters.h \
 	src/worker/blocking/waiters_serve.c \
+	src/worker/checkpoint/copier.c \
+	src/worker/checkpoint/copier.h \
 	src/worker/checkpoint/saver-local.h \
 	src/worker/checkpoint/saver.c \
 	src/worker/checkpoint/saver.h \
 	src/worker/checkpoint/saver_rules.c \
 	src/worker/checkpoint/saver_thread.c \
+	src/worker/checkpoint/snapshot.c \
+	src/worker/checkpoint/snapshot.h \
 	src/worker/crash.c \
 	src/worker/crash.h \
 	src/worker/crossshard/fence-local.h \

@@ -90,7 +90,6 @@ def test_refused_values(wire):
 
 
 REFUSED_TOGETHER = {
-    ("save", "900 1"): "checkpoints require appendonly = yes",
     ("save", "900"): "Invalid save parameters",
     ("proto-max-bulk-len", "3gb"): "an argument of proto-max-bulk-len = 3221225472 bytes needs slab-bytes of at "
                                    "least 8589934592, which is 4294967296",

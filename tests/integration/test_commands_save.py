@@ -1,12 +1,10 @@
-"""SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE and what INFO says of them, on servers with a log."""
+"""SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE and what INFO says of them, with and without a WAL."""
 import subprocess
 import time
 
 import pytest
 
 from servers import KINDS, NODES, await_event, harness
-
-NO_LOG = "ERR checkpoints require the WAL, but appendonly is no"
 
 
 @pytest.fixture(params=KINDS)
@@ -124,17 +122,17 @@ def test_only_one_at_a_time(start, kind):
 
 def test_without_a_log(node):
     wire = node.wire()
-    for line in ("SAVE", "BGSAVE", "BGREWRITEAOF", "DEBUG RELOAD", "DEBUG LOADAOF"):
-        assert wire.error(*line.split()) == NO_LOG
+    for line in ("DEBUG RELOAD", "DEBUG LOADAOF"):
+        assert wire.error(*line.split()) == "ERR reloading from disk requires appendonly yes"
     assert abs(wire("LASTSAVE") - time.time()) < 86400
 
 
 @pytest.mark.parametrize("kind", NODES)
 def test_bulkheadctl_checkpoint(start, kind):
-    for appendonly, code in (("yes", 0), ("no", 1)):
+    for appendonly in "yes", "no":
         server = start(kind, appendonly=appendonly)
         done = subprocess.run([str(harness.BIN / "bulkheadctl"), "--dir", str(server.directory), "checkpoint"],
                               capture_output=True, timeout=300, check=False, stdin=subprocess.DEVNULL)
-        assert done.returncode == code, done.stderr
-        assert int(server.info("persistence")["rdb_saves"]) == (1 if code == 0 else 0)
-        assert (NO_LOG.encode() in done.stderr) == (code == 1)
+        assert done.returncode == 0, done.stderr
+        assert server.info("persistence")["rdb_saves"] == "1"
+        assert (server.directory / "dump.rdb").exists() == (appendonly == "no")

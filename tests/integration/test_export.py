@@ -16,7 +16,6 @@ from test_import import SMALL, assert_same, content, everything, fill, import_ok
 from wire import Closed
 
 LIBRARY = "#!lua name=mine\nredis.register_function('f', function() return 7 end)"
-NO_LOG = "ERR RDB export requires the WAL, but appendonly is no"
 
 
 def ctl(node, *words):
@@ -243,11 +242,19 @@ def test_replicas_are_refused(start):
     assert wire("PING") == "PONG"
 
 
-def test_without_a_log(node, tmp_path):
-    assert node.wire().error("SYNC") == NO_LOG
-    code, _, err = ctl(node, tmp_path / "none.rdb")
-    assert (code, err) == (69, f"bulkheadctl export: {NO_LOG}\n")
-    assert not list(tmp_path.glob("none*"))
+def test_without_a_log(start, tmp_path):
+    """The file is made from a snapshot, and is not a save."""
+    node, redis = start("four_shards"), start("redis")
+    fill_all(node)
+    load(redis, export(node, tmp_path / "ctl.rdb"))
+    assert_same(node, redis)
+    node.wire()("SET", "later", 1)
+    subprocess.run(["redis-cli", "-p", str(node.port), "--rdb", str(tmp_path / "cli.rdb")], check=True, timeout=300,
+                   capture_output=True)
+    load(redis, tmp_path / "cli.rdb")
+    assert_same(node, redis)
+    assert node.info("persistence")["rdb_saves"] == "0"
+    await_event("no file is left", lambda: not [*node.directory.glob("snapshot*"), *node.directory.glob("*.rdb")])
 
 
 def test_rights(start):
@@ -451,9 +458,8 @@ def test_rdb_on_save_fails(start):
 
 
 def test_settings(node):
-    """Needs a log; a name is no path, and no client can choose it."""
+    """A name is no path, and no client can choose it."""
     wire = node.wire()
-    assert "RDB export requires appendonly = yes" in wire.error("CONFIG", "SET", "rdb-on-save", "yes")
     assert "immutable" in wire.error("CONFIG", "SET", "dbfilename", "other.rdb")
     done = subprocess.run([str(harness.BIN / "bulkheadd"), "--check", "--set", "dbfilename=../x"], capture_output=True,
                           text=True, check=False)

@@ -86,8 +86,6 @@ def test_no_to_yes_and_back(make_cluster, mode):
     assert digest(cluster) == before
     client = cluster.client()
     client.config_set("appendonly", "no")
-    with pytest.raises(redis.ResponseError, match="checkpoints require"):
-        client.save()
     await_event("the old log is put aside", lambda: "wal" not in logs(cluster))
     client.set("late", 1)
     assert cluster.stop() == 0
@@ -207,7 +205,7 @@ def test_a_disk_that_refuses(make_cluster):
     await_event("both shards save", lambda: len(list(cluster.directory.glob("wal.new/*/checkpoint.new"))) == 2)
     resource.prlimit(cluster.pid("worker", 1), resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
     await_event("it is given up", lambda: setting(cluster) == "no")
-    assert setting(cluster, "save") == ""
+    assert setting(cluster, "save") == "900 1"
     await_event("nothing is left", lambda: logs(cluster) == [])
     assert client.mset({f"k{n}": 1 for n in range(200)}) and client.dbsize() == 200
     assert client.info("persistence")["aof_last_write_status"] == "ok"

@@ -173,11 +173,11 @@ def test_config_rewrite_ends_an_override_unless_the_command_line_hides_it(make_c
 
 
 def test_a_conflict_with_the_edited_file_keeps_the_password(make_cluster):
-    node = make_cluster(config="appendonly = yes\n")
-    node.client().config_set("save", "900 1", "requirepass", "secret")
-    node.config = "appendonly = no\n"
+    node = make_cluster(config="appendonly = no\nslab-bytes = 2gb\n")
+    node.client().config_set("proto-max-bulk-len", "1gb", "requirepass", "secret")
+    node.config = "appendonly = no\nslab-bytes = 1gb\n"
     assert "conflict with the edited configuration" in crash_and_start(node)
-    assert node.client(password="secret").config_get("save") == {"save": ""}
+    assert node.client(password="secret").config_get("proto-max-bulk-len") == {"proto-max-bulk-len": str(512 << 20)}
     assert node.stop() == 0
 
 

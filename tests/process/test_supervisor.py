@@ -399,7 +399,7 @@ def test_a_configuration_file_is_a_regular_file(make_node, tmp_path):
 @pytest.mark.parametrize("option, why", [
     ("node-memory=8mb", "bad value for node-memory: argument must be 0 or at least"),
     ("slab-bytes=512mb", "an argument of proto-max-bulk-len = 536870912 bytes needs slab-bytes of at least 1073741824"),
-    ("save=900 1", "checkpoints require appendonly = yes")])
+    ("archive=/tmp", "appendonly = yes")])
 def test_values_that_cannot_work_together(make_node, option, why):
     code, text = fails(make_node(), "--check", "--set", option)
     assert code == 78 and why in text

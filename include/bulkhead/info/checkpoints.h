@@ -1,4 +1,5 @@
-/* Checkpoints of all shards, taken together: for INFO, LASTSAVE, and who waits for one. */
+/* Checkpoints of all shards, taken together: for INFO, LASTSAVE, and who waits for one.
+ * Without a WAL, the figures describe the saves to the RDB file. */
 #ifndef BULKHEAD_INFO_CHECKPOINTS_H
 #define BULKHEAD_INFO_CHECKPOINTS_H
 

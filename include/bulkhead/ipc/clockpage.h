@@ -70,6 +70,18 @@ struct node_import {
 	_Atomic uint32_t is_loading; /* Redis files are being loaded at startup (ADR 30) */
 };
 
+/* Saving without a WAL (ADR 37). A request is numbered by shard 0's checkpoint_words.wanted. Times
+ * are wall clock. */
+struct node_snapshots {
+	_Atomic uint64_t number;   /* of the last attempt */
+	_Atomic uint64_t answered; /* requests up to this one have ended; stored last */
+	_Atomic uint64_t saved;    /* requests up to this one are covered by the RDB file */
+	_Atomic uint64_t begun_ms; /* of the save in progress; 0: none */
+	_Atomic uint64_t saves, saved_ms, took_ms;
+	_Atomic uint64_t changes; /* sum of shardpage.changes in the RDB file */
+	_Atomic uint64_t has_failed;
+};
+
 struct clockpage {
 	uint64_t magic;
 	_Atomic int64_t offset_us; /* wall clock = CLOCK_MONOTONIC + offset_us */
@@ -82,6 +94,7 @@ struct clockpage {
 	_Alignas(64) struct node_archive archive;
 	_Alignas(64) struct node_escrow escrow;
 	_Alignas(64) struct node_import import;
+	_Alignas(64) struct node_snapshots snapshots;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 

@@ -54,6 +54,10 @@ enum control_type {
 	CONTROL_LOG_TOLD,       /* → worker: struct control_log, where there is no file to give */
 	CONTROL_EXPORT,         /* ← proxy: struct control_export: have the data written */
 	CONTROL_EXPORTER,       /* → proxy: likewise + fd, the exporter's orders (ipc/export.h) */
+	CONTROL_SNAPSHOT,       /* → worker: struct control_snapshot + fd, the file to write */
+	CONTROL_SNAPSHOT_STATE, /* ← worker: struct control_snapshot */
+	CONTROL_SNAPSHOT_CUT,   /* → proxy: struct control_snapshot: send the cut to all shards */
+	CONTROL_SNAPSHOT_END,   /* → worker: struct control_snapshot: stop, and close the file */
 	CONTROL_MIGRATE,        /* ← proxy: struct control_request: start a migrator */
 	CONTROL_MIGRATOR,       /* → proxy: likewise + fd, its socket (ipc/migrate.h) */
 	CONTROL_ESCROW,         /* → agent: struct control_escrow + fd, the log's directory */
@@ -160,6 +164,22 @@ struct control_export {
 	/* 0: the RDB file goes to who gives the orders. Else to the file that rdb-on-save asks for,
 	 * which then covers so many saves (ipc/clockpage.h). */
 	uint64_t saves;
+};
+/* In CONTROL_EXPORTER's request.flags: the exporter reads a snapshot and needs no LSNs. */
+enum { EXPORT_FROM_SNAPSHOT = 1 };
+
+/* Saving without a WAL (ADR 37). */
+enum snapshot_state {
+	SNAPSHOT_STARTED,
+	SNAPSHOT_COPIED,  /* all keys are in the file, and changes are appended until the cut */
+	SNAPSHOT_WRITTEN, /* the file is complete */
+	SNAPSHOT_FAILED,  /* the worker has logged the cause */
+};
+struct control_snapshot {
+	uint64_t number;
+	uint32_t state;    /* from a worker: enum snapshot_state */
+	uint32_t is_final; /* to a worker: the proxies have stopped, so no cut will come */
+	uint64_t changes;  /* SNAPSHOT_WRITTEN: shardpage.changes at the cut */
 };
 
 /* A worker opens no files, and knows its log's by number. */

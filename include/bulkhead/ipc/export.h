@@ -6,7 +6,8 @@
  *   3  a pipe that it closes when it has opened all files of the log that it will read: until then
  *      nobody may remove any
  *
- *	exporter → orders   one byte, EXPORT_READY: it has the newest checkpoints
+ *	exporter → orders   one byte, EXPORT_READY: it has the newest checkpoints; not for a
+ *	                    snapshot
  *	orders → exporter   struct export_order
  */
 #ifndef BULKHEAD_IPC_EXPORT_H

@@ -223,6 +223,7 @@ struct checkpoint_words {
 	/* How often the shard was to be loaded again from its files, and how often it was. */
 	_Atomic uint64_t reload_wanted; /* [tx] */
 	_Atomic uint64_t reloaded;
+	uint64_t snapshot_cut; /* number of the snapshot whose cut was executed last */
 };
 
 /* Conflicts are counted by enum value_type, and last those between two types. */
@@ -283,6 +284,7 @@ struct shardpage {
 	uint64_t fatal_link, fatal_position;
 	uint32_t fatal_deaths;
 	uint32_t open_tick; /* shardpage_tick() when the running request was begun */
+	uint64_t changes;   /* grows with every change of the data, even if it is rolled back */
 	struct sleep_word sleep;
 	struct link_position link[BH_PROXIES_MAX][BH_RING_GENERATIONS];
 	_Alignas(64) uint64_t keys[BH_DBS]; /* [tx] */

@@ -75,6 +75,10 @@ struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards);
  * transaction; that of the last step is the cut. */
 enum checkpoint_state checkpoint_step(struct checkpoint *c, uint64_t position, uint64_t followed,
 				      uint64_t bytes, struct buf *out);
+/* While `is_deferred`, steps follow changes but do not end the checkpoint. */
+void checkpoint_defer_end(struct checkpoint *c, bool is_deferred);
+/* Has the cursor passed all data? Then one step with unlimited budgets can end the checkpoint. */
+bool checkpoint_is_copied(const struct checkpoint *c);
 /* Bytes of what has changed that wait. From CHECKPOINT_FOLLOW_BYTES on it wants a step, however
  * slowly the rest is written. */
 uint64_t checkpoint_backlog(const struct checkpoint *c);

@@ -15,7 +15,12 @@
 #define WAL_LOADING_PATH LOG_DIR "/loading"
 /* In LOG_DIR: identifies the RDB file that rdb-on-save wrote last. */
 #define WAL_RDB_ID_NAME "rdb-id"
+/* In the server's directory: the same for the RDB file of a server without a WAL. */
+#define SNAPSHOT_RDB_ID_NAME "snapshot.rdb-id"
 enum { LOG_NAME_BYTES = 64 };
+
+/* A shard's temporary file during a save without a WAL, in the server's directory (ADR 37). */
+void snapshot_file_name(char name[LOG_NAME_BYTES], unsigned shard);
 
 /* Below the server's directory. */
 void log_shard_dir(char name[LOG_NAME_BYTES], unsigned shard);

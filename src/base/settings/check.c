@@ -61,18 +61,9 @@ static bool longest_argument_fits(const struct settings *s, char *reason)
 static bool save_points_are_good(const struct settings *s, char *reason)
 {
 	struct settings_save_point points[SETTINGS_SAVE_POINTS_MAX];
-	int n = settings_save_points(s->save, points);
 
-	if (n < 0)
-		return settings_refuse(reason, "Invalid save parameters");
-	return n == 0 || s->appendonly ||
-	       settings_refuse(reason, "checkpoints require appendonly = yes");
-}
-
-static bool has_log_for_rdb(const struct settings *s, char *reason)
-{
-	return !s->rdb_on_save || s->appendonly ||
-	       settings_refuse(reason, "RDB export requires appendonly = yes");
+	return settings_save_points(s->save, points) >= 0 ||
+	       settings_refuse(reason, "Invalid save parameters");
 }
 
 static bool is_file_name(const struct settings *s, char *reason)
@@ -104,9 +95,8 @@ static const struct check {
 	{ SETTING_ID_unixsocketperm, -1, settings_check_unixsocketperm },
 	{ SETTING_ID_node_memory, -1, node_memory_is_enough },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_slab_bytes, longest_argument_fits },
-	{ SETTING_ID_save, SETTING_ID_appendonly, save_points_are_good },
+	{ SETTING_ID_save, -1, save_points_are_good },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_appendonly, log_takes_longest },
-	{ SETTING_ID_rdb_on_save, SETTING_ID_appendonly, has_log_for_rdb },
 	{ SETTING_ID_dbfilename, -1, is_file_name },
 	{ SETTING_ID_appendonly, -1, has_log_for_archive },
 	{ SETTING_ID_appendonly, -1, settings_check_replication_wal },

@@ -26,3 +26,20 @@ int settings_save_points(const char *text, struct settings_save_point ret[SETTIN
 	}
 	return n;
 }
+
+bool settings_save_is_due(const char *text, uint64_t changes, uint64_t seconds)
+{
+	struct settings_save_point points[SETTINGS_SAVE_POINTS_MAX];
+	int n = settings_save_points(text, points);
+
+	for (int i = 0; i < n; i++) {
+		if (changes >= points[i].changes && seconds >= points[i].seconds)
+			return true;
+	}
+	return false;
+}
+
+bool settings_has_save_points(const char *text)
+{
+	return settings_save_is_due(text, UINT64_MAX, UINT64_MAX);
+}

@@ -1,6 +1,7 @@
 /* Commands on whole databases, and MEMORY PURGE. Every shard runs them on its part. */
 #include <string.h>
 
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
@@ -63,8 +64,7 @@ void run_memory_purge(struct exec *x)
 	resp_write_ok(x->reply);
 }
 
-/* The worker sees to it between requests, or its successor if it has no log yet. Proxies do not ask
- * this of a node without one. */
+/* The worker acts on it between requests; without a WAL, the supervisor does. */
 static void want_one_more(struct exec *x, _Atomic uint64_t *wanted)
 {
 	tx_touch_quiet(x->sh, wanted, sizeof(*wanted));
@@ -90,6 +90,18 @@ void run_shard_log_end(struct exec *x)
 	resp_write_array_head(x->reply, 1);
 	resp_write_int(x->reply,
 		       (int64_t)atomic_load_explicit(&x->sh->page->log.end, memory_order_relaxed));
+}
+
+/* The worker completes its snapshot before the next request. */
+void run_shard_snapshot_cut(struct exec *x)
+{
+	uint64_t number;
+	if (!num_parse_u64((const char *)x->argv[1].ptr, x->argv[1].len, &number)) {
+		exec_error(x, ERR_SYNTAX);
+		return;
+	}
+	x->sh->page->checkpoint.snapshot_cut = number;
+	resp_write_ok(x->reply);
 }
 
 void run_shard_reload(struct exec *x)

@@ -71,6 +71,9 @@ static void load_checkpoint(struct copy *c, const struct source *s, unsigned fir
 		return;
 	else if (state == CHECKPOINT_NO_ROOM)
 		r.why = "its data does not fit into memory";
+	if (s->is_snapshot)
+		fatal(EX_DATAERR, "the snapshot of shard %u is corrupt at offset %" PRIu64 ": %s",
+		      s->shard, file.at, r.why);
 	fatal(EX_DATAERR,
 	      LOG_DIR "/shard-%u/%012" PRIu64 CHECKPOINT_SUFFIX " is corrupt at offset %" PRIu64
 		      ": %s",
@@ -120,8 +123,10 @@ void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned l
 	const struct cluster_member *member = &c->sh.arena->root->member, earlier = *member;
 	set_member(&c->sh, (struct cluster_member){ 0 });
 	forget_libraries(&c->sh);
-	if (s->checkpoint != 0)
+	if (s->checkpoint != 0 || s->is_snapshot)
 		load_checkpoint(c, s, first, last);
+	if (s->is_snapshot)
+		return;
 	wal_read_segments(&s->files, &s->index, 0, s->limit, apply, &a, &end);
 	source_check_end(s, &end, a.why);
 	const struct wal_view redone = { .payload = (const uint8_t *)s->redone.data,

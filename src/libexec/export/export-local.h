@@ -27,6 +27,7 @@ struct source {
 	unsigned shard;
 	int dir;
 	uint64_t checkpoint; /* its number; 0: there is none */
+	bool is_snapshot;    /* `file` is all there is */
 	struct checkpoint_file file;
 	struct checkpoint_facts facts; /* as its end says them */
 	int *log;                      /* descriptors of the log's files from files.first on */
@@ -40,6 +41,8 @@ struct source {
 /* Opens the newest checkpoint. Of a server that does not run, waits until none of its processes is
  * left, and keeps others away. */
 void source_open(struct source *s, int dir_fd, unsigned shard, bool is_running);
+/* Opens the shard's snapshot, a checkpoint without a WAL. */
+void source_open_snapshot(struct source *s, int dir_fd, unsigned shard);
 /* Opens all of the log behind it. */
 void source_open_log(struct source *s);
 /* Of all its files: the data takes no more than about as much memory again. */
@@ -90,7 +93,7 @@ void output_end(struct output *o);
 
 /* Returns a descriptor for writing. The file gets its name in file_end(), or none. A file of
  * that name which this server did not write is renamed, not replaced. */
-int file_begin(int dir_fd, const char *dir, const char *name);
+int file_begin(int dir_fd, const char *dir, const char *name, bool is_snapshot);
 void file_end(const char *name);
 
 /* ---- divide.c ---- */

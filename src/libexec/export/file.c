@@ -27,17 +27,19 @@ struct file_id {
 	uint64_t inode;
 	int64_t bytes, modified_s, modified_ns;
 };
-#define ID_PATH LOG_DIR "/" WAL_RDB_ID_NAME
+#define WAL_ID_PATH LOG_DIR "/" WAL_RDB_ID_NAME
+
+static const char *id_path; /* where this export records its file */
 
 static struct file_id id_of(const struct stat *st)
 {
 	return (struct file_id){ st->st_ino, st->st_size, st->st_mtim.tv_sec, st->st_mtim.tv_nsec };
 }
 
-static bool is_own(int dir_fd, const struct stat *st)
+static bool is_recorded(int dir_fd, const char *path, const struct stat *st)
 {
 	struct file_id id = id_of(st), stored;
-	int fd = log_open_name(dir_fd, ID_PATH, O_RDONLY);
+	int fd = log_open_name(dir_fd, path, O_RDONLY);
 	if (fd < 0)
 		return false;
 	bool is_read = read(fd, &stored, sizeof(stored)) == sizeof(stored);
@@ -49,10 +51,10 @@ static bool is_own(int dir_fd, const struct stat *st)
 static void record_own(int dir_fd, const struct stat *st)
 {
 	struct file_id id = id_of(st);
-	int fd = log_open_name(dir_fd, ID_PATH, O_WRONLY | O_CREAT);
+	int fd = log_open_name(dir_fd, id_path, O_WRONLY | O_CREAT);
 	int err = fd < 0 ? fd : io_write_all(fd, &id, sizeof(id));
 	if (err != 0)
-		log_warn("cannot write " ID_PATH ": %s", strerror(-err));
+		log_warn("cannot write %s: %s", id_path, strerror(-err));
 	if (fd >= 0)
 		close(fd);
 }
@@ -66,7 +68,7 @@ static int preserve_foreign(int dir_fd, const char *path)
 		return errno == ENOENT ? 0 : -errno;
 	if (S_ISDIR(st.st_mode))
 		return -EISDIR;
-	if (is_own(dir_fd, &st))
+	if (is_recorded(dir_fd, WAL_ID_PATH, &st) || is_recorded(dir_fd, SNAPSHOT_RDB_ID_NAME, &st))
 		return 0;
 	unsigned n = 0;
 	do
@@ -111,11 +113,12 @@ static _Noreturn void refused(const char *name, int err)
 	fatal(EX_CANTCREAT, "%s cannot be written: %s", name, strerror(-err));
 }
 
-int file_begin(int dir_fd, const char *dir, const char *name)
+int file_begin(int dir_fd, const char *dir, const char *name, bool is_snapshot)
 {
 	static struct newfile file;
 	char path[PATH_MAX];
 	int pair[2];
+	id_path = is_snapshot ? SNAPSHOT_RDB_ID_NAME : WAL_ID_PATH;
 	if (snprintf(path, sizeof(path), "%s/%s", dir, name) >= PATH_MAX)
 		fatal(EX_CANTCREAT, "the name of the RDB file is too long");
 	int err = newfile_open(&file, path, "new");

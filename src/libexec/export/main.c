@@ -7,6 +7,8 @@
  * No worker takes part: what it costs is the disk, a processor, and the memory that it was allowed.
  * It never changes a file.
  *
+ * With --snapshot it reads the files of a save without a WAL instead (ADR 37).
+ *
  * With --shards it divides the data of a server that is about to start anew (divide.c). The caller
  * has the server's lock.
  */
@@ -47,6 +49,7 @@ struct export
 	bool is_running;
 	bool has_lock;       /* the caller: nobody else changes the files */
 	uint64_t new_shards; /* no RDB file, but logs for so many shards; 0: not so */
+	uint64_t snapshots;  /* read the snapshots of this many shards; 0: read the WAL */
 	uint64_t memory;     /* for data at a time */
 	int to_fd;
 	int dir_fd;
@@ -63,11 +66,11 @@ static void open_dir(struct export *x)
 	x->dir_fd = open(x->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (x->dir_fd < 0)
 		fatal(EX_NOINPUT, "cannot open the directory %s: %m", x->dir);
-	x->shards = log_count_shards(x->dir_fd);
+	x->shards = x->snapshots != 0 ? (unsigned)x->snapshots : log_count_shards(x->dir_fd);
 	if (x->shards == 0)
 		fatal(EX_NOINPUT,
-		      "there is no WAL in %s: a stopped server can be exported only if it ran "
-		      "with appendonly = yes",
+		      "there is no WAL in %s: a stopped server that ran with appendonly = no has "
+		      "only the RDB file of its last save, if any",
 		      x->dir);
 }
 
@@ -76,7 +79,7 @@ static void take_order(struct export *x)
 	const char ready = EXPORT_READY;
 	struct export_order order;
 	size_t got = 0;
-	if (io_write_all(EXPORT_ORDERS_FD, &ready, 1) != 0)
+	if (x->snapshots == 0 && io_write_all(EXPORT_ORDERS_FD, &ready, 1) != 0)
 		exit(EX_IOERR); /* nobody wants it any more */
 	while (got < sizeof(order)) {
 		ssize_t n = read(EXPORT_ORDERS_FD, (char *)&order + got, sizeof(order) - got);
@@ -109,7 +112,7 @@ static int lock_stopped(const struct export *x)
 static void shut_in(struct export *x)
 {
 	if (x->to)
-		x->to_fd = file_begin(x->dir_fd, x->dir, x->to);
+		x->to_fd = file_begin(x->dir_fd, x->dir, x->to, x->snapshots != 0);
 	sandbox_enter_exporter();
 }
 
@@ -145,6 +148,15 @@ static void open_sources(struct export *x)
 		cut_logs(x->sources, x->shards, escrow);
 	if (lock >= 0)
 		close(lock);
+}
+
+static void open_snapshots(struct export *x)
+{
+	for (unsigned i = 0; i < x->shards; i++)
+		source_open_snapshot(&x->sources[i], x->dir_fd, i);
+	if (!x->to)
+		take_order(x);
+	shut_in(x);
 }
 
 /* ---- the file ------------------------------------------------------------------------------- */
@@ -254,6 +266,7 @@ static void parse(struct export *x, int argc, char **argv)
 	} numbers[] = {
 		{ "--memory", &x->memory, 1, UINT64_MAX },
 		{ "--shards", &x->new_shards, 1, BH_SHARDS_MAX },
+		{ "--snapshot", &x->snapshots, 1, BH_SHARDS_MAX },
 		{ "--flags", &x->flags, 0, UINT32_MAX },
 		{ "--lfu-decay", &x->lfu_decay_minutes, 0, INT_MAX },
 	};
@@ -279,6 +292,7 @@ static void parse(struct export *x, int argc, char **argv)
 	if (!x->dir)
 		fatal(EX_USAGE,
 		      "usage: bulkhead-export [--running | --stopped] [--memory BYTES]\n"
+		      "                       [--snapshot SHARDS]\n"
 		      "                       [--flags N] [--lfu-decay MINUTES] DIR [--to NAME]\n"
 		      "       bulkhead-export --stopped --shards N DIR\n"
 		      "(started by bulkheadd and bulkheadctl)");
@@ -306,7 +320,10 @@ int main(int argc, char **argv)
 	if (!x.is_running && !x.has_lock)
 		log_set_level(LOG_LEVEL_WARN); /* it speaks to a person */
 	open_dir(&x);
-	open_sources(&x);
+	if (x.snapshots != 0)
+		open_snapshots(&x);
+	else
+		open_sources(&x);
 	if (x.new_shards != 0)
 		divide(x.dir_fd, x.sources, x.shards, (unsigned)x.new_shards);
 	else

@@ -60,6 +60,17 @@ void source_open(struct source *s, int dir_fd, unsigned shard, bool is_running)
 		refuse(s, s->checkpoint, CHECKPOINT_SUFFIX, "is corrupt: it is truncated");
 }
 
+void source_open_snapshot(struct source *s, int dir_fd, unsigned shard)
+{
+	char name[LOG_NAME_BYTES];
+	*s = (struct source){ .shard = shard, .is_snapshot = true };
+	snapshot_file_name(name, shard);
+	int fd = log_open_name(dir_fd, name, O_RDONLY);
+	int err = fd < 0 ? fd : checkpoint_file_init(&s->file, &wal_disk, fd);
+	if (err != 0)
+		fatal(EX_NOINPUT, "cannot open %s: %s", name, strerror(-err));
+}
+
 static int open_again(void *arg, uint64_t number)
 {
 	const struct source *s = arg;

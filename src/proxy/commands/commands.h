@@ -78,4 +78,10 @@ struct latency_series;
 void latency_graph(const char *event, const struct latency_series *s, uint64_t now_s,
 		   struct buf *out);
 
+#define ERR_SHUTDOWN "ERR Errors trying to SHUTDOWN. Check logs."
+/* Asks the supervisor to stop the node. False: the request could not be sent. */
+bool shutdown_request(uint32_t flags);
+/* SAVE, then shutdown_request(). The client gets ERR_SHUTDOWN if either fails. */
+void save_then_shut_down(struct client *c, uint32_t flags);
+
 #endif

@@ -1,6 +1,8 @@
 /* SAVE, BGSAVE, BGREWRITEAOF and LASTSAVE. All of the first three have each shard make a
  * checkpoint: that is the snapshot, and with it the log before it is not needed any more.
  *
+ * Without a WAL, the supervisor sees the request and saves to an RDB file (ADR 37).
+ *
  * A shard that is making one already goes on with that: it will hold everything that came before
  * its end, and so what this client has written.
  *
@@ -22,20 +24,13 @@
 #include "routing/scripts.h"
 #include "stats/stats.h"
 
-#define NEEDS_LOG "ERR checkpoints require the WAL, but appendonly is no"
+#define NEEDS_WAL "ERR reloading from disk requires appendonly yes"
+#define NO_RDB "ERR the RDB file could not be written. Check logs."
 #define LOOK_S 0.01
 
 static uint64_t load(const _Atomic uint64_t *word)
 {
 	return atomic_load_explicit(word, memory_order_acquire);
-}
-
-/* False: an error was answered. */
-static bool has_log(struct client *c)
-{
-	if (!proxy.settings.appendonly)
-		client_error(c, NEEDS_LOG);
-	return proxy.settings.appendonly;
 }
 
 static struct arg arg_of(const char *text)
@@ -65,8 +60,6 @@ void proxy_bgsave(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, "ERR syntax error");
 		return;
 	}
-	if (!has_log(c))
-		return;
 	checkpoints_look(stats_view(), &s);
 	if (s.is_under_way && !may_join)
 		client_error(c, "ERR Background save already in progress");
@@ -80,8 +73,6 @@ void proxy_bgrewriteaof(struct client *c, uint32_t argc, const struct arg *argv)
 	struct checkpoints s;
 	(void)argc;
 	(void)argv;
-	if (!has_log(c))
-		return;
 	checkpoints_look(stats_view(), &s);
 	ask_shards(c, is_later(c, &s) ? "Background append only file rewriting scheduled"
 				      : "Background append only file rewriting started");
@@ -102,7 +93,9 @@ void proxy_lastsave(struct client *c, uint32_t argc, const struct arg *argv)
 struct save {
 	struct list link;
 	struct pending *reply;
-	bool is_asked, with_checkpoint;
+	bool is_asked, with_checkpoint, has_wal;
+	bool then_shut_down; /* with these flags, instead of a reply */
+	uint32_t shutdown_flags;
 	/* checkpoint_words.answered and .reloaded */
 	uint64_t saved[BH_SHARDS_MAX], reloaded[BH_SHARDS_MAX];
 	/* All shards have saved so often; with rdb-on-save a file has to follow. 0: not yet */
@@ -114,7 +107,11 @@ static struct ev_timer look_timer;
 
 static void end(struct save *s, const char *error, size_t len)
 {
-	if (error)
+	if (s->then_shut_down && (error || !shutdown_request(s->shutdown_flags)))
+		resp_write_error(&s->reply->reply, ERR_SHUTDOWN);
+	else if (s->then_shut_down && s->reply->client)
+		client_close(s->reply->client);
+	else if (error)
 		resp_write_error_n(&s->reply->reply, error, len);
 	else
 		resp_write_ok(&s->reply->reply);
@@ -128,9 +125,17 @@ static void end(struct save *s, const char *error, size_t len)
 /* False: not all shards have saved. */
 static bool is_over(const struct save *s, const char **ret_error)
 {
-	*ret_error = proxy.settings.appendonly ? NULL : NEEDS_LOG;
-	if (*ret_error)
-		return true; /* it was turned off meanwhile */
+	const struct node_snapshots *snapshots = &proxy.clock->snapshots;
+	*ret_error = NULL;
+	if (s->has_wal != proxy.settings.appendonly) {
+		*ret_error = "ERR appendonly was changed during the save";
+		return true;
+	}
+	if (!s->has_wal) {
+		bool is_answered = load(&snapshots->answered) >= s->saved[0];
+		*ret_error = load(&snapshots->saved) >= s->saved[0] ? NULL : NO_RDB;
+		return is_answered;
+	}
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		const struct checkpoint_words *c = &proxy.shards[i].page->checkpoint;
 		if (proxy.shards[i].state == SHARD_HELD)
@@ -156,7 +161,7 @@ static bool has_file(struct save *s, const char **ret_error)
 	if (atomic_load_explicit(&x->tried_saves, memory_order_acquire) < s->saves)
 		return false;
 	if (atomic_load_explicit(&x->has_failed, memory_order_relaxed) != 0)
-		*ret_error = "ERR the RDB file could not be written. Check logs.";
+		*ret_error = NO_RDB;
 	return true;
 }
 
@@ -170,7 +175,7 @@ static void look(struct ev_loop *loop, struct ev_timer *timer, int events)
 		const char *error;
 		if (!s->is_asked || !is_over(s, &error))
 			continue;
-		bool wants_file = s->with_checkpoint && proxy.settings.rdb_on_save;
+		bool wants_file = s->has_wal && s->with_checkpoint && proxy.settings.rdb_on_save;
 		if (error || !wants_file || has_file(s, &error))
 			end(s, error, error ? strlen(error) : 0);
 	}
@@ -192,22 +197,26 @@ static void on_asked(struct pending *p, void *arg)
 	s->is_asked = true;
 }
 
-/* Answers when all shards have done it. */
-static void have_done(struct client *c, enum command_id id, const char *arg, bool with_checkpoint)
+/* Answers when all shards have done it. NULL: an error was answered. */
+static struct save *have_done(struct client *c, enum command_id id, const char *arg,
+			      bool with_checkpoint)
 {
 	const struct command *cmd = &command_table[id];
 	const struct arg words[] = { arg_of(cmd->name), arg_of(arg) };
-	if (!has_log(c))
-		return;
+	if (id == COMMAND_shard_reload && !proxy.settings.appendonly) {
+		client_error(c, NEEDS_WAL);
+		return NULL;
+	}
 	if (!route_silently(c, cmd, 2, words)) {
 		const char *busy = scripts_busy(route_all_shards());
 		client_error(c, busy ? busy : "LOADING a shard is unavailable, try again later");
-		return;
+		return NULL;
 	}
 	struct save *s = mem_calloc(1, sizeof(*s));
 	c->last->on_done = on_asked;
 	c->last->on_done_arg = s;
 	s->with_checkpoint = with_checkpoint;
+	s->has_wal = proxy.settings.appendonly;
 	s->reply = pending_create(c, c->last_command, 1);
 	list_init(&s->link);
 	if (list_empty(&all_saves)) {
@@ -215,6 +224,7 @@ static void have_done(struct client *c, enum command_id id, const char *arg, boo
 		ev_timer_start(proxy.loop, &look_timer);
 	}
 	list_append(&all_saves, &s->link);
+	return s;
 }
 
 void proxy_save(struct client *c, uint32_t argc, const struct arg *argv)
@@ -222,6 +232,15 @@ void proxy_save(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argc;
 	(void)argv;
 	have_done(c, COMMAND_shard_checkpoint, "OK", true);
+}
+
+void save_then_shut_down(struct client *c, uint32_t flags)
+{
+	struct save *s = have_done(c, COMMAND_shard_checkpoint, "OK", true);
+	if (!s)
+		return;
+	s->then_shut_down = true;
+	s->shutdown_flags = flags;
 }
 
 void proxy_debug_reload(struct client *c, uint32_t argc, const struct arg *argv)

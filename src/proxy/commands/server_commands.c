@@ -162,17 +162,19 @@ static bool parse_shutdown(uint32_t argc, const struct arg *argv, uint32_t *flag
 	       (*flags & (SHUTDOWN_SAVE | SHUTDOWN_NOSAVE)) != (SHUTDOWN_SAVE | SHUTDOWN_NOSAVE);
 }
 
-/* With a log everything is on the disk at the end, unless that refuses. Without one there is
- * nothing to save to: who insists on it is not let down silently. */
+/* Without a WAL, a failed save must keep the server running, so it comes before the stop. */
+static bool saves_first(uint32_t flags)
+{
+	return !proxy.settings.appendonly && !(flags & (SHUTDOWN_NOSAVE | SHUTDOWN_FORCE)) &&
+	       !proxy.clock->import.is_loading &&
+	       ((flags & SHUTDOWN_SAVE) || settings_has_save_points(proxy.settings.save));
+}
+
+/* With a WAL, everything is on disk after the stop unless the disk fails. */
 static bool would_lose_data(uint32_t flags)
 {
-	if (flags & (SHUTDOWN_NOSAVE | SHUTDOWN_FORCE))
+	if (!proxy.settings.appendonly || (flags & (SHUTDOWN_NOSAVE | SHUTDOWN_FORCE)))
 		return false;
-	if (!proxy.settings.appendonly) {
-		if (flags & SHUTDOWN_SAVE)
-			log_warn("SHUTDOWN SAVE refused: this server has no persistence");
-		return (flags & SHUTDOWN_SAVE) != 0;
-	}
 	if (proxy.clock->escrow.is_missing) {
 		log_warn("SHUTDOWN refused: the WALs need an escrow file, which cannot be written");
 		return true;
@@ -190,18 +192,26 @@ static bool would_lose_data(uint32_t flags)
 	return false;
 }
 
+bool shutdown_request(uint32_t flags)
+{
+	const struct control_request request = { .flags = flags };
+	return outbox_send(CONTROL_SHUTDOWN, &request, sizeof(request), NULL, 0);
+}
+
 void proxy_shutdown(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	struct control_request request = { 0 };
+	uint32_t flags;
 	bool abort_it;
-	if (!parse_shutdown(argc, argv, &request.flags, &abort_it)) {
+	if (!parse_shutdown(argc, argv, &flags, &abort_it)) {
 		client_error(c, "ERR syntax error");
 	} else if (abort_it) {
 		client_error(c, "ERR No shutdown in progress.");
-	} else if (would_lose_data(request.flags)) {
-		client_error(c, "ERR Errors trying to SHUTDOWN. Check logs.");
-	} else if (!outbox_send(CONTROL_SHUTDOWN, &request, sizeof(request), NULL, 0)) {
-		client_error(c, "ERR Errors trying to SHUTDOWN. Check logs.");
+	} else if (saves_first(flags)) {
+		log_info("SHUTDOWN by client %llu at %s: saving first", (unsigned long long)c->id,
+			 c->peer);
+		save_then_shut_down(c, flags);
+	} else if (would_lose_data(flags) || !shutdown_request(flags)) {
+		client_error(c, ERR_SHUTDOWN);
 	} else {
 		log_info("SHUTDOWN by client %llu at %s", (unsigned long long)c->id, c->peer);
 		c->flags |= CLIENT_BLOCKED; /* its answer is that the connection ends */

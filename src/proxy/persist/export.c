@@ -353,6 +353,8 @@ void export_given(struct control_message *msg)
 	x.stage = STAGE_STARTS;
 	ev_io_init(&x.reader, on_readable, x.fd, EV_READ);
 	ev_io_start(proxy.loop, &x.reader);
+	if (answer->request.flags & EXPORT_FROM_SNAPSHOT)
+		give_order();
 }
 
 bool export_refused(const struct control_message *msg)
@@ -382,7 +384,8 @@ bool export_refused(const struct control_message *msg)
 static void begin_saved(void)
 {
 	struct checkpoints s;
-	if (!proxy.settings.rdb_on_save || proxy.slot != 0 || !is_free())
+	if (!proxy.settings.appendonly || !proxy.settings.rdb_on_save || proxy.slot != 0 ||
+	    !is_free())
 		return;
 	checkpoints_look(stats_view(), &s);
 	if (s.count > atomic_load_explicit(&proxy.clock->exports.tried_saves, memory_order_acquire))

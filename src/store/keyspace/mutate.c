@@ -126,6 +126,7 @@ void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry
 		count(sh, sh->page->subexpires, db, -1);
 	}
 	count(sh, sh->page->keys, db, -1);
+	sh->page->changes++;
 	arena_free(sh, e);
 }
 

@@ -99,6 +99,7 @@ void mut_flush(struct shard *sh, unsigned db)
 {
 	mut_flush_partitions(sh, db, 0, BH_PARTITIONS - 1);
 	tracking_flushed(sh);
+	sh->page->changes++;
 	if (sh->sink == NULL)
 		return;
 	struct effect effect = {
@@ -130,6 +131,7 @@ void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
 	set_counter(sh, &page->subexpires[b], subexpires);
 	page->stats.avg_ttl_ms[a] = page->stats.avg_ttl_ms[b] = 0;
 	tracking_flushed(sh);
+	sh->page->changes++;
 	if (sh->sink == NULL)
 		return;
 	struct effect effect = {

@@ -382,6 +382,7 @@ void tx_readers_resume(struct shard *sh)
 uint64_t tx_stamp(struct shard *sh)
 {
 	enum { ACTOR_BITS = 12, LOGICAL_BITS = 11 };
+	sh->page->changes++;
 	if (sh->tx.fixed_stamp != 0)
 		return sh->tx.fixed_stamp;
 	uint64_t now = sh->now_ms > TX_STAMP_EPOCH_MS ? sh->now_ms - TX_STAMP_EPOCH_MS : 0;

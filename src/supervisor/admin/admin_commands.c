@@ -16,6 +16,7 @@
 #include "admin/status.h"
 #include "cluster/cluster_status.h"
 #include "config/settings_sync.h"
+#include "jobs/snapshots.h"
 #include "node.h"
 #include "process/crashes.h"
 #include "process/restart.h"
@@ -176,7 +177,7 @@ static void run_restart(struct admin_client *client, const struct words *args)
 static void run_stop(struct admin_client *client, const struct words *args)
 {
 	(void)args;
-	if (!logswitch_has_all(client->sup))
+	if (!logswitch_has_all(client->sup) && !snapshots_save_at_stop(client->sup))
 		admin_err(client,
 			  "warning: without persistence stopping the node discards its data; to "
 			  "keep it across an upgrade, use: bulkheadctl restart --rolling%s\n",

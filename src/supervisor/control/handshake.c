@@ -19,6 +19,7 @@
 #include "cluster/gossip.h"
 #include "config/settings_sync.h"
 #include "crossshard/proxydeath.h"
+#include "jobs/snapshots.h"
 #include "process/crashes.h"
 #include "process/restart.h"
 #include "process/roles.h"
@@ -175,6 +176,8 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	/* A worker that could not use the memory it was told to use has started cold. */
 	if (slot->role == ROLE_WORKER && ready->mode == START_COLD)
 		slot->start.mode = START_COLD;
+	if (slot->role == ROLE_WORKER && ready->mode == START_COLD && slot->log == 0)
+		snapshots_shard_lost(slot->sup);
 	nodepage_note(slot, true, true);
 	if (slot->died_ns != 0)
 		snprintf(pause, sizeof(pause), ", %.1f ms after its predecessor exited",

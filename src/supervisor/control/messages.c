@@ -14,6 +14,7 @@
 #include "crossshard/proxydeath.h"
 #include "jobs/exports.h"
 #include "jobs/migrators.h"
+#include "jobs/snapshots.h"
 #include "node.h"
 #include "process/roles.h"
 #include "wal/logfiles.h"
@@ -84,7 +85,9 @@ static void on_shutdown(struct slot *slot, const struct control_message *msg)
 	const struct settings *s = &slot->sup->settings;
 
 	log_info("SHUTDOWN by a client of %s", slot_name(slot));
-	if (s->rdb_on_save && !slot->sup->is_stopping)
+	if (!slot->sup->is_stopping)
+		snapshots_shutdown_asked(slot->sup, request->flags);
+	if (s->appendonly && s->rdb_on_save && !slot->sup->is_stopping)
 		exports_owe_file(slot->sup, (request->flags & SHUTDOWN_NOSAVE) == 0);
 	node_stop(slot->sup);
 }
@@ -150,6 +153,11 @@ static void on_export(struct slot *slot, const struct control_message *msg)
 	exports_asked(slot, (const void *)msg->payload);
 }
 
+static void on_snapshot_state(struct slot *slot, const struct control_message *msg)
+{
+	snapshots_reported(slot, (const void *)msg->payload);
+}
+
 static void on_migrate(struct slot *slot, const struct control_message *msg)
 {
 	migrators_asked(slot, (const void *)msg->payload);
@@ -175,6 +183,8 @@ static const struct permission permissions[CONTROL__COUNT] = {
 				     true, false },
 	[CONTROL_LOG_ASK] = { on_log_ask, sizeof(struct control_log), false, true, false },
 	[CONTROL_EXPORT] = { on_export, sizeof(struct control_export), true, false, false },
+	[CONTROL_SNAPSHOT_STATE] = { on_snapshot_state, sizeof(struct control_snapshot), false,
+				     true, false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 };
 

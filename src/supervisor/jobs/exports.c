@@ -19,12 +19,12 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/export.h"
 
+#include "jobs/snapshots.h"
 #include "node.h"
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "wal/logswitch.h"
 
-#define NO_LOG "ERR RDB export requires the WAL, but appendonly is no"
 #define NEW_LOG "ERR RDB export requires a complete first checkpoint; try again later"
 
 /* For the data that it holds at a time; less only makes it slower. */
@@ -38,6 +38,7 @@ struct exports {
 	int hold; /* closed at the other end when the exporter has its files; -1: it has them */
 	ev_io death, opened;
 	uint64_t saves;    /* as in struct control_export */
+	bool is_snapshot;  /* the exporter reads the files of snapshots.c */
 	bool is_file_owed; /* when the node has stopped */
 };
 
@@ -92,10 +93,12 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 {
 	struct exports *x = w->data;
 	siginfo_t info;
+	bool is_good;
 
 	(void)events;
 	if (!spawn_has_ended(x->pidfd, &info))
 		return;
+	is_good = info.si_code == CLD_EXITED && info.si_status == 0;
 	if (info.si_code != CLD_EXITED)
 		log_error("the exporter (pid %d) was killed by signal %d; the dataset is not "
 			  "affected",
@@ -104,7 +107,10 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	ev_io_stop(loop, &x->death);
 	close(x->pidfd);
 	x->pid = 0;
-	note_end(x, info.si_code == CLD_EXITED && info.si_status == 0);
+	note_end(x, is_good);
+	if (x->is_snapshot)
+		snapshots_exported(x->sup, is_good);
+	x->is_snapshot = false;
 	node_helper_ended(x->sup);
 }
 
@@ -134,11 +140,11 @@ static uint32_t flag_of_policy(int policy)
 	}
 }
 
-static int start(struct exports *x, int orders, int hold, bool is_running)
+static int start(struct exports *x, int orders, int hold, bool is_running, bool is_to_file)
 {
 	struct supervisor *sup = x->sup;
 	struct settings *s = &sup->settings;
-	char memory[24], flags[16], decay[16];
+	char memory[24], flags[16], decay[16], shards[16];
 	char *argv[] = { (char *)"bulkhead-export",
 			 is_running ? (char *)"--running" : (char *)"--stopped",
 			 (char *)"--memory",
@@ -148,10 +154,24 @@ static int start(struct exports *x, int orders, int hold, bool is_running)
 			 (char *)"--lfu-decay",
 			 decay,
 			 sup->dir,
-			 x->saves != 0 || !is_running ? (char *)"--to" : NULL,
-			 s->dbfilename,
+			 NULL,
+			 NULL,
+			 NULL,
+			 NULL,
 			 NULL };
+	char **more = argv;
 
+	while (*more)
+		more++;
+	if (x->is_snapshot) {
+		snprintf(shards, sizeof(shards), "%u", sup->shards);
+		*more++ = (char *)"--snapshot";
+		*more++ = shards;
+	}
+	if (is_to_file) {
+		*more++ = (char *)"--to";
+		*more = s->dbfilename;
+	}
 	snprintf(memory, sizeof(memory), "%" PRIu64, memory_for_export(x));
 	snprintf(flags, sizeof(flags), "%" PRIu32, flag_of_policy(s->maxmemory_policy));
 	snprintf(decay, sizeof(decay), "%d", s->lfu_decay_time);
@@ -185,7 +205,7 @@ static int begin(struct exports *x)
 		close(orders[1]);
 		return err;
 	}
-	x->pidfd = start(x, orders[1], hold[1], true);
+	x->pidfd = start(x, orders[1], hold[1], true, x->saves != 0);
 	close(orders[1]);
 	close(hold[1]);
 	if (x->pidfd < 0) {
@@ -201,6 +221,18 @@ static int begin(struct exports *x)
 	return orders[0];
 }
 
+/* The same without a WAL. The exporter starts when the snapshot is complete. */
+static int begin_with_snapshot(struct exports *x)
+{
+	int orders[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, orders) != 0)
+		return -errno;
+	io_set_nonblock(orders[0], true);
+	snapshots_begin_export(x->sup, orders[1]);
+	return orders[0];
+}
+
 static void refuse(struct slot *proxy, const struct control_export *request, uint32_t result,
 		   const char *why)
 {
@@ -212,20 +244,23 @@ static void refuse(struct slot *proxy, const struct control_export *request, uin
 
 void exports_asked(struct slot *proxy, const struct control_export *request)
 {
-	struct exports *x = proxy->sup->exports;
+	struct supervisor *sup = proxy->sup;
+	struct exports *x = sup->exports;
+	struct control_export answer = *request;
 	char why[SLOT_REASON_MAX];
 	int fd;
 
-	if (!logswitch_has_all(x->sup)) {
-		refuse(proxy, request, 1, x->sup->settings.appendonly ? NEW_LOG : NO_LOG);
+	if (sup->settings.appendonly ? !logswitch_has_all(sup) : request->saves != 0) {
+		refuse(proxy, request, 1, NEW_LOG);
 		return;
 	}
-	if (x->pid != 0 || x->sup->loader) {
+	if (x->pid != 0 || sup->loader || snapshots_are_busy(sup)) {
 		refuse(proxy, request, EXPORT_IS_BUSY, "");
 		return;
 	}
 	x->saves = request->saves;
-	fd = begin(x);
+	answer.request.flags = sup->settings.appendonly ? 0 : EXPORT_FROM_SNAPSHOT;
+	fd = sup->settings.appendonly ? begin(x) : begin_with_snapshot(x);
 	if (fd < 0) {
 		snprintf(why, sizeof(why), "ERR cannot start the exporter: %s", strerror(-fd));
 		log_error("%s", why + strlen("ERR "));
@@ -233,8 +268,24 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 		refuse(proxy, request, 1, why);
 		return;
 	}
-	channel_send(&proxy->channel, CONTROL_EXPORTER, request, sizeof(*request), fd);
+	channel_send(&proxy->channel, CONTROL_EXPORTER, &answer, sizeof(answer), fd);
 	close(fd);
+}
+
+int exports_convert_snapshot(struct supervisor *sup, int orders)
+{
+	struct exports *x = sup->exports;
+
+	x->saves = 0;
+	x->is_snapshot = true;
+	x->pidfd = start(x, orders >= 0 ? orders : STDIN_FILENO, STDERR_FILENO, true, orders < 0);
+	if (x->pidfd < 0) {
+		x->is_snapshot = false;
+		return x->pidfd;
+	}
+	watch(x);
+	atomic_store_explicit(&words(x)->begun_ms, clock_real_ms(), memory_order_relaxed);
+	return 0;
 }
 
 /* ---- the node stops ------------------------------------------------------------------------- */
@@ -254,7 +305,7 @@ bool exports_finish(struct supervisor *sup)
 		return true; /* one that was begun earlier lacks what came later */
 	x->is_file_owed = false;
 	x->saves = 0;
-	x->pidfd = start(x, STDIN_FILENO, STDERR_FILENO, false);
+	x->pidfd = start(x, STDIN_FILENO, STDERR_FILENO, false, true);
 	if (x->pidfd < 0) {
 		log_error("cannot write the RDB file: cannot start the exporter: %s",
 			  strerror(-x->pidfd));

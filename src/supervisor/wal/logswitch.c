@@ -20,8 +20,7 @@
 #include "process/roles.h"
 #include "wal/logfiles.h"
 
-/* What the operator has to give up, too, because it needs a log. */
-#define WITHOUT_LOG "appendonly = no\nsave =\nrdb-on-save = no\n"
+#define WITHOUT_LOG "appendonly = no\n"
 
 enum { STATE_BITS = 8 };
 

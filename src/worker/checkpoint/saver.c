@@ -22,33 +22,24 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
-#include <sysexits.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/log/checkpoint.h"
+#include "checkpoint/copier.h"
 #include "checkpoint/saver-local.h"
 #include "checkpoint/saver.h"
+#include "checkpoint/snapshot.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
 enum {
-	STEP_BYTES = 8 << 10,    /* some 60 µs */
-	SHARE = 4,               /* it ends at the latest when so many times the data was written */
-	WRITE_BYTES = 256 << 10, /* at once */
-	UNWRITTEN_MAX = 4 << 20, /* then the disk is waited for */
-	SYNC_BYTES = 16 << 20,   /* so that the last sync is short, and others' are */
-	BURST_NS = 2000000,      /* that a late step may catch up */
-	BACKLOG_PER_MS = 1 << 20,
 	AGAIN_MS = 60000, /* after a failure, where nobody asks */
 	KEPT_MS = 2000,   /* between questions whether the archive has a file */
 	DEATHS_MAX = 3,   /* of workers that were at one checkpoint */
 };
-#define PACE_S 0.001
 
 enum saver_state {
 	SAVER_RESTS,
@@ -66,15 +57,8 @@ enum saver_state {
 
 struct saver {
 	struct worker *w;
-	struct disk_thread disk;
+	struct copier copier;
 	enum saver_state state;
-	struct ev_timer pace;
-	struct checkpoint *checkpoint;
-	int fd;                /* of the file; -1: none */
-	struct buf out, given; /* to be written; being written */
-	uint64_t at, unsynced; /* length of the file so far; what of it may not be on the disk */
-	uint64_t step_ns;      /* when the last step was due */
-	uint64_t followed;     /* shardpage.followed in the last turn */
 	uint64_t begun_ns;
 	uint64_t cut, file; /* of the log */
 	uint64_t changes;   /* of the log at the cut */
@@ -109,29 +93,17 @@ static void store(_Atomic uint64_t *word, uint64_t value)
 
 /* ---- start ---- */
 
-static void on_pace(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop; /* it wakes the main loop, which goes on with the checkpoint */
-	(void)timer;
-	(void)events;
-}
-
 void saver_prepare(struct worker *w)
 {
 	static struct saver the_saver;
 	struct saver *s = &the_saver;
 	struct checkpoint_words *c = &w->page->checkpoint;
-	if (!w->log)
+	if (!w->log) {
+		snapshot_prepare(w);
 		return;
-	int bell = doorbell_create();
-	if (bell < 0)
-		fatal(EX_OSERR, "cannot create an eventfd for checkpoints: %s", strerror(-bell));
+	}
 	s->w = w;
-	s->fd = -1;
 	s->state = SAVER_GIVES_UP; /* what a predecessor may have begun */
-	s->disk.io = &wal_disk;
-	s->disk.bell = bell;
-	s->disk.worker_bell = (struct doorbell){ .fd = w->own_bell, .sleeper = &w->page->sleep };
 	/* If it was the checkpoint that ended the predecessor, another one would do so again. */
 	bool is_same_log = w->page->log.number == w->go.log;
 	if (is_same_log && load(&c->begun_ms) != 0 &&
@@ -146,9 +118,8 @@ void saver_prepare(struct worker *w)
 	}
 	store(&c->begun_ms, 0);
 	store(&c->waits_for, 0);
-	ev_timer_init(&s->pace, on_pace, PACE_S, PACE_S);
 	w->saver = s;
-	log_start_thread(disk_thread_main, &s->disk, &s->disk.has_begun);
+	copier_init(&s->copier, w);
 }
 
 /* The successor begins again with what this one was at. */
@@ -215,9 +186,7 @@ static void fail(struct saver *s, int err, const char *what)
 {
 	log_error("the checkpoint of shard %u has failed: %s: %s; the WAL is kept", s->w->index,
 		  what, strerror(-err));
-	ev_timer_stop(s->w->loop, &s->pace);
-	checkpoint_end(s->checkpoint);
-	s->checkpoint = NULL;
+	copier_stop(&s->copier);
 	s->covers = load(&words(s)->wanted);
 	s->again_ms = clock_mono_ms() + AGAIN_MS;
 	s->state = SAVER_GIVES_UP;
@@ -226,11 +195,9 @@ static void fail(struct saver *s, int err, const char *what)
 
 static void close_file(struct saver *s)
 {
-	buf_free(&s->out);
-	buf_free(&s->given);
-	if (s->fd >= 0)
-		close(s->fd);
-	s->fd = -1;
+	int fd = copier_release(&s->copier);
+	if (fd >= 0)
+		close(fd);
 }
 
 static void succeed(struct saver *s)
@@ -239,57 +206,20 @@ static void succeed(struct saver *s)
 	c->cut = s->cut;
 	c->first_file = s->file;
 	c->changes = s->changes;
-	c->bytes = s->at;
+	c->bytes = s->copier.bytes;
 	c->saved_ms = (uint64_t)clockpage_now_us(s->w->clock) / 1000;
 	c->saves++;
 	end(s, 0);
-	log_info("checkpoint complete: %" PRIu64 " bytes in %" PRIu64 " ms", s->at, c->took_ms);
+	log_info("checkpoint complete: %" PRIu64 " bytes in %" PRIu64 " ms", s->copier.bytes,
+		 c->took_ms);
 }
 
 /* ---- writing ---- */
 
 static void begin_copy(struct saver *s)
 {
-	s->disk.error = 0;
-	s->fd = s->answer;
-	s->at = s->unsynced = 0;
-	s->step_ns = clock_mono_ns();
-	s->followed = s->w->page->followed;
-	s->checkpoint = checkpoint_begin(&s->w->shard, s->w->shards);
+	copier_begin(&s->copier, s->answer, COPIER_DURABLE);
 	s->state = SAVER_COPIES;
-	ev_timer_again(s->w->loop, &s->pace);
-}
-
-/* The time for the last step, at the rate that holds now, is over. */
-static bool is_time(struct saver *s)
-{
-	uint64_t now = clock_mono_ns(), rate = s->w->settings.checkpoint_rate;
-	uint64_t next = s->step_ns + (rate > 0 ? STEP_BYTES * 1000000000ull / rate : 0);
-	if (now < next)
-		return false;
-	s->step_ns = now - next > BURST_NS ? now - BURST_NS : next;
-	return true;
-}
-
-static void write_out(struct saver *s, bool is_last)
-{
-	struct buf filled = s->out;
-	s->out = s->given;
-	s->given = filled;
-	s->unsynced += filled.len;
-	bool with_sync = is_last || s->unsynced >= SYNC_BYTES;
-	if (with_sync)
-		s->unsynced = 0;
-	disk_thread_give(&s->disk,
-			 (struct disk_job){ .call = with_sync ? DISK_WRITE_AND_SYNC : DISK_WRITE,
-					    .fd = s->fd,
-					    .from = filled.data,
-					    .bytes = filled.len,
-					    .at = (off_t)s->at });
-	s->at += filled.len;
-	buf_clear(&s->out);
-	if (s->out.cap > UNWRITTEN_MAX)
-		buf_free(&s->out);
 }
 
 /* The log's file was begun before its end, which is the cut. */
@@ -300,70 +230,28 @@ static void note_cut(struct saver *s)
 	s->file = load(&log->file);
 	s->changes = log->changes;
 	s->covers = load(&words(s)->wanted);
-	ev_timer_stop(s->w->loop, &s->pace);
-	checkpoint_end(s->checkpoint);
-	s->checkpoint = NULL;
 	s->state = SAVER_WRITES;
-}
-
-/* Clients write more than the disk takes twice, in the log and here: they wait, or this would never
- * end and the log only grow. The longer the more there is. */
-static void hold_back(struct saver *s, uint64_t backlog)
-{
-	for (uint64_t ms = backlog / BACKLOG_PER_MS; ms > 0 && disk_thread_is_busy(&s->disk);
-	     ms--) {
-		crashpage_beat(s->w->crash);
-		nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
-	}
 }
 
 static bool copy(struct saver *s)
 {
-	bool is_idle = !disk_thread_is_busy(&s->disk);
-	if (is_idle && s->disk.error != 0) {
-		fail(s, s->disk.error, "its file cannot be written");
-		return true;
-	}
-	if (is_idle && s->out.len >= WRITE_BYTES)
-		write_out(s, false);
-	/* So much has changed in this turn of the worker: what waits gets less in every turn. */
-	uint64_t followed = s->w->page->followed, fresh = followed - s->followed;
-	s->followed = followed;
-	uint64_t backlog = checkpoint_backlog(s->checkpoint);
-	if (s->out.len >= UNWRITTEN_MAX) {
-		hold_back(s, backlog);
-		return false;
-	}
-	bool is_due = is_time(s);
-	if (!is_due && backlog < CHECKPOINT_FOLLOW_BYTES)
-		return false;
-	switch (checkpoint_step(s->checkpoint, load(&s->w->page->log.end),
-				fresh + backlog / 16 + CHECKPOINT_FOLLOW_BYTES,
-				is_due ? STEP_BYTES + fresh / SHARE : 0, &s->out)) {
-	case CHECKPOINT_GOES_ON:
-		words(s)->progress = checkpoint_progress(s->checkpoint);
-		break;
-	case CHECKPOINT_LOST:
-		fail(s, -ENOBUFS, "the data changes faster than the disk can write it");
-		break;
-	case CHECKPOINT_TOO_LONG:
-		fail(s, -EFBIG, "a key, string or element is longer than 512 MiB");
-		break;
-	case CHECKPOINT_DONE:
+	enum copier_result result = copier_step(&s->copier);
+	if (result == COPIER_FAILED)
+		fail(s, s->copier.error, s->copier.why);
+	else if (result == COPIER_DONE)
 		note_cut(s);
-		break;
-	}
-	return true;
+	return result != COPIER_WAITS;
 }
 
 /* ---- one turn ---- */
 
 static bool finish_writing(struct saver *s)
 {
-	if (s->disk.error != 0) {
-		fail(s, s->disk.error, "its file cannot be written");
-	} else if (s->out.len > 0) {
-		write_out(s, true);
+	enum copier_result result = copier_flush(&s->copier);
+	if (result == COPIER_FAILED) {
+		fail(s, s->copier.error, s->copier.why);
+	} else if (result != COPIER_DONE) {
+		return result == COPIER_WORKED;
 	} else if (s->file == 0) {
 		fail(s, -EAGAIN, "no WAL file is open");
 	} else {
@@ -405,15 +293,15 @@ static bool take_answer(struct saver *s, void (*done)(struct saver *s), const ch
 
 static void sync_directory(struct saver *s)
 {
-	disk_thread_give(&s->disk,
+	disk_thread_give(&s->copier.disk,
 			 (struct disk_job){ .call = DISK_SYNC_DIRECTORY, .fd = s->answer });
 	s->state = SAVER_SYNCS;
 }
 
 static bool count_it(struct saver *s)
 {
-	if (s->disk.error != 0) {
-		fail(s, s->disk.error, "its directory cannot be written");
+	if (s->copier.disk.error != 0) {
+		fail(s, s->copier.disk.error, "its directory cannot be written");
 		return true;
 	}
 	if (base(s) == LOG_BASE_NONE)
@@ -442,7 +330,7 @@ static bool remove_covered(struct saver *s)
 	if (!s->is_answered)
 		return false;
 	if (s->answer >= 0) {
-		disk_thread_give(&s->disk,
+		disk_thread_give(&s->copier.disk,
 				 (struct disk_job){ .call = DISK_CLOSE, .fd = s->answer });
 		ask(s, LOG_REMOVE, s->file);
 	} else {
@@ -461,7 +349,7 @@ static bool drop(struct saver *s)
 		return false;
 	s->state = s->answer >= 0 ? SAVER_GIVES_UP : SAVER_RESTS;
 	if (s->answer >= 0)
-		disk_thread_give(&s->disk,
+		disk_thread_give(&s->copier.disk,
 				 (struct disk_job){ .call = DISK_CLOSE, .fd = s->answer });
 	return true;
 }
@@ -488,7 +376,7 @@ static bool rest(struct saver *s)
 /* True: something was done. */
 static bool go_on(struct saver *s)
 {
-	if (s->state > SAVER_COPIES && disk_thread_is_busy(&s->disk))
+	if (s->state > SAVER_COPIES && disk_thread_is_busy(&s->copier.disk))
 		return false;
 	switch (s->state) {
 	case SAVER_RESTS:
@@ -525,8 +413,8 @@ bool saver_turn(struct worker *w)
 {
 	struct saver *s = w->saver;
 	if (!s)
-		return false;
-	bool was_busy = disk_thread_is_busy(&s->disk);
+		return snapshot_turn(w);
+	bool was_busy = disk_thread_is_busy(&s->copier.disk);
 	bool has_done = go_on(s);
 	s->is_waiting_for_disk = was_busy;
 	return has_done;
@@ -536,7 +424,9 @@ bool saver_turn(struct worker *w)
 bool saver_has_news(const struct worker *w)
 {
 	const struct saver *s = w->saver;
-	return s && s->is_waiting_for_disk && !disk_thread_is_busy(&s->disk);
+	if (!s)
+		return snapshot_has_news();
+	return s->is_waiting_for_disk && !disk_thread_is_busy(&s->copier.disk);
 }
 
 /* Whatever keeps it from its first checkpoint. */

@@ -1,4 +1,4 @@
-/* Checkpoints. With the WAL disabled, these functions do nothing. */
+/* Checkpoints. With the WAL disabled, these functions drive snapshots instead. */
 #ifndef BULKHEAD_WORKER_CHECKPOINT_SAVER_H
 #define BULKHEAD_WORKER_CHECKPOINT_SAVER_H
 

@@ -77,16 +77,9 @@ static bool count_changes(const struct worker *w, uint64_t *ret_changes, uint64_
 
 static bool is_point_reached(const struct worker *w)
 {
-	struct settings_save_point points[SETTINGS_SAVE_POINTS_MAX];
 	uint64_t changes, ms;
-	int n = settings_save_points(w->settings.save, points);
-	if (n <= 0 || !count_changes(w, &changes, &ms))
-		return false;
-	for (int i = 0; i < n; i++) {
-		if (changes >= points[i].changes && ms / 1000 >= points[i].seconds)
-			return true;
-	}
-	return false;
+	return w->settings.save[0] && count_changes(w, &changes, &ms) &&
+	       settings_save_is_due(w->settings.save, changes, ms / 1000);
 }
 
 void saver_call(struct worker *w)

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "checkpoint/snapshot.h"
 #include "crossshard/order.h"
 #include "request/links.h"
 #include "request/serve.h"
@@ -145,6 +146,7 @@ static void run_through(struct worker *w, struct link *l)
 			bool is_void = l->is_dead && bakery_is_void(m.key, l->void_from);
 			l->multi_head++;
 			serve_request(w, l, &head, position, is_void);
+			snapshot_check_cut(w);
 			return;
 		}
 		if (head.kind == REQUEST_MULTI || head.order >= m.key) {

@@ -1,0 +1,34 @@
+#include "persist/snapshot.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proxy.h"
+#include "routing/route.h"
+
+static bool is_in_flight;
+
+static void on_done(struct pending *p, void *arg)
+{
+	(void)p;
+	(void)arg;
+	is_in_flight = false;
+}
+
+void snapshot_send_cut(const struct control_message *msg)
+{
+	const struct control_snapshot *order = control_payload(msg, sizeof(*order));
+	const struct command *cmd = &command_table[COMMAND_shard_snapshot_cut];
+	char number[24];
+	if (!order || is_in_flight)
+		return;
+	int len = snprintf(number, sizeof(number), "%" PRIu64, order->number);
+	const struct arg argv[] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
+				    { (const uint8_t *)number, (uint32_t)len } };
+	struct pending *p = route_for_nobody(cmd, 0, 2, argv);
+	if (!p)
+		return;
+	p->on_done = on_done;
+	is_in_flight = true;
+}

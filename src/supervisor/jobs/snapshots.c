@@ -1,0 +1,444 @@
+/*
+ *   IDLE → WAITING for all workers → COPYING → CUTTING → EXPORTING → IDLE
+ *
+ * Each worker copies its shard into a temporary file. When all have, a proxy sends the cut, which
+ * ends the files at one point in the cross-shard order. The exporter then converts them to an RDB
+ * file. A worker restart before that goes back to WAITING, with a new number.
+ *
+ * The final save begins after the proxies have stopped, and needs no cut.
+ */
+#include "jobs/snapshots.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/log/names.h"
+
+#include "jobs/exports.h"
+#include "node.h"
+#include "process/roles.h"
+
+enum {
+	ATTEMPTS_MAX = 3,
+	RETRY_MS = 5000, /* before a save point retries a failed save */
+};
+
+enum stage { STAGE_IDLE, STAGE_WAITING, STAGE_COPYING, STAGE_CUTTING, STAGE_EXPORTING };
+
+struct snapshots {
+	struct supervisor *sup;
+	enum stage stage;
+	int orders; /* the exporter's socket to a proxy; -1: this is a save to dbfilename */
+	bool is_final;
+	unsigned attempts;
+	uint64_t begun_ms, attempt_ms, retry_ms; /* monotonic */
+	uint64_t covers;                         /* the last request before the cut */
+	uint32_t next_proxy;
+	struct {
+		uint32_t generation;
+		bool has_reported;
+		struct control_snapshot report;
+	} shard[BH_SHARDS_MAX];
+	bool is_client_shutdown, has_finished;
+	uint32_t shutdown_flags;
+};
+
+static struct node_snapshots *words(const struct snapshots *s)
+{
+	return &s->sup->segments.clock_map->snapshots;
+}
+
+static uint64_t read_word(const struct supervisor *sup, uint32_t shard, off_t offset)
+{
+	uint64_t word;
+
+	return pread(sup->segments.shard[shard].page_ro, &word, sizeof(word), offset) ==
+			       sizeof(word)
+		       ? word
+		       : 0;
+}
+
+static uint64_t last_request(const struct supervisor *sup)
+{
+	return read_word(sup, 0, offsetof(struct shardpage, checkpoint.wanted));
+}
+
+static uint64_t count_changes(const struct supervisor *sup)
+{
+	uint64_t changes = 0;
+
+	for (uint32_t i = 0; i < sup->shards; i++)
+		changes += read_word(sup, i, offsetof(struct shardpage, changes));
+	return changes;
+}
+
+static uint64_t wall_ms(const struct snapshots *s)
+{
+	return (uint64_t)clockpage_now_us(s->sup->segments.clock_map) / 1000;
+}
+
+/* ---- ending --------------------------------------------------------------------------------- */
+
+static void remove_files(const struct supervisor *sup, uint32_t shards)
+{
+	char name[LOG_NAME_BYTES];
+
+	for (uint32_t i = 0; i < shards; i++) {
+		snapshot_file_name(name, i);
+		(void)unlinkat(sup->dir_fd, name, 0);
+	}
+}
+
+static bool is_same_worker(const struct snapshots *s, uint32_t shard)
+{
+	const struct slot *worker = &s->sup->worker[shard];
+
+	return worker->policy.state == SLOT_UP && worker->generation == s->shard[shard].generation;
+}
+
+/* The workers close the files last, because freeing a large one blocks. */
+static void end_attempt(struct snapshots *s)
+{
+	const struct control_snapshot order = { .number = words(s)->number };
+
+	remove_files(s->sup, s->sup->shards);
+	for (uint32_t i = 0; i < s->sup->shards && s->stage > STAGE_WAITING; i++) {
+		if (is_same_worker(s, i))
+			channel_send(&s->sup->worker[i].channel, CONTROL_SNAPSHOT_END, &order,
+				     sizeof(order), -1);
+	}
+	s->stage = STAGE_WAITING;
+}
+
+static void close_orders(struct snapshots *s)
+{
+	if (s->orders >= 0)
+		close(s->orders);
+	s->orders = -1;
+}
+
+static void record_save(struct snapshots *s, bool is_good)
+{
+	struct node_snapshots *n = words(s);
+	uint64_t changes = 0;
+
+	n->took_ms = clock_mono_ms() - s->begun_ms;
+	n->has_failed = !is_good;
+	if (is_good) {
+		for (uint32_t i = 0; i < s->sup->shards; i++)
+			changes += s->shard[i].report.changes;
+		n->changes = changes;
+		n->saved_ms = wall_ms(s);
+		n->saves++;
+		n->saved = s->covers;
+		log_info("saved %s/%s in %" PRIu64 " ms", s->sup->dir, s->sup->settings.dbfilename,
+			 (uint64_t)n->took_ms);
+	} else {
+		s->covers = last_request(s->sup);
+		s->retry_ms = clock_mono_ms() + RETRY_MS;
+		if (s->is_final)
+			s->sup->exit_code = EX_IOERR;
+	}
+	n->begun_ms = 0;
+	n->answered = s->covers;
+}
+
+/* `why` is NULL on success. */
+static void end(struct snapshots *s, const char *why)
+{
+	bool is_save = words(s)->begun_ms != 0;
+
+	if (why && is_save)
+		log_error("cannot save %s/%s: %s; the previous file is unchanged%s", s->sup->dir,
+			  s->sup->settings.dbfilename, why,
+			  s->is_final ? ", and later changes are LOST" : "");
+	else if (why)
+		log_warn("export failed: %s", why);
+	end_attempt(s);
+	close_orders(s);
+	s->stage = STAGE_IDLE;
+	if (is_save)
+		record_save(s, !why);
+}
+
+/* ---- the stages ----------------------------------------------------------------------------- */
+
+static void begin(struct snapshots *s, int orders)
+{
+	s->stage = STAGE_WAITING;
+	s->orders = orders;
+	s->attempts = 0;
+	s->begun_ms = s->attempt_ms = clock_mono_ms();
+	if (orders < 0)
+		words(s)->begun_ms = wall_ms(s);
+}
+
+static void order_copies(struct snapshots *s)
+{
+	const struct control_snapshot order = { .number = ++words(s)->number,
+						.is_final = s->is_final };
+	char name[LOG_NAME_BYTES];
+
+	s->stage = STAGE_COPYING;
+	s->attempt_ms = clock_mono_ms();
+	memset(s->shard, 0, sizeof(s->shard));
+	for (uint32_t i = 0; i < s->sup->shards; i++) {
+		struct slot *worker = &s->sup->worker[i];
+		int fd;
+
+		snapshot_file_name(name, i);
+		fd = log_open_name(s->sup->dir_fd, name, O_WRONLY | O_CREAT | O_EXCL);
+		if (fd < 0) {
+			log_error("cannot create %s/%s: %s", s->sup->dir, name, strerror(-fd));
+			end(s, "no temporary file");
+			return;
+		}
+		s->shard[i].generation = worker->generation;
+		channel_send(&worker->channel, CONTROL_SNAPSHOT, &order, sizeof(order), fd);
+		close(fd);
+	}
+}
+
+/* An endless script must not keep the node from stopping. */
+static bool is_overdue(const struct snapshots *s)
+{
+	return s->is_final &&
+	       clock_mono_ms() - s->attempt_ms > (uint64_t)s->sup->settings.shutdown_deadline_ms;
+}
+
+static void await_workers(struct snapshots *s)
+{
+	const struct supervisor *sup = s->sup;
+	bool are_ready = true;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (sup->worker[i].policy.state == SLOT_HELD) {
+			end(s, "a shard is held");
+			return;
+		}
+		are_ready &= sup->worker[i].policy.state == SLOT_UP && sup->worker[i].log == 0;
+	}
+	if (!are_ready && is_overdue(s))
+		end(s, "a shard is unavailable");
+	else if (are_ready && exports_pid(sup) == 0)
+		order_copies(s);
+}
+
+/* Repeated with each tick, because a proxy may die or have no room. Only the first cut counts, and
+ * it is the same one on all shards. */
+static void order_cut(struct snapshots *s)
+{
+	const struct control_snapshot order = { .number = words(s)->number };
+	struct slot *proxy = &s->sup->proxy[s->next_proxy++ % s->sup->proxies];
+
+	if (proxy->policy.state == SLOT_UP)
+		channel_send(&proxy->channel, CONTROL_SNAPSHOT_CUT, &order, sizeof(order), -1);
+}
+
+static void start_exporter(struct snapshots *s)
+{
+	int err = exports_convert_snapshot(s->sup, s->orders);
+
+	if (err != 0) {
+		log_error("cannot start bulkhead-export: %s", strerror(-err));
+		end(s, "no exporter");
+		return;
+	}
+	close_orders(s);
+	s->stage = STAGE_EXPORTING;
+}
+
+static void watch_workers(struct snapshots *s, bool is_tick)
+{
+	uint32_t shards = s->sup->shards, started = 0, copied = 0, written = 0;
+
+	for (uint32_t i = 0; i < shards; i++) {
+		uint32_t state = s->shard[i].report.state;
+
+		if (state == SNAPSHOT_FAILED) {
+			end(s, "the snapshot of a shard has failed");
+			return;
+		}
+		if (state != SNAPSHOT_WRITTEN && !is_same_worker(s, i)) {
+			if (++s->attempts == ATTEMPTS_MAX)
+				end(s, "workers keep restarting");
+			else
+				end_attempt(s);
+			s->attempt_ms = clock_mono_ms();
+			return;
+		}
+		started += s->shard[i].has_reported;
+		copied += state == SNAPSHOT_COPIED;
+		written += state == SNAPSHOT_WRITTEN;
+	}
+	if (written == shards) {
+		start_exporter(s);
+	} else if (started < shards && is_overdue(s)) {
+		end(s, "a shard is busy");
+	} else if (s->stage == STAGE_COPYING && copied == shards) {
+		s->stage = STAGE_CUTTING;
+		s->covers = last_request(s->sup);
+		order_cut(s);
+	} else if (s->stage == STAGE_CUTTING && is_tick) {
+		order_cut(s);
+	}
+}
+
+static void advance(struct snapshots *s, bool is_tick)
+{
+	if (s->stage == STAGE_IDLE || s->stage == STAGE_EXPORTING)
+		return;
+	if (s->sup->settings.appendonly)
+		end(s, "appendonly was turned on");
+	else if (s->stage == STAGE_WAITING)
+		await_workers(s);
+	else
+		watch_workers(s, is_tick);
+}
+
+static bool is_save_due(const struct snapshots *s)
+{
+	const struct supervisor *sup = s->sup;
+	const struct node_snapshots *n = words(s);
+	uint64_t last_ms =
+		n->saved_ms != 0 ? n->saved_ms : sup->segments.clock_map->node_started_ms;
+	uint64_t now_ms = wall_ms(s);
+
+	if (last_request(sup) > n->answered)
+		return true;
+	return sup->settings.save[0] && clock_mono_ms() >= s->retry_ms && now_ms > last_ms &&
+	       settings_save_is_due(sup->settings.save, count_changes(sup) - n->changes,
+				    (now_ms - last_ms) / 1000);
+}
+
+void snapshots_turn(struct supervisor *sup)
+{
+	struct snapshots *s = sup->snapshots;
+
+	if (s->stage == STAGE_IDLE && sup->settings.appendonly)
+		words(s)->answered = last_request(sup); /* checkpoints answer them */
+	else if (s->stage == STAGE_IDLE && !sup->loader && !sup->is_stopping && is_save_due(s))
+		begin(s, -1);
+	if (s->stage == STAGE_IDLE)
+		return;
+	advance(s, true);
+	if (s->stage == STAGE_IDLE)
+		node_helper_ended(sup);
+}
+
+bool snapshots_are_busy(const struct supervisor *sup)
+{
+	return sup->snapshots->stage != STAGE_IDLE;
+}
+
+void snapshots_begin_export(struct supervisor *sup, int orders)
+{
+	begin(sup->snapshots, orders);
+	advance(sup->snapshots, false);
+}
+
+void snapshots_reported(struct slot *worker, const struct control_snapshot *report)
+{
+	struct snapshots *s = worker->sup->snapshots;
+
+	if (report->state > SNAPSHOT_FAILED) {
+		slot_violation(worker, "it reports an unknown snapshot state");
+		return;
+	}
+	if ((s->stage != STAGE_COPYING && s->stage != STAGE_CUTTING) ||
+	    report->number != words(s)->number)
+		return;
+	s->shard[worker->index].has_reported = true;
+	s->shard[worker->index].report = *report;
+	advance(s, false);
+	if (s->stage == STAGE_IDLE)
+		node_helper_ended(s->sup);
+}
+
+void snapshots_exported(struct supervisor *sup, bool is_good)
+{
+	end(sup->snapshots, is_good ? NULL : "the exporter has failed");
+}
+
+/* The exporter keeps a file that it has no record of. */
+void snapshots_shard_lost(struct supervisor *sup)
+{
+	bool was_recorded = unlinkat(sup->dir_fd, SNAPSHOT_RDB_ID_NAME, 0) == 0;
+
+	was_recorded |= unlinkat(sup->dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, 0) == 0;
+	if (was_recorded)
+		log_warn("%s/%s has the lost shard's last saved data; the next save renames it "
+			 "instead of replacing it",
+			 sup->dir, sup->settings.dbfilename);
+}
+
+/* ---- start and stop of the node ------------------------------------------------------------- */
+
+void snapshots_shutdown_asked(struct supervisor *sup, uint32_t flags)
+{
+	sup->snapshots->is_client_shutdown = true;
+	sup->snapshots->shutdown_flags = flags;
+}
+
+bool snapshots_save_at_stop(const struct supervisor *sup)
+{
+	uint32_t flags = sup->snapshots->shutdown_flags;
+
+	return !sup->settings.appendonly && (sup->was_ready || sup->is_adopted) &&
+	       !(flags & SHUTDOWN_NOSAVE) &&
+	       ((flags & SHUTDOWN_SAVE) || settings_has_save_points(sup->settings.save));
+}
+
+/* Without FORCE, a proxy saves before it passes SHUTDOWN on. */
+static bool is_already_saved(const struct snapshots *s)
+{
+	return s->is_client_shutdown && !(s->shutdown_flags & SHUTDOWN_FORCE) &&
+	       words(s)->saves > 0 && count_changes(s->sup) == words(s)->changes;
+}
+
+bool snapshots_finish(struct supervisor *sup)
+{
+	struct snapshots *s = sup->snapshots;
+
+	if (s->has_finished || s->stage == STAGE_EXPORTING)
+		return s->stage != STAGE_IDLE;
+	s->has_finished = true;
+	if (s->stage != STAGE_IDLE) { /* its cut cannot come any more */
+		end_attempt(s);
+		close_orders(s);
+		s->stage = STAGE_IDLE;
+		words(s)->begun_ms = 0;
+	}
+	if (!snapshots_save_at_stop(sup) || is_already_saved(s))
+		return false;
+	log_info("saving before the workers stop");
+	s->is_final = true;
+	s->covers = last_request(sup);
+	begin(s, -1);
+	advance(s, false);
+	return s->stage != STAGE_IDLE;
+}
+
+void snapshots_loaded(struct supervisor *sup)
+{
+	words(sup->snapshots)->changes = count_changes(sup);
+}
+
+void snapshots_open(struct supervisor *sup)
+{
+	struct snapshots *s = mem_calloc(1, sizeof(*s));
+
+	s->sup = sup;
+	s->orders = -1;
+	sup->snapshots = s;
+	words(s)->begun_ms = 0;
+	remove_files(sup, BH_SHARDS_MAX);
+}

@@ -1,0 +1,34 @@
+/* Saves and exports of a node without a WAL (ADR 37). */
+#ifndef BULKHEAD_SUPERVISOR_JOBS_SNAPSHOTS_H
+#define BULKHEAD_SUPERVISOR_JOBS_SNAPSHOTS_H
+
+#include "supervisor.h"
+
+/* Once, at start. Removes the temporary files of an interrupted save. */
+void snapshots_open(struct supervisor *sup);
+/* The startup load is complete: its writes do not count as changes. */
+void snapshots_loaded(struct supervisor *sup);
+
+/* With each tick: starts a save that was requested or is due, and drives the one in progress. */
+void snapshots_turn(struct supervisor *sup);
+bool snapshots_are_busy(const struct supervisor *sup);
+/* Starts a snapshot for a client; none may be in progress. Takes `orders`, the exporter's socket,
+ * and closes it if the snapshot fails. */
+void snapshots_begin_export(struct supervisor *sup, int orders);
+
+/* CONTROL_SNAPSHOT_STATE. */
+void snapshots_reported(struct slot *worker, const struct control_snapshot *report);
+/* The exporter that exports_convert_snapshot() started has exited. */
+void snapshots_exported(struct supervisor *sup, bool is_good);
+/* A worker without a WAL is starting cold. The next save keeps the RDB file that has its data. */
+void snapshots_shard_lost(struct supervisor *sup);
+
+/* Records the flags of a client's SHUTDOWN. */
+void snapshots_shutdown_asked(struct supervisor *sup, uint32_t flags);
+/* Will the node save when it stops? */
+bool snapshots_save_at_stop(const struct supervisor *sup);
+/* The proxies have stopped. Returns true while the final save needs the workers;
+ * node_helper_ended() follows. */
+bool snapshots_finish(struct supervisor *sup);
+
+#endif

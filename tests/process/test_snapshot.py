@@ -1,0 +1,203 @@
+"""Saving with appendonly = no (ADR 37)."""
+import contextlib
+import resource
+import signal
+import threading
+
+import pytest
+import redis
+from harness import await_event, long_or_short
+from test_log import digest, fill
+
+WIDTH = 12
+
+
+def persistence(client):
+    return client.info("persistence")
+
+
+def await_saves(client, count):
+    await_event(f"{count} saves", lambda: persistence(client)["rdb_saves"] >= count)
+
+
+def shutdown(cluster, *words):
+    cluster.remember_pids()
+    s = cluster.connect()
+    s.sendall(" ".join(["SHUTDOWN", *words]).encode() + b"\r\n")
+    assert s.recv(100) == b""
+    return cluster.process.wait(60)
+
+
+def restarted(cluster):
+    assert cluster.stop() == 0
+    cluster.start_again()
+    return cluster.client()
+
+
+class Writer(threading.Thread):
+    """Sets all `both:` keys to n with one MSET, then the `next:` keys one after the other, in one pipeline."""
+
+    def __init__(self, cluster):
+        super().__init__()
+        self.client, self.acknowledged, self.is_stopping = cluster.client(), 0, False
+        self.start()
+        await_event("the first write", lambda: self.acknowledged > 0)
+
+    def run(self):
+        with contextlib.suppress(redis.ConnectionError):
+            while not self.is_stopping:
+                pipe = self.client.pipeline(transaction=False)
+                for n in range(self.acknowledged + 1, self.acknowledged + 21):
+                    pipe.mset({f"both:{i}": n for i in range(WIDTH)})
+                    for i in range(WIDTH):
+                        pipe.set(f"next:{i}", n)
+                pipe.execute()
+                self.acknowledged += 20
+
+    def stop(self):
+        self.is_stopping = True
+        self.join()
+
+
+def check_prefix(client, at_least):
+    """The data is what a prefix of the Writer's commands leaves."""
+    both, following = ([int(n) for n in client.mget([f"{name}:{i}" for i in range(WIDTH)])] for name in ("both", "next"))
+    assert len(set(both)) == 1, both
+    assert following == sorted(following, reverse=True) and set(following) <= {both[0], both[0] - 1}, (both, following)
+    assert following[-1] >= at_least
+
+
+def add_ballast(client):
+    """Makes one shard's copy take longer than the others'."""
+    client.mset({f"{{ballast}}{i}": "v" * 2000 for i in range(200)})
+
+
+def test_a_save_is_loaded_at_the_next_start(make_cluster):
+    cluster = make_cluster(shards=4, proxies=2, enable_debug_command="yes")
+    client = cluster.client()
+    fill(cluster)
+    before = digest(cluster)
+    assert persistence(client)["rdb_changes_since_last_save"] > 0
+    assert client.bgsave()
+    await_saves(client, 1)
+    assert client.save()
+    state = persistence(client)
+    assert (state["rdb_saves"], state["rdb_changes_since_last_save"], state["rdb_bgsave_in_progress"]) == (2, 0, 0)
+    assert sorted(p.name for p in cluster.directory.glob("*[.]rdb*")) == ["dump.rdb", "snapshot.rdb-id"]
+    client.set("unsaved", 1)
+    cluster.shards = 3
+    client = restarted(cluster)
+    cluster.before = cluster.census()
+    assert digest(cluster) == before
+    assert persistence(client)["rdb_changes_since_last_save"] == 0
+
+
+def test_every_kind_of_write_is_a_change(make_cluster):
+    """SHUTDOWN skips its last save if this counter stands still."""
+    client = make_cluster(shards=2).client()
+    library = "#!lua name=a\nredis.register_function('f', function() return 1 end)"
+    lines = """SET k 1|INCR k|APPEND k x|SETBIT k 1 1|EXPIRE k 100|PERSIST k|RENAME k j|MOVE j 1|SWAPDB 0 1|DEL j
+        RPUSH l a b|LSET l 0 c|LPOP l|LPOP l|SADD s a b|SREM s a|SPOP s|HSET h a 1 b 2|HEXPIRE h 100 FIELDS 1 a
+        HDEL h a|HDEL h b|ZADD z 1 a 2 b|ZINCRBY z 1 a|ZPOPMIN z|ZPOPMIN z|XADD x 1-1 a b|XGROUP CREATE x g 0
+        XREADGROUP GROUP g c STREAMS x >|XACK x g 1-1|XDEL x 1-1|PFADD p a|FLUSHALL"""
+    commands = [words.split() for line in lines.splitlines() for words in line.split("|")]
+    for words in [*commands, ("FUNCTION", "LOAD", library), ("FUNCTION", "DELETE", "a")]:
+        before = persistence(client)["rdb_changes_since_last_save"]
+        client.execute_command(*words)
+        assert persistence(client)["rdb_changes_since_last_save"] > before, words
+
+
+def test_shards_are_saved_at_one_point_in_time(make_cluster):
+    cluster = make_cluster(shards=4, proxies=2, checkpoint_rate="2mb")
+    add_ballast(cluster.client())
+    for _ in range(long_or_short(30, 2)):
+        writer = Writer(cluster)
+        at_least = writer.acknowledged
+        assert cluster.client().save()
+        writer.stop()
+        check_prefix(restarted(cluster), at_least)
+
+
+def test_a_worker_is_killed_during_a_save(make_cluster):
+    cluster = make_cluster(shards=2, checkpoint_rate="1kb")
+    client = cluster.client()
+    add_ballast(client)
+    writer = Writer(cluster)
+    assert client.bgsave()
+    await_event("the copies begin", (cluster.directory / "snapshot-1.tmp").exists)
+    with pytest.raises(redis.ResponseError, match="already in progress"):
+        client.bgsave(schedule=False)
+    cluster.kill("worker", 0)
+    at_least = writer.acknowledged
+    client.config_set("checkpoint-rate", 0)
+    await_saves(client, 1)
+    writer.stop()
+    check_prefix(restarted(cluster), at_least)
+
+
+def test_save_points(make_cluster):
+    client = make_cluster(shards=2, save="1 5").client()
+    client.mset({f"k{i}": i for i in range(5)})
+    await_saves(client, 1)
+    assert persistence(client)["rdb_changes_since_last_save"] == 0
+
+
+@pytest.mark.parametrize("points, words", [("3600 1", None), ("3600 1", ()), ("", ("SAVE",)), ("", ("SAVE", "FORCE"))])
+def test_a_shutdown_saves_every_acknowledged_write(make_cluster, points, words):
+    cluster = make_cluster(shards=2, proxies=2, save=points)
+    writer = Writer(cluster)
+    assert (cluster.stop() if words is None else shutdown(cluster, *words)) == 0
+    writer.join()
+    cluster.start_again()
+    check_prefix(cluster.client(), writer.acknowledged)
+
+
+@pytest.mark.parametrize("points, words", [("3600 1", ("NOSAVE",)), ("", ())])
+def test_a_shutdown_that_does_not_save(make_cluster, points, words):
+    cluster = make_cluster(shards=1, save=points, checkpoint_rate="1kb")
+    add_ballast(cluster.client())
+    assert cluster.client().bgsave()
+    await_event("the copy begins", (cluster.directory / "snapshot-0.tmp").exists)
+    assert shutdown(cluster, *words) == 0
+    assert not [*cluster.directory.glob("dump*"), *cluster.directory.glob("snapshot*")]
+
+
+def test_a_failed_save_keeps_the_file_and_the_server(make_cluster):
+    cluster = make_cluster(shards=2, save="3600 1")
+    cluster.expect_errors(r"cannot save .*dump.rdb", r"the snapshot of shard 1 has failed")
+    client, dump = cluster.client(), cluster.directory / "dump.rdb"
+    client.set("first", 1)
+    assert client.save()
+    saved = dump.read_bytes()
+    client.set("second", 2)
+    resource.prlimit(cluster.pid("worker", 1), resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
+    with pytest.raises(redis.ResponseError, match="could not be written"):
+        client.save()
+    assert persistence(client)["rdb_last_bgsave_status"] == "err"
+    with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):
+        client.execute_command("SHUTDOWN")
+    assert client.get("second") == "2"
+    assert cluster.stop() == 74
+    assert dump.read_bytes() == saved and not list(cluster.directory.glob("snapshot-*"))
+
+
+def test_a_save_after_a_crash_keeps_the_previous_file(make_cluster):
+    cluster = make_cluster(shards=2)
+    cluster.expect_errors(r"its data is LOST", r"COLD START", r"SIGSEGV")
+    client = cluster.client()
+    client.mset({f"k{i}": i for i in range(20)})
+    assert client.save()
+    saved = (cluster.directory / "dump.rdb").read_bytes()
+    cluster.await_successor(cluster.kill("worker", 1, signal.SIGSEGV)[0])
+    assert client.dbsize() < 20 and client.save() and client.save()
+    assert [p.read_bytes() for p in cluster.directory.glob("dump.rdb.*")] == [saved]
+
+
+def test_turning_the_wal_off_and_on(make_cluster):
+    cluster = make_cluster(shards=2, appendonly="yes")
+    client = cluster.client()
+    client.set("k", 1)
+    assert client.save() and not (cluster.directory / "dump.rdb").exists()
+    client.config_set("appendonly", "no")
+    assert client.save() and (cluster.directory / "dump.rdb").exists()
+    assert restarted(cluster).get("k") == "1"
