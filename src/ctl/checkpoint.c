@@ -15,7 +15,7 @@ int checkpoint_run(const struct control_place *place)
 	int code = 0;
 
 	login_find_address(place, "bulkheadctl checkpoint", address);
-	c = login(address, &losses, &code, error, sizeof(error));
+	c = login(address, place->user, &losses, &code, error, sizeof(error));
 	if (!c) {
 		fprintf(stderr, "bulkheadctl checkpoint: %s\n", error);
 		return code;

@@ -5,10 +5,11 @@
 #include <stddef.h>
 #include <stdio.h>
 
-/* Where the socket is. */
+/* Where the socket is, and who logs in for the commands that run as a client. */
 struct control_place {
 	const char *socket_path; /* NULL: dir/ADMIN_SOCKET_NAME */
 	const char *dir;
+	const char *user; /* NULL: the default user */
 };
 
 /* Returns an O_PATH descriptor of the socket's directory, or -1 with errno set. */

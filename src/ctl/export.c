@@ -140,7 +140,7 @@ static int export_running(const struct control_place *place, int out)
 	int code = 0;
 
 	login_find_address(place, WHO, address);
-	c = login(address, &losses, &code, error, sizeof(error));
+	c = login(address, place->user, &losses, &code, error, sizeof(error));
 	if (!c)
 		return complain(code, error, "");
 	code = take_file(c, out);

@@ -54,21 +54,34 @@ static const char *find_password(void)
 	return getpass("password of the Bulkhead server: ");
 }
 
-/* 0 or an exit code. */
-static int authenticate(struct client *c, char *error, size_t error_size)
+static bool is_error(const struct buf *answer, const char *code)
 {
-	const struct buf *answer = client_call(c, "PING");
-	const char *argv[] = { "AUTH", NULL };
+	return answer && answer->len > strlen(code) && answer->data[0] == '-' &&
+	       memcmp(answer->data + 1, code, strlen(code)) == 0;
+}
 
-	if (answer && answer->len > 7 && memcmp(answer->data, "-NOAUTH", 7) == 0) {
-		argv[1] = find_password();
-		if (!argv[1]) {
-			snprintf(error, error_size,
-				 "the server requires a password: set " PASSWORD_ENVIRONMENT
-				 " in the environment");
-			return EX_NOPERM;
-		}
-		answer = client_call_args(c, 2, argv);
+/* 0 or an exit code. */
+static int authenticate(struct client *c, const char *user, char *error, size_t error_size)
+{
+	const bool is_named = user && user[0];
+	const struct buf *answer = client_call(c, "PING");
+	const char *password = "";
+
+	if (is_named || is_error(answer, "NOAUTH")) {
+		password = find_password();
+		/* A user with nopass accepts any. */
+		answer =
+			client_call_args(c, 3,
+					 (const char *const[]){ "AUTH", is_named ? user : "default",
+								password ? password : "" });
+	}
+	if (is_error(answer, "WRONGPASS")) {
+		snprintf(error, error_size, "%s%s",
+			 password ? "WRONGPASS: wrong password, or the user is disabled"
+				  : "the server requires a password: set " PASSWORD_ENVIRONMENT
+				    " in the environment",
+			 is_named ? "" : "; --user selects an ACL user");
+		return EX_NOPERM;
 	}
 	if (!answer) {
 		snprintf(error, error_size, "%s", c->failure);
@@ -80,11 +93,11 @@ static int authenticate(struct client *c, char *error, size_t error_size)
 	return strncmp(error, "LOADING", 7) == 0 ? EX_TEMPFAIL : EX_NOPERM;
 }
 
-struct client *login(const char *address, struct losses *losses, int *ret_code, char *error,
-		     size_t error_size)
+struct client *login(const char *address, const char *user, struct losses *losses, int *ret_code,
+		     char *error, size_t error_size)
 {
 	struct client *c = client_open(address, losses, error, error_size);
-	int code = c ? authenticate(c, error, error_size) : EX_UNAVAILABLE;
+	int code = c ? authenticate(c, user, error, error_size) : EX_UNAVAILABLE;
 
 	if (code == 0)
 		return c;

@@ -15,7 +15,13 @@ static void set_socket(struct ctl_options *o, const char *value)
 
 static void set_dir(struct ctl_options *o, const char *value)
 {
-	o->place = (struct control_place){ .dir = value };
+	o->place.dir = value;
+	o->place.socket_path = NULL;
+}
+
+static void set_user(struct ctl_options *o, const char *value)
+{
+	o->place.user = value;
 }
 
 static const struct value_option {
@@ -24,6 +30,7 @@ static const struct value_option {
 } value_options[] = {
 	{ "--socket", set_socket },
 	{ "--dir", set_dir },
+	{ "--user", set_user },
 };
 
 static const struct value_option *find_value_option(const char *arg)
@@ -74,6 +81,7 @@ static bool refuse(struct ctl_options *o, const char *why, const char *arg)
 bool ctl_options_parse(struct ctl_options *o, int argc, char **argv)
 {
 	*o = (struct ctl_options){ .place.socket_path = getenv(SOCKET_ENVIRONMENT),
+				   .place.user = getenv(USER_ENVIRONMENT),
 				   .argv = argv + 1 };
 	for (int i = 1; i < argc; i++) {
 		const struct value_option *option = find_value_option(argv[i]);

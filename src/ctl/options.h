@@ -7,6 +7,7 @@
 #include "control.h"
 
 #define SOCKET_ENVIRONMENT "BULKHEAD_SOCKET"
+#define USER_ENVIRONMENT "BULKHEAD_USER"
 
 struct ctl_options {
 	struct control_place place;

@@ -113,7 +113,8 @@ static bool connect_server(struct import *im)
 	int code = 0;
 
 	im->server = im->is_startup ? client_adopt(STDIN_FILENO, &im->losses)
-				    : login(im->address, &im->losses, &code, error, sizeof(error));
+				    : login(im->address, im->place->user, &im->losses, &code, error,
+					    sizeof(error));
 	if (!im->server)
 		return import_fail(im, code, "%s", error);
 	im->selected_db = 0;
