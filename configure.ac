@@ -66,6 +66,7 @@ AC_SUBST([EV_LIBS])
 PKG_CHECK_MODULES([INIH],[inih])
 PKG_CHECK_MODULES([SECCOMP],[libseccomp >= 2.5])
 PKG_CHECK_MODULES([OPENSSL],[openssl >= 3.0])
+PKG_CHECK_MODULES([ZLIB],[zlib])
 # Signatures of S3 requests with the SHA-256 that is given are in libcurl from 7.87 on.
 PKG_CHECK_MODULES([CURL],[libcurl >= 7.87])
 # Lua's archive, not its shared object: --wrap lets the calls between its objects that decide about

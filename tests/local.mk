@@ -323,6 +323,7 @@ EXTRA_DIST += \
 	tests/integration/test_migrate.py \
 	tests/integration/test_import.py \
 	tests/integration/test_import_tls.py \
+	tests/integration/test_import_formats.py \
 	tests/integration/test_import_safety.py \
 	tests/integration/test_info_fields.py \
 	tests/integration/test_keyspace_events.py \

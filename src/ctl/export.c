@@ -18,6 +18,7 @@
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/newfile.h"
+#include "bulkhead/ipc/export.h"
 
 #include "login.h"
 #include "losses.h"
@@ -28,9 +29,11 @@ enum { MARK_BYTES = 40, LINE_BYTES = 512, READ_BYTES = 256 << 10, INTERRUPTED = 
 #define WHO "bulkheadctl export"
 
 static const char usage[] =
-	"usage: bulkheadctl [--socket PATH | --dir DIR] export FILE\n"
+	"usage: bulkheadctl [--socket PATH | --dir DIR] export [--format valkey] FILE\n"
 	"\n"
-	"  FILE   an RDB file to write, or - for standard output\n"
+	"  FILE             an RDB file to write, or - for standard output\n"
+	"  --format valkey  write hash field TTLs for Valkey 9 instead of Redis 7.4 (redis);\n"
+	"                   without field TTLs, the file is the same and loads in both\n"
 	"\n"
 	"  Writes a snapshot of a running or stopped server in Redis 7.0's format. A stopped\n"
 	"  server must have run with appendonly = yes.\n"
@@ -38,6 +41,7 @@ static const char usage[] =
 	"  Exit codes: 0 success; 65 corrupt data; 69 server unreachable or request\n"
 	"  rejected; 73, 74 the file cannot be written.\n";
 
+static bool is_for_valkey;
 static struct newfile file;
 static volatile sig_atomic_t is_unfinished;
 
@@ -105,11 +109,13 @@ static int copy_file(int from, int out, const char *mark)
 static int take_file(struct client *c, int out)
 {
 	static const char sync[] = "SYNC\r\n", eof[] = "$EOF:";
-	static const char *const options[] = { "REPLCONF capa eof", "REPLCONF rdb-only 1" };
+	static const char *const options[] = { "REPLCONF capa eof", "REPLCONF rdb-only 1",
+					       "REPLCONF rdb-format valkey" };
+	const size_t option_count = is_for_valkey ? 3 : 2;
 	char line[LINE_BYTES] = "";
 	const struct buf *answer;
 
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+	for (size_t i = 0; i < option_count; i++) {
 		answer = client_call(c, options[i]);
 		if (!answer)
 			return complain(EX_UNAVAILABLE, c->failure, "");
@@ -152,8 +158,10 @@ static int export_running(const struct control_place *place, int out)
 
 static void run_exporter(const char *dir, int out)
 {
-	char *argv[] = { (char *)"bulkhead-export", (char *)dir, NULL };
+	char flags[16];
+	char *argv[] = { (char *)"bulkhead-export", (char *)"--flags", flags, (char *)dir, NULL };
 
+	snprintf(flags, sizeof(flags), "%u", is_for_valkey ? (unsigned)EXPORT_VALKEY : 0);
 	if (dup2(out, STDOUT_FILENO) < 0)
 		_exit(EX_OSERR);
 	program_exec(argv);
@@ -252,20 +260,42 @@ static int write_file(const struct control_place *place, const char *path)
 	return err == 0 ? 0 : complain(EX_IOERR, path, strerror(-err));
 }
 
+/* Returns the file's name, or NULL if the arguments are invalid. */
+static const char *parse(int argc, char **argv)
+{
+	static const char joined[] = "--format=";
+	const char *path = NULL, *format = "redis";
+
+	for (int i = 1; i < argc; i++) {
+		if (strcmp(argv[i], "--format") == 0 && i + 1 < argc)
+			format = argv[++i];
+		else if (strncmp(argv[i], joined, strlen(joined)) == 0)
+			format = argv[i] + strlen(joined);
+		else if (path || (argv[i][0] == '-' && argv[i][1]))
+			return NULL;
+		else
+			path = argv[i];
+	}
+	is_for_valkey = strcmp(format, "valkey") == 0;
+	return is_for_valkey || strcmp(format, "redis") == 0 ? path : NULL;
+}
+
 int export_run(const struct control_place *place, int argc, char **argv)
 {
+	const char *path = parse(argc, argv);
+
 	if (argc == 2 && strcmp(argv[1], "--help") == 0) {
 		fputs(usage, stdout);
 		return 0;
 	}
-	if (argc != 2 || (argv[1][0] == '-' && argv[1][1])) {
+	if (!path) {
 		fputs(usage, stderr);
 		return EX_USAGE;
 	}
 	signal(SIGPIPE, SIG_IGN);
-	if (strcmp(argv[1], "-") == 0)
+	if (strcmp(path, "-") == 0)
 		return write_to(place, STDOUT_FILENO);
 	signal(SIGINT, on_interrupt);
 	signal(SIGTERM, on_interrupt);
-	return write_file(place, argv[1]);
+	return write_file(place, path);
 }

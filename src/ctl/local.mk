@@ -1,8 +1,9 @@
 # ctl: bulkheadctl.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/ctl/libctl.a
-CTL_LIBS = src/ctl/libctl.a $(TLS_LIBS) $(RDB_LIBS) $(RESP_LIBS) $(IPC_LIBS)
-CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl
+CTL_LIBS = src/ctl/libctl.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) $(RESP_LIBS) $(IPC_LIBS) \
+	$(ZLIB_LIBS)
+CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl $(ZLIB_CFLAGS)
 src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.c \
 	src/ctl/checkpoint.h \
@@ -18,8 +19,10 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_commands.c \
 	src/ctl/import/import_files.c \
 	src/ctl/import/import_follow.c \
+	src/ctl/import/import_gzip.c \
 	src/ctl/import/import_rdb.c \
 	src/ctl/import/import_spool.c \
+	src/ctl/import/import_streams.c \
 	src/ctl/import/import_tls.c \
 	src/ctl/import/import_tls.h \
 	src/ctl/login.c \

@@ -150,6 +150,8 @@ static bool read_effect(struct checkpoint_reader *r, const uint8_t **at, const u
 	if (used == 0 || !r->has_begun)
 		return damaged(r, "malformed record");
 	*at += used;
+	if (r->observer != NULL)
+		r->observer->emit(r->observer, &e);
 	if (e.partition == EFFECT_ALL_PARTITIONS)
 		return apply_to_dbs(r, &e);
 	if (partition_shard(e.partition, r->facts.shards) != r->facts.shard)

@@ -51,7 +51,7 @@ static bool get_score(struct taking *t, double *ret)
 {
 	uint8_t len;
 	if (!t->form->has_score)
-		return t->form->tail_bytes == 0 || rdb_get_double(&t->at, ret);
+		return rdb_get_double(&t->at, ret);
 	if (!rdb_get_byte(&t->at, &len) || len == SCORE_NAN)
 		return false;
 	if (len >= SCORE_INF) {
@@ -75,7 +75,9 @@ static bool give(struct taking *t, uint64_t number, const struct rdb_string s[2]
 		return false;
 	if (t->f->kind == RDB_HASH_METADATA && number != 0)
 		e.expire_ms = t->earliest + number - 1;
-	if (!get_score(t, &e.score))
+	if (t->f->kind == RDB_HASH_VALKEY && !rdb_get_valkey_expiry(&t->at, &e.expire_ms))
+		return false;
+	if (t->f->collection == RDB_COLLECTION_ZSET && !get_score(t, &e.score))
 		return false;
 	t->visit(&e, t->arg);
 	return true;

@@ -43,6 +43,7 @@ const struct rdb_form rdb_forms[RDB_KIND__COUNT] = {
 	[RDB_ZSET_LISTPACK] = ONE_STRING,
 	[RDB_LIST_QUICKLIST_2] = { MANY(RDB_COLLECTION_LIST, 1), .numbers = 1 },
 	[RDB_SET_LISTPACK] = ONE_STRING,
+	[RDB_HASH_VALKEY] = { MANY(RDB_COLLECTION_HASH, 2), .tail_bytes = TIME_BYTES },
 	[RDB_HASH_METADATA] = { MANY(RDB_COLLECTION_HASH, 2), .numbers = 1, .head = TIME_BYTES },
 	[RDB_HASH_LISTPACK_EX] = { .is_known = true, .strings = 1, .head = TIME_BYTES },
 };
@@ -113,19 +114,26 @@ static bool pass_lens(struct rdb_file *f, unsigned n)
 	return n == 0;
 }
 
+static bool pass_ids(struct rdb_file *f)
+{
+	uint64_t n;
+	if (!rdb_file_len(f, &n))
+		return false;
+	while (n > 0 && rdb_file_pass(f, STREAM_ID_BYTES))
+		n--;
+	return n == 0;
+}
+
 static bool pass_consumers(struct rdb_file *f)
 {
-	uint64_t n, ids;
-	const unsigned times = f->kind == RDB_STREAM_LISTPACKS_3 ? 2 : 1;
+	uint64_t n;
+	const unsigned times = f->kind >= RDB_STREAM_LISTPACKS_3 ? 2 : 1;
 	if (!rdb_file_len(f, &n))
 		return false;
 	for (; n > 0; n--) {
 		if (!rdb_file_pass_string(f) || !rdb_file_pass(f, times * TIME_BYTES) ||
-		    !rdb_file_len(f, &ids))
+		    !pass_ids(f))
 			return false;
-		for (; ids > 0; ids--)
-			if (!rdb_file_pass(f, STREAM_ID_BYTES))
-				return false;
 	}
 	return true;
 }
@@ -140,7 +148,22 @@ static bool pass_group(struct rdb_file *f)
 	for (; pending > 0; pending--)
 		if (!rdb_file_pass(f, STREAM_ID_BYTES + TIME_BYTES) || !pass_lens(f, 1))
 			return false;
-	return pass_consumers(f);
+	return pass_consumers(f) && (f->kind < RDB_STREAM_LISTPACKS_5 || pass_ids(f));
+}
+
+static bool pass_idempotency(struct rdb_file *f)
+{
+	uint64_t producers, n;
+	if (!pass_lens(f, 2) || !rdb_file_len(f, &producers))
+		return false;
+	for (; producers > 0; producers--) {
+		if (!rdb_file_pass_string(f) || !rdb_file_len(f, &n))
+			return false;
+		for (; n > 0; n--)
+			if (!rdb_file_pass_string(f) || !pass_lens(f, 2))
+				return false;
+	}
+	return pass_lens(f, 2);
 }
 
 static bool pass_stream(struct rdb_file *f)
@@ -157,6 +180,28 @@ static bool pass_stream(struct rdb_file *f)
 	for (; groups > 0; groups--)
 		if (!pass_group(f))
 			return false;
+	return f->kind < RDB_STREAM_LISTPACKS_4 || pass_idempotency(f);
+}
+
+/* ---- arrays ---- */
+
+/* count | 0, or 1 and the insert position | for each element: index | tag | 8 bytes or a string */
+static bool pass_array(struct rdb_file *f)
+{
+	enum { TEXT, INTEGER, DOUBLE, SHORT_TEXT };
+	uint64_t n, has_position, tag;
+	if (!rdb_file_len(f, &n) || !rdb_file_len(f, &has_position) ||
+	    !pass_lens(f, has_position != 0))
+		return false;
+	for (; n > 0; n--) {
+		if (!pass_lens(f, 1) || !rdb_file_len(f, &tag))
+			return false;
+		if (tag > SHORT_TEXT)
+			return rdb_file_fail(f, "corrupt array element");
+		if (tag == INTEGER || tag == DOUBLE ? !rdb_file_pass(f, sizeof(uint64_t))
+						    : !rdb_file_pass_string(f))
+			return false;
+	}
 	return true;
 }
 
@@ -172,13 +217,10 @@ static void name_module(uint64_t id, struct buf *out)
 		buf_append(out, &letters[id >> (58 - 6 * i) & LEN_MASK], 1);
 }
 
-bool rdb_file_pass_module(struct rdb_file *f)
+static bool pass_module_data(struct rdb_file *f)
 {
 	enum { END, SIGNED, UNSIGNED, FLOAT, DOUBLE, STRING };
-	uint64_t id, piece;
-	if (!rdb_file_len(f, &id))
-		return false;
-	name_module(id, &f->text);
+	uint64_t piece;
 	for (;;) {
 		bool is_good = rdb_file_len(f, &piece);
 		if (!is_good || piece == END)
@@ -195,6 +237,26 @@ bool rdb_file_pass_module(struct rdb_file *f)
 			return false;
 		rdb_file_release(f);
 	}
+}
+
+bool rdb_file_pass_module(struct rdb_file *f)
+{
+	uint64_t id;
+	if (!rdb_file_len(f, &id))
+		return false;
+	name_module(id, &f->text);
+	return pass_module_data(f);
+}
+
+bool rdb_file_pass_key_metadata(struct rdb_file *f)
+{
+	enum { CLASS_BYTES = 4 };
+	uint64_t classes;
+	if (!rdb_file_len(f, &classes))
+		return false;
+	while (classes > 0 && rdb_file_pass(f, CLASS_BYTES) && pass_module_data(f))
+		classes--;
+	return classes == 0;
 }
 
 /* ---- values ---- */
@@ -236,14 +298,32 @@ static bool probe_elements(struct rdb_file *f, const struct rdb_form *form)
 	return true;
 }
 
+/* Returns the kind, or RDB_KIND__COUNT if the number belongs to the other product. */
+static unsigned known_kind(const struct rdb_file *f)
+{
+	const bool is_shared = f->kind < RDB_HASH_VALKEY;
+	if (!is_shared && (f->kind == RDB_HASH_VALKEY) != (f->version == RDB_VERSION_VALKEY))
+		return RDB_KIND__COUNT;
+	return f->kind;
+}
+
 static bool pass_value(struct rdb_file *f)
 {
-	const struct rdb_form *form = f->kind < RDB_KIND__COUNT ? &rdb_forms[f->kind] : NULL;
-	switch (f->kind) {
+	const unsigned kind = known_kind(f);
+	const struct rdb_form *form = kind < RDB_KIND__COUNT ? &rdb_forms[kind] : NULL;
+	switch (kind) {
 	case RDB_STREAM_LISTPACKS:
 	case RDB_STREAM_LISTPACKS_2:
 	case RDB_STREAM_LISTPACKS_3:
+	case RDB_STREAM_LISTPACKS_4:
+	case RDB_STREAM_LISTPACKS_5:
 		return pass_stream(f);
+	case RDB_ARRAY:
+		if (rdb_unsupported_type(f->kind, f->version) == NULL)
+			break;
+		f->fit = RDB_VALUE_UNSUPPORTED;
+		f->is_dropping = true;
+		return pass_array(f);
 	case RDB_MODULE_2:
 		f->fit = RDB_VALUE_MODULE;
 		f->is_dropping = true;

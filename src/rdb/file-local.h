@@ -26,6 +26,8 @@ bool rdb_file_text(struct rdb_file *f, struct buf *out);
 bool rdb_file_value(struct rdb_file *f);
 /* The data of a module from its id on, to its end; its name goes to f->text. */
 bool rdb_file_pass_module(struct rdb_file *f);
+/* What modules have attached to the next key. */
+bool rdb_file_pass_key_metadata(struct rdb_file *f);
 
 /* How the values of a kind are built: a head, then so many elements. */
 struct rdb_form {

@@ -1,6 +1,6 @@
 /* The items of an RDB file.
  *
- *   "REDIS" | version, four digits
+ *   "REDIS" | version, four digits; or "VALKEY" | version, three digits
  *   items, each with a first byte that says what it is: one of enum rdb_operation, or the kind of a
  *   value, whose key follows
  *   END | CRC-64 of everything before, little endian; zeros: not computed
@@ -13,7 +13,6 @@
 #include "bulkhead/base/hash.h"
 
 enum {
-	MAGIC_BYTES = 5,
 	HEAD_BYTES = 9,
 	CRC_BYTES = 8,
 	CRC_SINCE = 5, /* the version */
@@ -86,20 +85,23 @@ bool rdb_file_pass(struct rdb_file *f, uint64_t n)
 bool rdb_file_open(struct rdb_file *f)
 {
 	const uint8_t *p = rdb_file_take(f, HEAD_BYTES);
-	uint64_t version = 0;
 	if (p == NULL)
 		return false;
-	for (unsigned i = MAGIC_BYTES; i < HEAD_BYTES; i++) {
+	const bool is_valkey = memcmp(p, RDB_MAGIC_VALKEY, strlen(RDB_MAGIC_VALKEY)) == 0;
+	const char *magic = is_valkey ? RDB_MAGIC_VALKEY : RDB_MAGIC_REDIS;
+	if (memcmp(p, magic, strlen(magic)) != 0)
+		return rdb_file_fail(f, "not an RDB file: it does not begin with REDIS or VALKEY");
+	unsigned version = 0;
+	for (size_t i = strlen(magic); i < HEAD_BYTES; i++) {
 		if (p[i] < '0' || p[i] > '9')
-			return rdb_file_fail(f, "not an RDB file: the version is missing");
-		version = 10 * version + (uint64_t)(p[i] - '0');
+			return rdb_file_fail(f, "not an RDB file: it has no version");
+		version = 10 * version + (unsigned)(p[i] - '0');
 	}
-	if (memcmp(p, "REDIS", MAGIC_BYTES) != 0)
-		return rdb_file_fail(f, "not an RDB file: it does not begin with REDIS");
-	f->version = (unsigned)version;
-	if (version < 1 || version > RDB_VERSION_MAX)
-		return rdb_file_fail(f, "the file's version is not known: it is newer than Redis "
-					"7.4");
+	f->version = version;
+	if (is_valkey && version != RDB_VERSION_VALKEY)
+		return rdb_file_fail(f, "unknown RDB version: Valkey is supported up to 9.1");
+	if (!is_valkey && (version < 1 || version > RDB_VERSION_REDIS_MAX))
+		return rdb_file_fail(f, "unknown RDB version: Redis is supported up to 8.8");
 	rdb_file_release(f);
 	return true;
 }
@@ -130,6 +132,17 @@ static bool is_checksum_right(struct rdb_file *f)
 			     "it may be wrong");
 }
 
+/* name | count of slot ranges, and for each its first and last slot */
+static bool pass_slot_import(struct rdb_file *f)
+{
+	uint64_t ranges, first, last;
+	if (!rdb_file_pass_string(f) || !rdb_file_len(f, &ranges))
+		return false;
+	for (; ranges > 0 && rdb_file_len(f, &first) && rdb_file_len(f, &last); ranges--)
+		rdb_file_release(f);
+	return ranges == 0;
+}
+
 /* An operation that tells something of the next key, or of the file, but gives no item. */
 static bool note(struct rdb_file *f, unsigned operation)
 {
@@ -153,7 +166,13 @@ static bool note(struct rdb_file *f, unsigned operation)
 	case RDB_OP_SELECT:
 		is_good = rdb_file_len(f, &f->db);
 		break;
+	case RDB_OP_KEY_METADATA: /* or RDB_OP_SLOT_IMPORT */
+		f->has_module_metadata = f->version != RDB_VERSION_VALKEY;
+		is_good = f->has_module_metadata ? rdb_file_pass_key_metadata(f)
+						 : pass_slot_import(f);
+		break;
 	case RDB_OP_SLOT_INFO:
+		f->has_slots = true;
 		is_good = rdb_file_len(f, &unused) && rdb_file_len(f, &unused) &&
 			  rdb_file_len(f, &unused);
 		break;
@@ -176,12 +195,13 @@ static enum rdb_item when(bool is_good, enum rdb_item item)
 static enum rdb_item read_key(struct rdb_file *f, unsigned kind)
 {
 	f->kind = (uint8_t)kind;
-	return when(rdb_file_text(f, &f->name) && rdb_file_value(f), RDB_ITEM_KEY);
+	f->is_in_value = rdb_file_text(f, &f->name);
+	return when(f->is_in_value && rdb_file_value(f), RDB_ITEM_KEY);
 }
 
 enum rdb_item rdb_file_next(struct rdb_file *f)
 {
-	f->has_expiry = f->is_dropping = false;
+	f->has_expiry = f->has_module_metadata = f->is_in_value = f->is_dropping = false;
 	f->expire_ms = 0;
 	f->idle_seconds = f->freq = NOT_TOLD;
 	rdb_file_release(f);
@@ -200,7 +220,7 @@ enum rdb_item rdb_file_next(struct rdb_file *f)
 			return when(rdb_file_text(f, &f->text), RDB_ITEM_LIBRARY);
 		case RDB_OP_LIBRARY_BEFORE_7_0:
 			(void)rdb_file_fail(
-				f, "a function in the format of a Redis 7.0 release candidate");
+				f, "functions of Redis 7.0 release candidates are not supported");
 			return RDB_ITEM_BAD;
 		case RDB_OP_MODULE:
 			f->is_dropping = true;
@@ -208,7 +228,7 @@ enum rdb_item rdb_file_next(struct rdb_file *f)
 		default:
 			break;
 		}
-		if (operation < RDB_OP_SLOT_INFO)
+		if (operation < RDB_OP_KEY_METADATA)
 			return read_key(f, operation);
 		if (!note(f, operation))
 			return RDB_ITEM_BAD;

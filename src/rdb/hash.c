@@ -4,11 +4,13 @@
  *   9    a string with a zipmap
  *   13   a string with a ziplist: field, value, …
  *   16   a string with a listpack: field, value, …
+ *   22   number of fields, then of each: field; value; its expiry, or -1 (8)
  *   24   earliest expiry (8), number of fields, then of each: its expiry less the earliest plus
  *        one, or 0 for none, as a length; field; value
  *   25   earliest expiry (8), a string with a listpack: field, value, expiry or 0, …
  *
- * The last two came with Redis 7.4, for hashes with fields that expire. */
+ * The last three are for hashes with fields that expire: 22 of Valkey 9, the others of Redis 7.4.
+ */
 #include "bulkhead/store/mutate_hash.h"
 #include "rdb-local.h"
 
@@ -56,6 +58,21 @@ void rdb_write_hash(struct buf *out, const struct entry *e)
 	}
 }
 
+static void write_valkey_field(const struct hash_item *item, void *arg)
+{
+	struct buf *out = arg;
+	rdb_put_string(out, item->field, item->field_len);
+	rdb_put_string(out, item->value, item->value_len);
+	rdb_put_word(out, item->expire_ms != 0 ? item->expire_ms : RDB_VALKEY_NO_EXPIRY);
+}
+
+void rdb_write_valkey_hash(struct buf *out, const struct entry *e)
+{
+	rdb_put_byte(out, RDB_HASH_VALKEY);
+	rdb_put_len(out, hash_count(e, HASH_EVERY));
+	hash_each(e, HASH_EVERY, write_valkey_field, out);
+}
+
 /* ---- reading ---- */
 
 /* A field that is there already is a damaged value. */
@@ -70,28 +87,47 @@ static bool add(struct rdb_target *t, uint64_t n, const struct rdb_string *field
 	return is_new;
 }
 
+/* Valkey allows later times than Redis, whose limit is thousands of years away. */
+bool rdb_get_valkey_expiry(struct rdb_reader *r, uint64_t *ret)
+{
+	uint64_t at;
+	if (!rdb_get_word(r, &at) || (at > INT64_MAX && at != RDB_VALKEY_NO_EXPIRY))
+		return false;
+	if (at == RDB_VALKEY_NO_EXPIRY)
+		*ret = 0;
+	else if (at == 0)
+		*ret = 1;
+	else
+		*ret = at < HASH_EXPIRE_MAX ? at : HASH_EXPIRE_MAX;
+	return true;
+}
+
 static bool read_field(struct rdb_target *t, struct rdb_reader *r, uint64_t n, uint64_t earliest,
-		       bool has_ttl)
+		       uint8_t kind)
 {
 	struct rdb_string field = { 0 }, value = { 0 };
 	uint64_t ttl = 0;
-	bool is_good = (!has_ttl || rdb_get_len(r, &ttl)) && ttl <= HASH_EXPIRE_MAX + 1 &&
-		       rdb_get_string(r, &field) && rdb_get_string(r, &value) &&
-		       add(t, n, &field, &value, ttl != 0 ? earliest + ttl - 1 : 0);
+	if (kind == RDB_HASH_METADATA && (!rdb_get_len(r, &ttl) || ttl > HASH_EXPIRE_MAX + 1))
+		return false;
+	uint64_t expire_ms = ttl != 0 ? earliest + ttl - 1 : 0;
+	bool is_good = rdb_get_string(r, &field) && rdb_get_string(r, &value) &&
+		       (kind != RDB_HASH_VALKEY || rdb_get_valkey_expiry(r, &expire_ms)) &&
+		       add(t, n, &field, &value, expire_ms);
 	rdb_string_fini(&field);
 	rdb_string_fini(&value);
 	return is_good;
 }
 
-static bool read_fields(struct rdb_target *t, struct rdb_reader *r, bool has_ttl)
+static bool read_fields(struct rdb_target *t, struct rdb_reader *r, uint8_t kind)
 {
 	uint64_t earliest = 0, count;
-	if (has_ttl && (!rdb_get_word(r, &earliest) || earliest > HASH_EXPIRE_MAX))
+	if (kind == RDB_HASH_METADATA &&
+	    (!rdb_get_word(r, &earliest) || earliest > HASH_EXPIRE_MAX))
 		return false;
 	if (!rdb_get_len(r, &count))
 		return false;
 	for (uint64_t i = 0; i < count; i++)
-		if (!read_field(t, r, i, earliest, has_ttl))
+		if (!read_field(t, r, i, earliest, kind))
 			return false;
 	return true;
 }
@@ -173,7 +209,7 @@ static bool read_packed(struct rdb_target *t, uint8_t kind, struct rdb_reader *r
 
 bool rdb_read_hash(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
-	if (kind == RDB_HASH || kind == RDB_HASH_METADATA)
-		return read_fields(t, r, kind == RDB_HASH_METADATA);
+	if (kind == RDB_HASH || kind == RDB_HASH_METADATA || kind == RDB_HASH_VALKEY)
+		return read_fields(t, r, kind);
 	return read_packed(t, kind, r);
 }

@@ -10,6 +10,9 @@
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/store/pack.h"
 
+#define RDB_MAGIC_REDIS "REDIS"
+#define RDB_MAGIC_VALKEY "VALKEY"
+
 /* The byte before a value. */
 enum rdb_kind {
 	RDB_STRING = 0,
@@ -32,13 +35,20 @@ enum rdb_kind {
 	RDB_STREAM_LISTPACKS_2 = 19,
 	RDB_SET_LISTPACK = 20,
 	RDB_STREAM_LISTPACKS_3 = 21,
+	/* From here on Valkey and Redis give the numbers different meanings. */
+	RDB_HASH_VALKEY = 22,
 	RDB_HASH_METADATA = 24,
 	RDB_HASH_LISTPACK_EX = 25,
+	RDB_STREAM_LISTPACKS_4 = 26,
+	RDB_STREAM_LISTPACKS_5 = 27,
+	RDB_ARRAY = 28,
 	RDB_KIND__COUNT
 };
 
 /* What stands in its place where no key begins. */
 enum rdb_operation {
+	RDB_OP_KEY_METADATA = 243, /* in Redis' files */
+	RDB_OP_SLOT_IMPORT = 243,  /* in Valkey's */
 	RDB_OP_SLOT_INFO = 244,
 	RDB_OP_LIBRARY = 245,
 	RDB_OP_LIBRARY_BEFORE_7_0 = 246,
@@ -52,6 +62,9 @@ enum rdb_operation {
 	RDB_OP_SELECT = 254,
 	RDB_OP_END = 255,
 };
+
+/* A field's expiry in RDB_HASH_VALKEY if it has none. */
+#define RDB_VALKEY_NO_EXPIRY UINT64_MAX
 
 /* Longest string in a value. */
 #define RDB_STRING_MAX (512ull << 20)
@@ -99,6 +112,8 @@ void rdb_string_fini(struct rdb_string *s);
 /* Eight bytes, little endian. */
 bool rdb_get_word(struct rdb_reader *r, uint64_t *ret);
 bool rdb_get_double(struct rdb_reader *r, double *ret);
+/* A field's expiry in RDB_HASH_VALKEY, as the store has it: 0 for none, at most HASH_EXPIRE_MAX. */
+bool rdb_get_valkey_expiry(struct rdb_reader *r, uint64_t *ret);
 
 /* The types' functions. A reader gets the byte of the kind; the key is absent. */
 void rdb_write_zset(struct buf *out, const struct entry *e);
@@ -142,6 +157,7 @@ bool rdb_read_list(struct rdb_target *t, uint8_t kind, struct rdb_reader *r);
 void rdb_write_set(struct buf *out, const struct entry *e);
 bool rdb_read_set(struct rdb_target *t, uint8_t kind, struct rdb_reader *r);
 void rdb_write_hash(struct buf *out, const struct entry *e);
+void rdb_write_valkey_hash(struct buf *out, const struct entry *e);
 bool rdb_read_hash(struct rdb_target *t, uint8_t kind, struct rdb_reader *r);
 
 #endif

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
-#include "bulkhead/store/mutate.h"
+#include "bulkhead/store/mutate_hash.h"
 #include "rdb-local.h"
 
 enum { DB_NONE = -1 };
@@ -19,11 +19,17 @@ void rdb_save_clear(struct rdb_save *s)
 	buf_clear(&s->out);
 }
 
-void rdb_save_begin(struct rdb_save *s)
+/* The "-ver" field names the first release that wrote this version. */
+void rdb_save_begin(struct rdb_save *s, unsigned version)
 {
-	*s = (struct rdb_save){ .db = DB_NONE };
-	buf_printf(&s->out, "REDIS%04d", RDB_VERSION_WRITTEN);
-	rdb_save_aux(s, "redis-ver", "7.0.0"); /* whose version that is */
+	*s = (struct rdb_save){ .db = DB_NONE, .version = version };
+	if (version == RDB_VERSION_VALKEY) {
+		buf_printf(&s->out, RDB_MAGIC_VALKEY "%03u", version);
+		rdb_save_aux(s, "valkey-ver", "9.0.0");
+	} else {
+		buf_printf(&s->out, RDB_MAGIC_REDIS "%04u", version);
+		rdb_save_aux(s, "redis-ver", version == RDB_VERSION_WRITTEN ? "7.0.0" : "7.4.0");
+	}
 	rdb_save_aux(s, "redis-bits", "64");
 }
 
@@ -41,15 +47,21 @@ void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len)
 }
 
 /* In a file the key stands between the value's kind and the value. */
-static void put_key_and_value(struct buf *out, const struct entry *e)
+static void put_key_and_value(struct rdb_save *s, const struct entry *e)
 {
+	const bool has_field_ttls = entry_type(e) == TYPE_HASH && hash_first_expiry(e) != 0;
+	struct buf *out = &s->out;
 	uint32_t len;
 	const uint8_t *name = entry_key(e, &len);
 	struct buf key;
 	size_t at = out->len + 1;
 	buf_init(&key);
 	rdb_put_string(&key, name, len);
-	rdb_value_write(out, e);
+	if (has_field_ttls && s->version == RDB_VERSION_VALKEY)
+		rdb_write_valkey_hash(out, e);
+	else
+		rdb_value_write(out, e);
+	s->has_field_ttls |= has_field_ttls;
 	size_t value_len = out->len - at;
 	buf_reserve(out, key.len);
 	memmove(out->data + at + key.len, out->data + at, value_len);
@@ -89,8 +101,7 @@ void rdb_save_key(struct rdb_save *s, const struct shard *sh, unsigned db, const
 		rdb_put_word(&s->out, expire_ms);
 	}
 	put_use(&s->out, sh, e);
-	put_key_and_value(&s->out, e);
-	s->newer += rdb_value_version(e) > RDB_VERSION_WRITTEN;
+	put_key_and_value(s, e);
 }
 
 void rdb_save_end(struct rdb_save *s)

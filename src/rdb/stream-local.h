@@ -4,9 +4,12 @@
  *             (string: a listpack)
  *   facts     length | last id | from kind 19 on: first id | largest removed id | entries added
  *   groups    count, and for each: name | last id | from kind 19 on: entries read | pending entries
- *             | consumers
+ *             | consumers | from kind 27 on: count of the ids released by XNACK, and these
  *   pending   count, and for each: id (16 bytes) | time of delivery (8) | deliveries
  *   consumer  name | seen (8) | from kind 21 on: active (8) | count of its pending ids, and these
+ *   idempotency, from kind 26 on
+ *             duration | size limit | count of producers, and for each: name | count, and for each:
+ *             its id (string) | entry id; then two counters
  *
  * Numbers and ids are lengths in RDB's sense where no size is given. A listpack begins with
  *

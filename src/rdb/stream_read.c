@@ -246,6 +246,18 @@ static struct stream_pending *find_pending(const struct pending *p, struct strea
 	return is_found ? p->items[low].ptr : NULL;
 }
 
+/* Reads an id and gives its entry, which must have no consumer yet, to `c`. */
+static bool read_claim(struct rdb_reader *r, const struct pending *p, struct stream_consumer *c,
+		       struct stream_item *ret)
+{
+	struct stream_pending *one = get_raw_id(r, &ret->id) ? find_pending(p, ret->id) : NULL;
+	if (one == NULL || one->consumer != NULL)
+		return false;
+	one->consumer = c;
+	ret->ptr = one;
+	return true;
+}
+
 /* The consumer's ids; *left counts the group's entries that have no consumer yet. */
 static bool read_own(struct building *b, struct rdb_reader *r, const struct pending *p,
 		     struct stream_consumer *c, uint64_t *left)
@@ -255,14 +267,9 @@ static bool read_own(struct building *b, struct rdb_reader *r, const struct pend
 		return false;
 	struct stream_item *own = mem_alloc((n + 1) * sizeof(*own));
 	for (i = 0; i < n; i++) {
-		if (!get_raw_id(r, &own[i].id) ||
+		if (!read_claim(r, p, c, &own[i]) ||
 		    (i > 0 && stream_id_compare(own[i - 1].id, own[i].id) >= 0))
 			break;
-		struct stream_pending *one = find_pending(p, own[i].id);
-		if (one == NULL || one->consumer != NULL)
-			break;
-		one->consumer = c;
-		own[i].ptr = one;
 	}
 	if (i == n)
 		otree_build(b->sh, &c->pending, &stream_item_type, own, n);
@@ -285,13 +292,36 @@ static bool read_consumer(struct building *b, struct rdb_reader *r, const struct
 	if (c == NULL || !rdb_get_word(r, &seen) || seen > INT64_MAX)
 		return false;
 	active = seen;
-	if (b->kind == RDB_STREAM_LISTPACKS_3 && !rdb_get_word(r, &active))
+	if (b->kind >= RDB_STREAM_LISTPACKS_3 && !rdb_get_word(r, &active))
 		return false;
 	if ((int64_t)active < STREAM_NEVER_ACTIVE)
 		return false;
 	c->seen_ms = (int64_t)seen;
 	c->active_ms = (int64_t)active;
 	return read_own(b, r, p, c, left);
+}
+
+/* Entries released by XNACK have no consumer in Redis, which shows an empty name for them. Here
+ * they belong to a consumer of that name. Their delivery time is 0, so any claim gets them. */
+static bool read_released(struct building *b, struct rdb_reader *r, const struct pending *p,
+			  struct stream_group *g, uint64_t *left)
+{
+	const struct stream_name nobody = { (const uint8_t *)"", 0 };
+	uint64_t n;
+	if (!rdb_get_len(r, &n) || n > *left)
+		return false;
+	struct stream_consumer *c = stream_consumer_find(g, nobody);
+	if (c == NULL && n > 0) {
+		c = stream_consumer_add(b->sh, g, nobody);
+		c->seen_ms = (int64_t)b->sh->now_ms;
+	}
+	for (*left -= n; n > 0; n--) {
+		struct stream_item item;
+		if (!read_claim(r, p, c, &item) || !may_store(b, 0))
+			return false;
+		otree_insert(b->sh, &c->pending, &stream_item_type, &item.id, &item);
+	}
+	return true;
 }
 
 static bool read_consumers(struct building *b, struct rdb_reader *r, struct stream_group *g,
@@ -303,6 +333,8 @@ static bool read_consumers(struct building *b, struct rdb_reader *r, struct stre
 	for (; n > 0; n--)
 		if (!read_consumer(b, r, p, g, &left))
 			return false;
+	if (b->kind >= RDB_STREAM_LISTPACKS_5 && !read_released(b, r, p, g, &left))
+		return false;
 	otree_build(b->sh, &g->pending, &stream_item_type, p->items, p->count);
 	return left == 0;
 }
@@ -331,6 +363,37 @@ static bool read_group(struct building *b, struct rdb_reader *r)
 	return is_good;
 }
 
+/* ---- idempotency: XADD has no IDMP option here, so these records are dropped ---- */
+
+static bool skip_string(struct rdb_reader *r)
+{
+	struct rdb_string s;
+	bool is_good = rdb_get_string(r, &s);
+	rdb_string_fini(&s);
+	return is_good;
+}
+
+static bool skip_producer(struct rdb_reader *r)
+{
+	struct stream_id id;
+	uint64_t n;
+	if (!skip_string(r) || !rdb_get_len(r, &n))
+		return false;
+	while (n > 0 && skip_string(r) && get_id(r, &id))
+		n--;
+	return n == 0;
+}
+
+static bool skip_idempotency(struct rdb_reader *r)
+{
+	uint64_t duration, limit, producers, added, duplicates;
+	if (!rdb_get_len(r, &duration) || !rdb_get_len(r, &limit) || !rdb_get_len(r, &producers))
+		return false;
+	while (producers > 0 && skip_producer(r))
+		producers--;
+	return producers == 0 && rdb_get_len(r, &added) && rdb_get_len(r, &duplicates);
+}
+
 static bool read_all(struct building *b, struct rdb_reader *r)
 {
 	uint64_t groups;
@@ -339,7 +402,7 @@ static bool read_all(struct building *b, struct rdb_reader *r)
 	for (; groups > 0; groups--)
 		if (!read_group(b, r))
 			return false;
-	return true;
+	return b->kind < RDB_STREAM_LISTPACKS_4 || skip_idempotency(r);
 }
 
 bool rdb_stream_read(struct rdb_target *target, uint8_t kind, struct rdb_reader *r)

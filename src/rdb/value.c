@@ -53,10 +53,18 @@ static const read_fn readers[RDB_KIND__COUNT] = {
 	[RDB_HASH_LISTPACK] = rdb_read_hash,
 	[RDB_HASH_METADATA] = rdb_read_hash,
 	[RDB_HASH_LISTPACK_EX] = rdb_read_hash,
+	[RDB_HASH_VALKEY] = rdb_read_hash,
 	[RDB_STREAM_LISTPACKS] = rdb_stream_read,
 	[RDB_STREAM_LISTPACKS_2] = rdb_stream_read,
 	[RDB_STREAM_LISTPACKS_3] = rdb_stream_read,
+	[RDB_STREAM_LISTPACKS_4] = rdb_stream_read,
+	[RDB_STREAM_LISTPACKS_5] = rdb_stream_read,
 };
+
+const char *rdb_unsupported_type(uint8_t kind, uint64_t version)
+{
+	return kind == RDB_ARRAY && version == RDB_VERSION_REDIS_MAX ? "array" : NULL;
+}
 
 bool rdb_may_take(struct rdb_target *t, uint64_t bytes, uint64_t blocks)
 {
@@ -80,7 +88,7 @@ void rdb_value_write(struct buf *out, const struct entry *e)
 
 unsigned rdb_value_version(const struct entry *e)
 {
-	return (e->flags & ENTRY_FIELD_TTL) != 0 ? RDB_VERSION_MAX : RDB_VERSION_WRITTEN;
+	return (e->flags & ENTRY_FIELD_TTL) != 0 ? RDB_VERSION_FIELD_TTL : RDB_VERSION_WRITTEN;
 }
 
 bool rdb_value_read(struct rdb_target *target, const uint8_t *p, uint64_t n)

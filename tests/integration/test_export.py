@@ -154,7 +154,7 @@ def test_hashes_with_fields_that_expire(start, tmp_path):
     node.wire()("HPEXPIREAT", "h", 4102444800000, "FIELDS", 1, "a")
     import_ok(copy, export(node, tmp_path / "export.rdb"))
     assert copy.wire()("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b") == [4102444800000, -1]
-    assert "1 hashes have fields that expire" in node.log_tail()
+    assert "needs Redis 7.4 or later" in node.log_tail()
 
 
 # ---- SYNC ----

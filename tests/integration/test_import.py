@@ -204,10 +204,10 @@ def test_what_cannot_be_imported_is_named(node, tmp_path):
 def damaged():
     good = rdb_file(key(b"a"), key(b"b"))
     yield "no RDB file", b"Rubbish of some length", "byte 9: not an RDB file"
-    yield "a newer version", rdb_file(version=99), "the file's version is not known"
+    yield "a newer version", rdb_file(version=99), "unknown RDB version"
     yield "truncated", good[:-12], "byte 16: the file is truncated"
     yield "a wrong checksum", good[:-1] + b"\x00", "checksum mismatch"
-    yield "an unknown kind", rdb_file(key(b"a"), key(b"b", b"\x63\x00")), "unknown value type"
+    yield "an unknown kind", rdb_file(key(b"a"), key(b"b", b"\x63\x00")), "type (key b in database 0, RDB type 99)"
     yield "a length beyond all", rdb_file(key(b"a"), key(b"b", b"\x00\x81" + b"\xff" * 8)), "the file is truncated"
     yield "half a line end", b"*1\r\n$4\nPING\r\n", "byte 0: expected a command"
     yield "empty", b"", "it is empty"

@@ -32,7 +32,7 @@ def unchanged(node):
 @contextlib.contextmanager
 def fake_source(data):
     """A server that answers PSYNC with this file. Yields its URL."""
-    replies = {b"PING": b"+PONG\r\n", b"capa": b"+OK\r\n", b"INFO": b"$0\r\n\r\n",
+    replies = {b"PING": b"+PONG\r\n", b"capa": b"+OK\r\n", b"version": b"-ERR unknown\r\n", b"INFO": b"$0\r\n\r\n",
                b"PSYNC": b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (b"0" * 40, len(data), data)}
 
     def serve():

@@ -61,6 +61,12 @@ static inline void input_rewind(struct input *in)
 	in->at = in->held;
 }
 
+/* How many bytes input_take() can give without waiting for more. */
+static inline size_t input_buffered(const struct input *in)
+{
+	return in->bytes.len - in->at;
+}
+
 /* Where the next byte is, counted from the input's first. */
 static inline uint64_t input_offset(const struct input *in)
 {

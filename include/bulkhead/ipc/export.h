@@ -31,6 +31,7 @@ enum export_flag {
 	 * because that depends on maxmemory-policy. */
 	EXPORT_LRU = 1u << 3,
 	EXPORT_LFU = 1u << 4,
+	EXPORT_VALKEY = 1u << 5, /* field TTLs in Valkey's format instead of Redis' */
 };
 
 struct export_order {

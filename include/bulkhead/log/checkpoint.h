@@ -42,6 +42,7 @@
 struct buf;
 struct shard;
 struct checkpoint;
+struct effect_sink;
 
 enum { CHECKPOINT_BLOCK_BYTES = 64 << 10 };
 /* What has changed waits in memory for the next steps. From FOLLOW_BYTES on it wants one soon; with
@@ -103,6 +104,7 @@ struct checkpoint_reader {
 	/* Partitions to take: the others' keys are passed over. For another number of shards than
 	 * there was, a shard reads the files of several. */
 	unsigned first, last;
+	struct effect_sink *observer; /* gets the effects of all partitions; may be NULL */
 	struct checkpoint_facts facts;
 	uint64_t needs;  /* after CHECKPOINT_SHORT: bytes from the begin of the block */
 	const char *why; /* after CHECKPOINT_DAMAGED: static text */

@@ -1,5 +1,5 @@
 /*
- * RDB files of Redis up to 7.4, one item after the other. Keys' values are not decoded but found:
+ * RDB files of Redis and Valkey, one item after the other. Keys' values are not decoded but found:
  * as they lie in the file, they are what RESTORE takes. Only values that are too large for that are
  * taken apart, into elements.
  *
@@ -31,10 +31,11 @@ enum rdb_item {
 };
 
 enum rdb_value {
-	RDB_VALUE_WHOLE,    /* in value and value_len until the next call */
-	RDB_VALUE_LARGE,    /* longer than whole_max: to be read by rdb_file_elements() */
-	RDB_VALUE_TOO_LONG, /* longer than value_max and cannot be taken apart: skipped */
-	RDB_VALUE_MODULE,   /* of a module, whose name is in text: skipped */
+	RDB_VALUE_WHOLE,       /* in value and value_len until the next call */
+	RDB_VALUE_LARGE,       /* longer than whole_max: to be read by rdb_file_elements() */
+	RDB_VALUE_TOO_LONG,    /* longer than value_max and cannot be taken apart: skipped */
+	RDB_VALUE_MODULE,      /* of a module, whose name is in text: skipped */
+	RDB_VALUE_UNSUPPORTED, /* see rdb_unsupported_type(): skipped */
 };
 
 enum rdb_collection {
@@ -59,6 +60,8 @@ struct rdb_file {
 	uint64_t crc;
 	const char *error;
 	uint64_t error_at; /* an offset in the input */
+	bool is_in_value;  /* the error concerns the key in `name`, of `kind` */
+	bool has_slots;    /* it was written by a node of a cluster */
 	/* the item */
 	struct buf name; /* the key's */
 	struct buf text;
@@ -67,6 +70,7 @@ struct rdb_file {
 	enum rdb_collection collection;
 	const uint8_t *value;
 	size_t value_len;
+	bool has_module_metadata; /* skipped */
 	bool has_expiry;
 	uint64_t expire_ms;
 	int64_t idle_seconds, freq;   /* -1: not told */

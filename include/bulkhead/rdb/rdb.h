@@ -1,5 +1,6 @@
 /* Values in the encoding of Redis' RDB files, as in the payloads of DUMP and RESTORE: a byte for
- * the kind, then the value. What Redis 7.0 writes is written; what Redis up to 7.4 writes is read.
+ * the kind, then the value. What Redis 7.0 writes is written; what Redis up to 8.8 and Valkey up to
+ * 9.1 write is read (ADR 46).
  *
  * Worker only. Reading judges everything: payloads come from clients, and a checksum proves nothing
  * about intentions.
@@ -14,9 +15,20 @@
 #include "bulkhead/store/mutate.h"
 
 enum {
-	RDB_VERSION_WRITTEN = 10, /* Redis 7.0 */
-	RDB_VERSION_MAX = 12,     /* Redis 7.4 */
+	RDB_VERSION_WRITTEN = 10,   /* Redis 7.0 */
+	RDB_VERSION_FIELD_TTL = 12, /* Redis 7.4 */
+	RDB_VERSION_REDIS_MAX = 14, /* Redis 8.8 */
+	RDB_VERSION_VALKEY = 80,    /* Valkey 9; it shares the versions up to 11 with Redis */
 };
+
+static inline bool rdb_version_is_known(uint64_t version)
+{
+	return version <= RDB_VERSION_REDIS_MAX || version == RDB_VERSION_VALKEY;
+}
+
+/* Returns the name of the type that this kind is in that version if it does not exist here, else
+ * NULL. */
+const char *rdb_unsupported_type(uint8_t kind, uint64_t version);
 
 /* Appends the value of the key. */
 void rdb_value_write(struct buf *out, const struct entry *e);

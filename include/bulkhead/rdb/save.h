@@ -1,4 +1,4 @@
-/* Writing an RDB file as Redis 7.0 does, item after item, into a buffer that the caller writes
+/* Writing an RDB file, item after item, into a buffer that the caller writes
  * somewhere and then empties.
  *
  *	rdb_save_begin → rdb_save_aux … → rdb_save_library … → rdb_save_key … → rdb_save_end
@@ -8,6 +8,7 @@
 #ifndef BULKHEAD_RDB_SAVE_H
 #define BULKHEAD_RDB_SAVE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "bulkhead/base/buf.h"
@@ -17,13 +18,16 @@ struct shard;
 
 struct rdb_save {
 	struct buf out;
-	uint64_t crc;   /* of what was in it before */
-	int64_t db;     /* of the keys that come now; -1: none was chosen */
-	uint64_t newer; /* keys that Redis before 7.4 cannot read */
+	uint64_t crc; /* of what was in it before */
+	int64_t db;   /* of the keys that come now; -1: none was chosen */
+	unsigned version;
+	bool has_field_ttls; /* a hash with field TTLs was written */
 };
 
-/* The head of the file. `s` is the caller's memory; buf_free(&s->out) releases what it takes. */
-void rdb_save_begin(struct rdb_save *s);
+/* The head of the file. `s` is the caller's memory; buf_free(&s->out) releases what it takes.
+ * `version` is RDB_VERSION_WRITTEN, which cannot hold field TTLs, RDB_VERSION_FIELD_TTL or
+ * RDB_VERSION_VALKEY. */
+void rdb_save_begin(struct rdb_save *s, unsigned version);
 /* A fact about the file: texts. */
 void rdb_save_aux(struct rdb_save *s, const char *name, const char *value);
 void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len);

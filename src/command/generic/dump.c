@@ -112,8 +112,18 @@ static bool footer_is_right(const uint8_t *p, uint64_t n)
 	if (n < FOOTER_BYTES)
 		return false;
 	const uint8_t *crc = p + n - sizeof(uint64_t);
-	return get_le(p + n - FOOTER_BYTES, FOOTER_VERSION_BYTES) <= RDB_VERSION_MAX &&
+	return rdb_version_is_known(get_le(p + n - FOOTER_BYTES, FOOTER_VERSION_BYTES)) &&
 	       get_le(crc, sizeof(uint64_t)) == crc64_jones(0, p, n - sizeof(uint64_t));
+}
+
+/* For a payload whose footer is right. Answers an error if not. */
+static bool has_supported_type(struct exec *x, const uint8_t *p, uint64_t n)
+{
+	const char *type =
+		rdb_unsupported_type(p[0], get_le(p + n - FOOTER_BYTES, FOOTER_VERSION_BYTES));
+	if (type)
+		exec_errorf(x, "ERR Bad data format: the type %s is not supported", type);
+	return !type;
 }
 
 static void mark_use(struct exec *x, const struct restore *r, struct entry *e)
@@ -164,7 +174,7 @@ static void restore(struct exec *x, const struct restore *r, const struct key *k
 		at = INT64_MAX;
 	if (!footer_is_right(payload, n))
 		exec_error(x, "ERR DUMP payload version or checksum are wrong");
-	else
+	else if (has_supported_type(x, payload, n))
 		store(x, r, k, payload, n - FOOTER_BYTES, (uint64_t)at);
 	mem_free(payload);
 }

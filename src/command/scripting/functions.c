@@ -200,7 +200,7 @@ bool library_dump_is_valid(const struct arg *payload, const uint8_t **ret_end)
 	*ret_end = foot;
 	unsigned version = (unsigned)foot[0] | (unsigned)foot[1] << 8;
 	uint64_t covered = payload->len - sizeof(crc);
-	return version <= RDB_VERSION_MAX && crc == crc64_jones(0, payload->ptr, covered);
+	return rdb_version_is_known(version) && crc == crc64_jones(0, payload->ptr, covered);
 }
 
 int library_dump_next(const uint8_t **at, const uint8_t *end, struct buf *code)

@@ -5,6 +5,8 @@
  *   import_follow.c    a running Redis, as its replica
  *   import_rdb.c       an RDB file's items, to commands
  *   import_commands.c  commands, to be run again
+ *   import_streams.c   stream commands of Redis 8, in terms of those of Redis 7
+ *   import_gzip.c      compressed files
  *   import_spool.c     a temporary copy of input that cannot be read twice
  *
  * Functions that return bool say false when the import cannot go on; then `failure` says why.
@@ -25,6 +27,7 @@ enum {
 	IMPORT_DB_NONE = -1,
 	IMPORT_FAILURE_BYTES = 512,
 	IMPORT_DB_ALL = -1,
+	IMPORT_ARGS_KNOWN = 10, /* enough for the options of XADD */
 };
 
 struct import {
@@ -44,6 +47,7 @@ struct import {
 	int mode_fd;          /* control connection that holds import mode; -1: none */
 	bool is_flush_due;    /* the target is flushed once the source has been validated */
 	bool keeps_libraries; /* it has function libraries that this import must not flush */
+	bool is_partial;      /* the source is one node of a cluster, and the operator was told */
 	/* validation: the input is parsed, and nothing is sent */
 	bool is_checking;
 	bool has_content; /* an RDB file or a complete command was seen */
@@ -84,6 +88,9 @@ bool import_flush(struct import *im);
  * wants another one, or, and then *ret_why is set, because the server has none of that number. */
 bool import_select(struct import *im, uint64_t db, const char **ret_why);
 
+/* Warns, once, that the source is one node of a cluster. */
+void import_warn_partial(struct import *im);
+
 /* Shows how far it is, if it is time to. */
 void import_progress(struct import *im);
 /* Ends the line that import_progress() writes over and over. */
@@ -104,6 +111,31 @@ enum import_command {
 /* Runs the next command at the input; `position` is remembered for it (client.h), plus its length.
  * */
 enum import_command import_next_command(struct import *im, struct input *in, uint64_t position);
+
+/* A command as it lies in the input. */
+struct import_request {
+	const char *bytes;
+	size_t len;
+	uint64_t argc;
+	struct {
+		size_t at, len;
+	} arg[IMPORT_ARGS_KNOWN]; /* the first ones */
+};
+
+/* Compares in any case. Returns false for an argument that is absent or not among the first. */
+bool import_is_arg(const struct import_request *c, unsigned i, const char *word);
+
+bool import_streams_needs_script(const struct import_request *c);
+/* Writes the request that replaces such a command. */
+void import_streams_put_script(struct client *server, const struct import_request *c);
+/* Returns true for commands that only change idempotency records, which are not imported. */
+bool import_streams_is_dropped(const struct import_request *c);
+
+/* Returns the name of the compression format that the input begins with, or NULL. Reads nothing. */
+const char *import_packed_format(struct input *in);
+/* Returns the decompressed input. Corrupt or truncated data ends it and fails the import. */
+struct input *import_gzip_open(struct import *im, struct input *raw);
+void import_gzip_close(struct input *plain);
 
 struct import_spool {
 	struct import *im;

@@ -29,7 +29,7 @@ static const char usage[] =
 	"       bulkheadctl [--socket PATH | --dir DIR] import [OPTIONS] --from URL\n"
 	"\n"
 	"  FILE            an RDB file, an append-only file, an AOF directory or its manifest,\n"
-	"                  or - for standard input\n"
+	"                  or - for standard input; files may be compressed with gzip\n"
 	"  --from URL      replicate from a running Redis; Ctrl-C catches up and exits\n"
 	"                  URL: redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]\n"
 	"  --until-synced  with --from: exit as soon as the replication lag is zero\n"
@@ -78,6 +78,17 @@ bool import_fail(struct import *im, int code, const char *fmt, ...)
 	return false;
 }
 
+void import_warn_partial(struct import *im)
+{
+	if (im->is_partial)
+		return;
+	im->is_partial = true;
+	import_progress_end(im);
+	fputs("warning: the source is one node of a cluster and has only the keys of its own slots; "
+	      "import a dump of each other primary too\n",
+	      stderr);
+}
+
 /* ---- progress ---- */
 
 void import_progress(struct import *im)
@@ -120,6 +131,9 @@ static bool connect_server(struct import *im)
 	im->selected_db = 0;
 	im->databases =
 		strtoull(client_setting(im->server, "databases", value, sizeof(value)), NULL, 10);
+	if (im->databases == 0 && !im->server->failure[0])
+		return import_fail(im, EX_NOPERM, "the server rejected CONFIG GET: %.*s",
+				   (int)im->server->answer.len - 3, im->server->answer.data + 1);
 	im->string_max =
 		strtoull(client_setting(im->server, "proto-max-bulk-len", value, sizeof(value)),
 			 NULL, 10);

@@ -9,24 +9,13 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/command/table.h"
 #include "bulkhead/resp/writer.h"
 
-enum {
-	ARGS_KNOWN = 6,
-	LINE_MAX_BYTES = 1 << 16,
-};
+enum { LINE_MAX_BYTES = 1 << 16 };
 #define ARGS_MAX INT32_MAX
 /* What a proxy takes of a request before it runs. */
 #define COMMAND_BYTES_MAX ((size_t)1 << 30)
-
-struct command {
-	const char *bytes;
-	size_t len;
-	uint64_t argc;
-	struct {
-		size_t at, len;
-	} arg[ARGS_KNOWN]; /* the first ones */
-};
 
 /* "*3" or "$5": the number behind that sign. The server, which gets it as it is, wants the whole
  * line end. */
@@ -40,7 +29,7 @@ static bool read_number(struct input *in, char sign, uint64_t max, uint64_t *ret
 }
 
 /* False: the input ended, or it is no command. */
-static bool read_args(struct import *im, struct input *in, struct command *c)
+static bool read_args(struct import *im, struct input *in, struct import_request *c)
 {
 	size_t begin;
 
@@ -63,7 +52,7 @@ static bool read_args(struct import *im, struct input *in, struct command *c)
 		p = input_take(in, len + 2);
 		if (!p || p[len] != '\r' || p[len + 1] != '\n')
 			return false;
-		if (i < ARGS_KNOWN) {
+		if (i < IMPORT_ARGS_KNOWN) {
 			c->arg[i].at = at - begin;
 			c->arg[i].len = len;
 		}
@@ -73,61 +62,108 @@ static bool read_args(struct import *im, struct input *in, struct command *c)
 	return true;
 }
 
-static bool is_arg(const struct command *c, unsigned i, const char *word)
+bool import_is_arg(const struct import_request *c, unsigned i, const char *word)
 {
-	return i < c->argc && c->arg[i].len == strlen(word) &&
+	return i < c->argc && i < IMPORT_ARGS_KNOWN && c->arg[i].len == strlen(word) &&
 	       strncasecmp(c->bytes + c->arg[i].at, word, c->arg[i].len) == 0;
 }
 
-static bool read_db(const struct command *c, unsigned i, uint64_t *ret)
+static bool read_db(const struct import_request *c, unsigned i, uint64_t *ret)
 {
 	return i < c->argc && num_parse_u64(c->bytes + c->arg[i].at, c->arg[i].len, ret);
 }
 
-static void lose_command(struct import *im, const struct command *c, uint64_t position,
+/* Writes the command's name and first argument, usually its key, as far as they fit. */
+static size_t describe(const struct import_request *c, char out[CLIENT_NAME_BYTES])
+{
+	size_t len = 0;
+
+	for (unsigned i = 0; i < 2 && i < c->argc && len < CLIENT_NAME_BYTES; i++) {
+		size_t n = c->arg[i].len;
+
+		if (i > 0)
+			out[len++] = ' ';
+		n = n < CLIENT_NAME_BYTES - len ? n : CLIENT_NAME_BYTES - len;
+		memcpy(out + len, c->bytes + c->arg[i].at, n);
+		len += n;
+	}
+	return len;
+}
+
+static void lose_command(struct import *im, const struct import_request *c, uint64_t position,
 			 const char *why)
 {
-	char name[128], what[256];
+	char raw[CLIENT_NAME_BYTES], name[4 * CLIENT_NAME_BYTES + 8], what[256];
 
-	losses_quote(name, sizeof(name), c->bytes + c->arg[0].at, c->arg[0].len, 32);
+	losses_quote(name, sizeof(name), raw, describe(c, raw), sizeof(raw));
 	snprintf(what, sizeof(what), "%s at byte %" PRIu64 ", database %" PRIu64, name, position,
 		 im->stream_db);
 	losses_add(&im->losses, what, why);
 }
 
 /* Does it move data between databases? Then one of them alone cannot be followed. */
-static bool crosses_dbs(const struct command *c, uint64_t *ret_other)
+static bool crosses_dbs(const struct import_request *c, uint64_t *ret_other)
 {
-	return (is_arg(c, 0, "MOVE") && read_db(c, 2, ret_other)) ||
-	       (is_arg(c, 0, "SWAPDB") && read_db(c, 2, ret_other)) ||
-	       (is_arg(c, 0, "COPY") && is_arg(c, 3, "DB") && read_db(c, 4, ret_other)) ||
-	       (is_arg(c, 0, "COPY") && is_arg(c, 4, "DB") && read_db(c, 5, ret_other));
+	return (import_is_arg(c, 0, "MOVE") && read_db(c, 2, ret_other)) ||
+	       (import_is_arg(c, 0, "SWAPDB") && read_db(c, 2, ret_other)) ||
+	       (import_is_arg(c, 0, "COPY") && import_is_arg(c, 3, "DB") &&
+		read_db(c, 4, ret_other)) ||
+	       (import_is_arg(c, 0, "COPY") && import_is_arg(c, 4, "DB") &&
+		read_db(c, 5, ret_other));
 }
 
-static bool has_no_db(const struct command *c)
+static bool has_no_db(const struct import_request *c)
 {
 	static const char *const names[] = { "MULTI",  "EXEC",     "PUBLISH",
 					     "SCRIPT", "FUNCTION", "SPUBLISH" };
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		if (is_arg(c, 0, names[i]))
+		if (import_is_arg(c, 0, names[i]))
 			return true;
 	}
 	return false;
 }
 
-static bool flushes_libraries(const struct command *c)
+static bool flushes_libraries(const struct import_request *c)
 {
-	return is_arg(c, 0, "FUNCTION") &&
-	       (is_arg(c, 1, "FLUSH") || (is_arg(c, 1, "RESTORE") && is_arg(c, 3, "FLUSH")));
+	return import_is_arg(c, 0, "FUNCTION") &&
+	       (import_is_arg(c, 1, "FLUSH") ||
+		(import_is_arg(c, 1, "RESTORE") && import_is_arg(c, 3, "FLUSH")));
 }
 
-static void pass_on(struct import *im, const struct command *c, uint64_t position)
+static bool is_supported(const struct import_request *c)
+{
+	const struct arg name = { (const uint8_t *)c->bytes + c->arg[0].at,
+				  (uint32_t)c->arg[0].len };
+	bool unused;
+
+	return command_find(1, &name, &unused) != NULL;
+}
+
+static void send_command(struct import *im, const struct import_request *c, uint64_t position)
+{
+	char name[CLIENT_NAME_BYTES];
+
+	if (import_streams_needs_script(c)) {
+		import_streams_put_script(im->server, c);
+	} else if (is_supported(c)) {
+		client_put(im->server, c->bytes, c->len);
+	} else { /* not sent, because it would abort the transaction around it */
+		if (!import_streams_is_dropped(c))
+			lose_command(im, c, position, "the command is not supported");
+		return;
+	}
+	client_sent(im->server, ABOUT_COMMAND, (uint32_t)im->stream_db, position, name,
+		    describe(c, name));
+	im->commands++;
+}
+
+static void pass_on(struct import *im, const struct import_request *c, uint64_t position)
 {
 	const char *why = NULL;
 	uint64_t other = im->stream_db, first = im->stream_db;
 
-	if (is_arg(c, 0, "SWAPDB"))
+	if (import_is_arg(c, 0, "SWAPDB"))
 		(void)read_db(c, 1, &first);
 	if (im->only_db != IMPORT_DB_ALL && crosses_dbs(c, &other) && other != first) {
 		if (other == (uint64_t)im->only_db || first == (uint64_t)im->only_db)
@@ -135,7 +171,7 @@ static void pass_on(struct import *im, const struct command *c, uint64_t positio
 				     "it involves two databases, but --db selects one");
 		return;
 	}
-	if (im->only_db != IMPORT_DB_ALL && is_arg(c, 0, "FLUSHALL")) {
+	if (im->only_db != IMPORT_DB_ALL && import_is_arg(c, 0, "FLUSHALL")) {
 		if (import_select(im, (uint64_t)im->only_db, &why)) {
 			resp_write_array_head(&im->server->out, 1);
 			resp_write_bulk_str(&im->server->out, "FLUSHDB");
@@ -153,16 +189,13 @@ static void pass_on(struct import *im, const struct command *c, uint64_t positio
 			lose_command(im, c, position, why);
 		return;
 	}
-	client_put(im->server, c->bytes, c->len);
-	client_sent(im->server, ABOUT_COMMAND, (uint32_t)im->stream_db, position,
-		    c->bytes + c->arg[0].at, c->arg[0].len);
-	im->commands++;
+	send_command(im, c, position);
 }
 
-static enum import_command run(struct import *im, const struct command *c, uint64_t position)
+static enum import_command run(struct import *im, const struct import_request *c, uint64_t position)
 {
 	im->has_content = true;
-	if (is_arg(c, 0, "SELECT")) {
+	if (import_is_arg(c, 0, "SELECT")) {
 		if (!read_db(c, 1, &im->stream_db)) {
 			(void)import_fail(im, EX_DATAERR,
 					  "byte %" PRIu64
@@ -173,15 +206,15 @@ static enum import_command run(struct import *im, const struct command *c, uint6
 		return IMPORT_COMMAND_RUN;
 	}
 	if (im->is_checking) {
-		if (is_arg(c, 0, "MULTI") || is_arg(c, 0, "EXEC"))
-			im->is_in_transaction = is_arg(c, 0, "MULTI");
+		if (import_is_arg(c, 0, "MULTI") || import_is_arg(c, 0, "EXEC"))
+			im->is_in_transaction = import_is_arg(c, 0, "MULTI");
 		return IMPORT_COMMAND_RUN;
 	}
-	if (is_arg(c, 0, "REPLCONF"))
-		return is_arg(c, 1, "GETACK") ? IMPORT_COMMAND_ACK : IMPORT_COMMAND_RUN;
-	if (is_arg(c, 0, "PING"))
+	if (import_is_arg(c, 0, "REPLCONF"))
+		return import_is_arg(c, 1, "GETACK") ? IMPORT_COMMAND_ACK : IMPORT_COMMAND_RUN;
+	if (import_is_arg(c, 0, "PING"))
 		return IMPORT_COMMAND_RUN;
-	if (is_arg(c, 0, "MULTI")) {
+	if (import_is_arg(c, 0, "MULTI")) {
 		const char *why;
 		/* In front of it: an EXEC that fails runs no SELECT. */
 		(void)import_select(im, im->stream_db, &why);
@@ -189,7 +222,7 @@ static enum import_command run(struct import *im, const struct command *c, uint6
 		im->is_in_transaction = true;
 	}
 	pass_on(im, c, position);
-	if (is_arg(c, 0, "EXEC")) {
+	if (import_is_arg(c, 0, "EXEC")) {
 		im->is_in_transaction = false;
 		if (im->selected_db != im->multi_db)
 			im->selected_db = IMPORT_DB_NONE;
@@ -199,7 +232,7 @@ static enum import_command run(struct import *im, const struct command *c, uint6
 
 enum import_command import_next_command(struct import *im, struct input *in, uint64_t position)
 {
-	struct command c = { 0 };
+	struct import_request c = { 0 };
 	const uint64_t begin = input_offset(in);
 	enum import_command result;
 	uint8_t sign;

@@ -3,6 +3,7 @@
  * then. */
 #include "import/import-local.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +25,7 @@ enum {
 	MANIFEST_BYTES_MAX = 16 << 20,
 	WAIT_MS = 200,
 	PING_MS = 500,
+	MARK_BYTES = 40,
 	SOURCES_MAX = 1024, /* files in a manifest */
 };
 
@@ -107,7 +109,7 @@ static bool import_commands(struct import *im, struct input *in, const char *nam
 			whole = input_offset(in);
 		if (c == IMPORT_COMMAND_RUN)
 			continue;
-		if (c == IMPORT_COMMAND_END && !im->is_in_transaction)
+		if (im->failure[0] || (c == IMPORT_COMMAND_END && !im->is_in_transaction))
 			return !im->failure[0];
 		if (!is_last)
 			return import_fail(im, EX_DATAERR,
@@ -125,7 +127,24 @@ static bool ends_with(const char *name, const char *suffix)
 	return n > end && strcmp(name + n - end, suffix) == 0;
 }
 
-static bool import_input(struct import *im, struct input *in, const char *name, bool is_last)
+/* redis-cli --rdb cannot truncate a pipe, so it leaves the transfer's end marker in it. */
+static bool is_end_marker(struct input *in)
+{
+	const uint8_t *mark;
+	uint8_t next;
+	bool is_marker;
+
+	input_release(in);
+	mark = input_take(in, MARK_BYTES);
+	is_marker = mark != NULL;
+	for (unsigned i = 0; is_marker && i < MARK_BYTES; i++)
+		is_marker = isxdigit(mark[i]);
+	is_marker = is_marker && !input_peek(in, &next);
+	input_rewind(in);
+	return is_marker;
+}
+
+static bool import_plain(struct import *im, struct input *in, const char *name, bool is_last)
 {
 	bool has_commands = false;
 	uint8_t first;
@@ -138,16 +157,36 @@ static bool import_input(struct import *im, struct input *in, const char *name, 
 		/* Behind a base file the last one may have no commands yet. */
 		return !is_last || im->bytes > 0 || import_fail(im, EX_DATAERR, "it is empty");
 	}
-	if (first != 'R')
+	if (first == '*' || first == '#' || first == '\n')
 		return import_commands(im, in, name, is_last);
+	if (first != 'R' && first != 'V')
+		return import_fail(im, EX_DATAERR,
+				   "it is neither an RDB file nor an append-only file");
 	if (!import_rdb(im, in, &has_commands))
 		return false;
-	if (!input_peek(in, &first))
+	if (!input_peek(in, &first) || is_end_marker(in))
 		return !im->failure[0];
 	if (has_commands)
 		return import_commands(im, in, name, is_last);
 	lose_end(im, name, input_offset(in), "it is trailing data after the RDB file");
 	return true;
+}
+
+static bool import_input(struct import *im, struct input *in, const char *name, bool is_last)
+{
+	const char *format = import_packed_format(in);
+	struct input *plain;
+	bool is_good;
+
+	if (!format)
+		return import_plain(im, in, name, is_last);
+	if (strcmp(format, "gzip") != 0)
+		return import_fail(im, EX_DATAERR, "it is compressed with %s; decompress it first",
+				   format);
+	plain = import_gzip_open(im, in);
+	is_good = import_plain(im, plain, name, is_last);
+	import_gzip_close(plain);
+	return is_good;
 }
 
 static bool import_source(struct source *s, bool is_last)

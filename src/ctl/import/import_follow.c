@@ -10,7 +10,8 @@
  * stop.
  *
  * A broken connection is made anew, and goes on where it broke if the source still has what was
- * missed. Else everything begins again, on an emptied server.
+ * missed. Else everything begins again, on an emptied server. Each full sync makes the source fork,
+ * so those that lead nowhere are retried after growing pauses, and only a few times.
  */
 #include "import/import-local.h"
 
@@ -22,7 +23,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sysexits.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
@@ -34,10 +34,16 @@ enum {
 	ACK_MS = 1000,
 	SILENCE_MS = 60000, /* a living source says something every ten seconds */
 	ASK_MS = 5000,
+	RECONNECT_MS = 1000,
+	FULL_SYNCS_MAX = 3, /* in a row without catching up */
 	ID_BYTES = 40,
 	MARK_BYTES = 40,
 	LINE_BYTES = 1024,
 };
+
+/* Valkey sends its own RDB format only to replicas that announce such a version, and cannot send
+ * field TTLs in any other. */
+#define VALKEY_VERSION "9.1.0"
 
 enum phase {
 	PHASE_GREETING,
@@ -60,7 +66,9 @@ struct source {
 	uint64_t acked_ms;
 	/* where we are in its history */
 	char id[ID_BYTES + 1];
-	uint64_t offset; /* behind the last command that was passed on */
+	uint64_t offset;     /* behind the last command that was passed on */
+	unsigned full_syncs; /* since we last caught up */
+	uint64_t milestone;  /* an offset of the source to catch up with; 0: none */
 	/* the second connection */
 	struct client *asked;
 	struct losses unused;
@@ -210,6 +218,16 @@ static bool ask_offset(struct source *s, uint64_t *ret)
 	return s->asked->answer.data[0] != '-';
 }
 
+/* Under steady writes the lag is never zero, so reaching an earlier offset counts as catching up. */
+static void note_lag(struct source *s, uint64_t reached)
+{
+	s->im->lag = reached > s->offset ? (int64_t)(reached - s->offset) : 0;
+	if (s->milestone == 0)
+		s->milestone = reached;
+	if (s->offset >= s->milestone)
+		s->full_syncs = 0;
+}
+
 /* What has to happen from time to time, whatever is waited for. */
 static void tick(struct source *s)
 {
@@ -224,7 +242,7 @@ static void tick(struct source *s)
 			say(s, 3, (const char *const[]){ "REPLCONF", "ACK", "0" });
 		s->acked_ms = now;
 		if (s->phase == PHASE_STREAM && ask_offset(s, &reached))
-			s->im->lag = reached > s->offset ? (int64_t)(reached - s->offset) : 0;
+			note_lag(s, reached);
 	}
 	if (s->phase == PHASE_STREAM && (import_interrupts > 0 || s->im->until_synced))
 		s->is_ending = true;
@@ -341,6 +359,15 @@ static bool log_in(struct source *s)
 	return s->user[0] ? greet(s, 3, named) : greet(s, 2, plain);
 }
 
+/* Redis answers with an error, which does not matter. */
+static bool announce_version(struct source *s)
+{
+	char line[LINE_BYTES];
+
+	say(s, 3, (const char *const[]){ "REPLCONF", "version", VALKEY_VERSION });
+	return read_line(s, line) != NULL;
+}
+
 static bool connect_source(struct source *s)
 {
 	static const char *const ping[] = { "PING" };
@@ -354,7 +381,7 @@ static bool connect_source(struct source *s)
 		report_unreachable(s, error);
 		return false;
 	}
-	return log_in(s) && greet(s, 1, ping) && greet(s, 5, capabilities);
+	return log_in(s) && greet(s, 1, ping) && greet(s, 5, capabilities) && announce_version(s);
 }
 
 /* ---- the first copy ---- */
@@ -458,7 +485,8 @@ static bool begin_anew(struct source *s, const char *line)
 		s->im->is_flush_due = true;
 	}
 	s->im->keys = s->im->libraries = s->im->commands = s->im->server->refused_keys = 0;
-	s->offset = 0;
+	s->offset = s->milestone = 0;
+	s->full_syncs++;
 	s->phase = PHASE_LOADING;
 	if (!load(s)) {
 		s->id[0] = '?'; /* half a copy is nothing to go on from */
@@ -512,11 +540,27 @@ static void run_stream(struct source *s)
 	}
 }
 
+static bool give_up(struct source *s)
+{
+	const char *cause =
+		s->phase == PHASE_STREAM
+			? "it drops the connection before the import catches up; raise its "
+			  "client-output-buffer-limit for replicas and its repl-backlog-size"
+			: "it closes the connection before its RDB file is complete; its log has "
+			  "the cause, such as a failed save or the client-output-buffer-limit for "
+			  "replicas";
+
+	return import_fail(s->im, EX_UNAVAILABLE, "%s: giving up after %u full syncs: %s",
+			   s->address, s->full_syncs, cause);
+}
+
 /* Can it still go on, perhaps over another connection? */
 static bool may_go_on(struct source *s)
 {
 	if (s->im->failure[0] || s->im->server->failure[0] || is_at_end(s))
 		return false;
+	if (import_interrupts == 0 && s->full_syncs >= FULL_SYNCS_MAX)
+		return give_up(s);
 	if (import_interrupts != 1)
 		return import_interrupts == 0;
 	if (s->id[0] && s->id[0] != '?')
@@ -527,10 +571,16 @@ static bool may_go_on(struct source *s)
 	return false;
 }
 
+/* A signal ends the pause. */
+static void back_off(const struct source *s)
+{
+	const bool has_forked = s->phase != PHASE_GREETING && s->full_syncs > 0;
+
+	(void)poll(NULL, 0, has_forked ? RECONNECT_MS << (s->full_syncs - 1) : RECONNECT_MS);
+}
+
 static void follow(struct source *s)
 {
-	const struct timespec pause = { .tv_sec = 1 };
-
 	for (;;) {
 		if (connect_source(s) && synchronize(s))
 			run_stream(s);
@@ -540,7 +590,7 @@ static void follow(struct source *s)
 		import_progress_end(s->im);
 		fprintf(stderr, "lost the connection to %s; reconnecting\n", s->address);
 		s->im->doing = "connecting";
-		(void)nanosleep(&pause, NULL);
+		back_off(s);
 	}
 }
 
@@ -559,8 +609,9 @@ bool import_follow(struct import *im, char *url)
 	bool is_ready = read_url(&s, url) && open_tls(im, url) && import_begin_commands(im);
 
 	/* Whether it says how far it is shows before the long copy. */
-	if (is_ready)
-		(void)ask_offset(&s, &reached);
+	if (is_ready && ask_offset(&s, &reached) &&
+	    client_info(s.asked, "cluster", "cluster_enabled") != 0)
+		import_warn_partial(im);
 	if (is_ready && !im->failure[0])
 		follow(&s);
 	if (s.asked)

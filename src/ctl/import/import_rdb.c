@@ -12,21 +12,30 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/rdb/file.h"
+#include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
 
 enum {
 	FOOTER_BYTES = 10,
 	PIECE_BYTES = 256 << 10, /* of a large value, in one command */
 	PIECE_ARGS = 4096,
+	KEY_TEXT_BYTES = 256,
 };
+
+static const char *describe_key(const struct rdb_file *f, char out[KEY_TEXT_BYTES])
+{
+	char name[4 * CLIENT_NAME_BYTES + 8];
+
+	losses_quote(name, sizeof(name), f->name.data, f->name.len, CLIENT_NAME_BYTES);
+	snprintf(out, KEY_TEXT_BYTES, "key %s in database %" PRIu64, name, f->db);
+	return out;
+}
 
 static void lose_key(struct import *im, const struct rdb_file *f, const char *why)
 {
-	char name[256], what[320];
+	char what[KEY_TEXT_BYTES];
 
-	losses_quote(name, sizeof(name), f->name.data, f->name.len, CLIENT_NAME_BYTES);
-	snprintf(what, sizeof(what), "key %s in database %" PRIu64, name, f->db);
-	losses_add(&im->losses, what, why);
+	losses_add(&im->losses, describe_key(f, what), why);
 }
 
 static void key_sent(struct import *im, const struct rdb_file *f)
@@ -210,7 +219,7 @@ static bool import_large(struct import *im, struct rdb_file *f)
 static bool import_key(struct import *im, struct rdb_file *f)
 {
 	const char *why = NULL;
-	char module[80];
+	char text[80];
 
 	if (!import_select(im, f->db, &why)) {
 		if (why)
@@ -226,11 +235,19 @@ static bool import_key(struct import *im, struct rdb_file *f)
 	if (f->fit == RDB_VALUE_TOO_LONG)
 		lose_key(im, f, "its value or one of its elements exceeds proto-max-bulk-len");
 	if (f->fit == RDB_VALUE_MODULE) {
-		snprintf(module, sizeof(module), "a value of the module %.*s", (int)f->text.len,
+		snprintf(text, sizeof(text), "a value of the module %.*s", (int)f->text.len,
 			 f->text.data);
-		lose_key(im, f, module);
+		lose_key(im, f, text);
 	}
-	im->keys -= f->fit == RDB_VALUE_TOO_LONG || f->fit == RDB_VALUE_MODULE;
+	if (f->fit == RDB_VALUE_UNSUPPORTED) {
+		snprintf(text, sizeof(text), "the type %s is not supported",
+			 rdb_unsupported_type(f->kind, f->version));
+		lose_key(im, f, text);
+	}
+	if (f->fit != RDB_VALUE_WHOLE && f->fit != RDB_VALUE_LARGE)
+		im->keys--;
+	else if (f->has_module_metadata)
+		lose_key(im, f, "a module's metadata; the value itself was imported");
 	return true;
 }
 
@@ -275,6 +292,8 @@ static bool import_fact(struct import *im, const struct rdb_file *f, bool *has_c
 	/* A replica passes on its master's stream, whose SELECT came before. */
 	if (is_name(f, "repl-stream-db"))
 		(void)num_parse_u64(f->text.data, f->text.len, &im->stream_db);
+	if (is_name(f, "slot-info")) /* Valkey's form of has_slots */
+		import_warn_partial(im);
 	if (announces_commands(f)) {
 		*has_commands = true;
 		return import_begin_commands(im);
@@ -311,6 +330,8 @@ static bool import_items(struct import *im, struct rdb_file *f, bool *has_comman
 			lose_module(im, f);
 			break;
 		case RDB_ITEM_KEY:
+			if (f->has_slots)
+				import_warn_partial(im);
 			is_good = import_key(im, f);
 			break;
 		}
@@ -334,6 +355,17 @@ static bool check_items(struct rdb_file *f, bool *has_commands)
 	return item == RDB_ITEM_END;
 }
 
+static void report_error(struct import *im, const struct rdb_file *f)
+{
+	char key[KEY_TEXT_BYTES];
+
+	if (f->is_in_value)
+		(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": %s (%s, RDB type %u)",
+				  f->error_at, f->error, describe_key(f, key), f->kind);
+	else
+		(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": %s", f->error_at, f->error);
+}
+
 bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 {
 	struct rdb_file f;
@@ -348,7 +380,7 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 							: import_items(im, &f, has_commands));
 	client_finish(im->server);
 	if (f.error && (!in->has_ended || import_interrupts == 0))
-		(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": %s", f.error_at, f.error);
+		report_error(im, &f);
 	rdb_file_fini(&f);
 	return is_good && !im->server->failure[0];
 }

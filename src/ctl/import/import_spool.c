@@ -43,7 +43,7 @@ static size_t fill(void *arg, void *dst, size_t n)
 
 bool import_spool_begin(struct import_spool *s, struct import *im, struct input *in)
 {
-	const size_t buffered = in->bytes.len - in->at;
+	const size_t buffered = input_buffered(in);
 	char path[PATH_MAX];
 
 	*s = (struct import_spool){ .im = im, .in = in, .fill = in->fill, .arg = in->arg };

@@ -5,6 +5,7 @@
  *   sources.c  the files of one shard
  *   cut.c      how much of the logs of a stopped server counts
  *   copy.c     a part of a shard's data, loaded from its files
+ *   survey.c   whether a shard may need a newer RDB version
  *   output.c   the RDB file, and what stands around it
  *   file.c     the file that it goes to, if that gets a name
  *   divide.c   the same data for another number of shards
@@ -73,6 +74,12 @@ void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes);
 void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last);
 void copy_end(struct copy *c);
 
+/* ---- survey.c ---- */
+
+/* Returns true if the files give any field a TTL, even one that they remove later. Corruption is
+ * left for copy_add() to report. No copy may exist meanwhile. */
+bool survey_may_have_field_ttls(const struct source *source);
+
 /* ---- output.c ---- */
 
 struct output {
@@ -81,7 +88,7 @@ struct output {
 	uint64_t bytes; /* written or counted */
 };
 
-void output_begin(struct output *o, int fd);
+void output_begin(struct output *o, int fd, unsigned version);
 /* Writes what the buffer holds, if that is much. */
 void output_step(struct output *o);
 /* of functions */

@@ -8,5 +8,6 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/file.c \
 	src/libexec/export/main.c \
 	src/libexec/export/output.c \
-	src/libexec/export/sources.c
+	src/libexec/export/sources.c \
+	src/libexec/export/survey.c
 src_bulkhead_export_LDADD = src/log/liblog.a $(REPLICA_LIBS) $(SANDBOX_LIBS)

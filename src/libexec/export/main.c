@@ -35,6 +35,7 @@
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/rdb/rdb.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/keyspace.h"
 #include "export-local.h"
@@ -56,6 +57,7 @@ struct export
 	unsigned shards;
 	uint64_t flags; /* enum export_flag */
 	uint64_t lfu_decay_minutes;
+	unsigned version; /* of the RDB file */
 	struct source sources[BH_SHARDS_MAX];
 };
 
@@ -200,19 +202,38 @@ static void write_shard(struct export *x, struct output *o, unsigned shard)
 	}
 }
 
+static bool has_field_ttls(struct export *x, unsigned shard)
+{
+	struct output o;
+	if (!survey_may_have_field_ttls(&x->sources[shard]))
+		return false;
+	output_begin(&o, -1, RDB_VERSION_FIELD_TTL);
+	write_shard(x, &o, shard);
+	output_end(&o);
+	return o.save.has_field_ttls;
+}
+
+/* Returns the oldest version that can hold the data, because more servers load it. */
+static unsigned choose_version(struct export *x)
+{
+	for (unsigned i = 0; i < x->shards && !(x->flags & EXPORT_ONLY_LIBRARIES); i++) {
+		if (has_field_ttls(x, i))
+			return x->flags & EXPORT_VALKEY ? RDB_VERSION_VALKEY
+							: RDB_VERSION_FIELD_TTL;
+	}
+	return RDB_VERSION_WRITTEN;
+}
+
 static uint64_t write_file(struct export *x, int fd, const char *now)
 {
 	struct output o;
 	unsigned shards = x->flags & EXPORT_ONLY_LIBRARIES ? 1 : x->shards;
-	output_begin(&o, fd);
+	output_begin(&o, fd, x->version);
 	rdb_save_aux(&o.save, "ctime", now);
 	for (unsigned i = 0; i < shards; i++)
 		write_shard(x, &o, i);
+	BH_ASSERT(!o.save.has_field_ttls || x->version != RDB_VERSION_WRITTEN);
 	output_end(&o);
-	if (fd >= 0 && o.save.newer > 0)
-		log_warn("%" PRIu64 " hashes have fields that expire: only Redis 7.4 and later can "
-			 "load the file",
-			 o.save.newer);
 	return o.bytes;
 }
 
@@ -254,6 +275,10 @@ static void write_all(struct export *x)
 	char now[24];
 	uint64_t begun_ms = clock_mono_ms();
 	snprintf(now, sizeof(now), "%" PRIu64, clock_real_ms() / 1000);
+	x->version = choose_version(x);
+	if (x->version == RDB_VERSION_FIELD_TTL)
+		log_warn("hashes have field TTLs, so the RDB file needs Redis 7.4 or later; for "
+			 "Valkey 9, use bulkheadctl export --format valkey");
 	uint64_t bytes = x->to ? write_to_name(x, now) : write_out(x, now);
 	log_info("exported %" PRIu64 " bytes in %" PRIu64 " ms", bytes, clock_mono_ms() - begun_ms);
 }

@@ -21,10 +21,10 @@ static void write_out(struct output *o)
 	rdb_save_clear(&o->save);
 }
 
-void output_begin(struct output *o, int fd)
+void output_begin(struct output *o, int fd, unsigned version)
 {
 	*o = (struct output){ .fd = fd };
-	rdb_save_begin(&o->save);
+	rdb_save_begin(&o->save, version);
 }
 
 void output_step(struct output *o)

@@ -3,6 +3,7 @@
  *
  *   REPLCONF capa eof     it knows files that end with a mark: without it all is counted first
  *   REPLCONF rdb-only 1   it wants nothing but the file
+ *   REPLCONF rdb-format valkey   field TTLs are written as Valkey 9 does
  */
 #include <stdio.h>
 #include <string.h>
@@ -22,6 +23,7 @@ enum replconf {
 	REPLCONF_RDB_ONLY = 1 << 1,
 	REPLCONF_FUNCTIONS_ONLY = 1 << 2,
 	REPLCONF_REPLICA = 1 << 3, /* it has a port of its own */
+	REPLCONF_VALKEY = 1 << 4,
 };
 
 /* ---- REPLCONF ---- */
@@ -60,6 +62,8 @@ static bool take_option(struct client *c, const struct arg *name, const struct a
 			return false;
 		}
 		set(c, REPLCONF_FUNCTIONS_ONLY, true);
+	} else if (arg_is(name, "rdb-format") && arg_is(value, "valkey")) {
+		set(c, REPLCONF_VALKEY, true);
 	} else if (!arg_is(name, "ip-address")) {
 		client_errorf(c, "ERR Unrecognized REPLCONF option: %.*s", (int)name->len,
 			      (const char *)name->ptr);
@@ -88,6 +92,8 @@ static void begin(struct client *c, const char *greeting)
 	uint32_t flags = c->replconf & REPLCONF_MARKS ? EXPORT_MARKED : EXPORT_COUNTED;
 	if (c->replconf & REPLCONF_FUNCTIONS_ONLY)
 		flags |= EXPORT_ONLY_LIBRARIES;
+	if (c->replconf & REPLCONF_VALKEY)
+		flags |= EXPORT_VALKEY;
 	export_begin(c, flags, greeting);
 }
 

@@ -1,0 +1,323 @@
+"""Data moves from each supported Redis and Valkey and back, in the forms in which people have it."""
+import bz2
+import contextlib
+import functools
+import gzip
+import lzma
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+
+import pytest
+
+import rdb
+import test_export
+from servers import REDIS_SERVER, ReplyError, await_event, harness
+from prerequisites import unavailable
+from test_import import NEVER, await_followed, change, ctl, everything, fill, following, import_ok, key, rdb_file, rewrite
+
+VERSIONS = {"redis-7.4": ["7.4.7"], "redis-8.8": ["8.8.0"], "valkey-9.1": ["9.1.0", "valkey"]}
+PRODUCTS = ["redis-7.0", *VERSIONS]
+WIDE = [f"field {i}" for i in range(600)]
+
+
+@functools.cache
+def program_of(product):
+    if product not in VERSIONS:
+        return REDIS_SERVER
+    done = subprocess.run([harness.TOP / "scripts/newer-redis", *VERSIONS[product]], capture_output=True, text=True,
+                          check=False)
+    if done.returncode != 0:
+        unavailable(done.stdout[-300:])
+    return harness.TOP / ".build" / product / "bin/redis-server"
+
+
+@pytest.fixture
+def launch(start):
+    return lambda product, **settings: start("redis", program=program_of(product), repl_diskless_sync_delay=0, **settings)
+
+
+def run(wire, commands):
+    for command in commands.split(";"):
+        wire(*command.split())
+
+
+def consumed(name):
+    """Six entries; group g has read five and acknowledged the second, group h has acknowledged the first three."""
+    return (";".join(f"XADD {name} {i}-0 f {i}" for i in range(1, 7)) +
+            f";XGROUP CREATE {name} g 0;XREADGROUP GROUP g a COUNT 5 STREAMS {name} >;XACK {name} g 2"
+            f";XGROUP CREATE {name} h 0;XREADGROUP GROUP h b COUNT 4 STREAMS {name} >;XACK {name} h 1 2 3")
+
+
+STREAM_COMMANDS = [
+    "XNACK @ g FAIL IDS 2 3 1;XNACK @ g SILENT IDS 2 4 2;XNACK @ h FATAL IDS 1 4",
+    "XNACK @ g FAIL IDS 1 6 FORCE;XNACK @ h FAIL IDS 1 4 RETRYCOUNT 9;XCLAIM @ g c 0 6",
+    "XDELEX @ IDS 2 1 9", "XDELEX @ DELREF IDS 2 4 6", "XDELEX @ ACKED IDS 4 1 2 4 6",
+    "XACKDEL @ g IDS 3 1 2 6", "XACKDEL @ g DELREF IDS 1 4", "XACKDEL @ g ACKED IDS 3 3 4 5",
+    "XTRIM @ MAXLEN 2 KEEPREF", "XTRIM @ DELREF MINID 5", "XTRIM @ MAXLEN 0 ACKED", "XACK @ g 1;XTRIM @ MINID 3-0 ACKED",
+    "XADD @ NOMKSTREAM MAXLEN = 3 DELREF 7-0 f 7", "XADD @ acked MAXLEN 1 * IDS ACKED", "XADD @ KEEPREF MAXLEN ~ 1 LIMIT 5 * f 7",
+    "XCFGSET @ IDMP-DURATION 500;XADD @ IDMP p 1 * f 7;XADD @ IDMP p 1 * f 7;XADD @ IDMPAUTO q * f 8",
+]
+
+
+def write_newer(wire, product, prefix):
+    """Uses what this product has beyond Redis 7.0."""
+    if product == "redis-7.0":
+        return
+    for name, fields in (("small", ["a", "b", "c"]), ("wide", WIDE)):
+        wire("HSET", prefix + name, *[word for field in fields for word in (field, 1)])
+        wire("HPEXPIREAT", prefix + name, NEVER, "FIELDS", 1, fields[0])
+        wire("HPEXPIREAT", prefix + name, NEVER - 7, "FIELDS", 1, fields[1])
+        wire("HINCRBYFLOAT", prefix + name, fields[0], 1.5)
+    if product != "redis-7.4":
+        run(wire, f"HSETEX {prefix}h FNX EX 9000 FIELDS 2 a 1 b 2;HGETDEL {prefix}h FIELDS 1 a;MSETEX 1 {prefix}m v EX 9000")
+    if product == "valkey-9.1":
+        run(wire, f"SET {prefix}d v;DELIFEQ {prefix}d v")
+    if product == "redis-8.8":
+        for i, commands in enumerate(STREAM_COMMANDS):
+            run(wire, consumed(f"{prefix}x{i}") + ";" + commands.replace("@", f"{prefix}x{i}"))
+
+
+def field_ttls(server):
+    wire, found = server.wire(), {}
+    for name in wire("SCAN", 0, "COUNT", 100000, "TYPE", "hash")[1]:
+        fields = wire("HKEYS", name)
+        times = wire("HPEXPIRETIME", name, "FIELDS", len(fields), *fields)
+        found |= {(name, field): at for field, at in zip(fields, times) if at != -1}
+    return found
+
+
+def assert_equal(one, other, product):
+    assert everything(one, [0, 7]) == everything(other, [0, 7])
+    if product != "redis-7.0":
+        assert field_ttls(one) == field_ttls(other) != {}
+
+
+def filled(redis, product):
+    wire = redis.wire()
+    fill(wire)
+    write_newer(wire, product, "old:")
+    return wire
+
+
+@pytest.mark.parametrize("product", PRODUCTS)
+def test_by_file_and_back(start, launch, tmp_path, product):
+    node, redis, back = start("four_shards", appendonly="yes"), launch(product), launch(product)
+    filled(redis, product)("SAVE")
+    import_ok(node, redis.directory / "dump.rdb")
+    assert_equal(node, redis, product)
+    code, data, err = test_export.ctl(node, "--format", product.partition("-")[0], "-")
+    assert code == 0, err
+    assert data[:9] == {"redis-7.0": b"REDIS0010", "valkey-9.1": b"VALKEY080"}.get(product, b"REDIS0012")
+    (tmp_path / "back.rdb").write_bytes(data)
+    test_export.load(back, tmp_path / "back.rdb")
+    assert_equal(back, redis, product)
+
+
+@pytest.mark.parametrize("product", PRODUCTS)
+def test_by_follow(big_node, launch, product):
+    redis = launch(product)
+    wire = filled(redis, product)
+    with following(big_node, redis) as process:
+        await_followed(redis)
+        write_newer(wire, product, "new:")
+        change(wire)
+        process.send_signal(signal.SIGINT)
+        out, err = process.communicate(timeout=60)
+    assert process.returncode == 0 and "warning" not in err, err + out
+    assert_equal(big_node, redis, product)
+
+
+@pytest.mark.parametrize("preamble", ["yes", pytest.param("no", marks=pytest.mark.repeated)])
+@pytest.mark.parametrize("product", VERSIONS)
+def test_by_aof(big_node, launch, product, preamble):
+    redis = launch(product, appendonly="yes", aof_use_rdb_preamble=preamble)
+    wire = filled(redis, product)
+    rewrite(redis, wire)
+    write_newer(wire, product, "new:")
+    run(wire, "CONFIG SET appendfsync always;SET last 1")
+    wire("DEBUG", "LOADAOF")  # without a preamble, Redis itself loses pending entries whose messages were deleted
+    import_ok(big_node, redis.directory / "appendonlydir")
+    assert_equal(big_node, redis, product)
+
+
+@pytest.mark.parametrize("product", VERSIONS)
+def test_by_restore(big_node, launch, product):
+    redis, ours = launch(product), big_node.wire()
+    wire = filled(redis, product)
+    for name in wire("KEYS", "*"):
+        ours("RESTORE", name, max(wire("PEXPIRETIME", name), 0), wire("DUMP", name), "ABSTTL")
+    assert_equal(big_node, redis, product)
+    wire("FUNCTION", "LOAD", test_export.LIBRARY)
+    ours("FUNCTION", "RESTORE", wire("FUNCTION", "DUMP"))
+    assert ours("FCALL", "f", 0) == 7
+
+
+def test_truncated_payloads_are_refused(big_node, launch):
+    wire, ours = launch("redis-8.8").wire(), big_node.wire()
+    run(wire, consumed("s") + ";XNACK s g FAIL IDS 1 3;XADD s IDMP p 1 * f 7")
+    for body in (wire("DUMP", "s")[:-10], b"\x16\x01\x01a\x01b" + b"\xff" * 8):
+        for size in range(1, len(body)):
+            with pytest.raises(ReplyError, match="Bad data format"):
+                ours("RESTORE", "k", 0, rdb.seal(body[:size], 14))
+
+
+def test_released_entries_can_be_claimed_at_once(big_node, launch):
+    wire, ours = launch("redis-8.8").wire(), big_node.wire()
+    run(wire, consumed("s") + ";XNACK s g FAIL IDS 1 3")
+    ours("RESTORE", "s", 0, wire("DUMP", "s"))
+    assert ours("XAUTOCLAIM", "s", "g", "c", 3600000, 0, "JUSTID")[1] == [b"3-0"]
+
+
+def test_large_valkey_hash(big_node, tmp_path):
+    value, none = b"v" * (9 << 20), b"\xff" * 8
+    fields = [(b"a", value, NEVER.to_bytes(8, "little")), (b"b", value, none), (b"far", b"v", (1 << 62).to_bytes(8, "little"))]
+    slot_import = b"\xf3" + rdb.text(b"job") + b"\x01\x05\x09"
+    (tmp_path / "f").write_bytes(b"VALKEY080" + slot_import + b"\x16\x01h\x03" +
+                                 b"".join(rdb.text(f) + rdb.text(v) + at for f, v, at in fields) + b"\xff" + bytes(8))
+    import_ok(big_node, tmp_path / "f")
+    assert big_node.wire()("HPEXPIRETIME", "h", "FIELDS", 3, "a", "b", "far") == [NEVER, -1, (1 << 46) - 1]
+
+
+def test_unsupported_types_are_named(big_node, launch):
+    redis, ours = launch("redis-8.8", appendonly="yes", appendfsync="always"), big_node.wire()
+    wire = redis.wire()
+    run(wire, f"MULTI;SET a 1;ARSET arr 0 short 1 3.5 {'long' * 9};ARINSERT queue x;VADD vectors VALUES 2 1 2 e;SET b 2;EXEC;SAVE")
+    code, out, err = ctl(big_node, redis.directory / "dump.rdb")
+    assert code == 1 and out.startswith("imported 2 keys")
+    assert "key arr in database 0: the type array is not supported" in err
+    assert "key vectors in database 0: a value of the module vectorset" in err
+    code, _, err = ctl(big_node, "--flush", redis.directory / "appendonlydir")
+    assert code == 1 and "ARSET arr at byte" in err and "3 not imported: the command is not supported" in err
+    assert ours("MGET", "a", "b") == [b"1", b"2"]
+    with pytest.raises(ReplyError, match="the type array is not supported"):
+        ours("RESTORE", "k", 0, wire("DUMP", "arr"))
+
+
+def test_numbers_that_the_products_use_differently(big_node, tmp_path):
+    (tmp_path / "f").write_bytes(rdb_file(b"\xf3\x01meta\x02\x05\x00", key(b"a"), key(b"b", b"\x16\x00"), version=14))
+    code, _, err = ctl(big_node, tmp_path / "f")
+    assert code == 65 and "key a in database 0: a module's metadata" in err and "key b in database 0, RDB type 22" in err
+    assert big_node.wire()("GET", "a") == b"v"
+
+
+# ---- exports ----
+
+@pytest.mark.parametrize("packed_fields", [128, 0])
+def test_export_has_the_oldest_version_that_fits(start, packed_fields):
+    node = start("four_shards", appendonly="yes", hash_max_listpack_entries=packed_fields)
+    wire = node.wire()
+
+    def heads():
+        results = [test_export.ctl(node, *words, "-") for words in ([], ["--format=valkey"])]
+        return [data[:9] or err for _, data, err in results]
+    run(wire, "HSET h a 1;HEXPIRE h 9000 FIELDS 1 a;HPERSIST h FIELDS 1 a")
+    assert heads() == [b"REDIS0010"] * 2
+    run(wire, "HEXPIRE h 9000 FIELDS 1 a;SAVE")
+    assert heads() == [b"REDIS0012", b"VALKEY080"]
+    assert test_export.ctl(node, "--format", "typo", "-")[0] == 64
+    node.ctl("stop")
+    node.process.wait(60)
+    assert heads() == [b"REDIS0012", b"VALKEY080"]
+
+
+# ---- following ----
+
+@contextlib.contextmanager
+def failing_source():
+    """Like a server whose every save fails. Yields its URL and the list of its full syncs."""
+    syncs = []
+
+    def talk(peer):
+        with peer, contextlib.suppress(OSError):
+            while (request := peer.recv(4096)) and b"PSYNC" not in request:
+                peer.sendall(b"$0\r\n\r\n" if b"INFO" in request else b"+OK\r\n")
+            if request:
+                syncs.append(request)
+                peer.sendall(b"+FULLRESYNC %s 0\r\n$EOF:%s\r\nREDIS0011" % (b"0" * 40, b"0" * 40))
+
+    def serve():
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=talk, args=[listener.accept()[0]], daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve, daemon=True).start()
+        yield f"redis://127.0.0.1:{listener.getsockname()[1]}", syncs
+        listener.shutdown(socket.SHUT_RDWR)
+
+
+def test_failing_full_syncs_are_given_up(big_node):
+    with failing_source() as (url, syncs):
+        code, _, err = ctl(big_node, "--from", url)
+    assert code == 69 and "giving up after 3 full syncs: it closes the connection before" in err
+    assert len(syncs) == 3
+
+
+@pytest.mark.parametrize("product", ["redis-8.8", pytest.param("valkey-9.1", marks=pytest.mark.repeated)])
+def test_one_node_of_a_cluster_warns(big_node, launch, product):
+    redis = launch(product, cluster_enabled="yes", cluster_port=harness.free_port())
+    wire = redis.wire()
+    wire("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    await_event("the cluster is up", lambda: b"cluster_state:ok" in wire("CLUSTER", "INFO"))
+    run(wire, "SET a 1;SAVE")
+    for source in (["--until-synced", "--from", f"redis://127.0.0.1:{redis.port}"], [redis.directory / "dump.rdb"]):
+        code, _, err = ctl(big_node, "--flush", *source)
+        assert code == 0 and err.count("one node of a cluster") == 1, err
+
+
+# ---- users ----
+
+def test_tools_log_in_as_an_acl_user(start, tmp_path):
+    (tmp_path / "users").write_text("user default off\nuser admin on >secret ~* +@all\nuser weak on nopass +ping\n")
+    node = start("one_shard", appendonly="yes", aclfile=tmp_path / "users")
+
+    def code_and_error(*words, **environment):
+        done = subprocess.run([harness.BIN / "bulkheadctl", "--dir", node.directory, *words], capture_output=True, text=True,
+                              env={**os.environ, **environment}, start_new_session=True, timeout=60, check=False)
+        return done.returncode, done.stderr
+    for words in (["checkpoint"], ["export", tmp_path / "f"], ["import", tmp_path / "f"]):
+        code, err = code_and_error(*words, BULKHEAD_PASSWORD="secret")
+        assert code == 77 and "--user selects" in err
+        assert code_and_error(*words, "--user", "admin")[0] == 77
+        assert code_and_error(*words, "--user", "admin", BULKHEAD_PASSWORD="secret") == (0, "")
+    code, err = code_and_error("import", tmp_path / "f", BULKHEAD_USER="weak")
+    assert code == 77 and "NOPERM" in err
+
+
+# ---- pipes and compressed files ----
+
+def test_pipe_from_redis_cli(big_node, launch):
+    redis = launch("redis-7.0")
+    filled(redis, "redis-7.0")
+    data = subprocess.run([shutil.which("redis-cli"), "-p", str(redis.port), "--rdb", "-"], capture_output=True,
+                          check=True).stdout
+    import_ok(big_node, "-", stdin=None, input=data)
+    assert_equal(big_node, redis, "redis-7.0")
+    code, _, err = ctl(big_node, "--flush", "-", stdin=None, input=data + b"0")
+    assert code == 1 and "the end of standard input" in err
+
+
+@pytest.mark.parametrize("data", [rdb_file(key(b"a"), key(b"b")), harness.resp("MSET", "a", "v", "b", "v")], ids=["rdb", "aof"])
+def test_gzip(big_node, tmp_path, data):
+    wire, packed = big_node.wire(), gzip.compress(data)
+    (tmp_path / "f").write_bytes(gzip.compress(data[:7]) + gzip.compress(data[7:]))
+    import_ok(big_node, tmp_path / "f")
+    assert wire("DEL", "a", "b") == 2
+    import_ok(big_node, "--flush", "-", stdin=None, input=packed)
+    for bad, error in ((packed[:-4], "gzip data is truncated"), (packed[:20], "gzip data is truncated"),
+                       (packed[:-8] + bytes(8), "gzip data is corrupt"), (bz2.compress(data), "compressed with bzip2"),
+                       (lzma.compress(data), "compressed with xz"), (gzip.compress(b"text"), "neither an RDB file")):
+        code, _, err = ctl(big_node, "--flush", "-", stdin=None, input=bad)
+        assert code == 65 and error in err, err
+    assert wire("MGET", "a", "b") == [b"v", b"v"]
+
+
+def test_gzip_larger_than_the_buffers(big_node, tmp_path):
+    value = os.urandom(1 << 20) + bytes(3 << 20)
+    (tmp_path / "f").write_bytes(gzip.compress(harness.resp("SET", "a", value), 1))
+    import_ok(big_node, tmp_path / "f")
+    assert big_node.wire()("GET", "a") == value
