@@ -15,8 +15,8 @@ void login_find_address(const struct control_place *place, const char *who,
 			char address[LOGIN_ADDRESS_MAX]);
 
 /* Connects, and logs in as `user`, or if that is NULL or empty as the default user. The password
- * comes from the environment or the terminal. NULL: `error` says why, and *ret_code is an exit code.
- */
+ * comes from the environment or the terminal. NULL: `error` says why, and *ret_code is an exit
+ * code. */
 struct client *login(const char *address, const char *user, struct losses *losses, int *ret_code,
 		     char *error, size_t error_size);
 

@@ -60,8 +60,7 @@ static const char usage[] =
 	"  --socket PATH  the server's control socket; default: $" SOCKET_ENVIRONMENT "\n"
 	"  --dir DIR      the server's data directory, which holds the control socket; default:\n"
 	"                 the current directory if it is one, else " SERVICE_STATE_DIR "\n"
-	"  --user NAME    the ACL user for import, export and checkpoint; default: $" USER_ENVIRONMENT
-	"\n"
+	"  --user NAME    ACL user for import, export, checkpoint; default: $" USER_ENVIRONMENT "\n"
 	"  --help         print this text and exit\n"
 	"  --version      print the version and exit\n";
 

@@ -84,7 +84,7 @@ void import_warn_partial(struct import *im)
 		return;
 	im->is_partial = true;
 	import_progress_end(im);
-	fputs("warning: the source is one node of a cluster and has only the keys of its own slots; "
+	fputs("warning: the source is one node of a cluster and has only its own slots; "
 	      "import a dump of each other primary too\n",
 	      stderr);
 }

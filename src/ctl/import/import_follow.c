@@ -218,7 +218,7 @@ static bool ask_offset(struct source *s, uint64_t *ret)
 	return s->asked->answer.data[0] != '-';
 }
 
-/* Under steady writes the lag is never zero, so reaching an earlier offset counts as catching up. */
+/* Under steady writes the lag is never zero, so reaching an earlier offset counts too. */
 static void note_lag(struct source *s, uint64_t reached)
 {
 	s->im->lag = reached > s->offset ? (int64_t)(reached - s->offset) : 0;
