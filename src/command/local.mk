@@ -93,6 +93,9 @@ src_command_libcommand_a_SOURCES = \
 	src/command/string/string_options.c \
 	src/command/string/string_options.h \
 	src/command/string/string_set.c \
+	include/bulkhead/command/arg.h \
+	include/bulkhead/command/queries.h \
+	src/command/table/arg.c \
 	src/command/table/finders.h \
 	src/command/table/fingerprint.c \
 	src/command/table/keys.c \

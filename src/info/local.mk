@@ -1,14 +1,40 @@
-# info: node-wide statistics and the text of INFO.
+# info: node-wide statistics, INFO, and other commands that describe the server.
 noinst_LIBRARIES += src/info/libinfo.a
 src_info_libinfo_a_SOURCES = \
 	include/bulkhead/info/checkpoints.h \
 	include/bulkhead/info/info.h \
+	include/bulkhead/info/query.h \
 	include/bulkhead/info/totals.h \
 	include/bulkhead/info/view.h \
 	src/info/checkpoints.c \
+	src/info/command_docs.c \
+	src/info/command_info.c \
+	src/info/docs/bitmap.def \
+	src/info/docs/cluster.def \
+	src/info/docs/connection.def \
+	src/info/docs/docs.c \
+	src/info/docs/docs.h \
+	src/info/docs/generic.def \
+	src/info/docs/geo.def \
+	src/info/docs/hash.def \
+	src/info/docs/hyperloglog.def \
+	src/info/docs/list.def \
+	src/info/docs/pubsub.def \
+	src/info/docs/scripting.def \
+	src/info/docs/server.def \
+	src/info/docs/set.def \
+	src/info/docs/sorted_set.def \
+	src/info/docs/stream.def \
+	src/info/docs/string.def \
+	src/info/docs/transactions.def \
+	src/info/help.c \
 	src/info/info.c \
 	src/info/info_defrag.c \
 	src/info/info_format.c \
 	src/info/info_redis.c \
+	src/info/lolwut.c \
+	src/info/memory.c \
+	src/info/queries.h \
+	src/info/query.c \
 	src/info/sections.h \
 	src/info/totals.c

@@ -32,9 +32,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/auth.c \
 	src/proxy/commands/client_commands.c \
 	src/proxy/commands/client_list.c \
-	src/proxy/commands/cluster_commands.c \
-	src/proxy/commands/command_docs.c \
-	src/proxy/commands/command_info.c \
 	src/proxy/commands/commands.h \
 	src/proxy/commands/config_commands.c \
 	src/proxy/commands/connection_commands.c \
@@ -42,15 +39,15 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/info_command.c \
 	src/proxy/commands/latency_commands.c \
 	src/proxy/commands/latency_graph.c \
-	src/proxy/commands/memory_commands.c \
 	src/proxy/commands/migrate_command.c \
+	src/proxy/commands/module_commands.c \
 	src/proxy/commands/pubsub_commands.c \
+	src/proxy/commands/query_commands.c \
 	src/proxy/commands/randomkey.c \
 	src/proxy/commands/save_commands.c \
 	src/proxy/commands/script_commands.c \
 	src/proxy/commands/server_commands.c \
 	src/proxy/commands/slowlog_commands.c \
-	src/proxy/commands/stream_commands.c \
 	src/proxy/commands/sync_commands.c \
 	src/proxy/commands/table.c \
 	src/proxy/commands/table.h \
@@ -64,24 +61,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/control/relay.h \
 	src/proxy/dispatch.c \
 	src/proxy/dispatch.h \
-	src/proxy/docs/bitmap.def \
-	src/proxy/docs/cluster.def \
-	src/proxy/docs/connection.def \
-	src/proxy/docs/docs.c \
-	src/proxy/docs/docs.h \
-	src/proxy/docs/generic.def \
-	src/proxy/docs/geo.def \
-	src/proxy/docs/hash.def \
-	src/proxy/docs/hyperloglog.def \
-	src/proxy/docs/list.def \
-	src/proxy/docs/pubsub.def \
-	src/proxy/docs/scripting.def \
-	src/proxy/docs/server.def \
-	src/proxy/docs/set.def \
-	src/proxy/docs/sorted_set.def \
-	src/proxy/docs/stream.def \
-	src/proxy/docs/string.def \
-	src/proxy/docs/transactions.def \
 	src/proxy/feature_hooks.c \
 	src/proxy/feature_hooks.h \
 	src/proxy/memory/bigmem.c \

@@ -12,6 +12,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/debug_protocol.h"
+#include "bulkhead/command/queries.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
@@ -163,9 +164,21 @@ static void run_wait(struct exec *y)
 	resp_write_int(y->reply, 0);
 }
 
+/* Is it answered from the host's view of the node? */
+static bool is_reported(const struct command *cmd)
+{
+	return cmd->id == COMMAND_info || cmd->id == COMMAND_lastsave || command_is_query(cmd);
+}
+
 /* Runs what shards have no handler for, or makes another command of it. False: not allowed. */
 static bool run_here(struct exec *x, struct exec *y)
 {
+	if (is_reported(y->cmd)) {
+		exec_catch_up(y);
+		if (!y->is_aborted)
+			x->host->report(x->host->arg, y);
+		return true;
+	}
 	switch (y->cmd->id) {
 	case COMMAND_ping:
 		run_ping(y);
@@ -182,12 +195,6 @@ static bool run_here(struct exec *x, struct exec *y)
 	case COMMAND_wait:
 	case COMMAND_waitaof:
 		run_wait(y);
-		return true;
-	case COMMAND_info:
-	case COMMAND_lastsave:
-		exec_catch_up(y);
-		if (!y->is_aborted)
-			x->host->report(x->host->arg, y);
 		return true;
 	case COMMAND_debug_protocol:
 		run_debug_protocol(y);
@@ -234,10 +241,9 @@ static bool is_runnable(const struct command *cmd)
 	case COMMAND_waitaof:
 	case COMMAND_debug_protocol:
 		return true;
-	case COMMAND_info:
-	case COMMAND_lastsave:
-		return script_run.x->host && script_run.x->host->report;
 	default:
+		if (is_reported(cmd))
+			return script_run.x->host && script_run.x->host->report;
 		return command_handler(cmd->id) && cmd->where != RUN_SCRIPT &&
 		       cmd->where != RUN_HOME_ALL;
 	}

@@ -3,7 +3,7 @@
 TEXTS = [b"return redis.pcall(unpack(ARGV))", b"return redis.call(unpack(ARGV))",
          b"local reply = redis.pcall(unpack(ARGV)) return reply"]
 
-# Bulkhead's scripts run the commands of keys and a few others (docs/COMPATIBILITY.md).
+# Their replies differ in ways that the comparison allows only for direct calls.
 NOT_CALLED = (b"command", b"object", b"memory", b"eval")
 # What may wait does not do so in a script; most of it Redis 7.0 refuses there, and 7.2 runs.
 NOT_CALLED_IN_7_0 = (b"blpop", b"brpop", b"blmove", b"brpoplpush", b"bzpopmin", b"bzpopmax")

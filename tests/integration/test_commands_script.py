@@ -474,6 +474,29 @@ def test_scripts_of_many_clients(server):
     assert sum(map(int, wire("MGET", *accounts))) == 400
 
 
+def test_scripts_may_call_what_redis_allows(node):
+    wire = node.wire()
+    described = [entry for command in wire("COMMAND") for entry in command[9] or [command]]
+    refused = set()
+    for name, arity, flags, *_ in described:
+        words = name.split(b"|")
+        if "noscript" in flags or name.startswith(b"debug"):
+            continue
+        reply = wire.any("EVAL_RO", "return redis.pcall(unpack(ARGV))", 0, *words, *["1"] * (abs(arity) - len(words)))
+        if "not allowed from script" in str(reply):
+            refused.add(name.decode())
+    assert refused == {"migrate", "slowlog|get", "slowlog|len", "slowlog|reset"}
+
+
+@pytest.mark.parametrize("line", [
+    "COMMAND", "COMMAND COUNT", "COMMAND INFO get nothing", "COMMAND DOCS set", "COMMAND LIST FILTERBY PATTERN z*",
+    "COMMAND LIST x", "COMMAND GETKEYS MSET a 1 b 2", "COMMAND GETKEYSANDFLAGS LMOVE a b LEFT LEFT", "COMMAND GETKEYS PING x",
+    "LOLWUT", "LOLWUT VERSION x", "OBJECT HELP", "XINFO HELP", "CLUSTER INFO", "MEMORY DOCTOR"])
+def test_a_script_gets_the_reply_that_a_client_gets(server, line):
+    wire = server.wire()
+    assert wire.any("EVAL", "return redis.pcall(unpack(ARGV))", 0, *line.split()) == wire.any(*line.split())
+
+
 def test_info_in_a_script(server):
     wire = server.wire()
     wire("MSET", "a", 1, "b", 2, "c", 3, "d", 4)

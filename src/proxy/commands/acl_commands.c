@@ -17,40 +17,6 @@
 
 enum { GENPASS_BITS = 256, GENPASS_BITS_MAX = 4096, NAME_ECHO_MAX = 128 };
 
-void proxy_acl_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"CAT [<category>]",
-		"    Return the categories of commands, or the commands of one.",
-		"DELUSER <username> [<username> ...]",
-		"    Delete users and disconnect their clients.",
-		"DRYRUN <username> <command> [<arg> ...]",
-		"    Return whether the user may run the command, without running it.",
-		"GETUSER <username>",
-		"    Return what a user may do.",
-		"GENPASS [<bits>]",
-		"    Return a random password of 256 bits, or of as many as you say.",
-		"LIST",
-		"    Return all users in the form of the ACL file.",
-		"LOAD",
-		"    Read the users from the ACL file again.",
-		"LOG [<count> | RESET]",
-		"    Return what was denied lately, or forget it.",
-		"SAVE",
-		"    Write the users to the ACL file.",
-		"SETUSER <username> <rule> [<rule> ...]",
-		"    Create a user, or change what it may do.",
-		"USERS",
-		"    Return the names of all users.",
-		"WHOAMI",
-		"    Return the name of this connection's user.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "ACL", lines);
-}
-
 void proxy_acl_whoami(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;

@@ -11,62 +11,6 @@
 #include "reply/reply.h"
 #include "routing/blocked.h"
 
-void proxy_client_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"CACHING (YES|NO)",
-		"    Tell whether the next command's keys are tracked, if tracking asks for it.",
-		"GETNAME",
-		"    Return the connection's name.",
-		"GETREDIR",
-		"    Return the connection that gets the messages of this one's tracking.",
-		"ID",
-		"    Return the connection's id.",
-		"INFO",
-		"    Return the connection's line of CLIENT LIST.",
-		"KILL <ip:port>",
-		"    Close the connection from that address.",
-		"KILL <option> <value> [<option> <value> ...]",
-		"    Close all connections that fit, and return how many. Options:",
-		"    * ID <client-id>",
-		"    * ADDR <ip:port>",
-		"    * LADDR <ip:port>",
-		"    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
-		"    * USER <username>",
-		"    * MAXAGE <seconds>",
-		"      Only connections at least that old.",
-		"    * SKIPME (YES|NO)",
-		"      Spare the connection that asks (default: yes).",
-		"LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID <client-id> ...]",
-		"    Return a line for each connection.",
-		"NO-EVICT (ON|OFF)",
-		"    Spare this connection when maxmemory-clients is exceeded.",
-		"NO-TOUCH (ON|OFF)",
-		"    Commands of this connection do not count as use of keys.",
-		"PAUSE <timeout> [WRITE|ALL]",
-		"    Hold write commands, or all, of all clients for so many milliseconds.",
-		"REPLY (ON|OFF|SKIP)",
-		"    Turn replies to this connection on or off, or skip the next one.",
-		"SETINFO (LIB-NAME|LIB-VER) <value>",
-		"    Tell which client library is used.",
-		"SETNAME <name>",
-		"    Give the connection a name.",
-		"TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]",
-		"         [OPTIN] [OPTOUT] [NOLOOP]",
-		"    Tell this connection, or another one, when keys that it has read change.",
-		"TRACKINGINFO",
-		"    Return what this connection has asked to be told.",
-		"UNBLOCK <client-id> [TIMEOUT|ERROR]",
-		"    Wake a connection that waits in a blocking command.",
-		"UNPAUSE",
-		"    End CLIENT PAUSE.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "CLIENT", lines);
-}
-
 /* ---- names ---- */
 
 bool client_name_is_valid(const struct arg *name)

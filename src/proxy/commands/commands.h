@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/command/arg.h"
 #include "bulkhead/command/redis_version.h"
 #include "bulkhead/command/table.h"
 
@@ -34,17 +35,11 @@ struct client;
 
 /* ---- arguments.c ---- */
 
-/* Is the argument this word, in any case? */
-bool arg_is(const struct arg *a, const char *word);
-/* An integer in the range, or false. */
-bool arg_int(const struct arg *a, int64_t min, int64_t max, int64_t *out);
 /* Answers "+OK". */
 void reply_ok(struct client *c);
 void reply_int(struct client *c, int64_t v);
 /* Answers the wrong number of arguments for a subcommand whose arity the table cannot express. */
 void reply_wrong_subcommand(struct client *c, const char *container, const struct arg *sub);
-/* HELP of a container: a heading, then `lines`, which ends with NULL, then HELP's own line. */
-void reply_help(struct client *c, const char *container, const char *const *lines);
 
 /* ---- auth.c ---- */
 

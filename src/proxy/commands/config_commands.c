@@ -14,24 +14,6 @@
 #include "routing/route.h"
 #include "stats/stats.h"
 
-void proxy_config_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"GET <pattern> [<pattern> ...]",
-		"    Return the settings whose names match a glob-style pattern.",
-		"SET <setting> <value> [<setting> <value> ...]",
-		"    Change settings, all or none.",
-		"RESETSTAT",
-		"    Set the counters of INFO to zero.",
-		"REWRITE",
-		"    Write the settings to the configuration file.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "CONFIG", lines);
-}
-
 /* ---- GET ---- */
 
 struct getting {

@@ -22,50 +22,6 @@ bool debug_is_allowed(const struct client *c)
 	return who == DEBUG_COMMAND_YES || (who == DEBUG_COMMAND_LOCAL && is_local(c));
 }
 
-void proxy_debug_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"DIGEST",
-		"    Return a hash of the whole dataset.",
-		"DIGEST-VALUE <key> [<key> ...]",
-		"    Return hashes of values.",
-		"ERROR <string>",
-		"    Return the string as an error reply.",
-		"JMAP",
-		"    Return which memory is mapped where.",
-		"LOADAOF",
-		"    Have all shards load their data again from checkpoints and logs.",
-		"OBJECT <key>",
-		"    Show internals of a key and its value.",
-		"OOM",
-		"    Make a shard run out of memory.",
-		"PANIC",
-		"    Make a shard end itself with a panic.",
-		"POPULATE <count> [<prefix> [<size>]]",
-		"    Create <count> string keys named <prefix>:<number>. Existing keys are kept.",
-		"PROTOCOL (" DEBUG_PROTOCOL_TYPES ")",
-		"    Answer with a reply of this type.",
-		"QUICKLIST-PACKED-THRESHOLD <size>",
-		"    Set from which size on list elements stand alone.",
-		"RELOAD [NOSAVE]",
-		"    The same after new checkpoints.",
-		"SEGFAULT",
-		"    Make a shard crash.",
-		"SET-ACTIVE-EXPIRE (0|1)",
-		"    Switch the search for expired keys off or on.",
-		"SLEEP <seconds>",
-		"    Make all shards sleep.",
-		"STRINGMATCH-LEN <pattern> <string>",
-		"    Return 1 if the glob-style pattern matches the string, else 0.",
-		"UNDO-BYTES <size>",
-		"    Set how much of what it changes a command can undo. 0: as much as ever.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "DEBUG", lines);
-}
-
 void proxy_debug_error(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	struct buf *out = client_reply(c);

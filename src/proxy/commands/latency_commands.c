@@ -11,28 +11,6 @@
 
 enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1, EVENT_ECHO_MAX = 128 };
 
-void proxy_latency_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"DOCTOR",
-		"    Explain the latency events.",
-		"GRAPH <event>",
-		"    Draw the samples of an event.",
-		"HISTOGRAM [<command> ...]",
-		"    Return how many calls of the commands took up to how many microseconds.",
-		"HISTORY <event>",
-		"    Return time and milliseconds of the samples of an event.",
-		"LATEST",
-		"    Return the latest sample of each event.",
-		"RESET [<event> ...]",
-		"    Forget the samples of some or all events.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "LATENCY", lines);
-}
-
 static uint64_t now_s(void)
 {
 	return (uint64_t)clockpage_now_us(proxy.clock) / 1000000;

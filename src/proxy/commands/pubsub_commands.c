@@ -31,23 +31,3 @@ void proxy_sunsubscribe(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	pubsub_unsubscribe(c, CHANNEL_SHARD, argc - 1, argv + 1);
 }
-
-void proxy_pubsub_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"CHANNELS [<pattern>]",
-		"    Return the channels with subscribers, or those that match <pattern>.",
-		"NUMPAT",
-		"    Return how many patterns clients are subscribed to.",
-		"NUMSUB [<channel> ...]",
-		"    Return how many subscribers the channels have, without patterns.",
-		"SHARDCHANNELS [<pattern>]",
-		"    Return the shard channels with subscribers, or those that match <pattern>.",
-		"SHARDNUMSUB [<shardchannel> ...]",
-		"    Return how many subscribers the shard channels have.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "PUBSUB", lines);
-}

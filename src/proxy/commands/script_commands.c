@@ -11,55 +11,6 @@
 
 #define BUSY "BUSY Redis is busy running a script. You can only call "
 
-void proxy_script_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"DEBUG (YES|SYNC|NO)",
-		"    Is refused: there is no debugger.",
-		"EXISTS <sha1> [<sha1> ...]",
-		"    Return whether the scripts are known, a 0 or 1 each.",
-		"FLUSH [ASYNC|SYNC]",
-		"    Forget all scripts.",
-		"KILL",
-		"    End the scripts that have been running for longer than busy-reply-threshold;",
-		"    what they have written is undone.",
-		"LOAD <script>",
-		"    Make a script known without running it, and return its SHA-1.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "SCRIPT", lines);
-}
-
-void proxy_function_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"LOAD [REPLACE] <FUNCTION CODE>",
-		"    Create a library.",
-		"DELETE <LIBRARY NAME>",
-		"    Delete a library and its functions.",
-		"LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-		"    Return the libraries and their functions.",
-		"STATS",
-		"    Return which function is running, and how many there are.",
-		"KILL",
-		"    End functions that have been running for longer than busy-reply-threshold",
-		"    and undo what they have written.",
-		"FLUSH [ASYNC|SYNC]",
-		"    Delete all libraries.",
-		"DUMP",
-		"    Return all libraries in the form that RESTORE takes.",
-		"RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
-		"    Create libraries: instead of all others, beside them (the default), or in",
-		"    place of those of the same names.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "FUNCTION", lines);
-}
-
 void proxy_script_debug(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;

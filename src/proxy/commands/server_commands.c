@@ -1,4 +1,4 @@
-/* Small commands about the server: TIME, ROLE, LOLWUT, DBSIZE, MONITOR, SHUTDOWN, OBJECT HELP. */
+/* Small commands about the server: TIME, ROLE, DBSIZE, MONITOR, SHUTDOWN. */
 #include <stdio.h>
 
 #include "bulkhead/base/log.h"
@@ -40,79 +40,6 @@ void proxy_dbsize(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argc;
 	(void)argv;
 	reply_int(c, (int64_t)stats_keys(c->db));
-}
-
-void proxy_object_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"ENCODING <key>",
-		"    Return how the value is stored.",
-		"FREQ <key>",
-		"    Return the use counter of the key, under an lfu policy.",
-		"IDLETIME <key>",
-		"    Return the seconds since the key was used.",
-		"REFCOUNT <key>",
-		"    Return the reference count of the value.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "OBJECT", lines);
-}
-
-/* ---- LOLWUT ---- */
-
-/* A ship with a compartment per shard; one that is not up is flooded. */
-static void draw_ship(struct buf *out)
-{
-	unsigned n = proxy.shard_count;
-	for (unsigned i = 0; i < n * 2 + 2; i++)
-		buf_append_str(out, " ");
-	buf_append_str(out, "|>\n  ");
-	for (unsigned i = 0; i < n; i++)
-		buf_append_str(out, i == n / 2 ? "__|_" : "____");
-	buf_append_str(out, "_\n\\ ");
-	for (unsigned i = 0; i < n; i++)
-		buf_append_str(out, proxy.shards[i].state == SHARD_UP ? "|   " : "|~~~");
-	buf_append_str(out, "| /\n~\\");
-	for (unsigned i = 0; i < n; i++)
-		buf_append_str(out, "|___");
-	buf_append_str(out, "|/~\n~~~");
-	for (unsigned i = 0; i < n; i++)
-		buf_append_str(out, "~~~~");
-	buf_append_str(out, "~~~\n\n");
-}
-
-/* VERSION's number and the sizes that follow it, of pictures that had any: those of versions 5
- * and 6. The pictures themselves are Redis' own, and ours is the same for all versions. */
-static bool lolwut_arguments_are_valid(uint32_t argc, const struct arg *argv)
-{
-	int64_t version, size;
-	if (argc < 3 || !arg_is(&argv[1], "version"))
-		return true;
-	if (!arg_int(&argv[2], INT64_MIN, INT64_MAX, &version))
-		return false;
-	uint32_t sizes = version == 5 ? 3 : version == 6 ? 2 : 0;
-	for (uint32_t i = 3; i < argc && i < 3 + sizes; i++) {
-		if (!arg_int(&argv[i], INT64_MIN, INT64_MAX, &size))
-			return false;
-	}
-	return true;
-}
-
-void proxy_lolwut(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	struct buf text;
-	if (!lolwut_arguments_are_valid(argc, argv)) {
-		client_error(c, "ERR value is not an integer or out of range");
-		return;
-	}
-	buf_init(&text);
-	draw_ship(&text);
-	buf_append_str(&text, "Bulkhead, speaking Redis ver. " REDIS_VERSION_SPOKEN "\n");
-	resp_write_verbatim(client_reply(c), c->resp, "txt", text.data, text.len);
-	client_reply_end(c);
-	buf_free(&text);
 }
 
 /* ---- MONITOR ---- */

@@ -10,24 +10,6 @@
 
 enum { DEFAULT_COUNT = 10 };
 
-void proxy_slowlog_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"GET [<count>]",
-		"    Return the newest entries (default: 10, -1 means all), each with its id,",
-		"    the time, the microseconds it took, the arguments, and the client's address",
-		"    and name.",
-		"LEN",
-		"    Return how many entries there are.",
-		"RESET",
-		"    Forget all entries.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "SLOWLOG", lines);
-}
-
 static uint64_t longest(void)
 {
 	return (uint64_t)proxy.settings.slowlog_max_len;

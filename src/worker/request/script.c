@@ -15,6 +15,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/info/info.h"
+#include "bulkhead/info/query.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
@@ -164,6 +165,13 @@ static void report(void *arg, struct exec *x)
 		struct checkpoints saves;
 		checkpoints_look(&node, &saves);
 		resp_write_int(x->reply, (int64_t)(checkpoints_last_ms(&node, &saves) / 1000));
+		return;
+	}
+	if (x->cmd->id != COMMAND_info) {
+		const struct query q = { &node, x->reply, x->resp, x->argc, x->argv };
+		const char *error = query_answer(x->cmd->id, &q);
+		if (error)
+			exec_error(x, error);
 		return;
 	}
 	struct buf text = { 0 };

@@ -6,10 +6,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/resp/writer.h"
-#include "commands.h"
 #include "docs/docs.h"
-#include "proxy.h"
-#include "reply/reply.h"
+#include "queries.h"
 
 enum { SPEC_KEYS_MAX = 8, SPEC_ARGS_MAX = 8 };
 
@@ -80,30 +78,6 @@ static void write_categories(struct buf *out, int resp, uint32_t categories)
 		n++;
 	}
 	resp_insert_head(out, at, resp, '~', n);
-}
-
-void proxy_command_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"(no subcommand)",
-		"    Describe all commands.",
-		"COUNT",
-		"    Return how many commands there are, without subcommands.",
-		"DOCS [<command> ...]",
-		"    Return documentation of some or all commands.",
-		"GETKEYS <command> [<arg> ...]",
-		"    Return the keys in a command line.",
-		"GETKEYSANDFLAGS <command> [<arg> ...]",
-		"    Return the keys in a command line and how they are used.",
-		"INFO [<command> ...]",
-		"    Describe some or all commands.",
-		"LIST [FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <pattern>)]",
-		"    Return the names of the commands and subcommands.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "COMMAND", lines);
 }
 
 /* ---- key specifications ---- */
@@ -402,55 +376,53 @@ static bool is_top_level(const struct command *cmd)
 	return cmd->parent < 0 && !(cmd->flags & CMD_INTERNAL);
 }
 
-static void reply_all(struct client *c)
+static void reply_all(const struct query *q)
 {
-	struct buf *out = client_reply(c);
+	struct buf *out = q->out;
 	size_t n = 0, at = out->len;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
 		if (is_top_level(&command_table[id])) {
-			write_info(out, c->resp, &command_table[id]);
+			write_info(out, q->resp, &command_table[id]);
 			n++;
 		}
 	}
-	resp_insert_head(out, at, c->resp, '*', n);
-	client_reply_end(c);
+	resp_insert_head(out, at, q->resp, '*', n);
 }
 
-void proxy_command(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_command(const struct query *q)
 {
-	(void)argc;
-	(void)argv;
-	reply_all(c);
+	reply_all(q);
+	return NULL;
 }
 
-void proxy_command_info(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_command_info(const struct query *q)
 {
-	if (argc == 2) {
-		reply_all(c);
-		return;
+	if (q->argc == 2) {
+		reply_all(q);
+		return NULL;
 	}
-	struct buf *out = client_reply(c);
-	resp_write_array_head(out, argc - 2);
-	for (uint32_t i = 2; i < argc; i++) {
-		const struct command *cmd = command_by_name((const char *)argv[i].ptr, argv[i].len);
+	struct buf *out = q->out;
+	resp_write_array_head(out, q->argc - 2);
+	for (uint32_t i = 2; i < q->argc; i++) {
+		const struct command *cmd =
+			command_by_name((const char *)q->argv[i].ptr, q->argv[i].len);
 		if (cmd)
-			write_info(out, c->resp, cmd);
+			write_info(out, q->resp, cmd);
 		else
-			resp_write_nil(out, c->resp);
+			resp_write_nil(out, q->resp);
 	}
-	client_reply_end(c);
+	return NULL;
 }
 
 /* ---- COUNT, LIST ---- */
 
-void proxy_command_count(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_command_count(const struct query *q)
 {
 	int64_t n = 0;
-	(void)argc;
-	(void)argv;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++)
 		n += is_top_level(&command_table[id]);
-	reply_int(c, n);
+	resp_write_int(q->out, n);
+	return NULL;
 }
 
 enum list_filter { LIST_ALL, LIST_MODULE, LIST_ACLCAT, LIST_PATTERN };
@@ -482,96 +454,75 @@ static bool is_listed(const struct command *cmd, enum list_filter filter, const 
 	return false;
 }
 
-void proxy_command_list(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_command_list(const struct query *q)
 {
 	enum list_filter filter = LIST_ALL;
-	if (argc == 5 && arg_is(&argv[2], "filterby")) {
-		filter = arg_is(&argv[3], "module")    ? LIST_MODULE
-			 : arg_is(&argv[3], "aclcat")  ? LIST_ACLCAT
-			 : arg_is(&argv[3], "pattern") ? LIST_PATTERN
-						       : LIST_ALL;
+	if (q->argc == 5 && arg_is(&q->argv[2], "filterby")) {
+		filter = arg_is(&q->argv[3], "module")    ? LIST_MODULE
+			 : arg_is(&q->argv[3], "aclcat")  ? LIST_ACLCAT
+			 : arg_is(&q->argv[3], "pattern") ? LIST_PATTERN
+							  : LIST_ALL;
 	}
-	if (argc != 2 && filter == LIST_ALL) {
-		client_error(c, "ERR syntax error");
-		return;
-	}
-	struct buf *out = client_reply(c);
+	if (q->argc != 2 && filter == LIST_ALL)
+		return "ERR syntax error";
+	struct buf *out = q->out;
 	size_t n = 0, at = out->len;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
-		if (is_listed(cmd, filter, argc == 5 ? &argv[4] : NULL)) {
+		if (is_listed(cmd, filter, q->argc == 5 ? &q->argv[4] : NULL)) {
 			resp_write_bulk_str(out, cmd->name);
 			n++;
 		}
 	}
-	resp_insert_head(out, at, c->resp, filter == LIST_ALL ? '~' : '*', n);
-	client_reply_end(c);
+	resp_insert_head(out, at, q->resp, filter == LIST_ALL ? '~' : '*', n);
+	return NULL;
 }
 
 /* ---- GETKEYS, GETKEYSANDFLAGS ---- */
 
-/* The keys of the command line in argv[2…]: NULL after an error was answered, else heap. */
-static struct key_ref *find_keys(struct client *c, uint32_t argc, const struct arg *argv,
-				 int *ret_n)
+static void write_keys(const struct query *q, const struct key_ref *keys, int n, bool with_flags)
 {
-	bool unknown_sub = false;
-	const struct command *cmd = command_find(argc - 2, argv + 2, &unknown_sub);
-	if (!cmd || unknown_sub) {
-		client_error(c, "ERR Invalid command specified");
-		return NULL;
-	}
-	if ((cmd->first_key == 0 && !cmd->find_keys) || (cmd->key_flags & KEY_NOT_KEY)) {
-		client_error(c, "ERR The command has no key arguments");
-		return NULL;
-	}
-	if (!command_arity_ok(cmd, argc - 2)) {
-		client_error(c, "ERR Invalid number of arguments specified for command");
-		return NULL;
-	}
-	struct key_ref *keys = mem_alloc(argc * sizeof(*keys));
-	int n = command_keys(cmd, argc - 2, argv + 2, keys, argc);
-	if (n < 0 && (cmd->flags & CMD_NO_MANDATORY_KEYS))
-		n = 0;
-	if (n == 0 && (cmd->flags & CMD_NO_MANDATORY_KEYS)) {
-		*ret_n = 0;
-		return keys;
-	}
-	if (n <= 0 || (uint32_t)n > argc) {
-		mem_free(keys);
-		client_error(c, n == 0 ? "ERR The command has no key arguments"
-				       : "ERR Invalid arguments specified for command");
-		return NULL;
-	}
-	*ret_n = n;
-	return keys;
-}
-
-static void reply_keys(struct client *c, uint32_t argc, const struct arg *argv, bool with_flags)
-{
-	int n;
-	struct key_ref *keys = find_keys(c, argc, argv, &n);
-	if (!keys)
-		return;
-	struct buf *out = client_reply(c);
-	resp_write_array_head(out, (size_t)n);
+	resp_write_array_head(q->out, (size_t)n);
 	for (int i = 0; i < n; i++) {
-		const struct arg *key = &argv[2 + keys[i].index];
+		const struct arg *key = &q->argv[2 + keys[i].index];
 		if (with_flags)
-			resp_write_array_head(out, 2);
-		resp_write_bulk(out, key->ptr, key->len);
+			resp_write_array_head(q->out, 2);
+		resp_write_bulk(q->out, key->ptr, key->len);
 		if (with_flags)
-			write_words(out, c->resp, key_words, keys[i].flags);
+			write_words(q->out, q->resp, key_words, keys[i].flags);
 	}
-	client_reply_end(c);
+}
+
+/* The keys of the command line in argv[2…]. */
+static const char *reply_keys(const struct query *q, bool with_flags)
+{
+	const char *error = NULL, *no_keys = "ERR The command has no key arguments";
+	bool unknown_sub = false;
+	const struct command *cmd = command_find(q->argc - 2, q->argv + 2, &unknown_sub);
+	if (!cmd || unknown_sub)
+		return "ERR Invalid command specified";
+	if ((cmd->first_key == 0 && !cmd->find_keys) || (cmd->key_flags & KEY_NOT_KEY))
+		return no_keys;
+	if (!command_arity_ok(cmd, q->argc - 2))
+		return "ERR Invalid number of arguments specified for command";
+	struct key_ref *keys = mem_alloc(q->argc * sizeof(*keys));
+	int n = command_keys(cmd, q->argc - 2, q->argv + 2, keys, q->argc);
+	if (n <= 0 && (cmd->flags & CMD_NO_MANDATORY_KEYS))
+		write_keys(q, keys, 0, with_flags);
+	else if (n <= 0 || (uint32_t)n > q->argc)
+		error = n == 0 ? no_keys : "ERR Invalid arguments specified for command";
+	else
+		write_keys(q, keys, n, with_flags);
 	mem_free(keys);
+	return error;
 }
 
-void proxy_command_getkeys(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_command_getkeys(const struct query *q)
 {
-	reply_keys(c, argc, argv, false);
+	return reply_keys(q, false);
 }
 
-void proxy_command_getkeysandflags(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_command_getkeysandflags(const struct query *q)
 {
-	reply_keys(c, argc, argv, true);
+	return reply_keys(q, true);
 }

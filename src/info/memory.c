@@ -2,34 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/info/totals.h"
 #include "bulkhead/resp/writer.h"
-#include "budget.h"
-#include "commands.h"
-#include "proxy.h"
-#include "reply/reply.h"
-#include "stats/stats.h"
+#include "queries.h"
 
 #define MIB (1024.0 * 1024.0)
-
-void proxy_memory_help(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	static const char *const lines[] = {
-		"DOCTOR",
-		"    Look for memory problems.",
-		"MALLOC-STATS",
-		"    Return figures of the allocators of all processes.",
-		"PURGE",
-		"    Give free memory back to the system.",
-		"STATS",
-		"    Return how memory is used.",
-		"USAGE <key> [SAMPLES <count>]",
-		"    Return the bytes that a key takes with its value.",
-		NULL,
-	};
-	(void)argc;
-	(void)argv;
-	reply_help(c, "MEMORY", lines);
-}
 
 static double percent(uint64_t part, uint64_t whole)
 {
@@ -58,15 +35,13 @@ static void put_double(struct map *m, const char *name, double v)
 	m->n++;
 }
 
-void proxy_memory_stats(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_memory_stats(const struct query *q)
 {
 	struct totals t;
 	uint64_t keys = 0;
-	struct map m = { .out = client_reply(c), .resp = c->resp };
+	struct map m = { .out = q->out, .resp = q->resp };
 	size_t at = m.out->len;
-	(void)argc;
-	(void)argv;
-	totals_sum(stats_view(), &t);
+	totals_sum(q->node, &t);
 	for (unsigned db = 0; db < BH_DBS; db++)
 		keys += t.keys[db];
 	put_int(&m, "peak.allocated", t.used_memory_peak);
@@ -87,43 +62,44 @@ void proxy_memory_stats(struct client *c, uint32_t argc, const struct arg *argv)
 	put_int(&m, "allocator.active", t.active_bytes);
 	put_int(&m, "allocator.resident", t.resident_bytes);
 	put_int(&m, "replies.unread", t.shard.reply_bytes);
-	put_int(&m, "node.limit", proxy.clock->memory.limit);
-	put_int(&m, "node.used", proxy.clock->memory.used);
+	put_int(&m, "node.limit", q->node->clock->memory.limit);
+	put_int(&m, "node.used", q->node->clock->memory.used);
 	if (t.used_memory)
 		put_double(&m, "fragmentation", (double)t.resident_bytes / (double)t.used_memory);
 	put_int(&m, "fragmentation.bytes",
 		t.resident_bytes > t.used_memory ? t.resident_bytes - t.used_memory : 0);
-	resp_insert_head(m.out, at, c->resp, '%', m.n);
-	client_reply_end(c);
+	resp_insert_head(m.out, at, q->resp, '%', m.n);
+	return NULL;
 }
 
 /* ---- DOCTOR ---- */
 
-static unsigned look(const struct totals *t, struct buf *text)
+static unsigned look(const struct node_view *node, const struct totals *t, struct buf *text)
 {
 	unsigned found = 0;
-	uint64_t limit = proxy.settings.maxmemory;
+	bool is_full = node_memory_room(&node->clock->memory, NODE_FULL_PERCENT) < 0;
+	uint64_t limit = node->settings->maxmemory;
 	if (limit && t->shard.used_memory_dataset > limit / 100 * 90) {
 		buf_printf(text, "- The data takes %.0f %% of maxmemory. At 100 %% %s.\n",
 			   percent(t->shard.used_memory_dataset, limit),
-			   proxy.settings.maxmemory_policy == POLICY_NOEVICTION
+			   node->settings->maxmemory_policy == POLICY_NOEVICTION
 				   ? "writes are rejected (maxmemory-policy is noeviction)"
 				   : "keys are evicted (maxmemory-policy)");
 		found++;
 	}
-	if (limit == 0 && proxy.clock->memory.limit == 0) {
+	if (limit == 0 && node->clock->memory.limit == 0) {
 		buf_append_str(text,
 			       "- maxmemory and node-memory are 0: nothing keeps the data from "
 			       "taking all memory, and then the kernel kills a process.\n");
 		found++;
 	}
-	if (budget_is_tight()) {
+	if (node_memory_room(&node->clock->memory, NODE_TIGHT_PERCENT) < 0) {
 		buf_printf(
 			text,
 			"- All processes together take %.1f MiB, more than %d %% of node-memory. "
 			"The data cannot grow%s.\n",
-			(double)proxy.clock->memory.used / MIB, NODE_TIGHT_PERCENT,
-			budget_is_full() ? ", and only reads and deletions are accepted" : "");
+			(double)node->clock->memory.used / MIB, NODE_TIGHT_PERCENT,
+			is_full ? ", and only reads and deletions are accepted" : "");
 		found++;
 	}
 	if (t->resident_bytes > t->used_memory + t->used_memory / 2 &&
@@ -152,31 +128,27 @@ static unsigned look(const struct totals *t, struct buf *text)
 	return found;
 }
 
-void proxy_memory_doctor(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_memory_doctor(const struct query *q)
 {
 	struct totals t;
 	struct buf text;
-	(void)argc;
-	(void)argv;
-	totals_sum(stats_view(), &t);
+	totals_sum(q->node, &t);
 	buf_init(&text);
-	if (look(&t, &text) == 0)
+	if (look(q->node, &t, &text) == 0)
 		buf_append_str(&text, "No memory problem was found.\n");
-	resp_write_verbatim(client_reply(c), c->resp, "txt", text.data, text.len);
-	client_reply_end(c);
+	resp_write_verbatim(q->out, q->resp, "txt", text.data, text.len);
 	buf_free(&text);
+	return NULL;
 }
 
 /* ---- MALLOC-STATS ---- */
 
-void proxy_memory_malloc_stats(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_memory_malloc_stats(const struct query *q)
 {
 	struct buf text;
-	(void)argc;
-	(void)argv;
 	buf_init(&text);
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		const struct shard_stats *st = &proxy.shards[s].page->stats;
+	for (unsigned s = 0; s < q->node->shard_count; s++) {
+		const struct shard_stats *st = &q->node->shards[s]->stats;
 		buf_printf(&text,
 			   "shard %u: used %llu dataset %llu peak %llu resident %llu share %llu\n",
 			   s, (unsigned long long)st->used_memory,
@@ -185,19 +157,19 @@ void proxy_memory_malloc_stats(struct client *c, uint32_t argc, const struct arg
 			   (unsigned long long)st->resident_bytes,
 			   (unsigned long long)st->maxmemory_share);
 	}
-	for (unsigned i = 0; i < proxy.page_count; i++) {
-		const struct proxy_stats *st = &proxy.pages[i]->stats;
+	for (unsigned i = 0; i < q->node->proxy_count; i++) {
+		const struct proxy_stats *st = &q->node->proxies[i]->stats;
 		buf_printf(&text,
 			   "proxy %u: used %llu peak %llu resident %llu clients %llu slab %llu "
 			   "slab-peak %llu\n",
-			   proxy.page_slot[i], (unsigned long long)st->used_memory,
+			   q->node->proxies[i]->slot, (unsigned long long)st->used_memory,
 			   (unsigned long long)st->used_memory_peak,
 			   (unsigned long long)st->resident_bytes,
 			   (unsigned long long)st->client_memory_bytes,
 			   (unsigned long long)st->slab_bytes_used,
 			   (unsigned long long)st->slab_bytes_peak);
 	}
-	resp_write_verbatim(client_reply(c), c->resp, "txt", text.data, text.len);
-	client_reply_end(c);
+	resp_write_verbatim(q->out, q->resp, "txt", text.data, text.len);
 	buf_free(&text);
+	return NULL;
 }

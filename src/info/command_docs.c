@@ -1,9 +1,7 @@
 /* COMMAND DOCS: the documentation columns of the command table, and docs/. */
 #include "bulkhead/resp/writer.h"
-#include "commands.h"
 #include "docs/docs.h"
-#include "proxy.h"
-#include "reply/reply.h"
+#include "queries.h"
 
 static const char *const type_names[] = {
 	[ARG_KEY] = "key",          [ARG_STRING] = "string",   [ARG_INTEGER] = "integer",
@@ -160,23 +158,24 @@ static void write_docs(struct buf *out, int resp, const struct command *cmd)
 	map_end(&m);
 }
 
-void proxy_command_docs(struct client *c, uint32_t argc, const struct arg *argv)
+const char *query_command_docs(const struct query *q)
 {
-	struct map m = map_begin(client_reply(c), c->resp);
-	for (unsigned id = 0; argc == 2 && id < COMMAND__COUNT; id++) {
+	struct map m = map_begin(q->out, q->resp);
+	for (unsigned id = 0; q->argc == 2 && id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
 		if (cmd->parent >= 0 || (cmd->flags & CMD_INTERNAL))
 			continue;
-		write_docs(m.out, c->resp, cmd);
+		write_docs(m.out, q->resp, cmd);
 		m.pairs++;
 	}
-	for (uint32_t i = 2; i < argc; i++) {
-		const struct command *cmd = command_by_name((const char *)argv[i].ptr, argv[i].len);
+	for (uint32_t i = 2; i < q->argc; i++) {
+		const struct command *cmd =
+			command_by_name((const char *)q->argv[i].ptr, q->argv[i].len);
 		if (!cmd)
 			continue;
-		write_docs(m.out, c->resp, cmd);
+		write_docs(m.out, q->resp, cmd);
 		m.pairs++;
 	}
 	map_end(&m);
-	client_reply_end(c);
+	return NULL;
 }

@@ -7,8 +7,8 @@
  * KEY("key", 0), INTEGER("offset", .token = "X"), ONEOF("mode", .args = ARGS(…)); names, types and
  * tokens are Redis' own, because programs read them. A change names what came with a version.
  */
-#ifndef BULKHEAD_PROXY_DOCS_DOCS_H
-#define BULKHEAD_PROXY_DOCS_DOCS_H
+#ifndef BULKHEAD_INFO_DOCS_DOCS_H
+#define BULKHEAD_INFO_DOCS_DOCS_H
 
 #include <stdbool.h>
 #include <stdint.h>

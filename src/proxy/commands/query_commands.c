@@ -1,0 +1,28 @@
+/* Commands that info/query.h answers. */
+#include "bulkhead/info/query.h"
+#include "commands.h"
+#include "proxy.h"
+#include "reply/reply.h"
+#include "stats/stats.h"
+
+static void answer(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
+{
+	struct buf out = { 0 };
+	const char *error =
+		query_answer(id, &(struct query){ stats_view(), &out, c->resp, argc, argv });
+	if (error) {
+		client_error(c, error);
+		return;
+	}
+	buf_append(client_reply(c), out.data, out.len);
+	client_reply_end(c);
+	buf_free(&out);
+}
+
+#define DEFINE(row) \
+	void proxy_##row(struct client *c, uint32_t argc, const struct arg *argv) \
+	{ \
+		answer(c, COMMAND_##row, argc, argv); \
+	}
+QUERY_ROWS(DEFINE)
+CLUSTER_ROWS(DEFINE)
