@@ -13,7 +13,8 @@ justid full and or xor not overflow wrap set u8 i5 refresh idx len minmatchlen w
 nan * > $ - + ( [ (1 [a ~ = a b c d e f {a}b {b}c #""".split()
 # They end or silence the connection or the server, or take what other tests have.
 LEFT_OUT = {"shutdown", "monitor", "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe", "quit", "reset", "hello", "debug", "client", "auth",
-            "config", "function", "script", "select", "swapdb", "wait", "waitaof", "asking", "readonly", "readwrite"}
+            "config", "function", "script", "select", "swapdb", "wait", "waitaof", "asking", "readonly", "readwrite",
+            "sync", "save"}
 
 
 def tokens(docs):
