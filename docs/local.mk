@@ -55,6 +55,7 @@ EXTRA_DIST += \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
 	docs/adr/0037-saving-without-a-wal.md \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
+	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/models.md

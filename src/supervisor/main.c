@@ -197,6 +197,8 @@ int main(int argc, char **argv, char **envp)
 	notify_open();
 	if (nodepage_is_kept())
 		hold_begin();
+	else
+		hold_end();
 	sup = mem_calloc(1, sizeof(*sup));
 	options_parse(&sup->options, argc, argv);
 	load_settings(sup);
@@ -205,6 +207,8 @@ int main(int argc, char **argv, char **envp)
 	create_node(sup);
 	hold_end();
 	code = node_run(sup);
+	if (escrow_is_all_durable(sup))
+		nodepage_note_saved(sup);
 	listeners_close(sup);
 	loader_close(sup);
 	archiver_close(sup);

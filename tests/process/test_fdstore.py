@@ -300,14 +300,11 @@ def test_crash_list_and_quarantine_are_kept(service):
 
 
 def assert_held(cluster, words):
-    """The start fails, says why, and waits with the data."""
+    """The start fails with its cause, and with the status after which systemd retries and keeps the store."""
     cluster.launch()
-    await_event("it says why", lambda: words in cluster.log())
+    assert cluster.process.wait(60) == 75
+    assert words in cluster.log() and "data is still kept" in cluster.log()
     await_event("the manager hears of it", lambda: cluster.manager.has_said("STATUS=Failed, keeping the data: "))
-    assert "EXTEND_TIMEOUT_USEC=30000000" in cluster.manager.has_said("STATUS=Failed")
-    assert cluster.process.poll() is None and "data is still in shared memory" in cluster.log()
-    cluster.process.terminate()
-    assert cluster.process.wait(60) == -signal.SIGTERM
     cluster.manager.settle()
     cluster.manager.messages.clear()
 
@@ -339,6 +336,46 @@ def test_what_does_not_fit_is_refused_and_kept(service):
     assert cluster.client().mget([f"k{i}" for i in range(100)]) == [str(i) for i in range(100)]
     assert [n for n in cluster.manager.names() if not n.startswith("requests")] == \
         [n for n in names if not n.startswith("requests")]
+
+
+@pytest.mark.parametrize("change", ["shards", "proxies", "arena-gib", "abi"])
+def test_what_does_not_fit_is_recovered_from_disk_after_a_graceful_stop(service, change):
+    cluster = service(shards=2, proxies=2, arena_gib=2, appendonly="yes")
+    cluster.client().mset({f"k{i}": i for i in range(100)})
+    assert cluster.stop() == 0
+    cluster.manager.settle()
+    if change == "abi":
+        os.pwrite(dict(cluster.manager.store)["node"], (1).to_bytes(4, "little"), 8)
+    cluster.shards += change == "shards"
+    cluster.proxies -= change == "proxies"
+    cluster.settings["arena_gib"] += change == "arena-gib"
+    for took_over in (False, True):
+        cluster.start_again()
+        assert cluster.status()["took_over"] == took_over and len(starts(cluster)) == cluster.shards
+        assert cluster.client().mget([f"k{i}" for i in range(100)]) == [str(i) for i in range(100)]
+        assert cluster.stop() == 0
+    assert len(set(cluster.manager.names())) == len(cluster.manager.names())
+
+
+def test_memory_is_kept_unless_the_files_can_replace_it(service):
+    cluster = service(shards=2, proxies=1, appendonly="yes")
+    cluster.expect_errors(r".")
+    assert cluster.stop() == 0
+    cluster.start_again()
+    cluster.client().mset({f"k{i}": i for i in range(100)})
+    kill_all(cluster, make_rng())
+    cluster.shards = 3
+    assert_held(cluster, "only after a graceful shutdown")
+    cluster.shards = 2
+    cluster.start_again()
+    assert cluster.client().save() and cluster.stop() == 0
+    for checkpoint in cluster.directory.glob("wal/shard-0/*.checkpoint"):
+        checkpoint.write_bytes(checkpoint.read_bytes()[:-50])
+    cluster.shards = 3
+    assert_held(cluster, "set shards back to 2")
+    cluster.shards = 2
+    cluster.start_again()
+    assert cluster.client().mget([f"k{i}" for i in range(100)]) == [str(i) for i in range(100)]
 
 
 def test_more_proxies_and_automatic_values_fit(service):

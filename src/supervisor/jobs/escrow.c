@@ -47,6 +47,7 @@ struct escrow_agent {
 	uint64_t next_ms;    /* none is started before */
 	uint64_t finish_ms;  /* when the node ends at the latest; 0: it does not yet */
 	bool has_finished;
+	bool has_saved_last; /* the agent that ran after all roles had ended has succeeded */
 };
 
 static void on_message(void *arg, struct control_message *msg)
@@ -103,6 +104,7 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)a->pid, info.si_status);
 	if (info.si_status != 0)
 		note_failure(a);
+	a->has_saved_last = a->order.is_last && info.si_status == 0;
 	channel_finish(&a->channel);
 	ev_io_stop(loop, &a->death);
 	close(a->pidfd);
@@ -297,4 +299,15 @@ bool escrow_finish(struct supervisor *sup)
 		start(a, 0);
 	a->has_finished = a->pid == 0 || clock_mono_ms() >= a->finish_ms;
 	return !a->has_finished;
+}
+
+bool escrow_is_all_durable(const struct supervisor *sup)
+{
+	for (uint32_t s = 0; s < sup->shards; s++) {
+		const struct log_words *log = read_words(sup, s);
+
+		if (sup->worker[s].start.mode != START_WARM || !log || log->synced != log->end)
+			return false;
+	}
+	return logswitch_has_all(sup) && (is_all_final(sup) || sup->escrow->has_saved_last);
 }

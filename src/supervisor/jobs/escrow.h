@@ -19,5 +19,7 @@ void escrow_discharge(const struct supervisor *sup);
 /* All roles have ended. True: what they have left is being saved, and node_helper_ended() is called
  * after that. */
 bool escrow_finish(struct supervisor *sup);
+/* After that: true if recovery from the files would restore everything that is in memory. */
+bool escrow_is_all_durable(const struct supervisor *sup);
 
 #endif

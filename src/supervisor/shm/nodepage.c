@@ -11,6 +11,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/log/names.h"
 #include "bulkhead/store/arena.h"
 
 #include "supervisor.h"
@@ -68,8 +69,7 @@ static bool is_number_changed(const char *name, uint64_t is, uint64_t wanted, co
 {
 	if (is == wanted)
 		return false;
-	snprintf(reason, size,
-		 "%s is %llu%s, but the data in memory was created with %llu%s: set it back", name,
+	snprintf(reason, size, "%s is %llu%s, but the data in memory was created with %llu%s", name,
 		 (unsigned long long)wanted, unit, (unsigned long long)is, unit);
 	return true;
 }
@@ -86,8 +86,7 @@ bool nodepage_refuses(const struct nodepage *page, const struct node_shape *want
 	if (page->abi != BH_ABI || page->layout_hash != layout_hash) {
 		snprintf(reason, size,
 			 "the data in memory was created by another version of Bulkhead (abi "
-			 "%u, layout %016llx; this is abi %u, layout %016llx): reinstall that "
-			 "version",
+			 "%u, layout %016llx; this is abi %u, layout %016llx)",
 			 page->abi, (unsigned long long)page->layout_hash, BH_ABI,
 			 (unsigned long long)layout_hash);
 		return true;
@@ -120,14 +119,17 @@ static struct node_shape shape_of(const struct settings *s)
 }
 
 /* "auto" leaves the choice to us, and what lies in memory has chosen. */
-static void follow_shape(struct settings *s, const struct node_shape *shape)
+static struct node_shape shape_wanted(const struct settings *s, const struct node_shape *kept)
 {
+	struct node_shape shape = shape_of(s);
+
 	if (s->is_auto[SETTING_ID_shards])
-		s->shards = (int)shape->shards;
+		shape.shards = kept->shards;
 	if (s->is_auto[SETTING_ID_proxies])
-		s->proxies = (int)shape->proxies;
+		shape.proxies = kept->proxies;
 	if (s->is_auto[SETTING_ID_arena_gib])
-		s->arena_gib = (int)(shape->arena_bytes >> 30);
+		shape.arena_bytes = kept->arena_bytes;
+	return shape;
 }
 
 /* ---- the lifeline --------------------------------------------------------------------------- */
@@ -208,6 +210,19 @@ static void make_page(struct supervisor *sup)
 		nodepage_tear(sup, STORE_NAME, err);
 }
 
+static uint32_t page_state(const struct supervisor *sup)
+{
+	return atomic_load_explicit(&sup->segments.node_map->state, memory_order_acquire);
+}
+
+static void drop_page(struct supervisor *sup)
+{
+	region_unmap(sup->segments.node_map, NODEPAGE_BYTES);
+	close(sup->lifeline_fd);
+	close(sup->segments.node);
+	(void)fdstore_remove(STORE_NAME, true);
+}
+
 /* The earlier node's page, if it has anything to take over. */
 static bool take_page(struct supervisor *sup)
 {
@@ -221,24 +236,35 @@ static bool take_page(struct supervisor *sup)
 	sup->segments.node = fd;
 	await_end_of_earlier_node(sup);
 	map_page(sup);
-	state = atomic_load_explicit(&sup->segments.node_map->state, memory_order_acquire);
-	if (state == NODEPAGE_WHOLE)
+	state = page_state(sup);
+	if (state == NODEPAGE_WHOLE || state == NODEPAGE_SAVED)
 		return true;
 	if (state == NODEPAGE_TORN)
 		log_error("the service manager did not keep all of the previous instance's "
 			  "memory (is FileDescriptorStoreMax large enough?): %s",
 			  sup->settings.appendonly ? "recovering the data from disk"
 						   : "its data is LOST, starting empty");
-	region_unmap(sup->segments.node_map, NODEPAGE_BYTES);
-	close(sup->lifeline_fd);
-	close(fd);
-	(void)fdstore_remove(STORE_NAME, true);
+	drop_page(sup);
 	return false;
 }
 
 bool nodepage_is_kept(void)
 {
 	return fdstore_has(STORE_NAME);
+}
+
+/* Resharding is the step that can fail, so the memory is dropped only after it. */
+static void recover_instead(struct supervisor *sup, const char *reason)
+{
+	if (page_state(sup) != NODEPAGE_SAVED || !sup->settings.appendonly ||
+	    log_count_shards(sup->dir_fd) == 0)
+		fatal(EX_CONFIG,
+		      "%s; this can change only after a graceful shutdown with appendonly = yes",
+		      reason);
+	log_info("%s: recovering from disk", reason);
+	logfiles_open(sup);
+	drop_page(sup);
+	make_page(sup);
 }
 
 bool nodepage_open(struct supervisor *sup)
@@ -251,11 +277,15 @@ bool nodepage_open(struct supervisor *sup)
 		make_page(sup);
 		return false;
 	}
-	follow_shape(&sup->settings, &sup->segments.node_map->shape);
-	wanted = shape_of(&sup->settings);
+	wanted = shape_wanted(&sup->settings, &sup->segments.node_map->shape);
 	if (nodepage_refuses(sup->segments.node_map, &wanted, arena_layout_hash(), reason,
-			     sizeof(reason)))
-		fatal(EX_CONFIG, "%s", reason);
+			     sizeof(reason))) {
+		recover_instead(sup, reason);
+		return false;
+	}
+	sup->settings.shards = (int)wanted.shards;
+	sup->settings.proxies = (int)wanted.proxies;
+	sup->settings.arena_gib = (int)(wanted.arena_bytes >> 30);
 	log_info("taking over the shared memory of the previous instance (%u shards)",
 		 sup->segments.node_map->shape.shards);
 	return true;
@@ -266,8 +296,15 @@ void nodepage_complete(struct supervisor *sup)
 	struct nodepage *page = sup->segments.node_map;
 
 	page->shape.proxies = sup->proxies;
-	if (atomic_load_explicit(&page->state, memory_order_relaxed) == NODEPAGE_NEW)
+	if (!nodepage_is_torn(sup))
 		atomic_store_explicit(&page->state, NODEPAGE_WHOLE, memory_order_release);
+}
+
+void nodepage_note_saved(struct supervisor *sup)
+{
+	if (page_state(sup) == NODEPAGE_WHOLE)
+		atomic_store_explicit(&sup->segments.node_map->state, NODEPAGE_SAVED,
+				      memory_order_release);
 }
 
 bool nodepage_is_torn(const struct supervisor *sup)

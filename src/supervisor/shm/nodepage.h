@@ -30,6 +30,7 @@ enum nodepage_state {
 	NODEPAGE_NEW,   /* some are not made yet: nobody has written anything into any */
 	NODEPAGE_WHOLE, /* all of them are in the store */
 	NODEPAGE_TORN,  /* the store has refused some that are in use */
+	NODEPAGE_SAVED, /* whole, and the server has stopped with all data durable in its files */
 };
 
 /* Settings that shape the segments. */
@@ -88,13 +89,17 @@ bool nodepage_is_kept(void);
 /*
  * At the start, before anything else is made: takes the page that came back, or makes one. Waits
  * until no process of the earlier node is left. Brings sup->settings into line where they leave the
- * choice to us. Returns true if the earlier node's segments are to be taken over; fatal if they
- * should be but do not fit.
+ * choice to us. Returns true if the earlier node's segments are to be taken over; if they do
+ * not fit, they are dropped if the files hold the same data, and otherwise that is fatal.
  */
 bool nodepage_open(struct supervisor *sup);
 
 /* From now on the next supervisor takes over. */
 void nodepage_complete(struct supervisor *sup);
+
+/* All processes have exited and all data is durable: a next supervisor that cannot use the
+ * segments may recover from the files instead. */
+void nodepage_note_saved(struct supervisor *sup);
 
 /* Something in use is not in the store: the next supervisor will not take over. */
 void nodepage_tear(struct supervisor *sup, const char *name, int err);

@@ -1,5 +1,6 @@
 #include "systemd/hold.h"
 
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
@@ -7,28 +8,25 @@
 
 #include "systemd/notify.h"
 
-enum { ASK_EVERY_S = 10 };
-
-/* Signals still have their default action at the start, so SIGTERM ends this, and systemctl restart
- * begins anew with the same descriptors. */
-static void wait_for_operator(const char *text)
+static void exit_for_retry(const char *text)
 {
-	log_error("startup failed, but the previous instance's data is still in shared memory. "
-		  "Fix the cause, then run systemctl restart. To discard that memory and recover "
-		  "from disk, run systemctl stop, then start");
-	for (;;) {
-		notify_send("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Failed, keeping the data: %.400s",
-			    3 * ASK_EVERY_S * 1000000, text);
-		sleep(ASK_EVERY_S);
-	}
+	log_error("startup failed, but the data is still kept in memory, and systemd retries until "
+		  "the cause is fixed; `systemctl stop` discards the memory");
+	notify_send("STATUS=Failed, keeping the data: %.400s", text);
+	_exit(EX_TEMPFAIL);
+}
+
+static void report_failure(const char *text)
+{
+	notify_send("STATUS=Failed: %.400s", text);
 }
 
 void hold_begin(void)
 {
-	fatal_set_hook(wait_for_operator);
+	fatal_set_hook(exit_for_retry);
 }
 
 void hold_end(void)
 {
-	fatal_set_hook(NULL);
+	fatal_set_hook(report_failure);
 }

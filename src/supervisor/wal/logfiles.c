@@ -92,6 +92,10 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 	close(pidfd);
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
+	if (WIFSIGNALED(status))
+		log_error("bulkhead-export was killed by signal %d; if memory ran out, stop and "
+			  "start the service: a restart keeps the old data in memory meanwhile",
+			  WTERMSIG(status));
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
 		fatal(EX_CONFIG,
 		      "cannot reshard to %s shards: fix the error above, or set shards back to %u",
