@@ -15,6 +15,8 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/lines.h \
 	include/bulkhead/base/list.h \
 	include/bulkhead/base/log.h \
+	include/bulkhead/base/logfile.h \
+	include/bulkhead/base/machine.h \
 	include/bulkhead/base/mem.h \
 	include/bulkhead/base/net.h \
 	include/bulkhead/base/newfile.h \

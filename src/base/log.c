@@ -4,31 +4,62 @@
  * Everything a line needs is on the stack, because panic() logs when the heap may be damaged. The
  * text often quotes what a client or a peer sent, so it is escaped: a line feed in a key name must
  * not start what looks like a line of ours, and an escape character must not reach a terminal.
+ *
+ * If standard error is the systemd journal, which adds its own timestamp, a line starts with its
+ * syslog priority instead (sd-daemon(3)).
  */
 #include "bulkhead/base/log.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "bulkhead/base/logfile.h"
 
 #define LOG_IDENT_MAX 48
 
 enum log_level log_threshold = LOG_LEVEL_INFO;
 
 static char log_ident[LOG_IDENT_MAX] = "bulkhead";
+static bool is_journal;
+static const char *followed_path; /* NULL: standard error is never reopened here */
 
 static const char *const level_names[] = {
 	[LOG_LEVEL_DEBUG] = "debug", [LOG_LEVEL_INFO] = "info",   [LOG_LEVEL_WARN] = "warning",
 	[LOG_LEVEL_ERROR] = "error", [LOG_LEVEL_PANIC] = "panic",
 };
 
+static const int level_priorities[] = {
+	[LOG_LEVEL_DEBUG] = 7, [LOG_LEVEL_INFO] = 6,  [LOG_LEVEL_WARN] = 4,
+	[LOG_LEVEL_ERROR] = 3, [LOG_LEVEL_PANIC] = 2,
+};
+
 /* What replaces the rest of a text that is too long. */
 static const char ellipsis[] = "...";
 
+/* The variable alone is not enough: it is inherited past redirections (systemd.exec(5)). */
+static bool is_stderr_journal(void)
+{
+	const char *stream = getenv("JOURNAL_STREAM");
+	char own[48];
+	struct stat st;
+
+	if (!stream || fstat(STDERR_FILENO, &st) != 0)
+		return false;
+	snprintf(own, sizeof(own), "%llu:%llu", (unsigned long long)st.st_dev,
+		 (unsigned long long)st.st_ino);
+	return strcmp(stream, own) == 0;
+}
+
 void log_open(const char *role, int slot)
 {
+	is_journal = is_stderr_journal();
 	if (slot < 0)
 		snprintf(log_ident, sizeof(log_ident), "bulkhead-%s", role);
 	else
@@ -40,6 +71,33 @@ void log_set_level(enum log_level level)
 	log_threshold = level;
 }
 
+void logfile_adopt(int fd)
+{
+	if (dup3(fd, STDERR_FILENO, 0) >= 0)
+		is_journal = false;
+}
+
+int logfile_reopen(const char *path)
+{
+	struct stat named, own;
+	int fd;
+
+	if (stat(path, &named) == 0 && fstat(STDERR_FILENO, &own) == 0 &&
+	    named.st_dev == own.st_dev && named.st_ino == own.st_ino)
+		return 0;
+	fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, 0640);
+	if (fd < 0)
+		return -errno;
+	logfile_adopt(fd);
+	close(fd);
+	return 1;
+}
+
+void logfile_follow(void)
+{
+	followed_path = getenv(LOGFILE_ENVIRONMENT);
+}
+
 /* Writes time, process and level to `line`; they are short, so they always fit. */
 static size_t put_prefix(char *line, enum log_level level)
 {
@@ -47,6 +105,9 @@ static size_t put_prefix(char *line, enum log_level level)
 	struct tm tm = { 0 };
 	size_t n;
 
+	if (is_journal)
+		return (size_t)snprintf(line, LOG_LINE_MAX, "<%d>%s %s: ", level_priorities[level],
+					log_ident, level_names[level]);
 	clock_gettime(CLOCK_REALTIME, &now);
 	gmtime_r(&now.tv_sec, &tm);
 	n = strftime(line, LOG_LINE_MAX, "%Y-%m-%dT%H:%M:%S", &tm);
@@ -124,6 +185,8 @@ void log_write(enum log_level level, const char *fmt, ...)
 
 	n = put_text(line, n, text);
 	line[n++] = '\n';
+	if (followed_path)
+		(void)logfile_reopen(followed_path);
 	do {
 		written = write(STDERR_FILENO, line, n);
 	} while (written < 0 && errno == EINTR);

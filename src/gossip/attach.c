@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/base/rand.h"
@@ -157,6 +158,9 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 	case CONTROL_DIALER:
 		dial_attach(g, msg->fd);
 		return true;
+	case CONTROL_STDERR:
+		logfile_adopt(msg->fd);
+		return false;
 	case CONTROL_STOP:
 		g->is_stopping = true;
 		return false;

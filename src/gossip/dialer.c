@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/net.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/peers.h"
@@ -62,6 +63,7 @@ int main(int argc, char **argv)
 	static struct target targets[PEERS_MAX];
 	char reason[SETTINGS_REASON_MAX], request[PEER_TEXT_SIZE];
 	log_open("dialer", -1);
+	logfile_follow();
 	int count = argc == 2 ? peers_parse(argv[1], peers, reason) : -1;
 	if (count < 0)
 		fatal(EX_USAGE, "usage: bulkhead-dialer PEERS (started by bulkheadd)");

@@ -64,6 +64,7 @@ static const struct control_rule {
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
 	[CONTROL_LOADER] = { 0, true },
 	[CONTROL_DIALER] = { 0, true },
+	[CONTROL_STDERR] = { 0, true },
 	[CONTROL_DIALED] = { sizeof(struct control_dial), true },
 	[CONTROL_DIAL_FAILED] = { sizeof(struct control_dial), false },
 };

@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -194,6 +195,9 @@ static void dispatch_control(struct control_message *msg)
 	case CONTROL_LOADER:
 		loader_accept(msg->fd);
 		msg->fd = -1; /* kept */
+		break;
+	case CONTROL_STDERR:
+		logfile_adopt(msg->fd);
 		break;
 	case CONTROL_STOP:
 		proxy.is_stopping = true;

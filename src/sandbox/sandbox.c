@@ -142,6 +142,7 @@ static const struct limited limited[] = {
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
 	{ BOTH | GOSSIP, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
 	{ BOTH, SCMP_SYS(recvmsg), { { 0, ALL, PROCFD_CONTROL } } },
+	{ BOTH | GOSSIP, SCMP_SYS(dup3), { { 1, ALL, STDERR_FILENO } } }, /* log rotation */
 	{ ALL_OF_THEM, SCMP_SYS(fcntl), { { 1, ALL, F_GETFL } } },
 	{ ALL_OF_THEM, SCMP_SYS(fcntl), { { 1, ALL, F_GETFD } } },
 	{ ALL_OF_THEM, SCMP_SYS(newfstatat), { { 3, ALL, AT_EMPTY_PATH } } }, /* fstat(3) */

@@ -15,6 +15,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
 
+#include "systemd/unit.h"
+
 enum { LOCK_MS = 2000, LOCK_LOOK_US = 5000 };
 
 /* Whose number the file has; 0: nobody's. */
@@ -51,7 +53,8 @@ static void take_lock(struct supervisor *sup)
 	sup->lock_fd = openat(sup->dir_fd, SERVER_LOCK_NAME,
 			      O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (sup->lock_fd < 0)
-		fatal(EX_CANTCREAT, "cannot open %s/%s: %m", sup->dir, SERVER_LOCK_NAME);
+		fatal(EX_CANTCREAT, "cannot open %s/%s: %m%s", sup->dir, SERVER_LOCK_NAME,
+		      unit_write_hint(errno));
 	if (!has_lock(sup)) {
 		if (read_holder(sup) == 0)
 			fatal(EX_TEMPFAIL,
@@ -71,29 +74,16 @@ void datadir_open(struct supervisor *sup)
 	const char *dir = sup->settings.dir;
 
 	if (mkdir(dir, 0750) != 0 && errno != EEXIST)
-		fatal(EX_CANTCREAT, "cannot create the directory %s: %m", dir);
+		fatal(EX_CANTCREAT, "cannot create the directory %s: %m%s", dir,
+		      unit_write_hint(errno));
 	/* Core dumps and relative names in the configuration belong there too. */
 	if (chdir(dir) != 0 || !getcwd(sup->dir, sizeof(sup->dir)))
-		fatal(EX_CANTCREAT, "cannot enter the directory %s: %m", dir);
+		fatal(EX_CANTCREAT, "cannot enter the directory %s: %m%s", dir,
+		      unit_write_hint(errno));
 	sup->dir_fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (sup->dir_fd < 0)
 		fatal(EX_CANTCREAT, "cannot open the directory %s: %m", sup->dir);
 	take_lock(sup);
-}
-
-void datadir_open_log(const struct supervisor *sup)
-{
-	const char *path = sup->settings.logfile;
-	int fd;
-
-	if (path[0] == '\0')
-		return;
-	fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, 0640);
-	if (fd < 0)
-		fatal(EX_CANTCREAT, "cannot open the log file %s: %m", path);
-	if (dup2(fd, STDOUT_FILENO) < 0 || dup2(fd, STDERR_FILENO) < 0)
-		fatal(EX_OSERR, "cannot log to %s: %m", path);
-	close(fd);
 }
 
 void datadir_write_pid(const struct supervisor *sup)
@@ -105,7 +95,8 @@ void datadir_write_pid(const struct supervisor *sup)
 		return;
 	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOCTTY, 0644);
 	if (fd < 0 || dprintf(fd, "%d\n", (int)getpid()) < 0)
-		fatal(EX_CANTCREAT, "cannot write the pid file %s: %m", path);
+		fatal(EX_CANTCREAT, "cannot write the pid file %s: %m%s", path,
+		      unit_write_hint(errno));
 	close(fd);
 }
 

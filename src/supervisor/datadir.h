@@ -1,4 +1,4 @@
-/* The server's directory: its lock, its pid file, its log file. */
+/* The server's directory: its lock and its pid file. */
 #ifndef BULKHEAD_SUPERVISOR_DATADIR_H
 #define BULKHEAD_SUPERVISOR_DATADIR_H
 
@@ -7,9 +7,6 @@
 /* Creates the directory if it is missing, enters it, takes its lock. Fatal when that fails:
  * EX_TEMPFAIL when another server has it. Once, at start. */
 void datadir_open(struct supervisor *sup);
-
-/* Points standard error at the log file, if one is configured. Before any role starts. */
-void datadir_open_log(const struct supervisor *sup);
 
 /* Writes and removes the pid file, if one is configured. */
 void datadir_write_pid(const struct supervisor *sup);

@@ -60,6 +60,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/jobs/snapshots.h \
 	src/supervisor/listeners.c \
 	src/supervisor/listeners.h \
+	src/supervisor/logfile.c \
+	src/supervisor/logfile.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
 	src/supervisor/process/crashes.c \
@@ -93,6 +95,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/systemd/hold.h \
 	src/supervisor/systemd/notify.c \
 	src/supervisor/systemd/notify.h \
+	src/supervisor/systemd/unit.c \
+	src/supervisor/systemd/unit.h \
 	src/supervisor/unixsocket.c \
 	src/supervisor/unixsocket.h \
 	src/supervisor/wal/logfiles.c \

@@ -45,6 +45,7 @@
 #include "jobs/loader.h"
 #include "jobs/snapshots.h"
 #include "listeners.h"
+#include "logfile.h"
 #include "node.h"
 #include "process/crashes.h"
 #include "process/deaths.h"
@@ -55,6 +56,7 @@
 #include "systemd/fdstore.h"
 #include "systemd/hold.h"
 #include "systemd/notify.h"
+#include "systemd/unit.h"
 #include "wal/logswitch.h"
 
 /* More descriptors than this help nobody, and some tools loop over all of them. */
@@ -159,7 +161,7 @@ static void create_node(struct supervisor *sup)
 	spawn_locate(sup);
 	datadir_open(sup);
 	sup->options.is_in_dir = true;
-	datadir_open_log(sup);
+	logfile_open(sup);
 	overrides_restore(sup);
 	certificates_open(sup, sup->dir);
 	sup->is_adopted = nodepage_open(sup);
@@ -182,6 +184,7 @@ static void create_node(struct supervisor *sup)
 	else
 		archiver_open(sup);
 	datadir_write_pid(sup);
+	unit_link_dir(sup);
 	overrides_save(sup);
 }
 

@@ -31,6 +31,7 @@
 #include "jobs/exports.h"
 #include "jobs/loader.h"
 #include "jobs/snapshots.h"
+#include "logfile.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "shm/clock.h"
@@ -254,6 +255,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	logswitch_turn(sup);
 	escrow_turn(sup);
 	snapshots_turn(sup);
+	logfile_tick(sup);
 	ask_for_patience(sup);
 	status_draw_progress(sup);
 }

@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -257,6 +258,9 @@ static void dispatch(struct worker *w, struct control_message *msg)
 		replication_connect(w, msg->fd);
 		msg->fd = -1; /* kept */
 		break;
+	case CONTROL_STDERR:
+		logfile_adopt(msg->fd);
+		break;
 	case CONTROL_STOP:
 		w->is_stopping = true;
 		break;
@@ -303,8 +307,8 @@ bool worker_glance_at_control(struct worker *w)
 		unsigned type = control_peek(PROCFD_CONTROL);
 		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
 		bool is_snapshot = type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END;
-		if ((!is_death && !is_snapshot && type != CONTROL_SEGMENT &&
-		     type != CONTROL_PORT) ||
+		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR;
+		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_PORT) ||
 		    control_recv(PROCFD_CONTROL, &msg) != 1)
 			return type == CONTROL_STOP;
 		if (is_death) {
@@ -314,7 +318,7 @@ bool worker_glance_at_control(struct worker *w)
 		} else if (type == CONTROL_PORT) {
 			replication_connect(w, msg.fd);
 		} else {
-			take_segment(w, &msg);
+			dispatch(w, &msg);
 			close(msg.fd);
 		}
 	}

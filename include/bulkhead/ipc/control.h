@@ -68,6 +68,7 @@ enum control_type {
 	CONTROL_DIALER, /* → gossip: fd, the socket of a new bulkhead-dialer */
 	CONTROL_DIALED, /* dialer → gossip: struct control_dial + fd, a TCP connection */
 	CONTROL_DIAL_FAILED, /* dialer → gossip: struct control_dial */
+	CONTROL_STDERR,      /* → role: fd, the log file after its rotation */
 	CONTROL__COUNT
 };
 

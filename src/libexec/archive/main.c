@@ -16,6 +16,7 @@
 
 #include "archive-local.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
@@ -148,6 +149,7 @@ int main(int argc, char **argv)
 	struct options o = { .place = { .endpoint = "", .region = "", .credentials = "" } };
 
 	log_open("archiver", -1);
+	logfile_follow();
 	signal(SIGPIPE, SIG_IGN);
 	parse(&o, argc, argv);
 	if (!o.is_restore)

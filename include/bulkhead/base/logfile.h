@@ -1,0 +1,20 @@
+/* Where the lines of base/log.h go when `logfile` is set, and how they follow its rotation. */
+#ifndef BULKHEAD_BASE_LOGFILE_H
+#define BULKHEAD_BASE_LOGFILE_H
+
+/* The supervisor sets it to the path of the log file for its children. */
+#define LOGFILE_ENVIRONMENT "BULKHEAD_LOGFILE"
+
+/* Makes standard error the file `path`, unless it is that file already. Returns 1 if it has opened
+ * the file, 0 if there was no need, or a negative errno. Blocks on the disk; not in a sandbox. */
+int logfile_reopen(const char *path);
+
+/* From now on, each line is preceded by logfile_reopen() of the supervisor's log file, if it has
+ * one. For long-running children without a sandbox. */
+void logfile_follow(void);
+
+/* Makes standard error a copy of `fd`, which stays the caller's. For sandboxed processes, which get
+ * the new file from the supervisor. */
+void logfile_adopt(int fd);
+
+#endif

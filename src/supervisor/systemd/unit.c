@@ -1,0 +1,42 @@
+#include "systemd/unit.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/ipc/service.h"
+
+#include "systemd/notify.h"
+
+const char *unit_write_hint(int error)
+{
+	if (!notify_is_on() || (error != EROFS && error != EACCES))
+		return "";
+	return "; the service can write only to its own directories and to those in "
+	       "ReadWritePaths= (systemctl edit bulkhead) that belong to its user";
+}
+
+static bool is_same_file(int a, int b)
+{
+	struct stat x, y;
+
+	return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev &&
+	       x.st_ino == y.st_ino;
+}
+
+void unit_link_dir(const struct supervisor *sup)
+{
+	const char *state = notify_is_on() ? getenv("STATE_DIRECTORY") : NULL;
+	int fd = state ? open(state, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+
+	if (fd < 0)
+		return;
+	(void)unlinkat(fd, SERVICE_DIR_LINK, 0);
+	if (!is_same_file(fd, sup->dir_fd) && symlinkat(sup->dir, fd, SERVICE_DIR_LINK) != 0)
+		log_warn("cannot create %s/" SERVICE_DIR_LINK ": %m; bulkheadctl needs --dir %s",
+			 state, sup->dir);
+	close(fd);
+}
