@@ -17,7 +17,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/panic.h"
@@ -30,6 +32,8 @@
 
 /* An arena and a shardpage of every shard; nothing else has a fixed address. */
 enum { REGION_PIECES_MAX = 2 * BH_SHARDS_MAX };
+
+#define STACK_BYTES_MAX (64u << 20)
 
 struct region_piece {
 	uintptr_t begin, end;
@@ -60,7 +64,7 @@ int region_create(const char *name, uint64_t bytes)
 {
 	int fd, error;
 
-	BH_ASSERT(bytes > 0 && bytes <= INT64_MAX && bytes % page_bytes() == 0);
+	BH_ASSERT(bytes > 0 && bytes <= INT64_MAX);
 	fd = memfd_open(name);
 	if (fd < 0)
 		return -errno;
@@ -175,6 +179,27 @@ bool region_reserve_window(void)
 	return true;
 }
 
+void region_require_window(void)
+{
+	if (region_reserve_window())
+		return;
+	fatal(EX_CONFIG, "cannot reserve the addresses %#llx to %#llx for shared memory: %s",
+	      BH_MAP_BEGIN, BH_MAP_END,
+	      errno == EEXIST
+		      ? "they are in use; check ulimit -s and vm.legacy_va_layout"
+		      : "check ulimit -v, and that the kernel has 47-bit addresses or more");
+}
+
+void region_limit_stack(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_STACK, &limit) != 0 || limit.rlim_cur <= STACK_BYTES_MAX)
+		return;
+	limit.rlim_cur = STACK_BYTES_MAX;
+	(void)setrlimit(RLIMIT_STACK, &limit); /* lowering cannot fail */
+}
+
 static bool in_window(uint64_t address, uint64_t bytes)
 {
 	return window.reserved && address >= BH_MAP_BEGIN && address < BH_MAP_END &&
@@ -241,13 +266,19 @@ void region_unmap(void *base, uint64_t bytes)
 
 int region_punch(void *base, uint64_t offset, uint64_t bytes)
 {
-	uint64_t page = page_bytes();
-	uint64_t begin = (offset + page - 1) & ~(page - 1);
-	uint64_t end = (offset + bytes) & ~(page - 1);
+	uintptr_t mask = page_bytes() - 1, at = (uintptr_t)base + offset;
+	uintptr_t begin = (at + mask) & ~mask, end = (at + bytes) & ~mask;
 
 	if (begin >= end)
 		return 0;
-	return madvise((uint8_t *)base + begin, end - begin, MADV_REMOVE) == 0 ? 0 : -errno;
+	return madvise((void *)begin, end - begin, MADV_REMOVE) == 0 ? 0 : -errno;
+}
+
+void region_populate(void *address, uint64_t bytes)
+{
+	uintptr_t skew = (uintptr_t)address & (page_bytes() - 1);
+
+	(void)madvise((uint8_t *)address - skew, bytes + skew, MADV_POPULATE_WRITE);
 }
 
 void region_advise_huge(void *base, uint64_t bytes, bool wanted)

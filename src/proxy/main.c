@@ -294,8 +294,7 @@ int main(int argc, char **argv, char **envp)
 	if (argc == 2 && strcmp(argv[1], CREDENTIALS_CHECK_OPTION) == 0)
 		return check_certificates();
 	mem_keep_freed();
-	if (!region_reserve_window())
-		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
+	region_require_window();
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-proxy SLOT GENERATION (started by bulkheadd)");
 	proxy.slot = parse_number(argv[1], "slot", BH_PROXIES_MAX - 1);

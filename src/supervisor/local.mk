@@ -80,6 +80,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/roles.h \
 	src/supervisor/process/spawn.c \
 	src/supervisor/process/spawn.h \
+	src/supervisor/process/ulimits.c \
+	src/supervisor/process/ulimits.h \
 	src/supervisor/shm/clock.c \
 	src/supervisor/shm/clock.h \
 	src/supervisor/shm/memory.c \

@@ -30,6 +30,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/ipc/region.h"
 
 #include "admin/admin.h"
 #include "config/certificates.h"
@@ -51,6 +52,7 @@
 #include "process/deaths.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "process/ulimits.h"
 #include "shm/clock.h"
 #include "shm/segments.h"
 #include "systemd/fdstore.h"
@@ -116,6 +118,7 @@ static void load_settings(struct supervisor *sup)
 	if (sup->settings.requirepass[0] && !users_require_auth(&sup->users))
 		log_warn("requirepass has no effect: the user default is defined with nopass, so "
 			 "clients need no password");
+	ulimits_check(&sup->settings);
 	if (sup->options.is_check_only) {
 		certificates_open(sup, sup->settings.dir);
 		printf("configuration is good: %d shards, %d proxies, port %d\n",
@@ -206,6 +209,7 @@ int main(int argc, char **argv, char **envp)
 	options_parse(&sup->options, argc, argv);
 	load_settings(sup);
 	raise_open_files();
+	region_limit_stack();
 	lower_oom_score();
 	create_node(sup);
 	hold_end();

@@ -175,8 +175,7 @@ static unsigned parse_number(const char *text, const char *what, unsigned long m
 int main(int argc, char **argv, char **envp)
 {
 	static struct worker w;
-	if (!region_reserve_window())
-		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
+	region_require_window();
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-worker SHARD GENERATION (started by bulkheadd)");
 	w.index = parse_number(argv[1], "shard", BH_SHARDS_MAX - 1);

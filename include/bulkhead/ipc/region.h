@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Creates a sparse memfd of exactly `bytes` (a multiple of the page size), sealed in size, mode 0.
+/* Creates a sparse memfd of exactly `bytes`, sealed in size, mode 0.
  * Returns a close-on-exec read-write descriptor or a negative errno. Supervisor and tests. */
 int region_create(const char *name, uint64_t bytes);
 
@@ -49,6 +49,10 @@ void region_unmap(void *base, uint64_t bytes);
  * Returns 0 or a negative errno. The caller must be the segment's writer. */
 int region_punch(void *base, uint64_t offset, uint64_t bytes);
 
+/* Faults in the pages that the range touches with one call. If that fails, they are faulted in when
+ * they are written. The segment's writer. */
+void region_populate(void *address, uint64_t bytes);
+
 /* Asks the kernel for huge pages in a mapping of region_map(), or for small ones. What it gives is
  * its own decision (/sys/kernel/mm/transparent_hugepage/shmem_enabled), so there is nothing to
  * return. Pages that exist already stay as they are. The segment's writer, before it writes. */
@@ -66,5 +70,12 @@ int64_t region_probe_page_bytes(bool wanted);
  * piece of the reservation. Returns false if the window is taken. May be called again; a child of
  * fork() inherits the whole reservation and none of the segments. */
 bool region_reserve_window(void);
+
+/* The same, but fatal(EX_CONFIG) with the cause if that fails. */
+void region_require_window(void);
+
+/* The kernel places libraries below the largest possible stack, which with `ulimit -s unlimited` is
+ * inside the window. Lowers such a limit; call it before starting a program that needs it. */
+void region_limit_stack(void);
 
 #endif

@@ -124,8 +124,7 @@ int main(void)
 {
 	static struct agent a;
 	static struct escrow e;
-	if (!region_reserve_window())
-		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
+	region_require_window();
 	log_open("escrow", -1);
 	int dir = take_order(&a);
 	open_dirs(&a, dir);

@@ -336,8 +336,7 @@ static void raise_open_files(void)
 int main(int argc, char **argv)
 {
 	static struct export x = { .memory = MEMORY_DEFAULT };
-	if (!region_reserve_window())
-		fatal(EX_OSERR, "cannot reserve the address range for shared memory: it is in use");
+	region_require_window();
 	log_open("export", -1);
 	signal(SIGPIPE, SIG_IGN);
 	raise_open_files();

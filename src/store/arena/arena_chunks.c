@@ -13,8 +13,6 @@
 #include "arena/arena-local.h"
 #include "tx/tx-local.h"
 
-#include <sys/mman.h>
-
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 
@@ -374,7 +372,7 @@ uint64_t chunks_room(struct arena_heap *h)
 static void populate(struct arena_heap *h, uint64_t begin, uint64_t end)
 {
 	if (begin < end)
-		(void)madvise((uint8_t *)h + begin, end - begin, MADV_POPULATE_WRITE);
+		region_populate((uint8_t *)h + begin, end - begin);
 }
 
 void chunks_use(struct arena_heap *h, uint32_t first, uint64_t pages, uint64_t pages_now)

@@ -14,8 +14,6 @@
  * counts as warm; such a run only costs the faults it was meant to save. */
 #include "arena/arena-local.h"
 
-#include <sys/mman.h>
-
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 
@@ -52,9 +50,8 @@ static uint32_t reserve_high(const struct shard *sh)
 /* The allocator's own rows of the chunks, too: their pages are as cold as the chunks. */
 static void populate_bitmaps(struct arena_heap *h, uint32_t first, uint32_t n)
 {
-	uintptr_t begin = (uintptr_t)bitmap_of(h, first) & ~(uintptr_t)(ARENA_PAGE_BYTES - 1);
-	uintptr_t end = (uintptr_t)bitmap_of(h, first + n);
-	(void)madvise((void *)begin, end - begin, MADV_POPULATE_WRITE);
+	uint8_t *begin = (uint8_t *)bitmap_of(h, first), *end = (uint8_t *)bitmap_of(h, first + n);
+	region_populate(begin, (uint64_t)(end - begin));
 }
 
 static bool refill(struct shard *sh)

@@ -1,0 +1,41 @@
+#include "process/ulimits.h"
+
+#include <inttypes.h>
+#include <sys/resource.h>
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/link.h"
+#include "bulkhead/ipc/shardpage.h"
+
+/* For the heap, the rings and the libraries, beside the fixed address window. */
+#define OTHER_ADDRESS_BYTES (1ull << 40)
+
+static void require(int resource, uint64_t bytes, const char *name, const char *reason)
+{
+	struct rlimit limit;
+
+	if (getrlimit(resource, &limit) == 0 && limit.rlim_cur < bytes)
+		fatal(EX_CONFIG,
+		      "%s is %" PRIu64 " KiB, but %s: set it to unlimited, or at least %" PRIu64
+		      " KiB",
+		      name, (uint64_t)limit.rlim_cur >> 10, reason, bytes >> 10);
+}
+
+static uint64_t largest_segment(const struct settings *s)
+{
+	uint64_t arena = (uint64_t)s->arena_gib << 30;
+	uint64_t requests =
+		request_segment_bytes((uint32_t)s->shards, (uint32_t)s->ring_bytes, s->slab_bytes);
+	uint64_t bytes = arena > requests ? arena : requests;
+
+	return bytes > SHARDPAGE_BYTES ? bytes : SHARDPAGE_BYTES;
+}
+
+void ulimits_check(const struct settings *s)
+{
+	require(RLIMIT_AS, BH_MAP_END - BH_MAP_BEGIN + OTHER_ADDRESS_BYTES,
+		"the address space limit (ulimit -v, LimitAS=)",
+		"each process reserves addresses for all shards");
+	require(RLIMIT_FSIZE, largest_segment(s), "the file size limit (ulimit -f, LimitFSIZE=)",
+		"it also applies to the sparse files of the shared memory");
+}
