@@ -71,6 +71,8 @@ static enum checkpoint_read read_blocks(struct checkpoint_reader *r, struct chec
 		size_t used = 0;
 		if (f->before_block)
 			f->before_block(f->arg, f->at);
+		if (f->is_full)
+			return CHECKPOINT_NO_ROOM;
 		do {
 			state = checkpoint_read(r, w->data.data + w->done, w->data.len - w->done,
 						&used);

@@ -126,6 +126,7 @@ struct control_go {
 	/* workers: number of the log that it writes; 0: none. A new one begins with what is in
 	 * memory, and its files hold nothing from before. */
 	uint32_t log, log_is_new;
+	uint64_t load_limit; /* workers: bytes that the node may use during recovery; 0: any */
 };
 struct control_ready {
 	uint64_t keys, bytes;

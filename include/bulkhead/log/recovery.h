@@ -16,6 +16,7 @@ struct checkpoint_file {
 	/* Called before each block is read, with its offset; may be NULL. */
 	void (*before_block)(void *arg, uint64_t at);
 	void *arg;
+	bool is_full; /* set by before_block to end the load with CHECKPOINT_NO_ROOM */
 	uint64_t size;
 	uint64_t at; /* offset of the block that reading has come to */
 	int error;   /* errno of a disk that refuses; then the file counts as damaged */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/machine.h"
 
 #define FACT_FILE_MAX (64 << 10)
 #define CGROUP_DEPTH_MAX 64
@@ -182,4 +183,12 @@ void settings_machine_read(const char *root, struct settings_machine *m)
 			apply_line(root, line, m);
 	}
 	buf_free(&text);
+}
+
+uint64_t machine_memory_bytes(void)
+{
+	struct settings_machine m;
+
+	settings_machine_read("", &m);
+	return m.memory_bytes;
 }

@@ -41,6 +41,7 @@ void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes)
 {
 	struct shard *sh = &c->sh;
 	c->sources = 0;
+	c->limit = 0;
 	c->space = space_for(file_bytes);
 	*sh = (struct shard){ .index = shard,
 			      .now_ms = clock_real_ms(),
@@ -56,10 +57,30 @@ void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes)
 	tx_readers_resume(sh);
 }
 
-static void load_checkpoint(struct copy *c, const struct source *s, unsigned first, unsigned last)
+static bool is_full(const struct copy *c)
+{
+	return c->limit != 0 && arena_used_bytes(&c->sh) > c->limit;
+}
+
+struct loading {
+	const struct copy *copy;
+	struct checkpoint_file *file;
+};
+
+static void before_block(void *arg, uint64_t at)
+{
+	const struct loading *ld = arg;
+	(void)at;
+	ld->file->is_full = is_full(ld->copy);
+}
+
+static bool load_checkpoint(struct copy *c, const struct source *s, unsigned first, unsigned last)
 {
 	struct checkpoint_file file = s->file;
+	struct loading ld = { c, &file };
 	struct checkpoint_reader r;
+	file.before_block = before_block;
+	file.arg = &ld;
 	checkpoint_reader_init(&r, &c->sh);
 	r.first = first;
 	r.last = last;
@@ -67,8 +88,8 @@ static void load_checkpoint(struct copy *c, const struct source *s, unsigned fir
 	if (state == CHECKPOINT_COMPLETE &&
 	    (r.facts.shard != s->shard || r.facts.cut != s->facts.cut))
 		r.why = "it belongs to another shard";
-	else if (state == CHECKPOINT_COMPLETE)
-		return;
+	else if (state == CHECKPOINT_COMPLETE || file.is_full)
+		return !file.is_full;
 	else if (state == CHECKPOINT_NO_ROOM)
 		r.why = "its data does not fit into memory";
 	if (s->is_snapshot)
@@ -90,7 +111,7 @@ static bool apply(void *arg, const struct wal_view *frame)
 {
 	struct applying *a = arg;
 	a->why = wal_apply(&a->copy->sh, frame, a->first, a->last);
-	return !a->why;
+	return !a->why && !is_full(a->copy);
 }
 
 /* Every shard knows all of them, and tells how it came to that from the begin. */
@@ -116,25 +137,28 @@ static struct cluster_member join_members(struct cluster_member a, struct cluste
 					.node_id = b.node_id != 0 ? b.node_id : a.node_id };
 }
 
-void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last)
+bool copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last)
 {
 	struct applying a = { .copy = c, .first = first, .last = last };
 	struct wal_end end;
 	const struct cluster_member *member = &c->sh.arena->root->member, earlier = *member;
 	set_member(&c->sh, (struct cluster_member){ 0 });
 	forget_libraries(&c->sh);
-	if (s->checkpoint != 0 || s->is_snapshot)
-		load_checkpoint(c, s, first, last);
+	if ((s->checkpoint != 0 || s->is_snapshot) && !load_checkpoint(c, s, first, last))
+		return false;
 	if (s->is_snapshot)
-		return;
+		return true;
 	wal_read_segments(&s->files, &s->index, 0, s->limit, apply, &a, &end);
+	if (is_full(c))
+		return false;
 	source_check_end(s, &end, a.why);
 	const struct wal_view redone = { .payload = (const uint8_t *)s->redone.data,
 					 .payload_bytes = s->redone.len };
-	if (s->redone.len > 0 && !apply(&a, &redone))
+	if (s->redone.len > 0 && !apply(&a, &redone) && a.why)
 		panic("what shard %u owed: %s", s->shard, a.why);
 	if (c->sources++ > 0)
 		set_member(&c->sh, join_members(earlier, *member));
+	return true;
 }
 
 void copy_end(struct copy *c)

@@ -65,13 +65,14 @@ struct copy {
 	struct shard sh;
 	unsigned sources; /* added so far */
 	uint64_t space;   /* of its arena */
+	uint64_t limit;   /* on the bytes of its data; 0, as after copy_begin(): none */
 };
 
 /* An empty one of this number, for the data of files that have `file_bytes`. */
 void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes);
 /* Loads partitions `first` to `last` of the source, which are not there yet, and its libraries in
- * place of those that are. */
-void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last);
+ * place of those that are. Returns false, with a part of the data loaded, above c->limit. */
+bool copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last);
 void copy_end(struct copy *c);
 
 /* ---- survey.c ---- */

@@ -28,6 +28,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/machine.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/rand.h"
@@ -179,6 +180,23 @@ static enum evict_policy policy_of(const struct export *x)
 	return x->flags & EXPORT_LFU ? EVICT_ALLKEYS_LFU : EVICT_NONE;
 }
 
+/* Loads partitions from `first` on, and returns how many: `count`, or fewer if they do not fit. The
+ * files' size only estimates that. A single partition is loaded whatever it takes. */
+static unsigned load_some(struct export *x, struct copy *copy, unsigned shard, unsigned first,
+			  unsigned count)
+{
+	const struct source *s = &x->sources[shard];
+	for (;; count /= 2) {
+		copy_begin(copy, shard, source_bytes(s));
+		copy->sh.policy = policy_of(x);
+		copy->sh.lfu_decay_minutes = (unsigned)x->lfu_decay_minutes;
+		copy->limit = count > 1 ? x->memory : 0;
+		if (copy_add(copy, s, first, first + count - 1))
+			return count;
+		copy_end(copy);
+	}
+}
+
 static void write_shard(struct export *x, struct output *o, unsigned shard)
 {
 	const struct source *s = &x->sources[shard];
@@ -187,15 +205,11 @@ static void write_shard(struct export *x, struct output *o, unsigned shard)
 	unsigned step = x->flags & EXPORT_ONLY_LIBRARIES ? 1 : step_of(x, s, end - first);
 	static struct copy copy;
 	for (unsigned p = first; p < end; p += step) {
-		unsigned last = p + step < end ? p + step - 1 : end - 1;
-		copy_begin(&copy, shard, source_bytes(s));
-		copy.sh.policy = policy_of(x);
-		copy.sh.lfu_decay_minutes = (unsigned)x->lfu_decay_minutes;
-		copy_add(&copy, s, p, last);
+		step = load_some(x, &copy, shard, p, step < end - p ? step : end - p);
 		if (p == 0)
 			output_libraries(o, &copy.sh); /* all shards know all of them */
 		if (!(x->flags & EXPORT_ONLY_LIBRARIES))
-			output_keys(o, &copy.sh, p, last);
+			output_keys(o, &copy.sh, p, p + step - 1);
 		copy_end(&copy);
 		if (x->flags & EXPORT_ONLY_LIBRARIES)
 			return;
@@ -340,6 +354,8 @@ int main(int argc, char **argv)
 	log_open("export", -1);
 	signal(SIGPIPE, SIG_IGN);
 	raise_open_files();
+	if (machine_memory_bytes() / 2 < x.memory)
+		x.memory = machine_memory_bytes() / 2;
 	parse(&x, argc, argv);
 	if (!x.is_running && !x.has_lock)
 		log_set_level(LOG_LEVEL_WARN); /* it speaks to a person */

@@ -23,6 +23,7 @@
 #include "process/crashes.h"
 #include "process/restart.h"
 #include "process/roles.h"
+#include "shm/memory.h"
 #include "shm/segments.h"
 #include "wal/logswitch.h"
 
@@ -68,6 +69,8 @@ static void send_go(struct slot *slot)
 
 	if (slot->role == ROLE_WORKER)
 		logswitch_greet(slot, &go);
+	if (slot->role == ROLE_WORKER && slot->start.mode != START_WARM)
+		go.load_limit = memory_load_limit(slot->sup);
 	channel_send(&slot->channel, CONTROL_GO, &go, sizeof(go), -1);
 	slot->is_granted = true;
 	slot->granted_ns = clock_mono_ns();

@@ -28,7 +28,7 @@
 #define NEW_LOG "ERR RDB export requires a complete first checkpoint; try again later"
 
 /* For the data that it holds at a time; less only makes it slower. */
-#define MEMORY_MIN (32ull << 20)
+#define MEMORY_MIN (4ull << 20)
 #define MEMORY_MAX (4ull << 30)
 
 struct exports {
@@ -118,7 +118,7 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 
 static uint64_t memory_for_export(const struct exports *x)
 {
-	int64_t room = node_memory_room(&x->sup->segments.clock_map->memory, NODE_TIGHT_PERCENT);
+	int64_t room = node_memory_room(&x->sup->segments.clock_map->memory, NODE_FULL_PERCENT);
 
 	if (room / 2 < (int64_t)MEMORY_MIN)
 		return MEMORY_MIN;

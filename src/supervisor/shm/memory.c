@@ -22,6 +22,7 @@
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/machine.h"
 #include "bulkhead/ipc/region.h"
 
 #include "jobs/archiver.h"
@@ -194,6 +195,13 @@ void memory_measure(struct supervisor *sup)
 	add_processes(sup, &f);
 	publish(&sup->segments.clock_map->memory, &f, sup->settings.node_memory);
 	report(sup);
+}
+
+uint64_t memory_load_limit(const struct supervisor *sup)
+{
+	uint64_t setting = sup->settings.node_memory, real = machine_memory_bytes();
+
+	return setting == 0 || setting > real ? setting : real;
 }
 
 void memory_probe_pages(struct supervisor *sup)

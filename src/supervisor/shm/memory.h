@@ -18,4 +18,8 @@ void memory_measure(struct supervisor *sup);
  * with each worker that is started. */
 void memory_probe_pages(struct supervisor *sup);
 
+/* The memory that recovery must not exceed: the machine's or cgroup's, unless node-memory allows
+ * more. 0: no limit. A dataset above a lower node-memory still loads, and can then only shrink. */
+uint64_t memory_load_limit(const struct supervisor *sup);
+
 #endif

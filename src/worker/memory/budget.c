@@ -19,9 +19,18 @@
  */
 #include "worker.h"
 
+#include <inttypes.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "memory/budget.h"
+#include "successor.h"
+
+/* Above NODE_TIGHT_PERCENT, so that all data that a node accepts can be loaded again. */
+enum { LOAD_PERCENT = 95 };
+enum { LOAD_STEP_BYTES = 64 << 10 }; /* of growth between two checks */
 
 /* `base` bytes and this arena's part of the room; at least 1, because 0 is no limit. */
 static uint64_t limit_for(uint64_t base, int64_t room, unsigned divisor, uint64_t own, uint64_t all)
@@ -75,6 +84,31 @@ void budget_note_release(struct worker *w)
 	const struct shard *sh = &w->shard;
 	if (arena_held_bytes(sh) - arena_slack_bytes(sh) < sh->node_ceiling)
 		w->is_full = false;
+}
+
+void budget_check_load(struct worker *w)
+{
+	static uint64_t checked;
+	const struct node_memory *m = &w->clock->memory;
+	uint64_t data = memory_data_bytes(&w->shard);
+	if (w->go.load_limit == 0 || data / LOAD_STEP_BYTES == checked / LOAD_STEP_BYTES)
+		return;
+	checked = data;
+	/* After a crash the old figure stays, so that other shards do not take this one's room. */
+	if (data > w->page->usage.data_bytes)
+		shard_usage_set(&w->page->usage.data_bytes, data);
+	uint64_t total = data + m->shardpages + m->replies + m->requests + m->pages +
+			 m->page_tables + m->private;
+	for (unsigned s = 0; s < w->shards; s++)
+		total += s == w->index ? 0 : w->peers[s].page->usage.data_bytes;
+	if (total <= w->go.load_limit / 100 * LOAD_PERCENT)
+		return;
+	worker_format(w); /* the memory would outlive this process */
+	shard_usage_set(&w->page->usage.data_bytes, 0);
+	fatal(EX_CONFIG,
+	      "cannot recover shard %u: the data does not fit into the %" PRIu64
+	      " MiB of this machine or cgroup; raise the limit (MemoryMax=). The files are intact",
+	      w->index, w->go.load_limit >> 20);
 }
 
 uint64_t budget_blob_limit(const struct worker *w)

@@ -8,6 +8,9 @@
 FAULT_FUNCTION void budget_look(struct worker *w);
 /* Clears is_full before the next sample if the arena has released its part of the excess. */
 void budget_note_release(struct worker *w);
+/* Between the transactions of recovery: fatal(EX_CONFIG) before the data that all shards load
+ * reaches the machine's or cgroup's limit. The OOM killer would start the same recovery again. */
+void budget_check_load(struct worker *w);
 /* Unread big replies of one link from which on its singles wait. */
 uint64_t budget_blob_limit(const struct worker *w);
 

@@ -26,6 +26,7 @@
 #include "bulkhead/store/tx.h"
 #include "attach.h"
 #include "crossshard/fence.h"
+#include "memory/budget.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -120,6 +121,8 @@ bool log_try_apply(struct worker_log *log, uint64_t place)
 void log_begin_apply(struct worker_log *log, uint64_t place)
 {
 	struct log_words *l = words(log);
+	log_end_apply(log);
+	budget_check_load(log->w);
 	if (log_try_apply(log, place))
 		return;
 	l->applying = l->deadly = 0; /* whoever has it started again may try again */
