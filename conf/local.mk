@@ -1,21 +1,45 @@
-# conf: the example configuration and the systemd unit. An operator's configuration is never overwritten: it
-# is installed only where none is, and removed only if nobody changed it.
-EXTRA_DIST += conf/bulkhead.conf conf/bulkhead.service.in
+# conf: the example configuration, the systemd unit and the files of the Debian package. An operator's
+# configuration is never overwritten: it is installed only where none is, and removed only if nobody changed it.
+EXTRA_DIST += \
+	conf/bulkhead.conf \
+	conf/bulkhead.logrotate \
+	conf/bulkhead.service.in \
+	conf/bulkhead.sysusers \
+	conf/bulkheadctl.bash \
+	conf/debian/control.in \
+	conf/debian/postinst \
+	conf/debian/postrm \
+	conf/debian/prerm
 
 confdir = $(sysconfdir)/bulkhead
 unitdir = $(prefix)/lib/systemd/system
-unit_DATA = conf/bulkhead.service
-CLEANFILES += conf/bulkhead.service
+sysusersdir = $(prefix)/lib/sysusers.d
+completiondir = $(datadir)/bash-completion/completions
 
-conf/bulkhead.service: conf/bulkhead.service.in Makefile
-	$(AM_V_GEN)$(MKDIR_P) conf && sed -e 's|@bindir[@]|$(bindir)|g' -e 's|@sbindir[@]|$(sbindir)|g' \
-		-e 's|@sysconfdir[@]|$(sysconfdir)|g' $(srcdir)/conf/bulkhead.service.in > $@
-
+# The unit is written here and not by `make all`, so that it follows `make install prefix=...`.
 install-data-local:
-	$(MKDIR_P) "$(DESTDIR)$(confdir)"
+	$(MKDIR_P) "$(DESTDIR)$(confdir)" "$(DESTDIR)$(unitdir)" "$(DESTDIR)$(sysusersdir)" \
+		"$(DESTDIR)$(completiondir)"
 	test -e "$(DESTDIR)$(confdir)/bulkhead.conf" || \
 		$(INSTALL_DATA) $(srcdir)/conf/bulkhead.conf "$(DESTDIR)$(confdir)/bulkhead.conf"
+	sed -e 's|@bindir[@]|$(bindir)|g' -e 's|@sbindir[@]|$(sbindir)|g' -e 's|@sysconfdir[@]|$(sysconfdir)|g' \
+		$(srcdir)/conf/bulkhead.service.in > "$(DESTDIR)$(unitdir)/bulkhead.service"
+	chmod 644 "$(DESTDIR)$(unitdir)/bulkhead.service"
+	$(INSTALL_DATA) $(srcdir)/conf/bulkhead.sysusers "$(DESTDIR)$(sysusersdir)/bulkhead.conf"
+	$(INSTALL_DATA) $(srcdir)/conf/bulkheadctl.bash "$(DESTDIR)$(completiondir)/bulkheadctl"
+
+# Only when root installs into the running system, at a prefix where systemd looks for units.
+install-data-hook:
+	if test -z "$(DESTDIR)" && test -d /run/systemd/system && test "$$(id -u)" = 0; then \
+		case "$(prefix)" in /usr | /usr/local) \
+			systemd-sysusers "$(sysusersdir)/bulkhead.conf" && \
+			chown -R bulkhead:bulkhead "$(confdir)" && chmod -R o= "$(confdir)" && \
+			systemctl daemon-reload;; \
+		esac; \
+	fi
 
 uninstall-local:
+	rm -f "$(DESTDIR)$(unitdir)/bulkhead.service" "$(DESTDIR)$(sysusersdir)/bulkhead.conf" \
+		"$(DESTDIR)$(completiondir)/bulkheadctl"
 	if cmp -s $(srcdir)/conf/bulkhead.conf "$(DESTDIR)$(confdir)/bulkhead.conf"; then \
 		rm -f "$(DESTDIR)$(confdir)/bulkhead.conf"; fi

@@ -15,6 +15,7 @@ EXTRA_DIST += \
 	docs/REPLICATION.md \
 	docs/SCRIPTS.md \
 	docs/SECURITY.md \
+	docs/SERVICE.md \
 	docs/SHM-LAYOUT.md \
 	docs/TLS.md \
 	docs/WAL.md \

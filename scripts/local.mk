@@ -11,10 +11,12 @@ EXTRA_DIST += \
 	scripts/lint-exempt \
 	scripts/lint-select \
 	scripts/newer-redis \
+	scripts/package \
 	scripts/redis-tcl \
 	scripts/run \
 	scripts/run-cluster \
 	scripts/style-exceptions \
 	scripts/test \
 	scripts/test-fresh \
-	scripts/test-long
+	scripts/test-long \
+	scripts/test-systemd

@@ -388,6 +388,7 @@ EXTRA_DIST += \
 	tests/process/test_defrag.py \
 	tests/process/test_destructive.py \
 	tests/process/test_divide.py \
+	tests/process/test_environment.py \
 	tests/process/test_escrow.py \
 	tests/process/test_ctl_options.py \
 	tests/process/test_fdstore.py \
@@ -430,6 +431,10 @@ EXTRA_DIST += \
 	tests/process/test_tls.py \
 	tests/process/test_unixsocket.py \
 	tests/process/tx_kill.c \
+	tests/systemd/agent \
+	tests/systemd/conftest.py \
+	tests/systemd/test_package.py \
+	tests/systemd/test_unit.py \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \
 	tests/tools/test_layers.py \

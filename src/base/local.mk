@@ -11,6 +11,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/glob.h \
 	include/bulkhead/base/hash.h \
 	include/bulkhead/base/input.h \
+	include/bulkhead/base/install.h \
 	include/bulkhead/base/io.h \
 	include/bulkhead/base/lines.h \
 	include/bulkhead/base/list.h \
@@ -38,6 +39,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/glob.c \
 	src/base/hash.c \
 	src/base/input.c \
+	src/base/install.c \
 	src/base/io.c \
 	src/base/lines.c \
 	src/base/log.c \

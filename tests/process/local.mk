@@ -1,5 +1,6 @@
 # Programs of the process tests: tests/process/conftest.py builds them with scripts/build.
 PROCESS_TOOLS = \
+	tests/process/big_pages.so \
 	tests/process/disk_trace.so \
 	tests/process/fake_role \
 	tests/process/inject \
@@ -19,6 +20,11 @@ tests_process_disk_trace_so_SOURCES = tests/process/disk_trace.c
 tests_process_disk_trace_so_CFLAGS = -fPIC -fno-sanitize=all
 tests_process_disk_trace_so_LDFLAGS = -shared -fno-sanitize=all
 tests_process_disk_trace_so_LDADD =
+
+tests_process_big_pages_so_SOURCES = tests/process/big_pages.c
+tests_process_big_pages_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_big_pages_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_big_pages_so_LDADD =
 
 tests_process_fake_role_LDADD = $(IPC_LIBS)
 tests_process_inject_LDADD =

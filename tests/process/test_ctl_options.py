@@ -1,5 +1,6 @@
 """bulkheadctl's command line."""
 import json
+import re
 import subprocess
 
 import harness
@@ -47,3 +48,24 @@ def test_help_and_version_need_no_server(ctl, words, begins):
 def test_bad_options(ctl, words, why):
     done = ctl(*words.split())
     assert done.returncode == 64 and done.stderr.startswith(f"bulkheadctl: {why}")
+
+
+def complete(line):
+    """What Tab offers after `bulkheadctl LINE`."""
+    script = """source "$1"; shift; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
+                _bulkheadctl "$1" "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[@]}" """
+    words = [harness.BIN / "bulkheadctl", *line.split(" ")]
+    return set(subprocess.run(["bash", "-c", script, "-", harness.TOP / "conf/bulkheadctl.bash", *words], check=True,
+                              capture_output=True, text=True, timeout=60).stdout.split())
+
+
+def test_completion():
+    manual = (harness.TOP / "docs/man/bulkheadctl.1").read_text().split(".SH COMMANDS")[1].split(".SH")[0]
+    commands = set(re.findall(r'^\.TP\n\.B[IR]? "?([a-z]+)', manual, re.M))
+    assert "status" in commands and complete("") == commands | {"help"}
+    assert complete("--dir data crash ") == {"list", "show", "clear"}
+    assert complete("restart w") == {"worker"}
+    assert complete("restart worker 3 --n") == {"--now"}
+    assert complete("status --j") == {"--json"}
+    assert complete("import --fl") == {"--flush"}
+    assert complete("export ") == set()  # the shell completes file names

@@ -12,12 +12,22 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/newfile.h"
 
-/* Gives the new file the owner and mode of the old one, before it has any content. */
+/* Gives the new file the owner and mode of the old one, before it has any content. Only root can
+ * give a file away: otherwise it becomes ours, and no other group inherits the old one's access. */
 static int take_over_rights(int fd, const struct stat *old)
 {
+	mode_t mode = old->st_mode & 07777;
+	struct stat st;
+
 	if (fchown(fd, old->st_uid, old->st_gid) != 0)
+		(void)!fchown(fd, (uid_t)-1, old->st_gid);
+	if (fstat(fd, &st) != 0)
 		return -errno;
-	return fchmod(fd, old->st_mode & 07777) == 0 ? 0 : -errno;
+	if (st.st_uid != old->st_uid)
+		mode |= S_IRUSR | S_IWUSR;
+	if (st.st_gid != old->st_gid)
+		mode = (mode & ~(mode_t)S_IRWXG) | (mode & S_IRWXO) << 3;
+	return fchmod(fd, mode) == 0 ? 0 : -errno;
 }
 
 /* `path` is absolute and has no symbolic link in it. */

@@ -29,6 +29,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/install.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
@@ -90,8 +91,10 @@ void spawn_locate(struct supervisor *sup)
 	if (slash)
 		*slash = '\0';
 #ifdef PKGLIBEXECDIR
-	snprintf(sup->program_dir[1], sizeof(sup->program_dir[1]), "%s", PKGLIBEXECDIR);
-	snprintf(sup->program_dir[2], sizeof(sup->program_dir[2]), "%s", BINDIR); /* bulkheadctl */
+	install_find_dir(own, INSTALL_LIBEXEC, program_name(ROLE_WORKER), PKGLIBEXECDIR,
+			 sup->program_dir[1], sizeof(sup->program_dir[1]));
+	install_find_dir(own, INSTALL_BIN, "bulkheadctl", BINDIR, sup->program_dir[2],
+			 sizeof(sup->program_dir[2]));
 #endif
 	need_program(sup, program_name(ROLE_PROXY), path);
 	need_program(sup, program_name(ROLE_WORKER), path);

@@ -1,0 +1,113 @@
+"""What the server inherits or finds around it: resource limits, the page size, the journal, a rotated log file.
+tests/systemd has the cases that need a real systemd."""
+import os
+import re
+import resource
+import shutil
+import socket
+import subprocess
+
+import harness
+import pytest
+from harness import await_event
+
+
+def test_unlimited_stack(make_cluster, tmp_path):
+    stack = resource.getrlimit(resource.RLIMIT_STACK)[1]  # unlimited, unless an administrator has lowered it
+    node = make_cluster(appendonly="yes", rlimits={resource.RLIMIT_STACK: stack})
+    assert node.client().set("k", "v") and node.stop() == 0
+    subprocess.run([harness.BIN / "bulkheadctl", "--dir", node.directory, "export", tmp_path / "x.rdb"], check=True,
+                   preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_STACK, (stack, stack)), timeout=60)
+
+
+@pytest.mark.parametrize("limit, name", [(resource.RLIMIT_AS, "ulimit -v"), (resource.RLIMIT_FSIZE, "ulimit -f")])
+def test_limit_that_cannot_work_is_named_with_a_value_that_does(make_cluster, tmp_path, limit, name):
+    node = harness.Cluster(tmp_path / "refused", rlimits={limit: 1 << 30})
+    node.launch()
+    try:
+        assert node.process.wait(60) == 78
+    finally:
+        node.end()
+    kib = re.search(rf"{name}.* is 1048576 KiB.* at least (\d+) KiB", node.log()).group(1)
+    assert make_cluster(rlimits={limit: int(kib) << 10}).client().set("k", "v")
+
+
+@pytest.mark.parametrize("kib", [16, 64])
+def test_large_pages(make_cluster, tmp_path, kib):
+    node = make_cluster(appendonly="yes", environment={"LD_PRELOAD": str(harness.TOOLS / "big_pages.so"),
+                                                       "BULKHEAD_PAGE_BYTES": str(kib << 10)})
+    client = node.client(decode_responses=False)
+    rng = harness.seeded()
+    data = {b"k%d" % i: rng.randbytes(int(2 ** rng.uniform(3, 19))) for i in range(200)}
+    data[b"large"] = rng.randbytes(9 << 20)
+    client.mset(data)
+    for key in list(data)[::2]:
+        data[key] = data[key][:len(data[key]) // 3]
+        client.set(key, data[key])
+    assert client.memory_purge() and client.save()
+    node.ctl("restart", "--rolling")
+    node.ctl("export", str(tmp_path / "x.rdb"))
+    assert node.client(decode_responses=False).mget(list(data)) == list(data.values())
+    assert node.stop() == 0
+    node.start_again()
+    assert node.client(decode_responses=False).mget(list(data)) == list(data.values())
+
+
+@pytest.mark.parametrize("is_journal", [True, False])
+def test_journal_lines_have_a_priority_and_no_timestamp(is_journal):
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        stream = os.fstat((theirs if is_journal else ours).fileno())
+        subprocess.run([harness.BIN / "bulkheadd", "--check", "--nonsense"], stderr=theirs, timeout=60, check=False,
+                       env={"JOURNAL_STREAM": f"{stream.st_dev}:{stream.st_ino}"})
+        prefix = "<3>" if is_journal else r"\d{4}-\S+Z "
+        assert re.match(prefix + "bulkhead-supervisor error: unknown option", ours.recv(4096).decode())
+
+
+def test_log_file_is_reopened_after_rotation(make_cluster, tmp_path):
+    log, obstacle = tmp_path / "server.log", tmp_path / "archive"
+    obstacle.touch()  # the archiver logs when it can begin
+    node = make_cluster(appendonly="yes", logfile=log, archive=obstacle / "node", archive_interval=1)
+    await_event("the archiver has started", lambda: "bulkhead-archiver" in log.read_text())
+    pids = node.pids()
+    for rotate in (lambda: log.rename(tmp_path / "server.log.1"), log.unlink):
+        rotate()
+        await_event("all roles have the new file",
+                    lambda: all(os.readlink(f"/proc/{pid}/fd/2") == str(log) for pid in pids.values()))
+        await_event("the supervisor writes to it", lambda: "reopened the log file" in log.read_text())
+    assert node.pids() == pids
+    obstacle.unlink()
+    obstacle.mkdir()
+    assert node.client().set("k", "v") and node.client().save()
+    for name in ("bulkhead-worker[", "bulkhead-archiver"):
+        await_event(f"{name} writes to it", lambda name=name: name in log.read_text())
+    assert node.stop() == 0
+
+
+def test_installation_works_away_from_its_prefix(make_cluster, tmp_path):
+    for program in harness.BIN.glob("bulkhead*"):
+        folder = tmp_path / {"bulkheadd": "sbin", "bulkheadctl": "bin"}.get(program.name, "libexec/bulkhead")
+        folder.mkdir(parents=True, exist_ok=True)
+        shutil.copy(program, folder)
+    node = make_cluster(appendonly="yes", programs=tmp_path / "sbin")
+    assert os.readlink(f"/proc/{node.pid('worker')}/exe") == str(tmp_path / "libexec/bulkhead/bulkhead-worker")
+    assert node.stop() == 0
+    subprocess.run([tmp_path / "bin/bulkheadctl", "--dir", node.directory, "export", tmp_path / "x.rdb"], check=True,
+                   timeout=60)
+
+
+def test_export_stays_within_its_memory_when_the_files_are_small(make_cluster, tmp_path):
+    """128 MiB of data in a few KiB of WAL, with 8 MiB allowed."""
+    node = make_cluster(shards=1, appendonly="yes")
+    client = node.client()
+    for i in range(512):
+        client.setrange(f"k{i}", (256 << 10) - 1, "x")
+    assert node.stop() == 0
+    with open(tmp_path / "x.rdb", "wb") as out, \
+            subprocess.Popen([harness.BIN / "bulkhead-export", "--memory", str(8 << 20), node.directory],
+                             stdout=out) as exporter:
+        _, status, usage = os.wait4(exporter.pid, 0)
+    assert status == 0 and usage.ru_maxrss < 96 << 10
+    loaded = make_cluster(shards=1)
+    loaded.ctl("import", str(tmp_path / "x.rdb"))
+    assert loaded.client().dbsize() == 512
