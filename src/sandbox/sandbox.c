@@ -68,6 +68,10 @@ static const int both_may[] = {
 	SCMP_SYS(fstat),
 	/* time, figures, random numbers */
 	SCMP_SYS(clock_gettime),
+	/* These reach the kernel only if the vDSO cannot read the clock source, such as HPET. */
+	SCMP_SYS(gettimeofday),
+	SCMP_SYS(clock_getres),
+	SCMP_SYS(time),
 	SCMP_SYS(clock_nanosleep),
 	SCMP_SYS(nanosleep),
 	SCMP_SYS(restart_syscall),

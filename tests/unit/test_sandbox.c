@@ -57,6 +57,7 @@ START_TEST(what_roles_differ_in)
 		ck_assert_int_eq(fate(role, true, SYS_openat, AT_FDCWD, (long)"/", O_RDONLY),
 				 SIGSYS);
 		ck_assert_int_eq(fate(role, true, SYS_getpid, 0, 0, 0), 0);
+		ck_assert_int_eq(fate(role, true, SYS_gettimeofday, 0, 0, 0), 0); /* no vDSO */
 	}
 }
 END_TEST
