@@ -87,13 +87,13 @@ START_TEST(test_what_fits)
 	assert_refused(&page, same, "another version");
 	page = good_page();
 	page.magic = 0;
-	assert_refused(&page, same, "damaged");
+	assert_refused(&page, same, "corrupt");
 	page = good_page();
 	page.shape.shards = BH_SHARDS_MAX + 1;
-	assert_refused(&page, same, "damaged");
+	assert_refused(&page, same, "corrupt");
 	page = good_page();
 	page.shape.proxies = 0;
-	assert_refused(&page, same, "damaged");
+	assert_refused(&page, same, "corrupt");
 }
 END_TEST
 
