@@ -1,5 +1,5 @@
 /* The text of INFO: which sections there are, and how lines look. What they say is in info_redis.c,
- * for the sections that Redis has too, and proxy/stats/info_bulkhead.c.
+ * for the sections that Redis has too, and proxy/report/info_bulkhead.c.
  *
  * A field that stands for something Bulkhead does not have is left out, unless monitoring tools ask
  * for it and a plain 0 or "ok" is the truth.

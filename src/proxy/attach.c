@@ -16,11 +16,11 @@
 #include "client/client_tls.h"
 #include "control/relay.h"
 #include "persist/export.h"
-#include "persist/loader.h"
 #include "persist/migrate.h"
 #include "persist/snapshot.h"
 #include "proxy.h"
 #include "routing/shards.h"
+#include "session/loader.h"
 
 static void *map(const struct control_message *msg, const struct control_segment *seg,
 		 uint64_t address, bool writable)

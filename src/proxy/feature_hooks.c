@@ -4,9 +4,9 @@
 #include "commands/commands.h"
 #include "multi/transaction.h"
 #include "persist/export.h"
+#include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
-#include "stats/monitor.h"
 
 static void on_open(struct client *c)
 {

@@ -2,7 +2,7 @@
 #ifndef BULKHEAD_PROXY_FEATURE_HOOKS_H
 #define BULKHEAD_PROXY_FEATURE_HOOKS_H
 
-#include "client/hooks.h"
+#include "session/hooks.h"
 
 extern const struct client_hooks feature_hooks;
 

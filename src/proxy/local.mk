@@ -24,9 +24,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/client_write.h \
 	src/proxy/client/coalesce.c \
 	src/proxy/client/coalesce.h \
-	src/proxy/client/hooks.h \
-	src/proxy/client/pause.c \
-	src/proxy/client/pause.h \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \
@@ -53,12 +50,12 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/table.h \
 	src/proxy/commands/tracking_commands.c \
 	src/proxy/commands/transaction_commands.c \
-	src/proxy/control/client_registry.c \
-	src/proxy/control/client_registry.h \
 	src/proxy/control/outbox.c \
 	src/proxy/control/outbox.h \
 	src/proxy/control/relay.c \
 	src/proxy/control/relay.h \
+	src/proxy/direct.c \
+	src/proxy/direct.h \
 	src/proxy/dispatch.c \
 	src/proxy/dispatch.h \
 	src/proxy/feature_hooks.c \
@@ -73,16 +70,10 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/multi/transaction_reply.c \
 	src/proxy/persist/export.c \
 	src/proxy/persist/export.h \
-	src/proxy/persist/loader.c \
-	src/proxy/persist/loader.h \
 	src/proxy/persist/migrate.c \
 	src/proxy/persist/migrate.h \
 	src/proxy/persist/migrator.c \
 	src/proxy/persist/migrator.h \
-	src/proxy/persist/peer_wait.c \
-	src/proxy/persist/peer_wait.h \
-	src/proxy/persist/saving.c \
-	src/proxy/persist/saving.h \
 	src/proxy/persist/snapshot.c \
 	src/proxy/persist/snapshot.h \
 	src/proxy/proxy.c \
@@ -94,8 +85,12 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/pubsub/message_order.c \
 	src/proxy/pubsub/message_order.h \
 	src/proxy/pubsub/messages.c \
+	src/proxy/pubsub/monitor.c \
+	src/proxy/pubsub/monitor.h \
 	src/proxy/pubsub/pubsub.c \
 	src/proxy/pubsub/pubsub.h \
+	src/proxy/pubsub/push.c \
+	src/proxy/pubsub/push.h \
 	src/proxy/pubsub/tracking.c \
 	src/proxy/pubsub/tracking.h \
 	src/proxy/reply/loan.c \
@@ -106,34 +101,39 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/reply/output.h \
 	src/proxy/reply/pending.c \
 	src/proxy/reply/pending.h \
-	src/proxy/reply/push.c \
-	src/proxy/reply/push.h \
 	src/proxy/reply/reply.c \
 	src/proxy/reply/reply.h \
+	src/proxy/report/client_registry.c \
+	src/proxy/report/client_registry.h \
+	src/proxy/report/info.h \
+	src/proxy/report/info_bulkhead.c \
+	src/proxy/report/info_peers.c \
 	src/proxy/routing/again.c \
 	src/proxy/routing/again.h \
 	src/proxy/routing/batch.c \
 	src/proxy/routing/batch.h \
 	src/proxy/routing/blocked.c \
 	src/proxy/routing/blocked.h \
-	src/proxy/routing/direct.c \
-	src/proxy/routing/direct.h \
-	src/proxy/routing/move.c \
-	src/proxy/routing/move.h \
+	src/proxy/routing/peer_wait.c \
+	src/proxy/routing/peer_wait.h \
 	src/proxy/routing/route.c \
 	src/proxy/routing/route.h \
+	src/proxy/routing/saving.c \
+	src/proxy/routing/saving.h \
 	src/proxy/routing/scripts.c \
 	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
 	src/proxy/routing/shards.h \
-	src/proxy/stats/info.h \
-	src/proxy/stats/info_bulkhead.c \
-	src/proxy/stats/info_peers.c \
+	src/proxy/session/hooks.h \
+	src/proxy/session/loader.c \
+	src/proxy/session/loader.h \
+	src/proxy/session/move.c \
+	src/proxy/session/move.h \
+	src/proxy/session/pause.c \
+	src/proxy/session/pause.h \
 	src/proxy/stats/latency.c \
 	src/proxy/stats/latency.h \
 	src/proxy/stats/latency_series.c \
-	src/proxy/stats/monitor.c \
-	src/proxy/stats/monitor.h \
 	src/proxy/stats/slowlog.c \
 	src/proxy/stats/slowlog.h \
 	src/proxy/stats/slowlog_line.c \

@@ -26,8 +26,8 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/resp/parser.h"
 #include "bulkhead/store/reader.h"
+#include "pubsub/push.h"
 #include "reply/output.h"
-#include "reply/push.h"
 #include "util/table.h"
 
 struct again;

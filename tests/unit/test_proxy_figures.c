@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "../../src/proxy/commands/commands.h"
-#include "../../src/proxy/stats/info.h"
+#include "../../src/proxy/report/info.h"
 #include "../../src/proxy/stats/latency.h"
 #include "bulkhead/base/buf.h"
 

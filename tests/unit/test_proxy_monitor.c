@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../src/proxy/stats/monitor.h"
+#include "../../src/proxy/pubsub/monitor.h"
 #include "../../src/proxy/util/quote.h"
 #include "../../src/proxy/util/redact.h"
 #include "bulkhead/base/buf.h"

@@ -11,9 +11,9 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "acl/users.h"
-#include "control/client_registry.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "report/client_registry.h"
 #include "stats/slowlog.h"
 
 enum { GROUP_MS = 60000, LOOK_BACK = 10, TEXT_MAX = 512 };

@@ -15,7 +15,7 @@
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "routing/blocked.h"
-#include "routing/move.h"
+#include "session/move.h"
 
 enum { NAME_ECHO_MAX = 128 };
 

@@ -24,8 +24,6 @@
 #include "client/client.h"
 #include "client/client_write.h"
 #include "client/coalesce.h"
-#include "client/hooks.h"
-#include "client/pause.h"
 #include "dispatch.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
@@ -33,7 +31,9 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/move.h"
+#include "session/hooks.h"
+#include "session/move.h"
+#include "session/pause.h"
 #include "stats/stats.h"
 
 /* Arguments under way: the longest that may wait in the slab, and 1/n of the slab for all of them.

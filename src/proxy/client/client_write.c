@@ -6,9 +6,9 @@
 #include "bulkhead/base/log.h"
 #include "client/client.h"
 #include "client/client_write.h"
-#include "client/hooks.h"
 #include "proxy.h"
 #include "routing/blocked.h"
+#include "session/hooks.h"
 
 enum {
 	SLICE_BYTES_MIN = 16 << 10,

@@ -3,13 +3,13 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
-#include "client/pause.h"
 #include "commands.h"
-#include "control/client_registry.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "report/client_registry.h"
 #include "routing/blocked.h"
+#include "session/pause.h"
 
 /* ---- names ---- */
 

@@ -5,10 +5,10 @@
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
 #include "commands.h"
-#include "control/client_registry.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "report/client_registry.h"
 
 enum { LIST_IDS_MAX = 4096, TYPE_ECHO_MAX = 128 };
 _Static_assert(sizeof(struct client_list_filter) + LIST_IDS_MAX * sizeof(uint64_t) <=

@@ -4,15 +4,15 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "multi/transaction.h"
-#include "persist/peer_wait.h"
-#include "persist/saving.h"
 #include "proxy.h"
+#include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "stats/monitor.h"
+#include "routing/peer_wait.h"
+#include "routing/saving.h"
 
 void proxy_ping(struct client *c, uint32_t argc, const struct arg *argv)
 {

@@ -5,7 +5,7 @@
 #include "commands.h"
 #include "proxy.h"
 #include "reply/reply.h"
-#include "stats/info.h"
+#include "report/info.h"
 #include "stats/stats.h"
 
 static void extend(const struct info *info, const char *section)

@@ -7,8 +7,8 @@
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "pubsub/monitor.h"
 #include "reply/reply.h"
-#include "stats/monitor.h"
 #include "stats/stats.h"
 
 void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)

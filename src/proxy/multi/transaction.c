@@ -19,13 +19,13 @@
 #include "commands/commands.h"
 #include "dispatch.h"
 #include "pubsub/message_order.h"
+#include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
-#include "stats/monitor.h"
 #include "stats/stats.h"
 
 enum {

@@ -29,7 +29,6 @@
 #include "bulkhead/command/migrate.h"
 #include "bulkhead/resp/writer.h"
 #include "client/client.h"
-#include "client/pause.h"
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "multi/transaction.h"
@@ -37,6 +36,7 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/route.h"
+#include "session/pause.h"
 #include "util/table.h"
 
 #define LATE "ERR the shards do not answer: the keys may be on both servers"

@@ -22,12 +22,12 @@
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
 #include "client/client.h"
-#include "persist/peer_wait.h"
-#include "persist/saving.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/again.h"
+#include "routing/peer_wait.h"
 #include "routing/route.h"
+#include "routing/saving.h"
 #include "stats/stats.h"
 
 enum { KEYS_ON_STACK = 16 };

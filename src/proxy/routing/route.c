@@ -27,10 +27,10 @@
 #include "routing/again.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
-#include "routing/move.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "session/move.h"
 #include "stats/slowlog.h"
 
 enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };

@@ -18,13 +18,13 @@
 #include "bulkhead/store/scripts.h"
 #include "budget.h"
 #include "client/client.h"
-#include "client/pause.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "session/pause.h"
 
 enum {
 	KNOWN_PLACES = 1024,

@@ -11,6 +11,7 @@
 #include "client/client.h"
 #include "proxy.h"
 #include "pubsub/message_order.h"
+#include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "reply/loan.h"
 #include "reply/pending.h"
@@ -19,7 +20,6 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "stats/latency.h"
-#include "stats/monitor.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"
 

@@ -12,9 +12,9 @@
 #include "bulkhead/info/info.h"
 #include "bulkhead/tls/context.h"
 #include "client/client.h"
-#include "persist/loader.h"
 #include "proxy.h"
 #include "routing/shards.h"
+#include "session/loader.h"
 
 enum { RATE_SAMPLES = 16, RECENT_SECONDS = 8 };
 

@@ -3,7 +3,7 @@
 
 #include <stdint.h>
 
-#include "stats/monitor.h"
+#include "pubsub/monitor.h"
 
 void quote_append(struct buf *out, const void *p, size_t n)
 {

@@ -1,6 +1,6 @@
 /* Direct reads from a shard's arena. */
-#ifndef BULKHEAD_PROXY_ROUTING_DIRECT_H
-#define BULKHEAD_PROXY_ROUTING_DIRECT_H
+#ifndef BULKHEAD_PROXY_DIRECT_H
+#define BULKHEAD_PROXY_DIRECT_H
 
 #include "proxy.h"
 

@@ -1,6 +1,6 @@
 /* The clients of this proxy as CLIENT LIST and CLIENT KILL see them. */
-#ifndef BULKHEAD_PROXY_CONTROL_CLIENT_REGISTRY_H
-#define BULKHEAD_PROXY_CONTROL_CLIENT_REGISTRY_H
+#ifndef BULKHEAD_PROXY_REPORT_CLIENT_REGISTRY_H
+#define BULKHEAD_PROXY_REPORT_CLIENT_REGISTRY_H
 
 #include <stddef.h>
 #include <stdint.h>

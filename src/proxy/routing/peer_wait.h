@@ -3,8 +3,8 @@
  * WAIT is a barrier, so the connection's earlier writes are committed when it starts. It covers
  * other connections' earlier writes too; in return, writes need no bookkeeping in the proxy.
  */
-#ifndef BULKHEAD_PROXY_PERSIST_PEER_WAIT_H
-#define BULKHEAD_PROXY_PERSIST_PEER_WAIT_H
+#ifndef BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
+#define BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
 
 #include <stdbool.h>
 #include <stdint.h>

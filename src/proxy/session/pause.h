@@ -1,6 +1,6 @@
 /* CLIENT PAUSE: commands of all clients of all proxies are held for a while. */
-#ifndef BULKHEAD_PROXY_CLIENT_PAUSE_H
-#define BULKHEAD_PROXY_CLIENT_PAUSE_H
+#ifndef BULKHEAD_PROXY_SESSION_PAUSE_H
+#define BULKHEAD_PROXY_SESSION_PAUSE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -12,12 +12,12 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
+#include "direct.h"
 #include "proxy.h"
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
 #include "reply/reply.h"
 #include "routing/batch.h"
-#include "routing/direct.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 

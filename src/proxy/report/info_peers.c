@@ -4,7 +4,7 @@
 
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
-#include "stats/info.h"
+#include "report/info.h"
 
 /* Clients split a value at these characters. */
 static const char *without_separators(char *text)

@@ -11,8 +11,8 @@
  * - Messages of one shard keep their order.
  * - A command that waits for data keeps no message waiting.
  */
-#ifndef BULKHEAD_PROXY_REPLY_PUSH_H
-#define BULKHEAD_PROXY_REPLY_PUSH_H
+#ifndef BULKHEAD_PROXY_PUBSUB_PUSH_H
+#define BULKHEAD_PROXY_PUBSUB_PUSH_H
 
 #include "bulkhead/base/buf.h"
 

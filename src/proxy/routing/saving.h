@@ -1,7 +1,7 @@
 /* What WAITAOF waits for: that the logs of all shards are on the disk up to where they end now.
  * Every write that was answered before is in front of that. */
-#ifndef BULKHEAD_PROXY_PERSIST_SAVING_H
-#define BULKHEAD_PROXY_PERSIST_SAVING_H
+#ifndef BULKHEAD_PROXY_ROUTING_SAVING_H
+#define BULKHEAD_PROXY_ROUTING_SAVING_H
 
 #include <stdbool.h>
 #include <stdint.h>

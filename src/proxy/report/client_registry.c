@@ -1,5 +1,5 @@
 /* The clients of this proxy as CLIENT LIST and CLIENT KILL see them. */
-#include "control/client_registry.h"
+#include "report/client_registry.h"
 
 #include <string.h>
 

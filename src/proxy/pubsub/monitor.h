@@ -1,6 +1,6 @@
 /* MONITOR: every command that any proxy runs, as a line to every MONITOR client of any proxy. */
-#ifndef BULKHEAD_PROXY_STATS_MONITOR_H
-#define BULKHEAD_PROXY_STATS_MONITOR_H
+#ifndef BULKHEAD_PROXY_PUBSUB_MONITOR_H
+#define BULKHEAD_PROXY_PUBSUB_MONITOR_H
 
 #include <stdbool.h>
 #include <stddef.h>

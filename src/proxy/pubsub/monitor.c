@@ -5,7 +5,7 @@
  * has been taken. A feed that is full loses lines: commands never wait for somebody who watches
  * them.
  */
-#include "stats/monitor.h"
+#include "pubsub/monitor.h"
 
 #include <ev.h>
 #include <string.h>

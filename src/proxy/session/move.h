@@ -1,6 +1,6 @@
 /* Long arguments on their way into the slab, a slice in each turn. */
-#ifndef BULKHEAD_PROXY_ROUTING_MOVE_H
-#define BULKHEAD_PROXY_ROUTING_MOVE_H
+#ifndef BULKHEAD_PROXY_SESSION_MOVE_H
+#define BULKHEAD_PROXY_SESSION_MOVE_H
 
 #include <stdbool.h>
 #include <stddef.h>

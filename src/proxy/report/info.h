@@ -1,6 +1,6 @@
 /* The parts of INFO that only a proxy can write. */
-#ifndef BULKHEAD_PROXY_STATS_INFO_H
-#define BULKHEAD_PROXY_STATS_INFO_H
+#ifndef BULKHEAD_PROXY_REPORT_INFO_H
+#define BULKHEAD_PROXY_REPORT_INFO_H
 
 #include "bulkhead/info/info.h"
 

@@ -1,4 +1,4 @@
-#include "reply/push.h"
+#include "pubsub/push.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "persist/loader.h"
+#include "session/loader.h"
 
 #include "bulkhead/base/panic.h"
 #include "client/client.h"

@@ -1,6 +1,6 @@
 /* How the connection code calls the features that keep state per client. */
-#ifndef BULKHEAD_PROXY_CLIENT_HOOKS_H
-#define BULKHEAD_PROXY_CLIENT_HOOKS_H
+#ifndef BULKHEAD_PROXY_SESSION_HOOKS_H
+#define BULKHEAD_PROXY_SESSION_HOOKS_H
 
 #include "proxy.h"
 

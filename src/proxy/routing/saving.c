@@ -1,4 +1,4 @@
-#include "persist/saving.h"
+#include "routing/saving.h"
 
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"

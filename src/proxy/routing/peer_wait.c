@@ -1,4 +1,4 @@
-#include "persist/peer_wait.h"
+#include "routing/peer_wait.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"

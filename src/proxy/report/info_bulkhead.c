@@ -1,7 +1,7 @@
 /* The section of INFO that is about Bulkhead's own parts. */
 #include "client/client_tls.h"
 #include "proxy.h"
-#include "stats/info.h"
+#include "report/info.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"

@@ -5,7 +5,7 @@
  * The bakery page says when the pause ends: workers, who neither expire nor evict meanwhile, read
  * it there, and so does the next generation of this slot.
  */
-#include "client/pause.h"
+#include "session/pause.h"
 
 #include <ev.h>
 #include <string.h>

@@ -6,7 +6,7 @@
  * All blocks of a command are taken before its first slice, and it keeps them until it has been
  * sent: two commands that each hold a part of what they need would wait for each other for ever.
  */
-#include "routing/move.h"
+#include "session/move.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* The connection over which Redis files are loaded at startup (ADR 30). */
-#ifndef BULKHEAD_PROXY_PERSIST_LOADER_H
-#define BULKHEAD_PROXY_PERSIST_LOADER_H
+#ifndef BULKHEAD_PROXY_SESSION_LOADER_H
+#define BULKHEAD_PROXY_SESSION_LOADER_H
 
 #include "acl/users.h"
 #include "proxy.h"
