@@ -19,6 +19,7 @@
 #include "persist/migrate.h"
 #include "persist/snapshot.h"
 #include "proxy.h"
+#include "receive.h"
 #include "routing/shards.h"
 #include "session/loader.h"
 
@@ -174,7 +175,7 @@ static void dispatch_control(struct control_message *msg)
 	case CONTROL_SHARD_STATE:
 		payload = control_payload(msg, sizeof(struct control_shard_state));
 		if (payload)
-			shards_set_state(payload);
+			receive_shard_state(payload);
 		break;
 	case CONTROL_RELAY:
 		relay_message(msg);

@@ -93,6 +93,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/pubsub/push.h \
 	src/proxy/pubsub/tracking.c \
 	src/proxy/pubsub/tracking.h \
+	src/proxy/receive.c \
+	src/proxy/receive.h \
 	src/proxy/reply/loan.c \
 	src/proxy/reply/loan.h \
 	src/proxy/reply/merge.c \

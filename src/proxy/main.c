@@ -47,7 +47,9 @@
 #include "pubsub/audience.h"
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
+#include "pubsub/push.h"
 #include "pubsub/tracking.h"
+#include "receive.h"
 #include "reply/loan.h"
 #include "reply/pending.h"
 #include "routing/again.h"
@@ -226,13 +228,14 @@ static void turn(void)
 	crashpage_beat(proxy.crash);
 	audience_step();
 	shards_ring_bells();
-	bool any = shards_drain();
+	bool any = receive_replies();
 	any = loans_step() || any;
 	any = moves_step() || any;
 	invalid_step();
 	push_step();
 	again_step();
-	blocked_step();
+	for (uint64_t shards = blocked_step(); shards != 0; shards &= shards - 1)
+		client_resume_parked((unsigned)__builtin_ctzll(shards));
 	transaction_step();
 	migrate_step();
 	export_step();

@@ -26,7 +26,6 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/resp/parser.h"
 #include "bulkhead/store/reader.h"
-#include "pubsub/push.h"
 #include "reply/output.h"
 #include "util/table.h"
 
@@ -38,6 +37,7 @@ struct client_hooks;
 struct loan;
 struct move;
 struct pending;
+struct pending_ops;
 struct pubsub;
 struct slow_sender;
 struct transaction;
@@ -111,6 +111,7 @@ struct shard_link {
 #define LOST_REPLY \
 	"-WORKERLOST the shard crashed before this reply was delivered: the command was executed" \
 	"\r\n"
+#define AGAIN_TOO_LONG "TRYAGAIN shard unavailable, command not executed"
 
 enum pending_state { PENDING_OPEN, PENDING_DONE };
 
@@ -144,6 +145,7 @@ struct pending {
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */
 	struct buf reply;    /* finished, or single, reply */
 
+	const struct pending_ops *ops; /* set if `again` or `blocked` is */
 	struct again *again;        /* of a command that may have to be sent again: what to send */
 	struct blocked *blocked;    /* of one that may wait for data: blocked.c */
 	struct chunk *big;          /* what follows the reply, and is long */

@@ -15,6 +15,7 @@
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/pubsub.h"
+#include "pubsub/push.h"
 #include "pubsub/tracking.h"
 
 enum { KEEP_BYTES = 1 << 20 };

@@ -12,6 +12,7 @@
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/pubsub.h"
+#include "pubsub/push.h"
 #include "pubsub/tracking.h"
 #include "reply/loan.h"
 #include "reply/reply.h"

@@ -15,14 +15,9 @@
 #define BULKHEAD_PROXY_PUBSUB_PUSH_H
 
 #include "bulkhead/base/buf.h"
+#include "reply/pending.h"
 
 struct client;
-
-enum push_place {
-	PUSH_IN_ORDER,     /* in front of the first reply that the shard has not made */
-	PUSH_BEHIND_CAUSE, /* behind that one */
-	PUSH_LAST,         /* behind all that is under way */
-};
 
 void push_give(struct client *c, const struct buf *text, unsigned shard, enum push_place place);
 /* Once a turn, when replies have been taken out. */

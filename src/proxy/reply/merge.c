@@ -14,7 +14,6 @@
 #include "reply/loan.h"
 #include "reply/output.h"
 #include "reply/pending.h"
-#include "routing/again.h"
 #include "stats/stats.h"
 
 enum {

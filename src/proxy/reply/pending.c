@@ -6,7 +6,6 @@
  */
 #include <string.h>
 
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
@@ -18,10 +17,7 @@
 #include "reply/merge.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
-#include "routing/again.h"
-#include "routing/blocked.h"
 #include "stats/slowlog.h"
-#include "stats/stats.h"
 
 enum {
 	POOL_CHUNK = 256,
@@ -154,15 +150,16 @@ static void tell_other(struct pending *p)
 
 static bool has_extras(const struct pending *p)
 {
-	return p->on_done || p->blocked || p->again || p->slab_units || p->parts || p->big ||
-	       p->key_part || p->line.cap || p->sender;
+	return p->on_done || p->ops || p->slab_units || p->parts || p->big || p->key_part ||
+	       p->line.cap || p->sender;
 }
 
 static void free_extras(struct pending *p)
 {
 	tell_other(p);
-	blocked_end(p);
-	again_end(p);
+	if (p->ops)
+		p->ops->release(p);
+	p->ops = NULL;
 	pending_give_slab(p);
 	pending_free_parts(p->parts, p->parts_total);
 	p->parts = NULL;
@@ -198,8 +195,8 @@ static void release(struct pending *p)
 static void count_bytes(struct pending *p)
 {
 	size_t bytes = p->reply.len + (p->big ? chunk_size(p->big) : 0);
-	if (p->blocked && p->state == PENDING_OPEN)
-		bytes += again_bytes(p);
+	if (p->ops && p->ops->memory && p->state == PENDING_OPEN)
+		bytes += p->ops->memory(p);
 	if (!p->client)
 		return;
 	for (unsigned i = 0; p->parts && i < p->parts_total; i++) {
@@ -451,28 +448,22 @@ void pending_part_lend(struct pending *p, unsigned shard, struct loan *loan)
 		p->big = chunk_lent(loan, 0, loan_len(loan));
 }
 
-void pending_part_end(struct pending *p, unsigned shard, bool is_error)
+bool pending_part_end(struct pending *p, unsigned shard, bool is_error)
 {
 	buf_free(&dropped);
 	p->parts_left--;
 	p->shard_mask &= ~(1ull << shard);
-	if (p->parts_total > 1) {
+	if (p->parts_total > 1)
 		part_of(p, shard)->is_error = is_error;
-		if (p->parts_left > 0) {
-			count_bytes(p);
-			return;
-		}
-		if (p->wants_again && !merge_has_error(p) && again_begin(p))
-			return;
-		if (p->found_nothing && !merge_has_error(p) && blocked_found_nothing(p))
-			return;
-		if (pending_wants_reply(p))
-			merge_parts(p);
-	} else if (p->wants_again) {
-		if (again_begin(p))
-			return;
-		resp_write_error(&p->reply, AGAIN_TOO_LONG);
-	}
+	if (p->parts_left > 0)
+		count_bytes(p);
+	return p->parts_left == 0;
+}
+
+void pending_complete(struct pending *p)
+{
+	if (p->parts_total > 1 && pending_wants_reply(p))
+		merge_parts(p);
 	complete(p);
 }
 
@@ -492,10 +483,11 @@ static bool is_plain(const struct pending *p)
 	       !p->wants_again && p->reply.len == 0 && !has_extras(p);
 }
 
-/* The reply of the first of its client's FIFO. */
-static void pass_through(struct pending *p, const void *bytes, size_t n)
+bool pending_pass_through(struct pending *p, const void *bytes, size_t n)
 {
 	struct client *c = p->client;
+	if (!is_plain(p) || c->first != p)
+		return false;
 	buf_append(output_tail(&c->out), bytes, n);
 	client_wrote(c);
 	uncount(c, take_first(c));
@@ -504,16 +496,7 @@ static void pass_through(struct pending *p, const void *bytes, size_t n)
 	give(p);
 	if (!c->first || c->first->state == PENDING_DONE)
 		flush(c);
-}
-
-void pending_part(struct pending *p, unsigned shard, const void *bytes, size_t n, bool is_error)
-{
-	if (is_plain(p) && p->client->first == p) {
-		pass_through(p, bytes, n);
-		return;
-	}
-	buf_append(pending_part_begin(p, shard), bytes, n);
-	pending_part_end(p, shard, is_error);
+	return true;
 }
 
 void pending_abandon(struct client *c)
@@ -524,8 +507,8 @@ void pending_abandon(struct client *c)
 		next = p->next;
 		p->client = NULL;
 		p->next = NULL;
-		if (p->blocked)
-			blocked_abandon(p);
+		if (p->ops && p->ops->abandon)
+			p->ops->abandon(p);
 		if (p->parts_left == 0) {
 			release(p);
 			continue;

@@ -4,15 +4,36 @@
 
 #include "proxy.h"
 
+/* Lets the code that keeps a request for later (a retry, a blocking command) follow its pending. */
+struct pending_ops {
+	/* Frees that state, just before the pending itself. */
+	void (*release)(struct pending *p);
+	/* Optional. Called when the reply is no longer needed. */
+	void (*abandon)(struct pending *p);
+	/* Optional. Returns the bytes that count as the client's while p is open. */
+	size_t (*memory)(const struct pending *p);
+};
+
+/* Where a message goes among the replies; see pubsub/push.h. */
+enum push_place {
+	PUSH_IN_ORDER,     /* in front of the first reply that the shard has not made */
+	PUSH_BEHIND_CAUSE, /* behind that one */
+	PUSH_LAST,         /* behind all that is under way */
+};
+
 /* A pending at the tail of the client's FIFO. Never fails. */
 struct pending *pending_create(struct client *c, const struct command *cmd, unsigned parts);
 uint64_t pending_token(const struct pending *p);
 struct pending *pending_find(uint64_t token);
-/* A part's reply came (bytes are copied). Frees and flushes what is complete. */
-void pending_part(struct pending *p, unsigned shard, const void *bytes, size_t n, bool is_error);
-/* The same in two steps: append the part's bytes to what begin returns, then end. */
+/* Fast path: writes the whole reply straight to the client's output and frees p. Returns false, and
+ * does nothing, unless p is an ordinary single-shard request at the head of its FIFO. */
+bool pending_pass_through(struct pending *p, const void *bytes, size_t n);
+/* Returns the buffer to which the reply of a shard is appended. */
 struct buf *pending_part_begin(struct pending *p, unsigned shard);
-void pending_part_end(struct pending *p, unsigned shard, bool is_error);
+/* Returns true if that was the last part. The caller then completes p or sends it again. */
+bool pending_part_end(struct pending *p, unsigned shard, bool is_error);
+/* Merges the parts, and flushes the replies that are now in order. */
+void pending_complete(struct pending *p);
 /* All parts have answered and p's command is sent again, in `parts` parts. */
 void pending_renew(struct pending *p, unsigned parts);
 /* Or, instead of appending: the part's bytes are the loan, which p takes over. */

@@ -35,6 +35,8 @@ struct again {
 
 static struct list waiting = { &waiting, &waiting };
 
+static const struct pending_ops ops = { .release = again_end };
+
 void again_keep(struct pending *p, const struct request_head *head,
 		const struct request_source *args, uint32_t argc)
 {
@@ -62,6 +64,7 @@ void again_keep(struct pending *p, const struct request_head *head,
 		at += args[i].len;
 	}
 	p->again = a;
+	p->ops = &ops;
 }
 
 /* Sends it, or leaves it waiting, or answers why not. */

@@ -15,8 +15,6 @@
 struct arg;
 struct pending;
 
-#define AGAIN_TOO_LONG "TRYAGAIN shard unavailable, command not executed"
-
 /* Keeps what p's command needs to be sent again. Arguments in the slab are p's and stay there. */
 void again_keep(struct pending *p, const struct request_head *head,
 		const struct request_source *args, uint32_t argc);

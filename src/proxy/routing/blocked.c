@@ -319,6 +319,23 @@ static void send_cancels(void)
 
 static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events);
 
+/* p's client is gone. */
+static void blocked_abandon(struct pending *p);
+/* p is answered: releases p->blocked. */
+static void blocked_end(struct pending *p);
+
+static void release(struct pending *p)
+{
+	blocked_end(p);
+	again_end(p);
+}
+
+static const struct pending_ops ops = {
+	.release = release,
+	.abandon = blocked_abandon,
+	.memory = again_bytes,
+};
+
 static struct blocked *create(struct pending *p)
 {
 	struct blocked *b = mem_calloc(1, sizeof(*b));
@@ -328,6 +345,7 @@ static struct blocked *create(struct pending *p)
 	ev_timer_init(&b->timer, on_timer, 0, 0);
 	b->timer.data = b;
 	p->blocked = b;
+	p->ops = &ops;
 	p->client->flags |= CLIENT_WAITING;
 	return b;
 }
@@ -500,7 +518,7 @@ void blocked_unblock_answer(unsigned from, const uint8_t *question, size_t len, 
 }
 
 /* The command of one shard stays until the shard has said what became of it. */
-void blocked_abandon(struct pending *p)
+static void blocked_abandon(struct pending *p)
 {
 	struct blocked *b = p->blocked;
 	struct errand *e = b->errands;
@@ -533,7 +551,7 @@ static void drop_errand(struct errand *e)
 		pending_finish(q);
 }
 
-void blocked_end(struct pending *p)
+static void blocked_end(struct pending *p)
 {
 	struct blocked *b = p->blocked;
 	if (!b)
@@ -762,9 +780,10 @@ static void forget_registrations(unsigned shard)
 	}
 }
 
-void blocked_step(void)
+uint64_t blocked_step(void)
 {
 	static uint64_t seen[BH_SHARDS_MAX]; /* generation whose predecessors' were forgotten */
+	uint64_t caught_up = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (seen[s] != proxy.shards[s].generation && is_caught_up(s)) {
 			seen[s] = proxy.shards[s].generation;
@@ -774,12 +793,13 @@ void blocked_step(void)
 			continue;
 		send_unsent(s);
 		if (shards[s].unsent == 0)
-			client_resume_parked(s);
+			caught_up |= 1ull << s;
 	}
 	if (!list_empty(&cancels))
 		send_cancels();
 	if (peer_wait_has_news())
 		finish_peer_waits();
+	return caught_up;
 }
 
 void blocked_stop(void)

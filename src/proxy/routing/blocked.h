@@ -48,15 +48,12 @@ void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64
 void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len);
 /* All parts have answered, and the home that there is nothing. False: p is to be answered. */
 bool blocked_found_nothing(struct pending *p);
-/* p's client is gone. */
-void blocked_abandon(struct pending *p);
-/* p is answered: releases p->blocked. */
-void blocked_end(struct pending *p);
 /* The shard has a new worker, or will have none: `text` is then the error to answer. */
 void blocked_shard_up(unsigned shard);
 void blocked_shard_held(unsigned shard, const char *text);
-/* Once a turn: sends what could not be sent. */
-void blocked_step(void);
+/* Once a turn: sends what could not be sent. Returns the shards for which blocked_must_queue()
+ * has ended. */
+uint64_t blocked_step(void);
 /* Closes all who wait: the proxy stops. */
 void blocked_stop(void);
 

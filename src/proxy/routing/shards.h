@@ -1,12 +1,12 @@
-/* The links to the shards: their state, doorbells and reply rings. */
+/* The links to the shards: their state and doorbells. */
 #ifndef BULKHEAD_PROXY_ROUTING_SHARDS_H
 #define BULKHEAD_PROXY_ROUTING_SHARDS_H
 
 #include "proxy.h"
 
 void shards_start(void);
-/* Takes all replies that are there; true if there were any. */
-bool shards_drain(void);
+/* Returns true once l->reader is usable. */
+bool shards_has_reader(struct shard_link *l);
 bool shards_have_replies(void);
 /* Does the shard look at our ring? Until it does it does not wait for our publications either, so
  * no multi may be sent: it would run those of others first that have larger keys. */
@@ -16,7 +16,6 @@ void shards_ring_bells(void);
 void shards_cron(void);
 uint64_t shards_in_flight(void);
 uint64_t shards_horizon(unsigned shard);
-void shards_set_state(const struct control_shard_state *state);
 /* NULL if new requests may be sent to the shard, else the error to answer. */
 const char *shards_refusal(unsigned shard);
 /* The same for what may wait there for a slow script. */

@@ -1,0 +1,310 @@
+/* Takes in what the shards send: reads their reply rings, and passes each record to its pending
+ * reply or to the feature that it is for. Panics if a worker violates the ring protocol. */
+#include "receive.h"
+
+#include <string.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/resp/writer.h"
+#include "acl/acl_log.h"
+#include "budget.h"
+#include "client/client.h"
+#include "proxy.h"
+#include "pubsub/message_order.h"
+#include "pubsub/monitor.h"
+#include "pubsub/pubsub.h"
+#include "reply/loan.h"
+#include "reply/merge.h"
+#include "reply/pending.h"
+#include "routing/again.h"
+#include "routing/blocked.h"
+#include "routing/scripts.h"
+#include "routing/shards.h"
+#include "stats/latency.h"
+#include "stats/slowlog.h"
+#include "stats/stats.h"
+
+#define UNSAVED \
+	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
+#define HELD "WORKERLOST the shard is held by its operator: outcome unknown"
+
+/* Returns true if p, whose parts have all answered, is sent again or waits for data. */
+static bool continues(struct pending *p)
+{
+	if (!p->wants_again && !p->found_nothing)
+		return false;
+	if (p->parts_total > 1) {
+		return !merge_has_error(p) && ((p->wants_again && again_begin(p)) ||
+					       (p->found_nothing && blocked_found_nothing(p)));
+	}
+	if (!p->wants_again)
+		return false;
+	if (again_begin(p))
+		return true;
+	resp_write_error(&p->reply, AGAIN_TOO_LONG);
+	return false;
+}
+
+static void end_part(struct pending *p, unsigned shard, bool is_error)
+{
+	if (pending_part_end(p, shard, is_error) && !continues(p))
+		pending_complete(p);
+}
+
+static void take_part(struct pending *p, unsigned shard, const void *bytes, size_t n, bool is_error)
+{
+	if (pending_pass_through(p, bytes, n))
+		return;
+	buf_append(pending_part_begin(p, shard), bytes, n);
+	end_part(p, shard, is_error);
+}
+
+/* Short replies are copied at once; those that are not long too, while many are on loan. */
+static bool wants_loan(const struct shard_link *l, uint64_t bytes)
+{
+	return bytes > LOAN_COPY_MAX || (bytes >= LOAN_BYTES_MIN && l->loan_count < LOANS_WELCOME);
+}
+
+static void deliver_blob(struct shard_link *l, struct pending *p, const struct reply_head *head,
+			 const struct reply_blob *blob)
+{
+	bool is_lost = false;
+	if (pending_wants_reply(p)) {
+		is_lost = !loan_is_possible(l, blob);
+		bool is_read_here = (p->on_done && !p->takes_loans) || p->merge == MERGE_COUNTS;
+		if (!is_lost && wants_loan(l, blob->len) && !is_read_here)
+			pending_part_lend(p, l->index,
+					  loan_create(l, blob, l->reply_position + head->bytes));
+		else if (!is_lost)
+			is_lost = !loan_copy(l, blob, pending_part_begin(p, l->index));
+		if (is_lost)
+			buf_append_str(pending_part_begin(p, l->index), LOST_REPLY);
+	}
+	end_part(p, l->index, is_lost || (head->flags & REPLY_IS_ERROR));
+}
+
+/* What an answer tells about its command. One that several shards run takes as long as the slowest
+ * of them; its errors are merge.c's business. */
+static void note_answer(struct pending *p, const struct reply_head *head, const uint8_t *payload)
+{
+	const struct command *cmd = &command_table[p->command];
+	bool is_inline = head->kind == REPLY_INLINE && head->len > 0;
+	if (head->usec > p->usec)
+		p->usec = head->usec;
+	if (p->parts_left > 1 || p->wants_again)
+		return;
+	latency_command(cmd, p->usec);
+	if (p->parts_total > 1) {
+		stats_count_latency(cmd, p->usec);
+		slowlog_several(p);
+	} else if (head->flags & REPLY_IS_ERROR) {
+		stats_count_error((const char *)payload + is_inline, is_inline ? head->len - 1 : 0);
+	}
+}
+
+static void note_size(const struct pending *p, uint64_t bytes)
+{
+	budget_note_reply(bytes);
+	if (p->client)
+		client_note_reply(p->client, bytes);
+}
+
+/* The request goes on waiting: what its shard says about that, or, if it is not there any more, an
+ * error. */
+static void deliver_waiting(struct shard_link *l, struct pending *p, const struct reply_head *head,
+			    const uint8_t *payload)
+{
+	struct reply_blob blob;
+	struct buf copy = { 0 };
+	bool is_part = p->parts_total > 1, is_there = true;
+	if (head->kind == REPLY_BLOB) {
+		memcpy(&blob, payload, sizeof(blob));
+		is_there = loan_is_possible(l, &blob) && loan_copy(l, &blob, &copy);
+	} else {
+		buf_append(&copy, payload, head->len);
+	}
+	if (is_there) {
+		blocked_waiting(p, l->index, (const uint8_t *)copy.data, copy.len);
+		if (is_part)
+			end_part(p, l->index, false);
+	} else {
+		take_part(p, l->index, LOST_REPLY, sizeof(LOST_REPLY) - 1, true);
+	}
+	buf_free(&copy);
+}
+
+/* The shard's disk refuses what the command may have written. */
+static bool is_unsaved(const struct pending *p, const struct reply_head *head)
+{
+	return (head->flags & REPLY_IS_UNSAVED) &&
+	       !(head->flags & (REPLY_IS_ERROR | REPLY_IS_RETRY)) && head->kind != REPLY_SLOW &&
+	       (command_table[p->command].flags & (CMD_WRITE | CMD_SCRIPT));
+}
+
+/* False: it needs a loan and there are too many. Or it is a message that must wait for
+ * another shard. The record is offered again later. */
+static bool deliver(struct shard_link *l, const struct reply_head *head, const uint8_t *payload)
+{
+	struct reply_blob blob = { 0 };
+	if (head->kind == REPLY_CALLED) {
+		monitor_take_called(payload, head->len);
+		return true;
+	}
+	if (head->kind == REPLY_FAILED) {
+		stats_count_errors((const char *)payload, head->len, head->usec);
+		return true;
+	}
+	if (head->kind >= REPLY_MESSAGE && head->kind != REPLY_DENIED) {
+		if (head->token != 0 && !message_order_admit(l, head->token))
+			return false;
+		messages_take(l, head, payload);
+		return true;
+	}
+	struct pending *p = pending_find(head->token);
+	if (!p) {
+		log_error("shard %u sent a reply to an unknown request", l->index);
+		return true;
+	}
+	if (head->kind == REPLY_DENIED) {
+		acl_log_from_shard(p, head, payload);
+		return true;
+	}
+	if (head->kind == REPLY_SLOW) {
+		slowlog_from_shard(p, head, payload);
+		return true;
+	}
+	if (head->flags & REPLY_IS_RETRY)
+		p->wants_again = true;
+	if (head->flags & REPLY_NEEDS_ALL)
+		p->wants_all = true;
+	bool was_owed = !p->is_waiting;
+	if (head->flags & REPLY_IS_WAITING) {
+		deliver_waiting(l, p, head, payload);
+		l->in_flight -= l->in_flight > 0;
+		return true;
+	}
+	if (head->kind == REPLY_BLOB)
+		memcpy(&blob, payload, sizeof(blob));
+	if (blob.len > LOAN_COPY_MAX && l->loan_count == LINK_LOANS)
+		return false;
+	note_size(p, head->kind == REPLY_BLOB ? blob.len : head->len);
+	if (is_unsaved(p, head)) {
+		take_part(p, l->index, UNSAVED, sizeof(UNSAVED) - 1, true);
+		l->in_flight -= was_owed && l->in_flight > 0;
+		return true;
+	}
+	note_answer(p, head, payload);
+	if (head->kind == REPLY_BLOB)
+		deliver_blob(l, p, head, &blob);
+	else
+		take_part(p, l->index, payload, head->len, (head->flags & REPLY_IS_ERROR) != 0);
+	if (was_owed && l->in_flight > 0)
+		l->in_flight--;
+	return true;
+}
+
+static void violation(struct shard_link *l)
+{
+	struct control_proxy_dead msg = { .slot = l->index, .generation = l->generation };
+	(void)control_send(PROCFD_CONTROL, proxy.generation, CONTROL_LINK_VIOLATION, &msg,
+			   sizeof(msg), NULL, 0, -1);
+	panic("shard %u broke its reply ring", l->index);
+}
+
+/* `worked`: proxy.turn_bytes before the first shard's. */
+static bool drain(struct shard_link *l, uint64_t worked)
+{
+	uint64_t tail = reply_reader_tail(&l->reader);
+	if (tail == l->reply_position)
+		return false;
+	uint64_t held_before = l->held_stamp;
+	unsigned n = 0;
+	while (n < PROXY_REPLIES_PER_TURN && proxy.turn_bytes - worked < PROXY_TURN_BYTES) {
+		struct reply_head head;
+		const uint8_t *payload;
+		enum ring_result r =
+			reply_ring_next(&l->reader, tail, &l->reply_position, &head, &payload);
+		if (r == RING_VIOLATION)
+			violation(l);
+		if (r == RING_EMPTY)
+			break;
+		if (!deliver(l, &head, payload))
+			break;
+		l->reply_position += head.bytes;
+		n++;
+	}
+	reply_reader_release(proxy.requests, l->index, l->reply_position);
+	if (l->is_emptied)
+		messages_drained(l);
+	if (n > 0 && atomic_load_explicit(&l->reader.ring->backlog, memory_order_acquire) != 0)
+		l->needs_bell = true;
+	return n > 0 || l->held_stamp != held_before; /* which may release another ring */
+}
+
+static bool drain_each(uint64_t worked)
+{
+	static unsigned first; /* in turn, because long replies may leave nothing for the last */
+	bool any = false;
+	first = (first + 1) % proxy.shard_count;
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		unsigned s = (first + i) % proxy.shard_count;
+		struct shard_link *l = &proxy.shards[s];
+		bool was_attached = l->writer.attached;
+		if (shards_has_reader(l) && drain(l, worked))
+			any = true;
+		else if (was_attached || !shards_is_attached(l))
+			continue;
+		client_resume_parked(s);
+	}
+	return any;
+}
+
+static bool holds_messages(void)
+{
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (proxy.shards[s].held_stamp != 0)
+			return true;
+	}
+	return false;
+}
+
+bool receive_replies(void)
+{
+	enum { MERGE_PASSES_MAX = 256 };
+	uint64_t worked = proxy.turn_bytes;
+	if (!drain_each(worked))
+		return false;
+	for (unsigned pass = 1; pass < MERGE_PASSES_MAX && holds_messages(); pass++) {
+		if (!drain_each(worked))
+			break;
+	}
+	return true;
+}
+
+void receive_shard_state(const struct control_shard_state *state)
+{
+	if (state->shard >= proxy.shard_count || state->state > SHARD_HELD) {
+		log_warn("unknown state %u of shard %u", state->state, state->shard);
+		return;
+	}
+	struct shard_link *l = &proxy.shards[state->shard];
+	if (l->state == SHARD_UP && state->state != SHARD_UP)
+		l->down_since_ms = proxy.mono_ms;
+	l->state = (enum shard_state)state->state;
+	l->generation = state->generation;
+	if (l->state == SHARD_UP)
+		messages_shard_is_up(l);
+	if (!l->writer.ring)
+		return; /* shards_start() is still to come, and nobody waits for a shard */
+	if (l->state == SHARD_UP) {
+		scripts_restore();
+		blocked_shard_up(l->index);
+	}
+	if (l->state == SHARD_HELD) {
+		blocked_shard_held(l->index, HELD);
+		pending_fail_shard(l->index, HELD);
+	}
+	client_resume_parked(l->index);
+}
