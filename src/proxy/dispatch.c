@@ -12,7 +12,6 @@
 #include "bulkhead/command/permission.h"
 #include "acl/users.h"
 #include "budget.h"
-#include "client/client.h"
 #include "commands/commands.h"
 #include "commands/table.h"
 #include "direct.h"
@@ -30,7 +29,7 @@
 #include "routing/shards.h"
 #include "session/loader.h"
 #include "session/pause.h"
-#include "stats/latency.h"
+#include "session/session.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"
 
@@ -212,36 +211,15 @@ void dispatch_begin(void)
 	scripts_look();
 }
 
-/* Returns the microseconds that the command has taken. */
-static uint64_t count(const struct command *cmd, uint64_t ns)
-{
-	uint64_t usec = stats_count_command(cmd, ns);
-	proxy_stats()->commands_processed++;
-	latency_command(cmd, usec);
-	return usec;
-}
-
 /* Bookkeeping of a command that this proxy has run itself. */
 static void ran_here(const struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv)
 {
-	uint64_t now = clock_mono_ns(), usec = count(cmd, now - lap_ns);
+	uint64_t now = clock_mono_ns(), usec = stats_count_command(cmd, now - lap_ns);
 	int64_t slow = proxy.settings.slowlog_log_slower_than;
 	lap_ns = now;
 	if (slow >= 0 && usec >= (uint64_t)slow && !(cmd->flags & CMD_SKIP_SLOWLOG))
 		slowlog_add(c, usec, cmd, argc, argv);
-}
-
-void dispatch_answered(struct pending *p)
-{
-	const struct command *cmd = &command_table[p->command];
-	uint64_t usec = count(cmd, clock_mono_ns() - p->began_ns);
-	if (p->reply.len > 0 && p->reply.data[0] == '-') {
-		stats_count_error(p->reply.data + 1, p->reply.len - 1);
-		proxy.page->commands[cmd->id].failed++;
-	}
-	p->usec = usec < UINT32_MAX ? (uint32_t)usec : UINT32_MAX;
-	slowlog_several(p);
 }
 
 static enum dispatch_result run_handler(struct client *c, const struct command *cmd, uint32_t argc,

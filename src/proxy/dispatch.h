@@ -12,8 +12,6 @@ const char *dispatch_refusal(struct client *c, const struct command *cmd, uint32
 /* Runs a command of a transaction that the proxy answers. */
 void dispatch_queued(struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv);
-/* Others have answered a command that this proxy had begun (pending_block()). */
-void dispatch_answered(struct pending *p);
 /* Before a run of commands: from here on time is counted as theirs. */
 void dispatch_begin(void);
 

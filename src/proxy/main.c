@@ -58,6 +58,7 @@
 #include "routing/shards.h"
 #include "session/move.h"
 #include "session/pause.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 #define CRON_PERIOD_S 0.1
@@ -230,7 +231,10 @@ static void turn(void)
 	shards_ring_bells();
 	bool any = receive_replies();
 	any = loans_step() || any;
-	any = moves_step() || any;
+	struct client *moved = moves_step();
+	if (moved)
+		client_resume(moved);
+	any = any || !list_empty(&proxy.parked[WAIT_FOR_MOVE]);
 	invalid_step();
 	push_step();
 	again_step();
@@ -246,11 +250,13 @@ static void turn(void)
 		client_resume_parked(WAIT_FOR_SLAB);
 		(void)slab_was_given(); /* what a vain attempt gave back is no news */
 	}
+	client_run_woken();
 	client_flush_all();
 	audience_step();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
-		look_for_events(client_tls_step() || any);
+		look_for_events(client_tls_step() || any || !list_empty(&proxy.woken));
+	client_run_woken();
 	client_read_some();
 	proxy_read_clocks();
 	if (proxy.turn_bytes > proxy_stats()->turn_bytes_max)
@@ -312,6 +318,7 @@ int main(int argc, char **argv, char **envp)
 	list_init(&proxy.clients);
 	list_init(&proxy.dirty);
 	list_init(&proxy.readable);
+	list_init(&proxy.woken);
 	for (unsigned what = 0; what < WAITS; what++)
 		list_init(&proxy.parked[what]);
 	list_init(&proxy.closing);

@@ -206,6 +206,7 @@ struct client {
 	struct list dirty;    /* proxy.dirty, when CLIENT_DIRTY */
 	struct list held;     /* proxy.held, when CLIENT_HOLDS_OUTPUT */
 	struct list readable; /* proxy.readable, when its socket is */
+	struct list woken;    /* proxy.woken, after client_wake() */
 	struct list
 		/* proxy.parked[waits_for], when CLIENT_PARKED; pause.c's, when CLIENT_PAUSED */
 		waiting;
@@ -296,7 +297,8 @@ struct proxy {
 	struct ev_timer accept_timer, cron_timer, held_timer;
 	struct ev_io control_watcher, bell_watcher;
 	struct ev_signal term_watcher;
-	struct list clients, dirty, held, closing, readable, parked[WAITS];
+	struct list clients, dirty, held, closing, readable, woken, parked[WAITS];
+	unsigned writers; /* clients that are owed more than the last write took */
 	uint64_t client_count, next_client_id;
 	unsigned monitors; /* MONITOR clients of this proxy */
 	bool is_monitored; /* some proxy has one */

@@ -22,6 +22,7 @@
 #include "routing/blocked.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "session/session.h"
 #include "stats/latency.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"

@@ -11,11 +11,11 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/permission.h"
 #include "acl/acl_log.h"
-#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "routing/blocked.h"
 #include "session/move.h"
+#include "session/session.h"
 
 enum { NAME_ECHO_MAX = 128 };
 

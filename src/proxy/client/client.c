@@ -10,8 +10,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -34,6 +32,7 @@
 #include "session/hooks.h"
 #include "session/move.h"
 #include "session/pause.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 /* Arguments under way: the longest that may wait in the slab, and 1/n of the slab for all of them.
@@ -51,39 +50,7 @@ enum { TURN_OUTPUT_BYTES = 256 << 10, FULL_OUTPUT_BYTES = 64 << 10 };
  * proxy, workers and clients would work one after the other instead of side by side. */
 enum { TURN_COMMANDS = 256 };
 
-/* A client whose replies are not known yet is taken for one that asks for long values. Each reply
- * moves what is expected of the next: up at once, down by this part of the difference. */
-enum { REPLY_BYTES_FIRST = 1 << 20, REPLY_BYTES_DECAY = 8 };
-
 static void on_readable(struct ev_loop *loop, struct ev_io *io, int events);
-
-static struct table by_id;
-
-static uint64_t hash_id(uint64_t id)
-{
-	return id / BH_PROXIES_MAX; /* one after the other */
-}
-
-struct client *client_find(uint64_t id)
-{
-	struct table_node *node = table_find(&by_id, hash_id(id));
-	struct client *c = node ? list_container(node, struct client, by_id) : NULL;
-	return c && c->id == id ? c : NULL;
-}
-
-/* The kernel cannot report input that the TLS session has buffered. A fed event is delivered with
- * the next poll, so other clients get their turn first. */
-static void report_buffered_input(struct client *c)
-{
-	if (c->tls && ev_is_active(&c->reader) && tls_has_input(c->tls))
-		ev_feed_event(proxy.loop, &c->reader, EV_READ);
-}
-
-static void start_reading(struct client *c)
-{
-	ev_io_start(proxy.loop, &c->reader);
-	report_buffered_input(c);
-}
 
 struct client *client_create(const struct accepted *connection)
 {
@@ -95,7 +62,6 @@ struct client *client_create(const struct accepted *connection)
 	c->tls = connection->tls;
 	c->is_unix = connection->is_unix;
 	c->resp = 2;
-	c->reply_bytes = REPLY_BYTES_FIRST;
 	c->created_ms = c->active_ms = proxy.mono_ms;
 	snprintf(c->peer, sizeof(c->peer), "%s", connection->peer);
 	snprintf(c->local, sizeof(c->local), "%s", connection->local);
@@ -105,59 +71,8 @@ struct client *client_create(const struct accepted *connection)
 	ev_io_init(&c->reader, on_readable, fd, EV_READ);
 	ev_io_init(&c->writer, client_on_writable, fd, EV_WRITE);
 	c->reader.data = c->writer.data = c;
-	start_reading(c);
-	list_init(&c->readable);
-	list_append(&proxy.clients, &c->all);
-	table_add(&by_id, &c->by_id, hash_id(c->id));
-	proxy.client_count++;
-	proxy_stats()->connected_clients = proxy.client_count;
+	client_register(c);
 	return c;
-}
-
-/* Memory lent to an unfinished or refused command; what went to a shard has been taken out. */
-static void give_back_bigs(struct client *c)
-{
-	for (size_t i = 0; i < c->parser.big_count; i++) {
-		const struct resp_big *big = &c->parser.bigs[i];
-		uint32_t unit = slab_unit_of(big->memory);
-		if (unit)
-			slab_give(unit);
-		else if (big->memory)
-			bigmem_give(big->memory, big->len + RESP_BIG_TAIL);
-	}
-	c->parser.big_count = 0;
-}
-
-void client_close(struct client *c)
-{
-	if (c->flags & CLIENT_CLOSING)
-		return;
-	c->flags |= CLIENT_CLOSING;
-	ev_io_stop(proxy.loop, &c->reader);
-	list_remove(&c->readable);
-	client_write_stop(c);
-	table_remove(&by_id, &c->by_id);
-	pending_abandon(c);
-	proxy.client_hooks->unsubscribe(c);
-	move_end(c);
-	give_back_bigs(c);
-	proxy.client_hooks->close(c);
-	if (c->flags & CLIENT_PAUSED)
-		pause_forget(c);
-	if (c->flags & CLIENT_DIRTY)
-		list_remove(&c->dirty);
-	if (c->flags & CLIENT_HOLDS_OUTPUT)
-		list_remove(&c->held);
-	if (c->flags & CLIENT_PARKED)
-		list_remove(&c->waiting);
-	list_remove(&c->all);
-	list_append(&proxy.closing, &c->all);
-	proxy.client_count--;
-	proxy_stats()->connected_clients = proxy.client_count;
-	tls_session_destroy(c->tls);
-	c->tls = NULL;
-	close(c->fd);
-	c->fd = -1;
 }
 
 static void destroy(struct client *c)
@@ -167,36 +82,6 @@ static void destroy(struct client *c)
 	buf_free(&c->in);
 	output_fini(&c->out);
 	mem_free(c);
-}
-
-/* Large arguments of the command that is being received. */
-static size_t announced_bytes(const struct client *c)
-{
-	size_t bytes = 0;
-	for (size_t i = 0; i < c->parser.big_count; i++)
-		bytes += c->parser.bigs[i].len;
-	return bytes;
-}
-
-size_t client_input_memory(const struct client *c)
-{
-	return c->in.cap + announced_bytes(c);
-}
-
-size_t client_memory(const struct client *c)
-{
-	return sizeof(*c) + client_input_memory(c) + output_memory(&c->out) + c->pending_bytes +
-	       c->pending_count * sizeof(struct pending) + proxy.client_hooks->memory(c) +
-	       c->parser.argv_cap * sizeof(struct resp_arg);
-}
-
-void client_park(struct client *c)
-{
-	if (c->flags & CLIENT_PARKED)
-		return;
-	c->flags |= CLIENT_PARKED;
-	list_append(&proxy.parked[c->waits_for], &c->waiting);
-	proxy_stats()->parked++;
 }
 
 void client_resume(struct client *c)
@@ -242,15 +127,6 @@ void client_parked_cron(void)
 			client_resume(c);
 	}
 	list_remove(&end);
-}
-
-void client_note_reply(struct client *c, size_t bytes)
-{
-	if (bytes >= c->reply_bytes)
-		c->reply_bytes = bytes;
-	else
-		c->reply_bytes -=
-			(c->reply_bytes - bytes + REPLY_BYTES_DECAY - 1) / REPLY_BYTES_DECAY;
 }
 
 /* A pipeline may ask for more than the node has memory for: then the next command waits until its
@@ -334,23 +210,8 @@ static bool run_command(struct client *c)
 	if (c->move)
 		move_end(c);
 	if (c->parser.big_count > 0)
-		give_back_bigs(c); /* those that went to a shard have been taken over */
+		client_give_back_bigs(c); /* those that went to a shard have been taken over */
 	return true;
-}
-
-static bool may_run(const struct client *c)
-{
-	return !(c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
-			     CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING));
-}
-
-/* A client that waits for data is read on, or its departure would not be noticed: whatever it has
- * sent stands in front of that. */
-static bool may_read(const struct client *c)
-{
-	const uint32_t busy = CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
-			      CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED;
-	return may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy));
 }
 
 /* What follows in the stream are bytes that nobody can take, so the connection ends with it. */
@@ -442,7 +303,8 @@ void client_process(struct client *c)
 	dispatch_begin();
 	/* A large argument may have been completed outside the buffer: parse even if nothing is in
 	 * it. */
-	while (may_run(c) && (c->in_at < c->in.len || c->is_holding || c->parser.big_count)) {
+	while (client_may_run(c) &&
+	       (c->in_at < c->in.len || c->is_holding || c->parser.big_count)) {
 		if (pending_is_crowded(c)) {
 			c->waits_for = WAIT_FOR_REPLIES;
 			client_park(c);
@@ -471,10 +333,7 @@ void client_process(struct client *c)
 	}
 	return_memory(c);
 	resp_parser_rest(&c->parser);
-	if (may_read(c))
-		start_reading(c);
-	else
-		ev_io_stop(proxy.loop, &c->reader);
+	client_update_reader(c);
 }
 
 /* How much of a long argument may be read at once: a share, for there are about as many now as in
@@ -529,17 +388,6 @@ static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
 	list_insert(&proxy.readable, &c->readable);
 }
 
-bool client_has_left(struct client *c)
-{
-	if (c->tls) {
-		bool has_ended = tls_has_ended(c->tls);
-		report_buffered_input(c);
-		return has_ended;
-	}
-	char byte;
-	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
-}
-
 /* The client has said that it will send no more. It may still read, so it gets the replies to what
  * it has sent, as from Redis, up to a command that waits for data. Whether one does may not be
  * known yet: then it is read again, to come here once more (client_waits()). */
@@ -552,16 +400,10 @@ static void end_of_input(struct client *c)
 	client_wrote(c); /* the end of the turn closes it if it is owed nothing */
 }
 
-void client_waits(struct client *c)
-{
-	if (may_read(c))
-		start_reading(c);
-}
-
 static bool has_sent_too_much(const struct client *c)
 {
 	size_t kept = c->in.len - c->in_at;
-	return kept + announced_bytes(c) > proxy.settings.client_query_buffer_limit ||
+	return kept + client_announced_bytes(c) > proxy.settings.client_query_buffer_limit ||
 	       ((c->flags & CLIENT_WAITING) && !budget_allows_argument(kept));
 }
 
@@ -623,6 +465,15 @@ bool client_continue(struct client *c)
 		return false;
 	client_resume(c);
 	return true;
+}
+
+void client_run_woken(void)
+{
+	while (!list_empty(&proxy.woken)) {
+		struct client *c = list_container(proxy.woken.next, struct client, woken);
+		list_remove(&c->woken);
+		client_process(c);
+	}
 }
 
 void client_free_closed(void)

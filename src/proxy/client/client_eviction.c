@@ -14,8 +14,8 @@
 
 #include "bulkhead/base/log.h"
 #include "budget.h"
-#include "client/client.h"
 #include "proxy.h"
+#include "session/session.h"
 
 enum {
 	EVICTIONS_PER_TICK = 64,

@@ -9,6 +9,7 @@
 #include "proxy.h"
 #include "routing/blocked.h"
 #include "session/hooks.h"
+#include "session/session.h"
 
 enum {
 	SLICE_BYTES_MIN = 16 << 10,
@@ -26,11 +27,6 @@ static const struct settings_output_limit *output_limit(const struct client *c)
 	else if (c->pubsub && proxy.client_hooks->is_subscriber(c))
 		class = CLIENT_CLASS_PUBSUB;
 	return &proxy.settings.client_output_buffer_limit.of[class];
-}
-
-size_t client_owed(const struct client *c)
-{
-	return output_bytes(&c->out) + c->pending_bytes;
 }
 
 static bool over_hard_limit(const struct client *c)
@@ -86,27 +82,9 @@ static void release(struct client *c)
 	list_remove(&c->held);
 }
 
-static unsigned writers; /* clients that are owed more than the last write took */
-
-static void want_writable(struct client *c, bool on)
-{
-	if (on == (bool)ev_is_active(&c->writer))
-		return;
-	writers += on ? 1u : -1u;
-	if (on)
-		ev_io_start(proxy.loop, &c->writer);
-	else
-		ev_io_stop(proxy.loop, &c->writer);
-}
-
-void client_write_stop(struct client *c)
-{
-	want_writable(c, false);
-}
-
 static size_t slice_bytes(void)
 {
-	size_t n = writers ? PROXY_TURN_BYTES / writers : PROXY_TURN_BYTES;
+	size_t n = proxy.writers ? PROXY_TURN_BYTES / proxy.writers : PROXY_TURN_BYTES;
 	if (n < SLICE_BYTES_MIN)
 		return SLICE_BYTES_MIN;
 	return n < OUTPUT_SLICE_BYTES ? n : OUTPUT_SLICE_BYTES;
@@ -147,7 +125,7 @@ static void write_out(struct client *c)
 			return;
 	} while (proxy.is_stopping && sent > 0);
 	if (output_bytes(&c->out) == 0) {
-		want_writable(c, false);
+		client_want_writable(c, false);
 		if ((c->flags & CLIENT_CLOSE_AFTER_REPLY) && (!c->first || blocked_is_idle(c)))
 			client_close(c);
 		return;
@@ -156,7 +134,7 @@ static void write_out(struct client *c)
 		close_over_limit(c);
 		return;
 	}
-	want_writable(c, true);
+	client_want_writable(c, true);
 }
 
 void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events)

@@ -5,10 +5,6 @@
 #include "proxy.h"
 
 void client_write_start(void);
-/* c goes away. */
-void client_write_stop(struct client *c);
-/* Bytes of replies that c has not been sent. */
-size_t client_owed(const struct client *c);
 /* The end of a turn: continues who waited for replies, writes, frees what was closed. */
 void client_flush_all(void);
 void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events);

@@ -59,11 +59,6 @@ bool client_check_name(struct client *c, const struct arg *name);
 /* It has been checked. */
 void client_set_name(struct client *c, const struct arg *name);
 
-/* ---- debug_commands.c ---- */
-
-/* May the client use DEBUG? */
-bool debug_is_allowed(const struct client *c);
-
 /* ---- for the unit tests ---- */
 
 struct buf;

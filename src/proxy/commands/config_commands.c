@@ -6,12 +6,12 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
 #include "routing/route.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 /* ---- GET ---- */

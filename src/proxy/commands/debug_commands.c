@@ -1,4 +1,4 @@
-/* DEBUG, as far as no shard is concerned, and who may use it. */
+/* DEBUG, as far as no shard is concerned. */
 #include <stddef.h>
 #include <string.h>
 
@@ -9,18 +9,6 @@
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/reply.h"
-
-static bool is_local(const struct client *c)
-{
-	return c->is_unix || strncmp(c->peer, "127.", 4) == 0 ||
-	       strncmp(c->peer, "[::1]:", 6) == 0 || strncmp(c->peer, "[::ffff:127.", 12) == 0;
-}
-
-bool debug_is_allowed(const struct client *c)
-{
-	int who = proxy.settings.enable_debug_command;
-	return who == DEBUG_COMMAND_YES || (who == DEBUG_COMMAND_LOCAL && is_local(c));
-}
 
 void proxy_debug_error(struct client *c, uint32_t argc, const struct arg *argv)
 {

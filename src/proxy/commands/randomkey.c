@@ -6,13 +6,13 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 struct random_ask {

@@ -4,13 +4,13 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "commands.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/reply.h"
+#include "session/session.h"
 
 enum { NAME_ECHO_MAX = 128 };
 

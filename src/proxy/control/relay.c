@@ -34,6 +34,7 @@
 #include "report/client_registry.h"
 #include "routing/blocked.h"
 #include "session/pause.h"
+#include "session/session.h"
 #include "stats/latency.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"
@@ -126,7 +127,7 @@ static void finish(struct question *q)
 	for (unsigned i = 0; i < BH_PROXIES_MAX; i++)
 		buf_free(&q->answers[i]);
 	mem_free(q);
-	pending_unblock(p);
+	client_unblock(p);
 }
 
 static void finish_open(void)
@@ -370,7 +371,7 @@ static void end_request(struct request *r, bool is_error, const char *text, size
 		resp_write_ok(&r->pending->reply);
 	list_remove(&r->link);
 	request_count--;
-	pending_unblock(r->pending);
+	client_unblock(r->pending);
 	mem_free(r);
 }
 

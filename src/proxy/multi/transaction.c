@@ -16,7 +16,6 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "commands/commands.h"
 #include "dispatch.h"
 #include "pubsub/message_order.h"
 #include "pubsub/monitor.h"

@@ -10,7 +10,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
-#include "commands/commands.h"
 #include "dispatch.h"
 #include "multi/transaction-local.h"
 #include "pubsub/pubsub.h"

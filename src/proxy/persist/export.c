@@ -10,12 +10,11 @@
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
-#include "client/client_write.h"
 #include "control/outbox.h"
 #include "proxy.h"
 #include "reply/reply.h"
 #include "routing/route.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 #define BUSY "ERR another export is in progress, try again later"
@@ -106,7 +105,7 @@ static void refuse(struct client *c, const char *error)
 {
 	c->flags &= ~(uint32_t)(CLIENT_BLOCKED | CLIENT_TAKES_RDB);
 	client_error(c, error);
-	client_process(c);
+	client_wake(c);
 }
 
 static void fail(const char *error)

@@ -28,7 +28,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/migrate.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "multi/transaction.h"
@@ -37,6 +36,7 @@
 #include "reply/pending.h"
 #include "routing/route.h"
 #include "session/pause.h"
+#include "session/session.h"
 #include "util/table.h"
 
 #define LATE "ERR the shards do not answer: the keys may be on both servers"
@@ -162,7 +162,7 @@ static void end(struct migration *m, const char *reply)
 	list_remove(&m->link);
 	mem_free(m);
 	proxy_stats()->migrations--;
-	pending_unblock(p);
+	client_unblock(p);
 }
 
 static void note_error(struct migration *m, const char *prefix, const char *text, size_t len)

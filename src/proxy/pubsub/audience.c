@@ -6,12 +6,12 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/channels.h"
-#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "routing/route.h"
+#include "session/session.h"
 
 enum {
 	BATCH_BYTES = 16 << 10, /* of one request; a longer name has one of its own */

@@ -6,11 +6,11 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "routing/route.h"
+#include "session/session.h"
 
 /* Of messages that wait for room in a ring. */
 #define WAITING_BYTES_MAX (16ull << 20)

@@ -11,12 +11,12 @@
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
 #include "budget.h"
-#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/push.h"
 #include "pubsub/tracking.h"
+#include "session/session.h"
 
 enum { KEEP_BYTES = 1 << 20 };
 

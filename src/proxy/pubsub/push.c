@@ -2,12 +2,12 @@
 
 #include <string.h>
 
-#include "client/client.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "session/session.h"
 
 /* Ids of clients whose messages stand behind a command that may wait for data: then they must not
  * wait with it. */

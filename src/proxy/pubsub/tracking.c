@@ -4,10 +4,10 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/table.h"
-#include "client/client.h"
 #include "commands/commands.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
+#include "session/session.h"
 
 /* Has what c reads next to be remembered? */
 static void decide(struct client *c)

@@ -9,8 +9,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
-#include "client/client.h"
-#include "dispatch.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/loan.h"
@@ -317,17 +315,6 @@ struct pending *pending_block(struct client *c)
 {
 	c->flags |= CLIENT_BLOCKED;
 	return pending_create(c, c->last_command, 1);
-}
-
-void pending_unblock(struct pending *p)
-{
-	struct client *c = p->client;
-	dispatch_answered(p);
-	pending_finish(p);
-	if (!c || (c->flags & CLIENT_CLOSING))
-		return;
-	c->flags &= ~(uint32_t)CLIENT_BLOCKED;
-	client_process(c);
 }
 
 bool pending_gather(struct pending *p)

@@ -45,8 +45,6 @@ void pending_free_parts(struct part *parts, unsigned n);
 void pending_finish(struct pending *p);
 /* The running command of c is answered later, by others than shards: until then c runs no more. */
 struct pending *pending_block(struct client *c);
-/* Completes such a one: the client goes on. Not to be called by a command's handler. */
-void pending_unblock(struct pending *p);
 /* Have those behind p all been answered? Then their replies become part of p's. */
 bool pending_gather(struct pending *p);
 /* The client is going away: nobody waits for its pendings any more. */

@@ -5,12 +5,12 @@
 
 #include "bulkhead/base/log.h"
 #include "acl/users.h"
-#include "client/client.h"
 #include "control/relay.h"
 #include "multi/transaction.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "session/session.h"
 
 /* Redis' letters; N for a client without any. */
 static const char *flag_letters(const struct client *c, char dst[16])

@@ -21,13 +21,13 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
-#include "client/client.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/again.h"
 #include "routing/peer_wait.h"
 #include "routing/route.h"
 #include "routing/saving.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 enum { KEYS_ON_STACK = 16 };

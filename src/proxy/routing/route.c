@@ -19,7 +19,6 @@
 #include "bulkhead/store/keyspace.h"
 #include "acl/users.h"
 #include "budget.h"
-#include "commands/commands.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
@@ -31,6 +30,7 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/move.h"
+#include "session/session.h"
 #include "stats/slowlog.h"
 
 enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };

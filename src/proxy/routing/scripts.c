@@ -17,7 +17,6 @@
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/store/scripts.h"
 #include "budget.h"
-#include "client/client.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
@@ -25,6 +24,7 @@
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/pause.h"
+#include "session/session.h"
 
 enum {
 	KNOWN_PLACES = 1024,

@@ -12,7 +12,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "client/client.h"
 #include "memory/slab.h"
 #include "proxy.h"
 
@@ -93,16 +92,14 @@ static void copy_slice(struct move *m)
 	proxy_worked(MOVE_SLICE_BYTES - room);
 }
 
-bool moves_step(void)
+struct client *moves_step(void)
 {
 	struct list *parked = &proxy.parked[WAIT_FOR_MOVE];
 	if (list_empty(parked))
-		return false;
+		return NULL;
 	struct client *c = list_container(parked->next, struct client, waiting);
 	copy_slice(c->move);
 	list_remove(&c->waiting);
 	list_append(parked, &c->waiting);
-	if (is_done(c->move))
-		client_resume(c);
-	return !list_empty(parked);
+	return is_done(c->move) ? c : NULL;
 }

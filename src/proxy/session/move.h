@@ -31,8 +31,8 @@ void move_end(struct client *c);
 /* What c's command is sent with is about to change: it begins anew, when it is its turn again. */
 void move_restart(struct client *c);
 
-/* Once a turn: one slice, of the client that has waited longest for one. True if any client waits.
- */
-bool moves_step(void);
+/* Once a turn: one slice, of the client that has waited longest for one. Returns that client if
+ * its arguments are now complete, else NULL. */
+struct client *moves_step(void);
 
 #endif

@@ -1,6 +1,5 @@
 /* CLIENT PAUSE. A held client keeps its complete command in its parser and is not read from; when
- * the pause ends, commands run in the order in which they were held. The end is always announced by
- * the timer, never inside a command's handler, because running clients' commands is not reentrant.
+ * the pause ends, commands run in the order in which they were held.
  *
  * The bakery page says when the pause ends: workers, who neither expire nor evict meanwhile, read
  * it there, and so does the next generation of this slot.
@@ -12,9 +11,9 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
-#include "client/client.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "session/session.h"
 
 #define TIMER_MAX_S 3600.0
 
@@ -59,20 +58,12 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *t, int events)
 	}
 	current = (struct pause_order){ 0 };
 	publish();
-	/* A new pause may begin inside; those who are held again then wait for its end. */
-	struct list batch;
-	list_init(&batch);
 	while (!list_empty(&held)) {
-		struct list *first = held.next;
-		list_remove(first);
-		list_append(&batch, first);
-	}
-	while (!list_empty(&batch)) {
-		struct client *c = list_container(batch.next, struct client, waiting);
+		struct client *c = list_container(held.next, struct client, waiting);
 		list_remove(&c->waiting);
 		c->flags &= ~(uint32_t)CLIENT_PAUSED;
 		proxy_stats()->blocked_clients--;
-		client_process(c);
+		client_wake(c);
 	}
 }
 

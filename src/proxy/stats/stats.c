@@ -11,10 +11,11 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/tls/context.h"
-#include "client/client.h"
 #include "proxy.h"
 #include "routing/shards.h"
 #include "session/loader.h"
+#include "session/session.h"
+#include "stats/latency.h"
 
 enum { RATE_SAMPLES = 16, RECENT_SECONDS = 8 };
 
@@ -71,6 +72,8 @@ uint64_t stats_count_command(const struct command *cmd, uint64_t ns)
 	c->usec += with_rest / 1000;
 	ns_rest[cmd->id] = (uint16_t)(with_rest % 1000);
 	stats_count_latency(cmd, usec);
+	proxy_stats()->commands_processed++;
+	latency_command(cmd, usec);
 	return usec;
 }
 

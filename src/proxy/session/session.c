@@ -1,0 +1,249 @@
+/* The state of a client that every layer may change: whether it exists, what it waits for, and
+ * which socket events it wants. Nothing here runs a command. A client that can continue is queued
+ * with client_wake(), and client/client.c runs it from the event loop.
+ */
+#include "session/session.h"
+
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/tls/stream.h"
+#include "memory/bigmem.h"
+#include "memory/slab.h"
+#include "proxy.h"
+#include "reply/pending.h"
+#include "session/hooks.h"
+#include "session/move.h"
+#include "session/pause.h"
+#include "stats/slowlog.h"
+#include "stats/stats.h"
+
+/* A client whose replies are not known yet is taken for one that asks for long values. Each reply
+ * moves what is expected of the next: up at once, down by this part of the difference. */
+enum { REPLY_BYTES_FIRST = 1 << 20, REPLY_BYTES_DECAY = 8 };
+
+static struct table by_id;
+
+static uint64_t hash_id(uint64_t id)
+{
+	return id / BH_PROXIES_MAX; /* one after the other */
+}
+
+struct client *client_find(uint64_t id)
+{
+	struct table_node *node = table_find(&by_id, hash_id(id));
+	struct client *c = node ? list_container(node, struct client, by_id) : NULL;
+	return c && c->id == id ? c : NULL;
+}
+
+/* The kernel cannot report input that the TLS session has buffered. A fed event is delivered with
+ * the next poll, so other clients get their turn first. */
+static void report_buffered_input(struct client *c)
+{
+	if (c->tls && ev_is_active(&c->reader) && tls_has_input(c->tls))
+		ev_feed_event(proxy.loop, &c->reader, EV_READ);
+}
+
+static void start_reading(struct client *c)
+{
+	ev_io_start(proxy.loop, &c->reader);
+	report_buffered_input(c);
+}
+
+void client_register(struct client *c)
+{
+	c->reply_bytes = REPLY_BYTES_FIRST;
+	list_init(&c->woken);
+	start_reading(c);
+	list_init(&c->readable);
+	list_append(&proxy.clients, &c->all);
+	table_add(&by_id, &c->by_id, hash_id(c->id));
+	proxy.client_count++;
+	proxy_stats()->connected_clients = proxy.client_count;
+}
+
+void client_want_writable(struct client *c, bool on)
+{
+	if (on == (bool)ev_is_active(&c->writer))
+		return;
+	proxy.writers += on ? 1u : -1u;
+	if (on)
+		ev_io_start(proxy.loop, &c->writer);
+	else
+		ev_io_stop(proxy.loop, &c->writer);
+}
+
+/* Memory lent to an unfinished or refused command; what went to a shard has been taken out. */
+void client_give_back_bigs(struct client *c)
+{
+	for (size_t i = 0; i < c->parser.big_count; i++) {
+		const struct resp_big *big = &c->parser.bigs[i];
+		uint32_t unit = slab_unit_of(big->memory);
+		if (unit)
+			slab_give(unit);
+		else if (big->memory)
+			bigmem_give(big->memory, big->len + RESP_BIG_TAIL);
+	}
+	c->parser.big_count = 0;
+}
+
+void client_close(struct client *c)
+{
+	if (c->flags & CLIENT_CLOSING)
+		return;
+	c->flags |= CLIENT_CLOSING;
+	ev_io_stop(proxy.loop, &c->reader);
+	list_remove(&c->readable);
+	list_remove(&c->woken);
+	client_want_writable(c, false);
+	table_remove(&by_id, &c->by_id);
+	pending_abandon(c);
+	proxy.client_hooks->unsubscribe(c);
+	move_end(c);
+	client_give_back_bigs(c);
+	proxy.client_hooks->close(c);
+	if (c->flags & CLIENT_PAUSED)
+		pause_forget(c);
+	if (c->flags & CLIENT_DIRTY)
+		list_remove(&c->dirty);
+	if (c->flags & CLIENT_HOLDS_OUTPUT)
+		list_remove(&c->held);
+	if (c->flags & CLIENT_PARKED)
+		list_remove(&c->waiting);
+	list_remove(&c->all);
+	list_append(&proxy.closing, &c->all);
+	proxy.client_count--;
+	proxy_stats()->connected_clients = proxy.client_count;
+	tls_session_destroy(c->tls);
+	c->tls = NULL;
+	close(c->fd);
+	c->fd = -1;
+}
+
+/* Large arguments of the command that is being received. */
+size_t client_announced_bytes(const struct client *c)
+{
+	size_t bytes = 0;
+	for (size_t i = 0; i < c->parser.big_count; i++)
+		bytes += c->parser.bigs[i].len;
+	return bytes;
+}
+
+size_t client_input_memory(const struct client *c)
+{
+	return c->in.cap + client_announced_bytes(c);
+}
+
+size_t client_memory(const struct client *c)
+{
+	return sizeof(*c) + client_input_memory(c) + output_memory(&c->out) + c->pending_bytes +
+	       c->pending_count * sizeof(struct pending) + proxy.client_hooks->memory(c) +
+	       c->parser.argv_cap * sizeof(struct resp_arg);
+}
+
+size_t client_owed(const struct client *c)
+{
+	return output_bytes(&c->out) + c->pending_bytes;
+}
+
+void client_park(struct client *c)
+{
+	if (c->flags & CLIENT_PARKED)
+		return;
+	c->flags |= CLIENT_PARKED;
+	list_append(&proxy.parked[c->waits_for], &c->waiting);
+	proxy_stats()->parked++;
+}
+
+void client_wake(struct client *c)
+{
+	if (list_empty(&c->woken) && !(c->flags & CLIENT_CLOSING))
+		list_append(&proxy.woken, &c->woken);
+}
+
+/* Updates the statistics of a command that other processes have answered. */
+static void count_answered(struct pending *p)
+{
+	const struct command *cmd = &command_table[p->command];
+	uint64_t usec = stats_count_command(cmd, clock_mono_ns() - p->began_ns);
+	if (p->reply.len > 0 && p->reply.data[0] == '-') {
+		stats_count_error(p->reply.data + 1, p->reply.len - 1);
+		proxy.page->commands[cmd->id].failed++;
+	}
+	p->usec = usec < UINT32_MAX ? (uint32_t)usec : UINT32_MAX;
+	slowlog_several(p);
+}
+
+void client_unblock(struct pending *p)
+{
+	struct client *c = p->client;
+	count_answered(p);
+	pending_finish(p);
+	if (!c || (c->flags & CLIENT_CLOSING))
+		return;
+	c->flags &= ~(uint32_t)CLIENT_BLOCKED;
+	client_wake(c);
+}
+
+void client_note_reply(struct client *c, size_t bytes)
+{
+	if (bytes >= c->reply_bytes)
+		c->reply_bytes = bytes;
+	else
+		c->reply_bytes -=
+			(c->reply_bytes - bytes + REPLY_BYTES_DECAY - 1) / REPLY_BYTES_DECAY;
+}
+
+bool client_may_run(const struct client *c)
+{
+	return !(c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
+			     CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING));
+}
+
+/* A client that waits for data is read on, or its departure would not be noticed: whatever it has
+ * sent stands in front of that. */
+static bool may_read(const struct client *c)
+{
+	const uint32_t busy = CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
+			      CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED;
+	return client_may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy));
+}
+
+void client_waits(struct client *c)
+{
+	if (may_read(c))
+		start_reading(c);
+}
+
+bool client_has_left(struct client *c)
+{
+	if (c->tls) {
+		bool has_ended = tls_has_ended(c->tls);
+		report_buffered_input(c);
+		return has_ended;
+	}
+	char byte;
+	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
+static bool is_local(const struct client *c)
+{
+	return c->is_unix || strncmp(c->peer, "127.", 4) == 0 ||
+	       strncmp(c->peer, "[::1]:", 6) == 0 || strncmp(c->peer, "[::ffff:127.", 12) == 0;
+}
+
+bool debug_is_allowed(const struct client *c)
+{
+	int who = proxy.settings.enable_debug_command;
+	return who == DEBUG_COMMAND_YES || (who == DEBUG_COMMAND_LOCAL && is_local(c));
+}
+
+void client_update_reader(struct client *c)
+{
+	if (may_read(c))
+		start_reading(c);
+	else
+		ev_io_stop(proxy.loop, &c->reader);
+}

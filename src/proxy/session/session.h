@@ -1,0 +1,48 @@
+/* Client sessions: finding, suspending, waking and closing them. */
+#ifndef BULKHEAD_PROXY_SESSION_SESSION_H
+#define BULKHEAD_PROXY_SESSION_SESSION_H
+
+#include "proxy.h"
+
+/* Makes a new client known, and starts reading its socket. */
+void client_register(struct client *c);
+/* The client of this proxy, or NULL. */
+struct client *client_find(uint64_t id);
+/* Closes the connection and frees it once no callback uses it: at the end of the turn. */
+void client_close(struct client *c);
+/* It will send no more; for clients that are not read. */
+bool client_has_left(struct client *c);
+/* Returns true if the client may use DEBUG. */
+bool debug_is_allowed(const struct client *c);
+
+/* ---- waiting ---- */
+
+/* Returns true if nothing suspends the client. */
+bool client_may_run(const struct client *c);
+/* Parks the client until there may be what it waits for (c->waits_for). */
+void client_park(struct client *c);
+/* Its command has found nothing, and waits for data: its departure matters from now on. */
+void client_waits(struct client *c);
+/* Queues a client that is no longer suspended. Its commands run before the loop reads or sleeps. */
+void client_wake(struct client *c);
+/* Completes a reply from pending_block(), and wakes its client. */
+void client_unblock(struct pending *p);
+/* Reads the socket only while the client can take input. */
+void client_update_reader(struct client *c);
+void client_want_writable(struct client *c, bool on);
+
+/* ---- memory ---- */
+
+size_t client_memory(const struct client *c);
+/* The part of it that holds unprocessed input. */
+size_t client_input_memory(const struct client *c);
+/* A shard has answered c with so many bytes. */
+void client_note_reply(struct client *c, size_t bytes);
+/* Bytes of replies that c has not been sent. */
+size_t client_owed(const struct client *c);
+/* Returns the size of the large arguments of the command being received. */
+size_t client_announced_bytes(const struct client *c);
+/* Frees the large arguments that the parser still holds. */
+void client_give_back_bigs(struct client *c);
+
+#endif
