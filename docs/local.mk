@@ -54,6 +54,7 @@ EXTRA_DIST += \
 	docs/adr/0035-shards-share-maxmemory.md \
 	docs/adr/0034-connection-order-across-shards.md \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
+	docs/adr/0039-proxy-layers.md \
 	docs/adr/0037-saving-without-a-wal.md \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0044-a-failed-start-exits-and-is-retried.md \

@@ -13,6 +13,7 @@
 #include "bulkhead/ipc/region.h"
 #include "acl/users.h"
 #include "attach.h"
+#include "client/accept.h"
 #include "client/client_tls.h"
 #include "control/relay.h"
 #include "persist/export.h"
@@ -21,7 +22,6 @@
 #include "proxy.h"
 #include "receive.h"
 #include "routing/shards.h"
-#include "session/loader.h"
 
 static void *map(const struct control_message *msg, const struct control_segment *seg,
 		 uint64_t address, bool writable)
@@ -194,7 +194,7 @@ static void dispatch_control(struct control_message *msg)
 		migrate_given(msg);
 		break;
 	case CONTROL_LOADER:
-		loader_accept(msg->fd);
+		accept_loader(msg->fd);
 		msg->fd = -1; /* kept */
 		break;
 	case CONTROL_STDERR:

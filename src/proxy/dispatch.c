@@ -78,8 +78,10 @@ static bool is_quarantined(const struct command *cmd, uint32_t argc, const struc
 	return false;
 }
 
-const char *dispatch_refusal(struct client *c, const struct command *cmd, uint32_t argc,
-			     const struct arg *argv)
+/* An error that a client with these rights, or in this state, gets for the command; or NULL. Valid
+ * until the next call. */
+static const char *dispatch_refusal(struct client *c, const struct command *cmd, uint32_t argc,
+				    const struct arg *argv)
 {
 	const struct permissions may = { .is_authenticated = !auth_is_missing(c),
 					 .may_debug = debug_is_allowed(c) };
@@ -241,11 +243,25 @@ static enum dispatch_result run_handler(struct client *c, const struct command *
 	return DISPATCH_DONE;
 }
 
-void dispatch_queued(struct client *c, const struct command *cmd, uint32_t argc,
-		     const struct arg *argv)
+/* As in Redis, SSUBSCRIBE and MONITOR can be queued but never run. */
+static void run_queued(struct client *c, const struct command *cmd, uint32_t argc,
+		       const struct arg *argv, bool is_refused)
 {
-	lap_ns = clock_mono_ns();
-	(void)run_handler(c, cmd, argc, argv);
+	if (is_refused) {
+		client_error(c, users_refusal_by_exec(c, cmd, argc, argv));
+	} else if (cmd->id == COMMAND_ssubscribe) {
+		client_error(c, "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+	} else if (cmd->id == COMMAND_monitor) {
+		client_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
+	} else {
+		lap_ns = clock_mono_ns();
+		(void)run_handler(c, cmd, argc, argv);
+	}
+}
+
+void dispatch_continue(struct client *c)
+{
+	transaction_continue(c, run_queued);
 }
 
 static enum dispatch_result run(struct client *c, const struct command *cmd, uint32_t argc,
@@ -254,7 +270,7 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	if (lap_ns == 0 && (cmd->where == RUN_PROXY || (cmd->flags & CMD_DIRECT)))
 		lap_ns = clock_mono_ns();
 	if (cmd->id == COMMAND_exec && c->transaction)
-		return transaction_exec(c);
+		return transaction_exec(c, dispatch_refusal);
 	if (cmd->id == COMMAND_watch && !c->transaction)
 		return transaction_watch(c, argc, argv);
 	if (cmd->where == RUN_PROXY)
@@ -331,7 +347,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if (c->first && ((cmd->flags & CMD_BARRIER) || (c->flags & CLIENT_FENCED) ||
 			 transaction_must_wait(c, cmd) || blocked_may_wait(cmd, argc, argv)))
 		return DISPATCH_WAIT;
-	uint64_t message_shards = message_order_shards(c, cmd, argv);
+	uint64_t message_shards = cmd->id == COMMAND_exec ? transaction_message_shards(c)
+							  : message_order_shards(cmd, argv);
 	if (must_wait_to_publish(c, cmd, argv) || message_order_must_wait(c, message_shards))
 		return DISPATCH_WAIT;
 	bool awaits_release = budget_awaits_release(cmd->flags);

@@ -5,13 +5,8 @@
 #include "proxy.h"
 
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv);
-/* An error that a client with these rights, or in this state, gets for the command; or NULL. Valid
- * until the next call. */
-const char *dispatch_refusal(struct client *c, const struct command *cmd, uint32_t argc,
-			     const struct arg *argv);
-/* Runs a command of a transaction that the proxy answers. */
-void dispatch_queued(struct client *c, const struct command *cmd, uint32_t argc,
-		     const struct arg *argv);
+/* Continues the reply of an EXEC (c->answering) with the queued commands that the proxy runs. */
+void dispatch_continue(struct client *c);
 /* Before a run of commands: from here on time is counted as theirs. */
 void dispatch_begin(void);
 

@@ -1,12 +1,21 @@
-/* Connects authentication, Pub/Sub, tracking, MULTI, MONITOR and export to the connection code. */
+/* Registers the features with the two lower layers that call them: sessions and the relay. */
 #include "feature_hooks.h"
 
+#include "acl/acl_log.h"
 #include "commands/commands.h"
+#include "control/relay.h"
 #include "multi/transaction.h"
 #include "persist/export.h"
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "report/client_registry.h"
+#include "routing/blocked.h"
+#include "session/hooks.h"
+#include "session/pause.h"
+#include "stats/latency.h"
+#include "stats/slowlog.h"
+#include "stats/stats.h"
 
 static void on_open(struct client *c)
 {
@@ -35,12 +44,46 @@ static size_t feature_bytes(const struct client *c)
 	return transaction_bytes(c) + pubsub_bytes(c);
 }
 
-const struct client_hooks feature_hooks = {
+static const struct client_hooks client_hooks = {
 	.open = on_open,
 	.unsubscribe = on_unsubscribe,
 	.close = on_close,
 	.destroy = transaction_close,
 	.memory = feature_bytes,
 	.is_subscriber = pubsub_is_on,
-	.continue_reply = transaction_continue,
 };
+
+/* The new proxy may know of a pause that is over, so it is told even if there is none. */
+static void on_peer_started(unsigned slot)
+{
+	monitor_peer_started(slot);
+	(void)relay_tell(slot, RELAY_PAUSE, pause_current(), sizeof(struct pause_order));
+}
+
+static const struct relay_hooks relay_hooks = {
+	.peer_started = on_peer_started,
+	.answers = {
+		[RELAY_MONITOR_TEXT] = monitor_take_text,
+		[RELAY_MONITOR_TAKEN] = monitor_text_taken,
+		[RELAY_MONITORS] = monitor_answer_recount,
+		[RELAY_PAUSE] = pause_answer,
+		[RELAY_CLIENT_LIST] = client_list_answer,
+		[RELAY_CLIENT_KILL] = client_kill_answer,
+		[RELAY_CLIENT_FIND] = tracking_find_answer,
+		[RELAY_CLIENT_UNBLOCK] = blocked_unblock_answer,
+		[RELAY_SLOWLOG_GET] = slowlog_answer_get,
+		[RELAY_SLOWLOG_LEN] = slowlog_answer_len,
+		[RELAY_SLOWLOG_RESET] = slowlog_answer_reset,
+		[RELAY_ACL_LOG_GET] = acl_log_answer_get,
+		[RELAY_ACL_LOG_RESET] = acl_log_answer_reset,
+		[RELAY_LATENCY_EVENTS] = latency_answer_events,
+		[RELAY_LATENCY_RESET] = latency_answer_reset,
+		[RELAY_STATS_RESET] = stats_answer_reset,
+	},
+};
+
+void feature_hooks_install(void)
+{
+	proxy.client_hooks = &client_hooks;
+	proxy.relay_hooks = &relay_hooks;
+}

@@ -1,9 +1,8 @@
-/* The client hooks that main() installs. */
+/* The callbacks through which lower layers reach the features. */
 #ifndef BULKHEAD_PROXY_FEATURE_HOOKS_H
 #define BULKHEAD_PROXY_FEATURE_HOOKS_H
 
-#include "session/hooks.h"
-
-extern const struct client_hooks feature_hooks;
+/* Must be called before the first client or control message. */
+void feature_hooks_install(void);
 
 #endif

@@ -52,6 +52,7 @@
 #include "receive.h"
 #include "reply/loan.h"
 #include "reply/pending.h"
+#include "report/figures.h"
 #include "routing/again.h"
 #include "routing/blocked.h"
 #include "routing/scripts.h"
@@ -59,7 +60,6 @@
 #include "session/move.h"
 #include "session/pause.h"
 #include "session/session.h"
-#include "stats/stats.h"
 
 #define CRON_PERIOD_S 0.1
 
@@ -322,7 +322,7 @@ int main(int argc, char **argv, char **envp)
 	for (unsigned what = 0; what < WAITS; what++)
 		list_init(&proxy.parked[what]);
 	list_init(&proxy.closing);
-	proxy.client_hooks = &feature_hooks;
+	feature_hooks_install();
 	client_write_start();
 	proxy.limits = resp_limits_default;
 	receive_everything();

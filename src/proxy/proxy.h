@@ -15,6 +15,7 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/settings.h"
+#include "bulkhead/command/acl.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/control.h"
@@ -39,6 +40,7 @@ struct move;
 struct pending;
 struct pending_ops;
 struct pubsub;
+struct relay_hooks;
 struct slow_sender;
 struct transaction;
 
@@ -58,8 +60,9 @@ enum {
 	SAMPLE_EVERY = 8,               /* one direct read in so many is reported */
 	RING_RESERVE_PART = 16,         /* commands leave 1/n of a request ring free */
 	QUARANTINE_MAX = 64,
-	CLIENT_PENDINGS_MAX = 65536, /* requests of one client that have not been answered */
-	PENDINGS_MAX = 1 << 24,      /* of all clients */
+	CLIENT_PENDINGS_MAX = 65536,   /* requests of one client that have not been answered */
+	PENDINGS_MAX = 1 << 24,        /* of all clients */
+	RELAY_ANSWER_BYTES = 64 << 20, /* of one proxy's answer to another */
 };
 
 /* What a parked client waits for: a shard (room in its ring), or one of these. */
@@ -160,6 +163,21 @@ struct pending {
 	uint64_t began_ns; /* of a command of this proxy that others answer: pending_block() */
 	uint32_t key_count;
 	uint32_t slab_count;
+};
+
+/* ---- ACL users; acl/users.h manages the set ---- */
+
+/* What a new set of users does to one that is there. */
+enum user_fate { USER_STAYS, USER_CHANGES, USER_GOES };
+
+struct user {
+	struct arg name;
+	struct acl_user rights;
+	struct buf rules;     /* as text, passwords included: what ACL LIST shows behind the name */
+	struct buf selectors; /* as text behind the name: what goes with scripts */
+	bool is_unlimited;
+	enum user_fate fate;
+	struct arg next; /* CHANGES: to these rules */
 };
 
 /* ---- clients ---- */
@@ -263,6 +281,10 @@ struct accepted {
 
 /* ---- running commands ---- */
 
+/* Returns the error for a command that the client may not run, or NULL. */
+typedef const char *(*refusal_fn)(struct client *c, const struct command *cmd, uint32_t argc,
+				  const struct arg *argv);
+
 enum dispatch_result {
 	DISPATCH_DONE, /* answered or on its way */
 	DISPATCH_PARK, /* no room: the same command again later */
@@ -313,6 +335,8 @@ struct proxy {
 	struct buf scratch;
 	struct buf spare; /* the read buffer that no client holds */
 	const struct client_hooks *client_hooks;
+	const struct relay_hooks *relay_hooks;
+	int64_t tls_expiry_s; /* of the server certificate, as Unix time */
 };
 extern struct proxy proxy;
 

@@ -1,4 +1,4 @@
-"""scripts/check-layers: the order of the proxy's stages."""
+"""scripts/check-layers: the order of the proxy's layers."""
 import pytest
 
 
@@ -12,7 +12,11 @@ def check(tree, source, header):
     ("client/a.c", "dispatch.h", True),
     ("routing/a.c", "routing/b.h", True),
     ("routing/a.c", "reply/b.h", True),
-    ("reply/pending.c", "dispatch.h", True),
+    ("pubsub/a.c", "session/b.h", True),
+    ("util/a.c", "proxy.h", True),
+    ("proxy.h", "routing/b.h", False),
+    ("routing/a.c", "pubsub/b.h", False),
+    ("unlisted/a.c", "util/b.h", False),
     ("reply/a.c", "dispatch.h", False),
     ("reply/a.c", "routing/b.h", False),
     ("dispatch.c", "client/b.h", False),
@@ -22,9 +26,3 @@ def test_proxy_order(tree, source, header, is_allowed):
     output = check(tree, source, header)
     assert "check-layers: 2 files" in output
     assert (f"src/proxy/{source}:1:" not in output) == is_allowed
-
-
-def test_unused_exception_is_reported(tree):
-    output = check(tree, "reply/pending.c", "dispatch.h")
-    assert "reply/pending.c no longer includes routing/again.h" in output
-    assert "reply/pending.c no longer includes dispatch.h" not in output

@@ -7,6 +7,7 @@
 
 #include "../../src/proxy/proxy.h"
 #include "../../src/proxy/control/relay.h"
+#include "../../src/proxy/feature_hooks.h"
 #include "bulkhead/ipc/procfd.h"
 #include "test_base.h"
 
@@ -24,6 +25,7 @@ static void arrive(uint64_t id, uint32_t kind, const void *bytes, size_t len)
 	memcpy(in.payload, &head, sizeof(head));
 	if (len)
 		memcpy(in.payload + sizeof(head), bytes, len);
+	feature_hooks_install();
 	relay_message(&in);
 }
 

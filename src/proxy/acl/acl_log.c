@@ -10,8 +10,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
-#include "acl/users.h"
-#include "control/relay.h"
 #include "proxy.h"
 #include "report/client_registry.h"
 #include "stats/slowlog.h"

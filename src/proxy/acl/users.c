@@ -109,7 +109,7 @@ static void follow(struct client *c)
 	if (pubsub_is_on(c) && hears_too_much(c))
 		disconnect(c);
 	else if (c->flags & CLIENT_WAITING)
-		blocked_judge(c);
+		blocked_judge(c, users_refusal);
 }
 
 /* One pass, however many users there are. */

@@ -10,23 +10,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "bulkhead/base/buf.h"
-#include "bulkhead/command/acl.h"
+#include "proxy.h"
 
 struct client;
-
-/* What a new set of users does to one that is there. */
-enum user_fate { USER_STAYS, USER_CHANGES, USER_GOES };
-
-struct user {
-	struct arg name;
-	struct acl_user rights;
-	struct buf rules;     /* as text, passwords included: what ACL LIST shows behind the name */
-	struct buf selectors; /* as text behind the name: what goes with scripts */
-	bool is_unlimited;
-	enum user_fate fate;
-	struct arg next; /* CHANGES: to these rules */
-};
 
 /* All users take the place of those before: lines of the form "user NAME RULES", sorted by name. */
 void users_take(const char *text, size_t len);

@@ -24,6 +24,7 @@
 #include "client/client.h"
 #include "client/client_tls.h"
 #include "proxy.h"
+#include "session/loader.h"
 
 #define ACCEPT_PAUSE_S 0.1
 #define ACCEPT_WARN_PERIOD_MS 60000
@@ -226,4 +227,17 @@ void accept_stop(void)
 {
 	for (unsigned i = 0; i < proxy.listener_count; i++)
 		ev_io_stop(proxy.loop, &proxy.listener_watchers[i]);
+}
+
+void accept_loader(int fd)
+{
+	static const char rules[] = "on ~* &* +@all";
+	struct client *c = client_create(
+		&(struct accepted){ .fd = fd, .is_unix = true, .peer = "loader:0", .local = "" });
+
+	acl_user_init(&loader_user.rights, false);
+	if (acl_user_parse(&loader_user.rights, rules, sizeof(rules) - 1, false))
+		panic("the loader's ACL rules are invalid");
+	users_assign(c, &loader_user);
+	c->flags |= CLIENT_AUTHENTICATED | CLIENT_NO_EVICT;
 }

@@ -8,5 +8,7 @@ void accept_start(void);
 void accept_stop(void);
 /* Makes a client of the connection, or closes it with an error: maxclients, protected-mode. */
 void accept_admit(const struct accepted *connection);
+/* Serves the socket, which comes from the supervisor, as a client with all permissions. */
+void accept_loader(int fd);
 
 #endif

@@ -54,13 +54,9 @@ void client_tls_load(int bundle)
 	}
 	tls_context_destroy(context);
 	context = next;
-}
-
-int64_t client_tls_expiry_s(void)
-{
-	int64_t not_before_s, not_after_s;
-
-	return tls_context_validity(context, &not_before_s, &not_after_s) ? not_after_s : 0;
+	int64_t not_before_s;
+	if (!tls_context_validity(context, &not_before_s, &proxy.tls_expiry_s))
+		proxy.tls_expiry_s = 0;
 }
 
 static void destroy(struct handshake *h)

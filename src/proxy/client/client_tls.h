@@ -11,9 +11,6 @@ struct accepted;
  * sandbox; without one, OpenSSL is never initialized. */
 void client_tls_load(int bundle);
 
-/* When the server certificate expires, as Unix time. */
-int64_t client_tls_expiry_s(void);
-
 /* True if another handshake may begin; closes a stalled one if that makes room. */
 bool client_tls_make_room(void);
 

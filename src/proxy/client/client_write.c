@@ -6,6 +6,7 @@
 #include "bulkhead/base/log.h"
 #include "client/client.h"
 #include "client/client_write.h"
+#include "dispatch.h"
 #include "proxy.h"
 #include "routing/blocked.h"
 #include "session/hooks.h"
@@ -184,7 +185,7 @@ void client_flush_all(void)
 		list_remove(&c->dirty);
 		c->flags &= ~(uint32_t)CLIENT_DIRTY;
 		if (c->answering && !(c->flags & CLIENT_PARKED))
-			proxy.client_hooks->continue_reply(c);
+			dispatch_continue(c);
 		if (c->flags & CLIENT_CLOSING)
 			continue;
 		if (client_continue(c)) {

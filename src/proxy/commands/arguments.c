@@ -6,18 +6,6 @@
 
 enum { SUBCOMMAND_ECHO_MAX = 128 };
 
-void reply_ok(struct client *c)
-{
-	resp_write_ok(client_reply(c));
-	client_reply_end(c);
-}
-
-void reply_int(struct client *c, int64_t v)
-{
-	resp_write_int(client_reply(c), v);
-	client_reply_end(c);
-}
-
 void reply_wrong_subcommand(struct client *c, const char *container, const struct arg *sub)
 {
 	int len = sub->len < SUBCOMMAND_ECHO_MAX ? (int)sub->len : SUBCOMMAND_ECHO_MAX;

@@ -35,9 +35,6 @@ struct client;
 
 /* ---- arguments.c ---- */
 
-/* Answers "+OK". */
-void reply_ok(struct client *c);
-void reply_int(struct client *c, int64_t v);
 /* Answers the wrong number of arguments for a subcommand whose arity the table cannot express. */
 void reply_wrong_subcommand(struct client *c, const char *container, const struct arg *sub);
 

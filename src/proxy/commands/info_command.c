@@ -5,8 +5,8 @@
 #include "commands.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "report/figures.h"
 #include "report/info.h"
-#include "stats/stats.h"
 
 static void extend(const struct info *info, const char *section)
 {

@@ -6,8 +6,8 @@
 #include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "report/figures.h"
 #include "stats/latency.h"
-#include "stats/stats.h"
 
 enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1, EVENT_ECHO_MAX = 128 };
 

@@ -3,7 +3,7 @@
 #include "commands.h"
 #include "proxy.h"
 #include "reply/reply.h"
-#include "stats/stats.h"
+#include "report/figures.h"
 
 static void answer(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
 {

@@ -13,7 +13,6 @@
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/session.h"
-#include "stats/stats.h"
 
 struct random_ask {
 	struct pending *reply; /* the client's */

@@ -19,10 +19,10 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "report/figures.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "session/session.h"
-#include "stats/stats.h"
 
 #define NEEDS_WAL "ERR reloading from disk requires appendonly yes"
 #define NO_RDB "ERR the RDB file could not be written. Check logs."

@@ -9,7 +9,7 @@
 #include "proxy.h"
 #include "pubsub/monitor.h"
 #include "reply/reply.h"
-#include "stats/stats.h"
+#include "report/figures.h"
 
 void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)
 {

@@ -24,19 +24,11 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/acl_log.h"
 #include "control/outbox.h"
 #include "proxy.h"
-#include "pubsub/monitor.h"
-#include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
-#include "report/client_registry.h"
-#include "routing/blocked.h"
-#include "session/pause.h"
 #include "session/session.h"
-#include "stats/latency.h"
-#include "stats/slowlog.h"
 #include "stats/stats.h"
 
 /* Besides the kinds, relay.kind of an answer and of the request for its next chunk. */
@@ -227,14 +219,6 @@ static void take_answer(const struct control_relay *head, const uint8_t *bytes, 
 
 /* ---- being asked ---- */
 
-static void nothing_to_do(unsigned from, const uint8_t *question, size_t len, struct buf *out)
-{
-	(void)from;
-	(void)question;
-	(void)len;
-	(void)out;
-}
-
 /* A new generation in that slot: it knows nothing of a question to its predecessor. */
 static void greet(unsigned from)
 {
@@ -244,28 +228,9 @@ static void greet(unsigned from)
 			finish_open();
 	}
 	buf_free(&outgoing[from].bytes);
-	monitor_peer_started(from);
 	(void)relay_tell(from, RELAY_HERE, NULL, 0);
-	pause_tell(from);
+	proxy.relay_hooks->peer_started(from);
 }
-
-static const relay_answer_fn answers[RELAY_KIND_COUNT] = {
-	[RELAY_HERE] = nothing_to_do,
-	[RELAY_MONITORS] = monitor_answer_recount,
-	[RELAY_PAUSE] = pause_answer,
-	[RELAY_CLIENT_LIST] = client_list_answer,
-	[RELAY_CLIENT_KILL] = client_kill_answer,
-	[RELAY_CLIENT_FIND] = tracking_find_answer,
-	[RELAY_CLIENT_UNBLOCK] = blocked_unblock_answer,
-	[RELAY_SLOWLOG_GET] = slowlog_answer_get,
-	[RELAY_SLOWLOG_LEN] = slowlog_answer_len,
-	[RELAY_SLOWLOG_RESET] = slowlog_answer_reset,
-	[RELAY_ACL_LOG_GET] = acl_log_answer_get,
-	[RELAY_ACL_LOG_RESET] = acl_log_answer_reset,
-	[RELAY_LATENCY_EVENTS] = latency_answer_events,
-	[RELAY_LATENCY_RESET] = latency_answer_reset,
-	[RELAY_STATS_RESET] = stats_answer_reset,
-};
 
 static void send_chunk(unsigned to)
 {
@@ -291,14 +256,14 @@ static void answer(const struct control_relay *head, const uint8_t *bytes, size_
 	static struct buf nobody;
 	struct outgoing *o = &outgoing[head->from_slot];
 	if (head->id == 0) { /* a notice: nobody waits for the answer */
-		answers[head->kind](head->from_slot, bytes, len, &nobody);
+		proxy.relay_hooks->answers[head->kind](head->from_slot, bytes, len, &nobody);
 		buf_clear(&nobody);
 		return;
 	}
 	o->id = head->id;
 	o->sent = 0;
 	buf_clear(&o->bytes);
-	answers[head->kind](head->from_slot, bytes, len, &o->bytes);
+	proxy.relay_hooks->answers[head->kind](head->from_slot, bytes, len, &o->bytes);
 	send_chunk(head->from_slot);
 }
 
@@ -316,11 +281,7 @@ void relay_message(const struct control_message *msg)
 	case RELAY_HELLO:
 		greet(head->from_slot);
 		return;
-	case RELAY_MONITOR_TEXT:
-		monitor_take_text(head->from_slot, bytes, len);
-		return;
-	case RELAY_MONITOR_TAKEN:
-		monitor_text_taken(head->from_slot);
+	case RELAY_HERE:
 		return;
 	case RELAY_ANSWER:
 		take_answer(head, bytes, len);
@@ -331,7 +292,7 @@ void relay_message(const struct control_message *msg)
 	default:
 		break;
 	}
-	if (head->kind < RELAY_KIND_COUNT && answers[head->kind])
+	if (head->kind < RELAY_KIND_COUNT && proxy.relay_hooks->answers[head->kind])
 		answer(head, bytes, len);
 	else
 		log_warn("proxy %u sent a message of unknown kind %u", head->from_slot, head->kind);

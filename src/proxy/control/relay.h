@@ -23,7 +23,6 @@ struct client;
 
 enum {
 	RELAY_CHUNK_BYTES = 60 << 10,     /* of one message */
-	RELAY_ANSWER_BYTES = 64 << 20,    /* of one proxy's answer */
 	RELAY_PATIENCE_MS = 5000,         /* as the supervisor has with a change of settings */
 	RELAY_RESULT_PATIENCE_MS = 10000, /* the supervisor waits for every role itself */
 	RELAY_QUESTIONS_MAX = 1024,
@@ -56,6 +55,13 @@ enum relay_kind {
  * from another process: validate. */
 typedef void (*relay_answer_fn)(unsigned from, const uint8_t *question, size_t len,
 				struct buf *out);
+
+/* The features that handle other proxies' messages; main() sets proxy.relay_hooks. */
+struct relay_hooks {
+	relay_answer_fn answers[RELAY_KIND_COUNT];
+	/* A new proxy has started in that slot. */
+	void (*peer_started)(unsigned slot);
+};
 
 /* What came back. */
 struct relay_result {

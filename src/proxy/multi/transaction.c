@@ -14,9 +14,9 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "dispatch.h"
 #include "pubsub/message_order.h"
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
@@ -25,7 +25,6 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
-#include "stats/stats.h"
 
 enum {
 	KEYS_ON_STACK = 16,
@@ -579,13 +578,13 @@ static enum dispatch_result send(struct client *c)
 }
 
 /* Rights may have changed since the commands were queued. */
-static void judge_again(struct client *c)
+static void judge_again(struct client *c, refusal_fn refuse)
 {
 	struct transaction *t = c->transaction;
 	struct transaction_item it;
 	size_t at = 0;
 	for (size_t begin = 0; transaction_next(t, &at, &it); begin = at) {
-		if (it.q.shard == REFUSED || !dispatch_refusal(c, it.cmd, it.q.argc, it.argv))
+		if (it.q.shard == REFUSED || !refuse(c, it.cmd, it.q.argc, it.argv))
 			continue;
 		t->of_proxy += !transaction_is_ours(&it);
 		it.q.shard = REFUSED;
@@ -593,7 +592,7 @@ static void judge_again(struct client *c)
 	}
 }
 
-enum dispatch_result transaction_exec(struct client *c)
+enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse)
 {
 	struct transaction *t = c->transaction;
 	if (t->is_spoilt) {
@@ -602,7 +601,7 @@ enum dispatch_result transaction_exec(struct client *c)
 		transaction_unwatch(c);
 		return DISPATCH_DONE;
 	}
-	judge_again(c);
+	judge_again(c, refuse);
 	bool is_ours = t->count == t->of_proxy && c->watch.shards == 0;
 	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);
 	if (result != DISPATCH_DONE)

@@ -10,6 +10,10 @@
 #include "bulkhead/store/watch.h"
 #include "proxy.h"
 
+/* Runs a queued command that the proxy answers, or replies why it is now refused. */
+typedef void (*transaction_run_fn)(struct client *c, const struct command *cmd, uint32_t argc,
+				   const struct arg *argv, bool is_refused);
+
 /* c has none. */
 void transaction_begin(struct client *c);
 /* Forgets it, if there is one. */
@@ -25,10 +29,10 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		       const struct arg *argv);
 /* Has this command to wait until all that c sent before has been answered? */
 bool transaction_must_wait(const struct client *c, const struct command *cmd);
-/* Runs the queue. */
-enum dispatch_result transaction_exec(struct client *c);
+/* Runs the queue, except the commands that `refuse` now rejects. */
+enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse);
 /* Goes on with the reply of c's EXEC, which c->answering is about. */
-void transaction_continue(struct client *c);
+void transaction_continue(struct client *c, transaction_run_fn run);
 /* What CLIENT PAUSE takes an EXEC for. */
 const struct command *transaction_kind(const struct client *c);
 /* Returns the shards on which the queued commands may publish messages. */

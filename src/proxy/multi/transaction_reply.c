@@ -9,38 +9,18 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/users.h"
-#include "dispatch.h"
 #include "multi/transaction-local.h"
+#include "multi/transaction.h"
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 
-/* As in Redis they may be queued, but never run. */
-static const char *refusal(const struct client *c, const struct transaction_item *it)
-{
-	if (it->q.shard == REFUSED)
-		return users_refusal_by_exec(c, it->cmd, it->q.argc, it->argv);
-	switch (it->cmd->id) {
-	case COMMAND_ssubscribe:
-		return "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client";
-	case COMMAND_monitor:
-		return "ERR MONITOR isn't allowed for DENY BLOCKING client";
-	default:
-		return NULL;
-	}
-}
-
-static void run_here(struct client *c, const struct transaction_item *it)
+static void run_here(struct client *c, const struct transaction_item *it, transaction_run_fn run)
 {
 	static struct buf out; /* the handler may close its client */
-	const char *error = refusal(c, it);
 	buf_clear(&out);
 	c->capture = &out;
-	if (error)
-		client_error(c, error);
-	else
-		dispatch_queued(c, it->cmd, it->q.argc, it->argv);
+	run(c, it->cmd, it->q.argc, it->argv, it->q.shard == REFUSED);
 	c->capture = NULL;
 	if (!(c->flags & CLIENT_CLOSING))
 		buf_append(&c->answering->answer->reply, out.data, out.len);
@@ -72,7 +52,7 @@ static void end(struct client *c)
 	pubsub_release(c);
 }
 
-void transaction_continue(struct client *c)
+void transaction_continue(struct client *c, transaction_run_fn run)
 {
 	struct transaction *t = c->answering;
 	struct transaction_item it;
@@ -85,7 +65,7 @@ void transaction_continue(struct client *c)
 		if (!transaction_is_ours(&it))
 			take_element(t);
 		else
-			run_here(c, &it);
+			run_here(c, &it, run);
 		if (c->flags & CLIENT_CLOSING)
 			return;
 		if (c->flags & CLIENT_PARKED) {

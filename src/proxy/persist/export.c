@@ -13,9 +13,9 @@
 #include "control/outbox.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "report/figures.h"
 #include "routing/route.h"
 #include "session/session.h"
-#include "stats/stats.h"
 
 #define BUSY "ERR another export is in progress, try again later"
 #define FAILED "ERR the export has failed: see the server's log"

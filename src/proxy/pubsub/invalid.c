@@ -9,7 +9,6 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/users.h"
 #include "budget.h"
 #include "proxy.h"
 #include "pubsub/audience.h"

@@ -7,7 +7,6 @@
 #include "pubsub/message_order.h"
 
 #include "bulkhead/base/log.h"
-#include "multi/transaction.h"
 #include "routing/route.h"
 
 /* Replies queue behind a held message, so the wait for a stalled shard is limited. */
@@ -30,13 +29,10 @@ bool message_order_has_events(uint32_t flags)
 	return false;
 }
 
-uint64_t message_order_shards(const struct client *c, const struct command *cmd,
-			      const struct arg *argv)
+uint64_t message_order_shards(const struct command *cmd, const struct arg *argv)
 {
 	if (cmd->where == RUN_CHANNEL)
 		return 1ull << route_shard_of(argv[1].ptr, argv[1].len);
-	if (cmd->id == COMMAND_exec)
-		return transaction_message_shards(c);
 	if (cmd->flags & CMD_SCRIPT)
 		return route_all_shards();
 	if (!message_order_has_events(cmd->flags))

@@ -7,9 +7,8 @@
 /* Returns true if a command with these flags may cause a keyspace event that has a subscriber. */
 bool message_order_has_events(uint32_t flags);
 
-/* Returns the shards on which the command may publish messages. */
-uint64_t message_order_shards(const struct client *c, const struct command *cmd,
-			      const struct arg *argv);
+/* Returns the shards on which a command other than EXEC may publish messages. */
+uint64_t message_order_shards(const struct command *cmd, const struct arg *argv);
 
 /* Returns true if a command that may publish on `shards` must wait for c's earlier replies. */
 static inline bool message_order_must_wait(const struct client *c, uint64_t shards)

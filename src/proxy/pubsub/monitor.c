@@ -16,6 +16,7 @@
 #include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "util/quote.h"
 #include "util/redact.h"
 
 struct feed {
@@ -201,8 +202,9 @@ void monitor_take_called(const uint8_t *payload, size_t len)
 
 /* ---- from other proxies ---- */
 
-void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len)
+void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len, struct buf *out)
 {
+	(void)out;
 	struct buf *b = &partial[from];
 	(void)relay_tell(from, RELAY_MONITOR_TAKEN, NULL, 0);
 	if (b->len + len > MONITOR_BACKLOG_BYTES + RELAY_CHUNK_BYTES) {
@@ -218,8 +220,11 @@ void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len)
 	buf_consume(b, whole);
 }
 
-void monitor_text_taken(unsigned from)
+void monitor_text_taken(unsigned from, const uint8_t *bytes, size_t len, struct buf *out)
 {
+	(void)bytes;
+	(void)len;
+	(void)out;
 	feeds[from].is_under_way = false;
 	send_lines(from);
 }

@@ -13,7 +13,6 @@
 struct client;
 
 enum {
-	MONITOR_LINE_BYTES = 16 << 20,   /* what does not fit a line is left out of it */
 	MONITOR_BACKLOG_BYTES = 1 << 20, /* lines that wait for one other proxy; more are dropped */
 };
 
@@ -34,18 +33,14 @@ void monitor_begin(struct client *c);
 /* c is no MONITOR client any more. */
 void monitor_detach(struct client *c);
 
-/* The line about one command: "+seconds.micros [db address] \"cmd\" \"arg\" …\r\n". */
-void monitor_line(struct buf *out, uint64_t now_us, unsigned db, const char *peer, uint32_t argc,
-		  const struct arg *argv);
-
 /* Looks again at which proxies have MONITOR clients; also from the timer, for a proxy may have
  * died. */
 void monitor_recount(void);
 
 /* Messages; see relay.c. */
 void monitor_answer_recount(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len);
-void monitor_text_taken(unsigned from);
+void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len, struct buf *out);
+void monitor_text_taken(unsigned from, const uint8_t *bytes, size_t len, struct buf *out);
 void monitor_peer_started(unsigned slot);
 
 /* Tells every MONITOR client about a command that has been run or sent to its shards. */

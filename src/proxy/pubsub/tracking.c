@@ -4,9 +4,9 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/table.h"
-#include "commands/commands.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
+#include "reply/reply.h"
 #include "session/session.h"
 
 /* Has what c reads next to be remembered? */

@@ -92,3 +92,15 @@ void client_errorf(struct client *c, const char *fmt, ...)
 	va_end(ap);
 	client_error(c, text);
 }
+
+void reply_ok(struct client *c)
+{
+	resp_write_ok(client_reply(c));
+	client_reply_end(c);
+}
+
+void reply_int(struct client *c, int64_t v)
+{
+	resp_write_int(client_reply(c), v);
+	client_reply_end(c);
+}

@@ -9,6 +9,9 @@ struct buf *client_reply(struct client *c);
 void client_reply_end(struct client *c);
 /* The reply is this argument of the running command, whose memory may go with it. */
 void client_reply_arg(struct client *c, const struct arg *a);
+/* Answers "+OK". */
+void reply_ok(struct client *c);
+void reply_int(struct client *c, int64_t v);
 void client_error(struct client *c, const char *text);
 void client_errorf(struct client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Something was appended to c->out: write it at the end of the turn. */

@@ -4,8 +4,6 @@
 #include <string.h>
 
 #include "bulkhead/base/log.h"
-#include "acl/users.h"
-#include "control/relay.h"
 #include "multi/transaction.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"

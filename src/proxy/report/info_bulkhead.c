@@ -1,5 +1,4 @@
 /* The section of INFO that is about Bulkhead's own parts. */
-#include "client/client_tls.h"
 #include "proxy.h"
 #include "report/info.h"
 
@@ -107,6 +106,6 @@ void info_tls(const struct info *info)
 	info_number(info, "tls_handshakes_failed", sum.handshakes_failed);
 	info_number(info, "tls_handshake_budget_exhausted", sum.budget_exhausted);
 	info_line(info, "tls_server_cert_expires_in_seconds", "%lld",
-		  (long long)(client_tls_expiry_s() - (int64_t)(proxy.now_ms / 1000)));
+		  (long long)(proxy.tls_expiry_s - (int64_t)(proxy.now_ms / 1000)));
 	info_number(info, "acl_access_denied_tls_cert", sum.users_denied);
 }

@@ -20,7 +20,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/users.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/again.h"
@@ -476,7 +475,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	end_waiting(timer->data, ENDS_BY_TIMEOUT);
 }
 
-void blocked_judge(struct client *c)
+void blocked_judge(struct client *c, refusal_fn refuse)
 {
 	struct pending *p = c->first;
 	while (p && !p->blocked)
@@ -485,7 +484,7 @@ void blocked_judge(struct client *c)
 		return; /* WAIT has no keys */
 	uint32_t argc;
 	struct arg *argv = again_args(p, &argc);
-	const char *refusal = users_refusal(c, &command_table[p->command], argc, argv);
+	const char *refusal = refuse(c, &command_table[p->command], argc, argv);
 	if (refusal && p->blocked->ending == NOT_ENDING) {
 		p->blocked->denial = mem_strdup(refusal);
 		end_waiting(p->blocked, ENDS_BY_DENIAL);

@@ -20,6 +20,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/command/table.h"
+#include "proxy.h"
 
 struct client;
 struct peer_wait;
@@ -58,7 +59,7 @@ uint64_t blocked_step(void);
 void blocked_stop(void);
 
 /* c waits and its user's rules have changed: a command that they forbid ends with an error. */
-void blocked_judge(struct client *c);
+void blocked_judge(struct client *c, refusal_fn refuse);
 
 /* CLIENT UNBLOCK: 1 if the client waits, else 0. */
 uint64_t blocked_unblock(const struct unblock_order *order);

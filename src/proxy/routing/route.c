@@ -17,7 +17,6 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
-#include "acl/users.h"
 #include "budget.h"
 #include "memory/slab.h"
 #include "proxy.h"

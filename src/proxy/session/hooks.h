@@ -18,8 +18,6 @@ struct client_hooks {
 	size_t (*memory)(const struct client *c);
 	/* Returns true if the pubsub output limit applies. Called only if c->pubsub is set. */
 	bool (*is_subscriber)(const struct client *c);
-	/* Continues an unfinished reply before a flush. Called only if c->answering is set. */
-	void (*continue_reply)(struct client *c);
 };
 
 #endif

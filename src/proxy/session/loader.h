@@ -2,13 +2,9 @@
 #ifndef BULKHEAD_PROXY_SESSION_LOADER_H
 #define BULKHEAD_PROXY_SESSION_LOADER_H
 
-#include "acl/users.h"
 #include "proxy.h"
 
 extern struct user loader_user;
-
-/* Serves the socket, which comes from the supervisor, as a client with all permissions. */
-void loader_accept(int fd);
 
 /* Returns true while the load is incomplete. */
 static inline bool loader_is_active(void)

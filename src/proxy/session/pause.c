@@ -11,7 +11,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
-#include "control/relay.h"
 #include "proxy.h"
 #include "session/session.h"
 
@@ -151,7 +150,7 @@ void pause_answer(unsigned from, const uint8_t *question, size_t len, struct buf
 		pause_apply(&order);
 }
 
-void pause_tell(unsigned slot)
+const struct pause_order *pause_current(void)
 {
-	(void)relay_tell(slot, RELAY_PAUSE, &current, sizeof(current));
+	return &current;
 }

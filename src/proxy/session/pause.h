@@ -42,7 +42,7 @@ void pause_cron(void);
 
 /* Messages; see relay.c. */
 void pause_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-/* Tells a proxy that has just started whether there is a pause; it may know of one that is over. */
-void pause_tell(unsigned slot);
+/* Returns the pause in effect; its mode is PAUSE_NONE if there is none. */
+const struct pause_order *pause_current(void);
 
 #endif

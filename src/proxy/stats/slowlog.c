@@ -14,8 +14,6 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "acl/users.h"
-#include "control/relay.h"
 #include "proxy.h"
 #include "util/redact.h"
 

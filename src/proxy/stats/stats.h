@@ -10,10 +10,6 @@
 
 struct command;
 
-/* Returns this proxy's current view of the node, in static storage. */
-const struct node_view *stats_view(void);
-uint64_t stats_keys(unsigned db);
-
 /* This proxy has run `cmd` itself, in `ns` nanoseconds. Returns the microseconds. */
 uint64_t stats_count_command(const struct command *cmd, uint64_t ns);
 /* The time of a command of several parts, each of which its shard has counted otherwise. */
@@ -22,10 +18,6 @@ void stats_count_latency(const struct command *cmd, uint64_t usec);
 void stats_count_error(const char *text, size_t len);
 /* The same for `n` that commands of a transaction or script have answered. */
 void stats_count_errors(const char *text, size_t len, uint64_t n);
-
-/* Samples and own figures, ten times per second. */
-void stats_start(void);
-void stats_cron(void);
 
 /* CONFIG RESETSTAT: this proxy's part. The question is empty. */
 void stats_reset(void);

@@ -3,8 +3,6 @@
 
 #include <stdint.h>
 
-#include "pubsub/monitor.h"
-
 void quote_append(struct buf *out, const void *p, size_t n)
 {
 	static const char hex[] = "0123456789abcdef";
