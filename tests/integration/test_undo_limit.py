@@ -63,6 +63,25 @@ def test_over_several_shards(limited):
         ("ZUNIONSTORE", "zunion:%d" % i, 2, "zset", "set") for i in range(8)])
 
 
+@pytest.mark.parametrize("role", ["coordinator", "participant"])
+@pytest.mark.parametrize("name", ["MSET", "DEL", "UNLINK"])
+def test_a_split_command_that_is_too_much_for_one_shard(big_node, name, role):
+    """It has enough keys there that the real limit is within reach. The other shards have room for theirs."""
+    wire, few = big_node.wire(), [keys_on(shard, 4, 1)[0] for shard in range(3)]
+    many = [f"{{{keys_on(3, 4, 1)[0]}}}{i}" for i in range(13000)]
+    keys = many + few if role == "coordinator" else few + many
+    assert wire("MSET", *(word for key in keys for word in (key, "old"))) == "OK"
+    words = [word for key in keys for word in (key, "new")] if name == "MSET" else [*keys, "missing", few[1]]
+    before = wire("DEBUG", "DIGEST")
+    assert wire("DEBUG", "UNDO-BYTES", 100000) == "OK"
+    reply = wire.any(name, *words)
+    assert wire("DEBUG", "UNDO-BYTES", 0) == "OK"
+    assert (reply, wire("DEBUG", "DIGEST")) == (ReplyError(TOO_MUCH), before)
+    assert wire(name, *words) == ("OK" if name == "MSET" else len(keys))
+    assert set(wire("MGET", *keys)) == {b"new" if name == "MSET" else None}
+    assert big_node.is_well()
+
+
 def test_who_loses_much_memory_gives_way(start):
     """Each refused RESTORE leaves behind what it had allocated."""
     server = start("one_shard")

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "bulkhead/base/glob.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -14,12 +15,49 @@ static bool remove_foreign(struct exec *x, const struct key *k)
 	return exec_ship(x, k, COMMAND_del, 2, argv, NULL);
 }
 
+/* Sends the shard its keys as one DEL, and adds the result to *removed. */
+static bool remove_on(struct exec *x, unsigned shard, struct arg *argv, int64_t *removed)
+{
+	struct key k, its = { 0 };
+	struct buf reply = { 0 };
+	struct resp_head head;
+	uint32_t argc = 0;
+	argv[argc++] = exec_word("del");
+	for (uint32_t i = 1; i < x->argc; i++) {
+		exec_key(x, i, &k);
+		if (partition_shard(k.partition, x->shards) != shard)
+			continue;
+		its = k;
+		argv[argc++] = x->argv[i];
+	}
+	bool is_good = argc == 1 || exec_ship(x, &its, COMMAND_del, argc, argv, &reply);
+	if (is_good && argc > 1 && resp_read_head(reply.data, reply.len, &head) == RESP_READ_DONE)
+		*removed += head.value;
+	buf_free(&reply);
+	return is_good;
+}
+
+static bool remove_by_shard(struct exec *x, int64_t *removed)
+{
+	struct arg *argv = mem_alloc(x->argc * sizeof(*argv));
+	uint64_t shards = x->home->shards & ~(1ull << x->sh->index);
+	bool is_good = true;
+	for (; shards != 0 && is_good; shards &= shards - 1)
+		is_good = remove_on(x, (unsigned)__builtin_ctzll(shards), argv, removed);
+	mem_free(argv);
+	return is_good;
+}
+
+/* A coordinator needs a round trip for each foreign key that exists, or one for each shard. */
 static void remove_keys(struct exec *x)
 {
+	bool is_by_shard = x->home && x->argc > 2 * x->shards + 1;
 	int64_t removed = 0;
 	for (uint32_t i = 1; i < x->argc; i++) {
 		struct key k;
 		exec_key(x, i, &k);
+		if (is_by_shard && !exec_is_own(x, &k))
+			continue;
 		struct entry *e = exec_lookup_write(x, &k);
 		if (!e)
 			continue;
@@ -29,7 +67,8 @@ static void remove_keys(struct exec *x)
 			return;
 		removed++;
 	}
-	resp_write_int(x->reply, removed);
+	if (!is_by_shard || remove_by_shard(x, &removed))
+		resp_write_int(x->reply, removed);
 }
 
 void run_del(struct exec *x)

@@ -646,17 +646,6 @@ static void split_draft(struct multi *m, const struct command *cmd, uint32_t arg
 	}
 }
 
-static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
-					const struct arg *argv)
-{
-	struct multi m;
-	multi_init(&m, cmd->flags);
-	split_draft(&m, cmd, argc, argv);
-	enum dispatch_result r = multi_publish(c, cmd, &m, argc, argv);
-	multi_free(&m);
-	return r;
-}
-
 /* ---- several shards, of which one runs the command ---- */
 
 /* The home, which gets the command, is the first part; the others only learn that they take part.
@@ -682,6 +671,8 @@ static enum dispatch_result route_at_home(struct client *c, const struct command
 		draft_arg(&m.draft[0], &argv[i]);
 	if (needs_rules(c, flags))
 		draft_rules(&m.draft[0], c);
+	if (cmd->where == RUN_SPLIT)
+		m.merge = MERGE_OK; /* the coordinator's reply is complete */
 	enum dispatch_result r = multi_publish(c, cmd, &m, argc, argv);
 	multi_free(&m);
 	return r;
@@ -698,6 +689,36 @@ static enum dispatch_result route_home(struct client *c, const struct command *c
 	}
 	return route_at_home(c, cmd, cmd->flags, command_home(argv, keys, n, proxy.shard_count),
 			     shards, argc, argv);
+}
+
+/* Could a shard run out of undo or WAL space for its part? The bound covers a value that is freed
+ * in the transaction, and keeps the arguments well below the WAL's limit. */
+static bool may_exceed_limits(const struct multi *m, const struct command *cmd)
+{
+	enum { UNDO_PER_KEY = 128 << 10, UNDO_PER_ARGUMENT_BYTE = 4 };
+	for (unsigned i = 0; i < m->parts && (cmd->flags & CMD_WRITE); i++) {
+		const struct draft *d = &m->draft[i];
+		uint64_t undo = (uint64_t)d->argc / (uint32_t)cmd->key_step * UNDO_PER_KEY;
+		for (uint32_t k = 0; k < d->argc; k++)
+			undo += (uint64_t)d->args[k].len * UNDO_PER_ARGUMENT_BYTE;
+		if (undo > SHARDPAGE_UNDO_BYTES)
+			return true;
+	}
+	return false;
+}
+
+/* Parts commit independently, so a command of which one might fail gets a coordinator instead. */
+static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
+					const struct arg *argv, const struct key_ref *keys, int n)
+{
+	struct multi m;
+	multi_init(&m, cmd->flags);
+	split_draft(&m, cmd, argc, argv);
+	enum dispatch_result r = may_exceed_limits(&m, cmd)
+					 ? route_home(c, cmd, argc, argv, keys, n, 0)
+					 : multi_publish(c, cmd, &m, argc, argv);
+	multi_free(&m);
+	return r;
 }
 
 enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigned home,
@@ -876,7 +897,7 @@ static enum dispatch_result route_by_keys(struct client *c, const struct command
 	else if (shard >= 0 && (unnamed & ~(1ull << shard)) == 0)
 		r = route_single(c, cmd, cmd->flags, (unsigned)shard, argc, argv);
 	else if (cmd->where == RUN_SPLIT)
-		r = route_split(c, cmd, argc, argv);
+		r = route_split(c, cmd, argc, argv, keys, n);
 	else
 		r = route_home(c, cmd, argc, argv, keys, n, unnamed);
 	if (keys != few)

@@ -265,7 +265,8 @@ static enum exec_shipping ship(struct exec *x, unsigned shard, const struct comm
 	struct worker *w = ld->op.w;
 	uint64_t bytes = fence_message_bytes(argc, argv);
 	struct buf message = { 0 }, orders = { 0 }, error = { 0 };
-	if (bytes > SHARDPAGE_OUTBOX_BYTES || !memory_allows(&w->shard, 2 * bytes))
+	bool has_room = (cmd->flags & CMD_FREES) || memory_allows(&w->shard, 2 * bytes);
+	if (bytes > SHARDPAGE_OUTBOX_BYTES || !has_room)
 		return EXEC_SHIP_NO_ROOM;
 	fence_write_message(&message, x, cmd, argc, argv, as_home);
 	memcpy(fence_outbox(w->page), message.data, message.len);
@@ -451,7 +452,9 @@ static bool is_home(struct worker *w, const struct exec *x)
 		keys = mem_alloc((size_t)n * sizeof(*keys));
 		n = command_keys(x->cmd, x->argc, x->argv, keys, (uint32_t)n);
 	}
-	bool is_right = x->cmd->where == RUN_HOME && n > 0 &&
+	bool is_split_write = x->cmd->where == RUN_SPLIT && (x->cmd->flags & CMD_WRITE) &&
+			      !(x->cmd->flags & CMD_INTERNAL);
+	bool is_right = (x->cmd->where == RUN_HOME || is_split_write) && n > 0 &&
 			command_home(x->argv, keys, n, w->shards) == w->index;
 	if (keys != few)
 		mem_free(keys);
