@@ -58,6 +58,7 @@ EXTRA_DIST += \
 	docs/adr/0037-saving-without-a-wal.md \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
+	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/models.md

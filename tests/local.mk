@@ -402,6 +402,7 @@ EXTRA_DIST += \
 	tests/process/test_serializable.py \
 	tests/process/test_gossip.py \
 	tests/process/test_hostile_proxy.py \
+	tests/process/test_isolation.py \
 	tests/process/test_job_queue.py \
 	tests/process/test_kill.py \
 	tests/process/test_limits.py \

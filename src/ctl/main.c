@@ -33,6 +33,7 @@ static const char usage[] =
 	"usage: bulkheadctl [OPTION]... COMMAND\n"
 	"\n"
 	"  status [--json]              show process state, uptime and last error\n"
+	"  health                       list problems; exit with status 1 if there are any\n"
 	"  ps                           show memory use per process\n"
 	"  cluster status [--json]      show each peer's state, lag and last error\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"

@@ -189,6 +189,15 @@ static void on_panic(const char *text)
 	}
 }
 
+/* No panic mark: fatal() does not suggest that memory is damaged. */
+static void on_fatal(const char *text)
+{
+	struct words w = { .text = crash.page->text, .size = sizeof(crash.page->text) };
+
+	if (crash.owner == getpid())
+		put_text(&w, text);
+}
+
 static void install_handlers(void)
 {
 	stack_t stack = { .ss_sp = crash.stack, .ss_size = sizeof(crash.stack) };
@@ -224,6 +233,7 @@ void crashpage_own(struct crashpage *page, uint32_t generation,
 	atomic_flag_clear(&crash.dying);
 	install_handlers();
 	panic_set_hook(on_panic);
+	fatal_set_hook(on_fatal);
 }
 
 void crashpage_name_calls(const char *(*name)(int number))

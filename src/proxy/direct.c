@@ -113,6 +113,7 @@ static bool get(struct client *c, const struct arg *arg)
 		return false;
 	}
 	st->direct_reads++;
+	proxy.page->direct_reads[s]++;
 	struct buf *out = client_reply(c);
 	if (r == READ_FOUND) {
 		st->keyspace_hits++;

@@ -272,7 +272,8 @@ static _Noreturn void stop(void)
 	accept_stop();
 	blocked_stop();
 	uint64_t deadline = clock_mono_ms() + (uint64_t)proxy.settings.shutdown_deadline_ms / 2;
-	while (pending_count() > 0 && !proxy.is_orphan && clock_mono_ms() < deadline)
+	while (pending_count_awaited(shards_absent()) > 0 && !proxy.is_orphan &&
+	       clock_mono_ms() < deadline)
 		turn();
 	client_flush_all();
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_DONE);

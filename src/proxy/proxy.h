@@ -53,12 +53,11 @@ enum {
 	PROXY_REPLIES_PER_TURN = 4096, /* of one shard, before clients get their turn */
 	PROXY_TURN_BYTES = 2 << 20,    /* copied of blobs, written, or read of long arguments */
 	CLIENT_NAME_MAX = 256,
-	PROXY_ARGS_MAX = 1024,          /* of a command whose reply grows with them */
-	UNAUTH_OUTPUT_MAX = 4096,       /* unread replies of a client that has not authenticated */
-	SHARD_DOWN_PATIENCE_MS = 15000, /* a shard away for longer gets no new requests */
-	SAMPLE_KEYS = 16,               /* directly read keys reported in one record */
-	SAMPLE_EVERY = 8,               /* one direct read in so many is reported */
-	RING_RESERVE_PART = 16,         /* commands leave 1/n of a request ring free */
+	PROXY_ARGS_MAX = 1024,    /* of a command whose reply grows with them */
+	UNAUTH_OUTPUT_MAX = 4096, /* unread replies of a client that has not authenticated */
+	SAMPLE_KEYS = 16,         /* directly read keys reported in one record */
+	SAMPLE_EVERY = 8,         /* one direct read in so many is reported */
+	RING_RESERVE_PART = 16,   /* commands leave 1/n of a request ring free */
 	QUARANTINE_MAX = 64,
 	CLIENT_PENDINGS_MAX = 65536,   /* requests of one client that have not been answered */
 	PENDINGS_MAX = 1 << 24,        /* of all clients */
@@ -80,7 +79,9 @@ struct shard_link {
 	unsigned index;
 	enum shard_state state;
 	uint64_t generation;    /* of its worker, as far as the supervisor has told */
-	uint64_t down_since_ms; /* while state is SHARD_DOWN */
+	uint64_t down_since_ms; /* unless state is SHARD_UP */
+	bool has_timed_out;     /* it has not been up for shard-timeout-ms */
+	enum heartbeat_state heartbeat;
 	const struct shardpage *page;
 	struct arena_view view;
 	const struct reply_segment *replies;

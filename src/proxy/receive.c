@@ -29,7 +29,6 @@
 
 #define UNSAVED \
 	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
-#define HELD "WORKERLOST the shard is held by its operator: outcome unknown"
 
 /* Returns true if p, whose parts have all answered, is sent again or waits for data. */
 static bool continues(struct pending *p)
@@ -44,7 +43,8 @@ static bool continues(struct pending *p)
 		return false;
 	if (again_begin(p))
 		return true;
-	resp_write_error(&p->reply, AGAIN_TOO_LONG);
+	if (pending_wants_reply(p))
+		resp_write_error(&p->reply, AGAIN_TOO_LONG);
 	return false;
 }
 
@@ -291,12 +291,16 @@ void receive_shard_state(const struct control_shard_state *state)
 		return;
 	}
 	struct shard_link *l = &proxy.shards[state->shard];
-	if (l->state == SHARD_UP && state->state != SHARD_UP)
-		l->down_since_ms = proxy.mono_ms;
+	l->heartbeat = (enum heartbeat_state)state->heartbeat;
+	l->down_since_ms = state->down_since_ms;
+	if (l->state == state->state && l->generation == state->generation)
+		return;
 	l->state = (enum shard_state)state->state;
 	l->generation = state->generation;
-	if (l->state == SHARD_UP)
+	if (l->state == SHARD_UP) {
+		l->has_timed_out = false;
 		messages_shard_is_up(l);
+	}
 	if (!l->writer.ring)
 		return; /* shards_start() is still to come, and nobody waits for a shard */
 	if (l->state == SHARD_UP) {
@@ -304,8 +308,8 @@ void receive_shard_state(const struct control_shard_state *state)
 		blocked_shard_up(l->index);
 	}
 	if (l->state == SHARD_HELD) {
-		blocked_shard_held(l->index, HELD);
-		pending_fail_shard(l->index, HELD);
+		blocked_shard_held(l->index, SHARD_IS_HELD_IN_FLIGHT);
+		pending_fail_shard(l->index, SHARD_IS_HELD, SHARD_IS_HELD_IN_FLIGHT);
 	}
 	client_resume_parked(l->index);
 }

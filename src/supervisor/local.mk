@@ -7,6 +7,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/admin.c \
 	src/supervisor/admin/admin.h \
 	src/supervisor/admin/admin_commands.c \
+	src/supervisor/admin/shard_figures.c \
+	src/supervisor/admin/shard_figures.h \
 	src/supervisor/admin/status.c \
 	src/supervisor/admin/status.h \
 	src/supervisor/cluster/cluster_secret.c \

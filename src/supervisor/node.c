@@ -147,6 +147,7 @@ static void stop_now(struct supervisor *sup)
 
 static void become_ready(struct supervisor *sup)
 {
+	const uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
 	char text[1024];
 
 	sup->was_ready = true;
@@ -154,27 +155,50 @@ static void become_ready(struct supervisor *sup)
 	node_describe(sup, text, sizeof(text));
 	log_info("ready: %s, pid %d", text, (int)getpid());
 	proctitle_set("bulkheadd: %s", text);
-	notify_send("READY=1\nSTATUS=Running: %s", text);
+	if (up == all) {
+		notify_send("READY=1\nSTATUS=Running: %s", text);
+		return;
+	}
+	log_warn("degraded: %u of %u shards are down; see bulkheadctl health", all - up,
+		 sup->shards);
+	notify_send("READY=1\nSTATUS=Degraded: %u of %u processes are up", up, all);
+}
+
+/* A node that took over its predecessor's memory does not wait for workers that failed to start:
+ * systemd would time out and restart it, healthy shards included. */
+static bool is_startup_complete(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	slots_each(slot, i, sup)
+	{
+		const bool has_failed =
+			slot->policy.state == SLOT_HELD || slot->policy.failures > 1;
+
+		if (slot->role != ROLE_GOSSIP && slot->policy.state != SLOT_UP &&
+		    !(slot->role == ROLE_WORKER && sup->is_adopted && has_failed))
+			return false;
+	}
+	return !sup->loader;
 }
 
 static void report_status(struct supervisor *sup)
 {
 	uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
 
-	if (up == sup->last_up || sup->is_stopping)
-		return;
-	sup->last_up = up;
-	if (!sup->was_ready && !sup->loader && up == all)
+	if (!sup->was_ready && is_startup_complete(sup))
 		become_ready(sup);
-	else
-		notify_send("STATUS=%u of %u processes are up", up, all);
+	else if (up != sup->last_up)
+		notify_send("STATUS=%s%u of %u processes are up",
+			    sup->was_ready && up < all ? "Degraded: " : "", up, all);
+	sup->last_up = up;
 }
 
 void node_loaded(struct supervisor *sup)
 {
 	archiver_open(sup);
 	snapshots_loaded(sup);
-	if (count_up(sup) == sup->proxies + sup->shards)
+	if (is_startup_complete(sup))
 		become_ready(sup);
 }
 
@@ -246,6 +270,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	clock_page_update(sup, elapsed_ms);
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);
+	shard_figures_tick(sup);
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);

@@ -3,8 +3,8 @@
  *
  * This process must never: touch shared memory that another process can write while that process
  * lives (the exceptions are the heartbeat and the phase in a crash page, the intent and the
- * ticket in a bakery page, how far the logs are, and the gossip page), exit because one role
- * failed, or link anything that parses data from a network. The last rule is enforced here and by
+ * ticket in a bakery page, how far the logs are, statistics, and the gossip page), exit because
+ * one role failed, or link anything that parses data from a network. The last rule is enforced here and by
  * a test.
  */
 #ifndef BULKHEAD_SUPERVISOR_SUPERVISOR_H
@@ -25,6 +25,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/proxypage.h"
 
+#include "admin/shard_figures.h"
 #include "control/channel.h"
 #include "crossshard/publication.h"
 #include "process/policy.h"
@@ -79,6 +80,8 @@ struct slot {
 	/* heartbeat, see heartbeat.c */
 	uint64_t beat;
 	uint32_t still_ms, eof_ms;
+	bool is_frozen;     /* it was stopped by a signal or a debugger at the last tick */
+	uint32_t frozen_ms; /* since it was first seen so */
 	bool is_warned;
 	bool was_stalled; /* told to die because it gave no sign of life */
 	struct publication_watch publication;
@@ -225,6 +228,7 @@ struct supervisor {
 	uint32_t peer_listeners;
 	int peer_listener[SETTINGS_ADDRS_MAX];
 
+	struct shard_rates rates;
 	struct logswitch log;
 	struct settings_sync *sync;
 	struct crash_log *crashes;
@@ -236,7 +240,7 @@ struct supervisor {
 	struct archiver *archiver; /* NULL: there is no archive */
 	unsigned migrators;        /* that run: migrators.c */
 
-	bool was_ready; /* all roles were up once: the banner is out */
+	bool was_ready; /* startup has completed, perhaps with shards down */
 	bool is_stopping;
 	bool is_now; /* the second SIGINT came: nobody is waited for */
 	bool are_proxies_gone, is_gossip_gone;

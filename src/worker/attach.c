@@ -298,6 +298,13 @@ void worker_read_control(struct worker *w)
 	}
 }
 
+void worker_read_control_while_loading(struct worker *w)
+{
+	crashpage_beat(w->crash);
+	while (!w->is_stopping && control_peek(PROCFD_CONTROL) != 0)
+		worker_read_control(w);
+}
+
 /* The next generation of a proxy waits for the acknowledgement because it clears the intent. That
  * is not looked at again before the request has ended. */
 bool worker_glance_at_control(struct worker *w)

@@ -21,6 +21,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
+#include "attach.h"
 #include "crossshard/fence.h"
 #include "request/blob.h"
 #include "request/links.h"
@@ -34,6 +35,19 @@
 /* Workers that one request may take with it before it is answered instead of run again. */
 enum { FATAL_DEATHS_MAX = 3 };
 
+/* In slices, because the kernel takes seconds to free a large arena. */
+static void empty_arena(struct worker *w)
+{
+	const uint64_t slice = 1ull << 30;
+	for (uint64_t at = 0; at < w->arena_bytes; at += slice) {
+		uint64_t left = w->arena_bytes - at;
+		int rc = region_punch(w->arena_memory, at, left < slice ? left : slice);
+		if (rc < 0)
+			panic("cannot empty the arena: %s", strerror(-rc));
+		worker_read_control_while_loading(w);
+	}
+}
+
 /* A second kill in the middle repeats all of it, because the arena's magic is stored last. */
 void worker_format(struct worker *w)
 {
@@ -43,9 +57,7 @@ void worker_format(struct worker *w)
 	atomic_fetch_add_explicit(&page->arena_epoch, 1, memory_order_relaxed);
 	atomic_thread_fence(memory_order_release);
 	memset(w->arena_memory, 0, sizeof(struct arena));
-	int rc = region_punch(w->arena_memory, 0, w->arena_bytes);
-	if (rc < 0)
-		panic("cannot empty the arena: %s", strerror(-rc));
+	empty_arena(w);
 	memset(page->keys, 0, sizeof(page->keys));
 	memset(page->expires, 0, sizeof(page->expires));
 	memset(page->channels, 0, sizeof(page->channels));

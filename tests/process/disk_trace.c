@@ -4,6 +4,7 @@
  *
  *	BULKHEAD_DISK_TRACE   the file, to which all processes append
  *	BULKHEAD_SYNC_MS      how much longer each sync takes
+ *	BULKHEAD_SLOW_READS   a file; while it is not empty, pread() reads 10 MB per second
  *
  * A record is the mark, then a struct record, then its bytes; one that a killed process has not
  * finished is followed by the next mark. A worker opens nothing once it is in its sandbox, so the
@@ -48,6 +49,29 @@ __attribute__((constructor)) static void open_trace(void)
 		return;
 	trace = fcntl(fd, F_DUPFD_CLOEXEC, TRACE_FD);
 	close(fd);
+}
+
+static int throttle = -1;
+
+__attribute__((constructor)) static void open_throttle(void)
+{
+	const char *path = getenv("BULKHEAD_SLOW_READS");
+	int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+
+	if (fd < 0)
+		return;
+	throttle = fcntl(fd, F_DUPFD_CLOEXEC, TRACE_FD);
+	close(fd);
+}
+
+ssize_t pread(int fd, void *bytes, size_t n, off_t at)
+{
+	ssize_t got = syscall(SYS_pread64, fd, bytes, n, at);
+	struct stat st;
+
+	if (got > 0 && throttle >= 0 && fstat(throttle, &st) == 0 && st.st_size > 0)
+		usleep((useconds_t)(got / 10));
+	return got;
 }
 
 static uint64_t inode_of(int fd)

@@ -30,6 +30,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/crashpage.h"
+#include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/region.h"
@@ -41,6 +42,7 @@ static uint32_t own_slot, own_generation;
 static struct crashpage *crashpage;
 static struct proxypage *proxypage;
 static struct control_message msg;
+static struct reply_segment *replies;            /* of a worker */
 static struct control_proxy_dead dead[DEAD_MAX]; /* not acknowledged, or not drained */
 static struct {
 	bool is_acked, is_drained;
@@ -160,6 +162,10 @@ static void take_segment(const struct control_segment *s)
 	}
 	if (s->kind == SEGMENT_PROXYPAGE && s->writable)
 		proxypage = region_map(msg.fd, 0, s->bytes, true);
+	if (s->kind == SEGMENT_REPLIES && s->writable)
+		replies = region_map(msg.fd, 0, s->bytes, true);
+	if (s->kind == SEGMENT_REQUESTS && replies)
+		reply_ring_begin(replies, s->index, s->generation);
 	if (s->kind == SEGMENT_REQUESTS && s->dead && dead_count < DEAD_MAX) {
 		dead[dead_count] = (struct control_proxy_dead){ .slot = s->index,
 								.generation = s->generation,

@@ -218,6 +218,11 @@ class Cluster:
         self.proxies = proxies
         # Most tests are about what lies in memory; those of the log say so.
         self.settings = settings if "appendonly" in config else {"appendonly": "no", **settings}
+        # Tests stop workers on purpose, and a slow machine must not turn a restart into errors. None selects
+        # the server's default.
+        self.settings = {name: value for name, value in
+                         {"worker_frozen_ms": 0, "shard_timeout_ms": 60000, **self.settings}.items()
+                         if value is not None}
         self.config = config
         self.rlimits = rlimits or {}
         self.cgroup = cgroup
@@ -389,7 +394,8 @@ class Cluster:
         return found
 
     def is_all_up(self):
-        return all(r["state"] == "up" for r in self.status()["roles"])
+        return all(r["up_ms"] > 0 and r["state"] in ("frozen", "stalled") or r["state"] == "up"
+                   for r in self.status()["roles"])
 
     def await_all_up(self, seconds=60.0):
         await_event("all roles are up", self.is_all_up, seconds)

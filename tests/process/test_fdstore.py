@@ -3,6 +3,7 @@ manager kept: see docs/adr/0006. manager.py stands for systemd."""
 import contextlib
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -60,6 +61,38 @@ def test_what_is_kept(service):
     cluster.ctl("restart", "proxy", "0")
     want[want.index("requests-0.1")] = "requests-0.2"
     await_event("the dead generation's segment is given back", lambda: cluster.manager.names() == sorted(want))
+
+
+def test_a_restarted_node_is_ready_with_a_damaged_shard(service):
+    cluster = service(shards=2, appendonly="yes", core_dump="no")
+    cluster.expect_errors(r"worker\W0", r"is corrupt")
+    client = cluster.client()
+    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    client.mset({there: "precious", here: "v"})
+    client.save()
+    wal = cluster.directory / "wal/shard-0"
+    await_event("the first WAL file is gone", lambda: not (wal / "000000000001.log").exists())
+    checkpoint, = wal.glob("*.checkpoint")
+    intact = checkpoint.read_bytes()
+    checkpoint.write_bytes(intact.replace(b"precious", b"????????"))
+    cluster.kill("worker", 0, signal.SIGSEGV)
+    await_event("it is held", lambda: cluster.slot("worker", 0)["state"] == "held")
+    assert "checkpoint is corrupt" in cluster.ctl("crash", "show", "2")
+
+    for _ in range(5):
+        assert cluster.stop() == 0
+        cluster.manager.settle()
+        cluster.manager.messages.clear()
+        cluster.start_again()
+        assert "Degraded" in await_event("READY", lambda: cluster.manager.has_said("READY=1"))
+        health = cluster.ctl("health", check=False)
+        assert health.returncode == 1 and re.search(r"^worker 0: held: .*checkpoint is corrupt", health.stdout, re.M)
+        assert cluster.client().get(here) == "v"
+
+    checkpoint.write_bytes(intact)
+    cluster.ctl("restart", "worker", "0")
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert cluster.client().get(there) == "precious"
 
 
 def test_only_a_complete_load_is_taken_over(service):

@@ -606,11 +606,13 @@ def test_stuck_worker_is_warned_about_then_aborted(make_node):
     node.unset("worker", 0, "stuck")
     new = node.next_generation("worker", 0, old)
     assert mode_of(node, 0, new["generation"]) == "go mode=1 skip=1 died=1"
+    assert re.search(r"^cause +stalled: no .* for \d+ ms; killed by SIGABRT", node.ctl("crash", "show", "1").stdout, re.M)
     assert node.stop() == 0
 
 
 def test_recovered_worker_is_left_alone(make_node):
-    node = make_node().start("--set", "worker-stall-warn-ms=300", "--set", "worker-stall-ms=600000")
+    node = make_node().start("--set", "worker-stall-warn-ms=300", "--set", "worker-stall-ms=600000",
+                             "--set", "worker-frozen-ms=0")
     pid = node.role("worker", 0)["pid"]
     os.kill(pid, signal.SIGSTOP)
     node.wait_log("no heartbeat")

@@ -132,9 +132,16 @@ struct control_ready {
 	uint64_t keys, bytes;
 	uint32_t mode, pad; /* workers: how it has started, enum start_mode */
 };
+enum heartbeat_state {
+	HEARTBEAT_OK,
+	HEARTBEAT_STALLED, /* none for worker-stall-warn-ms: busy, starved of CPU or hung */
+	HEARTBEAT_FROZEN,  /* stopped by a signal or a debugger */
+};
 struct control_shard_state {
 	uint32_t shard, state;
 	uint64_t generation;
+	uint64_t down_since_ms;  /* monotonic; valid unless the shard is up */
+	uint32_t heartbeat, pad; /* enum heartbeat_state */
 };
 struct control_proxy_dead {
 	uint32_t slot, pad;

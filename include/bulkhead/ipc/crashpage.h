@@ -46,7 +46,7 @@ _Static_assert(sizeof(struct crashpage) <= CRASHPAGE_BYTES, "fits its segment");
 /* Takes over a mapped page for this process: clears it, writes header. Installs handlers for
  * SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT and SIGSYS on an alternate stack and the panic hook;
  * they write the last words, call `describe` (may be NULL; must be async-signal-safe, fills the
- * running request) and re-raise. */
+ * running request) and re-raise. fatal() leaves its message in the page too. */
 void crashpage_own(struct crashpage *page, uint32_t generation,
 		   void (*describe)(struct crash_request *out));
 

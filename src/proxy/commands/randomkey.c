@@ -92,9 +92,11 @@ static void on_answer(struct pending *p, void *arg)
 	int shard = is_nil(&p->reply) ? choose_shard(a->db, a->asked) : -1;
 	if (shard >= 0 && ask(a, (unsigned)shard))
 		return;
-	buf_append(&a->reply->reply, p->reply.data, p->reply.len);
-	a->reply->big = p->big;
-	p->big = NULL;
+	if (pending_wants_reply(a->reply)) {
+		buf_append(&a->reply->reply, p->reply.data, p->reply.len);
+		a->reply->big = p->big;
+		p->big = NULL;
+	}
 	pending_finish(a->reply);
 	mem_free(a);
 }

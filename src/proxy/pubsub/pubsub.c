@@ -183,7 +183,7 @@ static void finish(struct client *c)
 	struct pending *p = ps->reply;
 	ps->reply = NULL;
 	/* Else a shard was given up, and that was the reply. */
-	if (p->client)
+	if (pending_wants_reply(p))
 		buf_append(&p->reply, ps->confirmations.data, ps->confirmations.len);
 	buf_free(&ps->confirmations);
 	if (!c->answering)

@@ -16,6 +16,7 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "stats/slowlog.h"
+#include "stats/stats.h"
 
 enum {
 	POOL_CHUNK = 256,
@@ -510,20 +511,45 @@ void pending_abandon(struct client *c)
 	c->pending_bytes = 0;
 }
 
-void pending_fail_shard(unsigned shard, const char *text)
+void pending_fail(struct pending *p, const char *text)
 {
-	for (uint32_t i = 0; i < pool.chunk_count; i++) {
-		for (unsigned j = 0; j < POOL_CHUNK; j++) {
-			struct pending *p = &pool.chunks[i][j];
-			if (p->parts_left == 0 || p->state != PENDING_OPEN || !p->client ||
-			    !(p->shard_mask >> shard & 1))
-				continue;
-			buf_clear(&p->reply);
-			tell_other(p);
-			resp_write_error(&p->reply, text);
-			count_bytes(p);
-			p->state = PENDING_DONE;
-			flush(p->client);
-		}
+	buf_clear(&p->reply);
+	tell_other(p);
+	if (p->ops && p->ops->abandon)
+		p->ops->abandon(p);
+	resp_write_error(&p->reply, text);
+	stats_count_error(text, strlen(text));
+	count_bytes(p);
+	p->state = PENDING_DONE;
+	flush(p->client);
+}
+
+static struct pending *at_index(uint32_t index)
+{
+	return &pool.chunks[index / POOL_CHUNK][index % POOL_CHUNK];
+}
+
+static bool waits_for_any(const struct pending *p, uint64_t shards)
+{
+	return p->parts_left > 0 && (p->shard_mask & shards) != 0;
+}
+
+void pending_fail_shard(unsigned shard, const char *if_read_only, const char *otherwise)
+{
+	for (uint32_t i = 0; i < pool.chunk_count * POOL_CHUNK; i++) {
+		struct pending *p = at_index(i);
+		if (!waits_for_any(p, 1ull << shard) || p->state != PENDING_OPEN || !p->client ||
+		    (p->ops && p->ops->outlasts_outage && p->ops->outlasts_outage(p)))
+			continue;
+		bool is_read_only = (command_table[p->command].flags & CMD_READONLY) != 0;
+		pending_fail(p, is_read_only ? if_read_only : otherwise);
 	}
+}
+
+uint64_t pending_count_awaited(uint64_t absent_shards)
+{
+	uint64_t n = pool.in_use;
+	for (uint32_t i = 0; absent_shards != 0 && i < pool.chunk_count * POOL_CHUNK; i++)
+		n -= !at_index(i)->client && waits_for_any(at_index(i), absent_shards);
+	return n;
 }

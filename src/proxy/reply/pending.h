@@ -12,6 +12,8 @@ struct pending_ops {
 	void (*abandon)(struct pending *p);
 	/* Optional. Returns the bytes that count as the client's while p is open. */
 	size_t (*memory)(const struct pending *p);
+	/* Optional. Returns true if p keeps waiting although its shard has timed out. */
+	bool (*outlasts_outage)(const struct pending *p);
 };
 
 /* Where a message goes among the replies; see pubsub/push.h. */
@@ -49,8 +51,12 @@ struct pending *pending_block(struct client *c);
 bool pending_gather(struct pending *p);
 /* The client is going away: nobody waits for its pendings any more. */
 void pending_abandon(struct client *c);
-/* Answers everything that waits for `shard` with an error. */
-void pending_fail_shard(unsigned shard, const char *text);
+/* Answers p's client with an error now; the replies of its shards are dropped when they come. */
+void pending_fail(struct pending *p, const char *text);
+/* The same for every client's request that waits for `shard`. */
+void pending_fail_shard(unsigned shard, const char *if_read_only, const char *otherwise);
+/* Like pending_count(), without the requests to absent shards that no client waits for. */
+uint64_t pending_count_awaited(uint64_t absent_shards);
 void pending_keep_slab(struct pending *p, uint32_t unit);
 void pending_give_slab(struct pending *p);
 uint64_t pending_count(void);

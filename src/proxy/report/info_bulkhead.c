@@ -6,10 +6,14 @@
 #define PACKAGE_VERSION "unversioned"
 #endif
 
-static const char *state_name(enum shard_state state)
+static const char *state_name(const struct shard_link *l)
 {
 	static const char *const names[] = { "down", "loading", "up", "held" };
-	return names[state];
+	if (l->heartbeat == HEARTBEAT_FROZEN)
+		return "frozen";
+	if (l->heartbeat == HEARTBEAT_STALLED && l->state == SHARD_UP)
+		return "stalled";
+	return names[l->state];
 }
 
 static uint64_t keys_of(const struct shardpage *page)
@@ -30,8 +34,7 @@ static void write_shard(const struct info *i, const struct shard_link *l)
 		  "state=%s,generation=%u,keys=%llu,used_memory=%llu,"
 		  "used_memory_dataset=%llu,maxmemory=%llu,commands=%llu,starts_warm=%llu,"
 		  "starts_cold=%llu,last_start_pause_us=%lld,rollbacks=%llu,in_flight=%llu",
-		  state_name(l->state),
-		  atomic_load_explicit(&page->generation, memory_order_relaxed),
+		  state_name(l), atomic_load_explicit(&page->generation, memory_order_relaxed),
 		  (unsigned long long)keys_of(page), (unsigned long long)st->used_memory,
 		  (unsigned long long)st->used_memory_dataset,
 		  (unsigned long long)st->maxmemory_share,

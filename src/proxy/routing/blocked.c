@@ -26,6 +26,7 @@
 #include "routing/peer_wait.h"
 #include "routing/route.h"
 #include "routing/saving.h"
+#include "routing/shards.h"
 #include "session/session.h"
 #include "stats/stats.h"
 
@@ -329,10 +330,18 @@ static void release(struct pending *p)
 	again_end(p);
 }
 
+static bool outlasts_outage(const struct pending *p)
+{
+	const struct blocked *b = p->blocked;
+	return b && b->is_of_one && b->is_counted && b->ending == NOT_ENDING &&
+	       proxy.shards[b->errands[0].shard].state != SHARD_HELD;
+}
+
 static const struct pending_ops ops = {
 	.release = release,
 	.abandon = blocked_abandon,
 	.memory = again_bytes,
+	.outlasts_outage = outlasts_outage,
 };
 
 static struct blocked *create(struct pending *p)
@@ -465,6 +474,8 @@ static void end_waiting(struct blocked *b, enum ending ending)
 	} else {
 		b->is_cancelled = true;
 		cancel(e->shard, b->client, pending_token(b->pending));
+		if (proxy.shards[e->shard].has_timed_out)
+			pending_fail(b->pending, SHARD_TIMED_OUT_IN_FLIGHT);
 	}
 }
 

@@ -499,10 +499,17 @@ static const char *multi_refusal(const struct multi *m)
 	return refusal;
 }
 
+/* A two-phase commit is not begun with an absent shard: the others would pause for it in vain. */
+static bool takes_multi(const struct multi *m, unsigned shard)
+{
+	struct shard_link *l = &proxy.shards[shard];
+	return shards_is_attached(l) && (m->home == NO_HOME || l->state == SHARD_UP);
+}
+
 static bool all_take_multis(const struct multi *m)
 {
 	for (unsigned i = 0; i < m->parts; i++) {
-		if (!shards_is_attached(&proxy.shards[m->draft[i].shard]))
+		if (!takes_multi(m, m->draft[i].shard))
 			return false;
 	}
 	return true;
@@ -547,7 +554,7 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 	}
 	for (unsigned i = 0; i < m->parts; i++) {
 		c->waits_for = m->draft[i].shard;
-		if (is_exhausted || !shards_is_attached(&proxy.shards[c->waits_for]))
+		if (is_exhausted || !takes_multi(m, c->waits_for))
 			return DISPATCH_PARK;
 	}
 	if (!secure(c, m->draft, m->parts, &m->takings, &c->waits_for))

@@ -3,6 +3,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "proxy.h"
+#include "reply/pending.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
 #include "routing/scripts.h"
@@ -10,19 +11,31 @@
 
 static unsigned loaded; /* so many shards are known to have no files to read for the node's start */
 
+/* The deadline counts from the start of the outage, so it also bounds the wait of each request.
+ * Requests cannot be taken back from the ring: the next worker runs them. */
+static void check_deadline(struct shard_link *l)
+{
+	const uint64_t limit_ms = (uint64_t)proxy.settings.shard_timeout_ms;
+	const bool had_timed_out = l->has_timed_out;
+	l->has_timed_out = (l->state == SHARD_DOWN || l->state == SHARD_LOADING) && limit_ms != 0 &&
+			   proxy.mono_ms >= l->down_since_ms + limit_ms;
+	if (l->has_timed_out && !had_timed_out)
+		pending_fail_shard(l->index, SHARD_TIMED_OUT, SHARD_TIMED_OUT_IN_FLIGHT);
+}
+
 void shards_start(void)
 {
 	unsigned index = (unsigned)(proxy.generation % BH_RING_GENERATIONS);
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
 		l->index = s;
-		l->down_since_ms = proxy.mono_ms; /* unless it is up: patience begins now */
 		l->view.page = l->page;
 		request_writer_init(&l->writer, proxy.requests, s,
 				    &l->replies->ring[proxy.slot][index]);
 		l->bell.sleeper = &l->page->sleep;
 		buf_init(&l->sample);
 		list_init(&l->loans);
+		check_deadline(l);
 	}
 	loaded = proxy.settings.appendonly ? 0 : proxy.shard_count;
 	blocked_start();
@@ -87,10 +100,19 @@ void shards_ring_bells(void)
 	}
 }
 
+uint64_t shards_absent(void)
+{
+	uint64_t shards = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		shards |= (uint64_t)(proxy.shards[s].state != SHARD_UP) << s;
+	return shards;
+}
+
 void shards_cron(void)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
+		check_deadline(l);
 		if (!l->writer.attached) /* receive_replies() wants to see that change */
 			continue;
 		(void)request_writer_refresh(&l->writer, 0);
@@ -132,10 +154,8 @@ const char *shards_absence(unsigned shard)
 	if (l->state == SHARD_UP)
 		return NULL;
 	if (l->state == SHARD_HELD)
-		return "WORKERLOST the shard of this key is held by its operator";
-	if (proxy.mono_ms - l->down_since_ms > SHARD_DOWN_PATIENCE_MS)
-		return "LOADING Bulkhead is restarting the shard of this key";
-	return NULL;
+		return SHARD_IS_HELD;
+	return l->has_timed_out ? SHARD_TIMED_OUT : NULL;
 }
 
 const struct shard_link *shards_loading(void)

@@ -4,6 +4,13 @@
 
 #include "proxy.h"
 
+#define SHARD_IS_HELD "WORKERLOST shard is held by its operator, command not executed"
+#define SHARD_IS_HELD_IN_FLIGHT \
+	"WORKERLOST shard is held by its operator, command may still take effect"
+/* Clients retry after LOADING, so it is only for commands that have no effect. */
+#define SHARD_TIMED_OUT "LOADING shard unavailable, command not executed"
+#define SHARD_TIMED_OUT_IN_FLIGHT "WORKERLOST shard unavailable, command may still take effect"
+
 void shards_start(void);
 /* Returns true once l->reader is usable. */
 bool shards_has_reader(struct shard_link *l);
@@ -12,8 +19,10 @@ bool shards_have_replies(void);
  * no multi may be sent: it would run those of others first that have larger keys. */
 bool shards_is_attached(struct shard_link *l);
 void shards_ring_bells(void);
-/* From the cron: rings that nothing goes through give their memory back. */
+/* From the cron: applies shard-timeout-ms, and frees the memory of idle rings. */
 void shards_cron(void);
+/* The set of shards that are not up. */
+uint64_t shards_absent(void);
 uint64_t shards_in_flight(void);
 uint64_t shards_horizon(unsigned shard);
 /* NULL if new requests may be sent to the shard, else the error to answer. */

@@ -83,6 +83,7 @@ void stats_reset(void)
 				    .lent_bytes = old.lent_bytes,
 				    .migrations = old.migrations,
 				    .migrators = old.migrators };
+	memset(proxy.page->direct_reads, 0, sizeof(proxy.page->direct_reads));
 	memset(proxy.page->commands, 0, sizeof(proxy.page->commands));
 	memset(proxy.page->latency, 0, sizeof(proxy.page->latency));
 	memset(proxy.page->extra_parts, 0, sizeof(proxy.page->extra_parts));

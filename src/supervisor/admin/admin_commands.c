@@ -67,6 +67,17 @@ static void run_status(struct admin_client *client, const struct words *args)
 	end_with_text(client, &text);
 }
 
+static void run_health(struct admin_client *client, const struct words *args)
+{
+	struct buf text = { 0 };
+	const bool is_ok = status_health(client->sup, &text);
+
+	(void)args;
+	admin_text(client, &text);
+	buf_free(&text);
+	admin_end(client, is_ok ? 0 : 1);
+}
+
 static void run_ps(struct admin_client *client, const struct words *args)
 {
 	struct buf text;
@@ -302,6 +313,7 @@ static const struct {
 	{ "stop", run_stop, 1 },     { "reload", run_reload, 1 },
 	{ "crash", run_crash, 3 },   { "quarantine", run_quarantine, 4 },
 	{ "abi", run_version, 1 },   { ADMIN_IMPORT_MODE, run_import_mode, 1 },
+	{ "health", run_health, 1 },
 };
 
 void admin_run(struct admin_client *client, char *line)

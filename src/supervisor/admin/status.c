@@ -12,8 +12,11 @@
 #include "listeners.h"
 #include "node.h"
 #include "process/crashes.h"
+#include "process/heartbeat.h"
 #include "process/roles.h"
 #include "shm/memory.h"
+
+enum { PROBLEM_MAX = SLOT_REASON_MAX + 64 };
 
 static const char *start_name(const struct slot *slot)
 {
@@ -35,6 +38,49 @@ static const char *node_state(const struct supervisor *sup)
 	if (sup->is_stopping)
 		return "stopping";
 	return sup->was_ready ? "ready" : "starting";
+}
+
+static const char *role_state(const struct slot *slot)
+{
+	const enum heartbeat_state heartbeat = heartbeat_state_of(slot);
+
+	if (heartbeat == HEARTBEAT_FROZEN)
+		return "frozen";
+	if (heartbeat == HEARTBEAT_STALLED && slot->policy.state == SLOT_UP)
+		return "stalled";
+	return slot_state_name(slot->policy.state);
+}
+
+static int wal_error(const struct slot *slot)
+{
+	return slot->role == ROLE_WORKER ? shard_figures_read(slot->sup, slot->index).wal_error : 0;
+}
+
+static bool is_healthy(const struct slot *slot)
+{
+	return slot->policy.state == SLOT_UP && heartbeat_state_of(slot) == HEARTBEAT_OK &&
+	       wal_error(slot) == 0;
+}
+
+bool status_is_degraded(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	if (!sup->was_ready || sup->is_stopping)
+		return false;
+	slots_each(slot, i, sup)
+	{
+		if (!is_healthy(slot))
+			return true;
+	}
+	return false;
+}
+
+static const char *node_health(struct supervisor *sup)
+{
+	if (!sup->was_ready || sup->is_stopping)
+		return node_state(sup);
+	return status_is_degraded(sup) ? "degraded" : "ok";
 }
 
 void format_age(uint64_t ms, char *dst, size_t size)
@@ -80,18 +126,52 @@ static bool is_loading(const struct slot *slot, uint32_t *ret_thousandths)
 static void format_note(const struct slot *slot, char *dst, size_t size)
 {
 	const struct supervisor *sup = slot->sup;
+	const int error = wal_error(slot);
 	uint32_t done;
 
 	dst[0] = '\0';
-	if (is_loading(slot, &done))
+	if (slot->is_frozen)
+		snprintf(dst, size, "stopped by a signal or a debugger");
+	else if (is_loading(slot, &done))
 		snprintf(dst, size, "loading: %u.%u %%", done / 10, done % 10);
 	else if (slot->policy.state != SLOT_UP && slot->reason[0])
 		snprintf(dst, size, "%s", slot->reason);
 	else if (slot->is_warned)
 		snprintf(dst, size, "no heartbeat for %u ms", slot->still_ms);
+	else if (error != 0)
+		snprintf(dst, size, "rejects writes, WAL not durable: %s", strerror(error));
 	else if (slot->role == ROLE_PROXY && rings_alive(sup, slot->index) > 1)
 		snprintf(dst, size, "%u earlier generations not drained",
 			 rings_alive(sup, slot->index) - 1);
+}
+
+/* "worker 0: held: exit 78: ..." */
+static void format_problem(const struct slot *slot, char *dst, size_t size)
+{
+	char note[SLOT_REASON_MAX];
+
+	format_note(slot, note, sizeof(note));
+	snprintf(dst, size, "%s: %s%s%s", slot_name(slot), role_state(slot), note[0] ? ": " : "",
+		 note);
+}
+
+bool status_health(struct supervisor *sup, struct buf *out)
+{
+	const char *health = node_health(sup);
+	char problem[PROBLEM_MAX];
+	struct slot *slot;
+
+	buf_printf(out, "%s\n", health);
+	if (strcmp(health, "ok") == 0)
+		return true;
+	slots_each(slot, i, sup)
+	{
+		if (is_healthy(slot))
+			continue;
+		format_problem(slot, problem, sizeof(problem));
+		buf_printf(out, "%s\n", problem);
+	}
+	return false;
 }
 
 /* The node's memory in one line; the figures are those of the last tick. */
@@ -137,6 +217,17 @@ static void text_import(const struct supervisor *sup, struct buf *out)
 			       "import mode: keys do not expire until CONFIG SET import-mode no\n");
 }
 
+static void text_shards(const struct supervisor *sup, struct buf *out)
+{
+	buf_printf(out, "\n%-5s  %12s  %12s  %10s\n", "shard", "keys", "memory MiB", "ops/s");
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		const struct shard_figures f = shard_figures_read(sup, i);
+
+		buf_printf(out, "%-5u  %12" PRIu64 "  %12.1f  %10" PRIu64 "\n", i, f.keys,
+			   (double)f.used_memory / (1 << 20), f.ops_per_sec);
+	}
+}
+
 void status_text(struct supervisor *sup, struct buf *out)
 {
 	char text[1024], age[32];
@@ -146,8 +237,8 @@ void status_text(struct supervisor *sup, struct buf *out)
 	format_age(clock_mono_ms() - sup->started_ms, age, sizeof(age));
 	buf_printf(out,
 		   "%s: %s, pid %d, up %s, settings generation %" PRIu64 ", %" PRIu64 " crashes\n",
-		   node_state(sup), text, (int)getpid(), age, settings_sync_generation(sup),
-		   crashes_total(sup));
+		   status_is_degraded(sup) ? "degraded" : node_state(sup), text, (int)getpid(), age,
+		   settings_sync_generation(sup), crashes_total(sup));
 	if (sup->is_adopted)
 		buf_append_str(out, "shared memory was taken over from the previous instance\n");
 	text_memory(sup, out);
@@ -164,9 +255,10 @@ void status_text(struct supervisor *sup, struct buf *out)
 		if (slot->pid > 0)
 			snprintf(pid, sizeof(pid), "%d", (int)slot->pid);
 		buf_printf(out, "%-10s  %-8s  %8s  %10u  %-8s  %6u  %-5s  %s\n", slot_name(slot),
-			   slot_state_name(slot->policy.state), pid, slot->generation,
-			   slot->ready_ns != 0 ? age : "-", slot->deaths, start_name(slot), note);
+			   role_state(slot), pid, slot->generation, slot->ready_ns != 0 ? age : "-",
+			   slot->deaths, start_name(slot), note);
 	}
+	text_shards(sup, out);
 }
 
 /* ---- JSON
@@ -188,12 +280,25 @@ void json_string(struct buf *out, const char *name, const char *value)
 	buf_append_str(out, "\"");
 }
 
+static void json_shard(struct buf *out, const struct slot *worker)
+{
+	const struct shard_figures f = shard_figures_read(worker->sup, worker->index);
+
+	buf_printf(out,
+		   "\"keys\":%" PRIu64 ",\"used_memory\":%" PRIu64 ",\"ops\":%" PRIu64
+		   ",\"ops_per_sec\":%" PRIu64 ",\"rejects_writes\":%s,",
+		   f.keys, f.used_memory, f.ops, f.ops_per_sec,
+		   f.wal_error != 0 ? "true" : "false");
+}
+
 static void json_slot(struct buf *out, const struct slot *slot)
 {
+	char note[SLOT_REASON_MAX];
+
 	buf_append_str(out, "{");
 	json_string(out, "role", role_name(slot->role));
 	buf_printf(out, ",\"slot\":%u,", slot->index);
-	json_string(out, "state", slot_state_name(slot->policy.state));
+	json_string(out, "state", role_state(slot));
 	buf_printf(out, ",\"pid\":%d,\"generation\":%u,\"up_ms\":%" PRIu64 ",\"deaths\":%u,",
 		   (int)slot->pid, slot->generation, up_for_ms(slot), slot->deaths);
 	json_string(out, "start", start_name(slot));
@@ -203,6 +308,11 @@ static void json_slot(struct buf *out, const struct slot *slot)
 		   slot->keys, slot->bytes, slot->still_ms, slot->stale_messages);
 	if (slot->role == ROLE_PROXY)
 		buf_printf(out, "\"request_segments\":%u,", rings_alive(slot->sup, slot->index));
+	if (slot->role == ROLE_WORKER)
+		json_shard(out, slot);
+	format_note(slot, note, sizeof(note));
+	json_string(out, "note", note);
+	buf_append_str(out, ",");
 	json_string(out, "reason", slot->reason);
 	buf_append_str(out, "}");
 }
@@ -255,6 +365,8 @@ void status_json(struct supervisor *sup, struct buf *out)
 
 	buf_append_str(out, "{");
 	json_string(out, "state", node_state(sup));
+	buf_append_str(out, ",");
+	json_string(out, "health", node_health(sup));
 	buf_printf(out,
 		   ",\"pid\":%d,\"abi\":%u,\"up_ms\":%" PRIu64 ",\"settings_generation\":%" PRIu64
 		   ",\"crashes\":%" PRIu64 ",\"took_over\":%s,",

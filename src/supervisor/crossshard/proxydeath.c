@@ -6,11 +6,18 @@
  *   reaped ──> PROXY_DEAD to live workers ──> all acknowledged: the next generation may go
  *                   │                         (a worker that is down is told with its segments)
  *                   └──> RING_DRAINED from every shard: the request segment is closed
+ *
+ * A slot has BH_RING_GENERATIONS request segments, and a shard that is down drains none. So that it
+ * does not use them all up, a ring to which the shard never attached counts as drained: it holds no
+ * cross-shard transaction, and none of its requests was answered (ADR 40).
  */
 #include "crossshard/proxydeath.h"
 
+#include <unistd.h>
+
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/link.h"
 
 #include "control/handshake.h"
 #include "crossshard/tickets.h"
@@ -20,6 +27,68 @@
 static uint64_t all_shards(const struct supervisor *sup)
 {
 	return sup->shards == 64 ? UINT64_MAX : ((uint64_t)1 << sup->shards) - 1;
+}
+
+static void note_drained(struct slot *worker, uint32_t proxy, struct request_generation *req)
+{
+	req->drained |= (uint64_t)1 << worker->index;
+	if (req->drained != all_shards(worker->sup))
+		return;
+	log_info("proxy %u: every shard has drained the requests of generation %llu", proxy,
+		 (unsigned long long)req->generation);
+	segments_drop_requests(worker->sup, proxy, req);
+}
+
+static bool was_attached(const struct slot *worker, uint32_t proxy, uint64_t generation)
+{
+	const size_t index = generation % BH_RING_GENERATIONS;
+	const size_t offset = offsetof(struct reply_segment, ring[proxy][index].generation);
+	uint64_t attached;
+
+	return pread(worker->sup->segments.shard[worker->index].replies_ro, &attached,
+		     sizeof(attached), (off_t)offset) != sizeof(attached) ||
+	       attached == generation;
+}
+
+void proxydeath_discard_unattached(struct slot *worker)
+{
+	struct supervisor *sup = worker->sup;
+
+	BH_ASSERT(!worker->is_granted);
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
+			struct request_generation *req = &sup->segments.proxy[i].requests[g];
+
+			if (req->is_dead && !was_attached(worker, i, req->generation))
+				note_drained(worker, i, req);
+		}
+	}
+}
+
+static bool will_be_drained(const struct supervisor *sup, const struct request_generation *req)
+{
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (!(req->drained >> i & 1) && sup->worker[i].policy.state != SLOT_UP)
+			return false;
+	}
+	return true;
+}
+
+uint32_t proxydeath_next_generation(const struct slot *proxy)
+{
+	const struct request_generation *requests =
+		proxy->sup->segments.proxy[proxy->index].requests;
+	const uint32_t first = proxy->generation + 1;
+
+	for (uint32_t g = first; g != first + BH_RING_GENERATIONS; g++) {
+		if (requests[g % BH_RING_GENERATIONS].generation == 0)
+			return g;
+	}
+	for (uint32_t g = first; g != first + BH_RING_GENERATIONS; g++) {
+		if (will_be_drained(proxy->sup, &requests[g % BH_RING_GENERATIONS]))
+			return g;
+	}
+	return first;
 }
 
 void proxydeath_begin(struct slot *proxy)
@@ -52,6 +121,10 @@ void proxydeath_begin(struct slot *proxy)
 		log_warn("proxy %u died while publishing ticket %llu: that cross-shard "
 			 "transaction is aborted",
 			 proxy->index, (unsigned long long)req->void_from);
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (!sup->worker[i].is_granted)
+			proxydeath_discard_unattached(&sup->worker[i]);
+	}
 }
 
 /* Validates what a worker says about a proxy's generation; NULL: it is about nothing we know. */
@@ -99,12 +172,7 @@ void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *ms
 		return;
 	/* Who has drained the ring has read PROXY_DEAD, in whatever order it says so. */
 	note_answer(worker, msg);
-	req->drained |= (uint64_t)1 << worker->index;
-	if (req->drained == all_shards(worker->sup)) {
-		log_info("proxy %u: every shard has drained the requests of generation %llu",
-			 msg->slot, (unsigned long long)msg->generation);
-		segments_drop_requests(worker->sup, msg->slot, req);
-	}
+	note_drained(worker, msg->slot, req);
 	handshake_retry(worker->sup);
 }
 
@@ -112,6 +180,7 @@ void proxydeath_worker_gone(struct slot *worker)
 {
 	for (uint32_t i = 0; i < worker->sup->proxies; i++)
 		worker->sup->segments.proxy[i].awaited &= ~((uint64_t)1 << worker->index);
+	proxydeath_discard_unattached(worker);
 	handshake_retry(worker->sup);
 }
 

@@ -18,4 +18,11 @@ void proxydeath_worker_gone(struct slot *worker);
 /* True while a live worker has not acknowledged the death of this slot's last generation. */
 bool proxydeath_is_awaited(const struct slot *proxy);
 
+/* For a shard without a worker: counts the rings of dead proxies to which it never attached as
+ * drained. */
+void proxydeath_discard_unattached(struct slot *worker);
+
+/* The number for the slot's next process. Skips those whose request segment is still in use. */
+uint32_t proxydeath_next_generation(const struct slot *proxy);
+
 #endif

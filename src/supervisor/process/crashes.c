@@ -161,9 +161,9 @@ void crashes_open(struct supervisor *sup)
 	log->magic = CRASHLOG_MAGIC;
 }
 
-/* Copies bytes as printable text; what a client sent must not control the operator's terminal. */
-static void escape(const uint8_t *bytes, size_t n, char *dst, size_t size)
+void crash_escape(const void *text, size_t n, char *dst, size_t size)
 {
+	const uint8_t *bytes = text;
 	size_t at = 0;
 
 	for (size_t i = 0; i < n && at + 5 <= size; i++) {
@@ -290,8 +290,8 @@ void quarantine_list(const struct supervisor *sup, struct buf *out)
 	for (uint32_t i = 0; i < n; i++) {
 		char shard[16] = "all", command[4 * sizeof(list[i].command) + 1];
 
-		escape((const uint8_t *)list[i].command,
-		       strnlen(list[i].command, sizeof(list[i].command)), command, sizeof(command));
+		crash_escape(list[i].command, strnlen(list[i].command, sizeof(list[i].command)),
+			     command, sizeof(command));
 		if (list[i].shard != QUARANTINE_ALL_SHARDS)
 			snprintf(shard, sizeof(shard), "%u", list[i].shard);
 		buf_printf(out, "%016" PRIx64 "  %-5s  %-7u  %7" PRIu64 " s  %s\n",
@@ -363,9 +363,9 @@ void crash_request_text(const struct crash_request *r, char *dst, size_t size)
 	dst[0] = '\0';
 	if (r->fingerprint == 0)
 		return;
-	escape((const uint8_t *)r->command, strnlen(r->command, sizeof(r->command)), command,
-	       sizeof(command));
-	escape(r->key, r->key_len < sizeof(r->key) ? r->key_len : sizeof(r->key), key, sizeof(key));
+	crash_escape(r->command, strnlen(r->command, sizeof(r->command)), command, sizeof(command));
+	crash_escape(r->key, r->key_len < sizeof(r->key) ? r->key_len : sizeof(r->key), key,
+		     sizeof(key));
 	snprintf(dst, size, "'%s' with %u arguments, key '%s'", command, r->argc, key);
 }
 
@@ -411,7 +411,7 @@ bool crashes_show(const struct supervisor *sup, uint64_t id, struct buf *out)
 		return false;
 	format_time(c->time_ms, when);
 	crash_request_text(&c->request, request, sizeof(request));
-	escape((const uint8_t *)c->text, strlen(c->text), text, sizeof(text));
+	crash_escape(c->text, strlen(c->text), text, sizeof(text));
 	buf_printf(out, "crash        %" PRIu64 "\ntime         %s\nrole         %s %u\n", c->id,
 		   when, role_name(c->role), c->slot);
 	buf_printf(out, "pid          %d\ngeneration   %u\ncause        %s\nphase        %s\n",

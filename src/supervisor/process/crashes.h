@@ -53,6 +53,9 @@ uint64_t crashes_total(const struct supervisor *sup);
 /* "'incr' with 2 arguments, key 'x'", or "" if no request was running. Bytes are escaped. */
 void crash_request_text(const struct crash_request *request, char *dst, size_t size);
 
+/* Copies n bytes as printable text, so that they cannot control the operator's terminal. */
+void crash_escape(const void *text, size_t n, char *dst, size_t size);
+
 /* Sends the whole list to one proxy. */
 void quarantine_send(struct slot *proxy);
 void quarantine_list(const struct supervisor *sup, struct buf *out);

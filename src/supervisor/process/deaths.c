@@ -35,6 +35,7 @@
 struct death {
 	siginfo_t info;
 	bool is_page_own; /* the crash page belongs to this process */
+	bool has_message; /* in that page, from a fault or from fatal() */
 	uint32_t phase, panicked;
 	bool is_asked;    /* by an operator, or by the node's end */
 	bool was_granted; /* it had GO, so it had something to finish */
@@ -133,7 +134,7 @@ static void describe_cause(const struct death *d, char *dst, size_t size)
 			 d->panicked == UINT32_MAX ? ", panic" : "");
 	else if (d->info.si_status == 0 && !is_clean(d))
 		snprintf(dst, size, "exited prematurely with code 0");
-	else if (d->info.si_status == EX_CONFIG)
+	else if (d->info.si_status == EX_CONFIG && !d->has_message)
 		snprintf(dst, size,
 			 "exit %d: it rejected its configuration or data files, see its "
 			 "messages in the server log",
@@ -152,6 +153,7 @@ static void read_crashpage(const struct slot *slot, struct death *d)
 	d->is_page_own = true;
 	d->phase = atomic_load_explicit(&page->phase, memory_order_acquire);
 	d->panicked = atomic_load_explicit(&page->panicked, memory_order_acquire);
+	d->has_message = page->text[0] != '\0';
 }
 
 static void describe_crash(const struct slot *slot, const struct death *d, struct crash *c)
@@ -171,10 +173,10 @@ static void describe_crash(const struct slot *slot, const struct death *d, struc
 	describe_cause(d, c->cause, sizeof(c->cause));
 	if (!d->is_page_own)
 		return;
-	/* Last words and the request belong to a fault; without one they are not filled in. */
+	if (d->panicked != 0 || is_fatal_exit(d))
+		memcpy(c->text, slot->crashpage->text, sizeof(c->text) - 1);
 	if (d->panicked == 0)
 		return;
-	memcpy(c->text, slot->crashpage->text, sizeof(c->text) - 1);
 	c->request = slot->crashpage->request;
 	c->request.command[sizeof(c->request.command) - 1] = '\0';
 }
@@ -197,14 +199,28 @@ static void log_death(const struct slot *slot, const struct crash *c)
 		  next);
 }
 
+/* If the supervisor ended the process, the slot has the reason and the crash record gets it.
+ * Otherwise the slot gets its reason from the record. */
+static void explain(struct slot *slot, const struct death *d, struct crash *c)
+{
+	char how[sizeof(c->cause)], text[sizeof(slot->reason) - sizeof(c->cause) - 2];
+
+	if (slot->policy.is_blamed || slot->was_halted) {
+		memcpy(how, c->cause, sizeof(how));
+		snprintf(c->cause, sizeof(c->cause), "%s%.52s; %.32s",
+			 slot->was_stalled ? "stalled: " : "", slot->reason, how);
+		return;
+	}
+	crash_escape(c->text, is_fatal_exit(d) ? strlen(c->text) : 0, text, sizeof(text));
+	snprintf(slot->reason, sizeof(slot->reason), "%s%s%s", c->cause, text[0] ? ": " : "", text);
+}
+
 static void record(struct slot *slot, const struct death *d)
 {
 	struct crash crash;
 
 	describe_crash(slot, d, &crash);
-	/* Who stops a process for a fault has written down which. */
-	if (!slot->policy.is_blamed && !slot->was_halted)
-		snprintf(slot->reason, sizeof(slot->reason), "%s", crash.cause);
+	explain(slot, d, &crash);
 	if (is_clean(d)) {
 		log_info("%s: %s", slot_label(slot),
 			 d->is_asked ? "stopped" : "restarting at its own request");
@@ -227,8 +243,8 @@ static void forget_process(struct slot *slot)
 	slot->is_wait_reported = false;
 	slot->gossip_generation = 0;
 	slot->granted_ns = slot->ready_ns = 0;
-	slot->still_ms = slot->eof_ms = 0;
-	slot->is_warned = slot->was_stalled = slot->was_halted = false;
+	slot->still_ms = slot->eof_ms = slot->frozen_ms = 0;
+	slot->is_frozen = slot->is_warned = slot->was_stalled = slot->was_halted = false;
 	slot->publication = (struct publication_watch){ 0 };
 	nodepage_note(slot, false, false);
 }
@@ -327,6 +343,7 @@ static void judge_unseen(struct slot *slot, struct node_process before)
 
 		slot->start = policy_next_start(before.start, fate);
 		fencedeath_settle(slot);
+		proxydeath_discard_unattached(slot);
 	}
 	if (!has_panicked)
 		return;

@@ -4,6 +4,10 @@
  *
  * Standing still is counted in ticks of this process, each of at most two tick lengths: when the
  * whole machine or control group was frozen for a minute, nobody is found guilty of that minute.
+ *
+ * A worker that a signal or a debugger has stopped will not resume by itself, and its unsynced
+ * writes hold up the other shards, so it is replaced after worker-frozen-ms. One that is busy or
+ * waits for a CPU is never in that state, and gets the much longer worker-stall-ms.
  */
 #include "process/heartbeat.h"
 
@@ -45,18 +49,33 @@ static bool is_stopped(const struct slot *slot)
 	return state == 'T' || state == 't';
 }
 
-static void check_beat(struct slot *slot, uint32_t elapsed_ms)
+static void check_frozen(struct slot *slot, bool has_beaten, uint32_t elapsed_ms)
+{
+	const uint32_t limit_ms = (uint32_t)slot->sup->settings.worker_frozen_ms;
+	const bool was_frozen = slot->is_frozen;
+
+	slot->is_frozen = !has_beaten && is_stopped(slot);
+	slot->frozen_ms = was_frozen && slot->is_frozen ? slot->frozen_ms + elapsed_ms : 0;
+	if (slot->role != ROLE_WORKER || limit_ms == 0 || slot->frozen_ms < limit_ms)
+		return;
+	snprintf(slot->reason, sizeof(slot->reason), "frozen by a signal or a debugger for %u ms",
+		 slot->frozen_ms);
+	log_error("%s: %s (worker-frozen-ms): SIGKILL", slot_label(slot), slot->reason);
+	slot->was_halted = true;
+	slot->frozen_ms = 0;
+	slot_event(slot, SLOT_IN_THE_WAY);
+}
+
+static void check_beat(struct slot *slot, bool has_beaten, uint32_t elapsed_ms)
 {
 	const struct settings *s = &slot->sup->settings;
-	uint64_t beat = atomic_load_explicit(&slot->crashpage->heartbeat, memory_order_relaxed);
 	uint32_t phase = atomic_load_explicit(&slot->crashpage->phase, memory_order_relaxed);
 	uint64_t limit_ms = (uint64_t)s->worker_stall_ms;
 
-	if (beat != slot->beat) {
+	if (has_beaten) {
 		if (slot->is_warned)
 			log_info("%s: heartbeat resumed after %u ms", slot_label(slot),
 				 slot->still_ms);
-		slot->beat = beat;
 		slot->still_ms = 0;
 		slot->is_warned = false;
 		return;
@@ -83,6 +102,28 @@ static void check_beat(struct slot *slot, uint32_t elapsed_ms)
 	}
 }
 
+static void check(struct slot *slot, uint32_t elapsed_ms)
+{
+	const uint64_t beat =
+		atomic_load_explicit(&slot->crashpage->heartbeat, memory_order_relaxed);
+	const bool has_beaten = beat != slot->beat;
+
+	slot->beat = beat;
+	check_channel(slot, elapsed_ms);
+	check_frozen(slot, has_beaten, elapsed_ms);
+	if (is_expected_to_beat(slot))
+		check_beat(slot, has_beaten, elapsed_ms);
+	if (slot->role == ROLE_WORKER)
+		roles_announce_shard(slot);
+}
+
+enum heartbeat_state heartbeat_state_of(const struct slot *slot)
+{
+	if (slot->is_frozen)
+		return HEARTBEAT_FROZEN;
+	return slot->is_warned ? HEARTBEAT_STALLED : HEARTBEAT_OK;
+}
+
 void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms)
 {
 	struct slot *slot;
@@ -91,10 +132,7 @@ void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms)
 		elapsed_ms = 2 * TICK_MS;
 	slots_each(slot, i, sup)
 	{
-		if (slot->pid == 0)
-			continue;
-		check_channel(slot, elapsed_ms);
-		if (is_expected_to_beat(slot))
-			check_beat(slot, elapsed_ms);
+		if (slot->pid != 0)
+			check(slot, elapsed_ms);
 	}
 }

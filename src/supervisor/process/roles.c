@@ -20,6 +20,7 @@
 #include "control/messages.h"
 #include "node.h"
 #include "process/deaths.h"
+#include "process/heartbeat.h"
 #include "process/restart.h"
 #include "process/spawn.h"
 
@@ -184,7 +185,9 @@ static void perform(struct slot *slot, const struct policy_step *step)
 struct control_shard_state roles_shard_state(const struct slot *worker)
 {
 	struct control_shard_state state = { .shard = worker->index,
-					     .generation = worker->generation };
+					     .generation = worker->generation,
+					     .down_since_ms = worker->announced.down_since_ms,
+					     .heartbeat = heartbeat_state_of(worker) };
 
 	if (worker->policy.state == SLOT_HELD) {
 		state.state = SHARD_HELD;
@@ -198,13 +201,16 @@ struct control_shard_state roles_shard_state(const struct slot *worker)
 	return state;
 }
 
-/* Tells all proxies when what they were told last is no longer true. */
-static void announce_shard(struct slot *worker)
+void roles_announce_shard(struct slot *worker)
 {
 	struct control_shard_state now = roles_shard_state(worker);
 
-	if (now.state == worker->announced.state && now.generation == worker->announced.generation)
+	if (now.state == worker->announced.state &&
+	    now.generation == worker->announced.generation &&
+	    now.heartbeat == worker->announced.heartbeat)
 		return;
+	if (worker->announced.state == SHARD_UP || now.down_since_ms == 0)
+		now.down_since_ms = clock_mono_ms();
 	worker->announced = now;
 	roles_broadcast(worker->sup, ROLE_PROXY, CONTROL_SHARD_STATE, &now, sizeof(now), -1);
 }
@@ -248,7 +254,7 @@ void slot_event(struct slot *slot, enum slot_event event)
 	perform(slot, &step);
 
 	if (slot->role == ROLE_WORKER)
-		announce_shard(slot);
+		roles_announce_shard(slot);
 	node_slot_changed(slot);
 }
 

@@ -25,6 +25,9 @@ void roles_broadcast(struct supervisor *sup, enum role role, enum control_type t
 /* The state of a shard as proxies are told. */
 struct control_shard_state roles_shard_state(const struct slot *worker);
 
+/* Sends that state to all proxies if it has changed. */
+void roles_announce_shard(struct slot *worker);
+
 /* Protocol failure of this role: says so in the log and stops the process. */
 void slot_violation(struct slot *slot, const char *why);
 

@@ -36,6 +36,7 @@
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/procfd.h"
 
+#include "crossshard/proxydeath.h"
 #include "process/deaths.h"
 #include "shm/memory.h"
 
@@ -234,7 +235,8 @@ int spawn_role(struct slot *slot)
 	int pair[2], lifeline, err;
 
 	BH_ASSERT(slot->pid == 0);
-	slot->generation++;
+	slot->generation =
+		slot->role == ROLE_PROXY ? proxydeath_next_generation(slot) : slot->generation + 1;
 	nodepage_note(slot, false, false);
 	if (!find_program(slot->sup, program_name(slot->role), path))
 		return -ENOENT;

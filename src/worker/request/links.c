@@ -79,6 +79,25 @@ void links_add(struct worker *w, const struct control_segment *info,
 	l->bytes = info->bytes;
 }
 
+static void drop(struct worker *w, struct link *l)
+{
+	if (l->is_ready) {
+		blob_collect(w, l, true);
+		messages_drop(w, l);
+	}
+	struct control_proxy_dead msg = { .slot = l->slot, .generation = l->generation };
+	int rc = control_send(PROCFD_CONTROL, w->generation, CONTROL_RING_DRAINED, &msg,
+			      sizeof(msg), NULL, 0, -1);
+	if (rc < 0)
+		return; /* asked again at the next turn */
+	if (l->is_ready)
+		reply_ring_trim(w->replies, l->slot, l->index);
+	munmap((void *)(uintptr_t)l->seg, l->bytes);
+	mem_free(l->multis);
+	l->in_use = false;
+	log_info("proxy %u generation %llu drained", l->slot, (unsigned long long)l->generation);
+}
+
 void links_proxy_dead(struct worker *w, const struct control_proxy_dead *dead)
 {
 	struct link *l = find(w, dead->slot, dead->generation);
@@ -93,6 +112,9 @@ void links_proxy_dead(struct worker *w, const struct control_proxy_dead *dead)
 		w->live_proxies &= ~(1ull << l->slot);
 		blob_collect(w, l, true); /* nobody will read them */
 		messages_drop(w, l);
+	} else if (!w->was_started &&
+		   w->replies->ring[l->slot][l->index].generation != l->generation) {
+		drop(w, l); /* never attached: the segment is not kept until loading ends */
 	}
 }
 
@@ -173,25 +195,6 @@ static bool is_drained(struct worker *w, const struct link *l)
 		return true;
 	uint64_t tail = request_reader_tail(&l->reader);
 	return link_position(w, l)->applied == tail;
-}
-
-static void drop(struct worker *w, struct link *l)
-{
-	if (l->is_ready) {
-		blob_collect(w, l, true);
-		messages_drop(w, l);
-	}
-	struct control_proxy_dead msg = { .slot = l->slot, .generation = l->generation };
-	int rc = control_send(PROCFD_CONTROL, w->generation, CONTROL_RING_DRAINED, &msg,
-			      sizeof(msg), NULL, 0, -1);
-	if (rc < 0)
-		return; /* asked again at the next turn */
-	if (l->is_ready)
-		reply_ring_trim(w->replies, l->slot, l->index);
-	munmap((void *)(uintptr_t)l->seg, l->bytes);
-	mem_free(l->multis);
-	l->in_use = false;
-	log_info("proxy %u generation %llu drained", l->slot, (unsigned long long)l->generation);
 }
 
 void links_refresh(struct worker *w)

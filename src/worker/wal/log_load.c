@@ -90,7 +90,7 @@ void log_show_progress(struct worker_log *log, const char *what, uint64_t done, 
 	struct worker *w = log->w;
 	fence_ring(w, log_settle(log));
 	uint64_t now = clock_mono_ms(), thousandths = all > 0 ? done * 1000 / all : 1000;
-	crashpage_beat(w->crash);
+	worker_read_control_while_loading(w);
 	crashpage_set_progress(w->crash, (uint32_t)thousandths);
 	if (log->said_ms == 0)
 		log->said_ms = now;

@@ -1,0 +1,212 @@
+"""A shard that is frozen or down does not affect the others, and operators and clients are told about it."""
+import os
+import re
+import shutil
+import signal
+
+import harness
+from harness import await_event, receive, resp
+
+NOT_EXECUTED = "-LOADING shard unavailable, command not executed"
+MAY_TAKE_EFFECT = "-WORKERLOST shard unavailable, command may still take effect"
+
+
+def replies(connection, count):
+    """The next `count` one-line replies."""
+    return receive(connection, lambda data: data.count(b"\r\n") >= count).decode().splitlines()
+
+
+def ask(connection, *commands):
+    connection.sendall(b"".join(resp(*command) for command in commands))
+    return replies(connection, len(commands))
+
+
+def await_state(cluster, shard, state):
+    await_event(f"worker {shard} is {state}", lambda: cluster.slot("worker", shard)["state"] == state)
+
+
+def health(cluster):
+    done = cluster.ctl("health", check=False)
+    return done.returncode, done.stdout
+
+
+class Outage:
+    """A node whose workers can be kept from starting."""
+
+    def __init__(self, make_cluster, tmp_path, **settings):
+        programs = tmp_path / "bin"
+        programs.mkdir()
+        shutil.copy(harness.BIN / "bulkheadd", programs)
+        for program in harness.BIN.glob("bulkhead-*"):
+            (programs / program.name).symlink_to(program)
+        self.worker = programs / "bulkhead-worker"
+        self.cluster = make_cluster(programs=programs, **settings)
+        self.cluster.expect_errors(r"worker \d.*(exit 1|SIGKILL)")
+
+    def begin(self, shard):
+        self.worker.unlink()
+        self.worker.write_text("#!/bin/sh\nexit 1\n")
+        self.worker.chmod(0o755)
+        self.cluster.kill("worker", shard)
+        await_state(self.cluster, shard, "backoff")
+
+    def end(self, shard):
+        self.worker.unlink()
+        self.worker.symlink_to(harness.BIN / "bulkhead-worker")
+        self.cluster.ctl("restart", "worker", str(shard), check=False)
+        self.cluster.await_all_up()
+
+
+# ---- status ----------------------------------------------------------------------------------------------------
+
+
+def test_status_has_keys_memory_and_throughput_of_each_shard(make_cluster):
+    cluster = make_cluster(shards=2)
+    client = cluster.client()
+    keys = cluster.keys_on(1, 3)
+    client.mset({key: "x" * 1000 for key in keys[1:]})
+    client.set(keys[0], "v")
+    client.set(keys[1], "x" * (4 << 20))
+    before = cluster.slot("worker", 1)["ops"]
+    for _ in range(100):
+        client.get(keys[0])  # served by the proxy
+    assert cluster.slot("worker", 1)["ops"] == before + 100
+    await_event("a rate", lambda: client.get(keys[0]) and cluster.slot("worker", 1)["ops_per_sec"] > 0)
+    await_event("its memory", lambda: cluster.slot("worker", 1)["used_memory"] > 4 << 20)
+    assert [cluster.slot("worker", shard)["keys"] for shard in range(2)] == [0, 3]
+    assert re.search(r"^shard +keys +memory MiB +ops/s\n0 +0 +[\d.]+ +\d+\n1 +3 +[\d.]+ +\d+$", cluster.ctl("status"), re.M)
+    await_event("it is healthy", lambda: health(cluster) == (0, "ok\n"))
+
+
+def test_a_frozen_worker_is_reported(make_cluster):
+    cluster = make_cluster(shards=2, worker_stall_ms=600000)
+    slot, _ = cluster.kill("worker", 0, signal.SIGSTOP)
+    await_event("INFO says so", lambda: cluster.shard_info(0)["state"] == "frozen")
+    status = cluster.status()
+    assert (status["state"], status["health"], cluster.slot("worker", 0)["state"]) == ("ready", "degraded", "frozen")
+    assert cluster.ctl("status").startswith("degraded: ")
+    code, text = health(cluster)
+    assert code == 1 and text.startswith("degraded\n") and "worker 0: frozen" in text
+    os.kill(slot["pid"], signal.SIGCONT)
+    await_event("it is healthy", lambda: health(cluster)[0] == 0 and cluster.shard_info(0)["state"] == "up")
+
+
+def test_a_busy_worker_is_reported_and_not_killed_as_frozen(make_cluster):
+    cluster = make_cluster(shards=1, worker_frozen_ms=1, shard_timeout_ms=1, worker_stall_warn_ms=200,
+                           worker_stall_ms=600000, enable_debug_command="yes", core_dump="no")
+    cluster.expect_errors(r"worker 0", "WORKERLOST", "COLD START")
+    sleeper = cluster.connect()
+    sleeper.sendall(resp("DEBUG", "SLEEP", 600))
+    await_event("it has been busy for a while", lambda: cluster.slot("worker", 0)["still_ms"] >= 600)
+    slot = cluster.slot("worker", 0)
+    assert (slot["state"], slot["generation"], cluster.shard_info(0)["state"]) == ("stalled", 1, "stalled")
+    assert health(cluster)[0] == 1
+    cluster.kill_slot(slot, signal.SIGSEGV)
+    cluster.await_successor(slot)
+
+
+# ---- a frozen worker -------------------------------------------------------------------------------------------
+
+
+def test_a_frozen_worker_is_replaced_without_errors(make_cluster):
+    """Its unsynced part of an MSET keeps the other shards' WALs from becoming durable until it is replaced."""
+    cluster = make_cluster(shards=4, appendonly="yes", worker_frozen_ms=None, worker_stall_ms=600000)
+    cluster.expect_errors(r"worker 0 .*frozen")
+    client = cluster.client()
+    keys = [cluster.keys_on(shard, 1)[0] for shard in range(4)]
+    client.mset(dict.fromkeys(keys, 1))
+    slot, _ = cluster.kill("worker", 0, signal.SIGSTOP)
+    assert client.mset(dict.fromkeys(keys, 2)) and client.incr(keys[1]) == 3
+    assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
+    assert cluster.await_successor(slot)["start"] == "warm"
+    assert client.mget(keys) == ["2", "3", "2", "2"]
+    # By the supervisor's count, which leaves out the time that the whole machine stalls.
+    frozen_ms = re.search(r"^cause +frozen by a signal or a debugger for (\d+) ms; killed by SIGKILL$",
+                          cluster.ctl("crash", "show", "1"), re.M).group(1)
+    assert 1000 <= int(frozen_ms) < 1500
+
+
+# ---- a shard that is down --------------------------------------------------------------------------------------
+
+
+def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there, queue, empty, renamed), (here, source) = cluster.keys_on(0, 4), cluster.keys_on(1, 2)
+    client.set(source, "v")
+    waiter, impatient, shared, renamer = (cluster.connect() for _ in range(4))
+    waiter.sendall(resp("BLPOP", queue, 0))
+    impatient.sendall(resp("BLPOP", empty, 0))
+    await_event("both are blocked", lambda: client.info("clients")["blocked_clients"] == 2)
+    outage.begin(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "down")
+    parked = client.info("bulkhead")["parked_commands"]
+    renamer.sendall(resp("RENAME", source, renamed))
+    await_event("RENAME waits in the proxy", lambda: client.info("bulkhead")["parked_commands"] > parked)
+    shared.sendall(resp("INCR", there) + resp("STRLEN", there) + resp("INCR", here))
+    await_event("the healthy shard has run its part", lambda: client.get(here) == "1")
+
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(shared, 3) == [MAY_TAKE_EFFECT, NOT_EXECUTED, ":1"]
+    assert replies(renamer, 1) == [NOT_EXECUTED]
+    assert ask(shared, ("INCR", there), ("MSET", there, 7, here, 7), ("INCR", here)) == [NOT_EXECUTED, NOT_EXECUTED, ":2"]
+    client.client_unblock(max(int(c["id"]) for c in client.client_list()
+                              if c["addr"].endswith(f":{impatient.getsockname()[1]}")))
+    assert replies(impatient, 1) == [MAY_TAKE_EFFECT]
+    assert client.info("clients")["blocked_clients"] == 1
+
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert ask(shared, ("INCR", there), ("EXISTS", renamed), ("RPUSH", queue, "job"), ("RPUSH", empty, "kept")) == \
+        [":2", ":0", ":1", ":1"]
+    assert replies(waiter, 5)[-1] == "job"
+    assert ask(impatient, ("LLEN", empty)) == [":1"]
+
+
+def restart_proxy_often(cluster, here):
+    for i in range(6):  # a slot has four request segments
+        cluster.ctl("restart", "proxy", "0", *["--now"] * (i % 2))
+        assert ask(cluster.connect(), ("INCR", here)) == [f":{i + 1}"]
+
+
+def test_proxies_restart_while_a_shard_is_down(make_cluster, tmp_path):
+    """The missing part of a transaction outlasts them all."""
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0, restart_deadline_ms=600000,
+                    shutdown_deadline_ms=600000)
+    cluster = outage.cluster
+    cluster.expect_errors(r"proxy 0 .*SIGKILL")
+    (there,), (here, partner) = cluster.keys_on(0, 1), cluster.keys_on(1, 2)
+    client = cluster.client()
+    client.mset({there: "old", partner: "old"})
+    outage.begin(0)
+    writer = cluster.connect()
+    writer.sendall(resp("MSET", there, "new", partner, "new"))
+    await_event("the healthy shard has run its part", lambda: client.get(partner) == "new")
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(writer, 1) == [MAY_TAKE_EFFECT]
+    restart_proxy_often(cluster, here)
+    assert ask(cluster.connect(), ("INCR", there)) == [NOT_EXECUTED]
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert cluster.client().mget(there, partner) == ["new", "new"]
+
+
+def test_proxies_restart_while_a_shard_loads(make_cluster, tmp_path):
+    throttle = tmp_path / "throttle"
+    throttle.touch()
+    cluster = make_cluster(shards=2, appendonly="yes", core_dump="no", environment={
+        "LD_PRELOAD": str(harness.TOOLS / "disk_trace.so"), "BULKHEAD_SLOW_READS": str(throttle)})
+    cluster.expect_errors(r"worker 0 .*SIGSEGV", r"proxy 0 .*SIGKILL")
+    keys, (here,) = cluster.keys_on(0, 128), cluster.keys_on(1, 1)
+    client = cluster.client()
+    for key in keys:
+        client.setrange(key, 1 << 20, "end")
+    client.save()
+    throttle.write_text("on")
+    cluster.kill("worker", 0, signal.SIGSEGV)
+    await_event("it loads", lambda: cluster.slot("worker", 0)["note"].startswith("loading"))
+    restart_proxy_often(cluster, here)
+    assert cluster.client().config_set("maxclients", 500)
+    assert cluster.slot("worker", 0)["state"] == "loading"
+    throttle.write_text("")
+    assert cluster.client().exists(*keys) == len(keys)
