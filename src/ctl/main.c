@@ -40,6 +40,7 @@ static const char usage[] =
 	"  restart proxy N [--now]      restart one proxy; its connections are closed\n"
 	"  restart gossip [--now]       restart replication; clients are not affected\n"
 	"  restart --rolling            restart each worker, each proxy, then gossip\n"
+	"  upgrade [--check]            replace all processes with the installed programs\n"
 	"  reload                       reload the configuration file\n"
 	"  checkpoint                   write a checkpoint of all shards, and wait for it\n"
 	"  stop                         shut down gracefully\n"

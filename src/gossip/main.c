@@ -17,7 +17,9 @@
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
+#include "bulkhead/ipc/version.h"
 #include "bulkhead/sandbox/sandbox.h"
+#include "bulkhead/store/arena.h"
 #include "gossip.h"
 
 enum { HANDSHAKE_BUDGET_NS = 1000 * 1000 }; /* per iteration */
@@ -160,6 +162,7 @@ int main(int argc, char **argv, char **envp)
 {
 	static struct gossip g;
 	uint64_t generation;
+	version_answer(argc, argv, "bulkhead-gossip", arena_layout_hash());
 	if (argc != 3 || !num_parse_u64(argv[2], strlen(argv[2]), &generation))
 		fatal(EX_USAGE, "usage: bulkhead-gossip SLOT GENERATION (started by bulkheadd)");
 	g.generation = (uint32_t)generation;

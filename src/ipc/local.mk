@@ -24,6 +24,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
 	include/bulkhead/ipc/users.h \
+	include/bulkhead/ipc/version.h \
 	src/ipc/clockpage.c \
 	src/ipc/control.c \
 	src/ipc/control_config.c \
@@ -36,4 +37,5 @@ src_ipc_libipc_a_SOURCES = \
 	src/ipc/link_segment.c \
 	src/ipc/proxypage.c \
 	src/ipc/region.c \
+	src/ipc/version.c \
 	src/ipc/role.c

@@ -24,7 +24,9 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/version.h"
 #include "bulkhead/sandbox/sandbox.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/tls/context.h"
 #include "attach.h"
 #include "budget.h"
@@ -303,6 +305,7 @@ int main(int argc, char **argv, char **envp)
 {
 	if (argc == 2 && strcmp(argv[1], CREDENTIALS_CHECK_OPTION) == 0)
 		return check_certificates();
+	version_answer(argc, argv, "bulkhead-proxy", arena_layout_hash());
 	mem_keep_freed();
 	region_require_window();
 	if (argc != 3)

@@ -15,7 +15,9 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
 
+#include "systemd/fdstore.h"
 #include "systemd/unit.h"
+#include "upgrade/inherit.h"
 
 enum { LOCK_MS = 2000, LOCK_LOOK_US = 5000 };
 
@@ -50,6 +52,9 @@ static bool has_lock(const struct supervisor *sup)
 
 static void take_lock(struct supervisor *sup)
 {
+	sup->lock_fd = fdstore_take(SERVER_LOCK_NAME);
+	if (sup->lock_fd >= 0)
+		return; /* an upgrade: this process holds it already */
 	sup->lock_fd = openat(sup->dir_fd, SERVER_LOCK_NAME,
 			      O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (sup->lock_fd < 0)
@@ -84,6 +89,7 @@ void datadir_open(struct supervisor *sup)
 	if (sup->dir_fd < 0)
 		fatal(EX_CANTCREAT, "cannot open the directory %s: %m", sup->dir);
 	take_lock(sup);
+	inherit_note(SERVER_LOCK_NAME, sup->lock_fd);
 }
 
 void datadir_write_pid(const struct supervisor *sup)

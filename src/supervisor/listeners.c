@@ -22,6 +22,7 @@
 
 #include "systemd/fdstore.h"
 #include "unixsocket.h"
+#include "upgrade/inherit.h"
 
 enum { STORE_NAME_MAX = 32, PATIENCE_MS = 10000, RETRY_MS = 10 };
 
@@ -204,6 +205,18 @@ static void describe(const struct addrinfo *address, const char *text, int port,
 		 port);
 }
 
+/* An upgrade passes the socket on; it refuses a change of the path. */
+static int listen_unix(const char *name, const char *path, mode_t mode, int backlog,
+		       int patience_ms)
+{
+	int fd = fdstore_take(name);
+
+	if (fd < 0)
+		fd = unixsocket_listen(path, mode, backlog, patience_ms);
+	inherit_note(name, fd);
+	return fd;
+}
+
 /* These are not in the service manager's store: a kept socket may have lost its file. */
 static void open_unix(struct supervisor *sup, int patience_ms)
 {
@@ -212,11 +225,12 @@ static void open_unix(struct supervisor *sup, int patience_ms)
 
 	if (s->unixsocket[0])
 		add(sup, LISTENER_UNIX,
-		    unixsocket_listen(s->unixsocket, mode, s->tcp_backlog, patience_ms), false,
+		    listen_unix("unix", s->unixsocket, mode, s->tcp_backlog, patience_ms), false,
 		    s->unixsocket);
 	if (s->port == 0 && sup->listeners > 0)
 		add(sup, LISTENER_CTL,
-		    unixsocket_listen(ADMIN_CLIENT_SOCKET_NAME, 0600, s->tcp_backlog, patience_ms),
+		    listen_unix("unix-ctl", ADMIN_CLIENT_SOCKET_NAME, 0600, s->tcp_backlog,
+				patience_ms),
 		    false, ADMIN_CLIENT_SOCKET_NAME);
 }
 

@@ -74,6 +74,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/heartbeat.h \
 	src/supervisor/process/policy.c \
 	src/supervisor/process/policy.h \
+	src/supervisor/process/probe.c \
+	src/supervisor/process/probe.h \
 	src/supervisor/process/proc.c \
 	src/supervisor/process/proc.h \
 	src/supervisor/process/restart.c \
@@ -103,6 +105,12 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/systemd/unit.h \
 	src/supervisor/unixsocket.c \
 	src/supervisor/unixsocket.h \
+	src/supervisor/upgrade/check.c \
+	src/supervisor/upgrade/check.h \
+	src/supervisor/upgrade/inherit.c \
+	src/supervisor/upgrade/inherit.h \
+	src/supervisor/upgrade/upgrade.c \
+	src/supervisor/upgrade/upgrade.h \
 	src/supervisor/wal/logfiles.c \
 	src/supervisor/wal/logfiles.h \
 	src/supervisor/wal/logswitch.c \

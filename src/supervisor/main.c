@@ -30,6 +30,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
 
 #include "admin/admin.h"
@@ -59,6 +60,8 @@
 #include "systemd/hold.h"
 #include "systemd/notify.h"
 #include "systemd/unit.h"
+#include "upgrade/check.h"
+#include "upgrade/upgrade.h"
 #include "wal/logswitch.h"
 
 /* More descriptors than this help nobody, and some tools loop over all of them. */
@@ -121,6 +124,8 @@ static void load_settings(struct supervisor *sup)
 	ulimits_check(&sup->settings);
 	if (sup->options.is_check_only) {
 		certificates_open(sup, sup->settings.dir);
+		if (sup->options.is_upgrade_check)
+			upgrade_check_finish(sup);
 		printf("configuration is good: %d shards, %d proxies, port %d\n",
 		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
 		exit(0);
@@ -153,6 +158,7 @@ static void open_memory(struct supervisor *sup)
 static void create_node(struct supervisor *sup)
 {
 	uint64_t seed;
+	int admin_fd;
 
 	rand_bytes(&seed, sizeof(seed));
 	rng_seed(&sup->rng, seed);
@@ -175,10 +181,11 @@ static void create_node(struct supervisor *sup)
 	sup->has_gossip = sup->settings.node_id != 0;
 	listeners_open(sup);
 	roles_init(sup);
+	admin_fd = fdstore_take(ADMIN_SOCKET_NAME);
 	open_memory(sup);
 	logswitch_open(sup);
 	settings_sync_init(sup);
-	admin_open(sup);
+	admin_open(sup, admin_fd);
 	exports_open(sup);
 	snapshots_open(sup);
 	escrow_open(sup);
@@ -200,11 +207,13 @@ int main(int argc, char **argv, char **envp)
 	log_open("supervisor", -1);
 	fdstore_open();
 	proctitle_init(argc, argv, envp);
+	upgrade_open(argv);
 	notify_open();
 	if (nodepage_is_kept())
 		hold_begin();
 	else
 		hold_end();
+	upgrade_retry_on_failure();
 	sup = mem_calloc(1, sizeof(*sup));
 	options_parse(&sup->options, argc, argv);
 	load_settings(sup);

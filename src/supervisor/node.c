@@ -37,6 +37,7 @@
 #include "shm/clock.h"
 #include "shm/memory.h"
 #include "systemd/notify.h"
+#include "upgrade/upgrade.h"
 #include "wal/logswitch.h"
 
 /* How often and by how much a start that takes long asks systemd for patience. */
@@ -115,14 +116,18 @@ void node_stop(struct supervisor *sup)
 	const struct settings *s = &sup->settings;
 	uint64_t longest_ms = 2 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS);
 
-	if (sup->is_stopping)
+	if (sup->is_stopping) {
+		upgrade_cancel();
 		return;
+	}
 	sup->is_stopping = true;
 	log_info("stopping: the proxies finish their requests first");
-	if (s->appendonly && !logswitch_has_all(sup))
+	if (s->appendonly && !logswitch_has_all(sup) && !upgrade_is_stopping())
 		log_warn("stopping before the first checkpoint is complete: the data is in "
 			 "memory only");
-	notify_send("STOPPING=1\nEXTEND_TIMEOUT_USEC=%llu\nSTATUS=Stopping",
+	notify_send("%s\nEXTEND_TIMEOUT_USEC=%llu",
+		    upgrade_is_stopping() ? "RELOADING=1\nSTATUS=Upgrading"
+					  : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
 	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN);
 	continue_stop(sup);
@@ -155,6 +160,7 @@ static void become_ready(struct supervisor *sup)
 	node_describe(sup, text, sizeof(text));
 	log_info("ready: %s, pid %d", text, (int)getpid());
 	proctitle_set("bulkheadd: %s", text);
+	upgrade_complete(sup, up < all);
 	if (up == all) {
 		notify_send("READY=1\nSTATUS=Running: %s", text);
 		return;
@@ -367,6 +373,7 @@ int node_run(struct supervisor *sup)
 	roles_start(sup);
 	ev_run(sup->loop, 0);
 	gossip_stop_dialer(sup);
+	upgrade_exec(sup);
 	admin_stopped(sup);
 	log_info("stopped");
 	return sup->exit_code;

@@ -183,7 +183,8 @@ struct options {
 	char *const *argv;
 	const char *config_path; /* NULL: none; absolute */
 	bool is_check_only;
-	bool is_in_dir; /* relative names are looked for in the working directory */
+	bool is_upgrade_check; /* upgrade/check.h */
+	bool is_in_dir;        /* relative names are looked for in the working directory */
 };
 
 struct settings_sync; /* settings_sync.c */

@@ -24,7 +24,9 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/version.h"
 #include "bulkhead/sandbox/sandbox.h"
+#include "bulkhead/store/arena.h"
 #include "attach.h"
 #include "checkpoint/saver.h"
 #include "request/links.h"
@@ -175,6 +177,7 @@ static unsigned parse_number(const char *text, const char *what, unsigned long m
 int main(int argc, char **argv, char **envp)
 {
 	static struct worker w;
+	version_answer(argc, argv, "bulkhead-worker", arena_layout_hash());
 	region_require_window();
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-worker SHARD GENERATION (started by bulkheadd)");

@@ -34,6 +34,8 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/version.h"
+#include "bulkhead/store/arena.h"
 
 enum { TURN_MS = 10, DEAD_MAX = 64 };
 
@@ -391,6 +393,7 @@ int main(int argc, char **argv)
 {
 	struct pollfd pfd = { .fd = PROCFD_CONTROL, .events = POLLIN };
 
+	version_answer(argc, argv, argv[0], arena_layout_hash());
 	if (argc != 3 || !getenv("FAKE_DIR"))
 		return 98;
 	own_role = strstr(argv[0], "proxy") ? ROLE_PROXY : ROLE_WORKER;

@@ -26,7 +26,7 @@ tests_process_big_pages_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_big_pages_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_big_pages_so_LDADD =
 
-tests_process_fake_role_LDADD = $(IPC_LIBS)
+tests_process_fake_role_LDADD = $(STORE_LIBS) $(IPC_LIBS)
 tests_process_inject_LDADD =
 tests_process_reader_stress_LDADD = $(STORE_LIBS)
 tests_process_ring_stress_LDADD = $(IPC_LIBS)
@@ -48,5 +48,6 @@ tests_process_step_kill_SOURCES = \
 	tests/process/step_cases.c \
 	tests/process/step_image.c \
 	tests/process/step_kill.c \
+	tests/process/test_upgrade.py \
 	tests/process/step_shard.c
 tests_process_step_kill_LDADD = $(COMMAND_LIBS)

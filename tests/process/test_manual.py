@@ -98,6 +98,7 @@ def test_start(configured, section):
 
 
 @follows("OPERATIONS.md#inspect", "OPERATIONS.md#change-settings", "OPERATIONS.md#restart-a-process",
+         "OPERATIONS.md#upgrade",
          "CHECKPOINTS.md#triggers", "SCRIPTS.md#numbers")
 def test_commands_succeed_and_keep_the_data(running, section):
     running.follow(section)

@@ -26,6 +26,7 @@
 #include "bulkhead/ipc/admin.h"
 
 #include "process/restart.h"
+#include "upgrade/inherit.h"
 
 struct datagram {
 	struct list link;
@@ -350,23 +351,31 @@ static void on_connection(struct ev_loop *loop, ev_io *w, int events)
 	add_client(admin, fd);
 }
 
-void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *error,
-		       const struct buf *warnings)
+struct admin_client *admin_find(const struct supervisor *sup, uint64_t id)
 {
 	list_each (it, &sup->admin->clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);
 
-		if (client->id != client_id)
-			continue;
-		if (error)
-			admin_err(client, "reload refused, nothing was changed:\n%s\n", error);
-		else
-			admin_out(client, "configuration reloaded\n");
-		if (!error && warnings->len > 0)
-			admin_err(client, "warning:\n%.*s", (int)warnings->len, warnings->data);
-		admin_end(client, error ? 1 : 0);
-		return;
+		if (client->id == id)
+			return client;
 	}
+	return NULL;
+}
+
+void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *error,
+		       const struct buf *warnings)
+{
+	struct admin_client *client = admin_find(sup, client_id);
+
+	if (!client)
+		return;
+	if (error)
+		admin_err(client, "reload refused, nothing was changed:\n%s\n", error);
+	else
+		admin_out(client, "configuration reloaded\n");
+	if (!error && warnings->len > 0)
+		admin_err(client, "warning:\n%.*s", (int)warnings->len, warnings->data);
+	admin_end(client, error ? 1 : 0);
 }
 
 /* ---- the socket
@@ -387,12 +396,8 @@ static int bind_in_dir(int fd, int dir_fd)
 	return result;
 }
 
-void admin_open(struct supervisor *sup)
+static void create_socket(const struct supervisor *sup, struct admin *admin)
 {
-	struct admin *admin = mem_calloc(1, sizeof(*admin));
-
-	admin->sup = sup;
-	list_init(&admin->clients);
 	admin->fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (admin->fd < 0)
 		fatal(EX_OSERR, "cannot create the control socket: %m");
@@ -402,6 +407,18 @@ void admin_open(struct supervisor *sup)
 	if (bind_in_dir(admin->fd, sup->dir_fd) != 0 || listen(admin->fd, ADMIN_CLIENTS_MAX) != 0)
 		fatal(EX_CANTCREAT, "cannot create the control socket %s/%s: %m", sup->dir,
 		      ADMIN_SOCKET_NAME);
+}
+
+void admin_open(struct supervisor *sup, int inherited_fd)
+{
+	struct admin *admin = mem_calloc(1, sizeof(*admin));
+
+	admin->sup = sup;
+	list_init(&admin->clients);
+	admin->fd = inherited_fd;
+	if (admin->fd < 0)
+		create_socket(sup, admin);
+	inherit_note(ADMIN_SOCKET_NAME, admin->fd);
 	ev_io_init(&admin->acceptor, on_connection, admin->fd, EV_READ);
 	admin->acceptor.data = admin;
 	ev_io_start(sup->loop, &admin->acceptor);

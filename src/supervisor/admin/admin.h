@@ -40,11 +40,15 @@ struct admin {
 	uint64_t last_id;
 };
 
-/* Opens the socket in the server's directory; fatal when that fails. Once, at start. */
-void admin_open(struct supervisor *sup);
+/* Opens the socket in the server's directory, unless an upgrade has passed it on (else -1); fatal
+ * when that fails. Once, at start. */
+void admin_open(struct supervisor *sup, int inherited_fd);
 
 /* The node has stopped: ends all connections and removes the socket. */
 void admin_stopped(struct supervisor *sup);
+
+/* Returns the client with this id, or NULL if it is gone. */
+struct admin_client *admin_find(const struct supervisor *sup, uint64_t id);
 
 /* Answers. Text of any length is split at line ends. After admin_end() a client gets nothing
  * more. */

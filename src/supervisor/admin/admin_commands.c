@@ -22,6 +22,7 @@
 #include "process/restart.h"
 #include "process/roles.h"
 #include "systemd/notify.h"
+#include "upgrade/upgrade.h"
 #include "wal/logswitch.h"
 
 enum { WORDS_MAX = 8 };
@@ -182,6 +183,14 @@ static void run_restart(struct admin_client *client, const struct words *args)
 	restart_begin(client, &slot, 1, args->n == 4);
 }
 
+static void run_upgrade(struct admin_client *client, const struct words *args)
+{
+	if (args->n > 1 && !is_word(args, 1, "--check"))
+		refuse(client, "usage: upgrade [--check]");
+	else
+		upgrade_begin(client, args->n > 1);
+}
+
 /* ---- the rest
  * ----------------------------------------------------------------------------------- */
 
@@ -191,7 +200,7 @@ static void run_stop(struct admin_client *client, const struct words *args)
 	if (!logswitch_has_all(client->sup) && !snapshots_save_at_stop(client->sup))
 		admin_err(client,
 			  "warning: without persistence stopping the node discards its data; to "
-			  "keep it across an upgrade, use: bulkheadctl restart --rolling%s\n",
+			  "keep it across an upgrade, use: bulkheadctl upgrade%s\n",
 			  notify_is_on() ? ", or: systemctl restart bulkhead" : "");
 	admin_out(client, "stopping\n");
 	client->waits_for_stop = true;
@@ -313,7 +322,7 @@ static const struct {
 	{ "stop", run_stop, 1 },     { "reload", run_reload, 1 },
 	{ "crash", run_crash, 3 },   { "quarantine", run_quarantine, 4 },
 	{ "abi", run_version, 1 },   { ADMIN_IMPORT_MODE, run_import_mode, 1 },
-	{ "health", run_health, 1 },
+	{ "health", run_health, 1 }, { "upgrade", run_upgrade, 2 },
 };
 
 void admin_run(struct admin_client *client, char *line)

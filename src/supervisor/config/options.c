@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "config/users.h"
+#include "upgrade/check.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
@@ -102,6 +103,11 @@ void options_parse(struct options *options, int argc, char *const *argv)
 			print_version();
 		if (strcmp(argv[i], "--check") == 0) {
 			options->is_check_only = true;
+			continue;
+		}
+		if (strcmp(argv[i], UPGRADE_CHECK_OPTION) == 0) {
+			options->is_check_only = options->is_upgrade_check = true;
+			upgrade_check_begin();
 			continue;
 		}
 		value = option_value("--config", argc, argv, &i);

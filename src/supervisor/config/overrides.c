@@ -26,6 +26,7 @@
 #include "config/config_merge.h"
 #include "config/options.h"
 #include "config/users.h"
+#include "systemd/fdstore.h"
 
 #define FILE_NAME "bulkhead.overrides"
 #define FIRST_LINE "bulkhead-overrides 1"
@@ -255,7 +256,8 @@ void overrides_restore(struct supervisor *sup)
 	if (!decode(text.data, &base, &running))
 		refuse_start(sup, "it is corrupt or from a newer version");
 	apply(sup, &base, &running);
-	log_changes(sup, "unclean shutdown: restored");
+	log_changes(sup,
+		    fdstore_is_from_upgrade() ? "upgrade: kept" : "unclean shutdown: restored");
 	settings_apply_log_level(&sup->settings);
 	wipe_and_free(&text);
 	side_fini(&base);

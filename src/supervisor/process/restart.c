@@ -1,6 +1,7 @@
 /*
  * A restart asked for by an operator. The work is done by the policy; a job watches one slot after
  * the other, says what happens when, and goes on to the next slot only when the present one is up.
+ * A running process is stopped only after a trial run of the program that is to replace it.
  * When one does not come up, the job ends there: a rolling restart must not spread a bad binary.
  */
 #include "process/restart.h"
@@ -11,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin/admin.h"
+#include "process/probe.h"
 #include "process/roles.h"
 
 static double ms_since(uint64_t then_ns)
@@ -46,11 +48,42 @@ static void ask(struct restart_job *job)
 	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
 }
 
+static void on_probed(struct supervisor *sup, uint64_t client_id, const char *error,
+		      const char *output)
+{
+	struct admin_client *client = admin_find(sup, client_id);
+	struct restart_job *job = client ? client->job : NULL;
+
+	(void)output;
+	if (!job)
+		return;
+	if (sup->is_stopping)
+		error = "the node is stopping";
+	if (!error) {
+		ask(job);
+		return;
+	}
+	log_warn("%s: restart refused: %s", slot_label(job->slots[job->at]), error);
+	admin_err(client, "%s: not restarted: %s\n", slot_name(job->slots[job->at]), error);
+	end_job(job, 1);
+}
+
+static void begin_slot(struct restart_job *job)
+{
+	struct slot *slot = job->slots[job->at];
+
+	job->asked_ns = 0;
+	if (slot->pid == 0)
+		ask(job);
+	else
+		probe_role(slot->sup, slot->role, on_probed, job->client->id);
+}
+
 static void advance(struct restart_job *job)
 {
 	job->at++;
 	if (job->at < job->n)
-		ask(job);
+		begin_slot(job);
 	else
 		end_job(job, 0);
 }
@@ -88,7 +121,8 @@ void restart_observe(struct slot *slot, enum restart_step step)
 	list_each_safe (it, &admin->clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);
 
-		if (client->job && client->job->slots[client->job->at] == slot)
+		if (client->job && client->job->asked_ns != 0 &&
+		    client->job->slots[client->job->at] == slot)
 			observe(client->job, slot, step);
 	}
 }
@@ -104,5 +138,5 @@ void restart_begin(struct admin_client *client, struct slot *const *slots, uint3
 	for (uint32_t i = 0; i < n; i++)
 		job->slots[i] = slots[i];
 	client->job = job;
-	ask(job);
+	begin_slot(job);
 }

@@ -19,7 +19,7 @@ struct restart_job {
 	struct slot *slots[SLOTS_MAX]; /* one after the other */
 	uint32_t n, at;
 	bool is_now;
-	uint64_t asked_ns; /* 0: the present slot's process is already gone */
+	uint64_t asked_ns; /* 0: the present slot's program is still being checked */
 };
 
 /* Starts a job over `n` slots; is_now does not wait for the request at hand. The steps and the

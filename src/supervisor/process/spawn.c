@@ -40,8 +40,6 @@
 #include "process/deaths.h"
 #include "shm/memory.h"
 
-#define PROGRAM_PATH_MAX 1200
-
 #ifndef P_PIDFD
 #define P_PIDFD 3
 #endif
@@ -50,31 +48,39 @@
  * against each process; killing a worker is a pause, killing a proxy loses connections. */
 enum { OOM_SCORE_WORKER = 500, OOM_SCORE_PROXY = -300, OOM_SCORE_HELPER = 1000 };
 
-static const char *program_name(enum role role)
+const char *spawn_program_name(enum role role)
 {
 	if (role == ROLE_GOSSIP)
 		return "bulkhead-gossip";
 	return role == ROLE_WORKER ? "bulkhead-worker" : "bulkhead-proxy";
 }
 
-/* The program's path, or false if no directory has it. */
-static bool find_program(const struct supervisor *sup, const char *name,
-			 char path[PROGRAM_PATH_MAX])
+int spawn_find(const struct supervisor *sup, const char *name, char path[PROGRAM_PATH_MAX])
 {
+	char candidate[PROGRAM_PATH_MAX];
+	int err = -ENOENT;
+
+	snprintf(path, PROGRAM_PATH_MAX, "%s", name);
+	if (strchr(name, '/'))
+		return access(path, X_OK) == 0 ? 0 : -errno;
 	for (size_t i = 0; i < sizeof(sup->program_dir) / sizeof(sup->program_dir[0]); i++) {
 		if (sup->program_dir[i][0] == '\0')
 			continue;
-		snprintf(path, PROGRAM_PATH_MAX, "%s/%s", sup->program_dir[i], name);
+		snprintf(candidate, sizeof(candidate), "%s/%s", sup->program_dir[i], name);
+		if (access(candidate, F_OK) != 0)
+			continue;
+		memcpy(path, candidate, sizeof(candidate));
 		if (access(path, X_OK) == 0)
-			return true;
+			return 0;
+		err = -errno;
 	}
-	return false;
+	return err;
 }
 
 static void need_program(const struct supervisor *sup, const char *name,
 			 char path[PROGRAM_PATH_MAX])
 {
-	if (!find_program(sup, name, path))
+	if (spawn_find(sup, name, path) != 0)
 		fatal(EX_OSFILE, "%s: no such program in %s%s%s", name, sup->program_dir[0],
 		      sup->program_dir[1][0] ? " or " : "", sup->program_dir[1]);
 }
@@ -92,15 +98,15 @@ void spawn_locate(struct supervisor *sup)
 	if (slash)
 		*slash = '\0';
 #ifdef PKGLIBEXECDIR
-	install_find_dir(own, INSTALL_LIBEXEC, program_name(ROLE_WORKER), PKGLIBEXECDIR,
+	install_find_dir(own, INSTALL_LIBEXEC, spawn_program_name(ROLE_WORKER), PKGLIBEXECDIR,
 			 sup->program_dir[1], sizeof(sup->program_dir[1]));
 	install_find_dir(own, INSTALL_BIN, "bulkheadctl", BINDIR, sup->program_dir[2],
 			 sizeof(sup->program_dir[2]));
 #endif
-	need_program(sup, program_name(ROLE_PROXY), path);
-	need_program(sup, program_name(ROLE_WORKER), path);
+	need_program(sup, spawn_program_name(ROLE_PROXY), path);
+	need_program(sup, spawn_program_name(ROLE_WORKER), path);
 	if (sup->settings.node_id != 0) {
-		need_program(sup, program_name(ROLE_GOSSIP), path);
+		need_program(sup, spawn_program_name(ROLE_GOSSIP), path);
 		need_program(sup, "bulkhead-dialer", path);
 	}
 }
@@ -143,7 +149,7 @@ static void set_limits(const struct slot *slot)
 		core.rlim_cur = s->core_dump ? core.rlim_max : 0;
 		if (setrlimit(RLIMIT_CORE, &core) != 0)
 			log_warn("cannot configure core dumps for %s: %m",
-				 program_name(slot->role));
+				 spawn_program_name(slot->role));
 	}
 	if (slot->role == ROLE_WORKER && s->worker_sched_batch) {
 		struct sched_param zero = { 0 };
@@ -174,7 +180,7 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 				  pid_t supervisor, const char *path)
 {
 	char index[16], generation[16];
-	char *argv[] = { (char *)program_name(slot->role), index, generation, NULL };
+	char *argv[] = { (char *)spawn_program_name(slot->role), index, generation, NULL };
 
 	setsid(); /* Ctrl-C in the supervisor's terminal is the supervisor's business */
 	reset_signals();
@@ -189,7 +195,8 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 	snprintf(index, sizeof(index), "%u", slot->index);
 	snprintf(generation, sizeof(generation), "%u", slot->generation);
 	if (!set_descriptors(control, lifeline)) {
-		log_error("cannot set up file descriptors for %s: %m", program_name(slot->role));
+		log_error("cannot set up file descriptors for %s: %m",
+			  spawn_program_name(slot->role));
 		_exit(EX_OSERR);
 	}
 	execv(path, argv);
@@ -238,7 +245,7 @@ int spawn_role(struct slot *slot)
 	slot->generation =
 		slot->role == ROLE_PROXY ? proxydeath_next_generation(slot) : slot->generation + 1;
 	nodepage_note(slot, false, false);
-	if (!find_program(slot->sup, program_name(slot->role), path))
+	if (spawn_find(slot->sup, spawn_program_name(slot->role), path) != 0)
 		return -ENOENT;
 	lifeline = nodepage_lifeline(slot->sup);
 	if (lifeline < 0)
@@ -330,7 +337,7 @@ int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *re
 	pid_t supervisor = getpid(), pid;
 	int pidfd;
 
-	if (h->program == 0 && !find_program(sup, h->argv[0], path))
+	if (h->program == 0 && spawn_find(sup, h->argv[0], path) != 0)
 		return -ENOENT;
 	pid = fork();
 	if (pid == 0)

@@ -7,6 +7,15 @@
 
 #include "supervisor.h"
 
+#define PROGRAM_PATH_MAX 1200
+
+/* "bulkhead-worker" */
+const char *spawn_program_name(enum role role);
+
+/* Finds an executable by name, or checks a path. Returns 0 or a negative errno; `path` is set
+ * either way. */
+int spawn_find(const struct supervisor *sup, const char *name, char path[PROGRAM_PATH_MAX]);
+
 /* Finds out where role programs live: beside this program first (the build tree, tests), then in
  * the installation's libexec directory. Once, at start: fatal(EX_OSFILE) if one is not there. */
 void spawn_locate(struct supervisor *sup);

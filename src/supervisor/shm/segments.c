@@ -129,14 +129,13 @@ static void have_crashpage(struct slot *slot, bool is_kept)
 	close(ro);
 }
 
-/* No role ever sees it; the service manager's copy keeps it when this process is gone. */
+/* No role ever sees it; the descriptor stays open for the next supervisor. */
 static void have_crash_log(struct supervisor *sup)
 {
 	int fd, fd_ro;
 
 	must_have(sup, sup->is_adopted, "crashes", 0, CRASHLOG_BYTES, &fd, &fd_ro);
 	sup->segments.crashes_map = must_map(fd, CRASHLOG_BYTES, true, "crash list");
-	close(fd);
 	close(fd_ro);
 }
 

@@ -15,6 +15,7 @@
 #include "bulkhead/base/num.h"
 
 #include "systemd/notify.h"
+#include "upgrade/inherit.h"
 
 enum {
 	LISTEN_FDS_START = 3, /* sd_listen_fds(3) */
@@ -23,13 +24,13 @@ enum {
 };
 
 struct returned {
-	const char *name;
+	char *name;
 	int fd; /* -1: taken */
 };
 
 static struct returned *returned;
 static size_t returned_count;
-static char *returned_names; /* the table points into it */
+static bool is_from_upgrade;
 
 /* The number of descriptors that are meant for this process. */
 static size_t count_returned(void)
@@ -51,24 +52,39 @@ static const char *next_name(char **names)
 	return name ? name : "";
 }
 
+static void add_returned(const char *name, int fd)
+{
+	if ((returned_count & (returned_count - 1)) == 0)
+		returned = mem_realloc(returned, (2 * returned_count + 1) * sizeof(*returned));
+	returned[returned_count++] = (struct returned){ mem_strdup(name), fd };
+}
+
 void fdstore_open(void)
 {
 	const char *text = getenv("LISTEN_FDNAMES");
-	char *names;
+	char *copy = mem_strdup(text ? text : ""), *names = copy;
+	size_t count = count_returned();
 
-	returned_count = count_returned();
-	names = returned_names = mem_strdup(text ? text : "");
-	returned = mem_calloc(returned_count, sizeof(*returned));
-	for (size_t i = 0; i < returned_count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		int fd = LISTEN_FDS_START + (int)i;
+		const char *name = next_name(&names);
 
-		returned[i].name = next_name(&names);
-		returned[i].fd = io_set_cloexec(fd, true) == 0 ? fd : -1;
+		if (io_set_cloexec(fd, true) != 0)
+			continue;
+		add_returned(name, fd);
+		inherit_note(name, fd);
 	}
+	mem_free(copy);
+	is_from_upgrade = inherit_open(add_returned);
 	unsetenv("LISTEN_PID");
 	unsetenv("LISTEN_FDS");
 	unsetenv("LISTEN_FDNAMES");
 	unsetenv("LISTEN_PIDFDID");
+}
+
+bool fdstore_is_from_upgrade(void)
+{
+	return is_from_upgrade;
 }
 
 static struct returned *find(const char *name)
@@ -131,6 +147,7 @@ int fdstore_put(const char *name, int fd, bool may_wait)
 		if (err != 0)
 			return err;
 	}
+	inherit_note(name, fd);
 	return tell("FDSTORE=1\nFDPOLL=0", name, fd, may_wait);
 }
 
@@ -161,12 +178,12 @@ int fdstore_discard(bool may_wait)
 		}
 		close(r->fd);
 		r->fd = -1;
-		r->name = "";
+		r->name[0] = '\0';
 	}
+	for (size_t i = 0; i < returned_count; i++)
+		mem_free(returned[i].name);
 	mem_free(returned);
-	mem_free(returned_names);
 	returned = NULL;
-	returned_names = NULL;
 	returned_count = 0;
 	return err;
 }

@@ -1,6 +1,7 @@
 /* The service manager's descriptor store: what is put there comes back to the next supervisor
  * (sd_notify(3) FDSTORE=1, sd_listen_fds(3)), without libsystemd. systemd keeps what it has handed
  * back, over restarts of the service and deaths of this process, until the service is stopped.
+ * An upgrade passes on the same descriptors, also without systemd, if their owners keep them open.
  *
  * Names are unique: letters, digits, dots and dashes.
  */
@@ -13,6 +14,9 @@
 /* Reads and removes LISTEN_FDS and its companions, and takes charge of the descriptors. Once, at
  * start. */
 void fdstore_open(void);
+
+/* True if the descriptors come from the supervisor that executed this one (upgrade/inherit.h). */
+bool fdstore_is_from_upgrade(void);
 
 /* True if a descriptor of this name came back and was not taken yet. */
 bool fdstore_has(const char *name);

@@ -1,0 +1,28 @@
+/* The first line of `PROGRAM --version`. A supervisor reads it before it replaces a process, also
+ * from programs of other releases, so the format is fixed:
+ *
+ *   bulkhead-worker 1.2.0, abi 18, layout 0123456789abcdef
+ */
+#ifndef BULKHEAD_IPC_VERSION_H
+#define BULKHEAD_IPC_VERSION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct version {
+	char program[32];
+	char release[64];
+	unsigned abi;
+	uint64_t layout; /* arena_layout_hash() */
+};
+
+/* Prints this build's line to standard output. */
+void version_print(const char *program, uint64_t layout);
+
+/* Prints the line and exits if the only argument is --version; otherwise returns. */
+void version_answer(int argc, char **argv, const char *program, uint64_t layout);
+
+/* Parses the start of `text`. Returns false if it is not such a line. */
+bool version_parse(const char *text, struct version *ret);
+
+#endif

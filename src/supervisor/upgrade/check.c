@@ -1,0 +1,89 @@
+#include "upgrade/check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/version.h"
+#include "bulkhead/store/arena.h"
+
+#include "config/config_merge.h"
+#include "process/probe.h"
+#include "process/spawn.h"
+
+static bool is_reported(enum settings_id id)
+{
+	return (settings_flags(id) & (SETTING_IMMUTABLE | SETTING_SENSITIVE)) == SETTING_IMMUTABLE;
+}
+
+void upgrade_check_begin(void)
+{
+	version_print("bulkheadd", arena_layout_hash());
+	dup2(STDOUT_FILENO, STDERR_FILENO);
+}
+
+static void on_probed(struct supervisor *sup, uint64_t tag, const char *error, const char *output)
+{
+	(void)sup;
+	(void)tag;
+	(void)output;
+	if (error)
+		fatal(EX_OSFILE, "%s", error);
+}
+
+void upgrade_check_finish(struct supervisor *sup)
+{
+	static const char *const helpers[] = { "bulkhead-archiver", "bulkhead-escrow",
+					       "bulkhead-export", "bulkhead-migrate" };
+	char value[SETTINGS_VALUE_MAX];
+
+	sup->loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
+	if (!sup->loop)
+		fatal(EX_OSERR, "libev finds no usable backend");
+	spawn_locate(sup);
+	for (size_t i = 0; i < sizeof(helpers) / sizeof(helpers[0]); i++)
+		close(spawn_pin(sup, helpers[i]));
+	probe_role(sup, ROLE_WORKER, on_probed, 0);
+	probe_role(sup, ROLE_PROXY, on_probed, 0);
+	if (sup->settings.node_id != 0)
+		probe_role(sup, ROLE_GOSSIP, on_probed, 0);
+	ev_run(sup->loop, 0);
+	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		if (is_reported(id))
+			printf("setting %s %s\n", settings_name(id),
+			       config_value(&sup->settings, id, value));
+	}
+	exit(0);
+}
+
+static void compare(const struct supervisor *sup, const char *name, const char *value,
+		    struct buf *errors)
+{
+	char given[SETTINGS_VALUE_MAX], running[SETTINGS_VALUE_MAX];
+	int found = settings_find(name, strlen(name));
+	enum settings_id id = (enum settings_id)found;
+
+	if (found < 0 || !is_reported(id))
+		return;
+	settings_get(&sup->settings, id, running);
+	if (strcmp(value, running) != 0 &&
+	    strcmp(value, config_value(&sup->given_settings, id, given)) != 0)
+		buf_printf(errors, "%s would change from '%s' to '%s'\n", name, running, value);
+}
+
+void upgrade_check_settings(const struct supervisor *sup, const char *report, struct buf *errors)
+{
+	char *copy = mem_strdup(report), *line;
+
+	for (char *rest = copy; (line = strsep(&rest, "\n"));) {
+		const char *kind = strsep(&line, " "), *name = strsep(&line, " ");
+
+		if (line && strcmp(kind, "setting") == 0)
+			compare(sup, name, line, errors);
+	}
+	mem_free(copy);
+}

@@ -1,0 +1,368 @@
+/*
+ * An upgrade is a warm restart inside one process id (ADR 43):
+ *
+ *   check the new programs → stop the roles → execute the new supervisor → it adopts the memory
+ *
+ * Everything that can refuse comes first. If the new version cannot use the memory but the WAL has
+ * all data, the successor recovers from disk (nodepage_open()).
+ */
+#include "upgrade/upgrade.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/admin.h"
+#include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/ipc/version.h"
+#include "bulkhead/store/arena.h"
+
+#include "admin/admin.h"
+#include "jobs/escrow.h"
+#include "node.h"
+#include "process/probe.h"
+#include "process/spawn.h"
+#include "systemd/fdstore.h"
+#include "systemd/notify.h"
+#include "upgrade/check.h"
+#include "upgrade/inherit.h"
+#include "wal/logswitch.h"
+
+#define OPERATOR_NAME "operator"
+#define REFUSED "upgrade refused, nothing was changed: "
+
+enum { RETRY_S = 2, CHILDREN_BYTES_MAX = 1 << 20 };
+
+/* How this process was started. */
+static struct {
+	char program[PROGRAM_PATH_MAX]; /* symbolic links are not resolved: they may be switched */
+	char *directory;                /* NULL: unknown */
+	char *const *argv;
+	char **environment;
+	int operator_fd; /* the connection of the bulkheadctl that started it; -1: none */
+} origin = { .operator_fd = -1 };
+
+static struct {
+	enum { IDLE, CHECKING, STOPPING } state;
+	bool is_check_only;
+	bool keeps_memory;
+	uint64_t client;
+} upgrade;
+
+/* ---- the start ------------------------------------------------------------------------------ */
+
+static size_t count_strings(char *const *strings)
+{
+	size_t n = 0;
+
+	while (strings[n])
+		n++;
+	return n;
+}
+
+static void remember_program(void)
+{
+	const char *path = (const char *)getauxval(AT_EXECFN);
+
+	/* Started through a descriptor. */
+	if (!path || strncmp(path, "/dev/fd/", 8) == 0 || strncmp(path, "/proc/", 6) == 0) {
+		char *deleted;
+
+		if (readlink("/proc/self/exe", origin.program, sizeof(origin.program) - 1) > 0 &&
+		    (deleted = strstr(origin.program, " (deleted)")))
+			*deleted = '\0';
+	} else if (path[0] == '/' || !origin.directory) {
+		snprintf(origin.program, sizeof(origin.program), "%s", path);
+	} else {
+		snprintf(origin.program, sizeof(origin.program), "%s/%s", origin.directory, path);
+	}
+}
+
+void upgrade_open(char *const *argv)
+{
+	origin.argv = argv;
+	origin.directory = getcwd(NULL, 0);
+	origin.environment = mem_memdup(environ, (count_strings(environ) + 1) * sizeof(*environ));
+	origin.operator_fd = fdstore_take(OPERATOR_NAME);
+	remember_program();
+}
+
+/* Sends the last text of an answer (ipc/admin.h) and closes the connection. */
+static void answer_operator(int code, const char *text)
+{
+	char datagram[2048];
+
+	if (origin.operator_fd < 0)
+		return;
+	snprintf(datagram, sizeof(datagram), "%c%s\n", code == 0 ? ADMIN_OUT : ADMIN_ERR, text);
+	send(origin.operator_fd, datagram, strlen(datagram), MSG_NOSIGNAL | MSG_DONTWAIT);
+	snprintf(datagram, sizeof(datagram), "%c%d", ADMIN_END, code);
+	send(origin.operator_fd, datagram, strlen(datagram), MSG_NOSIGNAL | MSG_DONTWAIT);
+	close(origin.operator_fd);
+	origin.operator_fd = -1;
+}
+
+void upgrade_complete(struct supervisor *sup, bool is_degraded)
+{
+	char text[256];
+
+	snprintf(text, sizeof(text), "upgraded to %s, abi %u: data %s%s", PACKAGE_VERSION, BH_ABI,
+		 sup->is_adopted ? "kept in memory" : "recovered from disk",
+		 is_degraded ? "; some shards are down, see bulkheadctl health" : "");
+	answer_operator(is_degraded, text);
+}
+
+/* ---- executing the successor ---------------------------------------------------------------- */
+
+/* Relative paths among the arguments start there. Returns false if it is gone. */
+static bool enter_origin(void)
+{
+	return origin.directory && chdir(origin.directory) == 0;
+}
+
+static int execute(const char *path)
+{
+	(void)enter_origin();
+	environ = origin.environment;
+	signal(SIGHUP, SIG_IGN); /* until the successor handles it */
+	return inherit_exec(path, origin.argv);
+}
+
+static void retry(const char *cause)
+{
+	char text[1536];
+
+	snprintf(text, sizeof(text),
+		 "the new supervisor cannot start: %.1024s\nClients wait, and the data stays in "
+		 "the memory of process %d, which retries every %d s. Correct the cause or "
+		 "reinstall the previous version.",
+		 cause, (int)getpid(), RETRY_S);
+	answer_operator(1, text);
+	for (;;) {
+		log_error("upgrade: the data is kept in memory; next attempt in %d s", RETRY_S);
+		notify_send("WATCHDOG=1\nSTATUS=Upgrade failed, keeping the data: %.400s", cause);
+		sleep(RETRY_S);
+		log_error("cannot execute %s: %s", origin.program,
+			  strerror(-execute(origin.program)));
+	}
+}
+
+void upgrade_retry_on_failure(void)
+{
+	if (fdstore_is_from_upgrade() && nodepage_is_kept())
+		fatal_set_hook(retry);
+}
+
+/* Auxiliary programs are killed by the supervisor's exit, which does not happen here. */
+static void end_children(void)
+{
+	struct buf list = { 0 };
+	char *end;
+
+	if (io_read_file("/proc/thread-self/children", CHILDREN_BYTES_MAX, &list) != 0)
+		log_warn("upgrade: cannot list the auxiliary processes; some may keep running");
+	buf_append(&list, "", 1);
+	for (const char *at = list.data;; at = end) {
+		pid_t pid = (pid_t)strtol(at, &end, 10);
+
+		if (pid <= 0)
+			break;
+		kill(pid, SIGKILL);
+		TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+	}
+	buf_free(&list);
+}
+
+void upgrade_exec(struct supervisor *sup)
+{
+	struct admin_client *client = admin_find(sup, upgrade.client);
+	char text[PROGRAM_PATH_MAX + 128];
+
+	if (upgrade.state != STOPPING)
+		return;
+	end_children();
+	if (escrow_is_all_durable(sup))
+		nodepage_note_saved(sup);
+	if (client) {
+		origin.operator_fd = client->fd;
+		inherit_note(OPERATOR_NAME, client->fd);
+	}
+	log_info("upgrade: executing %s", origin.program);
+	snprintf(text, sizeof(text), "cannot execute %s: %s; the supervisor keeps its version",
+		 origin.program, strerror(-execute(origin.program)));
+	log_error("%s", text);
+	answer_operator(1, text);
+	retry(strerror(-execute("/proc/self/exe")));
+}
+
+/* ---- the command ---------------------------------------------------------------------------- */
+
+/* Returns why an upgrade must wait, or NULL. */
+static const char *obstacle(const struct supervisor *sup)
+{
+	if (sup->is_stopping)
+		return "the node is stopping";
+	if (!sup->was_ready)
+		return "the node is still starting";
+	list_each (it, &sup->admin->clients) {
+		if (list_container(it, struct admin_client, link)->holds_import_mode)
+			return "an import is running";
+	}
+	return NULL;
+}
+
+static void refuse(struct admin_client *client, int code, const char *why, const char *details)
+{
+	log_warn(REFUSED "%s", why);
+	admin_err(client, REFUSED "%s\n", why);
+	admin_err(client, "%s", details);
+	admin_end(client, code);
+}
+
+static bool is_wal_complete(const struct supervisor *sup)
+{
+	bool is_complete = logswitch_has_all(sup);
+
+	for (uint32_t i = 0; i < sup->shards && is_complete; i++) {
+		struct shardpage *page =
+			region_map(sup->segments.shard[i].page_ro, 0, SHARDPAGE_UNDO_OFFSET, false);
+
+		is_complete = page && page->log.is_complete && page->log.error == 0;
+		region_unmap(page, SHARDPAGE_UNDO_OFFSET);
+	}
+	return is_complete;
+}
+
+/* Returns false after refusing. */
+static bool accept_report(struct admin_client *client, const char *report)
+{
+	static const char steps[] =
+		"Enable the WAL, so that the new version can recover the data from disk:\n"
+		"  1. redis-cli config set appendonly yes\n"
+		"  2. redis-cli waitaof 1 0 0\n"
+		"  3. bulkheadctl upgrade\n"
+		"Or save it with bulkheadctl export FILE, stop and start the server, and run\n"
+		"bulkheadctl import FILE.\n";
+	struct supervisor *sup = client->sup;
+	struct buf changes = { 0 };
+	struct version v;
+	char why[256];
+
+	if (!version_parse(report, &v)) {
+		refuse(client, 1, "the installed bulkheadd does not report its version", "");
+		return false;
+	}
+	upgrade_check_settings(sup, report, &changes);
+	if (changes.len > 0) {
+		buf_append_str(&changes, "Set the old values again, or restart the server.\n");
+		buf_append(&changes, "", 1);
+		refuse(client, 1, "the configuration changes settings that need a restart",
+		       changes.data);
+		buf_free(&changes);
+		return false;
+	}
+	if (v.abi != BH_ABI)
+		snprintf(why, sizeof(why), "the ABI changes from %u to %u", BH_ABI, v.abi);
+	else if (v.layout != arena_layout_hash())
+		snprintf(why, sizeof(why), "the memory layout changes");
+	else
+		snprintf(why, sizeof(why), "%s",
+			 nodepage_is_torn(sup) ? "the service manager refused a segment" : "");
+	upgrade.keeps_memory = why[0] == '\0';
+	if (!upgrade.keeps_memory && !is_wal_complete(sup)) {
+		snprintf(why + strlen(why), sizeof(why) - strlen(why),
+			 ", and not all data is on disk");
+		refuse(client, 1, why,
+		       logswitch_has_all(sup) ? "Repair the WAL first; see bulkheadctl status.\n"
+					      : steps);
+		return false;
+	}
+	admin_out(client, "%s: version %s, abi %u; programs and configuration are usable\n",
+		  origin.program, v.release, v.abi);
+	if (!upgrade.keeps_memory)
+		admin_out(client, "%s: connections are closed and the data is reloaded from disk\n",
+			  why);
+	return true;
+}
+
+static void on_checked(struct supervisor *sup, uint64_t client_id, const char *error,
+		       const char *report)
+{
+	struct admin_client *client = admin_find(sup, client_id);
+
+	upgrade.state = IDLE;
+	if (!client)
+		return;
+	if (obstacle(sup)) {
+		refuse(client, EX_TEMPFAIL, obstacle(sup), "");
+		return;
+	}
+	if (error) {
+		refuse(client, 1, error, report);
+		return;
+	}
+	if (!accept_report(client, report))
+		return;
+	if (upgrade.is_check_only) {
+		admin_end(client, 0);
+		return;
+	}
+	log_info("upgrade requested by an operator");
+	upgrade.state = STOPPING;
+	upgrade.client = client_id;
+	node_stop(sup);
+}
+
+void upgrade_begin(struct admin_client *client, bool is_check_only)
+{
+	struct supervisor *sup = client->sup;
+	const char *why = upgrade.state != IDLE ? "another upgrade is running" : obstacle(sup);
+	size_t argc = count_strings(origin.argv);
+	char **argv;
+
+	if (why) {
+		refuse(client, EX_TEMPFAIL, why, "");
+		return;
+	}
+	if (!enter_origin() && sup->settings.dir[0] != '/') {
+		refuse(client, 1, "dir is relative to a directory that no longer exists", "");
+		return;
+	}
+	upgrade.state = CHECKING;
+	upgrade.is_check_only = is_check_only;
+	argv = mem_calloc(argc + 2, sizeof(*argv));
+	argv[0] = origin.program;
+	argv[1] = (char *)UPGRADE_CHECK_OPTION;
+	memcpy(argv + 2, origin.argv + 1, (argc - 1) * sizeof(*argv));
+	probe_run(sup, argv, on_checked, client->id);
+	mem_free(argv);
+	if (fchdir(sup->dir_fd) != 0)
+		log_error("cannot return to the directory %s: %m", sup->dir);
+}
+
+bool upgrade_is_stopping(void)
+{
+	return upgrade.state == STOPPING;
+}
+
+void upgrade_cancel(void)
+{
+	if (upgrade.state != STOPPING)
+		return;
+	upgrade.state = IDLE;
+	log_warn("upgrade cancelled: the node is stopping");
+	notify_send("STOPPING=1\nSTATUS=Stopping");
+}

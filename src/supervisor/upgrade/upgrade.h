@@ -1,0 +1,31 @@
+/* `bulkheadctl upgrade`: replaces every role and the supervisor with the installed programs. */
+#ifndef BULKHEAD_SUPERVISOR_UPGRADE_UPGRADE_H
+#define BULKHEAD_SUPERVISOR_UPGRADE_UPGRADE_H
+
+#include "supervisor.h"
+
+struct admin_client;
+
+/* Records how this process was started, and takes over the command that started it, if any. Once,
+ * before the working directory or the environment changes. */
+void upgrade_open(char *const *argv);
+
+/* From now until hold_end(), a failed start after an upgrade is retried, to keep the data. */
+void upgrade_retry_on_failure(void);
+
+/* Checks the installed programs and, unless is_check_only, begins. Answers the client. */
+void upgrade_begin(struct admin_client *client, bool is_check_only);
+
+/* True while the roles are being stopped for an upgrade. */
+bool upgrade_is_stopping(void);
+
+/* The node is to stop for good: no successor is executed. */
+void upgrade_cancel(void);
+
+/* After the last role has stopped: executes the successor. Returns if there is no upgrade. */
+void upgrade_exec(struct supervisor *sup);
+
+/* New supervisor, when the node has become ready: answers the command. */
+void upgrade_complete(struct supervisor *sup, bool is_degraded);
+
+#endif

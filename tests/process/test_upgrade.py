@@ -1,0 +1,163 @@
+"""bulkheadctl upgrade, and the check of the program before a planned restart."""
+import os
+import re
+import shutil
+import socket
+
+import pytest
+
+from harness import BIN, children_of, receive_line
+from manager import Manager
+
+
+def install(directory):
+    """A copy of the programs that a test may change."""
+    directory.mkdir()
+    for program in BIN.glob("bulkhead*"):
+        if program.is_file() and os.access(program, os.X_OK):
+            shutil.copy(program, directory)
+    return directory
+
+
+def replace(path, script):
+    """Installs a shell script in place of a program, which stays available to it as $REAL."""
+    real = path.with_name(path.name + ".real")
+    path.rename(real)
+    path.write_text(f"#!/bin/sh\nREAL={real}\n{script}\n")
+    path.chmod(0o755)
+
+
+def restore(path):
+    path.with_name(path.name + ".real").rename(path)
+
+
+# Reports another ABI, and runs with a layout that the memory does not fit.
+NEXT_ABI = """case $1 in
+--check-upgrade | --version) "$REAL" "$@" | sed '1s/abi [0-9]*/abi 9999/' ;;
+*) exec "$REAL" "$@" --set ring-bytes=2mb ;;
+esac"""
+
+
+@pytest.fixture
+def programs_dir(tmp_path):
+    return install(tmp_path / "v1")
+
+
+@pytest.fixture
+def manager(tmp_path):
+    made = Manager(tmp_path / "notify")
+    yield made
+    made.end()
+
+
+def refusal(cluster, *words):
+    """The error text of a command that must fail and leave every process running."""
+    before = cluster.pids()
+    done = cluster.ctl(*words, check=False)
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert cluster.pids() == before
+    return done.stderr
+
+
+def test_a_process_keeps_running_if_its_program_is_unusable(make_cluster, programs_dir):
+    cluster = make_cluster(shards=1, programs=programs_dir)
+    cluster.expect_errors("cannot execute")
+    for role in "worker", "proxy":
+        path = programs_dir / f"bulkhead-{role}"
+        commands = [("restart", role, "0"), ("restart", role, "0", "--now"), ("upgrade",)]
+        for script, cause in (("exit 3", "exit status 3"), ("kill -TERM $$", "signal 15"),
+                              ("echo hello", "does not identify itself"), (NEXT_ABI, "ABI 9999")):
+            replace(path, script)
+            for command in commands:
+                assert re.search(f"{path} is unusable: .*{cause}", refusal(cluster, *command))
+            restore(path)
+        replace(path, "")
+        path.write_bytes(b"\x7fELF")
+        assert "exit status 72" in refusal(cluster, *commands[0])
+        path.chmod(0o644)
+        assert "Permission denied" in refusal(cluster, *commands[0])
+        restore(path)
+    cluster.ctl("restart", "--rolling")
+
+
+def test_upgrade_replaces_every_process_and_keeps_the_data(make_cluster, programs_dir, tmp_path):
+    current = tmp_path / "current"
+    current.symlink_to(programs_dir)
+    cluster = make_cluster(proxies=2, programs=current, unixsocket=tmp_path / "s")
+    cluster.client().mset({f"k{i}": i for i in range(100)})
+    cluster.client().config_set("requirepass", "secret")
+    before, socket_inode = cluster.pids(), (tmp_path / "s").stat().st_ino
+    current.unlink()
+    current.symlink_to(install(tmp_path / "v2"))
+    assert "usable" in cluster.ctl("upgrade", "--check")
+    assert cluster.pids() == before
+
+    for _ in range(2):
+        assert "data kept in memory" in cluster.ctl("upgrade")
+    expected = cluster.before["files"]["supervisor", 0]
+    expected[str(tmp_path / "v2/bulkhead-escrow")] = expected.pop(str(programs_dir / "bulkhead-escrow"))
+
+    after = cluster.pids()
+    assert [role for role in after if after[role] == before[role]] == [("supervisor", 0)]
+    assert {os.path.dirname(os.readlink(f"/proc/{pid}/exe")) for pid in after.values()} == {str(tmp_path / "v2")}
+    assert cluster.client(password="secret").mget([f"k{i}" for i in range(100)]) == [str(i) for i in range(100)]
+    assert (tmp_path / "s").stat().st_ino == socket_inode
+    with socket.socket(socket.AF_UNIX) as s:
+        s.connect(str(tmp_path / "s"))
+        s.sendall(b"GET k1\r\n")
+        assert receive_line(s).startswith(b"-NOAUTH")
+
+
+def test_upgrade_under_a_service_manager(make_cluster, manager):
+    cluster = make_cluster(manager=manager)
+    cluster.client().set("k", "v")
+    cluster.ctl("upgrade")
+    manager.settle()
+    assert manager.has_said("RELOADING=1") and not manager.has_said("STOPPING=1")
+    assert cluster.stop() == 0
+    cluster.start_again()
+    assert cluster.client().get("k") == "v"
+
+
+def test_upgrade_refuses_a_configuration_that_cannot_take_over(make_cluster, programs_dir):
+    cluster = make_cluster(programs=programs_dir, config="[server]\ndatabases = 16\n")
+    path = cluster.directory / "bulkhead.conf"
+    path.write_text("[server]\ndatabses = 16\n")
+    assert "databses" in refusal(cluster, "upgrade")
+    path.write_text("[cluster]\nring-bytes = 2mb\n")
+    assert "ring-bytes would change" in refusal(cluster, "upgrade")
+    path.write_text("")
+    (programs_dir / "bulkheadd").unlink()
+    assert "No such file" in refusal(cluster, "upgrade")
+
+
+def test_a_new_abi_needs_the_wal(make_cluster, programs_dir, manager):
+    cluster = make_cluster(programs=programs_dir, manager=manager)
+    client = cluster.client()
+    client.set("before", 1)
+    replace(programs_dir / "bulkheadd", NEXT_ABI)
+    text = refusal(cluster, "upgrade")
+    assert "to 9999" in text
+    for step in re.findall(r"redis-cli (.*)", text):
+        client.execute_command(*step.split())
+    client.set("after", 2)
+    kept = manager.names()
+
+    assert "data recovered from disk" in cluster.ctl("upgrade")
+
+    cluster.before = cluster.census()  # with the files of the WAL
+    assert cluster.client().mget("before", "after") == ["1", "2"]
+    assert sorted(manager.names()) == sorted(kept)
+
+
+def test_a_failed_start_after_the_check_keeps_the_data(make_cluster, programs_dir):
+    cluster = make_cluster(programs=programs_dir)
+    cluster.expect_errors("bulkhead-worker: no such program", "next attempt")
+    cluster.client().set("k", "v")
+    worker, away = programs_dir / "bulkhead-worker", programs_dir / "away"
+    replace(programs_dir / "bulkheadd", f'[ $1 = --check-upgrade ] || mv {worker} {away}\nexec "$REAL" "$@"')
+    done = cluster.ctl("upgrade", check=False)
+    assert done.returncode == 1 and "bulkhead-worker: no such program" in done.stderr
+    assert not children_of(cluster.process.pid)
+    away.rename(worker)
+    assert cluster.client().get("k") == "v"
