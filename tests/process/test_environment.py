@@ -6,6 +6,7 @@ import resource
 import shutil
 import socket
 import subprocess
+import sys
 
 import harness
 import pytest
@@ -96,18 +97,19 @@ def test_installation_works_away_from_its_prefix(make_cluster, tmp_path):
                    timeout=60)
 
 
-def test_export_stays_within_its_memory_when_the_files_are_small(make_cluster, tmp_path):
+def test_export_stays_within_its_memory_when_the_files_are_small(make_cluster):
     """128 MiB of data in a few KiB of WAL, with 8 MiB allowed."""
     node = make_cluster(shards=1, appendonly="yes")
     client = node.client()
     for i in range(512):
         client.setrange(f"k{i}", (256 << 10) - 1, "x")
     assert node.stop() == 0
-    with open(tmp_path / "x.rdb", "wb") as out, \
-            subprocess.Popen([harness.BIN / "bulkhead-export", "--memory", str(8 << 20), node.directory],
-                             stdout=out) as exporter:
-        _, status, usage = os.wait4(exporter.pid, 0)
-    assert status == 0 and usage.ru_maxrss < 96 << 10
+    # A child of this process would inherit its peak.
+    measure = ("import os, resource, sys; assert os.spawnv(os.P_WAIT, sys.argv[1], sys.argv[1:]) == 0;"
+               "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
+    peak_kib = subprocess.run([sys.executable, "-c", measure, harness.BIN / "bulkhead-export", "--memory", str(8 << 20),
+                               node.directory, "--to", "x.rdb"], check=True, capture_output=True, timeout=120).stdout
+    assert int(peak_kib) < 48 << 10
     loaded = make_cluster(shards=1)
-    loaded.ctl("import", str(tmp_path / "x.rdb"))
+    loaded.ctl("import", str(node.directory / "x.rdb"))
     assert loaded.client().dbsize() == 512
