@@ -80,7 +80,7 @@ class Guest:
 
     def journal(self, options="-o cat"):
         """The service's lines since the test began."""
-        return self.run(f'journalctl --sync; journalctl -q -u bulkhead --after-cursor "$(cat cursor)" {options}')
+        return self.run(f'journalctl --sync; journalctl -q -u bulkhead --since "@$(cat began)" {options}')
 
     def clear(self):
         """Stops the service and removes what a test has left."""
@@ -90,7 +90,7 @@ class Guest:
                 rm -r /etc/systemd/system/bulkhead.service.d
                 systemctl daemon-reload
             fi
-            journalctl --sync; journalctl -n 1 -q --show-cursor | sed -n 's/^-- cursor: //p' >cursor""")
+            journalctl --sync; date +%s.%6N >began""")
 
     def purge(self):
         self.clear()
