@@ -412,6 +412,7 @@ EXTRA_DIST += \
 	tests/process/test_loans.py \
 	tests/process/test_message_order.py \
 	tests/process/test_node_memory.py \
+	tests/process/test_object_store.py \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \
 	tests/process/test_peer_input.py \

@@ -3,6 +3,7 @@ noinst_LIBRARIES += src/base/libbase.a
 BASE_LIBS = src/base/libbase.a $(INIH_LIBS) -lm
 src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/arg.h \
+	include/bulkhead/base/aws_credentials.h \
 	include/bulkhead/base/bits.h \
 	include/bulkhead/base/buf.h \
 	include/bulkhead/base/clock.h \
@@ -29,6 +30,8 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/scratch.h \
 	include/bulkhead/base/settings.def \
 	include/bulkhead/base/settings.h \
+	include/bulkhead/base/url.h \
+	src/base/aws_credentials.c \
 	src/base/bits.c \
 	src/base/buf.c \
 	src/base/clock.c \
@@ -73,4 +76,5 @@ src_base_libbase_a_SOURCES = \
 	src/base/sha1.c \
 	src/base/sha256.c \
 	src/base/siphash.h \
+	src/base/url.c \
 	src/base/xxh3.c

@@ -126,6 +126,7 @@ static void load_settings(struct supervisor *sup)
 		certificates_open(sup, sup->settings.dir);
 		if (sup->options.is_upgrade_check)
 			upgrade_check_finish(sup);
+		archiver_check(&sup->settings);
 		printf("configuration is good: %d shards, %d proxies, port %d\n",
 		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
 		exit(0);

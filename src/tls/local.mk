@@ -3,10 +3,12 @@ noinst_LIBRARIES += src/tls/libtls.a
 TLS_LIBS = src/tls/libtls.a $(BASE_LIBS) $(OPENSSL_LIBS)
 src_tls_libtls_a_SOURCES = \
 	include/bulkhead/tls/context.h \
+	include/bulkhead/tls/digest.h \
 	include/bulkhead/tls/session.h \
 	include/bulkhead/tls/stream.h \
 	src/tls/bundle.c \
 	src/tls/context.c \
+	src/tls/digest.c \
 	src/tls/error.c \
 	src/tls/heap.c \
 	src/tls/pem.c \

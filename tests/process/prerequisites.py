@@ -1,5 +1,6 @@
 """What tests need from the machine. A missing prerequisite skips a test, except with CI=true."""
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -27,6 +28,21 @@ def npm_install(package):
             unavailable(f"npm install {package} failed: {' '.join(done.stderr.split())[-300:]}")
         stamp.write_text(package)
     return directory / "node_modules"
+
+
+def conda_install(package):
+    """Installs NAME=VERSION from conda-forge into .build/NAME-VERSION, once, and returns its bin directory."""
+    directory = BUILD / package.replace("=", "-")
+    if not (directory / "bin").exists():
+        if not shutil.which("micromamba"):
+            unavailable(f"{package} needs micromamba")
+        done = subprocess.run(["micromamba", "create", "-y", "-q", "-p", directory, "-c", "conda-forge",
+                               "--override-channels", package],
+                              capture_output=True, text=True, timeout=600, check=False)
+        if done.returncode != 0:
+            shutil.rmtree(directory, ignore_errors=True)
+            unavailable(f"cannot install {package}: {' '.join(done.stderr.split())[-300:]}")
+    return directory / "bin"
 
 
 def _is_ptrace_eperm(errors):

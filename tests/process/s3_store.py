@@ -1,5 +1,6 @@
 """An S3 store that is as strict as AWS' where s3rver is not: it checks signatures (version 4) and what was signed, and
 knows the conditions If-Match and If-None-Match. It fails where a test says so."""
+import base64
 import contextlib
 import hashlib
 import hmac
@@ -72,6 +73,10 @@ class Handler(BaseHTTPRequestHandler):
         if not self.is_signed(body):
             self.refuse(403, "SignatureDoesNotMatch")
             return
+        store.before_request(self.command, self.path)
+        if self.headers.get("x-amz-security-token") != store.token:
+            self.refuse(400, "ExpiredToken")
+            return
         with store.lock:
             there = store.objects.get(self.path)
             self.fault = store.choose_fault(self.command, self.path)
@@ -88,11 +93,15 @@ class Handler(BaseHTTPRequestHandler):
                 self.answer(200, there[1], ETag=there[0])
 
     def put(self, store, there, body):
+        if self.headers.get("Content-MD5") != base64.b64encode(hashlib.md5(body).digest()).decode():
+            self.refuse(400, "InvalidRequest")  # as a bucket with Object Lock does
+            return
         wanted = self.headers.get("If-Match")
         if wanted and store.refusals > 0:
             store.refusals -= 1
             there = ('"another"', there[1])
-        if (wanted and (there is None or there[0] != wanted)) or (self.headers.get("If-None-Match") and there):
+        if (wanted and (there is None or store.if_match_form(there[0]) != wanted)) or \
+                (self.headers.get("If-None-Match") and there):
             self.refuse(412, "PreconditionFailed")
             return
         store.conditions += wanted is not None
@@ -124,6 +133,9 @@ class Store:
         self.refusals = 0  # so many conditions fail, as if somebody else had been faster
         self.conditions = 0  # that were kept
         self.choose_fault = lambda method, path: None  # or one of FAULTS; called under the lock
+        self.before_request = lambda method, path: None  # called without the lock
+        self.token = None  # the session token that requests must carry
+        self.if_match_form = lambda etag: etag  # the only one that matches
         self.lock = threading.Lock()
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.server.daemon_threads = True

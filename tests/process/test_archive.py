@@ -542,12 +542,11 @@ def test_s3_credentials(make_cluster, archive, s3, tmp_path):
     credentials = tmp_path / "credentials"
     credentials.write_text("[default]\naws_access_key_id = wrong\naws_secret_access_key = S3RVER\n")
     cluster = make_cluster(shards=1, **in_s3(s3, archive_credentials=credentials))
-    cluster.expect_errors(r"403 InvalidAccessKeyId", r"the archiver was killed by signal 9")
+    cluster.expect_errors(r"403 InvalidAccessKeyId")
     cluster.client().set("a", 1)
     assert "403 InvalidAccessKeyId" in await_event("it is told", lambda: state(cluster)["failure"])
     assert cluster.client().get("a") == "1"
     credentials.write_text("aws_access_key_id=S3RVER\naws_secret_access_key=S3RVER\n")
-    os.kill(archiver_pid(cluster), signal.SIGKILL)
     await_archived(cluster)
     options = ["--endpoint", f"http://127.0.0.1:{s3.port}", "--credentials", credentials]
     assert archive.start_from("s3://backup/node/7", *options, shards=1).client().get("a") == "1"

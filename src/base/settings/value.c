@@ -14,6 +14,7 @@
 #include <strings.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/url.h"
 #include "bulkhead/base/panic.h"
 
 bool settings_refuse(char reason[SETTINGS_REASON_MAX], const char *fmt, ...)
@@ -187,6 +188,13 @@ static size_t enum_format(const struct settings_row *row, const void *field, cha
 }
 
 /* A line break could not be written back into the configuration file. */
+/* A password in one is never used, so it is not kept: logs, status and CONFIG GET would show it. */
+static bool is_s3_url(const struct settings_row *row, const char *text)
+{
+	return row == &settings_rows[SETTING_ID_archive_endpoint] ||
+	       (row == &settings_rows[SETTING_ID_archive] && strncmp(text, "s3://", 5) == 0);
+}
+
 static bool string_parse(const struct settings_row *row, void *field, const char *text,
 			 char *reason)
 {
@@ -202,6 +210,8 @@ static bool string_parse(const struct settings_row *row, void *field, const char
 		return settings_refuse(reason, "argument must not contain a line break");
 	memset(field, 0, row->size);
 	memcpy(field, text, len);
+	if (is_s3_url(row, text))
+		url_mask_userinfo(field);
 	return true;
 }
 

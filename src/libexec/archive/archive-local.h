@@ -8,6 +8,7 @@
  *   prune.c      removing what nobody needs any more
  *   notes.c      what the server's directory remembers of the archive
  *   restore.c    the way back: a server's directory from an archive
+ *   download.c   fetching its files; progress.c what an interrupted restore has fetched
  *   cut.c        how much of the logs counts there
  *
  *   manifest.c   what there is; tail.c the log's files; place.c, directory.c, s3.c where it lies
@@ -143,12 +144,19 @@ _Noreturn void archiver_run(struct archiver *a);
 
 /* ---- the way back --------------------------------------------------------------------------- */
 
-/* Makes a server's directory of the state as of this wall clock time; UINT64_MAX: of the newest.
- * The archive's histories count from 1; 0: the one that manifest_choose() takes. Ends the process
- * if that cannot be. */
-void restore(struct place *place, const char *dir, uint64_t history, uint64_t time_ms);
+struct restore_request {
+	struct place *place;
+	const char *dir;
+	uint64_t history; /* counted from 1; 0: the one that manifest_choose() takes */
+	uint64_t time_ms; /* wall clock; UINT64_MAX: the newest state */
+	unsigned jobs;    /* objects fetched at once */
+	unsigned retries; /* per object, after a temporary failure */
+};
+
+/* Makes a server's directory of that state. Ends the process if that cannot be. */
+void restore(const struct restore_request *request);
 /* Prints the histories. */
-void restore_list(struct place *place);
+void restore_list(const struct restore_request *request);
 
 /* A shard's log in a file of its own. */
 struct restored {

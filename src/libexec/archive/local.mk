@@ -1,13 +1,15 @@
 # archive: bulkhead-archiver, the only program that links libcurl.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/libexec/archive/libarchiver.a
-ARCHIVER_LIBS = src/libexec/archive/libarchiver.a $(LOG_LIBS) $(CURL_LIBS)
+ARCHIVER_LIBS = src/libexec/archive/libarchiver.a $(LOG_LIBS) $(TLS_LIBS) $(CURL_LIBS) -lpthread
 src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/archive-local.h \
 	src/libexec/archive/archiver.c \
 	src/libexec/archive/checkpoints.c \
 	src/libexec/archive/cut.c \
 	src/libexec/archive/directory.c \
+	src/libexec/archive/download.c \
+	src/libexec/archive/download.h \
 	src/libexec/archive/join.c \
 	src/libexec/archive/logs.c \
 	src/libexec/archive/manifest.c \
@@ -17,6 +19,8 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/place-local.h \
 	src/libexec/archive/place.c \
 	src/libexec/archive/place.h \
+	src/libexec/archive/progress.c \
+	src/libexec/archive/progress.h \
 	src/libexec/archive/prune.c \
 	src/libexec/archive/restore.c \
 	src/libexec/archive/s3.c \

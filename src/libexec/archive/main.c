@@ -19,11 +19,13 @@
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/url.h"
 #include "bulkhead/log/names.h"
 
 static const char usage[] =
 	"usage: bulkheadctl restore --from ARCHIVE --dir DIR [--to-time TIME] [--history N]\n"
 	"                           [--endpoint URL] [--region REGION] [--credentials FILE]\n"
+	"                           [--jobs N] [--retries N]\n"
 	"       bulkheadctl restore --from ARCHIVE --list ...\n"
 	"\n"
 	"  Creates a data directory from an archive, with the latest state or the state at\n"
@@ -37,15 +39,21 @@ static const char usage[] =
 	"  --endpoint    S3 endpoint if not AWS, such as https://minio.example:9000\n"
 	"  --region      default: us-east-1\n"
 	"  --credentials a file with aws_access_key_id and aws_secret_access_key; default:\n"
-	"                $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY\n"
+	"                $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY. $AWS_PROFILE\n"
+	"                selects a profile of the file.\n"
+	"  --jobs        objects fetched at once, 1 to 64; default: 8\n"
+	"  --retries     per object, if the store is overloaded or unreachable; default: 8\n"
+	"  An interrupted restore resumes when it is run again with the same DIR.\n"
 	"  Exit codes: 0 success; 65 archive incomplete or corrupt; 66 no such archive;\n"
 	"  69 archive unreachable or access denied; 73 DIR cannot be written; 78 invalid\n"
 	"  options.\n";
 
+enum { JOBS_DEFAULT = 8, JOBS_MAX = 64, RETRIES_DEFAULT = 8, RETRIES_MAX = 1000000 };
+
 struct options {
 	bool is_restore, is_list;
 	struct place_options place;
-	const char *dir, *time, *history, *interval, *keep;
+	const char *dir, *time, *history, *jobs, *retries, *interval, *keep;
 };
 
 static _Noreturn void die_usage(void)
@@ -67,6 +75,8 @@ static void parse(struct options *o, int argc, char **argv)
 		{ "--region", &o->place.region },
 		{ "--credentials", &o->place.credentials },
 		{ "--history", &o->history },
+		{ "--jobs", &o->jobs },
+		{ "--retries", &o->retries },
 		{ "--interval", &o->interval }, /* the supervisor's, in seconds */
 		{ "--keep", &o->keep },         /* likewise */
 	};
@@ -125,6 +135,43 @@ static uint64_t parse_number(const char *text)
 	return n;
 }
 
+static unsigned parse_count(const char *name, const char *text, unsigned min, unsigned max)
+{
+	uint64_t n;
+
+	if (!num_parse_u64(text, strlen(text), &n) || n < min || n > max)
+		fatal(EX_USAGE, "%s takes a number from %u to %u", name, min, max);
+	return (unsigned)n;
+}
+
+/* The arguments are changed in place, so that `ps` does not show a password either. */
+static void hide_userinfo(const struct place_options *place)
+{
+	if (strncmp(place->to, "s3://", 5) == 0)
+		url_mask_userinfo((char *)place->to);
+	if (url_strip_userinfo((char *)place->endpoint))
+		log_warn("the user and password in the S3 endpoint are ignored; credentials come "
+			 "from the credentials file or the environment");
+}
+
+static void run_restore(const struct options *o)
+{
+	struct restore_request r = {
+		.dir = o->dir,
+		.history = parse_number(o->history),
+		.time_ms = o->time ? parse_time(o->time) : UINT64_MAX,
+		.jobs = o->jobs ? parse_count("--jobs", o->jobs, 1, JOBS_MAX) : JOBS_DEFAULT,
+		.retries = o->retries ? parse_count("--retries", o->retries, 0, RETRIES_MAX)
+				      : RETRIES_DEFAULT,
+	};
+
+	r.place = place_open(&o->place);
+	if (o->is_list)
+		restore_list(&r);
+	else
+		restore(&r);
+}
+
 static _Noreturn void archive(const struct options *o)
 {
 	static struct archiver a;
@@ -152,13 +199,10 @@ int main(int argc, char **argv)
 	logfile_follow();
 	signal(SIGPIPE, SIG_IGN);
 	parse(&o, argc, argv);
+	hide_userinfo(&o.place);
 	if (!o.is_restore)
 		archive(&o);
 	log_set_level(LOG_LEVEL_WARN); /* it speaks to a person */
-	if (o.is_list)
-		restore_list(place_open(&o.place));
-	else
-		restore(place_open(&o.place), o.dir, parse_number(o.history),
-			o.time ? parse_time(o.time) : UINT64_MAX);
+	run_restore(&o);
 	return EX_OK;
 }

@@ -22,6 +22,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/newfile.h"
+#include "bulkhead/base/url.h"
 
 #define NOTES_NAME "archive-notes"
 enum { NOTES_BYTES_MAX = 4 << 20, SESSIONS_MAX = 16 };
@@ -58,15 +59,22 @@ static int save(struct archiver *a)
 
 void notes_read(struct archiver *a)
 {
-	size_t len = strlen(a->name) + 1;
 	struct buf text = { 0 };
-	char path[PATH_MAX];
+	char path[PATH_MAX], *end = NULL, *endpoint;
 
 	path_of(a, path);
+	if (io_read_file(path, NOTES_BYTES_MAX, &text) == 0 && text.len > 0)
+		end = memchr(text.data, '\n', text.len);
+	if (end) {
+		*end++ = '\0';
+		/* Earlier releases kept a password in the endpoint. */
+		endpoint = strncmp(text.data, "s3://", 5) == 0 ? strstr(text.data, " at ") : NULL;
+		if (endpoint)
+			url_strip_userinfo(endpoint + strlen(" at "));
+	}
 	/* Those of another archive say nothing, and neither do damaged ones. */
-	if (io_read_file(path, NOTES_BYTES_MAX, &text) == 0 && text.len > len &&
-	    memcmp(text.data, a->name, len - 1) == 0 && text.data[len - 1] == '\n')
-		(void)manifest_read(&a->notes, text.data + len, text.len - len);
+	if (end && strcmp(text.data, a->name) == 0)
+		(void)manifest_read(&a->notes, end, (size_t)(text.data + text.len - end));
 	buf_free(&text);
 }
 

@@ -16,7 +16,9 @@ struct place {
 		int (*size)(struct place *p, const char *name, uint64_t *ret);
 		int (*remove)(struct place *p, const char *name);
 	} * kind;
+	struct place_options options;
 	char why[PLACE_WHY_MAX];
+	bool is_failure_temporary;
 };
 
 /* Notes why, and returns the error. */

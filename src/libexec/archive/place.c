@@ -8,7 +8,16 @@
 
 struct place *place_open(const struct place_options *options)
 {
-	return strncmp(options->to, "s3://", 5) == 0 ? s3_open(options) : directory_open(options);
+	bool is_s3 = strncmp(options->to, "s3://", 5) == 0;
+	struct place *p = is_s3 ? s3_open(options) : directory_open(options);
+
+	p->options = *options;
+	return p;
+}
+
+struct place *place_clone(const struct place *p)
+{
+	return place_open(&p->options);
 }
 
 void place_close(struct place *p)
@@ -19,6 +28,11 @@ void place_close(struct place *p)
 const char *place_why(const struct place *p)
 {
 	return p->why;
+}
+
+bool place_is_failure_temporary(const struct place *p)
+{
+	return p->is_failure_temporary;
 }
 
 int place_fail(struct place *p, int error, const char *what, const char *name)

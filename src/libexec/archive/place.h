@@ -7,6 +7,7 @@
 #ifndef BULKHEAD_LIBEXEC_ARCHIVE_PLACE_H
 #define BULKHEAD_LIBEXEC_ARCHIVE_PLACE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;
@@ -22,11 +23,15 @@ struct place_options {
 
 enum { PLACE_WHY_MAX = 512, PLACE_VERSION_MAX = 128 };
 
-/* Ends the process with EX_CONFIG if the options cannot be right. */
+/* Ends the process with EX_CONFIG if the options cannot be right. The strings must stay. */
 struct place *place_open(const struct place_options *options);
+/* Opens the same place again, for use by another thread. */
+struct place *place_clone(const struct place *p);
 void place_close(struct place *p);
 /* Why the last call failed, for people. */
 const char *place_why(const struct place *p);
+/* True if the same call may succeed later: the store was overloaded or unreachable. */
+bool place_is_failure_temporary(const struct place *p);
 
 /* `version` NULL: nobody else writes this name. Else it says which object is replaced, as
  * place_get() told, and says afterwards which one is there; "": none. -ESTALE: another one is

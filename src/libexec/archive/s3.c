@@ -14,19 +14,18 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "bulkhead/base/aws_credentials.h"
 #include "bulkhead/base/buf.h"
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/tls/digest.h"
 #include "place-local.h"
 
 #define DEFAULT_REGION "us-east-1"
 enum {
 	URL_MAX = 2048,
-	KEY_MAX = 256,
 	CONNECT_S = 10,
 	SILENT_S = 30, /* without a byte, until a connection is given up */
-	CREDENTIALS_MAX = 64 << 10,
 	ERROR_TEXT_MAX = 4096,
 };
 
@@ -35,17 +34,19 @@ struct s3 {
 	CURL *curl;
 	char base[URL_MAX / 2]; /* ENDPOINT/BUCKET/PREFIX */
 	char provider[96];
-	char key[KEY_MAX], secret[KEY_MAX];
-	char token[URL_MAX]; /* of temporary credentials */
+	struct aws_credentials credentials;
+	bool wants_bare_etag; /* the store rejects the quotes in If-Match, as Ceph does */
 };
 
 /* One request and its answer. */
 struct request {
 	struct s3 *s3;
 	const char *method, *name;
-	bool is_head;           /* the answer has no body */
-	const struct buf *data; /* NULL: nothing is sent */
+	bool is_head;                            /* the answer has no body */
+	const struct buf *data;                  /* NULL: nothing is sent */
+	const char *condition, *condition_value; /* a header; NULL: none */
 	struct curl_slist *headers;
+	long status;
 	struct buf *out;  /* NULL: the answer is not needed */
 	struct buf error; /* what a store says that refuses */
 	char etag[PLACE_VERSION_MAX];
@@ -70,7 +71,7 @@ static size_t on_write(char *data, size_t size, size_t n, void *arg)
 	is_good = status / 100 == 2;
 	to = is_good ? r->out : &r->error;
 	if (to && to->len + n > (is_good ? OBJECT_BYTES_MAX : ERROR_TEXT_MAX))
-		return 0;
+		return is_good ? 0 : n; /* the status of a long error page still counts */
 	if (to)
 		buf_append(to, data, n);
 	return n;
@@ -97,11 +98,12 @@ static size_t on_header(char *data, size_t size, size_t n, void *arg)
 
 static void add_header(struct request *r, const char *name, const char *value)
 {
-	char line[URL_MAX + 64];
+	struct buf line = { 0 };
 	struct curl_slist *more;
 
-	snprintf(line, sizeof(line), "%s:%s%s", name, value[0] ? " " : "", value);
-	more = curl_slist_append(r->headers, line);
+	buf_printf(&line, "%s: %s%c", name, value, '\0');
+	more = curl_slist_append(r->headers, line.data);
+	buf_free(&line);
 	if (!more)
 		fatal(EX_OSERR, "out of memory");
 	r->headers = more;
@@ -110,17 +112,25 @@ static void add_header(struct request *r, const char *name, const char *value)
 static void set_request(struct request *r, const char *url)
 {
 	static const struct buf nothing;
-	char sum[PLACE_VERSION_MAX];
+	const struct aws_credentials *credentials = &r->s3->credentials;
+	char sum[PLACE_VERSION_MAX], md5[TLS_CONTENT_MD5_SIZE];
 	CURL *c = r->s3->curl;
 
 	place_sum(r->data ? r->data : &nothing, sum);
 	add_header(r, "x-amz-content-sha256", sum);
-	if (r->s3->token[0])
-		add_header(r, "x-amz-security-token", r->s3->token);
+	if (credentials->token[0])
+		add_header(r, "x-amz-security-token", credentials->token);
+	if (r->condition)
+		add_header(r, r->condition, r->condition_value);
+	curl_easy_setopt(c, CURLOPT_USERNAME, credentials->key);
+	curl_easy_setopt(c, CURLOPT_PASSWORD, credentials->secret);
 	curl_easy_setopt(c, CURLOPT_HTTPGET, 1L);
 	curl_easy_setopt(c, CURLOPT_NOBODY, (long)r->is_head);
 	if (r->data) {
 		add_header(r, "Content-Type", "application/octet-stream");
+		/* Object Lock requires a checksum, and this is the one that every store knows. */
+		if (tls_content_md5(r->data->data, r->data->len, md5))
+			add_header(r, "Content-MD5", md5);
 		curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->data->len);
 		curl_easy_setopt(c, CURLOPT_POSTFIELDS, r->data->data);
 	}
@@ -155,6 +165,8 @@ static int judge_status(struct request *r, long status)
 	snprintf(r->s3->place.why, PLACE_WHY_MAX,
 		 "the object store rejected %s %.200s/%s: %ld %s%s%s", r->method, r->s3->base,
 		 r->name, status, code, text[0] ? ": " : "", text);
+	r->s3->place.is_failure_temporary = (status / 100 == 5 && status != 501) || status == 408 ||
+					    status == 429 || strcmp(code, "RequestTimeout") == 0;
 	switch (status) {
 	case 404:
 		/* A bucket that is not there is no object that is not there. */
@@ -172,12 +184,31 @@ static int judge_status(struct request *r, long status)
 	}
 }
 
-static int perform(struct request *r)
+static bool is_temporary(CURLcode result)
+{
+	switch (result) {
+	case CURLE_COULDNT_RESOLVE_PROXY:
+	case CURLE_COULDNT_RESOLVE_HOST:
+	case CURLE_COULDNT_CONNECT:
+	case CURLE_OPERATION_TIMEDOUT:
+	case CURLE_SSL_CONNECT_ERROR:
+	case CURLE_SEND_ERROR:
+	case CURLE_RECV_ERROR:
+	case CURLE_GOT_NOTHING:
+	case CURLE_PARTIAL_FILE:
+	case CURLE_HTTP2:
+	case CURLE_HTTP2_STREAM:
+		return true;
+	default:
+		return false;
+	}
+}
+
+static int perform_once(struct request *r)
 {
 	char url[URL_MAX], text[CURL_ERROR_SIZE] = "";
 	struct s3 *s3 = r->s3;
 	CURLcode result;
-	long status = 0;
 	int err;
 
 	snprintf(url, sizeof(url), "%s/%s", s3->base, r->name);
@@ -185,17 +216,45 @@ static int perform(struct request *r)
 	curl_easy_setopt(s3->curl, CURLOPT_ERRORBUFFER, text);
 	result = curl_easy_perform(s3->curl);
 	curl_easy_setopt(s3->curl, CURLOPT_ERRORBUFFER, NULL);
-	curl_easy_getinfo(s3->curl, CURLINFO_RESPONSE_CODE, &status);
+	curl_easy_getinfo(s3->curl, CURLINFO_RESPONSE_CODE, &r->status);
 	if (result == CURLE_OK) {
-		err = judge_status(r, status);
+		err = judge_status(r, r->status);
 	} else {
 		snprintf(s3->place.why, PLACE_WHY_MAX, "%.200s: %s", url,
 			 text[0] ? text : curl_easy_strerror(result));
+		s3->place.is_failure_temporary = is_temporary(result);
 		err = -EIO;
 	}
 	curl_slist_free_all(r->headers);
 	r->headers = NULL;
 	buf_free(&r->error);
+	return err;
+}
+
+/* True if they have changed. A file that is unusable, perhaps half written, changes nothing. */
+static bool reload_credentials(struct s3 *s3)
+{
+	char error[AWS_CREDENTIALS_ERROR_MAX], *why = s3->place.why;
+	struct aws_credentials fresh;
+	bool has_changed;
+
+	if (!aws_credentials_load(s3->place.options.credentials, &fresh, error)) {
+		snprintf(why + strlen(why), PLACE_WHY_MAX - strlen(why), "; %.300s", error);
+		return false;
+	}
+	has_changed = memcmp(&fresh, &s3->credentials, sizeof(fresh)) != 0;
+	s3->credentials = fresh;
+	explicit_bzero(&fresh, sizeof(fresh));
+	return has_changed;
+}
+
+static int perform(struct request *r)
+{
+	int err = perform_once(r);
+
+	/* AWS answers an expired token with 400. */
+	if ((err == -EACCES || r->status == 400) && reload_credentials(r->s3))
+		err = perform_once(r);
 	return err;
 }
 
@@ -229,6 +288,45 @@ static int check_version(struct place *p, const char *name, const char *version)
 		       : place_fail(p, -ESTALE, "another writer has modified", name);
 }
 
+static int put_if_match(struct request *r, const char *etag, bool is_bare)
+{
+	char value[PLACE_VERSION_MAX];
+	const char *quote = is_bare ? strchr(etag, '"') : NULL;
+	int err;
+
+	if (quote)
+		snprintf(value, sizeof(value), "%.*s", (int)strcspn(quote + 1, "\""), quote + 1);
+	r->condition = "If-Match";
+	r->condition_value = quote ? value : etag;
+	err = perform(r);
+	r->condition = r->condition_value = NULL;
+	return err;
+}
+
+/* A refused condition means another writer only if the object has changed. Otherwise the store may
+ * want the ETag in the other form. The write is never made without a condition that the store
+ * enforces: its reads could be stale. */
+static int replace(struct request *r, const char *etag)
+{
+	struct place *p = &r->s3->place;
+
+	for (int form = 0; form < 2; form++) {
+		int err = put_if_match(r, etag, r->s3->wants_bare_etag);
+
+		if (r->status != 412)
+			return err;
+		err = check_version(p, r->name, etag);
+		if (err != 0)
+			return err;
+		r->s3->wants_bare_etag = !r->s3->wants_bare_etag;
+	}
+	snprintf(p->why, PLACE_WHY_MAX,
+		 "PUT %.200s/%s: 412 PreconditionFailed although the object is unchanged; the "
+		 "store rejects If-Match with its own ETag, quoted or not",
+		 r->s3->base, r->name);
+	return -EIO;
+}
+
 static int put(struct place *p, const char *name, const struct buf *data, char *version)
 {
 	struct request r = { .s3 = of(p), .method = "PUT", .name = name, .data = data };
@@ -236,11 +334,12 @@ static int put(struct place *p, const char *name, const struct buf *data, char *
 
 	if (err != 0)
 		return err;
-	if (version && version[0])
-		add_header(&r, "If-Match", version);
-	else if (version)
-		add_header(&r, "If-None-Match", "*");
-	err = perform(&r);
+	if (version && !version[0]) {
+		r.condition = "If-None-Match";
+		r.condition_value = "*";
+	}
+	err = version && version[0] ? replace(&r, version) : perform(&r);
+	r.condition = NULL;
 	if (err == -ENOSYS && version)
 		err = perform(&r); /* it does not know conditions, and says so */
 	if (err == 0 && version)
@@ -272,60 +371,11 @@ static int remove_object(struct place *p, const char *name)
 static void close_s3(struct place *p)
 {
 	curl_easy_cleanup(of(p)->curl);
-	explicit_bzero(of(p)->secret, KEY_MAX);
+	explicit_bzero(&of(p)->credentials, sizeof(of(p)->credentials));
 	mem_free(p);
 }
 
 /* ---- options -------------------------------------------------------------------------------- */
-
-/* "name = value" in the file of credentials, whatever section it is in. */
-static void find_credential(const char *text, const char *name, char *dst, size_t size)
-{
-	size_t len = strlen(name);
-
-	for (const char *line = text; line; line = strchr(line, '\n')) {
-		line += strspn(line, " \t\r\n");
-		if (strncmp(line, name, len) != 0)
-			continue;
-		line += len;
-		line += strspn(line, " \t");
-		if (*line != '=')
-			continue;
-		line += 1 + strspn(line + 1, " \t");
-		snprintf(dst, size, "%.*s", (int)strcspn(line, " \t\r\n"), line);
-		return;
-	}
-}
-
-static void read_credentials(struct s3 *s3, const char *path)
-{
-	struct buf text = { 0 };
-	int err = io_read_file(path, CREDENTIALS_MAX, &text);
-
-	if (err != 0)
-		fatal(EX_CONFIG, "cannot read the credentials in %s: %s", path, strerror(-err));
-	buf_append(&text, "", 1);
-	find_credential(text.data, "aws_access_key_id", s3->key, sizeof(s3->key));
-	find_credential(text.data, "aws_secret_access_key", s3->secret, sizeof(s3->secret));
-	find_credential(text.data, "aws_session_token", s3->token, sizeof(s3->token));
-	explicit_bzero(text.data, text.len);
-	buf_free(&text);
-	if (!s3->key[0] || !s3->secret[0])
-		fatal(EX_CONFIG, "%s has no aws_access_key_id and aws_secret_access_key", path);
-}
-
-static void take_environment(struct s3 *s3)
-{
-	const char *key = getenv("AWS_ACCESS_KEY_ID"), *secret = getenv("AWS_SECRET_ACCESS_KEY");
-	const char *token = getenv("AWS_SESSION_TOKEN");
-
-	if (!key || !secret)
-		fatal(EX_CONFIG, "no credentials for the archive: set archive-credentials, or "
-				 "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment");
-	snprintf(s3->key, sizeof(s3->key), "%s", key);
-	snprintf(s3->secret, sizeof(s3->secret), "%s", secret);
-	snprintf(s3->token, sizeof(s3->token), "%s", token ? token : "");
-}
 
 static void set_base(struct s3 *s3, const struct place_options *o, const char *region)
 {
@@ -358,8 +408,6 @@ static void set_options(struct s3 *s3)
 	CURL *c = s3->curl;
 
 	curl_easy_setopt(c, CURLOPT_AWS_SIGV4, s3->provider);
-	curl_easy_setopt(c, CURLOPT_USERNAME, s3->key);
-	curl_easy_setopt(c, CURLOPT_PASSWORD, s3->secret);
 	curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
 	curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_S);
@@ -376,12 +424,11 @@ struct place *s3_open(const struct place_options *options)
 	static const struct place_kind kind = { close_s3, put, get, size, remove_object };
 	struct s3 *s3 = mem_calloc(1, sizeof(*s3));
 	const char *region = options->region[0] ? options->region : DEFAULT_REGION;
+	char error[AWS_CREDENTIALS_ERROR_MAX];
 
 	s3->place.kind = &kind;
-	if (options->credentials[0])
-		read_credentials(s3, options->credentials);
-	else
-		take_environment(s3);
+	if (!aws_credentials_load(options->credentials, &s3->credentials, error))
+		fatal(EX_CONFIG, "%s", error);
 	set_base(s3, options, region);
 	snprintf(s3->provider, sizeof(s3->provider), "aws:amz:%s:s3", region);
 	s3->curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : NULL;

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -19,6 +20,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/aws_credentials.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
@@ -224,6 +226,25 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	a->pid = 0;
 	note_end(a, &info);
 	start_later(a);
+}
+
+void archiver_check(const struct settings *s)
+{
+	const char *file = s->archive_credentials;
+	bool is_relative = file[0] && file[0] != '/';
+	char path[PATH_MAX], error[AWS_CREDENTIALS_ERROR_MAX];
+	struct aws_credentials credentials;
+
+	if (strncmp(s->archive, "s3://", 5) != 0)
+		return;
+	snprintf(path, sizeof(path), "%s%s%s", is_relative ? s->dir : "", is_relative ? "/" : "",
+		 file);
+	if (aws_credentials_load(path, &credentials, error))
+		explicit_bzero(&credentials, sizeof(credentials));
+	else if (file[0])
+		fatal(EX_CONFIG, "archive-credentials: %s", error);
+	else
+		log_warn("%s", error); /* the server's environment may differ from this one */
 }
 
 void archiver_open(struct supervisor *sup)

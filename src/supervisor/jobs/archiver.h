@@ -7,6 +7,9 @@
 
 #include "supervisor.h"
 
+/* For --check: fatal(EX_CONFIG) if the S3 credentials file is unusable. Contacts no store. */
+void archiver_check(const struct settings *s);
+
 /* Starts it, if the settings name an archive. Once, when the logs' directories are there. */
 void archiver_open(struct supervisor *sup);
 
