@@ -336,6 +336,7 @@ EXTRA_DIST += \
 	tests/integration/test_redis_py.py \
 	tests/integration/test_replies.py \
 	tests/integration/test_several_shards.py \
+	tests/integration/test_shadow.py \
 	tests/integration/test_startup_load.py \
 	tests/integration/test_turns.py \
 	tests/integration/test_undo_limit.py \

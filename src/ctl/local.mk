@@ -2,7 +2,7 @@
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/ctl/libctl.a
 CTL_LIBS = src/ctl/libctl.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) $(RESP_LIBS) $(IPC_LIBS) \
-	$(ZLIB_LIBS)
+	$(ZLIB_LIBS) $(EV_LIBS)
 CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl $(ZLIB_CFLAGS)
 src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.c \
@@ -32,7 +32,31 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/options.c \
 	src/ctl/options.h \
 	src/ctl/program.c \
-	src/ctl/program.h
+	src/ctl/program.h \
+	src/ctl/shadow/call.c \
+	src/ctl/shadow/call.h \
+	src/ctl/shadow/compare.c \
+	src/ctl/shadow/compare.h \
+	src/ctl/shadow/judge.c \
+	src/ctl/shadow/judge.h \
+	src/ctl/shadow/keys.c \
+	src/ctl/shadow/keys.h \
+	src/ctl/shadow/mirror.c \
+	src/ctl/shadow/mirror.h \
+	src/ctl/shadow/relay.c \
+	src/ctl/shadow/relay.h \
+	src/ctl/shadow/replies.c \
+	src/ctl/shadow/replies.h \
+	src/ctl/shadow/report.c \
+	src/ctl/shadow/report.h \
+	src/ctl/shadow/rewrite.c \
+	src/ctl/shadow/rules.c \
+	src/ctl/shadow/shadow.c \
+	src/ctl/shadow/shadow.h \
+	src/ctl/shadow/tap.c \
+	src/ctl/shadow/tap.h \
+	src/ctl/shadow/wire.c \
+	src/ctl/shadow/wire.h
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 
 bin_PROGRAMS += src/bulkheadctl

@@ -24,6 +24,7 @@
 #include "import/import.h"
 #include "options.h"
 #include "program.h"
+#include "shadow/shadow.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
@@ -55,6 +56,8 @@ static const char usage[] =
 	"  export FILE                  write an RDB file; see export --help\n"
 	"  restore --from ARCHIVE --dir DIR\n"
 	"                               restore a data directory; see restore --help\n"
+	"  shadow --listen ADDRESS --primary ADDRESS --secondary ADDRESS\n"
+	"                               compare replies with a Redis; see shadow --help\n"
 	"  version [--abi]              print the version, or compare the ABI with the server's\n"
 	"  help [COMMAND]               print this text, or a command's own\n"
 	"\n"
@@ -166,6 +169,7 @@ static const struct local_command {
 	{ .name = "export", .run = export_run, .has_help = true },
 	{ .name = "import", .run = import_run, .has_help = true },
 	{ .name = "restore", .run = run_restore, .has_help = true },
+	{ .name = "shadow", .run = shadow_run, .has_help = true },
 	{ .name = "version", .run = run_version },
 };
 

@@ -1,0 +1,176 @@
+/*
+ * One thread, in which nothing blocks:
+ *
+ *   relay.c    client <-> primary, as bytes
+ *   tap.c      requests and replies of a connection, paired into calls (call.h)
+ *   mirror.c   calls -> secondary
+ *   judge.c    the two replies -> report.c
+ */
+#include "shadow/shadow.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/num.h"
+#include "shadow/keys.h"
+#include "shadow/mirror.h"
+#include "shadow/relay.h"
+#include "shadow/report.h"
+
+enum { BUFFER_DEFAULT = 64 << 20, BUFFER_MIN = 64 << 10, OPEN_FILES_MAX = 1 << 20 };
+
+static const char usage[] =
+	"usage: bulkheadctl shadow --listen ADDRESS --primary ADDRESS --secondary ADDRESS\n"
+	"                          [OPTIONS]\n"
+	"\n"
+	"  Relays clients to the primary, repeats their commands on the secondary, and reports\n"
+	"  differing replies by command. Clients only ever see the primary's replies.\n"
+	"  Writes are repeated too: start with a copy of the primary's data on the secondary.\n"
+	"\n"
+	"  ADDRESS           HOST:PORT, PORT (on 127.0.0.1) or /PATH\n"
+	"  --ignore COMMAND  count its differences as inconclusive; may be repeated\n"
+	"  --buffer SIZE     how far the secondary may fall behind; default: 64mb\n"
+	"  --json            print the report as one line of JSON\n"
+	"\n"
+	"  SIGUSR1 prints the report. Ctrl-C closes the clients, waits for the secondary, prints\n"
+	"  the report and exits; a second Ctrl-C does not wait.\n"
+	"  Exit codes: 0 no differences; 1 differences; 69 primary unreachable;\n"
+	"  75 cannot listen.\n";
+
+static struct {
+	struct address listen_at, primary, secondary;
+	uint64_t buffer_bytes;
+	bool is_json;
+	unsigned interrupts;
+} shadow = { .buffer_bytes = BUFFER_DEFAULT };
+
+static _Noreturn void die_usage(const char *why, const char *what)
+{
+	fprintf(stderr, "bulkheadctl shadow: %s%s\n%s", why, what, usage);
+	exit(EX_USAGE);
+}
+
+static void take_option(const char *name, const char *value)
+{
+	char error[ADDRESS_ERROR_MAX];
+	struct address *address = NULL;
+
+	if (strcmp(name, "--listen") == 0)
+		address = &shadow.listen_at;
+	else if (strcmp(name, "--primary") == 0)
+		address = &shadow.primary;
+	else if (strcmp(name, "--secondary") == 0)
+		address = &shadow.secondary;
+	else if (strcmp(name, "--ignore") != 0 && strcmp(name, "--buffer") != 0)
+		die_usage("unknown option ", name);
+	if (!value)
+		die_usage(name, " needs a value");
+	if (address && !address_resolve(address, value, error))
+		die_usage(error, "");
+	if (strcmp(name, "--ignore") == 0 && !report_ignore(value))
+		die_usage("too many unknown commands for --ignore", "");
+	if (strcmp(name, "--buffer") == 0 &&
+	    (!num_parse_memory(value, &shadow.buffer_bytes) || shadow.buffer_bytes < BUFFER_MIN))
+		die_usage("--buffer takes a size of at least 64kb, not ", value);
+}
+
+static void parse(int argc, char **argv)
+{
+	for (int i = 1; i < argc; i++) {
+		char *name = argv[i], *equals = name[0] == '-' ? strchr(name, '=') : NULL;
+
+		if (strcmp(name, "--help") == 0) {
+			fputs(usage, stdout);
+			exit(0);
+		} else if (strcmp(name, "--json") == 0) {
+			shadow.is_json = true;
+		} else if (equals) {
+			*equals = '\0';
+			take_option(name, equals + 1);
+		} else {
+			take_option(name, ++i < argc ? argv[i] : NULL);
+		}
+	}
+	if (!shadow.listen_at.text || !shadow.primary.text || !shadow.secondary.text)
+		die_usage("--listen, --primary and --secondary are required", "");
+}
+
+static bool is_same(const struct address *a, const struct address *b)
+{
+	return a->len == b->len && memcmp(&a->socket, &b->socket, a->len) == 0;
+}
+
+static void check_servers(void)
+{
+	char error[ADDRESS_ERROR_MAX];
+
+	if (!address_probe(&shadow.primary, error)) {
+		fprintf(stderr, "bulkheadctl shadow: primary %s\n", error);
+		exit(EX_UNAVAILABLE);
+	}
+	if (!address_probe(&shadow.secondary, error))
+		report_notice("secondary %s; nothing is mirrored until it is reachable", error);
+	if (is_same(&shadow.primary, &shadow.secondary) ||
+	    is_same(&shadow.listen_at, &shadow.secondary))
+		die_usage("the secondary must be another server: every write would be repeated",
+			  "");
+}
+
+static size_t raise_open_files(void)
+{
+	struct rlimit limit = { 0 };
+
+	(void)getrlimit(RLIMIT_NOFILE, &limit);
+	limit.rlim_cur = limit.rlim_max < OPEN_FILES_MAX ? limit.rlim_max : OPEN_FILES_MAX;
+	(void)setrlimit(RLIMIT_NOFILE, &limit);
+	return limit.rlim_cur;
+}
+
+static void on_signal(struct ev_loop *loop, ev_signal *w, int events)
+{
+	(void)loop;
+	(void)events;
+	if (w->signum == SIGUSR1) {
+		report_print(shadow.is_json);
+	} else if (shadow.interrupts++ == 0) {
+		relay_close();
+		if (!mirror_is_idle())
+			report_notice("waiting for the secondary; press Ctrl-C again to stop now");
+	}
+}
+
+int shadow_run(const struct control_place *place, int argc, char **argv)
+{
+	static const int signals[] = { SIGINT, SIGTERM, SIGUSR1 };
+	static ev_signal watchers[sizeof(signals) / sizeof(signals[0])];
+	int err;
+
+	(void)place;
+	parse(argc, argv);
+	check_servers();
+	/* The application depends on this process, so a closed terminal must not end it. */
+	signal(SIGHUP, SIG_IGN);
+	signal(SIGPIPE, SIG_IGN);
+	keys_init();
+	/* A client takes two descriptors. The mirror must not use up those. */
+	mirror_init(&shadow.secondary, shadow.buffer_bytes, raise_open_files() / 3);
+	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) {
+		ev_signal_init(&watchers[i], on_signal, signals[i]);
+		ev_signal_start(EV_DEFAULT, &watchers[i]);
+	}
+	err = relay_open(&shadow.listen_at, &shadow.primary, shadow.buffer_bytes);
+	if (err != 0) {
+		fprintf(stderr, "bulkheadctl shadow: cannot listen on %s: %s\n",
+			shadow.listen_at.text, strerror(-err));
+		return EX_TEMPFAIL;
+	}
+	report_notice("listening on %s", shadow.listen_at.text);
+	while (shadow.interrupts == 0 || (shadow.interrupts == 1 && !mirror_is_idle()))
+		ev_run(EV_DEFAULT, EVRUN_ONCE);
+	mirror_abandon();
+	return report_print(shadow.is_json) > 0;
+}
