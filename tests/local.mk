@@ -422,6 +422,7 @@ EXTRA_DIST += \
 	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \
 	tests/process/test_replicated_queues.py \
+	tests/process/test_redis_conf.py \
 	tests/process/test_restart.py \
 	tests/process/test_sandbox.py \
 	tests/process/test_signals.py \

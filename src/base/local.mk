@@ -11,6 +11,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/fault.h \
 	include/bulkhead/base/glob.h \
 	include/bulkhead/base/hash.h \
+	include/bulkhead/base/inline.h \
 	include/bulkhead/base/input.h \
 	include/bulkhead/base/install.h \
 	include/bulkhead/base/io.h \
@@ -41,6 +42,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/fault.c \
 	src/base/glob.c \
 	src/base/hash.c \
+	src/base/inline.c \
 	src/base/input.c \
 	src/base/install.c \
 	src/base/io.c \
@@ -57,14 +59,17 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/auto.c \
 	src/base/settings/check.c \
 	src/base/settings/config.c \
+	src/base/settings/directives.c \
 	src/base/settings/docs.c \
 	src/base/settings/encode.c \
 	src/base/settings/file.c \
 	src/base/settings/loglevel.c \
 	src/base/settings/machine.c \
 	src/base/settings/option.c \
+	src/base/settings/redis-file.c \
 	src/base/settings/replication.c \
 	src/base/settings/rewrite-file.c \
+	src/base/settings/rewrite-redis.c \
 	src/base/settings/rewrite-users.c \
 	src/base/settings/rewrite.c \
 	src/base/settings/save-points.c \

@@ -4,8 +4,6 @@ RESP_LIBS = src/resp/libresp.a $(BASE_LIBS)
 src_resp_libresp_a_SOURCES = \
 	include/bulkhead/resp/parser.h \
 	include/bulkhead/resp/writer.h \
-	src/resp/inline-local.h \
-	src/resp/inline.c \
 	src/resp/parser.c \
 	src/resp/reader.c \
 	src/resp/writer.c

@@ -25,10 +25,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/inline.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
-#include "inline-local.h"
 
 #define ARGV_FIRST 16 /* elements of the first allocation */
 #define ARGV_KEPT 64  /* a bigger argv is freed after its command: most clients are idle */
@@ -356,7 +356,7 @@ static enum resp_result parse_inline(struct resp_parser *p, char *data, size_t l
 	const size_t stop = len <= RESP_INLINE_BYTES_MAX ? len : RESP_INLINE_BYTES_MAX + 1;
 	const char *lf = NULL;
 	size_t end, pos = 0;
-	struct resp_arg word;
+	struct inline_span word;
 	enum inline_word r;
 
 	if (p->scan < stop)
@@ -369,7 +369,7 @@ static enum resp_result parse_inline(struct resp_parser *p, char *data, size_t l
 	}
 	end = (size_t)(lf - data);
 	while ((r = inline_next(data, end, &pos, &word)) == INLINE_WORD)
-		argv_push(p, word);
+		argv_push(p, (struct resp_arg){ .offset = word.offset, .len = word.len });
 	if (r == INLINE_UNBALANCED)
 		return fail(p, "unbalanced quotes in request");
 	line_done(p, end + 1);

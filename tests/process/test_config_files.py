@@ -38,7 +38,7 @@ def test_configuration_is_read_and_rewritten(make_cluster, bom, newline):
 @encodings
 def test_acl_file(make_cluster, tmp_path, bom, newline):
     path = tmp_path / "users.acl"
-    path.write_text(bom + newline.join(["# users", "user bob on +ping >builder", "", " \tuser default off"]))
+    path.write_text(bom + newline.join(["# users", "user  bob\ton +ping alldbs (alldbs +get) >builder", "", " \tuser default off"]))
     node = make_cluster(aclfile=path)
     assert node.client(username="bob", password="builder").ping()
     with pytest.raises(redis.AuthenticationError):
@@ -48,20 +48,34 @@ def test_acl_file(make_cluster, tmp_path, bom, newline):
 @pytest.mark.parametrize("text, message", [
     ("[server] requirepass = hunter", ":1: text after [section]"),
     ("\ufeff [server]requirepass = hunter", ":1: text after [section]"),
-    ("#\r#\r\n#\nrequirepass hunter==", ":4: expected '=' after requirepass"),
-    ("requirepass\thunter:2", ":1: expected '=' after requirepass"),
+    ("#\r#\r\n[server]\nrequirepass hunter==", ":4: expected '=' after requirepass"),
+    ("hz = 9\nrequirepass\thunter:2", ":2: expected '=' after requirepass"),
     ("requirepass\u00a0hunter=2", ":1: expected '=' after requirepass"),
-    ("user bob on >hunter ~app:*", ":1: expected '=' after user"),
+    ("hz = 9\nuser bob on >hunter ~app:*", ":2: expected '=' after user"),
     ("requirepas hunter=2", ":1: unknown setting 'requirepas'"),
     ("requirepas = hunter", ":1: unknown setting 'requirepas'"),
-    ("requirepass hunter", ":1: neither"),
+    ("hz = 9\nrequirepass hunter", ":2: neither"),
     ("requirepass =\n  hunter=two", ":2: unknown setting"),
     ("user = bob on\n  >hunter ~app:*", ":2: unknown setting"),
     ("hunter==", ":1: unknown setting"),
     ("hz = 10 requirepass = hunter", ":1: bad value '10...' for hz"),
     ("hz = 10requirepass=hunter", ":1: bad value"),
     ("bind = 127.0.0.1 requirepass=hunter", ":1: bad value"),
-    ("user = bob on hunter", ":1: Syntax error"),
+    ("user = bob on hunter", ":1: Syntax error (rule 2)"),
+    ("#\nuser = bob on >hunter +get +nosuch", ":2: Unknown command or category name in ACL (rule 4, '+nosuch')"),
+    ("user = bob on (+get >hunter", ":1: Unmatched parenthesis in acl selector (rule 2, '(+get')"),
+    ("user = bob on >hunter db=1,2", "per database are not supported; use key patterns (rule 3, 'db=1,2')"),
+    ("user = bob on >hunter # admin", "(rule 3; a comment must be on its own line)"),
+    ("requirepass hunter two", ":1: requirepass takes one argument"),
+    ("requirepass hunter # production", ":1: requirepass: a comment must be on its own line"),
+    ("requirepass 'hunter", ":1: unbalanced quotes"),
+    ('requirepass "hunter\\x00"', ":1: an argument has a NUL byte"),
+    ("hz 9\nrequirepass = hunter", ":2: this line is INI"),
+    ("hz 9\nrequirepass=hunter", ":2: this line is INI"),
+    ("hz 9\nrequirepass\nhunter", ":3: unknown setting"),
+    ("masterauth a\nhunter b", ":2: unknown setting"),
+    ("hz 9\n\nuser bob on hunter", "c:3: Syntax error (rule 2)"),
+    ("rename-command CONFIG hunter", ":1: rename-command: not supported; deny the command with an ACL rule"),
     ("user = default\u00a0on\u00a0>hunter", ":1: rules are separated by no-break spaces"),
 ])
 def test_a_malformed_line_is_refused_without_its_password(check, text, message):
@@ -97,5 +111,5 @@ def test_a_doubtful_password_warns(check, text, warning):
 
 
 def test_a_quoted_value_does_not_warn(check):
-    code, output = check('requirepass = "a # b"')
+    code, output = check('requirepass = "a # b"\nmaxmemory = "1gb"\nuser = "bob on +ping"')
     assert code == 0 and "comment" not in output

@@ -386,7 +386,8 @@ START_TEST(options)
 	ck_assert_str_eq(s.dir, "/x");
 	ck_assert_int_eq(option("--config", "x"), 0);
 	ck_assert_int_eq(option("--ports", "1"), 0);
-	ck_assert_int_eq(option("--hz", "1"), 0);
+	ck_assert_int_eq(option("--hz", "1"), 2);
+	ck_assert_int_eq(s.hz, 1);
 	ck_assert_int_eq(option("port", "1"), 0);
 	ck_assert_int_eq(option("--port", NULL), -1);
 	ck_assert_str_eq(reason, "--port needs a value");

@@ -61,7 +61,7 @@ START_TEST(test_files)
 	ck_assert_str_eq(
 		terminated(&errors),
 		"f:2: should start with user keyword followed by the username. "
-		"f:3: Syntax error. WARNING: Duplicate user 'a' found on line 4. "
+		"f:3: Syntax error (rule 1). WARNING: Duplicate user 'a' found on line 4. "
 		"WARNING: ACL errors detected, no change to the previously active ACL rules was "
 		"performed");
 }

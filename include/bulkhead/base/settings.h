@@ -127,7 +127,7 @@ enum settings_flag {
 	SETTING_SENSITIVE = 1 << 3, /* a secret: never logged, sent only to roles that need it */
 	SETTING_AUTO = 1 << 4,      /* takes "auto": computed by settings_resolve() */
 	SETTING_POWER_OF_TWO = 1 << 5,
-	SETTING_OPTION = 1 << 6, /* has a command line option --name of its own */
+	SETTING_OPTION = 1 << 6, /* a common option, which --help marks */
 };
 
 /* Which roles act on a setting; a set of bits. */
@@ -182,14 +182,16 @@ void settings_resolve(struct settings *s);
  */
 bool settings_parse_text(struct settings *s, const char *source, const char *text, size_t len,
 			 struct buf *errors);
-/* Users are no settings: lines "user = NAME RULES" go to `users` as "user NAME RULES", each at the
- * number that it has in the file. */
+/* The file may also have the syntax of redis.conf. Users are no settings: their lines go to `users`
+ * as "user NAME RULES", each at the number that it has in the file, or after a line that has
+ * SETTINGS_ORIGIN_MARK, that number, a space and the file's path. */
+#define SETTINGS_ORIGIN_MARK "#line "
 bool settings_parse_file(struct settings *s, const char *path, struct buf *users,
 			 struct buf *errors);
 
 /*
- * Applies the setting option at argv[i], if it is one: --set NAME=VALUE, --NAME VALUE for rows with
- * SETTING_OPTION, each also as --option=value. Returns how many elements it took, 0 if it is no
+ * Applies the setting option at argv[i], if it is one: --set NAME=VALUE, --NAME VALUE... as in
+ * redis-server, each also as --option=value. Returns how many elements it took, 0 if it is no
  * setting option, -1 with a reason in `reason`. With s == NULL it only tells how many it would
  * take, so that a program can look for its own options (--config) first.
  */

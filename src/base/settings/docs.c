@@ -182,6 +182,8 @@ static const char *const format_paragraphs[] = {
 	"Each line is a [section], NAME = VALUE, or a comment starting with # or ;. "
 	"Comments must be on their own line, because a value extends to the end of the "
 	"line. Double quotes preserve leading and trailing spaces.",
+	"A file whose first setting has no equals sign is read in the syntax of redis.conf "
+	"instead, with include and user lines.",
 	"Sizes take a unit: 1k is 1000 bytes and 1kb is 1024; likewise m, mb, g and gb. "
 	"The value auto is computed from the CPUs and memory of the machine.",
 	"An invalid file stops startup with exit status 78; validate it with bulkheadd "
@@ -295,7 +297,7 @@ static void put_help_setting(FILE *out, const struct settings_row *row)
 void settings_print_help(FILE *out)
 {
 	fputs("Settings and their defaults, for the configuration file or --set NAME=VALUE.\n"
-	      "Those shown with -- are also options: --port=7000 or --port 7000.\n",
+	      "Each is also an option: --port=7000 or --port 7000. Common ones show the --.\n",
 	      out);
 	for (int id = 0; id < SETTINGS_COUNT; id++) {
 		if (starts_section(id))

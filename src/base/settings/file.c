@@ -4,7 +4,7 @@
  *
  * Two things differ from what inih does by default, so that any value can be written: a comment has
  * a line of its own (a ';' behind a value belongs to the value), and a value never continues on the
- * next line. A string may stand in double quotes, which keeps blanks at its ends; between the outer
+ * next line. A value may stand in double quotes, which keeps blanks at its ends; between the outer
  * quotes nothing is special.
  *
  * A malformed line can have a password anywhere in it, so errors quote at most one word of a name
@@ -27,23 +27,7 @@
 #define LINE_MAX_BYTES SETTINGS_LINE_MAX
 #define BLANKS " \t\v\f"
 
-struct parse {
-	struct settings *s;
-	const char *source;
-	const char *pos, *end;
-	int line;                    /* the one handed to inih last, from 1 */
-	int line_of[SETTINGS_COUNT]; /* where a setting was set; 0 not yet */
-	struct buf *errors;
-	int error_count;
-	struct buf *users; /* or NULL */
-	int user_lines;    /* in it */
-	int after_secret;  /* the line after the last one that may hold a password */
-};
-
-static void report(struct parse *p, int line, const char *fmt, ...)
-	__attribute__((format(printf, 3, 4)));
-
-static void report(struct parse *p, int line, const char *fmt, ...)
+void settings_report(struct settings_parse *p, const char *fmt, ...)
 {
 	char reason[SETTINGS_REASON_MAX + SETTINGS_ADDR_LEN_MAX * 2];
 	va_list ap;
@@ -54,7 +38,7 @@ static void report(struct parse *p, int line, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(reason, sizeof(reason), fmt, ap);
 	va_end(ap);
-	buf_printf(p->errors, "%s:%d: %s\n", p->source, line, reason);
+	buf_printf(p->errors, "%s:%d: %s\n", p->source, p->line, reason);
 }
 
 /* inih would ignore whatever follows "[section]". Only a comment is allowed there. */
@@ -72,7 +56,7 @@ static bool has_text_after_section(const char *line)
  */
 static char *next_line(char *dst, int dst_bytes, void *arg)
 {
-	struct parse *p = arg;
+	struct settings_parse *p = arg;
 	struct text_line line;
 	size_t n;
 
@@ -81,25 +65,25 @@ static char *next_line(char *dst, int dst_bytes, void *arg)
 	n = line.len;
 	p->line++;
 	if (n + 2 > (size_t)dst_bytes) {
-		report(p, p->line, "line is longer than %d bytes", dst_bytes - 2);
+		settings_report(p, "line is longer than %d bytes", dst_bytes - 2);
 		n = 0;
 	} else if (memchr(line.start, '\0', n)) {
-		report(p, p->line, "line has a NUL byte");
+		settings_report(p, "line has a NUL byte");
 		n = 0;
 	}
 	memcpy(dst, line.start, n);
 	memcpy(dst + n, "\n", 2);
 	if (has_text_after_section(dst))
-		report(p, p->line, "text after [section]; put each setting on its own line");
+		settings_report(p, "text after [section]; put each setting on its own line");
 	return dst;
 }
 
-/* Copies a string value without its outer quotes, if it has them. */
-static void unquote(const struct settings_row *row, const char *value, char dst[LINE_MAX_BYTES])
+/* Copies a value without its outer quotes, if it has them. */
+static void unquote(const char *value, char dst[LINE_MAX_BYTES])
 {
 	size_t len = strlen(value);
 
-	if (row->kind == KIND_STRING && len >= 2 && value[0] == '"' && value[len - 1] == '"') {
+	if (len >= 2 && value[0] == '"' && value[len - 1] == '"') {
 		value++;
 		len -= 2;
 	}
@@ -108,11 +92,11 @@ static void unquote(const struct settings_row *row, const char *value, char dst[
 }
 
 /* So that the line keeps its number. */
-static void take_user(struct parse *p, const char *section, const char *value)
+static void take_user(struct settings_parse *p, const char *section, const char *value)
 {
 	if (section[0] != '\0' && strcasecmp(section, SETTINGS_USERS_SECTION) != 0)
-		report(p, p->line, "setting 'user' belongs in section [%s], not [%s]",
-		       SETTINGS_USERS_SECTION, section);
+		settings_report(p, "setting 'user' belongs in section [%s], not [%s]",
+				SETTINGS_USERS_SECTION, section);
 	if (!p->users)
 		return;
 	for (; p->user_lines < p->line - 1; p->user_lines++)
@@ -122,7 +106,7 @@ static void take_user(struct parse *p, const char *section, const char *value)
 }
 
 /* `name` is whatever precedes the first '=' or ':', which may lie inside a password. */
-static void report_unknown(struct parse *p, const char *name, const char *value)
+void settings_report_unknown(struct settings_parse *p, const char *name, const char *value)
 {
 	size_t word = settings_name_len(name);
 	bool is_known = settings_find(name, word) >= 0 ||
@@ -132,28 +116,28 @@ static void report_unknown(struct parse *p, const char *name, const char *value)
 			(name[word] == '\0' || strchr(BLANKS, name[word]));
 
 	if (is_known)
-		report(p, p->line, "expected '=' after %.*s", (int)word, name);
+		settings_report(p, "expected '=' after %.*s", (int)word, name);
 	else if (is_plain && !is_base64 && p->line != p->after_secret)
-		report(p, p->line, "unknown setting '%.*s'", (int)word, name);
+		settings_report(p, "unknown setting '%.*s'", (int)word, name);
 	else
-		report(p, p->line, "unknown setting (not shown: it may be part of a password)");
+		settings_report(p, "unknown setting (not shown: it may be part of a password)");
 }
 
-static void report_bad_value(struct parse *p, const struct settings_row *row, const char *value,
-			     const char *reason)
+void settings_report_bad_value(struct settings_parse *p, const struct settings_row *row,
+			       const char *value, const char *reason)
 {
 	size_t word = strcspn(value, BLANKS "=:");
 	int shown = word < 64 ? (int)word : 64;
 
 	if (row->flags & SETTING_SENSITIVE)
-		report(p, p->line, "bad value for %s: %s", row->name, reason);
+		settings_report(p, "bad value for %s: %s", row->name, reason);
 	else
-		report(p, p->line, "bad value '%.*s%s' for %s: %s", shown, value,
-		       value[shown] ? "..." : "", row->name, reason);
+		settings_report(p, "bad value '%.*s%s' for %s: %s", shown, value,
+				value[shown] ? "..." : "", row->name, reason);
 }
 
 /* Valid, but probably not what was meant. A value in quotes is taken as intended. */
-static void warn_about_value(const struct parse *p, const char *name, const char *value)
+static void warn_about_value(const struct settings_parse *p, const char *name, const char *value)
 {
 	if (value[0] == '"' && value[strlen(value) - 1] == '"')
 		return;
@@ -170,28 +154,29 @@ static void warn_about_value(const struct parse *p, const char *name, const char
 /* Called by inih for every "name = value". Returns 1: errors are reported here, not by inih. */
 static int take_pair(void *arg, const char *section, const char *name, const char *value)
 {
-	struct parse *p = arg;
+	struct settings_parse *p = arg;
 	int id = settings_find(name, strlen(name));
 	const struct settings_row *row = &settings_rows[id < 0 ? 0 : id];
 	char reason[SETTINGS_REASON_MAX], plain[LINE_MAX_BYTES];
 
 	if (strcasecmp(name, "user") == 0) {
-		take_user(p, section, value);
+		unquote(value, plain);
+		take_user(p, section, plain);
 		p->after_secret = p->line + 1;
 	} else if (id < 0) {
-		report_unknown(p, name, value);
+		settings_report_unknown(p, name, value);
 	} else if (section[0] != '\0' && strcasecmp(section, row->section) != 0) {
-		report(p, p->line, "setting '%s' belongs in section [%s], not [%s]", name,
-		       row->section, section);
+		settings_report(p, "setting '%s' belongs in section [%s], not [%s]", name,
+				row->section, section);
 	} else if (p->line_of[id] != 0) {
-		report(p, p->line, "setting '%s' was already set in line %d", name, p->line_of[id]);
+		settings_report(p, "setting '%s' was already set in line %d", name, p->line_of[id]);
 	} else {
 		p->line_of[id] = p->line;
 		if (p->users) /* a file, not a message between processes */
 			warn_about_value(p, row->name, value);
-		unquote(row, value, plain);
+		unquote(value, plain);
 		if (!settings_set_row(p->s, (enum settings_id)id, plain, reason))
-			report_bad_value(p, row, plain, reason);
+			settings_report_bad_value(p, row, plain, reason);
 	}
 	if (id >= 0 && (row->flags & SETTING_SENSITIVE))
 		p->after_secret = p->line + 1;
@@ -209,65 +194,86 @@ static void configure_inih(void)
 	ini_max_line = LINE_MAX_BYTES; /* 200 by default */
 }
 
-static bool parse_text(struct settings *s, const char *source, const char *text, size_t len,
-		       struct buf *users, struct buf *errors)
+static void parse_ini(struct settings_parse *p, const char *text, size_t len)
 {
-	struct settings next = *s;
-	struct parse p = {
-		.s = &next,
-		.source = source,
-		.pos = text,
-		.end = len > 0 ? text + len : text,
-		.errors = errors,
-		.users = users,
-	};
 	int bad_line;
 
+	p->pos = text;
+	p->end = len > 0 ? text + len : text;
 	configure_inih();
-	bad_line = ini_parse_stream(next_line, &p, take_pair, &p);
-	if (bad_line > 0)
-		report(&p, bad_line, "neither [section] nor name = value nor a comment");
-	else if (bad_line < 0)
-		report(&p, p.line, "out of memory");
-	if (p.error_count > SETTINGS_ERRORS_MAX)
-		buf_printf(errors, "%s: %d more errors\n", source,
-			   p.error_count - SETTINGS_ERRORS_MAX);
-	if (p.error_count == 0)
+	bad_line = ini_parse_stream(next_line, p, take_pair, p);
+	if (bad_line > 0) {
+		p->line = bad_line;
+		settings_report(p, "neither [section] nor name = value nor a comment");
+	} else if (bad_line < 0) {
+		settings_report(p, "out of memory");
+	}
+}
+
+/* Runs `parse` on a copy of p->s, which replaces it only if there was no error. */
+static bool parse_text(struct settings_parse *p,
+		       void (*parse)(struct settings_parse *p, const char *text, size_t len),
+		       const char *text, size_t len)
+{
+	struct settings *s = p->s, next = *s;
+
+	p->s = &next;
+	parse(p, text, len);
+	p->s = s;
+	if (p->error_count > SETTINGS_ERRORS_MAX)
+		buf_printf(p->errors, "%s: %d more errors\n", p->source,
+			   p->error_count - SETTINGS_ERRORS_MAX);
+	if (p->error_count == 0)
 		*s = next;
 	settings_wipe(&next);
-	return p.error_count == 0;
+	return p->error_count == 0;
 }
 
 bool settings_parse_text(struct settings *s, const char *source, const char *text, size_t len,
 			 struct buf *errors)
 {
-	return parse_text(s, source, text, len, NULL, errors);
+	struct settings_parse p = { .s = s, .source = source, .errors = errors };
+
+	return parse_text(&p, parse_ini, text, len);
+}
+
+bool settings_read_file(const char *path, struct buf *text, char reason[SETTINGS_REASON_MAX])
+{
+	struct stat st;
+	int error;
+
+	/* A pipe could be read once, but SIGHUP reads again, and CONFIG REWRITE writes. */
+	if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
+		return settings_refuse(reason, "is not a regular file");
+	error = io_read_file(path, SETTINGS_FILE_MAX, text);
+	if (error != 0)
+		return settings_refuse(reason, "cannot be read: %s", strerror(-error));
+	return !lines_are_utf16(text->data, text->len) ||
+	       settings_refuse(reason, "is encoded in UTF-16; save it as UTF-8");
+}
+
+void settings_wipe_buf(struct buf *text)
+{
+	if (text->len > 0)
+		explicit_bzero(text->data, text->len);
+	buf_free(text);
 }
 
 bool settings_parse_file(struct settings *s, const char *path, struct buf *users,
 			 struct buf *errors)
 {
-	struct stat st;
-	struct buf text;
-	int error;
+	struct settings_parse p = { .s = s, .source = path, .errors = errors, .users = users };
+	char reason[SETTINGS_REASON_MAX];
+	struct buf text = { 0 };
 	bool is_good = false;
 
-	/* A pipe could be read once, but SIGHUP reads again, and CONFIG REWRITE writes. */
-	if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
-		buf_printf(errors, "%s: is not a regular file\n", path);
-		return false;
-	}
-	buf_init(&text);
-	error = io_read_file(path, SETTINGS_FILE_MAX, &text);
-	if (error != 0)
-		buf_printf(errors, "%s: cannot be read: %s\n", path, strerror(-error));
-	else if (lines_are_utf16(text.data, text.len))
-		buf_printf(errors, "%s: is encoded in UTF-16; save it as UTF-8\n", path);
+	if (!settings_read_file(path, &text, reason))
+		buf_printf(errors, "%s: %s\n", path, reason);
+	else if (settings_is_redis_syntax(text.data, text.len))
+		is_good = parse_text(&p, settings_parse_redis, text.data, text.len);
 	else
-		is_good = parse_text(s, path, text.data, text.len, users, errors);
-	if (text.len > 0)
-		explicit_bzero(text.data, text.len);
-	buf_free(&text);
+		is_good = parse_text(&p, parse_ini, text.data, text.len);
+	settings_wipe_buf(&text);
 	return is_good;
 }
 

@@ -103,7 +103,10 @@ bool settings_rewrite_file(const struct settings *s, const struct buf *users, co
 	buf_init(&old);
 	buf_init(&text);
 	error = io_read_file(real, SETTINGS_FILE_MAX, &old);
-	is_good = error == 0 && rewrite(s, users, &old, &text, reason);
+	if (error == 0 && settings_is_redis_syntax(old.data, old.len))
+		is_good = settings_rewrite_redis(s, users, path, &old, &text, reason);
+	else
+		is_good = error == 0 && rewrite(s, users, &old, &text, reason);
 	if (is_good && (old.len != text.len || memcmp(old.data, text.data, old.len) != 0))
 		error = replace_file(real, &text);
 	if (error != 0)

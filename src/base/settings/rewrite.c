@@ -97,11 +97,11 @@ static void survey(struct rewrite *rw, const char *text, const char *end)
 	}
 }
 
-static bool is_unchanged(const struct rewrite *rw, int id)
+bool settings_mean_the_same(const struct settings *a, const struct settings *b, enum settings_id id)
 {
-	if (rw->s->is_auto[id] || rw->file.is_auto[id])
-		return rw->s->is_auto[id] && rw->file.is_auto[id];
-	return settings_equal(rw->s, &rw->file, (enum settings_id)id);
+	if (a->is_auto[id] || b->is_auto[id])
+		return a->is_auto[id] && b->is_auto[id];
+	return settings_equal(a, b, id);
 }
 
 /* Settings that are computed are written only if the file already said so. */
@@ -145,7 +145,7 @@ static void put_line(struct rewrite *rw, const struct text_line *line)
 	int id = setting_of(line);
 	const char *line_end = line->start + line->len;
 
-	if (id < 0 || is_unchanged(rw, id)) {
+	if (id < 0 || settings_mean_the_same(rw->s, &rw->file, (enum settings_id)id)) {
 		buf_append(rw->out, line->start, (size_t)(line->next - line->start));
 		return;
 	}

@@ -105,6 +105,62 @@ bool settings_set_row(struct settings *s, enum settings_id id, const char *value
 /* Appends "name = value" without a line end, in a form that the parser reads back exactly. */
 void settings_format_line(const struct settings *s, enum settings_id id, struct buf *out);
 
+/* Like settings_equal(), but "auto" equals only "auto". */
+bool settings_mean_the_same(const struct settings *a, const struct settings *b,
+			    enum settings_id id);
+
+/* The state of reading a file, in either syntax. */
+struct settings_parse {
+	struct settings *s;
+	const char *source;
+	int line; /* the current one, from 1 */
+	struct buf *errors;
+	int error_count;
+	struct buf *users; /* or NULL */
+	int after_secret;  /* the line after the last one that may hold a password */
+	/* INI only */
+	const char *pos, *end;
+	int line_of[SETTINGS_COUNT]; /* where a setting was set; 0 not yet */
+	int user_lines;              /* in `users` */
+};
+
+/* Each adds an error about the current line. */
+void settings_report(struct settings_parse *p, const char *fmt, ...)
+	__attribute__((format(printf, 2, 3)));
+void settings_report_unknown(struct settings_parse *p, const char *name, const char *value);
+void settings_report_bad_value(struct settings_parse *p, const struct settings_row *row,
+			       const char *value, const char *reason);
+
+bool settings_read_file(const char *path, struct buf *text, char reason[SETTINGS_REASON_MAX]);
+/* Overwrites and frees text that may hold a secret. */
+void settings_wipe_buf(struct buf *text);
+
+/* directives.c: what a name in redis.conf or on the command line stands for. */
+struct settings_directive {
+	int id;                  /* of the setting; -1: there is none, and it has no effect */
+	bool takes_words;        /* several arguments, which are joined by spaces */
+	const char *harmless;    /* the only value that is accepted, if it has an alternative */
+	const char *alternative; /* NULL: any value is accepted */
+};
+
+bool settings_directive_find(const char *name, size_t len, struct settings_directive *ret);
+/* With `is_repeated`, save points are added to the earlier ones. */
+bool settings_directive_apply(struct settings *s, const struct settings_directive *d,
+			      const char *value, bool is_repeated,
+			      char reason[SETTINGS_REASON_MAX]);
+
+/* redis-file.c. The first line that is no comment decides the syntax. */
+struct text_line;
+bool settings_is_redis_syntax(const char *text, size_t len);
+void settings_parse_redis(struct settings_parse *p, const char *text, size_t len);
+/* Returns the length of the line's first word, which *ret points to; 0 for a comment. */
+size_t settings_redis_name(const struct text_line *line, const char **ret);
+
+/* rewrite-redis.c: settings_rewrite() and settings_rewrite_users() for such a file. */
+bool settings_rewrite_redis(const struct settings *s, const struct buf *users, const char *path,
+			    const struct buf *text, struct buf *out,
+			    char reason[SETTINGS_REASON_MAX]);
+
 /* Copies the first line of `errors` into `reason`. */
 void settings_first_error(const struct buf *errors, char reason[SETTINGS_REASON_MAX]);
 

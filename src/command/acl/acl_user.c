@@ -138,7 +138,7 @@ static const char *apply_to_selector(struct acl_selector *s, const struct arg *a
 		return apply_channel(s, rule, a->len);
 	else if (a->len > 0 && (*rule == '+' || *rule == '-'))
 		return acl_rule_apply(s, rule, a->len);
-	else
+	else if (!acl_arg_is(a, "alldbs")) /* Valkey's; here every user has all databases */
 		return SYNTAX;
 	return NULL;
 }

@@ -20,12 +20,13 @@
 
 static _Noreturn void print_help(void)
 {
-	printf("usage: bulkheadd [OPTION]...\n"
+	printf("usage: bulkheadd [FILE] [OPTION]...\n"
 	       "\n"
 	       "Runs a Bulkhead node in the foreground: one supervisor, its proxies, and one\n"
 	       "worker per shard.\n"
 	       "\n"
-	       "  --config FILE          read this configuration file\n"
+	       "  --config FILE          read this configuration file, INI or redis.conf; the\n"
+	       "                         same as FILE\n"
 	       "  --check                validate the configuration and exit\n"
 	       "  --help                 print this text and exit\n"
 	       "  --version              print version and ABI and exit\n"
@@ -110,10 +111,14 @@ void options_parse(struct options *options, int argc, char *const *argv)
 			upgrade_check_begin();
 			continue;
 		}
-		value = option_value("--config", argc, argv, &i);
+		/* Later, a stray word is more likely part of a password than a file's name. */
+		if (argv[i][0] != '-' && i == 1 + options->is_check_only)
+			value = argv[i];
+		else
+			value = option_value("--config", argc, argv, &i);
 		if (value) {
 			if (options->config_path)
-				fatal(EX_USAGE, "option --config may be given once");
+				fatal(EX_USAGE, "only one configuration file may be given");
 			options->config_path = absolute_path(value);
 			continue;
 		}

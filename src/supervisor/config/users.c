@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
@@ -17,7 +18,7 @@
 #define NOT_DONE \
 	"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
 
-enum { USER_LEN = sizeof(USER) - 1, ERRORS_MAX = 4096 };
+enum { USER_LEN = sizeof(USER) - 1, ERRORS_MAX = 4096, RULE_SHOWN_MAX = 64 };
 
 static const struct arg default_name = { (const uint8_t *)"default", 7 };
 
@@ -219,6 +220,7 @@ struct entry {
 
 struct load {
 	const char *source;
+	char included[PATH_MAX];
 	bool opens_channels;
 	struct entry *at;
 	size_t count;
@@ -231,40 +233,95 @@ static void blame(struct load *l, int number, const char *why)
 		buf_printf(l->errors, "%s:%d: %s. ", l->source, number, why);
 }
 
-/* "user NAME RULES" */
-static void take_line(struct load *l, int number, const char *line, size_t len)
+/* Returns the number of words in `words`, which has room for len / 2 + 1. */
+static uint32_t split(const char *line, size_t len, struct arg *words)
 {
-	const char *end = line + len, *name, *blank;
+	uint32_t n = 0;
+
+	for (size_t at = 0, begin = 0; at <= len; at++) {
+		if (at < len && line[at] != ' ' && line[at] != '\t')
+			continue;
+		if (at > begin)
+			words[n++] = (struct arg){ (const uint8_t *)line + begin,
+						   (uint32_t)(at - begin) };
+		begin = at + 1;
+	}
+	return n;
+}
+
+/* A mistyped password is an invalid rule too, so only rules about permissions are quoted. */
+static void blame_rule(struct load *l, int number, const char *why, uint32_t index,
+		       const struct arg *rule)
+{
+	const char *text = (const char *)rule->ptr;
+	const bool is_database = (rule->len > 3 && strncasecmp(text, "db=", 3) == 0) ||
+				 (rule->len == 8 && strncasecmp(text, "resetdbs", 8) == 0);
+	char message[SETTINGS_REASON_MAX];
+
+	if (is_database)
+		why = "Permissions per database are not supported; use key patterns";
+	if (is_database || memchr("+-~%&(", text[0], 6))
+		snprintf(message, sizeof(message), "%s (rule %u, '%.*s')", why, index + 1,
+			 rule->len < RULE_SHOWN_MAX ? (int)rule->len : RULE_SHOWN_MAX, text);
+	else if (text[0] == '#' && rule->len < RULE_SHOWN_MAX / 2)
+		snprintf(message, sizeof(message),
+			 "%s (rule %u; a comment must be on its own line)", why, index + 1);
+	else
+		snprintf(message, sizeof(message), "%s (rule %u)", why, index + 1);
+	blame(l, number, message);
+}
+
+/* Applies one rule or selector at a time, to know which one is invalid. */
+static bool apply_rules(struct load *l, int number, struct acl_user *u, uint32_t n,
+			const struct arg *rules)
+{
+	for (uint32_t first = 0, last; first < n; first = last + 1) {
+		const char *why;
+
+		last = first;
+		while (rules[first].ptr[0] == '(' && last + 1 < n &&
+		       rules[last].ptr[rules[last].len - 1] != ')')
+			last++;
+		why = acl_user_apply(u, last + 1 - first, rules + first, l->opens_channels, NULL);
+		if (why) {
+			blame_rule(l, number, why, first, &rules[first]);
+			return false;
+		}
+	}
+	return true;
+}
+
+static bool has_no_break_space(const struct arg *word)
+{
+	return memmem(word->ptr, word->len, LINES_NO_BREAK_SPACE, 2) != NULL;
+}
+
+/* "user NAME RULES" */
+static void take_words(struct load *l, int number, uint32_t n, const struct arg *words)
+{
 	struct acl_user u;
 	struct entry e = { .number = number };
 	const char *why;
 
-	while (end > line && strchr(" \t\r", end[-1]))
-		end--;
-	while (line < end && (*line == ' ' || *line == '\t'))
-		line++;
-	if (end == line || *line == '#')
-		return;
-	name = end - line > USER_LEN && memcmp(line, USER, USER_LEN) == 0 ? line + USER_LEN : end;
-	blank = memchr(name, ' ', (size_t)(end - name));
-	blank = blank ? blank : end;
-	e.name = (struct arg){ (const uint8_t *)name, (uint32_t)(blank - name) };
-	if (!is_name(&e.name)) {
-		blame(l, number, "should start with user keyword followed by the username");
-		return;
-	}
-	if (blank == end && memmem(name, e.name.len, LINES_NO_BREAK_SPACE, 2)) {
+	if (has_no_break_space(&words[0]) || (n == 2 && has_no_break_space(&words[1]))) {
 		blame(l, number,
 		      "rules are separated by no-break spaces (U+00A0); use plain spaces");
 		return;
 	}
+	if (n < 2 || words[0].len != USER_LEN - 1 ||
+	    strncasecmp((const char *)words[0].ptr, USER, USER_LEN - 1) != 0 ||
+	    !is_name(&words[1])) {
+		blame(l, number, "should start with user keyword followed by the username");
+		return;
+	}
+	e.name = words[1];
 	acl_user_init(&u, l->opens_channels);
-	why = acl_user_parse(&u, blank, (size_t)(end - blank), l->opens_channels);
-	if (!why)
-		why = put_line(&e.line, &e.name, &u);
+	if (!apply_rules(l, number, &u, n - 2, words + 2)) {
+		acl_user_free(&u);
+		return;
+	}
+	why = l->count == ACL_USERS_MAX ? TOO_MANY : put_line(&e.line, &e.name, &u);
 	acl_user_free(&u);
-	if (!why && l->count == ACL_USERS_MAX)
-		why = TOO_MANY;
 	if (why) {
 		blame(l, number, why);
 		buf_free(&e.line);
@@ -275,7 +332,30 @@ static void take_line(struct load *l, int number, const char *line, size_t len)
 	l->at[l->count++] = e;
 }
 
-static void take_lines(struct load *l, const struct buf *text)
+static void take_line(struct load *l, int number, const struct text_line *line)
+{
+	struct arg *words = mem_alloc((line->len / 2 + 1) * sizeof(*words));
+	const uint32_t n = split(line->start, line->len, words);
+
+	if (n > 0 && words[0].ptr[0] != '#')
+		take_words(l, number, n, words);
+	mem_free(words);
+}
+
+/* Returns the number of the next line, and notes its file. See settings_parse_file(). */
+static int take_origin(struct load *l, const struct text_line *line)
+{
+	char *path;
+	const long number = strtol(line->start + strlen(SETTINGS_ORIGIN_MARK), &path, 10);
+
+	path++;
+	snprintf(l->included, sizeof(l->included), "%.*s", (int)(line->start + line->len - path),
+		 path);
+	l->source = l->included;
+	return (int)number;
+}
+
+static void take_lines(struct load *l, const struct buf *text, bool is_acl_file)
 {
 	const char *at = text->data + lines_bom_len(text->data, text->len);
 	struct text_line line;
@@ -284,8 +364,12 @@ static void take_lines(struct load *l, const struct buf *text)
 		blame(l, 1, "the file is encoded in UTF-16; save it as UTF-8");
 		return;
 	}
-	for (int number = 1; lines_next(&at, text->data + text->len, &line); number++)
-		take_line(l, number, line.start, line.len);
+	for (int number = 1; lines_next(&at, text->data + text->len, &line); number++) {
+		if (!is_acl_file && line.len > 0 && line.start[0] == SETTINGS_ORIGIN_MARK[0])
+			number = take_origin(l, &line) - 1;
+		else
+			take_line(l, number, &line);
+	}
 }
 
 static int by_name(const void *a, const void *b)
@@ -352,13 +436,13 @@ bool users_load(const struct settings *s, const char *source, const struct buf *
 	struct buf text = { 0 };
 	const char *why;
 
-	take_lines(&l, lines);
+	take_lines(&l, lines, false);
 	if (s->aclfile[0] && (l.count > 0 || errors->len > 0)) {
 		buf_clear(errors);
 		buf_append_str(errors, "users are defined in the configuration file and in an ACL "
 				       "file (aclfile): use one of the two");
 	} else if (!s->aclfile[0] || read_acl_file(s->aclfile, dir, &text, errors)) {
-		take_lines(&l, &text);
+		take_lines(&l, &text, true);
 		put_all(&l, out);
 		if (errors->len > 0)
 			buf_append_str(errors, NOT_DONE);

@@ -6,7 +6,7 @@
  * rules of Redis, with one difference: a NUL is a byte like any other here, while Redis never finds
  * the end of a line that contains one.
  */
-#include "inline-local.h"
+#include "bulkhead/base/inline.h"
 
 #include <stdbool.h>
 
@@ -92,7 +92,7 @@ static bool unquote(char *data, size_t end, size_t *from, size_t *to)
 	return true;
 }
 
-enum inline_word inline_next(char *data, size_t end, size_t *pos, struct resp_arg *word)
+enum inline_word inline_next(char *data, size_t end, size_t *pos, struct inline_span *word)
 {
 	size_t i = *pos, w;
 

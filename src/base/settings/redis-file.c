@@ -1,0 +1,327 @@
+/*
+ * Configuration files in the syntax of redis.conf: a directive and its arguments on each line,
+ * quoted as in inline commands. A later line overrides an earlier one, and `include` reads other
+ * files. As in file.c, errors quote nothing that may be a password.
+ */
+#include "settings-local.h"
+
+#include <glob.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/inline.h"
+#include "bulkhead/base/lines.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/num.h"
+
+/* Redis saves at these points unless its file has others. */
+#define REDIS_SAVE_POINTS "3600 1 300 100 60 10000"
+
+enum { INCLUDE_DEPTH_MAX = 8, INCLUDED_FILES_MAX = 256, NOTICE_BYTES_MAX = 1500 };
+
+struct redis_parse {
+	struct settings_parse *p;
+	struct buf ignored; /* names, for the notice */
+	bool has_save;
+	int depth, files;
+};
+
+/* A line's words, one after the other, each terminated. */
+struct words {
+	struct buf text;
+	int count;
+};
+
+static void parse_lines(struct redis_parse *r, const char *text, size_t len);
+
+static const char *next_word(const char *word)
+{
+	return word + strlen(word) + 1;
+}
+
+static const char *skip_blanks(const char *p, const char *end)
+{
+	while (p < end && (*p == ' ' || *p == '\t' || *p == '\v' || *p == '\f'))
+		p++;
+	return p;
+}
+
+size_t settings_redis_name(const struct text_line *line, const char **ret)
+{
+	const char *end = line->start + line->len, *name = skip_blanks(line->start, end), *p = name;
+
+	while (p < end && skip_blanks(p, end) == p)
+		p++;
+	*ret = name;
+	return name < end && *name == '#' ? 0 : (size_t)(p - name);
+}
+
+bool settings_is_redis_syntax(const char *text, size_t len)
+{
+	const char *pos, *name, *rest, *end;
+	struct text_line line;
+	size_t n;
+
+	if (len == 0)
+		return false;
+	pos = text + lines_bom_len(text, len);
+	do {
+		if (!lines_next(&pos, text + len, &line))
+			return false;
+	} while ((n = settings_redis_name(&line, &name)) == 0);
+	end = line.start + line.len;
+	rest = skip_blanks(name + n, end);
+	if (*name == '[' || *name == ';' || memchr(name, '=', n) || memchr(name, ':', n))
+		return false;
+	if (end - rest >= 3 && memcmp(rest, "::", 2) == 0 && rest[2] != ':') /* bind ::1 */
+		return true;
+	return rest < end && *rest != '=' && *rest != ':';
+}
+
+/* Returns NULL, or why the line has no valid words. */
+static const char *split(const struct text_line *line, struct words *w)
+{
+	struct buf copy = { 0 };
+	struct inline_span word;
+	enum inline_word found;
+	const char *why = NULL;
+	size_t pos = 0;
+
+	buf_reserve(&copy, line->len + 1);
+	buf_append(&copy, line->start, line->len);
+	buf_reserve(&w->text, line->len + 1);
+	while ((found = inline_next(copy.data, copy.len, &pos, &word)) == INLINE_WORD) {
+		const char *p = copy.data + word.offset;
+
+		if (memchr(p, '\0', word.len) || memchr(p, '\n', word.len) ||
+		    memchr(p, '\r', word.len))
+			why = "an argument has a NUL byte or a line break";
+		buf_append(&w->text, p, word.len);
+		buf_append(&w->text, "", 1);
+		w->count++;
+	}
+	settings_wipe_buf(&copy);
+	return found == INLINE_UNBALANCED ? "unbalanced quotes" : why;
+}
+
+/* Turns the arguments after the first word into one value, separated by spaces. */
+static const char *join_arguments(struct words *w)
+{
+	char *first = w->text.data + strlen(w->text.data) + 1;
+
+	for (char *p = first; p < w->text.data + w->text.len - 1; p++) {
+		if (*p == '\0')
+			*p = ' ';
+	}
+	return first;
+}
+
+/* ---- include ---- */
+
+static void include_file(struct redis_parse *r, const char *path)
+{
+	struct settings_parse *p = r->p;
+	const char *source = p->source;
+	const int line = p->line;
+	char why[SETTINGS_REASON_MAX];
+	struct buf text = { 0 };
+
+	if (r->depth == INCLUDE_DEPTH_MAX || r->files == INCLUDED_FILES_MAX) {
+		settings_report(p, "includes may nest %d deep and read %d files; is there a cycle?",
+				INCLUDE_DEPTH_MAX, INCLUDED_FILES_MAX);
+		return;
+	}
+	r->files++;
+	if (!settings_read_file(path, &text, why)) {
+		settings_report(p, "include %s: %s", path, why);
+	} else if (text.len > 0) {
+		r->depth++;
+		p->source = path;
+		parse_lines(r, text.data, text.len);
+		p->source = source;
+		p->line = line;
+		r->depth--;
+	}
+	settings_wipe_buf(&text);
+}
+
+/* Relative to the including file, because the server changes its directory before any reload. */
+static void include(struct redis_parse *r, const char *name)
+{
+	const char *source = r->p->source, *slash = strrchr(source, '/');
+	char pattern[PATH_MAX];
+	glob_t found;
+	int result;
+
+	if (snprintf(pattern, sizeof(pattern), "%.*s%s",
+		     name[0] == '/' || !slash ? 0 : (int)(slash + 1 - source), source,
+		     name) >= PATH_MAX) {
+		settings_report(r->p, "include: the path is too long");
+		return;
+	}
+	if (!strpbrk(name, "*?[")) {
+		include_file(r, pattern);
+		return;
+	}
+	result = glob(pattern, GLOB_ERR, NULL, &found);
+	for (size_t i = 0; result == 0 && i < found.gl_pathc; i++)
+		include_file(r, found.gl_pathv[i]);
+	if (result != 0 && result != GLOB_NOMATCH)
+		settings_report(r->p, "include %s: the directory cannot be read", pattern);
+	globfree(&found);
+}
+
+/* ---- users ---- */
+
+/* Rules are passed on separated by spaces, so a password that has any goes as its hash. */
+static void put_password_hash(struct buf *users, const char *rule)
+{
+	uint8_t hash[HASH_SHA256_SIZE];
+	char digits[2 * HASH_SHA256_SIZE + 1] = "";
+
+	hash_sha256(rule + 1, strlen(rule + 1), hash);
+	num_format_hex(digits, hash, sizeof(hash));
+	buf_printf(users, " %c%s", rule[0] == '>' ? '#' : '!', digits);
+}
+
+static void take_user(struct settings_parse *p, const struct words *w)
+{
+	const char *word = w->text.data;
+
+	if (!p->users)
+		return;
+	buf_printf(p->users, SETTINGS_ORIGIN_MARK "%d %s\nuser", p->line, p->source);
+	for (int i = 1; i < w->count; i++) {
+		word = next_word(word);
+		if (!strpbrk(word, " \t") || (i > 1 && word[0] == '('))
+			buf_printf(p->users, " %s", word);
+		else if (i > 1 && (word[0] == '>' || word[0] == '<'))
+			put_password_hash(p->users, word);
+		else
+			settings_report(p, "a user's name and patterns cannot contain spaces");
+	}
+	buf_append_str(p->users, "\n");
+}
+
+/* ---- settings ---- */
+
+static void note_ignored(struct redis_parse *r, const char *name)
+{
+	if (r->ignored.len < NOTICE_BYTES_MAX)
+		buf_printf(&r->ignored, "%s%s", r->ignored.len > 0 ? ", " : "", name);
+	else if (r->ignored.data[r->ignored.len - 1] != '.')
+		buf_append_str(&r->ignored, ", ...");
+}
+
+/* Redis runs without its pid file if it cannot write it, and packages rely on that. */
+static bool is_unwritable_pidfile(int id, const char *path)
+{
+	char dir[SETTINGS_VALUE_MAX];
+
+	if (id != SETTING_ID_pidfile || path[0] != '/')
+		return false;
+	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') + 1 - path), path);
+	return access(dir, W_OK) != 0 && access(path, W_OK) != 0;
+}
+
+static void take_directive(struct redis_parse *r, const struct settings_directive *d,
+			   struct words *w)
+{
+	struct settings_parse *p = r->p;
+	const char *name = w->text.data, *value = join_arguments(w);
+	char reason[SETTINGS_REASON_MAX];
+
+	if (d->id >= 0 && strstr(value, LINES_NO_BREAK_SPACE))
+		log_warn("%s:%d: the value of %s contains a no-break space (U+00A0)", p->source,
+			 p->line, name);
+	if (is_unwritable_pidfile(d->id, value)) {
+		note_ignored(r, "pidfile (not writable)");
+	} else if (settings_directive_apply(p->s, d, value, r->has_save, reason)) {
+		r->has_save |= d->id == SETTING_ID_save;
+		if (d->id < 0)
+			note_ignored(r, name);
+	} else if (d->id < 0) {
+		settings_report(p, "%s: %s", name, reason);
+	} else {
+		settings_report_bad_value(p, &settings_rows[d->id], value, reason);
+	}
+}
+
+static bool has_comment(const struct words *w)
+{
+	const char *word = w->text.data;
+
+	for (int i = 1; i < w->count; i++) {
+		word = next_word(word);
+		if (i > 1 && word[0] == '#')
+			return true;
+	}
+	return false;
+}
+
+static void take_words(struct redis_parse *r, struct words *w)
+{
+	struct settings_parse *p = r->p;
+	const char *name = w->text.data;
+	const bool is_user = strcasecmp(name, "user") == 0;
+	const bool is_include = strcasecmp(name, "include") == 0;
+	struct settings_directive d = { .id = -1 };
+
+	if (name[0] == '[' || strchr(name, '=') ||
+	    (w->count > 2 && strcmp(next_word(name), "=") == 0))
+		settings_report(p, "this line is INI, but the file begins in the syntax of "
+				   "redis.conf; use one of the two");
+	else if (!is_user && !is_include && !settings_directive_find(name, strlen(name), &d))
+		settings_report_unknown(p, name, w->count > 1 ? next_word(name) : "");
+	else if (is_user)
+		take_user(p, w);
+	else if (has_comment(w))
+		settings_report(p, "%s: a comment must be on its own line", name);
+	else if (w->count < 2 || (w->count > 2 && !d.takes_words))
+		settings_report(p, "%s takes %s", name,
+				d.takes_words ? "arguments"
+					      : "one argument; quote it if it has spaces");
+	else if (is_include)
+		include(r, next_word(name));
+	else
+		take_directive(r, &d, w);
+	if (is_user || strcasestr(name, "auth") ||
+	    (d.id >= 0 && (settings_rows[d.id].flags & SETTING_SENSITIVE)))
+		p->after_secret = p->line + 1;
+}
+
+static void parse_lines(struct redis_parse *r, const char *text, size_t len)
+{
+	const char *pos = text + lines_bom_len(text, len), *name;
+	struct text_line line;
+
+	for (r->p->line = 1; lines_next(&pos, text + len, &line); r->p->line++) {
+		struct words w = { 0 };
+		const char *why;
+
+		if (settings_redis_name(&line, &name) == 0)
+			continue;
+		why = split(&line, &w);
+		if (why)
+			settings_report(r->p, "%s", why);
+		else
+			take_words(r, &w);
+		settings_wipe_buf(&w.text);
+	}
+}
+
+void settings_parse_redis(struct settings_parse *p, const char *text, size_t len)
+{
+	struct redis_parse r = { .p = p };
+
+	strcpy(p->s->save, REDIS_SAVE_POINTS);
+	parse_lines(&r, text, len);
+	if (r.ignored.len > 0 && p->error_count == 0 && p->users)
+		log_info("%s: these directives have no effect in Bulkhead: %.*s", p->source,
+			 (int)r.ignored.len, r.ignored.data);
+	buf_free(&r.ignored);
+}
