@@ -59,6 +59,7 @@ EXTRA_DIST += \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
 	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
+	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/models.md

@@ -265,6 +265,7 @@ EXTRA_DIST += \
 	tests/integration/conftest.py \
 	tests/bench/complexity.py \
 	tests/bench/hit_rate.py \
+	tests/bench/kill_pause.py \
 	tests/bench/replication.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \

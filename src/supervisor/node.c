@@ -372,6 +372,7 @@ int node_run(struct supervisor *sup)
 	memory_measure(sup);
 	roles_start(sup);
 	ev_run(sup->loop, 0);
+	early_exit_finish();
 	gossip_stop_dialer(sup);
 	upgrade_exec(sup);
 	admin_stopped(sup);

@@ -28,6 +28,7 @@
 #include "admin/shard_figures.h"
 #include "control/channel.h"
 #include "crossshard/publication.h"
+#include "process/early_exit.h"
 #include "process/policy.h"
 #include "shm/nodepage.h"
 
@@ -63,6 +64,8 @@ struct slot {
 	pid_t pid;
 	int pidfd;
 	ev_io death;
+	struct early_exit early_exit;
+	int wal_lock; /* a copy of the worker's lock on its WAL directory; -1: none */
 	struct channel channel;
 	/* It has its segments and GO: whatever changes from now on must reach it as a message. */
 	bool is_granted;

@@ -17,6 +17,7 @@
 #include "attach.h"
 #include "checkpoint/snapshot.h"
 #include "crash.h"
+#include "exit_pipe.h"
 #include "request/links.h"
 #include "request/script.h"
 #include "upkeep.h"
@@ -100,7 +101,9 @@ static void take_bell(struct worker *w, struct control_message *msg)
 	const struct control_bell *bell = control_payload(msg, sizeof(*bell));
 	if (!bell || msg->fd < 0)
 		panic("BELL message without a bell");
-	if (bell->role == ROLE_WORKER && bell->index == w->index) {
+	if (bell->role == ROLE_SUPERVISOR) {
+		exit_pipe_hold(msg->fd);
+	} else if (bell->role == ROLE_WORKER && bell->index == w->index) {
 		w->own_bell = msg->fd;
 	} else if (bell->role == ROLE_WORKER) {
 		BH_ASSERT(bell->index < BH_SHARDS_MAX);

@@ -29,6 +29,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/crossshard/fence_recover.c \
 	src/worker/crossshard/order.c \
 	src/worker/crossshard/order.h \
+	src/worker/exit_pipe.c \
+	src/worker/exit_pipe.h \
 	src/worker/memory/budget.c \
 	src/worker/memory/budget.h \
 	src/worker/memory/defragger.c \

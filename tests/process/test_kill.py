@@ -3,6 +3,8 @@
 kill -9 at a random moment: no error, nothing lost, nothing done twice, no half MSET. SIGSEGV: that shard starts
 empty and says so; the others notice nothing.
 """
+import ctypes
+import os
 import random
 import signal
 import time
@@ -11,6 +13,7 @@ import harness
 import pytest
 import redis
 from harness import await_event, describe, environment_seed, long_or_short, percentile
+from prerequisites import unavailable
 
 
 def seeded():
@@ -66,6 +69,68 @@ def test_kill_9_under_load(make_cluster):
         f"{kind} p99 {h['p99']} us" for kind, h in report["kinds"].items()))
     assert "next start in" not in cluster.log(), "a successor had to wait"
     assert percentile(pauses, 0.5) < 10.0
+
+
+def test_a_thousand_kills_lose_nothing(make_cluster):
+    """With the WAL on, and checked again after a recovery from it. Several workers may die at once."""
+    rng, seed = seeded()
+    kills = long_or_short(1000, 8)
+    cluster = make_cluster(shards=4, proxies=2, appendonly="yes", enable_debug_command="yes")
+    load = cluster.load(clients=50, probes=1, fill=long_or_short(200000, 2000), seed=seed).await_running()
+    done = 0
+    while done < kills:
+        time.sleep(rng.random() * 0.3)
+        victims = [cluster.kill("worker", shard)[0] for shard in rng.sample(range(4), min(rng.choice([1, 1, 2]), kills - done))]
+        for slot in victims:
+            cluster.await_successor(slot)
+        load.await_progress(20)
+        done += len(victims)
+    report = load.stop_clean()
+    assert report["unknown"] == 0 and report["incrs"] > 0
+    shards = [cluster.shard_info(s) for s in range(4)]
+    assert (sum(s["starts_warm"] for s in shards), sum(s["starts_cold"] for s in shards)) == (kills, 0)
+
+    def digest():
+        return cluster.client().execute_command("DEBUG", "DIGEST")
+    before = digest()
+    assert cluster.stop() == 0
+    cluster.start_again()
+    assert digest() == before
+    print(f"kill -9 x {kills}: {report['ops']} replies checked, none lost, repeated or partial")
+
+
+def test_a_successor_waits_for_all_threads_but_not_for_the_reaping(make_cluster):
+    """A tracer holds one thread of the killed worker: first before it has left its address space, then as a zombie.
+    The zombie delays waitid(2) as the freeing of a large shard's page tables does."""
+    seize, resume, stop_at_exit, any_thread = 0x4206, 7, 0x40, 0x40000000
+    ptrace = ctypes.CDLL(None, use_errno=True).ptrace
+    ptrace.argtypes = [ctypes.c_long] * 4
+    cluster = make_cluster(shards=1, appendonly="yes", worker_stall_ms=600000)
+    client = cluster.client()
+    assert client.incr("n") == 1
+    slot = cluster.slot("worker", 0)
+    thread = max((int(t) for t in os.listdir(f"/proc/{slot['pid']}/task") if int(t) != slot["pid"]),
+                 key=lambda t: len(os.listdir(f"/proc/{t}/fd")))  # it shares the lock on the WAL
+    if ptrace(seize, thread, 0, stop_at_exit) != 0:
+        unavailable(f"ptrace is not permitted on this machine: {os.strerror(ctypes.get_errno())}")
+    try:
+        cluster.kill_slot(slot)
+        assert os.WIFSTOPPED(os.waitpid(thread, any_thread)[1])
+        await_event("the main thread has exited", lambda: harness.process_state(slot["pid"]) == "Z")
+        since_ms = cluster.slot("worker", 0)["still_ms"]
+
+        def has_waited():
+            now = cluster.slot("worker", 0)
+            assert now["generation"] == slot["generation"], "a successor runs beside a thread of its predecessor"
+            return now["still_ms"] >= since_ms + 400
+        await_event("the supervisor has had time to look", has_waited)
+        assert ptrace(resume, thread, 0, 0) == 0
+        assert cluster.await_successor(slot)["start"] == "warm"
+        assert client.incr("n") == 2 and harness.process_state(thread) != ""
+    finally:
+        ptrace(resume, thread, 0, 0)
+        os.waitpid(thread, any_thread)
+    await_event("it is reaped", lambda: harness.process_state(slot["pid"]) == "")
 
 
 def test_successor_killed_too(make_cluster):

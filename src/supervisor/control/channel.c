@@ -128,6 +128,8 @@ static void read_messages(struct channel *ch, int limit)
 		if (result == 0 || result == -ECONNRESET) {
 			ch->is_eof = true;
 			ev_io_stop(ch->loop, &ch->reader);
+			if (ch->on_eof)
+				ch->on_eof(ch->arg);
 			return;
 		}
 		break_channel(ch, "it sent an invalid control message");

@@ -42,6 +42,7 @@ struct channel {
 	uint64_t dropped;                     /* offers */
 	void (*on_message)(void *arg, struct control_message *msg);
 	void (*on_broken)(void *arg, const char *why);
+	void (*on_eof)(void *arg); /* optional; must not close the channel */
 	void *arg;
 };
 

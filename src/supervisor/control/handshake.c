@@ -82,6 +82,7 @@ static void grant_worker(struct slot *slot)
 	nodepage_note(slot, true, false);
 	settings_sync_greet(slot);
 	segments_send_worker(slot);
+	early_exit_watch(slot);
 	send_go(slot);
 }
 

@@ -1,10 +1,10 @@
 /*
  * Deaths, by pidfd and waitid(2): no SIGCHLD, no race with a recycled process id.
  *
- * Only after waitid may this process look at what the dead one wrote: its crash page here, its
- * bakery page in proxydeath.c. The page is another process's data, perhaps damaged by the very
- * fault it describes, so it is copied, bounded and printed escaped, and nothing in it can do more
- * harm than a wrong log line and a choice between warm and cold.
+ * Only after waitid, or early_exit.c's equivalent proof, may this process look at what the dead one
+ * wrote: its crash page here, its bakery page in proxydeath.c. The page is another process's data,
+ * perhaps damaged by the very fault it describes, so it is copied, bounded and printed escaped, and
+ * nothing in it can do more harm than a wrong log line and a choice between warm and cold.
  */
 #include "process/deaths.h"
 
@@ -29,6 +29,7 @@
 #include "process/restart.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "wal/logfiles.h"
 #include "wal/logswitch.h"
 
 /* What is known about one death. */
@@ -236,6 +237,8 @@ static void record(struct slot *slot, const struct death *d)
 static void forget_process(struct slot *slot)
 {
 	ev_io_stop(slot->sup->loop, &slot->death);
+	early_exit_forget(slot);
+	logfiles_unlock(slot);
 	close(slot->pidfd);
 	slot->pidfd = -1;
 	slot->pid = 0;
@@ -274,15 +277,10 @@ static void buried(struct slot *slot, const struct death *d)
 	slot_event(slot, event);
 }
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_ended(struct slot *slot, const siginfo_t *info)
 {
-	struct slot *slot = w->data;
-	struct death d = { 0 };
+	struct death d = { .info = *info };
 
-	(void)loop;
-	(void)events;
-	if (!spawn_has_ended(slot->pidfd, &d.info))
-		return;
 	slot->died_ns = clock_mono_ns();
 	/* What it said before it died still counts. */
 	slot->is_reaped = true;
@@ -291,6 +289,17 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	d.is_asked = slot->policy.is_asked || slot->policy.is_closing;
 	read_crashpage(slot, &d);
 	buried(slot, &d);
+}
+
+static void on_death(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct slot *slot = w->data;
+	siginfo_t info;
+
+	(void)loop;
+	(void)events;
+	if (spawn_has_ended(slot->pidfd, &info))
+		on_ended(slot, &info);
 }
 
 /* ---- deaths that nobody saw ----------------------------------------------------------------- */
@@ -376,6 +385,7 @@ void deaths_init(struct slot *slot)
 {
 	ev_init(&slot->death, on_death);
 	slot->death.data = slot;
+	early_exit_init(slot, on_ended);
 }
 
 void deaths_watch(struct slot *slot, int pidfd)

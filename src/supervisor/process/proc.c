@@ -1,28 +1,113 @@
 /* What the kernel tells about a process. */
 #include "process/proc.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/io.h"
 
-#define STAT_FILE_MAX 4096
+enum { STAT_FILE_MAX = 4096, PATH_BYTES = 64, THREADS_MAX = 16 };
+
+/* Fields of /proc/PID/stat, numbered as in proc(5). */
+enum {
+	STAT_STATE = 3,
+	STAT_PARENT = 4,
+	STAT_FLAGS = 9,
+	STAT_THREADS = 20,
+	STAT_EXIT_CODE = 52,
+	STAT_FIELDS,
+};
+enum { PF_EXITING = 4 };
+
+struct task_stat {
+	char state;
+	long field[STAT_FIELDS];
+};
 
 /* The name in front of the state may hold anything, a parenthesis too. */
-char proc_state(pid_t pid)
+static bool read_stat(pid_t pid, pid_t thread, struct task_stat *ret)
 {
-	const char *end;
-	struct buf file;
-	char path[32], state = '?';
+	char path[PATH_BYTES], *at = NULL;
+	struct buf file = { 0 };
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	buf_init(&file);
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", (int)pid, (int)thread);
 	if (io_read_file(path, STAT_FILE_MAX, &file) == 0) {
-		end = memrchr(file.data, ')', file.len);
-		if (end && end + 2 < file.data + file.len)
-			state = end[2];
+		buf_append(&file, "", 1);
+		at = strrchr(file.data, ')');
+	}
+	const bool is_valid = at && strlen(at) > 3;
+
+	if (is_valid) {
+		ret->state = at[2];
+		at += 3;
+		for (int i = STAT_STATE + 1; i < STAT_FIELDS; i++)
+			ret->field[i] = strtol(at, &at, 10);
 	}
 	buf_free(&file);
-	return state;
+	return is_valid;
+}
+
+char proc_state(pid_t pid)
+{
+	struct task_stat stat;
+
+	return read_stat(pid, pid, &stat) ? stat.state : '?';
+}
+
+/* Not by its stat file: reading that holds the address space for a moment, and if the last thread
+ * left meanwhile, this process would have to free the page tables. */
+static bool has_left_address_space(pid_t pid, pid_t thread)
+{
+	char path[PATH_BYTES], target[1];
+
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/exe", (int)pid, (int)thread);
+	return readlink(path, target, sizeof(target)) < 0 && errno == ENOENT;
+}
+
+/* Returns their number, or 0 on failure. May miss threads while others exit. */
+static int list_threads(pid_t pid, pid_t threads[THREADS_MAX])
+{
+	char path[PATH_BYTES];
+	const struct dirent *entry;
+	int n = 0;
+
+	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
+	DIR *dir = opendir(path);
+
+	if (!dir)
+		return 0;
+	while (n < THREADS_MAX && (entry = readdir(dir))) {
+		if (entry->d_name[0] != '.')
+			threads[n++] = atoi(entry->d_name);
+	}
+	closedir(dir);
+	return n;
+}
+
+/* The second pass shows that the list was complete: all listed threads still exist after the kernel
+ * has counted as many. */
+bool proc_has_exited(pid_t pid, int *ret_status)
+{
+	pid_t threads[THREADS_MAX];
+	const int n = list_threads(pid, threads);
+	struct task_stat stat;
+
+	for (int i = 0; i < n; i++) {
+		if (!has_left_address_space(pid, threads[i]))
+			return false;
+	}
+	for (int i = 0; i < n; i++) {
+		if (!read_stat(pid, threads[i], &stat) || stat.field[STAT_THREADS] != n ||
+		    !(stat.field[STAT_FLAGS] & PF_EXITING))
+			return false;
+	}
+	if (n == 0 || !read_stat(pid, pid, &stat) || stat.field[STAT_PARENT] != getpid())
+		return false;
+	*ret_status = (int)stat.field[STAT_EXIT_CODE];
+	return true;
 }

@@ -2,10 +2,16 @@
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_PROC_H
 #define BULKHEAD_SUPERVISOR_PROCESS_PROC_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 /* The state letter of /proc/PID/stat, as ps(1) shows it: R, S, D, T (stopped), t (traced) …; '?' if
  * it cannot be read. Reads a file of procfs, which does not block. */
 char proc_state(pid_t pid);
+
+/* Returns true if every thread of `pid`, an unreaped child, is exiting and has left its address
+ * space: then none runs program code or a system call again. *ret_status is as from waitpid(2).
+ * False also if /proc does not tell. */
+bool proc_has_exited(pid_t pid, int *ret_status);
 
 #endif

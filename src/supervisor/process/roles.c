@@ -85,6 +85,7 @@ static void slot_init(struct slot *slot, struct supervisor *sup, enum role role,
 			       .role = role,
 			       .index = index,
 			       .pidfd = -1,
+			       .wal_lock = -1,
 			       .crashpage_fd = -1,
 			       .start = { .mode = START_FRESH } };
 	policy_init(&slot->policy);

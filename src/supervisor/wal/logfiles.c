@@ -331,6 +331,15 @@ static void asked_about_log(struct slot *worker, const struct control_log *reque
 		logfiles_answer_base(worker->sup);
 }
 
+void logfiles_unlock(struct slot *worker)
+{
+	if (worker->wal_lock < 0)
+		return;
+	(void)flock(worker->wal_lock, LOCK_UN);
+	close(worker->wal_lock);
+	worker->wal_lock = -1;
+}
+
 void logfiles_asked(struct slot *worker, const struct control_log *request)
 {
 	struct control_log answer = { .request = request->request, .number = request->number };
@@ -357,8 +366,12 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 		log_warn("%s/%s, file %" PRIu64 ": %s", worker->sup->dir, name, answer.number,
 			 strerror(-fd));
 	answer_to(worker, &answer, fd);
-	if (fd >= 0)
+	if (fd >= 0 && request->request == LOG_DIRECTORY) {
+		logfiles_unlock(worker);
+		worker->wal_lock = fd;
+	} else if (fd >= 0) {
 		close(fd);
+	}
 	if (dir >= 0)
 		close(dir);
 }

@@ -8,6 +8,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "wal/log-local.h"
+#include "wal/log.h"
 
 enum {
 	STEP_BYTES = 8 << 10,    /* about 60 µs */

@@ -99,8 +99,6 @@ void log_end_apply(struct worker_log *log);
 void log_show_progress(struct worker_log *log, const char *what, uint64_t done, uint64_t all);
 
 /* log.c */
-/* Begins a thread, which sets *has_begun. Before the sandbox. */
-void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_begun);
 /* The writer has its directory and its file, and begins to work. */
 void log_begin_files(struct worker_log *log);
 /* Finds out how far the log is final. Returns as wal_settle(). */

@@ -65,6 +65,7 @@ void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_b
 	static const int faults[] = { SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGSYS };
 	sigset_t others, old;
 	pthread_t thread;
+	(void)mallopt(M_ARENA_MAX, 1); /* the thread shares the heap: others need more calls */
 	sigfillset(&others);
 	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
 		sigdelset(&others, faults[i]);
@@ -101,7 +102,6 @@ void log_prepare(struct worker *w)
 					   .spare.fd = -1 };
 	w->log = log;
 	log_apply_settings(w);
-	(void)mallopt(M_ARENA_MAX, 1); /* the thread shares the heap: others need more calls */
 	log_start_thread(log_writer_main, log, &log->has_begun);
 }
 

@@ -1,0 +1,150 @@
+/*
+ * The end of the exit pipe or of the control socket is only a hint, which starts polling. The proof
+ * is the kernel's: no thread of the process has an address space any more (proc_has_exited()).
+ * Without that proof, the pidfd reports the death as for any other child.
+ */
+#include "process/early_exit.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "process/proc.h"
+#include "process/spawn.h"
+#include "supervisor.h"
+
+/* A thread in disk I/O exits only when that is done, so the interval grows. */
+#define POLL_FIRST_S 0.0005
+#define POLL_GROWTH 1.2
+#define POLL_LAST_S 1.0
+
+enum { UNREAPED_MAX = 2 * BH_SHARDS_MAX };
+
+static ev_io unreaped[UNREAPED_MAX]; /* pidfds; an inactive one is free */
+
+static void on_reapable(struct ev_loop *loop, ev_io *w, int events)
+{
+	siginfo_t info;
+
+	(void)events;
+	if (!spawn_has_ended(w->fd, &info))
+		return;
+	ev_io_stop(loop, w);
+	close(w->fd);
+}
+
+static bool reap_later(const struct slot *slot)
+{
+	for (ev_io *w = unreaped; w < unreaped + UNREAPED_MAX; w++) {
+		if (ev_is_active(w))
+			continue;
+		const int pidfd = fcntl(slot->pidfd, F_DUPFD_CLOEXEC, 0);
+
+		if (pidfd < 0)
+			return false;
+		ev_io_init(w, on_reapable, pidfd, EV_READ);
+		ev_io_start(slot->sup->loop, w);
+		return true;
+	}
+	return false;
+}
+
+/* Only for the ends that lead to a warm start. /proc shows status 0 if it denies access. */
+static bool read_end(const struct slot *slot, siginfo_t *ret)
+{
+	int status;
+
+	if (!proc_has_exited(slot->pid, &status))
+		return false;
+	if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) {
+		*ret = (siginfo_t){ .si_code = CLD_KILLED };
+		ret->si_status = SIGKILL;
+		return true;
+	}
+	*ret = (siginfo_t){ .si_code = CLD_EXITED };
+	return status == 0 && atomic_load_explicit(&slot->crashpage->phase, memory_order_acquire) ==
+				      CRASH_PHASE_DONE;
+}
+
+static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
+{
+	struct slot *slot = w->data;
+	siginfo_t info;
+
+	(void)events;
+	if (read_end(slot, &info) && reap_later(slot)) {
+		slot->early_exit.on_ended(slot, &info);
+		return;
+	}
+	w->repeat = w->repeat < POLL_LAST_S ? w->repeat * POLL_GROWTH : 0;
+	ev_timer_again(loop, w);
+}
+
+static void start_polling(void *arg)
+{
+	struct slot *slot = arg;
+	ev_timer *timer = &slot->early_exit.poll;
+
+	if (slot->is_reaped || slot->sup->is_stopping)
+		return;
+	ev_timer_stop(slot->sup->loop, timer);
+	ev_timer_set(timer, 0, POLL_FIRST_S);
+	ev_timer_start(slot->sup->loop, timer);
+}
+
+static void on_pipe(struct ev_loop *loop, ev_io *w, int events)
+{
+	(void)events;
+	ev_io_stop(loop, w);
+	start_polling(w->data);
+}
+
+void early_exit_init(struct slot *slot, void (*on_ended)(struct slot *slot, const siginfo_t *info))
+{
+	struct early_exit *e = &slot->early_exit;
+
+	ev_io_init(&e->pipe, on_pipe, -1, EV_READ);
+	ev_init(&e->poll, on_poll);
+	e->pipe.data = e->poll.data = slot;
+	e->on_ended = on_ended;
+}
+
+void early_exit_watch(struct slot *worker)
+{
+	const struct control_bell bell = { .role = ROLE_SUPERVISOR };
+	int ends[2];
+
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return;
+	channel_send(&worker->channel, CONTROL_BELL, &bell, sizeof(bell), ends[1]);
+	close(ends[1]);
+	ev_io_set(&worker->early_exit.pipe, ends[0], EV_READ);
+	ev_io_start(worker->sup->loop, &worker->early_exit.pipe);
+	worker->channel.on_eof = start_polling;
+}
+
+void early_exit_forget(struct slot *slot)
+{
+	struct early_exit *e = &slot->early_exit;
+
+	slot->channel.on_eof = NULL;
+	ev_timer_stop(slot->sup->loop, &e->poll);
+	if (e->pipe.fd < 0)
+		return;
+	ev_io_stop(slot->sup->loop, &e->pipe);
+	close(e->pipe.fd);
+	ev_io_set(&e->pipe, -1, EV_READ);
+}
+
+void early_exit_finish(void)
+{
+	siginfo_t info;
+
+	for (ev_io *w = unreaped; w < unreaped + UNREAPED_MAX; w++) {
+		struct pollfd pidfd = { .fd = w->fd, .events = POLLIN };
+
+		if (ev_is_active(w) && poll(&pidfd, 1, KILL_MS) == 1)
+			(void)spawn_has_ended(w->fd, &info);
+	}
+}
