@@ -204,7 +204,7 @@ def test_stalled_gossip_is_replaced(make_mesh):
     node.expect_errors("no heartbeat", "killed by SIG")
     before = node.slot("gossip", 0)
     with stopped(node, "gossip"):
-        await_event("it is signalled", lambda: node.slot("gossip", 0)["state"] != "up", every=0.05)
+        await_event("it is signalled", lambda: node.slot("gossip", 0)["reason"], every=0.05)
     assert "no heartbeat" in node.await_successor(before)["reason"]
 
 

@@ -44,7 +44,7 @@ static const char *role_state(const struct slot *slot)
 {
 	const enum heartbeat_state heartbeat = heartbeat_state_of(slot);
 
-	if (heartbeat == HEARTBEAT_FROZEN)
+	if (heartbeat == HEARTBEAT_FROZEN && slot->policy.state != SLOT_STOPPING)
 		return "frozen";
 	if (heartbeat == HEARTBEAT_STALLED && slot->policy.state == SLOT_UP)
 		return "stalled";
