@@ -290,9 +290,7 @@ bool exec_ship(struct exec *x, const struct key *k, uint16_t command, uint32_t a
 	static struct buf dropped;
 	unsigned shard = partition_shard(k->partition, x->shards);
 	if (!x->home || !(x->home->shards >> shard & 1)) {
-		exec_abort(
-			x,
-			"ERR a required shard is not a participant of this transaction"); /* x->is_foreign tells why */
+		exec_abort(x, "ERR key on a non-participating shard"); /* x->is_foreign tells why */
 		return false;
 	}
 	if (!reply && x->home->put_off &&
