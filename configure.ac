@@ -64,6 +64,8 @@ AC_SEARCH_LIBS([ev_run],[ev],[AS_CASE([$ac_cv_search_ev_run],[-l*],[EV_LIBS=$ac_
 LIBS=$bh_libs_saved
 AC_SUBST([EV_LIBS])
 PKG_CHECK_MODULES([INIH],[inih])
+PKG_CHECK_MODULES([LZF],[liblzf >= 3.6])
+PKG_CHECK_MODULES([MD],[libmd])
 PKG_CHECK_MODULES([SECCOMP],[libseccomp >= 2.5])
 PKG_CHECK_MODULES([OPENSSL],[openssl >= 3.0])
 PKG_CHECK_MODULES([ZLIB],[zlib])

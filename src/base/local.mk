@@ -1,6 +1,6 @@
-# base: panic, log, memory, buffers, clocks, hashes, numbers, settings. Needs libc and inih only.
+# base: panic, log, memory, buffers, clocks, hashes, numbers, settings. Needs libc, inih and libmd only.
 noinst_LIBRARIES += src/base/libbase.a
-BASE_LIBS = src/base/libbase.a $(INIH_LIBS) -lm
+BASE_LIBS = src/base/libbase.a $(INIH_LIBS) $(MD_LIBS) -lm
 src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/arg.h \
 	include/bulkhead/base/aws_credentials.h \
@@ -78,8 +78,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/tls.c \
 	src/base/settings/value-lists.c \
 	src/base/settings/value.c \
-	src/base/sha1.c \
-	src/base/sha256.c \
+	src/base/sha.c \
 	src/base/siphash.h \
 	src/base/url.c \
 	src/base/xxh3.c

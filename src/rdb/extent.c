@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "lzf.h"
 
 enum {
 	LEN_6 = 0,

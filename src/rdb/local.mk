@@ -1,6 +1,6 @@
 # rdb: values in Redis' RDB encoding.
 noinst_LIBRARIES += src/rdb/librdb.a
-RDB_LIBS = src/rdb/librdb.a $(STORE_LIBS)
+RDB_LIBS = src/rdb/librdb.a $(LZF_LIBS) $(STORE_LIBS)
 src_rdb_librdb_a_SOURCES = \
 	include/bulkhead/rdb/file.h \
 	include/bulkhead/rdb/rdb.h \
@@ -12,8 +12,6 @@ src_rdb_librdb_a_SOURCES = \
 	src/rdb/list.c \
 	src/rdb/hash.c \
 	src/rdb/listpack.c \
-	src/rdb/lzf.c \
-	src/rdb/lzf.h \
 	src/rdb/rdb-local.h \
 	src/rdb/save.c \
 	src/rdb/stream-local.h \

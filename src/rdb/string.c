@@ -12,10 +12,11 @@
  */
 #include "rdb-local.h"
 
+#include <liblzf/lzf.h>
+#include <limits.h>
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "lzf.h"
 
 enum {
 	LEN_6 = 0x00,
@@ -162,6 +163,9 @@ static bool get_int(struct rdb_reader *r, unsigned bytes, struct rdb_string *s)
 	return true;
 }
 
+/* An upper bound on the bytes that one byte of LZF input decompresses to. */
+enum { LZF_EXPANSION_MAX = 264 };
+
 static bool get_lzf(struct rdb_reader *r, uint64_t len_max, struct rdb_string *s)
 {
 	uint64_t packed, plain;
@@ -171,10 +175,13 @@ static bool get_lzf(struct rdb_reader *r, uint64_t len_max, struct rdb_string *s
 	/* Memory only for what the input can really give. */
 	if (plain == 0 || plain > packed * LZF_EXPANSION_MAX)
 		return false;
+	/* liblzf checks every length and distance, but needs input of 1 to UINT_MAX bytes. */
+	if (packed > UINT_MAX || plain > UINT_MAX)
+		return false;
 	if (r->may_take != NULL && !r->may_take(r->target, COPIES * plain, 1))
 		return false;
 	s->owned = mem_alloc(plain);
-	if (!lzf_decompress(r->p, packed, s->owned, plain))
+	if (lzf_decompress(r->p, (unsigned)packed, s->owned, (unsigned)plain) != plain)
 		return false;
 	r->p += packed;
 	s->bytes = s->owned;

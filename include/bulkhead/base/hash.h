@@ -44,12 +44,12 @@ uint32_t crc32c_plain(uint32_t crc, const void *p, size_t n) __attribute__((pure
 uint64_t hash_xxh3(const void *p, size_t n) __attribute__((pure));
 
 /*
- * SHA-1 (FIPS 180-4). It names scripts and digests datasets as Redis does; it protects nothing. It
- * is here because the roles that need it must not link OpenSSL.
+ * SHA-1 (FIPS 180-4). It names scripts and digests datasets as Redis does; it protects nothing.
+ * Both SHA functions use libmd, because the worker and the supervisor must not link OpenSSL.
  */
 void hash_sha1(const void *p, size_t n, uint8_t out[HASH_SHA1_SIZE]);
 
-/* SHA-256 (FIPS 180-4), in which Redis keeps passwords. It leaves nothing of them behind. */
+/* SHA-256 (FIPS 180-4), in which Redis keeps passwords. */
 void hash_sha256(const void *p, size_t n, uint8_t out[HASH_SHA256_SIZE]);
 
 #endif
