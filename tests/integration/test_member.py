@@ -7,6 +7,7 @@ import pytest
 
 import differential
 import members
+import cluster
 from grammar import Grammar
 from servers import IS_LONG, await_event, environment_seed, keys_on
 from test_differential import BATCHES, SEQUENCE_MAX, report
@@ -57,7 +58,7 @@ def test_remote_write_wakes_a_blocked_client(pair, wait, write, reply):
     await_event("the client is blocked", lambda: pair[1].info("clients", info)["blocked_clients"] == "1")
     pair[0].wire()(*write.split())
     assert waiter.read() == reply
-    assert not members.differences(pair[0].wire(), waiter)
+    cluster.await_equal(pair)
 
 
 @pytest.mark.parametrize("write, aborts", [("SADD k new", True), ("SADD k old", False), ("FLUSHALL", True),
@@ -134,7 +135,7 @@ def test_script_beside_a_read_in_multi_replaces_an_expired_key(pair):
         wire(*words)
     assert wire("EXEC") == [None, 1]
     assert [wire("DBSIZE"), wire("GET", "k")] == [1, b"1"]
-    assert not members.differences(wire, pair[1].wire())
+    cluster.await_equal(pair)
     for node in pair:
         node.wire()("DEBUG", "SET-ACTIVE-EXPIRE", 1)
 
@@ -152,13 +153,13 @@ def test_swapdb_is_refused(pair):
 
 
 def test_eviction_removes_keys_on_the_peer(pair):
-    writer, reader = (node.wire() for node in pair)
+    writer = pair[0].wire()
     pair[1].config_set("maxmemory-policy", "allkeys-lru")
     pair[1].config_set("maxmemory", "6mb")
     for i in range(300):
         writer("SET", i, b"x" * 50000)
     await_event("the writer has lost keys", lambda: writer("DBSIZE") < 130)
-    assert not members.differences(writer, reader)
+    cluster.await_equal(pair)
 
 
 def test_creating_and_deleting_leaves_no_memory_behind(pair):
@@ -182,8 +183,8 @@ def test_creating_and_deleting_leaves_no_memory_behind(pair):
 
 def test_random_commands_answer_as_redis_does_and_reach_the_peer(pair, pool):
     lanes = [differential.Lane(pool.get("redis"), "redis"), differential.Lane(pair[0], "member")]
-    wires = [node.wire() for node in pair]
     seed = environment_seed()
+    print(f"BULKHEAD_SEED={seed}")
     rng = random.Random(seed)
     grammar = Grammar(rng, lanes[0].known_commands())
     for _ in range(5000 if IS_LONG else 150):
@@ -194,7 +195,7 @@ def test_random_commands_answer_as_redis_does_and_reach_the_peer(pair, pool):
             differential.run(lanes, commands, batch)
         except differential.Trouble as trouble:
             pytest.fail(report(lanes, seed, commands, batch, trouble), pytrace=False)
-        assert not members.differences(*wires), f"BULKHEAD_SEED={seed}"
+        cluster.await_equal(pair)
     for lane in lanes:
         lane.end()
     pool.check("redis", True)
@@ -204,7 +205,8 @@ def test_a_differing_peer_is_noticed(pair, node):
     one, other = pair[0].wire(), node.wire()
     one("RPUSH", "k", 1, 2)
     other("RPUSH", "k", 2, 1)
-    assert list(members.differences(one, other, 0)) == [(0, b"k")]
+    with pytest.raises(AssertionError, match=r"^1 keys differ: \{\(0, b'k'\)"):
+        cluster.await_equal([pair[0], node], seconds=0)
 
 
 def test_released_data_becomes_the_first_member(tmp_path, own_nodes):
@@ -216,14 +218,14 @@ def test_released_data_becomes_the_first_member(tmp_path, own_nodes):
     assert contents(first) == expected
     assert libraries(first) == ["logged", "saved"]
     second.start()
-    assert not members.differences(first.wire(), second.wire())
+    cluster.await_equal(own_nodes)
 
     # Its dots survive a checkpoint: what the peer deletes meanwhile does not return.
     assert first.wire()("SAVE") == "OK"
     assert first.stop() == 0
     second.wire()("FLUSHDB")
     first.start_again()
-    assert not members.differences(first.wire(), second.wire())
+    cluster.await_equal(own_nodes)
     assert contents(first) == {key: value for key, value in expected.items() if not key.startswith("0/")}
 
 
@@ -247,10 +249,9 @@ def test_format_version_2_opens_and_merges(tmp_path, own_nodes, shards):
     unpack("../v2/members", tmp_path / "v2")
     own_nodes += members.make_pair(tmp_path / "v2", shards)
     wires = [node.start().wire() for node in own_nodes]
-    assert not members.differences(*wires)
-    assert {key.decode(): value[1:] for (_, key), value in members.contents(wires[0]).items()} == {
-        "string": (-1, b"b"), "counter": (-1, b"1"), "bits": (-1, b"C"), "hll": (-1, 3), "mixed": (-1, [b"m"]),
-        "hash": (-1, [(b"f", b"7", -1), (b"g", b"x", 4102444800000)]), "set": (-1, [b"a"]), "zset": (-1, [b"m", b"7"]),
-        "list": (4102444800000, [b"b", b"c"]),
-        "stream": (-1, [[b"1-1", [b"f", b"a"]], [b"2-1", [b"f", b"b"]], [b"3-1", [b"f", b"c"]]])}
+    assert {key.decode(): item[1:] for (_, key), item in cluster.await_equal(own_nodes).items()} == {
+        "string": (-1, b"b"), "counter": (-1, b"1"), "bits": (-1, b"C"), "hll": (-1, ("HyperLogLog", 3)),
+        "mixed": (-1, {b"m"}), "hash": (-1, {b"f": (b"7", -1), b"g": (b"x", 4102444800000)}), "set": (-1, {b"a"}),
+        "zset": (-1, [b"m", b"7"]), "list": (4102444800000, [b"b", b"c"]),
+        "stream": (-1, ([[b"1-1", [b"f", b"a"]], [b"2-1", [b"f", b"b"]], [b"3-1", [b"f", b"c"]]], {b"g"}))}
     assert len(wires[1]("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">")[0][1]) == 3

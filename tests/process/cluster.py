@@ -146,7 +146,8 @@ def _pipelined(client, commands):
 
 def _normalize(call, key, kind, value):
     if kind == b"string" and value and value.startswith(b"HYLL"):
-        return "HyperLogLog", call("PFCOUNT", key)
+        with contextlib.suppress(redis.ResponseError):  # a corrupt one is compared as a string
+            return "HyperLogLog", call("PFCOUNT", key, key)  # from the registers, not the node's cached estimate
     if kind == b"set":
         return set(value)
     if kind == b"hash" and value:
@@ -162,11 +163,14 @@ READ = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",), 
         b"zset": ("ZRANGE", 0, -1, "WITHSCORES"), b"stream": ("XRANGE", "-", "+"), b"none": ("EXISTS",)}
 
 
-def contents(node):
+def contents(port):
     """{(database, key): Item} as a client sees it. A hash is {field: (value, expiry)}."""
     found = {}
-    for db in [int(name[2:]) for name in node.redis.info("keyspace")]:
-        client = node.client(db=db, decode_responses=False)
+    connect = functools.partial(redis.Redis, "127.0.0.1", port, socket_timeout=60)
+    with connect() as client:
+        databases = [int(name[2:]) for name in client.info("keyspace")]
+    for db in databases:
+        client = connect(db=db)
         client.response_callbacks.clear()
         keys = client.keys()
         kinds = _pipelined(client, [("TYPE", key) for key in keys])
@@ -228,14 +232,15 @@ class Mesh(list):
 
 
 def await_equal(nodes, seconds=60.0):
+    """Waits until the nodes, which need only a `port`, have equal contents, and returns these."""
     deadline = time.monotonic() + seconds
     while True:
         try:
-            views = [contents(node) for node in nodes]
+            views = [contents(node.port) for node in nodes]
             different = differences(views)
         except redis.ResponseError as error:  # a merge changed a key between two reads
             different = {"error": error}
         if not different:
             return views[0]
         assert time.monotonic() < deadline, f"{len(different)} keys differ: {str(different)[:4000]}"
-        time.sleep(0.1)
+        time.sleep(0.02)
