@@ -200,9 +200,17 @@ void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
 
 /* ---- a start from files ---- */
 
+/* A flag in log_words.found_end. */
+#define FOUND_LOSS (1ull << 63)
+
 void wal_tell_end(struct log_words *log, uint64_t end)
 {
-	store(&log->found_end, end + 1);
+	store(&log->found_end, (end + 1) | (load(&log->found_end) & FOUND_LOSS));
+}
+
+void wal_tell_loss(struct log_words *log)
+{
+	store(&log->found_end, load(&log->found_end) | FOUND_LOSS);
 }
 
 enum wal_judgement wal_judge_others(const struct wal_peers *peers, bool *ret_have_frames)
@@ -212,7 +220,7 @@ enum wal_judgement wal_judge_others(const struct wal_peers *peers, bool *ret_hav
 		uint64_t end = s != peers->own ? load(&peers->of(peers->arg, s)->found_end) : 1;
 		if (end == 0)
 			return WAL_JUDGE_LATER;
-		have_frames |= end > 1;
+		have_frames |= (end & ~FOUND_LOSS) > 1;
 	}
 	*ret_have_frames = have_frames;
 	return WAL_JUDGED;
@@ -235,7 +243,9 @@ static bool is_missing(const struct log_part *part, const struct wal_peers *peer
 		if (shard >= peers->shards)
 			return true;
 		const struct log_words *p = peers->of(peers->arg, shard);
-		if (load(&p->found_key) <= part->key || load(&p->cut_key) < part->key)
+		bool lacks =
+			load(&p->found_key) <= part->key && !(load(&p->found_end) & FOUND_LOSS);
+		if (lacks || load(&p->cut_key) < part->key)
 			return true;
 	}
 	return false;

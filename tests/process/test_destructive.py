@@ -6,7 +6,7 @@ import shutil
 import pytest
 from harness import await_event
 from test_archive import archived, await_archived, restore
-from test_log import logged, newest_with_frames, segments
+from test_log import kill_everything, logged, newest_with_frames, segments
 
 IN_MOVED_TO = 0x80
 
@@ -79,6 +79,45 @@ def test_recover_truncate_leaves_the_corrupt_file_as_it_is(make_cluster, tmp_pat
     assert cluster.client().mget(keys) == ["early", None] and cluster.client().set(keys[1], "new")
     assert cluster.stop() == 0
     assert path.read_bytes() == corrupt
+
+
+def stop_after_cross_shard_write(make_cluster, stop, fsync):
+    """Returns the cluster, and the key of each shard that its only command wrote."""
+    cluster = make_cluster(shards=2, **logged(fsync))
+    cluster.expect_errors("cannot start", "exit 78", "is held", "corrupt", "are missing")
+    (healthy,), (other,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    cluster.client().mset({healthy: "healthy", other: "damaged"})
+    stop(cluster)
+    return cluster, healthy, other
+
+
+def stop_gracefully(cluster):
+    assert cluster.stop() == 0
+
+
+@pytest.mark.parametrize("stop,fsync", [(stop_gracefully, "everysec"), (kill_everything, "always")])
+def test_discarding_a_shard_takes_nothing_from_the_others(make_cluster, stop, fsync):
+    cluster, healthy, other = stop_after_cross_shard_write(make_cluster, stop, fsync)
+    for path in (cluster.directory / "wal/shard-1").iterdir():
+        path.unlink()
+    for cluster.settings["recover"] in ("truncate", "strict"):
+        cluster.start_again()
+        assert cluster.client().mget(healthy, other) == ["healthy", None]
+        assert cluster.stop() == 0
+
+
+@pytest.mark.parametrize("shard", [0, 1])
+def test_corruption_after_a_graceful_stop_is_not_taken_for_a_torn_write(make_cluster, shard):
+    cluster, *keys = stop_after_cross_shard_write(make_cluster, stop_gracefully, "everysec")
+    values = ["healthy", "damaged"]
+    path = newest_with_frames(cluster, shard)
+    path.write_bytes(path.read_bytes().replace(values[shard].encode(), b"?" * 7))
+    cluster.launch()
+    assert cluster.process.wait(60) == 78
+    cluster.settings["recover"] = "truncate"
+    cluster.start_again()
+    values[shard] = None
+    assert cluster.client().mget(keys) == values
 
 
 def test_export_does_not_replace_a_wal_file(make_cluster):

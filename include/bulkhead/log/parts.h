@@ -88,6 +88,10 @@ void wal_tell_end(struct log_words *log, uint64_t end);
  * others hear what it has, and cut theirs. */
 enum wal_judgement wal_judge_others(const struct wal_peers *peers, bool *ret_have_frames);
 
+/* Reports that durable frames of this log are lost (recover = truncate). The other shards then keep
+ * the transactions that it lacks, which may have been acknowledged. Call after wal_tell_end() and
+ * before wal_tell_found(). */
+void wal_tell_loss(struct log_words *log);
 /* Tells the others what the log has. Once in a node's life: what was told first stays. */
 void wal_tell_found(struct log_words *log, const struct wal_found *found);
 

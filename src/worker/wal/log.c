@@ -34,6 +34,7 @@
 enum {
 	AWAIT_NS = 200000,
 	SEGMENT_BYTES = 64 << 20,
+	FINAL_MS = 2000, /* at shutdown, for the other shards' disks */
 	STOP_MS = 5000,  /* for a disk that refuses */
 	ROOM_MS = 10000, /* for room in the buffer */
 	NAP_NS = 250000,
@@ -197,6 +198,27 @@ static bool has_ended(struct worker_log *log)
 	return atomic_load_explicit(&log->has_ended, memory_order_acquire) || refuses_for_long(log);
 }
 
+static bool has_live_proxy(const struct worker *w)
+{
+	for (unsigned i = 0; i < w->links_used; i++) {
+		if (w->links[i].in_use && !w->links[i].is_dead)
+			return true;
+	}
+	return false;
+}
+
+/* Recovery takes a corrupt frame above the recorded durable LSN for a torn write, and drops it. So
+ * a node that shuts down waits until its last cross-shard transactions are synced on all their
+ * shards. A restart, which clients wait for, leaves that to the successor. */
+static bool may_end(struct worker_log *log)
+{
+	const struct log_words *l = words(log->w);
+	uint64_t waited_ms = clock_mono_ms() - log->stopped_ms;
+	return load(&l->stable) == load(&l->end) || !is_wanted(log) || has_live_proxy(log->w) ||
+	       waited_ms >= FINAL_MS ||
+	       waited_ms >= (uint64_t)log->w->settings.shutdown_deadline_ms / 2;
+}
+
 void log_stop(struct worker *w)
 {
 	struct worker_log *log = w->log;
@@ -213,6 +235,7 @@ void log_stop(struct worker *w)
 		return;
 	}
 	log_turn(w); /* how far it is final is the last thing that is written */
+	log_await(log, may_end);
 	atomic_store_explicit(&log->order, WRITER_ENDS, memory_order_release);
 	log_await(log, has_ended);
 }

@@ -17,6 +17,10 @@
 #include "successor.h"
 #include "wal/log-local.h"
 
+#define REMEDY \
+	"; restore a backup, or empty this shard's directory and start with --recover=truncate " \
+	"to lose only its keys (see RECOVERY.md)"
+
 enum { SHOW_EVERY_BYTES = 1 << 20 };
 /* Places in a checkpoint, as log_begin_apply() knows them. */
 #define IN_CHECKPOINT (1ull << 63)
@@ -122,7 +126,7 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 	if (index->end.verdict == WAL_DAMAGED)
 		fatal(EX_CONFIG,
 		      "wal/shard-%u/%012" PRIu64 ".log has the wrong shard, file number or "
-		      "format version in its header",
+		      "format version in its header" REMEDY,
 		      log->w->index, index->end.number);
 	if (index->end.verdict != WAL_WHOLE || is_new ||
 	    (is_there && index->segment[0].begin <= files->base))
@@ -130,7 +134,7 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 	if (log->damaged != 0)
 		fatal(EX_CONFIG,
 		      "wal/shard-%u/%012" PRIu64 ".checkpoint is corrupt at offset %" PRIu64 ", "
-		      "and the WAL does not reach back to an older one",
+		      "and the WAL does not reach back to an older one" REMEDY,
 		      log->w->index, log->damaged, log->damaged_at);
 	if (index->is_first_damaged && (files->base != 0 || files->first == 1)) {
 		index->count = 0;
@@ -139,6 +143,6 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 	}
 	fatal(EX_CONFIG,
 	      "the oldest WAL files of shard %u are missing: expected LSN %" PRIu64 ", found "
-	      "%" PRIu64,
+	      "%" PRIu64 REMEDY,
 	      log->w->index, files->base, is_there ? index->segment[0].begin : 0);
 }

@@ -370,6 +370,7 @@ static void refuse_lost(struct worker_log *log, const struct wal_index *index,
 	log_error("the files in wal/shard-%u are missing: its data is LOST, as recover = "
 		  "truncate allows",
 		  shard);
+	wal_tell_loss(words(log));
 }
 
 /* How much of the log is kept. */
@@ -430,6 +431,8 @@ static void load_node(struct worker_log *log)
 	struct wal_end last = wal_survey(&files, &index, &found);
 	refuse_unusable(log, index.end.verdict != WAL_WHOLE ? &index.end : &last);
 	refuse_lost(log, &index, &last);
+	if (index.emptied != 0 || index.end.verdict == WAL_DAMAGED || last.verdict == WAL_DAMAGED)
+		wal_tell_loss(words(log));
 	log_read_escrow(log, &found, &escrow);
 	uint64_t limit = decide(log, &found);
 	struct wal_end end = load_files(log, &files, &index, limit, last.lsn);
