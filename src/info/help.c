@@ -157,7 +157,7 @@ const char *query_debug_help(const struct query *q)
 		"JMAP",
 		"    Return which memory is mapped where.",
 		"LOADAOF",
-		"    Have all shards load their data again from checkpoints and logs.",
+		"    Reload all shards from their checkpoints and WALs.",
 		"OBJECT <key>",
 		"    Show internals of a key and its value.",
 		"OOM",

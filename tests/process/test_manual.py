@@ -263,6 +263,8 @@ def test_repair_by_truncation(running, section):
 def test_repair_by_discarding(running, section):
     checkpoint(running)
     break_shard(running, "*.checkpoint", b"value:")
+    refusal = running.run("bulkheadd --config /etc/bulkhead/bulkhead.conf --recover=truncate", status=78)
+    assert "restore a backup or discard the shard" in refusal
     running.follow(section)
     running.stop()
     running.start()

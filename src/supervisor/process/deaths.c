@@ -193,7 +193,7 @@ static void log_death(const struct slot *slot, const struct crash *c)
 		next = slot->start.mode != START_COLD
 			       ? "; its data is intact in shared memory (warm start)"
 		       : logswitch_has_shard(slot)
-			       ? "; its data will be recovered from disk (cold start)"
+			       ? "; its data must be recovered from disk (cold start)"
 			       : "; its data is LOST (cold start)";
 	log_error("%s: %s%s%s%s%s%s", slot_label(slot), c->cause,
 		  request[0] ? " while running " : "", request, c->text[0] ? ": " : "", c->text,

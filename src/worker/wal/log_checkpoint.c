@@ -17,9 +17,7 @@
 #include "successor.h"
 #include "wal/log-local.h"
 
-#define REMEDY \
-	"; restore a backup, or empty this shard's directory and start with --recover=truncate " \
-	"to lose only its keys (see RECOVERY.md)"
+#define REMEDY "; restore a backup or discard the shard, as described in RECOVERY.md"
 
 enum { SHOW_EVERY_BYTES = 1 << 20 };
 /* Places in a checkpoint, as log_begin_apply() knows them. */
