@@ -37,6 +37,7 @@ include src/rdb/local.mk
 include src/log/local.mk
 include src/command/local.mk
 include src/info/local.mk
+include src/metrics/local.mk
 include src/script/local.mk
 include src/replica/local.mk
 include src/mesh/local.mk
@@ -50,6 +51,7 @@ include src/libexec/escrow/local.mk
 include src/libexec/export/local.mk
 include src/libexec/archive/local.mk
 include src/libexec/migrate/local.mk
+include src/libexec/monitor/local.mk
 include src/ctl/local.mk
 
 include tests/local.mk

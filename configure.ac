@@ -71,6 +71,7 @@ PKG_CHECK_MODULES([OPENSSL],[openssl >= 3.0])
 PKG_CHECK_MODULES([ZLIB],[zlib])
 # Signatures of S3 requests with the SHA-256 that is given are in libcurl from 7.87 on.
 PKG_CHECK_MODULES([CURL],[libcurl >= 7.87])
+PKG_CHECK_MODULES([MICROHTTPD],[libmicrohttpd >= 0.9.71])
 # Lua's archive, not its shared object: --wrap lets the calls between its objects that decide about
 # numbers arrive in src/script/numbers.c instead. What is tested here is that they can be caught.
 PKG_CHECK_MODULES([LUA],[lua5.3 >= 5.3.6])

@@ -43,3 +43,5 @@ uninstall-local:
 		"$(DESTDIR)$(completiondir)/bulkheadctl"
 	if cmp -s $(srcdir)/conf/bulkhead.conf "$(DESTDIR)$(confdir)/bulkhead.conf"; then \
 		rm -f "$(DESTDIR)$(confdir)/bulkhead.conf"; fi
+
+dist_pkgdata_DATA = conf/grafana-dashboard.json conf/prometheus-alerts.yml

@@ -9,6 +9,7 @@ EXTRA_DIST += \
 	docs/DURABILITY.md \
 	docs/GLOSSARY.md \
 	docs/MIGRATION.md \
+	docs/MONITORING.md \
 	docs/OPERATIONS.md \
 	docs/PROTOCOLS.md \
 	docs/RECOVERY.md \
@@ -56,6 +57,7 @@ EXTRA_DIST += \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
 	docs/adr/0039-proxy-layers.md \
 	docs/adr/0037-saving-without-a-wal.md \
+	docs/adr/0045-metrics-come-from-the-supervisor.md \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
 	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \

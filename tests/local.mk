@@ -372,6 +372,7 @@ EXTRA_DIST += \
 	tests/process/load_wire.c \
 	tests/process/manager.py \
 	tests/process/manual.py \
+	tests/process/monitoring.py \
 	tests/process/power.py \
 	tests/process/prerequisites.py \
 	tests/process/reader_stress.c \
@@ -413,6 +414,7 @@ EXTRA_DIST += \
 	tests/process/test_manual.py \
 	tests/process/test_loans.py \
 	tests/process/test_message_order.py \
+	tests/process/test_monitoring.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_object_store.py \
 	tests/process/test_oom.py \
@@ -434,6 +436,7 @@ EXTRA_DIST += \
 	tests/process/test_supervisor.py \
 	tests/process/certificates.py \
 	tests/process/test_tls.py \
+	tests/process/test_top.py \
 	tests/process/test_unixsocket.py \
 	tests/process/tx_kill.c \
 	tests/systemd/agent \

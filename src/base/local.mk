@@ -65,6 +65,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/file.c \
 	src/base/settings/loglevel.c \
 	src/base/settings/machine.c \
+	src/base/settings/monitoring.c \
 	src/base/settings/option.c \
 	src/base/settings/redis-file.c \
 	src/base/settings/replication.c \

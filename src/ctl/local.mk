@@ -1,8 +1,8 @@
 # ctl: bulkheadctl.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/ctl/libctl.a
-CTL_LIBS = src/ctl/libctl.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) $(RESP_LIBS) $(IPC_LIBS) \
-	$(ZLIB_LIBS) $(EV_LIBS)
+CTL_LIBS = src/ctl/libctl.a src/metrics/libmetrics.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) \
+	$(RESP_LIBS) $(IPC_LIBS) $(ZLIB_LIBS) $(EV_LIBS)
 CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl $(ZLIB_CFLAGS)
 src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.c \
@@ -56,7 +56,11 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/shadow/tap.c \
 	src/ctl/shadow/tap.h \
 	src/ctl/shadow/wire.c \
-	src/ctl/shadow/wire.h
+	src/ctl/shadow/wire.h \
+	src/ctl/top.c \
+	src/ctl/top.h \
+	src/ctl/top_frame.c \
+	src/ctl/top_frame.h
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 
 bin_PROGRAMS += src/bulkheadctl

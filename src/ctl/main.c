@@ -25,6 +25,7 @@
 #include "options.h"
 #include "program.h"
 #include "shadow/shadow.h"
+#include "top.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
@@ -36,6 +37,11 @@ static const char usage[] =
 	"  status [--json]              show process state, uptime and last error\n"
 	"  health                       list problems; exit with status 1 if there are any\n"
 	"  ps                           show memory use per process\n"
+	"  top [--interval SECONDS] [--count N]\n"
+	"                               show load, latency and restarts live\n"
+	"  hotkeys [--seconds N] [--count N] [--json]\n"
+	"                               find the most accessed keys; default: 5 s, 20 keys\n"
+	"  metrics                      print all metrics in Prometheus' text format\n"
 	"  cluster status [--json]      show each peer's state, lag and last error\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"
 	"  restart proxy N [--now]      restart one proxy; its connections are closed\n"
@@ -170,6 +176,7 @@ static const struct local_command {
 	{ .name = "import", .run = import_run, .has_help = true },
 	{ .name = "restore", .run = run_restore, .has_help = true },
 	{ .name = "shadow", .run = shadow_run, .has_help = true },
+	{ .name = "top", .run = top_run, .has_help = true },
 	{ .name = "version", .run = run_version },
 };
 

@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/control.h"
+#include "bulkhead/ipc/hotkeys.h"
 #include "bulkhead/ipc/limits.h"
 
 /* More than one descriptor is refused, but room for some lets us close them ourselves; the kernel
@@ -65,6 +66,8 @@ static const struct control_rule {
 	[CONTROL_LOADER] = { 0, true },
 	[CONTROL_DIALER] = { 0, true },
 	[CONTROL_STDERR] = { 0, true },
+	[CONTROL_HOTKEYS] = { sizeof(struct hotkeys_order), false },
+	[CONTROL_HOTKEYS_REPORT] = { sizeof(struct hotkeys_report), false },
 	[CONTROL_DIALED] = { sizeof(struct control_dial), true },
 	[CONTROL_DIAL_FAILED] = { sizeof(struct control_dial), false },
 };

@@ -11,6 +11,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/export.h \
 	include/bulkhead/ipc/fence.h \
 	include/bulkhead/ipc/histogram.h \
+	include/bulkhead/ipc/hotkeys.h \
 	include/bulkhead/ipc/limits.h \
 	include/bulkhead/ipc/link.h \
 	include/bulkhead/ipc/link_layout.h \
@@ -18,6 +19,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/link_request.h \
 	include/bulkhead/ipc/message.h \
 	include/bulkhead/ipc/migrate.h \
+	include/bulkhead/ipc/monitor.h \
 	include/bulkhead/ipc/procfd.h \
 	include/bulkhead/ipc/proxypage.h \
 	include/bulkhead/ipc/region.h \

@@ -20,6 +20,7 @@
 #include "persist/migrate.h"
 #include "persist/snapshot.h"
 #include "proxy.h"
+#include "report/hotkeys.h"
 #include "receive.h"
 #include "routing/shards.h"
 
@@ -199,6 +200,9 @@ static void dispatch_control(struct control_message *msg)
 		break;
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);
+		break;
+	case CONTROL_HOTKEYS:
+		hotkeys_start(msg);
 		break;
 	case CONTROL_STOP:
 		proxy.is_stopping = true;

@@ -23,6 +23,7 @@
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/reply.h"
+#include "report/hotkeys.h"
 #include "routing/blocked.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
@@ -339,6 +340,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if ((loading || loader_excludes(c)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
 	if (c->transaction && transaction_takes(cmd)) {
+		hotkeys_note(c->db, cmd, argc, argv);
 		transaction_queue(c, cmd, argc, argv);
 		return DISPATCH_DONE;
 	}
@@ -355,8 +357,10 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	enum dispatch_result r = run(c, cmd, argc, argv);
 	if (awaits_release && c->first)
 		c->flags |= CLIENT_FENCED;
-	if (r == DISPATCH_DONE)
+	if (r == DISPATCH_DONE) {
 		c->message_shards |= message_shards & c->busy_shards;
+		hotkeys_note(c->db, cmd, argc, argv);
+	}
 	if (proxy.is_monitored && r == DISPATCH_DONE && monitor_shows(cmd))
 		monitor_feed(c, cmd, argc, argv);
 	return r;

@@ -109,6 +109,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/report/client_registry.h \
 	src/proxy/report/figures.c \
 	src/proxy/report/figures.h \
+	src/proxy/report/hotkeys.c \
+	src/proxy/report/hotkeys.h \
 	src/proxy/report/info.h \
 	src/proxy/report/info_bulkhead.c \
 	src/proxy/report/info_peers.c \

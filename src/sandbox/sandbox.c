@@ -45,7 +45,9 @@ enum {
 	GOSSIP = 1u << ROLE_GOSSIP,
 	BOTH = PROXY | WORKER,
 	EXPORTER = 1u << ROLE__COUNT, /* no role, but it reads what workers have written */
-	ALL_OF_THEM = BOTH | GOSSIP | EXPORTER,
+	HTTP = EXPORTER << 1,         /* the two modes of bulkhead-monitor */
+	STATSD = EXPORTER << 2,
+	ALL_OF_THEM = BOTH | GOSSIP | EXPORTER | HTTP | STATSD,
 };
 enum { CONDITIONS_MAX = 2 };
 #define ELEMENTS(array) (sizeof(array) / sizeof((array)[0]))
@@ -126,6 +128,15 @@ static const int exporters_may[] = {
 	SCMP_SYS(ftruncate),
 };
 
+static const int monitors_may[] = {
+	SCMP_SYS(poll),
+	SCMP_SYS(ppoll),
+};
+static const int http_may[] = {
+	SCMP_SYS(accept4),
+	SCMP_SYS(recvfrom),
+};
+
 /* Let through if for each condition (argument & mask) == value; mask 0: no condition. */
 struct limited {
 	unsigned roles;
@@ -138,13 +149,17 @@ struct limited {
 #define ALL UINT64_MAX
 
 static const struct limited limited[] = {
-	{ PROXY | GOSSIP, SCMP_SYS(sendto), { { 4, ALL, 0 } } },
+	{ PROXY | GOSSIP | HTTP, SCMP_SYS(sendto), { { 4, ALL, 0 } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NODELAY } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPIDLE } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPINTVL } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPCNT } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
 	{ BOTH | GOSSIP, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
+	/* libmicrohttpd. Without MSG_FASTOPEN, TCP ignores the address in a message. */
+	{ HTTP, SCMP_SYS(sendmsg), { { 2, MSG_FASTOPEN, 0 } } },
+	{ HTTP, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NODELAY } } },
+	{ HTTP, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_CORK } } },
 	{ BOTH, SCMP_SYS(recvmsg), { { 0, ALL, PROCFD_CONTROL } } },
 	{ BOTH | GOSSIP, SCMP_SYS(dup3), { { 1, ALL, STDERR_FILENO } } }, /* log rotation */
 	{ ALL_OF_THEM, SCMP_SYS(fcntl), { { 1, ALL, F_GETFL } } },
@@ -228,6 +243,10 @@ static int add_rules(scmp_filter_ctx filter, unsigned who)
 		err = allow_all(filter, gossip_may, ELEMENTS(gossip_may));
 	if (err == 0 && who == EXPORTER)
 		err = allow_all(filter, exporters_may, ELEMENTS(exporters_may));
+	if (err == 0 && (who == HTTP || who == STATSD))
+		err = allow_all(filter, monitors_may, ELEMENTS(monitors_may));
+	if (err == 0 && who == HTTP)
+		err = allow_all(filter, http_may, ELEMENTS(http_may));
 	for (size_t i = 0; i < ELEMENTS(limited) && err == 0; i++) {
 		if (limited[i].roles & who)
 			err = allow_limited(filter, &limited[i]);
@@ -288,4 +307,17 @@ void sandbox_enter_exporter(void)
 	err = load(EXPORTER);
 	if (err != 0)
 		log_warn("cannot install the seccomp filter: %s", strerror(-err));
+}
+
+void sandbox_enter_monitor(bool serves_http)
+{
+	int err;
+
+	if (!sandbox_is_available())
+		return;
+	tzset();
+	err = load(serves_http ? HTTP : STATSD);
+	if (err != 0)
+		fatal(EX_CONFIG, "cannot load the seccomp filter: %s; see the setting sandbox",
+		      strerror(-err));
 }

@@ -234,31 +234,35 @@ static void open_unix(struct supervisor *sup, int patience_ms)
 		    false, ADMIN_CLIENT_SOCKET_NAME);
 }
 
-/* Not in the service manager's store either: peers redial. */
-static void open_for_peers(struct supervisor *sup, int patience_ms)
+/* Opens peer-port or admin-port, as `kind` says, and returns the number of listeners in `fds`.
+ * These are not in the service manager's store either: their clients reconnect. */
+static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
+				const struct settings_addrs *addrs, int port, int patience_ms,
+				int fds[SETTINGS_ADDRS_MAX])
 {
-	const struct settings *s = &sup->settings;
 	const int on = 1;
+	uint32_t count = 0;
 
-	for (int i = 0; i < s->peer_bind.count; i++) {
-		const struct settings_addr *addr = &s->peer_bind.addr[i];
-		struct addrinfo *found = resolve(addr->text, s->peer_port);
-		int fd = open_patiently(found, s->tcp_backlog, patience_ms);
+	for (const struct settings_addr *addr = addrs->addr; addr < addrs->addr + addrs->count;
+	     addr++) {
+		struct addrinfo *found = resolve(addr->text, port);
+		int fd = open_patiently(found, sup->settings.tcp_backlog, patience_ms);
 		char text[LISTENER_TEXT_MAX], label[LISTENER_TEXT_MAX + 16];
 
-		describe(found, addr->text, s->peer_port, text);
+		describe(found, addr->text, port, text);
 		freeaddrinfo(found);
-		snprintf(label, sizeof(label), "peer-port %s", text);
+		snprintf(label, sizeof(label), "%s-port %s", kind, text);
 		if (addr->is_optional && (fd == -EADDRNOTAVAIL || fd == -EAFNOSUPPORT))
 			continue;
 		if (fd < 0)
-			refuse(label, s->peer_port, fd);
+			refuse(label, port, fd);
 		setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); /* accept(2) copies it */
-		sup->peer_listener[sup->peer_listeners++] = fd;
-		log_info("node %d: listening for peers on %s", s->node_id, text);
+		fds[count++] = fd;
+		log_info("listening on %s", label);
 	}
-	if (sup->peer_listeners == 0)
-		fatal(EX_CONFIG, "cannot listen on any address in peer-bind");
+	if (count == 0)
+		fatal(EX_CONFIG, "cannot listen on any address in %s-bind", kind);
+	return count;
 }
 
 void listeners_open(struct supervisor *sup)
@@ -300,7 +304,11 @@ void listeners_open(struct supervisor *sup)
 	if ((s->port != 0 || s->tls_port != 0) && sup->listeners == 0)
 		fatal(EX_CONFIG, "cannot listen on any address in bind");
 	if (sup->has_gossip && s->peer_port != 0)
-		open_for_peers(sup, patience_ms);
+		sup->peer_listeners = open_extra_port(sup, "peer", &s->peer_bind, s->peer_port,
+						      patience_ms, sup->peer_listener);
+	if (s->admin_port != 0)
+		sup->admin_listeners = open_extra_port(sup, "admin", &s->admin_bind, s->admin_port,
+						       patience_ms, sup->admin_listener);
 	open_unix(sup, patience_ms);
 }
 

@@ -1,7 +1,8 @@
 # supervisor: bulkheadd. It must never link what can parse data from a network, OpenSSL or Lua.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/supervisor/libsupervisor.a
-SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
+SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/info/libinfo.a src/metrics/libmetrics.a \
+	src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
 SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/supervisor
 src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/admin.c \
@@ -58,12 +59,18 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/jobs/loader_wal.h \
 	src/supervisor/jobs/migrators.c \
 	src/supervisor/jobs/migrators.h \
+	src/supervisor/jobs/monitor.c \
+	src/supervisor/jobs/monitor.h \
 	src/supervisor/jobs/snapshots.c \
 	src/supervisor/jobs/snapshots.h \
 	src/supervisor/listeners.c \
 	src/supervisor/listeners.h \
 	src/supervisor/logfile.c \
 	src/supervisor/logfile.h \
+	src/supervisor/metrics/exposition.c \
+	src/supervisor/metrics/exposition.h \
+	src/supervisor/metrics/hotkeys.c \
+	src/supervisor/metrics/hotkeys.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
 	src/supervisor/process/crashes.c \

@@ -8,6 +8,7 @@
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 
+#include "jobs/monitor.h"
 #include "systemd/unit.h"
 
 void logfile_open(const struct supervisor *sup)
@@ -40,5 +41,6 @@ void logfile_tick(struct supervisor *sup)
 	if (result <= 0)
 		return;
 	slots_each(slot, i, sup) channel_send(&slot->channel, CONTROL_STDERR, "", 0, STDERR_FILENO);
+	monitor_restart();
 	log_info("reopened the log file %s", path);
 }

@@ -45,6 +45,7 @@
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
 #include "jobs/loader.h"
+#include "jobs/monitor.h"
 #include "jobs/snapshots.h"
 #include "listeners.h"
 #include "logfile.h"
@@ -190,6 +191,7 @@ static void create_node(struct supervisor *sup)
 	exports_open(sup);
 	snapshots_open(sup);
 	escrow_open(sup);
+	monitor_open(sup);
 	if (sup->loader)
 		loader_open(sup);
 	else
@@ -226,6 +228,7 @@ int main(int argc, char **argv, char **envp)
 	code = node_run(sup);
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
+	monitor_close();
 	listeners_close(sup);
 	loader_close(sup);
 	archiver_close(sup);

@@ -225,6 +225,8 @@ struct supervisor {
 	struct segments segments;
 	uint32_t listeners;
 	struct listener listener[LISTENERS_MAX];
+	uint32_t admin_listeners;
+	int admin_listener[SETTINGS_ADDRS_MAX]; /* of admin-port */
 
 	bool has_gossip; /* node-id is set; otherwise the slot stays SLOT_DOWN */
 	struct slot gossip;

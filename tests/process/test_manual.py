@@ -204,6 +204,11 @@ def test_import_live(configured, section):
     check_live_import(configured, section, start_redis(configured))
 
 
+@follows("MONITORING.md#top-and-hotkeys")
+def test_top_and_hotkeys(running, section):
+    running.follow(section)
+
+
 @follows("TLS.md#tools")
 def test_import_over_tls(operator, section):
     make_certificates(operator, operator.root)
@@ -277,7 +282,7 @@ def test_every_command_example_is_tested():
 
 @pytest.mark.parametrize("block", [b for b in manual.BLOCKS if b.language == "ini"], ids=lambda b: b.section)
 def test_configuration_example(operator, block):
-    (credentials,) = [b.text for b in manual.BLOCKS if b.text.startswith("aws_access_key_id")]
+    (credentials,) = [b.text for b in manual.BLOCKS if "aws_access_key_id =" in b.text]
     operator.config.with_name("s3").write_text(credentials)
     operator.config.with_name("cluster.secret").write_text(64 * "a")
     make_certificates(operator, operator.config.parent)

@@ -15,6 +15,7 @@ from pathlib import Path
 import harness
 import pytest
 from harness import await_event, inject
+from monitoring import monitor_pid
 
 if platform.machine() != "x86_64":
     pytest.skip("inject knows the registers of x86-64 only", allow_module_level=True)
@@ -189,3 +190,23 @@ def test_life_inside_the_sandbox(make_cluster):
         s.sendall(harness.resp("SHUTDOWN"))
         await_event("the node has stopped", lambda: cluster.process.poll() is not None)
     assert cluster.process.returncode == 0
+
+
+@pytest.mark.parametrize("mode", ["http", "statsd"])
+def test_monitor_opens_no_file_and_no_socket(make_cluster, mode):
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as statsd:
+        statsd.bind(("127.0.0.1", 0))
+        cluster = make_cluster(admin_port=harness.free_port(), statsd_address=f"127.0.0.1:{statsd.getsockname()[1]}")
+
+        def sandboxed_pid():
+            pid = monitor_pid(cluster, mode)
+            return pid and filters(pid) > filters(cluster.process.pid) and pid
+        for name, *args in (("openat", -1, 0, 0), ("socket", socket.AF_INET, socket.SOCK_STREAM, 0)):
+            pid = await_event("a sandboxed monitor", sandboxed_pid)
+            assert call(pid, name, *args) == ("signal", signal.SIGSYS)
+            await_event("its exit", lambda pid=pid: monitor_pid(cluster, mode) != pid)
+        assert cluster.stop() == 0
+
+
+def filters(pid):
+    return int(re.search(r"^Seccomp_filters:\s*(\d+)", Path(f"/proc/{pid}/status").read_text(), re.M)[1])

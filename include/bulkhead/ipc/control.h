@@ -67,8 +67,10 @@ enum control_type {
 	CONTROL_LOADER, /* → proxy: fd, the connection of the startup loader (ADR 30) */
 	CONTROL_DIALER, /* → gossip: fd, the socket of a new bulkhead-dialer */
 	CONTROL_DIALED, /* dialer → gossip: struct control_dial + fd, a TCP connection */
-	CONTROL_DIAL_FAILED, /* dialer → gossip: struct control_dial */
-	CONTROL_STDERR,      /* → role: fd, the log file after its rotation */
+	CONTROL_DIAL_FAILED,    /* dialer → gossip: struct control_dial */
+	CONTROL_STDERR,         /* → role: fd, the log file after its rotation */
+	CONTROL_HOTKEYS,        /* → proxy: struct hotkeys_order (ipc/hotkeys.h) */
+	CONTROL_HOTKEYS_REPORT, /* ← proxy: struct hotkeys_report */
 	CONTROL__COUNT
 };
 

@@ -27,6 +27,9 @@ void sandbox_enter(enum role role, bool is_wanted);
  * the filter, it goes on without. */
 void sandbox_enter_exporter(void);
 
+/* The same for bulkhead-monitor, in HTTP or StatsD mode. Fatal if the kernel refuses the filter. */
+void sandbox_enter_monitor(bool serves_http);
+
 /* "openat" for its number on this machine, or NULL. Async-signal-safe. */
 const char *sandbox_call_name(int number);
 

@@ -190,6 +190,12 @@ bool settings_rewrite_users(const struct buf *users, const struct buf *text, str
 bool settings_check_tls_port(const struct settings *s, char *reason);
 bool settings_check_unixsocketperm(const struct settings *s, char *reason);
 
+/* monitoring.c: likewise. */
+bool settings_check_admin_port(const struct settings *s, char *reason);
+bool settings_check_statsd_address(const struct settings *s, char *reason);
+bool settings_check_statsd_prefix(const struct settings *s, char *reason);
+bool settings_check_statsd_tags(const struct settings *s, char *reason);
+
 /* replication.c: likewise. */
 bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_port(const struct settings *s, char *reason);

@@ -161,6 +161,7 @@ void stats_cron(void)
 	struct rusage ru;
 	sample();
 	publish_rates();
+	proxy.page->tls_expiry_s = proxy.tls_expiry_s;
 	sample_client_buffers();
 	st->used_memory = mem_used() + tls_memory_used();
 	if (st->used_memory > st->used_memory_peak)

@@ -17,6 +17,8 @@
 #include "cluster/cluster_status.h"
 #include "config/settings_sync.h"
 #include "jobs/snapshots.h"
+#include "metrics/exposition.h"
+#include "metrics/hotkeys.h"
 #include "node.h"
 #include "process/crashes.h"
 #include "process/restart.h"
@@ -87,6 +89,20 @@ static void run_ps(struct admin_client *client, const struct words *args)
 	buf_init(&text);
 	status_ps(client->sup, &text);
 	end_with_text(client, &text);
+}
+
+static void run_metrics(struct admin_client *client, const struct words *args)
+{
+	struct buf text = { 0 };
+
+	(void)args;
+	exposition_write(client->sup, &text);
+	end_with_text(client, &text);
+}
+
+static void run_hotkeys(struct admin_client *client, const struct words *args)
+{
+	hotkeys_run(client, args->n - 1, args->word + 1);
 }
 
 /* Ends the command with an error on a standalone node. */
@@ -317,12 +333,13 @@ static const struct {
 	command_fn run;
 	uint32_t words_max; /* the name included */
 } commands[] = {
-	{ "status", run_status, 2 }, { "cluster", run_cluster, 3 },
-	{ "ps", run_ps, 1 },         { "restart", run_restart, 4 },
-	{ "stop", run_stop, 1 },     { "reload", run_reload, 1 },
-	{ "crash", run_crash, 3 },   { "quarantine", run_quarantine, 4 },
-	{ "abi", run_version, 1 },   { ADMIN_IMPORT_MODE, run_import_mode, 1 },
-	{ "health", run_health, 1 }, { "upgrade", run_upgrade, 2 },
+	{ "status", run_status, 2 },   { "cluster", run_cluster, 3 },
+	{ "ps", run_ps, 1 },           { "restart", run_restart, 4 },
+	{ "stop", run_stop, 1 },       { "reload", run_reload, 1 },
+	{ "crash", run_crash, 3 },     { "quarantine", run_quarantine, 4 },
+	{ "abi", run_version, 1 },     { ADMIN_IMPORT_MODE, run_import_mode, 1 },
+	{ "health", run_health, 1 },   { "upgrade", run_upgrade, 2 },
+	{ "metrics", run_metrics, 1 }, { "hotkeys", run_hotkeys, 6 },
 };
 
 void admin_run(struct admin_client *client, char *line)

@@ -9,6 +9,7 @@
 
 #include "config/settings_sync.h"
 #include "jobs/archiver.h"
+#include "jobs/monitor.h"
 #include "listeners.h"
 #include "node.h"
 #include "process/crashes.h"
@@ -40,7 +41,7 @@ static const char *node_state(const struct supervisor *sup)
 	return sup->was_ready ? "ready" : "starting";
 }
 
-static const char *role_state(const struct slot *slot)
+const char *status_role_state(const struct slot *slot)
 {
 	const enum heartbeat_state heartbeat = heartbeat_state_of(slot);
 
@@ -76,7 +77,7 @@ bool status_is_degraded(struct supervisor *sup)
 	return false;
 }
 
-static const char *node_health(struct supervisor *sup)
+const char *status_node_health(struct supervisor *sup)
 {
 	if (!sup->was_ready || sup->is_stopping)
 		return node_state(sup);
@@ -151,13 +152,13 @@ static void format_problem(const struct slot *slot, char *dst, size_t size)
 	char note[SLOT_REASON_MAX];
 
 	format_note(slot, note, sizeof(note));
-	snprintf(dst, size, "%s: %s%s%s", slot_name(slot), role_state(slot), note[0] ? ": " : "",
-		 note);
+	snprintf(dst, size, "%s: %s%s%s", slot_name(slot), status_role_state(slot),
+		 note[0] ? ": " : "", note);
 }
 
 bool status_health(struct supervisor *sup, struct buf *out)
 {
-	const char *health = node_health(sup);
+	const char *health = status_node_health(sup);
 	char problem[PROBLEM_MAX];
 	struct slot *slot;
 
@@ -255,8 +256,8 @@ void status_text(struct supervisor *sup, struct buf *out)
 		if (slot->pid > 0)
 			snprintf(pid, sizeof(pid), "%d", (int)slot->pid);
 		buf_printf(out, "%-10s  %-8s  %8s  %10u  %-8s  %6u  %-5s  %s\n", slot_name(slot),
-			   role_state(slot), pid, slot->generation, slot->ready_ns != 0 ? age : "-",
-			   slot->deaths, start_name(slot), note);
+			   status_role_state(slot), pid, slot->generation,
+			   slot->ready_ns != 0 ? age : "-", slot->deaths, start_name(slot), note);
 	}
 	text_shards(sup, out);
 }
@@ -298,7 +299,7 @@ static void json_slot(struct buf *out, const struct slot *slot)
 	buf_append_str(out, "{");
 	json_string(out, "role", role_name(slot->role));
 	buf_printf(out, ",\"slot\":%u,", slot->index);
-	json_string(out, "state", role_state(slot));
+	json_string(out, "state", status_role_state(slot));
 	buf_printf(out, ",\"pid\":%d,\"generation\":%u,\"up_ms\":%" PRIu64 ",\"deaths\":%u,",
 		   (int)slot->pid, slot->generation, up_for_ms(slot), slot->deaths);
 	json_string(out, "start", start_name(slot));
@@ -366,7 +367,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	buf_append_str(out, "{");
 	json_string(out, "state", node_state(sup));
 	buf_append_str(out, ",");
-	json_string(out, "health", node_health(sup));
+	json_string(out, "health", status_node_health(sup));
 	buf_printf(out,
 		   ",\"pid\":%d,\"abi\":%u,\"up_ms\":%" PRIu64 ",\"settings_generation\":%" PRIu64
 		   ",\"crashes\":%" PRIu64 ",\"took_over\":%s,",
@@ -425,6 +426,10 @@ void status_ps(struct supervisor *sup, struct buf *out)
 		ps_line(out, "dialer", sup->dialer.pid, 0);
 	if (archiver_pid(sup) > 0)
 		ps_line(out, "archiver", archiver_pid(sup), 0);
+	for (enum monitor_mode mode = 0; mode < MONITOR_MODES; mode++) {
+		if (monitor_pid(mode) > 0)
+			ps_line(out, monitor_name(mode), monitor_pid(mode), 0);
+	}
 }
 
 void status_draw_progress(const struct supervisor *sup)

@@ -15,6 +15,12 @@ void status_ps(struct supervisor *sup, struct buf *out);
  * rejects writes because of its WAL. */
 bool status_is_degraded(struct supervisor *sup);
 
+/* "ok", "degraded", "starting" or "stopping". */
+const char *status_node_health(struct supervisor *sup);
+
+/* The name of the slot's state, or "frozen" or "stalled". */
+const char *status_role_state(const struct slot *slot);
+
 /* Appends ok, degraded, starting or stopping, and a line per problem. Returns true for ok. */
 bool status_health(struct supervisor *sup, struct buf *out);
 

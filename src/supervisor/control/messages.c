@@ -15,6 +15,7 @@
 #include "jobs/exports.h"
 #include "jobs/migrators.h"
 #include "jobs/snapshots.h"
+#include "metrics/hotkeys.h"
 #include "node.h"
 #include "process/roles.h"
 #include "wal/logfiles.h"
@@ -186,6 +187,8 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_SNAPSHOT_STATE] = { on_snapshot_state, sizeof(struct control_snapshot), false,
 				     true, false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
+	[CONTROL_HOTKEYS_REPORT] = { hotkeys_take_report, sizeof(struct hotkeys_report), true,
+				     false, false },
 };
 
 static bool is_of_role(enum role role, const struct permission *p)

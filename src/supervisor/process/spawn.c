@@ -34,6 +34,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/export.h"
+#include "bulkhead/ipc/monitor.h"
 #include "bulkhead/ipc/procfd.h"
 
 #include "crossshard/proxydeath.h"
@@ -109,6 +110,8 @@ void spawn_locate(struct supervisor *sup)
 		need_program(sup, spawn_program_name(ROLE_GOSSIP), path);
 		need_program(sup, "bulkhead-dialer", path);
 	}
+	if (sup->settings.admin_port != 0 || sup->settings.statsd_address[0] != '\0')
+		need_program(sup, MONITOR_PROGRAM, path);
 }
 
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role

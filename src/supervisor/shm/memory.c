@@ -27,6 +27,7 @@
 
 #include "jobs/archiver.h"
 #include "jobs/exports.h"
+#include "jobs/monitor.h"
 
 #define PROC_FILE_MAX 8192
 #define STAT_BLOCK_BYTES 512 /* whatever st_blksize says */
@@ -127,6 +128,10 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		add_process(f, sup->dialer.pid);
 	if (archiver_pid(sup) > 0)
 		add_process(f, archiver_pid(sup));
+	for (enum monitor_mode mode = 0; mode < MONITOR_MODES; mode++) {
+		if (monitor_pid(mode) > 0)
+			add_process(f, monitor_pid(mode));
+	}
 }
 
 static void publish(struct node_memory *m, const struct figures *f, uint64_t limit)

@@ -1,0 +1,114 @@
+# Prometheus alert rules for Bulkhead. Add this file to rule_files, and scrape admin-port in a job
+# named bulkhead. Each runbook annotation names a section of MONITORING.md.
+groups:
+  - name: bulkhead
+    rules:
+      - alert: BulkheadDown
+        expr: up{job="bulkhead"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes"
+          runbook: MONITORING.md#bulkheaddown
+
+      - alert: BulkheadProcessDown
+        expr: bulkhead_process_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} is not up"
+          runbook: MONITORING.md#bulkheadprocessdown
+
+      - alert: BulkheadProcessDied
+        expr: increase(bulkhead_process_deaths_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} exited unexpectedly"
+          runbook: MONITORING.md#bulkheadprocessdied
+
+      - alert: BulkheadWALFailing
+        expr: bulkhead_shard_wal_failed == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} rejects writes: a WAL cannot be written"
+          runbook: MONITORING.md#bulkheadwalfailing
+
+      - alert: BulkheadCheckpointFailing
+        expr: bulkhead_shard_checkpoint_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} cannot write checkpoints"
+          runbook: MONITORING.md#bulkheadcheckpointfailing
+
+      - alert: BulkheadArchiveBehind
+        expr: time() - bulkhead_archive_reached_timestamp_seconds > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.instance }} is more than 15 minutes behind"
+          runbook: MONITORING.md#bulkheadarchivebehind
+
+      - alert: BulkheadMemoryHigh
+        expr: bulkhead_node_memory_used_bytes / (bulkhead_node_memory_limit_bytes > 0) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of node-memory"
+          runbook: MONITORING.md#bulkheadmemoryhigh
+
+      - alert: BulkheadOutOfMemory
+        expr: bulkhead_shard_out_of_memory == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} rejects writes with OOM"
+          runbook: MONITORING.md#bulkheadoutofmemory
+
+      - alert: BulkheadSlowCommands
+        expr: histogram_quantile(0.99, rate(bulkhead_process_command_duration_seconds_bucket[5m])) > 0.01
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "p99 of {{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          runbook: MONITORING.md#bulkheadslowcommands
+
+      - alert: BulkheadProcessSaturated
+        expr: rate(bulkhead_process_cpu_seconds_total[5m]) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} uses a whole core"
+          runbook: MONITORING.md#bulkheadprocesssaturated
+
+      - alert: BulkheadTooManyClients
+        expr: bulkhead_connected_clients / bulkhead_max_clients > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of maxclients"
+          runbook: MONITORING.md#bulkheadtoomanyclients
+
+      - alert: BulkheadCertificateExpiring
+        expr: bulkhead_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} expires in less than 14 days"
+          runbook: MONITORING.md#bulkheadcertificateexpiring
+
+      - alert: BulkheadPeerDown
+        expr: bulkhead_peer_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not replicate with {{ $labels.peer }}"
+          runbook: MONITORING.md#bulkheadpeerdown
+
+      - alert: BulkheadPeerLagging
+        expr: bulkhead_peer_lag_seconds > 10 and bulkhead_peer_up == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} is {{ $value | humanizeDuration }} behind {{ $labels.instance }}"
+          runbook: MONITORING.md#bulkheadpeerlagging

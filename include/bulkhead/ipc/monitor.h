@@ -1,0 +1,19 @@
+/* Between the supervisor and bulkhead-monitor, which has no shared memory (ADR 45).
+ *
+ * MONITOR_FEED_FD is a stream socket. The monitor writes one byte, and the supervisor answers with
+ * a uint32_t length and that many bytes of metrics (metrics/writer.h).
+ *
+ * In HTTP mode, standard input carries one CONTROL_LISTENER per address and then ends.
+ */
+#ifndef BULKHEAD_IPC_MONITOR_H
+#define BULKHEAD_IPC_MONITOR_H
+
+#define MONITOR_PROGRAM "bulkhead-monitor"
+
+enum {
+	MONITOR_FEED_FD = 3,
+	MONITOR_SAMPLE_MS = 1000, /* in HTTP mode it asks at least this often */
+	MONITOR_PAUSE_MS = 50,    /* the supervisor answers at most this often */
+};
+
+#endif

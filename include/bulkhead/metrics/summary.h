@@ -1,0 +1,56 @@
+/* What `bulkheadctl top` and the status page show: the node now, with rates and percentiles since
+ * an earlier snapshot. A figure that is not known is NAN. Any process; never blocks. */
+#ifndef BULKHEAD_METRICS_SUMMARY_H
+#define BULKHEAD_METRICS_SUMMARY_H
+
+#include "bulkhead/ipc/limits.h"
+#include "bulkhead/metrics/snapshot.h"
+
+enum {
+	SUMMARY_WORD_MAX = 48,
+	SUMMARY_PROCESSES_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 1,
+	SUMMARY_PEERS_MAX = 64,
+	SUMMARY_RANKED_MAX = 8,
+};
+
+struct summary_load {
+	double per_second, p50_s, p99_s;
+};
+
+struct summary_process {
+	char role[SUMMARY_WORD_MAX], slot[SUMMARY_WORD_MAX], state[SUMMARY_WORD_MAX];
+	char last_exit[SAMPLE_VALUE_MAX];
+	double uptime_s, restarts, deaths, keys, bytes;
+	double cpu; /* 1 is one core */
+	struct summary_load load;
+};
+
+struct summary_peer {
+	char address[SAMPLE_VALUE_MAX], node[SUMMARY_WORD_MAX], state[SUMMARY_WORD_MAX];
+	char last_error[SAMPLE_VALUE_MAX];
+	double lag_s, lag_bytes;
+};
+
+/* The most frequent commands or error codes of the interval, in descending order. */
+struct summary_ranking {
+	unsigned count;
+	struct summary_ranked {
+		char name[SAMPLE_VALUE_MAX];
+		double per_second, total;
+	} row[SUMMARY_RANKED_MAX];
+};
+
+struct summary {
+	char state[SUMMARY_WORD_MAX], version[SUMMARY_WORD_MAX];
+	double uptime_s, clients, keys, memory_bytes, memory_limit_bytes, hit_ratio;
+	struct summary_load load;
+	unsigned process_count, peer_count;
+	struct summary_process process[SUMMARY_PROCESSES_MAX];
+	struct summary_peer peer[SUMMARY_PEERS_MAX];
+	struct summary_ranking commands, errors;
+};
+
+/* Rates and percentiles are unknown if `before` is empty or from an earlier supervisor. */
+void summary_make(const struct snapshot *now, const struct snapshot *before, struct summary *ret);
+
+#endif

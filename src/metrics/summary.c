@@ -1,0 +1,155 @@
+#include "bulkhead/metrics/summary.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+struct interval {
+	const struct snapshot *now, *before;
+	double seconds; /* NAN: `before` is not comparable */
+};
+
+/* The first sample of `name` whose labels begin with those of `like`; NULL: none. */
+static const struct sample *find_like(const struct snapshot *s, const char *name,
+				      const struct sample *like)
+{
+	const char *labels = like->series + like->name_len;
+	size_t len = labels[0] ? strlen(labels) - 1 : 0;
+	const struct sample *at = NULL;
+
+	while ((at = snapshot_next(s, name, at))) {
+		if (strncmp(at->series + at->name_len, labels, len) == 0)
+			break;
+	}
+	return at;
+}
+
+static double value_of(const struct sample *sample)
+{
+	return sample ? sample->value : NAN;
+}
+
+static double rate_of(const struct interval *in, const struct sample *sample)
+{
+	return sample ? sample_increase(sample, in->before) / in->seconds : NAN;
+}
+
+static double node_rate(const struct interval *in, const char *name)
+{
+	return rate_of(in, snapshot_next(in->now, name, NULL));
+}
+
+static void set_percentiles(const struct interval *in, const struct histogram *h,
+			    struct summary_load *load)
+{
+	load->p50_s = isnan(in->seconds) ? NAN : histogram_quantile(h, 0.5);
+	load->p99_s = isnan(in->seconds) ? NAN : histogram_quantile(h, 0.99);
+}
+
+/* Also adds the process' commands to the histogram `all`. */
+static void read_process(const struct interval *in, const struct sample *up, struct histogram *all,
+			 struct summary_process *p)
+{
+	const struct snapshot *now = in->now;
+	const struct sample *bucket = find_like(now, "process_command_duration_seconds_bucket", up);
+	struct histogram own = { 0 };
+	char keys[2 * SUMMARY_WORD_MAX];
+
+	sample_label(up, "role", p->role, sizeof(p->role));
+	sample_label(up, "slot", p->slot, sizeof(p->slot));
+	sample_label(find_like(now, "process_state_info", up), "state", p->state, sizeof(p->state));
+	sample_label(find_like(now, "process_last_exit_info", up), "reason", p->last_exit,
+		     sizeof(p->last_exit));
+	p->uptime_s = value_of(find_like(now, "process_uptime_seconds", up));
+	p->restarts = value_of(find_like(now, "process_restarts_total", up));
+	p->deaths = value_of(find_like(now, "process_deaths_total", up));
+	p->bytes = value_of(find_like(now, "process_memory_bytes", up));
+	p->cpu = rate_of(in, find_like(now, "process_cpu_seconds_total", up));
+	p->load.per_second = rate_of(in, find_like(now, "process_commands_total", up));
+	snprintf(keys, sizeof(keys), "shard_keys{shard=\"%s\"}", p->slot);
+	p->keys = strcmp(p->role, "worker") == 0 ? snapshot_value(now, keys) : NAN;
+	if (bucket) {
+		(void)histogram_add(&own, now, bucket, in->before);
+		(void)histogram_add(all, now, bucket, in->before);
+	}
+	set_percentiles(in, &own, &p->load);
+}
+
+static void read_peer(const struct snapshot *now, const struct sample *up, struct summary_peer *p)
+{
+	const struct sample *state = find_like(now, "peer_state_info", up);
+
+	sample_label(up, "peer", p->address, sizeof(p->address));
+	sample_label(state, "node", p->node, sizeof(p->node));
+	sample_label(state, "state", p->state, sizeof(p->state));
+	sample_label(find_like(now, "peer_last_error_info", up), "error", p->last_error,
+		     sizeof(p->last_error));
+	p->lag_s = value_of(find_like(now, "peer_lag_seconds", up));
+	p->lag_bytes = value_of(find_like(now, "peer_lag_bytes", up));
+}
+
+static bool is_ahead(const struct summary_ranked *a, const struct summary_ranked *b)
+{
+	if (a->per_second > b->per_second || a->per_second < b->per_second)
+		return a->per_second > b->per_second;
+	return a->total > b->total;
+}
+
+static void rank(const struct interval *in, const char *name, const char *label,
+		 struct summary_ranking *r)
+{
+	for (const struct sample *s = NULL; (s = snapshot_next(in->now, name, s));) {
+		struct summary_ranked row = { .per_second = rate_of(in, s), .total = s->value };
+		unsigned at = r->count;
+
+		sample_label(s, label, row.name, sizeof(row.name));
+		r->count += r->count < SUMMARY_RANKED_MAX;
+		for (; at > 0 && is_ahead(&row, &r->row[at - 1]); at--) {
+			if (at < SUMMARY_RANKED_MAX)
+				r->row[at] = r->row[at - 1];
+		}
+		if (at < SUMMARY_RANKED_MAX)
+			r->row[at] = row;
+	}
+}
+
+static void read_node(const struct interval *in, struct summary *s)
+{
+	const struct snapshot *now = in->now;
+	double hits = node_rate(in, "keyspace_hits_total");
+	double reads = hits + node_rate(in, "keyspace_misses_total");
+
+	sample_label(snapshot_next(now, "state_info", NULL), "state", s->state, sizeof(s->state));
+	sample_label(snapshot_next(now, "build_info", NULL), "version", s->version,
+		     sizeof(s->version));
+	s->clients = snapshot_value(now, "connected_clients");
+	s->memory_bytes = snapshot_value(now, "node_memory_used_bytes");
+	s->memory_limit_bytes = snapshot_value(now, "node_memory_limit_bytes");
+	s->hit_ratio = reads > 0 ? hits / reads : NAN;
+	s->load.per_second = node_rate(in, "commands_processed_total");
+	for (const struct sample *at = NULL; (at = snapshot_next(now, "shard_keys", at));)
+		s->keys += at->value;
+}
+
+void summary_make(const struct snapshot *now, const struct snapshot *before, struct summary *ret)
+{
+	struct interval in = { .now = now, .before = before };
+	struct histogram all = { 0 };
+	const struct sample *at = NULL;
+
+	memset(ret, 0, sizeof(*ret));
+	ret->uptime_s = snapshot_value(now, "uptime_seconds");
+	in.seconds = ret->uptime_s - snapshot_value(before, "uptime_seconds");
+	if (before->count == 0 || in.seconds <= 0)
+		in.seconds = NAN;
+	read_node(&in, ret);
+	while (ret->process_count < SUMMARY_PROCESSES_MAX &&
+	       (at = snapshot_next(now, "process_up", at)))
+		read_process(&in, at, &all, &ret->process[ret->process_count++]);
+	set_percentiles(&in, &all, &ret->load);
+	at = NULL;
+	while (ret->peer_count < SUMMARY_PEERS_MAX && (at = snapshot_next(now, "peer_up", at)))
+		read_peer(now, at, &ret->peer[ret->peer_count++]);
+	rank(&in, "command_calls_total", "command", &ret->commands);
+	rank(&in, "errors_total", "code", &ret->errors);
+}
