@@ -48,8 +48,8 @@ void string_visible_range(const struct cell *c, uint64_t offset, uint64_t len, s
 
 /* Records the most common write, a SET of a key without metadata, without building its cell. */
 void string_record_plain_set(const struct object *o, const struct effect *e);
-/* Records an INCRBY of a counter that this node has incremented before, by updating that part alone.
- * Returns false, with nothing changed, if the cell needs more than that. */
+/* Records an INCRBY of a counter that this node has incremented before, by updating that part
+ * alone. Returns false, with nothing changed, if the cell needs more than that. */
 bool string_record_plain_increment(const struct object *o, const struct effect *e,
 				   const struct prior *prior);
 /* A local write that only clears. */

@@ -14,7 +14,7 @@
 
 #define PATTERN_MAX 9
 #define TEXT_MAX 7
-#define ROUNDS 400000
+#define ROUNDS TEST_ROUNDS(400000)
 
 struct element {
 	bool is_star;

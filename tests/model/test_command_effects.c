@@ -21,7 +21,7 @@
 #ifdef BH_UNDO_CHECK
 enum { ROUNDS = 1500 };
 #else
-enum { ROUNDS = TEST_ROUNDS(40000) };
+#define ROUNDS TEST_ROUNDS(40000u)
 #endif
 /* A few rounds do not reach the rare kinds of effects. */
 #if !defined(BH_UNDO_CHECK) && !defined(__SANITIZE_ADDRESS__)
@@ -301,7 +301,7 @@ START_TEST(test_effects_that_are_wrong_are_noticed)
 			model_open(3);
 			m.tap.spoil = (enum spoil)spoil;
 			m.tap.spoil_kind = (enum effect_kind)kind;
-			for (unsigned i = 0; i < ROUNDS && !noticed; i++)
+			for (unsigned i = 0; i < 40000 && !noticed; i++)
 				noticed = !step(
 					commands_row_for(&m.commands, (enum effect_kind)kind));
 			ck_assert_msg(noticed, "spoil %d of kind %d was not noticed", spoil, kind);

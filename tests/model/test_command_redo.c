@@ -12,7 +12,7 @@
 #ifdef BH_UNDO_CHECK
 enum { ROUNDS = 500 };
 #else
-enum { ROUNDS = TEST_ROUNDS(20000) };
+#define ROUNDS TEST_ROUNDS(20000u)
 #endif
 #define NOW_MS 1700000000000ull
 

@@ -16,7 +16,8 @@
 #ifdef BH_UNDO_CHECK
 enum { ELEMENTS = 100, ROUNDS = 300 };
 #else
-enum { ELEMENTS = 2000, ROUNDS = TEST_ROUNDS(10000) };
+enum { ELEMENTS = 2000 };
+#define ROUNDS TEST_ROUNDS(10000u)
 #endif
 enum { FILLERS_MAX = 1 << 17, LINE_BYTES = 256 };
 

@@ -15,11 +15,12 @@
 #include <unistd.h>
 
 /* Random tests look for wrong results in the default build; a sanitizer, which makes them several
- * times slower, looks at how memory is used, and a part of the rounds shows that. */
+ * times slower, looks at how memory is used, and a part of the rounds shows that. The long run
+ * has four times as many. */
 #ifdef __SANITIZE_ADDRESS__
-#define TEST_ROUNDS(n) ((n) / 5)
+#define TEST_ROUNDS(n) ((n) / (test_is_long() ? 5 : 20))
 #else
-#define TEST_ROUNDS(n) (n)
+#define TEST_ROUNDS(n) ((n) / (test_is_long() ? 1 : 4))
 #endif
 
 /* In scripts/test-long. */
@@ -30,12 +31,13 @@ static inline bool test_is_long(void)
 	return given && given[0] == '1';
 }
 
-/* ROUNDS of the environment, or that many; ten times as many in the long run. */
+/* ROUNDS of the environment, or TEST_ROUNDS(n), at least 1, and ten times that in the long run. */
 static inline uint64_t test_rounds(uint64_t n)
 {
 	const char *given = getenv("ROUNDS");
+	uint64_t rounds = TEST_ROUNDS(n) > 0 ? TEST_ROUNDS(n) : 1;
 
-	return given ? strtoull(given, NULL, 10) : TEST_ROUNDS(n) * (test_is_long() ? 10 : 1);
+	return given ? strtoull(given, NULL, 10) : rounds * (test_is_long() ? 10 : 1);
 }
 
 struct child {
