@@ -122,7 +122,7 @@ def test_long_keys(server):
 # ---- pipelines of big values ---------------------------------------------------------------------
 
 
-BIG = [(16, 2)] if IS_SANITIZED else [(1, 40), (16, 6), (100, 2)] if IS_LONG else [(1, 30), (16, 3), (100, 1)]
+BIG = [(16, 2)] if IS_SANITIZED else [(1, 40), (16, 6), (100, 2)] if IS_LONG else [(1, 30), (16, 3)]
 
 
 @pytest.mark.parametrize("megabytes, count", BIG)
