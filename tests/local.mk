@@ -359,8 +359,10 @@ EXTRA_DIST += \
 	tests/process/conftest.py \
 	tests/process/disk_trace.c \
 	tests/process/fake_role.c \
+	tests/process/handover_client.js \
 	tests/process/harness.py \
 	tests/process/inject.c \
+	tests/process/installation.py \
 	tests/process/job_queue.js \
 	tests/process/load.c \
 	tests/process/load.h \
@@ -400,6 +402,7 @@ EXTRA_DIST += \
 	tests/process/histories.py \
 	tests/process/test_fence.py \
 	tests/process/test_format_v1.py \
+	tests/process/test_handover.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \
@@ -438,6 +441,7 @@ EXTRA_DIST += \
 	tests/process/test_tls.py \
 	tests/process/test_top.py \
 	tests/process/test_unixsocket.py \
+	tests/process/test_upgrade.py \
 	tests/process/tx_kill.c \
 	tests/systemd/agent \
 	tests/systemd/conftest.py \

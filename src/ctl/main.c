@@ -44,7 +44,7 @@ static const char usage[] =
 	"  metrics                      print all metrics in Prometheus' text format\n"
 	"  cluster status [--json]      show each peer's state, lag and last error\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"
-	"  restart proxy N [--now]      restart one proxy; its connections are closed\n"
+	"  restart proxy N [--now]      restart one proxy; plain connections stay open\n"
 	"  restart gossip [--now]       restart replication; clients are not affected\n"
 	"  restart --rolling            restart each worker, each proxy, then gossip\n"
 	"  upgrade [--check]            replace all processes with the installed programs\n"

@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/control.h"
+#include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/hotkeys.h"
 #include "bulkhead/ipc/limits.h"
 
@@ -64,6 +65,10 @@ static const struct control_rule {
 	[CONTROL_ESCROW] = { sizeof(struct control_escrow), true },
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
 	[CONTROL_LOADER] = { 0, true },
+	[CONTROL_HANDOVER] = { sizeof(struct control_handover), true },
+	[CONTROL_CONNECTION] = { 0, true },
+	[CONTROL_HANDED_OVER] = { sizeof(struct control_takeover), false },
+	[CONTROL_TAKEOVER] = { sizeof(struct control_takeover), true },
 	[CONTROL_DIALER] = { 0, true },
 	[CONTROL_STDERR] = { 0, true },
 	[CONTROL_HOTKEYS] = { sizeof(struct hotkeys_order), false },

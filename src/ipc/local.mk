@@ -10,6 +10,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/archive.h \
 	include/bulkhead/ipc/export.h \
 	include/bulkhead/ipc/fence.h \
+	include/bulkhead/ipc/handover.h \
 	include/bulkhead/ipc/histogram.h \
 	include/bulkhead/ipc/hotkeys.h \
 	include/bulkhead/ipc/limits.h \

@@ -16,6 +16,8 @@
 #include "client/accept.h"
 #include "client/client_tls.h"
 #include "control/relay.h"
+#include "handover/give.h"
+#include "handover/take.h"
 #include "persist/export.h"
 #include "persist/migrate.h"
 #include "persist/snapshot.h"
@@ -93,6 +95,7 @@ static void take_segment(const struct control_message *msg)
 	case SEGMENT_REQUESTS:
 		proxy.requests = map(msg, seg, 0, true);
 		proxy.requests_bytes = seg->bytes;
+		proxy.link_generation = (uint32_t)seg->generation;
 		break;
 	default:
 		panic("segment of unknown kind %u", seg->kind);
@@ -203,6 +206,12 @@ static void dispatch_control(struct control_message *msg)
 		break;
 	case CONTROL_HOTKEYS:
 		hotkeys_start(msg);
+		break;
+	case CONTROL_HANDOVER:
+		handover_order(msg);
+		break;
+	case CONTROL_TAKEOVER:
+		takeover_order(msg);
 		break;
 	case CONTROL_STOP:
 		proxy.is_stopping = true;

@@ -60,6 +60,12 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/dispatch.h \
 	src/proxy/feature_hooks.c \
 	src/proxy/feature_hooks.h \
+	src/proxy/handover/give.c \
+	src/proxy/handover/give.h \
+	src/proxy/handover/record.c \
+	src/proxy/handover/record.h \
+	src/proxy/handover/take.c \
+	src/proxy/handover/take.h \
 	src/proxy/memory/bigmem.c \
 	src/proxy/memory/bigmem.h \
 	src/proxy/memory/slab.c \
@@ -151,6 +157,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/util/quote.h \
 	src/proxy/util/redact.c \
 	src/proxy/util/redact.h \
+	src/proxy/util/request_text.h \
 	src/proxy/util/table.c \
 	src/proxy/util/table.h
 src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)

@@ -39,6 +39,8 @@
 #include "control/relay.h"
 #include "direct.h"
 #include "feature_hooks.h"
+#include "handover/give.h"
+#include "handover/take.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
 #include "multi/transaction.h"
@@ -175,8 +177,9 @@ static void start(void)
 	stats_start();
 	coalesce_start();
 	const struct settings *s = &proxy.settings;
-	request_segment_init(proxy.requests, proxy.slot, proxy.generation, proxy.shard_count,
-			     (uint32_t)s->ring_bytes, s->slab_bytes);
+	if (!takeover_link())
+		request_segment_init(proxy.requests, proxy.slot, proxy.link_generation,
+				     proxy.shard_count, (uint32_t)s->ring_bytes, s->slab_bytes);
 	slab_init((uint8_t *)proxy.requests + proxy.requests->slab_offset, s->slab_bytes);
 	shards_start();
 	for (unsigned i = 0; i < proxy.shard_count; i++)
@@ -190,8 +193,9 @@ static void start(void)
 	ev_timer_init(&proxy.cron_timer, on_cron, CRON_PERIOD_S, CRON_PERIOD_S);
 	ev_timer_start(proxy.loop, &proxy.cron_timer);
 	pause_start();
-	accept_start();
+	accept_start(takeover_connections());
 	sandbox_enter(ROLE_PROXY, s->sandbox);
+	takeover_clients();
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_RUNNING);
 	struct control_ready ready = { 0 };
 	if (control_send(PROCFD_CONTROL, proxy.generation, CONTROL_READY, &ready, sizeof(ready),
@@ -267,17 +271,23 @@ static void turn(void)
 	proxy.turns++;
 }
 
-/* Stops accepting, lets what is in flight finish, closes. */
-static _Noreturn void stop(void)
+static void finish_requests(void)
 {
-	crashpage_set_phase(proxy.crash, CRASH_PHASE_STOPPING);
-	accept_stop();
 	blocked_stop();
 	uint64_t deadline = clock_mono_ms() + (uint64_t)proxy.settings.shutdown_deadline_ms / 2;
 	while (pending_count_awaited(shards_absent()) > 0 && !proxy.is_orphan &&
 	       clock_mono_ms() < deadline)
 		turn();
 	client_flush_all();
+}
+
+/* Stops accepting, lets what is in flight finish, and closes or hands over the connections. */
+static _Noreturn void stop(void)
+{
+	crashpage_set_phase(proxy.crash, CRASH_PHASE_STOPPING);
+	accept_stop();
+	if (!handover_give(turn))
+		finish_requests();
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_DONE);
 	_exit(EX_OK);
 }

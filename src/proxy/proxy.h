@@ -42,6 +42,7 @@ struct pending_ops;
 struct pubsub;
 struct relay_hooks;
 struct slow_sender;
+struct suspended;
 struct transaction;
 
 enum {
@@ -212,6 +213,7 @@ enum client_flag {
 	CLIENT_RESTRICTED = 1u << 21, /* its user may not do everything: users.h */
 	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC: export.h */
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
+	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
 };
 
 struct client {
@@ -236,6 +238,7 @@ struct client {
 	struct transaction *transaction; /* after MULTI */
 	struct transaction *answering;   /* after EXEC, while the proxy does its part */
 	struct pubsub *pubsub;           /* after SUBSCRIBE and the like; see pubsub.h */
+	struct suspended *suspended;     /* a blocked command across a handover; see blocked.h */
 	struct {
 		uint64_t shards; /* on which it may watch keys */
 		int64_t keys;    /* that it watches there */
@@ -274,6 +277,7 @@ struct client {
 
 /* A connection that is not a client yet. */
 struct accepted {
+	uint64_t id; /* after a handover; 0: a new one */
 	int fd;
 	struct tls_session *tls;
 	bool is_unix, is_local;
@@ -298,6 +302,7 @@ enum dispatch_result {
 struct proxy {
 	unsigned slot;
 	uint32_t generation;
+	uint32_t link_generation; /* of its rings: an earlier process's after a handover */
 	struct ev_loop *loop;
 	struct settings settings;
 	struct resp_limits limits;

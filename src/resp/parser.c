@@ -25,10 +25,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/buf.h"
 #include "bulkhead/base/inline.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/resp/writer.h"
 
 #define ARGV_FIRST 16 /* elements of the first allocation */
 #define ARGV_KEPT 64  /* a bigger argv is freed after its command: most clients are idle */
@@ -439,6 +441,29 @@ void resp_parser_big_advance(struct resp_parser *p, size_t n)
 	BH_ASSERT(p->state == STATE_BIG_OPEN);
 	BH_ASSERT(n <= p->big_len + RESP_BIG_TAIL - p->big_got);
 	p->big_got += n;
+}
+
+void resp_parser_unparse(const struct resp_parser *p, const char *data, size_t len, struct buf *out)
+{
+	const bool is_in_big = p->state == STATE_BIG_LENT || p->state == STATE_BIG_OPEN;
+	size_t big = 0;
+
+	if (p->big_count == 0 || p->state == STATE_DONE || p->state == STATE_FAILED) {
+		buf_append(out, data, len);
+		return;
+	}
+	resp_write_array_head(out, p->argc + p->args_left);
+	for (size_t i = 0; i < p->argc; i++) {
+		const bool is_big = big < p->big_count && p->bigs[big].index == i;
+
+		resp_write_bulk(out, is_big ? p->bigs[big++].memory : data + p->argv[i].offset,
+				p->argv[i].len);
+	}
+	if (p->state != STATE_HEAD)
+		buf_printf(out, "$%zu\r\n", p->bulk_len);
+	if (is_in_big)
+		buf_append(out, p->bigs[big].memory, p->big_got);
+	buf_append(out, data + p->pos, len - p->pos);
 }
 
 size_t resp_parser_unparsed(const struct resp_parser *p, size_t len)

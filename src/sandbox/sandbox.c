@@ -106,6 +106,8 @@ static const int proxies_may[] = {
 	SCMP_SYS(accept4),
 	SCMP_SYS(recvfrom),
 	SCMP_SYS(getsockname),
+	/* libev, if a starting process still shares an inherited socket that was closed here */
+	SCMP_SYS(epoll_create1),
 	/* INFO; statm was opened before */
 	SCMP_SYS(uname),
 	SCMP_SYS(getppid),

@@ -79,6 +79,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/deaths.h \
 	src/supervisor/process/early_exit.c \
 	src/supervisor/process/early_exit.h \
+	src/supervisor/process/handover.c \
+	src/supervisor/process/handover.h \
 	src/supervisor/process/heartbeat.c \
 	src/supervisor/process/heartbeat.h \
 	src/supervisor/process/policy.c \

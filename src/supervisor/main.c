@@ -52,6 +52,7 @@
 #include "node.h"
 #include "process/crashes.h"
 #include "process/deaths.h"
+#include "process/handover.h"
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "process/ulimits.h"
@@ -140,6 +141,7 @@ static void open_memory(struct supervisor *sup)
 {
 	int err;
 
+	handover_open(sup);
 	segments_open(sup);
 	if (sup->is_adopted)
 		clock_page_resume(sup->segments.clock_map);

@@ -99,7 +99,7 @@ static void continue_stop(struct supervisor *sup)
 	}
 	if (!are_down(&sup->gossip, 1))
 		return;
-	if (!sup->is_now && snapshots_finish(sup))
+	if (!sup->is_now && !upgrade_is_stopping() && snapshots_finish(sup))
 		return;
 	if (!sup->is_gossip_gone) {
 		sup->is_gossip_gone = true;
@@ -117,7 +117,7 @@ void node_stop(struct supervisor *sup)
 	uint64_t longest_ms = 2 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS);
 
 	if (sup->is_stopping) {
-		upgrade_cancel();
+		upgrade_cancel(sup);
 		return;
 	}
 	sup->is_stopping = true;

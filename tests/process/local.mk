@@ -48,6 +48,5 @@ tests_process_step_kill_SOURCES = \
 	tests/process/step_cases.c \
 	tests/process/step_image.c \
 	tests/process/step_kill.c \
-	tests/process/test_upgrade.py \
 	tests/process/step_shard.c
 tests_process_step_kill_LDADD = $(COMMAND_LIBS)

@@ -59,7 +59,9 @@ def test_what_is_kept(service):
     assert cluster.manager.names() == sorted(want)
     assert not cluster.status()["took_over"]
     cluster.ctl("restart", "proxy", "0")
-    want[want.index("requests-0.1")] = "requests-0.2"
+    assert cluster.manager.names() == sorted(want), "the successor continues in the same segment"
+    successor = cluster.await_successor(cluster.kill("proxy", 0)[0])
+    want[want.index("requests-0.1")] = f"requests-0.{successor['generation']}"
     await_event("the dead generation's segment is given back", lambda: cluster.manager.names() == sorted(want))
 
 

@@ -117,27 +117,24 @@ def test_answers_of_one_pipeline_come_in_order(make_cluster):
 
 
 def test_restart_proxy(make_cluster):
-    """Its clients are disconnected at a command boundary; the other proxy's clients notice nothing, and no
-    MSET is lost or halved."""
+    """No client is disconnected, and no MSET is lost or halved."""
     cluster = make_cluster(shards=4, proxies=2)
     for victim in range(2):
         connections = cluster.connect_to_proxies(15)
         tagged = [(s, proxy) for proxy, found in connections.items() for s in found]
-        load = cluster.load(fds=tagged, clients=30, may_lose=victim, mix="mset=5,mget=5,set=2,get=2,incr=3",
+        load = cluster.load(fds=tagged, clients=30, mix="mset=5,mget=5,set=2,get=2,incr=3",
                             name=f"victim{victim}").await_running()
         before = cluster.slot("proxy", victim)
         restart(cluster, "proxy", str(victim))
         assert cluster.slot("proxy", victim)["generation"] == before["generation"] + 1
         load.await_progress(100, tags=[0, 1])
         report = load.stop_clean()
-        assert report["reconnects"] >= 15
-        print(f"restart proxy {victim}: {report['reconnects']} reconnected, {report['unknown']} requests "
-              f"without an answer, {report['ops']} answers checked")
+        assert report["reconnects"] == report["unknown"] == 0
 
 
 def test_rolling_restart(make_cluster):
     cluster = make_cluster(shards=3, proxies=2)
-    load = cluster.load(clients=40, reconnect=True, counters=63).await_running()
+    load = cluster.load(clients=40, counters=63).await_running()
     before = {(r["role"], r["slot"]): r["generation"] for r in cluster.status()["roles"]}
     for _ in range(long_or_short(5, 1)):
         pauses = restart(cluster, "--rolling")
@@ -146,8 +143,8 @@ def test_rolling_restart(make_cluster):
     report = load.stop_clean()
     after = {(r["role"], r["slot"]): r["generation"] for r in cluster.status()["roles"]}
     assert all(after[k] > before[k] for k in before)
-    print(f"restart --rolling: pauses {describe(pauses)}, {report['reconnects']} reconnects, "
-          f"{report['unknown']} without an answer")
+    assert report["reconnects"] == report["unknown"] == 0
+    print(f"restart --rolling: pauses {describe(pauses)}")
 
 
 def test_restart_of_what_is_not_there(make_cluster):

@@ -1,35 +1,15 @@
 """bulkheadctl upgrade, and the check of the program before a planned restart."""
+import concurrent.futures
 import os
 import re
-import shutil
+import signal
 import socket
 
 import pytest
 
-from harness import BIN, children_of, receive_line
+from harness import await_event, children_of, receive_line
+from installation import install, replace, restore
 from manager import Manager
-
-
-def install(directory):
-    """A copy of the programs that a test may change."""
-    directory.mkdir()
-    for program in BIN.glob("bulkhead*"):
-        if program.is_file() and os.access(program, os.X_OK):
-            shutil.copy(program, directory)
-    return directory
-
-
-def replace(path, script):
-    """Installs a shell script in place of a program, which stays available to it as $REAL."""
-    real = path.with_name(path.name + ".real")
-    path.rename(real)
-    path.write_text(f"#!/bin/sh\nREAL={real}\n{script}\n")
-    path.chmod(0o755)
-
-
-def restore(path):
-    path.with_name(path.name + ".real").rename(path)
-
 
 # Reports another ABI, and runs with a layout that the memory does not fit.
 NEXT_ABI = """case $1 in
@@ -160,4 +140,21 @@ def test_a_failed_start_after_the_check_keeps_the_data(make_cluster, programs_di
     assert done.returncode == 1 and "bulkhead-worker: no such program" in done.stderr
     assert not children_of(cluster.process.pid)
     away.rename(worker)
+    assert cluster.client().get("k") == "v"
+
+
+@pytest.mark.parametrize("slow", ["proxy", "worker"])
+def test_a_stop_during_an_upgrade_still_saves(make_cluster, slow):
+    cluster = make_cluster(shards=1, save="3600 1", worker_frozen_ms=600000, shutdown_deadline_ms=600000)
+    cluster.client().set("k", "v")
+    pid = cluster.pid(slow)
+    os.kill(pid, signal.SIGSTOP)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(cluster.ctl, "upgrade", check=False)
+        await_event("it is asked to stop", lambda: cluster.slot(slow, 0)["state"] == "draining")
+        cluster.process.terminate()
+        await_event("the signal is handled", lambda: "SIGTERM" in cluster.log())
+        os.kill(pid, signal.SIGCONT)
+    assert cluster.process.wait(60) == 0
+    cluster.start_again()
     assert cluster.client().get("k") == "v"

@@ -71,6 +71,10 @@ enum control_type {
 	CONTROL_STDERR,         /* → role: fd, the log file after its rotation */
 	CONTROL_HOTKEYS,        /* → proxy: struct hotkeys_order (ipc/hotkeys.h) */
 	CONTROL_HOTKEYS_REPORT, /* ← proxy: struct hotkeys_report */
+	CONTROL_HANDOVER,       /* → proxy: struct control_handover + fd (ipc/handover.h) */
+	CONTROL_CONNECTION,     /* ← proxy: fd, a client's socket */
+	CONTROL_HANDED_OVER,    /* ← proxy: struct control_takeover */
+	CONTROL_TAKEOVER,       /* → proxy: struct control_takeover + fd */
 	CONTROL__COUNT
 };
 

@@ -23,6 +23,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+struct buf;
+
 /* Bytes of an inline request before its LF, and of the line of a count or length before its CR. */
 #define RESP_INLINE_BYTES_MAX 65536
 
@@ -144,6 +146,13 @@ void resp_parser_big_advance(struct resp_parser *p, size_t n);
  * has been run.
  */
 void resp_parser_rest(struct resp_parser *p);
+
+/*
+ * Appends bytes from which a new parser gets the same commands as this one would from `data`, which
+ * is the query buffer as for resp_parse(). They include the big arguments received so far.
+ */
+void resp_parser_unparse(const struct resp_parser *p, const char *data, size_t len,
+			 struct buf *out);
 
 /*
  * How many bytes were received, in a query buffer of `len` bytes and at the big cursor, that belong

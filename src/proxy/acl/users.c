@@ -101,7 +101,7 @@ static void disconnect(struct client *c)
 		client_close(c);
 }
 
-static void follow(struct client *c)
+void users_enforce(struct client *c)
 {
 	users_assign(c, c->user);
 	if (!(c->flags & CLIENT_RESTRICTED))
@@ -197,7 +197,7 @@ static void change_marked(void)
 		free_rights(u);
 		set_rules(u, &u->next);
 	}
-	each_client_whose_user(USER_CHANGES, follow);
+	each_client_whose_user(USER_CHANGES, users_enforce);
 	for (size_t i = 0; i < users.count; i++)
 		users.at[i]->fate = USER_STAYS;
 }

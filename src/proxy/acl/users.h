@@ -25,6 +25,9 @@ const struct user *users_default(void);
 /* From now on the client is this user's. */
 void users_assign(struct client *c, const struct user *u);
 
+/* Applies the present rules of c's user to its subscriptions and blocked command. May close c. */
+void users_enforce(struct client *c);
+
 /* May a client run commands without AUTH? */
 bool users_are_open(void);
 

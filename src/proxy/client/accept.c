@@ -206,12 +206,12 @@ static bool is_on_tls_port(int listener)
 	return own.any.sa_family != AF_UNIX && ntohs(port) == proxy.settings.tls_port;
 }
 
-void accept_start(void)
+void accept_start(uint32_t inherited)
 {
 	struct rlimit files;
 	int lowest_free = dup(STDIN_FILENO);
 	if (lowest_free >= 0 && getrlimit(RLIMIT_NOFILE, &files) == 0) {
-		uint64_t taken = (uint64_t)lowest_free + PROXY_FDS_RESERVED;
+		uint64_t taken = (uint64_t)lowest_free - inherited + PROXY_FDS_RESERVED;
 		clients_max = files.rlim_cur > taken ? files.rlim_cur - taken : 1;
 		close(lowest_free);
 	}

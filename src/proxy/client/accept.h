@@ -4,7 +4,8 @@
 
 #include "proxy.h"
 
-void accept_start(void);
+/* `inherited` of the open descriptors are connections. */
+void accept_start(uint32_t inherited);
 void accept_stop(void);
 /* Makes a client of the connection, or closes it with an error: maxclients, protected-mode. */
 void accept_admit(const struct accepted *connection);

@@ -57,7 +57,8 @@ struct client *client_create(const struct accepted *connection)
 	int fd = connection->fd;
 	struct client *c = mem_calloc(1, sizeof(*c));
 	/* Ids are unique over the node: the slot lies in the low bits. */
-	c->id = ++proxy.next_client_id * BH_PROXIES_MAX + proxy.slot;
+	c->id = connection->id ? connection->id
+			       : ++proxy.next_client_id * BH_PROXIES_MAX + proxy.slot;
 	c->fd = fd;
 	c->tls = connection->tls;
 	c->is_unix = connection->is_unix;
@@ -81,6 +82,7 @@ static void destroy(struct client *c)
 	resp_parser_fini(&c->parser);
 	buf_free(&c->in);
 	output_fini(&c->out);
+	mem_free(c->suspended);
 	mem_free(c);
 }
 
@@ -100,8 +102,13 @@ void client_resume_parked(unsigned what)
 		struct client *c = list_container(parked->next, struct client, waiting);
 		client_resume(c);
 		/* Still no room: those behind it would only take its place. */
-		if ((c->flags & CLIENT_PARKED) && c->waits_for == what)
-			break;
+		if (!(c->flags & CLIENT_PARKED) || c->waits_for != what)
+			continue;
+		if (blocked_is_suspended(c)) { /* blocked clients are served in order */
+			list_remove(&c->waiting);
+			list_insert(parked, &c->waiting);
+		}
+		break;
 	}
 }
 

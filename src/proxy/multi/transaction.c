@@ -25,6 +25,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "util/request_text.h"
 
 enum {
 	KEYS_ON_STACK = 16,
@@ -71,6 +72,11 @@ void transaction_spoil(struct client *c)
 {
 	if (c->transaction)
 		c->transaction->is_spoilt = true;
+}
+
+bool transaction_is_spoilt(const struct client *c)
+{
+	return c->transaction && c->transaction->is_spoilt;
 }
 
 int64_t transaction_length(const struct client *c)
@@ -292,11 +298,18 @@ bool transaction_next(const struct transaction *t, size_t *at, struct transactio
 	return true;
 }
 
+void transaction_write_queue(const struct client *c, struct buf *out)
+{
+	struct transaction_item it;
+	for (size_t at = 0; c->transaction && transaction_next(c->transaction, &at, &it);)
+		request_text_write(out, it.q.argc, it.argv);
+}
+
 /* ---- WATCH ---- */
 
 struct watcher_id transaction_watcher(uint64_t client)
 {
-	return (struct watcher_id){ client, proxy.slot, proxy.generation };
+	return (struct watcher_id){ client, proxy.slot, proxy.link_generation };
 }
 
 /* What a WATCH has answered: keys that it has added; -1: an error. */

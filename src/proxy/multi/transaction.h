@@ -22,6 +22,9 @@ void transaction_end(struct client *c);
 void transaction_close(struct client *c);
 /* A command was refused: EXEC will be, too. */
 void transaction_spoil(struct client *c);
+bool transaction_is_spoilt(const struct client *c);
+/* Appends the queued commands, if any, in RESP. */
+void transaction_write_queue(const struct client *c, struct buf *out);
 /* Does this command go to the queue of c, which has one? */
 bool transaction_takes(const struct command *cmd);
 /* Puts it there and answers QUEUED, or an error. */

@@ -158,8 +158,8 @@ static void change(struct subscription *s, enum subscription_state state)
 	consider(a);
 }
 
-struct subscription *subscription_join(struct client *c, enum channel_kind kind, const void *name,
-				       uint32_t len)
+static struct subscription *subscription_create(struct client *c, enum channel_kind kind,
+						const void *name, uint32_t len)
 {
 	struct audience *a = audience_find(kind, name, len);
 	if (!a)
@@ -170,7 +170,25 @@ struct subscription *subscription_join(struct client *c, enum channel_kind kind,
 	list_init(&s->of_client);
 	list_init(&s->of_audience);
 	table_add(&subscriptions, &s->node, pair_hash(c, a));
+	return s;
+}
+
+struct subscription *subscription_join(struct client *c, enum channel_kind kind, const void *name,
+				       uint32_t len)
+{
+	struct subscription *s = subscription_create(c, kind, name, len);
 	change(s, SUBSCRIPTION_JOINS);
+	return s;
+}
+
+struct subscription *subscription_restore(struct client *c, enum channel_kind kind,
+					  const void *name, uint32_t len)
+{
+	struct subscription *s = subscription_create(c, kind, name, len);
+	s->state = SUBSCRIPTION_STAYS;
+	s->hears = s->audience->shards;
+	list_append(&s->audience->staying, &s->of_audience);
+	s->audience->clients++;
 	return s;
 }
 
@@ -351,6 +369,11 @@ void audience_step(void)
 		if ((a->untold & ~a->asked) == 0)
 			remove_untold(a);
 	}
+}
+
+bool audience_is_told(void)
+{
+	return untold_count == 0;
 }
 
 void audience_tell_now(void)

@@ -63,6 +63,9 @@ struct subscription *subscription_find(const struct client *c, enum channel_kind
 /* A new one, on its way in; c has none. */
 struct subscription *subscription_join(struct client *c, enum channel_kind kind, const void *name,
 				       uint32_t len);
+/* The same for one that the shards count already, after a handover. */
+struct subscription *subscription_restore(struct client *c, enum channel_kind kind,
+					  const void *name, uint32_t len);
 /* Lets one that stays leave. */
 void subscription_leave(struct subscription *s);
 /* Ends it at once: nobody waits for the shards. Frees it. */
@@ -75,6 +78,8 @@ void audience_step(void);
 /* The same, if it is little: so what clients send reaches the shards in the order in which it came
  * here. */
 void audience_tell_now(void);
+/* Returns true if audience_step() has nothing to send. */
+bool audience_is_told(void);
 /* The shard has an empty dataset, which knows nothing. */
 void audience_forgotten(unsigned shard);
 /* Closes all clients that get messages of channels from the shard. */

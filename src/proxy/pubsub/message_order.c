@@ -44,7 +44,7 @@ uint64_t message_order_shards(const struct command *cmd, const struct arg *argv)
 
 static unsigned ring_index(void)
 {
-	return proxy.generation % BH_RING_GENERATIONS;
+	return proxy.link_generation % BH_RING_GENERATIONS;
 }
 
 static bool has_undelivered(const struct shard_link *l)

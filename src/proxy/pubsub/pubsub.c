@@ -285,6 +285,25 @@ static const char *refusal(const struct client *c, enum channel_kind kind, uint3
 	return NULL;
 }
 
+static void add(struct subscription *s)
+{
+	struct pubsub *ps = state_of(s->client);
+	list_append(&ps->subscriptions[s->audience->kind], &s->of_client);
+	ps->bytes += subscription_bytes(s);
+	count(s->client, s->audience->kind, 1);
+}
+
+bool pubsub_restore(struct client *c, enum channel_kind kind, uint32_t n, const struct arg *names)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		if (names[i].len > NAME_BYTES_MAX ||
+		    subscription_find(c, kind, names[i].ptr, names[i].len))
+			return false;
+		add(subscription_restore(c, kind, names[i].ptr, names[i].len));
+	}
+	return true;
+}
+
 bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n, const struct arg *names)
 {
 	const char *text = refusal(c, kind, n, names);
@@ -299,11 +318,9 @@ bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n, cons
 		const struct arg *a = &names[i];
 		if (!subscription_find(c, kind, a->ptr, a->len)) {
 			struct subscription *s = subscription_join(c, kind, a->ptr, a->len);
-			list_append(&ps->subscriptions[kind], &s->of_client);
-			ps->bytes += subscription_bytes(s);
+			add(s);
 			ps->changing++;
 			shards |= s->audience->shards;
-			count(c, kind, 1);
 		}
 		confirm(c, kind, true, a->ptr, a->len);
 	}

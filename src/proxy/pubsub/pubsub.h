@@ -21,6 +21,9 @@ bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n,
 /* The opposite; without names: all of the kind. */
 void pubsub_unsubscribe(struct client *c, enum channel_kind kind, uint32_t n,
 			const struct arg *names);
+/* Adds subscriptions that the shards count already, without a reply. Returns false if a name is
+ * too long or repeated. */
+bool pubsub_restore(struct client *c, enum channel_kind kind, uint32_t n, const struct arg *names);
 /* c is subscribed to nothing any more; it is closed, or as new. */
 void pubsub_close(struct client *c);
 

@@ -22,7 +22,7 @@ static void decide(struct client *c)
 	c->flags = tracks ? c->flags | CLIENT_TRACKS : c->flags & ~(uint32_t)CLIENT_TRACKS;
 }
 
-static void set(struct client *c, uint32_t options, uint64_t redirect)
+void tracking_set(struct client *c, uint32_t options, uint64_t redirect)
 {
 	bool was_on = (c->tracking.options & TRACKING_ON) != 0;
 	bool is_on = (options & TRACKING_ON) != 0;
@@ -45,13 +45,13 @@ void tracking_start(struct client *c, const struct tracking_order *order)
 	else
 		is_done = pubsub_subscribe(c, CHANNEL_PREFIX, order->prefix_count, order->prefixes);
 	if (is_done)
-		set(c, order->options, order->redirect);
+		tracking_set(c, order->options, order->redirect);
 }
 
 void tracking_stop(struct client *c)
 {
 	bool has_prefixes = pubsub_count(c, CHANNEL_PREFIX) > 0;
-	set(c, 0, 0);
+	tracking_set(c, 0, 0);
 	if (has_prefixes)
 		pubsub_unsubscribe(c, CHANNEL_PREFIX, 0, NULL);
 	else
@@ -65,7 +65,7 @@ int64_t tracking_redirect(const struct client *c)
 
 void tracking_close(struct client *c)
 {
-	set(c, 0, 0);
+	tracking_set(c, 0, 0);
 }
 
 void tracking_caching(struct client *c)

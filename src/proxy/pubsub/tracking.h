@@ -39,6 +39,8 @@ struct tracking_order {
 	struct arg *prefixes;
 };
 
+/* Sets the options without a reply. The prefixes of BCAST are subscriptions. */
+void tracking_set(struct client *c, uint32_t options, uint64_t redirect);
 /* Takes effect, and is answered. */
 void tracking_start(struct client *c, const struct tracking_order *order);
 void tracking_stop(struct client *c);

@@ -362,6 +362,19 @@ static void output_advance(struct output *o, size_t n)
 		tail_advance(o, n);
 }
 
+bool output_take(struct output *o, struct buf *out)
+{
+	while (!list_empty(&o->chunks) || o->tail.len > 0) {
+		size_t n;
+		buf_reserve(out, output_bytes(o) + 1);
+		if (!gather(o, out->data + out->len, out->cap - out->len, &n))
+			return false;
+		out->len += n;
+		output_advance(o, n);
+	}
+	return true;
+}
+
 enum output_result output_send(struct output *o, int fd, struct tls_session *tls, size_t max,
 			       size_t *sent)
 {

@@ -55,6 +55,9 @@ enum output_result {
 enum output_result output_send(struct output *o, int fd, struct tls_session *tls, size_t max,
 			       size_t *sent);
 
+/* Moves all of it to the end of `out`. Returns false as for OUTPUT_LOST. */
+bool output_take(struct output *o, struct buf *out);
+
 /* ---- chunks; each function takes over what it is given ---- */
 
 /* Bytes of a private buffer, which is empty afterwards. */

@@ -14,6 +14,7 @@
 #include <ev.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -29,6 +30,7 @@
 #include "routing/shards.h"
 #include "session/session.h"
 #include "stats/stats.h"
+#include "util/request_text.h"
 
 enum { KEYS_ON_STACK = 16 };
 
@@ -53,13 +55,15 @@ struct errand {
 	bool is_known; /* by the shard, which keeps a place for it */
 };
 
-enum ending { NOT_ENDING, ENDS_BY_TIMEOUT, ENDS_BY_ERROR, ENDS_BY_DENIAL };
+enum ending { NOT_ENDING, ENDS_BY_TIMEOUT, ENDS_BY_ERROR, ENDS_BY_DENIAL, ENDS_BY_HANDOVER };
 
 struct blocked {
 	struct list link; /* in `all`, when it is counted */
 	struct pending *pending;
 	uint64_t client;
 	struct ev_timer timer;
+	uint64_t arrival;     /* monotonic, in ns */
+	uint64_t deadline_ms; /* monotonic; 0: none, or not known yet */
 	enum ending ending;
 	bool is_counted; /* it waits, as far as anybody can see */
 	bool has_timeout;
@@ -349,6 +353,13 @@ static struct blocked *create(struct pending *p)
 	struct blocked *b = mem_calloc(1, sizeof(*b));
 	b->pending = p;
 	b->client = p->client->id;
+	b->arrival = clock_mono_ns();
+	if (blocked_is_suspended(p->client)) {
+		b->arrival = p->client->suspended->arrival;
+		b->deadline_ms = p->client->suspended->deadline_ms;
+	}
+	mem_free(p->client->suspended);
+	p->client->suspended = NULL;
 	list_init(&b->link);
 	ev_timer_init(&b->timer, on_timer, 0, 0);
 	b->timer.data = b;
@@ -395,7 +406,12 @@ static void count(struct blocked *b, uint64_t timeout_ms)
 	list_append(&all, &b->link);
 	proxy_stats()->blocked_clients++;
 	client_waits(b->pending->client);
-	if (timeout_ms == 0)
+	uint64_t now_ms = clock_mono_ms();
+	if (b->deadline_ms != 0)
+		timeout_ms = b->deadline_ms > now_ms ? b->deadline_ms - now_ms : 1;
+	else if (timeout_ms != 0)
+		b->deadline_ms = now_ms + timeout_ms + 1; /* never early */
+	else
 		return;
 	b->has_timeout = true;
 	proxy_stats()->clients_with_timeout++;
@@ -424,6 +440,35 @@ static void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)
 
 /* ---- ending ---- */
 
+/* The deadline replaces the timeout of WAIT and WAITAOF. */
+static void write_command(const struct blocked *b, struct buf *out)
+{
+	if (b->saving) {
+		buf_append_str(out,
+			       b->saving->is_in_vain ? "WAITAOF 0 1 0\r\n" : "WAITAOF 1 0 0\r\n");
+	} else if (b->peers) {
+		buf_printf(out, "WAIT %lld 0\r\n", (long long)peer_wait_wanted(b->peers));
+	} else {
+		uint32_t argc;
+		struct arg *argv = again_args(b->pending, &argc);
+		request_text_write(out, argc, argv);
+		mem_free(argv);
+	}
+}
+
+/* The command has had no effect, and counts as not run. */
+static void suspend(const struct blocked *b, struct client *c)
+{
+	struct buf command = { 0 };
+	write_command(b, &command);
+	c->total_commands--;
+	blocked_expect(c, b->deadline_ms, b->arrival);
+	c->suspended = mem_realloc(c->suspended, sizeof(*c->suspended) + command.len);
+	c->suspended->len = command.len;
+	memcpy(c->suspended->command, command.data, command.len);
+	buf_free(&command);
+}
+
 static void write_ending(const struct blocked *b)
 {
 	struct pending *p = b->pending;
@@ -445,7 +490,10 @@ static void finish(struct blocked *b)
 {
 	struct pending *p = b->pending;
 	buf_clear(&p->reply);
-	write_ending(b);
+	if (b->ending != ENDS_BY_HANDOVER)
+		write_ending(b);
+	else if (p->client)
+		suspend(b, p->client);
 	pending_finish(p);
 }
 
@@ -486,11 +534,35 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	end_waiting(timer->data, ENDS_BY_TIMEOUT);
 }
 
-void blocked_judge(struct client *c, refusal_fn refuse)
+static struct pending *blocked_pending(const struct client *c)
 {
 	struct pending *p = c->first;
 	while (p && !p->blocked)
 		p = p->next;
+	return p;
+}
+
+void blocked_suspend(struct client *c)
+{
+	struct pending *p = blocked_pending(c);
+	if (p)
+		end_waiting(p->blocked, ENDS_BY_HANDOVER);
+}
+
+bool blocked_is_suspended(const struct client *c)
+{
+	return c->suspended && c->suspended->number == c->total_commands;
+}
+
+void blocked_expect(struct client *c, uint64_t deadline_ms, uint64_t arrival)
+{
+	c->suspended = mem_realloc(c->suspended, sizeof(*c->suspended));
+	*c->suspended = (struct suspended){ c->total_commands, deadline_ms, arrival, 0 };
+}
+
+void blocked_judge(struct client *c, refusal_fn refuse)
+{
+	struct pending *p = blocked_pending(c);
 	if (!p || !p->again)
 		return; /* WAIT has no keys */
 	uint32_t argc;

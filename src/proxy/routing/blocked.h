@@ -32,6 +32,15 @@ struct unblock_order {
 	uint32_t with_error, pad;
 };
 
+/* A blocked command that a handover has taken back from its shards. */
+struct suspended {
+	uint64_t number;      /* it is the next command while total_commands has this value */
+	uint64_t deadline_ms; /* monotonic; 0: none */
+	uint64_t arrival;     /* orders it among other blocked commands */
+	size_t len;           /* 0: the command is in the client's input */
+	char command[];       /* in RESP */
+};
+
 void blocked_start(void);
 /* Is this a command that waits if there is nothing? */
 bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg *argv);
@@ -60,6 +69,14 @@ void blocked_stop(void);
 
 /* c waits and its user's rules have changed: a command that they forbid ends with an error. */
 void blocked_judge(struct client *c, refusal_fn refuse);
+
+/* Cancels c's blocked command, if any. Unless a shard has served it first, it gets no reply and
+ * goes to c->suspended. */
+void blocked_suspend(struct client *c);
+/* Returns true if c->suspended describes c's next command. */
+bool blocked_is_suspended(const struct client *c);
+/* If c's next command blocks, it has this deadline instead of its timeout. */
+void blocked_expect(struct client *c, uint64_t deadline_ms, uint64_t arrival);
 
 /* CLIENT UNBLOCK: 1 if the client waits, else 0. */
 uint64_t blocked_unblock(const struct unblock_order *order);

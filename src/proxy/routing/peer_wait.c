@@ -39,6 +39,11 @@ unsigned peer_wait_count(struct peer_wait *w)
 	return w->count;
 }
 
+int64_t peer_wait_wanted(const struct peer_wait *w)
+{
+	return w->wanted;
+}
+
 bool peer_wait_is_over(struct peer_wait *w)
 {
 	return peer_wait_count(w) >= w->wanted;

@@ -18,6 +18,7 @@ void peer_wait_destroy(struct peer_wait *w);
 
 /* Always 0 on a standalone node. */
 unsigned peer_wait_count(struct peer_wait *w);
+int64_t peer_wait_wanted(const struct peer_wait *w);
 bool peer_wait_is_over(struct peer_wait *w);
 
 /* True if a wait exists and acknowledgements have changed since this last returned true. */

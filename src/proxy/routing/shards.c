@@ -25,7 +25,7 @@ static void check_deadline(struct shard_link *l)
 
 void shards_start(void)
 {
-	unsigned index = (unsigned)(proxy.generation % BH_RING_GENERATIONS);
+	unsigned index = (unsigned)(proxy.link_generation % BH_RING_GENERATIONS);
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
 		l->index = s;
@@ -55,7 +55,7 @@ bool shards_has_reader(struct shard_link *l)
 	if (!l->has_reader &&
 	    __atomic_load_n(&l->replies->magic, __ATOMIC_ACQUIRE) == REPLY_SEGMENT_MAGIC) {
 		if (!reply_reader_init(&l->reader, l->replies, l->replies_bytes, l->index,
-				       proxy.slot, proxy.generation))
+				       proxy.slot, proxy.link_generation))
 			panic("shard %u's reply segment has a bad header", l->index);
 		l->has_reader = true;
 	}

@@ -198,8 +198,9 @@ void client_note_reply(struct client *c, size_t bytes)
 
 bool client_may_run(const struct client *c)
 {
-	return !(c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
-			     CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING));
+	return !(c->flags &
+		 (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED | CLIENT_BARRIER |
+		  CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING | CLIENT_FROZEN));
 }
 
 /* A client that waits for data is read on, or its departure would not be noticed: whatever it has
@@ -207,7 +208,7 @@ bool client_may_run(const struct client *c)
 static bool may_read(const struct client *c)
 {
 	const uint32_t busy = CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
-			      CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED;
+			      CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_FROZEN;
 	return client_may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy));
 }
 

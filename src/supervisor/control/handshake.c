@@ -21,6 +21,7 @@
 #include "crossshard/proxydeath.h"
 #include "jobs/snapshots.h"
 #include "process/crashes.h"
+#include "process/handover.h"
 #include "process/restart.h"
 #include "process/roles.h"
 #include "shm/memory.h"
@@ -113,7 +114,7 @@ static void report_wait(struct slot *slot, const char *why)
 
 static void grant_proxy(struct slot *slot)
 {
-	int err = segments_add_requests(slot);
+	int err = handover_keeps_link(slot) ? 0 : segments_add_requests(slot);
 
 	if (err == -EAGAIN) {
 		report_wait(slot, "the service manager did not store its request segment");
@@ -131,6 +132,7 @@ static void grant_proxy(struct slot *slot)
 	segments_send_proxy(slot);
 	send_shard_states(slot);
 	quarantine_send(slot);
+	handover_grant(slot);
 	send_go(slot);
 }
 
@@ -138,7 +140,8 @@ static void try_grant_proxy(struct slot *slot)
 {
 	if (proxydeath_is_awaited(slot))
 		return; /* the usual case after a death; it takes microseconds */
-	if (!segments_can_add_requests(slot->sup, slot->index, slot->generation)) {
+	if (!handover_keeps_link(slot) &&
+	    !segments_can_add_requests(slot->sup, slot->index, slot->generation)) {
 		report_wait(slot, "an unavailable shard has not drained the requests of an earlier "
 				  "generation");
 		return;

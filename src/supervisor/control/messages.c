@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/ipc/handover.h"
 
 #include "config/settings_sync.h"
 #include "control/handshake.h"
@@ -17,7 +18,9 @@
 #include "jobs/snapshots.h"
 #include "metrics/hotkeys.h"
 #include "node.h"
+#include "process/handover.h"
 #include "process/roles.h"
+#include "shm/segments.h"
 #include "wal/logfiles.h"
 
 typedef void (*message_fn)(struct slot *slot, const struct control_message *msg);
@@ -136,7 +139,10 @@ static void on_link_violation(struct slot *slot, const struct control_message *m
 	slot->has_accused = true;
 	log_error("%s reports a ring protocol violation by %s %u generation %llu", slot_label(slot),
 		  role_name(peer->role), peer->index, (unsigned long long)about->generation);
-	if (peer->generation != about->generation || !peer->is_granted)
+	if (!peer->is_granted ||
+	    about->generation != (peer->role == ROLE_PROXY
+					  ? segments_live_requests(peer)->generation
+					  : peer->generation))
 		return;
 	if (peer->role == ROLE_PROXY)
 		slot_violation(peer, "it violated the request ring protocol");
@@ -186,6 +192,9 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_EXPORT] = { on_export, sizeof(struct control_export), true, false, false },
 	[CONTROL_SNAPSHOT_STATE] = { on_snapshot_state, sizeof(struct control_snapshot), false,
 				     true, false },
+	[CONTROL_CONNECTION] = { handover_on_connection, 0, true, false, false },
+	[CONTROL_HANDED_OVER] = { handover_on_done, sizeof(struct control_takeover), true, false,
+				  false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 	[CONTROL_HOTKEYS_REPORT] = { hotkeys_take_report, sizeof(struct hotkeys_report), true,
 				     false, false },
@@ -207,14 +216,11 @@ static bool is_permitted(const struct slot *slot, const struct permission *p)
 	return slot->is_granted;
 }
 
-void messages_handle(void *arg, struct control_message *msg)
+static void handle(struct slot *slot, const struct control_message *msg)
 {
-	struct slot *slot = arg;
 	const struct permission *p = &permissions[msg->head.type];
 
-	/* No message to the supervisor carries a descriptor. */
-	if (msg->fd >= 0) {
-		close(msg->fd);
+	if (msg->fd >= 0 && msg->head.type != CONTROL_CONNECTION) {
 		slot_violation(slot, "it sent an unexpected file descriptor");
 		return;
 	}
@@ -232,6 +238,13 @@ void messages_handle(void *arg, struct control_message *msg)
 		return;
 	}
 	p->handle(slot, msg);
+}
+
+void messages_handle(void *arg, struct control_message *msg)
+{
+	handle(arg, msg);
+	if (msg->fd >= 0)
+		close(msg->fd);
 }
 
 void messages_broken(void *arg, const char *why)

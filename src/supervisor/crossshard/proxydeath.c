@@ -95,7 +95,7 @@ void proxydeath_begin(struct slot *proxy)
 {
 	struct supervisor *sup = proxy->sup;
 	struct proxy_segments *p = &sup->segments.proxy[proxy->index];
-	struct request_generation *req = segments_requests(sup, proxy->index, proxy->generation);
+	struct request_generation *req = segments_live_requests(proxy);
 	struct control_proxy_dead msg;
 
 	BH_ASSERT(req && !req->is_dead && proxy->pid == 0);

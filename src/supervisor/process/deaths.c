@@ -26,6 +26,7 @@
 #include "crossshard/fencedeath.h"
 #include "crossshard/proxydeath.h"
 #include "process/crashes.h"
+#include "process/handover.h"
 #include "process/restart.h"
 #include "process/roles.h"
 #include "process/spawn.h"
@@ -270,10 +271,13 @@ static void buried(struct slot *slot, const struct death *d)
 	forget_process(slot);
 	restart_observe(slot, RESTART_STOPPED);
 	settings_sync_gone(slot);
-	if (slot->role == ROLE_WORKER)
+	if (slot->role == ROLE_WORKER) {
 		proxydeath_worker_gone(slot);
-	else if (slot->role == ROLE_PROXY && was_granted)
-		proxydeath_begin(slot);
+	} else if (slot->role == ROLE_PROXY && was_granted) {
+		handover_proxy_gone(slot, event == SLOT_EXIT_CLEAN);
+		if (!handover_keeps_link(slot))
+			proxydeath_begin(slot);
+	}
 	slot_event(slot, event);
 }
 

@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin/admin.h"
+#include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
 
@@ -45,6 +46,8 @@ static void ask(struct restart_job *job)
 			  slot->generation);
 	log_info("%s: restart%s requested by an operator", slot_label(slot),
 		 job->is_now ? " without waiting" : "");
+	if (!job->is_now)
+		handover_ask(slot, (uint32_t)slot->sup->settings.restart_deadline_ms);
 	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
 }
 

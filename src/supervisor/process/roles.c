@@ -20,6 +20,7 @@
 #include "control/messages.h"
 #include "node.h"
 #include "process/deaths.h"
+#include "process/handover.h"
 #include "process/heartbeat.h"
 #include "process/restart.h"
 #include "process/spawn.h"
@@ -256,6 +257,7 @@ void slot_event(struct slot *slot, enum slot_event event)
 
 	if (slot->role == ROLE_WORKER)
 		roles_announce_shard(slot);
+	handover_slot_changed(slot);
 	node_slot_changed(slot);
 }
 

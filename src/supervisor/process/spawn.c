@@ -39,6 +39,7 @@
 
 #include "crossshard/proxydeath.h"
 #include "process/deaths.h"
+#include "process/handover.h"
 #include "shm/memory.h"
 
 #ifndef P_PIDFD
@@ -163,9 +164,9 @@ static void set_limits(const struct slot *slot)
 }
 
 /* Gives the process exactly the descriptors of ipc/procfd.h; 1 and 2 are inherited. */
-static bool set_descriptors(int control, int lifeline)
+static bool set_descriptors(const struct slot *slot, int control, int lifeline)
 {
-	int null = open("/dev/null", O_RDONLY);
+	int null = open("/dev/null", O_RDONLY), first_free;
 
 	if (null < 0 || dup2(null, STDIN_FILENO) < 0)
 		return false;
@@ -175,7 +176,8 @@ static bool set_descriptors(int control, int lifeline)
 	if (control < 0 || lifeline < 0 || dup2(control, PROCFD_CONTROL) < 0 ||
 	    dup2(lifeline, PROCFD_LIFELINE) < 0)
 		return false;
-	return close_range(PROCFD_FIRST_FREE, ~0u, 0) == 0;
+	first_free = handover_place(slot);
+	return first_free >= 0 && close_range((unsigned)first_free, ~0u, 0) == 0;
 }
 
 /* The child's side of the fork. */
@@ -197,7 +199,7 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
 	snprintf(index, sizeof(index), "%u", slot->index);
 	snprintf(generation, sizeof(generation), "%u", slot->generation);
-	if (!set_descriptors(control, lifeline)) {
+	if (!set_descriptors(slot, control, lifeline)) {
 		log_error("cannot set up file descriptors for %s: %m",
 			  spawn_program_name(slot->role));
 		_exit(EX_OSERR);

@@ -25,6 +25,7 @@
 #include "bulkhead/mesh/page.h"
 
 #include "process/crashes.h"
+#include "process/handover.h"
 #include "systemd/fdstore.h"
 
 enum { NAME_BYTES = 64 };
@@ -173,8 +174,9 @@ static struct node_requests *requests_note(struct supervisor *sup, uint32_t slot
 	return &sup->segments.node_map->requests[slot][generation % BH_RING_GENERATIONS];
 }
 
-/* An earlier node's request segments are all dead. One whose death was not noted is the newest, and
- * its page is as it left it: nobody could get the page before the death was noted. */
+/* An earlier node's request segments are dead, unless an upgrade hands them over. One whose death
+ * was not noted is the newest, and its page is as it left it: nobody could get the page before the
+ * death was noted. */
 static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t place)
 {
 	struct proxy_segments *p = &sup->segments.proxy[slot];
@@ -187,7 +189,12 @@ static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t p
 	if (generation == 0)
 		return;
 	requests_name(name, slot, generation);
+	req->generation = generation;
+	req->bytes = fdstore_bytes(name);
+	must_take_back(name, req->bytes, &req->fd, &req->fd_ro);
 	if (!(fate & NODEPAGE_DEAD)) {
+		if (handover_keeps_link(&sup->proxy[slot]))
+			return;
 		fate = NODEPAGE_DEAD |
 		       atomic_load_explicit(&p->page_map->intent, memory_order_acquire);
 		if (fate != NODEPAGE_DEAD)
@@ -196,11 +203,8 @@ static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t p
 				 slot, (unsigned long long)(fate & ~NODEPAGE_DEAD));
 	}
 	atomic_store_explicit(&note->fate, fate, memory_order_release);
-	req->generation = generation;
-	req->bytes = fdstore_bytes(name);
 	req->is_dead = true;
 	req->void_from = fate & ~NODEPAGE_DEAD;
-	must_take_back(name, req->bytes, &req->fd, &req->fd_ro);
 	if (generation > p->dead_generation)
 		p->dead_generation = generation;
 }
@@ -373,8 +377,7 @@ void segments_send_proxy(struct slot *proxy)
 {
 	struct supervisor *sup = proxy->sup;
 	const struct segments *seg = &sup->segments;
-	const struct request_generation *req =
-		segments_requests(sup, proxy->index, proxy->generation);
+	const struct request_generation *req = segments_live_requests(proxy);
 
 	BH_ASSERT(req);
 	send_common(proxy);
@@ -433,6 +436,17 @@ struct request_generation *segments_requests(struct supervisor *sup, uint32_t sl
 		&sup->segments.proxy[slot].requests[generation % BH_RING_GENERATIONS];
 
 	return req->generation == generation && generation != 0 ? req : NULL;
+}
+
+struct request_generation *segments_live_requests(const struct slot *proxy)
+{
+	struct request_generation *requests = proxy->sup->segments.proxy[proxy->index].requests;
+
+	for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
+		if (requests[g].generation != 0 && !requests[g].is_dead)
+			return &requests[g];
+	}
+	return NULL;
 }
 
 bool segments_can_add_requests(const struct supervisor *sup, uint32_t slot, uint64_t generation)

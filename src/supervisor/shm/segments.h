@@ -20,6 +20,10 @@ void segments_send_agent(const struct supervisor *sup, struct channel *to); /* e
 struct request_generation *segments_requests(struct supervisor *sup, uint32_t slot,
 					     uint64_t generation);
 
+/* Returns the slot's request segment that is not dead, or NULL. After a handover its generation is
+ * that of an earlier process. */
+struct request_generation *segments_live_requests(const struct slot *proxy);
+
 /* True if the place for this generation's request segment is free: the generation that used it
  * before has been drained by every shard. */
 bool segments_can_add_requests(const struct supervisor *sup, uint32_t slot, uint64_t generation);

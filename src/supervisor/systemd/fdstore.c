@@ -119,6 +119,18 @@ int fdstore_take(const char *name)
 	return fd;
 }
 
+void fdstore_take_all(const char *name, struct buf *fds)
+{
+	for (size_t i = 0; i < returned_count; i++) {
+		struct returned *r = &returned[i];
+
+		if (r->fd >= 0 && strcmp(r->name, name) == 0) {
+			buf_append(fds, &r->fd, sizeof(r->fd));
+			r->fd = -1;
+		}
+	}
+}
+
 static int tell(const char *what, const char *name, int fd, bool may_wait)
 {
 	char text[MESSAGE_MAX];

@@ -3,13 +3,15 @@
  * back, over restarts of the service and deaths of this process, until the service is stopped.
  * An upgrade passes on the same descriptors, also without systemd, if their owners keep them open.
  *
- * Names are unique: letters, digits, dots and dashes.
+ * Names in the store are unique: letters, digits, dots and dashes.
  */
 #ifndef BULKHEAD_SUPERVISOR_SYSTEMD_FDSTORE_H
 #define BULKHEAD_SUPERVISOR_SYSTEMD_FDSTORE_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "bulkhead/base/buf.h"
 
 /* Reads and removes LISTEN_FDS and its companions, and takes charge of the descriptors. Once, at
  * start. */
@@ -26,6 +28,9 @@ uint64_t fdstore_bytes(const char *name);
 
 /* The descriptor of this name, from now on the caller's; -1: none came back. */
 int fdstore_take(const char *name);
+
+/* Takes every descriptor of this name, and appends each to `fds` as an int. */
+void fdstore_take_all(const char *name, struct buf *fds);
 
 /* Closes what nobody has taken, and has the store forget it.
  * Returns 0, or a negative errno if the store may still hold one. */

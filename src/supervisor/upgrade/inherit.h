@@ -12,7 +12,8 @@
  * stays the caller's. Names contain no blanks and need not be unique. */
 void inherit_note(const char *name, int fd);
 
-/* Calls `visit` for each descriptor from the predecessor. Returns false if the process was not started by an upgrade. Once, at start. */
+/* Calls `visit` for each descriptor from the predecessor. Returns false if the process was not
+ * started by an upgrade. Once, at start. */
 bool inherit_open(void (*visit)(const char *name, int fd));
 
 /* Executes the program with the noted descriptors. Returns a negative errno if that fails. */

@@ -32,7 +32,9 @@
 
 #include "admin/admin.h"
 #include "jobs/escrow.h"
+#include "jobs/snapshots.h"
 #include "node.h"
+#include "process/handover.h"
 #include "process/probe.h"
 #include "process/spawn.h"
 #include "systemd/fdstore.h"
@@ -115,6 +117,15 @@ static void answer_operator(int code, const char *text)
 	origin.operator_fd = -1;
 }
 
+static void mask_sigterm(int how)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigprocmask(how, &set, NULL);
+}
+
 void upgrade_complete(struct supervisor *sup, bool is_degraded)
 {
 	char text[256];
@@ -123,6 +134,7 @@ void upgrade_complete(struct supervisor *sup, bool is_degraded)
 		 sup->is_adopted ? "kept in memory" : "recovered from disk",
 		 is_degraded ? "; some shards are down, see bulkheadctl health" : "");
 	answer_operator(is_degraded, text);
+	mask_sigterm(SIG_UNBLOCK);
 }
 
 /* ---- executing the successor ---------------------------------------------------------------- */
@@ -151,6 +163,7 @@ static void retry(const char *cause)
 		 "reinstall the previous version.",
 		 cause, (int)getpid(), RETRY_S);
 	answer_operator(1, text);
+	mask_sigterm(SIG_UNBLOCK);
 	for (;;) {
 		log_error("upgrade: the data is kept in memory; next attempt in %d s", RETRY_S);
 		notify_send("WATCHDOG=1\nSTATUS=Upgrade failed, keeping the data: %.400s", cause);
@@ -191,7 +204,7 @@ void upgrade_exec(struct supervisor *sup)
 	struct admin_client *client = admin_find(sup, upgrade.client);
 	char text[PROGRAM_PATH_MAX + 128];
 
-	if (upgrade.state != STOPPING)
+	if (upgrade.state != STOPPING || sup->is_now)
 		return;
 	end_children();
 	if (escrow_is_all_durable(sup))
@@ -323,6 +336,8 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 	log_info("upgrade requested by an operator");
 	upgrade.state = STOPPING;
 	upgrade.client = client_id;
+	for (uint32_t i = 0; i < sup->proxies && upgrade.keeps_memory; i++)
+		handover_ask(&sup->proxy[i], (uint32_t)sup->settings.shutdown_deadline_ms);
 	node_stop(sup);
 }
 
@@ -358,10 +373,16 @@ bool upgrade_is_stopping(void)
 	return upgrade.state == STOPPING;
 }
 
-void upgrade_cancel(void)
+void upgrade_cancel(const struct supervisor *sup)
 {
 	if (upgrade.state != STOPPING)
 		return;
+	/* The final save needs workers. The signal stays pending across the exec. */
+	if (sup->is_gossip_gone && snapshots_save_at_stop(sup)) {
+		mask_sigterm(SIG_BLOCK);
+		raise(SIGTERM);
+		return;
+	}
 	upgrade.state = IDLE;
 	log_warn("upgrade cancelled: the node is stopping");
 	notify_send("STOPPING=1\nSTATUS=Stopping");

@@ -19,8 +19,8 @@ void upgrade_begin(struct admin_client *client, bool is_check_only);
 /* True while the roles are being stopped for an upgrade. */
 bool upgrade_is_stopping(void);
 
-/* The node is to stop for good: no successor is executed. */
-void upgrade_cancel(void);
+/* The node is to stop for good. If the workers are stopping already, the successor does that. */
+void upgrade_cancel(const struct supervisor *sup);
 
 /* After the last role has stopped: executes the successor. Returns if there is no upgrade. */
 void upgrade_exec(struct supervisor *sup);

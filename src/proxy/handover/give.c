@@ -1,0 +1,308 @@
+/* 1. Drain. Connections that cannot be passed on (TLS, SYNC, the loader) are closed between two
+ *    requests. All others are served as usual.
+ * 2. Freeze. No client starts a command; blocked commands are cancelled and kept as input. The
+ *    requests in flight are answered.
+ * 3. Send. Nothing is read from the reply rings any more: the successor continues there.
+ */
+#include "handover/give.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/handover.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/resp/writer.h"
+#include "acl/users.h"
+#include "client/client.h"
+#include "client/client_write.h"
+#include "handover/record.h"
+#include "multi/transaction.h"
+#include "pubsub/audience.h"
+#include "pubsub/pubsub.h"
+#include "reply/pending.h"
+#include "reply/reply.h"
+#include "routing/blocked.h"
+#include "session/loader.h"
+#include "session/session.h"
+#include "util/request_text.h"
+
+enum {
+	DRAIN_MS_MAX = 1000,   /* nobody accepts connections meanwhile */
+	ABSENT_SHARD_MS = 500, /* that frozen clients wait for a shard without a worker */
+	SEND_RETRY_US = 200,
+};
+#define TURN_S 0.001
+
+static struct control_handover order;
+static int file = -1;
+
+void handover_order(struct control_message *msg)
+{
+	order = *(const struct control_handover *)(const void *)msg->payload;
+	file = msg->fd;
+	msg->fd = -1;
+}
+
+/* ---- draining and freezing ---- */
+
+static bool can_be_passed(const struct client *c)
+{
+	return !c->tls && !(c->flags & CLIENT_TAKES_RDB) && c->user != &loader_user;
+}
+
+static void freeze(struct client *c)
+{
+	if (c->flags & CLIENT_FROZEN)
+		return;
+	c->flags |= CLIENT_FROZEN;
+	client_update_reader(c);
+	blocked_suspend(c);
+}
+
+static bool is_between_requests(const struct client *c)
+{
+	return (c->flags & CLIENT_WAITING) ||
+	       (c->in_at == c->in.len && c->parser.big_count == 0 && !c->transaction);
+}
+
+/* Returns true when freezing everybody would not have to wait for long. */
+static bool drain_step(void)
+{
+	bool is_done = true;
+	list_each (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (can_be_passed(c)) {
+			is_done &= !(c->flags & CLIENT_BLOCKED);
+			continue;
+		}
+		is_done = false;
+		if (is_between_requests(c) && !(c->flags & CLIENT_TAKES_RDB))
+			freeze(c);
+		if ((c->flags & CLIENT_FROZEN) && !c->first) {
+			c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+			client_wrote(c);
+		}
+	}
+	return is_done;
+}
+
+/* Closes the clients that the successor will not get, while the shards can still be told. */
+static void close_surplus(bool is_late)
+{
+	uint64_t bytes = 0, count = 0;
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		size_t size = client_memory(c);
+		if (c->first && !is_late)
+			continue;
+		/* Half, because the file's encoding may take more than the memory. */
+		bool fits = size <= RECORD_BYTES_MAX / 2 &&
+			    bytes + size <= HANDOVER_FILE_BYTES / 2 &&
+			    count < order.connections_max;
+		if (can_be_passed(c) && fits && !c->first) {
+			bytes += size;
+			count++;
+			continue;
+		}
+		if (can_be_passed(c))
+			log_warn("client %llu closed by the restart: %s", (unsigned long long)c->id,
+				 c->first ? "its request did not finish in time"
+					  : "too many connections or buffered bytes to hand over");
+		client_close(c);
+	}
+}
+
+static bool is_link_idle(void)
+{
+	return pending_count() == 0 && audience_is_told();
+}
+
+static bool is_any_shard_absent(void)
+{
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (proxy.shards[s].state != SHARD_UP)
+			return true;
+	}
+	return false;
+}
+
+static void on_tick(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
+}
+
+static void settle(void (*turn)(void))
+{
+	static struct ev_timer tick; /* keeps a turn from sleeping */
+	uint64_t begin_ms = clock_mono_ms();
+	uint64_t drain_ms = order.drain_ms / 2 < DRAIN_MS_MAX ? order.drain_ms / 2 : DRAIN_MS_MAX;
+	ev_timer_init(&tick, on_tick, TURN_S, TURN_S);
+	ev_timer_start(proxy.loop, &tick);
+	while (!drain_step() && clock_mono_ms() - begin_ms < drain_ms && !proxy.is_orphan)
+		turn();
+	uint64_t frozen_ms = clock_mono_ms();
+	do {
+		/* Each time: a TLS handshake may have ended. */
+		list_each (it, &proxy.clients)
+			freeze(list_container(it, struct client, all));
+		client_flush_all();
+		close_surplus(false);
+		if (is_link_idle())
+			break;
+		turn();
+	} while (clock_mono_ms() - begin_ms < order.drain_ms && !proxy.is_orphan &&
+		 !(is_any_shard_absent() && clock_mono_ms() - frozen_ms >= ABSENT_SHARD_MS));
+	close_surplus(true);
+	client_free_closed();
+}
+
+/* ---- records ---- */
+
+static void write_input(const struct client *c, bool is_blocked, struct buf *out)
+{
+	const struct resp_parser *p = &c->parser;
+	size_t at = c->in_at;
+	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
+		return;
+	if (is_blocked)
+		buf_append(out, c->suspended->command, c->suspended->len);
+	if (c->is_holding) {
+		resp_write_array_head(out, p->argc);
+		for (size_t i = 0; i < p->argc; i++)
+			resp_write_bulk(out, p->argv[i].ptr, p->argv[i].len);
+		at += p->consumed;
+	}
+	resp_parser_unparse(p, c->in.data + at, c->in.len - at, out);
+}
+
+static void write_subscriptions(const struct client *c, enum channel_kind kind, struct buf *out)
+{
+	unsigned n = pubsub_count(c, kind);
+	if (n == 0)
+		return;
+	struct arg *names = pubsub_names(c, kind);
+	request_text_write(out, n, names);
+	mem_free(names);
+}
+
+static struct record_head head_of(const struct client *c)
+{
+	struct record_head head = {
+		.id = c->id,
+		.created_ms = c->created_ms,
+		.active_ms = c->active_ms,
+		.total_in = c->total_in,
+		.total_out = c->total_out,
+		.total_commands = c->total_commands,
+		.watched_shards = c->watch.shards,
+		.watched_keys = (uint64_t)c->watch.keys,
+		.redirect = c->tracking.redirect,
+		.flags = record_pack_flags(c->flags),
+		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |
+			 (c->transaction ? MARK_MULTI : 0u) |
+			 (transaction_is_spoilt(c) ? MARK_MULTI_FAILED : 0u),
+		.tracking = c->tracking.options,
+		.db = c->db,
+		.resp = (uint32_t)c->resp,
+		.replconf = c->replconf,
+		.last_command = c->last_command ? c->last_command->id : COMMAND__COUNT,
+	};
+	if (blocked_is_suspended(c)) {
+		head.marks |= MARK_BEGUN | MARK_BLOCKED;
+		head.deadline_ms = c->suspended->deadline_ms;
+		head.arrival = c->suspended->arrival;
+	}
+	return head;
+}
+
+/* Returns false if a shard has lost a part of the client's output. */
+static bool write_fields(struct client *c, struct buf field[FIELDS])
+{
+	buf_append(&field[FIELD_USER], c->user->name.ptr, c->user->name.len);
+	buf_append_str(&field[FIELD_NAME], c->name);
+	buf_append_str(&field[FIELD_LIB_NAME], c->lib_name);
+	buf_append_str(&field[FIELD_LIB_VER], c->lib_ver);
+	buf_append_str(&field[FIELD_PEER], c->peer);
+	buf_append_str(&field[FIELD_LOCAL], c->local);
+	transaction_write_queue(c, &field[FIELD_QUEUE]);
+	write_input(c, blocked_is_suspended(c), &field[FIELD_INPUT]);
+	for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++)
+		write_subscriptions(c, (enum channel_kind)kind, &field[FIELD_SUBSCRIPTIONS + kind]);
+	return output_take(&c->out, &field[FIELD_OUTPUT]);
+}
+
+/* ---- sending ---- */
+
+/* Blocks until the supervisor takes the message. Returns 0 or a negative errno. */
+static int send_message(enum control_type type, const void *payload, size_t len, int fd)
+{
+	for (;;) {
+		int rc = control_send(PROCFD_CONTROL, proxy.generation, type, payload, len, NULL, 0,
+				      fd);
+		if (rc != -EAGAIN && rc != -ETOOMANYREFS)
+			return rc;
+		crashpage_beat(proxy.crash);
+		usleep(SEND_RETRY_US);
+	}
+}
+
+static int send_client(struct client *c)
+{
+	struct record_head head = head_of(c);
+	struct buf field[FIELDS] = { 0 };
+	struct stat st;
+	if (!write_fields(c, field)) {
+		head.flags |= record_pack_flags(CLIENT_CLOSE_AFTER_REPLY);
+		buf_clear(&field[FIELD_INPUT]);
+	}
+	if (fstat(c->fd, &st) == 0)
+		head.inode = st.st_ino;
+	for (unsigned i = 0; i < FIELDS; i++)
+		head.len[i] = (uint32_t)field[i].len;
+	int rc = io_write_all(file, &head, sizeof(head));
+	for (unsigned i = 0; i < FIELDS; i++) {
+		if (rc == 0)
+			rc = io_write_all(file, field[i].data, field[i].len);
+		buf_free(&field[i]);
+	}
+	crashpage_beat(proxy.crash);
+	return rc != 0 ? rc : send_message(CONTROL_CONNECTION, NULL, 0, c->fd);
+}
+
+static int send_all(void)
+{
+	struct control_takeover done = { .connections = (uint32_t)proxy.client_count,
+					 .keeps_link = is_link_idle() };
+	struct handover_head head = { .magic = HANDOVER_MAGIC,
+				      .next_client_id = proxy.next_client_id };
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct shard_link *l = &proxy.shards[s];
+		/* An epoch of 0 has the successor react to the cold start again. */
+		head.shard[s].told_epoch = l->is_emptied ? 0 : l->told_epoch;
+		head.shard[s].delivered_stamp = l->delivered_stamp;
+	}
+	int rc = io_write_all(file, &head, sizeof(head));
+	list_each (it, &proxy.clients) {
+		if (rc == 0)
+			rc = send_client(list_container(it, struct client, all));
+	}
+	return rc != 0 ? rc : send_message(CONTROL_HANDED_OVER, &done, sizeof(done), -1);
+}
+
+bool handover_give(void (*turn)(void))
+{
+	if (file < 0)
+		return false;
+	settle(turn);
+	int rc = proxy.is_orphan ? 0 : send_all();
+	if (rc != 0)
+		log_warn("cannot hand over the connections, closing them: %s", strerror(-rc));
+	return true;
+}

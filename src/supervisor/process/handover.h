@@ -1,0 +1,34 @@
+/* Holds a proxy's connections between two of its processes (ipc/handover.h). */
+#ifndef BULKHEAD_SUPERVISOR_PROCESS_HANDOVER_H
+#define BULKHEAD_SUPERVISOR_PROCESS_HANDOVER_H
+
+#include "supervisor.h"
+
+/* Takes over what the previous supervisor held during an upgrade. Once, before segments_open(). */
+void handover_open(struct supervisor *sup);
+
+/* Call before a graceful stop that takes at most deadline_ms. Does nothing unless the slot is a
+ * running proxy. */
+void handover_ask(struct slot *slot, uint32_t deadline_ms);
+
+/* CONTROL_CONNECTION, whose descriptor it duplicates, and CONTROL_HANDED_OVER. */
+void handover_on_connection(struct slot *proxy, const struct control_message *msg);
+void handover_on_done(struct slot *proxy, const struct control_message *msg);
+
+/* A proxy that had been started with GO was reaped. */
+void handover_proxy_gone(struct slot *proxy, bool is_clean);
+
+/* True if the slot's request segment outlives its process. */
+bool handover_keeps_link(const struct slot *proxy);
+
+/* In the child before exec: moves the connections to PROCFD_FIRST_FREE and up. Returns the first
+ * descriptor after them, or -1. */
+int handover_place(const struct slot *slot);
+
+/* Just before GO: sends the state to the successor, which owns the connections from then on. */
+void handover_grant(struct slot *proxy);
+
+/* Closes the connections if the slot's new state means that no successor comes soon. */
+void handover_slot_changed(struct slot *slot);
+
+#endif
