@@ -266,6 +266,7 @@ EXTRA_DIST += \
 	tests/bench/complexity.py \
 	tests/bench/hit_rate.py \
 	tests/bench/kill_pause.py \
+	tests/bench/import_time.py \
 	tests/bench/replication.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \
