@@ -21,6 +21,8 @@ enum {
 	CONNECT_MS = 10000,
 };
 
+#define KEY_EXISTS "BUSYKEY "
+
 static void fail(struct client *c, const char *what, const char *why, size_t n)
 {
 	if (!c->failure[0])
@@ -75,11 +77,11 @@ static void take_error(struct client *c, const struct client_request *r, const c
 		fail(c, "the server rejects further data", error, n);
 		return;
 	}
-	if (r->about == ABOUT_NOTHING)
+	if (r->about == ABOUT_NOTHING || r->about == ABOUT_ATTEMPT)
 		return;
 	c->refused_keys += r->about == ABOUT_KEY;
 	describe(what, sizeof(what), r);
-	if (n > 8 && memcmp(error, "BUSYKEY ", 8) == 0)
+	if (n >= strlen(KEY_EXISTS) && memcmp(error, KEY_EXISTS, strlen(KEY_EXISTS)) == 0)
 		snprintf(why, sizeof(why), "the key exists already (--replace overwrites)");
 	else
 		snprintf(why, sizeof(why), "%.*s", (int)n, error);
@@ -97,6 +99,10 @@ static void take_reply(struct client *c, const struct client_request *r, const c
 		buf_append(&c->answer, p, n);
 		return;
 	}
+	if (r->about == ABOUT_ATTEMPT)
+		*r->is_refused = p[0] == '-' || (p[0] == ':' && p[1] == '0');
+	if (r->about == ABOUT_KEY && p[0] == '$' && p[1] == '-') /* of SET with NX */
+		take_error(c, r, KEY_EXISTS, strlen(KEY_EXISTS));
 	if (p[0] == '-')
 		take_error(c, r, p + 1, n - 3);
 	if (p[0] != '*' || resp_read_head(p, n, &head) != RESP_READ_DONE)
@@ -221,6 +227,19 @@ void client_sent(struct client *c, enum client_about about, uint32_t db, uint64_
 		await_at_most(c, CLIENT_PENDING_MAX / 2);
 	else if (c->out.len >= SEND_BYTES)
 		client_flush(c);
+}
+
+uint64_t client_sent_attempt(struct client *c, bool *is_refused)
+{
+	c->requests[c->sent % CLIENT_PENDING_MAX].is_refused = is_refused;
+	client_sent(c, ABOUT_ATTEMPT, 0, c->applied, NULL, 0);
+	return c->sent;
+}
+
+void client_await(struct client *c, uint64_t count)
+{
+	if (c->answered < count)
+		await_at_most(c, c->sent - count);
 }
 
 void client_finish(struct client *c)

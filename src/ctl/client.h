@@ -27,6 +27,7 @@ enum client_about {
 	ABOUT_COMMAND, /* of the name */
 	ABOUT_LIBRARY,
 	ABOUT_NOTHING, /* it does not fail, or it does not matter */
+	ABOUT_ATTEMPT, /* see client_sent_attempt() */
 	ABOUT_ANSWER,  /* client_call() waits for it */
 };
 
@@ -34,6 +35,7 @@ struct client_request {
 	enum client_about about;
 	uint32_t db;
 	uint64_t position; /* in what is imported: behind it */
+	bool *is_refused;  /* of an attempt */
 	uint32_t name_len;
 	char name[CLIENT_NAME_BYTES]; /* its first bytes */
 };
@@ -70,6 +72,12 @@ void client_put(struct client *c, const void *bytes, size_t n);
 /* The request that was written to `out` is complete. `name` may be NULL. */
 void client_sent(struct client *c, enum client_about about, uint32_t db, uint64_t position,
 		 const void *name, size_t name_len);
+
+/* The same for a request whose refusal, by an error or the reply 0, is no loss but sets
+ * *is_refused. Returns its number for client_await(). */
+uint64_t client_sent_attempt(struct client *c, bool *is_refused);
+/* Waits until the first `count` requests are answered. */
+void client_await(struct client *c, uint64_t count);
 
 /* Sends what waits and takes the replies that are there; waits for nothing. */
 void client_flush(struct client *c);

@@ -204,6 +204,21 @@ def test_numbers_that_the_products_use_differently(big_node, tmp_path):
     assert big_node.wire()("GET", "a") == b"v"
 
 
+def test_existing_keys_among_many_strings(big_node, tmp_path):
+    """Strings go in batches, more than are in flight at once; a refused batch must lose none of its other keys."""
+    keys = b"".join(key(b"%d" % i) for i in range(10000))
+    (tmp_path / "f").write_bytes(b"REDIS0010" + keys + b"\xfe\x07" + keys + b"\xff" + bytes(8))
+    wire = big_node.wire()
+    run(wire, "SET 3 mine;RPUSH 9999 mine;SELECT 7;SET 5000 mine")
+    code, out, err = ctl(big_node, tmp_path / "f")
+    assert code == 1 and out.startswith("imported 19997 keys") and "3 not imported: the key exists" in err
+    assert "key 9999 in database 0" in err and "key 5000 in database 7" in err
+    assert [big_node.client(db=db).dbsize() for db in (0, 7)] == [10000, 10000]
+    assert wire("MGET", 3, 5000) == [b"v", b"mine"]
+    import_ok(big_node, "--replace", tmp_path / "f")
+    assert wire("GET", 5000) == b"v" and big_node.wire()("GET", 9999) == b"v"
+
+
 # ---- exports ----
 
 @pytest.mark.parametrize("packed_fields", [128, 0])

@@ -4,6 +4,7 @@
  *   import_files.c     files, and the folder of an append-only file
  *   import_follow.c    a running Redis, as its replica
  *   import_rdb.c       an RDB file's items, to commands
+ *   import_strings.c   its small strings, in batches
  *   import_commands.c  commands, to be run again
  *   import_streams.c   stream commands of Redis 8, in terms of those of Redis 7
  *   import_gzip.c      compressed files
@@ -50,7 +51,8 @@ struct import {
 	bool is_partial;      /* the source is one node of a cluster, and the operator was told */
 	/* validation: the input is parsed, and nothing is sent */
 	bool is_checking;
-	bool has_content; /* an RDB file or a complete command was seen */
+	bool has_content;               /* an RDB file or a complete command was seen */
+	struct import_strings *strings; /* while an RDB file is imported; else NULL */
 	/* the commands that are run again */
 	uint64_t stream_db;
 	bool is_in_transaction;
@@ -99,6 +101,16 @@ void import_progress_end(struct import *im);
 /* Imports the RDB file at the input, up to its end. *has_commands: it is the first part of an
  * append-only file. */
 bool import_rdb(struct import *im, struct input *in, bool *has_commands);
+
+struct rdb_file;
+void import_strings_begin(struct import *im);
+/* To be called before import_select() for each key. */
+void import_strings_select(struct import *im, uint64_t db);
+/* Takes the file's current key, whose value is whole. Returns false if it needs a RESTORE. */
+bool import_strings_add(struct import *im, const struct rdb_file *f);
+/* Sends all keys that were added. Does nothing outside an RDB file. */
+void import_strings_flush(struct import *im);
+void import_strings_end(struct import *im);
 
 enum import_command {
 	IMPORT_COMMAND_RUN,

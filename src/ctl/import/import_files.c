@@ -67,8 +67,10 @@ static size_t fill(void *arg, void *dst, size_t n)
 		if (import_interrupts > 0 || s->im->server->failure[0])
 			return 0;
 		ready = poll(&p, 1, WAIT_MS);
-		if (ready <= 0)
+		if (ready <= 0) {
+			import_strings_flush(s->im);
 			client_flush(s->im->server);
+		}
 	} while (ready <= 0);
 	got = read(s->fd, dst, n);
 	if (got < 0)

@@ -221,6 +221,7 @@ static bool import_key(struct import *im, struct rdb_file *f)
 	const char *why = NULL;
 	char text[80];
 
+	import_strings_select(im, f->db);
 	if (!import_select(im, f->db, &why)) {
 		if (why)
 			lose_key(im, f, why);
@@ -228,7 +229,7 @@ static bool import_key(struct import *im, struct rdb_file *f)
 		       f->error == NULL;
 	}
 	im->keys++;
-	if (f->fit == RDB_VALUE_WHOLE)
+	if (f->fit == RDB_VALUE_WHOLE && !import_strings_add(im, f))
 		restore(im, f);
 	else if (f->fit == RDB_VALUE_LARGE && !import_large(im, f))
 		return false;
@@ -376,8 +377,10 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 	if (im->string_max < f.value_max)
 		f.value_max = im->string_max;
 	f.value_max -= 1 + FOOTER_BYTES; /* which a payload has besides */
+	import_strings_begin(im);
 	is_good = rdb_file_open(&f) && (im->is_checking ? check_items(&f, has_commands)
 							: import_items(im, &f, has_commands));
+	import_strings_end(im);
 	client_finish(im->server);
 	if (f.error && (!in->has_ended || import_interrupts == 0))
 		report_error(im, &f);
