@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 import signal
+import time
 
 import harness
 from harness import await_event, receive, resp
@@ -43,16 +44,18 @@ class Outage:
         self.cluster = make_cluster(programs=programs, **settings)
         self.cluster.expect_errors(r"worker \d.*(exit 1|SIGKILL)")
 
+    def install(self, program):
+        link = self.worker.with_name("next")
+        link.symlink_to(program)
+        link.replace(self.worker)
+
     def begin(self, shard):
-        self.worker.unlink()
-        self.worker.write_text("#!/bin/sh\nexit 1\n")
-        self.worker.chmod(0o755)
+        self.install("/bin/false")
         self.cluster.kill("worker", shard)
         await_state(self.cluster, shard, "backoff")
 
     def end(self, shard):
-        self.worker.unlink()
-        self.worker.symlink_to(harness.BIN / "bulkhead-worker")
+        self.install(harness.BIN / "bulkhead-worker")
         self.cluster.ctl("restart", "worker", str(shard), check=False)
         self.cluster.await_all_up()
 
@@ -161,6 +164,40 @@ def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
         [":2", ":0", ":1", ":1"]
     assert replies(waiter, 5)[-1] == "job"
     assert ask(impatient, ("LLEN", empty)) == [":1"]
+
+
+def test_a_full_queue_does_not_delay_timeouts_on_other_shards(make_cluster, tmp_path):
+    """The timeout of a blocking command is a cancellation that goes through its shard's queue."""
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0, ring_bytes=65536)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    waiters = [cluster.connect() for _ in range(100)]
+    for waiter in waiters:
+        waiter.sendall(resp("BLPOP", there, 0))
+    await_event("they are blocked", lambda: client.info("clients")["blocked_clients"] == len(waiters))
+    outage.begin(0)
+    parked = client.info("bulkhead")["parked_commands"]
+    cluster.connect().sendall(resp("LLEN", there) * 1000)
+    await_event("the queue is full", lambda: client.info("bulkhead")["parked_commands"] > parked)
+    for waiter in waiters:
+        waiter.close()
+    await_event("they are gone", lambda: client.info("clients")["blocked_clients"] == 0)
+    assert ask(cluster.connect(), ("BLPOP", here, 0.01)) == ["*-1"]
+    outage.end(0)
+
+
+def test_a_script_without_keys_avoids_the_absent_shard(make_cluster, tmp_path):
+    """Even if the other one is occupied."""
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=1, busy_reply_threshold=600000)
+    cluster = outage.cluster
+    outage.begin(0)
+    connection = cluster.connect()
+    await_event("the deadline", lambda: ask(connection, ("STRLEN", cluster.keys_on(0, 1)[0])) == [NOT_EXECUTED])
+    cluster.connect().sendall(resp("EVAL", "for i = 1, 2e7 do end", 1, cluster.keys_on(1, 1)[0]))
+    for _ in range(20):
+        time.sleep(0.005)  # a shard counts as occupied 2 ms into a request
+        assert ask(connection, ("EVAL", "return 7", 0)) == [":7"]
+    outage.end(0)
 
 
 def restart_proxy_often(cluster, here):

@@ -79,7 +79,7 @@ def test_a_thousand_kills_lose_nothing(make_cluster):
     load = cluster.load(clients=50, probes=1, fill=long_or_short(200000, 2000), seed=seed).await_running()
     done = 0
     while done < kills:
-        time.sleep(rng.random() * 0.3)
+        time.sleep(rng.random() * 0.4)  # on average below the rate at which a slot backs off
         victims = [cluster.kill("worker", shard)[0] for shard in rng.sample(range(4), min(rng.choice([1, 1, 2]), kills - done))]
         for slot in victims:
             cluster.await_successor(slot)

@@ -80,19 +80,19 @@ struct blocked {
 
 /* An order to a shard to forget a client; and the request that will not be answered any more. */
 struct cancel {
-	struct list link; /* in `cancels`, until it could be sent */
+	struct list link; /* in its shard's `cancels`, until it could be sent */
 	unsigned shard;
 	uint64_t client, token;
 };
 
 static struct {
 	struct list errands; /* of one shard */
+	struct list cancels;
 	unsigned unsent;
 	uint64_t up_tail; /* of its reply ring when the worker came up */
 } shards[BH_SHARDS_MAX];
 static struct list all = { &all, &all };
 static struct list peer_waits = { &peer_waits, &peer_waits };
-static struct list cancels = { &cancels, &cancels };
 static struct ev_timer disk_timer; /* runs while somebody waits for the disk */
 static unsigned savings;
 
@@ -102,8 +102,10 @@ static void on_disk_timer(struct ev_loop *loop, struct ev_timer *timer, int even
 void blocked_start(void)
 {
 	ev_timer_init(&disk_timer, on_disk_timer, LOOK_AT_DISK_S, LOOK_AT_DISK_S);
-	for (unsigned s = 0; s < BH_SHARDS_MAX; s++)
+	for (unsigned s = 0; s < BH_SHARDS_MAX; s++) {
 		list_init(&shards[s].errands);
+		list_init(&shards[s].cancels);
+	}
 }
 
 /* ---- which commands ---- */
@@ -301,16 +303,16 @@ static bool send_cancel(const struct cancel *x)
 static void cancel(unsigned shard, uint64_t client, uint64_t token)
 {
 	struct cancel x = { .shard = shard, .client = client, .token = token };
-	if (list_empty(&cancels) && send_cancel(&x))
+	if (list_empty(&shards[shard].cancels) && send_cancel(&x))
 		return;
 	struct cancel *later = mem_memdup(&x, sizeof(x));
 	list_init(&later->link);
-	list_append(&cancels, &later->link);
+	list_append(&shards[shard].cancels, &later->link);
 }
 
-static void send_cancels(void)
+static void send_cancels(unsigned shard)
 {
-	list_each_safe (it, &cancels) {
+	list_each_safe (it, &shards[shard].cancels) {
 		struct cancel *x = list_container(it, struct cancel, link);
 		if (!send_cancel(x))
 			return;
@@ -877,8 +879,8 @@ uint64_t blocked_step(void)
 		if (shards[s].unsent == 0)
 			caught_up |= 1ull << s;
 	}
-	if (!list_empty(&cancels))
-		send_cancels();
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		send_cancels(s);
 	if (peer_wait_has_news())
 		finish_peer_waits();
 	return caught_up;

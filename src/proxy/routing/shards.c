@@ -6,6 +6,7 @@
 #include "reply/pending.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
+#include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 
@@ -143,7 +144,8 @@ unsigned shards_any(void)
 		if (l->state == SHARD_UP && !shards_refusal(s) && !is_occupied(l->page))
 			return s;
 	}
-	return 0;
+	const uint64_t up = route_all_shards() & ~shards_absent();
+	return up != 0 ? (unsigned)__builtin_ctzll(up) : 0;
 }
 
 /* The rings of a restarting shard take requests: its successor answers them. Only a shard that
