@@ -25,6 +25,7 @@ struct worker_log {
 	uint64_t last_synced;   /* when the log was settled last */
 	uint64_t napped_at;     /* what was committed at the last nap */
 	uint64_t stopped_ms;
+	uint64_t released;         /* LSN below which the buffer's pages were given back */
 	uint64_t freed_long;       /* end of the last long frame whose memory was given back */
 	uint64_t room_tx, room_ms; /* the transaction that waits for room, and since when */
 	struct wal_patience patience;

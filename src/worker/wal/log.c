@@ -38,6 +38,8 @@ enum {
 	STOP_MS = 5000,  /* for a disk that refuses */
 	ROOM_MS = 10000, /* for room in the buffer */
 	NAP_NS = 250000,
+	BUFFERS_SHARE = 32, /* the buffers stay resident if they take at most 1/n of node-memory */
+	RELEASE_BYTES = 256 << 10,
 	NEXT_MS = 1000, /* between two attempts to get a file */
 };
 
@@ -321,6 +323,23 @@ static void free_long_frame(struct worker_log *log)
 	(void)region_punch(w->page, SHARDPAGE_LONG_FRAME_OFFSET, SHARDPAGE_LONG_FRAME_BYTES);
 }
 
+/* On a small node the buffers of all shards would take much of the memory that the data needs, so
+ * their pages go back to the kernel once they are written. */
+static void release_buffer(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	const uint64_t size = SHARDPAGE_LOG_BYTES, memory = w->settings.node_memory;
+	if (memory == 0 || memory / BUFFERS_SHARE >= size * w->shards)
+		return;
+	uint64_t end = load(&words(w)->end), written = load(&words(w)->written);
+	if (log->released + size < end) /* the ring has wrapped over these */
+		log->released = (end - size + RELEASE_BYTES - 1) / RELEASE_BYTES * RELEASE_BYTES;
+	for (; size >= RELEASE_BYTES && log->released + RELEASE_BYTES <= written;
+	     log->released += RELEASE_BYTES)
+		(void)region_punch(w->page, SHARDPAGE_LOG_OFFSET + log->released % size,
+				   RELEASE_BYTES);
+}
+
 static bool wants_next(const struct worker_log *log)
 {
 	return atomic_load_explicit(&log->wants_next, memory_order_relaxed) && log->next_fd < 0 &&
@@ -334,6 +353,7 @@ void log_turn(struct worker *w)
 		return;
 	hand_over(log);
 	free_long_frame(log);
+	release_buffer(log);
 	uint64_t synced = load(&words(w)->synced);
 	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail ||
 	    words(w)->others_error != 0) {
