@@ -7,8 +7,10 @@ shard is seen exactly once; money that transactions move is always the same sum,
 answered; what MSETNX writes is there as a whole or not at all; what LMPOP has answered is gone, and
 nothing else. With a worker's death no client sees an error.
 """
+import contextlib
 import os
 import random
+import select
 import signal
 import threading
 import time
@@ -249,6 +251,37 @@ def test_a_stopped_worker_holds_the_others_for_a_moment_only(make_cluster):
     assert answers in (["x"], ["y"])
     assert sorted(client.lrange(a, 0, -1) + client.lrange(b, 0, -1) + client.lrange(c, 0, -1)) == ["x", "y"]
     assert client.lrange(b, 0, -1) == answers
+
+
+def test_a_participant_does_not_evict_while_its_arena_may_be_read(make_cluster):
+    """Its successor inherits the state READY, on a node that has meanwhile exceeded maxmemory."""
+    cluster = make_cluster(shards=SHARDS, proxies=1, maxmemory="20mb", maxmemory_policy="volatile-lru", busy_reply_threshold=1)
+    a, b, c = (cluster.keys_on(shard, 1)[0] for shard in range(3))
+    client, script = cluster.client(), cluster.connect()
+    client.set(b, "evictable", ex=10000)
+    script.sendall(harness.resp("EVAL", "while true do end", "2", a, b))
+
+    def kills_script():
+        with contextlib.suppress(redis.ResponseError):
+            client.script_kill()
+        return select.select([script], [], [], 0)[0]
+
+    def is_busy():
+        try:
+            return client.execute_command("FUNCTION", "KILL") is None
+        except redis.ResponseError as error:
+            return str(error).startswith("BUSY")
+    await_event("the script runs", is_busy)
+    client.setrange(c, 30 << 20, "x")
+    coordinator = cluster.pid("worker", 0)
+    os.kill(coordinator, signal.SIGSTOP)
+    cluster.kill("worker", 1)
+    await_event("the successor waits for the coordinator", lambda: cluster.shard_info(1)["starts_warm"] == 1 and
+                harness.process_state(cluster.pid("worker", 1)) == "S")
+    assert client.info("stats")["evicted_keys"] == 0
+    os.kill(coordinator, signal.SIGCONT)
+    await_event("the script ends", kills_script)
+    await_event("the key is evicted", lambda: client.info("stats")["evicted_keys"] == 1)
 
 
 @pytest.mark.parametrize("point", POINTS)

@@ -358,8 +358,8 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 		return;
 	}
 	if (fence_state_in(own, p.op.key) == FENCE_NONE) {
-		(void)upkeep_make_room(
-			w); /* once it has arrived, the coordinator reads the arena */
+		/* Only before it arrives: from then on the coordinator reads the arena. */
+		(void)upkeep_make_room(w);
 		fence_arrive(own, p.op.key, w->index, p.op.home);
 		fence_ring(w, 1ull << p.op.home);
 	}
