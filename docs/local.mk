@@ -58,6 +58,7 @@ EXTRA_DIST += \
 	docs/adr/0039-proxy-layers.md \
 	docs/adr/0037-saving-without-a-wal.md \
 	docs/adr/0045-metrics-come-from-the-supervisor.md \
+	docs/adr/0038-a-full-cache-delays-writes.md \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0042-a-successor-continues-the-link.md \
 	docs/adr/0043-an-upgrade-executes-the-new-supervisor.md \

@@ -119,6 +119,17 @@ bool budget_awaits_release(uint32_t flags)
 	       proxy.settings.maxmemory_policy == POLICY_NOEVICTION && is_over_maxmemory();
 }
 
+static bool is_evicting(void)
+{
+	return settings_is_cache(&proxy.settings) &&
+	       !atomic_load_explicit(&proxy.clock->memory.is_stuck, memory_order_relaxed);
+}
+
+bool budget_awaits_eviction(void)
+{
+	return is_evicting() && budget_is_full();
+}
+
 const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_t bytes)
 {
 	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
@@ -126,6 +137,8 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 	const char *refusal = (flags & CMD_WRITE) ? exec_log_refusal(page) : NULL;
 	if (refusal || !(flags & CMD_WRITE) || (flags & CMD_FREES))
 		return refusal;
+	if (is_evicting() && room < NODE_SMALL_WRITE_BYTES)
+		room = NODE_SMALL_WRITE_BYTES;
 	if (!(flags & CMD_DENYOOM))
 		return room < 0 ? ERR_OOM_NODE : NULL;
 	if ((pressure & PRESSURE_OOM) && is_over_maxmemory())

@@ -40,6 +40,8 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 /* Returns true if a command with these flags may free the memory that the connection's next write
  * needs, on any shard. */
 bool budget_awaits_release(uint32_t flags);
+/* Returns true while writes must wait for a full cache to release memory (ADR 38). */
+bool budget_awaits_eviction(void);
 /* From the cron: gives free slab memory back as long as memory is tight. */
 void budget_cron(void);
 

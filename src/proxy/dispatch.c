@@ -303,6 +303,15 @@ static bool is_held(struct client *c, const struct command *cmd, uint32_t argc,
 	return true;
 }
 
+static bool may_take_memory(const struct client *c, const struct command *cmd, uint32_t argc,
+			    const struct arg *argv)
+{
+	if (cmd->id == COMMAND_exec)
+		cmd = transaction_kind(c);
+	return (cmd->flags & (CMD_WRITE | CMD_FREES)) == CMD_WRITE ||
+	       scripts_may_write(cmd, argc, argv);
+}
+
 static enum dispatch_result reject(struct client *c, const struct command *cmd)
 {
 	proxy.page->commands[cmd->id].rejected++;
@@ -353,6 +362,10 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 							  : message_order_shards(cmd, argv);
 	if (must_wait_to_publish(c, cmd, argv) || message_order_must_wait(c, message_shards))
 		return DISPATCH_WAIT;
+	if (budget_awaits_eviction() && may_take_memory(c, cmd, argc, argv)) {
+		c->waits_for = WAIT_FOR_EVICTION;
+		return DISPATCH_PARK;
+	}
 	bool awaits_release = budget_awaits_release(cmd->flags);
 	enum dispatch_result r = run(c, cmd, argc, argv);
 	if (awaits_release && c->first)

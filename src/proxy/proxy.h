@@ -68,6 +68,7 @@ enum {
 /* What a parked client waits for: a shard (room in its ring), or one of these. */
 enum {
 	WAIT_FOR_SLAB = BH_SHARDS_MAX,
+	WAIT_FOR_EVICTION,
 	WAIT_FOR_REPLIES,
 	WAIT_FOR_MOVE,
 	WAIT_FOR_TURN, /* others come first, and what it is owed is written */

@@ -253,6 +253,9 @@ struct supervisor {
 	int exit_code;
 	bool is_slewing; /* clock.c */
 	enum memory_state memory_state;
+	uint64_t memory_lowest;    /* since the node became full; 0: it is not */
+	uint64_t reclaim_steps;    /* of all workers at that time */
+	uint32_t memory_stalled;   /* measurements since then */
 	uint64_t arena_page_bytes; /* that the kernel gave at the last probe; 0: not known */
 	uint32_t last_up;          /* node.c: roles up when the status was reported last */
 	uint64_t patience_ms;      /* node.c: when systemd was asked for patience last */

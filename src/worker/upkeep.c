@@ -106,6 +106,8 @@ enum evict_result upkeep_make_room(struct worker *w)
 		is_maxmemory = memory_is_over_maxmemory(sh);
 	}
 	defragger_keep_up(w);
+	if (budget_grant_to_cache(w) && !is_maxmemory)
+		result = EVICT_OK;
 	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
 	set_pressure(w, PRESSURE_NODE, w->is_full || (result == EVICT_FAILED && !is_maxmemory));
 	return result;

@@ -220,6 +220,46 @@ def test_a_full_node_evicts_its_way_back(make_cluster):
     assert client.dbsize() > 1500
 
 
+@pytest.mark.parametrize("kind", ["SET", "MSET", "EXEC", "EVAL"])
+def test_a_full_cache_delays_writes_instead_of_refusing_them(make_cluster, kind):
+    """All data is on one shard, so the other one has nothing to evict."""
+    cluster = make_cluster(shards=2, proxies=1, node_memory="0", maxmemory="0", maxmemory_policy="allkeys-lru")
+    client, keys = cluster.client(), [cluster.keys_on(shard, 1)[0] for shard in range(2)]
+    assert fill(client, f"{{{keys[0]}}}", 600, 160000) == (600, "")
+    write = {"SET": lambda: client.set(keys[1], 1), "MSET": lambda: client.mset(dict.fromkeys(keys, 1)),
+             "EXEC": lambda: all(client.pipeline().incr(keys[0]).incr(keys[1]).execute()),
+             "EVAL": lambda: client.eval("redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])", 2, *keys)}[kind]
+    assert client.config_set("node-memory", str(64 * MIB))
+    await_event("keys are evicted", lambda: write() and client.info("stats")["evicted_keys"] > 0)
+    await_event("memory fits", lambda: write() and memory(cluster)["used"] < 0.97 * 64 * MIB)
+    assert "only reads and deletions" in cluster.log() and client.dbsize() > 100
+
+
+def test_a_cache_that_cannot_release_memory_refuses_writes(make_cluster):
+    """Functions are not evicted."""
+    cluster = make_cluster(shards=1, proxies=1, node_memory="0", maxmemory="0", maxmemory_policy="allkeys-lru")
+    client = cluster.client()
+    for i in range(5):
+        client.execute_command("FUNCTION", "LOAD",
+                               f"#!lua name=l{i}\nredis.register_function('f{i}', function() end) --" + "x" * 10 * MIB)
+    assert client.config_set("node-memory", str(40 * MIB))
+    await_state(cluster, "full")
+    assert answer_of(cluster.client(), "SET", "a", "v") == OOM_NODE
+    client.execute_command("FUNCTION", "FLUSH")
+    await_event("writes work again", lambda: answer_of(client, "SET", "a", "v") is True)
+
+
+def test_wal_buffers_leave_a_small_node_its_memory(make_cluster):
+    cluster = make_cluster(shards=2, proxies=1, node_memory="128mb", appendonly="yes", auto_aof_rewrite_percentage=0)
+    client = cluster.client()
+    for _ in range(3):
+        assert fill(client, "k", 200, 70000) == (200, "")
+    await_event("the written pages are returned", lambda: memory(cluster)["shardpages"] < 8 * MIB)
+    assert cluster.stop() == 0
+    cluster.start_again()
+    assert set(cluster.client().mget([f"k:{i}" for i in range(200)])) == {"v" * 70000}
+
+
 # ---- single requests, and clients ------------------------------------------------------------------
 
 
@@ -288,9 +328,9 @@ def test_unread_replies_of_the_proxy_stay_below_the_limit(make_cluster, command,
         answered += client.ping()
         stopped = client.info("stats")["evicted_clients"] > 0 or \
             client.info("bulkhead")["proxy0"]["parked"] >= len(sockets)
-        return stopped and peak > MIB and memory(cluster)["state"] == "easy"
+        # The remaining clients may fill the room again at any moment, until they are closed too.
+        return stopped and peak > MIB and memory(cluster)["state"] == "easy" and answer_of(client, "SET", "b", "v") is True
     await_event("there is room for data again", is_bounded)
-    assert answer_of(client, "SET", "b", "v") is True
     print(f"{command}: at most {peak / MIB:.1f} of {limit / MIB:.0f} MiB, "
           f"{client.info('stats')['evicted_clients']} clients evicted")
     assert peak < limit * 1.05

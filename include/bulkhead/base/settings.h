@@ -309,6 +309,14 @@ enum { SETTINGS_SAVE_POINTS_MAX = 32 };
 /* How many it has, or -1: it has another form. */
 int settings_save_points(const char *text,
 			 struct settings_save_point ret[SETTINGS_SAVE_POINTS_MAX]);
+/* May maxmemory-policy evict every key? */
+static inline bool settings_is_cache(const struct settings *s)
+{
+	return s->maxmemory_policy == POLICY_ALLKEYS_LRU ||
+	       s->maxmemory_policy == POLICY_ALLKEYS_LFU ||
+	       s->maxmemory_policy == POLICY_ALLKEYS_RANDOM;
+}
+
 /* Has a pair of the setting `save` been reached, `seconds` after the last save? */
 bool settings_save_is_due(const char *text, uint64_t changes, uint64_t seconds);
 bool settings_has_save_points(const char *text);

@@ -23,6 +23,9 @@
  * reads or removes is run (docs/ARCHITECTURE.md, "Memory that runs out"). */
 enum { NODE_TIGHT_PERCENT = 90, NODE_FULL_PERCENT = 97 };
 
+/* A request that a cache accepts however little room there is (ADR 38). */
+enum { NODE_SMALL_WRITE_BYTES = 1 << 20 };
+
 /* Bytes of RAM by the kernel's books, each page counted once. */
 struct node_memory {
 	_Atomic uint64_t sample; /* counts measurements; stored last */
@@ -31,6 +34,8 @@ struct node_memory {
 	_Atomic uint64_t arenas; /* blocks of the memfds, the pages that lie free included */
 	_Atomic uint64_t shardpages, replies, requests, pages; /* requests: rings and slabs */
 	_Atomic uint64_t page_tables, private;                 /* of all processes of the node */
+	/* `used` is over the second line and has stopped falling: waiting is in vain (ADR 38) */
+	_Atomic uint64_t is_stuck;
 };
 
 /* Exports of the data as RDB files: one at a time. `saves` are checkpoint_words.saves of the shard

@@ -81,6 +81,9 @@ bool arena_resize_inplace(struct shard *sh, void *block, size_t bytes);
  * kernel and keeps a reserve of pre-faulted free pages so that requests do not fault. One call
  * takes well under a millisecond. Returns true if there is more to do now. */
 bool arena_maintain(struct shard *sh);
+/* Returns one free chunk beyond the reserve to the kernel; false if there is none. Between
+ * transactions. */
+bool arena_release_one(struct shard *sh);
 /* So much time has passed; outside any transaction. Of an arena that has needed no more memory for
  * a while, arena_maintain() gives more back. */
 void arena_tick(struct shard *sh, unsigned elapsed_ms);

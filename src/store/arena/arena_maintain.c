@@ -106,6 +106,15 @@ bool arena_maintain(struct shard *sh)
 	return h->hot.warm_chunks > reserve_high(sh);
 }
 
+bool arena_release_one(struct shard *sh)
+{
+	struct arena_heap *h = heap_of(sh);
+	uint32_t before = h->hot.warm_chunks;
+	if (before > reserve_target(sh) + REFILL_STEP)
+		give_back(sh, before - 1);
+	return h->hot.warm_chunks < before;
+}
+
 void arena_tick(struct shard *sh, unsigned elapsed_ms)
 {
 	struct arena_rest *rest = &sh->rest;

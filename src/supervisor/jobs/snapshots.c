@@ -25,6 +25,7 @@
 #include "jobs/exports.h"
 #include "node.h"
 #include "process/roles.h"
+#include "shm/segments.h"
 
 enum {
 	ATTEMPTS_MAX = 3,
@@ -56,19 +57,9 @@ static struct node_snapshots *words(const struct snapshots *s)
 	return &s->sup->segments.clock_map->snapshots;
 }
 
-static uint64_t read_word(const struct supervisor *sup, uint32_t shard, off_t offset)
-{
-	uint64_t word;
-
-	return pread(sup->segments.shard[shard].page_ro, &word, sizeof(word), offset) ==
-			       sizeof(word)
-		       ? word
-		       : 0;
-}
-
 static uint64_t last_request(const struct supervisor *sup)
 {
-	return read_word(sup, 0, offsetof(struct shardpage, checkpoint.wanted));
+	return segments_read_word(sup, 0, offsetof(struct shardpage, checkpoint.wanted));
 }
 
 static uint64_t count_changes(const struct supervisor *sup)
@@ -76,7 +67,7 @@ static uint64_t count_changes(const struct supervisor *sup)
 	uint64_t changes = 0;
 
 	for (uint32_t i = 0; i < sup->shards; i++)
-		changes += read_word(sup, i, offsetof(struct shardpage, changes));
+		changes += segments_read_word(sup, i, offsetof(struct shardpage, changes));
 	return changes;
 }
 

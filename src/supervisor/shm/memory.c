@@ -24,10 +24,12 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/machine.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/shardpage.h"
 
 #include "jobs/archiver.h"
 #include "jobs/exports.h"
 #include "jobs/monitor.h"
+#include "shm/segments.h"
 
 #define PROC_FILE_MAX 8192
 #define STAT_BLOCK_BYTES 512 /* whatever st_blksize says */
@@ -192,6 +194,39 @@ static void report(struct supervisor *sup)
 	sup->memory_state = state;
 }
 
+enum { PROGRESS_BYTES = 256 << 10, STUCK_SAMPLES = 25 };
+
+/* Grows while workers evict or defragment, which releases memory only some time later. */
+static uint64_t reclaim_steps(const struct supervisor *sup)
+{
+	uint64_t steps = 0;
+
+	for (uint32_t i = 0; i < sup->shards; i++)
+		steps +=
+			segments_read_word(sup, i, offsetof(struct shardpage, stats.evicted_keys)) +
+			segments_read_word(sup, i, offsetof(struct shardpage, stats.defrag_hits));
+	return steps;
+}
+
+/* Counts measurements, not time, so that a stall of the machine is not taken for failure. */
+static void judge_progress(struct supervisor *sup)
+{
+	struct node_memory *m = &sup->segments.clock_map->memory;
+
+	if (node_memory_room(m, NODE_FULL_PERCENT) >= 0) {
+		sup->memory_lowest = sup->memory_stalled = 0;
+	} else if (sup->memory_lowest == 0 || m->used + PROGRESS_BYTES < sup->memory_lowest ||
+		   reclaim_steps(sup) != sup->reclaim_steps) {
+		sup->reclaim_steps = reclaim_steps(sup);
+		sup->memory_lowest = m->used;
+		sup->memory_stalled = 0;
+	} else if (sup->memory_stalled < STUCK_SAMPLES) {
+		sup->memory_stalled++;
+	}
+	atomic_store_explicit(&m->is_stuck, sup->memory_stalled == STUCK_SAMPLES,
+			      memory_order_relaxed);
+}
+
 void memory_measure(struct supervisor *sup)
 {
 	struct figures f = { 0 };
@@ -199,6 +234,7 @@ void memory_measure(struct supervisor *sup)
 	add_segments(sup, &f);
 	add_processes(sup, &f);
 	publish(&sup->segments.clock_map->memory, &f, sup->settings.node_memory);
+	judge_progress(sup);
 	report(sup);
 }
 

@@ -527,3 +527,13 @@ void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct reques
 	close(req->fd_ro);
 	*req = (struct request_generation){ 0 };
 }
+
+uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t offset)
+{
+	uint64_t word;
+
+	return pread(sup->segments.shard[shard].page_ro, &word, sizeof(word), offset) ==
+			       sizeof(word)
+		       ? word
+		       : 0;
+}

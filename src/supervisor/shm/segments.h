@@ -41,4 +41,7 @@ void segments_note_death(struct supervisor *sup, uint32_t slot,
 /* The supervisor's hold on a drained request segment ends. */
 void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct request_generation *req);
 
+/* A counter in a shard's page, which its worker may be changing; 0 if it cannot be read. */
+uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t offset);
+
 #endif

@@ -79,6 +79,19 @@ void budget_look(struct worker *w)
 	apply(w, m);
 }
 
+bool budget_grant_to_cache(struct worker *w)
+{
+	struct shard *sh = &w->shard;
+	if (!settings_is_cache(&w->settings) ||
+	    atomic_load_explicit(&w->clock->memory.is_stuck, memory_order_relaxed))
+		return false;
+	uint64_t least = arena_used_bytes(sh) + NODE_SMALL_WRITE_BYTES;
+	if (sh->node_ceiling != 0 && sh->node_ceiling < least)
+		sh->node_ceiling = least;
+	w->is_full = false;
+	return true;
+}
+
 void budget_note_release(struct worker *w)
 {
 	const struct shard *sh = &w->shard;

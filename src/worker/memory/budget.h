@@ -6,6 +6,9 @@
 
 /* Follows the supervisor's last measurement; cheap if there is none since the last call. */
 FAULT_FUNCTION void budget_look(struct worker *w);
+/* Before a request, after eviction. In a cache whose proxies hold back writes when the node is
+ * full, grants the room for a small one and returns true (ADR 38). */
+bool budget_grant_to_cache(struct worker *w);
 /* Clears is_full before the next sample if the arena has released its part of the excess. */
 void budget_note_release(struct worker *w);
 /* Between the transactions of recovery: fatal(EX_CONFIG) before the data that all shards load

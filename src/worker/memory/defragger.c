@@ -36,6 +36,12 @@ static uint64_t reclaimable_bytes(struct worker *w)
 	return bytes - f->stuck_bytes;
 }
 
+static unsigned max_percent(const struct settings *s)
+{
+	int min = s->active_defrag_cycle_min, max = s->active_defrag_cycle_max;
+	return (unsigned)(min > max ? min : max);
+}
+
 /* Returns the share of time that the fragmentation calls for; 0 below the thresholds. */
 static unsigned wanted_percent(struct worker *w)
 {
@@ -43,10 +49,10 @@ static unsigned wanted_percent(struct worker *w)
 	uint64_t bytes = reclaimable_bytes(w);
 	int64_t level = (int64_t)(bytes * 100 / (arena_used_bytes(&w->shard) + 1));
 	int64_t lower = s->active_defrag_threshold_lower, upper = s->active_defrag_threshold_upper;
-	int64_t min = s->active_defrag_cycle_min, max = s->active_defrag_cycle_max;
+	int64_t min = s->active_defrag_cycle_min, max = max_percent(s);
 	if (!s->activedefrag || bytes <= s->active_defrag_ignore_bytes / w->shards || level < lower)
 		return 0;
-	if (level >= upper || min >= max)
+	if (level >= upper)
 		return (unsigned)max;
 	return (unsigned)(min + (max - min) * (level - lower) / (upper - lower));
 }
@@ -123,7 +129,7 @@ static uint64_t run_slice(struct worker *w, uint64_t now_ns)
 void defragger_tick(struct worker *w)
 {
 	struct defragger *f = &w->defragger;
-	unsigned percent = wanted_percent(w), max = (unsigned)w->settings.active_defrag_cycle_max;
+	unsigned percent = wanted_percent(w), max = max_percent(&w->settings);
 	if (!f->is_running && percent > 0)
 		start(w, percent);
 	else if (f->is_running && !f->is_purge && !w->settings.activedefrag)
@@ -141,7 +147,7 @@ bool defragger_step(struct worker *w)
 	if (w->shard.wants_defrag && !f->is_purge) {
 		if (f->is_running)
 			stop(w);
-		start(w, (unsigned)w->settings.active_defrag_cycle_max);
+		start(w, max_percent(&w->settings));
 		f->is_purge = f->pass.is_thorough = true;
 		w->shard.wants_defrag = false;
 	}
@@ -152,8 +158,10 @@ bool defragger_step(struct worker *w)
 		return false;
 	if (now_ns - f->next_slice_ns > CATCH_UP_NS)
 		f->next_slice_ns = now_ns - CATCH_UP_NS;
+	/* Returning a chunk to the kernel costs as much as emptying it, so that is paced too. */
+	uint64_t end_ns = arena_release_one(&w->shard) ? clock_mono_ns() : run_slice(w, now_ns);
 	/* A very long slice was preempted, and has not used that time. */
-	uint64_t took_ns = run_slice(w, now_ns) - now_ns;
+	uint64_t took_ns = end_ns - now_ns;
 	f->next_slice_ns += (took_ns < CATCH_UP_NS ? took_ns : CATCH_UP_NS) * 100 / f->percent;
 	return true;
 }
@@ -192,19 +200,13 @@ static void catch_up(struct worker *w, uint64_t target, uint64_t deadline_ns)
 		;
 }
 
-static bool is_cache(const struct shard *sh)
-{
-	return sh->policy == EVICT_ALLKEYS_LRU || sh->policy == EVICT_ALLKEYS_LFU ||
-	       sh->policy == EVICT_ALLKEYS_RANDOM;
-}
-
 /* Returns true if a pass is running afterwards. */
 static bool start_urgently(struct worker *w)
 {
 	struct defragger *f = &w->defragger;
 	if (!f->is_running &&
 	    reclaimable_bytes(w) > footprint(w) / URGENT_SHARE + ARENA_CHUNK_BYTES)
-		start(w, (unsigned)w->settings.active_defrag_cycle_max);
+		start(w, max_percent(&w->settings));
 	f->pass.is_thorough = true;
 	return f->is_running;
 }
@@ -227,7 +229,7 @@ void defragger_keep_up(struct worker *w)
 	const struct defragger *f = &w->defragger;
 	if (!w->settings.activedefrag)
 		return;
-	if (w->is_full && is_cache(&w->shard)) {
+	if (w->is_full && settings_is_cache(&w->settings)) {
 		release_now(w);
 	} else if (defragger_is_over_limit(w) && start_urgently(w)) {
 		charge_growth(w);
