@@ -11,6 +11,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "direct.h"
 #include "proxy.h"
@@ -88,6 +89,33 @@ static void sample(struct shard_link *l, unsigned db, const struct arg *key, uin
 	buf_append(&l->sample, key->ptr, key->len);
 	if (++l->sample_count == SAMPLE_KEYS || l->sample.len >= SAMPLE_BYTES)
 		direct_flush_samples(l);
+}
+
+static bool evicts_by_access(void)
+{
+	int policy = proxy.settings.maxmemory_policy;
+	return policy == POLICY_ALLKEYS_LRU || policy == POLICY_VOLATILE_LRU ||
+	       policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
+}
+
+void direct_sample_foreign(const struct client *c, const struct command *cmd, uint32_t argc,
+			   const struct arg *argv)
+{
+	static struct scratch room;
+	if ((cmd->where != RUN_HOME && cmd->where != RUN_SCRIPT) || !evicts_by_access() ||
+	    (c->flags & CLIENT_NO_TOUCH) || proxy.shard_count == 1)
+		return;
+	struct key_ref *keys = scratch_take(&room, argc * sizeof(*keys));
+	int n = command_keys(cmd, argc, argv, keys, argc);
+	if (n < 2 || (uint32_t)n > argc)
+		return;
+	unsigned home = command_home(argv, keys, n, proxy.shard_count);
+	for (int i = 0; i < n; i++) {
+		const struct arg *key = &argv[keys[i].index];
+		unsigned s = route_shard_of(key->ptr, key->len);
+		if (s != home && proxy.shards[s].state == SHARD_UP && key->len <= SAMPLE_BYTES)
+			sample(&proxy.shards[s], c->db, key, IDLE_TOLD_S);
+	}
 }
 
 static bool get(struct client *c, const struct arg *arg)

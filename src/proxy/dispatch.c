@@ -285,7 +285,10 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		c->waits_for = WAIT_FOR_REPLIES;
 		return DISPATCH_PARK;
 	}
-	return route(c, cmd, argc, argv);
+	enum dispatch_result result = route(c, cmd, argc, argv);
+	if (cmd->where != RUN_ONE && result == DISPATCH_DONE)
+		direct_sample_foreign(c, cmd, argc, argv);
+	return result;
 }
 
 static bool is_held(struct client *c, const struct command *cmd, uint32_t argc,
@@ -350,6 +353,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		return await_data(c, cmd, loading);
 	if (c->transaction && transaction_takes(cmd)) {
 		hotkeys_note(c->db, cmd, argc, argv);
+		direct_sample_foreign(c, cmd, argc, argv);
 		transaction_queue(c, cmd, argc, argv);
 		return DISPATCH_DONE;
 	}

@@ -344,3 +344,17 @@ def test_rings_at_rest_take_no_memory(node):
     assert wire.pipeline([("SET", i, "v" * 100) for i in range(30000)]) == ["OK"] * 30000
     await_event("the rings are given back", lambda: mapped_kib(node, "bulkhead-replies") < 256)
     assert wire.pipeline([("GETSET", i, "w") for i in range(30000)]) == [b"v" * 100] * 30000
+
+
+@pytest.mark.parametrize("form", ["command", "transaction", "script"])
+def test_keys_that_a_coordinator_reads_count_as_used(big_node, form):
+    """Otherwise sets that are only ever intersected would be the first to be evicted."""
+    wire, names = big_node.wire(), [keys_on(shard, 4, 1)[0] for shard in range(4)]
+    big_node.config_set("maxmemory-policy", "allkeys-lfu", wire)
+    big_node.config_set("lfu-log-factor", 0, wire)
+    for name in names:
+        wire("SADD", name, "member")
+    commands = {"command": [("SINTER", *names)], "transaction": [("MULTI",), ("SINTER", *names), ("EXEC",)],
+                "script": [("EVAL", "return redis.call('SINTER', unpack(KEYS))", 4, *names)]}[form]
+    wire.pipeline(commands * 20)
+    await_event("all have been used", lambda: min(wire("OBJECT", "FREQ", name) for name in names) >= 20)

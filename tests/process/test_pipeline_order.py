@@ -84,6 +84,19 @@ def test_a_later_write_implies_the_earlier_one(cluster, keys, second, is_one_wri
     assert consumer.read() == b"body"
 
 
+@pytest.mark.parametrize("command", ["DBSIZE", "RANDOMKEY"])
+def test_key_counters_include_the_earlier_write(cluster, keys, command):
+    (producer,), (consumer,) = connect(cluster, 1)
+    job, flag = keys[:2]
+    call(producer, "SET", flag, "1")
+    with stopped(cluster, "worker", 0):
+        pipeline(producer, ("SET", job, "body"), ("DEL", flag))
+        await_event("the second write is visible", lambda: not call(consumer, "GET", flag))
+        consumer.send(command)
+        allow_early_reply(consumer)
+    assert consumer.read() == (1 if command == "DBSIZE" else job.encode())
+
+
 def test_a_blocked_consumer_finds_the_job_after_a_worker_restart(cluster, keys):
     (producer,), (consumer,) = connect(cluster, 1)
     pipeline(consumer, ("BRPOP", keys[1], "0"), ("GET", keys[0]))

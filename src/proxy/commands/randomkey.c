@@ -27,7 +27,9 @@ static uint64_t keys_of(unsigned db, uint64_t except, unsigned shard)
 {
 	if (except >> shard & 1 || shards_refusal(shard))
 		return 0;
-	return proxy.shards[shard].page->keys[db];
+	bool is_behind = shards_is_behind(shard);
+	uint64_t keys = proxy.shards[shard].page->keys[db];
+	return keys == 0 && is_behind ? 1 : keys;
 }
 
 /* A shard chosen with the weight of its keys in `db`, none of `except`; -1: none has any. */

@@ -9,6 +9,9 @@
 #include "proxy.h"
 #include "pubsub/monitor.h"
 #include "reply/reply.h"
+#include "routing/route.h"
+#include "routing/shards.h"
+#include "session/session.h"
 #include "report/figures.h"
 
 void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)
@@ -35,11 +38,23 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	client_reply_end(c);
 }
 
+static bool must_ask_shards(void)
+{
+	bool is_behind = false;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s))
+			return false;
+		is_behind |= shards_is_behind(s);
+	}
+	return is_behind;
+}
+
 void proxy_dbsize(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	(void)argc;
-	(void)argv;
-	reply_int(c, (int64_t)stats_keys(c->db));
+	if (!must_ask_shards())
+		reply_int(c, (int64_t)stats_keys(c->db));
+	else if (route(c, &command_table[COMMAND_shard_dbsize], argc, argv) == DISPATCH_PARK)
+		client_park(c);
 }
 
 /* ---- MONITOR ---- */

@@ -50,6 +50,12 @@ uint64_t shards_horizon(unsigned shard)
 	return horizon;
 }
 
+bool shards_is_behind(unsigned shard)
+{
+	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);
+	return done < shards_horizon(shard) && !shards_refusal(shard);
+}
+
 /* The reply segment's header is written by the shard's first worker, maybe after we started. */
 bool shards_has_reader(struct shard_link *l)
 {

@@ -25,6 +25,9 @@ void shards_cron(void);
 uint64_t shards_absent(void);
 uint64_t shards_in_flight(void);
 uint64_t shards_horizon(unsigned shard);
+/* Is the shard available, and yet to finish a cross-shard request or batch that has been published?
+ * Its key counters may then lag behind what a client has seen on another shard. */
+bool shards_is_behind(unsigned shard);
 /* NULL if new requests may be sent to the shard, else the error to answer. */
 const char *shards_refusal(unsigned shard);
 /* The same for what may wait there for a slow script. */
