@@ -240,6 +240,7 @@ BENCHMARKS = \
 	tests/bench/bench_checkpoint \
 	tests/bench/bench_client \
 	tests/bench/bench_link \
+	tests/bench/bench_open_loop \
 	tests/bench/bench_pack \
 	tests/bench/bench_resp \
 	tests/bench/bench_sandbox \
@@ -267,6 +268,8 @@ EXTRA_DIST += \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/conftest.py \
 	tests/bench/complexity.py \
+	tests/bench/disturbance.py \
+	tests/bench/disturbance_plot.py \
 	tests/bench/hit_rate.py \
 	tests/bench/kill_pause.py \
 	tests/bench/import_time.py \
