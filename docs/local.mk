@@ -67,7 +67,8 @@ EXTRA_DIST += \
 	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
-	docs/models.md
+	docs/models.md \
+	docs/status-page.png
 
 man_MANS = \
 	docs/man/bulkhead.conf.5 \

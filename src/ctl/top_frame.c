@@ -25,7 +25,7 @@ static struct cell scaled(double value, double factor, const char *const *units)
 	for (; value >= factor && units[1]; units++)
 		value /= factor;
 	if (!isnan(value))
-		snprintf(c.text, sizeof(c.text), "%.*f%s", value < 100, value, *units);
+		snprintf(c.text, sizeof(c.text), "%.*f%s", value > 0 && value < 100, value, *units);
 	return c;
 }
 
