@@ -342,6 +342,7 @@ EXTRA_DIST += \
 	tests/integration/test_lazyfree.py \
 	tests/integration/test_protocol.py \
 	tests/integration/test_redis_py.py \
+	tests/integration/test_replicaof.py \
 	tests/integration/test_replies.py \
 	tests/integration/test_several_shards.py \
 	tests/integration/test_shadow.py \

@@ -28,6 +28,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/peers.h \
 	include/bulkhead/base/proctitle.h \
 	include/bulkhead/base/rand.h \
+	include/bulkhead/base/replicaof.h \
 	include/bulkhead/base/scratch.h \
 	include/bulkhead/base/settings.def \
 	include/bulkhead/base/settings.h \
@@ -68,6 +69,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/monitoring.c \
 	src/base/settings/option.c \
 	src/base/settings/redis-file.c \
+	src/base/settings/replicaof.c \
 	src/base/settings/replication.c \
 	src/base/settings/rewrite-file.c \
 	src/base/settings/rewrite-redis.c \

@@ -4,6 +4,9 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/replicaof.h"
+#include "bulkhead/ipc/follower.h"
 #include "bulkhead/command/redis_version.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/info/checkpoints.h"
@@ -381,14 +384,48 @@ void info_stats(const struct info *i)
 	info_number(i, "acl_access_denied_channel", p->acl_denied[ACL_LOG_CHANNEL]);
 }
 
+static long long seconds_since(uint64_t mono_ms)
+{
+	return mono_ms == 0 ? -1 : (long long)(clock_mono_ms() - mono_ms) / 1000;
+}
+
+static void info_master_link(const struct info *i)
+{
+	const struct node_follower *f = &i->node->clock->follower;
+	const uint32_t state = f->state;
+	const bool is_up = state == FOLLOWER_CONNECTED;
+	struct master_address master;
+
+	(void)replicaof_parse(i->node->settings->replicaof, &master);
+	info_line(i, "master_host", "%s", master.host);
+	info_line(i, "master_port", "%d", master.port);
+	info_line(i, "master_link_status", is_up ? "up" : "down");
+	info_line(i, "master_last_io_seconds_ago", "%lld", is_up ? seconds_since(f->heard_ms) : -1);
+	info_number(i, "master_sync_in_progress",
+		    state == FOLLOWER_SYNCING || state == FOLLOWER_LOADING);
+	info_number(i, "slave_read_repl_offset", f->offset);
+	info_number(i, "slave_repl_offset", f->offset);
+	if (!is_up)
+		info_line(i, "master_link_down_since_seconds", "%lld",
+			  seconds_since(f->down_since_ms));
+	info_number(i, "slave_priority", 0); /* Sentinel must not promote it */
+	info_number(i, "slave_read_only", i->node->settings->replica_read_only);
+	info_number(i, "replica_lag_bytes", f->lag_bytes);
+	info_number(i, "replica_skipped", f->skipped);
+}
+
 void info_replication(const struct info *i)
 {
-	info_line(i, "role", "master");
+	const bool is_replica = i->node->settings->replicaof[0] != '\0';
+
+	info_line(i, "role", is_replica ? "slave" : "master");
+	if (is_replica)
+		info_master_link(i);
 	info_number(i, "connected_slaves", 0);
 	info_line(i, "master_failover_state", "no-failover");
 	info_line(i, "master_replid", "%.40s", (const char *)i->node->clock->run_id);
 	info_line(i, "master_replid2", "%040d", 0);
-	info_number(i, "master_repl_offset", 0);
+	info_number(i, "master_repl_offset", i->node->clock->follower.offset);
 	info_line(i, "second_repl_offset", "-1");
 	info_number(i, "repl_backlog_active", 0);
 	info_number(i, "repl_backlog_size", 0);

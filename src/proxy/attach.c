@@ -15,6 +15,7 @@
 #include "attach.h"
 #include "client/accept.h"
 #include "client/client_tls.h"
+#include "commands/replica_commands.h"
 #include "control/relay.h"
 #include "handover/give.h"
 #include "handover/take.h"
@@ -128,6 +129,7 @@ static void apply_settings(void *arg, const char *users, size_t len)
 {
 	(void)arg;
 	users_take(users, len);
+	replica_unblock_writers();
 	proxy.limits.max_bulk_bytes = (size_t)proxy.settings.proto_max_bulk_len;
 }
 

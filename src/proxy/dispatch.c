@@ -30,6 +30,7 @@
 #include "routing/shards.h"
 #include "session/loader.h"
 #include "session/pause.h"
+#include "session/replica.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"
@@ -91,6 +92,9 @@ static const char *dispatch_refusal(struct client *c, const struct command *cmd,
 		error = users_refusal(c, cmd, argc, argv);
 	if (error)
 		return error;
+	if (replica_is_read_only(c) &&
+	    ((cmd->flags & CMD_WRITE) || (cmd->id == COMMAND_exec && transaction_has_write(c))))
+		return ERR_READ_ONLY_REPLICA;
 	/* Redis takes a MONITOR client for a kind of replica. */
 	if ((c->flags & CLIENT_MONITOR) &&
 	    (cmd->flags & (CMD_READONLY | CMD_WRITE | CMD_MAY_REPLICATE)))
@@ -349,7 +353,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if (refused(c, cmd, unknown_sub, argc, argv))
 		return reject(c, cmd);
 	const struct shard_link *loading = shards_loading();
-	if ((loading || loader_excludes(c)) && !(cmd->flags & CMD_LOADING))
+	if ((loading || loader_excludes(c, cmd)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
 	if (c->transaction && transaction_takes(cmd)) {
 		hotkeys_note(c->db, cmd, argc, argv);

@@ -43,6 +43,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/randomkey.c \
 	src/proxy/commands/save_commands.c \
 	src/proxy/commands/script_commands.c \
+	src/proxy/commands/replica_commands.c \
+	src/proxy/commands/replica_commands.h \
 	src/proxy/commands/server_commands.c \
 	src/proxy/commands/slowlog_commands.c \
 	src/proxy/commands/sync_commands.c \
@@ -139,6 +141,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/session/hooks.h \
 	src/proxy/session/loader.c \
 	src/proxy/session/loader.h \
+	src/proxy/session/replica.h \
 	src/proxy/session/move.c \
 	src/proxy/session/move.h \
 	src/proxy/session/pause.c \

@@ -290,6 +290,8 @@ static const char *refusal(const struct command *cmd, const struct exec *y)
 		return error;
 	if (run->is_read_only && (cmd->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
 		return NO_WRITES;
+	if (y->may.is_read_only && (cmd->flags & CMD_WRITE))
+		return ERR_READ_ONLY_REPLICA;
 	if (!host)
 		return NULL;
 	return host->refusal(host->arg, y, run->x->sh->index, run->allows_oom || run->is_dirty);

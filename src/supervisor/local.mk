@@ -53,6 +53,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/jobs/escrow.h \
 	src/supervisor/jobs/exports.c \
 	src/supervisor/jobs/exports.h \
+	src/supervisor/jobs/follower.c \
+	src/supervisor/jobs/follower.h \
+	src/supervisor/jobs/follower_file.c \
+	src/supervisor/jobs/follower_file.h \
 	src/supervisor/jobs/loader.c \
 	src/supervisor/jobs/loader.h \
 	src/supervisor/jobs/loader_wal.c \

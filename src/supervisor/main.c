@@ -44,6 +44,7 @@
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
+#include "jobs/follower.h"
 #include "jobs/loader.h"
 #include "jobs/monitor.h"
 #include "jobs/snapshots.h"
@@ -188,6 +189,7 @@ static void create_node(struct supervisor *sup)
 	admin_fd = fdstore_take(ADMIN_SOCKET_NAME);
 	open_memory(sup);
 	logswitch_open(sup);
+	follower_open(sup);
 	settings_sync_init(sup);
 	admin_open(sup, admin_fd);
 	exports_open(sup);

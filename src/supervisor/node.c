@@ -29,6 +29,7 @@
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
+#include "jobs/follower.h"
 #include "jobs/loader.h"
 #include "jobs/snapshots.h"
 #include "logfile.h"
@@ -283,6 +284,8 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	gossip_reconcile(sup);
 	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
 		loader_start(sup);
+	if (count_up(sup) == sup->proxies + sup->shards)
+		follower_turn(sup);
 	logswitch_turn(sup);
 	escrow_turn(sup);
 	snapshots_turn(sup);

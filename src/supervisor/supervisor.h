@@ -197,6 +197,7 @@ struct exports;       /* exports.c */
 struct snapshots;     /* snapshots.c */
 struct archiver;      /* archiver.c */
 struct escrow_agent;  /* escrow.c */
+struct follower;      /* follower.c */
 struct loader;        /* loader.c */
 
 struct supervisor {
@@ -242,7 +243,8 @@ struct supervisor {
 	struct exports *exports;
 	struct snapshots *snapshots;
 	struct escrow_agent *escrow;
-	struct loader *loader;     /* NULL: no Redis files are left to load */
+	struct loader *loader; /* NULL: no Redis files are left to load */
+	struct follower *follower;
 	struct archiver *archiver; /* NULL: there is no archive */
 	unsigned migrators;        /* that run: migrators.c */
 

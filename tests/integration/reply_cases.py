@@ -1768,6 +1768,13 @@ replconf rdb-only 1
 replconf rdb-filter-only functions
 replconf rdb-filter-only other
 
+replicaof no one
+replicaof no
+replicaof 127.0.0.1 x
+replicaof 127.0.0.1 65536
+slaveof NO ONE
+slaveof 127.0.0.1 -1
+
 role
 role x
 slowlog

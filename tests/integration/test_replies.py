@@ -279,7 +279,7 @@ def test_every_command_is_asked():
 
 # Commands of these groups that need what Bulkhead does not have (yet), or never will: see
 # docs/COMPATIBILITY.md.
-ABSENT = ["failover", "replicaof", "slaveof"]
+ABSENT = ["failover"]
 
 
 @pytest.mark.parametrize("name", ABSENT)

@@ -16,10 +16,13 @@
  * scripts, for nobody else can run there what his proxy has not looked at. */
 struct permissions {
 	bool is_authenticated;
-	bool may_debug;              /* enable-debug-command, and where the client comes from */
+	bool may_debug;    /* enable-debug-command, and where the client comes from */
+	bool is_read_only; /* a client of a read-only replica; proxies and scripts check it */
 	const struct acl_user *user; /* NULL: it may run everything */
 	struct arg user_name;        /* if there are rules */
 };
+
+#define ERR_READ_ONLY_REPLICA "READONLY You can't write against a read only replica."
 
 /* The error that refuses the command, with its code; or NULL. */
 const char *permission_refusal(const struct permissions *p, const struct command *cmd);

@@ -87,6 +87,14 @@ struct node_snapshots {
 	_Atomic uint64_t has_failed;
 };
 
+/* The link to the master, if replicaof is set (ADR 47). Times are monotonic; 0: never. */
+struct node_follower {
+	_Atomic uint32_t state;      /* enum follower_state */
+	_Atomic uint32_t is_partial; /* a full sync has begun to replace the data */
+	_Atomic uint64_t offset, lag_bytes, skipped;
+	_Atomic uint64_t heard_ms, down_since_ms;
+};
+
 struct clockpage {
 	uint64_t magic;
 	_Atomic int64_t offset_us; /* wall clock = CLOCK_MONOTONIC + offset_us */
@@ -100,6 +108,7 @@ struct clockpage {
 	_Alignas(64) struct node_escrow escrow;
 	_Alignas(64) struct node_import import;
 	_Alignas(64) struct node_snapshots snapshots;
+	_Alignas(64) struct node_follower follower;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 

@@ -95,8 +95,9 @@ enum request_flag {
 	/* The last argument is none of the command's, but the rules of its user (command/acl.h), by
 	 * which a script's commands are judged. Without it they may do everything. */
 	REQUEST_HAS_RULES = 1u << 4,
-	REQUEST_FLAGS_ALL = REQUEST_NO_TOUCH | REQUEST_FENCED | REQUEST_MAY_DEBUG | REQUEST_TRACKS |
-			    REQUEST_HAS_RULES,
+	REQUEST_READ_ONLY = 1u << 5, /* of a client of a read-only replica */
+	REQUEST_FLAGS_ALL = REQUEST_READ_ONLY | REQUEST_NO_TOUCH | REQUEST_FENCED |
+			    REQUEST_MAY_DEBUG | REQUEST_TRACKS | REQUEST_HAS_RULES,
 };
 
 /* The body: argc of these, then the bytes of the inline arguments, one after the other. */

@@ -36,7 +36,7 @@ static const char ignored[] =
 	"jemalloc-bg-thread key-memory-histograms lazyfree-lazy-eviction lazyfree-lazy-expire "
 	"lazyfree-lazy-server-del lazyfree-lazy-user-del lazyfree-lazy-user-flush "
 	"list-max-ziplist-entries list-max-ziplist-value locale-collate log-format "
-	"log-timestamp-format lookahead lua-replicate-commands masterauth masteruser "
+	"log-timestamp-format lookahead lua-replicate-commands "
 	"max-new-connections-per-cycle max-new-tls-connections-per-cycle "
 	"maxmemory-eviction-tenacity min-replicas-max-lag min-slaves-max-lag mptcp "
 	"no-appendfsync-on-rewrite oom-score-adj oom-score-adj-values prefetch-batch-max-size "
@@ -47,7 +47,7 @@ static const char ignored[] =
 	"repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period "
 	"repl-ping-slave-period repl-timeout replica-announce-ip replica-announce-port "
 	"replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors "
-	"replica-ignore-maxmemory replica-lazy-flush replica-priority replica-read-only "
+	"replica-ignore-maxmemory replica-lazy-flush replica-priority "
 	"sanitize-dump-payload server-cpulist server_cpulist set-proc-title shutdown-timeout "
 	"slave-announce-ip slave-announce-port slave-ignore-maxmemory slave-lazy-flush "
 	"slave-priority slot-migration-max-failover-repl-bytes slowlog-entry-max-argc "
@@ -75,7 +75,6 @@ static const struct guarded {
 	  "deny the command with an ACL rule, such as: user default on >PASSWORD ~* &* +@all "
 	  "-flushall" },
 	{ "replica-serve-stale-data", "yes", "have clients check master_link_status in INFO" },
-	{ "replicaof", NULL, "follow a Redis with bulkheadctl import --from" },
 	{ "sentinel", NULL, "for failover, replicate between nodes with peers" },
 	{ "shutdown-on-sigint", "default", USE_SAVE_POINTS },
 	{ "shutdown-on-sigterm", "default", USE_SAVE_POINTS },
@@ -91,11 +90,7 @@ static const struct {
 	{ "commandlog-execution-slower-than", "slowlog-log-slower-than" },
 	{ "commandlog-slow-execution-max-len", "slowlog-max-len" },
 	{ "min-slaves-to-write", "min-replicas-to-write" },
-	{ "primaryauth", "masterauth" },
-	{ "primaryuser", "masteruser" },
-	{ "slave-read-only", "replica-read-only" },
 	{ "slave-serve-stale-data", "replica-serve-stale-data" },
-	{ "slaveof", "replicaof" },
 };
 
 static bool is_named(const char *known, const char *name, size_t len)

@@ -197,6 +197,7 @@ bool settings_check_statsd_prefix(const struct settings *s, char *reason);
 bool settings_check_statsd_tags(const struct settings *s, char *reason);
 
 /* replication.c: likewise. */
+bool settings_check_replicaof(const struct settings *s, char *reason);
 bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_port(const struct settings *s, char *reason);
 bool settings_check_cluster_name(const struct settings *s, char *reason);

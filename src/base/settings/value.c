@@ -210,6 +210,8 @@ static bool string_parse(const struct settings_row *row, void *field, const char
 		return settings_refuse(reason, "argument must not contain a line break");
 	memset(field, 0, row->size);
 	memcpy(field, text, len);
+	if (row == &settings_rows[SETTING_ID_replicaof] && strcasecmp(text, "no one") == 0)
+		memset(field, 0, row->size);
 	if (is_s3_url(row, text))
 		url_mask_userinfo(field);
 	return true;

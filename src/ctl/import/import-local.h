@@ -8,6 +8,7 @@
  *   import_commands.c  commands, to be run again
  *   import_streams.c   stream commands of Redis 8, in terms of those of Redis 7
  *   import_gzip.c      compressed files
+ *   import_replica.c   reports to the supervisor, for REPLICAOF
  *   import_spool.c     a temporary copy of input that cannot be read twice
  *
  * Functions that return bool say false when the import cannot go on; then `failure` says why.
@@ -19,6 +20,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/input.h"
+#include "bulkhead/ipc/follower.h"
 #include "client.h"
 #include "import/import_tls.h"
 #include "login.h"
@@ -36,6 +38,7 @@ struct import {
 	bool replaces, flushes, until_synced;
 	/* Run by bulkheadd (ADR 30): standard input is the connection to the server. */
 	bool is_startup;
+	bool is_replica; /* likewise, for REPLICAOF (ADR 47) */
 	bool awaits_wal; /* succeed only when the data is durable */
 	int64_t only_db; /* IMPORT_DB_ALL */
 	struct import_tls tls;
@@ -168,5 +171,13 @@ bool import_path(struct import *im, const char *path);
 
 /* Follows the Redis at the URL until the operator ends it. */
 bool import_follow(struct import *im, char *url);
+
+/* Takes the supervisor's order, and returns the master's URL. */
+char *import_replica_begin(struct import *im);
+/* Tells the supervisor, if there is news and it is time to. */
+void import_replica_report(const struct import *im, enum follower_state state, uint64_t offset);
+/* Asks it before the data is replaced. False: the follower is being stopped. */
+bool import_replica_may_flush(const struct import *im);
+void import_replica_end(const struct import *im, bool is_caught_up);
 
 #endif

@@ -97,7 +97,7 @@ void import_progress(struct import *im)
 	const uint64_t now = clock_mono_ms();
 	char share[32] = "", lag[64] = "";
 
-	if (now - im->shown_ms < (is_terminal ? SHOW_MS : SHOW_LOG_MS))
+	if (im->is_replica || now - im->shown_ms < (is_terminal ? SHOW_MS : SHOW_LOG_MS))
 		return;
 	im->shown_ms = now;
 	if (im->bytes_expected > 0)
@@ -302,7 +302,10 @@ static bool run(struct import *im, char *from, const char *path)
 	end_commands(im);
 	if (is_good && im->awaits_wal)
 		is_good = await_wal(im);
-	print_summary(im);
+	if (im->is_replica)
+		import_replica_end(im, is_good);
+	else
+		print_summary(im);
 	return is_good;
 }
 
@@ -330,6 +333,8 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 			im->flushes = true;
 		} else if (strcmp(arg, "--startup") == 0) {
 			im->is_startup = true;
+		} else if (strcmp(arg, "--replica") == 0) {
+			a->from = import_replica_begin(im);
 		} else if (strcmp(arg, "--await-wal") == 0) {
 			im->awaits_wal = true;
 		} else if (strcmp(arg, "--until-synced") == 0) {
@@ -363,8 +368,8 @@ int import_run(const struct control_place *place, int argc, char **argv)
 	struct arguments a = { 0 };
 	const struct sigaction act = { .sa_handler = on_interrupt }; /* calls end with EINTR */
 
-	parse(&im, &a, argc, argv);
 	im.place = place;
+	parse(&im, &a, argc, argv);
 	if (!im.is_startup)
 		login_find_address(place, "bulkheadctl import", im.address);
 	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
@@ -374,9 +379,9 @@ int import_run(const struct control_place *place, int argc, char **argv)
 	if (!run(&im, a.from, a.path) && !im.failure[0])
 		(void)import_fail(&im, INTERRUPTED, "interrupted%s",
 				  im.is_flush_due ? "" : ": the import is incomplete");
-	if (im.failure[0])
+	if (im.failure[0] && !im.is_replica)
 		fprintf(stderr, "bulkheadctl import: %s\n", im.failure);
-	if (im.is_flush_due)
+	if (im.is_flush_due && !im.is_replica)
 		fputs("bulkheadctl import: the server was not flushed\n", stderr);
 	if (im.server)
 		client_close(im.server);

@@ -164,14 +164,30 @@ static void say(struct source *s, uint32_t argc, const char *const *argv)
 	buf_free(&out);
 }
 
-static void acknowledge(struct source *s)
+static uint64_t applied_offset(const struct source *s)
 {
 	const struct client *server = s->im->server;
+
+	return server->sent == server->answered ? s->offset : server->applied;
+}
+
+static void report_phase(const struct source *s)
+{
+	static const enum follower_state states[] = { [PHASE_GREETING] = FOLLOWER_CONNECTING,
+						      [PHASE_LOADING] = FOLLOWER_SYNCING,
+						      [PHASE_SPOOLED] = FOLLOWER_LOADING,
+						      [PHASE_STREAM] = FOLLOWER_CONNECTED };
+
+	if (!s->im->server->failure[0])
+		import_replica_report(s->im, states[s->phase], applied_offset(s));
+}
+
+static void acknowledge(struct source *s)
+{
 	char offset[NUM_I64_MAX];
 	const char *const argv[] = { "REPLCONF", "ACK", offset };
 
-	num_format_i64(offset,
-		       (int64_t)(server->sent == server->answered ? s->offset : server->applied));
+	num_format_i64(offset, (int64_t)applied_offset(s));
 	say(s, 3, argv);
 	s->is_wanted = false;
 }
@@ -249,6 +265,7 @@ static void tick(struct source *s)
 	if (s->is_ending && !s->has_goal)
 		s->has_goal = ask_offset(s, &s->goal);
 	import_progress(s->im);
+	report_phase(s);
 }
 
 static bool is_at_end(const struct source *s)
@@ -315,6 +332,7 @@ static void disconnect(struct source *s)
 		close(s->fd);
 	s->fd = -1;
 	input_fini(&s->in);
+	import_replica_report(s->im, FOLLOWER_CONNECTING, 0);
 }
 
 /* ---- the greeting ---- */
@@ -436,7 +454,8 @@ static bool replace_data(struct source *s, const char *mark)
 	is_good = receive_file(s, mark);
 	im->is_checking = false;
 	s->spool_fd = import_spool_end(&spool);
-	is_good = is_good && import_interrupts == 0 && import_flush(im);
+	is_good = is_good && import_interrupts == 0 && import_replica_may_flush(im) &&
+		  import_flush(im);
 	if (is_good) {
 		im->doing = "loading";
 		s->phase = PHASE_SPOOLED;

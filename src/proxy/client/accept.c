@@ -232,12 +232,16 @@ void accept_stop(void)
 void accept_loader(int fd)
 {
 	static const char rules[] = "on ~* &* +@all";
+	static bool has_rights; /* each follower of a replica connects again */
 	struct client *c = client_create(
 		&(struct accepted){ .fd = fd, .is_unix = true, .peer = "loader:0", .local = "" });
 
-	acl_user_init(&loader_user.rights, false);
-	if (acl_user_parse(&loader_user.rights, rules, sizeof(rules) - 1, false))
-		panic("the loader's ACL rules are invalid");
+	if (!has_rights) {
+		acl_user_init(&loader_user.rights, false);
+		if (acl_user_parse(&loader_user.rights, rules, sizeof(rules) - 1, false))
+			panic("the loader's ACL rules are invalid");
+		has_rights = true;
+	}
 	users_assign(c, &loader_user);
 	c->flags |= CLIENT_AUTHENTICATED | CLIENT_NO_EVICT;
 }

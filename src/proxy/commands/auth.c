@@ -108,7 +108,7 @@ static void reply_hello(struct client *c)
 	resp_write_bulk_str(out, "mode");
 	resp_write_bulk_str(out, "standalone");
 	resp_write_bulk_str(out, "role");
-	resp_write_bulk_str(out, "master");
+	resp_write_bulk_str(out, proxy.settings.replicaof[0] ? "replica" : "master");
 	resp_write_bulk_str(out, "modules");
 	resp_write_array_head(out, 0);
 	client_reply_end(c);

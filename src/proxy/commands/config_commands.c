@@ -2,6 +2,7 @@
  * texts, and decided by the supervisor, which checks it again and hands it to every role before it
  * says done.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
@@ -58,6 +59,13 @@ void proxy_config_set(struct client *c, uint32_t argc, const struct arg *argv)
 	struct settings_text *pairs = texts(argc - 2, argv + 2);
 	bool is_good = settings_config_set(&next, pairs, argc - 2, error);
 	struct buf changes;
+	/* As in Redis. Otherwise an ACL rule against REPLICAOF would mean nothing. */
+	if (is_good && strcmp(next.replicaof, proxy.settings.replicaof) != 0) {
+		is_good = false;
+		snprintf(error, sizeof(error),
+			 "ERR CONFIG SET failed (possibly related to argument 'replicaof') - can't "
+			 "set immutable config; use REPLICAOF");
+	}
 	if (!is_good) {
 		mem_free(pairs);
 		client_error(c, error);

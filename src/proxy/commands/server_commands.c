@@ -4,6 +4,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
+#include "commands/replica_commands.h"
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "proxy.h"
@@ -31,10 +32,14 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	struct buf *out = client_reply(c);
 	(void)argc;
 	(void)argv;
-	resp_write_array_head(out, 3);
-	resp_write_bulk_str(out, "master");
-	resp_write_int(out, 0);
-	resp_write_array_head(out, 0);
+	if (proxy.settings.replicaof[0]) {
+		replica_write_role(out);
+	} else {
+		resp_write_array_head(out, 3);
+		resp_write_bulk_str(out, "master");
+		resp_write_int(out, 0);
+		resp_write_array_head(out, 0);
+	}
 	client_reply_end(c);
 }
 

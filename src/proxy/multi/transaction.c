@@ -98,6 +98,11 @@ bool transaction_must_wait(const struct client *c, const struct command *cmd)
 	return cmd->id == COMMAND_exec && c->transaction && c->transaction->of_proxy > 0;
 }
 
+bool transaction_has_write(const struct client *c)
+{
+	return c->transaction && (c->transaction->flags & CMD_WRITE);
+}
+
 const struct command *transaction_kind(const struct client *c)
 {
 	bool writes = c->transaction && (c->transaction->flags & (CMD_WRITE | CMD_MAY_REPLICATE));

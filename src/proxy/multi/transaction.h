@@ -36,6 +36,8 @@ bool transaction_must_wait(const struct client *c, const struct command *cmd);
 enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse);
 /* Goes on with the reply of c's EXEC, which c->answering is about. */
 void transaction_continue(struct client *c, transaction_run_fn run);
+/* Has the client queued a write command? Scripts do not count. */
+bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */
 const struct command *transaction_kind(const struct client *c);
 /* Returns the shards on which the queued commands may publish messages. */

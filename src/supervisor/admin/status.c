@@ -9,6 +9,7 @@
 
 #include "config/settings_sync.h"
 #include "jobs/archiver.h"
+#include "jobs/follower.h"
 #include "jobs/monitor.h"
 #include "listeners.h"
 #include "node.h"
@@ -245,6 +246,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 	text_memory(sup, out);
 	text_archive(sup, out);
 	text_import(sup, out);
+	follower_status_text(sup, out);
 	buf_printf(out, "\n%-10s  %-8s  %8s  %10s  %-8s  %6s  %-5s  %s\n", "role", "state", "pid",
 		   "generation", "up", "deaths", "start", "note");
 	slots_each(slot, i, sup)
@@ -377,6 +379,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	json_memory(out, sup);
 	json_archive(out, sup);
 	json_import(out, sup);
+	follower_status_json(sup, out);
 	json_string(out, "dir", sup->dir);
 	buf_append_str(out, ",\"listeners\":[");
 	for (uint32_t i = 0; i < sup->listeners; i++) {
@@ -426,6 +429,8 @@ void status_ps(struct supervisor *sup, struct buf *out)
 		ps_line(out, "dialer", sup->dialer.pid, 0);
 	if (archiver_pid(sup) > 0)
 		ps_line(out, "archiver", archiver_pid(sup), 0);
+	if (follower_pid(sup) > 0)
+		ps_line(out, "follower", follower_pid(sup), 0);
 	for (enum monitor_mode mode = 0; mode < MONITOR_MODES; mode++) {
 		if (monitor_pid(mode) > 0)
 			ps_line(out, monitor_name(mode), monitor_pid(mode), 0);

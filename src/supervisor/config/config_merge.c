@@ -37,9 +37,12 @@ static void merge_setting(const struct config_merge *m, enum config_keep keep, e
 	bool is_passphrase =
 		id == SETTING_ID_tls_key_file_pass || id == SETTING_ID_tls_client_key_file_pass;
 	bool is_password = id == SETTING_ID_requirepass && !is_passphrase && value[0] != '\0';
+	/* A reload must not undo REPLICAOF NO ONE: the old master's data would replace ours. */
+	bool is_role = id == SETTING_ID_replicaof || id == SETTING_ID_masterauth ||
+		       id == SETTING_ID_masteruser;
 	bool is_edited = differs(m->base.settings, m->files.settings, id);
 
-	if (!is_edited && (keep == CONFIG_KEEP_ALL || is_password)) {
+	if (!is_edited && (keep == CONFIG_KEEP_ALL || is_password || is_role)) {
 		if (!settings_set(out, settings_name(id), value, reason))
 			panic("cannot copy %s: %s", settings_name(id), reason);
 	} else if (differs(m->running.settings, m->files.settings, id)) {

@@ -35,6 +35,7 @@
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/users.h"
+#include "jobs/follower.h"
 #include "process/roles.h"
 #include "systemd/notify.h"
 #include "wal/logswitch.h"
@@ -269,6 +270,7 @@ static void commit(struct settings_sync *sync)
 	memcpy(sync->blob, sync->next_blob, sizeof(sync->blob));
 	settings_diff(&old, &sync->next, log_change, &sync->next);
 	settings_diff(&old, &sync->next, warn_about_restart, NULL);
+	follower_settings_changed(sync->sup, &old);
 	settings_wipe(&old);
 	settings_wipe(&sync->next);
 	settings_apply_log_level(&sync->sup->settings);
@@ -319,12 +321,16 @@ static void on_deadline(struct ev_loop *loop, ev_timer *w, int events)
 /* Brings sync->next to every role; decided later. */
 static void propose(struct settings_sync *sync)
 {
+	const char *refusal = NULL;
 	struct slot *slot;
-	int err = make_blobs(&sync->next, &sync->next_users, sync->next_blob);
+	int err;
 
-	if (err != 0) {
+	if (follower_delays_change(sync->sup, &sync->next, &refusal))
+		return;
+	err = refusal ? 0 : make_blobs(&sync->next, &sync->next_users, sync->next_blob);
+	if (refusal || err != 0) {
 		drop_next(sync);
-		finish(sync, strerror(-err));
+		finish(sync, refusal ? refusal : strerror(-err));
 		return;
 	}
 	sync->next_generation = ++sync->last_generation;
@@ -340,6 +346,16 @@ static void propose(struct settings_sync *sync)
 	ev_timer_set(&sync->deadline, SETTINGS_ACK_DEADLINE_MS / 1000.0, 0.0);
 	ev_timer_start(sync->sup->loop, &sync->deadline);
 	commit_if_complete(sync);
+}
+
+void settings_sync_resume(struct supervisor *sup)
+{
+	propose(sup->sync);
+}
+
+bool settings_sync_is_busy(const struct supervisor *sup)
+{
+	return sup->sync->change != NULL;
 }
 
 /* The next state begins as the present one. */

@@ -30,6 +30,11 @@ void settings_sync_rewrite(struct slot *proxy, const struct control_request *req
 /* A change that this process makes itself: "name = value" lines. */
 void settings_sync_change(struct supervisor *sup, const char *text, size_t len);
 
+/* Continues the change that follower_delays_change() has delayed. */
+void settings_sync_resume(struct supervisor *sup);
+/* True while a change is undecided. */
+bool settings_sync_is_busy(const struct supervisor *sup);
+
 /* Reads the configuration file again. admin_reload_done() and the log tell the outcome; `client`
  * is the admin client's id, 0 for SIGHUP. */
 void settings_sync_reload(struct supervisor *sup, uint64_t client);

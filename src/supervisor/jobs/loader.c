@@ -152,6 +152,22 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 		commit(sup);
 }
 
+int loader_spawn_client(struct supervisor *sup, struct helper *helper, pid_t *ret_pid)
+{
+	int pair[2], pidfd;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+		return -errno;
+	io_set_nonblock(pair[0], true);
+	helper->in = pair[1];
+	pidfd = spawn_helper(sup, helper, ret_pid);
+	if (pidfd >= 0)
+		channel_send(&sup->proxy[0].channel, CONTROL_LOADER, "", 0, pair[0]);
+	close(pair[0]);
+	close(pair[1]);
+	return pidfd;
+}
+
 /* Returns a pidfd or a negative errno. */
 static int spawn(struct supervisor *sup)
 {
@@ -164,18 +180,8 @@ static int spawn(struct supervisor *sup)
 			 logswitch_has_all(sup) ? (char *)"--await-wal" : NULL,
 			 NULL };
 	struct helper helper = { .argv = argv, .out = STDERR_FILENO, .hold = STDERR_FILENO };
-	int pair[2], pidfd;
 
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
-		return -errno;
-	io_set_nonblock(pair[0], true);
-	helper.in = pair[1];
-	pidfd = spawn_helper(sup, &helper, &sup->loader->pid);
-	if (pidfd >= 0)
-		channel_send(&sup->proxy[0].channel, CONTROL_LOADER, "", 0, pair[0]);
-	close(pair[0]);
-	close(pair[1]);
-	return pidfd;
+	return loader_spawn_client(sup, &helper, &sup->loader->pid);
 }
 
 void loader_start(struct supervisor *sup)

@@ -5,6 +5,8 @@
 
 #include "supervisor.h"
 
+struct helper;
+
 /* Discards an interrupted load and decides whether there is something to load. Called before the
  * WAL is opened, unless the previous instance's memory is taken over. Errors are fatal. */
 void loader_find(struct supervisor *sup);
@@ -18,5 +20,8 @@ void loader_start(struct supervisor *sup);
 
 /* Discards an incomplete load after the node has stopped. */
 void loader_close(struct supervisor *sup);
+
+/* spawn_helper() with a connection to proxy 0, which has all permissions, as standard input. */
+int loader_spawn_client(struct supervisor *sup, struct helper *helper, pid_t *ret_pid);
 
 #endif

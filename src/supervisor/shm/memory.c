@@ -28,6 +28,7 @@
 
 #include "jobs/archiver.h"
 #include "jobs/exports.h"
+#include "jobs/follower.h"
 #include "jobs/monitor.h"
 #include "shm/segments.h"
 
@@ -130,6 +131,8 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		add_process(f, sup->dialer.pid);
 	if (archiver_pid(sup) > 0)
 		add_process(f, archiver_pid(sup));
+	if (follower_pid(sup) > 0)
+		add_process(f, follower_pid(sup));
 	for (enum monitor_mode mode = 0; mode < MONITOR_MODES; mode++) {
 		if (monitor_pid(mode) > 0)
 			add_process(f, monitor_pid(mode));

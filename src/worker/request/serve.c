@@ -97,6 +97,7 @@ static void copy_args(struct worker *w, uint32_t argc, struct arg *argv)
 static struct permissions permissions_of(const struct worker *w, const struct request_head *head)
 {
 	return (struct permissions){ .is_authenticated = true,
+				     .is_read_only = (head->flags & REQUEST_READ_ONLY) != 0,
 				     .may_debug =
 					     (head->flags & REQUEST_MAY_DEBUG) &&
 					     w->settings.enable_debug_command != DEBUG_COMMAND_NO };
@@ -357,10 +358,18 @@ bool serve_may_write(const struct exec *x)
 	return (flags & CMD_WRITE) || ((flags & CMD_SCRIPT) && script_writes);
 }
 
+/* Import mode shows expired keys to the follower, whose master may have extended their TTLs. Its
+ * clients must neither see nor remove them. A write gets here only if it is retried. */
+static bool is_replica_read(const struct exec *x)
+{
+	return x->may.is_read_only && !(exec_flags(x) & CMD_WRITE);
+}
+
 /* A peer may have extended the TTL, so on a replica no read removes a key. */
 bool serve_keeps_expired(const struct worker *w, const struct exec *x)
 {
-	return (w->is_paused || w->replication.replica != NULL) && !serve_may_write(x);
+	return ((w->is_paused || w->replication.replica != NULL) && !serve_may_write(x)) ||
+	       is_replica_read(x);
 }
 
 bool serve_open(struct worker *w, struct link *l, const struct request_head *head,
@@ -476,6 +485,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		skip(w, l, head, position);
 		return;
 	}
+	if (is_replica_read(&x))
+		w->shard.is_importing = false;
 	if (head->flags & REQUEST_FENCED) {
 		fence_lead(w, l, head, position, &x);
 		return;
@@ -498,7 +509,10 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 void serve_request(struct worker *w, struct link *l, const struct request_head *head,
 		   uint64_t position, bool is_void)
 {
+	const bool is_read_only = (head->flags & REQUEST_READ_ONLY) != 0;
 	serve(w, l, head, position, is_void);
+	if (is_read_only)
+		upkeep_look_at_pause(w); /* restores is_importing */
 	while (w->death_count > 0)
 		links_proxy_dead(w, &w->deaths[--w->death_count]);
 	/* They come before whatever is run next. */

@@ -1,0 +1,38 @@
+/* Between the supervisor and the follower that it runs for REPLICAOF (ADR 47): a SOCK_SEQPACKET
+ * socket. The supervisor first sends the master's URL, which holds the password. */
+#ifndef BULKHEAD_IPC_FOLLOWER_H
+#define BULKHEAD_IPC_FOLLOWER_H
+
+#include <stdint.h>
+
+enum { FOLLOWER_FD = 3, FOLLOWER_URL_MAX = 4096, FOLLOWER_WHY_MAX = 512 };
+
+enum follower_state {
+	FOLLOWER_NONE, /* no process */
+	FOLLOWER_CONNECTING,
+	FOLLOWER_SYNCING, /* receiving and validating a snapshot; the data is untouched */
+	/* Replacing the data. The report is a request: the supervisor answers with one byte, 1 for
+	 * yes, and until FOLLOWER_CONNECTED it does not let the follower be stopped. */
+	FOLLOWER_LOADING,
+	FOLLOWER_CONNECTED,
+};
+
+/* As in the reply to ROLE. */
+static inline const char *follower_state_name(uint32_t state)
+{
+	static const char *const names[] = { "connect", "connecting", "sync", "sync", "connected" };
+
+	return names[state <= FOLLOWER_CONNECTED ? state : FOLLOWER_NONE];
+}
+
+struct follower_report {
+	uint32_t state;        /* enum follower_state */
+	uint32_t is_caught_up; /* it ends with everything that the master had written */
+	uint64_t offset;       /* in the master's stream, up to which everything is applied */
+	uint64_t lag_bytes;
+	uint64_t skipped;           /* keys and commands that could not be applied */
+	uint64_t heard_ms;          /* monotonic: when the master last sent something */
+	char why[FOLLOWER_WHY_MAX]; /* of its end; else empty */
+};
+
+#endif

@@ -1,0 +1,78 @@
+/* The follower's side of ipc/follower.h. Without --replica, nothing here does anything. */
+#include "import/import-local.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/clock.h"
+
+enum { REPORT_MS = 50 };
+
+static struct follower_report report;
+
+char *import_replica_begin(struct import *im)
+{
+	static char url[FOLLOWER_URL_MAX];
+
+	if (recv(FOLLOWER_FD, url, sizeof(url) - 1, 0) <= 0)
+		exit(EX_USAGE);
+	im->is_replica = im->is_startup = im->flushes = true;
+	/* The data directory is sized for a snapshot, and writable under systemd. */
+	setenv("TMPDIR", im->place->dir, 1);
+	return url;
+}
+
+static void send_report(const struct import *im)
+{
+	report.lag_bytes = im->lag > 0 ? (uint64_t)im->lag : 0;
+	report.skipped = im->losses.count;
+	while (send(FOLLOWER_FD, &report, sizeof(report), MSG_NOSIGNAL) < 0 && errno == EINTR)
+		;
+}
+
+void import_replica_report(const struct import *im, enum follower_state state, uint64_t offset)
+{
+	static uint64_t reported_ms, bytes;
+	uint64_t now_ms;
+
+	if (!im->is_replica)
+		return;
+	now_ms = clock_mono_ms();
+	if (state == report.state &&
+	    (now_ms - reported_ms < REPORT_MS || (offset == report.offset && im->bytes == bytes &&
+						  im->lag <= 0 && report.lag_bytes == 0)))
+		return;
+	if (im->bytes != bytes)
+		report.heard_ms = now_ms;
+	bytes = im->bytes;
+	reported_ms = now_ms;
+	report.state = state;
+	report.offset = offset;
+	/* FOLLOWER_LOADING is only ever sent as a request. */
+	if (state != FOLLOWER_LOADING)
+		send_report(im);
+}
+
+bool import_replica_may_flush(const struct import *im)
+{
+	char answer = 0;
+
+	if (!im->is_replica)
+		return true;
+	report.state = FOLLOWER_LOADING;
+	send_report(im);
+	while (recv(FOLLOWER_FD, &answer, 1, 0) < 0 && errno == EINTR)
+		;
+	return answer == 1;
+}
+
+void import_replica_end(const struct import *im, bool is_caught_up)
+{
+	report.state = FOLLOWER_NONE;
+	report.is_caught_up = is_caught_up;
+	snprintf(report.why, sizeof(report.why), "%s", im->failure);
+	send_report(im);
+}

@@ -1,0 +1,16 @@
+/* What the next start must know about REPLICAOF, in a file of the data directory: that the data is
+ * half of a full sync, or that the configured master has been left. */
+#ifndef BULKHEAD_SUPERVISOR_JOBS_FOLLOWER_FILE_H
+#define BULKHEAD_SUPERVISOR_JOBS_FOLLOWER_FILE_H
+
+#include "supervisor.h"
+
+/* At the start. Clears replicaof if that master was left. True if the data is partial. */
+bool follower_file_restore(struct supervisor *sup);
+
+/* Before the data is replaced. False, and logged, if it cannot be recorded. */
+bool follower_file_note_partial(const struct supervisor *sup);
+/* When the data is whole, and whenever replicaof has changed. */
+void follower_file_note_master(const struct supervisor *sup);
+
+#endif

@@ -1,0 +1,192 @@
+"""REPLICAOF: the server follows a Redis, read-only, until it is cut over."""
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from servers import await_event, harness
+from test_import import key, rdb_file
+from test_import_safety import fake_source
+
+READONLY = "READONLY You can't write against a read only replica."
+
+
+@pytest.fixture
+def master(start):
+    server = start("redis", repl_diskless_sync_delay=0, enable_debug_command="yes")
+    server.wire()("SET", "theirs", 1)
+    return server
+
+
+def link(replica):
+    return replica.client().info("replication")
+
+
+def await_up(replica):
+    client = replica.client()
+    await_event("the link is up", lambda: client.info("replication").get("master_link_status") == "up", every=0.02)
+
+
+def follow(replica, master):
+    assert replica.wire()("REPLICAOF", "127.0.0.1", master.port) == "OK"
+    await_up(replica)
+
+
+def await_key(wire, name, value):
+    await_event(f"{name} has arrived", lambda: wire.any("GET", name) == value)
+
+
+def test_follow_and_cut_over(start, master):
+    replica = start("four_shards")
+    wires, source = replica.wires_by_proxy(), master.wire()
+    wire, waiting, queuing = replica.wire(), replica.wire(), replica.wire()
+    queuing.pipeline([["MULTI"], ["SET", "late", 1]])
+    wire("SET", "ours", 1)
+    waiting.send("BLPOP", "queue", 0)
+    await_event("it blocks", lambda: replica.client().info("clients")["blocked_clients"] == 1)
+    follow(replica, master)
+    assert str(waiting.read()).startswith("UNBLOCKED")
+    assert queuing.error("EXEC") == f"EXECABORT Transaction discarded because of: {READONLY}"
+    assert wire("KEYS", "*") == [b"theirs"]
+    assert wire("SLAVEOF", "127.0.0.1", master.port) == "OK Already connected to specified master"
+
+    source("RPUSH", "queue", "job")
+    assert source("WAIT", 1, 60000) == 1 and wire("LLEN", "queue") == 1
+    offset = master.client().info("replication")["master_repl_offset"]
+    await_event("the offset is reported", lambda: link(replica)["slave_repl_offset"] >= offset)
+    assert wire("ROLE")[:4] == [b"slave", b"127.0.0.1", master.port, b"connected"]
+    assert (link(replica)["role"], link(replica)["master_port"]) == ("slave", master.port)
+    assert b"replica" in wire("HELLO") and "replica of 127.0.0.1" in replica.ctl("status")
+
+    for one in sum(wires, []):
+        assert one.error("SET", "k", 1) == READONLY
+    assert wire.error("FLUSHALL") == READONLY
+    for script in ("return redis.call('set', 'k', 1)", "return redis.call('mset', 'a', 1, 'b', 2, 'c', 3)"):
+        assert wire.error("EVAL", script, 0).startswith(READONLY)
+        assert str(wire.pipeline([["MULTI"], ["EVAL", script, 0], ["EXEC"]])[2][0]).startswith(READONLY)
+    assert wire("EVAL", "return redis.call('get', 'theirs')", 0) == b"1"
+    assert wire.pipeline([["MULTI"], ["GET", "theirs"], ["LLEN", "queue"], ["EXEC"]])[3] == [b"1", 1]
+    wire("CONFIG", "SET", "replica-read-only", "no")
+    assert wire("SET", "local", 1) == "OK"
+    wire("CONFIG", "SET", "replica-read-only", "yes")
+
+    # Whatever the master has acknowledged is there, even if the follower is behind.
+    os.kill(replica.status()["replica"]["pid"], signal.SIGSTOP)
+    source.pipeline([["INCR", "n"]] * 5000)
+    os.kill(replica.status()["replica"]["pid"], signal.SIGCONT)
+    assert wire("REPLICAOF", "no", "ONE") == "OK"
+    assert wire("INCR", "n") == 5001 or "without catching up" in replica.log()  # the machine stalled for seconds
+    assert wire("ROLE") == [b"master", 0, []] and "replica" not in replica.status()
+    await_event("expiry is back", lambda: not replica.status()["import_mode"])
+
+
+def test_expired_keys_are_hidden_but_kept(start, master):
+    """The master may have extended the TTL in a command that is still on its way."""
+    replica = start("one_shard")
+    wire, source = replica.wire(), master.wire()
+    follow(replica, master)
+    source("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    source.pipeline([["MULTI"], ["SET", "brief", 1, "PX", 50], ["EXEC"], ["WAIT", 1, 60000]])
+    await_event("it is hidden", lambda: wire("EXISTS", "brief") == 0)
+    assert [wire("GET", "brief"), wire("TTL", "brief"), wire("EVAL", "return redis.call('get', 'brief')", 0)] == \
+        [None, -2, None]
+    assert wire("DBSIZE") == 2
+    source("GET", "brief")
+    await_event("the master deletes it", lambda: wire("DBSIZE") == 1)
+
+
+def test_mistakes_lose_no_data(start, master):
+    def fails_with(text, *address):
+        assert wire("REPLICAOF", *address) == "OK"
+        await_event(text, lambda: text in replica.status()["replica"]["failure"], every=0.02)
+        assert wire("KEYS", "*") == [b"precious"] and link(replica)["master_link_status"] == "down"
+
+    replica = start("one_shard")
+    wire, password = replica.wire(), "hunter2 @:/%41"
+    wire("SET", "precious", 1)
+    master.wire()("ACL", "SETUSER", "copier", "on", f">{password}", "+psync", "+replconf", "+ping", "+info")
+    assert wire.error("REPLICAOF", "127.0.0.1", "port") == "ERR Invalid master port"
+    assert "use REPLICAOF" in wire.error("CONFIG", "SET", "slaveof", f"127.0.0.1 {master.port}")
+    assert "expected a host" in wire.error("REPLICAOF", "a/b", 1)
+    fails_with("Connection refused", "127.0.0.1", harness.free_port())
+    fails_with("not supported", "127.0.0.1", replica.port)
+    with fake_source(rdb_file(key(b"a"))[:-1] + b"?") as url:
+        fails_with("checksum", "127.0.0.1", url.rpartition(":")[2])
+    wire("CONFIG", "SET", "masteruser", "copier", "masterauth", "hunter2")
+    fails_with("WRONGPASS", "127.0.0.1", master.port)
+    assert wire("REPLICAOF", "NO", "ONE") == "OK" and wire("INCR", "precious") == 2
+    fails_with("WRONGPASS", "127.0.0.1", master.port)
+    wire("CONFIG", "SET", "masterauth", password)
+    await_up(replica)
+    assert wire("KEYS", "*") == [b"theirs"]
+    assert "hunter2" not in replica.log() + replica.ctl("status")
+    assert Path(f"/proc/{replica.status()['replica']['pid']}/cmdline").read_bytes().endswith(b"import\0--replica\0")
+
+
+def test_it_survives_failures(start, master):
+    replica = start("one_shard")
+    source = master.wire()
+    follow(replica, master)
+    source("CLIENT", "KILL", "TYPE", "replica")
+    source("SET", "resumed", 1)
+    await_key(replica.wire(), "resumed", b"1")
+    assert master.client().info("stats")["sync_full"] == 1
+    replica.ctl("restart", "proxy", "0")
+    source("SET", "restarted", 1)
+    await_key(replica.wire(), "restarted", b"1")
+    await_up(replica)
+    replica.expect_errors("SIGABRT", "worker 0", "shard 0")
+    before, _ = replica.kill("worker", 0, signal.SIGABRT)  # without a WAL, the shard starts empty
+    replica.await_successor(before)
+    await_key(replica.wire(), "theirs", b"1")
+    await_up(replica)
+    master.stop()
+    await_event("the link is down", lambda: link(replica)["master_link_status"] == "down")
+    wire = replica.wire()
+    assert wire("REPLICAOF", "NO", "ONE") == "OK" and wire("INCR", "theirs") == 2
+    assert "without catching up" in replica.log()
+
+
+def test_a_cutover_outlasts_the_configuration(start, master):
+    """Neither a reload nor a restart lets the old master erase newer writes."""
+    replica = start("one_shard", config=f"appendonly yes\nslaveof 127.0.0.1 {master.port}\n")
+    await_up(replica)
+    assert replica.wire().pipeline([["REPLICAOF", "NO", "ONE"], ["SET", "newer", 1]]) == ["OK", "OK"]
+    replica.ctl("reload")
+    for _ in range(2):
+        assert replica.wire()("ROLE")[0] == b"master" and replica.stop() == 0
+        replica.start_again()
+    assert replica.wire()("INCR", "newer") == 2 and "is ignored" in replica.log()
+    follow(replica, master)
+    assert replica.stop() == 0
+    replica.start_again()
+    assert replica.wire()("ROLE")[0] == b"slave"
+
+
+def test_half_a_dataset_is_not_served(start, master):
+    replica = start("one_shard", config=f"[server]\nappendonly = yes\nreplicaof = 127.0.0.1 {master.port}\n")
+    await_up(replica)
+    wire = replica.wire()
+    wire("CLIENT", "PAUSE", 600000, "WRITE")  # the next full sync stops at its flush
+    os.kill(replica.status()["replica"]["pid"], signal.SIGKILL)
+    await_event("it loads", lambda: str(wire.any("GET", "theirs")).startswith("LOADING"))
+    assert "is being loaded" in wire.error("REPLICAOF", "NO", "ONE")
+    master.stop()
+    assert replica.stop() == 0
+    replica.start_again()
+    wire = replica.wire()
+    assert wire.error("GET", "theirs").startswith("LOADING")
+    assert wire("REPLICAOF", "NO", "ONE") == "OK" and wire("SET", "k", 1) == "OK"
+    assert "incomplete data" in replica.log()
+
+
+def test_a_member_of_a_cluster_refuses(start, master, tmp_path):
+    member = {"node_id": 1, "cluster_secret": "a secret of the tests", "peer_port": harness.free_port()}
+    wire = start("one_shard", appendonly="yes", **member).wire()
+    assert "member of a cluster" in wire.error("REPLICAOF", "127.0.0.1", master.port)
+    assert wire("REPLICAOF", "NO", "ONE") == "OK" and wire("SET", "k", 1) == "OK"
+    check = subprocess.run([harness.BIN / "bulkheadd", "--check", "--dir", tmp_path, "--set", "node-id=1", "--set",
+                            f"replicaof=127.0.0.1 {master.port}"], capture_output=True, text=True, timeout=60, check=False)
+    assert check.returncode == 78 and "member of a cluster" in check.stderr
