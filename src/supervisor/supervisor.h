@@ -4,8 +4,8 @@
  * This process must never: touch shared memory that another process can write while that process
  * lives (the exceptions are the heartbeat and the phase in a crash page, the intent and the
  * ticket in a bakery page, how far the logs are, statistics, and the gossip page), exit because
- * one role failed, or link anything that parses data from a network. The last rule is enforced here and by
- * a test.
+ * one role failed, or link anything that parses data from a network. The last rule is enforced
+ * here and by a test.
  */
 #ifndef BULKHEAD_SUPERVISOR_SUPERVISOR_H
 #define BULKHEAD_SUPERVISOR_SUPERVISOR_H

@@ -14,8 +14,8 @@ void logfiles_open(struct supervisor *sup);
 /* A worker's request; the answer goes to its channel. */
 void logfiles_asked(struct slot *worker, const struct control_log *request);
 
-/* Releases the lock of a worker that has ended. The kernel would do that only after it has freed the
- * worker's page tables. */
+/* Releases the lock of a worker that has ended. The kernel would do that only after it has freed
+ * the worker's page tables. */
 void logfiles_unlock(struct slot *worker);
 
 /* The new log counts: who waits for that is told. */
