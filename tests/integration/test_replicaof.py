@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from servers import await_event, harness
+from servers import await_event, harness, keys_on
 from test_import import key, rdb_file
 from test_import_safety import fake_source
 
@@ -84,17 +84,19 @@ def test_follow_and_cut_over(start, master):
 
 def test_expired_keys_are_hidden_but_kept(start, master):
     """The master may have extended the TTL in a command that is still on its way."""
-    replica = start("one_shard")
+    replica = start("four_shards")
     wire, source = replica.wire(), master.wire()
+    keys = [keys_on(shard, 4, 1)[0] for shard in range(4)]
     follow(replica, master)
     source("DEBUG", "SET-ACTIVE-EXPIRE", 0)
-    source.pipeline([["MULTI"], ["SET", "brief", 1, "PX", 50], ["EXEC"], ["WAIT", 1, 60000]])
-    await_event("it is hidden", lambda: wire("EXISTS", "brief") == 0)
-    assert [wire("GET", "brief"), wire("TTL", "brief"), wire("EVAL", "return redis.call('get', 'brief')", 0)] == \
-        [None, -2, None]
-    assert wire("DBSIZE") == 2
-    source("GET", "brief")
-    await_event("the master deletes it", lambda: wire("DBSIZE") == 1)
+    source.pipeline([["MULTI"], *(["SET", name, 1, "PX", 50] for name in keys), ["EXEC"], ["WAIT", 1, 60000]])
+    await_event("they are hidden", lambda: wire("EXISTS", *keys) == 0)
+    assert wire("GET", keys[0]) is None and wire("TTL", keys[0]) == -2
+    script = "local n = 0 for _, k in ipairs(KEYS) do n = n + redis.call('strlen', k) end return n"
+    assert wire("EVAL", script, 4, *keys) == 0
+    assert wire("DBSIZE") == 5
+    source("MGET", *keys)
+    await_event("the master deletes them", lambda: wire("DBSIZE") == 1)
 
 
 def test_mistakes_lose_no_data(start, master):

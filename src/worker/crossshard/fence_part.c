@@ -140,6 +140,8 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	x.client_id = p->head->client_id;
 	w->shard.now_ms = msg.now_ms;
 	w->shard.keeps_expired = msg.keeps_expired != 0;
+	if (w->shard.keeps_expired && (p->head->flags & REQUEST_READ_ONLY))
+		w->shard.is_importing = false; /* as in serve(); serve_request() restores it */
 	serve_mark_open(w, p->link, p->position, &x);
 	serve_set_origin(w, p->head);
 	struct tx_savepoint before = tx_save(&w->shard);
