@@ -265,7 +265,6 @@ static const struct shapes all_shapes[] = {
 	{ COMMAND_shard_randomkey, { "shard_randomkey" } },
 	{ COMMAND_shard_checkpoint, { "shard_checkpoint OK" } },
 	{ COMMAND_shard_log_end, { "shard_log_end" } },
-	{ COMMAND_shard_snapshot_cut, { "shard_snapshot_cut 1" } },
 	{ COMMAND_shard_migrate_get, { "shard_migrate_get n k", "shard_migrate_get a k k" } },
 	{ COMMAND_shard_migrate_remove, { "shard_migrate_remove k 12345678" } },
 	{ COMMAND_shard_reload, { "shard_reload 1" } },
@@ -308,6 +307,7 @@ bool commands_leave_out(enum command_id row)
 	case COMMAND_debug_oom:
 	case COMMAND_debug_panic:
 	case COMMAND_debug_segfault:
+	case COMMAND_shard_snapshot_cut: /* only signals the worker */
 	/* Their arguments are structures; what a transaction does, other commands do. */
 	case COMMAND_shard_await:
 	case COMMAND_shard_cancel:
