@@ -40,6 +40,8 @@ def test_random_words(node):
     for _ in range(100000 if IS_LONG else 2000 if IS_SANITIZED else 10000):
         name, options, may_wait = rng.choice(commands)
         arguments = [rng.choice(options if options and rng.random() < 0.5 else WORDS) for _ in range(rng.randrange(9))]
+        if name == [b"migrate"]:  # a random word could name another machine, or another service here
+            arguments[:2] = ["127.0.0.1", 1]
         in_transaction = may_wait or rng.random() < 0.3
         for command in [["MULTI"], [*name, *arguments], ["EXEC"]] if in_transaction else [[*name, *arguments]]:
             wire.any(*command)
