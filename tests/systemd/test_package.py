@@ -62,7 +62,7 @@ def test_make_install(guest, tmp_path):
     guest.purge()
     guest.upload(tmp_path / "usr/local", "local")
     try:
-        guest.run(f"cp -r --keep-directory-symlink local /usr; rm -r local\n{hook}\nsystemctl start bulkhead")
+        guest.run(f"cp -r local /usr; rm -r local\n{hook}\nsystemctl start bulkhead")
         check_new_installation(guest, "/usr/local", "/usr/local/etc/bulkhead/bulkhead.conf")
     finally:
         guest.purge()

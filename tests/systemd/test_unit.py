@@ -129,13 +129,13 @@ def test_limits(guest, service):
         assert guest.show("ActiveState") == "failed" and setting in guest.show("StatusText")
 
 
-def test_exporter_has_the_lowest_priority(guest, service):
+def test_exporter_has_a_low_priority(guest, service):
     """A reader that does not read keeps the exporter alive."""
     service()
     guest.run("redis-cli set k \"$(head -c 60000 /dev/urandom | base64 -w0)\"; "
               "redis-cli eval 'for i = 1, 300 do redis.call(\"copy\", \"k\", i) end' 0")
     assert guest.run(r"""exec 3<>/dev/tcp/127.0.0.1/6379; printf 'SYNC\r\n' >&3
-        until ps -o ni= -C bulkhead-export; do sleep 0.2; done""") == "19"
+        until ps -o ni= -C bulkhead-export; do sleep 0.2; done""") == "10"
 
 
 def oom_kills(guest):
