@@ -27,7 +27,8 @@ _bulkheadctl() {
   for ((i = 1; i < COMP_CWORD; i++)); do
     case ${COMP_WORDS[i]} in
     --dir | --socket | --user | =) [[ ${COMP_WORDS[i + 1]-} == = ]] || ((i++)) ;;
-    -* | help) ;;
+    help) ;;
+    -*) ((${#words[@]} == 0)) || break ;; # what follows may be its value
     *) words+=("${COMP_WORDS[i]}") ;;
     esac
   done

@@ -67,5 +67,8 @@ def test_completion():
     assert complete("restart w") == {"worker"}
     assert complete("restart worker 3 --n") == {"--now"}
     assert complete("status --j") == {"--json"}
+    assert complete("top --interval 2 --c") == {"--count"}
+    assert complete("--user app upgrade --c") == {"--check"}
+    assert complete("shadow --pri") == {"--primary"}
     assert complete("import --fl") == {"--flush"}
     assert complete("export ") == set()  # the shell completes file names

@@ -169,3 +169,13 @@ def test_restart_with_a_shard_that_cannot_recover(guest, service):
     assert (guest.show("ActiveState"), guest.show("NRestarts")) == ("active", "0")
     assert "degraded" in guest.fails("bulkheadctl health") and "egraded" in guest.show("StatusText")
     assert guest.run("redis-cli set a 1; redis-cli get a").split() == ["OK", "1"]  # slot 15495, on shard 1
+
+
+def test_auxiliary_programs_run_under_the_unit(guest, service):
+    service("[server]\nadmin-port = 9121\narchive = /var/lib/bulkhead/archive\narchive-interval = 1\n")
+    guest.run(f"{FILL}; bulkheadctl restart --rolling; bulkheadctl checkpoint")
+    guest.wait_for(r"exec 3<>/dev/tcp/127.0.0.1/9121; printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3; grep ' 200 ' <&3")
+    guest.run("systemctl stop bulkhead")
+    guest.run("""bulkheadctl restore --from /var/lib/bulkhead/archive --dir /srv/restored
+        bulkheadctl --dir /srv/restored export - | grep -a k99""")
+    assert guest.journal("-p err") == ""
