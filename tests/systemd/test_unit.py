@@ -172,7 +172,7 @@ def test_restart_with_a_shard_that_cannot_recover(guest, service):
 
 
 def test_auxiliary_programs_run_under_the_unit(guest, service):
-    service("[server]\nadmin-port = 9121\narchive = /var/lib/bulkhead/archive\narchive-interval = 1\n")
+    service("[monitoring]\nadmin-port = 9121\n[server]\narchive = /var/lib/bulkhead/archive\narchive-interval = 1\n")
     guest.run(f"{FILL}; bulkheadctl restart --rolling; bulkheadctl checkpoint")
     guest.wait_for(r"exec 3<>/dev/tcp/127.0.0.1/9121; printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3; grep ' 200 ' <&3")
     guest.run("systemctl stop bulkhead")
