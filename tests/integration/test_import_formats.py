@@ -3,6 +3,7 @@ import bz2
 import contextlib
 import functools
 import gzip
+import itertools
 import lzma
 import os
 import shutil
@@ -165,6 +166,19 @@ def test_truncated_payloads_are_refused(big_node, launch):
                 ours("RESTORE", "k", 0, rdb.seal(body[:size], 14))
 
 
+def test_corrupt_payloads_do_no_harm(big_node, launch):
+    wire, ours = launch("redis-8.8").wire(), big_node.wire()
+    run(wire, consumed("s") + ";XNACK s g FAIL IDS 2 4 3;XADD s IDMP p 1 * f 7")
+    body = wire("DUMP", "s")[:-10]
+    for at, byte in itertools.product(range(1, len(body)), (0, 1, 5, 255)):
+        try:
+            ours("RESTORE", "k", 0, rdb.seal(body[:at] + bytes([byte]) + body[at + 1:], 14), "REPLACE")
+        except ReplyError as error:
+            assert "Bad data format" in str(error)
+        else:
+            ours("RESTORE", "k", 0, ours("DUMP", "k"), "REPLACE")
+
+
 def test_released_entries_can_be_claimed_at_once(big_node, launch):
     wire, ours = launch("redis-8.8").wire(), big_node.wire()
     run(wire, consumed("s") + ";XNACK s g FAIL IDS 1 3")
@@ -284,7 +298,25 @@ def test_one_node_of_a_cluster_warns(big_node, launch, product):
         assert code == 0 and err.count("one node of a cluster") == 1, err
 
 
-# ---- users ----
+# ---- configuration and users ----
+
+@pytest.mark.parametrize("product", PRODUCTS)
+def test_configuration_and_users_that_the_server_wrote(start, launch, tmp_path, product):
+    (tmp_path / "users.acl").touch()
+    redis = launch(product, aclfile=tmp_path / "users.acl", maxmemory="100mb")
+    wire = redis.wire()
+    run(wire, "ACL SETUSER app on >secret ~app:* +@all -@dangerous -keys (+get %R~b*);ACL SAVE;CONFIG REWRITE")
+    node = start("one_shard", config=(redis.directory / "redis.conf").read_text())
+    assert node.wire()("CONFIG", "GET", "maxmemory") == wire("CONFIG", "GET", "maxmemory")
+    assert node.client(username="app", password="secret").get("b") is None
+    assert "has no permissions" in node.wire()("ACL", "DRYRUN", "app", "KEYS", "*").decode()
+
+    flat = wire("CONFIG", "GET", "*")
+    (tmp_path / "all.conf").write_bytes(b"".join(b'%s "%s"\n' % (name, value or b"") for name, value in zip(flat[::2], flat[1::2])
+                                                 if not name.endswith(b"of")))  # no master cannot be written
+    done = subprocess.run([harness.BIN / "bulkheadd", "--check", tmp_path / "all.conf"], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
 
 def test_tools_log_in_as_an_acl_user(start, tmp_path):
     (tmp_path / "users").write_text("user default off\nuser admin on >secret ~* +@all\nuser weak on nopass +ping\n")
