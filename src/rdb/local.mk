@@ -5,6 +5,7 @@ src_rdb_librdb_a_SOURCES = \
 	include/bulkhead/rdb/file.h \
 	include/bulkhead/rdb/rdb.h \
 	include/bulkhead/rdb/save.h \
+	src/rdb/compact.c \
 	src/rdb/elements.c \
 	src/rdb/extent.c \
 	src/rdb/file-local.h \

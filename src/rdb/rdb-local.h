@@ -150,6 +150,10 @@ void rdb_put_int_string(struct buf *out, int64_t number);
 void rdb_put_word(struct buf *out, uint64_t word);
 void rdb_put_double(struct buf *out, double v);
 
+/* Stores a small collection, the rest of the reader, in one step. Returns false, with nothing
+ * stored, if the type's reader has to decide. */
+bool rdb_read_compact(struct rdb_target *t, uint8_t kind, struct rdb_reader r);
+
 /* ---- one pair per type, for value.c ---- */
 
 void rdb_write_list(struct buf *out, const struct entry *e);

@@ -98,5 +98,7 @@ bool rdb_value_read(struct rdb_target *target, const uint8_t *p, uint64_t n)
 	target->entry = NULL;
 	if (!rdb_get_byte(&r, &kind) || kind >= RDB_KIND__COUNT || readers[kind] == NULL)
 		return false;
+	if (rdb_read_compact(target, kind, r))
+		return true;
 	return readers[kind](target, kind, &r) && r.p == r.end && target->entry != NULL;
 }

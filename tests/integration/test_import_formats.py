@@ -179,6 +179,42 @@ def test_corrupt_payloads_do_no_harm(big_node, launch):
             ours("RESTORE", "k", 0, ours("DUMP", "k"), "REPLACE")
 
 
+SMALL_VALUES = {"HSET": ("hash-max-listpack-entries", "a 1 b 2 c 3"), "ZADD": ("zset-max-listpack-entries", "1 a 2 b 3 c"),
+                "SADD": ("set-max-intset-entries", "1 2 3"), "RPUSH": ("list-max-listpack-size", "a b c")}
+
+
+@pytest.mark.parametrize("command", SMALL_VALUES)
+def test_small_collections_stored_in_one_step(start, command):
+    """They survive a restart, abort a WATCH and respect the limits of their encoding."""
+    node, (limit, elements) = start("one_shard", appendonly="yes"), SMALL_VALUES[command]
+    wire, watcher = node.wire(), node.wire()
+    run(wire, f"{command} a {elements}")
+    watcher("WATCH", "b")
+    wire("RESTORE", "b", NEVER, wire("DUMP", "a"), "ABSTTL")
+    assert watcher.pipeline([("MULTI",), ("PING",), ("EXEC",)])[-1] is None
+    wire("CONFIG", "SET", limit, 2)
+    wire("RESTORE", "c", 0, wire("DUMP", "a"))
+    assert wire("OBJECT", "ENCODING", "a") == wire("OBJECT", "ENCODING", "b") != wire("OBJECT", "ENCODING", "c")
+    before = everything(node, [0])
+    assert before[0, b"a"][1] == before[0, b"b"][1] == before[0, b"c"][1]
+    assert node.stop() == 0
+    node.start_again()
+    assert everything(node, [0]) == before
+
+
+def test_small_collections_in_unusual_forms(big_node):
+    def restore(kind, *elements):
+        return wire("RESTORE", "k", 0, rdb.seal(bytes([kind]) + rdb.text(rdb.listpack(elements)), 11), "REPLACE")
+    wire = big_node.wire()
+    restore(16, b"1", b"number as text")
+    assert wire("HSET", "k", 1, "v") == 0
+    restore(17, b"a", b"2.0", b"b", b"1")
+    assert wire("ZRANGE", "k", 0, -1, "WITHSCORES") == [b"b", b"1", b"a", b"2"]
+    for kind, elements in ((16, [b"a", b"x", b"a", b"y"]), (16, [b"a"]), (17, [b"a", b"x"]), (20, [b"a", b"a"]), (20, [])):
+        with pytest.raises(ReplyError, match="Bad data format"):
+            restore(kind, *elements)
+
+
 def test_released_entries_can_be_claimed_at_once(big_node, launch):
     wire, ours = launch("redis-8.8").wire(), big_node.wire()
     run(wire, consumed("s") + ";XNACK s g FAIL IDS 1 3")

@@ -32,5 +32,9 @@ bool image_of(const struct entry *e, struct image *ret);
  * open transaction. */
 struct entry *image_set(struct shard *sh, unsigned db, const struct key *k,
 			const struct image *image, uint64_t expire_ms);
+/* The same as a mutator: without expiry or dots, counted as an access, and told as
+ * EFFECT_IMAGE_SET. Not for a member of a cluster, whose peers get effects on elements. */
+struct entry *mut_image_set(struct shard *sh, unsigned db, const struct key *k,
+			    const struct image *image);
 
 #endif

@@ -116,8 +116,8 @@ static bool plan_block(struct shard *sh, const struct image *image, struct entry
 	return true;
 }
 
-struct entry *image_set(struct shard *sh, unsigned db, const struct key *k,
-			const struct image *image, uint64_t expire_ms)
+static struct entry *place(struct shard *sh, unsigned db, const struct key *k,
+			   const struct image *image, uint64_t expire_ms)
 {
 	struct entry_plan plan = {
 		.type = image->type_enc >> 4,
@@ -127,8 +127,30 @@ struct entry *image_set(struct shard *sh, unsigned db, const struct key *k,
 	if (!(plan.type == TYPE_STRING ? plan_string(sh, image, &plan)
 				       : plan_block(sh, image, &plan)))
 		return NULL;
-	struct entry *e = mut_place(sh, db, k, NULL, &plan);
-	for (unsigned i = 0; i < sizeof(e->lru); i++)
+	return mut_place(sh, db, k, NULL, &plan);
+}
+
+struct entry *image_set(struct shard *sh, unsigned db, const struct key *k,
+			const struct image *image, uint64_t expire_ms)
+{
+	struct entry *e = place(sh, db, k, image, expire_ms);
+	for (unsigned i = 0; e != NULL && i < sizeof(e->lru); i++)
 		e->lru[i] = (uint8_t)(image->access >> 8 * i);
+	return e;
+}
+
+struct entry *mut_image_set(struct shard *sh, unsigned db, const struct key *k,
+			    const struct image *image)
+{
+	struct entry *e = place(sh, db, k, image, 0);
+	struct image stored;
+	if (e == NULL || sh->sink == NULL || !image_of(e, &stored))
+		return e;
+	struct effect set = mut_effect(EFFECT_IMAGE_SET, db, k, e);
+	set.offset = stored.access;
+	set.count = stored.type_enc;
+	set.value = image->bytes;
+	set.value_len = image->len;
+	mut_emit(sh, &set);
 	return e;
 }
