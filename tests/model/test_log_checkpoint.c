@@ -8,6 +8,11 @@
  *
  * BULKHEAD_TEST_SEED: first seed; ROUNDS: how many.
  */
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include "../unit/test_base.h"
 #include "bulkhead/base/buf.h"
 #include "bulkhead/effect/effect.h"
@@ -354,15 +359,29 @@ START_TEST(test_checkpoint_and_log_are_the_shard)
 END_TEST
 
 #if !defined(BH_UNDO_CHECK) && !defined(__SANITIZE_ADDRESS__)
+/* Runs in a child, because the checkpoint's own assertions may notice before recovery does. */
+static bool is_missed(enum effect_kind kind)
+{
+	int status;
+	pid_t pid = fork();
+	ck_assert_int_ge(pid, 0);
+	if (pid == 0) {
+		uint64_t seed = 1;
+		(void)setrlimit(RLIMIT_CORE, &(struct rlimit){ 0 });
+		while (seed < 20000 && is_recovered(seed, kind))
+			seed++;
+		_exit(seed < 20000 ? 0 : 1);
+	}
+	ck_assert_int_eq(waitpid(pid, &status, 0), pid);
+	return status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+}
+
 START_TEST(test_effects_that_are_not_followed_are_missed)
 {
 	for (int kind = EFFECT__NONE + 1; kind < EFFECT__COUNT; kind++) {
-		uint64_t seed = 1;
-		if (!commands_tell((enum effect_kind)kind))
-			continue;
-		while (seed < 20000 && is_recovered(seed, (enum effect_kind)kind))
-			seed++;
-		ck_assert_msg(seed < 20000, "kind %d is not missed", kind);
+		if (commands_tell((enum effect_kind)kind))
+			ck_assert_msg(is_missed((enum effect_kind)kind), "kind %d is not missed",
+				      kind);
 	}
 }
 END_TEST
