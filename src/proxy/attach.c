@@ -246,7 +246,7 @@ void attach_read_control(void)
 			dispatch_control(&msg);
 		if (msg.fd >= 0)
 			close(msg.fd);
-		if (proxy.is_going && !was_going)
-			return; /* main() starts before it reads on */
+		if (!was_going && (proxy.is_going || proxy.is_stopping))
+			return; /* main() starts or exits before it reads on */
 	}
 }
