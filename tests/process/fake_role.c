@@ -30,6 +30,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/crashpage.h"
+#include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/proxypage.h"
@@ -332,6 +333,12 @@ static void say(const char *command)
 		(void)!write(PROCFD_CONTROL, "garbage", 7);
 	else if (strcmp(command, "go") == 0)
 		send_tail(CONTROL_GO, &(struct control_go){ 0 }, sizeof(struct control_go), "");
+	else if (strcmp(command, "connection") == 0)
+		control_send(PROCFD_CONTROL, own_generation, CONTROL_CONNECTION, NULL, 0, NULL, 0,
+			     PROCFD_CONTROL);
+	else if (strcmp(command, "handed-over") == 0)
+		send_tail(CONTROL_HANDED_OVER, &(struct control_takeover){ 0 },
+			  sizeof(struct control_takeover), "");
 	else if (strcmp(command, "hangup") == 0)
 		close(PROCFD_CONTROL);
 	else if (strcmp(command, "exit") == 0)

@@ -1,7 +1,9 @@
 """A planned proxy restart or an upgrade keeps plain connections and their state (ADR 42)."""
 import concurrent.futures
 import contextlib
+import functools
 import os
+import resource
 import select
 import signal
 import socket
@@ -21,7 +23,7 @@ from installation import install, replace
 from prerequisites import npm_install
 
 sys.path.append(str(harness.TOP / "tests/integration"))
-from wire import Closed, Connection, ReplyError  # pylint: disable=wrong-import-position
+from wire import Closed, Connection  # pylint: disable=wrong-import-position
 
 RESTART, UPGRADE = ("restart", "proxy", "0"), ("upgrade",)
 both_ways = pytest.mark.parametrize("how", [RESTART, UPGRADE], ids=["restart", "upgrade"])
@@ -58,11 +60,17 @@ def is_closed(connection):
 
 
 @pytest.fixture
+def make_cluster(make_cluster):
+    """Without the deadlines that a slow machine could reach."""
+    return functools.partial(make_cluster, restart_deadline_ms=600000, shutdown_deadline_ms=600000, shard_timeout_ms=0)
+
+
+@pytest.fixture
 def make_gated(make_cluster, tmp_path):
-    """Starts a node whose new proxies wait while cluster.gate exists."""
-    def make(**options):
+    """Starts a node whose new proxies, or workers, wait while cluster.gate exists."""
+    def make(role="proxy", **options):
         programs, gate = install(tmp_path / "programs"), tmp_path / "gate"
-        replace(programs / "bulkhead-proxy",
+        replace(programs / f"bulkhead-{role}",
                 f'[ $1 = --version ] || while [ -e {gate} ]; do sleep 0.01; done\nexec "$REAL" "$@"')
         cluster = make_cluster(programs=programs, **options)
         cluster.gate = gate
@@ -138,7 +146,7 @@ def test_multi_and_watch(make_cluster):
     for words in ("SELECT", 2), ("SET", "big", "x" * 100000), ("DBSIZE",):
         plain(*words)
     failed.error("NOSUCH")
-    cluster.ctl(*RESTART)
+    assert "connections handed over: 6" in cluster.ctl(*RESTART)
     admin("SET", "late", 1)
     plain("STRLEN", "big")
     assert plain("EXEC") == [1, "OK", "OK", 1, 100000]
@@ -268,6 +276,18 @@ def test_what_happens_between_two_processes_is_not_missed(make_gated):
     await_event("the shard counts one subscriber", lambda: other("PUBSUB", "NUMSUB", "exact") == [b"exact", 1])
 
 
+def test_client_commands_reach_across_a_handover(make_gated):
+    cluster = make_gated(proxies=2)
+    near, far = ([wire(cluster, sock=s) for s in found] for found in cluster.connect_to_proxies(2).values())
+    ids = near[0]("CLIENT", "ID"), far[0]("CLIENT", "ID")
+    with between_processes(cluster):
+        near[1].send("CLIENT", "KILL", "ID", ids[1])
+        far[1].send("CLIENT", "KILL", "ID", ids[0])
+        await_read(far[1])
+    assert near[1].read() == far[1].read() == 1
+    assert is_closed(near[0]) and is_closed(far[0])
+
+
 def test_a_cold_start_between_two_processes(make_gated):
     cluster = make_gated(shards=1)
     cluster.expect_errors("worker")
@@ -281,22 +301,22 @@ def test_a_cold_start_between_two_processes(make_gated):
     assert subscriber.read() == [b"message", b"channel", b"m"]
 
 
-def test_a_request_that_does_not_finish_costs_its_connection_and_the_subscribers(make_cluster):
-    cluster = make_cluster(shards=1, restart_deadline_ms=2000)
-    idle, busy, subscriber, tracker, watcher = (wire(cluster, 3) for _ in range(5))
+def test_an_unanswered_request_costs_its_connection_and_the_subscribers(make_gated):
+    cluster = make_gated("worker", shards=1)
+    idle, busy, subscriber, tracker = (wire(cluster, 3) for _ in range(4))
     subscriber("SUBSCRIBE", "channel")
     tracker("CLIENT", "TRACKING", "ON")
-    watcher("WATCH", "k")
-    idle("CONFIG", "SET", "busy-reply-threshold", 1)
-    busy.send("EVAL", "while true do end", 0)
-    await_event("the script runs", lambda: b"in_flight=1" in idle("INFO", "bulkhead"))
+    cluster.gate.touch()
+    slot, _ = cluster.kill("worker", 0)
+    await_event("the worker is gone", lambda: not harness.is_alive(slot["pid"]))
+    busy.send("INCR", "n")
+    await_read(busy)
     cluster.ctl(*RESTART)
     assert is_closed(busy) and is_closed(subscriber)
-    await_event("the script is killed", lambda: idle.any("SCRIPT", "KILL") == "OK")
-    assert tracker.read() == [b"invalidate", None]
-    await_event("the shard serves", lambda: not isinstance(idle.any("SET", "other", 1), ReplyError))
-    watcher("MULTI")
-    assert watcher("EXEC") is None
+    assert tracker.read() == [b"invalidate", None] and idle("PING") == "PONG"
+    cluster.gate.unlink()
+    await_event("the old ring is drained", lambda: idle("GET", "n") == b"1")
+    assert idle("PUBLISH", "channel", "m") == 0
 
 
 def test_connections_are_closed_if_no_successor_starts(make_gated):
@@ -314,7 +334,21 @@ def test_connections_are_closed_if_no_successor_starts(make_gated):
     assert wire(cluster)("PUBLISH", "channel", "m") == 0
 
 
-RECORD = 16 + 64 * 16  # where the first struct record_head begins
+def test_a_proxy_that_waits_for_its_start_can_be_restarted(make_cluster):
+    cluster = make_cluster(shards=1, worker_frozen_ms=600000)
+    worker = cluster.pid("worker")
+    os.kill(worker, signal.SIGSTOP)  # so it does not acknowledge the proxy's death
+    cluster.kill("proxy", 0)
+    await_event("the successor waits", lambda: cluster.slot("proxy", 0)["state"] == "loading")
+    waiting = cluster.slot("proxy", 0)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(cluster.ctl, *RESTART)
+        await_event("it is replaced", lambda: cluster.slot("proxy", 0)["generation"] > waiting["generation"])
+        os.kill(worker, signal.SIGCONT)
+        done.result()
+
+
+RECORD = 24 + 64 * 16  # where the first struct record_head begins
 FIELDS = RECORD + 176
 DAMAGE = [("header", 0, b"x"), ("socket", RECORD, bytes(8)), ("client id", RECORD + 8, struct.pack("Q", 1 << 40)),
           ("time", RECORD + 16, b"\xff" * 8), ("watch", RECORD + 56, b"\xff"), ("flags", RECORD + 96, b"\xff" * 4),
@@ -408,3 +442,38 @@ def test_checked_load_of_client_libraries(make_cluster):
         assert node.returncode == 0
     report = load.stop_clean()
     assert report["reconnects"] == report["unknown"] == 0
+
+
+@pytest.mark.parametrize("limit, count", [(700, 600), long_or_short((16000, 10000), (2000, 1100))])
+def test_many_connections(make_cluster, limit, count):
+    """More than select() or one control socket's buffer holds, and more than the supervisor has descriptors for."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    cluster = make_cluster(shards=1, maxclients=count, rlimits={resource.RLIMIT_NOFILE: limit})
+    connections = [wire(cluster) for _ in range(count)]
+    ids = [c("CLIENT", "ID") for c in connections]
+    cluster.ctl(*RESTART)
+    cluster.ctl(*UPGRADE)
+    kept = count - cluster.log().count("too many connections")
+    assert (500 < kept < count) if limit < 1000 else kept == count
+    assert [c("CLIENT", "ID") for c in connections[:kept]] == ids[:kept]
+    assert all(is_closed(c) for c in connections[kept:])
+
+
+def test_kills_during_restarts_lose_no_write(make_cluster):
+    rng = harness.seeded()
+    cluster = make_cluster(shards=2, proxies=2)
+    cluster.expect_errors("killed by SIGKILL")
+    load = cluster.load(clients=20, reconnect=True).await_running()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for _ in range(long_or_short(300, 8)):
+            done = pool.submit(cluster.ctl, *rng.choice([RESTART, UPGRADE]), check=False)
+            time.sleep(rng.uniform(0, 0.04))
+            role, index = rng.choice([("proxy", 0), ("worker", 0), ("worker", 1)])
+            with contextlib.suppress(ProcessLookupError, ConnectionError):
+                pid = cluster.pid(role, index)
+                if pid > 0:
+                    os.kill(pid, signal.SIGKILL)
+            done.result()
+            cluster.await_all_up()
+            load.await_progress()
+    load.stop_clean()

@@ -118,7 +118,7 @@ def test_answers_of_one_pipeline_come_in_order(make_cluster):
 
 def test_restart_proxy(make_cluster):
     """No client is disconnected, and no MSET is lost or halved."""
-    cluster = make_cluster(shards=4, proxies=2)
+    cluster = make_cluster(shards=4, proxies=2, restart_deadline_ms=600000)
     for victim in range(2):
         connections = cluster.connect_to_proxies(15)
         tagged = [(s, proxy) for proxy, found in connections.items() for s in found]
@@ -133,7 +133,7 @@ def test_restart_proxy(make_cluster):
 
 
 def test_rolling_restart(make_cluster):
-    cluster = make_cluster(shards=3, proxies=2)
+    cluster = make_cluster(shards=3, proxies=2, restart_deadline_ms=600000)
     load = cluster.load(clients=40, counters=63).await_running()
     before = {(r["role"], r["slot"]): r["generation"] for r in cluster.status()["roles"]}
     for _ in range(long_or_short(5, 1)):

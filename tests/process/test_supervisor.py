@@ -883,7 +883,7 @@ def test_reload(make_node, tmp_path):
 # ---- broken rules -----------------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("role", ["worker", "proxy"])
-@pytest.mark.parametrize("what", ["garbage", "go", "hangup"])
+@pytest.mark.parametrize("what", ["garbage", "go", "hangup", "connection", "handed-over"])
 def test_who_breaks_the_protocol_is_replaced(node, role, what):
     old = node.role(role, 0)
     node.say(role, 0, what)

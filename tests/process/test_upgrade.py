@@ -1,5 +1,7 @@
 """bulkheadctl upgrade, and the check of the program before a planned restart."""
 import concurrent.futures
+import contextlib
+import http.client
 import os
 import re
 import signal
@@ -7,7 +9,7 @@ import socket
 
 import pytest
 
-from harness import await_event, children_of, receive_line
+from harness import Cluster, await_event, children_of, free_port, process_state, receive, receive_line
 from installation import install, replace, restore
 from manager import Manager
 
@@ -151,10 +153,46 @@ def test_a_stop_during_an_upgrade_still_saves(make_cluster, slow):
     os.kill(pid, signal.SIGSTOP)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(cluster.ctl, "upgrade", check=False)
-        await_event("it is asked to stop", lambda: cluster.slot(slow, 0)["state"] == "draining")
+        await_event("it is asked to stop", lambda: "upgrade requested" in cluster.log() and (slow == "proxy" or not cluster.pid("proxy")))
         cluster.process.terminate()
         await_event("the signal is handled", lambda: "SIGTERM" in cluster.log())
         os.kill(pid, signal.SIGCONT)
     assert cluster.process.wait(60) == 0
     cluster.start_again()
     assert cluster.client().get("k") == "v"
+
+
+def test_upgrade_of_a_cluster_member(make_mesh):
+    a, b = mesh = make_mesh([2, 1])
+    subscriber = a.connect()
+    subscriber.sendall(b"SUBSCRIBE c\r\n")
+    receive(subscriber, lambda data: data.endswith(b":1\r\n"))
+    a.redis.incr("n")
+    a.ctl("upgrade")
+    assert a.redis.incr("n") == 2 and a.redis.wait(1, 60000) == 1 and b.redis.incr("n") == 3
+    assert len(mesh.await_converged()) == 1
+    b.redis.publish("c", "from b")
+    assert receive(subscriber, lambda data: data.endswith(b"from b\r\n")).startswith(b"*3")
+
+
+def test_upgrade_with_relative_paths_and_auxiliary_programs(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "archive").mkdir()
+    cluster = Cluster("node", config="[server]\n", appendonly="yes", archive=tmp_path / "archive", admin_port=free_port())
+
+    def is_healthy():
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", cluster.settings["admin_port"], timeout=60)) as c:
+            c.request("GET", "/healthz")
+            return c.getresponse().status == 200
+    try:
+        cluster.start().client().set("k", "v")
+        roles = set(cluster.pids().values())
+        await_event("archiver and monitor run", lambda: len(set(children_of(cluster.process.pid)) - roles) >= 2)
+        before = children_of(cluster.process.pid)
+        cluster.ctl("upgrade")
+        assert not any(map(process_state, before))
+        assert cluster.client().get("k") == "v"
+        await_event("the new monitor serves", is_healthy)
+        assert not cluster.unexpected_errors()
+    finally:
+        cluster.end()

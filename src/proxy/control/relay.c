@@ -219,15 +219,17 @@ static void take_answer(const struct control_relay *head, const uint8_t *bytes, 
 
 /* ---- being asked ---- */
 
-/* A new generation in that slot: it knows nothing of a question to its predecessor. */
+/* A new process in that slot. It may have its predecessor's clients, so it gets the open question
+ * again. */
 static void greet(unsigned from)
 {
-	if (open_question && !(open_question->answered >> from & 1)) {
-		open_question->awaited &= ~(1u << from);
-		if (open_question->answered == open_question->awaited)
-			finish_open();
+	struct question *q = open_question;
+	if (q && ((q->awaited & ~q->answered) >> from & 1)) {
+		buf_clear(&q->answers[from]);
+		(void)send_relay(from, q->id, q->kind, true, q->bytes, q->len);
 	}
 	buf_free(&outgoing[from].bytes);
+	outgoing[from].id = 0;
 	(void)relay_tell(from, RELAY_HERE, NULL, 0);
 	proxy.relay_hooks->peer_started(from);
 }
@@ -260,6 +262,8 @@ static void answer(const struct control_relay *head, const uint8_t *bytes, size_
 		buf_clear(&nobody);
 		return;
 	}
+	if (o->id == head->id)
+		return; /* repeated by greet() */
 	o->id = head->id;
 	o->sent = 0;
 	buf_clear(&o->bytes);
@@ -358,6 +362,16 @@ void relay_result(const struct control_message *msg)
 
 /* ---- time ---- */
 
+uint32_t relay_peers(void)
+{
+	return present;
+}
+
+void relay_expect(uint32_t slots)
+{
+	present |= slots & ((1u << proxy.page_count) - 1) & ~(1u << proxy.slot);
+}
+
 void relay_start(void)
 {
 	(void)relay_tell(UINT32_MAX, RELAY_HELLO, NULL, 0);
@@ -369,7 +383,9 @@ void relay_cron(void)
 		"ERR the supervisor did not answer in time: the change may or may not have been "
 		"applied";
 	uint64_t now = clock_mono_ms();
-	if (open_question && now >= open_question->deadline_ms)
+	/* In an upgrade, the proxy that is awaited returns only after this one has exited. */
+	uint64_t early_ms = proxy.is_stopping ? RELAY_PATIENCE_MS - RELAY_STOPPING_MS : 0;
+	if (open_question && now + early_ms >= open_question->deadline_ms)
 		finish_open();
 	list_each_safe (it, &requests) {
 		struct request *r = list_container(it, struct request, link);

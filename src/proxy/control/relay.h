@@ -24,6 +24,7 @@ struct client;
 enum {
 	RELAY_CHUNK_BYTES = 60 << 10,     /* of one message */
 	RELAY_PATIENCE_MS = 5000,         /* as the supervisor has with a change of settings */
+	RELAY_STOPPING_MS = 500,          /* instead, while this proxy stops */
 	RELAY_RESULT_PATIENCE_MS = 10000, /* the supervisor waits for every role itself */
 	RELAY_QUESTIONS_MAX = 1024,
 	RELAY_REQUESTS_MAX = 256,
@@ -87,6 +88,10 @@ bool relay_tell(uint32_t slot, enum relay_kind kind, const void *bytes, size_t l
 /* SETTINGS_SET, SETTINGS_REWRITE or USERS with `tail` bytes; the client gets +OK, or the reply or
  * error that came back. */
 void relay_request(struct client *c, enum control_type type, const void *tail, size_t tail_len);
+
+/* The set of slots that questions go to, and its restoration after a handover. */
+uint32_t relay_peers(void);
+void relay_expect(uint32_t slots);
 
 /* Announces this proxy to the others. Once, when it starts. */
 void relay_start(void);

@@ -20,6 +20,7 @@
 #include "acl/users.h"
 #include "client/client.h"
 #include "client/client_write.h"
+#include "control/relay.h"
 #include "handover/record.h"
 #include "multi/transaction.h"
 #include "pubsub/audience.h"
@@ -281,7 +282,8 @@ static int send_all(void)
 	struct control_takeover done = { .connections = (uint32_t)proxy.client_count,
 					 .keeps_link = is_link_idle() };
 	struct handover_head head = { .magic = HANDOVER_MAGIC,
-				      .next_client_id = proxy.next_client_id };
+				      .next_client_id = proxy.next_client_id,
+				      .peers = relay_peers() };
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct shard_link *l = &proxy.shards[s];
 		/* An epoch of 0 has the successor react to the cold start again. */

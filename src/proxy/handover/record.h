@@ -15,6 +15,7 @@ enum { RECORD_BYTES_MAX = 256 << 20 };
 struct handover_head {
 	uint64_t magic;
 	uint64_t next_client_id;
+	uint64_t peers; /* relay_peers() */
 	struct {
 		uint64_t told_epoch, delivered_stamp;
 	} shard[BH_SHARDS_MAX];

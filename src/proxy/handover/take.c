@@ -17,6 +17,7 @@
 #include "bulkhead/ipc/region.h"
 #include "acl/users.h"
 #include "client/client.h"
+#include "control/relay.h"
 #include "handover/record.h"
 #include "multi/transaction.h"
 #include "pubsub/monitor.h"
@@ -308,6 +309,7 @@ void takeover_clients(void)
 			head.next_client_id < INT64_MAX / 2 / BH_PROXIES_MAX,
 		"header");
 	proxy.next_client_id = head.next_client_id;
+	relay_expect((uint32_t)head.peers);
 	proxy_read_clocks();
 	struct keyed *sockets = list_sockets();
 	struct keyed *clients = mem_calloc(order.connections + 1, sizeof(*clients));

@@ -152,7 +152,7 @@ void handover_on_connection(struct slot *proxy, const struct control_message *ms
 
 	if (h->state != ASKED || count(h) == h->sockets_max || fstat(msg->fd, &st) != 0 ||
 	    !S_ISSOCK(st.st_mode)) {
-		slot_violation(proxy, "it passed an unexpected descriptor");
+		slot_violation(proxy, "it sent an unexpected file descriptor");
 		return;
 	}
 	fd = fcntl(msg->fd, F_DUPFD_CLOEXEC, PROCFD_FIRST_FREE);
@@ -168,7 +168,7 @@ void handover_on_done(struct slot *proxy, const struct control_message *msg)
 	struct handover *h = &handovers[proxy->index];
 
 	if (h->state != ASKED || done->connections != count(h)) {
-		slot_violation(proxy, "it reported an unexpected handover");
+		slot_violation(proxy, "it sent an unexpected handover report");
 		return;
 	}
 	h->state = COMPLETE;
@@ -191,6 +191,11 @@ void handover_proxy_gone(struct slot *proxy, bool is_clean)
 	log_info("%s: holding %u connections for its successor", slot_name(proxy), count(h));
 }
 
+uint32_t handover_connections(const struct slot *slot)
+{
+	return slot->role == ROLE_PROXY ? count(&handovers[slot->index]) : 0;
+}
+
 bool handover_keeps_link(const struct slot *proxy)
 {
 	return handovers[proxy->index].state == HELD && handovers[proxy->index].keeps_link;
@@ -201,11 +206,10 @@ bool handover_keeps_link(const struct slot *proxy)
 /* In ascending order no move overwrites a socket that has yet to move. */
 int handover_place(const struct slot *slot)
 {
-	const struct handover *h = slot->role == ROLE_PROXY ? &handovers[slot->index] : NULL;
 	int to = PROCFD_FIRST_FREE;
 
-	for (uint32_t i = 0; h && i < count(h); i++, to++) {
-		if (dup2(sockets(h)[i], to) < 0 || fcntl(to, F_SETFD, 0) != 0)
+	for (uint32_t i = 0; i < handover_connections(slot); i++, to++) {
+		if (dup2(sockets(&handovers[slot->index])[i], to) < 0 || fcntl(to, F_SETFD, 0) != 0)
 			return -1;
 	}
 	return to;

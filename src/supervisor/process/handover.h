@@ -18,6 +18,9 @@ void handover_on_done(struct slot *proxy, const struct control_message *msg);
 /* A proxy that had been started with GO was reaped. */
 void handover_proxy_gone(struct slot *proxy, bool is_clean);
 
+/* Returns how many connections are held for the slot. */
+uint32_t handover_connections(const struct slot *slot);
+
 /* True if the slot's request segment outlives its process. */
 bool handover_keeps_link(const struct slot *proxy);
 

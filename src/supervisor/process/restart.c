@@ -102,6 +102,9 @@ static void observe(struct restart_job *job, struct slot *slot, enum restart_ste
 		admin_out(job->client, "%s: started pid %d, generation %u, after %.1f ms\n",
 			  slot_name(slot), (int)slot->pid, slot->generation,
 			  ms_since(job->asked_ns));
+		if (handover_connections(slot) > 0)
+			admin_out(job->client, "%s: connections handed over: %u\n", slot_name(slot),
+				  handover_connections(slot));
 		break;
 	case RESTART_READY:
 		admin_out(job->client, "%s: ready after %.1f ms; pause %.1f ms\n", slot_name(slot),

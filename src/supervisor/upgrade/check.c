@@ -38,7 +38,8 @@ static void on_probed(struct supervisor *sup, uint64_t tag, const char *error, c
 void upgrade_check_finish(struct supervisor *sup)
 {
 	static const char *const helpers[] = { "bulkhead-archiver", "bulkhead-escrow",
-					       "bulkhead-export", "bulkhead-migrate" };
+					       "bulkhead-export", "bulkhead-migrate",
+					       "bulkhead-monitor" };
 	char value[SETTINGS_VALUE_MAX];
 
 	sup->loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
