@@ -87,9 +87,9 @@ def test_a_save_is_loaded_at_the_next_start(make_cluster):
     client.set("unsaved", 1)
     cluster.shards = 3
     client = restarted(cluster)
-    cluster.before = cluster.census()
     assert digest(cluster) == before
     assert persistence(client)["rdb_changes_since_last_save"] == 0
+    assert cluster.stop() == 0
 
 
 def test_every_kind_of_write_is_a_change(make_cluster):
