@@ -3,7 +3,7 @@
  *
  * Input: the first byte chooses whether the rest is the whole payload, or a body that gets a right
  * version and checksum, so that the fuzzer gets behind them. Properties: the reply is OK or one of
- * two errors; what was restored is dumped to a payload that restores to the same value; commands
+ * three errors; what was restored is dumped to a payload that restores to the same value; commands
  * that walk it and change it find nothing that they do not expect, and what they leave can be
  * dumped and restored as well; the shard stays consistent, and is empty when all is deleted. ASan
  * and UBSan do the rest: the payload is in a block of exactly its length.
@@ -122,7 +122,8 @@ static uint8_t *dump(const char *key, size_t *ret_len)
 static void check_error(void)
 {
 	static const char *const expected[] = {
-		"-ERR DUMP payload version or checksum are wrong\r\n", "-ERR Bad data format\r\n"
+		"-ERR DUMP payload version or checksum are wrong\r\n", "-ERR Bad data format\r\n",
+		"-ERR Bad data format: the type array is not supported\r\n"
 	};
 	for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++) {
 		if (h.reply.len == strlen(expected[i]) &&

@@ -51,12 +51,22 @@ def by_hand():
     return b"REDIS0012" + b"".join(items) + b"\xff" + bytes(8)
 
 
+def of_redis_8():
+    """An array, key metadata, and a stream with a released entry and an idempotent id."""
+    array = b"\x1c\x01a\x02\x01\x05" + b"\x00\x03\x01x" + b"\x01\x01" + bytes(8)
+    group = b"\x01g" + bytes(3) + b"\x01" + bytes(25) + b"\x00" + b"\x01" + bytes(16)
+    stream = b"\x1b\x01s" + bytes(9) + b"\x01" + group + b"\x3c\x3c\x01\x01p\x01\x01i\x01\x01\x01\x00"
+    return b"REDIS0014" + array + b"\xf3\x01meta\x02\x05\x00" + stream + b"\xff" + bytes(8)
+
+
 def main():
     seeds = {
         "packed": of_redis(COLLECTIONS + OTHERS, maxmemory_policy="allkeys-lfu"),
         "tables": of_redis(COLLECTIONS, **TABLES),
         "stream": of_redis(STREAM),
         "old_and_new": by_hand(),
+        "redis_8": of_redis_8(),
+        "valkey_9": b"VALKEY080\xf3\x01j\x01\x00\x09" + b"\x16\x01h\x04" + (b"\x01f\x01v" + b"\xff" * 8) * 4 + b"\xff" + bytes(8),
     }
     folder = HERE / "corpus/rdb"
     folder.mkdir(exist_ok=True)

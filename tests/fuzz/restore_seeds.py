@@ -79,14 +79,20 @@ def stream(kind):
     out += b"\x01" + raw(b"g") + b"\x02\x01"
     if kind > 15:
         out += b"\x02"
-    out += b"\x01" + raw_id(1, 1) + struct.pack("<Q", 1700000000000) + b"\x03"
+    released = raw_id(2, 1) + bytes(8) + b"\x01" if kind > 26 else b""
+    out += (b"\x02" if released else b"\x01") + raw_id(1, 1) + struct.pack("<Q", 1700000000000) + b"\x03" + released
     out += b"\x02" + raw(b"c") + struct.pack("<Q", 1700000000000)
     if kind > 19:
         out += struct.pack("<Q", 1700000000001)
     out += b"\x01" + raw_id(1, 1) + raw(b"d") + struct.pack("<Q", 1700000000000)
     if kind > 19:
         out += struct.pack("<q", -1)
-    return out + b"\x00"
+    out += b"\x00"
+    if released:
+        out += b"\x01" + raw_id(2, 1)
+    if kind > 21:  # a producer with one idempotent id
+        out += b"\x3c\x3c\x01" + raw(b"p") + b"\x01" + raw(b"i") + b"\x01\x01" + b"\x01\x00"
+    return out
 
 
 def listpack_ex(triples):
@@ -116,7 +122,8 @@ def by_hand():
     yield "hash_listpack_ex", b"\x19" + struct.pack("<Q", FAR_MS) + raw(listpack_ex(
         [(b"a", b"1", FAR_MS), (b"b", b"2", 0)])), 12
     yield "hash_expired", b"\x19" + struct.pack("<Q", 1000) + raw(listpack_ex([(b"a", b"1", 1000)])), 12
-    for kind, version in ((15, 9), (19, 10), (21, 11)):
+    yield "hash_valkey", b"\x16\x02" + raw(b"a") + raw(b"1") + struct.pack("<Q", FAR_MS) + raw(b"b") + raw(b"2") + b"\xff" * 8, 80
+    for kind, version in ((15, 9), (19, 10), (21, 11), (26, 13), (27, 14)):
         yield f"stream_{kind}", stream(kind), version
 
 
