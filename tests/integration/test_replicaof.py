@@ -184,6 +184,21 @@ def test_half_a_dataset_is_not_served(start, master):
     assert "incomplete data" in replica.log()
 
 
+def test_half_a_dataset_is_not_saved(start, master):
+    replica = start("one_shard", save="3600 1")
+    follow(replica, master)
+    wire, dump = replica.wire(), replica.directory / "dump.rdb"
+    assert wire("SAVE") == "OK"
+    saved = dump.stat().st_ino
+    wire("CLIENT", "PAUSE", 600000, "WRITE")
+    os.kill(replica.status()["replica"]["pid"], signal.SIGKILL)
+    await_event("it loads", lambda: str(wire.any("GET", "theirs")).startswith("LOADING"))
+    wire("CONFIG", "SET", "save", "1 0")
+    await_event("a save is due", lambda: replica.info("persistence")["rdb_bgsave_in_progress"] == "1")
+    assert replica.stop() == 0
+    assert dump.stat().st_ino == saved and replica.log().count(f"saved {dump}") == 1
+
+
 def test_a_member_of_a_cluster_refuses(start, master, tmp_path):
     member = {"node_id": 1, "cluster_secret": "a secret of the tests", "peer_port": harness.free_port()}
     wire = start("one_shard", appendonly="yes", **member).wire()

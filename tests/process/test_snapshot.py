@@ -1,12 +1,13 @@
 """Saving with appendonly = no (ADR 37)."""
 import contextlib
 import resource
+import shutil
 import signal
 import threading
 
 import pytest
 import redis
-from harness import await_event, long_or_short
+from harness import BIN, await_event, long_or_short, resp
 from test_log import digest, fill
 
 WIDTH = 12
@@ -201,3 +202,60 @@ def test_turning_the_wal_off_and_on(make_cluster):
     client.config_set("appendonly", "no")
     assert client.save() and (cluster.directory / "dump.rdb").exists()
     assert restarted(cluster).get("k") == "1"
+
+
+@pytest.mark.parametrize("older", ["wal", "appendonly.aof"])
+@pytest.mark.parametrize("wanted", ["old", "new"])
+def test_a_start_does_not_return_to_data_older_than_the_save(make_cluster, older, wanted):
+    cluster = make_cluster(shards=1, save="3600 1", appendonly="yes" if older == "wal" else "no")
+    cluster.expect_errors(r"Move away the one")
+    cluster.client().set("k", "old")
+    if older != "wal":
+        (cluster.directory / older).write_bytes(resp("SET", "k", "old"))
+    cluster.settings["appendonly"] = "no"
+    restarted(cluster).set("k", "new")
+    assert cluster.stop() == 0
+    cluster.settings["appendonly"] = "yes"
+    cluster.launch()
+    assert cluster.process.wait(60) == 78 and f"is newer than {cluster.directory / older}" in cluster.log_path.read_text()
+    (cluster.directory / (older if wanted == "new" else "dump.rdb")).rename(cluster.directory / "unwanted")
+    cluster.start_again()
+    assert cluster.client().get("k") == wanted
+    (cluster.directory / "dump.rdb").touch()
+    assert restarted(cluster).get("k") == wanted
+    assert cluster.stop() == 0
+
+
+def test_a_full_server_starts_from_its_own_save(make_cluster):
+    """The last write may exceed maxmemory, and the keys are loaded in another order."""
+    cluster = make_cluster(shards=2, save="3600 1", maxmemory="4mb")
+    client = cluster.client()
+    client.mset({f"k{i}": "v" * 1000 for i in range(1000)})
+    client.set("last", "v" * (5 << 20))
+    client = restarted(cluster)
+    assert client.dbsize() == 1001
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        client.set("more", 1)
+
+
+def test_a_crash_during_the_conversion_keeps_its_file(make_cluster, tmp_path):
+    programs, started, gate = tmp_path / "bin", tmp_path / "started", tmp_path / "gate"
+    programs.mkdir()
+    shutil.copy(BIN / "bulkheadd", programs)
+    for name in ("bulkhead-proxy", "bulkhead-worker", "bulkhead-escrow"):
+        (programs / name).symlink_to(BIN / name)
+    exporter = programs / "bulkhead-export"
+    exporter.write_text(f'#!/bin/sh\n: >{started}\nuntil [ -e {gate} ]; do sleep 0.02; done\nexec {BIN / exporter.name} "$@"\n')
+    exporter.chmod(0o755)
+    cluster = make_cluster(shards=2, programs=programs)
+    cluster.expect_errors(r"its data is LOST", r"COLD START", r"SIGSEGV")
+    client = cluster.client()
+    client.mset({f"k{i}": i for i in range(20)})
+    assert client.bgsave()
+    await_event("the exporter starts", started.exists)
+    cluster.await_successor(cluster.kill("worker", 1, signal.SIGSEGV)[0])
+    gate.touch()
+    await_saves(client, 1)
+    saved = (cluster.directory / "dump.rdb").read_bytes()
+    assert client.dbsize() < 20 and client.save() and client.save()
+    assert [p.read_bytes() for p in cluster.directory.glob("dump.rdb.*")] == [saved]

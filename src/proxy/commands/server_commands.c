@@ -12,6 +12,7 @@
 #include "reply/reply.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "session/loader.h"
 #include "session/session.h"
 #include "report/figures.h"
 
@@ -113,7 +114,7 @@ static bool parse_shutdown(uint32_t argc, const struct arg *argv, uint32_t *flag
 static bool saves_first(uint32_t flags)
 {
 	return !proxy.settings.appendonly && !(flags & (SHUTDOWN_NOSAVE | SHUTDOWN_FORCE)) &&
-	       !proxy.clock->import.is_loading &&
+	       !loader_is_active() &&
 	       ((flags & SHUTDOWN_SAVE) || settings_has_save_points(proxy.settings.save));
 }
 

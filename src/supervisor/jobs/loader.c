@@ -40,6 +40,40 @@ static bool exists(const struct supervisor *sup, const char *name)
 	return fstatat(sup->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
 }
 
+/* Either may be the data that is wanted: the server may have run without a WAL by mistake. */
+static _Noreturn void refuse_older(const struct supervisor *sup, const char *name)
+{
+	fatal(EX_CONFIG,
+	      "%s/%s was saved with appendonly = no and is newer than %s/%s, which appendonly = "
+	      "yes would load. Move away the one that you do not want",
+	      sup->dir, sup->settings.dbfilename, sup->dir, name);
+}
+
+/* The change time tells when the file came here, even if it was copied with its times. */
+static bool is_older_than_own_save(const struct supervisor *sup, const char *name)
+{
+	struct stat file, save;
+
+	return exists(sup, sup->settings.dbfilename) && fstatat(sup->dir_fd, name, &file, 0) == 0 &&
+	       fstatat(sup->dir_fd, SNAPSHOT_RDB_ID_NAME, &save, 0) == 0 &&
+	       (file.st_ctim.tv_sec != save.st_mtim.tv_sec
+			? file.st_ctim.tv_sec < save.st_mtim.tv_sec
+			: file.st_ctim.tv_nsec < save.st_mtim.tv_nsec);
+}
+
+static void check_stale_wal(const struct supervisor *sup)
+{
+	int err;
+
+	if (!sup->settings.appendonly || !loader_wal_is_stale(sup->dir_fd))
+		return;
+	if (exists(sup, sup->settings.dbfilename) && !loader_wal_is_unused(sup->dir_fd))
+		refuse_older(sup, LOG_DIR);
+	err = loader_wal_clear_stale(sup->dir_fd);
+	if (err != 0)
+		fatal(EX_IOERR, "cannot update %s/" LOG_DIR ": %s", sup->dir, strerror(-err));
+}
+
 /* Loads the file if it exists and nothing else takes precedence. */
 static void consider(struct supervisor *sup, const char *name, bool is_aof)
 {
@@ -53,6 +87,8 @@ static void consider(struct supervisor *sup, const char *name, bool is_aof)
 	} else if (is_aof && !s->appendonly) {
 		log_warn("%s/%s is not loaded: appendonly is no", sup->dir, name);
 	} else if (!s->appendonly || loader_wal_is_unused(sup->dir_fd)) {
+		if (is_aof && is_older_than_own_save(sup, name))
+			refuse_older(sup, name);
 		sup->loader = mem_calloc(1, sizeof(*sup->loader));
 		buf_printf(&sup->loader->path, "%s/%s", sup->dir, name);
 		buf_append(&sup->loader->path, "", 1);
@@ -77,6 +113,7 @@ static void roll_back(const struct supervisor *sup)
 void loader_find(struct supervisor *sup)
 {
 	roll_back(sup);
+	check_stale_wal(sup);
 	consider(sup, "appendonlydir", true);
 	consider(sup, "appendonly.aof", true);
 	consider(sup, sup->settings.dbfilename, false);

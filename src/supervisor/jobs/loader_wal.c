@@ -9,6 +9,8 @@
 #include "bulkhead/log/file.h"
 #include "bulkhead/log/names.h"
 
+#define STALE_PATH LOG_DIR "/stale"
+
 /* Returns the shard's directory or a negative errno. Waits for a worker that has outlived its
  * supervisor and may still be writing. */
 static int open_shard(int dir_fd, unsigned shard, struct log_inventory *ret)
@@ -74,9 +76,9 @@ static int sync_wal_directory(int dir_fd)
 	return err;
 }
 
-int loader_wal_begin(int dir_fd)
+static int set_mark(int dir_fd, const char *path)
 {
-	const int fd = log_open_name(dir_fd, WAL_LOADING_PATH, O_WRONLY | O_CREAT);
+	const int fd = log_open_name(dir_fd, path, O_WRONLY | O_CREAT);
 
 	if (fd < 0)
 		return fd;
@@ -84,9 +86,36 @@ int loader_wal_begin(int dir_fd)
 	return sync_wal_directory(dir_fd);
 }
 
+static int clear_mark(int dir_fd, const char *path)
+{
+	return unlinkat(dir_fd, path, 0) == 0 ? sync_wal_directory(dir_fd) : -errno;
+}
+
+int loader_wal_begin(int dir_fd)
+{
+	return set_mark(dir_fd, WAL_LOADING_PATH);
+}
+
 int loader_wal_commit(int dir_fd)
 {
-	return unlinkat(dir_fd, WAL_LOADING_PATH, 0) == 0 ? sync_wal_directory(dir_fd) : -errno;
+	return clear_mark(dir_fd, WAL_LOADING_PATH);
+}
+
+bool loader_wal_is_stale(int dir_fd)
+{
+	return faccessat(dir_fd, STALE_PATH, F_OK, 0) == 0;
+}
+
+int loader_wal_mark_stale(int dir_fd)
+{
+	if (log_count_shards(dir_fd) == 0 || loader_wal_is_stale(dir_fd))
+		return 0;
+	return set_mark(dir_fd, STALE_PATH);
+}
+
+int loader_wal_clear_stale(int dir_fd)
+{
+	return clear_mark(dir_fd, STALE_PATH);
 }
 
 static int remove_files(int dir, uint64_t first, uint64_t last, const char *suffix)

@@ -13,7 +13,12 @@ bool loader_wal_is_unused(int dir_fd);
 int loader_wal_begin(int dir_fd);
 int loader_wal_commit(int dir_fd);
 
-/* If the WAL is marked, removes its files and then the mark. */
+/* Marks the WAL, if there is one, as older than the RDB file; tests that mark; and removes it. */
+int loader_wal_mark_stale(int dir_fd);
+bool loader_wal_is_stale(int dir_fd);
+int loader_wal_clear_stale(int dir_fd);
+
+/* If the WAL holds an incomplete load, removes its files and then that mark. */
 int loader_wal_roll_back(int dir_fd);
 
 #endif

@@ -23,6 +23,7 @@
 #include "bulkhead/log/names.h"
 
 #include "jobs/exports.h"
+#include "jobs/loader_wal.h"
 #include "node.h"
 #include "process/roles.h"
 #include "shm/segments.h"
@@ -39,6 +40,7 @@ struct snapshots {
 	enum stage stage;
 	int orders; /* the exporter's socket to a proxy; -1: this is a save to dbfilename */
 	bool is_final;
+	bool has_lost_shard; /* since this attempt began */
 	unsigned attempts;
 	uint64_t begun_ms, attempt_ms, retry_ms; /* monotonic */
 	uint64_t covers;                         /* the last request before the cut */
@@ -74,6 +76,12 @@ static uint64_t count_changes(const struct supervisor *sup)
 static uint64_t wall_ms(const struct snapshots *s)
 {
 	return (uint64_t)clockpage_now_us(s->sup->segments.clock_map) / 1000;
+}
+
+/* A replica's full sync is under way or was interrupted: half a dataset must not be saved. */
+static bool is_partial(const struct supervisor *sup)
+{
+	return sup->segments.clock_map->follower.is_partial;
 }
 
 /* ---- ending --------------------------------------------------------------------------------- */
@@ -116,6 +124,18 @@ static void close_orders(struct snapshots *s)
 	s->orders = -1;
 }
 
+/* Keeps later saves and starts from discarding data that only the new file has. */
+static void protect_file(const struct snapshots *s)
+{
+	struct supervisor *sup = s->sup;
+	int err = sup->settings.appendonly ? 0 : loader_wal_mark_stale(sup->dir_fd);
+
+	if (err != 0)
+		log_warn("cannot mark %s/" LOG_DIR " as stale: %s", sup->dir, strerror(-err));
+	if (s->has_lost_shard)
+		snapshots_shard_lost(sup);
+}
+
 static void record_save(struct snapshots *s, bool is_good)
 {
 	struct node_snapshots *n = words(s);
@@ -126,6 +146,7 @@ static void record_save(struct snapshots *s, bool is_good)
 	if (is_good) {
 		for (uint32_t i = 0; i < s->sup->shards; i++)
 			changes += s->shard[i].report.changes;
+		protect_file(s);
 		n->changes = changes;
 		n->saved_ms = wall_ms(s);
 		n->saves++;
@@ -179,6 +200,7 @@ static void order_copies(struct snapshots *s)
 	char name[LOG_NAME_BYTES];
 
 	s->stage = STAGE_COPYING;
+	s->has_lost_shard = false;
 	s->attempt_ms = clock_mono_ms();
 	memset(s->shard, 0, sizeof(s->shard));
 	for (uint32_t i = 0; i < s->sup->shards; i++) {
@@ -208,7 +230,7 @@ static bool is_overdue(const struct snapshots *s)
 static void await_workers(struct snapshots *s)
 {
 	const struct supervisor *sup = s->sup;
-	bool are_ready = true;
+	bool are_ready = !is_partial(sup);
 
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (sup->worker[i].policy.state == SLOT_HELD) {
@@ -291,6 +313,8 @@ static void advance(struct snapshots *s, bool is_tick)
 		end(s, "appendonly was turned on");
 	else if (s->stage == STAGE_WAITING)
 		await_workers(s);
+	else if (is_partial(s->sup))
+		end_attempt(s);
 	else
 		watch_workers(s, is_tick);
 }
@@ -364,6 +388,7 @@ void snapshots_shard_lost(struct supervisor *sup)
 {
 	bool was_recorded = unlinkat(sup->dir_fd, SNAPSHOT_RDB_ID_NAME, 0) == 0;
 
+	sup->snapshots->has_lost_shard = true;
 	was_recorded |= unlinkat(sup->dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, 0) == 0;
 	if (was_recorded)
 		log_warn("%s/%s has the lost shard's last saved data; the next save renames it "
@@ -384,7 +409,7 @@ bool snapshots_save_at_stop(const struct supervisor *sup)
 	uint32_t flags = sup->snapshots->shutdown_flags;
 
 	return !sup->settings.appendonly && (sup->was_ready || sup->is_adopted) &&
-	       !(flags & SHUTDOWN_NOSAVE) &&
+	       !(flags & SHUTDOWN_NOSAVE) && !is_partial(sup) &&
 	       ((flags & SHUTDOWN_SAVE) || settings_has_save_points(sup->settings.save));
 }
 
