@@ -93,6 +93,17 @@ def test_a_save_is_loaded_at_the_next_start(make_cluster):
     assert cluster.stop() == 0
 
 
+@pytest.mark.parametrize("value", ["v", "v" * 400], ids=["listpack", "table"])
+def test_field_ttls_are_saved(make_cluster, value):
+    cluster = make_cluster(shards=2)
+    client, at_ms = cluster.client(), 1 << 42
+    client.hset("h", "f", value)
+    client.execute_command("HPEXPIREAT", "h", at_ms, "FIELDS", 1, "f")
+    assert client.save()
+    assert restarted(cluster).execute_command("HPEXPIRETIME", "h", "FIELDS", 1, "f") == [at_ms]
+    assert cluster.stop() == 0
+
+
 def test_every_kind_of_write_is_a_change(make_cluster):
     """SHUTDOWN skips its last save if this counter stands still."""
     client = make_cluster(shards=2).client()

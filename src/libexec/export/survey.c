@@ -51,10 +51,10 @@ bool survey_may_have_field_ttls(const struct source *source)
 {
 	struct survey s = { .sink.emit = look };
 	struct wal_end end;
-	if (source->checkpoint != 0)
+	if (source->checkpoint != 0 || source->is_snapshot)
 		look_at_checkpoint(&s, source);
 	look_at_effects(&s, (const uint8_t *)source->redone.data, source->redone.len);
-	if (!s.is_found)
+	if (!s.is_found && !source->is_snapshot)
 		wal_read_segments(&source->files, &source->index, 0, source->limit, look_at_frame,
 				  &s, &end);
 	return s.is_found;
