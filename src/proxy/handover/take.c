@@ -185,6 +185,11 @@ static void restore_features(struct client *c, const struct record_head *head,
 static void restore_streams(struct client *c, const struct record_head *head, struct buf *input,
 			    struct buf *output)
 {
+	/* The command would take an element for a client that is gone. */
+	if ((head->marks & MARK_BLOCKED) && client_has_left(c)) {
+		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+		buf_clear(input);
+	}
 	c->in = *input;
 	buf_init(input);
 	/* As a held command it does not consume CLIENT REPLY SKIP or CLIENT CACHING again. */
