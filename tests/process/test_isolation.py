@@ -166,6 +166,39 @@ def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
     assert ask(impatient, ("LLEN", empty)) == [":1"]
 
 
+def test_subscription_changes_that_time_out_leave_a_usable_connection(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    joiner, matcher, leaver, tracker, batcher = (cluster.connect() for _ in range(5))
+    leaver.sendall(resp("SUBSCRIBE", there))
+    assert replies(leaver, 6)[-1] == ":1"
+    outage.begin(0)
+    joiner.sendall(resp("SUBSCRIBE", there))
+    matcher.sendall(resp("PSUBSCRIBE", "*"))
+    leaver.sendall(resp("UNSUBSCRIBE"))
+    tracker.sendall(resp("CLIENT", "TRACKING", "ON", "BCAST"))
+    batcher.sendall(resp("MULTI") + resp("SUBSCRIBE", there) + resp("PING") + resp("EXEC"))
+    await_event("all wait", lambda: [client.info("clients")[f"{n}_clients"] for n in ("pubsub", "tracking")] == [3, 1] and
+                any(c["cmd"] == "unsubscribe" for c in client.client_list()))
+    await_event("a message is held for the pattern", lambda: client.publish(here, "early") == 1)
+
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(joiner, 1) == replies(matcher, 1) == replies(tracker, 1) == [NOT_EXECUTED]
+    assert replies(leaver, 6)[2::3] == ["unsubscribe", ":0"]
+    assert replies(batcher, 6)[3:] == ["*2", NOT_EXECUTED, "+PONG"]
+    for connection in joiner, matcher, leaver, tracker, batcher:
+        assert ask(connection, ("STRLEN", here), ("CLIENT", "GETREDIR")) == [":0", ":-1"]
+    joiner.sendall(resp("SUBSCRIBE", here))
+    assert replies(joiner, 6)[4:] == [here, ":1"]
+
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    await_event("the shard counts no subscriber", lambda: client.pubsub_numsub(there) == [(there, 0)])
+    cluster.ctl("restart", "proxy", "0")  # a reply that is still open would cost the subscribers
+    assert client.publish(here, "late") == 1 and replies(joiner, 7)[-1] == "late"
+
+
 def test_a_full_queue_does_not_delay_timeouts_on_other_shards(make_cluster, tmp_path):
     """The timeout of a blocking command is a cancellation that goes through its shard's queue."""
     outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0, ring_bytes=65536)

@@ -16,9 +16,11 @@
 #include "budget.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
+#include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/shards.h"
+#include "stats/stats.h"
 
 enum { NAME_BYTES_MAX = 1 << 20, NAME_SLAB_SHARE = 8 };
 
@@ -182,7 +184,6 @@ static void finish(struct client *c)
 	struct pubsub *ps = c->pubsub;
 	struct pending *p = ps->reply;
 	ps->reply = NULL;
-	/* Else a shard was given up, and that was the reply. */
 	if (pending_wants_reply(p))
 		buf_append(&p->reply, ps->confirmations.data, ps->confirmations.len);
 	buf_free(&ps->confirmations);
@@ -190,6 +191,60 @@ static void finish(struct client *c)
 		give_held(c, p->client ? &p->reply : output_tail(&c->out));
 	drop_if_unused(c);
 	pending_finish(p);
+}
+
+/* Ends the subscriptions that still wait for a shard. Returns true if they were being added. */
+static bool end_changing(struct client *c, enum channel_kind kind)
+{
+	bool were_joining = false;
+	list_each_safe (it, &c->pubsub->subscriptions[kind]) {
+		struct subscription *s = list_container(it, struct subscription, of_client);
+		if (s->state == SUBSCRIPTION_STAYS)
+			continue;
+		if (s->state == SUBSCRIPTION_JOINS) {
+			were_joining = true;
+			count(c, kind, -1);
+		}
+		pubsub_forget(s);
+		subscription_end(s);
+	}
+	return were_joining;
+}
+
+/* Replaces the confirmations, and drops the messages of the subscriptions that were undone. */
+static void report_undone(struct client *c, const char *error)
+{
+	struct pubsub *ps = c->pubsub;
+	buf_clear(&ps->confirmations);
+	resp_write_error(&ps->confirmations, error);
+	stats_count_error(error, strlen(error));
+	if (c->answering && ps->held.len > 0)
+		c->flags |= CLIENT_CLOSE_AFTER_REPLY; /* during EXEC, all messages are held */
+	c->pending_bytes -= ps->held.len;
+	buf_free(&ps->held);
+	if ((c->tracking.options & TRACKING_BCAST) && ps->count[CHANNEL_PREFIX] == 0)
+		tracking_set(c, 0, 0);
+}
+
+/* Unsubscribing succeeds without the absent shard. Subscribing is undone. */
+static void give_up(struct pending *p, const char *not_executed)
+{
+	struct client *c = p->client;
+	bool is_undone = false;
+	for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++)
+		is_undone |= end_changing(c, (enum channel_kind)kind);
+	if (is_undone)
+		report_undone(c, not_executed);
+	finish(c);
+}
+
+static void await_shards(struct client *c, uint64_t shards)
+{
+	static const struct pending_ops ops = { .give_up = give_up };
+	struct pending *p = pending_create(c, c->last_command, 1);
+	p->shard_mask = shards;
+	p->ops = &ops;
+	c->pubsub->reply = p;
 }
 
 /* CLIENT TRACKING is answered as other commands are, and what follows it may read keys: so that
@@ -204,8 +259,7 @@ static void reply_ok_when_known(struct client *c, uint64_t shards)
 		return;
 	}
 	resp_write_ok(&ps->confirmations);
-	ps->reply = pending_create(c, c->last_command, 1);
-	ps->reply->shard_mask = shards;
+	await_shards(c, shards);
 	c->flags |= CLIENT_FENCED;
 	audience_tell_now();
 }
@@ -227,9 +281,8 @@ static void reply(struct client *c, enum channel_kind kind, uint64_t shards)
 		drop_if_unused(c);
 		return;
 	}
-	ps->reply = pending_create(c, c->last_command, 1);
+	await_shards(c, shards);
 	ps->reply->is_silent = false;
-	ps->reply->shard_mask = shards;
 	audience_tell_now();
 }
 

@@ -156,7 +156,7 @@ static bool has_extras(const struct pending *p)
 static void free_extras(struct pending *p)
 {
 	tell_other(p);
-	if (p->ops)
+	if (p->ops && p->ops->release)
 		p->ops->release(p);
 	p->ops = NULL;
 	pending_give_slab(p);
@@ -542,7 +542,10 @@ void pending_fail_shard(unsigned shard, const char *if_read_only, const char *ot
 		    (p->ops && p->ops->outlasts_outage && p->ops->outlasts_outage(p)))
 			continue;
 		bool is_read_only = (command_table[p->command].flags & CMD_READONLY) != 0;
-		pending_fail(p, is_read_only ? if_read_only : otherwise);
+		if (p->ops && p->ops->give_up)
+			p->ops->give_up(p, if_read_only);
+		else
+			pending_fail(p, is_read_only ? if_read_only : otherwise);
 	}
 }
 

@@ -6,7 +6,7 @@
 
 /* Lets the code that keeps a request for later (a retry, a blocking command) follow its pending. */
 struct pending_ops {
-	/* Frees that state, just before the pending itself. */
+	/* Optional. Frees that state, just before the pending itself. */
 	void (*release)(struct pending *p);
 	/* Optional. Called when the reply is no longer needed. */
 	void (*abandon)(struct pending *p);
@@ -14,6 +14,8 @@ struct pending_ops {
 	size_t (*memory)(const struct pending *p);
 	/* Optional. Returns true if p keeps waiting although its shard has timed out. */
 	bool (*outlasts_outage)(const struct pending *p);
+	/* Optional. Finishes p without its absent shard, instead of pending_fail(). */
+	void (*give_up)(struct pending *p, const char *not_executed);
 };
 
 /* Where a message goes among the replies; see pubsub/push.h. */
