@@ -199,6 +199,21 @@ def test_subscription_changes_that_time_out_leave_a_usable_connection(make_clust
     assert client.publish(here, "late") == 1 and replies(joiner, 7)[-1] == "late"
 
 
+def test_a_save_that_times_out_is_not_a_success(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    client.set(cluster.keys_on(0, 1)[0], "v")
+    outage.begin(0)
+    saver, stopper = cluster.connect(), cluster.connect()
+    saver.sendall(resp("SAVE"))
+    stopper.sendall(resp("SHUTDOWN", "SAVE"))
+    await_event("both wait", lambda: {"save", "shutdown"} <= {c["cmd"] for c in client.client_list()})
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(saver, 1) == [MAY_TAKE_EFFECT]
+    assert replies(stopper, 1) == ["-ERR Errors trying to SHUTDOWN. Check logs."]
+    outage.end(0)
+
+
 def test_a_full_queue_does_not_delay_timeouts_on_other_shards(make_cluster, tmp_path):
     """The timeout of a blocking command is a cancellation that goes through its shard's queue."""
     outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0, ring_bytes=65536)

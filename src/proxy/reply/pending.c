@@ -514,10 +514,10 @@ void pending_abandon(struct client *c)
 void pending_fail(struct pending *p, const char *text)
 {
 	buf_clear(&p->reply);
+	resp_write_error(&p->reply, text); /* before on_done, which judges by it */
 	tell_other(p);
 	if (p->ops && p->ops->abandon)
 		p->ops->abandon(p);
-	resp_write_error(&p->reply, text);
 	stats_count_error(text, strlen(text));
 	count_bytes(p);
 	p->state = PENDING_DONE;
