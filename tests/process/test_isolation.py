@@ -214,6 +214,23 @@ def test_a_save_that_times_out_is_not_a_success(make_cluster, tmp_path):
     outage.end(0)
 
 
+def test_migrate_has_the_same_deadline(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    client.mset({there: 1, here: 1})
+    outage.begin(0)
+    mover, migrate = cluster.connect(), ("MIGRATE", "127.0.0.1", cluster.port, "", 9, 60000, "KEYS")
+    mover.sendall(resp(*migrate, here, there))
+    await_event("it waits", lambda: any(c["cmd"] == "migrate" for c in client.client_list()))
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(mover, 1) == ask(mover, (*migrate, there)) == [NOT_EXECUTED]
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert ask(cluster.connect(), ("EXISTS", there, here), (*migrate, there, here)) == [":2", "+OK"]
+    assert cluster.stop() == 0  # an idle migrator would stay for 10 s
+
+
 def test_a_full_queue_does_not_delay_timeouts_on_other_shards(make_cluster, tmp_path):
     """The timeout of a blocking command is a cancellation that goes through its shard's queue."""
     outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0, ring_bytes=65536)

@@ -35,6 +35,7 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/route.h"
+#include "routing/shards.h"
 #include "session/pause.h"
 #include "session/session.h"
 #include "util/table.h"
@@ -513,12 +514,26 @@ static bool stands_still(const struct migration *m)
 	return proxy.mono_ms - moved_ms > PATIENCE_MS;
 }
 
+/* Returns the error if nothing has moved yet and the shard of a key has timed out, else NULL. */
+static const char *absence(const struct migration *m)
+{
+	const char *error = NULL;
+	if (m->stage != STAGE_LOOK || m->round > 0 || shards_absent() == 0)
+		return NULL;
+	for (uint32_t i = 0; i < m->count && !error; i++)
+		error = shards_absence(route_shard_of(m->items[i].name, m->items[i].len));
+	return error;
+}
+
 void migrate_cron(void)
 {
 	list_each_safe (it, &migrations) {
 		struct migration *m = list_container(it, struct migration, link);
 		struct client *c = m->reply->client;
-		if (!c && (m->stage_ms == 0 || stands_still(m)))
+		const char *error = absence(m);
+		if (error)
+			fail(m, error);
+		else if (!c && (m->stage_ms == 0 || stands_still(m)))
 			fail(m, GIVEN_UP);
 		else if (c && stands_still(m) && client_has_left(c))
 			client_close(c); /* it is not read while it waits */
