@@ -139,6 +139,10 @@ def test_it_survives_failures(start, master):
     source("SET", "restarted", 1)
     await_key(replica.wire(), "restarted", b"1")
     await_up(replica)
+    assert "full sync" in replica.ctl("upgrade")
+    source("SET", "upgraded", 1)
+    await_key(replica.wire(), "upgraded", b"1")
+    await_up(replica)
     replica.expect_errors("SIGABRT", "worker 0", "shard 0")
     before, _ = replica.kill("worker", 0, signal.SIGABRT)  # without a WAL, the shard starts empty
     replica.await_successor(before)

@@ -113,6 +113,17 @@ def test_upgrade_refuses_a_configuration_that_cannot_take_over(make_cluster, pro
     assert "No such file" in refusal(cluster, "upgrade")
 
 
+def test_upgrade_waits_for_an_import(make_cluster, monkeypatch):
+    cluster = make_cluster(shards=1)
+    monkeypatch.chdir(cluster.directory)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as importer:
+        importer.connect("bulkhead.ctl")
+        importer.send(b"hold-import-mode")
+        assert importer.recv(64) == b"x0"
+        done = cluster.ctl("upgrade", check=False)
+        assert done.returncode == 75 and "an import is running" in done.stderr
+
+
 def test_a_new_abi_needs_the_wal(make_cluster, programs_dir, manager):
     cluster = make_cluster(programs=programs_dir, manager=manager)
     client = cluster.client()

@@ -32,6 +32,7 @@
 
 #include "admin/admin.h"
 #include "jobs/escrow.h"
+#include "jobs/follower.h"
 #include "jobs/snapshots.h"
 #include "node.h"
 #include "process/handover.h"
@@ -223,6 +224,17 @@ void upgrade_exec(struct supervisor *sup)
 
 /* ---- the command ---------------------------------------------------------------------------- */
 
+/* The follower of REPLICAOF imports too, but the successor starts it again. */
+static bool is_operators_import(const struct admin_client *client)
+{
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+
+	return client->holds_import_mode &&
+	       (getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0 ||
+		peer.pid == 0 || peer.pid != follower_pid(client->sup));
+}
+
 /* Returns why an upgrade must wait, or NULL. */
 static const char *obstacle(const struct supervisor *sup)
 {
@@ -231,7 +243,7 @@ static const char *obstacle(const struct supervisor *sup)
 	if (!sup->was_ready)
 		return "the node is still starting";
 	list_each (it, &sup->admin->clients) {
-		if (list_container(it, struct admin_client, link)->holds_import_mode)
+		if (is_operators_import(list_container(it, struct admin_client, link)))
 			return "an import is running";
 	}
 	return NULL;
@@ -305,6 +317,8 @@ static bool accept_report(struct admin_client *client, const char *report)
 	}
 	admin_out(client, "%s: version %s, abi %u; programs and configuration are usable\n",
 		  origin.program, v.release, v.abi);
+	if (follower_pid(sup) != 0)
+		admin_out(client, "this replica needs a full sync with its master afterwards\n");
 	if (!upgrade.keeps_memory)
 		admin_out(client, "%s: connections are closed and the data is reloaded from disk\n",
 			  why);
