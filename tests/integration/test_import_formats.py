@@ -289,6 +289,13 @@ def test_export_has_the_oldest_version_that_fits(start, packed_fields):
     assert heads() == [b"REDIS0012", b"VALKEY080"]
 
 
+def test_field_ttls_without_a_wal(start):
+    node = start("four_shards", appendonly="no")
+    run(node.wire(), f"HSET h a 1;HPEXPIREAT h {NEVER} FIELDS 1 a;SAVE")
+    assert (node.directory / "dump.rdb").read_bytes()[:9] == b"REDIS0012"
+    assert test_export.ctl(node, "--format", "valkey", "-")[1][:9] == b"VALKEY080"
+
+
 # ---- following ----
 
 @contextlib.contextmanager

@@ -246,7 +246,9 @@ static uint64_t write_file(struct export *x, int fd, const char *now)
 	rdb_save_aux(&o.save, "ctime", now);
 	for (unsigned i = 0; i < shards; i++)
 		write_shard(x, &o, i);
-	BH_ASSERT(!o.save.has_field_ttls || x->version != RDB_VERSION_WRITTEN);
+	/* A bug, but no reason to lose a save: Bulkhead and Redis 7.4 load such a file. */
+	if (o.save.has_field_ttls && x->version == RDB_VERSION_WRITTEN)
+		log_error("the RDB file has field TTLs, but its header states an older version");
 	output_end(&o);
 	return o.bytes;
 }
