@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-
 enum {
 	LEN_6 = 0,
 	LEN_14 = 1,
@@ -306,11 +305,21 @@ static unsigned known_kind(const struct rdb_file *f)
 	return f->kind;
 }
 
+static bool pass_string_value(struct rdb_file *f)
+{
+	f->value_max += f->string_extra;
+	bool is_good = rdb_file_pass_string(f);
+	f->value_max -= f->string_extra;
+	return is_good;
+}
+
 static bool pass_value(struct rdb_file *f)
 {
 	const unsigned kind = known_kind(f);
 	const struct rdb_form *form = kind < RDB_KIND__COUNT ? &rdb_forms[kind] : NULL;
 	switch (kind) {
+	case RDB_STRING:
+		return pass_string_value(f);
 	case RDB_STREAM_LISTPACKS:
 	case RDB_STREAM_LISTPACKS_2:
 	case RDB_STREAM_LISTPACKS_3:

@@ -1,5 +1,7 @@
 """Saving with appendonly = no (ADR 37)."""
+import base64
 import contextlib
+import os
 import resource
 import shutil
 import signal
@@ -101,6 +103,17 @@ def test_field_ttls_are_saved(make_cluster, value):
     client.execute_command("HPEXPIREAT", "h", at_ms, "FIELDS", 1, "f")
     assert client.save()
     assert restarted(cluster).execute_command("HPEXPIRETIME", "h", "FIELDS", 1, "f") == [at_ms]
+    assert cluster.stop() == 0
+
+
+def test_strings_of_the_maximum_length_are_loaded(make_cluster):
+    cluster = make_cluster(shards=1, save="3600 1", proto_max_bulk_len="1mb")
+    client, value, at_ms = cluster.client(), base64.b85encode(os.urandom(1 << 20))[:1 << 20].decode(), 1 << 42
+    client.set("dense", value, pxat=at_ms)
+    client.setbit("sparse", (8 << 20) - 1, 1)
+    client = restarted(cluster)
+    assert client.get("dense") == value and client.pexpiretime("dense") == at_ms
+    assert client.bitpos("sparse", 1) == (8 << 20) - 1
     assert cluster.stop() == 0
 
 

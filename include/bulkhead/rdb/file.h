@@ -54,6 +54,8 @@ struct rdb_file {
 	/* limits in bytes, set by rdb_file_init() and free to be changed before the next item */
 	uint64_t whole_max; /* of a value that can be taken apart, to be given as a whole */
 	uint64_t value_max; /* of any other value, and of every string */
+	/* By so much the value of a string key may exceed value_max. */
+	uint64_t string_extra;
 	/* the file */
 	unsigned version;
 	uint64_t db; /* of the keys that come now */

@@ -33,6 +33,8 @@ enum {
 	IMPORT_ARGS_KNOWN = 10, /* enough for the options of XADD */
 };
 
+enum { IMPORT_STRING_KIND = 0 }; /* the RDB type */
+
 struct import {
 	/* options */
 	bool replaces, flushes, until_synced;

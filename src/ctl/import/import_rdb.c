@@ -17,6 +17,7 @@
 
 enum {
 	FOOTER_BYTES = 10,
+	LENGTH_BYTES = 9,        /* before a string, at most */
 	PIECE_BYTES = 256 << 10, /* of a large value, in one command */
 	PIECE_ARGS = 4096,
 	KEY_TEXT_BYTES = 256,
@@ -82,6 +83,33 @@ static void restore(struct import *im, const struct rdb_file *f)
 		resp_write_bulk_int(out, f->idle_seconds >= 0 ? f->idle_seconds : f->freq);
 	}
 	key_sent(im, f);
+}
+
+/* For a string so close to the limit, such as a full bitmap, that its payload would exceed it. */
+static void set_string(struct import *im, struct rdb_file *f)
+{
+	struct buf *out = &im->server->out, text = { 0 };
+	const uint8_t *p = f->value;
+
+	if (!rdb_text_read(&p, p + f->value_len, im->string_max, &text)) {
+		f->fit = RDB_VALUE_TOO_LONG;
+		buf_free(&text);
+		return;
+	}
+	resp_write_array_head(out, 3u + !im->replaces + (f->has_expiry ? 2 : 0));
+	resp_write_bulk_str(out, "SET");
+	resp_write_bulk(out, f->name.data, f->name.len);
+	resp_write_bulk_head(out, text.len);
+	client_put(im->server, text.data, text.len);
+	buf_append(out, "\r\n", 2);
+	if (!im->replaces)
+		resp_write_bulk_str(out, "NX");
+	if (f->has_expiry) {
+		resp_write_bulk_str(out, "PXAT");
+		resp_write_bulk_int(out, f->expire_ms == 0 ? 1 : (int64_t)f->expire_ms);
+	}
+	key_sent(im, f);
+	buf_free(&text);
 }
 
 /* ---- values in pieces ---- */
@@ -229,7 +257,10 @@ static bool import_key(struct import *im, struct rdb_file *f)
 		       f->error == NULL;
 	}
 	im->keys++;
-	if (f->fit == RDB_VALUE_WHOLE && !import_strings_add(im, f))
+	if (f->fit == RDB_VALUE_WHOLE && f->kind == IMPORT_STRING_KIND &&
+	    f->value_len > f->value_max)
+		set_string(im, f);
+	else if (f->fit == RDB_VALUE_WHOLE && !import_strings_add(im, f))
 		restore(im, f);
 	else if (f->fit == RDB_VALUE_LARGE && !import_large(im, f))
 		return false;
@@ -377,6 +408,7 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 	if (im->string_max < f.value_max)
 		f.value_max = im->string_max;
 	f.value_max -= 1 + FOOTER_BYTES; /* which a payload has besides */
+	f.string_extra = 1 + FOOTER_BYTES + LENGTH_BYTES;
 	import_strings_begin(im);
 	is_good = rdb_file_open(&f) && (im->is_checking ? check_items(&f, has_commands)
 							: import_items(im, &f, has_commands));

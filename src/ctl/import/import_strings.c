@@ -15,7 +15,6 @@
 #include "bulkhead/store/keyspace.h"
 
 enum {
-	STRING_KIND = 0,
 	STRING_BYTES_MAX = 1024, /* of a key, and of a value */
 	BATCH_KEYS = 64,
 	BATCH_BYTES = 8 << 10,
@@ -105,8 +104,8 @@ bool import_strings_add(struct import *im, const struct rdb_file *f)
 	struct batch *b;
 
 	buf_clear(&s->value);
-	if (f->kind != STRING_KIND || f->has_expiry || f->idle_seconds >= 0 || f->freq >= 0 ||
-	    f->name.len > STRING_BYTES_MAX || f->value_len > STRING_BYTES_MAX ||
+	if (f->kind != IMPORT_STRING_KIND || f->has_expiry || f->idle_seconds >= 0 ||
+	    f->freq >= 0 || f->name.len > STRING_BYTES_MAX || f->value_len > STRING_BYTES_MAX ||
 	    !rdb_text_read(&p, p + f->value_len, STRING_BYTES_MAX, &s->value))
 		return false;
 	b = &s->open[partition_shard(key_slot(f->name.data, f->name.len) >> 6, s->shards)];
