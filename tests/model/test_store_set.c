@@ -330,7 +330,7 @@ static void begin_phase(void)
 
 START_TEST(test_random_changes)
 {
-	uint64_t rounds = test_rounds(3000);
+	uint64_t rounds = test_rounds(12000);
 	unsigned add_percent = 50;
 	seed = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1;
 	rng_seed(&rng, seed);

@@ -3,6 +3,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/replica/backlog.h"
 #include "hello.h"
+#include "bulkhead/store/tx.h"
 #include "sim.h"
 
 /* With 2, 3 and 1 shards. */
@@ -209,6 +210,7 @@ START_TEST(test_mesh_escrowed_parts_leave_only_when_durable)
 	a->fsync_us = sim.now_us + 4 * SECOND;
 	a->escrow_key_bound = prompt->synced_key = late->last_key = a->cross.key;
 	prompt->open_key = late->open_key = UINT64_MAX;
+	tx_check_reset(&a->worker[1].h.sh);
 	sim_run(SECOND);
 	ck_assert(sim.writes == 2 && !node_has(c, first + 1));
 
