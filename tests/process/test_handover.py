@@ -290,13 +290,15 @@ def test_client_commands_reach_across_a_handover(make_gated):
 
 def test_a_blocked_client_that_leaves_between_two_processes_takes_no_element(make_gated):
     cluster = make_gated(proxies=2)
-    found = cluster.connect_to_proxies(2)
-    gone, waiting, other = (wire(cluster, sock=s) for s in (*found[0], found[1][0]))
-    for n, connection in enumerate((gone, waiting)):
+    found = cluster.connect_to_proxies(3)
+    gone, reset, waiting, other = (wire(cluster, sock=s) for s in (*found[0], found[1][0]))
+    reset.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    for n, connection in enumerate((gone, reset, waiting)):
         connection.send("BLPOP", "jobs", 0)
         await_blocked(other, n + 1)
     with between_processes(cluster):
         gone.sock.close()
+        reset.sock.close()
         other("RPUSH", "jobs", "first", "second")
     assert waiting.read() == [b"jobs", b"first"]
     assert other("LRANGE", "jobs", 0, -1) == [b"second"]

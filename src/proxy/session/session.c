@@ -4,6 +4,7 @@
  */
 #include "session/session.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -226,7 +227,8 @@ bool client_has_left(struct client *c)
 		return has_ended;
 	}
 	char byte;
-	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+	ssize_t n = recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+	return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
 }
 
 static bool is_local(const struct client *c)
