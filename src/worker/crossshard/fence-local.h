@@ -18,6 +18,7 @@ struct fence_op {
 	unsigned home;
 	uint64_t shards; /* all that take part, the home too */
 	uint64_t deadline_ns;
+	bool waits_in_full; /* no participant was known to be busy when it began */
 };
 
 static inline const struct fence_words *fence_of(const struct worker *w, unsigned shard)

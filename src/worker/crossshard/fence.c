@@ -133,8 +133,12 @@ static bool is_missing(const struct fence_op *op, unsigned shard, uint64_t key)
 	return key != 0 && fence_state_in(fence_of(op->w, shard), key) == FENCE_NONE;
 }
 
+/* Only a full wait shows that a shard is busy. Otherwise a shard that is merely behind would be
+ * noted again by every retry, and no transaction with it would ever start. */
 void fence_note_missing(const struct fence_op *op)
 {
+	if (!op->waits_in_full)
+		return;
 	for (uint64_t left = op->shards; left != 0; left &= left - 1) {
 		unsigned shard = (unsigned)__builtin_ctzll(left);
 		if (is_missing(op, shard, op->key))
@@ -163,7 +167,8 @@ bool fence_op_init(struct fence_op *op, struct worker *w, const struct request_h
 	uint64_t all = w->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << w->shards) - 1;
 	if ((op->shards & ~all) != 0 || op->home >= w->shards)
 		return false;
-	op->deadline_ns = fence_deadline(clock_mono_ns(), is_worth_waiting(op) ? FENCE_WAIT_MS : 0);
+	op->waits_in_full = is_worth_waiting(op);
+	op->deadline_ns = fence_deadline(clock_mono_ns(), op->waits_in_full ? FENCE_WAIT_MS : 0);
 	return true;
 }
 
