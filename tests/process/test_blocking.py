@@ -113,6 +113,7 @@ class Market:
         time.sleep(rng.random() * 0.05)
         s.close()
         self.hangups += 1
+        client.exists(*self.idle)  # waits for all shards, so that a slow machine builds up no backlog
 
     # -- the end --
 
