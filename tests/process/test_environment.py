@@ -66,10 +66,10 @@ def test_journal_lines_have_a_priority_and_no_timestamp(is_journal):
 
 
 def test_log_file_is_reopened_after_rotation(make_cluster, tmp_path):
-    log, obstacle = tmp_path / "server.log", tmp_path / "archive"
-    obstacle.touch()  # the archiver logs when it can begin
-    node = make_cluster(appendonly="yes", logfile=log, archive=obstacle / "node", archive_interval=1)
-    await_event("the archiver has started", lambda: "bulkhead-archiver" in log.read_text())
+    log, archive = tmp_path / "server.log", tmp_path / "archive"
+    node = make_cluster(appendonly="yes", logfile=log, archive=archive, archive_interval=1)
+    # It logs again when the directory appears.
+    await_event("the archiver misses its directory", lambda: "bulkhead-archiver error" in log.read_text())
     pids = node.pids()
     for rotate in (lambda: log.rename(tmp_path / "server.log.1"), log.unlink):
         rotate()
@@ -77,8 +77,7 @@ def test_log_file_is_reopened_after_rotation(make_cluster, tmp_path):
                     lambda: all(os.readlink(f"/proc/{pid}/fd/2") == str(log) for pid in pids.values()))
         await_event("the supervisor writes to it", lambda: "reopened the log file" in log.read_text())
     assert node.pids() == pids
-    obstacle.unlink()
-    obstacle.mkdir()
+    archive.mkdir()
     assert node.client().set("k", "v") and node.client().save()
     for name in ("bulkhead-worker[", "bulkhead-archiver"):
         await_event(f"{name} writes to it", lambda name=name: name in log.read_text())

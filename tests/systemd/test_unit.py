@@ -172,10 +172,12 @@ def test_restart_with_a_shard_that_cannot_recover(guest, service):
 
 
 def test_auxiliary_programs_run_under_the_unit(guest, service):
-    service("[monitoring]\nadmin-port = 9121\n[server]\narchive = /var/lib/bulkhead/archive\narchive-interval = 1\n")
+    service()
+    guest.configure("[monitoring]\nadmin-port = 9121\n[server]\narchive = /srv/archive\narchive-interval = 1\n")
+    guest.override("ReadWritePaths=/srv/archive")
+    guest.run("install -d -o bulkhead /srv/archive; systemctl restart bulkhead")
     guest.run(f"{FILL}; bulkheadctl restart --rolling; bulkheadctl checkpoint")
     guest.wait_for(r"exec 3<>/dev/tcp/127.0.0.1/9121; printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3; grep ' 200 ' <&3")
-    guest.run("systemctl stop bulkhead")
-    guest.run("""bulkheadctl restore --from /var/lib/bulkhead/archive --dir /srv/restored
+    guest.wait_for("""rm -rf /srv/restored; bulkheadctl restore --from /srv/archive --dir /srv/restored
         bulkheadctl --dir /srv/restored export - | grep -a k99""")
     assert guest.journal("-p err") == ""
