@@ -123,10 +123,13 @@ static bool is_link_idle(void)
 	return pending_count() == 0 && audience_is_told();
 }
 
-static bool is_any_shard_absent(void)
+static bool has_waited_for_absent_shard(uint64_t frozen_ms)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (proxy.shards[s].state != SHARD_UP)
+		uint64_t down_ms = proxy.shards[s].down_since_ms;
+		uint64_t since_ms = down_ms > frozen_ms ? down_ms : frozen_ms;
+		if (proxy.shards[s].state != SHARD_UP &&
+		    clock_mono_ms() >= since_ms + ABSENT_SHARD_MS)
 			return true;
 	}
 	return false;
@@ -159,7 +162,7 @@ static void settle(void (*turn)(void))
 			break;
 		turn();
 	} while (clock_mono_ms() - begin_ms < order.drain_ms && !proxy.is_orphan &&
-		 !(is_any_shard_absent() && clock_mono_ms() - frozen_ms >= ABSENT_SHARD_MS));
+		 !has_waited_for_absent_shard(frozen_ms));
 	close_surplus(true);
 	client_free_closed();
 }
