@@ -566,7 +566,7 @@ static void transaction(unsigned add_percent)
 
 static void run(uint32_t node_entries, uint32_t node_bytes)
 {
-	uint64_t rounds = test_rounds(1500);
+	uint64_t rounds = getenv("ROUNDS") ? strtoull(getenv("ROUNDS"), NULL, 10) : 1500;
 	unsigned add_percent = 60, most = 0;
 	seed = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1;
 	rng_seed(&rng, seed);

@@ -295,7 +295,7 @@ static void transaction(unsigned add_percent)
 
 static void run(bool longs, uint32_t entries)
 {
-	uint64_t rounds = test_rounds(1500);
+	uint64_t rounds = test_rounds(6000);
 	unsigned add_percent = 60;
 	bool was_pack = false, was_tree = false;
 	seed = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1;
