@@ -1,7 +1,7 @@
 """Fixtures of the integration tests.
 
 `server` runs a test three times: on redis-server, which shows that the expectation is Redis', on one shard
-with one proxy, and on four shards with two proxies. These servers live for the whole run; after each test
+with one proxy, and on four shards with two proxies. These servers live for one test file; after each test
 they are emptied, their settings restored, and nodes are asked whether a role died or an error was logged.
 `start` makes servers of a test's own.
 """
@@ -32,7 +32,7 @@ def pytest_collection_modifyitems(items):
 
 
 class Pool:
-    """The servers that live for the whole run, started at first use, and again after a failed test."""
+    """The servers that live for one test file, started at first use, and again after a failed test."""
 
     def __init__(self, base):
         self.base = base
@@ -81,7 +81,7 @@ class Pool:
             self.drop(kind)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def pool(tmp_path_factory):
     made = Pool(tmp_path_factory.mktemp("servers"))
     yield made

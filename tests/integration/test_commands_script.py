@@ -491,10 +491,17 @@ def test_scripts_may_call_what_redis_allows(node):
 @pytest.mark.parametrize("line", [
     "COMMAND", "COMMAND COUNT", "COMMAND INFO get nothing", "COMMAND DOCS set", "COMMAND LIST FILTERBY PATTERN z*",
     "COMMAND LIST x", "COMMAND GETKEYS MSET a 1 b 2", "COMMAND GETKEYSANDFLAGS LMOVE a b LEFT LEFT", "COMMAND GETKEYS PING x",
-    "LOLWUT", "LOLWUT VERSION x", "OBJECT HELP", "XINFO HELP", "CLUSTER INFO", "MEMORY DOCTOR"])
+    "LOLWUT", "LOLWUT VERSION x", "OBJECT HELP", "XINFO HELP", "CLUSTER INFO"])
 def test_a_script_gets_the_reply_that_a_client_gets(server, line):
     wire = server.wire()
     assert wire.any("EVAL", "return redis.pcall(unpack(ARGV))", 0, *line.split()) == wire.any(*line.split())
+
+
+def test_memory_doctor_in_a_script(server):
+    """Its figures can change between two calls."""
+    wire = server.wire()
+    await_event("both get the same report",
+                lambda: wire("EVAL", "return redis.call('MEMORY', 'DOCTOR')", 0) == wire("MEMORY", "DOCTOR"))
 
 
 def test_info_in_a_script(server):
