@@ -68,6 +68,7 @@ EXTRA_DIST += \
 	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
+	docs/disturbance.svg \
 	docs/models.md \
 	docs/status-page.png
 
