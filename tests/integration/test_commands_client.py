@@ -387,6 +387,18 @@ def test_nothing_is_evicted_during_a_pause(server, wires):
     await_event("room is made when the pause is over", lambda: observer("DBSIZE") < 4000)
 
 
+def test_idle_shards_evict_right_after_a_pause(start):
+    """Otherwise the writer's shard gives up all its keys, and then refuses writes."""
+    wire = start("four_shards", hz=1, maxmemory_policy="allkeys-random").wire()
+    wire.pipeline([("SET", f"k{i}", "x" * 1000) for i in range(4000)])
+    assert wire("CLIENT", "PAUSE", 60000, "WRITE") == "OK"
+    wire("CONFIG", "SET", "maxmemory", "2000000")
+    assert len(wire("KEYS", "*")) == 4000  # every worker sees the pause
+    assert wire("CLIENT", "UNPAUSE") == "OK"
+    for _ in range(200):
+        assert wire("SET", "one", "more") == "OK"
+
+
 def test_a_pause_survives_a_proxy(start, kind):
     """The next generation of a proxy goes on with the pause, whether or not another one can tell it."""
     if kind == "redis":

@@ -23,7 +23,9 @@ void usage_publish(struct worker *w)
 	uint64_t data = memory_data_bytes(sh);
 	shard_usage_set(&own->data_bytes, data);
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
-	shard_usage_set(&own->evictable_keys, w->is_paused ? 0 : evict_candidate_count(sh));
+	/* CLIENT PAUSE does not count: it ends for all shards at once, before idle ones notice. */
+	bool can_evict = log_words_refusal(&w->page->log) == 0;
+	shard_usage_set(&own->evictable_keys, can_evict ? evict_candidate_count(sh) : 0);
 	shard_usage_set(&own->tracked_keys, w->page->tracked_keys);
 	shard_usage_set(&own->grown_bytes, remainder_of(data, w->usage.held_bytes));
 	shard_usage_set(&own->sample, w->budget_sample);
