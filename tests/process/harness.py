@@ -121,6 +121,14 @@ def process_state(pid):
     return text.rpartition(")")[2].split()[0]
 
 
+def start_time(pid):
+    """In clock ticks since boot, or None if there is no such process."""
+    try:
+        return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19])
+    except (FileNotFoundError, ProcessLookupError):
+        return None
+
+
 def is_alive(pid):
     return process_state(pid) not in ("", "Z", "X")
 
@@ -232,7 +240,7 @@ class Cluster:
         self.port = 0
         self.process = None
         self.log_path = self.directory / "log"
-        self.known_pids = set()
+        self._start_times = {}  # of the processes seen, by pid
         self.before = None
         self.allowed_errors = []
         self.loads = []
@@ -340,8 +348,17 @@ class Cluster:
             return Path(os.readlink(f"/proc/{pid}/exe")).name.startswith("bulkhead")
         return False
 
+    @property
+    def known_pids(self):
+        """Those that still exist. Another test's server may have been given the id of an earlier one."""
+        return {pid for pid, began in list(self._start_times.items()) if began and start_time(pid) == began}
+
+    def _remember(self, pids):
+        self._start_times.update({pid: start_time(pid) for pid in pids})
+
     def remember_pids(self):
-        self.known_pids |= set(children_of(self.process.pid))
+        if self.process.poll() is None:
+            self._remember(children_of(self.process.pid))
 
     # -- looking --
 
@@ -371,7 +388,7 @@ class Cluster:
         code, out, err = self._admin("status --json")
         assert code == 0, err
         status = json.loads(out)
-        self.known_pids |= {r["pid"] for r in status["roles"] if r["pid"]}
+        self._remember(r["pid"] for r in status["roles"] if r["pid"])
         return status
 
     def ctl(self, *words, check=True):
