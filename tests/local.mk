@@ -274,6 +274,7 @@ EXTRA_DIST += \
 	tests/bench/kill_pause.py \
 	tests/bench/import_time.py \
 	tests/bench/replication.py \
+	tests/bench/shapes.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \
 	tests/redis-tcl-member.skip \

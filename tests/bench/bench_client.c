@@ -5,7 +5,8 @@
  *                                              prints: requests/s p50-ms p99-ms errors
  *   bench_client PORT CLIENTS sink <commands   sends them once, reads until killed
  *
- * With --tls before PORT it uses TLS and does not verify the server.
+ * Options, before PORT and in this order: --ms N begins no request after N milliseconds; --tls uses
+ * TLS and does not verify the server.
  *
  * The commands are RESP as it goes over the wire; each "__rand_int__" in them becomes a number
  * below NUMBERS (100000), of twelve digits, another one every time.
@@ -52,6 +53,7 @@ static struct {
 	unsigned replies;
 	uint64_t numbers;
 	uint64_t wanted, begun, done, errors;
+	uint64_t limit_ns, deadline_ns;
 	uint32_t *usec; /* of each request */
 } load;
 
@@ -91,7 +93,10 @@ static void send_request(struct client *c)
 
 static void request_is_over(struct client *c)
 {
-	load.usec[load.done++] = (uint32_t)((clock_mono_ns() - c->sent_ns) / 1000);
+	uint64_t now = clock_mono_ns();
+	load.usec[load.done++] = (uint32_t)((now - c->sent_ns) / 1000);
+	if (load.limit_ns && now >= load.deadline_ns)
+		load.wanted = load.begun;
 	if (load.begun < load.wanted)
 		send_request(c);
 }
@@ -190,6 +195,11 @@ static void use_tls(void)
 
 int main(int argc, char **argv)
 {
+	if (argc > 2 && strcmp(argv[1], "--ms") == 0) {
+		load.limit_ns = strtoull(argv[2], NULL, 10) * 1000000;
+		argc -= 2;
+		argv += 2;
+	}
 	if (argc > 1 && strcmp(argv[1], "--tls") == 0) {
 		use_tls();
 		argc--;
@@ -216,6 +226,7 @@ int main(int argc, char **argv)
 			fatal(EX_OSERR, "epoll_ctl: %s", strerror(errno));
 	}
 	uint64_t begin = clock_mono_ns();
+	load.deadline_ns = begin + load.limit_ns;
 	for (unsigned i = 0; i < clients && load.begun < load.wanted; i++)
 		send_request(&all[i]);
 	while (is_sink || load.done < load.wanted) {

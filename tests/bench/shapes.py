@@ -1,0 +1,160 @@
+"""Throughput beside Redis 8.8 and Valkey 9.1 with few and many connections, for scripts/bench."""
+import argparse
+import contextlib
+import os
+import re
+import statistics
+import subprocess
+import sys
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any, NamedTuple
+
+RANDOM = b"__rand_int__"
+VALUE = b"x" * 64
+KEYS = 100000
+REQUESTS_MAX = 10**7  # per measurement, which the clock ends first
+SECONDS, WARMUP_SECONDS = 0.5, 0.1
+
+# The arguments of scripts/newer-redis and the program that it provides.
+PRODUCTS = {"redis": (["8.8.0"], ".build/redis-8.8/bin/redis-server"),
+            "valkey": (["9.1.0", "valkey"], ".build/valkey-9.1/bin/valkey-server")}
+PEERS = {"redis": "Redis 8.8", "redis-io": "Redis 8.8, io-threads",
+         "valkey": "Valkey 9.1", "valkey-io": "Valkey 9.1, io-threads"}
+
+# Like a job queue's scripts: it derives key names from an argument.
+UNDECLARED = b"""
+local id = redis.call('INCR', ARGV[1] .. ':id')
+redis.call('HSET', ARGV[1] .. ':job', 'id', id)
+redis.call('HGET', ARGV[1] .. ':meta', 'paused')
+redis.call('LPUSH', ARGV[1] .. ':wait', id)
+redis.call('ZADD', ARGV[1] .. ':marker', 0, '0')
+redis.call('SET', ARGV[1] .. ':last', id)
+return id"""
+
+
+class Load(NamedTuple):
+    title: str
+    command: list[bytes]
+    keys: int = KEYS
+
+
+LOADS = {
+    "eval": Load("EVAL with one key", [b"EVAL", b"return redis.call('INCR', KEYS[1])", b"1", b"counter:" + RANDOM]),
+    "undeclared": Load("EVAL with six undeclared keys", [b"EVAL", UNDECLARED, b"0", b"queue:" + RANDOM], 1000),
+    "mget": Load("MGET of 10", [b"MGET"] + 10 * [b"key:" + RANDOM]),
+    "hget": Load("HGET", [b"HGET", b"hash:" + RANDOM, b"field3"]),
+    "get": Load("GET", [b"GET", b"key:" + RANDOM]),
+    "set": Load("SET", [b"SET", b"key:" + RANDOM, VALUE]),
+    "bigset": Load("SET of 16 KiB", [b"SET", b"big:" + RANDOM, b"x" * 16384], 1000),
+}
+
+
+class Row(NamedTuple):
+    load: str
+    connections: int
+    pipeline: int
+    goal: float
+
+    @property
+    def name(self) -> str:
+        return f"{self.load}-{self.connections}x{self.pipeline}"
+
+
+ROWS = [Row("eval", 1, 100, 1.2), Row("eval", 50, 16, 1.3), Row("undeclared", 50, 1, 0.9),
+        Row("mget", 1, 1, 1.0), Row("hget", 1, 1, 1.0),
+        Row("set", 1, 1, 0.85), Row("set", 8, 1, 1.0), Row("set", 1, 100, 1.2),
+        Row("set", 50, 1, 1.1), Row("hget", 50, 1, 1.2), Row("get", 50, 1, 1.2), Row("bigset", 50, 1, 1.0),
+        Row("mget", 50, 16, 1.5), Row("set", 50, 16, 1.6), Row("hget", 50, 16, 1.6), Row("get", 50, 16, 1.8)]
+
+
+class Result(NamedTuple):
+    rps: float
+    cpu_us: float
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--rows", default=".*", metavar="REGEX,...",
+                        help="of shapes: " + " ".join(row.name for row in ROWS))
+    parser.add_argument("--peers", default=",".join(PEERS), help="of shapes (default: %(default)s)")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for shapes")
+
+
+def select_rows(patterns: str) -> list[Row]:
+    names = set()
+    for pattern in patterns.split(","):
+        found = {row.name for row in ROWS if re.fullmatch(pattern, row.name)}
+        if not found:
+            sys.exit(f"--rows: {pattern!r} matches none of " + ", ".join(row.name for row in ROWS))
+        names |= found
+    return [row for row in ROWS if row.name in names]
+
+
+def start_peer(bench: ModuleType, name: str) -> Any:
+    arguments, program = PRODUCTS[name.removesuffix("-io")]
+    subprocess.run(["scripts/newer-redis", *arguments], check=True, cwd=bench.TOP)
+    threads = ["--io-threads", str(min(8, max(2, len(os.sched_getaffinity(0)))))] if name.endswith("-io") else []
+    return bench.Server(PEERS[name], [program, "--bind", "127.0.0.1", "--port", "{port}", "--dir", "{dir}",
+                                      "--save", "", *threads])
+
+
+def fill(bench: ModuleType, server: Any, rows: list[Row]) -> None:
+    """Creates every key that the rows read."""
+    fields = [word for i in range(5) for word in (b"field%d" % i, VALUE[:32])]
+    loads = {row.load for row in rows}
+    fills: list[tuple[set[str], Callable[[int], list[bytes]]]] = [
+        ({"get", "mget", "set"}, lambda i: [b"SET", b"key:%012d" % i, VALUE]),
+        ({"hget"}, lambda i: [b"HSET", b"hash:%012d" % i, *fields])]
+    for users, command in fills:
+        if loads & users:
+            bench.pipeline_all(server, map(command, range(KEYS)))
+
+
+def measure(bench: ModuleType, server: Any, row: Row, seconds: float) -> Result:
+    load = LOADS[row.load]
+    before = server.cpu()
+    done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), str(server.port),
+                           *map(str, (row.connections, REQUESTS_MAX, row.pipeline, load.keys))],
+                          input=row.pipeline * bench.encode(load.command), stdout=subprocess.PIPE, check=True)
+    batches_per_second, _, _, errors = done.stdout.split()
+    if int(errors):
+        sys.exit(f"{server.name}: {int(errors)} error replies in {row.name}")
+    rps = float(batches_per_second) * row.pipeline
+    return Result(rps, (server.cpu() - before) / (rps * seconds) * 1e6)
+
+
+def print_row(row: Row, ours: list[Result], peers: dict[str, list[Result]]) -> None:
+    def rps(results: list[Result]) -> float:
+        return statistics.median(result.rps for result in results)
+
+    def cpu(results: list[Result]) -> float:
+        return statistics.median(result.cpu_us for result in results)
+
+    fastest = max(peers, key=lambda name: rps(peers[name]))
+    ratios = [a.rps / b.rps for a, b in zip(ours, peers[fastest])]
+    print(f"| {LOADS[row.load].title} | {row.connections} × {row.pipeline} | {fastest} | {rps(peers[fastest]):,.0f} "
+          f"| {rps(ours):,.0f} | **{statistics.median(ratios):.2f} ×** | {min(ratios):.2f} to {max(ratios):.2f} "
+          f"| {row.goal} | {cpu(peers[fastest]):.1f} | {cpu(ours):.1f} |", flush=True)
+
+
+def run(bench: ModuleType, options: argparse.Namespace) -> None:
+    rows, names = select_rows(options.rows), options.peers.split(",")
+    if not set(names) <= set(PEERS):
+        sys.exit("--peers: choose from " + ", ".join(PEERS))
+    settings = {name: value for name, _, value in (pair.partition("=") for pair in options.set)}
+    with contextlib.ExitStack() as stack:
+        servers = []
+        for name in [None, *names]:
+            servers.append(start_peer(bench, name) if name else bench.bulkhead(options, settings=settings))
+            stack.callback(servers[-1].stop)
+            fill(bench, servers[-1], rows)
+        print("\n| load | connections × pipeline | fastest peer | its rps | Bulkhead rps | throughput | range | goal "
+              "| peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 10 + "|")
+        for row in rows:
+            for server in servers:
+                measure(bench, server, row, WARMUP_SECONDS)
+            results: dict[str, list[Result]] = {server.name: [] for server in servers}
+            for _ in range(options.rounds):
+                for server in servers:
+                    results[server.name].append(measure(bench, server, row, options.seconds or SECONDS))
+            print_row(row, results.pop("bulkhead"), results)
