@@ -53,7 +53,7 @@ struct gossip {
 	struct list connections;
 	struct mesh_time now;
 	uint64_t accept_after_us, status_due_us;
-	uint64_t acked_version; /* of the mesh, as published */
+	uint64_t acked_version, routes_version; /* of the mesh, as published */
 	bool is_stopping;
 };
 
@@ -88,6 +88,7 @@ void dial_read_result(struct gossip *g);
 
 /* publish.c */
 void publish_acks(struct gossip *g);
+void publish_routes(struct gossip *g);
 void publish_status(struct gossip *g);
 
 #endif

@@ -115,6 +115,8 @@ static uint64_t step(struct gossip *g)
 	dial_due_peers(g);
 	if (mesh_acked_version(g->mesh) != g->acked_version)
 		publish_acks(g);
+	if (mesh_routes_version(g->mesh) != g->routes_version)
+		publish_routes(g);
 	if (g->now.mono_us >= g->status_due_us) {
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);

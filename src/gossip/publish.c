@@ -20,6 +20,10 @@ void publish_acks(struct gossip *g)
 		for (unsigned i = 0; i < g->shards; i++)
 			atomic_store_explicit(&acks->position[peers][i],
 					      mesh_acked(g->mesh, slot, i), memory_order_relaxed);
+		const struct partset holds = mesh_slot_partitions(g->mesh, slot);
+		for (unsigned i = 0; i < PARTSET_WORDS; i++)
+			atomic_store_explicit(&acks->holds[peers][i], holds.word[i],
+					      memory_order_relaxed);
 		peers++;
 	}
 	atomic_store_explicit(&acks->peers, peers, memory_order_relaxed);
@@ -29,6 +33,18 @@ void publish_acks(struct gossip *g)
 		if (atomic_load(&g->proxypages[i]->peer_waits) != 0)
 			doorbell_kick(g->proxy_bells[i]);
 	}
+}
+
+void publish_routes(struct gossip *g)
+{
+	const struct mesh_routes *routes = mesh_routes(g->mesh);
+	g->routes_version = mesh_routes_version(g->mesh);
+	if (routes == NULL)
+		return;
+	g->page->routes[(g->page->routes_version + 1) & 1] = *routes;
+	flip(&g->page->routes_version);
+	for (unsigned i = 0; i < g->proxies; i++)
+		doorbell_kick(g->proxy_bells[i]);
 }
 
 void publish_status(struct gossip *g)

@@ -4,20 +4,6 @@
 
 enum { FIFO_KEEP_BYTES = 4 << 20 };
 
-unsigned partset_count(const struct partset *set)
-{
-	unsigned count = 0;
-	for (unsigned i = 0; i < BH_PARTITIONS / 64; i++)
-		count += (unsigned)__builtin_popcountll(set->word[i]);
-	return count;
-}
-
-void partset_join(struct partset *set, const struct partset *other)
-{
-	for (unsigned i = 0; i < BH_PARTITIONS / 64; i++)
-		set->word[i] |= other->word[i];
-}
-
 void fifo_consume(struct fifo *q, uint64_t bytes)
 {
 	q->head += bytes;

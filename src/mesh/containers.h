@@ -1,52 +1,9 @@
-/* Sets of partitions, byte queues and compactly stored vectors. All are empty when zeroed. */
+/* Byte queues and compactly stored vectors. Both are empty when zeroed. */
 #ifndef BULKHEAD_MESH_CONTAINERS_H
 #define BULKHEAD_MESH_CONTAINERS_H
 
-#include "bulkhead/ipc/limits.h"
+#include "bulkhead/mesh/partset.h"
 #include "bulkhead/replica/delta.h"
-
-struct partset {
-	uint64_t word[BH_PARTITIONS / 64];
-};
-
-static inline bool partset_has(const struct partset *set, unsigned p)
-{
-	return set->word[p / 64] >> p % 64 & 1;
-}
-
-static inline void partset_add(struct partset *set, unsigned p)
-{
-	set->word[p / 64] |= 1ull << p % 64;
-}
-
-static inline void partset_remove(struct partset *set, unsigned p)
-{
-	set->word[p / 64] &= ~(1ull << p % 64);
-}
-
-/* Returns the first member from `p` on, or BH_PARTITIONS. */
-static inline unsigned partset_next(const struct partset *set, unsigned p)
-{
-	for (; p < BH_PARTITIONS; p = (p | 63) + 1) {
-		uint64_t rest = set->word[p / 64] >> p % 64;
-		if (rest != 0)
-			return p + (unsigned)__builtin_ctzll(rest);
-	}
-	return BH_PARTITIONS;
-}
-
-static inline bool partset_is_empty(const struct partset *set)
-{
-	return (set->word[0] | set->word[1] | set->word[2] | set->word[3]) == 0;
-}
-
-/* The body may change the set. */
-#define PARTSET_RANGE(p, set, first, end) \
-	for (unsigned p = partset_next(set, first); p < (end); p = partset_next(set, p + 1))
-#define PARTSET_EACH(p, set) PARTSET_RANGE (p, set, 0, BH_PARTITIONS)
-
-unsigned partset_count(const struct partset *set);
-void partset_join(struct partset *set, const struct partset *other);
 
 /* Writers append to `buf`. */
 struct fifo {

@@ -13,6 +13,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/mesh/mesh.h"
 #include "bulkhead/mesh/protocol.h"
+#include "bulkhead/mesh/routes.h"
 #include "bulkhead/replica/backlog.h"
 #include "bulkhead/replica/port.h"
 #include "containers.h"
@@ -343,6 +344,14 @@ struct link *members_link_at(const struct mesh *m, const struct address *a);
 bool members_is_listed(const struct mesh *m, unsigned node_id);
 /* Returns a hash of the identities of all members, or 0 unless all are connected. */
 uint64_t members_roster(const struct mesh *m);
+/* Lists the members that may own partitions, sorted; at most MESH_PEERS_MAX + 1. */
+unsigned members_placed(const struct mesh *m, uint16_t *ret_ids);
+
+/* ---- holdings.c ---- */
+/* Returns true if both nodes hold a complete copy of the partition and keep it current. */
+bool holdings_shares(const struct mesh *m, const struct link *l, unsigned p);
+/* Returns false while a node with a replication factor has a partition left to hand over. */
+bool holdings_is_empty(const struct mesh *m);
 
 /* ---- origins.c ---- */
 void origins_put(const struct mesh *m, struct buf *out);

@@ -4,13 +4,16 @@ MESH_LIBS = src/mesh/libmesh.a $(REPLICA_LIBS)
 src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/mesh.h \
 	include/bulkhead/mesh/page.h \
+	include/bulkhead/mesh/partset.h \
 	include/bulkhead/mesh/protocol.h \
+	include/bulkhead/mesh/routes.h \
 	src/mesh/ack.c \
 	src/mesh/connection.c \
 	src/mesh/containers.c \
 	src/mesh/containers.h \
 	src/mesh/core.h \
 	src/mesh/handshake.c \
+	src/mesh/holdings.c \
 	src/mesh/inbox.c \
 	src/mesh/members.c \
 	src/mesh/mesh.c \

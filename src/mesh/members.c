@@ -187,3 +187,18 @@ uint64_t members_roster(const struct mesh *m)
 	}
 	return sum | 1;
 }
+
+unsigned members_placed(const struct mesh *m, uint16_t *ret_ids)
+{
+	unsigned count = 1;
+	ret_ids[0] = (uint16_t)m->self.node_id;
+	for (unsigned i = 0; i < MESH_PEERS_MAX; i++) {
+		if (m->peer[i].node_id == 0)
+			continue;
+		unsigned at = count++;
+		for (; at > 0 && ret_ids[at - 1] > m->peer[i].node_id; at--)
+			ret_ids[at] = ret_ids[at - 1];
+		ret_ids[at] = (uint16_t)m->peer[i].node_id;
+	}
+	return count;
+}

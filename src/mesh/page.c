@@ -52,6 +52,31 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
 	return is_current;
 }
 
+static void sanitize_routes(struct mesh_routes *routes)
+{
+	if (routes->node_count > ROUTE_NODES_MAX)
+		routes->node_count = ROUTE_NODES_MAX;
+	for (unsigned i = 0; i < routes->node_count; i++)
+		make_printable(routes->node[i].endpoint.host, MESH_HOST_SIZE);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (routes->primary[p] >= routes->node_count)
+			routes->primary[p] = ROUTE_NONE;
+	}
+}
+
+uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *ret)
+{
+	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
+		uint64_t version = atomic_load(&page->routes_version);
+		*ret = page->routes[version & 1];
+		if (is_unchanged(&page->routes_version, version)) {
+			sanitize_routes(ret);
+			return version;
+		}
+	}
+	return 0;
+}
+
 unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
 			       unsigned shards)
 {

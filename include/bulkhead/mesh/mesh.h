@@ -27,6 +27,7 @@ enum {
 	MESH_CONNECTIONS_MAX = 3 * MESH_PEERS_MAX,
 	/* Sizes of texts, with the terminator. */
 	MESH_NAME_SIZE = 128,
+	MESH_HOST_SIZE = 256,
 	MESH_ADDRESS_SIZE = 272,
 	MESH_ERROR_SIZE = 256,
 };
@@ -36,12 +37,20 @@ struct mesh_time {
 	uint64_t wall_ms; /* the clock that the workers stamp writes with */
 };
 
+/* Where clients reach a node. A port is 0 if it is not open. */
+struct mesh_endpoint {
+	char host[MESH_HOST_SIZE];
+	uint16_t port, tls_port, peer_port;
+};
+
 /* Fixed for the life of a mesh. */
 struct mesh_config {
 	unsigned node_id;
 	const char *cluster_name; /* copied */
 	uint64_t instance;        /* random, not 0, new for each mesh */
 	unsigned shards;
+	unsigned factor; /* replication-factor; 0: every node holds every partition */
+	bool has_routes; /* cluster-enabled, or a factor */
 	const struct shardpage *pages[BH_SHARDS_MAX]; /* only read, including the backlog */
 	const _Atomic uint64_t *escrow_key_bound; /* ipc/clockpage.h; NULL: there are no escrows */
 	/* Gets one printable line per event; an error that repeats is logged once. May be NULL. */
@@ -55,6 +64,9 @@ struct mesh_options {
 	unsigned peer_count;
 	bool sends_only_durable; /* the WAL is on, with appendfsync always */
 	bool merge_data;         /* cluster-merge-data */
+	unsigned factor_max;     /* replication-factor-max */
+	uint64_t hot_rate;       /* hot-partition-rate */
+	struct mesh_endpoint endpoint;
 };
 
 struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,

@@ -1,5 +1,5 @@
-/* The gossip page: replication status and peers' acknowledgements in shared memory. The gossip
- * process writes it; proxies and the supervisor read it and trust none of it.
+/* The gossip page: replication status, routes and peers' acknowledgements in shared memory. The
+ * gossip process writes it; proxies and the supervisor read it and trust none of it.
  *
  * Each part has two buffers and a version whose low bit selects the current one. The writer fills
  * the other buffer and then increments the version, so it can die or be stopped at any instruction
@@ -9,9 +9,9 @@
 #define BULKHEAD_MESH_PAGE_H
 
 #include "bulkhead/ipc/shardpage.h"
-#include "bulkhead/mesh/mesh.h"
+#include "bulkhead/mesh/routes.h"
 
-#define GOSSIPPAGE_BYTES (128u << 10)
+#define GOSSIPPAGE_BYTES (1u << 20)
 
 enum {
 	GOSSIP_STATUS_PERIOD_MS = 100,
@@ -33,10 +33,12 @@ struct gossip_status {
 struct gossip_acks {
 	_Atomic uint64_t peers;                                   /* connected ones */
 	_Atomic uint64_t position[MESH_PEERS_MAX][BH_SHARDS_MAX]; /* mesh_acked() */
+	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];    /* mesh_slot_partitions() */
 };
 
 struct gossippage {
-	_Atomic uint64_t status_version, acks_version;
+	_Atomic uint64_t status_version, acks_version, routes_version;
+	struct mesh_routes routes[2];
 	struct gossip_acks acks[2];
 	struct gossip_status status[2];
 };
@@ -44,6 +46,10 @@ _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment"
 
 /* Copies the status, with counts in range and texts printable. Returns false if it is stale. */
 bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct gossip_status *ret);
+
+/* Copies the routes, with counts and indexes in range and hosts printable. Returns the version
+ * that they have, or 0 if there are none yet or they changed too often to be read. */
+uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *ret);
 
 /* Returns how many peers have acknowledged the given backlog position of every shard. */
 unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,

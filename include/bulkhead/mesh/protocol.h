@@ -9,7 +9,7 @@
 #include "bulkhead/replica/delta.h"
 
 #define PEER_MAGIC 0x646165686b6c7542ull /* "Bulkhead" */
-enum { PEER_VERSION = 1 };
+enum { PEER_VERSION = 2 };
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)

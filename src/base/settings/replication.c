@@ -80,6 +80,26 @@ bool settings_check_cluster_name(const struct settings *s, char *reason)
 	       settings_refuse(reason, "only letters, digits, '.', '-' and '_' are allowed");
 }
 
+bool settings_check_factor(const struct settings *s, char *reason)
+{
+	return s->replication_factor == 0 || s->node_id != 0 ||
+	       settings_refuse(reason, "a replication factor requires a node-id");
+}
+
+bool settings_check_factor_max(const struct settings *s, char *reason)
+{
+	return s->replication_factor_max == 0 ||
+	       (s->replication_factor != 0 && s->replication_factor_max >= s->replication_factor) ||
+	       settings_refuse(reason, "requires a replication-factor, and must not be below it");
+}
+
+bool settings_check_announce_ip(const struct settings *s, char *reason)
+{
+	const char *host = s->cluster_announce_ip;
+	return host[strspn(host, NAME_CHARACTERS ":")] == '\0' ||
+	       settings_refuse(reason, "must be an IP address or a host name, without a port");
+}
+
 bool settings_check_replication_wal(const struct settings *s, char *reason)
 {
 	return s->node_id == 0 || s->appendonly ||

@@ -201,6 +201,9 @@ bool settings_check_replicaof(const struct settings *s, char *reason);
 bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_port(const struct settings *s, char *reason);
 bool settings_check_cluster_name(const struct settings *s, char *reason);
+bool settings_check_factor(const struct settings *s, char *reason);
+bool settings_check_factor_max(const struct settings *s, char *reason);
+bool settings_check_announce_ip(const struct settings *s, char *reason);
 bool settings_check_replication_wal(const struct settings *s, char *reason);
 
 #endif

@@ -1,0 +1,42 @@
+/* Which node serves which partition, as one node sees it: what CLUSTER SLOTS and MOVED are made
+ * from. Plain data, fit for shared memory. */
+#ifndef BULKHEAD_MESH_ROUTES_H
+#define BULKHEAD_MESH_ROUTES_H
+
+#include "bulkhead/mesh/mesh.h"
+#include "bulkhead/mesh/partset.h"
+
+enum { ROUTE_NODES_MAX = MESH_PEERS_MAX + 1, ROUTE_NONE = 0xff };
+_Static_assert((int)ROUTE_NODES_MAX <= ROUTE_NONE, "a byte holds a node's index");
+
+struct route_node {
+	uint32_t node_id;
+	uint32_t is_up; /* 0: its sets are empty, and its endpoint is the last known one, if any */
+	/* The host is empty for this node unless it announces one. For a peer that announces none
+	 * it is that of its peer connection. */
+	struct mesh_endpoint endpoint;
+	struct partset serves;   /* it takes clients' commands for these */
+	struct partset receives; /* it is sent the writes to these; includes `serves` */
+};
+
+struct mesh_routes {
+	uint32_t node_count; /* 0: no routes yet */
+	/* Index of the node that clients should prefer, among those that are up and serve the
+	 * partition; else ROUTE_NONE. Nodes that see the same cluster choose the same one. */
+	uint8_t primary[BH_PARTITIONS];
+	struct route_node node[ROUTE_NODES_MAX]; /* this node, then the others by id */
+};
+
+/* Returns NULL until a new mesh knows enough to replace its predecessor's routes. The result is
+ * valid until the next mesh_step(). */
+const struct mesh_routes *mesh_routes(const struct mesh *m);
+/* Returns a number that changes whenever the routes do. */
+uint64_t mesh_routes_version(const struct mesh *m);
+/* Returns the partitions that mesh_acked() speaks for in the slot. */
+struct partset mesh_slot_partitions(const struct mesh *m, unsigned slot);
+
+/* Passes how many commands this node's clients have sent to each partition so far. About once a
+ * second; a count that goes back is taken to have started over. */
+void mesh_set_load(struct mesh *m, const uint64_t commands[BH_PARTITIONS]);
+
+#endif
