@@ -95,6 +95,9 @@ static bool apply(struct shard *sh, const struct effect *e)
 		const struct span span = replicated_span_of(e);
 		return mut_vector_add(sh, e->partition, &span);
 	}
+	case EFFECT_PARTITION_DROP:
+		mut_partition_drop(sh, e->partition);
+		return true;
 	case EFFECT_FLUSH:
 		mut_flush(sh, e->db);
 		return true;

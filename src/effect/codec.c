@@ -29,7 +29,7 @@ static bool is_about_a_key(enum effect_kind kind)
 {
 	return kind != EFFECT_FLUSH && kind != EFFECT_SWAPDB && kind != EFFECT_LIBRARY_PUT &&
 	       kind != EFFECT_LIBRARY_REMOVE && kind != EFFECT_MEMBERSHIP &&
-	       kind != EFFECT_VECTOR_ADD;
+	       kind != EFFECT_VECTOR_ADD && kind != EFFECT_PARTITION_DROP;
 }
 
 static bool is_library(const struct effect *e)
@@ -45,7 +45,7 @@ static bool place_is_valid(const struct effect *e)
 	if (e->kind <= EFFECT__NONE || e->kind >= EFFECT__COUNT || e->scope > EFFECT_LOCAL ||
 	    e->scope < effect_scope(e->kind))
 		return false;
-	if (e->kind == EFFECT_VECTOR_ADD)
+	if (e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_PARTITION_DROP)
 		return e->partition < BH_PARTITIONS && e->db == 0;
 	if (!is_about_a_key(e->kind))
 		return e->partition == EFFECT_ALL_PARTITIONS &&

@@ -248,7 +248,8 @@ static void follow_swap(struct piecemeal *v, const struct effect *e)
 void piecemeal_follow(struct checkpoint *c, struct effect *e)
 {
 	struct piecemeal *v = &c->value;
-	bool is_of_value = !v->is_followed && e->partition == c->partition && e->db == v->db &&
+	bool is_of_value = !v->is_followed && e->kind != EFFECT_PARTITION_DROP &&
+			   e->partition == c->partition && e->db == v->db &&
 			   e->key_len == c->last.len &&
 			   memcmp(e->key, c->last.data, e->key_len) == 0;
 	if (is_of_value) {
@@ -257,6 +258,8 @@ void piecemeal_follow(struct checkpoint *c, struct effect *e)
 	}
 	if (e->kind == EFFECT_FLUSH && (e->db == visible_db(v->db) || e->db == EFFECT_ALL_DBS))
 		v->is_followed = true;
+	else if (e->kind == EFFECT_PARTITION_DROP)
+		v->is_followed |= e->partition == c->partition;
 	else if (e->kind == EFFECT_SWAPDB)
 		follow_swap(v, e);
 	checkpoint_tell(c, e);

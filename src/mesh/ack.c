@@ -68,6 +68,8 @@ static void set_goal(const struct mesh *m, struct link *l, const struct port *po
 	ack->goal_us[port->shard] = m->now.mono_us;
 	PARTSET_RANGE (p, &m->written, port->first, port->end) {
 		uint64_t stamp = m->partition[p].own_last;
+		if (!partset_has(&l->holdings.wants, p))
+			continue;
 		if (stamp != ack->awaited[p] && !span_covers(&l->peer->applied[p], stamp))
 			partset_add(&ack->waiting, p);
 		ack->awaited[p] = stamp;
@@ -90,10 +92,28 @@ static void advance(struct mesh *m, struct link *l, const struct port *port)
 	l->peer->acked_us[shard] = m->now.mono_us;
 }
 
+/* It may have dropped a partition since it last wanted it, so its acknowledgements start over. */
+void ack_note_wants(struct mesh *m, struct link *l, const struct partset *added)
+{
+	struct link_ack *ack = &l->ack;
+	const struct partset unwanted = partset_without(ack->waiting, &l->holdings.wants);
+	ack->waiting = partset_without(ack->waiting, &unwanted);
+	PARTSET_EACH (p, added) {
+		unsigned shard = m->partition[p].port->shard;
+		l->peer->applied[p] = (struct span){ 0 };
+		ack->awaited[p] = 0;
+		if (partset_has(&m->written, p) && !FAULT_BREAKS("mesh.ack_wants"))
+			ack->acked[shard] = ack->goal[shard] = 0;
+	}
+	m->acked_version++;
+}
+
 void ack_step(struct mesh *m, struct link *l)
 {
 	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_acks(m, l);
+	if (m->holdings.factor != 0 && !l->holdings.has_arrived)
+		return;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		advance(m, l, &m->port[i]);
 }

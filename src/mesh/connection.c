@@ -87,6 +87,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	}
 	l->ack.changed = l->report.changed;
 	push_open(m, l);
+	holdings_open(m, l);
 	s->link = peer->link = m->link[m->links++] = l;
 	m->acked_version++;
 }
@@ -98,6 +99,7 @@ void link_destroy(struct mesh *m, struct link *l)
 			repair_cancel(m, p);
 		fifo_free(&l->inbox.held[p]);
 		stored_free(&l->push.theirs[p]);
+		stored_free(&l->release.request[p].vector);
 		stored_free(&l->report.latest[p]);
 		stored_free(&l->report.target[p].vector);
 	}
@@ -170,6 +172,18 @@ static void on_link_message(struct mesh *m, struct link *l, unsigned type, struc
 		break;
 	case PEER_STATE_REFUSED:
 		transfer_on_refused(m, l, in);
+		break;
+	case PEER_HOLDINGS:
+		holdings_on_holdings(m, l, in);
+		break;
+	case PEER_RELEASE:
+		release_on_release(l, in);
+		break;
+	case PEER_RELEASED:
+		release_on_released(m, l, in);
+		break;
+	case PEER_LOAD:
+		heat_on_load(l, in);
 		break;
 	default:
 		(void)wire_require(in, false);

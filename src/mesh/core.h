@@ -17,6 +17,7 @@
 #include "bulkhead/replica/backlog.h"
 #include "bulkhead/replica/port.h"
 #include "containers.h"
+#include "holdings.h"
 
 enum {
 	BATCH_US = 1000,
@@ -193,6 +194,9 @@ struct link {
 	struct link_ack ack;
 	struct link_repair repair;
 	struct link_transfer transfer;
+	struct link_holdings holdings;
+	struct link_release release;
+	uint32_t rate[BH_PARTITIONS]; /* heat.c */
 };
 
 /* The state that a worker is making for a peer. */
@@ -216,6 +220,8 @@ struct port {
 	uint64_t committed, committed_done;        /* as of the last look at the backlog */
 	uint64_t scanned;                          /* own_last includes all records before this */
 	uint64_t heard_ms, settled_ms, horizon_us; /* of the last PORT_HORIZON */
+	uint64_t blind_until_ms;                   /* horizons wait for later reports */
+	uint64_t vectors_lsn;                      /* of the last PORT_VECTORS */
 	bool had_peers;
 	size_t open_batch;     /* start of the unfinished PORT_DELTAS, or 0 */
 	unsigned next_release; /* rotates over the partitions, for fairness */
@@ -271,6 +277,12 @@ struct mesh {
 	bool had_data; /* a local shard was converted with standalone data */
 	struct origins origins;
 	uint64_t origins_version, acked_version;
+
+	struct holdings holdings;
+	struct release release[BH_PARTITIONS];
+	uint64_t release_rounds;
+	struct routing routing;
+	struct heat heat;
 
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
@@ -347,12 +359,6 @@ uint64_t members_roster(const struct mesh *m);
 /* Lists the members that may own partitions, sorted; at most MESH_PEERS_MAX + 1. */
 unsigned members_placed(const struct mesh *m, uint16_t *ret_ids);
 
-/* ---- holdings.c ---- */
-/* Returns true if both nodes hold a complete copy of the partition and keep it current. */
-bool holdings_shares(const struct mesh *m, const struct link *l, unsigned p);
-/* Returns false while a node with a replication factor has a partition left to hand over. */
-bool holdings_is_empty(const struct mesh *m);
-
 /* ---- origins.c ---- */
 void origins_put(const struct mesh *m, struct buf *out);
 void origins_read(struct wire *in, struct origins *ret);
@@ -397,10 +403,16 @@ void report_send(struct mesh *m, struct link *l);
 void report_on_report(struct mesh *m, struct link *l, struct wire *in);
 void report_note_applied(const struct mesh *m, struct link *l, unsigned p);
 const struct remote_shard *report_shard(const struct link *l, unsigned p);
+/* Forgets the link's target for the partition, and makes a new one if this node wants it. */
+void report_restart(const struct mesh *m, struct link *l, unsigned p);
+/* The shard is about to receive a partition that its horizons did not cover. */
+void report_withdraw_horizon(struct mesh *m, struct port *port);
 void report_horizon(struct mesh *m, struct port *port, uint64_t roster);
 
 /* ---- ack.c ---- */
 void ack_on_ack(struct link *l, struct wire *in);
+/* The peer has announced its partitions; `added` are those that it did not want before. */
+void ack_note_wants(struct mesh *m, struct link *l, const struct partset *added);
 void ack_step(struct mesh *m, struct link *l);
 
 /* ---- repair.c ---- */

@@ -27,6 +27,7 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	wire_put_varint(out, m->self.epoch);
 	wire_put_u64(out, m->now.wall_ms);
 	wire_put_u8(out, m->self.shards);
+	wire_put_u8(out, m->holdings.factor);
 	origins_put(m, out);
 	wire_end_section(out, begin);
 	s->phase = PHASE_HELLO_SENT;
@@ -84,6 +85,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	uint64_t epoch = wire_varint(in);
 	uint64_t wall_ms = wire_u64(in);
 	unsigned shards = wire_u8(in);
+	unsigned factor = wire_u8(in);
 	origins_read(in, &s->origins);
 	if (!wire_require(in, node_id >= 1 && node_id <= NODE_ID_MAX && shards >= 1 &&
 				      shards <= BH_SHARDS_MAX))
@@ -100,6 +102,12 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "connected to itself");
 	else if (node_id == m->self.node_id)
 		refuse_duplicate(m, s);
+	else if (factor != m->holdings.factor)
+		connection_end(
+			m, s, PEER_BYE_REFUSED,
+			"replication-factor is %u on node %u and %u on node %u; set the same "
+			"on all nodes",
+			m->holdings.factor, m->self.node_id, factor, s->remote.node_id);
 	else
 		(void)handshake_check_clock(m, s, wall_ms);
 }

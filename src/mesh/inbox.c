@@ -50,6 +50,8 @@ static bool on_delta(struct mesh *m, struct link *l, struct slice bytes)
 	struct delta delta;
 	if (!delta_decode(bytes, &delta))
 		return false;
+	if (!partset_has(&m->holdings.wants, delta.partition))
+		return true;
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);
 	if (before > 0 || !feed(m, l, &delta, bytes)) {

@@ -13,15 +13,21 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/containers.h \
 	src/mesh/core.h \
 	src/mesh/handshake.c \
+	src/mesh/heat.c \
 	src/mesh/holdings.c \
+	src/mesh/holdings.h \
 	src/mesh/inbox.c \
 	src/mesh/members.c \
 	src/mesh/mesh.c \
 	src/mesh/origins.c \
 	src/mesh/page.c \
+	src/mesh/placement.c \
+	src/mesh/placement.h \
 	src/mesh/port.c \
 	src/mesh/push.c \
+	src/mesh/release.c \
 	src/mesh/repair.c \
 	src/mesh/report.c \
+	src/mesh/routes.c \
 	src/mesh/status.c \
 	src/mesh/transfer.c

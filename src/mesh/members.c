@@ -70,6 +70,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	m->sends_only_durable = options->sends_only_durable;
 	m->origins.merge_data = options->merge_data;
 	m->origins_version++;
+	holdings_configure(m, options);
 
 	struct address *old[MESH_PEERS_MAX];
 	unsigned old_count = m->addresses;

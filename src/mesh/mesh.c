@@ -27,6 +27,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 		for (unsigned p = port->first; p < port->end; p++)
 			m->partition[p].port = port;
 	}
+	holdings_init(m, config);
 	mesh_configure(m, options);
 	return m;
 }
@@ -45,6 +46,7 @@ void mesh_destroy(struct mesh *m)
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		stored_free(&m->partition[p].applied);
 		stored_free(&m->partition[p].fed);
+		stored_free(&m->release[p].vector);
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
 	}
@@ -139,6 +141,7 @@ static void write_links(struct mesh *m, bool is_tick)
 static void tick(struct mesh *m)
 {
 	members_tick(m);
+	holdings_tick(m);
 	uint64_t roster = members_roster(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		report_horizon(m, &m->port[i], roster);

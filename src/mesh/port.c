@@ -226,7 +226,7 @@ static void on_vectors(struct mesh *m, struct port *port, struct wire *in)
 {
 	uint64_t clock_ms = wire_u64(in);
 	uint64_t position = wire_u64(in);
-	(void)wire_u64(in); /* the LSN: vectors are reported whether durable or not */
+	port->vectors_lsn = wire_u64(in); /* vectors are reported whether durable or not */
 	bool had_data = wire_u8(in) != 0;
 	uint64_t arena_epoch = load_acquire(&port->page->arena_epoch);
 	bool has_lost = !port->is_ready && port->has_reported && arena_epoch != port->arena_epoch;
@@ -251,6 +251,7 @@ static void on_vectors(struct mesh *m, struct port *port, struct wire *in)
 	if (!port->is_ready) {
 		port->arena_epoch = arena_epoch;
 		port->scanned = 0;
+		holdings_on_port_ready(m, port);
 	}
 	port->scanned = max_u64(port->scanned, position);
 	port->clock_ms = clock_ms;
@@ -303,6 +304,9 @@ static bool on_message(struct mesh *m, struct port *port, struct slice message)
 		break;
 	case PORT_REFUSED:
 		on_refused(m, port, &in);
+		break;
+	case PORT_DROPPED:
+		release_on_dropped(m, port, &in);
 		break;
 	default:
 		return false;

@@ -8,6 +8,7 @@
  * half of it on the peer. Every shard runs cross-shard transactions in key order, so the one with
  * the lowest key can always bring all its participants' cursors to its parts.
  */
+#include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
 #include "core.h"
 
@@ -136,6 +137,13 @@ static bool is_delta(const struct backlog_record *record)
 	return record->kind == BACKLOG_OWN || record->kind == BACKLOG_MERGED;
 }
 
+static bool may_have_subscribers(const struct link *l, struct slice publish)
+{
+	struct wire in = wire_of(publish);
+	unsigned p = wire_u8(&in);
+	return wire_u8(&in) != CHANNEL_SHARD || partset_has(&l->holdings.wants, p);
+}
+
 /* Passes the record that peek() returned. */
 static void take(struct batch *b, struct reader *r)
 {
@@ -145,11 +153,11 @@ static void take(struct batch *b, struct reader *r)
 	bool sends = c->replay_end != 0 && is_delta(record) && replay_takes(&b->link->push, r);
 	if (record->kind == BACKLOG_OWN && is_live) {
 		struct wire head = wire_of(record->payload);
-		(void)wire_u8(&head);
+		sends |= partset_has(&b->link->holdings.wants, wire_u8(&head));
 		c->pushed_ms = tx_stamp_ms(wire_u64(&head));
-		sends = true;
 	} else if (record->kind == BACKLOG_PUBLISH) {
-		sends = is_live || FAULT_BREAKS("mesh.publish_once");
+		sends = (is_live || FAULT_BREAKS("mesh.publish_once")) &&
+			may_have_subscribers(b->link, record->payload);
 	}
 	if (sends && record->payload.len <= DELTA_BYTES_MAX) {
 		wire_put_u8(b->out, is_delta(record) ? PEER_ITEM_DELTA : PEER_ITEM_PUBLISH);

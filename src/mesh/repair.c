@@ -159,6 +159,8 @@ bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
 	if (!wire_vector(&in, &v))
 		return false;
 	struct mesh_partition *part = &m->partition[p];
+	if (!partset_has(&m->holdings.wants, p))
+		return true;
 	if (part->repair.source == l && part->repair.stage == REPAIR_STATE)
 		finish(m, p);
 	else if (!port_has_room(part->port, OUTPUT_BYTES_MAX))

@@ -69,7 +69,8 @@ void report_send(struct mesh *m, struct link *l)
 /* Makes the latest report the target, unless it has been reached too. */
 static void retarget(const struct mesh *m, struct link *l, unsigned p, uint64_t heard_ms)
 {
-	if (stored_includes(&m->partition[p].applied, &l->report.latest[p])) {
+	if (!partset_has(&m->holdings.wants, p) ||
+	    stored_includes(&m->partition[p].applied, &l->report.latest[p])) {
 		partset_remove(&l->report.behind, p);
 		return;
 	}
@@ -81,6 +82,39 @@ static void retarget(const struct mesh *m, struct link *l, unsigned p, uint64_t 
 	partset_add(&l->report.behind, p);
 }
 
+void report_restart(const struct mesh *m, struct link *l, unsigned p)
+{
+	partset_remove(&l->report.behind, p);
+	repair_note_reached(l, p);
+	retarget(m, l, p, 0);
+}
+
+/* A write that has moved between peers may be in neither's last report. */
+static void await_later_reports(const struct mesh *m, struct port *port)
+{
+	port->blind_until_ms = m->now.wall_ms + 2 * CLOCK_SKEW_MAX_MS;
+}
+
+static void put_horizon(struct port *port, uint64_t settled_ms, bool has_peers)
+{
+	buf_clear(&port->chunk);
+	wire_put_u64(&port->chunk, port->heard_ms);
+	wire_put_u64(&port->chunk, settled_ms);
+	wire_put_u8(&port->chunk, has_peers);
+	port_put(port, PORT_HORIZON, slice_of_buf(&port->chunk));
+}
+
+void report_withdraw_horizon(struct mesh *m, struct port *port)
+{
+	if (FAULT_BREAKS("mesh.withdraw"))
+		return;
+	await_later_reports(m, port);
+	if (port->heard_ms == 0 && port->settled_ms == 0)
+		return;
+	port->heard_ms = port->settled_ms = 0;
+	put_horizon(port, 0, port->had_peers);
+}
+
 void report_note_applied(const struct mesh *m, struct link *l, unsigned p)
 {
 	const struct target *target = &l->report.target[p];
@@ -88,6 +122,7 @@ void report_note_applied(const struct mesh *m, struct link *l, unsigned p)
 	if (partset_has(&l->report.behind, p) &&
 	    stored_includes(&m->partition[p].applied, &target->vector)) {
 		retarget(m, l, p, target->clock_ms);
+		partset_add(&l->holdings.reached, p);
 		repair_note_reached(l, p);
 	}
 }
@@ -120,8 +155,13 @@ void report_on_report(struct mesh *m, struct link *l, struct wire *in)
 		unsigned p = wire_u8(in);
 		if (!wire_vector(in, &v))
 			return;
+		bool is_dropped = m->holdings.factor != 0 && partset_has(&m->holdings.wants, p) &&
+				  !vector_includes(&v, stored_get(&l->report.latest[p]));
 		stored_set(&l->report.latest[p], &v);
-		if (!partset_has(&l->report.behind, p))
+		if (is_dropped) {
+			await_later_reports(m, m->partition[p].port);
+			report_restart(m, l, p);
+		} else if (!partset_has(&l->report.behind, p))
 			retarget(m, l, p, report_shard(l, p)->previous_ms);
 	}
 	if (!l->report.has_arrived)
@@ -153,6 +193,8 @@ static void advance_horizons(const struct mesh *m, struct port *port, uint64_t r
 				limit_horizon(&h, report_shard(l, p), l->report.target[p].heard_ms);
 		}
 	}
+	if (m->links > 0 && h.heard_ms < port->blind_until_ms)
+		return;
 	port->heard_ms = h.heard_ms;
 	if (m->links == 0)
 		port->settled_ms = h.heard_ms;
@@ -170,12 +212,11 @@ void report_horizon(struct mesh *m, struct port *port, uint64_t roster)
 		port->heard_ms = port->settled_ms = 0;
 	port->had_peers = has_peers;
 	port->horizon_us = m->now.mono_us;
-	if (roster != 0)
+	/* A copy that receives no writes must not expire keys or drop metadata. */
+	if (roster != 0 && partset_next(&m->holdings.frozen, port->first) >= port->end)
 		advance_horizons(m, port, roster);
-	buf_clear(&port->chunk);
-	wire_put_u64(&port->chunk, port->heard_ms);
-	wire_put_u64(&port->chunk, FAULT_BREAKS("mesh.settled") ? m->now.wall_ms - SETTLE_MARGIN_MS
-								: port->settled_ms);
-	wire_put_u8(&port->chunk, has_peers && !FAULT_BREAKS("mesh.seal"));
-	port_put(port, PORT_HORIZON, slice_of_buf(&port->chunk));
+	put_horizon(port,
+		    FAULT_BREAKS("mesh.settled") ? m->now.wall_ms - SETTLE_MARGIN_MS
+						 : port->settled_ms,
+		    has_peers && !FAULT_BREAKS("mesh.seal"));
 }

@@ -17,6 +17,7 @@ src_replica_libreplica_a_SOURCES = \
 	src/replica/collection.h \
 	src/replica/counter.c \
 	src/replica/counter.h \
+	src/replica/custody.c \
 	src/replica/delta.c \
 	src/replica/hyperloglog.c \
 	src/replica/hyperloglog.h \

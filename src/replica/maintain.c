@@ -96,20 +96,22 @@ enum refusal replica_convert(struct replica *r, bool *ret_more)
 /* ---- lives ---- */
 
 /* Returns how far back this node's span may be extended; 0: not at all. */
-static uint64_t seal_from(const struct replica *r, const struct vector *v)
+static uint64_t seal_from(const struct replica *r, unsigned partition)
 {
+	const struct vector *v = replicated_vector(r->sh, partition);
+	uint64_t life_ms = replicated_life_ms(r->sh, partition);
 	const struct span *oldest = NULL;
 	unsigned count = 0;
 	for (uint64_t i = v->count; i-- > 0;) {
 		if (stamp_node(v->span[i].last) == r->config.node_id &&
-		    v->span[i].life_ms < r->life_ms) {
+		    v->span[i].life_ms < life_ms) {
 			oldest = &v->span[i];
 			count++;
 		}
 	}
-	if (count > 0 && r->has_peers && r->settled_ms >= r->life_ms)
+	if (count > 0 && r->has_peers && r->settled_ms >= life_ms)
 		return oldest->first_ms;
-	if (count > OWN_SPANS_MAX && r->sh->now_ms > r->life_ms + FORCED_SEAL_MS)
+	if (count > OWN_SPANS_MAX && r->sh->now_ms > life_ms + FORCED_SEAL_MS)
 		return oldest[OWN_SPANS_KEPT].first_ms;
 	return 0;
 }
@@ -117,7 +119,7 @@ static uint64_t seal_from(const struct replica *r, const struct vector *v)
 static enum refusal seal(struct replica *r, void *arg)
 {
 	unsigned partition = *(const unsigned *)arg;
-	record_seal(r, partition, seal_from(r, replicated_vector(r->sh, partition)));
+	record_seal(r, partition, seal_from(r, partition));
 	return REFUSAL_NONE;
 }
 
@@ -167,7 +169,7 @@ bool replica_maintain(struct replica *r)
 	bool has_more = false;
 	replica_set_reclaim(r);
 	for (unsigned p = r->first; p < r->end; p++) {
-		if (seal_from(r, replicated_vector(r->sh, p)) != 0)
+		if (seal_from(r, p) != 0)
 			(void)replica_transact(r, seal, &p);
 	}
 	for (unsigned i = 0; i < SWEEPS; i++) {

@@ -91,8 +91,8 @@ static bool merge_db(struct merge *m, unsigned db, struct wire in)
 static enum refusal check_span(const struct merge *m, const struct span *s)
 {
 	const struct replica *r = m->r;
-	bool is_own_life =
-		stamp_node(s->last) == r->config.node_id && tx_stamp_ms(s->last) >= r->life_ms;
+	bool is_own_life = stamp_node(s->last) == r->config.node_id &&
+			   tx_stamp_ms(s->last) >= replicated_life_ms(r->sh, m->partition);
 	if (vector_conflicts(&m->ours, s))
 		return REFUSAL_OVERLAP;
 	if (vector_covers(&m->ours, s->last))

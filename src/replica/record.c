@@ -62,9 +62,13 @@ void object_op_end(const struct object *o)
 
 /* ---- effects ---- */
 
+/* A partition that has never been written stays so: this node may not be meant to hold it. */
 static void record_flush(struct replica *r, unsigned flushed)
 {
+	bool is_first_write = r->sh->recording.ops.len == 0;
 	for (unsigned p = r->first; p < r->end; p++) {
+		if (is_first_write && replicated_vector(r->sh, p)->count == 0)
+			continue;
 		const struct key k = { .partition = (uint8_t)p };
 		const struct object o = key_object(r, 0, &k, TYPE_STRING);
 		wire_put_u8(begin_op(&o, OP_FLUSH, 0), flushed);
@@ -301,7 +305,8 @@ static void prepare(struct shard *sh)
 
 void record_seal(struct replica *r, unsigned partition, uint64_t first_ms)
 {
-	const struct span span = { first_ms, r->life_ms, tx_stamp(r->sh) };
+	const struct span span = { first_ms, replicated_life_ms(r->sh, partition),
+				   tx_stamp(r->sh) };
 	struct buf *delta = replica_buffer(r);
 	issue(r, partition, &span, delta);
 	if (backlog_takes(r->sh, 1, delta->len))

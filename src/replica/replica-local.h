@@ -30,7 +30,6 @@ struct replica {
 	struct shard *sh;
 	struct replica_config config;
 	unsigned first, end; /* the shard's partitions */
-	uint64_t life_ms;
 	/* recording */
 	struct prior prior;
 	size_t op_begin;
@@ -58,6 +57,9 @@ enum refusal replica_transact(struct replica *r, enum refusal (*fn)(struct repli
 			      void *arg);
 /* Returns the span of the partition's dots that this node may continue, without an upper end. */
 struct span replica_own_span(const struct replica *r, unsigned partition);
+/* See PORT_CLAIM and PORT_DROP. The latter returns false if the copy stays. */
+void replica_claim(struct replica *r, unsigned partition);
+bool replica_drop(struct replica *r, unsigned partition, const struct vector *safe);
 /* Updates sh->recording.reclaim_ms. */
 void replica_set_reclaim(struct replica *r);
 /* Returns true if a TTL has ended so recently that a peer's write to its value may be under way. */

@@ -36,7 +36,6 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	else if (sh->page->replica.size != config->backlog_bytes ||
 		 sh->page->replica.begin > sh->page->replica.end) /* killed in a reset */
 		backlog_reset(sh, config->backlog_bytes);
-	r->life_ms = member->life_ms;
 	replica_set_reclaim(r);
 	record_attach(r);
 	return r;
@@ -60,13 +59,14 @@ void replica_destroy(struct replica *r)
 struct span replica_own_span(const struct replica *r, unsigned partition)
 {
 	const struct vector *v = replicated_vector(r->sh, partition);
-	struct span own = { r->life_ms, r->life_ms, ~(uint64_t)NODE_ID_MAX | r->config.node_id };
+	uint64_t life_ms = replicated_life_ms(r->sh, partition);
+	struct span own = { life_ms, life_ms, ~(uint64_t)NODE_ID_MAX | r->config.node_id };
 	/* A write must not fail, so in a full vector it continues the last life. */
 	bool continues = v->count == VECTOR_SPANS_MAX || FAULT_BREAKS("replica.lives");
 	for (uint64_t i = 0; i < v->count; i++) {
 		const struct span *s = &v->span[i];
 		if (stamp_node(s->last) == r->config.node_id &&
-		    (s->life_ms == r->life_ms || continues))
+		    (s->life_ms == life_ms || continues))
 			own.first_ms = s->first_ms;
 	}
 	return own;

@@ -81,6 +81,28 @@ static void serve_state_put(struct replica *r, struct wire *in, enum refusal pre
 		       pressure != REFUSAL_NONE ? pressure : replica_merge_state(r, state), out);
 }
 
+static void serve_claim(struct replica *r, struct wire *in)
+{
+	unsigned partition = wire_u8(in);
+	if (wire_require(in, replica_owns(r, partition)))
+		replica_claim(r, partition);
+}
+
+static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
+{
+	struct vector safe;
+	unsigned partition = wire_u8(in);
+	if (!wire_vector(in, &safe) || !wire_require(in, replica_owns(r, partition)))
+		return;
+	bool is_dropped = replica_drop(r, partition, &safe);
+	backlog_publish(r->sh);
+	size_t begin = port_begin(out, PORT_DROPPED);
+	wire_put_u8(out, partition);
+	wire_put_u8(out, is_dropped);
+	wire_put_u64(out, r->sh->page->replica.end);
+	wire_end_section(out, begin);
+}
+
 static enum refusal publish(struct replica *r, void *arg)
 {
 	struct wire in = *(const struct wire *)arg;
@@ -122,6 +144,12 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		break;
 	case PORT_PUBLISH:
 		(void)replica_transact(r, publish, &in); /* at most once */
+		break;
+	case PORT_CLAIM:
+		serve_claim(r, &in);
+		break;
+	case PORT_DROP:
+		serve_drop(r, &in, out);
 		break;
 	default:
 		return false;

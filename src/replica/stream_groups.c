@@ -354,7 +354,7 @@ static void mark_progress(const struct replicated_stream *s, const struct stream
 			  struct mark *ret)
 {
 	const struct shard *sh = s->o->sh;
-	const uint64_t life_ms = sh->arena->root->member.life_ms;
+	const uint64_t life_ms = replicated_life_ms(sh, s->o->key->partition);
 	mark_position(s, g, ret);
 	/* The partition's vector lacks the open transaction. If that does not fit, its entries are
 	 * merely delivered again. */

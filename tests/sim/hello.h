@@ -25,6 +25,7 @@ static inline void hello_put(struct buf *out, struct hello hello)
 	wire_put_varint(out, 0); /* epoch */
 	wire_put_u64(out, hello.wall_ms);
 	wire_put_u8(out, 1);
+	wire_put_u8(out, 0); /* replication factor */
 	buf_append(out, no_origins, sizeof(no_origins));
 	wire_end_section(out, begin);
 	wire_end_section(out, peer_begin(out, PEER_WELCOME));

@@ -60,6 +60,10 @@ static struct effect sample(enum effect_kind kind)
 		e.count = NODE_ID_MAX;
 		return e;
 	}
+	if (kind == EFFECT_PARTITION_DROP) {
+		e.db = 0;
+		return e;
+	}
 	if (kind == EFFECT_VECTOR_ADD) {
 		e.db = 0;
 		e.id = (struct stream_id){ tx_stamp_ms(STAMP), STAMP | 1 };

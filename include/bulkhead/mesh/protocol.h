@@ -17,7 +17,7 @@ enum { PEER_VERSION = 2 };
 
 enum peer_type {
 	/* Magic u64, version varint, cluster name, node id varint, instance u64, epoch varint,
-	 * wall_ms u64, shards u8, then the fields of PEER_ORIGINS. */
+	 * wall_ms u64, shards u8, replication factor u8, then the fields of PEER_ORIGINS. */
 	PEER_HELLO = 1,
 	/* enum peer_bye u8, cause. */
 	PEER_BYE,
@@ -44,6 +44,16 @@ enum peer_type {
 	PEER_STATE_CHUNK,
 	/* Partition u8, enum refusal u8. */
 	PEER_STATE_REFUSED,
+	/* The partitions that the sender wants and those that it serves, as 4 u64 each; its host
+	 * for clients; port, TLS port and peer port as varints. Then partition u8 and extra
+	 * replicas u8 for each hot partition. */
+	PEER_HOLDINGS,
+	/* Partition u8, round varint, vector. The sender wants to drop this copy. */
+	PEER_RELEASE,
+	/* Partition u8, round varint. The sender owns the partition and has that vector on disk. */
+	PEER_RELEASED,
+	/* Repeated: partition u8, commands per second varint. */
+	PEER_LOAD,
 };
 
 enum peer_item { PEER_ITEM_DELTA, PEER_ITEM_PUBLISH };

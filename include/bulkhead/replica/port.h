@@ -47,6 +47,14 @@ enum port_type {
 	/* Request type u8, partition u8, enum refusal u8, the partition's vector. Nothing of the
 	 * delta or state was merged. Sent at most once per partition and request. */
 	PORT_REFUSED,
+
+	/* ---- placement ---- */
+	/* To the worker: partition u8. Adds a span of this node to the vector if it has none. */
+	PORT_CLAIM,
+	/* To the worker: partition u8, vector. Drops the partition unless it has more. */
+	PORT_DROP,
+	/* The answer: partition u8, is_dropped u8, backlog position u64. */
+	PORT_DROPPED,
 };
 
 enum refusal {

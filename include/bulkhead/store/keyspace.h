@@ -48,6 +48,7 @@ struct replicated_partition {
 	struct keyspace **hidden; /* HIDDEN_DBS of them */
 	struct vector *vector;    /* cut off after `capacity` spans */
 	uint64_t capacity;
+	uint64_t life_ms; /* overrides the member's if it is later; not in files either */
 };
 
 /* Everything here is [tx]. */

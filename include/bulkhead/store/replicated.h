@@ -73,6 +73,12 @@ void replicated_reserve_span(struct shard *sh, unsigned partition);
 const struct vector *replicated_vector(const struct shard *sh, unsigned partition);
 /* Adds a span to it. Returns false, with nothing changed, if the vector is full. */
 bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s);
+/* Returns the start of the life that this node's writes to the partition belong to. */
+uint64_t replicated_life_ms(const struct shard *sh, unsigned partition);
+/* Begins a new life in one partition. */
+void mut_partition_life(struct shard *sh, unsigned partition, uint64_t life_ms);
+/* Removes the partition's keys, metadata and vector, without telling peers or clients. */
+void mut_partition_drop(struct shard *sh, unsigned partition);
 struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
 				     const struct span *s);
 struct span replicated_span_of(const struct effect *e);

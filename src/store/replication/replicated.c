@@ -114,3 +114,35 @@ bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s)
 	mut_emit(sh, &effect);
 	return true;
 }
+
+uint64_t replicated_life_ms(const struct shard *sh, unsigned partition)
+{
+	const struct keyspace_root *root = keyspace_root_of(sh);
+	uint64_t life_ms = root->replicated[partition].life_ms;
+	return life_ms > root->member.life_ms ? life_ms : root->member.life_ms;
+}
+
+void mut_partition_life(struct shard *sh, unsigned partition, uint64_t life_ms)
+{
+	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
+	tx_touch(sh, &p->life_ms, sizeof(p->life_ms));
+	p->life_ms = life_ms;
+	tx_stamp_seen(sh, tx_stamp_at(life_ms));
+}
+
+void mut_partition_drop(struct shard *sh, unsigned partition)
+{
+	struct vector *v = keyspace_root_of(sh)->replicated[partition].vector;
+	mut_flush_partitions(sh, EFFECT_ALL_DBS, partition, partition);
+	if (v != NULL) {
+		tx_touch(sh, &v->count, sizeof(v->count));
+		v->count = 0;
+	}
+	const struct effect effect = {
+		.kind = EFFECT_PARTITION_DROP,
+		.scope = EFFECT_LOCAL,
+		.partition = (uint16_t)partition,
+		.stamp = tx_stamp_at(sh->now_ms),
+	};
+	mut_emit(sh, &effect);
+}

@@ -1,0 +1,153 @@
+/* Builds the routes for clients from this node's and its peers' holdings. */
+#include <stdlib.h>
+
+#include "bulkhead/base/mem.h"
+#include "core.h"
+
+/* How long a new mesh waits for its workers and peers before it replaces the previous routes. */
+enum { START_US = 1500 * 1000 };
+
+const struct mesh_routes *mesh_routes(const struct mesh *m)
+{
+	return m->routing.version != 0 ? &m->routing.routes : NULL;
+}
+
+uint64_t mesh_routes_version(const struct mesh *m)
+{
+	return m->routing.version;
+}
+
+unsigned routes_primary(const struct mesh *m, unsigned p)
+{
+	const struct mesh_routes *routes = mesh_routes(m);
+	return routes != NULL && routes->primary[p] != ROUTE_NONE
+		       ? routes->node[routes->primary[p]].node_id
+		       : 0;
+}
+
+static const struct route_node *find_node(const struct mesh_routes *routes, unsigned node_id)
+{
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		if (routes->node[i].node_id == node_id)
+			return &routes->node[i];
+	}
+	return NULL;
+}
+
+/* From "host:port" or "[host]:port". */
+static void copy_host(char host[MESH_HOST_SIZE], const char *address)
+{
+	const char *colon = strrchr(address, ':');
+	struct slice text = { (const uint8_t *)address,
+			      colon != NULL ? (uint64_t)(colon - address) : strlen(address) };
+	if (text.len >= 2 && address[0] == '[')
+		text = (struct slice){ text.ptr + 1, text.len - 2 };
+	status_copy_text(host, MESH_HOST_SIZE, text);
+}
+
+static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned node_id)
+{
+	if (routes->node_count == ROUTE_NODES_MAX || find_node(routes, node_id) != NULL)
+		return;
+	const struct link *l = link_of_node(m, node_id);
+	const struct route_node *known = find_node(&m->routing.routes, node_id);
+	struct route_node *node = &routes->node[routes->node_count++];
+	node->node_id = node_id;
+	node->is_up = holdings_is_up(m, l);
+	if (!node->is_up) {
+		if (known != NULL)
+			node->endpoint = known->endpoint;
+		return;
+	}
+	node->serves = l->holdings.serves;
+	node->receives = l->holdings.wants;
+	node->endpoint = l->holdings.endpoint;
+	if (node->endpoint.host[0] == '\0')
+		copy_host(node->endpoint.host, l->peer->address);
+}
+
+static int by_id(const void *a, const void *b)
+{
+	return (int)((const struct route_node *)a)->node_id -
+	       (int)((const struct route_node *)b)->node_id;
+}
+
+static void choose_primaries(const struct mesh *m, struct mesh_routes *routes)
+{
+	uint32_t best[BH_PARTITIONS] = { 0 };
+	memset(routes->primary, ROUTE_NONE, sizeof(routes->primary));
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		const struct route_node *node = &routes->node[i];
+		PARTSET_EACH (p, &node->serves) {
+			uint32_t priority =
+				placement_priority(&m->holdings.placement, p, node->node_id);
+			if (priority > best[p]) {
+				best[p] = priority;
+				routes->primary[p] = (uint8_t)i;
+			}
+		}
+	}
+}
+
+/* A node that is leaving is listed while it still holds something. */
+static void build(const struct mesh *m, struct mesh_routes *routes)
+{
+	const struct holdings *h = &m->holdings;
+	routes->node[routes->node_count++] = (struct route_node){
+		m->self.node_id, true, h->endpoint, h->serves, h->wants,
+	};
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct link *l = m->link[i];
+		if (holdings_is_up(m, l) && !partset_is_empty(&l->holdings.serves))
+			add_peer(m, routes, l->peer->node_id);
+	}
+	for (unsigned i = 0; i < h->placement.count; i++)
+		add_peer(m, routes, h->placement.id[i]);
+	qsort(routes->node + 1, routes->node_count - 1, sizeof(*routes->node), by_id);
+	choose_primaries(m, routes);
+}
+
+static bool is_informed(const struct mesh *m)
+{
+	if (m->routing.version != 0 || elapsed_us(m, m->created_us) > START_US)
+		return true;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (!m->link[i]->holdings.has_arrived)
+			return false;
+	}
+	return ports_have_reported(m) && members_roster(m) != 0 &&
+	       !partset_is_empty(&m->holdings.serves);
+}
+
+static bool has_liveness_changed(const struct mesh *m)
+{
+	const struct mesh_routes *routes = &m->routing.routes;
+	for (unsigned i = 1; i < routes->node_count; i++) {
+		const struct route_node *node = &routes->node[i];
+		if (node->is_up != holdings_is_up(m, link_of_node(m, node->node_id)))
+			return true;
+	}
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct link *l = m->link[i];
+		if (holdings_is_up(m, l) && !partset_is_empty(&l->holdings.serves) &&
+		    find_node(routes, l->peer->node_id) == NULL)
+			return true;
+	}
+	return false;
+}
+
+void routes_tick(struct mesh *m)
+{
+	struct routing *routing = &m->routing;
+	if (!is_informed(m) || (routing->is_current && !has_liveness_changed(m)))
+		return;
+	struct mesh_routes *routes = mem_calloc(1, sizeof(*routes));
+	build(m, routes);
+	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): at worst a needless version */
+	if (memcmp(routes, &routing->routes, sizeof(*routes)) != 0) {
+		memcpy(&routing->routes, routes, sizeof(*routes));
+		routing->version++;
+	}
+	routing->is_current = true;
+	mem_free(routes);
+}

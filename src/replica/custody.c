@@ -1,0 +1,48 @@
+/* The beginning and the end of a node's copy of a partition, under a replication factor. */
+#include "bulkhead/store/replicated.h"
+#include "record.h"
+#include "replica-local.h"
+
+static uint64_t own_last_stamp(const struct replica *r, unsigned partition)
+{
+	const struct vector *v = replicated_vector(r->sh, partition);
+	for (uint64_t i = v->count; i-- > 0;) {
+		if (stamp_node(v->span[i].last) == r->config.node_id)
+			return v->span[i].last;
+	}
+	return 0;
+}
+
+static enum refusal claim(struct replica *r, void *arg)
+{
+	unsigned partition = *(const unsigned *)arg;
+	record_seal(r, partition, replica_own_span(r, partition).first_ms);
+	return REFUSAL_NONE;
+}
+
+void replica_claim(struct replica *r, unsigned partition)
+{
+	if (own_last_stamp(r, partition) == 0)
+		(void)replica_transact(r, claim, &partition);
+}
+
+/* A later write must not extend the span of the dropped ones, or peers would take it to have seen
+ * and removed them. So it belongs to a new life. */
+static enum refusal drop(struct replica *r, void *arg)
+{
+	unsigned partition = *(const unsigned *)arg;
+	uint64_t life_ms = tx_stamp_ms(own_last_stamp(r, partition)) + 1;
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	mut_partition_drop(r->sh, partition);
+	if (life_ms > replicated_life_ms(r->sh, partition) && !FAULT_BREAKS("replica.drop_life"))
+		mut_partition_life(r->sh, partition, life_ms);
+	r->is_reported[partition] = false;
+	return REFUSAL_NONE;
+}
+
+bool replica_drop(struct replica *r, unsigned partition, const struct vector *safe)
+{
+	return (vector_includes(safe, replicated_vector(r->sh, partition)) ||
+		FAULT_BREAKS("replica.drop_late")) &&
+	       replica_transact(r, drop, &partition) == REFUSAL_NONE;
+}
