@@ -50,6 +50,7 @@ UNIT_TESTS = \
 	tests/unit/test_resp_writer \
 	tests/unit/test_sandbox \
 	tests/unit/test_script_cases \
+	tests/unit/test_script_reach \
 	tests/unit/test_script_sandbox \
 	tests/unit/test_settings \
 	tests/unit/test_settings_files \
@@ -123,6 +124,8 @@ tests_unit_test_supervisor_nodepage_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_nodepage_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_script_cases_LDADD = $(SCRIPT_LIBS) $(CHECK_LIBS)
 tests_unit_test_script_cases_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
+tests_unit_test_script_reach_LDADD = $(SCRIPT_LIBS) $(CHECK_LIBS)
+tests_unit_test_script_reach_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 tests_unit_test_script_sandbox_LDADD = $(SCRIPT_LIBS) $(CHECK_LIBS)
 tests_unit_test_script_sandbox_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 tests_unit_test_log_SOURCES = tests/unit/test_log.c tests/model/commands.c tests/unit/harness.c
@@ -413,6 +416,7 @@ EXTRA_DIST += \
 	tests/process/test_format_v1.py \
 	tests/process/test_handover.py \
 	tests/process/test_pubsub.py \
+	tests/process/test_script_pipeline.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \
 	tests/process/test_gossip.py \

@@ -295,6 +295,30 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	return result;
 }
 
+static enum dispatch_result run_confined(struct client *c, const struct command *cmd,
+					 unsigned shard, uint32_t argc, const struct arg *argv)
+{
+	lap_ns = 0;
+	return route_confined(c, cmd, shard, argc, argv);
+}
+
+/* `confined` is the result of scripts_confined_shard(). */
+static uint64_t message_shards_of(struct client *c, const struct command *cmd,
+				  const struct arg *argv, int confined)
+{
+	if (confined >= 0)
+		return message_order_has_events(CMD_WRITE | CMD_READONLY) ? 1ull << confined : 0;
+	return cmd->id == COMMAND_exec ? transaction_message_shards(c)
+				       : message_order_shards(cmd, argv);
+}
+
+/* As in Redis, commands behind the client's own slow script wait instead of getting BUSY. */
+static bool awaits_earlier(const struct client *c)
+{
+	return (c->flags & CLIENT_FENCED) ||
+	       ((c->flags & CLIENT_IN_SCRIPT) && scripts_busy(c->busy_shards));
+}
+
 static bool is_held(struct client *c, const struct command *cmd, uint32_t argc,
 		    const struct arg *argv)
 {
@@ -363,11 +387,11 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	}
 	if (is_held(c, cmd, argc, argv))
 		return DISPATCH_HELD;
-	if (c->first && ((cmd->flags & CMD_BARRIER) || (c->flags & CLIENT_FENCED) ||
+	if (c->first && ((cmd->flags & CMD_BARRIER) || awaits_earlier(c) ||
 			 transaction_must_wait(c, cmd) || blocked_may_wait(cmd, argc, argv)))
 		return DISPATCH_WAIT;
-	uint64_t message_shards = cmd->id == COMMAND_exec ? transaction_message_shards(c)
-							  : message_order_shards(cmd, argv);
+	int confined = (cmd->flags & CMD_SCRIPT) ? scripts_confined_shard(cmd, argc, argv) : -1;
+	uint64_t message_shards = message_shards_of(c, cmd, argv, confined);
 	if (must_wait_to_publish(c, cmd, argv) || message_order_must_wait(c, message_shards))
 		return DISPATCH_WAIT;
 	if (budget_awaits_eviction() && may_take_memory(c, cmd, argc, argv)) {
@@ -375,7 +399,9 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		return DISPATCH_PARK;
 	}
 	bool awaits_release = budget_awaits_release(cmd->flags);
-	enum dispatch_result r = run(c, cmd, argc, argv);
+	enum dispatch_result r = confined < 0
+					 ? run(c, cmd, argc, argv)
+					 : run_confined(c, cmd, (unsigned)confined, argc, argv);
 	if (awaits_release && c->first)
 		c->flags |= CLIENT_FENCED;
 	if (r == DISPATCH_DONE) {

@@ -146,6 +146,7 @@ struct pending {
 	bool is_silent;      /* CLIENT REPLY OFF or SKIP: the reply is dropped in its turn */
 	bool takes_loans;    /* on_done's passes on what is long, instead of looking into it */
 	bool is_message;     /* no reply, but what stands between replies: push.h */
+	bool is_confined;    /* a script that later commands do not wait for: route_confined() */
 	uint32_t usec;       /* of the slowest part that has answered */
 	uint64_t shard_mask; /* shards that still owe a part */
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */
@@ -215,6 +216,7 @@ enum client_flag {
 	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC: export.h */
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
 	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
+	CLIENT_IN_SCRIPT = 1u << 30,  /* a confined script of its own may be running */
 };
 
 struct client {

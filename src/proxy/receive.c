@@ -180,6 +180,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 		p->wants_again = true;
 	if (head->flags & REPLY_NEEDS_ALL)
 		p->wants_all = true;
+	if (head->flags & REPLY_REACH)
+		scripts_note_reach(p, (head->flags & REPLY_REACH) / REPLY_REACH_UNIT);
 	bool was_owed = !p->is_waiting;
 	if (head->flags & REPLY_IS_WAITING) {
 		deliver_waiting(l, p, head, payload);

@@ -15,8 +15,9 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
+#include "reach.h"
 
-enum { PLACES = 1024, SHA_TEXT = 2 * HASH_SHA1_SIZE };
+enum { PLACES = 1024, SHA_TEXT = 2 * HASH_SHA1_SIZE, ANALYSED_BYTES_MAX = 128 << 10 };
 
 #define CHUNK_NAME "@user_script"
 
@@ -24,6 +25,7 @@ struct compiled {
 	uint8_t sha[HASH_SHA1_SIZE];
 	int function; /* reference in the state's registry; 0: the place is free */
 	uint32_t flags;
+	enum script_reach reach;
 };
 
 /* A text whose SHA-1 was computed: its hash, and the SHA-1 by which the arena knows it. */
@@ -77,8 +79,11 @@ static int compile(lua_State *L)
 			 text ? text : "not enough memory");
 		return 0;
 	}
+	bool is_analysed = script_run.x->shards > 1 && compiling.len <= ANALYSED_BYTES_MAX;
+	enum script_reach reach = is_analysed ? reach_analyse(L) : SCRIPT_REACH_ANY;
 	int old = c->function;
 	c->function = luaL_ref(L, LUA_REGISTRYINDEX);
+	c->reach = reach;
 	if (old != 0)
 		luaL_unref(L, LUA_REGISTRYINDEX, old);
 	return 0;
@@ -171,6 +176,7 @@ static void run(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], const uint8_t
 	script_run.name = name;
 	script_run.keys = keys;
 	script_run.function = c->function;
+	x->reach = (uint8_t)c->reach;
 	engine_run(push_script);
 }
 

@@ -12,6 +12,8 @@ src_script_libscript_a_SOURCES = \
 	src/script/api.c \
 	src/script/base.c \
 	src/script/bit.c \
+	src/script/bytecode.c \
+	src/script/bytecode.h \
 	src/script/call.c \
 	src/script/cjson.c \
 	src/script/cjson.h \
@@ -36,6 +38,8 @@ src_script_libscript_a_SOURCES = \
 	src/script/outbuf.c \
 	src/script/pattern.c \
 	src/script/protect.c \
+	src/script/reach.c \
+	src/script/reach.h \
 	src/script/sandbox.c \
 	src/script/script-local.h \
 	src/script/source.c \

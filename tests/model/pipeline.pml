@@ -14,6 +14,7 @@
  *   NOBEGIN    a batch's requests run without waiting for its turn
  *   NOHORIZON  a batch does not advance last_multi
  *   NOVOID     a partly published batch is executed
+ *   UNCONFINED command 0 is a script that may need another shard, yet is sent ahead (ADR 48)
  */
 #define COMMANDS 3
 #define RING(p, s) 2 * (p) + (s)
@@ -131,6 +132,9 @@ dead:	skip
 
 inline serve(p) {
 	if
+#ifdef UNCONFINED
+	:: KIND(p) == SINGLE && p == 0 && OWN(p).command[OWN(p).applied] == 0 -> skip /* rolled back */
+#endif
 	:: KIND(p) == SINGLE ->
 		before[COMMANDS * p + OWN(p).command[OWN(p).applied]] =
 			(executed & ON_SHARD(1 - p, s)) >> (COMMANDS * (1 - p));

@@ -98,6 +98,13 @@ struct exec_host {
 	void (*report)(void *arg, struct exec *x);
 };
 
+/* Which keys a script can access, whatever its arguments and the data are. */
+enum script_reach {
+	SCRIPT_REACH_ANY,
+	SCRIPT_REACH_TAGS, /* its declared keys, and names that begin with one of them */
+	SCRIPT_REACH_KEYS, /* its declared keys */
+};
+
 struct exec {
 	struct shard *sh;
 	const struct command *cmd;
@@ -134,6 +141,7 @@ struct exec {
 	bool in_script;
 	/* Such a key was named: everything is undone and run again with all shards. */
 	bool needs_all;
+	uint8_t reach; /* enum script_reach; set by EVAL and EVALSHA */
 };
 
 /* Before other shards' data is read: nothing is put off any more. If that fails, x is aborted. */

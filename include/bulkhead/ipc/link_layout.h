@@ -142,8 +142,11 @@ enum reply_flag {
 	/* What the command has changed is not on the disk, as it should be, and the disk refuses:
 	 * a command that may write is answered an error instead. */
 	REPLY_IS_UNSAVED = 1u << 5,
+	/* The enum script_reach of an EVAL's or EVALSHA's script, times REPLY_REACH_UNIT. */
+	REPLY_REACH_UNIT = 1u << 6,
+	REPLY_REACH = 3u << 6,
 	REPLY_FLAGS_ALL = REPLY_IS_ERROR | REPLY_IS_RETRY | REPLY_IS_WAITING | REPLY_NEEDS_ALL |
-			  REPLY_OF_SCRIPT | REPLY_IS_UNSAVED,
+			  REPLY_OF_SCRIPT | REPLY_IS_UNSAVED | REPLY_REACH,
 };
 
 /* What the slow log keeps of a command line. */

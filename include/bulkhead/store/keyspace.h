@@ -21,6 +21,8 @@ struct key {
 	uint64_t hash;
 };
 uint16_t key_slot(const void *ptr, size_t len);
+/* Returns true if the name has a hash tag, so that no suffix can change its slot. */
+bool key_has_tag(const void *ptr, size_t len);
 void key_init(struct key *k, const void *ptr, size_t len);
 
 /* Who owns a partition: contiguous ranges, a fixed function of the number of shards, the same in

@@ -88,7 +88,7 @@ static struct pending *take(const struct command *cmd, unsigned parts)
 	p->parts_total = p->parts_left = (uint16_t)parts;
 	p->shard_mask = 0;
 	p->on_done = NULL;
-	p->is_silent = p->takes_loans = p->is_message = false;
+	p->is_silent = p->takes_loans = p->is_message = p->is_confined = false;
 	p->wants_again = p->wants_all = p->found_nothing = p->is_waiting = false;
 	p->bytes = 0;
 	p->usec = 0;
@@ -260,7 +260,7 @@ static void flush(struct client *c)
 		leave(c, take_first(c));
 	if (!c->first) {
 		c->busy_shards = c->message_shards = c->last_shards = 0;
-		c->flags &= ~(uint32_t)CLIENT_FENCED;
+		c->flags &= ~(uint32_t)(CLIENT_FENCED | CLIENT_IN_SCRIPT);
 		if (c->flags & CLIENT_WAITING) {
 			c->flags &= ~(uint32_t)CLIENT_WAITING;
 			c->flags |= CLIENT_BARRIER;

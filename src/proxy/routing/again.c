@@ -101,6 +101,13 @@ bool again_begin(struct pending *p)
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;
 	if (proxy.mono_ms >= a->until_ms && !p->wants_all)
 		return false;
+	if (p->is_confined) {
+		/* Its shard has lost the script. A retry must not follow later commands. */
+		if (p->next)
+			return false;
+		p->is_confined = false;
+		p->client->flags |= CLIENT_FENCED;
+	}
 	proxy_stats()->sent_again++;
 	if (p->wants_all) {
 		/* It came to a key that nobody had told of. */
@@ -124,12 +131,17 @@ const struct request_head *again_head(const struct pending *p)
 	return &p->again->head;
 }
 
+struct arg again_arg(const struct pending *p, uint32_t i)
+{
+	return (struct arg){ p->again->args[i].data, p->again->args[i].len };
+}
+
 struct arg *again_args(const struct pending *p, uint32_t *ret_argc)
 {
 	const struct again *a = p->again;
 	struct arg *argv = mem_alloc(a->argc * sizeof(*argv));
 	for (uint32_t i = 0; i < a->argc; i++)
-		argv[i] = (struct arg){ a->args[i].data, a->args[i].len };
+		argv[i] = again_arg(p, i);
 	*ret_argc = a->argc;
 	return argv;
 }

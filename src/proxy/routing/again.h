@@ -28,6 +28,7 @@ void again_now(struct pending *p);
  * p's. */
 const struct request_head *again_head(const struct pending *p);
 struct arg *again_args(const struct pending *p, uint32_t *ret_argc);
+struct arg again_arg(const struct pending *p, uint32_t i);
 /* An argument is another one from now on. False: there is no such argument. */
 bool again_change(struct pending *p, uint32_t i, const void *bytes, uint32_t len);
 /* p will take long: its arguments go to private memory, and their place in the slab is given

@@ -339,9 +339,9 @@ static inline struct pending *send_single(struct client *c, const struct command
 }
 
 /* `flags` (enum command_flag) are those of what is run. */
-static enum dispatch_result route_single(struct client *c, const struct command *cmd,
+static enum dispatch_result route_to_one(struct client *c, const struct command *cmd,
 					 uint32_t flags, unsigned shard, uint32_t argc,
-					 const struct arg *argv)
+					 const struct arg *argv, bool is_confined)
 {
 	static struct scratch args;
 	struct takings t = { 0 };
@@ -373,14 +373,29 @@ static enum dispatch_result route_single(struct client *c, const struct command 
 	bool may_spread = ((flags & CMD_SCRIPT) || cmd->where == RUN_SCAN) && proxy.shard_count > 1;
 	if (may_spread) {
 		head.home = shard;
-		c->flags |= CLIENT_FENCED;
+		c->flags |= is_confined ? CLIENT_IN_SCRIPT : CLIENT_FENCED;
 	}
-	if (may_wait || may_spread)
+	p->is_confined = is_confined;
+	/* Outside a pipeline, a confined script can still be retried after a cold start. */
+	if (may_wait || (may_spread && (!is_confined || c->first == p)))
 		again_keep(p, &head, d.args, d.argc);
 	if (may_wait)
 		blocked_begin(p);
 	take_over(p, c, &t);
 	return DISPATCH_DONE;
+}
+
+static enum dispatch_result route_single(struct client *c, const struct command *cmd,
+					 uint32_t flags, unsigned shard, uint32_t argc,
+					 const struct arg *argv)
+{
+	return route_to_one(c, cmd, flags, shard, argc, argv, false);
+}
+
+enum dispatch_result route_confined(struct client *c, const struct command *cmd, unsigned shard,
+				    uint32_t argc, const struct arg *argv)
+{
+	return route_to_one(c, cmd, cmd->flags, shard, argc, argv, true);
 }
 
 /* Most commands: one key, a short record, a shard that takes it now. False: this is another one,

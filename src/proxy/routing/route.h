@@ -41,4 +41,9 @@ struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_
 unsigned route_shard_of(const void *key, size_t len);
 uint64_t route_all_shards(void);
 
+/* Like route(), for a script that cannot leave `shard` (scripts_confined_shard()). The client's
+ * next command does not wait for it. */
+enum dispatch_result route_confined(struct client *c, const struct command *cmd, unsigned shard,
+				    uint32_t argc, const struct arg *argv);
+
 #endif

@@ -5,7 +5,7 @@
  * stores it everywhere; a set of hashes tells which ones were. Shards drop texts; then a number in
  * their pages changes, and the set is emptied.
  *
- * Both sets have one place for each hash, so what they hold is bounded, and forgetting costs no
+ * All sets have one place for each hash, so what they hold is bounded, and forgetting costs no
  * more than one request more.
  */
 #include "routing/scripts.h"
@@ -14,13 +14,17 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/command/exec.h"
 #include "bulkhead/command/script_flags.h"
+#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/scripts.h"
 #include "budget.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "routing/again.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/pause.h"
@@ -29,6 +33,7 @@
 enum {
 	KNOWN_PLACES = 1024,
 	ALL_PLACES = 1024,
+	PROOF_PLACES = 4096,
 	TRY_EVERY = 251, /* a prime: else scripts that take turns might never have theirs */
 };
 
@@ -75,7 +80,7 @@ void scripts_note_all(const void *script, size_t len)
 
 /* ---- texts ---- */
 
-static uint64_t current_epoch(void)
+uint64_t scripts_epoch(void)
 {
 	uint64_t sum = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
@@ -121,20 +126,30 @@ static bool all_take(const char *(*refusal)(unsigned shard))
 	return s == proxy.shard_count;
 }
 
-bool scripts_announce(const struct command *cmd, const struct arg *text)
+static bool is_eval(const struct command *cmd)
 {
-	bool is_eval = cmd->id == COMMAND_eval || cmd->id == COMMAND_eval_ro;
-	if (!is_eval || proxy.shard_count == 1 || text->len > SCRIPT_BYTES_MAX ||
-	    !budget_allows_argument(text->len))
-		return true;
-	uint64_t now = current_epoch(), h = hash_of(text->ptr, text->len);
+	return cmd->id == COMMAND_eval || cmd->id == COMMAND_eval_ro;
+}
+
+static bool is_announced(uint64_t h)
+{
+	uint64_t now = scripts_epoch();
 	if (now != epoch) {
 		memset(known, 0, sizeof(known));
 		epoch = now;
 	}
+	return known[h % KNOWN_PLACES] == h;
+}
+
+bool scripts_announce(const struct command *cmd, const struct arg *text)
+{
+	if (!is_eval(cmd) || proxy.shard_count == 1 || text->len > SCRIPT_BYTES_MAX ||
+	    !budget_allows_argument(text->len))
+		return true;
+	uint64_t h = hash_of(text->ptr, text->len);
 	/* EVAL needs one shard only; the others are told next time, if one is away, or if a slow
 	 * script keeps its ring full. */
-	return known[h % KNOWN_PLACES] == h || !all_take(shards_absence) || store(text, h) ||
+	return is_announced(h) || !all_take(shards_absence) || store(text, h) ||
 	       !all_take(shards_refusal);
 }
 
@@ -211,6 +226,59 @@ void scripts_ask(struct client *c, const struct command *cmd, const struct arg *
 	}
 	p->on_done = on_told;
 	p->on_done_arg = (void *)(uintptr_t)c->id;
+}
+
+/* ---- scripts that cannot leave their shard ---- */
+
+/* By the hash of a text or a SHA-1. Neither can come to mean another script. */
+static struct proof {
+	uint64_t hash;
+	enum script_reach reach;
+} proofs[PROOF_PLACES];
+
+void scripts_note_reach(const struct pending *p, unsigned reach)
+{
+	if (!p->again || p->is_confined)
+		return;
+	const struct arg script = again_arg(p, 1);
+	uint64_t h = hash_of(script.ptr, script.len);
+	proofs[h % PROOF_PLACES] = (struct proof){ h, (enum script_reach)reach };
+}
+
+/* The shard of all declared keys, or -1. */
+static int declared_shard(uint32_t argc, const struct arg *argv, bool needs_tags)
+{
+	int64_t keys;
+	if (!num_parse_i64((const char *)argv[2].ptr, argv[2].len, &keys) || keys < 0 ||
+	    keys > argc - 3)
+		return -1;
+	unsigned shard = keys > 0 ? route_shard_of(argv[3].ptr, argv[3].len) : shards_any();
+	for (int64_t i = 0; i < keys; i++) {
+		const struct arg *key = &argv[3 + i];
+		if ((i > 0 && route_shard_of(key->ptr, key->len) != shard) ||
+		    (needs_tags && !key_has_tag(key->ptr, key->len)))
+			return -1;
+	}
+	return (int)shard;
+}
+
+int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	bool is_evalsha = cmd->id == COMMAND_evalsha || cmd->id == COMMAND_evalsha_ro;
+	/* MONITOR shows a script when it ends, but other commands when they are sent. */
+	if ((!is_evalsha && !is_eval(cmd)) || proxy.shard_count == 1 || proxy.is_monitored)
+		return -1;
+	uint64_t h = hash_of(argv[1].ptr, argv[1].len);
+	const struct proof *proof = &proofs[h % PROOF_PLACES];
+	if (proof->hash != h || (!is_evalsha && !is_announced(h)))
+		return -1;
+	int shard = declared_shard(argc, argv, proof->reach != SCRIPT_REACH_KEYS);
+	if (shard < 0)
+		return -1;
+	/* After a cold start the shard needs the others to get its scripts back. */
+	const struct shard_link *l = &proxy.shards[shard];
+	bool has_scripts = atomic_load_explicit(&l->page->scripts_lost, memory_order_acquire) == 0;
+	return l->state == SHARD_UP && has_scripts ? shard : -1;
 }
 
 /* ---- slow scripts ---- */

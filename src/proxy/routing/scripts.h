@@ -10,6 +10,7 @@
 #include "bulkhead/command/table.h"
 
 struct client;
+struct pending;
 struct shardpage;
 
 /* Does this script (its text, SHA-1 or function) touch keys that it does not declare, as far as is
@@ -17,6 +18,15 @@ struct shardpage;
 bool scripts_wants_all(const struct arg *script);
 /* It does. */
 void scripts_note_all(const void *script, size_t len);
+
+/* A worker has proved `reach` (enum script_reach, not ANY) for the script of p's request. */
+void scripts_note_reach(const struct pending *p, unsigned reach);
+/* Returns the shard of an EVAL or EVALSHA that provably needs no other shard and publishes nothing.
+ * Returns -1 for all other commands. The arity must have been checked. */
+int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv);
+
+/* Changes whenever a shard drops a script. */
+uint64_t scripts_epoch(void);
 
 /* Before an EVAL: makes its text known to all shards, if it is not. False: there is no room for
  * that now. */

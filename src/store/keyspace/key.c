@@ -9,20 +9,33 @@
 enum { SLOT_BITS = 14, PARTITION_SHIFT = 6 };
 _Static_assert(1 << (SLOT_BITS - PARTITION_SHIFT) == BH_PARTITIONS, "64 slots per partition");
 
+/* Narrows *key and *len to the hash tag. Returns false, and changes nothing, if there is none. */
+static inline bool find_tag(const uint8_t **key, size_t *len)
+{
+	const uint8_t *open = *len > 0 ? memchr(*key, '{', *len) : NULL;
+	if (open == NULL)
+		return false;
+	const uint8_t *tag = open + 1;
+	size_t rest = *len - (size_t)(tag - *key);
+	const uint8_t *close = rest > 0 ? memchr(tag, '}', rest) : NULL;
+	if (close == NULL || close == tag)
+		return false;
+	*key = tag;
+	*len = (size_t)(close - tag);
+	return true;
+}
+
 uint16_t key_slot(const void *ptr, size_t len)
 {
 	const uint8_t *key = ptr;
-	const uint8_t *open = len > 0 ? memchr(key, '{', len) : NULL;
-	if (open != NULL) {
-		const uint8_t *tag = open + 1;
-		size_t rest = len - (size_t)(tag - key);
-		const uint8_t *close = rest > 0 ? memchr(tag, '}', rest) : NULL;
-		if (close != NULL && close != tag) {
-			key = tag;
-			len = (size_t)(close - tag);
-		}
-	}
+	(void)find_tag(&key, &len);
 	return crc16_xmodem(key, len) & ((1u << SLOT_BITS) - 1);
+}
+
+bool key_has_tag(const void *ptr, size_t len)
+{
+	const uint8_t *key = ptr;
+	return find_tag(&key, &len);
 }
 
 void key_init(struct key *k, const void *ptr, size_t len)

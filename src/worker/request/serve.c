@@ -230,6 +230,7 @@ uint32_t serve_record(struct worker *w, struct link *l, const struct request_hea
 		if (is_slow && head->kind == REQUEST_SINGLE && !(flags & REPLY_IS_WAITING) &&
 		    !(x->cmd->flags & CMD_SKIP_SLOWLOG))
 			write_slow(w, l, head->token, usec);
+		flags |= (uint16_t)(x->reach * REPLY_REACH_UNIT);
 		struct reply_head out = { .token = head->token,
 					  .usec = usec,
 					  .flags = flags | (x->is_error ? REPLY_IS_ERROR : 0) };

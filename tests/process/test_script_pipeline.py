@@ -1,0 +1,84 @@
+"""A connection does not wait for a script that provably stays on its shard, and keeps its order either way (ADR 48)."""
+import signal
+
+import pytest
+
+from harness import await_event, process_state
+from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
+
+COUNT = "local n = redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 600) return n"
+COUNT_SUFFIX = "return redis.call('INCR', KEYS[1] .. ARGV[1])"
+COUNT_ARGUMENT = "return redis.call('INCR', ARGV[1])"
+
+
+@pytest.fixture
+def cluster(make_cluster):
+    return make_cluster(shards=2, proxies=2, core_dump="no", busy_reply_threshold=50)
+
+
+def introduce(wire, text, key, *args):
+    """Runs the script once, so that the connection's proxy knows it. Returns its SHA-1."""
+    sha = call(wire, "SCRIPT", "LOAD", text)
+    call(wire, "EVAL", text, "1", key, *args)
+    call(wire, "EVALSHA", sha, "1", key, *args)
+    call(wire, "FLUSHALL")
+    return sha
+
+
+@pytest.mark.parametrize("form", ["EVAL", "EVALSHA", "suffix"])
+def test_the_next_script_does_not_wait_for_a_stopped_shard(cluster, form):
+    (producer,), (consumer,) = connect(cluster, 1)
+    first, second = ("{%s}" % cluster.keys_on(shard, 1)[0] for shard in range(2))
+    text, suffix = (COUNT_SUFFIX, ":n") if form == "suffix" else (COUNT, "")
+    sha = introduce(producer, text, first, suffix)
+    script = ("EVAL", text) if form == "EVAL" else ("EVALSHA", sha)
+    with stopped(cluster, "worker", 0):
+        pipeline(producer, (*script, "1", first, suffix), (*script, "1", second, suffix))
+        await_event("the second script has run", lambda: call(consumer, "GET", second + suffix))
+        consumer.send("GET", first + suffix)
+        allow_early_reply(consumer)
+    assert consumer.read() == b"1"
+    assert [producer.read(), producer.read()] == [1, 1]
+
+
+@pytest.mark.parametrize("text", [COUNT_SUFFIX, COUNT_ARGUMENT], ids=["suffix without a tag", "argument"])
+def test_a_script_that_leaves_its_shard_for_the_first_time_keeps_its_place(cluster, text):
+    (wire,), _ = connect(cluster, 1)
+    key = cluster.keys_on(0, 1)[0]
+    near, far = (cluster.keys_on(shard, 1, prefix=key)[0] for shard in range(2))
+    skip = len(key) if text == COUNT_SUFFIX else 0
+    sha = introduce(wire, text, key, near[skip:])
+    pipeline(wire, ("SET", far, "10"), ("EVALSHA", sha, "1", key, far[skip:]), ("INCRBY", far, "100"))
+    assert [wire.read() for _ in range(3)][1:] == [11, 111]
+
+
+def test_commands_behind_a_slow_script_of_their_connection_are_not_busy(cluster):
+    (wire,), (other,) = connect(cluster, 1)
+    key = cluster.keys_on(0, 1)[0]
+    sha = introduce(wire, "while ARGV[1] do end", key)
+    wire.send("EVALSHA", sha, "1", key, "forever")
+    await_event("the script is slow", lambda: call(other, "FUNCTION", "STATS")[1])
+    wire.send("INCR", key)
+    allow_early_reply(wire)
+    call(other, "SCRIPT", "KILL")
+    assert "killed" in str(wire.read())
+    assert wire.read() == 1
+
+
+@pytest.mark.parametrize("is_followed", [False, True])
+def test_a_script_is_retried_after_a_cold_start_unless_a_command_followed_it(cluster, is_followed):
+    cluster.expect_errors(r"worker 0 .*killed by SIGSEGV", r"COLD START of shard", r"bulkhead-worker\[0\]")
+    (wire, same_proxy), _ = connect(cluster, 2)
+    key = cluster.keys_on(0, 1)[0]
+    sha = introduce(wire, COUNT, key)
+    slot = cluster.slot("worker", 0)
+    with stopped(cluster, "supervisor", 0):  # so the proxy does not hear of the crash
+        cluster.kill_slot(slot, signal.SIGSEGV)
+        await_event("the worker has died", lambda: process_state(slot["pid"]) == "Z")
+        pipeline(wire, ("EVALSHA", sha, "1", key), *[("INCRBY", key, "10")] * is_followed)
+        last = b"cmd=incrby" if is_followed else b"cmd=evalsha"
+        await_event("the proxy has sent the commands", lambda: last in call(same_proxy, "CLIENT", "LIST"))
+    if is_followed:
+        assert "TRYAGAIN" in str(wire.read())
+    assert wire.read() == (10 if is_followed else 1)
+    cluster.await_successor(slot)
