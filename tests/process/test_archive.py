@@ -132,6 +132,38 @@ def test_a_server_with_data_gets_an_archive(make_cluster, archive, place):
     assert digest(archive.start_from(place)) == digest(cluster)
 
 
+def test_the_first_restore_point_does_not_wait_for_the_interval(make_cluster, archive, place):
+    cluster = make_cluster(shards=3, **logged())
+    client = cluster.client()
+    client.mset({f"k{i}": i for i in range(100)})
+    assert client.save()
+    restart_with(cluster, archived(place, archive_interval=3600))
+    client = cluster.client()
+    await_event("a restore point", lambda: client.mset({f"busy{i}": i for i in range(20)}) and
+                client.info("persistence")["archive_status"] == "ok")
+    assert archive.start_from(place, shards=3).client().get("k99") == "99"
+
+
+@pytest.mark.parametrize("is_away", [False, True])
+def test_a_stop_completes_the_first_restore_point_or_warns(make_cluster, archive, place, is_away):
+    """With `appendfsync no` the WAL's end is not durable before the stop, and the checkpoints wait for it."""
+    cluster = make_cluster(shards=2, **logged())
+    cluster.expect_errors("the archive cannot be written")
+    cluster.client().mset({f"k{i}": i for i in range(100)})
+    assert cluster.client().save()
+    place.rmdir()
+    restart_with(cluster, archived(place, archive_interval=3600, appendfsync="no"))
+    cluster.client().mset({f"k{i}": "new" for i in range(100)})
+    await_event("the archiver has failed", lambda: state(cluster)["failures"])
+    if not is_away:
+        place.mkdir()
+    assert cluster.stop() == 0
+    warns = "stopping before a restore point" in cluster.log()
+    assert warns if is_away else not warns or "timed out uploading" in cluster.log()
+    if not warns:
+        assert archive.start_from(place, shards=2).client().get("k99") == "new"
+
+
 def test_another_history(make_cluster, archive, place):
     """A server that was restored to an earlier time goes on differently, and the archive keeps both."""
     cluster = make_cluster(shards=2, **archived(place))

@@ -10,6 +10,7 @@
 #ifndef BULKHEAD_IPC_ARCHIVE_H
 #define BULKHEAD_IPC_ARCHIVE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "bulkhead/ipc/limits.h"
@@ -22,6 +23,7 @@ struct archive_report {
 	uint64_t waiting;    /* bytes of logs that are still to be copied */
 	uint64_t copied;     /* bytes since the archiver's start */
 	uint64_t failures;   /* attempts since then that came to nothing */
+	bool is_restorable;  /* the archive has a restore point of this server's history */
 	/* By shard: number of the first file of the log that is still needed; 0: not known. */
 	uint64_t needed[BH_SHARDS_MAX];
 	char why[ARCHIVE_WHY_MAX]; /* the last attempt failed; "": it did not */

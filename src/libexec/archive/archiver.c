@@ -16,8 +16,9 @@
 #include "bulkhead/base/rand.h"
 
 enum {
-	SOON_MS = 200, /* for files that change at the moment */
-	SOON_MAX = 50, /* times; then it is a failure */
+	SOON_MS = 200,        /* for files that change at the moment */
+	SOON_MAX = 50,        /* times; then it is a failure */
+	FIRST_POINT_MS = 200, /* between rounds, while the first checkpoints wait for the WALs */
 	RETRY_FIRST_MS = 1000,
 	RETRY_MAX_MS = 60000,
 	PRUNE_MS = 3600000,
@@ -60,12 +61,17 @@ static void tell(struct archiver *a, struct course *c)
 
 /* ---- the course ----------------------------------------------------------------------------- */
 
+static uint64_t round_ms(const struct archiver *a)
+{
+	return a->copying.is_active && !a->report.is_restorable ? FIRST_POINT_MS : a->interval_ms;
+}
+
 static int turn(struct archiver *a, struct course *c, bool *ret_has_more)
 {
 	uint64_t now_ms = clock_mono_ms();
 	int err = a->is_joined ? 0 : archiver_join(a);
 
-	if (err == 0 && (c->has_more_logs || now_ms - c->logs_ms >= a->interval_ms)) {
+	if (err == 0 && (c->has_more_logs || now_ms - c->logs_ms >= round_ms(a))) {
 		err = archiver_copy_logs(a, &c->has_more_logs);
 		if (err == 0 && !c->has_more_logs)
 			c->logs_ms = now_ms;
@@ -109,7 +115,7 @@ static uint64_t judge(struct archiver *a, struct course *c, int err, bool has_mo
 	}
 	c->failures = 0;
 	tell(a, c);
-	return has_more ? 0 : a->interval_ms;
+	return has_more ? 0 : round_ms(a);
 }
 
 /* If the server has ended in order, its next start finds nothing to cut off, and the copy may have
@@ -132,6 +138,9 @@ static _Noreturn void finish(struct archiver *a)
 	}
 	if (err != 0)
 		log_warn("the end of the WAL is not archived yet; the next start will upload it");
+	for (has_more = true; err == 0 && has_more && !a->report.is_restorable;)
+		err = archiver_copy_checkpoint(a, &has_more);
+	report(a);
 	exit(EX_OK);
 }
 

@@ -120,6 +120,7 @@ int archiver_write_manifest(struct archiver *a)
 		return archiver_refused(a, err);
 	a->has_changed = false;
 	a->written_ms = clock_mono_ms();
+	a->report.is_restorable = history_has(h, UINT64_MAX);
 	a->report.waiting = 0;
 	for (unsigned i = 0; i < a->shards; i++) {
 		uint64_t end = history_end(h, i);
@@ -155,6 +156,7 @@ int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
 	/* Not if it was noted by a clock that has been set back since. */
 	if (reached_ms > h->reached_ms || (reached_ms != 0 && h->reached_ms > clock_real_ms()))
 		h->reached_ms = reached_ms;
+	a->has_changed |= history_has(h, UINT64_MAX) && !a->report.is_restorable;
 	if (a->has_changed || a->written_ms == 0 ||
 	    clock_mono_ms() - a->written_ms >= BEAT_INTERVALS * a->interval_ms)
 		err = archiver_write_manifest(a);

@@ -93,6 +93,8 @@ static void take(struct archiver *a, const struct archive_report *report)
 		a->last.waiting = before.waiting;
 		memcpy(a->last.needed, before.needed, sizeof(before.needed));
 	}
+	if (!report->is_restorable && report->reached_ms != 0)
+		a->last.reached_ms = 0; /* WALs without their checkpoints restore nothing */
 	if (!a->last.why[0])
 		a->failures = 0;
 	publish(a);
@@ -266,15 +268,12 @@ void archiver_open(struct supervisor *sup)
 	begin(a);
 }
 
-void archiver_close(struct supervisor *sup)
+static void end_process(struct archiver *a)
 {
 	static const uint8_t order = ARCHIVE_HAS_ENDED;
-	struct archiver *a = sup->archiver;
-	struct pollfd end;
+	struct supervisor *sup = a->sup;
+	struct pollfd end = { .fd = a->pidfd, .events = POLLIN };
 
-	if (!a || a->pid == 0)
-		return;
-	end = (struct pollfd){ .fd = a->pidfd, .events = POLLIN };
 	if (!sup->is_now)
 		(void)send(a->reports, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
 	if (!sup->is_now && poll(&end, 1, LAST_COPY_MS) <= 0)
@@ -283,6 +282,20 @@ void archiver_close(struct supervisor *sup)
 	kill(a->pid, SIGKILL);
 	/* Not for ever: it may hang in a file system that is gone. */
 	(void)poll(&end, 1, LAST_COPY_MS);
+	on_report(sup->loop, &a->report, 0);
+}
+
+void archiver_close(struct supervisor *sup)
+{
+	struct archiver *a = sup->archiver;
+
+	if (!a)
+		return;
+	if (a->pid != 0)
+		end_process(a);
+	if (a->last.reached_ms == 0)
+		log_warn("archive: stopping before a restore point was confirmed, so the data may "
+			 "have no backup; check with bulkheadctl restore --list");
 }
 
 /* ---- files that wait for it ----------------------------------------------------------------- */
