@@ -352,7 +352,8 @@ def test_what_does_not_fit_is_refused_and_kept(service):
     names = cluster.manager.names()
     assert cluster.stop() == 0
     cluster.shards = 3
-    assert_held(cluster, "shards is 3, but the data in memory was created with 2")
+    assert_held(cluster, "shards is 3, but the data in memory was created with 2; this can change only after a graceful "
+                         "shutdown with appendonly = yes; undo the change")
     cluster.shards = 2
     cluster.proxies = 1
     assert_held(cluster, "proxies is 1, but the node in memory has 2")

@@ -259,7 +259,8 @@ static void recover_instead(struct supervisor *sup, const char *reason)
 	if (page_state(sup) != NODEPAGE_SAVED || !sup->settings.appendonly ||
 	    log_count_shards(sup->dir_fd) == 0)
 		fatal(EX_CONFIG,
-		      "%s; this can change only after a graceful shutdown with appendonly = yes",
+		      "%s; this can change only after a graceful shutdown with appendonly = yes; "
+		      "undo the change to get the data back",
 		      reason);
 	log_info("%s: recovering from disk", reason);
 	logfiles_open(sup);
