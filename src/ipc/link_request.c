@@ -108,6 +108,27 @@ bool request_writer_put(struct request_writer *w, const struct request_head *hea
 	return true;
 }
 
+void request_writer_withdraw(struct request_writer *w, uint64_t token)
+{
+	struct request_head head;
+	uint32_t room;
+
+	(void)request_writer_refresh(w, 0);
+	for (uint64_t at = w->consumed;
+	     ring_next(w->bytes, w->size, w->tail, &at, &head, sizeof(head), &room) == RING_RECORD;
+	     at += head.bytes) {
+		struct request_head *record = (void *)(w->bytes + (at & (w->size - 1)));
+
+		if (head.bytes < sizeof(head) || head.bytes > room)
+			return; /* `consumed` is the worker's word, and may be no record's start */
+		if (head.kind == REQUEST_SINGLE && head.token == token) {
+			__atomic_store_n(&record->flags, (uint16_t)(head.flags | REQUEST_WITHDRAWN),
+					 __ATOMIC_RELAXED);
+			return;
+		}
+	}
+}
+
 void request_writer_trim(struct request_writer *w)
 {
 	BH_ASSERT(w->consumed == w->tail);

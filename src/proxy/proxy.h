@@ -262,6 +262,7 @@ struct client {
 	size_t reply_bytes;      /* what its next reply may be expected to take */
 	unsigned waits_for;      /* of the last attempt to run its next command */
 	uint64_t busy_shards;    /* shards that may have something of this connection in flight */
+	uint64_t written_shards; /* it may have written there since its last successful WAITAOF */
 	uint64_t message_shards; /* those of them on which it may publish messages */
 	uint64_t last_shards;    /* of its latest request; 0 when nothing is in flight */
 	bool is_last_ordered;    /* a sequence number covers that request: batch.h */

@@ -166,6 +166,43 @@ def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
     assert ask(impatient, ("LLEN", empty)) == [":1"]
 
 
+def test_a_blocking_command_that_has_failed_pops_nothing(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (queue,) = cluster.keys_on(0, 1)
+    client.rpush(queue, "job")
+    outage.begin(0)
+    consumer = cluster.connect()
+    consumer.sendall(resp("BLPOP", queue, 0))
+    await_event("it is queued", lambda: any(c["cmd"] == "blpop" for c in client.client_list()))
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(consumer, 1) == [MAY_TAKE_EFFECT]
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert ask(consumer, ("LLEN", queue)) == [":1"]
+    assert client.blpop(queue) == (queue, "job")
+
+
+def test_waitaof_waits_for_an_absent_shard_only_after_writing_to_it(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, appendonly="yes")
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    reader, earlier, writer = (cluster.connect() for _ in range(3))
+
+    def waitaof(connection, timeout_ms):
+        connection.sendall(resp("WAITAOF", 1, 0, timeout_ms))
+        return replies(connection, 3)[1]
+    assert ask(earlier, ("INCR", there)) + [waitaof(earlier, 0)] == [":1", ":1"]
+    client.config_set("appendfsync", "no")
+    assert ask(writer, ("INCR", there)) == ask(reader, ("STRLEN", there), ("INCRBY", here, 2))[1:] == [":2"]
+    outage.begin(0)
+    client.config_set("appendfsync", "always")
+    assert waitaof(reader, 0) == waitaof(earlier, 0) == ":1"
+    assert waitaof(writer, 50) == ":0"
+    outage.end(0)
+    assert waitaof(writer, 0) == ":1"
+
+
 def test_subscription_changes_that_time_out_leave_a_usable_connection(make_cluster, tmp_path):
     outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
     cluster, client = outage.cluster, outage.cluster.client()

@@ -96,8 +96,10 @@ enum request_flag {
 	 * which a script's commands are judged. Without it they may do everything. */
 	REQUEST_HAS_RULES = 1u << 4,
 	REQUEST_READ_ONLY = 1u << 5, /* of a client of a read-only replica */
-	REQUEST_FLAGS_ALL = REQUEST_READ_ONLY | REQUEST_NO_TOUCH | REQUEST_FENCED |
-			    REQUEST_MAY_DEBUG | REQUEST_TRACKS | REQUEST_HAS_RULES,
+	/* Of a single: set after publication, when its client has given up. It is not run. */
+	REQUEST_WITHDRAWN = 1u << 6,
+	REQUEST_FLAGS_ALL = REQUEST_WITHDRAWN | REQUEST_READ_ONLY | REQUEST_NO_TOUCH |
+			    REQUEST_FENCED | REQUEST_MAY_DEBUG | REQUEST_TRACKS | REQUEST_HAS_RULES,
 };
 
 /* The body: argc of these, then the bytes of the inline arguments, one after the other. */

@@ -71,6 +71,10 @@ static inline uint32_t request_inline_body_max(const struct request_writer *w)
 	return w->size / 4 - (uint32_t)sizeof(struct request_head);
 }
 
+/* Sets REQUEST_WITHDRAWN in the single with this token, if it is still in the ring. A worker that
+ * has read the record already runs it anyway. Takes time in proportion to the queue. */
+void request_writer_withdraw(struct request_writer *w, uint64_t token);
+
 /* Reads `consumed` again; true if `need` bytes are free now. The slow half of
  * request_writer_fits(). */
 bool request_writer_refresh(struct request_writer *w, uint32_t need);

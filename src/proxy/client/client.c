@@ -59,6 +59,7 @@ struct client *client_create(const struct accepted *connection)
 	/* Ids are unique over the node: the slot lies in the low bits. */
 	c->id = connection->id ? connection->id
 			       : ++proxy.next_client_id * BH_PROXIES_MAX + proxy.slot;
+	c->written_shards = connection->id ? UINT64_MAX : 0; /* unknown after a handover */
 	c->fd = fd;
 	c->tls = connection->tls;
 	c->is_unix = connection->is_unix;

@@ -148,9 +148,9 @@ void proxy_waitaof(struct client *c, uint32_t argc, const struct arg *argv)
 				"disabled.");
 		return;
 	}
-	saving_begin(&saving, replicas > 0);
+	saving_begin(&saving, c, replicas > 0);
 	if (c->capture || (local == 0 && replicas == 0) || saving_is_over(&saving)) {
-		saving_write(&saving, client_reply(c));
+		saving_write(&saving, c, client_reply(c));
 		client_reply_end(c);
 		return;
 	}

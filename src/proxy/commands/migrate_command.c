@@ -84,5 +84,6 @@ void proxy_migrate(struct client *c, uint32_t argc, const struct arg *argv)
 	wish.order.timeout_ms = (uint32_t)(timeout_ms < INT32_MAX ? timeout_ms : INT32_MAX);
 	copy_text(wish.order.host, sizeof(wish.order.host), &argv[1]);
 	copy_text(wish.order.port, sizeof(wish.order.port), &argv[2]);
+	c->written_shards = UINT64_MAX; /* its deletions are sent without a client */
 	migrate_begin(c, &wish);
 }

@@ -479,7 +479,7 @@ static void write_ending(const struct blocked *b)
 		resp_write_error(&p->reply, text);
 		stats_count_error(text, strlen(text));
 	} else if (b->saving) {
-		saving_write(b->saving, &p->reply);
+		saving_write(b->saving, p->client, &p->reply);
 	} else if (b->peers) {
 		resp_write_int(&p->reply, peer_wait_count(b->peers));
 	} else {
@@ -607,6 +607,9 @@ static void blocked_abandon(struct pending *p)
 	struct blocked *b = p->blocked;
 	struct errand *e = b->errands;
 	uncount(b);
+	/* The next worker would run it before it sees the cancellation, and pop for nobody. */
+	if (b->is_of_one && e->state == ERRAND_SENT && proxy.shards[e->shard].state != SHARD_UP)
+		request_writer_withdraw(&proxy.shards[e->shard].writer, pending_token(p));
 	if (!b->is_of_one || b->is_cancelled)
 		return;
 	b->ending = ENDS_BY_TIMEOUT;

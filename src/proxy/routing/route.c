@@ -331,6 +331,7 @@ static inline struct pending *send_single(struct client *c, const struct command
 	ret_head->shards = p->shard_mask = 1ull << d->shard;
 	ret_head->order = shards_horizon(d->shard);
 	c->busy_shards |= p->shard_mask;
+	c->written_shards |= command_is_logged(cmd) ? p->shard_mask : 0;
 	c->last_shards = p->shard_mask;
 	c->is_last_ordered = proxy.shards[d->shard].batch_begin != NULL;
 	put(d, ret_head);
@@ -543,6 +544,8 @@ static void multi_send(const struct multi *m, struct request_head *head, struct 
 		head->home = (uint32_t)m->home;
 	}
 	p->shard_mask = m->mask;
+	if (p->client && command_is_logged(&command_table[head->command]))
+		p->client->written_shards |= m->mask;
 	head->order =
 		bakery_begin(proxy.page, proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
 	for (unsigned i = 0; i < m->parts; i++) {

@@ -1,5 +1,5 @@
-/* What WAITAOF waits for: that the logs of all shards are on the disk up to where they end now.
- * Every write that was answered before is in front of that. */
+/* What WAITAOF waits for: that each shard's WAL is durable up to where it ends now, which covers
+ * every write answered before. A shard that is down counts only if the connection wrote to it. */
 #ifndef BULKHEAD_PROXY_ROUTING_SAVING_H
 #define BULKHEAD_PROXY_ROUTING_SAVING_H
 
@@ -9,17 +9,20 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/ipc/limits.h"
 
+struct client;
+
 struct saving {
 	uint64_t end[BH_SHARDS_MAX];
+	uint64_t written_shards;
 	bool is_in_vain; /* for replicas too, of which there are none */
 };
 
-void saving_begin(struct saving *s, bool is_in_vain);
+void saving_begin(struct saving *s, const struct client *c, bool is_in_vain);
 /* Without a log: never. */
 bool saving_is_done(const struct saving *s);
 /* Is there nothing more to wait for? */
 bool saving_is_over(const struct saving *s);
-/* How many logs of a node, and how many replicas, have it. */
-void saving_write(const struct saving *s, struct buf *reply);
+/* How many logs of a node, and how many replicas, have it. `c` is NULL if it is gone. */
+void saving_write(const struct saving *s, struct client *c, struct buf *reply);
 
 #endif

@@ -472,6 +472,10 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		serve_sample(w, l, head, position);
 		return;
 	}
+	if (head->kind == REQUEST_SINGLE && (head->flags & REQUEST_WITHDRAWN)) {
+		serve_refuse(w, l, head, position, "ERR command withdrawn");
+		return;
+	}
 	struct exec x;
 	crashpage_beat(w->crash);
 	if (head->kind == REQUEST_MULTI)

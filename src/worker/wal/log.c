@@ -110,9 +110,10 @@ void log_prepare(struct worker *w)
 
 void log_apply_settings(struct worker *w)
 {
-	if (w->log)
-		atomic_store_explicit(&w->log->fsync, w->settings.appendfsync,
-				      memory_order_relaxed);
+	if (!w->log)
+		return;
+	atomic_store_explicit(&w->log->fsync, w->settings.appendfsync, memory_order_relaxed);
+	doorbell_kick(w->log->writer_bell.fd); /* under appendfsync no, it sleeps without a timer */
 }
 
 static void kick(struct worker_log *log)
