@@ -363,6 +363,7 @@ EXTRA_DIST += \
 	tests/model/escrow.pml \
 	tests/model/fence.pml \
 	tests/model/order.pml \
+	tests/model/release.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
 	tests/model/pipeline.pml \

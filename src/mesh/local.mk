@@ -8,6 +8,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/protocol.h \
 	include/bulkhead/mesh/routes.h \
 	src/mesh/ack.c \
+	src/mesh/balance.c \
 	src/mesh/connection.c \
 	src/mesh/containers.c \
 	src/mesh/containers.h \

@@ -63,6 +63,16 @@ bool placement_update(struct placement *pl, const uint16_t *ids, unsigned count,
 	return true;
 }
 
+void placement_pin(struct placement *pl, unsigned p, unsigned node_id)
+{
+	pl->pin[p] = 0;
+	rank_nodes(pl, p);
+	if (pl->rank[p][0] == node_id)
+		return;
+	pl->pin[p] = (uint16_t)node_id;
+	rank_nodes(pl, p);
+}
+
 static int compare_ids(const void *a, const void *b)
 {
 	return *(const uint16_t *)a - *(const uint16_t *)b;

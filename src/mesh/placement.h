@@ -24,5 +24,14 @@ bool placement_has(const struct placement *pl, unsigned node_id);
 bool placement_owns(const struct placement *pl, unsigned p, unsigned copies, unsigned node_id);
 /* Orders all nodes as `rank` does, highest first. Those that are not members come last. */
 uint32_t placement_priority(const struct placement *pl, unsigned p, unsigned node_id);
+/* Makes a member rank first; with a pin unless its score does that. */
+void placement_pin(struct placement *pl, unsigned p, unsigned node_id);
+
+/* ---- balance.c ---- */
+/* Adds up, for each member, the weights of the partitions in which it ranks first. */
+void placement_loads(const struct placement *pl, const uint64_t weight[BH_PARTITIONS],
+		     uint64_t ret_load[ROUTE_NODES_MAX]);
+/* Changes pins so that those sums are about equal. */
+void placement_balance(struct placement *pl, const uint64_t weight[BH_PARTITIONS], unsigned factor);
 
 #endif

@@ -22,7 +22,7 @@ void port_detach(struct mesh *m, struct port *port)
 	fifo_free(&port->stream->out);
 	mem_free(port->stream);
 	port->stream = NULL;
-	port->is_ready = port->is_polling = port->is_sleeping = false;
+	port->is_ready = port->is_polling = port->is_sleeping = port->is_withdrawn = false;
 	port->heard_ms = port->settled_ms = 0;
 	buf_free(&port->dump.state);
 	port->dump.stage = DUMP_NONE;

@@ -102,6 +102,7 @@ static void put_horizon(struct port *port, uint64_t settled_ms, bool has_peers)
 	wire_put_u64(&port->chunk, settled_ms);
 	wire_put_u8(&port->chunk, has_peers);
 	port_put(port, PORT_HORIZON, slice_of_buf(&port->chunk));
+	port->is_withdrawn = port->heard_ms == 0 && settled_ms == 0;
 }
 
 void report_withdraw_horizon(struct mesh *m, struct port *port)
@@ -109,7 +110,7 @@ void report_withdraw_horizon(struct mesh *m, struct port *port)
 	if (FAULT_BREAKS("mesh.withdraw"))
 		return;
 	await_later_reports(m, port);
-	if (port->heard_ms == 0 && port->settled_ms == 0)
+	if (port->is_withdrawn)
 		return;
 	port->heard_ms = port->settled_ms = 0;
 	put_horizon(port, 0, port->had_peers);
