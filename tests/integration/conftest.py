@@ -21,13 +21,19 @@ def pytest_configure(config):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Marks the run against Redis, or under a sanitizer the run on one shard, if the same case runs on four shards."""
-    repeated = "one_shard" if IS_SANITIZED else "redis"
+    """Leaves a case that has both kinds of node on one shard without a sanitizer, and on four shards with one.
+    Any other case runs once, without. tests/integration/test_big.py never runs with a sanitizer."""
     collected = {item.nodeid for item in items}
     for item in items:
         test, _, case = item.nodeid.partition("[")
-        twin = "-".join("four_shards" if word == repeated else word for word in case[:-1].split("-"))
-        if twin != case[:-1] and f"{test}[{twin}]" in collected:
+        words = case[:-1].split("-")
+
+        def has_twin(kind, other):
+            twin = "-".join(other if word == kind else word for word in words)
+            return kind in words and f"{test}[{twin}]" in collected
+
+        is_for_sanitizer = has_twin("four_shards", "one_shard") and "test_big.py" not in test
+        if is_for_sanitizer != IS_SANITIZED or has_twin("redis", "four_shards"):
             item.add_marker("repeated")
 
 
