@@ -185,11 +185,14 @@ AM_TESTS_ENVIRONMENT = \
 
 # The cluster simulator; see tests/sim/sim.h.
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
+MODEL_TESTS += tests/sim/test_moves
 SIMULATOR = \
 	tests/sim/checks.c \
 	tests/sim/disk.c \
 	tests/sim/faults.c \
 	tests/sim/hello.h \
+	tests/sim/moves.c \
+	tests/sim/moves.h \
 	tests/sim/network.c \
 	tests/sim/node.c \
 	tests/sim/sim.c \
@@ -198,6 +201,8 @@ SIMULATOR = \
 	tests/model/commands.c $(REPLICA_NET)
 tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
+tests_sim_test_moves_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 

@@ -57,7 +57,9 @@ static void adjust(struct mesh *m, unsigned p)
 	int trend = (int)heat->trend[p];
 	if (copies < copies_max && rate > copies * heat->hot_rate)
 		trend = trend > 0 ? trend + 1 : 1;
-	else if (extra > 0 && (copies > copies_max || 2 * rate < (copies - 1) * heat->hot_rate))
+	else if (extra > 0 && copies > copies_max)
+		trend = -COOL_SAMPLES;
+	else if (extra > 0 && 2 * rate < (copies - 1) * heat->hot_rate)
 		trend = trend < 0 ? trend - 1 : -1;
 	else
 		trend = 0;

@@ -54,6 +54,14 @@ bool holdings_is_up(const struct mesh *m, const struct link *l)
 	       elapsed_us(m, l->stream->received_us) < DOWN_US;
 }
 
+bool holdings_is_for(const struct mesh *m, const struct peer *peer, unsigned p)
+{
+	if (peer->link != NULL)
+		return partset_has(&peer->link->holdings.wants, p);
+	return m->holdings.factor == 0 ||
+	       placement_owns(&m->holdings.placement, p, holdings_copies(m, p), peer->node_id);
+}
+
 bool holdings_shares(const struct mesh *m, const struct link *l, unsigned p)
 {
 	if (!m->partition[p].port->has_reported || !l->report.has_arrived)

@@ -12,6 +12,7 @@
 #include "placement.h"
 
 struct link;
+struct peer;
 struct port;
 
 enum holding {
@@ -89,6 +90,8 @@ unsigned holdings_copies(const struct mesh *m, unsigned p);
 bool holdings_owns(const struct mesh *m, unsigned p);
 /* Returns true if the peer has announced its partitions and still talks. */
 bool holdings_is_up(const struct mesh *m, const struct link *l);
+/* Returns true if the peer wants the partition or, while it is away, owns it. */
+bool holdings_is_for(const struct mesh *m, const struct peer *peer, unsigned p);
 /* Returns true if both nodes hold a complete copy of the partition and keep it current. */
 bool holdings_shares(const struct mesh *m, const struct link *l, unsigned p);
 /* Returns false while a node with a replication factor has a partition left to hand over. */

@@ -115,7 +115,8 @@ static void describe_lag(const struct mesh *m, const struct peer *peer,
 	/* Backlog positions miss writes from before a restart, and those that the peer lost. */
 	PARTSET_EACH (p, &m->written) {
 		uint64_t stamp = m->partition[p].own_last;
-		if (peer != NULL && span_covers(&peer->applied[p], stamp))
+		if (peer != NULL &&
+		    (span_covers(&peer->applied[p], stamp) || !holdings_is_for(m, peer, p)))
 			continue;
 		uint64_t written_ms = min_u64(tx_stamp_ms(stamp), m->now.wall_ms);
 		row->lag_bytes = max_u64(row->lag_bytes, 1);

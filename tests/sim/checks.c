@@ -6,7 +6,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/set.h"
-#include "sim.h"
+#include "moves.h"
 
 #define HEAL_LIMIT_US (20 * SECOND)
 #define RECLAIM_LIMIT_US (20 * SECOND)
@@ -71,7 +71,7 @@ void check_request(struct worker *w, struct slice message)
 {
 	struct wire in = wire_of(message);
 	unsigned type = wire_u8(&in);
-	if (type == PORT_HORIZON) {
+	if (type == PORT_HORIZON && sim.factor == 0) {
 		uint64_t heard_ms = wire_u64(&in);
 		check_horizon(w, heard_ms, wire_u64(&in));
 	} else if (type == PORT_PUBLISH) {
@@ -87,6 +87,8 @@ static void check_ack(struct node *n, unsigned number)
 		if (mesh_acked(n->mesh, slot, shard) < write->position)
 			continue;
 		struct node *peer = &sim.node[mesh_slot_node(n->mesh, slot) - 1];
+		if (sim.factor != 0 && moves_may_lack(n, slot, peer, number))
+			continue;
 		sim_require((write->acked >> peer->index & 1) || peer->lost_us >= write->at_us ||
 				    node_has(peer, number),
 			    "WAIT counted node %u, which lacks write %u", peer->id, number);
@@ -131,6 +133,7 @@ void check_loss(struct node *n, enum loss loss)
 		write->origin_lost = true;
 		write->all_lost |= !survives;
 	}
+	moves_note_loss(loss);
 }
 
 static void check_sum(struct node *n, unsigned tag, const char *line, long long expected)
@@ -205,7 +208,7 @@ static void list_key(struct entry *e, void *arg)
 	wire_put_bytes(arg, (struct slice){ name, len });
 }
 
-static void each_key(struct worker *w, void (*visit)(struct worker *, unsigned, const struct key *))
+void check_each_key(struct worker *w, void (*visit)(struct worker *, unsigned, const struct key *))
 {
 	struct buf names = { 0 };
 	for (unsigned db = 0; db < BH_DBS; db++) {
@@ -243,7 +246,7 @@ void check_convergence(void)
 		sim_require(sim.write[i].all_lost || node_has(sim.node, i), "write %u is lost", i);
 	EACH_NODE (n) {
 		EACH_WORKER (w, n)
-			each_key(w, compare_with_next);
+			check_each_key(w, compare_with_next);
 	}
 }
 
@@ -279,7 +282,7 @@ static bool is_partition_clean(struct node *n, unsigned p)
 static bool is_clean(void)
 {
 	EACH_WORKER (w, sim.node)
-		each_key(w, delete_key);
+		check_each_key(w, delete_key);
 	EACH_NODE (n) {
 		EACH_WORKER (w, n) {
 			if (w->settled_checked < sim.writes)

@@ -1,7 +1,7 @@
 /* The event loops of a node's gossip process and workers. */
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/upkeep.h"
-#include "sim.h"
+#include "moves.h"
 
 #define WALL_START_MS 1800000000000ull
 /* Budgets are in real time; this one is never used up, so runs repeat exactly. */
@@ -63,6 +63,7 @@ void worker_kill(struct worker *w, uint64_t for_us)
 	close_port(w);
 	replica_destroy(w->replica);
 	w->replica = NULL;
+	w->settled_ms = 0;
 	w->resume_us = sim.now_us + for_us;
 }
 
@@ -90,7 +91,10 @@ static void serve(struct worker *w)
 		check_request(w, message);
 		sim.states_merged += message.ptr[0] == PORT_STATE_PUT;
 		sim.refusals += message.ptr[0] == PORT_DELTAS && pressure != REFUSAL_NONE;
-		BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));
+		if (sim.factor != 0)
+			moves_serve(w, message, pressure);
+		else
+			BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));
 		left = in.left;
 	}
 	buf_consume(&w->input, w->input.len - left);
@@ -119,7 +123,9 @@ static struct mesh_options options_of(const struct node *n)
 {
 	static const char *const addresses[NODES_MAX] = { "a", "b", "c", "d", "e", "f", "g" };
 	struct mesh_options options = { .sends_only_durable = n->fsyncs_always,
-					.merge_data = n->merge_data };
+					.merge_data = n->merge_data,
+					.factor_max = moves.factor_max,
+					.hot_rate = HOT_RATE };
 	for (unsigned i = 0; i < NODES_MAX; i++) {
 		if (n->listed >> i & 1)
 			options.peers[options.peer_count++] = addresses[i];
@@ -149,6 +155,7 @@ static void start_gossip(struct node *n)
 				      .cluster_name = n->cluster_name,
 				      .instance = rng_u64(&sim.rng) | 1,
 				      .shards = n->shards,
+				      .factor = sim.factor,
 				      .escrow_key_bound = &n->escrow_key_bound,
 				      .log = log_line,
 				      .log_context = n };
@@ -207,6 +214,7 @@ static void run_gossip(struct node *n)
 		n->step_us = mesh_step(n->mesh, node_time(n)) - n->phase_us;
 		n->steps++;
 		check_acks(n);
+		moves_step(n);
 	}
 	network_send(n);
 	EACH_WORKER (w, n)

@@ -5,11 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "moves.h"
+
 struct sim sim;
 
 void sim_init(uint64_t seed, unsigned nodes)
 {
 	memset(&sim, 0, sizeof(sim));
+	memset(&moves, 0, sizeof(moves));
 	sim.seed = seed;
 	sim.now_us = SECOND;
 	sim.is_verbose = getenv("VERBOSE_SIM") != NULL;

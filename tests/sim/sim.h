@@ -58,6 +58,7 @@ struct worker {
 	uint64_t resume_us; /* dead or stopped until then */
 	uint64_t maintain_us, slow_until_us, pressure_until_us;
 	enum refusal pressure;
+	uint64_t settled_ms;
 	unsigned heard_checked, settled_checked; /* writes before these need no more checks */
 };
 
@@ -117,6 +118,7 @@ struct sim {
 	bool fragments, flushes;
 	enum effect_kind favorite; /* most random commands are of its type */
 	unsigned nodes, tags;
+	unsigned factor; /* see moves.h */
 	struct node node[NODES_MAX];
 	struct {
 		char text[16];
@@ -234,6 +236,7 @@ void check_acks(struct node *n);
 void check_loss(struct node *n, enum loss loss);
 /* Counters and deleted keys agree with the writes that the node has. Holds at any time. */
 void check_node(struct node *n);
+void check_each_key(struct worker *w, void (*visit)(struct worker *, unsigned, const struct key *));
 /* Runs until all nodes have the same writes, then compares them. */
 void check_convergence(void);
 /* Deletes all keys and runs until no metadata is left. */

@@ -5,7 +5,7 @@
 #include "../model/commands.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
-#include "sim.h"
+#include "moves.h"
 
 enum { LINE_BYTES = 128, RANDOM_TAGS = 2 };
 
@@ -208,7 +208,7 @@ void workload_random(struct node *n)
 {
 	unsigned choice = below(20);
 	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
-	if (!worker_is_running(worker_of(n, tag)))
+	if (!worker_is_running(worker_of(n, tag)) || !moves_accepts(n, tag))
 		return;
 	if (choice >= 9)
 		random_command(n, tag);
