@@ -17,7 +17,7 @@ static void add(struct checkpoints *s, const struct shardpage *page)
 		s->count = c->saves;
 	if (c->took_ms > s->took_ms)
 		s->took_ms = c->took_ms;
-	s->changes += page->log.changes - c->changes;
+	s->changes += page->log.dirty - c->dirty;
 	s->bytes += c->bytes;
 	s->log_bytes += log_end > c->cut ? log_end - c->cut : 0;
 	s->has_failed |= atomic_load_explicit(&c->error, memory_order_relaxed) != 0;

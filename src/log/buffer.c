@@ -7,6 +7,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 
 static uint64_t load(const _Atomic uint64_t *word)
@@ -53,6 +54,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		buf_append(frame, &empty, sizeof(empty));
 	effect_encode(e, frame);
 	wal->sh->page->log.changes++;
+	wal->sh->page->log.dirty += !effect_is_hidden(e);
 }
 
 bool wal_has_room_for_part(const struct log_words *log)

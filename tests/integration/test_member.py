@@ -61,6 +61,18 @@ def test_remote_write_wakes_a_blocked_client(pair, wait, write, reply):
     cluster.await_equal(pair)
 
 
+def test_metadata_changes_are_not_dirty_but_reach_a_save_point(pair):
+    wire = pair[0].wire()
+    assert wire("SAVE") == "OK"
+    replicate(wire, "SETBIT", "k", 0, 1)
+    saved = pair[0].info("persistence", wire)
+    assert saved["rdb_changes_since_last_save"] == "1"
+    points = wire("CONFIG", "GET", "save")[1]
+    assert wire("CONFIG", "SET", "save", "1 2") == "OK"
+    await_event("a checkpoint", lambda: pair[0].info("persistence", wire)["rdb_saves"] != saved["rdb_saves"])
+    assert wire("CONFIG", "SET", "save", points) == "OK"
+
+
 @pytest.mark.parametrize("write, aborts", [("SADD k new", True), ("SADD k old", False), ("FLUSHALL", True),
                                            ("EXPIRE k 1000", True), ("SET other 1", False)])
 def test_remote_write_aborts_watch_as_a_local_one_does(pair, write, aborts):

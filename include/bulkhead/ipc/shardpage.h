@@ -158,6 +158,7 @@ struct log_words {
 	uint64_t part_head;                    /* those before it are final */
 	uint64_t is_complete;    /* everything that the arena holds can be had from the log */
 	uint64_t changes;        /* effects told so far, also those that were undone */
+	uint64_t dirty;          /* those of them that clients can see, for INFO */
 	uint64_t key_base;       /* keys of operations of this node's life begin here in the log */
 	_Atomic uint64_t stable; /* everything before it is final */
 	/* Places + 1: what is being applied at a start, and what ended workers before, and how
@@ -214,6 +215,7 @@ struct checkpoint_words {
 	uint64_t saved_ms;       /* the last of these: when it ended, */
 	uint64_t cut, bytes;     /* position of the log that it reaches, length of the file */
 	uint64_t changes;        /* log_words.changes at the cut */
+	uint64_t dirty;          /* log_words.dirty at the cut */
 	uint64_t first_file;     /* of the log, that a start needs */
 	_Atomic uint64_t called; /* of shard 0: how often it has called all shards to save */
 	_Atomic uint64_t heard;  /* the last call that this one has followed */

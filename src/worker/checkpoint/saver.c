@@ -62,6 +62,7 @@ struct saver {
 	uint64_t begun_ns;
 	uint64_t cut, file; /* of the log */
 	uint64_t changes;   /* of the log at the cut */
+	uint64_t dirty;     /* likewise */
 	uint64_t covers;    /* page.checkpoint.wanted at the cut */
 	uint64_t call;      /* the last one before its begin */
 	uint64_t again_ms;  /* not before this time, unless somebody asks */
@@ -206,6 +207,7 @@ static void succeed(struct saver *s)
 	c->cut = s->cut;
 	c->first_file = s->file;
 	c->changes = s->changes;
+	c->dirty = s->dirty;
 	c->bytes = s->copier.bytes;
 	c->saved_ms = (uint64_t)clockpage_now_us(s->w->clock) / 1000;
 	c->saves++;
@@ -229,6 +231,7 @@ static void note_cut(struct saver *s)
 	s->cut = load(&log->end);
 	s->file = load(&log->file);
 	s->changes = log->changes;
+	s->dirty = log->dirty;
 	s->covers = load(&words(s)->wanted);
 	s->state = SAVER_WRITES;
 }

@@ -269,6 +269,7 @@ static void begin_log(struct worker_log *log)
 	c->cut = at;
 	c->bytes = c->first_file = c->deaths = 0;
 	c->changes = l->changes;
+	c->dirty = l->dirty;
 	atomic_store_explicit(&c->error, 0, memory_order_relaxed);
 	atomic_store_explicit(&l->number, w->go.log, memory_order_release);
 	tx_check_reset(&w->shard);
