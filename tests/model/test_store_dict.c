@@ -26,7 +26,7 @@ struct model {
 static struct store store;
 static struct dict *dict;
 static struct rng rng;
-static struct item items[ITEMS][2];
+static struct item (*items)[2];
 static struct model model[ITEMS];
 static uint64_t count, count_before, seed, scans_done;
 
@@ -163,6 +163,7 @@ static void run(uint64_t hash_mask)
 	seed = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1;
 	rng_seed(&rng, seed);
 	store_open(&store);
+	items = store_far_memory(&store, ITEMS * sizeof(*items));
 	for (uint64_t i = 0; i < ITEMS; i++) {
 		items[i][0] = (struct item){ rng_u64(&rng) & hash_mask, i };
 		items[i][1] = items[i][0];

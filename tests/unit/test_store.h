@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
@@ -34,6 +35,17 @@ static inline void *store_map(struct store *s)
 	s->sh.page = region_map(s->page_fd, BH_SHARDPAGE_BASE + index * BH_SHARDPAGE_STRIDE,
 				SHARDPAGE_BYTES, true);
 	ck_assert_ptr_nonnull(s->sh.page);
+	return memory;
+}
+
+/* Memory for a dict's items that the allocator does not know. It straddles a multiple of 32 GiB in
+ * the arena's address range, so that their offsets differ in all high bits. */
+static inline void *store_far_memory(const struct store *s, size_t bytes)
+{
+	uintptr_t at = ((uintptr_t)s->sh.arena + BH_ARENA_STRIDE / 2 - bytes / 2) & ~0xffffull;
+	void *memory = mmap((void *)at, bytes, PROT_READ | PROT_WRITE,
+			    MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);
+	ck_assert_ptr_ne(memory, MAP_FAILED);
 	return memory;
 }
 

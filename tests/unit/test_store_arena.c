@@ -67,7 +67,7 @@ START_TEST(test_arena_rounding)
 		ck_assert_uint_ge(rounded, n);
 		ck_assert_uint_ge(rounded, last);
 		last = rounded;
-		if (ARENA_REDZONE == 0 && n > 128 && n <= ARENA_SMALL_MAX)
+		if (ARENA_REDZONE == 0 && n > 64 && n <= ARENA_SMALL_MAX)
 			ck_assert_uint_le((rounded - n) * 8, rounded);
 		if (n <= ARENA_SMALL_MAX)
 			ck_assert_uint_eq(arena_rounded(rounded), rounded);
@@ -117,7 +117,7 @@ START_TEST(test_arena_sizes)
 	store_open(&s);
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		uint8_t *block = alloc_one(sizes[i]);
-		ck_assert_uint_eq((uintptr_t)block % 16, 0);
+		ck_assert_uint_eq((uintptr_t)block % 8, 0);
 		ck_assert_uint_eq(arena_usable(&s.sh, block), arena_rounded(sizes[i]));
 		ck_assert(arena_is_block(&s.sh, block));
 		ck_assert(!arena_is_block(&s.sh, block + 16));

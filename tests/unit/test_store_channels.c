@@ -167,7 +167,7 @@ static bool owns(enum channel_kind kind, const struct channel *c, void *arg)
 
 START_TEST(dead_links_are_forgotten_in_steps)
 {
-	enum { MANY = 5000 };
+	enum { MANY = 8000 };
 	unsigned steps = 0;
 	tx_begin(&s.sh);
 	for (unsigned i = 0; i < NAMES; i++) {

@@ -1,5 +1,4 @@
-/* The dict by itself: items are plain structs outside the arena with a hash of the test's
- * choice. */
+/* The dict by itself: items are plain structs with a hash of the test's choice. */
 #include "bulkhead/store/dict.h"
 
 #include "bulkhead/base/rand.h"
@@ -14,7 +13,7 @@ struct item {
 
 static struct store store;
 static struct dict *dict;
-static struct item items[ITEMS];
+static struct item *items, *twins;
 
 static uint64_t hash_item(const void *item)
 {
@@ -33,6 +32,8 @@ static void setup(void)
 {
 	struct rng rng;
 	store_open(&store);
+	items = store_far_memory(&store, 2 * ITEMS * sizeof(*items));
+	twins = items + ITEMS;
 	rng_seed(&rng, 42);
 	for (uint64_t i = 0; i < ITEMS; i++)
 		items[i] = (struct item){ rng_u64(&rng), i };
@@ -115,8 +116,8 @@ START_TEST(test_grows_and_shrinks)
 	}
 	assert_holds(0, ITEMS, true);
 	ck_assert_uint_eq(dict->count, ITEMS);
-	/* 64 bytes for every five items and the chains' share: design target of the table. */
-	ck_assert_uint_lt(arena_used_bytes(&store.sh) - empty, ITEMS * 16);
+	/* 64 bytes for every nine items and the chains' share: design target of the table. */
+	ck_assert_uint_lt(arena_used_bytes(&store.sh) - empty, ITEMS * 10);
 	for (uint64_t n = ITEMS; n > 1; n = (n + 1) / 2) {
 		remove_items((n + 1) / 2, n);
 		verify();
@@ -167,7 +168,6 @@ END_TEST
 
 START_TEST(test_replace)
 {
-	static struct item twins[1000];
 	setup();
 	insert(0, 1000);
 	tx_begin(&store.sh);
@@ -199,9 +199,26 @@ START_TEST(test_removing_what_is_not_there_panics)
 }
 END_TEST
 
+static void insert_foreign(void)
+{
+	static struct item foreign;
+	setup();
+	tx_begin(&store.sh);
+	dict_insert(&store.sh, dict, &type, foreign.hash, &foreign);
+}
+
+START_TEST(test_an_item_outside_the_arena_panics)
+{
+	struct child c;
+	child_run(&c, insert_foreign);
+	assert_killed_by(&c, SIGABRT);
+	ck_assert_ptr_nonnull(strstr(c.text, "fits_slot"));
+}
+END_TEST
+
 START_TEST(test_rollback)
 {
-	static const uint64_t sizes[] = { 0, 1, 7, 60, 400, 5000 };
+	static const uint64_t sizes[] = { 0, 1, 7, 11, 60, 400, 5000 };
 	setup();
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		uint64_t n = sizes[i];
@@ -393,6 +410,7 @@ int main(void)
 		TEST(test_zero_tag),
 		TEST(test_replace),
 		TEST(test_removing_what_is_not_there_panics),
+		TEST(test_an_item_outside_the_arena_panics),
 		TEST(test_rollback),
 		TEST(test_shed),
 		TEST(test_scan_sees_each_once),

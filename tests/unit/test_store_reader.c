@@ -2,6 +2,7 @@
  * the same time: tests/process/reader_stress.c. */
 #include "bulkhead/store/reader.h"
 
+#include "../../src/store/container/dict-local.h"
 #include "test_keyspace.h"
 
 #ifdef __SANITIZE_ADDRESS__
@@ -181,25 +182,20 @@ START_TEST(test_endless_chain)
 	put(&store, 0, "key", "value", TTL_NONE);
 	struct key k = key_of("key");
 	struct keyspace *ks = keyspace_at(&store.sh, 0, k.partition);
-	uint64_t *bucket = ks->keys.table;
-	uint64_t good[8];
-	memcpy(good, bucket, sizeof(good));
-	bucket[0] = 1ull << 56;
-	bucket[7] = (uintptr_t)bucket;
+	struct entry *e = find(&store, 0, "key");
+	struct dict_bucket *bucket = ks->keys.table, good = *bucket;
+	*bucket = (struct dict_bucket){ .is_chained = 1 };
+	dict_set_item(bucket, DICT_CHAIN_SLOT, bucket);
 	assert_result(0, "key", READ_ASK);
 	/* The same tag in all slots, all of them another key's. */
-	memcpy(bucket, good, sizeof(good));
-	struct entry *e = find(&store, 0, "key");
-	memset(bucket, (int)(k.hash >> 56), 6);
-	((uint8_t *)bucket)[6] = 0;
-	((uint8_t *)bucket)[7] = 1;
-	for (unsigned i = 1; i < 7; i++)
-		bucket[i] = (uintptr_t)e;
-	bucket[7] = (uintptr_t)bucket;
+	for (unsigned i = 0; i < DICT_CHAIN_SLOT; i++) {
+		bucket->tag[i] = (uint8_t)dict_tag(k.hash);
+		dict_set_item(bucket, i, e);
+	}
 	e->key_len = 2;
 	assert_result(0, "key", READ_ASK);
 	e->key_len = 3;
-	memcpy(bucket, good, sizeof(good));
+	*bucket = good;
 	assert_found(0, "key", "value", 5);
 	teardown();
 }

@@ -63,7 +63,7 @@ bool arena_attach(struct shard *sh, void *memory, uint64_t bytes);
 bool arena_has_room(const struct shard *sh, uint64_t bytes);
 bool arena_has_room_for_blocks(const struct shard *sh, uint64_t bytes, uint64_t pieces);
 bool arena_has_room_for_block(const struct shard *sh, uint64_t bytes);
-/* 16-byte aligned block of at least `bytes` (1 … ARENA_BLOCK_MAX), contents undefined. In a
+/* 8-byte aligned block of at least `bytes` (1 … ARENA_BLOCK_MAX), contents undefined. In a
  * transaction. Panics when the address space is exhausted. */
 void *arena_alloc(struct shard *sh, size_t bytes);
 /* Frees at the end of the open transaction; the contents stay until then. NULL is allowed. */

@@ -1,9 +1,9 @@
 /* Hash table in the arena: linear hashing over 64-byte buckets, so it grows and shrinks one bucket
  * at a time (no rehash pause, no second table), and a reader needs no help from the writer.
  *
- *   bucket = 7 tag bytes + control byte, 7 item pointers (the last is the chain's if it overflows)
+ *   bucket = 11 tag bytes + control byte, 11 arena offsets (the last one links an overflow)
  *
- * The table stores pointers to items; what an item is and how its key compares is the dict_type's
+ * Items are blocks of the same arena; what an item is and how its key compares is the dict_type's
  * matter. Which buckets an item can lie in is a function of its hash alone, so scan cursors survive
  * growth, shrinking and restarts: a cursor is a position in bit-reversed hash order, and
  * dict_scan() has Redis' guarantee (an item present during the whole iteration is returned at least

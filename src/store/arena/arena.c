@@ -41,6 +41,7 @@ void arena_format(struct shard *sh, void *memory, uint64_t bytes)
 {
 	struct arena_heap *h = memory;
 	BH_ASSERT(is_size_legal(bytes) && !sh->tx.is_open);
+	BH_ASSERT((uintptr_t)memory % BH_ARENA_STRIDE == 0); /* dicts store offsets */
 	BH_ASSERT(atomic_load_explicit(&sh->page->undo_len, memory_order_relaxed) == 0);
 	place_tables(bytes, h);
 	ARENA_UNPOISON(h, (uint64_t)h->table_chunks << ARENA_CHUNK_SHIFT);
@@ -94,17 +95,17 @@ static uint64_t lesser(uint64_t a, uint64_t b)
 bool arena_has_room(const struct shard *sh, uint64_t bytes)
 {
 	/* The last chunk of every size class may be nearly empty. */
-	uint64_t begun = lesser(bytes / ARENA_GRAIN, ARENA_CLASSES) + 1;
+	uint64_t begun = lesser(bytes / ARENA_BLOCK_MIN, ARENA_CLASSES) + 1;
 	return chunks_room(heap_of(sh)) >= bytes / SMALL_CHUNK_YIELD + begun;
 }
 
 bool arena_has_room_for_blocks(const struct shard *sh, uint64_t bytes, uint64_t pieces)
 {
 	/* So that nothing below overflows; no segment is that large. */
-	if (bytes > ARENA_BYTES_MAX || pieces > ARENA_BYTES_MAX / ARENA_GRAIN)
+	if (bytes > ARENA_BYTES_MAX || pieces > ARENA_BYTES_MAX / ARENA_BLOCK_MIN)
 		return false;
-	/* arena_rounded() adds a seventh at most, or a grain to the smallest. */
-	uint64_t rounded = bytes + bytes / 7 + pieces * (ARENA_GRAIN + ARENA_REDZONE);
+	/* arena_rounded() adds a seventh at most, or ARENA_BLOCK_MIN to the smallest. */
+	uint64_t rounded = bytes + bytes / 7 + pieces * (ARENA_BLOCK_MIN + ARENA_REDZONE);
 	uint64_t large = lesser(pieces, bytes / (ARENA_SMALL_MAX - ARENA_REDZONE));
 	uint64_t begun = lesser(pieces, ARENA_CLASSES) + 1;
 	return chunks_room(heap_of(sh)) >= rounded / SMALL_CHUNK_YIELD + large + begun;

@@ -1,7 +1,9 @@
 /* The buckets of a dict, for the files of the dict itself and for the direct reader.
  *
- *   tags     byte 0 … 6: tag of slot 0 … 6, 0 = free; byte 7: 1 if slot 6 holds the next bucket
- *   slot[7]  items; what lies in a free slot means nothing
+ *   0   tag[11]     a byte of each item's hash; 0: the slot is free, and its contents mean nothing
+ *   11  is_chained  1 if the last slot holds the next bucket
+ *   12  low[11]     bits 3-34 of each item's offset in the arena
+ *   56  high        bits 35-38, four bits per slot
  *
  * A chain is kept dense: every bucket but its last is full, and the last has at least two items,
  * because a single one would fit in the slot that names its bucket.
@@ -10,24 +12,31 @@
 #ifndef BULKHEAD_STORE_CONTAINER_DICT_LOCAL_H
 #define BULKHEAD_STORE_CONTAINER_DICT_LOCAL_H
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 #include "bulkhead/store/dict.h"
 
 enum {
-	DICT_SLOTS = 7,
+	DICT_SLOTS = 11,
 	DICT_CHAIN_SLOT = DICT_SLOTS - 1,
+	DICT_ALL_SLOTS = (1 << DICT_SLOTS) - 1,
+	DICT_ALIGN_SHIFT = 3, /* items are aligned to 8 bytes */
 	DICT_SEGMENT_SHIFT = 6,
 	DICT_SEGMENT_BUCKETS = 1 << DICT_SEGMENT_SHIFT,
 	DICT_LEVEL_MAX = 31,
 };
-#define DICT_CHAINED (1ull << 56)
-#define DICT_TAGS 0x00ffffffffffffffull
-#define DICT_TAG_TOPS 0x0080808080808080ull
 
 struct dict_bucket {
-	uint64_t tags;
-	void *slot[DICT_SLOTS];
+	uint8_t tag[DICT_SLOTS];
+	uint8_t is_chained;
+	uint32_t low[DICT_SLOTS];
+	uint64_t high;
 };
 _Static_assert(sizeof(struct dict_bucket) == 64, "one cache line");
+_Static_assert(BH_ARENA_STRIDE == 1ull << (DICT_ALIGN_SHIFT + 32 + 4), "a slot spans an arena");
+_Static_assert(BH_ARENA_BASE % BH_ARENA_STRIDE == 0, "a bucket's address gives its arena");
 
 static inline uint64_t dict_tag(uint64_t hash)
 {
@@ -35,35 +44,61 @@ static inline uint64_t dict_tag(uint64_t hash)
 	return tag != 0 ? tag : 1;
 }
 
-/* 0x80 in byte i if the tag of slot i is `tag`. Exact: no carry crosses from byte to byte. */
-static inline uint64_t dict_match(uint64_t tags, uint64_t tag)
+/* Returns a mask of the slots whose tag is `tag`. */
+static inline uint64_t dict_match(const struct dict_bucket *b, uint64_t tag)
 {
-	const uint64_t low = ~DICT_TAG_TOPS & DICT_TAGS;
-	uint64_t x = (tags ^ (tag * 0x0001010101010101ull)) & DICT_TAGS;
-	return ~(((x & low) + low) | x) & DICT_TAG_TOPS;
+#ifdef __SSE2__
+	__m128i equal = _mm_cmpeq_epi8(_mm_loadu_si128((const void *)b), _mm_set1_epi8((char)tag));
+	return (unsigned)_mm_movemask_epi8(equal) & DICT_ALL_SLOTS;
+#else
+	const uint64_t ones = 0x0101010101010101ull, low = 0x7f * ones;
+	uint64_t words[2], mask = 0;
+	__builtin_memcpy(words, b, sizeof(words));
+	for (unsigned i = 0; i < 2; i++) {
+		uint64_t x = words[i] ^ tag * ones;
+		uint64_t zero = ~(((x & low) + low) | x | low);      /* 0x80 in each zero byte */
+		mask |= zero * 0x0002040810204081ull >> 56 << 8 * i; /* gathers those bits */
+	}
+	return mask & DICT_ALL_SLOTS;
+#endif
 }
 
-/* 0x80 in byte i if slot i holds an item. */
-static inline uint64_t dict_used(uint64_t tags)
+/* Returns a mask of the slots that hold an item. */
+static inline uint64_t dict_used(const struct dict_bucket *b)
 {
-	return ~dict_match(tags, 0) & DICT_TAG_TOPS;
+	return dict_match(b, 0) ^ DICT_ALL_SLOTS;
 }
 
 /* Slot of the lowest bit of such a mask. */
 static inline unsigned dict_slot(uint64_t mask)
 {
-	return (unsigned)__builtin_ctzll(mask) >> 3;
+	return (unsigned)__builtin_ctzll(mask);
 }
 
-static inline bool dict_is_chained(const struct dict_bucket *b)
+/* Returns a slot's pointer. `b` may be a private copy; `near` is any address in its arena. */
+static inline void *dict_item_near(const struct dict_bucket *b, unsigned slot, const void *near)
 {
-	return (b->tags & DICT_CHAINED) != 0;
+	uint64_t offset = ((b->high >> 4 * slot & 15) << 32 | b->low[slot]) << DICT_ALIGN_SHIFT;
+	return (void *)(((uintptr_t)near & ~(BH_ARENA_STRIDE - 1)) | offset);
+}
+
+static inline void *dict_item(const struct dict_bucket *b, unsigned slot)
+{
+	return dict_item_near(b, slot, b);
+}
+
+/* The caller has touched the bucket. */
+static inline void dict_set_item(struct dict_bucket *b, unsigned slot, const void *item)
+{
+	uint64_t ref = (uintptr_t)item >> DICT_ALIGN_SHIFT;
+	b->low[slot] = (uint32_t)ref;
+	b->high = (b->high & ~(15ull << 4 * slot)) | (ref >> 32 & 15) << 4 * slot;
 }
 
 /* The next bucket of the chain, or NULL. */
 static inline struct dict_bucket *dict_next(const struct dict_bucket *b)
 {
-	return dict_is_chained(b) ? b->slot[DICT_CHAIN_SLOT] : NULL;
+	return b->is_chained ? dict_item(b, DICT_CHAIN_SLOT) : NULL;
 }
 
 static inline uint64_t dict_index_of(uint32_t level, uint32_t split, uint64_t hash)
@@ -108,8 +143,8 @@ static inline __attribute__((always_inline)) void *dict_find_inline(const struct
 		return NULL;
 	uint64_t tag = dict_tag(hash);
 	for (const struct dict_bucket *b = dict_bucket_of(d, hash); b != NULL; b = dict_next(b)) {
-		for (uint64_t m = dict_match(b->tags, tag); m != 0; m &= m - 1) {
-			void *item = b->slot[dict_slot(m)];
+		for (uint64_t m = dict_match(b, tag); m != 0; m &= m - 1) {
+			void *item = dict_item(b, dict_slot(m));
 			if (type->equal(item, key, len))
 				return item;
 		}

@@ -17,7 +17,7 @@
  * A split has to hash its items again and so to look at each of them. They are prefetched together:
  * one wait for memory per split, not one per item.
  *
- * Panics: removing or replacing an item that is not there. */
+ * Panics: removing or replacing an item that is not there; an item outside the arena. */
 #include "container/dict-local.h"
 
 #include <string.h>
@@ -28,7 +28,7 @@
 
 /* Items per bucket, on average, over which the table grows and under which it shrinks. Splitting
  * later would save little, as chains take what buckets do not, and make lookups longer. */
-enum { GROW_ITEMS = 11, GROW_PER_BUCKETS = 2, SHRINK_ITEMS = 4 };
+enum { GROW_ITEMS = 9, SHRINK_ITEMS = 6 };
 enum { DIRECTORY_CAP_MIN = 4 };
 
 /* --- chains --------------------------------------------------------------------------------- */
@@ -45,102 +45,105 @@ static inline void touch_word(struct shard *sh, const struct dict *d, const uint
 		tx_touch(sh, word, sizeof(*word));
 }
 
-static void touch_tags(struct shard *sh, struct dict *d, struct dict_bucket *b)
-{
-	touch_word(sh, d, &b->tags);
-}
-
-static void store_slot(struct shard *sh, struct dict *d, struct dict_bucket *b, unsigned slot,
-		       void *item)
+static void touch_bucket(struct shard *sh, const struct dict *d, const struct dict_bucket *b)
 {
 	if (!is_new(sh, d))
-		tx_touch(sh, &b->slot[slot], sizeof(b->slot[slot]));
-	b->slot[slot] = item;
+		tx_touch(sh, b, sizeof(*b));
 }
 
-static uint64_t tag_in(const struct dict_bucket *b, unsigned slot)
-{
-	return b->tags >> (slot * 8) & 0xff;
-}
-
-static uint64_t tag_mask(unsigned slot)
-{
-	return 0xffull << (slot * 8);
-}
-
-static void touch_chained(struct shard *sh, struct dict *d)
+static void count_chained(struct shard *sh, struct dict *d, int by)
 {
 	touch_word(sh, d, &d->chained);
+	d->chained += (uint64_t)by;
+}
+
+static bool fits_slot(const struct shard *sh, const void *item)
+{
+	uintptr_t offset = (uintptr_t)item - (uintptr_t)sh->arena;
+	return offset < BH_ARENA_STRIDE && offset % (1 << DICT_ALIGN_SHIFT) == 0;
+}
+
+static void clear_tags(struct dict_bucket *b)
+{
+	memset(b, 0, offsetof(struct dict_bucket, low));
+}
+
+static void copy_slot(struct dict_bucket *to, unsigned to_slot, const struct dict_bucket *from,
+		      unsigned from_slot)
+{
+	to->tag[to_slot] = from->tag[from_slot];
+	dict_set_item(to, to_slot, dict_item(from, from_slot));
 }
 
 /* The full bucket `b` gets a successor, which takes the item out of the slot that names it. */
 static struct dict_bucket *chain_extend(struct shard *sh, struct dict *d, struct dict_bucket *b)
 {
 	struct dict_bucket *next = arena_alloc(sh, sizeof(*next));
-	next->tags = tag_in(b, DICT_CHAIN_SLOT);
-	next->slot[0] = b->slot[DICT_CHAIN_SLOT];
-	touch_tags(sh, d, b);
-	b->tags = (b->tags & ~tag_mask(DICT_CHAIN_SLOT)) | DICT_CHAINED;
-	store_slot(sh, d, b, DICT_CHAIN_SLOT, next);
-	touch_chained(sh, d);
-	d->chained++;
+	clear_tags(next);
+	copy_slot(next, 0, b, DICT_CHAIN_SLOT);
+	b->tag[DICT_CHAIN_SLOT] = 0;
+	b->is_chained = 1;
+	dict_set_item(b, DICT_CHAIN_SLOT, next);
+	count_chained(sh, d, 1);
 	return next;
 }
 
-static void chain_add(struct shard *sh, struct dict *d, struct dict_bucket *b, uint64_t tag,
-		      void *item)
+/* Returns the last bucket of a chain, touched. */
+static struct dict_bucket *chain_open(struct shard *sh, struct dict *d, struct dict_bucket *b)
 {
-	while (dict_is_chained(b))
-		b = b->slot[DICT_CHAIN_SLOT];
-	uint64_t free = dict_match(b->tags, 0);
+	while (b->is_chained)
+		b = dict_next(b);
+	touch_bucket(sh, d, b);
+	return b;
+}
+
+/* Adds an item to `last`, the touched end of a chain, and returns the new end. */
+static struct dict_bucket *chain_append(struct shard *sh, struct dict *d, struct dict_bucket *last,
+					uint64_t tag, const void *item)
+{
+	uint64_t free = dict_match(last, 0);
 	if (free == 0) {
-		b = chain_extend(sh, d, b);
-		free = dict_match(b->tags, 0);
+		last = chain_extend(sh, d, last);
+		free = dict_match(last, 0);
 	}
-	unsigned slot = dict_slot(free);
-	touch_tags(sh, d, b);
-	b->tags |= tag << (slot * 8);
-	store_slot(sh, d, b, slot, item);
+	last->tag[dict_slot(free)] = (uint8_t)tag;
+	dict_set_item(last, dict_slot(free), item);
+	return last;
 }
 
 /* `last`, the end of a chain with one item left, goes; `before`, which named it, takes the item. */
 static void chain_collapse(struct shard *sh, struct dict *d, struct dict_bucket *before,
 			   struct dict_bucket *last)
 {
-	unsigned slot = dict_slot(dict_used(last->tags));
-	touch_tags(sh, d, before);
-	before->tags = (before->tags & ~DICT_CHAINED) | tag_in(last, slot) << (DICT_CHAIN_SLOT * 8);
-	store_slot(sh, d, before, DICT_CHAIN_SLOT, last->slot[slot]);
+	touch_bucket(sh, d, before);
+	before->is_chained = 0;
+	copy_slot(before, DICT_CHAIN_SLOT, last, dict_slot(dict_used(last)));
 	arena_free(sh, last);
-	touch_chained(sh, d);
-	d->chained--;
+	count_chained(sh, d, -1);
 }
 
 /* Takes the item at (b, slot) out of the chain that begins at `main`; an item from the end of the
- * chain takes its place. Returns `b`, or if that bucket is gone now the one before it, whose last
- * slot then holds the only item that was left in `b`. */
-static struct dict_bucket *chain_remove(struct shard *sh, struct dict *d, struct dict_bucket *main,
-					struct dict_bucket *b, unsigned slot)
+ * chain takes its place. */
+static void chain_remove(struct shard *sh, struct dict *d, struct dict_bucket *main,
+			 struct dict_bucket *b, unsigned slot)
 {
 	struct dict_bucket *last = main, *before = NULL;
-	while (dict_is_chained(last)) {
+	while (last->is_chained) {
 		before = last;
-		last = last->slot[DICT_CHAIN_SLOT];
+		last = dict_next(last);
 	}
+	uint64_t used = dict_used(last);
 	unsigned vacated = slot;
 	if (b != last) {
-		vacated = dict_slot(dict_used(last->tags));
-		touch_tags(sh, d, b);
-		b->tags = (b->tags & ~tag_mask(slot)) | tag_in(last, vacated) << (slot * 8);
-		store_slot(sh, d, b, slot, last->slot[vacated]);
+		vacated = dict_slot(used);
+		touch_bucket(sh, d, b);
+		copy_slot(b, slot, last, vacated);
 	}
-	touch_tags(sh, d, last);
-	last->tags &= ~tag_mask(vacated);
-	uint64_t used = dict_used(last->tags);
-	if (before == NULL || (used & (used - 1)) != 0)
-		return b;
-	chain_collapse(sh, d, before, last);
-	return b == last ? before : b;
+	touch_word(sh, d, (const uint64_t *)(void *)last + vacated / sizeof(uint64_t));
+	last->tag[vacated] = 0;
+	used &= ~(1ull << vacated);
+	if (before != NULL && (used & (used - 1)) == 0)
+		chain_collapse(sh, d, before, last);
 }
 
 static bool chain_find_item(struct dict_bucket *main, uint64_t hash, const void *item,
@@ -148,9 +151,9 @@ static bool chain_find_item(struct dict_bucket *main, uint64_t hash, const void 
 {
 	uint64_t tag = dict_tag(hash);
 	for (struct dict_bucket *b = main; b != NULL; b = dict_next(b)) {
-		for (uint64_t m = dict_match(b->tags, tag); m != 0; m &= m - 1) {
+		for (uint64_t m = dict_match(b, tag); m != 0; m &= m - 1) {
 			unsigned slot = dict_slot(m);
-			if (b->slot[slot] == item) {
+			if (dict_item(b, slot) == item) {
 				*ret_bucket = b;
 				*ret_slot = slot;
 				return true;
@@ -163,35 +166,37 @@ static bool chain_find_item(struct dict_bucket *main, uint64_t hash, const void 
 static void chain_prefetch(const struct dict_bucket *b)
 {
 	for (; b != NULL; b = dict_next(b))
-		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1)
-			__builtin_prefetch(b->slot[dict_slot(m)]);
+		for (uint64_t m = dict_used(b); m != 0; m &= m - 1)
+			__builtin_prefetch(dict_item(b, dict_slot(m)));
 }
 
-/* Moves the items of chain `from` whose hash has `bit` to chain `to`. */
+/* Frees the buckets from `b` on, which are no main buckets. They stay readable until the commit. */
+static void chain_free(struct shard *sh, struct dict *d, struct dict_bucket *b)
+{
+	for (; b != NULL; b = dict_next(b)) {
+		arena_free(sh, b);
+		count_chained(sh, d, -1);
+	}
+}
+
+/* Moves the items of chain `from` whose hash has `bit` to the empty and touched bucket `to`. Both
+ * chains are built anew, which takes one undo image instead of several per item. */
 static void chain_split(struct shard *sh, struct dict *d, const struct dict_type *type,
 			struct dict_bucket *from, struct dict_bucket *to, uint64_t bit)
 {
+	const struct dict_bucket old = *from;
+	struct dict_bucket *ends[2] = { from, to }, *overflow = dict_next(from);
 	chain_prefetch(from);
-	struct dict_bucket *b = from;
-	unsigned slot = 0;
-	for (;;) {
-		if (slot == (dict_is_chained(b) ? DICT_CHAIN_SLOT : DICT_SLOTS)) {
-			b = dict_next(b);
-			if (b == NULL)
-				return;
-			slot = 0;
+	chain_free(sh, d, overflow);
+	touch_bucket(sh, d, from);
+	clear_tags(from);
+	for (const struct dict_bucket *b = &old; b != NULL;
+	     b = b == &old ? overflow : dict_next(b)) {
+		for (uint64_t m = dict_used(b); m != 0; m &= m - 1) {
+			void *item = dict_item_near(b, dict_slot(m), from);
+			struct dict_bucket **end = &ends[(type->hash(item) & bit) != 0];
+			*end = chain_append(sh, d, *end, b->tag[dict_slot(m)], item);
 		}
-		uint64_t tag = tag_in(b, slot);
-		void *item = b->slot[slot];
-		if (tag == 0 || (type->hash(item) & bit) == 0) {
-			slot++;
-			continue;
-		}
-		chain_add(sh, d, to, tag, item);
-		struct dict_bucket *next = chain_remove(sh, d, from, b, slot);
-		if (next != b)
-			slot = DICT_CHAIN_SLOT;
-		b = next;
 	}
 }
 
@@ -199,19 +204,12 @@ static void chain_split(struct shard *sh, struct dict *d, const struct dict_type
 static void chain_merge(struct shard *sh, struct dict *d, struct dict_bucket *from,
 			struct dict_bucket *to)
 {
-	for (struct dict_bucket *b = from; b != NULL;) {
-		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1) {
-			unsigned slot = dict_slot(m);
-			chain_add(sh, d, to, tag_in(b, slot), b->slot[slot]);
-		}
-		struct dict_bucket *next = dict_next(b);
-		if (b != from) {
-			arena_free(sh, b);
-			touch_chained(sh, d);
-			d->chained--;
-		}
-		b = next;
-	}
+	struct dict_bucket *end = chain_open(sh, d, to);
+	for (struct dict_bucket *b = from; b != NULL; b = dict_next(b))
+		for (uint64_t m = dict_used(b); m != 0; m &= m - 1)
+			end = chain_append(sh, d, end, b->tag[dict_slot(m)],
+					   dict_item(b, dict_slot(m)));
+	chain_free(sh, d, dict_next(from));
 }
 
 /* --- room for buckets ----------------------------------------------------------------------- */
@@ -288,8 +286,8 @@ static struct dict_bucket *add_bucket(struct shard *sh, struct dict *d, uint64_t
 		(void)segment_create(sh, d, segment, 1);
 	}
 	struct dict_bucket *b = dict_bucket_at(d, index);
-	touch_tags(sh, d, b);
-	b->tags = 0;
+	touch_bucket(sh, d, b);
+	clear_tags(b);
 	return b;
 }
 
@@ -400,12 +398,13 @@ bool dict_holds(const struct dict *d, uint64_t hash, const void *item)
 void dict_insert(struct shard *sh, struct dict *d, const struct dict_type *type, uint64_t hash,
 		 void *item)
 {
+	BH_ASSERT(fits_slot(sh, item));
 	if (d->table == NULL)
 		(void)add_bucket(sh, d, 0);
-	chain_add(sh, d, dict_bucket_of(d, hash), dict_tag(hash), item);
+	(void)chain_append(sh, d, chain_open(sh, d, dict_bucket_of(d, hash)), dict_tag(hash), item);
 	touch_word(sh, d, &d->count);
 	d->count++;
-	if (d->count * GROW_PER_BUCKETS > dict_buckets(d) * GROW_ITEMS)
+	if (d->count > dict_buckets(d) * GROW_ITEMS)
 		grow(sh, d, type);
 }
 
@@ -416,7 +415,9 @@ void dict_replace(struct shard *sh, struct dict *d, uint64_t hash, const void *o
 	unsigned slot;
 	if (d->count == 0 || !chain_find_item(dict_bucket_of(d, hash), hash, old_item, &b, &slot))
 		panic("dict: replacing %p, which is not in the table", old_item);
-	store_slot(sh, d, b, slot, new_item);
+	BH_ASSERT(fits_slot(sh, new_item));
+	touch_bucket(sh, d, b);
+	dict_set_item(b, slot, new_item);
 }
 
 void dict_remove(struct shard *sh, struct dict *d, uint64_t hash, const void *item)
@@ -426,7 +427,7 @@ void dict_remove(struct shard *sh, struct dict *d, uint64_t hash, const void *it
 	unsigned slot;
 	if (!chain_find_item(main, hash, item, &b, &slot))
 		panic("dict: removing %p, which is not in the table", item);
-	(void)chain_remove(sh, d, main, b, slot);
+	chain_remove(sh, d, main, b, slot);
 	touch_word(sh, d, &d->count);
 	d->count--;
 	uint64_t buckets = dict_buckets(d);
@@ -443,18 +444,11 @@ size_t dict_shed(struct shard *sh, struct dict *d, void (*visit)(void *item, voi
 	if (buckets == 0)
 		return 0;
 	struct dict_bucket *main = dict_bucket_at(d, buckets - 1);
-	for (struct dict_bucket *b = main; b != NULL;) {
-		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1, n++)
+	for (struct dict_bucket *b = main; b != NULL; b = dict_next(b))
+		for (uint64_t m = dict_used(b); m != 0; m &= m - 1, n++)
 			if (visit != NULL)
-				visit(b->slot[dict_slot(m)], arg);
-		struct dict_bucket *next = dict_next(b);
-		if (b != main) {
-			arena_free(sh, b);
-			touch_chained(sh, d);
-			d->chained--;
-		}
-		b = next;
-	}
+				visit(dict_item(b, dict_slot(m)), arg);
+	chain_free(sh, d, dict_next(main));
 	touch_word(sh, d, &d->count);
 	d->count -= n;
 	if (buckets > 1) {

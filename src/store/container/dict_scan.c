@@ -15,7 +15,7 @@
 
 /* Places for items that dict_random() regards in a bucket with its chain, and its tries to hit a
  * used one: with one item in the table the chance to miss that often is below 1 in a million. */
-enum { RANDOM_SLOTS = 16, RANDOM_TRIES = 256 };
+enum { RANDOM_SLOTS = 24, RANDOM_TRIES = 384 };
 /* Buckets that dict_sample() looks at per item asked for. */
 enum { SAMPLE_BUCKETS = 8 };
 
@@ -45,11 +45,11 @@ uint64_t dict_scan(const struct dict *d, uint64_t cursor, void (*visit)(void *it
 	uint64_t span = CURSOR_END >> (d->level + is_split);
 	const struct dict_bucket *main = dict_bucket_at(d, index);
 	for (const struct dict_bucket *b = main; b != NULL; b = dict_next(b))
-		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1)
-			__builtin_prefetch(b->slot[dict_slot(m)]);
+		for (uint64_t m = dict_used(b); m != 0; m &= m - 1)
+			__builtin_prefetch(dict_item(b, dict_slot(m)));
 	for (const struct dict_bucket *b = main; b != NULL; b = dict_next(b))
-		for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1)
-			visit(b->slot[dict_slot(m)], arg);
+		for (uint64_t m = dict_used(b); m != 0; m &= m - 1)
+			visit(dict_item(b, dict_slot(m)), arg);
 	cursor = (cursor & ~(span - 1)) + span;
 	return cursor == CURSOR_END ? 0 : cursor;
 }
@@ -58,7 +58,7 @@ static unsigned chain_length(const struct dict_bucket *b)
 {
 	unsigned n = 0;
 	for (; b != NULL; b = dict_next(b))
-		n += (unsigned)__builtin_popcountll(dict_used(b->tags));
+		n += (unsigned)__builtin_popcountll(dict_used(b));
 	return n;
 }
 
@@ -66,7 +66,7 @@ static unsigned chain_length(const struct dict_bucket *b)
 static void *chain_item(const struct dict_bucket *b, unsigned n)
 {
 	for (;; b = dict_next(b)) {
-		uint64_t m = dict_used(b->tags);
+		uint64_t m = dict_used(b);
 		unsigned here = (unsigned)__builtin_popcountll(m);
 		if (n >= here) {
 			n -= here;
@@ -74,7 +74,7 @@ static void *chain_item(const struct dict_bucket *b, unsigned n)
 		}
 		while (n-- > 0)
 			m &= m - 1;
-		return b->slot[dict_slot(m)];
+		return dict_item(b, dict_slot(m));
 	}
 }
 
@@ -97,7 +97,7 @@ static void *first_from(const struct dict *d, uint64_t index)
 	uint64_t buckets = dict_buckets(d);
 	for (uint64_t i = 0; i < buckets; i++) {
 		const struct dict_bucket *b = dict_bucket_at(d, (index + i) % buckets);
-		if (dict_used(b->tags) != 0)
+		if (dict_used(b) != 0)
 			return chain_item(b, 0);
 	}
 	BH_NEVER("a table with items has none");
@@ -133,8 +133,8 @@ size_t dict_sample(const struct dict *d, uint64_t rnd, void **out, size_t n)
 	for (uint64_t i = 0; i < looks && found < n; i++) {
 		const struct dict_bucket *b = dict_bucket_at(d, index);
 		for (; b != NULL && found < n; b = dict_next(b))
-			for (uint64_t m = dict_used(b->tags); m != 0 && found < n; m &= m - 1)
-				out[found++] = b->slot[dict_slot(m)];
+			for (uint64_t m = dict_used(b); m != 0 && found < n; m &= m - 1)
+				out[found++] = dict_item(b, dict_slot(m));
 		index = index + 1 == buckets ? 0 : index + 1;
 	}
 	if (found == 0 && n > 0)
@@ -196,15 +196,15 @@ static bool check_shape(struct verify *v)
 static bool check_items(struct verify *v, const struct dict_bucket *b, uint64_t index)
 {
 	const struct dict *d = v->d;
-	for (uint64_t m = dict_used(b->tags); m != 0; m &= m - 1, v->items++) {
+	for (uint64_t m = dict_used(b); m != 0; m &= m - 1, v->items++) {
 		unsigned slot = dict_slot(m);
-		void *item = b->slot[slot];
+		void *item = dict_item(b, slot);
 		if (v->check->item != NULL && !v->check->item(item, v->check->arg))
 			return fail(v, "dict: an item is damaged");
 		uint64_t hash = v->type->hash(item);
 		if (dict_index_of(d->level, d->split, hash) != index)
 			return fail(v, "dict: an item is in the wrong bucket");
-		if (dict_tag(hash) != (b->tags >> (slot * 8) & 0xff))
+		if (dict_tag(hash) != b->tag[slot])
 			return fail(v, "dict: a tag does not fit its item");
 	}
 	return true;
@@ -214,20 +214,20 @@ static bool check_chain(struct verify *v, uint64_t index)
 {
 	const struct dict_bucket *main = dict_bucket_at(v->d, index);
 	for (const struct dict_bucket *b = main;;) {
-		unsigned used = (unsigned)__builtin_popcountll(dict_used(b->tags));
-		if ((b->tags & ~DICT_TAGS & ~DICT_CHAINED) != 0)
+		unsigned used = (unsigned)__builtin_popcountll(dict_used(b));
+		if (b->is_chained > 1)
 			return fail(v, "dict: unknown bits in a bucket");
 		if (!check_items(v, b, index))
 			return false;
-		if (!dict_is_chained(b)) {
+		if (!b->is_chained) {
 			bool is_dense = b == main || used >= 2;
 			return is_dense ? true : fail(v, "dict: a needless overflow bucket");
 		}
-		if (used != DICT_CHAIN_SLOT || b->tags >> (DICT_CHAIN_SLOT * 8) != 1 << 8)
+		if (used != DICT_CHAIN_SLOT || b->tag[DICT_CHAIN_SLOT] != 0)
 			return fail(v, "dict: a chain with a gap");
 		if (++v->chained > v->d->chained)
 			return fail(v, "dict: more overflow buckets than counted");
-		b = b->slot[DICT_CHAIN_SLOT];
+		b = dict_next(b);
 		if (!check_block(v, b, sizeof(*b)))
 			return false;
 	}

@@ -16,7 +16,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/replicated.h"
 
-enum { GRAIN_SHIFT = 4 }; /* blocks begin at multiples of 16 bytes */
+enum { GRAIN_SHIFT = 4 }; /* no two blocks begin within the same 16 bytes */
 
 struct audit {
 	const struct shard *sh;

@@ -37,11 +37,11 @@ static unsigned follow(struct probe *probes, unsigned n, struct probe *found)
 		fetch(probes, n);
 		for (unsigned i = 0; i < n; i++) {
 			const struct dict_bucket *b = probes[i].at;
-			uint64_t match = dict_match(b->tags, dict_tag(probes[i].hash));
+			uint64_t match = dict_match(b, dict_tag(probes[i].hash));
 			if (match != 0) {
 				found[count] = probes[i];
-				found[count++].at = b->slot[dict_slot(match)];
-			} else if (dict_is_chained(b)) {
+				found[count++].at = dict_item(b, dict_slot(match));
+			} else if (b->is_chained) {
 				probes[left] = probes[i];
 				probes[left++].at = dict_next(b);
 			}

@@ -40,7 +40,7 @@ enum {
 	STEPS_MAX = 64,       /* buckets and entries looked at in one try */
 	WAIT_SPINS = 16,      /* for a transaction to end: they take about a microsecond */
 	VALUE_MAX = 16 << 10, /* longer values are the owner's work */
-	BLOCK_ALIGN = 16,
+	BLOCK_ALIGN = 8,
 };
 
 enum walk { WALK_FOUND, WALK_ABSENT, WALK_ASK, WALK_TORN };
@@ -186,19 +186,20 @@ static enum walk walk_chain(struct walker *w, const struct dict_bucket *b)
 	for (;;) {
 		if (!is_readable(w, b, sizeof(*b)))
 			return WALK_TORN;
-		uint64_t tags = LOAD(b->tags);
-		for (uint64_t m = dict_match(tags, tag); m != 0; m &= m - 1) {
+		struct dict_bucket own;
+		copy((uint8_t *)&own, (const uint8_t *)b, sizeof(own));
+		for (uint64_t m = dict_match(&own, tag); m != 0; m &= m - 1) {
 			if (++w->steps > STEPS_MAX)
 				return WALK_ASK;
-			enum walk result = try_entry(w, LOAD(b->slot[dict_slot(m)]));
+			enum walk result = try_entry(w, dict_item_near(&own, dict_slot(m), b));
 			if (result != WALK_ABSENT)
 				return result;
 		}
-		if ((tags & DICT_CHAINED) == 0)
+		if (!own.is_chained)
 			return WALK_ABSENT;
 		if (++w->steps > STEPS_MAX)
 			return WALK_ASK;
-		b = LOAD(b->slot[DICT_CHAIN_SLOT]);
+		b = dict_item_near(&own, DICT_CHAIN_SLOT, b);
 	}
 }
 

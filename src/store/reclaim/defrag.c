@@ -53,15 +53,14 @@ static void count_key(struct defrag *d, bool has_moved)
 		d->sh->page->stats.defrag_key_misses++;
 }
 
-static void move_entry(struct defrag *d, void *item, void *arg)
+static void *move_entry(struct defrag *d, void *old, void *arg)
 {
 	struct keyspace *ks = arg;
 	uint64_t before = d->moved_bytes;
-	const struct entry *old = defrag_move(d, item);
-	struct entry *e = *(void **)item;
-	if (old != NULL && (e->flags & ENTRY_TTL))
+	struct entry *e = defrag_block(d, old);
+	if (old != e && (e->flags & ENTRY_TTL))
 		dict_replace(d->sh, &ks->expires, entry_dict_type.hash(e), old, e);
-	if (old != NULL && (e->flags & ENTRY_FIELD_TTL))
+	if (old != e && (e->flags & ENTRY_FIELD_TTL))
 		dict_replace(d->sh, &ks->subexpires, entry_dict_type.hash(e), old, e);
 	if (e->flags & ENTRY_DOTS)
 		(void)defrag_move(d, e->rest + entry_dots_offset(e->flags));
@@ -73,6 +72,7 @@ static void move_entry(struct defrag *d, void *item, void *arg)
 	} else {
 		count_key(d, d->moved_bytes != before);
 	}
+	return e;
 }
 
 static void step_pending(struct defrag *d, struct keyspace *ks)
@@ -91,7 +91,7 @@ static void step_pending(struct defrag *d, struct keyspace *ks)
 
 static void step_table(struct defrag *d, struct keyspace *ks)
 {
-	defrag_visit_fn visit = d->table == KEYSPACE_KEYS ? move_entry : NULL;
+	defrag_item_fn visit = d->table == KEYSPACE_KEYS ? move_entry : NULL;
 	if (defrag_dict(d, keyspace_dict(ks, d->table), &d->bucket, visit, ks))
 		d->table++;
 }

@@ -12,22 +12,39 @@ void defrag_set(struct defrag *d, void *ref, const void *block)
 	memcpy(ref, &block, sizeof(block));
 }
 
-void *defrag_move(struct defrag *d, void *ref)
+void *defrag_block(struct defrag *d, void *old)
 {
 	struct shard *sh = d->sh;
-	void *old;
-	memcpy(&old, ref, sizeof(old));
 	size_t bytes = arena_usable(sh, old);
 	d->scanned_bytes += bytes;
 	if (!arena_should_move(sh, old, d->is_thorough)) {
 		sh->page->stats.defrag_misses++;
-		return NULL;
+		return old;
 	}
-	defrag_set(d, ref, memcpy(arena_alloc(sh, bytes), old, bytes));
+	void *block = memcpy(arena_alloc(sh, bytes), old, bytes);
 	arena_free(sh, old);
 	d->moved_bytes += bytes;
 	sh->page->stats.defrag_hits++;
+	return block;
+}
+
+void *defrag_move(struct defrag *d, void *ref)
+{
+	void *old;
+	memcpy(&old, ref, sizeof(old));
+	void *block = defrag_block(d, old);
+	if (block == old)
+		return NULL;
+	defrag_set(d, ref, block);
 	return old;
+}
+
+static void update_slot(struct defrag *d, struct dict_bucket *b, unsigned slot, const void *block)
+{
+	if (block == dict_item(b, slot))
+		return;
+	tx_touch(d->sh, b, sizeof(*b));
+	dict_set_item(b, slot, block);
 }
 
 static bool advance(uint64_t *position, uint64_t next, uint64_t end)
@@ -36,7 +53,7 @@ static bool advance(uint64_t *position, uint64_t next, uint64_t end)
 	return next >= end;
 }
 
-bool defrag_dict(struct defrag *d, struct dict *dict, uint64_t *position, defrag_visit_fn visit,
+bool defrag_dict(struct defrag *d, struct dict *dict, uint64_t *position, defrag_item_fn visit,
 		 void *arg)
 {
 	uint64_t index = *position, end = dict_buckets(dict);
@@ -47,13 +64,13 @@ bool defrag_dict(struct defrag *d, struct dict *dict, uint64_t *position, defrag
 	if (dict->directory_cap != 0 && index % DICT_SEGMENT_BUCKETS == 0)
 		(void)defrag_move(d, (void **)dict->table + index / DICT_SEGMENT_BUCKETS);
 	for (struct dict_bucket *b = dict_bucket_at(dict, index); b != NULL; b = dict_next(b)) {
-		uint64_t items = visit != NULL ? dict_used(b->tags) : 0;
+		uint64_t items = visit != NULL ? dict_used(b) : 0;
 		for (uint64_t m = items; m != 0; m &= m - 1)
-			__builtin_prefetch(b->slot[dict_slot(m)]);
+			__builtin_prefetch(dict_item(b, dict_slot(m)));
 		for (uint64_t m = items; m != 0; m &= m - 1)
-			visit(d, &b->slot[dict_slot(m)], arg);
-		if (dict_is_chained(b))
-			(void)defrag_move(d, &b->slot[DICT_CHAIN_SLOT]);
+			update_slot(d, b, dict_slot(m), visit(d, dict_item(b, dict_slot(m)), arg));
+		if (b->is_chained)
+			update_slot(d, b, DICT_CHAIN_SLOT, defrag_block(d, dict_next(b)));
 	}
 	return advance(position, index + 1, end);
 }

@@ -41,11 +41,18 @@ static bool step_list(struct defrag *d, struct list *list, struct defrag_cursor 
 	return list->defrag_next == NULL;
 }
 
-static void move_field(struct defrag *d, void *item, void *arg)
+static void *move_set_item(struct defrag *d, void *item, void *arg)
 {
-	struct hash_field *old = defrag_move(d, item);
-	if (old != NULL)
-		hash_table_reindex(d->sh, arg, old, *(void **)item);
+	(void)arg;
+	return defrag_block(d, item);
+}
+
+static void *move_field(struct defrag *d, void *old, void *arg)
+{
+	struct hash_field *field = defrag_block(d, old);
+	if (field != old)
+		hash_table_reindex(d->sh, arg, old, field);
+	return field;
 }
 
 static bool step_hash(struct defrag *d, struct hash_table *t, struct defrag_cursor *c)
@@ -149,8 +156,8 @@ bool defrag_value(struct defrag *d, const struct entry *e)
 	case TYPE_LIST << 4 | ENCODING_QUICKLIST:
 		return step_list(d, value, c);
 	case TYPE_SET << 4 | ENCODING_HASHTABLE:
-		return defrag_dict(d, &((struct set_table *)value)->dict, &c->position, move_item,
-				   NULL);
+		return defrag_dict(d, &((struct set_table *)value)->dict, &c->position,
+				   move_set_item, NULL);
 	case TYPE_HASH << 4 | ENCODING_HASHTABLE:
 		return step_hash(d, value, c);
 	case TYPE_ZSET << 4 | ENCODING_SKIPLIST:

@@ -17,7 +17,7 @@
 enum {
 	SAMPLES_MAX = 64,     /* of the setting maxmemory-samples */
 	SAMPLE_ROUNDS = 16,   /* samples without a usable candidate before giving up */
-	SAMPLE_SKIP_MAX = 16, /* about the longest bucket chain */
+	SAMPLE_SKIP_MAX = 24, /* about the longest bucket chain */
 	RANK_TOLERANCE = 4,   /* idle times or TTLs within 1/n of each other count as equal */
 };
 

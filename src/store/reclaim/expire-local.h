@@ -5,7 +5,7 @@
 #include "bulkhead/store/shard.h"
 #include "keyspace/keyspace-local.h"
 
-enum { EXPIRE_LOOK_MAX = 16 };
+enum { EXPIRE_LOOK_MAX = 24 };
 
 struct expire_look;
 
