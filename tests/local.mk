@@ -349,6 +349,7 @@ EXTRA_DIST += \
 	tests/integration/test_cve.py \
 	tests/integration/test_debug_populate.py \
 	tests/integration/test_differential.py \
+	tests/integration/test_direct_reads.py \
 	tests/integration/test_lazyfree.py \
 	tests/integration/test_protocol.py \
 	tests/integration/test_redis_py.py \
@@ -373,6 +374,7 @@ EXTRA_DIST += \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
 	tests/model/pipeline.pml \
+	tests/model/snapshot.pml \
 	tests/model/run-spin \
 	tests/process/cluster.py \
 	tests/process/conftest.py \
@@ -483,6 +485,8 @@ EXTRA_DIST += \
 	tests/unit/script_different.inc \
 	tests/unit/test_base.h \
 	tests/unit/test_ipc_link.h \
+	tests/unit/read_collection.h \
+	tests/unit/read_string.h \
 	tests/unit/test_keyspace.h \
 	tests/unit/test_log.h \
 	tests/unit/test_script.h \

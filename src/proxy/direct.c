@@ -1,9 +1,9 @@
 /* Commands that a proxy does without the shard's worker.
  *
- * GET is answered from the shard's arena (PROTOCOLS 3, store/reader.h). Legal only if this
- * connection has nothing in flight that any shard might still execute, and if every multi published
- * before the request arrived is done there. Anything unusual is the owner's business. The owner
- * is told of these reads in batches, so that LRU and LFU know the keys are in use.
+ * Simple reads are answered from the shards' arenas (PROTOCOLS 3, store/reader.h), provided that
+ * the connection has no request in flight and the shards have executed every published cross-shard
+ * transaction. Anything unusual is left to the worker. Reads are reported to it in batches, so that
+ * LRU and LFU know that the keys are in use.
  *
  * PUBLISH is done here if nobody else's clients are subscribed to anything of that shard: then this
  * proxy knows all who get the message, and gives messages their order. What any shard has sent here
@@ -14,6 +14,8 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "direct.h"
+#include "direct/answer.h"
+#include "direct/lookahead.h"
 #include "proxy.h"
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
@@ -26,8 +28,19 @@ enum { MESSAGE_MAX = 16 << 10 }; /* longer ones are counted against the node's m
 enum { IDLE_TOLD_S = 60 };       /* a key that was not used for so long, as its owner believes */
 /* A batch is sent at this size, so that it fits any ring. */
 enum { SAMPLE_BYTES = 4096 };
+enum { READ_ARGS_MAX = 128, READ_TRIES = 3 };
 
-void direct_flush_samples(struct shard_link *l)
+/* A direct read in progress. The arrays have an element for each key, except `seq`. */
+struct read {
+	unsigned count;
+	uint64_t shards;
+	uint64_t seq[BH_SHARDS_MAX];
+	struct read_lookup lookups[READ_ARGS_MAX];
+	struct read_entry entries[READ_ARGS_MAX];
+	const struct read_entry *found[READ_ARGS_MAX]; /* NULL: absent */
+};
+
+static void flush_samples(struct shard_link *l)
 {
 	struct request_source keys[SAMPLE_KEYS];
 	const char *at = l->sample.data;
@@ -61,8 +74,16 @@ void direct_flush_samples(struct shard_link *l)
 	buf_clear(&l->sample);
 }
 
+void direct_flush_samples(void)
+{
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		flush_samples(&proxy.shards[s]);
+		proxy.shards[s].sample_skip = 0;
+	}
+}
+
 /* Eviction needs every read that can change a key's access word. Under other policies, only OBJECT
- * IDLETIME shows it, and a sample will do. */
+ * IDLETIME shows it, and a sample will do once there are many reads. */
 static bool should_report(struct shard_link *l, uint32_t idle_s)
 {
 	switch (proxy.settings.maxmemory_policy) {
@@ -74,7 +95,8 @@ static bool should_report(struct shard_link *l, uint32_t idle_s)
 		return idle_s > 0;
 	default:
 		return idle_s >= IDLE_TOLD_S ||
-		       (idle_s > 0 && ++l->sample_skip % SAMPLE_EVERY == 0);
+		       (idle_s > 0 &&
+			(++l->sample_skip <= SAMPLE_KEYS || l->sample_skip % SAMPLE_EVERY == 0));
 	}
 }
 
@@ -83,12 +105,12 @@ static void sample(struct shard_link *l, unsigned db, const struct arg *key, uin
 	if (!should_report(l, idle_s))
 		return;
 	if (l->sample_count && l->sample_db != db)
-		direct_flush_samples(l);
+		flush_samples(l);
 	l->sample_db = db;
 	buf_append(&l->sample, &key->len, sizeof(key->len));
 	buf_append(&l->sample, key->ptr, key->len);
 	if (++l->sample_count == SAMPLE_KEYS || l->sample.len >= SAMPLE_BYTES)
-		direct_flush_samples(l);
+		flush_samples(l);
 }
 
 static bool evicts_by_access(void)
@@ -118,41 +140,116 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
 	}
 }
 
-static bool get(struct client *c, const struct arg *arg)
+/* ---- reads ---- */
+
+/* The horizons are read after all sequence locks. A transaction that one shard has executed was
+ * published before that, so it is within the horizons of the others (tests/model/snapshot.pml). */
+static bool begin_snapshot(struct read *r)
+{
+	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
+		unsigned s = (unsigned)__builtin_ctzll(left);
+		if (!arena_read_begin(&proxy.shards[s].view, &r->seq[s]))
+			return false;
+	}
+	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
+		unsigned s = (unsigned)__builtin_ctzll(left);
+		if (!arena_read_includes(&proxy.shards[s].view, shards_horizon(s)))
+			return false;
+	}
+	return true;
+}
+
+static bool is_snapshot_valid(const struct read *r)
+{
+	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
+		unsigned s = (unsigned)__builtin_ctzll(left);
+		if (!arena_read_is_valid(&proxy.shards[s].view, r->seq[s]))
+			return false;
+	}
+	return true;
+}
+
+static bool find_entries(struct read *r, unsigned db)
+{
+	bool is_miss_an_event = (proxy.settings.notify_keyspace_events & NOTIFY_MISS) != 0;
+	for (unsigned i = 0; i < r->count; i++) {
+		const struct read_lookup *l = &r->lookups[i];
+		enum read_result result =
+			arena_read_entry(l->view, db, &l->key, proxy.now_ms, &r->entries[i]);
+		if (result == READ_ASK || (result == READ_ABSENT && is_miss_an_event))
+			return false;
+		r->found[i] = result == READ_FOUND ? &r->entries[i] : NULL;
+	}
+	return true;
+}
+
+/* Leaves a reply from a consistent snapshot in a->out, or returns false. */
+static bool build_reply(struct read *r, unsigned db, const struct answer_kind *kind,
+			const struct answer *a)
+{
+	for (unsigned try = 0; try < READ_TRIES && begin_snapshot(r); try++) {
+		buf_clear(a->out);
+		bool is_built = find_entries(r, db) && kind->write(a);
+		if (is_snapshot_valid(r))
+			return is_built;
+	}
+	return false;
+}
+
+static void count_read(const struct client *c, const struct read *r, bool is_access)
+{
+	struct proxy_stats *st = proxy_stats();
+	st->direct_reads++;
+	for (uint64_t left = r->shards; left != 0; left &= left - 1)
+		proxy.page->direct_reads[__builtin_ctzll(left)]++;
+	for (unsigned i = 0; i < r->count; i++) {
+		const struct read_lookup *l = &r->lookups[i];
+		st->keyspace_hits += r->found[i] != NULL;
+		st->keyspace_misses += r->found[i] == NULL;
+		if (r->found[i] && is_access && !(c->flags & CLIENT_NO_TOUCH))
+			sample(&proxy.shards[l->shard], c->db,
+			       &(struct arg){ l->key.ptr, l->key.len }, r->found[i]->idle_s);
+	}
+}
+
+static bool may_read(const struct client *c, uint32_t argc, const struct arg *argv)
 {
 	/* With appendfsync always an answer waits for the disk, and the shard knows how long. */
-	if ((c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) ||
-	    (proxy.settings.appendonly && proxy.settings.appendfsync == FSYNC_ALWAYS))
+	if (c->busy_shards != 0 || (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) ||
+	    (proxy.settings.appendonly && proxy.settings.appendfsync == FSYNC_ALWAYS) ||
+	    argc - 1 > READ_ARGS_MAX)
 		return false;
-	struct key k;
-	key_init(&k, arg->ptr, arg->len);
-	unsigned s = partition_shard(k.partition, proxy.shard_count);
-	struct shard_link *l = &proxy.shards[s];
-	if (l->state != SHARD_UP || c->busy_shards != 0)
+	/* A read of a longer key could not be reported to the worker. */
+	for (uint32_t i = 1; i < argc; i++) {
+		if (argv[i].len >= REQUEST_INLINE_MAX)
+			return false;
+	}
+	return true;
+}
+
+static bool read_directly(struct client *c, const struct command *cmd, uint32_t argc,
+			  const struct arg *argv)
+{
+	static struct read r;
+	const struct answer_kind *kind = answer_kind_of(cmd);
+	if (!may_read(c, argc, argv))
 		return false;
-	struct proxy_stats *st = proxy_stats();
-	buf_clear(&proxy.scratch);
-	uint32_t idle_s;
-	enum read_result r = arena_read_string(&l->view, c->db, &k, shards_horizon(s), proxy.now_ms,
-					       &proxy.scratch, &idle_s);
-	bool is_event = (proxy.settings.notify_keyspace_events & NOTIFY_MISS) != 0;
-	if (r == READ_ASK || (r != READ_FOUND && is_event)) {
-		st->direct_read_misses++;
+	r.count = cmd->last_key == 1 ? 1 : argc - 1;
+	r.shards = 0;
+	lookahead_keys(c, &argv[1], r.count, r.lookups);
+	for (unsigned i = 0; i < r.count; i++) {
+		if (!r.lookups[i].view)
+			return false;
+		r.shards |= 1ull << r.lookups[i].shard;
+	}
+	const struct answer a = { argc, argv, c->resp, r.found, &proxy.scratch };
+	if (!build_reply(&r, c->db, kind, &a)) {
+		proxy_stats()->direct_read_misses++;
 		return false;
 	}
-	st->direct_reads++;
-	proxy.page->direct_reads[s]++;
-	struct buf *out = client_reply(c);
-	if (r == READ_FOUND) {
-		st->keyspace_hits++;
-		resp_write_bulk(out, proxy.scratch.data, proxy.scratch.len);
-	} else {
-		st->keyspace_misses++;
-		resp_write_nil(out, c->resp);
-	}
+	buf_append(client_reply(c), a.out->data, a.out->len);
 	client_reply_end(c);
-	if (r == READ_FOUND && !(c->flags & CLIENT_NO_TOUCH))
-		sample(l, c->db, arg, idle_s);
+	count_read(c, &r, kind->is_access);
 	return true;
 }
 
@@ -196,17 +293,14 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 	return true;
 }
 
-bool direct_run(struct client *c, const struct command *cmd, const struct arg *argv)
+bool direct_run(struct client *c, const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
 	switch (cmd->id) {
-	case COMMAND_get:
-		/* A read of a longer key could not be reported to the worker. */
-		return argv[1].len < REQUEST_INLINE_MAX && get(c, &argv[1]);
 	case COMMAND_publish:
 		return publish(c, CHANNEL_EXACT, argv);
 	case COMMAND_spublish:
 		return publish(c, CHANNEL_SHARD, argv);
 	default:
-		return false;
+		return read_directly(c, cmd, argc, argv);
 	}
 }

@@ -6,11 +6,12 @@
 
 /* Runs a command with CMD_DIRECT without the shard's worker. False: it is the worker's this time.
  */
-bool direct_run(struct client *c, const struct command *cmd, const struct arg *argv);
+bool direct_run(struct client *c, const struct command *cmd, uint32_t argc, const struct arg *argv);
 /* A coordinator reads other shards' keys without their workers too. Reports the command's keys that
  * are not its coordinator's as used, if eviction depends on that. */
 void direct_sample_foreign(const struct client *c, const struct command *cmd, uint32_t argc,
 			   const struct arg *argv);
-void direct_flush_samples(struct shard_link *l);
+/* Sends the reads that have not been reported to the workers yet. */
+void direct_flush_samples(void);
 
 #endif

@@ -15,6 +15,7 @@
 #include "commands/commands.h"
 #include "commands/table.h"
 #include "direct.h"
+#include "direct/lookahead.h"
 #include "dispatch.h"
 #include "multi/transaction.h"
 #include "proxy.h"
@@ -215,6 +216,7 @@ static uint64_t lap_ns;
 void dispatch_begin(void)
 {
 	lap_ns = 0;
+	lookahead_reset();
 	scripts_look();
 }
 
@@ -280,11 +282,13 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		return transaction_watch(c, argc, argv);
 	if (cmd->where == RUN_PROXY)
 		return run_handler(c, cmd, argc, argv);
-	if ((cmd->flags & CMD_DIRECT) && direct_run(c, cmd, argv)) {
+	if ((cmd->flags & CMD_DIRECT) && direct_run(c, cmd, argc, argv)) {
 		ran_here(c, cmd, argc, argv);
 		return DISPATCH_DONE;
 	}
 	lap_ns = 0;
+	if (cmd->parent == COMMAND_object)
+		direct_flush_samples(); /* IDLETIME and FREQ show earlier reads */
 	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1])) {
 		c->waits_for = WAIT_FOR_REPLIES;
 		return DISPATCH_PARK;

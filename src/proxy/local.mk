@@ -58,6 +58,10 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/control/relay.h \
 	src/proxy/direct.c \
 	src/proxy/direct.h \
+	src/proxy/direct/answer.c \
+	src/proxy/direct/answer.h \
+	src/proxy/direct/lookahead.c \
+	src/proxy/direct/lookahead.h \
 	src/proxy/dispatch.c \
 	src/proxy/dispatch.h \
 	src/proxy/feature_hooks.c \

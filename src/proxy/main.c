@@ -131,8 +131,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	pause_cron();
 	client_output_cron();
 	shards_cron();
-	for (unsigned s = 0; s < proxy.shard_count; s++)
-		direct_flush_samples(&proxy.shards[s]);
+	direct_flush_samples();
 	stats_cron();
 	relay_cron();
 	monitor_recount();

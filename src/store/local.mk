@@ -78,7 +78,9 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/mutate_db.c \
 	src/store/keyspace/mutate_ttl.c \
 	src/store/keyspace/prefetch.c \
+	src/store/keyspace/reader-local.h \
 	src/store/keyspace/reader.c \
+	src/store/keyspace/reader_elements.c \
 	src/store/keyspace/value-local.h \
 	src/store/keyspace/value.c \
 	src/store/list/list-local.h \

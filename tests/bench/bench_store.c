@@ -12,9 +12,9 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/mutate.h"
-#include "bulkhead/store/reader.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
+#include "../unit/read_string.h"
 
 #define ARENA_BYTES (16ull << 30)
 enum { KEY_LEN = 16, VALUE_LEN = 16, HOT_KEYS = 1000 };
@@ -105,7 +105,7 @@ static void op_direct_get(uint64_t n, uint64_t unused)
 	(void)unused;
 	make_key(&k, name, n);
 	buf_clear(&out);
-	BH_ASSERT(arena_read_string(&view, 0, &k, 0, sh.now_ms, &out, NULL) == READ_FOUND);
+	BH_ASSERT(read_string(&view, 0, &k, 0, sh.now_ms, &out) == READ_FOUND);
 }
 
 static void op_key(uint64_t n, uint64_t unused)

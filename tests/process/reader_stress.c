@@ -7,7 +7,7 @@
  * value is not exactly what some version of this key was, if a version was rolled back, if it is
  * older than what had been committed before the read began or than what the reader saw before, or
  * if a key that is always there is absent. Around the keys that are watched the tables grow and
- * shrink by thousands of others. */
+ * shrink by thousands of others. Hashes, sets and sorted sets are checked in the same way. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,9 +23,10 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/mutate.h"
-#include "bulkhead/store/reader.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
+#include "../unit/read_collection.h"
+#include "../unit/read_string.h"
 
 /* Readers must not inherit what the parent marked as free memory: what they read may be just
  * that. */
@@ -41,7 +42,8 @@
 
 enum {
 	READERS = 3,
-	KEYS = 100, /* watched; the even ones are always there */
+	KEYS = 100,      /* watched; the even ones are always there */
+	COLLECTIONS = 4, /* numbered from KEYS; always there */
 	FILLERS = 4000,
 	FILLER_BURST = 40,
 	KILL_EVERY_MS_MAX = 120,
@@ -60,7 +62,7 @@ struct state {
 	_Atomic uint64_t next_version; /* even versions are committed, odd ones rolled back */
 	_Atomic uint64_t transactions;
 	struct tally {
-		uint64_t found, absent, ask;
+		uint64_t found, absent, ask, collections;
 	} tally[READERS];
 };
 
@@ -126,6 +128,14 @@ static void map_shard(bool writable)
 	sh.now_ms = NOW_MS;
 }
 
+static void write_numbered_collection(uint64_t n, uint64_t v)
+{
+	char name[32];
+	struct key k;
+	key_name(&k, name, KEYS + n);
+	(void)write_collection(&sh, &k, v);
+}
+
 static void format(void)
 {
 	map_shard(true);
@@ -141,6 +151,8 @@ static void format(void)
 		mut_string_set(&sh, 0, &k, NULL, value, make_value(value, n, 2), TTL_NONE);
 		atomic_store(&state->committed[n], 2);
 	}
+	for (uint64_t n = 0; n < COLLECTIONS; n++)
+		write_numbered_collection(n, 2);
 	tx_commit(&sh);
 	tx_readers_resume(&sh);
 	atomic_store(&state->next_version, 4);
@@ -194,6 +206,8 @@ static void write_transaction(struct rng *rng, bool grow)
 		atomic_store(&state->committed[n], 0);
 	tx_begin(&sh);
 	write_key(rng, n, rollback ? v + 1 : v, is_removal);
+	if (rng_below(rng, 4) == 0)
+		write_numbered_collection(rng_below(rng, COLLECTIONS), rollback ? v + 1 : v);
 	if (rng_below(rng, 4) == 0)
 		write_fillers(rng, grow);
 	tx_touch(&sh, &sh.page->done, sizeof(sh.page->done));
@@ -252,12 +266,30 @@ static void check_found(const struct buf *out, uint32_t n, uint64_t at_least, ui
 	*last = v;
 }
 
+/* Reads even while a transaction is open, which must be harmless. True if the read was valid. */
+static bool read_collection(const struct arena_view *view, struct rng *rng)
+{
+	char name[32];
+	struct read_lookup lookup = { .view = view };
+	uint64_t seq, v = 0;
+	key_name(&lookup.key, name, KEYS + rng_below(rng, COLLECTIONS));
+	arena_read_prefetch(&lookup, 1, 0);
+	bool has_begun = arena_read_begin(view, &seq);
+	enum collection_check check = check_collection(view, &lookup.key, rng_u64(rng), &v);
+	if (!has_begun || !arena_read_is_valid(view, seq))
+		return false;
+	if (check != COLLECTION_RIGHT || v % 2 != 0)
+		panic("%s: wrong read of version %llu", name, (unsigned long long)v);
+	return true;
+}
+
 static uint64_t end_ns, hard_end_ns;
 
 static bool is_reader_done(const struct tally *tally)
 {
 	uint64_t now = clock_mono_ns();
-	return now >= (tally->found >= FOUND_MIN ? end_ns : hard_end_ns);
+	return now >= (tally->found >= FOUND_MIN && tally->collections >= FOUND_MIN ? end_ns
+										    : hard_end_ns);
 }
 
 static _Noreturn void run_reader(unsigned index)
@@ -278,8 +310,9 @@ static _Noreturn void run_reader(unsigned index)
 		key_name(&k, name, n);
 		uint64_t tau = atomic_load(&state->done);
 		uint64_t at_least = atomic_load(&state->committed[n]);
+		tally.collections += read_collection(&view, &rng);
 		buf_clear(&out);
-		switch (arena_read_string(&view, 0, &k, tau, NOW_MS, &out, NULL)) {
+		switch (read_string(&view, 0, &k, tau, NOW_MS, &out)) {
 		case READ_FOUND:
 			check_found(&out, n, at_least, &last[n]);
 			tally.found++;
@@ -387,7 +420,7 @@ int main(int argc, char **argv)
 		if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
 			printf("reader %u ended with status %#x\n", i, (unsigned)status);
 			failed = true;
-		} else if (t->found < FOUND_MIN) {
+		} else if (t->found < FOUND_MIN || t->collections < FOUND_MIN) {
 			printf("reader %u found less than %d: nothing is proved\n", i, FOUND_MIN);
 			failed = true;
 		}

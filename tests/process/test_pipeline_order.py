@@ -114,10 +114,10 @@ def test_pipelined_reads_keep_their_order(cluster, keys):
     flag, data = keys[:2]
     for i in map(str, range(8)):
         with stopped(cluster, "worker", 0):
-            pipeline(reader, ("HGET", flag, "version"), ("GET", data))
+            pipeline(reader, ("GETRANGE", flag, "0", "-1"), ("GET", data))
             allow_early_reply(reader)
             call(writer, "SET", data, i)
-            writer.send("HSET", flag, "version", i)
+            writer.send("SET", flag, i)
             allow_early_reply(writer)
         writer.read()
         assert int(reader.read() or -1) <= int(reader.read() or -1)

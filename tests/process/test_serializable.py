@@ -179,7 +179,9 @@ class Workload:
     def read_several(self, client, rng, _, ops):
         keys = list({self._key(rng, "s") for _ in range(4)})
         ops += [("read", key, ()) for key in keys]
-        for at, answer in enumerate(client.mget(keys)):
+        # A name of 2 KiB is never read directly, so with it the command is a cross-shard transaction.
+        extra = rng.choice([[], ["x" * 2048]])
+        for at, answer in enumerate(client.mget(keys + extra)[:len(keys)]):
             self._answer(ops, at, answer)
         return True
 

@@ -147,6 +147,8 @@ def test_open_publication_holds_up_only_what_comes_after_it(make_cluster):
     connections = cluster.connect_to_proxies(2)
     publisher, other = connections[0][0], connections[1][0]
     late = connections[1][1]
+    late.sendall(harness.resp("CLIENT", "TRACKING", "ON"))  # so that its reads go to the workers
+    assert harness.receive_line(late) == b"+OK\r\n"
     keys = [cluster.keys_on(shard, 1)[0] for shard in range(4)]
     pid = cluster.pid("proxy", 0)
     mset = harness.resp("MSET", keys[0], "a", keys[1], "a")
@@ -158,6 +160,8 @@ def test_open_publication_holds_up_only_what_comes_after_it(make_cluster):
             for key in keys:
                 other.sendall(harness.resp("SET", key, "b") + harness.resp("GET", key))
                 assert harness.receive(other, lambda d: d.count(b"\r\n") >= 3) == b"+OK\r\n$1\r\nb\r\n"
+        other.sendall(harness.resp("MGET", keys[0], keys[1]))  # a direct read comes before the open publication
+        assert harness.receive(other, lambda d: d.count(b"\r\n") >= 5) == b"*2\r\n$1\r\nb\r\n$1\r\nb\r\n"
         late.sendall(harness.resp("MGET", keys[0], keys[1]))
         assert harness.receive(late, lambda d: bool(d), 0.5) == b""
     finally:

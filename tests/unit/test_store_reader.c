@@ -1,9 +1,10 @@
 /* Direct reads, with the writer at rest or frozen in the middle of something. Readers and writer at
  * the same time: tests/process/reader_stress.c. */
-#include "bulkhead/store/reader.h"
 
 #include "../../src/store/container/dict-local.h"
 #include "test_keyspace.h"
+#include "read_collection.h"
+#include "read_string.h"
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/asan_interface.h>
@@ -34,7 +35,7 @@ static enum read_result read_key(unsigned db, const char *name, uint64_t now_ms)
 	struct key k = key_of(name);
 	buf_clear(&out);
 	buf_append_str(&out, "before:");
-	return arena_read_string(&view, db, &k, 0, now_ms, &out, NULL);
+	return read_string(&view, db, &k, 0, now_ms, &out);
 }
 
 static void assert_found(unsigned db, const char *name, const void *value, size_t len)
@@ -122,8 +123,8 @@ START_TEST(test_horizon)
 	setup();
 	put(&store, 0, "key", "value", TTL_NONE);
 	atomic_store(&store.sh.page->done, 100);
-	ck_assert_int_eq(arena_read_string(&view, 0, &k, 100, TEST_NOW_MS, &out, NULL), READ_FOUND);
-	ck_assert_int_eq(arena_read_string(&view, 0, &k, 101, TEST_NOW_MS, &out, NULL), READ_ASK);
+	ck_assert_int_eq(read_string(&view, 0, &k, 100, TEST_NOW_MS, &out), READ_FOUND);
+	ck_assert_int_eq(read_string(&view, 0, &k, 101, TEST_NOW_MS, &out), READ_ASK);
 	ck_assert(!arena_read_is_empty(&view, 0, 100));
 	ck_assert(arena_read_is_empty(&view, 1, 100));
 	ck_assert(!arena_read_is_empty(&view, 1, 101));
@@ -238,12 +239,53 @@ START_TEST(test_garbage)
 				     (uintptr_t)store.sh.arena + rng_below(&rng, store.bytes) };
 		*target = kinds[rng_below(&rng, 3)];
 		for (unsigned j = 0; j < 4; j++) {
+			arena_read_prefetch(&(struct read_lookup){ key_of(name), 0, &view }, 1, 0);
 			(void)read_key(0, name, TEST_NOW_MS);
 			snprintf(name, sizeof(name), "{tag}%u", (unsigned)rng_below(&rng, 3000));
 		}
 		*target = good;
 	}
 	tx_check_reset(&store.sh);
+	teardown();
+}
+END_TEST
+
+/* Every type, size and kind of name. Then the same with each word of the value's first block, and
+ * of the entry, overwritten: the read must end without a fault. */
+START_TEST(test_collections)
+{
+	struct rng rng;
+	struct key k = key_of("collection");
+	unsigned encodings[TYPE__COUNT] = { 0 };
+	rng_seed(&rng, getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1);
+	setup();
+	for (uint64_t version = 0; version < 3 * 5 * 7; version++) {
+		uint64_t seen = 0;
+		tx_begin(&store.sh);
+		struct entry *e = write_collection(&store.sh, &k, version);
+		tx_commit(&store.sh);
+		encodings[entry_type(e)] |= 1u << entry_encoding(e);
+		for (unsigned i = 0; i < collection_count(version); i++)
+			ck_assert_int_eq(check_collection(&view, &k, i, &seen), COLLECTION_RIGHT);
+		ck_assert_uint_eq(seen, version);
+		TEST_UNPOISON(store.sh.arena, atomic_load(&store.sh.arena->brk));
+		for (unsigned i = 0; i < 600; i++) {
+			uint64_t *target = i % 4 ? (uint64_t *)entry_value(e) + rng_below(&rng, 12)
+						 : (uint64_t *)e + rng_below(&rng, 4);
+			uint64_t good = *target;
+			uint64_t kinds[] = { rng_u64(&rng), good ^ 1ull << rng_below(&rng, 64),
+					     (uintptr_t)e + 16 * rng_below(&rng, 1 << 14) };
+			*target = kinds[rng_below(&rng, 3)];
+			arena_read_prefetch(&(struct read_lookup){ .key = k, .view = &view }, 1, 0);
+			(void)check_collection(&view, &k, i, &seen);
+			*target = good;
+		}
+		tx_check_reset(&store.sh);
+	}
+	const unsigned pack = 1u << ENCODING_LISTPACK, table = 1u << ENCODING_HASHTABLE;
+	ck_assert_uint_eq(encodings[TYPE_HASH], pack | table);
+	ck_assert_uint_eq(encodings[TYPE_SET], pack | table | 1u << ENCODING_INTSET);
+	ck_assert_uint_eq(encodings[TYPE_ZSET], pack | 1u << ENCODING_SKIPLIST);
 	teardown();
 }
 END_TEST
@@ -255,7 +297,7 @@ int main(void)
 		TEST(test_horizon),   TEST(test_expired_is_the_owners_business),
 		TEST(test_busy),      TEST(test_not_a_string),
 		TEST(test_long_keys), TEST(test_endless_chain),
-		TEST(test_garbage),
+		TEST(test_garbage),   TEST(test_collections),
 	};
 
 	return RUN_TESTS("store/reader", tests);

@@ -1,11 +1,17 @@
-/* Direct reads: a proxy answers a GET from the shard's arena without asking the worker (PROTOCOLS
- * 3). Nothing found in the arena is trusted: every pointer is checked against brk, every walk is
- * bounded, and the result counts only if seq did not move.
+/* Direct reads: a proxy answers a read-only command from the shards' arenas without asking their
+ * workers (PROTOCOLS 3). Nothing found in an arena is trusted: every pointer is checked and every
+ * walk is bounded. No function blocks.
+ *
+ *   1. arena_read_begin() on every shard of the command
+ *   2. arena_read_includes() on each, with a horizon that was read after all of step 1
+ *   3. lookups, whose results may be arbitrary
+ *   4. arena_read_is_valid() on each; only then do the results count
  */
 #ifndef BULKHEAD_STORE_READER_H
 #define BULKHEAD_STORE_READER_H
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
@@ -16,25 +22,91 @@ struct arena_view {
 	uint64_t bytes; /* mapped */
 };
 
-enum read_result {
-	READ_FOUND,  /* value appended to `out` */
-	READ_ABSENT, /* no such key at that moment */
-	READ_ASK, /* ask the owner: busy, expired, not a string, too long, horizon not reached, … */
+enum {
+	READ_VALUE_MAX = 16 << 10, /* longer values and packs are the worker's job */
+	READ_PACK_MAX = 8 << 10,
+	READ_PACK_PADDING = 16,
+	READ_PREFETCH_MAX = 16, /* lookups whose cache misses overlap */
 };
 
-/* `tau`: largest multi key that the answer must include (bakery_horizon read after the request
- * came). Appends the raw value bytes to `out` (at most 16 KiB). *ret_idle_s, unless NULL: seconds
- * since the key was used as far as its owner knows, if the policy is not one of LFU. Never blocks;
- * at most three tries. Proxy. */
-enum read_result arena_read_string(const struct arena_view *view, unsigned db, const struct key *k,
-				   uint64_t tau, uint64_t now_ms, struct buf *out,
-				   uint32_t *ret_idle_s);
+enum read_result {
+	READ_FOUND,
+	READ_ABSENT,
+	READ_ASK, /* ask the worker: expired, too long, torn, … */
+};
+
+/* A private copy of a key's header. The pointers lead into the arena. */
+struct read_entry {
+	const struct arena_view *view;
+	enum value_type type;
+	enum value_encoding encoding;
+	uint64_t expire_ms; /* 0: never */
+	uint32_t idle_s;    /* as far as the worker knows; meaningless under LFU */
+	uint32_t embedded_len;
+	const uint8_t *embedded; /* NULL if the value has a block */
+	const void *block;       /* not checked yet */
+};
+
+/* A checked range in the arena, in a read_collection, or in `digits`; so it is never copied. */
+struct read_text {
+	const uint8_t *bytes;
+	uint64_t len;
+	char digits[NUM_I64_MAX];
+};
+
+struct read_collection {
+	const struct read_entry *entry;
+	uint32_t pack_bytes;
+	uint8_t pack[READ_PACK_MAX + READ_PACK_PADDING];
+};
+
+struct read_lookup {
+	struct key key;
+	unsigned shard;
+	const struct arena_view *view; /* NULL: the shard is unavailable */
+};
+
+/* Waits briefly for a running transaction. Returns false if it does not end. */
+bool arena_read_begin(const struct arena_view *view, uint64_t *ret_seq);
+/* Has the shard executed all cross-shard transactions up to this sequence number? */
+bool arena_read_includes(const struct arena_view *view, uint64_t horizon);
+/* Is the shard unchanged since arena_read_begin()? */
+bool arena_read_is_valid(const struct arena_view *view, uint64_t seq);
+
+/* Brings what the lookups will need into the cache. Needs no arena_read_begin(). */
+void arena_read_prefetch(const struct read_lookup *lookups, unsigned count, unsigned db);
+/* An expired key and a hash with expiring fields give READ_ASK. */
+enum read_result arena_read_entry(const struct arena_view *view, unsigned db, const struct key *k,
+				  uint64_t now_ms, struct read_entry *ret);
+
+/* In the functions below, false means READ_ASK. */
+
+/* Locates a string's value. False for other types. */
+bool arena_read_text(const struct read_entry *e, struct read_text *ret);
+/* False, with nothing appended, above READ_VALUE_MAX. */
+bool arena_read_append(const struct read_text *text, struct buf *out);
+/* Counts the elements of a list, hash, set or sorted set. */
+bool arena_read_count(const struct read_entry *e, uint64_t *ret);
+/* Prepares lookups in a hash, set or sorted set. `e` must outlive `ret`. */
+bool arena_read_open(const struct read_entry *e, struct read_collection *ret);
+/* Lookups in a hash, a set and a sorted set respectively; the caller has checked the type. */
+enum read_result arena_read_field(const struct read_collection *c, const uint8_t *name,
+				  uint32_t len, struct read_text *ret);
+enum read_result arena_read_member(const struct read_collection *c, const uint8_t *name,
+				   uint32_t len);
+enum read_result arena_read_score(const struct read_collection *c, const uint8_t *name,
+				  uint32_t len, double *ret);
+/* Iterates over a pack, from *cursor = 0 until READ_ABSENT. Other encodings give READ_ASK. */
+enum read_result arena_read_next(const struct read_collection *c, uint32_t *cursor,
+				 struct read_text *ret);
+
+/* These two are complete reads, with their own validation. */
+
 /* Which links have clients that are subscribed to anything of this kind, as channels.h numbers
  * them. False: ask the owner. Never blocks. Proxy. */
 bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 			  uint64_t *ret_links);
-/* Has the database no keys? False also if only the owner can tell. `tau` as above. Never blocks.
- * Proxy. */
+/* Has the database no keys? False also if only the owner can tell. `tau` is the horizon. */
 bool arena_read_is_empty(const struct arena_view *view, unsigned db, uint64_t tau);
 
 #endif

@@ -26,58 +26,36 @@
  *   - a walk has at most STEPS_MAX steps, whatever the pointers say.
  * Bytes of keys and values are copied by relaxed loads too: in C11 a plain load that races is
  * undefined even if its result is thrown away. */
-#include "bulkhead/store/reader.h"
-
-#include <string.h>
+#include "keyspace/reader-local.h"
 
 #include "container/dict-local.h"
 #include "keyspace/entry-local.h"
 
-#include "bulkhead/base/num.h"
-
 enum {
 	TRIES = 3,
-	STEPS_MAX = 64,       /* buckets and entries looked at in one try */
-	WAIT_SPINS = 16,      /* for a transaction to end: they take about a microsecond */
-	VALUE_MAX = 16 << 10, /* longer values are the owner's work */
-	BLOCK_ALIGN = 8,
+	STEPS_MAX = 64,  /* buckets and items looked at in one lookup */
+	WAIT_SPINS = 16, /* for a transaction to end: they take about a microsecond */
+	LINE_BYTES = 64,
 };
 
-enum walk { WALK_FOUND, WALK_ABSENT, WALK_ASK, WALK_TORN };
-
-struct walker {
-	const struct arena_view *view;
+/* A key that is searched for, and where the answer goes. */
+struct search {
 	const struct key *key;
 	uint64_t now_ms;
-	struct buf *out;
-	unsigned steps;
-	uint64_t len; /* of the value, copied behind out's bytes */
-	uint32_t idle_s;
+	struct read_entry *entry;
 };
 
-#define LOAD(field) __atomic_load_n(&(field), __ATOMIC_RELAXED)
-
-/* May these bytes be loaded? The block begins at `block`. */
-static bool is_readable(const struct walker *w, const void *block, uint64_t len)
-{
-	return (uintptr_t)block % BLOCK_ALIGN == 0 &&
-	       arena_may_read(w->view->arena, w->view->bytes, block, len);
-}
-
-static uint64_t load_word(const void *at)
-{
-	return __atomic_load_n((const uint64_t *)at, __ATOMIC_RELAXED);
-}
-
 /* Copies bytes of the arena, by words where they are aligned. */
-static void copy(uint8_t *to, const uint8_t *from, uint64_t len)
+void reader_copy(void *own, const void *in_arena, uint64_t len)
 {
+	uint8_t *to = own;
+	const uint8_t *from = in_arena;
 	while (len > 0 && (uintptr_t)from % sizeof(uint64_t) != 0) {
 		*to++ = __atomic_load_n(from++, __ATOMIC_RELAXED);
 		len--;
 	}
 	for (; len >= sizeof(uint64_t); len -= sizeof(uint64_t)) {
-		uint64_t word = load_word(from);
+		uint64_t word = reader_word(from);
 		memcpy(to, &word, sizeof(word));
 		to += sizeof(word);
 		from += sizeof(word);
@@ -86,7 +64,7 @@ static void copy(uint8_t *to, const uint8_t *from, uint64_t len)
 		*to++ = __atomic_load_n(from++, __ATOMIC_RELAXED);
 }
 
-static bool equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len)
+bool reader_equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len)
 {
 	while (len > 0 && (uintptr_t)in_arena % sizeof(uint64_t) != 0) {
 		if (__atomic_load_n(in_arena++, __ATOMIC_RELAXED) != *own++)
@@ -94,7 +72,7 @@ static bool equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len)
 		len--;
 	}
 	for (; len >= sizeof(uint64_t); len -= sizeof(uint64_t)) {
-		uint64_t word = load_word(in_arena), own_word;
+		uint64_t word = reader_word(in_arena), own_word;
 		memcpy(&own_word, own, sizeof(own_word));
 		if (word != own_word)
 			return false;
@@ -110,154 +88,258 @@ static bool equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len)
 /* A private copy of the entry's header, but for the stamp. */
 static void load_header(const struct entry *e, struct entry *ret)
 {
-	uint64_t word = load_word((const uint8_t *)e + sizeof(e->stamp));
+	uint64_t word = reader_word((const uint8_t *)e + sizeof(e->stamp));
 	memcpy((uint8_t *)ret + sizeof(e->stamp), &word, sizeof(word));
 	ret->stamp = 0;
 }
 _Static_assert(offsetof(struct entry, rest) == 2 * sizeof(uint64_t), "stamp and one word");
 
-static enum walk copy_bytes(struct walker *w, const uint8_t *bytes, uint64_t len)
+bool arena_read_text(const struct read_entry *e, struct read_text *ret)
 {
-	buf_reserve(w->out, len);
-	copy((uint8_t *)w->out->data + w->out->len, bytes, len);
-	w->len = len;
-	return WALK_FOUND;
-}
-
-static enum walk copy_int(struct walker *w, const uint8_t *bytes)
-{
-	int64_t number;
-	copy((uint8_t *)&number, bytes, sizeof(number));
-	buf_reserve(w->out, NUM_I64_MAX);
-	w->len = num_format_i64(w->out->data + w->out->len, number);
-	return WALK_FOUND;
-}
-
-static enum walk copy_block(struct walker *w, const struct string_block *block)
-{
-	if (!is_readable(w, block, sizeof(*block)))
-		return WALK_TORN;
-	uint64_t len = LOAD(block->len);
-	if (len > VALUE_MAX)
-		return WALK_ASK;
-	if (!is_readable(w, block, sizeof(*block) + len))
-		return WALK_TORN;
-	return copy_bytes(w, block->bytes, len);
-}
-
-/* The value of an entry whose key is the right one; `head` is a copy of its header, and everything
- * up to the end of an embedded value may be read. */
-static enum walk copy_value(struct walker *w, const struct entry *e, const struct entry *head,
-			    const uint8_t *embedded)
-{
-	if ((head->flags & ENTRY_TTL) && load_word(e->rest) <= w->now_ms)
-		return WALK_ASK;
-	if (entry_type(head) != TYPE_STRING)
-		return WALK_ASK;
-	if (head->flags & ENTRY_POINTER)
-		return copy_block(w, (const void *)(uintptr_t)load_word(
-					     e->rest + entry_pointer_offset(head->flags)));
-	if (entry_encoding(head) != ENCODING_INT)
-		return copy_bytes(w, embedded, head->value_len);
-	return head->value_len == ENTRY_INT_BYTES ? copy_int(w, embedded) : WALK_TORN;
-}
-
-/* WALK_ABSENT: this entry is of another key. */
-static enum walk try_entry(struct walker *w, const struct entry *e)
-{
-	if (!is_readable(w, e, sizeof(*e)))
-		return WALK_TORN;
-	struct entry head;
-	load_header(e, &head);
-	if ((head.flags & ENTRY_BIG_KEY) || head.key_len != w->key->len)
-		return WALK_ABSENT;
-	if (!is_readable(w, e, entry_bytes_for(head.flags, head.key_len, head.value_len)))
-		return WALK_TORN;
-	const uint8_t *key = e->rest + entry_key_offset(head.flags);
-	if (!equal(key, w->key->ptr, head.key_len))
-		return WALK_ABSENT;
-	w->idle_s = entry_idle_seconds(&head, w->now_ms);
-	return copy_value(w, e, &head, key + head.key_len);
-}
-
-static enum walk walk_chain(struct walker *w, const struct dict_bucket *b)
-{
-	uint64_t tag = dict_tag(w->key->hash);
-	for (;;) {
-		if (!is_readable(w, b, sizeof(*b)))
-			return WALK_TORN;
-		struct dict_bucket own;
-		copy((uint8_t *)&own, (const uint8_t *)b, sizeof(own));
-		for (uint64_t m = dict_match(&own, tag); m != 0; m &= m - 1) {
-			if (++w->steps > STEPS_MAX)
-				return WALK_ASK;
-			enum walk result = try_entry(w, dict_item_near(&own, dict_slot(m), b));
-			if (result != WALK_ABSENT)
-				return result;
-		}
-		if (!own.is_chained)
-			return WALK_ABSENT;
-		if (++w->steps > STEPS_MAX)
-			return WALK_ASK;
-		b = dict_item_near(&own, DICT_CHAIN_SLOT, b);
+	const struct string_block *block = e->block;
+	if (e->type != TYPE_STRING)
+		return false;
+	if (!e->embedded) {
+		if (!reader_may_load(e->view, block, sizeof(*block)))
+			return false;
+		ret->bytes = block->bytes;
+		ret->len = LOAD(block->len);
+		return ret->len <= UINT32_MAX &&
+		       reader_may_load(e->view, block, sizeof(*block) + ret->len);
 	}
+	ret->bytes = e->embedded;
+	ret->len = e->embedded_len;
+	if (e->encoding != ENCODING_INT)
+		return true;
+	if (e->embedded_len != ENTRY_INT_BYTES)
+		return false;
+	int64_t number;
+	reader_copy(&number, e->embedded, sizeof(number));
+	ret->bytes = (const uint8_t *)ret->digits;
+	ret->len = num_format_i64(ret->digits, number);
+	return true;
 }
 
-static enum walk walk_dict(struct walker *w, const struct dict *d)
+bool arena_read_append(const struct read_text *text, struct buf *out)
+{
+	if (text->len > READ_VALUE_MAX)
+		return false;
+	buf_reserve(out, text->len);
+	reader_copy(out->data + out->len, text->bytes, text->len);
+	out->len += text->len;
+	return true;
+}
+
+/* Copies the header to *head, and checks everything up to the end of an embedded value. */
+static bool load_entry(const struct arena_view *view, const struct entry *e, struct entry *head)
+{
+	if (!reader_may_load(view, e, sizeof(*e)))
+		return false;
+	load_header(e, head);
+	uint32_t key_len = head->flags & ENTRY_BIG_KEY ? 0 : head->key_len;
+	return reader_may_load(view, e, entry_bytes_for(head->flags, key_len, head->value_len));
+}
+
+static const void *load_block(const struct entry *e, const struct entry *head)
+{
+	if (!(head->flags & ENTRY_POINTER))
+		return NULL;
+	return (const void *)(uintptr_t)reader_word(e->rest + entry_pointer_offset(head->flags));
+}
+
+static enum read_result match_entry(const void *item, void *arg)
+{
+	const struct entry *e = item;
+	const struct search *s = arg;
+	struct read_entry *found = s->entry;
+	struct entry head;
+	if (!load_entry(found->view, e, &head))
+		return READ_ASK;
+	const uint8_t *key = e->rest + entry_key_offset(head.flags);
+	if ((head.flags & ENTRY_BIG_KEY) || head.key_len != s->key->len ||
+	    !reader_equal(key, s->key->ptr, head.key_len))
+		return READ_ABSENT;
+	found->expire_ms = head.flags & ENTRY_TTL ? reader_word(e->rest) : 0;
+	if (((head.flags & ENTRY_TTL) && found->expire_ms <= s->now_ms) ||
+	    (head.flags & ENTRY_FIELD_TTL) || entry_type(&head) >= TYPE__COUNT)
+		return READ_ASK;
+	found->type = entry_type(&head);
+	found->encoding = entry_encoding(&head);
+	found->idle_s = entry_idle_seconds(&head, s->now_ms);
+	found->embedded_len = head.value_len;
+	found->embedded = head.flags & ENTRY_POINTER ? NULL : key + head.key_len;
+	found->block = load_block(e, &head);
+	return READ_FOUND;
+}
+
+/* Returns the first bucket for the hash, not checked yet. NULL if the table is torn or absent. */
+static const struct dict_bucket *find_bucket(const struct arena_view *view, const struct dict *d,
+					     uint64_t hash)
 {
 	uint32_t level = LOAD(d->level), split = LOAD(d->split);
 	uint32_t directory_cap = LOAD(d->directory_cap);
 	const void *table = LOAD(d->table);
-	if (table == NULL)
-		return WALK_ABSENT;
-	if (level > DICT_LEVEL_MAX)
-		return WALK_TORN;
-	uint64_t index = dict_index_of(level, split, w->key->hash);
+	if (table == NULL || level > DICT_LEVEL_MAX)
+		return NULL;
+	uint64_t index = dict_index_of(level, split, hash);
 	if (directory_cap != 0) {
 		/* Checked from its beginning, where arena_may_read() finds how long a large block
 		 * is. */
 		uint64_t segment = index >> DICT_SEGMENT_SHIFT;
-		if (!is_readable(w, table, (segment + 1) * sizeof(void *)))
-			return WALK_TORN;
-		table = (const void *)(uintptr_t)load_word((const uint64_t *)table + segment);
+		if (!reader_may_load(view, table, (segment + 1) * sizeof(void *)))
+			return NULL;
+		table = (const void *)(uintptr_t)reader_word((const uint64_t *)table + segment);
 		index &= DICT_SEGMENT_BUCKETS - 1;
 	}
 	if (table == NULL || index >= DICT_SEGMENT_BUCKETS)
-		return WALK_TORN;
-	return walk_chain(w, (const struct dict_bucket *)table + index);
+		return NULL;
+	return (const struct dict_bucket *)table + index;
+}
+
+static bool load_bucket(const struct arena_view *view, const struct dict_bucket *b,
+			struct dict_bucket *ret)
+{
+	if (!reader_may_load(view, b, sizeof(*b)))
+		return false;
+	reader_copy(ret, b, sizeof(*ret));
+	return true;
+}
+
+enum read_result reader_find(const struct arena_view *view, const struct dict *d, uint64_t hash,
+			     reader_match_fn match, void *arg)
+{
+	if (LOAD(d->table) == NULL)
+		return READ_ABSENT;
+	const struct dict_bucket *b = find_bucket(view, d, hash);
+	struct dict_bucket own;
+	for (unsigned steps = 0; steps < STEPS_MAX && load_bucket(view, b, &own); steps++) {
+		for (uint64_t m = dict_match(&own, dict_tag(hash)); m != 0; m &= m - 1, steps++) {
+			enum read_result result = match(dict_item_near(&own, dict_slot(m), b), arg);
+			if (result != READ_ABSENT)
+				return result;
+		}
+		if (!own.is_chained)
+			return READ_ABSENT;
+		b = dict_item_near(&own, DICT_CHAIN_SLOT, b);
+	}
+	return READ_ASK;
 }
 
 /* NULL: there is none, or it may not be read. */
-static const struct keyspace_root *find_root(const struct walker *w)
+static const struct keyspace_root *find_root(const struct arena_view *view)
 {
-	const struct arena *arena = w->view->arena;
-	if (LOAD(arena->magic) != ARENA_MAGIC)
+	if (LOAD(view->arena->magic) != ARENA_MAGIC)
 		return NULL;
-	const struct keyspace_root *root = LOAD(arena->root);
-	return is_readable(w, root, sizeof(*root)) ? root : NULL;
+	const struct keyspace_root *root = LOAD(view->arena->root);
+	return reader_may_load(view, root, sizeof(*root)) ? root : NULL;
 }
 
-static enum walk walk_keyspace(struct walker *w, unsigned db)
+static enum read_result find_keys(const struct arena_view *view, unsigned db, unsigned partition,
+				  const struct dict **ret)
 {
-	const struct keyspace_root *root = find_root(w);
-	if (root == NULL)
-		return WALK_TORN;
+	const struct keyspace_root *root = find_root(view);
+	if (root == NULL || db >= BH_DBS)
+		return READ_ASK;
 	unsigned row = LOAD(root->db_of[db]);
 	if (row >= BH_DBS)
-		return WALK_TORN;
-	const struct keyspace *ks = LOAD(root->space[row][w->key->partition]);
+		return READ_ASK;
+	const struct keyspace *ks = LOAD(root->space[row][partition]);
 	if (ks == NULL)
-		return WALK_ABSENT;
-	if (!is_readable(w, ks, sizeof(*ks)))
-		return WALK_TORN;
-	return walk_dict(w, &ks->keys);
+		return READ_ABSENT;
+	if (!reader_may_load(view, ks, sizeof(*ks)))
+		return READ_ASK;
+	*ret = &ks->keys;
+	return READ_FOUND;
 }
 
-/* (1): waits a little for the running transaction. False: it is taking long. */
-static bool begin_read(const struct shardpage *page, uint64_t *ret_seq)
+enum read_result arena_read_entry(const struct arena_view *view, unsigned db, const struct key *k,
+				  uint64_t now_ms, struct read_entry *ret)
+{
+	const struct dict *keys = NULL;
+	if (k->len >= ENTRY_KEY_LEN_BIG)
+		return READ_ASK;
+	enum read_result result = find_keys(view, db, k->partition, &keys);
+	if (result != READ_FOUND)
+		return result;
+	ret->view = view;
+	return reader_find(view, keys, k->hash, match_entry, &(struct search){ k, now_ms, ret });
+}
+
+/* --- prefetching ---------------------------------------------------------------------------- */
+
+/* Loads the blocks that may be loaded, and sets the others to NULL. As in prefetch.c, the loads
+ * have a loop of their own so that they overlap. */
+static void fetch(const struct read_lookup *lookups, const void **blocks, unsigned count,
+		  size_t bytes)
+{
+	for (unsigned i = 0; i < count; i++) {
+		if (blocks[i] && !reader_may_load(lookups[i].view, blocks[i], bytes))
+			blocks[i] = NULL;
+	}
+	for (unsigned i = 0; i < count; i++) {
+		if (blocks[i])
+			(void)__atomic_load_n((const volatile uint8_t *)blocks[i],
+					      __ATOMIC_RELAXED);
+	}
+}
+
+static void prefetch_following_lines(const void *block, unsigned lines)
+{
+	for (size_t i = 1; block && i <= lines; i++)
+		__builtin_prefetch((const char *)block + i * LINE_BYTES);
+}
+
+/* The item that most likely has the hash, in this bucket or the next. */
+static const void *guess_item(const struct read_lookup *lookup, const struct dict_bucket *b)
+{
+	struct dict_bucket own;
+	for (unsigned i = 0; i < 2 && b && load_bucket(lookup->view, b, &own); i++) {
+		uint64_t match = dict_match(&own, dict_tag(lookup->key.hash));
+		if (match != 0)
+			return dict_item_near(&own, dict_slot(match), b);
+		b = own.is_chained ? dict_item_near(&own, DICT_CHAIN_SLOT, b) : NULL;
+	}
+	return NULL;
+}
+
+static void prefetch_group(const struct read_lookup *lookups, unsigned count, unsigned db)
+{
+	const void *at[READ_PREFETCH_MAX] = { 0 };
+	for (unsigned i = 0; i < count; i++) {
+		const struct read_lookup *l = &lookups[i];
+		const struct dict *keys = NULL;
+		if (l->view && find_keys(l->view, db, l->key.partition, &keys) == READ_FOUND)
+			at[i] = find_bucket(l->view, keys, l->key.hash);
+	}
+	fetch(lookups, at, count, sizeof(struct dict_bucket));
+	for (unsigned i = 0; i < count; i++)
+		at[i] = guess_item(&lookups[i], at[i]);
+	fetch(lookups, at, count, sizeof(struct entry));
+	for (unsigned i = 0; i < count; i++)
+		prefetch_following_lines(at[i], 2);
+	for (unsigned i = 0; i < count; i++) {
+		struct entry head;
+		bool is_loaded = at[i] && load_entry(lookups[i].view, at[i], &head);
+		at[i] = is_loaded ? load_block(at[i], &head) : NULL;
+	}
+	fetch(lookups, at, count, 1);
+	for (unsigned i = 0; i < count; i++)
+		prefetch_following_lines(at[i], 4);
+}
+
+void arena_read_prefetch(const struct read_lookup *lookups, unsigned count, unsigned db)
+{
+	for (unsigned i = 0; i < count; i += READ_PREFETCH_MAX)
+		prefetch_group(lookups + i,
+			       count - i < READ_PREFETCH_MAX ? count - i : READ_PREFETCH_MAX, db);
+}
+
+/* --- the sequence lock ---------------------------------------------------------------------- */
+
+bool arena_read_begin(const struct arena_view *view, uint64_t *ret_seq)
 {
 	for (unsigned i = 0; i < WAIT_SPINS; i++) {
-		*ret_seq = atomic_load_explicit(&page->seq, memory_order_acquire);
+		*ret_seq = atomic_load_explicit(&view->page->seq, memory_order_acquire); /* (1) */
 		if ((*ret_seq & 1) == 0)
 			return true;
 #if defined(__x86_64__) || defined(__i386__)
@@ -267,50 +349,28 @@ static bool begin_read(const struct shardpage *page, uint64_t *ret_seq)
 	return false;
 }
 
-enum read_result arena_read_string(const struct arena_view *view, unsigned db, const struct key *k,
-				   uint64_t tau, uint64_t now_ms, struct buf *out,
-				   uint32_t *ret_idle_s)
+bool arena_read_includes(const struct arena_view *view, uint64_t horizon)
 {
-	if (db >= BH_DBS || k->len >= ENTRY_KEY_LEN_BIG)
-		return READ_ASK;
-	for (unsigned try = 0; try < TRIES; try++) {
-		struct walker w = { .view = view, .key = k, .now_ms = now_ms, .out = out };
-		uint64_t seq;
-		if (!begin_read(view->page, &seq))
-			return READ_ASK;
-		if (atomic_load_explicit(&view->page->done, memory_order_relaxed) < tau)
-			return READ_ASK;
-		enum walk result = walk_keyspace(&w, db);
-		atomic_thread_fence(memory_order_acquire);                               /* (3) */
-		if (atomic_load_explicit(&view->page->seq, memory_order_relaxed) != seq) /* (4) */
-			continue;
-		if (result == WALK_ABSENT)
-			return READ_ABSENT;
-		/* Torn although nothing was written: the arena is damaged, and the owner will
-		 * notice. */
-		if (result != WALK_FOUND)
-			return READ_ASK;
-		out->len += w.len;
-		if (ret_idle_s)
-			*ret_idle_s = w.idle_s;
-		return READ_FOUND;
-	}
-	return READ_ASK;
+	return atomic_load_explicit(&view->page->done, memory_order_relaxed) >= horizon;
+}
+
+bool arena_read_is_valid(const struct arena_view *view, uint64_t seq)
+{
+	atomic_thread_fence(memory_order_acquire);                                  /* (3) */
+	return atomic_load_explicit(&view->page->seq, memory_order_relaxed) == seq; /* (4) */
 }
 
 bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 			  uint64_t *ret_links)
 {
-	const struct walker w = { .view = view };
 	for (unsigned try = 0; try < TRIES; try++) {
 		uint64_t seq;
-		if (!begin_read(view->page, &seq))
+		if (!arena_read_begin(view, &seq))
 			return false;
-		const struct keyspace_root *root = find_root(&w);
+		const struct keyspace_root *root = find_root(view);
 		if (root != NULL)
 			*ret_links = LOAD(root->channels.links[kind]);
-		atomic_thread_fence(memory_order_acquire);
-		if (atomic_load_explicit(&view->page->seq, memory_order_relaxed) == seq)
+		if (arena_read_is_valid(view, seq))
 			return root != NULL;
 	}
 	return false;
@@ -319,10 +379,6 @@ bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 bool arena_read_is_empty(const struct arena_view *view, unsigned db, uint64_t tau)
 {
 	uint64_t seq;
-	if (!begin_read(view->page, &seq) ||
-	    atomic_load_explicit(&view->page->done, memory_order_relaxed) < tau)
-		return false;
-	bool is_empty = LOAD(view->page->keys[db]) == 0;
-	atomic_thread_fence(memory_order_acquire);
-	return is_empty && atomic_load_explicit(&view->page->seq, memory_order_relaxed) == seq;
+	return arena_read_begin(view, &seq) && arena_read_includes(view, tau) &&
+	       LOAD(view->page->keys[db]) == 0 && arena_read_is_valid(view, seq);
 }

@@ -1,0 +1,268 @@
+/* Builds replies from entries that were read directly. Each must equal the reply of the command's
+ * handler in src/command; tests/integration/test_direct_reads.py compares the two. */
+#include "direct/answer.h"
+
+#include "bulkhead/resp/writer.h"
+
+enum { REPLY_BYTES_MAX = 64 << 10 };
+
+typedef bool (*element_fn)(const struct answer *a, const struct read_collection *c,
+			   const struct arg *name);
+
+static bool write_int(const struct answer *a, int64_t value)
+{
+	resp_write_int(a->out, value);
+	return true;
+}
+
+/* Writes the text, or nil if it is absent. */
+static bool write_text(const struct answer *a, enum read_result result, const struct read_text *t)
+{
+	if (result != READ_FOUND) {
+		resp_write_nil(a->out, a->resp);
+		return result == READ_ABSENT;
+	}
+	resp_write_bulk_head(a->out, t->len);
+	if (a->out->len + t->len > REPLY_BYTES_MAX || !arena_read_append(t, a->out))
+		return false;
+	buf_append(a->out, "\r\n", 2);
+	return true;
+}
+
+/* ---- keys and strings ---- */
+
+static enum read_result find_string(const struct read_entry *e, struct read_text *ret)
+{
+	if (!e)
+		return READ_ABSENT;
+	return arena_read_text(e, ret) ? READ_FOUND : READ_ASK;
+}
+
+static bool answer_get(const struct answer *a)
+{
+	struct read_text text;
+	return write_text(a, find_string(a->entries[0], &text), &text);
+}
+
+static bool answer_mget(const struct answer *a)
+{
+	resp_write_array_head(a->out, a->argc - 1);
+	for (uint32_t i = 0; i + 1 < a->argc; i++) {
+		const struct read_entry *e = a->entries[i];
+		struct read_text text;
+		if (!write_text(a, find_string(e && e->type == TYPE_STRING ? e : NULL, &text),
+				&text))
+			return false;
+	}
+	return true;
+}
+
+static bool answer_strlen(const struct answer *a)
+{
+	struct read_text text = { .len = 0 };
+	return find_string(a->entries[0], &text) != READ_ASK && write_int(a, (int64_t)text.len);
+}
+
+static bool answer_exists(const struct answer *a)
+{
+	int64_t found = 0;
+	for (uint32_t i = 0; i + 1 < a->argc; i++)
+		found += a->entries[i] != NULL;
+	return write_int(a, found);
+}
+
+static bool answer_type(const struct answer *a)
+{
+	resp_write_simple(a->out, a->entries[0] ? value_type_name(a->entries[0]->type) : "none");
+	return true;
+}
+
+static bool write_ttl(const struct answer *a, uint64_t unit_ms)
+{
+	const struct read_entry *e = a->entries[0];
+	if (!e || e->expire_ms == 0)
+		return write_int(a, e ? -1 : -2);
+	/* With an older time than the worker's, the result could exceed the TTL that was set. */
+	proxy_read_clocks();
+	return e->expire_ms > proxy.now_ms &&
+	       write_int(a, (int64_t)((e->expire_ms - proxy.now_ms + unit_ms / 2) / unit_ms));
+}
+
+static bool answer_ttl(const struct answer *a)
+{
+	return write_ttl(a, 1000);
+}
+
+static bool answer_pttl(const struct answer *a)
+{
+	return write_ttl(a, 1);
+}
+
+/* ---- collections ---- */
+
+static bool write_count(const struct answer *a, enum value_type type)
+{
+	const struct read_entry *e = a->entries[0];
+	uint64_t count = 0;
+	return (!e || (e->type == type && arena_read_count(e, &count))) &&
+	       write_int(a, (int64_t)count);
+}
+
+static bool answer_llen(const struct answer *a)
+{
+	return write_count(a, TYPE_LIST);
+}
+
+static bool answer_hlen(const struct answer *a)
+{
+	return write_count(a, TYPE_HASH);
+}
+
+static bool answer_scard(const struct answer *a)
+{
+	return write_count(a, TYPE_SET);
+}
+
+static bool answer_zcard(const struct answer *a)
+{
+	return write_count(a, TYPE_ZSET);
+}
+
+/* Calls `write` for each argument after the key, with NULL if the key is absent. */
+static bool write_elements(const struct answer *a, enum value_type type, element_fn write)
+{
+	const struct read_entry *e = a->entries[0];
+	struct read_collection c;
+	if (e && (e->type != type || !arena_read_open(e, &c)))
+		return false;
+	for (uint32_t i = 2; i < a->argc; i++) {
+		if (!write(a, e ? &c : NULL, &a->argv[i]))
+			return false;
+	}
+	return true;
+}
+
+static enum read_result find_field(const struct read_collection *c, const struct arg *name,
+				   struct read_text *ret)
+{
+	return c ? arena_read_field(c, name->ptr, name->len, ret) : READ_ABSENT;
+}
+
+static bool write_field(const struct answer *a, const struct read_collection *c,
+			const struct arg *name)
+{
+	struct read_text value;
+	return write_text(a, find_field(c, name, &value), &value);
+}
+
+static bool write_has_field(const struct answer *a, const struct read_collection *c,
+			    const struct arg *name)
+{
+	struct read_text value;
+	enum read_result result = find_field(c, name, &value);
+	return result != READ_ASK && write_int(a, result == READ_FOUND);
+}
+
+static bool write_has_member(const struct answer *a, const struct read_collection *c,
+			     const struct arg *name)
+{
+	enum read_result result = c ? arena_read_member(c, name->ptr, name->len) : READ_ABSENT;
+	return result != READ_ASK && write_int(a, result == READ_FOUND);
+}
+
+static bool write_score(const struct answer *a, const struct read_collection *c,
+			const struct arg *name)
+{
+	double score = 0;
+	enum read_result result =
+		c ? arena_read_score(c, name->ptr, name->len, &score) : READ_ABSENT;
+	if (result == READ_FOUND)
+		resp_write_double(a->out, a->resp, score);
+	else
+		resp_write_nil(a->out, a->resp);
+	return result != READ_ASK;
+}
+
+static bool answer_hget(const struct answer *a)
+{
+	return write_elements(a, TYPE_HASH, write_field);
+}
+
+static bool answer_hmget(const struct answer *a)
+{
+	resp_write_array_head(a->out, a->argc - 2);
+	return answer_hget(a);
+}
+
+static bool answer_hexists(const struct answer *a)
+{
+	return write_elements(a, TYPE_HASH, write_has_field);
+}
+
+static bool answer_hgetall(const struct answer *a)
+{
+	const struct read_entry *e = a->entries[0];
+	struct read_collection c;
+	struct read_text text;
+	uint64_t count = 0;
+	uint32_t cursor = 0;
+	if (e && (e->type != TYPE_HASH || !arena_read_open(e, &c) || !arena_read_count(e, &count)))
+		return false;
+	resp_write_map_head(a->out, a->resp, count);
+	for (uint64_t i = 0; i / 2 < count; i++) {
+		if (arena_read_next(&c, &cursor, &text) != READ_FOUND ||
+		    !write_text(a, READ_FOUND, &text))
+			return false;
+	}
+	return true;
+}
+
+static bool answer_sismember(const struct answer *a)
+{
+	return write_elements(a, TYPE_SET, write_has_member);
+}
+
+static bool answer_smismember(const struct answer *a)
+{
+	resp_write_array_head(a->out, a->argc - 2);
+	return answer_sismember(a);
+}
+
+static bool answer_zscore(const struct answer *a)
+{
+	return write_elements(a, TYPE_ZSET, write_score);
+}
+
+static bool answer_zmscore(const struct answer *a)
+{
+	resp_write_array_head(a->out, a->argc - 2);
+	return answer_zscore(a);
+}
+
+/* These commands have CMD_DIRECT in the command table. */
+static const struct answer_kind kinds[COMMAND__COUNT] = {
+	[COMMAND_exists] = { answer_exists, false },
+	[COMMAND_get] = { answer_get, true },
+	[COMMAND_hexists] = { answer_hexists, true },
+	[COMMAND_hget] = { answer_hget, true },
+	[COMMAND_hgetall] = { answer_hgetall, true },
+	[COMMAND_hlen] = { answer_hlen, true },
+	[COMMAND_hmget] = { answer_hmget, true },
+	[COMMAND_llen] = { answer_llen, true },
+	[COMMAND_mget] = { answer_mget, true },
+	[COMMAND_pttl] = { answer_pttl, false },
+	[COMMAND_scard] = { answer_scard, true },
+	[COMMAND_sismember] = { answer_sismember, true },
+	[COMMAND_smismember] = { answer_smismember, true },
+	[COMMAND_strlen] = { answer_strlen, true },
+	[COMMAND_ttl] = { answer_ttl, false },
+	[COMMAND_type] = { answer_type, false },
+	[COMMAND_zcard] = { answer_zcard, true },
+	[COMMAND_zmscore] = { answer_zmscore, true },
+	[COMMAND_zscore] = { answer_zscore, true },
+};
+
+const struct answer_kind *answer_kind_of(const struct command *cmd)
+{
+	return kinds[cmd->id].write ? &kinds[cmd->id] : NULL;
+}

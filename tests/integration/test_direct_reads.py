@@ -1,0 +1,134 @@
+"""Reads that a proxy answers from the arena must be indistinguishable from the worker's."""
+import concurrent.futures
+
+import pytest
+
+from servers import await_event, keys_on
+
+LONG = "x" * 300
+ELEMENTS = ["a", "", "7", "07", "-70000", "9223372036854775807", "nothing", LONG]
+MANY = [f"m{i}" for i in range(600)]
+# Key, its encoding, and the command that creates it.
+VALUES = [
+    ("int", "int", ["SET", "-12"]), ("empty", "embstr", ["SET", ""]), ("raw", "raw", ["SET", LONG]),
+    ("small hash", "listpack", ["HSET", "a", "7", "7", "a", "", "", "-70000", "1e3"]),
+    ("large hash", "hashtable", ["HSET", *(word for name in ELEMENTS[:5] + MANY + [LONG] for word in (name, name + "v"))]),
+    ("intset", "intset", ["SADD", 7, -70000, 2**63 - 1]), ("short intset", "intset", ["SADD", 7, -3]),
+    ("small set", "listpack", ["SADD", "a", "7", ""]), ("large set", "hashtable", ["SADD", "a", "7", "", LONG, *MANY]),
+    ("small zset", "listpack", ["ZADD", "1.5", "a", "-inf", "7", "-0", "", "1e17", "07"]),
+    ("large zset", "skiplist", ["ZADD", "0.1", "a", "inf", "7", "-0", "", "3", LONG]),
+    ("small list", "listpack", ["RPUSH", 1, 2, 3]), ("large list", "quicklist", ["RPUSH", *[LONG] * 100]),
+    ("stream", "stream", ["XADD", "1-1", "a", "b"]),
+]
+KEYS = [key for key, _, _ in VALUES] + ["absent"]
+
+
+def reads_of(key):
+    for command in "GET STRLEN EXISTS TYPE TTL PTTL LLEN HLEN SCARD ZCARD HGETALL".split():
+        yield [command, key]
+    for command in "HGET", "HEXISTS", "SISMEMBER", "ZSCORE":
+        yield from ([command, key, element] for element in ELEMENTS)
+    for command in "HMGET", "SMISMEMBER", "ZMSCORE":
+        yield [command, key, *ELEMENTS[:-1]]
+
+
+def direct_reads(node, wire):
+    return int(node.info("bulkhead", wire)["direct_reads"])
+
+
+def from_worker(wire, words):
+    """The raw reply inside a transaction, which is never read directly."""
+    wire("MULTI")
+    wire(*words)
+    return wire.raw_call("EXEC").removeprefix(b"*1\r\n")
+
+
+def create_values(wire):
+    for key, encoding, (command, *arguments) in VALUES:
+        wire(command, key, *arguments)
+        assert wire("OBJECT", "ENCODING", key) == encoding.encode()
+
+
+@pytest.mark.parametrize("resp", [2, 3])
+def test_replies_equal_the_workers(big_node, resp):
+    wire = big_node.wire(resp)
+    create_values(wire)
+    reads = [words for key in KEYS for words in reads_of(key)] + [["MGET", *KEYS], ["EXISTS", *KEYS, *KEYS]]
+    expected = [from_worker(wire, words) for words in reads]
+    assert [wire.raw_call(*words) for words in reads] == expected
+    # In a pipeline the keys come from the lookahead. An error would send the reads after it to the workers.
+    valid = [(words, reply) for words, reply in zip(reads, expected) if not reply.startswith(b"-")]
+    assert wire.pipeline([words for words, _ in valid], wire.raw) == [reply for _, reply in valid]
+
+
+def test_every_command_and_encoding_is_served_directly(big_node):
+    wire = big_node.wire()
+    create_values(wire)
+    reads = [["MGET", *KEYS], ["EXISTS", *KEYS], ["STRLEN", "raw"], ["TYPE", "stream"], ["TTL", "int"], ["PTTL", "int"],
+             ["HGETALL", "small hash"], ["SISMEMBER", "intset", 7], ["SCARD", "intset"]]
+    for size in "small", "large":
+        reads += [[command, f"{size} {kind}"]
+                  for command, kind in [("LLEN", "list"), ("HLEN", "hash"), ("SCARD", "set"), ("ZCARD", "zset")]]
+        for kind, commands in ("hash", "HGET HMGET HEXISTS"), ("set", "SISMEMBER SMISMEMBER"), ("zset", "ZSCORE ZMSCORE"):
+            reads += [[command, f"{size} {kind}", "a"] for command in commands.split()]
+    for words in reads:
+        def is_direct(words=words):
+            before = direct_reads(big_node, wire)
+            wire(*words)
+            return direct_reads(big_node, wire) > before
+        await_event(f"a direct {words}", is_direct)
+
+
+@pytest.mark.parametrize("fields", [2, 600])
+def test_expired_fields_and_keys_are_hidden(big_node, fields):
+    wire = big_node.wire()
+    wire("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    try:
+        wire("HSET", "h", *(word for name in MANY[:fields] for word in (name, "v")))
+        wire("HPEXPIRE", "h", 1, "FIELDS", 1, "m0")
+        wire("SET", "s", "v", "PX", 1)
+        await_event("the field expires", lambda: wire("HLEN", "h") == fields - 1)
+        await_event("the key expires", lambda: wire("MGET", "s", "h") == [None, None])
+        assert wire("HMGET", "h", "m0", "m1") == [None, b"v"]
+    finally:
+        wire("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+
+
+def test_ttl_never_exceeds_what_was_set(big_node):
+    wire = big_node.wire()
+    # CLIENT REPLY ON waits for the SET, so that PTTL is read directly, but later than it was received.
+    replies = wire.pipeline([["SET", "k", "v", "PX", 10**8], ["CLIENT", "REPLY", "ON"], ["PTTL", "k"]] * 200)
+    assert all(10**8 - 600000 < ttl <= 10**8 for ttl in replies[2::3])
+
+
+def test_reads_count_as_access_and_in_the_statistics(big_node):
+    wire = big_node.wire()
+    wire("HSET", "h", "f", "v")
+    wire("RESTORE", "idle", 0, wire("DUMP", "h"), "IDLETIME", 1000)
+    before = big_node.info("stats", wire)
+    assert [wire("EXISTS", "idle", "absent", "absent"), wire("TYPE", "idle"), wire("TTL", "idle")] == [1, "hash", -1]
+    after = big_node.info("stats", wire)
+    assert [int(after[name]) - int(before[name]) for name in ("keyspace_hits", "keyspace_misses")] == [3, 2]
+    assert wire("OBJECT", "IDLETIME", "idle") >= 1000
+    assert wire("HGET", "idle", "f") == b"v"
+    assert wire("OBJECT", "IDLETIME", "idle") < 1000
+
+
+def test_mget_is_a_snapshot(big_node):
+    """One proxy writes; the other reads, so that nothing but the protocol orders the two."""
+    (writer,), (reader,) = big_node.wires_by_proxy()
+    keys = [keys_on(shard, 4, 1)[0] for shard in range(4)]
+    first, second = keys_on(0, 4, 1, "first")[0], keys_on(3, 4, 1, "second")[0]
+
+    def write():
+        for i in range(1, 1000):
+            writer("MSET", *(word for key in keys for word in (key, i)))
+            writer.pipeline([["SET", first, i], ["SET", second, i]])
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writing = pool.submit(write)
+        while not writing.done():
+            for *values, earlier, later in reader.pipeline([["MGET", *keys, first, second]] * 8):
+                assert len(set(values)) == 1
+                assert int(earlier or 0) >= int(later or 0)
+        writing.result()
