@@ -41,6 +41,7 @@ include src/metrics/local.mk
 include src/script/local.mk
 include src/replica/local.mk
 include src/mesh/local.mk
+include src/cluster/local.mk
 
 # Roles and tools: one program each.
 include src/supervisor/local.mk

@@ -35,6 +35,7 @@ UNIT_TESTS = \
 	tests/unit/test_ipc_threads \
 	tests/unit/test_log \
 	tests/unit/test_log_checkpoint \
+	tests/unit/test_cluster \
 	tests/unit/test_proxy_figures \
 	tests/unit/test_proxy_monitor \
 	tests/unit/test_proxy_table \
@@ -106,6 +107,7 @@ tests_unit_test_command_replies_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_store_arena_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_ipc_threads_LDADD = $(IPC_LIBS) $(CHECK_LIBS)
 tests_unit_test_archive_LDADD = $(ARCHIVER_LIBS) $(CHECK_LIBS)
+tests_unit_test_cluster_LDADD = $(CLUSTER_LIBS) $(COMMAND_LIBS) $(LDADD)
 tests_unit_test_proxy_figures_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_figures_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_monitor_CPPFLAGS = $(PROXY_CPPFLAGS)
@@ -428,6 +430,8 @@ EXTRA_DIST += \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \
+	tests/process/slots.py \
+	tests/process/test_cluster_protocol.py \
 	tests/process/test_gossip.py \
 	tests/process/test_hostile_proxy.py \
 	tests/process/test_isolation.py \

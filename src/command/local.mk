@@ -14,6 +14,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/redis_version.h \
 	include/bulkhead/command/redo.h \
 	include/bulkhead/command/run.h \
+	include/bulkhead/command/scope.h \
 	include/bulkhead/command/script_flags.h \
 	include/bulkhead/command/script_store.h \
 	include/bulkhead/command/table.def \
@@ -44,6 +45,8 @@ src_command_libcommand_a_SOURCES = \
 	src/command/generic/object.c \
 	src/command/generic/scan.c \
 	src/command/generic/scan_cursor.h \
+	src/command/generic/scope.c \
+	src/command/generic/scope.h \
 	src/command/generic/sort.c \
 	src/command/generic/sort.h \
 	src/command/generic/sort_pattern.c \

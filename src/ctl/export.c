@@ -36,7 +36,8 @@ static const char usage[] =
 	"                   without field TTLs, the file is the same and loads in both\n"
 	"\n"
 	"  Writes a snapshot of a running or stopped server in Redis 7.0's format. A stopped\n"
-	"  server must have run with appendonly = yes.\n"
+	"  server must have run with appendonly = yes. With a replication-factor, the file has\n"
+	"  only this node's partitions.\n"
 	"  A running server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
 	"  Exit codes: 0 success; 65 corrupt data; 69 server unreachable or request\n"
 	"  rejected; 73, 74 the file cannot be written.\n";
@@ -106,6 +107,16 @@ static int copy_file(int from, int out, const char *mark)
 	}
 }
 
+static void warn_if_partial(struct client *c)
+{
+	char factor[16];
+
+	if (strtoul(client_setting(c, "replication-factor", factor, sizeof(factor)), NULL, 10) != 0)
+		fputs(WHO ": warning: with a replication-factor the file has only this node's "
+			  "partitions; export from every node\n",
+		      stderr);
+}
+
 static int take_file(struct client *c, int out)
 {
 	static const char sync[] = "SYNC\r\n", eof[] = "$EOF:";
@@ -115,6 +126,7 @@ static int take_file(struct client *c, int out)
 	char line[LINE_BYTES] = "";
 	const struct buf *answer;
 
+	warn_if_partial(c);
 	for (size_t i = 0; i < option_count; i++) {
 		answer = client_call(c, options[i]);
 		if (!answer)

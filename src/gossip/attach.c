@@ -1,6 +1,5 @@
 /* Control messages from the supervisor. */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/cluster/topology.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -47,18 +47,6 @@ static void take_segment(struct gossip *g, const struct control_segment *segment
 	}
 }
 
-static struct mesh_endpoint endpoint_of(const struct settings *s)
-{
-	struct mesh_endpoint endpoint = {
-		.port = (uint16_t)(s->cluster_announce_port ? s->cluster_announce_port : s->port),
-		.tls_port = (uint16_t)(s->cluster_announce_tls_port ? s->cluster_announce_tls_port
-								    : s->tls_port),
-		.peer_port = (uint16_t)s->peer_port,
-	};
-	snprintf(endpoint.host, sizeof(endpoint.host), "%s", s->cluster_announce_ip);
-	return endpoint;
-}
-
 /* The addresses are valid until the next call. */
 static struct mesh_options options_of(const struct settings *s)
 {
@@ -73,7 +61,7 @@ static struct mesh_options options_of(const struct settings *s)
 		.merge_data = s->cluster_merge_data,
 		.factor_max = (unsigned)s->replication_factor_max,
 		.hot_rate = (uint64_t)s->hot_partition_rate,
-		.endpoint = endpoint_of(s),
+		.endpoint = topology_own_endpoint(s),
 	};
 	for (int i = 0; i < count; i++)
 		options.peers[i] = peers[i].text;
@@ -118,7 +106,7 @@ static void create_mesh(struct gossip *g)
 		.cluster_name = g->settings.cluster_name,
 		.shards = g->shards,
 		.factor = (unsigned)g->settings.replication_factor,
-		.has_routes = g->settings.cluster_enabled || g->settings.replication_factor != 0,
+		.has_routes = settings_is_cluster(&g->settings),
 		.log = log_line,
 	};
 	BH_ASSERT(g->crash && g->clock && g->page && g->tls);

@@ -52,7 +52,7 @@ struct gossip {
 	struct mesh *mesh; /* NULL before GO */
 	struct list connections;
 	struct mesh_time now;
-	uint64_t accept_after_us, status_due_us;
+	uint64_t accept_after_us, status_due_us, load_due_us;
 	uint64_t acked_version, routes_version; /* of the mesh, as published */
 	bool is_stopping;
 };

@@ -23,6 +23,7 @@
 #include "gossip.h"
 
 enum { HANDSHAKE_BUDGET_NS = 1000 * 1000 }; /* per iteration */
+enum { LOAD_PERIOD_US = 1000 * 1000 };
 enum { POLLED_CONTROL, POLLED_DIALER, POLLED_LISTENERS };
 
 static volatile sig_atomic_t is_terminated;
@@ -102,6 +103,19 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 		attach_read_control(g);
 }
 
+static void pass_load(struct gossip *g)
+{
+	uint64_t commands[BH_PARTITIONS] = { 0 };
+	if (g->settings.replication_factor == 0 || g->now.mono_us < g->load_due_us)
+		return;
+	g->load_due_us = g->now.mono_us + LOAD_PERIOD_US;
+	for (unsigned i = 0; i < g->proxies; i++) {
+		for (unsigned p = 0; p < BH_PARTITIONS; p++)
+			commands[p] += g->proxypages[i]->partition_commands[p];
+	}
+	mesh_set_load(g->mesh, commands);
+}
+
 /* Returns when the next step is due. */
 static uint64_t step(struct gossip *g)
 {
@@ -120,6 +134,7 @@ static uint64_t step(struct gossip *g)
 	if (g->now.mono_us >= g->status_due_us) {
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);
+		pass_load(g);
 		publish_status(g);
 	}
 	return deadline_us < g->status_due_us ? deadline_us : g->status_due_us;
@@ -128,6 +143,7 @@ static uint64_t step(struct gossip *g)
 /* Gives connected peers a short time to acknowledge the writes made so far. */
 static void drain(struct gossip *g)
 {
+	const struct partset any = { 0 };
 	uint64_t positions[BH_SHARDS_MAX] = { 0 };
 	uint64_t until_us = clock_mono_ns() / 1000 + GOSSIP_DRAIN_MS * 1000;
 	crashpage_set_phase(g->crash, CRASH_PHASE_STOPPING);
@@ -136,7 +152,7 @@ static void drain(struct gossip *g)
 	while (g->now.mono_us < until_us) {
 		uint64_t deadline_us = step(g);
 		uint64_t connected = g->page->acks[g->page->acks_version & 1].peers;
-		if (gossippage_count_acks(g->page, positions, g->shards) == connected)
+		if (gossippage_count_acks(g->page, positions, g->shards, &any) == connected)
 			return;
 		handle_events(g, deadline_us);
 	}

@@ -36,7 +36,8 @@ void info_server(const struct info *i)
 	uint64_t now_us = (uint64_t)clockpage_now_us(i->node->clock);
 	uint64_t up_s = (now_us / 1000 - i->node->clock->node_started_ms) / 1000;
 	info_line(i, "redis_version", "%s", REDIS_VERSION_SPOKEN);
-	info_line(i, "redis_mode", "standalone");
+	info_line(i, "redis_mode", "%s",
+		  settings_is_cluster(i->node->settings) ? "cluster" : "standalone");
 	info_line(i, "os", "%.64s %.64s %.64s", os.sysname, os.release, os.machine);
 	info_line(i, "arch_bits", "%zu", sizeof(void *) * 8);
 	info_line(i, "monotonic_clock", "POSIX clock_gettime");
@@ -519,7 +520,7 @@ void info_latencystats(const struct info *i)
 
 void info_cluster(const struct info *i)
 {
-	info_number(i, "cluster_enabled", 0);
+	info_number(i, "cluster_enabled", settings_is_cluster(i->node->settings));
 }
 
 /* The shards' estimates, weighted by their numbers of expiring keys. */

@@ -6,5 +6,5 @@ const char *query_answer(enum command_id id, const struct query *q)
 	static const char *(*const handlers[COMMAND__COUNT])(
 		const struct query *) = { QUERY_ROWS(HANDLER) };
 #undef HANDLER
-	return handlers[id] ? handlers[id](q) : "ERR This instance has cluster support disabled";
+	return handlers[id] ? handlers[id](q) : ERR_CLUSTER_DISABLED;
 }

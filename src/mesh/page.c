@@ -77,19 +77,35 @@ uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *re
 	return 0;
 }
 
+static unsigned count_acks(const struct gossip_acks *acks, const uint64_t *positions,
+			   unsigned shards, const struct partset *partitions)
+{
+	unsigned acknowledged[MESH_PEERS_MAX], count = 0;
+	for (unsigned peer = 0; peer < MESH_PEERS_MAX && peer < acks->peers; peer++) {
+		unsigned shard = 0;
+		while (shard < shards && acks->position[peer][shard] >= positions[shard])
+			shard++;
+		if (shard == shards)
+			acknowledged[count++] = peer;
+	}
+	unsigned least = count;
+	PARTSET_EACH (p, partitions) {
+		unsigned holders = 0;
+		for (unsigned i = 0; i < count; i++)
+			holders += (acks->holds[acknowledged[i]][p / 64] >> p % 64 & 1) != 0;
+		if (holders < least)
+			least = holders;
+	}
+	return least;
+}
+
 unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
-			       unsigned shards)
+			       unsigned shards, const struct partset *partitions)
 {
 	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
 		uint64_t version = atomic_load(&page->acks_version);
-		const struct gossip_acks *acks = &page->acks[version & 1];
-		unsigned count = 0;
-		for (unsigned peer = 0; peer < MESH_PEERS_MAX && peer < acks->peers; peer++) {
-			unsigned shard = 0;
-			while (shard < shards && acks->position[peer][shard] >= positions[shard])
-				shard++;
-			count += shard == shards;
-		}
+		unsigned count =
+			count_acks(&page->acks[version & 1], positions, shards, partitions);
 		if (is_unchanged(&page->acks_version, version))
 			return count;
 	}

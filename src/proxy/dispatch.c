@@ -1,7 +1,7 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
  *
  *   known? → arity → DEBUG allowed? → authenticated? → user's rules → quarantined? → loading?
- *     → paused? → barrier → proxy handler | directly | shards
+ *     → served here? → paused? → barrier → proxy handler | directly | shards
  */
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +12,7 @@
 #include "bulkhead/command/permission.h"
 #include "acl/users.h"
 #include "budget.h"
+#include "cluster/redirect.h"
 #include "commands/commands.h"
 #include "commands/table.h"
 #include "direct.h"
@@ -383,6 +384,14 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	const struct shard_link *loading = shards_loading();
 	if ((loading || loader_excludes(c, cmd)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
+	if (proxy.settings.replication_factor != 0) {
+		if (redirect_must_wait(c, cmd, argc, argv)) {
+			c->waits_for = WAIT_FOR_REPLIES;
+			return DISPATCH_PARK;
+		}
+		if (redirect_command(c, cmd, argc, argv))
+			return reject(c, cmd);
+	}
 	if (c->transaction && transaction_takes(cmd)) {
 		hotkeys_note(c->db, cmd, argc, argv);
 		direct_sample_foreign(c, cmd, argc, argv);

@@ -1,7 +1,7 @@
 # proxy: client connections, routing, reply order.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
-PROXY_LIBS = src/proxy/libproxy.a src/info/libinfo.a src/mesh/libmesh.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_LIBS = src/proxy/libproxy.a src/info/libinfo.a $(CLUSTER_LIBS) $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 PROXY_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/acl_log.c \
@@ -24,6 +24,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/client_write.h \
 	src/proxy/client/coalesce.c \
 	src/proxy/client/coalesce.h \
+	src/proxy/cluster/redirect.c \
+	src/proxy/cluster/redirect.h \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \

@@ -36,6 +36,7 @@
 #include "client/client_tls.h"
 #include "client/client_write.h"
 #include "client/coalesce.h"
+#include "cluster/redirect.h"
 #include "control/relay.h"
 #include "direct.h"
 #include "feature_hooks.h"
@@ -143,6 +144,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	export_cron();
 	migrate_cron();
 	migrator_cron();
+	redirect_cron();
 }
 
 static void watch(struct ev_io *io, void (*cb)(struct ev_loop *, struct ev_io *, int), int fd)
@@ -192,6 +194,7 @@ static void start(void)
 	ev_timer_init(&proxy.cron_timer, on_cron, CRON_PERIOD_S, CRON_PERIOD_S);
 	ev_timer_start(proxy.loop, &proxy.cron_timer);
 	pause_start();
+	redirect_start();
 	accept_start(takeover_connections());
 	sandbox_enter(ROLE_PROXY, s->sandbox);
 	takeover_clients();

@@ -25,6 +25,7 @@
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/mesh/partset.h"
 #include "bulkhead/resp/parser.h"
 #include "bulkhead/store/reader.h"
 #include "reply/output.h"
@@ -219,6 +220,15 @@ enum client_flag {
 	CLIENT_IN_SCRIPT = 1u << 30,  /* a confined script of its own may be running */
 };
 
+/* The partitions that a client has written, for WAIT under a replication factor. */
+struct written {
+	struct partset recent;      /* since its last WAIT */
+	struct partset earlier;     /* before that */
+	unsigned earlier_count;     /* the reply of that WAIT */
+	bool has_scripts;           /* since its last WAIT */
+	uint64_t undeclared_writes; /* of all shards, before the first of those scripts */
+};
+
 struct client {
 	uint64_t id;
 	int fd;
@@ -277,6 +287,10 @@ struct client {
 	uint64_t total_in, total_out, total_commands;
 	bool is_unix;
 	bool is_holding; /* the parser's complete command has not been run yet */
+	/* Under a replication factor. */
+	struct written written;
+	struct partset watched;
+	bool has_lost_watch; /* one of `watched` has moved away */
 };
 
 /* A connection that is not a client yet. */

@@ -22,6 +22,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/scope.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/script/script.h"
@@ -459,6 +460,10 @@ bool script_prepare(struct exec *x, uint32_t flags, bool is_read_only)
 	bool may_write = !(flags & SCRIPT_NO_WRITES), is_plain = (flags & SCRIPT_IS_PLAIN) != 0;
 	if (!is_plain && is_read_only && may_write) {
 		exec_error(x, "ERR Can not execute a script with write flag using *_ro command.");
+		return false;
+	}
+	if ((flags & SCRIPT_NO_CLUSTER) && command_is_in_cluster_mode()) {
+		exec_error(x, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
 		return false;
 	}
 	bool is_careful = !is_plain && may_write && !(flags & SCRIPT_ALLOW_OOM);

@@ -87,6 +87,9 @@ static void take_segment(struct worker *w, const struct control_message *msg)
 		if (seg->index >= w->proxy_count)
 			w->proxy_count = seg->index + 1;
 		break;
+	case SEGMENT_GOSSIPPAGE:
+		w->gossip = map(msg, seg, 0, false);
+		break;
 	case SEGMENT_REQUESTS:
 		BH_ASSERT(seg->index < BH_PROXIES_MAX);
 		links_add(w, seg, map(msg, seg, 0, false));

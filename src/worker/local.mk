@@ -1,7 +1,7 @@
 # worker: owns one shard and executes its commands. It must never link the network modules.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/worker/libworker.a
-WORKER_LIBS = src/worker/libworker.a src/info/libinfo.a src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+WORKER_LIBS = src/worker/libworker.a src/info/libinfo.a $(CLUSTER_LIBS) src/replica/libreplica.a $(SCRIPT_LIBS) $(LOG_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 WORKER_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/worker
 src_worker_libworker_a_SOURCES = \
 	src/worker/attach.c \
@@ -51,6 +51,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/links.h \
 	src/worker/request/messages.c \
 	src/worker/request/messages.h \
+	src/worker/request/ownership.c \
+	src/worker/request/ownership.h \
 	src/worker/request/reply.c \
 	src/worker/request/reply.h \
 	src/worker/request/rules.c \

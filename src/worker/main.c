@@ -30,6 +30,7 @@
 #include "attach.h"
 #include "checkpoint/saver.h"
 #include "request/links.h"
+#include "request/ownership.h"
 #include "request/script.h"
 #include "request/serve.h"
 #include "stop.h"
@@ -194,6 +195,7 @@ int main(int argc, char **argv, char **envp)
 	request_body_init(&w.body);
 	script_host_start(&w);
 	receive_everything(&w);
+	ownership_start(&w);
 	start(&w);
 	run(&w);
 	worker_stop(&w);

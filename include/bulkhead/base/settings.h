@@ -321,6 +321,12 @@ static inline bool settings_is_cache(const struct settings *s)
 bool settings_save_is_due(const char *text, uint64_t changes, uint64_t seconds);
 bool settings_has_save_points(const char *text);
 
+/* Does the node answer the Redis Cluster protocol? */
+static inline bool settings_is_cluster(const struct settings *s)
+{
+	return s->cluster_enabled || s->replication_factor != 0;
+}
+
 /* ---- Documentation ------------------------------------------------------------------------ */
 
 /* Each writes a text that depends on the table only, not on the machine. */

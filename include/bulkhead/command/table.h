@@ -179,5 +179,8 @@ unsigned command_scan_shard(const struct arg *cursor, unsigned shards);
  * command_keys() finds, a bit each: SORT's patterns make them up of elements. */
 uint64_t command_unnamed_shards(const struct command *cmd, uint32_t argc, const struct arg *argv,
 				unsigned shards);
+/* The same by partitions: calls `visit` with an inclusive range for each pattern. */
+void command_unnamed_partitions(const struct command *cmd, uint32_t argc, const struct arg *argv,
+				void (*visit)(unsigned first, unsigned last, void *arg), void *arg);
 
 #endif

@@ -124,6 +124,7 @@ struct proxypage {
 	_Atomic uint32_t peer_waits; /* clients in WAIT, for which gossip rings the doorbell */
 	uint64_t direct_reads[BH_SHARDS_MAX]; /* stats.direct_reads by shard */
 	int64_t tls_expiry_s;                 /* of the server certificate, as Unix time; 0: none */
+	uint64_t partition_commands[BH_PARTITIONS]; /* only under a replication factor */
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

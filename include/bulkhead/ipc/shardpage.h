@@ -241,6 +241,8 @@ struct replica_words {
 	/* `end`, `own_end` and shardpage.done between two transactions, stored in this order, and
 	 * before the replies of those transactions are published. */
 	_Atomic uint64_t committed, committed_own, committed_done;
+	/* Under a replication factor: scripts' writes outside the partitions of their keys. */
+	_Atomic uint64_t undeclared_writes;
 };
 
 /* What a shard uses of the limits that all shards share (worker/memory/usage.c,

@@ -51,9 +51,10 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
  * that they have, or 0 if there are none yet or they changed too often to be read. */
 uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *ret);
 
-/* Returns how many peers have acknowledged the given backlog position of every shard. */
+/* Counts the peers that have acknowledged the given backlog position of every shard. Returns the
+ * smallest number of them that receive any one of `partitions`, or all if that set is empty. */
 unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
-			       unsigned shards);
+			       unsigned shards, const struct partset *partitions);
 
 unsigned gossip_status_connected(const struct gossip_status *status);
 

@@ -100,6 +100,8 @@ uint64_t keyspace_scan(const struct shard *sh, unsigned db, uint64_t cursor,
 		       void *arg);
 /* Some key, close to uniform; NULL if the database is empty here. */
 struct entry *keyspace_random(struct shard *sh, unsigned db);
+/* Next number of the shard's private generator. */
+uint64_t shard_random(struct shard *sh);
 
 /* Calls visit(block, arg) for every arena block that belongs to something outside the keyspace. */
 typedef void (*keyspace_others_fn)(const struct shard *sh,

@@ -65,7 +65,6 @@ static const struct guarded {
 	{ "appenddirname", "appendonlydir", IMPORT_AOF },
 	{ "appendfilename", "appendonly.aof", IMPORT_AOF },
 	{ "bind-source-addr", "", "select the source address with a routing rule" },
-	{ "cluster-enabled", "no", "one node has several shards; for replication, set peers" },
 	{ "loadmodule", NULL,
 	  "there are no modules; use Lua functions, or keep that data in Redis" },
 	{ "min-replicas-to-write", "0", "use appendfsync always, or WAIT after each write" },

@@ -6,6 +6,7 @@
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "generic/scope.h"
 
 enum { RANDOMKEY_TRIES = 100 }; /* as Redis, when nearly all keys have expired */
 
@@ -141,6 +142,7 @@ void run_keys(struct exec *x)
 {
 	struct buf pattern;
 	struct keys_walk w = { .x = x };
+	const struct key_scope *scope = scope_current();
 	unsigned last = partition_first(x->sh->index + 1, x->shards) - 1;
 	uint64_t cursor = (uint64_t)partition_first(x->sh->index, x->shards) << 48;
 	size_t at = x->reply->len;
@@ -151,22 +153,23 @@ void run_keys(struct exec *x)
 		w.pattern_len = pattern.len;
 	}
 	while (cursor >> 48 <= last)
-		cursor = keyspace_scan(x->sh, x->db, cursor, last, list_key, &w);
+		cursor = scope_scan(scope, x->sh, x->db, cursor, last, list_key, &w);
 	resp_insert_head(x->reply, at, x->resp, '*', w.count);
 	buf_free(&pattern);
 }
 
 void run_shard_dbsize(struct exec *x)
 {
-	resp_write_int(x->reply, (int64_t)keyspace_count(x->sh, x->db));
+	resp_write_int(x->reply, (int64_t)scope_count(scope_current(), x->sh, x->db));
 }
 
 void run_shard_randomkey(struct exec *x)
 {
+	const struct key_scope *scope = scope_current();
 	for (unsigned i = 0; i < RANDOMKEY_TRIES; i++) {
 		struct key k;
 		uint32_t len;
-		const struct entry *e = keyspace_random(x->sh, x->db);
+		const struct entry *e = scope_random(scope, x->sh, x->db);
 		if (!e)
 			break;
 		const uint8_t *name = entry_key(e, &len);

@@ -14,6 +14,7 @@
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "generic/scan_cursor.h"
+#include "generic/scope.h"
 
 enum {
 	COUNT_DEFAULT = 10,
@@ -141,6 +142,7 @@ static uint64_t shard_begin(const struct exec *x, unsigned index)
 static uint64_t walk(struct scan *s, uint64_t cursor)
 {
 	struct exec *x = s->x;
+	const struct key_scope *scope = scope_current();
 	if (!x->home && !x->in_script && cursor < shard_begin(x, x->sh->index))
 		cursor = shard_begin(x, x->sh->index); /* the proxy has skipped empty shards */
 	while (cursor >> DICT_CURSOR_BITS < BH_PARTITIONS && may_step(s, cursor)) {
@@ -151,7 +153,7 @@ static uint64_t walk(struct scan *s, uint64_t cursor)
 			break;
 		}
 		unsigned last = partition_first(index + 1, x->shards) - 1;
-		cursor = keyspace_scan(sh, x->db, cursor, last, visit, s);
+		cursor = scope_scan(scope, sh, x->db, cursor, last, visit, s);
 		s->steps += cursor < shard_begin(x, index + 1); /* empty shards are free */
 	}
 	return cursor;

@@ -372,34 +372,54 @@ static bool fixed_tag(const struct arg *pattern, const uint8_t *star, const uint
 }
 
 /* A pattern without a '*' names no key. */
-static uint64_t shards_of_pattern(const struct arg *pattern, unsigned shards)
+static void visit_pattern(const struct arg *pattern,
+			  void (*visit)(unsigned first, unsigned last, void *arg), void *arg)
 {
-	const uint64_t all = shards < 64 ? (1ull << shards) - 1 : UINT64_MAX;
 	const uint8_t *tag,
 		*star = pattern->len > 0 ? memchr(pattern->ptr, '*', pattern->len) : NULL;
 	size_t len;
 	if (star == NULL)
-		return 0;
-	if (!fixed_tag(pattern, star, &tag, &len))
-		return all;
-	return 1ull << partition_shard(key_slot(tag, len) >> 6, shards);
+		return;
+	if (fixed_tag(pattern, star, &tag, &len))
+		visit(key_slot(tag, len) >> 6, key_slot(tag, len) >> 6, arg);
+	else
+		visit(0, BH_PARTITIONS - 1, arg);
 }
 
-uint64_t command_unnamed_shards(const struct command *cmd, uint32_t argc, const struct arg *argv,
-				unsigned shards)
+void command_unnamed_partitions(const struct command *cmd, uint32_t argc, const struct arg *argv,
+				void (*visit)(unsigned first, unsigned last, void *arg), void *arg)
 {
-	uint64_t found = 0;
 	if (cmd->id != COMMAND_sort && cmd->id != COMMAND_sort_ro)
-		return 0;
+		return;
 	for (uint32_t i = 2; i + 1 < argc; i++) {
 		if (is_word(&argv[i], "by") || is_word(&argv[i], "get"))
-			found |= shards_of_pattern(&argv[++i], shards);
+			visit_pattern(&argv[++i], visit, arg);
 		else if (is_word(&argv[i], "store"))
 			i++;
 		else if (is_word(&argv[i], "limit"))
 			i += 2;
 	}
-	return found;
+}
+
+struct shard_set {
+	unsigned shards;
+	uint64_t mask;
+};
+
+static void add_shards(unsigned first, unsigned last, void *arg)
+{
+	struct shard_set *set = arg;
+	for (unsigned s = partition_shard(first, set->shards);
+	     s <= partition_shard(last, set->shards); s++)
+		set->mask |= 1ull << s;
+}
+
+uint64_t command_unnamed_shards(const struct command *cmd, uint32_t argc, const struct arg *argv,
+				unsigned shards)
+{
+	struct shard_set found = { .shards = shards };
+	command_unnamed_partitions(cmd, argc, argv, add_shards, &found);
+	return found.mask;
 }
 
 unsigned command_scan_shard(const struct arg *cursor, unsigned shards)

@@ -282,11 +282,31 @@ static void print_summary(struct import *im)
 		im->code = im->code ? im->code : 1;
 }
 
+/* Checked before the first write: later, the keys of other nodes would be refused one by one. */
+static bool takes_all_keys(struct import *im)
+{
+	/* The pattern may name any key, so only a node that serves all slots accepts it. */
+	const char *const probe[] = { "SORT_RO", "bulkhead:import-probe", "BY", "*" };
+	char factor[16];
+
+	if (strtoul(client_setting(im->server, "replication-factor", factor, sizeof(factor)), NULL,
+		    10) == 0)
+		return true;
+	const struct buf *answer = client_call_args(im->server, 4, probe);
+	if (answer && strncmp(answer->data, "-MOVED", 6) != 0 &&
+	    strncmp(answer->data, "-CROSSSLOT", 10) != 0 &&
+	    strncmp(answer->data, "-CLUSTERDOWN", 12) != 0)
+		return true;
+	return import_fail(im, EX_UNAVAILABLE,
+			   "this node serves only some of the slots (replication-factor); import "
+			   "into a node without peers, and then let the other nodes join it");
+}
+
 static bool run(struct import *im, char *from, const char *path)
 {
 	bool is_good;
 
-	if (!connect_server(im))
+	if (!connect_server(im) || !takes_all_keys(im))
 		return false;
 	im->evicted_before = client_info(im->server, "stats", "evicted_keys");
 	im->is_flush_due = im->flushes;

@@ -106,7 +106,7 @@ static void reply_hello(struct client *c)
 	resp_write_bulk_str(out, "id");
 	resp_write_int(out, (int64_t)c->id);
 	resp_write_bulk_str(out, "mode");
-	resp_write_bulk_str(out, "standalone");
+	resp_write_bulk_str(out, settings_is_cluster(&proxy.settings) ? "cluster" : "standalone");
 	resp_write_bulk_str(out, "role");
 	resp_write_bulk_str(out, proxy.settings.replicaof[0] ? "replica" : "master");
 	resp_write_bulk_str(out, "modules");

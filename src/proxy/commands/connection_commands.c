@@ -110,7 +110,7 @@ void proxy_wait(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	if (!wait_timeout(c, &argv[2], &timeout_ms))
 		return;
-	struct peer_wait *wait = peer_wait_create(replicas);
+	struct peer_wait *wait = peer_wait_create(c, replicas);
 	if (c->capture || peer_wait_is_over(wait)) {
 		reply_int(c, peer_wait_count(wait));
 		peer_wait_destroy(wait);

@@ -1,5 +1,7 @@
-/* Commands that info/query.h answers. */
+/* Commands that info/query.h and cluster/replies.h answer. */
+#include "bulkhead/cluster/replies.h"
 #include "bulkhead/info/query.h"
+#include "cluster/redirect.h"
 #include "commands.h"
 #include "proxy.h"
 #include "reply/reply.h"
@@ -8,8 +10,14 @@
 static void answer(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
 {
 	struct buf out = { 0 };
-	const char *error =
-		query_answer(id, &(struct query){ stats_view(), &out, c->resp, argc, argv });
+	const char *error;
+	if (command_is_cluster_query(id) && settings_is_cluster(&proxy.settings))
+		error = cluster_answer(id, &(struct cluster_query){ redirect_topology(),
+								    redirect_caller(c), &out,
+								    c->resp, argv });
+	else
+		error = query_answer(id,
+				     &(struct query){ stats_view(), &out, c->resp, argc, argv });
 	if (error) {
 		client_error(c, error);
 		return;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
 #include "persist/export.h"
@@ -94,6 +95,10 @@ static void begin(struct client *c, const char *greeting)
 		flags |= EXPORT_ONLY_LIBRARIES;
 	if (c->replconf & REPLCONF_VALKEY)
 		flags |= EXPORT_VALKEY;
+	if (proxy.settings.replication_factor != 0 && !(flags & EXPORT_ONLY_LIBRARIES))
+		log_warn("the RDB file for client %llu at %s has only this node's partitions "
+			 "(replication-factor); export from every node",
+			 (unsigned long long)c->id, c->peer);
 	export_begin(c, flags, greeting);
 }
 

@@ -17,6 +17,7 @@
 #include "bulkhead/ipc/region.h"
 #include "acl/users.h"
 #include "client/client.h"
+#include "cluster/redirect.h"
 #include "control/relay.h"
 #include "handover/record.h"
 #include "multi/transaction.h"
@@ -172,6 +173,7 @@ static void restore_features(struct client *c, const struct record_head *head,
 	c->watch.shards = head->watched_shards;
 	c->watch.keys = (int64_t)head->watched_keys;
 	proxy_stats()->watching_clients += c->watch.shards != 0;
+	redirect_restore(c);
 	if (head->marks & MARK_MULTI)
 		transaction_begin(c);
 	each_array(c, FIELD_QUEUE, &field[FIELD_QUEUE], queue_again);

@@ -303,6 +303,13 @@ bool transaction_next(const struct transaction *t, size_t *at, struct transactio
 	return true;
 }
 
+void transaction_each(const struct client *c, transaction_visit_fn visit, void *arg)
+{
+	struct transaction_item it;
+	for (size_t at = 0; transaction_next(c->transaction, &at, &it);)
+		visit(it.cmd, it.q.argc, it.argv, arg);
+}
+
 void transaction_write_queue(const struct client *c, struct buf *out)
 {
 	struct transaction_item it;

@@ -23,6 +23,10 @@ void transaction_close(struct client *c);
 /* A command was refused: EXEC will be, too. */
 void transaction_spoil(struct client *c);
 bool transaction_is_spoilt(const struct client *c);
+typedef void (*transaction_visit_fn)(const struct command *cmd, uint32_t argc,
+				     const struct arg *argv, void *arg);
+/* Calls `visit` for each queued command. The client is in MULTI. */
+void transaction_each(const struct client *c, transaction_visit_fn visit, void *arg);
 /* Appends the queued commands, if any, in RESP. */
 void transaction_write_queue(const struct client *c, struct buf *out);
 /* Does this command go to the queue of c, which has one? */

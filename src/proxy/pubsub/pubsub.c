@@ -16,6 +16,7 @@
 #include "budget.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
+#include "pubsub/push.h"
 #include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
@@ -442,6 +443,30 @@ void pubsub_unsubscribe(struct client *c, enum channel_kind kind, uint32_t n,
 			confirm(c, kind, false, a->ptr, a->len);
 	}
 	reply(c, kind, shards);
+}
+
+bool pubsub_evict(struct client *c, enum channel_kind kind,
+		  bool (*is_evicted)(const void *name, size_t len))
+{
+	struct pubsub *ps = c->pubsub;
+	if (!ps)
+		return true;
+	if (ps->reply)
+		return false;
+	list_each_safe (it, &ps->subscriptions[kind]) {
+		struct subscription *s = list_container(it, struct subscription, of_client);
+		if (!is_evicted(s->audience->name, s->audience->len))
+			continue;
+		count(c, kind, -1);
+		confirm(c, kind, false, s->audience->name, s->audience->len);
+		pubsub_forget(s);
+		subscription_end(s);
+	}
+	if (ps->confirmations.len > 0)
+		push_give(c, &ps->confirmations, 0, PUSH_LAST);
+	buf_free(&ps->confirmations);
+	drop_if_unused(c);
+	return true;
 }
 
 void pubsub_close(struct client *c)

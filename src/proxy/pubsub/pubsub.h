@@ -24,6 +24,10 @@ void pubsub_unsubscribe(struct client *c, enum channel_kind kind, uint32_t n,
 /* Adds subscriptions that the shards count already, without a reply. Returns false if a name is
  * too long or repeated. */
 bool pubsub_restore(struct client *c, enum channel_kind kind, uint32_t n, const struct arg *names);
+/* Ends the chosen subscriptions, with the messages that UNSUBSCRIBE would send. Returns false, and
+ * does nothing, while a subscription command of c is under way. */
+bool pubsub_evict(struct client *c, enum channel_kind kind,
+		  bool (*is_evicted)(const void *name, size_t len));
 /* c is subscribed to nothing any more; it is closed, or as new. */
 void pubsub_close(struct client *c);
 

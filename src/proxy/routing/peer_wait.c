@@ -3,19 +3,53 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
+#include "session/session.h"
 
 struct peer_wait {
 	int64_t wanted;
+	uint64_t client;
+	struct written written;
 	unsigned count;       /* the highest so far: a peer may acknowledge and then disconnect */
 	uint64_t positions[]; /* by shard */
 };
 
 static uint32_t waits;
 
-struct peer_wait *peer_wait_create(int64_t wanted)
+static uint64_t undeclared_writes(void)
+{
+	uint64_t sum = 0;
+	for (unsigned i = 0; i < proxy.shard_count; i++)
+		sum += atomic_load(&proxy.shards[i].page->replica.undeclared_writes);
+	return sum;
+}
+
+void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script)
+{
+	partset_join(&c->written.recent, partitions);
+	if (is_script && !c->written.has_scripts) {
+		c->written.has_scripts = true;
+		c->written.undeclared_writes = undeclared_writes();
+	}
+}
+
+static struct partset held_partitions(void)
+{
+	struct mesh_routes routes;
+	return gossippage_routes(proxy.gossip, &routes) != 0 ? routes.node[0].receives
+							     : partset_all();
+}
+
+struct peer_wait *peer_wait_create(struct client *c, int64_t wanted)
 {
 	struct peer_wait *w = mem_calloc(1, sizeof(*w) + proxy.shard_count * sizeof(uint64_t));
+	if (c->written.has_scripts && c->written.undeclared_writes != undeclared_writes()) {
+		const struct partset held = held_partitions();
+		partset_join(&c->written.recent, &held);
+	}
+	c->written.has_scripts = false;
 	w->wanted = wanted;
+	w->client = c->id;
+	w->written = c->written;
 	for (unsigned i = 0; i < proxy.shard_count; i++)
 		w->positions[i] = atomic_load(&proxy.shards[i].page->replica.committed_own);
 	atomic_store(&proxy.page->peer_waits, ++waits);
@@ -24,16 +58,40 @@ struct peer_wait *peer_wait_create(int64_t wanted)
 
 void peer_wait_destroy(struct peer_wait *w)
 {
-	if (w != NULL)
-		atomic_store(&proxy.page->peer_waits, --waits);
+	if (w == NULL)
+		return;
+	struct client *c = client_find(w->client);
+	if (c != NULL) {
+		partset_join(&c->written.earlier, &c->written.recent);
+		c->written.recent = (struct partset){ 0 };
+		c->written.earlier_count = w->count;
+	}
+	atomic_store(&proxy.page->peer_waits, --waits);
 	mem_free(w);
+}
+
+static unsigned count_acks(const struct peer_wait *w, const struct partset *partitions)
+{
+	return gossippage_count_acks(proxy.gossip, w->positions, proxy.shard_count, partitions);
+}
+
+static unsigned count_now(const struct peer_wait *w)
+{
+	const struct written *written = &w->written;
+	if (partset_is_empty(&written->earlier))
+		return count_acks(w, &written->recent);
+	unsigned earlier = count_acks(w, &written->earlier);
+	unsigned recent = count_acks(w, &written->recent);
+	if (earlier < written->earlier_count)
+		earlier = written->earlier_count;
+	return partset_is_empty(&written->recent) || earlier < recent ? earlier : recent;
 }
 
 unsigned peer_wait_count(struct peer_wait *w)
 {
 	if (proxy.gossip == NULL)
 		return 0;
-	unsigned count = gossippage_count_acks(proxy.gossip, w->positions, proxy.shard_count);
+	unsigned count = count_now(w);
 	if (count > w->count)
 		w->count = count;
 	return w->count;

@@ -2,6 +2,9 @@
  *
  * WAIT is a barrier, so the connection's earlier writes are committed when it starts. It covers
  * other connections' earlier writes too; in return, writes need no bookkeeping in the proxy.
+ *
+ * Under a replication factor each partition has its own peers, so the proxy notes which partitions
+ * a connection has written. The count is then the smallest for any one of them.
  */
 #ifndef BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
 #define BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
@@ -9,10 +12,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct client;
+struct partset;
 struct peer_wait;
 
+/* Under a replication factor: the client is about to write to these partitions. A script may write
+ * to others too. If any script does before the WAIT, that covers all partitions of this node. */
+void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script);
+
 /* While one exists, the gossip process rings this proxy's doorbell for new acknowledgements. */
-struct peer_wait *peer_wait_create(int64_t wanted);
+struct peer_wait *peer_wait_create(struct client *c, int64_t wanted);
 /* NULL is allowed. */
 void peer_wait_destroy(struct peer_wait *w);
 

@@ -45,7 +45,4 @@ struct keyspace *keyspace_pick(const struct shard *sh, unsigned db, enum keyspac
 uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table table,
 			uint64_t cursor, void (*visit)(void *item, void *arg), void *arg);
 
-/* Next number of the shard's private generator. */
-uint64_t shard_random(struct shard *sh);
-
 #endif

@@ -183,6 +183,9 @@ static void begin(struct archiver *a)
 	ev_io_set(&a->death, a->pidfd, EV_READ);
 	ev_io_start(a->sup->loop, &a->death);
 	log_info("archive: started pid %d", (int)a->pid);
+	if (a->sup->settings.replication_factor != 0)
+		log_info("archive: it has only this node's partitions (replication-factor); "
+			 "archive every node");
 }
 
 static void on_again(struct ev_loop *loop, ev_timer *w, int events)

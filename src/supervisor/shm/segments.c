@@ -342,6 +342,9 @@ void segments_send_worker(struct slot *worker)
 			     seg->shard[i].page_ro);
 	}
 	send_proxypages(worker);
+	if (sup->has_gossip)
+		send_segment(&worker->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
+			     seg->gossip_ro);
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		const struct proxy_segments *p = &seg->proxy[i];
 

@@ -19,6 +19,7 @@
 #include "crossshard/fence.h"
 #include "request/blob.h"
 #include "request/links.h"
+#include "request/ownership.h"
 #include "request/serve.h"
 #include "upkeep.h"
 #include "wal/log.h"
@@ -364,7 +365,8 @@ static void attempt(void *arg)
 	struct attempt *a = arg;
 	struct exec *x = a->x;
 	struct worker *w = a->ld->op.w;
-	command_handler(x->cmd->id)(x);
+	if (w->settings.replication_factor == 0 || !ownership_refuses(x))
+		command_handler(x->cmd->id)(x);
 	exec_track(x);
 	if (!x->is_aborted)
 		exec_catch_up(x);

@@ -22,6 +22,7 @@
 #include "attach.h"
 #include "crossshard/fence.h"
 #include "request/calls.h"
+#include "request/ownership.h"
 #include "request/script.h"
 #include "request/serve.h"
 #include "stop.h"
@@ -36,6 +37,11 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 {
 	struct worker *w = arg;
 	uint32_t flags = x->cmd->flags;
+	const char *not_served = x->in_script && w->settings.replication_factor != 0
+					 ? ownership_script_refusal(x)
+					 : NULL;
+	if (not_served)
+		return not_served;
 	if (shard == w->index)
 		return serve_memory_refusal(w, x, w->room, is_hard);
 	if ((flags & CMD_WRITE) && exec_log_refusal(w->peers[shard].page))
@@ -161,6 +167,8 @@ static void report(void *arg, struct exec *x)
 	};
 	for (unsigned s = 0; s < w->shards; s++)
 		node.shards[s] = s == w->index ? w->page : w->peers[s].page;
+	if (ownership_answers(x))
+		return;
 	if (x->cmd->id == COMMAND_lastsave) {
 		struct checkpoints saves;
 		checkpoints_look(&node, &saves);

@@ -37,6 +37,7 @@
 #include "request/calls.h"
 #include "request/links.h"
 #include "request/messages.h"
+#include "request/ownership.h"
 #include "request/reply.h"
 #include "request/rules.h"
 #include "request/serve.h"
@@ -176,6 +177,9 @@ static bool admitted(struct worker *w, struct exec *x, const struct request_head
 {
 	const char *refusal = NULL;
 	w->room = upkeep_make_room(w);
+	if (w->settings.replication_factor != 0 && head->kind == REQUEST_SINGLE &&
+	    ownership_refuses(x))
+		return false;
 	if (head->kind == REQUEST_SINGLE)
 		refusal = serve_memory_refusal(w, x, w->room, false);
 	if (refusal)
