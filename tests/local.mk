@@ -195,6 +195,7 @@ SIMULATOR = \
 	tests/sim/hello.h \
 	tests/sim/moves.c \
 	tests/sim/moves.h \
+	tests/sim/membership.c \
 	tests/sim/network.c \
 	tests/sim/node.c \
 	tests/sim/sim.c \
@@ -433,6 +434,7 @@ EXTRA_DIST += \
 	tests/process/slots.py \
 	tests/process/test_cluster_protocol.py \
 	tests/process/test_gossip.py \
+	tests/process/test_membership.py \
 	tests/process/test_hostile_proxy.py \
 	tests/process/test_isolation.py \
 	tests/process/test_job_queue.py \

@@ -1,5 +1,6 @@
 #include "bulkhead/base/net.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/rand.h"
 
 /* Returns a descriptor, or -1 with errno set. */
 static int connect_one(const struct addrinfo *a, int timeout_ms)
@@ -39,10 +41,21 @@ static int connect_one(const struct addrinfo *a, int timeout_ms)
 	return fd;
 }
 
-int net_connect(const char *host, const char *port, int timeout_ms, char *error, size_t error_size)
+static bool is_numeric(const char *host)
+{
+	struct in6_addr address;
+
+	return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
+}
+
+/* `ret_count` NULL: in the resolver's order. */
+int net_connect_any(const char *host, const char *port, int timeout_ms, unsigned *ret_count,
+		    char *error, size_t error_size)
 {
 	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
 	struct addrinfo *found = NULL;
+	const struct addrinfo *a;
+	unsigned count = 0, first = 0;
 	int err = getaddrinfo(host, port, &hints, &found), fd = -1;
 
 	if (err != 0) {
@@ -50,12 +63,26 @@ int net_connect(const char *host, const char *port, int timeout_ms, char *error,
 		errno = 0;
 		return -1;
 	}
-	for (const struct addrinfo *a = found; a && fd < 0; a = a->ai_next)
+	for (a = found; a; a = a->ai_next)
+		count++;
+	if (ret_count && count > 1)
+		rand_bytes(&first, sizeof(first));
+	a = found;
+	for (first = count > 0 ? first % count : 0; first > 0; first--)
+		a = a->ai_next;
+	for (unsigned i = 0; i < count && fd < 0; i++, a = a->ai_next ? a->ai_next : found)
 		fd = connect_one(a, timeout_ms);
+	if (ret_count && fd >= 0)
+		*ret_count = is_numeric(host) ? 0 : count;
 	err = errno;
 	if (fd < 0)
 		snprintf(error, error_size, "%s:%s: %s", host, port, strerror(err));
 	freeaddrinfo(found);
 	errno = err;
 	return fd;
+}
+
+int net_connect(const char *host, const char *port, int timeout_ms, char *error, size_t error_size)
+{
+	return net_connect_any(host, port, timeout_ms, NULL, error, error_size);
 }

@@ -13,11 +13,23 @@ enum {
 	ACCEPT_PAUSE_US = 1000 * 1000,
 };
 
-union socket_address {
-	struct sockaddr any;
-	struct sockaddr_in v4;
-	struct sockaddr_in6 v6;
-};
+void socket_address_host(const union socket_address *a, char host[INET6_ADDRSTRLEN])
+{
+	if (a->any.sa_family == AF_INET6)
+		inet_ntop(AF_INET6, &a->v6.sin6_addr, host, INET6_ADDRSTRLEN);
+	else
+		inet_ntop(AF_INET, &a->v4.sin_addr, host, INET6_ADDRSTRLEN);
+}
+
+void socket_address_text(const union socket_address *a, char text[MESH_ADDRESS_SIZE])
+{
+	char host[INET6_ADDRSTRLEN] = "?";
+	socket_address_host(a, host);
+	if (a->any.sa_family == AF_INET6)
+		snprintf(text, MESH_ADDRESS_SIZE, "[%s]:%u", host, ntohs(a->v6.sin6_port));
+	else
+		snprintf(text, MESH_ADDRESS_SIZE, "%s:%u", host, ntohs(a->v4.sin_port));
+}
 
 /* Closing the oldest keeps idle connections from locking a peer out. */
 static void make_room(struct gossip *g)
@@ -35,14 +47,8 @@ static void make_room(struct gossip *g)
 
 static void admit(struct gossip *g, int fd, const union socket_address *from)
 {
-	char host[INET6_ADDRSTRLEN] = "?", address[MESH_ADDRESS_SIZE];
-	if (from->any.sa_family == AF_INET6) {
-		inet_ntop(AF_INET6, &from->v6.sin6_addr, host, sizeof(host));
-		snprintf(address, sizeof(address), "[%s]:%u", host, ntohs(from->v6.sin6_port));
-	} else {
-		inet_ntop(AF_INET, &from->v4.sin_addr, host, sizeof(host));
-		snprintf(address, sizeof(address), "%s:%u", host, ntohs(from->v4.sin_port));
-	}
+	char address[MESH_ADDRESS_SIZE];
+	socket_address_text(from, address);
 	make_room(g);
 	(void)connection_add(g, CONNECTION_HANDSHAKE, fd, address);
 }

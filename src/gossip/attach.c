@@ -15,7 +15,8 @@
 #include "bulkhead/ipc/region.h"
 #include "gossip.h"
 
-_Static_assert((int)PEERS_MAX <= MESH_PEERS_MAX && (int)PEER_TEXT_SIZE <= MESH_ADDRESS_SIZE,
+_Static_assert((int)PEERS_MAX <= MEMBERSHIP_SEEDS_MAX &&
+		       (int)PEER_TEXT_SIZE <= MEMBERSHIP_SEED_SIZE,
 	       "the mesh takes every valid peer list");
 
 static void take_segment(struct gossip *g, const struct control_segment *segment, int fd)
@@ -48,8 +49,9 @@ static void take_segment(struct gossip *g, const struct control_segment *segment
 }
 
 /* The addresses are valid until the next call. */
-static struct mesh_options options_of(const struct settings *s)
+static struct mesh_options options_of(const struct gossip *g)
 {
+	const struct settings *s = &g->settings;
 	static struct peer_address peers[PEERS_MAX];
 	char reason[SETTINGS_REASON_MAX];
 	int count = peers_parse(s->peers, peers, reason);
@@ -57,6 +59,7 @@ static struct mesh_options options_of(const struct settings *s)
 		fatal(EX_CONFIG, "peers: %s", reason);
 	struct mesh_options options = {
 		.peer_count = (unsigned)count,
+		.address = membership_own_address(g),
 		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
 		.merge_data = s->cluster_merge_data,
 		.factor_max = (unsigned)s->replication_factor_max,
@@ -68,14 +71,18 @@ static struct mesh_options options_of(const struct settings *s)
 	return options;
 }
 
-static void apply_settings(void *arg, const char *users, size_t len)
+void attach_configure_mesh(struct gossip *g)
 {
-	struct gossip *g = arg;
-	const struct mesh_options options = options_of(&g->settings);
-	(void)users;
-	(void)len;
+	const struct mesh_options options = options_of(g);
 	if (g->mesh != NULL)
 		mesh_configure(g->mesh, &options);
+}
+
+static void apply_settings(void *arg, const char *users, size_t len)
+{
+	(void)users;
+	(void)len;
+	attach_configure_mesh(arg);
 }
 
 static void take_credentials(struct gossip *g, int bundle)
@@ -100,10 +107,11 @@ static void log_line(void *context, bool is_warning, const char *line)
 
 static void create_mesh(struct gossip *g)
 {
-	const struct mesh_options options = options_of(&g->settings);
+	const struct mesh_options options = options_of(g);
 	struct mesh_config config = {
 		.node_id = (unsigned)g->settings.node_id,
 		.cluster_name = g->settings.cluster_name,
+		.membership = &g->membership,
 		.shards = g->shards,
 		.factor = (unsigned)g->settings.replication_factor,
 		.has_routes = settings_is_cluster(&g->settings),
@@ -164,6 +172,15 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 	case CONTROL_DIALER:
 		dial_attach(g, msg->fd);
 		return true;
+	case CONTROL_MEMBERS:
+		membership_take(g, msg);
+		return false;
+	case CONTROL_MEMBERS_SAVED:
+		membership_on_saved(g, msg);
+		return false;
+	case CONTROL_CLUSTER:
+		membership_run_command(g, msg);
+		return false;
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);
 		return false;

@@ -59,6 +59,7 @@ bool connection_has_input(const struct connection *c)
 static void establish(struct gossip *g, struct connection *c)
 {
 	c->state = CONNECTION_PEER;
+	membership_note_socket(g, c->fd);
 	if (c->stream != NULL)
 		mesh_connected(g->mesh, c->stream);
 	else

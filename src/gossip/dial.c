@@ -46,6 +46,17 @@ static struct connection *find_dialing(struct gossip *g, const char *address)
 	return NULL;
 }
 
+static void note_resolved(const struct connection *c, unsigned addresses)
+{
+	union socket_address remote = { .v6 = { 0 } };
+	socklen_t len = sizeof(remote);
+	char text[MESH_ADDRESS_SIZE];
+	if (getpeername(c->fd, &remote.any, &len) != 0)
+		return;
+	socket_address_text(&remote, text);
+	mesh_resolved(c->stream, addresses, text);
+}
+
 void dial_read_result(struct gossip *g)
 {
 	static struct control_message msg;
@@ -67,6 +78,7 @@ void dial_read_result(struct gossip *g)
 		connection_close(g, c, result.error);
 	} else {
 		c->fd = msg.fd;
+		note_resolved(c, result.resolved);
 		c->state = CONNECTION_HANDSHAKE;
 		c->tls = tls_session_connect(g->tls, c->fd, NULL);
 		c->awaits_writable = true;

@@ -2,11 +2,13 @@
 #ifndef BULKHEAD_GOSSIP_GOSSIP_H
 #define BULKHEAD_GOSSIP_GOSSIP_H
 
+#include <netinet/in.h>
 #include <poll.h>
 
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/clockpage.h"
+#include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/crashpage.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/mesh/page.h"
@@ -55,6 +57,16 @@ struct gossip {
 	uint64_t accept_after_us, status_due_us, load_due_us;
 	uint64_t acked_version, routes_version; /* of the mesh, as published */
 	bool is_stopping;
+	struct member_table membership; /* as last exchanged with the supervisor */
+	uint64_t saved_version;
+	bool is_saving;
+	char local_host[INET6_ADDRSTRLEN]; /* of a peer connection; empty: there was none */
+};
+
+union socket_address {
+	struct sockaddr any;
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
 };
 
 /* main.c */
@@ -63,6 +75,18 @@ _Noreturn void gossip_exit(struct gossip *g);
 
 /* attach.c: handles one control message, and exits if the supervisor is gone. */
 void attach_read_control(struct gossip *g);
+void attach_configure_mesh(struct gossip *g);
+
+/* membership.c */
+void membership_take(struct gossip *g, const struct control_message *msg);
+/* Asks the supervisor to save the table if it has changed. */
+void membership_save(struct gossip *g);
+void membership_on_saved(struct gossip *g, const struct control_message *msg);
+void membership_run_command(struct gossip *g, const struct control_message *msg);
+/* Returns mesh_options.address, valid until the next call. */
+const char *membership_own_address(const struct gossip *g);
+/* A node that listens on a wildcard learns its address from an authenticated connection. */
+void membership_note_socket(struct gossip *g, int fd);
 
 /* connection.c */
 struct connection *connection_add(struct gossip *g, enum connection_state state, int fd,
@@ -78,6 +102,8 @@ void connection_handle(struct gossip *g, struct connection *c, int revents);
 bool connection_flush(struct gossip *g, struct connection *c);
 
 /* accept.c */
+void socket_address_host(const union socket_address *a, char host[INET6_ADDRSTRLEN]);
+void socket_address_text(const union socket_address *a, char text[MESH_ADDRESS_SIZE]);
 void accept_connections(struct gossip *g, int listener);
 void accept_expire(struct gossip *g);
 

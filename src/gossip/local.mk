@@ -7,6 +7,7 @@ src_bulkhead_gossip_SOURCES = \
 	src/gossip/dial.c \
 	src/gossip/gossip.h \
 	src/gossip/main.c \
+	src/gossip/membership.c \
 	src/gossip/publish.c
 src_bulkhead_gossip_LDADD = $(CLUSTER_LIBS) $(MESH_LIBS) $(SANDBOX_LIBS) $(TLS_LIBS)
 

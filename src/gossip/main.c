@@ -127,6 +127,7 @@ static uint64_t step(struct gossip *g)
 			deadline_us = 0;
 	}
 	dial_due_peers(g);
+	membership_save(g);
 	if (mesh_acked_version(g->mesh) != g->acked_version)
 		publish_acks(g);
 	if (mesh_routes_version(g->mesh) != g->routes_version)

@@ -94,6 +94,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 
 void link_destroy(struct mesh *m, struct link *l)
 {
+	members_note_unlink(l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);
@@ -120,11 +121,8 @@ void link_destroy(struct mesh *m, struct link *l)
 
 struct link *link_of_node(const struct mesh *m, unsigned node_id)
 {
-	for (unsigned i = 0; i < m->links; i++) {
-		if (m->link[i]->peer->node_id == node_id)
-			return m->link[i];
-	}
-	return NULL;
+	const struct peer *peer = members_peer(m, node_id);
+	return peer != NULL ? peer->link : NULL;
 }
 
 static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
@@ -137,6 +135,8 @@ static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	size_t len = strlen(cause);
 	status_copy_text(cause + len, sizeof(cause) - len, text);
 	s->is_finished = true;
+	if (kind == PEER_BYE_REMOVED && s->phase >= PHASE_IDENTIFIED)
+		members_on_removed(m);
 	members_note_end(m, s, kind, cause);
 }
 
@@ -147,6 +147,18 @@ static void on_link_message(struct mesh *m, struct link *l, unsigned type, struc
 		origins_read(in, &l->stream->origins);
 		if (!in->is_bad && origins_check(m, l->stream))
 			origins_adopt(m, &l->stream->origins);
+		break;
+	case PEER_MEMBERS:
+		members_on_rows(m, l, in);
+		break;
+	case PEER_REACH:
+		reach_on_reach(m, l, in);
+		break;
+	case PEER_HANDOVER:
+		leave_on_handover(m, l, in);
+		break;
+	case PEER_HANDOVER_DURABLE:
+		l->leave.confirmed = wire_varint(in);
 		break;
 	case PEER_REPORT:
 		report_on_report(m, l, in);

@@ -1,7 +1,7 @@
 /* The state of a mesh, and what its files call of each other.
  *
- *   address  an entry of the peer list
- *   peer     another node, remembered across connections
+ *   address  a seed, or the address that a member announces
+ *   peer     another member, remembered across connections
  *   link     the one established connection to a peer, and all that is valid only while it lasts
  *   port     a local shard: its backlog and the socket to its worker
  *
@@ -18,6 +18,7 @@
 #include "bulkhead/replica/port.h"
 #include "containers.h"
 #include "holdings.h"
+#include "members.h"
 
 enum {
 	BATCH_US = 1000,
@@ -80,6 +81,8 @@ struct mesh_stream {
 	uint64_t opened_us, identified_us;
 	struct identity remote;
 	struct origins origins;
+	uint64_t incarnation;
+	struct member claim; /* its own row, as of HELLO */
 	char address[MESH_ADDRESS_SIZE];
 };
 
@@ -88,22 +91,31 @@ struct address {
 	struct identity remote; /* who answered last */
 	struct mesh_stream *stream;
 	bool is_self, is_refused;
+	bool is_listed, is_unwanted; /* in `peers`; about to be taken out */
+	bool is_shared;              /* a name that has led to several nodes */
+	unsigned resolved;           /* IP addresses of the name; 0: not a name */
 	unsigned failures;
-	uint64_t dial_us;
+	uint64_t dial_us, probed_us, probe_pause_us;
+	uint64_t expires_us; /* of a seed that is not listed */
 	struct last_error error;
 };
 
 struct peer {
 	unsigned node_id; /* 0: the slot is free */
-	bool is_removed;  /* from a peer list: forgotten without delay */
+	uint64_t incarnation;
+	uint64_t admitted_version;              /* of the member table */
+	uint64_t heard_instance, heard_version; /* reach.c */
 	struct link *link;
-	char address[MESH_ADDRESS_SIZE];
+	struct address announced;
+	char address[MESH_ADDRESS_SIZE]; /* of its latest link */
 	struct last_error error;
 	struct mesh_time contact;
 	uint64_t bytes_sent, bytes_received, states_sent, states_received;
 	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
 	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
 	struct span applied[BH_PARTITIONS]; /* our span that it acknowledged on its latest link */
+	struct stored_vector
+		unreached[BH_PARTITIONS]; /* reported, and missing when the link ended */
 };
 
 /* How far a link has got in one local backlog. */
@@ -150,6 +162,7 @@ struct target {
 struct link_report {
 	bool has_arrived;       /* the peer's first report */
 	struct partset changed; /* local vectors to report */
+	uint64_t sent_tick_us;
 	struct remote_shard shard[BH_SHARDS_MAX];
 	struct stored_vector latest[BH_PARTITIONS];
 	struct partset behind; /* those with a target */
@@ -187,7 +200,10 @@ struct link_transfer {
 struct link {
 	struct mesh_stream *stream;
 	struct peer *peer;
-	uint64_t origins_version;
+	uint64_t origins_version, members_version; /* sent */
+	bool has_members;                          /* the peer's table has arrived */
+	struct link_reach reach;
+	struct link_leave leave;
 	struct link_push push;
 	struct link_inbox inbox;
 	struct link_report report;
@@ -216,9 +232,10 @@ struct port {
 	bool is_ready;     /* it has on this stream */
 	bool is_polling, wants_poll, is_sleeping;
 	uint64_t polled_us, polled_roster;
-	uint64_t clock_ms, roster, arena_epoch;    /* as of the last PORT_VECTORS */
-	uint64_t committed, committed_done;        /* as of the last look at the backlog */
-	uint64_t scanned;                          /* own_last includes all records before this */
+	uint64_t answered_us;                   /* when the last poll that was answered was sent */
+	uint64_t clock_ms, roster, arena_epoch; /* as of the last PORT_VECTORS */
+	uint64_t committed, committed_done;     /* as of the last look at the backlog */
+	uint64_t scanned;                       /* own_last includes all records before this */
 	uint64_t heard_ms, settled_ms, horizon_us; /* of the last PORT_HORIZON */
 	uint64_t blind_until_ms;                   /* horizons wait for later reports */
 	uint64_t vectors_lsn;                      /* of the last PORT_VECTORS */
@@ -261,11 +278,12 @@ struct mesh {
 	struct mesh_time now;
 	uint64_t created_us, deadline_us, tick_us, batch_us;
 
-	struct address *address[MESH_PEERS_MAX];
+	struct address *address[MESH_SEEDS_MAX];
 	struct mesh_stream *connection[MESH_CONNECTIONS_MAX];
 	struct link *link[MESH_PEERS_MAX];
 	unsigned addresses, connections, links;
 	struct peer peer[MESH_PEERS_MAX];
+	struct members members;
 	struct port port[BH_SHARDS_MAX];
 	struct mesh_partition partition[BH_PARTITIONS];
 
@@ -289,6 +307,11 @@ struct mesh {
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
 	uint64_t warning[RECENT_WARNINGS], warnings; /* hashes of the last ones logged */
 };
+
+static inline const struct member *members_self(const struct mesh *m)
+{
+	return &m->members.table.row[0];
+}
 
 static inline uint64_t min_u64(uint64_t a, uint64_t b)
 {
@@ -347,18 +370,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in);
 void handshake_step(struct mesh *m, struct mesh_stream *s);
 /* Ends the connection and returns false if the peer's clock is too far ahead. */
 bool handshake_check_clock(struct mesh *m, struct mesh_stream *s, uint64_t wall_ms);
-
-/* ---- members.c ---- */
-/* Returns NULL if there are too many. */
-struct peer *members_admit(struct mesh *m, const struct mesh_stream *s);
-void members_note_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, const char *cause);
-void members_tick(struct mesh *m);
-struct link *members_link_at(const struct mesh *m, const struct address *a);
-bool members_is_listed(const struct mesh *m, unsigned node_id);
-/* Returns a hash of the identities of all members, or 0 unless all are connected. */
-uint64_t members_roster(const struct mesh *m);
-/* Lists the members that may own partitions, sorted; at most MESH_PEERS_MAX + 1. */
-unsigned members_placed(const struct mesh *m, uint16_t *ret_ids);
+void handshake_refuse_duplicate(struct mesh *m, struct mesh_stream *s);
 
 /* ---- origins.c ---- */
 void origins_put(const struct mesh *m, struct buf *out);

@@ -29,6 +29,7 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	wire_put_u8(out, m->self.shards);
 	wire_put_u8(out, m->holdings.factor);
 	origins_put(m, out);
+	members_put_hello(m, out);
 	wire_end_section(out, begin);
 	s->phase = PHASE_HELLO_SENT;
 }
@@ -47,7 +48,7 @@ bool handshake_check_clock(struct mesh *m, struct mesh_stream *s, uint64_t wall_
 	return false;
 }
 
-static void refuse_duplicate(struct mesh *m, struct mesh_stream *s)
+void handshake_refuse_duplicate(struct mesh *m, struct mesh_stream *s)
 {
 	connection_end(m, s, PEER_BYE_REFUSED, "duplicate node-id %u: two running nodes use it",
 		       s->remote.node_id);
@@ -87,6 +88,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	unsigned shards = wire_u8(in);
 	unsigned factor = wire_u8(in);
 	origins_read(in, &s->origins);
+	members_read_hello(s, in);
 	if (!wire_require(in, node_id >= 1 && node_id <= NODE_ID_MAX && shards >= 1 &&
 				      shards <= BH_SHARDS_MAX))
 		return;
@@ -94,14 +96,12 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	s->phase = PHASE_IDENTIFIED;
 	s->identified_us = m->now.mono_us;
 	bool is_self = node_id == m->self.node_id && instance == m->self.instance;
-	if (s->dialed != NULL) {
-		s->dialed->remote = s->remote;
-		s->dialed->is_self = is_self;
-	}
+	if (s->dialed != NULL)
+		address_note_hello(m, s->dialed, &s->remote);
 	if (is_self)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "connected to itself");
 	else if (node_id == m->self.node_id)
-		refuse_duplicate(m, s);
+		handshake_refuse_duplicate(m, s);
 	else if (factor != m->holdings.factor)
 		connection_end(
 			m, s, PEER_BYE_REFUSED,
@@ -128,7 +128,7 @@ static bool outlasts_rival(struct mesh *m, struct mesh_stream *s, bool is_decide
 	if (is_same)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "already connected");
 	else
-		refuse_duplicate(m, s);
+		handshake_refuse_duplicate(m, s);
 	return false;
 }
 
@@ -169,14 +169,15 @@ void handshake_step(struct mesh *m, struct mesh_stream *s)
 	if (s->phase == PHASE_CONNECTED &&
 	    (ports_have_reported(m) || elapsed_us(m, m->created_us) > WORKERS_WAIT_US))
 		send_hello(m, s);
-	if (s->phase < PHASE_IDENTIFIED)
+	if (s->phase < PHASE_IDENTIFIED || !members_check(m, s))
 		return;
 	if (m->self.node_id < s->remote.node_id) {
-		if (s->is_welcomed && outlasts_rival(m, s, true))
+		if (s->is_welcomed && outlasts_rival(m, s, true) && reach_check(m, s))
 			establish(m, s);
 		return;
 	}
-	if (s->phase == PHASE_IDENTIFIED && outlasts_rival(m, s, false) && origins_check(m, s))
+	if (s->phase == PHASE_IDENTIFIED && outlasts_rival(m, s, false) && reach_check(m, s) &&
+	    origins_check(m, s))
 		send_welcome(s);
 	if (s->phase == PHASE_WELCOME_SENT && s->is_welcomed)
 		establish(m, s);

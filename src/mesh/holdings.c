@@ -14,7 +14,6 @@
 enum {
 	/* Members are learned one by one; nothing is fetched for a placement that does not last. */
 	SETTLE_US = 300 * 1000,
-	DOWN_US = 2000 * 1000,
 	RETIRE_US = 2000 * 1000,
 };
 
@@ -50,8 +49,7 @@ bool holdings_owns(const struct mesh *m, unsigned p)
 
 bool holdings_is_up(const struct mesh *m, const struct link *l)
 {
-	return l != NULL && l->holdings.has_arrived &&
-	       elapsed_us(m, l->stream->received_us) < DOWN_US;
+	return reach_hears(m, l) && l->holdings.has_arrived;
 }
 
 bool holdings_is_for(const struct mesh *m, const struct peer *peer, unsigned p)

@@ -7,8 +7,11 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/partset.h \
 	include/bulkhead/mesh/protocol.h \
 	include/bulkhead/mesh/routes.h \
+	include/bulkhead/mesh/table.h \
 	src/mesh/ack.c \
+	src/mesh/addresses.c \
 	src/mesh/balance.c \
+	src/mesh/commands.c \
 	src/mesh/connection.c \
 	src/mesh/containers.c \
 	src/mesh/containers.h \
@@ -18,7 +21,9 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/holdings.c \
 	src/mesh/holdings.h \
 	src/mesh/inbox.c \
+	src/mesh/leave.c \
 	src/mesh/members.c \
+	src/mesh/members.h \
 	src/mesh/mesh.c \
 	src/mesh/origins.c \
 	src/mesh/page.c \
@@ -26,9 +31,11 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/placement.h \
 	src/mesh/port.c \
 	src/mesh/push.c \
+	src/mesh/reach.c \
 	src/mesh/release.c \
 	src/mesh/repair.c \
 	src/mesh/report.c \
 	src/mesh/routes.c \
 	src/mesh/status.c \
+	src/mesh/table.c \
 	src/mesh/transfer.c

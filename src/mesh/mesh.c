@@ -29,6 +29,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	}
 	holdings_init(m, config);
 	mesh_configure(m, options);
+	members_open(m, config->membership);
 	return m;
 }
 
@@ -41,6 +42,7 @@ void mesh_destroy(struct mesh *m)
 			port_detach(m, &m->port[i]);
 		buf_free(&m->port[i].chunk);
 	}
+	members_close(m);
 	for (unsigned i = 0; i < m->addresses; i++)
 		mem_free(m->address[i]);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
@@ -119,12 +121,25 @@ static void watch_if_full(struct mesh *m, const struct mesh_stream *s)
 		wake_in(m, BATCH_US);
 }
 
+/* In a large cluster, reports go out less often: that bounds the traffic of an idle node. */
+static bool is_report_due(const struct mesh *m, struct link *l)
+{
+	enum { REPORTS_PER_TICK = 8, TURN_TICKS_MAX = 8 };
+	uint64_t ticks = min_u64((m->links - 1) / REPORTS_PER_TICK + 1, TURN_TICKS_MAX);
+	if (m->tick_us < l->report.sent_tick_us + ticks * TICK_US)
+		return false;
+	l->report.sent_tick_us = m->tick_us;
+	return true;
+}
+
 static void write_links(struct mesh *m, bool is_tick)
 {
 	bool has_grown = scan_backlogs(m);
 	for (unsigned i = 0; i < m->links; i++) {
 		struct link *l = m->link[i];
 		bool has_room = link_has_room(l, WINDOW_BYTES);
+		if (!members_send(m, l, is_tick))
+			continue;
 		origins_send(m, l);
 		ack_step(m, l);
 		l->push.has_more |= has_grown;
@@ -132,7 +147,7 @@ static void write_links(struct mesh *m, bool is_tick)
 			push_send(m, l);
 		if (has_room)
 			transfer_send(m, l);
-		if (is_tick)
+		if (is_tick && is_report_due(m, l))
 			report_send(m, l);
 		watch_if_full(m, l->stream);
 	}

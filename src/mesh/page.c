@@ -17,7 +17,12 @@ static void copy_status(const struct gossippage *page, struct gossip_status *ret
 {
 	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
 		uint64_t version = atomic_load(&page->status_version);
-		*ret = page->status[version & 1];
+		const struct gossip_status *status = &page->status[version & 1];
+		memcpy(ret, status, offsetof(struct gossip_status, mesh.peer));
+		if (ret->mesh.peer_count > MESH_STATUS_MAX)
+			ret->mesh.peer_count = MESH_STATUS_MAX;
+		memcpy(ret->mesh.peer, status->mesh.peer,
+		       ret->mesh.peer_count * sizeof(*ret->mesh.peer));
 		if (is_unchanged(&page->status_version, version))
 			return;
 	}
@@ -40,8 +45,6 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
 	bool is_current = ret->mono_ms != 0 && ret->mono_ms + GOSSIP_STATUS_STALE_MS > mono_ms;
 	make_printable(mesh->last_rejection, sizeof(mesh->last_rejection));
 	make_printable(mesh->pause_cause, sizeof(mesh->pause_cause));
-	if (mesh->peer_count > MESH_STATUS_MAX)
-		mesh->peer_count = MESH_STATUS_MAX;
 	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		struct mesh_peer_status *peer = &mesh->peer[i];
 		make_printable(peer->address, sizeof(peer->address));

@@ -256,6 +256,7 @@ static void on_vectors(struct mesh *m, struct port *port, struct wire *in)
 	port->scanned = max_u64(port->scanned, position);
 	port->clock_ms = clock_ms;
 	port->roster = port->polled_roster;
+	port->answered_us = port->polled_us;
 	port->is_polling = false;
 	port->is_ready = port->has_reported = true;
 	m->had_data |= had_data;

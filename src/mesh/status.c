@@ -127,7 +127,10 @@ static void describe_lag(const struct mesh *m, const struct peer *peer,
 static void describe_peer(const struct mesh *m, const struct peer *peer,
 			  struct mesh_peer_status *row)
 {
+	const struct link *relay = reach_hears(m, peer->link) ? NULL : reach_relay(m, peer);
 	row->node_id = peer->node_id;
+	row->is_member = true;
+	row->member_state = members_row(m, peer->node_id)->state;
 	row->last_contact_ms = peer->contact.wall_ms;
 	row->bytes_sent = peer->bytes_sent;
 	row->bytes_received = peer->bytes_received;
@@ -135,8 +138,12 @@ static void describe_peer(const struct mesh *m, const struct peer *peer,
 	row->states_received = peer->states_received;
 	describe_error(&peer->error, row);
 	describe_lag(m, peer, row);
-	if (peer->link != NULL)
+	if (reach_hears(m, peer->link)) {
 		describe_link(m, peer->link, row);
+	} else if (relay != NULL && row->state != MESH_PEER_REFUSED) {
+		row->state = MESH_PEER_RELAYED;
+		row->relay_id = relay->peer->node_id;
+	}
 }
 
 static void describe_address(const struct mesh *m, const struct address *a,
@@ -147,26 +154,44 @@ static void describe_address(const struct mesh *m, const struct address *a,
 	describe_error(&a->error, row);
 	if (a->is_refused)
 		row->state = MESH_PEER_REFUSED;
-	for (unsigned i = 0; i < MESH_PEERS_MAX && row->node_id != 0; i++) {
-		if (m->peer[i].node_id == row->node_id &&
-		    m->peer[i].link == members_link_at(m, a)) {
-			describe_peer(m, &m->peer[i], row);
-			return;
-		}
+	const struct peer *peer = members_peer(m, row->node_id);
+	if (peer != NULL && peer->link == address_link(m, a)) {
+		describe_peer(m, peer, row);
+		return;
 	}
 	if (a->failures == 0)
 		row->state = MESH_PEER_CONNECTING;
 	describe_lag(m, NULL, row);
 }
 
+static bool is_shown(const struct mesh *m, const struct address *a)
+{
+	return a->is_listed && !a->is_self && !a->is_shared && !address_is_of_removed(m, a) &&
+	       !member_is_removed(members_self(m));
+}
+
 static bool has_row(const struct mesh *m, const struct peer *peer)
 {
 	for (unsigned i = 0; i < m->addresses; i++) {
 		const struct address *a = m->address[i];
-		if (a->remote.node_id == peer->node_id && members_link_at(m, a) == peer->link)
+		if (is_shown(m, a) && a->remote.node_id == peer->node_id &&
+		    address_link(m, a) == peer->link)
 			return true;
 	}
 	return false;
+}
+
+static void describe_unlisted(const struct mesh *m, const struct peer *peer,
+			      struct mesh_peer_status *row)
+{
+	const struct address *a = &peer->announced;
+	*row = (struct mesh_peer_status){ .state = a->is_refused ? MESH_PEER_REFUSED
+								 : MESH_PEER_DOWN };
+	memcpy(row->address, a->text[0] != '\0' ? a->text : peer->address, sizeof(row->address));
+	if (row->address[0] == '\0')
+		snprintf(row->address, sizeof(row->address), "node-%u", peer->node_id);
+	describe_error(&a->error, row);
+	describe_peer(m, peer, row);
 }
 
 void mesh_status(const struct mesh *m, struct mesh_status *ret)
@@ -177,6 +202,8 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 		ret->heard_ms = min_u64(ret->heard_ms, m->port[i].heard_ms);
 		ret->settled_ms = min_u64(ret->settled_ms, m->port[i].settled_ms);
 	}
+	ret->member_state = members_self(m)->state;
+	ret->members = members_count(m);
 	ret->rejected = m->rejected;
 	memcpy(ret->last_rejection, m->last_rejection, sizeof(ret->last_rejection));
 	ret->paused_partitions = partset_count(&m->paused);
@@ -186,16 +213,12 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 				   refusal_text(refusal));
 	}
 	for (unsigned i = 0; i < m->addresses; i++) {
-		if (!m->address[i]->is_self)
+		if (is_shown(m, m->address[i]))
 			describe_address(m, m->address[i], &ret->peer[ret->peer_count++]);
 	}
 	for (unsigned i = 0; i < MESH_PEERS_MAX; i++) {
 		const struct peer *peer = &m->peer[i];
-		if (peer->node_id == 0 || has_row(m, peer))
-			continue;
-		struct mesh_peer_status *row = &ret->peer[ret->peer_count++];
-		*row = (struct mesh_peer_status){ .state = MESH_PEER_DOWN };
-		memcpy(row->address, peer->address, sizeof(row->address));
-		describe_peer(m, peer, row);
+		if (peer->node_id != 0 && !has_row(m, peer) && !member_is_removed(members_self(m)))
+			describe_unlisted(m, peer, &ret->peer[ret->peer_count++]);
 	}
 }

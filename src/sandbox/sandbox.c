@@ -117,6 +117,8 @@ static const int proxies_may[] = {
 static const int gossip_may[] = {
 	SCMP_SYS(ppoll),
 	SCMP_SYS(accept4),
+	SCMP_SYS(getsockname),
+	SCMP_SYS(getpeername),
 	SCMP_SYS(recvfrom),
 	/* from the supervisor, and connections from the dialer */
 	SCMP_SYS(recvmsg),

@@ -12,12 +12,16 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/shard_figures.h \
 	src/supervisor/admin/status.c \
 	src/supervisor/admin/status.h \
+	src/supervisor/cluster/cluster_command.c \
+	src/supervisor/cluster/cluster_command.h \
 	src/supervisor/cluster/cluster_secret.c \
 	src/supervisor/cluster/cluster_secret.h \
 	src/supervisor/cluster/cluster_status.c \
 	src/supervisor/cluster/cluster_status.h \
 	src/supervisor/cluster/gossip.c \
 	src/supervisor/cluster/gossip.h \
+	src/supervisor/cluster/member_file.c \
+	src/supervisor/cluster/member_file.h \
 	src/supervisor/config/certificates.c \
 	src/supervisor/config/certificates.h \
 	src/supervisor/config/config_merge.c \

@@ -34,6 +34,7 @@
 #include "bulkhead/ipc/region.h"
 
 #include "admin/admin.h"
+#include "cluster/member_file.h"
 #include "config/certificates.h"
 #include "config/options.h"
 #include "config/overrides.h"
@@ -178,6 +179,7 @@ static void create_node(struct supervisor *sup)
 	logfile_open(sup);
 	overrides_restore(sup);
 	certificates_open(sup, sup->dir);
+	member_file_open(sup);
 	sup->is_adopted = nodepage_open(sup);
 	if (!sup->is_adopted)
 		hold_end();
@@ -188,6 +190,7 @@ static void create_node(struct supervisor *sup)
 	roles_init(sup);
 	admin_fd = fdstore_take(ADMIN_SOCKET_NAME);
 	open_memory(sup);
+	member_file_publish(sup);
 	logswitch_open(sup);
 	follower_open(sup);
 	settings_sync_init(sup);

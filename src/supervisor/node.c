@@ -21,7 +21,9 @@
 
 #include "admin/admin.h"
 #include "admin/status.h"
+#include "cluster/cluster_command.h"
 #include "cluster/gossip.h"
+#include "cluster/member_file.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "crossshard/publication.h"
@@ -282,6 +284,8 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	tickets_tick(sup);
 	handshake_retry(sup);
 	gossip_reconcile(sup);
+	member_file_retry(sup);
+	cluster_command_tick(sup);
 	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
 		loader_start(sup);
 	if (count_up(sup) == sup->proxies + sup->shards)

@@ -171,13 +171,12 @@ struct logswitch {
 	bool is_set_back; /* because of that, the setting is on its way to no */
 };
 
-/* gossip.c: the process that opens connections for one gossip generation and one peer list. */
+/* gossip.c: the process that opens connections for one gossip generation. */
 struct dialer {
 	pid_t pid; /* 0: none */
 	ev_io death;
 	uint64_t started_ms;
 	uint32_t gossip_generation;
-	char peers[SETTINGS_VALUE_MAX];
 };
 
 /* The command line, kept for reloads. */

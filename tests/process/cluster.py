@@ -198,6 +198,8 @@ class Mesh(list):
         for a in self:
             ports = [self.relays[a, b].port if (a, b) in self.relays else b.peer_port for b in self]
             a.settings.setdefault("peers", " ".join(f"127.0.0.1:{port}" for port in ports))
+            if relayed:
+                a.settings.setdefault("peer_announce_address", "none")  # or peers would go around the relays
 
     def start(self):
         for node in self:

@@ -113,7 +113,9 @@ def test_peers_change_at_run_time_and_may_be_names(make_mesh):
     b.start()
     assert len(mesh.await_converged()) == 1
     a.redis.config_set("peers", "")
-    await_event("the nodes forget each other", lambda: not any(n.cluster_status()["peers"] for n in mesh))
+    await_event("only the member is left", lambda: [(p["node_id"], p["configured"]) for p in a.cluster_status()["peers"]] ==
+                [(2, False)])
+    assert "node 2 stays a member" in a.log()
 
 
 def test_secret_is_rotated_without_a_restart(make_mesh):

@@ -21,7 +21,7 @@ def message(kind, body=b""):
 
 def hello(node_id=9, version=2, ahead_ms=0):
     identity = struct.pack("<BQBQBB", node_id, 12345, 0, int(time.time() * 1000) + ahead_ms, 1, 0)
-    return message(HELLO, b"Bulkhead" + bytes([version]) + b"\x08bulkhead" + identity + bytes([0, 0, 0, node_id, 0]))
+    return message(HELLO, b"Bulkhead" + bytes([version]) + b"\x08bulkhead" + identity + bytes([0, 0, 0, node_id, 0]) + bytes(3))
 
 
 def join(node_id=9):

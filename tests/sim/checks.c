@@ -41,7 +41,9 @@ static void check_horizon(struct worker *w, uint64_t heard_ms, uint64_t settled_
 		if (write->stamp_ms >= heard_ms)
 			break;
 		sim_require(worker_for(n, write) != w || write->origin_lost ||
-				    n->has_partial_list || node_has(n, w->heard_checked),
+				    n->has_partial_list ||
+				    sim.node[write->origin].members.is_doomed ||
+				    node_has(n, w->heard_checked),
 			    "heard_ms of node %u passed the missing write %u", n->id,
 			    w->heard_checked);
 	}
@@ -101,7 +103,7 @@ static void check_ack(struct node *n, unsigned number)
 
 void check_acks(struct node *n)
 {
-	if (n->acked_version == mesh_acked_version(n->mesh))
+	if (n->acked_version == mesh_acked_version(n->mesh) || sim.nodes > LISTED_MAX)
 		return;
 	n->acked_version = mesh_acked_version(n->mesh);
 	unsigned peers = ((1u << sim.nodes) - 1) & ~(1u << n->index);
@@ -117,6 +119,8 @@ void check_acks(struct node *n)
 void check_loss(struct node *n, enum loss loss)
 {
 	n->lost_us = sim.now_us;
+	if (loss >= LOSE_WAL)
+		sim.disk_lost_us = sim.now_us;
 	for (unsigned i = 0; i < sim.writes; i++) {
 		struct write *write = &sim.write[i];
 		if ((write->origin != n->index && !write->origin_lost) || node_has(n, i))
@@ -150,7 +154,7 @@ void check_node(struct node *n)
 	for (unsigned i = 0; i < sim.writes; i++) {
 		const struct write *write = &sim.write[i];
 		bool has = node_has(n, i);
-		sim_require(!has || write->settled_without == 0,
+		sim_require(!has || write->settled_without == 0 || n->members.is_doomed,
 			    "write %u arrived after settled_ms", i);
 		sum[write->tag] += has ? write->amount : 0;
 		if (write->kind != WRITE_CREATE)
@@ -187,6 +191,8 @@ static bool is_online(struct node *n)
 
 static bool has_converged(void)
 {
+	if (!membership_is_whole())
+		return false;
 	EACH_NODE (n) {
 		if (!is_online(n))
 			return false;

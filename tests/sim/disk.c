@@ -172,6 +172,8 @@ void disk_power_off(struct node *n, enum loss loss, uint64_t for_us)
 			n->socket[i]->other->is_half_open = true;
 	}
 	kill_all(n, for_us);
+	if (loss == LOSE_DISK)
+		membership_erase(n);
 	for (unsigned i = 0; i < n->shards; i++) {
 		damage(&n->worker[i], loss);
 		harness_close(&n->worker[i].h);

@@ -270,7 +270,7 @@ static bool power_loss(struct node *n)
 
 static bool power_loss_between_parts(struct node *n)
 {
-	if (n->shards == 1 || n->cross.shards != 0 ||
+	if (n->shards == 1 || n->cross.shards != 0 || !node_takes_writes(n) ||
 	    !worker_is_running(node_worker(n, sim.tag[0].partition)) ||
 	    node_worker(n, sim.tag[0].partition) == node_worker(n, sim.tag[sim.tags - 1].partition))
 		return false;

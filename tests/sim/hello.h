@@ -14,7 +14,7 @@ struct hello {
 /* Appends PEER_HELLO of an empty node with one shard, and PEER_WELCOME. */
 static inline void hello_put(struct buf *out, struct hello hello)
 {
-	static const uint8_t no_origins[4];
+	static const uint8_t no_origins[4], active_member[3];
 	size_t begin = peer_begin(out, PEER_HELLO);
 	wire_put_u64(out, PEER_MAGIC);
 	wire_put_varint(out, hello.version);
@@ -27,6 +27,7 @@ static inline void hello_put(struct buf *out, struct hello hello)
 	wire_put_u8(out, 1);
 	wire_put_u8(out, 0); /* replication factor */
 	buf_append(out, no_origins, sizeof(no_origins));
+	buf_append(out, active_member, sizeof(active_member));
 	wire_end_section(out, begin);
 	wire_end_section(out, peer_begin(out, PEER_WELCOME));
 }

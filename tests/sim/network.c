@@ -176,7 +176,7 @@ void network_send(struct node *n)
 {
 	const char *address;
 	for (struct mesh_stream *stream; (stream = mesh_dial(n->mesh, &address)) != NULL;)
-		socket_create(n, stream, (unsigned)(address[0] - 'a'))->connect_us =
+		socket_create(n, stream, node_index(address))->connect_us =
 			sim.now_us + 2 * sim.latency_us;
 	for (unsigned i = n->sockets; i-- > 0;) {
 		struct socket *s = n->socket[i];

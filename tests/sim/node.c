@@ -121,14 +121,14 @@ static void run_worker(struct worker *w)
 
 static struct mesh_options options_of(const struct node *n)
 {
-	static const char *const addresses[NODES_MAX] = { "a", "b", "c", "d", "e", "f", "g" };
 	struct mesh_options options = { .sends_only_durable = n->fsyncs_always,
 					.merge_data = n->merge_data,
 					.factor_max = moves.factor_max,
 					.hot_rate = HOT_RATE };
-	for (unsigned i = 0; i < NODES_MAX; i++) {
+	options.address = node_address(n->index);
+	for (unsigned i = 0; i < LISTED_MAX; i++) {
 		if (n->listed >> i & 1)
-			options.peers[options.peer_count++] = addresses[i];
+			options.peers[options.peer_count++] = node_address(i);
 	}
 	return options;
 }
@@ -162,6 +162,7 @@ static void start_gossip(struct node *n)
 	struct mesh_options options = options_of(n);
 	for (unsigned i = 0; i < n->shards; i++)
 		config.pages[i] = n->worker[i].h.sh.page;
+	config.membership = membership_load(n);
 	n->mesh = mesh_create(&config, &options, node_time(n));
 	n->step_us = sim.now_us;
 }
@@ -216,6 +217,7 @@ static void run_gossip(struct node *n)
 		check_acks(n);
 		moves_step(n);
 	}
+	membership_step(n);
 	network_send(n);
 	EACH_WORKER (w, n)
 		send_requests(w);

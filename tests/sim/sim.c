@@ -27,7 +27,7 @@ void sim_init(uint64_t seed, unsigned nodes)
 		n->id = i + 1;
 		n->shards = 1 + (i + 1) % 3;
 		n->cluster_name = "sim";
-		n->listed = (1u << nodes) - 1;
+		n->listed = nodes <= LISTED_MAX ? (1u << nodes) - 1 : 1;
 		n->backlog_bytes = 1 << 20;
 	}
 }
@@ -48,6 +48,7 @@ void sim_finish(void)
 			harness_verify(&w->h);
 		}
 		disk_close(n);
+		membership_erase(n);
 		buf_free(&n->log);
 	}
 }

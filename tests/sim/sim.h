@@ -17,7 +17,7 @@
 #define NEVER UINT64_MAX
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
-enum { NODES_MAX = 7, SHARDS_MAX = 4, TAGS_MAX = 12, WRITES_MAX = 4096 };
+enum { NODES_MAX = 100, LISTED_MAX = 7, SHARDS_MAX = 4, TAGS_MAX = 12, WRITES_MAX = 4096 };
 /* Holds the writes whose outcome is predicted. Random commands stay out of it. */
 enum { TRACKED_DB = 9 };
 
@@ -62,6 +62,18 @@ struct worker {
 	unsigned heard_checked, settled_checked; /* writes before these need no more checks */
 };
 
+/* What the supervisor keeps for the mesh, and what the operator has done to the node. */
+struct member_file {
+	struct buf on_disk, in_flight;
+	uint64_t incarnation; /* while there is no file */
+	uint64_t version, due_us, slow_until_us;
+	bool is_read_only;
+	bool is_doomed;  /* it was told to leave or forgotten, now or earlier */
+	bool is_joining; /* it gets no clients yet */
+	bool has_left;
+	uint64_t leave_us;
+};
+
 struct node {
 	unsigned index, id, shards;
 	const char *cluster_name;
@@ -75,6 +87,7 @@ struct node {
 	uint64_t frozen_ms; /* not 0: what its clock shows */
 	uint64_t clock_wrong_until_us, clock_safe_us;
 
+	struct member_file members;
 	struct worker worker[SHARDS_MAX];
 	struct mesh *mesh;  /* NULL: the gossip process is dead */
 	uint64_t resume_us; /* it is dead or stopped until then */
@@ -127,6 +140,9 @@ struct sim {
 	unsigned writes;
 	struct write write[WRITES_MAX];
 	uint64_t states_merged, refusals, writes_rescued;
+	uint64_t joins, leaves, disk_lost_us;
+	bool cuts_power_after_leave;
+	const char *answer; /* to the last membership_command() */
 };
 
 extern struct sim sim;
@@ -219,6 +235,30 @@ void workload_end_cross_shard(struct node *n);
 /* Prepares a write and rolls it back, as the successor of a killed worker does. */
 void workload_abort(struct node *n, unsigned tag);
 void workload_random(struct node *n);
+
+/* ---- membership.c ---- */
+/* "a", "b" and so on for the nodes that a peer list can hold. */
+const char *node_address(unsigned index);
+unsigned node_index(const char *address);
+/* Valid until the next call. */
+const struct mesh_status *node_status(const struct node *n);
+/* The node gets an empty data directory. */
+void membership_erase(struct node *n);
+const struct member_table *membership_load(struct node *n);
+/* Saves the table, after a step of the mesh. */
+void membership_step(struct node *n);
+/* Runs `bulkheadctl cluster LINE` once; with `elapsed_ms` 0, for the first time. */
+enum mesh_result membership_command(struct node *n, const char *line, uint64_t elapsed_ms);
+/* Like faults_inject() and faults_report(). */
+void membership_inject(void);
+uint64_t membership_report(void);
+/* Replaces the nodes that faults have removed. Returns true if all nodes are active. */
+bool membership_is_whole(void);
+
+static inline bool node_takes_writes(const struct node *n)
+{
+	return !n->members.is_read_only && !n->members.is_joining;
+}
 
 /* ---- faults.c ---- */
 /* Chooses a cluster, and the faults that this seed uses. */

@@ -10,17 +10,10 @@
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
 enum { FIRST_TAG = 0, LAST_TAG = TAGS_MAX - 1, STRANGER = 99 };
 
-static const struct mesh_status *status_of(const struct node *n)
-{
-	static struct mesh_status status;
-	mesh_status(n->mesh, &status);
-	return &status;
-}
-
 /* Addresses are "a", "b", … and "inbound". */
 static const struct mesh_peer_status *row(const struct node *n, const char *address)
 {
-	const struct mesh_status *status = status_of(n);
+	const struct mesh_status *status = node_status(n);
 	for (unsigned i = 0; i < status->peer_count; i++) {
 		if (strcmp(status->peer[i].address, address) == 0)
 			return &status->peer[i];
@@ -100,10 +93,10 @@ START_TEST(test_mesh_idle_cluster_is_quiet_and_current)
 	uint64_t steps = a->steps;
 	for (unsigned i = 0; i < 100; i++) {
 		sim_run(10 * MS);
-		ck_assert_uint_le(node_wall_ms(a) - status_of(a)->heard_ms, 200);
+		ck_assert_uint_le(node_wall_ms(a) - node_status(a)->heard_ms, 200);
 	}
 	ck_assert_uint_le(a->steps - steps, 100);
-	ck_assert_uint_le(node_wall_ms(a) - status_of(a)->settled_ms, 3000);
+	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->settled_ms, 3000);
 	EACH_NODE (n) {
 		ck_assert_uint_eq(n->sockets, 2);
 		ck_assert_msg(n->log.len == 0, "%.*s", (int)n->log.len, n->log.data);
@@ -133,11 +126,11 @@ START_TEST(test_mesh_horizons_follow_the_clock_without_peers)
 {
 	sim_init(1, 1);
 	start();
-	ck_assert_uint_le(node_wall_ms(a) - status_of(a)->settled_ms, 50);
+	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->settled_ms, 50);
 	a->listed = 3;
 	node_configure(a);
 	sim_run(SECOND);
-	ck_assert_uint_eq(status_of(a)->settled_ms, 0);
+	ck_assert_uint_eq(node_status(a)->settled_ms, 0);
 	assert_row(a, "b", "down", "connection refused");
 	sim_finish();
 }
@@ -151,12 +144,12 @@ START_TEST(test_mesh_peer_lists_may_differ_and_change)
 	write_rounds(a, 1);
 	write_rounds(c, 1);
 	check_convergence();
-	ck_assert_uint_eq(row(a, "inbound")->node_id, c->id);
+	ck_assert(row(a, "c")->node_id == c->id && !row(a, "c")->is_configured);
 	c->listed = 0;
 	node_configure(c);
 	sim_run(SECOND);
-	ck_assert_uint_eq(status_of(a)->peer_count, 1);
-	ck_assert_uint_le(node_wall_ms(a) - status_of(a)->heard_ms, 200);
+	ck_assert_uint_eq(row(a, "c")->state, MESH_PEER_ONLINE);
+	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->heard_ms, 200);
 	a->listed = b->listed = 7;
 	node_configure(a);
 	node_configure(b);
@@ -250,7 +243,7 @@ START_TEST(test_mesh_relays_around_a_broken_link)
 	start_healthy();
 	cut(a, c);
 	sim_run(6 * SECOND);
-	assert_row(a, "c", "down", "timed out");
+	assert_row(a, "c", "relayed", "timed out");
 	for (unsigned i = 0; i < 3; i++) {
 		write_rounds(a, 1);
 		sim_run(400 * MS);
@@ -421,7 +414,7 @@ START_TEST(test_mesh_refusal_is_visible_and_retried)
 		assert_row(a, "b", "paused", "out of memory");
 		assert_row(b, "a", "paused", "out of memory");
 	}
-	assert_contains(status_of(b)->pause_cause, "out of memory");
+	assert_contains(node_status(b)->pause_cause, "out of memory");
 	ck_assert(!node_has(b, FIRST_TAG) && node_has(b, LAST_TAG));
 	ck_assert_uint_le(sim.refusals, 40);
 	finish();
@@ -613,7 +606,7 @@ START_TEST(test_mesh_names_bad_messages)
 	};
 	start_healthy();
 	socket_close(connect_stranger(PEER_VERSION + 1, NULL, 0), NULL);
-	assert_contains(status_of(a)->last_rejection, "protocol version 3");
+	assert_contains(node_status(a)->last_rejection, "protocol version 3");
 	for (size_t i = 0; i < COUNT_OF(cases); i++) {
 		socket_close(connect_stranger(PEER_VERSION, cases[i].bytes, sizeof(cases[i].bytes)),
 			     NULL);

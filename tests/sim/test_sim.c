@@ -33,6 +33,8 @@ static uint64_t run_seed(uint64_t seed)
 			sim_run(below(2 * sim.latency_us));
 			faults_inject();
 		}
+		if (seed % 3 == 0 && one_in(8))
+			membership_inject();
 		if (one_in(8))
 			check_node(&sim.node[below(sim.nodes)]);
 	}
@@ -60,7 +62,7 @@ static void print_seed(int signal_number)
 START_TEST(test_sim_converges_under_faults)
 {
 	uint64_t first = 1, count = (test_is_long() ? LONG_SEEDS : SEEDS) / SLOWDOWN;
-	uint64_t states = 0, refusals = 0, rescued = 0;
+	uint64_t states = 0, refusals = 0, rescued = 0, joins = 0, leaves = 0;
 	if (test_is_long())
 		rand_bytes(&first, sizeof(uint32_t));
 	first = number_from("SEED", first);
@@ -74,12 +76,18 @@ START_TEST(test_sim_converges_under_faults)
 		states += sim.states_merged;
 		refusals += sim.refusals;
 		rescued += sim.writes_rescued;
+		joins += sim.joins;
+		leaves += sim.leaves;
 	}
 	uint64_t rarest = faults_report();
+	lower(&rarest, membership_report());
 	printf("%10" PRIu64 " state syncs\n%10" PRIu64 " refused batches\n%10" PRIu64
 	       " writes that only peers kept\n",
 	       states, refusals, rescued);
+	printf("%10" PRIu64 " completed leaves\n%10" PRIu64 " joins by one seed\n", leaves, joins);
 	fflush(stdout);
+	if (count >= SEEDS)
+		ck_assert(leaves > 0 && joins > 0);
 	if (count >= SEEDS)
 		ck_assert(rarest > 0 && states > 0 && refusals > 0 && rescued > 0);
 }
@@ -100,7 +108,11 @@ static const struct planted {
 	const char *rule, *complaint;
 	uint64_t seed;
 } planted[] = {
-	{ "mesh.ack", "WAIT counted", 2 },
+	{ "members.ban", "after settled_ms", 1 },
+{ "members.down", "heard_ms", 1 },
+{ "members.durable", "without handing over", 1 },
+{ "members.handover", "without handing over", 1 },
+{ "mesh.ack", "WAIT counted", 2 },
 { "mesh.durable", "before it was durable", 1 },
 { "mesh.horizon", "heard_ms", 1 },
 { "mesh.publish_once", "twice", 1 },

@@ -208,7 +208,8 @@ void workload_random(struct node *n)
 {
 	unsigned choice = below(20);
 	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
-	if (!worker_is_running(worker_of(n, tag)) || !moves_accepts(n, tag))
+	if (!node_takes_writes(n) || !worker_is_running(worker_of(n, tag)) ||
+	    !moves_accepts(n, tag))
 		return;
 	if (choice >= 9)
 		random_command(n, tag);

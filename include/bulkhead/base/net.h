@@ -12,4 +12,9 @@
  */
 int net_connect(const char *host, const char *port, int timeout_ms, char *error, size_t error_size);
 
+/* The same, but starts at a random one of a name's addresses, so that repeated calls reach all of
+ * them. On success *ret_count is their number, or 0 if the host is not a name. */
+int net_connect_any(const char *host, const char *port, int timeout_ms, unsigned *ret_count,
+		    char *error, size_t error_size);
+
 #endif

@@ -12,6 +12,9 @@ struct peer_address {
 	char port[8];
 };
 
+/* Returns false unless the text is host:port or [IPv6]:port. */
+bool peers_parse_address(const char *text, size_t len, struct peer_address *ret);
+
 /* Returns the number of addresses, or -1 with a reason. */
 int peers_parse(const char *text, struct peer_address ret[PEERS_MAX],
 		char reason[SETTINGS_REASON_MAX]);

@@ -26,6 +26,8 @@ enum { NODE_TIGHT_PERCENT = 90, NODE_FULL_PERCENT = 97 };
 /* A request that a cache accepts however little room there is (ADR 38). */
 enum { NODE_SMALL_WRITE_BYTES = 1 << 20 };
 
+#define ERR_NOT_A_MEMBER "READONLY this node is leaving its cluster or was removed from it"
+
 /* Bytes of RAM by the kernel's books, each page counted once. */
 struct node_memory {
 	_Atomic uint64_t sample; /* counts measurements; stored last */
@@ -109,6 +111,8 @@ struct clockpage {
 	_Alignas(64) struct node_import import;
 	_Alignas(64) struct node_snapshots snapshots;
 	_Alignas(64) struct node_follower follower;
+	/* Not 0: no peer would get further writes, so clients' writes are refused (ADR 53). */
+	_Alignas(64) _Atomic uint32_t is_leaving;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 

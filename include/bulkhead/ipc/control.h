@@ -75,6 +75,9 @@ enum control_type {
 	CONTROL_CONNECTION,     /* ← proxy: fd, a client's socket */
 	CONTROL_HANDED_OVER,    /* ← proxy: struct control_takeover */
 	CONTROL_TAKEOVER,       /* → proxy: struct control_takeover + fd */
+	CONTROL_MEMBERS,        /* ↔ gossip: uint64_t version, then the text of mesh/table.h */
+	CONTROL_MEMBERS_SAVED,  /* → gossip: uint64_t version */
+	CONTROL_CLUSTER,        /* ↔ gossip: struct control_cluster, then words or the answer */
 	CONTROL__COUNT
 };
 
@@ -243,6 +246,13 @@ struct control_escrow_made {
 
 struct control_dial {
 	char address[264], error[128];
+	uint32_t resolved; /* IP addresses of a name; 0: not a name */
+};
+
+/* A subcommand of bulkheadctl cluster: struct mesh_command. */
+struct control_cluster {
+	uint64_t id, elapsed_ms;
+	uint32_t is_first, result; /* enum mesh_result */
 };
 
 /* After STOP, gossip waits at most this long for its peers' acknowledgements. */

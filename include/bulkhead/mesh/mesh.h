@@ -9,21 +9,23 @@
  *     sleep until the deadline or an event; read only streams with mesh_wants_input()
  *
  * The driver authenticates and encrypts; the mesh sees the plain bytes of authenticated peers and
- * trusts none of them. It keeps nothing that has to survive it.
+ * trusts none of them. Only the member table has to survive it, and the driver saves that.
  */
 #ifndef BULKHEAD_MESH_MESH_H
 #define BULKHEAD_MESH_MESH_H
 
 #include "bulkhead/ipc/limits.h"
-#include "bulkhead/replica/wire.h"
+#include "bulkhead/mesh/table.h"
 
 struct mesh;
 struct mesh_stream; /* one connection, to a peer or to a worker */
 struct shardpage;
 
 enum {
-	MESH_PEERS_MAX = 32,                  /* configured addresses, and also other nodes */
-	MESH_STATUS_MAX = 2 * MESH_PEERS_MAX, /* rows of status */
+	MESH_PEERS_MAX = MEMBERS_MAX,
+	MESH_JOINS_MAX = 4, /* at a time */
+	MESH_SEEDS_MAX = MEMBERSHIP_SEEDS_MAX + MESH_JOINS_MAX,
+	MESH_STATUS_MAX = MEMBERSHIP_SEEDS_MAX + MESH_PEERS_MAX, /* rows of status */
 	MESH_CONNECTIONS_MAX = 3 * MESH_PEERS_MAX,
 	/* Sizes of texts, with the terminator. */
 	MESH_NAME_SIZE = 128,
@@ -48,6 +50,8 @@ struct mesh_config {
 	unsigned node_id;
 	const char *cluster_name; /* copied */
 	uint64_t instance;        /* random, not 0, new for each mesh */
+	/* Copied. NULL: the node is new, and the driver saves nothing. */
+	const struct member_table *membership;
 	unsigned shards;
 	unsigned factor; /* replication-factor; 0: every node holds every partition */
 	bool has_routes; /* cluster-enabled, or a factor */
@@ -60,8 +64,10 @@ struct mesh_config {
 
 /* May change at any time. */
 struct mesh_options {
-	const char *peers[MESH_PEERS_MAX]; /* copied; opaque here; may include this node */
+	const char *
+		peers[MEMBERSHIP_SEEDS_MAX]; /* seeds; copied; opaque here; may include this node */
 	unsigned peer_count;
+	const char *address;     /* where peers dial this node; "": nowhere; NULL: as before */
 	bool sends_only_durable; /* the WAL is on, with appendfsync always */
 	bool merge_data;         /* cluster-merge-data */
 	unsigned factor_max;     /* replication-factor-max */
@@ -81,9 +87,11 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now);
 
 /* ---- streams: each is valid until the driver passes it to mesh_close() ---- */
 
-/* Returns a stream for a configured address that is due to be dialed, or NULL. *ret_address lives
+/* Returns a stream for an address that is due to be dialed, or NULL. *ret_address lives
  * as long as the stream. The mesh times the attempt out. */
 struct mesh_stream *mesh_dial(struct mesh *m, const char **ret_address);
+/* The address is a name with that many IP addresses, of which `chosen` was connected to. */
+void mesh_resolved(struct mesh_stream *s, unsigned addresses, const char *chosen);
 /* The dialed connection is established and authenticated. */
 void mesh_connected(struct mesh *m, struct mesh_stream *s);
 /* An inbound connection is authenticated. Returns NULL if there are too many. */
@@ -107,12 +115,42 @@ void mesh_sent(struct mesh_stream *s, uint64_t bytes);
 /* If true, try once to write the output, then close. For a worker it means a malformed message. */
 bool mesh_is_finished(const struct mesh_stream *s);
 
+/* ---- membership ---- */
+
+/* Returns a number that grows whenever the table has to be saved. */
+uint64_t mesh_membership_version(const struct mesh *m);
+void mesh_membership(const struct mesh *m, struct member_table *ret);
+/* That version is durable, and the workers obey its `is_read_only`. */
+void mesh_membership_saved(struct mesh *m, uint64_t version);
+
+enum { MESH_COMMAND_WORDS_MAX = 8 };
+
+enum mesh_result {
+	MESH_DONE,
+	MESH_FAILED,
+	MESH_USAGE,
+	MESH_PENDING,     /* run it again soon */
+	MESH_NOT_STARTED, /* likewise, still with `is_first` */
+};
+
+struct mesh_command {
+	unsigned words;
+	const char *word[MESH_COMMAND_WORDS_MAX]; /* those after "cluster" */
+	bool is_first;                            /* it has not returned MESH_PENDING yet */
+	uint64_t elapsed_ms;                      /* since the operator gave it */
+	struct buf *out; /* lines for the operator, who sees them whenever they change */
+};
+
+/* Runs a subcommand of `bulkheadctl cluster`, or reports its progress. */
+enum mesh_result mesh_command(struct mesh *m, const struct mesh_command *c);
+
 /* ---- status: plain data, fit for shared memory; texts are printable ASCII ---- */
 
 enum mesh_peer_state {
 	MESH_PEER_DOWN,
 	MESH_PEER_CONNECTING, /* the first attempt */
 	MESH_PEER_REFUSED,    /* by either side, in the handshake */
+	MESH_PEER_RELAYED,    /* not connected, but a peer hears it */
 	MESH_PEER_PAUSED,  /* connected, but either side cannot merge some of the other's writes */
 	MESH_PEER_SYNCING, /* connected; catching up from it, or sending it states */
 	MESH_PEER_ONLINE,
@@ -123,7 +161,10 @@ struct mesh_peer_status {
 	char last_error[MESH_ERROR_SIZE]; /* kept after recovery */
 	uint32_t node_id;                 /* 0: not known yet */
 	uint32_t state;                   /* enum mesh_peer_state */
-	uint32_t is_configured;           /* 0: it dialed in */
+	uint32_t is_configured;           /* its address is in `peers` */
+	uint32_t is_member;               /* 0: a seed that has not led to one */
+	uint32_t member_state;            /* enum member_state */
+	uint32_t relay_id;                /* MESH_PEER_RELAYED: a node that hears it */
 	uint32_t sync_done, sync_total;   /* partitions of the running state sync from this peer */
 	uint64_t last_contact_ms, last_error_ms; /* wall clock; 0: never */
 	uint64_t lag_bytes, lag_ms; /* backlog that it has not acknowledged, and for how long */
@@ -137,6 +178,8 @@ struct mesh_status {
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE]; /* "address: cause" */
 	uint32_t paused_partitions;        /* that a local worker refuses to merge into */
 	char pause_cause[MESH_ERROR_SIZE]; /* of one of them */
+	uint32_t member_state;             /* of this node: enum member_state */
+	uint32_t members;                  /* with this node, unless it was removed */
 	uint32_t peer_count;
 	struct mesh_peer_status peer[MESH_STATUS_MAX]; /* without this node */
 };
@@ -146,9 +189,14 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret);
 
 static inline const char *mesh_peer_state_name(enum mesh_peer_state state)
 {
-	static const char *const names[] = { "down",   "connecting", "refused",
+	static const char *const names[] = { "down",   "connecting", "refused", "relayed",
 					     "paused", "syncing",    "online" };
 	return state <= MESH_PEER_ONLINE ? names[state] : "unknown";
+}
+
+static inline const char *mesh_peer_membership(const struct mesh_peer_status *peer)
+{
+	return peer->is_member ? member_state_name(peer->member_state) : "none";
 }
 
 /* ---- WAIT. A connected node has a slot below MESH_PEERS_MAX, unrelated to status rows. ---- */

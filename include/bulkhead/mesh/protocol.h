@@ -17,7 +17,8 @@ enum { PEER_VERSION = 2 };
 
 enum peer_type {
 	/* Magic u64, version varint, cluster name, node id varint, instance u64, epoch varint,
-	 * wall_ms u64, shards u8, replication factor u8, then the fields of PEER_ORIGINS. */
+	 * wall_ms u64, shards u8, replication factor u8, then the fields of PEER_ORIGINS;
+	 * incarnation varint, and removed_ms varint and state u8 of its own row. */
 	PEER_HELLO = 1,
 	/* enum peer_bye u8, cause. */
 	PEER_BYE,
@@ -54,6 +55,15 @@ enum peer_type {
 	PEER_RELEASED,
 	/* Repeated: partition u8, commands per second varint. */
 	PEER_LOAD,
+	/* The rows of the member table that have changed, as text (mesh/table.h). */
+	PEER_MEMBERS,
+	/* Repeated, where it has changed: node id varint, the instance u64 that the sender hears
+	 * under that id, or 0. */
+	PEER_REACH,
+	/* Round varint. The sender is leaving, and the receiver has reported all its writes. */
+	PEER_HANDOVER,
+	/* Round varint. The sender is active, and what it had reported by then is durable. */
+	PEER_HANDOVER_DURABLE,
 };
 
 enum peer_item { PEER_ITEM_DELTA, PEER_ITEM_PUBLISH };
@@ -62,7 +72,7 @@ enum peer_bye {
 	PEER_BYE_FAILED,
 	PEER_BYE_REFUSED,   /* lasts until an operator acts */
 	PEER_BYE_REDUNDANT, /* not an error: a second connection, or one to the node itself */
-	PEER_BYE_REMOVED,   /* from the sender's peer list */
+	PEER_BYE_REMOVED,   /* the receiver has left the cluster or was forgotten */
 };
 
 /* Starts a message; wire_end_section() ends it. */

@@ -10,7 +10,7 @@
 #define BLANKS " \t"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 
-static bool parse_address(const char *text, size_t len, struct peer_address *ret)
+bool peers_parse_address(const char *text, size_t len, struct peer_address *ret)
 {
 	const char *colon = memrchr(text, ':', len);
 	struct in6_addr ipv6;
@@ -45,7 +45,7 @@ int peers_parse(const char *text, struct peer_address ret[PEERS_MAX],
 			(void)settings_refuse(reason, "more than %d addresses", PEERS_MAX);
 			return -1;
 		}
-		if (!parse_address(text, len, &ret[count++])) {
+		if (!peers_parse_address(text, len, &ret[count++])) {
 			(void)settings_refuse(reason,
 					      "address %d is not host:port or [IPv6]:port; "
 					      "separate addresses with spaces",
@@ -65,6 +65,16 @@ bool settings_check_peers(const struct settings *s, char *reason)
 	if (count > 0 && s->node_id == 0)
 		return settings_refuse(reason, "peers requires a node-id, different on every node");
 	return count >= 0;
+}
+
+bool settings_check_peer_announce_address(const struct settings *s, char *reason)
+{
+	const char *text = s->peer_announce_address;
+	struct peer_address address;
+
+	return text[0] == '\0' || strcmp(text, "none") == 0 ||
+	       peers_parse_address(text, strlen(text), &address) ||
+	       settings_refuse(reason, "expected host:port, [IPv6]:port or none");
 }
 
 bool settings_check_peer_port(const struct settings *s, char *reason)

@@ -21,11 +21,13 @@ static void write_peer(const struct info *i, unsigned index, struct mesh_peer_st
 	info_line(i, name,
 		  "node_id=%u,address=%s,state=%s,lag_bytes=%" PRIu64 ",lag_ms=%" PRIu64
 		  ",sync_done=%u,sync_total=%u,bytes_sent=%" PRIu64 ",bytes_received=%" PRIu64
-		  ",last_contact_ms_ago=%" PRId64 ",last_error_ms_ago=%" PRId64 ",last_error=%s",
+		  ",last_contact_ms_ago=%" PRId64 ",last_error_ms_ago=%" PRId64
+		  ",last_error=%s,membership=%s",
 		  p->node_id, without_separators(p->address), mesh_peer_state_name(p->state),
 		  p->lag_bytes, p->lag_ms, p->sync_done, p->sync_total, p->bytes_sent,
 		  p->bytes_received, gossip_age_ms(p->last_contact_ms, proxy.now_ms),
-		  gossip_age_ms(p->last_error_ms, proxy.now_ms), without_separators(p->last_error));
+		  gossip_age_ms(p->last_error_ms, proxy.now_ms), without_separators(p->last_error),
+		  mesh_peer_membership(p));
 }
 
 static void write_totals(const struct info *i)
@@ -53,6 +55,8 @@ void info_peers(const struct info *i)
 	info_line(i, "node_id", "%d", proxy.settings.node_id);
 	info_line(i, "cluster_name", "%s", proxy.settings.cluster_name);
 	info_line(i, "gossip_status", "%s", is_current ? "up" : "down");
+	info_line(i, "membership", "%s", member_state_name(mesh->member_state));
+	info_number(i, "members", mesh->members);
 	info_number(i, "known_peers", mesh->peer_count);
 	info_number(i, "connected_peers", gossip_status_connected(&status));
 	for (unsigned n = 0; n < mesh->peer_count; n++)

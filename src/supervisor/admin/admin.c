@@ -60,6 +60,7 @@ static void free_client(struct admin_client *client)
 	if (client->job)
 		log_info("bulkheadctl disconnected; the restart it requested continues");
 	mem_free(client->job);
+	mem_free(client->cluster_command);
 	list_remove(&client->link);
 	client->sup->admin->n_clients--;
 	mem_free(client);

@@ -14,6 +14,7 @@ enum {
 	ADMIN_IDLE_MS = 10000, /* to send the request, and to close after the answer */
 };
 
+struct cluster_command;
 struct restart_job;
 
 struct admin_client {
@@ -26,7 +27,8 @@ struct admin_client {
 	struct list queue;
 	uint32_t queued;
 	bool has_request, is_ended, is_gone;
-	struct restart_job *job; /* NULL: none */
+	struct restart_job *job;                 /* NULL: none */
+	struct cluster_command *cluster_command; /* NULL: none */
 	bool waits_for_stop;
 	bool holds_import_mode;
 };

@@ -14,6 +14,7 @@
 
 #include "admin/admin.h"
 #include "admin/status.h"
+#include "cluster/cluster_command.h"
 #include "cluster/cluster_status.h"
 #include "config/settings_sync.h"
 #include "jobs/snapshots.h"
@@ -119,8 +120,14 @@ static void run_cluster(struct admin_client *client, const struct words *args)
 {
 	struct buf text = { 0 };
 
-	if (!is_word(args, 1, "status") || (args->n > 2 && !is_word(args, 2, "--json"))) {
-		refuse(client, "usage: cluster status [--json]");
+	if (args->n > 1 && !is_word(args, 1, "status")) {
+		if (require_gossip(client))
+			cluster_command_start(client, args->n - 1, args->word + 1);
+		return;
+	}
+	if (args->n != (is_word(args, 2, "--json") ? 3 : 2)) {
+		refuse(client,
+		       "usage: cluster status [--json] | cluster join|leave|forget; see --help");
 		return;
 	}
 	if (!require_gossip(client))
@@ -333,7 +340,7 @@ static const struct {
 	command_fn run;
 	uint32_t words_max; /* the name included */
 } commands[] = {
-	{ "status", run_status, 2 },   { "cluster", run_cluster, 3 },
+	{ "status", run_status, 2 },   { "cluster", run_cluster, WORDS_MAX },
 	{ "ps", run_ps, 1 },           { "restart", run_restart, 4 },
 	{ "stop", run_stop, 1 },       { "reload", run_reload, 1 },
 	{ "crash", run_crash, 3 },     { "quarantine", run_quarantine, 4 },

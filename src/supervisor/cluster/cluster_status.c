@@ -39,19 +39,32 @@ static const char *ago(const struct view *v, uint64_t then_ms, char text[AGO_SIZ
 static void text_peer(const struct view *v, const struct mesh_peer_status *p, int address_width,
 		      struct buf *out)
 {
-	char id[16] = "?", state[48], when[AGO_SIZE];
+	char id[16] = "?", detail[32] = "", state[64], when[AGO_SIZE];
 	const char *name = mesh_peer_state_name(p->state);
 
 	if (p->node_id != 0)
 		snprintf(id, sizeof(id), "%u", p->node_id);
-	snprintf(state, sizeof(state), "%s %u/%u", name, p->sync_done, p->sync_total);
+	if (p->sync_total > 0)
+		snprintf(detail, sizeof(detail), " %u/%u", p->sync_done, p->sync_total);
+	else if (p->state == MESH_PEER_RELAYED)
+		snprintf(detail, sizeof(detail), " by %u", p->relay_id);
+	snprintf(state, sizeof(state), "%s%s%s", name, detail,
+		 p->member_state == MEMBER_LEAVING ? ", leaving" : "");
 	buf_printf(out, "%4s  %-*s  %-15s  %10" PRIu64 "  %8" PRIu64 "  %-12s  ", id, address_width,
-		   p->address, p->sync_total > 0 ? state : name, p->lag_bytes, p->lag_ms,
-		   ago(v, p->last_contact_ms, when));
+		   p->address, state, p->lag_bytes, p->lag_ms, ago(v, p->last_contact_ms, when));
 	if (p->last_error[0])
 		buf_printf(out, "%s: %s\n", ago(v, p->last_error_ms, when), p->last_error);
 	else
 		buf_append_str(out, "-\n");
+}
+
+static const char *describe_state(enum member_state state)
+{
+	if (state == MEMBER_LEFT)
+		return "no longer one: it has left, and refuses writes";
+	if (state == MEMBER_FORGOTTEN)
+		return "no longer one: it was removed, refuses writes, and can rejoin only empty";
+	return member_state_name(state);
 }
 
 void cluster_status_text(const struct supervisor *sup, struct buf *out)
@@ -67,6 +80,8 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	for (unsigned kind = 0; kind < CONFLICT_KINDS; kind++)
 		buf_printf(out, " %s %" PRIu64 "%c", conflict_kind_name(kind),
 			   v.status.totals.conflicts[kind], kind + 1 < CONFLICT_KINDS ? ',' : '\n');
+	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
+		   describe_state(mesh->member_state));
 	if (mesh->paused_partitions > 0)
 		buf_printf(out, "merging is paused for %u of %d partitions: %s\n",
 			   mesh->paused_partitions, BH_PARTITIONS, mesh->pause_cause);
@@ -94,6 +109,8 @@ static void json_peer(const struct view *v, const struct mesh_peer_status *p, st
 	json_string(out, "address", p->address);
 	buf_printf(out, ",\"state\":\"%s\",\"configured\":%s,", mesh_peer_state_name(p->state),
 		   p->is_configured ? "true" : "false");
+	buf_printf(out, "\"membership\":\"%s\",", mesh_peer_membership(p));
+	json_number(out, "relay_node_id", p->relay_id);
 	json_number(out, "lag_bytes", p->lag_bytes);
 	json_number(out, "lag_ms", p->lag_ms);
 	json_number(out, "sync_done", p->sync_done);
@@ -119,6 +136,8 @@ void cluster_status_json(const struct supervisor *sup, struct buf *out)
 	json_string(out, "cluster_name", sup->settings.cluster_name);
 	buf_printf(out, ",\"gossip\":\"%s\",\"settled_ms_ago\":%" PRId64 ",", v.gossip_state,
 		   gossip_age_ms(mesh->settled_ms, v.now_ms));
+	buf_printf(out, "\"membership\":\"%s\",", member_state_name(mesh->member_state));
+	json_number(out, "members", mesh->members);
 	json_number(out, "connected_peers", gossip_status_connected(&v.status));
 	json_number(out, "deltas_made", totals->deltas_made);
 	json_number(out, "deltas_merged", totals->deltas_merged);

@@ -31,8 +31,7 @@ static void connect_worker(struct slot *gossip, struct slot *worker)
 
 static bool is_dialer_outdated(const struct supervisor *sup)
 {
-	return sup->dialer.gossip_generation != sup->gossip.generation ||
-	       strcmp(sup->dialer.peers, sup->settings.peers) != 0;
+	return sup->dialer.gossip_generation != sup->gossip.generation;
 }
 
 static void on_dialer_death(struct ev_loop *loop, ev_io *w, int events)
@@ -56,11 +55,10 @@ static void on_dialer_death(struct ev_loop *loop, ev_io *w, int events)
 static int start_dialer(struct supervisor *sup)
 {
 	struct dialer *d = &sup->dialer;
-	char *argv[] = { (char *)"bulkhead-dialer", d->peers, NULL };
+	char *argv[] = { (char *)"bulkhead-dialer", NULL };
 	struct helper helper = { .argv = argv, .out = STDOUT_FILENO, .hold = STDERR_FILENO };
 	int pair[2], pidfd;
 
-	memcpy(d->peers, sup->settings.peers, sizeof(sup->settings.peers));
 	d->gossip_generation = sup->gossip.generation;
 	d->started_ms = clock_mono_ms();
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)

@@ -17,6 +17,7 @@
 #include "bulkhead/base/log.h"
 
 #include "cluster/gossip.h"
+#include "cluster/member_file.h"
 #include "config/settings_sync.h"
 #include "crossshard/proxydeath.h"
 #include "jobs/snapshots.h"
@@ -91,6 +92,7 @@ static void grant_gossip(struct slot *slot)
 {
 	settings_sync_greet(slot);
 	segments_send_gossip(slot);
+	member_file_greet(slot);
 	send_go(slot);
 }
 

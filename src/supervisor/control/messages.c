@@ -10,6 +10,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/handover.h"
 
+#include "cluster/cluster_command.h"
+#include "cluster/member_file.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
@@ -196,6 +198,9 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_HANDED_OVER] = { handover_on_done, sizeof(struct control_takeover), true, false,
 				  false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
+	[CONTROL_MEMBERS] = { member_file_take, sizeof(uint64_t), false, false, false },
+	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
+			      false },
 	[CONTROL_HOTKEYS_REPORT] = { hotkeys_take_report, sizeof(struct hotkeys_report), true,
 				     false, false },
 };
@@ -203,7 +208,9 @@ static const struct permission permissions[CONTROL__COUNT] = {
 static bool is_of_role(enum role role, const struct permission *p)
 {
 	if (role == ROLE_GOSSIP)
-		return p->handle == on_hello || p->handle == on_ready || p->handle == on_config_ack;
+		return p->handle == on_hello || p->handle == on_ready ||
+		       p->handle == on_config_ack || p->handle == member_file_take ||
+		       p->handle == cluster_command_take;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 

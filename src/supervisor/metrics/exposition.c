@@ -430,8 +430,9 @@ static void drop_repeated_peers(struct mesh_status *mesh)
 static void put_peers(struct scrape *s, const struct mesh_peer_status *peer, unsigned n)
 {
 #define LABEL_PEER(s, i) metrics_label(&(s)->w, "peer", peer[i].address)
-	PUT_EACH(s, i, n, LABEL_PEER, "peer_up", "1 if the peer is online or syncing.",
-		 peer[i].state == MESH_PEER_ONLINE || peer[i].state == MESH_PEER_SYNCING);
+	PUT_EACH(s, i, n, LABEL_PEER, "peer_up", "1 if the peer is online, syncing or relayed.",
+		 peer[i].state == MESH_PEER_ONLINE || peer[i].state == MESH_PEER_SYNCING ||
+			 peer[i].state == MESH_PEER_RELAYED);
 	PUT_EACH(s, i, n, LABEL_PEER, "peer_lag_seconds",
 		 "How long writes have waited for its acknowledgement.",
 		 (double)peer[i].lag_ms / 1e3);
@@ -472,6 +473,10 @@ static void put_replication(struct scrape *s)
 	(void)gossippage_status(s->sup->segments.gossip_map, clock_mono_ms(), &status);
 	drop_repeated_peers(&status.mesh);
 	put_peers(s, status.mesh.peer, status.mesh.peer_count);
+	put(s, "cluster_members", "Members of the cluster, up or down.", status.mesh.members);
+	metrics_family(&s->w, "cluster_membership_info",
+		       "Whether this node is active, leaving, left or forgotten.");
+	put_info(s, "state", member_state_name(status.mesh.member_state));
 	put(s, "replication_paused_partitions", "Partitions into which merging is paused.",
 	    status.mesh.paused_partitions);
 	PUT_EACH(s, i, CONFLICT_KINDS, label_conflict, "replication_conflicts_total",

@@ -1,0 +1,69 @@
+/* The member table: one row for each node id that has ever been in the cluster (ADR 53). Rows merge
+ * by a total order, so all nodes that have seen the same rows hold the same table.
+ *
+ * A node's incarnation is the time at which its data directory was created empty, or 0 if the
+ * directory already had data. Removing a node bans the incarnations before that moment: the id can
+ * return, but its old data cannot.
+ *
+ * Pure; any process. Decoders trust nothing.
+ */
+#ifndef BULKHEAD_MESH_TABLE_H
+#define BULKHEAD_MESH_TABLE_H
+
+#include "bulkhead/replica/wire.h"
+
+enum {
+	MEMBERS_MAX = 128,
+	MEMBER_ROWS_MAX = 255, /* with removed nodes; a vector has no room for more ids either */
+	MEMBER_ADDRESS_SIZE = 176,
+	MEMBERSHIP_SEEDS_MAX = 32,
+	MEMBERSHIP_SEED_SIZE = 264,
+	MEMBERSHIP_NAME_SIZE = 128,
+	MEMBERSHIP_TEXT_MAX = 65000,
+};
+
+enum member_state { MEMBER_ACTIVE, MEMBER_LEAVING, MEMBER_LEFT, MEMBER_FORGOTTEN };
+
+struct member {
+	uint32_t node_id;
+	uint32_t state;      /* enum member_state */
+	uint64_t removed_ms; /* the id's latest removal, which bans lower incarnations; 0: none */
+	uint32_t version;    /* raised by the node itself when it changes its state or address */
+	char address[MEMBER_ADDRESS_SIZE]; /* of its peer port; empty: it cannot be dialed */
+};
+
+/* What a node saves. */
+struct member_table {
+	unsigned node_id;
+	char cluster_name[MEMBERSHIP_NAME_SIZE];
+	uint64_t incarnation;
+	bool is_read_only; /* no peer would get further writes */
+	unsigned rows, seeds;
+	struct member row[MEMBER_ROWS_MAX]; /* in order of arrival */
+	/* The node that last answered at each address of `peers`. */
+	struct membership_seed {
+		unsigned node_id;
+		char address[MEMBERSHIP_SEED_SIZE];
+	} seed[MEMBERSHIP_SEEDS_MAX];
+};
+
+static inline bool member_is_removed(const struct member *row)
+{
+	return row->state >= MEMBER_LEFT;
+}
+
+const char *member_state_name(enum member_state state);
+/* Returns true if `a` replaces `b`, a row of the same node. */
+bool member_supersedes(const struct member *a, const struct member *b);
+
+/* A row is a line of text, on the wire as in the file. */
+void member_encode(const struct member *row, struct buf *out);
+/* Consumes one line. Returns false if it is malformed. */
+bool member_decode(struct wire *in, struct member *ret);
+
+/* Appends at most MEMBERSHIP_TEXT_MAX bytes. */
+void membership_encode(const struct member_table *ms, struct buf *out);
+/* Returns false, with *ret undefined, if the text is malformed or cut short. */
+bool membership_decode(struct slice text, struct member_table *ret);
+
+#endif

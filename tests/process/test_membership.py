@@ -1,0 +1,139 @@
+"""Real nodes join, leave and are forgotten. tests/sim/test_members.c has the cases that depend on timing."""
+import subprocess
+
+import pytest
+import redis
+
+import harness
+from cluster import await_equal
+from harness import await_event
+from test_gossip import stopped
+
+
+def members(node):
+    """{node id: state} of the peers."""
+    return {p["node_id"]: p["state"] for p in node.cluster_status()["peers"]}
+
+
+def await_online(nodes):
+    for node in nodes:
+        expected = {other.node_id: "online" for other in nodes if other is not node}
+        await_event(f"node {node.node_id} has the peers {expected}", lambda: members(node) == expected, every=0.02)
+
+
+def refusal(node, *words, code=1):
+    done = node.ctl("cluster", *words, check=False)
+    assert done.returncode == code, done
+    return done.stderr
+
+
+def assert_read_only(node):
+    keys = [f"k{i}" for i in range(8)]
+    transaction = node.redis.pipeline()
+    for key in keys:
+        transaction.incr(key)
+    for write in (lambda: node.redis.set("late", 1), lambda: node.redis.mset(dict.fromkeys(keys, 1)), transaction.execute,
+                  lambda: node.redis.eval("return redis.call('SET', 'late', 1)", 0), node.redis.flushall):
+        with pytest.raises(redis.ResponseError, match="leaving its cluster or was removed"):
+            write()
+    assert node.redis.exists("late", *keys) == 0
+
+
+def seeded(make_mesh, shards):
+    """All nodes list only the first."""
+    mesh = make_mesh(shards, start=False)
+    for node in mesh:
+        node.settings["peers"] = mesh[0].peer_address
+    return mesh
+
+
+def test_join_by_seed_and_by_command_and_restart_alone(make_mesh):
+    a, b, c = mesh = make_mesh([1, 1, 1], start=False, peers="")
+    b.settings.update(peers=f"localhost:{a.peer_port}")
+    a.start().redis.set("a", 1)
+    b.start()
+    c.start().redis.set("c", 1)
+    assert "is this node" in refusal(c, "join", c.peer_address)
+    assert "usage: cluster join HOST:PORT" in refusal(c, "join", "localhost", code=64)
+    assert "cluster forget ID" in refusal(c, "shrink", code=64)
+    assert "no active member" in refusal(c, "leave")
+    assert "joined cluster bulkhead through node 2" in c.ctl("cluster", "join", b.peer_address)
+    await_online(mesh)
+    assert len(mesh.await_converged()) == 2
+    info = c.redis.info("replication")
+    assert (info["members"], info["membership"], info["peer0"]["membership"]) == (3, "active", "active")
+    assert "bulkhead_cluster_members 3\n" in c.ctl("metrics")
+
+    await_event("the addresses are saved", lambda: a.peer_address in (c.directory / "bulkhead.members").read_text())
+    for node in mesh:
+        node.crash()
+    c.start()
+    await_event("it knows all members", lambda: members(c) == {1: "down", 2: "down"})
+    assert c.cluster_status()["settled_ms_ago"] == -1
+    a.start()
+    await_event("they find each other", lambda: members(c) == {1: "online", 2: "down"}, every=0.02)
+
+
+def test_leave_hands_over_and_then_refuses_writes(make_mesh):
+    a, b = mesh = seeded(make_mesh, [1, 2])
+    a.settings["worker_stall_ms"] = 600000
+    b.expect_errors("gossip 0 .*SIGKILL")
+    mesh.start()
+    with stopped(a, "worker"):
+        b.redis.incrby("n", 5)
+        leave = subprocess.Popen([harness.BIN / "bulkheadctl", "--dir", b.directory, "cluster", "leave"],
+                                 stdout=subprocess.PIPE, text=True)
+        assert any("node 1 lacks writes in 1 partitions" in line for line in leave.stdout)
+        assert_read_only(b)
+        await_event("the peer shows it", lambda: a.peer(2)["membership"] == "leaving")
+        b.ctl("restart", "gossip", "--now")
+    assert "safe to stop" in leave.communicate()[0] and leave.returncode == 0
+    assert a.redis.get("n") == "5"
+    await_event("it has no peers", lambda: members(a) == {})
+    await_event("the horizons move on", lambda: 0 <= a.cluster_status()["settled_ms_ago"] < 2000)
+
+    b.crash()
+    b.start()
+    assert_read_only(b)
+    assert b.redis.get("n") == "5" and "it has left" in b.ctl("cluster", "status")
+    assert "safe to stop" in b.ctl("cluster", "leave")
+
+
+def test_forgotten_node_returns_only_empty(make_mesh):
+    a, b, c = mesh = seeded(make_mesh, [1, 1, 1]).start()
+    c.redis.set("early", 1)
+    mesh.await_converged()
+    assert "node 3 is up" in refusal(a, "forget", "3")
+    assert "use cluster leave" in refusal(a, "forget", "1")
+    assert "not a member" in refusal(a, "forget", "9")
+    with stopped(c, "gossip"):
+        c.redis.set("unsent", 1)
+        c.crash()
+    await_event("it is down", lambda: members(a)[3] == "down", every=0.02)
+    assert "loses every write" in a.ctl("cluster", "forget", "3", "--dry-run") and 3 in members(a)
+    assert "no longer a member" in a.ctl("cluster", "forget", "3")
+    await_online([a, b])
+
+    c.start()
+    await_event("it learns of it", lambda: c.cluster_status()["membership"] == "forgotten", every=0.02)
+    await_event("it refuses writes", lambda: "read-only" in (c.directory / "bulkhead.members").read_text())
+    assert_read_only(c)
+    assert "can rejoin only with an empty data directory" in c.log()
+    assert c.redis.get("unsent") == "1" and a.redis.get("unsent") is None
+
+    assert c.stop() == 0
+    c.lose_disk()
+    c.start().redis.set("new", 1)
+    await_online(mesh)
+    assert set(await_equal(mesh)) == {(0, b"early"), (0, b"new")}
+    assert "node 3 was removed earlier, and rejoins" in a.log()
+
+
+def test_corrupt_member_file_is_named(make_mesh):
+    node, = make_mesh([1])
+    assert node.stop() == 0
+    path = node.directory / "bulkhead.members"
+    path.write_text(path.read_text()[:-2])
+    done = subprocess.run([harness.BIN / "bulkheadd", "--dir", node.directory, "--node-id", "1", "--port", str(node.port),
+                           "--peer-port", "0", "--set", "cluster-secret=" + "x" * 32], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 78 and "bulkhead.members: it is corrupt" in done.stderr
