@@ -62,13 +62,9 @@ void object_op_end(const struct object *o)
 
 /* ---- effects ---- */
 
-/* A partition that has never been written stays so: this node may not be meant to hold it. */
 static void record_flush(struct replica *r, unsigned flushed)
 {
-	bool is_first_write = r->sh->recording.ops.len == 0;
 	for (unsigned p = r->first; p < r->end; p++) {
-		if (is_first_write && replicated_vector(r->sh, p)->count == 0)
-			continue;
 		const struct key k = { .partition = (uint8_t)p };
 		const struct object o = key_object(r, 0, &k, TYPE_STRING);
 		wire_put_u8(begin_op(&o, OP_FLUSH, 0), flushed);
@@ -278,6 +274,20 @@ static size_t put_delta(struct replica *r, const struct tagged *ops, size_t coun
 	return n;
 }
 
+/* A flush leaves a partition that has never been written as it is: this node may not be meant to
+ * hold it. Returns how many operations the first partition has if they are such, and else 0. */
+static size_t count_idle_flushes(const struct replica *r, const struct tagged *ops, size_t count)
+{
+	size_t n = 0;
+	if (replicated_vector(r->sh, ops->tag)->count > 0)
+		return 0;
+	for (; n < count && ops[n].tag == ops->tag; n++) {
+		if ((ops[n].bytes.ptr[0] & (BH_DBS - 1)) != OP_FLUSH)
+			return 0;
+	}
+	return n;
+}
+
 static void prepare(struct shard *sh)
 {
 	struct replica *r = replica_of(sh);
@@ -286,8 +296,11 @@ static void prepare(struct shard *sh)
 	const struct tagged *ops = sort_ops(r, &count);
 	struct buf *deltas = replica_buffer(r);
 	uint64_t stamp = tx_stamp(sh);
-	for (; at < count && ops[at].tag != TAG_PUBLISH; records++)
-		at += put_delta(r, ops + at, count - at, stamp, deltas);
+	while (at < count && ops[at].tag != TAG_PUBLISH) {
+		size_t idle = count_idle_flushes(r, ops + at, count - at);
+		at += idle > 0 ? idle : put_delta(r, ops + at, count - at, stamp, deltas);
+		records += idle == 0;
+	}
 	if (deltas->len > DELTA_BYTES_MAX || !backlog_takes(sh, records, deltas->len)) {
 		backlog_append(sh, BACKLOG_OMITTED, (struct slice){ 0 });
 		buf_clear(deltas);
