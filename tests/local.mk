@@ -431,7 +431,10 @@ EXTRA_DIST += \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \
+	tests/process/counting_client.js \
+	tests/process/counting_client.py \
 	tests/process/slots.py \
+	tests/process/test_cluster_clients.py \
 	tests/process/test_cluster_protocol.py \
 	tests/process/test_gossip.py \
 	tests/process/test_membership.py \

@@ -3,14 +3,18 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Under full replication, a node that is joining or leaving redirects only if another can serve. */
 static void derive_sets(struct topology *t)
 {
-	t->served = t->settings->replication_factor != 0 ? t->routes.node[0].serves : partset_all();
+	t->served = t->routes.node[0].serves;
 	t->primaries = (struct partset){ 0 };
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (t->routes.primary[p] == ROUTE_NONE && t->settings->replication_factor == 0)
+			t->routes.primary[p] = 0;
 		if (t->routes.primary[p] == 0)
 			partset_add(&t->primaries, p);
 	}
+	partset_join(&t->served, &t->primaries);
 }
 
 void topology_init(struct topology *t, const struct settings *settings,
@@ -23,10 +27,7 @@ void topology_init(struct topology *t, const struct settings *settings,
 	t->routes.node_count = 1;
 	self->node_id = (uint32_t)settings->node_id;
 	self->is_up = true;
-	if (settings->replication_factor == 0)
-		self->serves = self->receives = partset_all();
-	else
-		memset(t->routes.primary, ROUTE_NONE, sizeof(t->routes.primary));
+	memset(t->routes.primary, ROUTE_NONE, sizeof(t->routes.primary));
 	derive_sets(t);
 	if (topology_is_stale(t))
 		topology_update(t);

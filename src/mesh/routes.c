@@ -4,8 +4,9 @@
 #include "bulkhead/base/mem.h"
 #include "core.h"
 
-/* How long a new mesh waits for its workers and peers before it replaces the previous routes. */
-enum { START_US = 1500 * 1000 };
+/* How long a new mesh waits for its peers, and for its workers, before it replaces the previous
+ * routes. */
+enum { START_US = 1500 * 1000, WORKERS_START_US = 10000 * 1000 };
 
 const struct mesh_routes *mesh_routes(const struct mesh *m)
 {
@@ -107,9 +108,22 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 	choose_primaries(m, routes);
 }
 
+/* A node that has left has no peers. Until it is stopped it sends its clients to those it knew. */
+static void build_farewell(const struct mesh *m, struct mesh_routes *routes)
+{
+	*routes = m->routing.routes;
+	routes->node[0] = (struct route_node){ .node_id = m->self.node_id,
+					       .is_up = true,
+					       .endpoint = m->holdings.endpoint };
+	if (routes->node_count == 0)
+		routes->node_count = 1;
+	choose_primaries(m, routes);
+}
+
 static bool is_informed(const struct mesh *m)
 {
-	if (m->routing.version != 0 || elapsed_us(m, m->created_us) > START_US)
+	uint64_t patience_us = ports_have_reported(m) ? START_US : WORKERS_START_US;
+	if (m->routing.version != 0 || elapsed_us(m, m->created_us) > patience_us)
 		return true;
 	for (unsigned i = 0; i < m->links; i++) {
 		if (!m->link[i]->holdings.has_arrived)
@@ -142,7 +156,10 @@ void routes_tick(struct mesh *m)
 	if (!is_informed(m) || (routing->is_current && !has_liveness_changed(m)))
 		return;
 	struct mesh_routes *routes = mem_calloc(1, sizeof(*routes));
-	build(m, routes);
+	if (members_self(m)->state >= MEMBER_LEFT)
+		build_farewell(m, routes);
+	else
+		build(m, routes);
 	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): at worst a needless version */
 	if (memcmp(routes, &routing->routes, sizeof(*routes)) != 0) {
 		memcpy(&routing->routes, routes, sizeof(*routes));

@@ -220,7 +220,7 @@ enum client_flag {
 	CLIENT_IN_SCRIPT = 1u << 30,  /* a confined script of its own may be running */
 };
 
-/* The partitions that a client has written, for WAIT under a replication factor. */
+/* The partitions that a client has written, for WAIT in cluster mode. */
 struct written {
 	struct partset recent;      /* since its last WAIT */
 	struct partset earlier;     /* before that */
@@ -287,7 +287,7 @@ struct client {
 	uint64_t total_in, total_out, total_commands;
 	bool is_unix;
 	bool is_holding; /* the parser's complete command has not been run yet */
-	/* Under a replication factor. */
+	/* With proxy.may_redirect. */
 	struct written written;
 	struct partset watched;
 	bool has_lost_watch; /* one of `watched` has moved away */
@@ -352,6 +352,7 @@ struct proxy {
 	uint64_t mono_ms;  /* for intervals */
 	struct control_quarantine quarantine[QUARANTINE_MAX];
 	unsigned quarantine_count;
+	bool may_redirect; /* a member of a cluster, in cluster mode */
 	bool is_going, is_stopping, is_orphan;
 	uint64_t stop_deadline_ms;
 	uint64_t turns;      /* of the loop */

@@ -98,6 +98,7 @@ struct worker {
 	struct shardpage *page;
 	struct crashpage *crash;
 	const struct clockpage *clock;
+	bool checks_ownership;           /* request/ownership.h */
 	const struct gossippage *gossip; /* NULL on a standalone node */
 	struct reply_segment *replies;
 	const struct proxypage *proxypages[BH_PROXIES_MAX]; /* by slot, proxy_count of them */

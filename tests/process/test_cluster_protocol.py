@@ -156,6 +156,15 @@ def check_listing(owners):
     assert [wire("INFO", "keyspace") for wire in wires.values()] == [b"# Keyspace\r\n"] * len(wires)
 
 
+def check_flush(owners, a):
+    """It must not write to other nodes' partitions: a node serves what it has written to."""
+    wire = connect(a)
+    own = [tag for tag, its in owners.items() if a in its]
+    before = a.redis.info("replication")["deltas_made"]
+    wire.pipeline([("MULTI",), ("SET", own[0], 1), ("SET", own[-1], 1), ("FLUSHALL",), ("EXEC",)])
+    assert len(own) <= a.redis.info("replication")["deltas_made"] - before < len(TAGS)
+
+
 def check_tools(owners, a, b, c):
     key = tag_of(owners, b, c)
     assert run("redis-cli", "-c", "-p", a.port, "incr", key) == "1\n"
@@ -195,11 +204,12 @@ def test_three_nodes_with_two_copies(make_mesh):
     check_redirections(owners, *mesh)
     check_messages(owners, *mesh)
     check_listing(owners)
+    check_flush(owners, mesh[0])
     check_tools(owners, *mesh)
     check_wait(owners, *mesh)
 
 
-def test_full_replication_divides_the_slots_and_never_redirects(make_mesh):
+def test_full_replication_divides_the_slots_and_serves_all(make_mesh):
     mesh = make_mesh([1, 2], cluster_enabled="yes")
     check_listing(await_settled(mesh, 2))
 

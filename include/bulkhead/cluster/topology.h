@@ -13,7 +13,7 @@ struct topology {
 	const struct gossippage *page; /* NULL on a standalone node */
 	uint64_t version;              /* of the routes in the page; 0: none yet */
 	struct mesh_routes routes;     /* always has this node */
-	struct partset served;         /* commands for these run here: all, without a factor */
+	struct partset served;         /* commands for these run here */
 	struct partset primaries;      /* CLUSTER SLOTS gives these to this node */
 };
 

@@ -24,6 +24,7 @@ static struct partset lost; /* since clients were last released */
 void redirect_start(void)
 {
 	started_ms = proxy.mono_ms;
+	proxy.may_redirect = proxy.gossip != NULL && settings_is_cluster(&proxy.settings);
 	if (settings_is_cluster(&proxy.settings))
 		topology_init(&topology, &proxy.settings, proxy.gossip);
 }
@@ -72,7 +73,7 @@ static void note_watch(struct client *c, const struct footprint *f)
  * at any time. */
 void redirect_restore(struct client *c)
 {
-	if (proxy.settings.replication_factor == 0)
+	if (!proxy.may_redirect)
 		return;
 	c->has_lost_watch = true;
 	peer_wait_note(c, &topology.routes.node[0].receives, false);
@@ -201,7 +202,7 @@ static bool is_moved_channel(const void *name, size_t len)
 void redirect_cron(void)
 {
 	static bool has_busy_subscribers;
-	if (proxy.settings.replication_factor == 0)
+	if (!proxy.may_redirect)
 		return;
 	(void)redirect_topology();
 	if (partset_is_empty(&lost) && !has_busy_subscribers)

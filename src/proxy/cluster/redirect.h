@@ -8,7 +8,7 @@
 
 /* Once, before the first client. */
 void redirect_start(void);
-/* Under a replication factor, before each command. Returns true if the node has just started and
+/* With proxy.may_redirect, before each command. Returns true if the node has just started and
  * the command needs the routes, which have not arrived. */
 bool redirect_must_wait(const struct client *c, const struct command *cmd, uint32_t argc,
 			const struct arg *argv);

@@ -47,7 +47,7 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 static bool must_ask_shards(void)
 {
 	bool is_behind = false;
-	if (proxy.gossip && settings_is_cluster(&proxy.settings))
+	if (proxy.may_redirect)
 		return true; /* the counts in their pages include copies */
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s))

@@ -365,7 +365,7 @@ static void attempt(void *arg)
 	struct attempt *a = arg;
 	struct exec *x = a->x;
 	struct worker *w = a->ld->op.w;
-	if (w->settings.replication_factor == 0 || !ownership_refuses(x))
+	if (!w->checks_ownership || !ownership_refuses(x))
 		command_handler(x->cmd->id)(x);
 	exec_track(x);
 	if (!x->is_aborted)

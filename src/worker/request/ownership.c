@@ -34,6 +34,7 @@ void ownership_start(struct worker *w)
 	if (!settings_is_cluster(&w->settings))
 		return;
 	worker = w;
+	w->checks_ownership = w->gossip != NULL;
 	topology_init(&topology, &w->settings, w->gossip);
 	command_set_scope(current_scope);
 }
@@ -86,8 +87,6 @@ bool ownership_answers(struct exec *x)
 {
 	if (worker == NULL || !command_is_cluster_query(x->cmd->id))
 		return false;
-	if (worker->settings.replication_factor == 0 && topology_is_stale(&topology))
-		topology_update(&topology); /* no request has */
 	const struct cluster_query q = {
 		.topology = &topology, .out = x->reply, .resp = x->resp, .argv = x->argv
 	};

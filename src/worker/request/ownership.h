@@ -10,12 +10,12 @@
 struct exec;
 struct worker;
 
-/* Once, before the first request. */
+/* Once, before the first request. Sets w->checks_ownership on a member in cluster mode. */
 void ownership_start(struct worker *w);
-/* Under a replication factor, before a request that may be refused as a whole. Returns true if it
+/* With checks_ownership, before a request that may be refused as a whole. Returns true if it
  * has answered TRYAGAIN. */
 bool ownership_refuses(struct exec *x);
-/* Under a replication factor, before each command of a script. Returns an error, or NULL. */
+/* With checks_ownership, before each command of a script. Returns an error, or NULL. */
 const char *ownership_script_refusal(const struct exec *x);
 /* Answers a script's CLUSTER command in cluster mode. Returns false for anything else. */
 bool ownership_answers(struct exec *x);

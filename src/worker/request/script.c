@@ -37,9 +37,8 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 {
 	struct worker *w = arg;
 	uint32_t flags = x->cmd->flags;
-	const char *not_served = x->in_script && w->settings.replication_factor != 0
-					 ? ownership_script_refusal(x)
-					 : NULL;
+	const char *not_served =
+		x->in_script && w->checks_ownership ? ownership_script_refusal(x) : NULL;
 	if (not_served)
 		return not_served;
 	if (shard == w->index)

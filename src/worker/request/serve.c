@@ -179,8 +179,7 @@ static bool admitted(struct worker *w, struct exec *x, const struct request_head
 {
 	const char *refusal = NULL;
 	w->room = upkeep_make_room(w);
-	if (w->settings.replication_factor != 0 && head->kind == REQUEST_SINGLE &&
-	    ownership_refuses(x))
+	if (w->checks_ownership && head->kind == REQUEST_SINGLE && ownership_refuses(x))
 		return false;
 	if (head->kind == REQUEST_SINGLE)
 		refusal = serve_memory_refusal(w, x, w->room, false);
