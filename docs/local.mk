@@ -70,6 +70,7 @@ EXTRA_DIST += \
 	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/adr/0057-placement-by-announcement.md \
 	docs/adr/0050-dict-slots-are-arena-offsets.md \
+	docs/adr/0051-a-shared-sync-waits-for-the-next-group.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
 	docs/disturbance.svg \

@@ -298,6 +298,8 @@ static void finish(struct worker *w, struct link *l, const struct request_head *
 	uint16_t flags = has_run ? serve_note_waiting(w, x, true) : 0;
 	if (w->log && !(head->flags & REQUEST_FENCED)) /* else it was undone everywhere */
 		log_note_part(w, head);
+	if (w->log)
+		log_note_client(w, head->client_id);
 	if (x->needs_all)
 		flags = REPLY_IS_RETRY | REPLY_NEEDS_ALL;
 	uint32_t usec = serve_record(w, l, head, position, x, flags);

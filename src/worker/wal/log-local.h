@@ -21,9 +21,11 @@ struct worker_log {
 	struct wal wal;
 	struct worker *w;
 	struct wal_peers peers;
-	struct wal_files files; /* as the predecessor has left them */
-	uint64_t last_synced;   /* when the log was settled last */
-	uint64_t napped_at;     /* what was committed at the last nap */
+	struct wal_files files;  /* as the predecessor has left them */
+	uint64_t last_synced;    /* when the log was settled last */
+	uint64_t napped_at;      /* what was committed at the last nap */
+	uint64_t ended_group_ns; /* the last group_ends_ns for which the writer was woken */
+	uint64_t last_writer;    /* the client of the last write */
 	uint64_t stopped_ms;
 	uint64_t released;         /* LSN below which the buffer's pages were given back */
 	uint64_t freed_long;       /* end of the last long frame whose memory was given back */
@@ -47,17 +49,19 @@ struct worker_log {
 	_Atomic bool must_sync;   /* somebody waits for it */
 	_Atomic bool is_napping;  /* the main thread, until the writer has done something */
 	_Atomic bool leaves_file; /* for the next one; the writer takes it back when that is so */
+	_Atomic uint64_t writers; /* counts writes by another client than the one before */
 	_Atomic int next_fd;      /* the next file, taken by the writer; -1: none */
 	uint64_t next_number;     /* stored before next_fd */
 
 	/* From the writer to the main thread. */
 	_Atomic bool wants_next;
+	_Atomic uint64_t group_ends_ns; /* the next sync waits for requests until then; 0: no */
 	_Atomic bool has_begun, has_ended;
 
 	/* The writer's own, once it runs. */
 	struct wal_writer writer;
 	struct doorbell worker_bell;
-	uint64_t synced_ns;
+	uint64_t synced_ns, writers_seen;
 };
 
 /* log_thread.c */

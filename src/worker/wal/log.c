@@ -347,12 +347,38 @@ static bool wants_next(const struct worker_log *log)
 	       (log->next_failed_ms == 0 || clock_mono_ms() - log->next_failed_ms >= NEXT_MS);
 }
 
+/* Returns the time until which the writer waits for more requests, or 0. */
+static uint64_t group_deadline(const struct worker_log *log)
+{
+	uint64_t ends_ns = atomic_load_explicit(&log->group_ends_ns, memory_order_relaxed);
+	return ends_ns != log->ended_group_ns ? ends_ns : 0;
+}
+
+static void end_group(struct worker_log *log)
+{
+	uint64_t ends_ns = group_deadline(log);
+	if (ends_ns == 0 || clock_mono_ns() < ends_ns)
+		return;
+	log->ended_group_ns = ends_ns;
+	kick(log);
+}
+
+void log_note_client(struct worker *w, uint64_t client_id)
+{
+	struct worker_log *log = w->log;
+	if (w->shard.journal.frame.len == 0 || client_id == log->last_writer)
+		return;
+	log->last_writer = client_id;
+	atomic_store_explicit(&log->writers, load(&log->writers) + 1, memory_order_relaxed);
+}
+
 void log_turn(struct worker *w)
 {
 	struct worker_log *log = w->log;
 	if (!log || log->order == WRITER_WAITS)
 		return;
 	hand_over(log);
+	end_group(log);
 	free_long_frame(log);
 	release_buffer(log);
 	uint64_t synced = load(&words(w)->synced);
@@ -467,28 +493,40 @@ bool log_has_news(struct worker *w)
 	return load(&words(w)->stable) != before || words(w)->others_error != error;
 }
 
+/* Until the writer has synced more, at the latest. */
+static void nap(struct worker_log *log, uint64_t ns)
+{
+	struct pollfd bell = { .fd = log->w->own_bell, .events = POLLIN };
+	atomic_store_explicit(&log->is_napping, true, memory_order_relaxed);
+	atomic_thread_fence(memory_order_seq_cst); /* with that of tell_main_thread() */
+	if (load(&words(log->w)->synced) == log->last_synced)
+		(void)ppoll(&bell, 1, &(struct timespec){ .tv_nsec = (long)ns }, NULL);
+	atomic_store_explicit(&log->is_napping, false, memory_order_relaxed);
+	doorbell_clear(bell.fd);
+}
+
 /* What is run while the writer syncs is answered after the next sync at the earliest. So nobody
  * wakes this thread for each request then: it runs together what has come, and that shares a sync.
  * Other shards may wait for this one, so a nap is short; and when nothing has come in one, the next
- * is a sleep. */
+ * is a sleep. It also naps while the writer waits for a group. */
 bool log_nap(struct worker *w)
 {
 	struct worker_log *log = w->log;
 	if (!log || log->fsync != FSYNC_ALWAYS || !counts(log))
 		return false;
-	uint64_t committed = load(&words(log->w)->committed);
-	if (committed == log->last_synced || committed == log->napped_at)
-		return false;
 	if (load(&words(w)->stable) < log->last_synced)
 		return false; /* replies wait for a word of other shards, which ring for sleepers */
-	log->napped_at = committed;
-	atomic_store_explicit(&log->is_napping, true, memory_order_relaxed);
-	atomic_thread_fence(memory_order_seq_cst); /* with that of tell_main_thread() */
-	if (load(&words(w)->synced) == log->last_synced) {
-		struct pollfd bell = { .fd = w->own_bell, .events = POLLIN };
-		(void)ppoll(&bell, 1, &(struct timespec){ .tv_nsec = NAP_NS }, NULL);
+	uint64_t ends_ns = group_deadline(log);
+	if (ends_ns != 0) {
+		uint64_t now_ns = clock_mono_ns();
+		if (now_ns < ends_ns)
+			nap(log, ends_ns - now_ns);
+		return true;
 	}
-	atomic_store_explicit(&log->is_napping, false, memory_order_relaxed);
-	doorbell_clear(w->own_bell);
+	uint64_t committed = load(&words(w)->committed);
+	if (committed == log->last_synced || committed == log->napped_at)
+		return false;
+	log->napped_at = committed;
+	nap(log, NAP_NS);
 	return true;
 }

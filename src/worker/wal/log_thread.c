@@ -17,6 +17,10 @@ enum {
 	FILL_BYTES = 256 << 10,
 	/* Zeros that last for a few writes only cost the disk more than they save it. */
 	FILL_WRITE_MAX = FILL_BYTES / 4,
+	/* Group commit with appendfsync always (ADR 51). */
+	GROUP_WRITERS_MIN = 3,
+	GROUP_WAIT_MAX_NS = 250000,
+	GROUP_LATE_NS = 100000, /* for a main thread that is busy or asleep at the deadline */
 };
 
 static void take_next(struct worker_log *log)
@@ -170,6 +174,28 @@ static void tell_main_thread(struct worker_log *log)
 		doorbell_ring(&log->worker_bell);
 }
 
+/* Several clients shared the sync that has just ended, and their next writes will come soon. A sync
+ * that began now would make them wait for two. So the next one waits half as long as this one took,
+ * until the main thread has run what has come by then. */
+static void await_group(struct worker_log *log, uint64_t sync_ns)
+{
+	uint64_t wait_ns = sync_ns / 2 < GROUP_WAIT_MAX_NS ? sync_ns / 2 : GROUP_WAIT_MAX_NS;
+	struct pollfd bell = { .fd = log->writer_bell.fd, .events = POLLIN };
+	atomic_store_explicit(&log->group_ends_ns, clock_mono_ns() + wait_ns, memory_order_relaxed);
+	tell_main_thread(log);
+	(void)ppoll(&bell, 1, &(struct timespec){ .tv_nsec = (long)wait_ns + GROUP_LATE_NS }, NULL);
+	atomic_store_explicit(&log->group_ends_ns, 0, memory_order_relaxed);
+	doorbell_clear(bell.fd);
+}
+
+/* Have the writes since the last call come from several clients? */
+static bool has_group(struct worker_log *log)
+{
+	uint64_t before = log->writers_seen;
+	log->writers_seen = atomic_load_explicit(&log->writers, memory_order_relaxed);
+	return mode(log) == FSYNC_ALWAYS && log->writers_seen - before >= GROUP_WRITERS_MIN;
+}
+
 void *log_writer_main(void *arg)
 {
 	struct worker_log *log = arg;
@@ -180,9 +206,13 @@ void *log_writer_main(void *arg)
 	for (;;) {
 		take_next(log);
 		bool is_ending = order(log) == WRITER_ENDS;
-		uint64_t before = words(log)->written;
+		uint64_t before = words(log)->written, begun_ns = clock_mono_ns();
+		bool is_shared = has_group(log);
 		bool is_done = work(log);
-		tell_main_thread(log);
+		if (is_done && is_shared)
+			await_group(log, clock_mono_ns() - begun_ns);
+		else
+			tell_main_thread(log);
 		if (is_done && is_ending && is_all_synced(log))
 			break;
 		if (!is_done)
