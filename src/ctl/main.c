@@ -47,6 +47,8 @@ static const char usage[] =
 	"  cluster leave [--cancel]     hand over this node's data and leave the cluster\n"
 	"  cluster forget ID [--dry-run | --force]\n"
 	"                               remove a member that is lost for good\n"
+	"  cluster rebalance [--dry-run] [--reset]\n"
+	"                               even out the load between the nodes\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"
 	"  restart proxy N [--now]      restart one proxy; plain connections stay open\n"
 	"  restart gossip [--now]       restart replication; clients are not affected\n"

@@ -112,7 +112,8 @@ static void describe_leave(const struct mesh *m, struct buf *out)
 		buf_append_str(out, "waiting: no active member is connected to take over the data; "
 				    "keep this node running, or use cluster leave --cancel\n");
 	else if (!m->members.table.is_read_only && !holdings_is_empty(m))
-		buf_append_str(out, "moving this node's partitions to their new owners\n");
+		buf_printf(out, "moving this node's partitions to their new owners: %u left\n",
+			   partset_count(&m->holdings.wants) + partset_count(&m->holdings.frozen));
 	else if (!m->members.leave.has_goal)
 		buf_append_str(out, "refusing new writes, and finishing those in progress\n");
 	else
@@ -201,6 +202,12 @@ static void describe_loss(const struct mesh *m, const struct peer *peer, struct 
 	if (behind > 0)
 		buf_printf(out, "it had reported writes in %u partitions that have not arrived\n",
 			   behind);
+	unsigned only = routes_held_only_by(m, peer->node_id);
+	if (only > 0)
+		buf_printf(out,
+			   "no other node that is up holds %u of its partitions: they become "
+			   "empty unless another owner returns\n",
+			   only);
 	buf_append_str(out, "forgetting it loses every write that it accepted and that has reached "
 			    "no other member\n");
 }
@@ -254,6 +261,7 @@ static const struct {
 	{ "join", "HOST:PORT", run_join },
 	{ "leave", "[--cancel]", run_leave },
 	{ "forget", "ID [--dry-run | --force]", run_forget },
+	{ "rebalance", "[--dry-run] [--reset]", rebalance_run },
 };
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 

@@ -352,7 +352,7 @@ static struct situation survey(struct mesh *m)
 	struct holdings *h = &m->holdings;
 	uint16_t ids[ROUTE_NODES_MAX];
 	unsigned count = members_placed(m, ids);
-	if (placement_update(&h->placement, ids, count, h->pin)) {
+	if (placement_update(&h->placement, ids, count, m->members.table.pins.node)) {
 		h->placed_us = m->now.mono_us;
 		m->routing.is_current = false;
 	}

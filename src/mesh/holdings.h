@@ -4,6 +4,7 @@
  *   release.c   the handshake that lets a node drop a copy
  *   routes.c    what clients are told
  *   heat.c      load per partition, and extra replicas
+ *   rebalance.c the operator's command
  */
 #ifndef BULKHEAD_MESH_HOLDINGS_H
 #define BULKHEAD_MESH_HOLDINGS_H
@@ -28,7 +29,6 @@ struct holdings {
 	unsigned factor;
 	bool is_enabled; /* else it wants everything and announces nothing */
 	struct placement placement;
-	uint16_t pin[BH_PARTITIONS];
 	uint64_t placed_us; /* when the placement last changed */
 	uint8_t state[BH_PARTITIONS];
 	uint64_t since_us[BH_PARTITIONS];
@@ -111,6 +111,9 @@ void release_on_dropped(struct mesh *m, struct port *port, struct wire *in);
 void routes_tick(struct mesh *m);
 /* Returns the id of the partition's primary, or 0. */
 unsigned routes_primary(const struct mesh *m, unsigned p);
+void routes_status(const struct mesh *m, struct mesh_placement_status *ret);
+/* Returns how many partitions the node owns that no node which is up serves. */
+unsigned routes_held_only_by(const struct mesh *m, unsigned node_id);
 
 /* ---- heat.c ---- */
 void heat_on_load(struct link *l, struct wire *in);
@@ -118,5 +121,8 @@ void heat_on_load(struct link *l, struct wire *in);
 void heat_tick(struct mesh *m);
 /* Returns the partition's commands per second on all connected nodes. */
 uint64_t heat_rate(const struct mesh *m, unsigned p);
+
+/* ---- rebalance.c ---- */
+enum mesh_result rebalance_run(struct mesh *m, const struct mesh_command *c);
 
 #endif

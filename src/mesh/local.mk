@@ -32,6 +32,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/port.c \
 	src/mesh/push.c \
 	src/mesh/reach.c \
+	src/mesh/rebalance.c \
 	src/mesh/release.c \
 	src/mesh/repair.c \
 	src/mesh/report.c \

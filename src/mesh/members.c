@@ -156,6 +156,17 @@ void members_set_state(struct mesh *m, unsigned node_id, enum member_state state
 	store_row(m, &row, true);
 }
 
+void members_merge_pins(struct mesh *m, const struct pins *pins)
+{
+	struct members *ms = &m->members;
+	const struct pins *own = &ms->table.pins;
+	if (pins->version < own->version || (pins->version == own->version &&
+					     memcmp(pins->node, own->node, sizeof(own->node)) <= 0))
+		return;
+	ms->table.pins = *pins;
+	ms->pins_version = ms->rows_version = ++ms->version;
+}
+
 void members_open(struct mesh *m, const struct member_table *saved)
 {
 	struct members *ms = &m->members;
@@ -169,6 +180,7 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	ms->table.is_read_only = saved->is_read_only;
 	for (unsigned i = 0; i < saved->rows; i++)
 		store_row(m, &saved->row[i], false);
+	members_merge_pins(m, &saved->pins);
 	seeds_restore(m, saved);
 	if (member_is_removed(members_self(m)))
 		status_log(m, true, "this node was removed from the cluster; " REMOVED_ADVICE);
@@ -226,6 +238,8 @@ static void send_rows(const struct mesh *m, struct link *l)
 	if (l->members_version == ms->rows_version)
 		return;
 	size_t begin = peer_begin(link_out(l), PEER_MEMBERS);
+	if (ms->pins_version > l->members_version)
+		pins_encode(&ms->table.pins, link_out(l));
 	for (unsigned i = 0; i < ms->table.rows; i++) {
 		if (ms->changed_version[i] > l->members_version)
 			member_encode(&ms->table.row[i], link_out(l));
@@ -247,6 +261,9 @@ bool members_send(struct mesh *m, struct link *l, bool is_tick)
 
 void members_on_rows(struct mesh *m, struct link *l, struct wire *in)
 {
+	struct pins pins;
+	if (pins_decode(in, &pins))
+		members_merge_pins(m, &pins);
 	for (struct member row; in->left > 0 && member_decode(in, &row);) {
 		if (row.node_id == m->self.node_id)
 			merge_own_row(m, row);

@@ -39,6 +39,7 @@ struct members {
 
 	/* `version` counts the changes that have to be saved. The others are values that it had. */
 	uint64_t version, saved_version, rows_version, changed_version[MEMBER_ROWS_MAX];
+	uint64_t pins_version;
 	bool is_stored;        /* the driver saves the table */
 	bool is_removal_known; /* a member has refused this node as removed */
 
@@ -75,6 +76,7 @@ unsigned members_placed(const struct mesh *m, uint16_t *ret_ids);
  * seeds are connected and the table is saved. */
 uint64_t members_roster(const struct mesh *m);
 bool members_are_saved(const struct mesh *m);
+void members_merge_pins(struct mesh *m, const struct pins *pins);
 void members_set_state(struct mesh *m, unsigned node_id, enum member_state state);
 void members_put_hello(const struct mesh *m, struct buf *out);
 void members_read_hello(struct mesh_stream *s, struct wire *in);

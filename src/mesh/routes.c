@@ -168,3 +168,42 @@ void routes_tick(struct mesh *m)
 	routing->is_current = true;
 	mem_free(routes);
 }
+
+/* Counts the nodes that are up and serve the partition, without one. */
+static unsigned count_servers(const struct mesh *m, unsigned p, unsigned except)
+{
+	const struct mesh_routes *routes = &m->routing.routes;
+	unsigned count = 0;
+	for (unsigned i = 0; i < routes->node_count; i++)
+		count += routes->node[i].node_id != except &&
+			 partset_has(&routes->node[i].serves, p);
+	return count;
+}
+
+unsigned routes_held_only_by(const struct mesh *m, unsigned node_id)
+{
+	const struct placement *pl = &m->holdings.placement;
+	unsigned count = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS && m->holdings.factor != 0; p++) {
+		bool may_hold = placement_owns(pl, p, holdings_copies(m, p), node_id) ||
+				!placement_has(pl, node_id);
+		count += may_hold && count_servers(m, p, node_id) == 0;
+	}
+	return count;
+}
+
+void routes_status(const struct mesh *m, struct mesh_placement_status *ret)
+{
+	const struct holdings *h = &m->holdings;
+	*ret = (struct mesh_placement_status){ .factor = h->factor };
+	for (unsigned p = 0; p < BH_PARTITIONS && h->factor != 0; p++) {
+		bool is_owned = holdings_owns(m, p);
+		unsigned servers = count_servers(m, p, 0);
+		ret->owned += is_owned;
+		ret->incoming += is_owned && h->state[p] != HOLD_SERVING;
+		ret->outgoing += !is_owned && h->state[p] != HOLD_NONE;
+		ret->hot += m->heat.extra[p] > 0;
+		ret->under_replicated += servers < min_u64(h->factor, h->placement.count);
+		ret->unavailable += servers == 0;
+	}
+}

@@ -204,6 +204,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	}
 	ret->member_state = members_self(m)->state;
 	ret->members = members_count(m);
+	routes_status(m, &ret->placement);
 	ret->rejected = m->rejected;
 	memcpy(ret->last_rejection, m->last_rejection, sizeof(ret->last_rejection));
 	ret->paused_partitions = partset_count(&m->paused);

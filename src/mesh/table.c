@@ -3,6 +3,7 @@
  *   bulkhead-members 1
  *   node ID INCARNATION writable|read-only CLUSTER-NAME
  *   member ID STATE REMOVED-MS VERSION ADDRESS
+ *   pins VERSION ID... .
  *   seed ID ADDRESS
  *   end
  */
@@ -17,7 +18,7 @@
 
 /* `peers` has at most 2000 bytes. */
 _Static_assert(MEMBER_ROWS_MAX *(54 + MEMBER_ADDRESS_SIZE) + MEMBERSHIP_SEEDS_MAX * 12 + 2000 +
-			       256 <=
+			       BH_PARTITIONS * 5 + 300 <=
 		       MEMBERSHIP_TEXT_MAX,
 	       "holds any table");
 
@@ -92,12 +93,33 @@ bool member_decode(struct wire *in, struct member *ret)
 	return wire_require(in, ret->state <= MEMBER_FORGOTTEN);
 }
 
+void pins_encode(const struct pins *pins, struct buf *out)
+{
+	if (pins->version == 0)
+		return;
+	buf_printf(out, "pins %" PRIu64 " ", pins->version);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		buf_printf(out, "%u ", pins->node[p]);
+	buf_append_str(out, ".\n");
+}
+
+bool pins_decode(struct wire *in, struct pins *ret)
+{
+	if (!skip(in, "pins "))
+		return false;
+	ret->version = read_number(in, 1, INT64_MAX);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		ret->node[p] = (uint16_t)read_number(in, 0, NODE_ID_MAX);
+	return wire_require(in, skip(in, ".\n"));
+}
+
 void membership_encode(const struct member_table *ms, struct buf *out)
 {
 	buf_printf(out, FIRST_LINE "node %u %" PRIu64 " %s %s\n", ms->node_id, ms->incarnation,
 		   ms->is_read_only ? "read-only" : "writable", ms->cluster_name);
 	for (unsigned i = 0; i < ms->rows; i++)
 		member_encode(&ms->row[i], out);
+	pins_encode(&ms->pins, out);
 	for (unsigned i = 0; i < ms->seeds; i++)
 		buf_printf(out, "seed %u %s\n", ms->seed[i].node_id, ms->seed[i].address);
 	buf_append_str(out, "end\n");
@@ -115,6 +137,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 	read_word(&in, "\n", ret->cluster_name, sizeof(ret->cluster_name));
 	while (ret->rows < MEMBER_ROWS_MAX && in.left > 0 && *in.at == 'm')
 		(void)member_decode(&in, &ret->row[ret->rows++]);
+	(void)pins_decode(&in, &ret->pins);
 	while (ret->seeds < MEMBERSHIP_SEEDS_MAX && skip(&in, "seed ")) {
 		struct membership_seed *seed = &ret->seed[ret->seeds++];
 		seed->node_id = (unsigned)read_number(&in, 1, NODE_ID_MAX);

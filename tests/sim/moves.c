@@ -162,12 +162,11 @@ static bool is_at_rest(unsigned p, unsigned members)
 
 static bool has_no_lag(struct node *n)
 {
-	static struct mesh_status status;
 	if (n->mesh == NULL || n->cross.shards != 0)
 		return false;
-	mesh_status(n->mesh, &status);
-	for (unsigned i = 0; i < status.peer_count; i++) {
-		if (status.peer[i].state != MESH_PEER_ONLINE || status.peer[i].lag_bytes != 0)
+	const struct mesh_status *status = node_status(n);
+	for (unsigned i = 0; i < status->peer_count; i++) {
+		if (status->peer[i].state != MESH_PEER_ONLINE || status->peer[i].lag_bytes != 0)
 			return false;
 	}
 	return true;
@@ -176,6 +175,8 @@ static bool has_no_lag(struct node *n)
 bool moves_are_over(void)
 {
 	unsigned members = sim.nodes - (unsigned)__builtin_popcount(moves.absent);
+	if (moves.absent == 0 && !membership_is_whole())
+		return false;
 	EACH_NODE (n) {
 		if (is_member(n) && !has_no_lag(n)) {
 			sim_trace("node %u has a peer that lags", n->id);

@@ -4,6 +4,7 @@
 
 #include "../unit/test_base.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/replica/backlog.h"
 #include "moves.h"
 
 enum { SEEDS = 12, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
@@ -13,6 +14,12 @@ static void change_load(void)
 	unsigned p = sim.tag[below(sim.tags)].partition;
 	moves.rate[p] = moves.rate[p] == 0 ? 10 * HOT_RATE : 0;
 	sim_trace("partition %u has the rate %" PRIu64, p, moves.rate[p]);
+}
+
+static void rebalance(struct node *n)
+{
+	if (n->mesh != NULL)
+		(void)membership_command(n, one_in(3) ? "rebalance --reset" : "rebalance", 0);
 }
 
 static void run_seed(uint64_t seed)
@@ -33,6 +40,10 @@ static void run_seed(uint64_t seed)
 		}
 		if (one_in(10))
 			change_load();
+		if (one_in(12))
+			rebalance(&sim.node[below(sim.nodes)]);
+		if (seed % 2 == 0 && one_in(8))
+			membership_inject();
 		if (one_in(8))
 			check_node(&sim.node[below(sim.nodes)]);
 	}
@@ -68,11 +79,291 @@ START_TEST(test_moves_converge_under_faults)
 }
 END_TEST
 
+/* ---- scripted ---- */
+
+static struct node *const a = &sim.node[0], *const b = &sim.node[1];
+
+/* Nodes from `members` on are not running yet. All have one seed. */
+static void start(unsigned nodes, unsigned members, unsigned factor)
+{
+	sim_init(1, nodes);
+	sim.factor = factor;
+	sim_start();
+	EACH_NODE (n) {
+		n->listed = 1;
+		n->backlog_bytes = BACKLOG_BYTES_MIN;
+		if (n->index >= members) {
+			n->resume_us = NEVER;
+			moves.absent |= 1u << n->index;
+		}
+	}
+	ck_assert(sim_run_until(moves_are_over, 20 * SECOND));
+}
+
+static struct node *server_of(unsigned tag)
+{
+	EACH_NODE (n) {
+		if (!(moves.absent >> n->index & 1) && moves_serves(n, sim.tag[tag].partition))
+			return n;
+	}
+	panic("seed %" PRIu64 ": nobody serves tag %u", sim.seed, tag);
+}
+
+static void write_all_tags(unsigned rounds)
+{
+	for (unsigned i = 0; i < rounds * sim.tags; i++)
+		(void)workload_increment(server_of(i % sim.tags), i % sim.tags);
+	sim_run(10 * MS);
+}
+
+/* Under writes. Every partition stays available, and no node serves it without the old writes. */
+static void run_until_moved(void)
+{
+	sim_run(200 * MS);
+	unsigned old_writes = sim.writes;
+	for (unsigned step = 0; step < 160; step++) {
+		if (step % 8 == 0)
+			write_all_tags(1);
+		sim_run(50 * MS);
+		EACH_NODE (n) {
+			for (unsigned i = 0; i < old_writes; i++)
+				sim_require(!moves_serves(n, sim.tag[sim.write[i].tag].partition) ||
+						    node_has(n, i),
+					    "node %u serves a partition without write %u", n->id,
+					    i);
+		}
+	}
+	moves_check_convergence();
+}
+
+static void join(struct node *n)
+{
+	moves.absent &= ~(1u << n->index);
+	n->resume_us = sim.now_us;
+}
+
+static void grow(void)
+{
+	start(5, 3, 2);
+	write_all_tags(20);
+	for (unsigned members = 4; members <= 5; members++) {
+		uint64_t drops = moves.drops;
+		join(&sim.node[members - 1]);
+		run_until_moved();
+		const struct mesh_placement_status *status =
+			&node_status(&sim.node[members - 1])->placement;
+		ck_assert_uint_eq(moves.drops - drops, status->owned); /* nothing else has moved */
+		ck_assert_uint_le(status->owned * members * 10, 12 * 2 * BH_PARTITIONS);
+		ck_assert(status->incoming + status->outgoing + status->under_replicated == 0);
+	}
+	sim_finish();
+}
+
+START_TEST(test_moves_a_join_moves_only_its_share)
+{
+	grow();
+}
+END_TEST
+
+START_TEST(test_moves_a_leave_keeps_single_copies_available)
+{
+	start(3, 3, 1);
+	write_all_tags(20);
+	ck_assert_int_eq(membership_command(&sim.node[2], "leave", 0), MESH_PENDING);
+	sim_run(100 * MS);
+	for (unsigned step = 0; membership_command(&sim.node[2], "leave", 1) != MESH_DONE; step++) {
+		ck_assert_uint_lt(step, 100);
+		write_all_tags(1);
+		sim_run(100 * MS);
+	}
+	moves.absent = 1u << 2;
+	moves_check_convergence();
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		ck_assert(!moves_holds(&sim.node[2], p));
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_moves_survive_the_death_of_the_new_owner)
+{
+	struct node *joiner = &sim.node[2];
+	for (uint64_t after_ms = 100; after_ms < 3500; after_ms += 400) {
+		start(3, 2, 1);
+		write_all_tags(5);
+		join(joiner);
+		sim_run(after_ms * MS);
+		disk_power_off(joiner, LOSE_TAIL, 4 * SECOND);
+		moves_check_convergence();
+		for (unsigned i = 0; i < sim.writes; i++)
+			ck_assert(!sim.write[i].all_lost);
+		sim_finish();
+	}
+}
+END_TEST
+
+START_TEST(test_moves_a_lost_partition_waits_for_the_operator)
+{
+	start(3, 3, 1);
+	unsigned owned = node_status(b)->placement.owned;
+	node_kill_gossip(b, 3600 * SECOND);
+	sim_run(3 * SECOND);
+	ck_assert_uint_eq(node_status(a)->placement.unavailable, owned);
+	ck_assert_int_eq(membership_command(a, "forget 2", 0), MESH_PENDING);
+	ck_assert_uint_eq(strtoul(strstr(sim.answer, "holds ") + strlen("holds "), NULL, 10),
+			  owned);
+	moves.absent = 1u << b->index;
+	moves_check_convergence();
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_moves_refuse_another_factor)
+{
+	start(3, 2, 2);
+	sim.factor = 3;
+	join(&sim.node[2]);
+	sim_run(SECOND);
+	ck_assert_uint_eq(node_status(a)->members, 2);
+	ck_assert_ptr_nonnull(strstr(node_status(&sim.node[2])->peer[0].last_error,
+				     "replication-factor is 3 on node 3 and 2 on node 1"));
+	sim_finish();
+}
+END_TEST
+
+/* Each node that serves the partition gets its share of the rate. */
+static unsigned copies_after(unsigned p, uint64_t rate, unsigned seconds)
+{
+	while (seconds-- > 0) {
+		moves.rate[p] = rate / moves_copies(p);
+		sim_run(SECOND);
+	}
+	return moves_copies(p);
+}
+
+START_TEST(test_moves_hot_partitions_have_hysteresis)
+{
+	start(5, 5, 2);
+	unsigned p = sim.tag[0].partition;
+	moves.factor_max = 4;
+	EACH_NODE (n)
+		node_configure(n);
+	write_all_tags(1);
+	ck_assert_uint_eq(copies_after(p, 19 * HOT_RATE / 10, 10), 2);
+	ck_assert_uint_eq(copies_after(p, 25 * HOT_RATE / 10, 10), 3);
+	ck_assert_uint_eq(node_status(a)->placement.hot, 1);
+	ck_assert_uint_eq(copies_after(p, 12 * HOT_RATE / 10, 45), 3);
+	ck_assert_uint_eq(copies_after(p, 100 * HOT_RATE, 15), 4);
+	ck_assert_uint_eq(copies_after(p, 0, 25), 4);
+	ck_assert_uint_eq(copies_after(p, 0, 55), 2);
+	ck_assert_uint_eq(moves.drops, 2);
+	moves_check_convergence();
+	sim_finish();
+}
+END_TEST
+
+static unsigned count_hot_primaries(const struct node *n)
+{
+	const struct mesh_routes *routes = mesh_routes(n->mesh);
+	unsigned count = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		count += moves.rate[p] != 0 && routes->primary[p] == 0;
+	return count;
+}
+
+static void rebalance_hot_node(unsigned factor)
+{
+	start(3, 3, factor);
+	write_all_tags(1);
+	for (unsigned p = 0; p < BH_PARTITIONS && count_hot_primaries(a) < 30; p++)
+		moves.rate[p] = mesh_routes(a->mesh)->primary[p] == 0 ? 500 : 0;
+	sim_run(10 * SECOND);
+	ck_assert_int_eq(membership_command(b, "rebalance --dry-run", 0), MESH_DONE);
+	ck_assert_ptr_nonnull(strstr(sim.answer, "20 partitions get another primary"));
+	sim_run(5 * SECOND);
+	ck_assert_uint_eq(count_hot_primaries(a), 30);
+	ck_assert_int_eq(membership_command(b, "rebalance", 0), MESH_PENDING);
+	run_until_moved();
+	ck_assert(sim.factor == 1 ? moves.drops == 20 : moves.drops < 5);
+	EACH_NODE (n)
+		disk_power_off(n, LOSE_NOTHING, 10 * MS);
+	moves_check_convergence();
+	EACH_NODE (n)
+		ck_assert_uint_eq(count_hot_primaries(n), 10);
+	ck_assert_int_eq(membership_command(a, "rebalance --reset", 0), MESH_PENDING);
+	run_until_moved();
+	ck_assert_uint_eq(count_hot_primaries(a), 30);
+	node_kill_gossip(b, SECOND);
+	sim_run(100 * MS);
+	ck_assert_int_eq(membership_command(a, "rebalance", 0), MESH_FAILED);
+	ck_assert_int_eq(membership_command(a, "rebalance now", 0), MESH_USAGE);
+	sim_finish();
+}
+
+START_TEST(test_moves_rebalance_spreads_the_load_and_lasts)
+{
+	rebalance_hot_node(1);
+	rebalance_hot_node(2);
+}
+END_TEST
+
+#ifdef BH_FAULT
+/* The search for each starts at a seed that is known to find it. Seed 0 is the scripted join. */
+static const struct planted {
+	const char *rule, *complaint;
+	uint64_t seed;
+} planted[] = {
+	{ "holdings.synced", "serves a partition without", 0 },
+	{ "mesh.ack_wants", "WAIT counted", 1 },
+	{ "mesh.withdraw", "after settled_ms", 1 },
+	{ "release.confirm", "dropped", 1 },
+	{ "release.durable", "before it was durable elsewhere", 1 },
+	{ "replica.drop_late", "dropped the last copy", 1 },
+	{ "replica.drop_life", "seed", 1 },
+}, *bug;
+static uint64_t bug_seed;
+
+static void run_with_bug(void)
+{
+	setenv("BULKHEAD_BREAK", bug->rule, 1);
+	if (bug_seed == 0)
+		grow();
+	else
+		run_seed(bug_seed);
+}
+
+START_TEST(test_moves_catch_planted_bugs)
+{
+	enum { SEARCHED = 200 };
+	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
+		struct child c = { 0 };
+		for (bug_seed = bug->seed; strstr(c.text, bug->complaint) == NULL; bug_seed++) {
+			ck_assert_msg(bug_seed < bug->seed + SEARCHED, "%s is not caught",
+				      bug->rule);
+			child_run(&c, run_with_bug);
+		}
+		printf("%s: \"%s\" with seed %" PRIu64 "\n", bug->rule, bug->complaint,
+		       bug_seed - 1);
+		fflush(stdout);
+	}
+}
+END_TEST
+#endif
+
 int main(void)
 {
 	const struct test_entry tests[] = {
 		{ "test_moves_converge_under_faults", test_moves_converge_under_faults,
 		  LONG_LIMIT_S },
+#ifdef BH_FAULT
+		TEST_SLOW(test_moves_catch_planted_bugs),
+#endif
+		TEST_SLOW(test_moves_a_join_moves_only_its_share),
+		TEST_SLOW(test_moves_a_leave_keeps_single_copies_available),
+		TEST_SLOW(test_moves_survive_the_death_of_the_new_owner),
+		TEST_SLOW(test_moves_a_lost_partition_waits_for_the_operator),
+		TEST_SLOW(test_moves_refuse_another_factor),
+		TEST_SLOW(test_moves_hot_partitions_have_hysteresis),
+		TEST_SLOW(test_moves_rebalance_spreads_the_load_and_lasts),
 	};
 	mem_keep_freed();
 	return run_tests("moves", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));

@@ -172,7 +172,15 @@ struct mesh_peer_status {
 	uint64_t states_sent, states_received; /* partitions */
 };
 
+/* Numbers of partitions; all 0 without a replication factor. */
+struct mesh_placement_status {
+	uint32_t factor;
+	uint32_t owned, incoming, outgoing;          /* on this node */
+	uint32_t hot, under_replicated, unavailable; /* in the cluster, as this node sees it */
+};
+
 struct mesh_status {
+	struct mesh_placement_status placement;
 	uint64_t heard_ms, settled_ms; /* the lowest of all shards; see PORT_HORIZON */
 	uint64_t rejected;             /* inbound connections that never became a peer's */
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE]; /* "address: cause" */

@@ -55,7 +55,7 @@ enum peer_type {
 	PEER_RELEASED,
 	/* Repeated: partition u8, commands per second varint. */
 	PEER_LOAD,
-	/* The rows of the member table that have changed, as text (mesh/table.h). */
+	/* The pins and rows of the member table that have changed, as text (mesh/table.h). */
 	PEER_MEMBERS,
 	/* Repeated, where it has changed: node id varint, the instance u64 that the sender hears
 	 * under that id, or 0. */

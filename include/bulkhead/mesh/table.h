@@ -10,6 +10,7 @@
 #ifndef BULKHEAD_MESH_TABLE_H
 #define BULKHEAD_MESH_TABLE_H
 
+#include "bulkhead/ipc/limits.h"
 #include "bulkhead/replica/wire.h"
 
 enum {
@@ -32,12 +33,19 @@ struct member {
 	char address[MEMBER_ADDRESS_SIZE]; /* of its peer port; empty: it cannot be dialed */
 };
 
+/* Set by `cluster rebalance`: the node that ranks first in each partition, or 0. */
+struct pins {
+	uint64_t version; /* the highest wins; 0: there has been none */
+	uint16_t node[BH_PARTITIONS];
+};
+
 /* What a node saves. */
 struct member_table {
 	unsigned node_id;
 	char cluster_name[MEMBERSHIP_NAME_SIZE];
 	uint64_t incarnation;
 	bool is_read_only; /* no peer would get further writes */
+	struct pins pins;
 	unsigned rows, seeds;
 	struct member row[MEMBER_ROWS_MAX]; /* in order of arrival */
 	/* The node that last answered at each address of `peers`. */
@@ -60,6 +68,10 @@ bool member_supersedes(const struct member *a, const struct member *b);
 void member_encode(const struct member *row, struct buf *out);
 /* Consumes one line. Returns false if it is malformed. */
 bool member_decode(struct wire *in, struct member *ret);
+
+/* Likewise, but no line stands for version 0, and decoding it returns false. */
+void pins_encode(const struct pins *pins, struct buf *out);
+bool pins_decode(struct wire *in, struct pins *ret);
 
 /* Appends at most MEMBERSHIP_TEXT_MAX bytes. */
 void membership_encode(const struct member_table *ms, struct buf *out);

@@ -45,6 +45,17 @@ static void write_totals(const struct info *i)
 	}
 }
 
+static void write_placement(const struct info *i, const struct mesh_placement_status *p)
+{
+	info_number(i, "replication_factor", p->factor);
+	info_number(i, "owned_partitions", p->owned);
+	info_number(i, "incoming_partitions", p->incoming);
+	info_number(i, "outgoing_partitions", p->outgoing);
+	info_number(i, "hot_partitions", p->hot);
+	info_number(i, "under_replicated_partitions", p->under_replicated);
+	info_number(i, "unavailable_partitions", p->unavailable);
+}
+
 void info_peers(const struct info *i)
 {
 	struct gossip_status status;
@@ -63,6 +74,7 @@ void info_peers(const struct info *i)
 		write_peer(i, n, &mesh->peer[n]);
 	info_number(i, "rejected_peer_connections", mesh->rejected);
 	info_line(i, "last_peer_rejection", "%s", without_separators(mesh->last_rejection));
+	write_placement(i, &mesh->placement);
 	info_number(i, "paused_partitions", mesh->paused_partitions);
 	info_line(i, "pause_cause", "%s", without_separators(mesh->pause_cause));
 	info_line(i, "settled_ms_ago", "%" PRId64, gossip_age_ms(mesh->settled_ms, proxy.now_ms));

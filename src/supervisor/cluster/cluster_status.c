@@ -67,6 +67,18 @@ static const char *describe_state(enum member_state state)
 	return member_state_name(state);
 }
 
+static void text_placement(const struct mesh_placement_status *p, struct buf *out)
+{
+	if (p->factor == 0)
+		return;
+	buf_printf(out,
+		   "partitions here: %u owned, %u of them still incoming; %u outgoing\n"
+		   "partitions in the cluster: %d at factor %u; %u hot, %u under-replicated, "
+		   "%u unavailable\n",
+		   p->owned, p->incoming, p->outgoing, BH_PARTITIONS, p->factor, p->hot,
+		   p->under_replicated, p->unavailable);
+}
+
 void cluster_status_text(const struct supervisor *sup, struct buf *out)
 {
 	struct view v;
@@ -82,6 +94,7 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 			   v.status.totals.conflicts[kind], kind + 1 < CONFLICT_KINDS ? ',' : '\n');
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
+	text_placement(&mesh->placement, out);
 	if (mesh->paused_partitions > 0)
 		buf_printf(out, "merging is paused for %u of %d partitions: %s\n",
 			   mesh->paused_partitions, BH_PARTITIONS, mesh->pause_cause);
@@ -125,6 +138,17 @@ static void json_peer(const struct view *v, const struct mesh_peer_status *p, st
 	json_string(out, "last_error", p->last_error);
 }
 
+static void json_placement(const struct mesh_placement_status *p, struct buf *out)
+{
+	json_number(out, "replication_factor", p->factor);
+	json_number(out, "owned_partitions", p->owned);
+	json_number(out, "incoming_partitions", p->incoming);
+	json_number(out, "outgoing_partitions", p->outgoing);
+	json_number(out, "hot_partitions", p->hot);
+	json_number(out, "under_replicated_partitions", p->under_replicated);
+	json_number(out, "unavailable_partitions", p->unavailable);
+}
+
 void cluster_status_json(const struct supervisor *sup, struct buf *out)
 {
 	struct view v;
@@ -142,6 +166,7 @@ void cluster_status_json(const struct supervisor *sup, struct buf *out)
 	json_number(out, "deltas_made", totals->deltas_made);
 	json_number(out, "deltas_merged", totals->deltas_merged);
 	json_number(out, "states_merged", totals->states_merged);
+	json_placement(&mesh->placement, out);
 	json_number(out, "paused_partitions", mesh->paused_partitions);
 	json_string(out, "pause_cause", mesh->pause_cause);
 	buf_printf(out, ",\"rejected_connections\":%" PRIu64 ",", mesh->rejected);

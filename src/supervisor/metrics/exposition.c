@@ -464,6 +464,21 @@ static void label_conflict(struct scrape *s, unsigned kind)
 	metrics_label(&s->w, "type", conflict_kind_name(kind));
 }
 
+static void put_placement(struct scrape *s, const struct mesh_placement_status *p)
+{
+	if (p->factor == 0)
+		return;
+	put(s, "cluster_owned_partitions", "Partitions that this node should hold.", p->owned);
+	put(s, "cluster_incoming_partitions", "Owned partitions that it does not serve yet.",
+	    p->incoming);
+	put(s, "cluster_outgoing_partitions", "Partitions that it still has to hand over.",
+	    p->outgoing);
+	put(s, "cluster_hot_partitions", "Partitions with extra replicas.", p->hot);
+	put(s, "cluster_under_replicated_partitions",
+	    "Partitions that fewer nodes serve than replication-factor.", p->under_replicated);
+	put(s, "cluster_unavailable_partitions", "Partitions that no node serves.", p->unavailable);
+}
+
 static void put_replication(struct scrape *s)
 {
 	struct gossip_status status;
@@ -477,6 +492,7 @@ static void put_replication(struct scrape *s)
 	metrics_family(&s->w, "cluster_membership_info",
 		       "Whether this node is active, leaving, left or forgotten.");
 	put_info(s, "state", member_state_name(status.mesh.member_state));
+	put_placement(s, &status.mesh.placement);
 	put(s, "replication_paused_partitions", "Partitions into which merging is paused.",
 	    status.mesh.paused_partitions);
 	PUT_EACH(s, i, CONFLICT_KINDS, label_conflict, "replication_conflicts_total",
