@@ -112,3 +112,11 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} is {{ $value | humanizeDuration }} behind {{ $labels.instance }}"
           runbook: MONITORING.md#bulkheadpeerlagging
+
+      - alert: BulkheadPartitionsUnavailable
+        expr: bulkhead_cluster_unavailable_partitions > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} sees no node that serves {{ $value }} partitions"
+          runbook: MONITORING.md#bulkheadpartitionsunavailable

@@ -281,6 +281,7 @@ ALERT_CASES = {
     "CertificateExpiring": {"bulkhead_tls_certificate_expiry_timestamp_seconds": ("2000000x60", "1000000x60")},
     "PeerDown": {'bulkhead_peer_up{peer="a"}': ("1x60", "0x60")},
     "PeerLagging": {'bulkhead_peer_lag_seconds{peer="b"}': ("0x60", "20x60"), 'bulkhead_peer_up{peer="b"}': ("1x60", "1x60")},
+    "PartitionsUnavailable": {"bulkhead_cluster_unavailable_partitions": ("0x60", "3x60")},
 }
 
 

@@ -466,8 +466,6 @@ static void label_conflict(struct scrape *s, unsigned kind)
 
 static void put_placement(struct scrape *s, const struct mesh_placement_status *p)
 {
-	if (p->factor == 0)
-		return;
 	put(s, "cluster_owned_partitions", "Partitions that this node should hold.", p->owned);
 	put(s, "cluster_incoming_partitions", "Owned partitions that it does not serve yet.",
 	    p->incoming);
