@@ -1,5 +1,5 @@
 /* Evens out the load between nodes by changing which one ranks first in some partitions. Greedy:
- * each step takes a partition from the busiest node. */
+ * each step takes a partition from the busiest node that can give one away. */
 #include "placement.h"
 
 /* The busiest node may stay this far above the mean. */
@@ -37,19 +37,10 @@ static struct move best_move(const struct placement *pl, const uint64_t *weight,
 	return best;
 }
 
-/* Returns false if the load is even, or no move helps. A node that has a copy is preferred. */
-static bool step(struct placement *pl, const uint64_t *weight, unsigned factor)
+/* Prefers a node that has a copy, and makes no move for a gain of less than 1 %. */
+static bool relieve(struct placement *pl, const uint64_t *weight, const uint64_t *load,
+		    unsigned from, unsigned factor)
 {
-	uint64_t load[ROUTE_NODES_MAX] = { 0 }, total = 0;
-	unsigned from = 0;
-	placement_loads(pl, weight, load);
-	for (unsigned i = 0; i < pl->count; i++) {
-		total += load[i];
-		from = load[i] > load[from] ? i : from;
-	}
-	if (load[from] * pl->count * 100 <= total * (100 + TOLERANCE_PERCENT))
-		return false;
-	/* Moving a copy for less than this is not worth it. */
 	uint64_t goal = load[from] - load[from] / 100;
 	struct move move = best_move(pl, weight, load, from, factor);
 	if (move.peak >= goal)
@@ -58,6 +49,27 @@ static bool step(struct placement *pl, const uint64_t *weight, unsigned factor)
 		return false;
 	placement_pin(pl, move.partition, pl->id[move.to]);
 	return true;
+}
+
+/* Returns false if the load is even, or no move helps. */
+static bool step(struct placement *pl, const uint64_t *weight, unsigned factor)
+{
+	uint64_t load[ROUTE_NODES_MAX] = { 0 }, total = 0;
+	bool is_stuck[ROUTE_NODES_MAX] = { 0 };
+	placement_loads(pl, weight, load);
+	for (unsigned i = 0; i < pl->count; i++)
+		total += load[i];
+	for (unsigned tries = 0; tries < pl->count; tries++) {
+		unsigned from = 0;
+		for (unsigned i = 0; i < pl->count; i++)
+			from = is_stuck[from] || (!is_stuck[i] && load[i] > load[from]) ? i : from;
+		if (load[from] * pl->count * 100 <= total * (100 + TOLERANCE_PERCENT))
+			return false;
+		if (relieve(pl, weight, load, from, factor))
+			return true;
+		is_stuck[from] = true;
+	}
+	return false;
 }
 
 void placement_balance(struct placement *pl, const uint64_t weight[BH_PARTITIONS], unsigned factor)

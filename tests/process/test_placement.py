@@ -22,7 +22,7 @@ def connect(node):
 
 
 def stored_keys(node):
-    return sum(worker["keys"] for worker in node.status()["workers"])
+    return sum(node.slot("worker", shard)["keys"] for shard in range(node.shards))
 
 
 def servers_of(node, key):
@@ -86,10 +86,10 @@ def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
         for key in busy * 10:
             pipe.get(key)
         pipe.execute()
-        plan = mesh[1].ctl("cluster", "rebalance", "--dry-run").stdout
+        plan = mesh[1].ctl("cluster", "rebalance", "--dry-run")
         return "commands/s" in plan and "another primary" in plan
     await_event("rebalance has a plan", sees_the_load)
-    assert "the plan is in effect" in mesh[1].ctl("cluster", "rebalance").stdout
+    assert "the plan is in effect" in mesh[1].ctl("cluster", "rebalance")
     await_event("the keys have moved", lambda: len({servers_of(mesh[2], key)[0] for key in busy}) > 1, every=0.1)
     await_event("one copy is left", lambda: sum(map(stored_keys, mesh)) == len(KEYS), every=0.05)
     await_at_rest(mesh)

@@ -82,12 +82,24 @@ static bool is_watched(struct worker *w, unsigned write, struct slice message)
 	return node_worker(w->node, p) == w && sim.write[write].stamp_ms < w->settled_ms;
 }
 
+static void write_late(struct node *n, unsigned p)
+{
+	for (unsigned tag = 0; tag < sim.tags && moves.writes_before_drop > 0; tag++) {
+		if (sim.tag[tag].partition == p && node_takes_writes(n)) {
+			moves.writes_before_drop--;
+			(void)workload_increment(n, tag);
+		}
+	}
+}
+
 void moves_serve(struct worker *w, struct slice message, enum refusal pressure)
 {
 	static bool had[WRITES_MAX];
 	struct node *n = w->node;
 	unsigned type = message.ptr[0];
 	bool is_merge = type == PORT_DELTAS || type == PORT_STATE_PUT;
+	if (type == PORT_DROP)
+		write_late(n, message.ptr[1]);
 	for (unsigned i = 0; i < sim.writes && (is_merge || type == PORT_DROP); i++)
 		had[i] = is_watched(w, i, message) && node_has(n, i);
 	BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));

@@ -14,6 +14,7 @@ struct moves {
 	uint64_t rate[BH_PARTITIONS]; /* commands per second on each node that serves it */
 	uint64_t commands[MOVES_NODES_MAX][BH_PARTITIONS], sample_us[MOVES_NODES_MAX];
 	uint64_t drops, dropped_us[MOVES_NODES_MAX][BH_PARTITIONS];
+	unsigned writes_before_drop; /* so many commands arrive just ahead of a PORT_DROP */
 	bool was_dropped[WRITES_MAX];
 	bool has_destroyed; /* durable data, on any node */
 };

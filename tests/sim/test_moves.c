@@ -7,7 +7,12 @@
 #include "bulkhead/replica/backlog.h"
 #include "moves.h"
 
-enum { SEEDS = 12, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
+enum { BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
+#if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
+enum { SEEDS = 3, LONG_SEEDS = 1000 };
+#else
+enum { SEEDS = 40, LONG_SEEDS = 10000 };
+#endif
 
 static void change_load(void)
 {
@@ -27,6 +32,7 @@ static void run_seed(uint64_t seed)
 	sim_init(seed, 3 + (unsigned)(seed % 3));
 	sim.factor = 1 + below(sim.nodes - 1);
 	moves.factor_max = one_in(2) ? sim.nodes : 0;
+	moves.writes_before_drop = below(3);
 	faults_configure();
 	sim_start();
 	unsigned calm = 2 + below(4), pace_ms = one_in(2) ? 1000 : 200;
@@ -145,7 +151,9 @@ static void join(struct node *n)
 static void grow(void)
 {
 	start(5, 3, 2);
+	sim.latency_us = 30 * MS;
 	write_all_tags(20);
+	moves_check_convergence();
 	for (unsigned members = 4; members <= 5; members++) {
 		uint64_t drops = moves.drops;
 		join(&sim.node[members - 1]);
@@ -184,13 +192,15 @@ START_TEST(test_moves_a_leave_keeps_single_copies_available)
 }
 END_TEST
 
-START_TEST(test_moves_survive_the_death_of_the_new_owner)
+/* The new owner's disk is slow, and its power fails at some point of the move. */
+static void cut_power_in_move(void)
 {
 	struct node *joiner = &sim.node[2];
-	for (uint64_t after_ms = 100; after_ms < 3500; after_ms += 400) {
+	for (uint64_t after_ms = 100; after_ms < 5000; after_ms += 600) {
 		start(3, 2, 1);
 		write_all_tags(5);
 		join(joiner);
+		joiner->fsync_us = sim.now_us + 3500 * MS;
 		sim_run(after_ms * MS);
 		disk_power_off(joiner, LOSE_TAIL, 4 * SECOND);
 		moves_check_convergence();
@@ -198,6 +208,32 @@ START_TEST(test_moves_survive_the_death_of_the_new_owner)
 			ck_assert(!sim.write[i].all_lost);
 		sim_finish();
 	}
+}
+
+START_TEST(test_moves_survive_the_death_of_the_new_owner)
+{
+	cut_power_in_move();
+}
+END_TEST
+
+/* Commands keep reaching the old owner, before and after it has dropped its copy. */
+static void write_late(void)
+{
+	start(3, 2, 1);
+	write_all_tags(1);
+	join(&sim.node[2]);
+	moves.writes_before_drop = 3;
+	sim_run(15 * SECOND);
+	ck_assert_uint_eq(moves.writes_before_drop, 0);
+	for (unsigned i = 0; i < 2 * sim.tags; i++)
+		(void)workload_increment(&sim.node[i % 2], i / 2);
+	moves_check_convergence();
+	sim_finish();
+}
+
+START_TEST(test_moves_keep_late_writes)
+{
+	write_late();
 }
 END_TEST
 
@@ -307,42 +343,40 @@ START_TEST(test_moves_rebalance_spreads_the_load_and_lasts)
 END_TEST
 
 #ifdef BH_FAULT
-/* The search for each starts at a seed that is known to find it. Seed 0 is the scripted join. */
 static const struct planted {
 	const char *rule, *complaint;
-	uint64_t seed;
+	void (*run)(void); /* NULL: random seeds */
 } planted[] = {
-	{ "holdings.synced", "serves a partition without", 0 },
-	{ "mesh.ack_wants", "WAIT counted", 1 },
-	{ "mesh.withdraw", "after settled_ms", 1 },
-	{ "release.confirm", "dropped", 1 },
-	{ "release.durable", "before it was durable elsewhere", 1 },
-	{ "replica.drop_late", "dropped the last copy", 1 },
-	{ "replica.drop_life", "seed", 1 },
+	{ "holdings.synced", "serves a partition without", grow },
+	{ "mesh.ack_wants", "WAIT counted", NULL },
+	{ "mesh.withdraw", "after settled_ms", NULL },
+	{ "release.confirm", "dropped the last copy", cut_power_in_move },
+	{ "release.durable", "before it was durable elsewhere", cut_power_in_move },
+	{ "replica.drop_late", "dropped the last copy", write_late },
+	{ "replica.drop_life", "seed", write_late },
 }, *bug;
 static uint64_t bug_seed;
 
 static void run_with_bug(void)
 {
 	setenv("BULKHEAD_BREAK", bug->rule, 1);
-	if (bug_seed == 0)
-		grow();
+	if (bug->run != NULL)
+		bug->run();
 	else
 		run_seed(bug_seed);
 }
 
 START_TEST(test_moves_catch_planted_bugs)
 {
-	enum { SEARCHED = 200 };
+	enum { SEARCHED = 100 };
 	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
 		struct child c = { 0 };
-		for (bug_seed = bug->seed; strstr(c.text, bug->complaint) == NULL; bug_seed++) {
-			ck_assert_msg(bug_seed < bug->seed + SEARCHED, "%s is not caught",
-				      bug->rule);
+		for (bug_seed = 1; strstr(c.text, bug->complaint) == NULL; bug_seed++) {
+			ck_assert_msg(bug_seed <= (bug->run != NULL ? 1 : SEARCHED),
+				      "%s is not caught: %s", bug->rule, c.text);
 			child_run(&c, run_with_bug);
 		}
-		printf("%s: \"%s\" with seed %" PRIu64 "\n", bug->rule, bug->complaint,
-		       bug_seed - 1);
+		printf("%s: %s", bug->rule, c.text);
 		fflush(stdout);
 	}
 }
@@ -364,6 +398,7 @@ int main(void)
 		TEST_SLOW(test_moves_refuse_another_factor),
 		TEST_SLOW(test_moves_hot_partitions_have_hysteresis),
 		TEST_SLOW(test_moves_rebalance_spreads_the_load_and_lasts),
+		TEST_SLOW(test_moves_keep_late_writes),
 	};
 	mem_keep_freed();
 	return run_tests("moves", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));

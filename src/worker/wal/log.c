@@ -112,7 +112,10 @@ void log_apply_settings(struct worker *w)
 {
 	if (!w->log)
 		return;
-	atomic_store_explicit(&w->log->fsync, w->settings.appendfsync, memory_order_relaxed);
+	/* Peers wait for a member's writes to become durable before they leave or drop a copy. */
+	bool is_awaited = w->settings.node_id != 0 && w->settings.appendfsync == FSYNC_NO;
+	atomic_store_explicit(&w->log->fsync, is_awaited ? FSYNC_EVERYSEC : w->settings.appendfsync,
+			      memory_order_relaxed);
 	doorbell_kick(w->log->writer_bell.fd); /* under appendfsync no, it sleeps without a timer */
 }
 
