@@ -106,7 +106,7 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 static void pass_load(struct gossip *g)
 {
 	uint64_t commands[BH_PARTITIONS] = { 0 };
-	if (g->settings.replication_factor == 0 || g->now.mono_us < g->load_due_us)
+	if (g->now.mono_us < g->load_due_us)
 		return;
 	g->load_due_us = g->now.mono_us + LOAD_PERIOD_US;
 	for (unsigned i = 0; i < g->proxies; i++) {

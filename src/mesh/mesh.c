@@ -138,11 +138,11 @@ static void write_links(struct mesh *m, bool is_tick)
 	for (unsigned i = 0; i < m->links; i++) {
 		struct link *l = m->link[i];
 		bool has_room = link_has_room(l, WINDOW_BYTES);
+		l->push.has_more |= has_grown;
 		if (!members_send(m, l, is_tick))
 			continue;
 		origins_send(m, l);
 		ack_step(m, l);
-		l->push.has_more |= has_grown;
 		if (has_room && l->push.has_more)
 			push_send(m, l);
 		if (has_room)

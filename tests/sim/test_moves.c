@@ -225,8 +225,8 @@ static void write_late(void)
 	moves.writes_before_drop = 3;
 	sim_run(15 * SECOND);
 	ck_assert_uint_eq(moves.writes_before_drop, 0);
-	for (unsigned i = 0; i < 2 * sim.tags; i++)
-		(void)workload_increment(&sim.node[i % 2], i / 2);
+	for (unsigned i = 0; i < 40 * sim.tags; i++) /* more than a backlog holds */
+		(void)workload_increment(&sim.node[i % 2], i / 2 % sim.tags);
 	moves_check_convergence();
 	sim_finish();
 }
@@ -353,7 +353,7 @@ static const struct planted {
 	{ "release.confirm", "dropped the last copy", cut_power_in_move },
 	{ "release.durable", "before it was durable elsewhere", cut_power_in_move },
 	{ "replica.drop_late", "dropped the last copy", write_late },
-	{ "replica.drop_life", "seed", write_late },
+	{ "replica.drop_life", "is lost", write_late },
 }, *bug;
 static uint64_t bug_seed;
 
