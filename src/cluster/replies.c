@@ -40,16 +40,16 @@ struct range {
 };
 
 /* Starts from a zeroed range. Returns false after the last one. */
-static bool next_range(const struct mesh_routes *routes, struct range *r)
+static bool next_range(const uint8_t primary[BH_PARTITIONS], struct range *r)
 {
 	unsigned p = r->next_partition;
-	while (p < BH_PARTITIONS && routes->primary[p] == ROUTE_NONE)
+	while (p < BH_PARTITIONS && primary[p] == ROUTE_NONE)
 		p++;
 	if (p == BH_PARTITIONS)
 		return false;
 	r->first = p * SLOTS_PER_PARTITION;
-	r->node = routes->primary[p];
-	while (p < BH_PARTITIONS && routes->primary[p] == r->node)
+	r->node = primary[p];
+	while (p < BH_PARTITIONS && primary[p] == r->node)
 		p++;
 	r->last = p * SLOTS_PER_PARTITION - 1;
 	r->next_partition = p;
@@ -59,7 +59,9 @@ static bool next_range(const struct mesh_routes *routes, struct range *r)
 static void write_slots(const struct cluster_query *q)
 {
 	size_t at = q->out->len, count = 0;
-	for (struct range r = { 0 }; next_range(&q->topology->routes, &r); count++) {
+	uint8_t map[BH_PARTITIONS];
+	topology_slot_map(q->topology, &q->caller, map);
+	for (struct range r = { 0 }; next_range(map, &r); count++) {
 		const struct mesh_endpoint e = topology_endpoint(q->topology, r.node, &q->caller);
 		resp_write_array_head(q->out, 3);
 		resp_write_int(q->out, r.first);
@@ -107,7 +109,9 @@ static void write_shard(const struct cluster_query *q, unsigned node)
 	resp_write_map_head(q->out, q->resp, 2);
 	resp_write_bulk_str(q->out, "slots");
 	size_t at = q->out->len, count = 0;
-	for (struct range r = { 0 }; next_range(&q->topology->routes, &r);) {
+	uint8_t map[BH_PARTITIONS];
+	topology_slot_map(q->topology, &q->caller, map);
+	for (struct range r = { 0 }; next_range(map, &r);) {
 		if (r.node != node)
 			continue;
 		resp_write_int(q->out, r.first);
@@ -136,7 +140,7 @@ static void describe_node(const struct cluster_query *q, unsigned node, struct b
 		   e.host, caller_port(&q->caller, &e), e.peer_port, node == 0 ? "myself," : "",
 		   n->is_up ? "" : ",fail", e.host[0] != '\0' ? "" : ",noaddr", n->node_id,
 		   n->is_up ? "connected" : "disconnected");
-	for (struct range r = { 0 }; next_range(&q->topology->routes, &r);) {
+	for (struct range r = { 0 }; next_range(q->topology->routes.primary, &r);) {
 		if (r.node == node)
 			buf_printf(text, " %u-%u", r.first, r.last);
 	}
@@ -156,7 +160,7 @@ static void describe_state(const struct cluster_query *q, struct buf *text)
 	const struct mesh_routes *routes = &q->topology->routes;
 	bool has_slots[ROUTE_NODES_MAX] = { false };
 	unsigned served = 0, size = 0, epoch = 0;
-	for (struct range r = { 0 }; next_range(routes, &r);) {
+	for (struct range r = { 0 }; next_range(routes->primary, &r);) {
 		served += r.last - r.first + 1;
 		has_slots[r.node] = true;
 	}

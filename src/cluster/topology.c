@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/hash.h"
+
 /* Under full replication, a node that is joining or leaving redirects only if another can serve. */
 static void derive_sets(struct topology *t)
 {
@@ -105,4 +107,32 @@ struct mesh_endpoint topology_endpoint(const struct topology *t, unsigned node,
 	if (node == 0 || (is_loopback(endpoint.host) && !is_loopback(reached)))
 		memcpy(endpoint.host, reached, sizeof(reached));
 	return endpoint;
+}
+
+/* By rendezvous, so that a host keeps its node while others come and go. */
+static uint8_t choose_server(const struct mesh_routes *routes, unsigned p, uint64_t host)
+{
+	uint8_t chosen = routes->primary[p];
+	uint64_t best = 0;
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		const uint64_t fields[] = { host, p, routes->node[i].node_id };
+		uint64_t score = hash_xxh3(fields, sizeof(fields));
+		if (partset_has(&routes->node[i].serves, p) && score > best) {
+			best = score;
+			chosen = (uint8_t)i;
+		}
+	}
+	return chosen;
+}
+
+void topology_slot_map(const struct topology *t, const struct caller *caller,
+		       uint8_t ret[BH_PARTITIONS])
+{
+	const char *colon = caller->peer != NULL ? strrchr(caller->peer, ':') : NULL;
+	memcpy(ret, t->routes.primary, BH_PARTITIONS);
+	if (colon == NULL)
+		return;
+	uint64_t host = hash_xxh3(caller->peer, (size_t)(colon - caller->peer));
+	PARTSET_EACH (p, &t->routes.hot)
+		ret[p] = choose_server(&t->routes, p, host);
 }

@@ -45,7 +45,7 @@ static void set_extra(struct mesh *m, unsigned p, unsigned extra)
 		return;
 	m->heat.extra[p] = (uint8_t)extra;
 	m->heat.trend[p] = 0;
-	m->holdings.is_announced = false;
+	m->holdings.is_announced = m->routing.is_current = false;
 }
 
 static void adjust(struct mesh *m, unsigned p)

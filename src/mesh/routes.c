@@ -106,6 +106,10 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 		add_peer(m, routes, h->placement.id[i]);
 	qsort(routes->node + 1, routes->node_count - 1, sizeof(*routes->node), by_id);
 	choose_primaries(m, routes);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (m->heat.extra[p] > 0)
+			partset_add(&routes->hot, p);
+	}
 }
 
 /* A node that has left has no peers. Until it is stopped it sends its clients to those it knew. */

@@ -1,10 +1,12 @@
 """Real nodes with a replication factor: what they store, hot partitions and rebalancing."""
 import contextlib
+import socket
 
 import redis
 import redis.cluster
 from redis.crc import key_slot
 
+import slots
 from harness import await_event
 
 KEYS = {b"key:%d" % i: b"%d" % i for i in range(2000)}
@@ -25,10 +27,11 @@ def stored_keys(node):
     return sum(node.slot("worker", shard)["keys"] for shard in range(node.shards))
 
 
-def servers_of(node, key):
-    slot = key_slot(key)
-    return next([server[1] for server in row[2:]] for row in node.redis.execute_command("CLUSTER", "SLOTS")
-                if row[0] <= slot <= row[1])
+def server_of(node, key, source="127.0.0.1"):
+    """The port that a client on that host is told to use."""
+    sock = socket.create_connection(("127.0.0.1", node.port), 60, (source, 0))
+    with contextlib.closing(slots.Connection(0, 2, sock=sock)) as wire:
+        return slots.primaries(wire)[key_slot(key) // 64]
 
 
 def fill(node):
@@ -72,14 +75,19 @@ def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
     fill(mesh[0])
     hot = next(iter(KEYS))
     with connect(mesh[0]) as client:
-        await_event("a second replica", lambda: client.get(hot) and len(servers_of(mesh[1], hot)) == 2, every=0.001)
-    assert mesh[2].cluster_status()["hot_partitions"] >= 1
+        def is_spread():
+            assert all(client.get(hot) == KEYS[hot] for _ in range(100))
+            ports = {server_of(mesh[1], hot, f"127.0.0.{host}") for host in range(1, 17)}
+            return len(ports) == 2 and ports
+        ports = await_event("client hosts are spread over two replicas", is_spread)
+    assert all(node.redis.get(hot) == KEYS[hot].decode() for node in mesh if node.port in ports)
+    assert mesh[1].cluster_status()["hot_partitions"] >= 1
 
     for node in mesh:
         node.redis.config_set("replication-factor-max", 0)
     await_event("no hot partition", lambda: not any(n.cluster_status()["hot_partitions"] for n in mesh), every=0.05)
     await_at_rest(mesh)
-    busy = [key for key in KEYS if mesh[0].port == servers_of(mesh[0], key)[0]][:100]
+    busy = [key for key in list(KEYS)[:300] if server_of(mesh[0], key) == mesh[0].port]
 
     def sees_the_load():
         pipe = mesh[0].redis.pipeline(transaction=False)
@@ -90,7 +98,7 @@ def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
         return "commands/s" in plan and "another primary" in plan
     await_event("rebalance has a plan", sees_the_load)
     assert "the plan is in effect" in mesh[1].ctl("cluster", "rebalance")
-    await_event("the keys have moved", lambda: len({servers_of(mesh[2], key)[0] for key in busy}) > 1, every=0.1)
+    await_event("the keys have moved", lambda: len({server_of(mesh[2], key) for key in busy}) > 1, every=0.1)
     await_event("one copy is left", lambda: sum(map(stored_keys, mesh)) == len(KEYS), every=0.05)
     await_at_rest(mesh)
     assert_intact(mesh[2])

@@ -20,6 +20,7 @@ struct topology {
 /* The connection that a reply is for. */
 struct caller {
 	const char *local; /* the address that it reached, as "ip:port" or "[ip]:port"; or NULL */
+	const char *peer;  /* its own address, likewise */
 	bool is_tls;
 };
 
@@ -44,6 +45,11 @@ struct mesh_endpoint topology_own_endpoint(const struct settings *s);
  * for a peer that has never been seen. */
 struct mesh_endpoint topology_endpoint(const struct topology *t, unsigned node,
 				       const struct caller *caller);
+
+/* Fills in the index of the node that the caller should use for each partition, or ROUTE_NONE. That
+ * is the primary, except that client hosts are spread over the servers of a hot partition. */
+void topology_slot_map(const struct topology *t, const struct caller *caller,
+		       uint8_t ret[BH_PARTITIONS]);
 
 static inline unsigned caller_port(const struct caller *caller, const struct mesh_endpoint *e)
 {

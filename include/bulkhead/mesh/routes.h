@@ -24,6 +24,7 @@ struct mesh_routes {
 	/* Index of the node that clients should prefer, among those that are up and serve the
 	 * partition; else ROUTE_NONE. Nodes that see the same cluster choose the same one. */
 	uint8_t primary[BH_PARTITIONS];
+	struct partset hot;                      /* these have extra replicas */
 	struct route_node node[ROUTE_NODES_MAX]; /* this node, then the others by id */
 };
 

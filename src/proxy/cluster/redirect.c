@@ -42,7 +42,9 @@ const struct topology *redirect_topology(void)
 
 struct caller redirect_caller(const struct client *c)
 {
-	return (struct caller){ .local = c->is_unix ? NULL : c->local, .is_tls = c->tls != NULL };
+	return (struct caller){ .local = c->is_unix ? NULL : c->local,
+				.peer = c->is_unix ? NULL : c->peer,
+				.is_tls = c->tls != NULL };
 }
 
 static const char *redirection(const struct client *c, const struct footprint *f)
