@@ -2,6 +2,7 @@
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
 	docs/PEER-PROTOCOL.md \
+	docs/PLACEMENT.md \
 	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
 	docs/CHECKPOINTS.md \

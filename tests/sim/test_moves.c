@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "../../src/mesh/placement.h"
 #include "../unit/test_base.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/replica/backlog.h"
@@ -170,6 +171,24 @@ static void grow(void)
 START_TEST(test_moves_a_join_moves_only_its_share)
 {
 	grow();
+}
+END_TEST
+
+START_TEST(test_moves_shares_are_even_in_the_supported_range)
+{
+	static struct placement pl;
+	static const uint16_t no_pins[BH_PARTITIONS];
+	uint16_t ids[24];
+	for (unsigned count = 1; count <= COUNT_OF(ids); count++) {
+		ids[count - 1] = (uint16_t)count;
+		ck_assert(placement_update(&pl, ids, count, no_pins));
+		for (unsigned factor = 2; factor <= 3; factor++) {
+			unsigned owned = 0;
+			for (unsigned p = 0; p < BH_PARTITIONS; p++)
+				owned += placement_owns(&pl, p, factor, count);
+			ck_assert_uint_le(owned * count * 10, 12 * factor * BH_PARTITIONS);
+		}
+	}
 }
 END_TEST
 
@@ -392,6 +411,7 @@ int main(void)
 		TEST_SLOW(test_moves_catch_planted_bugs),
 #endif
 		TEST_SLOW(test_moves_a_join_moves_only_its_share),
+		TEST_SLOW(test_moves_shares_are_even_in_the_supported_range),
 		TEST_SLOW(test_moves_a_leave_keeps_single_copies_available),
 		TEST_SLOW(test_moves_survive_the_death_of_the_new_owner),
 		TEST_SLOW(test_moves_a_lost_partition_waits_for_the_operator),
