@@ -124,8 +124,7 @@ void release_on_dropped(struct mesh *m, struct port *port, struct wire *in)
 	stored_free(&m->partition[p].fed);
 	m->partition[p].own_last = 0;
 	partset_remove(&m->written, p);
-	/* Records before the drop describe what is gone; those after it may have been scanned. */
-	port->scanned = position;
+	port->scanned = min_u64(port->scanned, position); /* for writes since the drop */
 	for (unsigned i = 0; i < m->links; i++) {
 		partset_add(&m->link[i]->report.changed, p);
 		partset_remove(&m->link[i]->ack.waiting, p);
