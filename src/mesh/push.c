@@ -114,7 +114,7 @@ static const struct backlog_record *peek(struct reader *r)
 }
 
 /* Returns true if the peer has pulled the delta, and notes that it gets it. */
-static bool replay_takes(struct link_push *push, const struct reader *r)
+static bool replay_takes(const struct mesh *m, struct link_push *push, const struct reader *r)
 {
 	struct wire head = wire_of(r->head.payload);
 	unsigned p = wire_u8(&head);
@@ -123,6 +123,10 @@ static bool replay_takes(struct link_push *push, const struct reader *r)
 	const struct vector *theirs = stored_get(&push->theirs[p]);
 	struct delta delta;
 	if (vector_covers(theirs, wire_u64(&head)) || !delta_decode(r->head.payload, &delta))
+		return false;
+	/* The backlog outlives a dropped copy, whose writes may have been given up for lost. */
+	if (m->holdings.factor != 0 &&
+	    !vector_covers(stored_get(&m->partition[p].fed), delta.span.last))
 		return false;
 	if (!vector_includes(theirs, &delta.context)) {
 		push->resume[p] = min_u64(push->resume[p], r->cursor->position);
@@ -150,7 +154,8 @@ static void take(struct batch *b, struct reader *r)
 	struct cursor *c = r->cursor;
 	const struct backlog_record *record = &r->head;
 	bool is_live = c->position >= c->live;
-	bool sends = c->replay_end != 0 && is_delta(record) && replay_takes(&b->link->push, r);
+	bool sends =
+		c->replay_end != 0 && is_delta(record) && replay_takes(b->m, &b->link->push, r);
 	if (record->kind == BACKLOG_OWN && is_live) {
 		struct wire head = wire_of(record->payload);
 		sends |= partset_has(&b->link->holdings.wants, wire_u8(&head));
