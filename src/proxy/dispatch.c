@@ -385,7 +385,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if ((loading || loader_excludes(c, cmd)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
 	if (proxy.may_redirect) {
-		if (redirect_must_wait(c, cmd, argc, argv)) {
+		if (redirect_must_wait(cmd, argc, argv)) {
 			c->waits_for = WAIT_FOR_REPLIES;
 			return DISPATCH_PARK;
 		}

@@ -41,8 +41,8 @@ def primaries(wire):
 
 
 def served(wire):
-    """The tags for which the node runs commands."""
-    replies = wire.pipeline([("GET", f"{tag}probe") for tag in TAGS])
+    """The tags for which the node takes commands. Needs no worker."""
+    replies = wire.pipeline([("MULTI",), *(("GET", tag) for tag in TAGS), ("DISCARD",)])[1:]
     return {tag for tag, reply in zip(TAGS, replies) if not isinstance(reply, ReplyError)}
 
 

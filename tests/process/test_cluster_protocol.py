@@ -10,7 +10,7 @@ import harness
 from certificates import Authority
 from harness import await_event
 from slots import TAGS, await_settled, connect, primaries, served, slot
-from wire import Connection, Push, ReplyError, Verbatim
+from wire import Connection, Push, ReplyError, Verbatim, encode
 
 CROSSSLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 
@@ -222,12 +222,14 @@ def grow(mesh, running):
     return await_settled(mesh[:running], running)
 
 
-def test_clients_of_a_partition_that_moves_away(make_mesh):
+def test_clients_of_a_partition_that_moves_away(make_mesh, tmp_path):
     a, b = mesh = make_mesh([2, 1], start=False, replication_factor=1)
     grow(mesh, 1)
     tags = TAGS[::32]
     wire, tracker, subscriber = connect(a), connect(a, 3), connect(a)
     wire("MSET", *(word for tag in tags for word in (tag, 1)))
+    a.ctl("export", str(tmp_path / "all.rdb"))
+    assert f"imported {len(tags)} keys" in a.ctl("import", "--flush", str(tmp_path / "all.rdb"))
     tracker("CLIENT", "TRACKING", "ON")
     tracker("MGET", *tags)
     blocked, watching, queuing = ({tag: connect(a) for tag in tags} for _ in range(3))
@@ -262,31 +264,35 @@ def test_clients_of_a_partition_that_moves_away(make_mesh):
     assert b"cluster_state:ok" in wire("CLUSTER", "INFO") and b"cluster_slots_fail:0" not in wire("CLUSTER", "INFO")
 
 
-def test_a_request_that_was_delayed_during_a_move_is_not_executed(make_mesh):
-    a, _, c = mesh = make_mesh([1, 1, 1], start=False, replication_factor=2)
+def test_requests_that_were_delayed_during_a_move_are_not_executed(make_mesh):
+    a, _, c = mesh = make_mesh([2, 1, 1], start=False, replication_factor=2, worker_stall_ms=600000)
     grow(mesh, 2)
-    wire, delayed = connect(a), connect(a)
-    wire.pipeline([("SET", tag, 1) for tag in TAGS])
+    wire, single, read, write, transaction = (connect(a) for _ in range(5))
+    wire("MSET", *(word for tag in TAGS for word in (tag, 1)))
     assert wire("WAIT", 1, 0) == 1
-    worker = a.pid("worker")
-    os.kill(worker, signal.SIGSTOP)
+    transaction.pipeline([("MULTI",), *(("INCRBY", tag, 10) for tag in TAGS)])
+    workers = [a.pid("worker", shard) for shard in range(2)]
     try:
-        await_event("the worker is stopped", lambda: harness.process_state(worker) == "T")
-        before = a.redis.info("stats")["total_commands_processed"]
-        for tag in TAGS:
-            delayed.send("INCR", tag)
-        await_event("the commands are in the ring",
-                    lambda: a.redis.info("stats")["total_commands_processed"] >= before + len(TAGS))
+        for worker in workers:
+            os.kill(worker, signal.SIGSTOP)
+        await_event("the workers are stopped", lambda: all(harness.process_state(pid) == "T" for pid in workers))
+        single.send_raw(b"".join(encode("INCR", tag) for tag in TAGS))
+        read.send("MGET", *TAGS)
+        write.send("MSET", *(word for tag in TAGS for word in (tag, 100)))
+        transaction.send("EXEC")
+        await_event("the commands are in the rings", lambda: {b"cmd=mget", b"cmd=mset", b"cmd=exec", b"cmd=incr"}
+                    <= set(wire("CLIENT", "LIST").split()))
         c.start()
         await_event("a partition has moved", lambda: len(served(wire)) < len(TAGS), every=0.1)
     finally:
-        os.kill(worker, signal.SIGCONT)
-    replies = {tag: delayed.read() for tag in TAGS}
-    refused = {tag for tag, reply in replies.items() if reply != 2}
-    assert refused and all(replies[tag].args[0].startswith("TRYAGAIN") for tag in refused)
+        for worker in workers:
+            os.kill(worker, signal.SIGCONT)
+    replies = {tag: single.read() for tag in TAGS}
+    refused = [tag for tag, reply in replies.items() if reply != 2]
+    for reply in replies[refused[0]], read.read(), write.read(), transaction.read():
+        assert isinstance(reply, ReplyError) and reply.args[0].startswith("TRYAGAIN")
     await_settled(mesh, 2)
-    on_c = connect(c)
-    assert on_c("MGET", *refused) == [b"1"] * len(refused)
+    assert connect(c)("MGET", *refused) == [b"1"] * len(refused)
 
 
 @pytest.mark.parametrize("role", ["gossip", "proxy"])

@@ -13,7 +13,6 @@
 #include "routing/blocked.h"
 #include "routing/peer_wait.h"
 #include "routing/scripts.h"
-#include "session/loader.h"
 
 enum { FIRST_ROUTES_PATIENCE_MS = 5000 };
 
@@ -150,12 +149,11 @@ static const char *queue_refusal(const struct client *c, const struct footprint 
 	return redirection(c, &all);
 }
 
-bool redirect_must_wait(const struct client *c, const struct command *cmd, uint32_t argc,
-			const struct arg *argv)
+bool redirect_must_wait(const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
 	struct footprint f = { 0 };
 	if (redirect_topology()->version != 0 ||
-	    (proxy.mono_ms - started_ms >= FIRST_ROUTES_PATIENCE_MS && c->user != &loader_user))
+	    proxy.mono_ms - started_ms >= FIRST_ROUTES_PATIENCE_MS)
 		return false;
 	footprint_add(&f, cmd, argc, argv);
 	return !partset_is_empty(&f.partitions) || cmd->parent == COMMAND_cluster ||
@@ -175,7 +173,7 @@ bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc
 		client_error(c, c->transaction ? queue_refusal(c, &f) : redirection(c, &f));
 		return true;
 	}
-	if (!c->is_holding) {
+	if (!c->is_holding && proxy.settings.replication_factor != 0) {
 		PARTSET_EACH (p, &f.partitions)
 			proxy.page->partition_commands[p]++;
 	}

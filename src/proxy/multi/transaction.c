@@ -503,12 +503,14 @@ static enum dispatch_result send_whole(struct client *c)
 
 /* May each shard get its commands, and run them in the order of operations over several shards?
  * Then none waits for another. WATCH needs an answer first, and so do commands with keys of
- * several shards. Messages on several shards must be created in order. */
+ * several shards. Messages on several shards must be created in order. Under a replication factor,
+ * one part alone might find that its partition has moved. */
 static bool is_splittable(const struct client *c)
 {
 	const struct transaction *t = c->transaction;
 	bool is_of_several = (t->shards & (t->shards - 1)) != 0;
 	return is_of_several && !t->is_spread && t->of_proxy == 0 && c->watch.shards == 0 &&
+	       proxy.settings.replication_factor == 0 &&
 	       __builtin_popcountll(transaction_message_shards(c)) <= 1;
 }
 

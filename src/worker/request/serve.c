@@ -179,7 +179,9 @@ static bool admitted(struct worker *w, struct exec *x, const struct request_head
 {
 	const char *refusal = NULL;
 	w->room = upkeep_make_room(w);
-	if (w->checks_ownership && head->kind == REQUEST_SINGLE && ownership_refuses(x))
+	if (w->checks_ownership &&
+	    (head->kind == REQUEST_SINGLE || (x->cmd->flags & CMD_READONLY)) &&
+	    ownership_refuses(x))
 		return false;
 	if (head->kind == REQUEST_SINGLE)
 		refusal = serve_memory_refusal(w, x, w->room, false);
