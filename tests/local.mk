@@ -429,6 +429,7 @@ EXTRA_DIST += \
 	tests/process/test_format_v1.py \
 	tests/process/test_handover.py \
 	tests/process/test_pubsub.py \
+	tests/process/test_rename.py \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \

@@ -43,6 +43,17 @@ static bool set_image(struct shard *sh, const struct effect *e, const struct key
 	return entry != NULL && apply_stamp(sh, entry, e);
 }
 
+static bool move_key(struct shard *sh, const struct effect *e, const struct key *k)
+{
+	struct key from;
+	key_init(&from, e->member, e->member_len);
+	struct entry *source = keyspace_find(sh, (unsigned)e->offset, &from);
+	return source != NULL &&
+	       apply_stamp(sh,
+			   mut_value_move(sh, (unsigned)e->offset, &from, source, e->db, k, NULL),
+			   e);
+}
+
 static bool apply_to_key(struct shard *sh, const struct effect *e)
 {
 	struct key k;
@@ -61,6 +72,8 @@ static bool apply_to_key(struct shard *sh, const struct effect *e)
 		       apply_stamp(sh, mut_ttl_set(sh, e->db, &k, old, e->expire_ms), e);
 	case EFFECT_IMAGE_SET:
 		return old == NULL && set_image(sh, e, &k);
+	case EFFECT_KEY_MOVE:
+		return old == NULL && move_key(sh, e, &k);
 	case EFFECT_KEY_REMOVE:
 		if (old == NULL)
 			return false;

@@ -67,6 +67,9 @@ bool effect_is_valid(const struct effect *e)
 		return e->value_len <= EFFECT_DECIMAL_MAX;
 	case EFFECT_SWAPDB:
 		return e->offset < BH_DBS;
+	case EFFECT_KEY_MOVE:
+		return e->db < BH_DBS && e->offset < BH_DBS &&
+		       key_slot(e->member, e->member_len) >> 6 == e->partition;
 	case EFFECT_LIBRARY_PUT:
 		return is_library(e);
 	case EFFECT_MEMBERSHIP:

@@ -15,6 +15,7 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/image.h"
+#include "bulkhead/store/mutate.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/zset.h"
 
@@ -136,13 +137,41 @@ static void hear(struct checkpoint *c, const struct effect *e)
 	*followed += c->heard.len - before;
 }
 
-static void emit(struct effect_sink *sink, const struct effect *e)
+static void consider(struct checkpoint *c, const struct effect *e)
 {
-	struct checkpoint *c = (struct checkpoint *)(void *)sink;
 	if (effect_is_too_long(e)) /* a WAL rejects it and rolls the transaction back */
 		c->has_too_long |= c->sh->journal.wal == NULL;
 	else if (!c->is_lost && concerns_written(c, e))
 		hear(c, e);
+}
+
+struct move_listener {
+	struct effect_sink sink;
+	struct checkpoint *c;
+};
+
+static void consider_moved(struct effect_sink *sink, const struct effect *e)
+{
+	consider(((struct move_listener *)(void *)sink)->c, e);
+}
+
+/* The file may have only one of the two keys, so it gets the value and a removal. */
+static void consider_move(struct checkpoint *c, const struct effect *move)
+{
+	struct move_listener listener = { { consider_moved }, c };
+	const struct effect removal = effect_source_removal(move);
+	if (!c->is_lost && concerns_written(c, move))
+		mut_emit_move_target(c->sh, move, &listener.sink);
+	consider(c, &removal);
+}
+
+static void emit(struct effect_sink *sink, const struct effect *e)
+{
+	struct checkpoint *c = (struct checkpoint *)(void *)sink;
+	if (e->kind == EFFECT_KEY_MOVE)
+		consider_move(c, e);
+	else
+		consider(c, e);
 	effect_tap_pass(&c->tap, e);
 }
 

@@ -28,6 +28,18 @@ int effect_type(enum effect_kind kind)
 	return kinds[kind].type;
 }
 
+struct effect effect_source_removal(const struct effect *move)
+{
+	return (struct effect){ .kind = EFFECT_KEY_REMOVE,
+				.scope = effect_scope(EFFECT_KEY_REMOVE),
+				.partition = move->partition,
+				.db = (uint8_t)move->offset,
+				.reason = REMOVE_DELETED,
+				.stamp = move->stamp,
+				.key = move->member,
+				.key_len = (uint32_t)move->member_len };
+}
+
 void effect_tap_attach(struct effect_sink **first, struct effect_tap *tap)
 {
 	tap->behind = *first;

@@ -556,6 +556,8 @@ static bool is_of_kind(enum command_id row, enum effect_kind kind)
 	int type = effect_type(kind);
 	if (kind == EFFECT_SWAPDB)
 		return row == COMMAND_swapdb;
+	if (kind == EFFECT_KEY_MOVE)
+		return row == COMMAND_move || row == COMMAND_rename;
 	if (kind == EFFECT_IMAGE_SET || kind == EFFECT_LIBRARY_PUT || kind == EFFECT_LIBRARY_REMOVE)
 		return false;
 	if (kind >= EFFECT_MEMBERSHIP)

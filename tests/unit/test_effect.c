@@ -86,7 +86,7 @@ static struct effect sample(enum effect_kind kind)
 		e.delta_text_len = 3;
 	}
 	if (fields & FIELD_MEMBER) {
-		e.member = bytes_of("mem\0ber");
+		e.member = bytes_of(kind == EFFECT_KEY_MOVE ? "{key}:0" : "mem\0ber");
 		e.member_len = 7;
 	}
 	if (fields & FIELD_VALUE) {
@@ -210,6 +210,12 @@ START_TEST(test_effect_refuses_what_no_mutator_emits)
 	ck_assert(!effect_is_valid(&e));
 	e = sample(EFFECT_STRING_SET);
 	e.partition ^= 1;
+	ck_assert(!effect_is_valid(&e));
+	e = sample(EFFECT_KEY_MOVE);
+	e.member_len = 1; /* a source in another partition */
+	ck_assert(!effect_is_valid(&e));
+	e = sample(EFFECT_KEY_MOVE);
+	e.offset = BH_DBS;
 	ck_assert(!effect_is_valid(&e));
 	e = sample(EFFECT_STRING_SET);
 	e.db = ALL_DBS;

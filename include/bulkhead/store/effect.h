@@ -69,6 +69,9 @@ struct effect {
 	uint64_t value_len;
 };
 
+/* Returns the removal of the source key that a KEY_MOVE implies. */
+struct effect effect_source_removal(const struct effect *move);
+
 /* Attached to struct shard when somebody wants effects; called inside the transaction, after the
  * change. Must copy what it keeps. */
 struct effect_sink {

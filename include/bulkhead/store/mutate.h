@@ -55,11 +55,14 @@ void mut_key_remove(struct shard *sh, unsigned db, const struct key *k, struct e
  * proportion to the value. */
 struct entry *mut_value_copy(struct shard *sh, const struct entry *from, unsigned db,
 			     const struct key *k, struct entry *old);
-/* Moves the value and expiry of `from`, which is removed, to `k` in `db`. O(1) without a sink, but
- * for what it overwrites. */
+/* Moves the value and expiry of `from`, which is removed, to `k` in `db`. O(1), apart from the
+ * overwritten value, unless the value must be emitted: to another partition or in a cluster. */
 struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct key *from_key,
 			     struct entry *from, unsigned db, const struct key *k,
 			     struct entry *old);
+/* Tells `sink` the effects that create the target of `move` with its current value. For a sink that
+ * has just received the KEY_MOVE and may not know its source. */
+void mut_emit_move_target(struct shard *sh, const struct effect *move, struct effect_sink *sink);
 /* Empties one database, or all with EFFECT_ALL_DBS: O(partitions); the memory is freed in steps. */
 void mut_flush(struct shard *sh, unsigned db);
 void mut_swapdb(struct shard *sh, unsigned a, unsigned b);

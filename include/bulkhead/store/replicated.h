@@ -47,7 +47,8 @@ static inline bool db_holds_data(unsigned db)
 /* Returns true if the effect changes nothing that a client can see. */
 static inline bool effect_is_hidden(const struct effect *e)
 {
-	return (e->kind >= EFFECT_MEMBERSHIP && e->kind != EFFECT_STREAM_INSERT) ||
+	return (e->kind >= EFFECT_MEMBERSHIP && e->kind != EFFECT_STREAM_INSERT &&
+		e->kind != EFFECT_KEY_MOVE) ||
 	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
 }
 

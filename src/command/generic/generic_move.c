@@ -1,8 +1,7 @@
 /* Commands that carry a value to another key or database: RENAME, COPY, MOVE.
  *
- * A value moves with its block, however big it is. Its effects write it anew at its target and
- * remove it at its source, because the two may belong to different partitions, and effects of one
- * partition never refer to another's state.
+ * Within a shard, a value moves with its block, however big it is. Effects of one partition never
+ * refer to another's state, so a move between partitions still writes the value to the WAL.
  */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/value.h"

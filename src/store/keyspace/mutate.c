@@ -232,9 +232,31 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 	struct entry_plan plan = entry_plan_of(from);
 	struct entry *e = dots_place_whole(sh, db, k, old, &plan, false);
 	mut_detach(sh, from_db, from_key, from);
-	mut_emit_value(sh, db, k, e, old != NULL);
-	emit_remove(sh, from_db, from_key, from, REMOVE_DELETED);
+	/* Partitions are loaded independently, and peers need the contents under new dots. */
+	if (from_key->partition != k->partition || replicated_membership(sh) != 0 ||
+	    replicated_is_recording(sh)) {
+		mut_emit_value(sh, db, k, e, old != NULL);
+		emit_remove(sh, from_db, from_key, from, REMOVE_DELETED);
+		return e;
+	}
+	struct effect move = mut_effect(EFFECT_KEY_MOVE, db, k, e);
+	move.offset = from_db;
+	move.member = from_key->ptr;
+	move.member_len = from_key->len;
+	if (old != NULL)
+		emit_remove(sh, db, k, e, REMOVE_OVERWRITTEN);
+	mut_emit(sh, &move);
 	return e;
+}
+
+void mut_emit_move_target(struct shard *sh, const struct effect *move, struct effect_sink *sink)
+{
+	struct effect_sink *all = sh->sink;
+	struct key k;
+	key_init(&k, move->key, move->key_len);
+	sh->sink = sink;
+	mut_emit_value(sh, move->db, &k, keyspace_find(sh, move->db, &k), false);
+	sh->sink = all;
 }
 
 struct entry *mut_lookup_write(struct shard *sh, unsigned db, const struct key *k)

@@ -131,17 +131,24 @@ static struct tracked *find(const struct shard *sh, uint64_t hash, const void *n
 	return table ? dict_find(&table->keys, &tracked_dict_type, hash, name, len) : NULL;
 }
 
+static void key_changed(struct tracking_tap *tap, const struct effect *e)
+{
+	uint64_t hash = hash_bytes(e->key, e->key_len);
+	struct tracked *t = find(tap->sh, hash, e->key, e->key_len);
+	if (t)
+		invalidate(tap->sh, t, false);
+	tell_subscribers(tap, e, hash);
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct tracking_tap *tap = (struct tracking_tap *)(void *)sink;
-	struct shard *sh = tap->sh;
 	/* Of whole databases the mutators tell themselves, for that is for all clients. */
-	if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e)) {
-		uint64_t hash = hash_bytes(e->key, e->key_len);
-		struct tracked *t = find(sh, hash, e->key, e->key_len);
-		if (t)
-			invalidate(sh, t, false);
-		tell_subscribers(tap, e, hash);
+	if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e))
+		key_changed(tap, e);
+	if (e->kind == EFFECT_KEY_MOVE) {
+		const struct effect removal = effect_source_removal(e);
+		key_changed(tap, &removal);
 	}
 	effect_tap_pass(&tap->tap, e);
 }

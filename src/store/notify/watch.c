@@ -122,6 +122,10 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		dbs_changed(t, e);
 	else if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e))
 		key_changed(t, e);
+	if (e->kind == EFFECT_KEY_MOVE) {
+		const struct effect removal = effect_source_removal(e);
+		key_changed(t, &removal);
+	}
 	effect_tap_pass(&t->tap, e);
 }
 

@@ -70,10 +70,18 @@ static void mark_dbs(struct waiters *t, const struct effect *e)
 	}
 }
 
+static void mark_key(struct waiters *t, unsigned db, const void *name, size_t len)
+{
+	struct key k;
+	key_init(&k, name, len);
+	struct awaited *a = *place_of(t, db, &k);
+	if (a)
+		waiters_mark_ready(t, a);
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct waiters *t = (struct waiters *)(void *)sink;
-	struct key k;
 	switch (e->kind) {
 	case EFFECT_FLUSH:
 	case EFFECT_SWAPDB:
@@ -90,13 +98,13 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	case EFFECT_LIBRARY_PUT:
 	case EFFECT_LIBRARY_REMOVE:
 		break; /* no key */
+	case EFFECT_KEY_MOVE:
+		mark_key(t, e->db, e->key, e->key_len);
+		mark_key(t, (unsigned)e->offset, e->member, e->member_len);
+		break;
 	default:
-		if (effect_is_hidden(e))
-			break;
-		key_init(&k, e->key, e->key_len);
-		struct awaited *a = *place_of(t, e->db, &k);
-		if (a)
-			waiters_mark_ready(t, a);
+		if (!effect_is_hidden(e))
+			mark_key(t, e->db, e->key, e->key_len);
 		break;
 	}
 	effect_tap_pass(&t->tap, e);
