@@ -282,11 +282,13 @@ EXTRA_DIST += \
 	tests/bench/disturbance.py \
 	tests/bench/disturbance_plot.py \
 	tests/bench/hit_rate.py \
+	tests/bench/job_queue.js \
 	tests/bench/kill_pause.py \
 	tests/bench/import_time.py \
 	tests/bench/memory_use.py \
 	tests/bench/synced_writes.py \
 	tests/bench/replication.py \
+	tests/bench/scripting.py \
 	tests/bench/shapes.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \
@@ -431,6 +433,7 @@ EXTRA_DIST += \
 	tests/process/test_pubsub.py \
 	tests/process/test_rename.py \
 	tests/process/test_script_pipeline.py \
+	tests/process/test_script_remote.py \
 	tests/process/test_scripts.py \
 	tests/process/test_serializable.py \
 	tests/process/counting_client.js \

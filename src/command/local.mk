@@ -31,6 +31,8 @@ src_command_libcommand_a_SOURCES = \
 	src/command/exec/handlers.c \
 	src/command/exec/handlers.h \
 	src/command/exec/redo.c \
+	src/command/exec/remote.c \
+	src/command/exec/remote.h \
 	src/command/exec/run.c \
 	src/command/exec/transaction.c \
 	src/command/exec/wait.c \

@@ -27,6 +27,7 @@
 #include "reply/reply.h"
 #include "report/hotkeys.h"
 #include "routing/blocked.h"
+#include "routing/loaded.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -272,6 +273,23 @@ void dispatch_continue(struct client *c)
 	transaction_continue(c, run_queued);
 }
 
+/* SCRIPT LOAD is a barrier, so no SCRIPT FLUSH of this client is in flight. */
+static enum dispatch_result load_script(struct client *c, const struct command *cmd, uint32_t argc,
+					const struct arg *argv)
+{
+	uint64_t epoch = scripts_epoch();
+	lap_ns = clock_mono_ns();
+	if (loaded_answer(c, &argv[2])) {
+		ran_here(c, cmd, argc, argv);
+		return DISPATCH_DONE;
+	}
+	lap_ns = 0;
+	enum dispatch_result result = route(c, cmd, argc, argv);
+	if (result == DISPATCH_DONE)
+		loaded_expect(c, &argv[2], epoch);
+	return result;
+}
+
 static enum dispatch_result run(struct client *c, const struct command *cmd, uint32_t argc,
 				const struct arg *argv)
 {
@@ -281,6 +299,8 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		return transaction_exec(c, dispatch_refusal);
 	if (cmd->id == COMMAND_watch && !c->transaction)
 		return transaction_watch(c, argc, argv);
+	if (cmd->id == COMMAND_script_load)
+		return load_script(c, cmd, argc, argv);
 	if (cmd->where == RUN_PROXY)
 		return run_handler(c, cmd, argc, argv);
 	if ((cmd->flags & CMD_DIRECT) && direct_run(c, cmd, argc, argv)) {

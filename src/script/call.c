@@ -17,6 +17,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
 #include "engine.h"
+#include "script-local.h"
 
 enum {
 	REPLY_KEEP_BYTES = 1 << 20, /* of the buffer for replies */
@@ -398,6 +399,7 @@ static int run_call(lua_State *L, bool is_raised)
 	y.reply = &call.reply;
 	y.is_error = false;
 	y.in_script = true;
+	y.is_reply_unused = script_is_result_unused(L);
 	const char *error = refusal(y.cmd, &y);
 	if (error) {
 		if (y.cmd)
@@ -410,6 +412,8 @@ static int run_call(lua_State *L, bool is_raised)
 		return is_raised ? lua_error(L) : 1;
 	}
 	run_command(L, &y);
+	if (y.is_reply_unused && call.reply.data[0] != '-')
+		return 0;
 	lua_settop(L, 0);
 	convert_reply(L, call.reply.data, call.reply.len);
 	if (call.reply.data[0] != '-')

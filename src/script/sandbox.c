@@ -104,6 +104,7 @@ void script_sandbox_open(lua_State *L)
 
 	luaL_checkstack(L, 8, "opening the sandbox");
 	script_numbers_check(L);
+	script_frame_check(L);
 	script_open_base(L);
 	for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++) {
 		libraries[i].open(L);

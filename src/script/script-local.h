@@ -19,6 +19,12 @@ int64_t script_truncate(double number);
 /* Panics if Lua was linked without the functions of numbers.c. */
 void script_numbers_check(lua_State *L);
 
+/* Call frames, frame.c. */
+/* In a C function: returns true if it was called as a statement. Raises nothing. */
+bool script_is_result_unused(lua_State *L);
+/* Panics if the function above does not work with the linked Lua. */
+void script_frame_check(lua_State *L);
+
 /* The coroutine that runs, or the main thread; NULL: no script runs. Read by a signal handler.
  * coroutine.c */
 extern lua_State *volatile script_thread;

@@ -14,7 +14,7 @@ def wal_bytes(client):
 
 @pytest.mark.parametrize("is_checkpointed", [False, True])
 def test_moving_a_large_value_logs_a_few_bytes(make_cluster, is_checkpointed):
-    cluster = make_cluster(shards=2, proxies=1, **logged("always"))
+    cluster = make_cluster(shards=2, proxies=1, enable_debug_command="yes", **logged("always"))
     client = cluster.client()
     empty = wal_bytes(client)
     client.zadd("{board}:0", {f"player{i}": i for i in range(MEMBERS)})

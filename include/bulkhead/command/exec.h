@@ -28,21 +28,26 @@ struct exec_home {
 	uint64_t shards;           /* whose keys it may name, a bit each */
 	const struct shard *peers; /* by index; only arena, page and index are set */
 	/* Runs a command of another shard's keys there, in a transaction that ends as this one
-	 * does, and appends its reply. Blocks. `as_home`: it may name keys of others too. Nothing
-	 * may be put off: exec_catch_up(). */
+	 * does, and appends its reply. Blocks. `as_home`: it may name keys of others too. Call
+	 * exec_catch_up() first, unless is_optimistic is set and `as_home` is not. */
 	enum exec_shipping (*ship)(struct exec *x, unsigned shard, const struct command *cmd,
 				   uint32_t argc, const struct arg *argv, struct buf *reply,
 				   bool as_home);
 	/* The same for a command whose reply nobody looks at: it may run later, together with
-	 * others, but before anything of other shards is read or shipped otherwise. If it fails
+	 * others, but before its keys are read or its shard runs anything else. If it fails
 	 * then, all is undone. False: it is to be shipped. NULL: nothing is put off. */
 	bool (*put_off)(struct exec *x, unsigned shard, const struct command *cmd, uint32_t argc,
 			const struct arg *argv);
 	/* Has all that was put off run; an error goes to `reply`. */
 	enum exec_shipping (*catch_up)(struct exec *x, struct buf *reply);
+	/* May a command that was put off change the key? Only called while is_behind. */
+	bool (*is_pending)(const struct key *k);
 	void *arg;
 	uint64_t shipped; /* how many, also those that were put off */
 	bool is_behind;   /* something is put off */
+	/* If a command that was put off fails, the request is retried without this flag. So any
+	 * command may be put off, whatever its errors. */
+	bool is_optimistic;
 };
 
 /* What makes a waiting command worth trying again. */
@@ -141,7 +146,8 @@ struct exec {
 	bool in_script;
 	/* Such a key was named: everything is undone and run again with all shards. */
 	bool needs_all;
-	uint8_t reach; /* enum script_reach; set by EVAL and EVALSHA */
+	bool is_reply_unused; /* by the calling script, unless it is an error */
+	uint8_t reach;        /* enum script_reach; set by EVAL and EVALSHA */
 };
 
 /* Before other shards' data is read: nothing is put off any more. If that fails, x is aborted. */

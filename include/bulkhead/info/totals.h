@@ -25,6 +25,7 @@
 	X(awaited_keys) \
 	X(awaited_group_keys) \
 	X(rollbacks) \
+	X(round_trips) \
 	X(error_replies) \
 	X(cold_starts) \
 	X(warm_starts) \

@@ -58,7 +58,7 @@ enum fence_request {
 	FENCE_PREPARE = 2,
 	FENCE_REOPEN = 3, /* to be READY again: the home needs long */
 	/* As FENCE_RUN, of several messages, each behind a struct fence_order; the answer is the
-	 * first error, or nothing. */
+	 * first error, or the last reply. */
 	FENCE_RUN_ALL = 4,
 };
 

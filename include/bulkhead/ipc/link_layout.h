@@ -98,8 +98,11 @@ enum request_flag {
 	REQUEST_READ_ONLY = 1u << 5, /* of a client of a read-only replica */
 	/* Of a single: set after publication, when its client has given up. It is not run. */
 	REQUEST_WITHDRAWN = 1u << 6,
-	REQUEST_FLAGS_ALL = REQUEST_WITHDRAWN | REQUEST_READ_ONLY | REQUEST_NO_TOUCH |
-			    REQUEST_FENCED | REQUEST_MAY_DEBUG | REQUEST_TRACKS | REQUEST_HAS_RULES,
+	/* The previous attempt was aborted, perhaps because a deferred command failed. */
+	REQUEST_IS_RETRY = 1u << 7,
+	REQUEST_FLAGS_ALL = REQUEST_IS_RETRY | REQUEST_WITHDRAWN | REQUEST_READ_ONLY |
+			    REQUEST_NO_TOUCH | REQUEST_FENCED | REQUEST_MAY_DEBUG | REQUEST_TRACKS |
+			    REQUEST_HAS_RULES,
 };
 
 /* The body: argc of these, then the bytes of the inline arguments, one after the other. */

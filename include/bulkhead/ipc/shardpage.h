@@ -94,7 +94,8 @@ struct shard_stats {
 	uint64_t used_memory, used_memory_peak, used_memory_dataset, reply_bytes, active_bytes,
 		resident_bytes, maxmemory_share;
 	uint64_t cpu_user_us, cpu_sys_us, loop_turns, bells, doorbell_lost, batch_max;
-	uint64_t cow_reserved[8];
+	uint64_t round_trips; /* as coordinator: requests to participants */
+	uint64_t cow_reserved[7];
 	/* Clients that wait for data, the keys that they wait for, and those of whose groups. */
 	uint64_t waiters, awaited_keys, awaited_group_keys;
 	/* Lua's memory: of EVAL and of functions; and what the arena holds of both. */

@@ -8,6 +8,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/hash.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
@@ -208,11 +209,15 @@ static struct entry *find_foreign(struct exec *x, const struct key *k)
 	unsigned shard = partition_shard(k->partition, x->shards);
 	if (!x->home || !(x->home->shards >> shard & 1))
 		return NULL;
-	exec_catch_up(x);
+	if (x->home->is_behind && x->home->is_pending(k))
+		exec_run_put_off(x);
 	if (x->is_aborted)
 		return NULL;
 	struct entry *e = keyspace_find(&x->home->peers[shard], x->db, k);
-	return e && !entry_is_expired(e, shard_expiry_ms(x->sh)) ? e : NULL;
+	uint64_t now_ms = shard_expiry_ms(x->sh);
+	if (!e || entry_is_expired(e, now_ms))
+		return NULL;
+	return (e->flags & ENTRY_FIELD_TTL) && hash_count(e, now_ms) == 0 ? NULL : e;
 }
 
 static struct entry *read_foreign(struct exec *x, const struct key *k)

@@ -8,12 +8,9 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
+#include "exec/remote.h"
 
-enum {
-	KEYS_ON_STACK = 16,
-	DIGEST_DIGITS = 40,
-	ASK_EVERY = 31, /* a prime: else a script that repeats itself might ask for one key only */
-};
+enum { KEYS_ON_STACK = 16, DIGEST_DIGITS = 40 };
 
 /* ---- one command here ---- */
 
@@ -39,7 +36,8 @@ bool command_ship(struct exec *y, unsigned shard, bool as_home)
 		y->is_foreign = true; /* of a proxy that breaks the rules */
 		return true;
 	}
-	exec_catch_up(y);
+	if (as_home || !y->home->is_optimistic)
+		exec_catch_up(y);
 	if (y->is_aborted)
 		return false;
 	switch (y->home->ship(y, shard, y->cmd, y->argc, y->argv, y->reply, as_home)) {
@@ -157,38 +155,6 @@ static void run_everywhere(struct exec *x, struct exec *y)
 	buf_free(&parts.elements);
 }
 
-/* Is its reply known before it has run? */
-static bool says_only_ok(const struct exec *y)
-{
-	return (y->cmd->id == COMMAND_set && y->argc == 3) ||
-	       (y->cmd->id == COMMAND_mset && y->argc % 2 == 1);
-}
-
-/* All keys of y are that shard's. */
-static void run_there(struct exec *y, unsigned shard)
-{
-	/* A deferred command would create its keyspace events out of order. */
-	bool has_events = (y->sh->notify & (NOTIFY_STRING | NOTIFY_NEW)) != 0;
-	if (has_events || !says_only_ok(y) || !y->home->put_off ||
-	    !(y->home->shards >> shard & 1) ||
-	    !y->home->put_off(y, shard, y->cmd, y->argc, y->argv))
-		(void)command_ship(y, shard, false);
-	else if (!y->is_aborted)
-		resp_write_ok(y->reply);
-}
-
-/* Their handlers read other shards' keys, and do no more than that with any: asking the other shard
- * would take many times as long. It is asked now and then, so that LRU and LFU know that its keys
- * are in use; and always if somebody hears of keys that are missing: one shard tells all that
- * happens to a key, so it is heard in order. */
-static bool reads_elsewhere(const struct exec *y)
-{
-	static unsigned reads;
-	bool is_read = y->cmd->id == COMMAND_get || y->cmd->id == COMMAND_mget ||
-		       y->cmd->id == COMMAND_exists;
-	return is_read && !(y->sh->notify & NOTIFY_MISS) && ++reads % ASK_EVERY != 0;
-}
-
 /* ---- which of them ---- */
 
 static unsigned owner(const struct exec *x, const struct arg *a)
@@ -244,10 +210,10 @@ static void run_by_keys(struct exec *x, struct exec *y)
 		p.home = (unsigned)__builtin_ctzll(p.shards);
 	else if (y->cmd->where == RUN_SPLIT)
 		p.home = x->sh->index;
-	if (!x->home || p.home == x->sh->index || reads_elsewhere(y))
+	if (!x->home || p.home == x->sh->index || remote_is_read_directly(y))
 		run_here(y);
 	else if (is_of_one)
-		run_there(y, p.home);
+		remote_run(y, p.home);
 	else
 		(void)command_ship(y, p.home, true);
 }

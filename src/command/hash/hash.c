@@ -282,7 +282,7 @@ static void list_item(const struct hash_item *item, void *arg)
 static bool may_list(struct exec *x, const struct entry *e, struct listing *l)
 {
 	if (entry_encoding(e) != ENCODING_HASHTABLE)
-		return exec_may_reply(x, value_bytes(x->sh, e, 0));
+		return exec_may_reply(x, exec_value_bytes(x, e, 0));
 	hash_each(e, shard_expiry_ms(x->sh), measure, l);
 	return exec_may_reply(x, l->bytes);
 }

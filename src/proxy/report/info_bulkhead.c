@@ -78,6 +78,7 @@ void info_bulkhead(const struct info *i)
 	info_number(i, "slab_bytes_used", p->slab_bytes_used);
 	info_number(i, "slab_bytes_peak", p->slab_bytes_peak);
 	info_number(i, "rollbacks", s->rollbacks);
+	info_number(i, "cross_shard_round_trips", s->round_trips);
 	info_number(i, "starts_warm", s->warm_starts);
 	info_number(i, "starts_cold", s->cold_starts);
 	info_number(i, "worker_lost_replies", s->worker_lost_replies);

@@ -115,6 +115,8 @@ bool again_begin(struct pending *p)
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;
 		if ((command_table[p->command].flags & CMD_SCRIPT) && a->argc > 1)
 			scripts_note_all(a->args[1].data, a->args[1].len);
+	} else {
+		a->head.flags |= REQUEST_IS_RETRY;
 	}
 	try(a);
 	return true;

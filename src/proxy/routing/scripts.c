@@ -35,6 +35,7 @@ enum {
 	ALL_PLACES = 1024,
 	PROOF_PLACES = 4096,
 	TRY_EVERY = 251, /* a prime: else scripts that take turns might never have theirs */
+	TRY_MS = 20,
 };
 
 #define BUSY_SCRIPT \
@@ -42,8 +43,8 @@ enum {
 #define BUSY_FUNCTION \
 	"BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
 
-static uint64_t known[KNOWN_PLACES], needs_all[ALL_PLACES]; /* hashes; 0: free */
-static uint64_t epoch; /* of the shards' scripts, when `known` was begun */
+static uint64_t known[KNOWN_PLACES]; /* hashes; 0: free */
+static uint64_t epoch;               /* of the shards' scripts, when `known` was begun */
 
 static struct {
 	uint64_t scripts, functions; /* shards that they occupy */
@@ -57,25 +58,34 @@ static uint64_t hash_of(const void *p, size_t n)
 
 /* ---- keys that are not declared ---- */
 
+static struct spreading {
+	uint64_t hash;
+	uint64_t
+		until_ms; /* monotonic; UINT64_MAX unless a call is trying without all shards */
+} needs_all[ALL_PLACES];
+
 bool scripts_wants_all(const struct arg *script)
 {
 	if (proxy.shard_count == 1)
 		return false;
 	static unsigned asked;
 	uint64_t h = hash_of(script->ptr, script->len);
-	if (needs_all[h % ALL_PLACES] != h)
+	struct spreading *s = &needs_all[h % ALL_PLACES];
+	if (s->hash != h || proxy.mono_ms >= s->until_ms)
 		return false;
 	if (++asked % TRY_EVERY != 0)
 		return true;
-	/* It may have been one call of thousands that did, and all shards wait for each. */
-	needs_all[h % ALL_PLACES] = 0;
+	/* It may have been one call of thousands that did, and all shards wait for each. So this
+	 * call tries without them, and the entry expires unless it fails. */
+	if (s->until_ms == UINT64_MAX)
+		s->until_ms = proxy.mono_ms + TRY_MS;
 	return false;
 }
 
 void scripts_note_all(const void *script, size_t len)
 {
 	uint64_t h = hash_of(script, len);
-	needs_all[h % ALL_PLACES] = h;
+	needs_all[h % ALL_PLACES] = (struct spreading){ h, UINT64_MAX };
 }
 
 /* ---- texts ---- */

@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/transaction.h"
@@ -24,10 +25,18 @@
 #include "upkeep.h"
 #include "wal/log.h"
 
-enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10 };
+enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10, PENDING_PLACES = 1 << 16 };
 
 /* By shard: commands that are put off, each behind a struct fence_order. */
 static struct buf put_off[BH_SHARDS_MAX];
+
+/* The keys of the deferred commands, by hash: a key may be pending if its place holds the current
+ * round. A stale match only costs a round trip. */
+static struct {
+	uint8_t places[PENDING_PLACES];
+	uint8_t round;
+	bool has_unknown_keys;
+} pending;
 
 struct lead {
 	struct fence_op op;
@@ -35,7 +44,8 @@ struct lead {
 	uint64_t asked[BH_SHARDS_MAX]; /* requests, by shard */
 	uint64_t changed;              /* shards that ran one */
 	uint64_t outbox_bytes;
-	bool is_lost; /* somebody is not there any more */
+	bool is_optimistic; /* see struct exec_home */
+	bool is_lost; /* a participant is gone, or optimism has failed: the request is retried */
 };
 
 /* ---- gathering ---- */
@@ -113,6 +123,7 @@ static void ask(struct lead *ld, unsigned shard, enum fence_request kind, uint64
 {
 	struct worker *w = ld->op.w;
 	struct fence_lane *lane = &w->page->fence.lane[shard];
+	w->page->stats.round_trips++;
 	lane->kind = kind;
 	lane->bytes = bytes;
 	atomic_store_explicit(&lane->number, ++ld->asked[shard], memory_order_release);
@@ -208,6 +219,41 @@ static enum exec_shipping follow_all(struct lead *ld, struct exec *x, const stru
 	return EXEC_SHIPPED;
 }
 
+/* ---- deferred commands ---- */
+
+/* By the high bits, because neighbours in a set share the low ones. */
+static uint8_t *pending_place(uint64_t hash)
+{
+	return &pending.places[hash / (UINT64_MAX / PENDING_PLACES + 1)];
+}
+
+static bool is_pending(const struct key *k)
+{
+	return pending.has_unknown_keys || *pending_place(k->hash) == pending.round;
+}
+
+static void note_pending(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	struct key_ref keys[KEYS_ON_STACK];
+	int n = (cmd->flags & CMD_INTERNAL) ? 0
+					    : command_keys(cmd, argc, argv, keys, KEYS_ON_STACK);
+	pending.has_unknown_keys |= n <= 0 || n > KEYS_ON_STACK;
+	for (int i = 0; i < n && !pending.has_unknown_keys; i++) {
+		const struct arg *name = &argv[keys[i].index];
+		*pending_place(hash_bytes(name->ptr, name->len)) = pending.round;
+	}
+}
+
+static void forget_pending(void)
+{
+	pending.has_unknown_keys = false;
+	if (++pending.round != 0)
+		return;
+	memset(pending.places, 0, sizeof(pending.places));
+	pending.round = 1;
+}
+
+/* Runs the shard's deferred commands. If one fails, its error is appended to `reply`. */
 static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *reply)
 {
 	struct worker *w = ld->op.w;
@@ -219,8 +265,15 @@ static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *
 	if (b->cap > 2 * PUT_OFF_BYTES_MAX)
 		buf_free(b);
 	enum exec_shipping r = have_run(ld, shard, FENCE_RUN_ALL, bytes);
-	if (r == EXEC_SHIP_ERROR)
-		append_reply_of(w, shard, reply);
+	if (ld->late == 0)
+		forget_pending();
+	if (r != EXEC_SHIP_ERROR)
+		return r;
+	if (ld->is_optimistic) {
+		ld->is_lost = true;
+		return EXEC_SHIP_LOST;
+	}
+	append_reply_of(w, shard, reply);
 	return r;
 }
 
@@ -252,11 +305,30 @@ static bool put_off_command(struct exec *x, unsigned shard, const struct command
 	}
 	buf_append(b, &o, sizeof(o));
 	fence_write_message(b, x, cmd, argc, argv, false);
+	note_pending(cmd, argc, argv);
 	ld->late |= 1ull << shard;
 	x->home->is_behind = true;
 	x->home->shipped++;
 	return true;
 }
+
+/* Runs a command in one round trip with the shard's deferred commands. Returns false if it is too
+ * long for that: then only the deferred commands have run, with the result `ret`. */
+static bool ship_with_late(struct exec *x, unsigned shard, const struct command *cmd, uint32_t argc,
+			   const struct arg *argv, struct buf *reply, enum exec_shipping *ret)
+{
+	struct lead *ld = x->home->arg;
+	bool fits = put_off[shard].len + fence_message_bytes(argc, argv) <= PUT_OFF_BYTES_MAX;
+	if (fits)
+		(void)put_off_command(x, shard, cmd, argc, argv);
+	*ret = run_late(ld, shard, reply);
+	x->home->is_behind = ld->late != 0;
+	if (fits && *ret == EXEC_SHIPPED)
+		append_reply_of(ld->op.w, shard, reply);
+	return fits;
+}
+
+/* ---- single commands ---- */
 
 static enum exec_shipping ship(struct exec *x, unsigned shard, const struct command *cmd,
 			       uint32_t argc, const struct arg *argv, struct buf *reply,
@@ -269,11 +341,15 @@ static enum exec_shipping ship(struct exec *x, unsigned shard, const struct comm
 	bool has_room = (cmd->flags & CMD_FREES) || memory_allows(&w->shard, 2 * bytes);
 	if (bytes > SHARDPAGE_OUTBOX_BYTES || !has_room)
 		return EXEC_SHIP_NO_ROOM;
+	x->home->shipped++;
+	enum exec_shipping result;
+	if ((ld->late >> shard & 1) &&
+	    (ship_with_late(x, shard, cmd, argc, argv, reply, &result) || result != EXEC_SHIPPED))
+		return result;
 	fence_write_message(&message, x, cmd, argc, argv, as_home);
 	memcpy(fence_outbox(w->page), message.data, message.len);
 	buf_free(&message);
-	x->home->shipped++;
-	enum exec_shipping result = have_run(ld, shard, FENCE_RUN, bytes);
+	result = have_run(ld, shard, FENCE_RUN, bytes);
 	if (result == EXEC_SHIP_LOST)
 		return result;
 	const struct fence_words *f = fence_of(w, shard);
@@ -395,8 +471,11 @@ static void commit(struct lead *ld, struct fence_commit *slot, const struct atte
 bool fence_has_lost_one(const struct exec *x)
 {
 	struct lead *ld = x->home->arg;
+	/* The script may be looping only because it has not seen a deferred command's error. */
+	while (ld->is_optimistic && ld->late != 0 && !ld->is_lost)
+		(void)run_late(ld, (unsigned)__builtin_ctzll(ld->late), NULL);
 	/* This lasts: who is bound by a promise could neither stop nor be replaced. */
-	if (!ask_those(ld, true, FENCE_REOPEN) || look(&ld->op) != ALL_ARE_READY)
+	if (ld->is_lost || !ask_those(ld, true, FENCE_REOPEN) || look(&ld->op) != ALL_ARE_READY)
 		ld->is_lost = true;
 	return ld->is_lost;
 }
@@ -412,12 +491,16 @@ static bool run(struct lead *ld, struct fence_commit *slot, struct link *l,
 		.ship = ship,
 		.put_off = put_off_command,
 		.catch_up = catch_up,
+		.is_pending = is_pending,
 		.arg = ld,
+		.is_optimistic = (exec_flags(x) & CMD_SCRIPT) && !(head->flags & REQUEST_IS_RETRY),
 	};
+	ld->is_optimistic = home.is_optimistic;
 	struct attempt a = { ld, l, head, position, x, 0, false };
 	x->home = &home;
 	for (unsigned shard = 0; shard < w->shards; shard++)
 		buf_clear(&put_off[shard]); /* of an operation that was undone */
+	forget_pending();
 	serve_set_origin(w, head);
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);

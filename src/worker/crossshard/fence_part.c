@@ -178,8 +178,6 @@ static void run_all(struct part *p)
 		is_good = o.bytes <= left && run_message(p, at, o.bytes);
 		at += o.bytes;
 	}
-	if (is_good)
-		buf_clear(&w->reply);
 	write_answer(p, &w->reply, !is_good);
 }
 

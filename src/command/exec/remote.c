@@ -1,0 +1,144 @@
+/* Commands on another participant's keys. A round trip costs two wake-ups, far more than the
+ * command, so the coordinator reads the paused participant's arena itself and defers writes.
+ *
+ * A deferred command has been answered before it runs. If it then fails, an optimistic transaction
+ * is retried without deferring such commands, so that the script sees the error in its place. */
+#include "exec/remote.h"
+
+#include "bulkhead/base/num.h"
+#include "bulkhead/command/run.h"
+#include "bulkhead/resp/writer.h"
+#include "exec/exec-local.h"
+
+/* A prime: else a script that repeats itself might ask for one key only. */
+enum { ASK_EVERY = 31 };
+
+/* These handlers use no state of the shard but its clock, and write nothing. */
+static bool only_reads_entries(const struct command *cmd)
+{
+	switch (cmd->id) {
+	case COMMAND_exists:
+	case COMMAND_get:
+	case COMMAND_hexists:
+	case COMMAND_hget:
+	case COMMAND_hgetall:
+	case COMMAND_hlen:
+	case COMMAND_hmget:
+	case COMMAND_lindex:
+	case COMMAND_llen:
+	case COMMAND_lrange:
+	case COMMAND_mget:
+	case COMMAND_pttl:
+	case COMMAND_scard:
+	case COMMAND_sismember:
+	case COMMAND_smembers:
+	case COMMAND_strlen:
+	case COMMAND_ttl:
+	case COMMAND_type:
+	case COMMAND_xlen:
+	case COMMAND_zcard:
+	case COMMAND_zcount:
+	case COMMAND_zrange:
+	case COMMAND_zrangebyscore:
+	case COMMAND_zscore:
+		return true;
+	default:
+		return false;
+	}
+}
+
+/* The owner is asked now and then, so that LRU and LFU know that its keys are in use. With keymiss
+ * events it is always asked, so that one shard publishes all events of a key, in order. */
+bool remote_is_read_directly(const struct exec *y)
+{
+	static unsigned reads;
+	return only_reads_entries(y->cmd) && !(y->sh->notify & NOTIFY_MISS) &&
+	       ++reads % ASK_EVERY != 0;
+}
+
+/* ---- predicted replies ---- */
+
+static const struct entry *first_entry(struct exec *y)
+{
+	struct key k;
+	exec_key(y, 1, &k);
+	return exec_lookup_write(y, &k);
+}
+
+static bool predict_removal(struct exec *y, int64_t *ret)
+{
+	if (y->argc != 2)
+		return false;
+	*ret = first_entry(y) != NULL;
+	return true;
+}
+
+static bool predict_sum(struct exec *y, int64_t sign, int64_t *ret)
+{
+	char digits[NUM_I64_MAX];
+	int64_t value = 0, step = 1;
+	uint64_t len;
+	if (y->argc == 3 && !num_parse_i64((const char *)y->argv[2].ptr, y->argv[2].len, &step))
+		return false;
+	const struct entry *e = first_entry(y);
+	if (e && entry_type(e) != TYPE_STRING)
+		return false;
+	const uint8_t *text = e ? entry_string(e, digits, &len) : NULL;
+	if (e && !num_parse_i64((const char *)text, len, &value))
+		return false;
+	return !__builtin_mul_overflow(step, sign, &step) &&
+	       !__builtin_add_overflow(value, step, ret);
+}
+
+/* Computes the integer that y replies if it succeeds. May abort y. */
+static bool predict_integer(struct exec *y, int64_t *ret)
+{
+	switch (y->cmd->id) {
+	case COMMAND_del:
+	case COMMAND_unlink:
+		return predict_removal(y, ret);
+	case COMMAND_incr:
+	case COMMAND_incrby:
+		return predict_sum(y, 1, ret);
+	case COMMAND_decr:
+	case COMMAND_decrby:
+		return predict_sum(y, -1, ret);
+	default:
+		return false;
+	}
+}
+
+/* ---- deferring ---- */
+
+/* A deferred command would create its keyspace events out of order. */
+static bool may_have_events(const struct exec *y)
+{
+	const unsigned others = NOTIFY_KEYSPACE | NOTIFY_KEYEVENT | NOTIFY_EXPIRED | NOTIFY_EVICTED;
+	return (y->sh->notify & ~others) != 0;
+}
+
+/* These fail only for lack of memory, so any transaction may defer them. */
+static bool is_plain_set(const struct exec *y)
+{
+	return !(y->sh->notify & (NOTIFY_STRING | NOTIFY_NEW)) &&
+	       ((y->cmd->id == COMMAND_set && y->argc == 3) ||
+		(y->cmd->id == COMMAND_mset && y->argc % 2 == 1));
+}
+
+void remote_run(struct exec *y, unsigned shard)
+{
+	const struct exec_home *home = y->home;
+	bool may_defer = home->put_off && (home->shards >> shard & 1);
+	bool may_guess = may_defer && home->is_optimistic && !may_have_events(y);
+	bool is_ok = (may_defer && is_plain_set(y)) || (may_guess && y->is_reply_unused);
+	int64_t number = 0;
+	bool is_number = !is_ok && may_guess && predict_integer(y, &number);
+	if (y->is_aborted)
+		return;
+	if ((!is_ok && !is_number) || !home->put_off(y, shard, y->cmd, y->argc, y->argv))
+		(void)command_ship(y, shard, false);
+	else if (!y->is_aborted && is_number)
+		resp_write_int(y->reply, number);
+	else if (!y->is_aborted)
+		resp_write_ok(y->reply);
+}

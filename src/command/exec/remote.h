@@ -1,0 +1,15 @@
+/* Runs a command whose keys all belong to one other participant, with as few round trips as
+ * possible (ADR 48). Worker, on the coordinator; may block like command_ship(). */
+#ifndef BULKHEAD_COMMAND_EXEC_REMOTE_H
+#define BULKHEAD_COMMAND_EXEC_REMOTE_H
+
+#include "bulkhead/command/exec.h"
+
+/* Returns true if y's handler should run here and read the other arenas directly. */
+bool remote_is_read_directly(const struct exec *y);
+
+/* Defers y if its reply is unused or predictable, and otherwise sends it to `shard`. Appends the
+ * reply. */
+void remote_run(struct exec *y, unsigned shard);
+
+#endif
