@@ -65,6 +65,7 @@ EXTRA_DIST += \
 	docs/adr/0043-an-upgrade-executes-the-new-supervisor.md \
 	docs/adr/0047-follow-and-shadow-a-redis.md \
 	docs/adr/0048-scripts-without-round-trips.md \
+	docs/adr/0049-avoid-wake-ups.md \
 	docs/adr/0056-every-node-is-a-master.md \
 	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
 	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \

@@ -42,6 +42,7 @@ UNIT_TESTS = \
 	tests/unit/test_proxy_output \
 	tests/unit/test_proxy_relay \
 	tests/unit/test_proxy_slowlog \
+	tests/unit/test_proxy_spinner \
 	tests/unit/test_rdb_file \
 	tests/unit/test_rdb_ziplist \
 	tests/unit/test_replica \
@@ -118,6 +119,8 @@ tests_unit_test_proxy_output_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_output_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_relay_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_relay_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_proxy_spinner_CPPFLAGS = $(PROXY_CPPFLAGS)
+tests_unit_test_proxy_spinner_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_slowlog_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_slowlog_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_supervisor_crashes_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)

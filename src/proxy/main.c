@@ -4,10 +4,11 @@
  * opens no file after the start.
  *
  * The loop's turn: read clients and send their commands → ring the doorbells → take replies → write
- * to clients. When replies are owed it looks for them a little longer before it sleeps, because a
- * wake-up costs two system calls on each side; when many clients are at work, it naps (coalesce.c).
+ * to clients. To save wake-ups, it polls briefly before it sleeps when few clients are active
+ * (spinner.c), and naps when many are (coalesce.c).
  */
 #include <errno.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,6 +38,7 @@
 #include "client/client_write.h"
 #include "client/coalesce.h"
 #include "cluster/redirect.h"
+#include "client/spinner.h"
 #include "control/relay.h"
 #include "direct.h"
 #include "feature_hooks.h"
@@ -67,6 +69,11 @@
 #include "session/session.h"
 
 #define CRON_PERIOD_S 0.1
+
+/* More requests share the cost of a wake-up, and their workers need the CPU. */
+enum { POLL_IN_FLIGHT_MAX = 16 };
+
+static struct spinner spinner;
 
 static void on_control(struct ev_loop *loop, struct ev_io *io, int events)
 {
@@ -206,27 +213,38 @@ static void start(void)
 	relay_start();
 }
 
-/* Looks for owed replies for up to spin-usec. True if some came. */
-static bool spin_for_replies(void)
+/* Polls the sockets and the reply rings while the spinner allows. True if it has polled at all,
+ * because a callback may then have left work for the next iteration. */
+static bool poll_for_events(void)
 {
-	int usec = proxy.settings.spin_usec;
-	if (usec <= 0 || shards_in_flight() == 0)
+	const uint64_t limit_ns = (uint64_t)proxy.settings.spin_usec * 1000;
+	const uint64_t in_flight = shards_in_flight();
+	const enum spinner_goal goal = in_flight > 0 ? SPIN_FOR_REPLY : SPIN_FOR_REQUEST;
+	bool has_polled = false;
+	if (limit_ns == 0 || in_flight > POLL_IN_FLIGHT_MAX || coalesce_has_many_clients())
 		return false;
-	uint64_t until = clock_mono_ns() + (uint64_t)usec * 1000;
-	do {
-		if (shards_have_replies())
-			return true;
-		__builtin_ia32_pause();
-	} while (clock_mono_ns() < until);
-	return false;
+	while (!shards_have_replies() && list_empty(&proxy.readable) && list_empty(&proxy.woken)) {
+		uint64_t now_ns = clock_mono_ns();
+		if (!spinner_should_poll(&spinner, goal, limit_ns, now_ns))
+			break;
+		has_polled = true;
+		(void)sched_yield();
+		spinner_note_yield(&spinner, now_ns, clock_mono_ns());
+		ev_run(proxy.loop, EVRUN_NOWAIT);
+	}
+	return has_polled;
 }
 
 static void look_for_events(bool has_work)
 {
-	if (has_work || ev_pending_count(proxy.loop) > 0 || spin_for_replies() || coalesce_nap()) {
+	if (has_work)
+		spinner_end_wait(&spinner);
+	if (has_work || ev_pending_count(proxy.loop) > 0 || coalesce_nap()) {
 		ev_run(proxy.loop, EVRUN_NOWAIT);
 		return;
 	}
+	if (poll_for_events())
+		return;
 	sleep_word_begin(&proxy.page->sleep);
 	ev_run(proxy.loop, shards_have_replies() ? EVRUN_NOWAIT : EVRUN_ONCE);
 	sleep_word_end(&proxy.page->sleep);
@@ -265,6 +283,8 @@ static void turn(void)
 	if (list_empty(&proxy.readable))
 		look_for_events(client_tls_step() || any || !list_empty(&proxy.woken));
 	client_run_woken();
+	if (!list_empty(&proxy.readable))
+		spinner_end_wait(&spinner);
 	client_read_some();
 	proxy_read_clocks();
 	if (proxy.turn_bytes > proxy_stats()->turn_bytes_max)

@@ -103,6 +103,7 @@ static const int workers_may[] = {
 	SCMP_SYS(timer_settime),
 };
 static const int proxies_may[] = {
+	SCMP_SYS(sched_yield),
 	SCMP_SYS(accept4),
 	SCMP_SYS(recvfrom),
 	SCMP_SYS(getsockname),

@@ -291,8 +291,8 @@ END_TEST
 static const struct {
 	int cpus, proxies, shards, spin_usec;
 } machines[] = {
-	{ 1, 1, 2, 0 },  { 2, 1, 2, 0 },     { 3, 1, 2, 0 },      { 4, 2, 2, 20 },
-	{ 6, 3, 3, 20 }, { 64, 16, 48, 20 }, { 256, 16, 64, 20 },
+	{ 1, 1, 2, 0 },  { 2, 1, 2, 50 },    { 3, 1, 2, 50 },     { 4, 2, 2, 50 },
+	{ 6, 3, 3, 50 }, { 64, 16, 48, 50 }, { 256, 16, 64, 50 },
 };
 
 START_TEST(processes_follow_the_cpus)
@@ -344,7 +344,7 @@ START_TEST(reload_keeps_what_is_fixed)
 	ck_assert_uint_eq(next.maxmemory, 64ull << 30);
 	ck_assert_int_eq(next.shards, 2);
 	ck_assert_int_eq(next.arena_gib, 64);
-	ck_assert_int_eq(next.spin_usec, 20);
+	ck_assert_int_eq(next.spin_usec, 50);
 	ck_assert(settings_set(&next, "port", "1", reason));
 	ck_assert(settings_set(&next, "shards", "4", reason));
 	ck_assert(!settings_accept_reload(&s, &next, &out));

@@ -13,8 +13,8 @@
 
 #define GIB (1ull << 30)
 #define MIB (1ull << 20)
-#define SPIN_USEC 20    /* above the time in which an awake worker answers a short batch */
-#define SPIN_CPUS_MIN 4 /* with fewer, a proxy that looks around takes the CPU from a worker */
+#define SPIN_USEC 50    /* above the time in which a sleeping worker or local client responds */
+#define SPIN_CPUS_MIN 2 /* on one CPU, a wake-up needs no interrupt and is cheap */
 
 void settings_init_fixed(struct settings *s)
 {

@@ -92,11 +92,16 @@ static bool is_worth_gathering(void)
 	return reads > 0 && (commands < reads * PIPELINE_COMMANDS || shards_in_flight() > 0);
 }
 
-bool coalesce_nap(void)
+bool coalesce_has_many_clients(void)
 {
 	turn_window();
+	return clients_before >= COALESCE_CLIENTS || clients_now >= COALESCE_CLIENTS;
+}
+
+bool coalesce_nap(void)
+{
 	if (!is_worth_gathering() || proxy.settings.coalesce_usec == 0 ||
-	    (clients_before < COALESCE_CLIENTS && clients_now < COALESCE_CLIENTS) || is_busy())
+	    !coalesce_has_many_clients() || is_busy())
 		return false;
 	proxy_stats()->naps++;
 	nanosleep(&(struct timespec){ .tv_nsec = proxy.settings.coalesce_usec * 1000L }, NULL);
