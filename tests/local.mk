@@ -192,6 +192,8 @@ AM_TESTS_ENVIRONMENT = \
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 SIMULATOR = \
+	tests/sim/causal.c \
+	tests/sim/causal.h \
 	tests/sim/checks.c \
 	tests/sim/disk.c \
 	tests/sim/faults.c \
@@ -382,6 +384,8 @@ EXTRA_DIST += \
 	tests/model/release.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
+	tests/model/causal.pml \
+	tests/model/round.pml \
 	tests/model/pipeline.pml \
 	tests/model/snapshot.pml \
 	tests/model/run-spin \
@@ -467,6 +471,7 @@ EXTRA_DIST += \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \
+	tests/process/test_causal.py \
 	tests/process/test_replicated_queues.py \
 	tests/process/test_redis_conf.py \
 	tests/process/test_restart.py \

@@ -62,6 +62,7 @@ static struct mesh_options options_of(const struct gossip *g)
 		.address = membership_own_address(g),
 		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
 		.merge_data = s->cluster_merge_data,
+		.consistency_wait_ms = (uint64_t)s->consistency_wait * 1000,
 		.factor_max = (unsigned)s->replication_factor_max,
 		.hot_rate = (uint64_t)s->hot_partition_rate,
 		.endpoint = topology_own_endpoint(s),
@@ -115,6 +116,7 @@ static void create_mesh(struct gossip *g)
 		.shards = g->shards,
 		.factor = (unsigned)g->settings.replication_factor,
 		.has_routes = settings_is_cluster(&g->settings),
+		.is_causal = g->settings.consistency == CONSISTENCY_CAUSAL,
 		.log = log_line,
 	};
 	BH_ASSERT(g->crash && g->clock && g->page && g->tls);

@@ -87,6 +87,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	}
 	l->ack.changed = l->report.changed;
 	push_open(m, l);
+	causal_open_link(m, l);
 	holdings_open(m, l);
 	s->link = peer->link = m->link[m->links++] = l;
 	m->acked_version++;
@@ -108,6 +109,7 @@ void link_destroy(struct mesh *m, struct link *l)
 		if (m->port[i].dump.link == l)
 			m->port[i].dump.link = NULL;
 	}
+	causal_close_link(m, l);
 	fifo_free(&l->transfer.chunks);
 	buf_free(&l->transfer.incoming);
 	unsigned i = 0;
@@ -184,6 +186,12 @@ static void on_link_message(struct mesh *m, struct link *l, unsigned type, struc
 		break;
 	case PEER_STATE_REFUSED:
 		transfer_on_refused(m, l, in);
+		break;
+	case PEER_CUT:
+		causal_on_cut(l, in);
+		break;
+	case PEER_CUT_ASK:
+		causal_on_ask(l, in);
 		break;
 	case PEER_HOLDINGS:
 		holdings_on_holdings(m, l, in);

@@ -124,6 +124,7 @@ struct cursor {
 	uint64_t live;       /* the furthest position so far; ahead of `position` in a replay */
 	uint64_t replay_end; /* 0: no replay */
 	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
+	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
 	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
 };
 
@@ -210,6 +211,7 @@ struct link {
 	struct link_ack ack;
 	struct link_repair repair;
 	struct link_transfer transfer;
+	struct link_cuts *cuts; /* NULL in eventual mode */
 	struct link_holdings holdings;
 	struct link_release release;
 	uint32_t rate[BH_PARTITIONS]; /* heat.c */
@@ -245,6 +247,7 @@ struct port {
 	unsigned next_release; /* rotates over the partitions, for fairness */
 	struct buf chunk;      /* scratch space */
 	struct dump dump;
+	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
 };
 
 struct repair {
@@ -271,6 +274,8 @@ struct mesh {
 	struct identity self;
 	char cluster_name[MESH_NAME_SIZE];
 	bool sends_only_durable;
+	struct causal *causal; /* NULL in eventual mode */
+	uint64_t consistency_wait_us;
 	const _Atomic uint64_t *escrow_key_bound;
 	void (*log)(void *context, bool is_warning, const char *line);
 	void *log_context;
@@ -350,7 +355,7 @@ static inline bool link_has_room(const struct link *l, uint64_t limit)
 
 static inline bool port_has_room(const struct port *port, uint64_t limit)
 {
-	return port->is_ready && fifo_len(&port->stream->out) < limit;
+	return port->is_ready && fifo_len(&port->stream->out) + port->deferred_bytes < limit;
 }
 
 /* ---- connection.c ---- */
@@ -457,6 +462,31 @@ void transfer_on_dump(struct port *port, struct wire *in);
 void transfer_refuse(struct port *port, enum refusal refusal);
 void transfer_dump(struct mesh *m, struct port *port);
 void transfer_send(struct mesh *m, struct link *l);
+
+/* ---- causal mode (causal.h); in eventual mode these do nothing ---- */
+void causal_create(struct mesh *m, const struct mesh_config *config);
+void causal_destroy(struct mesh *m);
+void causal_step(struct mesh *m);
+void causal_describe(const struct mesh *m, struct mesh_status *status);
+void causal_open_link(struct mesh *m, struct link *l);
+void causal_close_link(struct mesh *m, struct link *l);
+void causal_on_cut(struct link *l, struct wire *in);
+void causal_on_ask(struct link *l, struct wire *in);
+/* These two return true if they have taken the item in place of the worker. */
+bool causal_on_publish(struct link *l, struct slice message);
+bool causal_defer(struct mesh *m, enum port_type type, struct slice item);
+void causal_on_shard_cut(struct mesh *m, struct port *port, uint64_t number, uint64_t position);
+void causal_on_declined(struct mesh *m, struct wire *in);
+void causal_abandon_round(struct mesh *m);
+void causal_note_refusal(struct mesh *m);
+void causal_note_vector(struct mesh *m, unsigned p);
+/* Returns true while writes from a closed link may still reach a worker, behind the next poll. */
+bool causal_has_leftovers(const struct mesh *m);
+bool causal_is_stalled(const struct mesh *m);
+/* Returns false if repair must not use the peer now. */
+bool causal_is_source(const struct mesh *m, const struct link *l);
+/* Returns what repair must fetch from the peer: in eventual mode, always the target. */
+const struct vector *causal_goal(const struct mesh *m, const struct link *l, unsigned p);
 
 /* ---- status.c ---- */
 /* Copies as much as fits, with '?' for each byte that is not printable ASCII. */

@@ -27,7 +27,7 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	wire_put_varint(out, m->self.epoch);
 	wire_put_u64(out, m->now.wall_ms);
 	wire_put_u8(out, m->self.shards);
-	wire_put_u8(out, m->holdings.factor);
+	wire_put_u8(out, m->holdings.factor | (m->causal != NULL ? PEER_HELLO_CAUSAL : 0));
 	origins_put(m, out);
 	members_put_hello(m, out);
 	wire_end_section(out, begin);
@@ -52,6 +52,17 @@ void handshake_refuse_duplicate(struct mesh *m, struct mesh_stream *s)
 {
 	connection_end(m, s, PEER_BYE_REFUSED, "duplicate node-id %u: two running nodes use it",
 		       s->remote.node_id);
+}
+
+static void refuse_consistency(struct mesh *m, struct mesh_stream *s)
+{
+	bool is_causal = m->causal != NULL;
+	connection_end(
+		m, s, PEER_BYE_REFUSED,
+		"consistency is causal on node %u and eventual on node %u; set the same mode "
+		"on every node",
+		is_causal ? m->self.node_id : s->remote.node_id,
+		is_causal ? s->remote.node_id : m->self.node_id);
 }
 
 static bool check_cluster(struct mesh *m, struct mesh_stream *s, struct wire *in)
@@ -86,7 +97,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	uint64_t epoch = wire_varint(in);
 	uint64_t wall_ms = wire_u64(in);
 	unsigned shards = wire_u8(in);
-	unsigned factor = wire_u8(in);
+	unsigned mode = wire_u8(in), factor = mode & ~(unsigned)PEER_HELLO_CAUSAL;
 	origins_read(in, &s->origins);
 	members_read_hello(s, in);
 	if (!wire_require(in, node_id >= 1 && node_id <= NODE_ID_MAX && shards >= 1 &&
@@ -102,6 +113,8 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "connected to itself");
 	else if (node_id == m->self.node_id)
 		handshake_refuse_duplicate(m, s);
+	else if (((mode & PEER_HELLO_CAUSAL) != 0) != (m->causal != NULL))
+		refuse_consistency(m, s);
 	else if (factor != m->holdings.factor)
 		connection_end(
 			m, s, PEER_BYE_REFUSED,

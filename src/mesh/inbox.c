@@ -35,7 +35,8 @@ static bool feed(struct mesh *m, struct link *l, const struct delta *delta, stru
 	if (verdict == VERDICT_EARLY)
 		return false;
 	/* Refusing an overlap is left to the worker. */
-	if (verdict != VERDICT_KNOWN)
+	if (verdict == VERDICT_OVERLAP ||
+	    (verdict == VERDICT_USABLE && !causal_defer(m, PORT_DELTAS, bytes)))
 		port_put_delta(part->port, bytes);
 	if (verdict == VERDICT_USABLE) {
 		stored_add(&part->fed, &delta->span);
@@ -61,12 +62,12 @@ static bool on_delta(struct mesh *m, struct link *l, struct slice bytes)
 	return true;
 }
 
-static bool on_publish(struct mesh *m, struct slice bytes)
+static bool on_publish(struct mesh *m, struct link *l, struct slice bytes)
 {
 	if (bytes.len == 0)
 		return false;
 	struct port *port = m->partition[bytes.ptr[0]].port;
-	if (port_has_room(port, OUTPUT_BYTES_MAX))
+	if (!causal_on_publish(l, bytes) && port_has_room(port, OUTPUT_BYTES_MAX))
 		port_put(port, PORT_PUBLISH, bytes);
 	return true;
 }
@@ -79,7 +80,8 @@ void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in)
 		if (item == PEER_ITEM_DELTA)
 			(void)wire_require(in, on_delta(m, l, bytes));
 		else
-			(void)wire_require(in, item == PEER_ITEM_PUBLISH && on_publish(m, bytes));
+			(void)wire_require(in,
+					   item == PEER_ITEM_PUBLISH && on_publish(m, l, bytes));
 	}
 }
 

@@ -11,11 +11,14 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/ack.c \
 	src/mesh/addresses.c \
 	src/mesh/balance.c \
+	src/mesh/causal.h \
 	src/mesh/commands.c \
 	src/mesh/connection.c \
 	src/mesh/containers.c \
 	src/mesh/containers.h \
 	src/mesh/core.h \
+	src/mesh/cuts.c \
+	src/mesh/gate.c \
 	src/mesh/handshake.c \
 	src/mesh/heat.c \
 	src/mesh/holdings.c \
@@ -27,6 +30,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/mesh.c \
 	src/mesh/origins.c \
 	src/mesh/page.c \
+	src/mesh/pending.c \
 	src/mesh/placement.c \
 	src/mesh/placement.h \
 	src/mesh/port.c \
@@ -36,6 +40,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/release.c \
 	src/mesh/repair.c \
 	src/mesh/report.c \
+	src/mesh/rounds.c \
 	src/mesh/routes.c \
 	src/mesh/status.c \
 	src/mesh/table.c \

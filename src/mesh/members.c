@@ -205,6 +205,7 @@ void members_close(struct mesh *m)
 void mesh_configure(struct mesh *m, const struct mesh_options *options)
 {
 	m->sends_only_durable = options->sends_only_durable;
+	m->consistency_wait_us = options->consistency_wait_ms * 1000;
 	m->origins.merge_data = options->merge_data;
 	m->origins_version++;
 	holdings_configure(m, options);

@@ -28,6 +28,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 			m->partition[p].port = port;
 	}
 	holdings_init(m, config);
+	causal_create(m, config);
 	mesh_configure(m, options);
 	members_open(m, config->membership);
 	return m;
@@ -42,6 +43,7 @@ void mesh_destroy(struct mesh *m)
 			port_detach(m, &m->port[i]);
 		buf_free(&m->port[i].chunk);
 	}
+	causal_destroy(m);
 	members_close(m);
 	for (unsigned i = 0; i < m->addresses; i++)
 		mem_free(m->address[i]);
@@ -182,6 +184,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->port[i]);
 	write_links(m, is_tick);
+	causal_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		port_flush(m, &m->port[i]);
 		watch_if_full(m, m->port[i].stream);

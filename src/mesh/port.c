@@ -28,6 +28,7 @@ void port_detach(struct mesh *m, struct port *port)
 	port->dump.stage = DUMP_NONE;
 	PARTSET_RANGE (p, &m->repairing, port->first, port->end)
 		repair_cancel(m, p);
+	causal_abandon_round(m);
 }
 
 bool ports_have_reported(const struct mesh *m)
@@ -133,7 +134,7 @@ void port_flush(struct mesh *m, struct port *port)
 	port->wants_poll = false;
 	port->is_polling = true;
 	port->polled_us = m->now.mono_us;
-	port->polled_roster = members_roster(m);
+	port->polled_roster = causal_has_leftovers(m) ? 0 : members_roster(m);
 }
 
 static unsigned read_partition(const struct port *port, struct wire *in)
@@ -192,6 +193,7 @@ bool port_scan(struct mesh *m, struct port *port, uint64_t *count)
 static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	stored_set(&m->partition[p].applied, v);
+	causal_note_vector(m, p);
 	if (v->count == 0)
 		return;
 	stored_join(&m->partition[p].fed, v);
@@ -266,6 +268,26 @@ static void on_vectors(struct mesh *m, struct port *port, struct wire *in)
 		origins_add(m, &m->origins.without_data, m->self.node_id);
 }
 
+static void on_cut(struct mesh *m, struct port *port, struct wire *in)
+{
+	uint64_t number = wire_u64(in), position = wire_u64(in);
+	(void)wire_require(in, m->causal != NULL && port->is_ready);
+	while (in->left > 0) {
+		struct vector v;
+		unsigned p = read_partition(port, in);
+		if (!wire_vector(in, &v))
+			break;
+		note_vector(m, p, &v);
+		partset_add(&m->releasable, p);
+	}
+	if (in->is_bad)
+		return;
+	port->scanned = max_u64(port->scanned, position);
+	port->committed_done = load_acquire(&port->page->replica.committed_done);
+	port->committed = max_u64(port->committed, position);
+	causal_on_shard_cut(m, port, number, position);
+}
+
 static void on_refused(struct mesh *m, struct port *port, struct wire *in)
 {
 	struct vector v;
@@ -280,6 +302,7 @@ static void on_refused(struct mesh *m, struct port *port, struct wire *in)
 			transfer_refuse(port, refusal);
 		return;
 	}
+	causal_note_refusal(m);
 	/* A gap is the echo of an earlier refusal: these deltas were already on their way. */
 	if (refusal == REFUSAL_GAP)
 		repair_cancel(m, p);
@@ -305,6 +328,12 @@ static bool on_message(struct mesh *m, struct port *port, struct slice message)
 		break;
 	case PORT_REFUSED:
 		on_refused(m, port, &in);
+		break;
+	case PORT_CUT:
+		on_cut(m, port, &in);
+		break;
+	case PORT_ROUND_DECLINED:
+		causal_on_declined(m, &in);
 		break;
 	case PORT_DROPPED:
 		release_on_dropped(m, port, &in);

@@ -88,13 +88,18 @@ static void end_replay(struct link *l, const struct port *port)
 	l->push.cursor[port->shard].replay_end = 0;
 }
 
+static bool is_at_end(const struct cursor *c, const struct port *port)
+{
+	return c->position >= port->committed || (c->limit != 0 && c->position + 1 >= c->limit);
+}
+
 /* Returns the record at the cursor, or NULL at the end. */
 static const struct backlog_record *peek(struct reader *r)
 {
 	struct cursor *c = r->cursor;
 	struct port *port = r->port;
 	while (r->head_bytes == 0) {
-		if (c->position >= port->committed)
+		if (is_at_end(c, port))
 			return NULL;
 		uint64_t left = r->rest.left;
 		if (backlog_next(&r->rest, &r->head)) {
@@ -273,7 +278,7 @@ void push_send(struct mesh *m, struct link *l)
 		struct cursor *c = &l->push.cursor[i];
 		if (c->replay_end != 0 && c->position >= c->replay_end)
 			end_replay(l, &m->port[i]);
-		if (c->position >= m->port[i].committed) {
+		if (is_at_end(c, &m->port[i])) {
 			c->blocked_us = 0;
 			continue;
 		}

@@ -173,7 +173,8 @@ bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
 		clear_needs_state(m->link[i], p);
 	if (vector_includes(stored_get(&part->fed), &v))
 		return true;
-	port_put_state(part->port, state);
+	if (!causal_defer(m, PORT_STATE_PUT, slice_of_buf(state)))
+		port_put_state(part->port, state);
 	part->port->wants_poll = true;
 	stored_join(&part->fed, &v);
 	partset_add(&m->releasable, p);
@@ -183,7 +184,7 @@ bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
 static bool is_responsive(const struct mesh *m, const struct link *l, unsigned p)
 {
 	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
-	       !report_shard(l, p)->is_stalled;
+	       !report_shard(l, p)->is_stalled && causal_is_source(m, l);
 }
 
 /* Returns true if the link's target has writes that will not arrive by themselves. */
@@ -192,8 +193,7 @@ static bool is_overdue(const struct mesh *m, const struct link *l, unsigned p)
 	const struct target *target = &l->report.target[p];
 	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US)
 		return false;
-	const struct vector *fed = stored_get(&m->partition[p].fed),
-			    *v = stored_get(&target->vector);
+	const struct vector *fed = stored_get(&m->partition[p].fed), *v = causal_goal(m, l, p);
 	bool is_missing = false;
 	for (uint64_t i = 0; i < v->count; i++) {
 		if (vector_covers_span(fed, &v->span[i]))
@@ -258,7 +258,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	}
 	r->source = l;
 	partset_add(&l->repair.catching_up, p);
-	stored_set(&r->goal, stored_get(&l->report.target[p].vector));
+	stored_set(&r->goal, causal_goal(m, l, p));
 	partset_add(&m->repairing, p);
 }
 

@@ -23,7 +23,8 @@ const struct remote_shard *report_shard(const struct link *l, unsigned p)
 
 static bool is_stalled(const struct mesh *m, const struct port *port, const struct cursor *c)
 {
-	return !port->is_ready || (port->is_polling && elapsed_us(m, port->polled_us) > STALL_US) ||
+	return !port->is_ready || causal_is_stalled(m) ||
+	       (port->is_polling && elapsed_us(m, port->polled_us) > STALL_US) ||
 	       (port->dump.stage != DUMP_NONE && elapsed_us(m, port->dump.since_us) > STALL_US) ||
 	       (c->blocked_us != 0 && elapsed_us(m, c->blocked_us) > STALL_US);
 }

@@ -202,6 +202,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 		ret->heard_ms = min_u64(ret->heard_ms, m->port[i].heard_ms);
 		ret->settled_ms = min_u64(ret->settled_ms, m->port[i].settled_ms);
 	}
+	causal_describe(m, ret);
 	ret->member_state = members_self(m)->state;
 	ret->members = members_count(m);
 	routes_status(m, &ret->placement);

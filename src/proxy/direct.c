@@ -143,7 +143,8 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
 /* ---- reads ---- */
 
 /* The horizons are read after all sequence locks. A transaction that one shard has executed was
- * published before that, so it is within the horizons of the others (tests/model/snapshot.pml). */
+ * published before that, so it is within the horizons of the others (tests/model/snapshot.pml).
+ * Likewise, a round that one shard has merged was staged on the others (replica/round.h). */
 static bool begin_snapshot(struct read *r)
 {
 	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
@@ -153,7 +154,8 @@ static bool begin_snapshot(struct read *r)
 	}
 	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
 		unsigned s = (unsigned)__builtin_ctzll(left);
-		if (!arena_read_includes(&proxy.shards[s].view, shards_horizon(s)))
+		if (!arena_read_includes(&proxy.shards[s].view, shards_horizon(s)) ||
+		    shardpage_is_in_round(proxy.shards[s].page))
 			return false;
 	}
 	return true;

@@ -214,11 +214,17 @@ static void before_command(struct client *c, const struct command *cmd)
 /* When the last command that was run here ended, so that a row of them costs one look at the clock
  * each; 0 when something else happened since. */
 static uint64_t lap_ns;
+/* Since when the causal gate has been closed; 0: it is open. */
+static uint64_t gated_ms;
 
 void dispatch_begin(void)
 {
 	lap_ns = 0;
 	lookahead_reset();
+	if (!shards_are_gated())
+		gated_ms = 0;
+	else if (gated_ms == 0)
+		gated_ms = proxy.mono_ms;
 	scripts_look();
 }
 
@@ -386,6 +392,16 @@ static enum dispatch_result await_data(struct client *c, const struct command *c
 	return reject(c, cmd);
 }
 
+static enum dispatch_result await_gate(struct client *c, const struct command *cmd)
+{
+	if (proxy.mono_ms - gated_ms < LOADING_PATIENCE_MS) {
+		c->waits_for = 0; /* any shard's list is tried by the cron */
+		return DISPATCH_PARK;
+	}
+	refuse(c, cmd, ERR_CATCHING_UP);
+	return reject(c, cmd);
+}
+
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	bool unknown_sub = false;
@@ -404,6 +420,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	const struct shard_link *loading = shards_loading();
 	if ((loading || loader_excludes(c, cmd)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
+	if (gated_ms != 0 && !(cmd->flags & CMD_LOADING))
+		return await_gate(c, cmd);
 	if (proxy.may_redirect) {
 		if (redirect_must_wait(cmd, argc, argv)) {
 			c->waits_for = WAIT_FOR_REPLIES;

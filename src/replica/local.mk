@@ -6,6 +6,7 @@ src_replica_libreplica_a_SOURCES = \
 	include/bulkhead/replica/delta.h \
 	include/bulkhead/replica/port.h \
 	include/bulkhead/replica/replica.h \
+	include/bulkhead/replica/round.h \
 	include/bulkhead/replica/wire.h \
 	src/replica/backlog.c \
 	src/replica/cell.c \
@@ -38,6 +39,7 @@ src_replica_libreplica_a_SOURCES = \
 	src/replica/refusal.c \
 	src/replica/replica-local.h \
 	src/replica/replica.c \
+	src/replica/round.c \
 	src/replica/serve.c \
 	src/replica/stream-local.h \
 	src/replica/stream.c \

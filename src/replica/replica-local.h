@@ -42,6 +42,7 @@ struct replica {
 	uint64_t wake_after;
 	uint64_t heard_ms, settled_ms;
 	bool has_peers;
+	bool owes_cut; /* the staged round came on this socket */
 	/* background work */
 	struct walk conversion, sweeps[SWEEPS];
 	uint64_t samples;
@@ -64,5 +65,17 @@ bool replica_drop(struct replica *r, unsigned partition, const struct vector *sa
 void replica_set_reclaim(struct replica *r);
 /* Returns true if a TTL has ended so recently that a peer's write to its value may be under way. */
 bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms);
+
+/* ---- serve.c ---- */
+void serve_put_refusal(const struct replica *r, enum port_type request, unsigned partition,
+		       enum refusal refusal, struct buf *out);
+/* Appends the vectors that gossip does not know. */
+void serve_put_vectors(struct replica *r, struct buf *out);
+void serve_publish_message(struct replica *r, struct wire message);
+
+/* ---- round.c ---- */
+/* Takes over the round and the gate of a predecessor. */
+void round_start(struct replica *r, bool is_new_life);
+void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out);
 
 #endif

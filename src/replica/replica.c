@@ -31,7 +31,9 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	r->first = partition_first(sh->index, config->shards);
 	r->end = partition_first(sh->index + 1, config->shards);
 	sh->actor = (uint16_t)config->node_id;
-	if (member->life_ms == 0 || member->node_id != config->node_id)
+	bool is_new_life = member->life_ms == 0 || member->node_id != config->node_id;
+	round_start(r, is_new_life);
+	if (is_new_life)
 		begin_life(r);
 	else if (sh->page->replica.size != config->backlog_bytes ||
 		 sh->page->replica.begin > sh->page->replica.end) /* killed in a reset */

@@ -6,11 +6,11 @@
 void replica_connect(struct replica *r)
 {
 	memset(r->is_reported, 0, sizeof(r->is_reported));
-	r->wants_wake = false;
+	r->wants_wake = r->owes_cut = false;
 }
 
-static void refuse(const struct replica *r, enum port_type request, unsigned partition,
-		   enum refusal refusal, struct buf *out)
+void serve_put_refusal(const struct replica *r, enum port_type request, unsigned partition,
+		       enum refusal refusal, struct buf *out)
 {
 	if (refusal == REFUSAL_NONE)
 		return;
@@ -32,7 +32,18 @@ static void serve_deltas(struct replica *r, struct wire *in, enum refusal pressu
 		enum refusal refusal =
 			pressure != REFUSAL_NONE ? pressure : replica_merge_delta(r, delta);
 		is_refused[delta.ptr[0]] = refusal != REFUSAL_NONE;
-		refuse(r, PORT_DELTAS, delta.ptr[0], refusal, out);
+		serve_put_refusal(r, PORT_DELTAS, delta.ptr[0], refusal, out);
+	}
+}
+
+void serve_put_vectors(struct replica *r, struct buf *out)
+{
+	for (unsigned p = r->first; p < r->end; p++) {
+		if (r->is_reported[p])
+			continue;
+		r->is_reported[p] = true;
+		wire_put_u8(out, p);
+		wire_put_vector(out, replicated_vector(r->sh, p));
 	}
 }
 
@@ -48,13 +59,7 @@ static void serve_poll(struct replica *r, struct buf *out)
 	wire_put_u64(out, sh->page->replica.end);
 	wire_put_u64(out, sh->page->log.end);
 	wire_put_u8(out, (replicated_membership(sh) & MEMBERSHIP_HAD_DATA) != 0);
-	for (unsigned p = r->first; p < r->end; p++) {
-		if (r->is_reported[p])
-			continue;
-		r->is_reported[p] = true;
-		wire_put_u8(out, p);
-		wire_put_vector(out, replicated_vector(sh, p));
-	}
+	serve_put_vectors(r, out);
 	wire_end_section(out, begin);
 }
 
@@ -69,7 +74,7 @@ static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
 	wire_end_section(out, begin);
 	if (refusal != REFUSAL_NONE)
 		out->len = start;
-	refuse(r, PORT_STATE_GET, partition, refusal, out);
+	serve_put_refusal(r, PORT_STATE_GET, partition, refusal, out);
 }
 
 static void serve_state_put(struct replica *r, struct wire *in, enum refusal pressure,
@@ -77,8 +82,10 @@ static void serve_state_put(struct replica *r, struct wire *in, enum refusal pre
 {
 	struct slice state = wire_take(in, in->left);
 	if (wire_require(in, state.len > 0))
-		refuse(r, PORT_STATE_PUT, state.ptr[0],
-		       pressure != REFUSAL_NONE ? pressure : replica_merge_state(r, state), out);
+		serve_put_refusal(r, PORT_STATE_PUT, state.ptr[0],
+				  pressure != REFUSAL_NONE ? pressure
+							   : replica_merge_state(r, state),
+				  out);
 }
 
 static void serve_claim(struct replica *r, struct wire *in)
@@ -116,6 +123,11 @@ static enum refusal publish(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+void serve_publish_message(struct replica *r, struct wire message)
+{
+	(void)replica_transact(r, publish, &message); /* at most once */
+}
+
 bool replica_serve(struct replica *r, struct slice message, enum refusal pressure, struct buf *out)
 {
 	struct wire in = wire_of(message);
@@ -143,7 +155,10 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		replica_set_reclaim(r);
 		break;
 	case PORT_PUBLISH:
-		(void)replica_transact(r, publish, &in); /* at most once */
+		serve_publish_message(r, in);
+		break;
+	case PORT_ROUND:
+		round_stage(r, &in, pressure, out);
 		break;
 	case PORT_CLAIM:
 		serve_claim(r, &in);

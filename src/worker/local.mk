@@ -39,6 +39,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/memory/eviction.h \
 	src/worker/memory/usage.c \
 	src/worker/memory/usage.h \
+	src/worker/causal.c \
+	src/worker/causal.h \
 	src/worker/replication.c \
 	src/worker/replication.h \
 	src/worker/request/ahead.c \

@@ -28,6 +28,7 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "attach.h"
+#include "causal.h"
 #include "checkpoint/saver.h"
 #include "request/links.h"
 #include "request/ownership.h"
@@ -140,7 +141,7 @@ static void rest(struct worker *w)
 	if (log_nap(w))
 		return;
 	sleep_word_begin(&w->page->sleep);
-	if (!links_have_work(w) && !log_has_news(w) && !saver_has_news(w))
+	if (!links_have_work(w) && !log_has_news(w) && !saver_has_news(w) && !causal_has_work(w))
 		ev_run(w->loop, EVRUN_ONCE);
 	sleep_word_end(&w->page->sleep);
 }

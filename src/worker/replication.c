@@ -13,6 +13,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
+#include "causal.h"
 #include "request/serve.h"
 #include "upkeep.h"
 #include "wal/log-local.h"
@@ -72,9 +73,11 @@ void replication_start(struct worker *w)
 		.backlog_bytes =
 			backlog < SHARDPAGE_BACKLOG_BYTES ? backlog : SHARDPAGE_BACKLOG_BYTES,
 		.expire_hold_ms = (uint64_t)s->peer_expire_hold * 1000,
+		.host = causal_host(w),
 	};
 	w->shard.now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
 	w->replication.replica = replica_create(&w->shard, &config);
+	causal_announce(w);
 	if (!(membership & MEMBERSHIP_CONVERTED))
 		convert(w);
 }
@@ -164,6 +167,7 @@ static bool serve_requests(struct worker *w)
 			return false;
 	}
 	drop_front(&r->in, at);
+	causal_announce(w);
 	upkeep_publish_memory(w);
 	return true;
 }
@@ -212,6 +216,11 @@ void replication_connect(struct worker *w, int fd)
 	ev_io_init(&r->port, on_port, fd, EV_READ);
 	r->port.data = w;
 	ev_io_start(w->loop, &r->port);
+}
+
+void replication_send(struct worker *w)
+{
+	send_answers(w);
 }
 
 void replication_flush(struct worker *w)

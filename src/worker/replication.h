@@ -27,6 +27,8 @@ void replication_start(struct worker *w);
 void replication_connect(struct worker *w, int fd);
 /* Between transactions: shows gossip what was committed, and wakes it if it sleeps. */
 void replication_flush(struct worker *w);
+/* Sends what has been appended to `out`. */
+void replication_send(struct worker *w);
 /* One step of background work, once per timer tick or more. Returns true if there is more. */
 bool replication_maintain(struct worker *w);
 

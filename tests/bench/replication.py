@@ -19,13 +19,13 @@ class Bench:
     # ---- servers ----
 
     @contextlib.contextmanager
-    def cluster(self, size, started=None):
+    def cluster(self, size, started=None, consistency="eventual"):
         """Yields the members, and a function that starts one more."""
         ports, nodes = [self.bench.free_port() for _ in range(size)], []
 
         def start():
             settings = {"node-id": len(nodes) + 1, "peer-port": ports[len(nodes)], "cluster-secret": "a secret for benchmarks",
-                        "peers": " ".join(f"127.0.0.1:{port}" for port in ports)}
+                        "peers": " ".join(f"127.0.0.1:{port}" for port in ports), "consistency": consistency}
             nodes.append(self.bench.bulkhead(self.options, "everysec", settings=settings))
             return nodes[-1]
         try:
@@ -120,10 +120,34 @@ class Bench:
                 cells += [alone, shared, [b / a for a, b in zip(alone, shared)]]
             print(f"| {name}, P={depth} | " + " | ".join(f"{statistics.median(cell):.2f}" for cell in cells) + " |")
 
-    def visibility(self):
+    def cluster_cpu_per_write(self, nodes, writers, words, depth):
+        """Of all nodes together, in µs."""
+        requests = (40000 if depth == 1 else 12000) // writers
+        before = sum(map(self.cpu, nodes))
+        clients = [self.bench.start_client(node, 50, [words] * depth, requests, depth) for node in nodes[:writers]]
+        assert all(client.stdout.read().split()[3] == b"0" and client.wait() == 0 for client in clients)
+        for first in range(writers):
+            self.drain(nodes[first:] + nodes[:first])
+        return (sum(map(self.cpu, nodes)) - before) / 1000 / requests / depth / writers
+
+    def causal_cost(self):
+        """The two clusters take turns, so that both see the same machine."""
+        tests = dict(self.bench.TESTS + self.bench.TYPE_TESTS)
+        print("\n| CPU of three nodes per write, µs | eventual | causal | ratio |\n|---|---|---|---|")
+        with self.cluster(3) as (eventual, _), self.cluster(3, consistency="causal") as (causal, _):
+            for nodes in (eventual, causal) * 3:  # touches all pages of the buffers and the backlog
+                self.cluster_cpu_per_write(nodes, 1, tests["SET"], 16)
+            for name, depth, writers in (("SET", 1, 1), ("SET", 16, 1), ("SET", 1, 3), ("INCR", 16, 3)):
+                rows = [[self.cluster_cpu_per_write(nodes, writers, tests[name], depth) for nodes in (eventual, causal)]
+                        for _ in range(self.options.rounds)]
+                cells = [statistics.median(column) for column in zip(*([a, b, b / a] for a, b in rows))]
+                print(f"| {name}, P={depth}, on {'one node' if writers == 1 else 'all nodes'} |", *(f"{cell:.2f} |" for cell in cells),
+                      flush=True)
+
+    def visibility(self, consistency="eventual"):
         """Ten SETs each millisecond; the last of each batch raises a keyspace event on a peer."""
         sent, delays = [], []
-        with self.cluster(3) as (nodes, _), socket.create_connection(("127.0.0.1", nodes[0].port)) as writer, \
+        with self.cluster(3, consistency=consistency) as (nodes, _), socket.create_connection(("127.0.0.1", nodes[0].port)) as writer, \
                 socket.create_connection(("127.0.0.1", nodes[1].port), timeout=60) as listener:
             nodes[1].call("CONFIG", "SET", "notify-keyspace-events", "K$")
             listener.sendall(b"SUBSCRIBE __keyspace@0__:probe\r\n")
@@ -214,6 +238,15 @@ class Bench:
         with self.servers("bulkhead", 0) as alone, self.cluster(1) as (member, _):
             member[0].call("FLUSHALL")  # allocates every partition's vector
             return {f"extra bytes per {name}": growth(member[0], words) - growth(alone[0], words) for name, words in kinds.items()}
+
+
+def run_causal(bench, options) -> None:
+    b = Bench(bench, options)
+    b.causal_cost()
+    eventual, causal = b.visibility(), b.visibility("causal")
+    print("\n| measure | eventual | causal |\n|---|---|---|")
+    for name, value in eventual.items():
+        print(f"| {name} | {value:.1f} | {causal[name]:.1f} |")
 
 
 def run(bench, options):

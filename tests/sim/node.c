@@ -1,6 +1,7 @@
 /* The event loops of a node's gossip process and workers. */
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/upkeep.h"
+#include "causal.h"
 #include "moves.h"
 
 #define WALL_START_MS 1800000000000ull
@@ -73,6 +74,7 @@ static void start_worker(struct worker *w)
 	const struct replica_config config = { .node_id = n->id,
 					       .shards = n->shards,
 					       .backlog_bytes = n->backlog_bytes,
+					       .host = causal_host(w->node),
 					       .expire_hold_ms = EXPIRE_HOLD_MS };
 	w->replica = replica_create(&worker_enter(w)->sh, &config);
 	for (bool has_more = true; has_more;)
@@ -89,6 +91,7 @@ static void serve(struct worker *w)
 	(void)worker_enter(w);
 	for (struct slice message = wire_section(&in); !in.is_bad; message = wire_section(&in)) {
 		check_request(w, message);
+		causal_note_request(w, message);
 		sim.states_merged += message.ptr[0] == PORT_STATE_PUT;
 		sim.refusals += message.ptr[0] == PORT_DELTAS && pressure != REFUSAL_NONE;
 		if (sim.factor != 0)
@@ -109,6 +112,7 @@ static void run_worker(struct worker *w)
 		start_worker(w);
 	if (w->requests.bytes.len > 0 && w->requests.next_us <= sim.now_us)
 		serve(w);
+	causal_turn(w);
 	if (sim.now_us >= w->maintain_us) {
 		struct shard *sh = &worker_enter(w)->sh;
 		w->maintain_us =
@@ -122,6 +126,7 @@ static void run_worker(struct worker *w)
 static struct mesh_options options_of(const struct node *n)
 {
 	struct mesh_options options = { .sends_only_durable = n->fsyncs_always,
+					.consistency_wait_ms = sim.consistency_wait_ms,
 					.merge_data = n->merge_data,
 					.factor_max = moves.factor_max,
 					.hot_rate = HOT_RATE };
@@ -146,6 +151,7 @@ static void log_line(void *context, bool is_warning, const char *line)
 	sim_trace("node %u: %s", n->id, line);
 	if (is_warning)
 		buf_printf(&n->log, "%s\n", line);
+	causal_note_warning(line);
 	sim_require(strstr(line, refusal_text(REFUSAL_MALFORMED)) == NULL, "%s", line);
 }
 
@@ -157,6 +163,8 @@ static void start_gossip(struct node *n)
 				      .shards = n->shards,
 				      .factor = sim.factor,
 				      .escrow_key_bound = &n->escrow_key_bound,
+				      .is_causal = sim.is_causal,
+				      .pending_bytes = sim.pending_bytes,
 				      .log = log_line,
 				      .log_context = n };
 	struct mesh_options options = options_of(n);

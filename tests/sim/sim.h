@@ -129,6 +129,8 @@ struct sim {
 	bool is_verbose;
 	uint64_t latency_us, pipe_bytes;
 	bool fragments, flushes;
+	bool is_causal, checks_causality; /* see causal.h */
+	uint64_t pending_bytes, consistency_wait_ms;
 	enum effect_kind favorite; /* most random commands are of its type */
 	unsigned nodes, tags;
 	unsigned factor; /* see moves.h */

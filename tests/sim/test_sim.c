@@ -2,6 +2,7 @@
  *
  *   SEED=n          run only that seed; with ROUNDS, start there
  *   ROUNDS=n        how many seeds
+ *   CAUSAL_SIM=1    run every seed in causal mode, not only every fifth
  *   VERBOSE_SIM=1   print the configuration, and every command, fault and log line
  */
 #include <inttypes.h>
@@ -9,6 +10,7 @@
 
 #include "../unit/test_base.h"
 #include "bulkhead/base/mem.h"
+#include "causal.h"
 #include "sim.h"
 
 enum { SEEDS = 200, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
@@ -18,11 +20,18 @@ enum { SLOWDOWN = 10 };
 enum { SLOWDOWN = 1 };
 #endif
 
+enum { CAUSAL_EVERY = 5 }; /* seeds */
+static bool checks_eventual_mode;
+
 static uint64_t run_seed(uint64_t seed)
 {
 	static const unsigned sizes[] = { 3, 3, 4, 3, 5, 3, 4, 3, 6, 3, 4, 3, 5, 3, 3, 7 };
 	sim_init(seed, sizes[seed % COUNT_OF(sizes)]);
 	faults_configure();
+	if (checks_eventual_mode)
+		causal_enable(false);
+	else if (seed % CAUSAL_EVERY == 0 || getenv("CAUSAL_SIM") != NULL)
+		causal_enable_randomly();
 	sim_start();
 	unsigned calm = 2 + below(4), pace_ms = one_in(8) ? 600 : 120;
 	for (unsigned burst = 0; burst < BURSTS; burst++) {
@@ -40,6 +49,7 @@ static uint64_t run_seed(uint64_t seed)
 	}
 	faults_heal();
 	check_convergence();
+	causal_check_open();
 	check_reclamation();
 	sim_finish();
 	return sim.trace;
@@ -80,6 +90,7 @@ START_TEST(test_sim_converges_under_faults)
 		leaves += sim.leaves;
 	}
 	uint64_t rarest = faults_report();
+	lower(&rarest, causal_report());
 	lower(&rarest, membership_report());
 	printf("%10" PRIu64 " state syncs\n%10" PRIu64 " refused batches\n%10" PRIu64
 	       " writes that only peers kept\n",
@@ -99,6 +110,20 @@ START_TEST(test_sim_replays_exactly)
 	ck_assert_uint_ne(first, second);
 	ck_assert_uint_eq(run_seed(2), second);
 	ck_assert_uint_eq(run_seed(1), first);
+}
+END_TEST
+
+static void run_eventual_mode(void)
+{
+	checks_eventual_mode = true;
+	(void)run_seed(1);
+}
+
+START_TEST(test_sim_eventual_mode_is_not_causal)
+{
+	struct child c = { 0 };
+	child_run(&c, run_eventual_mode);
+	ck_assert_msg(strstr(c.text, "without its cause") != NULL, "%s", c.text);
 }
 END_TEST
 
@@ -122,6 +147,14 @@ static const struct planted {
 { "replica.siblings", "differ in", 6 },
 { "replica.union", "deleted key", 4 },
 { "replica.lives", "wrong sum", 21 },
+{ "causal.bound", "without its cause", 5 },
+{ "causal.cut", "without its cause", 5 },
+{ "causal.debt", "without its cause", 5 },
+{ "causal.gate", "without its cause", 5 },
+{ "causal.recovery", "without its cause", 5 },
+{ "causal.state", "without its cause", 5 },
+{ "causal.survey", "without its cause", 5 },
+{ "causal.vote", "without its cause", 5 },
 }, *bug;
 static uint64_t bug_seed;
 
@@ -153,6 +186,7 @@ int main(void)
 		{ "test_sim_converges_under_faults", test_sim_converges_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_sim_replays_exactly),
+		TEST_SLOW(test_sim_eventual_mode_is_not_causal),
 #ifdef BH_FAULT
 		TEST_SLOW(test_sim_catches_planted_bugs),
 #endif

@@ -5,6 +5,7 @@
 #include "../model/commands.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
+#include "causal.h"
 #include "moves.h"
 
 enum { LINE_BYTES = 128, RANDOM_TAGS = 2 };
@@ -64,6 +65,7 @@ static struct write *begin_write(struct node *n, unsigned tag, enum write_kind k
 	run_in_tx(n, tag, "SADD @writes #", sim.writes);
 	sim.write[sim.writes] =
 		(struct write){ .kind = kind, .origin = n->index, .tag = tag, .at_us = sim.now_us };
+	causal_note_write(n, sim.writes);
 	return &sim.write[sim.writes];
 }
 
@@ -110,7 +112,9 @@ unsigned workload_publish(struct node *n, unsigned tag)
 static unsigned commit_part(struct node *n, unsigned tag)
 {
 	struct shard *sh = &worker_of(n, tag)->h.sh;
+	causal_admit_part(worker_of(n, tag));
 	struct write *write = begin_increment(n, tag);
+	causal_note_part(n, sim.writes);
 	sh->journal.key = n->cross.key;
 	sh->journal.shards = n->cross.shards;
 	tx_touch(sh, &sh->page->done, sizeof(sh->page->done));
@@ -209,8 +213,9 @@ void workload_random(struct node *n)
 	unsigned choice = below(20);
 	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
 	if (!node_takes_writes(n) || !worker_is_running(worker_of(n, tag)) ||
-	    !moves_accepts(n, tag))
+	    !moves_accepts(n, tag) || causal_is_gated(n))
 		return;
+	causal_admit(worker_of(n, tag));
 	if (choice >= 9)
 		random_command(n, tag);
 	else if (choice >= 7)

@@ -42,7 +42,7 @@ static void replay(struct shard *sh, const struct buf *wal)
 
 static void start(struct net *n, unsigned i)
 {
-	const struct replica_config config = { i + 1, 1, 256 << 20, 600000 };
+	const struct replica_config config = { i + 1, 1, 256 << 20, 600000, NULL };
 	struct net_node *node = &n->node[i];
 	struct shard *sh = &node->h.sh;
 	harness_open_bytes(&node->h, i, NET_NODES_MAX, 1ull << 30);

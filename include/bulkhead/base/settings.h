@@ -58,6 +58,7 @@ enum settings_acl_pubsub { ACL_PUBSUB_RESETCHANNELS, ACL_PUBSUB_ALLCHANNELS };
 enum settings_tls_auth { TLS_AUTH_CLIENTS_YES, TLS_AUTH_CLIENTS_OPTIONAL, TLS_AUTH_CLIENTS_NO };
 enum settings_tls_user { TLS_USER_OFF, TLS_USER_CN };
 enum settings_appendfsync { FSYNC_ALWAYS, FSYNC_EVERYSEC, FSYNC_NO };
+enum settings_consistency { CONSISTENCY_EVENTUAL, CONSISTENCY_CAUSAL };
 enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
 enum settings_statsd_format { STATSD_FORMAT_DOGSTATSD, STATSD_FORMAT_PLAIN };
 enum settings_maxmemory_policy {

@@ -10,6 +10,7 @@
  *   …        outbox (SHARDPAGE_OUTBOX_BYTES, sparse): what other workers are to read; ipc/fence.h
  *   …        log buffer: frames on their way to the log's files; log/wal.h
  *   …        replication backlog (sparse); replica/backlog.h
+ *   …        staging area (sparse); replica/round.h
  *
  * Words marked [tx] change only inside a transaction, through tx_touch(), so a rollback restores
  * them together with the arena. All others are plain counters or publication words.
@@ -18,6 +19,7 @@
 #define BULKHEAD_IPC_SHARDPAGE_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -38,7 +40,9 @@
 #define SHARDPAGE_LONG_FRAME_BYTES 0x3e000000ull /* 992 MiB, sparse */
 #define SHARDPAGE_BACKLOG_OFFSET (SHARDPAGE_LONG_FRAME_OFFSET + SHARDPAGE_LONG_FRAME_BYTES)
 #define SHARDPAGE_BACKLOG_BYTES 0x40000000ull /* 1 GiB */
-#define SHARDPAGE_BYTES (SHARDPAGE_BACKLOG_OFFSET + SHARDPAGE_BACKLOG_BYTES)
+#define SHARDPAGE_STAGING_OFFSET (SHARDPAGE_BACKLOG_OFFSET + SHARDPAGE_BACKLOG_BYTES)
+#define SHARDPAGE_STAGING_BYTES 0x4000000ull /* 64 MiB */
+#define SHARDPAGE_BYTES (SHARDPAGE_STAGING_OFFSET + SHARDPAGE_STAGING_BYTES)
 #ifdef BH_TINY_SLABS
 #define SHARDPAGE_LOG_BYTES 0x10000ull
 #else
@@ -246,6 +250,27 @@ struct replica_words {
 	_Atomic uint64_t undeclared_writes;
 };
 
+/* Causal mode: the shard's part in the latest round (replica/round.h). */
+struct round_words {
+	_Atomic uint64_t staged, bounded, applied; /* round numbers, stored in this order */
+	_Atomic uint64_t bound;
+	uint64_t bytes;         /* in the staging area */
+	uint64_t published;     /* the messages within so many of them are never published again */
+	uint64_t closes, mends; /* the round's values for gate_words.is_closed and mended */
+	uint64_t is_in_use;     /* the last worker ran in causal mode */
+};
+
+/* Causal mode: clients are kept out while any shard may lack writes that others depend on. */
+struct gate_words {
+	_Atomic uint64_t is_closed; /* changes at a round's point, so on all shards together */
+	/* How often this shard was loaded from files or failed to merge a round, and how many
+	 * of those times gossip has dealt with. */
+	_Atomic uint64_t tears, mended;
+};
+
+/* Clients retry after LOADING. */
+#define ERR_CATCHING_UP "LOADING catching up with peers until the data is causally consistent"
+
 /* What a shard uses of the limits that all shards share (worker/memory/usage.c,
  * worker/memory/eviction.c). */
 struct shard_usage {
@@ -315,7 +340,24 @@ struct shardpage {
 	_Alignas(64) struct shard_usage usage;
 	/* [tx] stamp of the last message written or queued for each link; index as for `link` */
 	_Alignas(64) _Atomic uint64_t message_stamp[BH_PROXIES_MAX][BH_RING_GENERATIONS];
+	_Alignas(64) struct round_words round;
+	_Alignas(64) struct gate_words gate;
 };
+
+/* Returns true if a round is staged. It may be visible on other shards already. */
+static inline bool shardpage_is_in_round(const struct shardpage *page)
+{
+	uint64_t staged = atomic_load_explicit(&page->round.staged, memory_order_acquire);
+	return staged > atomic_load_explicit(&page->round.applied, memory_order_acquire);
+}
+
+static inline bool shardpage_is_gated(const struct shardpage *page)
+{
+	uint64_t mended = atomic_load_explicit(&page->gate.mended, memory_order_acquire);
+	return mended != atomic_load_explicit(&page->gate.tears, memory_order_acquire) ||
+	       atomic_load_explicit(&page->gate.is_closed, memory_order_acquire);
+}
+
 /* Time for telling whether a request has been running for long: a bit more than a millisecond. */
 static inline uint32_t shardpage_tick(uint64_t mono_ns)
 {

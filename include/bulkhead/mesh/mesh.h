@@ -55,6 +55,8 @@ struct mesh_config {
 	unsigned shards;
 	unsigned factor; /* replication-factor; 0: every node holds every partition */
 	bool has_routes; /* cluster-enabled, or a factor */
+	bool is_causal;
+	uint64_t pending_bytes; /* that may wait for a cut in causal mode; 0: the default */
 	const struct shardpage *pages[BH_SHARDS_MAX]; /* only read, including the backlog */
 	const _Atomic uint64_t *escrow_key_bound; /* ipc/clockpage.h; NULL: there are no escrows */
 	/* Gets one printable line per event; an error that repeats is logged once. May be NULL. */
@@ -70,8 +72,9 @@ struct mesh_options {
 	const char *address;     /* where peers dial this node; "": nowhere; NULL: as before */
 	bool sends_only_durable; /* the WAL is on, with appendfsync always */
 	bool merge_data;         /* cluster-merge-data */
-	unsigned factor_max;     /* replication-factor-max */
-	uint64_t hot_rate;       /* hot-partition-rate */
+	uint64_t consistency_wait_ms;
+	unsigned factor_max; /* replication-factor-max */
+	uint64_t hot_rate;   /* hot-partition-rate */
 	struct mesh_endpoint endpoint;
 };
 
@@ -179,7 +182,22 @@ struct mesh_placement_status {
 	uint32_t hot, under_replicated, unavailable; /* in the cluster, as this node sees it */
 };
 
+/* In causal mode, whether the node serves clients. */
+enum mesh_gate {
+	MESH_GATE_OPEN,
+	MESH_GATE_CLOSED, /* until it has caught up */
+	MESH_GATE_FORCED, /* open, because consistency-wait has passed */
+};
+
+static inline const char *mesh_gate_name(enum mesh_gate gate)
+{
+	static const char *const names[] = { "consistent", "catching_up", "degraded" };
+	return gate <= MESH_GATE_FORCED ? names[gate] : "unknown";
+}
+
 struct mesh_status {
+	uint32_t gate; /* enum mesh_gate */
+	uint64_t gate_timeouts, pending_bytes;
 	struct mesh_placement_status placement;
 	uint64_t heard_ms, settled_ms; /* the lowest of all shards; see PORT_HORIZON */
 	uint64_t rejected;             /* inbound connections that never became a peer's */

@@ -45,6 +45,11 @@ enum peer_type {
 	PEER_STATE_CHUNK,
 	/* Partition u8, enum refusal u8. */
 	PEER_STATE_REFUSED,
+	/* Causal mode. is_torn u8, the ask that it answers as a varint, then partition u8 and
+	 * vector for each partition that changed; for all after a new ask or a torn cut. */
+	PEER_CUT,
+	/* A varint that grows with each ask. */
+	PEER_CUT_ASK,
 	/* The partitions that the sender wants and those that it serves, as 4 u64 each; its host
 	 * for clients; port, TLS port and peer port as varints. Then partition u8 and extra
 	 * replicas u8 for each hot partition. */
@@ -65,6 +70,9 @@ enum peer_type {
 	/* Round varint. The sender is active, and what it had reported by then is durable. */
 	PEER_HANDOVER_DURABLE,
 };
+
+/* Added to the replication factor in PEER_HELLO by a node in causal mode. */
+enum { PEER_HELLO_CAUSAL = 128 };
 
 enum peer_item { PEER_ITEM_DELTA, PEER_ITEM_PUBLISH };
 

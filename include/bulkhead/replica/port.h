@@ -48,6 +48,16 @@ enum port_type {
 	 * delta or state was merged. Sent at most once per partition and request. */
 	PORT_REFUSED,
 
+	/* ---- causal mode (replica/round.h) ---- */
+	/* To the worker: round u64, gate_words.mended u64, is_closed u8; then items, each the type
+	 * PORT_DELTAS, PORT_STATE_PUT or PORT_PUBLISH and a byte string. Answered by one of the
+	 * next two, unless another worker declines the round. */
+	PORT_ROUND,
+	/* Round u64, backlog position u64, then vectors as in PORT_VECTORS. */
+	PORT_CUT,
+	/* Round u64. Follows the PORT_REFUSED that says why. */
+	PORT_ROUND_DECLINED,
+
 	/* ---- placement ---- */
 	/* To the worker: partition u8. Adds a span of this node to the vector if it has none. */
 	PORT_CLAIM,

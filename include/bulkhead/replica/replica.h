@@ -12,6 +12,7 @@
 #include "bulkhead/replica/port.h"
 
 struct replica;
+struct round_host;
 struct shard;
 
 struct replica_config {
@@ -20,6 +21,7 @@ struct replica_config {
 	uint64_t backlog_bytes;
 	/* How long an expired key is kept, unseen, while a peer is not heard. */
 	uint64_t expire_hold_ms;
+	const struct round_host *host; /* in causal mode; else NULL */
 };
 
 /* Starts recording, after recovery and after the WAL's sink is attached. Continues the life and the

@@ -105,6 +105,7 @@ static const struct check {
 	{ SETTING_ID_peer_announce_address, -1, settings_check_peer_announce_address },
 	{ SETTING_ID_peer_port, -1, settings_check_peer_port },
 	{ SETTING_ID_cluster_name, -1, settings_check_cluster_name },
+	{ SETTING_ID_consistency, -1, settings_check_consistency },
 	{ SETTING_ID_replication_factor, -1, settings_check_factor },
 	{ SETTING_ID_replication_factor_max, -1, settings_check_factor_max },
 	{ SETTING_ID_cluster_announce_ip, -1, settings_check_announce_ip },

@@ -90,6 +90,17 @@ bool settings_check_cluster_name(const struct settings *s, char *reason)
 	       settings_refuse(reason, "only letters, digits, '.', '-' and '_' are allowed");
 }
 
+bool settings_check_consistency(const struct settings *s, char *reason)
+{
+	if (s->consistency == CONSISTENCY_EVENTUAL)
+		return true;
+	if (s->node_id == 0)
+		return settings_refuse(reason, "causal mode requires a node-id");
+	return s->replication_factor == 0 ||
+	       settings_refuse(reason, "causal mode requires replication-factor 0, so that every "
+				       "node holds every key");
+}
+
 bool settings_check_factor(const struct settings *s, char *reason)
 {
 	return s->replication_factor == 0 || s->node_id != 0 ||

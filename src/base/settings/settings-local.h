@@ -202,6 +202,7 @@ bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_announce_address(const struct settings *s, char *reason);
 bool settings_check_peer_port(const struct settings *s, char *reason);
 bool settings_check_cluster_name(const struct settings *s, char *reason);
+bool settings_check_consistency(const struct settings *s, char *reason);
 bool settings_check_factor(const struct settings *s, char *reason);
 bool settings_check_factor_max(const struct settings *s, char *reason);
 bool settings_check_announce_ip(const struct settings *s, char *reason);

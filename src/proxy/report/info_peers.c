@@ -5,6 +5,7 @@
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
 #include "report/info.h"
+#include "routing/shards.h"
 
 /* Clients split a value at these characters. */
 static const char *without_separators(char *text)
@@ -56,6 +57,18 @@ static void write_placement(const struct info *i, const struct mesh_placement_st
 	info_number(i, "unavailable_partitions", p->unavailable);
 }
 
+static void write_consistency(const struct info *i, const struct mesh_status *mesh)
+{
+	bool is_causal = proxy.settings.consistency == CONSISTENCY_CAUSAL;
+	info_line(i, "consistency", "%s", is_causal ? "causal" : "eventual");
+	if (!is_causal)
+		return;
+	info_line(i, "causal_state", "%s",
+		  mesh_gate_name(shards_are_gated() ? MESH_GATE_CLOSED : mesh->gate));
+	info_number(i, "causal_pending_bytes", mesh->pending_bytes);
+	info_number(i, "causal_timeouts", mesh->gate_timeouts);
+}
+
 void info_peers(const struct info *i)
 {
 	struct gossip_status status;
@@ -65,6 +78,7 @@ void info_peers(const struct info *i)
 	bool is_current = gossippage_status(proxy.gossip, proxy.mono_ms, &status);
 	info_line(i, "node_id", "%d", proxy.settings.node_id);
 	info_line(i, "cluster_name", "%s", proxy.settings.cluster_name);
+	write_consistency(i, mesh);
 	info_line(i, "gossip_status", "%s", is_current ? "up" : "down");
 	info_line(i, "membership", "%s", member_state_name(mesh->member_state));
 	info_number(i, "members", mesh->members);

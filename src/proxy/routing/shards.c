@@ -53,7 +53,8 @@ uint64_t shards_horizon(unsigned shard)
 bool shards_is_behind(unsigned shard)
 {
 	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);
-	return done < shards_horizon(shard) && !shards_refusal(shard);
+	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page)) &&
+	       !shards_refusal(shard);
 }
 
 /* The reply segment's header is written by the shard's first worker, maybe after we started. */
@@ -175,6 +176,17 @@ const struct shard_link *shards_loading(void)
 			return l;
 	}
 	return NULL;
+}
+
+bool shards_are_gated(void)
+{
+	if (proxy.settings.consistency != CONSISTENCY_CAUSAL)
+		return false;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (shardpage_is_gated(proxy.shards[s].page))
+			return true;
+	}
+	return false;
 }
 
 const char *shards_refusal(unsigned shard)

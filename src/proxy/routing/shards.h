@@ -25,7 +25,7 @@ void shards_cron(void);
 uint64_t shards_absent(void);
 uint64_t shards_in_flight(void);
 uint64_t shards_horizon(unsigned shard);
-/* Is the shard available, and yet to finish a cross-shard request or batch that has been published?
+/* Is the shard available, and yet to finish a cross-shard request, batch or round that has begun?
  * Its key counters may then lag behind what a client has seen on another shard. */
 bool shards_is_behind(unsigned shard);
 /* NULL if new requests may be sent to the shard, else the error to answer. */
@@ -34,6 +34,8 @@ const char *shards_refusal(unsigned shard);
 const char *shards_absence(unsigned shard);
 /* A shard that has not got its data yet, while the node starts from files; else NULL. */
 const struct shard_link *shards_loading(void);
+/* In causal mode: is the node catching up, so that clients must not use its data? */
+bool shards_are_gated(void);
 /* Where to run what any shard can: the first one, unless something long occupies it. */
 unsigned shards_any(void);
 

@@ -92,6 +92,10 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	for (unsigned kind = 0; kind < CONFLICT_KINDS; kind++)
 		buf_printf(out, " %s %" PRIu64 "%c", conflict_kind_name(kind),
 			   v.status.totals.conflicts[kind], kind + 1 < CONFLICT_KINDS ? ',' : '\n');
+	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
+		buf_printf(out, "consistency: causal (%s)\n", mesh_gate_name(mesh->gate));
+	else
+		buf_append_str(out, "consistency: eventual\n");
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
 	text_placement(&mesh->placement, out);
@@ -149,6 +153,19 @@ static void json_placement(const struct mesh_placement_status *p, struct buf *ou
 	json_number(out, "unavailable_partitions", p->unavailable);
 }
 
+static void json_consistency(const struct supervisor *sup, const struct mesh_status *mesh,
+			     struct buf *out)
+{
+	if (sup->settings.consistency != CONSISTENCY_CAUSAL) {
+		buf_append_str(out, "\"consistency\":\"eventual\",");
+		return;
+	}
+	buf_printf(out, "\"consistency\":\"causal\",\"causal_state\":\"%s\",",
+		   mesh_gate_name(mesh->gate));
+	json_number(out, "causal_pending_bytes", mesh->pending_bytes);
+	json_number(out, "causal_timeouts", mesh->gate_timeouts);
+}
+
 void cluster_status_json(const struct supervisor *sup, struct buf *out)
 {
 	struct view v;
@@ -160,6 +177,7 @@ void cluster_status_json(const struct supervisor *sup, struct buf *out)
 	json_string(out, "cluster_name", sup->settings.cluster_name);
 	buf_printf(out, ",\"gossip\":\"%s\",\"settled_ms_ago\":%" PRId64 ",", v.gossip_state,
 		   gossip_age_ms(mesh->settled_ms, v.now_ms));
+	json_consistency(sup, mesh, out);
 	buf_printf(out, "\"membership\":\"%s\",", member_state_name(mesh->member_state));
 	json_number(out, "members", mesh->members);
 	json_number(out, "connected_peers", gossip_status_connected(&v.status));

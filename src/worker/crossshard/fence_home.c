@@ -16,6 +16,7 @@
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
+#include "causal.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "request/blob.h"
@@ -441,7 +442,10 @@ static void attempt(void *arg)
 	struct attempt *a = arg;
 	struct exec *x = a->x;
 	struct worker *w = a->ld->op.w;
-	if (!w->checks_ownership || !ownership_refuses(x))
+	const char *refusal = causal_refusal(w, x);
+	if (refusal)
+		exec_refuse(x, refusal);
+	else if (!w->checks_ownership || !ownership_refuses(x))
 		command_handler(x->cmd->id)(x);
 	exec_track(x);
 	if (!x->is_aborted)

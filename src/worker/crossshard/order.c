@@ -96,6 +96,11 @@ static struct link *smallest(struct worker *w)
 	return best;
 }
 
+const struct link *order_next_link(struct worker *w)
+{
+	return smallest(w);
+}
+
 /* Processes a marker of the link's first batch. A void batch is skipped up to its end marker. */
 static void run_marker(struct worker *w, struct link *l, struct request_head head,
 		       uint64_t position)

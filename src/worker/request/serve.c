@@ -30,6 +30,7 @@
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 #include "blocking/waiters.h"
+#include "causal.h"
 #include "crossshard/fence.h"
 #include "crossshard/order.h"
 #include "memory/budget.h"
@@ -177,13 +178,13 @@ const char *serve_memory_refusal(const struct worker *w, const struct exec *x,
  * proxy looked at the pressure word before it published. */
 static bool admitted(struct worker *w, struct exec *x, const struct request_head *head)
 {
-	const char *refusal = NULL;
+	const char *refusal = causal_refusal(w, x);
 	w->room = upkeep_make_room(w);
 	if (w->checks_ownership &&
 	    (head->kind == REQUEST_SINGLE || (x->cmd->flags & CMD_READONLY)) &&
 	    ownership_refuses(x))
 		return false;
-	if (head->kind == REQUEST_SINGLE)
+	if (!refusal && head->kind == REQUEST_SINGLE)
 		refusal = serve_memory_refusal(w, x, w->room, false);
 	if (refusal)
 		exec_refuse(x, refusal);
@@ -647,6 +648,14 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 			if (tail != position)
 				serve_look_around(w);
 		}
+		if (shardpage_is_in_round(w->page) && tail != position) {
+			if (!causal_advance(w, l)) {
+				*blocked = true;
+				break;
+			}
+			if (pos->applied != position || l->is_broken)
+				continue;
+		}
 		const struct request_head *head;
 		enum ring_result r =
 			ahead_next(&w->ahead, &w->shard, &l->reader, tail, &position, &head);
@@ -715,6 +724,8 @@ bool serve_turn(struct worker *w)
 		done += serve_link(w, l, &blocked);
 		blob_collect(w, l, false);
 	}
+	if (shardpage_is_in_round(w->page))
+		blocked |= !causal_advance(w, NULL);
 	if (w->has_broken_links)
 		drop_waiters_of_broken(w);
 	if (waiters_are_ready(w)) {
