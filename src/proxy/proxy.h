@@ -95,7 +95,6 @@ struct shard_link {
 	struct reply_reader reader;
 	uint64_t reply_position;
 	struct doorbell bell;
-	bool needs_bell;       /* published since the last ring */
 	struct ring_rest rest; /* of the requests */
 	uint64_t in_flight;
 	struct list loans; /* its blobs that clients are being sent, oldest first: loan.c */
@@ -346,10 +345,12 @@ struct proxy {
 	struct list clients, dirty, held, closing, readable, woken, parked[WAITS];
 	unsigned writers; /* clients that are owed more than the last write took */
 	uint64_t client_count, next_client_id;
-	unsigned monitors; /* MONITOR clients of this proxy */
-	bool is_monitored; /* some proxy has one */
-	uint64_t now_ms;   /* wall clock, which may step: for expiry and what users see as times */
-	uint64_t mono_ms;  /* for intervals */
+	uint64_t bells_due; /* shards that were sent something since their doorbell rang */
+	uint64_t in_flight; /* the sum over all shards */
+	unsigned monitors;  /* MONITOR clients of this proxy */
+	bool is_monitored;  /* some proxy has one */
+	uint64_t now_ms;    /* wall clock, which may step: for expiry and what users see as times */
+	uint64_t mono_ms;   /* for intervals */
 	struct control_quarantine quarantine[QUARANTINE_MAX];
 	unsigned quarantine_count;
 	bool may_redirect; /* a member of a cluster, in cluster mode */

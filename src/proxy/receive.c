@@ -185,7 +185,7 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	bool was_owed = !p->is_waiting;
 	if (head->flags & REPLY_IS_WAITING) {
 		deliver_waiting(l, p, head, payload);
-		l->in_flight -= l->in_flight > 0;
+		shards_note_reply(l);
 		return true;
 	}
 	if (head->kind == REPLY_BLOB)
@@ -195,7 +195,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	note_size(p, head->kind == REPLY_BLOB ? blob.len : head->len);
 	if (is_unsaved(p, head)) {
 		take_part(p, l->index, UNSAVED, sizeof(UNSAVED) - 1, true);
-		l->in_flight -= was_owed && l->in_flight > 0;
+		if (was_owed)
+			shards_note_reply(l);
 		return true;
 	}
 	note_answer(p, head, payload);
@@ -203,8 +204,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 		deliver_blob(l, p, head, &blob);
 	else
 		take_part(p, l->index, payload, head->len, (head->flags & REPLY_IS_ERROR) != 0);
-	if (was_owed && l->in_flight > 0)
-		l->in_flight--;
+	if (was_owed)
+		shards_note_reply(l);
 	return true;
 }
 
@@ -242,35 +243,32 @@ static bool drain(struct shard_link *l, uint64_t worked)
 	if (l->is_emptied)
 		messages_drained(l);
 	if (n > 0 && atomic_load_explicit(&l->reader.ring->backlog, memory_order_acquire) != 0)
-		l->needs_bell = true;
+		proxy.bells_due |= 1ull << l->index;
 	return n > 0 || l->held_stamp != held_before; /* which may release another ring */
 }
 
-static bool drain_each(uint64_t worked)
+static bool drain_set(uint64_t shards, uint64_t worked)
 {
-	static unsigned first; /* in turn, because long replies may leave nothing for the last */
 	bool any = false;
-	first = (first + 1) % proxy.shard_count;
-	for (unsigned i = 0; i < proxy.shard_count; i++) {
-		unsigned s = (first + i) % proxy.shard_count;
-		struct shard_link *l = &proxy.shards[s];
+	for (; shards != 0; shards &= shards - 1) {
+		struct shard_link *l = &proxy.shards[__builtin_ctzll(shards)];
 		bool was_attached = l->writer.attached;
 		if (shards_has_reader(l) && drain(l, worked))
 			any = true;
 		else if (was_attached || !shards_is_attached(l))
 			continue;
-		client_resume_parked(s);
+		client_resume_parked(l->index);
 	}
 	return any;
 }
 
-static bool holds_messages(void)
+static bool drain_each(uint64_t worked)
 {
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (proxy.shards[s].held_stamp != 0)
-			return true;
-	}
-	return false;
+	static unsigned first; /* in turn, because long replies may leave nothing for the last */
+	first = (first + 1) % proxy.shard_count;
+	uint64_t shards = shards_to_read(), before = shards & ((1ull << first) - 1);
+	bool any = drain_set(shards & ~before, worked);
+	return drain_set(before, worked) || any;
 }
 
 bool receive_replies(void)
@@ -279,7 +277,7 @@ bool receive_replies(void)
 	uint64_t worked = proxy.turn_bytes;
 	if (!drain_each(worked))
 		return false;
-	for (unsigned pass = 1; pass < MERGE_PASSES_MAX && holds_messages(); pass++) {
+	for (unsigned pass = 1; pass < MERGE_PASSES_MAX && message_order_is_holding(); pass++) {
 		if (!drain_each(worked))
 			break;
 	}

@@ -12,6 +12,8 @@
 /* Replies queue behind a held message, so the wait for a stalled shard is limited. */
 enum { MESSAGE_WAIT_MS = 1000 };
 
+static uint64_t holding; /* shards with a held_stamp */
+
 bool message_order_has_events(uint32_t flags)
 {
 	const unsigned spaces = NOTIFY_KEYSPACE | NOTIFY_KEYEVENT;
@@ -105,14 +107,21 @@ static bool may_have_earlier(struct shard_link *l, uint64_t stamp)
 bool message_order_admit(struct shard_link *l, uint64_t stamp)
 {
 	l->held_stamp = stamp;
+	holding |= 1ull << l->index;
 	l->awaited_since_ms = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (may_have_earlier(&proxy.shards[s], stamp))
 			return false;
 	}
 	l->held_stamp = 0;
+	holding &= ~(1ull << l->index);
 	l->delivered_stamp = stamp;
 	return true;
+}
+
+bool message_order_is_holding(void)
+{
+	return holding != 0;
 }
 
 bool message_order_is_idle(void)

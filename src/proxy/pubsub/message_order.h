@@ -21,6 +21,9 @@ static inline bool message_order_must_wait(const struct client *c, uint64_t shar
  * deliver it. Otherwise sets l->held_stamp, and the ring must not be read further. */
 bool message_order_admit(struct shard_link *l, uint64_t stamp);
 
+/* Returns true if a ring waits behind a message that was not admitted. */
+bool message_order_is_holding(void);
+
 /* Returns true if no shard has an undelivered message for this proxy. */
 bool message_order_is_idle(void);
 

@@ -28,6 +28,8 @@ struct loan {
 	size_t copy_at;
 };
 
+static unsigned open_loans; /* of all shards */
+
 /* Pairs with the fence of the worker's format(): whatever was copied before is the blob's only if
  * the epoch is still its own. */
 static bool is_epoch(const struct shard_link *l, uint64_t epoch)
@@ -66,6 +68,7 @@ struct loan *loan_create(struct shard_link *l, const struct reply_blob *blob, ui
 	loan->epoch = blob->arena_epoch;
 	list_append(&l->loans, &loan->link);
 	l->loan_count++;
+	open_loans++;
 	l->lent_bytes += loan->len;
 	proxy_stats()->replies_lent++;
 	proxy_stats()->lent_bytes += loan->len;
@@ -81,6 +84,7 @@ static void give_back(struct loan *loan)
 	loan->number = -1;
 	list_remove(&loan->link);
 	l->loan_count--;
+	open_loans--;
 	l->lent_bytes -= loan->len;
 	proxy_stats()->lent_bytes -= loan->len;
 }
@@ -160,6 +164,8 @@ bool loans_step(void)
 {
 	static unsigned first;
 	bool is_done = false;
+	if (open_loans == 0)
+		return false;
 	first = (first + 1) % proxy.shard_count;
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		struct shard_link *l = &proxy.shards[(first + i) % proxy.shard_count];

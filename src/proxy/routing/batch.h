@@ -32,7 +32,7 @@ static inline void batch_submit(struct shard_link *l)
 		request_writer_stage(&l->writer);
 	else
 		request_writer_publish(&l->writer);
-	l->needs_bell = true;
+	proxy.bells_due |= 1ull << l->index;
 }
 
 /* Publishes the open batch, if any. Call before ringing doorbells, and before reserving ring space

@@ -91,6 +91,7 @@ static struct {
 	unsigned unsent;
 	uint64_t up_tail; /* of its reply ring when the worker came up */
 } shards[BH_SHARDS_MAX];
+static uint64_t due; /* shards for which blocked_step() may have work */
 static struct list all = { &all, &all };
 static struct list peer_waits = { &peer_waits, &peer_waits };
 static struct ev_timer disk_timer; /* runs while somebody waits for the disk */
@@ -106,6 +107,7 @@ void blocked_start(void)
 		list_init(&shards[s].errands);
 		list_init(&shards[s].cancels);
 	}
+	due = route_all_shards();
 }
 
 /* ---- which commands ---- */
@@ -147,6 +149,7 @@ static void set_state(struct errand *e, enum errand_state state)
 {
 	shards[e->shard].unsent -= e->state == ERRAND_UNSENT;
 	shards[e->shard].unsent += state == ERRAND_UNSENT;
+	due |= (uint64_t)(state == ERRAND_UNSENT) << e->shard;
 	e->state = state;
 }
 
@@ -308,6 +311,7 @@ static void cancel(unsigned shard, uint64_t client, uint64_t token)
 	struct cancel *later = mem_memdup(&x, sizeof(x));
 	list_init(&later->link);
 	list_append(&shards[shard].cancels, &later->link);
+	due |= 1ull << shard;
 }
 
 static void send_cancels(unsigned shard)
@@ -837,6 +841,7 @@ void blocked_shard_up(unsigned shard)
 {
 	struct shard_link *l = &proxy.shards[shard];
 	shards[shard].up_tail = l->has_reader ? reply_reader_tail(&l->reader) : 0;
+	due |= 1ull << shard;
 }
 
 void blocked_shard_held(unsigned shard, const char *text)
@@ -871,7 +876,8 @@ uint64_t blocked_step(void)
 {
 	static uint64_t seen[BH_SHARDS_MAX]; /* generation whose predecessors' were forgotten */
 	uint64_t caught_up = 0;
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
+	for (uint64_t left = due; left != 0; left &= left - 1) {
+		unsigned s = (unsigned)__builtin_ctzll(left);
 		if (seen[s] != proxy.shards[s].generation && is_caught_up(s)) {
 			seen[s] = proxy.shards[s].generation;
 			forget_registrations(s);
@@ -882,8 +888,13 @@ uint64_t blocked_step(void)
 		if (shards[s].unsent == 0)
 			caught_up |= 1ull << s;
 	}
-	for (unsigned s = 0; s < proxy.shard_count; s++)
+	for (uint64_t left = due; left != 0; left &= left - 1) {
+		unsigned s = (unsigned)__builtin_ctzll(left);
 		send_cancels(s);
+		if (seen[s] == proxy.shards[s].generation && shards[s].unsent == 0 &&
+		    list_empty(&shards[s].cancels))
+			due &= ~(1ull << s);
+	}
 	if (peer_wait_has_news())
 		finish_peer_waits();
 	return caught_up;

@@ -245,6 +245,7 @@ static inline void put(const struct draft *d, struct request_head *head)
 	BH_ASSERT(ok);
 	batch_submit(l);
 	l->in_flight++;
+	proxy.in_flight++;
 }
 
 /* The command's large arguments now belong to the pending. */

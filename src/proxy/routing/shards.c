@@ -11,6 +11,8 @@
 #include "routing/shards.h"
 
 static unsigned loaded; /* so many shards are known to have no files to read for the node's start */
+static uint64_t unattached; /* shards that may not have seen this proxy's rings yet */
+static const _Atomic uint64_t no_tail, *tails[BH_SHARDS_MAX]; /* of the others' reply rings */
 
 /* The deadline counts from the start of the outage, so it also bounds the wait of each request.
  * Requests cannot be taken back from the ring: the next worker runs them. */
@@ -30,6 +32,8 @@ void shards_start(void)
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
 		l->index = s;
+		unattached |= 1ull << s;
+		tails[s] = &no_tail;
 		l->view.page = l->page;
 		request_writer_init(&l->writer, proxy.requests, s,
 				    &l->replies->ring[proxy.slot][index]);
@@ -77,10 +81,35 @@ bool shards_is_attached(struct shard_link *l)
 	return l->writer.attached;
 }
 
+/* Moves the links that have been attached in both directions out of `unattached`. */
+static void note_attached(void)
+{
+	for (uint64_t left = unattached; left != 0; left &= left - 1) {
+		struct shard_link *l = &proxy.shards[__builtin_ctzll(left)];
+		if (!l->writer.attached || !l->reader.attached)
+			continue;
+		tails[l->index] = &l->reader.ring->tail;
+		unattached &= ~(1ull << l->index);
+	}
+}
+
+/* Each ring has its own writer, so there is no single word to look at instead. */
+uint64_t shards_to_read(void)
+{
+	note_attached();
+	uint64_t shards = unattached;
+	for (unsigned s = 0, count = proxy.shard_count; s < count; s++) {
+		uint64_t tail = atomic_load_explicit(tails[s], memory_order_relaxed);
+		if (__builtin_expect(tail != proxy.shards[s].reply_position, 0))
+			shards |= 1ull << s;
+	}
+	return shards;
+}
+
 bool shards_have_replies(void)
 {
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		struct shard_link *l = &proxy.shards[s];
+	for (uint64_t left = shards_to_read(); left != 0; left &= left - 1) {
+		struct shard_link *l = &proxy.shards[__builtin_ctzll(left)];
 		if (shards_has_reader(l) && l->held_stamp == 0 &&
 		    reply_reader_tail(&l->reader) != l->reply_position)
 			return true;
@@ -90,22 +119,22 @@ bool shards_have_replies(void)
 
 uint64_t shards_in_flight(void)
 {
-	uint64_t n = 0;
-	for (unsigned s = 0; s < proxy.shard_count; s++)
-		n += proxy.shards[s].in_flight;
-	return n;
+	return proxy.in_flight;
+}
+
+void shards_note_reply(struct shard_link *l)
+{
+	if (l->in_flight == 0)
+		return;
+	l->in_flight--;
+	proxy.in_flight--;
 }
 
 void shards_ring_bells(void)
 {
 	batch_publish();
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		struct shard_link *l = &proxy.shards[s];
-		if (!l->needs_bell)
-			continue;
-		l->needs_bell = false;
-		doorbell_ring(&l->bell);
-	}
+	for (; proxy.bells_due != 0; proxy.bells_due &= proxy.bells_due - 1)
+		doorbell_ring(&proxy.shards[__builtin_ctzll(proxy.bells_due)].bell);
 }
 
 uint64_t shards_absent(void)

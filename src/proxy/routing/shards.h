@@ -14,7 +14,11 @@
 void shards_start(void);
 /* Returns true once l->reader is usable. */
 bool shards_has_reader(struct shard_link *l);
+/* Returns the shards that have unread replies or are not attached yet. */
+uint64_t shards_to_read(void);
 bool shards_have_replies(void);
+/* A request to this shard is no longer in flight. */
+void shards_note_reply(struct shard_link *l);
 /* Does the shard look at our ring? Until it does it does not wait for our publications either, so
  * no multi may be sent: it would run those of others first that have larger keys. */
 bool shards_is_attached(struct shard_link *l);

@@ -250,8 +250,8 @@ static uint64_t resident_pages(struct arena_heap *h)
 {
 	_Static_assert(15 * ARENA_CHUNK_PAGES <= UINT8_MAX, "no carry");
 	const uint64_t low_bytes = 0x00ff00ff00ff00ffull;
-	const uint64_t *word = (const uint64_t *)resident_of(h, 0);
-	uint64_t words = (h->hot.end + 7ull) / 8;
+	const uint64_t *word = (const uint64_t *)resident_of(h, 0) + h->table_chunks / 8;
+	uint64_t words = (h->hot.end + 7ull) / 8 - h->table_chunks / 8;
 	uint64_t pages = 0;
 	while (words > 0) {
 		uint64_t n = lesser(words, 15), sums = 0;

@@ -8,7 +8,9 @@
 struct worker;
 
 struct usage {
-	bool is_current;     /* cleared when requests arrive or a limit changes */
+	bool is_current; /* cleared when requests arrive or a limit changes */
+	bool is_roomy;   /* all limits were far away at the last refresh */
+	uint64_t refreshed_ms;
 	uint64_t data_bytes; /* of this shard, at the last refresh */
 	uint64_t node_bytes; /* of all shards, likewise */
 	/* At the last node-memory sample: the arena's size, and the room that all shards share.
@@ -20,6 +22,8 @@ struct usage {
 void usage_publish(struct worker *w);
 /* Publishes, then sets this shard's limits to what the other shards leave. */
 void usage_refresh(struct worker *w);
+/* Requests have arrived, which may follow writes to other shards. */
+void usage_expire(struct worker *w);
 /* Refreshes if the limits may be out of date. Call it before each request. */
 void usage_update(struct worker *w);
 

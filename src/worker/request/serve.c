@@ -627,7 +627,7 @@ void serve_look_around(struct worker *w)
 {
 	w->shard.now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
 	upkeep_look_at_pause(w);
-	w->usage.is_current = false;
+	usage_expire(w);
 }
 
 /* One link's turn. Returns how many records were run; sets *blocked if it waits for a publication.
@@ -717,11 +717,15 @@ bool serve_turn(struct worker *w)
 	links_refresh(w);
 	messages_step(w);
 	messages_publish(w);
+	w->last_ns = clock_mono_ns();
+	budget_look(w);
 	for (unsigned i = 0; i < w->links_used; i++) {
 		struct link *l = &w->links[(w->next_link + i) % w->links_used];
 		if (!l->in_use || !l->is_ready || l->is_broken)
 			continue;
-		done += serve_link(w, l, &blocked);
+		/* ring_bells() publishes for live links. */
+		if (l->is_dead || request_reader_tail(&l->reader) != link_position(w, l)->applied)
+			done += serve_link(w, l, &blocked);
 		blob_collect(w, l, false);
 	}
 	if (shardpage_is_in_round(w->page))

@@ -38,6 +38,7 @@ enum {
 	STOP_MS = 5000,  /* for a disk that refuses */
 	ROOM_MS = 10000, /* for room in the buffer */
 	NAP_NS = 250000,
+	WATCH_MS = 10,      /* between two looks for other shards' disk errors */
 	BUFFERS_SHARE = 32, /* the buffers stay resident if they take at most 1/n of node-memory */
 	RELEASE_BYTES = 256 << 10,
 	NEXT_MS = 1000, /* between two attempts to get a file */
@@ -375,6 +376,16 @@ void log_note_client(struct worker *w, uint64_t client_id)
 	atomic_store_explicit(&log->writers, load(&log->writers) + 1, memory_order_relaxed);
 }
 
+/* It reads every shard's page, so not in every turn, unless writes are being refused. */
+static void watch_others(struct worker_log *log)
+{
+	uint64_t now_ms = clock_mono_ms();
+	if (now_ms - log->watched_ms < WATCH_MS && words(log->w)->others_error == 0)
+		return;
+	log->watched_ms = now_ms;
+	wal_note_others_error(words(log->w), &log->peers, &log->patience, now_ms);
+}
+
 void log_turn(struct worker *w)
 {
 	struct worker_log *log = w->log;
@@ -395,8 +406,7 @@ void log_turn(struct worker *w)
 		if (tell != 0 && (log->fsync == FSYNC_ALWAYS || is_quiet))
 			fence_ring(w, tell);
 		if (counts(log) && words(w)->is_complete)
-			wal_note_others_error(words(w), &log->peers, &log->patience,
-					      clock_mono_ms());
+			watch_others(log);
 	}
 	log_report(log);
 	if (wants_next(log))
