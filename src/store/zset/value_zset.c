@@ -8,8 +8,8 @@
 #include "keyspace/mutate-local.h"
 #include "zset/zset-local.h"
 
-/* Buckets of a dict by its members: it splits at 5.5 a bucket. */
-enum { MEMBERS_PER_BUCKET = 5, BUCKET_BYTES = 64 };
+/* Buckets of a dict by its members: it splits at 9 a bucket. */
+enum { MEMBERS_PER_BUCKET = 9 };
 
 static void digest_element(const struct zset_element *element, uint8_t sum[VALUE_DIGEST_BYTES])
 {
@@ -135,7 +135,7 @@ static uint64_t tree_bytes(const struct shard *sh, const void *value, uint64_t s
 	if (n > 0)
 		members = (uint64_t)((double)members / (double)n * (double)z->order.count);
 	return arena_usable(sh, z) + members + otree_bytes(&z->order, &zset_order_type) +
-	       (z->members.count / MEMBERS_PER_BUCKET + 1 + z->members.chained) * BUCKET_BYTES;
+	       dict_bytes(&z->members);
 }
 
 struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots)
