@@ -291,6 +291,7 @@ EXTRA_DIST += \
 	tests/bench/kill_pause.py \
 	tests/bench/import_time.py \
 	tests/bench/memory_use.py \
+	tests/bench/scaling.py \
 	tests/bench/synced_writes.py \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
