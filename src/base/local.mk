@@ -32,6 +32,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/scratch.h \
 	include/bulkhead/base/settings.def \
 	include/bulkhead/base/settings.h \
+	include/bulkhead/base/thread.h \
 	include/bulkhead/base/url.h \
 	src/base/aws_credentials.c \
 	src/base/bits.c \
@@ -83,5 +84,6 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/value.c \
 	src/base/sha.c \
 	src/base/siphash.h \
+	src/base/thread.c \
 	src/base/url.c \
 	src/base/xxh3.c

@@ -7,20 +7,15 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "wal/log.h"
-
-struct holder {
-	unsigned fd;
-	_Atomic bool has_begun;
-};
+#include "bulkhead/base/thread.h"
 
 static void *hold(void *arg)
 {
-	struct holder *holder = arg;
+	unsigned fd = *(const unsigned *)arg;
 	/* If this fails, the pipe closes at once, and the supervisor relies on waitid(2). */
-	if (close_range(holder->fd + 1, ~0u, CLOSE_RANGE_UNSHARE) == 0)
-		(void)close_range(0, holder->fd - 1, 0);
-	atomic_store_explicit(&holder->has_begun, true, memory_order_release);
+	if (close_range(fd + 1, ~0u, CLOSE_RANGE_UNSHARE) == 0)
+		(void)close_range(0, fd - 1, 0);
+	thread_ready();
 	while (poll(NULL, 0, -1) != 0)
 		;
 	return NULL;
@@ -28,8 +23,7 @@ static void *hold(void *arg)
 
 void exit_pipe_hold(int fd)
 {
-	static struct holder holder;
-	holder.fd = (unsigned)fd;
-	log_start_thread(hold, &holder, &holder.has_begun);
+	unsigned number = (unsigned)fd;
+	thread_start("exit-pipe", hold, &number);
 	close(fd);
 }

@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/thread.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -40,7 +41,7 @@ void copier_init(struct copier *c, struct worker *w)
 	c->disk.bell = bell;
 	c->disk.worker_bell = (struct doorbell){ .fd = w->own_bell, .sleeper = &w->page->sleep };
 	ev_timer_init(&c->pace, on_pace, PACE_S, PACE_S);
-	log_start_thread(disk_thread_main, &c->disk, &c->disk.has_begun);
+	thread_start("checkpoint", disk_thread_main, &c->disk);
 }
 
 void copier_begin(struct copier *c, int fd, unsigned flags)

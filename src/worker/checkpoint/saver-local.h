@@ -28,7 +28,6 @@ struct disk_thread {
 	const struct wal_io *io;
 	int bell;
 	struct doorbell worker_bell;
-	_Atomic bool has_begun;
 	/* While is_busy, the rest is the thread's. */
 	_Atomic bool is_busy;
 	struct disk_job job;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 
+#include "bulkhead/base/thread.h"
 #include "checkpoint/saver-local.h"
 
 static int perform(const struct wal_io *io, const struct disk_job *job)
@@ -29,7 +30,7 @@ static int perform(const struct wal_io *io, const struct disk_job *job)
 void *disk_thread_main(void *arg)
 {
 	struct disk_thread *t = arg;
-	atomic_store_explicit(&t->has_begun, true, memory_order_release);
+	thread_ready();
 	for (;;) {
 		struct pollfd bell = { .fd = t->bell, .events = POLLIN };
 		(void)poll(&bell, 1, -1);

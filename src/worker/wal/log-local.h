@@ -56,7 +56,7 @@ struct worker_log {
 	/* From the writer to the main thread. */
 	_Atomic bool wants_next;
 	_Atomic uint64_t group_ends_ns; /* the next sync waits for requests until then; 0: no */
-	_Atomic bool has_begun, has_ended;
+	_Atomic bool has_ended;
 
 	/* The writer's own, once it runs. */
 	struct wal_writer writer;

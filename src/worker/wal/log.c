@@ -11,9 +11,7 @@
  * stays in the buffer and is written when the disk takes it.
  */
 #include <errno.h>
-#include <malloc.h>
 #include <poll.h>
-#include <signal.h>
 #include <string.h>
 #include <sysexits.h>
 #include <time.h>
@@ -23,6 +21,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/thread.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
@@ -62,26 +61,6 @@ static const struct log_words *peer_words(void *arg, unsigned shard)
 	return &w->peers[shard].page->log;
 }
 
-/* All signals are the main thread's, but those of its own faults. Returns when the thread runs its
- * own code: what libc does before it asks the kernel for more than the sandbox allows. */
-void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_begun)
-{
-	static const int faults[] = { SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGSYS };
-	sigset_t others, old;
-	pthread_t thread;
-	(void)mallopt(M_ARENA_MAX, 1); /* the thread shares the heap: others need more calls */
-	sigfillset(&others);
-	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
-		sigdelset(&others, faults[i]);
-	pthread_sigmask(SIG_SETMASK, &others, &old);
-	int err = pthread_create(&thread, NULL, run, arg);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
-	if (err != 0)
-		fatal(EX_OSERR, "cannot create the I/O thread: %s", strerror(err));
-	while (!atomic_load_explicit(has_begun, memory_order_acquire))
-		nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
-}
-
 void log_prepare(struct worker *w)
 {
 	if (w->go.log == 0)
@@ -106,7 +85,7 @@ void log_prepare(struct worker *w)
 					   .spare.fd = -1 };
 	w->log = log;
 	log_apply_settings(w);
-	log_start_thread(log_writer_main, log, &log->has_begun);
+	thread_start("wal", log_writer_main, log);
 }
 
 void log_apply_settings(struct worker *w)

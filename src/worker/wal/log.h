@@ -43,7 +43,5 @@ void log_leave_file(struct worker *w);
 bool log_leaves_file(const struct worker *w);
 /* log_files.c: an answer of the supervisor; takes the descriptor. */
 void log_told(struct worker *w, struct control_message *msg);
-/* Begins a thread, which sets *has_begun. Before the sandbox. */
-void log_start_thread(void *(*run)(void *), void *arg, const _Atomic bool *has_begun);
 
 #endif

@@ -8,6 +8,7 @@
 #include <poll.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/thread.h"
 #include "wal/log-local.h"
 
 enum {
@@ -199,7 +200,7 @@ static bool has_group(struct worker_log *log)
 void *log_writer_main(void *arg)
 {
 	struct worker_log *log = arg;
-	atomic_store_explicit(&log->has_begun, true, memory_order_release);
+	thread_ready();
 	while (order(log) == WRITER_WAITS)
 		wait_for_bell(log, -1);
 	log->synced_ns = clock_mono_ns();
