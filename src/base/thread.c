@@ -3,13 +3,31 @@
 #include <errno.h>
 #include <malloc.h>
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <signal.h>
+#include <stdint.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+
+/* From Linux 6.12 on, a waking thread preempts one with a longer time slice; the default is at most
+ * 3 ms. Older kernels ignore the value. */
+enum { BACKGROUND_SLICE_NS = 4000000 };
+
+/* struct sched_attr of sched_setattr(2), which glibc 2.36 does not declare. */
+struct scheduling {
+	uint32_t size, policy;
+	uint64_t flags;
+	int32_t nice;
+	uint32_t priority;
+	uint64_t runtime_ns, deadline_ns, period_ns;
+};
 
 static sem_t ready;
 static const char *starting;
@@ -41,4 +59,15 @@ void thread_ready(void)
 {
 	(void)pthread_setname_np(pthread_self(), starting);
 	sem_post(&ready);
+}
+
+void thread_run_in_background(int nice)
+{
+	const struct scheduling wanted = { .size = sizeof(wanted),
+					   .policy = SCHED_BATCH,
+					   .nice = getpriority(PRIO_PROCESS, 0) + nice,
+					   .runtime_ns = BACKGROUND_SLICE_NS };
+
+	if (syscall(SYS_sched_setattr, 0, &wanted, 0u) != 0)
+		log_debug("cannot lower the priority of the thread %s: %m", starting);
 }

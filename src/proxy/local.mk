@@ -24,6 +24,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/client_write.h \
 	src/proxy/client/coalesce.c \
 	src/proxy/client/coalesce.h \
+	src/proxy/client/handshaker.c \
+	src/proxy/client/handshaker.h \
 	src/proxy/client/spinner.c \
 	src/proxy/client/spinner.h \
 	src/proxy/cluster/redirect.c \

@@ -281,7 +281,7 @@ static void turn(void)
 	audience_step();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
-		look_for_events(client_tls_step() || any || !list_empty(&proxy.woken));
+		look_for_events(any || !list_empty(&proxy.woken));
 	client_run_woken();
 	if (!list_empty(&proxy.readable))
 		spinner_end_wait(&spinner);

@@ -6,7 +6,12 @@
  * There are four size classes per power of two, each with a free list. Their memory is reused but
  * not returned to the kernel, so it is bounded by the peak number of connections. A larger block
  * is a mapping of its own.
+ *
+ * Each thread has a heap, so that an event loop never waits for a lock of a low-priority thread. A
+ * block that another thread frees goes back to its owner through a lock-free stack. A thread that
+ * has used OpenSSL must therefore not end.
  */
+#include <stdatomic.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -27,15 +32,21 @@ enum {
 
 struct block {
 	_Alignas(16) size_t bytes; /* including this header */
-	struct block *next_free;
+	union {
+		struct heap *owner;
+		struct block *next_free;
+	};
 };
 
-static struct {
+struct heap {
 	struct block *free[CLASSES];
+	_Atomic(struct block *) returned; /* by other threads, of any class */
 	char *chunk;
 	size_t chunk_left;
-	size_t used;
-} heap;
+};
+
+static _Thread_local struct heap heap;
+static atomic_size_t used;
 
 static void *map_undumped(size_t bytes)
 {
@@ -65,10 +76,35 @@ static size_t class_bytes(size_t index)
 	return (4 + index % 4) << (index / 4 + BLOCK_MIN_LOG2 - 2);
 }
 
+static void give_block(struct block *block)
+{
+	block->next_free = heap.free[class_of(block->bytes)];
+	heap.free[class_of(block->bytes)] = block;
+}
+
+static void return_block(struct heap *owner, struct block *block)
+{
+	block->next_free = atomic_load(&owner->returned);
+	while (!atomic_compare_exchange_weak(&owner->returned, &block->next_free, block))
+		;
+}
+
+static void collect_returned(void)
+{
+	for (struct block *block = atomic_exchange(&heap.returned, NULL), *next; block;
+	     block = next) {
+		next = block->next_free;
+		give_block(block);
+	}
+}
+
 static struct block *take_block(size_t index)
 {
-	struct block *block = heap.free[index];
+	struct block *block;
 
+	if (!heap.free[index])
+		collect_returned();
+	block = heap.free[index];
 	if (block) {
 		heap.free[index] = block->next_free;
 		return block;
@@ -98,7 +134,8 @@ static void *heap_alloc(size_t len, const char *file, int line)
 	if (!block)
 		return NULL;
 	block->bytes = bytes > BLOCK_MAX ? bytes : class_bytes(class_of(bytes));
-	heap.used += block->bytes;
+	block->owner = &heap;
+	atomic_fetch_add_explicit(&used, block->bytes, memory_order_relaxed);
 	return block + 1;
 }
 
@@ -111,13 +148,13 @@ static void heap_free(void *p, const char *file, int line)
 	if (!p)
 		return;
 	block = (struct block *)p - 1;
-	heap.used -= block->bytes;
-	if (block->bytes > BLOCK_MAX) {
+	atomic_fetch_sub_explicit(&used, block->bytes, memory_order_relaxed);
+	if (block->bytes > BLOCK_MAX)
 		munmap(block, block->bytes);
-		return;
-	}
-	block->next_free = heap.free[class_of(block->bytes)];
-	heap.free[class_of(block->bytes)] = block;
+	else if (block->owner == &heap)
+		give_block(block);
+	else
+		return_block(block->owner, block);
 }
 
 static void *heap_realloc(void *p, size_t len, const char *file, int line)
@@ -150,7 +187,7 @@ void tls_heap_install(void)
 
 size_t tls_memory_used(void)
 {
-	return heap.used;
+	return atomic_load_explicit(&used, memory_order_relaxed);
 }
 
 __attribute__((noinline)) void tls_wipe_stack(void)

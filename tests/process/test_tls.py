@@ -204,11 +204,13 @@ def test_sessions_resume_across_proxies_until_a_reload(make_node, ca, version):
     session = visit(None, False)
     node.ctl("restart", "proxy", "0")
     session = visit(session, True)
+    node.ctl("upgrade")
+    session = visit(session, True)
     node.ctl("reload")
     visit(session, False)
     node.client().config_set("tls-session-caching", "no")
     visit(visit(None, False), False)
-    assert node.client().info("stats")["tls_handshakes_resumed"] == 1
+    assert node.client().info("stats")["tls_handshakes_resumed"] == 2
 
 
 # ---- reload ----
@@ -239,6 +241,17 @@ def test_reload_keeps_connections_and_refuses_a_bad_file(make_node, ca, tmp_path
     for slot in (0, 1):
         with stopped(node.pid("proxy", slot)):
             assert server_name(node, ca) == "third"
+
+
+def test_an_upgrade_reads_changed_certificates(make_node, ca, other_ca, tmp_path):
+    live = Identity(tmp_path / "live.crt", tmp_path / "live.key")
+    for source, target in zip(ca.server, live):
+        shutil.copy(source, target)
+    node = make_node(live)
+    for source, target in zip(other_ca.server, live):
+        shutil.copy(source, target)
+    node.ctl("upgrade")
+    assert is_served(node, other_ca.context()) and not is_served(node, ca.context())
 
 
 def test_bad_settings_are_refused_at_start_and_at_run_time(make_node, ca, other_ca, tmp_path):
@@ -369,7 +382,7 @@ def test_maxclients_is_reported_over_tls(make_node, ca):
             assert second.recv(100) == b"-ERR max number of clients reached\r\n"
 
 
-def test_a_burst_of_handshakes_is_spread_over_loop_iterations(make_node, ca):
+def test_a_burst_of_handshakes_is_queued(make_node, ca):
     node, context = make_node(), ca.context()
     with contextlib.ExitStack() as stack:
         with stopped(node.pid("proxy")):
@@ -382,6 +395,21 @@ def test_a_burst_of_handshakes_is_spread_over_loop_iterations(make_node, ca):
             assert client.read_to_end() == b"+OK\r\n"
     stats = node.client().info("stats")
     assert stats["tls_handshakes"] == 60 and stats["tls_handshake_budget_exhausted"] > 0
+
+
+def test_handshakes_run_in_a_low_priority_thread(make_node, ca):
+    node, context = make_node(), ca.context()
+    threads = {(t / "comm").read_text().strip(): t for t in Path(f"/proc/{node.pid('proxy')}/task").iterdir()}
+    thread = threads["tls-handshake"]
+    assert os.sched_getscheduler(int(thread.name)) == os.SCHED_BATCH
+    assert os.getpriority(os.PRIO_PROCESS, int(thread.name)) == min(19, os.getpriority(os.PRIO_PROCESS, node.pid("proxy")) + 10)
+
+    def wakeups():
+        return int(re.search(r"^voluntary_ctxt_switches:\s+(\d+)", (thread / "status").read_text(), re.M).group(1))
+    before = wakeups()
+    for _ in range(5):
+        assert is_served(node, context)
+    await_event("the thread has worked", lambda: wakeups() > before)
 
 
 def test_silent_connections_give_way_and_time_out(make_node, ca):

@@ -1,6 +1,7 @@
 /* Both ends of TLS sessions on a socket pair, with certificates generated in memory. */
 #include <errno.h>
 #include <openssl/pem.h>
+#include <pthread.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
@@ -230,6 +231,34 @@ START_TEST(sessions_and_contexts_leak_nothing)
 }
 END_TEST
 
+static void *free_block(void *block)
+{
+	OPENSSL_free(block);
+	return NULL;
+}
+
+START_TEST(a_block_freed_by_another_thread_returns_to_its_heap)
+{
+	enum { BYTES = 30000, TRIES = 100 };
+	const size_t used = tls_memory_used();
+	void *block = OPENSSL_malloc(BYTES);
+	const uintptr_t address = (uintptr_t)block;
+	void *taken[TRIES];
+	pthread_t thread;
+	int n = 0;
+
+	ck_assert_int_eq(pthread_create(&thread, NULL, free_block, block), 0);
+	ck_assert_int_eq(pthread_join(thread, NULL), 0);
+	ck_assert_uint_eq(tls_memory_used(), used);
+	do {
+		ck_assert_int_lt(n, TRIES);
+		taken[n] = OPENSSL_malloc(BYTES);
+	} while ((uintptr_t)taken[n++] != address);
+	while (n > 0)
+		OPENSSL_free(taken[--n]);
+}
+END_TEST
+
 START_TEST(handshakes_work_in_the_sandbox)
 {
 	struct credentials a = identity("a");
@@ -261,6 +290,7 @@ int main(void)
 		TEST(buffered_input_and_a_buffered_end_are_reported),
 		TEST(changing_an_encrypted_byte_fails_the_session),
 		TEST(sessions_and_contexts_leak_nothing),
+		TEST(a_block_freed_by_another_thread_returns_to_its_heap),
 		TEST(handshakes_work_in_the_sandbox),
 	};
 

@@ -61,7 +61,7 @@ struct proxy_stats {
 
 struct proxy_tls_stats {
 	uint64_t handshakes, handshakes_resumed, handshakes_failed;
-	uint64_t budget_exhausted; /* loop iterations that left handshakes for the next one */
+	uint64_t budget_exhausted; /* handshake steps that had to queue */
 	uint64_t users_denied;     /* certificates that name no enabled user */
 };
 

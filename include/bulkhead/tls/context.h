@@ -1,8 +1,9 @@
 /* TLS contexts: the certificates, trust anchors and protocol options that sessions start from.
  *
  * After tls_init() nothing in this module opens a file (except `trusts_system_cas`), so it works
- * inside the seccomp sandbox. It is for one thread only. OpenSSL's memory, and with it every
- * private key, is excluded from core dumps. The supervisor and the workers must not link it.
+ * inside the seccomp sandbox. Contexts and sessions are created by one thread; a session may then
+ * be used by one thread at a time. OpenSSL's memory, and with it every private key, is excluded
+ * from core dumps. The supervisor and the workers must not link it.
  */
 #ifndef BULKHEAD_TLS_CONTEXT_H
 #define BULKHEAD_TLS_CONTEXT_H

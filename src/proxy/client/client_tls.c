@@ -1,8 +1,7 @@
 /* TLS handshakes of clients.
  *
- * A handshake costs as much CPU as a thousand requests. Socket events therefore only queue it, and
- * each loop iteration works on the queue for BUDGET_NS: a burst of connections delays established
- * clients by that plus one handshake step per iteration.
+ * A handshake costs as much CPU as a thousand requests, so its steps run in a thread (handshaker.h).
+ * The event loop watches the sockets in between, and enforces the limits.
  */
 #include "client/client_tls.h"
 
@@ -17,11 +16,11 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/session.h"
 #include "client/accept.h"
+#include "client/handshaker.h"
 #include "proxy.h"
 
 enum {
-	BUDGET_NS = 500000,
-	HANDSHAKES_MAX = 1024,
+	HANDSHAKES_MAX = HANDSHAKER_STEPS_MAX,
 	TIMEOUT_MS = 10000,
 	CROWDED_TIMEOUT_MS = 2000, /* at HANDSHAKES_MAX */
 	LOG_PERIOD_MS = 10000,
@@ -30,15 +29,17 @@ enum {
 
 struct handshake {
 	struct accepted connection; /* its session is created when the first bytes arrive */
-	struct ev_io watcher;       /* active unless queued */
-	struct list by_age, queued;
+	struct ev_io watcher;       /* active unless the thread has the step */
+	struct handshake_step step;
+	struct list by_age;
 	uint64_t begun_ms;
 };
 
 static struct tls_context *context;
 static struct list by_age = { &by_age, &by_age };
-static struct list queue = { &queue, &queue };
 static unsigned count;
+
+static void on_step_done(struct handshake_step *step);
 
 void client_tls_load(int bundle)
 {
@@ -52,6 +53,8 @@ void client_tls_load(int bundle)
 		log_error("TLS: %s; the previous certificates stay in use", error);
 		return;
 	}
+	if (!context)
+		handshaker_start(on_step_done);
 	tls_context_destroy(context);
 	context = next;
 	int64_t not_before_s;
@@ -63,7 +66,6 @@ static void destroy(struct handshake *h)
 {
 	ev_io_stop(proxy.loop, &h->watcher);
 	list_remove(&h->by_age);
-	list_remove(&h->queued);
 	count--;
 	mem_free(h);
 }
@@ -104,12 +106,35 @@ static void complete(struct handshake *h)
 	accept_admit(&connection);
 }
 
-static void advance(struct handshake *h)
+static void on_step_done(struct handshake_step *step)
 {
+	struct handshake *h = list_container(step, struct handshake, step);
+
+	if (proxy.is_stopping)
+		return;
+	if (step->status == TLS_DONE) {
+		complete(h);
+	} else if (step->status == TLS_FAILED) {
+		disconnect(h, tls_error(step->session));
+	} else {
+		ev_io_set(&h->watcher, h->connection.fd,
+			  step->status == TLS_WANT_READ ? EV_READ : EV_WRITE);
+		ev_io_start(proxy.loop, &h->watcher);
+		if (clock_mono_ms() >= step->deadline_ms)
+			disconnect(h, "timed out");
+	}
+}
+
+static void on_ready(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	struct handshake *h = io->data;
 	struct accepted *connection = &h->connection;
-	enum tls_status status;
 	char byte;
 
+	(void)events;
+	ev_io_stop(loop, io);
+	if (proxy.is_stopping)
+		return;
 	if (!connection->tls) {
 		ssize_t n = recv(connection->fd, &byte, 1, MSG_PEEK);
 
@@ -117,27 +142,9 @@ static void advance(struct handshake *h)
 			disconnect(h, NULL); /* a TCP health check */
 			return;
 		}
-		connection->tls = tls_session_accept(context, connection->fd);
+		h->step.session = connection->tls = tls_session_accept(context, connection->fd);
 	}
-	status = tls_handshake(connection->tls);
-	if (status == TLS_DONE) {
-		complete(h);
-	} else if (status == TLS_FAILED) {
-		disconnect(h, tls_error(connection->tls));
-	} else {
-		ev_io_set(&h->watcher, connection->fd,
-			  status == TLS_WANT_READ ? EV_READ : EV_WRITE);
-		ev_io_start(proxy.loop, &h->watcher);
-	}
-}
-
-static void on_ready(struct ev_loop *loop, struct ev_io *io, int events)
-{
-	struct handshake *h = io->data;
-
-	(void)events;
-	ev_io_stop(loop, io);
-	list_append(&queue, &h->queued);
+	proxy.page->tls.budget_exhausted += handshaker_submit(&h->step);
 }
 
 void client_tls_begin(const struct accepted *connection)
@@ -147,7 +154,7 @@ void client_tls_begin(const struct accepted *connection)
 	BH_ASSERT(context != NULL);
 	h->connection = *connection;
 	h->begun_ms = clock_mono_ms();
-	list_init(&h->queued);
+	h->step.deadline_ms = h->begun_ms + TIMEOUT_MS;
 	list_append(&by_age, &h->by_age);
 	count++;
 	ev_io_init(&h->watcher, on_ready, connection->fd, EV_READ);
@@ -158,23 +165,6 @@ void client_tls_begin(const struct accepted *connection)
 unsigned client_tls_handshakes(void)
 {
 	return count;
-}
-
-bool client_tls_step(void)
-{
-	uint64_t deadline_ns;
-
-	if (list_empty(&queue) || proxy.is_stopping)
-		return false;
-	deadline_ns = clock_mono_ns() + BUDGET_NS;
-	do {
-		struct handshake *h = list_container(queue.next, struct handshake, queued);
-
-		list_remove(&h->queued);
-		advance(h);
-	} while (!list_empty(&queue) && clock_mono_ns() < deadline_ns);
-	proxy.page->tls.budget_exhausted += !list_empty(&queue);
-	return !list_empty(&queue);
 }
 
 static struct handshake *older_than(uint64_t age_ms)
@@ -199,8 +189,12 @@ bool client_tls_make_room(void)
 
 void client_tls_cron(void)
 {
-	struct handshake *h;
+	list_each_safe (it, &by_age) {
+		struct handshake *h = list_container(it, struct handshake, by_age);
 
-	while ((h = older_than(TIMEOUT_MS)) != NULL)
-		disconnect(h, "timed out");
+		if (h->step.deadline_ms > proxy.mono_ms)
+			return;
+		if (ev_is_active(&h->watcher))
+			disconnect(h, "timed out");
+	}
 }

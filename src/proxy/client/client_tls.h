@@ -19,9 +19,6 @@ void client_tls_begin(const struct accepted *connection);
 
 unsigned client_tls_handshakes(void);
 
-/* Once per loop iteration: advances handshakes within a time budget. True if some are left over. */
-bool client_tls_step(void);
-
 /* Closes handshakes that have timed out. */
 void client_tls_cron(void);
 
