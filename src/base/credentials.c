@@ -148,6 +148,31 @@ int credentials_bundle(const char *const paths[CREDENTIAL__COUNT],
 	return -1;
 }
 
+static bool are_ranges_equal(int a, int b, off_t from, off_t to)
+{
+	char chunk[2][4096];
+	bool is_equal = true;
+
+	for (ssize_t n; is_equal && from < to; from += n) {
+		n = to - from < (off_t)sizeof(chunk[0]) ? to - from : (ssize_t)sizeof(chunk[0]);
+		is_equal = pread(a, chunk[0], (size_t)n, from) == n &&
+			   pread(b, chunk[1], (size_t)n, from) == n &&
+			   memcmp(chunk[0], chunk[1], (size_t)n) == 0;
+	}
+	explicit_bzero(chunk, sizeof(chunk));
+	return is_equal;
+}
+
+bool credentials_are_equal(int bundle, int other)
+{
+	const off_t key = offsetof(struct header, ticket_key);
+	struct stat a, b;
+
+	return fstat(bundle, &a) == 0 && fstat(other, &b) == 0 && a.st_size == b.st_size &&
+	       are_ranges_equal(bundle, other, 0, key) &&
+	       are_ranges_equal(bundle, other, key + CREDENTIALS_TICKET_KEY_BYTES, a.st_size);
+}
+
 void credentials_open(struct credentials *credentials, int fd)
 {
 	const struct header *header;

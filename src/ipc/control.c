@@ -66,6 +66,7 @@ static const struct control_rule {
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
 	[CONTROL_LOADER] = { 0, true },
 	[CONTROL_HANDOVER] = { sizeof(struct control_handover), true },
+	[CONTROL_UPGRADING] = { 0, false },
 	[CONTROL_CONNECTION] = { 0, true },
 	[CONTROL_HANDED_OVER] = { sizeof(struct control_takeover), false },
 	[CONTROL_TAKEOVER] = { sizeof(struct control_takeover), true },

@@ -311,6 +311,7 @@ static _Noreturn void stop(void)
 	if (!handover_give(turn))
 		finish_requests();
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_DONE);
+	close(PROCFD_CONTROL); /* the exit would do it only after freeing the page tables */
 	_exit(EX_OK);
 }
 

@@ -173,6 +173,7 @@ static void create_node(struct supervisor *sup)
 	sup->loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
 	if (!sup->loop)
 		fatal(EX_OSERR, "libev finds no usable backend");
+	upgrade_adopt_children(sup);
 	spawn_locate(sup);
 	datadir_open(sup);
 	sup->options.is_in_dir = true;

@@ -107,10 +107,11 @@ static void continue_stop(struct supervisor *sup)
 	if (!sup->is_gossip_gone) {
 		sup->is_gossip_gone = true;
 		log_info("all proxies have stopped; stopping the workers");
+		upgrade_tell_workers(sup);
 		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
 	}
 	if (are_down(sup->worker, sup->shards) &&
-	    (sup->is_now || (!escrow_finish(sup) && !exports_finish(sup))))
+	    (sup->is_now || ((upgrade_keeps_memory() || !escrow_finish(sup)) && !exports_finish(sup))))
 		ev_break(sup->loop, EVBREAK_ALL);
 }
 
@@ -379,9 +380,9 @@ int node_run(struct supervisor *sup)
 	memory_measure(sup);
 	roles_start(sup);
 	ev_run(sup->loop, 0);
-	early_exit_finish();
 	gossip_stop_dialer(sup);
 	upgrade_exec(sup);
+	early_exit_finish();
 	admin_stopped(sup);
 	log_info("stopped");
 	return sup->exit_code;

@@ -267,6 +267,9 @@ static void dispatch(struct worker *w, struct control_message *msg)
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);
 		break;
+	case CONTROL_UPGRADING:
+		w->is_upgrading = true;
+		break;
 	case CONTROL_STOP:
 		w->is_stopping = true;
 		break;
@@ -321,6 +324,8 @@ bool worker_glance_at_control(struct worker *w)
 		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
 		bool is_snapshot = type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END;
 		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR;
+		if (type == CONTROL_UPGRADING)
+			return true; /* CONTROL_STOP follows */
 		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_PORT) ||
 		    control_recv(PROCFD_CONTROL, &msg) != 1)
 			return type == CONTROL_STOP;

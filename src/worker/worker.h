@@ -135,7 +135,7 @@ struct worker {
 	struct control_proxy_dead deaths[WORKER_LINKS_MAX];
 	unsigned death_count;
 	bool has_broken_links; /* whose waiters have not been dropped yet */
-	bool is_going, was_started, is_stopping, is_orphan;
+	bool is_going, was_started, is_stopping, is_orphan, is_upgrading;
 	void *arena_memory;
 	uint64_t arena_bytes;
 	struct ev_io control_watcher, bell_watcher;

@@ -65,6 +65,9 @@ int credentials_bundle(const char *const paths[CREDENTIAL__COUNT],
 		       const struct credentials_options *options,
 		       char error[CREDENTIALS_ERROR_MAX]);
 
+/* True if two bundles differ at most in their ticket keys. `other` may be of any version. */
+bool credentials_are_equal(int bundle, int other);
+
 /* Maps a bundle; `fd` may be closed afterwards. Fatal if the kernel refuses. Works in a sandbox. */
 void credentials_open(struct credentials *credentials, int fd);
 

@@ -19,6 +19,10 @@
 #include "cluster/cluster_secret.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "systemd/fdstore.h"
+#include "upgrade/inherit.h"
+
+#define INHERITED_NAME "certificates"
 
 enum { CHECK_TIMEOUT_MS = 10000 };
 
@@ -165,6 +169,24 @@ static void warn_about_shared_ca(const struct settings *s)
 			 "cluster and bypass ACLs; set cluster-secret to prevent that");
 }
 
+static void replace(int *bundle, int next)
+{
+	if (*bundle >= 0)
+		close(*bundle);
+	*bundle = next;
+}
+
+/* Clients wait during an upgrade, so an unchanged bundle is not checked again. It also keeps its
+ * ticket key, with which the TLS clients resume their sessions. */
+static bool keep_inherited(void)
+{
+	int inherited = fdstore_take(INHERITED_NAME);
+	bool is_unchanged = inherited >= 0 && credentials_are_equal(current, inherited);
+
+	replace(is_unchanged ? &current : &inherited, is_unchanged ? inherited : -1);
+	return is_unchanged;
+}
+
 void certificates_open(struct supervisor *sup, const char *dir)
 {
 	char error[CREDENTIALS_ERROR_MAX];
@@ -180,12 +202,13 @@ void certificates_open(struct supervisor *sup, const char *dir)
 	spawn_locate(sup); /* --check has not done it */
 	checker = spawn_pin(sup, "bulkhead-proxy");
 	current = read_files(&sup->settings, dir, error);
-	code = current < 0 ? EX_CONFIG : check(sup, current, error);
+	code = current < 0 ? EX_CONFIG : keep_inherited() ? EX_OK : check(sup, current, error);
 	/* An expired certificate must not keep the data and the other listeners down. */
 	if (code == EX_TEMPFAIL)
 		log_warn("TLS: %s; clients will refuse it", error);
 	else if (code != 0)
 		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
+	inherit_note(INHERITED_NAME, current);
 	warn_about_shared_ca(&sup->settings);
 }
 
@@ -221,13 +244,6 @@ bool certificates_stage(struct supervisor *sup, const struct settings *next,
 	return false;
 }
 
-static void replace(int *bundle, int next)
-{
-	if (*bundle >= 0)
-		close(*bundle);
-	*bundle = next;
-}
-
 void certificates_commit(struct supervisor *sup)
 {
 	struct slot *slot;
@@ -237,6 +253,7 @@ void certificates_commit(struct supervisor *sup)
 	replace(&current, staged);
 	replace(&current_secret, staged_secret);
 	staged = staged_secret = -1;
+	inherit_note(INHERITED_NAME, current);
 	slots_each(slot, i, sup)
 	{
 		if (slot->is_granted)

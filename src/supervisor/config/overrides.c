@@ -87,23 +87,43 @@ static void encode_side(const struct supervisor *sup, const char *label, const s
 		buf_printf(out, "%s %.*s\n", label, (int)line.len, line.start);
 }
 
-static int write_file(const struct supervisor *sup)
+static int write_text(const struct buf *text)
 {
-	struct buf text = { 0 };
 	struct newfile file;
 	int err = newfile_open(&file, FILE_NAME, "new");
 
 	if (err != 0)
 		return err;
+	err = io_write_all(file.fd, text->data, text->len);
+	if (err == 0)
+		return newfile_keep(&file);
+	newfile_drop(&file);
+	return err;
+}
+
+static bool has_text(const struct buf *text)
+{
+	struct buf old = { 0 };
+	bool is_same = io_read_file(FILE_NAME, FILE_BYTES_MAX, &old) == 0 && old.len == text->len &&
+		       memcmp(old.data, text->data, old.len) == 0;
+
+	wipe_and_free(&old);
+	return is_same;
+}
+
+static int write_file(const struct supervisor *sup)
+{
+	/* Clients wait for this start, and the predecessor has synced the file. */
+	const bool is_upgrade = fdstore_is_from_upgrade() && !sup->was_ready;
+	struct buf text = { 0 };
+	int err;
+
 	buf_append_str(&text, FIRST_LINE "\n");
 	encode_side(sup, "base", &sup->given_settings, &sup->given_users, &text);
 	encode_side(sup, "running", &sup->settings, &sup->users, &text);
 	buf_append_str(&text, LAST_LINE);
-	err = io_write_all(file.fd, text.data, text.len);
+	err = is_upgrade && has_text(&text) ? 0 : write_text(&text);
 	wipe_and_free(&text);
-	if (err == 0)
-		return newfile_keep(&file);
-	newfile_drop(&file);
 	return err;
 }
 

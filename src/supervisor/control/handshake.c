@@ -133,6 +133,7 @@ static void grant_proxy(struct slot *slot)
 	settings_sync_greet(slot);
 	segments_send_proxy(slot);
 	send_shard_states(slot);
+	early_exit_watch_channel(slot);
 	quarantine_send(slot);
 	handover_grant(slot);
 	send_go(slot);

@@ -7,12 +7,16 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "bulkhead/base/log.h"
 
 #include "process/proc.h"
 #include "process/spawn.h"
 #include "supervisor.h"
+#include "upgrade/upgrade.h"
 
 /* A thread in disk I/O exits only when that is done, so the interval grows. */
 #define POLL_FIRST_S 0.0005
@@ -22,6 +26,7 @@
 enum { UNREAPED_MAX = 2 * BH_SHARDS_MAX };
 
 static ev_io unreaped[UNREAPED_MAX]; /* pidfds; an inactive one is free */
+static pid_t unreaped_pids[UNREAPED_MAX];
 
 static void on_reapable(struct ev_loop *loop, ev_io *w, int events)
 {
@@ -34,20 +39,36 @@ static void on_reapable(struct ev_loop *loop, ev_io *w, int events)
 	close(w->fd);
 }
 
-static bool reap_later(const struct slot *slot)
+static bool reap_later(struct supervisor *sup, pid_t pid)
 {
-	for (ev_io *w = unreaped; w < unreaped + UNREAPED_MAX; w++) {
-		if (ev_is_active(w))
+	for (size_t i = 0; i < UNREAPED_MAX; i++) {
+		if (ev_is_active(&unreaped[i]))
 			continue;
-		const int pidfd = fcntl(slot->pidfd, F_DUPFD_CLOEXEC, 0);
+		const int pidfd = (int)syscall(SYS_pidfd_open, pid, 0u);
 
 		if (pidfd < 0)
 			return false;
-		ev_io_init(w, on_reapable, pidfd, EV_READ);
-		ev_io_start(slot->sup->loop, w);
+		unreaped_pids[i] = pid;
+		ev_io_init(&unreaped[i], on_reapable, pidfd, EV_READ);
+		ev_io_start(sup->loop, &unreaped[i]);
 		return true;
 	}
 	return false;
+}
+
+bool early_exit_is_unreaped(pid_t pid)
+{
+	for (size_t i = 0; i < UNREAPED_MAX; i++) {
+		if (ev_is_active(&unreaped[i]) && unreaped_pids[i] == pid)
+			return true;
+	}
+	return false;
+}
+
+void early_exit_adopt(struct supervisor *sup, pid_t pid)
+{
+	if (!reap_later(sup, pid))
+		log_warn("cannot watch process %d, which may remain as a zombie: %m", (int)pid);
 }
 
 /* Only for the ends that lead to a warm start. /proc shows status 0 if it denies access. */
@@ -73,7 +94,7 @@ static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
 	siginfo_t info;
 
 	(void)events;
-	if (read_end(slot, &info) && reap_later(slot)) {
+	if (read_end(slot, &info) && reap_later(slot->sup, slot->pid)) {
 		slot->early_exit.on_ended(slot, &info);
 		return;
 	}
@@ -86,7 +107,7 @@ static void start_polling(void *arg)
 	struct slot *slot = arg;
 	ev_timer *timer = &slot->early_exit.poll;
 
-	if (slot->is_reaped || slot->sup->is_stopping)
+	if (slot->is_reaped || (slot->sup->is_stopping && !upgrade_keeps_memory()))
 		return;
 	ev_timer_stop(slot->sup->loop, timer);
 	ev_timer_set(timer, 0, POLL_FIRST_S);
@@ -121,7 +142,12 @@ void early_exit_watch(struct slot *worker)
 	close(ends[1]);
 	ev_io_set(&worker->early_exit.pipe, ends[0], EV_READ);
 	ev_io_start(worker->sup->loop, &worker->early_exit.pipe);
-	worker->channel.on_eof = start_polling;
+	early_exit_watch_channel(worker);
+}
+
+void early_exit_watch_channel(struct slot *slot)
+{
+	slot->channel.on_eof = start_polling;
 }
 
 void early_exit_forget(struct slot *slot)

@@ -1,4 +1,4 @@
-/* Finds out that a worker has ended before the kernel has freed its page tables, which takes
+/* Finds out that a role has ended before the kernel has freed its page tables, which takes
  * longer the larger the shard is (ADR 41). Supervisor only; nothing blocks but early_exit_finish().
  */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_EARLY_EXIT_H
@@ -6,8 +6,10 @@
 
 #include <ev.h>
 #include <signal.h>
+#include <stdbool.h>
 
 struct slot;
+struct supervisor;
 
 struct early_exit {
 	ev_io pipe; /* fd -1: none */
@@ -20,6 +22,15 @@ void early_exit_init(struct slot *slot, void (*on_ended)(struct slot *slot, cons
 
 /* Sends the worker its exit pipe, before GO. On failure, its death is only noticed later. */
 void early_exit_watch(struct slot *worker);
+
+/* For a proxy, which closes its control socket just before a clean exit. */
+void early_exit_watch_channel(struct slot *slot);
+
+/* True if the child was reported early and still exists. */
+bool early_exit_is_unreaped(pid_t pid);
+
+/* Reaps such a child of the supervisor that executed this one. */
+void early_exit_adopt(struct supervisor *sup, pid_t pid);
 
 /* Call when the slot forgets its process. */
 void early_exit_forget(struct slot *slot);

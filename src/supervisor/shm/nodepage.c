@@ -160,7 +160,8 @@ static void await_end_of_earlier_node(struct supervisor *sup)
 	uint64_t begin_ms = clock_mono_ms(), say_ms = begin_ms + SAY_FIRST_MS;
 	int fd;
 
-	while ((fd = lock_page(sup, LOCK_EX)) == -EWOULDBLOCK) {
+	/* An upgrade has seen every role exit, but their descriptors may not be closed yet. */
+	while ((fd = lock_page(sup, fdstore_is_from_upgrade() ? LOCK_SH : LOCK_EX)) == -EWOULDBLOCK) {
 		uint64_t now_ms = clock_mono_ms();
 
 		if (now_ms >= say_ms) {

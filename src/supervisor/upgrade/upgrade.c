@@ -35,6 +35,7 @@
 #include "jobs/follower.h"
 #include "jobs/snapshots.h"
 #include "node.h"
+#include "process/early_exit.h"
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/spawn.h"
@@ -154,6 +155,46 @@ static int execute(const char *path)
 	return inherit_exec(path, origin.argv);
 }
 
+/* Returns false if the kernel does not list them. */
+static bool each_child(void (*visit)(struct supervisor *sup, pid_t pid), struct supervisor *sup)
+{
+	struct buf list = { 0 };
+	bool is_listed = io_read_file("/proc/thread-self/children", CHILDREN_BYTES_MAX, &list) == 0;
+	char *end;
+
+	buf_append(&list, "", 1);
+	for (const char *at = list.data;; at = end) {
+		pid_t pid = (pid_t)strtol(at, &end, 10);
+
+		if (pid <= 0)
+			break;
+		visit(sup, pid);
+	}
+	buf_free(&list);
+	return is_listed;
+}
+
+static void end_child(struct supervisor *sup, pid_t pid)
+{
+	(void)sup;
+	kill(pid, SIGKILL);
+	TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+}
+
+/* Auxiliary programs are killed by the supervisor's exit, which does not happen here. A role whose
+ * page tables are still being freed is left for the successor to reap. */
+static void end_auxiliary(struct supervisor *sup, pid_t pid)
+{
+	if (!early_exit_is_unreaped(pid))
+		end_child(sup, pid);
+}
+
+void upgrade_adopt_children(struct supervisor *sup)
+{
+	if (fdstore_is_from_upgrade())
+		(void)each_child(early_exit_adopt, sup);
+}
+
 static void retry(const char *cause)
 {
 	char text[1536];
@@ -163,6 +204,7 @@ static void retry(const char *cause)
 		 "the memory of process %d, which retries every %d s. Correct the cause or "
 		 "reinstall the previous version.",
 		 cause, (int)getpid(), RETRY_S);
+	(void)each_child(end_child, NULL);
 	answer_operator(1, text);
 	mask_sigterm(SIG_UNBLOCK);
 	for (;;) {
@@ -180,26 +222,6 @@ void upgrade_retry_on_failure(void)
 		fatal_set_hook(retry);
 }
 
-/* Auxiliary programs are killed by the supervisor's exit, which does not happen here. */
-static void end_children(void)
-{
-	struct buf list = { 0 };
-	char *end;
-
-	if (io_read_file("/proc/thread-self/children", CHILDREN_BYTES_MAX, &list) != 0)
-		log_warn("upgrade: cannot list the auxiliary processes; some may keep running");
-	buf_append(&list, "", 1);
-	for (const char *at = list.data;; at = end) {
-		pid_t pid = (pid_t)strtol(at, &end, 10);
-
-		if (pid <= 0)
-			break;
-		kill(pid, SIGKILL);
-		TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
-	}
-	buf_free(&list);
-}
-
 void upgrade_exec(struct supervisor *sup)
 {
 	struct admin_client *client = admin_find(sup, upgrade.client);
@@ -207,7 +229,12 @@ void upgrade_exec(struct supervisor *sup)
 
 	if (upgrade.state != STOPPING || sup->is_now)
 		return;
-	end_children();
+	if (!upgrade.keeps_memory)
+		early_exit_finish(); /* recovery needs their memory */
+	if (!each_child(end_auxiliary, sup)) {
+		log_warn("upgrade: cannot list the auxiliary processes; some may keep running");
+		early_exit_finish();
+	}
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
 	if (client) {
@@ -387,12 +414,25 @@ bool upgrade_is_stopping(void)
 	return upgrade.state == STOPPING;
 }
 
+bool upgrade_keeps_memory(void)
+{
+	return upgrade.state == STOPPING && upgrade.keeps_memory;
+}
+
+void upgrade_tell_workers(struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->shards && upgrade_keeps_memory(); i++) {
+		if (sup->worker[i].policy.state == SLOT_UP)
+			channel_send(&sup->worker[i].channel, CONTROL_UPGRADING, NULL, 0, -1);
+	}
+}
+
 void upgrade_cancel(const struct supervisor *sup)
 {
 	if (upgrade.state != STOPPING)
 		return;
-	/* The final save needs workers. The signal stays pending across the exec. */
-	if (sup->is_gossip_gone && snapshots_save_at_stop(sup)) {
+	/* The final save or sync needs workers. The signal stays pending across the exec. */
+	if (sup->is_gossip_gone && (upgrade.keeps_memory || snapshots_save_at_stop(sup))) {
 		mask_sigterm(SIG_BLOCK);
 		raise(SIGTERM);
 		return;

@@ -19,6 +19,15 @@ void upgrade_begin(struct admin_client *client, bool is_check_only);
 /* True while the roles are being stopped for an upgrade. */
 bool upgrade_is_stopping(void);
 
+/* True while it stops the roles for a successor that takes over the memory. */
+bool upgrade_keeps_memory(void);
+
+/* Before the workers are asked to stop. */
+void upgrade_tell_workers(struct supervisor *sup);
+
+/* Takes charge of the predecessor's exiting roles. Before any other child is started. */
+void upgrade_adopt_children(struct supervisor *sup);
+
 /* The node is to stop for good. If the workers are stopping already, the successor does that. */
 void upgrade_cancel(const struct supervisor *sup);
 

@@ -205,6 +205,17 @@ static bool may_end(struct worker_log *log)
 	       waited_ms >= (uint64_t)log->w->settings.shutdown_deadline_ms / 2;
 }
 
+/* All clients wait during an upgrade, so the sync is left to the successor, as after a kill. The
+ * page cache has the frames even if no successor comes. */
+static void write_without_sync(struct worker_log *log)
+{
+	kick(log);
+	while (!is_written(log) && log->told_error == 0) {
+		nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
+		log_turn(log->w);
+	}
+}
+
 void log_stop(struct worker *w)
 {
 	struct worker_log *log = w->log;
@@ -212,6 +223,10 @@ void log_stop(struct worker *w)
 		return;
 	log->stopped_ms = clock_mono_ms();
 	log_turn(w);
+	if (w->is_upgrading) {
+		write_without_sync(log);
+		return;
+	}
 	log_await(log, has_synced_all);
 	if (!log_is_synced(log)) {
 		if (!is_wanted(log))
