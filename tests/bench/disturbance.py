@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import resource
+import select
 import signal
 import socket
 import subprocess
@@ -107,14 +108,15 @@ class Target:
     def delete_set(self) -> None:
         self.expect("1", "DEL", self.victim_key)
 
-    def handshakes(self) -> None:
+    def handshakes(self, client_policy: int = os.SCHED_OTHER) -> None:
         context, port = self.authority.context(), int(self.server.load_target[-1])
 
         def connect(_: int) -> None:
             with context.wrap_socket(socket.create_connection(("127.0.0.1", port), 60), server_hostname="127.0.0.1") as s:
                 s.sendall(b"PING\r\n")
                 s.recv(64)
-        with concurrent.futures.ThreadPoolExecutor(HANDSHAKE_THREADS) as pool:
+        with concurrent.futures.ThreadPoolExecutor(HANDSHAKE_THREADS, initializer=os.sched_setscheduler,
+                                                   initargs=(0, client_policy, os.sched_param(0))) as pool:
             list(pool.map(connect, range(HANDSHAKES)))
 
     def measure(self, event: Callable[[], object]) -> tuple[Group, Group]:
@@ -156,8 +158,10 @@ class Bulkhead(Target):
         def is_replaced() -> bool:
             now = self.first_slots()[role]
             return bool(now["generation"] > self.roles[role]["generation"] and now["state"] == "up")
-        os.kill(self.roles[role]["pid"], sig)
-        time.sleep(0.25)  # so that polling does not compete with the takeover
+        with open(os.pidfd_open(self.roles[role]["pid"]), "rb") as process:
+            signal.pidfd_send_signal(process.fileno(), sig)
+            select.select([process], [], [], 120)
+        time.sleep(0.25)  # polling starts programs, which would be a disturbance of its own
         wait_until(f"a new {role}", is_replaced)
 
     def restart(self) -> None:
@@ -180,6 +184,7 @@ class Valkey(Target):
 
 
 class Event(NamedTuple):
+    key: str  # for --events
     name: str
     cause: Callable[[Any], object]
     prepare: Optional[Callable[[Any], object]] = None
@@ -188,17 +193,35 @@ class Event(NamedTuple):
 
 
 EVENTS = [
-    Event("kill -9", lambda t: t.send(signal.SIGKILL)),
-    Event("SIGSEGV", lambda t: t.send(signal.SIGSEGV)),
-    Event("SIGSTOP", lambda t: t.send(signal.SIGSTOP)),
-    Event("restart", lambda t: t.restart()),
-    Event("upgrade", lambda t: t.ctl("upgrade"), is_in_valkey=False),
-    Event("checkpoint", Target.checkpoint),
-    Event("5 s script", Target.script),
-    Event("DEL of a large set", Target.delete_set, prepare=Target.fill_set),
-    Event("TLS handshakes", Target.handshakes),
-    Event("gossip killed", lambda t: t.send(signal.SIGKILL, "gossip"), is_in_valkey=False, needs_peer=True),
+    Event("kill", "kill -9", lambda t: t.send(signal.SIGKILL)),
+    Event("segv", "SIGSEGV", lambda t: t.send(signal.SIGSEGV)),
+    Event("stop", "SIGSTOP", lambda t: t.send(signal.SIGSTOP)),
+    Event("restart", "restart", lambda t: t.restart()),
+    Event("upgrade", "upgrade", lambda t: t.ctl("upgrade"), is_in_valkey=False),
+    Event("checkpoint", "checkpoint", Target.checkpoint),
+    Event("script", "5 s script", Target.script),
+    Event("delete", "DEL of a large set", Target.delete_set, prepare=Target.fill_set),
+    Event("tls", "TLS handshakes", Target.handshakes),
+    Event("gossip", "gossip killed", lambda t: t.send(signal.SIGKILL, "gossip"), is_in_valkey=False, needs_peer=True),
 ]
+# These show how much of a figure is due to the machine or to the benchmark's own clients. They run only if named.
+CONTROLS = [
+    Event("none", "nothing", lambda t: None),
+    Event("tls-idle", "TLS handshakes, clients at idle priority", lambda t: t.handshakes(os.SCHED_IDLE)),
+]
+
+
+def parse_events(text: str) -> list[Event]:
+    known = {event.key: event for event in EVENTS + CONTROLS}
+    for key in text.split(","):
+        if key not in known:
+            raise argparse.ArgumentTypeError(f"unknown event '{key}'; the events are {', '.join(known)}")
+    return [known[key] for key in dict.fromkeys(text.split(","))]
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--events", type=parse_events, help="of disturbance, without Valkey and the plot: " +
+                        ",".join(event.key for event in EVENTS + CONTROLS))
 
 
 @contextlib.contextmanager
@@ -227,15 +250,20 @@ def targets(bench: Any, options: argparse.Namespace, authority: Any, kind: str) 
 def run(bench: Any, options: argparse.Namespace) -> None:
     if options.shards < 2:
         sys.exit("disturbance: needs at least 2 shards")
-    subprocess.run(["scripts/newer-redis", "9.1.0", "valkey"], check=True, cwd=bench.TOP)
+    chosen = options.events or EVENTS
+    in_valkey = [] if options.events else [e for e in EVENTS if e.is_in_valkey]
+    if in_valkey:
+        subprocess.run(["scripts/newer-redis", "9.1.0", "valkey"], check=True, cwd=bench.TOP)
     subprocess.run(["scripts/build", "default", "all", "tests/bench/bench_open_loop"], check=True, cwd=bench.TOP)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    results: dict[str, dict[str, tuple[Group, Group]]] = {event.name: {} for event in EVENTS}
+    results: dict[str, dict[str, tuple[Group, Group]]] = {event.name: {} for event in chosen}
     with tempfile.TemporaryDirectory(prefix="bulkhead-bench-") as directory:
         authority = bench.certificates.Authority(directory)
-        for kind, name, events in (("single", "Bulkhead", [e for e in EVENTS if not e.needs_peer]),
-                                   ("cluster", "Bulkhead", [e for e in EVENTS if e.needs_peer]),
-                                   ("valkey", "Valkey", [e for e in EVENTS if e.is_in_valkey])):
+        for kind, name, events in (("single", "Bulkhead", [e for e in chosen if not e.needs_peer]),
+                                   ("cluster", "Bulkhead", [e for e in chosen if e.needs_peer]),
+                                   ("valkey", "Valkey", in_valkey)):
+            if not events:
+                continue
             with targets(bench, options, authority, kind) as target:
                 for event in events:
                     print(f"{name}: {event.name}", file=sys.stderr)
@@ -247,6 +275,8 @@ def run(bench: Any, options: argparse.Namespace) -> None:
     for event_name, servers in results.items():
         for name, (victim, others) in servers.items():
             print(f"| {event_name} | {name} | {victim.cells()} | {others.cells()} |")
+    if options.events:
+        return
     path = Path(bench.TOP) / ".build/disturbance.svg"
     path.write_text(disturbance_plot.draw({name: lines_of(servers) for name, servers in results.items()}), "utf-8")
     print(f"\nplot: {path}")
