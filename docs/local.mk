@@ -72,6 +72,7 @@ EXTRA_DIST += \
 	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/adr/0054-causal-mode-by-cuts-and-rounds.md \
 	docs/adr/0057-placement-by-announcement.md \
+	docs/adr/0052-handshakes-and-upgrades-stay-out-of-the-way.md \
 	docs/adr/0050-dict-slots-are-arena-offsets.md \
 	docs/adr/0051-a-shared-sync-waits-for-the-next-group.md \
 	docs/man/bulkheadctl.1 \

@@ -111,7 +111,8 @@ static void continue_stop(struct supervisor *sup)
 		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
 	}
 	if (are_down(sup->worker, sup->shards) &&
-	    (sup->is_now || ((upgrade_keeps_memory() || !escrow_finish(sup)) && !exports_finish(sup))))
+	    (sup->is_now ||
+	     ((upgrade_keeps_memory() || !escrow_finish(sup)) && !exports_finish(sup))))
 		ev_break(sup->loop, EVBREAK_ALL);
 }
 

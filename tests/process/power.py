@@ -28,7 +28,7 @@ class Disk:
         wal = self.directory / "wal"
         return [wal, *wal.glob("shard-*")]
 
-    def _records(self):
+    def records(self):
         for record in self.trace.read_bytes().split(MARK)[1:]:
             if len(record) < HEAD.size:
                 continue
@@ -69,7 +69,7 @@ class Disk:
         directories = {directory.stat().st_ino for directory in self._directories()}
         changes, synced, syncing, made = {}, {}, {}, {}
         numbers = itertools.count(-1, -1)
-        for kind, inode, at, data in self._records():
+        for kind, inode, at, data in self.records():
             inode = made.get(inode, inode)
             if kind == CREATE:  # inodes of removed files are used again
                 made[at] = next(numbers)

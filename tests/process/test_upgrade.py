@@ -9,9 +9,10 @@ import socket
 
 import pytest
 
-from harness import Cluster, await_event, children_of, free_port, process_state, receive, receive_line
+from harness import Cluster, await_event, children_of, free_port, process_state, receive, receive_line, seeded
 from installation import install, replace, restore
 from manager import Manager
+from power import SYNC_BEGINS, WRITE, Disk
 
 # Reports another ABI, and runs with a layout that the memory does not fit.
 NEXT_ABI = """case $1 in
@@ -156,21 +157,44 @@ def test_a_failed_start_after_the_check_keeps_the_data(make_cluster, programs_di
     assert cluster.client().get("k") == "v"
 
 
-@pytest.mark.parametrize("slow", ["proxy", "worker"])
-def test_a_stop_during_an_upgrade_still_saves(make_cluster, slow):
-    cluster = make_cluster(shards=1, save="3600 1", worker_frozen_ms=600000, shutdown_deadline_ms=600000)
-    cluster.client().set("k", "v")
-    pid = cluster.pid(slow)
+def stop_during_upgrade(cluster, slow):
+    """SIGTERM arrives while the upgrade waits for the role `slow`."""
+    pid, requests = cluster.pid(slow), cluster.log().count("upgrade requested")
     os.kill(pid, signal.SIGSTOP)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(cluster.ctl, "upgrade", check=False)
-        await_event("it is asked to stop", lambda: "upgrade requested" in cluster.log() and (slow == "proxy" or not cluster.pid("proxy")))
+        await_event("it is asked to stop", lambda: cluster.log().count("upgrade requested") > requests and
+                    (slow == "proxy" or not cluster.pid("proxy")))
         cluster.process.terminate()
         await_event("the signal is handled", lambda: "SIGTERM" in cluster.log())
         os.kill(pid, signal.SIGCONT)
     assert cluster.process.wait(60) == 0
+
+
+@pytest.mark.parametrize("slow", ["proxy", "worker"])
+def test_a_stop_during_an_upgrade_still_saves(make_cluster, slow):
+    cluster = make_cluster(shards=1, save="3600 1", worker_frozen_ms=600000, shutdown_deadline_ms=600000)
+    cluster.client().set("k", "v")
+    stop_during_upgrade(cluster, slow)
     cluster.start_again()
     assert cluster.client().get("k") == "v"
+
+
+def test_an_upgrade_writes_the_wal_without_a_sync_unless_the_node_is_stopped(make_cluster, tmp_path):
+    disk = Disk(tmp_path / "node0", seeded(), keeps=0)
+    cluster = make_cluster(shards=1, appendonly="yes", appendfsync="no", environment=disk.environment,
+                           worker_frozen_ms=600000, shutdown_deadline_ms=600000)
+    cluster.client().set("k", "before the upgrade")
+    cluster.ctl("upgrade")
+    records = list(disk.records())
+    write = next(i for i, (kind, _, _, data) in enumerate(records) if kind == WRITE and b"before the upgrade" in data)
+    assert SYNC_BEGINS not in [kind for kind, inode, _, _ in records[write:] if inode == records[write][1]]
+
+    cluster.client().append("k", ", and after")
+    stop_during_upgrade(cluster, "worker")
+    disk.fail()
+    cluster.start_again()
+    assert cluster.client().get("k") == "before the upgrade, and after"
 
 
 def test_upgrade_of_a_cluster_member(make_mesh):

@@ -78,7 +78,7 @@ enum control_type {
 	CONTROL_MEMBERS,        /* ↔ gossip: uint64_t version, then the text of mesh/table.h */
 	CONTROL_MEMBERS_SAVED,  /* → gossip: uint64_t version */
 	CONTROL_CLUSTER,        /* ↔ gossip: struct control_cluster, then words or the answer */
-	CONTROL_UPGRADING,      /* → worker: a successor continues its WAL; the stop need not sync */
+	CONTROL_UPGRADING,      /* → worker: the stop that follows need not sync the WAL */
 	CONTROL__COUNT
 };
 

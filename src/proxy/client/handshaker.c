@@ -80,7 +80,8 @@ static void collect(struct ev_loop *loop, struct ev_async *watcher, int events)
  * period, tens of milliseconds. */
 static void grow_descriptor_table(void)
 {
-	rlim_t wanted = (rlim_t)proxy.settings.maxclients + HANDSHAKER_STEPS_MAX + PROXY_FDS_RESERVED;
+	rlim_t wanted =
+		(rlim_t)proxy.settings.maxclients + HANDSHAKER_STEPS_MAX + PROXY_FDS_RESERVED;
 	struct rlimit files;
 	int fd;
 

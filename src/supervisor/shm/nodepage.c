@@ -161,7 +161,8 @@ static void await_end_of_earlier_node(struct supervisor *sup)
 	int fd;
 
 	/* An upgrade has seen every role exit, but their descriptors may not be closed yet. */
-	while ((fd = lock_page(sup, fdstore_is_from_upgrade() ? LOCK_SH : LOCK_EX)) == -EWOULDBLOCK) {
+	while ((fd = lock_page(sup, fdstore_is_from_upgrade() ? LOCK_SH : LOCK_EX)) ==
+	       -EWOULDBLOCK) {
 		uint64_t now_ms = clock_mono_ms();
 
 		if (now_ms >= say_ms) {
