@@ -168,7 +168,7 @@ def test_life_inside_the_sandbox(make_cluster):
     cluster.expect_errors(r"bulkhead-worker\[\d\] panic: ", r"killed by SIG(ABRT|SEGV)", r"COLD START",
                           r"WORKERLOST", r"quarantine: ")
     load = cluster.load(clients=20, reconnect=True, mix="mset=6,mget=4,set=2,get=2,incr=3").await_running()
-    client = cluster.client()
+    client = cluster.client(decode_responses=False)  # the slow log may hold the load's binary values
     for words in (["INFO", "everything"], ["MEMORY", "DOCTOR"], ["MEMORY", "PURGE"], ["SLOWLOG", "GET"],
                   ["LATENCY", "DOCTOR"], ["CLIENT", "LIST"], ["LOLWUT"],
                   ["CONFIG", "SET", "hz", "50"], ["CONFIG", "REWRITE"], ["DEBUG", "SLEEP", "0.01"]):
