@@ -61,11 +61,11 @@ void thread_ready(void)
 	sem_post(&ready);
 }
 
-void thread_run_in_background(int nice)
+void thread_run_in_background(void)
 {
 	const struct scheduling wanted = { .size = sizeof(wanted),
 					   .policy = SCHED_BATCH,
-					   .nice = getpriority(PRIO_PROCESS, 0) + nice,
+					   .nice = getpriority(PRIO_PROCESS, 0),
 					   .runtime_ns = BACKGROUND_SLICE_NS };
 
 	if (syscall(SYS_sched_setattr, 0, &wanted, 0u) != 0)

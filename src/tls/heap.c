@@ -7,7 +7,7 @@
  * not returned to the kernel, so it is bounded by the peak number of connections. A larger block
  * is a mapping of its own.
  *
- * Each thread has a heap, so that an event loop never waits for a lock of a low-priority thread. A
+ * Each thread has a heap, so that an event loop never waits for a lock of a background thread. A
  * block that another thread frees goes back to its owner through a lock-free stack. A thread that
  * has used OpenSSL must therefore not end.
  */

@@ -9,8 +9,8 @@ void thread_start(const char *name, void *(*run)(void *), void *arg);
 
 void thread_ready(void);
 
-/* Adds `nice` to the calling thread's nice value, and lets event loops that wake up preempt it.
- * Unlike SCHED_IDLE, this leaves it a share of a saturated CPU. Best effort; before the sandbox. */
-void thread_run_in_background(int nice);
+/* Lets event loops that wake up preempt the calling thread, which preempts nobody itself. It keeps
+ * its full share of a saturated CPU. Best effort; before the sandbox. */
+void thread_run_in_background(void);
 
 #endif

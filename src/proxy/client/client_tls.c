@@ -1,7 +1,7 @@
 /* TLS handshakes of clients.
  *
- * A handshake costs as much CPU as a thousand requests, so its steps run in a thread (handshaker.h).
- * The event loop watches the sockets in between, and enforces the limits.
+ * A handshake costs as much CPU as a thousand requests, so its steps run in a thread
+ * (handshaker.h). The event loop watches the sockets in between, and enforces the limits.
  */
 #include "client/client_tls.h"
 

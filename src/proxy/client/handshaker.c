@@ -11,7 +11,6 @@
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
@@ -19,10 +18,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/thread.h"
 #include "proxy.h"
-
-/* A tenth of a contended CPU: new clients still get in while the machine is saturated. */
-enum { NICE = 10 };
-enum { PAUSE_NS = 20000 };
 
 static struct handshake_step *ring[HANDSHAKER_STEPS_MAX];
 static uint64_t submitted, collected;
@@ -50,7 +45,7 @@ static void *run(void *arg)
 {
 	(void)arg;
 	exclude_stack_from_core_dumps();
-	thread_run_in_background(NICE);
+	thread_run_in_background();
 	thread_ready();
 	for (uint64_t n = 0;; n++) {
 		struct handshake_step *step;
@@ -61,8 +56,6 @@ static void *run(void *arg)
 								   : TLS_WANT_READ;
 		atomic_store_explicit(&done, n + 1, memory_order_release);
 		ev_async_send(proxy.loop, &done_watcher);
-		/* Workers do not preempt. One that waits for this CPU gets it here. */
-		nanosleep(&(struct timespec){ .tv_nsec = PAUSE_NS }, NULL);
 	}
 	return NULL;
 }
