@@ -743,6 +743,7 @@ static enum dispatch_result route_split(struct client *c, const struct command *
 	struct multi m;
 	multi_init(&m, cmd->flags);
 	split_draft(&m, cmd, argc, argv);
+	/* A part fails if its partition moves to another node while it is queued. */
 	bool may_have_moved = proxy.settings.replication_factor != 0 && (cmd->flags & CMD_WRITE);
 	enum dispatch_result r = may_have_moved || may_exceed_limits(&m, cmd)
 					 ? route_home(c, cmd, argc, argv, keys, n, 0)

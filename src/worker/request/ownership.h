@@ -12,8 +12,8 @@ struct worker;
 
 /* Once, before the first request. Sets w->checks_ownership on a member in cluster mode. */
 void ownership_start(struct worker *w);
-/* With checks_ownership, before a request that may be refused: not a part of a split write. Returns true if it
- * has answered TRYAGAIN. */
+/* With checks_ownership, before a request that may be refused: not a part of a split write.
+ * Returns true if it has answered TRYAGAIN. */
 bool ownership_refuses(struct exec *x);
 /* With checks_ownership, before each command of a script. Returns an error, or NULL. */
 const char *ownership_script_refusal(const struct exec *x);
