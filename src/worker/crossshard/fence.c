@@ -15,6 +15,7 @@
 #include "bulkhead/ipc/region.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
+#include "request/serve.h"
 
 enum {
 	SPIN_SHORT_NS = 2000,
@@ -89,6 +90,7 @@ bool fence_wait(struct worker *w, bool (*is_there)(const void *arg), const void 
 		crashpage_beat(w->crash);
 		if (is_there(arg))
 			return true;
+		serve_ring_for_published(w);
 		if (now >= deadline_ns)
 			return false;
 	}

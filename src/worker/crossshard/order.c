@@ -23,7 +23,7 @@
 #include "request/serve.h"
 #include "worker.h"
 
-enum { MULTIS_GROW = 64 };
+enum { MULTIS_GROW = 64, BELL_EVERY_NS = 300000 };
 /* After this long without progress, a batch that others wait for runs without backpressure. */
 enum { BATCH_STALL_MS = 500 };
 
@@ -166,6 +166,19 @@ static void run_through(struct worker *w, struct link *l)
 	}
 }
 
+/* The client of a multi need not wait for those behind it. But a proxy that wakes for each of them
+ * takes the CPU from workers that wait for each other, so a run of short ones shares a bell. */
+static void announce(struct worker *w, struct link *l)
+{
+	static uint64_t rung_ns;
+	if (l->multi_head < l->multi_count && w->last_ns - rung_ns < BELL_EVERY_NS) {
+		serve_publish(w, l);
+		return;
+	}
+	rung_ns = w->last_ns;
+	serve_announce(w, l);
+}
+
 enum advance_result order_advance(struct worker *w, uint64_t key)
 {
 	unsigned slot;
@@ -187,7 +200,7 @@ enum advance_result order_advance(struct worker *w, uint64_t key)
 		if (l->multis[l->multi_head].is_batch && l->stalled_ms < BATCH_STALL_MS)
 			return ADVANCE_AT_BATCH;
 		run_through(w, l);
-		serve_announce(w, l); /* who waits for this multi need not for those behind it */
+		announce(w, l);
 	}
 }
 

@@ -133,6 +133,7 @@ static bool look(void *arg)
 	uint64_t limit = (uint64_t)w->settings.busy_reply_threshold * 1000000;
 	crashpage_beat(w->crash);
 	FAULT_POINT("script.look");
+	serve_ring_for_published(w);
 	if (!w->script.is_slow && now - w->script.begin_ns >= limit)
 		tell(w);
 	if (now - w->script.looked_ns >= OUTSIDE_EVERY_NS) {

@@ -569,15 +569,28 @@ void serve_publish(struct worker *w, struct link *l)
 	reply_ring_consume(w->replies, l->slot, l->index, applied);
 }
 
-void serve_announce(struct worker *w, struct link *l)
+static void ring_for_published(struct worker *w, struct link *l)
 {
-	serve_publish(w, l);
 	if (l->is_dead ||
 	    (l->belled_applied == l->published_applied && l->belled_tail == l->published_tail))
 		return;
 	l->belled_applied = l->published_applied;
 	l->belled_tail = l->published_tail;
 	doorbell_ring(&w->proxy_bells[l->slot]);
+}
+
+void serve_announce(struct worker *w, struct link *l)
+{
+	serve_publish(w, l);
+	ring_for_published(w, l);
+}
+
+void serve_ring_for_published(struct worker *w)
+{
+	for (unsigned i = 0; i < w->links_used; i++) {
+		if (w->links[i].in_use && w->links[i].is_ready)
+			ring_for_published(w, &w->links[i]);
+	}
 }
 
 /* Processes the marker at the head of a ring. Returns false if it has to wait. */

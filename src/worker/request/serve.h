@@ -18,6 +18,9 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 void serve_publish(struct worker *w, struct link *l);
 /* The same, and rings for the proxy if there is something that it was not rung for. */
 void serve_announce(struct worker *w, struct link *l);
+/* Wakes the proxies that have not been woken for replies already published. Publishes nothing, so a
+ * long request can call it inside its transaction. */
+void serve_ring_for_published(struct worker *w);
 /* Answers the record at `position` with an error without running it. */
 void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
 		  uint64_t position, const char *text);
