@@ -323,10 +323,9 @@ static void settle(lua_State *L, const struct exec *y, enum tx_shortage shortage
 	(void)engine_doom(L, DOOM_ABORTED, n > 0 ? text : "ERR another shard was lost");
 }
 
-static void run_command(lua_State *L, struct exec *y)
+static void run_command(lua_State *L, struct exec *y, uint64_t begin_ns)
 {
 	struct attempt a = { script_run.x, y };
-	uint64_t begin_ns = clock_mono_ns();
 	buf_clear(&call.reply);
 	if (call.reply.cap > REPLY_KEEP_BYTES)
 		buf_free(&call.reply);
@@ -383,7 +382,7 @@ static int run_call(lua_State *L, bool is_raised)
 	if (!run->x || run->is_loading)
 		return fail(L, "redis.call/pcall can only be called inside a script invocation",
 			    is_raised);
-	engine_look(L);
+	uint64_t begin_ns = engine_look(L);
 	if (n == 0)
 		return fail(L, NO_ARGUMENTS, is_raised);
 	if (!call_read_args(L, n))
@@ -411,7 +410,7 @@ static int run_call(lua_State *L, bool is_raised)
 		note_error(L, error, strlen(error));
 		return is_raised ? lua_error(L) : 1;
 	}
-	run_command(L, &y);
+	run_command(L, &y, begin_ns);
 	if (y.is_reply_unused && call.reply.data[0] != '-')
 		return 0;
 	lua_settop(L, 0);

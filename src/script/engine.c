@@ -224,11 +224,14 @@ static void hook(lua_State *L, lua_Debug *ar)
 	look(L, clock_mono_ns());
 }
 
-void engine_look(lua_State *L)
+uint64_t engine_look(lua_State *L)
 {
 	uint64_t now = clock_mono_ns();
-	if (script_run.doom != DOOM_NONE || now - script_run.looked_ns > LOOK_EVERY_NS)
+	if (script_run.doom != DOOM_NONE || now - script_run.looked_ns > LOOK_EVERY_NS) {
 		look(L, now);
+		now = clock_mono_ns();
+	}
+	return now;
 }
 
 /* The error becomes a table with `err`, and with the place where it was raised. */
@@ -360,7 +363,8 @@ void engine_run(engine_push_fn push)
 {
 	struct script_run *run = &script_run;
 	struct exec *x = run->x;
-	struct described d = { .place = "" };
+	struct described d;
+	d.place[0] = 0;
 	begin(run);
 	pushing = push;
 	bool is_done = call_protected(run->engine->L, call_and_reply, &d);

@@ -87,8 +87,9 @@ bool engine_try(lua_CFunction fn);
 void engine_push_error(lua_State *L, const char *text);
 /* Raises it. */
 int engine_raise(lua_State *L, const char *text);
-/* Looks whether the script shall end, if the last look is some time ago; raises an error if so. */
-void engine_look(lua_State *L);
+/* Looks whether the script shall end, if the last look is some time ago; raises an error if so.
+ * Returns the monotonic time in ns. */
+uint64_t engine_look(lua_State *L);
 /* Ends the script for this reason. */
 int engine_doom(lua_State *L, enum script_doom doom, const char *text);
 

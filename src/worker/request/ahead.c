@@ -27,6 +27,8 @@ static void add_keys(struct ahead *a, const struct ahead_record *rec)
 	const struct command *cmd = &command_table[rec->head.command];
 	const struct arg *argv = rec->body.argv;
 	uint32_t i = (uint32_t)cmd->first_key, argc = rec->body.argc;
+	if (cmd->where == RUN_SCRIPT && argc > 3 && argv[2].len == 1 && argv[2].ptr[0] != '0')
+		add_key(a, rec->head.db, &argv[3], 0); /* KEYS[1] */
 	if (cmd->first_key <= 0 || i >= argc)
 		return;
 	if (cmd->last_key == -1) {
