@@ -191,6 +191,7 @@ AM_TESTS_ENVIRONMENT = \
 # The cluster simulator; see tests/sim/sim.h.
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
+MODEL_TESTS += tests/sim/test_causal
 SIMULATOR = \
 	tests/sim/causal.c \
 	tests/sim/causal.h \
@@ -209,6 +210,8 @@ SIMULATOR = \
 	tests/model/commands.c $(REPLICA_NET)
 tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)
+tests_sim_test_causal_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
 tests_sim_test_moves_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)

@@ -12,6 +12,7 @@ from certificates import Authority
 from harness import await_event
 
 HELLO, BYE, WELCOME, REPORT, BATCH = 1, 2, 3, 5, 6  # mesh/protocol.h
+CUT, CUT_ASK, HELLO_CAUSAL = 14, 15, 128
 UNAUTHENTICATED_MAX = 64
 
 
@@ -19,8 +20,8 @@ def message(kind, body=b""):
     return struct.pack("<IB", len(body) + 1, kind) + body
 
 
-def hello(node_id=9, version=2, ahead_ms=0):
-    identity = struct.pack("<BQBQBB", node_id, 12345, 0, int(time.time() * 1000) + ahead_ms, 1, 0)
+def hello(node_id=9, version=2, ahead_ms=0, mode=0):
+    identity = struct.pack("<BQBQBB", node_id, 12345, 0, int(time.time() * 1000) + ahead_ms, 1, mode)
     return message(HELLO, b"Bulkhead" + bytes([version]) + b"\x08bulkhead" + identity + bytes([0, 0, 0, node_id, 0]) + bytes(3))
 
 
@@ -193,3 +194,19 @@ def test_full_node_pauses_merging_and_resumes(make_mesh):
     assert a.redis.wait(1, 100) == 0
     b.redis.config_set("node-memory", 0)
     assert len(mesh.await_converged()) == 120
+
+
+def test_malformed_cuts_end_the_connection(make_mesh, authority):
+    node, = make_mesh([1], cluster_secret="", consistency="causal", **authority.settings())
+    await_event("the node serves", lambda: not node.redis.info("persistence")["loading"])
+    truncated_vector, unasked_answer, repeated_ask = (CUT, b"\0\1\7\3\0"), (CUT, b"\0\x7f"), (CUT_ASK, b"\0")
+    for node_id, (kind, body) in enumerate((truncated_vector, unasked_answer, repeated_ask), 7):
+        with authority.context(authority.server).wrap_socket(connect(node), server_hostname="127.0.0.1") as s:
+            s.sendall(hello(node_id, mode=HELLO_CAUSAL) + message(WELCOME))
+            received = b""
+            while message(CUT_ASK, b"\1") not in received:
+                received += s.recv(1 << 16) or pytest.fail("the node closed the connection")
+            s.sendall(message(kind, body))
+            await_event("the node names the cause",
+                        lambda: f"malformed message of type {kind}" in node.peer(node_id).get("last_error", ""))
+    assert node.status()["crashes"] == 0

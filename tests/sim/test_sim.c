@@ -149,18 +149,20 @@ static const struct planted {
 { "replica.lives", "wrong sum", 21 },
 { "causal.bound", "without its cause", 5 },
 { "causal.cut", "without its cause", 5 },
-{ "causal.debt", "without its cause", 5 },
-{ "causal.gate", "without its cause", 5 },
-{ "causal.recovery", "without its cause", 5 },
-{ "causal.state", "without its cause", 5 },
-{ "causal.survey", "without its cause", 5 },
-{ "causal.vote", "without its cause", 5 },
+{ "causal.debt", "without its cause", 10 },
+{ "causal.gate", "without its cause", 10 },
+{ "causal.recovery", "without its cause", 10 },
+{ "causal.state", "without its cause", 15 },
+{ "causal.survey", "without its cause", 65 },
+{ "causal.vote", "without its cause", 40 },
 }, *bug;
 static uint64_t bug_seed;
 
 static void run_with_bug(void)
 {
 	setenv("BULKHEAD_BREAK", bug->rule, 1);
+	if (strstr(bug->rule, "causal.") == bug->rule)
+		setenv("CAUSAL_SIM", "1", 1);
 	(void)run_seed(bug_seed);
 }
 
