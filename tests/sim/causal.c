@@ -1,5 +1,6 @@
 /* A node that serves clients must have every write that its writes depend on, whatever their keys.
- * Excepted are writes that their origin has lost, and runs in which consistency-wait has passed. */
+ * Excepted are writes whose origin has lost them or was forgotten, and runs in which
+ * consistency-wait has passed. */
 #include "causal.h"
 
 #include <inttypes.h>
@@ -23,6 +24,7 @@ static struct view {
 	uint64_t merges[SHARDS_MAX], apply_us[SHARDS_MAX];
 	unsigned first_part; /* of the outstanding cross-shard transaction */
 	uint64_t first_part_key;
+	bool was_forgotten;
 } views[NODES_MAX];
 
 static struct writes needs[WRITES_MAX];
@@ -109,6 +111,16 @@ static bool can_be_read(struct worker *w)
 	return w->replica != NULL && round_check(w->replica, &key) == ROUND_UNDECIDED;
 }
 
+void causal_note_forgotten(const struct node *n)
+{
+	views[n->index].was_forgotten = true;
+}
+
+static bool is_lost(unsigned write)
+{
+	return sim.write[write].origin_lost || views[sim.write[write].origin].was_forgotten;
+}
+
 static void check_causality(struct node *n)
 {
 	if (has_timed_out || causal_is_gated(n))
@@ -124,7 +136,7 @@ static void check_causality(struct node *n)
 			     left &= left - 1) {
 				unsigned missing = at * 64 + (unsigned)__builtin_ctzll(left);
 				is_complete = false;
-				sim_require(sim.write[missing].origin_lost ||
+				sim_require(is_lost(missing) ||
 						    !can_be_read(worker_for(n, missing)),
 					    "node %u shows write %u without its cause, write %u",
 					    n->id, i, missing);

@@ -24,6 +24,7 @@ void causal_note_request(struct worker *w, struct slice message);
 void causal_note_write(struct node *n, unsigned write);
 /* It is a part of the node's cross-shard transaction. */
 void causal_note_part(struct node *n, unsigned write);
+void causal_note_forgotten(const struct node *n);
 void causal_note_warning(const char *line);
 /* Runs until every node serves clients. */
 void causal_check_open(void);

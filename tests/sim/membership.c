@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "causal.h"
 #include "sim.h"
 
 const char *node_address(unsigned index)
@@ -183,6 +184,7 @@ static bool forget(struct node *target, const char *option)
 	if (n->mesh == NULL || membership_command(n, line, 0) != MESH_PENDING)
 		return false;
 	doom(target);
+	causal_note_forgotten(target);
 	return true;
 }
 
