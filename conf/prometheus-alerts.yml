@@ -120,3 +120,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sees no node that serves {{ $value }} partitions"
           runbook: MONITORING.md#bulkheadpartitionsunavailable
+
+      - alert: BulkheadDataDiverged
+        expr: increase(bulkhead_audit_divergences_total[1h]) > 0 or bulkhead_audit_unrepaired_keys > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "An audit found keys on which {{ $labels.instance }} and its peers disagree"
+          runbook: MONITORING.md#bulkheaddatadiverged

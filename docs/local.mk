@@ -1,6 +1,7 @@
 # docs: texts, and the manual pages, whose version configure fills in.
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
+	docs/AUDIT.md \
 	docs/PEER-PROTOCOL.md \
 	docs/PLACEMENT.md \
 	docs/BACKUP.md \
@@ -58,6 +59,7 @@ EXTRA_DIST += \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
 	docs/adr/0039-proxy-layers.md \
 	docs/adr/0037-saving-without-a-wal.md \
+	docs/adr/0055-audits-compare-keys-that-nobody-wrote.md \
 	docs/adr/0045-metrics-come-from-the-supervisor.md \
 	docs/adr/0038-a-full-cache-delays-writes.md \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \

@@ -192,11 +192,13 @@ AM_TESTS_ENVIRONMENT = \
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_causal
+MODEL_TESTS += tests/sim/test_audit
 SIMULATOR = \
 	tests/sim/causal.c \
 	tests/sim/causal.h \
 	tests/sim/checks.c \
 	tests/sim/disk.c \
+	tests/sim/divergence.c \
 	tests/sim/faults.c \
 	tests/sim/hello.h \
 	tests/sim/moves.c \
@@ -208,6 +210,8 @@ SIMULATOR = \
 	tests/sim/sim.h \
 	tests/sim/workload.c \
 	tests/model/commands.c $(REPLICA_NET)
+tests_sim_test_audit_SOURCES = tests/sim/test_audit.c $(SIMULATOR)
+tests_sim_test_audit_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
 tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
 tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)
@@ -424,6 +428,7 @@ EXTRA_DIST += \
 	tests/process/step_kill.c \
 	tests/process/step_shard.c \
 	tests/process/test_archive.py \
+	tests/process/test_audit.py \
 	tests/process/test_checker.py \
 	tests/process/test_config_files.py \
 	tests/process/test_convergence.py \

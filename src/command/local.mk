@@ -70,6 +70,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/scripting/script_local.h \
 	src/command/scripting/scripts.c \
 	src/command/server/debug.c \
+	src/command/server/debug_diverge.c \
 	src/command/server/debug_protocol.c \
 	src/command/server/resetstat.c \
 	src/command/server/server.c \

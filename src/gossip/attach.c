@@ -63,6 +63,7 @@ static struct mesh_options options_of(const struct gossip *g)
 		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
 		.merge_data = s->cluster_merge_data,
 		.consistency_wait_ms = (uint64_t)s->consistency_wait * 1000,
+		.audit_interval_ms = (uint64_t)s->cluster_audit_interval * 1000,
 		.factor_max = (unsigned)s->replication_factor_max,
 		.hot_rate = (uint64_t)s->hot_partition_rate,
 		.endpoint = topology_own_endpoint(s),

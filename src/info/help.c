@@ -152,6 +152,8 @@ const char *query_debug_help(const struct query *q)
 		"    Return a hash of the whole dataset.",
 		"DIGEST-VALUE <key> [<key> ...]",
 		"    Return hashes of values.",
+		"DIVERGE <key> [<value>]",
+		"    Set or remove a string without telling the peers, to test the audit.",
 		"ERROR <string>",
 		"    Return the string as an error reply.",
 		"JMAP",

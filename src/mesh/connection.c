@@ -142,6 +142,14 @@ static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	members_note_end(m, s, kind, cause);
 }
 
+static void on_audit_message(struct mesh *m, const struct link *l, unsigned type, struct wire *in)
+{
+	if (type == PEER_AUDIT)
+		audit_relay_on_request(m, l->peer->node_id, in);
+	else if (wire_require(in, type == PEER_AUDITED))
+		audit_on_answer(m, l->peer->node_id, in);
+}
+
 static void on_link_message(struct mesh *m, struct link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
@@ -206,7 +214,7 @@ static void on_link_message(struct mesh *m, struct link *l, unsigned type, struc
 		heat_on_load(l, in);
 		break;
 	default:
-		(void)wire_require(in, false);
+		on_audit_message(m, l, type, in);
 	}
 }
 

@@ -10,6 +10,7 @@
 #ifndef BULKHEAD_MESH_CORE_H
 #define BULKHEAD_MESH_CORE_H
 
+#include "audit.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/mesh/mesh.h"
 #include "bulkhead/mesh/protocol.h"
@@ -301,6 +302,7 @@ struct mesh {
 	bool had_data; /* a local shard was converted with standalone data */
 	struct origins origins;
 	uint64_t origins_version, acked_version;
+	struct mesh_audit audit;
 
 	struct holdings holdings;
 	struct release release[BH_PARTITIONS];

@@ -10,6 +10,10 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/table.h \
 	src/mesh/ack.c \
 	src/mesh/addresses.c \
+	src/mesh/audit.c \
+	src/mesh/audit.h \
+	src/mesh/audit_compare.c \
+	src/mesh/audit_relay.c \
 	src/mesh/balance.c \
 	src/mesh/causal.h \
 	src/mesh/commands.c \

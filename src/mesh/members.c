@@ -206,6 +206,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 {
 	m->sends_only_durable = options->sends_only_durable;
 	m->consistency_wait_us = options->consistency_wait_ms * 1000;
+	m->audit.interval_ms = options->audit_interval_ms;
 	m->origins.merge_data = options->merge_data;
 	m->origins_version++;
 	holdings_configure(m, options);

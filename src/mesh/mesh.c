@@ -54,6 +54,7 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
 	}
+	audit_free(m);
 	mem_free(m);
 }
 
@@ -183,6 +184,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		repair_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->port[i]);
+	audit_step(m, is_tick);
 	write_links(m, is_tick);
 	causal_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {

@@ -338,6 +338,9 @@ static bool on_message(struct mesh *m, struct port *port, struct slice message)
 	case PORT_DROPPED:
 		release_on_dropped(m, port, &in);
 		break;
+	case PORT_AUDITED:
+		audit_relay_on_answer(m, port, &in);
+		break;
 	default:
 		return false;
 	}

@@ -207,6 +207,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	ret->members = members_count(m);
 	routes_status(m, &ret->placement);
 	ret->rejected = m->rejected;
+	ret->audit = m->audit.status;
 	memcpy(ret->last_rejection, m->last_rejection, sizeof(ret->last_rejection));
 	ret->paused_partitions = partset_count(&m->paused);
 	if (ret->paused_partitions > 0) {

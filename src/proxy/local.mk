@@ -38,6 +38,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/commands.h \
 	src/proxy/commands/config_commands.c \
 	src/proxy/commands/connection_commands.c \
+	src/proxy/commands/crdt_commands.c \
 	src/proxy/commands/debug_commands.c \
 	src/proxy/commands/info_command.c \
 	src/proxy/commands/latency_commands.c \

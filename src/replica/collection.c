@@ -9,7 +9,9 @@
 #include "bulkhead/store/mutate_set.h"
 #include "bulkhead/store/mutate_zset.h"
 #include "change.h"
+#include "conflicts.h"
 #include "counter.h"
+#include "digest.h"
 #include "nameset.h"
 #include "record.h"
 #include "replica-local.h"
@@ -189,7 +191,7 @@ static void store_meta(const struct object *o, const struct slot *s)
 static bool store(const struct object *o, const struct slot *s, unsigned outcome)
 {
 	if (outcome & MET_CONFLICT)
-		object_count_conflict(o);
+		conflict_note_cell(o, &s->cell);
 	if (!(outcome & CHANGED_ANYTHING))
 		return false;
 	store_meta(o, s);
@@ -468,6 +470,40 @@ static void dump_slot(const struct object *o, struct slot *s, void *arg)
 static void dump(struct object *o, struct buf *out)
 {
 	visit_all(o, dump_slot, out);
+}
+
+/* A sorted set stores -0 as 0, but a hidden score may keep its sign. */
+static uint64_t digest_value(const struct object *o, struct digest *d, uint64_t hash,
+			     struct slice value)
+{
+	double score = 1;
+	if (o->type == TYPE_ZSET && value.len == sizeof(score))
+		memcpy(&score, value.ptr, sizeof(score));
+	return score == 0 ? digest_mix(hash, 0) : digest_bytes(d, hash, value);
+}
+
+static void digest_slot(const struct object *o, struct slot *s, void *arg)
+{
+	uint64_t hash = digest_items(digest_bytes(arg, s->exists, s->member), &s->cell);
+	CELL_EACH (item, &s->cell) {
+		if (item->kind == ITEM_VALUE && item != cell_sole_value(&s->cell))
+			hash = digest_value(o, arg, hash, item->value);
+	}
+	digest_add(arg, o, digest_mix(digest_value(o, arg, hash, s->value), s->expire_ms));
+}
+
+/* The parts are the elements, then the cells that have none. */
+bool collection_digest(struct object *o, struct digest *d)
+{
+	struct visit v = { o, object_data(o), object_meta(o), digest_slot, d };
+	uint64_t *cursor = &d->cursor.at;
+	if (d->cursor.part == 0) {
+		*cursor = elements_scan(v.data, *cursor, visit_element, &v);
+		d->cursor.part = *cursor == 0;
+		return *cursor == 0 && v.meta == NULL;
+	}
+	*cursor = v.meta != NULL ? hash_scan(v.meta, HASH_EVERY, *cursor, visit_field, &v) : 0;
+	return *cursor == 0;
 }
 
 static bool merge(struct object *o, struct wire *state, const struct sides *sides)

@@ -5,6 +5,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/notify.h"
 #include "collection.h"
+#include "conflicts.h"
 #include "record.h"
 #include "replica-local.h"
 #include "string_cell.h"
@@ -72,11 +73,6 @@ void object_drop(const struct object *o, unsigned db, const struct key *k)
 	struct entry *e = keyspace_find(o->sh, db, k);
 	if (e != NULL)
 		mut_key_remove(o->sh, db, k, e, db < BH_DBS ? o->reason : REMOVE_DELETED);
-}
-
-void object_count_conflict(const struct object *o)
-{
-	o->sh->page->replica.conflicts[o->type]++;
 }
 
 struct object key_object(struct replica *r, unsigned db, const struct key *k, unsigned type)
@@ -210,7 +206,10 @@ void key_settle(struct replica *r, unsigned db, const struct key *k)
 	struct entry *e = keyspace_find(sh, db, k);
 	if (shadows != 0) {
 		unsigned best = 31 - (unsigned)__builtin_clz(shadows);
-		sh->page->replica.conflicts[CONFLICT_OF_TYPES] += e != NULL;
+		if (e != NULL)
+			conflict_note_types(r, db, k, e,
+					    keyspace_find(sh, hidden_db(db, PLANE_SHADOW + best),
+							  k));
 		if (e != NULL && entry_type(e) < best) {
 			move(r, db, hidden_db(db, PLANE_SHADOW + entry_type(e)), k);
 			e = NULL;

@@ -10,6 +10,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/mutate_list.h"
 #include "bulkhead/store/notify.h"
+#include "conflicts.h"
+#include "digest.h"
 #include "list_id.h"
 #include "object.h"
 
@@ -210,6 +212,25 @@ static void dump(struct object *o, struct buf *out)
 	} while (list_next(&id) && list_next(&value));
 }
 
+/* The parts are the values, then the ids. A piece grows with the list, as its seek does. */
+bool list_digest(struct object *o, struct digest *d)
+{
+	const struct entry *e = d->cursor.part == 0 ? object_data(o) : object_meta(o);
+	uint64_t *index = &d->cursor.at, length = length_of(e);
+	uint64_t limit = d->work + DIGEST_PIECE + length / (4 * DIGEST_PIECE);
+	struct list_place place;
+	bool has_more = *index < length && list_seek(e, (int64_t)*index, &place);
+	for (; has_more && d->work < limit; has_more = list_next(&place)) {
+		char digits[PACK_DIGITS_MAX];
+		uint64_t hash = digest_mix(d->cursor.part, (*index)++);
+		digest_add(d, o, digest_bytes(d, hash, text_of(place.at, digits)));
+	}
+	if (has_more)
+		return false;
+	*index = 0;
+	return ++d->cursor.part == 2;
+}
+
 static void read_id(struct wire *in, struct element *ret)
 {
 	const uint8_t *begin = in->at;
@@ -370,8 +391,10 @@ static bool apply_value(struct object *o, enum list_op kind, struct op *op)
 		return true;
 	}
 	uint64_t old_stamp = exists ? id_of(place.at).set_stamp : 0;
-	if (!exists || (old_stamp != 0 && !vector_covers(op->seen, old_stamp)))
-		object_count_conflict(o);
+	if (!exists)
+		conflict_note(o, CONFLICT_CHANGE_LOST, 0, op->dot);
+	else if (old_stamp != 0 && !vector_covers(op->seen, old_stamp))
+		conflict_note_writes(o, op->dot, old_stamp);
 	if (exists && (op->dot >= old_stamp || FAULT_BREAKS("list.last_set_wins"))) {
 		set_at(o, o->meta_db, place.index, e.encoded_id);
 		set_at(o, o->data_db, place.index, e.value);
@@ -431,7 +454,7 @@ static bool apply_remove(struct object *o, enum list_op kind, struct op *op)
 	if (removed > 0)
 		set_event(o, kind);
 	else
-		object_count_conflict(o);
+		conflict_note(o, CONFLICT_BOTH_REMOVED, 0, op->dot);
 	return true;
 }
 

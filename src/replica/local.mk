@@ -2,12 +2,15 @@
 noinst_LIBRARIES += src/replica/libreplica.a
 REPLICA_LIBS = src/replica/libreplica.a $(COMMAND_LIBS)
 src_replica_libreplica_a_SOURCES = \
+	include/bulkhead/replica/audit.h \
 	include/bulkhead/replica/backlog.h \
 	include/bulkhead/replica/delta.h \
 	include/bulkhead/replica/port.h \
 	include/bulkhead/replica/replica.h \
 	include/bulkhead/replica/round.h \
 	include/bulkhead/replica/wire.h \
+	src/replica/audit-local.h \
+	src/replica/audit.c \
 	src/replica/backlog.c \
 	src/replica/cell.c \
 	src/replica/cell.h \
@@ -16,10 +19,14 @@ src_replica_libreplica_a_SOURCES = \
 	src/replica/change.h \
 	src/replica/collection.c \
 	src/replica/collection.h \
+	src/replica/conflicts.c \
+	src/replica/conflicts.h \
 	src/replica/counter.c \
 	src/replica/counter.h \
 	src/replica/custody.c \
 	src/replica/delta.c \
+	src/replica/digest.c \
+	src/replica/digest.h \
 	src/replica/hyperloglog.c \
 	src/replica/hyperloglog.h \
 	src/replica/key.c \
@@ -37,6 +44,7 @@ src_replica_libreplica_a_SOURCES = \
 	src/replica/record.c \
 	src/replica/record.h \
 	src/replica/refusal.c \
+	src/replica/replace.c \
 	src/replica/replica-local.h \
 	src/replica/replica.c \
 	src/replica/round.c \

@@ -3,6 +3,7 @@
  *   state:     partition u8 | vector | a section for each database
  *   database:  for each key, its name as a byte string | a bit per type u8 | a section per type
  */
+#include "audit-local.h"
 #include "bulkhead/replica/backlog.h"
 #include "bulkhead/store/notify.h"
 #include "key.h"
@@ -68,6 +69,7 @@ static bool merge_db(struct merge *m, unsigned db, struct wire in)
 	struct buf *own = replica_buffer(m->r);
 	struct nameset theirs = nameset_make(m->r);
 	struct key k;
+	audit_cancel(m->r, m->partition);
 	key_list(m->r->sh, db, m->partition, own);
 	while (in.left > 0) {
 		if (!key_decode(&in, m->partition, &k) ||
@@ -172,6 +174,7 @@ static bool apply_op(struct merge *m, struct op *op)
 	if (!key_decode(in, m->partition, &k) ||
 	    (target >= TYPE__COUNT && target != OP_REMOVES_ONLY))
 		return false;
+	audit_note_write(r, db, &k);
 	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
 	if (removal & ALL_TYPES)
 		remove_objects(m, &o, removal & key_types(r->sh, db, &k), op);
@@ -261,7 +264,15 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 						 : replica_transact(r, apply_state, &m);
 }
 
-static void dump_key(struct replica *r, unsigned db, const struct key *k, struct buf *out)
+bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,
+		    struct wire *state)
+{
+	static const struct vector nothing;
+	struct merge m = { .r = r, .partition = k->partition, .sides = { &nothing, seen } };
+	return merge_key(&m, db, k, wire_u8(state) & ALL_TYPES, state);
+}
+
+void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct buf *out)
 {
 	unsigned types = key_types(r->sh, db, k), mark = replica_mark(r);
 	wire_put_bytes(out, (struct slice){ k->ptr, k->len });
@@ -287,7 +298,7 @@ enum refusal replica_dump_state(struct replica *r, unsigned partition, struct bu
 		for (struct wire in = wire_of(slice_of_buf(names));
 		     in.left > 0 && out->len - start <= STATE_BYTES_MAX;) {
 			const struct key k = key_in_partition(partition, wire_bytes(&in));
-			dump_key(r, db, &k, out);
+			merge_dump_key(r, db, &k, out);
 		}
 		wire_end_section(out, begin);
 		replica_release(r, 0);

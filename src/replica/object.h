@@ -82,8 +82,6 @@ void object_drop(const struct object *o, unsigned db, const struct key *k);
 /* Returns a key for PLANE_DERIVED or PLANE_PATCHES in the object's partition, unique to its key,
  * its type and `number`. The name lies in `name`. */
 struct key object_derive_key(const struct object *o, uint64_t number, struct buf *name);
-/* Counts a write that met a concurrent one on the same element. */
-void object_count_conflict(const struct object *o);
 
 /* Starts an operation on the object, with the fixed stamp as its dot, and returns the buffer to
  * append its payload to. */

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "audit-local.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/replica/backlog.h"
@@ -37,6 +38,7 @@ static struct buf *begin_tagged(struct replica *r, uint16_t tag)
 static struct buf *begin_op(const struct object *o, unsigned target, unsigned removes)
 {
 	replicated_reserve_span(o->sh, o->key->partition); /* a commit must not allocate */
+	audit_note_write(o->r, o->db, o->key);
 	struct buf *out = begin_tagged(o->r, o->key->partition);
 	wire_put_u8(out, o->db << OP_DB_SHIFT | target);
 	wire_put_u8(out, (unsigned)o->reason << OP_REASON_SHIFT | removes);
@@ -67,6 +69,7 @@ static void record_flush(struct replica *r, unsigned flushed)
 	for (unsigned p = r->first; p < r->end; p++) {
 		const struct key k = { .partition = (uint8_t)p };
 		const struct object o = key_object(r, 0, &k, TYPE_STRING);
+		audit_cancel(r, p);
 		wire_put_u8(begin_op(&o, OP_FLUSH, 0), flushed);
 		object_op_end(&o);
 	}

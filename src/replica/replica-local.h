@@ -46,6 +46,8 @@ struct replica {
 	/* background work */
 	struct walk conversion, sweeps[SWEEPS];
 	uint64_t samples;
+	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
+	struct buf conflicts;               /* of the open transaction */
 };
 
 static inline bool replica_owns(const struct replica *r, unsigned partition)

@@ -1,8 +1,10 @@
 /* A replica's lifetime, transactions and scratch memory. */
+#include "audit-local.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/replica/backlog.h"
 #include "bulkhead/store/arena.h"
+#include "conflicts.h"
 #include "record.h"
 #include "replica-local.h"
 
@@ -55,6 +57,8 @@ void replica_destroy(struct replica *r)
 	}
 	mem_free(r->buffers);
 	buf_free(&r->prior.value);
+	buf_free(&r->conflicts);
+	audit_cancel_all(r);
 	mem_free(r);
 }
 
@@ -119,6 +123,7 @@ enum refusal replica_transact(struct replica *r, enum refusal (*fn)(struct repli
 		t.refusal = REFUSAL_TOO_LARGE;
 	if (t.refusal != REFUSAL_NONE)
 		tx_rollback(r->sh);
+	conflicts_publish(r, t.refusal == REFUSAL_NONE);
 	replica_release(r, 0);
 	r->sh->tx.lost_bytes = lost_bytes; /* what looked lost were the buffers */
 	return t.refusal;

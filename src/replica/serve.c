@@ -1,4 +1,5 @@
 /* The worker's side of the messages in replica/port.h. */
+#include "audit-local.h"
 #include "bulkhead/replica/backlog.h"
 #include "bulkhead/store/post.h"
 #include "replica-local.h"
@@ -7,6 +8,7 @@ void replica_connect(struct replica *r)
 {
 	memset(r->is_reported, 0, sizeof(r->is_reported));
 	r->wants_wake = r->owes_cut = false;
+	audit_cancel_all(r);
 }
 
 void serve_put_refusal(const struct replica *r, enum port_type request, unsigned partition,
@@ -101,6 +103,7 @@ static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
 	unsigned partition = wire_u8(in);
 	if (!wire_vector(in, &safe) || !wire_require(in, replica_owns(r, partition)))
 		return;
+	audit_cancel(r, partition);
 	bool is_dropped = replica_drop(r, partition, &safe);
 	backlog_publish(r->sh);
 	size_t begin = port_begin(out, PORT_DROPPED);
@@ -165,6 +168,9 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		break;
 	case PORT_DROP:
 		serve_drop(r, &in, out);
+		break;
+	case PORT_AUDIT:
+		audit_serve(r, &in, pressure, out);
 		break;
 	default:
 		return false;

@@ -5,6 +5,8 @@
 #include "bulkhead/store/mutate_stream.h"
 #include "object.h"
 
+struct digest;
+
 /* Keys in PLANE_DERIVED. The numbers are part of files. */
 enum stream_part { STREAM_VERSIONS, STREAM_MARKS };
 
@@ -85,6 +87,8 @@ void stream_entries_remove(struct replicated_stream *s, struct stream_id low, st
 /* Replaces `out` with the dots of an existing entry, as 64-bit words. */
 void stream_entries_dots(const struct replicated_stream *s, struct stream_id id, struct buf *out);
 void stream_entries_dump(const struct replicated_stream *s, struct buf *out);
+/* Adds a piece, from the id in the cursor on. Returns true after the last. */
+bool stream_entries_digest(const struct replicated_stream *s, struct digest *d);
 bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 			  const struct sides *sides);
 
@@ -105,6 +109,8 @@ void stream_groups_dump_one(struct replicated_stream *s, struct slice name, stru
 bool stream_groups_merge_one(struct replicated_stream *s, struct slice name, struct slice state,
 			     const struct sides *sides);
 void stream_groups_dump(struct replicated_stream *s, struct buf *out);
+void stream_groups_digest(const struct replicated_stream *s, const struct stream_group *g,
+			  struct digest *d);
 bool stream_groups_merge(struct replicated_stream *s, struct slice state,
 			 const struct sides *sides);
 

@@ -5,6 +5,7 @@
  * when the value is consistent again.
  */
 #include "bulkhead/store/notify.h"
+#include "digest.h"
 #include "stream-local.h"
 
 enum stream_op {
@@ -238,6 +239,26 @@ static void dump(struct object *o, struct buf *out)
 	section = wire_begin_section(out);
 	stream_groups_dump(&s, out);
 	wire_end_section(out, section);
+}
+
+/* The parts are the entries, then each group, then the heads. */
+bool stream_digest(struct object *o, struct digest *d)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	if (d->cursor.part == 0) {
+		d->cursor.part = stream_entries_digest(&s, d);
+		return false;
+	}
+	const struct stream_group *g = stream_groups_at(&s, d->cursor.part++ - 1);
+	if (g != NULL) {
+		stream_groups_digest(&s, g, d);
+		return false;
+	}
+	struct buf *heads = replica_buffer(o->r);
+	stream_heads_dump(&s, heads);
+	digest_add(d, o, digest_bytes(d, 0, slice_of_buf(heads)));
+	return true;
 }
 
 static bool merge(struct object *o, struct wire *state, const struct sides *sides)

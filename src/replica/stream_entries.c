@@ -13,6 +13,8 @@
  */
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
+#include "conflicts.h"
+#include "digest.h"
 #include "stream-local.h"
 
 /* An insertion in the middle saves up to a node for undo. A state merge that needs more of them
@@ -192,6 +194,24 @@ void stream_entries_dump(const struct replicated_stream *s, struct buf *out)
 	}
 }
 
+bool stream_entries_digest(const struct replicated_stream *s, struct digest *d)
+{
+	unsigned mark = replica_mark(s->o->r);
+	uint64_t limit = d->work + DIGEST_PIECE;
+	struct cursor c;
+	cursor_init(&c, s, (struct stream_id){ d->cursor.at, d->cursor.minor }, STREAM_ID_MAX);
+	while (cursor_next(&c)) {
+		d->cursor.at = c.entry.id.ms;
+		d->cursor.minor = c.entry.id.seq;
+		if (d->work >= limit)
+			return false;
+		uint64_t hash = digest_mix(digest_mix(0, c.entry.id.ms), c.entry.id.seq);
+		digest_add(d, s->o, digest_bytes(d, hash, cursor_versions(s, &c)));
+		replica_release(s->o->r, mark);
+	}
+	return true;
+}
+
 /* ---- changing ---- */
 
 static void erase(struct replicated_stream *s, struct stream_id low, struct stream_id high)
@@ -256,7 +276,7 @@ bool stream_entries_add(struct replicated_stream *s, struct stream_id id, uint64
 		if (cursor_next(&c)) {
 			ours = cursor_versions(s, &c);
 			erase(s, id, id);
-			object_count_conflict(s->o);
+			conflict_note_writes(s->o, dot, c.dot);
 		}
 	}
 	struct buf *theirs = replica_buffer(s->o->r);

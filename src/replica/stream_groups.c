@@ -22,6 +22,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/mutate_hash.h"
 #include "bulkhead/store/zset.h"
+#include "digest.h"
 #include "stream-local.h"
 
 enum { EPOCH_LOCAL = 0 };
@@ -431,6 +432,23 @@ void stream_groups_dump(struct replicated_stream *s, struct buf *out)
 		stream_groups_dump_one(s, slice_of_group(g), out);
 		replica_release(s->o->r, buffers);
 	}
+}
+
+/* Leaves out the vectors: marks that cover the same entries can have different ones. */
+void stream_groups_digest(const struct replicated_stream *s, const struct stream_group *g,
+			  struct digest *d)
+{
+	uint64_t hash = digest_bytes(d, 0, slice_of_group(g)), epoch = EPOCH_LOCAL;
+	struct stream_id top = STREAM_ID_MIN;
+	struct mark m;
+	FOR_EACH_MARK (m, slice_of_buf(load_marks(s, slice_of_group(g)))) {
+		if (m.epoch == EPOCH_LOCAL)
+			continue;
+		hash = m.epoch != epoch ? digest_mix(hash, m.epoch) : hash;
+		epoch = m.epoch;
+		top = stream_id_max(top, m.bound);
+	}
+	digest_add(d, s->o, digest_mix(digest_mix(hash, top.ms), top.seq));
 }
 
 static bool survives(const struct mark *m, struct slice other_marks, const struct vector *other)

@@ -7,6 +7,7 @@
  *   state:      the cell as a byte string | a section for each value with a floor (patch.h)
  */
 #include "bulkhead/base/settings.h"
+#include "conflicts.h"
 #include "hyperloglog.h"
 #include "patch.h"
 #include "record.h"
@@ -192,7 +193,7 @@ static bool apply_patch_op(struct object *o, struct string_cell *s, struct op *o
 	if (apply_patch(o, s, op->seen, &p))
 		o->event = is_bitmap ? "setbit" : appends ? "append" : "setrange";
 	else
-		object_count_conflict(o);
+		conflict_note(o, CONFLICT_CHANGE_LOST, winner != NULL ? winner->dot : 0, op->dot);
 	return true;
 }
 

@@ -2,6 +2,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
+#include "conflicts.h"
 #include "counter.h"
 #include "hyperloglog.h"
 #include "record.h"
@@ -183,7 +184,7 @@ bool string_store(const struct object *o, struct string_cell *s, unsigned outcom
 {
 	struct shard *sh = o->sh;
 	if (outcome & MET_CONFLICT)
-		object_count_conflict(o);
+		conflict_note_cell(o, &s->cell);
 	if (!(outcome & CHANGED_ANYTHING))
 		return false;
 	string_store_meta(o, s);

@@ -10,7 +10,7 @@ from wire import ReplyError, Set, Status
 # Commands and subcommands that came after 7.0, and what is Bulkhead's own.
 NEWER = {"client|no-touch", "client|setinfo", "cluster|myshardid", "hexpire", "hexpireat", "hexpiretime", "hpersist", "hpexpire",
          "hpexpireat", "hpexpiretime", "hpttl", "httl", "hgetdel", "hgetex", "hsetex",
-         "delex", "digest", "msetex", "waitaof"}
+         "delex", "digest", "msetex", "waitaof", "crdt.conflicts"}
 # Commands that have taken more arguments since, or fewer: ZRANK … WITHSCORE, COMMAND GETKEYS PING.
 NEWER_ARITY = {"zrank", "zrevrank", "command|getkeys", "command|getkeysandflags"}
 # Commands that scripts may call since 7.2.

@@ -304,6 +304,7 @@ static const struct shapes all_shapes[] = {
 bool commands_leave_out(enum command_id row)
 {
 	switch (row) {
+	case COMMAND_debug_diverge: /* needs a replica */
 	case COMMAND_debug_oom:
 	case COMMAND_debug_panic:
 	case COMMAND_debug_segfault:

@@ -282,6 +282,7 @@ ALERT_CASES = {
     "PeerDown": {'bulkhead_peer_up{peer="a"}': ("1x60", "0x60")},
     "PeerLagging": {'bulkhead_peer_lag_seconds{peer="b"}': ("0x60", "20x60"), 'bulkhead_peer_up{peer="b"}': ("1x60", "1x60")},
     "PartitionsUnavailable": {"bulkhead_cluster_unavailable_partitions": ("0x60", "3x60")},
+    "DataDiverged": {"bulkhead_audit_divergences_total": ("3x60", "0x20 1x40")},
 }
 
 

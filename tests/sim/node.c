@@ -131,6 +131,7 @@ static struct mesh_options options_of(const struct node *n)
 					.factor_max = moves.factor_max,
 					.hot_rate = HOT_RATE };
 	options.address = node_address(n->index);
+	options.audit_interval_ms = sim.audit_interval_ms;
 	for (unsigned i = 0; i < LISTED_MAX; i++) {
 		if (n->listed >> i & 1)
 			options.peers[options.peer_count++] = node_address(i);
@@ -153,6 +154,7 @@ static void log_line(void *context, bool is_warning, const char *line)
 		buf_printf(&n->log, "%s\n", line);
 	causal_note_warning(line);
 	sim_require(strstr(line, refusal_text(REFUSAL_MALFORMED)) == NULL, "%s", line);
+	sim_require(sim.has_diverged || strncmp(line, "audit", 5) != 0, "false alarm: %s", line);
 }
 
 static void start_gossip(struct node *n)

@@ -145,6 +145,8 @@ struct sim {
 	uint64_t joins, leaves, disk_lost_us;
 	bool cuts_power_after_leave;
 	const char *answer; /* to the last membership_command() */
+	uint64_t audit_interval_ms;
+	bool has_diverged; /* on purpose; until then an audit must find nothing */
 };
 
 extern struct sim sim;
@@ -269,6 +271,13 @@ void faults_inject(void);
 void faults_heal(void);
 /* Prints how often each fault fired in this process. Returns the lowest count. */
 uint64_t faults_report(void);
+
+/* ---- divergence.c ---- */
+/* Runs a command like workload_command(), but no peer hears of it. */
+void divergence_plant(struct node *n, unsigned tag, const char *line);
+/* Plants a missing key, an extra key and a wrong value in a healthy cluster, and runs under writes
+ * until the audit has repaired them. */
+void check_audit(void);
 
 /* ---- checks.c ---- */
 bool node_has(struct node *n, unsigned write);

@@ -50,6 +50,8 @@ static uint64_t run_seed(uint64_t seed)
 	faults_heal();
 	check_convergence();
 	causal_check_open();
+	if (seed % 5 == 0 && seed % 3 != 0) /* with the members that it began with */
+		check_audit();
 	check_reclamation();
 	sim_finish();
 	return sim.trace;
@@ -155,6 +157,8 @@ static const struct planted {
 { "causal.state", "without its cause", 15 },
 { "causal.survey", "without its cause", 65 },
 { "causal.vote", "without its cause", 40 },
+{ "audit.dirty", "false alarm", 1 },
+{ "audit.fence", "false alarm", 1 },
 }, *bug;
 static uint64_t bug_seed;
 

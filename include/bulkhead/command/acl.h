@@ -129,6 +129,8 @@ enum acl_verdict acl_check(const struct acl_user *u, const struct command *cmd, 
 			   const struct arg *argv, uint32_t *ret_index);
 /* Has the user any right to the key, and so may hear its name? */
 bool acl_knows_key(const struct acl_user *u, const struct arg *key);
+/* Returns true if a key pattern lets the user read the key; with NULL, every key. */
+bool acl_may_read_key(const struct acl_user *u, const struct arg *key);
 /* May the user be subscribed to the channel, or pattern? */
 bool acl_allows_channel(const struct acl_user *u, const struct arg *channel, bool is_pattern);
 

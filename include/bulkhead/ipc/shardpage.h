@@ -271,6 +271,34 @@ struct gate_words {
 /* Clients retry after LOADING. */
 #define ERR_CATCHING_UP "LOADING catching up with peers until the data is causally consistent"
 
+enum conflict_outcome {
+	CONFLICT_LATER_WRITE,  /* of two values */
+	CONFLICT_WRITE_KEPT,   /* against a removal */
+	CONFLICT_CHANGE_LOST,  /* the value or list element that it changed is gone */
+	CONFLICT_BOTH_REMOVED, /* the same list element */
+	CONFLICT_TYPE_ORDER,
+	CONFLICT_OUTCOME__COUNT
+};
+enum { CONFLICT_LOG_ENTRIES = 128, CONFLICT_KEY_BYTES = 476 };
+
+struct conflict_entry {
+	uint64_t time_ms, count; /* of consecutive equal ones: the last time, and how many */
+	uint32_t key_len;        /* may exceed the bytes that are kept */
+	uint16_t winner, loser;  /* node ids; 0: unknown */
+	uint16_t db;
+	uint8_t type, outcome;
+	uint8_t key[CONFLICT_KEY_BYTES];
+};
+
+/* A ring of the latest conflicts. A slot's version is odd while the worker writes it. */
+struct conflict_log {
+	_Atomic uint64_t count;
+	struct conflict_slot {
+		_Atomic uint64_t version;
+		struct conflict_entry conflict;
+	} slot[CONFLICT_LOG_ENTRIES];
+};
+
 /* What a shard uses of the limits that all shards share (worker/memory/usage.c,
  * worker/memory/eviction.c). */
 struct shard_usage {
@@ -342,6 +370,7 @@ struct shardpage {
 	_Alignas(64) _Atomic uint64_t message_stamp[BH_PROXIES_MAX][BH_RING_GENERATIONS];
 	_Alignas(64) struct round_words round;
 	_Alignas(64) struct gate_words gate;
+	_Alignas(64) struct conflict_log conflict_log;
 };
 
 /* Returns true if a round is staged. It may be visible on other shards already. */

@@ -75,6 +75,8 @@ struct mesh_options {
 	uint64_t consistency_wait_ms;
 	unsigned factor_max; /* replication-factor-max */
 	uint64_t hot_rate;   /* hot-partition-rate */
+	/* cluster-audit-interval; 0: this node begins no audits. */
+	uint64_t audit_interval_ms;
 	struct mesh_endpoint endpoint;
 };
 
@@ -195,6 +197,15 @@ static inline const char *mesh_gate_name(enum mesh_gate gate)
 	return gate <= MESH_GATE_FORCED ? names[gate] : "unknown";
 }
 
+/* Of the audits that this node took part in. */
+struct mesh_audit_status {
+	uint64_t audits, last_ms; /* of partitions, completed; the wall clock of the last */
+	uint64_t divergences;     /* keys */
+	uint64_t repairs;         /* keys that were replaced on this node */
+	uint64_t unrepaired;      /* keys, as of each partition's last audit */
+	char last_divergence[MESH_ERROR_SIZE]; /* names a key: not for clients */
+};
+
 struct mesh_status {
 	uint32_t gate; /* enum mesh_gate */
 	uint64_t gate_timeouts, pending_bytes;
@@ -206,6 +217,7 @@ struct mesh_status {
 	char pause_cause[MESH_ERROR_SIZE]; /* of one of them */
 	uint32_t member_state;             /* of this node: enum member_state */
 	uint32_t members;                  /* with this node, unless it was removed */
+	struct mesh_audit_status audit;
 	uint32_t peer_count;
 	struct mesh_peer_status peer[MESH_STATUS_MAX]; /* without this node */
 };

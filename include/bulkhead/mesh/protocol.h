@@ -69,6 +69,9 @@ enum peer_type {
 	PEER_HANDOVER,
 	/* Round varint. The sender is active, and what it had reported by then is durable. */
 	PEER_HANDOVER_DURABLE,
+	/* A request and an answer of replica/audit.h. */
+	PEER_AUDIT,
+	PEER_AUDITED,
 };
 
 /* Added to the replication factor in PEER_HELLO by a node in causal mode. */

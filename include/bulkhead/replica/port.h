@@ -65,6 +65,10 @@ enum port_type {
 	PORT_DROP,
 	/* The answer: partition u8, is_dropped u8, backlog position u64. */
 	PORT_DROPPED,
+
+	/* A request of replica/audit.h from gossip, and the worker's answer. */
+	PORT_AUDIT,
+	PORT_AUDITED,
 };
 
 enum refusal {

@@ -31,6 +31,9 @@ uint64_t element_dot(const struct entry *e, const void *member, uint64_t len);
  * change other keys, but not this one. */
 void elements_each(const struct entry *e, void (*visit)(const struct element *el, void *arg),
 		   void *arg);
+/* The same for one bucket of a table, or a whole pack. Returns the next cursor, 0 at the end. */
+uint64_t elements_scan(const struct entry *e, uint64_t cursor,
+		       void (*visit)(const struct element *el, void *arg), void *arg);
 
 /* Rewrites a value of any type onto itself under a new stamp and emits it as an overwrite. Keeps
  * the TTL and the LRU data. A table without dots is copied, and the original is freed lazily.

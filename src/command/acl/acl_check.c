@@ -134,6 +134,16 @@ static bool may_read_all_keys(const struct acl_selector *s)
 	return s->keys.is_all;
 }
 
+bool acl_may_read_key(const struct acl_user *u, const struct arg *key)
+{
+	for (uint32_t i = 0; i < u->selector_count; i++) {
+		const struct acl_selector *s = &u->selectors[i];
+		if (key != NULL ? allows_key(s, key, ACL_MAY_READ) : may_read_all_keys(s))
+			return true;
+	}
+	return false;
+}
+
 static enum acl_verdict ask_about_sort(const struct acl_user *u, const struct line *l)
 {
 	for (uint32_t i = 0; i < u->selector_count; i++) {

@@ -92,5 +92,11 @@ void info_peers(const struct info *i)
 	info_number(i, "paused_partitions", mesh->paused_partitions);
 	info_line(i, "pause_cause", "%s", without_separators(mesh->pause_cause));
 	info_line(i, "settled_ms_ago", "%" PRId64, gossip_age_ms(mesh->settled_ms, proxy.now_ms));
+	info_number(i, "audits", mesh->audit.audits);
+	info_line(i, "last_audit_ms_ago", "%" PRId64,
+		  gossip_age_ms(mesh->audit.last_ms, proxy.now_ms));
+	info_number(i, "audit_divergences", mesh->audit.divergences);
+	info_number(i, "audit_repairs", mesh->audit.repairs);
+	info_number(i, "audit_unrepaired_keys", mesh->audit.unrepaired);
 	write_totals(i);
 }

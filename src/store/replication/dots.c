@@ -127,15 +127,19 @@ static bool visit_member(struct set_member *m, void *arg)
 	return true;
 }
 
+static void visit_scored(const struct zset_element *z, void *arg)
+{
+	struct element el = { .member = z->bytes, .member_len = z->len, .score = z->score };
+	visit_element(arg, &el);
+}
+
 static void walk_zset(const struct entry *e, struct walk *w)
 {
 	struct zset_iter it;
 	struct zset_element z;
 	zset_iter_init(&it, e, 0, false);
-	while (zset_iter_next(&it, &z)) {
-		struct element el = { .member = z.bytes, .member_len = z.len, .score = z.score };
-		visit_element(w, &el);
-	}
+	while (zset_iter_next(&it, &z))
+		visit_scored(&z, w);
 }
 
 void elements_each(const struct entry *e, void (*visit)(const struct element *el, void *arg),
@@ -150,6 +154,21 @@ void elements_each(const struct entry *e, void (*visit)(const struct element *el
 		(void)set_each(e, visit_member, &w);
 	else
 		walk_zset(e, &w);
+}
+
+uint64_t elements_scan(const struct entry *e, uint64_t cursor,
+		       void (*visit)(const struct element *el, void *arg), void *arg)
+{
+	if (e == NULL || !is_table(entry_encoding(e))) {
+		elements_each(e, visit, arg);
+		return 0;
+	}
+	struct walk w = { visit, arg, NULL, has_inline_dots(e) };
+	if (entry_type(e) == TYPE_HASH)
+		return hash_scan(e, HASH_EVERY, cursor, visit_field, &w);
+	if (entry_type(e) == TYPE_SET)
+		return set_scan(e, cursor, visit_member, &w);
+	return zset_scan(e, cursor, visit_scored, &w);
 }
 
 /* ---- whole values ---- */

@@ -79,6 +79,18 @@ static void text_placement(const struct mesh_placement_status *p, struct buf *ou
 		   p->under_replicated, p->unavailable);
 }
 
+static void text_audit(const struct view *v, const struct mesh_audit_status *a, struct buf *out)
+{
+	char when[AGO_SIZE];
+
+	buf_printf(out,
+		   "audit: partitions compared %" PRIu64 " (last: %s), divergent keys %" PRIu64
+		   ", repaired on this node %" PRIu64 ", not repaired %" PRIu64 "\n",
+		   a->audits, ago(v, a->last_ms, when), a->divergences, a->repairs, a->unrepaired);
+	if (a->last_divergence[0])
+		buf_printf(out, "last divergence: %s\n", a->last_divergence);
+}
+
 void cluster_status_text(const struct supervisor *sup, struct buf *out)
 {
 	struct view v;
@@ -99,6 +111,7 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
 	text_placement(&mesh->placement, out);
+	text_audit(&v, &mesh->audit, out);
 	if (mesh->paused_partitions > 0)
 		buf_printf(out, "merging is paused for %u of %d partitions: %s\n",
 			   mesh->paused_partitions, BH_PARTITIONS, mesh->pause_cause);
@@ -166,6 +179,18 @@ static void json_consistency(const struct supervisor *sup, const struct mesh_sta
 	json_number(out, "causal_timeouts", mesh->gate_timeouts);
 }
 
+static void json_audit(const struct view *v, const struct mesh_audit_status *a, struct buf *out)
+{
+	buf_append_str(out, "\"audit\":{");
+	json_number(out, "audits", a->audits);
+	json_number(out, "divergences", a->divergences);
+	json_number(out, "repairs", a->repairs);
+	json_number(out, "unrepaired", a->unrepaired);
+	buf_printf(out, "\"last_ms_ago\":%" PRId64 ",", gossip_age_ms(a->last_ms, v->now_ms));
+	json_string(out, "last_divergence", a->last_divergence);
+	buf_append_str(out, "},");
+}
+
 void cluster_status_json(const struct supervisor *sup, struct buf *out)
 {
 	struct view v;
@@ -185,6 +210,7 @@ void cluster_status_json(const struct supervisor *sup, struct buf *out)
 	json_number(out, "deltas_merged", totals->deltas_merged);
 	json_number(out, "states_merged", totals->states_merged);
 	json_placement(&mesh->placement, out);
+	json_audit(&v, &mesh->audit, out);
 	json_number(out, "paused_partitions", mesh->paused_partitions);
 	json_string(out, "pause_cause", mesh->pause_cause);
 	buf_printf(out, ",\"rejected_connections\":%" PRIu64 ",", mesh->rejected);

@@ -495,6 +495,14 @@ static void put_replication(struct scrape *s)
 	    status.mesh.paused_partitions);
 	PUT_EACH(s, i, CONFLICT_KINDS, label_conflict, "replication_conflicts_total",
 		 "Concurrent writes to one key.", status.totals.conflicts[i]);
+	put_count(s, "audits_total", "Partitions whose digests were compared with peers.",
+		  status.mesh.audit.audits);
+	put_count(s, "audit_divergences_total", "Keys that an audit found to differ between nodes.",
+		  status.mesh.audit.divergences);
+	put_count(s, "audit_repairs_total", "Keys that an audit replaced on this node.",
+		  status.mesh.audit.repairs);
+	put_count(s, "audit_unrepaired_keys", "Keys that still differed after their last audit.",
+		  status.mesh.audit.unrepaired);
 }
 
 /* Maps a page's header at first use. If that fails, the shard's figures read as zero this time. */

@@ -1,0 +1,128 @@
+/* CRDT.CONFLICTS, from the conflict logs in the shardpages. No worker is asked. */
+#include <stdlib.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/entry.h"
+#include "commands.h"
+#include "proxy.h"
+#include "reply/reply.h"
+
+enum { DEFAULT_COUNT = 10, FIELDS = 9 };
+
+static const char *const outcomes[CONFLICT_OUTCOME__COUNT] = {
+	[CONFLICT_LATER_WRITE] = "later-write-won",
+	[CONFLICT_WRITE_KEPT] = "write-beat-removal",
+	[CONFLICT_CHANGE_LOST] = "removal-beat-change",
+	[CONFLICT_BOTH_REMOVED] = "removed-twice",
+	[CONFLICT_TYPE_ORDER] = "type-won",
+};
+
+struct found {
+	struct conflict_entry conflict;
+	size_t order; /* within a shard, the newest first */
+};
+
+/* Returns false if the worker is writing the slot. */
+static bool read_slot(const struct conflict_slot *slot, struct conflict_entry *ret)
+{
+	uint64_t version = atomic_load(&slot->version);
+	*ret = slot->conflict;
+	atomic_thread_fence(memory_order_acquire);
+	return version % 2 == 0 && atomic_load(&slot->version) == version && ret->count > 0 &&
+	       ret->type < TYPE__COUNT && ret->outcome < CONFLICT_OUTCOME__COUNT;
+}
+
+static struct arg key_of(const struct conflict_entry *c)
+{
+	return (struct arg){ .ptr = c->key,
+			     .len = c->key_len < sizeof(c->key) ? c->key_len : sizeof(c->key) };
+}
+
+/* No pattern can be checked against a truncated name. */
+static bool may_see(const struct client *c, const struct conflict_entry *conflict)
+{
+	const struct arg key = key_of(conflict);
+	return acl_may_read_key(&c->user->rights, key.len == conflict->key_len ? &key : NULL);
+}
+
+static int newest_first(const void *a, const void *b)
+{
+	const struct found *x = a, *y = b;
+	if (x->conflict.time_ms != y->conflict.time_ms)
+		return x->conflict.time_ms > y->conflict.time_ms ? -1 : 1;
+	return x->order < y->order ? -1 : 1;
+}
+
+static size_t collect(const struct client *c, struct found *found)
+{
+	size_t count = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct conflict_log *log = &proxy.shards[s].page->conflict_log;
+		uint64_t end = atomic_load(&log->count);
+		for (uint64_t age = 1; age <= end && age <= CONFLICT_LOG_ENTRIES; age++) {
+			struct conflict_entry *conflict = &found[count].conflict;
+			found[count].order = count;
+			count += read_slot(&log->slot[(end - age) % CONFLICT_LOG_ENTRIES],
+					   conflict) &&
+				 may_see(c, conflict);
+		}
+	}
+	qsort(found, count, sizeof(*found), newest_first);
+	return count;
+}
+
+static void write_number(struct buf *out, const char *name, uint64_t value)
+{
+	resp_write_bulk_str(out, name);
+	resp_write_int(out, (int64_t)value);
+}
+
+static void write_node(struct buf *out, int resp, const char *name, unsigned node_id)
+{
+	resp_write_bulk_str(out, name);
+	if (node_id != 0)
+		resp_write_int(out, node_id);
+	else
+		resp_write_nil(out, resp);
+}
+
+static void write_conflict(struct buf *out, int resp, const struct conflict_entry *c)
+{
+	const struct arg key = key_of(c);
+	resp_write_map_head(out, resp, FIELDS);
+	resp_write_bulk_str(out, "key");
+	resp_write_bulk(out, key.ptr, key.len);
+	write_number(out, "key-length", c->key_len);
+	write_number(out, "db", c->db);
+	resp_write_bulk_str(out, "type");
+	resp_write_bulk_str(out, value_type_name(c->type));
+	write_number(out, "time", c->time_ms);
+	resp_write_bulk_str(out, "outcome");
+	resp_write_bulk_str(out, outcomes[c->outcome]);
+	write_node(out, resp, "winner", c->winner);
+	write_node(out, resp, "loser", c->loser);
+	write_number(out, "count", c->count);
+}
+
+void proxy_crdt_conflicts(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	int64_t wanted = DEFAULT_COUNT;
+	if (argc > 2) {
+		client_error(c, "ERR wrong number of arguments for 'crdt.conflicts' command");
+		return;
+	}
+	if (argc == 2 && !arg_int(&argv[1], -1, INT64_MAX, &wanted)) {
+		client_error(c, "ERR count should be greater than or equal to -1");
+		return;
+	}
+	struct found *found = mem_alloc(sizeof(*found) * CONFLICT_LOG_ENTRIES * proxy.shard_count);
+	size_t count = collect(c, found);
+	count = wanted >= 0 && (uint64_t)wanted < count ? (size_t)wanted : count;
+	struct buf *out = client_reply(c);
+	resp_write_array_head(out, count);
+	for (size_t i = 0; i < count; i++)
+		write_conflict(out, c->resp, &found[i].conflict);
+	client_reply_end(c);
+	mem_free(found);
+}

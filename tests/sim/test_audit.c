@@ -1,0 +1,291 @@
+/* The digest audit in scripted situations. All times are simulated. */
+#include <stdio.h>
+
+#include "../unit/test_base.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/replica/audit.h"
+#include "bulkhead/store/mutate.h"
+#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/tx.h"
+#include "sim.h"
+
+static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
+enum { TAG = 0 };
+
+static const char *run(struct node *n, const char *line)
+{
+	return workload_command(n, TAG, line, 0);
+}
+
+static struct mesh_audit_status audit_of(const struct node *n)
+{
+	static struct mesh_status status;
+	mesh_status(n->mesh, &status);
+	return status.audit;
+}
+
+static void start(unsigned nodes)
+{
+	sim_init(1, nodes);
+	sim.audit_interval_ms = 1000;
+	sim_start();
+	sim_run(2 * SECOND);
+}
+
+/* Until a whole audit has begun and ended. */
+static void await_audit(void)
+{
+	uint64_t goal = audit_of(a).audits + 2, limit_us = sim.now_us + 300 * SECOND;
+	while (audit_of(a).audits < goal) {
+		ck_assert_uint_lt(sim.now_us, limit_us);
+		sim_run(100 * MS);
+	}
+}
+
+static void finish(void)
+{
+	faults_heal();
+	check_convergence();
+	sim_finish();
+}
+
+static void assert_logged(const struct node *n, const char *text)
+{
+	ck_assert_msg(memmem(n->log.data, n->log.len, text, strlen(text)), "no '%s' in:\n%.*s",
+		      text, (int)n->log.len, n->log.data);
+}
+
+/* The collections are large enough for tables, and for a digest in several pieces. */
+static const struct damage {
+	const char *fill, *damage, *read, *expected;
+} damages[] = {
+	{ "SET @k v", "DEL @k", "GET @k", "$1\r\nv\r\n" },
+	{ "SET @other v", "SET @k v", "EXISTS @k", ":0\r\n" },
+	{ "SET @k v", "DEBUG DIVERGE @k w", "GET @k", "$1\r\nv\r\n" },
+	{ "SET @k v", "SADD @other m", "EXISTS @other", ":0\r\n" },
+	{ "INCR @k", "INCR @k", "GET @k", "$3\r\n600\r\n" },
+	{ "SETRANGE @k #000 x", "SETRANGE @k 400000 y", "GETRANGE @k 400000 400000",
+	  "$1\r\nx\r\n" },
+	{ "PFADD @k a", "PFADD @k b", "PFCOUNT @k", ":1\r\n" },
+	{ "SADD @k m#", "SREM @k m500", "SCARD @k", ":600\r\n" },
+	{ "SADD @k #", "EXPIRE @k 1000", "TTL @k", ":-1\r\n" },
+	{ "HINCRBY @k f# 1", "HSET @k f500 2", "HGET @k f500", "$1\r\n1\r\n" },
+	{ "HSET @k f# v", "HEXPIRE @k 1000 FIELDS 1 f9", "HTTL @k FIELDS 1 f9", "*1\r\n:-1\r\n" },
+	{ "ZADD @k # m#", "ZADD @k 7 m500", "ZSCORE @k m500", "$3\r\n500\r\n" },
+	{ "RPUSH @k #", "LSET @k 500 x", "LINDEX @k 500", "$3\r\n501\r\n" },
+	{ "RPUSH @k #", "DEL @k", "LLEN @k", ":600\r\n" },
+	{ "XADD @k #-1 f v", "XDEL @k 500-1", "XLEN @k", ":600\r\n" },
+	{ "XGROUP CREATE @k g $ MKSTREAM", "XGROUP DESTROY @k g", "XGROUP CREATECONSUMER @k g c",
+	  ":1\r\n" },
+};
+
+START_TEST(test_audit_repairs_every_type)
+{
+	start(3);
+	for (unsigned i = 0; i < COUNT_OF(damages); i++) {
+		const struct damage *d = &damages[i];
+		struct node *victim = &sim.node[i % 3];
+		uint64_t repairs = audit_of(victim).repairs;
+		for (unsigned number = 1; number <= 600; number++)
+			(void)workload_command(b, TAG, d->fill, number);
+		await_audit();
+		ck_assert_uint_eq(audit_of(c).divergences, i);
+		divergence_plant(victim, TAG, d->damage);
+		await_audit();
+		ck_assert_msg(audit_of(victim).repairs == repairs + 1, "after %s", d->damage);
+		ck_assert_str_eq(run(victim, d->read), d->expected);
+		(void)run(victim, "DEL @k @other");
+		check_convergence();
+	}
+	ck_assert_uint_eq(audit_of(c).unrepaired, 0);
+	finish();
+}
+END_TEST
+
+START_TEST(test_audit_saves_what_it_replaces)
+{
+	start(3);
+	(void)run(a, "SET @k v");
+	await_audit();
+	divergence_plant(c, TAG, "DEBUG DIVERGE @k precious");
+	await_audit();
+	assert_logged(a, "differs between nodes 1,2 | 3; repaired from node 1");
+	buf_append(&c->log, "", 1);
+	char line[160], *name = strstr(c->log.data, "\"bulkhead-audit:");
+	ck_assert_ptr_nonnull(name);
+	snprintf(line, sizeof(line), "GET %.*s", (int)strcspn(name, "\n"), name);
+	EACH_NODE (n)
+		ck_assert_str_eq(run(n, line), "$8\r\nprecious\r\n");
+	disk_fsync(c);
+	disk_power_off(c, LOSE_NOTHING, 0);
+	ck_assert_str_eq(run(c, "GET @k"), "$1\r\nv\r\n");
+	finish();
+}
+END_TEST
+
+START_TEST(test_audit_covers_hidden_values)
+{
+	start(3);
+	(void)run(a, "SET @k hidden");
+	(void)run(b, "SADD @k visible");
+	await_audit();
+	struct shard *sh = &worker_enter(node_worker(c, sim.tag[TAG].partition))->sh;
+	char name[32];
+	struct key k;
+	unsigned db = hidden_db(TRACKED_DB, PLANE_SHADOW + TYPE_STRING);
+	key_init(&k, name, (size_t)snprintf(name, sizeof(name), "%sk", sim.tag[TAG].text));
+	sim.has_diverged = true;
+	tx_begin(sh);
+	sh->tx.fixed_stamp = tx_stamp(sh);
+	mut_key_remove(sh, db, &k, keyspace_find(sh, db, &k), REMOVE_DELETED);
+	sh->tx.fixed_stamp = 0;
+	tx_commit(sh);
+	await_audit();
+	ck_assert_uint_eq(audit_of(c).repairs, 1);
+	ck_assert_ptr_nonnull(keyspace_find(sh, db, &k));
+	finish();
+}
+END_TEST
+
+START_TEST(test_audit_destroys_nothing_without_a_majority)
+{
+	start(2);
+	(void)run(a, "MSET @lost v @wrong v");
+	await_audit();
+	divergence_plant(a, TAG, "DEL @lost");
+	divergence_plant(a, TAG, "DEBUG DIVERGE @wrong w");
+	await_audit();
+	await_audit();
+	ck_assert_str_eq(run(a, "MGET @lost @wrong"), "*2\r\n$1\r\nv\r\n$1\r\nw\r\n");
+	ck_assert_str_eq(run(b, "MGET @lost @wrong"), "*2\r\n$1\r\nv\r\n$1\r\nv\r\n");
+	ck_assert_uint_eq(audit_of(b).unrepaired, 1);
+	assert_logged(b, "not repaired: no version has a majority");
+	(void)run(b, "SET @wrong v");
+	await_audit();
+	ck_assert_uint_eq(audit_of(b).unrepaired, 0);
+	finish();
+}
+END_TEST
+
+START_TEST(test_audit_repairs_only_with_all_members)
+{
+	start(3);
+	(void)run(a, "SET @other v");
+	await_audit();
+	node_kill_gossip(c, 60 * SECOND);
+	divergence_plant(b, TAG, "SET @extra v");
+	await_audit();
+	assert_logged(a, "not repaired: some members are not online");
+	ck_assert_str_eq(run(a, "EXISTS @extra"), ":0\r\n");
+	ck_assert_str_eq(run(b, "EXISTS @extra"), ":1\r\n");
+	faults_heal();
+	sim_run(5 * SECOND);
+	await_audit();
+	ck_assert_str_eq(run(b, "EXISTS @extra"), ":0\r\n");
+	finish();
+}
+END_TEST
+
+/* Vectors are never equal here, and the tables grow and shrink under the scans. */
+START_TEST(test_audit_progresses_under_constant_writes)
+{
+	enum { KEYS = 3000 };
+	start(3);
+	sim.latency_us = 5 * MS;
+	for (unsigned i = 0; i < KEYS; i++)
+		(void)workload_command(a, TAG, "SET @cold# v", i);
+	check_convergence();
+	divergence_plant(b, TAG, "DEL @cold7");
+	for (unsigned i = 0; audit_of(a).audits < 4 || audit_of(b).repairs == 0; i++) {
+		ck_assert_uint_lt(i, 100000);
+		EACH_NODE (n)
+			(void)workload_command(n, TAG, i / 300 % 2 ? "DEL @hot#" : "RPUSH @hot# v",
+					       i % 300 * 3 + n->index);
+		sim_run(2 * MS);
+	}
+	ck_assert_str_eq(run(b, "EXISTS @cold7"), ":1\r\n");
+	ck_assert_uint_eq(audit_of(a).divergences, audit_of(b).repairs);
+	ck_assert_uint_eq(audit_of(b).repairs, 1);
+	finish();
+}
+END_TEST
+
+static enum audit_result request(struct worker *w, enum audit_op op, struct slice fields,
+				 struct buf *answer)
+{
+	struct buf message = { 0 };
+	wire_put_u8(&message, PORT_AUDIT);
+	wire_put_audit_head(&message, &(struct audit_head){ sim.tag[TAG].partition, 1, op });
+	buf_append(&message, fields.ptr, fields.len);
+	buf_clear(answer);
+	ck_assert(replica_serve(w->replica, slice_of_buf(&message), REFUSAL_NONE, answer));
+	size_t head_bytes = sizeof(uint32_t) + message.len - fields.len;
+	enum audit_result result = (uint8_t)answer->data[head_bytes];
+	buf_consume(answer, head_bytes + 1);
+	buf_free(&message);
+	return result;
+}
+
+START_TEST(test_audit_works_in_short_steps)
+{
+	enum { ELEMENTS = 20000 };
+	static const char *const fills[] = { "SET @k# v", "SADD @k m#", "RPUSH @k #",
+					     "XADD @k * f #" };
+	struct buf answer = { 0 };
+	for (unsigned i = 0; i < COUNT_OF(fills); i++) {
+		start(1);
+		unsigned steps = 1;
+		for (unsigned number = 0; number < ELEMENTS; number++)
+			(void)workload_command(a, TAG, fills[i], number);
+		while (request(a->worker, AUDIT_SCAN, (struct slice){ 0 }, &answer) == AUDIT_AGAIN)
+			steps++;
+		ck_assert_uint_ge(steps, ELEMENTS / 1500);
+		sim_finish();
+	}
+	buf_free(&answer);
+}
+END_TEST
+
+START_TEST(test_audit_refuses_a_bad_replacement)
+{
+	struct buf fields = { 0 }, state = { 0 }, answer = { 0 };
+	start(1);
+	(void)run(a, "RPUSH @ x y");
+	while (request(a->worker, AUDIT_SCAN, (struct slice){ 0 }, &answer) == AUDIT_AGAIN)
+		continue;
+	wire_put_u8(&fields, TRACKED_DB);
+	wire_put_bytes(&fields, (struct slice){ (const void *)sim.tag[TAG].text,
+						strlen(sim.tag[TAG].text) });
+	ck_assert_int_eq(request(a->worker, AUDIT_GET, slice_of_buf(&fields), &state), AUDIT_DONE);
+	/* Every truncation, and at last the whole state with a digest that it does not have. */
+	for (size_t len = 0; len <= state.len; len++) {
+		fields.len = 1;
+		wire_put_u64(&fields, 42);
+		buf_append(&fields, state.data, len);
+		ck_assert_int_ne(request(a->worker, AUDIT_PUT, slice_of_buf(&fields), &answer),
+				 AUDIT_DONE);
+	}
+	ck_assert_str_eq(run(a, "LLEN @"), ":2\r\n");
+	ck_assert_uint_eq(keyspace_count(&a->worker->h.sh, TRACKED_DB), 1);
+	buf_free(&fields);
+	buf_free(&state);
+	buf_free(&answer);
+	sim_finish();
+}
+END_TEST
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		TEST_SLOW(test_audit_repairs_every_type),
+		TEST_SLOW(test_audit_saves_what_it_replaces),
+		TEST_SLOW(test_audit_covers_hidden_values),
+		TEST_SLOW(test_audit_destroys_nothing_without_a_majority),
+		TEST_SLOW(test_audit_repairs_only_with_all_members),
+		TEST_SLOW(test_audit_progresses_under_constant_writes),
+		TEST_SLOW(test_audit_works_in_short_steps),
+		TEST_SLOW(test_audit_refuses_a_bad_replacement),
+	};
+	mem_keep_freed();
+	return run_tests("audit", tests, COUNT_OF(tests));
+}
