@@ -16,6 +16,7 @@ AM_LDFLAGS = $(LINK_OPTIONS) $(NO_LTO_LDFLAGS)
 HOT_LINK_OPTIONS = $(LINK_OPTIONS) $(LTO_LDFLAGS)
 
 noinst_LIBRARIES =
+noinst_PROGRAMS =
 bin_PROGRAMS =
 sbin_PROGRAMS =
 pkglibexec_PROGRAMS =
@@ -54,6 +55,7 @@ include src/libexec/archive/local.mk
 include src/libexec/migrate/local.mk
 include src/libexec/monitor/local.mk
 include src/ctl/local.mk
+include src/maelstrom/local.mk
 
 include tests/local.mk
 include conf/local.mk

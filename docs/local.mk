@@ -2,6 +2,7 @@
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
 	docs/AUDIT.md \
+	docs/MAELSTROM.md \
 	docs/PEER-PROTOCOL.md \
 	docs/PLACEMENT.md \
 	docs/BACKUP.md \

@@ -414,6 +414,7 @@ EXTRA_DIST += \
 	tests/process/load_ops.c \
 	tests/process/load_report.c \
 	tests/process/load_wire.c \
+	tests/process/maelstrom.py \
 	tests/process/manager.py \
 	tests/process/manual.py \
 	tests/process/monitoring.py \
@@ -446,6 +447,7 @@ EXTRA_DIST += \
 	tests/process/test_fence.py \
 	tests/process/test_format_v1.py \
 	tests/process/test_handover.py \
+	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_rename.py \
 	tests/process/test_script_pipeline.py \

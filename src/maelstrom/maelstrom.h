@@ -1,0 +1,56 @@
+/* bulkhead-maelstrom: one shard, its replica and the mesh in one process, without a WAL. Clients
+ * and peers are reached through Maelstrom's JSON messages (docs/MAELSTROM.md).
+ *
+ *   main.c       messages on standard input and output
+ *   workloads.c  a client's request as a command
+ *   node.c       the shard, and its port to the mesh
+ *   transport.c  the mesh's streams over messages that may be lost, repeated or reordered
+ */
+#ifndef BULKHEAD_MAELSTROM_MAELSTROM_H
+#define BULKHEAD_MAELSTROM_MAELSTROM_H
+
+#include <jansson.h>
+
+#include "bulkhead/mesh/mesh.h"
+
+enum { NODES_MAX = MEMBERSHIP_SEEDS_MAX };
+
+/* Maelstrom's error codes. */
+enum {
+	ERROR_NOT_SUPPORTED = 10,
+	ERROR_UNAVAILABLE = 11,
+	ERROR_MALFORMED = 12,
+	ERROR_ABORT = 14,
+	ERROR_NO_KEY = 20,
+	ERROR_PRECONDITION = 22,
+};
+
+/* ---- main.c ---- */
+/* Takes the reference to the body. */
+void message_send(const char *dest, json_t *body);
+json_t *message_error(int code, const char *text);
+
+/* ---- workloads.c ---- */
+struct workload;
+/* Returns NULL if there is none of that name. */
+const struct workload *workload_find(const char *name);
+/* Returns the body of the reply. */
+json_t *workload_serve(const struct workload *w, const char *type, const json_t *request);
+
+/* ---- node.c ---- */
+/* `names` are those of all nodes, of which this one has the index `self`. */
+struct mesh *node_open(const char *const *names, unsigned count, unsigned self);
+/* Runs a command, given as words up to a NULL. The RESP2 reply is valid until the next one. */
+struct slice node_run(const char *name, ...) __attribute__((sentinel));
+/* Runs the mesh and the replica. Returns the time by which to call it again. */
+uint64_t node_step(uint64_t now_us);
+
+/* ---- transport.c ---- */
+/* The names must stay valid. */
+void transport_open(struct mesh *m, const char *const *names, unsigned count);
+/* Returns false if the segment is malformed, or not from a node. */
+bool transport_receive(const char *from, json_t *segment);
+/* Dials and sends. Returns the time by which to call it again. */
+uint64_t transport_send(uint64_t now_us);
+
+#endif
