@@ -256,8 +256,8 @@ bool upkeep_idle_step(struct worker *w)
 		w->expire_is_behind = expire_cycle(sh, (unsigned)w->settings.active_expire_effort,
 						   EXPIRE_STEP_US);
 	}
-	if (!w->usage.is_roomy || !w->usage.is_current)
-		usage_refresh(w); /* another shard may have woken this one to evict */
+	usage_expire(w); /* another shard may have woken this one to evict */
+	usage_update(w);
 	if (w->evict_is_behind || memory_is_over_maxmemory(sh)) {
 		sh->now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
 		(void)upkeep_make_room(w);

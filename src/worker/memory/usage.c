@@ -5,14 +5,15 @@
  * REFRESH_BYTES and one request each. */
 #include "memory/usage.h"
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/memory.h"
 #include "worker.h"
 
 enum { REFRESH_BYTES = 2048 };
-/* A refresh reads a cache line that each other shard keeps writing. Without maxmemory, and this far
- * from the other limits, it is needed less often. */
-enum { ROOMY_BYTES = 256 << 20, ROOMY_TRACKED_KEYS = 100000 };
+/* A refresh reads a cache line that each other shard keeps writing. This far from all limits, it is
+ * needed less often. */
+enum { ROOMY_BYTES = 1 << 30, ROOMY_TRACKED_KEYS = 100000 };
 enum { ROOMY_REFRESH_BYTES = 256 << 10, ROOMY_REFRESH_MS = 10 };
 
 static uint64_t remainder_of(uint64_t limit, uint64_t used)
@@ -70,8 +71,9 @@ void usage_refresh(struct worker *w)
 	if (u->room_bytes != 0)
 		sh->node_limit = u->held_bytes + remainder_of(u->room_bytes, grown) + 1;
 	limit_tracked_keys(w, tracked);
-	u->refreshed_ms = sh->now_ms;
-	u->is_roomy = limit == 0 && !w->is_tight &&
+	u->refreshed_ms = clock_mono_ms();
+	u->is_roomy = (limit == 0 || remainder_of(limit, u->node_bytes) >= ROOMY_BYTES) &&
+		      !w->is_tight &&
 		      (u->room_bytes == 0 || remainder_of(u->room_bytes, grown) >= ROOMY_BYTES) &&
 		      (!sh->limits_tracked_keys ||
 		       sh->tracked_keys_max >= w->page->tracked_keys + ROOMY_TRACKED_KEYS);
@@ -80,7 +82,7 @@ void usage_refresh(struct worker *w)
 void usage_expire(struct worker *w)
 {
 	struct usage *u = &w->usage;
-	if (!u->is_roomy || w->shard.now_ms - u->refreshed_ms >= ROOMY_REFRESH_MS)
+	if (!u->is_roomy || clock_mono_ms() - u->refreshed_ms >= ROOMY_REFRESH_MS)
 		u->is_current = false;
 }
 

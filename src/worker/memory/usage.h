@@ -22,7 +22,7 @@ struct usage {
 void usage_publish(struct worker *w);
 /* Publishes, then sets this shard's limits to what the other shards leave. */
 void usage_refresh(struct worker *w);
-/* Requests have arrived, which may follow writes to other shards. */
+/* The worker has been woken, perhaps after writes to other shards. */
 void usage_expire(struct worker *w);
 /* Refreshes if the limits may be out of date. Call it before each request. */
 void usage_update(struct worker *w);
