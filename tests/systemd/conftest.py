@@ -22,12 +22,18 @@ def await_event(what, condition):
     return value
 
 
+def has_booted(directory):
+    console = (directory / "console.log").read_text(errors="replace")
+    assert "Kernel panic" not in console, console
+    return "agent is ready" in console
+
+
 class Guest:
     """Runs shell scripts as root through tests/systemd/agent."""
 
     def __init__(self, directory):
         self.directory = directory
-        await_event("the guest has booted", lambda: b"agent is ready" in (directory / "console.log").read_bytes())
+        await_event("the guest has booted", lambda: has_booted(directory))
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(HANG_S)
         handle = os.open(directory, os.O_PATH)  # a socket address is too short for some paths
