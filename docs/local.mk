@@ -8,6 +8,7 @@ EXTRA_DIST += \
 	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
 	docs/CHECKPOINTS.md \
+	docs/CLUSTER.md \
 	docs/COMPATIBILITY.md \
 	docs/DURABILITY.md \
 	docs/GLOSSARY.md \
@@ -70,6 +71,7 @@ EXTRA_DIST += \
 	docs/adr/0048-scripts-without-round-trips.md \
 	docs/adr/0049-avoid-wake-ups.md \
 	docs/adr/0056-every-node-is-a-master.md \
+	docs/adr/0053-membership-by-gossip.md \
 	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
 	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
 	docs/adr/0041-a-successor-starts-before-the-reaping.md \

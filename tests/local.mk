@@ -193,6 +193,7 @@ MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_audit
+MODEL_TESTS += tests/sim/test_members tests/sim/test_scale
 SIMULATOR = \
 	tests/sim/causal.c \
 	tests/sim/causal.h \
@@ -212,6 +213,10 @@ SIMULATOR = \
 	tests/model/commands.c $(REPLICA_NET)
 tests_sim_test_audit_SOURCES = tests/sim/test_audit.c $(SIMULATOR)
 tests_sim_test_audit_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_members_SOURCES = tests/sim/test_members.c $(SIMULATOR)
+tests_sim_test_members_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_scale_SOURCES = tests/sim/test_scale.c $(SIMULATOR)
+tests_sim_test_scale_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
 tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)

@@ -179,6 +179,16 @@ static uint64_t seconds_since(const struct mesh *m, uint64_t wall_ms)
 	return (m->now.wall_ms - min_u64(wall_ms, m->now.wall_ms)) / 1000;
 }
 
+static unsigned count_sole_copies(const struct mesh *m, const struct peer *peer)
+{
+	struct partset elsewhere = m->holdings.complete;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (m->link[i]->peer != peer && holdings_is_up(m, m->link[i]))
+			partset_join(&elsewhere, &m->link[i]->holdings.serves);
+	}
+	return BH_PARTITIONS - partset_count(&elsewhere);
+}
+
 static void describe_loss(const struct mesh *m, const struct peer *peer, struct buf *out)
 {
 	uint64_t written_ms = latest_write_ms(m, peer->node_id);
@@ -210,6 +220,16 @@ static void describe_loss(const struct mesh *m, const struct peer *peer, struct 
 			   only);
 	buf_append_str(out, "forgetting it loses every write that it accepted and that has reached "
 			    "no other member\n");
+	unsigned down = 0;
+	for (const struct peer *other = m->peer; other < m->peer + MESH_PEERS_MAX; other++)
+		down += other != peer && other->node_id != 0 && !reach_is_up(m, other->node_id);
+	if (down > 0)
+		buf_printf(out,
+			   "%u other member%s down too: is this node the one that is cut off?\n",
+			   down, down == 1 ? " is" : "s are");
+	if (m->holdings.factor != 0)
+		buf_printf(out, "%u partitions have no copy on any other node that is up\n",
+			   count_sole_copies(m, peer));
 }
 
 static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)

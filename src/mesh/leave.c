@@ -10,7 +10,8 @@
  */
 #include "core.h"
 
-/* For cross-shard writes that a proxy had admitted before the node became read-only. */
+/* For cross-shard writes that a proxy had admitted before the node became read-only.
+ * Longer than LEAVING_GRACE_MS (ipc/clockpage.h). */
 enum { DRAIN_US = 500 * 1000 };
 
 void leave_reset(struct mesh *m)

@@ -147,6 +147,7 @@ struct pending {
 	bool takes_loans;    /* on_done's passes on what is long, instead of looking into it */
 	bool is_message;     /* no reply, but what stands between replies: push.h */
 	bool is_confined;    /* a script that later commands do not wait for: route_confined() */
+	bool is_multi_write; /* cross-shard: no worker refuses its parts */
 	uint32_t usec;       /* of the slowest part that has answered */
 	uint64_t shard_mask; /* shards that still owe a part */
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
@@ -144,6 +145,14 @@ static bool is_unsaved(const struct pending *p, const struct reply_head *head)
 	       (command_table[p->command].flags & (CMD_WRITE | CMD_SCRIPT));
 }
 
+/* The node has begun to leave since the write was admitted, and may have handed over without it. */
+static bool is_stranded(const struct pending *p, const struct reply_head *head)
+{
+	uint64_t since_ms = p->is_multi_write ? proxy.clock->leaving_since_ms : 0;
+	return since_ms != 0 && clock_mono_ms() > since_ms + LEAVING_GRACE_MS && p->client &&
+	       p->state == PENDING_OPEN && !p->wants_again && !(head->flags & REPLY_IS_ERROR);
+}
+
 /* False: it needs a loan and there are too many. Or it is a message that must wait for
  * another shard. The record is offered again later. */
 static bool deliver(struct shard_link *l, const struct reply_head *head, const uint8_t *payload)
@@ -193,6 +202,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	if (blob.len > LOAN_COPY_MAX && l->loan_count == LINK_LOANS)
 		return false;
 	note_size(p, head->kind == REPLY_BLOB ? blob.len : head->len);
+	if (is_stranded(p, head))
+		pending_fail(p, ERR_LEFT_MEANWHILE);
 	if (is_unsaved(p, head)) {
 		take_part(p, l->index, UNSAVED, sizeof(UNSAVED) - 1, true);
 		if (was_owed)

@@ -1,5 +1,7 @@
 """Real nodes join, leave and are forgotten. tests/sim/test_members.c has the cases that depend on timing."""
+import concurrent.futures
 import subprocess
+import time
 
 import pytest
 import redis
@@ -97,6 +99,23 @@ def test_leave_hands_over_and_then_refuses_writes(make_mesh):
     assert_read_only(b)
     assert b.redis.get("n") == "5" and "it has left" in b.ctl("cluster", "status")
     assert "safe to stop" in b.ctl("cluster", "leave")
+
+
+@pytest.mark.parametrize("as_transaction", [False, True], ids=["mset", "exec"])
+def test_cross_shard_write_that_ends_during_a_leave_is_not_acknowledged(make_mesh, as_transaction):
+    _, b = make_mesh([1, 2], worker_stall_ms=600000)
+    keys = b.keys_on(0, 1) + b.keys_on(1, 1)
+    write = b.client().pipeline(transaction=as_transaction).mset(dict.fromkeys(keys, 1))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with stopped(b, "worker", 1):
+            reply = pool.submit(write.execute)
+            await_event("the write is admitted", lambda: any(c["cmd"] in ("mset", "exec") for c in b.redis.client_list()))
+            leave = pool.submit(b.ctl, "cluster", "leave")
+            await_event("it refuses writes", lambda: "read-only" in (b.directory / "bulkhead.members").read_text())
+            time.sleep(0.5)  # at least LEAVING_GRACE_MS
+        with pytest.raises(redis.ResponseError, match="(leave|leaving) its cluster"):
+            reply.result()
+        assert "safe to stop" in leave.result()
 
 
 def test_forgotten_node_returns_only_empty(make_mesh):

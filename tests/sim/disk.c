@@ -37,10 +37,21 @@ static void append(struct shard *sh)
 	log->end = w->disk.first_lsn + wal->len;
 }
 
+/* Returns the shard's place in the address space. The nodes of a large cluster have one shard each,
+ * and their arenas skip the places of the shardpages. */
+static unsigned place_of(const struct node *n, unsigned shard)
+{
+	const unsigned first_taken = (BH_SHARDPAGE_BASE - BH_ARENA_BASE) / BH_ARENA_STRIDE;
+	if (sim.nodes * SHARDS_MAX <= BH_SHARDS_MAX)
+		return n->index * SHARDS_MAX + shard;
+	BH_ASSERT(shard == 0);
+	return n->index < first_taken ? n->index : n->index + 2;
+}
+
 static void open_shard(struct node *n, unsigned shard)
 {
 	struct worker *w = &n->worker[shard];
-	harness_open_bytes(&w->h, n->index * SHARDS_MAX + shard, BH_SHARDS_MAX, ARENA_BYTES);
+	harness_open_bytes(&w->h, place_of(n, shard), NODES_MAX + 2, ARENA_BYTES);
 	w->h.sh.index = shard;
 	w->h.shards = n->shards;
 	w->node = n;

@@ -5,7 +5,7 @@
 #include "bulkhead/mesh/routes.h"
 #include "sim.h"
 
-enum { MOVES_NODES_MAX = 7, HOT_RATE = 1000 };
+enum { MOVES_NODES_MAX = NODES_MAX, HOT_RATE = 1000 };
 
 /* Cleared by sim_init(). */
 struct moves {

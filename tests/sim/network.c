@@ -175,9 +175,13 @@ bool network_receive(struct node *n)
 void network_send(struct node *n)
 {
 	const char *address;
-	for (struct mesh_stream *stream; (stream = mesh_dial(n->mesh, &address)) != NULL;)
-		socket_create(n, stream, node_index(address))->connect_us =
-			sim.now_us + 2 * sim.latency_us;
+	for (struct mesh_stream *stream; (stream = mesh_dial(n->mesh, &address)) != NULL;) {
+		bool is_name = address[0] == '*';
+		unsigned remote = is_name ? below(sim.nodes) : node_index(address);
+		if (is_name)
+			mesh_resolved(stream, sim.nodes, node_address(remote));
+		socket_create(n, stream, remote)->connect_us = sim.now_us + 2 * sim.latency_us;
+	}
 	for (unsigned i = n->sockets; i-- > 0;) {
 		struct socket *s = n->socket[i];
 		struct slice out = mesh_output(s->stream);

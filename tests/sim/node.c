@@ -136,6 +136,8 @@ static struct mesh_options options_of(const struct node *n)
 		if (n->listed >> i & 1)
 			options.peers[options.peer_count++] = node_address(i);
 	}
+	if (n->lists_all_by_name)
+		options.peers[options.peer_count++] = "*";
 	return options;
 }
 

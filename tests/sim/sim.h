@@ -77,8 +77,9 @@ struct member_file {
 struct node {
 	unsigned index, id, shards;
 	const char *cluster_name;
-	unsigned listed;       /* its peer list, a bit per index */
-	bool has_partial_list; /* now or earlier */
+	unsigned listed;        /* its peer list, a bit per index */
+	bool lists_all_by_name; /* and the name "*", which has the addresses of all nodes */
+	bool has_partial_list;  /* now or earlier */
 	bool fsyncs_always, merge_data;
 	_Atomic uint64_t escrow_key_bound;
 	uint64_t backlog_bytes;

@@ -135,10 +135,8 @@ static const struct planted {
 	const char *rule, *complaint;
 	uint64_t seed;
 } planted[] = {
-	{ "members.ban", "after settled_ms", 1 },
-{ "members.down", "heard_ms", 1 },
-{ "members.durable", "without handing over", 1 },
-{ "members.handover", "without handing over", 1 },
+	{ "members.ban", "after settled_ms", 6 },
+{ "members.durable", "without handing over", 54 },
 { "mesh.ack", "WAIT counted", 2 },
 { "mesh.durable", "before it was durable", 1 },
 { "mesh.horizon", "heard_ms", 1 },

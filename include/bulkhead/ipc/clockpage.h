@@ -27,6 +27,13 @@ enum { NODE_TIGHT_PERCENT = 90, NODE_FULL_PERCENT = 97 };
 enum { NODE_SMALL_WRITE_BYTES = 1 << 20 };
 
 #define ERR_NOT_A_MEMBER "READONLY this node is leaving its cluster or was removed from it"
+#define ERR_LEFT_MEANWHILE \
+	"ERR this node began to leave its cluster during the write, which may not have " \
+	"reached the other members"
+
+/* A cross-shard write that ends within this time after `leaving_since_ms` is still handed over:
+ * mesh/leave.c waits longer. A later one is not acknowledged. */
+enum { LEAVING_GRACE_MS = 400 };
 
 /* Bytes of RAM by the kernel's books, each page counted once. */
 struct node_memory {
@@ -111,8 +118,9 @@ struct clockpage {
 	_Alignas(64) struct node_import import;
 	_Alignas(64) struct node_snapshots snapshots;
 	_Alignas(64) struct node_follower follower;
-	/* Not 0: no peer would get further writes, so clients' writes are refused (ADR 53). */
-	_Alignas(64) _Atomic uint32_t is_leaving;
+	/* Since when, by the monotonic clock, clients' writes are refused because no peer would get
+	 * them (ADR 53); 0: they are not. */
+	_Alignas(64) _Atomic uint64_t leaving_since_ms;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 

@@ -545,6 +545,7 @@ static void multi_send(const struct multi *m, struct request_head *head, struct 
 		head->home = (uint32_t)m->home;
 	}
 	p->shard_mask = m->mask;
+	p->is_multi_write |= (m->flags & CMD_WRITE) != 0;
 	if (p->client && command_is_logged(&command_table[head->command]))
 		p->client->written_shards |= m->mask;
 	head->order =
@@ -869,6 +870,8 @@ bool route_again(struct pending *p, const struct request_head *first,
 	scripts_look();
 	const char *busy = scripts_busy(m.mask);
 	*refusal = busy ? NULL : multi_refusal(&m);
+	if (p->is_multi_write && proxy.clock->leaving_since_ms != 0)
+		*refusal = ERR_NOT_A_MEMBER;
 	batch_publish();
 	if (!busy && !*refusal &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&

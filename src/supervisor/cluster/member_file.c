@@ -86,7 +86,10 @@ void member_file_open(struct supervisor *sup)
 
 void member_file_publish(struct supervisor *sup)
 {
-	atomic_store(&sup->segments.clock_map->is_leaving, members.table.is_read_only);
+	_Atomic uint64_t *since_ms = &sup->segments.clock_map->leaving_since_ms;
+
+	if (members.table.is_read_only != (*since_ms != 0))
+		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
 }
 
 void member_file_greet(struct slot *gossip)

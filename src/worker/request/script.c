@@ -43,7 +43,7 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 		return not_served;
 	if (shard == w->index)
 		return serve_memory_refusal(w, x, w->room, is_hard);
-	if ((flags & CMD_WRITE) && w->clock->is_leaving)
+	if ((flags & CMD_WRITE) && w->clock->leaving_since_ms != 0)
 		return ERR_NOT_A_MEMBER;
 	if ((flags & CMD_WRITE) && exec_log_refusal(w->peers[shard].page))
 		return exec_log_refusal(w->peers[shard].page);

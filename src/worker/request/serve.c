@@ -155,7 +155,7 @@ const char *serve_memory_refusal(const struct worker *w, const struct exec *x,
 {
 	const struct shard *sh = &w->shard;
 	uint32_t flags = exec_flags(x);
-	if ((flags & CMD_WRITE) && w->clock->is_leaving)
+	if ((flags & CMD_WRITE) && w->clock->leaving_since_ms != 0)
 		return ERR_NOT_A_MEMBER;
 	const char *refusal = (flags & CMD_WRITE) ? exec_log_refusal(sh->page) : NULL;
 	if (refusal || !(flags & CMD_WRITE) || (flags & CMD_FREES))

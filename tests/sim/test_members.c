@@ -1,0 +1,457 @@
+/* Membership in scripted situations. All times are simulated. */
+#include "../unit/test_base.h"
+#include "moves.h"
+
+static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2],
+			  *const d = &sim.node[3];
+
+#define assert_contains(text, part) ck_assert_msg(strstr(text, part), "'%s' lacks '%s'", text, part)
+
+/* Returns "absent" if the node is not a member. */
+static const char *state_of(const struct node *n, const struct node *peer)
+{
+	const struct mesh_status *status = node_status(n);
+	for (unsigned i = 0; i < status->peer_count; i++) {
+		if (status->peer[i].node_id == peer->id && status->peer[i].is_member)
+			return mesh_peer_state_name(status->peer[i].state);
+	}
+	return "absent";
+}
+
+static bool has_logged(const struct node *n, const char *text)
+{
+	return memmem(slice_of_buf(&n->log).ptr, n->log.len, text, strlen(text)) != NULL;
+}
+
+static bool is_settling(const struct node *n)
+{
+	return node_wall_ms(n) - node_status(n)->settled_ms < 3000;
+}
+
+/* All list only the first; those from `running` on are not started yet. */
+static void start(unsigned nodes, unsigned running)
+{
+	sim_init(1, nodes);
+	EACH_NODE (n) {
+		n->listed = 1;
+		n->has_partial_list = true;
+		n->resume_us = n->index < running ? 0 : NEVER;
+	}
+	sim_start();
+	sim_run(3 * SECOND);
+}
+
+static void finish(void)
+{
+	faults_heal();
+	check_convergence();
+	sim_finish();
+}
+
+static void cut(struct node *x, struct node *y)
+{
+	x->blocked_until_us[y->index] = y->blocked_until_us[x->index] = NEVER;
+}
+
+static void isolate(struct node *x)
+{
+	EACH_NODE (n)
+		cut(x, n);
+}
+
+/* Repeats the command as the supervisor does, from `elapsed_ms` on, for up to ten seconds. */
+static enum mesh_result await_command(struct node *n, const char *line, uint64_t elapsed_ms)
+{
+	enum mesh_result result = membership_command(n, line, elapsed_ms);
+	for (unsigned i = 1; result == MESH_PENDING && i <= 50; i++) {
+		sim_run(200 * MS);
+		result = membership_command(n, line, elapsed_ms + 200ull * i);
+	}
+	return result;
+}
+
+static void assert_command(struct node *n, const char *line, enum mesh_result result,
+			   const char *answer)
+{
+	ck_assert_msg(await_command(n, line, 0) == result, "%s: %s", line, sim.answer);
+	assert_contains(sim.answer, answer);
+}
+
+/* ---- the table ---- */
+
+START_TEST(test_members_rows_have_a_total_order)
+{
+	/* Ascending. */
+	static const char lines[] = "member 7 active 0 0 \n"
+				    "member 7 active 0 1 a:1\n"
+				    "member 7 active 0 1 b:1\n"
+				    "member 7 leaving 0 1 a:1\n"
+				    "member 7 active 0 2 a:1\n"
+				    "member 7 left 5 2 a:1\n"
+				    "member 7 forgotten 5 2 a:1\n"
+				    "member 7 active 5 0 \n"
+				    "member 7 forgotten 6 0 \n";
+	struct member rows[9];
+	struct buf again = { 0 };
+	struct wire in = wire_of((struct slice){ (const uint8_t *)lines, strlen(lines) });
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		ck_assert(member_decode(&in, &rows[i]));
+		member_encode(&rows[i], &again);
+		for (size_t j = 0; j <= i; j++)
+			ck_assert(member_supersedes(&rows[i], &rows[j]) == (j < i) &&
+				  !member_supersedes(&rows[j], &rows[i]));
+	}
+	ck_assert(again.len == strlen(lines) && memcmp(again.data, lines, again.len) == 0);
+	buf_free(&again);
+}
+END_TEST
+
+START_TEST(test_members_bad_text_is_refused)
+{
+	static const char *const lines[] = {
+		"member 0 active 0 0 \n", "member 4096 active 0 0 \n",
+		"member 1 gone 1 0 \n",   "member 1 left 0 0 \n",
+		"member 1 active 0 0 a",  "member 1 active 0 0 a b\n",
+		"member 1 active -1 0\n", "member 1 active 0 4294967296 \n",
+	};
+	static struct member_table table;
+	for (size_t i = 0; i < COUNT_OF(lines); i++) {
+		struct wire in =
+			wire_of((struct slice){ (const uint8_t *)lines[i], strlen(lines[i]) });
+		ck_assert_msg(!member_decode(&in, table.row), "%s", lines[i]);
+	}
+	start(3, 3);
+	const struct slice file = slice_of_buf(&c->members.on_disk);
+	ck_assert(membership_decode(file, &table) && table.rows == 3 && table.seeds == 1);
+	for (uint64_t len = 0; len < file.len; len++)
+		ck_assert(!membership_decode((struct slice){ file.ptr, len }, &table));
+	sim_finish();
+}
+END_TEST
+
+/* ---- joining ---- */
+
+START_TEST(test_members_two_join_at_once_through_different_seeds)
+{
+	start(4, 2);
+	d->listed = 2;
+	(void)workload_increment(a, 0);
+	c->resume_us = d->resume_us = 0;
+	sim_run(SECOND);
+	ck_assert_str_eq(state_of(c, d), "online");
+	ck_assert(node_has(c, 0) && node_has(d, 0));
+	finish();
+}
+END_TEST
+
+START_TEST(test_members_one_of_two_with_the_same_id_gets_in)
+{
+	for (uint64_t gap_ms = 0; gap_ms <= 200; gap_ms += 200) {
+		sim_init(1, 4);
+		d->id = c->id;
+		a->listed = b->listed = c->listed = 1;
+		d->listed = 2;
+		d->members.is_doomed = true; /* its writes are not expected anywhere */
+		d->has_partial_list = true;
+		c->resume_us = sim.now_us + SECOND;
+		d->resume_us = c->resume_us + gap_ms * MS;
+		sim_start();
+		sim_run(10 * SECOND);
+		unsigned winner = workload_increment(c, 0), loser = workload_increment(d, 1);
+		sim_run(5 * SECOND);
+		ck_assert(node_has(a, winner) && node_has(b, winner) && is_settling(a));
+		ck_assert(!node_has(a, loser) && !node_has(b, loser));
+		ck_assert(has_logged(b, "duplicate node-id 3") &&
+			  has_logged(d, "duplicate node-id 3"));
+		sim_finish();
+	}
+}
+END_TEST
+
+static void join_during_a_slow_save(void)
+{
+	start(2, 1);
+	unsigned write = workload_increment(a, 0);
+	a->members.slow_until_us = sim.now_us + SECOND;
+	b->resume_us = 0;
+	sim_run(900 * MS);
+	sim_require(!node_has(b, write), "data left before the member was saved");
+	finish();
+}
+
+START_TEST(test_members_new_node_gets_no_data_until_its_row_is_saved)
+{
+	join_during_a_slow_save();
+}
+END_TEST
+
+START_TEST(test_members_join_names_the_cause_of_a_failure)
+{
+	sim_init(1, 3);
+	a->listed = b->listed = c->listed = 0;
+	b->cluster_name = "other";
+	c->resume_us = NEVER;
+	sim_start();
+	sim_run(SECOND);
+	assert_command(a, "join b:1", MESH_FAILED, "foreign cluster");
+	assert_command(a, "join c:1", MESH_FAILED, "connection refused");
+	sim_run(2 * SECOND);
+	ck_assert(node_status(a)->members == 1 && is_settling(a));
+	c->resume_us = 0;
+	assert_command(a, "join c:1", MESH_DONE, "2 members");
+	sim_finish();
+}
+END_TEST
+
+/* The name leads to each node in turn, the asking node included. */
+START_TEST(test_members_name_with_several_addresses_leads_to_all)
+{
+	sim_init(1, 4);
+	EACH_NODE (n) {
+		n->listed = 0;
+		n->lists_all_by_name = n->has_partial_list = true;
+	}
+	sim_start();
+	sim_run(20 * SECOND);
+	EACH_NODE (n)
+		ck_assert(node_status(n)->members == 4 && is_settling(n));
+	finish();
+}
+END_TEST
+
+/* ---- failures ---- */
+
+static void silence_a_member(void)
+{
+	start(3, 3);
+	isolate(c);
+	sim_run(1500 * MS);
+	ck_assert_str_eq(state_of(a, c), "online");
+	sim_run(SECOND);
+	ck_assert_str_eq(state_of(a, c), "down");
+	ck_assert_str_eq(state_of(b, c), "down");
+	node_kill_gossip(b, 0);
+	sim_run(700 * SECOND);
+	ck_assert_str_eq(state_of(b, c), "down");
+	sim_require(!is_settling(a) && !is_settling(b), "horizons passed a member that is down");
+	finish();
+}
+
+START_TEST(test_members_silent_node_is_down_within_three_seconds_and_stays_a_member)
+{
+	silence_a_member();
+}
+END_TEST
+
+START_TEST(test_members_broken_link_is_bridged)
+{
+	start(3, 3);
+	cut(a, c);
+	for (unsigned i = 0; i < 40; i++) {
+		/* For the first second, c still expects the write from a itself. */
+		unsigned write = workload_increment(a, i % sim.tags);
+		sim_run((i == 0 ? 1200 : 250) * MS);
+		ck_assert(node_has(c, write));
+		ck_assert_str_ne(state_of(a, c), "down");
+	}
+	ck_assert_str_eq(state_of(a, c), "relayed");
+	assert_command(a, "forget 3", MESH_FAILED, "node 3 is up");
+	ck_assert(!is_settling(a) && !is_settling(b) && !is_settling(c));
+	ck_assert_uint_le(node_wall_ms(b) - node_status(b)->heard_ms, 400);
+	finish();
+}
+END_TEST
+
+/* ---- leaving ---- */
+
+START_TEST(test_members_leave_waits_when_its_receivers_die)
+{
+	start(3, 3);
+	a->fsync_us = b->fsync_us = sim.now_us + 60 * SECOND;
+	unsigned write = workload_increment(c, 0);
+	assert_command(c, "leave", MESH_PENDING, "0 of 2 peers have all writes on disk");
+	ck_assert(c->members.is_read_only && node_has(a, write));
+	disk_power_off(a, LOSE_DISK, 15 * SECOND);
+	disk_power_off(b, LOSE_DISK, 1000 * SECOND);
+	disk_checkpoint(c);
+	disk_power_off(c, LOSE_NOTHING, 0);
+	sim_run(SECOND);
+	ck_assert(await_command(c, "leave", 1) == MESH_PENDING && c->members.is_read_only);
+	assert_contains(sim.answer, "no active member is connected");
+	a->fsync_us = NEVER;
+	ck_assert(await_command(c, "leave", 1) == MESH_DONE && node_has(a, write));
+
+	/* The member that was away learns of it. */
+	faults_heal();
+	sim_run(4 * SECOND);
+	ck_assert(node_status(b)->members == 2 && node_has(b, write) && is_settling(b));
+	sim_finish();
+}
+END_TEST
+
+static void leave_to_a_full_node(void)
+{
+	start(2, 2);
+	a->worker[0].pressure = REFUSAL_MEMORY;
+	a->worker[0].pressure_until_us = NEVER;
+	unsigned write = workload_increment(b, 0);
+	assert_command(b, "leave", MESH_PENDING, "node 1 lacks writes in 1 partitions (");
+	assert_contains(sim.answer, "out of memory");
+	faults_heal();
+	ck_assert(await_command(b, "leave", 1) == MESH_DONE && node_has(a, write));
+	sim_finish();
+}
+
+START_TEST(test_members_leave_waits_for_a_receiver_that_cannot_merge)
+{
+	leave_to_a_full_node();
+}
+END_TEST
+
+START_TEST(test_members_last_two_cannot_both_leave)
+{
+	start(2, 2);
+	unsigned write = workload_increment(b, 0);
+	ck_assert(membership_command(a, "leave", 0) == MESH_PENDING);
+	assert_command(b, "leave", MESH_PENDING, "leave --cancel");
+	assert_command(a, "leave --cancel", MESH_DONE, "accepts writes");
+	ck_assert(await_command(a, "leave", 1) == MESH_FAILED && !a->members.is_read_only);
+	ck_assert(await_command(b, "leave", 1) == MESH_DONE && node_has(a, write));
+	assert_command(b, "leave --cancel", MESH_FAILED, "removed from the cluster");
+	assert_command(a, "leave", MESH_FAILED, "no active member");
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_members_leave_moves_partitions_first)
+{
+	sim_init(1, 3);
+	sim.factor = 1;
+	sim_start();
+	sim_run(5 * SECOND);
+	unsigned held = 0;
+	for (unsigned tag = 0; tag < sim.tags; tag++) {
+		if (moves_serves(c, sim.tag[tag].partition))
+			held = workload_increment(c, tag) + 1;
+	}
+	ck_assert_uint_gt(held, 0);
+	assert_command(c, "leave", MESH_DONE, "safe to stop");
+	for (unsigned i = 0; i < held; i++)
+		ck_assert(node_has(a, i) || node_has(b, i));
+	moves.absent = 1u << c->index;
+	moves_check_convergence();
+	sim_finish();
+}
+END_TEST
+
+/* ---- forgetting ---- */
+
+START_TEST(test_members_forget_keeps_writes_that_reached_any_member)
+{
+	start(3, 3);
+	cut(a, c);
+	cut(a, b);
+	unsigned reached = workload_increment(c, 0);
+	sim_run(100 * MS);
+	isolate(c);
+	unsigned stranded = workload_increment(c, 0);
+	sim_run(3 * SECOND);
+	assert_command(a, "forget 3 --dry-run", MESH_DONE, "last heard 3 s ago");
+	assert_contains(sim.answer, "1 other member is down too");
+	c->members.is_doomed = true;
+	assert_command(a, "forget 3", MESH_DONE, "no longer a member");
+	a->blocked_until_us[b->index] = b->blocked_until_us[a->index] = 0;
+	sim_run(6 * SECOND);
+	ck_assert(node_has(a, reached) && is_settling(a) && is_settling(b));
+
+	faults_heal();
+	sim_run(3 * SECOND);
+	ck_assert(c->members.is_read_only && node_has(c, stranded) && !node_has(b, stranded));
+	ck_assert(has_logged(c, "rejoin only with an empty data directory"));
+	finish();
+}
+END_TEST
+
+/* Neither may talk the other out of serving. */
+START_TEST(test_members_that_forgot_each_other_stay_apart)
+{
+	start(2, 2);
+	cut(a, b);
+	sim_run(6 * SECOND);
+	assert_command(a, "forget 2", MESH_DONE, "no longer a member");
+	assert_command(b, "forget 1", MESH_DONE, "no longer a member");
+	faults_heal();
+	sim_run(10 * SECOND);
+	EACH_NODE (n)
+		ck_assert(!n->members.is_read_only &&
+			  has_logged(n, "was removed from the cluster"));
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_members_seed_of_a_removed_node_holds_nothing_up)
+{
+	start(3, 3);
+	assert_command(a, "leave", MESH_DONE, "safe to stop");
+	node_kill_gossip(a, 1000 * SECOND);
+	node_kill_gossip(b, 0);
+	c->listed = 3;
+	disk_power_off(c, LOSE_DISK, 0);
+	sim_run(5 * SECOND);
+	ck_assert(is_settling(b) && is_settling(c) && node_status(c)->peer_count == 1);
+	sim_finish();
+}
+END_TEST
+
+#ifdef BH_FAULT
+static const struct planted {
+	const char *rule, *complaint;
+	void (*scenario)(void);
+} planted[] = {
+	{ "members.saved", "before the member was saved", join_during_a_slow_save },
+	{ "members.handover", "without handing over", leave_to_a_full_node },
+	{ "members.down", "member that is down", silence_a_member },
+}, *bug;
+
+static void run_with_bug(void)
+{
+	setenv("BULKHEAD_BREAK", bug->rule, 1);
+	bug->scenario();
+}
+
+START_TEST(test_members_catch_planted_bugs)
+{
+	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
+		struct child child = { 0 };
+		child_run(&child, run_with_bug);
+		assert_contains(child.text, bug->complaint);
+	}
+}
+END_TEST
+#endif
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		TEST_SLOW(test_members_rows_have_a_total_order),
+		TEST_SLOW(test_members_bad_text_is_refused),
+		TEST_SLOW(test_members_two_join_at_once_through_different_seeds),
+		TEST_SLOW(test_members_one_of_two_with_the_same_id_gets_in),
+		TEST_SLOW(test_members_new_node_gets_no_data_until_its_row_is_saved),
+		TEST_SLOW(test_members_join_names_the_cause_of_a_failure),
+		TEST_SLOW(test_members_name_with_several_addresses_leads_to_all),
+		TEST_SLOW(test_members_silent_node_is_down_within_three_seconds_and_stays_a_member),
+		TEST_SLOW(test_members_broken_link_is_bridged),
+		TEST_SLOW(test_members_leave_waits_when_its_receivers_die),
+		TEST_SLOW(test_members_leave_waits_for_a_receiver_that_cannot_merge),
+		TEST_SLOW(test_members_last_two_cannot_both_leave),
+		TEST_SLOW(test_members_leave_moves_partitions_first),
+		TEST_SLOW(test_members_forget_keeps_writes_that_reached_any_member),
+		TEST_SLOW(test_members_that_forgot_each_other_stay_apart),
+		TEST_SLOW(test_members_seed_of_a_removed_node_holds_nothing_up),
+#ifdef BH_FAULT
+		TEST_SLOW(test_members_catch_planted_bugs),
+#endif
+	};
+	return RUN_TESTS("members", tests);
+}
