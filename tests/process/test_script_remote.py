@@ -1,5 +1,7 @@
 """A script's calls to other shards need few round trips and give the results of a single shard (ADR 48)."""
 import json
+import socket
+import struct
 
 import pytest
 import redis
@@ -109,3 +111,18 @@ def test_a_known_script_is_loaded_without_the_shards_until_it_is_flushed(cluster
     assert [wire.read() for _ in range(3)][1:] == [sha, 1]
     for _ in range(2):
         assert "Error compiling" in str(call(wire, "SCRIPT", "LOAD", "return return"))
+
+
+@pytest.mark.parametrize("cause", ["a deferred command fails", "a key is undeclared"])
+def test_a_script_is_retried_after_its_connection_was_reset(cluster, cause):
+    (wire, same_proxy), _ = connect(cluster, 2)
+    near, far = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    call(wire, "SET", far, "text")
+    with stopped(cluster, "worker", 0):
+        wire.send("EVAL", "redis.call('INCR', KEYS[1]) redis.pcall('LPUSH', KEYS[2] or ARGV[1], 1)",
+                  "2" if cause == "a deferred command fails" else "1", near, far)
+        await_event("the proxy has sent the script", lambda: b"cmd=eval" in call(same_proxy, "CLIENT", "LIST"))
+        wire.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        wire.close()
+        await_event("the proxy has closed the connection", lambda: b"cmd=eval" not in call(same_proxy, "CLIENT", "LIST"))
+    await_event("the script has run", lambda: call(same_proxy, "GET", near) == b"1")

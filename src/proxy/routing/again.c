@@ -92,10 +92,18 @@ static void try(struct again *a)
 	pending_finish(p);
 }
 
+/* A retry is a normal step of a script, so it does not depend on the connection being open. The
+ * exception is a confined script, which later commands may have passed. */
+static bool is_wanted(const struct pending *p)
+{
+	return pending_wants_reply(p) || (p->state == PENDING_OPEN && !p->is_confined &&
+					  (command_table[p->command].flags & CMD_SCRIPT));
+}
+
 bool again_begin(struct pending *p)
 {
 	struct again *a = p->again;
-	if (!a || !pending_wants_reply(p))
+	if (!a || !is_wanted(p))
 		return false;
 	if (proxy.mono_ms - a->sent_ms >= HELD_UP_MS)
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;

@@ -19,7 +19,7 @@ struct pending;
 void again_keep(struct pending *p, const struct request_head *head,
 		const struct request_source *args, uint32_t argc);
 /* All parts have answered and the shard that ran the command has undone it. False: it has been
- * tried for too long, or nobody waits for it. */
+ * tried for too long, or nobody waits for it and it is not a script. */
 bool again_begin(struct pending *p);
 /* The same, now, for a command that has found nothing: a first attempt of its own. p may be
  * answered at once, with an error. */
