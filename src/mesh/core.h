@@ -241,7 +241,7 @@ struct port {
 	uint64_t scanned;                       /* own_last includes all records before this */
 	uint64_t heard_ms, settled_ms, horizon_us; /* of the last PORT_HORIZON */
 	uint64_t blind_until_ms;                   /* horizons wait for later reports */
-	uint64_t vectors_lsn;                      /* of the last PORT_VECTORS */
+	uint64_t vectors_lsn;                      /* of the last PORT_VECTORS or PORT_CUT */
 	bool is_withdrawn;                         /* the worker was last sent no horizons */
 	bool had_peers;
 	size_t open_batch;     /* start of the unfinished PORT_DELTAS, or 0 */

@@ -271,6 +271,7 @@ static void on_vectors(struct mesh *m, struct port *port, struct wire *in)
 static void on_cut(struct mesh *m, struct port *port, struct wire *in)
 {
 	uint64_t number = wire_u64(in), position = wire_u64(in);
+	port->vectors_lsn = wire_u64(in);
 	(void)wire_require(in, m->causal != NULL && port->is_ready);
 	while (in->left > 0) {
 		struct vector v;

@@ -187,6 +187,7 @@ void round_apply(struct replica *r, struct buf *out, void (*progress)(void *cont
 	size_t begin = port_begin(out, PORT_CUT);
 	wire_put_u64(out, load(&words->staged));
 	wire_put_u64(out, page->replica.end);
+	wire_put_u64(out, page->log.end);
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);
 }

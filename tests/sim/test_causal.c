@@ -68,11 +68,43 @@ START_TEST(test_a_stalled_shard_stops_only_its_own_node)
 }
 END_TEST
 
+/* The receiver's worker stalls after the round that merges the write, so no poll follows it. */
+START_TEST(test_a_leave_waits_until_the_last_round_is_on_disk)
+{
+	sim_init(1, 2);
+	causal_enable(true);
+	sim_start();
+	sim_run(2 * SECOND);
+	struct worker *receiver = node_worker(a, sim.tag[FIRST_TAG].partition);
+	receiver->pressure = REFUSAL_MEMORY;
+	receiver->pressure_until_us = NEVER;
+	unsigned write = write_and_run(b, FIRST_TAG);
+	ck_assert(membership_command(b, "leave", 0) == MESH_PENDING);
+	sim_run(2 * SECOND);
+	disk_fsync(a);
+	a->fsync_us = sim.now_us + 60 * SECOND;
+	receiver->pressure_until_us = 0;
+	for (unsigned step = 0; !node_has(a, write); step++) {
+		ck_assert_uint_lt(step, 100000);
+		sim_run(50);
+	}
+	receiver->resume_us = NEVER;
+	sim_run(SECOND);
+	ck_assert(membership_command(b, "leave", 1) == MESH_PENDING);
+	receiver->resume_us = 0;
+	disk_fsync(a);
+	sim_run(SECOND);
+	ck_assert(membership_command(b, "leave", 1) == MESH_DONE);
+	sim_finish();
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_a_node_with_unequal_tails_stays_closed_until_it_has_the_lost_write),
 		TEST_SLOW(test_a_stalled_shard_stops_only_its_own_node),
+		TEST_SLOW(test_a_leave_waits_until_the_last_round_is_on_disk),
 	};
 	mem_keep_freed();
 	return run_tests("causal", tests, COUNT_OF(tests));

@@ -53,7 +53,7 @@ enum port_type {
 	 * PORT_DELTAS, PORT_STATE_PUT or PORT_PUBLISH and a byte string. Answered by one of the
 	 * next two, unless another worker declines the round. */
 	PORT_ROUND,
-	/* Round u64, backlog position u64, then vectors as in PORT_VECTORS. */
+	/* Round u64, backlog position u64, then the lsn and the vectors as in PORT_VECTORS. */
 	PORT_CUT,
 	/* Round u64. Follows the PORT_REFUSED that says why. */
 	PORT_ROUND_DECLINED,
