@@ -136,8 +136,13 @@ static void announce_changes(struct mesh *m)
 	m->holdings.is_announced = true;
 }
 
-void holdings_open(const struct mesh *m, struct link *l)
+void holdings_open(struct mesh *m, struct link *l)
 {
+	/* An empty node served everything while it was alone; the peer must not be told so. */
+	if (partset_is_empty(&m->written)) {
+		PARTSET_EACH (p, &m->holdings.serves)
+			holdings_set(m, p, HOLD_INCOMING);
+	}
 	if (m->holdings.factor == 0)
 		l->holdings.wants = partset_all();
 	if (m->holdings.is_enabled)

@@ -79,7 +79,7 @@ struct heat {
 /* ---- holdings.c ---- */
 void holdings_init(struct mesh *m, const struct mesh_config *config);
 void holdings_configure(struct mesh *m, const struct mesh_options *options);
-void holdings_open(const struct mesh *m, struct link *l);
+void holdings_open(struct mesh *m, struct link *l);
 void holdings_tick(struct mesh *m);
 void holdings_on_holdings(struct mesh *m, struct link *l, struct wire *in);
 /* A worker has sent its first vectors on a new stream. */

@@ -174,6 +174,47 @@ START_TEST(test_moves_a_join_moves_only_its_share)
 }
 END_TEST
 
+/* Fails if the node sends clients to one that lacks any of the writes. */
+static void check_primaries(const struct node *n, unsigned writes)
+{
+	const struct mesh_routes *routes = mesh_routes(n->mesh);
+	for (unsigned i = 0; i < writes; i++) {
+		unsigned primary = routes->primary[sim.tag[sim.write[i].tag].partition];
+		ck_assert_uint_ne(primary, ROUTE_NONE);
+		EACH_NODE (to)
+			sim_require(to->id != routes->node[primary].node_id || node_has(to, i),
+				    "node %u redirects to node %u, which lacks write %u", n->id,
+				    to->id, i);
+	}
+}
+
+static void watch_primaries(uint64_t ms)
+{
+	for (; ms > 0; ms--) {
+		sim_run(MS);
+		check_primaries(a, sim.writes);
+		check_primaries(b, sim.writes);
+	}
+}
+
+/* It served everything while it was alone. The offsets vary whose tick comes first. */
+START_TEST(test_moves_a_lone_empty_node_gets_no_clients_by_joining)
+{
+	struct node *late = &sim.node[2];
+	for (uint64_t offset_ms = 0; offset_ms < 50; offset_ms += 10) {
+		start(3, 2, 2);
+		write_all_tags(1);
+		late->listed = 0;
+		join(late);
+		sim_run(2 * SECOND + offset_ms * MS);
+		ck_assert(moves_serves(late, 0));
+		ck_assert_int_eq(membership_command(late, "join a:1", 0), MESH_PENDING);
+		watch_primaries(300);
+		sim_finish();
+	}
+}
+END_TEST
+
 START_TEST(test_moves_shares_are_even_in_the_supported_range)
 {
 	static struct placement pl;
@@ -411,6 +452,7 @@ int main(void)
 		TEST_SLOW(test_moves_catch_planted_bugs),
 #endif
 		TEST_SLOW(test_moves_a_join_moves_only_its_share),
+		TEST_SLOW(test_moves_a_lone_empty_node_gets_no_clients_by_joining),
 		TEST_SLOW(test_moves_shares_are_even_in_the_supported_range),
 		TEST_SLOW(test_moves_a_leave_keeps_single_copies_available),
 		TEST_SLOW(test_moves_survive_the_death_of_the_new_owner),
