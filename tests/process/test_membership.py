@@ -38,6 +38,8 @@ def assert_read_only(node):
                   lambda: node.redis.eval("return redis.call('SET', 'late', 1)", 0), node.redis.flushall):
         with pytest.raises(redis.ResponseError, match="leaving its cluster or was removed"):
             write()
+    health = node.ctl("health", check=False)
+    assert health.returncode == 1 and "leaving its cluster or was removed" in health.stdout
     assert node.redis.exists("late", *keys) == 0
 
 

@@ -64,6 +64,11 @@ static bool is_healthy(const struct slot *slot)
 	       wal_error(slot) == 0;
 }
 
+static bool is_out_of_cluster(const struct supervisor *sup)
+{
+	return sup->was_ready && sup->segments.clock_map->leaving_since_ms != 0;
+}
+
 bool status_is_degraded(struct supervisor *sup)
 {
 	struct slot *slot;
@@ -75,7 +80,7 @@ bool status_is_degraded(struct supervisor *sup)
 		if (!is_healthy(slot))
 			return true;
 	}
-	return false;
+	return is_out_of_cluster(sup);
 }
 
 const char *status_node_health(struct supervisor *sup)
@@ -166,6 +171,9 @@ bool status_health(struct supervisor *sup, struct buf *out)
 	buf_printf(out, "%s\n", health);
 	if (strcmp(health, "ok") == 0)
 		return true;
+	if (is_out_of_cluster(sup))
+		buf_append_str(out, "the node is leaving its cluster or was removed, and refuses "
+				    "writes; see bulkheadctl cluster status\n");
 	slots_each(slot, i, sup)
 	{
 		if (is_healthy(slot))
