@@ -123,6 +123,8 @@ void check_loss(struct node *n, enum loss loss)
 		sim.disk_lost_us = sim.now_us;
 	for (unsigned i = 0; i < sim.writes; i++) {
 		struct write *write = &sim.write[i];
+		if (loss == LOSE_DISK) /* with all that it had settled, and its bans */
+			write->settled_without &= ~(1u << n->index);
 		if ((write->origin != n->index && !write->origin_lost) || node_has(n, i))
 			continue;
 		bool survives = false;
