@@ -276,6 +276,7 @@ class Memory:
 
 
 @pytest.mark.skipif(IS_SANITIZED and not IS_LONG, reason="takes minutes under a sanitizer")
+@pytest.mark.repeated  # a larger size of what the other tests send
 def test_512_megabytes(start):
     """SET, GET, STRLEN, GETRANGE, APPEND of the longest value there is: memory stays bounded, and clients of
     other shards hardly notice."""

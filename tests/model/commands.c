@@ -304,6 +304,8 @@ static const struct shapes all_shapes[] = {
 bool commands_leave_out(enum command_id row)
 {
 	switch (row) {
+	case COMMAND_cluster_countkeysinslot: /* these two need cluster mode */
+	case COMMAND_cluster_getkeysinslot:
 	case COMMAND_debug_diverge: /* needs a replica */
 	case COMMAND_debug_oom:
 	case COMMAND_debug_panic:

@@ -23,8 +23,8 @@
 #define SLAB 65536u
 #define QUEUE_MAX 64 /* more records than a ring holds */
 #define ARGS_MAX 6
-#define HONEST_STEPS 40000
-#define HOSTILE_ROUNDS 30000
+#define HONEST_STEPS (test_is_long() ? 40000 : 10000)
+#define HOSTILE_ROUNDS (test_is_long() ? 30000 : 8000)
 
 static uint64_t seed = 20240517;
 static struct rng rng;

@@ -17,7 +17,7 @@
 enum { ELEMENTS = 100, ROUNDS = 300 };
 #else
 enum { ELEMENTS = 2000 };
-#define ROUNDS TEST_ROUNDS(10000u)
+#define ROUNDS TEST_ROUNDS(20000u)
 #endif
 enum { FILLERS_MAX = 1 << 17, LINE_BYTES = 256 };
 

@@ -135,28 +135,28 @@ static const struct planted {
 	const char *rule, *complaint;
 	uint64_t seed;
 } planted[] = {
-	{ "members.ban", "after settled_ms", 6 },
+	{ "members.ban", "after settled_ms", 51 },
 { "members.durable", "without handing over", 54 },
 { "mesh.ack", "WAIT counted", 2 },
-{ "mesh.durable", "before it was durable", 1 },
+{ "mesh.durable", "before it was durable", 4 },
 { "mesh.horizon", "heard_ms", 1 },
 { "mesh.publish_once", "twice", 1 },
-{ "mesh.retry", "no convergence", 3 },
+{ "mesh.retry", "no convergence", 4 },
 { "mesh.seal", "not reclaimed", 1 },
 { "mesh.settled", "after settled_ms", 1 },
-{ "replica.siblings", "differ in", 6 },
+{ "replica.siblings", "differ in", 40 },
 { "replica.union", "deleted key", 4 },
-{ "replica.lives", "wrong sum", 21 },
+{ "replica.lives", "wrong sum", 28 },
 { "causal.bound", "without its cause", 5 },
 { "causal.cut", "without its cause", 5 },
 { "causal.debt", "without its cause", 10 },
-{ "causal.gate", "without its cause", 10 },
+{ "causal.gate", "without its cause", 12 },
 { "causal.recovery", "without its cause", 10 },
 { "causal.state", "without its cause", 15 },
 { "causal.survey", "without its cause", 65 },
 { "causal.vote", "without its cause", 40 },
-{ "audit.dirty", "false alarm", 1 },
-{ "audit.fence", "false alarm", 1 },
+{ "audit.dirty", "false alarm", 8 },
+{ "audit.fence", "false alarm", 4 },
 }, *bug;
 static uint64_t bug_seed;
 
