@@ -17,12 +17,13 @@ from servers import IS_SANITIZED, KINDS, NEWER_SERVER, NODES, Node, RedisServer 
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "repeated: a further configuration of a test; only scripts/test-long runs it")
+    config.addinivalue_line("markers", "unsanitized: scripts/test runs it without a sanitizer")
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Leaves a case that has both kinds of node on one shard without a sanitizer, and on four shards with one.
-    Any other case runs once, without. tests/integration/test_big.py never runs with a sanitizer."""
+    """Leaves each case one run. If it has several kinds of server, that is on four shards under a sanitizer, or
+    without one if it is marked `unsanitized`."""
     collected = {item.nodeid for item in items}
     for item in items:
         test, _, case = item.nodeid.partition("[")
@@ -32,8 +33,8 @@ def pytest_collection_modifyitems(items):
             twin = "-".join(other if word == kind else word for word in words)
             return kind in words and f"{test}[{twin}]" in collected
 
-        is_for_sanitizer = has_twin("four_shards", "one_shard") and "test_big.py" not in test
-        if is_for_sanitizer != IS_SANITIZED or has_twin("redis", "four_shards"):
+        is_for_sanitizer = has_twin("four_shards", "one_shard") and not item.get_closest_marker("unsanitized")
+        if is_for_sanitizer != IS_SANITIZED or has_twin("redis", "four_shards") or has_twin("one_shard", "four_shards"):
             item.add_marker("repeated")
 
 

@@ -16,6 +16,8 @@ import pytest
 from servers import IS_LONG, IS_SANITIZED, MIB, await_event, keys_on, memory_pss_kib
 from wire import Connection, encode
 
+pytestmark = pytest.mark.unsanitized
+
 HUGE = 512 * MIB
 # Lengths at which the way changes: 12-byte and other small entries, embstr, size classes of the arena, its
 # chunks, REQUEST_INLINE_MAX (2048), RESP_BIG (16384), direct reads (16 KiB), LZF, reply_inline_max.

@@ -166,6 +166,7 @@ def test_nobody_sees_half_of_it(server):
 
 
 @pytest.mark.parametrize("size", [100, 40000, 3 * MIB])
+@pytest.mark.unsanitized
 def test_long_arguments_and_replies(server, size):
     if IS_SANITIZED and size > MIB:
         pytest.skip("takes long under a sanitizer")

@@ -30,6 +30,7 @@ def test_rename_carries_everything(server):
 
 
 @pytest.mark.parametrize("size", [1, 100, 5000, MIB, 6 * MIB])
+@pytest.mark.unsanitized
 def test_values_of_all_lengths_wander(server, size):
     if IS_SANITIZED and size > MIB:
         pytest.skip("takes long under a sanitizer")
@@ -49,6 +50,7 @@ def test_values_of_all_lengths_wander(server, size):
     assert wire("MSETNX", A + "n", "1", D + "n", "2") == 0 and wire("EXISTS", D + "n") == 0
 
 
+@pytest.mark.unsanitized
 def test_a_union_needs_memory_for_its_members_once(node):
     """Not for what its sources, many of which may be one, hold together."""
     wire = node.wire()
@@ -65,6 +67,7 @@ def test_a_union_needs_memory_for_its_members_once(node):
 
 
 @pytest.mark.parametrize("count", [10, 3000, 60000])
+@pytest.mark.unsanitized
 def test_big_collections_wander(server, count):
     """Their replies are longer than a ring holds inline."""
     if IS_SANITIZED and count > 3000:

@@ -160,6 +160,7 @@ def test_replies_that_nobody_waits_for(node):
 
 
 @pytest.mark.skipif(IS_SANITIZED, reason="takes minutes under a sanitizer")
+@pytest.mark.unsanitized
 def test_clients_that_do_not_read(node):
     """More of them than there are loans, with more than a link may have unread: what shards have lent first is
     copied, a slice in each turn, and others are served all the time."""

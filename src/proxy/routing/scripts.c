@@ -60,8 +60,7 @@ static uint64_t hash_of(const void *p, size_t n)
 
 static struct spreading {
 	uint64_t hash;
-	uint64_t
-		until_ms; /* monotonic; UINT64_MAX unless a call is trying without all shards */
+	uint64_t until_ms; /* monotonic; UINT64_MAX unless a call tries without all shards */
 } needs_all[ALL_PLACES];
 
 bool scripts_wants_all(const struct arg *script)
