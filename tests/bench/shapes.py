@@ -3,10 +3,11 @@ import argparse
 import contextlib
 import os
 import re
+import signal
 import statistics
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Any, NamedTuple
 
@@ -123,6 +124,19 @@ def measure(bench: ModuleType, server: Any, row: Row, seconds: float) -> Result:
     return Result(rps, (server.cpu() - before) / (rps * seconds) * 1e6)
 
 
+@contextlib.contextmanager
+def alone(server: Any, peers: list[Any]) -> Iterator[None]:
+    """Stops the other peers meanwhile: I/O threads go on polling after their load has ended, and take a core."""
+    others = [peer.process for peer in peers if peer is not server]
+    for process in others:
+        process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for process in others:
+            process.send_signal(signal.SIGCONT)
+
+
 def print_row(row: Row, ours: list[Result], peers: dict[str, list[Result]]) -> None:
     def rps(results: list[Result]) -> float:
         return statistics.median(result.rps for result in results)
@@ -152,9 +166,11 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
               "| peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 10 + "|")
         for row in rows:
             for server in servers:
-                measure(bench, server, row, WARMUP_SECONDS)
+                with alone(server, servers[1:]):
+                    measure(bench, server, row, WARMUP_SECONDS)
             results: dict[str, list[Result]] = {server.name: [] for server in servers}
             for _ in range(options.rounds):
                 for server in servers:
-                    results[server.name].append(measure(bench, server, row, options.seconds or SECONDS))
+                    with alone(server, servers[1:]):
+                        results[server.name].append(measure(bench, server, row, options.seconds or SECONDS))
             print_row(row, results.pop("bulkhead"), results)
