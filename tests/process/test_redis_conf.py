@@ -63,6 +63,12 @@ def test_syntax(make_cluster, bom, newline):
     assert restart_from_rewritten_file(node, password=" it's\\\"").startswith(f"{bom}# it's a comment\nhz 12\nsave \"\"\nappendonly no\n")
 
 
+def test_cluster_enabled_gives_a_standalone_node_all_slots(make_cluster):
+    client = make_cluster(config="cluster-enabled yes\n").client()
+    assert client.info("cluster")["cluster_enabled"] == 1
+    assert [row[:2] for row in client.execute_command("CLUSTER", "SLOTS")] == [[0, 16383]]
+
+
 def test_include(make_cluster, tmp_path):
     (tmp_path / "a.inc").write_text("hz 12\nsave 5 5\ninclude nested\n")
     (tmp_path / "b.inc").write_text("")

@@ -66,6 +66,11 @@ static void wake(const struct socket *s, uint64_t at_us)
 		lower(&s->node->due_us, at_us);
 }
 
+void network_cut(struct node *x, struct node *y)
+{
+	x->blocked_until_us[y->index] = y->blocked_until_us[x->index] = NEVER;
+}
+
 void socket_close(struct socket *s, const char *cause)
 {
 	struct node *n = s->node;

@@ -53,6 +53,13 @@ void sim_finish(void)
 	}
 }
 
+void sim_heal_and_finish(void)
+{
+	faults_heal();
+	check_convergence();
+	sim_finish();
+}
+
 void sim_run(uint64_t us)
 {
 	enum { SPINS_MAX = 100000 };
@@ -83,6 +90,12 @@ bool sim_run_until(bool (*condition)(void), uint64_t limit_us)
 			return true;
 	}
 	return false;
+}
+
+uint64_t sim_option(const char *variable, uint64_t otherwise)
+{
+	const char *given = getenv(variable);
+	return given != NULL ? strtoull(given, NULL, 10) : otherwise;
 }
 
 void sim_trace(const char *fmt, ...)

@@ -182,9 +182,13 @@ void sim_init(uint64_t seed, unsigned nodes);
 /* Formats the shards. Until time passes they are standalone. */
 void sim_start(void);
 void sim_finish(void);
+/* Ends all faults and checks convergence first. */
+void sim_heal_and_finish(void);
 void sim_run(uint64_t us);
 /* Returns false if the condition does not come true in time. */
 bool sim_run_until(bool (*condition)(void), uint64_t limit_us);
+/* Returns the number in an environment variable. */
+uint64_t sim_option(const char *variable, uint64_t otherwise);
 void sim_trace(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 /* ---- network.c ---- */
@@ -197,6 +201,8 @@ void pipe_clear(struct pipe *p);
 bool network_receive(struct node *n);
 /* Also schedules the node for its next event. */
 void network_send(struct node *n);
+/* In both directions, until the faults are healed. */
+void network_cut(struct node *x, struct node *y);
 void socket_close(struct socket *s, const char *cause);
 /* Connects to a running node; the test plays the returned end. */
 struct socket *socket_open_raw(struct node *to);

@@ -42,13 +42,6 @@ static void await_audit(void)
 	}
 }
 
-static void finish(void)
-{
-	faults_heal();
-	check_convergence();
-	sim_finish();
-}
-
 static void assert_logged(const struct node *n, const char *text)
 {
 	ck_assert_msg(memmem(n->log.data, n->log.len, text, strlen(text)), "no '%s' in:\n%.*s",
@@ -98,7 +91,7 @@ START_TEST(test_audit_repairs_every_type)
 		check_convergence();
 	}
 	ck_assert_uint_eq(audit_of(c).unrepaired, 0);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -119,7 +112,7 @@ START_TEST(test_audit_saves_what_it_replaces)
 	disk_fsync(c);
 	disk_power_off(c, LOSE_NOTHING, 0);
 	ck_assert_str_eq(run(c, "GET @k"), "$1\r\nv\r\n");
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -143,7 +136,7 @@ START_TEST(test_audit_covers_hidden_values)
 	await_audit();
 	ck_assert_uint_eq(audit_of(c).repairs, 1);
 	ck_assert_ptr_nonnull(keyspace_find(sh, db, &k));
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -163,7 +156,7 @@ START_TEST(test_audit_destroys_nothing_without_a_majority)
 	(void)run(b, "SET @wrong v");
 	await_audit();
 	ck_assert_uint_eq(audit_of(b).unrepaired, 0);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -182,7 +175,7 @@ START_TEST(test_audit_repairs_only_with_all_members)
 	sim_run(5 * SECOND);
 	await_audit();
 	ck_assert_str_eq(run(b, "EXISTS @extra"), ":0\r\n");
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -206,7 +199,7 @@ START_TEST(test_audit_progresses_under_constant_writes)
 	ck_assert_str_eq(run(b, "EXISTS @cold7"), ":1\r\n");
 	ck_assert_uint_eq(audit_of(a).divergences, audit_of(b).repairs);
 	ck_assert_uint_eq(audit_of(b).repairs, 1);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 

@@ -41,22 +41,10 @@ static void start(unsigned nodes, unsigned running)
 	sim_run(3 * SECOND);
 }
 
-static void finish(void)
-{
-	faults_heal();
-	check_convergence();
-	sim_finish();
-}
-
-static void cut(struct node *x, struct node *y)
-{
-	x->blocked_until_us[y->index] = y->blocked_until_us[x->index] = NEVER;
-}
-
 static void isolate(struct node *x)
 {
 	EACH_NODE (n)
-		cut(x, n);
+		network_cut(x, n);
 }
 
 /* Repeats the command as the supervisor does, from `elapsed_ms` on, for up to ten seconds. */
@@ -140,7 +128,7 @@ START_TEST(test_members_two_join_at_once_through_different_seeds)
 	sim_run(SECOND);
 	ck_assert_str_eq(state_of(c, d), "online");
 	ck_assert(node_has(c, 0) && node_has(d, 0));
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -176,7 +164,7 @@ static void join_during_a_slow_save(void)
 	b->resume_us = 0;
 	sim_run(900 * MS);
 	sim_require(!node_has(b, write), "data left before the member was saved");
-	finish();
+	sim_heal_and_finish();
 }
 
 START_TEST(test_members_new_node_gets_no_data_until_its_row_is_saved)
@@ -215,7 +203,7 @@ START_TEST(test_members_name_with_several_addresses_leads_to_all)
 	sim_run(20 * SECOND);
 	EACH_NODE (n)
 		ck_assert(node_status(n)->members == 4 && is_settling(n));
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -234,7 +222,7 @@ static void silence_a_member(void)
 	sim_run(700 * SECOND);
 	ck_assert_str_eq(state_of(b, c), "down");
 	sim_require(!is_settling(a) && !is_settling(b), "horizons passed a member that is down");
-	finish();
+	sim_heal_and_finish();
 }
 
 START_TEST(test_members_silent_node_is_down_within_three_seconds_and_stays_a_member)
@@ -246,7 +234,7 @@ END_TEST
 START_TEST(test_members_broken_link_is_bridged)
 {
 	start(3, 3);
-	cut(a, c);
+	network_cut(a, c);
 	for (unsigned i = 0; i < 40; i++) {
 		/* For the first second, c still expects the write from a itself. */
 		unsigned write = workload_increment(a, i % sim.tags);
@@ -258,7 +246,7 @@ START_TEST(test_members_broken_link_is_bridged)
 	assert_command(a, "forget 3", MESH_FAILED, "node 3 is up");
 	ck_assert(!is_settling(a) && !is_settling(b) && !is_settling(c));
 	ck_assert_uint_le(node_wall_ms(b) - node_status(b)->heard_ms, 400);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -349,8 +337,8 @@ END_TEST
 START_TEST(test_members_forget_keeps_writes_that_reached_any_member)
 {
 	start(3, 3);
-	cut(a, c);
-	cut(a, b);
+	network_cut(a, c);
+	network_cut(a, b);
 	unsigned reached = workload_increment(c, 0);
 	sim_run(100 * MS);
 	isolate(c);
@@ -368,7 +356,7 @@ START_TEST(test_members_forget_keeps_writes_that_reached_any_member)
 	sim_run(3 * SECOND);
 	ck_assert(c->members.is_read_only && node_has(c, stranded) && !node_has(b, stranded));
 	ck_assert(has_logged(c, "rejoin only with an empty data directory"));
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -376,7 +364,7 @@ END_TEST
 START_TEST(test_members_that_forgot_each_other_stay_apart)
 {
 	start(2, 2);
-	cut(a, b);
+	network_cut(a, b);
 	sim_run(6 * SECOND);
 	assert_command(a, "forget 2", MESH_DONE, "no longer a member");
 	assert_command(b, "forget 1", MESH_DONE, "no longer a member");

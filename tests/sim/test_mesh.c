@@ -43,18 +43,6 @@ static void start_healthy(void)
 	start();
 }
 
-static void finish(void)
-{
-	faults_heal();
-	check_convergence();
-	sim_finish();
-}
-
-static void cut(struct node *x, struct node *y)
-{
-	x->blocked_until_us[y->index] = y->blocked_until_us[x->index] = NEVER;
-}
-
 static void write_rounds(struct node *n, unsigned rounds)
 {
 	for (unsigned i = 0; i < rounds * sim.tags; i++) {
@@ -101,7 +89,7 @@ START_TEST(test_mesh_idle_cluster_is_quiet_and_current)
 		ck_assert_uint_eq(n->sockets, 2);
 		ck_assert_msg(n->log.len == 0, "%.*s", (int)n->log.len, n->log.data);
 	}
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -118,7 +106,7 @@ START_TEST(test_mesh_writes_arrive_and_are_acknowledged_promptly)
 		ck_assert(i < 15 || (node_has(a, i - 15) && node_has(b, i - 15)));
 		ck_assert(i < 80 || __builtin_popcount(sim.write[i - 80].acked) == 2);
 	}
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -153,7 +141,7 @@ START_TEST(test_mesh_peer_lists_may_differ_and_change)
 	a->listed = b->listed = 7;
 	node_configure(a);
 	node_configure(b);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -172,7 +160,7 @@ START_TEST(test_mesh_cross_shard_parts_leave_together)
 	log->stable = log->end;
 	sim_run(10 * MS);
 	ck_assert(node_has(c, alone));
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -188,7 +176,7 @@ START_TEST(test_mesh_fsync_always_holds_back_deltas_and_states)
 	worker_kill(&a->worker[1], 0);
 	sim_run(3900 * MS);
 	ck_assert(!node_has(c, as_delta) && !node_has(c, as_state));
-	finish();
+	sim_heal_and_finish();
 	ck_assert_uint_gt(sim.states_merged, 0);
 }
 END_TEST
@@ -215,7 +203,7 @@ START_TEST(test_mesh_escrowed_parts_leave_only_when_durable)
 	unsigned later = workload_increment(a, LAST_TAG);
 	sim_run(SECOND);
 	ck_assert(node_has(c, first + 1) && node_has(c, later) && late->stable < late->end);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -233,7 +221,7 @@ START_TEST(test_mesh_restarts_need_no_state_sync)
 	write_rounds(a, 2);
 	worker_kill(&b->worker[0], 300 * MS);
 	write_rounds(c, 2);
-	finish();
+	sim_heal_and_finish();
 	ck_assert_uint_eq(sim.states_merged, 0);
 }
 END_TEST
@@ -241,7 +229,7 @@ END_TEST
 START_TEST(test_mesh_relays_around_a_broken_link)
 {
 	start_healthy();
-	cut(a, c);
+	network_cut(a, c);
 	sim_run(6 * SECOND);
 	assert_row(a, "c", "relayed", "timed out");
 	for (unsigned i = 0; i < 3; i++) {
@@ -250,7 +238,7 @@ START_TEST(test_mesh_relays_around_a_broken_link)
 		ck_assert(node_has(c, sim.writes - 1));
 	}
 	ck_assert(row(a, "c")->lag_bytes > 0 && row(a, "c")->lag_ms >= 1200);
-	finish();
+	sim_heal_and_finish();
 	ck_assert_uint_eq(sim.states_merged, 0);
 	ck_assert_uint_eq(sim.write[0].acked, 6);
 }
@@ -274,7 +262,7 @@ START_TEST(test_mesh_empty_node_gets_each_state_once)
 	}
 	ck_assert(progress > 0 && node_has(c, sim.writes - 1));
 	ck_assert_uint_eq(row(c, "a")->states_received + row(c, "b")->states_received, sim.tags);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -295,7 +283,7 @@ START_TEST(test_mesh_lag_survives_a_restart)
 	node_kill_gossip(b, 60 * SECOND);
 	sim_run(SECOND);
 	ck_assert(row(a, "b")->lag_bytes == 0 && row(a, "b")->lag_ms == 0);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -323,7 +311,7 @@ START_TEST(test_mesh_peer_is_online_only_once_its_data_is_applied)
 			sim_run(MS);
 			ck_assert_uint_eq(row(b, "a")->state, MESH_PEER_ONLINE);
 		}
-		finish();
+		sim_heal_and_finish();
 	}
 }
 END_TEST
@@ -357,7 +345,7 @@ START_TEST(test_mesh_stalled_source_sends_a_state_once)
 		*stalled[i] = sim.now_us + 2500 * MS;
 		sim_run(10 * SECOND);
 		ck_assert_uint_eq(row(a, "b")->states_sent, 1);
-		finish();
+		sim_heal_and_finish();
 	}
 }
 END_TEST
@@ -399,7 +387,7 @@ START_TEST(test_mesh_state_refused_for_memory_is_retried_rarely)
 	assert_row(b, "a", "paused", "out of memory");
 	b->worker[0].pressure_until_us = 0;
 	sim_run(30 * SECOND);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -417,7 +405,7 @@ START_TEST(test_mesh_refusal_is_visible_and_retried)
 	assert_contains(node_status(b)->pause_cause, "out of memory");
 	ck_assert(!node_has(b, FIRST_TAG) && node_has(b, LAST_TAG));
 	ck_assert_uint_le(sim.refusals, 40);
-	finish();
+	sim_heal_and_finish();
 	ck_assert_uint_eq(sim.states_merged, 0);
 }
 END_TEST
@@ -436,7 +424,7 @@ START_TEST(test_mesh_stopped_worker_blocks_no_other)
 	sim_run(5 * MS);
 	ck_assert(node_has(b, write));
 	ck_assert_uint_lt(kill_and_weigh(b), 24 << 20);
-	finish();
+	sim_heal_and_finish();
 	ck_assert_uint_eq(sim.states_merged, 0);
 }
 END_TEST
@@ -457,7 +445,7 @@ START_TEST(test_mesh_overload_sends_nothing_twice)
 	check_convergence();
 	ck_assert_uint_eq(row(c, "a")->bytes_received >> 20, MEGABYTES);
 	ck_assert_uint_eq(row(c, "b")->bytes_received >> 20, MEGABYTES);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -527,7 +515,7 @@ START_TEST(test_mesh_refuses_a_duplicate_node_id)
 	ck_assert_str_eq(row(a, "b")->last_error, "");
 	c->id = 3;
 	disk_power_off(c, LOSE_DISK, 0);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -541,7 +529,7 @@ START_TEST(test_mesh_refuses_a_clock_far_ahead)
 	assert_row(c, "a", "refused", "clock of node 3 is about 5 s ahead");
 	ck_assert(!node_has(a, 0));
 	c->skew_ms = 0;
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -576,7 +564,7 @@ START_TEST(test_mesh_merges_standalone_data_only_on_request)
 	b->merge_data = false;
 	EACH_NODE (n)
 		node_kill_gossip(n, 0);
-	finish();
+	sim_heal_and_finish();
 }
 END_TEST
 

@@ -63,19 +63,13 @@ static void run_seed(uint64_t seed)
 	sim_finish();
 }
 
-static uint64_t number_from(const char *variable, uint64_t otherwise)
-{
-	const char *given = getenv(variable);
-	return given != NULL ? strtoull(given, NULL, 10) : otherwise;
-}
-
 START_TEST(test_moves_converge_under_faults)
 {
 	uint64_t first = 1, count = test_is_long() ? LONG_SEEDS : SEEDS, drops = 0;
 	if (test_is_long())
 		rand_bytes(&first, sizeof(uint32_t));
-	first = number_from("SEED", first);
-	count = number_from("ROUNDS", getenv("SEED") != NULL ? 1 : count);
+	first = sim_option("SEED", first);
+	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		run_seed(seed);
 		drops += moves.drops;

@@ -57,12 +57,6 @@ static uint64_t run_seed(uint64_t seed)
 	return sim.trace;
 }
 
-static uint64_t number_from(const char *variable, uint64_t otherwise)
-{
-	const char *given = getenv(variable);
-	return given != NULL ? strtoull(given, NULL, 10) : otherwise;
-}
-
 /* Also for a panic in the code under test. */
 static void print_seed(int signal_number)
 {
@@ -77,8 +71,8 @@ START_TEST(test_sim_converges_under_faults)
 	uint64_t states = 0, refusals = 0, rescued = 0, joins = 0, leaves = 0;
 	if (test_is_long())
 		rand_bytes(&first, sizeof(uint32_t));
-	first = number_from("SEED", first);
-	count = number_from("ROUNDS", getenv("SEED") != NULL ? 1 : count);
+	first = sim_option("SEED", first);
+	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
 	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
 	fflush(stdout);
 	signal(SIGABRT, print_seed);

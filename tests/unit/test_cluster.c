@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bulkhead/cluster/footprint.h"
+#include "test_base.h"
 
 static struct settings settings;
 static struct gossippage page;
@@ -59,6 +60,7 @@ static const char *redirection(unsigned slot, unsigned partitions, const struct 
 
 START_TEST(redirects_to_a_node_with_all_keys)
 {
+	setup();
 	const struct caller tls = { .local = "10.0.0.1:6380", .is_tls = true };
 	ck_assert_str_eq(redirection(5, 1, &plain), "here");
 	ck_assert_str_eq(redirection(70, 2, &plain), "MOVED 70 fd00::3:7000");
@@ -71,6 +73,7 @@ END_TEST
 
 START_TEST(serves_nothing_before_the_first_routes)
 {
+	setup();
 	page.routes_version = 0;
 	topology_init(&topology, &settings, &page);
 	ck_assert_str_eq(redirection(5, 1, &plain), "CLUSTERDOWN Hash slot not served");
@@ -90,6 +93,7 @@ static void expect_host(unsigned node, const char *local, const char *host)
 
 START_TEST(gives_an_address_that_the_caller_can_reach)
 {
+	setup();
 	expect_host(0, "10.0.0.1:6379", "10.0.0.1");
 	expect_host(0, "[fd00::1]:6379", "fd00::1");
 	expect_host(0, NULL, "127.0.0.1");
@@ -114,6 +118,7 @@ static unsigned acks(unsigned partitions)
 
 START_TEST(counts_the_acknowledged_copies_of_the_weakest_partition)
 {
+	setup();
 	static const unsigned holds[] = { 1 | 2, 2 | 4, 1 | 8 };
 	struct gossip_acks *rows = &page.acks[0];
 	for (; rows->peers < 3; rows->peers++) {
@@ -131,17 +136,11 @@ END_TEST
 
 int main(void)
 {
-	TCase *tc = tcase_create("cluster");
-	tcase_add_checked_fixture(tc, setup, NULL);
-	tcase_add_test(tc, redirects_to_a_node_with_all_keys);
-	tcase_add_test(tc, serves_nothing_before_the_first_routes);
-	tcase_add_test(tc, gives_an_address_that_the_caller_can_reach);
-	tcase_add_test(tc, counts_the_acknowledged_copies_of_the_weakest_partition);
-	Suite *suite = suite_create("cluster");
-	suite_add_tcase(suite, tc);
-	SRunner *r = srunner_create(suite);
-	srunner_run_all(r, CK_ENV);
-	int failed = srunner_ntests_failed(r);
-	srunner_free(r);
-	return failed != 0;
+	const struct test_entry tests[] = {
+		TEST(redirects_to_a_node_with_all_keys),
+		TEST(serves_nothing_before_the_first_routes),
+		TEST(gives_an_address_that_the_caller_can_reach),
+		TEST(counts_the_acknowledged_copies_of_the_weakest_partition),
+	};
+	return run_tests("cluster", tests, sizeof(tests) / sizeof(tests[0]));
 }

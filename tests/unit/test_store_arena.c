@@ -117,7 +117,7 @@ START_TEST(test_arena_sizes)
 	store_open(&s);
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		uint8_t *block = alloc_one(sizes[i]);
-		ck_assert_uint_eq((uintptr_t)block % 8, 0);
+		ck_assert_uint_eq((uintptr_t)block % 8, 0); /* the smallest step (ADR 50) */
 		ck_assert_uint_eq(arena_usable(&s.sh, block), arena_rounded(sizes[i]));
 		ck_assert(arena_is_block(&s.sh, block));
 		ck_assert(!arena_is_block(&s.sh, block + 16));
