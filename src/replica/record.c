@@ -95,8 +95,7 @@ static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
 	}
 }
 
-static void remove_collection_metadata(struct replica *r, const struct effect *e,
-				       const struct key *k)
+void record_remove_collections(struct replica *r, const struct effect *e, const struct key *k)
 {
 	for (unsigned type = TYPE_STRING + 1; type < TYPE__COUNT; type++) {
 		struct object o = key_object(r, e->db, k, type);
@@ -120,7 +119,7 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 	if (planes & ALL_TYPES << PLANE_SHADOW)
 		remove_shadows(r, e->db, &k);
 	if (planes != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
-		remove_collection_metadata(r, e, &k);
+		record_remove_collections(r, e, &k);
 	o.reason = e->kind == EFFECT_STRING_SET ? REMOVE_OVERWRITTEN : e->reason;
 	if (is_set && (planes == 0 || object_meta(&o) == NULL))
 		string_record_plain_set(&o, e);

@@ -23,6 +23,8 @@ void record_detach(struct replica *r);
 
 /* Like object_op_begin(), for an operation that first removes the key's other objects. */
 struct buf *record_begin_overwrite(const struct object *o);
+/* Does on this node what such an operation does on peers. Must come before it. */
+void record_remove_collections(struct replica *r, const struct effect *e, const struct key *k);
 /* Returns the state before the effect that is being recorded; NULL if it did not depend on one. */
 const struct prior *record_prior(const struct replica *r);
 /* Issues an empty delta that extends this node's span back to `first_ms`. In a transaction that

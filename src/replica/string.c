@@ -163,6 +163,7 @@ static void record_in_place(struct object *o, struct string_cell *s, const struc
 	whole.value = now.ptr;
 	whole.value_len = now.len;
 	whole.expire_ms = entry_expire(object_data(o));
+	record_remove_collections(o->r, &whole, o->key);
 	record_change(o, s, &whole, use);
 }
 

@@ -116,6 +116,26 @@ START_TEST(test_audit_saves_what_it_replaces)
 }
 END_TEST
 
+/* These commands are sent as a SET, which makes peers drop the origin's reset counter parts. */
+START_TEST(test_audit_agrees_after_a_write_in_place_creates_a_key)
+{
+	static const char *const lines[] = { "SETBIT @k 9 1", "SETRANGE @k 2 x", "PFADD @k a" };
+	start(3);
+	node_worker(c, sim.tag[TAG].partition)->maintain_us = NEVER;
+	for (unsigned i = 0; i < COUNT_OF(lines); i++) {
+		(void)run(c, "ZINCRBY @k 1 m");
+		sim_run(100 * MS);
+		ck_assert_str_eq(run(a, "DEL @k"), ":1\r\n");
+		sim_run(100 * MS);
+		(void)run(c, lines[i]);
+		await_audit();
+		ck_assert_uint_eq(audit_of(c).divergences, 0);
+		(void)run(c, "DEL @k");
+	}
+	sim_heal_and_finish();
+}
+END_TEST
+
 START_TEST(test_audit_covers_hidden_values)
 {
 	start(3);
@@ -272,6 +292,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_audit_repairs_every_type),
 		TEST_SLOW(test_audit_saves_what_it_replaces),
+		TEST_SLOW(test_audit_agrees_after_a_write_in_place_creates_a_key),
 		TEST_SLOW(test_audit_covers_hidden_values),
 		TEST_SLOW(test_audit_destroys_nothing_without_a_majority),
 		TEST_SLOW(test_audit_repairs_only_with_all_members),
