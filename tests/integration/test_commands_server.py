@@ -307,12 +307,12 @@ def test_slowlog_names_a_client_that_has_gone(node):
     """Its command runs to the end, and the log says whose it was."""
     wire = node.wire()
     node.config_set("slowlog-log-slower-than", "0", wire)
+    node.config_set("slowlog-max-len", "100000", wire)  # the polls below are logged too
     tagged = keys_on(0, node.shards, 2)
     wire("MSET", tagged[0], "ab" * 5500, tagged[1], "ba" * 5500)
     s = node.connect()
     address = "%s:%d" % s.getsockname()
-    for _ in range(2):
-        s.sendall(encode("LCS", tagged[0], tagged[1], "LEN"))
+    s.sendall(encode("LCS", tagged[0], tagged[1], "LEN") * 2)
     s.close()
 
     def logged():
