@@ -268,6 +268,7 @@ BENCHMARKS = \
 	tests/bench/bench_checkpoint \
 	tests/bench/bench_client \
 	tests/bench/bench_link \
+	tests/bench/bench_noop \
 	tests/bench/bench_open_loop \
 	tests/bench/bench_pack \
 	tests/bench/bench_resp \

@@ -37,17 +37,23 @@ return id"""
 class Load(NamedTuple):
     title: str
     command: list[bytes]
+    reply: bytes  # a typical one
     keys: int = KEYS
 
 
+def bulk(value: bytes) -> bytes:
+    return b"$%d\r\n%s\r\n" % (len(value), value)
+
+
 LOADS = {
-    "eval": Load("EVAL with one key", [b"EVAL", b"return redis.call('INCR', KEYS[1])", b"1", b"counter:" + RANDOM]),
-    "undeclared": Load("EVAL with six undeclared keys", [b"EVAL", UNDECLARED, b"0", b"queue:" + RANDOM], 1000),
-    "mget": Load("MGET of 10", [b"MGET"] + 10 * [b"key:" + RANDOM]),
-    "hget": Load("HGET", [b"HGET", b"hash:" + RANDOM, b"field3"]),
-    "get": Load("GET", [b"GET", b"key:" + RANDOM]),
-    "set": Load("SET", [b"SET", b"key:" + RANDOM, VALUE]),
-    "bigset": Load("SET of 16 KiB", [b"SET", b"big:" + RANDOM, b"x" * 16384], 1000),
+    "eval": Load("EVAL with one key", [b"EVAL", b"return redis.call('INCR', KEYS[1])", b"1", b"counter:" + RANDOM],
+                 b":1\r\n"),
+    "undeclared": Load("EVAL with six undeclared keys", [b"EVAL", UNDECLARED, b"0", b"queue:" + RANDOM], b":1\r\n", 1000),
+    "mget": Load("MGET of 10", [b"MGET"] + 10 * [b"key:" + RANDOM], b"*10\r\n" + 10 * bulk(VALUE)),
+    "hget": Load("HGET", [b"HGET", b"hash:" + RANDOM, b"field3"], bulk(VALUE[:32])),
+    "get": Load("GET", [b"GET", b"key:" + RANDOM], bulk(VALUE)),
+    "set": Load("SET", [b"SET", b"key:" + RANDOM, VALUE], b"+OK\r\n"),
+    "bigset": Load("SET of 16 KiB", [b"SET", b"big:" + RANDOM, b"x" * 16384], b"+OK\r\n", 1000),
 }
 
 
@@ -111,17 +117,35 @@ def fill(bench: ModuleType, server: Any, rows: list[Row]) -> None:
             bench.pipeline_all(server, map(command, range(KEYS)))
 
 
-def measure(bench: ModuleType, server: Any, row: Row, seconds: float) -> Result:
+def throughput(bench: ModuleType, port: int, row: Row, seconds: float) -> float:
     load = LOADS[row.load]
-    before = server.cpu()
-    done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), str(server.port),
+    done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), str(port),
                            *map(str, (row.connections, REQUESTS_MAX, row.pipeline, load.keys))],
                           input=row.pipeline * bench.encode(load.command), stdout=subprocess.PIPE, check=True)
     batches_per_second, _, _, errors = done.stdout.split()
     if int(errors):
-        sys.exit(f"{server.name}: {int(errors)} error replies in {row.name}")
-    rps = float(batches_per_second) * row.pipeline
+        sys.exit(f"{int(errors)} error replies in {row.name} from port {port}")
+    return float(batches_per_second) * row.pipeline
+
+
+def measure(bench: ModuleType, server: Any, row: Row, seconds: float) -> Result:
+    before = server.cpu()
+    rps = throughput(bench, server.port, row, seconds)
     return Result(rps, (server.cpu() - before) / (rps * seconds) * 1e6)
+
+
+def measure_noop(bench: ModuleType, row: Row, seconds: float) -> float:
+    """The throughput of a server that only reads the requests and writes replies of the right size."""
+    load = LOADS[row.load]
+    command = [os.path.join(os.path.dirname(bench.CLIENT), "bench_noop"), str(row.pipeline * len(bench.encode(load.command)))]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdin and process.stdout
+        try:
+            process.stdin.write(row.pipeline * load.reply)
+            process.stdin.close()
+            return throughput(bench, int(process.stdout.readline()), row, seconds)
+        finally:
+            process.kill()
 
 
 @contextlib.contextmanager
@@ -137,7 +161,7 @@ def alone(server: Any, peers: list[Any]) -> Iterator[None]:
             process.send_signal(signal.SIGCONT)
 
 
-def print_row(row: Row, ours: list[Result], peers: dict[str, list[Result]]) -> None:
+def print_row(row: Row, ours: list[Result], peers: dict[str, list[Result]], noop: list[float]) -> None:
     def rps(results: list[Result]) -> float:
         return statistics.median(result.rps for result in results)
 
@@ -146,9 +170,10 @@ def print_row(row: Row, ours: list[Result], peers: dict[str, list[Result]]) -> N
 
     fastest = max(peers, key=lambda name: rps(peers[name]))
     ratios = [a.rps / b.rps for a, b in zip(ours, peers[fastest])]
+    ceiling = statistics.median(a / b.rps for a, b in zip(noop, peers[fastest]))
     print(f"| {LOADS[row.load].title} | {row.connections} × {row.pipeline} | {fastest} | {rps(peers[fastest]):,.0f} "
           f"| {rps(ours):,.0f} | **{statistics.median(ratios):.2f} ×** | {min(ratios):.2f} to {max(ratios):.2f} "
-          f"| {row.goal} | {cpu(peers[fastest]):.1f} | {cpu(ours):.1f} |", flush=True)
+          f"| {row.goal} | {ceiling:.2f} × | {cpu(peers[fastest]):.1f} | {cpu(ours):.1f} |", flush=True)
 
 
 def run(bench: ModuleType, options: argparse.Namespace) -> None:
@@ -163,14 +188,17 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
             stack.callback(servers[-1].stop)
             fill(bench, servers[-1], rows)
         print("\n| load | connections × pipeline | fastest peer | its rps | Bulkhead rps | throughput | range | goal "
-              "| peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 10 + "|")
+              "| no-op server | peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 11 + "|")
         for row in rows:
             for server in servers:
                 with alone(server, servers[1:]):
                     measure(bench, server, row, WARMUP_SECONDS)
             results: dict[str, list[Result]] = {server.name: [] for server in servers}
+            noop = []
             for _ in range(options.rounds):
                 for server in servers:
                     with alone(server, servers[1:]):
                         results[server.name].append(measure(bench, server, row, options.seconds or SECONDS))
-            print_row(row, results.pop("bulkhead"), results)
+                with alone(None, servers[1:]):
+                    noop.append(measure_noop(bench, row, options.seconds or SECONDS))
+            print_row(row, results.pop("bulkhead"), results, noop)
