@@ -7,6 +7,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/exec.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/acl_log.h"
@@ -31,6 +32,13 @@
 #define UNSAVED \
 	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
 
+/* A confined script asks for all shards only if a cold start has lost its text. Clients know from
+ * Redis' restarts how to recover from NOSCRIPT. */
+static const char *why_not_retried(const struct pending *p)
+{
+	return p->is_confined && p->wants_all ? ERR_NO_SCRIPT : AGAIN_TOO_LONG;
+}
+
 /* Returns true if p, whose parts have all answered, is sent again or waits for data. */
 static bool continues(struct pending *p)
 {
@@ -45,7 +53,7 @@ static bool continues(struct pending *p)
 	if (again_begin(p))
 		return true;
 	if (pending_wants_reply(p))
-		resp_write_error(&p->reply, AGAIN_TOO_LONG);
+		resp_write_error(&p->reply, why_not_retried(p));
 	return false;
 }
 

@@ -214,7 +214,7 @@ void script_run_evalsha(struct exec *x)
 	if (x->needs_all)
 		return;
 	if (!t)
-		exec_error(x, "NOSCRIPT No matching script. Please use EVAL.");
+		exec_error(x, ERR_NO_SCRIPT);
 	else
 		run(x, sha, t->bytes, t->len, keys);
 }

@@ -79,6 +79,6 @@ def test_a_script_is_retried_after_a_cold_start_unless_a_command_followed_it(clu
         last = b"cmd=incrby" if is_followed else b"cmd=evalsha"
         await_event("the proxy has sent the commands", lambda: last in call(same_proxy, "CLIENT", "LIST"))
     if is_followed:
-        assert "TRYAGAIN" in str(wire.read())
+        assert "NOSCRIPT" in str(wire.read())  # as after a restart of Redis
     assert wire.read() == (10 if is_followed else 1)
     cluster.await_successor(slot)

@@ -192,6 +192,7 @@ const char *exec_log_refusal(const struct shardpage *page);
 #define ERR_NOT_INT "ERR value is not an integer or out of range"
 #define ERR_NOT_FLOAT "ERR value is not a valid float"
 #define ERR_NO_KEY "ERR no such key"
+#define ERR_NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
 #define ERR_OOM "OOM command not allowed when used memory > 'maxmemory'."
 #define ERR_OOM_NODE "OOM command not allowed when used memory > 'node-memory'."
 #define ERR_ELEMENT_TOO_LARGE "ERR Elements are too large to be stored"
