@@ -163,6 +163,17 @@ static void set_limits(const struct slot *slot)
 	}
 }
 
+/* Before 2.40, glibc copies a few KiB and more with REP MOVSB on AMD processors too. There that is
+ * several times slower if source and destination have nearly the same offset in their pages, as a
+ * slab block and a string's block have. An operator's own tunables take precedence. */
+static void tune_memcpy(void)
+{
+#if defined(__x86_64__)
+	if (__builtin_cpu_is("amd"))
+		(void)setenv("GLIBC_TUNABLES", "glibc.cpu.x86_rep_movsb_threshold=1073741824", 0);
+#endif
+}
+
 /* Gives the process exactly the descriptors of ipc/procfd.h; 1 and 2 are inherited. */
 static bool set_descriptors(const struct slot *slot, int control, int lifeline)
 {
@@ -196,6 +207,7 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
 		log_warn("cannot set no_new_privs: %m");
 	set_limits(slot);
+	tune_memcpy();
 	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
 	snprintf(index, sizeof(index), "%u", slot->index);
 	snprintf(generation, sizeof(generation), "%u", slot->generation);
