@@ -71,7 +71,7 @@
 #define CRON_PERIOD_S 0.1
 
 /* More requests share the cost of a wake-up, and their workers need the CPU. */
-enum { POLL_IN_FLIGHT_MAX = 16 };
+enum { POLL_IN_FLIGHT_MAX = 128 };
 
 static struct spinner spinner;
 

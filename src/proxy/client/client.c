@@ -29,6 +29,7 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "routing/shards.h"
 #include "session/hooks.h"
 #include "session/move.h"
 #include "session/pause.h"
@@ -305,9 +306,19 @@ static void return_memory(struct client *c)
 		buf_free(&old);
 }
 
+/* Lets the workers begin with a long pipeline while the rest is parsed. The parts double, because
+ * each costs a ticket and wake-ups. With many clients, the workers have other work meanwhile. */
+static void publish_part(unsigned steps)
+{
+	enum { FIRST_PART = 32 };
+	if (steps >= FIRST_PART && (steps & (steps - 1)) == 0 && !coalesce_has_many_clients())
+		shards_ring_bells();
+}
+
 void client_process(struct client *c)
 {
 	size_t before = client_owed(c);
+	unsigned steps = 0;
 	dispatch_begin();
 	/* A large argument may have been completed outside the buffer: parse even if nothing is in
 	 * it. */
@@ -319,7 +330,9 @@ void client_process(struct client *c)
 		} else if (must_give_way(c, before)) {
 			c->waits_for = WAIT_FOR_TURN;
 			client_park(c);
-		} else if (!step(c)) {
+		} else if (step(c)) {
+			publish_part(++steps);
+		} else {
 			break;
 		}
 	}

@@ -1,5 +1,5 @@
-/* Orders pipelined requests across shards with one ticket per event-loop iteration (PROTOCOLS 3,
- * "Pipelines"; tests/model/pipeline.pml).
+/* Orders pipelined requests across shards with one ticket per batch, which is usually an event-loop
+ * iteration (PROTOCOLS 3, "Pipelines"; tests/model/pipeline.pml).
  *
  * A shard joins the open batch with a begin marker. From then on its records are staged: written to
  * the ring, but beyond the published tail. Every record leaves space for the end marker, so

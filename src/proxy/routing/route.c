@@ -407,7 +407,9 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 {
 	struct request_source args[ARGS_ON_STACK];
 	struct draft d = { .args = args, .argc = argc };
-	if (cmd->first_key != 1 || cmd->last_key != 1 || cmd->find_keys || argc < 2 ||
+	/* SET and BITFIELD have a find_keys only to tell how they use their key. */
+	bool may_have_others = cmd->find_keys && !(cmd->key_flags & KEY_VARIABLE);
+	if (cmd->first_key != 1 || cmd->last_key != 1 || may_have_others || argc < 2 ||
 	    argc > ARGS_ON_STACK || (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING)) ||
 	    (cmd->key_flags & KEY_NOT_KEY))
 		return false;

@@ -281,7 +281,9 @@ uint64_t arena_resident_bytes(const struct shard *sh)
 	return table_bytes(heap_of(sh)) + arena_held_bytes(sh);
 }
 
-bool arena_may_read(const struct arena *arena, uint64_t bytes, const void *ptr, uint64_t len)
+/* Inlined by LTO: a direct read calls it about fifteen times per key. */
+__attribute__((always_inline)) inline bool arena_may_read(const struct arena *arena, uint64_t bytes,
+							  const void *ptr, uint64_t len)
 {
 	const uint8_t *base = (const uint8_t *)arena;
 	uint64_t offset = (uintptr_t)ptr - (uintptr_t)base;
