@@ -93,6 +93,7 @@ static const int workers_may[] = {
 	/* waiting for other workers in the middle of a request */
 	SCMP_SYS(poll),
 	SCMP_SYS(ppoll),
+	SCMP_SYS(getcpu),
 	/* the log's files, which the supervisor opens */
 	SCMP_SYS(pread64),
 	SCMP_SYS(pwrite64),
@@ -160,6 +161,8 @@ static const struct limited limited[] = {
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPINTVL } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPCNT } } },
 	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
+	{ WORKER, SCMP_SYS(sched_getaffinity), { { 0, ALL, 0 } } }, /* only its own */
+	{ WORKER, SCMP_SYS(sched_setaffinity), { { 0, ALL, 0 } } },
 	{ BOTH | GOSSIP, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
 	/* libmicrohttpd. Without MSG_FASTOPEN, TCP ignores the address in a message. */
 	{ HTTP, SCMP_SYS(sendmsg), { { 2, MSG_FASTOPEN, 0 } } },

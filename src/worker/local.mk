@@ -21,6 +21,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/checkpoint/snapshot.h \
 	src/worker/crash.c \
 	src/worker/crash.h \
+	src/worker/crossshard/cpu_sharing.c \
+	src/worker/crossshard/cpu_sharing.h \
 	src/worker/crossshard/fence-local.h \
 	src/worker/crossshard/fence.c \
 	src/worker/crossshard/fence.h \

@@ -23,6 +23,7 @@ RATE = 2000  # requests per second and shard
 KEYS = MEMBERS = 1000000
 WARM_UP_S, BASELINE_S, WINDOW_MIN_S, AFTER_S = 0.5, 2.0, 3.0, 1.0
 VALKEY_STOPPED_S = 3.0
+BUSY_S = 1.5
 HANDSHAKES, HANDSHAKE_THREADS = 1000, 20
 SLOW_FACTOR, SLOW_MIN_S, SLOW_RUN = 3, 0.002, 10
 SCRIPT = "local begin = os.clock() while os.clock() - begin < 5 do end"
@@ -119,6 +120,12 @@ class Target:
                                                    initargs=(0, client_policy, os.sched_param(0))) as pool:
             list(pool.map(connect, range(HANDSHAKES)))
 
+    def other_programs(self) -> None:
+        """Keeps every CPU busy for about as long as a checkpoint takes."""
+        command = ["timeout", str(BUSY_S), "sh", "-c", "while :; do :; done"]
+        for process in [subprocess.Popen(command) for _ in os.sched_getaffinity(0)]:
+            process.wait()
+
     def measure(self, event: Callable[[], object]) -> tuple[Group, Group]:
         """Returns the victim's requests and the others'."""
         program = os.path.join(os.path.dirname(self.bench.CLIENT), "bench_open_loop")
@@ -207,6 +214,7 @@ EVENTS = [
 # These show how much of a figure is due to the machine or to the benchmark's own clients. They run only if named.
 CONTROLS = [
     Event("none", "nothing", lambda t: None),
+    Event("busy", "other programs use all CPUs", Target.other_programs),
     Event("tls-idle", "TLS handshakes, clients at idle priority", lambda t: t.handshakes(os.SCHED_IDLE)),
 ]
 

@@ -102,6 +102,7 @@ struct fence_words {
 	_Atomic uint64_t answered;
 	uint64_t reply_bytes, answer_bytes;
 	uint64_t answer_is_error;
+	_Alignas(64) _Atomic int cpu; /* as coordinator: where it runs; only a hint */
 	_Alignas(64) struct fence_commit {
 		_Atomic uint64_t key;
 		uint64_t shards; /* its participants; only read by its home */

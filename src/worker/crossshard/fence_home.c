@@ -6,6 +6,7 @@
  * Whatever goes wrong before the decision leaves no trace: the proxy hears REPLY_IS_RETRY and sends
  * the command again, or, if it was the command's own mistake, its error is the reply.
  */
+#include <sched.h>
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
@@ -550,6 +551,14 @@ static bool is_home(struct worker *w, const struct exec *x)
 	return is_right;
 }
 
+/* Stored only when it changes, so that it stays in the participants' caches. */
+static void publish_cpu(struct fence_words *own)
+{
+	int cpu = sched_getcpu();
+	if (atomic_load_explicit(&own->cpu, memory_order_relaxed) != cpu)
+		atomic_store_explicit(&own->cpu, cpu, memory_order_relaxed);
+}
+
 void fence_lead(struct worker *w, struct link *l, const struct request_head *head,
 		uint64_t position, struct exec *x)
 {
@@ -558,6 +567,7 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 		link_broken(w, l, "invalid cross-shard transaction for this shard");
 		return;
 	}
+	publish_cpu(&w->page->fence);
 	w->room = upkeep_make_room(w);
 	w->shard.keeps_expired = serve_keeps_expired(w, x);
 	struct fence_commit *slot = start(&ld.op);

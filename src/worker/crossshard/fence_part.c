@@ -1,5 +1,6 @@
 /* Taking part in an operation that another shard runs: holding still, running what its home asks
  * for, and ending as the home decides. */
+#include <sched.h>
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
@@ -10,6 +11,7 @@
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
 #include "attach.h"
+#include "crossshard/cpu_sharing.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "request/blob.h"
@@ -348,6 +350,16 @@ static enum fence_verdict take_part(struct part *p)
 	}
 }
 
+static void avoid_coordinators_cpu(const struct part *p)
+{
+	static struct cpu_sharing sharing;
+	int cpu = sched_getcpu();
+	bool is_shared =
+		cpu >= 0 && cpu == atomic_load_explicit(&home_words(p)->cpu, memory_order_relaxed);
+	if (cpu_sharing_note(&sharing, is_shared, p->op.w->last_ns))
+		cpu_leave(cpu);
+}
+
 void fence_take_part(struct worker *w, struct link *l, const struct request_head *head,
 		     uint64_t position)
 {
@@ -369,5 +381,6 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 		verdict = take_part(&p);
 	end(&p, verdict);
 	buf_free(&p.orders);
+	avoid_coordinators_cpu(&p);
 	serve_look_around(w); /* the home's time counts no more */
 }
