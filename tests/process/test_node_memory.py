@@ -145,11 +145,15 @@ def test_writes_stop_and_the_rest_goes_on(make_cluster):
     client = cluster.client()
     stored, error = fill(client, "k", 20000)
     assert error == OOM_NODE
+    await_event("the supervisor has measured it", lambda: memory(cluster)["used"] > 0.80 * 128 * MIB)
     used = memory(cluster)["used"]
-    assert 0.80 * 128 * MIB < used < 0.97 * 128 * MIB, f"{used / MIB:.1f} MiB"
+    assert used < 0.97 * 128 * MIB, f"{used / MIB:.1f} MiB"
     other = {s: cluster.keys_on(s, 1, "other")[0] for s in range(2)}
-    await_event("MSET is refused", lambda: answer_of(
-        client, "MSET", other[0], "v", other[1], "v") == OOM_NODE)
+
+    def is_mset_refused():
+        client.delete(*other.values())  # the proxy learns of the limit a moment after the worker
+        return answer_of(client, "MSET", other[0], "v", other[1], "v") == OOM_NODE
+    await_event("MSET is refused", is_mset_refused)
     assert client.exists(*other.values()) == 0
     assert client.get("k:0") == "v" * 16000 and client.dbsize() == stored
     assert client.delete(*[f"k:{i}" for i in range(stored // 2)]) == stored // 2

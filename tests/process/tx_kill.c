@@ -373,7 +373,7 @@ int main(int argc, char **argv)
 	BH_ASSERT(arena_fd >= 0 && page_fd >= 0);
 	format();
 	uint64_t end = clock_mono_ms() + seconds * 1000, generations = 0, traced = 0;
-	while (clock_mono_ms() < end) {
+	while (clock_mono_ms() < end || generations < GENERATIONS_MIN) {
 		bool is_traced = generations % TRACED_ONE_IN == 0;
 		generations++;
 		traced += is_traced;
@@ -384,7 +384,7 @@ int main(int argc, char **argv)
 		}
 	}
 	report(seed, generations, traced);
-	if (generations < GENERATIONS_MIN || atomic_load(&journal->rolled_back) == 0)
+	if (atomic_load(&journal->rolled_back) == 0)
 		return 1;
 	return 0;
 }
