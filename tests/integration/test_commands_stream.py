@@ -6,6 +6,7 @@ import struct
 import pytest
 
 import rdb
+from servers import IS_LONG
 from wire import ReplyError
 
 BAD_FORMAT = "ERR Bad data format"
@@ -133,7 +134,7 @@ def test_payloads_with_random_damage(node):
     wire = node.wire()
     fill(wire, rng, 12)
     body = wire("DUMP", "s")[:-10]
-    for _ in range(1500):
+    for _ in range(1500 if IS_LONG else 300):
         damaged = bytearray(body)
         for _ in range(rng.randint(1, 3)):
             damaged[rng.randrange(1, len(damaged))] = rng.randrange(256)

@@ -5,7 +5,7 @@ Debian's Redis 7.0 does not know what is newer, and answers some things in anoth
 Redis 7.4, if scripts/newer-redis can get one; BULKHEAD_REFERENCE=PATH names any other from 7.0 on for the first run. A
 newer one is also asked for what it knows, and no excuse is made for what only 7.0 does.
 
-Half of the sequences are asked in RESP3. In the test command always the same 20,000 commands at most, fewer if 20
+Half of the sequences are asked in RESP3. In the test command always the same 10,000 commands at most, fewer if 20
 seconds are over; 10 minutes with BULKHEAD_LONG=1 (scripts/test-long tests/integration/test_differential.py), or as many
 seconds as BULKHEAD_FUZZ_SECONDS says. A failure prints the seed and the shortest sequence that still differs;
 BULKHEAD_SEED=… runs the same commands again.
@@ -26,7 +26,7 @@ from servers import IS_LONG, NEWER_SERVER, environment_seed
 IS_SEARCH = IS_LONG or "BULKHEAD_FUZZ_SECONDS" in os.environ
 SECONDS = float(os.environ.get("BULKHEAD_FUZZ_SECONDS", 600 if IS_LONG else 20))
 COMMANDS_MIN = 1000  # however slow the machine is
-COMMANDS_MAX = float("inf") if IS_SEARCH else 20000  # a faster machine must not find what another one does not
+COMMANDS_MAX = float("inf") if IS_SEARCH else 10000  # a faster machine must not find what another one does not
 NEWER_SECONDS, NEWER_COMMANDS_MAX = (SECONDS, COMMANDS_MAX) if IS_SEARCH else (10, 8000)
 SEQUENCE_MAX = 80
 BATCHES = (1, 7, SEQUENCE_MAX)

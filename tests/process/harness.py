@@ -33,6 +33,7 @@ SHORT_RUN_SEED = 20261122
 
 ROLES = {"supervisor", "proxy", "worker"}
 READY_S = 60.0
+PROXIES_MAX = 16  # BH_PROXIES_MAX
 PORTS_FIRST, PORTS_EACH, PORTS_RUNS = 28100, 100, 46  # scripts/redis-tcl has those below
 PR_SET_PDEATHSIG = 1
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -520,14 +521,9 @@ class Cluster:
         return s
 
     def proxy_of(self, s):
-        """Slot of the proxy that serves this connection, found by its socket in /proc."""
-        s.sendall(b"PING\r\n")
-        assert s.recv(64) == b"+PONG\r\n"
-        inode = tcp_inode(self.port, s.getsockname()[1])
-        for (role, index), pid in self.pids().items():
-            if role == "proxy" and f"socket:[{inode}]" in raw_files(pid):
-                return index
-        raise AssertionError("no proxy holds this connection")
+        """Slot of the proxy that accepted this connection: the low bits of its id."""
+        s.sendall(b"CLIENT ID\r\n")
+        return int(s.recv(64).removeprefix(b":")) % PROXIES_MAX
 
     def connect_to_proxies(self, per_proxy, seconds=60.0):
         """{proxy slot: connections}; which proxy accepts is chance, so surplus ones are closed again."""
@@ -561,25 +557,6 @@ class Cluster:
         load = Load(self, *args, **options)
         self.loads.append(load)
         return load
-
-
-def tcp_inode(server_port, client_port):
-    """Inode of the server's end of a loopback connection."""
-    loopback = "0100007F"
-    for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
-        fields = line.split()
-        if fields[1] == f"{loopback}:{server_port:04X}" and fields[2] == f"{loopback}:{client_port:04X}":
-            return fields[9]
-    return None
-
-
-def raw_files(pid):
-    found = set()
-    with contextlib.suppress(FileNotFoundError):
-        for entry in os.listdir(f"/proc/{pid}/fd"):
-            with contextlib.suppress(FileNotFoundError):
-                found.add(os.readlink(f"/proc/{pid}/fd/{entry}"))
-    return found
 
 
 # ---- load --------------------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 /*
  * A worker can die at any instruction. This program proves what is left then.
  *
- *	step_kill [--every N] [--kills N] [--seed N] [--long] [--only NAME]
+ *	step_kill [--every N] [--kills N] [--kill-every N] [--seed N] [--long] [--only NAME]
  *	step_kill --pid PID --steps N [--shard N | --at ADDRESS] [--signal N]
  *
  * First form: every case of step_cases.c runs in a process of its own, one instruction at a time
@@ -10,7 +10,7 @@
  * state before the command or exactly the state after it, and be able to work. One instruction in
  * --every, chosen at random, is looked at; 1 is all of them. Then some processes are really
  * killed, at random instructions, and their successors too, in the middle of the recovery, which
- * the next one must finish.
+ * the next one must finish. That is done --kills times in one case of --kill-every.
  *
  * Second form: lets a running process go N instructions further and kills it there, or sends it
  * another signal. With --shard a worker, at the next place from there on where it is in the middle
@@ -345,7 +345,7 @@ static void run_case(const struct step_case *c, uint64_t every, unsigned kills)
 
 struct step_options {
 	unsigned kills;
-	uint64_t every, seed, steps;
+	uint64_t every, kill_every, seed, steps;
 	bool is_long;
 	const char *only;
 	pid_t pid;
@@ -443,18 +443,24 @@ static uint64_t undo_len_address(unsigned shard)
 static void parse_options(struct step_options *o, int argc, char **argv)
 {
 	static const struct option names[] = {
-		{ "every", 1, NULL, 'e' },  { "kills", 1, NULL, 'k' }, { "seed", 1, NULL, 'S' },
-		{ "long", 0, NULL, 'l' },   { "only", 1, NULL, 'o' },  { "pid", 1, NULL, 'p' },
-		{ "steps", 1, NULL, 'n' },  { "shard", 1, NULL, 'h' }, { "at", 1, NULL, 'a' },
-		{ "signal", 1, NULL, 'g' }, { NULL, 0, NULL, 0 },
+		{ "every", 1, NULL, 'e' },      { "kills", 1, NULL, 'k' },
+		{ "seed", 1, NULL, 'S' },       { "long", 0, NULL, 'l' },
+		{ "only", 1, NULL, 'o' },       { "pid", 1, NULL, 'p' },
+		{ "steps", 1, NULL, 'n' },      { "shard", 1, NULL, 'h' },
+		{ "at", 1, NULL, 'a' },         { "signal", 1, NULL, 'g' },
+		{ "kill-every", 1, NULL, 'K' }, { NULL, 0, NULL, 0 },
 	};
 
-	*o = (struct step_options){ .every = 20, .kills = 1, .seed = 1, .signal = SIGKILL };
+	*o = (struct step_options){
+		.every = 20, .kills = 1, .kill_every = 1, .seed = 1, .signal = SIGKILL
+	};
 	for (int c; (c = getopt_long(argc, argv, "", names, NULL)) != -1;) {
 		if (c == 'e')
 			o->every = strtoull(optarg, NULL, 10);
 		else if (c == 'k')
 			o->kills = (unsigned)atoi(optarg);
+		else if (c == 'K')
+			o->kill_every = strtoull(optarg, NULL, 10);
 		else if (c == 'S')
 			o->seed = strtoull(optarg, NULL, 10);
 		else if (c == 'l')
@@ -474,7 +480,7 @@ static void parse_options(struct step_options *o, int argc, char **argv)
 		else
 			exit(2);
 	}
-	if (o->every == 0)
+	if (o->every == 0 || o->kill_every == 0)
 		exit(2);
 }
 
@@ -562,7 +568,8 @@ int main(int argc, char **argv)
 	}
 	for (size_t i = 0; i < step_case_count; i++) {
 		if (is_wanted(&step_cases[i], &o))
-			run_case(&step_cases[i], o.every, o.kills);
+			run_case(&step_cases[i], o.every,
+				 (i + o.seed) % o.kill_every == 0 ? o.kills : 0);
 	}
 	printf("%u cases, %u failures\n", wanted, failures);
 	return failures > 0;

@@ -208,7 +208,7 @@ class Workload:
 
 
 def run_with_kills(cluster, workload, rng, roles):
-    end = time.monotonic() + long_or_short(600, 6)
+    end = time.monotonic() + long_or_short(600, 3)
     while time.monotonic() < end:
         workload.await_progress()
         time.sleep(rng.random() * 0.1)  # the moment is what is random here

@@ -104,9 +104,9 @@ START_TEST(test_limits)
 	settings_init_defaults(&settings);
 	ck_assert(load(""));
 	for (int i = 0; i < 2000 && !why; i++) {
-		char pattern[64];
+		char pattern[1024];
 
-		snprintf(pattern, sizeof(pattern), "~a-pattern-of-some-length-%d", i);
+		snprintf(pattern, sizeof(pattern), "~%01000d", i);
 		const struct arg rule = word(pattern);
 		why = users_set(&users, &big, 1, &rule, false);
 	}
