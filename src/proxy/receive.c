@@ -36,7 +36,8 @@
  * Redis' restarts how to recover from NOSCRIPT. */
 static const char *why_not_retried(const struct pending *p)
 {
-	return p->is_confined && p->wants_all ? ERR_NO_SCRIPT : AGAIN_TOO_LONG;
+	bool is_by_sha = p->command == COMMAND_evalsha || p->command == COMMAND_evalsha_ro;
+	return is_by_sha && p->is_confined && p->wants_all ? ERR_NO_SCRIPT : AGAIN_TOO_LONG;
 }
 
 /* Returns true if p, whose parts have all answered, is sent again or waits for data. */

@@ -12,7 +12,6 @@ BULKHEAD_SEED=… runs the same commands again.
 """
 import os
 import random
-import shutil
 import time
 
 import pytest
@@ -49,9 +48,7 @@ def lanes(pool):
 @pytest.fixture
 def newer_lanes(pool):
     if not NEWER_SERVER.exists():
-        if not shutil.which("micromamba"):  # optional: Debian does not have it
-            pytest.skip("Redis 7.4 is installed with micromamba, which is missing")
-        unavailable("Redis 7.4 is missing: run scripts/newer-redis")
+        unavailable("Redis 7.4 is missing: scripts/newer-redis installs it with micromamba")
     yield from lanes_to(pool, "newer_redis", ["four_shards"])
 
 

@@ -48,7 +48,7 @@ enum {
 	FILLER_BURST = 40,
 	KILL_EVERY_MS_MAX = 120,
 	KILL_AFTER_TX = 20, /* a writer lives at least that long, however slow it is */
-	PATIENCE = 10,      /* times the duration, for readers that got too little */
+	PATIENCE_S = 120,   /* more, for readers that got too little */
 	VALUE_MAX = 17000,
 	TEXT_HEAD = 13,   /* 'T', key, version */
 	FOUND_MIN = 1000, /* of each reader; fewer would prove little */
@@ -406,7 +406,7 @@ int main(int argc, char **argv)
 	BH_ASSERT(fds.arena >= 0 && fds.page >= 0 && fds.state >= 0);
 	format();
 	end_ns = clock_mono_ns() + seconds * 1000000000u;
-	hard_end_ns = end_ns + PATIENCE * seconds * 1000000000u;
+	hard_end_ns = end_ns + PATIENCE_S * 1000000000ull;
 	for (unsigned i = 0; i < READERS; i++)
 		readers[i] = start(start_reader, i);
 	uint64_t kills = torment(&writer);

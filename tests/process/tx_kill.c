@@ -373,7 +373,8 @@ int main(int argc, char **argv)
 	BH_ASSERT(arena_fd >= 0 && page_fd >= 0);
 	format();
 	uint64_t end = clock_mono_ms() + seconds * 1000, generations = 0, traced = 0;
-	while (clock_mono_ms() < end || generations < GENERATIONS_MIN) {
+	while (clock_mono_ms() < end || generations < GENERATIONS_MIN ||
+	       (atomic_load(&journal->rolled_back) == 0 && generations < 20 * GENERATIONS_MIN)) {
 		bool is_traced = generations % TRACED_ONE_IN == 0;
 		generations++;
 		traced += is_traced;

@@ -165,12 +165,17 @@ static void set_limits(const struct slot *slot)
 
 /* Before 2.40, glibc copies a few KiB and more with REP MOVSB on AMD processors too. There that is
  * several times slower if source and destination have nearly the same offset in their pages, as a
- * slab block and a string's block have. An operator's own tunables take precedence. */
+ * slab block and a string's block have. The operator's tunables come last, and so win. */
 static void tune_memcpy(void)
 {
 #if defined(__x86_64__)
-	if (__builtin_cpu_is("amd"))
-		(void)setenv("GLIBC_TUNABLES", "glibc.cpu.x86_rep_movsb_threshold=1073741824", 0);
+	const char *given = getenv("GLIBC_TUNABLES");
+	char *all;
+
+	if (__builtin_cpu_is("amd") &&
+	    asprintf(&all, "GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=1073741824%s%s",
+		     given ? ":" : "", given ? given : "") >= 0)
+		(void)putenv(all);
 #endif
 }
 
