@@ -167,8 +167,13 @@ static int run_on_server(const struct control_place *place, int argc, char **arg
 {
 	char request[ADMIN_REQUEST_MAX];
 	size_t len = build_request(request, argc, argv);
+	int fd = control_connect_or_die(place);
+	int code = control_converse(fd, request, len, stdout);
 
-	return control_converse(control_connect_or_die(place), request, len, stdout);
+	/* The connection ends with the supervisor, so the next one can be started at once. */
+	if (code == EX_OK && strcmp(argv[0], "stop") == 0)
+		(void)TEMP_FAILURE_RETRY(read(fd, request, 1));
+	return code;
 }
 
 /* The commands that run in this program; the server gets every other one. */

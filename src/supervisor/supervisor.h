@@ -38,7 +38,7 @@
 
 enum {
 	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 1,
-	SLOT_REASON_MAX = 256,
+	SLOT_REASON_MAX = 512,
 	LISTENERS_MAX = 2 * SETTINGS_ADDRS_MAX + 1, /* port, tls-port, unixsocket */
 	LISTENER_TEXT_MAX = 108,                    /* the path of a Unix socket */
 

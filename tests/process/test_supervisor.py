@@ -269,7 +269,9 @@ def test_stop_lets_proxies_finish_before_workers(node):
 
 def test_stop_by_command_waits_for_the_end(make_node):
     node = make_node().start()
-    r = node.ctl("stop")
+    with open(node.dir / "bulkhead.lock", "rb") as lock:
+        r = node.ctl("stop")
+        assert lock.read() == b"", "the directory is still in use"
     assert "stopped" in r.stdout and "persistence" in r.stderr
     assert node.proc.wait(timeout=PATIENCE) == 0
     node.check_nothing_left()

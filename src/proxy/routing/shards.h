@@ -4,9 +4,9 @@
 
 #include "proxy.h"
 
-#define SHARD_IS_HELD "WORKERLOST shard is held by its operator, command not executed"
+#define SHARD_IS_HELD "WORKERLOST shard is held because it cannot start, command not executed"
 #define SHARD_IS_HELD_IN_FLIGHT \
-	"WORKERLOST shard is held by its operator, command may still take effect"
+	"WORKERLOST shard is held because it cannot start, command may still take effect"
 /* Clients retry after LOADING, so it is only for commands that have no effect. */
 #define SHARD_TIMED_OUT "LOADING shard unavailable, command not executed"
 #define SHARD_TIMED_OUT_IN_FLIGHT "WORKERLOST shard unavailable, command may still take effect"

@@ -11,6 +11,7 @@
 #include "admin/admin.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -436,6 +437,9 @@ void admin_stopped(struct supervisor *sup)
 		if (client->waits_for_stop) {
 			admin_out(client, "stopped\n");
 			admin_end(client, sup->exit_code);
+			/* Open until the exit, which bulkheadctl waits for: the directory is still
+			 * locked. */
+			(void)fcntl(client->fd, F_DUPFD_CLOEXEC, 0);
 		} else if (!client->is_ended) {
 			admin_err(client, "the node has stopped\n");
 			admin_end(client, 1);

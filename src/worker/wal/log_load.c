@@ -170,7 +170,8 @@ static void judge_end(const struct load *ld, const struct wal_end *end)
 	if (w->settings.recover == RECOVERY_STRICT)
 		fatal(EX_CONFIG,
 		      "%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; "
-		      "--recover=truncate discards the WAL from there on",
+		      "restore a backup (see RECOVERY.md), or discard the WAL from there on with "
+		      "--recover=truncate",
 		      dir, w->index, end->number, end->offset, why);
 	log_error("%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; later writes "
 		  "are LOST, as recover = truncate allows",
