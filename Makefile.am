@@ -8,7 +8,7 @@
 AM_CPPFLAGS = -include $(top_builddir)/include/bulkhead/config.h \
 	-I$(top_builddir)/include -I$(top_srcdir)/include $(CHECK_INCLUDES)
 # The prefix map keeps __FILE__ in assertions the same wherever the tree was built.
-AM_CFLAGS = -std=gnu11 -fmacro-prefix-map=$(top_srcdir)/= \
+AM_CFLAGS = -std=gnu11 -pipe -fmacro-prefix-map=$(top_srcdir)/= \
 	$(WARN_CFLAGS) $(WERROR_CFLAGS) $(SAN_CFLAGS) $(LTO_CFLAGS)
 LINK_OPTIONS = -Wl,--as-needed $(SAN_LDFLAGS)
 AM_LDFLAGS = $(LINK_OPTIONS) $(NO_LTO_LDFLAGS)

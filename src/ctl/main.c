@@ -8,6 +8,7 @@
  * Exit codes: the command's own; 64 usage; 69 no server answers; 76 the connection broke before the
  * end of the answer, so the outcome is unknown.
  */
+#include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -10,7 +10,9 @@
  * prepared.
  *
  * Only memory that can be resident is compared (residency table), else every hole would be
- * faulted in. Costs time in proportion to the dataset per transaction: for tests. */
+ * faulted in. Costs time in proportion to the dataset per transaction: for tests.
+ * BULKHEAD_UNDO_CHECK_EVERY=N compares the arena in one of N transactions. An untouched store is
+ * then found later, unless the place is overwritten or freed first. */
 #include "bulkhead/store/tx.h"
 
 #ifdef BH_UNDO_CHECK
@@ -200,11 +202,28 @@ static void compare_page(struct shard *sh)
 	}
 }
 
+static void skip_piece(struct shard *sh, uint64_t offset, uint64_t len)
+{
+	(void)sh;
+	(void)offset;
+	(void)len;
+}
+
+static bool is_comparison_due(void)
+{
+	static uint64_t every, count;
+	if (every == 0) {
+		const char *given = getenv("BULKHEAD_UNDO_CHECK_EVERY");
+		every = given ? strtoull(given, NULL, 10) : 1;
+	}
+	return every <= 1 || ++count % every == 0;
+}
+
 static void compare_all(struct shard *sh)
 {
 	merge_ranges(&sh->tx);
-	if (sh->tx.check->bytes > 0)
-		for_each_piece(sh, compare_piece);
+	if (sh->tx.check->bytes > 0) /* the walk also follows changes of residency */
+		for_each_piece(sh, is_comparison_due() ? compare_piece : skip_piece);
 	compare_page(sh);
 }
 
