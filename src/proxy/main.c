@@ -221,7 +221,11 @@ static bool poll_for_events(void)
 	const uint64_t in_flight = shards_in_flight();
 	const enum spinner_goal goal = in_flight > 0 ? SPIN_FOR_REPLY : SPIN_FOR_REQUEST;
 	bool has_polled = false;
-	if (limit_ns == 0 || in_flight > POLL_IN_FLIGHT_MAX || coalesce_has_many_clients())
+	/* With appendfsync always, replies wait for the disk. */
+	const bool is_syncing =
+		proxy.settings.appendonly && proxy.settings.appendfsync == FSYNC_ALWAYS;
+	if (limit_ns == 0 || in_flight > (is_syncing ? 0 : POLL_IN_FLIGHT_MAX) ||
+	    coalesce_has_many_clients())
 		return false;
 	while (!shards_have_replies() && list_empty(&proxy.readable) && list_empty(&proxy.woken)) {
 		uint64_t now_ns = clock_mono_ns();
