@@ -234,10 +234,9 @@ static void report_trouble(struct slot *slot, const struct policy_step *step)
 	if (slot->policy.state == SLOT_BACKOFF)
 		log_warn("%s: next start in %u ms", slot_name(slot), step->timer_ms);
 	else if (slot->policy.state == SLOT_HELD)
-		log_error(
-			"%s is held: %s; if that can be fixed while the server runs, do so and run: "
-			"bulkheadctl restart %s",
-			slot_name(slot), slot->reason, slot_name(slot));
+		log_error("%s is held: %s; if that can be fixed while the server runs, "
+			  "do so and run: bulkheadctl restart %s",
+			  slot_name(slot), slot->reason, slot_name(slot));
 	else
 		return;
 	restart_observe(slot, RESTART_TROUBLE);
