@@ -163,9 +163,8 @@ static void set_limits(const struct slot *slot)
 	}
 }
 
-/* Before 2.40, glibc copies a few KiB and more with REP MOVSB on AMD processors too. There that is
- * several times slower if source and destination have nearly the same offset in their pages, as a
- * slab block and a string's block have. The operator's tunables come last, and so win. */
+/* glibc 2.36 copies a few KiB and more with REP MOVSB. On an AMD EPYC that took a fifth of all CPU
+ * time for SETs of 16 KiB. The operator's tunables come last, and so win. */
 static void tune_memcpy(void)
 {
 #if defined(__x86_64__)
