@@ -163,15 +163,14 @@ static int push_script(lua_State *L)
 	return 0;
 }
 
-static void run(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], const uint8_t *text,
-		uint32_t len, uint32_t keys)
+/* c is NULL if compiling has failed. */
+static void run(struct exec *x, const struct compiled *c, uint32_t keys)
 {
 	char name[SHA_TEXT + 1];
 	bool is_read_only = (x->cmd->flags & CMD_READONLY) != 0;
-	const struct compiled *c = get_compiled(x, sha, text, len);
 	if (!c || !script_prepare(x, c->flags, is_read_only))
 		return;
-	num_format_hex(name, sha, HASH_SHA1_SIZE);
+	num_format_hex(name, c->sha, HASH_SHA1_SIZE);
 	script_run.engine = &script_engine;
 	script_run.name = name;
 	script_run.keys = keys;
@@ -198,7 +197,19 @@ void script_run_eval(struct exec *x)
 	    get_compiled(x, sha, text->ptr, text->len))
 		(void)scripts_put(x->sh, sha, text->ptr, text->len, false);
 	if (!x->is_error)
-		run(x, sha, text->ptr, text->len, keys);
+		run(x, get_compiled(x, sha, text->ptr, text->len), keys);
+}
+
+static bool run_borrowed(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], uint32_t keys)
+{
+	struct buf text;
+	buf_init(&text);
+	bool is_found = script_borrow(x, sha, &text);
+	const struct compiled *c =
+		is_found ? get_compiled(x, sha, (uint8_t *)text.data, (uint32_t)text.len) : NULL;
+	buf_free(&text);
+	run(x, c, keys);
+	return is_found;
 }
 
 void script_run_evalsha(struct exec *x)
@@ -209,6 +220,8 @@ void script_run_evalsha(struct exec *x)
 	if (x->argv[1].len == SHA_TEXT && !script_read_numkeys(x, ERR_NOT_INT, &keys))
 		return;
 	const struct script_text *t = is_sha ? scripts_find(x->sh, sha) : NULL;
+	if (!t && is_sha && run_borrowed(x, sha, keys))
+		return;
 	if (!t && is_sha && script_find_again(x))
 		t = scripts_find(x->sh, sha);
 	if (x->needs_all)
@@ -216,7 +229,7 @@ void script_run_evalsha(struct exec *x)
 	if (!t)
 		exec_error(x, ERR_NO_SCRIPT);
 	else
-		run(x, sha, t->bytes, t->len, keys);
+		run(x, get_compiled(x, sha, t->bytes, t->len), keys);
 }
 
 void script_run_eval_ro(struct exec *x)

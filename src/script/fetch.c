@@ -2,13 +2,15 @@
  * gets them back from one of these: in an operation that all shards take part in, so that the other
  * one is quiet and may be read.
  *
- * Proxies ask for it as soon as the shard is up. Whoever calls a script earlier has its command
- * run again with all shards, which does the same.
+ * Proxies ask for it as soon as the shard is up. Until then, EVALSHA reads its text directly from
+ * another shard, because a pipelined one cannot be retried (ADR 48). Other callers are retried with
+ * all shards, which fetches everything.
  */
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/reader.h"
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
 
@@ -83,6 +85,18 @@ static void fetch(struct exec *x)
 static bool has_all(const struct exec *x)
 {
 	return x->home && (unsigned)__builtin_popcountll(x->home->shards) == x->shards;
+}
+
+bool script_borrow(const struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], struct buf *ret)
+{
+	/* The others may not have reached a SCRIPT FLUSH that this shard has run. */
+	if (!has_lost(x->sh) || x->sh->scripts_flushed != 0)
+		return false;
+	for (unsigned s = 0; s < x->shards; s++) {
+		if (s != x->sh->index && arena_read_script(&x->sh->views[s], sha, ret))
+			return true;
+	}
+	return false;
 }
 
 bool script_find_again(struct exec *x)

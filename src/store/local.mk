@@ -81,6 +81,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/reader-local.h \
 	src/store/keyspace/reader.c \
 	src/store/keyspace/reader_elements.c \
+	src/store/keyspace/reader_scripts.c \
 	src/store/keyspace/value-local.h \
 	src/store/keyspace/value.c \
 	src/store/list/list-local.h \

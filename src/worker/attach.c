@@ -61,6 +61,7 @@ static void take_segment(struct worker *w, const struct control_message *msg)
 		if (seg->index != w->index) {
 			w->peers[seg->index].arena =
 				map_of_shard(msg, seg, BH_ARENA_BASE, BH_ARENA_STRIDE);
+			w->views[seg->index].bytes = seg->bytes;
 			break;
 		}
 		w->arena_bytes = seg->bytes;
@@ -230,6 +231,9 @@ static void take_go(struct worker *w, const struct control_message *msg)
 		if (!w->peers[s].page || !w->peers[s].arena)
 			panic("no memory of shard %u", s);
 		w->worker_bells[s].sleeper = &w->peers[s].page->sleep;
+		w->views[s].arena = w->peers[s].arena;
+		w->views[s].page = w->peers[s].page;
+		w->shard.views = w->views;
 	}
 	w->is_going = true;
 }

@@ -21,6 +21,7 @@
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/reader.h"
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
 #include "memory/defragger.h"
@@ -112,6 +113,7 @@ struct worker {
 	struct doorbell proxy_bells[BH_PROXIES_MAX];
 	/* The other shards, read only: arena, page and index are set. Entry `index` is unused. */
 	struct shard peers[BH_SHARDS_MAX];
+	struct arena_view views[BH_SHARDS_MAX]; /* the same memory, while they are not paused */
 	struct doorbell worker_bells[BH_SHARDS_MAX];
 	int own_bell;
 	struct link links[WORKER_LINKS_MAX];

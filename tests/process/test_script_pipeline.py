@@ -65,20 +65,45 @@ def test_commands_behind_a_slow_script_of_their_connection_are_not_busy(cluster)
     assert wire.read() == 1
 
 
-@pytest.mark.parametrize("is_followed", [False, True])
-def test_a_script_is_retried_after_a_cold_start_unless_a_command_followed_it(cluster, is_followed):
+def queue_during_a_crash(cluster, wire, same_proxy, *commands):
+    """The commands, which end with an INCRBY, are in the ring of shard 0 when it starts cold."""
     cluster.expect_errors(r"worker 0 .*killed by SIGSEGV", r"COLD START of shard", r"bulkhead-worker\[0\]")
-    (wire, same_proxy), _ = connect(cluster, 2)
-    key = cluster.keys_on(0, 1)[0]
-    sha = introduce(wire, COUNT, key)
     slot = cluster.slot("worker", 0)
     with stopped(cluster, "supervisor", 0):  # so the proxy does not hear of the crash
         cluster.kill_slot(slot, signal.SIGSEGV)
         await_event("the worker has died", lambda: process_state(slot["pid"]) == "Z")
-        pipeline(wire, ("EVALSHA", sha, "1", key), *[("INCRBY", key, "10")] * is_followed)
-        last = b"cmd=incrby" if is_followed else b"cmd=evalsha"
-        await_event("the proxy has sent the commands", lambda: last in call(same_proxy, "CLIENT", "LIST"))
-    if is_followed:
-        assert "NOSCRIPT" in str(wire.read())  # as after a restart of Redis
-    assert wire.read() == (10 if is_followed else 1)
+        pipeline(wire, *commands)
+        await_event("the proxy has sent the commands", lambda: b"cmd=incrby" in call(same_proxy, "CLIENT", "LIST"))
     cluster.await_successor(slot)
+
+
+@pytest.mark.parametrize("padding", [0, 100_000])
+def test_pipelined_scripts_run_in_order_after_a_cold_start(cluster, padding):
+    (wire, same_proxy), _ = connect(cluster, 2)
+    key = cluster.keys_on(0, 1)[0]
+    script = ("EVALSHA", introduce(wire, " " * padding + COUNT, key), "1", key)
+    queue_during_a_crash(cluster, wire, same_proxy, script, script, ("INCRBY", key, "10"))
+    assert [wire.read() for _ in range(3)] == [1, 2, 12]
+    assert call(wire, *script) == 13
+
+
+def test_a_flushed_script_stays_unknown_after_a_cold_start(cluster):
+    (wire, same_proxy), _ = connect(cluster, 2)
+    key = cluster.keys_on(0, 1)[0]
+    script = ("EVALSHA", introduce(wire, COUNT, key), "1", key)
+    call(wire, "SCRIPT", "FLUSH")
+    queue_during_a_crash(cluster, wire, same_proxy, script, ("INCRBY", key, "10"))
+    assert "NOSCRIPT" in str(wire.read())
+    assert wire.read() == 10
+
+
+def test_a_cold_shard_takes_no_script_from_a_shard_that_has_yet_to_flush(cluster):
+    (wire, same_proxy), _ = connect(cluster, 2)
+    key = cluster.keys_on(0, 1)[0]
+    script = ("EVALSHA", introduce(wire, COUNT, key), "1", key)
+    with stopped(cluster, "worker", 1):
+        queue_during_a_crash(cluster, wire, same_proxy, ("SCRIPT", "FLUSH"), script, ("INCRBY", key, "10"))
+        allow_early_reply(wire)
+    assert wire.read() == "OK"
+    assert "NOSCRIPT" in str(wire.read())
+    assert wire.read() == 10

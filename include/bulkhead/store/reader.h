@@ -11,6 +11,7 @@
 #define BULKHEAD_STORE_READER_H
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/store/arena.h"
@@ -108,5 +109,10 @@ bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 			  uint64_t *ret_links);
 /* Has the database no keys? False also if only the owner can tell. `tau` is the horizon. */
 bool arena_read_is_empty(const struct arena_view *view, unsigned db, uint64_t tau);
+
+/* Copies the script with this SHA-1. Needs no arena_read_begin(), but may miss a script while the
+ * owner is adding or removing others. Any process. */
+bool arena_read_script(const struct arena_view *view, const uint8_t sha[HASH_SHA1_SIZE],
+		       struct buf *ret);
 
 #endif

@@ -13,6 +13,7 @@
 #include "bulkhead/ipc/shardpage.h"
 
 struct arena;
+struct arena_view;
 struct effect_sink;
 struct tracking_tap;
 struct wal;
@@ -207,6 +208,8 @@ struct shard {
 	bool wants_defrag; /* MEMORY PURGE: run a defragmentation pass */
 	struct arena_rest rest;
 	uint64_t scripts_flushed; /* SCRIPT FLUSHes of this process */
+	/* All shards by index, for direct reads. NULL with one shard; the own entry is empty. */
+	const struct arena_view *views;
 	uint64_t rng_state[4];
 	/* where background work goes on; a successor starts over */
 	uint64_t expire_cursor[BH_DBS], subexpire_cursor[BH_DBS];

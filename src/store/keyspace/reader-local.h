@@ -22,6 +22,8 @@ static inline uint64_t reader_word(const void *at)
 	return __atomic_load_n((const uint64_t *)at, __ATOMIC_RELAXED);
 }
 
+/* NULL: there is none, or it may not be read. */
+const struct keyspace_root *reader_root(const struct arena_view *view);
 void reader_copy(void *own, const void *in_arena, uint64_t len);
 bool reader_equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len);
 

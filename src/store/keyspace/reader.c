@@ -225,8 +225,7 @@ enum read_result reader_find(const struct arena_view *view, const struct dict *d
 	return READ_ASK;
 }
 
-/* NULL: there is none, or it may not be read. */
-static const struct keyspace_root *find_root(const struct arena_view *view)
+const struct keyspace_root *reader_root(const struct arena_view *view)
 {
 	if (LOAD(view->arena->magic) != ARENA_MAGIC)
 		return NULL;
@@ -237,7 +236,7 @@ static const struct keyspace_root *find_root(const struct arena_view *view)
 static enum read_result find_keys(const struct arena_view *view, unsigned db, unsigned partition,
 				  const struct dict **ret)
 {
-	const struct keyspace_root *root = find_root(view);
+	const struct keyspace_root *root = reader_root(view);
 	if (root == NULL || db >= BH_DBS)
 		return READ_ASK;
 	unsigned row = LOAD(root->db_of[db]);
@@ -367,7 +366,7 @@ bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 		uint64_t seq;
 		if (!arena_read_begin(view, &seq))
 			return false;
-		const struct keyspace_root *root = find_root(view);
+		const struct keyspace_root *root = reader_root(view);
 		if (root != NULL)
 			*ret_links = LOAD(root->channels.links[kind]);
 		if (arena_read_is_valid(view, seq))
