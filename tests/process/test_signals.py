@@ -18,7 +18,8 @@ PUBLICATION_S = 25
 def stopped(pid):
     os.kill(pid, signal.SIGSTOP)
     try:
-        await_event("it stands still", lambda: harness.process_state(pid) == "T")
+        # The supervisor may already have killed a proxy that stopped in a publication.
+        await_event("it stands still", lambda: harness.process_state(pid) == "T" or not harness.is_alive(pid))
         yield
     finally:
         with contextlib.suppress(ProcessLookupError):
@@ -100,15 +101,20 @@ def test_stopped_proxy_holds_only_its_clients(make_cluster):
                 load.await_progress(50, tags=[1 - victim], seconds=PUBLICATION_S)
                 waits.append(time.monotonic() - began)
             load.await_progress(1, tags=[0, 1])
-            if cluster.slot("proxy", victim)["generation"] != before["generation"]:
+            # A kill decided just before the SIGCONT is logged before this answer, but the slot may not show it yet.
+            now = cluster.slot("proxy", victim)
+            if f"(pid {before['pid']}, generation {before['generation']}) is halted (T)" in cluster.log():
+                cluster.await_successor(before)
                 killed += 1
                 load.stop_clean()
                 load = None
+            else:
+                assert now["generation"] == before["generation"]
         if load:
             load.stop_clean()
     print(f"proxy stopped {len(waits)} times under MSET load; the other one's clients had 50 more answers "
           f"after {describe(waits)} (seen in ticks of 20 ms); {killed} were stopped in a publication")
-    assert killed == cluster.log().count("halted (T)")
+    assert killed == cluster.log().count("is halted (T)") == sum(r["deaths"] for r in cluster.status()["roles"])
 
 
 def load_on_proxies(cluster, may_lose):
