@@ -29,11 +29,14 @@ def stopped(pid):
 def test_stopped_worker_holds_only_its_shard(make_cluster):
     """Clients of other shards go on; those of the stopped one wait and are answered afterwards."""
     cluster = make_cluster(shards=4, proxies=2)
-    load = cluster.load(clients=0, probes=4).await_running()
+    # Writes only: a proxy answers a GET without the worker.
+    load = cluster.load(clients=0, probes=4, mix="set=4,incr=5").await_running()
     for victim in range(long_or_short(4, 2)):
         others = [s for s in range(4) if s != victim]
         with stopped(cluster.pid("worker", victim)):
-            before = load.await_tick()["shards"][victim]
+            stopped_at = time.monotonic()
+            await_event("a tick from after the stop", lambda at=stopped_at: load.ticks[-1]["at"] > at)
+            before = load.ticks[-1]["shards"][victim]
             load.await_progress(300, shards=others)
             # What had been answered into the rings before the stop may still arrive.
             assert load.ticks[-1]["shards"][victim] - before <= 4
@@ -76,7 +79,9 @@ def test_worker_that_stands_still_is_replaced(make_cluster):
     load = cluster.load(clients=10, probes=1).await_running()
     slot, at = cluster.kill("worker", 0, signal.SIGSTOP)
     load.await_progress(50, shards=[1])
-    cluster.await_successor(slot)
+    # The short run pauses the load to save CPU time; its requests to shard 0 stay pending.
+    with long_or_short(contextlib.nullcontext(), stopped(load.process.pid)):
+        cluster.await_successor(slot)
     print(f"a stopped worker was replaced after {time.monotonic() - at:.1f} s (stall limit 3 s)")
     load.await_progress(20)
     load.stop_clean()
@@ -198,7 +203,7 @@ def test_stopped_supervisor_is_not_missed(make_cluster):
         cluster.kill_slot(slot)
         load.await_progress(1, shards=[0])
         load.await_progress(20, shards=[0])
-        assert harness.process_state(slot["pid"]) == "Z"
+        await_event("the worker is a zombie", lambda: harness.process_state(slot["pid"]) == "Z")
     cluster.await_successor(slot)
     load.await_progress(20)
     load.stop_clean()
@@ -298,6 +303,7 @@ def maxclients_everywhere(cluster):
         for s in connections:
             s.sendall(harness.resp("CONFIG", "GET", "maxclients"))
             values.add(harness.receive(s, lambda d: d.count(b"\r\n") >= 5).split(b"\r\n")[-2])
+            s.close()  # or polling would reach maxclients
     return values
 
 
