@@ -4,7 +4,6 @@ Needs bulkheadd and bulkheadctl in $BULKHEAD_BIN (default: src/ of this tree) an
 $BULKHEAD_FAKE_ROLE (default: .build/default/tests/process/fake_role).
 """
 import contextlib
-import json
 import os
 import pathlib
 import random
@@ -17,21 +16,13 @@ import time
 
 import manager
 import pytest
-from harness import environment_seed, free_port
+from harness import Cluster, children_of, environment_seed, free_port, is_alive
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("BULKHEAD_BIN", ROOT / "src"))
 FAKE = pathlib.Path(
     os.environ.get("BULKHEAD_FAKE_ROLE", ROOT / ".build/default/tests/process/fake_role"))
 PATIENCE = float(os.environ.get("BULKHEAD_PATIENCE", "60"))
-
-
-def alive(pid):
-    try:
-        with open(f"/proc/{pid}/stat") as f:
-            return f.read().rsplit(")", 1)[1].split()[0] not in "ZX"
-    except FileNotFoundError:
-        return False
 
 
 def fds(pid):
@@ -86,8 +77,14 @@ class Node:
         self.log_path = self.tmp / "log"
         with open(self.log_path, "ab") as log:
             self.proc = subprocess.Popen(self.command(*args), stdout=log, stderr=log, env=self.env)
-        wait_for(lambda: (self.dir / "bulkhead.ctl").exists() or self.proc.poll() is not None, "socket")
+        wait_for(lambda: self.answers() or self.proc.poll() is not None, "socket")
         return self
+
+    def answers(self):
+        """The socket's file exists before the supervisor listens on it."""
+        with contextlib.suppress(ConnectionError):
+            return (self.dir / "bulkhead.ctl").exists() and self.status()
+        return False
 
     def start(self, *args):
         self.launch(*args)
@@ -112,7 +109,7 @@ class Node:
         return r
 
     def status(self):
-        status = json.loads(self.ctl("status", "--json").stdout)
+        status = Cluster(self.dir).status()  # over the socket: polling with bulkheadctl is expensive
         self.seen.update(r["pid"] for r in status["roles"] if r["pid"])
         return status
 
@@ -161,9 +158,11 @@ class Node:
     # -- the end
 
     def children(self):
-        out = subprocess.run(["ps", "--ppid", str(self.proc.pid), "-o", "pid=,stat="],
-                             capture_output=True, text=True).stdout
-        return [int(line.split()[0]) for line in out.splitlines()]
+        return children_of(self.proc.pid)
+
+    def wait_children(self):
+        """A dead role can be replaced before it is reaped."""
+        wait_for(lambda: len(self.children()) == self.shards + self.proxies, "one child for each role")
 
     def stop(self, sig=signal.SIGTERM, seconds=PATIENCE):
         self.seen.update(self.children())
@@ -173,7 +172,7 @@ class Node:
         return code
 
     def check_nothing_left(self):
-        wait_for(lambda: not any(alive(p) for p in self.seen), "all roles gone")
+        wait_for(lambda: not any(is_alive(p) for p in self.seen), "all roles gone")
 
     def cleanup(self):
         if self.proc and self.proc.poll() is None:
@@ -227,6 +226,8 @@ def test_roles_are_born_with_five_descriptors(node):
 
 def test_each_role_gets_what_it_may_see(make_node):
     node = make_node(shards=3, proxies=2).start()
+    for proxy in (0, 1):  # a proxy is ready without waiting for the workers to read this
+        node.wait_heard("worker", 1, f"^segment requests {proxy} ")
     got = {}
     for h in node.heard("worker", 1) + node.heard("proxy", 1):
         m = re.match(r"segment (\w+) (\d+) generation=(\d+) writable=(\d) dead=0 void=0 fd=(\w+) size=(\w+)", h)
@@ -359,7 +360,7 @@ def test_role_that_refuses_its_configuration_does_not_end_a_node_with_data(make_
     node.set("worker", 1, "exit", 78)
     with open(node.log_path, "ab") as log:
         node.proc = service.Popen(node.command(), stdout=log, stderr=log, env=node.env)
-    wait_for((node.dir / "bulkhead.ctl").exists, "socket")
+    wait_for(node.answers, "socket")
     node.wait_role("worker", 1, state="held")
     node.wait_role("worker", 0, state="up", start="warm")
     node.unset("worker", 1, "exit")
@@ -427,6 +428,7 @@ def test_usage(make_node):
 def test_port_in_use_is_75(make_node):
     node = make_node()
     with socket.socket() as s:
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # an earlier test may have left TIME_WAIT here
         s.bind(("127.0.0.1", node.port))
         s.listen()
         code, text = fails(node)
@@ -722,6 +724,7 @@ def test_death_of_a_proxy_is_told_to_every_worker(make_node):
     new = node.next_generation("proxy", 0, old)
     for w in (0, 1):
         assert node.wait_heard("worker", w, "dead proxy 0 generation=2 void=5")
+        node.wait_heard("worker", w, "^segment requests 0 generation=3")
         heard = node.heard("worker", w)
         assert heard.index("dead proxy 0 generation=2 void=5") < next(
             i for i, h in enumerate(heard) if h.startswith("segment requests 0 generation=3"))
@@ -773,6 +776,9 @@ def test_undrained_rings_follow_worker_generations_and_limit_proxies(node):
     old = node.role("proxy", 0)
     os.kill(old["pid"], signal.SIGKILL)
     node.wait_log("proxy 0: start delayed")
+    # Worker 1 has acknowledged the death. It reports the drained ring before it reads another order.
+    node.say("worker", 1, "nothing")
+    wait_for(lambda: not (node.fake / "worker-1.say").exists(), "worker 1 has drained")
     # A new generation of the worker gets all four; one of a shard that has drained them gets none.
     for w in (0, 1):
         os.kill(node.role("worker", w)["pid"], signal.SIGKILL)
@@ -1040,7 +1046,8 @@ def test_control_socket_is_private_and_survives_nonsense(node):
         s = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         s.connect(str(path))
         silent.append(s)
-    time.sleep(0.2)
+    silent[-17].settimeout(PATIENCE)
+    assert silent[-17].recv(1) == b""  # closed to make room for the last one
     assert fds(node.proc.pid) <= before + 16
     for s in silent:
         s.close()
@@ -1064,6 +1071,7 @@ def settled_fds(node):
     sees their ends no later than that of one that came after them."""
     for proxy in range(node.proxies):
         node.wait_role("proxy", proxy, request_segments=1)
+    node.wait_children()  # the supervisor holds a pidfd for each one that it has not reaped
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s:
         s.connect(str(node.dir / "bulkhead.ctl"))
         s.shutdown(socket.SHUT_WR)
@@ -1101,7 +1109,7 @@ def test_random_violence(make_node):
     node.ctl("restart", "--rolling")
     before = settled_fds(node)
     slots = [("worker", n) for n in range(4)] + [("proxy", n) for n in range(2)]
-    operators = []
+    operators, signalled = [], set()
     end = time.monotonic() + float(os.environ.get("BULKHEAD_VIOLENCE", "12"))
     while time.monotonic() < end:
         role, slot = rng.choice(slots)
@@ -1115,6 +1123,7 @@ def test_random_violence(make_node):
         elif what == "set":
             node.say("proxy", rng.randrange(2), f"set maxclients = {rng.randrange(100, 999)}")
         elif pid:
+            signalled.add(pid)
             try:
                 os.kill(pid, {"kill": signal.SIGKILL, "segv": signal.SIGSEGV, "stop": signal.SIGSTOP,
                               "term": signal.SIGTERM}[what])
@@ -1132,11 +1141,11 @@ def test_random_violence(make_node):
         for r in roles:
             if r["state"] == "backoff":
                 node.ctl("restart", r["role"], str(r["slot"]), check=False)
-        return all(r["state"] == "up" for r in roles)
+        return all(r["state"] == "up" and r["pid"] not in signalled for r in roles)
     wait_for(are_up, "all up")
     for p in range(2):
         node.wait_role("proxy", p, request_segments=1)
     check_fds(node, before)
-    assert len(node.children()) == 6
+    node.wait_children()
     assert "panic" not in node.log() and "ERROR: " not in node.log()
     assert node.stop() == 0
