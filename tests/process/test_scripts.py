@@ -8,7 +8,7 @@ import time
 import harness
 import pytest
 import redis
-from harness import IS_LONG, await_event
+from harness import IS_LONG, await_event, long_or_short
 
 SHARDS = 4
 FOREVER = "while true do end"
@@ -84,7 +84,7 @@ def test_workers_are_replaced_in_a_script_of_all_shards(cluster, loop):
     would be killed."""
     keys, client = keys_of(cluster), cluster.client()
     script = Running(cluster, f"for _, k in ipairs(KEYS) do redis.call('INCR', k) end {loop}", *keys)
-    for shard in range(cluster.shards):
+    for shard in long_or_short(range(cluster.shards), sorted({0, cluster.shards - 1})):
         await_slow(client)
         cluster.ctl("restart", "worker", str(shard))
     slot, _ = cluster.kill("worker", cluster.shards - 1)
@@ -144,13 +144,15 @@ def test_what_needs_no_key_runs_beside_a_script(make_cluster):
     here, there = keys_of(cluster)
     client = cluster.client(socket_timeout=20)
     assert client.function_load("#!lua name=lib\nredis.register_function('f', function() return 5 end)") == "lib"
+    worker = cluster.pid("worker", 0)
+    idle = harness.cpu_seconds(worker)
     script = Running(cluster, FOREVER, here)
 
     def is_avoided():  # after a few ms, for a short one would be waited for
         with contextlib.suppress(redis.TimeoutError):
             return cluster.client(socket_timeout=0.1, retry_on_timeout=False).eval("return 1", 0)
         return None
-    await_event("it runs", lambda: harness.process_state(cluster.pid("worker", 0)) == "R" and is_avoided())
+    await_event("it runs", lambda: harness.cpu_seconds(worker) > idle + 0.03 and is_avoided())
     with cluster.connect() as full:
         full.sendall(b"GETRANGE %s 0 1\r\n" % here.encode() * 2000)
         for i in range(8):
