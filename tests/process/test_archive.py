@@ -54,6 +54,15 @@ def await_archived(cluster):
     await_event("the archive is complete", lambda: state(cluster)["reached_ms"] > now, 120)
 
 
+def stop_archived(cluster):
+    """A stop uploads the end of the WAL, but waits only 2 s for the low-priority archiver. Then the next start does it."""
+    assert cluster.stop() == 0
+    if "timed out uploading" in cluster.log():
+        cluster.start_again()
+        await_archived(cluster)
+        assert cluster.stop() == 0
+
+
 def await_reached(place, seconds):
     """A restore to this time is possible."""
     def reaches():
@@ -107,7 +116,7 @@ def test_a_server_comes_back(make_cluster, archive, place):
     assert cluster.client().save()
     cluster.client().mset({f"after{i}": i for i in range(100)})
     before = digest(cluster)
-    assert cluster.stop() == 0  # which copies the end of the log
+    stop_archived(cluster)
     assert digest(archive.start_from(place, shards=3)) == before
     cluster.start_again()
     cluster.client().set("again", 1)
@@ -232,6 +241,8 @@ class Writer(threading.Thread):
             number += 1
             self.client.mset({key: number for key in self.keys})
             self.answered.append((now_ms(), number))
+            if 20 < now_ms() % 1000 < 950:  # restores cut at whole seconds: full speed is needed only there
+                time.sleep(long_or_short(0, 0.01))
 
     def end(self):
         self.is_ending = True
@@ -302,7 +313,7 @@ def test_a_killed_archiver(make_cluster, archive, place):
 
     def write():
         number = 0
-        while not is_ending.is_set():
+        while not is_ending.wait(long_or_short(0, 0.005)):
             number += 1
             client.mset({f"k{number % 5000}": "v" * (number % 3000), f"n{number % 7000}": number})
 
@@ -461,7 +472,7 @@ def test_what_is_too_old_is_removed(make_cluster, archive, place):
     cluster = make_cluster(shards=1, enable_debug_command="yes", **archived(place))
     client = cluster.client()
     client.set("a", 1)
-    assert cluster.stop() == 0
+    stop_archived(cluster)
     (cluster.directory / "wal").rename(cluster.directory / "old")
     with_archive, cluster.settings = cluster.settings, logged()
     cluster.start_again()
@@ -543,6 +554,7 @@ def s3rver():
 
 @pytest.fixture
 def s3(s3rver, tmp_path):  # pylint: disable=unused-argument
+    """Request it before make_cluster, so that it outlives the archivers."""
     server = S3(tmp_path / "s3")
     yield server
     server.stop()
@@ -552,7 +564,7 @@ def in_s3(server, **settings):
     return archived("s3://backup/node/7", archive_endpoint=f"http://127.0.0.1:{server.port}", **settings)
 
 
-def test_s3(make_cluster, archive, s3):
+def test_s3(s3, make_cluster, archive):
     """There and back, while the store goes and comes back."""
     cluster = make_cluster(shards=2, enable_debug_command="yes", environment=KEYS, **in_s3(s3))
     cluster.expect_errors(r"the archive cannot be written: .*127.0.0.1")
@@ -569,7 +581,7 @@ def test_s3(make_cluster, archive, s3):
     assert digest(restored) == digest(cluster)
 
 
-def test_s3_credentials(make_cluster, archive, s3, tmp_path):
+def test_s3_credentials(s3, make_cluster, archive, tmp_path):
     """From a file, which is looked at again; a wrong one is told of in words."""
     credentials = tmp_path / "credentials"
     credentials.write_text("[default]\naws_access_key_id = wrong\naws_secret_access_key = S3RVER\n")
