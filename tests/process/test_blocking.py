@@ -38,6 +38,7 @@ class Market:
         roles = [(self.produce, producers), (self.consume, consumers), (self.idle_about, idlers)]
         self.threads = [threading.Thread(target=self._run, args=(role, random.Random(rng.random()), i))
                         for role, count in roles for i in range(count)]
+        self.producers = self.threads[:producers]
         for thread in self.threads:
             thread.start()
 
@@ -124,6 +125,8 @@ class Market:
 
     def stop(self):
         self.is_closed.set()
+        for thread in self.producers:  # one may be about to send a last token
+            thread.join(60)
         if not self.may_lose:
             await_event("all tokens have come", lambda: self.failures or len(self.got) >= len(self.sent))
         self.is_over.set()
