@@ -1,13 +1,17 @@
 """Checkpoints of a running server: they take the place of the log, and nothing is lost whoever dies meanwhile."""
 import contextlib
+import os
 import resource
 import shutil
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 import redis
-from harness import await_event, long_or_short, seeded, step_kill
+from harness import await_event, children_of, function_offset, long_or_short, process_state, seeded, step_kill
+from installation import install, replace
 from test_log import MODES, Counter, digest, fill, kill_everything, logged, segments
 
 LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
@@ -180,29 +184,47 @@ def test_long_elements(make_cluster):
     assert cluster.client().execute_command("DEBUG RELOAD") and digest(cluster) == before
 
 
-def test_what_ends_two_workers_is_not_tried_again(make_cluster):
+def crash_next_worker_in_replay(cluster):
+    """The next worker's script stops the supervisor, so the replay cannot begin before the breakpoint is set."""
+    supervisor, real = cluster.process.pid, os.path.realpath(cluster.programs / "bulkhead-worker.real")
+
+    def find_worker():
+        for pid in children_of(supervisor):
+            with contextlib.suppress(OSError):
+                for line in Path(f"/proc/{pid}/maps").read_text().splitlines():
+                    if line.endswith(real):
+                        return pid, int(line.split("-")[0], 16) + function_offset(real, "effect_apply")
+        return None
+
+    def has_breakpoint():
+        with contextlib.suppress(OSError), open(f"/proc/{worker}/mem", "rb") as memory:
+            return os.pread(memory.fileno(), 1, at) == b"\xcc"
+        return False
+
+    await_event("the supervisor is stopped", lambda: process_state(supervisor) == "T")
+    worker, at = await_event("the worker runs", find_worker)
+    with ThreadPoolExecutor() as pool:
+        done = pool.submit(step_kill, "--pid", worker, "--at", at, "--steps", 0, "--signal", int(signal.SIGSEGV))
+        await_event("the breakpoint is set", lambda: done.done() or has_breakpoint())
+        os.kill(supervisor, signal.SIGCONT)
+        done.result()
+
+
+def test_what_ends_two_workers_is_not_tried_again(make_cluster, tmp_path):
     """They die while they apply the same frame: the shard is held, until its operator has it tried once more."""
-    cluster = make_cluster(shards=1, **logged())
+    programs = install(tmp_path / "programs")
+    replace(programs / "bulkhead-worker", 'case $2 in 2|3) kill -STOP $PPID; esac\nexec "$REAL" "$@"')  # by generation
+    cluster = make_cluster(shards=1, programs=programs, **logged())
     cluster.expect_errors(r"worker 0 .*SIGSEGV", r"quarantine", r"exit 78", r"the worker died 2 times", r"is held")
-    client = cluster.client()
-    client.mset({f"k{i}": i for i in range(500000)})  # one frame that takes a while
-    cluster.function_address("worker", 0, "effect_apply")  # it takes long only the first time
+    count = long_or_short(500000, 1000)
+    cluster.client().mset({f"k{i}": i for i in range(count)})
     cluster.kill("worker", 0, signal.SIGSEGV)
-
-    killed = set()
-
-    def is_held():
-        slot = cluster.slot("worker", 0)
-        if slot["state"] == "loading" and slot["pid"] not in killed and len(killed) < 2:
-            killed.add(slot["pid"])
-            step_kill("--pid", slot["pid"], "--at", cluster.function_address("worker", 0, "effect_apply"),
-                      "--steps", 0, "--signal", int(signal.SIGSEGV))
-        return slot["state"] == "held"
-
-    await_event("the shard is held", is_held)
+    for _ in range(2):
+        crash_next_worker_in_replay(cluster)
+    await_event("the shard is held", lambda: cluster.slot("worker", 0)["state"] == "held")
     assert "replay failed at WAL LSN" in cluster.log()
     cluster.ctl("restart", "worker", "0")
-    assert cluster.client().dbsize() == 500000
+    assert cluster.client().dbsize() == count
 
 
 def test_a_log_that_cannot_be_written_ends_the_checkpoint(make_cluster):
