@@ -29,7 +29,7 @@ def test_another_number_of_shards(make_cluster):
     cluster.client(db=3).flushdb()
     client.mset({f"after{i}": i for i in range(100)})
     before = digest(cluster)
-    for shards in (1, 5, 2, 64, 3):
+    for shards in long_or_short((1, 5, 2, 64, 3), (1, 64, 3)):
         start_with(cluster, shards)
         client = cluster.client()
         assert digest(cluster) == before
@@ -47,7 +47,8 @@ def test_an_end_while_the_data_is_divided(make_cluster):
     """Whatever the moment, the next start finds everything, with the old number or the new one."""
     rng = seeded()
     cluster = make_cluster(shards=2, enable_debug_command="yes", **logged())
-    cluster.expect_errors(r"cannot reshard", r"killed by SIGKILL", r"no supervisor")
+    cluster.expect_errors(r"cannot reshard", r"killed by SIGKILL", r"bulkhead-export was killed by signal 9",
+                          r"no supervisor")
     fill(cluster)
     before = digest(cluster)
     for i in range(long_or_short(50, 6)):
