@@ -32,7 +32,7 @@ def test_planted_fault_is_reported(shared_cluster, plant):
     if plant != "double-incr":  # only the end shows that one
         load._await("a violation", lambda: load.ticks[-1]["violations"] > 0, 60)
     else:
-        load._await("a planted INCR", lambda: len(load.ticks) > 60, 60)
+        load._await("a planted INCR", lambda: len(load.ticks) > 30, 60)  # WARM_TICKS is 25
     report = load.stop()
     assert report["violations"][PLANTS[plant]] > 0, report["violations"]
     assert load.process.returncode == 1
@@ -48,12 +48,11 @@ def test_no_fault_no_report(shared_cluster):
 
 def test_silence_is_reported(shared_cluster):
     """A shard that does not answer: the load gives up after its patience and says so."""
-    load = shared_cluster.load(clients=20, patience=1, name="silence")
-    load.await_running()
     pid = shared_cluster.pid("worker", 2)
     os.kill(pid, signal.SIGSTOP)
     try:
-        load._await("a violation", lambda: load.ticks[-1]["violations"] > 0, 60)
+        load = shared_cluster.load(clients=20, patience=1, name="silence")
+        load._await("a violation", lambda: load.ticks and load.ticks[-1]["violations"] > 0, 60)
     finally:
         os.kill(pid, signal.SIGCONT)
     assert load.stop()["violations"]["stuck"] > 0
