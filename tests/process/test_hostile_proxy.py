@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from harness import await_event, receive
+from harness import IS_LONG, await_event, receive
 from prerequisites import unavailable
 
 INTENT, TICKET, LAST_MULTI = 0x40, 0x48, 0x80  # docs/SHM-LAYOUT.md, proxypage
@@ -91,6 +91,9 @@ def test_tickets_cannot_be_used_up(make_cluster):
         slot, taken = cluster.slot("proxy", 0), Page(cluster, 0).read(TICKET)
         Page(cluster, 0).write(TICKET, ticket)
         load.await_progress(300, tags=[1])
+        await_event("the liar is dead", lambda old=slot: cluster.slot("proxy", 0)["deaths"] > old["deaths"])
+        if not IS_LONG and cluster.slot("proxy", 0)["state"] == "backoff":  # 1, 2 and 4 s under full load
+            cluster.ctl("restart", "proxy", "0")
         cluster.await_successor(slot)
         assert taken < Page(cluster, 0).read(TICKET) < 1 << 36, "its own tickets must not be taken again"
         s = cluster.connect_to_proxies(1)[0][0]
