@@ -192,7 +192,8 @@ def test_waitaof(make_cluster):
         assert cluster.client().mget([f"k{n}" for n in range(100)]) == [str(i)] * 100
     client = cluster.client()
     client.config_set("appendfsync", "no")
-    client.mset({f"k{n}": 7 for n in range(100)})
+    for n in range(20):  # not MSET: a cross-shard write is synced within a second in every mode
+        client.set(f"k{n}", 7)
     assert client.execute_command("WAITAOF", 1, 0, 50) == [0, 0]
 
 

@@ -162,8 +162,8 @@ def test_the_end_of_everything_meanwhile(make_cluster):
         if is_there:
             assert client.mget([f"k{n}" for n in range(3000)]) == ["v" * 50] * 3000
             for n, c in enumerate(counters):
-                assert int(client.get(c.name_of_key)) in ((c.answered, c.answered + 1) if counted else
-                                                          range(c.answered + 2)), n
+                assert int(client.get(c.name_of_key) or 0) in ((c.answered, c.answered + 1) if counted else
+                                                               range(c.answered + 2)), n
             for n, w in enumerate(writers):
                 w.check(cluster, written[n] if written else 0)
         assert cluster.stop() == 0
@@ -220,7 +220,7 @@ def test_what_is_answered_before_it_counts(make_cluster):
     assert client.execute_command("WAITAOF", 1, 0, 50) == [0, 0]
     with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):
         client.execute_command("SHUTDOWN")
-    assert logs(cluster) == ["wal.new"]
+    await_event("the new log is begun", lambda: logs(cluster) == ["wal.new"])
     client.config_set("appendonly", "no")
     await_event("nothing is left", lambda: logs(cluster) == [])
     assert not is_rewriting(cluster)

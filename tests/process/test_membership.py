@@ -129,6 +129,7 @@ def test_forgotten_node_returns_only_empty(make_mesh):
     assert "not a member" in refusal(a, "forget", "9")
     with stopped(c, "gossip"):
         c.redis.set("unsent", 1)
+        await_event("it is in the WAL file", lambda: c.redis.info("persistence")["aof_buffer_length"] == 0)
         c.crash()
     await_event("it is down", lambda: members(a)[3] == "down", every=0.02)
     assert "loses every write" in a.ctl("cluster", "forget", "3", "--dry-run") and 3 in members(a)

@@ -146,6 +146,9 @@ def test_monitor_is_replaced(node, sig):
     before = monitor_pid(node, "http")
     if sig == signal.SIGSTOP:
         node.client().config_set("worker-stall-ms", 2000)
+        # The supervisor applies the new limit after the monitor's next request.
+        node.client().echo("after")
+        await_sample(node, 'command_calls_total{command="echo"}', 1)
     os.kill(before, sig)
     await_event("a new monitor", lambda: monitor_pid(node, "http") not in (0, before), every=0.1)
     await_status(node, "/livez", 200)

@@ -24,6 +24,12 @@ def await_state(cluster, state):
     return memory(cluster)
 
 
+def set_node_memory(cluster, client, limit):
+    """Workers and proxies learn of the limit with the supervisor's next measurement."""
+    assert client.config_set("node-memory", str(limit))
+    await_event("the limit is published", lambda: memory(cluster)["limit"] == limit, every=0.02)
+
+
 def fill(client, prefix, count, size=16000):
     """Keys until one is refused; how many were stored, and the error."""
     value = b"v" * size
@@ -158,7 +164,7 @@ def test_writes_stop_and_the_rest_goes_on(make_cluster):
     assert client.get("k:0") == "v" * 16000 and client.dbsize() == stored
     assert client.delete(*[f"k:{i}" for i in range(stored // 2)]) == stored // 2
     await_event("writes work again", lambda: answer_of(client, "SET", "again", "v") is True)
-    assert client.config_set("node-memory", str(256 * MIB))
+    set_node_memory(cluster, client, 256 * MIB)
     assert fill(client, "more", 4000) == (4000, "")
 
 
@@ -217,7 +223,7 @@ def test_a_full_node_evicts_its_way_back(make_cluster):
                            maxmemory_policy="allkeys-lru")
     client = cluster.client()
     assert fill(client, "k", 6000) == (6000, "")
-    assert client.config_set("node-memory", str(64 * MIB))
+    set_node_memory(cluster, client, 64 * MIB)
     await_event("keys have gone until memory fits",
                 lambda: memory(cluster)["used"] < 0.97 * 64 * MIB)
     await_event("writes work again", lambda: answer_of(client, "SET", "a", "v") is True)

@@ -186,6 +186,7 @@ def test_unauthenticated_connections_are_limited_in_number_and_time(make_mesh):
 def test_full_node_pauses_merging_and_resumes(make_mesh):
     a, b = mesh = make_mesh([1, 1], peer_backlog_size="1mb")
     b.redis.config_set("node-memory", "24mb")
+    await_event("the limit is published", lambda: b.status()["memory"]["limit"] == 24 << 20, every=0.02)
     for i in range(120):
         a.redis.set(f"big:{i}", "x" * 250_000)
     for node in mesh:

@@ -121,4 +121,4 @@ def test_all_proxies_die(make_cluster):
     assert cluster.client().mget([f"k{i}" for i in range(100)]) == [str(i) for i in range(100)]
     for slot in before:
         cluster.await_successor(slot)
-    assert harness.process_state(before[0]["pid"]) == ""
+    await_event("it is reaped", lambda: harness.process_state(before[0]["pid"]) == "")
