@@ -23,8 +23,8 @@ def seeded():
 
 def kill_and_await(cluster, load, rng, shard, sig=signal.SIGKILL):
     """One death at a random moment of the load, and full service again on every shard. Not so often that
-    the supervisor suspects a loop: two deaths of a slot per second are its limit."""
-    time.sleep(rng.random() * 0.2)  # the moment is what is random here
+    the supervisor suspects a loop: after 20 deaths of a slot, two per second are its limit."""
+    time.sleep(rng.random() * long_or_short(0.2, 0.02))  # the moment is what is random here
     slot, at = cluster.kill("worker", shard, sig)
     cluster.await_successor(slot)
     ready = time.monotonic()

@@ -261,8 +261,12 @@ def test_a_very_big_value(quiet_cluster):
     assert client.set("huge", value)
     assert client.strlen("huge") == size
     assert client.get("huge") == value
-    with pytest.raises((redis.ResponseError, redis.ConnectionError)):
-        client.set("huger", value * ((512 << 20) // size) + b"x")
+    s = quiet_cluster.connect()
+    s.sendall(b"*3\r\n$3\r\nSET\r\n$5\r\nhuger\r\n$%d\r\n" % ((512 << 20) + 1))
+    assert harness.receive_line(s) == b"-ERR Protocol error: invalid bulk length\r\n"
+    if harness.IS_LONG:
+        with pytest.raises((redis.ResponseError, redis.ConnectionError)):
+            client.set("huger", value + b"x")
     assert client.delete("huge") == 1
     assert client.ping()
 

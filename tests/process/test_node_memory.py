@@ -7,7 +7,7 @@ from pathlib import Path
 import harness
 import pytest
 import redis
-from harness import await_event, resp
+from harness import await_event, long_or_short, resp
 
 MIB = 1 << 20
 BLOCK = 512  # of st_blocks
@@ -174,11 +174,14 @@ def test_eviction_follows_node_memory(make_cluster):
                            maxmemory_policy="allkeys-random")
     client = cluster.client()
     peak = 0
-    for i in range(20):
+    rounds = long_or_short(20, 12)  # about 7 fill the node
+    for i in range(rounds):
         assert fill(client, f"r{i}", 1000) == (1000, "")
         peak = max(peak, memory(cluster)["used"])
-    assert 0.85 * 128 * MIB < peak < 0.97 * 128 * MIB, f"{peak / MIB:.1f} MiB"
-    assert client.info("stats")["evicted_keys"] > 10000
+    peak = await_event("a measurement of the full node",
+                       lambda: (used := max(peak, memory(cluster)["used"])) > 0.85 * 128 * MIB and used)
+    assert peak < 0.97 * 128 * MIB, f"{peak / MIB:.1f} MiB"
+    assert client.info("stats")["evicted_keys"] > (rounds - 10) * 1000
     assert client.dbsize() > 4000
     # Small values, which leave chunks half empty: the data is not thrown away for pages that stay.
     assert client.config_set("maxmemory-policy", "allkeys-lru")

@@ -94,11 +94,11 @@ while not gone():
 """
 
 
-def fill(client, count, size=16000):
+def fill(client, count, size=16000, batch=200):
     pipe = client.pipeline(transaction=False)
     for i in range(count):
         pipe.set(f"big:{i}", b"x" * size)
-        if i % 200 == 199:
+        if i % batch == batch - 1:
             pipe.execute()
     pipe.execute()
 
@@ -108,8 +108,11 @@ def test_oom_killer_takes_a_worker(group, make_cluster):
     cluster.expect_errors(r"worker")
     client = cluster.client()
     fill(client, 11000)
-    for i in range(11000):  # the proxy maps what it reads: the kernel counts that against it too
-        assert len(client.get(f"big:{i}")) == 16000
+    for first in range(0, 11000, 20):  # the proxy maps what it reads: the kernel counts that against it too
+        pipe = client.pipeline(transaction=False)
+        for i in range(first, first + 20):
+            pipe.get(f"big:{i}")
+        assert list(map(len, pipe.execute())) == [16000] * 20
     before = cluster.pids()
     load = cluster.load(clients=10, small=True, probes=1).await_running()
     hog = subprocess.run([sys.executable, "-c", HOG, str(group.path), *map(str, before.values())],
@@ -136,8 +139,7 @@ def test_our_limit_comes_before_the_kernels(group, make_cluster):
     client = cluster.client()
     before = cluster.pids()
     with pytest.raises(redis.ResponseError, match="OOM"):
-        for i in range(LIMIT // 16000):
-            client.set(f"big:{i}", b"x" * 16000)
+        fill(client, LIMIT // 16000, batch=20)
     used = group.used()
     assert cluster.pids() == before
     assert used < LIMIT
@@ -161,8 +163,7 @@ def test_node_memory_comes_before_the_kernel(group, make_cluster):
     before = cluster.pids()
     assert cluster.status()["memory"]["limit"] == LIMIT
     with pytest.raises(redis.ResponseError, match="OOM"):
-        for i in range(LIMIT // 16000):
-            client.set(f"big:{i}", b"x" * 16000)
+        fill(client, LIMIT // 16000, batch=20)
     for offset in (500 << 20, 100 << 20):
         with pytest.raises(redis.ResponseError, match="OOM"):
             client.setrange("huge", offset, b"x")

@@ -27,11 +27,12 @@ def stored_keys(node):
     return sum(node.slot("worker", shard)["keys"] for shard in range(node.shards))
 
 
-def server_of(node, key, source="127.0.0.1"):
-    """The port that a client on that host is told to use."""
+def servers_of(node, keys, source="127.0.0.1"):
+    """For each key, the port that a client on that host is told to use."""
     sock = socket.create_connection(("127.0.0.1", node.port), 60, (source, 0))
     with contextlib.closing(slots.Connection(0, 2, sock=sock)) as wire:
-        return slots.primaries(wire)[key_slot(key) // 64]
+        primaries = slots.primaries(wire)
+    return [primaries[key_slot(key) // 64] for key in keys]
 
 
 def fill(node):
@@ -77,9 +78,9 @@ def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
     with connect(mesh[0]) as client:
         def is_spread():
             assert all(client.get(hot) == KEYS[hot] for _ in range(100))
-            ports = {server_of(mesh[1], hot, f"127.0.0.{host}") for host in range(1, 17)}
+            ports = {servers_of(mesh[1], [hot], f"127.0.0.{host}")[0] for host in range(1, 17)}
             return len(ports) == 2 and ports
-        ports = await_event("client hosts are spread over two replicas", is_spread)
+        ports = await_event("client hosts are spread over two replicas", is_spread, every=0.2)
     assert all(node.redis.get(hot) == KEYS[hot].decode() for node in mesh if node.port in ports)
     assert mesh[1].cluster_status()["hot_partitions"] >= 1
 
@@ -87,7 +88,7 @@ def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
         node.redis.config_set("replication-factor-max", 0)
     await_event("no hot partition", lambda: not any(n.cluster_status()["hot_partitions"] for n in mesh), every=0.05)
     await_at_rest(mesh)
-    busy = [key for key in list(KEYS)[:300] if server_of(mesh[0], key) == mesh[0].port]
+    busy = [key for key, port in zip(KEYS, servers_of(mesh[0], list(KEYS)[:300])) if port == mesh[0].port]
 
     def sees_the_load():
         pipe = mesh[0].redis.pipeline(transaction=False)
@@ -96,9 +97,9 @@ def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
         pipe.execute()
         plan = mesh[1].ctl("cluster", "rebalance", "--dry-run")
         return "commands/s" in plan and "another primary" in plan
-    await_event("rebalance has a plan", sees_the_load)
+    await_event("rebalance has a plan", sees_the_load, every=0.1)
     assert "the plan is in effect" in mesh[1].ctl("cluster", "rebalance")
-    await_event("the keys have moved", lambda: len({server_of(mesh[2], key) for key in busy}) > 1, every=0.1)
+    await_event("the keys have moved", lambda: len(set(servers_of(mesh[2], busy))) > 1, every=0.1)
     await_event("one copy is left", lambda: sum(map(stored_keys, mesh)) == len(KEYS), every=0.05)
     await_at_rest(mesh)
     assert_intact(mesh[2])

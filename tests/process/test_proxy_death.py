@@ -21,7 +21,7 @@ def test_kill_9_of_proxies_under_msets(make_cluster):
                         mix="mset=6,mget=4,set=2,get=2,incr=3").await_running()
     outages = []
     for i in range(kills):
-        time.sleep(rng.random() * 0.2)  # the moment is what is random here
+        time.sleep(rng.random() * long_or_short(0.2, 0.02))  # the moment is what is random here
         slot, at = cluster.kill("proxy", i % 2)
         cluster.await_successor(slot)
         outages.append(time.monotonic() - at)

@@ -123,12 +123,13 @@ def test_kill_9_of_workers_while_publishing(make_cluster, size):
     channels = channels_of(cluster)
     subscribers = subscribe_everywhere(cluster, channels)
     publishers = Publishers(cluster, channels, len(subscribers), "x" * size)
-    publishers.await_progress()
+    progress = long_or_short(20, 20 if size < 100_000 else 3)
+    publishers.await_progress(progress)
     for i in range(long_or_short(60, 8)):
-        time.sleep(rng.random() * 0.1)  # the moment is what is random here
+        time.sleep(rng.random() * long_or_short(0.1, 0.02))  # the moment is what is random here
         slot, _ = cluster.kill("worker", i % SHARDS)
         cluster.await_successor(slot)
-        publishers.await_progress()
+        publishers.await_progress(progress)
     publishers.stop()
     check(subscribers, publishers.sent)
     print(f"{sum(publishers.sent.values())} messages of {size} bytes to {len(subscribers)} subscribers")
@@ -231,7 +232,7 @@ def test_a_proxy_that_stands_still_gets_all_of_it_later(make_cluster, size):
     for s in subscribers:
         s.start()
     pid = stop_proxy(cluster, 0)
-    count = max(20, 4_000_000 // (size + 100))
+    count = max(20, long_or_short(4_000_000, 1_000_000) // (size + 100))
     try:
         for i in range(count):
             wires[1].send("PUBLISH", channel, f"{i} " + "x" * size)

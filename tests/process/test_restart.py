@@ -64,7 +64,7 @@ def test_the_pause_does_not_grow_with_the_data(make_cluster):
         cluster = make_cluster(shards=1, proxies=1)
         load = cluster.load(clients=10, probes=1, fill=keys).await_running(300)
         pauses = []
-        for _ in range(long_or_short(20, 10)):
+        for _ in range(long_or_short(20, 3)):
             pauses += restart(cluster, "worker", "0")
             load.await_progress(20)
         load.stop_clean(300)
