@@ -268,6 +268,7 @@ def test_idle_time_and_frequency(server):
     wire("EVAL", "for i = 1, 100 do redis.call('GET', KEYS[2]) end", 2, here, there)
     assert wire("OBJECT", "IDLETIME", there) < 60
     server.config_set("maxmemory-policy", "allkeys-lfu", wire)
+    server.config_set("lfu-decay-time", 0, wire)
     wire("RESTORE", "freq", 0, wire("DUMP", "k"), "FREQ", 200)
     assert wire("OBJECT", "FREQ", "freq") == 200
     assert "LFU" in wire.error("OBJECT", "IDLETIME", "freq")

@@ -135,9 +135,9 @@ def test_little_memory_means_many_passes(start, tmp_path):
 def test_when_and_how_often_keys_were_used(start, tmp_path):
     """For Redis to evict by: as the checkpoint has it, or since it was written."""
     for policy, option, word in (("allkeys-lru", "IDLETIME", 5000), ("volatile-lfu", "FREQ", 99)):
-        node, redis = (start(kind, appendonly="yes", maxmemory_policy=policy) for kind in ("one_shard", "redis"))
+        node, redis = (start(kind, appendonly="yes", maxmemory_policy=policy, lfu_decay_time=0)
+                       for kind in ("one_shard", "redis"))
         wire = node.wire()
-        wire("CONFIG", "SET", "lfu-decay-time", 0)
         wire("SET", "new", "text")  # Redis shares numbers among keys
         wire("RESTORE", "old", 0, wire("DUMP", "new"), option, word)
         assert wire("SAVE") == "OK"
@@ -360,7 +360,7 @@ def test_one_at_a_time_and_a_client_that_leaves(start, tmp_path):
     node = start("four_shards", appendonly="yes")
     wire = long_export(node)
     pid = exporter(node)
-    assert node.info("persistence")["rdb_export_in_progress"] == "1"
+    await_event("INFO shows it", lambda: node.info("persistence")["rdb_export_in_progress"] == "1")
     assert os.getpriority(os.PRIO_PROCESS, pid) == min(os.getpriority(os.PRIO_PROCESS, node.process.pid) + 10, 19)
     assert Path(f"/proc/{pid}/oom_score_adj").read_text() == "1000\n"
     others = [node.wire() for _ in range(4)]  # two proxies
