@@ -196,18 +196,21 @@ def test_timeout(server):
     """Idle clients are closed, and one that asks all the time is not. Where this test itself stood still for longer than
     the limit, nothing was seen. Who is held by CLIENT PAUSE is not idle."""
     held = server.wire()
-    server.config_set("timeout", "2")
-    server.wire()("CLIENT", "PAUSE", 60000, "WRITE")
+    held("CLIENT", "PAUSE", 600000, "WRITE")
     held.send("SET", "k", "v")
+    wire = server.wire()
+    await_event("it is held", lambda: server.info("clients", wire)["blocked_clients"] == "1")
+    server.config_set("timeout", "2")
 
     def only_idle_ones_are_closed():
+        begin = last = time.monotonic()
         idle, half, busy = (server.wire() for _ in range(3))
         half.send_raw(b"*3\r\n$3\r\nSET\r\n")
-        begin = last = time.monotonic()
         try:
             while time.monotonic() < begin + 3 or not (idle.is_closed(0.05) and half.is_closed(0.05)):
+                sent = time.monotonic()
                 assert busy("PING") == "PONG"
-                last = time.monotonic()
+                last = sent
                 assert last < begin + 60, "idle clients are not closed"
                 time.sleep(0.1)
         except (Closed, OSError):

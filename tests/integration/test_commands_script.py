@@ -284,7 +284,10 @@ def test_others_work_beside_a_busy_shard(node):
     node.config_set("busy-reply-threshold", "300", wire)
     script = Running(node, "EVAL", FOREVER, 1, A)
     others[0].send("DEL", A)
-    while isinstance(others[0].try_read(0.02), int):  # it has not begun
+    while isinstance(early := others[0].try_read(0.02), int):  # it has not begun
+        others[0].send("DEL", A)
+    if early is not None:  # it is past the threshold already
+        assert str(early).startswith("BUSY ")
         others[0].send("DEL", A)
     for other in others[1:]:
         other.send("RENAME", B, A)
