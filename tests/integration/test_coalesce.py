@@ -29,6 +29,7 @@ def test_few_among_many(node):
     for w in wires:
         w("PING")
     await_event("what came before is over", lambda: wires[0]("DEBUG", "SLEEP", "0.005") == "OK")
+    wires[0]("CLIENT", "LIST")  # every proxy answers, so none is still about to nap for the PINGs
     before = naps(node, wires[0])
     for i in range(2000):
         wires[i % 4]("SET", "k", i)

@@ -43,7 +43,7 @@ def test_random_fields(node, count):
     fill(wire, "h", count)
     wire("HSET", "h", "f0", "special")
     everything = set(wire("HKEYS", "h"))
-    seen = {wire("HRANDFIELD", "h") for _ in range(count * 12)}
+    seen = set(wire.pipeline([("HRANDFIELD", "h")] * max(count * 12, 200)))
     assert seen <= everything and len(seen) > count * 0.95
     for n in (1, 2, count // 2, count - 1, count, count + 5):
         got = wire("HRANDFIELD", "h", n)

@@ -73,4 +73,6 @@ def test_time_over_maxmemory(node):
 def test_evicted_scripts(node):
     wire = node.wire()
     wire.pipeline([("EVAL", f"return {i}", 0) for i in range(600)])
-    assert field(node, wire, "evicted_scripts") == 600 - field(node, wire, "number_of_cached_scripts") > 0
+    # The two figures may be of different shards, and EVAL does not wait until all have stored its script.
+    await_event("each script is cached or counted as evicted",
+                lambda: field(node, wire, "evicted_scripts") == 600 - field(node, wire, "number_of_cached_scripts") > 0)
