@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from servers import IS_LONG, IS_SANITIZED, MIB, await_event, keys_on, memory_pss_kib
+from servers import IS_LONG, IS_SANITIZED, MIB, await_event, harness, keys_on, memory_pss_kib
 from wire import Connection, encode
 
 pytestmark = pytest.mark.unsanitized
@@ -197,24 +197,36 @@ def test_a_million_arguments(big_node):
     """MSET of half a million pairs, MGET and EXISTS of a million keys, DEL of them all."""
     wire = big_node.wire(timeout=300)
     count = 500000 if not IS_SANITIZED else 50000
-    names = [b"key:%d" % i for i in range(count)]
-    values = [b"value of %d" % i for i in range(count)]
-    assert wire("MSET", *[w for pair in zip(names, values) for w in pair]) == "OK"
+
+    # Each word is encoded once and replies stay bytes: otherwise the client takes far more CPU than the server.
+    def bulks(words):
+        return [b"$%d\r\n%s\r\n" % (len(word), word) for word in words]
+
+    def check(command, arguments, expected):
+        wire.send_raw(b"".join([b"*%d\r\n" % (len(arguments) + 1), *bulks([command]), *arguments]))
+        got = harness.receive(wire.sock, lambda data: len(data) >= len(expected) or data.startswith(b"-"), 300)
+        assert first_difference(got, expected) is None, command
+
+    names = bulks(b"key:%d" % i for i in range(count))
+    values = bulks(b"value of %d" % i for i in range(count))
+    check(b"MSET", [w for pair in zip(names, values) for w in pair], b"+OK\r\n")
     assert wire("DBSIZE") == count
     other = big_node.wire()
-    assert other("GET", names[count // 3]) == values[count // 3]
+    assert other("GET", f"key:{count // 3}") == b"value of %d" % (count // 3)
     # A million arguments with the command's name: as many as Bulkhead takes at once.
     twice = names + names[:-1][::-1]
-    assert wire("MGET", *twice) == values + values[:-1][::-1]
-    assert wire("EXISTS", *twice) == 2 * count - 1
-    assert wire("DEL", *names) == count
+    check(b"MGET", twice, b"".join([b"*%d\r\n" % len(twice), *values, *values[:-1][::-1]]))
+    check(b"EXISTS", twice, b":%d\r\n" % (2 * count - 1))
+    check(b"DEL", names, b":%d\r\n" % count)
     assert wire("DBSIZE") == 0
 
 
 def test_more_arguments_than_that(node):
     """Above 2^20 arguments the answer is a clear error, and the connection goes on."""
     wire = node.wire(timeout=300)
-    reply = wire.any("DEL", *[b"k"] * ((1 << 20) + 10))
+    count = (1 << 20) + 10
+    wire.send_raw(b"*%d\r\n$3\r\nDEL\r\n" % (count + 1) + b"$1\r\nk\r\n" * count)
+    reply = wire.read()
     assert reply == 0 or "arguments" in str(reply) or "Protocol error" in str(reply), reply
     assert node.wire()("PING") == "PONG"
 
@@ -383,8 +395,7 @@ def test_two_big_arguments_each_of_several_clients(node):
     def work(number):
         try:
             wire = Connection(node.port, timeout=60)
-            value = identified(size, number)
-            payload = encode("MSET", f"{{{number}}}a", value, f"{{{number}}}b", value)
+            payload = memoryview(encode("MSET", f"{{{number}}}a", value, f"{{{number}}}b", value))
             half = len(payload) * 3 // 5
             wire.send_raw(payload[:half])
             barrier.wait()
@@ -395,6 +406,7 @@ def test_two_big_arguments_each_of_several_clients(node):
             failures.append(repr(e)[:300])
 
     clients, size = 5, 40 * MIB
+    value = b"v" * size
     barrier = threading.Barrier(clients)
     threads = [threading.Thread(target=work, args=(i,)) for i in range(clients)]
     for t in threads:

@@ -10,6 +10,8 @@ import harness
 from servers import MIB, await_event, keys_on
 from wire import Connection, ReplyError, encode
 
+LCS_PAIRS = harness.long_or_short(5500, 2000)  # LCS of two strings of so many pairs keeps a shard busy
+
 # ---- INFO ----------------------------------------------------------------------------------------
 
 # Fields that monitoring systems read; all of redis 7.0's in these sections must be there.
@@ -309,7 +311,7 @@ def test_slowlog_names_a_client_that_has_gone(node):
     node.config_set("slowlog-log-slower-than", "0", wire)
     node.config_set("slowlog-max-len", "100000", wire)  # the polls below are logged too
     tagged = keys_on(0, node.shards, 2)
-    wire("MSET", tagged[0], "ab" * 5500, tagged[1], "ba" * 5500)
+    wire("MSET", tagged[0], "ab" * LCS_PAIRS, tagged[1], "ba" * LCS_PAIRS)
     s = node.connect()
     address = "%s:%d" % s.getsockname()
     s.sendall(encode("LCS", tagged[0], tagged[1], "LEN") * 2)
@@ -775,14 +777,14 @@ def test_a_slow_shard_does_not_hold_up_the_others(big_node):
     names = [keys_on(s, 4, 1)[0] for s in range(4)]
     # LCS of long strings keeps one shard busy for a while.
     tagged = keys_on(0, 4, 400)
-    sleeper("MSET", tagged[0], "ab" * 5500, tagged[1], "ba" * 5500)
+    sleeper("MSET", tagged[0], "ab" * LCS_PAIRS, tagged[1], "ba" * LCS_PAIRS)
     sleeper.send("LCS", tagged[0], tagged[1], "LEN")
     begin = time.monotonic()
     for _ in range(20):
         for name in names[1:]:
             wire("SET", name, "v")
     assert time.monotonic() - begin < 60
-    assert sleeper.read() == 10999
+    assert sleeper.read() == 2 * LCS_PAIRS - 1
 
 
 def test_commands_that_do_not_exist(wire):

@@ -334,7 +334,7 @@ class Load(threading.Thread):
     def __init__(self, redis):
         super().__init__()
         self.client = redis.client()
-        self.rounds = 0
+        self.rounds = self.wanted = 0
         self.is_over = threading.Event()
 
     def run(self):
@@ -348,6 +348,13 @@ class Load(threading.Thread):
                 pipe.set("moment", i, px=60000).pexpire("moment", 70000).delete(f"l:{i % 77}")
                 pipe.execute()
             self.rounds += 1
+            if self.rounds > self.wanted:
+                self.is_over.wait(harness.long_or_short(0, 0.01))
+
+    def write_more(self, rounds):
+        """At full speed; at other times the short run pauses between rounds."""
+        self.wanted = self.rounds + rounds
+        await_event("more was written", lambda: self.rounds > self.wanted)
 
     def stop(self):
         self.is_over.set()
@@ -387,12 +394,10 @@ def test_follow(node, source, diskless):
     try:
         with following(node, redis) as process:
             await_followed(redis)
-            before = load.rounds
-            await_event("more was written", lambda: load.rounds > before + 200)
+            load.write_more(200)
             assert redis.wire()("CLIENT", "KILL", "TYPE", "replica") == 1
             await_followed(redis)
-            before = load.rounds
-            await_event("more was written", lambda: load.rounds > before + 200)
+            load.write_more(200)
             load.stop()
             process.send_signal(signal.SIGINT)
             out, err = process.communicate(timeout=60)

@@ -5,10 +5,10 @@ import threading
 
 import pytest
 
-from harness import cpu_seconds
-from servers import IS_LONG, IS_SANITIZED, Node, await_event
+from harness import cpu_seconds, long_or_short
+from servers import Node, await_event
 
-ELEMENTS = 10_000_000 if IS_LONG else 100_000 if IS_SANITIZED else 1_000_000
+ELEMENTS = long_or_short(10_000_000, 100_000)
 BATCH = 2000
 # Waits are counted in what the worker computes meanwhile, which a busy machine does not change. A step takes half a
 # millisecond; an answer that waited for all of the freeing took as much as that did.
