@@ -37,6 +37,23 @@ static bool is_size_legal(uint64_t bytes)
 	       bytes % ARENA_CHUNK_BYTES == 0;
 }
 
+/* Clears what an earlier arena at this address has poisoned in the first `bytes`. Tables are never
+ * poisoned, and writing their shadow memory would take most of a sanitized worker's start. */
+static void unpoison_start(struct arena_heap *h, uint64_t bytes)
+{
+#ifdef ARENA_ASAN
+	static uint64_t smallest_tables = UINT64_MAX;
+	uint64_t tables = (uint64_t)h->table_chunks << ARENA_CHUNK_SHIFT;
+	if (tables < smallest_tables)
+		smallest_tables = tables;
+	if (bytes > smallest_tables)
+		ARENA_UNPOISON((uint8_t *)h + smallest_tables, bytes - smallest_tables);
+#else
+	(void)h;
+	(void)bytes;
+#endif
+}
+
 void arena_format(struct shard *sh, void *memory, uint64_t bytes)
 {
 	struct arena_heap *h = memory;
@@ -44,7 +61,7 @@ void arena_format(struct shard *sh, void *memory, uint64_t bytes)
 	BH_ASSERT((uintptr_t)memory % BH_ARENA_STRIDE == 0); /* dicts store offsets */
 	BH_ASSERT(atomic_load_explicit(&sh->page->undo_len, memory_order_relaxed) == 0);
 	place_tables(bytes, h);
-	ARENA_UNPOISON(h, (uint64_t)h->table_chunks << ARENA_CHUNK_SHIFT);
+	unpoison_start(h, (uint64_t)h->table_chunks << ARENA_CHUNK_SHIFT);
 	h->pub.layout_hash = arena_layout_hash();
 	h->pub.bytes = bytes;
 	h->hot.end = h->table_chunks;
@@ -79,7 +96,7 @@ bool arena_attach(struct shard *sh, void *memory, uint64_t bytes)
 	    h->resident_offset != expected.resident_offset || h->hot.end > h->chunk_count ||
 	    h->hot.end < h->table_chunks || brk > bytes)
 		return false;
-	ARENA_UNPOISON(h, brk);
+	unpoison_start(h, brk);
 	sh->arena = &h->pub;
 	return true;
 }
