@@ -296,6 +296,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	escrow_turn(sup);
 	snapshots_turn(sup);
 	logfile_tick(sup);
+	notify_retry();
 	ask_for_patience(sup);
 	status_draw_progress(sup);
 }

@@ -484,7 +484,11 @@ def test_manager_that_hangs_at_the_start(service):
     await_event("it goes on", lambda: "a restart of the service will start empty" in cluster.log())
     assert cluster._await_ready()
     cluster.client().set("k", "v")
+    await_event("it is ready", lambda: cluster.log().count(" ready: ") == 2)
+    cluster.status()  # so READY=1 has met the full queue
+    cluster.manager.messages.clear()
     cluster.manager.go_on()
+    await_event("the manager learns that it is ready", lambda: cluster.manager.has_said("READY=1"))
     cluster.stop()
     cluster.expect_errors("its data is LOST, starting empty")
     cluster.start_again()

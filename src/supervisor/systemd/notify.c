@@ -25,6 +25,7 @@ static struct sockaddr_un notify_address;
 static socklen_t notify_address_len; /* 0: nobody to notify */
 static int notify_socket = -1;
 static uint32_t watchdog_ms;
+static char unsent_ready[NOTIFY_TEXT_MAX]; /* empty: none */
 
 static bool env_u64(const char *name, uint64_t *out)
 {
@@ -120,6 +121,11 @@ int notify_send_fd(const char *text, int fd, bool may_wait)
 	return notify_is_on() ? send_datagram(text, strlen(text), fd, may_wait) : -ENOTCONN;
 }
 
+static bool starts_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
 void notify_send(const char *fmt, ...)
 {
 	char text[NOTIFY_TEXT_MAX];
@@ -135,8 +141,20 @@ void notify_send(const char *fmt, ...)
 		return;
 	if ((size_t)len >= sizeof(text))
 		len = (int)sizeof(text) - 1;
-	if (send_datagram(text, (size_t)len, -1, false) != 0)
+	int err = send_datagram(text, (size_t)len, -1, false);
+	if (err != 0)
 		log_debug("systemd was not notified: %m");
+	if (starts_with(text, "READY=1") && err == -EAGAIN)
+		memcpy(unsent_ready, text, (size_t)len + 1);
+	else if (starts_with(text, "READY=1") || starts_with(text, "RELOADING=1") ||
+		 starts_with(text, "STOPPING=1"))
+		unsent_ready[0] = '\0';
+}
+
+void notify_retry(void)
+{
+	if (unsent_ready[0] != '\0')
+		notify_send("%s", unsent_ready);
 }
 
 void notify_reloading(void)

@@ -13,6 +13,10 @@ void notify_open(void);
  * ignored. */
 void notify_send(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
+/* Resends a READY=1 that found the manager's queue full: without it, the start or the reload would
+ * time out. Once per tick. */
+void notify_retry(void);
+
 /* True if there is a manager to talk to. */
 bool notify_is_on(void);
 
