@@ -626,9 +626,8 @@ class Load:
 
     def await_tick(self, seconds=60.0):
         """What the load says from now on."""
-        with self._condition:
-            seen = len(self.ticks)
-        self._await("a tick", lambda: len(self.ticks) > seen, seconds)
+        now = time.monotonic()  # older ticks may still be in the pipe
+        self._await("a tick", lambda: self.ticks and self.ticks[-1]["at"] > now, seconds)
         return self.ticks[-1]
 
     def await_progress(self, answers=1, shards=None, tags=None, seconds=60.0):

@@ -29,9 +29,11 @@ def kill_everything(cluster):
     cluster.remember_pids()
     os.kill(cluster.process.pid, signal.SIGSTOP)
     await_event("the supervisor stands still", lambda: harness.process_state(cluster.process.pid) == "T")
-    for pid in harness.children_of(cluster.process.pid):
+    children = harness.children_of(cluster.process.pid)
+    for pid in children:
         with contextlib.suppress(ProcessLookupError):  # it has just given way to a successor
             os.kill(pid, signal.SIGKILL)
+    await_event("they are dead", lambda: not any(map(harness.is_alive, children)))
     cluster.process.kill()
     cluster.process.wait()
 

@@ -586,8 +586,9 @@ def test_quarantine_after_two_crashes_with_one_fingerprint(node):
     assert node.wait_heard("proxy", 0, "quarantine 0", 2)
     # The next crash within ten minutes counts again.
     old = node.role("worker", 1)
+    before = len(node.wait_heard("proxy", 0, "quarantine 1 00000000deadbeef", 2))
     os.kill(old["pid"], signal.SIGSEGV)
-    node.wait_heard("proxy", 0, "quarantine 1 00000000deadbeef", 2)
+    wait_for(lambda: len(node.wait_heard("proxy", 0, "quarantine 1 00000000deadbeef", 2)) > before, "a new quarantine")
 
 
 def test_quarantine_penalty_doubles(node):
