@@ -1,4 +1,5 @@
 """A connection does not wait for a script that provably stays on its shard, and keeps its order either way (ADR 48)."""
+import hashlib
 import signal
 
 import pytest
@@ -66,14 +67,15 @@ def test_commands_behind_a_slow_script_of_their_connection_are_not_busy(cluster)
 
 
 def queue_during_a_crash(cluster, wire, same_proxy, *commands):
-    """The commands, which end with an INCRBY, are in the ring of shard 0 when it starts cold."""
+    """The commands are in the ring of shard 0 when it starts cold."""
     cluster.expect_errors(r"worker 0 .*killed by SIGSEGV", r"COLD START of shard", r"bulkhead-worker\[0\]")
     slot = cluster.slot("worker", 0)
     with stopped(cluster, "supervisor", 0):  # so the proxy does not hear of the crash
         cluster.kill_slot(slot, signal.SIGSEGV)
         await_event("the worker has died", lambda: process_state(slot["pid"]) == "Z")
         pipeline(wire, *commands)
-        await_event("the proxy has sent the commands", lambda: b"cmd=incrby" in call(same_proxy, "CLIENT", "LIST"))
+        last = f"cmd={commands[-1][0].lower()} ".encode()
+        await_event("the proxy has sent the commands", lambda: last in call(same_proxy, "CLIENT", "LIST"))
     cluster.await_successor(slot)
 
 
@@ -107,3 +109,14 @@ def test_a_cold_shard_takes_no_script_from_a_shard_that_has_yet_to_flush(cluster
     assert wire.read() == "OK"
     assert "NOSCRIPT" in str(wire.read())
     assert wire.read() == 10
+
+
+def test_a_script_that_no_other_shard_has_stored_yet_is_retried_after_a_cold_start(cluster):
+    (wire, same_proxy), _ = connect(cluster, 2)
+    key = cluster.keys_on(0, 1)[0]
+    script = ("EVALSHA", hashlib.sha1(COUNT.encode()).hexdigest(), "1", key)
+    with stopped(cluster, "worker", 1):
+        assert [call(wire, "EVAL", COUNT, "1", key), call(wire, *script), call(wire, "DEL", key)] == [1, 2, 1]
+        queue_during_a_crash(cluster, wire, same_proxy, script)
+        allow_early_reply(wire)
+    assert wire.read() == 1

@@ -92,11 +92,12 @@ static void try(struct again *a)
 	pending_finish(p);
 }
 
-/* A retry is a normal step of a script, so it does not depend on the connection being open. */
+/* A retry is a normal step of a script, so it does not depend on the connection being open. The
+ * exception is a confined script, which later commands may have passed. */
 static bool is_wanted(const struct pending *p)
 {
-	return pending_wants_reply(p) ||
-	       (p->state == PENDING_OPEN && (command_table[p->command].flags & CMD_SCRIPT));
+	return pending_wants_reply(p) || (p->state == PENDING_OPEN && !p->is_confined &&
+					  (command_table[p->command].flags & CMD_SCRIPT));
 }
 
 bool again_begin(struct pending *p)
@@ -108,6 +109,13 @@ bool again_begin(struct pending *p)
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;
 	if (proxy.mono_ms >= a->until_ms && !p->wants_all)
 		return false;
+	if (p->is_confined) {
+		/* Its shard has lost the script. A retry must not follow later commands. */
+		if (p->next)
+			return false;
+		p->is_confined = false;
+		p->client->flags |= CLIENT_FENCED;
+	}
 	proxy_stats()->sent_again++;
 	if (p->wants_all) {
 		/* It came to a key that nobody had told of. */

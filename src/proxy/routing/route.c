@@ -378,7 +378,8 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 		c->flags |= is_confined ? CLIENT_IN_SCRIPT : CLIENT_FENCED;
 	}
 	p->is_confined = is_confined;
-	if (may_wait || (may_spread && !is_confined))
+	/* Outside a pipeline, a confined script can still be retried after a cold start. */
+	if (may_wait || (may_spread && (!is_confined || c->first == p)))
 		again_keep(p, &head, d.args, d.argc);
 	if (may_wait)
 		blocked_begin(p);

@@ -247,7 +247,7 @@ static struct proof {
 
 void scripts_note_reach(const struct pending *p, unsigned reach)
 {
-	if (!p->again)
+	if (!p->again || p->is_confined)
 		return;
 	const struct arg script = again_arg(p, 1);
 	uint64_t h = hash_of(script.ptr, script.len);

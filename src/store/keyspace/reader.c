@@ -1,4 +1,4 @@
-/* Direct reads of a shard's arena by another process. Proxy.
+/* Direct reads of a shard's arena by another process: a proxy or, for scripts, a worker.
  *
  * Consistency. The worker's transactions are a sequence lock (H.-J. Boehm, "Can Seqlocks Get Along
  * With Programming Language Memory Models?", MSPC 2012):
