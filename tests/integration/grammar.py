@@ -372,7 +372,9 @@ class Grammar(StreamRules, ZsetRules, SortRules, BlockingRules, ScriptRules, New
         return [b"lindex", self.key(), self.index()]
 
     def rule_lset(self):
-        return [b"lset", self.key(), self.index(), self.element()]
+        key, index, element = self.key(), self.index(), self.element()
+        # Redis 7.4 converts a list to make room for a long element even if the index is out of range.
+        return [b"lset", key, index if len(element) < 4000 else b"0", element]
 
     def rule_lrange(self):
         return [b"lrange", self.key(), self.index(), self.index()]
