@@ -163,7 +163,7 @@ static int push_script(lua_State *L)
 	return 0;
 }
 
-/* c is NULL if compiling has failed. */
+/* Does nothing if c is NULL: the text was not found or did not compile. */
 static void run(struct exec *x, const struct compiled *c, uint32_t keys)
 {
 	char name[SHA_TEXT + 1];

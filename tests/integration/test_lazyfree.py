@@ -12,6 +12,7 @@ ELEMENTS = long_or_short(10_000_000, 100_000)
 BATCH = 2000
 # Waits are counted in what the worker computes meanwhile, which a busy machine does not change. A step takes half a
 # millisecond; an answer that waited for all of the freeing took as much as that did.
+# Only the long run's values take longer than the bound to free at once; the short run relies on lazyfreed_objects.
 STALL_MAX_S = 0.5
 STALL_MAX_PART = 0.5
 TYPES = {
@@ -68,6 +69,10 @@ class Neighbour:
         assert self.failure is None, self.failure
 
 
+def count_lazyfreed(node, wire):
+    return int(node.info("memory", wire)["lazyfreed_objects"])
+
+
 def is_freed(node, wire):
     if wire("EXISTS", "big") and wire("TYPE", "big") != "string":
         return False
@@ -80,6 +85,7 @@ def test_neighbours_are_not_held_up(shard, kind):
     fill(wire, kind)
     for name, words in ENDS.items():
         assert wire("COPY", "source", "big", "REPLACE") == 1
+        before = count_lazyfreed(shard, wire)
         neighbour = Neighbour(shard, worker)
         begin = cpu_seconds(worker)
         wire(*words)
@@ -89,6 +95,7 @@ def test_neighbours_are_not_held_up(shard, kind):
         neighbour.end()
         print(f"{kind} {name}: reply after {replied * 1000:.1f} ms, freed after {freed * 1000:.0f} ms, "
               f"neighbour: {neighbour.count} answers, longest {neighbour.longest * 1000:.1f} ms")
+        await_event(f"{name} frees the value in steps", lambda old=before: count_lazyfreed(shard, wire) > old)
         assert max(replied, neighbour.longest) < max(STALL_MAX_S, freed * STALL_MAX_PART)
     shard.restore()
 

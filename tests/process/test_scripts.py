@@ -84,6 +84,7 @@ def test_workers_are_replaced_in_a_script_of_all_shards(cluster, loop):
     would be killed."""
     keys, client = keys_of(cluster), cluster.client()
     script = Running(cluster, f"for _, k in ipairs(KEYS) do redis.call('INCR', k) end {loop}", *keys)
+    # Each restart costs CPU time while the script spins, so the short run takes only the first and last shard.
     for shard in long_or_short(range(cluster.shards), sorted({0, cluster.shards - 1})):
         await_slow(client)
         cluster.ctl("restart", "worker", str(shard))

@@ -34,9 +34,7 @@ def test_stopped_worker_holds_only_its_shard(make_cluster):
     for victim in range(long_or_short(4, 2)):
         others = [s for s in range(4) if s != victim]
         with stopped(cluster.pid("worker", victim)):
-            stopped_at = time.monotonic()
-            await_event("a tick from after the stop", lambda at=stopped_at: load.ticks[-1]["at"] > at)
-            before = load.ticks[-1]["shards"][victim]
+            before = load.await_tick()["shards"][victim]
             load.await_progress(300, shards=others)
             # What had been answered into the rings before the stop may still arrive.
             assert load.ticks[-1]["shards"][victim] - before <= 4
