@@ -2,9 +2,6 @@
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
 	docs/AUDIT.md \
-	docs/MAELSTROM.md \
-	docs/PEER-PROTOCOL.md \
-	docs/PLACEMENT.md \
 	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
 	docs/CHECKPOINTS.md \
@@ -15,15 +12,13 @@ EXTRA_DIST += \
 	docs/MIGRATION.md \
 	docs/MONITORING.md \
 	docs/OPERATIONS.md \
-	docs/PROTOCOLS.md \
+	docs/PLACEMENT.md \
 	docs/RECOVERY.md \
 	docs/REPLICATION.md \
 	docs/SCRIPTS.md \
 	docs/SECURITY.md \
 	docs/SERVICE.md \
-	docs/SHM-LAYOUT.md \
 	docs/TLS.md \
-	docs/WAL.md \
 	docs/adr/0001-supervisor-hands-out-links.md \
 	docs/adr/0002-reply-room.md \
 	docs/adr/0003-frees-inside-the-transaction.md \
@@ -56,34 +51,39 @@ EXTRA_DIST += \
 	docs/adr/0031-run-time-settings-survive-a-crash.md \
 	docs/adr/0032-tls-keys-travel-in-a-validated-bundle.md \
 	docs/adr/0033-replication-by-dots-in-hidden-databases.md \
-	docs/adr/0035-shards-share-maxmemory.md \
 	docs/adr/0034-connection-order-across-shards.md \
+	docs/adr/0035-shards-share-maxmemory.md \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
-	docs/adr/0039-proxy-layers.md \
 	docs/adr/0037-saving-without-a-wal.md \
-	docs/adr/0055-audits-compare-keys-that-nobody-wrote.md \
-	docs/adr/0045-metrics-come-from-the-supervisor.md \
 	docs/adr/0038-a-full-cache-delays-writes.md \
-	docs/adr/0046-read-newer-formats-write-the-oldest.md \
+	docs/adr/0039-proxy-layers.md \
+	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
+	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/adr/0042-a-successor-continues-the-link.md \
 	docs/adr/0043-an-upgrade-executes-the-new-supervisor.md \
+	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
+	docs/adr/0045-metrics-come-from-the-supervisor.md \
+	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0047-follow-and-shadow-a-redis.md \
 	docs/adr/0048-scripts-without-round-trips.md \
 	docs/adr/0049-avoid-wake-ups.md \
-	docs/adr/0056-every-node-is-a-master.md \
-	docs/adr/0053-membership-by-gossip.md \
-	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
-	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
-	docs/adr/0041-a-successor-starts-before-the-reaping.md \
-	docs/adr/0054-causal-mode-by-cuts-and-rounds.md \
-	docs/adr/0057-placement-by-announcement.md \
-	docs/adr/0052-handshakes-and-upgrades-stay-out-of-the-way.md \
 	docs/adr/0050-dict-slots-are-arena-offsets.md \
 	docs/adr/0051-a-shared-sync-waits-for-the-next-group.md \
+	docs/adr/0052-handshakes-and-upgrades-stay-out-of-the-way.md \
+	docs/adr/0053-membership-by-gossip.md \
+	docs/adr/0054-causal-mode-by-cuts-and-rounds.md \
+	docs/adr/0055-audits-compare-keys-that-nobody-wrote.md \
+	docs/adr/0056-every-node-is-a-master.md \
+	docs/adr/0057-placement-by-announcement.md \
+	docs/disturbance.svg \
+	docs/internals/MAELSTROM.md \
+	docs/internals/PEER-PROTOCOL.md \
+	docs/internals/PROTOCOLS.md \
+	docs/internals/SHM-LAYOUT.md \
+	docs/internals/WAL.md \
+	docs/internals/models.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \
-	docs/disturbance.svg \
-	docs/models.md \
 	docs/status-page.png
 
 man_MANS = \

@@ -1,5 +1,5 @@
 /* bulkhead-maelstrom: one shard, its replica and the mesh in one process, without a WAL. Clients
- * and peers are reached through Maelstrom's JSON messages (docs/MAELSTROM.md).
+ * and peers are reached through Maelstrom's JSON messages (docs/internals/MAELSTROM.md).
  *
  *   main.c       messages on standard input and output
  *   workloads.c  a client's request as a command

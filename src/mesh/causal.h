@@ -1,4 +1,4 @@
-/* Causal mode (docs/PEER-PROTOCOL.md, tests/model/causal.pml).
+/* Causal mode (docs/internals/PEER-PROTOCOL.md, tests/model/causal.pml).
  *
  *   cut   a node's vectors at one point of its serial order; they hold all that they depend on
  *   debt  writes in the shards that no cut vouches for; the gate is closed while there are any

@@ -11,7 +11,7 @@ import pytest
 from harness import IS_LONG, await_event, receive
 from prerequisites import unavailable
 
-INTENT, TICKET, LAST_MULTI = 0x40, 0x48, 0x80  # docs/SHM-LAYOUT.md, proxypage
+INTENT, TICKET, LAST_MULTI = 0x40, 0x48, 0x80  # docs/internals/SHM-LAYOUT.md, proxypage
 U64_MAX = 2**64 - 1
 TICKET_MAX, STRIDE = 2**55 - 1, 2**30  # include/bulkhead/ipc/proxypage.h
 LARGE = STRIDE // 2  # a ticket that may be taken

@@ -293,7 +293,7 @@ def test_configuration_example(operator, block):
 
 def test_links_resolve():
     broken = []
-    for page in (*manual.PAGES, harness.TOP / "CONTRIBUTING.md", *(harness.TOP / "docs/adr").glob("*.md")):
+    for page in (*harness.TOP.glob("*.md"), *(harness.TOP / "docs").rglob("*.md")):
         for name, anchor in re.findall(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)", page.read_text("utf-8")):
             target = page.parent / name if name else page
             if not target.exists():

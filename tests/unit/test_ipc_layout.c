@@ -1,6 +1,6 @@
 /*
- * The offsets that docs/SHM-LAYOUT.md draws. A failure here means that a shared structure has
- * moved: change the drawing and BH_ABI with it, or a process of the old build reads the wrong
+ * The offsets that docs/internals/SHM-LAYOUT.md draws. A failure here means that a shared structure
+ * has moved: change the drawing and BH_ABI with it, or a process of the old build reads the wrong
  * words.
  */
 #include "bulkhead/ipc/clockpage.h"

@@ -8,7 +8,7 @@
  *
  * Each index lives in its writer's segment. Positions are free-running byte counts; position &
  * (bytes - 1) is the offset in the ring. A record is contiguous: when it does not fit before the
- * end, a PAD record fills the rest. docs/SHM-LAYOUT.md draws every segment byte by byte.
+ * end, a PAD record fills the rest. docs/internals/SHM-LAYOUT.md draws every segment byte by byte.
  */
 #ifndef BULKHEAD_IPC_LINK_LAYOUT_H
 #define BULKHEAD_IPC_LINK_LAYOUT_H

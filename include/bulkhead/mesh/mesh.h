@@ -1,5 +1,5 @@
-/* The peer protocol (docs/PEER-PROTOCOL.md) as a state machine with no I/O and no clock. The gossip
- * process and the simulator drive it, from one thread:
+/* The peer protocol (docs/internals/PEER-PROTOCOL.md) as a state machine with no I/O and no
+ * clock. The gossip process and the simulator drive it, from one thread:
  *
  *   loop:
  *     report events    mesh_accept, mesh_connected, mesh_attach_worker, mesh_receive, mesh_close

@@ -1,4 +1,4 @@
-/* The messages between peers; docs/PEER-PROTOCOL.md says how they are used.
+/* The messages between peers; docs/internals/PEER-PROTOCOL.md says how they are used.
  *
  * A message is a section (replica/wire.h) that starts with its type, one byte. PEER_BYE and the
  * first two fields of PEER_HELLO are the same in every version.

@@ -59,10 +59,10 @@ struct nodepage {
 	_Atomic uint64_t log; /* logswitch.h */
 };
 _Static_assert(sizeof(struct nodepage) <= NODEPAGE_BYTES, "fits its segment");
-_Static_assert(offsetof(struct nodepage, worker) == 0x30, "docs/SHM-LAYOUT.md");
-_Static_assert(offsetof(struct nodepage, proxy) == 0x230, "docs/SHM-LAYOUT.md");
-_Static_assert(offsetof(struct nodepage, requests) == 0x2b0, "docs/SHM-LAYOUT.md");
-_Static_assert(offsetof(struct nodepage, log) == 0x6b0, "docs/SHM-LAYOUT.md");
+_Static_assert(offsetof(struct nodepage, worker) == 0x30, "docs/internals/SHM-LAYOUT.md");
+_Static_assert(offsetof(struct nodepage, proxy) == 0x230, "docs/internals/SHM-LAYOUT.md");
+_Static_assert(offsetof(struct nodepage, requests) == 0x2b0, "docs/internals/SHM-LAYOUT.md");
+_Static_assert(offsetof(struct nodepage, log) == 0x6b0, "docs/internals/SHM-LAYOUT.md");
 
 /* What is known about the process in a slot. */
 struct node_process {
