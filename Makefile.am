@@ -40,9 +40,9 @@ include src/command/local.mk
 include src/info/local.mk
 include src/metrics/local.mk
 include src/script/local.mk
-include src/replica/local.mk
+include src/crdt/local.mk
 include src/mesh/local.mk
-include src/cluster/local.mk
+include src/redis_cluster/local.mk
 
 # Roles and tools: one program each.
 include src/supervisor/local.mk

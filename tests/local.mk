@@ -109,7 +109,7 @@ tests_unit_test_command_replies_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_store_arena_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_ipc_threads_LDADD = $(IPC_LIBS) $(CHECK_LIBS)
 tests_unit_test_archive_LDADD = $(ARCHIVER_LIBS) $(CHECK_LIBS)
-tests_unit_test_cluster_LDADD = $(CLUSTER_LIBS) $(COMMAND_LIBS) $(LDADD)
+tests_unit_test_cluster_LDADD = $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(LDADD)
 tests_unit_test_proxy_figures_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_figures_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_monitor_CPPFLAGS = $(PROXY_CPPFLAGS)
@@ -138,15 +138,15 @@ tests_unit_test_log_SOURCES = tests/unit/test_log.c tests/model/commands.c tests
 tests_unit_test_log_LDADD = $(LOG_LIBS) $(LDADD)
 REPLICA_NET = tests/unit/replica_net.c tests/unit/replica_net.h tests/unit/harness.c
 tests_unit_test_replica_SOURCES = tests/unit/test_replica.c $(REPLICA_NET)
-tests_unit_test_replica_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 REPLICA_SCRIPT = tests/unit/replica_script.c tests/unit/replica_script.h $(REPLICA_NET)
 tests_unit_test_replica_list_SOURCES = tests/unit/test_replica_list.c $(REPLICA_SCRIPT)
-tests_unit_test_replica_list_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_list_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_replica_stream_SOURCES = tests/unit/test_replica_stream.c $(REPLICA_SCRIPT)
-tests_unit_test_replica_stream_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_stream_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
 	$(REPLICA_NET)
-tests_model_test_replica_laws_LDADD = $(REPLICA_LIBS) $(CHECK_LIBS)
+tests_model_test_replica_laws_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_sandbox_LDADD = $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_LDADD = $(TLS_LIBS) $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)
@@ -256,7 +256,7 @@ tests_fuzz_fuzz_restore_SOURCES = tests/fuzz/fuzz_restore.c tests/unit/harness.c
 tests_fuzz_fuzz_peer_SOURCES = tests/fuzz/fuzz_peer.c tests/fuzz/peer.h $(REPLICA_NET)
 tests_fuzz_fuzz_peer_LDADD = $(MESH_LIBS) $(FUZZ_LIBS)
 tests_fuzz_peer_seeds_SOURCES = tests/fuzz/peer_seeds.c $(REPLICA_NET)
-tests_fuzz_peer_seeds_LDADD = $(REPLICA_LIBS)
+tests_fuzz_peer_seeds_LDADD = $(CRDT_LIBS)
 EXTRA_PROGRAMS += $(FUZZ_TARGETS) tests/fuzz/peer_seeds
 if ENABLE_FUZZ
 fuzz: $(FUZZ_TARGETS)
@@ -514,6 +514,7 @@ EXTRA_DIST += \
 	tests/systemd/test_unit.py \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \
+	tests/tools/test_calls.py \
 	tests/tools/test_layers.py \
 	tests/tools/test_lint.py \
 	tests/tools/test_runner.py \

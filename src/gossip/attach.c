@@ -9,10 +9,10 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/cluster/topology.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/redis_cluster/topology.h"
 #include "gossip.h"
 
 _Static_assert((int)PEERS_MAX <= MEMBERSHIP_SEEDS_MAX &&

@@ -9,7 +9,7 @@ src_bulkhead_gossip_SOURCES = \
 	src/gossip/main.c \
 	src/gossip/membership.c \
 	src/gossip/publish.c
-src_bulkhead_gossip_LDADD = $(CLUSTER_LIBS) $(MESH_LIBS) $(SANDBOX_LIBS) $(TLS_LIBS)
+src_bulkhead_gossip_LDADD = $(REDIS_CLUSTER_LIBS) $(MESH_LIBS) $(SANDBOX_LIBS) $(TLS_LIBS)
 
 src_bulkhead_dialer_SOURCES = src/gossip/dialer.c
 src_bulkhead_dialer_LDADD = $(IPC_LIBS) -lpthread

@@ -1,4 +1,4 @@
-/* The digest audit (ADR 55); its messages are in bulkhead/replica/audit.h.
+/* The digest audit (ADR 55); its messages are in bulkhead/crdt/audit.h.
  *
  *   audit.c         the coordinator of a round
  *   audit_compare.c what it makes of the answers
@@ -7,8 +7,8 @@
 #ifndef BULKHEAD_MESH_AUDIT_H
 #define BULKHEAD_MESH_AUDIT_H
 
+#include "bulkhead/crdt/audit.h"
 #include "bulkhead/mesh/mesh.h"
-#include "bulkhead/replica/audit.h"
 #include "containers.h"
 
 struct port;

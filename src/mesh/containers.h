@@ -2,8 +2,8 @@
 #ifndef BULKHEAD_MESH_CONTAINERS_H
 #define BULKHEAD_MESH_CONTAINERS_H
 
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/mesh/partset.h"
-#include "bulkhead/replica/delta.h"
 
 /* Writers append to `buf`. */
 struct fifo {

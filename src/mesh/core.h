@@ -10,13 +10,13 @@
 #ifndef BULKHEAD_MESH_CORE_H
 #define BULKHEAD_MESH_CORE_H
 
-#include "audit.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/port.h"
 #include "bulkhead/mesh/mesh.h"
 #include "bulkhead/mesh/protocol.h"
 #include "bulkhead/mesh/routes.h"
-#include "bulkhead/replica/backlog.h"
-#include "bulkhead/replica/port.h"
+#include "audit.h"
 #include "containers.h"
 #include "holdings.h"
 #include "members.h"

@@ -1,6 +1,6 @@
 # mesh: the peer protocol as a state machine without I/O.
 noinst_LIBRARIES += src/mesh/libmesh.a
-MESH_LIBS = src/mesh/libmesh.a $(REPLICA_LIBS)
+MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/mesh.h \
 	include/bulkhead/mesh/page.h \

@@ -1,4 +1,4 @@
-/* The mesh's end of the socket to a worker (replica/port.h), and its view of that shard. */
+/* The mesh's end of the socket to a worker (crdt/port.h), and its view of that shard. */
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "core.h"

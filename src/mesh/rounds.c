@@ -1,4 +1,4 @@
-/* Runs the rounds of replica/round.h, one at a time: whenever there is something to merge, a cut to
+/* Runs the rounds of crdt/round.h, one at a time: whenever there is something to merge, a cut to
  * make or a gate to move.
  *
  *   IDLE → RUNNING → IDLE               every worker has answered

@@ -15,7 +15,7 @@
 #include "attach.h"
 #include "client/accept.h"
 #include "client/client_tls.h"
-#include "commands/replica_commands.h"
+#include "commands/replicaof_commands.h"
 #include "control/relay.h"
 #include "handover/give.h"
 #include "handover/take.h"
@@ -23,8 +23,8 @@
 #include "persist/migrate.h"
 #include "persist/snapshot.h"
 #include "proxy.h"
-#include "report/hotkeys.h"
 #include "receive.h"
+#include "report/hotkeys.h"
 #include "routing/shards.h"
 
 static void *map(const struct control_message *msg, const struct control_segment *seg,
@@ -129,7 +129,7 @@ static void apply_settings(void *arg, const char *users, size_t len)
 {
 	(void)arg;
 	users_take(users, len);
-	replica_unblock_writers();
+	replicaof_unblock_writers();
 	proxy.limits.max_bulk_bytes = (size_t)proxy.settings.proto_max_bulk_len;
 }
 

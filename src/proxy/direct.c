@@ -144,7 +144,7 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
 
 /* The horizons are read after all sequence locks. A transaction that one shard has executed was
  * published before that, so it is within the horizons of the others (tests/model/snapshot.pml).
- * Likewise, a round that one shard has merged was staged on the others (replica/round.h). */
+ * Likewise, a round that one shard has merged was staged on the others (crdt/round.h). */
 static bool begin_snapshot(struct read *r)
 {
 	for (uint64_t left = r->shards; left != 0; left &= left - 1) {

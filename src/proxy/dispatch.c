@@ -12,7 +12,6 @@
 #include "bulkhead/command/permission.h"
 #include "acl/users.h"
 #include "budget.h"
-#include "cluster/redirect.h"
 #include "commands/commands.h"
 #include "commands/table.h"
 #include "direct.h"
@@ -24,6 +23,7 @@
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "report/hotkeys.h"
 #include "routing/blocked.h"
@@ -33,7 +33,7 @@
 #include "routing/shards.h"
 #include "session/loader.h"
 #include "session/pause.h"
-#include "session/replica.h"
+#include "session/replicaof.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"
@@ -95,7 +95,7 @@ static const char *dispatch_refusal(struct client *c, const struct command *cmd,
 		error = users_refusal(c, cmd, argc, argv);
 	if (error)
 		return error;
-	if (replica_is_read_only(c) &&
+	if (replicaof_is_read_only(c) &&
 	    ((cmd->flags & CMD_WRITE) || (cmd->id == COMMAND_exec && transaction_has_write(c))))
 		return ERR_READ_ONLY_REPLICA;
 	/* Redis takes a MONITOR client for a kind of replica. */

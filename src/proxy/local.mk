@@ -1,7 +1,7 @@
 # proxy: client connections, routing, reply order.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
-PROXY_LIBS = src/proxy/libproxy.a src/info/libinfo.a $(CLUSTER_LIBS) $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_LIBS = src/proxy/libproxy.a src/info/libinfo.a $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 PROXY_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/acl_log.c \
@@ -28,8 +28,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/handshaker.h \
 	src/proxy/client/spinner.c \
 	src/proxy/client/spinner.h \
-	src/proxy/cluster/redirect.c \
-	src/proxy/cluster/redirect.h \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \
@@ -50,8 +48,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/randomkey.c \
 	src/proxy/commands/save_commands.c \
 	src/proxy/commands/script_commands.c \
-	src/proxy/commands/replica_commands.c \
-	src/proxy/commands/replica_commands.h \
+	src/proxy/commands/replicaof_commands.c \
+	src/proxy/commands/replicaof_commands.h \
 	src/proxy/commands/server_commands.c \
 	src/proxy/commands/slowlog_commands.c \
 	src/proxy/commands/sync_commands.c \
@@ -114,6 +112,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/pubsub/tracking.h \
 	src/proxy/receive.c \
 	src/proxy/receive.h \
+	src/proxy/redirect/redirect.c \
+	src/proxy/redirect/redirect.h \
 	src/proxy/reply/loan.c \
 	src/proxy/reply/loan.h \
 	src/proxy/reply/merge.c \
@@ -154,7 +154,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/session/hooks.h \
 	src/proxy/session/loader.c \
 	src/proxy/session/loader.h \
-	src/proxy/session/replica.h \
+	src/proxy/session/replicaof.h \
 	src/proxy/session/move.c \
 	src/proxy/session/move.h \
 	src/proxy/session/pause.c \

@@ -12,16 +12,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/shard_figures.h \
 	src/supervisor/admin/status.c \
 	src/supervisor/admin/status.h \
-	src/supervisor/cluster/cluster_command.c \
-	src/supervisor/cluster/cluster_command.h \
-	src/supervisor/cluster/cluster_secret.c \
-	src/supervisor/cluster/cluster_secret.h \
-	src/supervisor/cluster/cluster_status.c \
-	src/supervisor/cluster/cluster_status.h \
-	src/supervisor/cluster/gossip.c \
-	src/supervisor/cluster/gossip.h \
-	src/supervisor/cluster/member_file.c \
-	src/supervisor/cluster/member_file.h \
 	src/supervisor/config/certificates.c \
 	src/supervisor/config/certificates.h \
 	src/supervisor/config/config_merge.c \
@@ -51,6 +41,16 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/crossshard/tickets.h \
 	src/supervisor/datadir.c \
 	src/supervisor/datadir.h \
+	src/supervisor/gossip/cluster_command.c \
+	src/supervisor/gossip/cluster_command.h \
+	src/supervisor/gossip/cluster_secret.c \
+	src/supervisor/gossip/cluster_secret.h \
+	src/supervisor/gossip/cluster_status.c \
+	src/supervisor/gossip/cluster_status.h \
+	src/supervisor/gossip/gossip.c \
+	src/supervisor/gossip/gossip.h \
+	src/supervisor/gossip/member_file.c \
+	src/supervisor/gossip/member_file.h \
 	src/supervisor/jobs/archiver.c \
 	src/supervisor/jobs/archiver.h \
 	src/supervisor/jobs/escrow.c \

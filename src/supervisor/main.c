@@ -34,7 +34,6 @@
 #include "bulkhead/ipc/region.h"
 
 #include "admin/admin.h"
-#include "cluster/member_file.h"
 #include "config/certificates.h"
 #include "config/options.h"
 #include "config/overrides.h"
@@ -42,6 +41,7 @@
 #include "config/users.h"
 #include "crossshard/tickets.h"
 #include "datadir.h"
+#include "gossip/member_file.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/exports.h"

@@ -1,9 +1,9 @@
-/* The worker's part in causal mode: it gives each round (replica/round.h) its place among the
+/* The worker's part in causal mode: it gives each round (crdt/round.h) its place among the
  * requests. In eventual mode no round is ever staged, and the gate is never closed. */
 #ifndef BULKHEAD_WORKER_CAUSAL_H
 #define BULKHEAD_WORKER_CAUSAL_H
 
-#include "bulkhead/replica/round.h"
+#include "bulkhead/crdt/round.h"
 #include "worker.h"
 
 /* Returns what a replica needs for rounds, or NULL in eventual mode. */

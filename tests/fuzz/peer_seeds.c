@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <sysexits.h>
 
+#include "bulkhead/base/panic.h"
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/replicated.h"
 #include "../sim/hello.h"
 #include "../unit/replica_net.h"
-#include "bulkhead/base/panic.h"
-#include "bulkhead/replica/backlog.h"
-#include "bulkhead/store/replicated.h"
 #include "peer.h"
 
 static struct net net;

@@ -1,5 +1,5 @@
 /*
- * The replication backlog (replica/backlog.h).
+ * The replication backlog (crdt/backlog.h).
  *
  * The worker appends records of one cell, overwriting the oldest without waiting. It can roll back
  * between any two stores, as its successor does if it is killed. A reader copies concurrently.

@@ -1,4 +1,4 @@
-/* A round of causal mode on one node (replica/round.h): gossip stages a peer's write on each of two
+/* A round of causal mode on one node (crdt/round.h): gossip stages a peer's write on each of two
  * shards, and the shards merge them and record their cuts at one point of the node's serial order.
  *
  * A client sends REQUESTS requests, each after the reply to the last: a read of one shard, by the

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/fault.h"
-#include "bulkhead/replica/round.h"
+#include "bulkhead/crdt/round.h"
 
 #define OPEN_LIMIT_US (20 * SECOND)
 enum { WORDS = WRITES_MAX / 64, BELL_US = 300 };

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "bulkhead/replica/backlog.h"
+#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/tx.h"
 #include "hello.h"
 #include "sim.h"

@@ -5,12 +5,12 @@
 #ifndef BULKHEAD_TESTS_SIM_SIM_H
 #define BULKHEAD_TESTS_SIM_SIM_H
 
-#include "../unit/harness.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/crdt/replica.h"
 #include "bulkhead/mesh/mesh.h"
-#include "bulkhead/replica/replica.h"
 #include "bulkhead/store/effect.h"
+#include "../unit/harness.h"
 
 #define MS 1000ull
 #define SECOND (1000 * MS)

@@ -1,12 +1,12 @@
 /* The digest audit in scripted situations. All times are simulated. */
 #include <stdio.h>
 
-#include "../unit/test_base.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/replica/audit.h"
+#include "bulkhead/crdt/audit.h"
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
+#include "../unit/test_base.h"
 #include "sim.h"
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];

@@ -1,9 +1,9 @@
 /* The peer protocol in scripted situations. All times are simulated. */
-#include "../unit/test_base.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/replica/backlog.h"
-#include "hello.h"
+#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/tx.h"
+#include "../unit/test_base.h"
+#include "hello.h"
 #include "sim.h"
 
 /* With 2, 3 and 1 shards. */

@@ -2,10 +2,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/backlog.h"
 #include "../../src/mesh/placement.h"
 #include "../unit/test_base.h"
-#include "bulkhead/base/mem.h"
-#include "bulkhead/replica/backlog.h"
 #include "moves.h"
 
 enum { BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };

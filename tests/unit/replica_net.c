@@ -6,9 +6,9 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/hll.h"
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/effect/effect.h"
-#include "bulkhead/replica/backlog.h"
-#include "bulkhead/replica/delta.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 

@@ -5,7 +5,7 @@
 #ifndef BULKHEAD_TESTS_UNIT_REPLICA_NET_H
 #define BULKHEAD_TESTS_UNIT_REPLICA_NET_H
 
-#include "bulkhead/replica/replica.h"
+#include "bulkhead/crdt/replica.h"
 #include "bulkhead/store/effect.h"
 #include "harness.h"
 

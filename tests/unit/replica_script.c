@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "bulkhead/replica/backlog.h"
+#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/stream.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bulkhead/cluster/footprint.h"
+#include "bulkhead/redis_cluster/footprint.h"
 #include "test_base.h"
 
 static struct settings settings;

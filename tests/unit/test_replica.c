@@ -1,8 +1,8 @@
 /* What concurrent writes give, for strings, counters, TTLs, hashes, sets and sorted sets. */
 #include <stdio.h>
 
-#include "bulkhead/replica/backlog.h"
-#include "bulkhead/replica/delta.h"
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"

@@ -16,7 +16,7 @@
 /* Clients probe for this error. */
 #define ERR_CLUSTER_DISABLED "ERR This instance has cluster support disabled"
 
-/* These get that error, except in cluster mode: cluster/replies.h. */
+/* These get that error, except in cluster mode: redis_cluster/replies.h. */
 #define CLUSTER_ROWS(ROW) \
 	ROW(asking) ROW(readonly) ROW(readwrite) \
 	ROW(cluster_addslots) ROW(cluster_addslotsrange) ROW(cluster_bumpepoch) \

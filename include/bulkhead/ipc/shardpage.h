@@ -9,8 +9,8 @@
  *   1 MiB    undo area (SHARDPAGE_UNDO_BYTES, sparse)
  *   …        outbox (SHARDPAGE_OUTBOX_BYTES, sparse): what other workers are to read; ipc/fence.h
  *   …        log buffer: frames on their way to the log's files; log/wal.h
- *   …        replication backlog (sparse); replica/backlog.h
- *   …        staging area (sparse); replica/round.h
+ *   …        replication backlog (sparse); crdt/backlog.h
+ *   …        staging area (sparse); crdt/round.h
  *
  * Words marked [tx] change only inside a transaction, through tx_touch(), so a rollback restores
  * them together with the arena. All others are plain counters or publication words.
@@ -236,7 +236,7 @@ struct checkpoint_words {
 /* Conflicts are counted by enum value_type, and last those between two types. */
 enum { CONFLICT_OF_TYPES = 6, CONFLICT_KINDS };
 
-/* Replication. Positions are byte counts in the backlog (replica/backlog.h) that only grow. */
+/* Replication. Positions are byte counts in the backlog (crdt/backlog.h) that only grow. */
 struct replica_words {
 	uint64_t end;     /* [tx] after the last record */
 	uint64_t own_end; /* [tx] after the last delta that this node wrote */
@@ -250,7 +250,7 @@ struct replica_words {
 	_Atomic uint64_t undeclared_writes;
 };
 
-/* Causal mode: the shard's part in the latest round (replica/round.h). */
+/* Causal mode: the shard's part in the latest round (crdt/round.h). */
 struct round_words {
 	_Atomic uint64_t staged, bounded, applied; /* round numbers, stored in this order */
 	_Atomic uint64_t bound;

@@ -1,12 +1,12 @@
 /* The messages between peers; docs/internals/PEER-PROTOCOL.md says how they are used.
  *
- * A message is a section (replica/wire.h) that starts with its type, one byte. PEER_BYE and the
+ * A message is a section (crdt/wire.h) that starts with its type, one byte. PEER_BYE and the
  * first two fields of PEER_HELLO are the same in every version.
  */
 #ifndef BULKHEAD_MESH_PROTOCOL_H
 #define BULKHEAD_MESH_PROTOCOL_H
 
-#include "bulkhead/replica/delta.h"
+#include "bulkhead/crdt/delta.h"
 
 #define PEER_MAGIC 0x646165686b6c7542ull /* "Bulkhead" */
 enum { PEER_VERSION = 2 };
@@ -69,7 +69,7 @@ enum peer_type {
 	PEER_HANDOVER,
 	/* Round varint. The sender is active, and what it had reported by then is durable. */
 	PEER_HANDOVER_DURABLE,
-	/* A request and an answer of replica/audit.h. */
+	/* A request and an answer of crdt/audit.h. */
 	PEER_AUDIT,
 	PEER_AUDITED,
 };

@@ -10,8 +10,8 @@
 #ifndef BULKHEAD_MESH_TABLE_H
 #define BULKHEAD_MESH_TABLE_H
 
+#include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/limits.h"
-#include "bulkhead/replica/wire.h"
 
 enum {
 	MEMBERS_MAX = 128,

@@ -1,4 +1,4 @@
-/* What the store keeps for replication, and the hooks through which src/replica records writes.
+/* What the store keeps for replication, and the hooks through which src/crdt records writes.
  * A standalone shard has none of it.
  *
  * Metadata lives in hidden databases, numbered from BH_DBS on, as ordinary values written by the
@@ -84,7 +84,7 @@ struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
 				     const struct span *s);
 struct span replicated_span_of(const struct effect *e);
 
-/* Tells src/replica what effects alone do not. */
+/* Tells src/crdt what effects alone do not. */
 struct write_recorder {
 	/* The next effect depends on the present state of the key `e` (NULL: absent), or of its
 	 * element if `member` is not NULL: an increment, a patch, a new TTL or an expiry. */

@@ -1,9 +1,9 @@
-/* Commands that info/query.h and cluster/replies.h answer. */
-#include "bulkhead/cluster/replies.h"
+/* Commands that info/query.h and redis_cluster/replies.h answer. */
 #include "bulkhead/info/query.h"
-#include "cluster/redirect.h"
+#include "bulkhead/redis_cluster/replies.h"
 #include "commands.h"
 #include "proxy.h"
+#include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "report/figures.h"
 

@@ -4,17 +4,17 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "commands/replica_commands.h"
+#include "commands/replicaof_commands.h"
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "pubsub/monitor.h"
 #include "reply/reply.h"
+#include "report/figures.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/loader.h"
 #include "session/session.h"
-#include "report/figures.h"
 
 void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)
 {
@@ -34,7 +34,7 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argc;
 	(void)argv;
 	if (proxy.settings.replicaof[0]) {
-		replica_write_role(out);
+		replicaof_write_role(out);
 	} else {
 		resp_write_array_head(out, 3);
 		resp_write_bulk_str(out, "master");

@@ -29,7 +29,7 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/move.h"
-#include "session/replica.h"
+#include "session/replicaof.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
 
@@ -281,7 +281,7 @@ static uint16_t request_flags(const struct client *c)
 	uint16_t flags = (c->flags & CLIENT_NO_TOUCH) ? REQUEST_NO_TOUCH : 0;
 	if (c->flags & CLIENT_TRACKS)
 		flags |= REQUEST_TRACKS;
-	if (replica_is_read_only(c))
+	if (replicaof_is_read_only(c))
 		flags |= REQUEST_READ_ONLY;
 	return debug_is_allowed(c) ? flags | REQUEST_MAY_DEBUG : flags;
 }

@@ -14,9 +14,9 @@
 
 #include "admin/admin.h"
 #include "admin/status.h"
-#include "cluster/cluster_command.h"
-#include "cluster/cluster_status.h"
 #include "config/settings_sync.h"
+#include "gossip/cluster_command.h"
+#include "gossip/cluster_status.h"
 #include "jobs/snapshots.h"
 #include "metrics/exposition.h"
 #include "metrics/hotkeys.h"

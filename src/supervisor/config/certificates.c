@@ -16,7 +16,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 
-#include "cluster/cluster_secret.h"
+#include "gossip/cluster_secret.h"
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "systemd/fdstore.h"

@@ -29,12 +29,12 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin/admin.h"
-#include "cluster/gossip.h"
 #include "config/certificates.h"
 #include "config/config_merge.h"
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/users.h"
+#include "gossip/gossip.h"
 #include "jobs/follower.h"
 #include "process/roles.h"
 #include "systemd/notify.h"

@@ -16,10 +16,10 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 
-#include "cluster/gossip.h"
-#include "cluster/member_file.h"
 #include "config/settings_sync.h"
 #include "crossshard/proxydeath.h"
+#include "gossip/gossip.h"
+#include "gossip/member_file.h"
 #include "jobs/snapshots.h"
 #include "process/crashes.h"
 #include "process/handover.h"

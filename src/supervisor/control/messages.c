@@ -10,11 +10,11 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/handover.h"
 
-#include "cluster/cluster_command.h"
-#include "cluster/member_file.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
+#include "gossip/cluster_command.h"
+#include "gossip/member_file.h"
 #include "jobs/exports.h"
 #include "jobs/migrators.h"
 #include "jobs/snapshots.h"

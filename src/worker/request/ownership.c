@@ -1,10 +1,10 @@
 #include "request/ownership.h"
 
-#include "bulkhead/cluster/footprint.h"
-#include "bulkhead/cluster/replies.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/scope.h"
 #include "bulkhead/command/transaction.h"
+#include "bulkhead/redis_cluster/footprint.h"
+#include "bulkhead/redis_cluster/replies.h"
 #include "worker.h"
 
 static struct worker *worker;

@@ -1,0 +1,59 @@
+/* The replication backlog: a ring in the shardpage with the shard's recent deltas, its own and
+ * those it merged, in the order in which they took effect. That order is causal. State syncs leave
+ * no record, so a reader may find a delta whose context is not in the ring.
+ *
+ * The worker is the only writer and never waits: it overwrites the oldest records. The ring
+ * outlives the worker and the gossip process. A recovery from files empties it.
+ *
+ * The writer moves `begin` past a record before it overwrites it (release fence); a reader copies,
+ * then loads `begin` (acquire fence). So a reader that saw any overwritten byte also sees that its
+ * position is gone. Records beyond `committed` may still be rolled back and are never read.
+ */
+#ifndef BULKHEAD_CRDT_BACKLOG_H
+#define BULKHEAD_CRDT_BACKLOG_H
+
+#include "bulkhead/crdt/wire.h"
+#include "bulkhead/ipc/shardpage.h"
+
+struct shard;
+
+enum { BACKLOG_BYTES_MIN = 4096 };
+
+enum backlog_kind {
+	BACKLOG_OWN,     /* a delta of this node */
+	BACKLOG_MERGED,  /* a delta from a peer */
+	BACKLOG_OMITTED, /* empty: a local transaction was too large, peers need a state sync */
+	BACKLOG_PUBLISH, /* a client's message: partition u8, then bytes private to src/crdt */
+};
+
+struct backlog_record {
+	enum backlog_kind kind;
+	uint64_t lsn; /* a delta is durable once log.stable is greater */
+	/* Of a cross-shard transaction: its sequence number, as in shardpage.done, and all its
+	 * participants. Else 0. */
+	uint64_t key, shards;
+	struct slice payload;
+};
+
+/* ---- any process that maps the page ---- */
+
+/* Replaces `out` with whole committed records from `position`, a record boundary, on: about `bytes`
+ * of them, and at least one unless there is none. The next position is position + out->len. Returns
+ * false if the position has been overwritten: continue at replica.begin. */
+bool backlog_read(const struct shardpage *page, uint64_t position, uint64_t bytes, struct buf *out);
+/* Decodes the next of the records that were read. Returns false at their end. */
+bool backlog_next(struct wire *in, struct backlog_record *ret);
+
+/* ---- the worker ---- */
+
+/* Empties the ring and gives it a size. Readers find their positions overwritten. Between
+ * transactions. */
+void backlog_reset(struct shard *sh, uint64_t bytes);
+/* Returns true if one transaction may append so many records with so many payload bytes. */
+bool backlog_takes(const struct shard *sh, uint64_t records, uint64_t bytes);
+/* In the open transaction, before its WAL frame is appended. */
+void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload);
+/* Lets readers see what was committed. Not while a transaction is prepared. */
+void backlog_publish(struct shard *sh);
+
+#endif

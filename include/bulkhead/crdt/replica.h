@@ -1,0 +1,54 @@
+/* One shard as a CRDT replica: records local writes as deltas and merges those of peers.
+ *
+ *   command → mutators → effects → recorder → metadata, delta → backlog → gossip → peers
+ *   peer → gossip → replica_serve() → merge → mutators → effects → WAL, WATCH, blocked clients
+ *
+ * No I/O and no clock but sh->now_ms, so the simulator runs the same code as a worker. All
+ * functions are called between transactions, from one thread per process.
+ */
+#ifndef BULKHEAD_CRDT_REPLICA_H
+#define BULKHEAD_CRDT_REPLICA_H
+
+#include "bulkhead/crdt/port.h"
+
+struct replica;
+struct round_host;
+struct shard;
+
+struct replica_config {
+	unsigned node_id; /* 1 … NODE_ID_MAX */
+	unsigned shards;  /* of this node */
+	uint64_t backlog_bytes;
+	/* How long an expired key is kept, unseen, while a peer is not heard. */
+	uint64_t expire_hold_ms;
+	const struct round_host *host; /* in causal mode; else NULL */
+};
+
+/* Starts recording, after recovery and after the WAL's sink is attached. Continues the life and the
+ * backlog of a predecessor whose arena was kept, else starts new ones. */
+struct replica *replica_create(struct shard *sh, const struct replica_config *config);
+void replica_destroy(struct replica *r);
+
+/* Gives dots to some of the data that the shard had as a standalone node. Must be repeated while
+ * *ret_more is set, before anything is served. Returns why a value could not be converted. */
+enum refusal replica_convert(struct replica *r, bool *ret_more);
+
+/* Merges one delta, or a partition's state, in one transaction. Trusts nothing. */
+enum refusal replica_merge_delta(struct replica *r, struct slice delta);
+enum refusal replica_merge_state(struct replica *r, struct slice state);
+/* Appends the state of one of the shard's partitions. */
+enum refusal replica_dump_state(struct replica *r, unsigned partition, struct buf *out);
+
+/* A new socket to the gossip process: forgets what was said on the last one. */
+void replica_connect(struct replica *r);
+/* Handles one message (type and fields, without the length) and appends the answers. Merges are
+ * refused with `pressure` unless that is REFUSAL_NONE. Returns false if it is malformed. */
+bool replica_serve(struct replica *r, struct slice message, enum refusal pressure, struct buf *out);
+/* Publishes the backlog and appends PORT_WAKE if it is due. After each batch of transactions. */
+void replica_flush(struct replica *r, struct buf *out);
+
+/* One bounded step of background work: seals lives and removes metadata that is no longer needed.
+ * Several times a second, and again soon while it returns true. */
+bool replica_maintain(struct replica *r);
+
+#endif

@@ -1,0 +1,31 @@
+/* The partitions that commands touch, and which node can run them. Proxies and workers. */
+#ifndef BULKHEAD_REDIS_CLUSTER_FOOTPRINT_H
+#define BULKHEAD_REDIS_CLUSTER_FOOTPRINT_H
+
+#include "bulkhead/command/table.h"
+#include "bulkhead/redis_cluster/topology.h"
+
+#define ERR_CROSSSLOT "CROSSSLOT Keys in request don't hash to the same slot"
+
+/* Of one command or several. Empty when zeroed. */
+struct footprint {
+	struct partset partitions;
+	unsigned slot; /* of the first key, by which clients route */
+};
+
+/* Adds the command's keys, its shard channels, and every partition in which a SORT pattern may find
+ * a key. Malformed arguments add nothing. The arity must have been checked. */
+void footprint_add(struct footprint *f, const struct command *cmd, uint32_t argc,
+		   const struct arg *argv);
+
+static inline bool footprint_is_served(const struct footprint *f, const struct topology *t)
+{
+	return partset_includes(&t->served, &f->partitions);
+}
+
+/* Returns the MOVED, CROSSSLOT or CLUSTERDOWN error for a footprint that is not served here. The
+ * text is valid until the next call. */
+const char *footprint_redirection(const struct footprint *f, const struct topology *t,
+				  const struct caller *caller);
+
+#endif

@@ -1,0 +1,183 @@
+/* A replica's background work: converting standalone data, sealing lives and removing garbage.
+ *
+ * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
+ * them is garbage. Its removal is an ordinary write, so convergence never depends on it. */
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/dots.h"
+#include "collection.h"
+#include "key.h"
+#include "patch.h"
+#include "record.h"
+#include "replica-local.h"
+
+enum {
+	SAMPLE = 64,
+	GARBAGE_SHARE = 10,
+	VISIBLE = PLANE__COUNT, /* in place of a plane */
+	/* While a peer stays away, every restart adds a span. Past the first number the newer ones
+	 * are sealed once the peers that are there have had time to return lost writes. */
+	OWN_SPANS_MAX = 16,
+	OWN_SPANS_KEPT = 8,
+	FORCED_SEAL_MS = 60000,
+};
+
+/* ---- walking over keys ---- */
+
+struct bucket {
+	unsigned db, partition;
+	struct buf *names;
+};
+
+static void list_entry(void *item, void *arg)
+{
+	uint32_t len;
+	const uint8_t *ptr = entry_key(item, &len);
+	wire_put_bytes(arg, (struct slice){ ptr, len });
+}
+
+/* Lists the next bucket. Returns false at the end, after which the walk starts over. */
+static bool walk_next(const struct replica *r, struct walk *walk, unsigned plane, struct bucket *b)
+{
+	buf_clear(b->names);
+	for (; walk->table < (r->end - r->first) * BH_DBS; walk->table++, walk->cursor = 0) {
+		b->db = walk->table % BH_DBS;
+		b->partition = r->first + walk->table / BH_DBS;
+		if (plane != VISIBLE && !r->sh->arena->root->replicated[b->partition].hidden) {
+			walk->table |= BH_DBS - 1;
+			continue;
+		}
+		const struct keyspace *ks =
+			keyspace_at(r->sh, plane == VISIBLE ? b->db : hidden_db(b->db, plane),
+				    b->partition);
+		if (ks == NULL || ks->keys.count == 0)
+			continue;
+		walk->cursor = dict_scan(&ks->keys, walk->cursor, list_entry, b->names);
+		walk->table += walk->cursor == 0;
+		return true;
+	}
+	walk->table = 0;
+	return false;
+}
+
+/* ---- conversion ---- */
+
+/* Each value is written again as a client would write it. Doing that twice does no harm, so a
+ * conversion that was interrupted starts over. */
+static enum refusal convert_bucket(struct replica *r, void *arg)
+{
+	struct shard *sh = r->sh;
+	struct bucket b = { .names = replica_buffer(r) };
+	(void)arg;
+	if (!walk_next(r, &r->conversion, VISIBLE, &b)) {
+		unsigned membership = replicated_membership(sh) | MEMBERSHIP_CONVERTED;
+		for (unsigned db = 0; db < BH_DBS; db++)
+			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
+		mut_membership(sh, membership, r->config.node_id);
+	}
+	for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;) {
+		const struct key k = key_in_partition(b.partition, wire_bytes(&in));
+		(void)mut_value_restamp(sh, b.db, &k, keyspace_find(sh, b.db, &k));
+	}
+	return REFUSAL_NONE;
+}
+
+enum refusal replica_convert(struct replica *r, bool *ret_more)
+{
+	*ret_more = !(replicated_membership(r->sh) & MEMBERSHIP_CONVERTED);
+	if (!*ret_more)
+		return REFUSAL_NONE;
+	enum refusal refusal = replica_transact(r, convert_bucket, NULL);
+	if (replicated_membership(r->sh) == MEMBERSHIP_ALL)
+		backlog_reset(r->sh, r->config.backlog_bytes); /* peers get it by state sync */
+	return refusal;
+}
+
+/* ---- lives ---- */
+
+/* Returns how far back this node's span may be extended; 0: not at all. */
+static uint64_t seal_from(const struct replica *r, unsigned partition)
+{
+	const struct vector *v = replicated_vector(r->sh, partition);
+	uint64_t life_ms = replicated_life_ms(r->sh, partition);
+	const struct span *oldest = NULL;
+	unsigned count = 0;
+	for (uint64_t i = v->count; i-- > 0;) {
+		if (stamp_node(v->span[i].last) == r->config.node_id &&
+		    v->span[i].life_ms < life_ms) {
+			oldest = &v->span[i];
+			count++;
+		}
+	}
+	if (count > 0 && r->has_peers && r->settled_ms >= life_ms)
+		return oldest->first_ms;
+	if (count > OWN_SPANS_MAX && r->sh->now_ms > life_ms + FORCED_SEAL_MS)
+		return oldest[OWN_SPANS_KEPT].first_ms;
+	return 0;
+}
+
+static enum refusal seal(struct replica *r, void *arg)
+{
+	unsigned partition = *(const unsigned *)arg;
+	record_seal(r, partition, seal_from(r, partition));
+	return REFUSAL_NONE;
+}
+
+/* ---- garbage ---- */
+
+struct sampling {
+	unsigned plane;
+	struct walk *walk;
+	struct sweep sweep;
+};
+
+static void sweep_key(struct replica *r, struct sampling *s, unsigned db, struct key k)
+{
+	unsigned mark = replica_mark(r);
+	uint64_t dot = 0;
+	if (s->plane == PLANE_PATCHES)
+		k = key_of_derived(&k, &dot);
+	struct object o =
+		key_locate(r, db, &k,
+			   s->plane == PLANE_PATCHES ? TYPE_STRING : s->plane - PLANE_META);
+	s->sweep.random = ++r->samples * 0x9e3779b97f4a7c15ull >> 16;
+	if (s->plane == PLANE_PATCHES)
+		patch_sweep(&o, dot, &s->sweep);
+	else if (o.type == TYPE_STRING)
+		string_sweep(&o, &s->sweep);
+	else
+		collection_sweep(&o, &s->sweep);
+	replica_release(r, mark);
+}
+
+static enum refusal sample(struct replica *r, void *arg)
+{
+	struct sampling *s = arg;
+	struct bucket b = { .names = replica_buffer(r) };
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	while (s->sweep.seen < SAMPLE && walk_next(r, s->walk, s->plane, &b)) {
+		for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;)
+			sweep_key(r, s, b.db, key_in_partition(b.partition, wire_bytes(&in)));
+	}
+	return REFUSAL_NONE;
+}
+
+bool replica_maintain(struct replica *r)
+{
+	static const unsigned planes[SWEEPS] = { PLANE_META + TYPE_STRING, PLANE_META + TYPE_HASH,
+						 PLANE_META + TYPE_ZSET, PLANE_PATCHES };
+	bool has_more = false;
+	replica_set_reclaim(r);
+	for (unsigned p = r->first; p < r->end; p++) {
+		if (seal_from(r, p) != 0)
+			(void)replica_transact(r, seal, &p);
+	}
+	for (unsigned i = 0; i < SWEEPS; i++) {
+		struct sampling s = { .plane = planes[i], .walk = &r->sweeps[i] };
+		bool was_at_start = s.walk->table == 0 && s.walk->cursor == 0;
+		if (replica_transact(r, sample, &s) == REFUSAL_NONE)
+			has_more |= s.sweep.removed * GARBAGE_SHARE > s.sweep.seen ||
+				    (s.sweep.seen == 0 && !was_at_start);
+	}
+	return has_more;
+}

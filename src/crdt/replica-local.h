@@ -1,0 +1,83 @@
+/* The private state of a replica. Nothing in it has to survive the process. */
+#ifndef BULKHEAD_CRDT_REPLICA_LOCAL_H
+#define BULKHEAD_CRDT_REPLICA_LOCAL_H
+
+#include "bulkhead/crdt/delta.h"
+#include "bulkhead/crdt/replica.h"
+#include "bulkhead/store/tx.h"
+#include "object.h"
+
+/* A string or an element as it was before the write that is being recorded. */
+struct prior {
+	uint64_t tx; /* tx.id; 0 once its effect has been recorded */
+	bool exists;
+	enum string_use use; /* by its content */
+	uint64_t dot, expire_ms;
+	struct buf value; /* only if it may be a number or is a sparse HyperLogLog */
+};
+
+/* A place in the keys of one plane, or of the visible databases. */
+struct walk {
+	unsigned table; /* partitions passed * BH_DBS + database */
+	uint64_t cursor;
+};
+
+enum { SWEEPS = 4 };
+
+struct replica {
+	struct effect_tap tap;
+	struct write_recorder recorder;
+	struct shard *sh;
+	struct replica_config config;
+	unsigned first, end; /* the shard's partitions */
+	/* recording */
+	struct prior prior;
+	size_t op_begin;
+	/* replica_buffer() */
+	struct buf **buffers;
+	unsigned buffers_used, buffers_count;
+	/* the gossip process */
+	bool is_reported[BH_PARTITIONS]; /* it knows the partition's vector */
+	bool wants_wake;
+	uint64_t wake_after;
+	uint64_t heard_ms, settled_ms;
+	bool has_peers;
+	bool owes_cut; /* the staged round came on this socket */
+	/* background work */
+	struct walk conversion, sweeps[SWEEPS];
+	uint64_t samples;
+	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
+	struct buf conflicts;               /* of the open transaction */
+};
+
+static inline bool replica_owns(const struct replica *r, unsigned partition)
+{
+	return partition >= r->first && partition < r->end;
+}
+
+/* Runs fn in a transaction of its own, which is committed unless fn refuses or runs out of room. */
+enum refusal replica_transact(struct replica *r, enum refusal (*fn)(struct replica *r, void *arg),
+			      void *arg);
+/* Returns the span of the partition's dots that this node may continue, without an upper end. */
+struct span replica_own_span(const struct replica *r, unsigned partition);
+/* See PORT_CLAIM and PORT_DROP. The latter returns false if the copy stays. */
+void replica_claim(struct replica *r, unsigned partition);
+bool replica_drop(struct replica *r, unsigned partition, const struct vector *safe);
+/* Updates sh->recording.reclaim_ms. */
+void replica_set_reclaim(struct replica *r);
+/* Returns true if a TTL has ended so recently that a peer's write to its value may be under way. */
+bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms);
+
+/* ---- serve.c ---- */
+void serve_put_refusal(const struct replica *r, enum port_type request, unsigned partition,
+		       enum refusal refusal, struct buf *out);
+/* Appends the vectors that gossip does not know. */
+void serve_put_vectors(struct replica *r, struct buf *out);
+void serve_publish_message(struct replica *r, struct wire message);
+
+/* ---- round.c ---- */
+/* Takes over the round and the gate of a predecessor. */
+void round_start(struct replica *r, bool is_new_life);
+void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out);
+
+#endif

@@ -1,0 +1,193 @@
+/* The worker's side of a round. All that it needs is in the shardpage, so a successor continues it:
+ * merging twice does nothing, and a message is passed over before it is published. */
+#include "bulkhead/crdt/round.h"
+
+#include "bulkhead/base/fault.h"
+#include "bulkhead/crdt/backlog.h"
+#include "replica-local.h"
+
+static uint64_t load(const _Atomic uint64_t *word)
+{
+	return atomic_load_explicit(word, memory_order_acquire);
+}
+
+static void store(_Atomic uint64_t *word, uint64_t value)
+{
+	atomic_store_explicit(word, value, memory_order_release);
+}
+
+static uint8_t *staging_area(const struct replica *r)
+{
+	return (uint8_t *)r->sh->page + SHARDPAGE_STAGING_OFFSET;
+}
+
+static void publish_bound(const struct replica *r)
+{
+	struct round_words *words = &r->sh->page->round;
+	atomic_thread_fence(memory_order_seq_cst);
+	store(&words->bound, r->config.host->bound(r->config.host->context));
+	store(&words->bounded, load(&words->staged));
+}
+
+static void tear(const struct replica *r)
+{
+	struct gate_words *gate = &r->sh->page->gate;
+	store(&gate->tears, load(&gate->tears) + 1);
+}
+
+void round_start(struct replica *r, bool is_new_life)
+{
+	struct shardpage *page = r->sh->page;
+	if (r->config.host == NULL) {
+		store(&page->round.applied, load(&page->round.staged));
+		store(&page->gate.is_closed, false);
+		page->round.is_in_use = false;
+		return;
+	}
+	if ((is_new_life || !page->round.is_in_use) && !FAULT_BREAKS("causal.recovery"))
+		tear(r);
+	page->round.is_in_use = true;
+	if (load(&page->round.bounded) != load(&page->round.staged))
+		publish_bound(r);
+}
+
+enum round_state round_check(const struct replica *r, uint64_t *ret_key)
+{
+	if (!shardpage_is_in_round(r->sh->page))
+		return ROUND_UNDECIDED;
+	const struct shardpage *const *pages = r->config.host->pages;
+	uint64_t number = load(&r->sh->page->round.staged), key = 0;
+	atomic_thread_fence(memory_order_seq_cst);
+	for (unsigned i = 0; i < r->config.shards; i++) {
+		if (load(&pages[i]->round.staged) != number && !FAULT_BREAKS("causal.vote"))
+			return ROUND_UNDECIDED;
+	}
+	for (unsigned i = 0; i < r->config.shards; i++) {
+		if (load(&pages[i]->round.bounded) != load(&pages[i]->round.staged))
+			return ROUND_DECIDING;
+		uint64_t bound = load(&pages[i]->round.bound);
+		key = bound > key ? bound : key;
+	}
+	*ret_key = key;
+	return ROUND_DECIDED;
+}
+
+/* ---- staging ---- */
+
+/* Returns why an item cannot be merged now, as far as that is known without trying. */
+static enum refusal foresee(const struct replica *r, unsigned type, struct slice item)
+{
+	struct wire in = wire_of(item);
+	struct vector v;
+	(void)wire_u8(&in);
+	v.count = 1;
+	if (type == PORT_DELTAS)
+		v.span[0].last = wire_u64(&in);
+	else
+		(void)wire_vector(&in, &v);
+	for (uint64_t i = 0; i < v.count; i++) {
+		if (tx_stamp_ms(v.span[i].last) > r->sh->now_ms + CLOCK_SKEW_MAX_MS &&
+		    !vector_covers(replicated_vector(r->sh, item.ptr[0]), v.span[i].last))
+			return REFUSAL_CLOCK;
+	}
+	return REFUSAL_NONE;
+}
+
+/* Returns false, with a PORT_REFUSED in `out` unless the items are malformed. */
+static bool vote(const struct replica *r, struct wire *items, enum refusal pressure,
+		 struct buf *out)
+{
+	while (items->left > 0) {
+		unsigned type = wire_u8(items);
+		struct slice item = wire_bytes(items);
+		bool is_merge = type == PORT_DELTAS || type == PORT_STATE_PUT;
+		if (!wire_require(items, (is_merge || type == PORT_PUBLISH) && item.len > 0 &&
+						 replica_owns(r, item.ptr[0])))
+			return false;
+		if (!is_merge)
+			continue;
+		enum refusal refusal = pressure != REFUSAL_NONE ? pressure : foresee(r, type, item);
+		if (refusal != REFUSAL_NONE) {
+			serve_put_refusal(r, type, item.ptr[0], refusal, out);
+			return false;
+		}
+	}
+	return true;
+}
+
+void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
+{
+	struct round_words *words = &r->sh->page->round;
+	uint64_t number = wire_u64(in), mends = wire_u64(in);
+	bool closes = wire_u8(in) != 0;
+	const struct slice items = { in->at, in->left };
+	if (!wire_require(in, r->config.host != NULL && number > load(&words->staged) &&
+				      items.len <= SHARDPAGE_STAGING_BYTES))
+		return;
+	if (!vote(r, in, pressure, out)) {
+		size_t begin = port_begin(out, PORT_ROUND_DECLINED);
+		wire_put_u64(out, number);
+		wire_end_section(out, begin);
+		return;
+	}
+	/* A round that this one replaces is never decided. */
+	memcpy(staging_area(r), items.ptr, items.len);
+	words->bytes = items.len;
+	words->published = 0;
+	words->mends = mends;
+	words->closes = closes;
+	r->owes_cut = true;
+	store(&words->staged, number);
+	publish_bound(r);
+}
+
+/* ---- the point ---- */
+
+static void merge_items(struct replica *r, struct buf *out, void (*progress)(void *context))
+{
+	struct round_words *words = &r->sh->page->round;
+	bool is_refused[BH_PARTITIONS] = { 0 };
+	struct wire in = wire_of((struct slice){ staging_area(r), words->bytes });
+	while (in.left > 0) {
+		unsigned type = wire_u8(&in);
+		struct slice item = wire_bytes(&in);
+		if (progress != NULL)
+			progress(r->config.host->context);
+		if (type == PORT_PUBLISH && words->bytes - in.left > words->published) {
+			words->published = words->bytes - in.left;
+			serve_publish_message(r, wire_of(item));
+		}
+		if (type == PORT_PUBLISH || is_refused[item.ptr[0]])
+			continue;
+		enum refusal refusal = type == PORT_DELTAS ? replica_merge_delta(r, item)
+							   : replica_merge_state(r, item);
+		if (refusal == REFUSAL_NONE)
+			continue;
+		is_refused[item.ptr[0]] = true;
+		tear(r);
+		if (r->owes_cut)
+			serve_put_refusal(r, type, item.ptr[0], refusal, out);
+	}
+}
+
+void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
+{
+	struct shardpage *page = r->sh->page;
+	struct round_words *words = &page->round;
+	merge_items(r, out, progress);
+	if (load(&page->gate.is_closed) != words->closes)
+		store(&page->gate.is_closed, words->closes);
+	if (words->mends > load(&page->gate.mended))
+		store(&page->gate.mended, words->mends);
+	backlog_publish(r->sh);
+	store(&words->applied, load(&words->staged));
+	if (!r->owes_cut)
+		return;
+	r->owes_cut = false;
+	size_t begin = port_begin(out, PORT_CUT);
+	wire_put_u64(out, load(&words->staged));
+	wire_put_u64(out, page->replica.end);
+	wire_put_u64(out, page->log.end);
+	serve_put_vectors(r, out);
+	wire_end_section(out, begin);
+}

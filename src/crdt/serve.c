@@ -1,0 +1,188 @@
+/* The worker's side of the messages in crdt/port.h. */
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/post.h"
+#include "audit-local.h"
+#include "replica-local.h"
+
+void replica_connect(struct replica *r)
+{
+	memset(r->is_reported, 0, sizeof(r->is_reported));
+	r->wants_wake = r->owes_cut = false;
+	audit_cancel_all(r);
+}
+
+void serve_put_refusal(const struct replica *r, enum port_type request, unsigned partition,
+		       enum refusal refusal, struct buf *out)
+{
+	if (refusal == REFUSAL_NONE)
+		return;
+	size_t begin = port_begin(out, PORT_REFUSED);
+	wire_put_u8(out, request);
+	wire_put_u8(out, partition);
+	wire_put_u8(out, refusal);
+	wire_put_vector(out, replicated_vector(r->sh, partition));
+	wire_end_section(out, begin);
+}
+
+static void serve_deltas(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
+{
+	bool is_refused[BH_PARTITIONS] = { 0 };
+	while (in->left > 0) {
+		struct slice delta = wire_bytes(in);
+		if (!wire_require(in, delta.len > 0) || is_refused[delta.ptr[0]])
+			continue;
+		enum refusal refusal =
+			pressure != REFUSAL_NONE ? pressure : replica_merge_delta(r, delta);
+		is_refused[delta.ptr[0]] = refusal != REFUSAL_NONE;
+		serve_put_refusal(r, PORT_DELTAS, delta.ptr[0], refusal, out);
+	}
+}
+
+void serve_put_vectors(struct replica *r, struct buf *out)
+{
+	for (unsigned p = r->first; p < r->end; p++) {
+		if (r->is_reported[p])
+			continue;
+		r->is_reported[p] = true;
+		wire_put_u8(out, p);
+		wire_put_vector(out, replicated_vector(r->sh, p));
+	}
+}
+
+static void serve_poll(struct replica *r, struct buf *out)
+{
+	struct shard *sh = r->sh;
+	tx_begin(sh);
+	tx_stamp_seen(sh, tx_stamp_at(sh->now_ms)); /* holds even if the clock goes back */
+	tx_commit(sh);
+	backlog_publish(sh);
+	size_t begin = port_begin(out, PORT_VECTORS);
+	wire_put_u64(out, sh->now_ms);
+	wire_put_u64(out, sh->page->replica.end);
+	wire_put_u64(out, sh->page->log.end);
+	wire_put_u8(out, (replicated_membership(sh) & MEMBERSHIP_HAD_DATA) != 0);
+	serve_put_vectors(r, out);
+	wire_end_section(out, begin);
+}
+
+static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
+{
+	unsigned partition = wire_u8(in);
+	if (!wire_require(in, replica_owns(r, partition)))
+		return;
+	size_t start = out->len, begin = port_begin(out, PORT_STATE);
+	wire_put_u64(out, r->sh->page->log.end);
+	enum refusal refusal = replica_dump_state(r, partition, out);
+	wire_end_section(out, begin);
+	if (refusal != REFUSAL_NONE)
+		out->len = start;
+	serve_put_refusal(r, PORT_STATE_GET, partition, refusal, out);
+}
+
+static void serve_state_put(struct replica *r, struct wire *in, enum refusal pressure,
+			    struct buf *out)
+{
+	struct slice state = wire_take(in, in->left);
+	if (wire_require(in, state.len > 0))
+		serve_put_refusal(r, PORT_STATE_PUT, state.ptr[0],
+				  pressure != REFUSAL_NONE ? pressure
+							   : replica_merge_state(r, state),
+				  out);
+}
+
+static void serve_claim(struct replica *r, struct wire *in)
+{
+	unsigned partition = wire_u8(in);
+	if (wire_require(in, replica_owns(r, partition)))
+		replica_claim(r, partition);
+}
+
+static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
+{
+	struct vector safe;
+	unsigned partition = wire_u8(in);
+	if (!wire_vector(in, &safe) || !wire_require(in, replica_owns(r, partition)))
+		return;
+	audit_cancel(r, partition);
+	bool is_dropped = replica_drop(r, partition, &safe);
+	backlog_publish(r->sh);
+	size_t begin = port_begin(out, PORT_DROPPED);
+	wire_put_u8(out, partition);
+	wire_put_u8(out, is_dropped);
+	wire_put_u64(out, r->sh->page->replica.end);
+	wire_end_section(out, begin);
+}
+
+static enum refusal publish(struct replica *r, void *arg)
+{
+	struct wire in = *(const struct wire *)arg;
+	unsigned partition = wire_u8(&in), kind = wire_u8(&in);
+	struct slice channel = wire_bytes(&in), message = wire_take(&in, in.left);
+	if (in.is_bad || !replica_owns(r, partition) ||
+	    (kind != CHANNEL_EXACT && kind != CHANNEL_SHARD))
+		return REFUSAL_MALFORMED;
+	(void)post_publish(r->sh, kind, channel.ptr, (uint32_t)channel.len, message.ptr,
+			   message.len);
+	return REFUSAL_NONE;
+}
+
+void serve_publish_message(struct replica *r, struct wire message)
+{
+	(void)replica_transact(r, publish, &message); /* at most once */
+}
+
+bool replica_serve(struct replica *r, struct slice message, enum refusal pressure, struct buf *out)
+{
+	struct wire in = wire_of(message);
+	switch (wire_u8(&in)) {
+	case PORT_DELTAS:
+		serve_deltas(r, &in, pressure, out);
+		break;
+	case PORT_POLL:
+		serve_poll(r, out);
+		break;
+	case PORT_SLEEP:
+		r->wake_after = wire_u64(&in);
+		r->wants_wake = true;
+		break;
+	case PORT_STATE_GET:
+		serve_state_get(r, &in, out);
+		break;
+	case PORT_STATE_PUT:
+		serve_state_put(r, &in, pressure, out);
+		break;
+	case PORT_HORIZON:
+		r->heard_ms = wire_u64(&in);
+		r->settled_ms = wire_u64(&in);
+		r->has_peers = wire_u8(&in) != 0;
+		replica_set_reclaim(r);
+		break;
+	case PORT_PUBLISH:
+		serve_publish_message(r, in);
+		break;
+	case PORT_ROUND:
+		round_stage(r, &in, pressure, out);
+		break;
+	case PORT_CLAIM:
+		serve_claim(r, &in);
+		break;
+	case PORT_DROP:
+		serve_drop(r, &in, out);
+		break;
+	case PORT_AUDIT:
+		audit_serve(r, &in, pressure, out);
+		break;
+	default:
+		return false;
+	}
+	return !in.is_bad;
+}
+
+void replica_flush(struct replica *r, struct buf *out)
+{
+	backlog_publish(r->sh);
+	if (!r->wants_wake || r->sh->page->replica.end <= r->wake_after)
+		return;
+	r->wants_wake = false;
+	wire_end_section(out, port_begin(out, PORT_WAKE));
+}

@@ -1,0 +1,220 @@
+/* A partition's copy is dropped without events, at least 2 s after this node stops serving it. By
+ * then redirect_cron() has told every client that depends on its events.
+ */
+#include "redirect/redirect.h"
+
+#include "bulkhead/redis_cluster/footprint.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/keyspace.h"
+#include "multi/transaction.h"
+#include "pubsub/pubsub.h"
+#include "pubsub/tracking.h"
+#include "reply/reply.h"
+#include "routing/blocked.h"
+#include "routing/peer_wait.h"
+#include "routing/scripts.h"
+
+enum { FIRST_ROUTES_PATIENCE_MS = 5000 };
+
+static struct topology topology;
+static uint64_t started_ms;
+static struct partset lost; /* since clients were last released */
+
+void redirect_start(void)
+{
+	started_ms = proxy.mono_ms;
+	proxy.may_redirect = proxy.gossip != NULL && settings_is_cluster(&proxy.settings);
+	if (settings_is_cluster(&proxy.settings))
+		topology_init(&topology, &proxy.settings, proxy.gossip);
+}
+
+const struct topology *redirect_topology(void)
+{
+	if (topology_is_stale(&topology)) {
+		const struct partset before = topology.served;
+		topology_update(&topology);
+		const struct partset gone = partset_without(before, &topology.served);
+		partset_join(&lost, &gone);
+	}
+	return &topology;
+}
+
+struct caller redirect_caller(const struct client *c)
+{
+	return (struct caller){ .local = c->is_unix ? NULL : c->local,
+				.peer = c->is_unix ? NULL : c->peer,
+				.is_tls = c->tls != NULL };
+}
+
+static const char *redirection(const struct client *c, const struct footprint *f)
+{
+	const struct caller caller = redirect_caller(c);
+	return footprint_is_served(f, &topology) ? NULL
+						 : footprint_redirection(f, &topology, &caller);
+}
+
+/* ---- WATCH ---- */
+
+static bool has_lost_watch(const struct client *c)
+{
+	const struct partset kept = partset_without(c->watched, &lost);
+	return c->watch.shards != 0 && (c->has_lost_watch || !partset_includes(&kept, &c->watched));
+}
+
+static void note_watch(struct client *c, const struct footprint *f)
+{
+	if (c->watch.shards == 0) {
+		c->watched = (struct partset){ 0 };
+		c->has_lost_watch = false;
+	}
+	partset_join(&c->watched, &f->partitions);
+}
+
+/* The predecessor's partitions are not handed over. A WATCH fails, which its client has to expect
+ * at any time. */
+void redirect_restore(struct client *c)
+{
+	if (!proxy.may_redirect)
+		return;
+	c->has_lost_watch = true;
+	peer_wait_note(c, &topology.routes.node[0].receives, false);
+}
+
+/* EXEC fails as if a watched key had changed. After MOVED, clients would run the transaction on
+ * the other node without its WATCH. */
+static void abort_transaction(struct client *c)
+{
+	transaction_end(c);
+	transaction_unwatch(c);
+	resp_write_nil_array(client_reply(c), c->resp);
+	client_reply_end(c);
+}
+
+/* ---- commands ---- */
+
+static void note_writes(struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv, const struct footprint *f)
+{
+	bool is_script = scripts_may_write(cmd, argc, argv);
+	if (is_script || (cmd->flags & CMD_WRITE))
+		peer_wait_note(c, cmd->where == RUN_ALL ? &topology.served : &f->partitions,
+			       is_script);
+}
+
+static void add_to_footprint(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			     void *footprint)
+{
+	footprint_add(footprint, cmd, argc, argv);
+}
+
+static void note_queued_writes(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			       void *client)
+{
+	struct footprint f = { 0 };
+	footprint_add(&f, cmd, argc, argv);
+	note_writes(client, cmd, argc, argv, &f);
+}
+
+/* Each queued command was served here at the time, but partitions may have moved since. */
+static bool redirect_exec(struct client *c)
+{
+	struct footprint f = { 0 };
+	if (has_lost_watch(c)) {
+		abort_transaction(c);
+		return true;
+	}
+	transaction_each(c, add_to_footprint, &f);
+	const char *error = redirection(c, &f);
+	if (error == NULL) {
+		transaction_each(c, note_queued_writes, c);
+		return false;
+	}
+	client_error(c, error);
+	transaction_end(c);
+	transaction_unwatch(c);
+	return true;
+}
+
+/* Another node must also serve the commands queued so far, and cannot take over a WATCH. */
+static const char *queue_refusal(const struct client *c, const struct footprint *command)
+{
+	struct footprint all = { 0 };
+	if (c->watch.shards != 0)
+		return ERR_CROSSSLOT;
+	if (!transaction_is_spoilt(c))
+		transaction_each(c, add_to_footprint, &all);
+	if (partset_is_empty(&all.partitions))
+		all.slot = command->slot;
+	partset_join(&all.partitions, &command->partitions);
+	return redirection(c, &all);
+}
+
+bool redirect_must_wait(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	struct footprint f = { 0 };
+	if (redirect_topology()->version != 0 ||
+	    proxy.mono_ms - started_ms >= FIRST_ROUTES_PATIENCE_MS)
+		return false;
+	footprint_add(&f, cmd, argc, argv);
+	return !partset_is_empty(&f.partitions) || cmd->parent == COMMAND_cluster ||
+	       (cmd->flags & CMD_READONLY);
+}
+
+bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv)
+{
+	struct footprint f = { 0 };
+	if (c->transaction && cmd->id == COMMAND_exec)
+		return !transaction_is_spoilt(c) && redirect_exec(c);
+	if (c->transaction && has_lost_watch(c))
+		return false; /* it is queued, but will not run */
+	footprint_add(&f, cmd, argc, argv);
+	if (!footprint_is_served(&f, &topology)) {
+		client_error(c, c->transaction ? queue_refusal(c, &f) : redirection(c, &f));
+		return true;
+	}
+	if (!c->is_holding && proxy.settings.replication_factor != 0) {
+		PARTSET_EACH (p, &f.partitions)
+			proxy.page->partition_commands[p]++;
+	}
+	if (cmd->id == COMMAND_watch && !c->transaction)
+		note_watch(c, &f);
+	else if (!c->transaction)
+		note_writes(c, cmd, argc, argv, &f);
+	return false;
+}
+
+/* ---- partitions that move away ---- */
+
+static const char *blocked_refusal(struct client *c, const struct command *cmd, uint32_t argc,
+				   const struct arg *argv)
+{
+	struct footprint f = { 0 };
+	footprint_add(&f, cmd, argc, argv);
+	return redirection(c, &f);
+}
+
+static bool is_moved_channel(const void *name, size_t len)
+{
+	return !partset_has(&topology.served, key_slot(name, len) / SLOTS_PER_PARTITION);
+}
+
+void redirect_cron(void)
+{
+	static bool has_busy_subscribers;
+	if (!proxy.may_redirect)
+		return;
+	(void)redirect_topology();
+	if (partset_is_empty(&lost) && !has_busy_subscribers)
+		return;
+	has_busy_subscribers = false;
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		c->has_lost_watch = has_lost_watch(c);
+		blocked_judge(c, blocked_refusal);
+		has_busy_subscribers |= !pubsub_evict(c, CHANNEL_SHARD, is_moved_channel);
+	}
+	if (!partset_is_empty(&lost))
+		invalid_all(true);
+	lost = (struct partset){ 0 };
+}

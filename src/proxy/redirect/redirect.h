@@ -1,0 +1,27 @@
+/* The proxy in cluster mode: which commands run on this node, and what happens to clients when a
+ * partition moves away. */
+#ifndef BULKHEAD_PROXY_REDIRECT_REDIRECT_H
+#define BULKHEAD_PROXY_REDIRECT_REDIRECT_H
+
+#include "bulkhead/redis_cluster/topology.h"
+#include "proxy.h"
+
+/* Once, before the first client. */
+void redirect_start(void);
+/* With proxy.may_redirect, before each command. Returns true if the node has just started and
+ * the command needs the routes, which have not arrived. */
+bool redirect_must_wait(const struct command *cmd, uint32_t argc, const struct arg *argv);
+/* After that. Returns true if the command must not run here and has been answered. Otherwise it
+ * notes the command's partitions for WAIT, WATCH and the load figures. */
+bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv);
+/* The client has been taken over from the previous proxy process. */
+void redirect_restore(struct client *c);
+/* Releases the clients of partitions that this node has stopped serving. */
+void redirect_cron(void);
+
+/* Returns the current routes. Only in cluster mode. */
+const struct topology *redirect_topology(void);
+struct caller redirect_caller(const struct client *c);
+
+#endif

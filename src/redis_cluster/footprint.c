@@ -1,0 +1,87 @@
+#include "bulkhead/redis_cluster/footprint.h"
+
+#include <stdio.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/store/keyspace.h"
+
+enum { KEYS_ON_STACK = 16 };
+
+static void add_name(struct footprint *f, const struct arg *name)
+{
+	unsigned slot = key_slot(name->ptr, name->len);
+	if (partset_is_empty(&f->partitions))
+		f->slot = slot;
+	partset_add(&f->partitions, slot / SLOTS_PER_PARTITION);
+}
+
+static void add_keys(struct footprint *f, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv)
+{
+	struct key_ref few[KEYS_ON_STACK], *keys = few;
+	int count = command_keys(cmd, argc, argv, few, KEYS_ON_STACK);
+	if (count > KEYS_ON_STACK) {
+		keys = mem_calloc((size_t)count, sizeof(*keys));
+		(void)command_keys(cmd, argc, argv, keys, (uint32_t)count);
+	}
+	for (int i = 0; i < count; i++)
+		add_name(f, &argv[keys[i].index]);
+	if (keys != few)
+		mem_free(keys);
+}
+
+static void add_range(unsigned first, unsigned last, void *partitions)
+{
+	for (unsigned p = first; p <= last; p++)
+		partset_add(partitions, p);
+}
+
+void footprint_add(struct footprint *f, const struct command *cmd, uint32_t argc,
+		   const struct arg *argv)
+{
+	if (cmd->id == COMMAND_spublish) {
+		add_name(f, &argv[1]);
+	} else if (cmd->id == COMMAND_ssubscribe) {
+		for (uint32_t i = 1; i < argc; i++)
+			add_name(f, &argv[i]);
+	} else {
+		add_keys(f, cmd, argc, argv);
+		command_unnamed_partitions(cmd, argc, argv, add_range, &f->partitions);
+	}
+}
+
+static bool is_served_by(const struct footprint *f, const struct route_node *node)
+{
+	return node->is_up && partset_includes(&node->serves, &f->partitions);
+}
+
+/* Returns the index of another node that serves all of the footprint, or ROUTE_NONE. */
+static unsigned find_owner(const struct footprint *f, const struct mesh_routes *routes)
+{
+	unsigned primary = routes->primary[f->slot / SLOTS_PER_PARTITION];
+	if (primary != ROUTE_NONE && primary != 0 && is_served_by(f, &routes->node[primary]))
+		return primary;
+	for (unsigned i = 1; i < routes->node_count; i++) {
+		if (is_served_by(f, &routes->node[i]))
+			return i;
+	}
+	return ROUTE_NONE;
+}
+
+const char *footprint_redirection(const struct footprint *f, const struct topology *t,
+				  const struct caller *caller)
+{
+	static char text[sizeof("MOVED 16383 :65535") + MESH_HOST_SIZE];
+	unsigned owner = find_owner(f, &t->routes);
+	if (owner != ROUTE_NONE) {
+		const struct mesh_endpoint to = topology_endpoint(t, owner, caller);
+		snprintf(text, sizeof(text), "MOVED %u %s:%u", f->slot, to.host,
+			 caller_port(caller, &to));
+		return text;
+	}
+	PARTSET_EACH (p, &f->partitions) {
+		if (t->routes.primary[p] == ROUTE_NONE)
+			return "CLUSTERDOWN Hash slot not served";
+	}
+	return ERR_CROSSSLOT;
+}

@@ -1,0 +1,138 @@
+#include "bulkhead/redis_cluster/topology.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/hash.h"
+
+/* Under full replication, a node that is joining or leaving redirects only if another can serve. */
+static void derive_sets(struct topology *t)
+{
+	t->served = t->routes.node[0].serves;
+	t->primaries = (struct partset){ 0 };
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (t->routes.primary[p] == ROUTE_NONE && t->settings->replication_factor == 0)
+			t->routes.primary[p] = 0;
+		if (t->routes.primary[p] == 0)
+			partset_add(&t->primaries, p);
+	}
+	partset_join(&t->served, &t->primaries);
+}
+
+void topology_init(struct topology *t, const struct settings *settings,
+		   const struct gossippage *page)
+{
+	struct route_node *self = &t->routes.node[0];
+	memset(t, 0, sizeof(*t));
+	t->settings = settings;
+	t->page = page;
+	t->routes.node_count = 1;
+	self->node_id = (uint32_t)settings->node_id;
+	self->is_up = true;
+	memset(t->routes.primary, ROUTE_NONE, sizeof(t->routes.primary));
+	derive_sets(t);
+	if (topology_is_stale(t))
+		topology_update(t);
+}
+
+void topology_update(struct topology *t)
+{
+	struct mesh_routes routes;
+	uint64_t version = gossippage_routes(t->page, &routes);
+	if (version == 0 || routes.node_count == 0)
+		return;
+	t->version = version;
+	t->routes = routes;
+	derive_sets(t);
+}
+
+/* ---- addresses ---- */
+
+static bool is_loopback(const char *host)
+{
+	return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
+}
+
+static bool is_wildcard(const char *host)
+{
+	return strchr(host, '*') != NULL || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}
+
+/* Prefers an address that other machines can reach. An optional one may not exist. */
+static const char *bound_host(const struct settings_addrs *bind)
+{
+	const char *host = "";
+	for (int i = 0; i < bind->count; i++) {
+		const char *text = bind->addr[i].text;
+		if (is_wildcard(text))
+			return "";
+		if (!bind->addr[i].is_optional &&
+		    (host[0] == '\0' || (is_loopback(host) && !is_loopback(text))))
+			host = text;
+	}
+	return host;
+}
+
+struct mesh_endpoint topology_own_endpoint(const struct settings *s)
+{
+	struct mesh_endpoint endpoint = {
+		.port = (uint16_t)(s->cluster_announce_port ? s->cluster_announce_port : s->port),
+		.tls_port = (uint16_t)(s->cluster_announce_tls_port ? s->cluster_announce_tls_port
+								    : s->tls_port),
+		.peer_port = s->node_id != 0 ? (uint16_t)s->peer_port : 0,
+	};
+	snprintf(endpoint.host, sizeof(endpoint.host), "%s",
+		 s->cluster_announce_ip[0] != '\0' ? s->cluster_announce_ip : bound_host(&s->bind));
+	return endpoint;
+}
+
+static void host_reached(const struct caller *caller, char host[MESH_HOST_SIZE])
+{
+	const char *local = caller->local != NULL ? caller->local : "127.0.0.1:0";
+	bool is_ipv6 = local[0] == '[';
+	local += is_ipv6;
+	snprintf(host, MESH_HOST_SIZE, "%.*s", (int)strcspn(local, is_ipv6 ? "]" : ":"), local);
+}
+
+struct mesh_endpoint topology_endpoint(const struct topology *t, unsigned node,
+				       const struct caller *caller)
+{
+	const struct mesh_endpoint own = topology_own_endpoint(t->settings);
+	struct mesh_endpoint endpoint = node == 0 ? own : t->routes.node[node].endpoint;
+	char reached[MESH_HOST_SIZE];
+	if (own.host[0] != '\0')
+		return endpoint;
+	/* A peer that is connected over loopback is on the machine that the caller has reached. */
+	host_reached(caller, reached);
+	if (node == 0 || (is_loopback(endpoint.host) && !is_loopback(reached)))
+		memcpy(endpoint.host, reached, sizeof(reached));
+	return endpoint;
+}
+
+/* By rendezvous, so that a host keeps its node while others come and go. */
+static uint8_t choose_server(const struct mesh_routes *routes, unsigned p, uint64_t host)
+{
+	uint8_t chosen = routes->primary[p];
+	uint64_t best = 0;
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		const uint64_t fields[] = { host, p, routes->node[i].node_id };
+		uint64_t score = hash_xxh3(fields, sizeof(fields));
+		if (partset_has(&routes->node[i].serves, p) && score > best) {
+			best = score;
+			chosen = (uint8_t)i;
+		}
+	}
+	return chosen;
+}
+
+void topology_slot_map(const struct topology *t, const struct caller *caller,
+		       uint8_t ret[BH_PARTITIONS])
+{
+	const char *colon = caller->peer != NULL ? strrchr(caller->peer, ':') : NULL;
+	memcpy(ret, t->routes.primary, BH_PARTITIONS);
+	if (colon == NULL)
+		return;
+	uint64_t host = hash_xxh3(caller->peer, (size_t)(colon - caller->peer));
+	PARTSET_EACH (p, &t->routes.hot)
+		ret[p] = choose_server(&t->routes, p, host);
+}

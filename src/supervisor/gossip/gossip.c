@@ -1,0 +1,115 @@
+#include "gossip/gossip.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+
+#include "process/spawn.h"
+
+enum { DIALER_RETRY_MS = 1000 };
+
+static void connect_worker(struct slot *gossip, struct slot *worker)
+{
+	int pair[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
+		log_warn("cannot connect worker %u to gossip: %m", worker->index);
+		return;
+	}
+	channel_send(&worker->channel, CONTROL_PORT, &worker->index, sizeof(uint32_t), pair[0]);
+	channel_send(&gossip->channel, CONTROL_PORT, &worker->index, sizeof(uint32_t), pair[1]);
+	close(pair[0]);
+	close(pair[1]);
+	worker->gossip_generation = gossip->generation;
+}
+
+static bool is_dialer_outdated(const struct supervisor *sup)
+{
+	return sup->dialer.gossip_generation != sup->gossip.generation;
+}
+
+static void on_dialer_death(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct supervisor *sup = w->data;
+	siginfo_t info;
+
+	(void)events;
+	if (!spawn_has_ended(w->fd, &info))
+		return;
+	ev_io_stop(loop, w);
+	close(w->fd);
+	sup->dialer.pid = 0;
+	if (info.si_status != 0 && !is_dialer_outdated(sup))
+		log_warn("the dialer ended with %s %d; starting another",
+			 info.si_code == CLD_EXITED ? "exit code" : "signal", info.si_status);
+	gossip_reconcile(sup);
+}
+
+/* Returns 0 or a negative errno. */
+static int start_dialer(struct supervisor *sup)
+{
+	struct dialer *d = &sup->dialer;
+	char *argv[] = { (char *)"bulkhead-dialer", NULL };
+	struct helper helper = { .argv = argv, .out = STDOUT_FILENO, .hold = STDERR_FILENO };
+	int pair[2], pidfd;
+
+	d->gossip_generation = sup->gossip.generation;
+	d->started_ms = clock_mono_ms();
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
+		return -errno;
+	io_set_nonblock(pair[0], true);
+	helper.in = pair[1];
+	pidfd = spawn_helper(sup, &helper, &d->pid);
+	if (pidfd >= 0) {
+		channel_send(&sup->gossip.channel, CONTROL_DIALER, NULL, 0, pair[0]);
+		ev_io_init(&d->death, on_dialer_death, pidfd, EV_READ);
+		d->death.data = sup;
+		ev_io_start(sup->loop, &d->death);
+	}
+	close(pair[0]);
+	close(pair[1]);
+	return pidfd < 0 ? pidfd : 0;
+}
+
+static void reconcile_dialer(struct supervisor *sup)
+{
+	const struct dialer *d = &sup->dialer;
+	bool is_outdated = is_dialer_outdated(sup);
+	int err = 0;
+
+	if (d->pid != 0 && is_outdated)
+		kill(d->pid, SIGKILL);
+	else if (d->pid == 0 && (is_outdated || clock_mono_ms() - d->started_ms >= DIALER_RETRY_MS))
+		err = start_dialer(sup);
+	if (err != 0)
+		log_error("cannot start bulkhead-dialer: %s", strerror(-err));
+}
+
+void gossip_reconcile(struct supervisor *sup)
+{
+	if (sup->gossip.policy.state != SLOT_UP)
+		return;
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		struct slot *worker = &sup->worker[i];
+
+		if (worker->policy.state == SLOT_UP &&
+		    worker->gossip_generation != sup->gossip.generation)
+			connect_worker(&sup->gossip, worker);
+	}
+	reconcile_dialer(sup);
+}
+
+void gossip_stop_dialer(struct supervisor *sup)
+{
+	if (sup->dialer.pid == 0)
+		return;
+	kill(sup->dialer.pid, SIGKILL);
+	(void)TEMP_FAILURE_RETRY(waitpid(sup->dialer.pid, NULL, 0));
+	sup->dialer.pid = 0;
+}

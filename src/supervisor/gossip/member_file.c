@@ -1,0 +1,141 @@
+#include "gossip/member_file.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/newfile.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/log/names.h"
+#include "bulkhead/mesh/table.h"
+
+#include "process/roles.h"
+
+#define FILE_NAME "bulkhead.members"
+
+static struct {
+	struct member_table table;
+	struct buf text; /* of the table */
+	bool is_dirty, has_failed;
+	/* The save that gossip waits for. */
+	uint64_t version;
+	uint32_t generation;
+} members;
+
+static int write_file(void)
+{
+	struct newfile file;
+	int err = newfile_open(&file, FILE_NAME, "new");
+
+	if (err != 0)
+		return err;
+	err = io_write_all(file.fd, members.text.data, members.text.len);
+	if (err == 0)
+		return newfile_keep(&file);
+	newfile_drop(&file);
+	return err;
+}
+
+/* Returns false if there is no file. */
+static bool read_file(const struct supervisor *sup)
+{
+	int err = io_read_file(FILE_NAME, MEMBERSHIP_TEXT_MAX, &members.text);
+
+	if (err == -ENOENT)
+		return false;
+	if (err != 0 || !membership_decode(slice_of_buf(&members.text), &members.table))
+		fatal(EX_CONFIG,
+		      "cannot read %s/" FILE_NAME ": %s; restore it, or remove it so that the node "
+		      "learns the members from its peers again",
+		      sup->dir,
+		      err != 0 ? strerror(-err) : "it is corrupt or from a newer version");
+	return true;
+}
+
+void member_file_open(struct supervisor *sup)
+{
+	const struct settings *s = &sup->settings;
+	struct member_table *table = &members.table;
+	bool exists;
+	int err;
+
+	if (s->node_id == 0)
+		return;
+	exists = read_file(sup);
+	if (exists && (table->node_id != (unsigned)s->node_id ||
+		       strcmp(table->cluster_name, s->cluster_name) != 0)) {
+		log_warn("node-id or cluster-name has changed: the saved members of node %u in "
+			 "cluster %s are dropped",
+			 table->node_id, table->cluster_name);
+		table->rows = table->seeds = 0;
+		table->is_read_only = false;
+	}
+	if (!exists && log_count_shards(sup->dir_fd) == 0)
+		table->incarnation = clock_real_ms();
+	table->node_id = (unsigned)s->node_id;
+	snprintf(table->cluster_name, sizeof(table->cluster_name), "%s", s->cluster_name);
+	buf_clear(&members.text);
+	membership_encode(table, &members.text);
+	err = exists ? 0 : write_file();
+	if (err != 0)
+		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->dir, strerror(-err));
+}
+
+void member_file_publish(struct supervisor *sup)
+{
+	_Atomic uint64_t *since_ms = &sup->segments.clock_map->leaving_since_ms;
+
+	if (members.table.is_read_only != (*since_ms != 0))
+		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
+}
+
+void member_file_greet(struct slot *gossip)
+{
+	const uint64_t version = 0;
+
+	channel_send_tail(&gossip->channel, CONTROL_MEMBERS, &version, sizeof(version),
+			  members.text.data, members.text.len, -1);
+}
+
+static void save(struct supervisor *sup)
+{
+	int err = members.is_dirty ? write_file() : 0;
+
+	if (err != 0 && !members.has_failed)
+		log_error("cannot write %s/" FILE_NAME ": %s; joins, leaves and replication to new "
+			  "members wait until a retry succeeds",
+			  sup->dir, strerror(-err));
+	members.is_dirty = members.has_failed = err != 0;
+	if (err == 0 && members.generation == sup->gossip.generation)
+		channel_send(&sup->gossip.channel, CONTROL_MEMBERS_SAVED, &members.version,
+			     sizeof(members.version), -1);
+}
+
+void member_file_take(struct slot *gossip, const struct control_message *msg)
+{
+	static struct member_table table;
+	const struct slice text = { msg->payload + sizeof(members.version),
+				    msg->head.len - sizeof(members.version) };
+
+	if (text.len > MEMBERSHIP_TEXT_MAX || !membership_decode(text, &table)) {
+		slot_violation(gossip, "it sent a malformed member table");
+		return;
+	}
+	members.is_dirty |= !slice_equals(text, slice_of_buf(&members.text));
+	members.table = table;
+	buf_clear(&members.text);
+	buf_append(&members.text, text.ptr, text.len);
+	memcpy(&members.version, msg->payload, sizeof(members.version));
+	members.generation = gossip->generation;
+	member_file_publish(gossip->sup);
+	save(gossip->sup);
+}
+
+void member_file_retry(struct supervisor *sup)
+{
+	if (members.has_failed)
+		save(sup);
+}

@@ -1,0 +1,23 @@
+/* DIR/bulkhead.members: the member table (mesh/table.h), saved for the gossip process. */
+#ifndef BULKHEAD_SUPERVISOR_GOSSIP_MEMBER_FILE_H
+#define BULKHEAD_SUPERVISOR_GOSSIP_MEMBER_FILE_H
+
+#include "supervisor.h"
+
+/* Reads or creates the file; fatal if that fails. Once, at start, before the WAL's directories are
+ * made. Does nothing on a standalone node. */
+void member_file_open(struct supervisor *sup);
+
+/* Tells the roles whether the node refuses writes. Needs the clock page. */
+void member_file_publish(struct supervisor *sup);
+
+/* Sends the table to a new gossip process. */
+void member_file_greet(struct slot *gossip);
+
+/* CONTROL_MEMBERS. Blocks on the disk. */
+void member_file_take(struct slot *gossip, const struct control_message *msg);
+
+/* Retries a save that has failed. */
+void member_file_retry(struct supervisor *sup);
+
+#endif
