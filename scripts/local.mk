@@ -3,10 +3,12 @@ EXTRA_DIST += \
 	scripts/autogen.sh \
 	scripts/bench \
 	scripts/build \
+	scripts/check-calls \
 	scripts/check-layers \
 	scripts/check-style \
 	scripts/deps \
 	scripts/fuzz \
+	scripts/layers \
 	scripts/lint \
 	scripts/lint-exempt \
 	scripts/lint-select \
