@@ -188,13 +188,15 @@ def test_noloop(server):
 def test_a_pipeline_never_ends_with_an_old_value(server):
     """Whatever order messages and replies come in: behind the value from before a change comes the message."""
     wire, other = tracking(server), server.wire()
+    other("MSET", *(word for key in KEYS for word in (key, "old")))  # try_read() cannot tell nil from silence
     for round_ in range(200):
         wire.send_raw(b"".join(encode("GET", key) for key in KEYS * 3))
         for key in KEYS:
             other("SET", key, round_)
         held, replies = {}, 0
-        while replies < 12 or any(value != str(round_).encode() for value in held.values()):
-            got = wire.read()
+        while (stale := {key: value for key, value in held.items() if value != str(round_).encode()}) or replies < 12:
+            got = wire.try_read(60)
+            assert got is not None, f"round {round_}, after {replies} replies: no invalidation for {stale}"
             if isinstance(got, Push):
                 for key in got[1]:
                     held.pop(key, None)

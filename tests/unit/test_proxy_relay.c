@@ -11,7 +11,8 @@
 #include "bulkhead/ipc/procfd.h"
 #include "test_base.h"
 
-enum { FROM = 1, FILLERS_MAX = 100000 };
+/* More fillers than the socket takes, and fewer than would leave the queue no room for an answer. */
+enum { FROM = 1, FILLERS = 20000 };
 
 static int supervisor;
 static struct control_message msg;
@@ -63,12 +64,30 @@ END_TEST
 /* The same when messages are copied into the queue, where the kernel does not look at addresses. */
 START_TEST(nor_when_the_socket_is_full)
 {
+	const struct control_relay *out;
+	int fillers = 0, sent = 0;
+
 	start();
 	arrive(6, RELAY_SLOWLOG_LEN, NULL, 0);
-	for (int i = 0; i < FILLERS_MAX && relay_tell(FROM, RELAY_HERE, "filler", 6); i++)
-		;
+	while (fillers < FILLERS && relay_tell(FROM, RELAY_HERE, "filler", 6))
+		fillers++;
+	ck_assert_int_eq(fillers, FILLERS);
 	arrive(6, 0x200, NULL, 0);
 	arrive(7, 0x200, NULL, 0);
+
+	out = departed();
+	ck_assert_ptr_nonnull(out);
+	ck_assert_uint_eq(out->id, 6);
+	for (; (out = departed()) != NULL; sent++)
+		ck_assert_uint_eq(out->kind, RELAY_HERE);
+	ck_assert_int_lt(sent, fillers); /* the socket was full, so the rest is queued */
+	for (int before = -1; sent > before;) {
+		before = sent;
+		ev_run(proxy.loop, EVRUN_NOWAIT);
+		for (; (out = departed()) != NULL; sent++)
+			ck_assert_uint_eq(out->kind, RELAY_HERE);
+	}
+	ck_assert_int_eq(sent, fillers);
 }
 END_TEST
 
@@ -87,9 +106,10 @@ END_TEST
 
 static void open_control(void)
 {
-	int pair[2];
+	int pair[2], send_bytes = 128 << 10;
 
 	BH_ASSERT(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, pair) == 0);
+	BH_ASSERT(setsockopt(pair[0], SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof(send_bytes)) == 0);
 	if (pair[0] != PROCFD_CONTROL) {
 		BH_ASSERT(pair[1] != PROCFD_CONTROL);
 		BH_ASSERT(dup2(pair[0], PROCFD_CONTROL) == PROCFD_CONTROL);
