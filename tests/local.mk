@@ -315,6 +315,7 @@ EXTRA_DIST += \
 	tests/integration/members.py \
 	tests/integration/test_member.py \
 	tests/redis-tcl-member.skip \
+	tests/redis-tcl-timed.skip \
 	tests/integration/differential.py \
 	tests/integration/differential_new.py \
 	tests/integration/differential_old.py \
