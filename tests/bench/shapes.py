@@ -61,18 +61,17 @@ class Row(NamedTuple):
     load: str
     connections: int
     pipeline: int
-    goal: float
 
     @property
     def name(self) -> str:
         return f"{self.load}-{self.connections}x{self.pipeline}"
 
 
-ROWS = [Row("eval", 1, 100, 1.2), Row("eval", 50, 16, 1.3), Row("undeclared", 50, 1, 0.9),
-        Row("mget", 1, 1, 1.0), Row("hget", 1, 1, 1.0),
-        Row("set", 1, 1, 0.85), Row("set", 8, 1, 1.0), Row("set", 1, 100, 1.2),
-        Row("set", 50, 1, 1.1), Row("hget", 50, 1, 1.2), Row("get", 50, 1, 1.2), Row("bigset", 50, 1, 1.0),
-        Row("mget", 50, 16, 1.5), Row("set", 50, 16, 1.6), Row("hget", 50, 16, 1.6), Row("get", 50, 16, 1.8)]
+ROWS = [Row("eval", 1, 100), Row("eval", 50, 16), Row("undeclared", 50, 1),
+        Row("mget", 1, 1), Row("hget", 1, 1),
+        Row("set", 1, 1), Row("set", 8, 1), Row("set", 1, 100),
+        Row("set", 50, 1), Row("hget", 50, 1), Row("get", 50, 1), Row("bigset", 50, 1),
+        Row("mget", 50, 16), Row("set", 50, 16), Row("hget", 50, 16), Row("get", 50, 16)]
 
 
 class Result(NamedTuple):
@@ -173,7 +172,7 @@ def print_row(row: Row, ours: list[Result], peers: dict[str, list[Result]], noop
     ceiling = statistics.median(a / b.rps for a, b in zip(noop, peers[fastest]))
     print(f"| {LOADS[row.load].title} | {row.connections} × {row.pipeline} | {fastest} | {rps(peers[fastest]):,.0f} "
           f"| {rps(ours):,.0f} | **{statistics.median(ratios):.2f} ×** | {min(ratios):.2f} to {max(ratios):.2f} "
-          f"| {row.goal} | {ceiling:.2f} × | {cpu(peers[fastest]):.1f} | {cpu(ours):.1f} |", flush=True)
+          f"| {ceiling:.2f} × | {cpu(peers[fastest]):.1f} | {cpu(ours):.1f} |", flush=True)
 
 
 def run(bench: ModuleType, options: argparse.Namespace) -> None:
@@ -187,8 +186,8 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
             servers.append(start_peer(bench, name) if name else bench.bulkhead(options, settings=settings))
             stack.callback(servers[-1].stop)
             fill(bench, servers[-1], rows)
-        print("\n| load | connections × pipeline | fastest peer | its rps | Bulkhead rps | throughput | range | goal "
-              "| no-op server | peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 11 + "|")
+        print("\n| load | connections × pipeline | fastest peer | its rps | Bulkhead rps | throughput | range "
+              "| no-op server | peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 10 + "|")
         for row in rows:
             for server in servers:
                 with alone(server, servers[1:]):
