@@ -10,6 +10,7 @@ UNIT_TESTS = \
 	tests/unit/test_base_hash \
 	tests/unit/test_base_input \
 	tests/unit/test_base_io \
+	tests/unit/test_base_json \
 	tests/unit/test_base_list \
 	tests/unit/test_base_log \
 	tests/unit/test_base_mem \

@@ -15,6 +15,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/input.h \
 	include/bulkhead/base/install.h \
 	include/bulkhead/base/io.h \
+	include/bulkhead/base/json.h \
 	include/bulkhead/base/lines.h \
 	include/bulkhead/base/list.h \
 	include/bulkhead/base/log.h \
@@ -48,6 +49,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/input.c \
 	src/base/install.c \
 	src/base/io.c \
+	src/base/json.c \
 	src/base/lines.c \
 	src/base/log.c \
 	src/base/mem.c \
