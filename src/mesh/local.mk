@@ -2,6 +2,8 @@
 noinst_LIBRARIES += src/mesh/libmesh.a
 MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
+	include/bulkhead/mesh/figures.def \
+	include/bulkhead/mesh/figures.h \
 	include/bulkhead/mesh/mesh.h \
 	include/bulkhead/mesh/page.h \
 	include/bulkhead/mesh/partset.h \
@@ -22,6 +24,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/containers.h \
 	src/mesh/core.h \
 	src/mesh/cuts.c \
+	src/mesh/figures.c \
 	src/mesh/gate.c \
 	src/mesh/handshake.c \
 	src/mesh/heat.c \

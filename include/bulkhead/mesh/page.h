@@ -58,6 +58,13 @@ unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *po
 
 unsigned gossip_status_connected(const struct gossip_status *status);
 
+/* Returns true if writes flow between this node and the peer, directly or through a relay. */
+static inline bool gossip_peer_is_up(const struct mesh_peer_status *peer)
+{
+	return peer->state == MESH_PEER_ONLINE || peer->state == MESH_PEER_SYNCING ||
+	       peer->state == MESH_PEER_RELAYED;
+}
+
 /* Milliseconds since a wall-clock time of the status; -1 for never. */
 int64_t gossip_age_ms(uint64_t then_ms, uint64_t now_ms);
 

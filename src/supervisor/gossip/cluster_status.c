@@ -4,28 +4,24 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/mesh/page.h"
+#include "bulkhead/base/json.h"
 
 #include "admin/status.h"
 
 enum { AGO_SIZE = 48 };
 
-struct view {
-	struct gossip_status status;
-	const char *gossip_state;
-	uint64_t now_ms;
-};
-
-static void read_view(const struct supervisor *sup, struct view *v)
+bool cluster_status_read(const struct supervisor *sup, struct figure_source *v)
 {
 	enum slot_state state = sup->gossip.policy.state;
 	bool is_current = gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &v->status);
 
+	v->settings = &sup->settings;
 	v->gossip_state = state == SLOT_UP && !is_current ? "stalled" : slot_state_name(state);
 	v->now_ms = (uint64_t)clockpage_now_us(sup->segments.clock_map) / 1000;
+	return is_current;
 }
 
-static const char *ago(const struct view *v, uint64_t then_ms, char text[AGO_SIZE])
+static const char *ago(const struct figure_source *v, uint64_t then_ms, char text[AGO_SIZE])
 {
 	char age[32];
 
@@ -36,8 +32,8 @@ static const char *ago(const struct view *v, uint64_t then_ms, char text[AGO_SIZ
 	return text;
 }
 
-static void text_peer(const struct view *v, const struct mesh_peer_status *p, int address_width,
-		      struct buf *out)
+static void text_peer(const struct figure_source *v, const struct mesh_peer_status *p,
+		      int address_width, struct buf *out)
 {
 	char id[16] = "?", detail[32] = "", state[64], when[AGO_SIZE];
 	const char *name = mesh_peer_state_name(p->state);
@@ -79,7 +75,8 @@ static void text_placement(const struct mesh_placement_status *p, struct buf *ou
 		   p->under_replicated, p->unavailable);
 }
 
-static void text_audit(const struct view *v, const struct mesh_audit_status *a, struct buf *out)
+static void text_audit(const struct figure_source *v, const struct mesh_audit_status *a,
+		       struct buf *out)
 {
 	char when[AGO_SIZE];
 
@@ -93,11 +90,11 @@ static void text_audit(const struct view *v, const struct mesh_audit_status *a, 
 
 void cluster_status_text(const struct supervisor *sup, struct buf *out)
 {
-	struct view v;
+	struct figure_source v;
 	const struct mesh_status *mesh = &v.status.mesh;
 	size_t width = strlen("address");
 
-	read_view(sup, &v);
+	(void)cluster_status_read(sup, &v);
 	buf_printf(out, "node %d of cluster %s: gossip %s, %u of %u peers connected\nconflicts:",
 		   sup->settings.node_id, sup->settings.cluster_name, v.gossip_state,
 		   gossip_status_connected(&v.status), mesh->peer_count);
@@ -128,102 +125,49 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 		text_peer(&v, &mesh->peer[i], (int)width, out);
 }
 
-static void json_number(struct buf *out, const char *name, uint64_t value)
+static void json_figure(const struct figure *f, struct buf *out)
 {
-	buf_printf(out, "\"%s\":%" PRIu64 ",", name, value);
+	if (f->type == FIGURE_TEXT)
+		json_put_string(out, f->json, f->text);
+	else if (f->type == FIGURE_FLAG)
+		json_put_bool(out, f->json, f->number != 0);
+	else
+		json_put_int(out, f->json, f->number);
 }
 
-static void json_peer(const struct view *v, const struct mesh_peer_status *p, struct buf *out)
+static void json_figures(const struct figures *all, struct buf *out)
 {
-	json_number(out, "node_id", p->node_id);
-	json_string(out, "address", p->address);
-	buf_printf(out, ",\"state\":\"%s\",\"configured\":%s,", mesh_peer_state_name(p->state),
-		   p->is_configured ? "true" : "false");
-	buf_printf(out, "\"membership\":\"%s\",", mesh_peer_membership(p));
-	json_number(out, "relay_node_id", p->relay_id);
-	json_number(out, "lag_bytes", p->lag_bytes);
-	json_number(out, "lag_ms", p->lag_ms);
-	json_number(out, "sync_done", p->sync_done);
-	json_number(out, "sync_total", p->sync_total);
-	json_number(out, "bytes_sent", p->bytes_sent);
-	json_number(out, "bytes_received", p->bytes_received);
-	json_number(out, "states_sent", p->states_sent);
-	json_number(out, "states_received", p->states_received);
-	buf_printf(out, "\"last_contact_ms_ago\":%" PRId64 ",\"last_error_ms_ago\":%" PRId64 ",",
-		   gossip_age_ms(p->last_contact_ms, v->now_ms),
-		   gossip_age_ms(p->last_error_ms, v->now_ms));
-	json_string(out, "last_error", p->last_error);
-}
+	const char *object = NULL; /* the nested one that is open */
 
-static void json_placement(const struct mesh_placement_status *p, struct buf *out)
-{
-	json_number(out, "replication_factor", p->factor);
-	json_number(out, "owned_partitions", p->owned);
-	json_number(out, "incoming_partitions", p->incoming);
-	json_number(out, "outgoing_partitions", p->outgoing);
-	json_number(out, "hot_partitions", p->hot);
-	json_number(out, "under_replicated_partitions", p->under_replicated);
-	json_number(out, "unavailable_partitions", p->unavailable);
-}
-
-static void json_consistency(const struct supervisor *sup, const struct mesh_status *mesh,
-			     struct buf *out)
-{
-	if (sup->settings.consistency != CONSISTENCY_CAUSAL) {
-		buf_append_str(out, "\"consistency\":\"eventual\",");
-		return;
+	for (const struct figure *f = all->figure; f < all->figure + all->count; f++) {
+		if (f->json_object != object && object)
+			json_end_object(out);
+		if (f->json_object != object && f->json_object)
+			json_begin_object(out, f->json_object);
+		object = f->json_object;
+		if (f->json)
+			json_figure(f, out);
 	}
-	buf_printf(out, "\"consistency\":\"causal\",\"causal_state\":\"%s\",",
-		   mesh_gate_name(mesh->gate));
-	json_number(out, "causal_pending_bytes", mesh->pending_bytes);
-	json_number(out, "causal_timeouts", mesh->gate_timeouts);
-}
-
-static void json_audit(const struct view *v, const struct mesh_audit_status *a, struct buf *out)
-{
-	buf_append_str(out, "\"audit\":{");
-	json_number(out, "audits", a->audits);
-	json_number(out, "divergences", a->divergences);
-	json_number(out, "repairs", a->repairs);
-	json_number(out, "unrepaired", a->unrepaired);
-	buf_printf(out, "\"last_ms_ago\":%" PRId64 ",", gossip_age_ms(a->last_ms, v->now_ms));
-	json_string(out, "last_divergence", a->last_divergence);
-	buf_append_str(out, "},");
+	if (object)
+		json_end_object(out);
 }
 
 void cluster_status_json(const struct supervisor *sup, struct buf *out)
 {
-	struct view v;
-	const struct mesh_status *mesh = &v.status.mesh;
-	const struct replica_totals *totals = &v.status.totals;
+	struct figure_source v;
+	struct figures figures;
 
-	read_view(sup, &v);
-	buf_printf(out, "{\"node_id\":%d,", sup->settings.node_id);
-	json_string(out, "cluster_name", sup->settings.cluster_name);
-	buf_printf(out, ",\"gossip\":\"%s\",\"settled_ms_ago\":%" PRId64 ",", v.gossip_state,
-		   gossip_age_ms(mesh->settled_ms, v.now_ms));
-	json_consistency(sup, mesh, out);
-	buf_printf(out, "\"membership\":\"%s\",", member_state_name(mesh->member_state));
-	json_number(out, "members", mesh->members);
-	json_number(out, "connected_peers", gossip_status_connected(&v.status));
-	json_number(out, "deltas_made", totals->deltas_made);
-	json_number(out, "deltas_merged", totals->deltas_merged);
-	json_number(out, "states_merged", totals->states_merged);
-	json_placement(&mesh->placement, out);
-	json_audit(&v, &mesh->audit, out);
-	json_number(out, "paused_partitions", mesh->paused_partitions);
-	json_string(out, "pause_cause", mesh->pause_cause);
-	buf_printf(out, ",\"rejected_connections\":%" PRIu64 ",", mesh->rejected);
-	json_string(out, "last_rejection", mesh->last_rejection);
-	buf_append_str(out, ",\"conflicts\":{");
-	for (unsigned kind = 0; kind < CONFLICT_KINDS; kind++)
-		buf_printf(out, "%s\"%s\":%" PRIu64, kind > 0 ? "," : "", conflict_kind_name(kind),
-			   totals->conflicts[kind]);
-	buf_append_str(out, "},\"peers\":[");
-	for (unsigned i = 0; i < mesh->peer_count; i++) {
-		buf_append_str(out, i > 0 ? ",\n{" : "\n{");
-		json_peer(&v, &mesh->peer[i], out);
-		buf_append_str(out, "}");
+	(void)cluster_status_read(sup, &v);
+	json_begin_object(out, NULL);
+	figures_of_node(&v, &figures);
+	json_figures(&figures, out);
+	json_begin_array(out, "peers");
+	for (unsigned i = 0; i < v.status.mesh.peer_count; i++) {
+		json_begin_row(out);
+		figures_of_peer(&v, i, &figures);
+		json_figures(&figures, out);
+		json_end_object(out);
 	}
-	buf_append_str(out, "\n]}\n");
+	json_end_rows(out);
+	json_end_document(out);
 }

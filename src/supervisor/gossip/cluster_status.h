@@ -2,7 +2,12 @@
 #ifndef BULKHEAD_SUPERVISOR_GOSSIP_CLUSTER_STATUS_H
 #define BULKHEAD_SUPERVISOR_GOSSIP_CLUSTER_STATUS_H
 
+#include "bulkhead/mesh/figures.h"
+
 #include "supervisor.h"
+
+/* Copies the status that gossip has published. Returns false if it is stale. Members only. */
+bool cluster_status_read(const struct supervisor *sup, struct figure_source *v);
 
 void cluster_status_text(const struct supervisor *sup, struct buf *out);
 void cluster_status_json(const struct supervisor *sup, struct buf *out);

@@ -12,10 +12,10 @@
 #include "bulkhead/command/table.h"
 #include "bulkhead/info/totals.h"
 #include "bulkhead/ipc/region.h"
-#include "bulkhead/mesh/page.h"
 #include "bulkhead/metrics/writer.h"
 
 #include "admin/status.h"
+#include "gossip/cluster_status.h"
 #include "process/crashes.h"
 
 #ifndef PACKAGE_VERSION
@@ -427,24 +427,40 @@ static void drop_repeated_peers(struct mesh_status *mesh)
 	mesh->peer_count = kept;
 }
 
-static void put_peers(struct scrape *s, const struct mesh_peer_status *peer, unsigned n)
+static void put_figure(struct scrape *s, const struct figure *f)
 {
-#define LABEL_PEER(s, i) metrics_label(&(s)->w, "peer", peer[i].address)
-	PUT_EACH(s, i, n, LABEL_PEER, "peer_up", "1 if the peer is online, syncing or relayed.",
-		 peer[i].state == MESH_PEER_ONLINE || peer[i].state == MESH_PEER_SYNCING ||
-			 peer[i].state == MESH_PEER_RELAYED);
-	PUT_EACH(s, i, n, LABEL_PEER, "peer_lag_seconds",
-		 "How long writes have waited for its acknowledgement.",
-		 (double)peer[i].lag_ms / 1e3);
-	PUT_EACH(s, i, n, LABEL_PEER, "peer_lag_bytes", "Backlog that it has not acknowledged.",
-		 peer[i].lag_bytes);
-	PUT_EACH(s, i, n, LABEL_PEER, "peer_sent_bytes_total", "Bytes sent to it.",
-		 peer[i].bytes_sent);
-	PUT_EACH(s, i, n, LABEL_PEER, "peer_received_bytes_total", "Bytes received from it.",
-		 peer[i].bytes_received);
+	const char *unit = strrchr(f->metric, '_');
+
+	if (strcmp(s->w.name, f->metric) != 0)
+		metrics_family(&s->w, f->metric, f->help);
+	if (f->value_type)
+		metrics_label(&s->w, "type", f->value_type);
+	metrics_sample(&s->w,
+		       (double)f->number / (unit && strcmp(unit, "_seconds") == 0 ? 1e3 : 1));
+}
+
+/* The samples of a family must be adjacent, so this goes row by row. */
+static void put_peer_figures(struct scrape *s, const struct figure_source *source)
+{
+	const struct mesh_status *mesh = &source->status.mesh;
+	struct figures rows = { 0 }, figures;
+
+	if (mesh->peer_count > 0)
+		figures_of_peer(source, 0, &rows);
+	for (unsigned row = 0; row < rows.count; row++) {
+		for (unsigned i = 0; rows.figure[row].metric && i < mesh->peer_count; i++) {
+			figures_of_peer(source, i, &figures);
+			metrics_label(&s->w, "peer", mesh->peer[i].address);
+			put_figure(s, &figures.figure[row]);
+		}
+	}
+}
+
+static void put_peer_states(struct scrape *s, const struct mesh_peer_status *peer, unsigned n)
+{
 	metrics_family(&s->w, "peer_state_info", "State, as in bulkheadctl cluster status.");
 	for (unsigned i = 0; i < n; i++) {
-		LABEL_PEER(s, i);
+		metrics_label(&s->w, "peer", peer[i].address);
 		metrics_label_number(&s->w, "node", peer[i].node_id);
 		put_info(s, "state", mesh_peer_state_name(peer[i].state));
 	}
@@ -453,56 +469,31 @@ static void put_peers(struct scrape *s, const struct mesh_peer_status *peer, uns
 	for (unsigned i = 0; i < n; i++) {
 		if (peer[i].state == MESH_PEER_ONLINE || peer[i].last_error[0] == '\0')
 			continue;
-		LABEL_PEER(s, i);
+		metrics_label(&s->w, "peer", peer[i].address);
 		put_info(s, "error", peer[i].last_error);
 	}
-#undef LABEL_PEER
-}
-
-static void label_conflict(struct scrape *s, unsigned kind)
-{
-	metrics_label(&s->w, "type", conflict_kind_name(kind));
-}
-
-static void put_placement(struct scrape *s, const struct mesh_placement_status *p)
-{
-	put(s, "cluster_owned_partitions", "Partitions that this node should hold.", p->owned);
-	put(s, "cluster_incoming_partitions", "Owned partitions that it does not serve yet.",
-	    p->incoming);
-	put(s, "cluster_outgoing_partitions", "Partitions that it still has to hand over.",
-	    p->outgoing);
-	put(s, "cluster_hot_partitions", "Partitions with extra replicas.", p->hot);
-	put(s, "cluster_under_replicated_partitions",
-	    "Partitions that fewer nodes serve than replication-factor.", p->under_replicated);
-	put(s, "cluster_unavailable_partitions", "Partitions that no node serves.", p->unavailable);
 }
 
 static void put_replication(struct scrape *s)
 {
-	struct gossip_status status;
+	struct figure_source source;
+	struct mesh_status *mesh = &source.status.mesh;
+	struct figures figures;
 
 	if (!s->sup->has_gossip)
 		return;
-	(void)gossippage_status(s->sup->segments.gossip_map, clock_mono_ms(), &status);
-	drop_repeated_peers(&status.mesh);
-	put_peers(s, status.mesh.peer, status.mesh.peer_count);
-	put(s, "cluster_members", "Members of the cluster, up or down.", status.mesh.members);
+	(void)cluster_status_read(s->sup, &source);
+	drop_repeated_peers(mesh);
+	put_peer_figures(s, &source);
+	put_peer_states(s, mesh->peer, mesh->peer_count);
 	metrics_family(&s->w, "cluster_membership_info",
 		       "Whether this node is active, leaving, left or forgotten.");
-	put_info(s, "state", member_state_name(status.mesh.member_state));
-	put_placement(s, &status.mesh.placement);
-	put(s, "replication_paused_partitions", "Partitions into which merging is paused.",
-	    status.mesh.paused_partitions);
-	PUT_EACH(s, i, CONFLICT_KINDS, label_conflict, "replication_conflicts_total",
-		 "Concurrent writes to one key.", status.totals.conflicts[i]);
-	put_count(s, "audits_total", "Partitions whose digests were compared with peers.",
-		  status.mesh.audit.audits);
-	put_count(s, "audit_divergences_total", "Keys that an audit found to differ between nodes.",
-		  status.mesh.audit.divergences);
-	put_count(s, "audit_repairs_total", "Keys that an audit replaced on this node.",
-		  status.mesh.audit.repairs);
-	put_count(s, "audit_unrepaired_keys", "Keys that still differed after their last audit.",
-		  status.mesh.audit.unrepaired);
+	put_info(s, "state", member_state_name(mesh->member_state));
+	figures_of_node(&source, &figures);
+	for (unsigned i = 0; i < figures.count; i++) {
+		if (figures.figure[i].metric)
+			put_figure(s, &figures.figure[i]);
+	}
 }
 
 /* Maps a page's header at first use. If that fails, the shard's figures read as zero this time. */
