@@ -1,6 +1,7 @@
 #include "login.h"
 
 #include <fcntl.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,32 +12,59 @@
 
 #define PASSWORD_ENVIRONMENT "BULKHEAD_PASSWORD"
 
-void login_find_address(const struct control_place *place, const char *who,
-			char address[LOGIN_ADDRESS_MAX])
+/* Returns the answer to `status --json`, which servers of every version give. Exits on failure. */
+static json_t *fetch_status(const struct control_place *place, const char *who)
 {
-	static char status[ADMIN_ANSWER_MAX * 4];
-	static const char key[] = "\"listeners\":[{\"address\":\"";
+	static const char request[] = "status --json";
 	int fd = control_connect_or_die(place);
-	FILE *out = fmemopen(status, sizeof(status) - 1, "w");
-	const char *at;
+	char *text = NULL;
+	size_t len = 0;
+	FILE *out = open_memstream(&text, &len);
+	json_error_t error;
+	json_t *status;
 
-	if (!out || control_converse(fd, "status --json", 13, out) != 0)
+	if (!out || control_converse(fd, request, sizeof(request) - 1, out) != 0)
 		exit(EX_UNAVAILABLE);
 	fclose(out);
 	close(fd);
-	if (strstr(status, "\"type\":\"ctl\"")) {
+	status = json_loadb(text, len, JSON_DECODE_INT_AS_REAL, &error);
+	free(text);
+	if (!status) {
+		fprintf(stderr, "%s: cannot parse the server's status: %s\n", who, error.text);
+		exit(EX_PROTOCOL);
+	}
+	return status;
+}
+
+static bool has_ctl_listener(const json_t *listeners)
+{
+	for (size_t i = 0; i < json_array_size(listeners); i++) {
+		const json_t *type = json_object_get(json_array_get(listeners, i), "type");
+
+		if (json_is_string(type) && strcmp(json_string_value(type), "ctl") == 0)
+			return true;
+	}
+	return false;
+}
+
+void login_find_address(const struct control_place *place, const char *who,
+			char address[LOGIN_ADDRESS_MAX])
+{
+	json_t *status = fetch_status(place, who);
+	const json_t *listeners = json_object_get(status, "listeners");
+	const json_t *first = json_object_get(json_array_get(listeners, 0), "address");
+
+	if (has_ctl_listener(listeners)) {
 		/* A socket address is too short for some paths. The directory stays open. */
 		snprintf(address, LOGIN_ADDRESS_MAX, "/proc/self/fd/%d/" ADMIN_CLIENT_SOCKET_NAME,
 			 control_open_directory(place));
-		return;
-	}
-	at = strstr(status, key);
-	if (!at) {
+	} else if (json_is_string(first)) {
+		snprintf(address, LOGIN_ADDRESS_MAX, "%s", json_string_value(first));
+	} else {
 		fprintf(stderr, "%s: the server has no TCP port\n", who);
 		exit(EX_UNAVAILABLE);
 	}
-	snprintf(address, LOGIN_ADDRESS_MAX, "%.*s", (int)strcspn(at + strlen(key), "\""),
-		 at + strlen(key));
+	json_decref(status);
 }
 
 /* From the environment or a person; NULL if there is neither. */

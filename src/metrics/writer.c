@@ -3,6 +3,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "bulkhead/base/json.h"
 #include "bulkhead/ipc/histogram.h"
 
 enum { LAST_BOUND_BITS = 24 };
@@ -27,28 +28,29 @@ void metrics_histogram_family(struct metrics_writer *w, const char *name, const 
 	w->type = "histogram";
 }
 
-void metrics_quote(struct buf *out, const void *bytes, size_t n)
+void metrics_escape(struct buf *out, const void *bytes, size_t n)
 {
 	const uint8_t *s = bytes;
 
-	buf_append_str(out, "\"");
 	for (size_t i = 0; i < n; i++) {
 		bool looks_escaped = s[i] == '\\' && i + 1 < n && s[i + 1] == 'x';
 
 		if (s[i] < ' ' || s[i] > '~' || looks_escaped)
-			buf_printf(out, "\\\\x%02x", s[i]);
-		else if (s[i] == '"' || s[i] == '\\')
-			buf_printf(out, "\\%c", s[i]);
+			buf_printf(out, "\\x%02x", s[i]);
 		else
 			buf_append(out, &s[i], 1);
 	}
-	buf_append_str(out, "\"");
 }
 
+/* For printable ASCII, a label value has the syntax of a JSON string. */
 void metrics_label(struct metrics_writer *w, const char *name, const char *value)
 {
+	struct buf printable = { 0 };
+
+	metrics_escape(&printable, value, strlen(value));
 	buf_printf(&w->labels, "%s%s=", w->labels.len > 0 ? "," : "", name);
-	metrics_quote(&w->labels, value, strlen(value));
+	json_quote(&w->labels, printable.data, printable.len);
+	buf_free(&printable);
 }
 
 void metrics_label_number(struct metrics_writer *w, const char *name, unsigned value)

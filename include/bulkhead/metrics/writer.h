@@ -31,8 +31,8 @@ void metrics_sample(struct metrics_writer *w, double value);
 void metrics_histogram(struct metrics_writer *w, const uint64_t *counts, unsigned step,
 		       uint64_t sum_us);
 
-/* Appends arbitrary bytes as a quoted string that is valid both as a label value and in JSON. Bytes
- * outside printable ASCII become the text \xhh. Different inputs give different strings. */
-void metrics_quote(struct buf *out, const void *bytes, size_t n);
+/* Appends arbitrary bytes as printable ASCII: any other byte becomes the text \xhh. Different
+ * inputs give different outputs. */
+void metrics_escape(struct buf *out, const void *bytes, size_t n);
 
 #endif

@@ -9,6 +9,8 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "bulkhead/base/json.h"
+
 enum {
 	UNKNOWN_MAX = 256, /* names of commands; the last row takes all further ones */
 	ROWS = COMMAND__COUNT + UNKNOWN_MAX,
@@ -185,31 +187,33 @@ static void print_text(const struct row *const *used, size_t n, const struct row
 	}
 }
 
-static void print_json_row(const struct row *row)
+static void put_json_row(struct buf *out, const struct row *row)
 {
-	printf("\"%s\":", row->name);
+	json_begin_object(out, row->name);
 	for (int i = 0; i < OUTCOME__COUNT; i++)
-		printf("%c\"%s\":%" PRIu64, i == 0 ? '{' : ',', outcome_names[i], row->count[i]);
-	for (int i = 0; i < EXAMPLE__COUNT && row->example[i].data; i++) {
-		printf(",\"%s\":\"", example_names[i]);
-		for (const char *c = row->example[i].data; *c; c++)
-			printf("%s%c", *c == '"' || *c == '\\' ? "\\" : "", *c);
-		putchar('"');
-	}
-	putchar('}');
+		json_put_uint(out, outcome_names[i], row->count[i]);
+	for (int i = 0; i < EXAMPLE__COUNT && row->example[i].data; i++)
+		json_put_string(out, example_names[i], row->example[i].data);
+	json_end_object(out);
 }
 
 static void print_json(const struct row *const *used, size_t n, const struct row *total)
 {
-	printf("{\"commands\":{");
-	for (size_t i = 0; i < n; i++) {
-		print_json_row(used[i]);
-		fputs(i + 1 < n ? "," : "", stdout);
-	}
-	printf("},");
-	print_json_row(total);
-	printf(",\"messages\":{\"primary\":%" PRIu64 ",\"secondary\":%" PRIu64 "}}\n",
-	       primary_messages, secondary_messages);
+	struct buf out = { 0 };
+
+	json_begin_object(&out, NULL);
+	json_begin_object(&out, "commands");
+	for (size_t i = 0; i < n; i++)
+		put_json_row(&out, used[i]);
+	json_end_object(&out);
+	put_json_row(&out, total);
+	json_begin_object(&out, "messages");
+	json_put_uint(&out, "primary", primary_messages);
+	json_put_uint(&out, "secondary", secondary_messages);
+	json_end_object(&out);
+	json_end_document(&out);
+	printf("%.*s", (int)out.len, out.data);
+	buf_free(&out);
 }
 
 uint64_t report_print(bool is_json)

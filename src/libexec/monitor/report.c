@@ -4,6 +4,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/json.h"
 #include "bulkhead/metrics/summary.h"
 
 enum { HISTORY_POINTS = 300 };
@@ -38,42 +39,15 @@ void report_sample(const struct buf *metrics)
 	}
 }
 
-/* ---- JSON. Every value is followed by a comma, which end() removes from the last. ---- */
+/* ---- JSON ---- */
 
-static void put_name(struct buf *out, const char *name)
-{
-	if (name)
-		buf_printf(out, "\"%s\":", name);
-}
-
-static void begin(struct buf *out, const char *name, const char *bracket)
-{
-	put_name(out, name);
-	buf_append_str(out, bracket);
-}
-
-static void end(struct buf *out, const char *bracket)
-{
-	out->len -= out->data[out->len - 1] == ',';
-	buf_printf(out, "%s,", bracket);
-}
-
+/* Rounds to what the page can show, which keeps the history short. */
 static void put_number(struct buf *out, const char *name, double value)
 {
-	put_name(out, name);
-	if (isfinite(value))
-		buf_printf(out, "%.*g,", value < 100 ? 4 : 15, value < 100 ? value : round(value));
+	if (value < 100)
+		json_put_double(out, name, value, 4);
 	else
-		buf_append_str(out, "null,");
-}
-
-static void put_text(struct buf *out, const char *name, const char *value)
-{
-	put_name(out, name);
-	buf_append_str(out, "\"");
-	for (; *value; value++) /* label values are printable ASCII */
-		buf_printf(out, "%s%c", *value == '"' || *value == '\\' ? "\\" : "", *value);
-	buf_append_str(out, "\",");
+		json_put_double(out, name, round(value), 15);
 }
 
 static void put_load(struct buf *out, const struct summary_load *load)
@@ -85,11 +59,11 @@ static void put_load(struct buf *out, const struct summary_load *load)
 
 static void put_process(struct buf *out, const struct summary_process *p)
 {
-	begin(out, NULL, "{");
-	put_text(out, "role", p->role);
-	put_text(out, "slot", p->slot);
-	put_text(out, "state", p->state);
-	put_text(out, "last_exit", p->last_exit);
+	json_begin_object(out, NULL);
+	json_put_string(out, "role", p->role);
+	json_put_string(out, "slot", p->slot);
+	json_put_string(out, "state", p->state);
+	json_put_string(out, "last_exit", p->last_exit);
 	put_number(out, "uptime_s", p->uptime_s);
 	put_number(out, "restarts", p->restarts);
 	put_number(out, "deaths", p->deaths);
@@ -97,55 +71,55 @@ static void put_process(struct buf *out, const struct summary_process *p)
 	put_number(out, "bytes", p->bytes);
 	put_number(out, "cpu", p->cpu);
 	put_load(out, &p->load);
-	end(out, "}");
+	json_end_object(out);
 }
 
 static void put_peer(struct buf *out, const struct summary_peer *p)
 {
-	begin(out, NULL, "{");
-	put_text(out, "address", p->address);
-	put_text(out, "node", p->node);
-	put_text(out, "state", p->state);
-	put_text(out, "last_error", p->last_error);
+	json_begin_object(out, NULL);
+	json_put_string(out, "address", p->address);
+	json_put_string(out, "node", p->node);
+	json_put_string(out, "state", p->state);
+	json_put_string(out, "last_error", p->last_error);
 	put_number(out, "lag_s", p->lag_s);
 	put_number(out, "lag_bytes", p->lag_bytes);
-	end(out, "}");
+	json_end_object(out);
 }
 
 static void put_ranking(struct buf *out, const char *name, const struct summary_ranking *r)
 {
-	begin(out, name, "[");
+	json_begin_array(out, name);
 	for (unsigned i = 0; i < r->count; i++) {
-		begin(out, NULL, "{");
-		put_text(out, "name", r->row[i].name);
+		json_begin_object(out, NULL);
+		json_put_string(out, "name", r->row[i].name);
 		put_number(out, "per_second", r->row[i].per_second);
 		put_number(out, "total", r->row[i].total);
-		end(out, "}");
+		json_end_object(out);
 	}
-	end(out, "]");
+	json_end_array(out);
 }
 
 static void put_point(struct buf *out, const struct point *p, uint64_t now_ms)
 {
-	begin(out, NULL, "{");
+	json_begin_object(out, NULL);
 	put_number(out, "age_ms", (double)(now_ms - p->at_ms));
 	put_load(out, &p->load);
 	put_number(out, "lag_s", p->lag_s);
 	put_number(out, "restarts", p->restarts);
-	begin(out, "process_p99_s", "[");
+	json_begin_array(out, "process_p99_s");
 	for (unsigned i = 0; i < summary.process_count; i++)
 		put_number(out, NULL, p->p99_s[i]);
-	end(out, "]");
-	end(out, "}");
+	json_end_array(out);
+	json_end_object(out);
 }
 
 void report_write_json(struct buf *out)
 {
 	uint64_t now_ms = clock_mono_ms();
 
-	begin(out, NULL, "{");
-	put_text(out, "state", summary.state);
-	put_text(out, "version", summary.version);
+	json_begin_object(out, NULL);
+	json_put_string(out, "state", summary.state);
+	json_put_string(out, "version", summary.version);
 	put_number(out, "uptime_s", summary.uptime_s);
 	put_number(out, "clients", summary.clients);
 	put_number(out, "keys", summary.keys);
@@ -155,18 +129,17 @@ void report_write_json(struct buf *out)
 	put_load(out, &summary.load);
 	put_ranking(out, "commands", &summary.commands);
 	put_ranking(out, "errors", &summary.errors);
-	begin(out, "processes", "[");
+	json_begin_array(out, "processes");
 	for (unsigned i = 0; i < summary.process_count; i++)
 		put_process(out, &summary.process[i]);
-	end(out, "]");
-	begin(out, "peers", "[");
+	json_end_array(out);
+	json_begin_array(out, "peers");
 	for (unsigned i = 0; i < summary.peer_count; i++)
 		put_peer(out, &summary.peer[i]);
-	end(out, "]");
-	begin(out, "history", "[");
+	json_end_array(out);
+	json_begin_array(out, "history");
 	for (uint64_t i = points > HISTORY_POINTS ? points - HISTORY_POINTS : 0; i < points; i++)
 		put_point(out, &history[i % HISTORY_POINTS], now_ms);
-	end(out, "]");
-	end(out, "}");
-	out->data[out->len - 1] = '\n';
+	json_end_array(out);
+	json_end_document(out);
 }

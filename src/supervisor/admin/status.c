@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/json.h"
 
 #include "config/settings_sync.h"
 #include "jobs/archiver.h"
@@ -275,57 +276,42 @@ void status_text(struct supervisor *sup, struct buf *out)
 /* ---- JSON
  * ----------------------------------------------------------------------------------------- */
 
-void json_string(struct buf *out, const char *name, const char *value)
-{
-	buf_printf(out, "\"%s\":\"", name);
-	for (; *value; value++) {
-		unsigned char c = (unsigned char)*value;
-
-		if (c == '"' || c == '\\')
-			buf_printf(out, "\\%c", c);
-		else if (c < 0x20 || c >= 0x7f)
-			buf_printf(out, "\\u%04x", c);
-		else
-			buf_append(out, value, 1);
-	}
-	buf_append_str(out, "\"");
-}
-
 static void json_shard(struct buf *out, const struct slot *worker)
 {
 	const struct shard_figures f = shard_figures_read(worker->sup, worker->index);
 
-	buf_printf(out,
-		   "\"keys\":%" PRIu64 ",\"used_memory\":%" PRIu64 ",\"ops\":%" PRIu64
-		   ",\"ops_per_sec\":%" PRIu64 ",\"rejects_writes\":%s,",
-		   f.keys, f.used_memory, f.ops, f.ops_per_sec,
-		   f.wal_error != 0 ? "true" : "false");
+	json_put_uint(out, "keys", f.keys);
+	json_put_uint(out, "used_memory", f.used_memory);
+	json_put_uint(out, "ops", f.ops);
+	json_put_uint(out, "ops_per_sec", f.ops_per_sec);
+	json_put_bool(out, "rejects_writes", f.wal_error != 0);
 }
 
 static void json_slot(struct buf *out, const struct slot *slot)
 {
 	char note[SLOT_REASON_MAX];
 
-	buf_append_str(out, "{");
-	json_string(out, "role", role_name(slot->role));
-	buf_printf(out, ",\"slot\":%u,", slot->index);
-	json_string(out, "state", status_role_state(slot));
-	buf_printf(out, ",\"pid\":%d,\"generation\":%u,\"up_ms\":%" PRIu64 ",\"deaths\":%u,",
-		   (int)slot->pid, slot->generation, up_for_ms(slot), slot->deaths);
-	json_string(out, "start", start_name(slot));
-	buf_printf(out,
-		   ",\"keys_at_start\":%" PRIu64 ",\"bytes_at_start\":%" PRIu64
-		   ",\"still_ms\":%u,\"stale_messages\":%" PRIu64 ",",
-		   slot->keys, slot->bytes, slot->still_ms, slot->stale_messages);
+	json_begin_row(out);
+	json_put_string(out, "role", role_name(slot->role));
+	json_put_uint(out, "slot", slot->index);
+	json_put_string(out, "state", status_role_state(slot));
+	json_put_int(out, "pid", slot->pid);
+	json_put_uint(out, "generation", slot->generation);
+	json_put_uint(out, "up_ms", up_for_ms(slot));
+	json_put_uint(out, "deaths", slot->deaths);
+	json_put_string(out, "start", start_name(slot));
+	json_put_uint(out, "keys_at_start", slot->keys);
+	json_put_uint(out, "bytes_at_start", slot->bytes);
+	json_put_uint(out, "still_ms", slot->still_ms);
+	json_put_uint(out, "stale_messages", slot->stale_messages);
 	if (slot->role == ROLE_PROXY)
-		buf_printf(out, "\"request_segments\":%u,", rings_alive(slot->sup, slot->index));
+		json_put_uint(out, "request_segments", rings_alive(slot->sup, slot->index));
 	if (slot->role == ROLE_WORKER)
 		json_shard(out, slot);
 	format_note(slot, note, sizeof(note));
-	json_string(out, "note", note);
-	buf_append_str(out, ",");
-	json_string(out, "reason", slot->reason);
-	buf_append_str(out, "}");
+	json_put_string(out, "note", note);
+	json_put_string(out, "reason", slot->reason);
+	json_end_object(out);
 }
 
 static void json_memory(struct buf *out, const struct supervisor *sup)
@@ -335,15 +321,19 @@ static void json_memory(struct buf *out, const struct supervisor *sup)
 	int state = (node_memory_room(m, NODE_TIGHT_PERCENT) < 0) +
 		    (node_memory_room(m, NODE_FULL_PERCENT) < 0);
 
-	buf_append_str(out, "\"memory\":{");
-	json_string(out, "state", states[state]);
-	buf_printf(out,
-		   ",\"limit\":%" PRIu64 ",\"used\":%" PRIu64 ",\"arenas\":%" PRIu64
-		   ",\"shardpages\":%" PRIu64 ",\"replies\":%" PRIu64 ",\"requests\":%" PRIu64
-		   ",\"pages\":%" PRIu64 ",\"page_tables\":%" PRIu64 ",\"private\":%" PRIu64
-		   ",\"arena_page_bytes\":%" PRIu64 "},",
-		   m->limit, m->used, m->arenas, m->shardpages, m->replies, m->requests, m->pages,
-		   m->page_tables, m->private, sup->arena_page_bytes);
+	json_begin_object(out, "memory");
+	json_put_string(out, "state", states[state]);
+	json_put_uint(out, "limit", m->limit);
+	json_put_uint(out, "used", m->used);
+	json_put_uint(out, "arenas", m->arenas);
+	json_put_uint(out, "shardpages", m->shardpages);
+	json_put_uint(out, "replies", m->replies);
+	json_put_uint(out, "requests", m->requests);
+	json_put_uint(out, "pages", m->pages);
+	json_put_uint(out, "page_tables", m->page_tables);
+	json_put_uint(out, "private", m->private);
+	json_put_uint(out, "arena_page_bytes", sup->arena_page_bytes);
+	json_end_object(out);
 }
 
 static void json_archive(struct buf *out, const struct supervisor *sup)
@@ -352,58 +342,60 @@ static void json_archive(struct buf *out, const struct supervisor *sup)
 
 	if (!r)
 		return;
-	buf_append_str(out, "\"archive\":{");
-	json_string(out, "to", sup->settings.archive);
-	buf_printf(out,
-		   ",\"pid\":%d,\"reached_ms\":%" PRIu64 ",\"waiting\":%" PRIu64
-		   ",\"copied\":%" PRIu64 ",\"failures\":%" PRIu64 ",",
-		   (int)archiver_pid(sup), r->reached_ms, r->waiting, r->copied, r->failures);
-	json_string(out, "failure", r->why);
-	buf_append_str(out, "},");
+	json_begin_object(out, "archive");
+	json_put_string(out, "to", sup->settings.archive);
+	json_put_int(out, "pid", archiver_pid(sup));
+	json_put_uint(out, "reached_ms", r->reached_ms);
+	json_put_uint(out, "waiting", r->waiting);
+	json_put_uint(out, "copied", r->copied);
+	json_put_uint(out, "failures", r->failures);
+	json_put_string(out, "failure", r->why);
+	json_end_object(out);
 }
 
 static void json_import(struct buf *out, const struct supervisor *sup)
 {
 	const uint32_t importers = sup->segments.clock_map->import.holders;
 
-	buf_printf(out, "\"import_mode\":%s,\"importers\":%u,",
-		   importers > 0 || sup->settings.import_mode ? "true" : "false", importers);
+	json_put_bool(out, "import_mode", importers > 0 || sup->settings.import_mode);
+	json_put_uint(out, "importers", importers);
+}
+
+static void json_listeners(struct buf *out, const struct supervisor *sup)
+{
+	json_begin_array(out, "listeners");
+	for (uint32_t i = 0; i < sup->listeners; i++) {
+		json_begin_object(out, NULL);
+		json_put_string(out, "address", sup->listener[i].text);
+		json_put_string(out, "type", listener_type_name(&sup->listener[i]));
+		json_end_object(out);
+	}
+	json_end_array(out);
 }
 
 void status_json(struct supervisor *sup, struct buf *out)
 {
 	struct slot *slot;
 
-	buf_append_str(out, "{");
-	json_string(out, "state", node_state(sup));
-	buf_append_str(out, ",");
-	json_string(out, "health", status_node_health(sup));
-	buf_printf(out,
-		   ",\"pid\":%d,\"abi\":%u,\"up_ms\":%" PRIu64 ",\"settings_generation\":%" PRIu64
-		   ",\"crashes\":%" PRIu64 ",\"took_over\":%s,",
-		   (int)getpid(), BH_ABI, clock_mono_ms() - sup->started_ms,
-		   settings_sync_generation(sup), crashes_total(sup),
-		   sup->is_adopted ? "true" : "false");
+	json_begin_object(out, NULL);
+	json_put_string(out, "state", node_state(sup));
+	json_put_string(out, "health", status_node_health(sup));
+	json_put_int(out, "pid", getpid());
+	json_put_uint(out, "abi", BH_ABI);
+	json_put_uint(out, "up_ms", clock_mono_ms() - sup->started_ms);
+	json_put_uint(out, "settings_generation", settings_sync_generation(sup));
+	json_put_uint(out, "crashes", crashes_total(sup));
+	json_put_bool(out, "took_over", sup->is_adopted);
 	json_memory(out, sup);
 	json_archive(out, sup);
 	json_import(out, sup);
 	follower_status_json(sup, out);
-	json_string(out, "dir", sup->dir);
-	buf_append_str(out, ",\"listeners\":[");
-	for (uint32_t i = 0; i < sup->listeners; i++) {
-		buf_append_str(out, i > 0 ? ",{" : "{");
-		json_string(out, "address", sup->listener[i].text);
-		buf_printf(out, ",\"type\":\"%s\"", listener_type_name(&sup->listener[i]));
-		buf_append_str(out, "}");
-	}
-	buf_append_str(out, "],\"roles\":[\n");
-	slots_each(slot, i, sup)
-	{
-		if (i > 0)
-			buf_append_str(out, ",\n");
-		json_slot(out, slot);
-	}
-	buf_append_str(out, "\n]}\n");
+	json_put_string(out, "dir", sup->dir);
+	json_listeners(out, sup);
+	json_begin_array(out, "roles");
+	slots_each(slot, i, sup) json_slot(out, slot);
+	json_end_rows(out);
+	json_end_document(out);
 }
 
 /* ---- ps

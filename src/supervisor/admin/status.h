@@ -31,7 +31,4 @@ void status_draw_progress(const struct supervisor *sup);
 /* "3d 4h", "5m 6s", "7s" */
 void format_age(uint64_t ms, char *dst, size_t size);
 
-/* Appends "name":"value", with the value escaped. */
-void json_string(struct buf *out, const char *name, const char *value);
-
 #endif

@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/json.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
 
-#include "admin/status.h"
 #include "config/settings_sync.h"
 #include "jobs/follower_file.h"
 #include "jobs/loader.h"
@@ -385,13 +385,13 @@ void follower_status_json(const struct supervisor *sup, struct buf *out)
 
 	if (!sup->settings.replicaof[0])
 		return;
-	buf_append_str(out, "\"replica\":{");
-	json_string(out, "master", sup->settings.replicaof);
-	buf_printf(out,
-		   ",\"state\":\"%s\",\"pid\":%d,\"offset\":%" PRIu64 ",\"lag_bytes\":%" PRIu64
-		   ",\"skipped\":%" PRIu64 ",",
-		   follower_state_name(n->state), (int)sup->follower->pid, (uint64_t)n->offset,
-		   (uint64_t)n->lag_bytes, (uint64_t)n->skipped);
-	json_string(out, "failure", sup->follower->why);
-	buf_append_str(out, "},");
+	json_begin_object(out, "replica");
+	json_put_string(out, "master", sup->settings.replicaof);
+	json_put_string(out, "state", follower_state_name(n->state));
+	json_put_int(out, "pid", sup->follower->pid);
+	json_put_uint(out, "offset", n->offset);
+	json_put_uint(out, "lag_bytes", n->lag_bytes);
+	json_put_uint(out, "skipped", n->skipped);
+	json_put_string(out, "failure", sup->follower->why);
+	json_end_object(out);
 }

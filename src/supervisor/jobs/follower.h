@@ -25,7 +25,7 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 /* 0: none runs. */
 pid_t follower_pid(const struct supervisor *sup);
 
-/* Both append nothing unless the server is a replica. The JSON member ends with a comma. */
+/* Both append nothing unless the server is a replica. */
 void follower_status_text(const struct supervisor *sup, struct buf *out);
 void follower_status_json(const struct supervisor *sup, struct buf *out);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/metrics/writer.h"
@@ -76,21 +77,34 @@ static void format_text(const struct measurement *m, struct buf *out)
 	}
 }
 
+static void format_json_key(const struct hotkey *key, struct buf *out)
+{
+	struct buf name = { 0 };
+
+	metrics_escape(&name, key->name, name_len(key));
+	buf_append(&name, "", 1);
+	json_begin_row(out);
+	json_put_string(out, "key", name.data);
+	json_put_uint(out, "length", key->len);
+	json_put_uint(out, "db", key->db);
+	json_put_uint(out, "shard", key->shard);
+	json_put_uint(out, "reads", key->reads);
+	json_put_uint(out, "writes", key->writes);
+	json_end_object(out);
+	buf_free(&name);
+}
+
 static void format_json(const struct measurement *m, struct buf *out)
 {
-	buf_printf(out,
-		   "{\"seconds\":%" PRIu64 ",\"accesses\":%" PRIu64 ",\"missed_max\":%" PRIu64
-		   ",\"keys\":[",
-		   m->request.seconds, m->accesses, m->missed_max);
-	for (const struct hotkey *key = m->key; key < m->key + m->count; key++) {
-		buf_printf(out, "%s\n{\"key\":", key > m->key ? "," : "");
-		metrics_quote(out, key->name, name_len(key));
-		buf_printf(out,
-			   ",\"length\":%u,\"db\":%u,\"shard\":%u,\"reads\":%" PRIu64
-			   ",\"writes\":%" PRIu64 "}",
-			   key->len, key->db, key->shard, key->reads, key->writes);
-	}
-	buf_append_str(out, "\n]}\n");
+	json_begin_object(out, NULL);
+	json_put_uint(out, "seconds", m->request.seconds);
+	json_put_uint(out, "accesses", m->accesses);
+	json_put_uint(out, "missed_max", m->missed_max);
+	json_begin_array(out, "keys");
+	for (const struct hotkey *key = m->key; key < m->key + m->count; key++)
+		format_json_key(key, out);
+	json_end_rows(out);
+	json_end_document(out);
 }
 
 static void answer(struct measurement *m, struct admin_client *client)
