@@ -8,6 +8,7 @@ EXTRA_DIST += \
 	scripts/check-style \
 	scripts/deps \
 	scripts/fuzz \
+	scripts/generate-docs \
 	scripts/layers \
 	scripts/lint \
 	scripts/lint-exempt \

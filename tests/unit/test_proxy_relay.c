@@ -11,7 +11,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "test_base.h"
 
-/* More fillers than the socket takes, and fewer than would leave the queue no room for an answer. */
+/* More fillers than the socket takes, but few enough to leave room in the queue. */
 enum { FROM = 1, FILLERS = 20000 };
 
 static int supervisor;
