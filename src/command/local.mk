@@ -35,6 +35,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/exec/remote.h \
 	src/command/exec/run.c \
 	src/command/exec/transaction.c \
+	src/command/exec/transaction_check.c \
 	src/command/exec/wait.c \
 	src/command/exec/watch.c \
 	src/command/exec/watch_id.h \

@@ -88,23 +88,27 @@ static uint64_t lay_body(uint8_t *body, uint32_t room, const struct request_sour
 	return used;
 }
 
+void request_body_write(void *body, uint32_t bytes, const struct request_source *args,
+			uint32_t argc)
+{
+	BH_ASSERT(lay_body(body, bytes, args, argc) == bytes);
+}
+
 bool request_writer_put(struct request_writer *w, const struct request_head *head,
-			const struct request_source *args, void *body)
+			const struct request_source *args)
 {
 	bool inline_body = head->body_unit == 0;
 	uint32_t bytes = request_record_bytes(inline_body ? head->body_bytes : 0);
 	struct request_head *record;
 
 	BH_ASSERT(head->argc <= REQUEST_ARGC_MAX && head->body_bytes <= REQUEST_BODY_MAX);
-	BH_ASSERT(inline_body == (body == NULL));
 	record = request_writer_reserve(w, bytes);
 	if (record == NULL)
 		return false;
 	*record = *head;
 	record->bytes = bytes;
 	if (inline_body)
-		body = record + 1;
-	BH_ASSERT(lay_body(body, head->body_bytes, args, head->argc) == head->body_bytes);
+		request_body_write(record + 1, head->body_bytes, args, head->argc);
 	return true;
 }
 

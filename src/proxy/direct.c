@@ -68,7 +68,7 @@ static void flush_samples(struct shard_link *l)
 	if (head.body_bytes <= request_inline_body_max(&l->writer) &&
 	    request_writer_leaves(&l->writer, request_record_bytes(head.body_bytes),
 				  BATCH_MARKER_ROOM) &&
-	    request_writer_put(&l->writer, &head, keys, NULL))
+	    request_writer_put(&l->writer, &head, keys))
 		batch_submit(l);
 	l->sample_count = 0;
 	buf_clear(&l->sample);

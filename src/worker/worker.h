@@ -66,9 +66,10 @@ struct held_replies {
 /* One request ring that this worker drains: a generation of a proxy. */
 struct link {
 	bool in_use;
-	bool is_ready;  /* header seen and positions set: the proxy has started */
-	bool is_dead;   /* its proxy generation has died; drain and drop */
-	bool is_broken; /* broke a rule of the ring: nothing more is read from it */
+	bool is_ready;   /* header seen and positions set: the proxy has started */
+	bool is_dead;    /* its proxy generation has died; drain and drop */
+	bool is_accused; /* the supervisor has been told of a violation */
+	bool is_broken;  /* broke a rule of the ring: nothing more is read from it */
 	unsigned slot, index;
 	uint64_t generation;
 	uint64_t void_from; /* multis of a dead generation from this ticket on are void; 0: none */

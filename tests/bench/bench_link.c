@@ -74,7 +74,7 @@ static void proxy_sends(struct bench *b, uint64_t token, const struct request_so
 		.body_bytes = (uint32_t)request_body_bytes(args, argc),
 	};
 
-	BH_ASSERT(request_writer_put(&b->writer, &head, args, NULL));
+	BH_ASSERT(request_writer_put(&b->writer, &head, args));
 	request_writer_publish(&b->writer);
 }
 

@@ -121,24 +121,24 @@ static void honest_send(void)
 	struct sent_request *r = &requests[(requests_first + requests_count) % QUEUE_MAX];
 	struct request_source args[ARGS_MAX];
 	struct request_head template;
-	void *body = NULL;
 	bool fits;
 
 	make_request(r, args);
 	if (r->head.body_unit != 0) {
 		if (slab_body_waits())
 			return;
-		body = l.slab + 900 * SLAB_UNIT;
+		request_body_write(l.slab + 900 * SLAB_UNIT, r->head.body_bytes, args,
+				   r->head.argc);
 	}
 	fits = naive_fits(l.writer.tail, request_freed, r->head.bytes);
 	template = r->head;
 	template.bytes = 0;
 	ck_assert_int_eq(request_writer_fits(&l.writer, r->head.bytes), fits);
-	ck_assert_int_eq(request_writer_put(&l.writer, &template, args, body), fits);
+	ck_assert_int_eq(request_writer_put(&l.writer, &template, args), fits);
 	if (!fits)
 		return;
 	if (below(8) == 0) /* given up and reserved again */
-		ck_assert(request_writer_put(&l.writer, &template, args, body));
+		ck_assert(request_writer_put(&l.writer, &template, args));
 	request_writer_publish(&l.writer);
 	requests_count++;
 	ck_assert_uint_lt(requests_count, QUEUE_MAX);

@@ -323,7 +323,9 @@ static bool send_one(struct producer *p)
 	}
 	head.body_bytes = (uint32_t)request_body_bytes(args, s.argc);
 	head.body_unit = s.body_in_slab ? unit : 0;
-	if (!request_writer_put(&p->writer, &head, args, s.body_in_slab ? place : NULL))
+	if (s.body_in_slab)
+		request_body_write(place, head.body_bytes, args, head.argc);
+	if (!request_writer_put(&p->writer, &head, args))
 		return false;
 	request_writer_publish(&p->writer);
 	p->sent++;

@@ -101,7 +101,7 @@ START_TEST(test_reader_keeps_its_own_sizes)
 	struct request_head head = link_head(args, 2);
 
 	link_open(&l, RING, SLAB, 0, 0);
-	ck_assert(request_writer_put(&l.writer, &head, args, NULL));
+	ck_assert(request_writer_put(&l.writer, &head, args));
 	request_writer_publish(&l.writer);
 	UNPOISON(l.requests, 64);
 	memset(l.requests, 0xff, 64);
@@ -157,7 +157,7 @@ START_TEST(test_request_arrives_as_sent)
 	head.flags = REQUEST_NO_TOUCH;
 	head.home = 1;
 	ck_assert_int_eq(next(&got), RING_EMPTY);
-	ck_assert(request_writer_put(&l.writer, &head, args, NULL));
+	ck_assert(request_writer_put(&l.writer, &head, args));
 	ck_assert_int_eq(next(&got), RING_EMPTY); /* not published */
 	request_writer_publish(&l.writer);
 	ck_assert_int_eq(next(&got), RING_RECORD);
@@ -184,7 +184,7 @@ START_TEST(test_no_arguments)
 	struct request_head head = link_head(NULL, 0), got;
 
 	link_open(&l, RING, SLAB, 0, 0);
-	ck_assert(request_writer_put(&l.writer, &head, NULL, NULL));
+	ck_assert(request_writer_put(&l.writer, &head, NULL));
 	request_writer_publish(&l.writer);
 	ck_assert_int_eq(next(&got), RING_RECORD);
 	ck_assert_uint_eq(got.bytes, 64);
@@ -207,7 +207,8 @@ START_TEST(test_body_in_the_slab)
 	head = link_head(args, 8);
 	ck_assert_uint_gt(head.body_bytes, request_inline_body_max(&l.writer));
 	head.body_unit = 9;
-	ck_assert(request_writer_put(&l.writer, &head, args, l.slab + 9 * SLAB_UNIT));
+	request_body_write(l.slab + 9 * SLAB_UNIT, head.body_bytes, args, head.argc);
+	ck_assert(request_writer_put(&l.writer, &head, args));
 	request_writer_publish(&l.writer);
 	ck_assert_int_eq(next(&got), RING_RECORD);
 	ck_assert_uint_eq(got.bytes, 64);
@@ -227,7 +228,7 @@ START_TEST(test_ring_fills_and_drains)
 	unsigned written = 0, read = 0;
 
 	link_open(&l, RING, SLAB, 0, 0);
-	for (; request_writer_put(&l.writer, &head, NULL, NULL); written++)
+	for (; request_writer_put(&l.writer, &head, NULL); written++)
 		request_writer_publish(&l.writer);
 	ck_assert_uint_eq(written, RING / 64);
 	ck_assert(!request_writer_fits(&l.writer, 64));
@@ -254,7 +255,7 @@ START_TEST(test_writer_distrusts_consumed)
 
 	link_open(&l, RING, SLAB, 0, 0);
 	consumed = &l.replies->ring[LINK_SLOT][LINK_INDEX].consumed;
-	while (request_writer_put(&l.writer, &head, NULL, NULL))
+	while (request_writer_put(&l.writer, &head, NULL))
 		request_writer_publish(&l.writer);
 	*consumed = RING + 64;
 	ck_assert(!request_writer_fits(&l.writer, 64));
@@ -262,7 +263,7 @@ START_TEST(test_writer_distrusts_consumed)
 	ck_assert(!request_writer_fits(&l.writer, 64));
 	*consumed = 128;
 	ck_assert(request_writer_fits(&l.writer, 128));
-	ck_assert(request_writer_put(&l.writer, &head, NULL, NULL));
+	ck_assert(request_writer_put(&l.writer, &head, NULL));
 	request_writer_publish(&l.writer);
 	*consumed = 64; /* backwards */
 	ck_assert(request_writer_fits(&l.writer, 64));
@@ -287,7 +288,7 @@ START_TEST(test_positions_of_another_generation_are_void)
 	ck_assert(reply_reader_init(&r, l.replies, l.reply_bytes, LINK_SHARD, LINK_SLOT,
 				    LINK_GENERATION));
 	for (unsigned i = 0; i < RING / 64; i++) {
-		ck_assert(request_writer_put(&w, &head, NULL, NULL));
+		ck_assert(request_writer_put(&w, &head, NULL));
 		request_writer_publish(&w);
 	}
 	ck_assert(!request_writer_fits(&w, 64));
@@ -318,7 +319,7 @@ static void put_wrong_body_bytes(void)
 
 	link_open(&l, RING, SLAB, 0, 0);
 	head.body_bytes++;
-	request_writer_put(&l.writer, &head, args, NULL);
+	request_writer_put(&l.writer, &head, args);
 }
 
 static void put_long_inline(void)
@@ -328,7 +329,7 @@ static void put_long_inline(void)
 	struct request_head head = link_head(args, 1);
 
 	link_open(&l, RING * 64, SLAB, 0, 0);
-	request_writer_put(&l.writer, &head, args, NULL);
+	request_writer_put(&l.writer, &head, args);
 }
 
 START_TEST(test_misuse_by_the_proxy_panics)
@@ -354,7 +355,7 @@ static struct request_head *published_record(void)
 
 	l.applied = 0;
 	l.writer.tail = l.writer.consumed = 0;
-	BH_ASSERT(request_writer_put(&l.writer, &head, hostile_args, NULL));
+	BH_ASSERT(request_writer_put(&l.writer, &head, hostile_args));
 	request_writer_publish(&l.writer);
 	return (struct request_head *)(void *)l.ring;
 }
@@ -433,7 +434,7 @@ START_TEST(test_pads)
 	/* 48 bytes left: too few for a head, so only a PAD may be there, and it is not read
 	 * beyond. */
 	link_open(&l, RING, SLAB, RING - 48, 0);
-	ck_assert(request_writer_put(&l.writer, &head, NULL, NULL));
+	ck_assert(request_writer_put(&l.writer, &head, NULL));
 	request_writer_publish(&l.writer);
 	pad = (struct request_head *)(void *)(l.ring + RING - 48);
 	ck_assert_uint_eq(pad->bytes, 48);
@@ -516,7 +517,8 @@ START_TEST(test_body_memory_shrinks_again)
 
 	link_open(&l, RING, 32 * SLAB, 0, 0);
 	head.body_unit = 1;
-	ck_assert(request_writer_put(&l.writer, &head, args, l.slab + SLAB_UNIT));
+	request_body_write(l.slab + SLAB_UNIT, head.body_bytes, args, head.argc);
+	ck_assert(request_writer_put(&l.writer, &head, args));
 	request_writer_publish(&l.writer);
 	ck_assert_int_eq(next(&got), RING_RECORD);
 	ck_assert(request_body_load(&l.reader, l.applied, &got, &l.body));

@@ -98,7 +98,7 @@ static uint32_t send_some(uint32_t sent)
 		args[1].len = sent % 50;
 		head = link_head(args, 2);
 		head.token = sent;
-		if (!request_writer_put(&l.writer, &head, args, NULL))
+		if (!request_writer_put(&l.writer, &head, args))
 			break;
 		request_writer_publish(&l.writer);
 	}

@@ -106,7 +106,7 @@ static void send_record(uint32_t slot, uint16_t kind, uint64_t order, unsigned c
 			(struct request_source){ .data = words[head.argc],
 						 .len = (uint32_t)strlen(words[head.argc]) };
 	head.body_bytes = (uint32_t)request_body_bytes(args, head.argc);
-	ck_assert(request_writer_put(&writer[slot], &head, args, NULL));
+	ck_assert(request_writer_put(&writer[slot], &head, args));
 	request_writer_publish(&writer[slot]);
 }
 #define SEND(slot, kind, order, command, ...) \
@@ -156,7 +156,7 @@ START_TEST(own_keys_are_served)
 }
 END_TEST
 
-START_TEST(a_key_of_another_shard_breaks_the_link)
+START_TEST(a_key_of_another_shard_is_rejected)
 {
 	start_worker();
 	SEND(0, REQUEST_SINGLE, 0, set, "set", FOREIGN, "v");
@@ -166,10 +166,10 @@ START_TEST(a_key_of_another_shard_breaks_the_link)
 	ck_assert_int_eq(accused(), 0);
 	ck_assert_int_eq(accused(), -1);
 	ck_assert(!has(FOREIGN));
-	ck_assert(!has(OWN)); /* nothing more is read from that ring */
-	ck_assert_uint_eq(answers(0), 0);
+	ck_assert(has(OWN));
+	ck_assert_uint_eq(w.page->stats.error_replies, 1);
 	ck_assert(has("{b}1"));
-	ck_assert_uint_eq(keyspace_count(&w.shard, 0), 1);
+	ck_assert_uint_eq(keyspace_count(&w.shard, 0), 2);
 	ck_assert(keyspace_verify(&w.shard, NULL, &(const char *){ NULL }));
 }
 END_TEST
@@ -211,11 +211,28 @@ START_TEST(any_key_counts_and_nothing_stays)
 		ck_assert_msg(memcmp(before, after, sizeof(before)) == 0, "%s: data changed",
 			      lines[i][0]);
 		ck_assert_uint_eq(w.page->stats.rollbacks, rollbacks + 1);
-		/* as if nothing had been sent */
-		writer[0].tail = link_position(&w, &w.links[0])->applied;
-		w.links[0].is_broken = false;
+		w.links[0].is_accused = false;
 	}
 	ck_assert(keyspace_verify(&w.shard, NULL, &(const char *){ NULL }));
+}
+END_TEST
+
+/* The other shard commits its part of the MSET, whatever came before it in this ring. */
+START_TEST(a_rejected_record_does_not_drop_later_parts)
+{
+	start_worker();
+	w.settings.slowlog_log_slower_than = 0;
+	SEND(0, REQUEST_SINGLE, 0, set, "set", OWN);
+	SEND(0, REQUEST_SINGLE, 0, shard_exec, "exec", "no table");
+	SEND(0, REQUEST_SINGLE, 0, _COUNT, "of a newer proxy");
+	SEND(0, REQUEST_SAMPLE, 0, get, FOREIGN);
+	SEND(0, REQUEST_MULTI, bakery_begin(&page[0], pages, PROXIES, 0), mset, "mset", OWN, "v");
+	bakery_end(&page[0]);
+	serve();
+	ck_assert_int_eq(accused(), 0);
+	ck_assert_int_eq(accused(), -1);
+	ck_assert_uint_eq(w.page->stats.error_replies, 3);
+	ck_assert(has(OWN));
 }
 END_TEST
 
@@ -438,8 +455,9 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(the_keys_are_where_this_test_thinks),
 		TEST(own_keys_are_served),
-		TEST(a_key_of_another_shard_breaks_the_link),
+		TEST(a_key_of_another_shard_is_rejected),
 		TEST(any_key_counts_and_nothing_stays),
+		TEST(a_rejected_record_does_not_drop_later_parts),
 		TEST(samples_are_checked_too),
 		TEST(debug_needs_the_setting),
 		TEST(a_horizon_that_never_comes_holds_nobody_up),

@@ -35,6 +35,8 @@ enum {
 	TRANSACTION_BY_KEYS = 255,
 };
 
+#define ERR_MALFORMED_REQUEST "ERR internal error: malformed request; see the server log"
+
 /* Of a shard_exec. False: it has none, or not as many entries as that says. */
 static inline bool transaction_read_head(const struct exec *x, struct transaction_head *ret)
 {
@@ -51,6 +53,13 @@ static inline struct transaction_entry transaction_entry_at(const struct exec *x
 	memcpy(&e, x->argv[1].ptr + sizeof(struct transaction_head) + i * sizeof(e), sizeof(e));
 	return e;
 }
+
+/* Returns true if a worker accepts this shard_exec: each command is one that a shard runs, x->may
+ * allows it, and its arguments are there. Reads only x's arguments and permissions. */
+bool transaction_is_valid(const struct exec *x);
+/* The same for the part of a split transaction that goes to `shard`, of `shards`: every key must
+ * also be on that shard. The proxy asks before it publishes any part. */
+bool transaction_part_is_valid(const struct exec *x, unsigned shard, unsigned shards);
 
 /* What kind of command is it: its row's flags, for a shard_exec those of what it runs. Worker; x's
  * arguments are private copies. */

@@ -125,14 +125,17 @@ static inline struct request_head *request_writer_reserve(struct request_writer 
 	return (struct request_head *)(void *)(w->bytes + offset);
 }
 
-/* Reserves and writes one record: `head` as given except `bytes`, which is computed, and the body
- * of head->argc arguments, whose size the caller has put into head->body_bytes
- * (request_body_bytes()). With head->body_unit 0 the body goes behind the head and `body` is NULL;
- * otherwise it goes to `body`, which must be that unit's address in the slab, with body_bytes of
- * space. Returns false when the ring is full; nothing is written then. Not visible before
+/* Writes the body of `argc` arguments; `bytes` is request_body_bytes() of them. */
+void request_body_write(void *body, uint32_t bytes, const struct request_source *args,
+			uint32_t argc);
+
+/* Reserves and writes one record: `head` as given except `bytes`, which is computed. The caller has
+ * put the size of the body into head->body_bytes (request_body_bytes()). With head->body_unit 0 the
+ * body of head->argc arguments goes behind the head; otherwise the caller has written it to that
+ * unit of the slab. Returns false when the ring is full; nothing is written then. Not visible before
  * request_writer_publish(). */
 bool request_writer_put(struct request_writer *w, const struct request_head *head,
-			const struct request_source *args, void *body);
+			const struct request_source *args);
 
 /* Keeps the record just reserved, invisible until the next request_writer_publish(). */
 static inline void request_writer_stage(struct request_writer *w)

@@ -27,23 +27,6 @@
 
 /* ---- the queue ---- */
 
-/* A proxy wrote it: every command must be one that a shard runs, with arguments that are there. */
-static bool is_valid(const struct exec *x, const struct transaction_head *h)
-{
-	uint64_t args = TRANSACTION_ARGS;
-	for (uint32_t i = 0; i < h->count; i++) {
-		struct transaction_entry e = transaction_entry_at(x, i);
-		args += e.argc;
-		if (e.command >= COMMAND__COUNT || !command_handler(e.command) ||
-		    e.command == COMMAND_shard_exec || e.db >= BH_DBS || args > x->argc)
-			return false;
-		const struct command *cmd = &command_table[e.command];
-		if (!command_arity_ok(cmd, e.argc) || permission_refusal(&x->may, cmd))
-			return false;
-	}
-	return args == x->argc;
-}
-
 uint32_t exec_flags(const struct exec *x)
 {
 	struct transaction_head h;
@@ -123,7 +106,7 @@ void run_shard_exec(struct exec *x)
 	struct transaction_head h;
 	struct buf reply = { 0 };
 	uint32_t at = TRANSACTION_ARGS;
-	if (!transaction_read_head(x, &h) || !is_valid(x, &h)) {
+	if (!transaction_read_head(x, &h) || !transaction_is_valid(x)) {
 		x->is_foreign = true; /* of a proxy that breaks the rules */
 		return;
 	}

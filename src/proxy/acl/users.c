@@ -14,7 +14,6 @@
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "routing/blocked.h"
-#include "session/move.h"
 #include "session/session.h"
 
 enum { NAME_ECHO_MAX = 128 };
@@ -188,8 +187,6 @@ static bool mark_change(struct user *u, const struct arg *rules)
 
 static void change_marked(void)
 {
-	/* The old rules may be among what is moved. */
-	each_client_whose_user(USER_CHANGES, move_restart);
 	for (size_t i = 0; i < users.count; i++) {
 		struct user *u = users.at[i];
 		if (u->fate != USER_CHANGES)

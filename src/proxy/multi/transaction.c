@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
@@ -242,8 +243,9 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		bytes += argv[i].len;
 	bytes = (bytes + 7) & ~7ull;
 	const char *text = refusal(t, cmd, argc, bytes);
+	uint64_t shards = cmd->where == RUN_PROXY ? 0 : shards_of(cmd, argc, argv);
 	if (!text && cmd->where != RUN_PROXY)
-		text = shards_refuse(cmd, shards_of(cmd, argc, argv), bytes);
+		text = shards_refuse(cmd, shards, bytes);
 	if (text) {
 		t->is_spoilt = true;
 		client_error(c, text);
@@ -251,14 +253,14 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 	}
 	unsigned shard = NO_SHARD;
 	/* What they answer is as of their turn. */
-	if (cmd->id == COMMAND_dbsize)
-		cmd = &command_table[COMMAND_shard_dbsize];
-	else if (cmd->id == COMMAND_randomkey)
-		cmd = &command_table[COMMAND_shard_randomkey];
+	if (cmd->id == COMMAND_dbsize || cmd->id == COMMAND_randomkey) {
+		cmd = &command_table[cmd->id == COMMAND_dbsize ? COMMAND_shard_dbsize
+							       : COMMAND_shard_randomkey];
+		shards = shards_of(cmd, argc, argv);
+	}
 	if (cmd->where == RUN_PROXY) {
 		t->of_proxy++;
 	} else {
-		uint64_t shards = shards_of(cmd, argc, argv);
 		t->shards |= shards; /* without keys any will do */
 		if (cmd->where == RUN_CHANNEL)
 			t->channel_shards |= shards;
@@ -503,14 +505,15 @@ static enum dispatch_result send_whole(struct client *c)
 
 /* May each shard get its commands, and run them in the order of operations over several shards?
  * Then none waits for another. WATCH needs an answer first, and so do commands with keys of
- * several shards. Messages on several shards must be created in order. Under a replication factor,
- * one part alone might find that its partition has moved. */
+ * several shards. Messages on several shards must be created in order. No part may be one that
+ * its shard alone refuses, or has no undo space for. */
 static bool is_splittable(const struct client *c)
 {
 	const struct transaction *t = c->transaction;
 	bool is_of_several = (t->shards & (t->shards - 1)) != 0;
 	return is_of_several && !t->is_spread && t->of_proxy == 0 && c->watch.shards == 0 &&
-	       proxy.settings.replication_factor == 0 &&
+	       !route_parts_may_be_refused() &&
+	       t->queue.len <= SHARDPAGE_UNDO_BYTES / UNDO_PER_ARGUMENT_BYTE &&
 	       __builtin_popcountll(transaction_message_shards(c)) <= 1;
 }
 
@@ -535,6 +538,8 @@ static enum dispatch_result send_split(struct client *c)
 		unsigned shard = (unsigned)__builtin_ctzll(left);
 		struct request *r = &by_shard[number[shard]];
 		request_end(r, c);
+		if (FAULT_BREAKS("exec.part") && (left & (left - 1)) == 0)
+			r->argc--;
 		parts[number[shard]] = (struct route_part){ shard, r->argc, r->argv };
 	}
 	enum dispatch_result result =

@@ -12,9 +12,11 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "budget.h"
@@ -25,10 +27,10 @@
 #include "routing/again.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
+#include "routing/blocks.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
-#include "session/move.h"
 #include "session/replicaof.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
@@ -54,33 +56,10 @@ struct draft {
 	uint64_t slab_bytes; /* of the blocks for long arguments */
 	uint64_t body_bytes; /* grows with the arguments; within REQUEST_BODY_MAX once secured */
 	uint32_t body_unit;
+	/* How many of the first and of the last arguments the proxy has made for this attempt. The
+	 * others are the client's, and stay where they are while it is parked. */
+	uint8_t made_first, made_last;
 };
-
-/* Slab blocks taken while drafting: given back if the publication cannot happen now. Or those that
- * a move has filled, which are taken again in the same order, for the drafts are the same. */
-struct takings {
-	uint32_t *units;
-	uint32_t count, cap;
-	uint32_t moved; /* of units[], how many a move has filled */
-	uint32_t next;  /* of these */
-};
-
-static void note(struct takings *t, uint32_t unit)
-{
-	if (t->count == t->cap) {
-		t->cap = t->cap ? t->cap * 2 : 8;
-		t->units = mem_realloc(t->units, t->cap * sizeof(*t->units));
-	}
-	t->units[t->count++] = unit;
-}
-
-static void give_back(struct takings *t)
-{
-	for (uint32_t i = 0; i < t->count; i++)
-		slab_give(t->units[i]);
-	mem_free(t->units);
-	*t = (struct takings){ 0 };
-}
 
 unsigned route_shard_of(const void *key, size_t len)
 {
@@ -138,81 +117,39 @@ static bool fits_ring(const struct draft *d, bool is_command)
 				     is_command ? w->size / RING_RESERVE_PART : BATCH_MARKER_ROOM);
 }
 
-static uint32_t take_block(struct takings *t, uint64_t bytes)
-{
-	if (t->next < t->moved)
-		return t->units[t->next++];
-	uint32_t unit = slab_take(bytes);
-	if (unit)
-		note(t, unit);
-	return unit;
-}
-
 /* Blocks for all that does not go into the ring. False: the slab is full. */
-static bool take_blocks(struct draft *d, struct takings *t)
+static bool take_blocks(struct draft *d, struct blocks *t)
 {
 	for (uint32_t i = 0; i < d->argc; i++) {
 		struct request_source *s = &d->args[i];
 		if (s->unit || s->len < REQUEST_INLINE_MAX)
 			continue;
-		s->unit = take_block(t, s->len);
+		bool is_lasting = i >= d->made_first && i < d->argc - d->made_last;
+		s->unit = blocks_take(t, s->len, is_lasting ? s->data : NULL);
 		if (!s->unit)
 			return false;
 	}
 	if (!is_body_inline(d))
-		d->body_unit = take_block(t, d->body_bytes);
+		d->body_unit = blocks_take(t, (uint32_t)d->body_bytes, NULL);
 	return is_body_inline(d) || d->body_unit;
 }
 
-/* Copying that is to be done: from where an argument is to its block. Drafts may share their
- * arguments: `data` then is the block already. */
-static uint32_t copies(struct draft *drafts, unsigned n, struct move_step **steps, uint64_t *bytes)
+/* Writes what the proxy has made for this attempt into its blocks. */
+static void fill_made(const struct draft *d)
 {
-	uint32_t count = 0, cap = 0;
-	*steps = NULL;
-	*bytes = 0;
-	for (unsigned i = 0; i < n; i++) {
-		for (uint32_t k = 0; k < drafts[i].argc; k++) {
-			struct request_source *s = &drafts[i].args[k];
-			if (!s->unit || s->data == slab_at(s->unit))
-				continue;
-			if (count == cap) {
-				cap = cap ? cap * 2 : 8;
-				*steps = mem_realloc(*steps, cap * sizeof(**steps));
-			}
-			(*steps)[count++] = (struct move_step){ .from = s->data,
-								.to = slab_at(s->unit),
-								.len = s->len };
-			s->data = slab_at(s->unit);
-			*bytes += s->len;
-		}
+	for (uint32_t i = 0; i < d->argc; i++) {
+		const struct request_source *s = &d->args[i];
+		if (s->unit && (i < d->made_first || i >= d->argc - d->made_last))
+			memcpy(slab_at(s->unit), s->data, s->len);
 	}
-	return count;
-}
-
-/* The arguments into their blocks. False: that takes more than one turn, and c has to wait. */
-static bool fill_blocks(struct client *c, struct draft *drafts, unsigned n, struct takings *t)
-{
-	struct move_step *steps;
-	uint64_t bytes;
-	if (t->count == 0)
-		return true;
-	uint32_t count = copies(drafts, n, &steps, &bytes);
-	bool is_slow = c && t->moved == 0 && bytes > MOVE_SLICE_BYTES;
-	if (is_slow) {
-		move_begin(c, t->units, t->count, steps, count);
-		*t = (struct takings){ 0 };
-		return false;
-	}
-	for (uint32_t i = 0; i < count && t->moved == 0; i++)
-		memcpy(steps[i].to, steps[i].from, steps[i].len);
-	mem_free(steps);
-	return true;
+	if (d->body_unit)
+		request_body_write(slab_at(d->body_unit), (uint32_t)d->body_bytes, d->args,
+				   d->argc);
 }
 
 /* Room for all drafts, and their large arguments in it; or nothing is taken, and c waits for the
  * shard that has no room in its ring, or something else. */
-static bool secure(struct client *c, struct draft *drafts, unsigned n, struct takings *t,
+static bool secure(struct client *c, struct draft *drafts, unsigned n, struct blocks *t,
 		   unsigned *waits_for)
 {
 	for (unsigned i = 0; i < n; i++) {
@@ -220,18 +157,23 @@ static bool secure(struct client *c, struct draft *drafts, unsigned n, struct ta
 		if (!fits_ring(&drafts[i], c != NULL))
 			return false;
 	}
-	t->units = c ? move_take(c, &t->moved) : NULL;
-	t->count = t->cap = t->moved;
+	if (c && c->move)
+		blocks_resume(t, c);
 	*waits_for = WAIT_FOR_SLAB;
 	for (unsigned i = 0; i < n; i++) {
 		if (!take_blocks(&drafts[i], t)) {
-			give_back(t);
+			blocks_give(t);
 			return false;
 		}
 	}
-	BH_ASSERT(t->next == t->moved);
+	if (t->count == 0)
+		return true;
 	*waits_for = WAIT_FOR_MOVE;
-	return fill_blocks(c, drafts, n, t);
+	if (!blocks_fill(t, c))
+		return false;
+	for (unsigned i = 0; i < n; i++)
+		fill_made(&drafts[i]);
+	return true;
 }
 
 static inline void put(const struct draft *d, struct request_head *head)
@@ -240,8 +182,7 @@ static inline void put(const struct draft *d, struct request_head *head)
 	head->argc = d->argc;
 	head->body_unit = d->body_unit;
 	head->body_bytes = (uint32_t)d->body_bytes;
-	bool ok = request_writer_put(&l->writer, head, d->args,
-				     d->body_unit ? slab_at(d->body_unit) : NULL);
+	bool ok = request_writer_put(&l->writer, head, d->args);
 	BH_ASSERT(ok);
 	batch_submit(l);
 	l->in_flight++;
@@ -249,12 +190,10 @@ static inline void put(const struct draft *d, struct request_head *head)
 }
 
 /* The command's large arguments now belong to the pending. */
-static void take_over(struct pending *p, struct client *c, struct takings *t)
+static void take_over(struct pending *p, struct client *c, struct blocks *t)
 {
-	for (uint32_t i = 0; i < t->count; i++)
-		pending_keep_slab(p, t->units[i]);
-	mem_free(t->units);
-	*t = (struct takings){ 0 };
+	if (t->at)
+		blocks_hand_over(t, p);
 	if (!c)
 		return;
 	for (size_t i = 0; i < c->parser.big_count; i++) {
@@ -297,6 +236,13 @@ static void draft_rules(struct draft *d, const struct client *c)
 {
 	const struct buf *rules = &c->user->selectors;
 	draft_arg(d, &(struct arg){ (const uint8_t *)rules->data, (uint32_t)rules->len });
+	d->made_last = 1;
+}
+
+/* Returns how many of a request's first arguments are not the client's. */
+static uint8_t made_first(const struct command *cmd)
+{
+	return cmd->id == COMMAND_shard_exec ? TRANSACTION_ARGS : 0;
 }
 
 static inline struct request_head head_for(const struct client *c, const struct command *cmd,
@@ -346,8 +292,8 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 					 const struct arg *argv, bool is_confined)
 {
 	static struct scratch args;
-	struct takings t = { 0 };
-	struct draft d = { .shard = shard };
+	struct blocks t = { 0 };
+	struct draft d = { .shard = shard, .made_first = made_first(cmd) };
 	const char *refusal = shards_refusal(shard);
 	if (refusal) {
 		refuse(c, cmd, refusal);
@@ -433,7 +379,7 @@ bool route_head(struct pending *p, unsigned shard, const struct request_head *gi
 {
 	struct request_source few[ARGS_ON_STACK];
 	struct draft d = { .shard = shard, .args = few };
-	struct takings t = { 0 };
+	struct blocks t = { 0 };
 	unsigned full;
 	if (argc > ARGS_ON_STACK)
 		d.args = mem_alloc(argc * sizeof(*d.args));
@@ -477,7 +423,7 @@ struct multi {
 	uint64_t mask;
 	int home;       /* the shard that runs it for all, or NO_HOME */
 	uint32_t flags; /* of what is run (enum command_flag) */
-	struct takings takings;
+	struct blocks blocks;
 	struct request_source *args; /* all parts' arguments, one after the other */
 	uint8_t *key_part;
 	uint32_t key_count;
@@ -561,6 +507,26 @@ static void multi_send(const struct multi *m, struct request_head *head, struct 
 	bakery_end(proxy.page);
 }
 
+/* Parts commit independently, so a part that its worker rejects would leave half a transaction.
+ * Returns true if each part, read from where its worker will read it, passes the worker's check. */
+static bool parts_are_valid(const struct client *c, const struct multi *m)
+{
+	static struct scratch table;
+	struct exec x = { .may = { .is_authenticated = true, .may_debug = debug_is_allowed(c) } };
+	for (const struct draft *d = m->draft; d < m->draft + m->parts; d++) {
+		struct arg *argv = scratch_take(&table, d->argc * sizeof(*argv));
+		for (uint32_t i = 0; i < d->argc; i++) {
+			const struct request_source *s = &d->args[i];
+			argv[i] = (struct arg){ s->unit ? slab_at(s->unit) : s->data, s->len };
+		}
+		x.argc = d->argc;
+		x.argv = argv;
+		if (!transaction_part_is_valid(&x, d->shard, proxy.shard_count))
+			return false;
+	}
+	return true;
+}
+
 /* Reserves everywhere, then publishes under one key. */
 static enum dispatch_result multi_publish(struct client *c, const struct command *cmd,
 					  struct multi *m, uint32_t argc, const struct arg *argv)
@@ -582,8 +548,15 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 		if (is_exhausted || !takes_multi(m, c->waits_for))
 			return DISPATCH_PARK;
 	}
-	if (!secure(c, m->draft, m->parts, &m->takings, &c->waits_for))
+	if (!secure(c, m->draft, m->parts, &m->blocks, &c->waits_for))
 		return DISPATCH_PARK;
+	if (cmd->id == COMMAND_shard_exec && m->home == NO_HOME && !parts_are_valid(c, m)) {
+		log_error("a transaction of client %llu was malformed by the proxy and is not run",
+			  (unsigned long long)c->id);
+		blocks_give(&m->blocks);
+		refuse(c, cmd, ERR_MALFORMED_REQUEST);
+		return DISPATCH_DONE;
+	}
 	struct pending *p = pending_create(c, cmd, m->parts);
 	struct request_head head = head_for(c, cmd, m->flags, p);
 	c->busy_shards |= m->mask;
@@ -605,7 +578,7 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 		if (blocked_may_wait(cmd, argc, argv))
 			blocked_begin(p);
 	}
-	take_over(p, c, &m->takings);
+	take_over(p, c, &m->blocks);
 	proxy_stats()->commands_processed++;
 	return DISPATCH_DONE;
 }
@@ -699,6 +672,7 @@ static enum dispatch_result route_at_home(struct client *c, const struct command
 {
 	struct multi m;
 	home_draft(&m, flags, home, shards, argc + 1);
+	m.draft[0].made_first = made_first(cmd);
 	for (uint32_t i = 0; i < argc; i++)
 		draft_arg(&m.draft[0], &argv[i]);
 	if (needs_rules(c, flags))
@@ -727,7 +701,7 @@ static enum dispatch_result route_home(struct client *c, const struct command *c
  * in the transaction, and keeps the arguments well below the WAL's limit. */
 static bool may_exceed_limits(const struct multi *m, const struct command *cmd)
 {
-	enum { UNDO_PER_KEY = 128 << 10, UNDO_PER_ARGUMENT_BYTE = 4 };
+	enum { UNDO_PER_KEY = 128 << 10 };
 	for (unsigned i = 0; i < m->parts && (cmd->flags & CMD_WRITE); i++) {
 		const struct draft *d = &m->draft[i];
 		uint64_t undo = (uint64_t)d->argc / (uint32_t)cmd->key_step * UNDO_PER_KEY;
@@ -739,6 +713,12 @@ static bool may_exceed_limits(const struct multi *m, const struct command *cmd)
 	return false;
 }
 
+bool route_parts_may_be_refused(void)
+{
+	return proxy.settings.replication_factor != 0 ||
+	       proxy.settings.consistency == CONSISTENCY_CAUSAL;
+}
+
 /* Parts commit independently, so a command of which one might fail gets a coordinator instead. */
 static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
 					const struct arg *argv, const struct key_ref *keys, int n)
@@ -746,9 +726,8 @@ static enum dispatch_result route_split(struct client *c, const struct command *
 	struct multi m;
 	multi_init(&m, cmd->flags);
 	split_draft(&m, cmd, argc, argv);
-	/* A part fails if its partition moves to another node while it is queued. */
-	bool may_have_moved = proxy.settings.replication_factor != 0 && (cmd->flags & CMD_WRITE);
-	enum dispatch_result r = may_have_moved || may_exceed_limits(&m, cmd)
+	bool may_be_refused = (cmd->flags & CMD_WRITE) && route_parts_may_be_refused();
+	enum dispatch_result r = may_be_refused || may_exceed_limits(&m, cmd)
 					 ? route_home(c, cmd, argc, argv, keys, n, 0)
 					 : multi_publish(c, cmd, &m, argc, argv);
 	multi_free(&m);
@@ -797,7 +776,7 @@ static struct pending *send_internal(struct client *c, const struct command *cmd
 	batch_publish();
 	if (!multi_refusal(&m) &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
-	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.takings, &waits_for)) {
+	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.blocks, &waits_for)) {
 		p = pending_create(c, cmd, m.parts);
 		struct request_head head = {
 			.command = cmd->id, .token = pending_token(p), .db = (uint8_t)db, .resp = 2
@@ -813,7 +792,7 @@ static struct pending *send_internal(struct client *c, const struct command *cmd
 		m.key_part = NULL;
 		multi_send(&m, &head, p);
 		proxy.page->extra_parts[cmd->id] += m.parts - 1;
-		take_over(p, NULL, &m.takings);
+		take_over(p, NULL, &m.blocks);
 	}
 	multi_free(&m);
 	return p;
@@ -848,6 +827,7 @@ enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,
 	for (unsigned i = 0; i < n; i++) {
 		struct draft *d = &m.draft[part_for(&m, parts[i].shard)];
 		d->args = at;
+		d->made_first = TRANSACTION_ARGS;
 		at += parts[i].argc;
 		for (uint32_t k = 0; k < parts[i].argc; k++)
 			draft_arg(d, &parts[i].argv[k]);
@@ -877,11 +857,11 @@ bool route_again(struct pending *p, const struct request_head *first,
 	batch_publish();
 	if (!busy && !*refusal &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
-	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.takings, &waits_for)) {
+	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.blocks, &waits_for)) {
 		pending_renew(p, m.parts);
 		head.token = pending_token(p);
 		multi_send(&m, &head, p);
-		take_over(p, NULL, &m.takings);
+		take_over(p, NULL, &m.blocks);
 		is_sent = true;
 	}
 	multi_free(&m);

@@ -41,6 +41,13 @@ struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_
 unsigned route_shard_of(const void *key, size_t len);
 uint64_t route_all_shards(void);
 
+/* A bound on the undo data that storing one byte of an argument takes. */
+enum { UNDO_PER_ARGUMENT_BYTE = 4 };
+
+/* Returns true if one shard alone may refuse its part of a split request while it is queued: its
+ * partition may move to another node, or it may have to catch up in causal mode. */
+bool route_parts_may_be_refused(void);
+
 /* Like route(), for a script that cannot leave `shard` (scripts_confined_shard()). The client's
  * next command does not wait for it. */
 enum dispatch_result route_confined(struct client *c, const struct command *cmd, unsigned shard,

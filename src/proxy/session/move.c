@@ -16,78 +16,55 @@
 #include "proxy.h"
 
 struct move {
-	uint32_t *units; /* NULL: taken */
-	uint32_t unit_count;
-	struct move_step *steps;
-	uint32_t step_count, step;
-	size_t at; /* of the current step */
+	struct move_block *blocks;
+	uint32_t count;
+	uint32_t at; /* the blocks before it need no more copying */
 };
 
-void move_begin(struct client *c, uint32_t *units, uint32_t unit_count, struct move_step *steps,
-		uint32_t step_count)
+void move_begin(struct client *c, struct move_block *blocks, uint32_t count)
 {
 	BH_ASSERT(!c->move);
-	c->move = mem_calloc(1, sizeof(*c->move));
-	c->move->units = units;
-	c->move->unit_count = unit_count;
-	c->move->steps = steps;
-	c->move->step_count = step_count;
+	c->move = mem_alloc(sizeof(*c->move));
+	*c->move = (struct move){ .blocks = blocks, .count = count };
 }
 
 static bool is_done(const struct move *m)
 {
-	return m->step == m->step_count;
+	return m->at == m->count;
 }
 
-uint32_t *move_take(struct client *c, uint32_t *unit_count)
+struct move_block *move_take(struct client *c, uint32_t *ret_count)
 {
-	if (!c->move || !is_done(c->move))
+	if (!c->move)
 		return NULL;
-	uint32_t *units = c->move->units;
-	*unit_count = c->move->unit_count;
-	c->move->units = NULL;
-	c->move->unit_count = 0;
-	return units;
+	struct move_block *blocks = c->move->blocks;
+	*ret_count = c->move->count;
+	mem_free(c->move);
+	c->move = NULL;
+	return blocks;
 }
 
 void move_end(struct client *c)
 {
-	struct move *m = c->move;
-	if (!m)
-		return;
-	for (uint32_t i = 0; i < m->unit_count; i++)
-		slab_give(m->units[i]);
-	mem_free(m->units);
-	mem_free(m->steps);
-	mem_free(m);
-	c->move = NULL;
-}
-
-void move_restart(struct client *c)
-{
-	if (!c->move)
-		return;
-	move_end(c);
-	if (!(c->flags & CLIENT_PARKED) || c->waits_for != WAIT_FOR_MOVE)
-		return;
-	list_remove(&c->waiting);
-	c->waits_for = WAIT_FOR_SLAB; /* there is room, as soon as somebody looks */
-	list_append(&proxy.parked[WAIT_FOR_SLAB], &c->waiting);
+	uint32_t count = 0;
+	struct move_block *blocks = move_take(c, &count);
+	for (uint32_t i = 0; i < count; i++)
+		slab_give(blocks[i].unit);
+	mem_free(blocks);
 }
 
 static void copy_slice(struct move *m)
 {
-	size_t room = MOVE_SLICE_BYTES;
+	uint32_t room = MOVE_SLICE_BYTES;
 	while (room > 0 && !is_done(m)) {
-		const struct move_step *s = &m->steps[m->step];
-		size_t n = s->len - m->at < room ? s->len - m->at : room;
-		memcpy((uint8_t *)s->to + m->at, (const uint8_t *)s->from + m->at, n);
-		m->at += n;
+		struct move_block *b = &m->blocks[m->at];
+		uint32_t left = b->from ? b->len - b->copied : 0, n = left < room ? left : room;
+		if (n > 0)
+			memcpy((uint8_t *)slab_at(b->unit) + b->copied,
+			       (const uint8_t *)b->from + b->copied, n);
+		b->copied += n;
 		room -= n;
-		if (m->at == s->len) {
-			m->step++;
-			m->at = 0;
-		}
+		m->at += n == left;
 	}
 	proxy_worked(MOVE_SLICE_BYTES - room);
 }

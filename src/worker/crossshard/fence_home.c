@@ -485,8 +485,7 @@ bool fence_has_lost_one(const struct exec *x)
 	return ld->is_lost;
 }
 
-/* False: the link is broken. */
-static bool run(struct lead *ld, struct fence_commit *slot, struct link *l,
+static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
 		const struct request_head *head, uint64_t position, struct exec *x)
 {
 	struct worker *w = ld->op.w;
@@ -513,12 +512,12 @@ static bool run(struct lead *ld, struct fence_commit *slot, struct link *l,
 	if (shortage != TX_SHORT_OF_NOTHING)
 		exec_abort_short(x, shortage);
 	if (x->is_foreign) {
-		serve_abandon(w, l, "key of a non-participating shard");
-		return false;
+		serve_reject(w, l, head, position, "key of a non-participating shard");
+		return;
 	}
 	if (a.is_prepared) {
 		commit(ld, slot, &a);
-		return true;
+		return;
 	}
 	tx_rollback(&w->shard);
 	blob_count(w); /* a reply that was put there first is gone */
@@ -526,7 +525,6 @@ static bool run(struct lead *ld, struct fence_commit *slot, struct link *l,
 		settle_alone(w, l, head, position, x, 0);
 	else
 		retry(w, l, head, position, x);
-	return true;
 }
 
 /* A proxy that lies about the home would have it write where it cannot. */
@@ -564,7 +562,8 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 {
 	struct lead ld = { 0 };
 	if (!fence_op_init(&ld.op, w, head) || !is_home(w, x)) {
-		link_broken(w, l, "invalid cross-shard transaction for this shard");
+		serve_reject(w, l, head, position,
+			     "invalid cross-shard transaction for this shard");
 		return;
 	}
 	publish_cpu(&w->page->fence);
@@ -573,7 +572,7 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 	struct fence_commit *slot = start(&ld.op);
 	serve_mark_open(w, l, position, x);
 	if (slot)
-		(void)run(&ld, slot, l, head, position, x);
+		run(&ld, slot, l, head, position, x);
 	else
 		retry(w, l, head, position, x);
 	fence_leave(w, ld.op.key);

@@ -256,17 +256,25 @@ static void accuse(struct worker *w, const struct link *l)
 			   NULL, 0, -1);
 }
 
-void link_broken(struct worker *w, struct link *l, const char *why)
+void link_accuse(struct worker *w, struct link *l, const char *why)
 {
+	if (l->is_accused)
+		return;
+	l->is_accused = true;
 	log_error("proxy %u generation %llu violated the ring protocol: %s; disconnecting it",
 		  l->slot, (unsigned long long)l->generation, why);
+	accuse(w, l);
+}
+
+void link_broken(struct worker *w, struct link *l, const char *why)
+{
+	link_accuse(w, l, why);
 	l->is_broken = true;
 	w->has_broken_links = true;
 	if (!l->is_dead)
 		w->shard.links_alive &= ~(1ull << links_number(l));
 	if (!l->is_dead) /* else the slot may have a live generation by now */
 		w->live_proxies &= ~(1ull << l->slot);
-	accuse(w, l);
 }
 
 void link_report(struct worker *w, unsigned slot, const char *why)

@@ -9,7 +9,7 @@
  * was committed.
  *
  * Which keys a command has is known when its handler takes them, and so is whether they are this
- * shard's. A key that is not ends the transaction by a rollback, and the link: the proxy routes by
+ * shard's. A key that is not ends the transaction by a rollback, and the proxy: it routes by
  * the same table, so it does not keep to the rules.
  */
 #include <stdatomic.h>
@@ -51,10 +51,11 @@ enum {
 	REPLY_KEEP_BYTES = 1 << 20, /* of the buffer that replies are built in */
 };
 
-static void write_slow(struct worker *w, struct link *l, uint64_t token, uint32_t usec)
+static void write_slow(struct worker *w, struct link *l, const struct exec *x, uint64_t token,
+		       uint32_t usec)
 {
 	struct buf b = { 0 };
-	calls_pack_slow(&b, w->running);
+	calls_pack_slow(&b, x);
 	struct reply_head head = { .kind = REPLY_SLOW, .token = token, .usec = usec };
 	reply_write(w, l, &head, &b);
 	buf_free(&b);
@@ -234,10 +235,11 @@ uint32_t serve_record(struct worker *w, struct link *l, const struct request_hea
 		if (!(flags & REPLY_IS_RETRY) && !x->is_aborted)
 			calls_tell(w, l, head->token);
 		int64_t slow = w->settings.slowlog_log_slower_than;
-		bool is_slow = slow >= 0 && usec >= (uint64_t)slow;
+		/* A request that is answered without being loaded has no arguments to show. */
+		bool is_slow = slow >= 0 && usec >= (uint64_t)slow && x->argc > 0;
 		if (is_slow && head->kind == REQUEST_SINGLE && !(flags & REPLY_IS_WAITING) &&
 		    !(x->cmd->flags & CMD_SKIP_SLOWLOG))
-			write_slow(w, l, head->token, usec);
+			write_slow(w, l, x, head->token, usec);
 		flags |= (uint16_t)(x->reach * REPLY_REACH_UNIT);
 		struct reply_head out = { .token = head->token,
 					  .usec = usec,
@@ -314,13 +316,14 @@ static void finish(struct worker *w, struct link *l, const struct request_head *
 	serve_close(w, head, x, has_run, usec);
 }
 
-void serve_abandon(struct worker *w, struct link *l, const char *why)
+void serve_reject(struct worker *w, struct link *l, const struct request_head *head,
+		  uint64_t position, const char *why)
 {
-	tx_rollback(&w->shard);
-	w->page->open_link = UINT64_MAX;
-	w->running = NULL;
-	w->shard.origin = (struct origin){ 0 };
-	link_broken(w, l, why);
+	if (w->shard.tx.is_open)
+		tx_rollback(&w->shard);
+	calls_forget(w);
+	link_accuse(w, l, why);
+	serve_refuse(w, l, head, position, ERR_MALFORMED_REQUEST);
 }
 
 /* Skips a record: a marker, a void multi, or one whose reply nobody would read. */
@@ -341,14 +344,14 @@ static void serve_sample(struct worker *w, struct link *l, const struct request_
 {
 	struct exec none = { 0 };
 	if (!request_body_load(&l->reader, position, head, &w->body)) {
-		link_broken(w, l, "bad sample");
+		serve_reject(w, l, head, position, "bad sample");
 		return;
 	}
 	tx_begin(&w->shard);
 	if (run_sample(w, head->db))
 		finish(w, l, head, position, &none, true);
 	else
-		serve_abandon(w, l, "sample of another shard's key");
+		serve_reject(w, l, head, position, "sample of another shard's key");
 }
 
 static struct worker *worker_of(struct exec_waiting *waiting)
@@ -404,7 +407,7 @@ bool serve_open(struct worker *w, struct link *l, const struct request_head *hea
 					    .cancel = cancel_waiting,
 					    .arg = l };
 	if (!load(w, l, head, position, x)) {
-		link_broken(w, l, "bad request");
+		serve_reject(w, l, head, position, "bad request");
 		return false;
 	}
 	return true;
@@ -455,7 +458,7 @@ static void conclude(const struct attempt *a)
 		a->x->is_error = false;
 	}
 	if (a->x->is_foreign)
-		serve_abandon(a->w, a->l, "another shard's key");
+		serve_reject(a->w, a->l, a->head, a->position, "another shard's key");
 	else
 		finish(a->w, a->l, a->head, a->position, a->x, a->is_admitted);
 }

@@ -1,0 +1,82 @@
+"""Transactions whose arguments are copied over several event-loop iterations, and requests that a worker cannot run."""
+import os
+import signal
+
+import pytest
+from harness import await_event, long_or_short, receive, resp
+
+SHAPES = [(300, 4096), (5000, 2048), (3, 1 << 20), (140000, 8), (20000, 200)]
+
+
+def fill(pipeline, count, size, tag):
+    keys = [f"{tag}{i}" for i in range(count)]
+    for i, key in enumerate(keys):
+        pipeline.set(key, str(i).ljust(size, "v"))
+    return keys
+
+
+def assert_stored(client, keys, size):
+    assert client.dbsize() == len(keys)
+    assert client.mget(keys) == [str(i).ljust(size, "v") for i in range(len(keys))]
+
+
+@pytest.mark.parametrize("tag, is_watched", [("{a}", False), ("", False), ("", True)],
+                         ids=["one shard", "split", "two-phase"])
+def test_all_of_it_is_stored(make_cluster, tag, is_watched):
+    cluster = make_cluster(appendonly="yes")
+    client = cluster.client()
+    for count, size in SHAPES[:3] if is_watched else SHAPES[:long_or_short(5, 4)]:
+        client.flushall()
+        with client.pipeline() as pipeline:
+            if is_watched:
+                pipeline.watch("a", "b")
+                pipeline.multi()
+            keys = fill(pipeline, count, size, tag)
+            assert pipeline.execute() == [True] * count
+        assert_stored(client, keys, size)
+    assert cluster.stop() == 0
+    cluster.start_again()
+    assert_stored(cluster.client(), keys, size)
+
+
+def test_the_request_changes_while_it_is_copied(make_cluster):
+    """A subscriber turns the split transaction into a two-phase one, with other blocks, between two attempts."""
+    cluster = make_cluster(notify_keyspace_events="KA")
+    client, worker = cluster.client(), cluster.pid("worker", 0)
+    for delay in range(long_or_short(40, 6)):
+        client.flushall()
+        s, listener = cluster.connect(), cluster.connect()
+        commands = [resp("SET", f"k{i}", str(i).ljust(1 << 15, "v")) for i in range(600)]
+        s.sendall(resp("MULTI") + b"".join(commands))
+        receive(s, lambda data: data.count(b"\n") == 601)
+        os.kill(worker, signal.SIGSTOP)
+        s.sendall(resp("EXEC"))
+        for _ in range(delay):
+            client.ping()
+        listener.sendall(resp("PSUBSCRIBE", "__keyspace@0__:none"))
+        os.kill(worker, signal.SIGCONT)
+        assert receive(s, lambda data: data.count(b"\n") == 601) == b"*600\r\n" + b"+OK\r\n" * 600
+        assert_stored(client, [f"k{i}" for i in range(600)], 1 << 15)
+        listener.close()
+        await_event("the subscriber is gone", lambda: client.pubsub_numpat() == 0)
+
+
+def test_a_malformed_part_is_published_nowhere(make_cluster, fault_programs):
+    cluster = make_cluster(programs=fault_programs, environment={"BULKHEAD_BREAK": "exec.part"})
+    cluster.expect_errors("was malformed by the proxy")
+    s = cluster.connect()
+    s.sendall(resp("MULTI") + resp("SET", "a", 1) + resp("SET", "b", 1) + resp("EXEC"))
+    assert b"-EXECABORT" in receive(s, lambda data: data.count(b"\n") == 4)
+    assert cluster.client().dbsize() == 0
+
+
+def test_a_hung_command_with_every_command_in_the_slow_log(make_cluster):
+    """The successor answers a request that it has not loaded, and so has no arguments to log."""
+    cluster = make_cluster(slowlog_log_slower_than=0, worker_stall_ms=3000)
+    cluster.expect_errors(r"worker 0", "WORKERLOST")
+    client, s = cluster.client(), cluster.connect()
+    client.set("b", "kept")
+    s.sendall(resp("EVAL", "return string.find(string.rep('a', 99), string.rep('.-', 30) .. 'b')", 1, "b"))
+    assert receive(s, lambda data: data.endswith(b"\r\n")).startswith(b"-WORKERLOST")
+    cluster.await_all_up()
+    assert client.get("b") == "kept"
