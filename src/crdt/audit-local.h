@@ -2,12 +2,12 @@
 #ifndef BULKHEAD_CRDT_AUDIT_LOCAL_H
 #define BULKHEAD_CRDT_AUDIT_LOCAL_H
 
-#include "bulkhead/crdt/port.h"
+#include "bulkhead/crdt/channel.h"
 #include "object.h"
 
 /* ---- audit.c ---- */
 
-/* Handles PORT_AUDIT. The fields come from a peer: bad ones only fail the request. */
+/* Handles WORKER_AUDIT. The fields come from a peer: bad ones only fail the request. */
 void audit_serve(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out);
 /* A local or merged operation names the key. */
 void audit_note_write(struct replica *r, unsigned db, const struct key *k);

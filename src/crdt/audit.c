@@ -14,8 +14,8 @@ enum { STEP_WORK = 8 };
 #else
 enum { STEP_WORK = 1024 };
 #endif
-/* Of each database, the visible table and the planes that go by the key's own name. */
-enum { TABLES_PER_DB = 1 + PLANE_DERIVED, TABLES = BH_DBS * TABLES_PER_DB };
+/* Of each database, the visible table and the hidden ones that go by the key's own name. */
+enum { TABLES_PER_DB = 1 + HIDDEN_DERIVED, TABLES = BH_DBS * TABLES_PER_DB };
 
 struct audit {
 	unsigned partition;
@@ -72,8 +72,8 @@ void audit_cancel_all(struct replica *r)
 
 static unsigned db_of_table(unsigned table)
 {
-	unsigned db = table / TABLES_PER_DB, plane = table % TABLES_PER_DB;
-	return plane == 0 ? db : hidden_db(db, plane - 1);
+	unsigned db = table / TABLES_PER_DB, hidden = table % TABLES_PER_DB;
+	return hidden == 0 ? db : hidden_db(db, hidden - 1);
 }
 
 struct listing {
@@ -290,7 +290,7 @@ void audit_serve(struct replica *r, struct wire *in, enum refusal pressure, stru
 	if (!wire_require(in, replica_owns(r, head.partition)))
 		return;
 	struct wire fields = wire_of(wire_take(in, in->left));
-	size_t begin = port_begin(out, PORT_AUDITED);
+	size_t begin = worker_message_begin(out, WORKER_AUDITED);
 	wire_put_audit_head(out, &head);
 	size_t result_at = out->len;
 	wire_put_u8(out, AUDIT_FAILED);

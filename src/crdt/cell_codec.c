@@ -9,7 +9,7 @@ enum {
 	HEAD_HAS_REAL = 1 << 5,
 	HEAD_HAS_RESET = 1 << 6,
 	HEAD_HAS_RESULT = 1 << 7,
-	/* A counter gains a part with each life of each node that increments it. */
+	/* A counter gains a part with each epoch of each node that increments it. */
 	ITEMS_MAX = 1 << 16,
 };
 

@@ -16,7 +16,7 @@ static uint64_t own_last_stamp(const struct replica *r, unsigned partition)
 static enum refusal claim(struct replica *r, void *arg)
 {
 	unsigned partition = *(const unsigned *)arg;
-	record_seal(r, partition, replica_own_span(r, partition).first_ms);
+	record_merge_epochs(r, partition, replica_own_span(r, partition).first_ms);
 	return REFUSAL_NONE;
 }
 
@@ -27,15 +27,16 @@ void replica_claim(struct replica *r, unsigned partition)
 }
 
 /* A later write must not extend the span of the dropped ones, or peers would take it to have seen
- * and removed them. So it belongs to a new life. */
+ * and removed them. So it belongs to a new epoch. */
 static enum refusal drop(struct replica *r, void *arg)
 {
 	unsigned partition = *(const unsigned *)arg;
-	uint64_t life_ms = tx_stamp_ms(own_last_stamp(r, partition)) + 1;
+	uint64_t epoch_start_ms = tx_stamp_ms(own_last_stamp(r, partition)) + 1;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	mut_partition_drop(r->sh, partition);
-	if (life_ms > replicated_life_ms(r->sh, partition) && !FAULT_BREAKS("replica.drop_life"))
-		mut_partition_life(r->sh, partition, life_ms);
+	if (epoch_start_ms > replicated_epoch_start_ms(r->sh, partition) &&
+	    !FAULT_BREAKS("replica.drop_epoch"))
+		mut_partition_epoch(r->sh, partition, epoch_start_ms);
 	r->is_reported[partition] = false;
 	return REFUSAL_NONE;
 }

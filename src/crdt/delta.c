@@ -7,16 +7,16 @@ _Static_assert(BH_PARTITIONS == 256 && VECTOR_SPANS_MAX == 255, "any byte is a v
 void wire_put_span(struct buf *out, const struct span *s)
 {
 	wire_put_u64(out, s->last);
-	wire_put_varint(out, tx_stamp_ms(s->last) - s->life_ms);
-	wire_put_varint(out, s->life_ms - s->first_ms);
+	wire_put_varint(out, tx_stamp_ms(s->last) - s->epoch_start_ms);
+	wire_put_varint(out, s->epoch_start_ms - s->first_ms);
 }
 
 struct span wire_span(struct wire *in)
 {
 	struct span s;
 	s.last = wire_u64(in);
-	s.life_ms = tx_stamp_ms(s.last) - wire_varint(in);
-	s.first_ms = s.life_ms - wire_varint(in);
+	s.epoch_start_ms = tx_stamp_ms(s.last) - wire_varint(in);
+	s.first_ms = s.epoch_start_ms - wire_varint(in);
 	(void)wire_require(in, span_is_valid(&s));
 	return s;
 }

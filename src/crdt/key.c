@@ -83,14 +83,14 @@ struct object key_object(struct replica *r, unsigned db, const struct key *k, un
 				.type = type,
 				.db = db,
 				.data_db = db,
-				.meta_db = hidden_db(db, PLANE_META + type) };
+				.meta_db = hidden_db(db, HIDDEN_META + type) };
 }
 
 struct object key_locate(struct replica *r, unsigned db, const struct key *k, unsigned type)
 {
 	struct object o = key_object(r, db, k, type);
 	const struct entry *visible = object_data(&o);
-	unsigned shadow = hidden_db(db, PLANE_SHADOW + type);
+	unsigned shadow = hidden_db(db, HIDDEN_SHADOW + type);
 	if (visible != NULL ? entry_type(visible) != type : keyspace_find(r->sh, shadow, k) != NULL)
 		o.data_db = shadow;
 	return o;
@@ -98,35 +98,35 @@ struct object key_locate(struct replica *r, unsigned db, const struct key *k, un
 
 /* ---- finding objects ---- */
 
-unsigned key_planes_in_use(const struct shard *sh, unsigned db, unsigned partition)
+unsigned key_hidden_tables(const struct shard *sh, unsigned db, unsigned partition)
 {
 	struct keyspace *const *hidden = sh->arena->root->replicated[partition].hidden;
-	unsigned planes = 0;
-	for (unsigned plane = 0; hidden != NULL && plane < PLANE_DERIVED; plane++) {
-		const struct keyspace *ks = hidden[hidden_db(db, plane) - BH_DBS];
+	unsigned tables = 0;
+	for (unsigned table = 0; hidden != NULL && table < HIDDEN_DERIVED; table++) {
+		const struct keyspace *ks = hidden[hidden_db(db, table) - BH_DBS];
 		if (ks != NULL && ks->keys.count > 0)
-			planes |= 1u << plane;
+			tables |= 1u << table;
 	}
-	return planes;
+	return tables;
 }
 
-/* Returns those of the planes that have the key. */
-static unsigned planes_with(const struct shard *sh, unsigned db, const struct key *k,
-			    unsigned planes)
+/* Returns those of the tables that have the key. */
+static unsigned tables_with(const struct shard *sh, unsigned db, const struct key *k,
+			    unsigned tables)
 {
-	for (unsigned left = planes; left != 0; left &= left - 1) {
-		unsigned plane = (unsigned)__builtin_ctz(left);
-		if (keyspace_find(sh, hidden_db(db, plane), k) == NULL)
-			planes &= ~(1u << plane);
+	for (unsigned left = tables; left != 0; left &= left - 1) {
+		unsigned table = (unsigned)__builtin_ctz(left);
+		if (keyspace_find(sh, hidden_db(db, table), k) == NULL)
+			tables &= ~(1u << table);
 	}
-	return planes;
+	return tables;
 }
 
 unsigned key_types(const struct shard *sh, unsigned db, const struct key *k)
 {
 	const struct entry *visible = keyspace_find(sh, db, k);
-	unsigned planes = planes_with(sh, db, k, key_planes_in_use(sh, db, k->partition));
-	unsigned types = (planes >> PLANE_SHADOW | planes >> PLANE_META) & ALL_TYPES;
+	unsigned tables = tables_with(sh, db, k, key_hidden_tables(sh, db, k->partition));
+	unsigned types = (tables >> HIDDEN_SHADOW | tables >> HIDDEN_META) & ALL_TYPES;
 	return visible != NULL ? types | 1u << entry_type(visible) : types;
 }
 
@@ -134,7 +134,7 @@ struct listing {
 	const struct shard *sh;
 	unsigned db, partition;
 	bool is_hidden;
-	unsigned planes_done;
+	unsigned tables_done;
 	struct buf *out;
 };
 
@@ -147,7 +147,7 @@ static void list_entry(void *item, void *arg)
 	if (l->is_hidden) {
 		const struct key k = key_in_partition(l->partition, name);
 		if (keyspace_find(l->sh, l->db, &k) ||
-		    planes_with(l->sh, l->db, &k, l->planes_done))
+		    tables_with(l->sh, l->db, &k, l->tables_done))
 			return;
 	}
 	wire_put_bytes(l->out, name);
@@ -169,10 +169,10 @@ void key_list(const struct shard *sh, unsigned db, unsigned partition, struct bu
 	struct listing l = { .sh = sh, .db = db, .partition = partition, .out = out };
 	list_table(&l, db);
 	l.is_hidden = true;
-	for (unsigned left = key_planes_in_use(sh, db, partition); left != 0; left &= left - 1) {
-		unsigned plane = (unsigned)__builtin_ctz(left);
-		list_table(&l, hidden_db(db, plane));
-		l.planes_done |= 1u << plane;
+	for (unsigned left = key_hidden_tables(sh, db, partition); left != 0; left &= left - 1) {
+		unsigned table = (unsigned)__builtin_ctz(left);
+		list_table(&l, hidden_db(db, table));
+		l.tables_done |= 1u << table;
 	}
 }
 
@@ -200,22 +200,22 @@ static void move(struct replica *r, unsigned from, unsigned to, const struct key
 void key_settle(struct replica *r, unsigned db, const struct key *k)
 {
 	struct shard *sh = r->sh;
-	unsigned planes = key_planes_in_use(sh, db, k->partition);
+	unsigned tables = key_hidden_tables(sh, db, k->partition);
 	unsigned shadows =
-		planes_with(sh, db, k, planes & ALL_TYPES << PLANE_SHADOW) >> PLANE_SHADOW;
+		tables_with(sh, db, k, tables & ALL_TYPES << HIDDEN_SHADOW) >> HIDDEN_SHADOW;
 	struct entry *e = keyspace_find(sh, db, k);
 	if (shadows != 0) {
 		unsigned best = 31 - (unsigned)__builtin_clz(shadows);
 		if (e != NULL)
 			conflict_note_types(r, db, k, e,
-					    keyspace_find(sh, hidden_db(db, PLANE_SHADOW + best),
+					    keyspace_find(sh, hidden_db(db, HIDDEN_SHADOW + best),
 							  k));
 		if (e != NULL && entry_type(e) < best) {
-			move(r, db, hidden_db(db, PLANE_SHADOW + entry_type(e)), k);
+			move(r, db, hidden_db(db, HIDDEN_SHADOW + entry_type(e)), k);
 			e = NULL;
 		}
 		if (e == NULL) {
-			move(r, hidden_db(db, PLANE_SHADOW + best), db, k);
+			move(r, hidden_db(db, HIDDEN_SHADOW + best), db, k);
 			notify(sh, db, k, NOTIFY_GENERIC, "restore");
 			e = keyspace_find(sh, db, k);
 		}
@@ -223,8 +223,8 @@ void key_settle(struct replica *r, unsigned db, const struct key *k)
 	if (e == NULL || entry_type(e) == TYPE_STRING)
 		return;
 	struct object string = key_object(r, db, k, TYPE_STRING);
-	string.data_db = hidden_db(db, PLANE_SHADOW + TYPE_STRING);
-	uint64_t expire_ms = planes != 0 ? string_key_ttl(&string) : 0;
+	string.data_db = hidden_db(db, HIDDEN_SHADOW + TYPE_STRING);
+	uint64_t expire_ms = tables != 0 ? string_key_ttl(&string) : 0;
 	if (expire_ms != entry_expire(e)) {
 		(void)mut_ttl_set(sh, db, k, e, expire_ms);
 		notify(sh, db, k, NOTIFY_GENERIC, expire_ms != 0 ? "expire" : "persist");

@@ -12,8 +12,8 @@ bool key_decode(struct wire *in, unsigned partition, struct key *ret);
 /* Undoes object_derive_key(). */
 struct key key_of_derived(const struct key *derived, uint64_t *ret_number);
 
-/* Returns a bit for each plane of the database that has keys in the partition. */
-unsigned key_planes_in_use(const struct shard *sh, unsigned db, unsigned partition);
+/* Returns a bit for each hidden table of the database that has keys in the partition. */
+unsigned key_hidden_tables(const struct shard *sh, unsigned db, unsigned partition);
 /* Returns a bit for each type of which the key has a value or metadata. */
 unsigned key_types(const struct shard *sh, unsigned db, const struct key *k);
 /* Appends the names of all keys that have an object, as byte strings, each once. */

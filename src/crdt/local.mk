@@ -5,7 +5,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/audit.h \
 	include/bulkhead/crdt/backlog.h \
 	include/bulkhead/crdt/delta.h \
-	include/bulkhead/crdt/port.h \
+	include/bulkhead/crdt/channel.h \
 	include/bulkhead/crdt/replica.h \
 	include/bulkhead/crdt/round.h \
 	include/bulkhead/crdt/wire.h \

@@ -1,4 +1,4 @@
-/* A replica's background work: converting standalone data, sealing lives and removing garbage.
+/* A replica's background work: converting standalone data, merging epochs and removing garbage.
  *
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage. Its removal is an ordinary write, so convergence never depends on it. */
@@ -14,12 +14,12 @@
 enum {
 	SAMPLE = 64,
 	GARBAGE_SHARE = 10,
-	VISIBLE = PLANE__COUNT, /* in place of a plane */
+	VISIBLE = HIDDEN__COUNT, /* in place of a hidden table */
 	/* While a peer stays away, every restart adds a span. Past the first number the newer ones
-	 * are sealed once the peers that are there have had time to return lost writes. */
+	 * are merged once the peers that are there have had time to return lost writes. */
 	OWN_SPANS_MAX = 16,
 	OWN_SPANS_KEPT = 8,
-	FORCED_SEAL_MS = 60000,
+	FORCED_MERGE_MS = 60000,
 };
 
 /* ---- walking over keys ---- */
@@ -37,18 +37,18 @@ static void list_entry(void *item, void *arg)
 }
 
 /* Lists the next bucket. Returns false at the end, after which the walk starts over. */
-static bool walk_next(const struct replica *r, struct walk *walk, unsigned plane, struct bucket *b)
+static bool walk_next(const struct replica *r, struct walk *walk, unsigned hidden, struct bucket *b)
 {
 	buf_clear(b->names);
 	for (; walk->table < (r->end - r->first) * BH_DBS; walk->table++, walk->cursor = 0) {
 		b->db = walk->table % BH_DBS;
 		b->partition = r->first + walk->table / BH_DBS;
-		if (plane != VISIBLE && !r->sh->arena->root->replicated[b->partition].hidden) {
+		if (hidden != VISIBLE && !r->sh->arena->root->replicated[b->partition].hidden) {
 			walk->table |= BH_DBS - 1;
 			continue;
 		}
 		const struct keyspace *ks =
-			keyspace_at(r->sh, plane == VISIBLE ? b->db : hidden_db(b->db, plane),
+			keyspace_at(r->sh, hidden == VISIBLE ? b->db : hidden_db(b->db, hidden),
 				    b->partition);
 		if (ks == NULL || ks->keys.count == 0)
 			continue;
@@ -93,40 +93,40 @@ enum refusal replica_convert(struct replica *r, bool *ret_more)
 	return refusal;
 }
 
-/* ---- lives ---- */
+/* ---- epochs ---- */
 
 /* Returns how far back this node's span may be extended; 0: not at all. */
-static uint64_t seal_from(const struct replica *r, unsigned partition)
+static uint64_t merge_from(const struct replica *r, unsigned partition)
 {
 	const struct vector *v = replicated_vector(r->sh, partition);
-	uint64_t life_ms = replicated_life_ms(r->sh, partition);
+	uint64_t epoch_start_ms = replicated_epoch_start_ms(r->sh, partition);
 	const struct span *oldest = NULL;
 	unsigned count = 0;
 	for (uint64_t i = v->count; i-- > 0;) {
 		if (stamp_node(v->span[i].last) == r->config.node_id &&
-		    v->span[i].life_ms < life_ms) {
+		    v->span[i].epoch_start_ms < epoch_start_ms) {
 			oldest = &v->span[i];
 			count++;
 		}
 	}
-	if (count > 0 && r->has_peers && r->settled_ms >= life_ms)
+	if (count > 0 && r->has_peers && r->stable_ms >= epoch_start_ms)
 		return oldest->first_ms;
-	if (count > OWN_SPANS_MAX && r->sh->now_ms > life_ms + FORCED_SEAL_MS)
+	if (count > OWN_SPANS_MAX && r->sh->now_ms > epoch_start_ms + FORCED_MERGE_MS)
 		return oldest[OWN_SPANS_KEPT].first_ms;
 	return 0;
 }
 
-static enum refusal seal(struct replica *r, void *arg)
+static enum refusal merge_epochs(struct replica *r, void *arg)
 {
 	unsigned partition = *(const unsigned *)arg;
-	record_seal(r, partition, seal_from(r, partition));
+	record_merge_epochs(r, partition, merge_from(r, partition));
 	return REFUSAL_NONE;
 }
 
 /* ---- garbage ---- */
 
 struct sampling {
-	unsigned plane;
+	unsigned hidden; /* enum hidden_table */
 	struct walk *walk;
 	struct sweep sweep;
 };
@@ -135,13 +135,13 @@ static void sweep_key(struct replica *r, struct sampling *s, unsigned db, struct
 {
 	unsigned mark = replica_mark(r);
 	uint64_t dot = 0;
-	if (s->plane == PLANE_PATCHES)
+	if (s->hidden == HIDDEN_PATCHES)
 		k = key_of_derived(&k, &dot);
 	struct object o =
 		key_locate(r, db, &k,
-			   s->plane == PLANE_PATCHES ? TYPE_STRING : s->plane - PLANE_META);
+			   s->hidden == HIDDEN_PATCHES ? TYPE_STRING : s->hidden - HIDDEN_META);
 	s->sweep.random = ++r->samples * 0x9e3779b97f4a7c15ull >> 16;
-	if (s->plane == PLANE_PATCHES)
+	if (s->hidden == HIDDEN_PATCHES)
 		patch_sweep(&o, dot, &s->sweep);
 	else if (o.type == TYPE_STRING)
 		string_sweep(&o, &s->sweep);
@@ -155,7 +155,7 @@ static enum refusal sample(struct replica *r, void *arg)
 	struct sampling *s = arg;
 	struct bucket b = { .names = replica_buffer(r) };
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
-	while (s->sweep.seen < SAMPLE && walk_next(r, s->walk, s->plane, &b)) {
+	while (s->sweep.seen < SAMPLE && walk_next(r, s->walk, s->hidden, &b)) {
 		for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;)
 			sweep_key(r, s, b.db, key_in_partition(b.partition, wire_bytes(&in)));
 	}
@@ -164,16 +164,16 @@ static enum refusal sample(struct replica *r, void *arg)
 
 bool replica_maintain(struct replica *r)
 {
-	static const unsigned planes[SWEEPS] = { PLANE_META + TYPE_STRING, PLANE_META + TYPE_HASH,
-						 PLANE_META + TYPE_ZSET, PLANE_PATCHES };
+	static const unsigned tables[SWEEPS] = { HIDDEN_META + TYPE_STRING, HIDDEN_META + TYPE_HASH,
+						 HIDDEN_META + TYPE_ZSET, HIDDEN_PATCHES };
 	bool has_more = false;
 	replica_set_reclaim(r);
 	for (unsigned p = r->first; p < r->end; p++) {
-		if (seal_from(r, p) != 0)
-			(void)replica_transact(r, seal, &p);
+		if (merge_from(r, p) != 0)
+			(void)replica_transact(r, merge_epochs, &p);
 	}
 	for (unsigned i = 0; i < SWEEPS; i++) {
-		struct sampling s = { .plane = planes[i], .walk = &r->sweeps[i] };
+		struct sampling s = { .hidden = tables[i], .walk = &r->sweeps[i] };
 		bool was_at_start = s.walk->table == 0 && s.walk->cursor == 0;
 		if (replica_transact(r, sample, &s) == REFUSAL_NONE)
 			has_more |= s.sweep.removed * GARBAGE_SHARE > s.sweep.seen ||

@@ -93,13 +93,13 @@ static bool merge_db(struct merge *m, unsigned db, struct wire in)
 static enum refusal check_span(const struct merge *m, const struct span *s)
 {
 	const struct replica *r = m->r;
-	bool is_own_life = stamp_node(s->last) == r->config.node_id &&
-			   tx_stamp_ms(s->last) >= replicated_life_ms(r->sh, m->partition);
+	bool is_own_epoch = stamp_node(s->last) == r->config.node_id &&
+			    tx_stamp_ms(s->last) >= replicated_epoch_start_ms(r->sh, m->partition);
 	if (vector_conflicts(&m->ours, s))
 		return REFUSAL_OVERLAP;
 	if (vector_covers(&m->ours, s->last))
 		return REFUSAL_NONE;
-	if (is_own_life)
+	if (is_own_epoch)
 		return REFUSAL_OVERLAP;
 	return tx_stamp_ms(s->last) > r->sh->now_ms + CLOCK_SKEW_MAX_MS ? REFUSAL_CLOCK
 									: REFUSAL_NONE;
@@ -195,7 +195,7 @@ static enum refusal apply_delta(struct replica *r, void *arg)
 	struct merge *m = arg;
 	struct op op = { .seen = m->theirs, .origin = m->span, .ours = &m->ours };
 	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
-		return REFUSAL_LIVES;
+		return REFUSAL_EPOCHS;
 	op.saw_everything = vector_includes(m->theirs, &m->ours);
 	while (m->in.left > 0) {
 		op.payload = wire_of(wire_bytes(&m->in));
@@ -234,7 +234,7 @@ static enum refusal apply_state(struct replica *r, void *arg)
 	struct merge *m = arg;
 	for (uint64_t i = 0; i < m->theirs->count; i++) {
 		if (!add_span(m, &m->theirs->span[i]))
-			return REFUSAL_LIVES;
+			return REFUSAL_EPOCHS;
 	}
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (unsigned db = 0; db < BH_DBS; db++) {

@@ -79,7 +79,7 @@ struct entry *object_data(const struct object *o);
 struct entry *object_meta(const struct object *o);
 /* Removes a key of any database, if it is there. */
 void object_drop(const struct object *o, unsigned db, const struct key *k);
-/* Returns a key for PLANE_DERIVED or PLANE_PATCHES in the object's partition, unique to its key,
+/* Returns a key for HIDDEN_DERIVED or HIDDEN_PATCHES in the object's partition, unique to its key,
  * its type and `number`. The name lies in `name`. */
 struct key object_derive_key(const struct object *o, uint64_t number, struct buf *name);
 

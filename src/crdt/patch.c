@@ -46,7 +46,7 @@ bool patch_decode(struct wire *in, uint64_t stamp, struct patch *ret)
 
 static struct place ranges_of(const struct object *o, uint64_t dot)
 {
-	return (struct place){ hidden_db(o->db, PLANE_PATCHES),
+	return (struct place){ hidden_db(o->db, HIDDEN_PATCHES),
 			       object_derive_key(o, dot, replica_buffer(o->r)) };
 }
 
@@ -186,7 +186,7 @@ void patch_sweep(const struct object *o, uint64_t dot, struct sweep *sweep)
 	enum { SAMPLE = 256 };
 	const struct place ranges = ranges_of(o, dot);
 	const struct entry *e = entry_at(o, &ranges);
-	uint64_t floor = tx_stamp_at(o->r->settled_ms), removed = sweep->removed;
+	uint64_t floor = tx_stamp_at(o->r->stable_ms), removed = sweep->removed;
 	uint64_t rank = zset_count(e) > SAMPLE ? sweep->random % zset_count(e) : 0;
 	size_t count;
 	const struct range *range = copy_ranges(o, e, rank, SAMPLE, UINT64_MAX, &count);

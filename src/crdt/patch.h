@@ -1,9 +1,10 @@
 /* Writes into one value of a string: for each bit the latest stamp wins, and the length is the
  * greatest.
  *
- * The stamps are disjoint ranges of bits, in a sorted set in PLANE_PATCHES. A range is dropped once
- * no earlier write can arrive; the value's floor then says that all writes stamped below it are in
- * its bytes. Between two states, a bit without a range is that of the side with the higher floor.
+ * The stamps are disjoint ranges of bits, in a sorted set in HIDDEN_PATCHES. A range is dropped
+ * once no earlier write can arrive; the value's floor then says that all writes stamped below it
+ * are in its bytes. Between two states, a bit without a range is that of the side with the higher
+ * floor.
  *
  *   patch:   first bit varint | bits varint | the bytes that hold them
  *   ranges:  for each, first bit varint | bits varint | stamp u64
@@ -34,7 +35,7 @@ void patch_dump(const struct object *o, const struct item *value, struct buf *ou
 bool patch_merge(const struct object *o, const struct cell *c, const struct item *value,
 		 const struct item *theirs, struct slice ranges);
 
-/* Drops some settled ranges of the value with this dot. */
+/* Drops some stable ranges of the value with this dot. */
 void patch_sweep(const struct object *o, uint64_t dot, struct sweep *sweep);
 
 #endif

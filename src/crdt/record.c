@@ -80,7 +80,7 @@ static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
 {
 	for (unsigned type = 0; type < TYPE__COUNT; type++) {
 		struct object o = key_object(r, db, k, type);
-		o.data_db = hidden_db(db, PLANE_SHADOW + type);
+		o.data_db = hidden_db(db, HIDDEN_SHADOW + type);
 		if (object_data(&o) == NULL)
 			continue;
 		if (type == TYPE_STRING) {
@@ -110,18 +110,18 @@ void record_remove_collections(struct replica *r, const struct effect *e, const 
 static void record_key_effect(struct replica *r, const struct effect *e)
 {
 	struct key k = { .ptr = e->key, .len = e->key_len, .partition = (uint8_t)e->partition };
-	unsigned planes = key_planes_in_use(r->sh, e->db, e->partition);
+	unsigned tables = key_hidden_tables(r->sh, e->db, e->partition);
 	int type = effect_type(e->kind);
 	struct object o = key_object(r, e->db, &k, type >= 0 ? (unsigned)type : TYPE_STRING);
 	bool is_set = e->kind == EFFECT_STRING_SET && r->sh->recording.intent.use == STRING_PLAIN;
-	if (planes != 0 || !is_set) /* else nothing is looked up */
+	if (tables != 0 || !is_set) /* else nothing is looked up */
 		k.hash = hash_bytes(k.ptr, k.len);
-	if (planes & ALL_TYPES << PLANE_SHADOW)
+	if (tables & ALL_TYPES << HIDDEN_SHADOW)
 		remove_shadows(r, e->db, &k);
-	if (planes != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
+	if (tables != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
 		record_remove_collections(r, e, &k);
 	o.reason = e->kind == EFFECT_STRING_SET ? REMOVE_OVERWRITTEN : e->reason;
-	if (is_set && (planes == 0 || object_meta(&o) == NULL))
+	if (is_set && (tables == 0 || object_meta(&o) == NULL))
 		string_record_plain_set(&o, e);
 	else
 		object_types[o.type]->record(&o, e);
@@ -183,7 +183,7 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 	if (object_meta(&o) == NULL)
 		return;
 	unsigned mark = replica_mark(r);
-	o.data_db = hidden_db(db, PLANE_SHADOW + TYPE_STRING);
+	o.data_db = hidden_db(db, HIDDEN_SHADOW + TYPE_STRING);
 	sh->tx.fixed_stamp = tx_stamp(sh);
 	string_clear(&o, CLEAR_TTLS);
 	sh->tx.fixed_stamp = 0;
@@ -318,9 +318,9 @@ static void prepare(struct shard *sh)
 	replica_release(r, 0);
 }
 
-void record_seal(struct replica *r, unsigned partition, uint64_t first_ms)
+void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms)
 {
-	const struct span span = { first_ms, replicated_life_ms(r->sh, partition),
+	const struct span span = { first_ms, replicated_epoch_start_ms(r->sh, partition),
 				   tx_stamp(r->sh) };
 	struct buf *delta = replica_buffer(r);
 	issue(r, partition, &span, delta);

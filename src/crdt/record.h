@@ -29,6 +29,6 @@ void record_remove_collections(struct replica *r, const struct effect *e, const 
 const struct prior *record_prior(const struct replica *r);
 /* Issues an empty delta that extends this node's span back to `first_ms`. In a transaction that
  * records nothing else. */
-void record_seal(struct replica *r, unsigned partition, uint64_t first_ms);
+void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms);
 
 #endif

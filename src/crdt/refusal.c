@@ -1,4 +1,4 @@
-#include "bulkhead/crdt/port.h"
+#include "bulkhead/crdt/channel.h"
 
 const char *refusal_text(enum refusal refusal)
 {
@@ -14,7 +14,7 @@ const char *refusal_text(enum refusal refusal)
 		[REFUSAL_OVERLAP] =
 			"two nodes wrote under the same node-id, or a node's clock went "
 			"back across a restart",
-		[REFUSAL_LIVES] = "the version vector is full; reconnect all peers",
+		[REFUSAL_EPOCHS] = "the version vector is full; reconnect all peers",
 		[REFUSAL_MALFORMED] = "malformed replication data",
 	};
 	return (unsigned)refusal < REFUSAL__COUNT ? texts[refusal] : "unknown error";

@@ -16,7 +16,7 @@ struct prior {
 	struct buf value; /* only if it may be a number or is a sparse HyperLogLog */
 };
 
-/* A place in the keys of one plane, or of the visible databases. */
+/* A place in the keys of one hidden table, or of the visible databases. */
 struct walk {
 	unsigned table; /* partitions passed * BH_DBS + database */
 	uint64_t cursor;
@@ -40,9 +40,9 @@ struct replica {
 	bool is_reported[BH_PARTITIONS]; /* it knows the partition's vector */
 	bool wants_wake;
 	uint64_t wake_after;
-	uint64_t heard_ms, settled_ms;
+	uint64_t received_ms, stable_ms;
 	bool has_peers;
-	bool owes_cut; /* the staged round came on this socket */
+	bool is_cut_due; /* the staged round came on this socket */
 	/* background work */
 	struct walk conversion, sweeps[SWEEPS];
 	uint64_t samples;
@@ -60,7 +60,7 @@ enum refusal replica_transact(struct replica *r, enum refusal (*fn)(struct repli
 			      void *arg);
 /* Returns the span of the partition's dots that this node may continue, without an upper end. */
 struct span replica_own_span(const struct replica *r, unsigned partition);
-/* See PORT_CLAIM and PORT_DROP. The latter returns false if the copy stays. */
+/* See WORKER_CLAIM and WORKER_DROP. The latter returns false if the copy stays. */
 void replica_claim(struct replica *r, unsigned partition);
 bool replica_drop(struct replica *r, unsigned partition, const struct vector *safe);
 /* Updates sh->recording.reclaim_ms. */
@@ -69,7 +69,7 @@ void replica_set_reclaim(struct replica *r);
 bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms);
 
 /* ---- serve.c ---- */
-void serve_put_refusal(const struct replica *r, enum port_type request, unsigned partition,
+void serve_put_refusal(const struct replica *r, enum worker_message request, unsigned partition,
 		       enum refusal refusal, struct buf *out);
 /* Appends the vectors that gossip does not know. */
 void serve_put_vectors(struct replica *r, struct buf *out);
@@ -77,7 +77,7 @@ void serve_publish_message(struct replica *r, struct wire message);
 
 /* ---- round.c ---- */
 /* Takes over the round and the gate of a predecessor. */
-void round_start(struct replica *r, bool is_new_life);
+void round_start(struct replica *r, bool is_new_epoch);
 void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out);
 
 #endif

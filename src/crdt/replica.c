@@ -10,7 +10,7 @@
 
 /* Stamps that were sent and then lost with the WAL's tail are at most the skew limit ahead of the
  * clock, or peers would not have taken them. */
-static void begin_life(struct replica *r)
+static void begin_epoch(struct replica *r)
 {
 	struct shard *sh = r->sh;
 	struct cluster_member *member = &sh->arena->root->member;
@@ -19,8 +19,8 @@ static void begin_life(struct replica *r)
 	backlog_reset(sh, r->config.backlog_bytes);
 	tx_begin(sh);
 	mut_membership(sh, member->membership | MEMBERSHIP_BEGUN, r->config.node_id);
-	member->life_ms = by_clock > by_data ? by_clock : by_data;
-	tx_stamp_seen(sh, tx_stamp_at(member->life_ms));
+	member->epoch_start_ms = by_clock > by_data ? by_clock : by_data;
+	tx_stamp_seen(sh, tx_stamp_at(member->epoch_start_ms));
 	tx_commit(sh);
 }
 
@@ -33,10 +33,10 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	r->first = partition_first(sh->index, config->shards);
 	r->end = partition_first(sh->index + 1, config->shards);
 	sh->actor = (uint16_t)config->node_id;
-	bool is_new_life = member->life_ms == 0 || member->node_id != config->node_id;
-	round_start(r, is_new_life);
-	if (is_new_life)
-		begin_life(r);
+	bool is_new_epoch = member->epoch_start_ms == 0 || member->node_id != config->node_id;
+	round_start(r, is_new_epoch);
+	if (is_new_epoch)
+		begin_epoch(r);
 	else if (sh->page->replica.size != config->backlog_bytes ||
 		 sh->page->replica.begin > sh->page->replica.end) /* killed in a reset */
 		backlog_reset(sh, config->backlog_bytes);
@@ -65,14 +65,15 @@ void replica_destroy(struct replica *r)
 struct span replica_own_span(const struct replica *r, unsigned partition)
 {
 	const struct vector *v = replicated_vector(r->sh, partition);
-	uint64_t life_ms = replicated_life_ms(r->sh, partition);
-	struct span own = { life_ms, life_ms, ~(uint64_t)NODE_ID_MAX | r->config.node_id };
-	/* A write must not fail, so in a full vector it continues the last life. */
-	bool continues = v->count == VECTOR_SPANS_MAX || FAULT_BREAKS("replica.lives");
+	uint64_t epoch_start_ms = replicated_epoch_start_ms(r->sh, partition);
+	struct span own = { epoch_start_ms, epoch_start_ms,
+			    ~(uint64_t)NODE_ID_MAX | r->config.node_id };
+	/* A write must not fail, so in a full vector it continues the last epoch. */
+	bool continues = v->count == VECTOR_SPANS_MAX || FAULT_BREAKS("replica.epochs");
 	for (uint64_t i = 0; i < v->count; i++) {
 		const struct span *s = &v->span[i];
 		if (stamp_node(s->last) == r->config.node_id &&
-		    (s->life_ms == life_ms || continues))
+		    (s->epoch_start_ms == epoch_start_ms || continues))
 			own.first_ms = s->first_ms;
 	}
 	return own;
@@ -82,7 +83,7 @@ void replica_set_reclaim(struct replica *r)
 {
 	uint64_t now = r->sh->now_ms, hold = r->config.expire_hold_ms;
 	uint64_t overdue = now > hold ? now - hold : 1;
-	r->sh->recording.reclaim_ms = r->heard_ms > overdue ? r->heard_ms : overdue;
+	r->sh->recording.reclaim_ms = r->received_ms > overdue ? r->received_ms : overdue;
 }
 
 bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms)

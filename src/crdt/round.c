@@ -32,10 +32,10 @@ static void publish_bound(const struct replica *r)
 static void tear(const struct replica *r)
 {
 	struct gate_words *gate = &r->sh->page->gate;
-	store(&gate->tears, load(&gate->tears) + 1);
+	store(&gate->recoveries, load(&gate->recoveries) + 1);
 }
 
-void round_start(struct replica *r, bool is_new_life)
+void round_start(struct replica *r, bool is_new_epoch)
 {
 	struct shardpage *page = r->sh->page;
 	if (r->config.host == NULL) {
@@ -44,7 +44,7 @@ void round_start(struct replica *r, bool is_new_life)
 		page->round.is_in_use = false;
 		return;
 	}
-	if ((is_new_life || !page->round.is_in_use) && !FAULT_BREAKS("causal.recovery"))
+	if ((is_new_epoch || !page->round.is_in_use) && !FAULT_BREAKS("causal.recovery"))
 		tear(r);
 	page->round.is_in_use = true;
 	if (load(&page->round.bounded) != load(&page->round.staged))
@@ -81,7 +81,7 @@ static enum refusal foresee(const struct replica *r, unsigned type, struct slice
 	struct vector v;
 	(void)wire_u8(&in);
 	v.count = 1;
-	if (type == PORT_DELTAS)
+	if (type == WORKER_DELTAS)
 		v.span[0].last = wire_u64(&in);
 	else
 		(void)wire_vector(&in, &v);
@@ -93,15 +93,15 @@ static enum refusal foresee(const struct replica *r, unsigned type, struct slice
 	return REFUSAL_NONE;
 }
 
-/* Returns false, with a PORT_REFUSED in `out` unless the items are malformed. */
+/* Returns false, with a WORKER_REFUSED in `out` unless the items are malformed. */
 static bool vote(const struct replica *r, struct wire *items, enum refusal pressure,
 		 struct buf *out)
 {
 	while (items->left > 0) {
 		unsigned type = wire_u8(items);
 		struct slice item = wire_bytes(items);
-		bool is_merge = type == PORT_DELTAS || type == PORT_STATE_PUT;
-		if (!wire_require(items, (is_merge || type == PORT_PUBLISH) && item.len > 0 &&
+		bool is_merge = type == WORKER_DELTAS || type == WORKER_STATE_PUT;
+		if (!wire_require(items, (is_merge || type == WORKER_PUBLISH) && item.len > 0 &&
 						 replica_owns(r, item.ptr[0])))
 			return false;
 		if (!is_merge)
@@ -118,14 +118,14 @@ static bool vote(const struct replica *r, struct wire *items, enum refusal press
 void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	struct round_words *words = &r->sh->page->round;
-	uint64_t number = wire_u64(in), mends = wire_u64(in);
+	uint64_t number = wire_u64(in), verifies = wire_u64(in);
 	bool closes = wire_u8(in) != 0;
 	const struct slice items = { in->at, in->left };
 	if (!wire_require(in, r->config.host != NULL && number > load(&words->staged) &&
 				      items.len <= SHARDPAGE_STAGING_BYTES))
 		return;
 	if (!vote(r, in, pressure, out)) {
-		size_t begin = port_begin(out, PORT_ROUND_DECLINED);
+		size_t begin = worker_message_begin(out, WORKER_ROUND_DECLINED);
 		wire_put_u64(out, number);
 		wire_end_section(out, begin);
 		return;
@@ -134,9 +134,9 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	memcpy(staging_area(r), items.ptr, items.len);
 	words->bytes = items.len;
 	words->published = 0;
-	words->mends = mends;
+	words->verifies = verifies;
 	words->closes = closes;
-	r->owes_cut = true;
+	r->is_cut_due = true;
 	store(&words->staged, number);
 	publish_bound(r);
 }
@@ -153,19 +153,19 @@ static void merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 		struct slice item = wire_bytes(&in);
 		if (progress != NULL)
 			progress(r->config.host->context);
-		if (type == PORT_PUBLISH && words->bytes - in.left > words->published) {
+		if (type == WORKER_PUBLISH && words->bytes - in.left > words->published) {
 			words->published = words->bytes - in.left;
 			serve_publish_message(r, wire_of(item));
 		}
-		if (type == PORT_PUBLISH || is_refused[item.ptr[0]])
+		if (type == WORKER_PUBLISH || is_refused[item.ptr[0]])
 			continue;
-		enum refusal refusal = type == PORT_DELTAS ? replica_merge_delta(r, item)
-							   : replica_merge_state(r, item);
+		enum refusal refusal = type == WORKER_DELTAS ? replica_merge_delta(r, item)
+							     : replica_merge_state(r, item);
 		if (refusal == REFUSAL_NONE)
 			continue;
 		is_refused[item.ptr[0]] = true;
 		tear(r);
-		if (r->owes_cut)
+		if (r->is_cut_due)
 			serve_put_refusal(r, type, item.ptr[0], refusal, out);
 	}
 }
@@ -177,14 +177,14 @@ void round_apply(struct replica *r, struct buf *out, void (*progress)(void *cont
 	merge_items(r, out, progress);
 	if (load(&page->gate.is_closed) != words->closes)
 		store(&page->gate.is_closed, words->closes);
-	if (words->mends > load(&page->gate.mended))
-		store(&page->gate.mended, words->mends);
+	if (words->verifies > load(&page->gate.verified))
+		store(&page->gate.verified, words->verifies);
 	backlog_publish(r->sh);
 	store(&words->applied, load(&words->staged));
-	if (!r->owes_cut)
+	if (!r->is_cut_due)
 		return;
-	r->owes_cut = false;
-	size_t begin = port_begin(out, PORT_CUT);
+	r->is_cut_due = false;
+	size_t begin = worker_message_begin(out, WORKER_CUT);
 	wire_put_u64(out, load(&words->staged));
 	wire_put_u64(out, page->replica.end);
 	wire_put_u64(out, page->log.end);

@@ -1,4 +1,4 @@
-/* The worker's side of the messages in crdt/port.h. */
+/* The worker's side of the messages in crdt/channel.h. */
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/post.h"
 #include "audit-local.h"
@@ -7,16 +7,16 @@
 void replica_connect(struct replica *r)
 {
 	memset(r->is_reported, 0, sizeof(r->is_reported));
-	r->wants_wake = r->owes_cut = false;
+	r->wants_wake = r->is_cut_due = false;
 	audit_cancel_all(r);
 }
 
-void serve_put_refusal(const struct replica *r, enum port_type request, unsigned partition,
+void serve_put_refusal(const struct replica *r, enum worker_message request, unsigned partition,
 		       enum refusal refusal, struct buf *out)
 {
 	if (refusal == REFUSAL_NONE)
 		return;
-	size_t begin = port_begin(out, PORT_REFUSED);
+	size_t begin = worker_message_begin(out, WORKER_REFUSED);
 	wire_put_u8(out, request);
 	wire_put_u8(out, partition);
 	wire_put_u8(out, refusal);
@@ -34,7 +34,7 @@ static void serve_deltas(struct replica *r, struct wire *in, enum refusal pressu
 		enum refusal refusal =
 			pressure != REFUSAL_NONE ? pressure : replica_merge_delta(r, delta);
 		is_refused[delta.ptr[0]] = refusal != REFUSAL_NONE;
-		serve_put_refusal(r, PORT_DELTAS, delta.ptr[0], refusal, out);
+		serve_put_refusal(r, WORKER_DELTAS, delta.ptr[0], refusal, out);
 	}
 }
 
@@ -56,7 +56,7 @@ static void serve_poll(struct replica *r, struct buf *out)
 	tx_stamp_seen(sh, tx_stamp_at(sh->now_ms)); /* holds even if the clock goes back */
 	tx_commit(sh);
 	backlog_publish(sh);
-	size_t begin = port_begin(out, PORT_VECTORS);
+	size_t begin = worker_message_begin(out, WORKER_VECTORS);
 	wire_put_u64(out, sh->now_ms);
 	wire_put_u64(out, sh->page->replica.end);
 	wire_put_u64(out, sh->page->log.end);
@@ -70,13 +70,13 @@ static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
 	unsigned partition = wire_u8(in);
 	if (!wire_require(in, replica_owns(r, partition)))
 		return;
-	size_t start = out->len, begin = port_begin(out, PORT_STATE);
+	size_t start = out->len, begin = worker_message_begin(out, WORKER_STATE);
 	wire_put_u64(out, r->sh->page->log.end);
 	enum refusal refusal = replica_dump_state(r, partition, out);
 	wire_end_section(out, begin);
 	if (refusal != REFUSAL_NONE)
 		out->len = start;
-	serve_put_refusal(r, PORT_STATE_GET, partition, refusal, out);
+	serve_put_refusal(r, WORKER_STATE_GET, partition, refusal, out);
 }
 
 static void serve_state_put(struct replica *r, struct wire *in, enum refusal pressure,
@@ -84,7 +84,7 @@ static void serve_state_put(struct replica *r, struct wire *in, enum refusal pre
 {
 	struct slice state = wire_take(in, in->left);
 	if (wire_require(in, state.len > 0))
-		serve_put_refusal(r, PORT_STATE_PUT, state.ptr[0],
+		serve_put_refusal(r, WORKER_STATE_PUT, state.ptr[0],
 				  pressure != REFUSAL_NONE ? pressure
 							   : replica_merge_state(r, state),
 				  out);
@@ -106,7 +106,7 @@ static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
 	audit_cancel(r, partition);
 	bool is_dropped = replica_drop(r, partition, &safe);
 	backlog_publish(r->sh);
-	size_t begin = port_begin(out, PORT_DROPPED);
+	size_t begin = worker_message_begin(out, WORKER_DROPPED);
 	wire_put_u8(out, partition);
 	wire_put_u8(out, is_dropped);
 	wire_put_u64(out, r->sh->page->replica.end);
@@ -135,41 +135,41 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 {
 	struct wire in = wire_of(message);
 	switch (wire_u8(&in)) {
-	case PORT_DELTAS:
+	case WORKER_DELTAS:
 		serve_deltas(r, &in, pressure, out);
 		break;
-	case PORT_POLL:
+	case WORKER_POLL:
 		serve_poll(r, out);
 		break;
-	case PORT_SLEEP:
+	case WORKER_SLEEP:
 		r->wake_after = wire_u64(&in);
 		r->wants_wake = true;
 		break;
-	case PORT_STATE_GET:
+	case WORKER_STATE_GET:
 		serve_state_get(r, &in, out);
 		break;
-	case PORT_STATE_PUT:
+	case WORKER_STATE_PUT:
 		serve_state_put(r, &in, pressure, out);
 		break;
-	case PORT_HORIZON:
-		r->heard_ms = wire_u64(&in);
-		r->settled_ms = wire_u64(&in);
+	case WORKER_WATERMARKS:
+		r->received_ms = wire_u64(&in);
+		r->stable_ms = wire_u64(&in);
 		r->has_peers = wire_u8(&in) != 0;
 		replica_set_reclaim(r);
 		break;
-	case PORT_PUBLISH:
+	case WORKER_PUBLISH:
 		serve_publish_message(r, in);
 		break;
-	case PORT_ROUND:
+	case WORKER_ROUND:
 		round_stage(r, &in, pressure, out);
 		break;
-	case PORT_CLAIM:
+	case WORKER_CLAIM:
 		serve_claim(r, &in);
 		break;
-	case PORT_DROP:
+	case WORKER_DROP:
 		serve_drop(r, &in, out);
 		break;
-	case PORT_AUDIT:
+	case WORKER_AUDIT:
 		audit_serve(r, &in, pressure, out);
 		break;
 	default:
@@ -184,5 +184,5 @@ void replica_flush(struct replica *r, struct buf *out)
 	if (!r->wants_wake || r->sh->page->replica.end <= r->wake_after)
 		return;
 	r->wants_wake = false;
-	wire_end_section(out, port_begin(out, PORT_WAKE));
+	wire_end_section(out, worker_message_begin(out, WORKER_WAKE));
 }

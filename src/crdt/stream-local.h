@@ -7,7 +7,7 @@
 
 struct digest;
 
-/* Keys in PLANE_DERIVED. The numbers are part of files. */
+/* Keys in HIDDEN_DERIVED. The numbers are part of files. */
 enum stream_part { STREAM_VERSIONS, STREAM_MARKS };
 
 /* A stream during one call of an object_type function. */

@@ -19,7 +19,7 @@ enum stream_op {
 
 static void open_stream(struct replicated_stream *s, struct object *o)
 {
-	*s = (struct replicated_stream){ .o = o, .derived_db = hidden_db(o->db, PLANE_DERIVED) };
+	*s = (struct replicated_stream){ .o = o, .derived_db = hidden_db(o->db, HIDDEN_DERIVED) };
 	s->seen = replicated_vector(o->sh, o->key->partition);
 	s->versions_key = object_derive_key(o, STREAM_VERSIONS, replica_buffer(o->r));
 	s->marks_key = object_derive_key(o, STREAM_MARKS, replica_buffer(o->r));

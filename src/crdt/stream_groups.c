@@ -5,14 +5,15 @@
  * acknowledges adds a mark just below its oldest pending entry. A mark that another one dominates
  * is dropped, which leaves about one for each node that consumes concurrently.
  *
- * Marks belong to an epoch, the dot of an XGROUP CREATE or SETID. Epochs are an observed-remove set
- * and take their marks along, so an acknowledgement never undoes a concurrent SETID or DESTROY.
+ * Marks belong to a generation, the dot of an XGROUP CREATE or SETID. Generations are an
+ * observed-remove set and take their marks along, so an acknowledgement never undoes a concurrent
+ * SETID or DESTROY.
  *
  * A group's position, its last delivered id, is local. Invariant: every entry up to the position
  * was delivered here or is covered by a mark, and the next entry is neither. A late entry moves the
  * position back and leaves a local mark, so that XREADGROUP skips what it has already delivered.
  *
- *   marks   (epoch u64 | id | entries read + 1, varint | vector), sorted by their bytes
+ *   marks   (generation u64 | id | entries read + 1, varint | vector), sorted by their bytes
  *   state   (name | marks other than local ones), both byte strings, by name
  *
  * STREAM_MARKS is a hash from name to marks.
@@ -25,10 +26,10 @@
 #include "digest.h"
 #include "stream-local.h"
 
-enum { EPOCH_LOCAL = 0 };
+enum { GENERATION_LOCAL = 0 };
 
 struct mark {
-	uint64_t epoch;
+	uint64_t generation;
 	struct stream_id bound;
 	int64_t entries_read; /* at the bound, or STREAM_READ_UNKNOWN */
 	struct slice encoded;
@@ -42,7 +43,7 @@ static bool next_mark(struct wire *in, struct mark *ret)
 	const uint8_t *begin = in->at;
 	if (in->left == 0)
 		return false;
-	ret->epoch = wire_u64(in);
+	ret->generation = wire_u64(in);
 	ret->bound = wire_stream_id(in);
 	ret->entries_read = (int64_t)(wire_varint(in) - 1);
 	bool is_valid = wire_vector(in, &ret->seen) && ret->entries_read >= STREAM_READ_UNKNOWN;
@@ -67,11 +68,11 @@ static bool dominates(const struct mark *a, const struct mark *b)
 	return !stream_id_is_below(a->bound, b->bound) && vector_includes(&a->seen, &b->seen);
 }
 
-static bool has_epoch(struct slice marks, uint64_t epoch)
+static bool has_generation(struct slice marks, uint64_t generation)
 {
 	struct mark m;
 	FOR_EACH_MARK (m, marks) {
-		if (m.epoch == epoch)
+		if (m.generation == generation)
 			return true;
 	}
 	return false;
@@ -81,13 +82,13 @@ static void add_mark(struct replica *r, struct buf *marks, const struct mark *ad
 {
 	struct mark m;
 	FOR_EACH_MARK (m, slice_of_buf(marks)) {
-		if (m.epoch == added->epoch && dominates(&m, added) &&
+		if (m.generation == added->generation && dominates(&m, added) &&
 		    (m.entries_read >= added->entries_read || !dominates(added, &m)))
 			return;
 	}
 	unsigned buffers = replica_mark(r);
 	struct buf *old = replica_buffer(r), *encoded = replica_buffer(r);
-	wire_put_u64(encoded, added->epoch);
+	wire_put_u64(encoded, added->generation);
 	wire_put_stream_id(encoded, added->bound);
 	wire_put_varint(encoded, (uint64_t)added->entries_read + 1);
 	wire_put_vector(encoded, &added->seen);
@@ -98,7 +99,7 @@ static void add_mark(struct replica *r, struct buf *marks, const struct mark *ad
 			append(marks, slice_of_buf(encoded));
 			buf_clear(encoded);
 		}
-		if (m.epoch != added->epoch || !dominates(added, &m))
+		if (m.generation != added->generation || !dominates(added, &m))
 			append(marks, m.encoded);
 	}
 	append(marks, slice_of_buf(encoded));
@@ -255,9 +256,11 @@ static int64_t entries_read_at(struct slice marks, struct stream_id position)
 {
 	struct mark m, other;
 	FOR_EACH_MARK (m, marks) {
-		bool holds = m.epoch != EPOCH_LOCAL && stream_id_compare(m.bound, position) == 0;
+		bool holds = m.generation != GENERATION_LOCAL &&
+			     stream_id_compare(m.bound, position) == 0;
 		FOR_EACH_MARK (other, marks) {
-			holds = holds && (other.epoch == EPOCH_LOCAL || dominates(&m, &other));
+			holds = holds &&
+				(other.generation == GENERATION_LOCAL || dominates(&m, &other));
 		}
 		if (holds)
 			return m.entries_read;
@@ -275,7 +278,7 @@ static void reposition(struct replicated_stream *s, struct slice name, struct sl
 	struct buf *kept = replica_buffer(s->o->r);
 	struct mark m;
 	FOR_EACH_MARK (m, marks) {
-		if (m.epoch != EPOCH_LOCAL || stream_id_is_below(position, m.bound))
+		if (m.generation != GENERATION_LOCAL || stream_id_is_below(position, m.bound))
 			append(kept, m.encoded);
 	}
 	store_marks(s, name, slice_of_buf(kept));
@@ -301,7 +304,7 @@ void stream_groups_settle(struct replicated_stream *s, struct slice name)
 static void mark_position(const struct replicated_stream *s, const struct stream_group *g,
 			  struct mark *ret)
 {
-	ret->epoch = EPOCH_LOCAL;
+	ret->generation = GENERATION_LOCAL;
 	ret->bound = g->last;
 	ret->entries_read = STREAM_READ_UNKNOWN;
 	vector_copy(&ret->seen, s->seen);
@@ -355,11 +358,12 @@ static void mark_progress(const struct replicated_stream *s, const struct stream
 			  struct mark *ret)
 {
 	const struct shard *sh = s->o->sh;
-	const uint64_t life_ms = replicated_life_ms(sh, s->o->key->partition);
+	const uint64_t epoch_start_ms = replicated_epoch_start_ms(sh, s->o->key->partition);
 	mark_position(s, g, ret);
 	/* The partition's vector lacks the open transaction. If that does not fit, its entries are
 	 * merely delivered again. */
-	(void)vector_add(&ret->seen, &(struct span){ life_ms, life_ms, sh->tx.fixed_stamp });
+	(void)vector_add(&ret->seen,
+			 &(struct span){ epoch_start_ms, epoch_start_ms, sh->tx.fixed_stamp });
 	ret->entries_read = g->entries_read;
 	exclude_pending(s, g, ret);
 }
@@ -371,19 +375,19 @@ void stream_groups_define(struct replicated_stream *s, struct slice name)
 	if (g != NULL) {
 		struct mark start;
 		mark_progress(s, g, &start);
-		start.epoch = s->o->sh->tx.fixed_stamp;
+		start.generation = s->o->sh->tx.fixed_stamp;
 		add_mark(s->o->r, marks, &start);
 	}
 	store_marks(s, name, slice_of_buf(marks));
 }
 
-static void add_to_each_epoch(struct replica *r, struct buf *marks, struct slice epochs,
-			      struct mark *added)
+static void add_to_each_generation(struct replica *r, struct buf *marks, struct slice generations,
+				   struct mark *added)
 {
 	struct mark m;
-	FOR_EACH_MARK (m, epochs) {
-		if (m.epoch != EPOCH_LOCAL && m.epoch != added->epoch) {
-			added->epoch = m.epoch;
+	FOR_EACH_MARK (m, generations) {
+		if (m.generation != GENERATION_LOCAL && m.generation != added->generation) {
+			added->generation = m.generation;
 			add_mark(r, marks, added);
 		}
 	}
@@ -399,11 +403,11 @@ bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, s
 	struct mark m;
 	append(marks, old);
 	mark_progress(s, g, &m);
-	add_to_each_epoch(s->o->r, marks, old, &m);
+	add_to_each_generation(s->o->r, marks, old, &m);
 	FOR_EACH_MARK (m, old) {
-		if (m.epoch == EPOCH_LOCAL) {
+		if (m.generation == GENERATION_LOCAL) {
 			exclude_pending(s, g, &m);
-			add_to_each_epoch(s->o->r, marks, old, &m);
+			add_to_each_generation(s->o->r, marks, old, &m);
 		}
 	}
 	store_marks(s, name, slice_of_buf(marks));
@@ -417,7 +421,7 @@ void stream_groups_dump_one(struct replicated_stream *s, struct slice name, stru
 	struct buf *shared = replica_buffer(s->o->r);
 	struct mark m;
 	FOR_EACH_MARK (m, slice_of_buf(load_marks(s, name))) {
-		if (m.epoch != EPOCH_LOCAL)
+		if (m.generation != GENERATION_LOCAL)
 			append(shared, m.encoded);
 	}
 	wire_put_bytes(out, name);
@@ -438,14 +442,14 @@ void stream_groups_dump(struct replicated_stream *s, struct buf *out)
 void stream_groups_digest(const struct replicated_stream *s, const struct stream_group *g,
 			  struct digest *d)
 {
-	uint64_t hash = digest_bytes(d, 0, slice_of_group(g)), epoch = EPOCH_LOCAL;
+	uint64_t hash = digest_bytes(d, 0, slice_of_group(g)), generation = GENERATION_LOCAL;
 	struct stream_id top = STREAM_ID_MIN;
 	struct mark m;
 	FOR_EACH_MARK (m, slice_of_buf(load_marks(s, slice_of_group(g)))) {
-		if (m.epoch == EPOCH_LOCAL)
+		if (m.generation == GENERATION_LOCAL)
 			continue;
-		hash = m.epoch != epoch ? digest_mix(hash, m.epoch) : hash;
-		epoch = m.epoch;
+		hash = m.generation != generation ? digest_mix(hash, m.generation) : hash;
+		generation = m.generation;
 		top = stream_id_max(top, m.bound);
 	}
 	digest_add(d, s->o, digest_mix(digest_mix(hash, top.ms), top.seq));
@@ -453,7 +457,7 @@ void stream_groups_digest(const struct replicated_stream *s, const struct stream
 
 static bool survives(const struct mark *m, struct slice other_marks, const struct vector *other)
 {
-	return !vector_covers(other, m->epoch) || has_epoch(other_marks, m->epoch);
+	return !vector_covers(other, m->generation) || has_generation(other_marks, m->generation);
 }
 
 bool stream_groups_merge_one(struct replicated_stream *s, struct slice name, struct slice state,
@@ -463,17 +467,19 @@ bool stream_groups_merge_one(struct replicated_stream *s, struct slice name, str
 	const struct slice ours = slice_of_buf(load_marks(s, name));
 	struct buf *merged = replica_buffer(s->o->r);
 	struct mark m;
-	/* With an epoch goes what was consumed and delivered in it. */
+	/* With a generation goes what was consumed and delivered in it. */
 	bool restarts = g == NULL;
 	FOR_EACH_MARK (m, ours) {
 		restarts = restarts || !survives(&m, state, sides->theirs);
 	}
 	FOR_EACH_MARK (m, ours) {
-		if (!restarts || (m.epoch != EPOCH_LOCAL && survives(&m, state, sides->theirs)))
+		if (!restarts ||
+		    (m.generation != GENERATION_LOCAL && survives(&m, state, sides->theirs)))
 			append(merged, m.encoded);
 	}
 	struct wire in = wire_of(state);
-	while (next_mark(&in, &m) && wire_require(&in, vector_covers(sides->theirs, m.epoch))) {
+	while (next_mark(&in, &m) &&
+	       wire_require(&in, vector_covers(sides->theirs, m.generation))) {
 		if (survives(&m, ours, sides->ours))
 			add_mark(s->o->r, merged, &m);
 	}

@@ -24,9 +24,10 @@ struct slice string_read(const struct object *o, const struct place *place)
 	return bytes_of(o, keyspace_find(o->sh, place->db, &place->key));
 }
 
-static struct place derived(const struct object *o, enum plane plane, const struct item *value)
+static struct place derived(const struct object *o, enum hidden_table table,
+			    const struct item *value)
 {
-	return (struct place){ hidden_db(o->db, plane),
+	return (struct place){ hidden_db(o->db, table),
 			       object_derive_key(o, value->dot, replica_buffer(o->r)) };
 }
 
@@ -34,7 +35,7 @@ struct place string_place(const struct object *o, const struct cell *c, const st
 {
 	if (cell_sole_value(c) != NULL)
 		return (struct place){ o->data_db, *o->key };
-	return derived(o, PLANE_DERIVED, value);
+	return derived(o, HIDDEN_DERIVED, value);
 }
 
 /* ---- loading ---- */
@@ -59,7 +60,7 @@ static struct string_cell load(const struct object *o, const struct item *data, 
 		if (item == sole) {
 			item->value = data->value;
 		} else if (item->kind == ITEM_VALUE) {
-			const struct place place = derived(o, PLANE_DERIVED, item);
+			const struct place place = derived(o, HIDDEN_DERIVED, item);
 			item->value = string_read(o, &place);
 		}
 		cell_put(&s.stored, item);
@@ -102,9 +103,9 @@ static bool is_implicit(const struct cell *c)
 	       c->items->use == hyperloglog_use_of(c->items->value);
 }
 
-static void drop_derived(const struct object *o, enum plane plane, const struct item *value)
+static void drop_derived(const struct object *o, enum hidden_table table, const struct item *value)
 {
-	const struct place place = derived(o, plane, value);
+	const struct place place = derived(o, table, value);
 	object_drop(o, place.db, &place.key);
 }
 
@@ -118,15 +119,15 @@ static void store_values(const struct object *o, struct string_cell *s)
 			continue;
 		bool is_gone = cell_find(&s->cell, ITEM_VALUE, old->dot) == NULL;
 		if (!was_sole && (is_gone || is_sole))
-			drop_derived(o, PLANE_DERIVED, old);
+			drop_derived(o, HIDDEN_DERIVED, old);
 		if (is_gone && old->floor != 0)
-			drop_derived(o, PLANE_PATCHES, old);
+			drop_derived(o, HIDDEN_PATCHES, old);
 	}
 	CELL_EACH (item, &s->cell) {
 		if (is_sole || item->kind != ITEM_VALUE ||
 		    (!was_sole && cell_find(&s->stored, ITEM_VALUE, item->dot)))
 			continue;
-		const struct place to = derived(o, PLANE_DERIVED, item);
+		const struct place to = derived(o, HIDDEN_DERIVED, item);
 		item->value =
 			bytes_of(o, mut_string_set(o->sh, to.db, &to.key, NULL, item->value.ptr,
 						   item->value.len, TTL_NONE));

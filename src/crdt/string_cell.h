@@ -2,7 +2,7 @@
  *
  * An implicit cell is the string's entry, whose stamp is the dot. Any other is a string in the
  * metadata, without its values: a sole value is the data itself; else each value is a string of its
- * own in PLANE_DERIVED, and the data is computed from them.
+ * own in HIDDEN_DERIVED, and the data is computed from them.
  */
 #ifndef BULKHEAD_CRDT_STRING_CELL_H
 #define BULKHEAD_CRDT_STRING_CELL_H

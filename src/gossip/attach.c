@@ -169,7 +169,7 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 	case CONTROL_GO:
 		create_mesh(g);
 		return false;
-	case CONTROL_PORT:
+	case CONTROL_CHANNEL:
 		take_port(g, *(const uint32_t *)payload, msg->fd);
 		return true;
 	case CONTROL_DIALER:

@@ -60,7 +60,7 @@ static const struct control_rule {
 	[CONTROL_SNAPSHOT_CUT] = { sizeof(struct control_snapshot), false },
 	[CONTROL_SNAPSHOT_END] = { sizeof(struct control_snapshot), false },
 	[CONTROL_MIGRATE] = { sizeof(struct control_request), false },
-	[CONTROL_PORT] = { sizeof(uint32_t), true },
+	[CONTROL_CHANNEL] = { sizeof(uint32_t), true },
 	[CONTROL_MIGRATOR] = { sizeof(struct control_request), true },
 	[CONTROL_ESCROW] = { sizeof(struct control_escrow), true },
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },

@@ -3,7 +3,7 @@
  *
  *   main.c       messages on standard input and output
  *   workloads.c  a client's request as a command
- *   node.c       the shard, and its port to the mesh
+ *   node.c       the shard, and its channel to the mesh
  *   transport.c  the mesh's streams over messages that may be lost, repeated or reordered
  */
 #ifndef BULKHEAD_MAELSTROM_MAELSTROM_H

@@ -27,7 +27,7 @@ static struct {
 	struct shard shard;
 	struct replica *replica;
 	struct mesh *mesh;
-	struct mesh_stream *port;
+	struct mesh_stream *channel;
 	struct buf reply;
 	uint64_t maintain_us;
 } node;
@@ -85,7 +85,7 @@ struct mesh *node_open(const char *const *names, unsigned count, unsigned self)
 	}
 	node.mesh = mesh_create(&config, &options,
 				(struct mesh_time){ clock_mono_ns() / 1000, node.shard.now_ms });
-	node.port = mesh_attach_worker(node.mesh, 0);
+	node.channel = mesh_attach_worker(node.mesh, 0);
 	return node.mesh;
 }
 
@@ -125,18 +125,18 @@ struct slice node_run(const char *name, ...)
 }
 
 /* Returns true if the replica has answered. */
-static bool serve_port(void)
+static bool serve_channel(void)
 {
 	struct buf answers = { 0 };
-	const struct slice requests = mesh_output(node.port);
+	const struct slice requests = mesh_output(node.channel);
 	for (struct wire in = wire_of(requests); in.left > 0;) {
 		bool is_valid =
 			replica_serve(node.replica, wire_section(&in), REFUSAL_NONE, &answers);
 		BH_ASSERT(is_valid);
 	}
-	mesh_sent(node.port, requests.len);
+	mesh_sent(node.channel, requests.len);
 	replica_flush(node.replica, &answers);
-	mesh_receive(node.port, slice_of_buf(&answers));
+	mesh_receive(node.channel, slice_of_buf(&answers));
 	bool has_answered = answers.len > 0;
 	buf_free(&answers);
 	return has_answered;
@@ -151,5 +151,5 @@ uint64_t node_step(uint64_t now_us)
 		(void)lazyfree_step(&node.shard, LAZYFREE_US);
 	}
 	uint64_t due_us = mesh_step(node.mesh, (struct mesh_time){ now_us, node.shard.now_ms });
-	return serve_port() ? now_us : due_us;
+	return serve_channel() ? now_us : due_us;
 }

@@ -19,7 +19,7 @@ struct channel {
 	json_int_t connection;      /* the latest, also when closed */
 	uint64_t acked, sent, received;
 	uint64_t sent_us;
-	bool owes_ack;
+	bool is_ack_due;
 };
 
 /* One connection in each direction; a new one replaces the old. */
@@ -75,7 +75,7 @@ static uint64_t send_channel(struct remote *to, struct channel *c, uint64_t now_
 	struct slice bytes = mesh_output(c->stream);
 	bool is_finished = mesh_is_finished(c->stream);
 	bytes.len = bytes.len < SEGMENT_BYTES ? bytes.len : SEGMENT_BYTES;
-	if (bytes.len == 0 && !c->owes_ack && !is_finished)
+	if (bytes.len == 0 && !c->is_ack_due && !is_finished)
 		return UINT64_MAX;
 	uint64_t due_us = c->sent_us + (c->acked + bytes.len > c->sent ? GATHER_US : RESEND_US);
 	if (now_us < due_us && !is_finished)
@@ -83,7 +83,7 @@ static uint64_t send_channel(struct remote *to, struct channel *c, uint64_t now_
 	send_segment(to, c == &to->dialed, c, bytes, is_finished);
 	c->sent = c->acked + bytes.len;
 	c->sent_us = now_us;
-	c->owes_ack = false;
+	c->is_ack_due = false;
 	if (is_finished)
 		close_channel(c, NULL);
 	return now_us + RESEND_US;
@@ -155,7 +155,7 @@ static bool receive(struct channel *c, const struct segment *s)
 			     (struct slice){ s->data + (c->received - offset), end - c->received });
 		c->received = end;
 	}
-	c->owes_ack |= s->len > 0;
+	c->is_ack_due |= s->len > 0;
 	if (s->is_closed)
 		close_channel(c, "connection closed");
 	return true;

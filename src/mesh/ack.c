@@ -14,7 +14,7 @@ static const struct span *latest_span(const struct vector *v, unsigned node_id)
 	return NULL;
 }
 
-static void send_acks(const struct mesh *m, struct link *l)
+static void send_acks(const struct mesh *m, struct peer_link *l)
 {
 	struct buf *out = link_out(l);
 	size_t begin = 0;
@@ -34,7 +34,7 @@ static void send_acks(const struct mesh *m, struct link *l)
 	l->ack.changed = (struct partset){ 0 };
 }
 
-void ack_on_ack(struct link *l, struct wire *in)
+void ack_on_ack(struct peer_link *l, struct wire *in)
 {
 	while (in->left > 0) {
 		unsigned p = wire_u8(in);
@@ -46,11 +46,12 @@ void ack_on_ack(struct link *l, struct wire *in)
 }
 
 /* Returns true if the peer has every awaited stamp of the shard. Only its latest span is known, so
- * a stamp of an earlier life is vouched for by our latest. */
-static bool is_reached(const struct mesh *m, struct link *l, const struct port *port)
+ * a stamp of an earlier epoch counts as acknowledged once our latest is. */
+static bool is_reached(const struct mesh *m, struct peer_link *l,
+		       const struct worker_channel *channel)
 {
 	struct link_ack *ack = &l->ack;
-	PARTSET_RANGE (p, &ack->waiting, port->first, port->end) {
+	PARTSET_RANGE (p, &ack->waiting, channel->first, channel->end) {
 		if (l->peer->applied[p].last < ack->awaited[p])
 			return false;
 		ack->awaited[p] = m->partition[p].own_last;
@@ -61,14 +62,15 @@ static bool is_reached(const struct mesh *m, struct link *l, const struct port *
 	return true;
 }
 
-static void set_goal(const struct mesh *m, struct link *l, const struct port *port)
+static void set_goal(const struct mesh *m, struct peer_link *l,
+		     const struct worker_channel *channel)
 {
 	struct link_ack *ack = &l->ack;
-	ack->goal[port->shard] = port->scanned;
-	ack->goal_us[port->shard] = m->now.mono_us;
-	PARTSET_RANGE (p, &m->written, port->first, port->end) {
+	ack->goal[channel->shard] = channel->scanned;
+	ack->goal_us[channel->shard] = m->now.mono_us;
+	PARTSET_RANGE (p, &m->written, channel->first, channel->end) {
 		uint64_t stamp = m->partition[p].own_last;
-		if (!partset_has(&l->holdings.wants, p))
+		if (!partset_has(&l->ownership.wants, p))
 			continue;
 		if (stamp != ack->awaited[p] && !span_covers(&l->peer->applied[p], stamp))
 			partset_add(&ack->waiting, p);
@@ -76,14 +78,14 @@ static void set_goal(const struct mesh *m, struct link *l, const struct port *po
 	}
 }
 
-static void advance(struct mesh *m, struct link *l, const struct port *port)
+static void advance(struct mesh *m, struct peer_link *l, const struct worker_channel *channel)
 {
 	struct link_ack *ack = &l->ack;
-	unsigned shard = port->shard;
-	while (ack->acked[shard] < port->scanned) {
+	unsigned shard = channel->shard;
+	while (ack->acked[shard] < channel->scanned) {
 		if (ack->goal[shard] == ack->acked[shard])
-			set_goal(m, l, port);
-		if (!is_reached(m, l, port))
+			set_goal(m, l, channel);
+		if (!is_reached(m, l, channel))
 			return;
 		l->peer->acked[shard] = ack->acked[shard] = ack->goal[shard];
 		l->peer->acked_us[shard] = ack->goal_us[shard];
@@ -93,13 +95,13 @@ static void advance(struct mesh *m, struct link *l, const struct port *port)
 }
 
 /* It may have dropped a partition since it last wanted it, so its acknowledgements start over. */
-void ack_note_wants(struct mesh *m, struct link *l, const struct partset *added)
+void ack_note_wants(struct mesh *m, struct peer_link *l, const struct partset *added)
 {
 	struct link_ack *ack = &l->ack;
-	const struct partset unwanted = partset_without(ack->waiting, &l->holdings.wants);
+	const struct partset unwanted = partset_without(ack->waiting, &l->ownership.wants);
 	ack->waiting = partset_without(ack->waiting, &unwanted);
 	PARTSET_EACH (p, added) {
-		unsigned shard = m->partition[p].port->shard;
+		unsigned shard = m->partition[p].channel->shard;
 		l->peer->applied[p] = (struct span){ 0 };
 		ack->awaited[p] = 0;
 		if (partset_has(&m->written, p) && !FAULT_BREAKS("mesh.ack_wants"))
@@ -108,14 +110,14 @@ void ack_note_wants(struct mesh *m, struct link *l, const struct partset *added)
 	m->acked_version++;
 }
 
-void ack_step(struct mesh *m, struct link *l)
+void ack_step(struct mesh *m, struct peer_link *l)
 {
 	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_acks(m, l);
-	if (m->holdings.factor != 0 && !l->holdings.has_arrived)
+	if (m->ownership.factor != 0 && !l->ownership.has_arrived)
 		return;
 	for (unsigned i = 0; i < m->self.shards; i++)
-		advance(m, l, &m->port[i]);
+		advance(m, l, &m->channel[i]);
 }
 
 unsigned mesh_slot_node(const struct mesh *m, unsigned slot)
@@ -125,7 +127,7 @@ unsigned mesh_slot_node(const struct mesh *m, unsigned slot)
 
 uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard)
 {
-	const struct link *l = m->peer[slot].link;
+	const struct peer_link *l = m->peer[slot].link;
 	return l != NULL ? l->ack.acked[shard] : 0;
 }
 

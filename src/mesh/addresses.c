@@ -11,9 +11,9 @@ enum {
 	PROBE_MAX_US = 10 * 1000 * 1000,
 };
 
-struct link *address_link(const struct mesh *m, const struct address *a)
+struct peer_link *address_link(const struct mesh *m, const struct address *a)
 {
-	struct link *l = link_of_node(m, a->remote.node_id);
+	struct peer_link *l = link_of_node(m, a->remote.node_id);
 	if (l != NULL && a->is_refused && l->stream->remote.instance != a->remote.instance)
 		return NULL; /* another node with the same id */
 	return l;

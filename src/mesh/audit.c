@@ -19,9 +19,9 @@ static const struct finding *current_finding(const struct audit_round *round)
 }
 
 /* Returns NULL unless it is the connection that the round began with. */
-static struct link *link_of_copy(const struct mesh *m, const struct audit_copy *copy)
+static struct peer_link *link_of_copy(const struct mesh *m, const struct audit_copy *copy)
 {
-	struct link *l = link_of_node(m, copy->node_id);
+	struct peer_link *l = link_of_node(m, copy->node_id);
 	return l != NULL && l->stream->opened_us == copy->opened_us ? l : NULL;
 }
 
@@ -44,7 +44,7 @@ static void ask(struct mesh *m, enum audit_op op, struct buf *fields)
 	buf_append(&request, fields->data, fields->len);
 	for (unsigned i = 0; i < round->copies; i++) {
 		struct audit_copy *copy = &round->copy[i];
-		struct link *l = link_of_copy(m, copy);
+		struct peer_link *l = link_of_copy(m, copy);
 		copy->is_awaited = is_addressed(round, i);
 		copy->result = AUDIT_DONE;
 		if (copy->is_awaited && i == 0) {
@@ -88,8 +88,8 @@ static void begin_round(struct mesh *m, unsigned p)
 	unsigned copies = 1;
 	bool has_writes = stored_get(&m->partition[p].applied)->count > 0, has_all = true;
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct link *l = m->link[i];
-		if (!holdings_shares(m, l, p))
+		const struct peer_link *l = m->link[i];
+		if (!ownership_shares(m, l, p))
 			continue;
 		if (l->peer->node_id < m->self.node_id)
 			return;
@@ -105,7 +105,7 @@ static void begin_round(struct mesh *m, unsigned p)
 		return;
 	round->copy[0].node_id = m->self.node_id;
 	round->copies = copies;
-	round->has_all_copies = has_all && members_roster(m) != 0;
+	round->has_all_copies = has_all && members_hash(m) != 0;
 	round->head = (struct audit_head){ p, m->self.instance + ++m->audit.rounds, AUDIT_SCAN };
 	ask(m, AUDIT_SCAN, &(struct buf){ 0 });
 }
@@ -310,8 +310,8 @@ static void review(struct mesh *m)
 	enum audit_result worst = AUDIT_DONE;
 	for (unsigned i = 0; i < round->copies; i++) {
 		const struct audit_copy *copy = &round->copy[i];
-		const struct link *l = link_of_copy(m, copy);
-		is_lost |= i > 0 && (l == NULL || !holdings_shares(m, l, p) ||
+		const struct peer_link *l = link_of_copy(m, copy);
+		is_lost |= i > 0 && (l == NULL || !ownership_shares(m, l, p) ||
 				     report_shard(l, p)->is_stalled);
 		is_waiting |= copy->is_awaited;
 		worst = copy->result > worst ? copy->result : worst;

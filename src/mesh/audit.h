@@ -11,7 +11,7 @@
 #include "bulkhead/mesh/mesh.h"
 #include "containers.h"
 
-struct port;
+struct worker_channel;
 
 enum { AUDIT_COPIES_MAX = 1 + MESH_PEERS_MAX };
 
@@ -81,7 +81,7 @@ int audit_choose_source(const struct finding *f, unsigned copies);
 
 /* ---- audit_relay.c ---- */
 void audit_relay_on_request(struct mesh *m, unsigned node_id, struct wire *in);
-void audit_relay_on_answer(struct mesh *m, const struct port *port, struct wire *in);
+void audit_relay_on_answer(struct mesh *m, const struct worker_channel *channel, struct wire *in);
 void audit_relay_step(struct mesh *m);
 
 #endif

@@ -8,7 +8,7 @@ enum { SCAN_PAUSE_US = 4000, WAIT_PAUSE_US = 20 * 1000, NAME_SIZE = 160 };
 
 static void answer(struct mesh *m, unsigned asker, struct slice message)
 {
-	struct link *l = link_of_node(m, asker);
+	struct peer_link *l = link_of_node(m, asker);
 	if (asker == m->self.node_id) {
 		struct wire in = wire_of(message);
 		audit_on_answer(m, asker, &in);
@@ -93,13 +93,13 @@ static void note_repair(struct mesh *m, struct wire fields)
 			   name);
 }
 
-void audit_relay_on_answer(struct mesh *m, const struct port *port, struct wire *in)
+void audit_relay_on_answer(struct mesh *m, const struct worker_channel *channel, struct wire *in)
 {
 	const struct slice message = { in->at, in->left };
 	const struct audit_head head = wire_audit_head(in);
 	struct audit_relay *relay = &m->audit.relay[head.partition];
 	unsigned result = wire_u8(in);
-	if (!wire_require(in, m->partition[head.partition].port == port))
+	if (!wire_require(in, m->partition[head.partition].channel == channel))
 		return;
 	if (head.op == AUDIT_PUT && result == AUDIT_DONE)
 		note_repair(m, *in);
@@ -122,16 +122,16 @@ void audit_relay_step(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->audit.relaying) {
 		struct audit_relay *relay = &m->audit.relay[p];
-		struct port *port = m->partition[p].port;
+		struct worker_channel *channel = m->partition[p].channel;
 		bool is_orphan =
 			relay->asker != m->self.node_id && link_of_node(m, relay->asker) == NULL;
-		if (!port->is_ready || (is_orphan && !relay->is_sent)) {
+		if (!channel->is_ready || (is_orphan && !relay->is_sent)) {
 			refuse(m, relay->asker, &relay->head);
 			finish(m, p);
 		} else if (m->now.mono_us < relay->due_us) {
 			wake_in(m, relay->due_us - m->now.mono_us);
 		} else if (!relay->is_sent) {
-			port_put(port, PORT_AUDIT, slice_of_buf(&relay->request));
+			channel_put(channel, WORKER_AUDIT, slice_of_buf(&relay->request));
 			relay->is_sent = true;
 		}
 	}

@@ -1,7 +1,8 @@
 /* Causal mode (docs/internals/PEER-PROTOCOL.md, tests/model/causal.pml).
  *
- *   cut   a node's vectors at one point of its serial order; they hold all that they depend on
- *   debt  writes in the shards that no cut vouches for; the gate is closed while there are any
+ * A cut is a node's vectors at one point of its serial order, so it includes all that its writes
+ * depend on. A write in the shards that no cut covers is unverified: its dependencies may be
+ * missing. The gate keeps clients out while there are such writes.
  *
  * Inbox and repair work as in eventual mode, but what they feed to a worker waits in pending.c.
  * Once `fed` includes a peer's cut (cuts.c), that cut's writes go into a round (rounds.c), which
@@ -32,16 +33,16 @@ struct link_cuts {
 	uint64_t asked;     /* the peer's latest PEER_CUT_ASK */
 	uint64_t answering; /* `asked` when the running round began */
 	uint64_t answered;  /* in the last cut */
-	bool has_sent_torn;
+	bool has_sent_inconsistent;
 	/* Receiving. */
 	struct fifo queue; /* cuts that are not reached yet, and the messages that follow them */
 	uint64_t checked;  /* bytes of the first one's vectors that are reached */
 	uint64_t ask, sent_ask;
-	uint64_t awaited; /* cuts that answer an earlier ask are useless */
-	uint64_t reached; /* the ask that the last reached cut answers */
-	uint64_t survey;  /* the ask of the running survey */
-	bool is_torn;     /* the peer's latest cut was, or there is none yet */
-	bool is_overrun;  /* cuts are dropped until the queue is empty */
+	uint64_t awaited;     /* cuts that answer an earlier ask are useless */
+	uint64_t reached;     /* the ask that the last reached cut answers */
+	uint64_t broadcast;   /* the ask that went to all members */
+	bool is_inconsistent; /* the peer's latest cut was, or there is none yet */
+	bool is_overrun;      /* cuts are dropped until the queue is empty */
 };
 
 struct round {
@@ -54,12 +55,12 @@ struct round {
 	uint64_t due_us;                  /* of the next one */
 	uint64_t position[BH_SHARDS_MAX]; /* of the cut, in each backlog */
 	struct stored_vector cut[BH_PARTITIONS];
-	struct partset stale;   /* `applied` has changed since the shard's last PORT_CUT */
+	struct partset stale;   /* `applied` has changed since the shard's last WORKER_CUT */
 	struct partset changed; /* `cut` has, since the links were told */
 };
 
 struct pending {
-	struct buf items[BH_SHARDS_MAX]; /* as in PORT_ROUND */
+	struct buf items[BH_SHARDS_MAX]; /* as in WORKER_ROUND */
 	uint64_t bytes, limit;
 	struct vectors safe;   /* the union of the cuts that are reached */
 	struct vectors states; /* of pending states that are not within `safe` */
@@ -71,15 +72,15 @@ struct pending {
 
 struct gate {
 	enum mesh_gate state;
-	bool is_closed; /* on the shards, as of the last round */
-	bool owes_all;  /* the debt is all that the next round finds in the shards */
+	bool is_closed;         /* on the shards, as of the last round */
+	bool is_all_unverified; /* all that the next round finds in the shards */
 	bool wants_flush, has_unanswered_flush;
 	bool has_looked; /* at what the last gossip process left */
-	bool is_surveying;
-	bool is_paid; /* once the next round is applied */
-	struct vectors debt;
-	uint64_t tears[BH_SHARDS_MAX]; /* that are accounted for */
-	uint64_t progress_us, survey_us;
+	bool has_broadcast;
+	bool is_verified; /* once the next round is applied */
+	struct vectors unverified;
+	uint64_t recoveries[BH_SHARDS_MAX]; /* that are accounted for */
+	uint64_t progress_us, broadcast_us;
 	uint64_t timeouts;
 };
 
@@ -96,7 +97,7 @@ void vectors_free(struct vectors *v);
 bool pending_is_ready(const struct causal *c);
 /* Moves the shard's safe items to `out`. Returns how many they are. */
 uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out);
-/* Sends all items to the workers, outside any round, and adds them to the debt. */
+/* Sends all items to the workers, outside any round, and notes them as unverified. */
 void pending_flush(struct mesh *m);
 /* Forgets all items and cuts; repair fetches the writes again. No merge may be under way. */
 void pending_reset(struct mesh *m);
@@ -105,22 +106,22 @@ void pending_limit_feeding(struct mesh *m);
 
 /* ---- cuts.c ---- */
 /* Looks for cuts that have been reached, and sends the asks that are due. */
-void cuts_step(struct mesh *m, struct link *l);
+void cuts_step(struct mesh *m, struct peer_link *l);
 /* Returns true if the peer needs a new cut. */
-bool cuts_are_owed(const struct link *l);
+bool cuts_are_due(const struct peer_link *l);
 /* After a round. */
-void cuts_send(struct mesh *m, struct link *l, bool is_torn);
-void cuts_reset(struct link *l);
+void cuts_send(struct mesh *m, struct peer_link *l, bool is_inconsistent);
+void cuts_reset(struct peer_link *l);
 
 /* ---- gate.c ---- */
-void gate_owe(struct mesh *m, unsigned p, const struct vector *v);
+void gate_add_unverified(struct mesh *m, unsigned p, const struct vector *v);
 /* Between rounds. */
 void gate_step(struct mesh *m);
 /* Returns true if the next round must close the gate or keep it closed. */
 bool gate_closes(const struct mesh *m);
 bool gate_wants_round(const struct mesh *m);
 /* Returns true if a shard may lack a dependency. */
-bool gate_is_torn(const struct mesh *m);
+bool gate_is_inconsistent(const struct mesh *m);
 void gate_note_round(struct mesh *m);
 
 #endif

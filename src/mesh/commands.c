@@ -53,7 +53,7 @@ static enum mesh_result run_join(struct mesh *m, const struct mesh_command *c)
 	if (a == NULL)
 		return command_fail(c, "%d joins are already running", MESH_JOINS_MAX);
 	a->expires_us = m->now.mono_us + JOIN_LINGER_US;
-	const struct link *l = address_link(m, a);
+	const struct peer_link *l = address_link(m, a);
 	if (l != NULL && l->has_members && members_are_saved(m)) {
 		buf_printf(c->out,
 			   "joined cluster %s through node %u: %u members; cluster status shows "
@@ -82,10 +82,10 @@ static unsigned count_receivers(const struct mesh *m)
 
 static void describe_handover(const struct mesh *m, struct buf *out)
 {
-	const struct link *slowest = NULL;
+	const struct peer_link *slowest = NULL;
 	unsigned most = 0, confirmed = 0;
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct link *l = m->link[i];
+		const struct peer_link *l = m->link[i];
 		unsigned missing = leave_is_receiver(m, l) ? leave_missing(m, l) : 0;
 		confirmed +=
 			leave_is_receiver(m, l) && l->leave.confirmed == m->members.leave.round;
@@ -111,9 +111,10 @@ static void describe_leave(const struct mesh *m, struct buf *out)
 	else if (count_receivers(m) == 0)
 		buf_append_str(out, "waiting: no active member is connected to take over the data; "
 				    "keep this node running, or use cluster leave --cancel\n");
-	else if (!m->members.table.is_read_only && !holdings_is_empty(m))
+	else if (!m->members.table.is_read_only && !ownership_is_empty(m))
 		buf_printf(out, "moving this node's partitions to their new owners: %u left\n",
-			   partset_count(&m->holdings.wants) + partset_count(&m->holdings.frozen));
+			   partset_count(&m->ownership.wants) +
+				   partset_count(&m->ownership.frozen));
 	else if (!m->members.leave.has_goal)
 		buf_append_str(out, "refusing new writes, and finishing those in progress\n");
 	else
@@ -181,10 +182,10 @@ static uint64_t seconds_since(const struct mesh *m, uint64_t wall_ms)
 
 static unsigned count_sole_copies(const struct mesh *m, const struct peer *peer)
 {
-	struct partset elsewhere = m->holdings.complete;
+	struct partset elsewhere = m->ownership.complete;
 	for (unsigned i = 0; i < m->links; i++) {
-		if (m->link[i]->peer != peer && holdings_is_up(m, m->link[i]))
-			partset_join(&elsewhere, &m->link[i]->holdings.serves);
+		if (m->link[i]->peer != peer && ownership_is_up(m, m->link[i]))
+			partset_join(&elsewhere, &m->link[i]->ownership.serves);
 	}
 	return BH_PARTITIONS - partset_count(&elsewhere);
 }
@@ -227,7 +228,7 @@ static void describe_loss(const struct mesh *m, const struct peer *peer, struct 
 		buf_printf(out,
 			   "%u other member%s down too: is this node the one that is cut off?\n",
 			   down, down == 1 ? " is" : "s are");
-	if (m->holdings.factor != 0)
+	if (m->ownership.factor != 0)
 		buf_printf(out, "%u partitions have no copy on any other node that is up\n",
 			   count_sole_copies(m, peer));
 }

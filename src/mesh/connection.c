@@ -76,7 +76,7 @@ void connection_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, c
 
 void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 {
-	struct link *l = mem_calloc(1, sizeof(*l));
+	struct peer_link *l = mem_calloc(1, sizeof(*l));
 	l->stream = s;
 	l->peer = peer;
 	memset(peer->applied, 0, sizeof(peer->applied)); /* it may have lost writes */
@@ -88,12 +88,12 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	l->ack.changed = l->report.changed;
 	push_open(m, l);
 	causal_open_link(m, l);
-	holdings_open(m, l);
+	ownership_open(m, l);
 	s->link = peer->link = m->link[m->links++] = l;
 	m->acked_version++;
 }
 
-void link_destroy(struct mesh *m, struct link *l)
+void link_destroy(struct mesh *m, struct peer_link *l)
 {
 	members_note_unlink(l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
@@ -106,8 +106,8 @@ void link_destroy(struct mesh *m, struct link *l)
 		stored_free(&l->report.target[p].vector);
 	}
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (m->port[i].dump.link == l)
-			m->port[i].dump.link = NULL;
+		if (m->channel[i].dump.link == l)
+			m->channel[i].dump.link = NULL;
 	}
 	causal_close_link(m, l);
 	fifo_free(&l->transfer.chunks);
@@ -121,7 +121,7 @@ void link_destroy(struct mesh *m, struct link *l)
 	mem_free(l);
 }
 
-struct link *link_of_node(const struct mesh *m, unsigned node_id)
+struct peer_link *link_of_node(const struct mesh *m, unsigned node_id)
 {
 	const struct peer *peer = members_peer(m, node_id);
 	return peer != NULL ? peer->link : NULL;
@@ -142,7 +142,8 @@ static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	members_note_end(m, s, kind, cause);
 }
 
-static void on_audit_message(struct mesh *m, const struct link *l, unsigned type, struct wire *in)
+static void on_audit_message(struct mesh *m, const struct peer_link *l, unsigned type,
+			     struct wire *in)
 {
 	if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
@@ -150,7 +151,7 @@ static void on_audit_message(struct mesh *m, const struct link *l, unsigned type
 		audit_on_answer(m, l->peer->node_id, in);
 }
 
-static void on_link_message(struct mesh *m, struct link *l, unsigned type, struct wire *in)
+static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
 	case PEER_ORIGINS:
@@ -201,8 +202,8 @@ static void on_link_message(struct mesh *m, struct link *l, unsigned type, struc
 	case PEER_CUT_ASK:
 		causal_on_ask(l, in);
 		break;
-	case PEER_HOLDINGS:
-		holdings_on_holdings(m, l, in);
+	case PEER_OWNERSHIP:
+		ownership_on_announcement(m, l, in);
 		break;
 	case PEER_RELEASE:
 		release_on_release(l, in);
@@ -211,7 +212,7 @@ static void on_link_message(struct mesh *m, struct link *l, unsigned type, struc
 		release_on_released(m, l, in);
 		break;
 	case PEER_LOAD:
-		heat_on_load(l, in);
+		load_on_rates(l, in);
 		break;
 	default:
 		on_audit_message(m, l, type, in);

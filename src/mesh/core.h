@@ -3,7 +3,7 @@
  *   address  a seed, or the address that a member announces
  *   peer     another member, remembered across connections
  *   link     the one established connection to a peer, and all that is valid only while it lasts
- *   port     a local shard: its backlog and the socket to its worker
+ *   channel  a local shard: its backlog and the socket to its worker
  *
  * A function named *_on_* handles one message and reports a malformed one through `in`.
  */
@@ -12,7 +12,7 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/crdt/port.h"
+#include "bulkhead/crdt/channel.h"
 #include "bulkhead/mesh/mesh.h"
 #include "bulkhead/mesh/protocol.h"
 #include "bulkhead/mesh/routes.h"
@@ -23,7 +23,7 @@
 
 enum {
 	BATCH_US = 1000,
-	TICK_US = 50 * 1000,      /* polls, reports, horizons and timeouts */
+	TICK_US = 50 * 1000,      /* polls, reports, watermarks and timeouts */
 	SILENCE_US = 1000 * 1000, /* after this, a link is no longer relied on */
 	STALL_US = 2000 * 1000,   /* likewise a worker or a disk */
 };
@@ -52,7 +52,7 @@ struct origins {
 struct identity {
 	unsigned node_id, shards;
 	uint64_t instance;
-	uint64_t epoch; /* grows when a worker may have lost writes */
+	uint64_t recoveries; /* grows when a worker may have lost writes */
 };
 
 struct last_error {
@@ -74,8 +74,8 @@ struct mesh_stream {
 	uint64_t bytes_received, bytes_sent; /* since the last step */
 	uint64_t received_us, sent_us;       /* last progress, or last time that none was due */
 	bool is_finished, is_closing;
-	struct port *port; /* NULL: a connection to a peer, which the rest is about */
-	struct link *link;
+	struct worker_channel *channel; /* NULL: a connection to a peer, which the rest is about */
+	struct peer_link *link;
 	struct address *dialed;
 	bool is_inbound, is_welcomed;
 	enum phase phase;
@@ -106,7 +106,7 @@ struct peer {
 	uint64_t incarnation;
 	uint64_t admitted_version;              /* of the member table */
 	uint64_t heard_instance, heard_version; /* reach.c */
-	struct link *link;
+	struct peer_link *link;
 	struct address announced;
 	char address[MESH_ADDRESS_SIZE]; /* of its latest link */
 	struct last_error error;
@@ -148,9 +148,9 @@ struct link_inbox {
 
 struct remote_shard {
 	bool is_stalled;
-	uint64_t clock_ms, pushed_ms, roster;
-	uint64_t previous_ms; /* clock of the report before */
-	uint64_t roster_ms;   /* a greater clock was reported with the present roster */
+	uint64_t clock_ms, pushed_ms, membership_hash;
+	uint64_t previous_ms;   /* clock of the report before */
+	uint64_t membership_ms; /* a greater clock was reported with the present hash */
 };
 
 /* A reported vector that the local worker has yet to reach. It stays fixed while newer ones arrive,
@@ -158,7 +158,7 @@ struct remote_shard {
 struct target {
 	struct stored_vector vector;
 	uint64_t clock_ms, since_us;
-	uint64_t heard_ms; /* clock of the last report that was reached */
+	uint64_t received_ms; /* clock of the last report that was reached */
 };
 
 struct link_report {
@@ -199,7 +199,7 @@ struct link_transfer {
 };
 
 /* Each part belongs to the file of its name. */
-struct link {
+struct peer_link {
 	struct mesh_stream *stream;
 	struct peer *peer;
 	uint64_t origins_version, members_version; /* sent */
@@ -213,38 +213,38 @@ struct link {
 	struct link_repair repair;
 	struct link_transfer transfer;
 	struct link_cuts *cuts; /* NULL in eventual mode */
-	struct link_holdings holdings;
+	struct link_ownership ownership;
 	struct link_release release;
-	uint32_t rate[BH_PARTITIONS]; /* heat.c */
+	uint32_t rate[BH_PARTITIONS]; /* load.c */
 };
 
 /* The state that a worker is making for a peer. */
 struct dump {
 	enum { DUMP_NONE, DUMP_REQUESTED, DUMP_MADE } stage;
-	struct link *link; /* NULL: closed meanwhile */
+	struct peer_link *link; /* NULL: closed meanwhile */
 	unsigned partition, turn;
 	uint64_t lsn, since_us;
 	struct buf state;
 };
 
-struct port {
+struct worker_channel {
 	unsigned shard, first, end; /* its partitions are first … end - 1 */
 	const struct shardpage *page;
 	struct mesh_stream *stream;
 	bool has_reported; /* ever */
 	bool is_ready;     /* it has on this stream */
 	bool is_polling, wants_poll, is_sleeping;
-	uint64_t polled_us, polled_roster;
-	uint64_t answered_us;                   /* when the last poll that was answered was sent */
-	uint64_t clock_ms, roster, arena_epoch; /* as of the last PORT_VECTORS */
-	uint64_t committed, committed_done;     /* as of the last look at the backlog */
-	uint64_t scanned;                       /* own_last includes all records before this */
-	uint64_t heard_ms, settled_ms, horizon_us; /* of the last PORT_HORIZON */
-	uint64_t blind_until_ms;                   /* horizons wait for later reports */
-	uint64_t vectors_lsn;                      /* of the last PORT_VECTORS or PORT_CUT */
-	bool is_withdrawn;                         /* the worker was last sent no horizons */
+	uint64_t polled_us, polled_membership_hash;
+	uint64_t answered_us; /* when the last poll that was answered was sent */
+	uint64_t clock_ms, membership_hash, arena_epoch; /* as of the last WORKER_VECTORS */
+	uint64_t committed, committed_done;              /* as of the last look at the backlog */
+	uint64_t scanned; /* own_last includes all records before this */
+	uint64_t received_ms, stable_ms, watermarks_us; /* of the last WORKER_WATERMARKS */
+	uint64_t blind_until_ms;                        /* watermarks wait for later reports */
+	uint64_t vectors_lsn; /* of the last WORKER_VECTORS or WORKER_CUT */
+	bool is_withdrawn;    /* the worker was last sent no watermarks */
 	bool had_peers;
-	size_t open_batch;     /* start of the unfinished PORT_DELTAS, or 0 */
+	size_t open_batch;     /* start of the unfinished WORKER_DELTAS, or 0 */
 	unsigned next_release; /* rotates over the partitions, for fairness */
 	struct buf chunk;      /* scratch space */
 	struct dump dump;
@@ -253,7 +253,7 @@ struct port {
 
 struct repair {
 	enum { REPAIR_NONE, REPAIR_PULL, REPAIR_REPLAY, REPAIR_REPLAYED, REPAIR_STATE } stage;
-	struct link *source;
+	struct peer_link *source;
 	struct stored_vector goal;
 	unsigned turn; /* of the sources */
 	enum refusal refusal;
@@ -263,7 +263,7 @@ struct repair {
 };
 
 struct mesh_partition {
-	struct port *port;
+	struct worker_channel *channel;
 	struct stored_vector applied; /* as the worker reported */
 	struct stored_vector fed;     /* once it has handled all that it was sent */
 	uint64_t own_last;            /* this node's latest stamp */
@@ -286,11 +286,11 @@ struct mesh {
 
 	struct address *address[MESH_SEEDS_MAX];
 	struct mesh_stream *connection[MESH_CONNECTIONS_MAX];
-	struct link *link[MESH_PEERS_MAX];
+	struct peer_link *link[MESH_PEERS_MAX];
 	unsigned addresses, connections, links;
 	struct peer peer[MESH_PEERS_MAX];
 	struct members members;
-	struct port port[BH_SHARDS_MAX];
+	struct worker_channel channel[BH_SHARDS_MAX];
 	struct mesh_partition partition[BH_PARTITIONS];
 
 	struct partset written;    /* own_last is not 0 */
@@ -304,11 +304,11 @@ struct mesh {
 	uint64_t origins_version, acked_version;
 	struct mesh_audit audit;
 
-	struct holdings holdings;
+	struct ownership ownership;
 	struct release release[BH_PARTITIONS];
 	uint64_t release_rounds;
 	struct routing routing;
-	struct heat heat;
+	struct load load;
 
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
@@ -345,19 +345,20 @@ static inline void wake_in(struct mesh *m, uint64_t us)
 	m->deadline_us = min_u64(m->deadline_us, m->now.mono_us + us);
 }
 
-static inline struct buf *link_out(const struct link *l)
+static inline struct buf *link_out(const struct peer_link *l)
 {
 	return &l->stream->out.buf;
 }
 
-static inline bool link_has_room(const struct link *l, uint64_t limit)
+static inline bool link_has_room(const struct peer_link *l, uint64_t limit)
 {
 	return fifo_len(&l->stream->out) < limit;
 }
 
-static inline bool port_has_room(const struct port *port, uint64_t limit)
+static inline bool channel_has_room(const struct worker_channel *channel, uint64_t limit)
 {
-	return port->is_ready && fifo_len(&port->stream->out) + port->deferred_bytes < limit;
+	return channel->is_ready &&
+	       fifo_len(&channel->stream->out) + channel->deferred_bytes < limit;
 }
 
 /* ---- connection.c ---- */
@@ -369,8 +370,8 @@ void connection_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, c
 void connection_read(struct mesh *m, struct mesh_stream *s);
 void connection_tick(struct mesh *m, struct mesh_stream *s);
 void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer);
-void link_destroy(struct mesh *m, struct link *l);
-struct link *link_of_node(const struct mesh *m, unsigned node_id);
+void link_destroy(struct mesh *m, struct peer_link *l);
+struct peer_link *link_of_node(const struct mesh *m, unsigned node_id);
 
 /* ---- handshake.c ---- */
 void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in);
@@ -386,98 +387,99 @@ void origins_add(struct mesh *m, struct nodeset *set, unsigned node_id);
 /* Ends the connection and returns false if it would merge two standalone datasets. */
 bool origins_check(struct mesh *m, struct mesh_stream *s);
 void origins_adopt(struct mesh *m, const struct origins *theirs);
-void origins_send(const struct mesh *m, struct link *l);
+void origins_send(const struct mesh *m, struct peer_link *l);
 
 /* ---- port.c ---- */
-void port_read(struct mesh *m, struct port *port);
-void port_detach(struct mesh *m, struct port *port);
+void channel_read(struct mesh *m, struct worker_channel *channel);
+void channel_detach(struct mesh *m, struct worker_channel *channel);
 /* Looks at the backlog and counts the new records. Returns true if it has grown. */
-bool port_scan(struct mesh *m, struct port *port, uint64_t *count);
-void port_put_delta(struct port *port, struct slice delta);
-void port_put(struct port *port, enum port_type type, struct slice fields);
+bool channel_scan(struct mesh *m, struct worker_channel *channel, uint64_t *count);
+void channel_put_delta(struct worker_channel *channel, struct slice delta);
+void channel_put(struct worker_channel *channel, enum worker_message type, struct slice fields);
 /* May take over the memory of `state`. The caller frees what is left. */
-void port_put_state(struct port *port, struct buf *state);
+void channel_put_state(struct worker_channel *channel, struct buf *state);
 /* Completes the output of a step. */
-void port_flush(struct mesh *m, struct port *port);
+void channel_flush(struct mesh *m, struct worker_channel *channel);
 /* Returns the LSN before which the WAL is durable. */
-uint64_t port_durable_lsn(const struct port *port);
+uint64_t channel_durable_lsn(const struct worker_channel *channel);
 /* Returns true if what the worker has published so far may leave only once it is durable. */
-bool port_sends_only_durable(const struct mesh *m, const struct port *port);
-bool ports_have_reported(const struct mesh *m);
+bool channel_sends_only_durable(const struct mesh *m, const struct worker_channel *channel);
+bool channels_have_reported(const struct mesh *m);
 
 /* ---- push.c ---- */
-void push_open(const struct mesh *m, struct link *l);
-void push_on_pull(struct link *l, struct wire *in);
-void push_send(struct mesh *m, struct link *l);
+void push_open(const struct mesh *m, struct peer_link *l);
+void push_on_pull(struct peer_link *l, struct wire *in);
+void push_send(struct mesh *m, struct peer_link *l);
 
 /* ---- inbox.c ---- */
-void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in);
+void inbox_on_batch(struct mesh *m, struct peer_link *l, struct wire *in);
 void inbox_step(struct mesh *m);
-bool inbox_is_full(const struct link *l);
-void inbox_discard(struct link *l, unsigned p);
+bool inbox_is_full(const struct peer_link *l);
+void inbox_discard(struct peer_link *l, unsigned p);
 /* Returns true if a held delta waits only for the worker. */
 bool inbox_is_flowing(const struct mesh *m, unsigned p);
 
 /* ---- report.c ---- */
-void report_send(struct mesh *m, struct link *l);
-void report_on_report(struct mesh *m, struct link *l, struct wire *in);
-void report_note_applied(const struct mesh *m, struct link *l, unsigned p);
-const struct remote_shard *report_shard(const struct link *l, unsigned p);
+void report_send(struct mesh *m, struct peer_link *l);
+void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in);
+void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p);
+const struct remote_shard *report_shard(const struct peer_link *l, unsigned p);
 /* Forgets the link's target for the partition, and makes a new one if this node wants it. */
-void report_restart(const struct mesh *m, struct link *l, unsigned p);
-/* The shard is about to receive a partition that its horizons did not cover. */
-void report_withdraw_horizon(struct mesh *m, struct port *port);
-void report_horizon(struct mesh *m, struct port *port, uint64_t roster);
+void report_restart(const struct mesh *m, struct peer_link *l, unsigned p);
+/* The shard is about to receive a partition that its watermarks did not cover. */
+void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel);
+void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t membership_hash);
 
 /* ---- ack.c ---- */
-void ack_on_ack(struct link *l, struct wire *in);
+void ack_on_ack(struct peer_link *l, struct wire *in);
 /* The peer has announced its partitions; `added` are those that it did not want before. */
-void ack_note_wants(struct mesh *m, struct link *l, const struct partset *added);
-void ack_step(struct mesh *m, struct link *l);
+void ack_note_wants(struct mesh *m, struct peer_link *l, const struct partset *added);
+void ack_step(struct mesh *m, struct peer_link *l);
 
 /* ---- repair.c ---- */
 void repair_step(struct mesh *m);
-void repair_note_first_report(struct link *l);
+void repair_note_first_report(struct peer_link *l);
 /* The worker has applied the link's target for the partition. */
-void repair_note_reached(struct link *l, unsigned p);
-void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in);
+void repair_note_reached(struct peer_link *l, unsigned p);
+void repair_on_replay(struct mesh *m, struct peer_link *l, enum peer_type type, struct wire *in);
 /* Makes room for the deltas that follow a state, of which `state_bytes` have arrived. */
 void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes);
 /* Returns false if the state is malformed. May take over its memory. */
-bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state);
+bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */
 void repair_cancel(struct mesh *m, unsigned p);
 /* Also delays the next attempt. `refused` includes the writes that were not merged. */
 void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused,
 		  bool is_state);
 /* Returns true unless live deltas are all that is needed from the peer. */
-bool repair_is_catching_up(const struct mesh *m, const struct link *l);
+bool repair_is_catching_up(const struct mesh *m, const struct peer_link *l);
 /* Returns why writes that the peer has are not merged here. */
-enum refusal repair_refusal(const struct mesh *m, const struct link *l);
+enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l);
 
 /* ---- transfer.c ---- */
 /* Does nothing while an earlier request is pending: the peer answers each one. */
-void transfer_request(struct link *l, unsigned p);
-void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in);
-void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in);
-void transfer_on_dump(struct port *port, struct wire *in);
-void transfer_refuse(struct port *port, enum refusal refusal);
-void transfer_dump(struct mesh *m, struct port *port);
-void transfer_send(struct mesh *m, struct link *l);
+void transfer_request(struct peer_link *l, unsigned p);
+void transfer_on_chunk(struct mesh *m, struct peer_link *l, struct wire *in);
+void transfer_on_refused(struct mesh *m, struct peer_link *l, struct wire *in);
+void transfer_on_dump(struct worker_channel *channel, struct wire *in);
+void transfer_refuse(struct worker_channel *channel, enum refusal refusal);
+void transfer_dump(struct mesh *m, struct worker_channel *channel);
+void transfer_send(struct mesh *m, struct peer_link *l);
 
 /* ---- causal mode (causal.h); in eventual mode these do nothing ---- */
 void causal_create(struct mesh *m, const struct mesh_config *config);
 void causal_destroy(struct mesh *m);
 void causal_step(struct mesh *m);
 void causal_describe(const struct mesh *m, struct mesh_status *status);
-void causal_open_link(struct mesh *m, struct link *l);
-void causal_close_link(struct mesh *m, struct link *l);
-void causal_on_cut(struct link *l, struct wire *in);
-void causal_on_ask(struct link *l, struct wire *in);
+void causal_open_link(struct mesh *m, struct peer_link *l);
+void causal_close_link(struct mesh *m, struct peer_link *l);
+void causal_on_cut(struct peer_link *l, struct wire *in);
+void causal_on_ask(struct peer_link *l, struct wire *in);
 /* These two return true if they have taken the item in place of the worker. */
-bool causal_on_publish(struct link *l, struct slice message);
-bool causal_defer(struct mesh *m, enum port_type type, struct slice item);
-void causal_on_shard_cut(struct mesh *m, struct port *port, uint64_t number, uint64_t position);
+bool causal_on_publish(struct peer_link *l, struct slice message);
+bool causal_defer(struct mesh *m, enum worker_message type, struct slice item);
+void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_t number,
+			 uint64_t position);
 void causal_on_declined(struct mesh *m, struct wire *in);
 void causal_abandon_round(struct mesh *m);
 void causal_note_refusal(struct mesh *m);
@@ -486,9 +488,9 @@ void causal_note_vector(struct mesh *m, unsigned p);
 bool causal_has_leftovers(const struct mesh *m);
 bool causal_is_stalled(const struct mesh *m);
 /* Returns false if repair must not use the peer now. */
-bool causal_is_source(const struct mesh *m, const struct link *l);
+bool causal_is_source(const struct mesh *m, const struct peer_link *l);
 /* Returns what repair must fetch from the peer: in eventual mode, always the target. */
-const struct vector *causal_goal(const struct mesh *m, const struct link *l, unsigned p);
+const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p);
 
 /* ---- status.c ---- */
 /* Copies as much as fits, with '?' for each byte that is not printable ASCII. */

@@ -10,21 +10,21 @@
 #include "causal.h"
 
 /* In the queue, each is followed by a section. */
-enum entry_kind { ENTRY_CUT, ENTRY_TORN_CUT, ENTRY_MESSAGE };
+enum entry_kind { ENTRY_CUT, ENTRY_INCONSISTENT_CUT, ENTRY_MESSAGE };
 
-void causal_open_link(struct mesh *m, struct link *l)
+void causal_open_link(struct mesh *m, struct peer_link *l)
 {
 	if (m->causal == NULL)
 		return;
 	l->cuts = mem_calloc(1, sizeof(*l->cuts));
-	l->cuts->is_torn = true;
-	l->cuts->ask = l->cuts->awaited = l->cuts->survey = 1;
+	l->cuts->is_inconsistent = true;
+	l->cuts->ask = l->cuts->awaited = l->cuts->broadcast = 1;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		l->push.cursor[i].limit = l->push.cursor[i].position + 1;
 }
 
 /* The peer may have lost the writes that it sent, and those must not turn up much later. */
-void causal_close_link(struct mesh *m, struct link *l)
+void causal_close_link(struct mesh *m, struct peer_link *l)
 {
 	struct causal *c = m->causal;
 	if (c == NULL)
@@ -37,20 +37,20 @@ void causal_close_link(struct mesh *m, struct link *l)
 
 /* ---- sending ---- */
 
-bool cuts_are_owed(const struct link *l)
+bool cuts_are_due(const struct peer_link *l)
 {
 	const struct link_cuts *cuts = l->cuts;
 	return cuts->asked != 0 && link_has_room(l, OUTPUT_BYTES_MAX) &&
 	       (cuts->asked != cuts->answered || !partset_is_empty(&cuts->changed));
 }
 
-static void put_cut(const struct round *round, struct link *l, bool is_torn)
+static void put_cut(const struct round *round, struct peer_link *l, bool is_inconsistent)
 {
 	struct link_cuts *cuts = l->cuts;
 	struct buf *out = link_out(l);
-	bool lists_all = cuts->answering != cuts->answered || cuts->has_sent_torn;
+	bool lists_all = cuts->answering != cuts->answered || cuts->has_sent_inconsistent;
 	size_t begin = peer_begin(out, PEER_CUT);
-	wire_put_u8(out, is_torn);
+	wire_put_u8(out, is_inconsistent);
 	wire_put_varint(out, cuts->answering);
 	if (lists_all)
 		memset(&cuts->changed, 0xff, sizeof(cuts->changed));
@@ -63,26 +63,26 @@ static void put_cut(const struct round *round, struct link *l, bool is_torn)
 	}
 	wire_end_section(out, begin);
 	cuts->answered = cuts->answering;
-	cuts->has_sent_torn = is_torn;
+	cuts->has_sent_inconsistent = is_inconsistent;
 }
 
-void cuts_send(struct mesh *m, struct link *l, bool is_torn)
+void cuts_send(struct mesh *m, struct peer_link *l, bool is_inconsistent)
 {
 	const struct round *round = &m->causal->round;
 	struct link_cuts *cuts = l->cuts;
 	partset_join(&cuts->changed, &round->changed);
 	if (cuts->answering == 0 || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
-	if (cuts->answering != cuts->answered || is_torn != cuts->has_sent_torn ||
-	    (!is_torn && !partset_is_empty(&cuts->changed)))
-		put_cut(round, l, is_torn);
+	if (cuts->answering != cuts->answered || is_inconsistent != cuts->has_sent_inconsistent ||
+	    (!is_inconsistent && !partset_is_empty(&cuts->changed)))
+		put_cut(round, l, is_inconsistent);
 	cuts->changed = (struct partset){ 0 };
 	for (unsigned i = 0; i < m->self.shards; i++)
 		l->push.cursor[i].limit = round->position[i] + 1;
 	l->push.has_more = true;
 }
 
-void causal_on_ask(struct link *l, struct wire *in)
+void causal_on_ask(struct peer_link *l, struct wire *in)
 {
 	uint64_t ask = wire_varint(in);
 	if (wire_require(in, l->cuts != NULL && ask > l->cuts->asked))
@@ -100,25 +100,25 @@ static void enqueue(struct link_cuts *cuts, enum entry_kind kind, struct slice b
 	wire_end_section(out, begin);
 }
 
-void causal_on_cut(struct link *l, struct wire *in)
+void causal_on_cut(struct peer_link *l, struct wire *in)
 {
 	struct link_cuts *cuts = l->cuts;
-	bool is_torn = wire_u8(in) != 0;
+	bool is_inconsistent = wire_u8(in) != 0;
 	struct slice cut = wire_take(in, in->left);
 	struct wire head = wire_of(cut);
 	uint64_t answers = wire_varint(&head);
 	if (!wire_require(in, cuts != NULL && !head.is_bad && answers <= cuts->sent_ask))
 		return;
-	cuts->is_torn = is_torn;
+	cuts->is_inconsistent = is_inconsistent;
 	cuts->is_overrun |= fifo_len(&cuts->queue) > CUTS_BYTES_MAX;
 	if (answers < cuts->awaited || cuts->is_overrun)
 		return;
 	cuts->awaited = 0;
-	enqueue(cuts, is_torn ? ENTRY_TORN_CUT : ENTRY_CUT, cut);
+	enqueue(cuts, is_inconsistent ? ENTRY_INCONSISTENT_CUT : ENTRY_CUT, cut);
 }
 
 /* The latest cut includes all that the publisher had seen. */
-bool causal_on_publish(struct link *l, struct slice message)
+bool causal_on_publish(struct peer_link *l, struct slice message)
 {
 	struct link_cuts *cuts = l->cuts;
 	if (cuts == NULL)
@@ -128,7 +128,7 @@ bool causal_on_publish(struct link *l, struct slice message)
 	return true;
 }
 
-void cuts_reset(struct link *l)
+void cuts_reset(struct peer_link *l)
 {
 	struct link_cuts *cuts = l->cuts;
 	fifo_free(&cuts->queue);
@@ -138,7 +138,7 @@ void cuts_reset(struct link *l)
 }
 
 /* Returns true if `fed` includes the vectors. It only grows, so none is compared twice. */
-static bool is_reached(struct mesh *m, struct link *l, struct wire in)
+static bool is_reached(struct mesh *m, struct peer_link *l, struct wire in)
 {
 	uint64_t len = in.left;
 	(void)wire_take(&in, l->cuts->checked);
@@ -186,16 +186,16 @@ static bool is_merged(const struct mesh *m, struct wire in)
 	return true;
 }
 
-/* A torn cut makes nothing safe. It only tells a survey what the peer has. */
-static bool pass_cut(struct mesh *m, struct link *l, bool is_torn, struct wire in)
+/* An inconsistent cut makes nothing safe. It only tells the gate what the peer has. */
+static bool pass_cut(struct mesh *m, struct peer_link *l, bool is_inconsistent, struct wire in)
 {
 	struct causal *c = m->causal;
 	uint64_t answers = wire_varint(&in);
-	if (is_torn && (!c->gate.is_surveying || answers < l->cuts->survey))
+	if (is_inconsistent && (!c->gate.has_broadcast || answers < l->cuts->broadcast))
 		return true;
 	if (!is_reached(m, l, in))
 		return false;
-	if (!is_torn) {
+	if (!is_inconsistent) {
 		make_safe(&c->pending, in);
 	} else if (!is_merged(m, in)) {
 		c->gate.wants_flush |= c->pending.bytes > 0;
@@ -205,7 +205,7 @@ static bool pass_cut(struct mesh *m, struct link *l, bool is_torn, struct wire i
 	return true;
 }
 
-void cuts_step(struct mesh *m, struct link *l)
+void cuts_step(struct mesh *m, struct peer_link *l)
 {
 	struct link_cuts *cuts = l->cuts;
 	const struct pending *pending = &m->causal->pending;
@@ -214,10 +214,10 @@ void cuts_step(struct mesh *m, struct link *l)
 		enum entry_kind kind = wire_u8(&in);
 		struct slice entry = wire_section(&in);
 		if (kind != ENTRY_MESSAGE &&
-		    !pass_cut(m, l, kind == ENTRY_TORN_CUT, wire_of(entry)))
+		    !pass_cut(m, l, kind == ENTRY_INCONSISTENT_CUT, wire_of(entry)))
 			break;
 		if (kind == ENTRY_MESSAGE && pending->bytes + entry.len <= pending->limit / 2)
-			(void)causal_defer(m, PORT_PUBLISH, entry);
+			(void)causal_defer(m, WORKER_PUBLISH, entry);
 		cuts->checked = 0;
 		fifo_consume(&cuts->queue, fifo_len(&cuts->queue) - in.left);
 	}
@@ -232,8 +232,9 @@ void cuts_step(struct mesh *m, struct link *l)
 	}
 }
 
-/* A torn peer's writes are of no use to an open node before that peer has caught up. */
-bool causal_is_source(const struct mesh *m, const struct link *l)
+/* An inconsistent peer's writes are of no use to an open node until that peer has caught up. */
+bool causal_is_source(const struct mesh *m, const struct peer_link *l)
 {
-	return m->causal == NULL || !l->cuts->is_torn || m->causal->gate.state != MESH_GATE_OPEN;
+	return m->causal == NULL || !l->cuts->is_inconsistent ||
+	       m->causal->gate.state != MESH_GATE_OPEN;
 }

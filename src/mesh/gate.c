@@ -1,11 +1,15 @@
-/* Keeps clients out while the shards hold writes whose dependencies they may lack: after a recovery
- * from files, and while more is merged than can wait for a cut.
+/* Keeps clients out while the shards hold unverified writes, whose dependencies may be missing.
+ * That happens after a recovery from files, and when more arrives than can wait for a cut.
  *
- * Those writes are the debt. It is paid once reached cuts include it. Some writes are in no peer's
- * cut: this node's unsent ones, and those of a peer whose own gate is closed. A survey covers them:
- * it asks every member for a new cut, torn or not, and waits until this node has all of it.
+ * A write is verified once a reached cut covers it. Some writes are in no peer's consistent cut:
+ * this node's unsent ones, and those of a peer whose own gate is closed. For these the node
+ * broadcasts a cut request to all members, and waits until it has everything in their answers,
+ * consistent or not.
  *
- * When neither makes progress for consistency-wait, the gate opens and the debt stays.
+ * When neither way makes progress for consistency-wait, the gate is forced open and the writes stay
+ * unverified.
+ *
+ * Invariant: in state MESH_GATE_OPEN there are no unverified writes.
  */
 #include <inttypes.h>
 
@@ -21,44 +25,47 @@ static void close_gate(struct mesh *m, const char *cause)
 	status_log(m, false, "clients wait until this node is causally consistent: %s", cause);
 }
 
-void gate_owe(struct mesh *m, unsigned p, const struct vector *v)
+void gate_add_unverified(struct mesh *m, unsigned p, const struct vector *v)
 {
 	struct gate *gate = &m->causal->gate;
-	if (FAULT_BREAKS("causal.debt"))
+	if (FAULT_BREAKS("causal.unverified"))
 		return;
-	vectors_join(&gate->debt, p, v);
-	gate->is_surveying = false;
+	vectors_join(&gate->unverified, p, v);
+	gate->has_broadcast = false;
 }
 
-static bool has_new_tear(const struct mesh *m, unsigned shard)
+static bool has_new_recovery(const struct mesh *m, unsigned shard)
 {
-	const struct gate_words *words = &m->port[shard].page->gate;
-	uint64_t tears = load_acquire(&words->tears);
-	return tears != load_acquire(&words->mended) && tears != m->causal->gate.tears[shard];
+	const struct gate_words *words = &m->channel[shard].page->gate;
+	uint64_t recoveries = load_acquire(&words->recoveries);
+	return recoveries != load_acquire(&words->verified) &&
+	       recoveries != m->causal->gate.recoveries[shard];
 }
 
-/* A closed gate may also be the work of an earlier gossip process, whose debt is unknown. */
-static void look_for_tears(struct mesh *m)
+/* A closed gate may also be the work of an earlier gossip process, so any write may be
+ * unverified. */
+static void look_for_recoveries(struct mesh *m)
 {
 	struct gate *gate = &m->causal->gate;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		const struct gate_words *words = &m->port[i].page->gate;
-		if (!has_new_tear(m, i) && (gate->has_looked || !load_acquire(&words->is_closed)))
+		const struct gate_words *words = &m->channel[i].page->gate;
+		if (!has_new_recovery(m, i) &&
+		    (gate->has_looked || !load_acquire(&words->is_closed)))
 			continue;
-		gate->tears[i] = load_acquire(&words->tears);
-		gate->owes_all = true;
-		gate->is_surveying = false;
+		gate->recoveries[i] = load_acquire(&words->recoveries);
+		gate->is_all_unverified = true;
+		gate->has_broadcast = false;
 		close_gate(m, "a shard was recovered from files, or did not finish catching up");
 	}
 	gate->has_looked = true;
 }
 
-bool gate_is_torn(const struct mesh *m)
+bool gate_is_inconsistent(const struct mesh *m)
 {
-	bool is_torn = m->causal->round.closes;
+	bool is_inconsistent = m->causal->round.closes;
 	for (unsigned i = 0; i < m->self.shards; i++)
-		is_torn |= has_new_tear(m, i);
-	return is_torn;
+		is_inconsistent |= has_new_recovery(m, i);
+	return is_inconsistent;
 }
 
 void gate_note_round(struct mesh *m)
@@ -66,42 +73,42 @@ void gate_note_round(struct mesh *m)
 	struct gate *gate = &m->causal->gate;
 	gate->is_closed = m->causal->round.closes;
 	gate->has_unanswered_flush = false;
-	for (unsigned p = 0; p < BH_PARTITIONS && gate->owes_all; p++) {
+	for (unsigned p = 0; p < BH_PARTITIONS && gate->is_all_unverified; p++) {
 		const struct vector *v = stored_get(&m->partition[p].applied);
 		if (v->count > 0)
-			gate_owe(m, p, v);
+			gate_add_unverified(m, p, v);
 	}
-	gate->owes_all = false;
-	if (!gate->is_paid)
+	gate->is_all_unverified = false;
+	if (!gate->is_verified)
 		return;
-	vectors_free(&gate->debt);
-	gate->is_paid = gate->is_surveying = false;
+	vectors_free(&gate->unverified);
+	gate->is_verified = gate->has_broadcast = false;
 	gate->state = MESH_GATE_OPEN;
 	status_log(m, false, "this node has caught up and serves clients");
 }
 
-static bool has_answered(const struct mesh *m, const struct link *l)
+static bool has_answered(const struct mesh *m, const struct peer_link *l)
 {
-	return m->causal->gate.is_surveying && l->cuts->reached >= l->cuts->survey;
+	return m->causal->gate.has_broadcast && l->cuts->reached >= l->cuts->broadcast;
 }
 
-/* Returns true if the survey is complete. Without the absent members, once it has timed out. */
-static bool survey(struct mesh *m)
+/* Returns true once all members have answered; after a timeout, all connected ones. */
+static bool ask_all_members(struct mesh *m)
 {
 	struct gate *gate = &m->causal->gate;
-	if (!gate->is_surveying && m->now.mono_us >= gate->survey_us) {
-		gate->is_surveying = true;
-		gate->survey_us = m->now.mono_us + TICK_US;
+	if (!gate->has_broadcast && m->now.mono_us >= gate->broadcast_us) {
+		gate->has_broadcast = true;
+		gate->broadcast_us = m->now.mono_us + TICK_US;
 		for (unsigned i = 0; i < m->links; i++)
-			m->link[i]->cuts->survey = ++m->link[i]->cuts->ask;
+			m->link[i]->cuts->broadcast = ++m->link[i]->cuts->ask;
 		wake_in(m, 0);
 	}
 	for (unsigned i = 0; i < m->links; i++) {
 		if (!has_answered(m, m->link[i]))
 			return false;
 	}
-	return gate->is_surveying && (gate->state == MESH_GATE_FORCED || members_roster(m) != 0 ||
-				      FAULT_BREAKS("causal.survey"));
+	return gate->has_broadcast && (gate->state == MESH_GATE_FORCED || members_hash(m) != 0 ||
+				       FAULT_BREAKS("causal.ask_all"));
 }
 
 static void time_out(struct mesh *m)
@@ -154,10 +161,10 @@ static void flush(struct mesh *m)
 		gate->progress_us = m->now.mono_us;
 }
 
-static bool is_vouched_for(const struct causal *c)
+static bool is_covered_by_cuts(const struct causal *c)
 {
-	PARTSET_EACH (p, &c->gate.debt.used) {
-		if (!stored_includes(&c->pending.safe.of[p], &c->gate.debt.of[p]))
+	PARTSET_EACH (p, &c->gate.unverified.used) {
+		if (!stored_includes(&c->pending.safe.of[p], &c->gate.unverified.of[p]))
 			return false;
 	}
 	return true;
@@ -167,28 +174,30 @@ void gate_step(struct mesh *m)
 {
 	struct causal *c = m->causal;
 	struct gate *gate = &c->gate;
-	look_for_tears(m);
+	look_for_recoveries(m);
 	bool flushes = must_flush(m);
-	gate->wants_flush = gate->is_paid = false;
+	gate->wants_flush = gate->is_verified = false;
 	if (flushes)
 		flush(m);
 	if (gate->state == MESH_GATE_OPEN)
 		return;
-	/* The debt must be known and merged, and the next round must bring all that is safe. */
-	if (!flushes && !gate->owes_all && !gate->has_unanswered_flush && !c->pending.needs_reset)
-		gate->is_paid = is_vouched_for(c) || survey(m);
+	/* Open the gate only after every write merged outside a round has been applied and a cut
+	 * covers it. No reset may be due, since the opening round must merge all safe writes. */
+	if (!flushes && !gate->is_all_unverified && !gate->has_unanswered_flush &&
+	    !c->pending.needs_reset)
+		gate->is_verified = is_covered_by_cuts(c) || ask_all_members(m);
 	time_out(m);
 }
 
 bool gate_closes(const struct mesh *m)
 {
-	return m->causal->gate.state == MESH_GATE_CLOSED && !m->causal->gate.is_paid;
+	return m->causal->gate.state == MESH_GATE_CLOSED && !m->causal->gate.is_verified;
 }
 
 bool gate_wants_round(const struct mesh *m)
 {
 	const struct gate *gate = &m->causal->gate;
-	return gate_closes(m) != gate->is_closed || gate->is_paid || gate->owes_all ||
+	return gate_closes(m) != gate->is_closed || gate->is_verified || gate->is_all_unverified ||
 	       gate->has_unanswered_flush;
 }
 
@@ -198,7 +207,7 @@ void causal_describe(const struct mesh *m, struct mesh_status *status)
 		return;
 	status->gate = m->causal->gate.state;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (shardpage_is_gated(m->port[i].page))
+		if (shardpage_is_gated(m->channel[i].page))
 			status->gate = MESH_GATE_CLOSED;
 	}
 	status->gate_timeouts = m->causal->gate.timeouts;

@@ -24,10 +24,10 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	wire_put_bytes(out, cluster_name(m));
 	wire_put_varint(out, m->self.node_id);
 	wire_put_u64(out, m->self.instance);
-	wire_put_varint(out, m->self.epoch);
+	wire_put_varint(out, m->self.recoveries);
 	wire_put_u64(out, m->now.wall_ms);
 	wire_put_u8(out, m->self.shards);
-	wire_put_u8(out, m->holdings.factor | (m->causal != NULL ? PEER_HELLO_CAUSAL : 0));
+	wire_put_u8(out, m->ownership.factor | (m->causal != NULL ? PEER_HELLO_CAUSAL : 0));
 	origins_put(m, out);
 	members_put_hello(m, out);
 	wire_end_section(out, begin);
@@ -94,7 +94,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 		return;
 	uint64_t node_id = wire_varint(in);
 	uint64_t instance = wire_u64(in);
-	uint64_t epoch = wire_varint(in);
+	uint64_t recoveries = wire_varint(in);
 	uint64_t wall_ms = wire_u64(in);
 	unsigned shards = wire_u8(in);
 	unsigned mode = wire_u8(in), factor = mode & ~(unsigned)PEER_HELLO_CAUSAL;
@@ -103,7 +103,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	if (!wire_require(in, node_id >= 1 && node_id <= NODE_ID_MAX && shards >= 1 &&
 				      shards <= BH_SHARDS_MAX))
 		return;
-	s->remote = (struct identity){ (unsigned)node_id, shards, instance, epoch };
+	s->remote = (struct identity){ (unsigned)node_id, shards, instance, recoveries };
 	s->phase = PHASE_IDENTIFIED;
 	s->identified_us = m->now.mono_us;
 	bool is_self = node_id == m->self.node_id && instance == m->self.instance;
@@ -115,12 +115,12 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 		handshake_refuse_duplicate(m, s);
 	else if (((mode & PEER_HELLO_CAUSAL) != 0) != (m->causal != NULL))
 		refuse_consistency(m, s);
-	else if (factor != m->holdings.factor)
+	else if (factor != m->ownership.factor)
 		connection_end(
 			m, s, PEER_BYE_REFUSED,
 			"replication-factor is %u on node %u and %u on node %u; set the same "
 			"on all nodes",
-			m->holdings.factor, m->self.node_id, factor, s->remote.node_id);
+			m->ownership.factor, m->self.node_id, factor, s->remote.node_id);
 	else
 		(void)handshake_check_clock(m, s, wall_ms);
 }
@@ -129,12 +129,12 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
  * node that has restarted, so the new connection waits until it proves alive or falls silent. */
 static bool outlasts_rival(struct mesh *m, struct mesh_stream *s, bool is_decider)
 {
-	const struct link *l = link_of_node(m, s->remote.node_id);
+	const struct peer_link *l = link_of_node(m, s->remote.node_id);
 	if (l == NULL || l->stream->is_finished)
 		return true;
 	const struct mesh_stream *rival = l->stream;
 	bool is_same = rival->remote.instance == s->remote.instance;
-	if (is_same && (!is_decider || s->remote.epoch > rival->remote.epoch))
+	if (is_same && (!is_decider || s->remote.recoveries > rival->remote.recoveries))
 		return true;
 	if (rival->received_us < s->identified_us + RIVAL_PROOF_US)
 		return elapsed_us(m, rival->received_us) > SILENCE_US;
@@ -155,7 +155,7 @@ static void establish(struct mesh *m, struct mesh_stream *s)
 {
 	if (!origins_check(m, s))
 		return;
-	struct link *old = link_of_node(m, s->remote.node_id);
+	struct peer_link *old = link_of_node(m, s->remote.node_id);
 	if (old != NULL) {
 		connection_end(m, old->stream, PEER_BYE_FAILED, "replaced by a new connection");
 		link_destroy(m, old);
@@ -180,7 +180,7 @@ void handshake_step(struct mesh *m, struct mesh_stream *s)
 	if (s->is_finished)
 		return;
 	if (s->phase == PHASE_CONNECTED &&
-	    (ports_have_reported(m) || elapsed_us(m, m->created_us) > WORKERS_WAIT_US))
+	    (channels_have_reported(m) || elapsed_us(m, m->created_us) > WORKERS_WAIT_US))
 		send_hello(m, s);
 	if (s->phase < PHASE_IDENTIFIED || !members_check(m, s))
 		return;

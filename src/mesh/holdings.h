@@ -3,7 +3,7 @@
  *   holdings.c  the state of each partition on this node, and its announcement to peers
  *   release.c   the handshake that lets a node drop a copy
  *   routes.c    what clients are told
- *   heat.c      load per partition, and extra replicas
+ *   load.c      load per partition, and extra replicas
  *   rebalance.c the operator's command
  */
 #ifndef BULKHEAD_MESH_HOLDINGS_H
@@ -12,20 +12,20 @@
 #include "containers.h"
 #include "placement.h"
 
-struct link;
+struct peer_link;
 struct peer;
-struct port;
+struct worker_channel;
 
-enum holding {
-	HOLD_NONE,
-	HOLD_INCOMING,  /* receives writes; its copy may be incomplete */
-	HOLD_SERVING,   /* receives writes and takes clients' commands */
-	HOLD_RETIRING,  /* receives writes while the last commands drain */
-	HOLD_RELEASING, /* waits until the owners have its copy on disk */
-	HOLD_DROPPING,  /* waits for the worker */
+enum copy_state {
+	COPY_NONE,
+	COPY_INCOMING,  /* receives writes; its copy may be incomplete */
+	COPY_SERVING,   /* receives writes and takes clients' commands */
+	COPY_RETIRING,  /* receives writes while the last commands drain */
+	COPY_RELEASING, /* waits until the owners have its copy on disk */
+	COPY_DROPPING,  /* waits for the worker */
 };
 
-struct holdings {
+struct ownership {
 	unsigned factor;
 	bool is_enabled; /* else it wants everything and announces nothing */
 	struct placement placement;
@@ -36,11 +36,11 @@ struct holdings {
 	struct partset complete; /* has been served since its copy was made */
 	struct partset frozen;   /* has a copy that receives no writes */
 	struct mesh_endpoint endpoint;
-	bool is_announced; /* nothing of PEER_HOLDINGS has changed since */
+	bool is_announced; /* nothing of PEER_OWNERSHIP has changed since */
 };
 
 /* What the peer has announced. */
-struct link_holdings {
+struct link_ownership {
 	bool has_arrived;
 	struct partset wants, serves;
 	struct mesh_endpoint endpoint;
@@ -67,7 +67,7 @@ struct routing {
 	bool is_current;
 };
 
-struct heat {
+struct load {
 	unsigned factor_max;
 	uint64_t hot_rate;
 	uint64_t sampled_us, commands[BH_PARTITIONS];
@@ -77,35 +77,35 @@ struct heat {
 };
 
 /* ---- holdings.c ---- */
-void holdings_init(struct mesh *m, const struct mesh_config *config);
-void holdings_configure(struct mesh *m, const struct mesh_options *options);
-void holdings_open(struct mesh *m, struct link *l);
-void holdings_tick(struct mesh *m);
-void holdings_on_holdings(struct mesh *m, struct link *l, struct wire *in);
+void ownership_init(struct mesh *m, const struct mesh_config *config);
+void ownership_configure(struct mesh *m, const struct mesh_options *options);
+void ownership_open(struct mesh *m, struct peer_link *l);
+void ownership_tick(struct mesh *m);
+void ownership_on_announcement(struct mesh *m, struct peer_link *l, struct wire *in);
 /* A worker has sent its first vectors on a new stream. */
-void holdings_on_port_ready(struct mesh *m, const struct port *port);
-void holdings_set(struct mesh *m, unsigned p, enum holding state);
+void ownership_on_channel_ready(struct mesh *m, const struct worker_channel *channel);
+void ownership_set(struct mesh *m, unsigned p, enum copy_state state);
 /* Returns how many nodes should hold the partition. Needs a factor. */
-unsigned holdings_copies(const struct mesh *m, unsigned p);
-bool holdings_owns(const struct mesh *m, unsigned p);
+unsigned ownership_copies(const struct mesh *m, unsigned p);
+bool ownership_is_owner(const struct mesh *m, unsigned p);
 /* Returns true if the peer has announced its partitions and still talks. */
-bool holdings_is_up(const struct mesh *m, const struct link *l);
+bool ownership_is_up(const struct mesh *m, const struct peer_link *l);
 /* Returns true if the peer wants the partition or, while it is away, owns it. */
-bool holdings_is_for(const struct mesh *m, const struct peer *peer, unsigned p);
+bool ownership_is_for(const struct mesh *m, const struct peer *peer, unsigned p);
 /* Returns true if both nodes hold a complete copy of the partition and keep it current. */
-bool holdings_shares(const struct mesh *m, const struct link *l, unsigned p);
+bool ownership_shares(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* Returns false while a node with a replication factor has a partition left to hand over. */
-bool holdings_is_empty(const struct mesh *m);
+bool ownership_is_empty(const struct mesh *m);
 
 /* ---- release.c ---- */
 /* Asks the owners, and drops the copy once all have confirmed. */
 void release_step(struct mesh *m, unsigned p);
 void release_cancel(struct mesh *m, unsigned p);
 /* Confirms those of the peer's requests that are safe by now. */
-void release_answer(struct mesh *m, struct link *l);
-void release_on_release(struct link *l, struct wire *in);
-void release_on_released(const struct mesh *m, struct link *l, struct wire *in);
-void release_on_dropped(struct mesh *m, struct port *port, struct wire *in);
+void release_answer(struct mesh *m, struct peer_link *l);
+void release_on_release(struct peer_link *l, struct wire *in);
+void release_on_released(const struct mesh *m, struct peer_link *l, struct wire *in);
+void release_on_dropped(struct mesh *m, struct worker_channel *channel, struct wire *in);
 
 /* ---- routes.c ---- */
 void routes_tick(struct mesh *m);
@@ -115,12 +115,12 @@ void routes_status(const struct mesh *m, struct mesh_placement_status *ret);
 /* Returns how many partitions the node owns that no node which is up serves. */
 unsigned routes_held_only_by(const struct mesh *m, unsigned node_id);
 
-/* ---- heat.c ---- */
-void heat_on_load(struct link *l, struct wire *in);
+/* ---- load.c ---- */
+void load_on_rates(struct peer_link *l, struct wire *in);
 /* Adopts the primaries' numbers of extra replicas. */
-void heat_tick(struct mesh *m);
+void load_tick(struct mesh *m);
 /* Returns the partition's commands per second on all connected nodes. */
-uint64_t heat_rate(const struct mesh *m, unsigned p);
+uint64_t load_rate(const struct mesh *m, unsigned p);
 
 /* ---- rebalance.c ---- */
 enum mesh_result rebalance_run(struct mesh *m, const struct mesh_command *c);

@@ -24,10 +24,10 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 }
 
 /* Returns false if the delta has to be held. */
-static bool feed(struct mesh *m, struct link *l, const struct delta *delta, struct slice bytes)
+static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta, struct slice bytes)
 {
 	struct mesh_partition *part = &m->partition[delta->partition];
-	if (!port_has_room(part->port, WINDOW_BYTES)) {
+	if (!channel_has_room(part->channel, WINDOW_BYTES)) {
 		partset_add(&m->releasable, delta->partition);
 		return false;
 	}
@@ -36,8 +36,8 @@ static bool feed(struct mesh *m, struct link *l, const struct delta *delta, stru
 		return false;
 	/* Refusing an overlap is left to the worker. */
 	if (verdict == VERDICT_OVERLAP ||
-	    (verdict == VERDICT_USABLE && !causal_defer(m, PORT_DELTAS, bytes)))
-		port_put_delta(part->port, bytes);
+	    (verdict == VERDICT_USABLE && !causal_defer(m, WORKER_DELTAS, bytes)))
+		channel_put_delta(part->channel, bytes);
 	if (verdict == VERDICT_USABLE) {
 		stored_add(&part->fed, &delta->span);
 		partset_add(&m->releasable, delta->partition);
@@ -46,12 +46,12 @@ static bool feed(struct mesh *m, struct link *l, const struct delta *delta, stru
 	return true;
 }
 
-static bool on_delta(struct mesh *m, struct link *l, struct slice bytes)
+static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes)
 {
 	struct delta delta;
 	if (!delta_decode(bytes, &delta))
 		return false;
-	if (!partset_has(&m->holdings.wants, delta.partition))
+	if (!partset_has(&m->ownership.wants, delta.partition))
 		return true;
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);
@@ -62,17 +62,17 @@ static bool on_delta(struct mesh *m, struct link *l, struct slice bytes)
 	return true;
 }
 
-static bool on_publish(struct mesh *m, struct link *l, struct slice bytes)
+static bool on_publish(struct mesh *m, struct peer_link *l, struct slice bytes)
 {
 	if (bytes.len == 0)
 		return false;
-	struct port *port = m->partition[bytes.ptr[0]].port;
-	if (!causal_on_publish(l, bytes) && port_has_room(port, OUTPUT_BYTES_MAX))
-		port_put(port, PORT_PUBLISH, bytes);
+	struct worker_channel *channel = m->partition[bytes.ptr[0]].channel;
+	if (!causal_on_publish(l, bytes) && channel_has_room(channel, OUTPUT_BYTES_MAX))
+		channel_put(channel, WORKER_PUBLISH, bytes);
 	return true;
 }
 
-void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in)
+void inbox_on_batch(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	while (in->left > 0) {
 		unsigned item = wire_u8(in);
@@ -85,7 +85,7 @@ void inbox_on_batch(struct mesh *m, struct link *l, struct wire *in)
 	}
 }
 
-void inbox_discard(struct link *l, unsigned p)
+void inbox_discard(struct peer_link *l, unsigned p)
 {
 	l->inbox.held_bytes -= fifo_len(&l->inbox.held[p]);
 	fifo_free(&l->inbox.held[p]);
@@ -103,7 +103,7 @@ bool inbox_is_flowing(const struct mesh *m, unsigned p)
 	return false;
 }
 
-static void release_queue(struct mesh *m, struct link *l, unsigned p)
+static void release_queue(struct mesh *m, struct peer_link *l, unsigned p)
 {
 	struct fifo *held = &l->inbox.held[p];
 	while (fifo_len(held) > 0) {
@@ -119,25 +119,25 @@ static void release_queue(struct mesh *m, struct link *l, unsigned p)
 	fifo_free(held);
 }
 
-static void release_port(struct mesh *m, struct port *port)
+static void release_channel(struct mesh *m, struct worker_channel *channel)
 {
-	while (port_has_room(port, WINDOW_BYTES)) {
-		unsigned p = partset_next(&m->releasable, port->next_release);
-		if (p >= port->end)
-			p = partset_next(&m->releasable, port->first);
-		if (p >= port->end)
+	while (channel_has_room(channel, WINDOW_BYTES)) {
+		unsigned p = partset_next(&m->releasable, channel->next_release);
+		if (p >= channel->end)
+			p = partset_next(&m->releasable, channel->first);
+		if (p >= channel->end)
 			return;
-		port->next_release = p + 1;
+		channel->next_release = p + 1;
 		partset_remove(&m->releasable, p);
 		unsigned first = m->partition[p].release_turn++;
 		for (unsigned i = 0; i < m->links; i++)
 			release_queue(m, m->link[(first + i) % m->links], p);
-		if (!port_has_room(port, WINDOW_BYTES))
+		if (!channel_has_room(channel, WINDOW_BYTES))
 			wake_in(m, 0);
 	}
 }
 
-static void shed(struct mesh *m, struct link *l)
+static void shed(struct mesh *m, struct peer_link *l)
 {
 	bool is_stuck = elapsed_us(m, l->inbox.progress_us) > STUCK_US;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
@@ -157,7 +157,7 @@ static void shed(struct mesh *m, struct link *l)
 	}
 }
 
-static void count_exempt(const struct mesh *m, struct link *l)
+static void count_exempt(const struct mesh *m, struct peer_link *l)
 {
 	l->inbox.exempt_bytes = 0;
 	PARTSET_EACH (p, &m->holding)
@@ -165,7 +165,7 @@ static void count_exempt(const struct mesh *m, struct link *l)
 			min_u64(fifo_len(&l->inbox.held[p]), m->partition[p].repair.hold_bytes);
 }
 
-bool inbox_is_full(const struct link *l)
+bool inbox_is_full(const struct peer_link *l)
 {
 	return l->inbox.held_bytes >= HELD_BYTES_MAX + l->inbox.exempt_bytes;
 }
@@ -178,9 +178,9 @@ void inbox_step(struct mesh *m)
 	if (held_bytes == 0)
 		m->releasable = (struct partset){ 0 };
 	for (unsigned i = 0; i < m->self.shards && held_bytes > 0; i++)
-		release_port(m, &m->port[i]);
+		release_channel(m, &m->channel[i]);
 	for (unsigned i = 0; i < m->links; i++) {
-		struct link *l = m->link[i];
+		struct peer_link *l = m->link[i];
 		count_exempt(m, l);
 		if (inbox_is_full(l)) {
 			shed(m, l);

@@ -27,8 +27,8 @@ static void take_goal(struct mesh *m)
 {
 	struct leave *leave = &m->members.leave;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		const struct port *port = &m->port[i];
-		if (!port->is_ready || port->answered_us < leave->read_only_us + DRAIN_US)
+		const struct worker_channel *channel = &m->channel[i];
+		if (!channel->is_ready || channel->answered_us < leave->read_only_us + DRAIN_US)
 			return;
 	}
 	for (unsigned p = 0; p < BH_PARTITIONS && !FAULT_BREAKS("members.handover"); p++)
@@ -37,7 +37,7 @@ static void take_goal(struct mesh *m)
 	leave->round++;
 }
 
-unsigned leave_missing(const struct mesh *m, const struct link *l)
+unsigned leave_missing(const struct mesh *m, const struct peer_link *l)
 {
 	unsigned count = 0;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
@@ -45,7 +45,7 @@ unsigned leave_missing(const struct mesh *m, const struct link *l)
 	return count;
 }
 
-bool leave_is_receiver(const struct mesh *m, const struct link *l)
+bool leave_is_receiver(const struct mesh *m, const struct peer_link *l)
 {
 	return reach_hears(m, l) && members_row(m, l->peer->node_id)->state == MEMBER_ACTIVE;
 }
@@ -54,7 +54,7 @@ static bool is_handed_over(const struct mesh *m)
 {
 	unsigned receivers = 0;
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct link *l = m->link[i];
+		const struct peer_link *l = m->link[i];
 		if (!leave_is_receiver(m, l))
 			continue;
 		if (l->leave.confirmed != m->members.leave.round)
@@ -68,7 +68,7 @@ void leave_tick(struct mesh *m)
 {
 	struct members *ms = &m->members;
 	enum member_state state = members_self(m)->state;
-	bool is_ready = state == MEMBER_LEAVING && holdings_is_empty(m);
+	bool is_ready = state == MEMBER_LEAVING && ownership_is_empty(m);
 	bool is_read_only = is_ready || state > MEMBER_LEAVING;
 	ms->version += is_read_only != ms->table.is_read_only;
 	ms->table.is_read_only = is_read_only;
@@ -82,38 +82,40 @@ void leave_tick(struct mesh *m)
 		members_set_state(m, m->self.node_id, MEMBER_LEFT);
 }
 
-static void put_round(struct link *l, enum peer_type type, uint64_t round)
+static void put_round(struct peer_link *l, enum peer_type type, uint64_t round)
 {
 	size_t begin = peer_begin(link_out(l), type);
 	wire_put_varint(link_out(l), round);
 	wire_end_section(link_out(l), begin);
 }
 
-static bool is_durable(const struct mesh *m, const struct link *l)
+static bool is_durable(const struct mesh *m, const struct peer_link *l)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (!m->port[i].is_ready || port_durable_lsn(&m->port[i]) < l->leave.lsn[i])
+		if (!m->channel[i].is_ready ||
+		    channel_durable_lsn(&m->channel[i]) < l->leave.lsn[i])
 			return FAULT_BREAKS("members.durable");
 	}
 	return true;
 }
 
-void leave_send(const struct mesh *m, struct link *l)
+void leave_send(const struct mesh *m, struct peer_link *l)
 {
 	const struct leave *leave = &m->members.leave;
 	if (leave->has_goal && l->leave.asked != leave->round && leave_missing(m, l) == 0) {
 		l->leave.asked = leave->round;
 		put_round(l, PEER_HANDOVER, leave->round);
 	}
-	if (l->leave.owed != 0 && members_self(m)->state == MEMBER_ACTIVE && is_durable(m, l)) {
-		put_round(l, PEER_HANDOVER_DURABLE, l->leave.owed);
-		l->leave.owed = 0;
+	if (l->leave.requested != 0 && members_self(m)->state == MEMBER_ACTIVE &&
+	    is_durable(m, l)) {
+		put_round(l, PEER_HANDOVER_DURABLE, l->leave.requested);
+		l->leave.requested = 0;
 	}
 }
 
-void leave_on_handover(const struct mesh *m, struct link *l, struct wire *in)
+void leave_on_handover(const struct mesh *m, struct peer_link *l, struct wire *in)
 {
-	l->leave.owed = wire_varint(in);
+	l->leave.requested = wire_varint(in);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		l->leave.lsn[i] = m->port[i].vectors_lsn;
+		l->leave.lsn[i] = m->channel[i].vectors_lsn;
 }

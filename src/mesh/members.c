@@ -2,7 +2,7 @@
  * and admits or refuses nodes by it. Every other member has a `struct peer`.
  *
  * Three things wait until the driver has saved the table, so that a restart cannot undo them:
- * sending data to a new member, closing the link to a removed one, and advancing the horizons.
+ * sending data to a new member, closing the link to a removed one, and advancing the watermarks.
  */
 #include "bulkhead/base/hash.h"
 #include "core.h"
@@ -53,7 +53,8 @@ bool members_are_saved(const struct mesh *m)
 
 /* ---- the table ---- */
 
-/* Concurrent joins can exceed the limit. The excess members get no peer, and hold the horizons. */
+/* Concurrent joins can exceed the limit. The excess members get no peer, and hold the
+ * watermarks. */
 static void update_peer(struct mesh *m, unsigned index)
 {
 	const struct member *row = &m->members.table.row[index];
@@ -209,7 +210,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	m->audit.interval_ms = options->audit_interval_ms;
 	m->origins.merge_data = options->merge_data;
 	m->origins_version++;
-	holdings_configure(m, options);
+	ownership_configure(m, options);
 	seeds_configure(m, options);
 	m->members.announcements = options->address != NULL ? ANNOUNCEMENTS_MAX : 0;
 	if (options->address != NULL)
@@ -234,7 +235,7 @@ void mesh_membership_saved(struct mesh *m, uint64_t version)
 
 /* ---- links ---- */
 
-static void send_rows(const struct mesh *m, struct link *l)
+static void send_rows(const struct mesh *m, struct peer_link *l)
 {
 	const struct members *ms = &m->members;
 	if (l->members_version == ms->rows_version)
@@ -250,7 +251,7 @@ static void send_rows(const struct mesh *m, struct link *l)
 	l->members_version = ms->rows_version;
 }
 
-bool members_send(struct mesh *m, struct link *l, bool is_tick)
+bool members_send(struct mesh *m, struct peer_link *l, bool is_tick)
 {
 	if ((is_tick || l->members_version == 0) && link_has_room(l, OUTPUT_BYTES_MAX)) {
 		send_rows(m, l);
@@ -261,7 +262,7 @@ bool members_send(struct mesh *m, struct link *l, bool is_tick)
 	       FAULT_BREAKS("members.saved");
 }
 
-void members_on_rows(struct mesh *m, struct link *l, struct wire *in)
+void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct pins pins;
 	if (pins_decode(in, &pins))
@@ -364,7 +365,7 @@ void members_note_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind,
 		mesh_reject(m, s->address, cause);
 }
 
-void members_note_unlink(struct link *l)
+void members_note_unlink(struct peer_link *l)
 {
 	for (unsigned p = 0; p < BH_PARTITIONS && l->report.has_arrived; p++) {
 		stored_free(&l->peer->unreached[p]);
@@ -377,7 +378,7 @@ static void review_peer(struct mesh *m, unsigned index)
 {
 	const struct member *row = &m->members.table.row[index];
 	struct peer *peer = m->members.peer[index];
-	struct link *l = peer->link;
+	struct peer_link *l = peer->link;
 	if (l != NULL && !is_banned(m, l->stream)) {
 		if (member_is_removed(row))
 			readmit(m, row->node_id, row->removed_ms);
@@ -429,10 +430,10 @@ void members_tick(struct mesh *m)
 /* Instances are random, so this needs no further mixing. */
 static uint64_t hash_identity(const struct identity *id)
 {
-	return (id->instance | 1) * (2 * id->epoch + 1);
+	return (id->instance | 1) * (2 * id->recoveries + 1);
 }
 
-uint64_t members_roster(const struct mesh *m)
+uint64_t members_hash(const struct mesh *m)
 {
 	const struct members *ms = &m->members;
 	if (!members_are_saved(m) || member_is_removed(members_self(m)))
@@ -443,7 +444,7 @@ uint64_t members_roster(const struct mesh *m)
 	}
 	uint64_t sum = ms->digest + hash_identity(&m->self);
 	for (unsigned i = 1; i < ms->table.rows; i++) {
-		const struct link *l = ms->peer[i] != NULL ? ms->peer[i]->link : NULL;
+		const struct peer_link *l = ms->peer[i] != NULL ? ms->peer[i]->link : NULL;
 		if (l != NULL && !is_banned(m, l->stream))
 			sum += hash_identity(&l->stream->remote);
 		else if (l != NULL ||

@@ -21,7 +21,7 @@ enum { PEER_DOWN_US = 2000 * 1000 }; /* of silence */
 
 struct address;
 struct identity;
-struct link;
+struct peer_link;
 struct peer;
 
 struct leave {
@@ -57,7 +57,7 @@ struct link_reach {
 
 struct link_leave {
 	uint64_t asked, confirmed; /* rounds of this node */
-	uint64_t owed;             /* a round of the peer, to confirm once the LSNs are durable */
+	uint64_t requested;        /* a round of the peer, to confirm once the LSNs are durable */
 	uint64_t lsn[BH_SHARDS_MAX];
 };
 
@@ -74,7 +74,7 @@ unsigned members_count(const struct mesh *m);
 unsigned members_placed(const struct mesh *m, uint16_t *ret_ids);
 /* Returns a hash of the table and of the identities of all members, or 0 unless all members and
  * seeds are connected and the table is saved. */
-uint64_t members_roster(const struct mesh *m);
+uint64_t members_hash(const struct mesh *m);
 bool members_are_saved(const struct mesh *m);
 void members_merge_pins(struct mesh *m, const struct pins *pins);
 void members_set_state(struct mesh *m, unsigned node_id, enum member_state state);
@@ -85,12 +85,12 @@ bool members_check(struct mesh *m, struct mesh_stream *s);
 /* Returns NULL if there are too many. */
 struct peer *members_admit(struct mesh *m, const struct mesh_stream *s);
 /* Sends the membership messages. Returns false while the peer must not be sent any data. */
-bool members_send(struct mesh *m, struct link *l, bool is_tick);
-void members_on_rows(struct mesh *m, struct link *l, struct wire *in);
+bool members_send(struct mesh *m, struct peer_link *l, bool is_tick);
+void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in);
 /* A peer has said PEER_BYE_REMOVED. */
 void members_on_removed(struct mesh *m);
 void members_note_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, const char *cause);
-void members_note_unlink(struct link *l);
+void members_note_unlink(struct peer_link *l);
 
 /* ---- addresses.c ---- */
 void seeds_configure(struct mesh *m, const struct mesh_options *options);
@@ -101,7 +101,7 @@ struct address *seeds_find(const struct mesh *m, const char *text);
 /* Returns the seed with that text, which may be new, or NULL if there are too many. */
 struct address *seeds_add(struct mesh *m, const char *text);
 /* Returns the link to the node that has answered at the address. */
-struct link *address_link(const struct mesh *m, const struct address *a);
+struct peer_link *address_link(const struct mesh *m, const struct address *a);
 bool address_is_of_removed(const struct mesh *m, const struct address *a);
 /* Returns true if the seed may lead to a member that is not connected. */
 bool address_is_pending(const struct mesh *m, const struct address *a);
@@ -113,26 +113,26 @@ void addresses_note_link(struct mesh *m, struct peer *peer, const struct identit
 
 /* ---- reach.c ---- */
 /* `l` may be NULL. */
-bool reach_hears(const struct mesh *m, const struct link *l);
+bool reach_hears(const struct mesh *m, const struct peer_link *l);
 /* Returns the link to a node that hears the peer, or NULL. */
-const struct link *reach_relay(const struct mesh *m, const struct peer *peer);
+const struct peer_link *reach_relay(const struct mesh *m, const struct peer *peer);
 /* Returns true if this node or any node that it hears hears the member. */
 bool reach_is_up(const struct mesh *m, unsigned node_id);
 /* Returns false while a member hears another node with that id. May end the connection. */
 bool reach_check(struct mesh *m, struct mesh_stream *s);
 void reach_tick(struct mesh *m);
 void reach_forget(struct mesh *m, const struct peer *peer);
-void reach_send(const struct mesh *m, struct link *l);
-void reach_on_reach(struct mesh *m, struct link *l, struct wire *in);
+void reach_send(const struct mesh *m, struct peer_link *l);
+void reach_on_reach(struct mesh *m, struct peer_link *l, struct wire *in);
 
 /* ---- leave.c ---- */
 void leave_tick(struct mesh *m);
 void leave_reset(struct mesh *m);
-void leave_send(const struct mesh *m, struct link *l);
-void leave_on_handover(const struct mesh *m, struct link *l, struct wire *in);
-bool leave_is_receiver(const struct mesh *m, const struct link *l);
+void leave_send(const struct mesh *m, struct peer_link *l);
+void leave_on_handover(const struct mesh *m, struct peer_link *l, struct wire *in);
+bool leave_is_receiver(const struct mesh *m, const struct peer_link *l);
 /* Returns in how many partitions the peer has not reached the goal. */
-unsigned leave_missing(const struct mesh *m, const struct link *l);
+unsigned leave_missing(const struct mesh *m, const struct peer_link *l);
 
 /* ---- commands.c ---- */
 /* Appends a line to the output and returns MESH_FAILED. */

@@ -19,15 +19,15 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	m->now = now;
 	m->created_us = now.mono_us;
 	for (unsigned i = 0; i < config->shards; i++) {
-		struct port *port = &m->port[i];
-		port->shard = i;
-		port->page = config->pages[i];
-		port->first = port->next_release = partition_first(i, config->shards);
-		port->end = partition_first(i + 1, config->shards);
-		for (unsigned p = port->first; p < port->end; p++)
-			m->partition[p].port = port;
+		struct worker_channel *channel = &m->channel[i];
+		channel->shard = i;
+		channel->page = config->pages[i];
+		channel->first = channel->next_release = partition_first(i, config->shards);
+		channel->end = partition_first(i + 1, config->shards);
+		for (unsigned p = channel->first; p < channel->end; p++)
+			m->partition[p].channel = channel;
 	}
-	holdings_init(m, config);
+	ownership_init(m, config);
 	causal_create(m, config);
 	mesh_configure(m, options);
 	members_open(m, config->membership);
@@ -39,9 +39,9 @@ void mesh_destroy(struct mesh *m)
 	while (m->connections > 0)
 		connection_destroy(m, m->connection[0]);
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (m->port[i].stream != NULL)
-			port_detach(m, &m->port[i]);
-		buf_free(&m->port[i].chunk);
+		if (m->channel[i].stream != NULL)
+			channel_detach(m, &m->channel[i]);
+		buf_free(&m->channel[i].chunk);
 	}
 	causal_destroy(m);
 	members_close(m);
@@ -77,9 +77,9 @@ static void note_traffic(const struct mesh *m, struct mesh_stream *s)
 static void read_input(struct mesh *m, bool is_tick)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (m->port[i].stream != NULL) {
-			note_traffic(m, m->port[i].stream);
-			port_read(m, &m->port[i]);
+		if (m->channel[i].stream != NULL) {
+			note_traffic(m, m->channel[i].stream);
+			channel_read(m, &m->channel[i]);
 		}
 	}
 	for (unsigned i = 0; i < m->connections; i++) {
@@ -107,7 +107,7 @@ static bool scan_backlogs(struct mesh *m)
 	bool has_grown = false;
 	if (m->links > 0 && m->now.mono_us >= m->batch_us) {
 		for (unsigned i = 0; i < m->self.shards; i++)
-			has_grown |= port_scan(m, &m->port[i], &records);
+			has_grown |= channel_scan(m, &m->channel[i], &records);
 		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
 		if (has_grown)
 			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
@@ -125,7 +125,7 @@ static void watch_if_full(struct mesh *m, const struct mesh_stream *s)
 }
 
 /* In a large cluster, reports go out less often: that bounds the traffic of an idle node. */
-static bool is_report_due(const struct mesh *m, struct link *l)
+static bool is_report_due(const struct mesh *m, struct peer_link *l)
 {
 	enum { REPORTS_PER_TICK = 8, TURN_TICKS_MAX = 8 };
 	uint64_t ticks = min_u64((m->links - 1) / REPORTS_PER_TICK + 1, TURN_TICKS_MAX);
@@ -139,7 +139,7 @@ static void write_links(struct mesh *m, bool is_tick)
 {
 	bool has_grown = scan_backlogs(m);
 	for (unsigned i = 0; i < m->links; i++) {
-		struct link *l = m->link[i];
+		struct peer_link *l = m->link[i];
 		bool has_room = link_has_room(l, WINDOW_BYTES);
 		l->push.has_more |= has_grown;
 		if (!members_send(m, l, is_tick))
@@ -159,11 +159,11 @@ static void write_links(struct mesh *m, bool is_tick)
 static void tick(struct mesh *m)
 {
 	members_tick(m);
-	holdings_tick(m);
-	uint64_t roster = members_roster(m);
+	ownership_tick(m);
+	uint64_t membership_hash = members_hash(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		report_horizon(m, &m->port[i], roster);
-		m->port[i].wants_poll = true;
+		report_watermarks(m, &m->channel[i], membership_hash);
+		m->channel[i].wants_poll = true;
 	}
 	m->is_repair_due = true;
 }
@@ -183,21 +183,21 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	if (m->is_repair_due)
 		repair_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		transfer_dump(m, &m->port[i]);
+		transfer_dump(m, &m->channel[i]);
 	audit_step(m, is_tick);
 	write_links(m, is_tick);
 	causal_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		port_flush(m, &m->port[i]);
-		watch_if_full(m, m->port[i].stream);
+		channel_flush(m, &m->channel[i]);
+		watch_if_full(m, m->channel[i].stream);
 	}
 	return m->deadline_us;
 }
 
 void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)
 {
-	if (s->port != NULL) {
-		port_detach(m, s->port);
+	if (s->channel != NULL) {
+		channel_detach(m, s->channel);
 		return;
 	}
 	/* The last bytes may hold the peer's last writes, or its reason. */
@@ -205,7 +205,7 @@ void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)
 	note_traffic(m, s);
 	connection_read(m, s);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		port_flush(m, &m->port[i]);
+		channel_flush(m, &m->channel[i]);
 	bool is_truncated = s->phase >= PHASE_HELLO_SENT && fifo_len(&s->in) > 0;
 	connection_end(m, s, PEER_BYE_FAILED, "%s%s", is_truncated ? "truncated message: " : "",
 		       cause != NULL ? cause : "connection closed");
@@ -218,7 +218,7 @@ bool mesh_wants_input(const struct mesh_stream *s)
 		return false;
 	if (s->link != NULL)
 		return !inbox_is_full(s->link);
-	return s->port != NULL || fifo_len(&s->in) < 2 * PEER_HANDSHAKE_MAX;
+	return s->channel != NULL || fifo_len(&s->in) < 2 * PEER_HANDSHAKE_MAX;
 }
 
 void mesh_receive(struct mesh_stream *s, struct slice bytes)

@@ -49,7 +49,7 @@ void origins_read(struct wire *in, struct origins *ret)
 	read_set(in, &ret->without_data);
 }
 
-void origins_send(const struct mesh *m, struct link *l)
+void origins_send(const struct mesh *m, struct peer_link *l)
 {
 	if (l->origins_version == m->origins_version || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;

@@ -24,7 +24,7 @@ static void writes_of(unsigned type, struct slice item, struct vector *ret)
 {
 	struct wire in = wire_of(item);
 	(void)wire_u8(&in);
-	if (type == PORT_STATE_PUT) {
+	if (type == WORKER_STATE_PUT) {
 		(void)wire_vector(&in, ret);
 		return;
 	}
@@ -43,32 +43,32 @@ void pending_limit_feeding(struct mesh *m)
 			bytes = OUTPUT_BYTES_MAX;
 		else if (pending_is_ready(m->causal) && pending->items[i].len >= WINDOW_BYTES)
 			bytes = WINDOW_BYTES;
-		if (bytes < m->port[i].deferred_bytes)
+		if (bytes < m->channel[i].deferred_bytes)
 			wake_in(m, 0);
-		m->port[i].deferred_bytes = bytes;
+		m->channel[i].deferred_bytes = bytes;
 	}
 }
 
-bool causal_defer(struct mesh *m, enum port_type type, struct slice item)
+bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 {
 	if (m->causal == NULL)
 		return false;
 	struct pending *pending = &m->causal->pending;
-	struct port *port = m->partition[item.ptr[0]].port;
-	struct buf *items = &pending->items[port->shard];
+	struct worker_channel *channel = m->partition[item.ptr[0]].channel;
+	struct buf *items = &pending->items[channel->shard];
 	size_t before = items->len;
 	wire_put_u8(items, type);
 	wire_put_bytes(items, item);
 	pending->bytes += items->len - before;
-	pending->has_news |= type == PORT_PUBLISH || FAULT_BREAKS("causal.cut");
-	if (type == PORT_STATE_PUT && !FAULT_BREAKS("causal.state")) {
+	pending->has_news |= type == WORKER_PUBLISH || FAULT_BREAKS("causal.cut");
+	if (type == WORKER_STATE_PUT && !FAULT_BREAKS("causal.state")) {
 		struct vector v;
 		writes_of(type, item, &v);
 		vectors_join(&pending->states, item.ptr[0], &v);
 		pending->states_us = m->now.mono_us;
 	}
 	if (pending->bytes > pending->limit)
-		port->deferred_bytes = OUTPUT_BYTES_MAX;
+		channel->deferred_bytes = OUTPUT_BYTES_MAX;
 	return true;
 }
 
@@ -84,7 +84,7 @@ static bool is_safe(const struct pending *pending, unsigned type, struct slice i
 {
 	struct wire in = wire_of(item);
 	const struct vector *safe = stored_get(&pending->safe.of[wire_u8(&in)]);
-	return type != PORT_DELTAS || vector_covers(safe, wire_u64(&in)) ||
+	return type != WORKER_DELTAS || vector_covers(safe, wire_u64(&in)) ||
 	       FAULT_BREAKS("causal.cut");
 }
 
@@ -131,14 +131,14 @@ void pending_flush(struct mesh *m)
 			unsigned type = wire_u8(&in);
 			struct slice item = wire_bytes(&in);
 			struct vector v;
-			if (type == PORT_DELTAS)
-				port_put_delta(&m->port[i], item);
+			if (type == WORKER_DELTAS)
+				channel_put_delta(&m->channel[i], item);
 			else
-				port_put(&m->port[i], type, item);
-			if (type == PORT_PUBLISH)
+				channel_put(&m->channel[i], type, item);
+			if (type == WORKER_PUBLISH)
 				continue;
 			writes_of(type, item, &v);
-			gate_owe(m, item.ptr[0], &v);
+			gate_add_unverified(m, item.ptr[0], &v);
 		}
 	}
 	drop_items(m);
@@ -176,7 +176,7 @@ void pending_review_states(struct mesh *m)
 }
 
 /* A target is not replaced before it is applied, which may take a cut with later writes. */
-const struct vector *causal_goal(const struct mesh *m, const struct link *l, unsigned p)
+const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct stored_vector *target = &l->report.target[p].vector;
 	bool awaits_cut = m->causal != NULL && stored_includes(&m->partition[p].fed, target);

@@ -16,7 +16,7 @@
 enum { PASS_BYTES_MAX = 4 * WINDOW_BYTES };
 
 struct reader {
-	struct port *port;
+	struct worker_channel *channel;
 	struct cursor *cursor;
 	uint64_t durable_lsn;
 	bool sends_only_durable;
@@ -27,22 +27,22 @@ struct reader {
 
 struct batch {
 	struct mesh *m;
-	struct link *link;
+	struct peer_link *link;
 	struct buf *out;
 	size_t begin;
 	uint64_t passed;
 	struct reader *reader; /* by shard */
 };
 
-void push_open(const struct mesh *m, struct link *l)
+void push_open(const struct mesh *m, struct peer_link *l)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct cursor *c = &l->push.cursor[i];
-		c->position = c->live = load_acquire(&m->port[i].page->replica.committed);
+		c->position = c->live = load_acquire(&m->channel[i].page->replica.committed);
 	}
 }
 
-void push_on_pull(struct link *l, struct wire *in)
+void push_on_pull(struct peer_link *l, struct wire *in)
 {
 	while (in->left > 0) {
 		struct vector v;
@@ -59,15 +59,15 @@ void push_on_pull(struct link *l, struct wire *in)
 	}
 }
 
-static void begin_replay(struct link *l, const struct port *port)
+static void begin_replay(struct peer_link *l, const struct worker_channel *channel)
 {
-	struct cursor *c = &l->push.cursor[port->shard];
-	if (c->replay_end != 0 || !port->has_reported ||
-	    partset_next(&l->push.requested, port->first) >= port->end)
+	struct cursor *c = &l->push.cursor[channel->shard];
+	if (c->replay_end != 0 || !channel->has_reported ||
+	    partset_next(&l->push.requested, channel->first) >= channel->end)
 		return;
-	c->replay_end = load_acquire(&port->page->replica.committed);
+	c->replay_end = load_acquire(&channel->page->replica.committed);
 	size_t begin = peer_begin(link_out(l), PEER_REPLAY_BEGIN);
-	PARTSET_RANGE (p, &l->push.requested, port->first, port->end) {
+	PARTSET_RANGE (p, &l->push.requested, channel->first, channel->end) {
 		wire_put_u8(link_out(l), p);
 		partset_remove(&l->push.requested, p);
 		partset_add(&l->push.replaying, p);
@@ -77,41 +77,41 @@ static void begin_replay(struct link *l, const struct port *port)
 	wire_end_section(link_out(l), begin);
 }
 
-static void end_replay(struct link *l, const struct port *port)
+static void end_replay(struct peer_link *l, const struct worker_channel *channel)
 {
 	size_t begin = peer_begin(link_out(l), PEER_REPLAY_END);
-	PARTSET_RANGE (p, &l->push.replaying, port->first, port->end) {
+	PARTSET_RANGE (p, &l->push.replaying, channel->first, channel->end) {
 		wire_put_u8(link_out(l), p);
 		partset_remove(&l->push.replaying, p);
 	}
 	wire_end_section(link_out(l), begin);
-	l->push.cursor[port->shard].replay_end = 0;
+	l->push.cursor[channel->shard].replay_end = 0;
 }
 
-static bool is_at_end(const struct cursor *c, const struct port *port)
+static bool is_at_end(const struct cursor *c, const struct worker_channel *channel)
 {
-	return c->position >= port->committed || (c->limit != 0 && c->position + 1 >= c->limit);
+	return c->position >= channel->committed || (c->limit != 0 && c->position + 1 >= c->limit);
 }
 
 /* Returns the record at the cursor, or NULL at the end. */
 static const struct backlog_record *peek(struct reader *r)
 {
 	struct cursor *c = r->cursor;
-	struct port *port = r->port;
+	struct worker_channel *channel = r->channel;
 	while (r->head_bytes == 0) {
-		if (is_at_end(c, port))
+		if (is_at_end(c, channel))
 			return NULL;
 		uint64_t left = r->rest.left;
 		if (backlog_next(&r->rest, &r->head)) {
 			r->head_bytes = left - r->rest.left;
-		} else if (backlog_read(port->page, c->position, CHUNK_BYTES, &port->chunk) &&
-			   port->chunk.len > 0) {
-			r->rest = wire_of(slice_of_buf(&port->chunk));
+		} else if (backlog_read(channel->page, c->position, CHUNK_BYTES, &channel->chunk) &&
+			   channel->chunk.len > 0) {
+			r->rest = wire_of(slice_of_buf(&channel->chunk));
 		} else {
 			/* Overwritten. Live deltas after a gap are useless: the peer will pull. */
-			uint64_t oldest = load_acquire(&port->page->replica.begin);
+			uint64_t oldest = load_acquire(&channel->page->replica.begin);
 			bool continues = c->replay_end != 0 && oldest > c->position;
-			c->position = continues ? oldest : port->committed;
+			c->position = continues ? oldest : channel->committed;
 			c->live = max_u64(c->live, c->position);
 		}
 	}
@@ -130,7 +130,7 @@ static bool replay_takes(const struct mesh *m, struct link_push *push, const str
 	if (vector_covers(theirs, wire_u64(&head)) || !delta_decode(r->head.payload, &delta))
 		return false;
 	/* The backlog outlives a dropped copy, whose writes may have been given up for lost. */
-	if (m->holdings.factor != 0 &&
+	if (m->ownership.factor != 0 &&
 	    !vector_covers(stored_get(&m->partition[p].fed), delta.span.last))
 		return false;
 	if (!vector_includes(theirs, &delta.context)) {
@@ -146,11 +146,11 @@ static bool is_delta(const struct backlog_record *record)
 	return record->kind == BACKLOG_OWN || record->kind == BACKLOG_MERGED;
 }
 
-static bool may_have_subscribers(const struct link *l, struct slice publish)
+static bool may_have_subscribers(const struct peer_link *l, struct slice publish)
 {
 	struct wire in = wire_of(publish);
 	unsigned p = wire_u8(&in);
-	return wire_u8(&in) != CHANNEL_SHARD || partset_has(&l->holdings.wants, p);
+	return wire_u8(&in) != CHANNEL_SHARD || partset_has(&l->ownership.wants, p);
 }
 
 /* Passes the record that peek() returned. */
@@ -163,7 +163,7 @@ static void take(struct batch *b, struct reader *r)
 		c->replay_end != 0 && is_delta(record) && replay_takes(b->m, &b->link->push, r);
 	if (record->kind == BACKLOG_OWN && is_live) {
 		struct wire head = wire_of(record->payload);
-		sends |= partset_has(&b->link->holdings.wants, wire_u8(&head));
+		sends |= partset_has(&b->link->ownership.wants, wire_u8(&head));
 		c->pushed_ms = tx_stamp_ms(wire_u64(&head));
 	} else if (record->kind == BACKLOG_PUBLISH) {
 		sends = (is_live || FAULT_BREAKS("mesh.publish_once")) &&
@@ -201,7 +201,7 @@ static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
 		struct reader *r = &b->reader[i];
 		if (!(shards >> i & 1))
 			continue;
-		if ((peek(r) != NULL ? r->head.key : r->port->committed_done) < key ||
+		if ((peek(r) != NULL ? r->head.key : r->channel->committed_done) < key ||
 		    (peek(r) != NULL && r->head.key == key && awaits_fsync(r)))
 			return false;
 	}
@@ -250,16 +250,16 @@ static void fill(struct batch *b)
 	} while (b->passed != before);
 }
 
-void push_send(struct mesh *m, struct link *l)
+void push_send(struct mesh *m, struct peer_link *l)
 {
 	struct reader reader[BH_SHARDS_MAX];
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		begin_replay(l, &m->port[i]);
+		begin_replay(l, &m->channel[i]);
 		reader[i] = (struct reader){
-			.port = &m->port[i],
+			.channel = &m->channel[i],
 			.cursor = &l->push.cursor[i],
-			.durable_lsn = port_durable_lsn(&m->port[i]),
-			.sends_only_durable = port_sends_only_durable(m, &m->port[i]),
+			.durable_lsn = channel_durable_lsn(&m->channel[i]),
+			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
 		};
 	}
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
@@ -277,8 +277,8 @@ void push_send(struct mesh *m, struct link *l)
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct cursor *c = &l->push.cursor[i];
 		if (c->replay_end != 0 && c->position >= c->replay_end)
-			end_replay(l, &m->port[i]);
-		if (is_at_end(c, &m->port[i])) {
+			end_replay(l, &m->channel[i]);
+		if (is_at_end(c, &m->channel[i])) {
 			c->blocked_us = 0;
 			continue;
 		}

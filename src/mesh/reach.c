@@ -13,15 +13,15 @@ static unsigned slot_of(const struct mesh *m, const struct peer *peer)
 	return (unsigned)(peer - m->peer);
 }
 
-bool reach_hears(const struct mesh *m, const struct link *l)
+bool reach_hears(const struct mesh *m, const struct peer_link *l)
 {
 	return l != NULL && elapsed_us(m, l->stream->received_us) < PEER_DOWN_US;
 }
 
-const struct link *reach_relay(const struct mesh *m, const struct peer *peer)
+const struct peer_link *reach_relay(const struct mesh *m, const struct peer *peer)
 {
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct link *l = m->link[i];
+		const struct peer_link *l = m->link[i];
 		if (l->reach.instance[slot_of(m, peer)] != 0 && reach_hears(m, l))
 			return l;
 	}
@@ -40,7 +40,7 @@ static bool has_rival(const struct mesh *m, const struct mesh_stream *s, unsigne
 {
 	const struct peer *peer = members_peer(m, s->remote.node_id);
 	for (unsigned i = 0; i < m->links && peer != NULL; i++) {
-		const struct link *l = m->link[i];
+		const struct peer_link *l = m->link[i];
 		uint64_t instance = l->reach.instance[slot_of(m, peer)];
 		if (instance != 0 && instance != s->remote.instance &&
 		    l->peer->node_id < below_id &&
@@ -60,7 +60,7 @@ bool reach_check(struct mesh *m, struct mesh_stream *s)
 }
 
 /* If two nodes with one id got in at the same moment, the lowest member's choice stands. */
-static void review_rival(struct mesh *m, struct link *l)
+static void review_rival(struct mesh *m, struct peer_link *l)
 {
 	if (!has_rival(m, l->stream, m->self.node_id))
 		l->reach.rival_us = 0;
@@ -93,7 +93,7 @@ void reach_forget(struct mesh *m, const struct peer *peer)
 		m->link[i]->reach.instance[slot_of(m, peer)] = 0;
 }
 
-void reach_send(const struct mesh *m, struct link *l)
+void reach_send(const struct mesh *m, struct peer_link *l)
 {
 	if (l->reach.version == m->members.reach_version)
 		return;
@@ -109,7 +109,7 @@ void reach_send(const struct mesh *m, struct link *l)
 	l->reach.version = m->members.reach_version;
 }
 
-void reach_on_reach(struct mesh *m, struct link *l, struct wire *in)
+void reach_on_reach(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	while (in->left > 0) {
 		uint64_t node_id = wire_varint(in), instance = wire_u64(in);

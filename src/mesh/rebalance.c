@@ -12,7 +12,7 @@ static bool weigh(const struct mesh *m, uint64_t weight[BH_PARTITIONS])
 {
 	uint64_t total = 0;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		total += weight[p] = heat_rate(m, p);
+		total += weight[p] = load_rate(m, p);
 	for (unsigned p = 0; p < BH_PARTITIONS && total < RATE_MIN; p++)
 		weight[p] = 1;
 	return total >= RATE_MIN;
@@ -22,7 +22,7 @@ static bool weigh(const struct mesh *m, uint64_t weight[BH_PARTITIONS])
 static bool describe(const struct mesh *m, const struct placement *plan, const uint64_t *weight,
 		     bool is_measured, struct buf *out)
 {
-	const struct placement *now = &m->holdings.placement;
+	const struct placement *now = &m->ownership.placement;
 	uint64_t before[ROUTE_NODES_MAX], after[ROUTE_NODES_MAX];
 	unsigned primaries = 0, copies = 0;
 	placement_loads(now, weight, before);
@@ -34,7 +34,7 @@ static bool describe(const struct mesh *m, const struct placement *plan, const u
 		buf_printf(out, "%4u  %10" PRIu64 "  %10" PRIu64 "\n", now->id[i], before[i],
 			   after[i]);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		unsigned count = m->holdings.factor != 0 ? holdings_copies(m, p) : 0;
+		unsigned count = m->ownership.factor != 0 ? ownership_copies(m, p) : 0;
 		primaries += plan->rank[p][0] != now->rank[p][0];
 		for (unsigned i = 0; i < count; i++)
 			copies += !placement_owns(now, p, count, plan->rank[p][i]);
@@ -49,11 +49,11 @@ static bool describe(const struct mesh *m, const struct placement *plan, const u
 
 static const char *obstacle(const struct mesh *m)
 {
-	const struct placement *pl = &m->holdings.placement;
-	if (!m->holdings.is_enabled)
+	const struct placement *pl = &m->ownership.placement;
+	if (!m->ownership.is_enabled)
 		return "clients choose their own node; set cluster-enabled or replication-factor";
 	for (unsigned i = 0; i < pl->count; i++) {
-		if (pl->id[i] != m->self.node_id && !holdings_is_up(m, link_of_node(m, pl->id[i])))
+		if (pl->id[i] != m->self.node_id && !ownership_is_up(m, link_of_node(m, pl->id[i])))
 			return "a member is not connected, or has no cluster-enabled; see cluster "
 			       "status";
 	}
@@ -81,14 +81,14 @@ enum mesh_result rebalance_run(struct mesh *m, const struct mesh_command *c)
 	}
 	if (obstacle(m) != NULL)
 		return command_fail(c, "cannot rebalance: %s", obstacle(m));
-	const struct placement *now = &m->holdings.placement;
+	const struct placement *now = &m->ownership.placement;
 	struct placement *plan = mem_memdup(now, sizeof(*now));
 	uint64_t weight[BH_PARTITIONS];
 	bool is_measured = weigh(m, weight);
 	if (resets)
 		(void)placement_update(plan, now->id, now->count, no_pins);
 	else
-		placement_balance(plan, weight, m->holdings.factor);
+		placement_balance(plan, weight, m->ownership.factor);
 	bool applies = (describe(m, plan, weight, is_measured, c->out) || resets) && !is_dry;
 	struct pins pins = { max_u64(m->members.table.pins.version + 1, m->now.wall_ms), { 0 } };
 	memcpy(pins.node, plan->pin, sizeof(pins.node));

@@ -17,7 +17,7 @@ void release_cancel(struct mesh *m, unsigned p)
 	}
 }
 
-static void ask(struct link *l, unsigned p, const struct release *release)
+static void ask(struct peer_link *l, unsigned p, const struct release *release)
 {
 	struct buf *out = link_out(l);
 	size_t begin = peer_begin(out, PEER_RELEASE);
@@ -30,12 +30,12 @@ static void ask(struct link *l, unsigned p, const struct release *release)
 
 static void drop(struct mesh *m, unsigned p)
 {
-	struct port *port = m->partition[p].port;
-	buf_clear(&port->chunk);
-	wire_put_u8(&port->chunk, p);
-	wire_put_vector(&port->chunk, stored_get(&m->release[p].vector));
-	port_put(port, PORT_DROP, slice_of_buf(&port->chunk));
-	holdings_set(m, p, HOLD_DROPPING);
+	struct worker_channel *channel = m->partition[p].channel;
+	buf_clear(&channel->chunk);
+	wire_put_u8(&channel->chunk, p);
+	wire_put_vector(&channel->chunk, stored_get(&m->release[p].vector));
+	channel_put(channel, WORKER_DROP, slice_of_buf(&channel->chunk));
+	ownership_set(m, p, COPY_DROPPING);
 }
 
 void release_step(struct mesh *m, unsigned p)
@@ -48,8 +48,8 @@ void release_step(struct mesh *m, unsigned p)
 		stored_set(&release->vector, stored_get(applied));
 	}
 	bool is_confirmed = true;
-	for (unsigned i = 0; i < holdings_copies(m, p); i++) {
-		struct link *l = link_of_node(m, m->holdings.placement.rank[p][i]);
+	for (unsigned i = 0; i < ownership_copies(m, p); i++) {
+		struct peer_link *l = link_of_node(m, m->ownership.placement.rank[p][i]);
 		if (!partset_has(&l->release.asked, p) && link_has_room(l, OUTPUT_BYTES_MAX))
 			ask(l, p, release);
 		is_confirmed &= partset_has(&l->release.confirmed, p);
@@ -58,7 +58,7 @@ void release_step(struct mesh *m, unsigned p)
 		drop(m, p);
 }
 
-void release_on_release(struct link *l, struct wire *in)
+void release_on_release(struct peer_link *l, struct wire *in)
 {
 	struct vector v;
 	unsigned p = wire_u8(in);
@@ -75,17 +75,18 @@ void release_on_release(struct link *l, struct wire *in)
 static bool may_confirm(const struct mesh *m, unsigned p, struct release *request)
 {
 	const struct mesh_partition *part = &m->partition[p];
-	if (m->holdings.state[p] != HOLD_SERVING || !holdings_owns(m, p) || !part->port->is_ready ||
-	    !stored_includes(&part->applied, &request->vector)) {
+	if (m->ownership.state[p] != COPY_SERVING || !ownership_is_owner(m, p) ||
+	    !part->channel->is_ready || !stored_includes(&part->applied, &request->vector)) {
 		request->lsn = 0;
 		return false;
 	}
 	if (request->lsn == 0)
-		request->lsn = part->port->vectors_lsn;
-	return port_durable_lsn(part->port) >= request->lsn || FAULT_BREAKS("release.durable");
+		request->lsn = part->channel->vectors_lsn;
+	return channel_durable_lsn(part->channel) >= request->lsn ||
+	       FAULT_BREAKS("release.durable");
 }
 
-void release_answer(struct mesh *m, struct link *l)
+void release_answer(struct mesh *m, struct peer_link *l)
 {
 	PARTSET_EACH (p, &l->release.pending) {
 		struct release *request = &l->release.request[p];
@@ -100,7 +101,7 @@ void release_answer(struct mesh *m, struct link *l)
 	}
 }
 
-void release_on_released(const struct mesh *m, struct link *l, struct wire *in)
+void release_on_released(const struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	unsigned p = wire_u8(in);
 	uint64_t round = wire_varint(in);
@@ -108,23 +109,23 @@ void release_on_released(const struct mesh *m, struct link *l, struct wire *in)
 		partset_add(&l->release.confirmed, p);
 }
 
-void release_on_dropped(struct mesh *m, struct port *port, struct wire *in)
+void release_on_dropped(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	unsigned p = wire_u8(in);
 	bool is_dropped = wire_u8(in) != 0;
 	uint64_t position = wire_u64(in);
-	if (!wire_require(in,
-			  m->partition[p].port == port && m->holdings.state[p] == HOLD_DROPPING))
+	if (!wire_require(in, m->partition[p].channel == channel &&
+				      m->ownership.state[p] == COPY_DROPPING))
 		return;
 	release_cancel(m, p);
-	holdings_set(m, p, is_dropped ? HOLD_NONE : HOLD_RELEASING);
+	ownership_set(m, p, is_dropped ? COPY_NONE : COPY_RELEASING);
 	if (!is_dropped)
 		return;
 	stored_free(&m->partition[p].applied);
 	stored_free(&m->partition[p].fed);
 	m->partition[p].own_last = 0;
 	partset_remove(&m->written, p);
-	port->scanned = min_u64(port->scanned, position); /* for writes since the drop */
+	channel->scanned = min_u64(channel->scanned, position); /* for writes since the drop */
 	for (unsigned i = 0; i < m->links; i++) {
 		partset_add(&m->link[i]->report.changed, p);
 		partset_remove(&m->link[i]->ack.waiting, p);

@@ -48,10 +48,10 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	stored_join(&r->refused, refused);
 	partset_add(&m->paused, p);
 	status_log(m, true, "replication into shard %u is paused and will be retried: %s",
-		   m->partition[p].port->shard, refusal_text(refusal));
+		   m->partition[p].channel->shard, refusal_text(refusal));
 }
 
-enum refusal repair_refusal(const struct mesh *m, const struct link *l)
+enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l)
 {
 	PARTSET_EACH (p, &m->paused) {
 		if (partset_has(&l->report.behind, p))
@@ -65,7 +65,7 @@ static void review_pause(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
 	bool has_lapsed = r->stage == REPAIR_NONE && m->now.mono_us > r->retry_us + PAUSE_LAPSE_US;
-	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_LIVES &&
+	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_EPOCHS &&
 			 stored_includes(&m->partition[p].applied, &r->refused);
 	if (!has_lapsed && !is_merged)
 		return;
@@ -79,7 +79,7 @@ static void review_pause(struct mesh *m, unsigned p)
 	}
 }
 
-static void clear_needs_state(struct link *l, unsigned p)
+static void clear_needs_state(struct peer_link *l, unsigned p)
 {
 	if (!partset_has(&l->repair.needs_state, p))
 		return;
@@ -87,12 +87,12 @@ static void clear_needs_state(struct link *l, unsigned p)
 	l->repair.synced = partset_is_empty(&l->repair.needs_state) ? 0 : l->repair.synced + 1;
 }
 
-void repair_note_first_report(struct link *l)
+void repair_note_first_report(struct peer_link *l)
 {
 	l->repair.catching_up = l->report.behind;
 }
 
-void repair_note_reached(struct link *l, unsigned p)
+void repair_note_reached(struct peer_link *l, unsigned p)
 {
 	partset_remove(&l->repair.catching_up, p);
 	if (!partset_has(&l->report.behind, p))
@@ -100,7 +100,7 @@ void repair_note_reached(struct link *l, unsigned p)
 	clear_needs_state(l, p);
 }
 
-bool repair_is_catching_up(const struct mesh *m, const struct link *l)
+bool repair_is_catching_up(const struct mesh *m, const struct peer_link *l)
 {
 	PARTSET_EACH (p, &m->repairing) {
 		if (m->partition[p].repair.source == l)
@@ -109,7 +109,7 @@ bool repair_is_catching_up(const struct mesh *m, const struct link *l)
 	return !l->report.has_arrived || !partset_is_empty(&l->repair.catching_up);
 }
 
-void repair_on_replay(struct mesh *m, struct link *l, enum peer_type type, struct wire *in)
+void repair_on_replay(struct mesh *m, struct peer_link *l, enum peer_type type, struct wire *in)
 {
 	while (in->left > 0) {
 		unsigned p = wire_u8(in);
@@ -151,7 +151,7 @@ static void review_hold(struct mesh *m, unsigned p)
 }
 
 /* A state that arrives after its request was given up is still used if there is room. */
-bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
+bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 {
 	struct wire in = wire_of(slice_of_buf(state));
 	struct vector v;
@@ -159,11 +159,11 @@ bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
 	if (!wire_vector(&in, &v))
 		return false;
 	struct mesh_partition *part = &m->partition[p];
-	if (!partset_has(&m->holdings.wants, p))
+	if (!partset_has(&m->ownership.wants, p))
 		return true;
 	if (part->repair.source == l && part->repair.stage == REPAIR_STATE)
 		finish(m, p);
-	else if (!port_has_room(part->port, OUTPUT_BYTES_MAX))
+	else if (!channel_has_room(part->channel, OUTPUT_BYTES_MAX))
 		return true;
 	m->is_repair_due = true;
 	l->peer->states_received++;
@@ -173,22 +173,22 @@ bool repair_merge_state(struct mesh *m, struct link *l, struct buf *state)
 		clear_needs_state(m->link[i], p);
 	if (vector_includes(stored_get(&part->fed), &v))
 		return true;
-	if (!causal_defer(m, PORT_STATE_PUT, slice_of_buf(state)))
-		port_put_state(part->port, state);
-	part->port->wants_poll = true;
+	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
+		channel_put_state(part->channel, state);
+	part->channel->wants_poll = true;
 	stored_join(&part->fed, &v);
 	partset_add(&m->releasable, p);
 	return true;
 }
 
-static bool is_responsive(const struct mesh *m, const struct link *l, unsigned p)
+static bool is_responsive(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
 	       !report_shard(l, p)->is_stalled && causal_is_source(m, l);
 }
 
 /* Returns true if the link's target has writes that will not arrive by themselves. */
-static bool is_overdue(const struct mesh *m, const struct link *l, unsigned p)
+static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct target *target = &l->report.target[p];
 	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US)
@@ -198,7 +198,7 @@ static bool is_overdue(const struct mesh *m, const struct link *l, unsigned p)
 	for (uint64_t i = 0; i < v->count; i++) {
 		if (vector_covers_span(fed, &v->span[i]))
 			continue;
-		const struct link *origin = link_of_node(m, stamp_node(v->span[i].last));
+		const struct peer_link *origin = link_of_node(m, stamp_node(v->span[i].last));
 		if (origin != NULL && is_responsive(m, origin, p) &&
 		    report_shard(origin, p)->pushed_ms <= tx_stamp_ms(v->span[i].last))
 			return false;
@@ -208,11 +208,11 @@ static bool is_overdue(const struct mesh *m, const struct link *l, unsigned p)
 }
 
 /* Prefers a peer whose backlog has not been tried. */
-static struct link *choose_source(const struct mesh *m, unsigned p)
+static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 {
-	struct link *for_state = NULL;
+	struct peer_link *for_state = NULL;
 	for (unsigned i = 0; i < m->links; i++) {
-		struct link *l = m->link[(m->partition[p].repair.turn + i) % m->links];
+		struct peer_link *l = m->link[(m->partition[p].repair.turn + i) % m->links];
 		if (!is_overdue(m, l, p) || !is_responsive(m, l, p) ||
 		    !link_has_room(l, OUTPUT_BYTES_MAX))
 			continue;
@@ -226,13 +226,13 @@ static struct link *choose_source(const struct mesh *m, unsigned p)
 
 static void start(struct mesh *m, unsigned p, unsigned *states)
 {
-	const struct port *port = m->partition[p].port;
+	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us ||
-	    !port_has_room(port, OUTPUT_BYTES_MAX) ||
-	    (port->is_polling && elapsed_us(m, port->polled_us) > 4 * TICK_US))
+	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
+	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US))
 		return;
-	struct link *l = choose_source(m, p);
+	struct peer_link *l = choose_source(m, p);
 	if (l == NULL || inbox_is_flowing(m, p))
 		return;
 	if (!partset_has(&l->repair.needs_state, p)) {
@@ -280,7 +280,7 @@ static void review(struct mesh *m, unsigned p)
 	}
 }
 
-static void send_pull(const struct mesh *m, struct link *l)
+static void send_pull(const struct mesh *m, struct peer_link *l)
 {
 	if (partset_is_empty(&l->repair.to_pull))
 		return;

@@ -1,12 +1,16 @@
-/* Exchanges vectors and clocks, and derives the horizons of PORT_HORIZON from them.
+/* Exchanges vectors and clocks, and derives the two watermarks of WORKER_WATERMARKS from them.
  *
- * A peer is heard up to the clock of its last report whose vectors have been applied here.
+ * The received watermark of a peer is the clock of its last report whose vectors have been applied
+ * here.
  *
- * Settling also has to rule out a write that its origin lost and that is still in some buffer. A
- * report therefore names the roster under which its worker was polled. If all reports name the same
- * one, every buffer that was filled under another identity has been discarded with its link, or
- * drained ahead of the poll. What is in a buffer now is from a member that has lost nothing since,
- * so the first member to hold the write has reported it.
+ * The stable watermark also has to rule out a write that its origin lost and that is still in some
+ * buffer. A report therefore names the membership hash under which its worker was polled. If all
+ * reports name the same one, every buffer that was filled under another identity has been discarded
+ * with its link, or drained ahead of the poll. What is in a buffer now is from a member that has
+ * lost nothing since, so the first member to hold the write has reported it.
+ *
+ * Invariant: a link is `behind` only in partitions that this node wants, and only while the worker
+ * has not applied the target.
  */
 #include <stdio.h>
 
@@ -14,22 +18,24 @@
 #include "core.h"
 
 /* Covers a member that restarts with its clock set back by the tolerated skew. */
-enum { SETTLE_MARGIN_MS = 4 * CLOCK_SKEW_MAX_MS };
+enum { STABLE_MARGIN_MS = 4 * CLOCK_SKEW_MAX_MS };
 
-const struct remote_shard *report_shard(const struct link *l, unsigned p)
+const struct remote_shard *report_shard(const struct peer_link *l, unsigned p)
 {
 	return &l->report.shard[partition_shard(p, l->stream->remote.shards)];
 }
 
-static bool is_stalled(const struct mesh *m, const struct port *port, const struct cursor *c)
+static bool is_stalled(const struct mesh *m, const struct worker_channel *channel,
+		       const struct cursor *c)
 {
-	return !port->is_ready || causal_is_stalled(m) ||
-	       (port->is_polling && elapsed_us(m, port->polled_us) > STALL_US) ||
-	       (port->dump.stage != DUMP_NONE && elapsed_us(m, port->dump.since_us) > STALL_US) ||
+	return !channel->is_ready || causal_is_stalled(m) ||
+	       (channel->is_polling && elapsed_us(m, channel->polled_us) > STALL_US) ||
+	       (channel->dump.stage != DUMP_NONE &&
+		elapsed_us(m, channel->dump.since_us) > STALL_US) ||
 	       (c->blocked_us != 0 && elapsed_us(m, c->blocked_us) > STALL_US);
 }
 
-static void note_pause(struct mesh *m, struct link *l, unsigned node_id, enum refusal refusal)
+static void note_pause(struct mesh *m, struct peer_link *l, unsigned node_id, enum refusal refusal)
 {
 	if (refusal == REFUSAL_NONE)
 		return;
@@ -39,7 +45,7 @@ static void note_pause(struct mesh *m, struct link *l, unsigned node_id, enum re
 	status_set_error(m, &l->peer->error, l->stream, cause);
 }
 
-void report_send(struct mesh *m, struct link *l)
+void report_send(struct mesh *m, struct peer_link *l)
 {
 	if (!link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
@@ -50,14 +56,14 @@ void report_send(struct mesh *m, struct link *l)
 	wire_put_u64(out, m->now.wall_ms);
 	wire_put_u8(out, refusal);
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		const struct port *port = &m->port[i];
+		const struct worker_channel *channel = &m->channel[i];
 		const struct cursor *c = &l->push.cursor[i];
-		bool is_current = c->position >= port->committed;
-		wire_put_u8(out, is_stalled(m, port, c));
-		wire_put_u64(out, port->clock_ms);
-		wire_put_u64(out, is_current ? max_u64(port->clock_ms + 1, m->now.wall_ms)
+		bool is_current = c->position >= channel->committed;
+		wire_put_u8(out, is_stalled(m, channel, c));
+		wire_put_u64(out, channel->clock_ms);
+		wire_put_u64(out, is_current ? max_u64(channel->clock_ms + 1, m->now.wall_ms)
 					     : c->pushed_ms);
-		wire_put_u64(out, port->roster);
+		wire_put_u64(out, channel->membership_hash);
 	}
 	PARTSET_EACH (p, &l->report.changed) {
 		wire_put_u8(out, p);
@@ -68,9 +74,9 @@ void report_send(struct mesh *m, struct link *l)
 }
 
 /* Makes the latest report the target, unless it has been reached too. */
-static void retarget(const struct mesh *m, struct link *l, unsigned p, uint64_t heard_ms)
+static void retarget(const struct mesh *m, struct peer_link *l, unsigned p, uint64_t received_ms)
 {
-	if (!partset_has(&m->holdings.wants, p) ||
+	if (!partset_has(&m->ownership.wants, p) ||
 	    stored_includes(&m->partition[p].applied, &l->report.latest[p])) {
 		partset_remove(&l->report.behind, p);
 		return;
@@ -79,11 +85,11 @@ static void retarget(const struct mesh *m, struct link *l, unsigned p, uint64_t 
 	stored_set(&target->vector, stored_get(&l->report.latest[p]));
 	target->clock_ms = report_shard(l, p)->clock_ms;
 	target->since_us = m->now.mono_us;
-	target->heard_ms = heard_ms;
+	target->received_ms = received_ms;
 	partset_add(&l->report.behind, p);
 }
 
-void report_restart(const struct mesh *m, struct link *l, unsigned p)
+void report_restart(const struct mesh *m, struct peer_link *l, unsigned p)
 {
 	partset_remove(&l->report.behind, p);
 	repair_note_reached(l, p);
@@ -91,40 +97,40 @@ void report_restart(const struct mesh *m, struct link *l, unsigned p)
 }
 
 /* A write that has moved between peers may be in neither's last report. */
-static void await_later_reports(const struct mesh *m, struct port *port)
+static void await_later_reports(const struct mesh *m, struct worker_channel *channel)
 {
-	port->blind_until_ms = m->now.wall_ms + 2 * CLOCK_SKEW_MAX_MS;
+	channel->blind_until_ms = m->now.wall_ms + 2 * CLOCK_SKEW_MAX_MS;
 }
 
-static void put_horizon(struct port *port, uint64_t settled_ms, bool has_peers)
+static void put_watermarks(struct worker_channel *channel, uint64_t stable_ms, bool has_peers)
 {
-	buf_clear(&port->chunk);
-	wire_put_u64(&port->chunk, port->heard_ms);
-	wire_put_u64(&port->chunk, settled_ms);
-	wire_put_u8(&port->chunk, has_peers);
-	port_put(port, PORT_HORIZON, slice_of_buf(&port->chunk));
-	port->is_withdrawn = port->heard_ms == 0 && settled_ms == 0;
+	buf_clear(&channel->chunk);
+	wire_put_u64(&channel->chunk, channel->received_ms);
+	wire_put_u64(&channel->chunk, stable_ms);
+	wire_put_u8(&channel->chunk, has_peers);
+	channel_put(channel, WORKER_WATERMARKS, slice_of_buf(&channel->chunk));
+	channel->is_withdrawn = channel->received_ms == 0 && stable_ms == 0;
 }
 
-void report_withdraw_horizon(struct mesh *m, struct port *port)
+void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel)
 {
 	if (FAULT_BREAKS("mesh.withdraw"))
 		return;
-	await_later_reports(m, port);
-	if (port->is_withdrawn)
+	await_later_reports(m, channel);
+	if (channel->is_withdrawn)
 		return;
-	port->heard_ms = port->settled_ms = 0;
-	put_horizon(port, 0, port->had_peers);
+	channel->received_ms = channel->stable_ms = 0;
+	put_watermarks(channel, 0, channel->had_peers);
 }
 
-void report_note_applied(const struct mesh *m, struct link *l, unsigned p)
+void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p)
 {
 	const struct target *target = &l->report.target[p];
 	partset_add(&l->report.changed, p);
 	if (partset_has(&l->report.behind, p) &&
 	    stored_includes(&m->partition[p].applied, &target->vector)) {
 		retarget(m, l, p, target->clock_ms);
-		partset_add(&l->holdings.reached, p);
+		partset_add(&l->ownership.reached, p);
 		repair_note_reached(l, p);
 	}
 }
@@ -135,13 +141,13 @@ static void read_shard(struct remote_shard *shard, struct wire *in)
 	shard->is_stalled = wire_u8(in) != 0;
 	shard->clock_ms = max_u64(shard->clock_ms, wire_u64(in));
 	shard->pushed_ms = wire_u64(in);
-	uint64_t roster = wire_u64(in);
-	if (roster != shard->roster)
-		shard->roster_ms = shard->previous_ms;
-	shard->roster = roster;
+	uint64_t membership_hash = wire_u64(in);
+	if (membership_hash != shard->membership_hash)
+		shard->membership_ms = shard->previous_ms;
+	shard->membership_hash = membership_hash;
 }
 
-void report_on_report(struct mesh *m, struct link *l, struct wire *in)
+void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	if (!handshake_check_clock(m, l->stream, wire_u64(in)))
 		return;
@@ -157,11 +163,11 @@ void report_on_report(struct mesh *m, struct link *l, struct wire *in)
 		unsigned p = wire_u8(in);
 		if (!wire_vector(in, &v))
 			return;
-		bool is_dropped = m->holdings.factor != 0 && partset_has(&m->holdings.wants, p) &&
+		bool is_dropped = m->ownership.factor != 0 && partset_has(&m->ownership.wants, p) &&
 				  !vector_includes(&v, stored_get(&l->report.latest[p]));
 		stored_set(&l->report.latest[p], &v);
 		if (is_dropped) {
-			await_later_reports(m, m->partition[p].port);
+			await_later_reports(m, m->partition[p].channel);
 			report_restart(m, l, p);
 		} else if (!partset_has(&l->report.behind, p))
 			retarget(m, l, p, report_shard(l, p)->previous_ms);
@@ -171,54 +177,61 @@ void report_on_report(struct mesh *m, struct link *l, struct wire *in)
 	l->report.has_arrived = true;
 }
 
-struct horizon {
-	uint64_t roster, heard_ms;
+struct watermarks {
+	uint64_t membership_hash, received_ms;
 	bool is_agreed;
 };
 
-static void limit_horizon(struct horizon *h, const struct remote_shard *shard, uint64_t heard_ms)
+static void limit_watermarks(struct watermarks *h, const struct remote_shard *shard,
+			     uint64_t received_ms)
 {
-	h->heard_ms = min_u64(h->heard_ms, heard_ms);
-	h->is_agreed &= shard->roster == h->roster && heard_ms > shard->roster_ms;
+	h->received_ms = min_u64(h->received_ms, received_ms);
+	h->is_agreed &=
+		shard->membership_hash == h->membership_hash && received_ms > shard->membership_ms;
 }
 
-static void advance_horizons(const struct mesh *m, struct port *port, uint64_t roster)
+static void advance_watermarks(const struct mesh *m, struct worker_channel *channel,
+			       uint64_t membership_hash)
 {
-	struct horizon h = { roster, m->now.wall_ms, port->roster == roster };
+	struct watermarks h = { membership_hash, m->now.wall_ms,
+				channel->membership_hash == membership_hash };
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct link *l = m->link[i];
-		const struct remote_shard *last = report_shard(l, port->end - 1);
-		for (const struct remote_shard *s = report_shard(l, port->first); s <= last; s++)
-			limit_horizon(&h, s, s->clock_ms);
-		PARTSET_RANGE (p, &l->report.behind, port->first, port->end) {
-			if (!FAULT_BREAKS("mesh.horizon"))
-				limit_horizon(&h, report_shard(l, p), l->report.target[p].heard_ms);
+		const struct peer_link *l = m->link[i];
+		const struct remote_shard *last = report_shard(l, channel->end - 1);
+		for (const struct remote_shard *s = report_shard(l, channel->first); s <= last; s++)
+			limit_watermarks(&h, s, s->clock_ms);
+		PARTSET_RANGE (p, &l->report.behind, channel->first, channel->end) {
+			if (!FAULT_BREAKS("mesh.received"))
+				limit_watermarks(&h, report_shard(l, p),
+						 l->report.target[p].received_ms);
 		}
 	}
-	if (m->links > 0 && h.heard_ms < port->blind_until_ms)
+	if (m->links > 0 && h.received_ms < channel->blind_until_ms)
 		return;
-	port->heard_ms = h.heard_ms;
+	channel->received_ms = h.received_ms;
 	if (m->links == 0)
-		port->settled_ms = h.heard_ms;
-	else if (h.is_agreed && h.heard_ms > SETTLE_MARGIN_MS)
-		port->settled_ms = h.heard_ms - SETTLE_MARGIN_MS;
+		channel->stable_ms = h.received_ms;
+	else if (h.is_agreed && h.received_ms > STABLE_MARGIN_MS)
+		channel->stable_ms = h.received_ms - STABLE_MARGIN_MS;
 }
 
-void report_horizon(struct mesh *m, struct port *port, uint64_t roster)
+void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t membership_hash)
 {
 	/* At most one per poll, so that none pile up for a stopped worker. */
-	if (!port->is_ready || (port->is_polling && port->polled_us < port->horizon_us))
+	if (!channel->is_ready ||
+	    (channel->is_polling && channel->polled_us < channel->watermarks_us))
 		return;
-	bool has_peers = roster == 0 || m->links > 0;
-	if (has_peers && !port->had_peers)
-		port->heard_ms = port->settled_ms = 0;
-	port->had_peers = has_peers;
-	port->horizon_us = m->now.mono_us;
+	bool has_peers = membership_hash == 0 || m->links > 0;
+	if (has_peers && !channel->had_peers)
+		channel->received_ms = channel->stable_ms = 0;
+	channel->had_peers = has_peers;
+	channel->watermarks_us = m->now.mono_us;
 	/* A copy that receives no writes must not expire keys or drop metadata. */
-	if (roster != 0 && partset_next(&m->holdings.frozen, port->first) >= port->end)
-		advance_horizons(m, port, roster);
-	put_horizon(port,
-		    FAULT_BREAKS("mesh.settled") ? m->now.wall_ms - SETTLE_MARGIN_MS
-						 : port->settled_ms,
-		    has_peers && !FAULT_BREAKS("mesh.seal"));
+	if (membership_hash != 0 &&
+	    partset_next(&m->ownership.frozen, channel->first) >= channel->end)
+		advance_watermarks(m, channel, membership_hash);
+	put_watermarks(channel,
+		       FAULT_BREAKS("mesh.stable") ? m->now.wall_ms - STABLE_MARGIN_MS
+						   : channel->stable_ms,
+		       has_peers && !FAULT_BREAKS("mesh.merge_epochs"));
 }

@@ -30,7 +30,7 @@ void causal_destroy(struct mesh *m)
 	if (c == NULL)
 		return;
 	pending_reset(m);
-	vectors_free(&c->gate.debt);
+	vectors_free(&c->gate.unverified);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
 		stored_free(&c->round.cut[p]);
 	mem_free(c);
@@ -73,28 +73,29 @@ bool causal_is_stalled(const struct mesh *m)
 static void complete(struct mesh *m)
 {
 	struct causal *c = m->causal;
-	bool is_torn = gate_is_torn(m);
+	bool is_inconsistent = gate_is_inconsistent(m);
 	c->round.stage = ROUND_IDLE;
 	for (unsigned i = 0; i < m->links; i++)
-		cuts_send(m, m->link[i], is_torn);
+		cuts_send(m, m->link[i], is_inconsistent);
 	c->round.changed = (struct partset){ 0 };
 	gate_note_round(m);
 	if (c->pending.needs_reset)
 		pending_reset(m);
 }
 
-void causal_on_shard_cut(struct mesh *m, struct port *port, uint64_t number, uint64_t position)
+void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_t number,
+			 uint64_t position)
 {
 	struct round *round = &m->causal->round;
 	if (round->stage != ROUND_RUNNING || number != round->number)
 		return;
-	PARTSET_RANGE (p, &round->stale, port->first, port->end) {
+	PARTSET_RANGE (p, &round->stale, channel->first, channel->end) {
 		stored_set(&round->cut[p], stored_get(&m->partition[p].applied));
 		partset_remove(&round->stale, p);
 		partset_add(&round->changed, p);
 	}
-	round->position[port->shard] = position;
-	round->unanswered &= ~(1ull << port->shard);
+	round->position[channel->shard] = position;
+	round->unanswered &= ~(1ull << channel->shard);
 	if (round->unanswered == 0)
 		complete(m);
 }
@@ -112,17 +113,17 @@ static bool has_settled(struct mesh *m)
 	struct round *round = &m->causal->round;
 	bool have_answered = true, is_decided = true, is_applied = true;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		struct port *port = &m->port[i];
-		bool is_current = port->is_ready && port->polled_us >= round->since_us;
-		port->wants_poll |= !is_current;
-		have_answered &= is_current && !port->is_polling;
+		struct worker_channel *channel = &m->channel[i];
+		bool is_current = channel->is_ready && channel->polled_us >= round->since_us;
+		channel->wants_poll |= !is_current;
+		have_answered &= is_current && !channel->is_polling;
 	}
 	if (!have_answered)
 		return false;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		uint64_t staged = load_acquire(&m->port[i].page->round.staged);
-		is_decided &= staged == load_acquire(&m->port[0].page->round.staged);
-		is_applied &= !shardpage_is_in_round(m->port[i].page);
+		uint64_t staged = load_acquire(&m->channel[i].page->round.staged);
+		is_decided &= staged == load_acquire(&m->channel[0].page->round.staged);
+		is_applied &= !shardpage_is_in_round(m->channel[i].page);
 		round->number = max_u64(round->number, staged);
 	}
 	wake_in(m, BATCH_US);
@@ -134,7 +135,7 @@ static bool has_settled(struct mesh *m)
 static bool has_new_records(const struct mesh *m)
 {
 	for (unsigned i = 0; i < m->self.shards && m->links > 0; i++) {
-		if (m->port[i].committed > m->causal->round.position[i])
+		if (m->channel[i].committed > m->causal->round.position[i])
 			return true;
 	}
 	return false;
@@ -143,10 +144,10 @@ static bool has_new_records(const struct mesh *m)
 static bool is_wanted(const struct mesh *m)
 {
 	const struct causal *c = m->causal;
-	bool is_owed = m->links > 0 && !partset_is_empty(&c->round.stale);
+	bool is_cut_due = m->links > 0 && !partset_is_empty(&c->round.stale);
 	for (unsigned i = 0; i < m->links; i++)
-		is_owed |= cuts_are_owed(m->link[i]);
-	return is_owed || c->pending.needs_reset || pending_is_ready(c) || gate_wants_round(m) ||
+		is_cut_due |= cuts_are_due(m->link[i]);
+	return is_cut_due || c->pending.needs_reset || pending_is_ready(c) || gate_wants_round(m) ||
 	       has_new_records(m);
 }
 
@@ -162,13 +163,13 @@ static void start(struct mesh *m)
 	round->closes = gate_closes(m);
 	round->items = 0;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		struct buf *fields = &m->port[i].chunk;
+		struct buf *fields = &m->channel[i].chunk;
 		buf_clear(fields);
 		wire_put_u64(fields, round->number);
-		wire_put_u64(fields, c->gate.tears[i]);
+		wire_put_u64(fields, c->gate.recoveries[i]);
 		wire_put_u8(fields, round->closes);
 		round->items += merges ? pending_take(c, i, fields) : 0;
-		port_put(&m->port[i], PORT_ROUND, slice_of_buf(fields));
+		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
 		if (fields->cap > OUTPUT_BYTES_MAX)
 			buf_free(fields);
 	}
@@ -185,7 +186,7 @@ static bool is_due(struct mesh *m)
 {
 	uint64_t due_us = max_u64(m->causal->round.due_us, m->now.mono_us);
 	for (unsigned i = 0; i < m->self.shards && pending_is_ready(m->causal); i++) {
-		if (m->port[i].deferred_bytes >= WINDOW_BYTES)
+		if (m->channel[i].deferred_bytes >= WINDOW_BYTES)
 			return true;
 	}
 	if (due_us > m->now.mono_us)

@@ -1,4 +1,4 @@
-/* Builds the routes for clients from this node's and its peers' holdings. */
+/* Builds the routes for clients from this node's and its peers' ownership. */
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
@@ -50,19 +50,19 @@ static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned 
 {
 	if (routes->node_count == ROUTE_NODES_MAX || find_node(routes, node_id) != NULL)
 		return;
-	const struct link *l = link_of_node(m, node_id);
+	const struct peer_link *l = link_of_node(m, node_id);
 	const struct route_node *known = find_node(&m->routing.routes, node_id);
 	struct route_node *node = &routes->node[routes->node_count++];
 	node->node_id = node_id;
-	node->is_up = holdings_is_up(m, l);
+	node->is_up = ownership_is_up(m, l);
 	if (!node->is_up) {
 		if (known != NULL)
 			node->endpoint = known->endpoint;
 		return;
 	}
-	node->serves = l->holdings.serves;
-	node->receives = l->holdings.wants;
-	node->endpoint = l->holdings.endpoint;
+	node->serves = l->ownership.serves;
+	node->receives = l->ownership.wants;
+	node->endpoint = l->ownership.endpoint;
 	if (node->endpoint.host[0] == '\0')
 		copy_host(node->endpoint.host, l->peer->address);
 }
@@ -81,7 +81,7 @@ static void choose_primaries(const struct mesh *m, struct mesh_routes *routes)
 		const struct route_node *node = &routes->node[i];
 		PARTSET_EACH (p, &node->serves) {
 			uint32_t priority =
-				placement_priority(&m->holdings.placement, p, node->node_id);
+				placement_priority(&m->ownership.placement, p, node->node_id);
 			if (priority > best[p]) {
 				best[p] = priority;
 				routes->primary[p] = (uint8_t)i;
@@ -93,13 +93,13 @@ static void choose_primaries(const struct mesh *m, struct mesh_routes *routes)
 /* A node that is leaving is listed while it still holds something. */
 static void build(const struct mesh *m, struct mesh_routes *routes)
 {
-	const struct holdings *h = &m->holdings;
+	const struct ownership *h = &m->ownership;
 	routes->node[routes->node_count++] = (struct route_node){
 		m->self.node_id, true, h->endpoint, h->serves, h->wants,
 	};
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct link *l = m->link[i];
-		if (holdings_is_up(m, l) && !partset_is_empty(&l->holdings.serves))
+		const struct peer_link *l = m->link[i];
+		if (ownership_is_up(m, l) && !partset_is_empty(&l->ownership.serves))
 			add_peer(m, routes, l->peer->node_id);
 	}
 	for (unsigned i = 0; i < h->placement.count; i++)
@@ -107,7 +107,7 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 	qsort(routes->node + 1, routes->node_count - 1, sizeof(*routes->node), by_id);
 	choose_primaries(m, routes);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		if (m->heat.extra[p] > 0)
+		if (m->load.extra[p] > 0)
 			partset_add(&routes->hot, p);
 	}
 }
@@ -118,7 +118,7 @@ static void build_farewell(const struct mesh *m, struct mesh_routes *routes)
 	*routes = m->routing.routes;
 	routes->node[0] = (struct route_node){ .node_id = m->self.node_id,
 					       .is_up = true,
-					       .endpoint = m->holdings.endpoint };
+					       .endpoint = m->ownership.endpoint };
 	if (routes->node_count == 0)
 		routes->node_count = 1;
 	choose_primaries(m, routes);
@@ -126,15 +126,15 @@ static void build_farewell(const struct mesh *m, struct mesh_routes *routes)
 
 static bool is_informed(const struct mesh *m)
 {
-	uint64_t patience_us = ports_have_reported(m) ? START_US : WORKERS_START_US;
+	uint64_t patience_us = channels_have_reported(m) ? START_US : WORKERS_START_US;
 	if (m->routing.version != 0 || elapsed_us(m, m->created_us) > patience_us)
 		return true;
 	for (unsigned i = 0; i < m->links; i++) {
-		if (!m->link[i]->holdings.has_arrived)
+		if (!m->link[i]->ownership.has_arrived)
 			return false;
 	}
-	return ports_have_reported(m) && members_roster(m) != 0 &&
-	       !partset_is_empty(&m->holdings.serves);
+	return channels_have_reported(m) && members_hash(m) != 0 &&
+	       !partset_is_empty(&m->ownership.serves);
 }
 
 static bool has_liveness_changed(const struct mesh *m)
@@ -142,12 +142,12 @@ static bool has_liveness_changed(const struct mesh *m)
 	const struct mesh_routes *routes = &m->routing.routes;
 	for (unsigned i = 1; i < routes->node_count; i++) {
 		const struct route_node *node = &routes->node[i];
-		if (node->is_up != holdings_is_up(m, link_of_node(m, node->node_id)))
+		if (node->is_up != ownership_is_up(m, link_of_node(m, node->node_id)))
 			return true;
 	}
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct link *l = m->link[i];
-		if (holdings_is_up(m, l) && !partset_is_empty(&l->holdings.serves) &&
+		const struct peer_link *l = m->link[i];
+		if (ownership_is_up(m, l) && !partset_is_empty(&l->ownership.serves) &&
 		    find_node(routes, l->peer->node_id) == NULL)
 			return true;
 	}
@@ -186,10 +186,10 @@ static unsigned count_servers(const struct mesh *m, unsigned p, unsigned except)
 
 unsigned routes_held_only_by(const struct mesh *m, unsigned node_id)
 {
-	const struct placement *pl = &m->holdings.placement;
+	const struct placement *pl = &m->ownership.placement;
 	unsigned count = 0;
-	for (unsigned p = 0; p < BH_PARTITIONS && m->holdings.factor != 0; p++) {
-		bool may_hold = placement_owns(pl, p, holdings_copies(m, p), node_id) ||
+	for (unsigned p = 0; p < BH_PARTITIONS && m->ownership.factor != 0; p++) {
+		bool may_hold = placement_owns(pl, p, ownership_copies(m, p), node_id) ||
 				!placement_has(pl, node_id);
 		count += may_hold && count_servers(m, p, node_id) == 0;
 	}
@@ -198,15 +198,15 @@ unsigned routes_held_only_by(const struct mesh *m, unsigned node_id)
 
 void routes_status(const struct mesh *m, struct mesh_placement_status *ret)
 {
-	const struct holdings *h = &m->holdings;
+	const struct ownership *h = &m->ownership;
 	*ret = (struct mesh_placement_status){ .factor = h->factor };
 	for (unsigned p = 0; p < BH_PARTITIONS && h->factor != 0; p++) {
-		bool is_owned = holdings_owns(m, p);
+		bool is_owned = ownership_is_owner(m, p);
 		unsigned servers = count_servers(m, p, 0);
 		ret->owned += is_owned;
-		ret->incoming += is_owned && h->state[p] != HOLD_SERVING;
-		ret->outgoing += !is_owned && h->state[p] != HOLD_NONE;
-		ret->hot += m->heat.extra[p] > 0;
+		ret->incoming += is_owned && h->state[p] != COPY_SERVING;
+		ret->outgoing += !is_owned && h->state[p] != COPY_NONE;
+		ret->hot += m->load.extra[p] > 0;
 		ret->under_replicated += servers < min_u64(h->factor, h->placement.count);
 		ret->unavailable += servers == 0;
 	}

@@ -83,7 +83,8 @@ static void describe_error(const struct last_error *error, struct mesh_peer_stat
 	row->last_error_ms = error->wall_ms;
 }
 
-static void describe_link(const struct mesh *m, const struct link *l, struct mesh_peer_status *row)
+static void describe_link(const struct mesh *m, const struct peer_link *l,
+			  struct mesh_peer_status *row)
 {
 	row->sync_done = l->repair.synced;
 	row->sync_total = l->repair.synced + partset_count(&l->repair.needs_state);
@@ -101,7 +102,7 @@ static void describe_lag(const struct mesh *m, const struct peer *peer,
 			 struct mesh_peer_status *row)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		const struct replica_words *words = &m->port[i].page->replica;
+		const struct replica_words *words = &m->channel[i].page->replica;
 		uint64_t end = load_acquire(&words->committed_own);
 		uint64_t acked = peer != NULL ? peer->acked[i] : 0;
 		if (acked == 0)
@@ -116,7 +117,7 @@ static void describe_lag(const struct mesh *m, const struct peer *peer,
 	PARTSET_EACH (p, &m->written) {
 		uint64_t stamp = m->partition[p].own_last;
 		if (peer != NULL &&
-		    (span_covers(&peer->applied[p], stamp) || !holdings_is_for(m, peer, p)))
+		    (span_covers(&peer->applied[p], stamp) || !ownership_is_for(m, peer, p)))
 			continue;
 		uint64_t written_ms = min_u64(tx_stamp_ms(stamp), m->now.wall_ms);
 		row->lag_bytes = max_u64(row->lag_bytes, 1);
@@ -127,7 +128,7 @@ static void describe_lag(const struct mesh *m, const struct peer *peer,
 static void describe_peer(const struct mesh *m, const struct peer *peer,
 			  struct mesh_peer_status *row)
 {
-	const struct link *relay = reach_hears(m, peer->link) ? NULL : reach_relay(m, peer);
+	const struct peer_link *relay = reach_hears(m, peer->link) ? NULL : reach_relay(m, peer);
 	row->node_id = peer->node_id;
 	row->is_member = true;
 	row->member_state = members_row(m, peer->node_id)->state;
@@ -197,10 +198,10 @@ static void describe_unlisted(const struct mesh *m, const struct peer *peer,
 void mesh_status(const struct mesh *m, struct mesh_status *ret)
 {
 	memset(ret, 0, offsetof(struct mesh_status, peer));
-	ret->heard_ms = ret->settled_ms = UINT64_MAX;
+	ret->received_ms = ret->stable_ms = UINT64_MAX;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		ret->heard_ms = min_u64(ret->heard_ms, m->port[i].heard_ms);
-		ret->settled_ms = min_u64(ret->settled_ms, m->port[i].settled_ms);
+		ret->received_ms = min_u64(ret->received_ms, m->channel[i].received_ms);
+		ret->stable_ms = min_u64(ret->stable_ms, m->channel[i].stable_ms);
 	}
 	causal_describe(m, ret);
 	ret->member_state = members_self(m)->state;

@@ -2,7 +2,7 @@
  * worker makes one state at a time, so that its clients are served in between. */
 #include "core.h"
 
-void transfer_request(struct link *l, unsigned p)
+void transfer_request(struct peer_link *l, unsigned p)
 {
 	if (partset_has(&l->transfer.pending, p))
 		return;
@@ -13,7 +13,7 @@ void transfer_request(struct link *l, unsigned p)
 	partset_add(&l->transfer.pending, p);
 }
 
-void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in)
+void transfer_on_chunk(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct buf *state = &l->transfer.incoming;
 	bool is_last = wire_u8(in) != 0;
@@ -33,7 +33,7 @@ void transfer_on_chunk(struct mesh *m, struct link *l, struct wire *in)
 	buf_free(state);
 }
 
-void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in)
+void transfer_on_refused(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	unsigned p = wire_u8(in);
 	unsigned refusal = wire_u8(in);
@@ -43,15 +43,15 @@ void transfer_on_refused(struct mesh *m, struct link *l, struct wire *in)
 		repair_pause(m, p, refusal, stored_get(&l->report.target[p].vector), true);
 }
 
-void transfer_on_dump(struct port *port, struct wire *in)
+void transfer_on_dump(struct worker_channel *channel, struct wire *in)
 {
 	uint64_t lsn = wire_u64(in);
 	struct slice state = wire_take(in, in->left);
-	if (!wire_require(in, port->dump.stage == DUMP_REQUESTED && state.len > 0))
+	if (!wire_require(in, channel->dump.stage == DUMP_REQUESTED && state.len > 0))
 		return;
-	buf_append(&port->dump.state, state.ptr, state.len);
-	port->dump.lsn = lsn;
-	port->dump.stage = DUMP_MADE;
+	buf_append(&channel->dump.state, state.ptr, state.len);
+	channel->dump.lsn = lsn;
+	channel->dump.stage = DUMP_MADE;
 }
 
 static void end_dump(struct dump *dump)
@@ -62,19 +62,19 @@ static void end_dump(struct dump *dump)
 	dump->stage = DUMP_NONE;
 }
 
-void transfer_refuse(struct port *port, enum refusal refusal)
+void transfer_refuse(struct worker_channel *channel, enum refusal refusal)
 {
-	if (port->dump.link != NULL) {
-		struct buf *out = &port->dump.link->transfer.chunks.buf;
+	if (channel->dump.link != NULL) {
+		struct buf *out = &channel->dump.link->transfer.chunks.buf;
 		size_t begin = peer_begin(out, PEER_STATE_REFUSED);
-		wire_put_u8(out, port->dump.partition);
+		wire_put_u8(out, channel->dump.partition);
 		wire_put_u8(out, refusal);
 		wire_end_section(out, begin);
 	}
-	end_dump(&port->dump);
+	end_dump(&channel->dump);
 }
 
-static void queue_chunks(struct link *l, struct slice state)
+static void queue_chunks(struct peer_link *l, struct slice state)
 {
 	struct buf *out = &l->transfer.chunks.buf;
 	for (struct wire rest = wire_of(state); rest.left > 0;) {
@@ -87,18 +87,18 @@ static void queue_chunks(struct link *l, struct slice state)
 	l->peer->states_sent++;
 }
 
-static void begin_dump(const struct mesh *m, struct port *port)
+static void begin_dump(const struct mesh *m, struct worker_channel *channel)
 {
-	struct dump *dump = &port->dump;
+	struct dump *dump = &channel->dump;
 	for (unsigned i = 1; i <= m->links; i++) {
-		struct link *l = m->link[(dump->turn + i) % m->links];
+		struct peer_link *l = m->link[(dump->turn + i) % m->links];
 		if (partset_is_empty(&l->transfer.wanted))
 			continue;
-		unsigned p = partset_next(&l->transfer.wanted, port->first);
-		if (p >= port->end || fifo_len(&l->transfer.chunks) >= OUTPUT_BYTES_MAX)
+		unsigned p = partset_next(&l->transfer.wanted, channel->first);
+		if (p >= channel->end || fifo_len(&l->transfer.chunks) >= OUTPUT_BYTES_MAX)
 			continue;
 		const uint8_t field = (uint8_t)p;
-		port_put(port, PORT_STATE_GET, (struct slice){ &field, 1 });
+		channel_put(channel, WORKER_STATE_GET, (struct slice){ &field, 1 });
 		dump->stage = DUMP_REQUESTED;
 		dump->link = l;
 		dump->partition = p;
@@ -108,12 +108,12 @@ static void begin_dump(const struct mesh *m, struct port *port)
 	}
 }
 
-void transfer_dump(struct mesh *m, struct port *port)
+void transfer_dump(struct mesh *m, struct worker_channel *channel)
 {
-	struct dump *dump = &port->dump;
+	struct dump *dump = &channel->dump;
 	if (dump->stage == DUMP_MADE) {
-		if (dump->link != NULL && port_sends_only_durable(m, port) &&
-		    port_durable_lsn(port) < dump->lsn) {
+		if (dump->link != NULL && channel_sends_only_durable(m, channel) &&
+		    channel_durable_lsn(channel) < dump->lsn) {
 			wake_in(m, max_u64(BATCH_US, elapsed_us(m, dump->since_us) / 4));
 			return;
 		}
@@ -121,11 +121,11 @@ void transfer_dump(struct mesh *m, struct port *port)
 			queue_chunks(dump->link, slice_of_buf(&dump->state));
 		end_dump(dump);
 	}
-	if (dump->stage == DUMP_NONE && port->is_ready)
-		begin_dump(m, port);
+	if (dump->stage == DUMP_NONE && channel->is_ready)
+		begin_dump(m, channel);
 }
 
-void transfer_send(struct mesh *m, struct link *l)
+void transfer_send(struct mesh *m, struct peer_link *l)
 {
 	if (fifo_len(&l->transfer.chunks) == 0)
 		return;

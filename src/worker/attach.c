@@ -264,7 +264,7 @@ static void dispatch(struct worker *w, struct control_message *msg)
 	case CONTROL_SNAPSHOT_END:
 		snapshot_told(w, msg);
 		break;
-	case CONTROL_PORT:
+	case CONTROL_CHANNEL:
 		replication_connect(w, msg->fd);
 		msg->fd = -1; /* kept */
 		break;
@@ -330,14 +330,14 @@ bool worker_glance_at_control(struct worker *w)
 		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR;
 		if (type == CONTROL_UPGRADING)
 			return true; /* CONTROL_STOP follows */
-		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_PORT) ||
+		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_CHANNEL) ||
 		    control_recv(PROCFD_CONTROL, &msg) != 1)
 			return type == CONTROL_STOP;
 		if (is_death) {
 			take_proxy_dead(w, &msg, true);
 		} else if (is_snapshot) {
 			snapshot_told(w, &msg);
-		} else if (type == CONTROL_PORT) {
+		} else if (type == CONTROL_CHANNEL) {
 			replication_connect(w, msg.fd);
 		} else {
 			dispatch(w, &msg);

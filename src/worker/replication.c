@@ -24,7 +24,7 @@ enum {
 	KEEP_BYTES = 1 << 20, /* of an empty buffer */
 	UNSENT_MAX = 1 << 20, /* no request is handled while more than this waits for gossip */
 	/* Several peers write as fast as this node's clients, so they get the longer turn. */
-	PORT_TURN_NS = 2 * WORKER_TURN_NS,
+	CHANNEL_TURN_NS = 2 * WORKER_TURN_NS,
 };
 
 /* ---- start ---- */
@@ -88,8 +88,8 @@ static void disconnect(struct worker *w)
 {
 	struct replication *r = &w->replication;
 	if (r->is_connected) {
-		ev_io_stop(w->loop, &r->port);
-		close(r->port.fd);
+		ev_io_stop(w->loop, &r->channel);
+		close(r->channel.fd);
 	}
 	r->is_connected = false;
 	r->sent = 0;
@@ -117,7 +117,7 @@ static void send_answers(struct worker *w)
 	struct replication *r = &w->replication;
 	if (r->out.len == 0)
 		return;
-	ssize_t n = write(r->port.fd, r->out.data + r->sent, r->out.len - r->sent);
+	ssize_t n = write(r->channel.fd, r->out.data + r->sent, r->out.len - r->sent);
 	if (n < 0 && errno != EAGAIN && errno != EINTR) {
 		disconnect(w);
 		return;
@@ -128,10 +128,10 @@ static void send_answers(struct worker *w)
 		r->sent = 0;
 	}
 	int events = (is_congested(r) ? 0 : EV_READ) | (r->out.len > 0 ? EV_WRITE : 0);
-	if (events != (r->port.events & (EV_READ | EV_WRITE))) {
-		ev_io_stop(w->loop, &r->port);
-		ev_io_set(&r->port, r->port.fd, events);
-		ev_io_start(w->loop, &r->port);
+	if (events != (r->channel.events & (EV_READ | EV_WRITE))) {
+		ev_io_stop(w->loop, &r->channel);
+		ev_io_set(&r->channel, r->channel.fd, events);
+		ev_io_start(w->loop, &r->channel);
 	}
 }
 
@@ -154,7 +154,7 @@ static bool serve_requests(struct worker *w)
 	size_t at = 0;
 	for (uint32_t len; r->in.len - at >= sizeof(len) && !is_congested(r);) {
 		memcpy(&len, r->in.data + at, sizeof(len));
-		if (len > PORT_MESSAGE_MAX)
+		if (len > WORKER_MESSAGE_MAX)
 			return false;
 		if (len > r->in.len - at - sizeof(len))
 			break;
@@ -177,7 +177,7 @@ static bool receive(struct worker *w)
 {
 	struct replication *r = &w->replication;
 	buf_reserve(&r->in, READ_BYTES);
-	ssize_t n = read(r->port.fd, r->in.data + r->in.len, READ_BYTES);
+	ssize_t n = read(r->channel.fd, r->in.data + r->in.len, READ_BYTES);
 	if (n > 0)
 		r->in.len += (size_t)n;
 	else if (n == 0 || (errno != EAGAIN && errno != EINTR))
@@ -185,11 +185,11 @@ static bool receive(struct worker *w)
 	return n == READ_BYTES;
 }
 
-static void on_port(struct ev_loop *loop, struct ev_io *io, int events)
+static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 {
 	struct worker *w = io->data;
 	struct replication *r = &w->replication;
-	uint64_t until_ns = clock_mono_ns() + PORT_TURN_NS;
+	uint64_t until_ns = clock_mono_ns() + CHANNEL_TURN_NS;
 	(void)loop;
 	(void)events;
 	if (w->running != NULL)
@@ -213,9 +213,9 @@ void replication_connect(struct worker *w, int fd)
 	struct replication *r = &w->replication;
 	disconnect(w);
 	r->is_connected = true;
-	ev_io_init(&r->port, on_port, fd, EV_READ);
-	r->port.data = w;
-	ev_io_start(w->loop, &r->port);
+	ev_io_init(&r->channel, on_channel, fd, EV_READ);
+	r->channel.data = w;
+	ev_io_start(w->loop, &r->channel);
 }
 
 void replication_send(struct worker *w)

@@ -13,7 +13,7 @@ struct worker;
 
 struct replication {
 	struct replica *replica; /* NULL: standalone, or not recovered yet */
-	struct ev_io port;
+	struct ev_io channel;
 	bool is_connected;
 	struct buf in, out;
 	size_t sent; /* of `out` */

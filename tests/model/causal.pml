@@ -20,7 +20,7 @@
 
 byte data[NODES];    /* in the shards */
 byte pending[NODES]; /* received, and held back */
-byte debt[NODES];    /* in the shards, and not known to be complete */
+byte unverified[NODES];    /* in the shards, and not known to be complete */
 bool closed[NODES];
 byte cuts;           /* bit c: some node has sent the cut c, while its gate was open */
 
@@ -38,7 +38,7 @@ inline check(n)
 	:: i < WRITES -> assert(closed[n] || COMPLETE(n, i)); i++ /* CAUSAL */
 	:: else -> break
 	od;
-#ifdef TORN_CUT
+#ifdef INCONSISTENT_CUT
 	cuts = cuts | 1 << data[n];
 #else
 	cuts = cuts | (closed[n] -> 0 : 1 << data[n]);
@@ -79,7 +79,7 @@ end:	do
 #else
 		:: HAS(cuts, c) && WITHIN(c, data[_pid] | pending[_pid]) ->
 #endif
-			debt[_pid] = debt[_pid] & ~c;
+			unverified[_pid] = unverified[_pid] & ~c;
 #ifdef BEYOND_CUT
 			c = pending[_pid];
 #endif
@@ -93,21 +93,21 @@ end:	do
 #ifndef NO_GATE
 		closed[_pid] = true;
 #endif
-#ifndef NO_DEBT
-		debt[_pid] = debt[_pid] | pending[_pid];
+#ifndef NO_UNVERIFIED
+		unverified[_pid] = unverified[_pid] | pending[_pid];
 #endif
 		merge(_pid, pending[_pid]);
 		check(_pid)
 	}
-	:: d_step { /* a survey: the node has all that each member has, whatever its gate */
-#ifdef SURVEY_ONE
+	:: d_step { /* all members are asked: the node has all that each member has, whatever its gate */
+#ifdef ASK_ONE
 		WITHIN(data[(_pid + 1) % NODES], data[_pid]) ->
 #else
 		WITHIN(data[0] | data[1] | data[2], data[_pid]) ->
 #endif
-		debt[_pid] = 0
+		unverified[_pid] = 0
 	}
-	:: d_step { closed[_pid] && debt[_pid] == 0 -> closed[_pid] = false; check(_pid) }
+	:: d_step { closed[_pid] && unverified[_pid] == 0 -> closed[_pid] = false; check(_pid) }
 	:: atomic { /* recovery, with another tail on each shard */
 		crashes < CRASHES ->
 		crashes++;
@@ -122,7 +122,7 @@ end:	do
 		pending[_pid] = 0;
 #ifndef RECOVER_OPEN
 		closed[_pid] = true;
-		debt[_pid] = data[_pid];
+		unverified[_pid] = data[_pid];
 #endif
 		check(_pid)
 	}

@@ -2,8 +2,8 @@
  * Replication of one set member (store/vector.h, crdt/delta.h, src/crdt/object.h).
  *
  * Nodes add and remove the member. Deltas are lost, duplicated, reordered and relayed; a dumped
- * state may be merged at any later time. A node can lose the tail of its WAL, start a new life and
- * later seal its lives. Dots are bits, so a span or a vector is the set of dots that it covers.
+ * state may be merged at any later time. A node can lose the tail of its WAL, start a new epoch and
+ * later merge its epochs. Dots are bits, so a span or a vector is the set of dots that it covers.
  *
  *   ADD WINS  a node holds exactly the adds that it has received and that no write it has received
  *             had observed
@@ -14,15 +14,15 @@
  *
  * Mutants: NO_CONTEXT (a delta is applied before its context), REAPPLY (a duplicate is applied),
  * REMOVE_ALL (a write removes dots that it had not seen), MERGE_UNION (a state merge removes
- * nothing), JOIN_FIRST (it judges by the joined vector), SAME_LIFE (recovery continues the old
- * span), SEAL_HELD (a seal covers a lost write that a peer holds), SEAL_IN_FLIGHT (or one that is
- * still in the network).
+ * nothing), JOIN_FIRST (it judges by the joined vector), SAME_EPOCH (recovery continues the old
+ * span), MERGE_HELD (a merge of epochs covers a lost write that a peer holds), MERGE_IN_FLIGHT (or
+ * one that is still in the network).
  */
 
 #ifndef NODES /* 2 or 3 */
 #define NODES 2
 #endif
-#ifndef DOTS /* writes and seals; at most 8 */
+#ifndef DOTS /* writes and merges; at most 8 */
 #define DOTS 3
 #endif
 #ifndef CRASHES
@@ -40,12 +40,12 @@ typedef Partition {
 };
 
 Partition node[NODES], disk[NODES], dump;
-byte own[NODES];  /* dots of all lives */
-byte life[NODES]; /* dots of the current span */
+byte own[NODES];  /* dots of all epochs */
+byte epoch[NODES]; /* dots of the current span */
 
 /* Deltas, by dot. */
 byte context[DOTS], span[DOTS];
-byte adds, seals, in_flight;
+byte adds, merges, in_flight;
 byte observed[DOTS]; /* ghost */
 
 byte issued, crashes;
@@ -85,7 +85,7 @@ inline apply(n, d)
 #else
 	bits = context[d] | span[d];
 #endif
-	node[n].live = node[n].live & ~(seals & BIT(d) -> 0 : bits) | adds & BIT(d);
+	node[n].live = node[n].live & ~(merges & BIT(d) -> 0 : bits) | adds & BIT(d);
 	node[n].vector = node[n].vector | span[d];
 	node[n].received = node[n].received | BIT(d);
 	check(n)
@@ -94,10 +94,10 @@ inline apply(n, d)
 inline issue(n)
 {
 	own[n] = own[n] | BIT(issued);
-	life[n] = life[n] | BIT(issued);
-	span[issued] = life[n];
+	epoch[n] = epoch[n] | BIT(issued);
+	span[issued] = epoch[n];
 	context[issued] = node[n].vector;
-	observed[issued] = (seals & BIT(issued) -> 0 : node[n].received);
+	observed[issued] = (merges & BIT(issued) -> 0 : node[n].received);
 	in_flight = in_flight | BIT(issued);
 	apply(n, issued);
 	issued++
@@ -120,7 +120,7 @@ inline merge(n)
 }
 
 #define LOST(n) (own[n] & ~node[n].received)
-#ifdef SEAL_HELD
+#ifdef MERGE_HELD
 #define HELD 0
 #else
 #define HELD (node[0].received | node[1].received | node[NODES - 1].received | dump.received)
@@ -149,19 +149,19 @@ end:	do
 	:: d_step {
 		SELF < FRAGILE && crashes < CRASHES ->
 		crashes++;
-#ifndef SAME_LIFE
-		life[SELF] = 0;
+#ifndef SAME_EPOCH
+		epoch[SELF] = 0;
 #endif
 		copy(node[SELF], disk[SELF])
 	}
 	:: d_step {
-		/* The earlier lives are settled: no write that they lost can arrive any more. */
-		issued < DOTS && life[SELF] != own[SELF] && (LOST(SELF) & HELD) == 0 ->
-#ifndef SEAL_IN_FLIGHT
+		/* The earlier epochs are stable: no write that they lost can arrive any more. */
+		issued < DOTS && epoch[SELF] != own[SELF] && (LOST(SELF) & HELD) == 0 ->
+#ifndef MERGE_IN_FLIGHT
 		in_flight = in_flight & ~LOST(SELF);
 #endif
-		life[SELF] = own[SELF];
-		seals = seals | BIT(issued);
+		epoch[SELF] = own[SELF];
+		merges = merges | BIT(issued);
 		issue(SELF)
 	}
 	od

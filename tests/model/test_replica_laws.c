@@ -177,8 +177,10 @@ END_TEST
 #ifdef BH_FAULT
 START_TEST(test_planted_bugs_are_caught)
 {
-	static const char *const bugs[] = { "replica.siblings", "replica.union",  "replica.resets",
-					    "replica.ranges",   "replica.causal", "replica.lives" };
+	static const char *const bugs[] = {
+		"replica.siblings", "replica.union",  "replica.resets",
+		"replica.ranges",   "replica.causal", "replica.epochs"
+	};
 	setenv("ROUNDS", "400", 1);
 	for (size_t i = 0; i < sizeof(bugs) / sizeof(bugs[0]); i++) {
 		struct child c;

@@ -68,7 +68,7 @@ static void churn_hidden(struct shard *sh, unsigned visible, const struct key *k
 		set_member_of(digits, num_format_i64(digits, (int64_t)below(40)));
 	struct key derived;
 	struct set_edit ed;
-	unsigned db = hidden_db(visible, PLANE_DERIVED);
+	unsigned db = hidden_db(visible, HIDDEN_DERIVED);
 	key_init(&derived, "derived", 7);
 	derived.partition = k->partition;
 	mut_set_open(&ed, sh, db, &derived, keyspace_find(sh, db, &derived));
@@ -78,7 +78,7 @@ static void churn_hidden(struct shard *sh, unsigned visible, const struct key *k
 
 	double score = (double)below(3);
 	enum zset_added added;
-	db = hidden_db(visible, PLANE_SHADOW + TYPE_ZSET);
+	db = hidden_db(visible, HIDDEN_SHADOW + TYPE_ZSET);
 	const struct entry *e = mut_zset_add(sh, db, k, keyspace_find(sh, db, k), number.bytes,
 					     number.len, 0, &score, &added);
 	if (element_dot(e, number.bytes, number.len) != sh->tx.fixed_stamp)
@@ -93,7 +93,7 @@ static void record(struct effect_sink *sink, const struct effect *e)
 	effect_tap_pass(&m.oracle, e);
 	if (e->db >= BH_DBS || effect_type(e->kind) < 0 || replicated_membership(sh) == 0)
 		return;
-	unsigned db = hidden_db(e->db, PLANE_META);
+	unsigned db = hidden_db(e->db, HIDDEN_META);
 	key_init(&k, e->key, e->key_len);
 	sh->tx.fixed_stamp = e->stamp;
 	if (writes_element(e->kind))
@@ -146,7 +146,7 @@ static void visit_visible(void (*fn)(struct visit *v))
 static void check_element(const struct element *el, void *arg)
 {
 	const struct visit *v = arg;
-	const struct entry *meta = keyspace_find(&m.h.sh, hidden_db(v->db, PLANE_META), &v->key);
+	const struct entry *meta = keyspace_find(&m.h.sh, hidden_db(v->db, HIDDEN_META), &v->key);
 	struct hash_item item;
 	uint64_t expected = 0;
 	if (meta != NULL && hash_find(meta, HASH_EVERY, el->member, el->member_len, &item))

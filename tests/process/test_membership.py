@@ -94,7 +94,7 @@ def test_leave_hands_over_and_then_refuses_writes(make_mesh):
     assert "safe to stop" in leave.communicate()[0] and leave.returncode == 0
     assert a.redis.get("n") == "5"
     await_event("it has no peers", lambda: members(a) == {})
-    await_event("the horizons move on", lambda: 0 <= a.cluster_status()["settled_ms_ago"] < 2000)
+    await_event("the watermarks move on", lambda: 0 <= a.cluster_status()["settled_ms_ago"] < 2000)
 
     b.crash()
     b.start()

@@ -158,8 +158,8 @@ void causal_note_request(struct worker *w, struct slice message)
 {
 	struct wire in = wire_of(message);
 	unsigned type = wire_u8(&in);
-	unordered_merges += sim.is_causal && (type == PORT_DELTAS || type == PORT_STATE_PUT);
-	if (type != PORT_ROUND)
+	unordered_merges += sim.is_causal && (type == WORKER_DELTAS || type == WORKER_STATE_PUT);
+	if (type != WORKER_ROUND)
 		return;
 	(void)wire_take(&in, 2 * sizeof(uint64_t));
 	gated_rounds += wire_u8(&in);
@@ -169,7 +169,7 @@ void causal_note_request(struct worker *w, struct slice message)
 		struct slice bytes = wire_bytes(&in);
 		buf_append(&item, bytes.ptr, bytes.len);
 		check_request(w, slice_of_buf(&item));
-		staged_states += type == PORT_STATE_PUT;
+		staged_states += type == WORKER_STATE_PUT;
 		buf_free(&item);
 	}
 }

@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../unit/replica_net.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/set.h"
+#include "../unit/replica_net.h"
 #include "moves.h"
 
 #define HEAL_LIMIT_US (20 * SECOND)
@@ -33,25 +33,25 @@ static struct worker *worker_for(struct node *n, const struct write *write)
 	return node_worker(n, sim.tag[write->tag].partition);
 }
 
-static void check_horizon(struct worker *w, uint64_t heard_ms, uint64_t settled_ms)
+static void check_watermarks(struct worker *w, uint64_t received_ms, uint64_t stable_ms)
 {
 	struct node *n = w->node;
-	for (; w->heard_checked < sim.writes; w->heard_checked++) {
-		const struct write *write = &sim.write[w->heard_checked];
-		if (write->stamp_ms >= heard_ms)
+	for (; w->received_checked < sim.writes; w->received_checked++) {
+		const struct write *write = &sim.write[w->received_checked];
+		if (write->stamp_ms >= received_ms)
 			break;
 		sim_require(worker_for(n, write) != w || write->origin_lost ||
 				    n->has_partial_list ||
 				    sim.node[write->origin].members.is_doomed ||
-				    node_has(n, w->heard_checked),
-			    "heard_ms of node %u passed the missing write %u", n->id,
-			    w->heard_checked);
+				    node_has(n, w->received_checked),
+			    "received_ms of node %u passed the missing write %u", n->id,
+			    w->received_checked);
 	}
-	for (; w->settled_checked < sim.writes; w->settled_checked++) {
-		struct write *write = &sim.write[w->settled_checked];
-		if (write->stamp_ms >= settled_ms)
+	for (; w->stable_checked < sim.writes; w->stable_checked++) {
+		struct write *write = &sim.write[w->stable_checked];
+		if (write->stamp_ms >= stable_ms)
 			break;
-		if (worker_for(n, write) == w && !node_has(n, w->settled_checked))
+		if (worker_for(n, write) == w && !node_has(n, w->stable_checked))
 			write->settled_without |= 1u << n->index;
 	}
 }
@@ -73,10 +73,10 @@ void check_request(struct worker *w, struct slice message)
 {
 	struct wire in = wire_of(message);
 	unsigned type = wire_u8(&in);
-	if (type == PORT_HORIZON && sim.factor == 0) {
-		uint64_t heard_ms = wire_u64(&in);
-		check_horizon(w, heard_ms, wire_u64(&in));
-	} else if (type == PORT_PUBLISH) {
+	if (type == WORKER_WATERMARKS && sim.factor == 0) {
+		uint64_t received_ms = wire_u64(&in);
+		check_watermarks(w, received_ms, wire_u64(&in));
+	} else if (type == WORKER_PUBLISH) {
 		check_publish(w->node, &in);
 	}
 }
@@ -123,7 +123,7 @@ void check_loss(struct node *n, enum loss loss)
 		sim.disk_lost_us = sim.now_us;
 	for (unsigned i = 0; i < sim.writes; i++) {
 		struct write *write = &sim.write[i];
-		if (loss == LOSE_DISK) /* with all that it had settled, and its bans */
+		if (loss == LOSE_DISK) /* with all that it knew to be stable, and its bans */
 			write->settled_without &= ~(1u << n->index);
 		if ((write->origin != n->index && !write->origin_lost) || node_has(n, i))
 			continue;
@@ -157,7 +157,7 @@ void check_node(struct node *n)
 		const struct write *write = &sim.write[i];
 		bool has = node_has(n, i);
 		sim_require(!has || write->settled_without == 0 || n->members.is_doomed,
-			    "write %u arrived after settled_ms", i);
+			    "write %u arrived after stable_ms", i);
 		sum[write->tag] += has ? write->amount : 0;
 		if (write->kind != WRITE_CREATE)
 			continue;
@@ -279,8 +279,8 @@ static bool is_partition_clean(struct node *n, unsigned p)
 	for (unsigned db = BH_DBS; db < ALL_DBS && v->count > 0; db++) {
 		const struct keyspace *ks = keyspace_at(&node_worker(n, p)->h.sh, db, p);
 		if (ks != NULL && ks->keys.count > 0) {
-			sim_trace("node %u has metadata in partition %u, database %u, plane %u",
-				  n->id, p, visible_db(db), (db - BH_DBS) % PLANE__COUNT);
+			sim_trace("node %u has metadata in partition %u, database %u, table %u",
+				  n->id, p, visible_db(db), (db - BH_DBS) % HIDDEN__COUNT);
 			return false;
 		}
 	}
@@ -293,7 +293,7 @@ static bool is_clean(void)
 		check_each_key(w, delete_key);
 	EACH_NODE (n) {
 		EACH_WORKER (w, n) {
-			if (w->settled_checked < sim.writes)
+			if (w->stable_checked < sim.writes)
 				return false;
 		}
 		for (unsigned p = 0; p < BH_PARTITIONS; p++) {
@@ -309,5 +309,5 @@ void check_reclamation(void)
 	sim_require(sim_run_until(is_clean, RECLAIM_LIMIT_US), "metadata is not reclaimed");
 	for (unsigned i = 0; i < sim.writes; i++)
 		sim_require(sim.write[i].settled_without == 0 || !node_has(sim.node, i),
-			    "write %u arrived after settled_ms", i);
+			    "write %u arrived after stable_ms", i);
 }

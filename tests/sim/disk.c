@@ -68,7 +68,7 @@ static void attach_wal(struct worker *w)
 	w->sink.emit = emit;
 	w->h.sh.sink = &w->sink;
 	w->h.sh.journal.append = append;
-	w->heard_checked = w->settled_checked = 0;
+	w->received_checked = w->stable_checked = 0;
 }
 
 void disk_format(struct node *n)

@@ -22,7 +22,7 @@ static inline void hello_put(struct buf *out, struct hello hello)
 	buf_append_str(out, hello.cluster_name);
 	wire_put_varint(out, hello.node_id);
 	wire_put_u64(out, 2);    /* instance */
-	wire_put_varint(out, 0); /* epoch */
+	wire_put_varint(out, 0); /* recoveries */
 	wire_put_u64(out, hello.wall_ms);
 	wire_put_u8(out, 1);
 	wire_put_u8(out, 0); /* replication factor */

@@ -196,7 +196,7 @@ static bool forget_live(void)
 	return forget(upper_node(), "--force");
 }
 
-/* The node goes on writing, and returns after the others have settled without it. */
+/* The node goes on writing, and returns after the others' stable watermarks have passed it. */
 static bool forget_isolated(void)
 {
 	struct node *n = upper_node();

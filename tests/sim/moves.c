@@ -2,8 +2,8 @@
  * partitions move. */
 #include "moves.h"
 
-#include "../unit/replica_net.h"
 #include "bulkhead/store/replicated.h"
+#include "../unit/replica_net.h"
 
 #define HEAL_LIMIT_US (60 * SECOND)
 
@@ -77,9 +77,9 @@ static void note_drop(struct node *n, unsigned p, const bool *had)
 static bool is_watched(struct worker *w, unsigned write, struct slice message)
 {
 	unsigned p = partition_of(write);
-	if (message.ptr[0] == PORT_DROP)
+	if (message.ptr[0] == WORKER_DROP)
 		return p == message.ptr[1];
-	return node_worker(w->node, p) == w && sim.write[write].stamp_ms < w->settled_ms;
+	return node_worker(w->node, p) == w && sim.write[write].stamp_ms < w->stable_ms;
 }
 
 static void write_late(struct node *n, unsigned p)
@@ -97,20 +97,20 @@ void moves_serve(struct worker *w, struct slice message, enum refusal pressure)
 	static bool had[WRITES_MAX];
 	struct node *n = w->node;
 	unsigned type = message.ptr[0];
-	bool is_merge = type == PORT_DELTAS || type == PORT_STATE_PUT;
-	if (type == PORT_DROP)
+	bool is_merge = type == WORKER_DELTAS || type == WORKER_STATE_PUT;
+	if (type == WORKER_DROP)
 		write_late(n, message.ptr[1]);
-	for (unsigned i = 0; i < sim.writes && (is_merge || type == PORT_DROP); i++)
+	for (unsigned i = 0; i < sim.writes && (is_merge || type == WORKER_DROP); i++)
 		had[i] = is_watched(w, i, message) && node_has(n, i);
 	BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));
-	if (type == PORT_HORIZON)
-		memcpy(&w->settled_ms, message.ptr + 1 + sizeof(uint64_t), sizeof(w->settled_ms));
-	if (type == PORT_DROP && !moves_holds(n, message.ptr[1]))
+	if (type == WORKER_WATERMARKS)
+		memcpy(&w->stable_ms, message.ptr + 1 + sizeof(uint64_t), sizeof(w->stable_ms));
+	if (type == WORKER_DROP && !moves_holds(n, message.ptr[1]))
 		note_drop(n, message.ptr[1], had);
 	for (unsigned i = 0; i < sim.writes && is_merge; i++)
 		sim_require(had[i] || !is_watched(w, i, message) || !node_has(n, i) ||
 				    moves.has_destroyed,
-			    "write %u reached node %u after settled_ms", i, n->id);
+			    "write %u reached node %u after stable_ms", i, n->id);
 }
 
 void moves_note_loss(enum loss loss)

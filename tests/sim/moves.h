@@ -14,7 +14,7 @@ struct moves {
 	uint64_t rate[BH_PARTITIONS]; /* commands per second on each node that serves it */
 	uint64_t commands[MOVES_NODES_MAX][BH_PARTITIONS], sample_us[MOVES_NODES_MAX];
 	uint64_t drops, dropped_us[MOVES_NODES_MAX][BH_PARTITIONS];
-	unsigned writes_before_drop; /* so many commands arrive just ahead of a PORT_DROP */
+	unsigned writes_before_drop; /* so many commands arrive just ahead of a WORKER_DROP */
 	bool was_dropped[WRITES_MAX];
 	bool has_destroyed; /* durable data, on any node */
 };
@@ -31,7 +31,7 @@ void moves_step(struct node *n);
 /* Has the worker handle a message, and checks what that did. */
 void moves_serve(struct worker *w, struct slice message, enum refusal pressure);
 void moves_note_loss(enum loss loss);
-/* Returns true if the acknowledgements of the peer in the slot do not vouch for the write. */
+/* Returns true if the acknowledgements of the peer in the slot do not cover the write. */
 bool moves_may_lack(const struct node *n, unsigned slot, const struct node *peer, unsigned write);
 /* Returns true if exactly the owners hold and serve each partition, with equal vectors. */
 bool moves_are_over(void);

@@ -49,7 +49,7 @@ void worker_leave(struct worker *w)
 		w->node->fsync_us = sim.now_us + (w->node->fsyncs_always ? 4 * MS : SECOND);
 }
 
-static void close_port(struct worker *w)
+static void close_channel(struct worker *w)
 {
 	if (w->stream != NULL && w->node->mesh != NULL)
 		mesh_close(w->node->mesh, w->stream, NULL);
@@ -61,10 +61,10 @@ static void close_port(struct worker *w)
 
 void worker_kill(struct worker *w, uint64_t for_us)
 {
-	close_port(w);
+	close_channel(w);
 	replica_destroy(w->replica);
 	w->replica = NULL;
-	w->settled_ms = 0;
+	w->stable_ms = 0;
 	w->resume_us = sim.now_us + for_us;
 }
 
@@ -92,8 +92,8 @@ static void serve(struct worker *w)
 	for (struct slice message = wire_section(&in); !in.is_bad; message = wire_section(&in)) {
 		check_request(w, message);
 		causal_note_request(w, message);
-		sim.states_merged += message.ptr[0] == PORT_STATE_PUT;
-		sim.refusals += message.ptr[0] == PORT_DELTAS && pressure != REFUSAL_NONE;
+		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
+		sim.refusals += message.ptr[0] == WORKER_DELTAS && pressure != REFUSAL_NONE;
 		if (sim.factor != 0)
 			moves_serve(w, message, pressure);
 		else
@@ -187,7 +187,7 @@ void node_kill_gossip(struct node *n, uint64_t for_us)
 	while (n->sockets > 0)
 		socket_close(n->socket[0], NULL);
 	EACH_WORKER (w, n)
-		close_port(w);
+		close_channel(w);
 	n->resume_us = sim.now_us + for_us;
 }
 

@@ -58,8 +58,8 @@ struct worker {
 	uint64_t resume_us; /* dead or stopped until then */
 	uint64_t maintain_us, slow_until_us, pressure_until_us;
 	enum refusal pressure;
-	uint64_t settled_ms;
-	unsigned heard_checked, settled_checked; /* writes before these need no more checks */
+	uint64_t stable_ms;
+	unsigned received_checked, stable_checked; /* writes before these need no more checks */
 };
 
 /* What the supervisor keeps for the mesh, and what the operator has done to the node. */

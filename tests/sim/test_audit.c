@@ -145,7 +145,7 @@ START_TEST(test_audit_covers_hidden_values)
 	struct shard *sh = &worker_enter(node_worker(c, sim.tag[TAG].partition))->sh;
 	char name[32];
 	struct key k;
-	unsigned db = hidden_db(TRACKED_DB, PLANE_SHADOW + TYPE_STRING);
+	unsigned db = hidden_db(TRACKED_DB, HIDDEN_SHADOW + TYPE_STRING);
 	key_init(&k, name, (size_t)snprintf(name, sizeof(name), "%sk", sim.tag[TAG].text));
 	sim.has_diverged = true;
 	tx_begin(sh);
@@ -227,7 +227,7 @@ static enum audit_result request(struct worker *w, enum audit_op op, struct slic
 				 struct buf *answer)
 {
 	struct buf message = { 0 };
-	wire_put_u8(&message, PORT_AUDIT);
+	wire_put_u8(&message, WORKER_AUDIT);
 	wire_put_audit_head(&message, &(struct audit_head){ sim.tag[TAG].partition, 1, op });
 	buf_append(&message, fields.ptr, fields.len);
 	buf_clear(answer);

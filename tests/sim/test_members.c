@@ -25,7 +25,7 @@ static bool has_logged(const struct node *n, const char *text)
 
 static bool is_settling(const struct node *n)
 {
-	return node_wall_ms(n) - node_status(n)->settled_ms < 3000;
+	return node_wall_ms(n) - node_status(n)->stable_ms < 3000;
 }
 
 /* All list only the first; those from `running` on are not started yet. */
@@ -221,7 +221,7 @@ static void silence_a_member(void)
 	node_kill_gossip(b, 0);
 	sim_run(700 * SECOND);
 	ck_assert_str_eq(state_of(b, c), "down");
-	sim_require(!is_settling(a) && !is_settling(b), "horizons passed a member that is down");
+	sim_require(!is_settling(a) && !is_settling(b), "watermarks passed a member that is down");
 	sim_heal_and_finish();
 }
 
@@ -245,7 +245,7 @@ START_TEST(test_members_broken_link_is_bridged)
 	ck_assert_str_eq(state_of(a, c), "relayed");
 	assert_command(a, "forget 3", MESH_FAILED, "node 3 is up");
 	ck_assert(!is_settling(a) && !is_settling(b) && !is_settling(c));
-	ck_assert_uint_le(node_wall_ms(b) - node_status(b)->heard_ms, 400);
+	ck_assert_uint_le(node_wall_ms(b) - node_status(b)->received_ms, 400);
 	sim_heal_and_finish();
 }
 END_TEST

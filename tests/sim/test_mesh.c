@@ -81,10 +81,10 @@ START_TEST(test_mesh_idle_cluster_is_quiet_and_current)
 	uint64_t steps = a->steps;
 	for (unsigned i = 0; i < 100; i++) {
 		sim_run(10 * MS);
-		ck_assert_uint_le(node_wall_ms(a) - node_status(a)->heard_ms, 200);
+		ck_assert_uint_le(node_wall_ms(a) - node_status(a)->received_ms, 200);
 	}
 	ck_assert_uint_le(a->steps - steps, 100);
-	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->settled_ms, 3000);
+	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->stable_ms, 3000);
 	EACH_NODE (n) {
 		ck_assert_uint_eq(n->sockets, 2);
 		ck_assert_msg(n->log.len == 0, "%.*s", (int)n->log.len, n->log.data);
@@ -110,15 +110,15 @@ START_TEST(test_mesh_writes_arrive_and_are_acknowledged_promptly)
 }
 END_TEST
 
-START_TEST(test_mesh_horizons_follow_the_clock_without_peers)
+START_TEST(test_mesh_watermarks_follow_the_clock_without_peers)
 {
 	sim_init(1, 1);
 	start();
-	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->settled_ms, 50);
+	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->stable_ms, 50);
 	a->listed = 3;
 	node_configure(a);
 	sim_run(SECOND);
-	ck_assert_uint_eq(node_status(a)->settled_ms, 0);
+	ck_assert_uint_eq(node_status(a)->stable_ms, 0);
 	assert_row(a, "b", "down", "connection refused");
 	sim_finish();
 }
@@ -137,7 +137,7 @@ START_TEST(test_mesh_peer_lists_may_differ_and_change)
 	node_configure(c);
 	sim_run(SECOND);
 	ck_assert_uint_eq(row(a, "c")->state, MESH_PEER_ONLINE);
-	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->heard_ms, 200);
+	ck_assert_uint_le(node_wall_ms(a) - node_status(a)->received_ms, 200);
 	a->listed = b->listed = 7;
 	node_configure(a);
 	node_configure(b);
@@ -450,7 +450,7 @@ START_TEST(test_mesh_overload_sends_nothing_twice)
 END_TEST
 
 /* Nobody reports the write, but it is still on its way to c. */
-START_TEST(test_mesh_lost_write_in_a_buffer_is_not_settled)
+START_TEST(test_mesh_lost_write_in_a_buffer_is_not_stable)
 {
 	start_healthy();
 	b->worker[0].resume_us = c->worker[0].resume_us = NEVER;
@@ -630,7 +630,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_mesh_idle_cluster_is_quiet_and_current),
 		TEST_SLOW(test_mesh_writes_arrive_and_are_acknowledged_promptly),
-		TEST_SLOW(test_mesh_horizons_follow_the_clock_without_peers),
+		TEST_SLOW(test_mesh_watermarks_follow_the_clock_without_peers),
 		TEST_SLOW(test_mesh_peer_lists_may_differ_and_change),
 		TEST_SLOW(test_mesh_cross_shard_parts_leave_together),
 		TEST_SLOW(test_mesh_fsync_always_holds_back_deltas_and_states),
@@ -647,7 +647,7 @@ int main(void)
 		TEST_SLOW(test_mesh_refusal_is_visible_and_retried),
 		TEST_SLOW(test_mesh_stopped_worker_blocks_no_other),
 		TEST_SLOW(test_mesh_overload_sends_nothing_twice),
-		TEST_SLOW(test_mesh_lost_write_in_a_buffer_is_not_settled),
+		TEST_SLOW(test_mesh_lost_write_in_a_buffer_is_not_stable),
 		TEST_SLOW(test_mesh_stops_waiting_for_a_write_that_nobody_has),
 		TEST_SLOW(test_mesh_refuses_a_foreign_cluster),
 		TEST_SLOW(test_mesh_refuses_a_duplicate_node_id),

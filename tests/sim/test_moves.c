@@ -401,13 +401,13 @@ static const struct planted {
 	const char *rule, *complaint;
 	void (*run)(void); /* NULL: random seeds */
 } planted[] = {
-	{ "holdings.synced", "serves a partition without", grow },
+	{ "ownership.synced", "serves a partition without", grow },
 	{ "mesh.ack_wants", "WAIT counted", NULL },
-	{ "mesh.withdraw", "after settled_ms", NULL },
+	{ "mesh.withdraw", "after stable_ms", NULL },
 	{ "release.confirm", "dropped the last copy", cut_power_in_move },
 	{ "release.durable", "before it was durable elsewhere", cut_power_in_move },
 	{ "replica.drop_late", "dropped the last copy", write_late },
-	{ "replica.drop_life", "is lost", write_late },
+	{ "replica.drop_epoch", "is lost", write_late },
 }, *bug;
 static uint64_t bug_seed;
 

@@ -129,7 +129,7 @@ static void run_size(unsigned nodes, unsigned factor)
 	write_next(0);
 	uint64_t spread_ms = time_until(has_last_write_arrived, 1);
 	EACH_NODE (n) {
-		ck_assert_uint_le(node_wall_ms(n) - node_status(n)->settled_ms, 4000);
+		ck_assert_uint_le(node_wall_ms(n) - node_status(n)->stable_ms, 4000);
 		last->blocked_until_us[n->index] = NEVER;
 	}
 	uint64_t detected_ms = time_until(is_last_down, 50);

@@ -8,8 +8,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "../unit/test_base.h"
 #include "bulkhead/base/mem.h"
+#include "../unit/test_base.h"
 #include "causal.h"
 #include "sim.h"
 
@@ -129,25 +129,25 @@ static const struct planted {
 	const char *rule, *complaint;
 	uint64_t seed;
 } planted[] = {
-	{ "members.ban", "after settled_ms", 51 },
+	{ "members.ban", "after stable_ms", 51 },
 { "members.durable", "without handing over", 54 },
 { "mesh.ack", "WAIT counted", 2 },
 { "mesh.durable", "before it was durable", 4 },
-{ "mesh.horizon", "heard_ms", 1 },
+{ "mesh.received", "received_ms", 1 },
 { "mesh.publish_once", "twice", 1 },
 { "mesh.retry", "no convergence", 4 },
-{ "mesh.seal", "not reclaimed", 1 },
-{ "mesh.settled", "after settled_ms", 1 },
+{ "mesh.merge_epochs", "not reclaimed", 1 },
+{ "mesh.stable", "after stable_ms", 1 },
 { "replica.siblings", "differ in", 40 },
 { "replica.union", "deleted key", 4 },
-{ "replica.lives", "wrong sum", 28 },
+{ "replica.epochs", "wrong sum", 28 },
 { "causal.bound", "without its cause", 5 },
 { "causal.cut", "without its cause", 5 },
-{ "causal.debt", "without its cause", 10 },
+{ "causal.unverified", "without its cause", 10 },
 { "causal.gate", "without its cause", 12 },
 { "causal.recovery", "without its cause", 10 },
 { "causal.state", "without its cause", 15 },
-{ "causal.survey", "without its cause", 65 },
+{ "causal.ask_all", "without its cause", 65 },
 { "causal.vote", "without its cause", 40 },
 { "audit.dirty", "false alarm", 8 },
 { "audit.fence", "false alarm", 4 },

@@ -165,7 +165,7 @@ void net_settle(struct net *n)
 {
 	struct buf horizon = { 0 }, out = { 0 };
 	net_sync(n, false);
-	wire_put_u8(&horizon, PORT_HORIZON);
+	wire_put_u8(&horizon, WORKER_WATERMARKS);
 	wire_put_u64(&horizon, ++n->now_ms);
 	wire_put_u64(&horizon, n->now_ms);
 	wire_put_u8(&horizon, true);

@@ -41,9 +41,9 @@ uint64_t net_send_deltas(struct net *n, unsigned from, unsigned to, uint64_t max
 void net_send_state(struct net *n, unsigned from, unsigned to);
 /* Brings all nodes up to date: by deltas as far as they reach, or by states alone. */
 void net_sync(struct net *n, bool by_state);
-/* Syncs, tells every node that everything so far is settled, and removes the garbage. */
+/* Syncs, tells every node that everything so far is stable, and removes the garbage. */
 void net_settle(struct net *n);
-/* Recovers the node from the first `wal_bytes` of its WAL, an earlier wal.len, in a new life. */
+/* Recovers the node from the first `wal_bytes` of its WAL, an earlier wal.len, in a new epoch. */
 void net_recover(struct net *n, unsigned node, size_t wal_bytes);
 
 /* Returns NULL if clients read the same on both nodes, else a key that differs. HyperLogLogs are

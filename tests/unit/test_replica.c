@@ -209,7 +209,7 @@ START_TEST(test_removing_many_remote_counters_is_bounded)
 }
 END_TEST
 
-START_TEST(test_lost_writes_return_and_lives_are_sealed)
+START_TEST(test_lost_writes_return_and_epochs_are_merged)
 {
 	struct key k;
 	key_init(&k, "k", 1);
@@ -278,11 +278,12 @@ START_TEST(test_rolled_back_write_does_not_leave)
 }
 END_TEST
 
-static enum refusal offer(uint64_t life_ms, uint64_t ms, unsigned node,
+static enum refusal offer(uint64_t epoch_start_ms, uint64_t ms, unsigned node,
 			  const struct vector *context)
 {
 	struct buf delta = { 0 };
-	delta_put_head(&delta, 0, &(struct span){ life_ms, life_ms, tx_stamp_at(ms) | node },
+	delta_put_head(&delta, 0,
+		       &(struct span){ epoch_start_ms, epoch_start_ms, tx_stamp_at(ms) | node },
 		       context);
 	enum refusal refusal = replica_merge_delta(net.node[0].replica, slice_of_buf(&delta));
 	buf_free(&delta);
@@ -304,7 +305,7 @@ START_TEST(test_refusals)
 	ck_assert_int_eq(offer(now, now, 0, &none), REFUSAL_MALFORMED);
 	for (unsigned node = 3; node <= VECTOR_SPANS_MAX; node++)
 		ck_assert_int_eq(offer(now, now, node, &none), REFUSAL_NONE);
-	ck_assert_int_eq(offer(now, now, 1000, &none), REFUSAL_LIVES);
+	ck_assert_int_eq(offer(now, now, 1000, &none), REFUSAL_EPOCHS);
 	run_all(0, "FLUSHALL");
 	ck_assert_uint_eq(replicated_vector(&net.node[0].h.sh, 0)->count, VECTOR_SPANS_MAX);
 	net_close(&net);
@@ -343,7 +344,7 @@ int main(void)
 		TEST(test_late_increment_expires_with_the_last_field),
 		TEST(test_field_ttl_extended_on_a_peer_keeps_the_field),
 		TEST_SLOW(test_removing_many_remote_counters_is_bounded),
-		TEST(test_lost_writes_return_and_lives_are_sealed),
+		TEST(test_lost_writes_return_and_epochs_are_merged),
 		TEST_SLOW(test_append_traffic_is_linear),
 		TEST(test_plain_values_have_no_metadata),
 		TEST(test_rolled_back_write_does_not_leave),

@@ -208,7 +208,7 @@ START_TEST(test_copy_from_another_arena)
 		mut_membership(&other.sh, MEMBERSHIP_BEGUN, NODE);
 		const struct entry *e = mut_value_copy(&other.sh, entry(), 0, &key, NULL);
 		ck_assert_uint_eq(count_dots(e, e->stamp), ELEMENTS);
-		e = mut_value_copy(&other.sh, entry(), hidden_db(0, PLANE_META), &key, NULL);
+		e = mut_value_copy(&other.sh, entry(), hidden_db(0, HIDDEN_META), &key, NULL);
 		ck_assert_uint_eq(count_dots(e, 0), ELEMENTS);
 		tx_commit(&other.sh);
 		ck_assert_uint_eq(first_dot(s), dot);

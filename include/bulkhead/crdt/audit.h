@@ -1,6 +1,6 @@
 /* The messages of a digest audit (ADR 55), between its coordinator and each worker that has a copy
- * of the partition. They travel in PEER_AUDIT and PORT_AUDIT, and come back in PEER_AUDITED and
- * PORT_AUDITED.
+ * of the partition. They travel in PEER_AUDIT and WORKER_AUDIT, and come back in PEER_AUDITED and
+ * WORKER_AUDITED.
  *
  *   request:  partition u8 | round u64 | enum audit_op u8 | fields
  *   answer:   the same head | enum audit_result u8 | fields, if AUDIT_DONE

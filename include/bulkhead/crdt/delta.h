@@ -7,7 +7,7 @@
  *   context     the origin's vector before the transaction
  *   operations  the rest; private to src/crdt
  *
- *   span:    last u64 | ms(last) - life_ms varint | life_ms - first_ms varint
+ *   span:    last u64 | ms(last) - epoch_start_ms varint | epoch_start_ms - first_ms varint
  *   vector:  count u8 | spans
  *
  * A partition with vector v already has the delta if vector_covers(v, span.last), and can apply it

@@ -9,7 +9,7 @@
 #ifndef BULKHEAD_CRDT_REPLICA_H
 #define BULKHEAD_CRDT_REPLICA_H
 
-#include "bulkhead/crdt/port.h"
+#include "bulkhead/crdt/channel.h"
 
 struct replica;
 struct round_host;
@@ -19,13 +19,13 @@ struct replica_config {
 	unsigned node_id; /* 1 … NODE_ID_MAX */
 	unsigned shards;  /* of this node */
 	uint64_t backlog_bytes;
-	/* How long an expired key is kept, unseen, while a peer is not heard. */
+	/* How long an expired key is kept, unseen, while a peer is unreachable. */
 	uint64_t expire_hold_ms;
 	const struct round_host *host; /* in causal mode; else NULL */
 };
 
-/* Starts recording, after recovery and after the WAL's sink is attached. Continues the life and the
- * backlog of a predecessor whose arena was kept, else starts new ones. */
+/* Starts recording, after recovery and after the WAL's sink is attached. Continues the epoch and
+ * the backlog of a predecessor whose arena was kept, else starts new ones. */
 struct replica *replica_create(struct shard *sh, const struct replica_config *config);
 void replica_destroy(struct replica *r);
 
@@ -44,10 +44,10 @@ void replica_connect(struct replica *r);
 /* Handles one message (type and fields, without the length) and appends the answers. Merges are
  * refused with `pressure` unless that is REFUSAL_NONE. Returns false if it is malformed. */
 bool replica_serve(struct replica *r, struct slice message, enum refusal pressure, struct buf *out);
-/* Publishes the backlog and appends PORT_WAKE if it is due. After each batch of transactions. */
+/* Publishes the backlog and appends WORKER_WAKE if it is due. After each batch of transactions. */
 void replica_flush(struct replica *r, struct buf *out);
 
-/* One bounded step of background work: seals lives and removes metadata that is no longer needed.
+/* One bounded step of background work: merges epochs and removes metadata that is no longer needed.
  * Several times a second, and again soon while it returns true. */
 bool replica_maintain(struct replica *r);
 

@@ -1,7 +1,7 @@
 /* Rounds: how the shards of a node in causal mode act together (tests/model/round.pml).
  *
- * Gossip sends every worker a PORT_ROUND with its share of the peers' writes. The worker stages it
- * in the shardpage and goes on serving clients. Once all shards have staged it, the round is
+ * Gossip sends every worker a WORKER_ROUND with its share of the peers' writes. The worker stages
+ * it in the shardpage and goes on serving clients. Once all shards have staged it, the round is
  * decided, and takes one place in the node's serial order: after the cross-shard transactions up to
  * its key, and before every request that arrives later. There each worker merges its share and
  * reports its vectors. So clients see all of a round or none, and the vectors are a cut.

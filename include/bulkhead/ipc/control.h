@@ -63,13 +63,13 @@ enum control_type {
 	CONTROL_ESCROW,         /* → agent: struct control_escrow + fd, the log's directory */
 	CONTROL_ESCROW_MADE,    /* ← agent: struct control_escrow_made */
 	CONTROL_CREDENTIALS,    /* → role: fd, a validated bundle (base/credentials.h) */
-	CONTROL_PORT,        /* → worker, gossip: uint32_t shard + fd, a socket (crdt/port.h) */
-	CONTROL_LOADER,      /* → proxy: fd, the connection of the startup loader (ADR 30) */
-	CONTROL_DIALER,      /* → gossip: fd, the socket of a new bulkhead-dialer */
-	CONTROL_DIALED,      /* dialer → gossip: struct control_dial + fd, a TCP connection */
-	CONTROL_DIAL_FAILED, /* dialer → gossip: struct control_dial */
-	CONTROL_STDERR,      /* → role: fd, the log file after its rotation */
-	CONTROL_HOTKEYS,     /* → proxy: struct hotkeys_order (ipc/hotkeys.h) */
+	CONTROL_CHANNEL, /* → worker, gossip: uint32_t shard + fd, a socket (crdt/channel.h) */
+	CONTROL_LOADER,  /* → proxy: fd, the connection of the startup loader (ADR 30) */
+	CONTROL_DIALER,  /* → gossip: fd, the socket of a new bulkhead-dialer */
+	CONTROL_DIALED,  /* dialer → gossip: struct control_dial + fd, a TCP connection */
+	CONTROL_DIAL_FAILED,    /* dialer → gossip: struct control_dial */
+	CONTROL_STDERR,         /* → role: fd, the log file after its rotation */
+	CONTROL_HOTKEYS,        /* → proxy: struct hotkeys_order (ipc/hotkeys.h) */
 	CONTROL_HOTKEYS_REPORT, /* ← proxy: struct hotkeys_report */
 	CONTROL_HANDOVER,       /* → proxy: struct control_handover + fd (ipc/handover.h) */
 	CONTROL_CONNECTION,     /* ← proxy: fd, a client's socket */

@@ -254,10 +254,10 @@ struct replica_words {
 struct round_words {
 	_Atomic uint64_t staged, bounded, applied; /* round numbers, stored in this order */
 	_Atomic uint64_t bound;
-	uint64_t bytes;         /* in the staging area */
-	uint64_t published;     /* the messages within so many of them are never published again */
-	uint64_t closes, mends; /* the round's values for gate_words.is_closed and mended */
-	uint64_t is_in_use;     /* the last worker ran in causal mode */
+	uint64_t bytes;     /* in the staging area */
+	uint64_t published; /* the messages within so many of them are never published again */
+	uint64_t closes, verifies; /* the round's gate_words.is_closed and verified */
+	uint64_t is_in_use;        /* the last worker ran in causal mode */
 };
 
 /* Causal mode: clients are kept out while any shard may lack writes that others depend on. */
@@ -265,7 +265,7 @@ struct gate_words {
 	_Atomic uint64_t is_closed; /* changes at a round's point, so on all shards together */
 	/* How often this shard was loaded from files or failed to merge a round, and how many
 	 * of those times gossip has dealt with. */
-	_Atomic uint64_t tears, mended;
+	_Atomic uint64_t recoveries, verified;
 };
 
 /* Clients retry after LOADING. */
@@ -382,8 +382,8 @@ static inline bool shardpage_is_in_round(const struct shardpage *page)
 
 static inline bool shardpage_is_gated(const struct shardpage *page)
 {
-	uint64_t mended = atomic_load_explicit(&page->gate.mended, memory_order_acquire);
-	return mended != atomic_load_explicit(&page->gate.tears, memory_order_acquire) ||
+	uint64_t verified = atomic_load_explicit(&page->gate.verified, memory_order_acquire);
+	return verified != atomic_load_explicit(&page->gate.recoveries, memory_order_acquire) ||
 	       atomic_load_explicit(&page->gate.is_closed, memory_order_acquire);
 }
 

@@ -210,8 +210,8 @@ struct mesh_status {
 	uint32_t gate; /* enum mesh_gate */
 	uint64_t gate_timeouts, pending_bytes;
 	struct mesh_placement_status placement;
-	uint64_t heard_ms, settled_ms; /* the lowest of all shards; see PORT_HORIZON */
-	uint64_t rejected;             /* inbound connections that never became a peer's */
+	uint64_t received_ms, stable_ms; /* the lowest of all shards; see WORKER_WATERMARKS */
+	uint64_t rejected;               /* inbound connections that never became a peer's */
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE]; /* "address: cause" */
 	uint32_t paused_partitions;        /* that a local worker refuses to merge into */
 	char pause_cause[MESH_ERROR_SIZE]; /* of one of them */

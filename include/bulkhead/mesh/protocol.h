@@ -16,8 +16,8 @@ enum { PEER_VERSION = 2 };
 #define PEER_MESSAGE_MAX (2 * DELTA_BYTES_MAX + 64)
 
 enum peer_type {
-	/* Magic u64, version varint, cluster name, node id varint, instance u64, epoch varint,
-	 * wall_ms u64, shards u8, replication factor u8, then the fields of PEER_ORIGINS;
+	/* Magic u64, version varint, cluster name, node id varint, instance u64, recovery count
+	 * varint, wall_ms u64, shards u8, replication factor u8, then the fields of PEER_ORIGINS;
 	 * incarnation varint, and removed_ms varint and state u8 of its own row. */
 	PEER_HELLO = 1,
 	/* enum peer_bye u8, cause. */
@@ -28,7 +28,7 @@ enum peer_type {
 	 * vectors, those converted with standalone data, those known to have had none. */
 	PEER_ORIGINS,
 	/* wall_ms u64, enum refusal u8. Per shard: is_stalled u8, clock_ms u64, pushed_ms u64,
-	 * roster u64. Then partition u8 and vector for each partition that changed. */
+	 * membership hash u64. Then partition u8 and vector for each partition that changed. */
 	PEER_REPORT,
 	/* Repeated: enum peer_item u8, byte string. */
 	PEER_BATCH,
@@ -45,15 +45,16 @@ enum peer_type {
 	PEER_STATE_CHUNK,
 	/* Partition u8, enum refusal u8. */
 	PEER_STATE_REFUSED,
-	/* Causal mode. is_torn u8, the ask that it answers as a varint, then partition u8 and
-	 * vector for each partition that changed; for all after a new ask or a torn cut. */
+	/* Causal mode. is_inconsistent u8, the ask that it answers as a varint, then partition u8
+	 * and vector for each partition that changed; for all after a new ask or an
+	 * inconsistent cut. */
 	PEER_CUT,
 	/* A varint that grows with each ask. */
 	PEER_CUT_ASK,
 	/* The partitions that the sender wants and those that it serves, as 4 u64 each; its host
 	 * for clients; port, TLS port and peer port as varints. Then partition u8 and extra
 	 * replicas u8 for each hot partition. */
-	PEER_HOLDINGS,
+	PEER_OWNERSHIP,
 	/* Partition u8, round varint, vector. The sender wants to drop this copy. */
 	PEER_RELEASE,
 	/* Partition u8, round varint. The sender owns the partition and has that vector on disk. */

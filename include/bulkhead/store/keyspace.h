@@ -42,7 +42,7 @@ struct keyspace {
 struct cluster_member {
 	uint32_t membership; /* enum membership */
 	uint32_t node_id;
-	uint64_t life_ms; /* not in files: every recovery starts a new life */
+	uint64_t epoch_start_ms; /* not in files: every recovery starts a new epoch */
 };
 
 /* Both blocks are allocated at their first use, and small: every write reads them. */
@@ -50,7 +50,7 @@ struct replicated_partition {
 	struct keyspace **hidden; /* HIDDEN_DBS of them */
 	struct vector *vector;    /* cut off after `capacity` spans */
 	uint64_t capacity;
-	uint64_t life_ms; /* overrides the member's if it is later; not in files either */
+	uint64_t epoch_start_ms; /* overrides the member's if it is later; not in files either */
 };
 
 /* Everything here is [tx]. */

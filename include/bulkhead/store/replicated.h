@@ -3,7 +3,7 @@
  *
  * Metadata lives in hidden databases, numbered from BH_DBS on, as ordinary values written by the
  * ordinary mutators. So undo, the WAL, checkpoints, resharding, lazy freeing and memory accounting
- * cover it with no code of their own. Each visible database has one hidden database per plane.
+ * cover it with no code of their own. Each visible database has one for each enum hidden_table.
  * Hidden keys are never counted, expired, evicted or announced, a flush takes them along, and their
  * partition is whatever `struct key` says, so that a name may be derived from a visible key's.
  *
@@ -17,31 +17,31 @@
 #include "bulkhead/store/vector.h"
 
 /* The numbers are part of files. */
-enum plane {
-	PLANE_SHADOW = 0,                        /* + type: a value hidden by one of another type */
-	PLANE_META = PLANE_SHADOW + TYPE__COUNT, /* + type: metadata, under the key's own name */
-	PLANE_DERIVED = PLANE_META + TYPE__COUNT, /* more metadata, under derived names */
-	PLANE_PATCHES,                            /* stamps of recently patched ranges of strings */
-	PLANE__COUNT
+enum hidden_table {
+	HIDDEN_SHADOW = 0, /* + type: a value hidden by one of another type */
+	HIDDEN_META = HIDDEN_SHADOW + TYPE__COUNT,  /* + type: metadata, under the key's own name */
+	HIDDEN_DERIVED = HIDDEN_META + TYPE__COUNT, /* more metadata, under derived names */
+	HIDDEN_PATCHES, /* stamps of recently patched ranges of strings */
+	HIDDEN__COUNT
 };
-enum { HIDDEN_DBS = BH_DBS * PLANE__COUNT, ALL_DBS = BH_DBS + HIDDEN_DBS };
+enum { HIDDEN_DBS = BH_DBS * HIDDEN__COUNT, ALL_DBS = BH_DBS + HIDDEN_DBS };
 _Static_assert((int)ALL_DBS <= (int)EFFECT_ALL_DBS, "an effect has one byte for its database");
 
-static inline unsigned hidden_db(unsigned db, unsigned plane)
+static inline unsigned hidden_db(unsigned db, unsigned table)
 {
-	return BH_DBS + db * PLANE__COUNT + plane;
+	return BH_DBS + db * HIDDEN__COUNT + table;
 }
 
 /* Returns the visible database that `db` is, or belongs to. */
 static inline unsigned visible_db(unsigned db)
 {
-	return db < BH_DBS ? db : (db - BH_DBS) / PLANE__COUNT;
+	return db < BH_DBS ? db : (db - BH_DBS) / HIDDEN__COUNT;
 }
 
 /* Returns true for a visible or shadow database, false for one with metadata. */
 static inline bool db_holds_data(unsigned db)
 {
-	return db < BH_DBS || (db - BH_DBS) % PLANE__COUNT < PLANE_META;
+	return db < BH_DBS || (db - BH_DBS) % HIDDEN__COUNT < HIDDEN_META;
 }
 
 /* Returns true if the effect changes nothing that a client can see. */
@@ -74,10 +74,10 @@ void replicated_reserve_span(struct shard *sh, unsigned partition);
 const struct vector *replicated_vector(const struct shard *sh, unsigned partition);
 /* Adds a span to it. Returns false, with nothing changed, if the vector is full. */
 bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s);
-/* Returns the start of the life that this node's writes to the partition belong to. */
-uint64_t replicated_life_ms(const struct shard *sh, unsigned partition);
-/* Begins a new life in one partition. */
-void mut_partition_life(struct shard *sh, unsigned partition, uint64_t life_ms);
+/* Returns the start of the epoch that this node's writes to the partition belong to. */
+uint64_t replicated_epoch_start_ms(const struct shard *sh, unsigned partition);
+/* Begins a new epoch in one partition. */
+void mut_partition_epoch(struct shard *sh, unsigned partition, uint64_t epoch_start_ms);
 /* Removes the partition's keys, metadata and vector, without telling peers or clients. */
 void mut_partition_drop(struct shard *sh, unsigned partition);
 struct effect replicated_span_effect(const struct shard *sh, unsigned partition,

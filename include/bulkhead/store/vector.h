@@ -1,9 +1,9 @@
 /* Version vectors: the set of writes that a partition has seen.
  *
  * A write is named by its stamp (tx_stamp()), called its dot; the low 12 bits are the node id. A
- * node that recovers from files may have lost writes that its peers hold, so it starts a new life
- * above every stamp it can have issued. A vector therefore has one span of stamps per life. Once
- * the node knows that nothing is missing between its lives, it seals them into one span.
+ * node that recovers from files may have lost writes that its peers hold, so it starts a new epoch
+ * above every stamp it can have issued. A vector therefore has one span of stamps per epoch. Once
+ * the node knows that nothing is missing between its epochs, it merges them into one span.
  *
  * Pure functions; any process.
  */
@@ -18,7 +18,7 @@ enum { VECTOR_SPANS_MAX = 255, NODE_ID_MAX = 4095 };
 /* All stamps of one node from `first_ms` up to `last`. Times are Unix milliseconds. */
 struct span {
 	uint64_t first_ms;
-	uint64_t life_ms; /* start of the life that issued `last`; above first_ms after a seal */
+	uint64_t epoch_start_ms; /* of the epoch that issued `last`; first_ms unless merged */
 	uint64_t last;
 };
 
@@ -46,7 +46,7 @@ bool vector_covers(const struct vector *v, uint64_t dot);
 bool vector_covers_span(const struct vector *v, const struct span *s);
 /* Returns true if `v` has seen everything that `other` has. */
 bool vector_includes(const struct vector *v, const struct vector *other);
-/* Returns true if two lives of the span's node overlap: two nodes share an id, or a node lost its
+/* Returns true if two epochs of the span's node overlap: two nodes share an id, or a node lost its
  * files and its clock went back. Their dots may collide, so they must not be merged. */
 bool vector_conflicts(const struct vector *v, const struct span *s);
 

@@ -55,10 +55,10 @@ static void flush_hidden(struct shard *sh, unsigned db, unsigned first, unsigned
 	struct keyspace_root *root = keyspace_root_of(sh);
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
 	for (unsigned p = first; p <= last; p++) {
-		for (unsigned plane = 0; root->replicated[p].hidden && plane < PLANE__COUNT;
-		     plane++) {
+		for (unsigned table = 0; root->replicated[p].hidden && table < HIDDEN__COUNT;
+		     table++) {
 			struct keyspace **place =
-				&root->replicated[p].hidden[hidden_db(db, plane) - BH_DBS];
+				&root->replicated[p].hidden[hidden_db(db, table) - BH_DBS];
 			if (*place != NULL)
 				detach(sh, root, place);
 		}

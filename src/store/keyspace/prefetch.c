@@ -66,7 +66,7 @@ static unsigned aim_at_keys(const struct shard *sh, const struct prefetch *wante
 			end++;
 		while (end < n && wanted[end].key->hash == k->hash &&
 		       wanted[end].db == wanted[i].db);
-		unsigned db = in_metadata ? hidden_db(wanted[i].db, PLANE_META + TYPE_STRING)
+		unsigned db = in_metadata ? hidden_db(wanted[i].db, HIDDEN_META + TYPE_STRING)
 					  : wanted[i].db;
 		const struct keyspace *ks = keyspace_at(sh, db, k->partition);
 		if (ks != NULL && ks->keys.count != 0)

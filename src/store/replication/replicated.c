@@ -73,8 +73,8 @@ struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
 		.scope = EFFECT_LOCAL,
 		.partition = (uint16_t)partition,
 		.stamp = tx_stamp_at(sh->now_ms),
-		.id = { s->life_ms, s->last },
-		.count = s->life_ms - s->first_ms,
+		.id = { s->epoch_start_ms, s->last },
+		.count = s->epoch_start_ms - s->first_ms,
 	};
 }
 
@@ -83,14 +83,14 @@ struct span replicated_span_of(const struct effect *e)
 	return (struct span){ e->id.ms - e->count, e->id.ms, e->id.seq };
 }
 
-/* The common case: the next write of the newest life known of its node. */
+/* The common case: the next write of the newest epoch known of its node. */
 static bool advance(struct shard *sh, struct vector *v, const struct span *s)
 {
 	for (uint64_t i = v->count; i-- > 0;) {
 		struct span *own = &v->span[i];
 		if (stamp_node(own->last) != stamp_node(s->last))
 			continue;
-		if (own->first_ms != s->first_ms || own->life_ms != s->life_ms ||
+		if (own->first_ms != s->first_ms || own->epoch_start_ms != s->epoch_start_ms ||
 		    own->last > s->last)
 			return false;
 		tx_touch(sh, &own->last, sizeof(own->last));
@@ -115,19 +115,20 @@ bool mut_vector_add(struct shard *sh, unsigned partition, const struct span *s)
 	return true;
 }
 
-uint64_t replicated_life_ms(const struct shard *sh, unsigned partition)
+uint64_t replicated_epoch_start_ms(const struct shard *sh, unsigned partition)
 {
 	const struct keyspace_root *root = keyspace_root_of(sh);
-	uint64_t life_ms = root->replicated[partition].life_ms;
-	return life_ms > root->member.life_ms ? life_ms : root->member.life_ms;
+	uint64_t epoch_start_ms = root->replicated[partition].epoch_start_ms;
+	return epoch_start_ms > root->member.epoch_start_ms ? epoch_start_ms
+							    : root->member.epoch_start_ms;
 }
 
-void mut_partition_life(struct shard *sh, unsigned partition, uint64_t life_ms)
+void mut_partition_epoch(struct shard *sh, unsigned partition, uint64_t epoch_start_ms)
 {
 	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
-	tx_touch(sh, &p->life_ms, sizeof(p->life_ms));
-	p->life_ms = life_ms;
-	tx_stamp_seen(sh, tx_stamp_at(life_ms));
+	tx_touch(sh, &p->epoch_start_ms, sizeof(p->epoch_start_ms));
+	p->epoch_start_ms = epoch_start_ms;
+	tx_stamp_seen(sh, tx_stamp_at(epoch_start_ms));
 }
 
 void mut_partition_drop(struct shard *sh, unsigned partition)

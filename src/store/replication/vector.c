@@ -6,8 +6,8 @@
 
 bool span_is_valid(const struct span *s)
 {
-	return stamp_node(s->last) != 0 && s->first_ms <= s->life_ms &&
-	       s->life_ms <= tx_stamp_ms(s->last);
+	return stamp_node(s->last) != 0 && s->first_ms <= s->epoch_start_ms &&
+	       s->epoch_start_ms <= tx_stamp_ms(s->last);
 }
 
 bool span_covers(const struct span *s, uint64_t dot)
@@ -66,8 +66,10 @@ bool vector_conflicts(const struct vector *v, const struct span *s)
 {
 	for (uint64_t i = 0; i < v->count; i++) {
 		const struct span *own = &v->span[i];
-		if (stamp_node(own->last) == stamp_node(s->last) && own->life_ms != s->life_ms &&
-		    own->life_ms <= tx_stamp_ms(s->last) && s->life_ms <= tx_stamp_ms(own->last))
+		if (stamp_node(own->last) == stamp_node(s->last) &&
+		    own->epoch_start_ms != s->epoch_start_ms &&
+		    own->epoch_start_ms <= tx_stamp_ms(s->last) &&
+		    s->epoch_start_ms <= tx_stamp_ms(own->last))
 			return true;
 	}
 	return false;
@@ -92,7 +94,7 @@ bool vector_add(struct vector *v, const struct span *s)
 			joined.first_ms = old->first_ms;
 		if (old->last > joined.last) {
 			joined.last = old->last;
-			joined.life_ms = old->life_ms;
+			joined.epoch_start_ms = old->epoch_start_ms;
 		}
 	}
 	if (begin == end && v->count == VECTOR_SPANS_MAX)

@@ -22,8 +22,8 @@ static void connect_worker(struct slot *gossip, struct slot *worker)
 		log_warn("cannot connect worker %u to gossip: %m", worker->index);
 		return;
 	}
-	channel_send(&worker->channel, CONTROL_PORT, &worker->index, sizeof(uint32_t), pair[0]);
-	channel_send(&gossip->channel, CONTROL_PORT, &worker->index, sizeof(uint32_t), pair[1]);
+	channel_send(&worker->channel, CONTROL_CHANNEL, &worker->index, sizeof(uint32_t), pair[0]);
+	channel_send(&gossip->channel, CONTROL_CHANNEL, &worker->index, sizeof(uint32_t), pair[1]);
 	close(pair[0]);
 	close(pair[1]);
 	worker->gossip_generation = gossip->generation;

@@ -1,74 +1,75 @@
-/* The messages between the gossip process and one worker, over a Unix stream socket.
+/* The worker channel: the messages between gossip and one worker, over a Unix stream socket.
  *
  * A message is a section (crdt/wire.h) that starts with its type, one byte. The worker handles
  * requests in order and answers in order. Every request is idempotent, except PUBLISH, so either
  * side may die at any time: the supervisor hands both a new socket, and they start over.
  */
-#ifndef BULKHEAD_CRDT_PORT_H
-#define BULKHEAD_CRDT_PORT_H
+#ifndef BULKHEAD_CRDT_CHANNEL_H
+#define BULKHEAD_CRDT_CHANNEL_H
 
 #include "bulkhead/crdt/wire.h"
 
 /* Longest state of one partition, and longest message. */
 #define STATE_BYTES_MAX (960ull << 20)
-#define PORT_MESSAGE_MAX (STATE_BYTES_MAX + 64)
+#define WORKER_MESSAGE_MAX (STATE_BYTES_MAX + 64)
 
-enum port_type {
+enum worker_message {
 	/* ---- gossip to worker ---- */
 	/* Deltas, each as a byte string; about 64 KiB of them, or one. Each is merged, skipped if
 	 * the partition has it, or refused. */
-	PORT_DELTAS = 1,
-	/* No fields. Answered by PORT_VECTORS. */
-	PORT_POLL,
-	/* Backlog position u64. Answered by PORT_WAKE once `committed` is beyond it. */
-	PORT_SLEEP,
-	/* Partition u8. Answered by PORT_STATE or PORT_REFUSED. */
-	PORT_STATE_GET,
+	WORKER_DELTAS = 1,
+	/* No fields. Answered by WORKER_VECTORS. */
+	WORKER_POLL,
+	/* Backlog position u64. Answered by WORKER_WAKE once `committed` is beyond it. */
+	WORKER_SLEEP,
+	/* Partition u8. Answered by WORKER_STATE or WORKER_REFUSED. */
+	WORKER_STATE_GET,
 	/* A state, to be merged in one transaction, or refused. */
-	PORT_STATE_PUT,
-	/* heard_ms u64, settled_ms u64, has_peers u8. The shard has every write stamped before
-	 * heard_ms that a member has reported; expired keys are freed up to it. No write stamped
-	 * before settled_ms can ever arrive, not even one that its origin lost; metadata is dropped
-	 * and, if there are peers, lives are sealed up to it. */
-	PORT_HORIZON,
+	WORKER_STATE_PUT,
+	/* received_ms u64, stable_ms u64, has_peers u8.
+	 * The shard has every write stamped before received_ms that a member has reported. Expired
+	 * keys are freed up to it.
+	 * No write stamped before stable_ms can ever arrive, not even one that its origin lost.
+	 * Metadata is dropped up to it and, if there are peers, epochs are merged. */
+	WORKER_WATERMARKS,
 	/* The payload of a peer's BACKLOG_PUBLISH record. */
-	PORT_PUBLISH,
+	WORKER_PUBLISH,
 
 	/* ---- worker to gossip ---- */
 	/* clock_ms u64, backlog position u64, lsn u64, had_data u8; then partition u8, vector for
 	 * each partition that changed since the last answer on this socket (the first: all). Later
 	 * writes are stamped clock_ms or later. The vectors are as of the position, durable once
 	 * log.stable reaches the LSN. had_data: the shard was converted with standalone data. */
-	PORT_VECTORS,
+	WORKER_VECTORS,
 	/* No fields. */
-	PORT_WAKE,
+	WORKER_WAKE,
 	/* lsn u64, as above; then a state: partition u8, vector, bytes private to src/crdt. */
-	PORT_STATE,
+	WORKER_STATE,
 	/* Request type u8, partition u8, enum refusal u8, the partition's vector. Nothing of the
 	 * delta or state was merged. Sent at most once per partition and request. */
-	PORT_REFUSED,
+	WORKER_REFUSED,
 
 	/* ---- causal mode (crdt/round.h) ---- */
-	/* To the worker: round u64, gate_words.mended u64, is_closed u8; then items, each the type
-	 * PORT_DELTAS, PORT_STATE_PUT or PORT_PUBLISH and a byte string. Answered by one of the
-	 * next two, unless another worker declines the round. */
-	PORT_ROUND,
-	/* Round u64, backlog position u64, then the lsn and the vectors as in PORT_VECTORS. */
-	PORT_CUT,
-	/* Round u64. Follows the PORT_REFUSED that says why. */
-	PORT_ROUND_DECLINED,
+	/* To the worker: round u64, gate_words.verified u64, is_closed u8; then items, each the
+	 * type WORKER_DELTAS, WORKER_STATE_PUT or WORKER_PUBLISH and a byte string. Answered by one
+	 * of the next two, unless another worker declines the round. */
+	WORKER_ROUND,
+	/* Round u64, backlog position u64, then the lsn and the vectors as in WORKER_VECTORS. */
+	WORKER_CUT,
+	/* Round u64. Follows the WORKER_REFUSED that says why. */
+	WORKER_ROUND_DECLINED,
 
 	/* ---- placement ---- */
 	/* To the worker: partition u8. Adds a span of this node to the vector if it has none. */
-	PORT_CLAIM,
+	WORKER_CLAIM,
 	/* To the worker: partition u8, vector. Drops the partition unless it has more. */
-	PORT_DROP,
+	WORKER_DROP,
 	/* The answer: partition u8, is_dropped u8, backlog position u64. */
-	PORT_DROPPED,
+	WORKER_DROPPED,
 
 	/* A request of crdt/audit.h from gossip, and the worker's answer. */
-	PORT_AUDIT,
-	PORT_AUDITED,
+	WORKER_AUDIT,
+	WORKER_AUDITED,
 };
 
 enum refusal {
@@ -79,7 +80,7 @@ enum refusal {
 	REFUSAL_DISK,      /* the WAL cannot be written */
 	REFUSAL_TOO_LARGE, /* for one transaction or one message */
 	REFUSAL_OVERLAP,   /* vector_conflicts() */
-	REFUSAL_LIVES,     /* the vector is full */
+	REFUSAL_EPOCHS,    /* the vector is full */
 	REFUSAL_MALFORMED,
 	REFUSAL__COUNT
 };
@@ -88,7 +89,7 @@ enum refusal {
 const char *refusal_text(enum refusal refusal);
 
 /* Starts a message; wire_end_section() ends it. */
-static inline size_t port_begin(struct buf *out, enum port_type type)
+static inline size_t worker_message_begin(struct buf *out, enum worker_message type)
 {
 	size_t begin = wire_begin_section(out);
 	wire_put_u8(out, type);
