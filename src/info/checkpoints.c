@@ -22,18 +22,34 @@ static void add(struct checkpoints *s, const struct shardpage *page)
 	s->log_bytes += log_end > c->cut ? log_end - c->cut : 0;
 	s->has_failed |= atomic_load_explicit(&c->error, memory_order_relaxed) != 0;
 	/* A new log begins with one that nobody has asked for. */
-	s->is_under_way |= begun != 0 || load(&c->wanted) != load(&c->answered) ||
-			   page->log.base != LOG_BASE_COUNTS;
+	s->is_wal_new |= page->log.base != LOG_BASE_COUNTS;
+	s->is_under_way |= begun != 0 || load(&c->wanted) != load(&c->answered) || s->is_wal_new;
 }
 
-/* With rdb-on-save a save is complete when the RDB file behind the checkpoints is there, too. */
+/* The saves that clients and save points have requested, as far as all shards have come. */
+static uint64_t count_requests(const struct node_view *node)
+{
+	uint64_t fewest = UINT64_MAX;
+	for (unsigned i = 0; i < node->shard_count; i++) {
+		const struct checkpoint_words *c = &node->shards[i]->checkpoint;
+		uint64_t requests = load(&c->answered) + load(&c->heard);
+		if (!(node->held_shards >> i & 1) && requests < fewest)
+			fewest = requests;
+	}
+	return fewest == UINT64_MAX ? 0 : fewest;
+}
+
+/* With rdb-on-save a save is complete when the RDB file is. LASTSAVE must not move earlier, because
+ * backup jobs copy the file as soon as it does. Requests are the high half of the number, so that
+ * each raises it even if the setting has changed in between. */
 static void add_rdb(const struct node_view *node, struct checkpoints *s)
 {
 	const struct node_exports *x = &node->clock->exports;
-	uint64_t saved_ms = load(&x->saved_ms);
-	if (saved_ms < s->saved_ms)
-		s->saved_ms = saved_ms;
-	s->is_under_way |= s->count > load(&x->tried_saves);
+	s->rdb_number = count_requests(node) << 32;
+	if (node->settings->rdb_on_save == RDB_ON_SAVE_YES)
+		s->rdb_number += s->count;
+	s->is_under_way |= s->rdb_number > load(&x->tried_saves);
+	s->saved_ms = load(&x->saved_ms);
 	s->has_failed |= atomic_load_explicit(&x->has_failed, memory_order_relaxed) != 0;
 }
 
@@ -83,7 +99,7 @@ void checkpoints_look(const struct node_view *node, struct checkpoints *ret)
 	if (ret->saved_ms == UINT64_MAX)
 		ret->saved_ms = ret->count = 0;
 	ret->progress = active > 0 ? (unsigned)(progress / active) : 0;
-	if (node->settings->rdb_on_save)
+	if (node->settings->rdb_on_save != RDB_ON_SAVE_NO)
 		add_rdb(node, ret);
 }
 

@@ -58,6 +58,7 @@ enum settings_acl_pubsub { ACL_PUBSUB_RESETCHANNELS, ACL_PUBSUB_ALLCHANNELS };
 enum settings_tls_auth { TLS_AUTH_CLIENTS_YES, TLS_AUTH_CLIENTS_OPTIONAL, TLS_AUTH_CLIENTS_NO };
 enum settings_tls_user { TLS_USER_OFF, TLS_USER_CN };
 enum settings_appendfsync { FSYNC_ALWAYS, FSYNC_EVERYSEC, FSYNC_NO };
+enum settings_rdb_on_save { RDB_ON_SAVE_NO, RDB_ON_SAVE_YES, RDB_ON_SAVE_REDIS };
 enum settings_consistency { CONSISTENCY_EVENTUAL, CONSISTENCY_CAUSAL };
 enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
 enum settings_statsd_format { STATSD_FORMAT_DOGSTATSD, STATSD_FORMAT_PLAIN };
@@ -118,6 +119,9 @@ struct settings {
 	/* The value was computed from this machine and follows it at the next load; set only in
 	 * the supervisor. */
 	bool is_auto[SETTINGS_COUNT];
+	/* The value is no default. Like the next field, meaningful only in the supervisor. */
+	bool is_given[SETTINGS_COUNT];
+	bool is_from_redis; /* a redis.conf, or redis-server's options for saving */
 };
 
 enum settings_flag {

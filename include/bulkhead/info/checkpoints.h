@@ -17,8 +17,11 @@ struct checkpoints {
 	uint64_t bytes;     /* of all files */
 	uint64_t changes;   /* since the last ones */
 	uint64_t log_bytes; /* that the logs hold beyond them */
-	bool has_failed;    /* one of the last ones */
-	bool is_under_way;  /* or was asked for */
+	/* Rises with each save that rdb-on-save must follow with an RDB file. */
+	uint64_t rdb_number;
+	bool is_wal_new;   /* its first checkpoints are incomplete, so it cannot be exported */
+	bool has_failed;   /* one of the last ones */
+	bool is_under_way; /* or was asked for */
 };
 void checkpoints_look(const struct node_view *node, struct checkpoints *ret);
 /* When all shards were saved last; before the first time, when the node was started. */

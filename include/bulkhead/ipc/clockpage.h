@@ -47,8 +47,8 @@ struct node_memory {
 	_Atomic uint64_t is_stuck;
 };
 
-/* Exports of the data as RDB files: one at a time. `saves` are checkpoint_words.saves of the shard
- * that has the fewest; times are wall clock. */
+/* Exports of the data as RDB files: one at a time. `saves` is an rdb_number (info/checkpoints.h);
+ * times are wall clock. */
 struct node_exports {
 	_Atomic uint64_t begun_ms; /* of the one under way; 0: there is none */
 	_Atomic uint64_t done, failed;

@@ -52,6 +52,8 @@ static bool apply_named(struct settings *s, const struct settings_directive *d, 
 	if (!settings_directive_apply(s, d, value, follows_save(argv, i), why))
 		return settings_refuse(reason, "%.*s: %.*s", len, argv[i], SETTINGS_REASON_MAX - 64,
 				       why);
+	if ((d->id == SETTING_ID_save && value[0]) || d->id == SETTING_ID_dbfilename)
+		settings_expect_redis(s);
 	if (d->id < 0)
 		log_info("the option %.*s has no effect in Bulkhead", len, argv[i]);
 	return true;

@@ -8,6 +8,7 @@
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -149,11 +150,14 @@ static void include_file(struct redis_parse *r, const char *path)
 	settings_wipe_buf(&text);
 }
 
-/* Relative to the including file, because the server changes its directory before any reload. */
+/* Relative to the including file, because the server changes its directory before any reload. If
+ * the main file is a symbolic link, its target counts. */
 static void include(struct redis_parse *r, const char *name)
 {
-	const char *source = r->p->source, *slash = strrchr(source, '/');
-	char pattern[PATH_MAX];
+	char pattern[PATH_MAX], target[PATH_MAX];
+	const char *source =
+		r->depth == 0 && realpath(r->p->source, target) ? target : r->p->source;
+	const char *slash = strrchr(source, '/');
 	glob_t found;
 	int result;
 
@@ -319,6 +323,7 @@ void settings_parse_redis(struct settings_parse *p, const char *text, size_t len
 	struct redis_parse r = { .p = p };
 
 	strcpy(p->s->save, REDIS_SAVE_POINTS);
+	settings_expect_redis(p->s);
 	parse_lines(&r, text, len);
 	if (r.ignored.len > 0 && p->error_count == 0 && p->users)
 		log_info("%s: these directives have no effect in Bulkhead: %.*s", p->source,

@@ -22,6 +22,7 @@
 #include "report/figures.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
+#include "routing/shards.h"
 #include "session/session.h"
 
 #define NEEDS_WAL "ERR reloading from disk requires appendonly yes"
@@ -98,7 +99,7 @@ struct save {
 	uint32_t shutdown_flags;
 	/* checkpoint_words.answered and .reloaded */
 	uint64_t saved[BH_SHARDS_MAX], reloaded[BH_SHARDS_MAX];
-	/* All shards have saved so often; with rdb-on-save a file has to follow. 0: not yet */
+	/* checkpoints.rdb_number when all shards had saved. 0: not yet */
 	uint64_t saves;
 };
 
@@ -156,7 +157,7 @@ static bool has_file(struct save *s, const char **ret_error)
 	struct checkpoints now;
 	if (s->saves == 0) {
 		checkpoints_look(stats_view(), &now);
-		s->saves = now.count;
+		s->saves = now.rdb_number;
 	}
 	if (atomic_load_explicit(&x->tried_saves, memory_order_acquire) < s->saves)
 		return false;
@@ -175,7 +176,8 @@ static void look(struct ev_loop *loop, struct ev_timer *timer, int events)
 		const char *error;
 		if (!s->is_asked || !is_over(s, &error))
 			continue;
-		bool wants_file = s->has_wal && s->with_checkpoint && proxy.settings.rdb_on_save;
+		bool wants_file = s->has_wal && s->with_checkpoint &&
+				  proxy.settings.rdb_on_save != RDB_ON_SAVE_NO;
 		if (error || !wants_file || has_file(s, &error))
 			end(s, error, error ? strlen(error) : 0);
 	}
@@ -197,7 +199,23 @@ static void on_asked(struct pending *p, void *arg)
 	s->is_asked = true;
 }
 
-/* Answers when all shards have done it. NULL: an error was answered. */
+/* Like other commands, a save waits for a shard that is starting or whose ring is full. */
+static void wait_or_refuse(struct client *c)
+{
+	const char *refusal = scripts_busy(route_all_shards());
+	for (unsigned i = 0; i < proxy.shard_count && !refusal; i++) {
+		if (shards_absence(i))
+			refusal = "LOADING a shard is unavailable, try again later";
+	}
+	if (refusal) {
+		client_error(c, refusal);
+		return;
+	}
+	c->waits_for = 0; /* retried at least with each cron tick */
+	client_park(c);
+}
+
+/* Answers when all shards have done it. NULL: an error was answered, or the client is parked. */
 static struct save *have_done(struct client *c, enum command_id id, const char *arg,
 			      bool with_checkpoint)
 {
@@ -208,8 +226,7 @@ static struct save *have_done(struct client *c, enum command_id id, const char *
 		return NULL;
 	}
 	if (!route_silently(c, cmd, 2, words)) {
-		const char *busy = scripts_busy(route_all_shards());
-		client_error(c, busy ? busy : "LOADING a shard is unavailable, try again later");
+		wait_or_refuse(c);
 		return NULL;
 	}
 	struct save *s = mem_calloc(1, sizeof(*s));

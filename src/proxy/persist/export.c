@@ -15,6 +15,7 @@
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "routing/route.h"
+#include "session/loader.h"
 #include "session/session.h"
 
 #define BUSY "ERR another export is in progress, try again later"
@@ -379,16 +380,25 @@ bool export_refused(const struct control_message *msg)
 	return true;
 }
 
-/* What rdb-on-save asks for. */
+/* What rdb-on-save asks for. Save points retry a failed file, but rarely: each attempt may fill the
+ * disk that the WAL needs. */
 static void begin_saved(void)
 {
+	enum { RETRY_MS = 60000 };
+	static uint64_t asked_ms;
+	const struct node_exports *last = &proxy.clock->exports;
 	struct checkpoints s;
-	if (!proxy.settings.appendonly || !proxy.settings.rdb_on_save || proxy.slot != 0 ||
-	    !is_free())
+	if (!proxy.settings.appendonly || proxy.settings.rdb_on_save == RDB_ON_SAVE_NO ||
+	    proxy.slot != 0 || !is_free() || loader_is_active())
 		return;
 	checkpoints_look(stats_view(), &s);
-	if (s.count > atomic_load_explicit(&proxy.clock->exports.tried_saves, memory_order_acquire))
-		(void)ask(s.count);
+	uint64_t tried = atomic_load_explicit(&last->tried_saves, memory_order_acquire);
+	bool is_retry_due = atomic_load_explicit(&last->has_failed, memory_order_relaxed) != 0 &&
+			    proxy.mono_ms - asked_ms > RETRY_MS &&
+			    settings_has_save_points(proxy.settings.save);
+	if (!s.is_wal_new && (s.rdb_number > tried || is_retry_due) &&
+	    ask(s.rdb_number > tried ? s.rdb_number : tried))
+		asked_ms = proxy.mono_ms;
 }
 
 static bool is_late(const struct wish *w)

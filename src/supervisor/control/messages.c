@@ -88,13 +88,10 @@ static void on_users(struct slot *slot, const struct control_message *msg)
 static void on_shutdown(struct slot *slot, const struct control_message *msg)
 {
 	const struct control_request *request = (const void *)msg->payload;
-	const struct settings *s = &slot->sup->settings;
 
 	log_info("SHUTDOWN by a client of %s", slot_name(slot));
 	if (!slot->sup->is_stopping)
 		snapshots_shutdown_asked(slot->sup, request->flags);
-	if (s->appendonly && s->rdb_on_save && !slot->sup->is_stopping)
-		exports_owe_file(slot->sup, (request->flags & SHUTDOWN_NOSAVE) == 0);
 	node_stop(slot->sup);
 }
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
@@ -19,10 +20,12 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/export.h"
 
+#include "jobs/loader_wal.h"
 #include "jobs/snapshots.h"
 #include "node.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "upgrade/upgrade.h"
 #include "wal/logswitch.h"
 
 #define NEW_LOG "ERR RDB export requires a complete first checkpoint; try again later"
@@ -37,9 +40,9 @@ struct exports {
 	int pidfd;
 	int hold; /* closed at the other end when the exporter has its files; -1: it has them */
 	ev_io death, opened;
-	uint64_t saves;    /* as in struct control_export */
-	bool is_snapshot;  /* the exporter reads the files of snapshots.c */
-	bool is_file_owed; /* when the node has stopped */
+	uint64_t saves;   /* as in struct control_export */
+	bool is_snapshot; /* the exporter reads the files of snapshots.c */
+	bool is_last;     /* it writes dbfilename after the workers have stopped */
 };
 
 static struct node_exports *words(const struct exports *x)
@@ -108,6 +111,11 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	close(x->pidfd);
 	x->pid = 0;
 	note_end(x, is_good);
+	if (x->is_last && !is_good) {
+		log_error("%s/%s is out of date; the WAL has all data", x->sup->dir,
+			  x->sup->settings.dbfilename);
+		x->sup->exit_code = EX_IOERR;
+	}
 	if (x->is_snapshot)
 		snapshots_exported(x->sup, is_good);
 	x->is_snapshot = false;
@@ -290,25 +298,31 @@ int exports_convert_snapshot(struct supervisor *sup, int orders)
 
 /* ---- the node stops ------------------------------------------------------------------------- */
 
-void exports_owe_file(struct supervisor *sup, bool is_owed)
+static bool is_file_owed(const struct supervisor *sup)
 {
-	sup->exports->is_file_owed = is_owed && !sup->loader;
+	/* A member without writes would take even an empty file for foreign data at its start. */
+	return snapshots_export_at_stop(sup) && !upgrade_is_stopping() && logswitch_has_all(sup) &&
+	       !(sup->settings.node_id != 0 && loader_wal_is_unused(sup->dir_fd));
 }
 
 bool exports_finish(struct supervisor *sup)
 {
 	struct exports *x = sup->exports;
 
-	if (!x->is_file_owed)
+	if (x->is_last)
+		return x->pid != 0;
+	if (!is_file_owed(sup))
 		return false;
 	if (x->pid != 0)
 		return true; /* one that was begun earlier lacks what came later */
-	x->is_file_owed = false;
+	log_info("writing %s/%s", sup->dir, sup->settings.dbfilename);
+	x->is_last = true;
 	x->saves = 0;
 	x->pidfd = start(x, STDIN_FILENO, STDERR_FILENO, false, true);
 	if (x->pidfd < 0) {
 		log_error("cannot write the RDB file: cannot start the exporter: %s",
 			  strerror(-x->pidfd));
+		sup->exit_code = EX_IOERR;
 		return false;
 	}
 	watch(x);

@@ -20,8 +20,6 @@ int exports_convert_snapshot(struct supervisor *sup, int orders);
 /* Is an exporter about to open files of the logs? Then none may be removed. */
 bool exports_hold_files(const struct supervisor *sup);
 
-/* Does the node leave an RDB file behind when it has stopped? */
-void exports_owe_file(struct supervisor *sup, bool is_owed);
 /* All shards have ended. False: there is nothing to write, or nothing any more. Else
  * node_helper_ended() follows. */
 bool exports_finish(struct supervisor *sup);

@@ -5,6 +5,7 @@
  */
 #include "jobs/loader.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -49,16 +50,59 @@ static _Noreturn void refuse_older(const struct supervisor *sup, const char *nam
 	      sup->dir, sup->settings.dbfilename, sup->dir, name);
 }
 
-/* The change time tells when the file came here, even if it was copied with its times. */
-static bool is_older_than_own_save(const struct supervisor *sup, const char *name)
+static bool is_before(const struct timespec *a, const struct timespec *b)
+{
+	return a->tv_sec != b->tv_sec ? a->tv_sec < b->tv_sec : a->tv_nsec < b->tv_nsec;
+}
+
+/* Was `name` here before the save that `record` describes? The change time tells when the file came
+ * here, even if it was copied with its times. */
+static bool precedes_save(const struct supervisor *sup, const char *name, const char *record)
 {
 	struct stat file, save;
 
 	return exists(sup, sup->settings.dbfilename) && fstatat(sup->dir_fd, name, &file, 0) == 0 &&
-	       fstatat(sup->dir_fd, SNAPSHOT_RDB_ID_NAME, &save, 0) == 0 &&
-	       (file.st_ctim.tv_sec != save.st_mtim.tv_sec
-			? file.st_ctim.tv_sec < save.st_mtim.tv_sec
-			: file.st_ctim.tv_nsec < save.st_mtim.tv_nsec);
+	       fstatat(sup->dir_fd, record, &save, 0) == 0 &&
+	       !is_before(&save.st_mtim, &file.st_ctim);
+}
+
+/* When a file, or the newest file of a directory, was last modified. */
+static time_t modified_s(const struct supervisor *sup, const char *name)
+{
+	const int fd = openat(sup->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+	time_t newest = 0;
+	struct stat st;
+
+	if (!dir) {
+		if (fd >= 0)
+			close(fd);
+		return fstatat(sup->dir_fd, name, &st, 0) == 0 ? st.st_mtime : 0;
+	}
+	for (const struct dirent *e; (e = readdir(dir));) {
+		if (e->d_name[0] != '.' && fstatat(fd, e->d_name, &st, 0) == 0 &&
+		    st.st_mtime > newest)
+			newest = st.st_mtime;
+	}
+	closedir(dir);
+	return newest;
+}
+
+/* Without a word from the operator, a much older AOF is more likely a leftover than the data. A
+ * slightly older one is normal: Redis writes its RDB file last when it stops. */
+static void check_aof_age(const struct supervisor *sup, const char *name)
+{
+	enum { OLDER_MAX_S = 3600 };
+	const struct settings *s = &sup->settings;
+
+	if (precedes_save(sup, name, SNAPSHOT_RDB_ID_NAME))
+		refuse_older(sup, name);
+	if (!s->is_given[SETTING_ID_appendonly] &&
+	    modified_s(sup, name) + OLDER_MAX_S < modified_s(sup, s->dbfilename))
+		fatal(EX_CONFIG,
+		      "%s/%s is more than an hour older than %s. Set appendonly yes to load it, or "
+		      "move it away to load %s",
+		      sup->dir, name, s->dbfilename, s->dbfilename);
 }
 
 static void check_stale_wal(const struct supervisor *sup)
@@ -86,13 +130,17 @@ static void consider(struct supervisor *sup, const char *name, bool is_aof)
 			 sup->loader->path.data);
 	} else if (is_aof && !s->appendonly) {
 		log_warn("%s/%s is not loaded: appendonly is no", sup->dir, name);
+	} else if (is_aof && s->is_from_redis && !s->is_given[SETTING_ID_appendonly]) {
+		log_warn("%s/%s is not loaded: as in Redis, that takes appendonly yes in the "
+			 "configuration",
+			 sup->dir, name);
 	} else if (!s->appendonly || loader_wal_is_unused(sup->dir_fd)) {
-		if (is_aof && is_older_than_own_save(sup, name))
-			refuse_older(sup, name);
+		if (is_aof)
+			check_aof_age(sup, name);
 		sup->loader = mem_calloc(1, sizeof(*sup->loader));
 		buf_printf(&sup->loader->path, "%s/%s", sup->dir, name);
 		buf_append(&sup->loader->path, "", 1);
-	} else if (s->rdb_on_save && !is_aof) {
+	} else if (!is_aof && precedes_save(sup, name, LOG_DIR "/" WAL_RDB_ID_NAME)) {
 		log_info("%s/%s is not loaded: the server has its own WAL", sup->dir, name);
 	} else {
 		log_warn("%s/%s is not loaded: the server has its own WAL; "
@@ -117,6 +165,10 @@ void loader_find(struct supervisor *sup)
 	consider(sup, "appendonlydir", true);
 	consider(sup, "appendonly.aof", true);
 	consider(sup, sup->settings.dbfilename, false);
+	if (sup->settings.appendonly && sup->settings.rdb_on_save == RDB_ON_SAVE_NO &&
+	    exists(sup, sup->settings.dbfilename))
+		log_warn("SAVE and BGSAVE do not update %s/%s; if backups copy it, set rdb-on-save",
+			 sup->dir, sup->settings.dbfilename);
 	if (sup->loader && sup->settings.node_id != 0)
 		fatal(EX_CONFIG,
 		      "a node with a node-id does not load %s: an old copy would bring deleted "

@@ -404,13 +404,29 @@ void snapshots_shutdown_asked(struct supervisor *sup, uint32_t flags)
 	sup->snapshots->shutdown_flags = flags;
 }
 
-bool snapshots_save_at_stop(const struct supervisor *sup)
+/* Redis' rule; `is_implied` has the effect of SHUTDOWN SAVE. */
+static bool is_save_due_at_stop(const struct supervisor *sup, bool is_implied)
 {
 	uint32_t flags = sup->snapshots->shutdown_flags;
 
-	return !sup->settings.appendonly && (sup->was_ready || sup->is_adopted) &&
-	       !(flags & SHUTDOWN_NOSAVE) && !is_partial(sup) &&
-	       ((flags & SHUTDOWN_SAVE) || settings_has_save_points(sup->settings.save));
+	return (sup->was_ready || sup->is_adopted) && !(flags & SHUTDOWN_NOSAVE) &&
+	       !is_partial(sup) &&
+	       (is_implied || (flags & SHUTDOWN_SAVE) ||
+		settings_has_save_points(sup->settings.save));
+}
+
+bool snapshots_save_at_stop(const struct supervisor *sup)
+{
+	return !sup->settings.appendonly && is_save_due_at_stop(sup, false);
+}
+
+bool snapshots_export_at_stop(const struct supervisor *sup)
+{
+	const int when = sup->settings.rdb_on_save;
+
+	return sup->settings.appendonly && when != RDB_ON_SAVE_NO &&
+	       is_save_due_at_stop(sup,
+				   when == RDB_ON_SAVE_YES && sup->snapshots->is_client_shutdown);
 }
 
 /* Without FORCE, a proxy saves before it passes SHUTDOWN on. */

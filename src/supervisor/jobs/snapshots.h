@@ -27,6 +27,8 @@ void snapshots_shard_lost(struct supervisor *sup);
 void snapshots_shutdown_asked(struct supervisor *sup, uint32_t flags);
 /* Will the node save when it stops? */
 bool snapshots_save_at_stop(const struct supervisor *sup);
+/* Does rdb-on-save want an RDB file from the WAL once the workers have stopped? */
+bool snapshots_export_at_stop(const struct supervisor *sup);
 /* The proxies have stopped. Returns true while the final save needs the workers;
  * node_helper_ended() follows. */
 bool snapshots_finish(struct supervisor *sup);
