@@ -502,6 +502,7 @@ EXTRA_DIST += \
 	tests/process/test_sandbox.py \
 	tests/process/test_signals.py \
 	tests/process/test_snapshot.py \
+	tests/process/test_switched_links.py \
 	tests/process/test_step_kill.py \
 	tests/process/test_stress.py \
 	tests/process/test_tracking.py \

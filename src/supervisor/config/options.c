@@ -63,21 +63,21 @@ static const char *option_value(const char *name, int argc, char *const *argv, i
 	return argv[++*i];
 }
 
-/* An absolute path, because the server changes its directory. */
+/* An absolute path, because the server changes its directory. Symbolic links stay in it: deployment
+ * tools publish a new file by switching one, and each reload must follow it anew. */
 static char *absolute_path(const char *path)
 {
-	char *full = realpath(path, NULL);
-	char *copy;
+	char *dir = path[0] == '/' ? NULL : getcwd(NULL, 0);
+	struct buf full = { 0 };
 	struct stat st;
 
-	/* The name behind a link of /proc to a pipe (/dev/stdin) is none. */
-	if (!full && stat(path, &st) == 0)
-		fatal(EX_CONFIG, "the configuration file %s is not a regular file", path);
-	if (!full)
+	if (stat(path, &st) != 0 || (path[0] != '/' && !dir))
 		fatal(EX_NOINPUT, "cannot read the configuration file %s: %m", path);
-	copy = mem_strdup(full);
-	free(full);
-	return copy;
+	while (dir && strncmp(path, "./", 2) == 0)
+		path += 1 + strspn(path + 1, "/");
+	buf_printf(&full, "%s%s%s%c", dir ? dir : "", dir && dir[1] ? "/" : "", path, '\0');
+	free(dir);
+	return full.data;
 }
 
 /* Quotes no more than an option's name: the rest may be a password. */

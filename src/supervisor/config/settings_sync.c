@@ -422,25 +422,28 @@ static const char *merge_reload(struct settings_sync *sync, struct buf *given)
 
 	sync->next_given_settings = sync->next;
 	move_users(&sync->next_given, given);
-	return config_merge(&merge, CONFIG_KEEP_PASSWORDS, &sync->next, &sync->next_users,
-			    &sync->warnings);
+	/* Without a configuration file, only the ACL file can have changed. */
+	return config_merge(&merge,
+			    sup->options.config_path ? CONFIG_KEEP_PASSWORDS : CONFIG_KEEP_ALL,
+			    &sync->next, &sync->next_users, &sync->warnings);
 }
 
 static void begin_reload(struct settings_sync *sync)
 {
 	struct supervisor *sup = sync->sup;
+	const bool has_file = sup->options.config_path || sup->settings.aclfile[0];
 	struct buf errors, given = { 0 };
 	const char *why;
 	bool is_good;
 
 	notify_reloading();
-	if (!sup->options.config_path && (certificates_bundle() >= 0 || sup->has_gossip)) {
+	if (!has_file && (certificates_bundle() >= 0 || sup->has_gossip)) {
 		copy_present(sync);
 		sync->next_given_settings = sup->given_settings;
 		propose_with_certificates(sync);
 		return;
 	}
-	if (!sup->options.config_path) {
+	if (!has_file) {
 		finish(sync, "the server runs without a configuration file");
 		return;
 	}
