@@ -461,6 +461,7 @@ EXTRA_DIST += \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_large_transactions.py \
+	tests/process/test_command_numbers.py \
 	tests/process/test_rename.py \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_script_remote.py \

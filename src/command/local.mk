@@ -17,6 +17,8 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/scope.h \
 	include/bulkhead/command/script_flags.h \
 	include/bulkhead/command/script_store.h \
+	include/bulkhead/command/numbers.def \
+	include/bulkhead/command/numbers.h \
 	include/bulkhead/command/table.def \
 	include/bulkhead/command/table.h \
 	include/bulkhead/command/transaction.h \
@@ -107,6 +109,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/table/fingerprint.c \
 	src/command/table/keys.c \
 	src/command/table/lookup.c \
+	src/command/table/numbers.c \
 	src/command/table/table.c \
 	src/command/util/collection_scan.c \
 	src/command/util/collection_scan.h \

@@ -163,7 +163,7 @@ static void drain(struct gossip *g)
 static void start(struct gossip *g)
 {
 	const struct control_ready ready = { 0 };
-	control_greet(PROCFD_CONTROL, ROLE_GOSSIP, 0, g->generation);
+	control_greet(PROCFD_CONTROL, ROLE_GOSSIP, 0, g->generation, NULL, 0);
 	while (g->mesh == NULL)
 		attach_read_control(g);
 	io_set_nonblock(PROCFD_CONTROL, true);

@@ -211,7 +211,8 @@ int control_recv(int socket, struct control_message *out)
 	return -EPROTO;
 }
 
-int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t generation)
+int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t generation,
+		       const void *tail, size_t tail_len)
 {
 	struct control_hello hello = {
 		.abi = BH_ABI,
@@ -221,12 +222,14 @@ int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t gener
 		.pid = (int32_t)getpid(),
 	};
 
-	return control_send(socket, generation, CONTROL_HELLO, &hello, sizeof(hello), NULL, 0, -1);
+	return control_send(socket, generation, CONTROL_HELLO, &hello, sizeof(hello), tail,
+			    tail_len, -1);
 }
 
-void control_greet(int socket, enum role role, uint32_t slot, uint32_t generation)
+void control_greet(int socket, enum role role, uint32_t slot, uint32_t generation, const void *tail,
+		   size_t tail_len)
 {
-	int rc = control_hello_send(socket, role, slot, generation);
+	int rc = control_hello_send(socket, role, slot, generation, tail, tail_len);
 
 	if (rc < 0 && rc != -EPIPE)
 		fatal(EX_OSERR,

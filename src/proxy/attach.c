@@ -146,10 +146,13 @@ static void take_quarantine(const struct control_message *msg)
 	memcpy(proxy.quarantine, msg->payload, proxy.quarantine_count * sizeof(*proxy.quarantine));
 }
 
-static void take_go(void)
+static void take_go(const struct control_message *msg)
 {
-	if (!proxy.crash || !proxy.clock || !proxy.page || !proxy.requests || !proxy.shard_count)
+	const struct control_go *go = control_payload(msg, sizeof(*go));
+	if (!go || !proxy.crash || !proxy.clock || !proxy.page || !proxy.requests ||
+	    !proxy.shard_count)
 		panic("GO before everything was handed over");
+	command_hide_from(go->command_count);
 	proxy.is_going = true;
 }
 
@@ -173,7 +176,7 @@ static void dispatch_control(struct control_message *msg)
 		take_listener(msg);
 		break;
 	case CONTROL_GO:
-		take_go();
+		take_go(msg);
 		break;
 	case CONTROL_QUARANTINE:
 		take_quarantine(msg);

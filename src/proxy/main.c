@@ -23,6 +23,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/version.h"
@@ -162,7 +163,8 @@ static void watch(struct ev_io *io, void (*cb)(struct ev_loop *, struct ev_io *,
 
 static void receive_everything(void)
 {
-	control_greet(PROCFD_CONTROL, ROLE_PROXY, proxy.slot, proxy.generation);
+	control_greet(PROCFD_CONTROL, ROLE_PROXY, proxy.slot, proxy.generation, command_numbers(),
+		      sizeof(struct command_numbers));
 	while (!proxy.is_going) {
 		attach_read_control();
 		if (proxy.is_stopping)
@@ -343,6 +345,7 @@ int main(int argc, char **argv, char **envp)
 	if (argc == 2 && strcmp(argv[1], CREDENTIALS_CHECK_OPTION) == 0)
 		return check_certificates();
 	version_answer(argc, argv, "bulkhead-proxy", arena_layout_hash());
+	command_numbers_answer(argc, argv);
 	mem_keep_freed();
 	region_require_window();
 	if (argc != 3)

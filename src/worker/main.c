@@ -22,6 +22,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/version.h"
@@ -69,7 +70,8 @@ static void on_term(struct ev_loop *loop, struct ev_signal *sig, int events)
 /* Blocks until everything up to GO has arrived. */
 static void receive_everything(struct worker *w)
 {
-	control_greet(PROCFD_CONTROL, ROLE_WORKER, w->index, w->generation);
+	control_greet(PROCFD_CONTROL, ROLE_WORKER, w->index, w->generation, command_numbers(),
+		      sizeof(struct command_numbers));
 	while (!w->is_going) {
 		worker_read_control(w);
 		if (w->is_stopping)
@@ -180,6 +182,7 @@ int main(int argc, char **argv, char **envp)
 {
 	static struct worker w;
 	version_answer(argc, argv, "bulkhead-worker", arena_layout_hash());
+	command_numbers_answer(argc, argv);
 	region_require_window();
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-worker SHARD GENERATION (started by bulkheadd)");

@@ -28,6 +28,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/crashpage.h"
 #include "bulkhead/ipc/handover.h"
@@ -382,7 +383,8 @@ static void begin(void)
 	else if (has_file("mute"))
 		note("mute");
 	else
-		control_hello_send(PROCFD_CONTROL, own_role, own_slot, own_generation);
+		control_hello_send(PROCFD_CONTROL, own_role, own_slot, own_generation,
+				   command_numbers(), sizeof(struct command_numbers));
 }
 
 /* Looks for the file only now and then: a look may sleep for a moment. */
@@ -401,6 +403,7 @@ int main(int argc, char **argv)
 	struct pollfd pfd = { .fd = PROCFD_CONTROL, .events = POLLIN };
 
 	version_answer(argc, argv, argv[0], arena_layout_hash());
+	command_numbers_answer(argc, argv);
 	if (argc != 3 || !getenv("FAKE_DIR"))
 		return 98;
 	own_role = strstr(argv[0], "proxy") ? ROLE_PROXY : ROLE_WORKER;

@@ -26,7 +26,7 @@ tests_process_big_pages_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_big_pages_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_big_pages_so_LDADD =
 
-tests_process_fake_role_LDADD = $(STORE_LIBS) $(IPC_LIBS)
+tests_process_fake_role_LDADD = $(COMMAND_LIBS) $(IPC_LIBS)
 tests_process_inject_LDADD =
 tests_process_reader_stress_LDADD = $(STORE_LIBS)
 tests_process_ring_stress_LDADD = $(IPC_LIBS)

@@ -1,4 +1,5 @@
 /* The command table: lookup, arity, keys and fingerprints of every row. */
+#include "bulkhead/base/hash.h"
 #include "bulkhead/command/table.h"
 
 #include <stdio.h>
@@ -187,6 +188,28 @@ START_TEST(test_table_rows_are_consistent)
 	}
 	ck_assert_ptr_null(command_handler(COMMAND__COUNT));
 	ck_assert_ptr_null(command_handler(UINT16_MAX));
+}
+END_TEST
+
+START_TEST(test_table_hides_newer_commands)
+{
+	command_hide_from(COMMAND_get);
+	ck_assert_ptr_null(command_by_name("get", 3));
+	ck_assert_ptr_eq(command_by_name("append", 6), &command_table[COMMAND_append]);
+	command_hide_from(COMMAND__COUNT);
+	ck_assert_ptr_eq(command_by_name("get", 3), &command_table[COMMAND_get]);
+}
+END_TEST
+
+/* The hash changes only together with BH_ABI; a new command leaves it as it is. */
+START_TEST(test_table_keeps_its_numbers)
+{
+	enum { FIXED = 429 };
+	struct buf names = { 0 };
+	for (unsigned number = 0; number < FIXED; number++)
+		buf_printf(&names, "%s ", command_table[number].name);
+	ck_assert_uint_eq(hash_xxh3(names.data, names.len), 9972405600218386788ull);
+	buf_free(&names);
 }
 END_TEST
 
@@ -386,6 +409,8 @@ int main(void)
 		TEST(test_table_finds_nothing_else),
 		TEST(test_table_containers),
 		TEST(test_table_rows_are_consistent),
+		TEST(test_table_hides_newer_commands),
+		TEST(test_table_keeps_its_numbers),
 		TEST(test_table_arity),
 		TEST(test_keys_as_redis_finds_them),
 		TEST(test_keys_of_hostile_lines),

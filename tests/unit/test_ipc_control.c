@@ -40,7 +40,7 @@ START_TEST(test_hello)
 
 	open_sockets();
 	ck_assert_int_eq(control_recv(sock[1], &msg), -EAGAIN);
-	ck_assert_int_eq(control_hello_send(sock[0], ROLE_WORKER, 3, 77), 0);
+	ck_assert_int_eq(control_hello_send(sock[0], ROLE_WORKER, 3, 77, NULL, 0), 0);
 	ck_assert_int_eq(control_recv(sock[1], &msg), 1);
 	ck_assert_uint_eq(msg.head.type, CONTROL_HELLO);
 	ck_assert_uint_eq(msg.head.generation, 77);

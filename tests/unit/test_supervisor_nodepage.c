@@ -121,6 +121,22 @@ static void hand_back(const char *names)
 		unsetenv("LISTEN_FDNAMES");
 }
 
+START_TEST(test_commands_may_only_be_appended)
+{
+	struct nodepage page = good_page();
+	char reason[512];
+
+	page.commands = *command_numbers();
+	page.commands.count--;
+	ck_assert(!nodepage_refuses(&page, &page.shape, LAYOUT, reason, sizeof(reason)));
+	page.commands.count += 2;
+	assert_refused(&page, page.shape, "unknown to this version");
+	page.commands = *command_numbers();
+	page.commands.fingerprint[COMMAND_lrange] = page.commands.fingerprint[COMMAND_lpushx];
+	assert_refused(&page, page.shape, "(lrange)");
+}
+END_TEST
+
 START_TEST(test_descriptors_come_back_by_name)
 {
 	hand_back("arena-0:node");
@@ -243,6 +259,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_a_process_is_one_word),
 		TEST(test_what_fits),
+		TEST(test_commands_may_only_be_appended),
 		TEST(test_descriptors_come_back_by_name),
 		TEST(test_descriptors_for_others_are_left_alone),
 		TEST(test_fewer_names_than_descriptors),

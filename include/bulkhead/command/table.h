@@ -125,10 +125,10 @@ struct command {
 	const char *name;    /* lower case; subcommands as "client|list" */
 	const char *display; /* last part: "list" */
 	int16_t arity;       /* as Redis: negative = at least */
-	uint16_t id;    /* row number, stable within one build; what request_head.command carries */
-	int16_t parent; /* row of the container, -1 */
-	uint8_t where;  /* enum run_where */
-	uint8_t merge;  /* enum merge_how */
+	uint16_t id;         /* of numbers.def, and the index in command_table */
+	int16_t parent;      /* row of the container, -1 */
+	uint8_t where;       /* enum run_where */
+	uint8_t merge;       /* enum merge_how */
 	uint32_t flags;
 	uint32_t acl;
 	int16_t first_key, last_key, key_step; /* 0: no keys */
@@ -138,9 +138,9 @@ struct command {
 };
 
 enum command_id {
-#define COMMAND(id, ...) COMMAND_##id,
-#include "bulkhead/command/table.def"
-#undef COMMAND
+#define NUMBER(number, id) COMMAND_##id = (number),
+#include "bulkhead/command/numbers.def"
+#undef NUMBER
 	COMMAND__COUNT
 };
 
@@ -151,6 +151,10 @@ extern const struct command command_table[COMMAND__COUNT];
 const struct command *command_find(uint32_t argc, const struct arg *argv, bool *ret_unknown_sub);
 /* Row by full name "client|list" or "get". */
 const struct command *command_by_name(const char *name, size_t len);
+
+/* Makes both lookups ignore the commands with numbers from `count` on. A worker or proxy that is
+ * newer than its supervisor hides those that the other processes may not know. */
+void command_hide_from(unsigned count);
 
 /* As an operation over several shards: does each of them log a part? They have to agree, so it is
  * the table that says whether the command may write, whatever it does this time. */

@@ -138,6 +138,7 @@ struct control_go {
 	 * memory, and its files hold nothing from before. */
 	uint32_t log, log_is_new;
 	uint64_t load_limit; /* workers: bytes that the node may use during recovery; 0: any */
+	uint32_t command_count, pad; /* commands that every process of the node knows */
 };
 struct control_ready {
 	uint64_t keys, bytes;
@@ -291,12 +292,15 @@ void control_take_config(int socket, uint32_t generation, const struct control_m
 			 struct settings *settings,
 			 void (*apply)(void *arg, const char *users, size_t len), void *arg);
 
-/* Role's side: sends HELLO. Returns as control_send(). */
-int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t generation);
+/* Role's side: sends HELLO, followed by `tail`: a worker's or proxy's struct command_numbers. Returns
+ * as control_send(). */
+int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t generation,
+		       const void *tail, size_t tail_len);
 
 /* Sends HELLO at the start of a role. Fatal if `socket` is not a control socket. A supervisor that
  * has died since the fork is no error: the role's next read finds the end of the stream. */
-void control_greet(int socket, enum role role, uint32_t slot, uint32_t generation);
+void control_greet(int socket, enum role role, uint32_t slot, uint32_t generation, const void *tail,
+		   size_t tail_len);
 
 /* Payload of at least `n` bytes, or NULL when the message is shorter: validates before use. */
 static inline const void *control_payload(const struct control_message *msg, size_t n)

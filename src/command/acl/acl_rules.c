@@ -60,8 +60,10 @@ static void bits_of(const struct acl_rule *r, uint64_t *bits)
 	memset(bits, 0, sizeof(command_bits));
 	if (command_table[row].where != RUN_CONTAINER)
 		set_bit(bits, row);
-	for (row++; row < COMMAND__COUNT && command_table[row].parent == (int)r->command; row++)
-		set_bit(bits, row);
+	for (row++; row < COMMAND__COUNT; row++) {
+		if (command_table[row].parent == (int)r->command)
+			set_bit(bits, row);
+	}
 }
 
 static bool has_first_arg(const struct acl_rule *r, const char *arg, size_t len)
@@ -149,7 +151,11 @@ static uint32_t count_first_args(const struct acl_selector *s)
 
 static bool has_subcommands(const struct command *cmd)
 {
-	return cmd->id + 1 < COMMAND__COUNT && cmd[1].parent == (int)cmd->id;
+	for (unsigned row = cmd->id + 1u; row < COMMAND__COUNT; row++) {
+		if (command_table[row].parent == (int)cmd->id)
+			return true;
+	}
+	return false;
 }
 
 /* "select|0": what comes first behind a command that has no subcommands; and DEBUG, which to Redis

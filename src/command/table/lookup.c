@@ -101,9 +101,11 @@ static inline const struct command *find(const void *ptr, size_t len, int parent
 	return NULL;
 }
 
-__attribute__((constructor)) static void build(void)
+void command_hide_from(unsigned count)
 {
-	for (unsigned row = 0; row < COMMAND__COUNT; row++) {
+	memset(slots, 0, sizeof(slots));
+	memset(has_subcommands, 0, sizeof(has_subcommands));
+	for (unsigned row = 0; row < COMMAND__COUNT && row < count; row++) {
 		const struct command *cmd = &command_table[row];
 		if (cmd->flags & CMD_INTERNAL)
 			continue;
@@ -118,6 +120,11 @@ __attribute__((constructor)) static void build(void)
 			at = (at + 1) % SLOTS;
 		slots[at] = (uint16_t)(row + 1);
 	}
+}
+
+__attribute__((constructor)) static void build(void)
+{
+	command_hide_from(COMMAND__COUNT);
 }
 
 const struct command *command_find(uint32_t argc, const struct arg *argv, bool *ret_unknown_sub)

@@ -216,7 +216,7 @@ static struct record_head head_of(const struct client *c)
 		.db = c->db,
 		.resp = (uint32_t)c->resp,
 		.replconf = c->replconf,
-		.last_command = c->last_command ? c->last_command->id : COMMAND__COUNT,
+		.last_command = c->last_command ? c->last_command->id : BH_COMMANDS_MAX,
 	};
 	if (blocked_is_suspended(c)) {
 		head.marks |= MARK_BEGUN | MARK_BLOCKED;

@@ -43,7 +43,7 @@ const char *record_head_error(const struct record_head *head)
 		return "database";
 	if (head->resp != 2 && head->resp != 3)
 		return "protocol";
-	if (head->last_command > COMMAND__COUNT)
+	if (head->last_command > BH_COMMANDS_MAX)
 		return "command";
 	if (head->watched_shards >> (proxy.shard_count - 1) > 1 || head->watched_keys > INT32_MAX)
 		return "watch";

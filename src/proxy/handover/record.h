@@ -51,7 +51,7 @@ struct record_head {
 	uint64_t watched_shards, watched_keys, redirect, deadline_ms, arrival;
 	uint32_t flags; /* record_pack_flags() */
 	uint32_t marks, tracking, db, resp, replconf;
-	uint32_t last_command; /* COMMAND__COUNT: none */
+	uint32_t last_command; /* BH_COMMANDS_MAX: none */
 	uint32_t len[FIELDS];
 };
 

@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/command/numbers.h"
 
 #include "config/settings_sync.h"
 #include "crossshard/proxydeath.h"
@@ -29,8 +30,24 @@
 #include "shm/segments.h"
 #include "wal/logswitch.h"
 
-void handshake_hello(struct slot *slot, const struct control_hello *hello)
+/* Returns false, with the cause in `why`, if the process would misread the others' requests. */
+static bool knows_commands(const struct slot *slot, const struct control_message *msg, char *why,
+			   size_t size)
 {
+	struct command_numbers theirs = { 0 };
+
+	if (slot->role == ROLE_GOSSIP)
+		return true;
+	if (control_payload(msg, sizeof(struct control_hello) + sizeof(theirs)))
+		memcpy(&theirs, msg->payload + sizeof(struct control_hello), sizeof(theirs));
+	return command_numbers_can_join(&theirs, command_numbers(), why, size);
+}
+
+void handshake_hello(struct slot *slot, const struct control_message *msg)
+{
+	const struct control_hello *hello = (const void *)msg->payload;
+	char why[COMMAND_NUMBERS_WHY_MAX];
+
 	if (hello->role != slot->role || hello->slot != slot->index ||
 	    hello->generation != slot->generation || hello->pid != slot->pid) {
 		slot_violation(slot, "its HELLO message identifies another process");
@@ -41,6 +58,12 @@ void handshake_hello(struct slot *slot, const struct control_hello *hello)
 			 "its program has ABI %u, the running supervisor has ABI %u: restart the "
 			 "whole service",
 			 hello->abi, BH_ABI);
+		log_error("%s: %s", slot_label(slot), slot->reason);
+		slot_event(slot, SLOT_BAD_HELLO);
+		return;
+	}
+	if (!knows_commands(slot, msg, why, sizeof(why))) {
+		snprintf(slot->reason, sizeof(slot->reason), "%s: use bulkheadctl upgrade", why);
 		log_error("%s: %s", slot_label(slot), slot->reason);
 		slot_event(slot, SLOT_BAD_HELLO);
 		return;
@@ -67,7 +90,8 @@ static void send_go(struct slot *slot)
 {
 	struct control_go go = { .mode = slot->start.mode,
 				 .skip_open = slot->start.skip_open,
-				 .died_mono_ns = slot->died_ns };
+				 .died_mono_ns = slot->died_ns,
+				 .command_count = COMMAND__COUNT };
 
 	if (slot->role == ROLE_WORKER)
 		logswitch_greet(slot, &go);

@@ -5,7 +5,7 @@
 #include "supervisor.h"
 
 /* Judges a HELLO message and feeds the policy. */
-void handshake_hello(struct slot *slot, const struct control_hello *hello);
+void handshake_hello(struct slot *slot, const struct control_message *msg);
 
 /* The policy's SLOT_DO_GREET: hands the new process its segments and GO, as soon as that is
  * allowed. */

@@ -38,7 +38,7 @@ static void on_hello(struct slot *slot, const struct control_message *msg)
 {
 	/* A dead process must not be given anything: it has not touched its arena yet. */
 	if (!slot->is_reaped)
-		handshake_hello(slot, (const struct control_hello *)(const void *)msg->payload);
+		handshake_hello(slot, msg);
 }
 
 static void on_ready(struct slot *slot, const struct control_message *msg)

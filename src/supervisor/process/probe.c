@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
 
@@ -19,6 +20,8 @@ enum { PROBE_MS = 30000, OUTPUT_MAX = 32768, ERROR_MAX = PROGRAM_PATH_MAX + 512 
 struct probe {
 	struct supervisor *sup;
 	const char *role_program; /* NULL: any output is accepted */
+	bool has_commands;        /* a second run asks for their numbers */
+	bool is_second_run;
 	probe_fn done;
 	uint64_t tag;
 	pid_t pid; /* 0: it could not be started */
@@ -43,6 +46,18 @@ static void check_version(struct probe *p, const char *output)
 			 v.abi, v.layout, BH_ABI, arena_layout_hash());
 }
 
+static void check_commands(struct probe *p, const char *output)
+{
+	struct command_numbers theirs;
+	char why[COMMAND_NUMBERS_WHY_MAX];
+
+	command_numbers_parse(output, &theirs);
+	if (!command_numbers_can_join(&theirs, command_numbers(), why, sizeof(why)))
+		snprintf(p->cause, sizeof(p->cause), "%s; use bulkheadctl upgrade", why);
+}
+
+static struct probe *start(struct supervisor *sup, char *const *argv, probe_fn done, uint64_t tag);
+
 static void finish(struct probe *p)
 {
 	char output[OUTPUT_MAX], error[ERROR_MAX];
@@ -53,8 +68,16 @@ static void finish(struct probe *p)
 		close(p->output);
 	if (!p->cause[0] && p->role_program)
 		check_version(p, output);
-	snprintf(error, sizeof(error), "%s is unusable: %s", p->path, p->cause);
-	p->done(p->sup, p->tag, p->cause[0] ? error : NULL, output);
+	if (!p->cause[0] && p->is_second_run)
+		check_commands(p, output);
+	if (!p->cause[0] && p->has_commands) {
+		char *argv[] = { (char *)p->role_program, (char *)"--commands", NULL };
+
+		start(p->sup, argv, p->done, p->tag)->is_second_run = true;
+	} else {
+		snprintf(error, sizeof(error), "%s is unusable: %s", p->path, p->cause);
+		p->done(p->sup, p->tag, p->cause[0] ? error : NULL, output);
+	}
 	mem_free(p);
 }
 
@@ -137,6 +160,8 @@ void probe_run(struct supervisor *sup, char *const *argv, probe_fn done, uint64_
 void probe_role(struct supervisor *sup, enum role role, probe_fn done, uint64_t tag)
 {
 	char *argv[] = { (char *)spawn_program_name(role), (char *)"--version", NULL };
+	struct probe *p = start(sup, argv, done, tag);
 
-	start(sup, argv, done, tag)->role_program = argv[0];
+	p->role_program = argv[0];
+	p->has_commands = role != ROLE_GOSSIP;
 }

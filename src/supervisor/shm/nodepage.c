@@ -91,6 +91,8 @@ bool nodepage_refuses(const struct nodepage *page, const struct node_shape *want
 			 (unsigned long long)layout_hash);
 		return true;
 	}
+	if (!command_numbers_extend(command_numbers(), &page->commands, reason, size))
+		return true;
 	if (is->shards < 1 || is->shards > BH_SHARDS_MAX || is->proxies < 1 ||
 	    is->proxies > BH_PROXIES_MAX) {
 		snprintf(reason, size, "the node page is corrupt");
@@ -299,6 +301,10 @@ void nodepage_complete(struct supervisor *sup)
 	struct nodepage *page = sup->segments.node_map;
 
 	page->shape.proxies = sup->proxies;
+	/* The count comes last, so that the page is valid if this process is killed in between. */
+	memcpy(page->commands.fingerprint, command_numbers()->fingerprint,
+	       sizeof(page->commands.fingerprint));
+	__atomic_store_n(&page->commands.count, command_numbers()->count, __ATOMIC_RELEASE);
 	if (!nodepage_is_torn(sup))
 		atomic_store_explicit(&page->state, NODEPAGE_WHOLE, memory_order_release);
 }

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
 
@@ -58,6 +59,7 @@ void upgrade_check_finish(struct supervisor *sup)
 			printf("setting %s %s\n", settings_name(id),
 			       config_value(&sup->settings, id, value));
 	}
+	command_numbers_print();
 	exit(0);
 }
 

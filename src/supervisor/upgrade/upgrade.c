@@ -24,6 +24,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
@@ -310,6 +311,7 @@ static bool accept_report(struct admin_client *client, const char *report)
 		"bulkheadctl import FILE.\n";
 	struct supervisor *sup = client->sup;
 	struct buf changes = { 0 };
+	struct command_numbers commands;
 	struct version v;
 	char why[256];
 
@@ -326,11 +328,12 @@ static bool accept_report(struct admin_client *client, const char *report)
 		buf_free(&changes);
 		return false;
 	}
+	command_numbers_parse(report, &commands);
 	if (v.abi != BH_ABI)
 		snprintf(why, sizeof(why), "the ABI changes from %u to %u", BH_ABI, v.abi);
 	else if (v.layout != arena_layout_hash())
 		snprintf(why, sizeof(why), "the memory layout changes");
-	else
+	else if (command_numbers_extend(&commands, command_numbers(), why, sizeof(why)))
 		snprintf(why, sizeof(why), "%s",
 			 nodepage_is_torn(sup) ? "the service manager refused a segment" : "");
 	upgrade.keeps_memory = why[0] == '\0';
