@@ -1,7 +1,7 @@
 /* What a program means by each command number, in a form that other programs can compare.
  *
- * The processes of a node may come from different builds, because one can be restarted alone and the
- * shared memory outlives them all. They agree if the newer table only appends to the older one.
+ * The processes of a node may come from different builds, because one can be restarted alone and
+ * the shared memory outlives them all. They agree if the newer table only appends to the older one.
  */
 #ifndef BULKHEAD_COMMAND_NUMBERS_H
 #define BULKHEAD_COMMAND_NUMBERS_H

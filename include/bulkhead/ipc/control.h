@@ -292,8 +292,8 @@ void control_take_config(int socket, uint32_t generation, const struct control_m
 			 struct settings *settings,
 			 void (*apply)(void *arg, const char *users, size_t len), void *arg);
 
-/* Role's side: sends HELLO, followed by `tail`: a worker's or proxy's struct command_numbers. Returns
- * as control_send(). */
+/* Role's side: sends HELLO, followed by `tail`: a worker's or proxy's struct command_numbers.
+ * Returns as control_send(). */
 int control_hello_send(int socket, enum role role, uint32_t slot, uint32_t generation,
 		       const void *tail, size_t tail_len);
 

@@ -132,8 +132,8 @@ void request_body_write(void *body, uint32_t bytes, const struct request_source 
 /* Reserves and writes one record: `head` as given except `bytes`, which is computed. The caller has
  * put the size of the body into head->body_bytes (request_body_bytes()). With head->body_unit 0 the
  * body of head->argc arguments goes behind the head; otherwise the caller has written it to that
- * unit of the slab. Returns false when the ring is full; nothing is written then. Not visible before
- * request_writer_publish(). */
+ * unit of the slab. Returns false when the ring is full; nothing is written then. Not visible
+ * before request_writer_publish(). */
 bool request_writer_put(struct request_writer *w, const struct request_head *head,
 			const struct request_source *args);
 

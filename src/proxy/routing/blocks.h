@@ -25,12 +25,13 @@ struct blocks {
 /* Starts an attempt with the blocks of c's move. */
 void blocks_resume(struct blocks *b, struct client *c);
 
-/* Returns the unit of a block for `len` bytes, or 0 if the slab is full. blocks_fill() copies `from`
- * into it; with NULL the caller fills it after that. */
+/* Returns the unit of a block for `len` bytes, or 0 if the slab is full. blocks_fill() copies
+ * `from` into it; with NULL the caller fills it after that. */
 uint32_t blocks_take(struct blocks *b, uint32_t len, const void *from);
 
 /* Copies the sources into their blocks. Returns false if that is too much for one event-loop
- * iteration: the blocks then belong to a move, and c must be parked. With c == NULL it copies all. */
+ * iteration: the blocks then belong to a move, and c must be parked. With c == NULL it copies
+ * all. */
 bool blocks_fill(struct blocks *b, struct client *c);
 
 /* Both leave `b` empty. The blocks go back to the slab, or to p until it is answered. */

@@ -18,7 +18,8 @@ void links_tick(struct worker *w);
 bool links_have_work(struct worker *w);
 /* Logs the link's first violation and asks the supervisor to replace its proxy. */
 void link_accuse(struct worker *w, struct link *l, const char *why);
-/* The same for a ring whose records cannot be told apart or ordered: nothing more is read from it. */
+/* The same for a ring whose records cannot be told apart or ordered: nothing more is read from
+ * it. */
 void link_broken(struct worker *w, struct link *l, const char *why);
 /* Tells the supervisor that the live proxy in `slot` breaks a rule. What it has published stays
  * valid: what becomes of the rest is decided after its death, for all shards alike. */

@@ -53,8 +53,9 @@ uint16_t serve_note_waiting(struct worker *w, struct exec *x, bool here);
 /* After the commit: counts it, and forgets what is open. */
 void serve_close(struct worker *w, const struct request_head *head, const struct exec *x,
 		 bool has_run, uint32_t usec);
-/* Undoes what an invalid record has done so far, answers it with an error and reports its proxy. The
- * ring is read on, because other shards commit their parts of the transactions that follow in it. */
+/* Undoes what an invalid record has done so far, answers it with an error and reports its proxy.
+ * The ring is read on, because other shards commit their parts of the transactions that follow in
+ * it. */
 void serve_reject(struct worker *w, struct link *l, const struct request_head *head,
 		  uint64_t position, const char *why);
 
