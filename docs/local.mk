@@ -5,6 +5,7 @@ EXTRA_DIST += \
 	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
 	docs/CHECKPOINTS.md \
+	docs/CHOOSING.md \
 	docs/CLUSTER.md \
 	docs/COMPATIBILITY.md \
 	docs/DURABILITY.md \
@@ -19,6 +20,7 @@ EXTRA_DIST += \
 	docs/SECURITY.md \
 	docs/SERVICE.md \
 	docs/TLS.md \
+	docs/TUTORIAL.md \
 	docs/adr/0001-supervisor-hands-out-links.md \
 	docs/adr/0002-reply-room.md \
 	docs/adr/0003-frees-inside-the-transaction.md \

@@ -428,6 +428,7 @@ EXTRA_DIST += \
 	tests/process/maelstrom.py \
 	tests/process/manager.py \
 	tests/process/manual.py \
+	tests/process/tutorial.py \
 	tests/process/monitoring.py \
 	tests/process/power.py \
 	tests/process/prerequisites.py \

@@ -13,7 +13,8 @@ import redis
 
 import harness
 
-PAGES = [harness.TOP / "README.md", *sorted((harness.TOP / "docs").glob("*.md"))]
+TUTORIAL = harness.TOP / "docs/TUTORIAL.md"  # see tutorial.py
+PAGES = [harness.TOP / "README.md", *sorted(set((harness.TOP / "docs").glob("*.md")) - {TUTORIAL})]
 FENCE = re.compile(r"^ *```(?P<language>\w*)\n(?P<text>.*?)^ *```$", re.M | re.S)
 HEADING = re.compile(r"^#+ (?P<heading>[^\n]+)$", re.M)
 FILE_TOOLS = {"cp", "mkdir", "mv", "openssl", "rm"}

@@ -1,7 +1,9 @@
 """The manual's commands and configuration examples work as printed, and its links resolve. See manual.py."""
+import os
 import re
 import shutil
 import signal
+import subprocess
 import time
 
 import pytest
@@ -9,6 +11,8 @@ import redis
 
 import harness
 import manual
+import tutorial
+from prerequisites import npm_install
 
 DATA = {f"key:{i}": f"value:{i}" for i in range(50)}
 CTL = "bulkheadctl --dir /var/lib/bulkhead"
@@ -89,6 +93,28 @@ def test_quick_start(operator, section):
     operator.start("bulkheadd --dir data")
     operator.follow(section)
     assert contents(operator) == {"greeting": "hello"}
+
+
+def test_tutorial(tmp_path_factory):
+    reader = tutorial.Reader(tmp_path_factory.mktemp("t"))
+    try:
+        for block in tutorial.BLOCKS:
+            reader.follow(block)
+        reader.check("wait")  # every server has stopped
+    finally:
+        reader.end()
+
+
+def test_tutorial_in_javascript(running):
+    (script,) = [block.text for block in tutorial.BLOCKS if block.language == "js"]
+    running.client().hset("user:1", mapping={"name": "Ada", "city": "London"})
+    output = subprocess.check_output(["node", "-e", script.replace("7001", str(running.port))], text=True, timeout=60,
+                                     env={**os.environ, "NODE_PATH": str(npm_install("ioredis@5.4.1"))})
+    assert output == "Ada lives in London\n"
+
+
+def test_tutorial_keys_are_where_it_says():
+    assert [redis.crc.key_slot(key) // 8192 for key in (b"counter", b"stock:tea", b"cart:1")] == [0, 1, 0]
 
 
 @follows("OPERATIONS.md#start-and-stop")
