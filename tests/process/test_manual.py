@@ -138,6 +138,34 @@ def test_cluster_member(configured, section):
     assert configured.client().incr("served while the peers are down") == 1
 
 
+def test_timelines_of_concurrent_writes(make_mesh):
+    """The timelines use different keys, so they share one network partition."""
+    page = (harness.TOP / "docs/REPLICATION.md").read_text("utf-8")
+    timelines = [re.findall(r"^\| (in sync|apart) \|(.*)\|(.*)\|$", table, re.M)
+                 for table in page.split("| nodes | node A | node B |")[1:]]
+    assert timelines and all(timelines)
+    mesh = make_mesh([1, 2], relayed=True)
+    time.sleep(0.5)  # for so long after a start, the later write need not win
+
+    def play(rows):
+        for _, *cells in rows:
+            for node, cell in zip(mesh, cells):
+                if cell.strip():
+                    command, reply = re.fullmatch(r" `(.*)` → `(.*)` ", cell).groups()
+                    node.redis.response_callbacks.clear()
+                    got = node.redis.execute_command(*command.split())
+                    assert (got.decode() if isinstance(got, bytes) else str(got)) == reply, cell
+                    time.sleep(0.002)  # timestamps count milliseconds
+
+    play(rows[0] for rows in timelines if rows[0][0] == "in sync")
+    mesh.await_converged()
+    mesh.partition(mesh[:1], mesh[1:], mode="silent")
+    play(row for rows in timelines for row in rows if row[0] == "apart")
+    mesh.heal()
+    mesh.await_converged()
+    play(rows[-1] for rows in timelines)
+
+
 @follows("OPERATIONS.md#change-the-number-of-shards")
 def test_reshard(running, section):
     running.follow(section)
