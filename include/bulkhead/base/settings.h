@@ -119,7 +119,7 @@ struct settings {
 	/* The value was computed from this machine and follows it at the next load; set only in
 	 * the supervisor. */
 	bool is_auto[SETTINGS_COUNT];
-	/* The value is no default. Like the next field, meaningful only in the supervisor. */
+	/* Named in a redis.conf or an option. Like the next field, set only in the supervisor. */
 	bool is_given[SETTINGS_COUNT];
 	bool is_from_redis; /* a redis.conf, or redis-server's options for saving */
 };

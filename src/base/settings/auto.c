@@ -25,7 +25,6 @@ void settings_init_fixed(struct settings *s)
 		if (!settings_set_row(s, (enum settings_id)id, settings_rows[id].default_text,
 				      reason))
 			panic("default of setting %s: %s", settings_rows[id].name, reason);
-	memset(s->is_given, 0, sizeof(s->is_given));
 }
 
 void settings_expect_redis(struct settings *s)

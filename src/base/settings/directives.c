@@ -160,5 +160,7 @@ bool settings_directive_apply(struct settings *s, const struct settings_directiv
 		snprintf(joined, sizeof(joined), "%s %s", s->save, value);
 		value = joined;
 	}
+	if (d->id >= 0)
+		s->is_given[d->id] = true;
 	return d->id < 0 || settings_set_row(s, (enum settings_id)d->id, value, reason);
 }

@@ -31,6 +31,7 @@ static bool apply_pair(struct settings *s, const char *pair, char *reason)
 	if (!settings_set_row(s, (enum settings_id)id, equals + 1, why))
 		return settings_refuse(reason, "--set %s: %.*s", settings_rows[id].name,
 				       SETTINGS_REASON_MAX - 64, why);
+	s->is_given[id] = true;
 	return true;
 }
 

@@ -173,6 +173,9 @@ bool options_load(const struct options *options, struct settings *out, struct bu
 	settings_init_defaults(&s);
 	if (options->config_path)
 		is_good = settings_parse_file(&s, options->config_path, &lines, errors);
+	/* A file in our own format was written for our defaults, whatever the options are. */
+	if (options->config_path && !s.is_from_redis)
+		s.is_given[SETTING_ID_appendonly] = s.is_given[SETTING_ID_rdb_on_save] = true;
 	is_good = apply_command_line(options, &s, errors) && is_good;
 	if (is_good) {
 		settings_resolve(&s);
