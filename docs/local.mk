@@ -80,6 +80,7 @@ EXTRA_DIST += \
 	docs/adr/0058-commands-have-fixed-numbers.md \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
 	docs/adr/README.md \
+	docs/adr/0064-absolute-times-follow-the-system-clock.md \
 	docs/disturbance.svg \
 	docs/internals/MAELSTROM.md \
 	docs/internals/PEER-PROTOCOL.md \

@@ -101,8 +101,7 @@ static enum refusal check_span(const struct merge *m, const struct span *s)
 		return REFUSAL_NONE;
 	if (is_own_epoch)
 		return REFUSAL_OVERLAP;
-	return tx_stamp_ms(s->last) > r->sh->now_ms + CLOCK_SKEW_MAX_MS ? REFUSAL_CLOCK
-									: REFUSAL_NONE;
+	return replica_is_stamp_early(r, s->last) ? REFUSAL_CLOCK : REFUSAL_NONE;
 }
 
 /* The last place of a vector is kept for this node. */

@@ -55,6 +55,9 @@ static inline bool replica_owns(const struct replica *r, unsigned partition)
 	return partition >= r->first && partition < r->end;
 }
 
+/* Returns true if a peer's stamp is too far ahead of the clock to be merged yet. */
+bool replica_is_stamp_early(const struct replica *r, uint64_t stamp);
+
 /* Runs fn in a transaction of its own, which is committed unless fn refuses or runs out of room. */
 enum refusal replica_transact(struct replica *r, enum refusal (*fn)(struct replica *r, void *arg),
 			      void *arg);

@@ -8,13 +8,28 @@
 #include "record.h"
 #include "replica-local.h"
 
+/* How far the shard's stamps are ahead of the clock because it was set back, or 0. A smaller lead
+ * is normal after a recovery, and after merging the writes of a peer that has recovered. */
+static uint64_t set_back_ms(const struct shard *sh)
+{
+	uint64_t stamp_ms = tx_stamp_ms(sh->page->hlc);
+	return stamp_ms > sh->now_ms + 4 * CLOCK_SKEW_MAX_MS ? stamp_ms - sh->now_ms : 0;
+}
+
+/* Members whose clocks were set back together all have stamps ahead, and must keep merging. Twice
+ * the lead allows for members that were corrected later than this one. */
+bool replica_is_stamp_early(const struct replica *r, uint64_t stamp)
+{
+	return tx_stamp_ms(stamp) > r->sh->now_ms + 2 * set_back_ms(r->sh) + CLOCK_SKEW_MAX_MS;
+}
+
 /* Stamps that were sent and then lost with the WAL's tail are at most the skew limit ahead of the
  * clock, or peers would not have taken them. */
 static void begin_epoch(struct replica *r)
 {
 	struct shard *sh = r->sh;
 	struct cluster_member *member = &sh->arena->root->member;
-	uint64_t by_clock = sh->now_ms + CLOCK_SKEW_MAX_MS,
+	uint64_t by_clock = sh->now_ms + set_back_ms(sh) + CLOCK_SKEW_MAX_MS,
 		 by_data = tx_stamp_ms(sh->page->hlc) + 1;
 	backlog_reset(sh, r->config.backlog_bytes);
 	tx_begin(sh);

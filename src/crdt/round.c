@@ -86,7 +86,7 @@ static enum refusal foresee(const struct replica *r, unsigned type, struct slice
 	else
 		(void)wire_vector(&in, &v);
 	for (uint64_t i = 0; i < v.count; i++) {
-		if (tx_stamp_ms(v.span[i].last) > r->sh->now_ms + CLOCK_SKEW_MAX_MS &&
+		if (replica_is_stamp_early(r, v.span[i].last) &&
 		    !vector_covers(replicated_vector(r->sh, item.ptr[0]), v.span[i].last))
 			return REFUSAL_CLOCK;
 	}

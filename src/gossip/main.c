@@ -37,7 +37,7 @@ static void on_terminate(int sig)
 void gossip_read_clocks(struct gossip *g)
 {
 	g->now.mono_us = clock_mono_ns() / 1000;
-	g->now.wall_ms = (uint64_t)clockpage_now_us(g->clock) / 1000;
+	g->now.wall_ms = clock_real_ms();
 }
 
 _Noreturn void gossip_exit(struct gossip *g)

@@ -33,8 +33,8 @@ static void size_line(const struct info *i, const char *name, uint64_t bytes)
 
 void info_server(const struct info *i)
 {
-	uint64_t now_us = (uint64_t)clockpage_now_us(i->node->clock);
-	uint64_t up_s = (now_us / 1000 - i->node->clock->node_started_ms) / 1000;
+	uint64_t now_us = clock_real_us();
+	uint64_t up_s = clockpage_uptime_ms(i->node->clock) / 1000;
 	info_line(i, "redis_version", "%s", REDIS_VERSION_SPOKEN);
 	info_line(i, "redis_mode", "%s",
 		  settings_is_cluster(i->node->settings) ? "cluster" : "standalone");
@@ -261,7 +261,7 @@ void info_persistence(const struct info *i)
 {
 	struct checkpoints s;
 	checkpoints_look(i->node, &s);
-	uint64_t now_ms = (uint64_t)clockpage_now_us(i->node->clock) / 1000;
+	uint64_t now_ms = clock_real_ms();
 	uint64_t current_ms = now_ms > s.begun_ms ? now_ms - s.begun_ms : 0;
 	bool is_active = s.begun_ms != 0, has_ended = s.count > 0 || s.has_failed;
 	const char *status = s.has_failed ? "err" : "ok";

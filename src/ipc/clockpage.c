@@ -1,15 +1,17 @@
-#include <time.h>
-
 #include "bulkhead/ipc/clockpage.h"
 
-/* Not clock_mono_ns(): that one may panic, and this one is called from signal handlers. */
-int64_t clockpage_now_us(const struct clockpage *page)
-{
-	struct timespec now = { 0 };
+#include "bulkhead/base/clock.h"
 
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000 +
-	       atomic_load_explicit(&page->offset_us, memory_order_relaxed);
+uint64_t clockpage_uptime_ms(const struct clockpage *page)
+{
+	return clock_mono_ms() - page->started_mono_ms;
+}
+
+uint64_t clockpage_age_ms(const struct clockpage *page, uint64_t event_ms)
+{
+	uint64_t now_ms = clock_real_ms(), uptime_ms = clockpage_uptime_ms(page);
+
+	return event_ms <= now_ms && now_ms - event_ms < uptime_ms ? now_ms - event_ms : uptime_ms;
 }
 
 int64_t node_memory_room(const struct node_memory *m, unsigned percent)

@@ -77,7 +77,7 @@ static bool is_quarantined(const struct command *cmd, uint32_t argc, const struc
 	uint64_t fp = command_fingerprint(cmd, argc, argv);
 	for (unsigned i = 0; i < proxy.quarantine_count; i++) {
 		if (proxy.quarantine[i].fingerprint == fp &&
-		    proxy.quarantine[i].until_ms > proxy.now_ms)
+		    proxy.quarantine[i].until_ms > proxy.mono_ms)
 			return true;
 	}
 	return false;

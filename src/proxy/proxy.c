@@ -7,6 +7,6 @@ struct proxy proxy;
 
 void proxy_read_clocks(void)
 {
-	proxy.now_ms = (uint64_t)clockpage_now_us(proxy.clock) / 1000;
+	proxy.now_ms = clock_real_ms();
 	proxy.mono_ms = clock_mono_ms();
 }

@@ -278,7 +278,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	(void)loop;
 	(void)events;
 	sup->last_tick_ms = now_ms;
-	clock_page_update(sup, elapsed_ms);
+	clock_log_step();
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);
 	shard_figures_tick(sup);

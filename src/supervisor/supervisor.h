@@ -252,7 +252,6 @@ struct supervisor {
 	bool is_now; /* the second SIGINT came: nobody is waited for */
 	bool are_proxies_gone, is_gossip_gone;
 	int exit_code;
-	bool is_slewing; /* clock.c */
 	enum memory_state memory_state;
 	uint64_t memory_lowest;    /* since the node became full; 0: it is not */
 	uint64_t reclaim_steps;    /* of all workers at that time */

@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
@@ -101,7 +102,7 @@ static void start(struct worker *w)
 	w->shard.index = w->index;
 	w->shard.actor = 1;
 	rand_bytes(w->shard.rng_state, sizeof(w->shard.rng_state));
-	w->shard.now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
+	w->shard.now_ms = clock_real_ms();
 	region_advise_huge(w->arena_memory, w->arena_bytes, w->settings.huge_pages);
 	start_watching(w);
 	log_prepare(w);

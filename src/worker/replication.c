@@ -75,7 +75,7 @@ void replication_start(struct worker *w)
 		.expire_hold_ms = (uint64_t)s->peer_expire_hold * 1000,
 		.host = causal_host(w),
 	};
-	w->shard.now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
+	w->shard.now_ms = clock_real_ms();
 	w->replication.replica = replica_create(&w->shard, &config);
 	causal_announce(w);
 	if (!(membership & MEMBERSHIP_CONVERTED))

@@ -1,6 +1,7 @@
 # Programs of the process tests: tests/process/conftest.py builds them with scripts/build.
 PROCESS_TOOLS = \
 	tests/process/big_pages.so \
+	tests/process/clock_shift.so \
 	tests/process/disk_trace.so \
 	tests/process/fake_role \
 	tests/process/inject \
@@ -25,6 +26,11 @@ tests_process_big_pages_so_SOURCES = tests/process/big_pages.c
 tests_process_big_pages_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_big_pages_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_big_pages_so_LDADD =
+
+tests_process_clock_shift_so_SOURCES = tests/process/clock_shift.c
+tests_process_clock_shift_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_clock_shift_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_clock_shift_so_LDADD =
 
 tests_process_fake_role_LDADD = $(COMMAND_LIBS) $(IPC_LIBS)
 tests_process_inject_LDADD =

@@ -3,17 +3,16 @@
 #include "bulkhead/base/clock.h"
 #include "test_base.h"
 
-START_TEST(test_offset_is_added)
+START_TEST(test_age_is_at_most_the_uptime)
 {
-	struct clockpage page = { .magic = CLOCKPAGE_MAGIC };
-	int64_t before = (int64_t)(clock_mono_ns() / 1000), now, after;
+	enum { HOUR_MS = 3600000 };
+	struct clockpage page = { .started_mono_ms = clock_mono_ms() - 2 * HOUR_MS };
+	uint64_t now_ms = clock_real_ms();
 
-	page.offset_us = INT64_C(1700000000000000);
-	now = clockpage_now_us(&page) - page.offset_us;
-	after = (int64_t)(clock_mono_ns() / 1000);
-	ck_assert(before <= now && now <= after);
-	page.offset_us = -page.offset_us;
-	ck_assert_int_lt(clockpage_now_us(&page), 0);
+	ck_assert_uint_eq(clockpage_age_ms(&page, now_ms) / HOUR_MS, 0);
+	ck_assert_uint_eq(clockpage_age_ms(&page, now_ms - 3 * HOUR_MS / 2) / HOUR_MS, 1);
+	ck_assert_uint_eq(clockpage_age_ms(&page, 0) / HOUR_MS, 2);
+	ck_assert_uint_eq(clockpage_age_ms(&page, now_ms + HOUR_MS) / HOUR_MS, 2);
 }
 END_TEST
 
@@ -40,7 +39,7 @@ END_TEST
 int main(void)
 {
 	const struct test_entry tests[] = {
-		TEST(test_offset_is_added),
+		TEST(test_age_is_at_most_the_uptime),
 		TEST(test_room_below_a_share_of_the_limit),
 	};
 

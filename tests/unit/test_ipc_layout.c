@@ -174,7 +174,7 @@ START_TEST(test_crashpage_and_clockpage)
 	DRAWN_AT(crash_request, key, 0x38);
 	DRAWN_SIZE(crash_request, 120);
 	ck_assert_uint_eq(CRASHPAGE_BYTES, 16384);
-	DRAWN_AT(clockpage, offset_us, 0x8);
+	DRAWN_AT(clockpage, started_mono_ms, 0x8);
 	DRAWN_AT(clockpage, node_started_ms, 0x10);
 	DRAWN_AT(clockpage, run_id, 0x18);
 	DRAWN_AT(clockpage, hash_seed, 0x40);

@@ -670,29 +670,6 @@ START_TEST(late_looks_and_no_limit)
 }
 END_TEST
 
-/* ---- the clock
- * ------------------------------------------------------------------------------------ */
-
-START_TEST(clock_steps_and_slews)
-{
-	int64_t at = 0;
-
-	ck_assert_int_eq(clock_next_offset(1000, 1000, 200), 1000);
-	ck_assert_int_eq(clock_next_offset(0, CLOCK_STEP_MAX_US, 200), CLOCK_STEP_MAX_US);
-	ck_assert_int_eq(clock_next_offset(0, -CLOCK_STEP_MAX_US, 200), -CLOCK_STEP_MAX_US);
-	ck_assert_int_eq(clock_next_offset(0, CLOCK_STEP_MAX_US + 1, 200), 20000);
-	ck_assert_int_eq(clock_next_offset(0, -CLOCK_STEP_MAX_US - 1, 200), -20000);
-	/* A minute backwards: time never runs backwards for those who read it every tick. */
-	for (int i = 0; at != -60000000; i++) {
-		int64_t next = clock_next_offset(at, -60000000, 200);
-
-		ck_assert_int_lt(i, 60000 / 20 + 1);
-		ck_assert(next + 200000 > at || next == -60000000);
-		at = next;
-	}
-}
-END_TEST
-
 int main(void)
 {
 	Suite *suite = suite_create("supervisor_policy");
@@ -715,7 +692,6 @@ int main(void)
 	tcase_add_test(tc, waiting_publisher_gets_longer);
 	tcase_add_test(tc, halt_that_ended_does_not_count);
 	tcase_add_test(tc, late_looks_and_no_limit);
-	tcase_add_test(tc, clock_steps_and_slews);
 	suite_add_tcase(suite, tc);
 	runner = srunner_create(suite);
 	srunner_run_all(runner, CK_NORMAL);

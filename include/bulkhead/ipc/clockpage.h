@@ -1,9 +1,5 @@
-/* What the whole node has in common, written by the supervisor, read by everyone: the clock, how
- * much memory is used, and which tickets may be taken.
- *
- * Processes read CLOCK_MONOTONIC themselves and add `offset_us`, so all agree on wall time and a
- * step of the system clock reaches them as the supervisor decides: small ones at once, steps over
- * 500 ms slewed.
+/* What the whole node has in common, written by the supervisor, read by everyone: when it started,
+ * how much memory is used, and which tickets may be taken.
  *
  * The supervisor measures the node's memory several times a second. Nothing flows back: what a
  * role does about it (evict, refuse, give back) shows in the next measurement.
@@ -106,10 +102,10 @@ struct node_follower {
 
 struct clockpage {
 	uint64_t magic;
-	_Atomic int64_t offset_us; /* wall clock = CLOCK_MONOTONIC + offset_us */
-	uint64_t node_started_ms;  /* wall clock at the start of this supervisor */
-	uint8_t run_id[40];        /* lower-case hex, not terminated: INFO's run_id */
-	uint8_t hash_seed[16];     /* key of hash_bytes() in every role; survives warm starts */
+	uint64_t started_mono_ms; /* CLOCK_MONOTONIC at the start of this supervisor */
+	uint64_t node_started_ms; /* wall clock at the same moment */
+	uint8_t run_id[40];       /* lower-case hex, not terminated: INFO's run_id */
+	uint8_t hash_seed[16];    /* key of hash_bytes() in every role; survives warm starts */
 	_Alignas(64) struct node_memory memory;
 	_Alignas(64) _Atomic uint64_t ticket_limit; /* ipc/proxypage.h; only grows */
 	_Alignas(64) struct node_exports exports;
@@ -124,8 +120,12 @@ struct clockpage {
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 
-/* Wall-clock time in microseconds by this page. Async-signal-safe. */
-int64_t clockpage_now_us(const struct clockpage *page);
+/* Time since the supervisor started. A step of the system clock does not change it. */
+uint64_t clockpage_uptime_ms(const struct clockpage *page);
+
+/* Time since the wall-clock time `event_ms`, at most the uptime. If the clock has been set back to
+ * before the event, the result is the uptime, so a periodic job runs early rather than late. */
+uint64_t clockpage_age_ms(const struct clockpage *page, uint64_t event_ms);
 
 /* Bytes left below `percent` of node-memory at the last measurement; negative: over it. INT64_MAX
  * without a limit. Any process. */

@@ -102,7 +102,7 @@ static bool fill(struct agent *a, struct escrow *e)
 		}
 		(void)poll(NULL, 0, AGAIN_MS);
 	}
-	e->head.made_ms = (uint64_t)clockpage_now_us(a->clock) / 1000;
+	e->head.made_ms = clock_real_ms();
 	return true;
 }
 

@@ -1,6 +1,7 @@
 /* LATENCY, over the events of all proxies and the histograms of all processes. */
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "control/relay.h"
@@ -13,7 +14,7 @@ enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1, EVENT_ECHO_MAX = 128 };
 
 static uint64_t now_s(void)
 {
-	return (uint64_t)clockpage_now_us(proxy.clock) / 1000000;
+	return clock_real_ms() / 1000;
 }
 
 /* ---- LATEST, HISTORY ---- */

@@ -1,6 +1,7 @@
 /* Small commands about the server: TIME, ROLE, DBSIZE, MONITOR, SHUTDOWN. */
 #include <stdio.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
@@ -18,7 +19,7 @@
 
 void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	int64_t now = clockpage_now_us(proxy.clock);
+	int64_t now = (int64_t)clock_real_us();
 	struct buf *out = client_reply(c);
 	(void)argc;
 	(void)argv;

@@ -10,6 +10,7 @@
 #include <ev.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -158,8 +159,7 @@ void monitor_feed(const struct client *c, const struct command *cmd, uint32_t ar
 		snprintf(path, sizeof(path), "unix:%.*s", (int)(strlen(c->peer) - strlen(":0")),
 			 c->peer);
 	argv = redact(&r, cmd, argc, argv);
-	feed((uint64_t)clockpage_now_us(proxy.clock), c->db, c->is_unix ? path : c->peer, argc,
-	     argv);
+	feed(clock_real_us(), c->db, c->is_unix ? path : c->peer, argc, argv);
 	redact_end(&r);
 }
 

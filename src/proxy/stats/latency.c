@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "proxy.h"
 
@@ -36,7 +37,7 @@ void latency_command(const struct command *cmd, uint64_t usec)
 	if (threshold <= 0 || ms < (uint64_t)threshold)
 		return;
 	latency_series_add(&series[cmd->flags & CMD_FAST ? LATENCY_FAST_COMMAND : LATENCY_COMMAND],
-			   (uint64_t)clockpage_now_us(proxy.clock) / 1000000, ms);
+			   clock_real_ms() / 1000, ms);
 }
 
 /* A series out of another proxy's answer: false if its count is beyond the array. */

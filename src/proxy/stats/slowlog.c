@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -84,7 +85,7 @@ static struct node *add(const char *peer, const char *name, uint64_t usec)
 	struct node *n = mem_calloc(1, sizeof(*n));
 	list_init(&n->link);
 	n->entry.id = next_id++ * proxy.page_count + proxy.slot;
-	n->entry.time_us = (uint64_t)clockpage_now_us(proxy.clock);
+	n->entry.time_us = clock_real_us();
 	n->entry.usec = usec;
 	snprintf(n->peer, sizeof(n->peer), "%s", peer);
 	snprintf(n->name, sizeof(n->name), "%s", name);

@@ -17,7 +17,7 @@ bool cluster_status_read(const struct supervisor *sup, struct figure_source *v)
 
 	v->settings = &sup->settings;
 	v->gossip_state = state == SLOT_UP && !is_current ? "stalled" : slot_state_name(state);
-	v->now_ms = (uint64_t)clockpage_now_us(sup->segments.clock_map) / 1000;
+	v->now_ms = clock_real_ms();
 	return is_current;
 }
 

@@ -73,11 +73,6 @@ static uint64_t count_changes(const struct supervisor *sup)
 	return changes;
 }
 
-static uint64_t wall_ms(const struct snapshots *s)
-{
-	return (uint64_t)clockpage_now_us(s->sup->segments.clock_map) / 1000;
-}
-
 /* A replica's full sync is under way or was interrupted: half a dataset must not be saved. */
 static bool is_partial(const struct supervisor *sup)
 {
@@ -148,7 +143,7 @@ static void record_save(struct snapshots *s, bool is_good)
 			changes += s->shard[i].report.changes;
 		protect_file(s);
 		n->changes = changes;
-		n->saved_ms = wall_ms(s);
+		n->saved_ms = clock_real_ms();
 		n->saves++;
 		n->saved = s->covers;
 		log_info("saved %s/%s in %" PRIu64 " ms", s->sup->dir, s->sup->settings.dbfilename,
@@ -190,7 +185,7 @@ static void begin(struct snapshots *s, int orders)
 	s->attempts = 0;
 	s->begun_ms = s->attempt_ms = clock_mono_ms();
 	if (orders < 0)
-		words(s)->begun_ms = wall_ms(s);
+		words(s)->begun_ms = clock_real_ms();
 }
 
 static void order_copies(struct snapshots *s)
@@ -323,15 +318,13 @@ static bool is_save_due(const struct snapshots *s)
 {
 	const struct supervisor *sup = s->sup;
 	const struct node_snapshots *n = words(s);
-	uint64_t last_ms =
-		n->saved_ms != 0 ? n->saved_ms : sup->segments.clock_map->node_started_ms;
-	uint64_t now_ms = wall_ms(s);
+	uint64_t age_ms = clockpage_age_ms(sup->segments.clock_map, n->saved_ms);
 
 	if (last_request(sup) > n->answered)
 		return true;
-	return sup->settings.save[0] && clock_mono_ms() >= s->retry_ms && now_ms > last_ms &&
+	return sup->settings.save[0] && clock_mono_ms() >= s->retry_ms &&
 	       settings_save_is_due(sup->settings.save, count_changes(sup) - n->changes,
-				    (now_ms - last_ms) / 1000);
+				    age_ms / 1000);
 }
 
 void snapshots_turn(struct supervisor *sup)

@@ -29,7 +29,7 @@
 
 struct quarantined {
 	_Atomic uint64_t fingerprint; /* 0: free */
-	uint64_t until_ms;            /* wall clock; past: no effect */
+	uint64_t until_ms;            /* monotonic; past: no effect */
 	uint32_t shard, crashes, penalty_s;
 	char command[32];
 };
@@ -180,7 +180,7 @@ void crash_escape(const void *text, size_t n, char *dst, size_t size)
 static uint32_t active_list(const struct crash_log *log,
 			    struct control_quarantine out[QUARANTINE_MAX])
 {
-	uint64_t now_ms = clock_real_ms();
+	uint64_t now_ms = clock_mono_ms();
 	uint32_t n = 0;
 
 	for (uint32_t i = 0; i < QUARANTINE_MAX; i++) {
@@ -228,7 +228,7 @@ static struct quarantined *entry_for(struct crash_log *log, uint64_t fingerprint
 		if (!best || q->until_ms < best->until_ms)
 			best = q;
 	}
-	return best->until_ms < clock_real_ms() ? best : NULL;
+	return best->until_ms < clock_mono_ms() ? best : NULL;
 }
 
 static uint32_t crashes_of(const struct crash_log *log, uint64_t fingerprint, uint64_t now_ms)
@@ -271,7 +271,7 @@ static void judge(struct supervisor *sup, const struct crash *crash)
 	}
 	q->shard = crash->slot;
 	q->crashes = crashes;
-	q->until_ms = clock_real_ms() + q->penalty_s * (uint64_t)1000;
+	q->until_ms = clock_mono_ms() + q->penalty_s * (uint64_t)1000;
 	memcpy(q->command, crash->request.command, sizeof(q->command));
 	log_error("quarantine: '%.32s' with fingerprint %016" PRIx64
 		  " crashed worker %u %u times: refused for %u s",
@@ -283,7 +283,7 @@ void quarantine_list(const struct supervisor *sup, struct buf *out)
 {
 	struct control_quarantine list[QUARANTINE_MAX];
 	uint32_t n = active_list(sup->crashes, list);
-	uint64_t now_ms = clock_real_ms();
+	uint64_t now_ms = clock_mono_ms();
 
 	buf_printf(out, "%-16s  %-5s  %-7s  %-9s  %s\n", "fingerprint", "shard", "crashes",
 		   "remaining", "command");
@@ -310,14 +310,14 @@ bool quarantine_add(struct supervisor *sup, uint64_t fingerprint, uint32_t secon
 	q->shard = QUARANTINE_ALL_SHARDS;
 	q->penalty_s = seconds;
 	snprintf(q->command, sizeof(q->command), "(operator)");
-	q->until_ms = clock_real_ms() + seconds * (uint64_t)1000;
+	q->until_ms = clock_mono_ms() + seconds * (uint64_t)1000;
 	send_to_all(sup);
 	return true;
 }
 
 uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint)
 {
-	uint64_t now_ms = clock_real_ms();
+	uint64_t now_ms = clock_mono_ms();
 	uint32_t n = 0;
 
 	for (uint32_t i = 0; i < QUARANTINE_MAX; i++) {

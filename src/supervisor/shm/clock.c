@@ -1,18 +1,17 @@
 /*
- * The node's clock (ipc/clockpage.h). Expiry times and stamps hang on it, so a step of the system
- * clock must not make a day's keys vanish at once: what exceeds half a second is approached slowly,
- * and the log says so.
+ * The start of a run in the clock page (ipc/clockpage.h), and the log line about a step of the
+ * system clock. Every process reads that clock itself (ADR 64).
  */
 #include "shm/clock.h"
 
-#include <string.h>
+#include <stdlib.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/rand.h"
 
-enum { LOOKS_MAX = 20, LOOK_NS_MAX = 20000 };
+enum { LOOKS_MAX = 20, LOOK_NS_MAX = 20000, LOGGED_STEP_US = 500000 };
 
 /* Two clocks cannot be read at one moment, and this process may lose its CPU between them: the
  * closest of some looks counts, and usually the first is close enough. */
@@ -43,6 +42,7 @@ static void begin_run(struct clockpage *page)
 		page->run_id[2 * i] = (uint8_t)hex[id[i] >> 4];
 		page->run_id[2 * i + 1] = (uint8_t)hex[id[i] & 15];
 	}
+	page->started_mono_ms = clock_mono_ms();
 	page->node_started_ms = clock_real_ms();
 	page->import.holders = 0; /* their connections ended with the previous supervisor */
 }
@@ -51,11 +51,9 @@ void clock_page_init(struct clockpage *page)
 {
 	begin_run(page);
 	rand_bytes(page->hash_seed, sizeof(page->hash_seed));
-	atomic_store_explicit(&page->offset_us, system_offset_us(), memory_order_relaxed);
 	page->magic = CLOCKPAGE_MAGIC;
 }
 
-/* Memory does not outlive the boot, so CLOCK_MONOTONIC is the one that the offset was made for. */
 void clock_page_resume(struct clockpage *page)
 {
 	if (page->magic != CLOCKPAGE_MAGIC)
@@ -63,30 +61,13 @@ void clock_page_resume(struct clockpage *page)
 	begin_run(page);
 }
 
-int64_t clock_next_offset(int64_t now_us, int64_t target_us, uint32_t elapsed_ms)
+void clock_log_step(void)
 {
-	int64_t step_us = (int64_t)elapsed_ms * 1000 * CLOCK_SLEW_PERCENT / 100;
-	int64_t gap_us = target_us - now_us;
+	static int64_t last_us;
+	int64_t offset_us = system_offset_us();
 
-	if (gap_us >= -CLOCK_STEP_MAX_US && gap_us <= CLOCK_STEP_MAX_US)
-		return target_us;
-	return gap_us > 0 ? now_us + step_us : now_us - step_us;
-}
-
-void clock_page_update(struct supervisor *sup, uint32_t elapsed_ms)
-{
-	struct clockpage *page = sup->segments.clock_map;
-	int64_t now_us = atomic_load_explicit(&page->offset_us, memory_order_relaxed);
-	int64_t target_us = system_offset_us();
-	int64_t next_us = clock_next_offset(now_us, target_us, elapsed_ms);
-	bool is_slewing = next_us != target_us;
-
-	if (is_slewing && !sup->is_slewing)
-		log_warn("the system clock jumped by %.3f s; slewing the node's clock by %d %% "
-			 "until they agree",
-			 (double)(target_us - now_us) / 1e6, CLOCK_SLEW_PERCENT);
-	if (!is_slewing && sup->is_slewing)
-		log_info("the node's clock has caught up with the system clock");
-	sup->is_slewing = is_slewing;
-	atomic_store_explicit(&page->offset_us, next_us, memory_order_relaxed);
+	if (last_us != 0 && llabs(offset_us - last_us) > LOGGED_STEP_US)
+		log_warn("the system clock jumped by %.3f s; expiry times follow it",
+			 (double)(offset_us - last_us) / 1e6);
+	last_us = offset_us;
 }

@@ -162,7 +162,7 @@ static void begin(struct saver *s)
 	s->is_due = s->has_joined = false;
 	s->call = saver_last_call(s->w);
 	words(s)->progress = 0;
-	store(&words(s)->begun_ms, (uint64_t)clockpage_now_us(s->w->clock) / 1000);
+	store(&words(s)->begun_ms, clock_real_ms());
 	s->state = SAVER_ASKS;
 	log_leave_file(s->w);
 	ask(s, LOG_CHECKPOINT_NEW, 0);
@@ -209,7 +209,7 @@ static void succeed(struct saver *s)
 	c->changes = s->changes;
 	c->dirty = s->dirty;
 	c->bytes = s->copier.bytes;
-	c->saved_ms = (uint64_t)clockpage_now_us(s->w->clock) / 1000;
+	c->saved_ms = clock_real_ms();
 	c->saves++;
 	end(s, 0);
 	log_info("checkpoint complete: %" PRIu64 " bytes in %" PRIu64 " ms", s->copier.bytes,

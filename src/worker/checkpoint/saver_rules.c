@@ -67,11 +67,8 @@ static bool count_changes(const struct worker *w, uint64_t *ret_changes, uint64_
 		if (c->saved_ms < saved_ms)
 			saved_ms = c->saved_ms;
 	}
-	if (saved_ms < w->clock->node_started_ms)
-		saved_ms = w->clock->node_started_ms;
-	uint64_t now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
 	*ret_changes = changes;
-	*ret_ms = now_ms > saved_ms ? now_ms - saved_ms : 0;
+	*ret_ms = clockpage_age_ms(w->clock, saved_ms);
 	return true;
 }
 

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "request/calls.h"
 #include "request/reply.h"
 #include "worker.h"
@@ -57,7 +58,7 @@ static void note_slow(struct worker *w, const struct exec *x, uint64_t usec)
 static void note_called(struct worker *w, const struct exec *x)
 {
 	struct buf line = { 0 };
-	struct reply_called head = { .time_us = (uint64_t)clockpage_now_us(w->clock), .db = x->db };
+	struct reply_called head = { .time_us = clock_real_us(), .db = x->db };
 	uint64_t bytes = 0;
 	for (uint32_t i = 0; i < x->argc; i++)
 		bytes += x->argv[i].len;

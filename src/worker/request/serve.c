@@ -641,7 +641,7 @@ static bool prepare(struct worker *w, struct link *l, const struct request_head 
 
 void serve_look_around(struct worker *w)
 {
-	w->shard.now_ms = (uint64_t)clockpage_now_us(w->clock) / 1000;
+	w->shard.now_ms = clock_real_ms();
 	upkeep_look_at_pause(w);
 	usage_expire(w);
 }

@@ -1,0 +1,83 @@
+"""The system clock is corrected while the server runs (ADR 64)."""
+import os
+import struct
+import time
+
+import pytest
+
+import harness
+from harness import await_event
+
+HOUR = 3600
+SLACK = 300  # seconds: far from an hour, and more than any test takes
+
+
+class Clock:
+    """The wall clock of the servers that are started with `environment`."""
+
+    def __init__(self, path, shift):
+        self.path = path
+        path.write_bytes(struct.pack("q", shift))
+        self.environment = {"LD_PRELOAD": str(harness.TOOLS / "clock_shift.so"), "BULKHEAD_CLOCK_SHIFT": str(path)}
+
+    def set(self, shift):
+        with open(self.path, "r+b") as file:
+            os.pwrite(file.fileno(), struct.pack("q", shift), 0)
+
+
+def check_absolute_times(client, name):
+    now = int(time.time())
+    assert client.set(name, "v", exat=now + 2 * SLACK)
+    assert client.get(name) == "v"
+    assert SLACK < client.ttl(name) <= 2 * SLACK
+    assert abs(client.time()[0] - now) < SLACK
+    client.hset(name + ":hash", "f", "v")
+    assert client.execute_command("HEXPIREAT", name + ":hash", now + 2 * SLACK, "FIELDS", 1, "f") == [1]
+    assert client.hget(name + ":hash", "f") == "v"
+    client.restore(name + ":copy", (now + 2 * SLACK) * 1000, client.dump(name), absttl=True)
+    assert SLACK < client.ttl(name + ":copy") <= 2 * SLACK
+    assert client.expireat(name + ":copy", now - SLACK)
+    assert not client.exists(name + ":copy")
+
+
+@pytest.mark.parametrize("error", [HOUR, -HOUR])
+def test_absolute_times_follow_a_correction(make_cluster, tmp_path, error):
+    clock = Clock(tmp_path / "shift", error)
+    node = make_cluster(appendonly="yes", environment=clock.environment)
+    client, blocked = node.client(), node.connect()
+    blocked.sendall(harness.resp("BLPOP", "list", 2 * SLACK))
+    await_event("it blocks", lambda: client.info("clients")["blocked_clients"] == 1)
+    clock.set(0)
+    check_absolute_times(client, "at once")
+    assert abs(int(client.xadd("stream", {"f": "v"}).split("-")[0]) / 1000 - time.time()) < SLACK
+    assert client.info("server")["uptime_in_seconds"] < SLACK
+    client.config_set("save", "1 1")
+    await_event("a save point is reached", lambda: abs(client.lastsave().timestamp() - time.time()) < SLACK)
+    client.rpush("list", "x")
+    assert harness.receive(blocked, lambda data: data.endswith(b"x\r\n")).startswith(b"*2")
+    node.ctl("restart", "worker", "0")
+    check_absolute_times(client, "new worker")
+    assert node.stop() == 0
+    node.start_again()
+    client = node.client()
+    await_event("it has loaded", lambda: client.info("persistence")["loading"] == 0)
+    assert client.get("at once") == "v"
+    check_absolute_times(client, "new node")
+
+
+def test_members_that_are_set_back_keep_replicating(make_mesh, tmp_path):
+    clock = Clock(tmp_path / "shift", HOUR)
+    mesh = make_mesh([1, 2], environment=clock.environment)
+    a, b = mesh
+    a.redis.set("k", "before")
+    await_event("the write arrives", lambda: b.redis.get("k") == "before")
+    clock.set(0)
+    b.redis.set("k", "after")
+    check_absolute_times(a.redis, "session")
+    await_event("the later write wins", lambda: a.redis.get("k") == "after")
+    await_event("the session arrives", lambda: b.redis.get("session") == "v")
+    assert b.stop() == 0
+    b.start()
+    b.redis.set("k", "restarted")
+    await_event("a write after recovery arrives", lambda: a.redis.get("k") == "restarted")
+    mesh.await_converged()
