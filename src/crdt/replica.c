@@ -8,12 +8,11 @@
 #include "record.h"
 #include "replica-local.h"
 
-/* How far the shard's stamps are ahead of the clock because it was set back, or 0. A smaller lead
- * is normal after a recovery, and after merging the writes of a peer that has recovered. */
+/* How far the shard's stamps are ahead of the clock because it was set back, or 0. */
 static uint64_t set_back_ms(const struct shard *sh)
 {
 	uint64_t stamp_ms = tx_stamp_ms(sh->page->hlc);
-	return stamp_ms > sh->now_ms + 4 * CLOCK_SKEW_MAX_MS ? stamp_ms - sh->now_ms : 0;
+	return stamp_ms > sh->now_ms + CLOCK_SET_BACK_MS ? stamp_ms - sh->now_ms : 0;
 }
 
 /* Members whose clocks were set back together all have stamps ahead, and must keep merging. Twice

@@ -199,8 +199,11 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 		if (vector_covers_span(fed, &v->span[i]))
 			continue;
 		const struct peer_link *origin = link_of_node(m, stamp_node(v->span[i].last));
+		uint64_t stamp_ms = tx_stamp_ms(v->span[i].last);
+		/* pushed_ms follows the clock, so it says nothing after that was set back. */
 		if (origin != NULL && is_responsive(m, origin, p) &&
-		    report_shard(origin, p)->pushed_ms <= tx_stamp_ms(v->span[i].last))
+		    report_shard(origin, p)->pushed_ms <= stamp_ms &&
+		    stamp_ms <= m->now.wall_ms + CLOCK_SET_BACK_MS)
 			return false;
 		is_missing = true;
 	}

@@ -67,7 +67,7 @@ def test_absolute_times_follow_a_correction(make_cluster, tmp_path, error):
 
 def test_members_that_are_set_back_keep_replicating(make_mesh, tmp_path):
     clock = Clock(tmp_path / "shift", HOUR)
-    mesh = make_mesh([1, 2], environment=clock.environment)
+    mesh = make_mesh([1, 2], relayed=True, environment=clock.environment)
     a, b = mesh
     a.redis.set("k", "before")
     await_event("the write arrives", lambda: b.redis.get("k") == "before")
@@ -78,6 +78,8 @@ def test_members_that_are_set_back_keep_replicating(make_mesh, tmp_path):
     await_event("the session arrives", lambda: b.redis.get("session") == "v")
     assert b.stop() == 0
     b.start()
+    mesh.partition([a], [b])
     b.redis.set("k", "restarted")
+    mesh.heal()
     await_event("a write after recovery arrives", lambda: a.redis.get("k") == "restarted")
     mesh.await_converged()

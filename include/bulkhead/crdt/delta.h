@@ -25,6 +25,9 @@
 #define DELTA_BYTES_MAX (16ull << 20)
 /* A write whose stamp is further ahead of the local clock waits. */
 enum { CLOCK_SKEW_MAX_MS = 500 };
+/* A stamp that is further ahead than this was made before a clock was set back. A smaller lead is
+ * normal after a recovery. */
+enum { CLOCK_SET_BACK_MS = 4 * CLOCK_SKEW_MAX_MS };
 
 struct delta {
 	unsigned partition;
