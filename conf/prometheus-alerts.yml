@@ -11,6 +11,27 @@ groups:
           summary: "{{ $labels.instance }} does not answer scrapes"
           runbook: MONITORING.md#bulkheaddown
 
+      # These two cover the conditions of bulkheadctl health that have no rule of their own.
+      - alert: BulkheadDegraded
+        expr: >-
+          bulkhead_health_condition_info{severity="error",
+          condition!~"process_down|wal_failed|wal_stalled|shard_busy|out_of_memory|partitions_unavailable"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.text }}"
+          runbook: MONITORING.md#bulkheaddegraded
+
+      - alert: BulkheadWarning
+        expr: >-
+          bulkhead_health_condition_info{severity="warning",
+          condition!~"checkpoint_failed|archive_failed|archive_behind|peer_down|peer_lagging|data_diverged"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.text }}"
+          runbook: MONITORING.md#bulkheadwarning
+
       - alert: BulkheadProcessDown
         expr: bulkhead_process_up == 0
         for: 1m
@@ -34,6 +55,22 @@ groups:
           summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} rejects writes: a WAL cannot be written"
           runbook: MONITORING.md#bulkheadwalfailing
 
+      - alert: BulkheadWALStalled
+        expr: bulkhead_health_condition_info{condition="wal_stalled"}
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.text }}"
+          runbook: MONITORING.md#bulkheadwalstalled
+
+      - alert: BulkheadShardBusy
+        expr: bulkhead_health_condition_info{condition="shard_busy"}
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.text }}"
+          runbook: MONITORING.md#bulkheadshardbusy
+
       - alert: BulkheadCheckpointFailing
         expr: bulkhead_shard_checkpoint_failed == 1
         for: 5m
@@ -41,6 +78,14 @@ groups:
         annotations:
           summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} cannot write checkpoints"
           runbook: MONITORING.md#bulkheadcheckpointfailing
+
+      - alert: BulkheadArchiveFailing
+        expr: bulkhead_health_condition_info{condition="archive_failed"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.text }}"
+          runbook: MONITORING.md#bulkheadarchivefailing
 
       - alert: BulkheadArchiveBehind
         expr: time() - bulkhead_archive_reached_timestamp_seconds > 900

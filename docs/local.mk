@@ -78,6 +78,7 @@ EXTRA_DIST += \
 	docs/adr/0056-every-node-is-a-master.md \
 	docs/adr/0057-placement-by-announcement.md \
 	docs/adr/0058-commands-have-fixed-numbers.md \
+	docs/adr/0066-health-is-evaluated-once.md \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
 	docs/adr/README.md \
 	docs/adr/0064-absolute-times-follow-the-system-clock.md \

@@ -460,6 +460,7 @@ EXTRA_DIST += \
 	tests/process/test_fence.py \
 	tests/process/test_format_v1.py \
 	tests/process/test_handover.py \
+	tests/process/test_health.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_large_transactions.py \

@@ -36,7 +36,7 @@ static const char usage[] =
 	"usage: bulkheadctl [OPTION]... COMMAND\n"
 	"\n"
 	"  status [--json]              show process state, uptime and last error\n"
-	"  health                       list problems; exit with status 1 if there are any\n"
+	"  health                       list errors and warnings; exit with status 1 on an error\n"
 	"  ps                           show memory use per process\n"
 	"  top [--interval SECONDS] [--count N]\n"
 	"                               show load, latency and restarts live\n"

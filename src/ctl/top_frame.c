@@ -2,6 +2,7 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
 /* Returned by value, so that several can be arguments of one printf(). */
 struct cell {
@@ -43,9 +44,11 @@ static void write_node(const struct summary *s, struct buf *out)
 {
 	unsigned long up_s = (unsigned long)s->uptime_s;
 
-	buf_printf(out, "%s, up %lu:%02lu:%02lu, %.0f clients, %.0f keys, memory %s", s->state,
-		   up_s / 3600, up_s / 60 % 60, up_s % 60, s->clients, s->keys,
-		   bytes(s->memory_bytes).text);
+	buf_append_str(out, s->state);
+	if (strcmp(s->state, "ok") == 0 && s->condition_total > 0)
+		buf_append_str(out, " with warnings");
+	buf_printf(out, ", up %lu:%02lu:%02lu, %.0f clients, %.0f keys, memory %s", up_s / 3600,
+		   up_s / 60 % 60, up_s % 60, s->clients, s->keys, bytes(s->memory_bytes).text);
 	if (s->memory_limit_bytes > 0)
 		buf_printf(out, " of %s", bytes(s->memory_limit_bytes).text);
 	buf_printf(out, "\nops/s %s, p50 %s, p99 %s, hit rate %s\n",
@@ -53,19 +56,50 @@ static void write_node(const struct summary *s, struct buf *out)
 		   duration(s->load.p99_s).text, number(100 * s->hit_ratio, "%").text);
 }
 
+static void write_persistence(const struct summary_persistence *p, struct buf *out)
+{
+	if (isnan(p->wal_unsynced_bytes))
+		return;
+	buf_printf(out, "WAL unsynced %s, checkpoint age %s", bytes(p->wal_unsynced_bytes).text,
+		   number(p->checkpoint_age_s, "s").text);
+	if (!isnan(p->archive_waiting_bytes))
+		buf_printf(out, ", archive age %s, pending %s", number(p->archive_age_s, "s").text,
+			   bytes(p->archive_waiting_bytes).text);
+	buf_append_str(out, "\n");
+}
+
+static void write_conditions(const struct summary *s, struct buf *out)
+{
+	if (s->condition_count > 0)
+		buf_append_str(out, "\n");
+	for (unsigned i = 0; i < s->condition_count; i++)
+		buf_printf(out, "%s: %s\n", s->condition[i].severity, s->condition[i].text);
+	if (s->condition_total > s->condition_count)
+		buf_printf(out, "and %u more; see bulkheadctl health\n",
+			   s->condition_total - s->condition_count);
+}
+
+/* On lines of their own, because the table leaves no room in 80 columns. */
+static void write_last_exits(const struct summary *s, struct buf *out)
+{
+	for (const struct summary_process *p = s->process; p < s->process + s->process_count; p++) {
+		if (p->last_exit[0])
+			buf_printf(out, "last exit of %s %s: %s\n", p->role, p->slot, p->last_exit);
+	}
+}
+
 static void write_processes(const struct summary *s, struct buf *out)
 {
-	buf_printf(out, "\n%-9s %-8s %10s %7s %4s %8s %7s %7s %8s  %s\n", "process", "state",
-		   "keys", "memory", "CPU", "ops/s", "p50", "p99", "restarts", "last exit");
+	buf_printf(out, "\n%-9s %-8s %10s %7s %4s %8s %7s %7s %8s\n", "process", "state", "keys",
+		   "memory", "CPU", "ops/s", "p50", "p99", "restarts");
 	for (const struct summary_process *p = s->process; p < s->process + s->process_count; p++) {
 		char name[2 * SUMMARY_WORD_MAX];
 
 		snprintf(name, sizeof(name), "%.16s %.16s", p->role, p->slot);
-		buf_printf(out, "%-9s %-8s %10s %7s %4s %8s %7s %7s %8.0f%s%s\n", name, p->state,
+		buf_printf(out, "%-9s %-8s %10s %7s %4s %8s %7s %7s %8.0f\n", name, p->state,
 			   number(p->keys, "").text, bytes(p->bytes).text,
 			   number(100 * p->cpu, "%").text, number(p->load.per_second, "").text,
-			   duration(p->load.p50_s).text, duration(p->load.p99_s).text, p->restarts,
-			   p->last_exit[0] ? "  " : "", p->last_exit);
+			   duration(p->load.p50_s).text, duration(p->load.p99_s).text, p->restarts);
 	}
 }
 
@@ -92,7 +126,10 @@ static void write_ranking(const char *heading, const struct summary_ranking *r, 
 void top_frame_write(const struct summary *s, struct buf *out)
 {
 	write_node(s, out);
+	write_persistence(&s->persistence, out);
+	write_conditions(s, out);
 	write_processes(s, out);
+	write_last_exits(s, out);
 	write_peers(s, out);
 	write_ranking("command", &s->commands, out);
 	write_ranking("error", &s->errors, out);

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
+
 struct interval {
 	const struct snapshot *now, *before;
 	double seconds; /* NAN: `before` is not comparable */
@@ -113,6 +115,52 @@ static void rank(const struct interval *in, const char *name, const char *label,
 	}
 }
 
+static void read_conditions(const struct snapshot *now, struct summary *s)
+{
+	const struct sample *at = NULL;
+
+	while ((at = snapshot_next(now, "health_condition_info", at))) {
+		struct summary_condition *c;
+
+		if (++s->condition_total > SUMMARY_CONDITIONS_MAX)
+			continue;
+		c = &s->condition[s->condition_count++];
+		sample_label(at, "condition", c->name, sizeof(c->name));
+		sample_label(at, "severity", c->severity, sizeof(c->severity));
+		sample_label(at, "text", c->text, sizeof(c->text));
+	}
+}
+
+/* Returns the age of the oldest timestamp in a family; NAN if there is none, or one is 0. */
+static double oldest_age_s(const struct snapshot *now, const char *name)
+{
+	double oldest_s = NAN;
+
+	for (const struct sample *at = NULL; (at = snapshot_next(now, name, at));)
+		oldest_s = fmin(oldest_s, at->value);
+	return oldest_s > 0 ? fmax(0, (double)clock_real_ms() / 1e3 - oldest_s) : NAN;
+}
+
+/* Returns NAN if the family has no samples. */
+static double sum_of(const struct snapshot *now, const char *name)
+{
+	double sum = NAN;
+
+	for (const struct sample *at = NULL; (at = snapshot_next(now, name, at));)
+		sum = isnan(sum) ? at->value : sum + at->value;
+	return sum;
+}
+
+static struct summary_persistence read_persistence(const struct snapshot *now)
+{
+	return (struct summary_persistence){
+		.wal_unsynced_bytes = sum_of(now, "shard_wal_unsynced_bytes"),
+		.checkpoint_age_s = oldest_age_s(now, "shard_checkpoint_timestamp_seconds"),
+		.archive_waiting_bytes = sum_of(now, "archive_waiting_bytes"),
+		.archive_age_s = oldest_age_s(now, "archive_reached_timestamp_seconds"),
+	};
+}
+
 static void read_node(const struct interval *in, struct summary *s)
 {
 	const struct snapshot *now = in->now;
@@ -127,8 +175,10 @@ static void read_node(const struct interval *in, struct summary *s)
 	s->memory_limit_bytes = snapshot_value(now, "node_memory_limit_bytes");
 	s->hit_ratio = reads > 0 ? hits / reads : NAN;
 	s->load.per_second = node_rate(in, "commands_processed_total");
-	for (const struct sample *at = NULL; (at = snapshot_next(now, "shard_keys", at));)
-		s->keys += at->value;
+	s->keys = sum_of(now, "shard_keys");
+	s->node_id = value_of(snapshot_next(now, "cluster_node_id", NULL));
+	s->persistence = read_persistence(now);
+	read_conditions(now, s);
 }
 
 void summary_make(const struct snapshot *now, const struct snapshot *before, struct summary *ret)

@@ -8,8 +8,12 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/admin.c \
 	src/supervisor/admin/admin.h \
 	src/supervisor/admin/admin_commands.c \
+	src/supervisor/admin/age.c \
+	src/supervisor/admin/age.h \
 	src/supervisor/admin/shard_figures.c \
 	src/supervisor/admin/shard_figures.h \
+	src/supervisor/admin/slot_report.c \
+	src/supervisor/admin/slot_report.h \
 	src/supervisor/admin/status.c \
 	src/supervisor/admin/status.h \
 	src/supervisor/config/certificates.c \
@@ -51,6 +55,11 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/gossip/gossip.h \
 	src/supervisor/gossip/member_file.c \
 	src/supervisor/gossip/member_file.h \
+	src/supervisor/health/conditions.def \
+	src/supervisor/health/health.c \
+	src/supervisor/health/health.h \
+	src/supervisor/health/wal_watch.c \
+	src/supervisor/health/wal_watch.h \
 	src/supervisor/jobs/archiver.c \
 	src/supervisor/jobs/archiver.h \
 	src/supervisor/jobs/escrow.c \

@@ -28,6 +28,7 @@
 #include "admin/shard_figures.h"
 #include "control/channel.h"
 #include "crossshard/publication.h"
+#include "health/wal_watch.h"
 #include "process/early_exit.h"
 #include "process/policy.h"
 #include "shm/nodepage.h"
@@ -235,6 +236,7 @@ struct supervisor {
 	int peer_listener[SETTINGS_ADDRS_MAX];
 
 	struct shard_rates rates;
+	struct wal_watch wal_watch[BH_SHARDS_MAX];
 	struct logswitch log;
 	struct settings_sync *sync;
 	struct crash_log *crashes;

@@ -4,6 +4,7 @@ PROCESS_TOOLS = \
 	tests/process/clock_shift.so \
 	tests/process/disk_trace.so \
 	tests/process/fake_role \
+	tests/process/hung_wal.so \
 	tests/process/inject \
 	tests/process/load \
 	tests/process/reader_stress \
@@ -31,6 +32,11 @@ tests_process_clock_shift_so_SOURCES = tests/process/clock_shift.c
 tests_process_clock_shift_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_clock_shift_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_clock_shift_so_LDADD =
+
+tests_process_hung_wal_so_SOURCES = tests/process/hung_wal.c
+tests_process_hung_wal_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_hung_wal_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_hung_wal_so_LDADD =
 
 tests_process_fake_role_LDADD = $(COMMAND_LIBS) $(IPC_LIBS)
 tests_process_inject_LDADD =

@@ -269,6 +269,11 @@ def test_rules_and_dashboard_use_existing_metrics(mesh, tmp_path):
 # Per alert and series: values each minute that must not fire it, and values that must.
 ALERT_CASES = {
     "Down": {'up{job="bulkhead"}': ("1x60", "0x60")},
+    "Degraded": {'bulkhead_health_condition_info{condition="max_clients",severity="error"}': ("1 stale", "1x60")},
+    "Warning": {'bulkhead_health_condition_info{condition="save_failed",severity="warning"}': ("1 stale", "1x60")},
+    "WALStalled": {'bulkhead_health_condition_info{condition="wal_stalled",severity="error"}': ("1 stale", "1x60")},
+    "ShardBusy": {'bulkhead_health_condition_info{condition="shard_busy",severity="error"}': ("1 stale", "1x60")},
+    "ArchiveFailing": {'bulkhead_health_condition_info{condition="archive_failed",severity="warning"}': ("1 stale", "1x60")},
     "ProcessDown": {"bulkhead_process_up": ("1x29 0 1x30", "0x60")},
     "ProcessDied": {"bulkhead_process_deaths_total": ("3x60", "0x25 1x35")},
     "WALFailing": {"bulkhead_shard_wal_failed": ("0x60", "1x60")},
@@ -332,6 +337,8 @@ def check_status_page(mesh, browser):
     assert "SIGKILL" in worker()["last exit"]
     mesh.partition([node], [peer])
     await_page("lag", lambda: any(row["state"] != "online" and row["lag"] != "0" for row in browser.rows("peers")))
+    await_page("the warning", lambda: browser.select("#state") == ["ok with warnings"])
+    assert [row["condition"] for row in browser.rows("conditions")] == ["peer_down"]
     browser.screenshot(node.directory / "status-page.png")
     assert not browser.seen("Runtime.exceptionThrown")
     assert not [entry for entry in browser.seen("Log.entryAdded") if entry["entry"]["source"] != "network"]

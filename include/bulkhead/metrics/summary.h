@@ -11,6 +11,7 @@ enum {
 	SUMMARY_PROCESSES_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 1,
 	SUMMARY_PEERS_MAX = 160,
 	SUMMARY_RANKED_MAX = 8,
+	SUMMARY_CONDITIONS_MAX = 32,
 };
 
 struct summary_load {
@@ -40,9 +41,25 @@ struct summary_ranking {
 	} row[SUMMARY_RANKED_MAX];
 };
 
+struct summary_condition {
+	char name[SUMMARY_WORD_MAX], severity[SUMMARY_WORD_MAX], text[SAMPLE_VALUE_MAX];
+};
+
+/* Each is NAN if the feature is off. An age is also NAN before the first success. */
+struct summary_persistence {
+	double wal_unsynced_bytes;
+	double checkpoint_age_s; /* of the shard with the oldest one */
+	double archive_waiting_bytes, archive_age_s;
+};
+
 struct summary {
 	char state[SUMMARY_WORD_MAX], version[SUMMARY_WORD_MAX];
 	double uptime_s, clients, keys, memory_bytes, memory_limit_bytes, hit_ratio;
+	double node_id;
+	unsigned condition_total,
+		condition_count; /* the node's; those in the array, errors first */
+	struct summary_condition condition[SUMMARY_CONDITIONS_MAX];
+	struct summary_persistence persistence;
 	struct summary_load load;
 	unsigned process_count, peer_count;
 	struct summary_process process[SUMMARY_PROCESSES_MAX];

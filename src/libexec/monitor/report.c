@@ -99,6 +99,28 @@ static void put_ranking(struct buf *out, const char *name, const struct summary_
 	json_end_array(out);
 }
 
+static void put_conditions(struct buf *out)
+{
+	json_put_uint(out, "condition_total", summary.condition_total);
+	json_begin_array(out, "conditions");
+	for (unsigned i = 0; i < summary.condition_count; i++) {
+		json_begin_object(out, NULL);
+		json_put_string(out, "condition", summary.condition[i].name);
+		json_put_string(out, "severity", summary.condition[i].severity);
+		json_put_string(out, "text", summary.condition[i].text);
+		json_end_object(out);
+	}
+	json_end_array(out);
+}
+
+static void put_persistence(struct buf *out, const struct summary_persistence *p)
+{
+	put_number(out, "wal_unsynced_bytes", p->wal_unsynced_bytes);
+	put_number(out, "checkpoint_age_s", p->checkpoint_age_s);
+	put_number(out, "archive_waiting_bytes", p->archive_waiting_bytes);
+	put_number(out, "archive_age_s", p->archive_age_s);
+}
+
 static void put_point(struct buf *out, const struct point *p, uint64_t now_ms)
 {
 	json_begin_object(out, NULL);
@@ -120,6 +142,9 @@ void report_write_json(struct buf *out)
 	json_begin_object(out, NULL);
 	json_put_string(out, "state", summary.state);
 	json_put_string(out, "version", summary.version);
+	put_number(out, "node_id", summary.node_id);
+	put_conditions(out);
+	put_persistence(out, &summary.persistence);
 	put_number(out, "uptime_s", summary.uptime_s);
 	put_number(out, "clients", summary.clients);
 	put_number(out, "keys", summary.keys);

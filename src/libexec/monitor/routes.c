@@ -41,22 +41,21 @@ static unsigned write_live(const struct buf *metrics, struct buf *body)
 	return OK;
 }
 
-/* Succeeds if `gauge` is 1. The body is the node's state and the processes that are not up. */
+/* Succeeds if `gauge` is 1. The body is the node's state and its health conditions. */
 static unsigned write_probe(const struct buf *metrics, const char *gauge, struct buf *body)
 {
-	char state[SAMPLE_NAME_MAX], role[SAMPLE_NAME_MAX], slot[SAMPLE_NAME_MAX];
+	char state[SAMPLE_NAME_MAX], severity[SAMPLE_NAME_MAX], text[SAMPLE_VALUE_MAX];
 	struct snapshot s = { 0 };
 	bool is_good;
 
 	snapshot_parse(&s, metrics->data, metrics->len);
 	sample_label(snapshot_next(&s, "state_info", NULL), "state", state, sizeof(state));
 	buf_printf(body, "%s\n", state);
-	for (const struct sample *p = NULL; (p = snapshot_next(&s, "process_state_info", p));) {
-		sample_label(p, "role", role, sizeof(role));
-		sample_label(p, "slot", slot, sizeof(slot));
-		sample_label(p, "state", state, sizeof(state));
-		if (strcmp(state, "up") != 0)
-			buf_printf(body, "%s %s: %s\n", role, slot, state);
+	for (const struct sample *c = NULL; (c = snapshot_next(&s, "health_condition_info", c));) {
+		sample_label(c, "severity", severity, sizeof(severity));
+		sample_label(c, "text", text, sizeof(text));
+		buf_printf(body, "%s%s\n", strcmp(severity, "warning") == 0 ? "warning: " : "",
+			   text);
 	}
 	is_good = snapshot_value(&s, gauge) > 0;
 	snapshot_fini(&s);

@@ -17,6 +17,7 @@
 #include "config/settings_sync.h"
 #include "gossip/cluster_command.h"
 #include "gossip/cluster_status.h"
+#include "health/health.h"
 #include "jobs/snapshots.h"
 #include "metrics/exposition.h"
 #include "metrics/hotkeys.h"
@@ -74,12 +75,16 @@ static void run_status(struct admin_client *client, const struct words *args)
 static void run_health(struct admin_client *client, const struct words *args)
 {
 	struct buf text = { 0 };
-	const bool is_ok = status_health(client->sup, &text);
+	struct health health;
 
 	(void)args;
+	health_evaluate(client->sup, &health);
+	buf_printf(&text, "%s\n", health.state);
+	health_write_text(&health, &text);
 	admin_text(client, &text);
 	buf_free(&text);
-	admin_end(client, is_ok ? 0 : 1);
+	admin_end(client, health.is_ok ? 0 : 1);
+	health_fini(&health);
 }
 
 static void run_ps(struct admin_client *client, const struct words *args)

@@ -1,30 +1,29 @@
 /* The counters are copied while their owners update them, so they are only ever displayed. */
 #include "admin/shard_figures.h"
 
-#include <string.h>
-#include <unistd.h>
-
 #include "bulkhead/base/clock.h"
+#include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 
 #include "supervisor.h"
 
 enum { SAMPLE_MS = 1000 };
 
-static void copy_from_page(int fd, size_t offset, void *dst, size_t bytes)
+const struct shardpage *shard_figures_page(const struct supervisor *sup, uint32_t shard)
 {
-	if (pread(fd, dst, bytes, (off_t)offset) != (ssize_t)bytes)
-		memset(dst, 0, bytes);
-}
+	static const struct shardpage *pages[BH_SHARDS_MAX];
+	static struct shardpage empty;
 
-#define COPY_FIELD(fd, field, dst) \
-	copy_from_page(fd, offsetof(struct shardpage, field), &(dst), sizeof(dst))
+	if (!pages[shard])
+		pages[shard] = region_map(sup->segments.shard[shard].page_ro, 0,
+					  SHARDPAGE_UNDO_OFFSET, false);
+	return pages[shard] ? pages[shard] : &empty;
+}
 
 static uint64_t count_ops(const struct supervisor *sup, uint32_t shard)
 {
-	uint64_t ops;
+	uint64_t ops = shard_figures_page(sup, shard)->stats.commands_processed;
 
-	COPY_FIELD(sup->segments.shard[shard].page_ro, stats.commands_processed, ops);
 	for (uint32_t i = 0; i < sup->proxies; i++)
 		ops += sup->segments.proxy[i].page_map->direct_reads[shard];
 	return ops;
@@ -32,20 +31,15 @@ static uint64_t count_ops(const struct supervisor *sup, uint32_t shard)
 
 struct shard_figures shard_figures_read(const struct supervisor *sup, uint32_t shard)
 {
-	const int fd = sup->segments.shard[shard].page_ro;
-	struct shard_figures figures = { .ops = count_ops(sup, shard),
+	const struct shardpage *page = shard_figures_page(sup, shard);
+	struct shard_figures figures = { .used_memory = page->stats.used_memory,
+					 .ops = count_ops(sup, shard),
 					 .ops_per_sec = sup->rates.ops_per_sec[shard] };
-	uint64_t keys[BH_DBS];
 
-	COPY_FIELD(fd, keys, keys);
 	for (unsigned db = 0; db < BH_DBS; db++)
-		figures.keys += keys[db];
-	COPY_FIELD(fd, stats.used_memory, figures.used_memory);
-	if (sup->worker[shard].log != 0) {
-		COPY_FIELD(fd, log.error, figures.wal_error);
-		if (figures.wal_error == 0)
-			COPY_FIELD(fd, log.others_error, figures.wal_error);
-	}
+		figures.keys += page->keys[db];
+	if (sup->worker[shard].log != 0)
+		figures.wal_error = (int)log_words_refusal(&page->log);
 	return figures;
 }
 

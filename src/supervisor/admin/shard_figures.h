@@ -6,6 +6,7 @@
 
 #include "bulkhead/ipc/limits.h"
 
+struct shardpage;
 struct supervisor;
 
 struct shard_figures {
@@ -20,6 +21,10 @@ struct shard_rates {
 	uint64_t sampled_ms;
 	uint64_t ops[BH_SHARDS_MAX], ops_per_sec[BH_SHARDS_MAX];
 };
+
+/* Returns the header of the shard's page, read-only. It is mapped at first use; if that fails, the
+ * result is all zeros this time. */
+const struct shardpage *shard_figures_page(const struct supervisor *sup, uint32_t shard);
 
 /* Copies the figures from shared memory. For a shard that is down, they are its last ones. */
 struct shard_figures shard_figures_read(const struct supervisor *sup, uint32_t shard);

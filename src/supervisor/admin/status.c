@@ -8,18 +8,18 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
 
+#include "admin/age.h"
+#include "admin/slot_report.h"
 #include "config/settings_sync.h"
+#include "health/health.h"
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
 #include "jobs/monitor.h"
 #include "listeners.h"
 #include "node.h"
 #include "process/crashes.h"
-#include "process/heartbeat.h"
 #include "process/roles.h"
 #include "shm/memory.h"
-
-enum { PROBLEM_MAX = SLOT_REASON_MAX + 64 };
 
 static const char *start_name(const struct slot *slot)
 {
@@ -43,146 +43,10 @@ static const char *node_state(const struct supervisor *sup)
 	return sup->was_ready ? "ready" : "starting";
 }
 
-const char *status_role_state(const struct slot *slot)
-{
-	const enum heartbeat_state heartbeat = heartbeat_state_of(slot);
-
-	if (heartbeat == HEARTBEAT_FROZEN && slot->policy.state != SLOT_STOPPING)
-		return "frozen";
-	if (heartbeat == HEARTBEAT_STALLED && slot->policy.state == SLOT_UP)
-		return "stalled";
-	return slot_state_name(slot->policy.state);
-}
-
-static int wal_error(const struct slot *slot)
-{
-	return slot->role == ROLE_WORKER ? shard_figures_read(slot->sup, slot->index).wal_error : 0;
-}
-
-static bool is_healthy(const struct slot *slot)
-{
-	return slot->policy.state == SLOT_UP && heartbeat_state_of(slot) == HEARTBEAT_OK &&
-	       wal_error(slot) == 0;
-}
-
-static bool is_out_of_cluster(const struct supervisor *sup)
-{
-	return sup->was_ready && sup->segments.clock_map->leaving_since_ms != 0;
-}
-
-bool status_is_degraded(struct supervisor *sup)
-{
-	struct slot *slot;
-
-	if (!sup->was_ready || sup->is_stopping)
-		return false;
-	slots_each(slot, i, sup)
-	{
-		if (!is_healthy(slot))
-			return true;
-	}
-	return is_out_of_cluster(sup);
-}
-
-const char *status_node_health(struct supervisor *sup)
-{
-	if (!sup->was_ready || sup->is_stopping)
-		return node_state(sup);
-	return status_is_degraded(sup) ? "degraded" : "ok";
-}
-
-void format_age(uint64_t ms, char *dst, size_t size)
-{
-	uint64_t s = ms / 1000;
-
-	if (s >= 86400)
-		snprintf(dst, size, "%" PRIu64 "d %" PRIu64 "h", s / 86400, s % 86400 / 3600);
-	else if (s >= 3600)
-		snprintf(dst, size, "%" PRIu64 "h %" PRIu64 "m", s / 3600, s % 3600 / 60);
-	else if (s >= 60)
-		snprintf(dst, size, "%" PRIu64 "m %" PRIu64 "s", s / 60, s % 60);
-	else
-		snprintf(dst, size, "%" PRIu64 "s", s);
-}
-
 /* Time since READY, in ms; 0: not ready. */
 static uint64_t up_for_ms(const struct slot *slot)
 {
 	return slot->ready_ns == 0 ? 0 : (clock_mono_ns() - slot->ready_ns) / 1000000;
-}
-
-static uint32_t rings_alive(const struct supervisor *sup, uint32_t proxy)
-{
-	uint32_t n = 0;
-
-	for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++)
-		n += sup->segments.proxy[proxy].requests[g].generation != 0;
-	return n;
-}
-
-static bool is_loading(const struct slot *slot, uint32_t *ret_thousandths)
-{
-	if (slot->policy.state != SLOT_LOADING || !slot->is_granted ||
-	    atomic_load_explicit(&slot->crashpage->phase, memory_order_relaxed) !=
-		    CRASH_PHASE_LOADING)
-		return false;
-	*ret_thousandths = atomic_load_explicit(&slot->crashpage->progress, memory_order_relaxed);
-	return true;
-}
-
-/* What an operator should know about this slot besides the columns. */
-static void format_note(const struct slot *slot, char *dst, size_t size)
-{
-	const struct supervisor *sup = slot->sup;
-	const int error = wal_error(slot);
-	uint32_t done;
-
-	dst[0] = '\0';
-	if (slot->is_frozen)
-		snprintf(dst, size, "stopped by a signal or a debugger");
-	else if (is_loading(slot, &done))
-		snprintf(dst, size, "loading: %u.%u %%", done / 10, done % 10);
-	else if (slot->policy.state != SLOT_UP && slot->reason[0])
-		snprintf(dst, size, "%s", slot->reason);
-	else if (slot->is_warned)
-		snprintf(dst, size, "no heartbeat for %u ms", slot->still_ms);
-	else if (error != 0)
-		snprintf(dst, size, "rejects writes, WAL not durable: %s", strerror(error));
-	else if (slot->role == ROLE_PROXY && rings_alive(sup, slot->index) > 1)
-		snprintf(dst, size, "%u earlier generations not drained",
-			 rings_alive(sup, slot->index) - 1);
-}
-
-/* "worker 0: held: exit 78: ..." */
-static void format_problem(const struct slot *slot, char *dst, size_t size)
-{
-	char note[SLOT_REASON_MAX];
-
-	format_note(slot, note, sizeof(note));
-	snprintf(dst, size, "%s: %s%s%s", slot_name(slot), status_role_state(slot),
-		 note[0] ? ": " : "", note);
-}
-
-bool status_health(struct supervisor *sup, struct buf *out)
-{
-	const char *health = status_node_health(sup);
-	char problem[PROBLEM_MAX];
-	struct slot *slot;
-
-	buf_printf(out, "%s\n", health);
-	if (strcmp(health, "ok") == 0)
-		return true;
-	if (is_out_of_cluster(sup))
-		buf_append_str(out, "the node is leaving its cluster or was removed, and refuses "
-				    "writes; see bulkheadctl cluster status\n");
-	slots_each(slot, i, sup)
-	{
-		if (is_healthy(slot))
-			continue;
-		format_problem(slot, problem, sizeof(problem));
-		buf_printf(out, "%s\n", problem);
-	}
-	return false;
 }
 
 /* The node's memory in one line; the figures are those of the last tick. */
@@ -242,14 +106,18 @@ static void text_shards(const struct supervisor *sup, struct buf *out)
 void status_text(struct supervisor *sup, struct buf *out)
 {
 	char text[1024], age[32];
+	struct health health;
 	struct slot *slot;
 
+	health_evaluate(sup, &health);
 	node_describe(sup, text, sizeof(text));
 	format_age(clock_mono_ms() - sup->started_ms, age, sizeof(age));
 	buf_printf(out,
 		   "%s: %s, pid %d, up %s, settings generation %" PRIu64 ", %" PRIu64 " crashes\n",
-		   status_is_degraded(sup) ? "degraded" : node_state(sup), text, (int)getpid(), age,
+		   health.is_degraded ? "degraded" : node_state(sup), text, (int)getpid(), age,
 		   settings_sync_generation(sup), crashes_total(sup));
+	health_write_text(&health, out);
+	health_fini(&health);
 	if (sup->is_adopted)
 		buf_append_str(out, "shared memory was taken over from the previous instance\n");
 	text_memory(sup, out);
@@ -262,12 +130,12 @@ void status_text(struct supervisor *sup, struct buf *out)
 	{
 		char note[SLOT_REASON_MAX], pid[16] = "-";
 
-		format_note(slot, note, sizeof(note));
+		slot_report_note(slot, note, sizeof(note));
 		format_age(up_for_ms(slot), age, sizeof(age));
 		if (slot->pid > 0)
 			snprintf(pid, sizeof(pid), "%d", (int)slot->pid);
 		buf_printf(out, "%-10s  %-8s  %8s  %10u  %-8s  %6u  %-5s  %s\n", slot_name(slot),
-			   status_role_state(slot), pid, slot->generation,
+			   slot_report_state(slot), pid, slot->generation,
 			   slot->ready_ns != 0 ? age : "-", slot->deaths, start_name(slot), note);
 	}
 	text_shards(sup, out);
@@ -294,7 +162,7 @@ static void json_slot(struct buf *out, const struct slot *slot)
 	json_begin_row(out);
 	json_put_string(out, "role", role_name(slot->role));
 	json_put_uint(out, "slot", slot->index);
-	json_put_string(out, "state", status_role_state(slot));
+	json_put_string(out, "state", slot_report_state(slot));
 	json_put_int(out, "pid", slot->pid);
 	json_put_uint(out, "generation", slot->generation);
 	json_put_uint(out, "up_ms", up_for_ms(slot));
@@ -305,10 +173,10 @@ static void json_slot(struct buf *out, const struct slot *slot)
 	json_put_uint(out, "still_ms", slot->still_ms);
 	json_put_uint(out, "stale_messages", slot->stale_messages);
 	if (slot->role == ROLE_PROXY)
-		json_put_uint(out, "request_segments", rings_alive(slot->sup, slot->index));
+		json_put_uint(out, "request_segments", slot_report_request_segments(slot));
 	if (slot->role == ROLE_WORKER)
 		json_shard(out, slot);
-	format_note(slot, note, sizeof(note));
+	slot_report_note(slot, note, sizeof(note));
 	json_put_string(out, "note", note);
 	json_put_string(out, "reason", slot->reason);
 	json_end_object(out);
@@ -375,11 +243,14 @@ static void json_listeners(struct buf *out, const struct supervisor *sup)
 
 void status_json(struct supervisor *sup, struct buf *out)
 {
+	struct health health;
 	struct slot *slot;
 
 	json_begin_object(out, NULL);
 	json_put_string(out, "state", node_state(sup));
-	json_put_string(out, "health", status_node_health(sup));
+	health_evaluate(sup, &health);
+	health_write_json(&health, out);
+	health_fini(&health);
 	json_put_int(out, "pid", getpid());
 	json_put_uint(out, "abi", BH_ABI);
 	json_put_uint(out, "up_ms", clock_mono_ms() - sup->started_ms);
@@ -446,7 +317,7 @@ void status_draw_progress(const struct supervisor *sup)
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		uint32_t done;
 
-		if (!is_loading(&sup->worker[i], &done))
+		if (!slot_report_is_loading(&sup->worker[i], &done))
 			continue;
 		loading++;
 		least = done < least ? done : least;

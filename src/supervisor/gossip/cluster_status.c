@@ -6,7 +6,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
 
-#include "admin/status.h"
+#include "admin/age.h"
 
 enum { AGO_SIZE = 48 };
 

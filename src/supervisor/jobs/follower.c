@@ -365,6 +365,11 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 
 /* ---- status --------------------------------------------------------------------------------- */
 
+const char *follower_failure(const struct supervisor *sup)
+{
+	return sup->follower->why;
+}
+
 void follower_status_text(const struct supervisor *sup, struct buf *out)
 {
 	const struct node_follower *n = words(sup);

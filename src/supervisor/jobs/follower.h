@@ -25,6 +25,9 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 /* 0: none runs. */
 pid_t follower_pid(const struct supervisor *sup);
 
+/* Returns the cause of the last failure; "" if the link has been up since. */
+const char *follower_failure(const struct supervisor *sup);
+
 /* Both append nothing unless the server is a replica. */
 void follower_status_text(const struct supervisor *sup, struct buf *out);
 void follower_status_json(const struct supervisor *sup, struct buf *out);

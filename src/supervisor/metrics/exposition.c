@@ -11,11 +11,11 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/info/totals.h"
-#include "bulkhead/ipc/region.h"
 #include "bulkhead/metrics/writer.h"
 
-#include "admin/status.h"
+#include "admin/slot_report.h"
 #include "gossip/cluster_status.h"
+#include "health/health.h"
 #include "process/crashes.h"
 
 #ifndef PACKAGE_VERSION
@@ -62,15 +62,10 @@ static void put_info(struct scrape *s, const char *label, const char *value)
 
 /* ---- the node ---- */
 
-static bool is_up(const struct slot *slot)
-{
-	return strcmp(status_role_state(slot), "up") == 0;
-}
-
 static bool is_any_up(const struct slot *slots, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++) {
-		if (is_up(&slots[i]))
+		if (slot_report_is_up(&slots[i]))
 			return true;
 	}
 	return false;
@@ -82,13 +77,9 @@ static void put_node(struct scrape *s)
 
 	metrics_family(&s->w, "build_info", "Version of the supervisor.");
 	put_info(s, "version", PACKAGE_VERSION);
-	metrics_family(&s->w, "state_info", "State of the node, as in bulkheadctl health.");
-	put_info(s, "state", status_node_health(sup));
 	put(s, "ready", "1 if the node has started, and a proxy and a shard are up.",
 	    sup->was_ready && !sup->is_stopping && is_any_up(sup->proxy, sup->proxies) &&
 		    is_any_up(sup->worker, sup->shards));
-	put(s, "healthy", "1 if the node is ready and not degraded.",
-	    strcmp(status_node_health(sup), "ok") == 0);
 	put(s, "uptime_seconds", "Time since the supervisor started.",
 	    (double)(clock_mono_ms() - sup->started_ms) / 1e3);
 	put_count(s, "crashes_total", "Entries added to bulkheadctl crash list.",
@@ -99,6 +90,32 @@ static void put_node(struct scrape *s)
 		  s->node.clock->memory.limit);
 	put_count(s, "maxmemory_bytes", "The setting maxmemory; 0 is no limit.",
 		  sup->settings.maxmemory);
+}
+
+static void label_condition(struct scrape *s, enum health_kind kind)
+{
+	metrics_label(&s->w, "condition", health_kind_name(kind));
+	metrics_label(&s->w, "severity", health_severity_name(kind));
+}
+
+static void put_health(struct scrape *s)
+{
+	unsigned counts[HEALTH_KINDS] = { 0 };
+	struct health health;
+
+	health_evaluate(s->sup, &health);
+	metrics_family(&s->w, "state_info", "State of the node, as in bulkheadctl health.");
+	put_info(s, "state", health.state);
+	put(s, "healthy", "1 if the node is ready and not degraded.", health.is_ok);
+	metrics_family(&s->w, "health_condition_info", "A line of bulkheadctl health.");
+	for (size_t i = 0; i < health.count; i++) {
+		counts[health.condition[i].kind]++;
+		label_condition(s, health.condition[i].kind);
+		put_info(s, "text", health.condition[i].text);
+	}
+	PUT_EACH(s, kind, HEALTH_KINDS, label_condition, "health_conditions",
+		 "Lines of bulkheadctl health, by condition.", counts[kind]);
+	health_fini(&health);
 }
 
 static void put_clients(struct scrape *s)
@@ -295,7 +312,7 @@ static void put_process_states(struct scrape *s)
 	unsigned n = sup->proxies + sup->shards + sup->has_gossip;
 
 	PUT_EACH(s, i, n, label_process, "process_up", "1 if the process is up and responsive.",
-		 is_up(supervisor_slot(sup, i)));
+		 slot_report_is_up(supervisor_slot(sup, i)));
 	PUT_EACH(s, i, n, label_process, "process_uptime_seconds", "Time since it became ready.",
 		 uptime_s(supervisor_slot(sup, i)));
 	PUT_EACH(s, i, n, label_process, "process_restarts_total", "Restarts, planned or not.",
@@ -305,7 +322,7 @@ static void put_process_states(struct scrape *s)
 	metrics_family(&s->w, "process_state_info", "State, as in bulkheadctl status.");
 	for (unsigned i = 0; i < n; i++) {
 		label_process(s, i);
-		put_info(s, "state", status_role_state(supervisor_slot(sup, i)));
+		put_info(s, "state", slot_report_state(supervisor_slot(sup, i)));
 	}
 	metrics_family(&s->w, "process_last_exit_info", "Why its last process ended.");
 	for (unsigned i = 0; i < n; i++) {
@@ -496,18 +513,6 @@ static void put_replication(struct scrape *s)
 	}
 }
 
-/* Maps a page's header at first use. If that fails, the shard's figures read as zero this time. */
-static const struct shardpage *shard_page(const struct supervisor *sup, uint32_t shard)
-{
-	static const struct shardpage *pages[BH_SHARDS_MAX];
-	static struct shardpage empty;
-
-	if (!pages[shard])
-		pages[shard] = region_map(sup->segments.shard[shard].page_ro, 0,
-					  SHARDPAGE_UNDO_OFFSET, false);
-	return pages[shard] ? pages[shard] : &empty;
-}
-
 void exposition_write(struct supervisor *sup, struct buf *out)
 {
 	struct scrape s = { .w.out = out, .sup = sup };
@@ -521,10 +526,11 @@ void exposition_write(struct supervisor *sup, struct buf *out)
 	for (uint32_t i = 0; i < sup->proxies; i++)
 		s.proxies[i] = sup->segments.proxy[i].page_map;
 	for (uint32_t i = 0; i < sup->shards; i++)
-		s.node.shards[i] = shard_page(sup, i);
+		s.node.shards[i] = shard_figures_page(sup, i);
 	totals_sum(&s.node, &s.totals);
 	find_used_commands(&s, &used);
 	put_node(&s);
+	put_health(&s);
 	put_process_states(&s);
 	put_process_work(&s, &used);
 	put_shards(&s);

@@ -5,6 +5,7 @@ const POLL_MS = 1000;
 const TIMEOUT_MS = 5000;
 const SPAN_MIN_MS = 60000;
 const SPAN_MAX_MS = 300000;
+const WITH_WARNINGS = "ok with warnings";
 
 // ---- formats; null is a figure that is not known ----
 
@@ -32,7 +33,7 @@ function age(seconds) {
 
 function severity(state) {
   if (["ok", "up", "online"].includes(state)) return "good";
-  return ["starting", "loading", "draining", "stopping", "syncing", "degraded"].includes(state) ? "warn" : "bad";
+  return ["starting", "loading", "draining", "stopping", "syncing", "relayed", "warning", WITH_WARNINGS].includes(state) ? "warn" : "bad";
 }
 
 // ---- elements ----
@@ -60,6 +61,11 @@ function fillTable(id, rows, columns) {
   const head = html("tr", "", ...columns.map(([heading, , kind = ""]) => html("th", kind, heading)));
   const body = rows.map((row, i) => html("tr", "", ...columns.map(([, cell, kind = ""]) => html("td", kind, cell(row, i)))));
   byId(id).replaceChildren(...(rows.length > 0 ? [head, ...body] : [html("caption", "empty text", "None.")]));
+}
+
+// A tile is [name, value].
+function fillTiles(id, tiles) {
+  byId(id).replaceChildren(...tiles.map(([name, value]) => html("div", "", html("dt", "", name), html("dd", "", value))));
 }
 
 // ---- plots ----
@@ -135,7 +141,30 @@ function drawTotals(node) {
     ["Clients", count(node.clients)],
     ["Hit rate", percent(node.hit_ratio)],
   ];
-  byId("totals").replaceChildren(...totals.map(([name, value]) => html("div", "", html("dt", "", name), html("dd", "", value))));
+  fillTiles("totals", totals);
+}
+
+function drawPersistence(node) {
+  const ago = (seconds) => (seconds === null ? "none yet" : `${age(seconds)} ago`);
+  const hasWal = node.wal_unsynced_bytes !== null;
+  const hasArchive = node.archive_waiting_bytes !== null;
+  fillTiles("persistence", [
+    ["WAL", hasWal ? `${bytes(node.wal_unsynced_bytes)} not synced` : "off"],
+    ["Last checkpoint", hasWal ? ago(node.checkpoint_age_s) : "off"],
+    ["Archive restore point", hasArchive ? `${ago(node.archive_age_s)}, ${bytes(node.archive_waiting_bytes)} pending` : "off"],
+  ]);
+}
+
+function drawHealth(node) {
+  const omitted = node.condition_total - node.conditions.length;
+  const more = omitted > 0 ? [{ severity: "", condition: "", text: `and ${omitted} more; see bulkheadctl health` }] : [];
+  showState(node.state === "ok" && node.condition_total > 0 ? WITH_WARNINGS : node.state);
+  byId("health").hidden = node.condition_total === 0;
+  fillTable("conditions", [...node.conditions, ...more], [
+    ["severity", (c) => badge(c.severity), "text"],
+    ["condition", (c) => c.condition, "text"],
+    ["description", (c) => c.text, "note"],
+  ]);
 }
 
 function drawTables(node, history) {
@@ -172,11 +201,13 @@ function drawTables(node, history) {
 
 function draw(node) {
   const history = node.history.filter((point) => point.age_ms <= SPAN_MAX_MS);
+  const id = node.node_id === null ? "" : `node ${node.node_id} · `;
 
-  showState(node.state);
-  byId("about").textContent = `${location.host} · version ${node.version} · up ${age(node.uptime_s)}`;
+  drawHealth(node);
+  byId("about").textContent = `${id}${location.host} · version ${node.version} · up ${age(node.uptime_s)}`;
   for (const section of document.querySelectorAll(".replicated")) section.hidden = node.peers.length === 0;
   drawTotals(node);
+  drawPersistence(node);
   drawTables(node, history);
   plot("throughput", history, [(p) => p.per_second], compact, 10);
   plot("latency", history, [(p) => p.p99_s, (p) => p.p50_s], duration, 1e-5);

@@ -1,0 +1,337 @@
+/* Other processes write the pages that are read here. A corrupt page gives a wrong report and
+ * nothing worse: no decision of the supervisor depends on health. */
+#include "health/health.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/json.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/follower.h"
+
+#include "admin/slot_report.h"
+#include "gossip/cluster_status.h"
+#include "health/wal_watch.h"
+#include "jobs/archiver.h"
+#include "jobs/follower.h"
+#include "process/roles.h"
+
+enum {
+	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
+	ARCHIVE_GRACE_MS = 60000, /* beyond two archive intervals */
+};
+
+enum severity { SEVERITY_ERROR, SEVERITY_WARNING };
+
+static const struct {
+	const char *name;
+	enum severity severity;
+} kinds[] = {
+#define CONDITION(id, name, severity) { name, SEVERITY_##severity },
+#include "health/conditions.def"
+#undef CONDITION
+};
+
+const char *health_kind_name(enum health_kind kind)
+{
+	return kinds[kind].name;
+}
+
+const char *health_severity_name(enum health_kind kind)
+{
+	return kinds[kind].severity == SEVERITY_ERROR ? "error" : "warning";
+}
+
+/* Inserts a condition after the others of its kind, unless one of them has the same text. */
+__attribute__((format(printf, 4, 5))) static void add(struct health *h, enum health_kind kind,
+						      const char *detail, const char *format, ...)
+{
+	struct health_condition c = { .kind = kind };
+	size_t at = 0;
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(c.text, sizeof(c.text), format, ap);
+	va_end(ap);
+	snprintf(c.detail, sizeof(c.detail), "%s", detail);
+	for (; at < h->count && h->condition[at].kind <= kind; at++) {
+		if (strcmp(h->condition[at].text, c.text) == 0)
+			return;
+	}
+	h->condition = mem_realloc(h->condition, (h->count + 1) * sizeof(c));
+	memmove(&h->condition[at + 1], &h->condition[at], (h->count - at) * sizeof(c));
+	h->condition[at] = c;
+	h->count++;
+}
+
+/* Returned by value, so that it can be an argument of add(). */
+struct amount {
+	char text[64];
+};
+
+static struct amount amount(uint64_t n, const char *unit)
+{
+	struct amount a;
+
+	snprintf(a.text, sizeof(a.text), "%" PRIu64 " %s", n, unit);
+	return a;
+}
+
+/* ---- processes and shards ---- */
+
+static void check_processes(struct supervisor *sup, struct health *h)
+{
+	char note[SLOT_REASON_MAX];
+	struct slot *slot;
+
+	slots_each(slot, i, sup)
+	{
+		if (slot_report_is_up(slot))
+			continue;
+		slot_report_note(slot, note, sizeof(note));
+		add(h, HEALTH_PROCESS_DOWN, note, "%s: %s", slot_name(slot),
+		    slot_report_state(slot));
+	}
+}
+
+static void check_wal(const struct slot *worker, const struct shardpage *page, struct health *h)
+{
+	const uint32_t refusal = log_words_refusal(&page->log);
+	const uint32_t checkpoint_error = page->checkpoint.error;
+	const uint64_t stalled_ms = wal_watch_stalled_ms(worker->sup, worker->index);
+
+	if (refusal != 0)
+		add(h, HEALTH_WAL_FAILED, "", "%s: rejects writes, WAL not durable: %s",
+		    slot_name(worker), strerror((int)refusal));
+	if (stalled_ms != 0)
+		add(h, HEALTH_WAL_STALLED, amount(stalled_ms / 1000, "s without progress").text,
+		    "%s: a WAL write or sync is stalled, new writes are not durable",
+		    slot_name(worker));
+	if (checkpoint_error != 0)
+		add(h, HEALTH_CHECKPOINT_FAILED, "", "%s: the last checkpoint failed: %s",
+		    slot_name(worker), strerror((int)checkpoint_error));
+}
+
+static const char *memory_limit_name(uint32_t pressure)
+{
+	if (pressure & PRESSURE_OOM)
+		return "maxmemory";
+	return (pressure & PRESSURE_NODE) ? "node-memory" : "arena-gib";
+}
+
+static void check_shard(const struct slot *worker, struct health *h)
+{
+	const struct supervisor *sup = worker->sup;
+	const struct shardpage *page = shard_figures_page(sup, worker->index);
+	const uint64_t busy_shards = page->script.shards;
+	const uint32_t pressure = page->pressure;
+
+	if (worker->policy.state != SLOT_UP)
+		return; /* the page describes its predecessor */
+	if (worker->log != 0)
+		check_wal(worker, page, h);
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (busy_shards >> i & 1)
+			add(h, HEALTH_SHARD_BUSY, "",
+			    "worker %u: answers BUSY while a %s runs; see %s KILL", i,
+			    page->script.is_function ? "function" : "script",
+			    page->script.is_function ? "FUNCTION" : "SCRIPT");
+	}
+	if (pressure != 0)
+		add(h, HEALTH_OUT_OF_MEMORY, "", "%s: rejects writes with OOM: %s is reached",
+		    slot_name(worker), memory_limit_name(pressure));
+}
+
+static void check_clients(const struct supervisor *sup, struct health *h)
+{
+	const int64_t now_s = (int64_t)(clock_real_ms() / 1000);
+	uint64_t connected = 0;
+
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		const struct proxypage *page = sup->segments.proxy[i].page_map;
+
+		if (sup->proxy[i].policy.state != SLOT_UP)
+			continue;
+		connected += page->stats.connected_clients;
+		if (sup->settings.tls_port != 0 && page->tls_expiry_s != 0 &&
+		    page->tls_expiry_s < now_s)
+			add(h, HEALTH_CERTIFICATE_EXPIRED, "", "the TLS certificate has expired");
+	}
+	if (connected >= (uint64_t)sup->settings.maxclients)
+		add(h, HEALTH_MAX_CLIENTS, amount(connected, "clients").text,
+		    "maxclients is reached, new connections are rejected");
+}
+
+/* ---- copies of the data ---- */
+
+static void check_saves(const struct supervisor *sup, struct health *h)
+{
+	const struct clockpage *page = sup->segments.clock_map;
+	const struct settings *s = &sup->settings;
+
+	if (s->appendonly ? s->rdb_on_save && page->exports.has_failed : page->snapshots.has_failed)
+		add(h, HEALTH_SAVE_FAILED, "",
+		    "the last save of the RDB file failed; see the server log");
+	if (s->appendonly && page->escrow.is_missing)
+		add(h, HEALTH_ESCROW_FAILED, "",
+		    "pending cross-shard transactions cannot be saved; see the server log");
+}
+
+static void check_archive(const struct supervisor *sup, struct health *h)
+{
+	const struct archive_report *r = archiver_report(sup);
+	const uint64_t now_ms = clock_real_ms();
+	uint64_t behind_ms = clock_mono_ms() - sup->started_ms;
+
+	if (!r)
+		return;
+	if (r->reached_ms != 0 && r->reached_ms + behind_ms > now_ms)
+		behind_ms = now_ms > r->reached_ms ? now_ms - r->reached_ms : 0;
+	if (r->why[0])
+		add(h, HEALTH_ARCHIVE_FAILED, r->why,
+		    "the archive is failing, new writes are not backed up");
+	else if (behind_ms > 2000 * (uint64_t)sup->settings.archive_interval + ARCHIVE_GRACE_MS)
+		add(h, HEALTH_ARCHIVE_BEHIND,
+		    amount(behind_ms / 1000, "s without a new restore point").text,
+		    "the archive is behind, new writes are not backed up");
+}
+
+static void check_master(const struct supervisor *sup, struct health *h)
+{
+	const struct node_follower *link = &sup->segments.clock_map->follower;
+
+	if (!sup->settings.replicaof[0])
+		return;
+	if (link->is_partial)
+		add(h, HEALTH_REPLICA_LOADING, follower_failure(sup),
+		    "the full sync from %s is incomplete, clients get LOADING",
+		    sup->settings.replicaof);
+	else if (link->state != FOLLOWER_CONNECTED)
+		add(h, HEALTH_MASTER_LINK_DOWN, follower_failure(sup),
+		    "the link to the master %s is down, clients read old data",
+		    sup->settings.replicaof);
+}
+
+/* ---- the cluster ---- */
+
+static void check_peer(const struct mesh_peer_status *peer, struct health *h)
+{
+	if (!gossip_peer_is_up(peer))
+		add(h, HEALTH_PEER_DOWN, peer->last_error, "peer %s: %s", peer->address,
+		    mesh_peer_state_name(peer->state));
+	else if (peer->lag_ms > PEER_LAG_MS)
+		add(h, HEALTH_PEER_LAGGING, amount(peer->lag_ms / 1000, "s").text,
+		    "peer %s: lagging", peer->address);
+}
+
+static void check_mesh(const struct mesh_status *mesh, struct health *h)
+{
+	const struct mesh_placement_status *placement = &mesh->placement;
+
+	for (unsigned i = 0; i < mesh->peer_count; i++)
+		check_peer(&mesh->peer[i], h);
+	if (placement->unavailable > 0)
+		add(h, HEALTH_PARTITIONS_UNAVAILABLE,
+		    amount(placement->unavailable, "partitions").text,
+		    "no node serves some keys, clients get CLUSTERDOWN");
+	if (placement->under_replicated > 0)
+		add(h, HEALTH_UNDER_REPLICATED,
+		    amount(placement->under_replicated, "partitions").text,
+		    "some keys have fewer copies than replication-factor");
+	if (mesh->paused_partitions > 0)
+		add(h, HEALTH_MERGING_PAUSED, mesh->pause_cause,
+		    "some writes of peers cannot be merged");
+	if (mesh->audit.unrepaired > 0)
+		add(h, HEALTH_DATA_DIVERGED, amount(mesh->audit.unrepaired, "not repaired").text,
+		    "an audit found keys that differ between nodes");
+}
+
+static void check_causality(const struct supervisor *sup, enum mesh_gate gate, struct health *h)
+{
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (shardpage_is_gated(shard_figures_page(sup, i)))
+			gate = MESH_GATE_CLOSED;
+	}
+	if (gate == MESH_GATE_CLOSED)
+		add(h, HEALTH_CATCHING_UP, "",
+		    "the node is catching up with its peers, clients get LOADING");
+	else if (gate == MESH_GATE_FORCED)
+		add(h, HEALTH_CAUSALITY_SUSPENDED, "",
+		    "consistency-wait has passed, reads may not be causally consistent");
+}
+
+static void check_cluster(const struct supervisor *sup, struct health *h)
+{
+	struct figure_source view;
+	bool is_current;
+
+	if (!sup->has_gossip || !sup->was_ready)
+		return;
+	if (sup->segments.clock_map->leaving_since_ms != 0)
+		add(h, HEALTH_NOT_A_MEMBER, "",
+		    "the node is leaving its cluster or was removed, and refuses writes; see "
+		    "bulkheadctl cluster status");
+	/* Without a current status, gossip is reported as a process that is not up. */
+	is_current = cluster_status_read(sup, &view);
+	if (is_current)
+		check_mesh(&view.status.mesh, h);
+	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
+		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
+}
+
+/* ---- the result ---- */
+
+void health_evaluate(struct supervisor *sup, struct health *ret)
+{
+	*ret = (struct health){ .state = sup->is_stopping ? "stopping" : "starting" };
+	check_processes(sup, ret);
+	for (uint32_t i = 0; i < sup->shards; i++)
+		check_shard(&sup->worker[i], ret);
+	check_clients(sup, ret);
+	check_saves(sup, ret);
+	check_archive(sup, ret);
+	check_master(sup, ret);
+	check_cluster(sup, ret);
+	if (!sup->was_ready || sup->is_stopping)
+		return;
+	ret->is_degraded =
+		ret->count > 0 && kinds[ret->condition[0].kind].severity == SEVERITY_ERROR;
+	ret->is_ok = !ret->is_degraded;
+	ret->state = ret->is_ok ? "ok" : "degraded";
+}
+
+void health_fini(struct health *health)
+{
+	mem_free(health->condition);
+}
+
+void health_write_text(const struct health *health, struct buf *out)
+{
+	for (size_t i = 0; i < health->count; i++) {
+		const struct health_condition *c = &health->condition[i];
+
+		buf_printf(out, "%s%s%s%s\n",
+			   kinds[c->kind].severity == SEVERITY_WARNING ? "warning: " : "", c->text,
+			   c->detail[0] ? ": " : "", c->detail);
+	}
+}
+
+void health_write_json(const struct health *health, struct buf *out)
+{
+	json_put_string(out, "health", health->state);
+	json_begin_array(out, "conditions");
+	for (size_t i = 0; i < health->count; i++) {
+		const struct health_condition *c = &health->condition[i];
+
+		json_begin_object(out, NULL);
+		json_put_string(out, "condition", health_kind_name(c->kind));
+		json_put_string(out, "severity", health_severity_name(c->kind));
+		json_put_string(out, "text", c->text);
+		json_put_string(out, "detail", c->detail);
+		json_end_object(out);
+	}
+	json_end_array(out);
+}

@@ -1,0 +1,221 @@
+"""Each health condition appears alike in every view, and goes away with its cause."""
+import contextlib
+import json
+import os
+import re
+import resource
+
+import pytest
+import redis
+
+import certificates
+import harness
+from harness import await_event
+from monitoring import parse, request
+
+SEVERITY = {name: severity.lower() for name, severity in re.findall(
+    r'^CONDITION\(\w+, "(\w+)", (\w+)\)', (harness.TOP / "src/supervisor/health/conditions.def").read_text(), re.M)}
+
+
+def conditions(node):
+    return node.status()["conditions"]
+
+
+def await_conditions(node, *names):
+    """Waits until the node has these conditions and no others, and returns them."""
+    await_event(f"the conditions are {names}", lambda: tuple(c["condition"] for c in conditions(node)) == names, every=0.02)
+    return conditions(node)
+
+
+def check_all_views(node, *names):
+    found = await_conditions(node, *names)
+    is_ok = all(SEVERITY[name] == "warning" for name in names)
+    state = "ok" if is_ok else "degraded"
+    lines = [("warning: " if c["severity"] == "warning" else "") + c["text"] for c in found]
+    assert [c["severity"] for c in found] == [SEVERITY[name] for name in names]
+
+    health, status = node.ctl("health", check=False), node.ctl("status")
+    assert (health.returncode, health.stdout.split("\n")[0]) == (0 if is_ok else 1, state)
+    assert status.startswith("ready: " if is_ok else "degraded: ")
+    assert all(f"\n{line}" in health.stdout and f"\n{line}" in status for line in lines)
+
+    metrics = parse(node.ctl("metrics"))
+    assert metrics["healthy"] == is_ok
+    for name, severity in SEVERITY.items():
+        assert metrics[f'health_conditions{{condition="{name}",severity="{severity}"}}'] == names.count(name)
+    top = node.ctl("top", "--interval", "0.1")
+    assert top.startswith("ok with warnings, " if is_ok and names else f"{state}, ")
+    assert all(f"\n{c['severity']}: {c['text']}\n" in top for c in found)
+
+    probe = (200 if is_ok else 503, "".join(f"{line}\n" for line in [state, *lines]))
+    await_event("/healthz agrees", lambda: request(node, "/healthz")[:2] == probe, every=0.02)
+
+    def page_agrees():
+        code, text, _ = request(node, "/page.json")
+        page = json.loads(text) if code == 200 else {}
+        return page.get("state") == state and [c["text"] for c in page["conditions"]] == [c["text"] for c in found]
+    await_event("the page agrees", page_agrees, every=0.05)
+    return health.stdout
+
+
+@contextlib.contextmanager
+def file_size_limit(pid, size):
+    _, hard = resource.prlimit(pid, resource.RLIMIT_FSIZE)
+    resource.prlimit(pid, resource.RLIMIT_FSIZE, (size, hard))
+    try:
+        yield
+    finally:
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (hard, hard))
+
+
+def test_a_stalled_wal_is_reported_and_logged(make_cluster, tmp_path):
+    """The nodes stall together, because detection takes five seconds."""
+    cases = {("everysec", b"s"): True, ("always", b"s"): True, ("no", b"w"): True, ("no", b"s"): False}
+    nodes = {}
+    with contextlib.ExitStack() as stack:
+        for i, (mode, what) in enumerate(cases):
+            switch = stack.enter_context(open(tmp_path / f"switch{i}", "wb", buffering=0))
+            switch.write(b"-")
+            node = nodes[mode, what] = make_cluster(
+                appendonly="yes", appendfsync=mode, admin_port=harness.free_port(),
+                environment={"LD_PRELOAD": str(harness.TOOLS / "hung_wal.so"), "BULKHEAD_HUNG_WAL": switch.name})
+            key = node.keys_on(1, 1)[0]
+            node.client().set(key, 0)
+            node.client().save()
+            os.pwrite(switch.fileno(), what, 0)
+            stack.callback(os.pwrite, switch.fileno(), b"-", 0)
+            node.connect().sendall(harness.resp("SET", key, "1"))
+        for case, node in nodes.items():
+            if cases[case]:
+                assert await_conditions(node, "wal_stalled")[0]["text"].startswith("worker 1: ")
+        check_all_views(nodes["everysec", b"s"], "wal_stalled")
+        assert conditions(nodes["no", b"s"]) == []
+    for case, node in nodes.items():
+        await_conditions(node)
+        await_event("the log has both ends", lambda node=node, case=case: [node.log().count(text) for text in (
+            "worker 1: a WAL write or sync is stalled", "worker 1: the WAL is making progress again")] == 2 * [cases[case]])
+
+
+def test_a_failing_wal_and_checkpoint(make_cluster):
+    node = make_cluster(shards=1, appendonly="yes", admin_port=harness.free_port())
+    node.expect_errors(r"cannot be written", r"the checkpoint of shard 0 has failed")
+    client = node.client()
+    with file_size_limit(node.pid("worker"), 0):
+        client.set("key", 1)
+        assert "File too large" in check_all_views(node, "wal_failed")
+        with pytest.raises(redis.ResponseError):
+            client.save()
+        await_conditions(node, "wal_failed", "checkpoint_failed")
+    await_conditions(node, "checkpoint_failed")
+    client.save()
+    await_conditions(node)
+
+
+def test_a_failed_save(make_cluster):
+    node = make_cluster()
+    node.expect_errors(r"dump\.rdb|sav")
+    (node.directory / "dump.rdb").mkdir()
+    with pytest.raises(redis.ResponseError):
+        node.client().save()
+    await_conditions(node, "save_failed")
+    (node.directory / "dump.rdb").rmdir()
+    node.client().save()
+    await_conditions(node)
+
+
+def test_a_script_makes_all_its_shards_busy(make_cluster):
+    node = make_cluster(shards=4, busy_reply_threshold=50, admin_port=harness.free_port())
+    keys = node.keys_on(0, 1) + node.keys_on(2, 1)
+    node.connect().sendall(harness.resp("EVAL", "while true do end", "2", *keys))
+    try:
+        text = check_all_views(node, "shard_busy", "shard_busy")
+    finally:
+        node.client().script_kill()
+    assert re.findall(r"worker (\d): answers BUSY", text) == ["0", "2"]
+    assert check_all_views(node) == "ok\n"
+
+
+def test_limits_that_reject_clients(make_cluster):
+    node = make_cluster(shards=1)
+    client = node.client()
+    client.set("key", 1)
+    client.config_set("maxmemory", 1)
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        client.set("key", 2)
+    assert "maxmemory" in await_conditions(node, "out_of_memory")[0]["text"]
+    client.config_set("maxmemory", 0, "maxclients", 1)
+    await_conditions(node, "max_clients")
+    client.config_set("maxclients", 2)
+    await_conditions(node)
+
+
+def test_an_expired_certificate(make_cluster, tmp_path):
+    ca = certificates.Authority(tmp_path / "ca")
+    await_conditions(make_cluster(tls_port=harness.free_port(), **ca.settings(ca.issue("brief", days=0))), "certificate_expired")
+
+
+def test_a_failing_archive_is_a_warning(make_cluster, tmp_path):
+    archive = tmp_path / "not-mounted"
+    node = make_cluster(appendonly="yes", archive=archive, archive_interval=1, admin_port=harness.free_port())
+    node.expect_errors(r"archive")
+    assert str(archive) in check_all_views(node, "archive_failed")
+    archive.mkdir()
+    await_conditions(node)
+
+
+def test_a_missing_master_is_a_warning(make_cluster):
+    node = make_cluster()
+    node.client().execute_command("REPLICAOF", "127.0.0.1", harness.free_port())
+    await_conditions(node, "master_link_down")
+    await_event("the cause", lambda: "refused" in conditions(node)[0]["detail"], every=0.02)
+    node.client().execute_command("REPLICAOF", "NO", "ONE")
+    await_conditions(node)
+
+
+def test_a_peer_that_is_down_is_a_warning(make_mesh):
+    node, peer = mesh = make_mesh([1, 1], start=False)
+    node.settings["admin_port"] = harness.free_port()
+    mesh.start()
+    peer.stop()
+    await_event("it is down", lambda: [c["text"] for c in conditions(node)] == [f"peer {peer.peer_address}: down"], every=0.02)
+    check_all_views(node, "peer_down")
+    peer.start()
+    await_conditions(node)
+
+
+def test_keys_without_a_node_are_an_error(make_mesh):
+    node, peer = make_mesh([1, 1], replication_factor=1)
+    await_event("the peer serves its share", lambda: all(
+        (s := n.cluster_status())["owned_partitions"] and not s["incoming_partitions"] + s["outgoing_partitions"]
+        for n in (node, peer)), every=0.02)
+    peer.stop()
+    await_event("the error", lambda: "partitions_unavailable" in [c["condition"] for c in conditions(node)], every=0.02)
+    assert node.ctl("health", check=False).returncode == 1
+
+
+def test_a_node_that_waits_for_its_peers_is_degraded(make_mesh):
+    node, peer = make_mesh([1, 1], consistency="causal", consistency_wait=3600)
+    await_conditions(node)
+    await_conditions(peer)
+    peer.redis.set("key", 1)
+    await_event("the write arrives", lambda: node.redis.get("key"))
+    peer.stop()
+    node.redis.set("unsent", 1)
+    node.stop()
+    node.start()
+    await_conditions(node, "catching_up", "peer_down")
+    peer.start()
+    await_conditions(node)
+
+
+def test_every_condition_is_documented_and_has_an_alert():
+    rules = (harness.TOP / "conf/prometheus-alerts.yml").read_text()
+    alerts = dict(re.findall(r"alert: (\w+)\n(?:.*\n)*? +labels: \{severity: (\w+)\}", rules))
+    left_out = dict(re.findall(r'severity="(\w+)",\s*condition!~"([\w|]+)"', rules))
+    general = {"error": "BulkheadDegraded", "warning": "BulkheadWarning"}
+    rows = re.findall(r"^\| `(\w+)` \| (error|warning) \|.*\| \[(\w+)\]\(#\w+\) \|$",
+                      (harness.TOP / "docs/MONITORING.md").read_text(), re.M)
+    assert {name: severity for name, severity, _ in rows} == SEVERITY
+    for name, severity, alert in rows:
+        assert alerts[alert] == {"error": "critical", "warning": "warning"}[severity]
+        assert (alert == general[severity]) == (name not in left_out[severity].split("|")), name
