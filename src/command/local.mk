@@ -112,6 +112,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/table/numbers.c \
 	src/command/table/table.c \
 	src/command/util/collection_scan.c \
+	src/command/util/pattern.h \
 	src/command/util/collection_scan.h \
 	src/command/util/kept_text.c \
 	src/command/util/kept_text.h \

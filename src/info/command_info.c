@@ -436,7 +436,8 @@ static bool is_in_category(const struct command *cmd, const struct arg *category
 	return false;
 }
 
-static bool is_listed(const struct command *cmd, enum list_filter filter, const struct arg *value)
+static bool is_listed(const struct command *cmd, enum list_filter filter, const struct arg *value,
+		      const struct glob *pattern)
 {
 	if (cmd->flags & CMD_INTERNAL)
 		return false;
@@ -448,8 +449,7 @@ static bool is_listed(const struct command *cmd, enum list_filter filter, const 
 	case LIST_ACLCAT:
 		return is_in_category(cmd, value);
 	case LIST_PATTERN:
-		return glob_match((const char *)value->ptr, value->len, cmd->name,
-				  strlen(cmd->name), true);
+		return glob_matches(pattern, cmd->name, strlen(cmd->name));
 	}
 	return false;
 }
@@ -465,15 +465,19 @@ const char *query_command_list(const struct query *q)
 	}
 	if (q->argc != 2 && filter == LIST_ALL)
 		return "ERR syntax error";
+	struct glob pattern = { 0 };
+	if (filter == LIST_PATTERN)
+		glob_init(&pattern, q->argv[4].ptr, q->argv[4].len, true);
 	struct buf *out = q->out;
 	size_t n = 0, at = out->len;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
-		if (is_listed(cmd, filter, q->argc == 5 ? &q->argv[4] : NULL)) {
+		if (is_listed(cmd, filter, q->argc == 5 ? &q->argv[4] : NULL, &pattern)) {
 			resp_write_bulk_str(out, cmd->name);
 			n++;
 		}
 	}
+	glob_fini(&pattern);
 	resp_insert_head(out, at, q->resp, filter == LIST_ALL ? '~' : '*', n);
 	return NULL;
 }

@@ -107,6 +107,25 @@ static size_t random_text(struct rng *r, char *dst, size_t max, const char *alph
 	return n;
 }
 
+/* Puts the same long prefix before both, which takes the match off the path for small inputs. */
+static bool matches_when_stretched(const char *pat, size_t plen, const char *text, size_t tlen,
+				   bool nocase)
+{
+	enum { PREFIX = 65 };
+	char long_pat[PREFIX + PATTERN_MAX], long_text[PREFIX + TEXT_MAX];
+	struct glob g;
+
+	memset(long_pat, 'x', PREFIX);
+	memset(long_text, 'x', PREFIX);
+	memcpy(long_pat + PREFIX, pat, plen);
+	memcpy(long_text + PREFIX, text, tlen);
+	glob_init(&g, long_pat, PREFIX + plen, nocase);
+	bool matches = glob_matches(&g, long_text, PREFIX + tlen);
+
+	glob_fini(&g);
+	return matches;
+}
+
 static void compare(uint64_t seed, const char *pattern_alphabet, const char *text_alphabet)
 {
 	struct element elements[PATTERN_MAX];
@@ -125,6 +144,8 @@ static void compare(uint64_t seed, const char *pattern_alphabet, const char *tex
 		bool got = glob_match(pat, plen, text, tlen, nocase);
 
 		matches += got;
+		ck_assert(matches_when_stretched(pat, plen, text, tlen, nocase) == got ||
+			  tlen == 0);
 		ck_assert_msg(
 			got == expected,
 			"seed %llu round %d: pattern \"%.*s\" text \"%.*s\" nocase %d: %d not %d",
@@ -154,12 +175,55 @@ START_TEST(test_classes)
 }
 END_TEST
 
+/* A class must mean the same when it is shortened, and in the table of a long piece. */
+START_TEST(test_long_classes)
+{
+	enum { CLASSES = 3000, ITEMS_MAX = 8, PADDING = 600, BEFORE_MAX = 140 };
+	char class[ITEMS_MAX + 4], pat[BEFORE_MAX + sizeof(class) + PADDING + 2],
+		text[BEFORE_MAX + 16];
+	struct rng r;
+
+	rng_seed(&r, 4);
+	memset(text, '.', sizeof(text));
+	for (int i = 0; i < CLASSES; i++) {
+		size_t len = random_text(&r, class + 1, ITEMS_MAX, "^-abCz\\") + 1;
+		size_t before = rng_below(&r, BEFORE_MAX), at = rng_below(&r, 8) + before;
+		bool nocase = rng_below(&r, 2);
+		struct glob g;
+
+		class[0] = '[';
+		memcpy(class + len, "qq]", 3);
+		pat[0] = '*';
+		memset(pat + 1, '?', before);
+		memcpy(pat + 1 + before, class, len);
+		size_t plen = 1 + before + len + PADDING;
+
+		memset(pat + plen - PADDING, 'q', PADDING);
+		memcpy(pat + plen, "]!*", 3);
+		glob_init(&g, pat, plen + 3, nocase);
+		ck_assert_uint_lt(g.len, plen);
+		for (const char *c = "aAbBcCzZ^-\\_m"; *c; c++) {
+			bool expected = glob_match(class, len + 3, c, 1, nocase);
+
+			text[at] = *c;
+			text[at + 1] = '!';
+			ck_assert(glob_match(pat, plen + 3, text, sizeof(text), nocase) ==
+				  expected);
+			ck_assert(glob_matches(&g, text, sizeof(text)) == expected);
+		}
+		memset(text + at, '.', 2);
+		glob_fini(&g);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_mostly_stars),
 		TEST_SLOW(test_everything),
 		TEST_SLOW(test_classes),
+		TEST_SLOW(test_long_classes),
 	};
 
 	return RUN_TESTS("base/glob model", tests);

@@ -148,18 +148,21 @@ static void get_exact(const struct settings *s, const struct settings_text *name
 static void get_matching(const struct settings *s, const struct settings_text *pattern,
 			 struct names_seen *seen, settings_get_fn fn, void *arg)
 {
+	struct glob glob;
+
+	glob_init(&glob, pattern->data, pattern->len, true);
 	for (int id = 0; id < SETTINGS_COUNT; id++) {
 		const char *const names[] = { settings_rows[id].name, settings_rows[id].alias };
 
 		for (int which = 0; which < 2; which++) {
 			size_t len = strlen(names[which]);
 
-			if (len > 0 &&
-			    glob_match(pattern->data, pattern->len, names[which], len, true) &&
+			if (len > 0 && glob_matches(&glob, names[which], len) &&
 			    is_first(seen, id, which))
 				report_value(s, id, names[which], len, fn, arg);
 		}
 	}
+	glob_fini(&glob);
 }
 
 static bool has_glob(const struct settings_text *text)

@@ -1,12 +1,12 @@
 /* Commands that work on keys whatever they hold: removing, counting, listing. */
 #include <string.h>
 
-#include "bulkhead/base/glob.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "generic/scope.h"
+#include "util/pattern.h"
 
 enum { RANDOMKEY_TRIES = 100 }; /* as Redis, when nearly all keys have expired */
 
@@ -120,8 +120,8 @@ void run_type(struct exec *x)
 
 struct keys_walk {
 	struct exec *x;
-	const char *pattern; /* NULL: all */
-	size_t pattern_len;
+	struct glob pattern;
+	bool has_pattern;
 	size_t count;
 };
 
@@ -132,7 +132,7 @@ static void list_key(struct entry *e, void *arg)
 	const uint8_t *key = entry_key(e, &len);
 	if (entry_is_expired(e, shard_expiry_ms(w->x->sh)))
 		return;
-	if (w->pattern && !glob_match(w->pattern, w->pattern_len, (const char *)key, len, false))
+	if (w->has_pattern && !glob_matches(&w->pattern, key, len))
 		return;
 	resp_write_bulk(w->x->reply, key, len);
 	w->count++;
@@ -140,22 +140,18 @@ static void list_key(struct entry *e, void *arg)
 
 void run_keys(struct exec *x)
 {
-	struct buf pattern;
 	struct keys_walk w = { .x = x };
 	const struct key_scope *scope = scope_current();
 	unsigned last = partition_first(x->sh->index + 1, x->shards) - 1;
 	uint64_t cursor = (uint64_t)partition_first(x->sh->index, x->shards) << 48;
 	size_t at = x->reply->len;
-	buf_init(&pattern);
-	buf_append(&pattern, x->argv[1].ptr, x->argv[1].len);
-	if (pattern.len != 1 || pattern.data[0] != '*') {
-		w.pattern = pattern.len > 0 ? pattern.data : "";
-		w.pattern_len = pattern.len;
-	}
+	if (!pattern_read(x, &x->argv[1], false, &w.pattern))
+		return;
+	w.has_pattern = !exec_arg_is(&x->argv[1], "*");
 	while (cursor >> 48 <= last)
 		cursor = scope_scan(scope, x->sh, x->db, cursor, last, list_key, &w);
 	resp_insert_head(x->reply, at, x->resp, '*', w.count);
-	buf_free(&pattern);
+	glob_fini(&w.pattern);
 }
 
 void run_shard_dbsize(struct exec *x)

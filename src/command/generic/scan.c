@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bulkhead/base/glob.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "generic/scan_cursor.h"
 #include "generic/scope.h"
+#include "util/pattern.h"
 
 enum {
 	COUNT_DEFAULT = 10,
@@ -26,7 +26,7 @@ enum {
 
 struct scan {
 	struct exec *x;
-	struct buf pattern;
+	struct glob pattern;
 	bool has_pattern, has_type;
 	char type[16];
 	int64_t count;
@@ -56,11 +56,11 @@ bool exec_cursor(struct exec *x, uint32_t arg, uint64_t *ret)
 	return true;
 }
 
-static void read_pattern(struct scan *s, const struct arg *a)
+static bool read_pattern(struct scan *s, const struct arg *a)
 {
-	buf_clear(&s->pattern);
-	buf_append(&s->pattern, a->ptr, a->len);
-	s->has_pattern = s->pattern.len != 1 || s->pattern.data[0] != '*';
+	glob_fini(&s->pattern);
+	s->has_pattern = !exec_arg_is(a, "*");
+	return pattern_read(s->x, a, false, &s->pattern);
 }
 
 /* A type that does not exist matches nothing, which is what Redis answers. */
@@ -82,7 +82,8 @@ static bool read_options(struct exec *x, struct scan *s)
 			if (s->count >= 1)
 				continue;
 		} else if (has_value && exec_arg_is(&x->argv[i], "match")) {
-			read_pattern(s, &x->argv[i + 1]);
+			if (!read_pattern(s, &x->argv[i + 1]))
+				return false;
 			continue;
 		} else if (has_value && exec_arg_is(&x->argv[i], "type")) {
 			read_type(s, &x->argv[i + 1]);
@@ -109,8 +110,7 @@ static void visit(struct entry *e, void *arg)
 	s->visited++;
 	if (entry_is_expired(e, shard_expiry_ms(s->x->sh)))
 		return;
-	if (s->has_pattern &&
-	    !glob_match(s->pattern.data, s->pattern.len, (const char *)key, len, false))
+	if (s->has_pattern && !glob_matches(&s->pattern, key, len))
 		return;
 	if (s->has_type && !is_of_type(s, e))
 		return;
@@ -163,7 +163,6 @@ void run_scan(struct exec *x)
 {
 	struct scan s = { .x = x, .count = COUNT_DEFAULT };
 	uint64_t cursor;
-	buf_init(&s.pattern);
 	buf_init(&s.keys);
 	exec_catch_up(x);
 	if (!x->is_aborted && exec_cursor(x, 1, &cursor) && read_options(x, &s)) {
@@ -175,6 +174,6 @@ void run_scan(struct exec *x)
 		resp_write_array_head(x->reply, s.found);
 		buf_append(x->reply, s.keys.data, s.keys.len);
 	}
-	buf_free(&s.pattern);
+	glob_fini(&s.pattern);
 	buf_free(&s.keys);
 }

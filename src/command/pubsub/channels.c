@@ -2,7 +2,6 @@
  * its name would lie on. */
 #include <string.h>
 
-#include "bulkhead/base/glob.h"
 #include "bulkhead/command/channels.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
@@ -11,6 +10,7 @@
 #include "bulkhead/store/replicated.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "util/pattern.h"
 
 enum {
 	LONG_MESSAGE_BYTES = 16 << 10, /* from here on memory is asked for first */
@@ -131,7 +131,8 @@ void run_shard_subscribe(struct exec *x)
 struct listing {
 	struct exec *x;
 	enum channel_kind kind;
-	const struct arg *pattern; /* NULL: all */
+	struct glob pattern;
+	bool has_pattern;
 	uint64_t count;
 	bool is_full;
 };
@@ -141,8 +142,7 @@ static void list_one(const struct channel *c, void *arg)
 	struct listing *l = arg;
 	if (l->is_full || !owns(l->x, l->kind, c->name, c->len))
 		return;
-	if (l->pattern && !glob_match((const char *)l->pattern->ptr, l->pattern->len,
-				      (const char *)c->name, c->len, false))
+	if (l->has_pattern && !glob_matches(&l->pattern, c->name, c->len))
 		return;
 	l->is_full = !exec_may_reply(l->x, c->len);
 	if (l->is_full)
@@ -163,8 +163,11 @@ static void list(struct exec *x, enum channel_kind kind)
 			    len, (const char *)x->argv[1].ptr);
 		return;
 	}
-	l.pattern = x->argc == 3 ? &x->argv[2] : NULL;
+	l.has_pattern = x->argc == 3;
+	if (l.has_pattern && !pattern_read(x, &x->argv[2], false, &l.pattern))
+		return;
 	channels_each(x->sh, kind, list_one, &l);
+	glob_fini(&l.pattern);
 	if (!l.is_full)
 		resp_insert_head(x->reply, at, 2, '*', l.count);
 }

@@ -2,7 +2,6 @@
  * first shard answers for all. */
 #include <string.h>
 
-#include "bulkhead/base/glob.h"
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
@@ -10,6 +9,7 @@
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "scripting/script_local.h"
+#include "util/pattern.h"
 
 enum { DUMP_LIBRARY = 0xf5, FOOTER_VERSION_BYTES = 2, FOOTER_BYTES = 10 };
 
@@ -153,14 +153,17 @@ void run_function_list(struct exec *x)
 		return;
 	if (!exec_may_reply(x, scripts_of(x->sh)->library_bytes))
 		return;
+	struct glob pattern = { 0 };
+	if (o.pattern && !pattern_read(x, o.pattern, true, &pattern))
+		return;
 	size_t begin = x->reply->len;
 	for (const struct library *lib = scripts_of(x->sh)->libraries; lib; lib = lib->next) {
-		if (o.pattern && !glob_match((const char *)o.pattern->ptr, o.pattern->len,
-					     (const char *)library_name(lib), lib->name_len, true))
+		if (o.pattern && !glob_matches(&pattern, library_name(lib), lib->name_len))
 			continue;
 		write_library(x, lib, o.with_code);
 		found++;
 	}
+	glob_fini(&pattern);
 	resp_insert_head(x->reply, begin, x->resp, '*', found);
 }
 

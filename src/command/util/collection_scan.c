@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "bulkhead/base/glob.h"
 #include "bulkhead/resp/writer.h"
 #include "generic/scan_cursor.h"
+#include "util/pattern.h"
 
 enum {
 	COUNT_DEFAULT = 10,
@@ -17,8 +17,7 @@ enum {
 bool collection_scan_takes(struct collection_scan *s, const void *name, uint64_t len)
 {
 	s->visited++;
-	return s->pattern == NULL ||
-	       glob_match((const char *)s->pattern->ptr, s->pattern->len, name, len, false);
+	return s->pattern == NULL || glob_matches(&s->glob, name, len);
 }
 
 void collection_scan_put(struct collection_scan *s, const void *bytes, uint64_t len)
@@ -47,7 +46,7 @@ static bool read_options(struct exec *x, struct collection_scan *s, bool may_omi
 		exec_error(x, exec_arg_is(a, "novalues") ? ERR_NOVALUES : ERR_SYNTAX);
 		return false;
 	}
-	return true;
+	return s->pattern == NULL || pattern_read(x, s->pattern, false, &s->glob);
 }
 
 static uint64_t walk(const struct entry *e, uint64_t cursor, collection_step_fn step,
@@ -80,5 +79,6 @@ void collection_scan(struct exec *x, const struct entry *e, uint64_t cursor,
 		resp_write_array_head(x->reply, s.found);
 		buf_append(x->reply, s.out.data, s.out.len);
 	}
+	glob_fini(&s.glob);
 	buf_free(&s.out);
 }

@@ -2,11 +2,13 @@
 #ifndef BULKHEAD_COMMAND_UTIL_COLLECTION_SCAN_H
 #define BULKHEAD_COMMAND_UTIL_COLLECTION_SCAN_H
 
+#include "bulkhead/base/glob.h"
 #include "bulkhead/store/entry.h"
 #include "exec/exec-local.h"
 
 struct collection_scan {
 	const struct arg *pattern; /* NULL: all */
+	struct glob glob;          /* of `pattern` */
 	bool no_values;            /* HSCAN … NOVALUES */
 	int64_t count;
 	uint64_t now_ms;

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/glob.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/command/permission.h"
@@ -369,6 +370,16 @@ static bool check_rules(struct client *c, uint32_t n, const struct arg *rules,
 	return !why;
 }
 
+static bool has_costly_pattern(uint32_t n, const struct arg *rules)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		const char *text = (const char *)rules[i].ptr;
+		if (glob_is_too_costly(text, rules[i].len, false) && *text != '>' && *text != '<')
+			return true;
+	}
+	return false;
+}
+
 void proxy_acl_setuser(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	struct buf packed = { 0 };
@@ -385,6 +396,10 @@ void proxy_acl_setuser(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	if (argv[2].len == 0 || argv[2].len > ACL_NAME_MAX) {
 		client_errorf(c, "ERR Usernames have 1 to %d bytes", ACL_NAME_MAX);
+		return;
+	}
+	if (has_costly_pattern(argc - 3, argv + 3)) {
+		client_error(c, ERR_GLOB_TOO_COSTLY);
 		return;
 	}
 	if (!check_rules(c, argc - 3, argv + 3, users_find(&argv[2])))

@@ -63,6 +63,10 @@ void proxy_debug_protocol(struct client *c, uint32_t argc, const struct arg *arg
 void proxy_debug_stringmatch_len(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
+	if (glob_is_too_costly((const char *)argv[2].ptr, argv[2].len, false)) {
+		client_error(c, ERR_GLOB_TOO_COSTLY);
+		return;
+	}
 	reply_int(c, glob_match((const char *)argv[2].ptr, argv[2].len, (const char *)argv[3].ptr,
 				argv[3].len, false));
 }

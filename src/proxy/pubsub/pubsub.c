@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/glob.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
@@ -326,6 +327,9 @@ static const char *refusal(const struct client *c, enum channel_kind kind, uint3
 	for (uint32_t i = 0; i < added; i++) {
 		if (names[i].len > longest)
 			return "ERR the name of a channel is too long for this server";
+		if (kind == CHANNEL_PATTERN &&
+		    glob_is_too_costly((const char *)names[i].ptr, names[i].len, false))
+			return ERR_GLOB_TOO_COSTLY;
 		shards |= audience_shards(kind, names[i].ptr, names[i].len);
 		bytes += sizeof(struct subscription) + sizeof(struct audience) + names[i].len;
 	}
