@@ -457,6 +457,7 @@ EXTRA_DIST += \
 	tests/process/test_checkpoint.py \
 	tests/process/test_clock_steps.py \
 	tests/process/test_long_patterns.py \
+	tests/process/test_many_arguments.py \
 	tests/process/histories.py \
 	tests/process/test_fence.py \
 	tests/process/test_format_v1.py \

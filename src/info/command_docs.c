@@ -160,6 +160,7 @@ static void write_docs(struct buf *out, int resp, const struct command *cmd)
 
 const char *query_command_docs(const struct query *q)
 {
+	const size_t at = q->out->len;
 	struct map m = map_begin(q->out, q->resp);
 	for (unsigned id = 0; q->argc == 2 && id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
@@ -169,6 +170,10 @@ const char *query_command_docs(const struct query *q)
 		m.pairs++;
 	}
 	for (uint32_t i = 2; i < q->argc; i++) {
+		if (q->out->len - at > QUERY_REPLY_MAX) {
+			q->out->len = at;
+			return ERR_QUERY_TOO_LONG;
+		}
 		const struct command *cmd =
 			command_by_name((const char *)q->argv[i].ptr, q->argv[i].len);
 		if (!cmd)

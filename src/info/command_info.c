@@ -402,8 +402,13 @@ const char *query_command_info(const struct query *q)
 		return NULL;
 	}
 	struct buf *out = q->out;
+	const size_t at = out->len;
 	resp_write_array_head(out, q->argc - 2);
 	for (uint32_t i = 2; i < q->argc; i++) {
+		if (out->len - at > QUERY_REPLY_MAX) {
+			out->len = at;
+			return ERR_QUERY_TOO_LONG;
+		}
 		const struct command *cmd =
 			command_by_name((const char *)q->argv[i].ptr, q->argv[i].len);
 		if (cmd)

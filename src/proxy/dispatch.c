@@ -113,13 +113,6 @@ static bool must_wait_to_publish(const struct client *c, const struct command *c
 	       (c->busy_shards & ~(1ull << route_shard_of(argv[1].ptr, argv[1].len))) != 0;
 }
 
-static bool has_too_many_arguments(const struct command *cmd, uint32_t argc)
-{
-	return argc > PROXY_ARGS_MAX && cmd->where == RUN_PROXY && !(cmd->flags & CMD_PUBSUB) &&
-	       cmd->id != COMMAND_migrate && cmd->id != COMMAND_command_getkeys &&
-	       cmd->id != COMMAND_command_getkeysandflags;
-}
-
 /* Whatever EXEC is refused for, its transaction has ended. */
 static void refuse(struct client *c, const struct command *cmd, const char *error)
 {
@@ -165,10 +158,6 @@ static bool refused(struct client *c, const struct command *cmd, bool unknown_su
 	}
 	if (pubsub_refuses(c, cmd))
 		return true;
-	if (has_too_many_arguments(cmd, argc)) {
-		client_errorf(c, "ERR too many arguments for '%s' command", cmd->name);
-		return true;
-	}
 	if (proxy.quarantine_count && cmd->where != RUN_PROXY && is_quarantined(cmd, argc, argv)) {
 		client_error(
 			c,

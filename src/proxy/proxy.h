@@ -55,7 +55,6 @@ enum {
 	PROXY_REPLIES_PER_TURN = 4096, /* of one shard, before clients get their turn */
 	PROXY_TURN_BYTES = 2 << 20,    /* copied of blobs, written, or read of long arguments */
 	CLIENT_NAME_MAX = 256,
-	PROXY_ARGS_MAX = 1024,    /* of a command whose reply grows with them */
 	UNAUTH_OUTPUT_MAX = 4096, /* unread replies of a client that has not authenticated */
 	SAMPLE_KEYS = 16,         /* directly read keys reported in one record */
 	SAMPLE_EVERY = 8,         /* one direct read in so many is reported */

@@ -7,6 +7,10 @@
 #include "bulkhead/command/queries.h"
 #include "bulkhead/info/view.h"
 
+/* COMMAND INFO and COMMAND DOCS answer each name that is repeated, with up to several KiB. */
+enum { QUERY_REPLY_MAX = 32 << 20 };
+#define ERR_QUERY_TOO_LONG "ERR the reply would exceed 32 MiB; name fewer commands"
+
 struct query {
 	const struct node_view *node;
 	struct buf *out;

@@ -416,15 +416,20 @@ void proxy_acl_deluser(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	struct buf packed = { 0 };
 	users_pack(&packed, "deluser", 7);
+	const size_t head_len = packed.len;
 	for (uint32_t i = 2; i < argc; i++) {
 		if (argv[i].len == 7 && memcmp(argv[i].ptr, "default", 7) == 0) {
 			client_error(c, "ERR The 'default' user cannot be removed");
 			buf_free(&packed);
 			return;
 		}
-		users_pack(&packed, argv[i].ptr, argv[i].len);
+		if (users_find(&argv[i])) /* the request has room for only some thousand */
+			users_pack(&packed, argv[i].ptr, argv[i].len);
 	}
-	ask_supervisor(c, &packed);
+	if (packed.len == head_len)
+		reply_int(c, 0);
+	else
+		ask_supervisor(c, &packed);
 	buf_free(&packed);
 }
 

@@ -1,4 +1,6 @@
 /* CLIENT LIST and CLIENT KILL, over the clients of all proxies. */
+#include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
@@ -36,13 +38,43 @@ static bool parse_type(struct client *c, const struct arg *a, uint32_t *out)
 
 /* ---- LIST ---- */
 
+static int compare_ids(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+	return (x > y) - (x < y);
+}
+
+/* Removes the lines of other clients than those with the sorted `ids`. */
+static void keep_lines(struct buf *text, const uint64_t *ids, size_t n)
+{
+	const size_t id_at = sizeof("id=") - 1;
+	const char *end;
+	size_t kept = 0, at = 0;
+	while (at < text->len && (end = memchr(text->data + at, '\n', text->len - at)) != NULL) {
+		size_t len = (size_t)(end + 1 - (text->data + at));
+		uint64_t id = 0;
+		for (size_t i = id_at; i < len && isdigit((unsigned char)text->data[at + i]); i++)
+			id = id * 10 + (uint64_t)(text->data[at + i] - '0');
+		if (bsearch(&id, ids, n, sizeof(*ids), compare_ids)) {
+			memmove(text->data + kept, text->data + at, len);
+			kept += len;
+		}
+		at += len;
+	}
+	text->len = kept;
+}
+
 static void list_done(const struct relay_result *r, int resp, struct buf *out)
 {
+	const struct client_list_filter *f = (const void *)r->question;
+	size_t id_count = (r->question_len - sizeof(*f)) / sizeof(f->ids[0]);
 	struct buf text;
 	buf_init(&text);
-	client_list((const void *)r->question, &text);
+	client_list(f, &text);
 	for (unsigned i = 0; i < r->answer_count; i++)
 		buf_append(&text, r->answers[i].data, r->answers[i].len);
+	if (id_count > f->id_count)
+		keep_lines(&text, f->ids, id_count);
 	resp_write_verbatim(out, resp, "txt", text.data, text.len);
 	buf_free(&text);
 }
@@ -50,13 +82,10 @@ static void list_done(const struct relay_result *r, int resp, struct buf *out)
 static void list_by_id(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	uint32_t n = argc - 3;
-	if (n > LIST_IDS_MAX) {
-		client_errorf(c, "ERR at most %u ids", (unsigned)LIST_IDS_MAX);
-		return;
-	}
 	size_t bytes = sizeof(struct client_list_filter) + n * sizeof(uint64_t);
 	struct client_list_filter *f = mem_calloc(1, bytes);
-	f->id_count = n;
+	/* With more ids than a message holds, the proxies list all clients. */
+	f->id_count = n <= LIST_IDS_MAX ? n : 0;
 	for (uint32_t i = 0; i < n; i++) {
 		int64_t id;
 		if (!arg_int(&argv[3 + i], INT64_MIN, INT64_MAX, &id)) {
@@ -66,7 +95,9 @@ static void list_by_id(struct client *c, uint32_t argc, const struct arg *argv)
 		}
 		f->ids[i] = (uint64_t)id;
 	}
-	relay_ask(c, RELAY_CLIENT_LIST, f, bytes, list_done);
+	qsort(f->ids, n, sizeof(f->ids[0]), compare_ids);
+	relay_ask_part(c, RELAY_CLIENT_LIST, f, bytes, sizeof(*f) + f->id_count * sizeof(f->ids[0]),
+		       list_done);
 	mem_free(f);
 }
 

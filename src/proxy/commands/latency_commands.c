@@ -257,12 +257,15 @@ void proxy_latency_histogram(struct client *c, uint32_t argc, const struct arg *
 {
 	struct buf *out = client_reply(c);
 	size_t at = out->len, n = 0;
+	bool is_named[COMMAND__COUNT] = { 0 }; /* the reply is a map */
 	if (argc == 2)
 		n = write_histograms(out, c->resp, NULL);
 	for (uint32_t i = 2; i < argc; i++) {
 		const struct command *cmd = command_by_name((const char *)argv[i].ptr, argv[i].len);
-		if (cmd)
-			n += write_histograms(out, c->resp, cmd);
+		if (!cmd || is_named[cmd->id])
+			continue;
+		is_named[cmd->id] = true;
+		n += write_histograms(out, c->resp, cmd);
 	}
 	resp_insert_head(out, at, c->resp, '%', n);
 	client_reply_end(c);

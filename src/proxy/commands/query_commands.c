@@ -20,6 +20,7 @@ static void answer(struct client *c, enum command_id id, uint32_t argc, const st
 				     &(struct query){ stats_view(), &out, c->resp, argc, argv });
 	if (error) {
 		client_error(c, error);
+		buf_free(&out);
 		return;
 	}
 	buf_append(client_reply(c), out.data, out.len);

@@ -1,6 +1,8 @@
 /* CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR. */
 #include <stdlib.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
@@ -106,6 +108,39 @@ static const struct arg *find_overlap(const struct arg *prefix, const struct arg
 	return NULL;
 }
 
+struct numbered {
+	struct arg prefix;
+	uint32_t number; /* among the new prefixes; their count for an existing one */
+};
+
+static int compare_prefixes(const void *a, const void *b)
+{
+	return acl_compare(&((const struct numbered *)a)->prefix,
+			   &((const struct numbered *)b)->prefix);
+}
+
+/* Returns the number of the first new prefix that overlaps with any other, or their count. In
+ * sorted order, a prefix is directly followed by all that begin with it. */
+static uint32_t first_overlapping(const struct tracking_order *order, const struct arg *known,
+				  uint32_t known_count)
+{
+	const uint32_t added = order->prefix_count, n = added + known_count;
+	struct numbered *all = mem_calloc(n + 1, sizeof(*all));
+	uint32_t first = added;
+	for (uint32_t i = 0; i < n; i++)
+		all[i] = i < added ? (struct numbered){ order->prefixes[i], i }
+				   : (struct numbered){ known[i - added], added };
+	qsort(all, n, sizeof(*all), compare_prefixes);
+	for (uint32_t i = 1, shortest = 0; i < n; i++) {
+		if (find_overlap(&all[i].prefix, &all[shortest].prefix, 1))
+			first = MIN(first, MIN(all[i].number, all[shortest].number));
+		else
+			shortest = i;
+	}
+	mem_free(all);
+	return first;
+}
+
 static int echo_len(const struct arg *a)
 {
 	return a->len < NAME_ECHO_MAX ? (int)a->len : NAME_ECHO_MAX;
@@ -116,7 +151,8 @@ static bool refuses_prefixes(struct client *c, const struct tracking_order *orde
 {
 	struct arg *known = pubsub_names(c, CHANNEL_PREFIX);
 	const struct arg *other = NULL;
-	for (uint32_t i = 0; i < order->prefix_count && !other; i++) {
+	uint32_t i = first_overlapping(order, known, pubsub_count(c, CHANNEL_PREFIX));
+	if (i < order->prefix_count) {
 		const struct arg *p = &order->prefixes[i];
 		const char *what = "an existing";
 		other = find_overlap(p, known, pubsub_count(c, CHANNEL_PREFIX));
@@ -175,10 +211,7 @@ static void ask_others(struct client *c, const struct tracking_order *order)
 		buf_append(&b, &order->prefixes[i].len, sizeof(order->prefixes[i].len));
 		buf_append(&b, order->prefixes[i].ptr, order->prefixes[i].len);
 	}
-	if (b.len > RELAY_CHUNK_BYTES)
-		client_error(c, "ERR the prefixes are too long for this server");
-	else
-		relay_ask(c, RELAY_CLIENT_FIND, b.data, b.len, on_found);
+	relay_ask_part(c, RELAY_CLIENT_FIND, b.data, b.len, sizeof(q), on_found);
 	buf_free(&b);
 }
 

@@ -44,7 +44,7 @@ struct question {
 	uint32_t awaited;     /* slots */
 	uint32_t answered;
 	struct buf answers[BH_PROXIES_MAX];
-	size_t len;
+	size_t len, sent_len;
 	uint8_t bytes[];
 };
 
@@ -136,7 +136,8 @@ static void start(struct question *q)
 	q->awaited = present;
 	q->deadline_ms = clock_mono_ms() + RELAY_PATIENCE_MS;
 	for (unsigned i = 0; i < BH_PROXIES_MAX; i++) {
-		if ((q->awaited >> i & 1) && !send_relay(i, q->id, q->kind, true, q->bytes, q->len))
+		if ((q->awaited >> i & 1) &&
+		    !send_relay(i, q->id, q->kind, true, q->bytes, q->sent_len))
 			q->awaited &= ~(1u << i);
 	}
 }
@@ -158,7 +159,13 @@ static void start_next(void)
 void relay_ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
 	       relay_done_fn done)
 {
-	BH_ASSERT(len <= RELAY_CHUNK_BYTES);
+	relay_ask_part(c, kind, question, len, len, done);
+}
+
+void relay_ask_part(struct client *c, enum relay_kind kind, const void *question, size_t len,
+		    size_t sent_len, relay_done_fn done)
+{
+	BH_ASSERT(sent_len <= len && sent_len <= RELAY_CHUNK_BYTES);
 	bool is_alone = present == 0 && !open_question && list_empty(&waiting);
 	if (is_alone) {
 		struct relay_result r = { .client = c, .question = question, .question_len = len };
@@ -181,6 +188,7 @@ void relay_ask(struct client *c, enum relay_kind kind, const void *question, siz
 	q->done = done;
 	q->pending = pending_block(c);
 	q->len = len;
+	q->sent_len = sent_len;
 	if (len)
 		memcpy(q->bytes, question, len);
 	if (open_question || !list_empty(&waiting)) {

@@ -80,6 +80,10 @@ typedef void (*relay_done_fn)(const struct relay_result *r, int resp, struct buf
  * once. */
 void relay_ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
 	       relay_done_fn done);
+/* The same for a question of any length. Other proxies get its first `sent_len` bytes, at most
+ * RELAY_CHUNK_BYTES, and `done` gets all of it. */
+void relay_ask_part(struct client *c, enum relay_kind kind, const void *question, size_t len,
+		    size_t sent_len, relay_done_fn done);
 
 /* To one slot, or to all others with UINT32_MAX; at most RELAY_CHUNK_BYTES. False: the way is full.
  */
