@@ -1,5 +1,7 @@
 /* The subcommands of `bulkheadctl cluster` that the mesh runs; see mesh_command(). A handler keeps
  * no state of its own, so a command survives a restart of the gossip process. */
+#include "commands.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,7 +9,15 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/store/tx.h"
-#include "core.h"
+#include "membership/addresses.h"
+#include "membership/leave.h"
+#include "membership/members.h"
+#include "membership/reach.h"
+#include "placement/ownership.h"
+#include "placement/routes.h"
+#include "rebalance.h"
+#include "state/lookup.h"
+#include "util/containers.h"
 
 enum { JOIN_TIMEOUT_MS = 10000, JOIN_LINGER_US = 1000 * 1000 };
 

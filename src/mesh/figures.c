@@ -1,6 +1,7 @@
 #include "bulkhead/mesh/figures.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/mesh/figures.def"
 
 struct builder {
 	struct figures *figures;

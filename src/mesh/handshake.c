@@ -1,8 +1,23 @@
-/* Both sides send HELLO. The node with the higher id then sends WELCOME, and the other answers
- * with WELCOME on one connection only, so both keep the same one when they dial each other. */
+/* Both sides send HELLO. The node with the higher id then sends WELCOME, and the other answers with
+ * WELCOME on one connection only, so both keep the same one when they dial each other.
+ *
+ * Invariant: a link is created only after both sides have sent WELCOME, and it replaces any earlier
+ * link to that node.
+ */
+#include "handshake.h"
+
 #include <inttypes.h>
 
-#include "core.h"
+#include "membership/addresses.h"
+#include "membership/members.h"
+#include "membership/origins.h"
+#include "membership/reach.h"
+#include "peer_link.h"
+#include "state/lookup.h"
+#include "transport/channel.h"
+#include "transport/connection.h"
+#include "util/events.h"
+#include "util/printable.h"
 
 enum {
 	WORKERS_WAIT_US = 1000 * 1000,
@@ -34,26 +49,6 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	s->phase = PHASE_HELLO_SENT;
 }
 
-/* Delay makes a clock look late, never early, so only the node that is behind can tell. */
-bool handshake_check_clock(struct mesh *m, struct mesh_stream *s, uint64_t wall_ms)
-{
-	/* Outside a step, m->now may be old. */
-	if (wall_ms <= m->now.wall_ms + CLOCK_SKEW_MAX_MS || s->is_closing)
-		return true;
-	connection_end(m, s, PEER_BYE_REFUSED,
-		       "the clock of node %u is about %" PRIu64
-		       " s ahead of node %u (the limit is %d ms); synchronize the clocks",
-		       s->remote.node_id, (wall_ms - m->now.wall_ms + 500) / 1000, m->self.node_id,
-		       CLOCK_SKEW_MAX_MS);
-	return false;
-}
-
-void handshake_refuse_duplicate(struct mesh *m, struct mesh_stream *s)
-{
-	connection_end(m, s, PEER_BYE_REFUSED, "duplicate node-id %u: two running nodes use it",
-		       s->remote.node_id);
-}
-
 static void refuse_consistency(struct mesh *m, struct mesh_stream *s)
 {
 	bool is_causal = m->causal != NULL;
@@ -79,7 +74,7 @@ static bool check_cluster(struct mesh *m, struct mesh_stream *s, struct wire *in
 	struct slice name = wire_bytes(in);
 	if (!in->is_bad && !slice_equals(name, cluster_name(m))) {
 		char text[MESH_NAME_SIZE];
-		status_copy_text(text, sizeof(text), name);
+		printable_copy(text, sizeof(text), name);
 		connection_end(m, s, PEER_BYE_REFUSED,
 			       "foreign cluster '%s': node %u belongs to cluster '%s'", text,
 			       m->self.node_id, m->cluster_name);
@@ -112,7 +107,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	if (is_self)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "connected to itself");
 	else if (node_id == m->self.node_id)
-		handshake_refuse_duplicate(m, s);
+		connection_refuse_duplicate(m, s);
 	else if (((mode & PEER_HELLO_CAUSAL) != 0) != (m->causal != NULL))
 		refuse_consistency(m, s);
 	else if (factor != m->ownership.factor)
@@ -122,7 +117,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 			"on all nodes",
 			m->ownership.factor, m->self.node_id, factor, s->remote.node_id);
 	else
-		(void)handshake_check_clock(m, s, wall_ms);
+		(void)connection_check_clock(m, s, wall_ms);
 }
 
 /* Returns true unless a link to the same node id is in the way. That link may be the remains of a
@@ -141,7 +136,7 @@ static bool outlasts_rival(struct mesh *m, struct mesh_stream *s, bool is_decide
 	if (is_same)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "already connected");
 	else
-		handshake_refuse_duplicate(m, s);
+		connection_refuse_duplicate(m, s);
 	return false;
 }
 
@@ -171,8 +166,8 @@ static void establish(struct mesh *m, struct mesh_stream *s)
 	s->phase = PHASE_ESTABLISHED;
 	origins_adopt(m, &s->origins);
 	link_create(m, s, peer);
-	status_forget_warnings(m);
-	status_log(m, false, "peer %s: connected to node %u", s->address, peer->node_id);
+	events_forget_warnings(m);
+	events_log(m, false, "peer %s: connected to node %u", s->address, peer->node_id);
 }
 
 void handshake_step(struct mesh *m, struct mesh_stream *s)

@@ -10,45 +10,87 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/protocol.h \
 	include/bulkhead/mesh/routes.h \
 	include/bulkhead/mesh/table.h \
-	src/mesh/ack.c \
-	src/mesh/addresses.c \
-	src/mesh/audit.c \
-	src/mesh/audit.h \
-	src/mesh/audit_compare.c \
-	src/mesh/audit_relay.c \
-	src/mesh/balance.c \
-	src/mesh/causal.h \
+	src/mesh/audit/audit.c \
+	src/mesh/audit/audit.h \
+	src/mesh/audit/audit_compare.c \
+	src/mesh/audit/audit_compare.h \
+	src/mesh/audit/audit_relay.c \
+	src/mesh/audit/audit_relay.h \
+	src/mesh/check.c \
 	src/mesh/commands.c \
-	src/mesh/connection.c \
-	src/mesh/containers.c \
-	src/mesh/containers.h \
-	src/mesh/core.h \
-	src/mesh/cuts.c \
+	src/mesh/commands.h \
 	src/mesh/figures.c \
-	src/mesh/gate.c \
 	src/mesh/handshake.c \
-	src/mesh/heat.c \
-	src/mesh/holdings.c \
-	src/mesh/holdings.h \
-	src/mesh/inbox.c \
-	src/mesh/leave.c \
-	src/mesh/members.c \
-	src/mesh/members.h \
+	src/mesh/handshake.h \
+	src/mesh/membership/addresses.c \
+	src/mesh/membership/addresses.h \
+	src/mesh/membership/leave.c \
+	src/mesh/membership/leave.h \
+	src/mesh/membership/members.c \
+	src/mesh/membership/members.h \
+	src/mesh/membership/origins.c \
+	src/mesh/membership/origins.h \
+	src/mesh/membership/reach.c \
+	src/mesh/membership/reach.h \
+	src/mesh/membership/table.c \
 	src/mesh/mesh.c \
-	src/mesh/origins.c \
 	src/mesh/page.c \
-	src/mesh/pending.c \
-	src/mesh/placement.c \
-	src/mesh/placement.h \
-	src/mesh/port.c \
-	src/mesh/push.c \
-	src/mesh/reach.c \
+	src/mesh/peer_input.c \
+	src/mesh/peer_input.h \
+	src/mesh/peer_link.c \
+	src/mesh/peer_link.h \
+	src/mesh/placement/balance.c \
+	src/mesh/placement/balance.h \
+	src/mesh/placement/load.c \
+	src/mesh/placement/load.h \
+	src/mesh/placement/ownership.c \
+	src/mesh/placement/ownership.h \
+	src/mesh/placement/placement.c \
+	src/mesh/placement/placement.h \
+	src/mesh/placement/release.c \
+	src/mesh/placement/release.h \
+	src/mesh/placement/routes.c \
+	src/mesh/placement/routes.h \
 	src/mesh/rebalance.c \
-	src/mesh/release.c \
-	src/mesh/repair.c \
-	src/mesh/report.c \
-	src/mesh/rounds.c \
-	src/mesh/routes.c \
+	src/mesh/rebalance.h \
+	src/mesh/shard_view.c \
+	src/mesh/shard_view.h \
+	src/mesh/state/audit.h \
+	src/mesh/state/causal.h \
+	src/mesh/state/lookup.c \
+	src/mesh/state/lookup.h \
+	src/mesh/state/membership.h \
+	src/mesh/state/mesh.h \
+	src/mesh/state/placement.h \
 	src/mesh/status.c \
-	src/mesh/table.c \
-	src/mesh/transfer.c
+	src/mesh/sync/ack.c \
+	src/mesh/sync/ack.h \
+	src/mesh/sync/causal/cuts.c \
+	src/mesh/sync/causal/cuts.h \
+	src/mesh/sync/causal/gate.c \
+	src/mesh/sync/causal/gate.h \
+	src/mesh/sync/causal/pending.c \
+	src/mesh/sync/causal/pending.h \
+	src/mesh/sync/causal/rounds.c \
+	src/mesh/sync/causal/rounds.h \
+	src/mesh/sync/inbox.c \
+	src/mesh/sync/inbox.h \
+	src/mesh/sync/push.c \
+	src/mesh/sync/push.h \
+	src/mesh/sync/repair.c \
+	src/mesh/sync/repair.h \
+	src/mesh/sync/report.c \
+	src/mesh/sync/report.h \
+	src/mesh/sync/transfer.c \
+	src/mesh/sync/transfer.h \
+	src/mesh/transport/channel.c \
+	src/mesh/transport/channel.h \
+	src/mesh/transport/connection.c \
+	src/mesh/transport/connection.h \
+	src/mesh/util/containers.c \
+	src/mesh/util/containers.h \
+	src/mesh/util/events.c \
+	src/mesh/util/events.h \
+	src/mesh/util/printable.c \
+	src/mesh/util/printable.h
+src_mesh_libmesh_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/mesh

@@ -1,8 +1,30 @@
-/* The driver's interface, and the order of work within a step. */
+/* The driver's interface, and the order of work within a step.
+ *
+ * Invariant: input is handled before any output is made, and the link of a finished connection is
+ * destroyed between the two.
+ */
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/keyspace.h"
-#include "core.h"
+#include "audit/audit.h"
+#include "handshake.h"
+#include "membership/addresses.h"
+#include "membership/members.h"
+#include "membership/origins.h"
+#include "peer_input.h"
+#include "peer_link.h"
+#include "placement/ownership.h"
+#include "shard_view.h"
+#include "state/mesh.h"
+#include "sync/ack.h"
+#include "sync/causal/rounds.h"
+#include "sync/inbox.h"
+#include "sync/push.h"
+#include "sync/repair.h"
+#include "sync/report.h"
+#include "sync/transfer.h"
+#include "transport/connection.h"
+#include "util/containers.h"
 
 struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,
 			 struct mesh_time now)
@@ -40,7 +62,7 @@ void mesh_destroy(struct mesh *m)
 		connection_destroy(m, m->connection[0]);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (m->channel[i].stream != NULL)
-			channel_detach(m, &m->channel[i]);
+			shard_view_detach(m, &m->channel[i]);
 		buf_free(&m->channel[i].chunk);
 	}
 	causal_destroy(m);
@@ -79,7 +101,7 @@ static void read_input(struct mesh *m, bool is_tick)
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (m->channel[i].stream != NULL) {
 			note_traffic(m, m->channel[i].stream);
-			channel_read(m, &m->channel[i]);
+			shard_view_read(m, &m->channel[i]);
 		}
 	}
 	for (unsigned i = 0; i < m->connections; i++) {
@@ -88,7 +110,7 @@ static void read_input(struct mesh *m, bool is_tick)
 		if (s->phase != PHASE_ESTABLISHED)
 			handshake_step(m, s);
 		if (fifo_len(&s->in) > 0)
-			connection_read(m, s);
+			peer_input_read(m, s);
 		if (is_tick)
 			connection_tick(m, s);
 	}
@@ -107,7 +129,7 @@ static bool scan_backlogs(struct mesh *m)
 	bool has_grown = false;
 	if (m->links > 0 && m->now.mono_us >= m->batch_us) {
 		for (unsigned i = 0; i < m->self.shards; i++)
-			has_grown |= channel_scan(m, &m->channel[i], &records);
+			has_grown |= shard_view_scan(m, &m->channel[i], &records);
 		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
 		if (has_grown)
 			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
@@ -158,7 +180,7 @@ static void write_links(struct mesh *m, bool is_tick)
 
 static void tick(struct mesh *m)
 {
-	members_tick(m);
+	members_tick(m, link_destroy);
 	ownership_tick(m);
 	uint64_t membership_hash = members_hash(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
@@ -188,7 +210,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	write_links(m, is_tick);
 	causal_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		channel_flush(m, &m->channel[i]);
+		shard_view_flush(m, &m->channel[i]);
 		watch_if_full(m, m->channel[i].stream);
 	}
 	return m->deadline_us;
@@ -197,15 +219,15 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)
 {
 	if (s->channel != NULL) {
-		channel_detach(m, s->channel);
+		shard_view_detach(m, s->channel);
 		return;
 	}
 	/* The last bytes may hold the peer's last writes, or its reason. */
 	s->is_closing = true;
 	note_traffic(m, s);
-	connection_read(m, s);
+	peer_input_read(m, s);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		channel_flush(m, &m->channel[i]);
+		shard_view_flush(m, &m->channel[i]);
 	bool is_truncated = s->phase >= PHASE_HELLO_SENT && fifo_len(&s->in) > 0;
 	connection_end(m, s, PEER_BYE_FAILED, "%s%s", is_truncated ? "truncated message: " : "",
 		       cause != NULL ? cause : "connection closed");
@@ -242,4 +264,16 @@ void mesh_sent(struct mesh_stream *s, uint64_t bytes)
 bool mesh_is_finished(const struct mesh_stream *s)
 {
 	return s->is_finished;
+}
+
+void mesh_configure(struct mesh *m, const struct mesh_options *options)
+{
+	m->sends_only_durable = options->sends_only_durable;
+	m->consistency_wait_us = options->consistency_wait_ms * 1000;
+	m->audit.interval_ms = options->audit_interval_ms;
+	m->origins.merge_data = options->merge_data;
+	m->origins_version++;
+	ownership_configure(m, options);
+	seeds_configure(m, options);
+	members_configure(m, options);
 }

@@ -1,9 +1,17 @@
 /* `bulkheadctl cluster rebalance`: plans new pins from the measured load, and puts them into the
  * member table, which spreads and saves them. */
+#include "rebalance.h"
+
 #include <inttypes.h>
 
 #include "bulkhead/base/mem.h"
-#include "core.h"
+#include "commands.h"
+#include "membership/members.h"
+#include "placement/balance.h"
+#include "placement/load.h"
+#include "placement/ownership.h"
+#include "placement/placement.h"
+#include "state/lookup.h"
 
 /* Below this many commands per second, the load is noise and partitions count the same. */
 enum { RATE_MIN = 100 };

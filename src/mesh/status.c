@@ -1,79 +1,16 @@
-/* What operators see: log lines, last errors and the status table. */
-#include <stdarg.h>
+/* Builds the status table for operators. It only reads the state. */
 #include <stdio.h>
 
 #include "bulkhead/store/tx.h"
-#include "core.h"
-
-enum { LINE_SIZE = MESH_ADDRESS_SIZE + MESH_ERROR_SIZE + 64 };
-
-void status_copy_text(char *to, size_t size, struct slice text)
-{
-	size_t len = min_u64(text.len, size - 1);
-	for (size_t i = 0; i < len; i++)
-		to[i] = (char)(text.ptr[i] >= ' ' && text.ptr[i] <= '~' ? text.ptr[i] : '?');
-	to[len] = '\0';
-}
-
-void status_copy_string(char *to, size_t size, const char *text)
-{
-	status_copy_text(to, size, (struct slice){ (const uint8_t *)text, strlen(text) });
-}
-
-/* Returns true if the text is not among the recent warnings, and adds it. */
-static bool is_news(struct mesh *m, const char *text)
-{
-	uint64_t hash = 0;
-	for (; *text != '\0'; text++)
-		hash = hash * 131 + (uint8_t)*text;
-	for (uint64_t i = 0; i < min_u64(m->warnings, RECENT_WARNINGS); i++) {
-		if (m->warning[i] == hash)
-			return false;
-	}
-	m->warning[m->warnings++ % RECENT_WARNINGS] = hash;
-	return true;
-}
-
-void status_forget_warnings(struct mesh *m)
-{
-	m->warnings = 0;
-}
-
-void status_log(struct mesh *m, bool is_warning, const char *fmt, ...)
-{
-	if (m->log == NULL)
-		return;
-	char line[LINE_SIZE];
-	va_list args;
-	va_start(args, fmt);
-	vsnprintf(line, sizeof(line), fmt, args);
-	va_end(args);
-	if (!is_warning || is_news(m, line))
-		m->log(m->log_context, is_warning, line);
-}
-
-void status_set_error(struct mesh *m, struct last_error *error, const struct mesh_stream *s,
-		      const char *cause)
-{
-	status_copy_string(error->text, sizeof(error->text), cause);
-	error->wall_ms = m->now.wall_ms;
-	if (s->link != NULL)
-		status_log(m, true, "peer %s (node %u): %s", s->address, s->remote.node_id,
-			   error->text);
-	else
-		status_log(m, true, "peer %s: %s", s->address, error->text);
-}
-
-void mesh_reject(struct mesh *m, const char *remote_address, const char *cause)
-{
-	char line[LINE_SIZE];
-	snprintf(line, sizeof(line), "%s: %s", remote_address, cause);
-	status_copy_string(m->last_rejection, sizeof(m->last_rejection), line);
-	m->rejected++;
-	/* The address has a new port each time. */
-	if (is_news(m, cause))
-		status_log(m, true, "rejected a peer connection from %s", m->last_rejection);
-}
+#include "membership/members.h"
+#include "membership/reach.h"
+#include "placement/ownership.h"
+#include "placement/routes.h"
+#include "state/lookup.h"
+#include "state/mesh.h"
+#include "sync/causal/gate.h"
+#include "sync/repair.h"
+#include "util/printable.h"
 
 static void describe_error(const struct last_error *error, struct mesh_peer_status *row)
 {
@@ -213,8 +150,8 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	ret->paused_partitions = partset_count(&m->paused);
 	if (ret->paused_partitions > 0) {
 		enum refusal refusal = m->partition[partset_next(&m->paused, 0)].repair.refusal;
-		status_copy_string(ret->pause_cause, sizeof(ret->pause_cause),
-				   refusal_text(refusal));
+		printable_copy_string(ret->pause_cause, sizeof(ret->pause_cause),
+				      refusal_text(refusal));
 	}
 	for (unsigned i = 0; i < m->addresses; i++) {
 		if (is_shown(m, m->address[i]))

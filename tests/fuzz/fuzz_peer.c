@@ -1,7 +1,8 @@
 /* libFuzzer target for everything that a peer can send: through the mesh to replica_serve().
  *
- * Properties: neither end of the worker's socket sees a malformed message; afterwards clients can
- * still use the key, the shard is consistent and its WAL replays. Each input gets a new node.
+ * Properties: the mesh's invariants hold after each step; neither end of the worker's socket sees a
+ * malformed message; afterwards clients can still use the key, the shard is consistent and its WAL
+ * replays. Each input gets a new node.
  */
 #include "../sim/hello.h"
 #include "../unit/replica_net.h"
@@ -16,7 +17,7 @@ enum { PEER_ID = 2, STEP_MS = 120, PIECES = 4 };
 
 static struct net net;
 static struct mesh *mesh;
-static struct mesh_stream *port, *peer;
+static struct mesh_stream *channel, *peer;
 static struct buf pending; /* for the peer's stream */
 
 static struct mesh_time now(void)
@@ -27,13 +28,13 @@ static struct mesh_time now(void)
 static void serve_worker(void)
 {
 	struct buf answers = { 0 };
-	struct slice requests = mesh_output(port);
+	struct slice requests = mesh_output(channel);
 	for (struct wire in = wire_of(requests); in.left > 0;)
 		BH_ASSERT(replica_serve(net.node[0].replica, wire_section(&in), REFUSAL_NONE,
 					&answers));
-	mesh_sent(port, requests.len);
+	mesh_sent(channel, requests.len);
 	replica_flush(net.node[0].replica, &answers);
-	mesh_receive(port, slice_of_buf(&answers));
+	mesh_receive(channel, slice_of_buf(&answers));
 	buf_free(&answers);
 }
 
@@ -44,8 +45,11 @@ static void step(void)
 		mesh_receive(peer, slice_of_buf(&pending));
 	buf_clear(&pending);
 	(void)mesh_step(mesh, now());
+	const char *rule = mesh_check(mesh);
+	if (rule != NULL)
+		panic("broken invariant: %s", rule);
 	mesh_sent(peer, mesh_output(peer).len);
-	BH_ASSERT(!mesh_is_finished(port));
+	BH_ASSERT(!mesh_is_finished(channel));
 	serve_worker();
 }
 
@@ -117,7 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		.pages = { net.node[0].h.sh.page },
 	};
 	mesh = mesh_create(&config, &(struct mesh_options){ 0 }, now());
-	port = mesh_attach_worker(mesh, 0);
+	channel = mesh_attach_worker(mesh, 0);
 	peer = mesh_accept(mesh, "peer");
 	if (data[1] < 128)
 		run_script(data[1] % PEER_SCRIPTS);

@@ -1,6 +1,6 @@
-/* Causal mode between nodes (src/mesh/causal.h). Three nodes write keys in different partitions. A
- * write depends on all that its node could show. A set of writes is a bit mask, and a round is one
- * step, as round.pml shows.
+/* Causal mode between nodes (src/mesh/state/causal.h). Three nodes write keys in different
+ * partitions. A write depends on all that its node could show. A set of writes is a bit mask, and a
+ * round is one step, as round.pml shows.
  *
  * Any write can reach any node that lacks it, alone and at any time: that stands for live deltas,
  * replays and states alike. So can any cut that was ever made. A node may drop what it holds back,
@@ -99,7 +99,7 @@ end:	do
 		merge(_pid, pending[_pid]);
 		check(_pid)
 	}
-	:: d_step { /* all members are asked: the node has all that each member has, whatever its gate */
+	:: d_step { /* after asking all members, the node has all they have, whatever their gates */
 #ifdef ASK_ONE
 		WITHIN(data[(_pid + 1) % NODES], data[_pid]) ->
 #else

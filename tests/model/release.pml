@@ -1,9 +1,9 @@
-/* Dropping a copy of a partition (src/mesh/release.c).
+/* Dropping a copy of a partition (src/mesh/placement/release.c).
  *
  * Two nodes disagree freely about which of them owns the partition, and change their minds. Node 0
- * starts with a durable write; a late client write can still reach it after it has asked to drop its
- * copy. Writes are bits, so a copy is its own vector. Messages are delayed, and node 1 can lose what
- * it has not synced, which also ends the connection.
+ * starts with a durable write; a late client write can still reach it after it has asked to drop
+ * its copy. Writes are bits, so a copy is its own vector. Messages are delayed, and node 1 can lose
+ * what it has not synced, which also ends the connection.
  *
  * NO LOSS: a write that was once durable is always durable on some node.
  *

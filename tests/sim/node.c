@@ -226,6 +226,7 @@ static void run_gossip(struct node *n)
 	if (has_event || sim.now_us >= n->step_us) {
 		n->step_us = mesh_step(n->mesh, node_time(n)) - n->phase_us;
 		n->steps++;
+		sim_check_invariants(n);
 		check_acks(n);
 		moves_step(n);
 	}

@@ -8,6 +8,7 @@
 #include "moves.h"
 
 struct sim sim;
+static bool checks_invariants = true;
 
 void sim_init(uint64_t seed, unsigned nodes)
 {
@@ -90,6 +91,18 @@ bool sim_run_until(bool (*condition)(void), uint64_t limit_us)
 			return true;
 	}
 	return false;
+}
+
+void sim_plant_bug(const char *rule, const char *complaint)
+{
+	setenv("BULKHEAD_BREAK", rule, 1);
+	checks_invariants = strstr(complaint, "broken invariant") != NULL;
+}
+
+void sim_check_invariants(const struct node *n)
+{
+	const char *rule = checks_invariants ? mesh_check(n->mesh) : NULL;
+	sim_require(rule == NULL, "node %u has a broken invariant: %s", n->id, rule);
 }
 
 uint64_t sim_option(const char *variable, uint64_t otherwise)

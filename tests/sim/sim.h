@@ -185,6 +185,11 @@ void sim_finish(void);
 /* Ends all faults and checks convergence first. */
 void sim_heal_and_finish(void);
 void sim_run(uint64_t us);
+/* Breaks a rule for the rest of the process (base/fault.h). Unless the expected complaint is a
+ * "broken invariant", mesh_check() is off, so that the simulator's own checks have to find it. */
+void sim_plant_bug(const char *rule, const char *complaint);
+/* After each step of the node's mesh. */
+void sim_check_invariants(const struct node *n);
 /* Returns false if the condition does not come true in time. */
 bool sim_run_until(bool (*condition)(void), uint64_t limit_us);
 /* Returns the number in an environment variable. */

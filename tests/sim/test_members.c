@@ -399,11 +399,12 @@ static const struct planted {
 	{ "members.saved", "before the member was saved", join_during_a_slow_save },
 	{ "members.handover", "without handing over", leave_to_a_full_node },
 	{ "members.down", "member that is down", silence_a_member },
+	{ "members.down", "broken invariant: the membership hash", silence_a_member },
 }, *bug;
 
 static void run_with_bug(void)
 {
-	setenv("BULKHEAD_BREAK", bug->rule, 1);
+	sim_plant_bug(bug->rule, bug->complaint);
 	bug->scenario();
 }
 

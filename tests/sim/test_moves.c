@@ -4,7 +4,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/backlog.h"
-#include "../../src/mesh/placement.h"
+#include "../../src/mesh/placement/placement.h"
 #include "../unit/test_base.h"
 #include "moves.h"
 
@@ -405,6 +405,7 @@ static const struct planted {
 	{ "mesh.ack_wants", "WAIT counted", NULL },
 	{ "mesh.withdraw", "after stable_ms", NULL },
 	{ "release.confirm", "dropped the last copy", cut_power_in_move },
+	{ "release.confirm", "broken invariant: a copy is dropped", cut_power_in_move },
 	{ "release.durable", "before it was durable elsewhere", cut_power_in_move },
 	{ "replica.drop_late", "dropped the last copy", write_late },
 	{ "replica.drop_epoch", "is lost", write_late },
@@ -413,7 +414,7 @@ static uint64_t bug_seed;
 
 static void run_with_bug(void)
 {
-	setenv("BULKHEAD_BREAK", bug->rule, 1);
+	sim_plant_bug(bug->rule, bug->complaint);
 	if (bug->run != NULL)
 		bug->run();
 	else

@@ -151,12 +151,15 @@ static const struct planted {
 { "causal.vote", "without its cause", 40 },
 { "audit.dirty", "false alarm", 8 },
 { "audit.fence", "false alarm", 4 },
+{ "causal.gate", "broken invariant: writes are merged outside a round", 12 },
+{ "mesh.held_bytes", "broken invariant: held bytes", 1 },
+{ "mesh.retarget", "broken invariant: a target", 1 },
 }, *bug;
 static uint64_t bug_seed;
 
 static void run_with_bug(void)
 {
-	setenv("BULKHEAD_BREAK", bug->rule, 1);
+	sim_plant_bug(bug->rule, bug->complaint);
 	if (strstr(bug->rule, "causal.") == bug->rule)
 		setenv("CAUSAL_SIM", "1", 1);
 	(void)run_seed(bug_seed);

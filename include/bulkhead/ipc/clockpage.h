@@ -28,7 +28,7 @@ enum { NODE_SMALL_WRITE_BYTES = 1 << 20 };
 	"reached the other members"
 
 /* A cross-shard write that ends within this time after `leaving_since_ms` is still handed over:
- * mesh/leave.c waits longer. A later one is not acknowledged. */
+ * mesh/membership/leave.c waits longer. A later one is not acknowledged. */
 enum { LEAVING_GRACE_MS = 400 };
 
 /* Bytes of RAM by the kernel's books, each page counted once. */

@@ -1,0 +1,129 @@
+/* How this node leaves the cluster. Only its row and `is_read_only` are saved; after a restart the
+ * rest begins again.
+ *
+ *   1. Its row says leaving, so its partitions move to other owners.
+ *   2. It becomes read-only.
+ *   3. It polls each worker once more. Those vectors are the goal.
+ *   4. Each active peer that it hears, and at least one, reaches the goal and confirms that this is
+ *      durable. A peer that is leaving too confirms nothing.
+ *   5. Its row says left. A peer saves that and closes the link.
+ *
+ * Invariant: the node has a goal only while it is read-only, so the goal includes all its writes.
+ */
+#include "membership/leave.h"
+
+#include "membership/members.h"
+#include "membership/reach.h"
+#include "state/lookup.h"
+#include "transport/channel.h"
+#include "util/containers.h"
+
+/* For cross-shard writes that a proxy had admitted before the node became read-only.
+ * Longer than LEAVING_GRACE_MS (ipc/clockpage.h). */
+enum { DRAIN_US = 500 * 1000 };
+
+void leave_reset(struct mesh *m)
+{
+	struct leave *leave = &m->members.leave;
+	for (unsigned p = 0; p < BH_PARTITIONS && leave->has_goal; p++)
+		stored_free(&leave->goal[p]);
+	leave->has_goal = false;
+	leave->read_only_us = 0;
+}
+
+static void take_goal(struct mesh *m)
+{
+	struct leave *leave = &m->members.leave;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct worker_channel *channel = &m->channel[i];
+		if (!channel->is_ready || channel->answered_us < leave->read_only_us + DRAIN_US)
+			return;
+	}
+	for (unsigned p = 0; p < BH_PARTITIONS && !FAULT_BREAKS("members.handover"); p++)
+		stored_set(&leave->goal[p], stored_get(&m->partition[p].applied));
+	leave->has_goal = true;
+	leave->round++;
+}
+
+unsigned leave_missing(const struct mesh *m, const struct peer_link *l)
+{
+	unsigned count = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		count += !stored_includes(&l->report.latest[p], &m->members.leave.goal[p]);
+	return count;
+}
+
+bool leave_is_receiver(const struct mesh *m, const struct peer_link *l)
+{
+	return reach_hears(m, l) && members_row(m, l->peer->node_id)->state == MEMBER_ACTIVE;
+}
+
+static bool is_handed_over(const struct mesh *m)
+{
+	unsigned receivers = 0;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (!leave_is_receiver(m, l))
+			continue;
+		if (l->leave.confirmed != m->members.leave.round)
+			return false;
+		receivers++;
+	}
+	return receivers > 0;
+}
+
+void leave_tick(struct mesh *m)
+{
+	struct members *ms = &m->members;
+	enum member_state state = members_self(m)->state;
+	bool is_ready = state == MEMBER_LEAVING && ownership_is_empty(m);
+	bool is_read_only = is_ready || state > MEMBER_LEAVING;
+	ms->version += is_read_only != ms->table.is_read_only;
+	ms->table.is_read_only = is_read_only;
+	if (!is_ready)
+		leave_reset(m);
+	else if (ms->leave.read_only_us == 0)
+		ms->leave.read_only_us = members_are_saved(m) ? m->now.mono_us : 0;
+	else if (!ms->leave.has_goal)
+		take_goal(m);
+	else if (is_handed_over(m))
+		members_set_state(m, m->self.node_id, MEMBER_LEFT);
+}
+
+static void put_round(struct peer_link *l, enum peer_type type, uint64_t round)
+{
+	size_t begin = peer_begin(link_out(l), type);
+	wire_put_varint(link_out(l), round);
+	wire_end_section(link_out(l), begin);
+}
+
+static bool is_durable(const struct mesh *m, const struct peer_link *l)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (!m->channel[i].is_ready ||
+		    channel_durable_lsn(&m->channel[i]) < l->leave.lsn[i])
+			return FAULT_BREAKS("members.durable");
+	}
+	return true;
+}
+
+void leave_send(const struct mesh *m, struct peer_link *l)
+{
+	const struct leave *leave = &m->members.leave;
+	if (leave->has_goal && l->leave.asked != leave->round && leave_missing(m, l) == 0) {
+		l->leave.asked = leave->round;
+		put_round(l, PEER_HANDOVER, leave->round);
+	}
+	if (l->leave.requested != 0 && members_self(m)->state == MEMBER_ACTIVE &&
+	    is_durable(m, l)) {
+		put_round(l, PEER_HANDOVER_DURABLE, l->leave.requested);
+		l->leave.requested = 0;
+	}
+}
+
+void leave_on_handover(const struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	l->leave.requested = wire_varint(in);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		l->leave.lsn[i] = m->channel[i].vectors_lsn;
+}

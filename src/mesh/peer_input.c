@@ -1,0 +1,161 @@
+/* Splits the bytes from a peer into messages, and passes each to its module.
+ *
+ * Invariant: only HELLO, WELCOME and BYE are accepted before the handshake is complete. A malformed
+ * or oversized message ends the connection.
+ */
+#include "peer_input.h"
+
+#include <inttypes.h>
+
+#include "audit/audit.h"
+#include "audit/audit_relay.h"
+#include "handshake.h"
+#include "membership/leave.h"
+#include "membership/members.h"
+#include "membership/origins.h"
+#include "membership/reach.h"
+#include "placement/load.h"
+#include "placement/ownership.h"
+#include "placement/release.h"
+#include "sync/ack.h"
+#include "sync/causal/cuts.h"
+#include "sync/inbox.h"
+#include "sync/push.h"
+#include "sync/repair.h"
+#include "sync/report.h"
+#include "sync/transfer.h"
+#include "transport/connection.h"
+#include "util/containers.h"
+#include "util/printable.h"
+
+static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
+{
+	unsigned kind = wire_u8(in);
+	struct slice text = wire_bytes(in);
+	if (!wire_require(in, kind <= PEER_BYE_REMOVED))
+		return;
+	char cause[MESH_ERROR_SIZE] = "closed by the peer: ";
+	size_t len = strlen(cause);
+	printable_copy(cause + len, sizeof(cause) - len, text);
+	s->is_finished = true;
+	if (kind == PEER_BYE_REMOVED && s->phase >= PHASE_IDENTIFIED)
+		members_on_removed(m);
+	connection_note_end(m, s, kind, cause);
+}
+
+static void on_audit_message(struct mesh *m, const struct peer_link *l, unsigned type,
+			     struct wire *in)
+{
+	if (type == PEER_AUDIT)
+		audit_relay_on_request(m, l->peer->node_id, in);
+	else if (wire_require(in, type == PEER_AUDITED))
+		audit_on_answer(m, l->peer->node_id, in);
+}
+
+static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
+{
+	switch (type) {
+	case PEER_ORIGINS:
+		origins_read(in, &l->stream->origins);
+		if (!in->is_bad && origins_check(m, l->stream))
+			origins_adopt(m, &l->stream->origins);
+		break;
+	case PEER_MEMBERS:
+		members_on_rows(m, l, in);
+		break;
+	case PEER_REACH:
+		reach_on_reach(m, l, in);
+		break;
+	case PEER_HANDOVER:
+		leave_on_handover(m, l, in);
+		break;
+	case PEER_HANDOVER_DURABLE:
+		l->leave.confirmed = wire_varint(in);
+		break;
+	case PEER_REPORT:
+		report_on_report(m, l, in);
+		break;
+	case PEER_BATCH:
+		inbox_on_batch(m, l, in);
+		break;
+	case PEER_ACK:
+		ack_on_ack(l, in);
+		break;
+	case PEER_PULL:
+		push_on_pull(l, in);
+		break;
+	case PEER_REPLAY_BEGIN:
+	case PEER_REPLAY_END:
+		repair_on_replay(m, l, type, in);
+		break;
+	case PEER_STATE_GET:
+		partset_add(&l->transfer.wanted, wire_u8(in));
+		break;
+	case PEER_STATE_CHUNK:
+		transfer_on_chunk(m, l, in);
+		break;
+	case PEER_STATE_REFUSED:
+		transfer_on_refused(m, l, in);
+		break;
+	case PEER_CUT:
+		causal_on_cut(l, in);
+		break;
+	case PEER_CUT_ASK:
+		causal_on_ask(l, in);
+		break;
+	case PEER_OWNERSHIP:
+		ownership_on_announcement(m, l, in);
+		break;
+	case PEER_RELEASE:
+		release_on_release(l, in);
+		break;
+	case PEER_RELEASED:
+		release_on_released(m, l, in);
+		break;
+	case PEER_LOAD:
+		load_on_rates(l, in);
+		break;
+	default:
+		on_audit_message(m, l, type, in);
+	}
+}
+
+static void on_message(struct mesh *m, struct mesh_stream *s, struct slice message)
+{
+	struct wire in = wire_of(message);
+	unsigned type = wire_u8(&in);
+	if (type == PEER_BYE)
+		on_bye(m, s, &in);
+	else if (s->link != NULL)
+		on_link_message(m, s->link, type, &in);
+	else if (type == PEER_HELLO && s->phase == PHASE_HELLO_SENT)
+		handshake_on_hello(m, s, &in);
+	else if (wire_require(&in, type == PEER_WELCOME && s->phase >= PHASE_IDENTIFIED))
+		s->is_welcomed = true;
+
+	if (!wire_require(&in, in.left == 0))
+		connection_end(m, s, PEER_BYE_FAILED, "malformed message of type %u", type);
+	else if (s->link == NULL)
+		handshake_step(m, s);
+}
+
+void peer_input_read(struct mesh *m, struct mesh_stream *s)
+{
+	while (!s->is_finished && s->phase >= PHASE_HELLO_SENT) {
+		struct wire in = wire_of(fifo_bytes(&s->in));
+		uint64_t len = wire_word(&in, sizeof(uint32_t));
+		uint64_t limit = s->link != NULL ? PEER_MESSAGE_MAX : PEER_HANDSHAKE_MAX;
+		if (len > limit) {
+			connection_end(m, s, PEER_BYE_FAILED,
+				       "oversized message: %" PRIu64
+				       " bytes, the limit is %" PRIu64,
+				       len, limit);
+			return;
+		}
+		struct slice message = wire_take(&in, len);
+		if (in.is_bad)
+			return;
+		on_message(m, s, message);
+		fifo_consume(&s->in, sizeof(uint32_t) + len);
+	}
+}

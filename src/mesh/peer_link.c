@@ -1,0 +1,76 @@
+/* Creates and destroys a link, with each module's part of it.
+ *
+ * Invariant: a link, its connection and its peer point to each other, so a peer has at most one
+ * link. Nothing refers to a destroyed link.
+ */
+#include "peer_link.h"
+
+#include "bulkhead/base/mem.h"
+#include "membership/members.h"
+#include "placement/ownership.h"
+#include "sync/causal/cuts.h"
+#include "sync/push.h"
+#include "sync/repair.h"
+#include "util/containers.h"
+
+void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
+{
+	struct peer_link *l = mem_calloc(1, sizeof(*l));
+	l->stream = s;
+	l->peer = peer;
+	memset(peer->applied, 0, sizeof(peer->applied)); /* it may have lost writes */
+	l->inbox.progress_us = m->now.mono_us;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (stored_get(&m->partition[p].applied)->count > 0)
+			partset_add(&l->report.changed, p);
+	}
+	l->ack.changed = l->report.changed;
+	push_open(m, l);
+	causal_open_link(m, l);
+	ownership_open(m, l);
+	s->link = peer->link = m->link[m->links++] = l;
+	m->acked_version++;
+}
+
+void link_destroy(struct mesh *m, struct peer_link *l)
+{
+	members_note_unlink(l);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (m->partition[p].repair.source == l)
+			repair_cancel(m, p);
+		fifo_free(&l->inbox.held[p]);
+		stored_free(&l->push.theirs[p]);
+		stored_free(&l->release.request[p].vector);
+		stored_free(&l->report.latest[p]);
+		stored_free(&l->report.target[p].vector);
+	}
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (m->channel[i].dump.link == l)
+			m->channel[i].dump.link = NULL;
+	}
+	causal_close_link(m, l);
+	fifo_free(&l->transfer.chunks);
+	buf_free(&l->transfer.incoming);
+	unsigned i = 0;
+	while (m->link[i] != l)
+		i++;
+	m->link[i] = m->link[--m->links];
+	l->stream->link = l->peer->link = NULL;
+	m->acked_version++;
+	mem_free(l);
+}
+
+void connection_destroy(struct mesh *m, struct mesh_stream *s)
+{
+	if (s->link != NULL)
+		link_destroy(m, s->link);
+	if (s->dialed != NULL)
+		s->dialed->stream = NULL;
+	unsigned i = 0;
+	while (m->connection[i] != s)
+		i++;
+	m->connection[i] = m->connection[--m->connections];
+	fifo_free(&s->in);
+	fifo_free(&s->out);
+	mem_free(s);
+}

@@ -1,0 +1,223 @@
+/* Builds the routes for clients from what this node and its peers serve.
+ *
+ * Invariant: the first node is this one, and a partition's primary serves that partition.
+ */
+#include "placement/routes.h"
+
+#include <stdlib.h>
+
+#include "bulkhead/base/mem.h"
+#include "membership/members.h"
+#include "placement/ownership.h"
+#include "placement/placement.h"
+#include "state/lookup.h"
+#include "transport/channel.h"
+#include "util/printable.h"
+
+/* How long a new mesh waits for its peers, and for its workers, before it replaces the previous
+ * routes. */
+enum { START_US = 1500 * 1000, WORKERS_START_US = 10000 * 1000 };
+
+const struct mesh_routes *mesh_routes(const struct mesh *m)
+{
+	return m->routing.version != 0 ? &m->routing.routes : NULL;
+}
+
+uint64_t mesh_routes_version(const struct mesh *m)
+{
+	return m->routing.version;
+}
+
+unsigned routes_primary(const struct mesh *m, unsigned p)
+{
+	const struct mesh_routes *routes = mesh_routes(m);
+	return routes != NULL && routes->primary[p] != ROUTE_NONE
+		       ? routes->node[routes->primary[p]].node_id
+		       : 0;
+}
+
+static const struct route_node *find_node(const struct mesh_routes *routes, unsigned node_id)
+{
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		if (routes->node[i].node_id == node_id)
+			return &routes->node[i];
+	}
+	return NULL;
+}
+
+/* From "host:port" or "[host]:port". */
+static void copy_host(char host[MESH_HOST_SIZE], const char *address)
+{
+	const char *colon = strrchr(address, ':');
+	struct slice text = { (const uint8_t *)address,
+			      colon != NULL ? (uint64_t)(colon - address) : strlen(address) };
+	if (text.len >= 2 && address[0] == '[')
+		text = (struct slice){ text.ptr + 1, text.len - 2 };
+	printable_copy(host, MESH_HOST_SIZE, text);
+}
+
+static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned node_id)
+{
+	if (routes->node_count == ROUTE_NODES_MAX || find_node(routes, node_id) != NULL)
+		return;
+	const struct peer_link *l = link_of_node(m, node_id);
+	const struct route_node *known = find_node(&m->routing.routes, node_id);
+	struct route_node *node = &routes->node[routes->node_count++];
+	node->node_id = node_id;
+	node->is_up = ownership_is_up(m, l);
+	if (!node->is_up) {
+		if (known != NULL)
+			node->endpoint = known->endpoint;
+		return;
+	}
+	node->serves = l->ownership.serves;
+	node->receives = l->ownership.wants;
+	node->endpoint = l->ownership.endpoint;
+	if (node->endpoint.host[0] == '\0')
+		copy_host(node->endpoint.host, l->peer->address);
+}
+
+static int by_id(const void *a, const void *b)
+{
+	return (int)((const struct route_node *)a)->node_id -
+	       (int)((const struct route_node *)b)->node_id;
+}
+
+static void choose_primaries(const struct mesh *m, struct mesh_routes *routes)
+{
+	uint32_t best[BH_PARTITIONS] = { 0 };
+	memset(routes->primary, ROUTE_NONE, sizeof(routes->primary));
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		const struct route_node *node = &routes->node[i];
+		PARTSET_EACH (p, &node->serves) {
+			uint32_t priority =
+				placement_priority(&m->ownership.placement, p, node->node_id);
+			if (priority > best[p]) {
+				best[p] = priority;
+				routes->primary[p] = (uint8_t)i;
+			}
+		}
+	}
+}
+
+/* A node that is leaving is listed while it still holds something. */
+static void build(const struct mesh *m, struct mesh_routes *routes)
+{
+	const struct ownership *h = &m->ownership;
+	routes->node[routes->node_count++] = (struct route_node){
+		m->self.node_id, true, h->endpoint, h->serves, h->wants,
+	};
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (ownership_is_up(m, l) && !partset_is_empty(&l->ownership.serves))
+			add_peer(m, routes, l->peer->node_id);
+	}
+	for (unsigned i = 0; i < h->placement.count; i++)
+		add_peer(m, routes, h->placement.id[i]);
+	qsort(routes->node + 1, routes->node_count - 1, sizeof(*routes->node), by_id);
+	choose_primaries(m, routes);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (m->load.extra[p] > 0)
+			partset_add(&routes->hot, p);
+	}
+}
+
+/* A node that has left has no peers. Until it is stopped it sends its clients to those it knew. */
+static void build_farewell(const struct mesh *m, struct mesh_routes *routes)
+{
+	*routes = m->routing.routes;
+	routes->node[0] = (struct route_node){ .node_id = m->self.node_id,
+					       .is_up = true,
+					       .endpoint = m->ownership.endpoint };
+	if (routes->node_count == 0)
+		routes->node_count = 1;
+	choose_primaries(m, routes);
+}
+
+static bool is_informed(const struct mesh *m)
+{
+	uint64_t patience_us = channels_have_reported(m) ? START_US : WORKERS_START_US;
+	if (m->routing.version != 0 || elapsed_us(m, m->created_us) > patience_us)
+		return true;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (!m->link[i]->ownership.has_arrived)
+			return false;
+	}
+	return channels_have_reported(m) && members_hash(m) != 0 &&
+	       !partset_is_empty(&m->ownership.serves);
+}
+
+static bool has_liveness_changed(const struct mesh *m)
+{
+	const struct mesh_routes *routes = &m->routing.routes;
+	for (unsigned i = 1; i < routes->node_count; i++) {
+		const struct route_node *node = &routes->node[i];
+		if (node->is_up != ownership_is_up(m, link_of_node(m, node->node_id)))
+			return true;
+	}
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (ownership_is_up(m, l) && !partset_is_empty(&l->ownership.serves) &&
+		    find_node(routes, l->peer->node_id) == NULL)
+			return true;
+	}
+	return false;
+}
+
+void routes_tick(struct mesh *m)
+{
+	struct routing *routing = &m->routing;
+	if (!is_informed(m) || (routing->is_current && !has_liveness_changed(m)))
+		return;
+	struct mesh_routes *routes = mem_calloc(1, sizeof(*routes));
+	if (members_self(m)->state >= MEMBER_LEFT)
+		build_farewell(m, routes);
+	else
+		build(m, routes);
+	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): at worst a needless version */
+	if (memcmp(routes, &routing->routes, sizeof(*routes)) != 0) {
+		memcpy(&routing->routes, routes, sizeof(*routes));
+		routing->version++;
+	}
+	routing->is_current = true;
+	mem_free(routes);
+}
+
+/* Counts the nodes that are up and serve the partition, without one. */
+static unsigned count_servers(const struct mesh *m, unsigned p, unsigned except)
+{
+	const struct mesh_routes *routes = &m->routing.routes;
+	unsigned count = 0;
+	for (unsigned i = 0; i < routes->node_count; i++)
+		count += routes->node[i].node_id != except &&
+			 partset_has(&routes->node[i].serves, p);
+	return count;
+}
+
+unsigned routes_held_only_by(const struct mesh *m, unsigned node_id)
+{
+	const struct placement *pl = &m->ownership.placement;
+	unsigned count = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS && m->ownership.factor != 0; p++) {
+		bool may_hold = placement_owns(pl, p, ownership_copies(m, p), node_id) ||
+				!placement_has(pl, node_id);
+		count += may_hold && count_servers(m, p, node_id) == 0;
+	}
+	return count;
+}
+
+void routes_status(const struct mesh *m, struct mesh_placement_status *ret)
+{
+	const struct ownership *h = &m->ownership;
+	*ret = (struct mesh_placement_status){ .factor = h->factor };
+	for (unsigned p = 0; p < BH_PARTITIONS && h->factor != 0; p++) {
+		bool is_owned = ownership_is_owner(m, p);
+		unsigned servers = count_servers(m, p, 0);
+		ret->owned += is_owned;
+		ret->incoming += is_owned && h->state[p] != COPY_SERVING;
+		ret->outgoing += !is_owned && h->state[p] != COPY_NONE;
+		ret->hot += m->load.extra[p] > 0;
+		ret->under_replicated += servers < min_u64(h->factor, h->placement.count);
+		ret->unavailable += servers == 0;
+	}
+}

@@ -1,0 +1,295 @@
+/* What the mesh knows of a local shard: it polls the worker, handles the answers (crdt/channel.h)
+ * and scans the backlog.
+ *
+ * Invariant: `fed` includes `applied` in every partition. While a link lasts, `applied` only grows,
+ * except when the copy is dropped.
+ */
+#include "shard_view.h"
+
+#include "bulkhead/base/mem.h"
+#include "audit/audit_relay.h"
+#include "membership/members.h"
+#include "membership/origins.h"
+#include "placement/ownership.h"
+#include "placement/release.h"
+#include "sync/causal/rounds.h"
+#include "sync/repair.h"
+#include "sync/report.h"
+#include "sync/transfer.h"
+#include "transport/channel.h"
+#include "transport/connection.h"
+#include "util/containers.h"
+#include "util/events.h"
+
+/* Between polls while deltas are being merged. Bounds the delay of an acknowledgement. */
+enum { POLL_US = 2000 };
+
+void shard_view_detach(struct mesh *m, struct worker_channel *channel)
+{
+	fifo_free(&channel->stream->in);
+	fifo_free(&channel->stream->out);
+	mem_free(channel->stream);
+	channel->stream = NULL;
+	channel->is_ready = channel->is_polling = channel->is_sleeping = channel->is_withdrawn =
+		false;
+	channel->received_ms = channel->stable_ms = 0;
+	buf_free(&channel->dump.state);
+	channel->dump.stage = DUMP_NONE;
+	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
+		repair_cancel(m, p);
+	causal_abandon_round(m);
+}
+
+void shard_view_flush(struct mesh *m, struct worker_channel *channel)
+{
+	if (channel->stream == NULL)
+		return;
+	channel_end_batch(channel);
+	if (channel->is_ready && !channel->is_sleeping && m->links > 0 &&
+	    m->now.mono_us >= m->batch_us) {
+		channel_put(channel, WORKER_SLEEP,
+			    (struct slice){ (const uint8_t *)&channel->committed,
+					    sizeof(channel->committed) });
+		channel->is_sleeping = true;
+	}
+	if (!channel->wants_poll || channel->is_polling)
+		return;
+	if (elapsed_us(m, channel->polled_us) < POLL_US) {
+		wake_in(m, POLL_US - elapsed_us(m, channel->polled_us));
+		return;
+	}
+	channel_put(channel, WORKER_POLL, (struct slice){ 0 });
+	channel->wants_poll = false;
+	channel->is_polling = true;
+	channel->polled_us = m->now.mono_us;
+	channel->polled_membership_hash = causal_has_leftovers(m) ? 0 : members_hash(m);
+}
+
+static unsigned read_partition(const struct worker_channel *channel, struct wire *in)
+{
+	unsigned p = wire_u8(in);
+	return wire_require(in, p >= channel->first && p < channel->end) ? p : channel->first;
+}
+
+static void note_own_stamp(struct mesh *m, unsigned p, uint64_t stamp)
+{
+	m->partition[p].own_last = max_u64(m->partition[p].own_last, stamp);
+	partset_add(&m->written, p);
+}
+
+/* Returns false if only the worker can tell what was written next. */
+static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t *count)
+{
+	if (!backlog_read(channel->page, channel->scanned, CHUNK_BYTES, &channel->chunk))
+		return false;
+	uint64_t end = channel->scanned + channel->chunk.len;
+	struct wire records = wire_of(slice_of_buf(&channel->chunk));
+	struct backlog_record record;
+	while (backlog_next(&records, &record) && record.kind != BACKLOG_OMITTED) {
+		if (record.kind == BACKLOG_OWN) {
+			struct wire head = wire_of(record.payload);
+			unsigned p = read_partition(channel, &head);
+			struct span span = wire_span(&head);
+			if (head.is_bad)
+				return false;
+			stored_add(&m->partition[p].fed, &span);
+			note_own_stamp(m, p, span.last);
+		}
+		channel->scanned = end - records.left;
+		++*count;
+	}
+	return channel->chunk.len > 0 && channel->scanned == end;
+}
+
+/* Own writes are noted before they leave, since the peers' next deltas depend on them. */
+bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *count)
+{
+	if (!channel->has_reported)
+		return false;
+	uint64_t before = channel->committed;
+	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
+	channel->committed = load_acquire(&channel->page->replica.committed);
+	while (channel->is_ready && channel->scanned < channel->committed) {
+		if (!scan_chunk(m, channel, count)) {
+			channel->wants_poll = true;
+			break;
+		}
+	}
+	return channel->committed != before;
+}
+
+static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
+{
+	stored_set(&m->partition[p].applied, v);
+	causal_note_vector(m, p);
+	if (v->count == 0)
+		return;
+	stored_join(&m->partition[p].fed, v);
+	for (uint64_t i = 0; i < v->count; i++) {
+		unsigned node_id = stamp_node(v->span[i].last);
+		origins_add(m, &m->origins.seen, node_id);
+		if (node_id == m->self.node_id)
+			note_own_stamp(m, p, v->span[i].last);
+	}
+	for (unsigned i = 0; i < m->links; i++) {
+		partset_add(&m->link[i]->ack.changed, p);
+		report_note_applied(m, m->link[i], p);
+	}
+}
+
+/* Writes that the worker has lost may still be queued on any connection, and peers rely on vectors
+ * that no longer hold. Reconnecting discards both, so within a link vectors only grow. */
+static void note_lost_writes(struct mesh *m, const struct worker_channel *channel)
+{
+	if (FAULT_BREAKS("mesh.reconnect"))
+		return;
+	m->self.recoveries++;
+	for (unsigned i = 0; i < m->connections; i++) {
+		if (m->connection[i]->phase >= PHASE_HELLO_SENT)
+			connection_end(m, m->connection[i], PEER_BYE_FAILED,
+				       "shard %u of node %u was reloaded; reconnecting",
+				       channel->shard, m->self.node_id);
+	}
+}
+
+static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wire *in)
+{
+	uint64_t clock_ms = wire_u64(in);
+	uint64_t position = wire_u64(in);
+	channel->vectors_lsn = wire_u64(in); /* vectors are reported whether durable or not */
+	bool had_data = wire_u8(in) != 0;
+	uint64_t arena_epoch = load_acquire(&channel->page->arena_epoch);
+	bool has_lost =
+		!channel->is_ready && channel->has_reported && arena_epoch != channel->arena_epoch;
+	while (in->left > 0) {
+		struct vector v;
+		unsigned p = read_partition(channel, in);
+		if (!wire_vector(in, &v))
+			break;
+		if (!channel->is_ready) {
+			has_lost |= !vector_includes(&v, stored_get(&m->partition[p].applied));
+			stored_free(&m->partition[p].fed);
+			m->partition[p].own_last = 0;
+			partset_remove(&m->written, p);
+		}
+		note_vector(m, p, &v);
+		partset_add(&m->releasable, p);
+	}
+	if (has_lost)
+		note_lost_writes(m, channel);
+	if (!wire_require(in, channel->is_polling))
+		return;
+	if (!channel->is_ready) {
+		channel->arena_epoch = arena_epoch;
+		channel->scanned = 0;
+		ownership_on_channel_ready(m, channel);
+	}
+	channel->scanned = max_u64(channel->scanned, position);
+	channel->clock_ms = clock_ms;
+	channel->membership_hash = channel->polled_membership_hash;
+	channel->answered_us = channel->polled_us;
+	channel->is_polling = false;
+	channel->is_ready = channel->has_reported = true;
+	m->had_data |= had_data;
+	if (m->had_data)
+		origins_add(m, &m->origins.with_data, m->self.node_id);
+	else if (channels_have_reported(m))
+		origins_add(m, &m->origins.without_data, m->self.node_id);
+}
+
+static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *in)
+{
+	uint64_t number = wire_u64(in), position = wire_u64(in);
+	channel->vectors_lsn = wire_u64(in);
+	(void)wire_require(in, m->causal != NULL && channel->is_ready);
+	while (in->left > 0) {
+		struct vector v;
+		unsigned p = read_partition(channel, in);
+		if (!wire_vector(in, &v))
+			break;
+		note_vector(m, p, &v);
+		partset_add(&m->releasable, p);
+	}
+	if (in->is_bad)
+		return;
+	channel->scanned = max_u64(channel->scanned, position);
+	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
+	channel->committed = max_u64(channel->committed, position);
+	causal_on_shard_cut(m, channel, number, position);
+}
+
+static void on_refused(struct mesh *m, struct worker_channel *channel, struct wire *in)
+{
+	struct vector v;
+	unsigned request = wire_u8(in);
+	unsigned p = read_partition(channel, in);
+	unsigned refusal = wire_u8(in);
+	(void)wire_vector(in, &v);
+	if (!wire_require(in, refusal != REFUSAL_NONE && refusal < REFUSAL__COUNT))
+		return;
+	if (request == WORKER_STATE_GET) {
+		if (wire_require(in, channel->dump.stage == DUMP_REQUESTED))
+			transfer_refuse(channel, refusal);
+		return;
+	}
+	causal_note_refusal(m);
+	/* A gap is the echo of an earlier refusal: these deltas were already on their way. */
+	if (refusal == REFUSAL_GAP)
+		repair_cancel(m, p);
+	else
+		repair_pause(m, p, refusal, stored_get(&m->partition[p].fed),
+			     request == WORKER_STATE_PUT);
+	if (!FAULT_BREAKS("mesh.retry"))
+		stored_set(&m->partition[p].fed, &v);
+}
+
+static bool on_message(struct mesh *m, struct worker_channel *channel, struct slice message)
+{
+	struct wire in = wire_of(message);
+	switch (wire_u8(&in)) {
+	case WORKER_VECTORS:
+		on_vectors(m, channel, &in);
+		break;
+	case WORKER_WAKE:
+		channel->is_sleeping = false;
+		break;
+	case WORKER_STATE:
+		transfer_on_dump(channel, &in);
+		break;
+	case WORKER_REFUSED:
+		on_refused(m, channel, &in);
+		break;
+	case WORKER_CUT:
+		on_cut(m, channel, &in);
+		break;
+	case WORKER_ROUND_DECLINED:
+		causal_on_declined(m, &in);
+		break;
+	case WORKER_DROPPED:
+		release_on_dropped(m, channel, &in);
+		break;
+	case WORKER_AUDITED:
+		audit_relay_on_answer(m, channel, &in);
+		break;
+	default:
+		return false;
+	}
+	return wire_require(&in, in.left == 0);
+}
+
+void shard_view_read(struct mesh *m, struct worker_channel *channel)
+{
+	struct mesh_stream *s = channel->stream;
+	while (!s->is_finished && fifo_len(&s->in) >= sizeof(uint32_t)) {
+		struct wire in = wire_of(fifo_bytes(&s->in));
+		uint64_t len = wire_word(&in, sizeof(uint32_t));
+		if (len <= WORKER_MESSAGE_MAX && len > in.left)
+			return;
+		if (len > WORKER_MESSAGE_MAX || !on_message(m, channel, wire_take(&in, len))) {
+			events_log(m, true, "malformed message from worker %u", channel->shard);
+			s->is_finished = true;
+			return;
+		}
+		fifo_consume(&s->in, sizeof(uint32_t) + len);
+	}
+}

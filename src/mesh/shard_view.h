@@ -1,0 +1,13 @@
+#ifndef BULKHEAD_MESH_SHARD_VIEW_H
+#define BULKHEAD_MESH_SHARD_VIEW_H
+
+#include "state/mesh.h"
+
+void shard_view_read(struct mesh *m, struct worker_channel *channel);
+void shard_view_detach(struct mesh *m, struct worker_channel *channel);
+/* Looks at the backlog and counts the new records. Returns true if it has grown. */
+bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *count);
+/* Completes the output of a step. */
+void shard_view_flush(struct mesh *m, struct worker_channel *channel);
+
+#endif

@@ -1,0 +1,93 @@
+/* Causal mode (docs/internals/PEER-PROTOCOL.md, tests/model/causal.pml).
+ *
+ * A cut is a node's vectors at one point of its serial order, so it includes all that its writes
+ * depend on. A write in the shards that no cut covers is unverified: its dependencies may be
+ * missing. The gate keeps clients out while there are such writes.
+ *
+ * Inbox and repair work as in eventual mode, but what they feed to a worker waits in pending.c.
+ * Once `fed` includes a peer's cut (cuts.c), that cut's writes go into a round (rounds.c), which
+ * merges them on all shards at once and yields this node's next cut. A union of cuts is a cut.
+ *
+ * What is too large to wait is merged at once, behind the gate (gate.c).
+ */
+#ifndef BULKHEAD_MESH_STATE_CAUSAL_H
+#define BULKHEAD_MESH_STATE_CAUSAL_H
+
+#include "state/mesh.h"
+
+#ifdef BH_TINY_SLABS
+enum { PENDING_BYTES_MAX = 8 << 10, CUTS_BYTES_MAX = 4 << 10 };
+#else
+enum { PENDING_BYTES_MAX = 32 << 20, CUTS_BYTES_MAX = 4 << 20 };
+#endif
+
+/* A vector for each partition. */
+struct vectors {
+	struct partset used;
+	struct stored_vector of[BH_PARTITIONS];
+};
+
+struct link_cuts {
+	/* Sending. */
+	struct partset changed;
+	uint64_t asked;     /* the peer's latest PEER_CUT_ASK */
+	uint64_t answering; /* `asked` when the running round began */
+	uint64_t answered;  /* in the last cut */
+	bool has_sent_inconsistent;
+	/* Receiving. */
+	struct fifo queue; /* cuts that are not reached yet, and the messages that follow them */
+	uint64_t checked;  /* bytes of the first one's vectors that are reached */
+	uint64_t ask, sent_ask;
+	uint64_t awaited;     /* cuts that answer an earlier ask are useless */
+	uint64_t reached;     /* the ask that the last reached cut answers */
+	uint64_t broadcast;   /* the ask that went to all members */
+	bool is_inconsistent; /* the peer's latest cut was, or there is none yet */
+	bool is_overrun;      /* cuts are dropped until the queue is empty */
+};
+
+struct round {
+	enum { ROUND_IDLE, ROUND_RUNNING, ROUND_ABANDONED } stage;
+	uint64_t number, begun_us;
+	uint64_t since_us;   /* polls from this time on follow an abandoned one */
+	uint64_t unanswered; /* a bit per shard */
+	uint64_t items;
+	bool closes;
+	uint64_t due_us;                  /* of the next one */
+	uint64_t position[BH_SHARDS_MAX]; /* of the cut, in each backlog */
+	struct stored_vector cut[BH_PARTITIONS];
+	struct partset stale;   /* `applied` has changed since the shard's last WORKER_CUT */
+	struct partset changed; /* `cut` has, since the links were told */
+};
+
+struct pending {
+	struct buf items[BH_SHARDS_MAX]; /* as in WORKER_ROUND */
+	uint64_t bytes, limit;
+	struct vectors safe;   /* the union of the cuts that are reached */
+	struct vectors states; /* of pending states that are not within `safe` */
+	uint64_t states_us;    /* when those were last being completed */
+	bool has_news;         /* an item may have become safe */
+	bool is_full;          /* over the limit even after the last round */
+	bool needs_reset;
+};
+
+struct gate {
+	enum mesh_gate state;
+	bool is_closed;         /* on the shards, as of the last round */
+	bool is_all_unverified; /* all that the next round finds in the shards */
+	bool wants_flush, has_unanswered_flush;
+	bool has_looked; /* at what the last gossip process left */
+	bool has_broadcast;
+	bool is_verified; /* once the next round is applied */
+	struct vectors unverified;
+	uint64_t recoveries[BH_SHARDS_MAX]; /* that are accounted for */
+	uint64_t progress_us, broadcast_us;
+	uint64_t timeouts;
+};
+
+struct causal {
+	struct round round;
+	struct pending pending;
+	struct gate gate;
+};
+
+#endif

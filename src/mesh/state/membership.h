@@ -1,0 +1,57 @@
+/* The state of membership/: the member table, failure detection and leaving. */
+#ifndef BULKHEAD_MESH_STATE_MEMBERSHIP_H
+#define BULKHEAD_MESH_STATE_MEMBERSHIP_H
+
+#include "bulkhead/mesh/mesh.h"
+#include "bulkhead/mesh/protocol.h"
+#include "util/containers.h"
+
+#define REMOVED_ADVICE \
+	"it refuses writes, and can rejoin only with an empty data directory; " \
+	"bulkheadctl export can still read its data"
+
+enum { PEER_DOWN_US = 2000 * 1000 }; /* of silence */
+
+struct address;
+struct identity;
+struct peer_link;
+struct peer;
+
+struct leave {
+	uint64_t read_only_us; /* since when the workers know; 0: not yet */
+	bool has_goal;
+	uint64_t round; /* counts goals */
+	struct stored_vector goal[BH_PARTITIONS];
+};
+
+struct members {
+	struct member_table table;           /* row 0 is this node's; the seeds are not kept here */
+	uint8_t row_number[NODE_ID_MAX + 1]; /* index + 1 */
+	struct peer *peer[MEMBER_ROWS_MAX];
+	uint64_t digest; /* of all rows */
+
+	/* `version` counts the changes that have to be saved. The others are values that it had. */
+	uint64_t version, saved_version, rows_version, changed_version[MEMBER_ROWS_MAX];
+	uint64_t pins_version;
+	bool is_stored;        /* the driver saves the table */
+	bool is_removal_known; /* a member has refused this node as removed */
+
+	char address[MEMBER_ADDRESS_SIZE]; /* that this node's row should have */
+	unsigned announcements;            /* how often it may still be corrected */
+	uint64_t reach_version;
+	struct leave leave;
+};
+
+struct link_reach {
+	uint64_t version;                  /* sent */
+	uint64_t instance[MESH_PEERS_MAX]; /* that the peer hears, by slot; 0: none */
+	uint64_t rival_us;                 /* since when a member hears another node with its id */
+};
+
+struct link_leave {
+	uint64_t asked, confirmed; /* rounds of this node */
+	uint64_t requested;        /* a round of the peer, to confirm once the LSNs are durable */
+	uint64_t lsn[BH_SHARDS_MAX];
+};
+
+#endif

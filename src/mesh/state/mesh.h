@@ -1,0 +1,365 @@
+/* The state of a mesh. This folder has data and look-ups only; each module has a header of its own.
+ *
+ *   address  a seed, or the address that a member announces
+ *   peer     another member, remembered across connections
+ *   link     the one established connection to a peer, and all that is valid while it lasts
+ *   channel  the socket to a local worker, and what is known of its shard
+ *
+ * A function named *_on_* handles one message and reports a malformed one through `in`. Each source
+ * file states its invariants, and check.c verifies them.
+ */
+#ifndef BULKHEAD_MESH_STATE_MESH_H
+#define BULKHEAD_MESH_STATE_MESH_H
+
+#include "bulkhead/base/fault.h"
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/channel.h"
+#include "bulkhead/mesh/mesh.h"
+#include "bulkhead/mesh/protocol.h"
+#include "bulkhead/mesh/routes.h"
+#include "state/audit.h"
+#include "state/membership.h"
+#include "state/placement.h"
+#include "util/containers.h"
+
+enum {
+	BATCH_US = 1000,
+	TICK_US = 50 * 1000,      /* polls, reports, watermarks and timeouts */
+	SILENCE_US = 1000 * 1000, /* after this, a link is no longer relied on */
+	STALL_US = 2000 * 1000,   /* likewise a worker or a disk */
+};
+
+#ifdef BH_TINY_SLABS
+enum { CHUNK_BYTES = 256, HELD_BYTES_MAX = 2048 };
+#else
+enum { CHUNK_BYTES = 64 << 10, HELD_BYTES_MAX = 8 << 20 };
+#endif
+enum {
+	WINDOW_BYTES = 4 * CHUNK_BYTES, /* a stream with this much output takes no more deltas */
+	OUTPUT_BYTES_MAX = 8 << 20,     /* nor, with this much, reports, states or messages */
+	RECENT_WARNINGS = 2 * MESH_STATUS_MAX,
+};
+
+struct nodeset {
+	uint64_t word[(NODE_ID_MAX + 1) / 64];
+};
+
+/* See PEER_ORIGINS. */
+struct origins {
+	struct nodeset seen, with_data, without_data;
+	bool merge_data;
+};
+
+struct identity {
+	unsigned node_id, shards;
+	uint64_t instance;
+	uint64_t recoveries; /* grows when a worker may have lost writes */
+};
+
+struct last_error {
+	char text[MESH_ERROR_SIZE];
+	uint64_t wall_ms;
+};
+
+enum phase {
+	PHASE_DIALING,
+	PHASE_CONNECTED,
+	PHASE_HELLO_SENT,
+	PHASE_IDENTIFIED,
+	PHASE_WELCOME_SENT,
+	PHASE_ESTABLISHED,
+};
+
+struct mesh_stream {
+	struct fifo in, out;
+	uint64_t bytes_received, bytes_sent; /* since the last step */
+	uint64_t received_us, sent_us;       /* last progress, or last time that none was due */
+	bool is_finished, is_closing;
+	struct worker_channel *channel; /* NULL: a connection to a peer, which the rest is about */
+	struct peer_link *link;
+	struct address *dialed;
+	bool is_inbound, is_welcomed;
+	enum phase phase;
+	uint64_t opened_us, identified_us;
+	struct identity remote;
+	struct origins origins;
+	uint64_t incarnation;
+	struct member claim; /* its own row, as of HELLO */
+	char address[MESH_ADDRESS_SIZE];
+};
+
+struct address {
+	char text[MESH_ADDRESS_SIZE];
+	struct identity remote; /* who answered last */
+	struct mesh_stream *stream;
+	bool is_self, is_refused;
+	bool is_listed, is_unwanted; /* in `peers`; about to be taken out */
+	bool is_shared;              /* a name that has led to several nodes */
+	unsigned resolved;           /* IP addresses of the name; 0: not a name */
+	unsigned failures;
+	uint64_t dial_us, probed_us, probe_pause_us;
+	uint64_t expires_us; /* of a seed that is not listed */
+	struct last_error error;
+};
+
+struct peer {
+	unsigned node_id; /* 0: the slot is free */
+	uint64_t incarnation;
+	uint64_t admitted_version;              /* of the member table */
+	uint64_t heard_instance, heard_version; /* reach.c */
+	struct peer_link *link;
+	struct address announced;
+	char address[MESH_ADDRESS_SIZE]; /* of its latest link */
+	struct last_error error;
+	struct mesh_time contact;
+	uint64_t bytes_sent, bytes_received, states_sent, states_received;
+	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
+	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
+	struct span applied[BH_PARTITIONS]; /* our span that it acknowledged on its latest link */
+	struct stored_vector
+		unreached[BH_PARTITIONS]; /* reported, and missing when the link ended */
+};
+
+/* How far a link has got in one local backlog. */
+struct cursor {
+	uint64_t position;
+	uint64_t live;       /* the furthest position so far; ahead of `position` in a replay */
+	uint64_t replay_end; /* 0: no replay */
+	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
+	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
+	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
+};
+
+struct link_push {
+	struct cursor cursor[BH_SHARDS_MAX];
+	unsigned first_shard; /* rotates, for fairness */
+	bool has_more;
+	struct partset requested, replaying;
+	struct stored_vector theirs[BH_PARTITIONS]; /* what the peer has after the replay so far */
+	uint64_t resume[BH_PARTITIONS];             /* `theirs` covers all records before this */
+};
+
+struct link_inbox {
+	struct fifo held[BH_PARTITIONS]; /* deltas, as byte strings */
+	uint64_t held_bytes;
+	uint64_t exempt_bytes; /* of those, within the `hold_bytes` of their partition */
+	uint64_t progress_us;  /* last time that it was below its limit, or released a delta */
+	struct partset stuck;  /* discarded, and no delta was usable since */
+};
+
+struct remote_shard {
+	bool is_stalled;
+	uint64_t clock_ms, pushed_ms, membership_hash;
+	uint64_t previous_ms;   /* clock of the report before */
+	uint64_t membership_ms; /* a greater clock was reported with the present hash */
+};
+
+/* A reported vector that the local worker has yet to reach. It stays fixed while newer ones arrive,
+ * so it is reached even under constant writes. */
+struct target {
+	struct stored_vector vector;
+	uint64_t clock_ms, since_us;
+	uint64_t received_ms; /* clock of the last report that was reached */
+};
+
+struct link_report {
+	bool has_arrived;       /* the peer's first report */
+	struct partset changed; /* local vectors to report */
+	uint64_t sent_tick_us;
+	struct remote_shard shard[BH_SHARDS_MAX];
+	struct stored_vector latest[BH_PARTITIONS];
+	struct partset behind; /* those with a target */
+	struct target target[BH_PARTITIONS];
+	enum refusal refusal; /* why the peer does not merge our writes */
+};
+
+struct link_ack {
+	struct partset changed;
+	uint64_t sent[BH_PARTITIONS]; /* the peer's stamp that we acknowledged */
+	/* A shard's `acked` becomes its `goal` once the peer has the awaited stamps. */
+	uint64_t acked[BH_SHARDS_MAX], goal[BH_SHARDS_MAX], goal_us[BH_SHARDS_MAX];
+	struct partset waiting;
+	uint64_t awaited[BH_PARTITIONS];
+};
+
+struct link_repair {
+	struct partset to_pull;
+	struct partset got_state;   /* from the peer, and has lagged behind it ever since */
+	struct partset catching_up; /* the target is from the first report, or needed a repair */
+	struct partset needs_state; /* the peer's backlog did not reach the target */
+	unsigned synced;            /* partitions that left that set since it was empty */
+};
+
+struct link_transfer {
+	struct partset wanted;  /* by the peer */
+	struct fifo chunks;     /* messages for it */
+	struct partset asked;   /* by us, at any time */
+	struct partset pending; /* asked, and not yet answered in full */
+	uint64_t chunk_us;      /* when the last chunk arrived */
+	struct buf incoming;
+};
+
+/* Each part belongs to the file of its name. */
+struct peer_link {
+	struct mesh_stream *stream;
+	struct peer *peer;
+	uint64_t origins_version, members_version; /* sent */
+	bool has_members;                          /* the peer's table has arrived */
+	struct link_reach reach;
+	struct link_leave leave;
+	struct link_push push;
+	struct link_inbox inbox;
+	struct link_report report;
+	struct link_ack ack;
+	struct link_repair repair;
+	struct link_transfer transfer;
+	struct link_cuts *cuts; /* NULL in eventual mode */
+	struct link_ownership ownership;
+	struct link_release release;
+	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
+};
+
+/* The state that a worker is making for a peer. */
+struct dump {
+	enum { DUMP_NONE, DUMP_REQUESTED, DUMP_MADE } stage;
+	struct peer_link *link; /* NULL: closed meanwhile */
+	unsigned partition, turn;
+	uint64_t lsn, since_us;
+	struct buf state;
+};
+
+struct worker_channel {
+	unsigned shard, first, end; /* its partitions are first … end - 1 */
+	const struct shardpage *page;
+	struct mesh_stream *stream;
+	bool has_reported; /* ever */
+	bool is_ready;     /* it has on this stream */
+	bool is_polling, wants_poll, is_sleeping;
+	uint64_t polled_us, polled_membership_hash;
+	uint64_t answered_us; /* when the last poll that was answered was sent */
+	uint64_t clock_ms, membership_hash, arena_epoch; /* as of the last WORKER_VECTORS */
+	uint64_t committed, committed_done;              /* as of the last look at the backlog */
+	uint64_t scanned; /* own_last includes all records before this */
+	uint64_t received_ms, stable_ms, watermarks_us; /* of the last WORKER_WATERMARKS */
+	uint64_t blind_until_ms;                        /* watermarks wait for later reports */
+	uint64_t vectors_lsn; /* of the last WORKER_VECTORS or WORKER_CUT */
+	bool is_withdrawn;    /* the worker was last sent no watermarks */
+	bool had_peers;
+	size_t open_batch;     /* start of the unfinished WORKER_DELTAS, or 0 */
+	unsigned next_release; /* rotates over the partitions, for fairness */
+	struct buf chunk;      /* scratch space */
+	struct dump dump;
+	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
+};
+
+struct repair {
+	enum { REPAIR_NONE, REPAIR_PULL, REPAIR_REPLAY, REPAIR_REPLAYED, REPAIR_STATE } stage;
+	struct peer_link *source;
+	struct stored_vector goal;
+	unsigned turn; /* of the sources */
+	enum refusal refusal;
+	struct stored_vector refused; /* the refusal is over once this is applied */
+	uint64_t retry_us, backoff_us;
+	uint64_t hold_bytes; /* extra room per link for the deltas that must follow a state */
+};
+
+struct mesh_partition {
+	struct worker_channel *channel;
+	struct stored_vector applied; /* as the worker reported */
+	struct stored_vector fed;     /* once it has handled all that it was sent */
+	uint64_t own_last;            /* this node's latest stamp */
+	unsigned release_turn;        /* rotates over the links, for fairness */
+	struct repair repair;
+};
+
+struct mesh {
+	struct identity self;
+	char cluster_name[MESH_NAME_SIZE];
+	bool sends_only_durable;
+	struct causal *causal; /* NULL in eventual mode */
+	uint64_t consistency_wait_us;
+	const _Atomic uint64_t *escrow_key_bound;
+	void (*log)(void *context, bool is_warning, const char *line);
+	void *log_context;
+
+	struct mesh_time now;
+	uint64_t created_us, deadline_us, tick_us, batch_us;
+
+	struct address *address[MESH_SEEDS_MAX];
+	struct mesh_stream *connection[MESH_CONNECTIONS_MAX];
+	struct peer_link *link[MESH_PEERS_MAX];
+	unsigned addresses, connections, links;
+	struct peer peer[MESH_PEERS_MAX];
+	struct members members;
+	struct worker_channel channel[BH_SHARDS_MAX];
+	struct mesh_partition partition[BH_PARTITIONS];
+
+	struct partset written;    /* own_last is not 0 */
+	struct partset releasable; /* a held delta may have become usable */
+	struct partset repairing, paused;
+	struct partset holding; /* hold_bytes is not 0 */
+	unsigned next_repair;
+	bool is_repair_due;
+	bool had_data; /* a local shard was converted with standalone data */
+	struct origins origins;
+	uint64_t origins_version, acked_version;
+	struct mesh_audit audit;
+
+	struct ownership ownership;
+	struct release release[BH_PARTITIONS];
+	uint64_t release_rounds;
+	struct routing routing;
+	struct load load;
+
+	uint64_t rejected;
+	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
+	uint64_t warning[RECENT_WARNINGS], warnings; /* hashes of the last ones logged */
+};
+
+static inline const struct member *members_self(const struct mesh *m)
+{
+	return &m->members.table.row[0];
+}
+
+static inline uint64_t min_u64(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static inline uint64_t max_u64(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+static inline uint64_t load_acquire(const _Atomic uint64_t *word)
+{
+	return atomic_load_explicit(word, memory_order_acquire);
+}
+
+static inline uint64_t elapsed_us(const struct mesh *m, uint64_t since_us)
+{
+	return m->now.mono_us - since_us;
+}
+
+static inline void wake_in(struct mesh *m, uint64_t us)
+{
+	m->deadline_us = min_u64(m->deadline_us, m->now.mono_us + us);
+}
+
+static inline struct buf *link_out(const struct peer_link *l)
+{
+	return &l->stream->out.buf;
+}
+
+static inline bool link_has_room(const struct peer_link *l, uint64_t limit)
+{
+	return fifo_len(&l->stream->out) < limit;
+}
+
+static inline bool channel_has_room(const struct worker_channel *channel, uint64_t limit)
+{
+	return channel->is_ready &&
+	       fifo_len(&channel->stream->out) + channel->deferred_bytes < limit;
+}
+
+#endif

@@ -1,0 +1,142 @@
+/* Acknowledgements, for WAIT.
+ *
+ * Delivery is causal per partition, so a peer that has our latest stamp in a partition has all our
+ * writes there, by whatever route. It acknowledges stamps; here they become backlog positions.
+ *
+ * Invariant: a link's acknowledged position never passes its goal, and it waits only for partitions
+ * that the peer wants.
+ */
+#include "sync/ack.h"
+
+#include "util/containers.h"
+
+static const struct span *latest_span(const struct vector *v, unsigned node_id)
+{
+	for (uint64_t i = v->count; i-- > 0;) {
+		if (stamp_node(v->span[i].last) == node_id)
+			return &v->span[i];
+	}
+	return NULL;
+}
+
+static void send_acks(const struct mesh *m, struct peer_link *l)
+{
+	struct buf *out = link_out(l);
+	size_t begin = 0;
+	PARTSET_EACH (p, &l->ack.changed) {
+		const struct span *span =
+			latest_span(stored_get(&m->partition[p].applied), l->peer->node_id);
+		if (span == NULL || span->last == l->ack.sent[p])
+			continue;
+		if (begin == 0)
+			begin = peer_begin(out, PEER_ACK);
+		wire_put_u8(out, p);
+		wire_put_span(out, span);
+		l->ack.sent[p] = span->last;
+	}
+	if (begin != 0)
+		wire_end_section(out, begin);
+	l->ack.changed = (struct partset){ 0 };
+}
+
+void ack_on_ack(struct peer_link *l, struct wire *in)
+{
+	while (in->left > 0) {
+		unsigned p = wire_u8(in);
+		l->peer->applied[p] = wire_span(in);
+		if (span_covers(&l->peer->applied[p], l->ack.awaited[p]) ||
+		    FAULT_BREAKS("mesh.ack"))
+			partset_remove(&l->ack.waiting, p);
+	}
+}
+
+/* Returns true if the peer has every awaited stamp of the shard. Only its latest span is known, so
+ * a stamp of an earlier epoch counts as acknowledged once our latest is. */
+static bool is_reached(const struct mesh *m, struct peer_link *l,
+		       const struct worker_channel *channel)
+{
+	struct link_ack *ack = &l->ack;
+	PARTSET_RANGE (p, &ack->waiting, channel->first, channel->end) {
+		if (l->peer->applied[p].last < ack->awaited[p])
+			return false;
+		ack->awaited[p] = m->partition[p].own_last;
+		if (!span_covers(&l->peer->applied[p], ack->awaited[p]))
+			return false;
+		partset_remove(&ack->waiting, p);
+	}
+	return true;
+}
+
+static void set_goal(const struct mesh *m, struct peer_link *l,
+		     const struct worker_channel *channel)
+{
+	struct link_ack *ack = &l->ack;
+	ack->goal[channel->shard] = channel->scanned;
+	ack->goal_us[channel->shard] = m->now.mono_us;
+	PARTSET_RANGE (p, &m->written, channel->first, channel->end) {
+		uint64_t stamp = m->partition[p].own_last;
+		if (!partset_has(&l->ownership.wants, p))
+			continue;
+		if (stamp != ack->awaited[p] && !span_covers(&l->peer->applied[p], stamp))
+			partset_add(&ack->waiting, p);
+		ack->awaited[p] = stamp;
+	}
+}
+
+static void advance(struct mesh *m, struct peer_link *l, const struct worker_channel *channel)
+{
+	struct link_ack *ack = &l->ack;
+	unsigned shard = channel->shard;
+	while (ack->acked[shard] < channel->scanned) {
+		if (ack->goal[shard] == ack->acked[shard])
+			set_goal(m, l, channel);
+		if (!is_reached(m, l, channel))
+			return;
+		l->peer->acked[shard] = ack->acked[shard] = ack->goal[shard];
+		l->peer->acked_us[shard] = ack->goal_us[shard];
+		m->acked_version++;
+	}
+	l->peer->acked_us[shard] = m->now.mono_us;
+}
+
+/* It may have dropped a partition since it last wanted it, so its acknowledgements start over. */
+void ack_note_wants(struct mesh *m, struct peer_link *l, const struct partset *added)
+{
+	struct link_ack *ack = &l->ack;
+	const struct partset unwanted = partset_without(ack->waiting, &l->ownership.wants);
+	ack->waiting = partset_without(ack->waiting, &unwanted);
+	PARTSET_EACH (p, added) {
+		unsigned shard = m->partition[p].channel->shard;
+		l->peer->applied[p] = (struct span){ 0 };
+		ack->awaited[p] = 0;
+		if (partset_has(&m->written, p) && !FAULT_BREAKS("mesh.ack_wants"))
+			ack->acked[shard] = ack->goal[shard] = 0;
+	}
+	m->acked_version++;
+}
+
+void ack_step(struct mesh *m, struct peer_link *l)
+{
+	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX))
+		send_acks(m, l);
+	if (m->ownership.factor != 0 && !l->ownership.has_arrived)
+		return;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		advance(m, l, &m->channel[i]);
+}
+
+unsigned mesh_slot_node(const struct mesh *m, unsigned slot)
+{
+	return m->peer[slot].link != NULL ? m->peer[slot].node_id : 0;
+}
+
+uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard)
+{
+	const struct peer_link *l = m->peer[slot].link;
+	return l != NULL ? l->ack.acked[shard] : 0;
+}
+
+uint64_t mesh_acked_version(const struct mesh *m)
+{
+	return m->acked_version;
+}

@@ -1,0 +1,221 @@
+/* Keeps clients out while the shards hold unverified writes, whose dependencies may be missing.
+ * That happens after a recovery from files, and when more arrives than can wait for a cut.
+ *
+ * A write is verified once a reached cut covers it. Some writes are in no peer's consistent cut:
+ * this node's unsent ones, and those of a peer whose own gate is closed. For these the node
+ * broadcasts a cut request to all members, and waits until it has everything in their answers,
+ * consistent or not.
+ *
+ * When neither way makes progress for consistency-wait, the gate is forced open and the writes stay
+ * unverified.
+ *
+ * Invariant: in state MESH_GATE_OPEN there are no unverified writes. Unless the gate was forced
+ * open, writes are merged outside a round only after a round has closed it on all shards.
+ */
+#include "sync/causal/gate.h"
+
+#include <inttypes.h>
+
+#include "membership/members.h"
+#include "sync/causal/pending.h"
+#include "util/containers.h"
+#include "util/events.h"
+
+static void close_gate(struct mesh *m, const char *cause)
+{
+	struct gate *gate = &m->causal->gate;
+	if (gate->state == MESH_GATE_CLOSED)
+		return;
+	gate->state = MESH_GATE_CLOSED;
+	gate->progress_us = m->now.mono_us;
+	events_log(m, false, "clients wait until this node is causally consistent: %s", cause);
+}
+
+void gate_add_unverified(struct mesh *m, unsigned p, const struct vector *v)
+{
+	struct gate *gate = &m->causal->gate;
+	if (FAULT_BREAKS("causal.unverified"))
+		return;
+	vectors_join(&gate->unverified, p, v);
+	gate->has_broadcast = false;
+}
+
+static bool has_new_recovery(const struct mesh *m, unsigned shard)
+{
+	const struct gate_words *words = &m->channel[shard].page->gate;
+	uint64_t recoveries = load_acquire(&words->recoveries);
+	return recoveries != load_acquire(&words->verified) &&
+	       recoveries != m->causal->gate.recoveries[shard];
+}
+
+/* A closed gate may also be the work of an earlier gossip process, so any write may be
+ * unverified. */
+static void look_for_recoveries(struct mesh *m)
+{
+	struct gate *gate = &m->causal->gate;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct gate_words *words = &m->channel[i].page->gate;
+		if (!has_new_recovery(m, i) &&
+		    (gate->has_looked || !load_acquire(&words->is_closed)))
+			continue;
+		gate->recoveries[i] = load_acquire(&words->recoveries);
+		gate->is_all_unverified = true;
+		gate->has_broadcast = false;
+		close_gate(m, "a shard was recovered from files, or did not finish catching up");
+	}
+	gate->has_looked = true;
+}
+
+bool gate_is_inconsistent(const struct mesh *m)
+{
+	bool is_inconsistent = m->causal->round.closes;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		is_inconsistent |= has_new_recovery(m, i);
+	return is_inconsistent;
+}
+
+void gate_note_round(struct mesh *m)
+{
+	struct gate *gate = &m->causal->gate;
+	gate->is_closed = m->causal->round.closes;
+	gate->has_unanswered_flush = false;
+	for (unsigned p = 0; p < BH_PARTITIONS && gate->is_all_unverified; p++) {
+		const struct vector *v = stored_get(&m->partition[p].applied);
+		if (v->count > 0)
+			gate_add_unverified(m, p, v);
+	}
+	gate->is_all_unverified = false;
+	if (!gate->is_verified)
+		return;
+	vectors_free(&gate->unverified);
+	gate->is_verified = gate->has_broadcast = false;
+	gate->state = MESH_GATE_OPEN;
+	events_log(m, false, "this node has caught up and serves clients");
+}
+
+static bool has_answered(const struct mesh *m, const struct peer_link *l)
+{
+	return m->causal->gate.has_broadcast && l->cuts->reached >= l->cuts->broadcast;
+}
+
+/* Returns true once all members have answered; after a timeout, all connected ones. */
+static bool ask_all_members(struct mesh *m)
+{
+	struct gate *gate = &m->causal->gate;
+	if (!gate->has_broadcast && m->now.mono_us >= gate->broadcast_us) {
+		gate->has_broadcast = true;
+		gate->broadcast_us = m->now.mono_us + TICK_US;
+		for (unsigned i = 0; i < m->links; i++)
+			m->link[i]->cuts->broadcast = ++m->link[i]->cuts->ask;
+		wake_in(m, 0);
+	}
+	for (unsigned i = 0; i < m->links; i++) {
+		if (!has_answered(m, m->link[i]))
+			return false;
+	}
+	return gate->has_broadcast && (gate->state == MESH_GATE_FORCED || members_hash(m) != 0 ||
+				       FAULT_BREAKS("causal.ask_all"));
+}
+
+static void time_out(struct mesh *m)
+{
+	struct gate *gate = &m->causal->gate;
+	PARTSET_EACH (p, &m->repairing) {
+		if (partset_is_empty(&m->paused) && !has_answered(m, m->partition[p].repair.source))
+			gate->progress_us = m->now.mono_us;
+	}
+	if (!gate_closes(m) || elapsed_us(m, gate->progress_us) <= m->consistency_wait_us)
+		return;
+	gate->state = MESH_GATE_FORCED;
+	gate->timeouts++;
+	events_log(m, true,
+		   "serving clients although this node may lack writes that its data depends on: "
+		   "%s, and consistency-wait (%" PRIu64 " s) has passed",
+		   partset_is_empty(&m->paused) ? "a peer is unreachable or stalled"
+						: "merging is paused",
+		   m->consistency_wait_us / (1000 * 1000));
+}
+
+static bool must_flush(const struct mesh *m)
+{
+	const struct causal *c = m->causal;
+	if (c->pending.bytes == 0 || c->pending.needs_reset)
+		return false;
+	if (c->pending.bytes > c->pending.limit && (c->pending.is_full || !pending_is_ready(c) ||
+						    c->pending.bytes > SHARDPAGE_STAGING_BYTES))
+		return true;
+	if (c->gate.state == MESH_GATE_OPEN)
+		return false;
+	return c->gate.wants_flush || !partset_is_empty(&c->pending.states.used) ||
+	       (c->gate.state == MESH_GATE_FORCED && !partset_is_empty(&m->paused));
+}
+
+static void flush(struct mesh *m)
+{
+	struct gate *gate = &m->causal->gate;
+	if (gate->state == MESH_GATE_OPEN && !partset_is_empty(&m->paused)) {
+		m->causal->pending.needs_reset = true; /* they might be refused too */
+		return;
+	}
+	if (gate->state == MESH_GATE_OPEN)
+		close_gate(m, "more has arrived than it can hold back");
+	if (gate->state == MESH_GATE_CLOSED && !gate->is_closed && !FAULT_BREAKS("causal.gate"))
+		return;
+	pending_flush(m);
+	gate->has_unanswered_flush = true;
+	if (partset_is_empty(&m->paused))
+		gate->progress_us = m->now.mono_us;
+}
+
+static bool is_covered_by_cuts(const struct causal *c)
+{
+	PARTSET_EACH (p, &c->gate.unverified.used) {
+		if (!stored_includes(&c->pending.safe.of[p], &c->gate.unverified.of[p]))
+			return false;
+	}
+	return true;
+}
+
+void gate_step(struct mesh *m)
+{
+	struct causal *c = m->causal;
+	struct gate *gate = &c->gate;
+	look_for_recoveries(m);
+	bool flushes = must_flush(m);
+	gate->wants_flush = gate->is_verified = false;
+	if (flushes)
+		flush(m);
+	if (gate->state == MESH_GATE_OPEN)
+		return;
+	/* Open the gate only after every write merged outside a round has been applied and a cut
+	 * covers it. No reset may be due, since the opening round must merge all safe writes. */
+	if (!flushes && !gate->is_all_unverified && !gate->has_unanswered_flush &&
+	    !c->pending.needs_reset)
+		gate->is_verified = is_covered_by_cuts(c) || ask_all_members(m);
+	time_out(m);
+}
+
+bool gate_closes(const struct mesh *m)
+{
+	return m->causal->gate.state == MESH_GATE_CLOSED && !m->causal->gate.is_verified;
+}
+
+bool gate_wants_round(const struct mesh *m)
+{
+	const struct gate *gate = &m->causal->gate;
+	return gate_closes(m) != gate->is_closed || gate->is_verified || gate->is_all_unverified ||
+	       gate->has_unanswered_flush;
+}
+
+void causal_describe(const struct mesh *m, struct mesh_status *status)
+{
+	if (m->causal == NULL)
+		return;
+	status->gate = m->causal->gate.state;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (shardpage_is_gated(m->channel[i].page))
+			status->gate = MESH_GATE_CLOSED;
+	}
+	status->gate_timeouts = m->causal->gate.timeouts;
+	status->pending_bytes = m->causal->pending.bytes;
+}

@@ -1,0 +1,194 @@
+/* Holds the peers' deltas, states and messages until a cut that includes them is reached.
+ *
+ * Invariant: `bytes` is the size of all items. An item reaches a worker in a round, or else it is
+ * noted as unverified.
+ */
+#include "sync/causal/pending.h"
+
+#include "sync/causal/cuts.h"
+#include "sync/causal/gate.h"
+#include "sync/repair.h"
+#include "transport/channel.h"
+#include "util/containers.h"
+
+void vectors_join(struct vectors *v, unsigned p, const struct vector *other)
+{
+	stored_join(&v->of[p], other);
+	partset_add(&v->used, p);
+}
+
+static void vectors_remove(struct vectors *v, unsigned p)
+{
+	stored_free(&v->of[p]);
+	partset_remove(&v->used, p);
+}
+
+void vectors_free(struct vectors *v)
+{
+	PARTSET_EACH (p, &v->used)
+		vectors_remove(v, p);
+}
+
+/* Reads the writes that a delta or a state adds; both have been checked. */
+static void writes_of(unsigned type, struct slice item, struct vector *ret)
+{
+	struct wire in = wire_of(item);
+	(void)wire_u8(&in);
+	if (type == WORKER_STATE_PUT) {
+		(void)wire_vector(&in, ret);
+		return;
+	}
+	ret->count = 1;
+	ret->span[0] = wire_span(&in);
+}
+
+/* Feeding stops while the items only wait for a round, so that each round stays short. Items that
+ * wait for other writes must not hold those up. */
+void pending_limit_feeding(struct mesh *m)
+{
+	const struct pending *pending = &m->causal->pending;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		uint64_t bytes = 0;
+		if (pending->needs_reset || pending->bytes > pending->limit)
+			bytes = OUTPUT_BYTES_MAX;
+		else if (pending_is_ready(m->causal) && pending->items[i].len >= WINDOW_BYTES)
+			bytes = WINDOW_BYTES;
+		if (bytes < m->channel[i].deferred_bytes)
+			wake_in(m, 0);
+		m->channel[i].deferred_bytes = bytes;
+	}
+}
+
+bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
+{
+	if (m->causal == NULL)
+		return false;
+	struct pending *pending = &m->causal->pending;
+	struct worker_channel *channel = m->partition[item.ptr[0]].channel;
+	struct buf *items = &pending->items[channel->shard];
+	size_t before = items->len;
+	wire_put_u8(items, type);
+	wire_put_bytes(items, item);
+	pending->bytes += items->len - before;
+	pending->has_news |= type == WORKER_PUBLISH || FAULT_BREAKS("causal.cut");
+	if (type == WORKER_STATE_PUT && !FAULT_BREAKS("causal.state")) {
+		struct vector v;
+		writes_of(type, item, &v);
+		vectors_join(&pending->states, item.ptr[0], &v);
+		pending->states_us = m->now.mono_us;
+	}
+	if (pending->bytes > pending->limit)
+		channel->deferred_bytes = OUTPUT_BYTES_MAX;
+	return true;
+}
+
+/* A cut may have been reached with the help of a state that is ahead of it, so nothing is ready
+ * before a later cut includes that state. */
+bool pending_is_ready(const struct causal *c)
+{
+	return c->pending.has_news && c->pending.bytes > 0 && !c->pending.needs_reset &&
+	       partset_is_empty(&c->pending.states.used);
+}
+
+static bool is_safe(const struct pending *pending, unsigned type, struct slice item)
+{
+	struct wire in = wire_of(item);
+	const struct vector *safe = stored_get(&pending->safe.of[wire_u8(&in)]);
+	return type != WORKER_DELTAS || vector_covers(safe, wire_u64(&in)) ||
+	       FAULT_BREAKS("causal.cut");
+}
+
+uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out)
+{
+	struct buf *items = &c->pending.items[shard];
+	uint64_t count = 0, kept = 0, taken = 0;
+	for (struct wire in = wire_of(slice_of_buf(items)); in.left > 0;) {
+		const uint8_t *begin = in.at;
+		unsigned type = wire_u8(&in);
+		struct slice item = wire_bytes(&in);
+		uint64_t len = (uint64_t)(in.at - begin);
+		if (is_safe(&c->pending, type, item)) {
+			buf_append(out, begin, len);
+			taken += len;
+			count++;
+		} else {
+			memmove(items->data + kept, begin, len);
+			kept += len;
+		}
+	}
+	c->pending.bytes -= taken;
+	items->len = kept;
+	if (kept == 0 && items->cap > OUTPUT_BYTES_MAX)
+		buf_free(items);
+	return count;
+}
+
+static void drop_items(struct mesh *m)
+{
+	struct pending *pending = &m->causal->pending;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		buf_free(&pending->items[i]);
+	vectors_free(&pending->states);
+	pending->bytes = 0;
+	pending->has_news = pending->is_full = false;
+}
+
+void pending_flush(struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct wire in = wire_of(slice_of_buf(&m->causal->pending.items[i]));
+		while (in.left > 0) {
+			unsigned type = wire_u8(&in);
+			struct slice item = wire_bytes(&in);
+			struct vector v;
+			if (type == WORKER_DELTAS)
+				channel_put_delta(&m->channel[i], item);
+			else
+				channel_put(&m->channel[i], type, item);
+			if (type == WORKER_PUBLISH)
+				continue;
+			writes_of(type, item, &v);
+			gate_add_unverified(m, item.ptr[0], &v);
+		}
+	}
+	drop_items(m);
+}
+
+void pending_reset(struct mesh *m)
+{
+	drop_items(m);
+	vectors_free(&m->causal->pending.safe);
+	m->causal->pending.needs_reset = false;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		struct mesh_partition *part = &m->partition[p];
+		if (stored_includes(&part->applied, &part->fed))
+			continue;
+		stored_set(&part->fed, stored_get(&part->applied));
+		repair_cancel(m, p);
+	}
+	for (unsigned i = 0; i < m->links; i++)
+		cuts_reset(m->link[i]);
+}
+
+void pending_review_states(struct mesh *m)
+{
+	struct pending *pending = &m->causal->pending;
+	PARTSET_EACH (p, &pending->states.used) {
+		if (stored_includes(&pending->safe.of[p], &pending->states.of[p]))
+			vectors_remove(&pending->states, p);
+	}
+	if (partset_is_empty(&pending->states.used))
+		return;
+	if (!partset_is_empty(&m->repairing))
+		pending->states_us = m->now.mono_us;
+	/* Their source makes no cuts, and they would hold up all other peers' writes. */
+	pending->needs_reset |= elapsed_us(m, pending->states_us) > STALL_US;
+}
+
+/* A target is not replaced before it is applied, which may take a cut with later writes. */
+const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct stored_vector *target = &l->report.target[p].vector;
+	bool awaits_cut = m->causal != NULL && stored_includes(&m->partition[p].fed, target);
+	return stored_get(awaits_cut ? &l->report.latest[p] : target);
+}

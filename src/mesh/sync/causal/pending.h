@@ -1,0 +1,24 @@
+/* Functions named causal_* may be called in either mode, and do nothing in eventual mode. */
+#ifndef BULKHEAD_MESH_SYNC_CAUSAL_PENDING_H
+#define BULKHEAD_MESH_SYNC_CAUSAL_PENDING_H
+
+#include "state/causal.h"
+
+/* Returns true if it has taken the item in place of the worker. */
+bool causal_defer(struct mesh *m, enum worker_message type, struct slice item);
+/* Returns what repair must fetch from the peer: in eventual mode, always the target. */
+const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p);
+void vectors_join(struct vectors *v, unsigned p, const struct vector *other);
+void vectors_free(struct vectors *v);
+/* Returns true if a round would have something to merge. */
+bool pending_is_ready(const struct causal *c);
+/* Moves the shard's safe items to `out`. Returns how many they are. */
+uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out);
+/* Sends all items to the workers, outside any round, and notes them as unverified. */
+void pending_flush(struct mesh *m);
+/* Forgets all items and cuts; repair fetches the writes again. No merge may be under way. */
+void pending_reset(struct mesh *m);
+void pending_review_states(struct mesh *m);
+void pending_limit_feeding(struct mesh *m);
+
+#endif

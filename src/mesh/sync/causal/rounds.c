@@ -1,0 +1,221 @@
+/* Runs the rounds of crdt/round.h, one at a time: whenever there is something to merge, a cut to
+ * make or a gate to move.
+ *
+ *   IDLE → RUNNING → IDLE               every worker has answered
+ *          RUNNING → ABANDONED → IDLE   one has declined or lost its socket
+ *
+ * An abandoned round may still be decided, so the next one waits until no worker has it in its
+ * socket or left to apply. A new mesh starts in that state, for its predecessor's last round.
+ *
+ * Invariant: a running round awaits the answer of at least one shard.
+ */
+#include "sync/causal/rounds.h"
+
+#include "bulkhead/base/mem.h"
+#include "sync/causal/cuts.h"
+#include "sync/causal/gate.h"
+#include "sync/causal/pending.h"
+#include "transport/channel.h"
+#include "util/containers.h"
+
+/* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */
+enum { ROUND_MIN_US = 4000, US_PER_LINK = 250, US_PER_ITEM = 64, ROUND_MAX_US = 12000 };
+
+void causal_create(struct mesh *m, const struct mesh_config *config)
+{
+	if (!config->is_causal)
+		return;
+	m->causal = mem_calloc(1, sizeof(*m->causal));
+	m->causal->round.stage = ROUND_ABANDONED;
+	m->causal->pending.needs_reset = true;
+	m->causal->pending.limit =
+		config->pending_bytes ? config->pending_bytes : PENDING_BYTES_MAX;
+}
+
+void causal_destroy(struct mesh *m)
+{
+	struct causal *c = m->causal;
+	if (c == NULL)
+		return;
+	pending_reset(m);
+	vectors_free(&c->gate.unverified);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		stored_free(&c->round.cut[p]);
+	mem_free(c);
+}
+
+void causal_abandon_round(struct mesh *m)
+{
+	if (m->causal == NULL)
+		return;
+	m->causal->round.stage = ROUND_ABANDONED;
+	m->causal->round.since_us = m->now.mono_us + 1;
+	m->causal->pending.needs_reset = true;
+}
+
+void causal_note_refusal(struct mesh *m)
+{
+	if (m->causal != NULL)
+		m->causal->pending.needs_reset = true;
+}
+
+void causal_note_vector(struct mesh *m, unsigned p)
+{
+	if (m->causal != NULL)
+		partset_add(&m->causal->round.stale, p);
+}
+
+bool causal_has_leftovers(const struct mesh *m)
+{
+	return m->causal != NULL && m->causal->pending.needs_reset;
+}
+
+bool causal_is_stalled(const struct mesh *m)
+{
+	return m->causal != NULL && m->causal->round.stage != ROUND_IDLE &&
+	       m->now.mono_us > m->causal->round.begun_us + STALL_US;
+}
+
+/* ---- the end of a round ---- */
+
+static void complete(struct mesh *m)
+{
+	struct causal *c = m->causal;
+	bool is_inconsistent = gate_is_inconsistent(m);
+	c->round.stage = ROUND_IDLE;
+	for (unsigned i = 0; i < m->links; i++)
+		cuts_send(m, m->link[i], is_inconsistent);
+	c->round.changed = (struct partset){ 0 };
+	gate_note_round(m);
+	if (c->pending.needs_reset)
+		pending_reset(m);
+}
+
+void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_t number,
+			 uint64_t position)
+{
+	struct round *round = &m->causal->round;
+	if (round->stage != ROUND_RUNNING || number != round->number)
+		return;
+	PARTSET_RANGE (p, &round->stale, channel->first, channel->end) {
+		stored_set(&round->cut[p], stored_get(&m->partition[p].applied));
+		partset_remove(&round->stale, p);
+		partset_add(&round->changed, p);
+	}
+	round->position[channel->shard] = position;
+	round->unanswered &= ~(1ull << channel->shard);
+	if (round->unanswered == 0)
+		complete(m);
+}
+
+void causal_on_declined(struct mesh *m, struct wire *in)
+{
+	uint64_t number = wire_u64(in);
+	if (wire_require(in, m->causal != NULL) && number == m->causal->round.number)
+		causal_abandon_round(m);
+}
+
+/* Returns true once the abandoned round has been applied everywhere, or never will be. */
+static bool has_settled(struct mesh *m)
+{
+	struct round *round = &m->causal->round;
+	bool have_answered = true, is_decided = true, is_applied = true;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct worker_channel *channel = &m->channel[i];
+		bool is_current = channel->is_ready && channel->polled_us >= round->since_us;
+		channel->wants_poll |= !is_current;
+		have_answered &= is_current && !channel->is_polling;
+	}
+	if (!have_answered)
+		return false;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		uint64_t staged = load_acquire(&m->channel[i].page->round.staged);
+		is_decided &= staged == load_acquire(&m->channel[0].page->round.staged);
+		is_applied &= !shardpage_is_in_round(m->channel[i].page);
+		round->number = max_u64(round->number, staged);
+	}
+	wake_in(m, BATCH_US);
+	return !is_decided || is_applied;
+}
+
+/* ---- the start of a round ---- */
+
+static bool has_new_records(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards && m->links > 0; i++) {
+		if (m->channel[i].committed > m->causal->round.position[i])
+			return true;
+	}
+	return false;
+}
+
+static bool is_wanted(const struct mesh *m)
+{
+	const struct causal *c = m->causal;
+	bool is_cut_due = m->links > 0 && !partset_is_empty(&c->round.stale);
+	for (unsigned i = 0; i < m->links; i++)
+		is_cut_due |= cuts_are_due(m->link[i]);
+	return is_cut_due || c->pending.needs_reset || pending_is_ready(c) || gate_wants_round(m) ||
+	       has_new_records(m);
+}
+
+static void start(struct mesh *m)
+{
+	struct causal *c = m->causal;
+	struct round *round = &c->round;
+	bool merges = pending_is_ready(c);
+	round->stage = ROUND_RUNNING;
+	round->number++;
+	round->begun_us = m->now.mono_us;
+	round->unanswered = UINT64_MAX >> (64 - m->self.shards);
+	round->closes = gate_closes(m);
+	round->items = 0;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct buf *fields = &m->channel[i].chunk;
+		buf_clear(fields);
+		wire_put_u64(fields, round->number);
+		wire_put_u64(fields, c->gate.recoveries[i]);
+		wire_put_u8(fields, round->closes);
+		round->items += merges ? pending_take(c, i, fields) : 0;
+		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
+		if (fields->cap > OUTPUT_BYTES_MAX)
+			buf_free(fields);
+	}
+	c->pending.has_news &= !merges;
+	c->pending.is_full = c->pending.bytes > c->pending.limit;
+	for (unsigned i = 0; i < m->links; i++)
+		m->link[i]->cuts->answering = m->link[i]->cuts->asked;
+	round->due_us = m->now.mono_us + (uint64_t)m->links * US_PER_LINK +
+			min_u64(ROUND_MIN_US + round->items * US_PER_ITEM, ROUND_MAX_US);
+}
+
+/* A shard that takes no more items must not wait for the pause to end. */
+static bool is_due(struct mesh *m)
+{
+	uint64_t due_us = max_u64(m->causal->round.due_us, m->now.mono_us);
+	for (unsigned i = 0; i < m->self.shards && pending_is_ready(m->causal); i++) {
+		if (m->channel[i].deferred_bytes >= WINDOW_BYTES)
+			return true;
+	}
+	if (due_us > m->now.mono_us)
+		wake_in(m, due_us - m->now.mono_us);
+	return due_us == m->now.mono_us;
+}
+
+void causal_step(struct mesh *m)
+{
+	struct causal *c = m->causal;
+	if (c == NULL)
+		return;
+	for (unsigned i = 0; i < m->links; i++)
+		cuts_step(m, m->link[i]);
+	pending_review_states(m);
+	if (c->round.stage == ROUND_ABANDONED && has_settled(m))
+		c->round.stage = ROUND_IDLE;
+	if (c->round.stage == ROUND_IDLE) {
+		gate_step(m);
+		if (is_wanted(m) && is_due(m))
+			start(m);
+	}
+	pending_limit_feeding(m);
+}

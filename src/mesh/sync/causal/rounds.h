@@ -1,0 +1,20 @@
+/* Functions named causal_* may be called in either mode, and do nothing in eventual mode. */
+#ifndef BULKHEAD_MESH_SYNC_CAUSAL_ROUNDS_H
+#define BULKHEAD_MESH_SYNC_CAUSAL_ROUNDS_H
+
+#include "state/causal.h"
+
+void causal_create(struct mesh *m, const struct mesh_config *config);
+void causal_destroy(struct mesh *m);
+void causal_step(struct mesh *m);
+void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_t number,
+			 uint64_t position);
+void causal_on_declined(struct mesh *m, struct wire *in);
+void causal_abandon_round(struct mesh *m);
+void causal_note_refusal(struct mesh *m);
+void causal_note_vector(struct mesh *m, unsigned p);
+/* Returns true while writes from a closed link may still reach a worker, behind the next poll. */
+bool causal_has_leftovers(const struct mesh *m);
+bool causal_is_stalled(const struct mesh *m);
+
+#endif

@@ -1,0 +1,295 @@
+/* Sends records from the local backlogs to one peer. The backlog is the only queue.
+ *
+ * A cursor normally passes each record once and sends this node's deltas and messages. PEER_PULL
+ * rewinds it: until it is back, it also sends the deltas of any origin that the peer lacks and can
+ * apply.
+ *
+ * A transaction that is not durable leaves in one message, so that a power failure here leaves no
+ * half of it on the peer. Every shard runs cross-shard transactions in key order, so the one with
+ * the lowest key can always bring all its participants' cursors to its parts.
+ *
+ * Invariant: a cursor is never ahead of its `live` position, so a replay repeats no published
+ * message. A partition is replayed only while its cursor has a replay end.
+ */
+#include "sync/push.h"
+
+#include "bulkhead/store/channels.h"
+#include "bulkhead/store/tx.h"
+#include "transport/channel.h"
+#include "util/containers.h"
+
+/* Most backlog bytes to pass in one step, sent or not. */
+enum { PASS_BYTES_MAX = 4 * WINDOW_BYTES };
+
+struct reader {
+	struct worker_channel *channel;
+	struct cursor *cursor;
+	uint64_t durable_lsn;
+	bool sends_only_durable;
+	struct wire rest;
+	struct backlog_record head;
+	uint64_t head_bytes; /* 0: not decoded yet */
+};
+
+struct batch {
+	struct mesh *m;
+	struct peer_link *link;
+	struct buf *out;
+	size_t begin;
+	uint64_t passed;
+	struct reader *reader; /* by shard */
+};
+
+void push_open(const struct mesh *m, struct peer_link *l)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct cursor *c = &l->push.cursor[i];
+		c->position = c->live = load_acquire(&m->channel[i].page->replica.committed);
+	}
+}
+
+void push_on_pull(struct peer_link *l, struct wire *in)
+{
+	while (in->left > 0) {
+		struct vector v;
+		unsigned p = wire_u8(in);
+		if (!wire_vector(in, &v))
+			return;
+		if (partset_has(&l->push.replaying, p) ||
+		    !vector_includes(&v, stored_get(&l->push.theirs[p])))
+			l->push.resume[p] = 0;
+		stored_set(&l->push.theirs[p], &v);
+		partset_remove(&l->push.replaying, p);
+		partset_add(&l->push.requested, p);
+		l->push.has_more = true;
+	}
+}
+
+static void begin_replay(struct peer_link *l, const struct worker_channel *channel)
+{
+	struct cursor *c = &l->push.cursor[channel->shard];
+	if (c->replay_end != 0 || !channel->has_reported ||
+	    partset_next(&l->push.requested, channel->first) >= channel->end)
+		return;
+	c->replay_end = load_acquire(&channel->page->replica.committed);
+	size_t begin = peer_begin(link_out(l), PEER_REPLAY_BEGIN);
+	PARTSET_RANGE (p, &l->push.requested, channel->first, channel->end) {
+		wire_put_u8(link_out(l), p);
+		partset_remove(&l->push.requested, p);
+		partset_add(&l->push.replaying, p);
+		c->position = min_u64(c->position, l->push.resume[p]);
+		l->push.resume[p] = c->replay_end;
+	}
+	wire_end_section(link_out(l), begin);
+}
+
+static void end_replay(struct peer_link *l, const struct worker_channel *channel)
+{
+	size_t begin = peer_begin(link_out(l), PEER_REPLAY_END);
+	PARTSET_RANGE (p, &l->push.replaying, channel->first, channel->end) {
+		wire_put_u8(link_out(l), p);
+		partset_remove(&l->push.replaying, p);
+	}
+	wire_end_section(link_out(l), begin);
+	l->push.cursor[channel->shard].replay_end = 0;
+}
+
+static bool is_at_end(const struct cursor *c, const struct worker_channel *channel)
+{
+	return c->position >= channel->committed || (c->limit != 0 && c->position + 1 >= c->limit);
+}
+
+/* Returns the record at the cursor, or NULL at the end. */
+static const struct backlog_record *peek(struct reader *r)
+{
+	struct cursor *c = r->cursor;
+	struct worker_channel *channel = r->channel;
+	while (r->head_bytes == 0) {
+		if (is_at_end(c, channel))
+			return NULL;
+		uint64_t left = r->rest.left;
+		if (backlog_next(&r->rest, &r->head)) {
+			r->head_bytes = left - r->rest.left;
+		} else if (backlog_read(channel->page, c->position, CHUNK_BYTES, &channel->chunk) &&
+			   channel->chunk.len > 0) {
+			r->rest = wire_of(slice_of_buf(&channel->chunk));
+		} else {
+			/* Overwritten. Live deltas after a gap are useless: the peer will pull. */
+			uint64_t oldest = load_acquire(&channel->page->replica.begin);
+			bool continues = c->replay_end != 0 && oldest > c->position;
+			c->position = continues ? oldest : channel->committed;
+			c->live = max_u64(c->live, c->position);
+		}
+	}
+	return &r->head;
+}
+
+/* Returns true if the peer has pulled the delta, and notes that it gets it. */
+static bool replay_takes(const struct mesh *m, struct link_push *push, const struct reader *r)
+{
+	struct wire head = wire_of(r->head.payload);
+	unsigned p = wire_u8(&head);
+	if (!partset_has(&push->replaying, p))
+		return false;
+	const struct vector *theirs = stored_get(&push->theirs[p]);
+	struct delta delta;
+	if (vector_covers(theirs, wire_u64(&head)) || !delta_decode(r->head.payload, &delta))
+		return false;
+	/* The backlog outlives a dropped copy, whose writes may have been given up for lost. */
+	if (m->ownership.factor != 0 &&
+	    !vector_covers(stored_get(&m->partition[p].fed), delta.span.last))
+		return false;
+	if (!vector_includes(theirs, &delta.context)) {
+		push->resume[p] = min_u64(push->resume[p], r->cursor->position);
+		return false;
+	}
+	stored_add(&push->theirs[p], &delta.span);
+	return true;
+}
+
+static bool is_delta(const struct backlog_record *record)
+{
+	return record->kind == BACKLOG_OWN || record->kind == BACKLOG_MERGED;
+}
+
+static bool may_have_subscribers(const struct peer_link *l, struct slice publish)
+{
+	struct wire in = wire_of(publish);
+	unsigned p = wire_u8(&in);
+	return wire_u8(&in) != CHANNEL_SHARD || partset_has(&l->ownership.wants, p);
+}
+
+/* Passes the record that peek() returned. */
+static void take(struct batch *b, struct reader *r)
+{
+	struct cursor *c = r->cursor;
+	const struct backlog_record *record = &r->head;
+	bool is_live = c->position >= c->live;
+	bool sends =
+		c->replay_end != 0 && is_delta(record) && replay_takes(b->m, &b->link->push, r);
+	if (record->kind == BACKLOG_OWN && is_live) {
+		struct wire head = wire_of(record->payload);
+		sends |= partset_has(&b->link->ownership.wants, wire_u8(&head));
+		c->pushed_ms = tx_stamp_ms(wire_u64(&head));
+	} else if (record->kind == BACKLOG_PUBLISH) {
+		sends = (is_live || FAULT_BREAKS("mesh.publish_once")) &&
+			may_have_subscribers(b->link, record->payload);
+	}
+	if (sends && record->payload.len <= DELTA_BYTES_MAX) {
+		wire_put_u8(b->out, is_delta(record) ? PEER_ITEM_DELTA : PEER_ITEM_PUBLISH);
+		wire_put_bytes(b->out, record->payload);
+	}
+	c->position += r->head_bytes;
+	c->live = max_u64(c->live, c->position);
+	c->blocked_us = 0;
+	b->passed += r->head_bytes;
+	r->head_bytes = 0;
+}
+
+/* Passes the records of one WAL frame, as far as a message can hold them. */
+static void take_frame(struct batch *b, struct reader *r)
+{
+	uint64_t lsn = r->head.lsn, key = r->head.key;
+	while (b->out->len - b->begin < DELTA_BYTES_MAX && peek(r) != NULL && r->head.lsn == lsn &&
+	       r->head.key == key)
+		take(b, r);
+}
+
+static bool awaits_fsync(const struct reader *r)
+{
+	return r->sends_only_durable && r->head.lsn >= r->durable_lsn &&
+	       !FAULT_BREAKS("mesh.durable");
+}
+
+static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
+{
+	for (unsigned i = 0; i < b->m->self.shards; i++) {
+		struct reader *r = &b->reader[i];
+		if (!(shards >> i & 1))
+			continue;
+		if ((peek(r) != NULL ? r->head.key : r->channel->committed_done) < key ||
+		    (peek(r) != NULL && r->head.key == key && awaits_fsync(r)))
+			return false;
+	}
+	uint64_t before = b->passed;
+	for (unsigned i = 0; i < b->m->self.shards; i++) {
+		struct reader *r = &b->reader[i];
+		if ((shards >> i & 1) && peek(r) != NULL && r->head.key == key)
+			take_frame(b, r);
+	}
+	return b->passed != before;
+}
+
+/* Returns false if the record at the cursor has to wait. */
+static bool take_next(struct batch *b, struct reader *r)
+{
+	if (!is_delta(&r->head) || r->head.lsn < r->durable_lsn)
+		take(b, r);
+	else if (awaits_fsync(r))
+		return false;
+	else if (r->head.shards != 0 && !FAULT_BREAKS("mesh.cross_shard"))
+		return take_cross_shard(b, r->head.key, r->head.shards);
+	else
+		take_frame(b, r);
+	return true;
+}
+
+static bool is_full(const struct batch *b)
+{
+	return b->out->len - b->begin >= WINDOW_BYTES || b->passed >= PASS_BYTES_MAX;
+}
+
+static void fill(struct batch *b)
+{
+	unsigned shards = b->m->self.shards, first = b->link->push.first_shard++;
+	uint64_t before;
+	do {
+		before = b->passed;
+		for (unsigned i = 0; i < shards; i++) {
+			struct reader *r = &b->reader[(first + i) % shards];
+			bool goes_on = true;
+			while (goes_on && !is_full(b) && peek(r) != NULL)
+				goes_on = take_next(b, r);
+			if (!goes_on && r->cursor->blocked_us == 0)
+				r->cursor->blocked_us = b->m->now.mono_us;
+		}
+	} while (b->passed != before);
+}
+
+void push_send(struct mesh *m, struct peer_link *l)
+{
+	struct reader reader[BH_SHARDS_MAX];
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		begin_replay(l, &m->channel[i]);
+		reader[i] = (struct reader){
+			.channel = &m->channel[i],
+			.cursor = &l->push.cursor[i],
+			.durable_lsn = channel_durable_lsn(&m->channel[i]),
+			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
+		};
+	}
+	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
+	size_t len_before = b.out->len;
+	b.begin = peer_begin(b.out, PEER_BATCH);
+	size_t len_empty = b.out->len;
+	fill(&b);
+	if (is_full(&b))
+		wake_in(m, 0);
+	wire_end_section(b.out, b.begin);
+	if (b.out->len == len_empty)
+		b.out->len = len_before;
+
+	l->push.has_more = !partset_is_empty(&l->push.requested);
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct cursor *c = &l->push.cursor[i];
+		if (c->replay_end != 0 && c->position >= c->replay_end)
+			end_replay(l, &m->channel[i]);
+		if (is_at_end(c, &m->channel[i])) {
+			c->blocked_us = 0;
+			continue;
+		}
+		/* Nothing announces an fsync. */
+		l->push.has_more = true;
+		wake_in(m, max_u64(BATCH_US, elapsed_us(m, c->blocked_us) / 4));
+	}
+}

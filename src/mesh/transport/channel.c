@@ -1,0 +1,101 @@
+/* Writes the messages to a worker (crdt/channel.h), and reads how far its WAL is durable.
+ *
+ * Invariant: messages leave in the order of the calls, and none is left unfinished after a step.
+ */
+#include "transport/channel.h"
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "util/containers.h"
+
+struct mesh_stream *mesh_attach_worker(struct mesh *m, unsigned shard)
+{
+	BH_ASSERT(shard < m->self.shards && m->channel[shard].stream == NULL);
+	struct worker_channel *channel = &m->channel[shard];
+	channel->stream = mem_calloc(1, sizeof(*channel->stream));
+	channel->stream->channel = channel;
+	channel->wants_poll = true;
+	return channel->stream;
+}
+
+bool channels_have_reported(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (!m->channel[i].has_reported)
+			return false;
+	}
+	return true;
+}
+
+uint64_t channel_durable_lsn(const struct worker_channel *channel)
+{
+	bool has_wal = atomic_load_explicit(&channel->page->log.number, memory_order_acquire) != 0;
+	return has_wal ? load_acquire(&channel->page->log.stable) : UINT64_MAX;
+}
+
+/* Recovery runs an escrowed part again under a new dot unless the WAL has it, so a peer's copy
+ * would be a second one. The agent saves only parts that have not run when it looks, which is after
+ * the bound has been raised: a part that had run before this check is covered or never saved. */
+static bool may_be_redone(const struct mesh *m, const struct log_words *log)
+{
+	if (m->escrow_key_bound == NULL || FAULT_BREAKS("mesh.escrow"))
+		return false;
+	uint64_t bound = atomic_load(m->escrow_key_bound);
+	uint64_t synced_key = load_acquire(&log->synced_key);
+	uint64_t last_key = __atomic_load_n(&log->last_key, __ATOMIC_RELAXED);
+	return bound != 0 && (load_acquire(&log->open_key) <= bound ||
+			      (synced_key < bound && synced_key < last_key));
+}
+
+bool channel_sends_only_durable(const struct mesh *m, const struct worker_channel *channel)
+{
+	return m->sends_only_durable || may_be_redone(m, &channel->page->log);
+}
+
+void channel_end_batch(struct worker_channel *channel)
+{
+	if (channel->open_batch != 0)
+		wire_end_section(&channel->stream->out.buf, channel->open_batch);
+	channel->open_batch = 0;
+}
+
+void channel_put_delta(struct worker_channel *channel, struct slice delta)
+{
+	struct buf *out = &channel->stream->out.buf;
+	if (out->len - channel->open_batch + delta.len > CHUNK_BYTES)
+		channel_end_batch(channel);
+	if (channel->open_batch == 0)
+		channel->open_batch = worker_message_begin(out, WORKER_DELTAS);
+	wire_put_bytes(out, delta);
+	channel->wants_poll = true;
+}
+
+void channel_put(struct worker_channel *channel, enum worker_message type, struct slice fields)
+{
+	struct buf *out = &channel->stream->out.buf;
+	channel_end_batch(channel);
+	size_t begin = worker_message_begin(out, type);
+	buf_append(out, fields.ptr, fields.len);
+	wire_end_section(out, begin);
+}
+
+/* The shorter of the state and the queued output is copied into the buffer of the other. */
+void channel_put_state(struct worker_channel *channel, struct buf *state)
+{
+	struct fifo *out = &channel->stream->out;
+	if (state->len <= fifo_len(out)) {
+		channel_put(channel, WORKER_STATE_PUT, slice_of_buf(state));
+		return;
+	}
+	channel_end_batch(channel);
+	size_t begin = worker_message_begin(&out->buf, WORKER_STATE_PUT) - out->head;
+	struct slice queued = fifo_bytes(out);
+	buf_reserve(state, queued.len);
+	memmove(state->data + queued.len, state->data, state->len);
+	memcpy(state->data, queued.ptr, queued.len);
+	state->len += queued.len;
+	wire_end_section(state, begin);
+	fifo_free(out);
+	out->buf = *state;
+	buf_init(state);
+}

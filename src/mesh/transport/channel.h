@@ -1,0 +1,18 @@
+#ifndef BULKHEAD_MESH_TRANSPORT_CHANNEL_H
+#define BULKHEAD_MESH_TRANSPORT_CHANNEL_H
+
+#include "state/mesh.h"
+
+void channel_put_delta(struct worker_channel *channel, struct slice delta);
+void channel_put(struct worker_channel *channel, enum worker_message type, struct slice fields);
+/* Completes the message that channel_put_delta() has begun, if any. */
+void channel_end_batch(struct worker_channel *channel);
+/* May take over the memory of `state`. The caller frees what is left. */
+void channel_put_state(struct worker_channel *channel, struct buf *state);
+/* Returns the LSN before which the WAL is durable. */
+uint64_t channel_durable_lsn(const struct worker_channel *channel);
+/* Returns true if what the worker has published so far may leave only once it is durable. */
+bool channel_sends_only_durable(const struct mesh *m, const struct worker_channel *channel);
+bool channels_have_reported(const struct mesh *m);
+
+#endif

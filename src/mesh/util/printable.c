@@ -1,0 +1,15 @@
+/* Makes text from peers safe for logs and status pages. */
+#include "util/printable.h"
+
+void printable_copy(char *to, size_t size, struct slice text)
+{
+	size_t len = min_u64(text.len, size - 1);
+	for (size_t i = 0; i < len; i++)
+		to[i] = (char)(text.ptr[i] >= ' ' && text.ptr[i] <= '~' ? text.ptr[i] : '?');
+	to[len] = '\0';
+}
+
+void printable_copy_string(char *to, size_t size, const char *text)
+{
+	printable_copy(to, size, (struct slice){ (const uint8_t *)text, strlen(text) });
+}
