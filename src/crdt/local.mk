@@ -9,52 +9,77 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/replica.h \
 	include/bulkhead/crdt/round.h \
 	include/bulkhead/crdt/wire.h \
-	src/crdt/audit-local.h \
-	src/crdt/audit.c \
-	src/crdt/backlog.c \
-	src/crdt/cell.c \
-	src/crdt/cell.h \
-	src/crdt/cell_codec.c \
-	src/crdt/change.c \
-	src/crdt/change.h \
-	src/crdt/collection.c \
-	src/crdt/collection.h \
-	src/crdt/conflicts.c \
-	src/crdt/conflicts.h \
-	src/crdt/counter.c \
-	src/crdt/counter.h \
-	src/crdt/custody.c \
-	src/crdt/delta.c \
-	src/crdt/digest.c \
-	src/crdt/digest.h \
-	src/crdt/hyperloglog.c \
-	src/crdt/hyperloglog.h \
-	src/crdt/key.c \
-	src/crdt/key.h \
-	src/crdt/list.c \
-	src/crdt/list_id.c \
-	src/crdt/list_id.h \
+	src/crdt/audit/audit.c \
+	src/crdt/audit/audit.h \
+	src/crdt/audit/replace.c \
+	src/crdt/audit/replace.h \
+	src/crdt/cell/cell.c \
+	src/crdt/cell/cell.h \
+	src/crdt/cell/cell_codec.c \
+	src/crdt/cell/cell_digest.c \
+	src/crdt/cell/cell_digest.h \
+	src/crdt/cell/change.c \
+	src/crdt/cell/change.h \
+	src/crdt/cell/conflicts.c \
+	src/crdt/cell/conflicts.h \
+	src/crdt/cell/counter.c \
+	src/crdt/cell/counter.h \
 	src/crdt/maintain.c \
-	src/crdt/merge.c \
-	src/crdt/nameset.c \
-	src/crdt/nameset.h \
-	src/crdt/object.h \
-	src/crdt/patch.c \
-	src/crdt/patch.h \
-	src/crdt/record.c \
-	src/crdt/record.h \
-	src/crdt/refusal.c \
-	src/crdt/replace.c \
+	src/crdt/merge/digest_key.c \
+	src/crdt/merge/digest_key.h \
+	src/crdt/merge/merge.c \
+	src/crdt/merge/merge.h \
+	src/crdt/merge/record.c \
+	src/crdt/merge/record.h \
+	src/crdt/merge/settle.c \
+	src/crdt/merge/settle.h \
+	src/crdt/merge/transact.c \
+	src/crdt/merge/transact.h \
+	src/crdt/object/backlog.c \
+	src/crdt/object/delta.c \
+	src/crdt/object/digest.c \
+	src/crdt/object/digest.h \
+	src/crdt/object/dirty.c \
+	src/crdt/object/dirty.h \
+	src/crdt/object/key.c \
+	src/crdt/object/key.h \
+	src/crdt/object/nameset.c \
+	src/crdt/object/nameset.h \
+	src/crdt/object/object.h \
+	src/crdt/object/op.c \
+	src/crdt/object/op.h \
+	src/crdt/object/refusal.c \
+	src/crdt/object/scratch.c \
+	src/crdt/object/scratch.h \
+	src/crdt/object/stamps.c \
+	src/crdt/object/stamps.h \
+	src/crdt/partition.c \
+	src/crdt/partition.h \
 	src/crdt/replica-local.h \
 	src/crdt/replica.c \
+	src/crdt/round-local.h \
 	src/crdt/round.c \
 	src/crdt/serve.c \
-	src/crdt/stream-local.h \
-	src/crdt/stream.c \
-	src/crdt/stream_entries.c \
-	src/crdt/stream_groups.c \
-	src/crdt/stream_heads.c \
-	src/crdt/string.c \
-	src/crdt/string_cell.c \
-	src/crdt/string_cell.h \
-	src/crdt/sweep.h
+	src/crdt/serve.h \
+	src/crdt/types/collection.c \
+	src/crdt/types/collection.h \
+	src/crdt/types/hyperloglog.c \
+	src/crdt/types/hyperloglog.h \
+	src/crdt/types/list.c \
+	src/crdt/types/list_id.c \
+	src/crdt/types/list_id.h \
+	src/crdt/types/patch.c \
+	src/crdt/types/patch.h \
+	src/crdt/types/registry.c \
+	src/crdt/types/registry.h \
+	src/crdt/types/stream-local.h \
+	src/crdt/types/stream.c \
+	src/crdt/types/stream_entries.c \
+	src/crdt/types/stream_groups.c \
+	src/crdt/types/stream_heads.c \
+	src/crdt/types/string.c \
+	src/crdt/types/string_cell.c \
+	src/crdt/types/string_cell.h \
+	src/crdt/types/string_digest.c \
+	src/crdt/types/sweep.h
+src_crdt_libcrdt_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/crdt

@@ -5,11 +5,15 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/dots.h"
-#include "collection.h"
-#include "key.h"
-#include "patch.h"
-#include "record.h"
+#include "merge/record.h"
+#include "merge/transact.h"
+#include "object/key.h"
+#include "object/scratch.h"
+#include "object/stamps.h"
 #include "replica-local.h"
+#include "types/collection.h"
+#include "types/patch.h"
+#include "types/string_cell.h"
 
 enum {
 	SAMPLE = 64,

@@ -5,7 +5,7 @@
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/replica.h"
 #include "bulkhead/store/tx.h"
-#include "object.h"
+#include "object/object.h"
 
 /* A string or an element as it was before the write that is being recorded. */
 struct prior {
@@ -54,33 +54,5 @@ static inline bool replica_owns(const struct replica *r, unsigned partition)
 {
 	return partition >= r->first && partition < r->end;
 }
-
-/* Returns true if a peer's stamp is too far ahead of the clock to be merged yet. */
-bool replica_is_stamp_early(const struct replica *r, uint64_t stamp);
-
-/* Runs fn in a transaction of its own, which is committed unless fn refuses or runs out of room. */
-enum refusal replica_transact(struct replica *r, enum refusal (*fn)(struct replica *r, void *arg),
-			      void *arg);
-/* Returns the span of the partition's dots that this node may continue, without an upper end. */
-struct span replica_own_span(const struct replica *r, unsigned partition);
-/* See WORKER_CLAIM and WORKER_DROP. The latter returns false if the copy stays. */
-void replica_claim(struct replica *r, unsigned partition);
-bool replica_drop(struct replica *r, unsigned partition, const struct vector *safe);
-/* Updates sh->recording.reclaim_ms. */
-void replica_set_reclaim(struct replica *r);
-/* Returns true if a TTL has ended so recently that a peer's write to its value may be under way. */
-bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms);
-
-/* ---- serve.c ---- */
-void serve_put_refusal(const struct replica *r, enum worker_message request, unsigned partition,
-		       enum refusal refusal, struct buf *out);
-/* Appends the vectors that gossip does not know. */
-void serve_put_vectors(struct replica *r, struct buf *out);
-void serve_publish_message(struct replica *r, struct wire message);
-
-/* ---- round.c ---- */
-/* Takes over the round and the gate of a predecessor. */
-void round_start(struct replica *r, bool is_new_epoch);
-void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out);
 
 #endif

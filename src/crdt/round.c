@@ -1,10 +1,12 @@
 /* The worker's side of a round. All that it needs is in the shardpage, so a successor continues it:
  * merging twice does nothing, and a message is passed over before it is published. */
-#include "bulkhead/crdt/round.h"
-
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/round.h"
+#include "object/stamps.h"
 #include "replica-local.h"
+#include "round-local.h"
+#include "serve.h"
 
 static uint64_t load(const _Atomic uint64_t *word)
 {

@@ -1,8 +1,19 @@
-/* The worker's side of the messages in crdt/channel.h. */
+/* The worker's side of the messages in crdt/channel.h.
+ *
+ * Invariant: requests are answered in order, and handling one twice changes nothing, except that a
+ * message is published again.
+ */
+#include "serve.h"
+
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/post.h"
-#include "audit-local.h"
+#include "audit/audit.h"
+#include "merge/transact.h"
+#include "object/dirty.h"
+#include "object/stamps.h"
+#include "partition.h"
 #include "replica-local.h"
+#include "round-local.h"
 
 void replica_connect(struct replica *r)
 {

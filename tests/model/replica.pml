@@ -1,5 +1,5 @@
 /*
- * Replication of one set member (store/vector.h, crdt/delta.h, src/crdt/object.h).
+ * Replication of one set member (store/vector.h, crdt/delta.h, src/crdt/object/object.h).
  *
  * Nodes add and remove the member. Deltas are lost, duplicated, reordered and relayed; a dumped
  * state may be merged at any later time. A node can lose the tail of its WAL, start a new epoch and

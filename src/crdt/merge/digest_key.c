@@ -1,0 +1,32 @@
+/* The digest of a whole key (object/digest.h), in bounded steps over its objects. */
+#include "merge/digest_key.h"
+
+#include "object/digest.h"
+#include "object/key.h"
+#include "object/scratch.h"
+#include "replica-local.h"
+
+void digest_begin(struct replica *r, unsigned db, const struct key *k, struct digest *ret)
+{
+	const struct entry *e = keyspace_find(r->sh, db, k);
+	*ret = (struct digest){ .types = key_types(r->sh, db, k) };
+	if (e != NULL)
+		ret->sum = digest_mix(digest_mix(0, entry_type(e)), entry_expire(e));
+}
+
+void digest_step(struct replica *r, unsigned db, const struct key *k, struct digest *d)
+{
+	static bool (*const pieces[TYPE__COUNT])(struct object *, struct digest *) = {
+		[TYPE_STRING] = string_digest,   [TYPE_LIST] = list_digest,
+		[TYPE_SET] = collection_digest,  [TYPE_ZSET] = collection_digest,
+		[TYPE_HASH] = collection_digest, [TYPE_STREAM] = stream_digest,
+	};
+	unsigned mark = replica_mark(r);
+	struct object o = key_locate(r, db, k, (unsigned)__builtin_ctz(d->types));
+	d->work++;
+	if (pieces[o.type](&o, d)) {
+		d->types &= d->types - 1;
+		d->cursor = (struct digest_cursor){ 0 };
+	}
+	replica_release(r, mark);
+}

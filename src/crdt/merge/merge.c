@@ -1,0 +1,319 @@
+/* Merging a peer's delta or a partition's whole state, each in one transaction with its vector.
+ *
+ *   state:     partition u8 | vector | a section for each database
+ *   database:  for each key, its name as a byte string | a bit per type u8 | a section per type
+ *
+ * Invariant: a delta is merged only after its context, and at most once. A refusal leaves the data
+ * and the vector unchanged.
+ */
+#include "merge/merge.h"
+
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/notify.h"
+#include "merge/settle.h"
+#include "merge/transact.h"
+#include "object/dirty.h"
+#include "object/key.h"
+#include "object/nameset.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "object/stamps.h"
+#include "replica-local.h"
+#include "types/registry.h"
+
+struct merge {
+	struct replica *r;
+	unsigned partition;
+	struct vector ours;
+	struct vector *theirs;
+	struct sides sides;
+	struct wire in;
+	struct slice bytes;
+	const struct span *span; /* of a delta */
+	/* A command raises its event once, not once per element. */
+	const char *last_event;
+	unsigned last_db;
+	struct slice last_key;
+};
+
+static void raise_event(struct merge *m, const struct object *o, size_t mark)
+{
+	const struct slice name = { o->key->ptr, o->key->len };
+	if (o->event == NULL || !(o->sh->notify & o->event_class) || o->data_db != o->db)
+		return;
+	if (o->event == m->last_event && o->db == m->last_db && slice_equals(name, m->last_key))
+		return;
+	m->last_event = o->event;
+	m->last_db = o->db;
+	m->last_key = name;
+	/* The store's "new" comes before the event and its "del" after. */
+	notify_first(o->sh, object_data(o) != NULL ? notify_mark(o->sh) : mark, o->db, o->key,
+		     o->event_class, o->event);
+}
+
+/* Merges the key's objects; the input has a section for each of `types`. */
+static bool merge_key(struct merge *m, unsigned db, const struct key *k, unsigned types,
+		      struct wire *in)
+{
+	struct replica *r = m->r;
+	unsigned mark = replica_mark(r);
+	for (unsigned left = types | key_types(r->sh, db, k); left != 0; left &= left - 1) {
+		unsigned type = (unsigned)__builtin_ctz(left);
+		struct object o = key_locate(r, db, k, type);
+		struct wire state =
+			wire_of(types >> type & 1 ? wire_section(in) : (struct slice){ 0 });
+		size_t events = notify_mark(r->sh);
+		if (!object_types[type]->merge(&o, &state, &m->sides))
+			return false;
+		raise_event(m, &o, events);
+	}
+	key_settle(r, db, k);
+	m->last_event = NULL;
+	replica_release(r, mark);
+	return !in->is_bad;
+}
+
+static bool merge_db(struct merge *m, unsigned db, struct wire in)
+{
+	unsigned mark = replica_mark(m->r);
+	struct buf *own = replica_buffer(m->r);
+	struct nameset theirs = nameset_make(m->r);
+	struct key k;
+	audit_cancel(m->r, m->partition);
+	key_list(m->r->sh, db, m->partition, own);
+	while (in.left > 0) {
+		if (!key_decode(&in, m->partition, &k) ||
+		    !merge_key(m, db, &k, wire_u8(&in) & ALL_TYPES, &in))
+			return false;
+		if (own->len > 0)
+			nameset_add(&theirs, (struct slice){ k.ptr, k.len });
+	}
+	nameset_index(&theirs);
+	for (struct wire names = wire_of(slice_of_buf(own)); names.left > 0;) {
+		struct slice name = wire_bytes(&names);
+		if (nameset_has(&theirs, name))
+			continue;
+		k = key_in_partition(m->partition, name);
+		(void)merge_key(m, db, &k, 0, &in);
+	}
+	replica_release(m->r, mark);
+	return true;
+}
+
+static enum refusal check_span(const struct merge *m, const struct span *s)
+{
+	const struct replica *r = m->r;
+	bool is_own_epoch = stamp_node(s->last) == r->config.node_id &&
+			    tx_stamp_ms(s->last) >= replicated_epoch_start_ms(r->sh, m->partition);
+	if (vector_conflicts(&m->ours, s))
+		return REFUSAL_OVERLAP;
+	if (vector_covers(&m->ours, s->last))
+		return REFUSAL_NONE;
+	if (is_own_epoch)
+		return REFUSAL_OVERLAP;
+	return replica_is_stamp_early(r, s->last) ? REFUSAL_CLOCK : REFUSAL_NONE;
+}
+
+/* The last place of a vector is kept for this node. */
+static bool add_span(const struct merge *m, const struct span *s)
+{
+	struct shard *sh = m->r->sh;
+	m->r->is_reported[m->partition] = false;
+	return mut_vector_add(sh, m->partition, s) &&
+	       (replicated_vector(sh, m->partition)->count < VECTOR_SPANS_MAX ||
+		m->ours.count == VECTOR_SPANS_MAX);
+}
+
+/* Leaves the unused spans uninitialized: they are most of the structure. */
+static void merge_init(struct merge *m, struct replica *r, unsigned partition,
+		       struct vector *theirs)
+{
+	m->r = r;
+	m->partition = partition;
+	vector_copy(&m->ours, replicated_vector(r->sh, partition));
+	m->theirs = theirs;
+	m->sides = (struct sides){ &m->ours, theirs };
+	m->last_event = NULL;
+}
+
+/* ---- deltas ---- */
+
+/* A flush is a merge with an empty state. Like a local one it raises no events. */
+static void apply_flush(struct merge *m, unsigned flushed)
+{
+	size_t events = notify_mark(m->r->sh);
+	for (unsigned db = 0; db < BH_DBS; db++) {
+		if (flushed == db || flushed == EFFECT_ALL_DBS)
+			(void)merge_db(m, db, (struct wire){ 0 });
+	}
+	notify_drop(m->r->sh, events);
+}
+
+static void remove_objects(struct merge *m, const struct object *like, unsigned types,
+			   const struct op *op)
+{
+	for (; types != 0; types &= types - 1) {
+		struct object o =
+			key_locate(m->r, like->db, like->key, (unsigned)__builtin_ctz(types));
+		size_t events = notify_mark(o.sh);
+		o.reason = like->reason;
+		if (object_types[o.type]->remove != NULL)
+			object_types[o.type]->remove(&o, op);
+		else
+			(void)object_types[o.type]->merge(&o, &(struct wire){ 0 }, &m->sides);
+		raise_event(m, &o, events);
+	}
+}
+
+static bool apply_op(struct merge *m, struct op *op)
+{
+	struct replica *r = m->r;
+	struct wire *in = &op->payload;
+	unsigned head = wire_u8(in), removal = wire_u8(in);
+	unsigned db = head >> OP_DB_SHIFT, target = head & (BH_DBS - 1);
+	struct key k;
+	r->sh->tx.fixed_stamp = op->dot = wire_u64(in);
+	if (!span_covers(op->origin, op->dot) || vector_covers(&m->ours, op->dot))
+		return false;
+	if (target == OP_FLUSH) {
+		(void)wire_bytes(in);
+		apply_flush(m, wire_u8(in));
+		return !in->is_bad;
+	}
+	if (!key_decode(in, m->partition, &k) ||
+	    (target >= TYPE__COUNT && target != OP_REMOVES_ONLY))
+		return false;
+	audit_note_write(r, db, &k);
+	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
+	if (removal & ALL_TYPES)
+		remove_objects(m, &o, removal & key_types(r->sh, db, &k), op);
+	if (target != OP_REMOVES_ONLY) {
+		size_t events = notify_mark(r->sh);
+		o = key_locate(r, db, &k, target);
+		o.reason = removal >> OP_REASON_SHIFT;
+		if (!object_types[target]->apply(&o, op))
+			return false;
+		raise_event(m, &o, events);
+	}
+	key_settle(r, db, &k);
+	return !in->is_bad;
+}
+
+static enum refusal apply_delta(struct replica *r, void *arg)
+{
+	struct merge *m = arg;
+	struct op op = { .seen = m->theirs, .origin = m->span, .ours = &m->ours };
+	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
+		return REFUSAL_EPOCHS;
+	op.saw_everything = vector_includes(m->theirs, &m->ours);
+	while (m->in.left > 0) {
+		op.payload = wire_of(wire_bytes(&m->in));
+		if (!apply_op(m, &op))
+			return REFUSAL_MALFORMED;
+		replica_release(r, 0);
+	}
+	if (backlog_takes(r->sh, 1, m->bytes.len))
+		backlog_append(r->sh, BACKLOG_MERGED, m->bytes);
+	r->sh->page->replica.deltas_merged++;
+	return REFUSAL_NONE;
+}
+
+enum refusal replica_merge_delta(struct replica *r, struct slice delta)
+{
+	struct delta d;
+	struct merge m;
+	if (!delta_decode(delta, &d) || !replica_owns(r, d.partition))
+		return REFUSAL_MALFORMED;
+	merge_init(&m, r, d.partition, &d.context);
+	enum refusal refusal = check_span(&m, &d.span);
+	if (refusal != REFUSAL_NONE || vector_covers(&m.ours, d.span.last))
+		return refusal;
+	if (!vector_includes(&m.ours, &d.context) && !FAULT_BREAKS("replica.causal"))
+		return REFUSAL_GAP;
+	m.in = wire_of(d.ops);
+	m.bytes = delta;
+	m.span = &d.span;
+	return replica_transact(r, apply_delta, &m);
+}
+
+/* ---- states ---- */
+
+static enum refusal apply_state(struct replica *r, void *arg)
+{
+	struct merge *m = arg;
+	for (uint64_t i = 0; i < m->theirs->count; i++) {
+		if (!add_span(m, &m->theirs->span[i]))
+			return REFUSAL_EPOCHS;
+	}
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	for (unsigned db = 0; db < BH_DBS; db++) {
+		struct slice keys = wire_section(&m->in);
+		if (m->in.is_bad || !merge_db(m, db, wire_of(keys)))
+			return REFUSAL_MALFORMED;
+	}
+	r->sh->page->replica.states_merged++;
+	return REFUSAL_NONE;
+}
+
+enum refusal replica_merge_state(struct replica *r, struct slice state)
+{
+	struct vector theirs;
+	struct merge m;
+	m.in = wire_of(state);
+	unsigned partition = wire_u8(&m.in);
+	if (!wire_vector(&m.in, &theirs) || !replica_owns(r, partition))
+		return REFUSAL_MALFORMED;
+	merge_init(&m, r, partition, &theirs);
+	for (uint64_t i = 0; i < theirs.count; i++) {
+		enum refusal refusal = check_span(&m, &theirs.span[i]);
+		if (refusal != REFUSAL_NONE)
+			return refusal;
+	}
+	return vector_includes(&m.ours, &theirs) ? REFUSAL_NONE
+						 : replica_transact(r, apply_state, &m);
+}
+
+bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,
+		    struct wire *state)
+{
+	static const struct vector nothing;
+	struct merge m = { .r = r, .partition = k->partition, .sides = { &nothing, seen } };
+	return merge_key(&m, db, k, wire_u8(state) & ALL_TYPES, state);
+}
+
+void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct buf *out)
+{
+	unsigned types = key_types(r->sh, db, k), mark = replica_mark(r);
+	wire_put_bytes(out, (struct slice){ k->ptr, k->len });
+	wire_put_u8(out, types);
+	for (; types != 0; types &= types - 1) {
+		struct object o = key_locate(r, db, k, (unsigned)__builtin_ctz(types));
+		size_t begin = wire_begin_section(out);
+		object_types[o.type]->dump(&o, out);
+		wire_end_section(out, begin);
+	}
+	replica_release(r, mark);
+}
+
+enum refusal replica_dump_state(struct replica *r, unsigned partition, struct buf *out)
+{
+	size_t start = out->len;
+	wire_put_u8(out, partition);
+	wire_put_vector(out, replicated_vector(r->sh, partition));
+	for (unsigned db = 0; db < BH_DBS; db++) {
+		struct buf *names = replica_buffer(r);
+		size_t begin = wire_begin_section(out);
+		key_list(r->sh, db, partition, names);
+		for (struct wire in = wire_of(slice_of_buf(names));
+		     in.left > 0 && out->len - start <= STATE_BYTES_MAX;) {
+			const struct key k = key_in_partition(partition, wire_bytes(&in));
+			merge_dump_key(r, db, &k, out);
+		}
+		wire_end_section(out, begin);
+		replica_release(r, 0);
+	}
+	if (out->len - start <= STATE_BYTES_MAX)
+		return REFUSAL_NONE;
+	out->len = start;
+	return REFUSAL_TOO_LARGE;
+}

@@ -1,0 +1,298 @@
+/* The recorder is an effect tap. While a transaction runs it collects operations in
+ * sh->recording.ops, where savepoints and rollbacks cut them off; before the commit it groups them
+ * into one delta per partition. So a write, its metadata, its vector and its backlog record commit
+ * together or not at all. */
+#include "merge/record.h"
+
+#include <stdlib.h>
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/crdt/backlog.h"
+#include "object/dirty.h"
+#include "object/key.h"
+#include "object/object.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "object/stamps.h"
+#include "replica-local.h"
+#include "types/collection.h"
+#include "types/hyperloglog.h"
+#include "types/registry.h"
+#include "types/string_cell.h"
+
+/* In sh->recording.ops each section follows a 16-bit tag: its partition, or this for a message. */
+enum { TAG_PUBLISH = BH_PARTITIONS };
+
+static struct replica *replica_of(const struct shard *sh)
+{
+	return (struct replica *)((uintptr_t)sh->recording.recorder -
+				  offsetof(struct replica, recorder));
+}
+
+/* ---- effects ---- */
+
+static void record_flush(struct replica *r, unsigned flushed)
+{
+	for (unsigned p = r->first; p < r->end; p++) {
+		const struct key k = { .partition = (uint8_t)p };
+		const struct object o = key_object(r, 0, &k, TYPE_STRING);
+		audit_cancel(r, p);
+		wire_put_u8(op_begin(&o, OP_FLUSH, 0), flushed);
+		object_op_end(&o);
+	}
+}
+
+/* A write has seen the values that lost a type conflict, and they must not resurface after it. */
+static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
+{
+	for (unsigned type = 0; type < TYPE__COUNT; type++) {
+		struct object o = key_object(r, db, k, type);
+		o.data_db = hidden_db(db, HIDDEN_SHADOW + type);
+		if (object_data(&o) == NULL)
+			continue;
+		if (type == TYPE_STRING) {
+			string_clear(&o, CLEAR_VALUES | CLEAR_OWN_PARTS);
+			continue;
+		}
+		if (object_meta(&o) != NULL)
+			object_types[type]->record_removal(&o);
+		object_drop(&o, o.data_db, k);
+		(void)op_begin(&o, OP_REMOVES_ONLY, 1u << type);
+		object_op_end(&o);
+	}
+}
+
+/* Effects without a type concern the string's cell, which also holds the TTL of any key. */
+static void record_key_effect(struct replica *r, const struct effect *e)
+{
+	struct key k = { .ptr = e->key, .len = e->key_len, .partition = (uint8_t)e->partition };
+	unsigned tables = key_hidden_tables(r->sh, e->db, e->partition);
+	int type = effect_type(e->kind);
+	struct object o = key_object(r, e->db, &k, type >= 0 ? (unsigned)type : TYPE_STRING);
+	bool is_set = e->kind == EFFECT_STRING_SET && r->sh->recording.intent.use == STRING_PLAIN;
+	if (tables != 0 || !is_set) /* else nothing is looked up */
+		k.hash = hash_bytes(k.ptr, k.len);
+	if (tables & ALL_TYPES << HIDDEN_SHADOW)
+		remove_shadows(r, e->db, &k);
+	if (tables != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
+		registry_remove_collections(r, e, &k);
+	o.reason = e->kind == EFFECT_STRING_SET ? REMOVE_OVERWRITTEN : e->reason;
+	if (is_set && (tables == 0 || object_meta(&o) == NULL))
+		string_record_plain_set(&o, e);
+	else
+		object_types[o.type]->record(&o, e);
+}
+
+static void emit(struct effect_sink *sink, const struct effect *e)
+{
+	struct replica *r = (struct replica *)(void *)sink;
+	struct shard *sh = r->sh;
+	effect_tap_pass(&r->tap, e);
+	if (sh->tx.fixed_stamp != 0 || e->kind == EFFECT_VECTOR_ADD)
+		return;
+	unsigned mark = replica_mark(r);
+	sh->tx.fixed_stamp = e->stamp;
+	if (e->kind == EFFECT_FLUSH)
+		record_flush(r, e->db);
+	else if (e->partition != EFFECT_ALL_PARTITIONS)
+		record_key_effect(r, e);
+	sh->tx.fixed_stamp = 0;
+	sh->recording.intent.use = STRING_PLAIN;
+	r->prior.tx = 0;
+	replica_release(r, mark);
+}
+
+/* ---- hooks ---- */
+
+static void before(struct shard *sh, const struct entry *e, const void *member, uint64_t len)
+{
+	struct prior *p = &replica_of(sh)->prior;
+	*p = (struct prior){ .tx = sh->tx.id, .value = p->value };
+	buf_clear(&p->value);
+	if (e == NULL)
+		return;
+	if (member != NULL) {
+		collection_read(e, (struct slice){ member, len }, NUM_LD_MAX, p);
+	} else if (entry_type(e) == TYPE_STRING) {
+		char digits[NUM_I64_MAX];
+		struct slice value;
+		value.ptr = entry_string(e, digits, &value.len);
+		p->exists = true;
+		p->dot = e->stamp;
+		p->expire_ms = entry_expire(e);
+		p->use = hyperloglog_use_of(value);
+		if (value.len <= NUM_LD_MAX || hyperloglog_is_sparse(value))
+			buf_append(&p->value, value.ptr, value.len);
+	}
+}
+
+/* A new collection does not inherit a TTL that has outlived its value. */
+static void created(struct shard *sh, unsigned db, const struct key *k)
+{
+	struct replica *r = replica_of(sh);
+	struct object o = key_object(r, db, k, TYPE_STRING);
+	if (object_meta(&o) == NULL)
+		return;
+	unsigned mark = replica_mark(r);
+	o.data_db = hidden_db(db, HIDDEN_SHADOW + TYPE_STRING);
+	sh->tx.fixed_stamp = tx_stamp(sh);
+	string_clear(&o, CLEAR_TTLS);
+	sh->tx.fixed_stamp = 0;
+	replica_release(r, mark);
+}
+
+static void published(struct shard *sh, enum channel_kind kind, const void *channel,
+		      uint32_t channel_len, const void *message, size_t len)
+{
+	enum { HEAD_BYTES = 2 + WIRE_VARINT_MAX };
+	struct replica *r = replica_of(sh);
+	uint64_t bytes = HEAD_BYTES + len + channel_len;
+	if (bytes > DELTA_BYTES_MAX || !backlog_takes(sh, 1, bytes))
+		return;
+	struct buf *out = op_begin_tagged(r, TAG_PUBLISH);
+	wire_put_u8(out, key_slot(channel, channel_len) >> 6u);
+	wire_put_u8(out, kind);
+	wire_put_bytes(out, (struct slice){ channel, channel_len });
+	buf_append(out, message, len);
+	wire_end_section(out, r->op_begin);
+}
+
+static bool was_delivered(struct shard *sh, unsigned db, const struct key *k, const void *group,
+			  uint32_t len, struct stream_id id)
+{
+	struct replica *r = replica_of(sh);
+	struct object o = key_object(r, db, k, TYPE_STREAM);
+	unsigned mark = replica_mark(r);
+	bool was = stream_object_was_delivered(&o, (struct slice){ group, len }, id);
+	replica_release(r, mark);
+	return was;
+}
+
+/* ---- deltas ---- */
+
+struct tagged {
+	unsigned tag;
+	struct slice bytes;
+};
+
+/* Within a tag, in the order of the writes. */
+static int by_tag(const void *a, const void *b)
+{
+	const struct tagged *x = a, *y = b;
+	if (x->tag != y->tag)
+		return x->tag < y->tag ? -1 : 1;
+	return x->bytes.ptr < y->bytes.ptr ? -1 : 1;
+}
+
+static const struct tagged *sort_ops(struct replica *r, size_t *ret_count)
+{
+	struct buf *index = replica_buffer(r);
+	bool is_sorted = true;
+	struct tagged op = { 0 };
+	for (struct wire in = wire_of(slice_of_buf(&r->sh->recording.ops)); in.left > 0;) {
+		unsigned tag = (unsigned)wire_word(&in, sizeof(uint16_t));
+		is_sorted &= tag >= op.tag;
+		op = (struct tagged){ tag, wire_section(&in) };
+		buf_append(index, &op, sizeof(op));
+	}
+	*ret_count = index->len / sizeof(op);
+	if (!is_sorted)
+		qsort(index->data, *ret_count, sizeof(op), by_tag);
+	return (const void *)index->data;
+}
+
+/* Writes the head of the partition's next delta and adds it to the vector. */
+static void issue(struct replica *r, unsigned partition, const struct span *span, struct buf *out)
+{
+	delta_put_head(out, partition, span, replicated_vector(r->sh, partition));
+	(void)mut_vector_add(r->sh, partition, span); /* replica_own_span() always fits */
+	r->is_reported[partition] = false;
+	r->sh->page->replica.deltas_made++;
+}
+
+/* Appends the delta of the first partition among the operations as a section; returns how many
+ * they are. Past DELTA_BYTES_MAX nothing more is copied: it will not be sent. */
+static size_t put_delta(struct replica *r, const struct tagged *ops, size_t count, uint64_t stamp,
+			struct buf *out)
+{
+	struct span span = replica_own_span(r, ops->tag);
+	size_t n = 0, begin = wire_begin_section(out);
+	span.last = stamp;
+	issue(r, ops->tag, &span, out);
+	for (; n < count && ops[n].tag == ops->tag; n++) {
+		if (out->len <= DELTA_BYTES_MAX)
+			wire_put_bytes(out, ops[n].bytes);
+	}
+	wire_end_section(out, begin);
+	return n;
+}
+
+/* A flush leaves a partition that has never been written as it is: this node may not be meant to
+ * hold it. Returns how many operations the first partition has if they are such, and else 0. */
+static size_t count_idle_flushes(const struct replica *r, const struct tagged *ops, size_t count)
+{
+	size_t n = 0;
+	if (replicated_vector(r->sh, ops->tag)->count > 0)
+		return 0;
+	for (; n < count && ops[n].tag == ops->tag; n++) {
+		if ((ops[n].bytes.ptr[0] & (BH_DBS - 1)) != OP_FLUSH)
+			return 0;
+	}
+	return n;
+}
+
+static void prepare(struct shard *sh)
+{
+	struct replica *r = replica_of(sh);
+	size_t count, at = 0, records = 0;
+	replica_release(r, 0); /* also what a command that was cut short has left */
+	const struct tagged *ops = sort_ops(r, &count);
+	struct buf *deltas = replica_buffer(r);
+	uint64_t stamp = tx_stamp(sh);
+	while (at < count && ops[at].tag != TAG_PUBLISH) {
+		size_t idle = count_idle_flushes(r, ops + at, count - at);
+		at += idle > 0 ? idle : put_delta(r, ops + at, count - at, stamp, deltas);
+		records += idle == 0;
+	}
+	if (deltas->len > DELTA_BYTES_MAX || !backlog_takes(sh, records, deltas->len)) {
+		backlog_append(sh, BACKLOG_OMITTED, (struct slice){ 0 });
+		buf_clear(deltas);
+		records = 1;
+	}
+	for (struct wire in = wire_of(slice_of_buf(deltas)); in.left > 0;)
+		backlog_append(sh, BACKLOG_OWN, wire_section(&in));
+	for (uint64_t bytes = deltas->len; at < count; at++) {
+		bytes += ops[at].bytes.len;
+		if (backlog_takes(sh, ++records, bytes))
+			backlog_append(sh, BACKLOG_PUBLISH, ops[at].bytes);
+	}
+	replica_release(r, 0);
+}
+
+void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms)
+{
+	const struct span span = { first_ms, replicated_epoch_start_ms(r->sh, partition),
+				   tx_stamp(r->sh) };
+	struct buf *delta = replica_buffer(r);
+	issue(r, partition, &span, delta);
+	if (backlog_takes(r->sh, 1, delta->len))
+		backlog_append(r->sh, BACKLOG_OWN, slice_of_buf(delta));
+	else
+		backlog_append(r->sh, BACKLOG_OMITTED, (struct slice){ 0 });
+}
+
+void record_attach(struct replica *r)
+{
+	r->recorder = (struct write_recorder){ before, created, published, prepare, was_delivered };
+	r->sh->recording.recorder = &r->recorder;
+	r->sh->recording.intent.use = STRING_PLAIN;
+	r->tap.sink.emit = emit;
+	effect_tap_attach(&r->sh->sink, &r->tap);
+}
+
+void record_detach(struct replica *r)
+{
+	effect_tap_detach(&r->sh->sink, &r->tap);
+	r->sh->recording.recorder = NULL;
+}

@@ -1,0 +1,14 @@
+/* Turning local writes into deltas, which consist of operations (object/op.h). */
+#ifndef BULKHEAD_CRDT_MERGE_RECORD_H
+#define BULKHEAD_CRDT_MERGE_RECORD_H
+
+#include "object/object.h"
+
+void record_attach(struct replica *r);
+void record_detach(struct replica *r);
+
+/* Issues an empty delta that extends this node's span back to `first_ms`. In a transaction that
+ * records nothing else. */
+void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms);
+
+#endif

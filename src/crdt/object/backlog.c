@@ -1,0 +1,193 @@
+/* The ring of recent deltas; bulkhead/crdt/backlog.h has the memory ordering.
+ *
+ * Invariant: a reader gets only committed records, and notices any that were overwritten while it
+ * copied.
+ */
+#include "bulkhead/crdt/backlog.h"
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/tx.h"
+
+enum { LINE_BYTES = 64, PREFETCH_FROM = 2048, PREFETCH_TO = PREFETCH_FROM + 3 * LINE_BYTES };
+
+/* A record is a head, a `struct cross_shard` if it says so, and the payload. No padding. */
+struct head {
+	uint32_t bytes; /* of the whole record */
+	uint16_t kind;
+	uint16_t is_cross_shard;
+	uint64_t lsn;
+};
+
+struct cross_shard {
+	uint64_t key, shards;
+};
+
+static uint64_t load(const _Atomic uint64_t *word)
+{
+	return atomic_load_explicit(word, memory_order_acquire);
+}
+
+static void store(_Atomic uint64_t *word, uint64_t value)
+{
+	atomic_store_explicit(word, value, memory_order_release);
+}
+
+static void copy_out(const struct shardpage *page, uint64_t size, uint64_t position, void *to,
+		     uint64_t len)
+{
+	const uint8_t *ring = (const uint8_t *)page + SHARDPAGE_BACKLOG_OFFSET;
+	uint64_t offset = position % size, first = size - offset;
+	if (len <= first) {
+		memcpy(to, ring + offset, len);
+		return;
+	}
+	memcpy(to, ring + offset, first);
+	memcpy((uint8_t *)to + first, ring, len - first);
+}
+
+/* Returns the offset after the bytes. */
+static uint64_t copy_in(struct shardpage *page, uint64_t size, uint64_t offset, const void *from,
+			uint64_t len)
+{
+	uint8_t *ring = (uint8_t *)page + SHARDPAGE_BACKLOG_OFFSET;
+	uint64_t first = size - offset;
+	if (len < first) {
+		memcpy(ring + offset, from, len);
+		return offset + len;
+	}
+	memcpy(ring + offset, from, first);
+	memcpy(ring, (const uint8_t *)from + first, len - first);
+	return len - first;
+}
+
+static uint32_t record_bytes(const struct shardpage *page, uint64_t size, uint64_t position)
+{
+	uint32_t bytes;
+	copy_out(page, size, position, &bytes, sizeof(bytes));
+	return bytes;
+}
+
+/* Returns how many of the bytes are whole records. */
+static size_t whole_records(const char *data, size_t len)
+{
+	size_t at = 0;
+	for (struct head head; len - at >= sizeof(head); at += head.bytes) {
+		memcpy(&head, data + at, sizeof(head));
+		if (head.bytes < sizeof(head) || head.bytes > len - at)
+			break;
+	}
+	return at;
+}
+
+bool backlog_read(const struct shardpage *page, uint64_t position, uint64_t bytes, struct buf *out)
+{
+	const struct replica_words *words = &page->replica;
+	uint64_t committed = load(&words->committed), size = load(&words->size);
+	buf_clear(out);
+	if (position >= committed)
+		return position >= load(&words->begin);
+	uint64_t len = committed - position;
+	if (len > size)
+		return false;
+	uint64_t first = record_bytes(page, size, position), wanted = bytes > first ? bytes : first;
+	len = len < wanted ? len : wanted;
+	buf_reserve(out, len);
+	copy_out(page, size, position, out->data, len);
+	atomic_thread_fence(memory_order_acquire);
+	if (position < load(&words->begin))
+		return false;
+	out->len = whole_records(out->data, len);
+	return true;
+}
+
+bool backlog_next(struct wire *in, struct backlog_record *ret)
+{
+	struct head head;
+	uint64_t left = in->left;
+	if (left < sizeof(head))
+		return false;
+	memcpy(&head, in->at, sizeof(head));
+	(void)wire_take(in, sizeof(head));
+	*ret = (struct backlog_record){ .kind = head.kind, .lsn = head.lsn };
+	if (head.is_cross_shard) {
+		ret->key = wire_u64(in);
+		ret->shards = wire_u64(in);
+	}
+	ret->payload = wire_take(in, head.bytes - (left - in->left));
+	return !in->is_bad;
+}
+
+void backlog_reset(struct shard *sh, uint64_t bytes)
+{
+	struct replica_words *words = &sh->page->replica;
+	uint64_t begin = load(&words->begin), committed = load(&words->committed);
+	uint64_t end = (begin > committed ? begin : committed) + 1;
+	BH_ASSERT(bytes >= BACKLOG_BYTES_MIN && bytes <= SHARDPAGE_BACKLOG_BYTES);
+	store(&words->begin, end);
+	atomic_thread_fence(memory_order_release); /* before the next append overwrites a record */
+	store(&words->size, bytes);
+	tx_begin(sh);
+	tx_touch_quiet(sh, &words->end, sizeof(words->end) + sizeof(words->own_end));
+	words->end = words->own_end = end;
+	tx_commit(sh);
+	backlog_publish(sh);
+}
+
+/* A transaction must not overwrite its own records: a rollback would leave `begin` after `end`. */
+bool backlog_takes(const struct shard *sh, uint64_t records, uint64_t bytes)
+{
+	uint64_t overhead = records * (sizeof(struct head) + sizeof(struct cross_shard));
+	return overhead + bytes <= load(&sh->page->replica.size) / 2;
+}
+
+/* Frees a little more than is needed, so that the line that readers poll is written rarely. */
+static void make_room(struct shardpage *page, uint64_t size, uint64_t end)
+{
+	enum { SLACK_BYTES = BACKLOG_BYTES_MIN / 4 };
+	uint64_t begin = load(&page->replica.begin);
+	if (end - begin <= size)
+		return;
+	while (end - begin > size - SLACK_BYTES)
+		begin += record_bytes(page, size, begin);
+	store(&page->replica.begin, begin);
+	atomic_thread_fence(memory_order_release);
+}
+
+void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload)
+{
+	struct replica_words *words = &sh->page->replica;
+	const struct cross_shard cross = { sh->journal.key, sh->journal.shards };
+	const struct head head = {
+		.bytes =
+			(uint32_t)(sizeof(head) + (cross.shards ? sizeof(cross) : 0) + payload.len),
+		.kind = (uint16_t)kind,
+		.is_cross_shard = cross.shards != 0,
+		.lsn = load(&sh->page->log.end),
+	};
+	uint64_t size = load(&words->size);
+	make_room(sh->page, size, words->end + head.bytes);
+	uint64_t offset = copy_in(sh->page, size, words->end % size, &head, sizeof(head));
+	if (head.is_cross_shard)
+		offset = copy_in(sh->page, size, offset, &cross, sizeof(cross));
+	if (payload.len > 0)
+		(void)copy_in(sh->page, size, offset, payload.ptr, payload.len);
+	/* The ring is larger than the cache, and make_room() reads ahead of the writes. */
+	for (uint64_t ahead = PREFETCH_FROM; ahead < PREFETCH_TO; ahead += LINE_BYTES)
+		__builtin_prefetch((char *)sh->page + SHARDPAGE_BACKLOG_OFFSET + offset + ahead, 1);
+	tx_touch_quiet(sh, &words->end, sizeof(words->end) + sizeof(words->own_end));
+	words->end += head.bytes;
+	if (kind == BACKLOG_OWN || kind == BACKLOG_OMITTED)
+		words->own_end = words->end;
+}
+
+void backlog_publish(struct shard *sh)
+{
+	struct replica_words *words = &sh->page->replica;
+	uint64_t done = load(&sh->page->done);
+	if (words->end == load(&words->committed) &&
+	    words->own_end == load(&words->committed_own) && done == load(&words->committed_done))
+		return;
+	store(&words->committed, words->end);
+	store(&words->committed_own, words->own_end);
+	store(&words->committed_done, done);
+}

@@ -1,0 +1,169 @@
+/* Finds the objects of a key in the visible database and its hidden tables.
+ *
+ * Invariant: a key has at most one object of each type.
+ */
+#include "object/key.h"
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/store/arena.h"
+#include "object/op.h"
+#include "replica-local.h"
+
+_Static_assert((int)CONFLICT_OF_TYPES == (int)TYPE__COUNT, "one counter per type comes first");
+
+enum { DERIVED_SUFFIX_BYTES = 1 + sizeof(uint64_t) };
+
+/* ---- names ---- */
+
+struct key key_in_partition(unsigned partition, struct slice name)
+{
+	return (struct key){ .ptr = name.ptr,
+			     .len = (uint32_t)name.len,
+			     .partition = (uint8_t)partition,
+			     .hash = hash_bytes(name.ptr, name.len) };
+}
+
+bool key_decode(struct wire *in, unsigned partition, struct key *ret)
+{
+	struct slice name = wire_bytes(in);
+	if (!wire_require(in, name.len <= EFFECT_BYTES_MAX))
+		return false;
+	key_init(ret, name.ptr, name.len);
+	return wire_require(in, ret->partition == partition);
+}
+
+struct key object_derive_key(const struct object *o, uint64_t number, struct buf *name)
+{
+	buf_clear(name);
+	buf_append(name, o->key->ptr, o->key->len);
+	wire_put_u8(name, o->type);
+	wire_put_u64(name, number);
+	return key_in_partition(o->key->partition, slice_of_buf(name));
+}
+
+struct key key_of_derived(const struct key *derived, uint64_t *ret_number)
+{
+	memcpy(ret_number, derived->ptr + derived->len - sizeof(uint64_t), sizeof(uint64_t));
+	return key_in_partition(derived->partition,
+				(struct slice){ derived->ptr,
+						derived->len - DERIVED_SUFFIX_BYTES });
+}
+
+/* ---- objects ---- */
+
+struct entry *object_data(const struct object *o)
+{
+	return keyspace_find(o->sh, o->data_db, o->key);
+}
+
+struct entry *object_meta(const struct object *o)
+{
+	return keyspace_find(o->sh, o->meta_db, o->key);
+}
+
+void object_drop(const struct object *o, unsigned db, const struct key *k)
+{
+	struct entry *e = keyspace_find(o->sh, db, k);
+	if (e != NULL)
+		mut_key_remove(o->sh, db, k, e, db < BH_DBS ? o->reason : REMOVE_DELETED);
+}
+
+struct object key_object(struct replica *r, unsigned db, const struct key *k, unsigned type)
+{
+	return (struct object){ .r = r,
+				.sh = r->sh,
+				.key = k,
+				.type = type,
+				.db = db,
+				.data_db = db,
+				.meta_db = hidden_db(db, HIDDEN_META + type) };
+}
+
+struct object key_locate(struct replica *r, unsigned db, const struct key *k, unsigned type)
+{
+	struct object o = key_object(r, db, k, type);
+	const struct entry *visible = object_data(&o);
+	unsigned shadow = hidden_db(db, HIDDEN_SHADOW + type);
+	if (visible != NULL ? entry_type(visible) != type : keyspace_find(r->sh, shadow, k) != NULL)
+		o.data_db = shadow;
+	return o;
+}
+
+/* ---- finding objects ---- */
+
+unsigned key_hidden_tables(const struct shard *sh, unsigned db, unsigned partition)
+{
+	struct keyspace *const *hidden = sh->arena->root->replicated[partition].hidden;
+	unsigned tables = 0;
+	for (unsigned table = 0; hidden != NULL && table < HIDDEN_DERIVED; table++) {
+		const struct keyspace *ks = hidden[hidden_db(db, table) - BH_DBS];
+		if (ks != NULL && ks->keys.count > 0)
+			tables |= 1u << table;
+	}
+	return tables;
+}
+
+unsigned key_tables_with(const struct shard *sh, unsigned db, const struct key *k, unsigned tables)
+{
+	for (unsigned left = tables; left != 0; left &= left - 1) {
+		unsigned table = (unsigned)__builtin_ctz(left);
+		if (keyspace_find(sh, hidden_db(db, table), k) == NULL)
+			tables &= ~(1u << table);
+	}
+	return tables;
+}
+
+unsigned key_types(const struct shard *sh, unsigned db, const struct key *k)
+{
+	const struct entry *visible = keyspace_find(sh, db, k);
+	unsigned tables = key_tables_with(sh, db, k, key_hidden_tables(sh, db, k->partition));
+	unsigned types = (tables >> HIDDEN_SHADOW | tables >> HIDDEN_META) & ALL_TYPES;
+	return visible != NULL ? types | 1u << entry_type(visible) : types;
+}
+
+struct listing {
+	const struct shard *sh;
+	unsigned db, partition;
+	bool is_hidden;
+	unsigned tables_done;
+	struct buf *out;
+};
+
+static void list_entry(void *item, void *arg)
+{
+	const struct listing *l = arg;
+	uint32_t len;
+	const uint8_t *ptr = entry_key(item, &len);
+	const struct slice name = { ptr, len };
+	if (l->is_hidden) {
+		const struct key k = key_in_partition(l->partition, name);
+		if (keyspace_find(l->sh, l->db, &k) ||
+		    key_tables_with(l->sh, l->db, &k, l->tables_done))
+			return;
+	}
+	wire_put_bytes(l->out, name);
+}
+
+static void list_table(struct listing *l, unsigned db)
+{
+	const struct keyspace *ks = keyspace_at(l->sh, db, l->partition);
+	uint64_t cursor = 0;
+	if (ks == NULL || ks->keys.count == 0)
+		return;
+	do
+		cursor = dict_scan(&ks->keys, cursor, list_entry, l);
+	while (cursor != 0);
+}
+
+void key_list(const struct shard *sh, unsigned db, unsigned partition, struct buf *out)
+{
+	struct listing l = { .sh = sh, .db = db, .partition = partition, .out = out };
+	list_table(&l, db);
+	l.is_hidden = true;
+	for (unsigned left = key_hidden_tables(sh, db, partition); left != 0; left &= left - 1) {
+		unsigned table = (unsigned)__builtin_ctz(left);
+		list_table(&l, hidden_db(db, table));
+		l.tables_done |= 1u << table;
+	}
+}

@@ -1,0 +1,77 @@
+/* An object: the value of one type under one key, with its metadata, and how each type merges.
+ *
+ * Every write has a dot. A remove takes away exactly the dots that its origin had seen, so nothing
+ * needs a tombstone: a dot that a vector covers and a state lacks has been removed. Deltas arrive
+ * in causal order. The value that clients read is a function of the dots that are left.
+ *
+ * Concurrent writes can leave a key with objects of several types. The one latest in enum
+ * value_type is visible and the others wait in shadow databases. A type's code sees only its own
+ * object; merge/settle.c moves values between the databases and sets the key's TTL.
+ *
+ * Everything here runs with sh->tx.fixed_stamp set, so mutators called from it are not recorded.
+ * Any mutator may leave by longjmp(): buffers come from replica_buffer(), never from the heap.
+ */
+#ifndef BULKHEAD_CRDT_OBJECT_OBJECT_H
+#define BULKHEAD_CRDT_OBJECT_OBJECT_H
+
+#include "bulkhead/crdt/wire.h"
+#include "bulkhead/store/mutate.h"
+#include "bulkhead/store/replicated.h"
+
+struct replica;
+
+struct object {
+	struct replica *r;
+	struct shard *sh;
+	const struct key *key;
+	enum value_type type;
+	unsigned db;      /* the client's */
+	unsigned data_db; /* where the value is, or goes: `db` or its shadow */
+	unsigned meta_db; /* holds a key of the same name, or none; never one without need */
+	enum remove_reason reason; /* to give when the value is removed */
+	/* The keyspace event that a merge raises if the object is visible; NULL: none. */
+	const char *event;
+	unsigned event_class;
+};
+
+/* One operation of a peer's delta. */
+struct op {
+	uint64_t dot;
+	const struct vector *seen; /* by the origin, this whole delta included */
+	const struct vector *ours; /* the partition's, from before the delta */
+	const struct span *origin; /* the origin's own span */
+	bool saw_everything;       /* `seen` includes the partition's vector */
+	struct wire payload;
+};
+
+/* The vectors of two states that are merged, both from before the merge. An element that only one
+ * side has survives unless the other side's vector covers its dot. */
+struct sides {
+	const struct vector *ours, *theirs;
+};
+
+struct object_type {
+	/* A client has changed the value: updates the metadata and appends operations. Called from
+	 * inside the mutator, where the value may be half edited or already further along, so only
+	 * the effect and the metadata may be used. Several effects may share a stamp. */
+	void (*record)(struct object *o, const struct effect *e);
+	/* A client has removed or replaced the whole value, and meta_db has the key: removes the
+	 * metadata. The caller sends the removal. */
+	void (*record_removal)(struct object *o);
+	/* Applies an operation that record() made on a peer. A merge cannot fail: false means that
+	 * the payload is malformed, and the transaction is rolled back. */
+	bool (*apply)(struct object *o, struct op *op);
+	/* Applies a peer's removal of the whole value. NULL: merge() with an empty state. */
+	void (*remove)(struct object *o, const struct op *op);
+	/* Appends the object's state, value included. Changes nothing. */
+	void (*dump)(struct object *o, struct buf *out);
+	/* Merges what dump() made on a peer; an empty input stands for an absent object. Returns
+	 * false if it is malformed. */
+	bool (*merge)(struct object *o, struct wire *state, const struct sides *sides);
+};
+
+extern const struct object_type string_object, collection_object, list_object, stream_object;
+/* See write_recorder.was_delivered. Changes nothing. */
+bool stream_object_was_delivered(struct object *o, struct slice group, struct stream_id id);
+
+#endif

@@ -1,0 +1,38 @@
+/* Writes the operations of the open transaction.
+ *
+ * A delta's operations are byte strings (crdt/wire.h):
+ *
+ *   database << 4 | target   u8    target: enum value_type or enum op_target
+ *   reason << 6 | removes    u8    first remove the key's objects of these types, a bit each
+ *   dot                      u64
+ *   key                      byte string
+ *   payload                  the rest, for the target's object_type
+ */
+#ifndef BULKHEAD_CRDT_OBJECT_OP_H
+#define BULKHEAD_CRDT_OBJECT_OP_H
+
+#include "object/object.h"
+
+struct prior;
+
+enum op_target { OP_REMOVES_ONLY = 14, OP_FLUSH = 15 };
+enum { OP_DB_SHIFT = 4, OP_REASON_SHIFT = 6, ALL_TYPES = (1 << TYPE__COUNT) - 1 };
+_Static_assert(BH_DBS == 1 << OP_DB_SHIFT && (int)TYPE__COUNT <= (int)OP_REASON_SHIFT,
+	       "they share bytes");
+
+/* Like object_op_begin(), for an operation that first removes the key's other objects. */
+struct buf *object_op_begin_overwrite(const struct object *o);
+/* Returns the state before the effect that is being recorded; NULL if it did not depend on one. */
+const struct prior *op_prior(const struct replica *r);
+/* Starts an operation on the object, with the fixed stamp as its dot, and returns the buffer to
+ * append its payload to. */
+struct buf *object_op_begin(const struct object *o);
+void object_op_end(const struct object *o);
+
+/* Starts an operation with any target; `removes` has a bit per type. object_op_end() ends it. */
+struct buf *op_begin(const struct object *o, unsigned target, unsigned removes);
+/* Starts a section of sh->recording.ops under a tag: a partition, or BH_PARTITIONS for a
+ * message. */
+struct buf *op_begin_tagged(struct replica *r, uint16_t tag);
+
+#endif

@@ -1,0 +1,49 @@
+/* The time bounds of a replica: the span of its own dots, how far expired keys may be freed, and
+ * how far ahead a peer's stamp may be.
+ */
+#include "object/stamps.h"
+
+#include "replica-local.h"
+
+struct span replica_own_span(const struct replica *r, unsigned partition)
+{
+	const struct vector *v = replicated_vector(r->sh, partition);
+	uint64_t epoch_start_ms = replicated_epoch_start_ms(r->sh, partition);
+	struct span own = { epoch_start_ms, epoch_start_ms,
+			    ~(uint64_t)NODE_ID_MAX | r->config.node_id };
+	/* A write must not fail, so in a full vector it continues the last epoch. */
+	bool continues = v->count == VECTOR_SPANS_MAX || FAULT_BREAKS("replica.epochs");
+	for (uint64_t i = 0; i < v->count; i++) {
+		const struct span *s = &v->span[i];
+		if (stamp_node(s->last) == r->config.node_id &&
+		    (s->epoch_start_ms == epoch_start_ms || continues))
+			own.first_ms = s->first_ms;
+	}
+	return own;
+}
+
+void replica_set_reclaim(struct replica *r)
+{
+	uint64_t now = r->sh->now_ms, hold = r->config.expire_hold_ms;
+	uint64_t overdue = now > hold ? now - hold : 1;
+	r->sh->recording.reclaim_ms = r->received_ms > overdue ? r->received_ms : overdue;
+}
+
+bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms)
+{
+	return expire_ms > r->sh->recording.reclaim_ms && expire_ms <= r->sh->now_ms;
+}
+
+uint64_t replica_set_back_ms(const struct shard *sh)
+{
+	uint64_t stamp_ms = tx_stamp_ms(sh->page->hlc);
+	return stamp_ms > sh->now_ms + CLOCK_SET_BACK_MS ? stamp_ms - sh->now_ms : 0;
+}
+
+/* Members whose clocks were set back together all have stamps ahead, and must keep merging. Twice
+ * the lead allows for members that were corrected later than this one. */
+bool replica_is_stamp_early(const struct replica *r, uint64_t stamp)
+{
+	return tx_stamp_ms(stamp) >
+	       r->sh->now_ms + 2 * replica_set_back_ms(r->sh) + CLOCK_SKEW_MAX_MS;
+}

@@ -1,0 +1,126 @@
+/* The three parts of a replicated stream, which stream.c puts together. */
+#ifndef BULKHEAD_CRDT_TYPES_STREAM_LOCAL_H
+#define BULKHEAD_CRDT_TYPES_STREAM_LOCAL_H
+
+#include "bulkhead/store/mutate_stream.h"
+#include "object/object.h"
+
+struct digest;
+
+/* Keys in HIDDEN_DERIVED. The numbers are part of files. */
+enum stream_part { STREAM_VERSIONS, STREAM_MARKS };
+
+/* A stream during one call of an object_type function. */
+struct replicated_stream {
+	struct object *o;
+	const struct vector *seen; /* by the partition, before the open transaction */
+	struct stream_edit data;
+	struct buf *heads; /* struct stream_head, by ascending dot */
+	unsigned derived_db;
+	struct key versions_key, marks_key;
+	/* What the call has done to entries, for the groups to follow. */
+	bool has_added, has_removed;
+	struct stream_id lowest_added;
+};
+
+static inline bool stream_id_is_below(struct stream_id a, struct stream_id b)
+{
+	return stream_id_compare(a, b) < 0;
+}
+
+static inline struct stream_id stream_id_max(struct stream_id a, struct stream_id b)
+{
+	return stream_id_is_below(a, b) ? b : a;
+}
+
+static inline void wire_put_stream_id(struct buf *out, struct stream_id id)
+{
+	wire_put_varint(out, id.ms);
+	wire_put_varint(out, id.seq);
+}
+
+static inline struct stream_id wire_stream_id(struct wire *in)
+{
+	struct stream_id id = { .ms = wire_varint(in) };
+	id.seq = wire_varint(in);
+	return id;
+}
+
+/* ---- stream_heads.c ---- */
+
+/* A node's latest write to the stream. */
+struct stream_head {
+	uint64_t dot;
+	struct stream_id last, max_deleted; /* of the stream, as that node saw it */
+	uint64_t added;                     /* that node's share of entries-added */
+};
+
+void wire_put_stream_head(struct buf *out, const struct stream_head *head);
+struct stream_head wire_stream_head(struct wire *in, uint64_t dot);
+
+void stream_heads_load(struct replicated_stream *s);
+/* There must be a head. */
+void stream_heads_store(struct replicated_stream *s);
+/* Returns the head for a local write that changes none of its fields. */
+struct stream_head stream_heads_next(const struct replicated_stream *s);
+/* Adds a head in place of those that `seen` covers (NULL: all): its node's, or every node's. */
+void stream_heads_replace(struct replicated_stream *s, const struct stream_head *head,
+			  const struct vector *seen, bool of_every_node);
+/* Sets the value's last id, max deleted id and entries-added. Returns true if one changed. */
+bool stream_heads_show(struct replicated_stream *s);
+/* Returns an id above which `seen` covers every entry. */
+struct stream_id stream_heads_last_unseen(const struct replicated_stream *s,
+					  const struct vector *seen);
+void stream_heads_dump(const struct replicated_stream *s, struct buf *out);
+bool stream_heads_merge(struct replicated_stream *s, struct slice state, const struct sides *sides);
+
+/* ---- stream_entries.c; false: a peer's bytes are malformed ---- */
+
+/* A client has added an entry, or removed all entries of a range. */
+void stream_entries_record_add(struct replicated_stream *s, struct stream_id id);
+void stream_entries_record_remove(struct replicated_stream *s, struct stream_id low,
+				  struct stream_id high);
+bool stream_entries_add(struct replicated_stream *s, struct stream_id id, uint64_t dot,
+			struct slice fields);
+void stream_entries_remove(struct replicated_stream *s, struct stream_id low, struct stream_id high,
+			   const struct vector *seen);
+/* Replaces `out` with the dots of an existing entry, as 64-bit words. */
+void stream_entries_dots(const struct replicated_stream *s, struct stream_id id, struct buf *out);
+void stream_entries_dump(const struct replicated_stream *s, struct buf *out);
+/* Adds a piece, from the id in the cursor on. Returns true after the last. */
+bool stream_entries_digest(const struct replicated_stream *s, struct digest *d);
+bool stream_entries_merge(struct replicated_stream *s, struct slice state,
+			  const struct sides *sides);
+
+/* ---- stream_groups.c ---- */
+
+/* A client has created, repositioned or destroyed the group. */
+void stream_groups_define(struct replicated_stream *s, struct slice name);
+/* The group has reached or acknowledged the id: adds its progress to its state. Returns false if it
+ * has no state yet, or if an entry up to the id is still pending. */
+bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, struct stream_id id);
+bool stream_groups_was_delivered(struct replicated_stream *s, struct slice name,
+				 struct stream_id id);
+/* Moves the group's position to just before the next entry that it has to deliver. */
+void stream_groups_settle(struct replicated_stream *s, struct slice name);
+/* Repositions all groups after entries were added by peers, or removed. */
+void stream_groups_follow(struct replicated_stream *s);
+void stream_groups_dump_one(struct replicated_stream *s, struct slice name, struct buf *out);
+bool stream_groups_merge_one(struct replicated_stream *s, struct slice name, struct slice state,
+			     const struct sides *sides);
+void stream_groups_dump(struct replicated_stream *s, struct buf *out);
+void stream_groups_digest(const struct replicated_stream *s, const struct stream_group *g,
+			  struct digest *d);
+bool stream_groups_merge(struct replicated_stream *s, struct slice state,
+			 const struct sides *sides);
+
+/* Return a group of the value, by name or by rank; NULL if there is none. */
+struct stream_group *stream_groups_find(const struct replicated_stream *s, struct slice name);
+struct stream_group *stream_groups_at(const struct replicated_stream *s, uint64_t rank);
+
+static inline struct slice slice_of_group(const struct stream_group *g)
+{
+	return (struct slice){ g->name, g->name_len };
+}
+
+#endif
