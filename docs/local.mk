@@ -7,6 +7,7 @@ EXTRA_DIST += \
 	docs/CHECKPOINTS.md \
 	docs/CHOOSING.md \
 	docs/CLUSTER.md \
+	docs/COMMANDS.md \
 	docs/COMPATIBILITY.md \
 	docs/DURABILITY.md \
 	docs/GLOSSARY.md \
@@ -78,10 +79,10 @@ EXTRA_DIST += \
 	docs/adr/0056-every-node-is-a-master.md \
 	docs/adr/0057-placement-by-announcement.md \
 	docs/adr/0058-commands-have-fixed-numbers.md \
+	docs/adr/0064-absolute-times-follow-the-system-clock.md \
 	docs/adr/0066-health-is-evaluated-once.md \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
 	docs/adr/README.md \
-	docs/adr/0064-absolute-times-follow-the-system-clock.md \
 	docs/disturbance.svg \
 	docs/internals/MAELSTROM.md \
 	docs/internals/PEER-PROTOCOL.md \

@@ -357,6 +357,28 @@ def test_links_resolve():
     assert not broken
 
 
+def test_command_reference_agrees_with_a_member(make_mesh):
+    """scripts/lint checks that the page is current. This checks the generator, and its list of refused commands."""
+    page = (harness.TOP / "docs/COMMANDS.md").read_text("utf-8")
+    in_a_cluster = dict(re.findall(r"^\| \*\*(.+?)\*\*.* \| (.+) \|$", page, re.M))
+    (node,) = make_mesh([2], cluster_enabled="yes")
+    node.redis.response_callbacks.clear()
+    arities = {}
+    for command in node.redis.execute_command("COMMAND"):
+        for name, arity, *_ in command[9] + [command] * (not command[9] or command[1] == -1):
+            arities[name.upper().replace("|", " ")] = arity
+    assert set(in_a_cluster) == set(arities)
+    for name, label in in_a_cluster.items():
+        if label == "refused" or name.startswith("CLUSTER "):
+            words = [*name.split(), "0", "1"][:abs(arities[name])]
+            try:
+                error = ""
+                node.redis.execute_command(*words)
+            except redis.ResponseError as reply:
+                error = str(reply)
+            assert bool(re.search("not supported|cannot be a replica", error)) == (label == "refused"), f"{words}: {error}"
+
+
 def test_man_page_has_every_server_option(operator):
     options = set(re.findall(r"^  (--[\w-]+)", operator.run("bulkheadd --help"), re.M))
     page = (harness.TOP / "docs/man/bulkheadd.8").read_text("utf-8").replace("\\-", "-")
