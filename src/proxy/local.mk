@@ -26,6 +26,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/coalesce.h \
 	src/proxy/client/handshaker.c \
 	src/proxy/client/handshaker.h \
+	src/proxy/client/hangups.c \
+	src/proxy/client/hangups.h \
 	src/proxy/client/spinner.c \
 	src/proxy/client/spinner.h \
 	src/proxy/commands/acl_commands.c \

@@ -38,6 +38,7 @@
 #include "client/client_tls.h"
 #include "client/client_write.h"
 #include "client/coalesce.h"
+#include "client/hangups.h"
 #include "client/spinner.h"
 #include "control/relay.h"
 #include "direct.h"
@@ -135,6 +136,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	(void)timer;
 	(void)events;
 	close_idle_clients();
+	hangups_find();
 	client_tls_cron();
 	trim_idle_clients();
 	pause_cron();

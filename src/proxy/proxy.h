@@ -216,6 +216,7 @@ enum client_flag {
 	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC: export.h */
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
 	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
+	CLIENT_HUNG_UP = 1u << 29,    /* it will send no more: client_note_hangup() */
 	CLIENT_IN_SCRIPT = 1u << 30,  /* a confined script of its own may be running */
 };
 
@@ -244,6 +245,7 @@ struct client {
 		/* proxy.parked[waits_for], when CLIENT_PARKED; pause.c's, when CLIENT_PAUSED */
 		waiting;
 	struct list monitor; /* monitor.c's, when CLIENT_MONITOR */
+	struct list hung_up; /* session.c's, when CLIENT_HUNG_UP */
 	struct ev_io reader, writer;
 	struct resp_parser parser;
 	struct move *move;               /* of the waiting command: move.c */

@@ -108,7 +108,10 @@ static const int proxies_may[] = {
 	SCMP_SYS(accept4),
 	SCMP_SYS(recvfrom),
 	SCMP_SYS(getsockname),
-	/* libev, if a starting process still shares an inherited socket that was closed here */
+	/* finding clients that have hung up */
+	SCMP_SYS(poll),
+	SCMP_SYS(ppoll),
+	/* the spare descriptor; libev, if a starting process still shares a closed socket */
 	SCMP_SYS(epoll_create1),
 	/* INFO; statm was opened before */
 	SCMP_SYS(uname),

@@ -227,8 +227,8 @@ int main(int argc, char **argv, char **envp)
 	upgrade_retry_on_failure();
 	sup = mem_calloc(1, sizeof(*sup));
 	options_parse(&sup->options, argc, argv);
-	load_settings(sup);
 	raise_open_files();
+	load_settings(sup);
 	region_limit_stack();
 	lower_oom_score();
 	create_node(sup);

@@ -18,26 +18,24 @@ def answer(s, *words):
 
 
 def test_descriptors_run_out_at_accept(make_cluster):
-    """Clients that are connected go on; the others wait in the queue and get in when somebody leaves. The
+    """Clients that are connected go on; the others are turned away, and new ones get in when somebody leaves. The
     proxy does not spin meanwhile."""
     cluster = make_cluster(shards=2, proxies=1, rlimits={resource.RLIMIT_NOFILE: 96})
     first = cluster.connect()
     assert answer(first, "SET", "k", "v") == b"+OK\r\n"
     crowd = [cluster.connect() for _ in range(150)]
-    for s in crowd:
-        s.sendall(b"PING\r\n")
-    # Those that are not served now never are, as long as the others stay.
-    await_event("many are served", lambda: len(select.select(crowd, [], [], 0)[0]) > 10)
+    assert harness.receive_line(crowd[-1]) == b"-ERR max number of clients reached\r\n"
     assert answer(first, "GET", "k") == b"$1\r\nv\r\n"
     pid = cluster.pid("proxy", 0)
     cpu, begin = harness.cpu_seconds(pid), time.monotonic()
     time.sleep(1)  # a measuring interval
     spent = (harness.cpu_seconds(pid) - cpu) / (time.monotonic() - begin)
-    served = len(select.select(crowd, [], [], 0)[0])
-    assert served < 150, f"{served} of 150 were served with 96 descriptors"
+    served = 150 - len(select.select(crowd, [], [], 0)[0])
+    assert 10 < served < 150, f"{served} of 150 were served with 96 descriptors"
     assert spent < 0.3, f"the proxy used {spent:.2f} s of CPU in 1 s while it could not accept"
     for s in crowd:
         s.close()
+    await_event("they have left", lambda: b"connected_clients:1\r" in answer(first, "INFO", "clients"))
     late = cluster.connect()
     late.sendall(b"PING\r\n")
     assert harness.receive_line(late) == b"+PONG\r\n"

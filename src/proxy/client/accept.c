@@ -1,8 +1,10 @@
 /* Listeners and the limits on connections. The listening sockets are the supervisor's, shared by
  * all proxies.
  *
- * accept() failing for lack of descriptors is not an error of the listener: accepting pauses for a
- * moment and goes on, and a reserve of descriptors is never given to clients.
+ * A connection that cannot be served gets an error. The supervisor keeps maxclients within the open
+ * file limit of all proxies together, and one that is at its own limit leaves new connections to
+ * the others. A reserve of descriptors is never given to clients, and a spare one serves to turn
+ * them away if accept(2) finds none nevertheless.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -10,6 +12,8 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -23,14 +27,21 @@
 #include "client/accept.h"
 #include "client/client.h"
 #include "client/client_tls.h"
+#include "client/hangups.h"
 #include "proxy.h"
 #include "session/loader.h"
+#include "session/session.h"
 
 #define ACCEPT_PAUSE_S 0.1
 #define ACCEPT_WARN_PERIOD_MS 60000
+#define ERR_FULL "-ERR max number of clients reached\r\n"
+
+/* The part of the reserve for TLS connections, which need a handshake to be turned away. */
+enum { TURN_AWAY_FDS = PROXY_FDS_RESERVED / 2 };
 
 /* Clients that descriptors allow; the rest is a reserve for what the supervisor sends. */
-static uint64_t clients_max = UINT64_MAX;
+static uint64_t clients_max = UINT32_MAX;
+static int spare_fd = -1;
 
 static bool is_tls_listener[PROXY_LISTENERS_MAX];
 
@@ -40,6 +51,43 @@ static uint64_t clients_of_all_proxies(void)
 	for (unsigned i = 0; i < proxy.page_count; i++)
 		n += proxy.pages[i]->stats.connected_clients;
 	return n;
+}
+
+/* Frees the descriptor of a client that has hung up, if that is necessary. */
+static bool has_descriptor(void)
+{
+	if (proxy.client_count + client_tls_handshakes() >= clients_max) {
+		hangups_find();
+		(void)client_close_hung_up();
+	}
+	return proxy.client_count < clients_max &&
+	       proxy.client_count + client_tls_handshakes() < clients_max + TURN_AWAY_FDS;
+}
+
+static bool is_below_maxclients(void)
+{
+	if (clients_of_all_proxies() >= (uint64_t)proxy.settings.maxclients)
+		hangups_find();
+	return clients_of_all_proxies() < (uint64_t)proxy.settings.maxclients;
+}
+
+static bool has_another_proxy_room(void)
+{
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		const struct proxypage *page = proxy.pages[i];
+		if (proxy.page_slot[i] != proxy.slot && page->stats.connected_clients < clients_max)
+			return is_below_maxclients();
+	}
+	return false;
+}
+
+/* Returns false if the next connection has to wait in the listener's queue. */
+static bool may_accept(bool is_tls)
+{
+	if (!has_descriptor() && has_another_proxy_room())
+		return false;
+	const uint64_t sockets_max = clients_max + TURN_AWAY_FDS;
+	return !is_tls || client_tls_make_room(sockets_max - MIN(sockets_max, proxy.client_count));
 }
 
 static void describe(const struct sockaddr_storage *sa, char *dst, size_t n)
@@ -93,14 +141,13 @@ static void set_options(int fd)
 
 void accept_admit(const struct accepted *connection)
 {
-	static const char full[] = "-ERR max number of clients reached\r\n";
 	static const char closed[] =
 		"-DENIED Bulkhead is in protected mode because no password is set and the address "
 		"to listen on was not chosen: connections are only accepted from this machine. "
 		"Set requirepass, or bind, or protected-mode no.\r\n";
 	proxy_stats()->connections_received++;
-	if (clients_of_all_proxies() >= (uint64_t)proxy.settings.maxclients) {
-		turn_away(connection, full);
+	if (!is_below_maxclients() || !has_descriptor()) {
+		turn_away(connection, ERR_FULL);
 		return;
 	}
 	if (proxy.settings.protected_mode && users_default()->rights.has_nopass &&
@@ -137,17 +184,37 @@ static void resume_later(void)
 	ev_timer_start(proxy.loop, &proxy.accept_timer);
 }
 
-/* No descriptor or memory for another connection: the listeners rest for a moment. Said once per
- * period, because a server at its limit comes here many times a second. */
-static void pause_accepting(int error)
+/* Said once per period, because a server at its limit comes here many times a second. */
+static void warn_of_shortage(int error)
 {
 	static uint64_t last_log_ms;
-	if (!last_log_ms || proxy.mono_ms - last_log_ms >= ACCEPT_WARN_PERIOD_MS) {
-		last_log_ms = proxy.mono_ms;
-		log_warn("cannot accept a connection: %s; trying again soon", strerror(error));
+	if (last_log_ms && proxy.mono_ms - last_log_ms < ACCEPT_WARN_PERIOD_MS)
+		return;
+	last_log_ms = proxy.mono_ms;
+	log_warn("cannot serve more than %llu connections: %s",
+		 (unsigned long long)proxy.client_count, strerror(error));
+}
+
+/* Any descriptor will do, and the sandbox allows this kind. */
+static void open_spare(void)
+{
+	spare_fd = epoll_create1(EPOLL_CLOEXEC);
+}
+
+/* Without descriptors there can be no handshake, so a TLS client only sees its connection close.
+ * Returns false if even the spare descriptor does not help. */
+static bool turn_away_with_spare(int listener, bool is_tls)
+{
+	if (spare_fd >= 0)
+		close(spare_fd);
+	int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	bool has_helped = fd >= 0 || errno == EAGAIN;
+	if (fd >= 0) {
+		proxy_stats()->connections_received++;
+		turn_away(&(struct accepted){ .fd = fd }, is_tls ? "" : ERR_FULL);
 	}
-	accept_stop();
-	resume_later();
+	open_spare();
+	return has_helped;
 }
 
 static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
@@ -155,13 +222,9 @@ static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
 	(void)events;
 	bool is_tls = is_tls_listener[io - proxy.listener_watchers];
 	for (unsigned n = 0; n < PROXY_ACCEPTS_PER_TURN; n++) {
-		if (is_tls && !client_tls_make_room()) {
+		if (!may_accept(is_tls)) {
 			ev_io_stop(loop, io);
 			resume_later();
-			return;
-		}
-		if (proxy.client_count + client_tls_handshakes() >= clients_max) {
-			pause_accepting(EMFILE);
 			return;
 		}
 		struct sockaddr_storage from;
@@ -175,7 +238,11 @@ static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
 		if (errno == EAGAIN)
 			return;
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-			pause_accepting(errno);
+			warn_of_shortage(errno);
+			if (!turn_away_with_spare(io->fd, is_tls)) {
+				accept_stop();
+				resume_later();
+			}
 			return;
 		}
 		/* ECONNABORTED and the like: that connection's matter, not the listener's. */
@@ -209,6 +276,7 @@ static bool is_on_tls_port(int listener)
 void accept_start(uint32_t inherited)
 {
 	struct rlimit files;
+	open_spare();
 	int lowest_free = dup(STDIN_FILENO);
 	if (lowest_free >= 0 && getrlimit(RLIMIT_NOFILE, &files) == 0) {
 		uint64_t taken = (uint64_t)lowest_free - inherited + PROXY_FDS_RESERVED;

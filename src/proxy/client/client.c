@@ -415,6 +415,8 @@ static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
 static void end_of_input(struct client *c)
 {
 	ev_io_stop(proxy.loop, &c->reader);
+	if (c->first)
+		client_note_hangup(c);
 	if ((c->flags & CLIENT_WAITING) && !blocked_is_idle(c))
 		return;
 	c->flags |= CLIENT_CLOSE_AFTER_REPLY;

@@ -22,7 +22,7 @@
 enum {
 	HANDSHAKES_MAX = HANDSHAKER_STEPS_MAX,
 	TIMEOUT_MS = 10000,
-	CROWDED_TIMEOUT_MS = 2000, /* at HANDSHAKES_MAX */
+	CROWDED_TIMEOUT_MS = 2000, /* without room for another */
 	LOG_PERIOD_MS = 10000,
 	LOGS_PER_PERIOD = 10,
 };
@@ -177,14 +177,15 @@ static struct handshake *older_than(uint64_t age_ms)
 	return oldest->begun_ms + age_ms <= proxy.mono_ms ? oldest : NULL;
 }
 
-bool client_tls_make_room(void)
+bool client_tls_make_room(uint64_t descriptors)
 {
-	struct handshake *oldest = count == HANDSHAKES_MAX ? older_than(CROWDED_TIMEOUT_MS) : NULL;
+	const uint64_t max = descriptors < HANDSHAKES_MAX ? descriptors : HANDSHAKES_MAX;
+	struct handshake *oldest = count >= max ? older_than(CROWDED_TIMEOUT_MS) : NULL;
 
 	/* A queued one waits for this process, not for its client. */
 	if (oldest && ev_is_active(&oldest->watcher))
 		disconnect(oldest, "stalled while other connections were waiting");
-	return count < HANDSHAKES_MAX;
+	return count < max;
 }
 
 void client_tls_cron(void)

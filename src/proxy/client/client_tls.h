@@ -11,8 +11,9 @@ struct accepted;
  * sandbox; without one, OpenSSL is never initialized. */
 void client_tls_load(int bundle);
 
-/* True if another handshake may begin; closes a stalled one if that makes room. */
-bool client_tls_make_room(void);
+/* True if another handshake may begin; closes a stalled one if that makes room. All
+ * handshakes together may use `descriptors`. */
+bool client_tls_make_room(uint64_t descriptors);
 
 /* Takes over the socket, and passes it to accept_admit() after a successful handshake. */
 void client_tls_begin(const struct accepted *connection);

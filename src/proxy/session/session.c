@@ -26,6 +26,13 @@
 enum { REPLY_BYTES_FIRST = 1 << 20, REPLY_BYTES_DECAY = 8 };
 
 static struct table by_id;
+static struct list hung_up = { &hung_up, &hung_up }; /* oldest first */
+static uint64_t hung_up_count;
+
+static void publish_count(void)
+{
+	proxy_stats()->connected_clients = proxy.client_count - hung_up_count;
+}
 
 static uint64_t hash_id(uint64_t id)
 {
@@ -62,7 +69,7 @@ void client_register(struct client *c)
 	list_append(&proxy.clients, &c->all);
 	table_add(&by_id, &c->by_id, hash_id(c->id));
 	proxy.client_count++;
-	proxy_stats()->connected_clients = proxy.client_count;
+	publish_count();
 }
 
 void client_want_writable(struct client *c, bool on)
@@ -115,12 +122,36 @@ void client_close(struct client *c)
 		list_remove(&c->waiting);
 	list_remove(&c->all);
 	list_append(&proxy.closing, &c->all);
+	if (c->flags & CLIENT_HUNG_UP) {
+		list_remove(&c->hung_up);
+		hung_up_count--;
+	}
 	proxy.client_count--;
-	proxy_stats()->connected_clients = proxy.client_count;
+	publish_count();
 	tls_session_destroy(c->tls);
 	c->tls = NULL;
 	close(c->fd);
 	c->fd = -1;
+}
+
+bool client_close_hung_up(void)
+{
+	if (list_empty(&hung_up))
+		return false;
+	client_close(list_container(hung_up.next, struct client, hung_up));
+	return true;
+}
+
+void client_note_hangup(struct client *c)
+{
+	if (c->flags & (CLIENT_HUNG_UP | CLIENT_CLOSING))
+		return;
+	if (hung_up_count * proxy.page_count >= (uint64_t)proxy.settings.maxclients)
+		(void)client_close_hung_up();
+	c->flags |= CLIENT_HUNG_UP;
+	list_append(&hung_up, &c->hung_up);
+	hung_up_count++;
+	publish_count();
 }
 
 /* Large arguments of the command that is being received. */

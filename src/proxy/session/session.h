@@ -10,6 +10,12 @@ void client_register(struct client *c);
 struct client *client_find(uint64_t id);
 /* Closes the connection and frees it once no callback uses it: at the end of the turn. */
 void client_close(struct client *c);
+/* The client has closed its end while it waits for a reply. It may be gone, or it may still read,
+ * so it is served on but no longer counts as connected. The node keeps at most maxclients such
+ * connections, so this may close the oldest one. */
+void client_note_hangup(struct client *c);
+/* Closes the oldest such connection. Returns false if there is none. */
+bool client_close_hung_up(void);
 /* It will send no more; for clients that are not read. */
 bool client_has_left(struct client *c);
 /* Returns true if the client may use DEBUG. */

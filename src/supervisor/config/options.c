@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "config/users.h"
+#include "process/ulimits.h"
 #include "upgrade/check.h"
 
 #ifndef PACKAGE_VERSION
@@ -179,6 +180,7 @@ bool options_load(const struct options *options, struct settings *out, struct bu
 	is_good = apply_command_line(options, &s, errors) && is_good;
 	if (is_good) {
 		settings_resolve(&s);
+		ulimits_lower_maxclients(&s);
 		is_good = fits_together(&s, errors);
 	}
 	if (is_good)

@@ -26,6 +26,7 @@
 #include "config/config_merge.h"
 #include "config/options.h"
 #include "config/users.h"
+#include "process/ulimits.h"
 #include "systemd/fdstore.h"
 
 #define FILE_NAME "bulkhead.overrides"
@@ -250,6 +251,7 @@ static void apply(struct supervisor *sup, const struct side *base, const struct 
 	}
 	if (error)
 		refuse_start(sup, error);
+	ulimits_lower_maxclients(&sup->settings);
 	options_log_warnings(&warnings);
 	buf_free(&warnings);
 }

@@ -37,6 +37,7 @@
 #include "gossip/gossip.h"
 #include "jobs/follower.h"
 #include "process/roles.h"
+#include "process/ulimits.h"
 #include "systemd/notify.h"
 #include "wal/logswitch.h"
 
@@ -397,7 +398,8 @@ static void begin_set(struct settings_sync *sync)
 	const char *why;
 
 	copy_present(sync);
-	if (!settings_apply_changes(&sync->next, sync->change->text, sync->change->len, reason)) {
+	if (!settings_apply_changes(&sync->next, sync->change->text, sync->change->len, reason) ||
+	    !ulimits_allow_maxclients(&sync->next, reason)) {
 		end_early(sync, reason);
 		return;
 	}

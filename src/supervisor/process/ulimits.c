@@ -1,14 +1,20 @@
 #include "process/ulimits.h"
 
 #include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
 #include <sys/resource.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/shardpage.h"
 
 /* For the heap, the rings and the libraries, beside the fixed address window. */
 #define OTHER_ADDRESS_BYTES (1ull << 40)
+
+/* What a proxy needs besides its clients and one doorbell per shard, including its reserve. */
+enum { PROXY_OTHER_FILES = 64 };
 
 static void require(int resource, uint64_t bytes, const char *name, const char *reason)
 {
@@ -38,4 +44,39 @@ void ulimits_check(const struct settings *s)
 		"each process reserves addresses for all shards");
 	require(RLIMIT_FSIZE, largest_segment(s), "the file size limit (ulimit -f, LimitFSIZE=)",
 		"it also applies to the sparse files of the shared memory");
+}
+
+/* Each proxy has the whole limit, and one that is full leaves new connections to the others. */
+static int clients_allowed(const struct settings *s)
+{
+	const rlim_t others = PROXY_OTHER_FILES + (rlim_t)s->shards;
+	struct rlimit files;
+
+	if (getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur > INT_MAX / BH_PROXIES_MAX)
+		return INT_MAX;
+	return (files.rlim_cur > others ? (int)(files.rlim_cur - others) : 1) * s->proxies;
+}
+
+void ulimits_lower_maxclients(struct settings *s)
+{
+	const int allowed = clients_allowed(s);
+
+	if (s->maxclients <= allowed)
+		return;
+	log_warn("maxclients is lowered from %d to %d by the open file limit; raise ulimit -n or "
+		 "LimitNOFILE= to %d",
+		 s->maxclients, allowed,
+		 (s->maxclients + s->proxies - 1) / s->proxies + PROXY_OTHER_FILES + s->shards);
+	s->maxclients = allowed;
+}
+
+bool ulimits_allow_maxclients(const struct settings *s, char reason[SETTINGS_REASON_MAX])
+{
+	const int allowed = clients_allowed(s);
+
+	if (s->maxclients > allowed)
+		snprintf(reason, SETTINGS_REASON_MAX,
+			 "the open file limit (ulimit -n) allows a maxclients of at most %d",
+			 allowed);
+	return s->maxclients <= allowed;
 }

@@ -1,0 +1,127 @@
+"""maxclients counts the clients that are there, and a connection that cannot be served gets an error."""
+import contextlib
+import os
+import resource
+import signal
+import socket
+import ssl
+
+import pytest
+import redis
+
+import harness
+from certificates import Authority
+from harness import await_event, receive_line, resp
+
+FULL = b"-ERR max number of clients reached\r\n"
+LIMIT = 20
+STALLED, HEALTHY = "b", "a"  # keys of shards 0 and 1
+
+
+@pytest.fixture(name="make_node")
+def fixture_make_node(make_cluster, tmp_path, tmp_path_factory):
+    """Returns a node, and a function that connects to its "tcp", "tls" or "unix" listener."""
+    def make(**settings):
+        tls_port, path = harness.free_port(), tmp_path_factory.mktemp("s") / "socket"
+        node = make_cluster(tls_port=tls_port, tls_auth_clients="no", unixsocket=path,
+                            **Authority(tmp_path).settings(None), **settings)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+
+        def connect(kind):
+            s = socket.socket(socket.AF_UNIX if kind == "unix" else socket.AF_INET)
+            s.settimeout(60)
+            s.connect(str(path) if kind == "unix" else ("127.0.0.1", tls_port if kind == "tls" else node.port))
+            return context.wrap_socket(s) if kind == "tls" else s
+        return node, connect
+    return make
+
+
+@contextlib.contextmanager
+def stopped_worker(node):
+    pid = node.pid("worker", 0)
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        await_event("the worker stops", lambda: harness.process_state(pid) == "T")
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def ping(s):
+    with contextlib.suppress(OSError):
+        s.sendall(b"PING\r\n")
+    return receive_line(s)
+
+
+def give_up(connect, kind, request, watcher):
+    """Three times maxclients clients send the request and leave."""
+    for _ in range(6):
+        for _ in range(LIMIT // 2):
+            with connect(kind) as s:
+                assert ping(s) == b"+PONG\r\n"
+                s.sendall(request)
+        await_event("they do not count", lambda: watcher.info("clients")["connected_clients"] == 1)
+
+
+@pytest.mark.parametrize("kind, request_", [
+    ("tcp", resp("INCR", STALLED)),
+    ("tls", resp("INCR", STALLED) + resp("QUIT")),
+    ("unix", resp("BLPOP", STALLED, 0)),
+    ("tcp", resp("EVAL", "return 1", 1, STALLED) + resp("PING")),
+], ids=["plain", "quit", "blocking", "suspended"])
+def test_clients_that_gave_up_leave_their_places(make_node, kind, request_):
+    node, connect = make_node(proxies=2, maxclients=LIMIT)
+    watcher = node.client()
+    with stopped_worker(node):
+        give_up(connect, kind, request_, watcher)
+        assert len(watcher.client_list()) <= 1 + LIMIT
+        with connect(kind) as half_closed:
+            half_closed.sendall(resp("INCR", HEALTHY) + resp("ECHO", "x") + resp("EXISTS", "{b}none"))
+            socket.socket.shutdown(half_closed, socket.SHUT_WR)
+            await_event("the healthy shard serves", lambda: watcher.get(HEALTHY) == "1")
+            await_event("it does not count", lambda: watcher.info("clients")["connected_clients"] == 1)
+            os.kill(node.pid("worker", 0), signal.SIGCONT)
+            assert harness.receive(half_closed, lambda data: b":0" in data) == b":1\r\n$1\r\nx\r\n:0\r\n"
+
+
+def test_a_paused_command_of_a_client_that_left_does_not_run(make_node):
+    node, connect = make_node(maxclients=LIMIT)
+    watcher = node.client()
+    watcher.execute_command("CLIENT", "PAUSE", 600_000, "WRITE")
+    give_up(connect, "tcp", resp("INCR", "k"), watcher)
+    watcher.client_unpause()
+    assert watcher.incr("k") == 1
+
+
+@pytest.mark.parametrize("proxies", [1, 2])
+def test_the_open_file_limit_lowers_maxclients(make_node, proxies):
+    node, connect = make_node(proxies=proxies, rlimits={resource.RLIMIT_NOFILE: 160})
+    watcher = node.client()
+    limit = int(watcher.config_get("maxclients")["maxclients"])
+    assert 80 * proxies < limit < 160 * proxies
+    assert f"maxclients is lowered from 10000 to {limit} " in node.log()
+    with pytest.raises(redis.ResponseError, match=f"at most {limit}"):
+        watcher.config_set("maxclients", limit + 1)
+    with stopped_worker(node):
+        for _ in range(limit - 1):  # their descriptors are needed below
+            with connect("tcp") as s:
+                s.sendall(resp("PING") + resp("INCR", STALLED))
+                assert receive_line(s) == b"+PONG\r\n"
+        await_event("they do not count", lambda: watcher.info("clients")["connected_clients"] == 1)
+        for _ in range(limit - 1):
+            assert ping(node.connect()) == b"+PONG\r\n"
+    for kind in ("tcp", "tls", "unix"):
+        with connect(kind) as s:
+            assert receive_line(s) == FULL
+
+
+def test_descriptors_run_out_below_maxclients(make_cluster):
+    node = make_cluster()
+    pid = node.pid("proxy", 0)
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (64, limits[1]))
+    replies = [ping(node.connect()) for _ in range(80)]
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+    assert replies[0] == b"+PONG\r\n" and replies[-10:] == [FULL] * 10
+    assert ping(node.connect()) == b"+PONG\r\n"
