@@ -22,6 +22,7 @@ EXTRA_DIST += \
 	docs/SERVICE.md \
 	docs/TLS.md \
 	docs/TUTORIAL.md \
+	docs/UPGRADING.md \
 	docs/adr/0001-supervisor-hands-out-links.md \
 	docs/adr/0002-reply-room.md \
 	docs/adr/0003-frees-inside-the-transaction.md \

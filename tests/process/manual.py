@@ -3,6 +3,7 @@
 A fenced block's language says what it is: `sh` has one command per line, `console` has commands after "$ " followed by
 their output ("..." matches any), and `ini` is a configuration file. Other blocks are not examples.
 """
+import os
 import re
 import shlex
 import subprocess
@@ -17,7 +18,7 @@ TUTORIAL = harness.TOP / "docs/TUTORIAL.md"  # see tutorial.py
 PAGES = [harness.TOP / "README.md", *sorted(set((harness.TOP / "docs").glob("*.md")) - {TUTORIAL})]
 FENCE = re.compile(r"^ *```(?P<language>\w*)\n(?P<text>.*?)^ *```$", re.M | re.S)
 HEADING = re.compile(r"^#+ (?P<heading>[^\n]+)$", re.M)
-FILE_TOOLS = {"cp", "mkdir", "mv", "openssl", "rm"}
+FILE_TOOLS = {"chown", "cp", "mkdir", "mv", "openssl", "rm"}
 
 Block = namedtuple("Block", "section language text")
 
@@ -45,7 +46,7 @@ class Operator:
 
     def __init__(self, root):
         self.root = root
-        self.placeholders = {}
+        self.placeholders = {"chown bulkhead ": f"chown {os.getuid()} "}
         self.processes = []
         self.server, self.port = None, harness.free_port()  # of the server that was started last
         self.data = root / "var/lib/bulkhead"
