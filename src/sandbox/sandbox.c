@@ -37,6 +37,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/crashpage.h"
+#include "bulkhead/ipc/monitor.h"
 #include "bulkhead/ipc/procfd.h"
 
 enum {
@@ -242,6 +243,23 @@ static int allow_own_signals(scmp_filter_ctx filter)
 }
 
 /* `who`: one of the bits above. */
+/* Allows shutdown(2) on the descriptors that are still free, which will be connections. On a
+ * listener it would close the port for the supervisor and for every later monitor. */
+static int allow_ending_connections(scmp_filter_ctx filter)
+{
+	int err = 0;
+
+	for (int fd = 0; fd < MONITOR_FDS_MAX && err == 0; fd++) {
+		const struct limited rule = { HTTP,
+					      SCMP_SYS(shutdown),
+					      { { 0, ALL, (uint64_t)fd } } };
+
+		if (fcntl(fd, F_GETFD) < 0)
+			err = allow_limited(filter, &rule);
+	}
+	return err;
+}
+
 static int add_rules(scmp_filter_ctx filter, unsigned who)
 {
 	int err = allow_all(filter, both_may, ELEMENTS(both_may));
@@ -258,6 +276,8 @@ static int add_rules(scmp_filter_ctx filter, unsigned who)
 		err = allow_all(filter, monitors_may, ELEMENTS(monitors_may));
 	if (err == 0 && who == HTTP)
 		err = allow_all(filter, http_may, ELEMENTS(http_may));
+	if (err == 0 && who == HTTP)
+		err = allow_ending_connections(filter);
 	for (size_t i = 0; i < ELEMENTS(limited) && err == 0; i++) {
 		if (limited[i].roles & who)
 			err = allow_limited(filter, &limited[i]);

@@ -12,6 +12,7 @@
 
 enum {
 	MONITOR_FEED_FD = 3,
+	MONITOR_FDS_MAX = 256,    /* the sandbox allows shutdown(2) only below this */
 	MONITOR_SAMPLE_MS = 1000, /* in HTTP mode it asks at least this often */
 	MONITOR_PAUSE_MS = 50,    /* the supervisor answers at most this often */
 };

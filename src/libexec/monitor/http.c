@@ -4,6 +4,7 @@
 #include <microhttpd.h>
 #include <poll.h>
 #include <stdbool.h>
+#include <sys/socket.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -17,8 +18,14 @@
 #include "report.h"
 #include "routes.h"
 
-/* Per listener. Further connections wait in the kernel's queue. */
-enum { CONNECTIONS_MAX = 64, IDLE_S = 5, REQUEST_BYTES_MAX = 32 << 10 };
+enum {
+	/* Of all listeners. A further connection displaces the oldest; otherwise a probe would wait
+	 * for as long as slow clients choose. */
+	CONNECTIONS_MAX = 128,
+	CLOSING_MAX = 32, /* per listener: displaced, but not yet closed by the library */
+	IDLE_S = 5,
+	REQUEST_BYTES_MAX = 32 << 10,
+};
 
 static const char *const headers[][2] = {
 	{ "Allow", "GET, HEAD" },
@@ -32,6 +39,47 @@ static const char *const headers[][2] = {
 static struct MHD_Daemon *daemons[SETTINGS_ADDRS_MAX];
 static struct pollfd waits[SETTINGS_ADDRS_MAX];
 static unsigned daemon_count;
+static int connection_fds[CONNECTIONS_MAX]; /* the oldest first; without displaced ones */
+static unsigned connection_count;
+
+static void forget_connection(int fd)
+{
+	unsigned kept = 0;
+
+	for (unsigned i = 0; i < connection_count; i++) {
+		if (connection_fds[i] != fd)
+			connection_fds[kept++] = connection_fds[i];
+	}
+	connection_count = kept;
+}
+
+/* The library owns the descriptor, and closes it when it sees the hang-up. */
+static void displace_oldest_connection(void)
+{
+	const int fd = connection_fds[0];
+
+	if (fd < MONITOR_FDS_MAX)
+		(void)shutdown(fd, SHUT_RDWR);
+	forget_connection(fd);
+}
+
+/* The library reports the end of a connection before it closes the descriptor. */
+static void on_connection(void *arg, struct MHD_Connection *connection, void **state,
+			  enum MHD_ConnectionNotificationCode event)
+{
+	const int fd =
+		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+
+	(void)arg;
+	(void)state;
+	if (event == MHD_CONNECTION_NOTIFY_CLOSED) {
+		forget_connection(fd);
+		return;
+	}
+	if (connection_count == CONNECTIONS_MAX)
+		displace_oldest_connection();
+	connection_fds[connection_count++] = fd;
+}
 
 static enum MHD_Result send_response(struct MHD_Connection *connection, const struct response *r)
 {
@@ -70,13 +118,15 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 
 static void add_daemon(int listener)
 {
-	/* Turbo mode omits shutdown(2), which the sandbox forbids. */
+	/* Turbo mode omits shutdown(2), which the sandbox restricts. */
 	struct MHD_Daemon *d =
 		MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_TURBO, 0, NULL, NULL, on_request, NULL,
 				 MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT,
-				 (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-				 (unsigned)IDLE_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-				 (size_t)REQUEST_BYTES_MAX, MHD_OPTION_END);
+				 (unsigned)(CONNECTIONS_MAX + CLOSING_MAX),
+				 MHD_OPTION_NOTIFY_CONNECTION, on_connection, NULL,
+				 MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_S,
+				 MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_BYTES_MAX,
+				 MHD_OPTION_END);
 
 	if (!d)
 		fatal(EX_OSERR, "libmicrohttpd cannot serve admin-port: %m");
