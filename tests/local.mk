@@ -440,6 +440,7 @@ EXTRA_DIST += \
 	tests/process/step_image.c \
 	tests/process/step_kill.c \
 	tests/process/step_shard.c \
+	tests/process/test_admin_port.py \
 	tests/process/test_archive.py \
 	tests/process/test_audit.py \
 	tests/process/test_checker.py \

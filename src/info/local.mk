@@ -2,6 +2,7 @@
 noinst_LIBRARIES += src/info/libinfo.a
 src_info_libinfo_a_SOURCES = \
 	include/bulkhead/info/checkpoints.h \
+	include/bulkhead/info/error_codes.h \
 	include/bulkhead/info/info.h \
 	include/bulkhead/info/query.h \
 	include/bulkhead/info/totals.h \
@@ -27,6 +28,7 @@ src_info_libinfo_a_SOURCES = \
 	src/info/docs/stream.def \
 	src/info/docs/string.def \
 	src/info/docs/transactions.def \
+	src/info/error_codes.c \
 	src/info/help.c \
 	src/info/info.c \
 	src/info/info_defrag.c \

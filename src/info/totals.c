@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "bulkhead/info/error_codes.h"
+
 /* struct proxy_stats consists of counters only. */
 _Static_assert(sizeof(struct proxy_stats) % sizeof(uint64_t) == 0, "an array of counters");
 
@@ -76,6 +78,8 @@ struct error_counter *totals_error_counter(struct error_counter *table, size_t m
 	for (size_t i = 0; i < max; i++) {
 		struct error_counter *e = &table[i];
 		if (e->code[0] == 0) {
+			if (i >= ERROR_CODES_SHARED && !error_code_is_builtin(code, n))
+				return NULL;
 			memcpy(e->code, code, n);
 			return e;
 		}

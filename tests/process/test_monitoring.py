@@ -20,9 +20,8 @@ from monitoring import Browser, monitor_pid, parse, promtool, request, scrape
 ALERTS = harness.TOP / "conf/prometheus-alerts.yml"
 DASHBOARD = harness.TOP / "conf/grafana-dashboard.json"
 MARKUP = "<img/src=x><b>&amp;"
-# Error codes are the only text from clients in the metrics. What they send, and the label value in /metrics.
-CODES = {b'A"}\\': r'A\"}\\', b"\xff\x1b[2J": r"\\xff\\x1b[2J", b"\\xff\x1b[2J": r"\\x5cxff\\x1b[2J",
-         b"a:1|c,b#": "a:1|c,b#", MARKUP.encode(): MARKUP}
+# Error codes that scripts make up. The metrics count them as "other".
+CODES = [b'A"}\\', b"\xff\x1b[2J", b"a:1|c,b#", MARKUP.encode()]
 
 
 def send_error_codes(node):
@@ -85,7 +84,7 @@ def test_metrics_count_what_clients_did(node):
                 'command_calls_total{command="get"}': 9, 'command_duration_seconds_count{command="set"}': 9,
                 'command_duration_seconds_bucket{command="set",le="+Inf"}': 9, "connected_clients": 3,
                 'command_errors_total{command="lpush"}': 1, 'errors_total{code="WRONGTYPE"}': 1,
-                **{f'errors_total{{code="{label}"}}': 1 for label in CODES.values()}}
+                'errors_total{code="other"}': len(CODES)}
     assert {series: metrics.get(series) for series in expected} == expected
     assert not [series for series in metrics if keys[0] in series]
 
@@ -199,10 +198,10 @@ def test_port_in_use(tmp_path):
 
 @pytest.mark.parametrize("settings, keys, calls, code, p99", [
     ({"statsd_tags": "env:test, team:a"}, r"bulkhead\.shard_keys:7\|g\|#shard:1,env:test,team:a",
-     r"bulkhead\.command_calls:(\d+)\|c\|#command:set,env:test,team:a", r"bulkhead\.errors:1\|c\|#code:a:1_c_b_,env.*",
+     r"bulkhead\.command_calls:(\d+)\|c\|#command:set,env:test,team:a", r"bulkhead\.errors:[1-4]\|c\|#code:other,env.*",
      r"bulkhead\.command_duration_seconds\.p99:\d+\.\d+\|g\|#command:set,env.*"),
     ({"statsd_format": "plain", "statsd_prefix": "a.b"}, r"a\.b\.shard_keys\.1:7\|g", r"a\.b\.command_calls\.set:(\d+)\|c",
-     r"a\.b\.errors\.a_1_c_b_:1\|c", r"a\.b\.command_duration_seconds\.p99\.set:\d+\.\d+\|g")], ids=["dogstatsd", "plain"])
+     r"a\.b\.errors\.other:[1-4]\|c", r"a\.b\.command_duration_seconds\.p99\.set:\d+\.\d+\|g")], ids=["dogstatsd", "plain"])
 def test_statsd(make_cluster, settings, keys, calls, code, p99):
     lines = []
 
@@ -326,8 +325,9 @@ def check_status_page(mesh, browser):
     browser.open(origin)
     await_page("the shard's keys", lambda: worker().get("keys") == "1,200")
     await_page("a peer", lambda: [row["state"] for row in browser.rows("peers")] == ["online"])
-    await_page("the error code as text", lambda: {MARKUP, 'A"}\\'} <= {row["code"] for row in browser.rows("errors")})
-    assert browser.select("img, b") == []
+    await_page("the errors", lambda: [row["code"] for row in browser.rows("errors")] == ["other"])
+    fill = f"fillTable(e.id, [0], [['x', () => {json.dumps(MARKUP)}]]) || e.rows[1].textContent"
+    assert browser.select("#commands", fill) == [MARKUP]
     for plot in ("throughput", "latency", "lag"):
         await_page(f"a line in {plot}", lambda plot=plot: browser.select(f"#{plot} .line0", "e.getBBox().width > 0") == [True])
     assert browser.select("#state") == ["ok"]

@@ -67,7 +67,7 @@ void totals_command(const struct node_view *node, unsigned id, struct command_co
 void totals_latency(const struct node_view *node, unsigned id, uint64_t buckets[LATENCY_BUCKETS]);
 /* Errors by code; returns how many there are in `out`. */
 size_t totals_errors(const struct node_view *node, struct error_counter *out, size_t max);
-/* Finds or adds the counter of the `n`-byte code. Returns NULL if the table is full. */
+/* Finds or adds the counter of the `n`-byte code. Returns NULL if no place is left for it. */
 struct error_counter *totals_error_counter(struct error_counter *table, size_t max,
 					   const char *code, size_t n);
 

@@ -37,6 +37,7 @@ enum acl_log_reason { ACL_LOG_COMMAND, ACL_LOG_KEY, ACL_LOG_CHANNEL, ACL_LOG_AUT
 struct proxy_stats {
 	uint64_t connections_received, connections_rejected, connected_clients, blocked_clients;
 	uint64_t commands_processed, net_input_bytes, net_output_bytes, error_replies;
+	uint64_t script_code_errors; /* error replies whose code is not one of the server's */
 	uint64_t direct_reads, direct_read_misses, direct_read_retries, parked;
 	uint64_t keyspace_hits, keyspace_misses; /* of direct reads; workers count theirs */
 	uint64_t query_buffer_limit_disconnections, output_buffer_limit_disconnections;
@@ -74,7 +75,8 @@ struct command_counter {
 	uint64_t calls, usec, rejected, failed;
 };
 
-enum { ERROR_CODES_MAX = 64 };
+/* Any code may take one of the first places. The others are reserved for the server's own. */
+enum { ERROR_CODES_SHARED = 64, ERROR_CODES_MAX = 112 };
 
 /* Error replies with one code ("WRONGTYPE"), terminated; empty: unused, as are all behind it. */
 struct error_counter {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "bulkhead/info/error_codes.h"
 #include "bulkhead/info/info.h"
 #include "proxy.h"
 #include "stats/latency.h"
@@ -49,6 +50,8 @@ void stats_count_errors(const char *text, size_t len, uint64_t times)
 		totals_error_counter(proxy.page->errors, ERROR_CODES_MAX, code, n);
 	if (e)
 		e->count += times;
+	if (!error_code_is_builtin(code, n))
+		proxy_stats()->script_code_errors += times;
 	proxy_stats()->error_replies += times;
 }
 

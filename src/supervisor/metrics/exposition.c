@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/command/table.h"
+#include "bulkhead/info/error_codes.h"
 #include "bulkhead/info/totals.h"
 #include "bulkhead/metrics/writer.h"
 
@@ -227,17 +228,25 @@ static void find_used_commands(const struct scrape *s, struct used_commands *use
 	}
 }
 
+/* A code that a script made up may be the name of a key, so it does not become a label. */
 static void put_errors(struct scrape *s)
 {
 	struct error_counter errors[ERROR_CODES_MAX];
-	size_t n = totals_errors(&s->node, errors, ERROR_CODES_MAX);
+	const size_t n = totals_errors(&s->node, errors, ERROR_CODES_MAX);
 
 	put_count(s, "error_replies_total", "Error replies.", s->totals.proxy.error_replies);
-	metrics_family(&s->w, "errors_total", "Error replies by code, for the first 64 codes.");
+	metrics_family(&s->w, "errors_total",
+		       "Error replies by code; other stands for codes that scripts made up.");
 	for (size_t i = 0; i < n; i++) {
+		if (!error_code_is_builtin(errors[i].code, strlen(errors[i].code)))
+			continue;
 		metrics_label(&s->w, "code", errors[i].code);
 		metrics_sample(&s->w, (double)errors[i].count);
 	}
+	if (s->totals.proxy.script_code_errors == 0)
+		return;
+	metrics_label(&s->w, "code", "other");
+	metrics_sample(&s->w, (double)s->totals.proxy.script_code_errors);
 }
 
 static void put_commands(struct scrape *s, const struct used_commands *used)
