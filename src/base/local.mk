@@ -19,6 +19,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/lines.h \
 	include/bulkhead/base/list.h \
 	include/bulkhead/base/log.h \
+	include/bulkhead/base/log_queue.h \
 	include/bulkhead/base/logfile.h \
 	include/bulkhead/base/machine.h \
 	include/bulkhead/base/mem.h \
@@ -52,6 +53,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/json.c \
 	src/base/lines.c \
 	src/base/log.c \
+	src/base/log_queue.c \
 	src/base/mem.c \
 	src/base/net.c \
 	src/base/newfile.c \

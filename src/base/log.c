@@ -29,6 +29,7 @@ enum log_level log_threshold = LOG_LEVEL_INFO;
 static char log_ident[LOG_IDENT_MAX] = "bulkhead";
 static bool is_journal;
 static const char *followed_path; /* NULL: standard error is never reopened here */
+static void (*_Atomic line_output)(const char *line, size_t len);
 
 static const char *const level_names[] = {
 	[LOG_LEVEL_DEBUG] = "debug", [LOG_LEVEL_INFO] = "info",   [LOG_LEVEL_WARN] = "warning",
@@ -69,6 +70,11 @@ void log_open(const char *role, int slot)
 void log_set_level(enum log_level level)
 {
 	log_threshold = level;
+}
+
+void log_set_output(void (*output)(const char *line, size_t len))
+{
+	line_output = output;
 }
 
 void logfile_adopt(int fd)
@@ -174,7 +180,7 @@ void log_write(enum log_level level, const char *fmt, ...)
 	char line[LOG_LINE_MAX];
 	char text[LOG_LINE_MAX];
 	size_t n = put_prefix(line, level);
-	ssize_t written;
+	void (*output)(const char *, size_t) = line_output;
 	va_list ap;
 
 	errno = saved_errno;
@@ -187,8 +193,9 @@ void log_write(enum log_level level, const char *fmt, ...)
 	line[n++] = '\n';
 	if (followed_path)
 		(void)logfile_reopen(followed_path);
-	do {
-		written = write(STDERR_FILENO, line, n);
-	} while (written < 0 && errno == EINTR);
+	if (output && level != LOG_LEVEL_PANIC)
+		output(line, n);
+	else
+		(void)TEMP_FAILURE_RETRY(write(STDERR_FILENO, line, n));
 	errno = saved_errno;
 }

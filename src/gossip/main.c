@@ -12,6 +12,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
@@ -188,6 +189,7 @@ int main(int argc, char **argv, char **envp)
 	g.dialer = -1;
 	list_init(&g.connections);
 	log_open("gossip", 0);
+	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);
 	signal(SIGTERM, on_terminate);
 	tls_init();

@@ -19,6 +19,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
@@ -355,6 +356,7 @@ int main(int argc, char **argv, char **envp)
 	proxy.slot = parse_number(argv[1], "slot", BH_PROXIES_MAX - 1);
 	proxy.generation = parse_number(argv[2], "generation", UINT32_MAX);
 	log_open("proxy", (int)proxy.slot);
+	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);
 	proctitle_set("bulkhead-proxy: slot %u", proxy.slot);
 	proxy.loop = ev_default_loop(EVFLAG_AUTO);

@@ -18,6 +18,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/status.h \
 	src/supervisor/config/certificates.c \
 	src/supervisor/config/certificates.h \
+	src/supervisor/config/config_files.c \
+	src/supervisor/config/config_files.h \
 	src/supervisor/config/config_merge.c \
 	src/supervisor/config/config_merge.h \
 	src/supervisor/config/options.c \
@@ -45,6 +47,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/crossshard/tickets.h \
 	src/supervisor/datadir.c \
 	src/supervisor/datadir.h \
+	src/supervisor/disk/disk.c \
+	src/supervisor/disk/disk.h \
+	src/supervisor/disk/state_file.c \
+	src/supervisor/disk/state_file.h \
 	src/supervisor/gossip/cluster_command.c \
 	src/supervisor/gossip/cluster_command.h \
 	src/supervisor/gossip/cluster_secret.c \

@@ -8,6 +8,7 @@
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 
+#include "disk/disk.h"
 #include "jobs/monitor.h"
 #include "systemd/unit.h"
 
@@ -27,20 +28,46 @@ void logfile_open(const struct supervisor *sup)
 	setenv(LOGFILE_ENVIRONMENT, path, 1);
 }
 
-void logfile_tick(struct supervisor *sup)
+static struct {
+	struct disk_job job;
+	struct supervisor *sup;
+	char path[sizeof(((struct settings *)NULL)->logfile)];
+	bool is_busy, is_failing;
+} check;
+
+static int reopen(struct disk_job *job)
 {
-	static bool is_failing;
-	const char *path = sup->settings.logfile;
-	int result = path[0] != '\0' ? logfile_reopen(path) : 0;
+	(void)job;
+	return logfile_reopen(check.path);
+}
+
+static void on_checked(struct disk_job *job, int result)
+{
 	struct slot *slot;
 
-	if (result < 0 && !is_failing)
-		log_warn("cannot reopen the log file %s: %s; still writing to the old file", path,
-			 strerror(-result));
-	is_failing = result < 0;
+	(void)job;
+	check.is_busy = false;
+	if (result < 0 && !check.is_failing)
+		log_warn("cannot reopen the log file %s: %s; still writing to the old file",
+			 check.path, strerror(-result));
+	check.is_failing = result < 0;
 	if (result <= 0)
 		return;
-	slots_each(slot, i, sup) channel_send(&slot->channel, CONTROL_STDERR, "", 0, STDERR_FILENO);
+	slots_each(slot, i, check.sup)
+		channel_send(&slot->channel, CONTROL_STDERR, "", 0, STDERR_FILENO);
 	monitor_restart();
-	log_info("reopened the log file %s", path);
+	log_info("reopened the log file %s", check.path);
+}
+
+void logfile_tick(struct supervisor *sup)
+{
+	if (sup->settings.logfile[0] == '\0' || check.is_busy)
+		return;
+	check.job = (struct disk_job){ .what = "reopening the log file",
+				       .run = reopen,
+				       .done = on_checked };
+	check.sup = sup;
+	check.is_busy = true;
+	memcpy(check.path, sup->settings.logfile, sizeof(check.path));
+	disk_submit(DISK_LOGFILE, &check.job);
 }

@@ -17,14 +17,17 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
 
 #include "admin/admin.h"
 #include "admin/status.h"
+#include "config/overrides.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
+#include "disk/disk.h"
 #include "gossip/cluster_command.h"
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
@@ -33,6 +36,7 @@
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
 #include "jobs/follower.h"
+#include "jobs/follower_file.h"
 #include "jobs/loader.h"
 #include "jobs/snapshots.h"
 #include "logfile.h"
@@ -288,7 +292,10 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	tickets_tick(sup);
 	handshake_retry(sup);
 	gossip_reconcile(sup);
-	member_file_retry(sup);
+	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
+	overrides_retry();
+	member_file_retry();
+	follower_file_retry();
 	cluster_command_tick(sup);
 	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
 		loader_start(sup);
@@ -382,8 +389,12 @@ int node_run(struct supervisor *sup)
 	start_timers(sup);
 	memory_probe_pages(sup);
 	memory_measure(sup);
+	log_queue_start();
+	disk_start(sup->loop);
 	roles_start(sup);
 	ev_run(sup->loop, 0);
+	disk_stop();
+	log_queue_stop();
 	gossip_stop_dialer(sup);
 	upgrade_exec(sup);
 	early_exit_finish();

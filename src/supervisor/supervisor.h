@@ -1,5 +1,6 @@
 /*
- * The supervisor's state, shared by its modules. One process, one thread, one loop, no locks.
+ * The supervisor's state, shared by its modules. It belongs to the event loop's thread, so it needs
+ * no locks. File operations run on other threads (disk/disk.h).
  *
  * This process must never: touch shared memory that another process can write while that process
  * lives (the exceptions are the heartbeat and the phase in a crash page, the intent and the
@@ -66,7 +67,9 @@ struct slot {
 	int pidfd;
 	ev_io death;
 	struct early_exit early_exit;
-	int wal_lock; /* a copy of the worker's lock on its WAL directory; -1: none */
+	/* A copy of the descriptor by which the worker locks its WAL directory; -1: none. It stays
+	 * open for the successor. */
+	int wal_lock;
 	struct channel channel;
 	/* It has its segments and GO: whatever changes from now on must reach it as a message. */
 	bool is_granted;
@@ -167,7 +170,7 @@ struct logswitch {
 	uint32_t number; /* of the last log that was begun */
 	enum logswitch_state state;
 	uint64_t saved;   /* BEGINS: set of shards whose first checkpoint is on the disk */
-	pid_t remover;    /* ABANDONED: the child that removes the files; 0: none */
+	bool is_busy;     /* the disk is working on the next state */
 	int error;        /* BEGINS: errno that ends it; 0: none */
 	bool is_set_back; /* because of that, the setting is on its way to no */
 };
@@ -208,7 +211,6 @@ struct supervisor {
 	struct buf given_users;   /* those that the files gave last */
 
 	struct settings given_settings; /* from the files and the command line */
-	ev_timer overrides_retry;       /* overrides.c */
 
 	struct rng rng; /* jitter */
 	char program_dir[3]

@@ -20,6 +20,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/rand.h"
@@ -190,6 +191,7 @@ int main(int argc, char **argv, char **envp)
 	w.index = parse_number(argv[1], "shard", BH_SHARDS_MAX - 1);
 	w.generation = parse_number(argv[2], "generation", UINT32_MAX);
 	log_open("worker", (int)w.index);
+	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);
 	proctitle_set("bulkhead-worker: shard %u", w.index);
 	w.loop = ev_default_loop(EVFLAG_AUTO);

@@ -2,6 +2,8 @@
 #ifndef BULKHEAD_BASE_LOGFILE_H
 #define BULKHEAD_BASE_LOGFILE_H
 
+#include <stddef.h>
+
 /* The supervisor sets it to the path of the log file for its children. */
 #define LOGFILE_ENVIRONMENT "BULKHEAD_LOGFILE"
 
@@ -16,5 +18,9 @@ void logfile_follow(void);
 /* Makes standard error a copy of `fd`, which stays the caller's. For sandboxed processes, which get
  * the new file from the supervisor. */
 void logfile_adopt(int fd);
+
+/* Hands each line to `output` instead of writing it; NULL restores the default. A panic is always
+ * written directly. For base/log_queue.h. */
+void log_set_output(void (*output)(const char *line, size_t len));
 
 #endif

@@ -208,6 +208,9 @@ enum log_request {
 	/* answer: first and last number there are, and the directory, to sync it and to hold its
 	 * lock; EWOULDBLOCK: another process has that still */
 	LOG_DIRECTORY,
+	/* answer: the predecessor's directory, locked as above but without a wait for the disk;
+	 * ENOENT: there is none */
+	LOG_LOCK,
 	LOG_READ,   /* answer: file `number`, to be read */
 	LOG_GO_ON,  /* answer: the last file, to be read and written */
 	LOG_NEXT,   /* answer: an empty file behind the last one, to be read and written */

@@ -14,8 +14,10 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 
+#include "disk/disk.h"
 #include "gossip/cluster_secret.h"
 #include "process/roles.h"
 #include "process/spawn.h"
@@ -132,34 +134,57 @@ static int await_exit(int pidfd, pid_t pid)
 	return WEXITSTATUS(status);
 }
 
-/* Returns the checker's exit code (base/credentials.h); `error` explains any but 0. */
-static int check(const struct supervisor *sup, int bundle, char *error)
+/* A running `bulkhead-proxy --check-tls`. */
+struct check {
+	pid_t pid;
+	int pidfd, output;
+};
+
+/* Returns false with the cause in `error`. */
+static bool start_check(const struct supervisor *sup, int bundle, struct check *c, char *error)
 {
 	char *argv[] = { (char *)"bulkhead-proxy", (char *)CREDENTIALS_CHECK_OPTION, NULL };
 	struct helper helper = { .argv = argv, .program = checker, .in = bundle, .hold = bundle };
-	int output[2], pidfd, code = EX_OSERR;
-	ssize_t n;
-	pid_t pid;
+	int output[2];
 
 	if (pipe2(output, O_CLOEXEC | O_NONBLOCK) != 0) {
 		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %m");
-		return code;
+		return false;
 	}
+	c->output = output[0];
 	helper.out = output[1];
-	pidfd = spawn_helper(sup, &helper, &pid);
-	if (pidfd >= 0) {
-		code = await_exit(pidfd, pid);
-		close(pidfd);
-	}
-	n = read(output[0], error, CREDENTIALS_ERROR_MAX - 1);
+	c->pidfd = spawn_helper(sup, &helper, &c->pid);
+	close(output[1]);
+	if (c->pidfd >= 0)
+		return true;
+	close(output[0]);
+	snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s",
+		 strerror(-c->pidfd));
+	return false;
+}
+
+/* Returns the checker's exit code (base/credentials.h); `error` explains any but 0. Blocks until
+ * the checker has ended. */
+static int finish_check(const struct check *c, char *error)
+{
+	const int code = await_exit(c->pidfd, c->pid);
+	const ssize_t n = read(c->output, error, CREDENTIALS_ERROR_MAX - 1);
+
 	if (n > 0)
 		error[n] = '\0';
 	else if (code != 0)
-		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s",
-			 pidfd < 0 ? strerror(-pidfd) : "the checker failed or timed out");
-	close(output[0]);
-	close(output[1]);
+		snprintf(error, CREDENTIALS_ERROR_MAX,
+			 "cannot check the certificates: the checker failed or timed out");
+	close(c->output);
+	close(c->pidfd);
 	return code;
+}
+
+static int check(const struct supervisor *sup, int bundle, char *error)
+{
+	struct check c;
+
+	return start_check(sup, bundle, &c, error) ? finish_check(&c, error) : EX_OSERR;
 }
 
 static void warn_about_shared_ca(const struct settings *s)
@@ -225,23 +250,117 @@ void certificates_send(struct slot *slot)
 		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current_secret);
 }
 
-bool certificates_stage(struct supervisor *sup, const struct settings *next,
-			char error[CREDENTIALS_ERROR_MAX])
+/* One call of certificates_stage(): the disk thread reads the files, and then the checker runs. */
+struct staging {
+	struct disk_job job;
+	struct supervisor *sup;
+	void (*done)(struct supervisor *sup, const char *error); /* NULL: it has timed out */
+	struct settings settings;
+	int bundle, secret;
+	struct check check;
+	ev_io death;
+	ev_timer deadline;
+	char error[CREDENTIALS_ERROR_MAX];
+};
+
+static void end_staging(struct staging *s, bool is_good)
 {
-	BH_ASSERT(staged < 0 && staged_secret < 0);
-	if (cluster_secret_is_used(next)) {
-		staged_secret = cluster_secret_bundle(next, sup->dir, error);
-		if (staged_secret < 0)
-			return false;
+	if (is_good) {
+		staged = s->bundle;
+		staged_secret = s->secret;
+	} else {
+		replace(&s->bundle, -1);
+		replace(&s->secret, -1);
 	}
-	if (!is_used(next))
-		return true;
-	staged = read_files(next, sup->dir, error);
-	if (staged >= 0 && check(sup, staged, error) == 0)
-		return true;
-	certificates_discard();
-	log_warn("TLS: %s; the previous certificates stay in use", error);
-	return false;
+	if (s->done && !is_good)
+		log_warn("TLS: %s; the previous certificates stay in use", s->error);
+	if (s->done)
+		s->done(s->sup, is_good ? NULL : s->error);
+	settings_wipe(&s->settings);
+	mem_free(s);
+}
+
+static void on_checked(struct ev_loop *loop, ev_io *w, int events)
+{
+	struct staging *s = w->data;
+
+	(void)events;
+	ev_io_stop(loop, w);
+	ev_timer_stop(loop, &s->deadline);
+	end_staging(s, finish_check(&s->check, s->error) == 0);
+}
+
+static void on_check_overdue(struct ev_loop *loop, ev_timer *w, int events)
+{
+	const struct staging *s = w->data;
+
+	(void)loop;
+	(void)events;
+	kill(s->check.pid, SIGKILL);
+}
+
+/* Returns 1 after a failure that s->error explains. */
+static int read_staged(struct disk_job *job)
+{
+	struct staging *s = (struct staging *)job;
+
+	if (cluster_secret_is_used(&s->settings)) {
+		s->secret = cluster_secret_bundle(&s->settings, s->sup->dir, s->error);
+		if (s->secret < 0)
+			return 1;
+	}
+	if (!is_used(&s->settings))
+		return 0;
+	s->bundle = read_files(&s->settings, s->sup->dir, s->error);
+	return s->bundle < 0;
+}
+
+static void on_read(struct disk_job *job, int result)
+{
+	struct staging *s = (struct staging *)job;
+	const bool is_good = result == 0 && s->done;
+
+	if (result < 0)
+		snprintf(s->error, sizeof(s->error), "%s", strerror(-result));
+	if (!is_good || s->bundle < 0) {
+		end_staging(s, is_good);
+	} else if (!start_check(s->sup, s->bundle, &s->check, s->error)) {
+		end_staging(s, false);
+	} else {
+		ev_io_init(&s->death, on_checked, s->check.pidfd, EV_READ);
+		ev_timer_init(&s->deadline, on_check_overdue, CHECK_TIMEOUT_MS / 1000.0, 0.0);
+		s->death.data = s->deadline.data = s;
+		ev_io_start(s->sup->loop, &s->death);
+		ev_timer_start(s->sup->loop, &s->deadline);
+	}
+}
+
+static void on_read_overdue(struct disk_job *job)
+{
+	struct staging *s = (struct staging *)job;
+
+	disk_cancel(s);
+	s->done(s->sup, "cannot read the certificates: the disk does not respond");
+	s->done = NULL;
+}
+
+void certificates_stage(struct supervisor *sup, const struct settings *next,
+			void (*done)(struct supervisor *sup, const char *error))
+{
+	struct staging *s = mem_calloc(1, sizeof(*s));
+
+	BH_ASSERT(staged < 0 && staged_secret < 0);
+	s->job = (struct disk_job){ .what = "reading the certificates",
+				    .run = read_staged,
+				    .done = on_read,
+				    .timed_out = on_read_overdue,
+				    .timeout_ms = DISK_STALL_MS,
+				    .owner = s };
+	s->sup = sup;
+	s->done = done;
+	s->settings = *next;
+	s->bundle = s->secret = -1;
+	disk_submit(DISK_CONFIG, &s->job);
 }
 
 void certificates_commit(struct supervisor *sup)

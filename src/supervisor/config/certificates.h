@@ -17,10 +17,10 @@ int certificates_bundle(void);
 void certificates_send(struct slot *slot);
 
 /* A reload has two steps, so that it succeeds or fails with the rest of a settings change.
- * Staging reads and validates the files of `next`, and blocks for some tens of milliseconds; it
- * returns false with the cause in `error`. Commit and discard do nothing if nothing is staged. */
-bool certificates_stage(struct supervisor *sup, const struct settings *next,
-			char error[CREDENTIALS_ERROR_MAX]);
+ * Staging reads and validates the files of `next` in the background, and calls `done` once, with
+ * NULL or the cause of the failure. Commit and discard do nothing if nothing is staged. */
+void certificates_stage(struct supervisor *sup, const struct settings *next,
+			void (*done)(struct supervisor *sup, const char *error));
 void certificates_commit(struct supervisor *sup);
 void certificates_discard(void);
 

@@ -19,7 +19,6 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/newfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/acl.h"
 
@@ -27,12 +26,12 @@
 #include "config/options.h"
 #include "config/users.h"
 #include "process/ulimits.h"
+#include "disk/state_file.h"
 #include "systemd/fdstore.h"
 
 #define FILE_NAME "bulkhead.overrides"
 #define FIRST_LINE "bulkhead-overrides 1"
 #define LAST_LINE "end\n"
-#define RETRY_S 1.0
 
 enum { FILE_BYTES_MAX = 2 * (ACL_TEXT_MAX + SETTINGS_FILE_MAX) };
 
@@ -88,20 +87,6 @@ static void encode_side(const struct supervisor *sup, const char *label, const s
 		buf_printf(out, "%s %.*s\n", label, (int)line.len, line.start);
 }
 
-static int write_text(const struct buf *text)
-{
-	struct newfile file;
-	int err = newfile_open(&file, FILE_NAME, "new");
-
-	if (err != 0)
-		return err;
-	err = io_write_all(file.fd, text->data, text->len);
-	if (err == 0)
-		return newfile_keep(&file);
-	newfile_drop(&file);
-	return err;
-}
-
 static bool has_text(const struct buf *text)
 {
 	struct buf old = { 0 };
@@ -112,21 +97,24 @@ static bool has_text(const struct buf *text)
 	return is_same;
 }
 
-static int write_file(const struct supervisor *sup)
+static void on_saved(void *arg, int err)
 {
-	/* Clients wait for this start, and the predecessor has synced the file. */
-	const bool is_upgrade = fdstore_is_from_upgrade() && !sup->was_ready;
-	struct buf text = { 0 };
-	int err;
+	static bool is_failing;
+	const struct supervisor *sup = arg;
 
-	buf_append_str(&text, FIRST_LINE "\n");
-	encode_side(sup, "base", &sup->given_settings, &sup->given_users, &text);
-	encode_side(sup, "running", &sup->settings, &sup->users, &text);
-	buf_append_str(&text, LAST_LINE);
-	err = is_upgrade && has_text(&text) ? 0 : write_text(&text);
-	wipe_and_free(&text);
-	return err;
+	if (err != 0 && !is_failing)
+		log_warn("cannot update %s/" FILE_NAME
+			 ": %s; until a retry succeeds, a crash loses "
+			 "the latest run-time changes of settings, passwords and users",
+			 sup->dir, strerror(-err));
+	else if (err == 0 && is_failing)
+		log_info("%s/" FILE_NAME " is up to date again", sup->dir);
+	is_failing = err != 0;
 }
+
+static struct state_file file = { .name = FILE_NAME,
+				  .what = "writing " FILE_NAME,
+				  .on_saved = on_saved };
 
 static int remove_file(const struct supervisor *sup)
 {
@@ -135,34 +123,29 @@ static int remove_file(const struct supervisor *sup)
 	return fsync(sup->dir_fd) == 0 ? 0 : -errno;
 }
 
-static void on_retry(struct ev_loop *loop, ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)events;
-	overrides_save(timer->data);
-}
-
 void overrides_save(struct supervisor *sup)
 {
-	ev_timer *retry = &sup->overrides_retry;
-	struct buf names = { 0 };
-	int err;
+	/* Clients wait for this start, and the predecessor has synced the file. */
+	const bool is_upgrade = fdstore_is_from_upgrade() && !file.arg;
+	struct buf names = { 0 }, text = { 0 };
 
+	file.arg = sup;
 	list_changes(sup, &names);
-	err = names.len > 0 ? write_file(sup) : remove_file(sup);
-	buf_free(&names);
-	if (err != 0 && !ev_is_active(retry)) {
-		log_warn("cannot update %s/" FILE_NAME
-			 ": %s; until a retry succeeds, a crash loses "
-			 "the latest run-time changes of settings, passwords and users",
-			 sup->dir, strerror(-err));
-		ev_timer_init(retry, on_retry, RETRY_S, RETRY_S);
-		retry->data = sup;
-		ev_timer_start(sup->loop, retry);
-	} else if (err == 0 && ev_is_active(retry)) {
-		log_info("%s/" FILE_NAME " is up to date again", sup->dir);
-		ev_timer_stop(sup->loop, retry);
+	if (names.len > 0) {
+		buf_append_str(&text, FIRST_LINE "\n");
+		encode_side(sup, "base", &sup->given_settings, &sup->given_users, &text);
+		encode_side(sup, "running", &sup->settings, &sup->users, &text);
+		buf_append_str(&text, LAST_LINE);
 	}
+	if (!is_upgrade || text.len == 0 || !has_text(&text))
+		state_file_save(&file, text.data, text.len);
+	wipe_and_free(&text);
+	buf_free(&names);
+}
+
+void overrides_retry(void)
+{
+	state_file_retry(&file);
 }
 
 void overrides_discard(struct supervisor *sup)

@@ -1,5 +1,5 @@
 /* DIR/bulkhead.overrides: keeps run-time changes of settings and users across a crash of the
- * supervisor (ADR 31). All functions need the directory's lock and block on the disk. */
+ * supervisor (ADR 31). All functions need the directory's lock. */
 #ifndef BULKHEAD_SUPERVISOR_CONFIG_OVERRIDES_H
 #define BULKHEAD_SUPERVISOR_CONFIG_OVERRIDES_H
 
@@ -9,8 +9,11 @@
  * be read is fatal(EX_CONFIG), because it may hold the only password. */
 void overrides_restore(struct supervisor *sup);
 
-/* After each change: brings the file up to date. A failure is logged and retried every second. */
+/* After each change: brings the file up to date, on the queue DISK_STATE. A failure is logged. */
 void overrides_save(struct supervisor *sup);
+
+/* With each tick: repeats a failed update. */
+void overrides_retry(void);
 
 /* At a graceful shutdown: removes the file and logs which changes end with it. */
 void overrides_discard(struct supervisor *sup);

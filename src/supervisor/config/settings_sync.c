@@ -30,10 +30,12 @@
 
 #include "admin/admin.h"
 #include "config/certificates.h"
+#include "config/config_files.h"
 #include "config/config_merge.h"
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/users.h"
+#include "disk/disk.h"
 #include "gossip/gossip.h"
 #include "jobs/follower.h"
 #include "process/roles.h"
@@ -41,9 +43,12 @@
 #include "systemd/notify.h"
 #include "wal/logswitch.h"
 
-enum { ERROR_MAX = USERS_ERROR_MAX + 64 };
+enum {
+	ERROR_MAX = USERS_ERROR_MAX + 64,
+	RECORD_MS = 2000, /* that the reply to a change waits for the state files */
+};
 
-enum change_kind { CHANGE_SET, CHANGE_RELOAD, CHANGE_USERS };
+enum change_kind { CHANGE_SET, CHANGE_RELOAD, CHANGE_USERS, CHANGE_REWRITE };
 
 /* A change that waits or is under way. */
 struct change {
@@ -212,6 +217,20 @@ static void finish(struct settings_sync *sync, const char *error)
 	start_next(sync);
 }
 
+static void on_recorded(void *arg)
+{
+	finish(arg, NULL);
+}
+
+/* A successful change is confirmed once it would survive a crash. It is in force already, so a disk
+ * that does not respond delays the reply only for a while. */
+static void finish_when_recorded(struct settings_sync *sync)
+{
+	ev_timer_stop(sync->sup->loop, &sync->deadline);
+	converge(sync);
+	disk_barrier(DISK_STATE, RECORD_MS, on_recorded, sync);
+}
+
 static void warn_about_restart(void *arg, enum settings_id id)
 {
 	(void)arg;
@@ -278,8 +297,8 @@ static void commit(struct settings_sync *sync)
 	overrides_save(sync->sup);
 	certificates_commit(sync->sup);
 	gossip_reconcile(sync->sup);
-	finish(sync, NULL);
 	logswitch_turn(sync->sup);
+	finish_when_recorded(sync);
 }
 
 static void roll_back(struct settings_sync *sync, const char *why)
@@ -381,15 +400,18 @@ static void end_early(struct settings_sync *sync, const char *error)
 	finish(sync, error);
 }
 
+static void on_certificates_staged(struct supervisor *sup, const char *error)
+{
+	if (error)
+		end_early(sup->sync, error);
+	else
+		propose(sup->sync);
+}
+
 /* Like propose(), with the TLS files read again. */
 static void propose_with_certificates(struct settings_sync *sync)
 {
-	char error[CREDENTIALS_ERROR_MAX];
-
-	if (certificates_stage(sync->sup, &sync->next, error))
-		propose(sync);
-	else
-		end_early(sync, error);
+	certificates_stage(sync->sup, &sync->next, on_certificates_staged);
 }
 
 static void begin_set(struct settings_sync *sync)
@@ -413,7 +435,7 @@ static void begin_set(struct settings_sync *sync)
 }
 
 /* sync->next holds the files' settings, and then what a reload makes of them. */
-static const char *merge_reload(struct settings_sync *sync, struct buf *given)
+static const char *merge_reload(struct settings_sync *sync, const struct buf *given)
 {
 	const struct supervisor *sup = sync->sup;
 	const struct config_merge merge = {
@@ -423,53 +445,84 @@ static const char *merge_reload(struct settings_sync *sync, struct buf *given)
 	};
 
 	sync->next_given_settings = sync->next;
-	move_users(&sync->next_given, given);
+	users_copy(&sync->next_given, given);
 	/* Without a configuration file, only the ACL file can have changed. */
 	return config_merge(&merge,
 			    sup->options.config_path ? CONFIG_KEEP_PASSWORDS : CONFIG_KEEP_ALL,
 			    &sync->next, &sync->next_users, &sync->warnings);
 }
 
+static void on_loaded(struct supervisor *sup, const char *error, const struct settings *settings,
+		      const struct buf *users)
+{
+	struct settings_sync *sync = sup->sync;
+	struct buf errors = { 0 };
+
+	if (!error) {
+		copy_present(sync);
+		sync->next = *settings;
+		error = settings_accept_reload(&sup->settings, &sync->next, &errors)
+				? merge_reload(sync, users)
+				: "to change these: systemctl restart bulkhead\n";
+	}
+	if (error) {
+		buf_append_str(&errors, error);
+		options_log_errors(&errors);
+		buf_append(&errors, "", 1);
+		end_early(sync, errors.data);
+	} else {
+		options_log_errors(&errors);
+		propose_with_certificates(sync);
+	}
+	buf_free(&errors);
+}
+
 static void begin_reload(struct settings_sync *sync)
 {
 	struct supervisor *sup = sync->sup;
-	const bool has_file = sup->options.config_path || sup->settings.aclfile[0];
-	struct buf errors, given = { 0 };
-	const char *why;
-	bool is_good;
 
 	notify_reloading();
-	if (!has_file && (certificates_bundle() >= 0 || sup->has_gossip)) {
+	if (sup->options.config_path || sup->settings.aclfile[0]) {
+		config_files_run(sup, CONFIG_FILES_LOAD, on_loaded);
+	} else if (certificates_bundle() >= 0 || sup->has_gossip) {
 		copy_present(sync);
 		sync->next_given_settings = sup->given_settings;
 		propose_with_certificates(sync);
-		return;
-	}
-	if (!has_file) {
-		finish(sync, "the server runs without a configuration file");
-		return;
-	}
-	buf_init(&errors);
-	copy_present(sync);
-	is_good = options_load(&sup->options, &sync->next, &given, &errors);
-	if (is_good && !settings_accept_reload(&sup->settings, &sync->next, &errors)) {
-		buf_append_str(&errors, "to change these: systemctl restart bulkhead\n");
-		is_good = false;
-	}
-	why = is_good ? merge_reload(sync, &given) : NULL;
-	if (why) {
-		buf_append_str(&errors, why);
-		is_good = false;
-	}
-	options_log_errors(&errors);
-	if (is_good) {
-		propose_with_certificates(sync);
 	} else {
-		buf_append(&errors, "", 1);
-		end_early(sync, errors.data);
+		finish(sync, "the server runs without a configuration file");
 	}
-	buf_free(&errors);
-	buf_free(&given);
+}
+
+static void on_users_loaded(struct supervisor *sup, const char *error,
+			    const struct settings *settings, const struct buf *users)
+{
+	struct settings_sync *sync = sup->sync;
+
+	(void)settings;
+	if (error) {
+		end_early(sync, error);
+	} else if (users_are_equal(users, &sup->users)) {
+		users_copy(&sup->given_users, users);
+		overrides_save(sup);
+		drop_next(sync);
+		finish_when_recorded(sync);
+	} else {
+		users_copy(&sync->next_users, users);
+		users_copy(&sync->next_given, users);
+		propose(sync);
+	}
+}
+
+static void on_written(struct supervisor *sup, const char *error, const struct settings *settings,
+		       const struct buf *users)
+{
+	(void)settings;
+	(void)users;
+	drop_next(sup->sync);
+	if (error)
+		finish(sup->sync, error);
+	else
+		finish_when_recorded(sup->sync);
 }
 
 static void begin_users(struct settings_sync *sync)
@@ -480,17 +533,36 @@ static void begin_users(struct settings_sync *sync)
 	copy_present(sync);
 	users_change(&sync->next, change->text, change->len, &sync->next_users, &result);
 	change->deleted = result.deleted;
-	if (result.is_in_file)
-		users_copy(&sync->next_given, &sync->next_users);
-	if (!result.error[0] && !users_are_equal(&sync->next_users, &sync->sup->users)) {
+	if (result.must_load)
+		config_files_run(sync->sup, CONFIG_FILES_LOAD_USERS, on_users_loaded);
+	else if (result.must_save)
+		config_files_run(sync->sup, CONFIG_FILES_SAVE_USERS, on_written);
+	else if (!result.error[0] && !users_are_equal(&sync->next_users, &sync->sup->users))
 		propose(sync);
-		return;
+	else
+		end_early(sync, result.error[0] ? result.error : NULL);
+}
+
+static void on_rewritten(struct supervisor *sup, const char *error, const struct settings *settings,
+			 const struct buf *users)
+{
+	char text[SETTINGS_REASON_MAX + 64];
+
+	if (error) {
+		snprintf(text, sizeof(text), "Rewriting config file: %s", error);
+		log_info("CONFIG REWRITE: ERR %s", text);
+	} else {
+		log_info("CONFIG REWRITE: %s was rewritten", sup->options.config_path);
 	}
-	if (result.is_in_file) {
-		move_users(&sync->sup->given_users, &sync->next_given);
-		overrides_save(sync->sup);
-	}
-	end_early(sync, result.error[0] ? result.error : NULL);
+	on_written(sup, error ? text : NULL, settings, users);
+}
+
+static void begin_rewrite(struct settings_sync *sync)
+{
+	if (sync->sup->options.config_path)
+		config_files_run(sync->sup, CONFIG_FILES_REWRITE, on_rewritten);
+	else
+		finish(sync, "The server is running without a config file");
 }
 
 static void start_next(struct settings_sync *sync)
@@ -510,6 +582,9 @@ static void start_next(struct settings_sync *sync)
 		break;
 	case CHANGE_USERS:
 		begin_users(sync);
+		break;
+	case CHANGE_REWRITE:
+		begin_rewrite(sync);
 		break;
 	}
 }
@@ -589,53 +664,9 @@ void settings_sync_reload(struct supervisor *sup, uint64_t client)
 	submit(sup->sync, change);
 }
 
-/* The file gets the users only if it would give others than there are. */
-static bool rewrite(struct supervisor *sup, char reason[SETTINGS_REASON_MAX])
-{
-	const char *path = sup->options.config_path;
-	struct buf lines = { 0 }, given = { 0 }, errors = { 0 };
-	struct settings scratch = sup->settings;
-	bool is_said = sup->settings.aclfile[0] ||
-		       (settings_parse_file(&scratch, path, &lines, &errors) &&
-			users_load(&sup->settings, path, &lines, NULL, &given, &errors) &&
-			users_are_equal(&given, &sup->users));
-	bool is_good =
-		settings_rewrite_file(&sup->settings, is_said ? NULL : &sup->users, path, reason);
-
-	if (is_good && !sup->settings.aclfile[0])
-		users_copy(&sup->given_users, &sup->users);
-	if (is_good) {
-		/* Read back, because the command line still overrides the file. */
-		buf_clear(&given);
-		buf_clear(&errors);
-		if (!options_load(&sup->options, &sup->given_settings, &given, &errors))
-			sup->given_settings = sup->settings;
-		overrides_save(sup);
-	}
-	settings_wipe(&scratch);
-	buf_free(&lines);
-	buf_free(&given);
-	buf_free(&errors);
-	return is_good;
-}
-
 void settings_sync_rewrite(struct slot *proxy, const struct control_request *request)
 {
-	struct supervisor *sup = proxy->sup;
-	struct control_request result = { .id = request->id };
-	char reason[SETTINGS_REASON_MAX], error[SETTINGS_REASON_MAX + 64] = "";
-
-	if (!sup->options.config_path)
-		snprintf(error, sizeof(error), "ERR The server is running without a config file");
-	else if (!rewrite(sup, reason))
-		snprintf(error, sizeof(error), "ERR Rewriting config file: %s", reason);
-	result.result = error[0] != '\0';
-	if (error[0])
-		log_info("CONFIG REWRITE: %s", error);
-	else
-		log_info("CONFIG REWRITE: %s was rewritten", sup->options.config_path);
-	channel_send_tail(&proxy->channel, CONTROL_RESULT, &result, sizeof(result), error,
-			  strlen(error), -1);
+	submit_from(proxy, CHANGE_REWRITE, request, NULL, 0);
 }
 
 /* A role's words go to clients and to an operator's terminal. */

@@ -40,11 +40,11 @@ enum { USERS_ERROR_MAX = 5120 };
 #define USERS_NOT_DELETED UINT_MAX
 struct users_change {
 	unsigned deleted;            /* by DELUSER; of others USERS_NOT_DELETED */
-	bool is_in_file;             /* LOAD, SAVE: the ACL file gives these users now */
+	bool must_load, must_save;   /* the caller is to read or write the ACL file */
 	char error[USERS_ERROR_MAX]; /* empty: it is done */
 };
 
-/* *users are those that there are, and then those that there shall be. May block on the disk. */
+/* *users are those that there are, and then those that there shall be. */
 void users_change(const struct settings *s, const char *words, size_t len, struct buf *users,
 		  struct users_change *ret);
 

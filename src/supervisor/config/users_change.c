@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/users.h"
 
@@ -16,32 +15,6 @@
 static bool is_word(const struct arg *a, const char *word)
 {
 	return a->len == strlen(word) && memcmp(a->ptr, word, a->len) == 0;
-}
-
-static void load(const struct settings *s, struct buf *users, struct users_change *ret)
-{
-	const struct buf none = { 0 };
-	struct buf errors = { 0 };
-
-	buf_clear(users);
-	ret->is_in_file = users_load(s, NULL, &none, NULL, users, &errors);
-	if (!ret->is_in_file)
-		snprintf(ret->error, sizeof(ret->error), "%.*s", (int)errors.len, errors.data);
-	buf_free(&errors);
-}
-
-static void save(const struct settings *s, const struct buf *users, struct users_change *ret)
-{
-	int err = settings_replace_file(s->aclfile, users);
-
-	ret->is_in_file = err == 0;
-	if (err == 0)
-		return;
-	snprintf(
-		ret->error, sizeof(ret->error),
-		"There was an error trying to save the ACLs. Please check the server logs for more "
-		"information");
-	log_warn("ACL SAVE: %s: %s", s->aclfile, strerror(-err));
 }
 
 static const char *change(const struct settings *s, uint32_t n, const struct arg *words,
@@ -58,9 +31,9 @@ static const char *change(const struct settings *s, uint32_t n, const struct arg
 	else if (!s->aclfile[0])
 		return NO_ACL_FILE;
 	else if (is_word(words, "load"))
-		load(s, users, ret);
+		ret->must_load = true;
 	else
-		save(s, users, ret);
+		ret->must_save = true;
 	return NULL;
 }
 

@@ -7,11 +7,11 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/newfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/table.h"
 
+#include "disk/state_file.h"
 #include "process/roles.h"
 
 #define FILE_NAME "bulkhead.members"
@@ -19,24 +19,42 @@
 static struct {
 	struct member_table table;
 	struct buf text; /* of the table */
-	bool is_dirty, has_failed;
+	bool is_dirty;   /* the file does not have the text yet */
+	int error;       /* of the last attempt to write it */
 	/* The save that gossip waits for. */
 	uint64_t version;
 	uint32_t generation;
 } members;
 
-static int write_file(void)
+static void confirm(struct supervisor *sup)
 {
-	struct newfile file;
-	int err = newfile_open(&file, FILE_NAME, "new");
+	if (members.generation != 0 && members.generation == sup->gossip.generation)
+		channel_send(&sup->gossip.channel, CONTROL_MEMBERS_SAVED, &members.version,
+			     sizeof(members.version), -1);
+}
 
-	if (err != 0)
-		return err;
-	err = io_write_all(file.fd, members.text.data, members.text.len);
+static void on_saved(void *arg, int err)
+{
+	struct supervisor *sup = arg;
+
+	if (err != 0 && members.error == 0 && members.generation != 0)
+		log_error("cannot write %s/" FILE_NAME ": %s; joins, leaves and replication to new "
+			  "members wait until a retry succeeds",
+			  sup->dir, strerror(-err));
+	members.error = err;
+	members.is_dirty = err != 0;
 	if (err == 0)
-		return newfile_keep(&file);
-	newfile_drop(&file);
-	return err;
+		confirm(sup);
+}
+
+static struct state_file file = { .name = FILE_NAME,
+				  .what = "writing " FILE_NAME,
+				  .on_saved = on_saved };
+
+static void save(void)
+{
+	members.is_dirty = true;
+	state_file_save(&file, members.text.data, members.text.len);
 }
 
 /* Returns false if there is no file. */
@@ -60,7 +78,6 @@ void member_file_open(struct supervisor *sup)
 	const struct settings *s = &sup->settings;
 	struct member_table *table = &members.table;
 	bool exists;
-	int err;
 
 	if (s->node_id == 0)
 		return;
@@ -79,9 +96,12 @@ void member_file_open(struct supervisor *sup)
 	snprintf(table->cluster_name, sizeof(table->cluster_name), "%s", s->cluster_name);
 	buf_clear(&members.text);
 	membership_encode(table, &members.text);
-	err = exists ? 0 : write_file();
-	if (err != 0)
-		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->dir, strerror(-err));
+	file.arg = sup;
+	if (!exists)
+		save();
+	if (members.error != 0)
+		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->dir,
+		      strerror(-members.error));
 }
 
 void member_file_publish(struct supervisor *sup)
@@ -100,20 +120,6 @@ void member_file_greet(struct slot *gossip)
 			  members.text.data, members.text.len, -1);
 }
 
-static void save(struct supervisor *sup)
-{
-	int err = members.is_dirty ? write_file() : 0;
-
-	if (err != 0 && !members.has_failed)
-		log_error("cannot write %s/" FILE_NAME ": %s; joins, leaves and replication to new "
-			  "members wait until a retry succeeds",
-			  sup->dir, strerror(-err));
-	members.is_dirty = members.has_failed = err != 0;
-	if (err == 0 && members.generation == sup->gossip.generation)
-		channel_send(&sup->gossip.channel, CONTROL_MEMBERS_SAVED, &members.version,
-			     sizeof(members.version), -1);
-}
-
 void member_file_take(struct slot *gossip, const struct control_message *msg)
 {
 	static struct member_table table;
@@ -124,18 +130,20 @@ void member_file_take(struct slot *gossip, const struct control_message *msg)
 		slot_violation(gossip, "it sent a malformed member table");
 		return;
 	}
-	members.is_dirty |= !slice_equals(text, slice_of_buf(&members.text));
+	const bool has_changed = !slice_equals(text, slice_of_buf(&members.text));
 	members.table = table;
 	buf_clear(&members.text);
 	buf_append(&members.text, text.ptr, text.len);
 	memcpy(&members.version, msg->payload, sizeof(members.version));
 	members.generation = gossip->generation;
 	member_file_publish(gossip->sup);
-	save(gossip->sup);
+	if (has_changed)
+		save();
+	else if (!members.is_dirty)
+		confirm(gossip->sup);
 }
 
-void member_file_retry(struct supervisor *sup)
+void member_file_retry(void)
 {
-	if (members.has_failed)
-		save(sup);
+	state_file_retry(&file);
 }

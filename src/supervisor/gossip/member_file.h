@@ -18,6 +18,6 @@ void member_file_greet(struct slot *gossip);
 void member_file_take(struct slot *gossip, const struct control_message *msg);
 
 /* Retries a save that has failed. */
-void member_file_retry(struct supervisor *sup);
+void member_file_retry(void);
 
 #endif

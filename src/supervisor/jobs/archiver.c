@@ -326,16 +326,32 @@ static bool takes_too_much(int dir, uint64_t bytes)
 	return fstatvfs(dir, &fs) == 0 && bytes > (uint64_t)fs.f_bavail * fs.f_frsize;
 }
 
-bool archiver_needs(struct supervisor *sup, uint32_t shard, int dir, uint64_t first, uint64_t end)
+struct archive_backlog archiver_backlog(const struct supervisor *sup, uint32_t shard)
+{
+	return (struct archive_backlog){
+		.first = sup->archiver ? sup->archiver->last.needed[shard] : UINT64_MAX,
+		.limit = sup->settings.archive_backlog,
+		.shards = sup->shards,
+	};
+}
+
+bool archiver_needs(struct archive_backlog *backlog, int dir, uint64_t first, uint64_t end)
+{
+	uint64_t bytes;
+
+	if (first < backlog->first)
+		return false;
+	bytes = bytes_of_files(dir, first, end) * backlog->shards; /* the others may have as much */
+	backlog->is_exceeded =
+		(backlog->limit != 0 && bytes > backlog->limit) || takes_too_much(dir, bytes);
+	return !backlog->is_exceeded;
+}
+
+void archiver_note_gap(struct supervisor *sup)
 {
 	struct archiver *a = sup->archiver;
-	uint64_t limit = sup->settings.archive_backlog, now_ms = clock_mono_ms(), bytes;
+	uint64_t now_ms = clock_mono_ms();
 
-	if (!a || first < a->last.needed[shard])
-		return false;
-	bytes = bytes_of_files(dir, first, end) * sup->shards; /* the others may have as much */
-	if ((limit == 0 || bytes <= limit) && !takes_too_much(dir, bytes))
-		return true;
 	atomic_fetch_add_explicit(&words(a)->given_up, 1, memory_order_relaxed);
 	if (a->said_ms == 0 || now_ms - a->said_ms >= SAY_EVERY_MS) {
 		a->said_ms = now_ms;
@@ -343,5 +359,4 @@ bool archiver_needs(struct supervisor *sup, uint32_t shard, int dir, uint64_t fi
 			  "archived yet, which leaves a gap in the archive; local data is "
 			  "complete");
 	}
-	return false;
 }

@@ -17,9 +17,22 @@ void archiver_open(struct supervisor *sup);
  * Blocks. */
 void archiver_close(struct supervisor *sup);
 
-/* Must the shard's log file number `first` stay, because the archive lacks it? Not if all that
- * stay for that, up to `end`, are more than may wait. `dir` is their directory. */
-bool archiver_needs(struct supervisor *sup, uint32_t shard, int dir, uint64_t first, uint64_t end);
+/* The WAL files of one shard that the archive lacks, as a copy for a disk thread. */
+struct archive_backlog {
+	uint64_t first; /* number of the oldest; UINT64_MAX: there is no archive */
+	uint64_t limit; /* archive-backlog */
+	uint32_t shards;
+	bool is_exceeded; /* set by archiver_needs() */
+};
+
+struct archive_backlog archiver_backlog(const struct supervisor *sup, uint32_t shard);
+
+/* Returns true if WAL file `first` must stay because the archive lacks it. It need not if the files
+ * from there up to `end` exceed the limit. `dir` is their directory. Blocks on the disk. */
+bool archiver_needs(struct archive_backlog *backlog, int dir, uint64_t first, uint64_t end);
+
+/* Counts and logs that a file was removed because the limit was exceeded. */
+void archiver_note_gap(struct supervisor *sup);
 
 /* Of the archiver; 0: there is none. */
 pid_t archiver_pid(const struct supervisor *sup);

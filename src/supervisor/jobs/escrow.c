@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 
+#include "disk/disk.h"
 #include "node.h"
 #include "process/spawn.h"
 #include "shm/segments.h"
@@ -26,9 +28,14 @@ enum {
 	OTHERWISE_MS = 1300,
 	PAUSE_MS = 1000,   /* after a failure */
 	FINISH_MS = 10000, /* that the node's end waits for a disk */
+	YIELD_MS = 2000,   /* that an agent may run while a worker waits for it */
 };
 
 struct escrow_agent {
+	struct disk_job job; /* opens the WAL directory for the next agent */
+	bool is_starting;    /* that job is under way */
+	bool has_yielded;
+	uint64_t started_ms;
 	struct supervisor *sup;
 	/* As it was at our start: a shard may be held just because newer programs are installed. */
 	int program;
@@ -100,7 +107,7 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	(void)events;
 	if (!spawn_has_ended(a->pidfd, &info))
 		return;
-	if (info.si_code != CLD_EXITED)
+	if (info.si_code != CLD_EXITED && !a->has_yielded)
 		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)a->pid, info.si_status);
 	if (info.si_status != 0)
 		note_failure(a);
@@ -129,6 +136,8 @@ static int spawn(struct escrow_agent *a)
 		close(pair[0]);
 		return a->pidfd;
 	}
+	a->started_ms = clock_mono_ms();
+	a->has_yielded = false;
 	io_set_nonblock(pair[0], true);
 	channel_open(&a->channel, pair[0], 0);
 	ev_io_set(&a->death, a->pidfd, EV_READ);
@@ -164,28 +173,65 @@ static void raise_key_bound(const struct escrow_agent *a, uint64_t key)
 	}
 }
 
-static void start(struct escrow_agent *a, uint64_t key)
+static int open_wal_directory(struct disk_job *job)
 {
-	struct supervisor *sup = a->sup;
-	int dir = openat(sup->dir_fd, logswitch_dir(sup), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int err = dir < 0 ? -errno : spawn(a);
+	const struct escrow_agent *a = (struct escrow_agent *)job;
 
-	raise_key_bound(a, key);
-	a->order = (struct control_escrow){ .abi = BH_ABI,
-					    .shards = sup->shards,
-					    .log = sup->log.number,
-					    .is_last = a->finish_ms != 0,
-					    .key = key };
-	a->needs_stand_in = false;
-	if (err == 0) {
-		segments_send_agent(sup, &a->channel);
+	return log_open_name(a->sup->dir_fd, logswitch_dir(), O_RDONLY | O_DIRECTORY);
+}
+
+static void on_directory_opened(struct disk_job *job, int dir)
+{
+	struct escrow_agent *a = (struct escrow_agent *)job;
+	/* The WAL may have been switched meanwhile, or the node may have stopped. */
+	const bool is_wanted = a->order.log == a->sup->log.number && !a->has_finished &&
+			       !a->sup->is_now && (a->order.is_last || a->finish_ms == 0);
+	int err = dir < 0 ? dir : 0;
+
+	a->is_starting = false;
+	if (is_wanted && err == 0)
+		err = spawn(a);
+	if (is_wanted && err == 0) {
+		raise_key_bound(a, a->order.key);
+		segments_send_agent(a->sup, &a->channel);
 		channel_send(&a->channel, CONTROL_ESCROW, &a->order, sizeof(a->order), dir);
-	} else {
+	} else if (is_wanted) {
 		log_warn("cannot start " PROGRAM ": %s", strerror(-err));
 		note_failure(a);
 	}
 	if (dir >= 0)
 		close(dir);
+}
+
+static void start(struct escrow_agent *a, uint64_t key)
+{
+	a->order = (struct control_escrow){ .abi = BH_ABI,
+					    .shards = a->sup->shards,
+					    .log = a->sup->log.number,
+					    .is_last = a->finish_ms != 0,
+					    .key = key };
+	a->needs_stand_in = false;
+	a->is_starting = true;
+	a->job = (struct disk_job){ .what = "opening the WAL directory",
+				    .run = open_wal_directory,
+				    .done = on_directory_opened };
+	disk_submit(DISK_DATA, &a->job);
+}
+
+static bool is_idle(const struct escrow_agent *a)
+{
+	return a->pid == 0 && !a->is_starting;
+}
+
+void escrow_yield(struct supervisor *sup)
+{
+	struct escrow_agent *a = sup->escrow;
+
+	if (a->pid == 0 || a->has_yielded || clock_mono_ms() - a->started_ms < YIELD_MS)
+		return;
+	log_warn(PROGRAM " (pid %d) keeps a worker from starting; sending SIGKILL", (int)a->pid);
+	a->has_yielded = true;
+	kill(a->pid, SIGKILL);
 }
 
 /* Is every operation up to the key in all of its rings, or known to be void? The agent hears of no
@@ -245,7 +291,7 @@ void escrow_turn(struct supervisor *sup)
 		sup->segments.clock_map->escrow.is_missing = 0;
 	if (key > a->key)
 		a->key = key;
-	if ((key != 0 || a->needs_stand_in) && a->pid == 0 && now_ms >= a->next_ms)
+	if ((key != 0 || a->needs_stand_in) && is_idle(a) && now_ms >= a->next_ms)
 		start(a, key != 0 ? a->key : 0);
 }
 
@@ -269,13 +315,8 @@ void escrow_open(struct supervisor *sup)
 /* It would do no harm, but it holds somebody's data. */
 void escrow_discharge(const struct supervisor *sup)
 {
-	if (sup->is_adopted || !logswitch_has_all(sup) || sup->escrow->key != 0)
-		return;
-	int dir = openat(sup->dir_fd, LOG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (dir < 0)
-		return;
-	(void)unlinkat(dir, ESCROW_NAME, 0);
-	close(dir);
+	if (!sup->is_adopted && logswitch_has_all(sup) && sup->escrow->key == 0)
+		disk_remove(sup->dir_fd, LOG_DIR "/" ESCROW_NAME);
 }
 
 static bool is_all_final(const struct supervisor *sup)
@@ -295,9 +336,9 @@ bool escrow_finish(struct supervisor *sup)
 
 	if (a->finish_ms == 0)
 		a->finish_ms = clock_mono_ms() + FINISH_MS;
-	if (a->pid == 0 && !a->order.is_last && logswitch_has_all(sup) && !is_all_final(sup))
+	if (is_idle(a) && !a->order.is_last && logswitch_has_all(sup) && !is_all_final(sup))
 		start(a, 0);
-	a->has_finished = a->pid == 0 || clock_mono_ms() >= a->finish_ms;
+	a->has_finished = is_idle(a) || clock_mono_ms() >= a->finish_ms;
 	return !a->has_finished;
 }
 

@@ -14,6 +14,9 @@ void escrow_stand_in(struct supervisor *sup);
  * relied on to say so, for it may stand still itself. */
 void escrow_turn(struct supervisor *sup);
 
+/* A worker waits for its WAL's lock. Kills an agent that may be holding it on a stalled disk. */
+void escrow_yield(struct supervisor *sup);
+
 /* All shards are up for the first time: a start from files has done what the escrow said. */
 void escrow_discharge(const struct supervisor *sup);
 /* All roles have ended. True: what they have left is being saved, and node_helper_ended() is called

@@ -47,6 +47,7 @@ struct follower {
 	ev_timer stop;
 	unsigned stop_step; /* 0: it is not being stopped */
 	bool is_change_waiting, has_forked_master;
+	bool asks_to_load;         /* this process waits for the answer */
 	unsigned retries, resyncs; /* failures in a row, before and after the master forked */
 	uint64_t start_at_ms, connected_ms;
 	uint32_t generation[BH_SHARDS_MAX]; /* of the workers that hold what it has written */
@@ -75,16 +76,21 @@ static void set_state(struct follower *f, enum follower_state state)
 	n->state = state;
 }
 
-static void answer_loading(struct follower *f)
+static void answer_loading(struct supervisor *sup, bool is_recorded)
 {
-	char may_load = f->stop_step == 0 && follower_file_note_partial(f->sup);
+	struct follower *f = sup->follower;
+	char may_load = f->asks_to_load && f->stop_step == 0 && is_recorded;
 
 	if (may_load) {
 		log_info("replica: the master's snapshot is valid; replacing the data");
-		words(f->sup)->is_partial = true;
+		words(sup)->is_partial = true;
 		set_state(f, FOLLOWER_LOADING);
+	} else if (!words(sup)->is_partial) {
+		follower_file_note_master(sup); /* the data stays whole */
 	}
-	(void)send(f->reports.fd, &may_load, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+	if (f->asks_to_load)
+		(void)send(f->reports.fd, &may_load, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+	f->asks_to_load = false;
 }
 
 static void note_connected(struct follower *f)
@@ -112,10 +118,12 @@ static void take_report(struct follower *f)
 		if (n->state != FOLLOWER_CONNECTED)
 			note_connected(f);
 	}
-	if (r->state == FOLLOWER_LOADING)
-		answer_loading(f);
-	else if (r->state <= FOLLOWER_CONNECTED)
+	if (r->state == FOLLOWER_LOADING) {
+		f->asks_to_load = true;
+		follower_file_note_partial(answer_loading);
+	} else if (r->state <= FOLLOWER_CONNECTED) {
 		set_state(f, r->state);
+	}
 }
 
 static void on_reports(struct ev_loop *loop, ev_io *w, int events)
@@ -190,6 +198,7 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 	close(f->reports.fd);
 	close(f->death.fd);
 	f->pid = 0;
+	f->asks_to_load = false;
 	f->stop_step = 0;
 	set_state(f, FOLLOWER_NONE);
 	if (!was_stopped && !f->sup->is_stopping)

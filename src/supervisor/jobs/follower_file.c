@@ -6,31 +6,46 @@
 #include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
-#include <unistd.h>
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 
+#include "disk/state_file.h"
+
 #define FILE_NAME "bulkhead.replica"
 #define PARTIAL "partial\n"
 #define LEFT_FORMAT "left %s\n"
 
-static bool save(const struct supervisor *sup, const char *line)
-{
-	const struct buf text = { .data = (char *)line, .len = strlen(line) };
-	int err = line[0] ? settings_replace_file(FILE_NAME, &text) : 0;
+static void (*on_partial_noted)(struct supervisor *sup, bool is_recorded);
 
-	if (!line[0] && (unlink(FILE_NAME) == 0 ? fsync(sup->dir_fd) != 0 : errno != ENOENT))
-		err = -errno;
-	if (err != 0)
+static void on_saved(void *arg, int err)
+{
+	static bool is_failing;
+	void (*done)(struct supervisor *, bool) = on_partial_noted;
+	struct supervisor *sup = arg;
+
+	if (err != 0 && !is_failing)
 		log_error("cannot update %s/" FILE_NAME ": %s", sup->dir, strerror(-err));
-	return err == 0;
+	is_failing = err != 0;
+	on_partial_noted = NULL;
+	if (done)
+		done(sup, err == 0);
 }
 
-bool follower_file_note_partial(const struct supervisor *sup)
+static struct state_file file = { .name = FILE_NAME,
+				  .what = "writing " FILE_NAME,
+				  .on_saved = on_saved };
+
+void follower_file_note_partial(void (*done)(struct supervisor *sup, bool is_recorded))
 {
-	return save(sup, PARTIAL);
+	on_partial_noted = done;
+	state_file_save(&file, PARTIAL, strlen(PARTIAL));
+}
+
+void follower_file_retry(void)
+{
+	state_file_retry(&file);
 }
 
 void follower_file_note_master(const struct supervisor *sup)
@@ -40,7 +55,8 @@ void follower_file_note_master(const struct supervisor *sup)
 
 	if (configured[0] && strcmp(configured, sup->settings.replicaof) != 0)
 		snprintf(line, sizeof(line), LEFT_FORMAT, configured);
-	(void)save(sup, line);
+	on_partial_noted = NULL;
+	state_file_save(&file, line, strlen(line));
 }
 
 bool follower_file_restore(struct supervisor *sup)
@@ -50,6 +66,7 @@ bool follower_file_restore(struct supervisor *sup)
 	int err = io_read_file(FILE_NAME, sizeof(left), &text);
 	bool is_partial;
 
+	file.arg = sup;
 	if (err == -ENOENT)
 		return false;
 	if (err != 0)

@@ -8,9 +8,13 @@
 /* At the start. Clears replicaof if that master was left. True if the data is partial. */
 bool follower_file_restore(struct supervisor *sup);
 
-/* Before the data is replaced. False, and logged, if it cannot be recorded. */
-bool follower_file_note_partial(const struct supervisor *sup);
+/* Before the data is replaced. Calls `done` once, from the event loop, unless another note is made
+ * first. A failure is logged. */
+void follower_file_note_partial(void (*done)(struct supervisor *sup, bool is_recorded));
 /* When the data is whole, and whenever replicaof has changed. */
 void follower_file_note_master(const struct supervisor *sup);
+
+/* With each tick: repeats a failed update. */
+void follower_file_retry(void);
 
 #endif

@@ -27,10 +27,13 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 
+#include "disk/disk.h"
 #include "jobs/archiver.h"
+#include "jobs/escrow.h"
 #include "jobs/exports.h"
 #include "jobs/loader.h"
 #include "process/roles.h"
@@ -157,12 +160,35 @@ static int open_directory(int dir)
 	return log_open_name(dir, ".", O_RDONLY | O_DIRECTORY);
 }
 
-static int lock_directory(int dir)
+/* A worker's request, as a job of the queue DISK_DATA. */
+struct request {
+	struct disk_job job;
+	struct slot *worker;
+	uint32_t shard, generation;
+	int dir_fd; /* the server's */
+	int lock;   /* LOG_DIRECTORY: a copy of the slot's wal_lock, or -1 */
+	struct archive_backlog backlog;
+	struct control_log answer;
+};
+
+static bool is_same_file(int a, int b)
 {
-	int fd = open_directory(dir);
+	struct stat x, y;
+
+	return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev &&
+	       x.st_ino == y.st_ino;
+}
+
+/* The worker may hold the lock already, through `held`. */
+static int lock_directory(int dir, int held)
+{
+	int fd = is_same_file(dir, held) ? fcntl(held, F_DUPFD_CLOEXEC, 0)
+					 : openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int err;
 
-	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0)
+	if (fd < 0)
+		return -errno;
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
 		return fd;
 	err = -errno;
 	close(fd);
@@ -216,8 +242,8 @@ static int remove_name(int dir, const char *name)
 
 /* One of the files that checkpoint `number` covers. Other checkpoints come first: none is left
  * without the log behind it. One with a higher number was found damaged. */
-static int remove_covered(const struct slot *worker, int dir, const struct log_inventory *there,
-			  uint64_t number)
+static int remove_covered(struct archive_backlog *backlog, int dir,
+			  const struct log_inventory *there, uint64_t number)
 {
 	char name[LOG_NAME_BYTES];
 	int fd;
@@ -234,7 +260,7 @@ static int remove_covered(const struct slot *worker, int dir, const struct log_i
 		log_file_name(name, there->checkpoint_last, CHECKPOINT_SUFFIX);
 	else if (there->log_first >= number || there->log_first == 0)
 		return -ENOENT;
-	else if (archiver_needs(worker->sup, worker->index, dir, there->log_first, number))
+	else if (archiver_needs(backlog, dir, there->log_first, number))
 		return -EBUSY;
 	else
 		log_file_name(name, there->log_first, LOG_SUFFIX);
@@ -242,8 +268,9 @@ static int remove_covered(const struct slot *worker, int dir, const struct log_i
 }
 
 /* A descriptor or a negative errno. */
-static int perform(const struct slot *worker, int dir, struct control_log *answer)
+static int perform(struct request *r, int dir)
 {
+	struct control_log *answer = &r->answer;
 	uint64_t before = answer->request == LOG_CHECKPOINT ? answer->number : UINT64_MAX;
 	struct log_inventory there;
 	int err = log_take_inventory(dir, before, &there);
@@ -254,7 +281,7 @@ static int perform(const struct slot *worker, int dir, struct control_log *answe
 	answer->last = there.log_last;
 	switch ((enum log_request)answer->request) {
 	case LOG_DIRECTORY:
-		return lock_directory(dir);
+		return lock_directory(dir, r->lock);
 	case LOG_READ:
 		return log_open_file(dir, answer->number, O_RDONLY);
 	case LOG_GO_ON:
@@ -262,7 +289,7 @@ static int perform(const struct slot *worker, int dir, struct control_log *answe
 	case LOG_NEXT:
 		return log_open_next(dir, answer->last, &answer->number);
 	case LOG_ESCROW:
-		return log_open_name(worker->sup->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
+		return log_open_name(r->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
 	case LOG_CHECKPOINT:
 		return open_checkpoint(dir, &there, answer);
 	case LOG_CHECKPOINT_NEW:
@@ -272,7 +299,8 @@ static int perform(const struct slot *worker, int dir, struct control_log *answe
 	case LOG_CHECKPOINT_DROP:
 		return remove_name(dir, NEW_CHECKPOINT);
 	case LOG_REMOVE:
-		return remove_covered(worker, dir, &there, answer->number);
+		return remove_covered(&r->backlog, dir, &there, answer->number);
+	case LOG_LOCK:
 	case LOG_BASE:
 	case LOG_GIVE_UP:
 	case LOG_REQUEST__COUNT:
@@ -304,15 +332,11 @@ void logfiles_answer_base(struct supervisor *sup)
 {
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		struct control_log answer = { .request = LOG_BASE };
-		int fd;
 
 		if (!sup->worker[i].awaits_base || !sup->worker[i].is_granted)
 			continue;
 		sup->worker[i].awaits_base = false;
-		fd = open_directory(sup->dir_fd);
-		answer_to(&sup->worker[i], &answer, fd);
-		if (fd >= 0)
-			close(fd);
+		answer_to(&sup->worker[i], &answer, sup->dir_fd);
 	}
 }
 
@@ -333,45 +357,115 @@ static void asked_about_log(struct slot *worker, const struct control_log *reque
 
 void logfiles_unlock(struct slot *worker)
 {
-	if (worker->wal_lock < 0)
-		return;
-	(void)flock(worker->wal_lock, LOCK_UN);
-	close(worker->wal_lock);
+	disk_cancel(worker);
+	if (worker->wal_lock >= 0)
+		(void)flock(worker->wal_lock, LOCK_UN);
+}
+
+void logfiles_forget_lock(struct slot *worker)
+{
+	if (worker->wal_lock >= 0)
+		close(worker->wal_lock);
 	worker->wal_lock = -1;
+}
+
+static void answer_lock(struct slot *worker, struct control_log *answer)
+{
+	int fd = worker->wal_lock >= 0 ? worker->wal_lock : -ENOENT;
+
+	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0)
+		fd = -errno;
+	if (fd == -EWOULDBLOCK)
+		escrow_yield(worker->sup);
+	answer_to(worker, answer, fd);
+}
+
+static int run_request(struct disk_job *job)
+{
+	struct request *r = (struct request *)job;
+	char name[LOG_NAME_BYTES];
+
+	snprintf(name, sizeof(name), "%s/shard-%u", logswitch_dir(), r->shard);
+	const int dir = openat(r->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const int fd = dir < 0 ? -errno : perform(r, dir);
+
+	if (fd < 0 && !is_expected(r->answer.request, fd))
+		log_warn("%s/%s, file %" PRIu64 ": %s", r->worker->sup->dir, name, r->answer.number,
+			 strerror(-fd));
+	if (dir >= 0)
+		close(dir);
+	return fd;
+}
+
+static void dispose(const struct request *r, int fd, bool is_wanted)
+{
+	struct slot *worker = r->worker;
+
+	if (r->answer.request == LOG_DIRECTORY && is_wanted) {
+		logfiles_forget_lock(worker);
+		worker->wal_lock = fd;
+	} else if (r->answer.request == LOG_REMOVE || r->answer.request == LOG_CHECKPOINT_DROP) {
+		disk_release(fd);
+	} else {
+		close(fd);
+	}
+}
+
+static void on_request_done(struct disk_job *job, int fd)
+{
+	struct request *r = (struct request *)job;
+	struct slot *worker = r->worker;
+	const bool is_wanted = worker->generation == r->generation && worker->is_granted;
+
+	if (r->backlog.is_exceeded)
+		archiver_note_gap(worker->sup);
+	if (is_wanted)
+		answer_to(worker, &r->answer, fd);
+	if (fd >= 0)
+		dispose(r, fd, is_wanted);
+	if (r->lock >= 0)
+		close(r->lock);
+	/* The job may have taken the lock again after its worker's death. */
+	if (r->answer.request == LOG_DIRECTORY && worker->pid == 0)
+		logfiles_unlock(worker);
+	mem_free(r);
+}
+
+static void submit(struct slot *worker, const struct control_log *answer)
+{
+	const bool needs_lock = answer->request == LOG_DIRECTORY && worker->wal_lock >= 0;
+	struct request *r = mem_alloc(sizeof(*r));
+
+	*r = (struct request){
+		.job = { .what = "opening or removing a WAL file",
+			 .run = run_request,
+			 .done = on_request_done,
+			 .owner = worker },
+		.worker = worker,
+		.shard = worker->index,
+		.generation = worker->generation,
+		.dir_fd = worker->sup->dir_fd,
+		.lock = needs_lock ? fcntl(worker->wal_lock, F_DUPFD_CLOEXEC, 0) : -1,
+		.backlog = archiver_backlog(worker->sup, worker->index),
+		.answer = *answer,
+	};
+	disk_submit(DISK_DATA, &r->job);
 }
 
 void logfiles_asked(struct slot *worker, const struct control_log *request)
 {
 	struct control_log answer = { .request = request->request, .number = request->number };
-	char name[LOG_NAME_BYTES];
-	int dir, fd;
 
 	if (worker->log == 0 || request->request >= LOG_REQUEST__COUNT) {
 		slot_violation(worker, "it requested a nonexistent WAL file");
 		return;
 	}
-	if (request->request == LOG_BASE || request->request == LOG_GIVE_UP) {
+	if (request->request == LOG_BASE || request->request == LOG_GIVE_UP)
 		asked_about_log(worker, request);
-		return;
-	}
-	snprintf(name, sizeof(name), "%s/shard-%u", logswitch_dir(worker->sup), worker->index);
-	dir = openat(worker->sup->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (dir < 0)
-		fd = -errno;
+	else if (request->request == LOG_LOCK)
+		answer_lock(worker, &answer);
 	else if (request->request == LOG_REMOVE && exports_hold_files(worker->sup))
-		fd = -EAGAIN;
+		answer_to(worker, &answer, -EAGAIN);
 	else
-		fd = perform(worker, dir, &answer);
-	if (fd < 0 && !is_expected(request->request, fd))
-		log_warn("%s/%s, file %" PRIu64 ": %s", worker->sup->dir, name, answer.number,
-			 strerror(-fd));
-	answer_to(worker, &answer, fd);
-	if (fd >= 0 && request->request == LOG_DIRECTORY) {
-		logfiles_unlock(worker);
-		worker->wal_lock = fd;
-	} else if (fd >= 0) {
-		close(fd);
-	}
-	if (dir >= 0)
-		close(dir);
+		submit(worker, &answer);
 }

@@ -11,12 +11,15 @@
  */
 void logfiles_open(struct supervisor *sup);
 
-/* A worker's request; the answer goes to its channel. */
+/* A worker's request. The answer goes to its channel once the disk has done the work. */
 void logfiles_asked(struct slot *worker, const struct control_log *request);
 
 /* Releases the lock of a worker that has ended. The kernel would do that only after it has freed
- * the worker's page tables. */
+ * the worker's page tables. Also cancels the worker's waiting requests. */
 void logfiles_unlock(struct slot *worker);
+
+/* Closes the directory that was kept for the slot's next worker. */
+void logfiles_forget_lock(struct slot *worker);
 
 /* The new log counts: who waits for that is told. */
 void logfiles_answer_base(struct supervisor *sup);

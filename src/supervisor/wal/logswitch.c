@@ -2,11 +2,8 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
@@ -17,6 +14,7 @@
 #include "bulkhead/log/names.h"
 
 #include "config/settings_sync.h"
+#include "disk/disk.h"
 #include "process/roles.h"
 #include "wal/logfiles.h"
 
@@ -24,12 +22,36 @@
 
 enum { STATE_BITS = 8 };
 
-static void set_state(struct supervisor *sup, enum logswitch_state state)
+/* The job that leads to the next state; there is at most one. */
+static struct {
+	struct disk_job job;
+	struct supervisor *sup;
+} step;
+
+static const char *wal_dir = LOG_DIR; /* belongs to the queue DISK_DATA */
+
+static void publish_state(struct supervisor *sup, enum logswitch_state state)
 {
-	sup->log.state = state;
 	atomic_store_explicit(&sup->segments.node_map->log,
 			      (uint64_t)sup->log.number << STATE_BITS | state,
 			      memory_order_release);
+}
+
+static void set_state(struct supervisor *sup, enum logswitch_state state)
+{
+	sup->log.state = state;
+	sup->log.is_busy = false;
+	publish_state(sup, state);
+}
+
+/* The state stays as it is until `done` sets it. */
+static void submit(struct supervisor *sup, const char *what, int (*run)(struct disk_job *job),
+		   void (*done)(struct disk_job *job, int err))
+{
+	sup->log.is_busy = true;
+	step.sup = sup;
+	step.job = (struct disk_job){ .what = what, .run = run, .done = done };
+	disk_submit(DISK_DATA, &step.job);
 }
 
 bool logswitch_is_on(const struct supervisor *sup)
@@ -50,11 +72,9 @@ bool logswitch_has_shard(const struct slot *worker)
 	       (sup->log.state == LOGSWITCH_BEGINS && (sup->log.saved >> worker->index & 1) != 0);
 }
 
-const char *logswitch_dir(const struct supervisor *sup)
+const char *logswitch_dir(void)
 {
-	bool is_new = sup->log.state == LOGSWITCH_BEGINS || sup->log.state == LOGSWITCH_ABANDONED;
-
-	return is_new ? LOG_NEW_DIR : LOG_DIR;
+	return wal_dir;
 }
 
 /* ---- directories ---------------------------------------------------------------------------- */
@@ -91,57 +111,76 @@ static int put_aside(const struct supervisor *sup)
 	return 0;
 }
 
-/* Frees what may be many gigabytes. This process has a clock to keep, so a child does it. That dies
- * with its parent, and holds nothing for which the next supervisor would wait. */
-static pid_t remove_in_background(const struct supervisor *sup)
+static int retire_wal(struct disk_job *job)
 {
-	pid_t supervisor = getpid(), pid = fork();
-
-	if (pid != 0)
-		return pid;
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != supervisor || dup2(sup->dir_fd, STDIN_FILENO) < 0 ||
-	    close_range(STDERR_FILENO + 1, ~0u, 0) != 0)
-		_exit(EX_TEMPFAIL);
-	_exit(log_remove_new_dir(STDIN_FILENO) == 0 ? EX_OK : EX_IOERR);
+	(void)job;
+	return put_aside(step.sup);
 }
 
-/* True: nothing is left, or nothing can be done about it now. */
-static bool remove_new(struct supervisor *sup)
+static void on_retired(struct disk_job *job, int err)
 {
-	int status = 0;
+	(void)job;
+	if (err != 0)
+		log_error("cannot rename the disabled WAL %s/%s, so the next start with "
+			  "appendonly = yes will load its stale data: %s",
+			  step.sup->dir, LOG_DIR, strerror(-err));
+	set_state(step.sup, LOGSWITCH_OFF);
+}
 
-	if (sup->log.remover == 0) {
-		sup->log.remover = remove_in_background(sup);
-		if (sup->log.remover > 0)
-			return false;
-		log_warn("cannot remove %s/%s: %m", sup->dir, LOG_NEW_DIR);
-	} else if (waitpid(sup->log.remover, &status, WNOHANG) == 0) {
-		return false;
-	} else if (status != 0) {
-		log_warn("cannot remove %s/%s", sup->dir, LOG_NEW_DIR);
-	}
-	sup->log.remover = 0;
-	return true;
+static int remove_new(struct disk_job *job)
+{
+	(void)job;
+	return log_remove_new_dir(step.sup->dir_fd);
+}
+
+static void on_removed(struct disk_job *job, int err)
+{
+	(void)job;
+	if (err != 0)
+		log_warn("cannot remove %s/%s", step.sup->dir, LOG_NEW_DIR);
+	set_state(step.sup, LOGSWITCH_OFF);
 }
 
 /* ---- the beginning -------------------------------------------------------------------------- */
 
 /* 0 or a negative errno. */
-static int begin(struct supervisor *sup)
+static int make_new(const struct supervisor *sup)
 {
 	int fd = log_make_new_dir(sup->dir_fd, sup->shards);
 
 	if (fd < 0)
 		return fd;
 	close(fd);
+	wal_dir = LOG_NEW_DIR;
+	return 0;
+}
+
+static void begin(struct supervisor *sup)
+{
 	sup->log.number++;
 	sup->log.saved = 0;
 	set_state(sup, LOGSWITCH_BEGINS);
 	log_info("enabling the WAL in %s/%s; the data is in memory only until every shard has a "
 		 "checkpoint there",
 		 sup->dir, LOG_NEW_DIR);
-	return 0;
+}
+
+static int prepare_wal(struct disk_job *job)
+{
+	(void)job;
+	return make_new(step.sup);
+}
+
+static void on_prepared(struct disk_job *job, int err)
+{
+	(void)job;
+	if (err == 0) {
+		begin(step.sup);
+	} else {
+		set_state(step.sup, LOGSWITCH_OFF);
+		logswitch_give_up(step.sup, -err);
+	}
+	logswitch_turn(step.sup);
 }
 
 void logswitch_give_up(struct supervisor *sup, int error)
@@ -165,7 +204,7 @@ void logswitch_set_back(struct supervisor *sup, const char *error)
 
 /* In one step, whatever there was before; a power failure leaves one or the other. Workers sync the
  * name before they say that it counts. */
-static int make_it_count(struct supervisor *sup)
+static int make_it_count(const struct supervisor *sup)
 {
 	char name[LOG_NAME_BYTES];
 	int err;
@@ -185,30 +224,46 @@ static int make_it_count(struct supervisor *sup)
 	return 0;
 }
 
-bool logswitch_saved(struct slot *worker)
+static int activate_wal(struct disk_job *job)
 {
-	struct supervisor *sup = worker->sup;
-	uint64_t all = sup->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << sup->shards) - 1;
-	int err;
+	const int err = make_it_count(step.sup);
 
-	if (sup->log.state != LOGSWITCH_BEGINS || sup->log.error != 0)
-		return sup->log.state == LOGSWITCH_WHOLE;
-	sup->log.saved |= 1ull << worker->index;
-	if (sup->log.saved != all)
-		return false;
-	/* For a supervisor that finds it so: whatever has the name now is not to be read. */
-	set_state(sup, LOGSWITCH_ENDS);
-	err = make_it_count(sup);
+	(void)job;
+	if (err == 0)
+		wal_dir = LOG_DIR;
+	return err;
+}
+
+static void on_activated(struct disk_job *job, int err)
+{
+	struct supervisor *sup = step.sup;
+
+	(void)job;
 	if (err != 0) {
 		set_state(sup, LOGSWITCH_BEGINS);
 		logswitch_give_up(sup, -err);
-		return false;
+		return;
 	}
 	set_state(sup, LOGSWITCH_WHOLE);
 	log_info("all shards have a checkpoint: the WAL in %s/%s is now in effect", sup->dir,
 		 LOG_DIR);
 	logfiles_answer_base(sup);
-	return true;
+}
+
+bool logswitch_saved(struct slot *worker)
+{
+	struct supervisor *sup = worker->sup;
+	uint64_t all = sup->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << sup->shards) - 1;
+
+	if (sup->log.state != LOGSWITCH_BEGINS || sup->log.error != 0 || sup->log.is_busy)
+		return sup->log.state == LOGSWITCH_WHOLE;
+	sup->log.saved |= 1ull << worker->index;
+	if (sup->log.saved != all)
+		return false;
+	/* For a supervisor that finds it so: whatever has the name now is not to be read. */
+	publish_state(sup, LOGSWITCH_ENDS);
+	submit(sup, "renaming the new WAL", activate_wal, on_activated);
+	return false;
 }
 
 /* ---- workers -------------------------------------------------------------------------------- */
@@ -220,6 +275,8 @@ static uint32_t number_now(const struct supervisor *sup)
 
 void logswitch_greet(struct slot *worker, struct control_go *go)
 {
+	if (worker->log != number_now(worker->sup))
+		logfiles_forget_lock(worker);
 	worker->log = go->log = number_now(worker->sup);
 	go->log_is_new = worker->sup->log.state == LOGSWITCH_BEGINS;
 	worker->awaits_base = false;
@@ -252,15 +309,11 @@ static bool have_all_followed(struct supervisor *sup)
 static void follow_setting(struct supervisor *sup)
 {
 	bool is_wanted = sup->settings.appendonly;
-	int err;
 
 	if (!is_wanted)
 		sup->log.error = 0;
-	if (is_wanted && sup->log.state == LOGSWITCH_OFF && sup->log.error == 0) {
-		err = begin(sup);
-		if (err != 0)
-			logswitch_give_up(sup, -err);
-	}
+	if (is_wanted && sup->log.state == LOGSWITCH_OFF && sup->log.error == 0)
+		submit(sup, "creating the WAL directories", prepare_wal, on_prepared);
 	if (sup->log.error != 0 && !sup->log.is_set_back) {
 		sup->log.is_set_back = true;
 		settings_sync_change(sup, WITHOUT_LOG, strlen(WITHOUT_LOG));
@@ -274,23 +327,15 @@ static void follow_setting(struct supervisor *sup)
 
 void logswitch_turn(struct supervisor *sup)
 {
-	int err;
-
-	if (sup->is_stopping || sup->loader)
+	if (sup->is_stopping || sup->loader || sup->log.is_busy)
 		return;
 	follow_setting(sup);
-	if (!have_all_followed(sup))
+	if (sup->log.is_busy || !have_all_followed(sup))
 		return;
-	if (sup->log.state == LOGSWITCH_ENDS) {
-		err = put_aside(sup);
-		if (err != 0)
-			log_error("cannot rename the disabled WAL %s/%s, so the next start with "
-				  "appendonly = yes will load its stale data: %s",
-				  sup->dir, LOG_DIR, strerror(-err));
-		set_state(sup, LOGSWITCH_OFF);
-	} else if (sup->log.state == LOGSWITCH_ABANDONED && remove_new(sup)) {
-		set_state(sup, LOGSWITCH_OFF);
-	}
+	if (sup->log.state == LOGSWITCH_ENDS)
+		submit(sup, "renaming the disabled WAL", retire_wal, on_retired);
+	else if (sup->log.state == LOGSWITCH_ABANDONED)
+		submit(sup, "removing the incomplete WAL", remove_new, on_removed);
 }
 
 /* ---- the start of the server ---------------------------------------------------------------- */
@@ -315,10 +360,12 @@ static void go_on(struct supervisor *sup)
 		      "cannot archive before the first checkpoint is complete: start once "
 		      "without archive");
 	if (err == 0 && is_wanted)
-		err = begin(sup);
+		err = make_new(sup);
 	if (err != 0)
 		fatal(EX_CANTCREAT, "cannot prepare the WAL directories in %s: %s", sup->dir,
 		      strerror(-err));
+	if (is_wanted)
+		begin(sup);
 }
 
 void logswitch_open(struct supervisor *sup)

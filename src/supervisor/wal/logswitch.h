@@ -34,8 +34,9 @@ void logswitch_turn(struct supervisor *sup);
 /* What a worker is told that starts now. */
 void logswitch_greet(struct slot *worker, struct control_go *go);
 
-/* The name of the directory below sup->dir in which the workers' log is now. */
-const char *logswitch_dir(const struct supervisor *sup);
+/* Returns the name of the workers' WAL directory below sup->dir. Only for jobs of the queue
+ * DISK_DATA, because other jobs there rename it. */
+const char *logswitch_dir(void);
 
 /* LOG_BASE: returns whether the log counts now. If not, the worker is answered later, by
  * logfiles_answer_base(). */

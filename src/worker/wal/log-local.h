@@ -13,6 +13,7 @@
 
 enum writer_order {
 	WRITER_WAITS, /* there are no files yet */
+	WRITER_OPENS, /* warm start: it calls log_reopen(), and then waits again */
 	WRITER_RUNS,
 	WRITER_ENDS, /* when everything is on the disk, it ends */
 };
@@ -40,7 +41,11 @@ struct worker_log {
 	/* The last answer to a question that was waited for. */
 	struct control_log answer;
 	int answer_fd;
-	bool is_answered;
+	_Atomic bool is_answered; /* stored after them */
+
+	/* A warm start leaves the files to the writer, so that it ends even if the disk stalls. */
+	bool is_reopened;       /* this start does so */
+	_Atomic bool has_files; /* the writer has finished that */
 
 	/* From the main thread to the writer. */
 	struct sleep_word sleep;
@@ -69,7 +74,8 @@ void *log_writer_main(void *arg);
 
 /* log_files.c: what the supervisor is asked for. */
 /* Waits for the answer: a descriptor, which is the caller's, or a negative errno. *ret may be NULL.
- * Leaves the process if the supervisor is gone. */
+ * Leaves the process if the supervisor is gone. For the writer if is_reopened is set, and else for
+ * the main thread. */
 int log_ask(struct worker_log *log, enum log_request request, uint64_t number,
 	    struct control_log *ret);
 /* Has the next file brought, and does not wait for it. */
@@ -94,6 +100,9 @@ void log_read_escrow(struct worker_log *log, struct wal_found *found, struct esc
 void log_redo(struct worker_log *log, const struct escrow *e);
 
 /* log_load.c */
+
+/* Opens the files that the predecessor was writing. Runs in the writer. */
+void log_reopen(struct worker_log *log);
 /* What is applied next lies at this place. If it ended two workers, that is no accident, and the
  * process ends here so that there is no third one. */
 void log_begin_apply(struct worker_log *log, uint64_t place);

@@ -33,9 +33,10 @@
 enum {
 	AWAIT_NS = 200000,
 	SEGMENT_BYTES = 64 << 20,
-	FINAL_MS = 2000, /* at shutdown, for the other shards' disks */
-	STOP_MS = 5000,  /* for a disk that refuses */
-	ROOM_MS = 10000, /* for room in the buffer */
+	FINAL_MS = 2000,  /* at shutdown, for the other shards' disks */
+	STOP_MS = 5000,   /* for a disk that refuses */
+	RESTART_MS = 500, /* for a sync, while clients wait for a restart */
+	ROOM_MS = 10000,  /* for room in the buffer */
 	NAP_NS = 250000,
 	WATCH_MS = 10,      /* between two looks for other shards' disk errors */
 	BUFFERS_SHARE = 32, /* the buffers stay resident if they take at most 1/n of node-memory */
@@ -166,11 +167,29 @@ static bool is_wanted(const struct worker_log *log)
 	return log->w->settings.appendonly && counts(log);
 }
 
-/* A disk that refuses has had its time. */
+static bool has_live_proxy(const struct worker *w)
+{
+	for (unsigned i = 0; i < w->links_used; i++) {
+		if (w->links[i].in_use && !w->links[i].is_dead)
+			return true;
+	}
+	return false;
+}
+
+/* Clients wait during a restart, and the successor finds the end of the WAL in shared memory. */
+static bool is_restart(const struct worker_log *log)
+{
+	return log->w->is_upgrading || (has_live_proxy(log->w) && !log->w->is_orphan);
+}
+
+/* A disk that refuses has had its time. In a restart, so has a slow one. */
 static bool refuses_for_long(const struct worker_log *log)
 {
-	uint64_t patience_ms = is_wanted(log) ? STOP_MS : 0;
-	return log->told_error != 0 && clock_mono_ms() - log->stopped_ms >= patience_ms;
+	uint64_t waited_ms = clock_mono_ms() - log->stopped_ms;
+
+	if (is_restart(log))
+		return log->told_error != 0 || waited_ms >= RESTART_MS;
+	return log->told_error != 0 && waited_ms >= (is_wanted(log) ? STOP_MS : 0);
 }
 
 static bool has_synced_all(struct worker_log *log)
@@ -182,15 +201,6 @@ static bool has_synced_all(struct worker_log *log)
 static bool has_ended(struct worker_log *log)
 {
 	return atomic_load_explicit(&log->has_ended, memory_order_acquire) || refuses_for_long(log);
-}
-
-static bool has_live_proxy(const struct worker *w)
-{
-	for (unsigned i = 0; i < w->links_used; i++) {
-		if (w->links[i].in_use && !w->links[i].is_dead)
-			return true;
-	}
-	return false;
 }
 
 /* Recovery takes a corrupt frame above the recorded durable LSN for a torn write, and drops it. So
@@ -210,7 +220,7 @@ static bool may_end(struct worker_log *log)
 static void write_without_sync(struct worker_log *log)
 {
 	kick(log);
-	while (!is_written(log) && log->told_error == 0) {
+	while (!is_written(log) && !refuses_for_long(log)) {
 		nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
 		log_turn(log->w);
 	}
@@ -229,7 +239,7 @@ void log_stop(struct worker *w)
 	}
 	log_await(log, has_synced_all);
 	if (!log_is_synced(log)) {
-		if (!is_wanted(log))
+		if (!is_wanted(log) || (is_restart(log) && log->told_error == 0))
 			return;
 		log_error("the end of the WAL is not on disk: a restarted worker can still "
 			  "write it, but it is lost if the whole server stops");

@@ -28,6 +28,10 @@ int log_ask(struct worker_log *log, enum log_request request, uint64_t number,
 	struct worker *w = log->w;
 	log->is_answered = false;
 	log_send(log, request, number);
+	while (!log->is_answered && log->is_reopened) {
+		(void)poll(&(struct pollfd){ .fd = log->writer_bell.fd, .events = POLLIN }, 1, -1);
+		doorbell_clear(log->writer_bell.fd);
+	}
 	while (!log->is_answered) {
 		struct pollfd control = { .fd = PROCFD_CONTROL, .events = POLLIN };
 		(void)poll(&control, 1, POLL_MS);
@@ -66,6 +70,7 @@ void log_told(struct worker *w, struct control_message *msg)
 		log->answer_fd = msg->fd;
 		log->is_answered = true;
 		msg->fd = -1; /* kept */
+		doorbell_kick(log->writer_bell.fd);
 		return;
 	}
 	log->is_next_asked = false;

@@ -13,6 +13,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <string.h>
 #include <sysexits.h>
 #include <time.h>
@@ -22,6 +23,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/procfd.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
 #include "attach.h"
@@ -35,6 +37,8 @@ enum {
 	BEAT_FRAMES = 1024,
 	SAY_EVERY_MS = 5000,
 	FATAL_DEATHS_MAX = 2,
+	REOPEN_MS = 2000, /* that a warm start waits for the disk */
+	POLL_MS = 100,
 };
 
 #define IF_GONE "; if it is permanently lost, create an empty one and start with --recover=truncate"
@@ -54,16 +58,20 @@ static int open_for_writing(void *arg, uint64_t number)
 	return log_ask(arg, LOG_GO_ON, number, NULL);
 }
 
-/* A worker of an earlier supervisor may still write the log's end, or the escrow's agent. */
-void log_lock(struct worker *w)
+static int ask_for_lock(struct worker_log *log, enum log_request request, struct control_log *told)
 {
-	struct worker_log *log = w->log;
-	struct control_log told;
 	int fd;
-	if (!log)
-		return;
-	while ((fd = log_ask(log, LOG_DIRECTORY, 0, &told)) == -EWOULDBLOCK)
+
+	while ((fd = log_ask(log, request, 0, told)) == -EWOULDBLOCK)
 		nanosleep(&(struct timespec){ .tv_nsec = WAIT_NS }, NULL);
+	return fd;
+}
+
+static void open_directory(struct worker_log *log)
+{
+	struct control_log told;
+	int fd = ask_for_lock(log, LOG_DIRECTORY, &told);
+
 	if (fd < 0)
 		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
 		      strerror(-fd), fd == -ENOENT ? IF_GONE : "");
@@ -73,7 +81,32 @@ void log_lock(struct worker *w)
 					 .last = told.last,
 					 .open = open_for_reading,
 					 .arg = log };
+	if (log->writer.dir_fd >= 0)
+		close(log->writer.dir_fd);
 	log->writer.dir_fd = fd;
+}
+
+static void need_directory(struct worker_log *log)
+{
+	if (!log->files.open)
+		open_directory(log);
+}
+
+/* A worker of an earlier supervisor may still write the log's end, or the escrow's agent. */
+void log_lock(struct worker *w)
+{
+	const struct checkpoint_words *c = &w->page->checkpoint;
+
+	if (!w->log)
+		return;
+	/* A start that will empty the arena checks the directory first. */
+	bool keeps_data = w->go.mode == START_WARM && c->reload_wanted == c->reloaded;
+	int fd = keeps_data ? ask_for_lock(w->log, LOG_LOCK, NULL) : -ENOENT;
+
+	if (fd >= 0)
+		w->log->writer.dir_fd = fd;
+	else
+		open_directory(w->log);
 }
 
 /* ---- applying ---- */
@@ -277,11 +310,59 @@ static void begin_log(struct worker_log *log)
 	log_info("shard %u: starting a new WAL", w->index);
 }
 
+void log_reopen(struct worker_log *log)
+{
+	need_directory(log);
+	open_last(log);
+	fetch_spare(log);
+}
+
+/* Returns false if the disk has not answered in time. Time is counted in short waits, so that a
+ * process that was frozen does not blame the disk. */
+static bool await_files(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	struct pollfd news[] = { { .fd = PROCFD_CONTROL, .events = POLLIN },
+				 { .fd = w->own_bell, .events = POLLIN } };
+
+	for (uint64_t waited_ms = 0; !log->has_files && waited_ms < REOPEN_MS;) {
+		uint64_t begun_ms = clock_mono_ms();
+
+		(void)poll(news, 2, POLL_MS);
+		uint64_t ms = clock_mono_ms() - begun_ms;
+
+		waited_ms += ms < POLL_MS ? ms : POLL_MS;
+		doorbell_clear(w->own_bell);
+		crashpage_beat(w->crash);
+		worker_read_control(w);
+		if (w->is_orphan)
+			_exit(EX_OK);
+	}
+	return log->has_files;
+}
+
+/* The data is in memory, so reads need no files. Until the writer has them, the WAL counts as
+ * failing, and nothing waits for it. */
+static void resume_files(struct worker_log *log)
+{
+	struct log_words *l = words(log);
+
+	log->is_reopened = true;
+	atomic_store_explicit(&log->order, WRITER_OPENS, memory_order_release);
+	doorbell_kick(log->writer_bell.fd);
+	if (!await_files(log))
+		atomic_store_explicit(&l->error, ETIMEDOUT, memory_order_release);
+	wal_hand_over(l, l->end, l->last_key);
+	atomic_store_explicit(&log->order, WRITER_RUNS, memory_order_release);
+	doorbell_kick(log->writer_bell.fd);
+}
+
 void log_resume(struct worker *w)
 {
 	if (!w->log)
 		return;
 	if (words(w->log)->number != w->go.log) {
+		need_directory(w->log);
 		begin_log(w->log);
 		fetch_spare(w->log);
 		log_begin_files(w->log);
@@ -289,9 +370,7 @@ void log_resume(struct worker *w)
 		fence_ring(w, UINT64_MAX); /* they wait until all have begun */
 		return;
 	}
-	open_last(w->log);
-	fetch_spare(w->log);
-	log_begin_files(w->log);
+	resume_files(w->log);
 }
 
 /* What the predecessor had not written. The thread has nothing to do yet. */
@@ -462,6 +541,7 @@ bool log_load(struct worker *w)
 		log_resume(w);
 		return false;
 	}
+	need_directory(w->log);
 	if (words(w->log)->number != w->go.log) {
 		atomic_store_explicit(&words(w->log)->base, LOG_BASE_COUNTS, memory_order_release);
 		words(w->log)->number = w->go.log;

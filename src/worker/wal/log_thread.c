@@ -5,6 +5,7 @@
  * A kill takes it away at any instruction, as the main thread. What it leaves is in order: bytes go
  * to the place that their position says, and `written` and `synced` move after them.
  */
+#include <errno.h>
 #include <poll.h>
 
 #include "bulkhead/base/clock.h"
@@ -197,12 +198,25 @@ static bool has_group(struct worker_log *log)
 	return mode(log) == FSYNC_ALWAYS && log->writers_seen - before >= GROUP_WRITERS_MIN;
 }
 
+static void reopen(struct worker_log *log)
+{
+	log_reopen(log);
+	atomic_store_explicit(&log->has_files, true, memory_order_release);
+	doorbell_kick(log->worker_bell.fd);
+	while (order(log) == WRITER_OPENS)
+		wait_for_bell(log, -1);
+	if (words(log)->error == ETIMEDOUT) /* set by this start, or by a predecessor's */
+		atomic_store_explicit(&log->writer.page->log.error, 0, memory_order_release);
+}
+
 void *log_writer_main(void *arg)
 {
 	struct worker_log *log = arg;
 	thread_ready();
 	while (order(log) == WRITER_WAITS)
 		wait_for_bell(log, -1);
+	if (log->is_reopened)
+		reopen(log);
 	log->synced_ns = clock_mono_ns();
 	for (;;) {
 		take_next(log);

@@ -1,0 +1,108 @@
+/* A new content cancels the write that is still waiting, so a file never has more than one waiting
+ * and one running job, however long the disk stalls. */
+#include "disk/state_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bulkhead/base/io.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/newfile.h"
+
+#include "disk/disk.h"
+
+struct save {
+	struct disk_job job;
+	struct state_file *file;
+	uint64_t version;
+	size_t len;
+	char text[];
+};
+
+static int remove_file(const char *name)
+{
+	if (unlink(name) != 0)
+		return errno == ENOENT ? 0 : -errno;
+	const int dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const int err = dir >= 0 && fsync(dir) == 0 ? 0 : -errno;
+
+	if (dir >= 0)
+		close(dir);
+	return err;
+}
+
+static int write_file(struct disk_job *job)
+{
+	const struct save *s = (struct save *)job;
+	struct newfile file;
+	int err;
+
+	if (s->len == 0)
+		return remove_file(s->file->name);
+	err = newfile_open(&file, s->file->name, "new");
+	if (err != 0)
+		return err;
+	err = io_write_all(file.fd, s->text, s->len);
+	if (err == 0)
+		return newfile_keep(&file);
+	newfile_drop(&file);
+	return err;
+}
+
+static void on_timeout(struct disk_job *job)
+{
+	const struct save *s = (struct save *)job;
+
+	if (s->version == s->file->version)
+		s->file->on_saved(s->file->arg, -ETIMEDOUT);
+}
+
+static void on_done(struct disk_job *job, int err)
+{
+	struct save *s = (struct save *)job;
+
+	if (s->version == s->file->version) {
+		s->file->must_retry = err != 0;
+		s->file->on_saved(s->file->arg, err);
+	}
+	explicit_bzero(s->text, s->len); /* it may hold passwords */
+	mem_free(s);
+}
+
+static void submit(struct state_file *file)
+{
+	struct save *s = mem_calloc(1, sizeof(*s) + file->text.len);
+
+	s->job = (struct disk_job){ .what = file->what,
+				    .run = write_file,
+				    .done = on_done,
+				    .timed_out = on_timeout,
+				    .timeout_ms = DISK_STALL_MS,
+				    .owner = file };
+	s->file = file;
+	s->version = ++file->version;
+	s->len = file->text.len;
+	if (s->len > 0)
+		memcpy(s->text, file->text.data, s->len);
+	file->must_retry = false;
+	disk_cancel(file);
+	disk_submit(DISK_STATE, &s->job);
+}
+
+void state_file_save(struct state_file *file, const void *text, size_t len)
+{
+	if (file->text.len > 0)
+		explicit_bzero(file->text.data, file->text.len);
+	buf_clear(&file->text);
+	if (len > 0)
+		buf_append(&file->text, text, len);
+	submit(file);
+}
+
+void state_file_retry(struct state_file *file)
+{
+	if (file->must_retry)
+		submit(file);
+}
