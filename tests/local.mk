@@ -453,6 +453,7 @@ EXTRA_DIST += \
 	tests/process/test_environment.py \
 	tests/process/test_escrow.py \
 	tests/process/test_ctl_options.py \
+	tests/process/test_failing_disk.py \
 	tests/process/test_fdstore.py \
 	tests/process/test_blocking.py \
 	tests/process/test_checkpoint.py \

@@ -249,12 +249,13 @@ void node_slot_changed(struct slot *slot)
  * systemd should wait. */
 static void ask_for_patience(struct supervisor *sup)
 {
-	uint64_t now_ms = clock_mono_ms();
+	uint64_t now_ms = clock_mono_ms(), stalled_ms;
 	struct slot *slot;
 
 	if (now_ms - sup->patience_ms < PATIENCE_EVERY_MS)
 		return;
-	if (sup->is_stopping && (exports_pid(sup) != 0 || snapshots_are_busy(sup))) {
+	if (sup->is_stopping && !disk_stall(&stalled_ms) &&
+	    (exports_pid(sup) != 0 || snapshots_are_busy(sup))) {
 		sup->patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 	}

@@ -97,10 +97,12 @@ struct slot {
 	/* across generations */
 	int crashpage_fd;
 	const struct crashpage *crashpage;
-	struct policy_start start;    /* what this worker was told, or its successor will be */
-	uint64_t died_ns;             /* when the predecessor was reaped; 0: there was none */
-	uint32_t deaths;              /* unexpected ones */
-	uint64_t keys, bytes;         /* from READY */
+	struct policy_start start; /* what this worker was told, or its successor will be */
+	uint64_t died_ns;          /* when the predecessor was reaped; 0: there was none */
+	uint64_t paused_ns;   /* when it stopped serving: at its death, or when asked to stop */
+	uint64_t asked_ns;    /* when this process was asked to stop; 0: it was not */
+	uint32_t deaths;      /* unexpected ones */
+	uint64_t keys, bytes; /* from READY */
 	char reason[SLOT_REASON_MAX]; /* how the last process ended, for people */
 };
 

@@ -263,7 +263,7 @@ static void dispatch(struct worker *w, struct control_message *msg)
 		break;
 	case CONTROL_SNAPSHOT:
 	case CONTROL_SNAPSHOT_END:
-		snapshot_told(w, msg);
+		snapshot_told(msg);
 		break;
 	case CONTROL_CHANNEL:
 		replication_connect(w, msg->fd);
@@ -337,7 +337,7 @@ bool worker_glance_at_control(struct worker *w)
 		if (is_death) {
 			take_proxy_dead(w, &msg, true);
 		} else if (is_snapshot) {
-			snapshot_told(w, &msg);
+			snapshot_told(&msg);
 		} else if (type == CONTROL_CHANNEL) {
 			replication_connect(w, msg.fd);
 		} else {

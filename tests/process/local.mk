@@ -9,6 +9,7 @@ PROCESS_TOOLS = \
 	tests/process/load \
 	tests/process/reader_stress \
 	tests/process/ring_stress \
+	tests/process/stalled_disk.so \
 	tests/process/step_kill \
 	tests/process/tx_kill
 EXTRA_PROGRAMS += $(PROCESS_TOOLS)
@@ -37,6 +38,11 @@ tests_process_hung_wal_so_SOURCES = tests/process/hung_wal.c
 tests_process_hung_wal_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_hung_wal_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_hung_wal_so_LDADD =
+
+tests_process_stalled_disk_so_SOURCES = tests/process/stalled_disk.c
+tests_process_stalled_disk_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_stalled_disk_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_stalled_disk_so_LDADD =
 
 tests_process_fake_role_LDADD = $(COMMAND_LIBS) $(IPC_LIBS)
 tests_process_inject_LDADD =

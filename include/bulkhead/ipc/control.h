@@ -133,7 +133,7 @@ enum start_mode { START_FRESH, START_WARM, START_COLD };
 struct control_go {
 	uint32_t mode;         /* workers: enum start_mode */
 	uint32_t skip_open;    /* cold start after a crash: do not run the request that was open */
-	uint64_t died_mono_ns; /* when the predecessor was reaped, 0: there was none */
+	uint64_t died_mono_ns; /* when the predecessor stopped serving, 0: there was none */
 	/* workers: number of the log that it writes; 0: none. A new one begins with what is in
 	 * memory, and its files hold nothing from before. */
 	uint32_t log, log_is_new;
@@ -186,10 +186,11 @@ struct control_export {
 	 * which then covers so many saves (ipc/clockpage.h). */
 	uint64_t saves;
 };
-/* In CONTROL_EXPORTER's request.flags: the exporter reads a snapshot and needs no LSNs. */
+/* In request.flags. CONTROL_EXPORT: the WAL cannot be used. CONTROL_EXPORTER: the exporter reads a
+ * snapshot and needs no LSNs. */
 enum { EXPORT_FROM_SNAPSHOT = 1 };
 
-/* Saving without a WAL (ADR 37). */
+/* Saving or exporting without the WAL (ADR 37). */
 enum snapshot_state {
 	SNAPSHOT_STARTED,
 	SNAPSHOT_COPIED,  /* all keys are in the file, and changes are appended until the cut */

@@ -4,7 +4,8 @@
  *   1  where the RDB file goes
  *   2  messages
  *   3  a pipe that it closes when it has opened all files of the log that it will read: until then
- *      nobody may remove any
+ *      nobody may remove any; for a snapshot, a socket with one CONTROL_SNAPSHOT message per
+ *      shard, which carries its file
  *
  *	exporter → orders   one byte, EXPORT_READY: it has the newest checkpoints; not for a
  *	                    snapshot

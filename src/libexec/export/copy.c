@@ -86,7 +86,7 @@ static bool load_checkpoint(struct copy *c, const struct source *s, unsigned fir
 	r.last = last;
 	enum checkpoint_read state = checkpoint_load(&r, &file);
 	if (state == CHECKPOINT_COMPLETE &&
-	    (r.facts.shard != s->shard || r.facts.cut != s->facts.cut))
+	    (r.facts.shard != s->shard || (!s->is_snapshot && r.facts.cut != s->facts.cut)))
 		r.why = "it belongs to another shard";
 	else if (state == CHECKPOINT_COMPLETE || file.is_full)
 		return !file.is_full;

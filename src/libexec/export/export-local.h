@@ -42,8 +42,8 @@ struct source {
 /* Opens the newest checkpoint. Of a server that does not run, waits until none of its processes is
  * left, and keeps others away. */
 void source_open(struct source *s, int dir_fd, unsigned shard, bool is_running);
-/* Opens the shard's snapshot, a checkpoint without a WAL. */
-void source_open_snapshot(struct source *s, int dir_fd, unsigned shard);
+/* Receives the shard's snapshot, a checkpoint without a WAL. Shard by shard, in order. */
+void source_open_snapshot(struct source *s, unsigned shard);
 /* Opens all of the log behind it. */
 void source_open_log(struct source *s);
 /* Of all its files: the data takes no more than about as much memory again. */

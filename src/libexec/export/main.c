@@ -7,7 +7,7 @@
  * No worker takes part: what it costs is the disk, a processor, and the memory that it was allowed.
  * It never changes a file.
  *
- * With --snapshot it reads the files of a save without a WAL instead (ADR 37).
+ * With --snapshot it reads the workers' snapshots instead (ADR 37, 68).
  *
  * With --shards it divides the data of a server that is about to start anew (divide.c). The caller
  * has the server's lock.
@@ -28,6 +28,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/machine.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
@@ -69,7 +70,11 @@ static void open_dir(struct export *x)
 	x->dir_fd = open(x->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (x->dir_fd < 0)
 		fatal(EX_NOINPUT, "cannot open the directory %s: %m", x->dir);
-	x->shards = x->snapshots != 0 ? (unsigned)x->snapshots : log_count_shards(x->dir_fd);
+}
+
+static void count_shards(struct export *x)
+{
+	x->shards = log_count_shards(x->dir_fd);
 	if (x->shards == 0)
 		fatal(EX_NOINPUT,
 		      "there is no WAL in %s: a stopped server that ran with appendonly = no has "
@@ -132,6 +137,8 @@ static void refuse_incomplete(const struct export *x)
 
 static void open_sources(struct export *x)
 {
+	open_dir(x);
+	count_shards(x);
 	int lock = x->is_running || x->has_lock ? -1 : lock_stopped(x);
 	for (unsigned i = 0; i < x->shards; i++)
 		source_open(&x->sources[i], x->dir_fd, i, x->is_running);
@@ -153,12 +160,18 @@ static void open_sources(struct export *x)
 		close(lock);
 }
 
+/* An export to a client does not touch the server's directory, whose disk may have failed. */
 static void open_snapshots(struct export *x)
 {
+	x->shards = (unsigned)x->snapshots;
 	for (unsigned i = 0; i < x->shards; i++)
-		source_open_snapshot(&x->sources[i], x->dir_fd, i);
-	if (!x->to)
+		source_open_snapshot(&x->sources[i], i);
+	if (x->to) {
+		open_dir(x);
+	} else {
+		log_queue_start_for_logfile();
 		take_order(x);
+	}
 	shut_in(x);
 }
 
@@ -361,7 +374,6 @@ int main(int argc, char **argv)
 	parse(&x, argc, argv);
 	if (!x.is_running && !x.has_lock)
 		log_set_level(LOG_LEVEL_WARN); /* it speaks to a person */
-	open_dir(&x);
 	if (x.snapshots != 0)
 		open_snapshots(&x);
 	else

@@ -10,6 +10,8 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/control.h"
+#include "bulkhead/ipc/export.h"
 #include "bulkhead/log/names.h"
 #include "export-local.h"
 
@@ -60,15 +62,16 @@ void source_open(struct source *s, int dir_fd, unsigned shard, bool is_running)
 		refuse(s, s->checkpoint, CHECKPOINT_SUFFIX, "is corrupt: it is truncated");
 }
 
-void source_open_snapshot(struct source *s, int dir_fd, unsigned shard)
+void source_open_snapshot(struct source *s, unsigned shard)
 {
-	char name[LOG_NAME_BYTES];
+	static struct control_message msg;
 	*s = (struct source){ .shard = shard, .is_snapshot = true };
-	snapshot_file_name(name, shard);
-	int fd = log_open_name(dir_fd, name, O_RDONLY);
-	int err = fd < 0 ? fd : checkpoint_file_init(&s->file, &wal_disk, fd);
+	if (control_recv(EXPORT_HOLD_FD, &msg) != 1 || msg.head.type != CONTROL_SNAPSHOT)
+		fatal(EX_NOINPUT, "the snapshot of shard %u was not passed by bulkheadd", shard);
+	int err = checkpoint_file_init(&s->file, &wal_disk, msg.fd);
 	if (err != 0)
-		fatal(EX_NOINPUT, "cannot open %s: %s", name, strerror(-err));
+		fatal(EX_NOINPUT, "cannot read the snapshot of shard %u: %s", shard,
+		      strerror(-err));
 }
 
 static int open_again(void *arg, uint64_t number)

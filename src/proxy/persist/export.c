@@ -28,6 +28,7 @@ enum {
 	READ_BYTES = 256 << 10,
 	OWED_MAX = 1 << 20, /* to the client: then it reads first */
 	PATIENCE_MS = 60000,
+	WAL_MS = 2000, /* for the WALs; then the data comes from the workers' memory */
 };
 /* Others' requests to the supervisor have smaller numbers. */
 #define FIRST_ID (1ull << 63)
@@ -273,6 +274,39 @@ static void look_after_client(struct client *c)
 	}
 }
 
+static bool has_wal_error(void)
+{
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (atomic_load_explicit(&proxy.shards[i].page->log.error, memory_order_relaxed))
+			return true;
+	}
+	return false;
+}
+
+/* Returns true if the export is waiting for a disk that has failed or stalled. Under appendfsync
+ * always, the shards' answer waits for the disk too. */
+static bool is_wal_failing(void)
+{
+	bool waits = x.stage == STAGE_STARTS || x.stage == STAGE_WRITES ||
+		     (x.stage == STAGE_MARKS && proxy.settings.appendfsync == FSYNC_ALWAYS);
+	return waits && (has_wal_error() || (x.client && proxy.mono_ms - x.since_ms > WAL_MS));
+}
+
+static bool ask(uint64_t saves, uint32_t flags);
+
+static void ask_for_snapshot(void)
+{
+	struct client *c = x.client;
+	const uint32_t flags = x.order.flags;
+	end();
+	if (!ask(0, EXPORT_FROM_SNAPSHOT)) {
+		refuse(c, LATE);
+		return;
+	}
+	x.client = c;
+	x.order.flags = flags;
+}
+
 static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 {
 	(void)loop;
@@ -288,15 +322,21 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 		mark();
 	} else if (x.stage == STAGE_WRITES && are_written()) {
 		give_order();
+	} else if (is_wal_failing()) {
+		if (x.client)
+			ask_for_snapshot();
+		else
+			fail(LATE);
 	}
 }
 
 /* ---- the begin ---- */
 
 /* False: the supervisor's socket is full. */
-static bool ask(uint64_t saves)
+static bool ask(uint64_t saves, uint32_t flags)
 {
-	const struct control_export request = { .request = { .id = ++x.id }, .saves = saves };
+	const struct control_export request = { .request = { .id = ++x.id, .flags = flags },
+						.saves = saves };
 	if (!outbox_send(CONTROL_EXPORT, &request, sizeof(request), NULL, 0))
 		return false;
 	x.stage = STAGE_ASKED;
@@ -316,7 +356,8 @@ static bool is_free(void)
 
 static void begin_next(void)
 {
-	if (list_empty(&wishes) || !is_free() || !ask(0))
+	if (list_empty(&wishes) || !is_free() ||
+	    !ask(0, has_wal_error() ? EXPORT_FROM_SNAPSHOT : 0))
 		return;
 	struct wish *w = list_container(wishes.next, struct wish, link);
 	x.client = w->client;
@@ -397,7 +438,7 @@ static void begin_saved(void)
 			    proxy.mono_ms - asked_ms > RETRY_MS &&
 			    settings_has_save_points(proxy.settings.save);
 	if (!s.is_wal_new && (s.rdb_number > tried || is_retry_due) &&
-	    ask(s.rdb_number > tried ? s.rdb_number : tried))
+	    ask(s.rdb_number > tried ? s.rdb_number : tried, 0))
 		asked_ms = proxy.mono_ms;
 }
 

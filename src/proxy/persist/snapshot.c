@@ -7,13 +7,15 @@
 #include "proxy.h"
 #include "routing/route.h"
 
-static bool is_in_flight;
+/* The number of the cut whose reply is due; 0: none. Under appendfsync always, a stalled disk holds
+ * the reply back although the cut was executed. */
+static uint64_t in_flight;
 
 static void on_done(struct pending *p, void *arg)
 {
 	(void)p;
 	(void)arg;
-	is_in_flight = false;
+	in_flight = 0;
 }
 
 void snapshot_send_cut(const struct control_message *msg)
@@ -21,7 +23,7 @@ void snapshot_send_cut(const struct control_message *msg)
 	const struct control_snapshot *order = control_payload(msg, sizeof(*order));
 	const struct command *cmd = &command_table[COMMAND_shard_snapshot_cut];
 	char number[24];
-	if (!order || is_in_flight)
+	if (!order || in_flight == order->number)
 		return;
 	int len = snprintf(number, sizeof(number), "%" PRIu64, order->number);
 	const struct arg argv[] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
@@ -30,5 +32,5 @@ void snapshot_send_cut(const struct control_message *msg)
 	if (!p)
 		return;
 	p->on_done = on_done;
-	is_in_flight = true;
+	in_flight = order->number;
 }

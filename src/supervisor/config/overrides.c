@@ -25,8 +25,8 @@
 #include "config/config_merge.h"
 #include "config/options.h"
 #include "config/users.h"
-#include "process/ulimits.h"
 #include "disk/state_file.h"
+#include "process/ulimits.h"
 #include "systemd/fdstore.h"
 
 #define FILE_NAME "bulkhead.overrides"

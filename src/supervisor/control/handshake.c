@@ -90,7 +90,7 @@ static void send_go(struct slot *slot)
 {
 	struct control_go go = { .mode = slot->start.mode,
 				 .skip_open = slot->start.skip_open,
-				 .died_mono_ns = slot->died_ns,
+				 .died_mono_ns = slot->paused_ns,
 				 .command_count = COMMAND__COUNT };
 
 	if (slot->role == ROLE_WORKER)

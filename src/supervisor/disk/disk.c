@@ -284,7 +284,7 @@ static void on_released(struct disk_job *job, int result)
 	mem_free(job);
 }
 
-void disk_release(int fd)
+void disk_release(enum disk_queue queue, int fd)
 {
 	struct release *r = mem_alloc(sizeof(*r));
 
@@ -292,7 +292,7 @@ void disk_release(int fd)
 		.job = { .what = "freeing a file", .run = close_file, .done = on_released },
 		.fd = fd,
 	};
-	disk_submit(DISK_DATA, &r->job);
+	disk_submit(queue, &r->job);
 }
 
 struct removal {

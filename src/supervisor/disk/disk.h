@@ -15,7 +15,7 @@
 enum disk_queue {
 	DISK_DATA,    /* the WAL's files and snapshots */
 	DISK_STATE,   /* state_file.h */
-	DISK_CONFIG,  /* the configuration, ACL file and certificates */
+	DISK_CONFIG,  /* the configuration, ACL file, certificates and temporary files */
 	DISK_LOGFILE, /* reopening the log file */
 	DISK_QUEUE__COUNT
 };
@@ -63,9 +63,10 @@ void disk_cancel(const void *owner);
  * the timeout. */
 void disk_barrier(enum disk_queue queue, uint32_t timeout_ms, void (*done)(void *arg), void *arg);
 
-/* These two work on the queue DISK_DATA and ignore errors. Closing a removed file frees its blocks,
- * which takes time. */
-void disk_release(int fd);
+/* Closes a file in the background. Closing a removed file frees its blocks, which takes time. */
+void disk_release(enum disk_queue queue, int fd);
+
+/* Removes a file on the queue DISK_DATA, and ignores errors. */
 void disk_remove(int dir_fd, const char *name);
 
 /* Advances the timeouts, and logs the beginning of a stall. With each tick. */

@@ -56,7 +56,7 @@ static void on_timeout(struct disk_job *job)
 	const struct save *s = (struct save *)job;
 
 	if (s->version == s->file->version)
-		s->file->on_saved(s->file->arg, -ETIMEDOUT);
+		s->file->on_saved(s->file->arg, -EBUSY);
 }
 
 static void on_done(struct disk_job *job, int err)

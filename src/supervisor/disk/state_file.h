@@ -12,7 +12,7 @@ struct state_file {
 	const char *name; /* in the working directory */
 	const char *what; /* as in struct disk_job */
 	/* Reports on the newest content: 0 once it is durable, or a negative errno after each
-	 * failed attempt. -ETIMEDOUT means that the disk does not respond. */
+	 * failed attempt. -EBUSY means that the disk does not respond. */
 	void (*on_saved)(void *arg, int err);
 	void *arg;
 

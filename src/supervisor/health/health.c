@@ -13,6 +13,7 @@
 #include "bulkhead/ipc/follower.h"
 
 #include "admin/slot_report.h"
+#include "disk/disk.h"
 #include "gossip/cluster_status.h"
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
@@ -165,6 +166,16 @@ static void check_clients(const struct supervisor *sup, struct health *h)
 		    "maxclients is reached, new connections are rejected");
 }
 
+static void check_disk(struct health *h)
+{
+	uint64_t stalled_ms;
+	const char *what = disk_stall(&stalled_ms);
+
+	if (what)
+		add(h, HEALTH_DISK_STALLED, amount(stalled_ms / 1000, "s so far").text,
+		    "a disk does not respond: %s is stalled", what);
+}
+
 /* ---- copies of the data ---- */
 
 static void check_saves(const struct supervisor *sup, struct health *h)
@@ -291,6 +302,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	for (uint32_t i = 0; i < sup->shards; i++)
 		check_shard(&sup->worker[i], ret);
 	check_clients(sup, ret);
+	check_disk(ret);
 	check_saves(sup, ret);
 	check_archive(sup, ret);
 	check_master(sup, ret);

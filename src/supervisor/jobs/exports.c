@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -20,6 +21,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/export.h"
 
+#include "disk/disk.h"
 #include "jobs/loader_wal.h"
 #include "jobs/snapshots.h"
 #include "node.h"
@@ -35,8 +37,12 @@
 #define MEMORY_MAX (4ull << 30)
 
 struct exports {
+	/* At the stop of a member: finds out whether anything was ever written to its WAL. */
+	struct disk_job inspection;
+	enum { WAL_UNKNOWN, WAL_INSPECTED, WAL_UNUSED, WAL_USED } wal;
 	struct supervisor *sup;
-	pid_t pid; /* 0: there is none */
+	const struct slot *client_of; /* the proxy that asked for this exporter */
+	pid_t pid;                    /* 0: there is none */
 	int pidfd;
 	int hold; /* closed at the other end when the exporter has its files; -1: it has them */
 	ev_io death, opened;
@@ -250,11 +256,27 @@ static void refuse(struct slot *proxy, const struct control_export *request, uin
 			  strlen(why), -1);
 }
 
+/* Its proxy has stopped waiting for it. On a stalled disk, it may take long to die. */
+static void abandon(struct exports *x)
+{
+	log_warn("export: pid %d cannot get the end of the WAL; sending SIGKILL", (int)x->pid);
+	kill(x->pid, SIGKILL);
+	early_exit_adopt(x->sup, x->pid);
+	release_files(x);
+	ev_io_stop(x->sup->loop, &x->death);
+	close(x->pidfd);
+	x->pid = 0;
+	note_end(x, false);
+}
+
 void exports_asked(struct slot *proxy, const struct control_export *request)
 {
 	struct supervisor *sup = proxy->sup;
 	struct exports *x = sup->exports;
 	struct control_export answer = *request;
+	const bool is_snapshot =
+		!sup->settings.appendonly ||
+		(request->saves == 0 && (request->request.flags & EXPORT_FROM_SNAPSHOT));
 	char why[SLOT_REASON_MAX];
 	int fd;
 
@@ -262,13 +284,18 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 		refuse(proxy, request, 1, NEW_LOG);
 		return;
 	}
+	if (is_snapshot && x->hold >= 0 && x->client_of == proxy)
+		abandon(x);
+	if (x->pid == 0)
+		snapshots_make_way(sup);
 	if (x->pid != 0 || sup->loader || snapshots_are_busy(sup)) {
 		refuse(proxy, request, EXPORT_IS_BUSY, "");
 		return;
 	}
 	x->saves = request->saves;
-	answer.request.flags = sup->settings.appendonly ? 0 : EXPORT_FROM_SNAPSHOT;
-	fd = sup->settings.appendonly ? begin(x) : begin_with_snapshot(x);
+	x->client_of = proxy;
+	answer.request.flags = is_snapshot ? EXPORT_FROM_SNAPSHOT : 0;
+	fd = is_snapshot ? begin_with_snapshot(x) : begin(x);
 	if (fd < 0) {
 		snprintf(why, sizeof(why), "ERR cannot start the exporter: %s", strerror(-fd));
 		log_error("%s", why + strlen("ERR "));
@@ -280,13 +307,13 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 	close(fd);
 }
 
-int exports_convert_snapshot(struct supervisor *sup, int orders)
+int exports_convert_snapshot(struct supervisor *sup, int orders, int files)
 {
 	struct exports *x = sup->exports;
 
 	x->saves = 0;
 	x->is_snapshot = true;
-	x->pidfd = start(x, orders >= 0 ? orders : STDIN_FILENO, STDERR_FILENO, true, orders < 0);
+	x->pidfd = start(x, orders >= 0 ? orders : STDIN_FILENO, files, true, orders < 0);
 	if (x->pidfd < 0) {
 		x->is_snapshot = false;
 		return x->pidfd;
@@ -298,11 +325,24 @@ int exports_convert_snapshot(struct supervisor *sup, int orders)
 
 /* ---- the node stops ------------------------------------------------------------------------- */
 
+static int inspect_wal(struct disk_job *job)
+{
+	return loader_wal_is_unused(((struct exports *)job)->sup->dir_fd);
+}
+
+static void on_inspected(struct disk_job *job, int is_unused)
+{
+	struct exports *x = (struct exports *)job;
+
+	x->wal = is_unused > 0 ? WAL_UNUSED : WAL_USED;
+	node_helper_ended(x->sup);
+}
+
 static bool is_file_owed(const struct supervisor *sup)
 {
 	/* A member without writes would take even an empty file for foreign data at its start. */
 	return snapshots_export_at_stop(sup) && !upgrade_is_stopping() && logswitch_has_all(sup) &&
-	       !(sup->settings.node_id != 0 && loader_wal_is_unused(sup->dir_fd));
+	       sup->exports->wal != WAL_UNUSED;
 }
 
 bool exports_finish(struct supervisor *sup)
@@ -313,6 +353,15 @@ bool exports_finish(struct supervisor *sup)
 		return x->pid != 0;
 	if (!is_file_owed(sup))
 		return false;
+	if (sup->settings.node_id != 0 && x->wal == WAL_UNKNOWN) {
+		x->wal = WAL_INSPECTED;
+		x->inspection = (struct disk_job){ .what = "reading the WAL",
+						   .run = inspect_wal,
+						   .done = on_inspected };
+		disk_submit(DISK_DATA, &x->inspection);
+	}
+	if (x->wal == WAL_INSPECTED)
+		return true;
 	if (x->pid != 0)
 		return true; /* one that was begun earlier lacks what came later */
 	log_info("writing %s/%s", sup->dir, sup->settings.dbfilename);

@@ -12,10 +12,10 @@ void exports_open(struct supervisor *sup);
 /* A proxy's request; the answer goes to its channel. */
 void exports_asked(struct slot *proxy, const struct control_export *request);
 
-/* Starts an exporter on the snapshot files; none may be running. It writes to the socket `orders`,
- * which stays the caller's, or with -1 to dbfilename. Returns 0, and snapshots_exported() follows,
- * or a negative errno. */
-int exports_convert_snapshot(struct supervisor *sup, int orders);
+/* Starts an exporter on `files`, from snapshot_files_pack(); none may be running. It writes to the
+ * socket `orders`, or with -1 to dbfilename. Both stay the caller's. Returns 0, and
+ * snapshots_exported() follows, or a negative errno. */
+int exports_convert_snapshot(struct supervisor *sup, int orders, int files);
 
 /* Is an exporter about to open files of the logs? Then none may be removed. */
 bool exports_hold_files(const struct supervisor *sup);

@@ -21,6 +21,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 
+#include "disk/disk.h"
 #include "jobs/loader_wal.h"
 #include "node.h"
 #include "process/crashes.h"
@@ -28,6 +29,8 @@
 #include "wal/logswitch.h"
 
 struct loader {
+	struct disk_job commit;
+	struct supervisor *sup;
 	struct buf path;
 	pid_t pid; /* 0: not started */
 	ev_io death;
@@ -204,9 +207,14 @@ static void refuse(struct supervisor *sup, const char *why)
 	node_stop(sup);
 }
 
-static void commit(struct supervisor *sup)
+static int commit_wal(struct disk_job *job)
 {
-	const int err = logswitch_has_all(sup) ? loader_wal_commit(sup->dir_fd) : 0;
+	return loader_wal_commit(((struct loader *)job)->sup->dir_fd);
+}
+
+static void on_committed(struct disk_job *job, int err)
+{
+	struct supervisor *sup = ((struct loader *)job)->sup;
 
 	if (err != 0) {
 		refuse(sup, strerror(-err));
@@ -216,7 +224,22 @@ static void commit(struct supervisor *sup)
 	destroy(sup);
 	nodepage_complete(sup);
 	sup->segments.clock_map->import.is_loading = false;
-	node_loaded(sup);
+	if (!sup->is_stopping)
+		node_loaded(sup);
+}
+
+static void commit(struct supervisor *sup)
+{
+	struct disk_job *job = &sup->loader->commit;
+
+	sup->loader->sup = sup;
+	*job = (struct disk_job){ .what = "completing the load",
+				  .run = commit_wal,
+				  .done = on_committed };
+	if (logswitch_has_all(sup))
+		disk_submit(DISK_DATA, job);
+	else
+		on_committed(job, 0);
 }
 
 static void on_death(struct ev_loop *loop, ev_io *w, int events)

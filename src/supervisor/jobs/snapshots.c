@@ -1,16 +1,19 @@
 /*
- *   IDLE → WAITING for all workers → COPYING → CUTTING → EXPORTING → IDLE
+ *   IDLE → WAITING for all workers and the files → COPYING → CUTTING → EXPORTING
+ *        → CLOSING (saves only) → IDLE
  *
  * Each worker copies its shard into a temporary file. When all have, a proxy sends the cut, which
  * ends the files at one point in the cross-shard order. The exporter then converts them to an RDB
  * file. A worker restart before that goes back to WAITING, with a new number.
  *
  * The final save begins after the proxies have stopped, and needs no cut.
+ *
+ * An export must work when the data directory does not. If its files cannot be created or written,
+ * it starts again in the next place (enum snapshot_place).
  */
 #include "jobs/snapshots.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sysexits.h>
@@ -22,8 +25,10 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 
+#include "disk/disk.h"
 #include "jobs/exports.h"
 #include "jobs/loader_wal.h"
+#include "jobs/snapshot_files.h"
 #include "node.h"
 #include "process/roles.h"
 #include "shm/segments.h"
@@ -31,11 +36,22 @@
 enum {
 	ATTEMPTS_MAX = 3,
 	RETRY_MS = 5000, /* before a save point retries a failed save */
+	PLACE_MS = 2000, /* that an export waits for its files before it tries another place */
 };
 
-enum stage { STAGE_IDLE, STAGE_WAITING, STAGE_COPYING, STAGE_CUTTING, STAGE_EXPORTING };
+enum stage {
+	STAGE_IDLE,
+	STAGE_WAITING,
+	STAGE_COPYING,
+	STAGE_CUTTING,
+	STAGE_EXPORTING,
+	STAGE_CLOSING,
+};
 
 struct snapshots {
+	struct disk_job closing;
+	bool is_saved, marks_wal; /* CLOSING: the outcome, and the job's task */
+	struct snapshot_files files;
 	struct supervisor *sup;
 	enum stage stage;
 	int orders; /* the exporter's socket to a proxy; -1: this is a save to dbfilename */
@@ -81,16 +97,6 @@ static bool is_partial(const struct supervisor *sup)
 
 /* ---- ending --------------------------------------------------------------------------------- */
 
-static void remove_files(const struct supervisor *sup, uint32_t shards)
-{
-	char name[LOG_NAME_BYTES];
-
-	for (uint32_t i = 0; i < shards; i++) {
-		snapshot_file_name(name, i);
-		(void)unlinkat(sup->dir_fd, name, 0);
-	}
-}
-
 static bool is_same_worker(const struct snapshots *s, uint32_t shard)
 {
 	const struct slot *worker = &s->sup->worker[shard];
@@ -98,12 +104,11 @@ static bool is_same_worker(const struct snapshots *s, uint32_t shard)
 	return worker->policy.state == SLOT_UP && worker->generation == s->shard[shard].generation;
 }
 
-/* The workers close the files last, because freeing a large one blocks. */
 static void end_attempt(struct snapshots *s)
 {
 	const struct control_snapshot order = { .number = words(s)->number };
 
-	remove_files(s->sup, s->sup->shards);
+	snapshot_files_close(s->sup, &s->files);
 	for (uint32_t i = 0; i < s->sup->shards && s->stage > STAGE_WAITING; i++) {
 		if (is_same_worker(s, i))
 			channel_send(&s->sup->worker[i].channel, CONTROL_SNAPSHOT_END, &order,
@@ -119,18 +124,6 @@ static void close_orders(struct snapshots *s)
 	s->orders = -1;
 }
 
-/* Keeps later saves and starts from discarding data that only the new file has. */
-static void protect_file(const struct snapshots *s)
-{
-	struct supervisor *sup = s->sup;
-	int err = sup->settings.appendonly ? 0 : loader_wal_mark_stale(sup->dir_fd);
-
-	if (err != 0)
-		log_warn("cannot mark %s/" LOG_DIR " as stale: %s", sup->dir, strerror(-err));
-	if (s->has_lost_shard)
-		snapshots_shard_lost(sup);
-}
-
 static void record_save(struct snapshots *s, bool is_good)
 {
 	struct node_snapshots *n = words(s);
@@ -141,7 +134,6 @@ static void record_save(struct snapshots *s, bool is_good)
 	if (is_good) {
 		for (uint32_t i = 0; i < s->sup->shards; i++)
 			changes += s->shard[i].report.changes;
-		protect_file(s);
 		n->changes = changes;
 		n->saved_ms = clock_real_ms();
 		n->saves++;
@@ -156,6 +148,39 @@ static void record_save(struct snapshots *s, bool is_good)
 	}
 	n->begun_ms = 0;
 	n->answered = s->covers;
+}
+
+/* Keeps a later start from discarding data that only the new file has. */
+static int mark_wal(struct disk_job *job)
+{
+	const struct snapshots *s = (struct snapshots *)job;
+
+	return s->marks_wal ? loader_wal_mark_stale(s->sup->dir_fd) : 0;
+}
+
+static void on_closed(struct disk_job *job, int err)
+{
+	struct snapshots *s = (struct snapshots *)job;
+
+	if (err != 0)
+		log_warn("cannot mark %s/" LOG_DIR " as stale: %s", s->sup->dir, strerror(-err));
+	s->stage = STAGE_IDLE;
+	record_save(s, s->is_saved);
+	node_helper_ended(s->sup);
+}
+
+/* The save is reported once the disk has done this and all earlier jobs. */
+static void close_save(struct snapshots *s, bool is_good)
+{
+	if (is_good && s->has_lost_shard)
+		snapshots_shard_lost(s->sup);
+	s->stage = STAGE_CLOSING;
+	s->is_saved = is_good;
+	s->marks_wal = is_good && !s->sup->settings.appendonly;
+	s->closing = (struct disk_job){ .what = "completing a save",
+					.run = mark_wal,
+					.done = on_closed };
+	disk_submit(DISK_DATA, &s->closing);
 }
 
 /* `why` is NULL on success. */
@@ -173,7 +198,7 @@ static void end(struct snapshots *s, const char *why)
 	close_orders(s);
 	s->stage = STAGE_IDLE;
 	if (is_save)
-		record_save(s, !why);
+		close_save(s, !why);
 }
 
 /* ---- the stages ----------------------------------------------------------------------------- */
@@ -183,16 +208,60 @@ static void begin(struct snapshots *s, int orders)
 	s->stage = STAGE_WAITING;
 	s->orders = orders;
 	s->attempts = 0;
+	s->files.place = SNAPSHOT_IN_DATA_DIR;
 	s->begun_ms = s->attempt_ms = clock_mono_ms();
 	if (orders < 0)
 		words(s)->begun_ms = clock_real_ms();
+}
+
+/* The copy takes about as much as the arenas, and must leave room for the exporter. */
+static bool fits_in_memory(const struct snapshots *s)
+{
+	const struct node_memory *m = &s->sup->segments.clock_map->memory;
+
+	return node_memory_room(m, NODE_TIGHT_PERCENT) / 2 >= (int64_t)m->arenas;
+}
+
+static void choose_next_place(struct snapshots *s)
+{
+	const bool is_memory = s->files.place == SNAPSHOT_IN_DATA_DIR && fits_in_memory(s);
+
+	s->files.place = is_memory ? SNAPSHOT_IN_MEMORY : SNAPSHOT_IN_TMPDIR;
+	log_info("export: copying the data from the workers, with temporary files in %s",
+		 snapshot_files_where(s->sup, s->files.place));
+}
+
+/* The files cannot take the data. */
+static void leave_place(struct snapshots *s, const char *why)
+{
+	if (s->orders < 0 || s->files.place == SNAPSHOT_IN_TMPDIR) {
+		end(s, why);
+		return;
+	}
+	end_attempt(s);
+	choose_next_place(s);
+}
+
+static void advance(struct snapshots *s, bool is_tick);
+
+static void on_files_created(struct supervisor *sup, int err)
+{
+	struct snapshots *s = sup->snapshots;
+
+	if (err != 0) {
+		log_warn("cannot create a snapshot's files in %s: %s",
+			 snapshot_files_where(sup, s->files.place), strerror(-err));
+		leave_place(s, "no temporary file");
+	}
+	advance(s, false);
+	if (s->stage == STAGE_IDLE)
+		node_helper_ended(sup);
 }
 
 static void order_copies(struct snapshots *s)
 {
 	const struct control_snapshot order = { .number = ++words(s)->number,
 						.is_final = s->is_final };
-	char name[LOG_NAME_BYTES];
 
 	s->stage = STAGE_COPYING;
 	s->has_lost_shard = false;
@@ -200,19 +269,20 @@ static void order_copies(struct snapshots *s)
 	memset(s->shard, 0, sizeof(s->shard));
 	for (uint32_t i = 0; i < s->sup->shards; i++) {
 		struct slot *worker = &s->sup->worker[i];
-		int fd;
 
-		snapshot_file_name(name, i);
-		fd = log_open_name(s->sup->dir_fd, name, O_WRONLY | O_CREAT | O_EXCL);
-		if (fd < 0) {
-			log_error("cannot create %s/%s: %s", s->sup->dir, name, strerror(-fd));
-			end(s, "no temporary file");
-			return;
-		}
 		s->shard[i].generation = worker->generation;
-		channel_send(&worker->channel, CONTROL_SNAPSHOT, &order, sizeof(order), fd);
-		close(fd);
+		channel_send(&worker->channel, CONTROL_SNAPSHOT, &order, sizeof(order),
+			     s->files.fd[i]);
 	}
+}
+
+static void create_files(struct snapshots *s)
+{
+	const bool has_next_place = s->orders >= 0 && s->files.place != SNAPSHOT_IN_TMPDIR;
+
+	if (!s->files.creation)
+		snapshot_files_create(s->sup, &s->files, has_next_place ? PLACE_MS : 0,
+				      on_files_created);
 }
 
 /* An endless script must not keep the node from stopping. */
@@ -232,10 +302,13 @@ static void await_workers(struct snapshots *s)
 			end(s, "a shard is held");
 			return;
 		}
-		are_ready &= sup->worker[i].policy.state == SLOT_UP && sup->worker[i].log == 0;
+		are_ready &= sup->worker[i].policy.state == SLOT_UP &&
+			     (s->orders >= 0 || sup->worker[i].log == 0);
 	}
 	if (!are_ready && is_overdue(s))
 		end(s, "a shard is unavailable");
+	else if (are_ready && s->files.count == 0)
+		create_files(s);
 	else if (are_ready && exports_pid(sup) == 0)
 		order_copies(s);
 }
@@ -253,7 +326,11 @@ static void order_cut(struct snapshots *s)
 
 static void start_exporter(struct snapshots *s)
 {
-	int err = exports_convert_snapshot(s->sup, s->orders);
+	int files = snapshot_files_pack(&s->files);
+	int err = files < 0 ? files : exports_convert_snapshot(s->sup, s->orders, files);
+
+	if (files >= 0)
+		close(files);
 
 	if (err != 0) {
 		log_error("cannot start bulkhead-export: %s", strerror(-err));
@@ -272,7 +349,7 @@ static void watch_workers(struct snapshots *s, bool is_tick)
 		uint32_t state = s->shard[i].report.state;
 
 		if (state == SNAPSHOT_FAILED) {
-			end(s, "the snapshot of a shard has failed");
+			leave_place(s, "the snapshot of a shard has failed");
 			return;
 		}
 		if (state != SNAPSHOT_WRITTEN && !is_same_worker(s, i)) {
@@ -302,14 +379,17 @@ static void watch_workers(struct snapshots *s, bool is_tick)
 
 static void advance(struct snapshots *s, bool is_tick)
 {
-	if (s->stage == STAGE_IDLE || s->stage == STAGE_EXPORTING)
+	if (s->stage == STAGE_IDLE || s->stage >= STAGE_EXPORTING)
 		return;
-	if (s->sup->settings.appendonly)
+	if (s->sup->settings.appendonly && s->orders < 0)
 		end(s, "appendonly was turned on");
 	else if (s->stage == STAGE_WAITING)
 		await_workers(s);
 	else if (is_partial(s->sup))
 		end_attempt(s);
+	else if (s->files.place == SNAPSHOT_IN_MEMORY &&
+		 node_memory_room(&s->sup->segments.clock_map->memory, NODE_TIGHT_PERCENT) < 0)
+		leave_place(s, "not enough memory");
 	else
 		watch_workers(s, is_tick);
 }
@@ -347,9 +427,27 @@ bool snapshots_are_busy(const struct supervisor *sup)
 	return sup->snapshots->stage != STAGE_IDLE;
 }
 
+void snapshots_make_way(struct supervisor *sup)
+{
+	struct snapshots *s = sup->snapshots;
+
+	if (!s->files.creation || s->orders >= 0 || s->is_final)
+		return;
+	end_attempt(s);
+	s->stage = STAGE_IDLE;
+	words(s)->begun_ms = 0;
+}
+
+uint64_t snapshots_memory(const struct supervisor *sup)
+{
+	return snapshot_files_memory(&sup->snapshots->files);
+}
+
 void snapshots_begin_export(struct supervisor *sup, int orders)
 {
 	begin(sup->snapshots, orders);
+	if (sup->settings.appendonly) /* the WAL, in the data directory, has failed */
+		choose_next_place(sup->snapshots);
 	advance(sup->snapshots, false);
 }
 
@@ -376,17 +474,47 @@ void snapshots_exported(struct supervisor *sup, bool is_good)
 	end(sup->snapshots, is_good ? NULL : "the exporter has failed");
 }
 
-/* The exporter keeps a file that it has no record of. */
-void snapshots_shard_lost(struct supervisor *sup)
-{
-	bool was_recorded = unlinkat(sup->dir_fd, SNAPSHOT_RDB_ID_NAME, 0) == 0;
+struct forgetting {
+	struct disk_job job;
+	struct supervisor *sup;
+};
 
-	sup->snapshots->has_lost_shard = true;
-	was_recorded |= unlinkat(sup->dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, 0) == 0;
-	if (was_recorded)
+/* Returns 1 if there was a record. */
+static int remove_records(struct disk_job *job)
+{
+	const int dir_fd = ((struct forgetting *)job)->sup->dir_fd;
+	bool was_recorded = unlinkat(dir_fd, SNAPSHOT_RDB_ID_NAME, 0) == 0;
+
+	was_recorded |= unlinkat(dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, 0) == 0;
+	return was_recorded;
+}
+
+static void on_records_removed(struct disk_job *job, int result)
+{
+	const struct supervisor *sup = ((struct forgetting *)job)->sup;
+
+	if (result > 0)
 		log_warn("%s/%s has the lost shard's last saved data; the next save renames it "
 			 "instead of replacing it",
 			 sup->dir, sup->settings.dbfilename);
+	mem_free(job);
+}
+
+/* The exporter keeps a file that it has no record of. The next save waits for this job, because it
+ * creates its files on the same queue. */
+void snapshots_shard_lost(struct supervisor *sup)
+{
+	struct snapshots *s = sup->snapshots;
+	struct forgetting *f = mem_alloc(sizeof(*f));
+
+	s->has_lost_shard = true;
+	if (s->stage == STAGE_WAITING)
+		snapshot_files_close(sup, &s->files);
+	*f = (struct forgetting){ .job = { .what = "removing the record of the RDB file",
+					   .run = remove_records,
+					   .done = on_records_removed },
+				  .sup = sup };
+	disk_submit(DISK_DATA, &f->job);
 }
 
 /* ---- start and stop of the node ------------------------------------------------------------- */
@@ -433,7 +561,7 @@ bool snapshots_finish(struct supervisor *sup)
 {
 	struct snapshots *s = sup->snapshots;
 
-	if (s->has_finished || s->stage == STAGE_EXPORTING)
+	if (s->has_finished || s->stage >= STAGE_EXPORTING)
 		return s->stage != STAGE_IDLE;
 	s->has_finished = true;
 	if (s->stage != STAGE_IDLE) { /* its cut cannot come any more */
@@ -465,5 +593,5 @@ void snapshots_open(struct supervisor *sup)
 	s->orders = -1;
 	sup->snapshots = s;
 	words(s)->begun_ms = 0;
-	remove_files(sup, BH_SHARDS_MAX);
+	snapshot_files_remove_stale(sup);
 }

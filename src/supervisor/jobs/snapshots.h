@@ -1,4 +1,5 @@
-/* Saves and exports of a node without a WAL (ADR 37). */
+/* Saves and exports that copy the data from the workers' memory: those of a node without a WAL
+ * (ADR 37), and exports while the WAL cannot be written (ADR 68). */
 #ifndef BULKHEAD_SUPERVISOR_JOBS_SNAPSHOTS_H
 #define BULKHEAD_SUPERVISOR_JOBS_SNAPSHOTS_H
 
@@ -12,6 +13,10 @@ void snapshots_loaded(struct supervisor *sup);
 /* With each tick: starts a save that was requested or is due, and drives the one in progress. */
 void snapshots_turn(struct supervisor *sup);
 bool snapshots_are_busy(const struct supervisor *sup);
+/* Postpones a save that is still waiting for its files, so that an export can go first. */
+void snapshots_make_way(struct supervisor *sup);
+/* Returns the bytes of memory that the snapshot's files take. */
+uint64_t snapshots_memory(const struct supervisor *sup);
 /* Starts a snapshot for a client; none may be in progress. Takes `orders`, the exporter's socket,
  * and closes it if the snapshot fails. */
 void snapshots_begin_export(struct supervisor *sup, int orders);

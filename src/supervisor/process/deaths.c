@@ -286,6 +286,8 @@ static void on_ended(struct slot *slot, const siginfo_t *info)
 	struct death d = { .info = *info };
 
 	slot->died_ns = clock_mono_ns();
+	slot->paused_ns = slot->asked_ns != 0 ? slot->asked_ns : slot->died_ns;
+	slot->asked_ns = 0;
 	/* What it said before it died still counts. */
 	slot->is_reaped = true;
 	channel_finish(&slot->channel);

@@ -56,7 +56,8 @@ static void check_commands(struct probe *p, const char *output)
 		snprintf(p->cause, sizeof(p->cause), "%s; use bulkheadctl upgrade", why);
 }
 
-static struct probe *start(struct supervisor *sup, char *const *argv, probe_fn done, uint64_t tag);
+static struct probe *start(struct supervisor *sup, char *const *argv, const char *dir,
+			   probe_fn done, uint64_t tag);
 
 static void finish(struct probe *p)
 {
@@ -73,7 +74,7 @@ static void finish(struct probe *p)
 	if (!p->cause[0] && p->has_commands) {
 		char *argv[] = { (char *)p->role_program, (char *)"--commands", NULL };
 
-		start(p->sup, argv, p->done, p->tag)->is_second_run = true;
+		start(p->sup, argv, NULL, p->done, p->tag)->is_second_run = true;
 	} else {
 		snprintf(error, sizeof(error), "%s is unusable: %s", p->path, p->cause);
 		p->done(p->sup, p->tag, p->cause[0] ? error : NULL, output);
@@ -116,9 +117,11 @@ static void on_timer(struct ev_loop *loop, ev_timer *w, int events)
 }
 
 /* Returns a pidfd or a negative errno. */
-static int spawn(struct probe *p, char *const *argv)
+static int spawn(struct probe *p, char *const *argv, const char *dir)
 {
-	struct helper helper = { .argv = argv, .in = STDIN_FILENO, .hold = STDIN_FILENO };
+	struct helper helper = {
+		.argv = argv, .in = STDIN_FILENO, .hold = STDIN_FILENO, .dir = dir
+	};
 	int ends[2], result = spawn_find(p->sup, argv[0], p->path);
 
 	if (result != 0)
@@ -132,13 +135,14 @@ static int spawn(struct probe *p, char *const *argv)
 	return result;
 }
 
-static struct probe *start(struct supervisor *sup, char *const *argv, probe_fn done, uint64_t tag)
+static struct probe *start(struct supervisor *sup, char *const *argv, const char *dir,
+			   probe_fn done, uint64_t tag)
 {
 	struct probe *p = mem_alloc(sizeof(*p));
 	int pidfd;
 
 	*p = (struct probe){ .sup = sup, .done = done, .tag = tag, .output = -1 };
-	pidfd = spawn(p, argv);
+	pidfd = spawn(p, argv, dir);
 	if (pidfd < 0) {
 		snprintf(p->cause, sizeof(p->cause), "%s", strerror(-pidfd));
 	} else {
@@ -152,15 +156,16 @@ static struct probe *start(struct supervisor *sup, char *const *argv, probe_fn d
 	return p;
 }
 
-void probe_run(struct supervisor *sup, char *const *argv, probe_fn done, uint64_t tag)
+void probe_run(struct supervisor *sup, char *const *argv, const char *dir, probe_fn done,
+	       uint64_t tag)
 {
-	start(sup, argv, done, tag);
+	start(sup, argv, dir, done, tag);
 }
 
 void probe_role(struct supervisor *sup, enum role role, probe_fn done, uint64_t tag)
 {
 	char *argv[] = { (char *)spawn_program_name(role), (char *)"--version", NULL };
-	struct probe *p = start(sup, argv, done, tag);
+	struct probe *p = start(sup, argv, NULL, done, tag);
 
 	p->role_program = argv[0];
 	p->has_commands = role != ROLE_GOSSIP;

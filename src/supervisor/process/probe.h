@@ -9,9 +9,10 @@
 typedef void (*probe_fn)(struct supervisor *sup, uint64_t tag, const char *error,
 			 const char *output);
 
-/* Runs argv[0], a program name or a path, and expects exit status 0. Does not block. Calls `done`
- * once, from the event loop. */
-void probe_run(struct supervisor *sup, char *const *argv, probe_fn done, uint64_t tag);
+/* Runs argv[0], a program name or a path, and expects exit status 0. `dir` is as in struct helper.
+ * Does not block. Calls `done` once, from the event loop. */
+void probe_run(struct supervisor *sup, char *const *argv, const char *dir, probe_fn done,
+	       uint64_t tag);
 
 /* The same for the installed program of a role, which must also fit this supervisor's ABI and
  * memory layout. */

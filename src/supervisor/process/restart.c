@@ -109,7 +109,7 @@ static void observe(struct restart_job *job, struct slot *slot, enum restart_ste
 	case RESTART_READY:
 		admin_out(job->client, "%s: ready after %.1f ms; pause %.1f ms\n", slot_name(slot),
 			  ms_since(job->asked_ns),
-			  slot->died_ns != 0 ? ms_since(slot->died_ns) : 0.0);
+			  slot->paused_ns != 0 ? ms_since(slot->paused_ns) : 0.0);
 		advance(job);
 		break;
 	case RESTART_TROUBLE:

@@ -170,8 +170,10 @@ static void start_process(struct slot *slot)
 static void perform(struct slot *slot, const struct policy_step *step)
 {
 	set_timer(slot, step);
-	if (step->actions & SLOT_DO_ASK)
+	if (step->actions & SLOT_DO_ASK) {
+		slot->asked_ns = clock_mono_ns();
 		channel_send(&slot->channel, CONTROL_STOP, NULL, 0, -1);
+	}
 	if (step->actions & SLOT_DO_TERM)
 		send_signal(slot, SIGTERM);
 	if (step->actions & SLOT_DO_ABORT)

@@ -340,6 +340,8 @@ static _Noreturn void become_helper(const struct helper *h, pid_t supervisor, co
 	if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + h->nice) != 0)
 		log_debug("priority of %s: %m", h->argv[0]);
 	set_oom_score(OOM_SCORE_HELPER);
+	if (h->dir && chdir(h->dir) != 0)
+		log_debug("%s: %m", h->dir);
 	if (!set_helper_descriptors(h)) {
 		log_error("cannot set up file descriptors for %s: %m", h->argv[0]);
 		_exit(EX_OSERR);

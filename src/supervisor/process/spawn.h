@@ -31,6 +31,7 @@ struct helper {
 	int program;       /* by spawn_pin(); 0: what has that name now */
 	int in, out, hold; /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
 	int nice;          /* more than the roles have */
+	const char *dir;   /* its working directory, if that exists; NULL: the supervisor's */
 };
 
 /* A descriptor of the program, which stays the same when another one is installed. At start:

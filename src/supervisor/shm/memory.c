@@ -30,6 +30,7 @@
 #include "jobs/exports.h"
 #include "jobs/follower.h"
 #include "jobs/monitor.h"
+#include "jobs/snapshots.h"
 #include "shm/segments.h"
 
 #define PROC_FILE_MAX 8192
@@ -116,6 +117,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 	struct slot *slot;
 
 	add_process(f, getpid());
+	f->private += snapshots_memory(sup);
 	slots_each(slot, i, sup)
 	{
 		f->pages += segment_bytes(slot->crashpage_fd);

@@ -32,6 +32,7 @@
 #include "bulkhead/store/arena.h"
 
 #include "admin/admin.h"
+#include "disk/disk.h"
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
 #include "jobs/snapshots.h"
@@ -48,6 +49,7 @@
 
 #define OPERATOR_NAME "operator"
 #define REFUSED "upgrade refused, nothing was changed: "
+#define STALLED "a disk does not respond"
 
 enum { RETRY_S = 2, CHILDREN_BYTES_MAX = 1 << 20 };
 
@@ -142,15 +144,11 @@ void upgrade_complete(struct supervisor *sup, bool is_degraded)
 
 /* ---- executing the successor ---------------------------------------------------------------- */
 
-/* Relative paths among the arguments start there. Returns false if it is gone. */
-static bool enter_origin(void)
-{
-	return origin.directory && chdir(origin.directory) == 0;
-}
-
 static int execute(const char *path)
 {
-	(void)enter_origin();
+	/* Relative paths among the arguments start there. */
+	if (origin.directory && chdir(origin.directory) != 0)
+		log_debug("%s: %m", origin.directory);
 	environ = origin.environment;
 	signal(SIGHUP, SIG_IGN); /* until the successor handles it */
 	return inherit_exec(path, origin.argv);
@@ -266,10 +264,13 @@ static bool is_operators_import(const struct admin_client *client)
 /* Returns why an upgrade must wait, or NULL. */
 static const char *obstacle(const struct supervisor *sup)
 {
+	uint64_t stalled_ms;
 	if (sup->is_stopping)
 		return "the node is stopping";
 	if (!sup->was_ready)
 		return "the node is still starting";
+	if (disk_stall(&stalled_ms))
+		return STALLED;
 	list_each (it, &sup->admin->clients) {
 		if (is_operators_import(list_container(it, struct admin_client, link)))
 			return "an import is running";
@@ -385,31 +386,83 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 	node_stop(sup);
 }
 
+/* The successor needs the disk before it serves anybody, so the disk is tried first. */
+struct disk_check {
+	struct disk_job job;
+	struct supervisor *sup;
+	uint64_t client; /* 0: it has been refused */
+};
+
+/* Returns 1 if the directory in which this process was started is gone. */
+static int try_disk(struct disk_job *job)
+{
+	(void)fsync(((struct disk_check *)job)->sup->dir_fd);
+	return !origin.directory || access(origin.directory, X_OK) != 0;
+}
+
+static void refuse_check(struct disk_check *check, int code, const char *why)
+{
+	struct admin_client *client = admin_find(check->sup, check->client);
+
+	upgrade.state = IDLE;
+	check->client = 0;
+	if (client)
+		refuse(client, code, why, "");
+}
+
+static void on_disk_timeout(struct disk_job *job)
+{
+	disk_cancel(job);
+	refuse_check((struct disk_check *)job, EX_TEMPFAIL, STALLED);
+}
+
+static void check_programs(struct supervisor *sup, uint64_t client)
+{
+	size_t argc = count_strings(origin.argv);
+	char **argv = mem_calloc(argc + 2, sizeof(*argv));
+
+	argv[0] = origin.program;
+	argv[1] = (char *)UPGRADE_CHECK_OPTION;
+	memcpy(argv + 2, origin.argv + 1, (argc - 1) * sizeof(*argv));
+	probe_run(sup, argv, origin.directory, on_checked, client);
+	mem_free(argv);
+}
+
+static void on_disk_tried(struct disk_job *job, int result)
+{
+	struct disk_check *check = (struct disk_check *)job;
+
+	if (check->client != 0 && result < 0)
+		refuse_check(check, EX_TEMPFAIL, STALLED);
+	else if (check->client != 0 && result > 0 && check->sup->settings.dir[0] != '/')
+		refuse_check(check, 1, "dir is relative to a directory that no longer exists");
+	else if (check->client != 0)
+		check_programs(check->sup, check->client);
+	mem_free(check);
+}
+
 void upgrade_begin(struct admin_client *client, bool is_check_only)
 {
 	struct supervisor *sup = client->sup;
 	const char *why = upgrade.state != IDLE ? "another upgrade is running" : obstacle(sup);
-	size_t argc = count_strings(origin.argv);
-	char **argv;
+	struct disk_check *check;
 
 	if (why) {
 		refuse(client, EX_TEMPFAIL, why, "");
 		return;
 	}
-	if (!enter_origin() && sup->settings.dir[0] != '/') {
-		refuse(client, 1, "dir is relative to a directory that no longer exists", "");
-		return;
-	}
 	upgrade.state = CHECKING;
 	upgrade.is_check_only = is_check_only;
-	argv = mem_calloc(argc + 2, sizeof(*argv));
-	argv[0] = origin.program;
-	argv[1] = (char *)UPGRADE_CHECK_OPTION;
-	memcpy(argv + 2, origin.argv + 1, (argc - 1) * sizeof(*argv));
-	probe_run(sup, argv, on_checked, client->id);
-	mem_free(argv);
-	if (fchdir(sup->dir_fd) != 0)
-		log_error("cannot return to the directory %s: %m", sup->dir);
+	check = mem_alloc(sizeof(*check));
+	*check = (struct disk_check){ .job = { .what = "syncing the data directory",
+					       .run = try_disk,
+					       .done = on_disk_tried,
+					       .timed_out = on_disk_timeout,
+					       .timeout_ms = DISK_STALL_MS,
+					       .owner = check },
+				      .sup = sup,
+				      .client = client->id };
+	disk_submit(DISK_DATA, &check->job);
 }
 
 bool upgrade_is_stopping(void)

@@ -405,7 +405,7 @@ static void dispose(const struct request *r, int fd, bool is_wanted)
 		logfiles_forget_lock(worker);
 		worker->wal_lock = fd;
 	} else if (r->answer.request == LOG_REMOVE || r->answer.request == LOG_CHECKPOINT_DROP) {
-		disk_release(fd);
+		disk_release(DISK_DATA, fd);
 	} else {
 		close(fd);
 	}

@@ -99,10 +99,9 @@ void saver_prepare(struct worker *w)
 	static struct saver the_saver;
 	struct saver *s = &the_saver;
 	struct checkpoint_words *c = &w->page->checkpoint;
-	if (!w->log) {
-		snapshot_prepare(w);
+	snapshot_prepare(w);
+	if (!w->log)
 		return;
-	}
 	s->w = w;
 	s->state = SAVER_GIVES_UP; /* what a predecessor may have begun */
 	/* If it was the checkpoint that ended the predecessor, another one would do so again. */
@@ -385,7 +384,7 @@ static bool go_on(struct saver *s)
 	case SAVER_RESTS:
 		return rest(s);
 	case SAVER_ASKS:
-		return !log_leaves_file(s->w) &&
+		return !log_leaves_file(s->w) && !snapshot_needs_shard() &&
 		       take_answer(s, begin_copy, "cannot create its file");
 	case SAVER_COPIES:
 		return copy(s);
@@ -412,24 +411,35 @@ static bool go_on(struct saver *s)
 	BH_NEVER("all states are above");
 }
 
+/* An export goes first. The checkpoint is still due, and begins again afterwards. */
+static void postpone(struct saver *s)
+{
+	log_info("the checkpoint of shard %u is postponed for an export", s->w->index);
+	copier_stop(&s->copier);
+	store(&words(s)->begun_ms, 0);
+	s->state = SAVER_GIVES_UP;
+}
+
 bool saver_turn(struct worker *w)
 {
 	struct saver *s = w->saver;
 	if (!s)
 		return snapshot_turn(w);
+	if (s->state == SAVER_COPIES && snapshot_needs_shard())
+		postpone(s);
+	bool has_copied = snapshot_turn(w);
 	bool was_busy = disk_thread_is_busy(&s->copier.disk);
 	bool has_done = go_on(s);
 	s->is_waiting_for_disk = was_busy;
-	return has_done;
+	return has_done || has_copied;
 }
 
 /* The thread rings only if the worker sleeps already. */
 bool saver_has_news(const struct worker *w)
 {
 	const struct saver *s = w->saver;
-	if (!s)
-		return snapshot_has_news();
-	return s->is_waiting_for_disk && !disk_thread_is_busy(&s->copier.disk);
+	return snapshot_has_news() ||
+	       (s && s->is_waiting_for_disk && !disk_thread_is_busy(&s->copier.disk));
 }
 
 /* Whatever keeps it from its first checkpoint. */

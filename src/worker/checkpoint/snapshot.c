@@ -34,17 +34,22 @@ void snapshot_prepare(struct worker *w)
 	copier_init(&snap.copier, w);
 }
 
-void snapshot_told(struct worker *w, struct control_message *msg)
+void snapshot_told(struct control_message *msg)
 {
 	const struct control_snapshot *order = control_payload(msg, sizeof(*order));
-	if (!order || w->log)
-		panic("a snapshot was ordered from a worker with a WAL");
+	if (!order)
+		panic("short SNAPSHOT");
 	if (snap.next_fd >= 0)
 		close(snap.next_fd);
 	snap.must_end = snap.stage != STAGE_IDLE;
 	snap.next = *order;
 	snap.next_fd = msg->fd;
 	msg->fd = -1;
+}
+
+bool snapshot_needs_shard(void)
+{
+	return snap.next_fd >= 0 || snap.copier.checkpoint != NULL;
 }
 
 static void enter(enum stage stage, enum snapshot_state state)

@@ -351,7 +351,7 @@ static void resume_files(struct worker_log *log)
 	atomic_store_explicit(&log->order, WRITER_OPENS, memory_order_release);
 	doorbell_kick(log->writer_bell.fd);
 	if (!await_files(log))
-		atomic_store_explicit(&l->error, ETIMEDOUT, memory_order_release);
+		atomic_store_explicit(&l->error, EBUSY, memory_order_release);
 	wal_hand_over(l, l->end, l->last_key);
 	atomic_store_explicit(&log->order, WRITER_RUNS, memory_order_release);
 	doorbell_kick(log->writer_bell.fd);

@@ -205,7 +205,7 @@ static void reopen(struct worker_log *log)
 	doorbell_kick(log->worker_bell.fd);
 	while (order(log) == WRITER_OPENS)
 		wait_for_bell(log, -1);
-	if (words(log)->error == ETIMEDOUT) /* set by this start, or by a predecessor's */
+	if (words(log)->error == EBUSY) /* set by this start, or by a predecessor's */
 		atomic_store_explicit(&log->writer.page->log.error, 0, memory_order_release);
 }
 

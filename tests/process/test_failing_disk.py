@@ -1,0 +1,225 @@
+"""A data disk that stalls, is full or is read-only: supervision, exports and restarts go on."""
+import concurrent.futures
+import contextlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+
+import pytest
+import redis
+
+import harness
+import manager
+from certificates import Authority
+from harness import TOOLS, await_event, long_or_short
+from prerequisites import unavailable
+
+GOOD, SYNCS_STALL, ALL_STALLS, FULL, READ_ONLY = "gsafr"  # stalled_disk.c
+WAL_ERRORS = (r"WAL of shard \d cannot be written", r"the end of the WAL is not on disk")
+KEYS = {"a": "on shard 1", "b": "on shard 0"}
+
+
+class Disk:
+    """Starts a node whose directory, with the server log, is on a disk that the test controls."""
+
+    def __init__(self, make_cluster, tmp_path):
+        self.make_cluster, self.directory, self.state = make_cluster, tmp_path / "node0", tmp_path / "state"
+        self.tmpdir = tmp_path / "tmp"
+        self.tmpdir.mkdir()
+        self.state.write_text(GOOD)
+
+    def start(self, environment=None, **settings):
+        node = self.make_cluster(logfile=self.directory / "log", **settings, environment={
+            "LD_PRELOAD": str(TOOLS / "stalled_disk.so"), "BULKHEAD_FAULTY_DIR": str(self.directory),
+            "BULKHEAD_DISK_STATE": str(self.state), "TMPDIR": str(self.tmpdir), **(environment or {})})
+        node.expect_errors(*WAL_ERRORS)
+        return node
+
+    def become(self, state):
+        with open(self.state, "r+") as file:  # never empty: it is mapped
+            file.write(state)
+
+
+@pytest.fixture
+def disk(make_cluster, tmp_path):
+    made = Disk(make_cluster, tmp_path)
+    yield made
+    made.become(GOOD)
+
+
+def accepts_writes(node):
+    with contextlib.suppress(redis.ResponseError):
+        return node.client().mset(KEYS)
+    return False
+
+
+def error_of(node, *words):
+    with pytest.raises(redis.ResponseError) as error:
+        node.client().execute_command(*words)
+    return str(error.value)
+
+
+# ---- supervision ----
+
+@pytest.mark.parametrize("state", long_or_short([ALL_STALLS, SYNCS_STALL], [ALL_STALLS]))
+def test_supervision_goes_on_while_the_disk_stalls(disk, tmp_path, state):
+    service = manager.Manager(tmp_path / "notify")
+    node = disk.start({"NOTIFY_SOCKET": service.path, "WATCHDOG_USEC": "200000"},
+                      config="[server]\nmaxclients = 500\n", appendonly="yes")
+    client = node.client()
+    disk.become(state)
+    assert client.mset(KEYS)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        changed = pool.submit(client.config_set, "maxclients", 600)
+        node.await_successor(node.kill("worker", 0)[0])
+        assert changed.result()
+    assert node.client().config_get("maxclients") == {"maxclients": "600"}
+    assert "the disk does not respond" in error_of(node, "CONFIG", "REWRITE")
+    node.await_successor(node.kill("proxy", 0)[0])
+    assert node.client().smembers("{b}set") == set()  # needs the new worker
+    assert node.client().mget(*KEYS) == [*KEYS.values()]
+    service.messages.clear()
+    await_event("the watchdog is fed", lambda: service.has_said("WATCHDOG=1"))
+    health = node.ctl("health", check=False)
+    assert health.returncode == 1 and "a disk does not respond" in health.stdout
+    assert "a disk does not respond" in node.ctl("upgrade", check=False).stderr
+
+    disk.become(GOOD)
+    await_event("writes are accepted", lambda: accepts_writes(node))
+    await_event("the node is healthy", lambda: node.ctl("health", check=False).returncode == 0, every=0.1)
+    await_event("the late rewrite replaces the overrides",
+                lambda: "maxclients = 600" in (node.directory / "bulkhead.conf").read_text() and
+                not (node.directory / "bulkhead.overrides").exists())
+    await_event("the log has caught up", lambda: "a disk does not respond: writing" in node.log())
+    assert node.client().set("{b}later", 1)
+    assert node.stop() == 0
+    service.end()  # with the memory that it kept
+    del node.environment["NOTIFY_SOCKET"]
+    node.start_again()
+    node.before = node.census()
+    assert node.client().mget(*KEYS, "{b}later") == [*KEYS.values(), "1"]
+
+
+@contextlib.contextmanager
+def traced(pid, path):
+    """Records the system calls of the process' main thread, with the path of each descriptor."""
+    if not shutil.which("strace"):
+        unavailable("needs strace")
+    with subprocess.Popen(["strace", "-p", str(pid), "-y", "-s", "0", "-e", "trace=%file,%desc,sync", "-o", path],
+                          stderr=subprocess.PIPE, text=True) as strace:
+        try:
+            if "attached" not in (said := strace.stderr.readline()):
+                unavailable(f"cannot trace: {said}")
+            yield
+        finally:
+            strace.send_signal(signal.SIGINT)
+
+
+def file_operations(trace):
+    """The calls that may wait for a disk. Looking for the server's own programs is allowed."""
+    for line in trace.read_text().splitlines():
+        paths = re.findall(r'"([^"]+)"', line) + re.findall(r"\d<(/[^>]*)>", line)
+        harmless = ("/proc/", "/sys/", "/dev/", "/memfd:")
+        if re.match(r"(close|fcntl|flock|memfd_create|sendmsg|recvmsg)\(|access\(.*/bulkhead[-a-z]*\"", line):
+            continue
+        if line.startswith("sync(") or any(not path.startswith(harmless) for path in paths):
+            yield line
+
+
+def test_the_event_loop_does_no_file_operation(make_cluster, tmp_path):
+    """Add a step here for each new feature of the supervisor that uses a file."""
+    acl, log = tmp_path / "users.acl", tmp_path / "server.log"
+    acl.write_text("user default on nopass ~* &* +@all\n")
+    node = make_cluster(config="[server]\nmaxclients = 500\n", aclfile=acl, logfile=log, save="",
+                        tls_port=harness.free_port(), tls_auth_clients="no", **Authority(tmp_path / "ca").settings())
+    node.expect_errors("COLD START", "killed by SIGSEGV")
+    client = node.client()
+    with traced(node.process.pid, tmp_path / "trace"):
+        for command in ("MSET a 1 b 2", "CONFIG SET maxclients 600", "CONFIG REWRITE", "ACL SETUSER u", "ACL SAVE",
+                        "ACL LOAD", "SAVE"):
+            client.execute_command(*command.split())
+        for words in ("reload", "status", "metrics", "upgrade --check", f"export {tmp_path}/without-wal.rdb"):
+            node.ctl(*words.split())
+        node.await_successor(node.kill("worker", 0, signal.SIGSEGV)[0])
+        client.config_set("appendonly", "yes")
+        await_event("the WAL is in effect", lambda: "is now in effect" in log.read_text())
+        assert client.mset(KEYS) and client.save()
+        node.ctl("export", tmp_path / "with-wal.rdb")
+        node.ctl("restart", "worker", "1")
+        node.ctl("health", check=False)
+        log.rename(tmp_path / "server.log.1")
+        await_event("the log is reopened", lambda: log.exists() and "reopened" in log.read_text())
+        client.config_set("appendonly", "no")
+        await_event("the WAL is put aside", lambda: "the old WAL is kept" in log.read_text())
+    assert "/proc/" in (tmp_path / "trace").read_text()
+    assert list(file_operations(tmp_path / "trace")) == []
+
+
+# ---- exports ----
+
+def load(make_cluster, dump):
+    """Returns a client of another node that has imported the file."""
+    other = make_cluster(shards=1)
+    other.ctl("import", dump)
+    return other.client()
+
+
+FAILURES = [(FULL, "yes"), (ALL_STALLS, "yes"), (READ_ONLY, "no")]
+MORE_FAILURES = [(READ_ONLY, "yes"), (SYNCS_STALL, "yes"), (FULL, "no"), (ALL_STALLS, "no"), (SYNCS_STALL, "no")]
+
+
+@pytest.mark.parametrize("state, appendonly", long_or_short(FAILURES + MORE_FAILURES, FAILURES))
+def test_an_export_has_the_writes_that_the_disk_lacks(disk, make_cluster, tmp_path, state, appendonly):
+    node = disk.start(appendonly=appendonly, checkpoint_rate="64kb")
+    node.expect_errors("checkpoint of shard . has failed")
+    client = node.client()
+    client.mset({f"old:{i}": "x" * 100 for i in range(1000)})
+    if appendonly == "yes":
+        client.bgsave()  # the export interrupts this checkpoint
+    disk.become(state)
+    assert client.mset(KEYS)
+    node.ctl("export", tmp_path / "rescue.rdb")
+    disk.become(GOOD)
+    copy = load(make_cluster, tmp_path / "rescue.rdb")
+    assert copy.dbsize() == 1002 and copy.mget(*KEYS) == [*KEYS.values()]
+    client.config_set("checkpoint-rate", 0)
+    await_event("writes are accepted", lambda: accepts_writes(node))
+    await_event("no checkpoint is running", lambda: not client.info()["rdb_bgsave_in_progress"])
+    assert client.save()
+
+
+def test_sync_uses_the_temporary_directory_if_memory_is_short(disk, make_cluster, tmp_path):
+    node = disk.start(appendonly="yes", node_memory="128mb", checkpoint_rate=0)
+    client = node.client()
+    for i in range(50):
+        client.set(f"big:{i}", os.urandom(1 << 19).hex())
+    await_event("the WAL is written", lambda: client.execute_command("WAITAOF", 1, 0, 0)[0])
+    disk.become(FULL)
+    assert client.mset(KEYS)
+    subprocess.run(["redis-cli", "-p", str(node.port), "--rdb", tmp_path / "rescue.rdb"], check=True,
+                   capture_output=True, timeout=60)
+    assert f"with temporary files in {disk.tmpdir}" in node.log() and not os.listdir(disk.tmpdir)
+    disk.become(GOOD)
+    copy = load(make_cluster, tmp_path / "rescue.rdb")
+    assert copy.dbsize() == 52 and copy.mget(*KEYS, "big:7") == [*KEYS.values(), client.get("big:7")]
+
+
+# ---- planned restarts ----
+
+@pytest.mark.parametrize("state", [FULL, SYNCS_STALL])
+def test_a_restart_does_not_wait_for_the_disk(disk, state):
+    node = disk.start(appendonly="yes", restart_deadline_ms=600000)
+    disk.become(state)
+    assert node.client().mset(KEYS)
+    report = node.ctl("restart", "worker", "0")
+    stopped, pause = (float(re.search(rf"{word} ([\d.]+) ms", report)[1]) for word in ("stopped after", "pause"))
+    assert pause >= stopped, "clients wait from the moment the old worker stops serving"
+    if state == FULL:
+        assert "data kept in memory" in node.ctl("upgrade")
+    assert node.client().mget(*KEYS) == [*KEYS.values()]
+    disk.become(GOOD)
+    assert node.stop() == 0
+    node.start_again()
+    assert node.client().mget(*KEYS) == [*KEYS.values()]
