@@ -6,6 +6,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/aws_credentials.h \
 	include/bulkhead/base/bits.h \
 	include/bulkhead/base/buf.h \
+	include/bulkhead/base/bytes.h \
 	include/bulkhead/base/clock.h \
 	include/bulkhead/base/credentials.h \
 	include/bulkhead/base/fault.h \

@@ -62,7 +62,9 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/top.c \
 	src/ctl/top.h \
 	src/ctl/top_frame.c \
-	src/ctl/top_frame.h
+	src/ctl/top_frame.h \
+	src/ctl/usage.c \
+	src/ctl/usage.h
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 
 bin_PROGRAMS += src/bulkheadctl

@@ -27,6 +27,7 @@
 #include "program.h"
 #include "shadow/shadow.h"
 #include "top.h"
+#include "usage.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
@@ -81,12 +82,6 @@ static const char usage[] =
 	"  --user NAME    ACL user for import, export, checkpoint; default: $" USER_ENVIRONMENT "\n"
 	"  --help         print this text and exit\n"
 	"  --version      print the version and exit\n";
-
-static _Noreturn void die_usage(const char *why, const char *what)
-{
-	fprintf(stderr, "bulkheadctl: %s%s\n%s", why, what, usage);
-	exit(EX_USAGE);
-}
 
 /* Joins the words with blanks. The server splits at blanks, so a word must not hold one. */
 static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **argv)
@@ -214,6 +209,7 @@ int main(int argc, char **argv)
 	const struct local_command *command;
 	struct ctl_options o;
 
+	usage_set("bulkheadctl", usage);
 	if (!ctl_options_parse(&o, argc, argv))
 		die_usage(o.error, "");
 	command = o.argc > 0 ? find_local_command(o.argv[0]) : NULL;

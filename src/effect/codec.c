@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/bytes.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/image.h"
@@ -18,7 +19,6 @@ enum {
 	HEAD_KIND = 63,
 	HEAD_LOCAL = 64,
 	HEAD_ALL_PARTITIONS = 128,
-	VARINT_BYTES_MAX = 10,
 	WORD_BYTES = 8,
 };
 _Static_assert((int)EFFECT__COUNT <= (int)HEAD_KIND + 1, "the kind has six bits");
@@ -97,11 +97,7 @@ static void put_byte(struct buf *out, unsigned v)
 static void put_varint(struct buf *out, uint64_t v)
 {
 	uint8_t b[VARINT_BYTES_MAX];
-	size_t n = 0;
-	for (; v >= 128; v >>= 7)
-		b[n++] = (uint8_t)(v | 128);
-	b[n++] = (uint8_t)v;
-	buf_append(out, b, n);
+	buf_append(out, b, varint_encode(b, v));
 }
 
 static void put_signed(struct buf *out, int64_t v)

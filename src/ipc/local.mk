@@ -27,6 +27,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/region.h \
 	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
+	include/bulkhead/ipc/startup.h \
 	include/bulkhead/ipc/users.h \
 	include/bulkhead/ipc/version.h \
 	src/ipc/clockpage.c \
@@ -41,5 +42,6 @@ src_ipc_libipc_a_SOURCES = \
 	src/ipc/link_segment.c \
 	src/ipc/proxypage.c \
 	src/ipc/region.c \
+	src/ipc/startup.c \
 	src/ipc/version.c \
 	src/ipc/role.c

@@ -11,6 +11,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/startup.h"
 #include "acl/users.h"
 #include "attach.h"
 #include "client/accept.h"
@@ -27,16 +28,6 @@
 #include "report/hotkeys.h"
 #include "routing/shards.h"
 
-static void *map(const struct control_message *msg, const struct control_segment *seg,
-		 uint64_t address, bool writable)
-{
-	void *p = region_map(msg->fd, address, seg->bytes, writable);
-	if (!p)
-		fatal(EX_OSERR, "cannot map segment %u/%u of %llu bytes: %s", seg->kind, seg->index,
-		      (unsigned long long)seg->bytes, strerror(errno));
-	return p;
-}
-
 static struct shard_link *shard_of(const struct control_segment *seg)
 {
 	BH_ASSERT(seg->index < BH_SHARDS_MAX);
@@ -49,7 +40,7 @@ static void take_proxypage(const struct control_message *msg, const struct contr
 {
 	/* In the order of their slots: pages[i] is slot i's. */
 	BH_ASSERT(seg->index == proxy.page_count && proxy.page_count < BH_PROXIES_MAX);
-	struct proxypage *page = map(msg, seg, 0, seg->writable);
+	struct proxypage *page = startup_map(msg, seg, 0, seg->writable);
 	proxy.page_slot[proxy.page_count] = seg->index;
 	proxy.pages[proxy.page_count++] = page;
 	if (seg->index == proxy.slot)
@@ -63,38 +54,40 @@ static void take_segment(const struct control_message *msg)
 		panic("SEGMENT message without a segment");
 	switch (seg->kind) {
 	case SEGMENT_CRASHPAGE:
-		proxy.crash = map(msg, seg, 0, true);
+		proxy.crash = startup_map(msg, seg, 0, true);
 		crashpage_own(proxy.crash, proxy.generation, NULL);
 		break;
 	case SEGMENT_CLOCK:
-		proxy.clock = map(msg, seg, 0, false);
+		proxy.clock = startup_map(msg, seg, 0, false);
 		hash_set_seed(proxy.clock->hash_seed);
 		bakery_limit = &proxy.clock->ticket_limit;
 		break;
 	case SEGMENT_ARENA: {
 		struct shard_link *l = shard_of(seg);
-		l->view.arena = map(msg, seg,
+		l->view.arena =
+			startup_map(msg, seg,
 				    BH_ARENA_BASE + (uint64_t)seg->index * BH_ARENA_STRIDE, false);
 		l->view.bytes = seg->bytes;
 		break;
 	}
 	case SEGMENT_SHARDPAGE:
 		shard_of(seg)->page =
-			map(msg, seg,
-			    BH_SHARDPAGE_BASE + (uint64_t)seg->index * BH_SHARDPAGE_STRIDE, false);
+			startup_map(msg, seg,
+				    BH_SHARDPAGE_BASE + (uint64_t)seg->index * BH_SHARDPAGE_STRIDE,
+				    false);
 		break;
 	case SEGMENT_REPLIES:
-		shard_of(seg)->replies = map(msg, seg, 0, false);
+		shard_of(seg)->replies = startup_map(msg, seg, 0, false);
 		shard_of(seg)->replies_bytes = seg->bytes;
 		break;
 	case SEGMENT_PROXYPAGE:
 		take_proxypage(msg, seg);
 		break;
 	case SEGMENT_GOSSIPPAGE:
-		proxy.gossip = map(msg, seg, 0, false);
+		proxy.gossip = startup_map(msg, seg, 0, false);
 		break;
 	case SEGMENT_REQUESTS:
-		proxy.requests = map(msg, seg, 0, true);
+		proxy.requests = startup_map(msg, seg, 0, true);
 		proxy.requests_bytes = seg->bytes;
 		proxy.link_generation = (uint32_t)seg->generation;
 		break;

@@ -27,6 +27,7 @@
 #include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/startup.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
@@ -324,16 +325,6 @@ static _Noreturn void stop(void)
 	_exit(EX_OK);
 }
 
-static unsigned parse_number(const char *text, const char *what, unsigned long max)
-{
-	char *end;
-	errno = 0;
-	unsigned long v = strtoul(text, &end, 10);
-	if (errno || *end || end == text || v > max)
-		fatal(EX_USAGE, "bad %s '%s': this program is started by bulkheadd", what, text);
-	return (unsigned)v;
-}
-
 static int check_certificates(void)
 {
 	char error[TLS_ERROR_MAX];
@@ -353,8 +344,8 @@ int main(int argc, char **argv, char **envp)
 	region_require_window();
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-proxy SLOT GENERATION (started by bulkheadd)");
-	proxy.slot = parse_number(argv[1], "slot", BH_PROXIES_MAX - 1);
-	proxy.generation = parse_number(argv[2], "generation", UINT32_MAX);
+	proxy.slot = startup_parse_number(argv[1], "slot", BH_PROXIES_MAX - 1);
+	proxy.generation = startup_parse_number(argv[2], "generation", UINT32_MAX);
 	log_open("proxy", (int)proxy.slot);
 	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/bytes.h"
 #include "bulkhead/base/hash.h"
 
 enum {
@@ -106,13 +107,10 @@ bool rdb_file_open(struct rdb_file *f)
 	return true;
 }
 
-static bool get_le(struct rdb_file *f, unsigned bytes, uint64_t *ret)
+static bool take_le(struct rdb_file *f, unsigned bytes, uint64_t *ret)
 {
 	const uint8_t *p = rdb_file_take(f, bytes);
-	uint64_t v = 0;
-	for (unsigned i = 0; p != NULL && i < bytes; i++)
-		v |= (uint64_t)p[i] << 8 * i;
-	*ret = v;
+	*ret = p != NULL ? get_le(p, bytes) : 0;
 	return p != NULL;
 }
 
@@ -123,7 +121,7 @@ static bool is_checksum_right(struct rdb_file *f)
 	counted = f->crc;
 	if (f->version < CRC_SINCE)
 		return true;
-	if (!get_le(f, CRC_BYTES, &told))
+	if (!take_le(f, CRC_BYTES, &told))
 		return false;
 	input_release(f->in);
 	return told == 0 || told == counted ||
@@ -151,7 +149,7 @@ static bool note(struct rdb_file *f, unsigned operation)
 	switch (operation) {
 	case RDB_OP_EXPIRE_MS:
 	case RDB_OP_EXPIRE_SECONDS:
-		is_good = get_le(f, operation == RDB_OP_EXPIRE_MS ? 8 : 4, &v);
+		is_good = take_le(f, operation == RDB_OP_EXPIRE_MS ? 8 : 4, &v);
 		f->has_expiry = true;
 		f->expire_ms = operation == RDB_OP_EXPIRE_MS ? v : 1000 * v;
 		break;
@@ -160,7 +158,7 @@ static bool note(struct rdb_file *f, unsigned operation)
 		f->idle_seconds = (int64_t)(v & INT64_MAX);
 		break;
 	case RDB_OP_USE_COUNT:
-		is_good = get_le(f, 1, &v);
+		is_good = take_le(f, 1, &v);
 		f->freq = (int64_t)v;
 		break;
 	case RDB_OP_SELECT:

@@ -4,6 +4,7 @@
  *   size in bytes (4) | number of elements (2) | the elements as a pack holds them | 0xff
  *
  * with numbers in little endian; 65,535 elements stand for "count them". */
+#include "bulkhead/base/bytes.h"
 #include "rdb-local.h"
 
 enum {
@@ -12,14 +13,6 @@ enum {
 	END_BYTE = 0xff,
 	COUNT_UNKNOWN = 0xffff,
 };
-
-static uint64_t get_le(const uint8_t *p, unsigned bytes)
-{
-	uint64_t v = 0;
-	for (unsigned i = 0; i < bytes; i++)
-		v |= (uint64_t)p[i] << 8 * i;
-	return v;
-}
 
 void rdb_put_listpack(struct buf *out, const struct pack *pk)
 {

@@ -145,8 +145,6 @@ void rdb_put_byte(struct buf *out, unsigned v);
 void rdb_put_len(struct buf *out, uint64_t len);
 /* Integers short, others as they are. */
 void rdb_put_string(struct buf *out, const void *bytes, uint64_t len);
-/* The same for a number's text. */
-void rdb_put_int_string(struct buf *out, int64_t number);
 void rdb_put_word(struct buf *out, uint64_t word);
 void rdb_put_double(struct buf *out, double v);
 

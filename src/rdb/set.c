@@ -4,26 +4,11 @@
  *   kind 11, in a string   width (4) | number of integers (4) | integers of that width, ascending
  *
  * all in little endian. */
+#include "bulkhead/base/bytes.h"
 #include "bulkhead/store/mutate_set.h"
 #include "rdb-local.h"
 
 enum { INTSET_HEAD_BYTES = 8 };
-
-static void put_le(struct buf *out, uint64_t v, unsigned bytes)
-{
-	uint8_t b[8];
-	for (unsigned i = 0; i < bytes; i++)
-		b[i] = (uint8_t)(v >> 8 * i);
-	buf_append(out, b, bytes);
-}
-
-static uint64_t get_le(const uint8_t *p, unsigned bytes)
-{
-	uint64_t v = 0;
-	for (unsigned i = 0; i < bytes; i++)
-		v |= (uint64_t)p[i] << 8 * i;
-	return v;
-}
 
 /* ---- writing ---- */
 

@@ -1,4 +1,5 @@
 /* Writing streams, as Redis 7.0 does; see stream-local.h. */
+#include "bulkhead/base/bytes.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/mutate_stream.h"
 #include "stream-local.h"
@@ -34,12 +35,6 @@ static uint64_t count_elements(const struct stream_node *node)
 	for (const uint8_t *p = node->data; p < node->data + node->bytes; n++)
 		p += pack_element_size(p);
 	return n;
-}
-
-static void put_le(struct buf *out, uint64_t v, unsigned bytes)
-{
-	for (unsigned i = 0; i < bytes; i++)
-		rdb_put_byte(out, (uint8_t)(v >> 8 * i));
 }
 
 static void put_node(struct buf *out, struct stream_id first, const struct stream_node *node)

@@ -16,6 +16,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "bulkhead/base/bytes.h"
 #include "bulkhead/base/mem.h"
 
 enum {
@@ -92,18 +93,9 @@ void rdb_put_string(struct buf *out, const void *bytes, uint64_t len)
 	buf_append(out, bytes, len);
 }
 
-void rdb_put_int_string(struct buf *out, int64_t number)
-{
-	char digits[NUM_I64_MAX];
-	rdb_put_string(out, digits, num_format_i64(digits, number));
-}
-
 void rdb_put_word(struct buf *out, uint64_t word)
 {
-	uint8_t b[8];
-	for (unsigned i = 0; i < sizeof(b); i++)
-		b[i] = (uint8_t)(word >> 8 * i);
-	buf_append(out, b, sizeof(b));
+	put_le(out, word, sizeof(word));
 }
 
 void rdb_put_double(struct buf *out, double v)

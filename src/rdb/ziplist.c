@@ -19,6 +19,7 @@
  * Numbers are little endian where nothing else is said. A count that does not fit its field is the
  * field's largest value.
  */
+#include "bulkhead/base/bytes.h"
 #include "rdb-local.h"
 
 enum {
@@ -28,14 +29,6 @@ enum {
 	LONG = 0xfe, /* four bytes follow */
 	END = 0xff,
 };
-
-static uint64_t get_le(const uint8_t *p, unsigned bytes)
-{
-	uint64_t v = 0;
-	for (unsigned i = 0; i < bytes; i++)
-		v |= (uint64_t)p[i] << 8 * i;
-	return v;
-}
 
 static bool take(struct rdb_reader *r, uint64_t n, const uint8_t **ret)
 {

@@ -14,6 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/startup.h"
 #include "attach.h"
 #include "checkpoint/snapshot.h"
 #include "crash.h"
@@ -24,22 +25,12 @@
 #include "wal/log.h"
 #include "worker.h"
 
-static void *map(const struct control_message *msg, const struct control_segment *seg,
-		 uint64_t address, bool writable)
-{
-	void *p = region_map(msg->fd, address, seg->bytes, writable);
-	if (!p)
-		fatal(EX_OSERR, "cannot map segment %u/%u of %llu bytes: %s", seg->kind, seg->index,
-		      (unsigned long long)seg->bytes, strerror(errno));
-	return p;
-}
-
 /* Another shard's, which only its own worker writes. */
 static void *map_of_shard(const struct control_message *msg, const struct control_segment *seg,
 			  uint64_t base, uint64_t stride)
 {
 	BH_ASSERT(seg->index < BH_SHARDS_MAX);
-	return map(msg, seg, base + seg->index * stride, false);
+	return startup_map(msg, seg, base + seg->index * stride, false);
 }
 
 static void take_segment(struct worker *w, const struct control_message *msg)
@@ -49,11 +40,11 @@ static void take_segment(struct worker *w, const struct control_message *msg)
 		panic("SEGMENT message without a segment");
 	switch (seg->kind) {
 	case SEGMENT_CRASHPAGE:
-		w->crash = map(msg, seg, 0, true);
+		w->crash = startup_map(msg, seg, 0, true);
 		crash_watch(w);
 		break;
 	case SEGMENT_CLOCK:
-		w->clock = map(msg, seg, 0, false);
+		w->clock = startup_map(msg, seg, 0, false);
 		hash_set_seed(w->clock->hash_seed);
 		bakery_limit = &w->clock->ticket_limit;
 		break;
@@ -66,7 +57,8 @@ static void take_segment(struct worker *w, const struct control_message *msg)
 		}
 		w->arena_bytes = seg->bytes;
 		w->arena_memory =
-			map(msg, seg, BH_ARENA_BASE + (uint64_t)w->index * BH_ARENA_STRIDE, true);
+			startup_map(msg, seg, BH_ARENA_BASE + (uint64_t)w->index * BH_ARENA_STRIDE,
+				    true);
 		break;
 	case SEGMENT_SHARDPAGE:
 		if (seg->index != w->index) {
@@ -75,25 +67,26 @@ static void take_segment(struct worker *w, const struct control_message *msg)
 				map_of_shard(msg, seg, BH_SHARDPAGE_BASE, BH_SHARDPAGE_STRIDE);
 			break;
 		}
-		w->page = map(msg, seg,
-			      BH_SHARDPAGE_BASE + (uint64_t)w->index * BH_SHARDPAGE_STRIDE, true);
+		w->page = startup_map(msg, seg,
+				      BH_SHARDPAGE_BASE + (uint64_t)w->index * BH_SHARDPAGE_STRIDE,
+				      true);
 		w->shard.page = w->page;
 		break;
 	case SEGMENT_REPLIES:
-		w->replies = map(msg, seg, 0, true);
+		w->replies = startup_map(msg, seg, 0, true);
 		break;
 	case SEGMENT_PROXYPAGE:
 		BH_ASSERT(seg->index < BH_PROXIES_MAX);
-		w->proxypages[seg->index] = map(msg, seg, 0, false);
+		w->proxypages[seg->index] = startup_map(msg, seg, 0, false);
 		if (seg->index >= w->proxy_count)
 			w->proxy_count = seg->index + 1;
 		break;
 	case SEGMENT_GOSSIPPAGE:
-		w->gossip = map(msg, seg, 0, false);
+		w->gossip = startup_map(msg, seg, 0, false);
 		break;
 	case SEGMENT_REQUESTS:
 		BH_ASSERT(seg->index < BH_PROXIES_MAX);
-		links_add(w, seg, map(msg, seg, 0, false));
+		links_add(w, seg, startup_map(msg, seg, 0, false));
 		break;
 	default:
 		panic("segment of unknown kind %u", seg->kind);

@@ -27,6 +27,7 @@
 #include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/startup.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
@@ -170,16 +171,6 @@ static void run(struct worker *w)
 	}
 }
 
-static unsigned parse_number(const char *text, const char *what, unsigned long max)
-{
-	char *end;
-	errno = 0;
-	unsigned long v = strtoul(text, &end, 10);
-	if (errno || *end || end == text || v > max)
-		fatal(EX_USAGE, "bad %s '%s': this program is started by bulkheadd", what, text);
-	return (unsigned)v;
-}
-
 int main(int argc, char **argv, char **envp)
 {
 	static struct worker w;
@@ -188,8 +179,8 @@ int main(int argc, char **argv, char **envp)
 	region_require_window();
 	if (argc != 3)
 		fatal(EX_USAGE, "usage: bulkhead-worker SHARD GENERATION (started by bulkheadd)");
-	w.index = parse_number(argv[1], "shard", BH_SHARDS_MAX - 1);
-	w.generation = parse_number(argv[2], "generation", UINT32_MAX);
+	w.index = startup_parse_number(argv[1], "shard", BH_SHARDS_MAX - 1);
+	w.generation = startup_parse_number(argv[2], "generation", UINT32_MAX);
 	log_open("worker", (int)w.index);
 	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);

@@ -154,9 +154,8 @@ int settings_find(const char *name, size_t len);
 /* The canonical name of a row; a static string. */
 const char *settings_name(enum settings_id id);
 
-/* Bits of enum settings_flag, and bits of enum settings_role. */
+/* Bits of enum settings_flag. */
 unsigned settings_flags(enum settings_id id);
-unsigned settings_roles(enum settings_id id);
 
 /* Writes a value as CONFIG GET prints it (memory in bytes, yes/no) and returns its length. */
 size_t settings_get(const struct settings *s, enum settings_id id, char dst[SETTINGS_VALUE_MAX]);

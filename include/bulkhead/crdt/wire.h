@@ -11,8 +11,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/buf.h"
-
-enum { WIRE_VARINT_MAX = 10 };
+#include "bulkhead/base/bytes.h"
 
 /* Borrowed bytes. */
 struct slice {
@@ -43,12 +42,8 @@ static inline void wire_put_u64(struct buf *out, uint64_t v)
 
 static inline void wire_put_varint(struct buf *out, uint64_t v)
 {
-	buf_reserve(out, WIRE_VARINT_MAX);
-	uint8_t *begin = (uint8_t *)out->data + out->len, *at = begin;
-	for (; v >= 128; v >>= 7)
-		*at++ = (uint8_t)(v | 128);
-	*at++ = (uint8_t)v;
-	out->len += (size_t)(at - begin);
+	buf_reserve(out, VARINT_BYTES_MAX);
+	out->len += varint_encode((uint8_t *)out->data + out->len, v);
 }
 
 static inline void wire_put_bytes(struct buf *out, struct slice s)
@@ -124,7 +119,7 @@ static inline uint64_t wire_u64(struct wire *in)
 static inline uint64_t wire_varint(struct wire *in)
 {
 	uint64_t v = 0;
-	for (unsigned i = 0; i < WIRE_VARINT_MAX; i++) {
+	for (unsigned i = 0; i < VARINT_BYTES_MAX; i++) {
 		uint64_t byte = wire_u8(in);
 		v |= (byte & 127) << 7 * i;
 		if (byte < 128)

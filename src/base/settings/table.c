@@ -101,11 +101,6 @@ unsigned settings_flags(enum settings_id id)
 	return row_of(id)->flags;
 }
 
-unsigned settings_roles(enum settings_id id)
-{
-	return row_of(id)->roles;
-}
-
 size_t settings_get(const struct settings *s, enum settings_id id, char dst[SETTINGS_VALUE_MAX])
 {
 	const struct settings_row *row = row_of(id);

@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/bytes.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/rdb/rdb.h"
@@ -19,22 +20,6 @@ enum {
 	FOOTER_VERSION_BYTES = 2,
 	FOOTER_BYTES = 10,
 };
-
-static void put_le(struct buf *out, uint64_t v, unsigned bytes)
-{
-	for (unsigned i = 0; i < bytes; i++) {
-		uint8_t b = (uint8_t)(v >> 8 * i);
-		buf_append(out, &b, 1);
-	}
-}
-
-static uint64_t get_le(const uint8_t *p, unsigned bytes)
-{
-	uint64_t v = 0;
-	for (unsigned i = 0; i < bytes; i++)
-		v |= (uint64_t)p[i] << 8 * i;
-	return v;
-}
 
 void dump_write(struct buf *reply, const struct entry *e)
 {

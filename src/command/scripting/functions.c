@@ -2,6 +2,7 @@
  * first shard answers for all. */
 #include <string.h>
 
+#include "bulkhead/base/bytes.h"
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
@@ -168,14 +169,6 @@ void run_function_list(struct exec *x)
 }
 
 /* ---- DUMP ---- */
-
-static void put_le(struct buf *out, uint64_t v, unsigned bytes)
-{
-	for (unsigned i = 0; i < bytes; i++) {
-		uint8_t b = (uint8_t)(v >> 8 * i);
-		buf_append(out, &b, 1);
-	}
-}
 
 void run_function_dump(struct exec *x)
 {

@@ -145,7 +145,7 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 static void published(struct shard *sh, enum channel_kind kind, const void *channel,
 		      uint32_t channel_len, const void *message, size_t len)
 {
-	enum { HEAD_BYTES = 2 + WIRE_VARINT_MAX };
+	enum { HEAD_BYTES = 2 + VARINT_BYTES_MAX };
 	struct replica *r = replica_of(sh);
 	uint64_t bytes = HEAD_BYTES + len + channel_len;
 	if (bytes > DELTA_BYTES_MAX || !backlog_takes(sh, 1, bytes))

@@ -15,6 +15,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/ipc/admin.h"
 #include "import/import-local.h"
+#include "usage.h"
 
 enum {
 	SHOW_MS = 500,       /* between two looks at a terminal */
@@ -47,12 +48,6 @@ static const char usage[] =
 	"  The server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
 	"  Exit codes: 0 success; 1 some items were skipped and reported; 65 corrupt input;\n"
 	"  69 server unreachable; 130 interrupted.\n";
-
-static _Noreturn void die_usage(const char *why, const char *what)
-{
-	fprintf(stderr, "bulkheadctl import: %s%s\n%s", why, what, usage);
-	exit(EX_USAGE);
-}
 
 static void on_interrupt(int sig)
 {
@@ -389,6 +384,7 @@ int import_run(const struct control_place *place, int argc, char **argv)
 	const struct sigaction act = { .sa_handler = on_interrupt }; /* calls end with EINTR */
 
 	im.place = place;
+	usage_set("bulkheadctl import", usage);
 	parse(&im, &a, argc, argv);
 	if (!im.is_startup)
 		login_find_address(place, "bulkheadctl import", im.address);

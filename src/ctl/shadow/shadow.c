@@ -20,6 +20,7 @@
 #include "shadow/mirror.h"
 #include "shadow/relay.h"
 #include "shadow/report.h"
+#include "usage.h"
 
 enum { BUFFER_DEFAULT = 64 << 20, BUFFER_MIN = 64 << 10, OPEN_FILES_MAX = 1 << 20 };
 
@@ -47,12 +48,6 @@ static struct {
 	bool is_json;
 	unsigned interrupts;
 } shadow = { .buffer_bytes = BUFFER_DEFAULT };
-
-static _Noreturn void die_usage(const char *why, const char *what)
-{
-	fprintf(stderr, "bulkheadctl shadow: %s%s\n%s", why, what, usage);
-	exit(EX_USAGE);
-}
 
 static void take_option(const char *name, const char *value)
 {
@@ -150,6 +145,7 @@ int shadow_run(const struct control_place *place, int argc, char **argv)
 	int err;
 
 	(void)place;
+	usage_set("bulkheadctl shadow", usage);
 	parse(argc, argv);
 	check_servers();
 	/* The application depends on this process, so a closed terminal must not end it. */
