@@ -84,6 +84,7 @@ EXTRA_DIST += \
 	docs/adr/0066-health-is-evaluated-once.md \
 	docs/adr/0067-file-operations-run-on-threads.md \
 	docs/adr/0068-exports-fall-back-to-memory.md \
+	docs/adr/0060-archive-requests-are-repeatable.md \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

@@ -442,6 +442,7 @@ EXTRA_DIST += \
 	tests/process/step_shard.c \
 	tests/process/test_admin_port.py \
 	tests/process/test_archive.py \
+	tests/process/test_archive_faults.py \
 	tests/process/test_audit.py \
 	tests/process/test_checker.py \
 	tests/process/test_config_files.py \

@@ -5,7 +5,7 @@
  *   join.c       which history of the archive this server's log continues
  *   logs.c       copying logs, and writing the manifest
  *   checkpoints.c   copying checkpoints
- *   prune.c      removing what nobody needs any more
+ *   prune.c      finding what nobody needs any more; garbage.c deleting it
  *   notes.c      what the server's directory remembers of the archive
  *   restore.c    the way back: a server's directory from an archive
  *   download.c   fetching its files; progress.c what an interrupted restore has fetched
@@ -47,6 +47,7 @@ struct beginnings {
 /* The checkpoint that is being copied. */
 struct copying {
 	bool is_active;
+	bool has_used_names; /* a piece was sent, successfully or not */
 	int fd;
 	uint64_t done; /* bytes */
 	struct archived_checkpoint c;
@@ -74,10 +75,14 @@ struct archiver {
 	size_t mine;      /* index of the history that is continued */
 	bool has_changed; /* the manifest is to be written */
 	struct manifest notes;
-	/* Monotonic: when the manifest was written, logs were looked at, and old things removed. */
-	uint64_t written_ms, looked_ms, pruned_ms;
+	struct manifest garbage;
+	bool is_pruning; /* the garbage has objects that pruning put there */
+	/* Monotonic: when the manifest was written, and logs were looked at. */
+	uint64_t written_ms, looked_ms;
 
 	struct tail tail[BH_SHARDS_MAX];
+	/* By shard: the round whose upload has failed; `to` is 0 if there is none. */
+	struct tail_round failed[BH_SHARDS_MAX];
 	struct beginnings beginnings[BH_SHARDS_MAX];
 	struct copying copying;
 	/* By shard: when the checkpoint was begun that is known to be damaged. It is not read
@@ -124,12 +129,24 @@ int archiver_read_escrow(struct archiver *a);
 bool archiver_is_owing(struct archiver *a, unsigned shard);
 
 /* prune.c */
+/* Moves what is older than archive-keep from the manifest to the garbage. */
 int archiver_prune(struct archiver *a);
-/* The objects of a session from `from` on, as many as are there without a gap, up to `to`. */
-int archiver_remove_log(struct archiver *a, const struct archived_log *log);
-int archiver_remove_checkpoint(struct archiver *a, const struct archived_checkpoint *c);
+
+/* garbage.c */
+/* Once, at the start. */
+void garbage_read(struct archiver *a);
+/* Both add in memory only. A range ends early where an object is missing. */
+void garbage_add_log(struct archiver *a, const struct archived_log *log);
+void garbage_add_checkpoint(struct archiver *a, const struct archived_checkpoint *c);
+int garbage_save(struct archiver *a);
+/* Deletes a limited number of objects, and none that the manifest names. */
+int garbage_collect(struct archiver *a);
 
 /* notes.c */
+/* A file of the server's directory that describes objects of this archive. Loading leaves *ret
+ * empty if the file is missing, damaged or about another archive. Storing nothing removes it. */
+void notes_load(const struct archiver *a, const char *file, struct manifest *ret);
+int notes_store(struct archiver *a, const char *name, const struct manifest *m);
 /* Once, at the begin. */
 void notes_read(struct archiver *a);
 /* The manifest is not there: -ENOENT if it has been. */

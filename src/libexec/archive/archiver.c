@@ -22,6 +22,7 @@ enum {
 	RETRY_FIRST_MS = 1000,
 	RETRY_MAX_MS = 60000,
 	PRUNE_MS = 3600000,
+	CLEANUP_FAILURES_MAX = 3, /* in a row; then the status says so */
 };
 
 struct course {
@@ -29,6 +30,10 @@ struct course {
 	uint64_t logs_ms;        /* monotonic: when logs were copied last */
 	bool has_more_logs;
 	char told[ARCHIVE_WHY_MAX]; /* the log has this failure */
+	/* Pruning and deleting have their own back-off, so that they never delay the copy. */
+	uint64_t prune_due_ms, cleanup_due_ms; /* monotonic */
+	unsigned cleanup_failures;             /* in a row */
+	char cleanup_why[ARCHIVE_WHY_MAX];     /* "": nothing to report */
 };
 
 /* ---- what others hear ----------------------------------------------------------------------- */
@@ -43,7 +48,7 @@ static void report(struct archiver *a)
 
 static void tell(struct archiver *a, struct course *c)
 {
-	const char *why = c->failures > 0 ? a->why : a->flaw;
+	const char *why = c->failures > 0 ? a->why : a->flaw[0] ? a->flaw : c->cleanup_why;
 
 	memcpy(a->report.why, why, sizeof(a->report.why));
 	if (strcmp(c->told, why) == 0)
@@ -53,8 +58,10 @@ static void tell(struct archiver *a, struct course *c)
 		log_error("the archive cannot be written: %s; keeping the unarchived files and "
 			  "retrying",
 			  why);
-	else if (why[0])
+	else if (a->flaw[0])
 		log_error("the archive lacks a checkpoint: %s", why);
+	else if (why[0])
+		log_error("%s; retrying", why);
 	else
 		log_info("archiving has resumed");
 }
@@ -64,6 +71,48 @@ static void tell(struct archiver *a, struct course *c)
 static uint64_t round_ms(const struct archiver *a)
 {
 	return a->copying.is_active && !a->report.is_restorable ? FIRST_POINT_MS : a->interval_ms;
+}
+
+static uint64_t retry_ms(unsigned failures)
+{
+	uint64_t ms = RETRY_FIRST_MS, jitter;
+
+	while (--failures > 0 && ms < RETRY_MAX_MS)
+		ms *= 2;
+	if (ms > RETRY_MAX_MS)
+		ms = RETRY_MAX_MS;
+	rand_bytes(&jitter, sizeof(jitter));
+	return ms - jitter % (ms / 4);
+}
+
+static void clean_up(struct archiver *a, struct course *c, bool *ret_has_more)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	int err = 0;
+
+	if (!a->is_joined || now_ms < c->cleanup_due_ms)
+		return;
+	if (a->keep_ms != 0 && now_ms >= c->prune_due_ms) {
+		err = archiver_prune(a);
+		if (err == 0)
+			c->prune_due_ms = now_ms + PRUNE_MS;
+	}
+	if (err == 0)
+		err = garbage_collect(a);
+	if (err == 0) {
+		c->cleanup_failures = 0;
+		c->cleanup_why[0] = '\0';
+		*ret_has_more |= a->garbage.histories > 0 && !a->has_changed;
+		return;
+	}
+	a->report.failures++;
+	c->cleanup_due_ms = clock_mono_ms() + retry_ms(++c->cleanup_failures);
+	if (c->cleanup_failures == 1)
+		log_warn("cannot delete old files from the archive: %s; retrying", a->why);
+	/* Without a retention period, only leftovers of interrupted uploads are at stake. */
+	if (c->cleanup_failures >= CLEANUP_FAILURES_MAX && a->keep_ms != 0 && !c->cleanup_why[0])
+		snprintf(c->cleanup_why, sizeof(c->cleanup_why),
+			 "files older than archive-keep cannot be deleted: %.400s", a->why);
 }
 
 static int turn(struct archiver *a, struct course *c, bool *ret_has_more)
@@ -78,25 +127,10 @@ static int turn(struct archiver *a, struct course *c, bool *ret_has_more)
 	}
 	if (err == 0)
 		err = archiver_copy_checkpoint(a, ret_has_more);
-	if (err == 0 && a->keep_ms != 0 &&
-	    (a->pruned_ms == 0 || now_ms - a->pruned_ms >= PRUNE_MS)) {
-		err = archiver_prune(a);
-		a->pruned_ms = now_ms;
-	}
+	if (err == 0)
+		clean_up(a, c, ret_has_more);
 	*ret_has_more |= c->has_more_logs;
 	return err;
-}
-
-static uint64_t retry_ms(unsigned failures)
-{
-	uint64_t ms = RETRY_FIRST_MS, jitter;
-
-	while (--failures > 0 && ms < RETRY_MAX_MS)
-		ms *= 2;
-	if (ms > RETRY_MAX_MS)
-		ms = RETRY_MAX_MS;
-	rand_bytes(&jitter, sizeof(jitter));
-	return ms - jitter % (ms / 4);
 }
 
 /* How long to wait for the next turn. */
@@ -149,6 +183,7 @@ _Noreturn void archiver_run(struct archiver *a)
 	struct course c = { 0 };
 
 	notes_read(a);
+	garbage_read(a);
 	for (unsigned i = 0; i < a->shards; i++)
 		tail_open(&a->tail[i], a->dir_fd, i);
 	for (;;) {

@@ -201,15 +201,14 @@ static int read_piece(struct archiver *a, struct buf *data)
 		       : -EBADMSG;
 }
 
-/* What has been copied of it is of no use. */
+/* A later checkpoint at the same LSN must not get the names of this one's pieces, which a late
+ * request could still replace or delete. A new session has new names, and removes the pieces. */
 static void give_up(struct archiver *a)
 {
-	struct archived_checkpoint copied = a->copying.c;
-
-	a->damaged_ms[copied.shard] = copied.begun_ms;
-	copied.bytes = a->copying.done;
+	a->damaged_ms[a->copying.c.shard] = a->copying.c.begun_ms;
+	if (a->copying.has_used_names)
+		a->is_joined = false;
 	archiver_drop_checkpoint(a);
-	(void)archiver_remove_checkpoint(a, &copied); /* or the next session does it */
 }
 
 static int copy_piece(struct archiver *a)
@@ -225,6 +224,7 @@ static int copy_piece(struct archiver *a)
 		err = 0;
 	} else {
 		name_checkpoint(name, &c->c, c->done / PIECE_BYTES);
+		c->has_used_names = true;
 		err = place_put(a->place, name, &data, NULL);
 		if (err != 0) {
 			c->sum = before;

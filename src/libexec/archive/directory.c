@@ -148,11 +148,20 @@ static int size(struct place *p, const char *name, uint64_t *ret)
 	return 0;
 }
 
+static void remove_partial(struct place *p, const char *name)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s.new.tmp", of(p)->path, name); /* base/newfile.h */
+	(void)unlink(path);
+}
+
 /* With the directories that are empty then. */
 static int remove_file(struct place *p, const char *name)
 {
 	char path[PATH_MAX], *slash;
 
+	remove_partial(p, name);
 	path_of(p, name, path);
 	if (unlink(path) != 0 && errno != ENOENT)
 		return place_fail(p, -errno, "cannot remove", path);
@@ -171,7 +180,8 @@ static void close_directory(struct place *p)
 
 struct place *directory_open(const struct place_options *options)
 {
-	static const struct place_kind kind = { close_directory, put, get, size, remove_file };
+	static const struct place_kind kind = { close_directory, put,           get, size,
+						remove_file,     remove_partial };
 	struct directory *d = mem_calloc(1, sizeof(*d));
 
 	if (strlen(options->to) >= sizeof(d->path) || strstr(options->to, "://"))

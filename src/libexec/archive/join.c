@@ -138,6 +138,7 @@ int archiver_join(struct archiver *a)
 	/* Another history may have the same positions, and is removed at another time. */
 	begin_session(a);
 	archiver_drop_checkpoint(a);
+	memset(a->failed, 0, sizeof(a->failed));
 	memset(a->beginnings, 0, sizeof(a->beginnings));
 	for (a->mine = a->manifest.histories; err == 0 && a->mine > 0 && !is_mine;)
 		err = is_continued(a, &a->manifest.history[--a->mine], &is_mine);

@@ -10,6 +10,7 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/directory.c \
 	src/libexec/archive/download.c \
 	src/libexec/archive/download.h \
+	src/libexec/archive/garbage.c \
 	src/libexec/archive/join.c \
 	src/libexec/archive/logs.c \
 	src/libexec/archive/manifest.c \

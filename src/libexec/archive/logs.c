@@ -84,9 +84,13 @@ static int copy_shard(struct archiver *a, unsigned shard, uint64_t *reached_ms)
 		*reached_ms = now_ms - BUFFERED_MS;
 	if (t->final <= end)
 		return 0;
-	if (tail_choose(t, end, ROUND_BYTES, &round) != TAIL_GOOD)
+	/* The store may still complete a PUT that has failed, even after its retry. So the retry
+	 * writes the same bytes under the same names. */
+	round = a->failed[shard];
+	if (round.to == 0 && tail_choose(t, end, ROUND_BYTES, &round) != TAIL_GOOD)
 		return -EAGAIN;
 	err = copy_bytes(a, shard, &round);
+	a->failed[shard] = err != 0 ? round : (struct tail_round){ 0 };
 	if (err != 0)
 		return err;
 	history_add_log(h, shard, end, round.to, a->session);
@@ -105,6 +109,7 @@ int archiver_write_manifest(struct archiver *a)
 	struct buf text = { 0 };
 	int err;
 
+	a->has_changed = true; /* until the store has confirmed it */
 	manifest_write(&a->manifest, &text);
 	err = place_put(a->place, MANIFEST_NAME, &text, a->version);
 	buf_free(&text);

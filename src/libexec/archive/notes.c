@@ -16,6 +16,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "archive-local.h"
 #include "bulkhead/base/clock.h"
@@ -25,23 +26,20 @@
 #include "bulkhead/base/url.h"
 
 #define NOTES_NAME "archive-notes"
-enum { NOTES_BYTES_MAX = 4 << 20, SESSIONS_MAX = 16 };
+enum { NOTES_BYTES_MAX = 64 << 20, SESSIONS_MAX = 16 };
 
-static void path_of(const struct archiver *a, char path[PATH_MAX])
-{
-	snprintf(path, PATH_MAX, "%s/" NOTES_NAME, a->dir);
-}
-
-static int save(struct archiver *a)
+int notes_store(struct archiver *a, const char *name, const struct manifest *m)
 {
 	static struct newfile file;
 	struct buf text = { 0 };
 	char path[PATH_MAX];
 	int err;
 
-	path_of(a, path);
+	snprintf(path, sizeof(path), "%s/%s", a->dir, name);
+	if (m->histories == 0 && (unlink(path) == 0 || errno == ENOENT))
+		return 0;
 	buf_printf(&text, "%s\n", a->name);
-	manifest_write(&a->notes, &text);
+	manifest_write(m, &text);
 	err = newfile_open(&file, path, "new");
 	if (err == 0) {
 		err = io_write_all(file.fd, text.data, text.len);
@@ -57,12 +55,12 @@ static int save(struct archiver *a)
 	return err;
 }
 
-void notes_read(struct archiver *a)
+void notes_load(const struct archiver *a, const char *file, struct manifest *ret)
 {
 	struct buf text = { 0 };
 	char path[PATH_MAX], *end = NULL, *endpoint;
 
-	path_of(a, path);
+	snprintf(path, sizeof(path), "%s/%s", a->dir, file);
 	if (io_read_file(path, NOTES_BYTES_MAX, &text) == 0 && text.len > 0)
 		end = memchr(text.data, '\n', text.len);
 	if (end) {
@@ -74,8 +72,18 @@ void notes_read(struct archiver *a)
 	}
 	/* Those of another archive say nothing, and neither do damaged ones. */
 	if (end && strcmp(text.data, a->name) == 0)
-		(void)manifest_read(&a->notes, end, (size_t)(text.data + text.len - end));
+		(void)manifest_read(ret, end, (size_t)(text.data + text.len - end));
 	buf_free(&text);
+}
+
+static int save(struct archiver *a)
+{
+	return notes_store(a, NOTES_NAME, &a->notes);
+}
+
+void notes_read(struct archiver *a)
+{
+	notes_load(a, NOTES_NAME, &a->notes);
 }
 
 int notes_miss_archive(struct archiver *a)
@@ -121,36 +129,18 @@ static uint64_t end_of_known(const struct archiver *a, const struct archived_log
 	return end;
 }
 
-static bool is_known(const struct archiver *a, const struct archived_checkpoint *c)
+/* Hands to the garbage whatever the session may have written beyond the manifest. */
+static void tidy_up(struct archiver *a, const struct history *session)
 {
-	for (size_t i = 0; i < a->manifest.histories; i++) {
-		const struct history *h = &a->manifest.history[i];
-
-		for (size_t j = 0; j < h->checkpoints; j++) {
-			if (h->checkpoint[j].shard == c->shard && h->checkpoint[j].cut == c->cut &&
-			    strcmp(h->checkpoint[j].session, c->session) == 0)
-				return true;
-		}
-	}
-	return false;
-}
-
-static int tidy_up(struct archiver *a, const struct history *session)
-{
-	int err = 0;
-
-	for (size_t i = 0; i < session->checkpoints && err == 0; i++) {
-		if (!is_known(a, &session->checkpoint[i]))
-			err = archiver_remove_checkpoint(a, &session->checkpoint[i]);
-	}
-	for (size_t i = 0; i < session->logs && err == 0; i++) {
+	for (size_t i = 0; i < session->checkpoints; i++)
+		garbage_add_checkpoint(a, &session->checkpoint[i]);
+	for (size_t i = 0; i < session->logs; i++) {
 		struct archived_log rest = session->log[i];
 
 		rest.from = end_of_known(a, &rest);
 		rest.to = UINT64_MAX;
-		err = archiver_remove_log(a, &rest);
+		garbage_add_log(a, &rest);
 	}
-	return err;
 }
 
 /* Whoever has read the manifest, such as an archiver that was given up but still lives, cannot
@@ -184,11 +174,13 @@ int notes_begin_session(struct archiver *a)
 		return err;
 	}
 	notes->history[notes->histories - 1].reached_ms = clock_real_ms();
-	while (notes->histories > 1 && err == 0) {
-		err = tidy_up(a, &notes->history[0]);
-		if (err == 0)
-			forget(notes, 0);
-	}
+	for (size_t i = 0; i + 1 < notes->histories; i++)
+		tidy_up(a, &notes->history[i]);
+	err = garbage_save(a);
+	while (notes->histories > 1 && err == 0)
+		forget(notes, 0);
+	if (err == 0)
+		err = garbage_collect(a);
 	if (err != 0)
 		log_warn("cannot remove the leftover files of a previous archiver: %s", a->why);
 	a->has_changed = true; /* the next manifest says how far the copy reaches */
@@ -200,7 +192,8 @@ int notes_begin_checkpoint(struct archiver *a, const struct archived_checkpoint 
 {
 	struct history *session = &a->notes.history[a->notes.histories - 1];
 
-	session->checkpoints = 0; /* the one before is in the manifest, or removed */
+	if (a->is_joined && !a->has_changed)
+		session->checkpoints = 0; /* the ones before are in the stored manifest */
 	history_add_checkpoint(session, c);
 	return save(a);
 }

@@ -15,6 +15,7 @@ struct place {
 		int (*get)(struct place *p, const char *name, struct buf *out, char *version);
 		int (*size)(struct place *p, const char *name, uint64_t *ret);
 		int (*remove)(struct place *p, const char *name);
+		void (*remove_partial)(struct place *p, const char *name); /* may be NULL */
 	} * kind;
 	struct place_options options;
 	char why[PLACE_WHY_MAX];

@@ -68,3 +68,9 @@ int place_remove(struct place *p, const char *name)
 {
 	return p->kind->remove(p, name);
 }
+
+void place_remove_partial(struct place *p, const char *name)
+{
+	if (p->kind->remove_partial)
+		p->kind->remove_partial(p, name);
+}

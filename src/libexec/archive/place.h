@@ -16,7 +16,7 @@ struct place;
 /* Empty strings: not given. */
 struct place_options {
 	const char *to;       /* a path, or s3://BUCKET/PREFIX */
-	const char *endpoint; /* of the store, with http:// or https:// */
+	const char *endpoint; /* of the store, https:// unless it has a scheme */
 	const char *region;
 	const char *credentials; /* path of a file; else the environment has them */
 };
@@ -44,5 +44,7 @@ int place_get(struct place *p, const char *name, struct buf *out, char *version)
 int place_size(struct place *p, const char *name, uint64_t *ret);
 /* 0 also if there is none. */
 int place_remove(struct place *p, const char *name);
+/* Removes what an interrupted place_put() of this name may have left. */
+void place_remove_partial(struct place *p, const char *name);
 
 #endif

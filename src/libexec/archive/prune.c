@@ -1,7 +1,7 @@
 /* Nobody needs what only leads to states older than archive-keep. What stays must then be good for
  * itself: before anything is removed, the checkpoints that the oldest state needs are read back and
- * checked, and if one is not as it was written, everything stays. The manifest forgets objects
- * before they are removed; what cannot be found there is left alone, and so is what should follow.
+ * checked, and if one is not as it was written, everything stays. Objects join the garbage before
+ * the manifest forgets them, and are deleted only afterwards.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -68,61 +68,6 @@ static int check_oldest(struct archiver *a, size_t first, uint64_t time_ms, bool
 	return err;
 }
 
-/* ---- removing ------------------------------------------------------------------------------- */
-
-/* What fails of the logs meanwhile is tried again afterwards. */
-static int remove_object(struct archiver *a, const char *name)
-{
-	int err = place_remove(a->place, name);
-
-	if (err == 0)
-		(void)archiver_keep_up(a);
-	return err == 0 ? 0 : archiver_refused(a, err);
-}
-
-int archiver_remove_log(struct archiver *a, const struct archived_log *log)
-{
-	char name[OBJECT_NAME_MAX];
-	uint64_t at = log->from, bytes;
-	int err = 0;
-
-	while (at < log->to && err == 0) {
-		name_log(name, log->session, log->shard, at);
-		err = place_size(a->place, name, &bytes);
-		if (err == -ENOENT || (err == 0 && bytes == 0)) {
-			if (log->to != UINT64_MAX)
-				log_warn("the archive lacks %s: later files are not pruned", name);
-			return 0;
-		}
-		err = err == 0 ? remove_object(a, name) : archiver_refused(a, err);
-		at += bytes;
-	}
-	return err;
-}
-
-int archiver_remove_checkpoint(struct archiver *a, const struct archived_checkpoint *c)
-{
-	char name[OBJECT_NAME_MAX];
-	int err = 0;
-
-	for (uint64_t n = 0; n * PIECE_BYTES < c->bytes && err == 0; n++) {
-		name_checkpoint(name, c, n);
-		err = remove_object(a, name);
-	}
-	return err;
-}
-
-static int remove_all(struct archiver *a, const struct history *old)
-{
-	int err = 0;
-
-	for (size_t i = 0; i < old->checkpoints && err == 0; i++)
-		err = archiver_remove_checkpoint(a, &old->checkpoint[i]);
-	for (size_t i = 0; i < old->logs && err == 0; i++)
-		err = archiver_remove_log(a, &old->log[i]);
-	return err;
-}
-
 /* ---- all of it ------------------------------------------------------------------------------ */
 
 /* The history that the oldest state belongs to, or this server's, if that is older; false: there is
@@ -146,6 +91,14 @@ static bool find_first(const struct archiver *a, uint64_t time_ms, size_t *ret)
 	return false;
 }
 
+static void discard(struct archiver *a, const struct history *old)
+{
+	for (size_t i = 0; i < old->checkpoints; i++)
+		garbage_add_checkpoint(a, &old->checkpoint[i]);
+	for (size_t i = 0; i < old->logs; i++)
+		garbage_add_log(a, &old->log[i]);
+}
+
 int archiver_prune(struct archiver *a)
 {
 	uint64_t time_ms = clock_real_ms() - a->keep_ms;
@@ -157,15 +110,20 @@ int archiver_prune(struct archiver *a)
 	if (!find_first(a, time_ms, &first))
 		return 0;
 	err = check_oldest(a, first, time_ms, &are_good);
-	if (err != 0 || !are_good || !a->is_joined)
+	if (err == 0 && !a->is_joined)
+		return -EAGAIN;
+	if (err != 0 || !are_good)
 		return err;
 	manifest_prune(&a->manifest, first, time_ms, &old);
 	a->mine -= first;
-	err = archiver_write_manifest(a);
-	for (size_t i = 0; i < old.histories && err == 0; i++)
-		err = remove_all(a, &old.history[i]);
-	if (err == 0)
-		log_info("archive: pruned files older than archive-keep");
+	for (size_t i = 0; i < old.histories; i++)
+		discard(a, &old.history[i]);
 	manifest_fini(&old);
-	return err;
+	err = garbage_save(a);
+	if (err != 0) {
+		a->is_joined = false; /* go back to the stored manifest */
+		return err;
+	}
+	a->is_pruning = true;
+	return archiver_write_manifest(a);
 }

@@ -377,6 +377,16 @@ static void close_s3(struct place *p)
 
 /* ---- options -------------------------------------------------------------------------------- */
 
+/* libcurl would take a bare host for plain HTTP. */
+static const char *missing_scheme(const char *endpoint)
+{
+	if (strncasecmp(endpoint, "https://", 8) == 0 || strncasecmp(endpoint, "http://", 7) == 0)
+		return "";
+	if (strstr(endpoint, "://"))
+		fatal(EX_CONFIG, "the S3 endpoint must begin with https:// or http://");
+	return "https://";
+}
+
 static void set_base(struct s3 *s3, const struct place_options *o, const char *region)
 {
 	static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
@@ -395,8 +405,8 @@ static void set_base(struct s3 *s3, const struct place_options *o, const char *r
 	if (endpoint + len + strlen(region) + 32 > sizeof(s3->base))
 		fatal(EX_CONFIG, "the archive URL is too long");
 	if (endpoint > 0)
-		snprintf(s3->base, sizeof(s3->base), "%.*s/%.*s", (int)endpoint, o->endpoint,
-			 (int)len, path);
+		snprintf(s3->base, sizeof(s3->base), "%s%.*s/%.*s", missing_scheme(o->endpoint),
+			 (int)endpoint, o->endpoint, (int)len, path);
 	else
 		snprintf(s3->base, sizeof(s3->base), "https://s3.%s.amazonaws.com/%.*s", region,
 			 (int)len, path);
@@ -421,7 +431,7 @@ static void set_options(struct s3 *s3)
 
 struct place *s3_open(const struct place_options *options)
 {
-	static const struct place_kind kind = { close_s3, put, get, size, remove_object };
+	static const struct place_kind kind = { close_s3, put, get, size, remove_object, NULL };
 	struct s3 *s3 = mem_calloc(1, sizeof(*s3));
 	const char *region = options->region[0] ? options->region : DEFAULT_REGION;
 	char error[AWS_CREDENTIALS_ERROR_MAX];
