@@ -8,7 +8,6 @@ import shlex
 import shutil
 import signal
 import subprocess
-import sys
 import time
 
 import harness
@@ -31,9 +30,7 @@ class Reader:
         self.home = home
         self.ports = {}
         (home / "src").symlink_to(harness.BIN)
-        (home / "bin").mkdir()
-        (home / "bin/python3").symlink_to(sys.executable)
-        environment = {**os.environ, "HOME": str(home), "PATH": f"{home}/bin:{os.environ['PATH']}"}
+        environment = {**os.environ, "HOME": str(home)}
         self.shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, text=True, cwd=home, env=environment,
                                       start_new_session=True)
         self.steps = 0
