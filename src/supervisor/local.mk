@@ -98,6 +98,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/metrics/hotkeys.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
+	src/supervisor/process/child.c \
+	src/supervisor/process/child.h \
 	src/supervisor/process/crashes.c \
 	src/supervisor/process/crashes.h \
 	src/supervisor/process/deaths.c \

@@ -30,6 +30,7 @@
 #include "control/channel.h"
 #include "crossshard/publication.h"
 #include "health/wal_watch.h"
+#include "process/child.h"
 #include "process/early_exit.h"
 #include "process/policy.h"
 #include "shm/nodepage.h"
@@ -179,8 +180,7 @@ struct logswitch {
 
 /* gossip.c: the process that opens connections for one gossip generation. */
 struct dialer {
-	pid_t pid; /* 0: none */
-	ev_io death;
+	struct child child;
 	uint64_t started_ms;
 	uint32_t gossip_generation;
 };

@@ -296,8 +296,8 @@ void status_ps(struct supervisor *sup, struct buf *out)
 		if (slot->pid > 0)
 			ps_line(out, slot_name(slot), slot->pid, slot->generation);
 	}
-	if (sup->dialer.pid > 0)
-		ps_line(out, "dialer", sup->dialer.pid, 0);
+	if (sup->dialer.child.pid > 0)
+		ps_line(out, "dialer", sup->dialer.child.pid, 0);
 	if (archiver_pid(sup) > 0)
 		ps_line(out, "archiver", archiver_pid(sup), 0);
 	if (follower_pid(sup) > 0)

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -122,22 +121,10 @@ static int read_files(const struct settings *s, const char *dir, char *error)
 	return bundle;
 }
 
-static int await_exit(int pidfd, pid_t pid)
-{
-	struct pollfd end = { .fd = pidfd, .events = POLLIN };
-	int status;
-
-	if (TEMP_FAILURE_RETRY(poll(&end, 1, CHECK_TIMEOUT_MS)) != 1)
-		kill(pid, SIGKILL);
-	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || !WIFEXITED(status))
-		return EX_SOFTWARE;
-	return WEXITSTATUS(status);
-}
-
 /* A running `bulkhead-proxy --check-tls`. */
 struct check {
-	pid_t pid;
-	int pidfd, output;
+	struct child child;
+	int output;
 };
 
 /* Returns false with the cause in `error`. */
@@ -145,7 +132,7 @@ static bool start_check(const struct supervisor *sup, int bundle, struct check *
 {
 	char *argv[] = { (char *)"bulkhead-proxy", (char *)CREDENTIALS_CHECK_OPTION, NULL };
 	struct helper helper = { .argv = argv, .program = checker, .in = bundle, .hold = bundle };
-	int output[2];
+	int output[2], err;
 
 	if (pipe2(output, O_CLOEXEC | O_NONBLOCK) != 0) {
 		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %m");
@@ -153,21 +140,19 @@ static bool start_check(const struct supervisor *sup, int bundle, struct check *
 	}
 	c->output = output[0];
 	helper.out = output[1];
-	c->pidfd = spawn_helper(sup, &helper, &c->pid);
+	err = child_start(sup, &c->child, &helper);
 	close(output[1]);
-	if (c->pidfd >= 0)
+	if (err == 0)
 		return true;
 	close(output[0]);
-	snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s",
-		 strerror(-c->pidfd));
+	snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s", strerror(-err));
 	return false;
 }
 
-/* Returns the checker's exit code (base/credentials.h); `error` explains any but 0. Blocks until
- * the checker has ended. */
-static int finish_check(const struct check *c, char *error)
+/* Returns the checker's exit code (base/credentials.h); `error` explains any but 0. */
+static int finish_check(const struct check *c, const siginfo_t *info, char *error)
 {
-	const int code = await_exit(c->pidfd, c->pid);
+	const int code = info->si_code == CLD_EXITED ? info->si_status : EX_SOFTWARE;
 	const ssize_t n = read(c->output, error, CREDENTIALS_ERROR_MAX - 1);
 
 	if (n > 0)
@@ -176,15 +161,22 @@ static int finish_check(const struct check *c, char *error)
 		snprintf(error, CREDENTIALS_ERROR_MAX,
 			 "cannot check the certificates: the checker failed or timed out");
 	close(c->output);
-	close(c->pidfd);
 	return code;
 }
 
+/* Blocks until the checker has ended. */
 static int check(const struct supervisor *sup, int bundle, char *error)
 {
-	struct check c;
+	struct check c = { 0 };
+	siginfo_t info;
 
-	return start_check(sup, bundle, &c, error) ? finish_check(&c, error) : EX_OSERR;
+	if (!start_check(sup, bundle, &c, error))
+		return EX_OSERR;
+	if (!child_wait(&c.child, CHECK_TIMEOUT_MS, &info)) {
+		child_signal(&c.child, SIGKILL);
+		child_wait(&c.child, -1, &info);
+	}
+	return finish_check(&c, &info, error);
 }
 
 static void warn_about_shared_ca(const struct settings *s)
@@ -258,8 +250,6 @@ struct staging {
 	struct settings settings;
 	int bundle, secret;
 	struct check check;
-	ev_io death;
-	ev_timer deadline;
 	char error[CREDENTIALS_ERROR_MAX];
 };
 
@@ -280,23 +270,11 @@ static void end_staging(struct staging *s, bool is_good)
 	mem_free(s);
 }
 
-static void on_checked(struct ev_loop *loop, ev_io *w, int events)
+static void on_checked(void *owner, const siginfo_t *info)
 {
-	struct staging *s = w->data;
+	struct staging *s = owner;
 
-	(void)events;
-	ev_io_stop(loop, w);
-	ev_timer_stop(loop, &s->deadline);
-	end_staging(s, finish_check(&s->check, s->error) == 0);
-}
-
-static void on_check_overdue(struct ev_loop *loop, ev_timer *w, int events)
-{
-	const struct staging *s = w->data;
-
-	(void)loop;
-	(void)events;
-	kill(s->check.pid, SIGKILL);
+	end_staging(s, finish_check(&s->check, info, s->error) == 0);
 }
 
 /* Returns 1 after a failure that s->error explains. */
@@ -322,17 +300,10 @@ static void on_read(struct disk_job *job, int result)
 
 	if (result < 0)
 		snprintf(s->error, sizeof(s->error), "%s", strerror(-result));
-	if (!is_good || s->bundle < 0) {
+	if (!is_good || s->bundle < 0)
 		end_staging(s, is_good);
-	} else if (!start_check(s->sup, s->bundle, &s->check, s->error)) {
+	else if (!start_check(s->sup, s->bundle, &s->check, s->error))
 		end_staging(s, false);
-	} else {
-		ev_io_init(&s->death, on_checked, s->check.pidfd, EV_READ);
-		ev_timer_init(&s->deadline, on_check_overdue, CHECK_TIMEOUT_MS / 1000.0, 0.0);
-		s->death.data = s->deadline.data = s;
-		ev_io_start(s->sup->loop, &s->death);
-		ev_timer_start(s->sup->loop, &s->deadline);
-	}
 }
 
 static void on_read_overdue(struct disk_job *job)
@@ -360,6 +331,9 @@ void certificates_stage(struct supervisor *sup, const struct settings *next,
 	s->done = done;
 	s->settings = *next;
 	s->bundle = s->secret = -1;
+	s->check.child = (struct child){ .owner = s,
+					 .on_death = on_checked,
+					 .timeout_ms = CHECK_TIMEOUT_MS };
 	disk_submit(DISK_CONFIG, &s->job);
 }
 

@@ -34,20 +34,13 @@ static bool is_dialer_outdated(const struct supervisor *sup)
 	return sup->dialer.gossip_generation != sup->gossip.generation;
 }
 
-static void on_dialer_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_dialer_death(void *owner, const siginfo_t *info)
 {
-	struct supervisor *sup = w->data;
-	siginfo_t info;
+	struct supervisor *sup = owner;
 
-	(void)events;
-	if (!spawn_has_ended(w->fd, &info))
-		return;
-	ev_io_stop(loop, w);
-	close(w->fd);
-	sup->dialer.pid = 0;
-	if (info.si_status != 0 && !is_dialer_outdated(sup))
+	if (info->si_status != 0 && !is_dialer_outdated(sup))
 		log_warn("the dialer ended with %s %d; starting another",
-			 info.si_code == CLD_EXITED ? "exit code" : "signal", info.si_status);
+			 info->si_code == CLD_EXITED ? "exit code" : "signal", info->si_status);
 	gossip_reconcile(sup);
 }
 
@@ -57,7 +50,7 @@ static int start_dialer(struct supervisor *sup)
 	struct dialer *d = &sup->dialer;
 	char *argv[] = { (char *)"bulkhead-dialer", NULL };
 	struct helper helper = { .argv = argv, .out = STDOUT_FILENO, .hold = STDERR_FILENO };
-	int pair[2], pidfd;
+	int pair[2], err;
 
 	d->gossip_generation = sup->gossip.generation;
 	d->started_ms = clock_mono_ms();
@@ -65,16 +58,15 @@ static int start_dialer(struct supervisor *sup)
 		return -errno;
 	io_set_nonblock(pair[0], true);
 	helper.in = pair[1];
-	pidfd = spawn_helper(sup, &helper, &d->pid);
-	if (pidfd >= 0) {
+	d->child = (struct child){ .owner = sup,
+				   .on_death = on_dialer_death,
+				   .memory = CHILD_MEMORY_PRIVATE };
+	err = child_start(sup, &d->child, &helper);
+	if (err == 0)
 		channel_send(&sup->gossip.channel, CONTROL_DIALER, NULL, 0, pair[0]);
-		ev_io_init(&d->death, on_dialer_death, pidfd, EV_READ);
-		d->death.data = sup;
-		ev_io_start(sup->loop, &d->death);
-	}
 	close(pair[0]);
 	close(pair[1]);
-	return pidfd < 0 ? pidfd : 0;
+	return err;
 }
 
 static void reconcile_dialer(struct supervisor *sup)
@@ -83,9 +75,10 @@ static void reconcile_dialer(struct supervisor *sup)
 	bool is_outdated = is_dialer_outdated(sup);
 	int err = 0;
 
-	if (d->pid != 0 && is_outdated)
-		kill(d->pid, SIGKILL);
-	else if (d->pid == 0 && (is_outdated || clock_mono_ms() - d->started_ms >= DIALER_RETRY_MS))
+	if (d->child.pid != 0 && is_outdated)
+		child_signal(&d->child, SIGKILL);
+	else if (d->child.pid == 0 &&
+		 (is_outdated || clock_mono_ms() - d->started_ms >= DIALER_RETRY_MS))
 		err = start_dialer(sup);
 	if (err != 0)
 		log_error("cannot start bulkhead-dialer: %s", strerror(-err));
@@ -107,9 +100,5 @@ void gossip_reconcile(struct supervisor *sup)
 
 void gossip_stop_dialer(struct supervisor *sup)
 {
-	if (sup->dialer.pid == 0)
-		return;
-	kill(sup->dialer.pid, SIGKILL);
-	(void)TEMP_FAILURE_RETRY(waitpid(sup->dialer.pid, NULL, 0));
-	sup->dialer.pid = 0;
+	child_stop(&sup->dialer.child);
 }

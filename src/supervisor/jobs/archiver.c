@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -31,23 +30,18 @@
 
 #include "process/spawn.h"
 
-#ifndef P_PIDFD
-#define P_PIDFD 3
-#endif
-
 enum {
 	SAY_EVERY_MS = 60000,
 	ARCHIVER_NICE = 19,
+	BACKOFF_BASE = 1,    /* skips the first step of the backoff, which is no delay */
 	LAST_COPY_MS = 2000, /* a restart takes so much longer where the archive is away */
 };
 
 struct archiver {
 	struct supervisor *sup;
-	pid_t pid; /* 0: it is to be started again */
-	int pidfd, reports;
-	ev_io death, report;
-	ev_timer again;
-	uint32_t failures;       /* ends in a row without a good report */
+	struct child child;
+	int reports;
+	ev_io report;
 	uint64_t copied, failed; /* by earlier processes */
 	uint64_t said_ms;        /* when the log told of files that were given up last */
 	struct archive_report last;
@@ -65,7 +59,7 @@ const struct archive_report *archiver_report(const struct supervisor *sup)
 
 pid_t archiver_pid(const struct supervisor *sup)
 {
-	return sup->archiver ? sup->archiver->pid : 0;
+	return sup->archiver ? sup->archiver->child.pid : 0;
 }
 
 /* ---- what it reports ------------------------------------------------------------------------ */
@@ -96,7 +90,7 @@ static void take(struct archiver *a, const struct archive_report *report)
 	if (!report->is_restorable && report->reached_ms != 0)
 		a->last.reached_ms = 0; /* WALs without their checkpoints restore nothing */
 	if (!a->last.why[0])
-		a->failures = 0;
+		a->child.failures = BACKOFF_BASE;
 	publish(a);
 }
 
@@ -141,22 +135,12 @@ static int start(struct archiver *a, int reports)
 
 	snprintf(interval, sizeof(interval), "%d", s->archive_interval);
 	snprintf(keep, sizeof(keep), "%" PRIu64, (uint64_t)s->archive_keep * 86400);
-	return spawn_helper(sup,
-			    &(struct helper){ .argv = argv,
-					      .in = reports,
-					      .out = STDOUT_FILENO,
-					      .hold = STDERR_FILENO,
-					      .nice = ARCHIVER_NICE },
-			    &a->pid);
-}
-
-static void start_later(struct archiver *a)
-{
-	uint32_t jitter = (uint32_t)rng_u64(&a->sup->rng);
-
-	/* The first of them would be no delay, and nobody is in a hurry. */
-	ev_timer_set(&a->again, policy_backoff_ms(++a->failures + 1, jitter) / 1000.0, 0.0);
-	ev_timer_start(a->sup->loop, &a->again);
+	return child_start(sup, &a->child,
+			   &(struct helper){ .argv = argv,
+					     .in = reports,
+					     .out = STDOUT_FILENO,
+					     .hold = STDERR_FILENO,
+					     .nice = ARCHIVER_NICE });
 }
 
 static void begin(struct archiver *a)
@@ -166,34 +150,29 @@ static void begin(struct archiver *a)
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		err = -errno;
 	if (err == 0) {
-		a->pidfd = start(a, pair[1]);
+		err = start(a, pair[1]);
 		close(pair[1]);
-		err = a->pidfd < 0 ? a->pidfd : 0;
 		if (err != 0)
 			close(pair[0]);
 	}
 	if (err != 0) {
 		log_error("cannot start the archiver: %s", strerror(-err));
-		start_later(a);
+		child_retry_later(a->sup, &a->child);
 		return;
 	}
 	a->reports = pair[0];
 	ev_io_set(&a->report, a->reports, EV_READ);
 	ev_io_start(a->sup->loop, &a->report);
-	ev_io_set(&a->death, a->pidfd, EV_READ);
-	ev_io_start(a->sup->loop, &a->death);
-	log_info("archive: started pid %d", (int)a->pid);
+	log_info("archive: started pid %d", (int)a->child.pid);
 	if (a->sup->settings.replication_factor != 0)
 		log_info("archive: it has only this node's partitions (replication-factor); "
 			 "archive every node");
 }
 
-static void on_again(struct ev_loop *loop, ev_timer *w, int events)
+static void on_again(void *owner)
 {
-	struct archiver *a = w->data;
+	struct archiver *a = owner;
 
-	(void)loop;
-	(void)events;
 	if (!a->sup->is_stopping)
 		begin(a);
 }
@@ -215,22 +194,15 @@ static void note_end(struct archiver *a, const siginfo_t *info)
 	publish(a);
 }
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_death(void *owner, const siginfo_t *info)
 {
-	struct archiver *a = w->data;
-	siginfo_t info;
+	struct archiver *a = owner;
 
-	(void)events;
-	if (!spawn_has_ended(a->pidfd, &info))
-		return;
-	on_report(loop, &a->report, 0);
-	ev_io_stop(loop, &a->report);
-	ev_io_stop(loop, &a->death);
+	on_report(a->sup->loop, &a->report, 0);
+	ev_io_stop(a->sup->loop, &a->report);
 	close(a->reports);
-	close(a->pidfd);
-	a->pid = 0;
-	note_end(a, &info);
-	start_later(a);
+	note_end(a, info);
+	child_retry_later(a->sup, &a->child);
 }
 
 void archiver_check(const struct settings *s)
@@ -263,10 +235,13 @@ void archiver_open(struct supervisor *sup)
 	a = mem_calloc(1, sizeof(*a));
 	a->sup = sup;
 	a->last.shards = sup->shards;
-	ev_init(&a->death, on_death);
+	a->child = (struct child){ .owner = a,
+				   .on_death = on_death,
+				   .on_retry = on_again,
+				   .memory = CHILD_MEMORY_PRIVATE,
+				   .failures = BACKOFF_BASE };
 	ev_init(&a->report, on_report);
-	ev_init(&a->again, on_again);
-	a->death.data = a->report.data = a->again.data = a;
+	a->report.data = a;
 	sup->archiver = a;
 	begin(a);
 }
@@ -275,16 +250,17 @@ static void end_process(struct archiver *a)
 {
 	static const uint8_t order = ARCHIVE_HAS_ENDED;
 	struct supervisor *sup = a->sup;
-	struct pollfd end = { .fd = a->pidfd, .events = POLLIN };
+	siginfo_t info;
 
 	if (!sup->is_now)
 		(void)send(a->reports, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
-	if (!sup->is_now && poll(&end, 1, LAST_COPY_MS) <= 0)
+	if (!sup->is_now && !child_wait(&a->child, LAST_COPY_MS, &info))
 		log_warn("archive: timed out uploading the end of the WAL; the next start will "
 			 "upload it");
-	kill(a->pid, SIGKILL);
+	child_signal(&a->child, SIGKILL);
 	/* Not for ever: it may hang in a file system that is gone. */
-	(void)poll(&end, 1, LAST_COPY_MS);
+	if (a->child.pid != 0)
+		(void)child_wait(&a->child, LAST_COPY_MS, &info);
 	on_report(sup->loop, &a->report, 0);
 }
 
@@ -294,7 +270,7 @@ void archiver_close(struct supervisor *sup)
 
 	if (!a)
 		return;
-	if (a->pid != 0)
+	if (a->child.pid != 0)
 		end_process(a);
 	if (a->last.reached_ms == 0)
 		log_warn("archive: stopping before a restore point was confirmed, so the data may "

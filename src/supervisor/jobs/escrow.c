@@ -39,9 +39,7 @@ struct escrow_agent {
 	struct supervisor *sup;
 	/* As it was at our start: a shard may be held just because newer programs are installed. */
 	int program;
-	pid_t pid; /* 0: none runs */
-	int pidfd;
-	ev_io death;
+	struct child child;
 	struct channel channel;
 	struct control_escrow order; /* of the last one */
 
@@ -99,23 +97,17 @@ static void note_failure(struct escrow_agent *a)
 	a->next_ms = clock_mono_ms() + PAUSE_MS;
 }
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_death(void *owner, const siginfo_t *info)
 {
-	struct escrow_agent *a = w->data;
-	siginfo_t info;
+	struct escrow_agent *a = owner;
 
-	(void)events;
-	if (!spawn_has_ended(a->pidfd, &info))
-		return;
-	if (info.si_code != CLD_EXITED && !a->has_yielded)
-		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)a->pid, info.si_status);
-	if (info.si_status != 0)
+	if (info->si_code != CLD_EXITED && !a->has_yielded)
+		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)info->si_pid,
+			  info->si_status);
+	if (info->si_status != 0)
 		note_failure(a);
-	a->has_saved_last = a->order.is_last && info.si_status == 0;
+	a->has_saved_last = a->order.is_last && info->si_status == 0;
 	channel_finish(&a->channel);
-	ev_io_stop(loop, &a->death);
-	close(a->pidfd);
-	a->pid = 0;
 	if (a->finish_ms != 0)
 		escrow_turn(a->sup);
 }
@@ -125,23 +117,21 @@ static int spawn(struct escrow_agent *a)
 {
 	char *argv[] = { (char *)PROGRAM, NULL };
 	struct helper h = { .argv = argv, .program = a->program, .out = STDERR_FILENO };
-	int pair[2];
+	int pair[2], err;
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		return -errno;
 	h.in = h.hold = pair[1];
-	a->pidfd = spawn_helper(a->sup, &h, &a->pid);
+	err = child_start(a->sup, &a->child, &h);
 	close(pair[1]);
-	if (a->pidfd < 0) {
+	if (err != 0) {
 		close(pair[0]);
-		return a->pidfd;
+		return err;
 	}
 	a->started_ms = clock_mono_ms();
 	a->has_yielded = false;
 	io_set_nonblock(pair[0], true);
 	channel_open(&a->channel, pair[0], 0);
-	ev_io_set(&a->death, a->pidfd, EV_READ);
-	ev_io_start(a->sup->loop, &a->death);
 	return 0;
 }
 
@@ -220,18 +210,19 @@ static void start(struct escrow_agent *a, uint64_t key)
 
 static bool is_idle(const struct escrow_agent *a)
 {
-	return a->pid == 0 && !a->is_starting;
+	return a->child.pid == 0 && !a->is_starting;
 }
 
 void escrow_yield(struct supervisor *sup)
 {
 	struct escrow_agent *a = sup->escrow;
 
-	if (a->pid == 0 || a->has_yielded || clock_mono_ms() - a->started_ms < YIELD_MS)
+	if (a->child.pid == 0 || a->has_yielded || clock_mono_ms() - a->started_ms < YIELD_MS)
 		return;
-	log_warn(PROGRAM " (pid %d) keeps a worker from starting; sending SIGKILL", (int)a->pid);
+	log_warn(PROGRAM " (pid %d) keeps a worker from starting; sending SIGKILL",
+		 (int)a->child.pid);
 	a->has_yielded = true;
-	kill(a->pid, SIGKILL);
+	child_signal(&a->child, SIGKILL);
 }
 
 /* Is every operation up to the key in all of its rings, or known to be void? The agent hears of no
@@ -308,8 +299,7 @@ void escrow_open(struct supervisor *sup)
 	a->sup = sup;
 	a->program = spawn_pin(sup, PROGRAM);
 	channel_init(&a->channel, sup->loop, on_message, on_broken, a);
-	ev_init(&a->death, on_death);
-	a->death.data = a;
+	a->child = (struct child){ .owner = a, .on_death = on_death };
 }
 
 /* It would do no harm, but it holds somebody's data. */

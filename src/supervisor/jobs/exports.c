@@ -42,10 +42,9 @@ struct exports {
 	enum { WAL_UNKNOWN, WAL_INSPECTED, WAL_UNUSED, WAL_USED } wal;
 	struct supervisor *sup;
 	const struct slot *client_of; /* the proxy that asked for this exporter */
-	pid_t pid;                    /* 0: there is none */
-	int pidfd;
+	struct child child;
 	int hold; /* closed at the other end when the exporter has its files; -1: it has them */
-	ev_io death, opened;
+	ev_io opened;
 	uint64_t saves;   /* as in struct control_export */
 	bool is_snapshot; /* the exporter reads the files of snapshots.c */
 	bool is_last;     /* it writes dbfilename after the workers have stopped */
@@ -63,7 +62,7 @@ bool exports_hold_files(const struct supervisor *sup)
 
 pid_t exports_pid(const struct supervisor *sup)
 {
-	return sup->exports->pid;
+	return sup->exports->child.pid;
 }
 
 /* ---- the end -------------------------------------------------------------------------------- */
@@ -98,24 +97,17 @@ static void note_end(struct exports *x, bool is_good)
 	atomic_store_explicit(&n->begun_ms, 0, memory_order_release);
 }
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_death(void *owner, const siginfo_t *info)
 {
-	struct exports *x = w->data;
-	siginfo_t info;
+	struct exports *x = owner;
 	bool is_good;
 
-	(void)events;
-	if (!spawn_has_ended(x->pidfd, &info))
-		return;
-	is_good = info.si_code == CLD_EXITED && info.si_status == 0;
-	if (info.si_code != CLD_EXITED)
+	is_good = info->si_code == CLD_EXITED && info->si_status == 0;
+	if (info->si_code != CLD_EXITED)
 		log_error("the exporter (pid %d) was killed by signal %d; the dataset is not "
 			  "affected",
-			  (int)x->pid, info.si_status);
+			  (int)info->si_pid, info->si_status);
 	release_files(x);
-	ev_io_stop(loop, &x->death);
-	close(x->pidfd);
-	x->pid = 0;
 	note_end(x, is_good);
 	if (x->is_last && !is_good) {
 		log_error("%s/%s is out of date; the WAL has all data", x->sup->dir,
@@ -174,6 +166,7 @@ static int start(struct exports *x, int orders, int hold, bool is_running, bool 
 			 NULL,
 			 NULL };
 	char **more = argv;
+	int err;
 
 	while (*more)
 		more++;
@@ -189,20 +182,15 @@ static int start(struct exports *x, int orders, int hold, bool is_running, bool 
 	snprintf(memory, sizeof(memory), "%" PRIu64, memory_for_export(x));
 	snprintf(flags, sizeof(flags), "%" PRIu32, flag_of_policy(s->maxmemory_policy));
 	snprintf(decay, sizeof(decay), "%d", s->lfu_decay_time);
-	return spawn_helper(sup,
-			    &(struct helper){ .argv = argv,
-					      .in = orders,
-					      .out = orders,
-					      .hold = hold,
-					      .nice = EXPORTER_NICE },
-			    &x->pid);
-}
-
-static void watch(struct exports *x)
-{
-	ev_io_set(&x->death, x->pidfd, EV_READ);
-	ev_io_start(x->sup->loop, &x->death);
-	log_info("export: started pid %d", (int)x->pid);
+	err = child_start(sup, &x->child,
+			  &(struct helper){ .argv = argv,
+					    .in = orders,
+					    .out = orders,
+					    .hold = hold,
+					    .nice = EXPORTER_NICE });
+	if (err == 0)
+		log_info("export: started pid %d", (int)x->child.pid);
+	return err;
 }
 
 /* Returns the end of the exporter's socket that the proxy gets, or a negative errno. */
@@ -219,18 +207,17 @@ static int begin(struct exports *x)
 		close(orders[1]);
 		return err;
 	}
-	x->pidfd = start(x, orders[1], hold[1], true, x->saves != 0);
+	err = start(x, orders[1], hold[1], true, x->saves != 0);
 	close(orders[1]);
 	close(hold[1]);
-	if (x->pidfd < 0) {
+	if (err != 0) {
 		close(orders[0]);
 		close(hold[0]);
-		return x->pidfd;
+		return err;
 	}
 	x->hold = hold[0];
 	ev_io_set(&x->opened, x->hold, EV_READ);
 	ev_io_start(x->sup->loop, &x->opened);
-	watch(x);
 	atomic_store_explicit(&words(x)->begun_ms, clock_real_ms(), memory_order_relaxed);
 	return orders[0];
 }
@@ -259,13 +246,12 @@ static void refuse(struct slot *proxy, const struct control_export *request, uin
 /* Its proxy has stopped waiting for it. On a stalled disk, it may take long to die. */
 static void abandon(struct exports *x)
 {
-	log_warn("export: pid %d cannot get the end of the WAL; sending SIGKILL", (int)x->pid);
-	kill(x->pid, SIGKILL);
-	early_exit_adopt(x->sup, x->pid);
+	log_warn("export: pid %d cannot get the end of the WAL; sending SIGKILL",
+		 (int)x->child.pid);
+	child_signal(&x->child, SIGKILL);
+	early_exit_adopt(x->sup, x->child.pid);
 	release_files(x);
-	ev_io_stop(x->sup->loop, &x->death);
-	close(x->pidfd);
-	x->pid = 0;
+	child_forget(&x->child);
 	note_end(x, false);
 }
 
@@ -286,9 +272,9 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 	}
 	if (is_snapshot && x->hold >= 0 && x->client_of == proxy)
 		abandon(x);
-	if (x->pid == 0)
+	if (x->child.pid == 0)
 		snapshots_make_way(sup);
-	if (x->pid != 0 || sup->loader || snapshots_are_busy(sup)) {
+	if (x->child.pid != 0 || sup->loader || snapshots_are_busy(sup)) {
 		refuse(proxy, request, EXPORT_IS_BUSY, "");
 		return;
 	}
@@ -310,15 +296,15 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 int exports_convert_snapshot(struct supervisor *sup, int orders, int files)
 {
 	struct exports *x = sup->exports;
+	int err;
 
 	x->saves = 0;
 	x->is_snapshot = true;
-	x->pidfd = start(x, orders >= 0 ? orders : STDIN_FILENO, files, true, orders < 0);
-	if (x->pidfd < 0) {
+	err = start(x, orders >= 0 ? orders : STDIN_FILENO, files, true, orders < 0);
+	if (err != 0) {
 		x->is_snapshot = false;
-		return x->pidfd;
+		return err;
 	}
-	watch(x);
 	atomic_store_explicit(&words(x)->begun_ms, clock_real_ms(), memory_order_relaxed);
 	return 0;
 }
@@ -348,9 +334,10 @@ static bool is_file_owed(const struct supervisor *sup)
 bool exports_finish(struct supervisor *sup)
 {
 	struct exports *x = sup->exports;
+	int err;
 
 	if (x->is_last)
-		return x->pid != 0;
+		return x->child.pid != 0;
 	if (!is_file_owed(sup))
 		return false;
 	if (sup->settings.node_id != 0 && x->wal == WAL_UNKNOWN) {
@@ -362,19 +349,18 @@ bool exports_finish(struct supervisor *sup)
 	}
 	if (x->wal == WAL_INSPECTED)
 		return true;
-	if (x->pid != 0)
+	if (x->child.pid != 0)
 		return true; /* one that was begun earlier lacks what came later */
 	log_info("writing %s/%s", sup->dir, sup->settings.dbfilename);
 	x->is_last = true;
 	x->saves = 0;
-	x->pidfd = start(x, STDIN_FILENO, STDERR_FILENO, false, true);
-	if (x->pidfd < 0) {
+	err = start(x, STDIN_FILENO, STDERR_FILENO, false, true);
+	if (err != 0) {
 		log_error("cannot write the RDB file: cannot start the exporter: %s",
-			  strerror(-x->pidfd));
+			  strerror(-err));
 		sup->exit_code = EX_IOERR;
 		return false;
 	}
-	watch(x);
 	return true;
 }
 
@@ -383,10 +369,11 @@ void exports_open(struct supervisor *sup)
 	struct exports *x = mem_calloc(1, sizeof(*x));
 
 	x->sup = sup;
-	x->hold = x->pidfd = -1;
-	ev_init(&x->death, on_death);
+	x->hold = -1;
+	/* What the exporter maps is its own. */
+	x->child = (struct child){ .owner = x, .on_death = on_death, .memory = CHILD_MEMORY_ALL };
 	ev_init(&x->opened, on_opened);
-	x->death.data = x->opened.data = x;
+	x->opened.data = x;
 	sup->exports = x;
 	/* An earlier supervisor's has ended with it. */
 	atomic_store_explicit(&words(x)->begun_ms, 0, memory_order_relaxed);

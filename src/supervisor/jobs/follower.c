@@ -42,8 +42,8 @@ static const struct {
 
 struct follower {
 	struct supervisor *sup;
-	pid_t pid; /* 0: none */
-	ev_io death, reports;
+	struct child child;
+	ev_io reports;
 	ev_timer stop;
 	unsigned stop_step; /* 0: it is not being stopped */
 	bool is_change_waiting, has_forked_master;
@@ -62,7 +62,7 @@ static struct node_follower *words(const struct supervisor *sup)
 
 pid_t follower_pid(const struct supervisor *sup)
 {
-	return sup->follower ? sup->follower->pid : 0;
+	return sup->follower ? sup->follower->child.pid : 0;
 }
 
 /* ---- reports -------------------------------------------------------------------------------- */
@@ -145,7 +145,7 @@ static void on_reports(struct ev_loop *loop, ev_io *w, int events)
 
 static void stop_further(struct follower *f)
 {
-	kill(f->pid, stop_steps[f->stop_step].signal);
+	child_signal(&f->child, stop_steps[f->stop_step].signal);
 	if (stop_steps[f->stop_step].wait_s > 0) {
 		ev_timer_set(&f->stop, stop_steps[f->stop_step].wait_s, 0.0);
 		ev_timer_start(f->sup->loop, &f->stop);
@@ -182,22 +182,17 @@ static void note_failure(struct follower *f, const char *why)
 	snprintf(f->why, sizeof(f->why), "%s", why);
 }
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_death(void *owner, const siginfo_t *info)
 {
-	struct follower *f = w->data;
+	struct follower *f = owner;
+	struct ev_loop *loop = f->sup->loop;
 	bool was_stopped = f->stop_step > 0;
-	siginfo_t info;
 
-	(void)events;
-	if (!spawn_has_ended(w->fd, &info))
-		return;
+	(void)info;
 	on_reports(loop, &f->reports, 0);
 	ev_io_stop(loop, &f->reports);
-	ev_io_stop(loop, &f->death);
 	ev_timer_stop(loop, &f->stop);
 	close(f->reports.fd);
-	close(f->death.fd);
-	f->pid = 0;
 	f->asks_to_load = false;
 	f->stop_step = 0;
 	set_state(f, FOLLOWER_NONE);
@@ -247,7 +242,7 @@ static int send_url(const struct settings *s, int fd)
 	return err;
 }
 
-/* Returns a pidfd or a negative errno. */
+/* Returns 0 or a negative errno. */
 static int spawn(struct follower *f, int reports)
 {
 	struct supervisor *sup = f->sup;
@@ -255,30 +250,28 @@ static int spawn(struct follower *f, int reports)
 			 (char *)"import",      (char *)"--replica", NULL };
 	struct helper helper = { .argv = argv, .out = STDERR_FILENO, .hold = reports };
 
-	return loader_spawn_client(sup, &helper, &f->pid);
+	return loader_spawn_client(sup, &f->child, &helper);
 }
 
 static int start(struct follower *f)
 {
-	int pair[2], pidfd;
+	int pair[2], err;
 
 	f->last = (struct follower_report){ 0 };
 	f->has_forked_master = false;
 	f->connected_ms = 0;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		return -errno;
-	pidfd = send_url(&f->sup->settings, pair[0]);
-	if (pidfd == 0)
-		pidfd = spawn(f, pair[1]);
+	err = send_url(&f->sup->settings, pair[0]);
+	if (err == 0)
+		err = spawn(f, pair[1]);
 	close(pair[1]);
-	if (pidfd < 0) {
+	if (err != 0) {
 		close(pair[0]);
-		return pidfd;
+		return err;
 	}
 	ev_io_set(&f->reports, pair[0], EV_READ);
 	ev_io_start(f->sup->loop, &f->reports);
-	ev_io_set(&f->death, pidfd, EV_READ);
-	ev_io_start(f->sup->loop, &f->death);
 	set_state(f, FOLLOWER_CONNECTING);
 	return 0;
 }
@@ -303,11 +296,11 @@ void follower_turn(struct supervisor *sup)
 	struct follower *f = sup->follower;
 	int err;
 
-	if (has_lost_writes(f) && f->pid != 0 && f->stop_step == 0) {
+	if (has_lost_writes(f) && f->child.pid != 0 && f->stop_step == 0) {
 		log_warn("replica: a shard was reloaded; starting a full sync");
-		kill(f->pid, SIGKILL);
+		child_signal(&f->child, SIGKILL);
 	}
-	if (f->pid != 0 || !sup->settings.replicaof[0] || sup->loader || sup->is_stopping ||
+	if (f->child.pid != 0 || !sup->settings.replicaof[0] || sup->loader || sup->is_stopping ||
 	    settings_sync_is_busy(sup) || clock_mono_ms() < f->start_at_ms)
 		return;
 	err = start(f);
@@ -320,10 +313,11 @@ void follower_open(struct supervisor *sup)
 	struct follower *f = mem_calloc(1, sizeof(*f));
 
 	f->sup = sup;
-	ev_init(&f->death, on_death);
+	f->child =
+		(struct child){ .owner = f, .on_death = on_death, .memory = CHILD_MEMORY_PRIVATE };
 	ev_init(&f->reports, on_reports);
 	ev_init(&f->stop, on_stop_timer);
-	f->death.data = f->reports.data = f->stop.data = f;
+	f->reports.data = f->stop.data = f;
 	sup->follower = f;
 	/* An earlier supervisor's follower has ended with it. */
 	memset(words(sup), 0, sizeof(struct node_follower));
@@ -337,7 +331,7 @@ bool follower_delays_change(struct supervisor *sup, const struct settings *next,
 {
 	struct follower *f = sup->follower;
 
-	if (f->pid == 0 || strcmp(sup->settings.replicaof, next->replicaof) == 0)
+	if (f->child.pid == 0 || strcmp(sup->settings.replicaof, next->replicaof) == 0)
 		return false;
 	if (words(sup)->state == FOLLOWER_LOADING) {
 		*ret_refusal = "the master's snapshot is being loaded; try again when "
@@ -402,7 +396,7 @@ void follower_status_json(const struct supervisor *sup, struct buf *out)
 	json_begin_object(out, "replica");
 	json_put_string(out, "master", sup->settings.replicaof);
 	json_put_string(out, "state", follower_state_name(n->state));
-	json_put_int(out, "pid", sup->follower->pid);
+	json_put_int(out, "pid", sup->follower->child.pid);
 	json_put_uint(out, "offset", n->offset);
 	json_put_uint(out, "lag_bytes", n->lag_bytes);
 	json_put_uint(out, "skipped", n->skipped);

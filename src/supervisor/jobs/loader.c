@@ -32,8 +32,8 @@ struct loader {
 	struct disk_job commit;
 	struct supervisor *sup;
 	struct buf path;
-	pid_t pid; /* 0: not started */
-	ev_io death;
+	struct child child;
+	bool is_started;
 	uint64_t crashes_before;
 };
 
@@ -242,21 +242,15 @@ static void commit(struct supervisor *sup)
 		on_committed(job, 0);
 }
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_death(void *owner, const siginfo_t *info)
 {
-	struct supervisor *sup = w->data;
-	siginfo_t info;
+	struct supervisor *sup = owner;
 
-	(void)events;
-	if (!spawn_has_ended(w->fd, &info))
-		return;
-	ev_io_stop(loop, w);
-	close(w->fd);
 	if (sup->is_stopping)
 		return;
-	if (info.si_code != CLD_EXITED)
+	if (info->si_code != CLD_EXITED)
 		refuse(sup, "the loader was killed");
-	else if (info.si_status != 0)
+	else if (info->si_status != 0)
 		refuse(sup, "see the messages above");
 	else if (crashes_total(sup) != sup->loader->crashes_before)
 		refuse(sup, "a process crashed during the load");
@@ -264,23 +258,23 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 		commit(sup);
 }
 
-int loader_spawn_client(struct supervisor *sup, struct helper *helper, pid_t *ret_pid)
+int loader_spawn_client(struct supervisor *sup, struct child *child, struct helper *helper)
 {
-	int pair[2], pidfd;
+	int pair[2], err;
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
 		return -errno;
 	io_set_nonblock(pair[0], true);
 	helper->in = pair[1];
-	pidfd = spawn_helper(sup, helper, ret_pid);
-	if (pidfd >= 0)
+	err = child_start(sup, child, helper);
+	if (err == 0)
 		channel_send(&sup->proxy[0].channel, CONTROL_LOADER, "", 0, pair[0]);
 	close(pair[0]);
 	close(pair[1]);
-	return pidfd;
+	return err;
 }
 
-/* Returns a pidfd or a negative errno. */
+/* Returns 0 or a negative errno. */
 static int spawn(struct supervisor *sup)
 {
 	char *argv[] = { (char *)"bulkheadctl",
@@ -293,33 +287,30 @@ static int spawn(struct supervisor *sup)
 			 NULL };
 	struct helper helper = { .argv = argv, .out = STDERR_FILENO, .hold = STDERR_FILENO };
 
-	return loader_spawn_client(sup, &helper, &sup->loader->pid);
+	return loader_spawn_client(sup, &sup->loader->child, &helper);
 }
 
 void loader_start(struct supervisor *sup)
 {
 	struct loader *loader = sup->loader;
-	int pidfd;
+	int err;
 
-	if (loader->pid != 0 || sup->is_stopping)
+	if (loader->is_started || sup->is_stopping)
 		return;
 	log_info("loading %s", loader->path.data);
 	loader->crashes_before = crashes_total(sup);
-	pidfd = spawn(sup);
-	if (pidfd < 0) {
-		refuse(sup, pidfd == -ENOENT ? "bulkheadctl is not installed" : strerror(-pidfd));
-		return;
-	}
-	ev_io_init(&loader->death, on_death, pidfd, EV_READ);
-	loader->death.data = sup;
-	ev_io_start(sup->loop, &loader->death);
+	loader->is_started = true;
+	loader->child = (struct child){ .owner = sup, .on_death = on_death };
+	err = spawn(sup);
+	if (err != 0)
+		refuse(sup, err == -ENOENT ? "bulkheadctl is not installed" : strerror(-err));
 }
 
 void loader_close(struct supervisor *sup)
 {
 	if (!sup->loader)
 		return;
-	ev_io_stop(sup->loop, &sup->loader->death);
+	child_forget(&sup->loader->child);
 	destroy(sup);
 	roll_back(sup);
 }

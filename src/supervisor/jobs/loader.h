@@ -21,7 +21,7 @@ void loader_start(struct supervisor *sup);
 /* Discards an incomplete load after the node has stopped. */
 void loader_close(struct supervisor *sup);
 
-/* spawn_helper() with a connection to proxy 0, which has all permissions, as standard input. */
-int loader_spawn_client(struct supervisor *sup, struct helper *helper, pid_t *ret_pid);
+/* child_start() with a connection to proxy 0, which has all permissions, as standard input. */
+int loader_spawn_client(struct supervisor *sup, struct child *child, struct helper *helper);
 
 #endif

@@ -23,24 +23,16 @@ enum { MIGRATORS_MAX = 2 * MIGRATIONS_PER_PROXY * BH_PROXIES_MAX };
 
 struct migrator {
 	struct supervisor *sup;
-	pid_t pid;
-	int pidfd;
-	ev_io death;
+	struct child child;
 };
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_death(void *owner, const siginfo_t *info)
 {
-	struct migrator *m = w->data;
-	siginfo_t info;
+	struct migrator *m = owner;
 
-	(void)events;
-	if (!spawn_has_ended(m->pidfd, &info))
-		return;
-	if (info.si_code != CLD_EXITED)
-		log_error("a migrator (pid %d) was killed by signal %d", (int)m->pid,
-			  info.si_status);
-	ev_io_stop(loop, &m->death);
-	close(m->pidfd);
+	if (info->si_code != CLD_EXITED)
+		log_error("a migrator (pid %d) was killed by signal %d", (int)info->si_pid,
+			  info->si_status);
 	m->sup->migrators--;
 	mem_free(m);
 }
@@ -52,32 +44,26 @@ static int start(struct supervisor *sup)
 	char *argv[] = { (char *)"bulkhead-migrate", is_tls ? (char *)MIGRATE_TLS_OPTION : NULL,
 			 NULL };
 	struct migrator *m;
-	int pair[2], pidfd;
-	pid_t pid;
+	int pair[2], err;
 
 	if (sup->migrators == MIGRATORS_MAX)
 		return -EAGAIN;
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
 		return -errno;
 	io_set_nonblock(pair[0], true); /* the proxy's end only */
-	pidfd = spawn_helper(sup,
-			     &(struct helper){ .argv = argv,
-					       .in = pair[1],
-					       .out = pair[1],
-					       .hold = is_tls ? certificates_bundle() : pair[1] },
-			     &pid);
+	m = mem_alloc(sizeof(*m));
+	*m = (struct migrator){ .sup = sup, .child = { .owner = m, .on_death = on_death } };
+	err = child_start(sup, &m->child,
+			  &(struct helper){ .argv = argv,
+					    .in = pair[1],
+					    .out = pair[1],
+					    .hold = is_tls ? certificates_bundle() : pair[1] });
 	close(pair[1]);
-	if (pidfd < 0) {
+	if (err != 0) {
 		close(pair[0]);
-		return pidfd;
+		mem_free(m);
+		return err;
 	}
-	m = mem_calloc(1, sizeof(*m));
-	m->sup = sup;
-	m->pid = pid;
-	m->pidfd = pidfd;
-	ev_io_init(&m->death, on_death, pidfd, EV_READ);
-	m->death.data = m;
-	ev_io_start(sup->loop, &m->death);
 	sup->migrators++;
 	return pair[0];
 }

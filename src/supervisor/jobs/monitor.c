@@ -23,11 +23,10 @@ enum { STABLE_MS = 10000, SILENCE_MIN_MS = 2000 };
 struct monitor {
 	struct supervisor *sup;
 	enum monitor_mode mode;
-	pid_t pid; /* 0: waiting for `restart` */
+	struct child child; /* its failures are exits in a row before STABLE_MS */
 	uint64_t started_ms;
-	uint32_t failures; /* exits in a row before STABLE_MS */
-	ev_io death, reader, writer;
-	ev_timer restart, pause, silence;
+	ev_io reader, writer;
+	ev_timer pause, silence;
 	struct buf answer;
 	size_t sent; /* of the answer */
 };
@@ -36,7 +35,7 @@ static struct monitor monitors[MONITOR_MODES];
 
 pid_t monitor_pid(enum monitor_mode mode)
 {
-	return monitors[mode].pid;
+	return monitors[mode].child.pid;
 }
 
 const char *monitor_name(enum monitor_mode mode)
@@ -112,46 +111,35 @@ static void on_silence(struct ev_loop *loop, ev_timer *w, int events)
 	log_warn("monitor (%s): no activity for %.0f s; killing it", monitor_name(m->mode),
 		 w->repeat);
 	ev_timer_stop(loop, w);
-	kill(m->pid, SIGKILL);
+	child_signal(&m->child, SIGKILL);
 }
 
 static void restart_later(struct monitor *m)
 {
-	uint32_t jitter = (uint32_t)rng_u64(&m->sup->rng);
-
 	if (clock_mono_ms() - m->started_ms >= STABLE_MS)
-		m->failures = 0;
-	ev_timer_set(&m->restart, policy_backoff_ms(++m->failures, jitter) / 1000.0, 0);
-	ev_timer_start(m->sup->loop, &m->restart);
+		m->child.failures = 0;
+	child_retry_later(m->sup, &m->child);
 }
 
 static void forget_process(struct monitor *m)
 {
 	struct ev_loop *loop = m->sup->loop;
 
-	ev_io_stop(loop, &m->death);
 	ev_io_stop(loop, &m->reader);
 	ev_io_stop(loop, &m->writer);
 	ev_timer_stop(loop, &m->pause);
 	ev_timer_stop(loop, &m->silence);
-	close(m->death.fd);
 	close(m->reader.fd);
 	buf_free(&m->answer);
-	m->pid = 0;
 }
 
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
+static void on_death(void *owner, const siginfo_t *info)
 {
-	struct monitor *m = w->data;
-	siginfo_t info;
+	struct monitor *m = owner;
 
-	(void)loop;
-	(void)events;
-	if (!spawn_has_ended(w->fd, &info))
-		return;
 	log_warn("monitor (%s): %s %d; restarting it, clients are not affected",
-		 monitor_name(m->mode), info.si_code == CLD_EXITED ? "exit" : "killed by signal",
-		 info.si_status);
+		 monitor_name(m->mode), info->si_code == CLD_EXITED ? "exit" : "killed by signal",
+		 info->si_status);
 	forget_process(m);
 	restart_later(m);
 }
@@ -176,7 +164,7 @@ static int queue_listeners(const struct monitor *m)
 	return err != 0 ? err : pair[1];
 }
 
-/* Returns a pidfd or a negative errno. */
+/* Returns 0 or a negative errno. */
 static int spawn(struct monitor *m, int feed)
 {
 	const struct settings *s = &m->sup->settings;
@@ -194,34 +182,32 @@ static int spawn(struct monitor *m, int feed)
 				 .in = queue_listeners(m),
 				 .out = STDOUT_FILENO,
 				 .hold = feed };
-	int pidfd;
+	int err;
 
 	if (helper.in < 0)
 		return helper.in;
 	snprintf(interval, sizeof(interval), "%d", s->statsd_interval);
 	settings_get(s, SETTING_ID_statsd_format, format);
-	pidfd = spawn_helper(m->sup, &helper, &m->pid);
+	err = child_start(m->sup, &m->child, &helper);
 	close(helper.in);
-	return pidfd;
+	return err;
 }
 
 /* Returns 0 or a negative errno. */
 static int try_start(struct monitor *m)
 {
-	int feed[2], pidfd;
+	int feed[2], err;
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, feed) != 0)
 		return -errno;
-	pidfd = spawn(m, feed[1]);
+	err = spawn(m, feed[1]);
 	close(feed[1]);
-	if (pidfd < 0) {
+	if (err != 0) {
 		close(feed[0]);
-		return pidfd;
+		return err;
 	}
-	ev_io_set(&m->death, pidfd, EV_READ);
 	ev_io_set(&m->reader, feed[0], EV_READ);
 	ev_io_set(&m->writer, feed[0], EV_WRITE);
-	ev_io_start(m->sup->loop, &m->death);
 	expect_request(m);
 	return 0;
 }
@@ -232,18 +218,16 @@ static void start(struct monitor *m)
 
 	m->started_ms = clock_mono_ms();
 	if (err == 0) {
-		log_info("monitor (%s): started pid %d", monitor_name(m->mode), (int)m->pid);
+		log_info("monitor (%s): started pid %d", monitor_name(m->mode), (int)m->child.pid);
 		return;
 	}
 	log_error("cannot start " MONITOR_PROGRAM ": %s; retrying", strerror(-err));
 	restart_later(m);
 }
 
-static void on_restart(struct ev_loop *loop, ev_timer *w, int events)
+static void on_restart(void *owner)
 {
-	(void)loop;
-	(void)events;
-	start(w->data);
+	start(owner);
 }
 
 static void open_one(struct supervisor *sup, enum monitor_mode mode)
@@ -251,14 +235,15 @@ static void open_one(struct supervisor *sup, enum monitor_mode mode)
 	struct monitor *m = &monitors[mode];
 
 	*m = (struct monitor){ .sup = sup, .mode = mode };
-	ev_init(&m->death, on_death);
+	m->child = (struct child){ .owner = m,
+				   .on_death = on_death,
+				   .on_retry = on_restart,
+				   .memory = CHILD_MEMORY_PRIVATE };
 	ev_init(&m->reader, on_request);
 	ev_init(&m->writer, on_writable);
-	ev_init(&m->restart, on_restart);
 	ev_init(&m->pause, on_pause);
 	ev_init(&m->silence, on_silence);
-	m->death.data = m->reader.data = m->writer.data = m;
-	m->restart.data = m->pause.data = m->silence.data = m;
+	m->reader.data = m->writer.data = m->pause.data = m->silence.data = m;
 	/* After a pause of the supervisor, a waiting request comes first and resets the timer. */
 	ev_set_priority(&m->silence, EV_MINPRI);
 	ev_now_update(sup->loop);
@@ -276,14 +261,11 @@ void monitor_open(struct supervisor *sup)
 void monitor_close(void)
 {
 	for (struct monitor *m = monitors; m < monitors + MONITOR_MODES; m++) {
-		if (!m->sup)
-			continue;
-		ev_timer_stop(m->sup->loop, &m->restart);
-		if (m->pid == 0)
-			continue;
-		kill(m->pid, SIGKILL);
-		(void)TEMP_FAILURE_RETRY(waitpid(m->pid, NULL, 0));
-		forget_process(m);
+		const bool was_running = m->child.pid != 0;
+
+		child_stop(&m->child);
+		if (was_running)
+			forget_process(m);
 	}
 }
 

@@ -6,15 +6,12 @@
 #include "process/early_exit.h"
 
 #include <fcntl.h>
-#include <poll.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
 
 #include "process/proc.h"
-#include "process/spawn.h"
 #include "supervisor.h"
 #include "upgrade/upgrade.h"
 
@@ -25,33 +22,21 @@
 
 enum { UNREAPED_MAX = 2 * BH_SHARDS_MAX };
 
-static ev_io unreaped[UNREAPED_MAX]; /* pidfds; an inactive one is free */
-static pid_t unreaped_pids[UNREAPED_MAX];
+static struct child unreaped[UNREAPED_MAX]; /* one without a pid is free */
 
-static void on_reapable(struct ev_loop *loop, ev_io *w, int events)
+static void on_reaped(void *owner, const siginfo_t *info)
 {
-	siginfo_t info;
-
-	(void)events;
-	if (!spawn_has_ended(w->fd, &info))
-		return;
-	ev_io_stop(loop, w);
-	close(w->fd);
+	(void)owner;
+	(void)info;
 }
 
 static bool reap_later(struct supervisor *sup, pid_t pid)
 {
 	for (size_t i = 0; i < UNREAPED_MAX; i++) {
-		if (ev_is_active(&unreaped[i]))
+		if (unreaped[i].pid != 0)
 			continue;
-		const int pidfd = (int)syscall(SYS_pidfd_open, pid, 0u);
-
-		if (pidfd < 0)
-			return false;
-		unreaped_pids[i] = pid;
-		ev_io_init(&unreaped[i], on_reapable, pidfd, EV_READ);
-		ev_io_start(sup->loop, &unreaped[i]);
-		return true;
+		unreaped[i].on_death = on_reaped;
+		return child_adopt(sup, &unreaped[i], pid);
 	}
 	return false;
 }
@@ -59,7 +44,7 @@ static bool reap_later(struct supervisor *sup, pid_t pid)
 bool early_exit_is_unreaped(pid_t pid)
 {
 	for (size_t i = 0; i < UNREAPED_MAX; i++) {
-		if (ev_is_active(&unreaped[i]) && unreaped_pids[i] == pid)
+		if (unreaped[i].pid == pid)
 			return true;
 	}
 	return false;
@@ -167,10 +152,8 @@ void early_exit_finish(void)
 {
 	siginfo_t info;
 
-	for (ev_io *w = unreaped; w < unreaped + UNREAPED_MAX; w++) {
-		struct pollfd pidfd = { .fd = w->fd, .events = POLLIN };
-
-		if (ev_is_active(w) && poll(&pidfd, 1, KILL_MS) == 1)
-			(void)spawn_has_ended(w->fd, &info);
+	for (size_t i = 0; i < UNREAPED_MAX; i++) {
+		if (unreaped[i].pid != 0)
+			(void)child_wait(&unreaped[i], KILL_MS, &info);
 	}
 }

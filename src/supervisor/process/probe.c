@@ -17,17 +17,23 @@
 
 enum { PROBE_MS = 30000, OUTPUT_MAX = 32768, ERROR_MAX = PROGRAM_PATH_MAX + 512 };
 
+struct probe;
+
+/* One run of a role's program. `check` sets the probe's cause if the output does not fit. */
+struct trial {
+	const char *option;
+	void (*check)(struct probe *p, const char *output);
+};
+
 struct probe {
 	struct supervisor *sup;
-	const char *role_program; /* NULL: any output is accepted */
-	bool has_commands;        /* a second run asks for their numbers */
-	bool is_second_run;
 	probe_fn done;
 	uint64_t tag;
-	pid_t pid; /* 0: it could not be started */
+	const char *role_program;  /* NULL for probe_run() */
+	const struct trial *trial; /* the current one of a list; NULL for probe_run() */
+	struct child child;
 	int output;
-	ev_io death;
-	ev_timer timer;
+	ev_timer not_started; /* reports a failed start from the event loop */
 	char path[PROGRAM_PATH_MAX];
 	char cause[256]; /* empty: no failure so far */
 };
@@ -56,117 +62,113 @@ static void check_commands(struct probe *p, const char *output)
 		snprintf(p->cause, sizeof(p->cause), "%s; use bulkheadctl upgrade", why);
 }
 
-static struct probe *start(struct supervisor *sup, char *const *argv, const char *dir,
-			   probe_fn done, uint64_t tag);
+static const struct trial gossip_trials[] = { { "--version", check_version }, { NULL, NULL } };
+static const struct trial worker_and_proxy_trials[] = { { "--version", check_version },
+							{ "--commands", check_commands },
+							{ NULL, NULL } };
 
-static void finish(struct probe *p)
-{
-	char output[OUTPUT_MAX], error[ERROR_MAX];
-	ssize_t n = p->output >= 0 ? read(p->output, output, sizeof(output) - 1) : 0;
-
-	output[n > 0 ? n : 0] = '\0';
-	if (p->output >= 0)
-		close(p->output);
-	if (!p->cause[0] && p->role_program)
-		check_version(p, output);
-	if (!p->cause[0] && p->is_second_run)
-		check_commands(p, output);
-	if (!p->cause[0] && p->has_commands) {
-		char *argv[] = { (char *)p->role_program, (char *)"--commands", NULL };
-
-		start(p->sup, argv, NULL, p->done, p->tag)->is_second_run = true;
-	} else {
-		snprintf(error, sizeof(error), "%s is unusable: %s", p->path, p->cause);
-		p->done(p->sup, p->tag, p->cause[0] ? error : NULL, output);
-	}
-	mem_free(p);
-}
-
-static void on_death(struct ev_loop *loop, ev_io *w, int events)
-{
-	struct probe *p = w->data;
-	siginfo_t info;
-
-	(void)events;
-	if (!spawn_has_ended(w->fd, &info))
-		return;
-	ev_io_stop(loop, w);
-	ev_timer_stop(loop, &p->timer);
-	close(w->fd);
-	if (!p->cause[0] && info.si_code != CLD_EXITED)
-		snprintf(p->cause, sizeof(p->cause), "a trial run was killed by signal %d (%s)",
-			 info.si_status, strsignal(info.si_status));
-	else if (!p->cause[0] && info.si_status != 0)
-		snprintf(p->cause, sizeof(p->cause), "a trial run ended with exit status %d",
-			 info.si_status);
-	finish(p);
-}
-
-static void on_timer(struct ev_loop *loop, ev_timer *w, int events)
-{
-	struct probe *p = w->data;
-
-	(void)loop;
-	(void)events;
-	if (p->pid == 0) {
-		finish(p);
-		return;
-	}
-	snprintf(p->cause, sizeof(p->cause), "a trial run did not end within %d ms", PROBE_MS);
-	kill(p->pid, SIGKILL);
-}
-
-/* Returns a pidfd or a negative errno. */
+/* Returns 0 or a negative errno. */
 static int spawn(struct probe *p, char *const *argv, const char *dir)
 {
 	struct helper helper = {
 		.argv = argv, .in = STDIN_FILENO, .hold = STDIN_FILENO, .dir = dir
 	};
-	int ends[2], result = spawn_find(p->sup, argv[0], p->path);
+	int ends[2], err = spawn_find(p->sup, argv[0], p->path);
 
-	if (result != 0)
-		return result;
+	if (err != 0)
+		return err;
 	if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
 		return -errno;
 	p->output = ends[0];
 	helper.out = ends[1];
-	result = spawn_helper(p->sup, &helper, &p->pid);
+	err = child_start(p->sup, &p->child, &helper);
 	close(ends[1]);
-	return result;
+	if (err != 0)
+		close(ends[0]);
+	return err;
 }
 
-static struct probe *start(struct supervisor *sup, char *const *argv, const char *dir,
-			   probe_fn done, uint64_t tag)
+static void start(struct probe *p, char *const *argv, const char *dir)
+{
+	const int err = spawn(p, argv, dir);
+
+	if (err == 0)
+		return;
+	snprintf(p->cause, sizeof(p->cause), "%s", strerror(-err));
+	ev_timer_start(p->sup->loop, &p->not_started);
+}
+
+static void start_trial(struct probe *p, const struct trial *trial)
+{
+	char *argv[] = { (char *)p->role_program, (char *)trial->option, NULL };
+
+	p->trial = trial;
+	start(p, argv, NULL);
+}
+
+static void finish(struct probe *p, const char *output)
+{
+	char error[ERROR_MAX];
+
+	snprintf(error, sizeof(error), "%s is unusable: %s", p->path, p->cause);
+	p->done(p->sup, p->tag, p->cause[0] ? error : NULL, output);
+	mem_free(p);
+}
+
+static void on_death(void *owner, const siginfo_t *info)
+{
+	struct probe *p = owner;
+	char output[OUTPUT_MAX];
+	const ssize_t n = read(p->output, output, sizeof(output) - 1);
+
+	output[n > 0 ? n : 0] = '\0';
+	close(p->output);
+	if (p->child.has_timed_out)
+		snprintf(p->cause, sizeof(p->cause), "a trial run did not end within %d ms",
+			 PROBE_MS);
+	else if (info->si_code != CLD_EXITED)
+		snprintf(p->cause, sizeof(p->cause), "a trial run was killed by signal %d (%s)",
+			 info->si_status, strsignal(info->si_status));
+	else if (info->si_status != 0)
+		snprintf(p->cause, sizeof(p->cause), "a trial run ended with exit status %d",
+			 info->si_status);
+	else if (p->trial)
+		p->trial->check(p, output);
+
+	if (!p->cause[0] && p->trial && p->trial[1].option)
+		start_trial(p, &p->trial[1]);
+	else
+		finish(p, output);
+}
+
+static void on_not_started(struct ev_loop *loop, ev_timer *w, int events)
+{
+	(void)loop;
+	(void)events;
+	finish(w->data, "");
+}
+
+static struct probe *create(struct supervisor *sup, probe_fn done, uint64_t tag)
 {
 	struct probe *p = mem_alloc(sizeof(*p));
-	int pidfd;
 
-	*p = (struct probe){ .sup = sup, .done = done, .tag = tag, .output = -1 };
-	pidfd = spawn(p, argv, dir);
-	if (pidfd < 0) {
-		snprintf(p->cause, sizeof(p->cause), "%s", strerror(-pidfd));
-	} else {
-		ev_io_init(&p->death, on_death, pidfd, EV_READ);
-		ev_io_start(sup->loop, &p->death);
-	}
-	ev_now_update(sup->loop);
-	ev_timer_init(&p->timer, on_timer, pidfd < 0 ? 0.0 : PROBE_MS / 1000.0, 0.0);
-	ev_timer_start(sup->loop, &p->timer);
-	p->death.data = p->timer.data = p;
+	*p = (struct probe){ .sup = sup, .done = done, .tag = tag };
+	p->child = (struct child){ .owner = p, .on_death = on_death, .timeout_ms = PROBE_MS };
+	ev_timer_init(&p->not_started, on_not_started, 0.0, 0.0);
+	p->not_started.data = p;
 	return p;
 }
 
 void probe_run(struct supervisor *sup, char *const *argv, const char *dir, probe_fn done,
 	       uint64_t tag)
 {
-	start(sup, argv, dir, done, tag);
+	start(create(sup, done, tag), argv, dir);
 }
 
 void probe_role(struct supervisor *sup, enum role role, probe_fn done, uint64_t tag)
 {
-	char *argv[] = { (char *)spawn_program_name(role), (char *)"--version", NULL };
-	struct probe *p = start(sup, argv, NULL, done, tag);
+	struct probe *p = create(sup, done, tag);
 
-	p->role_program = argv[0];
-	p->has_commands = role != ROLE_GOSSIP;
+	p->role_program = spawn_program_name(role);
+	start_trial(p, role == ROLE_GOSSIP ? gossip_trials : worker_and_proxy_trials);
 }

@@ -38,7 +38,7 @@ struct helper {
  * fatal(EX_OSFILE) if it is not there. */
 int spawn_pin(const struct supervisor *sup, const char *name);
 
-/* Starts it. Returns a pidfd, which is the caller's, or a negative errno. */
+/* Starts it, for child_start(). Returns a pidfd, which is the caller's, or a negative errno. */
 int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *ret_pid);
 
 /* Has the process of the pidfd ended? Then it is reaped, and *ret says how. */

@@ -26,10 +26,6 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 
-#include "jobs/archiver.h"
-#include "jobs/exports.h"
-#include "jobs/follower.h"
-#include "jobs/monitor.h"
 #include "jobs/snapshots.h"
 #include "shm/segments.h"
 
@@ -124,20 +120,11 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		if (slot->pid > 0)
 			add_process(f, slot->pid);
 	}
-	/* What it maps is its own. */
-	if (exports_pid(sup) > 0) {
-		add_process(f, exports_pid(sup));
-		f->private += memory_of_process(exports_pid(sup)).shared_bytes;
-	}
-	if (sup->dialer.pid > 0)
-		add_process(f, sup->dialer.pid);
-	if (archiver_pid(sup) > 0)
-		add_process(f, archiver_pid(sup));
-	if (follower_pid(sup) > 0)
-		add_process(f, follower_pid(sup));
-	for (enum monitor_mode mode = 0; mode < MONITOR_MODES; mode++) {
-		if (monitor_pid(mode) > 0)
-			add_process(f, monitor_pid(mode));
+	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
+		if (c->memory != CHILD_MEMORY_NONE)
+			add_process(f, c->pid);
+		if (c->memory == CHILD_MEMORY_ALL)
+			f->private += memory_of_process(c->pid).shared_bytes;
 	}
 }
 

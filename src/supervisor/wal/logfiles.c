@@ -17,7 +17,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -81,25 +80,23 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 					.out = STDOUT_FILENO,
 					.hold = STDERR_FILENO,
 					.nice = EXPORTER_NICE };
-	pid_t pid;
-	int pidfd, status = 0;
+	struct child child = { 0 };
+	siginfo_t info;
+	int err;
 
 	snprintf(shards, sizeof(shards), "%d", sup->settings.shards);
 	log_info("the WAL in %s/%s has %u shards; resharding to %s", sup->dir, LOG_DIR, found,
 		 shards);
-	pidfd = spawn_helper(sup, &divider, &pid);
-	if (pidfd < 0)
-		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-pidfd));
-	while (poll(&(struct pollfd){ .fd = pidfd, .events = POLLIN }, 1, PATIENCE_MS / 2) <= 0)
+	err = child_start(sup, &child, &divider);
+	if (err != 0)
+		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-err));
+	while (!child_wait(&child, PATIENCE_MS / 2, &info))
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
-	close(pidfd);
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
-	if (WIFSIGNALED(status))
+	if (info.si_code != CLD_EXITED)
 		log_error("bulkhead-export was killed by signal %d; if memory ran out, stop and "
 			  "start the service: a restart keeps the old data in memory meanwhile",
-			  WTERMSIG(status));
-	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
+			  info.si_status);
+	if (info.si_code != CLD_EXITED || info.si_status != 0)
 		fatal(EX_CONFIG,
 		      "cannot reshard to %s shards: fix the error above, or set shards back to %u",
 		      shards, found);
