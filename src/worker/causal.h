@@ -6,16 +6,8 @@
 #include "bulkhead/crdt/round.h"
 #include "worker.h"
 
-/* Returns what a replica needs for rounds, or NULL in eventual mode. */
-const struct round_host *causal_host(struct worker *w);
-/* Wakes the other workers if the staged round is decided. After staging one, and after a start. */
-void causal_announce(struct worker *w);
-/* Returns true if a decided round waits for this worker. */
-bool causal_has_work(const struct worker *w);
 /* Takes a decided round to its point and applies it; that may run requests of any link. Returns
  * true if the link's next record may run afterwards. With NULL, returns true if any link's may. */
 bool causal_advance(struct worker *w, const struct link *l);
-/* Returns the error for a command that must not run while the gate is closed, or NULL. */
-const char *causal_refusal(const struct worker *w, const struct exec *x);
 
 #endif

@@ -10,6 +10,10 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/blocking/waiters.c \
 	src/worker/blocking/waiters.h \
 	src/worker/blocking/waiters_serve.c \
+	src/worker/causal.c \
+	src/worker/causal.h \
+	src/worker/causal_state.c \
+	src/worker/causal_state.h \
 	src/worker/checkpoint/copier.c \
 	src/worker/checkpoint/copier.h \
 	src/worker/checkpoint/saver-local.h \
@@ -21,6 +25,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/checkpoint/snapshot.h \
 	src/worker/crash.c \
 	src/worker/crash.h \
+	src/worker/crossshard/bell.c \
+	src/worker/crossshard/bell.h \
 	src/worker/crossshard/cpu_sharing.c \
 	src/worker/crossshard/cpu_sharing.h \
 	src/worker/crossshard/fence-local.h \
@@ -33,16 +39,20 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/crossshard/order.h \
 	src/worker/exit_pipe.c \
 	src/worker/exit_pipe.h \
+	src/worker/format.c \
+	src/worker/format.h \
+	src/worker/hooks.c \
+	src/worker/hooks.h \
 	src/worker/memory/budget.c \
 	src/worker/memory/budget.h \
 	src/worker/memory/defragger.c \
 	src/worker/memory/defragger.h \
 	src/worker/memory/eviction.c \
 	src/worker/memory/eviction.h \
+	src/worker/memory/room.c \
+	src/worker/memory/room.h \
 	src/worker/memory/usage.c \
 	src/worker/memory/usage.h \
-	src/worker/causal.c \
-	src/worker/causal.h \
 	src/worker/replication.c \
 	src/worker/replication.h \
 	src/worker/request/ahead.c \
@@ -51,12 +61,18 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/blob.h \
 	src/worker/request/calls.c \
 	src/worker/request/calls.h \
+	src/worker/request/link_set.c \
+	src/worker/request/link_set.h \
 	src/worker/request/links.c \
 	src/worker/request/links.h \
+	src/worker/request/loop.c \
+	src/worker/request/loop.h \
 	src/worker/request/messages.c \
 	src/worker/request/messages.h \
 	src/worker/request/ownership.c \
 	src/worker/request/ownership.h \
+	src/worker/request/publish.c \
+	src/worker/request/publish.h \
 	src/worker/request/reply.c \
 	src/worker/request/reply.h \
 	src/worker/request/rules.c \
@@ -65,6 +81,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/script.h \
 	src/worker/request/serve.c \
 	src/worker/request/serve.h \
+	src/worker/request/steps.c \
+	src/worker/request/steps.h \
 	src/worker/stop.c \
 	src/worker/stop.h \
 	src/worker/successor.c \
@@ -78,6 +96,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/wal/log_escrow.c \
 	src/worker/wal/log_files.c \
 	src/worker/wal/log_load.c \
+	src/worker/wal/log_open.c \
 	src/worker/wal/log_thread.c \
 	src/worker/worker.h
 src_worker_libworker_a_CPPFLAGS = $(WORKER_CPPFLAGS)

@@ -32,12 +32,13 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "attach.h"
-#include "causal.h"
+#include "causal_state.h"
 #include "checkpoint/saver.h"
-#include "request/links.h"
+#include "hooks.h"
+#include "request/link_set.h"
+#include "request/loop.h"
 #include "request/ownership.h"
 #include "request/script.h"
-#include "request/serve.h"
 #include "stop.h"
 #include "successor.h"
 #include "upkeep.h"
@@ -189,6 +190,7 @@ int main(int argc, char **argv, char **envp)
 	if (!w.loop)
 		fatal(EX_OSERR, "cannot create the event loop");
 	signal(SIGPIPE, SIG_IGN);
+	hooks_install(&w);
 	buf_init(&w.reply);
 	request_body_init(&w.body);
 	script_host_start(&w);

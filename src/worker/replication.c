@@ -13,9 +13,8 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
-#include "causal.h"
-#include "request/serve.h"
-#include "upkeep.h"
+#include "causal_state.h"
+#include "memory/room.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 

@@ -5,7 +5,5 @@
 #include "worker.h"
 
 void worker_take_over(struct worker *w);
-/* An empty dataset over whatever the arena holds. Nothing is attached to the shard yet. */
-void worker_format(struct worker *w);
 
 #endif

@@ -11,35 +11,24 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/script/script.h"
-#include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/upkeep.h"
 #include "blocking/waiters.h"
 #include "checkpoint/saver.h"
 #include "crossshard/order.h"
-#include "memory/budget.h"
-#include "request/links.h"
+#include "memory/room.h"
+#include "request/link_set.h"
 #include "upkeep.h"
 #include "worker.h"
 
-enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500, EVICT_STEP_US = 500 };
+enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500 };
 /* Where requests never end, upkeep gets 1/n of their time, but not much of it in one piece. */
 enum { BUSY_SHARE = 4, SHARE_NS_MAX = 2000000 };
 enum { RESERVE_STEPS = 8 }; /* of filling up the allocator's reserve in one turn */
-/* 1/n of the arena is kept for what cannot be refused: parts of multis. */
-enum { ARENA_RESERVE_SHARE = 64 };
 
 static uint64_t micros(const struct timeval *t)
 {
 	return (uint64_t)t->tv_sec * 1000000 + (uint64_t)t->tv_usec;
-}
-
-static void set_pressure(struct worker *w, uint32_t bit, bool on)
-{
-	uint32_t old = atomic_load_explicit(&w->page->pressure, memory_order_relaxed);
-	uint32_t new = on ? old | bit : old & ~bit;
-	if (new != old)
-		atomic_store_explicit(&w->page->pressure, new, memory_order_relaxed);
 }
 
 static void publish_figures(struct worker *w)
@@ -56,69 +45,6 @@ static void publish_figures(struct worker *w)
 	w->overhead_bytes = arena_overhead_bytes(&w->shard);
 	upkeep_publish_memory(w);
 	st->resident_bytes = arena_resident_bytes(&w->shard) + mem_used();
-}
-
-void upkeep_publish_memory(struct worker *w)
-{
-	struct shard_stats *st = &w->page->stats;
-	usage_publish(w);
-	st->used_memory_dataset = memory_data_bytes(&w->shard);
-	st->reply_bytes = w->shard.reply_bytes;
-	st->lazyfree_pending = lazyfree_pending(&w->shard);
-	st->used_memory = arena_used_bytes(&w->shard) + mem_used();
-	st->active_bytes = st->used_memory + w->overhead_bytes;
-	const struct scripts *scripts = scripts_of(&w->shard);
-	script_follow(&w->shard);
-	st->eval_lua_bytes = script_eval_bytes();
-	st->function_lua_bytes = script_function_bytes();
-	st->script_bytes = scripts->text_bytes;
-	st->library_bytes = scripts->library_bytes;
-	st->scripts = scripts->texts.count;
-	st->libraries = scripts->library_count;
-	st->functions = scripts->function_count;
-	if (st->used_memory > st->used_memory_peak)
-		st->used_memory_peak = st->used_memory;
-	if (!memory_is_over_maxmemory(&w->shard))
-		set_pressure(w, PRESSURE_OOM, false); /* a removal made room */
-}
-
-void upkeep_look_at_pause(struct worker *w)
-{
-	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
-		       log_words_refusal(&w->page->log) != 0;
-	w->shard.is_importing =
-		w->settings.import_mode ||
-		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;
-}
-
-enum evict_result upkeep_make_room(struct worker *w)
-{
-	struct shard *sh = &w->shard;
-	enum evict_result result = EVICT_OK;
-	bool is_maxmemory = false;
-	w->evict_is_behind = false;
-	budget_look(w);
-	usage_update(w);
-	if (w->is_paused)
-		return EVICT_OK;
-	if (memory_is_over(sh)) {
-		result = eviction_run(w, EVICT_STEP_US);
-		is_maxmemory = memory_is_over_maxmemory(sh);
-	}
-	defragger_keep_up(w);
-	if (budget_grant_to_cache(w) && !is_maxmemory)
-		result = EVICT_OK;
-	/* A full server must be able to start from its own save. node-memory still applies. */
-	if (result == EVICT_FAILED && is_maxmemory && w->clock->import.is_loading)
-		result = EVICT_OK;
-	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
-	set_pressure(w, PRESSURE_NODE, w->is_full || (result == EVICT_FAILED && !is_maxmemory));
-	return result;
-}
-
-uint64_t upkeep_arena_reserve(const struct worker *w)
-{
-	return w->arena_bytes / ARENA_RESERVE_SHARE;
 }
 
 /* Since the last tick; at most two periods, for when all processes were frozen nobody is found

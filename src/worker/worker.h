@@ -50,6 +50,7 @@ enum {
 
 struct blob;
 struct waiters;
+struct worker;
 
 /* A multi, or a batch's end marker, seen in a ring and not yet run. */
 struct multi_ref {
@@ -89,6 +90,16 @@ struct link {
 	/* How long its batch has been next without progress, and at which position. */
 	uint64_t stalled_ms, stalled_at;
 	struct ring_rest rest; /* of the replies */
+};
+
+/* The only calls from a lower layer to a higher one (hooks.c). They serve long waits, so no
+ * ordinary command goes through them. */
+struct worker_hooks {
+	void (*read_control)(struct worker *w);
+	void (*read_control_while_loading)(struct worker *w);
+	bool (*glance_at_control)(struct worker *w);
+	void (*stop)(struct worker *w); /* does not return */
+	void (*checkpoint_answer)(struct worker *w, struct control_message *msg);
 };
 
 struct worker {
@@ -176,6 +187,7 @@ struct worker {
 	struct worker_log *log; /* NULL: appendonly is off */
 	struct saver *saver;    /* likewise */
 	struct replication replication;
+	struct worker_hooks hooks;
 };
 
 #endif

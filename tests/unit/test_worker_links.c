@@ -7,8 +7,10 @@
 #include <sys/socket.h>
 
 #include "../../src/worker/crossshard/order.h"
+#include "../../src/worker/hooks.h"
+#include "../../src/worker/request/link_set.h"
 #include "../../src/worker/request/links.h"
-#include "../../src/worker/request/serve.h"
+#include "../../src/worker/request/loop.h"
 #include "../../src/worker/successor.h"
 #include "../../src/worker/worker.h"
 #include "bulkhead/base/io.h"
@@ -84,6 +86,7 @@ static void start_worker(void)
 	request_body_init(&w.body);
 	for (uint32_t slot = 0; slot < PROXIES; slot++)
 		start_proxy(slot);
+	hooks_install(&w);
 	worker_take_over(&w);
 	ck_assert_uint_eq(w.live_proxies, 3);
 }

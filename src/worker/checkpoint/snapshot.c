@@ -13,7 +13,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "checkpoint/copier.h"
-#include "request/links.h"
+#include "request/link_set.h"
 
 enum stage { STAGE_IDLE, STAGE_COPYING, STAGE_COPIED, STAGE_FLUSHING, STAGE_ENDED };
 

@@ -15,7 +15,7 @@
 #include "bulkhead/ipc/region.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
-#include "request/serve.h"
+#include "request/publish.h"
 
 enum {
 	SPIN_SHORT_NS = 2000,
@@ -93,16 +93,6 @@ bool fence_wait(struct worker *w, bool (*is_there)(const void *arg), const void 
 		serve_ring_for_published(w);
 		if (now >= deadline_ns)
 			return false;
-	}
-}
-
-void fence_ring(struct worker *w, uint64_t shards)
-{
-	shards &= ~(1ull << w->index);
-	for (; shards != 0; shards &= shards - 1) {
-		unsigned shard = (unsigned)__builtin_ctzll(shards);
-		if (shard < w->shards)
-			doorbell_ring(&w->worker_bells[shard]);
 	}
 }
 

@@ -9,7 +9,6 @@ bool fence_wait(struct worker *w, bool (*is_there)(const void *arg), const void 
 		uint64_t deadline_ns);
 /* The worker has done with operation `key`; wakes the others, who may wait to hear it. */
 void fence_leave(struct worker *w, uint64_t key);
-void fence_ring(struct worker *w, uint64_t shards);
 uint8_t *fence_outbox(const struct shardpage *page);
 /* Gives back what is more than a little of the outbox' first `bytes`. */
 void fence_trim_outbox(struct worker *w, uint64_t bytes);

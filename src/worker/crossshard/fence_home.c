@@ -17,14 +17,15 @@
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
-#include "causal.h"
+#include "causal_state.h"
+#include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
+#include "memory/room.h"
 #include "request/blob.h"
-#include "request/links.h"
 #include "request/ownership.h"
 #include "request/serve.h"
-#include "upkeep.h"
+#include "request/steps.h"
 #include "wal/log.h"
 
 enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10, PENDING_PLACES = 1 << 16 };

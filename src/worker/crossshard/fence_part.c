@@ -10,15 +10,14 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
-#include "attach.h"
+#include "crossshard/bell.h"
 #include "crossshard/cpu_sharing.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
+#include "memory/room.h"
 #include "request/blob.h"
 #include "request/links.h"
-#include "request/serve.h"
-#include "stop.h"
-#include "upkeep.h"
+#include "request/steps.h"
 #include "wal/log.h"
 
 enum {
@@ -307,8 +306,8 @@ static void look_outside(struct part *p)
 		atomic_load_explicit(&w->page->generation, memory_order_relaxed) == w->generation;
 	if (own_state(p) != FENCE_READY)
 		return;
-	if (worker_glance_at_control(w))
-		worker_stop(w);
+	if (w->hooks.glance_at_control(w))
+		w->hooks.stop(w);
 	if (!is_up)
 		(void)withdraw(p);
 }

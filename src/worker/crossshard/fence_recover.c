@@ -16,6 +16,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "crossshard/order.h"

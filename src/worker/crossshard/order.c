@@ -19,7 +19,9 @@
 #include "bulkhead/base/mem.h"
 #include "checkpoint/snapshot.h"
 #include "crossshard/order.h"
+#include "memory/room.h"
 #include "request/links.h"
+#include "request/publish.h"
 #include "request/serve.h"
 #include "worker.h"
 

@@ -25,8 +25,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
+#include "format.h"
 #include "memory/budget.h"
-#include "successor.h"
 
 /* Above NODE_TIGHT_PERCENT, so that all data that a node accepts can be loaded again. */
 enum { LOAD_PERCENT = 95 };

@@ -1,21 +1,13 @@
-/* The request rings that this worker drains, of live and dead proxies. */
+/* One request ring of a live or dead proxy. */
 #ifndef BULKHEAD_WORKER_REQUEST_LINKS_H
 #define BULKHEAD_WORKER_REQUEST_LINKS_H
 
 #include "worker.h"
 
-void links_add(struct worker *w, const struct control_segment *info,
-	       const struct request_segment *seg);
-void links_proxy_dead(struct worker *w, const struct control_proxy_dead *dead);
-/* Adopts rings whose proxy has started meanwhile, drops dead ones that are drained. */
-void links_refresh(struct worker *w);
 struct link_position *link_position(struct worker *w, const struct link *l);
 /* As the bits of masks of links know it. */
 unsigned links_number(const struct link *l);
 struct link *links_by_number(struct worker *w, unsigned number);
-/* From the timer: rings that nothing goes through give their memory back. */
-void links_tick(struct worker *w);
-bool links_have_work(struct worker *w);
 /* Logs the link's first violation and asks the supervisor to replace its proxy. */
 void link_accuse(struct worker *w, struct link *l, const char *why);
 /* The same for a ring whose records cannot be told apart or ordered: nothing more is read from

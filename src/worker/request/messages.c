@@ -20,8 +20,8 @@
 #include "request/blob.h"
 #include "request/links.h"
 #include "request/messages.h"
+#include "request/publish.h"
 #include "request/reply.h"
-#include "request/serve.h"
 #include "worker.h"
 
 enum { MESSAGES_PER_STEP = 64 };

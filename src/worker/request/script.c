@@ -19,13 +19,12 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "attach.h"
 #include "crossshard/fence.h"
 #include "request/calls.h"
 #include "request/ownership.h"
+#include "request/publish.h"
 #include "request/script.h"
-#include "request/serve.h"
-#include "stop.h"
+#include "request/steps.h"
 #include "worker.h"
 
 /* Between two looks at what may end a script from outside; and what it gets to end by itself when
@@ -122,8 +121,8 @@ static void look_at_stop(struct worker *w)
 	ev_io_start(w->loop, &w->control_watcher);
 	ev_io_start(w->loop, &w->bell_watcher);
 	ev_timer_again(w->loop, &w->upkeep_timer);
-	if (w->is_stopping || worker_glance_at_control(w))
-		worker_stop(w);
+	if (w->is_stopping || w->hooks.glance_at_control(w))
+		w->hooks.stop(w);
 }
 
 static bool look(void *arg)

@@ -84,6 +84,18 @@ void log_ask_next(struct worker_log *log);
 /* Sends a request whose answer comes to saver_told(). */
 void log_send(struct worker_log *log, enum log_request request, uint64_t number);
 
+/* log_open.c */
+#define IF_GONE "; if it is permanently lost, create an empty one and start with --recover=truncate"
+/* Like log_ask(), but waits while another process holds the lock. */
+int log_ask_for_lock(struct worker_log *log, enum log_request request, struct control_log *told);
+void log_open_directory(struct worker_log *log);
+/* The same, unless it is open. */
+void log_need_directory(struct worker_log *log);
+void log_open_last(struct worker_log *log);
+void log_fetch_spare(struct worker_log *log);
+/* Opens the files that the predecessor was writing. Runs in the writer. */
+void log_reopen(struct worker_log *log);
+
 /* log_checkpoint.c */
 /* Fills the empty shard from the newest checkpoint that is good, and says in *files from where on
  * the log is needed. */
@@ -101,8 +113,6 @@ void log_redo(struct worker_log *log, const struct escrow *e);
 
 /* log_load.c */
 
-/* Opens the files that the predecessor was writing. Runs in the writer. */
-void log_reopen(struct worker_log *log);
 /* What is applied next lies at this place. If it ended two workers, that is no accident, and the
  * process ends here so that there is no third one. */
 void log_begin_apply(struct worker_log *log, uint64_t place);

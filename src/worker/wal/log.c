@@ -25,8 +25,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
-#include "attach.h"
-#include "crossshard/fence.h"
+#include "crossshard/bell.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -146,7 +145,7 @@ void log_await(struct worker_log *log, bool (*is_done)(struct worker_log *log))
 		atomic_store_explicit(&log->must_sync, true, memory_order_release);
 		kick(log);
 		if (!log->w->was_started)
-			worker_read_control(log->w); /* brings the next file */
+			log->w->hooks.read_control(log->w); /* brings the next file */
 		if (log->w->is_orphan && !log->w->was_started)
 			_exit(EX_OK);
 		log_turn(log->w);

@@ -14,7 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
-#include "successor.h"
+#include "format.h"
 #include "wal/log-local.h"
 
 #define REMEDY "; restore a backup or discard the shard, as described in RECOVERY.md"

@@ -7,8 +7,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
-#include "attach.h"
-#include "checkpoint/saver.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -36,7 +34,7 @@ int log_ask(struct worker_log *log, enum log_request request, uint64_t number,
 		struct pollfd control = { .fd = PROCFD_CONTROL, .events = POLLIN };
 		(void)poll(&control, 1, POLL_MS);
 		crashpage_beat(w->crash);
-		worker_read_control(w);
+		w->hooks.read_control(w);
 		if (w->is_orphan)
 			_exit(EX_OK);
 	}
@@ -62,7 +60,7 @@ void log_told(struct worker *w, struct control_message *msg)
 	if (!log || !answer)
 		panic("an answer about the log that nobody asked for");
 	if (answer->request >= LOG_CHECKPOINT_NEW) {
-		saver_told(w, msg);
+		w->hooks.checkpoint_answer(w, msg);
 		return;
 	}
 	if (answer->request != LOG_NEXT || !log->is_next_asked) {

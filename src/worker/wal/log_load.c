@@ -26,8 +26,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
-#include "attach.h"
-#include "crossshard/fence.h"
+#include "crossshard/bell.h"
 #include "memory/budget.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
@@ -41,55 +40,9 @@ enum {
 	POLL_MS = 100,
 };
 
-#define IF_GONE "; if it is permanently lost, create an empty one and start with --recover=truncate"
-
 static struct log_words *words(const struct worker_log *log)
 {
 	return &log->w->page->log;
-}
-
-static int open_for_reading(void *arg, uint64_t number)
-{
-	return log_ask(arg, LOG_READ, number, NULL);
-}
-
-static int open_for_writing(void *arg, uint64_t number)
-{
-	return log_ask(arg, LOG_GO_ON, number, NULL);
-}
-
-static int ask_for_lock(struct worker_log *log, enum log_request request, struct control_log *told)
-{
-	int fd;
-
-	while ((fd = log_ask(log, request, 0, told)) == -EWOULDBLOCK)
-		nanosleep(&(struct timespec){ .tv_nsec = WAIT_NS }, NULL);
-	return fd;
-}
-
-static void open_directory(struct worker_log *log)
-{
-	struct control_log told;
-	int fd = ask_for_lock(log, LOG_DIRECTORY, &told);
-
-	if (fd < 0)
-		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
-		      strerror(-fd), fd == -ENOENT ? IF_GONE : "");
-	log->files = (struct wal_files){ .io = &wal_disk,
-					 .shard = log->w->index,
-					 .first = told.first,
-					 .last = told.last,
-					 .open = open_for_reading,
-					 .arg = log };
-	if (log->writer.dir_fd >= 0)
-		close(log->writer.dir_fd);
-	log->writer.dir_fd = fd;
-}
-
-static void need_directory(struct worker_log *log)
-{
-	if (!log->files.open)
-		open_directory(log);
 }
 
 /* A worker of an earlier supervisor may still write the log's end, or the escrow's agent. */
@@ -101,12 +54,12 @@ void log_lock(struct worker *w)
 		return;
 	/* A start that will empty the arena checks the directory first. */
 	bool keeps_data = w->go.mode == START_WARM && c->reload_wanted == c->reloaded;
-	int fd = keeps_data ? ask_for_lock(w->log, LOG_LOCK, NULL) : -ENOENT;
+	int fd = keeps_data ? log_ask_for_lock(w->log, LOG_LOCK, NULL) : -ENOENT;
 
 	if (fd >= 0)
 		w->log->writer.dir_fd = fd;
 	else
-		open_directory(w->log);
+		log_open_directory(w->log);
 }
 
 /* ---- applying ---- */
@@ -123,7 +76,7 @@ void log_show_progress(struct worker_log *log, const char *what, uint64_t done, 
 	struct worker *w = log->w;
 	fence_ring(w, log_settle(log));
 	uint64_t now = clock_mono_ms(), thousandths = all > 0 ? done * 1000 / all : 1000;
-	worker_read_control_while_loading(w);
+	w->hooks.read_control_while_loading(w);
 	crashpage_set_progress(w->crash, (uint32_t)thousandths);
 	if (log->said_ms == 0)
 		log->said_ms = now;
@@ -249,7 +202,7 @@ static void go_on_behind(struct worker_log *log, const struct wal_index *index,
 
 static void pause_for_others(struct worker_log *log)
 {
-	worker_read_control(log->w);
+	log->w->hooks.read_control(log->w);
 	if (log->w->is_stopping) {
 		crashpage_set_phase(log->w->crash, CRASH_PHASE_DONE);
 		_exit(EX_OK);
@@ -259,28 +212,6 @@ static void pause_for_others(struct worker_log *log)
 }
 
 /* ---- this worker alone ---- */
-
-/* The file that is written now: the newest that was begun. */
-static void open_last(struct worker_log *log)
-{
-	struct wal_files files = log->files;
-	files.open = open_for_writing;
-	int err = wal_resume_newest(&log->writer, &files);
-	if (err != 0 && err != -ENODATA)
-		fatal(EX_CONFIG, "cannot append to the WAL: %s", strerror(-err));
-	if (err != 0 && words(log)->base != LOG_BASE_NONE)
-		log_error("the WAL files have disappeared: earlier writes are no longer on disk");
-}
-
-/* The file may be one that is not to be written any more. Once requests run, the next one might be
- * waited for by who has to fetch it. */
-static void fetch_spare(struct worker_log *log)
-{
-	struct control_log told;
-	int fd = log->writer.spare.fd < 0 ? log_ask(log, LOG_NEXT, 0, &told) : -1;
-	if (fd >= 0)
-		log->writer.spare = (struct wal_file){ .fd = fd, .number = told.number };
-}
 
 /* A new log, behind the position where an older one may have ended. What the shard has done before
  * comes into the files with the first checkpoint, so for the other shards all operations so far
@@ -310,13 +241,6 @@ static void begin_log(struct worker_log *log)
 	log_info("shard %u: starting a new WAL", w->index);
 }
 
-void log_reopen(struct worker_log *log)
-{
-	need_directory(log);
-	open_last(log);
-	fetch_spare(log);
-}
-
 /* Returns false if the disk has not answered in time. Time is counted in short waits, so that a
  * process that was frozen does not blame the disk. */
 static bool await_files(struct worker_log *log)
@@ -334,7 +258,7 @@ static bool await_files(struct worker_log *log)
 		waited_ms += ms < POLL_MS ? ms : POLL_MS;
 		doorbell_clear(w->own_bell);
 		crashpage_beat(w->crash);
-		worker_read_control(w);
+		w->hooks.read_control(w);
 		if (w->is_orphan)
 			_exit(EX_OK);
 	}
@@ -362,9 +286,9 @@ void log_resume(struct worker *w)
 	if (!w->log)
 		return;
 	if (words(w->log)->number != w->go.log) {
-		need_directory(w->log);
+		log_need_directory(w->log);
 		begin_log(w->log);
-		fetch_spare(w->log);
+		log_fetch_spare(w->log);
 		log_begin_files(w->log);
 		(void)wal_settle(w->page, &w->log->peers);
 		fence_ring(w, UINT64_MAX); /* they wait until all have begun */
@@ -379,7 +303,7 @@ static void write_rest(struct worker_log *log)
 	struct wal_writer *writer = &log->writer;
 	wal_hand_over(words(log), words(log)->end, words(log)->last_key);
 	while (wal_write_committed(writer) != 0 || wal_sync(writer) != 0) {
-		fetch_spare(log);
+		log_fetch_spare(log);
 		log_report(log);
 		pause_for_others(log);
 	}
@@ -389,7 +313,7 @@ static void load_shard(struct worker_log *log)
 {
 	struct wal_files files = log->files;
 	struct wal_index index;
-	open_last(log);
+	log_open_last(log);
 	write_rest(log);
 	files.last = log->writer.file.number;
 	log_load_checkpoint(log, &files);
@@ -403,7 +327,7 @@ static void load_shard(struct worker_log *log)
 		go_on_behind(log, &index, &end);
 	}
 	wal_index_fini(&index);
-	fetch_spare(log);
+	log_fetch_spare(log);
 	log_begin_files(log);
 }
 
@@ -541,7 +465,7 @@ bool log_load(struct worker *w)
 		log_resume(w);
 		return false;
 	}
-	need_directory(w->log);
+	log_need_directory(w->log);
 	if (words(w->log)->number != w->go.log) {
 		atomic_store_explicit(&words(w->log)->base, LOG_BASE_COUNTS, memory_order_release);
 		words(w->log)->number = w->go.log;

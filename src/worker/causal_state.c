@@ -1,0 +1,44 @@
+/* What the lower layers ask about causal mode; causal.c applies the rounds. */
+#include "causal_state.h"
+
+#include "crossshard/bell.h"
+
+static uint64_t bound(void *context)
+{
+	const struct worker *w = context;
+	return bakery_bound(w->proxypages, w->proxy_count);
+}
+
+const struct round_host *causal_host(struct worker *w)
+{
+	static struct round_host host = { .bound = bound };
+	if (w->settings.consistency != CONSISTENCY_CAUSAL)
+		return NULL;
+	for (unsigned i = 0; i < w->shards; i++)
+		host.pages[i] = i == w->index ? w->page : w->peers[i].page;
+	host.context = w;
+	return &host;
+}
+
+bool causal_has_work(const struct worker *w)
+{
+	uint64_t key;
+	return shardpage_is_in_round(w->page) &&
+	       round_check(w->replication.replica, &key) != ROUND_UNDECIDED;
+}
+
+void causal_announce(struct worker *w)
+{
+	if (causal_has_work(w))
+		fence_ring(w, UINT64_MAX);
+}
+
+const char *causal_refusal(const struct worker *w, const struct exec *x)
+{
+	if (!atomic_load_explicit(&w->page->gate.is_closed, memory_order_relaxed))
+		return NULL;
+	uint32_t flags = x->cmd->flags;
+	bool uses_data = !(flags & (CMD_INTERNAL | CMD_LOADING)) &&
+			 (flags & (CMD_READONLY | CMD_WRITE | CMD_SCRIPT));
+	return uses_data || x->cmd->id == COMMAND_shard_exec ? ERR_CATCHING_UP : NULL;
+}

@@ -1,0 +1,88 @@
+/* What requests and background maintenance both need: free memory, and the pause and memory
+ * figures.
+ */
+#include "memory/room.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/script/script.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/scripts.h"
+#include "bulkhead/store/upkeep.h"
+#include "memory/budget.h"
+#include "worker.h"
+
+enum { EVICT_STEP_US = 500 };
+/* 1/n of the arena is kept for what cannot be refused: parts of multis. */
+enum { ARENA_RESERVE_SHARE = 64 };
+
+void upkeep_publish_memory(struct worker *w)
+{
+	struct shard_stats *st = &w->page->stats;
+	usage_publish(w);
+	st->used_memory_dataset = memory_data_bytes(&w->shard);
+	st->reply_bytes = w->shard.reply_bytes;
+	st->lazyfree_pending = lazyfree_pending(&w->shard);
+	st->used_memory = arena_used_bytes(&w->shard) + mem_used();
+	st->active_bytes = st->used_memory + w->overhead_bytes;
+	const struct scripts *scripts = scripts_of(&w->shard);
+	script_follow(&w->shard);
+	st->eval_lua_bytes = script_eval_bytes();
+	st->function_lua_bytes = script_function_bytes();
+	st->script_bytes = scripts->text_bytes;
+	st->library_bytes = scripts->library_bytes;
+	st->scripts = scripts->texts.count;
+	st->libraries = scripts->library_count;
+	st->functions = scripts->function_count;
+	if (st->used_memory > st->used_memory_peak)
+		st->used_memory_peak = st->used_memory;
+	if (!memory_is_over_maxmemory(&w->shard))
+		set_pressure(w, PRESSURE_OOM, false); /* a removal made room */
+}
+
+void upkeep_look_at_pause(struct worker *w)
+{
+	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
+		       log_words_refusal(&w->page->log) != 0;
+	w->shard.is_importing =
+		w->settings.import_mode ||
+		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;
+}
+
+enum evict_result upkeep_make_room(struct worker *w)
+{
+	struct shard *sh = &w->shard;
+	enum evict_result result = EVICT_OK;
+	bool is_maxmemory = false;
+	w->evict_is_behind = false;
+	budget_look(w);
+	usage_update(w);
+	if (w->is_paused)
+		return EVICT_OK;
+	if (memory_is_over(sh)) {
+		result = eviction_run(w, EVICT_STEP_US);
+		is_maxmemory = memory_is_over_maxmemory(sh);
+	}
+	defragger_keep_up(w);
+	if (budget_grant_to_cache(w) && !is_maxmemory)
+		result = EVICT_OK;
+	/* A full server must be able to start from its own save. node-memory still applies. */
+	if (result == EVICT_FAILED && is_maxmemory && w->clock->import.is_loading)
+		result = EVICT_OK;
+	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
+	set_pressure(w, PRESSURE_NODE, w->is_full || (result == EVICT_FAILED && !is_maxmemory));
+	return result;
+}
+
+uint64_t upkeep_arena_reserve(const struct worker *w)
+{
+	return w->arena_bytes / ARENA_RESERVE_SHARE;
+}
+
+void serve_look_around(struct worker *w)
+{
+	w->shard.now_ms = clock_real_ms();
+	upkeep_look_at_pause(w);
+	usage_expire(w);
+}

@@ -1,0 +1,9 @@
+#ifndef BULKHEAD_WORKER_REQUEST_LOOP_H
+#define BULKHEAD_WORKER_REQUEST_LOOP_H
+
+#include "worker.h"
+
+/* Runs what can be run now, bounded per link. Returns true if anything was done. */
+bool serve_turn(struct worker *w);
+
+#endif

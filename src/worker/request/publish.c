@@ -1,0 +1,46 @@
+/* Makes committed replies visible, and wakes their proxies. */
+#include "request/publish.h"
+
+#include "memory/room.h"
+#include "request/links.h"
+#include "wal/log.h"
+#include "worker.h"
+
+void serve_publish(struct worker *w, struct link *l)
+{
+	const struct link_position *pos = link_position(w, l);
+	uint64_t applied = pos->applied, tail = pos->reply_tail;
+	if ((l->published_applied == applied && l->published_tail == tail) ||
+	    (w->log && !log_shows(w, l, &applied, &tail)))
+		return;
+	replication_flush(w);     /* WAIT after a reply covers the request */
+	upkeep_publish_memory(w); /* INFO after a reply shows what the request did */
+	l->published_tail = tail;
+	l->published_applied = applied;
+	reply_ring_publish(w->replies, l->slot, l->index, tail);
+	reply_ring_consume(w->replies, l->slot, l->index, applied);
+}
+
+static void ring_for_published(struct worker *w, struct link *l)
+{
+	if (l->is_dead ||
+	    (l->belled_applied == l->published_applied && l->belled_tail == l->published_tail))
+		return;
+	l->belled_applied = l->published_applied;
+	l->belled_tail = l->published_tail;
+	doorbell_ring(&w->proxy_bells[l->slot]);
+}
+
+void serve_announce(struct worker *w, struct link *l)
+{
+	serve_publish(w, l);
+	ring_for_published(w, l);
+}
+
+void serve_ring_for_published(struct worker *w)
+{
+	for (unsigned i = 0; i < w->links_used; i++) {
+		if (w->links[i].in_use && w->links[i].is_ready)
+			ring_for_published(w, &w->links[i]);
+	}
+}

@@ -1,0 +1,193 @@
+/* The steps before and after a handler, shared by requests, scripts and two-phase commit. */
+#include "request/steps.h"
+
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/command/transaction.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/post.h"
+#include "bulkhead/store/tx.h"
+#include "bulkhead/store/upkeep.h"
+#include "blocking/waiters.h"
+#include "memory/room.h"
+#include "request/calls.h"
+#include "request/links.h"
+#include "request/reply.h"
+#include "worker.h"
+
+enum {
+	TABLE_BLOCKS_MAX = 64,      /* that tables may take when they grow */
+	REPLY_KEEP_BYTES = 1 << 20, /* of the buffer that replies are built in */
+};
+
+static void write_slow(struct worker *w, struct link *l, const struct exec *x, uint64_t token,
+		       uint32_t usec)
+{
+	struct buf b = { 0 };
+	calls_pack_slow(&b, x);
+	struct reply_head head = { .kind = REPLY_SLOW, .token = token, .usec = usec };
+	reply_write(w, l, &head, &b);
+	buf_free(&b);
+}
+
+/* The time of a part of a multi is counted by its proxy, which knows the slowest part. */
+static void count(struct worker *w, const struct exec *x, enum request_kind kind, bool has_run,
+		  uint32_t usec)
+{
+	struct shard_stats *st = &w->page->stats;
+	struct command_counter *c = &st->commands[x->cmd->id];
+	st->error_replies += x->is_error;
+	if (!has_run) {
+		c->rejected++;
+		return;
+	}
+	st->commands_processed++;
+	c->calls++;
+	c->usec += usec;
+	c->failed += x->is_error;
+	if (kind == REQUEST_SINGLE && w->settings.latency_tracking)
+		st->latency[x->cmd->id][latency_bucket(usec)]++;
+}
+
+static uint64_t request_bytes(const struct exec *x)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 0; i < x->argc; i++)
+		bytes += x->argv[i].len;
+	return bytes;
+}
+
+const char *serve_memory_refusal(const struct worker *w, const struct exec *x,
+				 enum evict_result room, bool is_hard)
+{
+	const struct shard *sh = &w->shard;
+	uint32_t flags = exec_flags(x);
+	if ((flags & CMD_WRITE) && w->clock->leaving_since_ms != 0)
+		return ERR_NOT_A_MEMBER;
+	const char *refusal = (flags & CMD_WRITE) ? exec_log_refusal(sh->page) : NULL;
+	if (refusal || !(flags & CMD_WRITE) || (flags & CMD_FREES))
+		return refusal;
+	if (!(flags & CMD_DENYOOM))
+		return w->is_full ? ERR_OOM_NODE : NULL;
+	if (room == EVICT_FAILED && memory_is_over_maxmemory(sh) && !is_hard)
+		return ERR_OOM;
+	bool is_short = room == EVICT_FAILED && !memory_is_over_maxmemory(sh);
+	uint64_t bytes = request_bytes(x);
+	if (is_short || w->is_full || !memory_allows(sh, bytes))
+		return ERR_OOM_NODE;
+	bytes = 2 * bytes + REQUEST_ARENA_SLACK + upkeep_arena_reserve(w);
+	if (!arena_has_room_for_blocks(sh, bytes, 2ull * x->argc + TABLE_BLOCKS_MAX))
+		return ERR_OOM_ARENA;
+	return NULL;
+}
+
+uint32_t serve_record(struct worker *w, struct link *l, const struct request_head *head,
+		      uint64_t position, const struct exec *x, uint16_t flags)
+{
+	struct link_position *pos = link_position(w, l);
+	uint64_t now = clock_mono_ns();
+	uint64_t usec64 = (now - w->last_ns) / 1000;
+	uint32_t usec = usec64 > UINT32_MAX ? UINT32_MAX : (uint32_t)usec64;
+	w->last_ns = now;
+	post_deliver(&w->shard); /* a message comes before the reply to who published it */
+	tx_touch_quiet(&w->shard, pos, sizeof(*pos));
+	if (!l->is_dead && head->kind != REQUEST_SAMPLE) {
+		if (!(flags & REPLY_IS_RETRY) && !x->is_aborted)
+			calls_tell(w, l, head->token);
+		int64_t slow = w->settings.slowlog_log_slower_than;
+		/* A request that is answered without being loaded has no arguments to show. */
+		bool is_slow = slow >= 0 && usec >= (uint64_t)slow && x->argc > 0;
+		if (is_slow && head->kind == REQUEST_SINGLE && !(flags & REPLY_IS_WAITING) &&
+		    !(x->cmd->flags & CMD_SKIP_SLOWLOG))
+			write_slow(w, l, x, head->token, usec);
+		flags |= (uint16_t)(x->reach * REPLY_REACH_UNIT);
+		struct reply_head out = { .token = head->token,
+					  .usec = usec,
+					  .flags = flags | (x->is_error ? REPLY_IS_ERROR : 0) };
+		reply_write(w, l, &out, &w->reply);
+		/* There may have been room for an error only. */
+		w->waiting.is_waiting = (out.flags & REPLY_IS_WAITING) != 0;
+	}
+	calls_forget(w);
+	settle(w, pos, head, position);
+	return usec;
+}
+
+static uint32_t count_changes(const struct buf *changes)
+{
+	uint32_t n = 0;
+	for (size_t at = 0; at < changes->len; n++) {
+		struct exec_change c;
+		memcpy(&c, changes->data + at, sizeof(c));
+		at += sizeof(c) + c.len;
+	}
+	return n;
+}
+
+uint16_t serve_note_waiting(struct worker *w, struct exec *x, bool here)
+{
+	const struct exec_waiting *wt = x->waiting;
+	if (!wt || !wt->is_waiting || x->is_error || x->is_foreign)
+		return 0;
+	const char *refusal = here ? waiters_refusal(w, x) : NULL;
+	if (refusal) {
+		exec_error(x, refusal);
+		return 0;
+	}
+	struct reply_waiting told = { .generation = w->generation,
+				      .changes = count_changes(&wt->changes),
+				      .timeout_ms = wt->timeout_ms };
+	buf_clear(&w->reply);
+	buf_append(&w->reply, &told, sizeof(told));
+	buf_append(&w->reply, wt->changes.data, wt->changes.len);
+	return REPLY_IS_WAITING;
+}
+
+void serve_close(struct worker *w, const struct request_head *head, const struct exec *x,
+		 bool has_run, uint32_t usec)
+{
+	if (head->kind != REQUEST_SAMPLE && !x->needs_all)
+		count(w, x, head->kind, has_run, usec);
+	if (w->copies.cap > REPLY_KEEP_BYTES)
+		buf_free(&w->copies);
+	if (w->reply.cap > REPLY_KEEP_BYTES)
+		buf_free(&w->reply); /* before the proxy makes its copy of a big one */
+	w->page->open_link = UINT64_MAX;
+	w->running = NULL;
+	w->shard.origin = (struct origin){ 0 };
+}
+
+bool serve_may_write(const struct exec *x)
+{
+	uint32_t flags = exec_flags(x);
+	/* EXEC has the flags of all its commands, so CMD_READONLY may not be its script's. */
+	bool script_writes = !(flags & CMD_READONLY) || (flags & CMD_MAY_REPLICATE);
+	return (flags & CMD_WRITE) || ((flags & CMD_SCRIPT) && script_writes);
+}
+
+/* A peer may have extended the TTL, so on a replica no read removes a key. */
+bool serve_keeps_expired(const struct worker *w, const struct exec *x)
+{
+	return ((w->is_paused || w->replication.replica != NULL) && !serve_may_write(x)) ||
+	       is_replica_read(x);
+}
+
+void serve_mark_open(struct worker *w, const struct link *l, uint64_t position,
+		     const struct exec *x)
+{
+	w->running = x;
+	w->page->open_position = position;
+	w->page->open_tick = shardpage_tick(w->last_ns);
+	w->page->open_link = (uint64_t)l->slot << 8 | l->index;
+	buf_clear(&w->reply);
+}
+
+void serve_set_origin(struct worker *w, const struct request_head *head)
+{
+	w->shard.origin = (struct origin){
+		.client = head->client_id,
+		.order = head->kind == REQUEST_MULTI ? head->order : 0,
+	};
+}

@@ -1,0 +1,87 @@
+/* Opens the WAL's directory and its newest file, for recovery and for a warm start. */
+#include <errno.h>
+#include <string.h>
+#include <sysexits.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/log/recovery.h"
+#include "wal/log-local.h"
+#include "wal/log.h"
+
+enum { LOCK_RETRY_NS = 1000000 };
+
+static int open_for_reading(void *arg, uint64_t number)
+{
+	return log_ask(arg, LOG_READ, number, NULL);
+}
+
+static int open_for_writing(void *arg, uint64_t number)
+{
+	return log_ask(arg, LOG_GO_ON, number, NULL);
+}
+
+int log_ask_for_lock(struct worker_log *log, enum log_request request, struct control_log *told)
+{
+	int fd;
+
+	while ((fd = log_ask(log, request, 0, told)) == -EWOULDBLOCK)
+		nanosleep(&(struct timespec){ .tv_nsec = LOCK_RETRY_NS }, NULL);
+	return fd;
+}
+
+void log_open_directory(struct worker_log *log)
+{
+	struct control_log told;
+	int fd = log_ask_for_lock(log, LOG_DIRECTORY, &told);
+
+	if (fd < 0)
+		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
+		      strerror(-fd), fd == -ENOENT ? IF_GONE : "");
+	log->files = (struct wal_files){ .io = &wal_disk,
+					 .shard = log->w->index,
+					 .first = told.first,
+					 .last = told.last,
+					 .open = open_for_reading,
+					 .arg = log };
+	if (log->writer.dir_fd >= 0)
+		close(log->writer.dir_fd);
+	log->writer.dir_fd = fd;
+}
+
+void log_need_directory(struct worker_log *log)
+{
+	if (!log->files.open)
+		log_open_directory(log);
+}
+
+/* The file that is written now: the newest that was begun. */
+void log_open_last(struct worker_log *log)
+{
+	struct wal_files files = log->files;
+	files.open = open_for_writing;
+	int err = wal_resume_newest(&log->writer, &files);
+	if (err != 0 && err != -ENODATA)
+		fatal(EX_CONFIG, "cannot append to the WAL: %s", strerror(-err));
+	if (err != 0 && log->w->page->log.base != LOG_BASE_NONE)
+		log_error("the WAL files have disappeared: earlier writes are no longer on disk");
+}
+
+/* The file may be one that is not to be written any more. Once requests run, the next one might be
+ * waited for by who has to fetch it. */
+void log_fetch_spare(struct worker_log *log)
+{
+	struct control_log told;
+	int fd = log->writer.spare.fd < 0 ? log_ask(log, LOG_NEXT, 0, &told) : -1;
+	if (fd >= 0)
+		log->writer.spare = (struct wal_file){ .fd = fd, .number = told.number };
+}
+
+void log_reopen(struct worker_log *log)
+{
+	log_need_directory(log);
+	log_open_last(log);
+	log_fetch_spare(log);
+}
