@@ -331,3 +331,22 @@ const char *listener_type_name(const struct listener *listener)
 
 	return names[listener->type];
 }
+
+void node_describe(const struct supervisor *sup, char *dst, size_t size)
+{
+	size_t n = 0;
+
+	for (uint32_t i = 0; i < sup->listeners && n < size; i++) {
+		const struct listener *l = &sup->listener[i];
+
+		if (l->type != LISTENER_CTL)
+			n += (size_t)snprintf(dst + n, size - n, "%s%s%s", i > 0 ? " " : "",
+					      l->text, l->type == LISTENER_TLS ? " (TLS)" : "");
+	}
+	if (sup->listeners == 0)
+		n = (size_t)snprintf(dst, size, "no TCP port");
+	if (n < size)
+		snprintf(dst + n, size - n, ", %u shard%s, %u prox%s", sup->shards,
+			 sup->shards == 1 ? "" : "s", sup->proxies,
+			 sup->proxies == 1 ? "y" : "ies");
+}

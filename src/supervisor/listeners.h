@@ -15,4 +15,7 @@ void listeners_close(const struct supervisor *sup);
 /* "tcp", "tls", "unix" or "ctl". */
 const char *listener_type_name(const struct listener *listener);
 
+/* "127.0.0.1:6379, 2 shards, 1 proxy" */
+void node_describe(const struct supervisor *sup, char *dst, size_t size);
+
 #endif

@@ -8,6 +8,7 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/admin.c \
 	src/supervisor/admin/admin.h \
 	src/supervisor/admin/admin_commands.c \
+	src/supervisor/admin/admin_commands.h \
 	src/supervisor/admin/age.c \
 	src/supervisor/admin/age.h \
 	src/supervisor/admin/shard_figures.c \
@@ -66,6 +67,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/health/health.h \
 	src/supervisor/health/wal_watch.c \
 	src/supervisor/health/wal_watch.h \
+	src/supervisor/hooks.c \
+	src/supervisor/hooks.h \
 	src/supervisor/jobs/archiver.c \
 	src/supervisor/jobs/archiver.h \
 	src/supervisor/jobs/escrow.c \
@@ -110,6 +113,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/handover.h \
 	src/supervisor/process/heartbeat.c \
 	src/supervisor/process/heartbeat.h \
+	src/supervisor/process/launch.c \
+	src/supervisor/process/launch.h \
 	src/supervisor/process/policy.c \
 	src/supervisor/process/policy.h \
 	src/supervisor/process/probe.c \
@@ -120,6 +125,7 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/restart.h \
 	src/supervisor/process/roles.c \
 	src/supervisor/process/roles.h \
+	src/supervisor/process/spawn-local.h \
 	src/supervisor/process/spawn.c \
 	src/supervisor/process/spawn.h \
 	src/supervisor/process/ulimits.c \
@@ -147,12 +153,15 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/upgrade/check.h \
 	src/supervisor/upgrade/inherit.c \
 	src/supervisor/upgrade/inherit.h \
+	src/supervisor/upgrade/state.h \
 	src/supervisor/upgrade/upgrade.c \
 	src/supervisor/upgrade/upgrade.h \
 	src/supervisor/wal/logfiles.c \
 	src/supervisor/wal/logfiles.h \
 	src/supervisor/wal/logswitch.c \
-	src/supervisor/wal/logswitch.h
+	src/supervisor/wal/logswitch.h \
+	src/supervisor/wal/logswitch_state.c \
+	src/supervisor/wal/logswitch_state.h
 # Where an installed supervisor finds the programs of the roles.
 src_supervisor_libsupervisor_a_CPPFLAGS = $(SUPERVISOR_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DBINDIR='"$(bindir)"'

@@ -34,6 +34,7 @@
 #include "bulkhead/ipc/region.h"
 
 #include "admin/admin.h"
+#include "admin/admin_commands.h"
 #include "config/certificates.h"
 #include "config/options.h"
 #include "config/overrides.h"
@@ -42,6 +43,7 @@
 #include "crossshard/tickets.h"
 #include "datadir.h"
 #include "gossip/member_file.h"
+#include "hooks.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
@@ -66,6 +68,7 @@
 #include "systemd/unit.h"
 #include "upgrade/check.h"
 #include "upgrade/upgrade.h"
+#include "wal/logfiles.h"
 #include "wal/logswitch.h"
 
 /* More descriptors than this help nobody, and some tools loop over all of them. */
@@ -144,7 +147,7 @@ static void open_memory(struct supervisor *sup)
 	int err;
 
 	handover_open(sup);
-	segments_open(sup);
+	segments_open(sup, handover_keeps_link);
 	if (sup->is_adopted)
 		clock_page_resume(sup->segments.clock_map);
 	else
@@ -181,7 +184,7 @@ static void create_node(struct supervisor *sup)
 	overrides_restore(sup);
 	certificates_open(sup, sup->dir);
 	member_file_open(sup);
-	sup->is_adopted = nodepage_open(sup);
+	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)
 		hold_end();
 	sup->shards = (uint32_t)sup->settings.shards;
@@ -195,7 +198,7 @@ static void create_node(struct supervisor *sup)
 	logswitch_open(sup);
 	follower_open(sup);
 	settings_sync_init(sup);
-	admin_open(sup, admin_fd);
+	admin_open(sup, admin_fd, admin_run);
 	exports_open(sup);
 	snapshots_open(sup);
 	escrow_open(sup);
@@ -226,6 +229,7 @@ int main(int argc, char **argv, char **envp)
 		hold_end();
 	upgrade_retry_on_failure();
 	sup = mem_calloc(1, sizeof(*sup));
+	hooks_install(sup);
 	options_parse(&sup->options, argc, argv);
 	raise_open_files();
 	load_settings(sup);

@@ -39,6 +39,7 @@
 #include "jobs/follower_file.h"
 #include "jobs/loader.h"
 #include "jobs/snapshots.h"
+#include "listeners.h"
 #include "logfile.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
@@ -50,25 +51,6 @@
 
 /* How often and by how much a start that takes long asks systemd for patience. */
 enum { PATIENCE_EVERY_MS = 5000, PATIENCE_MS = 30000 };
-
-void node_describe(const struct supervisor *sup, char *dst, size_t size)
-{
-	size_t n = 0;
-
-	for (uint32_t i = 0; i < sup->listeners && n < size; i++) {
-		const struct listener *l = &sup->listener[i];
-
-		if (l->type != LISTENER_CTL)
-			n += (size_t)snprintf(dst + n, size - n, "%s%s%s", i > 0 ? " " : "",
-					      l->text, l->type == LISTENER_TLS ? " (TLS)" : "");
-	}
-	if (sup->listeners == 0)
-		n = (size_t)snprintf(dst, size, "no TCP port");
-	if (n < size)
-		snprintf(dst + n, size - n, ", %u shard%s, %u prox%s", sup->shards,
-			 sup->shards == 1 ? "" : "s", sup->proxies,
-			 sup->proxies == 1 ? "y" : "ies");
-}
 
 /* Without gossip: the node is ready when it can serve clients. */
 static uint32_t count_up(struct supervisor *sup)
@@ -107,7 +89,7 @@ static void continue_stop(struct supervisor *sup)
 	}
 	if (!are_down(&sup->gossip, 1))
 		return;
-	if (!sup->is_now && !upgrade_is_stopping() && snapshots_finish(sup))
+	if (!sup->is_now && !upgrade_is_stopping(&sup->upgrade) && snapshots_finish(sup))
 		return;
 	if (!sup->is_gossip_gone) {
 		sup->is_gossip_gone = true;
@@ -116,8 +98,8 @@ static void continue_stop(struct supervisor *sup)
 		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
 	}
 	if (are_down(sup->worker, sup->shards) &&
-	    (sup->is_now ||
-	     ((upgrade_keeps_memory() || !escrow_finish(sup)) && !exports_finish(sup))))
+	    (sup->is_now || ((upgrade_keeps_memory(&sup->upgrade) || !escrow_finish(sup)) &&
+			     !exports_finish(sup))))
 		ev_break(sup->loop, EVBREAK_ALL);
 }
 
@@ -132,12 +114,12 @@ void node_stop(struct supervisor *sup)
 	}
 	sup->is_stopping = true;
 	log_info("stopping: the proxies finish their requests first");
-	if (s->appendonly && !logswitch_has_all(sup) && !upgrade_is_stopping())
+	if (s->appendonly && !logswitch_has_all(sup) && !upgrade_is_stopping(&sup->upgrade))
 		log_warn("stopping before the first checkpoint is complete: the data is in "
 			 "memory only");
 	notify_send("%s\nEXTEND_TIMEOUT_USEC=%llu",
-		    upgrade_is_stopping() ? "RELOADING=1\nSTATUS=Upgrading"
-					  : "STOPPING=1\nSTATUS=Stopping",
+		    upgrade_is_stopping(&sup->upgrade) ? "RELOADING=1\nSTATUS=Upgrading"
+						       : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
 	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN);
 	continue_stop(sup);
@@ -301,7 +283,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
 		loader_start(sup);
 	if (count_up(sup) == sup->proxies + sup->shards)
-		follower_turn(sup);
+		follower_turn(sup, settings_sync_is_busy(sup));
 	logswitch_turn(sup);
 	escrow_turn(sup);
 	snapshots_turn(sup);

@@ -16,9 +16,6 @@ void node_slot_changed(struct slot *slot);
 /* One that snapshots_finish(), escrow_finish() or exports_finish() waits for, maybe. */
 void node_helper_ended(struct supervisor *sup);
 
-/* "127.0.0.1:6379, 2 shards, 1 proxy" */
-void node_describe(const struct supervisor *sup, char *dst, size_t size);
-
 /* Completes the start after Redis files have been loaded (loader.h). */
 void node_loaded(struct supervisor *sup);
 

@@ -30,10 +30,12 @@
 #include "control/channel.h"
 #include "crossshard/publication.h"
 #include "health/wal_watch.h"
+#include "hooks.h"
 #include "process/child.h"
 #include "process/early_exit.h"
 #include "process/policy.h"
 #include "shm/nodepage.h"
+#include "upgrade/state.h"
 
 #if defined(HEADER_SSL_H) || defined(OPENSSL_SSL_H) || defined(lua_h)
 #error "the supervisor must not contain OpenSSL or Lua"
@@ -207,6 +209,8 @@ struct loader;        /* loader.c */
 
 struct supervisor {
 	struct ev_loop *loop;
+	const struct slot_hooks *slot_hooks;
+	const struct node_hooks *node_hooks;
 	struct options options;
 	struct settings settings; /* in force: every live role has acknowledged it */
 	struct buf users;         /* likewise: users.h */
@@ -242,6 +246,7 @@ struct supervisor {
 	struct shard_rates rates;
 	struct wal_watch wal_watch[BH_SHARDS_MAX];
 	struct logswitch log;
+	struct upgrade_state upgrade;
 	struct settings_sync *sync;
 	struct crash_log *crashes;
 	struct admin *admin;

@@ -274,7 +274,7 @@ static void on_client_readable(struct ev_loop *loop, ev_io *w, int events)
 	}
 	line[n] = '\0';
 	log_debug("bulkheadctl: %s", line);
-	admin_run(client, line);
+	client->sup->admin->run(client, line);
 }
 
 /* Root and the server's own user may command it. */
@@ -411,11 +411,12 @@ static void create_socket(const struct supervisor *sup, struct admin *admin)
 		      ADMIN_SOCKET_NAME);
 }
 
-void admin_open(struct supervisor *sup, int inherited_fd)
+void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run)
 {
 	struct admin *admin = mem_calloc(1, sizeof(*admin));
 
 	admin->sup = sup;
+	admin->run = run;
 	list_init(&admin->clients);
 	admin->fd = inherited_fd;
 	if (admin->fd < 0)

@@ -33,8 +33,11 @@ struct admin_client {
 	bool holds_import_mode;
 };
 
+typedef void (*admin_run_fn)(struct admin_client *client, char *line);
+
 struct admin {
 	struct supervisor *sup;
+	admin_run_fn run; /* gets each command line */
 	int fd;
 	ev_io acceptor;
 	struct list clients;
@@ -44,7 +47,7 @@ struct admin {
 
 /* Opens the socket in the server's directory, unless an upgrade has passed it on (else -1); fatal
  * when that fails. Once, at start. */
-void admin_open(struct supervisor *sup, int inherited_fd);
+void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run);
 
 /* The node has stopped: ends all connections and removes the socket. */
 void admin_stopped(struct supervisor *sup);
@@ -68,8 +71,5 @@ void admin_reload_done(struct supervisor *sup, uint64_t client, const char *erro
 
 /* Suspends expiry until this client disconnects, and ends its answer. */
 void admin_hold_import_mode(struct admin_client *client);
-
-/* Runs one command line; implemented in admin_commands.c. */
-void admin_run(struct admin_client *client, char *line);
 
 #endif

@@ -2,6 +2,8 @@
  * The commands of bulkheadctl, one table. A command answers and ends at once, or leaves something
  * behind that ends it later: a restart job, a reload, the node's stop.
  */
+#include "admin/admin_commands.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +23,6 @@
 #include "jobs/snapshots.h"
 #include "metrics/exposition.h"
 #include "metrics/hotkeys.h"
-#include "node.h"
 #include "process/crashes.h"
 #include "process/restart.h"
 #include "process/roles.h"
@@ -233,7 +234,7 @@ static void run_stop(struct admin_client *client, const struct words *args)
 	admin_out(client, "stopping\n");
 	client->waits_for_stop = true;
 	log_info("shutdown requested by an operator");
-	node_stop(client->sup);
+	client->sup->node_hooks->stop(client->sup);
 }
 
 static void run_reload(struct admin_client *client, const struct words *args)

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "process/heartbeat.h"
 #include "process/roles.h"
 
 const char *slot_report_state(const struct slot *slot)

@@ -16,7 +16,6 @@
 #include "jobs/follower.h"
 #include "jobs/monitor.h"
 #include "listeners.h"
-#include "node.h"
 #include "process/crashes.h"
 #include "process/roles.h"
 #include "shm/memory.h"

@@ -19,7 +19,6 @@
 #include "jobs/migrators.h"
 #include "jobs/snapshots.h"
 #include "metrics/hotkeys.h"
-#include "node.h"
 #include "process/handover.h"
 #include "process/roles.h"
 #include "shm/segments.h"
@@ -92,7 +91,7 @@ static void on_shutdown(struct slot *slot, const struct control_message *msg)
 	log_info("SHUTDOWN by a client of %s", slot_name(slot));
 	if (!slot->sup->is_stopping)
 		snapshots_shutdown_asked(slot->sup, request->flags);
-	node_stop(slot->sup);
+	slot->sup->node_hooks->stop(slot->sup);
 }
 
 /* Proxy to proxy. Only the sender's name is ours to say; the rest is between the two. */

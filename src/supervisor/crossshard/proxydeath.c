@@ -19,7 +19,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link.h"
 
-#include "control/handshake.h"
 #include "crossshard/tickets.h"
 #include "process/roles.h"
 #include "shm/segments.h"
@@ -161,7 +160,7 @@ void proxydeath_acknowledged(struct slot *worker, const struct control_proxy_dea
 	if (!named_by(worker, msg))
 		return;
 	note_answer(worker, msg);
-	handshake_retry(worker->sup);
+	worker->sup->node_hooks->retry_handshakes(worker->sup);
 }
 
 void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *msg)
@@ -173,7 +172,7 @@ void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *ms
 	/* Who has drained the ring has read PROXY_DEAD, in whatever order it says so. */
 	note_answer(worker, msg);
 	note_drained(worker, msg->slot, req);
-	handshake_retry(worker->sup);
+	worker->sup->node_hooks->retry_handshakes(worker->sup);
 }
 
 void proxydeath_worker_gone(struct slot *worker)
@@ -181,7 +180,7 @@ void proxydeath_worker_gone(struct slot *worker)
 	for (uint32_t i = 0; i < worker->sup->proxies; i++)
 		worker->sup->segments.proxy[i].awaited &= ~((uint64_t)1 << worker->index);
 	proxydeath_discard_unattached(worker);
-	handshake_retry(worker->sup);
+	worker->sup->node_hooks->retry_handshakes(worker->sup);
 }
 
 bool proxydeath_is_awaited(const struct slot *proxy)

@@ -15,10 +15,9 @@
 #include "bulkhead/log/names.h"
 
 #include "disk/disk.h"
-#include "node.h"
 #include "process/spawn.h"
 #include "shm/segments.h"
-#include "wal/logswitch.h"
+#include "wal/logswitch_state.h"
 
 #define PROGRAM "bulkhead-escrow"
 enum {
@@ -268,7 +267,7 @@ void escrow_turn(struct supervisor *sup)
 	uint64_t now_ms = clock_mono_ms(), key = 0;
 
 	if (a->finish_ms != 0 && !a->has_finished)
-		node_helper_ended(sup); /* or has had its time */
+		sup->node_hooks->helper_ended(sup); /* or has had its time */
 	if (a->finish_ms != 0)
 		return;
 	a->needs_stand_in &= logswitch_is_on(sup);

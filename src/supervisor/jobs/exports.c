@@ -24,11 +24,10 @@
 #include "disk/disk.h"
 #include "jobs/loader_wal.h"
 #include "jobs/snapshots.h"
-#include "node.h"
 #include "process/roles.h"
 #include "process/spawn.h"
-#include "upgrade/upgrade.h"
-#include "wal/logswitch.h"
+#include "upgrade/state.h"
+#include "wal/logswitch_state.h"
 
 #define NEW_LOG "ERR RDB export requires a complete first checkpoint; try again later"
 
@@ -117,7 +116,7 @@ static void on_death(void *owner, const siginfo_t *info)
 	if (x->is_snapshot)
 		snapshots_exported(x->sup, is_good);
 	x->is_snapshot = false;
-	node_helper_ended(x->sup);
+	x->sup->node_hooks->helper_ended(x->sup);
 }
 
 /* ---- the start ------------------------------------------------------------------------------ */
@@ -321,14 +320,14 @@ static void on_inspected(struct disk_job *job, int is_unused)
 	struct exports *x = (struct exports *)job;
 
 	x->wal = is_unused > 0 ? WAL_UNUSED : WAL_USED;
-	node_helper_ended(x->sup);
+	x->sup->node_hooks->helper_ended(x->sup);
 }
 
 static bool is_file_owed(const struct supervisor *sup)
 {
 	/* A member without writes would take even an empty file for foreign data at its start. */
-	return snapshots_export_at_stop(sup) && !upgrade_is_stopping() && logswitch_has_all(sup) &&
-	       sup->exports->wal != WAL_UNUSED;
+	return snapshots_export_at_stop(sup) && !upgrade_is_stopping(&sup->upgrade) &&
+	       logswitch_has_all(sup) && sup->exports->wal != WAL_UNUSED;
 }
 
 bool exports_finish(struct supervisor *sup)

@@ -21,7 +21,6 @@
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
 
-#include "config/settings_sync.h"
 #include "jobs/follower_file.h"
 #include "jobs/loader.h"
 #include "process/spawn.h"
@@ -206,7 +205,7 @@ static void on_death(void *owner, const siginfo_t *info)
 			 "have later writes",
 			 (uint64_t)words(f->sup)->offset);
 	f->is_change_waiting = false;
-	settings_sync_resume(f->sup);
+	f->sup->node_hooks->resume_settings(f->sup);
 }
 
 /* ---- its start ------------------------------------------------------------------------------ */
@@ -291,7 +290,7 @@ static bool has_lost_writes(struct follower *f)
 	return has_lost;
 }
 
-void follower_turn(struct supervisor *sup)
+void follower_turn(struct supervisor *sup, bool are_settings_changing)
 {
 	struct follower *f = sup->follower;
 	int err;
@@ -301,7 +300,7 @@ void follower_turn(struct supervisor *sup)
 		child_signal(&f->child, SIGKILL);
 	}
 	if (f->child.pid != 0 || !sup->settings.replicaof[0] || sup->loader || sup->is_stopping ||
-	    settings_sync_is_busy(sup) || clock_mono_ms() < f->start_at_ms)
+	    are_settings_changing || clock_mono_ms() < f->start_at_ms)
 		return;
 	err = start(f);
 	if (err != 0)

@@ -8,8 +8,9 @@
 /* Once, after the memory is open. */
 void follower_open(struct supervisor *sup);
 
-/* From the tick, while all roles are up: starts the process if it is due. */
-void follower_turn(struct supervisor *sup);
+/* From the tick, while all roles are up: starts the process if it is due, but not during a change
+ * of settings. */
+void follower_turn(struct supervisor *sup, bool are_settings_changing);
 
 /*
  * Before a change of settings is proposed. A follower has to end before clients may write, so a

@@ -23,10 +23,9 @@
 
 #include "disk/disk.h"
 #include "jobs/loader_wal.h"
-#include "node.h"
 #include "process/crashes.h"
 #include "process/spawn.h"
-#include "wal/logswitch.h"
+#include "wal/logswitch_state.h"
 
 struct loader {
 	struct disk_job commit;
@@ -204,7 +203,7 @@ static void refuse(struct supervisor *sup, const char *why)
 		"without it; bulkheadctl import then loads the readable part",
 		sup->loader->path.data, why);
 	sup->exit_code = EX_CONFIG;
-	node_stop(sup);
+	sup->node_hooks->stop(sup);
 }
 
 static int commit_wal(struct disk_job *job)
@@ -225,7 +224,7 @@ static void on_committed(struct disk_job *job, int err)
 	nodepage_complete(sup);
 	sup->segments.clock_map->import.is_loading = false;
 	if (!sup->is_stopping)
-		node_loaded(sup);
+		sup->node_hooks->loaded(sup);
 }
 
 static void commit(struct supervisor *sup)

@@ -29,7 +29,6 @@
 #include "jobs/exports.h"
 #include "jobs/loader_wal.h"
 #include "jobs/snapshot_files.h"
-#include "node.h"
 #include "process/roles.h"
 #include "shm/segments.h"
 
@@ -166,7 +165,7 @@ static void on_closed(struct disk_job *job, int err)
 		log_warn("cannot mark %s/" LOG_DIR " as stale: %s", s->sup->dir, strerror(-err));
 	s->stage = STAGE_IDLE;
 	record_save(s, s->is_saved);
-	node_helper_ended(s->sup);
+	s->sup->node_hooks->helper_ended(s->sup);
 }
 
 /* The save is reported once the disk has done this and all earlier jobs. */
@@ -255,7 +254,7 @@ static void on_files_created(struct supervisor *sup, int err)
 	}
 	advance(s, false);
 	if (s->stage == STAGE_IDLE)
-		node_helper_ended(sup);
+		sup->node_hooks->helper_ended(sup);
 }
 
 static void order_copies(struct snapshots *s)
@@ -419,7 +418,7 @@ void snapshots_turn(struct supervisor *sup)
 		return;
 	advance(s, true);
 	if (s->stage == STAGE_IDLE)
-		node_helper_ended(sup);
+		sup->node_hooks->helper_ended(sup);
 }
 
 bool snapshots_are_busy(const struct supervisor *sup)
@@ -466,7 +465,7 @@ void snapshots_reported(struct slot *worker, const struct control_snapshot *repo
 	s->shard[worker->index].report = *report;
 	advance(s, false);
 	if (s->stage == STAGE_IDLE)
-		node_helper_ended(s->sup);
+		s->sup->node_hooks->helper_ended(s->sup);
 }
 
 void snapshots_exported(struct supervisor *sup, bool is_good)

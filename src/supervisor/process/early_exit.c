@@ -13,7 +13,7 @@
 
 #include "process/proc.h"
 #include "supervisor.h"
-#include "upgrade/upgrade.h"
+#include "upgrade/state.h"
 
 /* A thread in disk I/O exits only when that is done, so the interval grows. */
 #define POLL_FIRST_S 0.0005
@@ -92,7 +92,8 @@ static void start_polling(void *arg)
 	struct slot *slot = arg;
 	ev_timer *timer = &slot->early_exit.poll;
 
-	if (slot->is_reaped || (slot->sup->is_stopping && !upgrade_keeps_memory()))
+	if (slot->is_reaped ||
+	    (slot->sup->is_stopping && !upgrade_keeps_memory(&slot->sup->upgrade)))
 		return;
 	ev_timer_stop(slot->sup->loop, timer);
 	ev_timer_set(timer, 0, POLL_FIRST_S);

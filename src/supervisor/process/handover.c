@@ -29,7 +29,7 @@
 #include "process/roles.h"
 #include "systemd/fdstore.h"
 #include "upgrade/inherit.h"
-#include "upgrade/upgrade.h"
+#include "upgrade/state.h"
 
 /* Descriptors that the supervisor needs for itself. */
 enum { FDS_RESERVED = 128, FDS_PER_SLOT = 24, NAME_BYTES = 32 };
@@ -232,7 +232,8 @@ void handover_slot_changed(struct slot *slot)
 	struct handover *h = slot->role == ROLE_PROXY ? &handovers[slot->index] : NULL;
 	bool keeps_link;
 
-	if (!h || h->state != HELD || policy_is_live(slot->policy.state) || upgrade_is_stopping())
+	if (!h || h->state != HELD || policy_is_live(slot->policy.state) ||
+	    upgrade_is_stopping(&slot->sup->upgrade))
 		return;
 	log_warn("%s has no successor: closing %u connections", slot_name(slot), count(h));
 	keeps_link = h->keeps_link;

@@ -117,13 +117,6 @@ static void check(struct slot *slot, uint32_t elapsed_ms)
 		roles_announce_shard(slot);
 }
 
-enum heartbeat_state heartbeat_state_of(const struct slot *slot)
-{
-	if (slot->is_frozen)
-		return HEARTBEAT_FROZEN;
-	return slot->is_warned ? HEARTBEAT_STALLED : HEARTBEAT_OK;
-}
-
 void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms)
 {
 	struct slot *slot;

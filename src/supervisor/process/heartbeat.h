@@ -7,7 +7,4 @@
 /* Looks at every live role; `elapsed_ms` since the last call. */
 void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms);
 
-/* As of the last tick. */
-enum heartbeat_state heartbeat_state_of(const struct slot *slot);
-
 #endif

@@ -16,15 +16,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/shardpage.h"
 
-#include "control/handshake.h"
-#include "control/messages.h"
-#include "node.h"
-#include "process/deaths.h"
-#include "process/handover.h"
-#include "process/heartbeat.h"
-#include "process/restart.h"
-#include "process/spawn.h"
-
 enum { GOSSIP_STOP_MS = 3 * GOSSIP_DRAIN_MS }; /* STOP to SIGKILL */
 
 const char *slot_name(const struct slot *slot)
@@ -92,8 +83,7 @@ static void slot_init(struct slot *slot, struct supervisor *sup, enum role role,
 	policy_init(&slot->policy);
 	ev_init(&slot->timer, on_timer);
 	slot->timer.data = slot;
-	deaths_init(slot);
-	channel_init(&slot->channel, sup->loop, messages_handle, messages_broken, slot);
+	sup->slot_hooks->init(slot);
 }
 
 void roles_init(struct supervisor *sup)
@@ -156,12 +146,10 @@ static void set_timer(struct slot *slot, const struct policy_step *step)
 
 static void start_process(struct slot *slot)
 {
-	int err = spawn_role(slot);
+	int err = slot->sup->slot_hooks->spawn(slot);
 
-	if (err == 0) {
-		restart_observe(slot, RESTART_STARTED);
+	if (err == 0)
 		return;
-	}
 	snprintf(slot->reason, sizeof(slot->reason), "cannot start: %s", strerror(-err));
 	log_error("%s %s", slot_name(slot), slot->reason);
 	slot_event(slot, SLOT_SPAWN_FAILED);
@@ -181,9 +169,16 @@ static void perform(struct slot *slot, const struct policy_step *step)
 	if (step->actions & SLOT_DO_KILL)
 		send_signal(slot, SIGKILL);
 	if (step->actions & SLOT_DO_GREET)
-		handshake_greet(slot);
+		slot->sup->slot_hooks->greet(slot);
 	if (step->actions & SLOT_DO_SPAWN)
 		start_process(slot);
+}
+
+enum heartbeat_state heartbeat_state_of(const struct slot *slot)
+{
+	if (slot->is_frozen)
+		return HEARTBEAT_FROZEN;
+	return slot->is_warned ? HEARTBEAT_STALLED : HEARTBEAT_OK;
 }
 
 struct control_shard_state roles_shard_state(const struct slot *worker)
@@ -241,7 +236,7 @@ static void report_trouble(struct slot *slot, const struct policy_step *step)
 			  slot_name(slot), slot->reason, slot_name(slot));
 	else
 		return;
-	restart_observe(slot, RESTART_TROUBLE);
+	slot->sup->slot_hooks->trouble(slot);
 }
 
 void slot_event(struct slot *slot, enum slot_event event)
@@ -260,8 +255,7 @@ void slot_event(struct slot *slot, enum slot_event event)
 
 	if (slot->role == ROLE_WORKER)
 		roles_announce_shard(slot);
-	handover_slot_changed(slot);
-	node_slot_changed(slot);
+	slot->sup->slot_hooks->changed(slot);
 }
 
 void slot_violation(struct slot *slot, const char *why)

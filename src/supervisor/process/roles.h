@@ -22,6 +22,9 @@ const char *slot_name(const struct slot *slot);
 void roles_broadcast(struct supervisor *sup, enum role role, enum control_type type,
 		     const void *payload, size_t len, int fd);
 
+/* As of the last tick. */
+enum heartbeat_state heartbeat_state_of(const struct slot *slot);
+
 /* The state of a shard as proxies are told. */
 struct control_shard_state roles_shard_state(const struct slot *worker);
 

@@ -1,54 +1,29 @@
-/*
- * fork and exec of a role. Runs in the supervisor; between fork and exec in the child.
- *
- * exec, never bare fork: a restart runs the newly installed program with a fresh address space and
- * without a byte of the supervisor's heap. The child gets /dev/null, the log, and its control
- * socket; every other descriptor is closed by number, so that one that lost its close-on-exec flag
- * cannot leak.
- *
- * A role must not outlive the supervisor. The sign for that is end of file on the control socket,
- * which lets it finish its work; PR_SET_PDEATHSIG sends SIGCONT, so that one that somebody stopped
- * sees it too. One that is busy sees it when it has done what it does, so each holds a share in the
- * lifeline (nodepage.h) for a supervisor that takes over its memory, and one that does not waits a
- * while for the ports (listeners.c).
- */
+/* Finds the programs, and forks and executes the auxiliary ones. launch.c does that for roles. */
 #include "process/spawn.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "bulkhead/base/clock.h"
 #include "bulkhead/base/install.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/monitor.h"
-#include "bulkhead/ipc/procfd.h"
 
-#include "crossshard/proxydeath.h"
-#include "process/deaths.h"
-#include "process/handover.h"
-#include "shm/memory.h"
+#include "process/spawn-local.h"
 
 #ifndef P_PIDFD
 #define P_PIDFD 3
 #endif
-
-/* What the OOM killer should prefer (PROTOCOLS 6): it counts the arenas, which every role maps,
- * against each process; killing a worker is a pause, killing a proxy loses connections. */
-enum { OOM_SCORE_WORKER = 500, OOM_SCORE_PROXY = -300, OOM_SCORE_HELPER = 1000 };
 
 const char *spawn_program_name(enum role role)
 {
@@ -118,7 +93,7 @@ void spawn_locate(struct supervisor *sup)
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role
  * that died of it would be a pause, or connections lost, for nothing. A file that may not grow is
  * an error of the call. */
-static void reset_signals(void)
+void reset_signals(void)
 {
 	static const int ignored[] = { SIGHUP,  SIGINT,  SIGQUIT,   SIGUSR1, SIGUSR2, SIGALRM,
 				       SIGPIPE, SIGXFSZ, SIGVTALRM, SIGPROF, SIGIO };
@@ -133,7 +108,7 @@ static void reset_signals(void)
 }
 
 /* Best effort: without the privilege to lower its score a role keeps the supervisor's. */
-static void set_oom_score(int score)
+void set_oom_score(int score)
 {
 	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
@@ -144,90 +119,9 @@ static void set_oom_score(int score)
 	close(fd);
 }
 
-static void set_limits(const struct slot *slot)
-{
-	const struct settings *s = &slot->sup->settings;
-	struct rlimit core;
-
-	if (getrlimit(RLIMIT_CORE, &core) == 0) {
-		core.rlim_cur = s->core_dump ? core.rlim_max : 0;
-		if (setrlimit(RLIMIT_CORE, &core) != 0)
-			log_warn("cannot configure core dumps for %s: %m",
-				 spawn_program_name(slot->role));
-	}
-	if (slot->role == ROLE_WORKER && s->worker_sched_batch) {
-		struct sched_param zero = { 0 };
-
-		if (sched_setscheduler(0, SCHED_BATCH, &zero) != 0)
-			log_warn("cannot set SCHED_BATCH: %m");
-	}
-}
-
-/* glibc 2.36 copies a few KiB and more with REP MOVSB. On an AMD EPYC that took a fifth of all CPU
- * time for SETs of 16 KiB. The operator's tunables come last, and so win. */
-static void tune_memcpy(void)
-{
-#if defined(__x86_64__)
-	const char *given = getenv("GLIBC_TUNABLES");
-	char *all;
-
-	if (__builtin_cpu_is("amd") &&
-	    asprintf(&all, "GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=1073741824%s%s",
-		     given ? ":" : "", given ? given : "") >= 0)
-		(void)putenv(all);
-#endif
-}
-
-/* Gives the process exactly the descriptors of ipc/procfd.h; 1 and 2 are inherited. */
-static bool set_descriptors(const struct slot *slot, int control, int lifeline)
-{
-	int null = open("/dev/null", O_RDONLY), first_free;
-
-	if (null < 0 || dup2(null, STDIN_FILENO) < 0)
-		return false;
-	/* Out of the way of each other. */
-	control = fcntl(control, F_DUPFD, PROCFD_FIRST_FREE);
-	lifeline = fcntl(lifeline, F_DUPFD, PROCFD_FIRST_FREE);
-	if (control < 0 || lifeline < 0 || dup2(control, PROCFD_CONTROL) < 0 ||
-	    dup2(lifeline, PROCFD_LIFELINE) < 0)
-		return false;
-	first_free = handover_place(slot);
-	return first_free >= 0 && close_range((unsigned)first_free, ~0u, 0) == 0;
-}
-
-/* The child's side of the fork. */
-static _Noreturn void become_role(const struct slot *slot, int control, int lifeline,
-				  pid_t supervisor, const char *path)
-{
-	char index[16], generation[16];
-	char *argv[] = { (char *)spawn_program_name(slot->role), index, generation, NULL };
-
-	setsid(); /* Ctrl-C in the supervisor's terminal is the supervisor's business */
-	reset_signals();
-	prctl(PR_SET_PDEATHSIG, SIGCONT);
-	if (getppid() != supervisor)
-		_exit(EX_TEMPFAIL);
-	/* For the role's seccomp filter, and so that no program it may start gains a privilege. */
-	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
-		log_warn("cannot set no_new_privs: %m");
-	set_limits(slot);
-	tune_memcpy();
-	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
-	snprintf(index, sizeof(index), "%u", slot->index);
-	snprintf(generation, sizeof(generation), "%u", slot->generation);
-	if (!set_descriptors(slot, control, lifeline)) {
-		log_error("cannot set up file descriptors for %s: %m",
-			  spawn_program_name(slot->role));
-		_exit(EX_OSERR);
-	}
-	execv(path, argv);
-	log_error("cannot execute %s: %m", path);
-	_exit(EX_OSFILE);
-}
-
 /* A descriptor that tells of the child's end. On failure a negative errno, and the child is killed
  * and reaped. */
-static int open_child(pid_t pid)
+int open_child(pid_t pid)
 {
 	int pidfd = (int)syscall(SYS_pidfd_open, pid, 0u);
 	int err;
@@ -241,59 +135,6 @@ static int open_child(pid_t pid)
 	}
 	io_set_cloexec(pidfd, true);
 	return pidfd;
-}
-
-/* Watches and remembers the child. */
-static int adopt(struct slot *slot, pid_t pid)
-{
-	int pidfd = open_child(pid);
-
-	if (pidfd < 0)
-		return pidfd;
-	slot->pid = pid;
-	slot->spawned_ns = clock_mono_ns();
-	deaths_watch(slot, pidfd);
-	return 0;
-}
-
-int spawn_role(struct slot *slot)
-{
-	char path[PROGRAM_PATH_MAX];
-	pid_t supervisor = getpid(), pid;
-	int pair[2], lifeline, err;
-
-	BH_ASSERT(slot->pid == 0);
-	slot->generation =
-		slot->role == ROLE_PROXY ? proxydeath_next_generation(slot) : slot->generation + 1;
-	nodepage_note(slot, false, false);
-	if (spawn_find(slot->sup, spawn_program_name(slot->role), path) != 0)
-		return -ENOENT;
-	lifeline = nodepage_lifeline(slot->sup);
-	if (lifeline < 0)
-		return lifeline;
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
-		err = -errno;
-		close(lifeline);
-		return err;
-	}
-	/* Only this end: the role decides about its own. */
-	io_set_nonblock(pair[0], true);
-	pid = fork();
-	if (pid == 0)
-		become_role(slot, pair[1], lifeline, supervisor, path);
-	err = pid < 0 ? -errno : adopt(slot, pid);
-	close(pair[1]);
-	close(lifeline);
-	if (err != 0) {
-		close(pair[0]);
-		return err;
-	}
-	channel_open(&slot->channel, pair[0], slot->generation);
-	log_info("%s %u: started pid %d, generation %u", role_name(slot->role), slot->index,
-		 (int)pid, slot->generation);
-	if (slot->role == ROLE_WORKER)
-		memory_probe_pages(slot->sup); /* while it starts, not before */
-	return 0;
 }
 
 /* ---- helpers -------------------------------------------------------------------------------- */

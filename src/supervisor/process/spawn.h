@@ -1,5 +1,4 @@
-/* Starting a role's process: fork and exec, with the descriptors of ipc/procfd.h and nothing
- * else. */
+/* Finding the programs, and starting an auxiliary one. */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
 #define BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
 
@@ -19,11 +18,6 @@ int spawn_find(const struct supervisor *sup, const char *name, char path[PROGRAM
 /* Finds out where role programs live: beside this program first (the build tree, tests), then in
  * the installation's libexec directory. Once, at start: fatal(EX_OSFILE) if one is not there. */
 void spawn_locate(struct supervisor *sup);
-
-/* Starts the slot's next generation: sets generation, pid and pidfd, opens the channel and
- * watches for the death. Returns 0, or a negative errno with everything as before but the
- * generation. */
-int spawn_role(struct slot *slot);
 
 /* A program that is no role: it does one thing and ends. */
 struct helper {

@@ -17,7 +17,6 @@
 #include "supervisor.h"
 #include "systemd/fdstore.h"
 #include "systemd/notify.h"
-#include "wal/logfiles.h"
 
 #define STORE_NAME "node"
 #define SEGMENT_NAME "bulkhead-node"
@@ -258,7 +257,8 @@ bool nodepage_is_kept(void)
 }
 
 /* Resharding is the step that can fail, so the memory is dropped only after it. */
-static void recover_instead(struct supervisor *sup, const char *reason)
+static void recover_instead(struct supervisor *sup, const char *reason,
+			    void (*open_wal)(struct supervisor *sup))
 {
 	if (page_state(sup) != NODEPAGE_SAVED || !sup->settings.appendonly ||
 	    log_count_shards(sup->dir_fd) == 0)
@@ -267,25 +267,25 @@ static void recover_instead(struct supervisor *sup, const char *reason)
 		      "undo the change to get the data back",
 		      reason);
 	log_info("%s: recovering from disk", reason);
-	logfiles_open(sup);
+	open_wal(sup);
 	drop_page(sup);
 	make_page(sup);
 }
 
-bool nodepage_open(struct supervisor *sup)
+bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *sup))
 {
 	struct node_shape wanted;
 	char reason[512];
 
 	if (!nodepage_is_kept() || !take_page(sup)) {
-		logfiles_open(sup); /* may choose the number of shards */
+		open_wal(sup); /* may choose the number of shards */
 		make_page(sup);
 		return false;
 	}
 	wanted = shape_wanted(&sup->settings, &sup->segments.node_map->shape);
 	if (nodepage_refuses(sup->segments.node_map, &wanted, arena_layout_hash(), reason,
 			     sizeof(reason))) {
-		recover_instead(sup, reason);
+		recover_instead(sup, reason, open_wal);
 		return false;
 	}
 	sup->settings.shards = (int)wanted.shards;

@@ -93,8 +93,9 @@ bool nodepage_is_kept(void);
  * until no process of the earlier node is left. Brings sup->settings into line where they leave the
  * choice to us. Returns true if the earlier node's segments are to be taken over; if they do
  * not fit, they are dropped if the files hold the same data, and otherwise that is fatal.
+ * `open_wal` runs before a new page is made.
  */
-bool nodepage_open(struct supervisor *sup);
+bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *sup));
 
 /* From now on the next supervisor takes over. */
 void nodepage_complete(struct supervisor *sup);

@@ -25,7 +25,6 @@
 #include "bulkhead/mesh/page.h"
 
 #include "process/crashes.h"
-#include "process/handover.h"
 #include "systemd/fdstore.h"
 
 enum { NAME_BYTES = 64 };
@@ -177,7 +176,8 @@ static struct node_requests *requests_note(struct supervisor *sup, uint32_t slot
 /* An earlier node's request segments are dead, unless an upgrade hands them over. One whose death
  * was not noted is the newest, and its page is as it left it: nobody could get the page before the
  * death was noted. */
-static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t place)
+static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t place,
+			       bool keeps_link)
 {
 	struct proxy_segments *p = &sup->segments.proxy[slot];
 	struct node_requests *note = &sup->segments.node_map->requests[slot][place];
@@ -193,7 +193,7 @@ static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t p
 	req->bytes = fdstore_bytes(name);
 	must_take_back(name, req->bytes, &req->fd, &req->fd_ro);
 	if (!(fate & NODEPAGE_DEAD)) {
-		if (handover_keeps_link(&sup->proxy[slot]))
+		if (keeps_link)
 			return;
 		fate = NODEPAGE_DEAD |
 		       atomic_load_explicit(&p->page_map->intent, memory_order_acquire);
@@ -209,7 +209,7 @@ static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t p
 		p->dead_generation = generation;
 }
 
-static void have_proxy(struct supervisor *sup, uint32_t i)
+static void have_proxy(struct supervisor *sup, uint32_t i, bool keeps_link)
 {
 	struct proxy_segments *p = &sup->segments.proxy[i];
 	bool is_kept = sup->is_adopted && i < sup->segments.node_map->shape.proxies;
@@ -221,7 +221,7 @@ static void have_proxy(struct supervisor *sup, uint32_t i)
 	p->bell = must_create_bell();
 	have_crashpage(&sup->proxy[i], is_kept);
 	for (uint32_t g = 0; is_kept && g < BH_RING_GENERATIONS; g++)
-		take_back_requests(sup, i, g);
+		take_back_requests(sup, i, g, keeps_link);
 }
 
 /* These hold nothing that must survive the supervisor, so the service manager gets no copy. */
@@ -241,7 +241,7 @@ static void create_gossip_segments(struct supervisor *sup)
 	close(ro);
 }
 
-void segments_open(struct supervisor *sup)
+void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy))
 {
 	const struct settings *s = &sup->settings;
 	struct segments *seg = &sup->segments;
@@ -257,7 +257,7 @@ void segments_open(struct supervisor *sup)
 	for (uint32_t i = 0; i < sup->shards; i++)
 		have_shard(sup, i);
 	for (uint32_t i = 0; i < sup->proxies; i++)
-		have_proxy(sup, i);
+		have_proxy(sup, i, keeps_link(&sup->proxy[i]));
 	if (sup->has_gossip)
 		create_gossip_segments(sup);
 }

@@ -7,8 +7,9 @@
 
 /* Creates everything that lives as long as the node, or takes it over from an earlier one
  * (sup->is_adopted). Fatal when the machine refuses, or what came back is not what it should be.
- * Once, at start, after nodepage_open(). */
-void segments_open(struct supervisor *sup);
+ * Once, at start, after nodepage_open(). `keeps_link` says whether a proxy's request segment
+ * stays in use. */
+void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy));
 
 /* Hands a new process everything it may see, as messages on its channel. */
 void segments_send_worker(struct slot *worker);

@@ -36,7 +36,6 @@
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
 #include "jobs/snapshots.h"
-#include "node.h"
 #include "process/early_exit.h"
 #include "process/handover.h"
 #include "process/probe.h"
@@ -61,13 +60,6 @@ static struct {
 	char **environment;
 	int operator_fd; /* the connection of the bulkheadctl that started it; -1: none */
 } origin = { .operator_fd = -1 };
-
-static struct {
-	enum { IDLE, CHECKING, STOPPING } state;
-	bool is_check_only;
-	bool keeps_memory;
-	uint64_t client;
-} upgrade;
 
 /* ---- the start ------------------------------------------------------------------------------ */
 
@@ -223,12 +215,12 @@ void upgrade_retry_on_failure(void)
 
 void upgrade_exec(struct supervisor *sup)
 {
-	struct admin_client *client = admin_find(sup, upgrade.client);
+	struct admin_client *client = admin_find(sup, sup->upgrade.client);
 	char text[PROGRAM_PATH_MAX + 128];
 
-	if (upgrade.state != STOPPING || sup->is_now)
+	if (sup->upgrade.phase != UPGRADE_STOPPING || sup->is_now)
 		return;
-	if (!upgrade.keeps_memory)
+	if (!sup->upgrade.keeps_memory)
 		early_exit_finish(); /* recovery needs their memory */
 	if (!each_child(end_auxiliary, sup)) {
 		log_warn("upgrade: cannot list the auxiliary processes; some may keep running");
@@ -337,8 +329,8 @@ static bool accept_report(struct admin_client *client, const char *report)
 	else if (command_numbers_extend(&commands, command_numbers(), why, sizeof(why)))
 		snprintf(why, sizeof(why), "%s",
 			 nodepage_is_torn(sup) ? "the service manager refused a segment" : "");
-	upgrade.keeps_memory = why[0] == '\0';
-	if (!upgrade.keeps_memory && !is_wal_complete(sup)) {
+	sup->upgrade.keeps_memory = why[0] == '\0';
+	if (!sup->upgrade.keeps_memory && !is_wal_complete(sup)) {
 		snprintf(why + strlen(why), sizeof(why) - strlen(why),
 			 ", and not all data is on disk");
 		refuse(client, 1, why,
@@ -350,7 +342,7 @@ static bool accept_report(struct admin_client *client, const char *report)
 		  origin.program, v.release, v.abi);
 	if (follower_pid(sup) != 0)
 		admin_out(client, "this replica needs a full sync with its master afterwards\n");
-	if (!upgrade.keeps_memory)
+	if (!sup->upgrade.keeps_memory)
 		admin_out(client, "%s: connections are closed and the data is reloaded from disk\n",
 			  why);
 	return true;
@@ -361,7 +353,7 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 {
 	struct admin_client *client = admin_find(sup, client_id);
 
-	upgrade.state = IDLE;
+	sup->upgrade.phase = UPGRADE_IDLE;
 	if (!client)
 		return;
 	if (obstacle(sup)) {
@@ -374,16 +366,16 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 	}
 	if (!accept_report(client, report))
 		return;
-	if (upgrade.is_check_only) {
+	if (sup->upgrade.is_check_only) {
 		admin_end(client, 0);
 		return;
 	}
 	log_info("upgrade requested by an operator");
-	upgrade.state = STOPPING;
-	upgrade.client = client_id;
-	for (uint32_t i = 0; i < sup->proxies && upgrade.keeps_memory; i++)
+	sup->upgrade.phase = UPGRADE_STOPPING;
+	sup->upgrade.client = client_id;
+	for (uint32_t i = 0; i < sup->proxies && sup->upgrade.keeps_memory; i++)
 		handover_ask(&sup->proxy[i], (uint32_t)sup->settings.shutdown_deadline_ms);
-	node_stop(sup);
+	sup->node_hooks->stop(sup);
 }
 
 /* The successor needs the disk before it serves anybody, so the disk is tried first. */
@@ -404,7 +396,7 @@ static void refuse_check(struct disk_check *check, int code, const char *why)
 {
 	struct admin_client *client = admin_find(check->sup, check->client);
 
-	upgrade.state = IDLE;
+	check->sup->upgrade.phase = UPGRADE_IDLE;
 	check->client = 0;
 	if (client)
 		refuse(client, code, why, "");
@@ -444,15 +436,16 @@ static void on_disk_tried(struct disk_job *job, int result)
 void upgrade_begin(struct admin_client *client, bool is_check_only)
 {
 	struct supervisor *sup = client->sup;
-	const char *why = upgrade.state != IDLE ? "another upgrade is running" : obstacle(sup);
+	const char *why =
+		sup->upgrade.phase != UPGRADE_IDLE ? "another upgrade is running" : obstacle(sup);
 	struct disk_check *check;
 
 	if (why) {
 		refuse(client, EX_TEMPFAIL, why, "");
 		return;
 	}
-	upgrade.state = CHECKING;
-	upgrade.is_check_only = is_check_only;
+	sup->upgrade.phase = UPGRADE_CHECKING;
+	sup->upgrade.is_check_only = is_check_only;
 	check = mem_alloc(sizeof(*check));
 	*check = (struct disk_check){ .job = { .what = "syncing the data directory",
 					       .run = try_disk,
@@ -465,35 +458,25 @@ void upgrade_begin(struct admin_client *client, bool is_check_only)
 	disk_submit(DISK_DATA, &check->job);
 }
 
-bool upgrade_is_stopping(void)
-{
-	return upgrade.state == STOPPING;
-}
-
-bool upgrade_keeps_memory(void)
-{
-	return upgrade.state == STOPPING && upgrade.keeps_memory;
-}
-
 void upgrade_tell_workers(struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->shards && upgrade_keeps_memory(); i++) {
+	for (uint32_t i = 0; i < sup->shards && upgrade_keeps_memory(&sup->upgrade); i++) {
 		if (sup->worker[i].policy.state == SLOT_UP)
 			channel_send(&sup->worker[i].channel, CONTROL_UPGRADING, NULL, 0, -1);
 	}
 }
 
-void upgrade_cancel(const struct supervisor *sup)
+void upgrade_cancel(struct supervisor *sup)
 {
-	if (upgrade.state != STOPPING)
+	if (sup->upgrade.phase != UPGRADE_STOPPING)
 		return;
 	/* The final save or sync needs workers. The signal stays pending across the exec. */
-	if (sup->is_gossip_gone && (upgrade.keeps_memory || snapshots_save_at_stop(sup))) {
+	if (sup->is_gossip_gone && (sup->upgrade.keeps_memory || snapshots_save_at_stop(sup))) {
 		mask_sigterm(SIG_BLOCK);
 		raise(SIGTERM);
 		return;
 	}
-	upgrade.state = IDLE;
+	sup->upgrade.phase = UPGRADE_IDLE;
 	log_warn("upgrade cancelled: the node is stopping");
 	notify_send("STOPPING=1\nSTATUS=Stopping");
 }

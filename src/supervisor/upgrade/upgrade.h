@@ -16,12 +16,6 @@ void upgrade_retry_on_failure(void);
 /* Checks the installed programs and, unless is_check_only, begins. Answers the client. */
 void upgrade_begin(struct admin_client *client, bool is_check_only);
 
-/* True while the roles are being stopped for an upgrade. */
-bool upgrade_is_stopping(void);
-
-/* True while it stops the roles for a successor that takes over the memory. */
-bool upgrade_keeps_memory(void);
-
 /* Before the workers are asked to stop. */
 void upgrade_tell_workers(struct supervisor *sup);
 
@@ -29,7 +23,7 @@ void upgrade_tell_workers(struct supervisor *sup);
 void upgrade_adopt_children(struct supervisor *sup);
 
 /* The node is to stop for good. If the workers are stopping already, the successor does that. */
-void upgrade_cancel(const struct supervisor *sup);
+void upgrade_cancel(struct supervisor *sup);
 
 /* After the last role has stopped: executes the successor. Returns if there is no upgrade. */
 void upgrade_exec(struct supervisor *sup);

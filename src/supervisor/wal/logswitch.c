@@ -13,7 +13,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 
-#include "config/settings_sync.h"
 #include "disk/disk.h"
 #include "process/roles.h"
 #include "wal/logfiles.h"
@@ -27,8 +26,6 @@ static struct {
 	struct disk_job job;
 	struct supervisor *sup;
 } step;
-
-static const char *wal_dir = LOG_DIR; /* belongs to the queue DISK_DATA */
 
 static void publish_state(struct supervisor *sup, enum logswitch_state state)
 {
@@ -52,29 +49,6 @@ static void submit(struct supervisor *sup, const char *what, int (*run)(struct d
 	step.sup = sup;
 	step.job = (struct disk_job){ .what = what, .run = run, .done = done };
 	disk_submit(DISK_DATA, &step.job);
-}
-
-bool logswitch_is_on(const struct supervisor *sup)
-{
-	return sup->log.state == LOGSWITCH_BEGINS || sup->log.state == LOGSWITCH_WHOLE;
-}
-
-bool logswitch_has_all(const struct supervisor *sup)
-{
-	return sup->log.state == LOGSWITCH_WHOLE;
-}
-
-bool logswitch_has_shard(const struct slot *worker)
-{
-	const struct supervisor *sup = worker->sup;
-
-	return logswitch_has_all(sup) ||
-	       (sup->log.state == LOGSWITCH_BEGINS && (sup->log.saved >> worker->index & 1) != 0);
-}
-
-const char *logswitch_dir(void)
-{
-	return wal_dir;
 }
 
 /* ---- directories ---------------------------------------------------------------------------- */
@@ -151,7 +125,7 @@ static int make_new(const struct supervisor *sup)
 	if (fd < 0)
 		return fd;
 	close(fd);
-	wal_dir = LOG_NEW_DIR;
+	logswitch_set_dir(LOG_NEW_DIR);
 	return 0;
 }
 
@@ -230,7 +204,7 @@ static int activate_wal(struct disk_job *job)
 
 	(void)job;
 	if (err == 0)
-		wal_dir = LOG_DIR;
+		logswitch_set_dir(LOG_DIR);
 	return err;
 }
 
@@ -316,7 +290,7 @@ static void follow_setting(struct supervisor *sup)
 		submit(sup, "creating the WAL directories", prepare_wal, on_prepared);
 	if (sup->log.error != 0 && !sup->log.is_set_back) {
 		sup->log.is_set_back = true;
-		settings_sync_change(sup, WITHOUT_LOG, strlen(WITHOUT_LOG));
+		sup->node_hooks->change_settings(sup, WITHOUT_LOG, strlen(WITHOUT_LOG));
 	}
 	if (!is_wanted && sup->log.state == LOGSWITCH_BEGINS) {
 		set_state(sup, LOGSWITCH_ABANDONED);

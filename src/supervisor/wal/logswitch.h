@@ -22,6 +22,7 @@
 #define BULKHEAD_SUPERVISOR_WAL_LOGSWITCH_H
 
 #include "supervisor.h"
+#include "wal/logswitch_state.h"
 
 /* Once, at start, when it is known whether there is an earlier node's memory. Blocks on the disk.
  */
@@ -34,10 +35,6 @@ void logswitch_turn(struct supervisor *sup);
 /* What a worker is told that starts now. */
 void logswitch_greet(struct slot *worker, struct control_go *go);
 
-/* Returns the name of the workers' WAL directory below sup->dir. Only for jobs of the queue
- * DISK_DATA, because other jobs there rename it. */
-const char *logswitch_dir(void);
-
 /* LOG_BASE: returns whether the log counts now. If not, the worker is answered later, by
  * logfiles_answer_base(). */
 bool logswitch_saved(struct slot *worker);
@@ -45,12 +42,5 @@ bool logswitch_saved(struct slot *worker);
 void logswitch_give_up(struct supervisor *sup, int error);
 /* The change of settings that this asks for has come to its end; NULL: it is in force. */
 void logswitch_set_back(struct supervisor *sup, const char *error);
-
-/* Is a worker that starts now given a log? */
-bool logswitch_is_on(const struct supervisor *sup);
-/* Does the data come back from the files if the server starts anew, or, for a worker, its shard's
- * if that crashes? */
-bool logswitch_has_all(const struct supervisor *sup);
-bool logswitch_has_shard(const struct slot *worker);
 
 #endif

@@ -1,0 +1,38 @@
+/* The callbacks through which lower layers reach higher ones. All members are required. */
+#ifndef BULKHEAD_SUPERVISOR_HOOKS_H
+#define BULKHEAD_SUPERVISOR_HOOKS_H
+
+#include <stddef.h>
+
+struct slot;
+struct supervisor;
+
+/* What process/roles.c needs to carry out a slot's policy. */
+struct slot_hooks {
+	/* Prepares the watchers and the control channel of a new slot. */
+	void (*init)(struct slot *slot);
+	/* Starts the slot's next process. Returns 0 or a negative errno. */
+	int (*spawn)(struct slot *slot);
+	/* Continues the handshake after a valid HELLO. */
+	void (*greet)(struct slot *slot);
+	/* Reports that the slot backs off or is held. */
+	void (*trouble)(struct slot *slot);
+	/* Runs last for every event that the policy has not ignored. */
+	void (*changed)(struct slot *slot);
+};
+
+/* Requests to the node as a whole. Each is documented at the function that it names. */
+struct node_hooks {
+	void (*stop)(struct supervisor *sup);             /* node_stop() */
+	void (*loaded)(struct supervisor *sup);           /* node_loaded() */
+	void (*helper_ended)(struct supervisor *sup);     /* node_helper_ended() */
+	void (*retry_handshakes)(struct supervisor *sup); /* handshake_retry() */
+	void (*resume_settings)(struct supervisor *sup);  /* settings_sync_resume() */
+	/* settings_sync_change() */
+	void (*change_settings)(struct supervisor *sup, const char *text, size_t len);
+};
+
+/* Must be called before roles_init(). */
+void hooks_install(struct supervisor *sup);
+
+#endif
