@@ -61,6 +61,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/round.c \
 	src/crdt/serve.c \
 	src/crdt/serve.h \
+	src/crdt/upgrade.c \
+	src/crdt/upgrade.h \
 	src/crdt/types/collection.c \
 	src/crdt/types/collection.h \
 	src/crdt/types/hyperloglog.c \

@@ -14,6 +14,7 @@
 #include "types/collection.h"
 #include "types/patch.h"
 #include "types/string_cell.h"
+#include "upgrade.h"
 
 enum {
 	SAMPLE = 64,
@@ -92,7 +93,7 @@ enum refusal replica_convert(struct replica *r, bool *ret_more)
 	if (!*ret_more)
 		return REFUSAL_NONE;
 	enum refusal refusal = replica_transact(r, convert_bucket, NULL);
-	if (replicated_membership(r->sh) == MEMBERSHIP_ALL)
+	if (replicated_membership(r->sh) & MEMBERSHIP_HAD_DATA)
 		backlog_reset(r->sh, r->config.backlog_bytes); /* peers get it by state sync */
 	return refusal;
 }
@@ -172,6 +173,7 @@ bool replica_maintain(struct replica *r)
 						 HIDDEN_META + TYPE_ZSET, HIDDEN_PATCHES };
 	bool has_more = false;
 	replica_set_reclaim(r);
+	upgrade_begin(r);
 	for (unsigned p = r->first; p < r->end; p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);

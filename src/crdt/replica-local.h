@@ -42,7 +42,8 @@ struct replica {
 	uint64_t wake_after;
 	uint64_t received_ms, stable_ms;
 	bool has_peers;
-	bool is_cut_due; /* the staged round came on this socket */
+	unsigned protocol; /* of the last WORKER_PROTOCOL */
+	bool is_cut_due;   /* the staged round came on this socket */
 	/* background work */
 	struct walk conversion, sweeps[SWEEPS];
 	uint64_t samples;

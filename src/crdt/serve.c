@@ -14,6 +14,7 @@
 #include "partition.h"
 #include "replica-local.h"
 #include "round-local.h"
+#include "upgrade.h"
 
 void replica_connect(struct replica *r)
 {
@@ -179,6 +180,10 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		break;
 	case WORKER_DROP:
 		serve_drop(r, &in, out);
+		break;
+	case WORKER_PROTOCOL:
+		r->protocol = wire_u8(&in);
+		upgrade_begin(r);
 		break;
 	case WORKER_AUDIT:
 		audit_serve(r, &in, pressure, out);

@@ -12,6 +12,7 @@
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
+#include "membership/version.h"
 #include "peer_link.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
@@ -35,7 +36,7 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	struct buf *out = &s->out.buf;
 	size_t begin = peer_begin(out, PEER_HELLO);
 	wire_put_u64(out, PEER_MAGIC);
-	wire_put_varint(out, PEER_VERSION);
+	wire_put_varint(out, m->members.table.protocol);
 	wire_put_bytes(out, cluster_name(m));
 	wire_put_varint(out, m->self.node_id);
 	wire_put_u64(out, m->self.instance);
@@ -64,13 +65,14 @@ static bool check_cluster(struct mesh *m, struct mesh_stream *s, struct wire *in
 {
 	(void)wire_require(in, wire_u64(in) == PEER_MAGIC);
 	uint64_t version = wire_varint(in);
-	if (!in->is_bad && version != PEER_VERSION) {
+	if (!in->is_bad && (version < PEER_VERSION_OLDEST || version > m->members.protocol_max)) {
 		connection_end(m, s, PEER_BYE_REFUSED,
 			       "unsupported peer protocol version %" PRIu64
-			       ": node %u speaks version %d",
-			       version, m->self.node_id, PEER_VERSION);
+			       ": node %u speaks version %u",
+			       version, m->self.node_id, m->members.protocol_max);
 		return false;
 	}
+	s->protocol = (unsigned)version;
 	struct slice name = wire_bytes(in);
 	if (!in->is_bad && !slice_equals(name, cluster_name(m))) {
 		char text[MESH_NAME_SIZE];
@@ -99,6 +101,9 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 				      shards <= BH_SHARDS_MAX))
 		return;
 	s->remote = (struct identity){ (unsigned)node_id, shards, instance, recoveries };
+	s->protocol_max =
+		(unsigned)max_u64(s->protocol,
+				  PEER_VERSION_OLDEST + (recoveries >> PEER_HELLO_VERSION_SHIFT));
 	s->phase = PHASE_IDENTIFIED;
 	s->identified_us = m->now.mono_us;
 	bool is_self = node_id == m->self.node_id && instance == m->self.instance;
@@ -177,7 +182,7 @@ void handshake_step(struct mesh *m, struct mesh_stream *s)
 	if (s->phase == PHASE_CONNECTED &&
 	    (channels_have_reported(m) || elapsed_us(m, m->created_us) > WORKERS_WAIT_US))
 		send_hello(m, s);
-	if (s->phase < PHASE_IDENTIFIED || !members_check(m, s))
+	if (s->phase < PHASE_IDENTIFIED || !members_check(m, s) || !version_check(m, s))
 		return;
 	if (m->self.node_id < s->remote.node_id) {
 		if (s->is_welcomed && outlasts_rival(m, s, true) && reach_check(m, s))

@@ -33,6 +33,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/membership/reach.c \
 	src/mesh/membership/reach.h \
 	src/mesh/membership/table.c \
+	src/mesh/membership/version.c \
+	src/mesh/membership/version.h \
 	src/mesh/mesh.c \
 	src/mesh/page.c \
 	src/mesh/peer_input.c \

@@ -33,7 +33,10 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	BH_ASSERT(config->shards >= 1 && config->shards <= BH_SHARDS_MAX);
 	BH_ASSERT(strlen(config->cluster_name) < MESH_NAME_SIZE);
 	struct mesh *m = mem_calloc(1, sizeof(*m));
-	m->self = (struct identity){ config->node_id, config->shards, config->instance, 0 };
+	m->members.protocol_max = config->protocol_max != 0 ? config->protocol_max : PEER_VERSION;
+	uint64_t newer = m->members.protocol_max - PEER_VERSION_OLDEST;
+	m->self = (struct identity){ config->node_id, config->shards, config->instance,
+				     newer << PEER_HELLO_VERSION_SHIFT };
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
 	m->log = config->log;

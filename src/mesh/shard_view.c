@@ -33,6 +33,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->is_ready = channel->is_polling = channel->is_sleeping = channel->is_withdrawn =
 		false;
 	channel->received_ms = channel->stable_ms = 0;
+	channel->protocol = 0;
 	buf_free(&channel->dump.state);
 	channel->dump.stage = DUMP_NONE;
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)

@@ -68,6 +68,7 @@ static void describe_peer(const struct mesh *m, const struct peer *peer,
 	const struct peer_link *relay = reach_hears(m, peer->link) ? NULL : reach_relay(m, peer);
 	row->node_id = peer->node_id;
 	row->is_member = true;
+	row->protocol_max = peer->protocol_max;
 	row->member_state = members_row(m, peer->node_id)->state;
 	row->last_contact_ms = peer->contact.wall_ms;
 	row->bytes_sent = peer->bytes_sent;
@@ -143,6 +144,8 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	causal_describe(m, ret);
 	ret->member_state = members_self(m)->state;
 	ret->members = members_count(m);
+	ret->protocol = m->members.saved_protocol;
+	ret->protocol_max = m->members.protocol_max;
 	routes_status(m, &ret->placement);
 	ret->rejected = m->rejected;
 	ret->audit = m->audit.status;

@@ -168,6 +168,7 @@ static void start_gossip(struct node *n)
 				      .factor = sim.factor,
 				      .escrow_key_bound = &n->escrow_key_bound,
 				      .is_causal = sim.is_causal,
+				      .protocol_max = n->protocol_max,
 				      .pending_bytes = sim.pending_bytes,
 				      .log = log_line,
 				      .log_context = n };

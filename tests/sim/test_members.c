@@ -1,5 +1,6 @@
 /* Membership in scripted situations. All times are simulated. */
 #include "../unit/test_base.h"
+#include "bulkhead/store/replicated.h"
 #include "moves.h"
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2],
@@ -114,6 +115,81 @@ START_TEST(test_members_bad_text_is_refused)
 	for (uint64_t len = 0; len < file.len; len++)
 		ck_assert(!membership_decode((struct slice){ file.ptr, len }, &table));
 	sim_finish();
+}
+END_TEST
+
+/* ---- protocol versions ---- */
+
+static void upgrade(struct node *n)
+{
+	n->protocol_max = 0;
+	node_kill_gossip(n, 0);
+	sim_run(3 * SECOND);
+}
+
+static void assert_version(struct node *n, unsigned version)
+{
+	ck_assert_uint_eq(node_status(n)->protocol, version);
+	EACH_WORKER (w, n)
+		ck_assert(replicated_uses_version_3(&w->h.sh) == (version == PEER_VERSION_3));
+}
+
+START_TEST(test_members_new_version_begins_when_the_last_member_speaks_it)
+{
+	sim_init(1, 3);
+	EACH_NODE (n)
+		n->protocol_max = PEER_VERSION_OLDEST;
+	sim_start();
+	sim_run(SECOND);
+	upgrade(a);
+	unsigned write = workload_increment(a, 0);
+	isolate(c);
+	upgrade(b);
+	assert_version(a, PEER_VERSION_OLDEST);
+	faults_heal();
+	sim_run(3 * SECOND);
+	ck_assert(node_has(c, write));
+	assert_version(b, PEER_VERSION_OLDEST);
+	upgrade(c);
+	EACH_NODE (n)
+		assert_version(n, PEER_VERSION_3);
+
+	isolate(a);
+	disk_power_off(a, LOSE_NOTHING, 0);
+	sim_run(SECOND);
+	assert_version(a, PEER_VERSION_3);
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_members_outdated_node_is_refused_until_it_is_upgraded)
+{
+	start(3, 2);
+	assert_version(a, PEER_VERSION_3);
+	c->protocol_max = PEER_VERSION_OLDEST;
+	c->resume_us = 0;
+	sim_run(SECOND);
+	unsigned write = workload_increment(c, 0);
+	sim_run(SECOND);
+	assert_contains(node_status(a)->last_rejection, "speaks only version 2; upgrade that node");
+	ck_assert(has_logged(c, "unsupported peer protocol version 3"));
+	ck_assert_str_eq(state_of(a, c), "absent");
+	upgrade(c);
+	ck_assert(node_has(b, write));
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_members_new_node_joins_an_old_cluster)
+{
+	sim_init(1, 3);
+	a->protocol_max = b->protocol_max = PEER_VERSION_OLDEST;
+	a->resume_us = b->resume_us = 2 * SECOND;
+	sim_start();
+	sim_run(5 * SECOND);
+	ck_assert_str_eq(state_of(c, a), "online");
+	assert_version(c, PEER_VERSION_OLDEST);
+	sim_heal_and_finish();
 }
 END_TEST
 
@@ -424,6 +500,9 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_members_rows_have_a_total_order),
 		TEST_SLOW(test_members_bad_text_is_refused),
+		TEST_SLOW(test_members_new_version_begins_when_the_last_member_speaks_it),
+		TEST_SLOW(test_members_outdated_node_is_refused_until_it_is_upgraded),
+		TEST_SLOW(test_members_new_node_joins_an_old_cluster),
 		TEST_SLOW(test_members_two_join_at_once_through_different_seeds),
 		TEST_SLOW(test_members_one_of_two_with_the_same_id_gets_in),
 		TEST_SLOW(test_members_new_node_gets_no_data_until_its_row_is_saved),

@@ -9,6 +9,9 @@
 
 #include "bulkhead/crdt/wire.h"
 
+/* The versions of the peer protocol, with its deltas and states, that this release speaks. */
+enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION = PEER_VERSION_3 };
+
 /* Longest state of one partition, and longest message. */
 #define STATE_BYTES_MAX (960ull << 20)
 #define WORKER_MESSAGE_MAX (STATE_BYTES_MAX + 64)
@@ -70,6 +73,9 @@ enum worker_message {
 	/* A request of crdt/audit.h from gossip, and the worker's answer. */
 	WORKER_AUDIT,
 	WORKER_AUDITED,
+
+	/* To the worker: version u8. The cluster uses it from now on. */
+	WORKER_PROTOCOL,
 };
 
 enum refusal {

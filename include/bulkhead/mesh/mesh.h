@@ -56,6 +56,7 @@ struct mesh_config {
 	unsigned factor; /* replication-factor; 0: every node holds every partition */
 	bool has_routes; /* cluster-enabled, or a factor */
 	bool is_causal;
+	unsigned protocol_max; /* not 0: for tests, it acts as a release with that newest version */
 	uint64_t pending_bytes; /* that may wait for a cut in causal mode; 0: the default */
 	const struct shardpage *pages[BH_SHARDS_MAX]; /* only read, including the backlog */
 	const _Atomic uint64_t *escrow_key_bound; /* ipc/clockpage.h; NULL: there are no escrows */
@@ -172,6 +173,7 @@ struct mesh_peer_status {
 	uint32_t is_configured;           /* its address is in `peers` */
 	uint32_t is_member;               /* 0: a seed that has not led to one */
 	uint32_t member_state;            /* enum member_state */
+	uint32_t protocol_max;            /* the newest version that it speaks; 0: not known */
 	uint32_t relay_id;                /* MESH_PEER_RELAYED: a node that hears it */
 	uint32_t sync_done, sync_total;   /* partitions of the running state sync from this peer */
 	uint64_t last_contact_ms, last_error_ms; /* wall clock; 0: never */
@@ -220,6 +222,7 @@ struct mesh_status {
 	char pause_cause[MESH_ERROR_SIZE]; /* of one of them */
 	uint32_t member_state;             /* of this node: enum member_state */
 	uint32_t members;                  /* with this node, unless it was removed */
+	uint32_t protocol, protocol_max;   /* the version in use, and this node's newest */
 	struct mesh_audit_status audit;
 	uint32_t peer_count;
 	struct mesh_peer_status peer[MESH_STATUS_MAX]; /* without this node */

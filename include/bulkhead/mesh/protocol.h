@@ -1,24 +1,27 @@
 /* The messages between peers; docs/internals/PEER-PROTOCOL.md says how they are used.
  *
  * A message is a section (crdt/wire.h) that starts with its type, one byte. PEER_BYE and the
- * first two fields of PEER_HELLO are the same in every version.
+ * first two fields of PEER_HELLO are the same in every version. A message that version 2 lacks may
+ * be sent only where membership/version.h allows it.
  */
 #ifndef BULKHEAD_MESH_PROTOCOL_H
 #define BULKHEAD_MESH_PROTOCOL_H
 
+#include "bulkhead/crdt/channel.h"
 #include "bulkhead/crdt/delta.h"
 
 #define PEER_MAGIC 0x646165686b6c7542ull /* "Bulkhead" */
-enum { PEER_VERSION = 2 };
+/* The sender's recovery count starts at (its newest version - PEER_VERSION_OLDEST) << this. */
+enum { PEER_HELLO_VERSION_SHIFT = 56 };
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
 #define PEER_MESSAGE_MAX (2 * DELTA_BYTES_MAX + 64)
 
 enum peer_type {
-	/* Magic u64, version varint, cluster name, node id varint, instance u64, recovery count
-	 * varint, wall_ms u64, shards u8, replication factor u8, then the fields of PEER_ORIGINS;
-	 * incarnation varint, and removed_ms varint and state u8 of its own row. */
+	/* Magic u64, version in use varint, cluster name, node id varint, instance u64, recovery
+	 * count varint, wall_ms u64, shards u8, replication factor u8, then the fields of
+	 * PEER_ORIGINS; incarnation varint, and removed_ms varint and state u8 of its own row. */
 	PEER_HELLO = 1,
 	/* enum peer_bye u8, cause. */
 	PEER_BYE,
@@ -61,7 +64,7 @@ enum peer_type {
 	PEER_RELEASED,
 	/* Repeated: partition u8, commands per second varint. */
 	PEER_LOAD,
-	/* The pins and rows of the member table that have changed, as text (mesh/table.h). */
+	/* The version, pins and rows of the member table, where changed, as text (mesh/table.h). */
 	PEER_MEMBERS,
 	/* Repeated, where it has changed: node id varint, the instance u64 that the sender hears
 	 * under that id, or 0. */

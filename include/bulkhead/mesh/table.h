@@ -45,6 +45,7 @@ struct member_table {
 	char cluster_name[MEMBERSHIP_NAME_SIZE];
 	uint64_t incarnation;
 	bool is_read_only; /* no peer would get further writes */
+	unsigned protocol; /* the version that the cluster uses; 0 stands for the oldest */
 	struct pins pins;
 	unsigned rows, seeds;
 	struct member row[MEMBER_ROWS_MAX]; /* in order of arrival */
@@ -72,6 +73,10 @@ bool member_decode(struct wire *in, struct member *ret);
 /* Likewise, but no line stands for version 0, and decoding it returns false. */
 void pins_encode(const struct pins *pins, struct buf *out);
 bool pins_decode(struct wire *in, struct pins *ret);
+
+/* Likewise, with no line for the oldest version. Decoding returns that one if there is no line. */
+void protocol_encode(unsigned version, struct buf *out);
+unsigned protocol_decode(struct wire *in);
 
 /* Appends at most MEMBERSHIP_TEXT_MAX bytes. */
 void membership_encode(const struct member_table *ms, struct buf *out);

@@ -57,10 +57,18 @@ enum membership {
 	MEMBERSHIP_BEGUN = 1,     /* writes get dots */
 	MEMBERSHIP_CONVERTED = 2, /* and so has all data from before */
 	MEMBERSHIP_HAD_DATA = 4,  /* there was such data */
-	MEMBERSHIP_ALL = 7,
+	MEMBERSHIP_VERSION_3 = 8, /* the cluster uses that version of the peer protocol */
+	MEMBERSHIP_ALL = 15,
 };
 
 unsigned replicated_membership(const struct shard *sh);
+
+/* Returns true if every member understands what version 3 of the peer protocol has added. */
+static inline bool replicated_uses_version_3(const struct shard *sh)
+{
+	return (replicated_membership(sh) & MEMBERSHIP_VERSION_3) != 0;
+}
+
 void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
 struct effect replicated_membership_effect(const struct shard *sh);
 

@@ -13,6 +13,7 @@
 #include "membership/addresses.h"
 #include "membership/leave.h"
 #include "membership/reach.h"
+#include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/connection.h"
 #include "util/containers.h"
@@ -175,6 +176,8 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	ms->table.node_id = m->self.node_id;
 	memcpy(ms->table.cluster_name, m->cluster_name, sizeof(ms->table.cluster_name));
 	store_row(m, &(struct member){ .node_id = m->self.node_id }, false);
+	ms->table.protocol = ms->saved_protocol =
+		(unsigned)max_u64(saved != NULL ? saved->protocol : 0, PEER_VERSION_OLDEST);
 	if (saved == NULL)
 		return;
 	ms->table.incarnation = saved->incarnation;
@@ -234,6 +237,7 @@ static void send_rows(const struct mesh *m, struct peer_link *l)
 	if (l->members_version == ms->rows_version)
 		return;
 	size_t begin = peer_begin(link_out(l), PEER_MEMBERS);
+	protocol_encode(ms->table.protocol, link_out(l));
 	if (ms->pins_version > l->members_version)
 		pins_encode(&ms->table.pins, link_out(l));
 	for (unsigned i = 0; i < ms->table.rows; i++) {
@@ -258,6 +262,7 @@ bool members_send(struct mesh *m, struct peer_link *l, bool is_tick)
 void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct pins pins;
+	version_adopt(m, protocol_decode(in));
 	if (pins_decode(in, &pins))
 		members_merge_pins(m, &pins);
 	for (struct member row; in->left > 0 && member_decode(in, &row);) {
@@ -329,6 +334,7 @@ struct peer *members_admit(struct mesh *m, const struct mesh_stream *s)
 	memcpy(peer->address, s->address, sizeof(peer->address));
 	peer->contact = m->now;
 	peer->incarnation = s->incarnation;
+	peer->protocol_max = s->protocol_max;
 	addresses_note_link(m, peer, &s->remote);
 	return peer;
 }
@@ -399,6 +405,7 @@ void members_tick(struct mesh *m, link_destroy_fn *destroy_link)
 			update_peer(m, i);
 	}
 	seeds_tick(m);
+	version_tick(m);
 	reach_tick(m);
 	leave_tick(m);
 }

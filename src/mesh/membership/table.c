@@ -3,6 +3,7 @@
  *   bulkhead-members 1
  *   node ID INCARNATION writable|read-only CLUSTER-NAME
  *   member ID STATE REMOVED-MS VERSION ADDRESS
+ *   protocol VERSION .
  *   pins VERSION ID... .
  *   seed ID ADDRESS
  *   end
@@ -12,6 +13,7 @@
 #include <inttypes.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/crdt/channel.h"
 #include "bulkhead/store/vector.h"
 
 #define FIRST_LINE "bulkhead-members 1\n"
@@ -113,12 +115,27 @@ bool pins_decode(struct wire *in, struct pins *ret)
 	return wire_require(in, skip(in, ".\n"));
 }
 
+void protocol_encode(unsigned version, struct buf *out)
+{
+	if (version > PEER_VERSION_OLDEST)
+		buf_printf(out, "protocol %u .\n", version);
+}
+
+unsigned protocol_decode(struct wire *in)
+{
+	if (!skip(in, "protocol "))
+		return PEER_VERSION_OLDEST;
+	unsigned version = (unsigned)read_number(in, PEER_VERSION_OLDEST, PEER_VERSION);
+	return wire_require(in, skip(in, ".\n")) && !in->is_bad ? version : PEER_VERSION_OLDEST;
+}
+
 void membership_encode(const struct member_table *ms, struct buf *out)
 {
 	buf_printf(out, FIRST_LINE "node %u %" PRIu64 " %s %s\n", ms->node_id, ms->incarnation,
 		   ms->is_read_only ? "read-only" : "writable", ms->cluster_name);
 	for (unsigned i = 0; i < ms->rows; i++)
 		member_encode(&ms->row[i], out);
+	protocol_encode(ms->protocol, out);
 	pins_encode(&ms->pins, out);
 	for (unsigned i = 0; i < ms->seeds; i++)
 		buf_printf(out, "seed %u %s\n", ms->seed[i].node_id, ms->seed[i].address);
@@ -137,6 +154,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 	read_word(&in, "\n", ret->cluster_name, sizeof(ret->cluster_name));
 	while (ret->rows < MEMBER_ROWS_MAX && in.left > 0 && *in.at == 'm')
 		(void)member_decode(&in, &ret->row[ret->rows++]);
+	ret->protocol = protocol_decode(&in);
 	(void)pins_decode(&in, &ret->pins);
 	while (ret->seeds < MEMBERSHIP_SEEDS_MAX && skip(&in, "seed ")) {
 		struct membership_seed *seed = &ret->seed[ret->seeds++];

@@ -32,9 +32,11 @@ struct members {
 
 	/* `version` counts the changes that have to be saved. The others are values that it had. */
 	uint64_t version, saved_version, rows_version, changed_version[MEMBER_ROWS_MAX];
-	uint64_t pins_version;
-	bool is_stored;        /* the driver saves the table */
-	bool is_removal_known; /* a member has refused this node as removed */
+	uint64_t pins_version, protocol_version;
+	unsigned protocol_max,
+		saved_protocol; /* the newest that this node speaks; the one on disk */
+	bool is_stored;         /* the driver saves the table */
+	bool is_removal_known;  /* a member has refused this node as removed */
 
 	char address[MEMBER_ADDRESS_SIZE]; /* that this node's row should have */
 	unsigned announcements;            /* how often it may still be corrected */

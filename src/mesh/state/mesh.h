@@ -82,6 +82,7 @@ struct mesh_stream {
 	enum phase phase;
 	uint64_t opened_us, identified_us;
 	struct identity remote;
+	unsigned protocol, protocol_max; /* the version that it used in HELLO, and its newest */
 	struct origins origins;
 	uint64_t incarnation;
 	struct member claim; /* its own row, as of HELLO */
@@ -105,6 +106,7 @@ struct address {
 struct peer {
 	unsigned node_id; /* 0: the slot is free */
 	uint64_t incarnation;
+	unsigned protocol_max;                  /* as of its latest link; 0: there has been none */
 	uint64_t admitted_version;              /* of the member table */
 	uint64_t heard_instance, heard_version; /* reach.c */
 	struct peer_link *link;
@@ -245,6 +247,7 @@ struct worker_channel {
 	uint64_t vectors_lsn; /* of the last WORKER_VECTORS or WORKER_CUT */
 	bool is_withdrawn;    /* the worker was last sent no watermarks */
 	bool had_peers;
+	unsigned protocol;     /* of the last WORKER_PROTOCOL on this stream */
 	size_t open_batch;     /* start of the unfinished WORKER_DELTAS, or 0 */
 	unsigned next_release; /* rotates over the partitions, for fairness */
 	struct buf chunk;      /* scratch space */

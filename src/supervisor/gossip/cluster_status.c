@@ -75,6 +75,22 @@ static void text_placement(const struct mesh_placement_status *p, struct buf *ou
 		   p->under_replicated, p->unavailable);
 }
 
+static void text_protocol(const struct mesh_status *mesh, struct buf *out)
+{
+	const char *lead = "; the next begins once these are upgraded and connected:";
+
+	buf_printf(out, "peer protocol: version %u", mesh->protocol);
+	for (unsigned i = 0; i < mesh->peer_count && mesh->protocol < mesh->protocol_max; i++) {
+		const struct mesh_peer_status *peer = &mesh->peer[i];
+
+		if (peer->protocol_max > mesh->protocol && gossip_peer_is_up(peer))
+			continue;
+		buf_printf(out, "%s %s", lead, peer->address);
+		lead = ",";
+	}
+	buf_append_str(out, "\n");
+}
+
 static void text_audit(const struct figure_source *v, const struct mesh_audit_status *a,
 		       struct buf *out)
 {
@@ -107,6 +123,7 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 		buf_append_str(out, "consistency: eventual\n");
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
+	text_protocol(mesh, out);
 	text_placement(&mesh->placement, out);
 	text_audit(&v, &mesh->audit, out);
 	if (mesh->paused_partitions > 0)
