@@ -80,11 +80,11 @@ EXTRA_DIST += \
 	docs/adr/0056-every-node-is-a-master.md \
 	docs/adr/0057-placement-by-announcement.md \
 	docs/adr/0058-commands-have-fixed-numbers.md \
+	docs/adr/0060-archive-requests-are-repeatable.md \
 	docs/adr/0064-absolute-times-follow-the-system-clock.md \
 	docs/adr/0066-health-is-evaluated-once.md \
 	docs/adr/0067-file-operations-run-on-threads.md \
 	docs/adr/0068-exports-fall-back-to-memory.md \
-	docs/adr/0060-archive-requests-are-repeatable.md \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
 	docs/adr/0073-the-cluster-agrees-on-a-protocol-version.md \
 	docs/adr/README.md \

@@ -20,6 +20,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_files.c \
 	src/ctl/import/import_follow.c \
 	src/ctl/import/import_gzip.c \
+	src/ctl/import/import_pieces.c \
 	src/ctl/import/import_rdb.c \
 	src/ctl/import/import_replica.c \
 	src/ctl/import/import_spool.c \

@@ -47,6 +47,50 @@ static bool give_listpack(struct taking *t, const struct rdb_string *s)
 	return true;
 }
 
+static bool give_intset(struct taking *t, const struct rdb_string *s)
+{
+	struct rdb_intset set;
+	if (!rdb_intset_open(s, &set))
+		return false;
+	for (uint64_t i = 0; i < set.count; i++) {
+		char digits[NUM_I64_MAX];
+		struct rdb_element e = { .bytes = (const uint8_t *)digits };
+		e.len = num_format_i64(digits, rdb_intset_get(&set, i));
+		t->visit(&e, t->arg);
+	}
+	return true;
+}
+
+/* A whole set, hash or sorted set in one listpack. */
+static bool give_compact(struct taking *t, const struct rdb_string *s)
+{
+	const enum rdb_collection what = t->f->collection;
+	const bool has_expiry = t->f->kind == RDB_HASH_LISTPACK_EX;
+	const unsigned width = what == RDB_COLLECTION_SET ? 1 : 2u + has_expiry;
+	struct rdb_listpack lp;
+	const uint8_t *at;
+	if (!rdb_listpack_open(s, &lp) || lp.count % width != 0)
+		return false;
+	while ((at = rdb_listpack_next(&lp)) != NULL) {
+		char digits[2][PACK_DIGITS_MAX];
+		struct rdb_element e = { 0 };
+		e.bytes = pack_text(at, digits[0], &e.len);
+		if (width > 1)
+			e.value = pack_text(rdb_listpack_next(&lp), digits[1], &e.value_len);
+		if (what == RDB_COLLECTION_ZSET &&
+		    !num_parse_double((const char *)e.value, e.value_len, &e.score))
+			return false;
+		if (has_expiry) {
+			struct pack_value expiry = pack_get(rdb_listpack_next(&lp));
+			if (expiry.bytes != NULL || expiry.number < 0)
+				return false;
+			e.expire_ms = (uint64_t)expiry.number;
+		}
+		t->visit(&e, t->arg);
+	}
+	return true;
+}
+
 static bool get_score(struct taking *t, double *ret)
 {
 	uint8_t len;
@@ -67,6 +111,10 @@ static bool give(struct taking *t, uint64_t number, const struct rdb_string s[2]
 	struct rdb_element e = {
 		.bytes = s[0].bytes, .len = s[0].len, .value = s[1].bytes, .value_len = s[1].len
 	};
+	if (t->f->kind == RDB_SET_INTSET)
+		return give_intset(t, &s[0]);
+	if (!t->form->is_counted)
+		return give_compact(t, &s[0]);
 	if (t->f->kind == RDB_LIST_QUICKLIST)
 		return give_ziplist(t, &s[0]);
 	if (t->f->kind == RDB_LIST_QUICKLIST_2 && number == NODE_PACKED)
@@ -89,7 +137,7 @@ static bool take_element(struct taking *t)
 	const uint8_t *p = input_held(t->f->in, &n);
 	struct rdb_string s[2] = { { 0 } };
 	uint64_t number = 0;
-	t->at = (struct rdb_reader){ .p = p, .end = p + n };
+	t->at = (struct rdb_reader){ .p = p, .end = p + n, .string_max = t->f->value_max };
 	bool is_good = t->form->numbers == 0 || rdb_get_len(&t->at, &number);
 	for (unsigned i = 0; is_good && i < t->form->strings; i++)
 		is_good = rdb_get_string(&t->at, &s[i]);
@@ -99,16 +147,16 @@ static bool take_element(struct taking *t)
 	return is_good || rdb_file_fail(t->f, "corrupt element");
 }
 
-bool rdb_file_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
+static bool take_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
 {
 	struct taking t = { .f = f, .form = &rdb_forms[f->kind], .visit = visit, .arg = arg };
-	uint64_t n;
+	uint64_t n = 1;
 	const uint8_t *p = rdb_file_take(f, t.form->head);
 	if (p == NULL)
 		return false;
 	for (unsigned i = 0; i < t.form->head; i++)
 		t.earliest |= (uint64_t)p[i] << 8 * i;
-	if (!rdb_file_len(f, &n))
+	if (t.form->is_counted && !rdb_file_len(f, &n))
 		return false;
 	rdb_file_release(f);
 	for (; n > 0; n--) {
@@ -118,6 +166,14 @@ bool rdb_file_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
 			return false;
 		rdb_file_release(f);
 	}
+	return true;
+}
+
+bool rdb_file_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
+{
+	if (f->collection == RDB_COLLECTION_STREAM ? !rdb_file_stream_parts(f, visit, arg)
+						   : !take_elements(f, visit, arg))
+		return false;
 	if (f->is_dropping)
 		f->fit = RDB_VALUE_TOO_LONG;
 	return !f->is_dropping;

@@ -22,6 +22,7 @@ enum {
 	{ \
 		.is_known = true, .strings = 1 \
 	}
+#define PACKED(what) .is_known = true, .collection = what, .strings = 1
 #define MANY(what, n) .is_known = true, .is_counted = true, .collection = what, .strings = n
 
 const struct rdb_form rdb_forms[RDB_KIND__COUNT] = {
@@ -33,17 +34,17 @@ const struct rdb_form rdb_forms[RDB_KIND__COUNT] = {
 	[RDB_ZSET_2] = { MANY(RDB_COLLECTION_ZSET, 1), .tail_bytes = sizeof(double) },
 	[RDB_HASH_ZIPMAP] = ONE_STRING,
 	[RDB_LIST_ZIPLIST] = ONE_STRING,
-	[RDB_SET_INTSET] = ONE_STRING,
+	[RDB_SET_INTSET] = { PACKED(RDB_COLLECTION_SET) },
 	[RDB_ZSET_ZIPLIST] = ONE_STRING,
 	[RDB_HASH_ZIPLIST] = ONE_STRING,
 	[RDB_LIST_QUICKLIST] = { MANY(RDB_COLLECTION_LIST, 1) },
-	[RDB_HASH_LISTPACK] = ONE_STRING,
-	[RDB_ZSET_LISTPACK] = ONE_STRING,
+	[RDB_HASH_LISTPACK] = { PACKED(RDB_COLLECTION_HASH) },
+	[RDB_ZSET_LISTPACK] = { PACKED(RDB_COLLECTION_ZSET) },
 	[RDB_LIST_QUICKLIST_2] = { MANY(RDB_COLLECTION_LIST, 1), .numbers = 1 },
-	[RDB_SET_LISTPACK] = ONE_STRING,
+	[RDB_SET_LISTPACK] = { PACKED(RDB_COLLECTION_SET) },
 	[RDB_HASH_VALKEY] = { MANY(RDB_COLLECTION_HASH, 2), .tail_bytes = TIME_BYTES },
 	[RDB_HASH_METADATA] = { MANY(RDB_COLLECTION_HASH, 2), .numbers = 1, .head = TIME_BYTES },
-	[RDB_HASH_LISTPACK_EX] = { .is_known = true, .strings = 1, .head = TIME_BYTES },
+	[RDB_HASH_LISTPACK_EX] = { PACKED(RDB_COLLECTION_HASH), .head = TIME_BYTES },
 };
 
 /* The length whose first byte is `head`. */
@@ -149,7 +150,7 @@ static bool pass_group(struct rdb_file *f)
 	return pass_consumers(f) && (f->kind < RDB_STREAM_LISTPACKS_5 || pass_ids(f));
 }
 
-static bool pass_idempotency(struct rdb_file *f)
+bool rdb_file_pass_idempotency(struct rdb_file *f)
 {
 	uint64_t producers, n;
 	if (!pass_lens(f, 2) || !rdb_file_len(f, &producers))
@@ -178,7 +179,7 @@ static bool pass_stream(struct rdb_file *f)
 	for (; groups > 0; groups--)
 		if (!pass_group(f))
 			return false;
-	return f->kind < RDB_STREAM_LISTPACKS_4 || pass_idempotency(f);
+	return f->kind < RDB_STREAM_LISTPACKS_4 || rdb_file_pass_idempotency(f);
 }
 
 /* ---- arrays ---- */
@@ -282,11 +283,12 @@ static bool pass_elements(struct rdb_file *f, const struct rdb_form *form)
 	return n == 0;
 }
 
-/* The same for what can be taken apart; stops as soon as it is clear that it has to be. */
+/* The same for what can be taken apart; stops as soon as it is clear that it has to be. A stream
+ * has no form. */
 static bool probe_elements(struct rdb_file *f, const struct rdb_form *form)
 {
 	f->is_probing = true;
-	bool is_good = pass_elements(f, form);
+	bool is_good = form ? pass_elements(f, form) : pass_stream(f);
 	f->is_probing = false;
 	if (is_good || f->error != NULL)
 		return is_good;
@@ -305,27 +307,18 @@ static unsigned known_kind(const struct rdb_file *f)
 	return f->kind;
 }
 
-static bool pass_string_value(struct rdb_file *f)
-{
-	f->value_max += f->string_extra;
-	bool is_good = rdb_file_pass_string(f);
-	f->value_max -= f->string_extra;
-	return is_good;
-}
-
 static bool pass_value(struct rdb_file *f)
 {
 	const unsigned kind = known_kind(f);
 	const struct rdb_form *form = kind < RDB_KIND__COUNT ? &rdb_forms[kind] : NULL;
 	switch (kind) {
-	case RDB_STRING:
-		return pass_string_value(f);
 	case RDB_STREAM_LISTPACKS:
 	case RDB_STREAM_LISTPACKS_2:
 	case RDB_STREAM_LISTPACKS_3:
 	case RDB_STREAM_LISTPACKS_4:
 	case RDB_STREAM_LISTPACKS_5:
-		return pass_stream(f);
+		f->collection = RDB_COLLECTION_STREAM;
+		return probe_elements(f, NULL);
 	case RDB_ARRAY:
 		if (rdb_unsupported_type(f->kind, f->version) == NULL)
 			break;

@@ -17,6 +17,7 @@ src_rdb_librdb_a_SOURCES = \
 	src/rdb/save.c \
 	src/rdb/stream-local.h \
 	src/rdb/stream.c \
+	src/rdb/stream_parts.c \
 	src/rdb/stream_read.c \
 	src/rdb/set.c \
 	src/rdb/string.c \

@@ -80,6 +80,7 @@ struct rdb_string {
 
 struct rdb_reader {
 	const uint8_t *p, *end;
+	uint64_t string_max; /* 0: RDB_STRING_MAX */
 	/* Whose memory compressed strings take, and who is asked for it; NULL: private memory. */
 	struct rdb_target *target;
 	bool (*may_take)(struct rdb_target *t, uint64_t bytes, uint64_t blocks);
@@ -127,6 +128,15 @@ struct rdb_listpack {
 bool rdb_listpack_open(const struct rdb_string *s, struct rdb_listpack *ret);
 /* The next element, as in a pack; NULL behind the last one. */
 const uint8_t *rdb_listpack_next(struct rdb_listpack *lp);
+
+/* The members of an intset that was read as a string. Their order is not checked. */
+struct rdb_intset {
+	const uint8_t *numbers;
+	uint64_t count;
+	unsigned width;
+};
+bool rdb_intset_open(const struct rdb_string *s, struct rdb_intset *ret);
+int64_t rdb_intset_get(const struct rdb_intset *set, uint64_t i);
 
 /* A pack as a string with a listpack. */
 void rdb_put_listpack(struct buf *out, const struct pack *pk);

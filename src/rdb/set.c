@@ -94,21 +94,32 @@ static bool read_members(struct reading *rd, struct rdb_reader *r)
 	return true;
 }
 
-static bool add_integers(struct reading *rd, const struct rdb_string *s)
+bool rdb_intset_open(const struct rdb_string *s, struct rdb_intset *ret)
 {
-	char digits[NUM_I64_MAX];
 	if (s->len < INTSET_HEAD_BYTES)
 		return false;
 	uint64_t width = get_le(s->bytes, 4), n = get_le(s->bytes + 4, 4);
-	const uint8_t *p = s->bytes + INTSET_HEAD_BYTES;
+	*ret = (struct rdb_intset){ s->bytes + INTSET_HEAD_BYTES, n, (unsigned)width };
+	return (width == sizeof(int16_t) || width == sizeof(int32_t) || width == sizeof(int64_t)) &&
+	       s->len - INTSET_HEAD_BYTES == n * width;
+}
+
+int64_t rdb_intset_get(const struct rdb_intset *set, uint64_t i)
+{
+	unsigned above = 64 - 8 * set->width;
+	return (int64_t)(get_le(set->numbers + i * set->width, set->width) << above) >> above;
+}
+
+static bool add_integers(struct reading *rd, const struct rdb_string *s)
+{
+	char digits[NUM_I64_MAX];
+	struct rdb_intset set;
 	int64_t before = 0;
-	if ((width != sizeof(int16_t) && width != sizeof(int32_t) && width != sizeof(int64_t)) ||
-	    s->len - INTSET_HEAD_BYTES != n * width)
+	if (!rdb_intset_open(s, &set))
 		return false;
-	mut_set_expect(&rd->ed, n);
-	for (uint64_t i = 0; i < n; i++, p += width) {
-		unsigned above = 64 - 8 * (unsigned)width;
-		int64_t number = (int64_t)(get_le(p, (unsigned)width) << above) >> above;
+	mut_set_expect(&rd->ed, set.count);
+	for (uint64_t i = 0; i < set.count; i++) {
+		int64_t number = rdb_intset_get(&set, i);
 		struct set_member m = set_member_of(digits, num_format_i64(digits, number));
 		if ((i > 0 && number <= before) || !add(rd, &m))
 			return false;

@@ -20,6 +20,7 @@
 #ifndef BULKHEAD_RDB_STREAM_LOCAL_H
 #define BULKHEAD_RDB_STREAM_LOCAL_H
 
+#include "bulkhead/store/mutate_stream.h"
 #include "bulkhead/store/stream.h"
 #include "rdb-local.h"
 
@@ -31,5 +32,11 @@ enum {
 
 void rdb_stream_write(struct buf *out, const struct entry *e);
 bool rdb_stream_read(struct rdb_target *target, uint8_t kind, struct rdb_reader *r);
+
+/* Gives `fn` the live entries of a node, the n bytes at p; their fields lie in `scratch`. False if
+ * the node is malformed or `fn` has returned false. */
+typedef bool (*rdb_stream_entry_fn)(void *arg, struct stream_id id, const struct stream_fields *f);
+bool rdb_stream_node_each(struct stream_id first, const uint8_t *p, uint64_t n, struct buf *scratch,
+			  rdb_stream_entry_fn fn, void *arg);
 
 #endif

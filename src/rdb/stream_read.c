@@ -98,27 +98,34 @@ static bool open_listpack(const uint8_t *p, uint64_t n, struct elements *ret)
 	       (count == UINT16_MAX || count == ret->left);
 }
 
+struct node_walk {
+	struct buf *elements; /* of one entry */
+	rdb_stream_entry_fn take;
+	void *arg;
+	uint64_t live;
+};
+
 /* Copies the names and values of an entry, in turn, to b->elements. `names` has the node's names;
  * unused if the entry has its own. */
-static bool take_fields(struct building *b, struct elements *e, bool has_names,
+static bool take_fields(struct node_walk *b, struct elements *e, bool has_names,
 			struct elements names, uint64_t fields)
 {
 	if (fields > e->left)
 		return false;
-	buf_clear(&b->elements);
+	buf_clear(b->elements);
 	for (uint64_t i = 0; i < fields; i++) {
 		const uint8_t *name, *value;
 		if (!take(has_names ? e : &names, &name) || !take(e, &value))
 			return false;
-		buf_append(&b->elements, name, pack_element_size(name));
-		buf_append(&b->elements, value, pack_element_size(value));
-		if (b->elements.len > STREAM_ENTRY_BYTES_MAX)
+		buf_append(b->elements, name, pack_element_size(name));
+		buf_append(b->elements, value, pack_element_size(value));
+		if (b->elements->len > STREAM_ENTRY_BYTES_MAX)
 			return false;
 	}
 	return true;
 }
 
-static bool read_entry(struct building *b, struct elements *e, struct stream_id first,
+static bool read_entry(struct node_walk *b, struct elements *e, struct stream_id first,
 		       struct elements names)
 {
 	int64_t flags, ms, seq, fields = (int64_t)names.left, count;
@@ -136,23 +143,21 @@ static bool read_entry(struct building *b, struct elements *e, struct stream_id 
 	if (flags & FLAG_DELETED)
 		return true;
 	struct stream_id id = { first.ms + (uint64_t)ms, first.seq + (uint64_t)seq };
-	const struct stream_fields f = { (const uint8_t *)b->elements.data, b->elements.len,
+	const struct stream_fields f = { (const uint8_t *)b->elements->data, b->elements->len,
 					 (uint64_t)fields };
-	if (stream_id_compare(id, b->s->last) <= 0 || !may_store(b, f.bytes))
-		return false;
-	stream_append(b->sh, b->s, id, &f);
-	return true;
+	b->live++;
+	return b->take(b->arg, id, &f);
 }
 
-static bool read_listpack(struct building *b, struct stream_id first, const struct rdb_string *s)
+bool rdb_stream_node_each(struct stream_id first, const uint8_t *p, uint64_t n, struct buf *scratch,
+			  rdb_stream_entry_fn fn, void *arg)
 {
+	struct node_walk walk = { .elements = scratch, .take = fn, .arg = arg };
 	struct elements e, names;
 	int64_t live, dead, fields, zero;
 	const uint8_t *unused;
-	uint64_t before = b->s->length;
-	if (!open_listpack(s->bytes, s->len, &e) || !take_number(&e, &live) ||
-	    !take_number(&e, &dead) || !take_number(&e, &fields) || fields < 0 ||
-	    (uint64_t)fields > e.left)
+	if (!open_listpack(p, n, &e) || !take_number(&e, &live) || !take_number(&e, &dead) ||
+	    !take_number(&e, &fields) || fields < 0 || (uint64_t)fields > e.left)
 		return false;
 	names = (struct elements){ e.p, (uint64_t)fields };
 	for (int64_t i = 0; i < fields; i++)
@@ -160,9 +165,18 @@ static bool read_listpack(struct building *b, struct stream_id first, const stru
 	if (!take_number(&e, &zero) || zero != 0)
 		return false;
 	while (e.left > 0)
-		if (!read_entry(b, &e, first, names))
+		if (!read_entry(&walk, &e, first, names))
 			return false;
-	return live >= 0 && b->s->length - before == (uint64_t)live;
+	return live >= 0 && walk.live == (uint64_t)live;
+}
+
+static bool append(void *arg, struct stream_id id, const struct stream_fields *f)
+{
+	struct building *b = arg;
+	if (stream_id_compare(id, b->s->last) <= 0 || !may_store(b, f->bytes))
+		return false;
+	stream_append(b->sh, b->s, id, f);
+	return true;
 }
 
 static bool id_of_key(const struct rdb_string *key, struct stream_id *ret)
@@ -180,7 +194,8 @@ static bool read_nodes(struct building *b, struct rdb_reader *r)
 		struct stream_id first;
 		is_good = rdb_get_string(r, &key) && key.len == STREAM_RDB_ID_BYTES &&
 			  id_of_key(&key, &first) && rdb_get_string(r, &listpack) &&
-			  read_listpack(b, first, &listpack);
+			  rdb_stream_node_each(first, listpack.bytes, listpack.len, &b->elements,
+					       append, b);
 		rdb_string_fini(&key);
 		rdb_string_fini(&listpack);
 	}

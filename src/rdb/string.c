@@ -214,7 +214,7 @@ static bool get_string(struct rdb_reader *r, uint64_t len_max, struct rdb_string
 bool rdb_get_string(struct rdb_reader *r, struct rdb_string *ret)
 {
 	*ret = (struct rdb_string){ 0 };
-	return get_string(r, RDB_STRING_MAX, ret);
+	return get_string(r, r->string_max != 0 ? r->string_max : RDB_STRING_MAX, ret);
 }
 
 bool rdb_get_byte(struct rdb_reader *r, uint8_t *ret)

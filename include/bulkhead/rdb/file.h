@@ -44,6 +44,7 @@ enum rdb_collection {
 	RDB_COLLECTION_SET,
 	RDB_COLLECTION_ZSET,
 	RDB_COLLECTION_HASH,
+	RDB_COLLECTION_STREAM,
 };
 
 /* Module names have nine letters. */
@@ -54,8 +55,6 @@ struct rdb_file {
 	/* limits in bytes, set by rdb_file_init() and free to be changed before the next item */
 	uint64_t whole_max; /* of a value that can be taken apart, to be given as a whole */
 	uint64_t value_max; /* of any other value, and of every string */
-	/* By so much the value of a string key may exceed value_max. */
-	uint64_t string_extra;
 	/* the file */
 	unsigned version;
 	uint64_t db; /* of the keys that come now */
@@ -79,11 +78,33 @@ struct rdb_file {
 	bool is_dropping, is_probing; /* see file-local.h */
 };
 
+/* The parts of a stream in their order, and what is set for each. */
+enum rdb_stream_step {
+	RDB_STREAM_FIELD,    /* of the next entry: name in the element's `bytes`, and `value` */
+	RDB_STREAM_ENTRY,    /* id; its fields have come */
+	RDB_STREAM_FACTS,    /* id (the last one), max_deleted, length, added */
+	RDB_STREAM_GROUP,    /* name in `bytes`; id (the last delivered), entries_read */
+	RDB_STREAM_CONSUMER, /* group in `bytes`, name in `value`; seen_ms, active_ms */
+	RDB_STREAM_PENDING,  /* the same, and id, delivered_ms, deliveries */
+};
+
+struct rdb_stream_id {
+	uint64_t ms, seq;
+};
+
+struct rdb_stream_part {
+	enum rdb_stream_step step;
+	struct rdb_stream_id id, max_deleted;
+	uint64_t length, added, delivered_ms, deliveries;
+	int64_t entries_read, seen_ms, active_ms;
+};
+
 struct rdb_element {
 	const uint8_t *bytes, *value; /* element, member or field; a field's value */
 	uint64_t len, value_len;
 	double score;
-	uint64_t expire_ms; /* of a field; 0: never */
+	uint64_t expire_ms;                   /* of a field; 0: never */
+	const struct rdb_stream_part *stream; /* NULL in other collections */
 };
 
 typedef void (*rdb_element_fn)(const struct rdb_element *e, void *arg);

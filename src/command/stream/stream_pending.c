@@ -172,6 +172,10 @@ struct claim {
 	int64_t retry_count; /* -1: one more */
 	struct stream_id last;
 	bool is_forced, only_ids;
+	/* The import's option RESTORE seen active: entries become pending even if they are deleted,
+	 * and all times are taken as given. */
+	bool is_restore;
+	int64_t seen_ms, active_ms;
 	size_t claimed;
 };
 
@@ -200,7 +204,10 @@ static void begin(struct exec *x, struct claim *c, const struct key *k, struct e
 static void end(struct exec *x, struct claim *c)
 {
 	int64_t now = (int64_t)x->sh->now_ms;
-	if (c->claimed > 0 || c->consumer->seen_ms != now)
+	if (c->is_restore)
+		(void)mut_consumer_set(&c->ed, c->group, stream_consumer_name(c->consumer),
+				       c->seen_ms, c->active_ms);
+	else if (c->claimed > 0 || c->consumer->seen_ms != now)
 		(void)mut_consumer_set(&c->ed, c->group, stream_consumer_name(c->consumer), now,
 				       c->claimed > 0 ? now : c->consumer->active_ms);
 }
@@ -228,6 +235,18 @@ static bool take(struct exec *x, struct claim *c, struct stream_entry *entry,
 
 /* ---- XCLAIM ---- */
 
+static bool read_restore(struct exec *x, uint32_t *i, struct claim *c)
+{
+	const char *error = "ERR Invalid RESTORE option argument for XCLAIM";
+	c->is_restore = c->is_forced = c->only_ids = true;
+	if (!exec_i64(x, ++*i, error, &c->seen_ms) || !exec_i64(x, ++*i, error, &c->active_ms))
+		return false;
+	if (c->seen_ms >= 0 && c->active_ms >= STREAM_NEVER_ACTIVE)
+		return true;
+	exec_error(x, error);
+	return false;
+}
+
 /* The option at argument *i, which moves to its last argument. */
 static bool read_claim_option(struct exec *x, uint32_t *i, struct claim *c)
 {
@@ -251,6 +270,8 @@ static bool read_claim_option(struct exec *x, uint32_t *i, struct claim *c)
 				&c->retry_count);
 	} else if (has_more && exec_arg_is(a, "lastid")) {
 		return exec_stream_id(x, ++*i, false, &c->last);
+	} else if (*i + 2 < x->argc && exec_arg_is(a, "restore")) {
+		return read_restore(x, i, c);
 	} else {
 		exec_errorf(x, "ERR Unrecognized XCLAIM option '%.*s'", ARG_TEXT(a));
 		return false;
@@ -271,7 +292,7 @@ static bool read_claim(struct exec *x, struct claim *c, uint32_t *ret_end)
 	for (; i < x->argc; i++)
 		if (!read_claim_option(x, &i, c))
 			return false;
-	if (c->delivery_ms < 0 || c->delivery_ms > (int64_t)x->sh->now_ms)
+	if (c->delivery_ms < 0 || (c->delivery_ms > (int64_t)x->sh->now_ms && !c->is_restore))
 		c->delivery_ms = (int64_t)x->sh->now_ms;
 	return true;
 }
@@ -280,7 +301,9 @@ static bool claim_one(struct exec *x, struct claim *c, struct stream_id id)
 {
 	struct stream_entry entry;
 	const struct stream_pending *p = stream_pending_find(c->group, id);
-	if (!stream_find(c->ed.stream, id, &entry)) {
+	if (c->is_restore) {
+		entry = (struct stream_entry){ .id = id };
+	} else if (!stream_find(c->ed.stream, id, &entry)) {
 		(void)mut_pending_remove(&c->ed, c->group, id);
 		return true;
 	}

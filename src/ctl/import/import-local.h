@@ -4,6 +4,7 @@
  *   import_files.c     files, and the folder of an append-only file
  *   import_follow.c    a running Redis, as its replica
  *   import_rdb.c       an RDB file's items, to commands
+ *   import_pieces.c    its large values, in several commands
  *   import_strings.c   its small strings, in batches
  *   import_commands.c  commands, to be run again
  *   import_streams.c   stream commands of Redis 8, in terms of those of Redis 7
@@ -33,6 +34,8 @@ enum {
 	IMPORT_ARGS_KNOWN = 10, /* enough for the options of XADD */
 };
 
+#define IMPORT_LIMITS "proto-max-bulk-len or client-query-buffer-limit"
+
 enum { IMPORT_STRING_KIND = 0 }; /* the RDB type */
 
 struct import {
@@ -48,7 +51,10 @@ struct import {
 	const struct control_place *place;
 	char address[LOGIN_ADDRESS_MAX];
 	struct client *server;
-	uint64_t databases, string_max;
+	uint64_t databases;
+	/* Bytes of a string value, of one argument, of all arguments of a request, and of a request
+	 * that may be pipelined. */
+	uint64_t string_max, argument_max, arguments_max, request_max;
 	int64_t selected_db;  /* of the connection; IMPORT_DB_NONE: not known */
 	int mode_fd;          /* control connection that holds import mode; -1: none */
 	bool is_flush_due;    /* the target is flushed once the source has been validated */
@@ -108,6 +114,18 @@ void import_progress_end(struct import *im);
 bool import_rdb(struct import *im, struct input *in, bool *has_commands);
 
 struct rdb_file;
+/* A request about the file's current key has been written. */
+void import_key_sent(struct import *im, const struct rdb_file *f);
+/* Reports that the current key is skipped because the server has it. */
+void import_key_exists(struct import *im, const struct rdb_file *f);
+
+/* Both import the current key, a RDB_VALUE_LARGE or a long string, and set f->fit to
+ * RDB_VALUE_TOO_LONG if the server cannot take it. False: the file is corrupt. */
+bool import_pieces(struct import *im, struct rdb_file *f);
+void import_pieces_string(struct import *im, struct rdb_file *f);
+/* Reads past the current key's value. False: the file is corrupt. */
+bool import_pieces_skip(struct rdb_file *f);
+
 void import_strings_begin(struct import *im);
 /* To be called before import_select() for each key. */
 void import_strings_select(struct import *im, uint64_t db);

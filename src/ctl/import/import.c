@@ -113,6 +113,36 @@ void import_progress_end(struct import *im)
 
 /* ---- the server ---- */
 
+static uint64_t read_size(struct import *im, const char *setting)
+{
+	char value[32];
+
+	return strtoull(client_setting(im->server, setting, value, sizeof(value)), NULL, 10);
+}
+
+static void read_limits(struct import *im)
+{
+	enum { HEADROOM = 4096, SMALLEST = 1 << 20 };
+	uint64_t buffer;
+
+	/* The server's own loader is limited only by the slab, which has power-of-two blocks. */
+	if (im->is_startup) {
+		const uint64_t half = read_size(im, "slab-bytes") / 2;
+
+		for (im->string_max = SMALLEST;
+		     2 * im->string_max <= half && im->string_max <= INT32_MAX;)
+			im->string_max *= 2;
+		im->argument_max = im->request_max = im->string_max;
+		im->arguments_max = UINT64_MAX;
+		return;
+	}
+	im->string_max = read_size(im, "proto-max-bulk-len");
+	buffer = read_size(im, "client-query-buffer-limit");
+	im->arguments_max = buffer - HEADROOM;
+	im->argument_max = im->arguments_max < im->string_max ? im->arguments_max : im->string_max;
+	im->request_max = buffer / 2 < im->string_max ? buffer / 2 : im->string_max;
+}
+
 static bool connect_server(struct import *im)
 {
 	char error[256], value[32];
@@ -129,9 +159,7 @@ static bool connect_server(struct import *im)
 	if (im->databases == 0 && !im->server->failure[0])
 		return import_fail(im, EX_NOPERM, "the server rejected CONFIG GET: %.*s",
 				   (int)im->server->answer.len - 3, im->server->answer.data + 1);
-	im->string_max =
-		strtoull(client_setting(im->server, "proto-max-bulk-len", value, sizeof(value)),
-			 NULL, 10);
+	read_limits(im);
 	return true;
 }
 

@@ -1,6 +1,5 @@
 /* From the items of an RDB file to commands: a value as it lies there becomes the payload of a
- * RESTORE, and one that is too large for that comes in pieces, by the commands that a client would
- * use. */
+ * RESTORE, and one that is too large for that comes in pieces (import_pieces.c). */
 #include "import/import-local.h"
 
 #include <endian.h>
@@ -17,9 +16,8 @@
 
 enum {
 	FOOTER_BYTES = 10,
-	LENGTH_BYTES = 9,        /* before a string, at most */
-	PIECE_BYTES = 256 << 10, /* of a large value, in one command */
-	PIECE_ARGS = 4096,
+	NODE_SLACK_BYTES = 1 << 20, /* of a list or stream node, beside a long element */
+	PAYLOAD_BYTES_MAX = 512 << 20,
 	KEY_TEXT_BYTES = 256,
 };
 
@@ -39,9 +37,22 @@ static void lose_key(struct import *im, const struct rdb_file *f, const char *wh
 	losses_add(&im->losses, describe_key(f, what), why);
 }
 
-static void key_sent(struct import *im, const struct rdb_file *f)
+void import_key_sent(struct import *im, const struct rdb_file *f)
 {
 	client_sent(im->server, ABOUT_KEY, (uint32_t)f->db, 0, f->name.data, f->name.len);
+}
+
+void import_key_exists(struct import *im, const struct rdb_file *f)
+{
+	lose_key(im, f, "the key exists already (--replace overwrites)");
+	im->server->refused_keys++;
+}
+
+/* The longest value that one RESTORE can carry. */
+static uint64_t whole_max(const struct import *im)
+{
+	return (im->request_max < PAYLOAD_BYTES_MAX ? im->request_max : PAYLOAD_BYTES_MAX) - 1 -
+	       FOOTER_BYTES;
 }
 
 /* ---- whole values ---- */
@@ -82,164 +93,7 @@ static void restore(struct import *im, const struct rdb_file *f)
 		resp_write_bulk_str(out, f->idle_seconds >= 0 ? "IDLETIME" : "FREQ");
 		resp_write_bulk_int(out, f->idle_seconds >= 0 ? f->idle_seconds : f->freq);
 	}
-	key_sent(im, f);
-}
-
-/* For a string so close to the limit, such as a full bitmap, that its payload would exceed it. */
-static void set_string(struct import *im, struct rdb_file *f)
-{
-	struct buf *out = &im->server->out, text = { 0 };
-	const uint8_t *p = f->value;
-
-	if (!rdb_text_read(&p, p + f->value_len, im->string_max, &text)) {
-		f->fit = RDB_VALUE_TOO_LONG;
-		buf_free(&text);
-		return;
-	}
-	resp_write_array_head(out, 3u + !im->replaces + (f->has_expiry ? 2 : 0));
-	resp_write_bulk_str(out, "SET");
-	resp_write_bulk(out, f->name.data, f->name.len);
-	resp_write_bulk_head(out, text.len);
-	client_put(im->server, text.data, text.len);
-	buf_append(out, "\r\n", 2);
-	if (!im->replaces)
-		resp_write_bulk_str(out, "NX");
-	if (f->has_expiry) {
-		resp_write_bulk_str(out, "PXAT");
-		resp_write_bulk_int(out, f->expire_ms == 0 ? 1 : (int64_t)f->expire_ms);
-	}
-	key_sent(im, f);
-	buf_free(&text);
-}
-
-/* ---- values in pieces ---- */
-
-struct pieces {
-	struct import *im;
-	const struct rdb_file *f;
-	struct buf args; /* of the next command, in RESP */
-	uint32_t count;
-};
-
-static void send_piece(struct pieces *p)
-{
-	static const char *const commands[] = {
-		[RDB_COLLECTION_LIST] = "RPUSH",
-		[RDB_COLLECTION_SET] = "SADD",
-		[RDB_COLLECTION_ZSET] = "ZADD",
-		[RDB_COLLECTION_HASH] = "HSET",
-	};
-	struct buf *out = &p->im->server->out;
-
-	if (p->count == 0)
-		return;
-	resp_write_array_head(out, 2 + p->count);
-	resp_write_bulk_str(out, commands[p->f->collection]);
-	resp_write_bulk(out, p->f->name.data, p->f->name.len);
-	client_put(p->im->server, p->args.data, p->args.len);
-	key_sent(p->im, p->f);
-	buf_clear(&p->args);
-	p->count = 0;
-	import_progress(p->im);
-}
-
-/* HPEXPIREAT key ms FIELDS 1 field */
-static void expire_field(struct pieces *p, const struct rdb_element *e)
-{
-	struct buf *out = &p->im->server->out;
-
-	send_piece(p);
-	resp_write_array_head(out, 6);
-	resp_write_bulk_str(out, "HPEXPIREAT");
-	resp_write_bulk(out, p->f->name.data, p->f->name.len);
-	resp_write_bulk_int(out, (int64_t)e->expire_ms);
-	resp_write_bulk_str(out, "FIELDS");
-	resp_write_bulk_int(out, 1);
-	resp_write_bulk(out, e->bytes, e->len);
-	key_sent(p->im, p->f);
-}
-
-static void add_element(const struct rdb_element *e, void *arg)
-{
-	struct pieces *p = arg;
-	char digits[NUM_DOUBLE_MAX];
-
-	if (p->f->collection == RDB_COLLECTION_ZSET) {
-		resp_write_bulk(&p->args, digits, num_format_double(digits, e->score));
-		p->count++;
-	}
-	resp_write_bulk(&p->args, e->bytes, e->len);
-	p->count++;
-	if (p->f->collection == RDB_COLLECTION_HASH) {
-		resp_write_bulk(&p->args, e->value, e->value_len);
-		p->count++;
-	}
-	if (e->expire_ms != 0)
-		expire_field(p, e);
-	else if (p->args.len >= PIECE_BYTES || p->count >= PIECE_ARGS)
-		send_piece(p);
-}
-
-/* A command of one key; its reply is a number. */
-static int64_t ask_key(struct import *im, const struct rdb_file *f, const char *command)
-{
-	struct client *server = im->server;
-	struct resp_head head;
-
-	client_finish(server);
-	resp_write_array_head(&server->out, 2);
-	resp_write_bulk_str(&server->out, command);
-	resp_write_bulk(&server->out, f->name.data, f->name.len);
-	client_sent(server, ABOUT_ANSWER, 0, 0, NULL, 0);
-	client_finish(server);
-	if (server->failure[0] ||
-	    resp_read_head(server->answer.data, server->answer.len, &head) != RESP_READ_DONE)
-		return 0;
-	return head.value;
-}
-
-static void set_expiry(struct import *im, const struct rdb_file *f)
-{
-	struct buf *out = &im->server->out;
-
-	resp_write_array_head(out, 3);
-	resp_write_bulk_str(out, "PEXPIREAT");
-	resp_write_bulk(out, f->name.data, f->name.len);
-	resp_write_bulk_int(out, (int64_t)f->expire_ms);
-	key_sent(im, f);
-}
-
-static void skip_element(const struct rdb_element *e, void *arg)
-{
-	(void)e;
-	(void)arg;
-}
-
-static bool import_large(struct import *im, struct rdb_file *f)
-{
-	struct pieces p = { .im = im, .f = f };
-
-	if (!im->replaces && ask_key(im, f, "EXISTS") != 0) {
-		lose_key(im, f, "the key exists already (--replace overwrites)");
-		im->server->refused_keys++;
-		return rdb_file_elements(f, skip_element, NULL) || f->error == NULL;
-	}
-	(void)ask_key(im, f, "UNLINK");
-	buf_init(&p.args);
-	(void)rdb_file_elements(f, add_element, &p);
-	send_piece(&p);
-	buf_free(&p.args);
-	if (f->error) {
-		(void)ask_key(im, f, "UNLINK"); /* half a value is worse than none */
-		return false;
-	}
-	if (f->fit == RDB_VALUE_TOO_LONG) {
-		(void)ask_key(im, f, "UNLINK");
-		return true;
-	}
-	if (f->has_expiry)
-		set_expiry(im, f);
-	return true;
+	import_key_sent(im, f);
 }
 
 /* ---- items ---- */
@@ -250,22 +104,26 @@ static bool import_key(struct import *im, struct rdb_file *f)
 	char text[80];
 
 	import_strings_select(im, f->db);
-	if (!import_select(im, f->db, &why)) {
+	if (f->name.len > im->argument_max)
+		why = "its name exceeds " IMPORT_LIMITS;
+	if (why || !import_select(im, f->db, &why)) {
 		if (why)
 			lose_key(im, f, why);
-		return f->fit != RDB_VALUE_LARGE || rdb_file_elements(f, skip_element, NULL) ||
-		       f->error == NULL;
+		return import_pieces_skip(f);
 	}
 	im->keys++;
-	if (f->fit == RDB_VALUE_WHOLE && f->kind == IMPORT_STRING_KIND &&
-	    f->value_len > f->value_max)
-		set_string(im, f);
-	else if (f->fit == RDB_VALUE_WHOLE && !import_strings_add(im, f))
+	if (f->fit == RDB_VALUE_WHOLE && f->value_len > whole_max(im)) {
+		if (f->kind == IMPORT_STRING_KIND)
+			import_pieces_string(im, f);
+		else /* a ziplist or zipmap, before Redis 7.0 */
+			f->fit = RDB_VALUE_TOO_LONG;
+	} else if (f->fit == RDB_VALUE_WHOLE && !import_strings_add(im, f)) {
 		restore(im, f);
-	else if (f->fit == RDB_VALUE_LARGE && !import_large(im, f))
+	} else if (f->fit == RDB_VALUE_LARGE && !import_pieces(im, f)) {
 		return false;
+	}
 	if (f->fit == RDB_VALUE_TOO_LONG)
-		lose_key(im, f, "its value or one of its elements exceeds proto-max-bulk-len");
+		lose_key(im, f, "its value or one of its elements exceeds " IMPORT_LIMITS);
 	if (f->fit == RDB_VALUE_MODULE) {
 		snprintf(text, sizeof(text), "a value of the module %.*s", (int)f->text.len,
 			 f->text.data);
@@ -288,6 +146,10 @@ static void import_library(struct import *im, const struct rdb_file *f)
 	struct buf *out = &im->server->out;
 	const bool replaces = im->replaces || im->flushes;
 
+	if (f->text.len > im->argument_max) {
+		losses_add(&im->losses, "a function library", "its code exceeds " IMPORT_LIMITS);
+		return;
+	}
 	resp_write_array_head(out, 3u + replaces);
 	resp_write_bulk_str(out, "FUNCTION");
 	resp_write_bulk_str(out, "LOAD");
@@ -380,8 +242,7 @@ static bool check_items(struct rdb_file *f, bool *has_commands)
 	while ((item = rdb_file_next(f)) > RDB_ITEM_END) {
 		if (item == RDB_ITEM_AUX && announces_commands(f))
 			*has_commands = true;
-		if (item == RDB_ITEM_KEY && f->fit == RDB_VALUE_LARGE &&
-		    !rdb_file_elements(f, skip_element, NULL) && f->error)
+		if (item == RDB_ITEM_KEY && !import_pieces_skip(f))
 			return false;
 	}
 	return item == RDB_ITEM_END;
@@ -405,10 +266,11 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 
 	im->has_content = true;
 	rdb_file_init(&f, in);
-	if (im->string_max < f.value_max)
-		f.value_max = im->string_max;
-	f.value_max -= 1 + FOOTER_BYTES; /* which a payload has besides */
-	f.string_extra = 1 + FOOTER_BYTES + LENGTH_BYTES;
+	/* The longest element is a field with its value. */
+	if (f.value_max < 2 * im->string_max + NODE_SLACK_BYTES)
+		f.value_max = 2 * im->string_max + NODE_SLACK_BYTES;
+	if (f.whole_max > whole_max(im))
+		f.whole_max = whole_max(im);
 	import_strings_begin(im);
 	is_good = rdb_file_open(&f) && (im->is_checking ? check_items(&f, has_commands)
 							: import_items(im, &f, has_commands));

@@ -300,6 +300,7 @@ void accept_stop(void)
 void accept_loader(int fd)
 {
 	static const char rules[] = "on ~* &* +@all";
+	static struct resp_limits limits;
 	static bool has_rights; /* each follower of a replica connects again */
 	struct client *c = client_create(
 		&(struct accepted){ .fd = fd, .is_unix = true, .peer = "loader:0", .local = "" });
@@ -310,6 +311,12 @@ void accept_loader(int fd)
 			panic("the loader's ACL rules are invalid");
 		has_rights = true;
 	}
+	/* Stored data may be larger than what clients can send now. */
+	limits = resp_limits_default;
+	limits.max_bulk_bytes = proxy.settings.slab_bytes / 2 < UINT32_MAX
+					? proxy.settings.slab_bytes / 2
+					: UINT32_MAX;
+	resp_parser_init(&c->parser, &limits);
 	users_assign(c, &loader_user);
 	c->flags |= CLIENT_AUTHENTICATED | CLIENT_NO_EVICT;
 }

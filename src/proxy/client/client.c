@@ -31,6 +31,7 @@
 #include "routing/blocked.h"
 #include "routing/shards.h"
 #include "session/hooks.h"
+#include "session/loader.h"
 #include "session/move.h"
 #include "session/pause.h"
 #include "session/session.h"
@@ -426,7 +427,8 @@ static void end_of_input(struct client *c)
 static bool has_sent_too_much(const struct client *c)
 {
 	size_t kept = c->in.len - c->in_at;
-	return kept + client_announced_bytes(c) > proxy.settings.client_query_buffer_limit ||
+	return (kept + client_announced_bytes(c) > proxy.settings.client_query_buffer_limit &&
+		c->user != &loader_user) ||
 	       ((c->flags & CLIENT_WAITING) && !budget_allows_argument(kept));
 }
 

@@ -1,0 +1,307 @@
+/* Values of an RDB file that are too large for one RESTORE. They are sent in pieces, by the
+ * commands that a client would use, so neither side holds a whole one in a request. */
+#include "import/import-local.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "bulkhead/base/num.h"
+#include "bulkhead/rdb/file.h"
+#include "bulkhead/rdb/rdb.h"
+#include "bulkhead/resp/writer.h"
+
+enum {
+	PIECE_BYTES = 256 << 10, /* of a large value, in one command */
+	PIECE_ARGS = 4096,
+	ID_TEXT_BYTES = 48,
+};
+
+struct pieces {
+	struct import *im;
+	const struct rdb_file *f;
+	struct buf args; /* of the next command, in RESP */
+	uint32_t count;
+	bool is_too_long; /* an element was; nothing more is sent */
+};
+
+/* ---- the key -------------------------------------------------------------------------------- */
+
+/* Writes a command and the key; `more` arguments must follow. Returns where to write them. */
+static struct buf *begin(struct import *im, const struct rdb_file *f, const char *command,
+			 uint64_t more)
+{
+	struct buf *out = &im->server->out;
+
+	resp_write_array_head(out, 2 + more);
+	resp_write_bulk_str(out, command);
+	resp_write_bulk(out, f->name.data, f->name.len);
+	return out;
+}
+
+static void put_long(struct import *im, const void *bytes, size_t len)
+{
+	resp_write_bulk_head(&im->server->out, len);
+	client_put(im->server, bytes, len);
+	buf_append(&im->server->out, "\r\n", 2);
+}
+
+/* A command of one key; its reply is a number. */
+static int64_t ask_key(struct import *im, const struct rdb_file *f, const char *command)
+{
+	struct client *server = im->server;
+	struct resp_head head;
+
+	client_finish(server);
+	(void)begin(im, f, command, 0);
+	client_sent(server, ABOUT_ANSWER, 0, 0, NULL, 0);
+	client_finish(server);
+	if (server->failure[0] ||
+	    resp_read_head(server->answer.data, server->answer.len, &head) != RESP_READ_DONE)
+		return 0;
+	return head.value;
+}
+
+/* False if the server has the key and is to keep it. */
+static bool clear_key(struct import *im, const struct rdb_file *f)
+{
+	if (!im->replaces && ask_key(im, f, "EXISTS") != 0) {
+		import_key_exists(im, f);
+		return false;
+	}
+	(void)ask_key(im, f, "UNLINK");
+	return true;
+}
+
+static void set_expiry(struct import *im, const struct rdb_file *f)
+{
+	if (!f->has_expiry)
+		return;
+	resp_write_bulk_int(begin(im, f, "PEXPIREAT", 1), (int64_t)f->expire_ms);
+	import_key_sent(im, f);
+}
+
+/* ---- strings -------------------------------------------------------------------------------- */
+
+void import_pieces_string(struct import *im, struct rdb_file *f)
+{
+	const uint8_t *p = f->value;
+	struct buf text = { 0 };
+
+	if (!rdb_text_read(&p, p + f->value_len, im->string_max, &text)) {
+		f->fit = RDB_VALUE_TOO_LONG;
+	} else if (clear_key(im, f)) {
+		for (size_t at = 0, len; at < text.len; at += len) {
+			len = text.len - at < im->request_max ? text.len - at : im->request_max;
+			(void)begin(im, f, at == 0 ? "SET" : "APPEND", 1);
+			put_long(im, text.data + at, len);
+			import_key_sent(im, f);
+		}
+		set_expiry(im, f);
+	}
+	buf_free(&text);
+}
+
+/* ---- lists, sets, sorted sets and hashes ---------------------------------------------------- */
+
+/* Completes a command with the collected arguments. */
+static void send_args(struct pieces *p)
+{
+	client_put(p->im->server, p->args.data, p->args.len);
+	import_key_sent(p->im, p->f);
+	buf_clear(&p->args);
+	p->count = 0;
+}
+
+static void add_arg(struct pieces *p, const void *bytes, uint64_t len)
+{
+	resp_write_bulk(&p->args, bytes, len);
+	p->count++;
+}
+
+static void send_piece(struct pieces *p)
+{
+	static const char *const commands[] = {
+		[RDB_COLLECTION_LIST] = "RPUSH",
+		[RDB_COLLECTION_SET] = "SADD",
+		[RDB_COLLECTION_ZSET] = "ZADD",
+		[RDB_COLLECTION_HASH] = "HSET",
+	};
+
+	if (p->count == 0 || p->f->collection == RDB_COLLECTION_STREAM)
+		return;
+	(void)begin(p->im, p->f, commands[p->f->collection], p->count);
+	send_args(p);
+	import_progress(p->im);
+}
+
+static void expire_field(struct pieces *p, const struct rdb_element *e)
+{
+	struct buf *out = begin(p->im, p->f, "HPEXPIREAT", 4);
+
+	resp_write_bulk_int(out, (int64_t)e->expire_ms);
+	resp_write_bulk_str(out, "FIELDS");
+	resp_write_bulk_int(out, 1);
+	resp_write_bulk(out, e->bytes, e->len);
+	import_key_sent(p->im, p->f);
+}
+
+static void add_element(struct pieces *p, const struct rdb_element *e)
+{
+	char digits[NUM_DOUBLE_MAX];
+
+	if (p->args.len + e->len + e->value_len > PIECE_BYTES || p->count >= PIECE_ARGS)
+		send_piece(p);
+	if (p->f->collection == RDB_COLLECTION_ZSET)
+		add_arg(p, digits, num_format_double(digits, e->score));
+	add_arg(p, e->bytes, e->len);
+	if (p->f->collection == RDB_COLLECTION_HASH)
+		add_arg(p, e->value, e->value_len);
+	if (e->expire_ms != 0) {
+		send_piece(p);
+		expire_field(p, e);
+	}
+}
+
+/* ---- streams -------------------------------------------------------------------------------- */
+
+static void put_id(struct buf *out, struct rdb_stream_id id)
+{
+	char text[ID_TEXT_BYTES];
+
+	snprintf(text, sizeof(text), "%" PRIu64 "-%" PRIu64, id.ms, id.seq);
+	resp_write_bulk_str(out, text);
+}
+
+static void put_option(struct buf *out, const char *name, int64_t value)
+{
+	resp_write_bulk_str(out, name);
+	resp_write_bulk_int(out, value);
+}
+
+static void send_facts(struct pieces *p, const struct rdb_stream_part *s)
+{
+	struct buf *out;
+
+	if (s->length == 0) { /* creates the key without an entry */
+		out = begin(p->im, p->f, "XADD", 5);
+		put_option(out, "MAXLEN", 0);
+		put_id(out, (struct rdb_stream_id){ 0, 1 });
+		put_option(out, "none", 0);
+		import_key_sent(p->im, p->f);
+	}
+	out = begin(p->im, p->f, "XSETID", 5);
+	put_id(out, s->id);
+	put_option(out, "ENTRIESADDED", (int64_t)s->added);
+	resp_write_bulk_str(out, "MAXDELETEDID");
+	put_id(out, s->max_deleted);
+	import_key_sent(p->im, p->f);
+}
+
+static void send_group(struct pieces *p, const struct rdb_element *e)
+{
+	struct buf *out = &p->im->server->out;
+
+	resp_write_array_head(out, 7);
+	resp_write_bulk_str(out, "XGROUP");
+	resp_write_bulk_str(out, "CREATE");
+	resp_write_bulk(out, p->f->name.data, p->f->name.len);
+	resp_write_bulk(out, e->bytes, e->len);
+	put_id(out, e->stream->id);
+	put_option(out, "ENTRIESREAD", e->stream->entries_read);
+	import_key_sent(p->im, p->f);
+}
+
+/* Redis' XCLAIM can neither keep a consumer's times nor make a deleted entry pending; this server's
+ * option RESTORE does both. Without an ID, it only creates the consumer. */
+static void send_claim(struct pieces *p, const struct rdb_element *e)
+{
+	const struct rdb_stream_part *s = e->stream;
+	const bool is_pending = s->step == RDB_STREAM_PENDING;
+	struct buf *out = begin(p->im, p->f, "XCLAIM", is_pending ? 11 : 6);
+
+	resp_write_bulk(out, e->bytes, e->len);
+	resp_write_bulk(out, e->value, e->value_len);
+	resp_write_bulk_int(out, 0);
+	if (is_pending) {
+		put_id(out, s->id);
+		put_option(out, "TIME", (int64_t)s->delivered_ms);
+		put_option(out, "RETRYCOUNT", (int64_t)s->deliveries);
+	}
+	put_option(out, "RESTORE", s->seen_ms);
+	resp_write_bulk_int(out, s->active_ms);
+	import_key_sent(p->im, p->f);
+}
+
+static void add_stream_part(struct pieces *p, const struct rdb_element *e)
+{
+	switch (e->stream->step) {
+	case RDB_STREAM_FIELD:
+		add_arg(p, e->bytes, e->len);
+		add_arg(p, e->value, e->value_len);
+		break;
+	case RDB_STREAM_ENTRY:
+		put_id(begin(p->im, p->f, "XADD", 1 + (uint64_t)p->count), e->stream->id);
+		send_args(p);
+		if (p->im->server->sent % PIECE_ARGS == 0)
+			import_progress(p->im);
+		break;
+	case RDB_STREAM_FACTS:
+		send_facts(p, e->stream);
+		break;
+	case RDB_STREAM_GROUP:
+		send_group(p, e);
+		break;
+	case RDB_STREAM_CONSUMER:
+	case RDB_STREAM_PENDING:
+		send_claim(p, e);
+		break;
+	}
+}
+
+/* ---- any collection ------------------------------------------------------------------------- */
+
+static void take_element(const struct rdb_element *e, void *arg)
+{
+	struct pieces *p = arg;
+	/* The fields of a stream entry cannot be divided among commands. */
+	const uint64_t total =
+		p->f->name.len + (e->stream ? p->args.len : 0) + e->len + e->value_len;
+
+	p->is_too_long |= e->len > p->im->argument_max || e->value_len > p->im->argument_max ||
+			  total > p->im->arguments_max;
+	if (p->is_too_long)
+		return;
+	if (e->stream)
+		add_stream_part(p, e);
+	else
+		add_element(p, e);
+}
+
+static void skip_element(const struct rdb_element *e, void *arg)
+{
+	(void)e;
+	(void)arg;
+}
+
+bool import_pieces_skip(struct rdb_file *f)
+{
+	return f->fit != RDB_VALUE_LARGE || rdb_file_elements(f, skip_element, NULL) || !f->error;
+}
+
+bool import_pieces(struct import *im, struct rdb_file *f)
+{
+	struct pieces p = { .im = im, .f = f };
+
+	if (!clear_key(im, f))
+		return import_pieces_skip(f);
+	(void)rdb_file_elements(f, take_element, &p);
+	send_piece(&p);
+	buf_free(&p.args);
+	if (p.is_too_long)
+		f->fit = RDB_VALUE_TOO_LONG;
+	if (f->error || f->fit == RDB_VALUE_TOO_LONG)
+		(void)ask_key(im, f, "UNLINK"); /* half a value is worse than none */
+	else
+		set_expiry(im, f);
+	return !f->error;
+}
