@@ -531,6 +531,7 @@ EXTRA_DIST += \
 	tests/tools/conftest.py \
 	tests/tools/test_build.py \
 	tests/tools/test_calls.py \
+	tests/tools/test_deps.py \
 	tests/tools/test_layers.py \
 	tests/tools/test_lint.py \
 	tests/tools/test_runner.py \
