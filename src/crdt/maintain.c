@@ -1,7 +1,10 @@
 /* A replica's background work: converting standalone data, merging epochs and removing garbage.
  *
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
- * them is garbage. Its removal is an ordinary write, so convergence never depends on it. */
+ * them is garbage.
+ *
+ * Invariant: removing garbage is an ordinary write, so convergence never depends on it.
+ */
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/dots.h"

@@ -1,5 +1,9 @@
 /* The worker's side of a round. All that it needs is in the shardpage, so a successor continues it:
- * merging twice does nothing, and a message is passed over before it is published. */
+ * merging twice does nothing, and a message is passed over before it is published.
+ *
+ * Invariant: `applied` never exceeds `staged`, and neither decreases. A staged message is published
+ * at most once, even if the worker dies during the round.
+ */
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
@@ -31,7 +35,8 @@ static void publish_bound(const struct replica *r)
 	store(&words->bounded, load(&words->staged));
 }
 
-static void tear(const struct replica *r)
+/* Keeps clients out until gossip has verified that the shard's data is causally consistent. */
+static void count_recovery(const struct replica *r)
 {
 	struct gate_words *gate = &r->sh->page->gate;
 	store(&gate->recoveries, load(&gate->recoveries) + 1);
@@ -47,7 +52,7 @@ void round_start(struct replica *r, bool is_new_epoch)
 		return;
 	}
 	if ((is_new_epoch || !page->round.is_in_use) && !FAULT_BREAKS("causal.recovery"))
-		tear(r);
+		count_recovery(r);
 	page->round.is_in_use = true;
 	if (load(&page->round.bounded) != load(&page->round.staged))
 		publish_bound(r);
@@ -166,7 +171,7 @@ static void merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 		if (refusal == REFUSAL_NONE)
 			continue;
 		is_refused[item.ptr[0]] = true;
-		tear(r);
+		count_recovery(r);
 		if (r->is_cut_due)
 			serve_put_refusal(r, type, item.ptr[0], refusal, out);
 	}

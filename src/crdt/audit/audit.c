@@ -1,5 +1,8 @@
-/* Scans a partition for an audit, in short steps between which clients write. A key that is not
- * written is digested exactly once; any other lies in a dirty bucket, which nobody compares. */
+/* Scans a partition for an audit, in short steps between which clients write.
+ *
+ * Invariant: a key that is not written during the scan is digested exactly once. Any other key lies
+ * in a dirty bucket, which is not compared.
+ */
 #include "audit/audit.h"
 
 #include "bulkhead/base/mem.h"

@@ -1,5 +1,8 @@
-/* Repairs one divergent key. The new state keeps its dots and makes no delta, so the writes that
- * are still on their way merge into it as they do on the other nodes. */
+/* Repairs one divergent key.
+ *
+ * Invariant: the new state keeps its dots and makes no delta, so the writes that are still on their
+ * way merge into it as they do on the other nodes.
+ */
 #include "audit/replace.h"
 
 #include <inttypes.h>

@@ -1,7 +1,9 @@
 /* The recorder is an effect tap. While a transaction runs it collects operations in
  * sh->recording.ops, where savepoints and rollbacks cut them off; before the commit it groups them
- * into one delta per partition. So a write, its metadata, its vector and its backlog record commit
- * together or not at all. */
+ * into one delta per partition.
+ *
+ * Invariant: a write, its metadata, its vector and its backlog record commit atomically.
+ */
 #include "merge/record.h"
 
 #include <stdlib.h>

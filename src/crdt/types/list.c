@@ -1,6 +1,8 @@
-/* Lists. The metadata is a second list of the same length with the ids of the elements (list_id.h),
- * in ascending order. An element lives until a node that has seen its dot removes it. Its value is
+/* Lists. An element lives until a node that has seen its dot removes it. Its value is
  * last-writer-wins, and LSET does not keep it alive.
+ *
+ * Invariant: the metadata is a second list of the same length with the ids of the elements
+ * (list_id.h), in ascending order.
  *
  *   insertion, LSET   kind u8 | id | value
  *   removal           kind u8 | first id | last id, unless it is the same

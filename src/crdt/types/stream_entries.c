@@ -1,8 +1,9 @@
 /* The entries of a stream: an observed-remove set.
  *
- * Concurrent XADDs with the same explicit id leave several versions of an entry. The one with the
- * highest dot is in the value. The others must be kept, because a node may remove the winner
- * without having seen them.
+ * Concurrent XADDs with the same explicit id leave several versions of an entry.
+ *
+ * Invariant: the version with the highest dot is in the value. The others are kept, because a node
+ * may remove the winner without having seen them.
  *
  *   versions   (dot u64 | fields as a byte string) by descending dot
  *   state      (id | versions as a byte string) by ascending id

@@ -7,6 +7,8 @@
  *   pins VERSION ID... .
  *   seed ID ADDRESS
  *   end
+ *
+ * Invariant: the order of rows is total, so the result of merging does not depend on their arrival.
  */
 #include "bulkhead/mesh/table.h"
 

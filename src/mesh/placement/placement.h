@@ -1,6 +1,9 @@
 /* Rendezvous placement: every node has a score for every partition, and the nodes with the highest
  * scores own it. So a node that joins or leaves changes only the partitions that it ranks high in.
- * Pure functions of the member list and the pins. */
+ *
+ * Invariant: the result depends only on the member list and the pins, so nodes with the same member
+ * table agree on every partition's owners.
+ */
 #ifndef BULKHEAD_MESH_PLACEMENT_PLACEMENT_H
 #define BULKHEAD_MESH_PLACEMENT_PLACEMENT_H
 
