@@ -82,6 +82,7 @@ EXTRA_DIST += \
 	docs/adr/0058-commands-have-fixed-numbers.md \
 	docs/adr/0060-archive-requests-are-repeatable.md \
 	docs/adr/0064-absolute-times-follow-the-system-clock.md \
+	docs/adr/0065-queued-requests-are-withdrawn-for-busy.md \
 	docs/adr/0066-health-is-evaluated-once.md \
 	docs/adr/0067-file-operations-run-on-threads.md \
 	docs/adr/0068-exports-fall-back-to-memory.md \

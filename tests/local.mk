@@ -459,6 +459,7 @@ EXTRA_DIST += \
 	tests/process/test_blocking.py \
 	tests/process/test_checkpoint.py \
 	tests/process/test_clock_steps.py \
+	tests/process/test_busy.py \
 	tests/process/test_connection_limits.py \
 	tests/process/test_long_patterns.py \
 	tests/process/test_many_arguments.py \

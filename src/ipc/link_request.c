@@ -112,7 +112,7 @@ bool request_writer_put(struct request_writer *w, const struct request_head *hea
 	return true;
 }
 
-void request_writer_withdraw(struct request_writer *w, uint64_t token)
+void request_writer_withdraw(struct request_writer *w, request_choose_fn choose, void *arg)
 {
 	struct request_head head;
 	uint32_t room;
@@ -125,11 +125,10 @@ void request_writer_withdraw(struct request_writer *w, uint64_t token)
 
 		if (head.bytes < sizeof(head) || head.bytes > room)
 			return; /* `consumed` is the worker's word, and may be no record's start */
-		if (head.kind == REQUEST_SINGLE && head.token == token) {
+		if ((head.kind == REQUEST_SINGLE || head.kind == REQUEST_MULTI) &&
+		    choose(&head, at, arg))
 			__atomic_store_n(&record->flags, (uint16_t)(head.flags | REQUEST_WITHDRAWN),
 					 __ATOMIC_RELAXED);
-			return;
-		}
 	}
 }
 

@@ -143,6 +143,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/blocked.h \
 	src/proxy/routing/blocks.c \
 	src/proxy/routing/blocks.h \
+	src/proxy/routing/busy.c \
+	src/proxy/routing/busy.h \
 	src/proxy/routing/loaded.c \
 	src/proxy/routing/loaded.h \
 	src/proxy/routing/peer_wait.c \

@@ -66,6 +66,7 @@
 #include "report/figures.h"
 #include "routing/again.h"
 #include "routing/blocked.h"
+#include "routing/busy.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/move.h"
@@ -144,6 +145,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	pause_cron();
 	client_output_cron();
 	shards_cron();
+	busy_cron();
 	direct_flush_samples();
 	stats_cron();
 	relay_cron();

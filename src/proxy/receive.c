@@ -104,7 +104,7 @@ static void note_answer(struct pending *p, const struct reply_head *head, const 
 	bool is_inline = head->kind == REPLY_INLINE && head->len > 0;
 	if (head->usec > p->usec)
 		p->usec = head->usec;
-	if (p->parts_left > 1 || p->wants_again)
+	if (p->parts_left > 1 || p->wants_again || p->state == PENDING_DONE)
 		return;
 	latency_command(cmd, p->usec);
 	if (p->parts_total > 1) {

@@ -215,10 +215,10 @@ def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
     node.client.mset({here[0]: 0, there[0]: 0, there[1]: "no list"})
     for db in (1, 3):
         node.cluster.client(db=db).set(there[0], db)
-    worker = node.cluster.pid("worker", 1)
-    idle = cpu_seconds(worker)
-    node.send(["EVAL", "redis.call('SET', KEYS[1], 'never') while true do end", "1", there[1]])
-    await_event("the script runs", lambda: cpu_seconds(worker) > idle + 0.1)
+    node.halt(1)  # proxies hold back cross-shard requests once the script runs
+    for (s,) in node.cluster.connect_to_proxies(1).values():
+        s.sendall(resp("EVAL", "redis.call('SET', KEYS[1], 'never') while true do end", "1", there[1]))
+    await_event("both rings begin with it", lambda: [c["cmd"] for c in node.client.client_list()].count("eval") == 2)
     for commands in ([["DEL", here[0], there[0]]], [["MSET", here[2], long, there[2], long]], [["SWAPDB", "1", "2"]],
                      [["SELECT", "3"], ["FLUSHDB"]], [["FUNCTION", "DELETE", library]],
                      [["MULTI"], ["SET", there[3], "v", "EX", "1000"], ["GET", there[3]], ["RPUSH", there[1], "fails"],
@@ -226,6 +226,9 @@ def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
         before = node.info("aof_current_size")
         node.send(*commands)
         await_event("shard 0 has run its part", lambda: node.info("aof_current_size") > before)
+    worker = node.cluster.kill("worker", 1, signal.SIGCONT)[0]["pid"]
+    idle = cpu_seconds(worker)
+    await_event("the script runs", lambda: cpu_seconds(worker) > idle + 0.1)
     node.client.set(here[3], "after")
     node.lose_power()
     if way == "export":

@@ -124,21 +124,6 @@ def test_another_shard_dies_in_a_script(cluster):
     assert client.mget(keys) == ["2"] * len(keys)
 
 
-@pytest.mark.skipif(not IS_LONG, reason="takes twelve seconds")
-def test_who_came_before_a_script_was_slow_waits_for_its_end(make_cluster):
-    """However long that is: afterwards the shards are there, and the command is run."""
-    cluster = make_cluster(shards=2, proxies=1)
-    here, there = keys_of(cluster)
-    cluster.client().set(here, "v")
-    script = Running(cluster, FOREVER, here)
-    await_event("it runs", lambda: harness.process_state(cluster.pid("worker", 0)) == "R")
-    moves = [Running(cluster, "return redis.call('RENAME', KEYS[1], KEYS[2])", here, there) for _ in range(3)]
-    time.sleep(12)
-    cluster.client().script_kill()
-    assert "killed" in str(script.result())
-    assert sorted(str(m.result())[:11] for m in moves) == ["OK", *["no such key"] * 2]
-
-
 def test_what_needs_no_key_runs_beside_a_script(make_cluster):
     """Also new texts, though the ring of the shard that is busy is full."""
     cluster = make_cluster(shards=2, proxies=1, busy_reply_threshold=300, ring_bytes=64 << 10)

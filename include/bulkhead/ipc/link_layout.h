@@ -96,7 +96,7 @@ enum request_flag {
 	 * which a script's commands are judged. Without it they may do everything. */
 	REQUEST_HAS_RULES = 1u << 4,
 	REQUEST_READ_ONLY = 1u << 5, /* of a client of a read-only replica */
-	/* Of a single: set after publication, when its client has given up. It is not run. */
+	/* Of a single or a fenced multi: set after publication, so that it is not run. */
 	REQUEST_WITHDRAWN = 1u << 6,
 	/* The previous attempt was aborted, perhaps because a deferred command failed. */
 	REQUEST_IS_RETRY = 1u << 7,

@@ -71,9 +71,12 @@ static inline uint32_t request_inline_body_max(const struct request_writer *w)
 	return w->size / 4 - (uint32_t)sizeof(struct request_head);
 }
 
-/* Sets REQUEST_WITHDRAWN in the single with this token, if it is still in the ring. A worker that
- * has read the record already runs it anyway. Takes time in proportion to the queue. */
-void request_writer_withdraw(struct request_writer *w, uint64_t token);
+/* Decides on one single or multi in the ring; true withdraws it. */
+typedef bool (*request_choose_fn)(const struct request_head *head, uint64_t position, void *arg);
+
+/* Offers `choose` the requests that the worker has not consumed, and sets REQUEST_WITHDRAWN in the
+ * chosen ones. A worker that has begun one runs it anyway. The time grows with the queue. */
+void request_writer_withdraw(struct request_writer *w, request_choose_fn choose, void *arg);
 
 /* Reads `consumed` again; true if `need` bytes are free now. The slow half of
  * request_writer_fits(). */
@@ -218,6 +221,14 @@ static inline const uint8_t *request_slab_at(const struct request_reader *r, uin
 	uint64_t offset = (uint64_t)unit * SLAB_UNIT;
 
 	return unit != 0 && offset + len <= r->slab_bytes ? r->slab + offset : NULL;
+}
+
+/* Looks at the ring itself, because the flag may have been set since the head was copied. */
+static inline bool request_is_withdrawn(const struct request_reader *r, uint64_t position)
+{
+	const struct request_head *record = (const void *)(r->bytes + (position & (r->size - 1)));
+
+	return (__atomic_load_n(&record->flags, __ATOMIC_RELAXED) & REQUEST_WITHDRAWN) != 0;
 }
 
 #endif

@@ -116,7 +116,7 @@ struct shard_stats {
 	uint64_t latency[BH_COMMANDS_MAX][LATENCY_BUCKETS]; /* see ipc/histogram.h */
 };
 
-enum { SCRIPT_NAME_MAX = 128, SCRIPT_LINE_MAX = 1024 };
+enum { SCRIPT_NAME_MAX = 128, SCRIPT_LINE_MAX = 1024, SCRIPT_LONG_MS = 50 };
 
 /* The script that the worker runs, once that takes long: then clients of its shards are answered
  * BUSY, and may have it killed. */
@@ -126,6 +126,8 @@ struct script_words {
 	_Atomic uint64_t number;
 	_Atomic uint64_t shards;   /* that wait for it, this one included; 0: none is slow */
 	_Atomic uint64_t begin_ms; /* monotonic */
+	/* Like `shards`, but set after SCRIPT_LONG_MS: proxies hold back cross-shard requests. */
+	_Atomic uint64_t long_shards;
 	uint32_t is_function;
 	uint32_t name_len, argc, line_len;
 	char name[SCRIPT_NAME_MAX];

@@ -535,19 +535,40 @@ static bool waits_for_any(const struct pending *p, uint64_t shards)
 	return p->parts_left > 0 && (p->shard_mask & shards) != 0;
 }
 
-void pending_fail_shard(unsigned shard, const char *if_read_only, const char *otherwise)
+bool pending_may_fail(const struct pending *p)
+{
+	return p->state == PENDING_OPEN && p->client &&
+	       !(p->ops && p->ops->outlasts_outage && p->ops->outlasts_outage(p));
+}
+
+void pending_each_of_shard(unsigned shard, void (*visit)(struct pending *p, void *arg), void *arg)
 {
 	for (uint32_t i = 0; i < pool.chunk_count * POOL_CHUNK; i++) {
 		struct pending *p = at_index(i);
-		if (!waits_for_any(p, 1ull << shard) || p->state != PENDING_OPEN || !p->client ||
-		    (p->ops && p->ops->outlasts_outage && p->ops->outlasts_outage(p)))
-			continue;
-		bool is_read_only = (command_table[p->command].flags & CMD_READONLY) != 0;
-		if (p->ops && p->ops->give_up)
-			p->ops->give_up(p, if_read_only);
-		else
-			pending_fail(p, is_read_only ? if_read_only : otherwise);
+		if (waits_for_any(p, 1ull << shard) && pending_may_fail(p))
+			visit(p, arg);
 	}
+}
+
+void pending_give_up(struct pending *p, const char *not_executed, const char *otherwise)
+{
+	bool is_read_only = (command_table[p->command].flags & CMD_READONLY) != 0;
+	if (p->ops && p->ops->give_up)
+		p->ops->give_up(p, not_executed);
+	else
+		pending_fail(p, is_read_only ? not_executed : otherwise);
+}
+
+static void give_up_with(struct pending *p, void *arg)
+{
+	const char **errors = arg;
+	pending_give_up(p, errors[0], errors[1]);
+}
+
+void pending_fail_shard(unsigned shard, const char *if_read_only, const char *otherwise)
+{
+	const char *errors[] = { if_read_only, otherwise };
+	pending_each_of_shard(shard, give_up_with, errors);
 }
 
 uint64_t pending_count_awaited(uint64_t absent_shards)

@@ -55,6 +55,12 @@ bool pending_gather(struct pending *p);
 void pending_abandon(struct client *c);
 /* Answers p's client with an error now; the replies of its shards are dropped when they come. */
 void pending_fail(struct pending *p, const char *text);
+/* Returns true if a client waits for p, and is to get an error if a shard does not answer. */
+bool pending_may_fail(const struct pending *p);
+/* Visits each such pending that waits for `shard`. `visit` may finish it. */
+void pending_each_of_shard(unsigned shard, void (*visit)(struct pending *p, void *arg), void *arg);
+/* Fails such a pending: with `not_executed` if its request has no effect, else with `otherwise`. */
+void pending_give_up(struct pending *p, const char *not_executed, const char *otherwise);
 /* The same for every client's request that waits for `shard`. */
 void pending_fail_shard(unsigned shard, const char *if_read_only, const char *otherwise);
 /* Like pending_count(), without the requests to absent shards that no client waits for. */

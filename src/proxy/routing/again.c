@@ -9,6 +9,7 @@
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "routing/busy.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 
@@ -74,9 +75,15 @@ static void try(struct again *a)
 	struct pending *p = a->pending;
 	list_remove(&a->link);
 	list_init(&a->link);
-	/* A script that occupies its shards, if not for ever. */
+	/* Only a blocked command waits for a slow script. */
 	scripts_look();
-	if (scripts_busy(a->head.shards) && proxy.mono_ms < a->until_ms) {
+	const char *busy = scripts_busy(a->head.shards);
+	if (busy && !p->blocked) {
+		resp_write_error(&p->reply, busy_error(p, busy));
+		pending_finish(p);
+		return;
+	}
+	if (busy && proxy.mono_ms < a->until_ms) {
 		list_append(&waiting, &a->link);
 		return;
 	}

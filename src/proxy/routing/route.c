@@ -545,7 +545,9 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 	}
 	for (unsigned i = 0; i < m->parts; i++) {
 		c->waits_for = m->draft[i].shard;
-		if (is_exhausted || !takes_multi(m, c->waits_for))
+		/* Once it is sent, a split command can no longer be refused with BUSY. */
+		if (is_exhausted || !takes_multi(m, c->waits_for) ||
+		    scripts_may_become_busy(c->waits_for))
 			return DISPATCH_PARK;
 	}
 	if (!secure(c, m->draft, m->parts, &m->blocks, &c->waits_for))

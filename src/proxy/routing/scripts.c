@@ -48,6 +48,7 @@ static uint64_t epoch;               /* of the shards' scripts, when `known` was
 
 static struct {
 	uint64_t scripts, functions; /* shards that they occupy */
+	uint64_t soon;               /* those of scripts that run long, slow ones included */
 } busy;
 
 static uint64_t hash_of(const void *p, size_t n)
@@ -294,10 +295,11 @@ int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struc
 
 void scripts_look(void)
 {
-	busy.scripts = busy.functions = 0;
+	busy.scripts = busy.functions = busy.soon = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct script_words *w = &proxy.shards[s].page->script;
 		uint64_t shards = atomic_load_explicit(&w->shards, memory_order_acquire);
+		busy.soon |= atomic_load_explicit(&w->long_shards, memory_order_relaxed);
 		if (shards == 0)
 			continue;
 		if (w->is_function)
@@ -312,6 +314,11 @@ const char *scripts_busy(uint64_t shards)
 	if (busy.scripts & shards)
 		return BUSY_SCRIPT;
 	return (busy.functions & shards) ? BUSY_FUNCTION : NULL;
+}
+
+bool scripts_may_become_busy(unsigned shard)
+{
+	return busy.soon >> shard & 1;
 }
 
 const struct shardpage *scripts_slow(unsigned *at)

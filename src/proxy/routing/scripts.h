@@ -43,6 +43,8 @@ void scripts_ask(struct client *c, const struct command *cmd, const struct arg *
 void scripts_look(void);
 /* The error that commands for one of `shards` get while a slow script occupies it, or NULL. */
 const char *scripts_busy(uint64_t shards);
+/* Returns true if a script has occupied the shard for SCRIPT_LONG_MS. */
+bool scripts_may_become_busy(unsigned shard);
 /* The page of a shard that runs a slow script for others and itself, from *at on, which is moved
  * behind it; NULL: there are no more. */
 const struct shardpage *scripts_slow(unsigned *at);

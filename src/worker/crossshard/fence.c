@@ -101,6 +101,8 @@ void fence_leave(struct worker *w, uint64_t key)
 	struct fence_words *own = &w->page->fence;
 	if (fence_state_in(own, key) != FENCE_LEFT)
 		fence_set(own, key, FENCE_LEFT);
+	/* Before the next request's REQUEST_WITHDRAWN is read (proxy/routing/busy.c). */
+	atomic_thread_fence(memory_order_seq_cst);
 }
 
 uint8_t *fence_outbox(const struct shardpage *page)

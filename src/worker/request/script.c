@@ -133,6 +133,9 @@ static bool look(void *arg)
 	crashpage_beat(w->crash);
 	FAULT_POINT("script.look");
 	serve_ring_for_published(w);
+	if (now - w->script.begin_ns >= SCRIPT_LONG_MS * 1000000ull)
+		atomic_store_explicit(&w->page->script.long_shards, w->script.shards,
+				      memory_order_relaxed);
 	if (!w->script.is_slow && now - w->script.begin_ns >= limit)
 		tell(w);
 	if (now - w->script.looked_ns >= OUTSIDE_EVERY_NS) {
@@ -150,7 +153,8 @@ static void end(void *arg)
 {
 	struct worker *w = arg;
 	w->script.begin_ns = 0;
-	if (w->script.is_slow)
+	if (w->script.is_slow ||
+	    atomic_load_explicit(&w->page->script.long_shards, memory_order_relaxed) != 0)
 		script_host_forget(w);
 }
 
@@ -193,6 +197,9 @@ void script_host_forget(struct worker *w)
 {
 	w->script.is_slow = false;
 	atomic_store_explicit(&w->page->script.shards, 0, memory_order_release);
+	atomic_store_explicit(&w->page->script.long_shards, 0, memory_order_relaxed);
+	/* Before the next request's REQUEST_WITHDRAWN is read (proxy/routing/busy.c). */
+	atomic_thread_fence(memory_order_seq_cst);
 }
 
 void script_host_apply_settings(struct worker *w)

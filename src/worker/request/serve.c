@@ -36,6 +36,9 @@
 #include "wal/log.h"
 #include "worker.h"
 
+/* A client sees this only if the slow script ended while its proxy withdrew the request. */
+#define ERR_WITHDRAWN "BUSY Redis is busy running a script."
+
 /* Makes the arguments private copies. */
 static void copy_args(struct worker *w, uint32_t argc, struct arg *argv)
 {
@@ -279,8 +282,10 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		serve_sample(w, l, head, position);
 		return;
 	}
-	if (head->kind == REQUEST_SINGLE && (head->flags & REQUEST_WITHDRAWN)) {
-		serve_refuse(w, l, head, position, "ERR command withdrawn");
+	/* A part of a split command cannot be withdrawn: the other shards may have run theirs. */
+	if (request_is_withdrawn(&l->reader, position) &&
+	    (head->kind == REQUEST_SINGLE || (head->flags & REQUEST_FENCED))) {
+		serve_refuse(w, l, head, position, ERR_WITHDRAWN);
 		return;
 	}
 	struct exec x;
@@ -297,6 +302,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		skip(w, l, head, position);
 		return;
 	}
+	if (exec_flags(&x) & CMD_SCRIPT)
+		serve_publish(w, l); /* earlier replies do not wait for a script that never ends */
 	if (is_replica_read(&x))
 		w->shard.is_importing = false;
 	if (head->flags & REQUEST_FENCED) {
