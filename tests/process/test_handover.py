@@ -71,7 +71,7 @@ def make_gated(make_cluster, tmp_path):
     def make(role="proxy", **options):
         programs, gate = install(tmp_path / "programs"), tmp_path / "gate"
         replace(programs / f"bulkhead-{role}",
-                f'[ $1 = --version ] || while [ -e {gate} ]; do sleep 0.01; done\nexec "$REAL" "$@"')
+                f'[[ $1 = --* ]] || while [ -e {gate} ]; do sleep 0.01; done\nexec "$REAL" "$@"')
         cluster = make_cluster(programs=programs, **options)
         cluster.gate = gate
         return cluster
