@@ -317,6 +317,12 @@ EXTRA_DIST += \
 	tests/integration/test_member.py \
 	tests/redis-tcl-member.skip \
 	tests/redis-tcl-timed.skip \
+	tests/extremes/client.py \
+	tests/extremes/faults.py \
+	tests/extremes/limits.py \
+	tests/extremes/rounds.py \
+	tests/extremes/run.py \
+	tests/extremes/work.py \
 	tests/integration/differential.py \
 	tests/integration/differential_new.py \
 	tests/integration/differential_old.py \
