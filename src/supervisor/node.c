@@ -47,6 +47,7 @@
 #include "shm/memory.h"
 #include "systemd/notify.h"
 #include "upgrade/upgrade.h"
+#include "wal/logfiles.h"
 #include "wal/logswitch.h"
 
 /* How often and by how much a start that takes long asks systemd for patience. */
@@ -284,6 +285,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		loader_start(sup);
 	if (count_up(sup) == sup->proxies + sup->shards)
 		follower_turn(sup, settings_sync_is_busy(sup));
+	logfiles_tick(sup);
 	logswitch_turn(sup);
 	escrow_turn(sup);
 	snapshots_turn(sup);

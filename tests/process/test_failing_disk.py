@@ -6,6 +6,7 @@ import re
 import shutil
 import signal
 import subprocess
+from pathlib import Path
 
 import pytest
 import redis
@@ -41,6 +42,12 @@ class Disk:
         with open(self.state, "r+") as file:  # never empty: it is mapped
             file.write(state)
 
+    def lose_writes(self, node, state):
+        """Writes KEYS, which are acknowledged but do not reach the disk. A disk that fails first would refuse them."""
+        self.become(SYNCS_STALL if state == SYNCS_STALL else ALL_STALLS)
+        assert node.client().mset(KEYS)
+        self.become(state)
+
 
 @pytest.fixture
 def disk(make_cluster, tmp_path):
@@ -49,9 +56,9 @@ def disk(make_cluster, tmp_path):
     made.become(GOOD)
 
 
-def accepts_writes(node):
+def accepts_writes(node, keys=None):
     with contextlib.suppress(redis.ResponseError):
-        return node.client().mset(KEYS)
+        return node.client().mset(keys or {"{a}later": 0, "{b}later": 0})
     return False
 
 
@@ -69,8 +76,7 @@ def test_supervision_goes_on_while_the_disk_stalls(disk, tmp_path, state):
     node = disk.start({"NOTIFY_SOCKET": service.path, "WATCHDOG_USEC": "200000"},
                       config="[server]\nmaxclients = 500\n", appendonly="yes")
     client = node.client()
-    disk.become(state)
-    assert client.mset(KEYS)
+    disk.lose_writes(node, state)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         changed = pool.submit(client.config_set, "maxclients", 600)
         node.await_successor(node.kill("worker", 0)[0])
@@ -99,6 +105,62 @@ def test_supervision_goes_on_while_the_disk_stalls(disk, tmp_path, state):
     del node.environment["NOTIFY_SOCKET"]
     node.start_again()
     node.before = node.census()
+    assert node.client().mget(*KEYS, "{b}later") == [*KEYS.values(), "1"]
+
+
+@pytest.fixture
+def freeze(tmp_path):
+    """Puts the first node on a file system of its own. The result freezes it, or thaws it with False."""
+    image, place = tmp_path / "image", tmp_path / "node0"
+    place.mkdir()
+    with open(image, "wb") as file:
+        file.truncate(32 << 20)
+    try:
+        subprocess.run(["mkfs.ext4", "-q", image], check=True)
+        subprocess.run(["mount", "-o", "loop", image, place], check=True)
+    except (OSError, subprocess.CalledProcessError):
+        pytest.skip("mounting is not allowed here")
+
+    def switch(is_frozen=True):
+        return subprocess.run(["fsfreeze", "-f" if is_frozen else "-u", place], capture_output=True,
+                              check=False).returncode == 0
+    yield switch
+    switch(False)
+    subprocess.run(["umount", "-l", place], check=True)
+    image.unlink()
+
+
+def is_in_disk_wait(pid, thread_name):
+    return any(harness.process_state(int(thread.name)) == "D" and (thread / "comm").read_text().strip() == thread_name
+               for thread in Path(f"/proc/{pid}/task").iterdir())
+
+
+def has_wal_file(pid):
+    return any(os.readlink(fd).endswith(".log") for fd in Path(f"/proc/{pid}/fd").iterdir())
+
+
+def test_a_worker_with_a_thread_in_disk_wait_is_replaced(freeze, make_cluster, tmp_path):
+    """The kernel does not end such a thread, unlike one that sleeps in stalled_disk.c."""
+    node = make_cluster(appendonly="yes", logfile=tmp_path / "node0/log", worker_stall_ms=600000)
+    node.expect_errors(*WAL_ERRORS)
+    old = node.slot("worker", 0)
+    try:
+        assert freeze()
+        assert node.client().mset(KEYS)
+        await_event("the WAL's thread waits for the disk", lambda: is_in_disk_wait(old["pid"], "wal"))
+        node.kill_slot(old)
+        assert node.await_successor(old)["start"] == "warm"
+        assert harness.process_state(old["pid"]) == "Z"
+        assert node.client().strlen("b") == len(KEYS["b"]) and "MISCONF" in error_of(node, "SET", "b", "lost")
+        assert has_wal_file(node.pid("worker", 1)) and not has_wal_file(node.pid("worker", 0))
+        node.ctl("export", tmp_path / "rescue.rdb")
+    finally:
+        freeze(False)
+    await_event("writes are accepted", lambda: accepts_writes(node, {"{b}later": 1}))
+    await_event("the old worker is reaped", lambda: harness.process_state(old["pid"]) == "")
+    assert load(make_cluster, tmp_path / "rescue.rdb").mget(*KEYS) == [*KEYS.values()]
+    assert node.stop() == 0
+    node.start_again()
     assert node.client().mget(*KEYS, "{b}later") == [*KEYS.values(), "1"]
 
 
@@ -157,6 +219,15 @@ def test_the_event_loop_does_no_file_operation(make_cluster, tmp_path):
     assert list(file_operations(tmp_path / "trace")) == []
 
 
+def test_the_event_loop_of_a_member_does_no_file_operation(make_mesh, tmp_path):
+    _, node = make_mesh([1, 1])
+    with traced(node.process.pid, tmp_path / "trace"):
+        node.ctl("reload")
+        node.ctl("cluster", "leave")
+    assert "read-only" in (node.directory / "bulkhead.members").read_text()
+    assert list(file_operations(tmp_path / "trace")) == []
+
+
 # ---- exports ----
 
 def load(make_cluster, dump):
@@ -172,22 +243,49 @@ MORE_FAILURES = [(READ_ONLY, "yes"), (SYNCS_STALL, "yes"), (FULL, "no"), (ALL_ST
 
 @pytest.mark.parametrize("state, appendonly", long_or_short(FAILURES + MORE_FAILURES, FAILURES))
 def test_an_export_has_the_writes_that_the_disk_lacks(disk, make_cluster, tmp_path, state, appendonly):
-    node = disk.start(appendonly=appendonly, checkpoint_rate="64kb")
-    node.expect_errors("checkpoint of shard . has failed")
+    node = disk.start(appendonly=appendonly)
     client = node.client()
     client.mset({f"old:{i}": "x" * 100 for i in range(1000)})
-    if appendonly == "yes":
-        client.bgsave()  # the export interrupts this checkpoint
-    disk.become(state)
-    assert client.mset(KEYS)
+    disk.lose_writes(node, state)
     node.ctl("export", tmp_path / "rescue.rdb")
     disk.become(GOOD)
     copy = load(make_cluster, tmp_path / "rescue.rdb")
     assert copy.dbsize() == 1002 and copy.mget(*KEYS) == [*KEYS.values()]
-    client.config_set("checkpoint-rate", 0)
     await_event("writes are accepted", lambda: accepts_writes(node))
-    await_event("no checkpoint is running", lambda: not client.info()["rdb_bgsave_in_progress"])
     assert client.save()
+
+
+def test_an_export_goes_before_a_checkpoint(disk, make_cluster, tmp_path):
+    node = disk.start(shards=1, appendonly="yes", checkpoint_rate="20kb")
+    client = node.client()
+    client.mset({f"old:{i}": "x" * 100 for i in range(20000)})
+    assert client.bgsave()
+    await_event("the checkpoint is being copied", lambda: client.info()["current_save_perc"] > 0)
+    disk.lose_writes(node, FULL)
+    await_event("the WAL fails", lambda: client.info()["aof_last_write_status"] == "err")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        exported = pool.submit(node.ctl, "export", tmp_path / "rescue.rdb")
+        await_event("it gives way", lambda: "is postponed for an export" in node.log())
+        disk.become(GOOD)
+        client.config_set("checkpoint-rate", 0)
+        exported.result()
+    assert load(make_cluster, tmp_path / "rescue.rdb").dbsize() == 20002
+    await_event("the checkpoint is made after all", lambda: "checkpoint complete" in node.log())
+    assert node.stop() == 0
+    node.start_again()
+    assert node.client().dbsize() == 20002
+
+
+def test_an_export_does_not_wait_for_held_replies(disk, make_cluster, tmp_path):
+    node = disk.start(appendonly="yes", appendfsync="always")
+    assert node.client().mset(KEYS)
+    disk.become(SYNCS_STALL)
+    node.connect().sendall(b"SET b unacknowledged\r\n")
+    await_event("the write waits for the disk", lambda: node.client().info()["log_unsynced_bytes"])
+    for attempt in range(long_or_short(2, 1)):
+        node.ctl("export", tmp_path / f"{attempt}.rdb")
+    disk.become(GOOD)
+    assert load(make_cluster, tmp_path / "0.rdb").get("a") == KEYS["a"]
 
 
 def test_sync_uses_the_temporary_directory_if_memory_is_short(disk, make_cluster, tmp_path):
@@ -196,8 +294,7 @@ def test_sync_uses_the_temporary_directory_if_memory_is_short(disk, make_cluster
     for i in range(50):
         client.set(f"big:{i}", os.urandom(1 << 19).hex())
     await_event("the WAL is written", lambda: client.execute_command("WAITAOF", 1, 0, 0)[0])
-    disk.become(FULL)
-    assert client.mset(KEYS)
+    disk.lose_writes(node, FULL)
     subprocess.run(["redis-cli", "-p", str(node.port), "--rdb", tmp_path / "rescue.rdb"], check=True,
                    capture_output=True, timeout=60)
     assert f"with temporary files in {disk.tmpdir}" in node.log() and not os.listdir(disk.tmpdir)
@@ -211,8 +308,7 @@ def test_sync_uses_the_temporary_directory_if_memory_is_short(disk, make_cluster
 @pytest.mark.parametrize("state", [FULL, SYNCS_STALL])
 def test_a_restart_does_not_wait_for_the_disk(disk, state):
     node = disk.start(appendonly="yes", restart_deadline_ms=600000)
-    disk.become(state)
-    assert node.client().mset(KEYS)
+    disk.lose_writes(node, state)
     report = node.ctl("restart", "worker", "0")
     stopped, pause = (float(re.search(rf"{word} ([\d.]+) ms", report)[1]) for word in ("stopped after", "pause"))
     assert pause >= stopped, "clients wait from the moment the old worker stops serving"

@@ -170,6 +170,7 @@ static void open_snapshots(struct export *x)
 		open_dir(x);
 	} else {
 		log_queue_start_for_logfile();
+		log_set_level(LOG_LEVEL_WARN); /* a pending line would keep it from exiting */
 		take_order(x);
 	}
 	shut_in(x);

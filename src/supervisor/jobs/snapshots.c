@@ -193,6 +193,8 @@ static void end(struct snapshots *s, const char *why)
 			  s->is_final ? ", and later changes are LOST" : "");
 	else if (why)
 		log_warn("export failed: %s", why);
+	else if (!is_save)
+		log_info("export: complete after %" PRIu64 " ms", clock_mono_ms() - s->begun_ms);
 	end_attempt(s);
 	close_orders(s);
 	s->stage = STAGE_IDLE;

@@ -2,6 +2,9 @@
  * The end of the exit pipe or of the control socket is only a hint, which starts polling. The proof
  * is the kernel's: no thread of the process has an address space any more (proc_has_exited()).
  * Without that proof, the pidfd reports the death as for any other child.
+ *
+ * A thread in a system call on a stalled disk cannot exit, and keeps the descriptors open. The
+ * missing heartbeat is the hint then, and the proof is proc_is_stuck_exiting().
  */
 #include "process/early_exit.h"
 
@@ -57,11 +60,12 @@ void early_exit_adopt(struct supervisor *sup, pid_t pid)
 }
 
 /* Only for the ends that lead to a warm start. /proc shows status 0 if it denies access. */
-static bool read_end(const struct slot *slot, siginfo_t *ret)
+static bool read_end(const struct slot *slot, bool (*has_ended)(pid_t pid, int *ret_status),
+		     siginfo_t *ret)
 {
 	int status;
 
-	if (!proc_has_exited(slot->pid, &status))
+	if (!has_ended(slot->pid, &status))
 		return false;
 	if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) {
 		*ret = (siginfo_t){ .si_code = CLD_KILLED };
@@ -79,12 +83,33 @@ static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
 	siginfo_t info;
 
 	(void)events;
-	if (read_end(slot, &info) && reap_later(slot->sup, slot->pid)) {
+	if (read_end(slot, proc_has_exited, &info) && reap_later(slot->sup, slot->pid)) {
 		slot->early_exit.on_ended(slot, &info);
 		return;
 	}
 	w->repeat = w->repeat < POLL_LAST_S ? w->repeat * POLL_GROWTH : 0;
 	ev_timer_again(loop, w);
+}
+
+bool early_exit_has_stuck(const struct slot *slot)
+{
+	return slot->early_exit.stuck_pid != 0 &&
+	       early_exit_is_unreaped(slot->early_exit.stuck_pid);
+}
+
+void early_exit_check_stuck(struct slot *slot)
+{
+	siginfo_t info;
+
+	if (slot->sup->is_stopping || !read_end(slot, proc_is_stuck_exiting, &info) ||
+	    !reap_later(slot->sup, slot->pid))
+		return;
+	log_warn("%s %u (pid %d) has ended, but one of its threads is still waiting for a disk",
+		 role_name(slot->role), slot->index, (int)slot->pid);
+	/* While an earlier one exists, its successors get no WAL file. */
+	if (!early_exit_has_stuck(slot))
+		slot->early_exit.stuck_pid = slot->pid;
+	slot->early_exit.on_ended(slot, &info);
 }
 
 static void start_polling(void *arg)

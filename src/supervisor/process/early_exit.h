@@ -14,6 +14,7 @@ struct supervisor;
 struct early_exit {
 	ev_io pipe; /* fd -1: none */
 	ev_timer poll;
+	pid_t stuck_pid; /* a predecessor that early_exit_check_stuck() has found; 0: none */
 	/* No thread of the process can run again. The slot must forget it; it is reaped later. */
 	void (*on_ended)(struct slot *slot, const siginfo_t *info);
 };
@@ -25,6 +26,13 @@ void early_exit_watch(struct slot *worker);
 
 /* For a proxy, which closes its control socket just before a clean exit. */
 void early_exit_watch_channel(struct slot *slot);
+
+/* Reports the end of a process that only a stalled disk keeps from exiting. Call while it has no
+ * heartbeat. */
+void early_exit_check_stuck(struct slot *slot);
+
+/* Returns true while such a process of this slot exists. It may still change its files. */
+bool early_exit_has_stuck(const struct slot *slot);
 
 /* True if the child was reported early and still exists. */
 bool early_exit_is_unreaped(pid_t pid);

@@ -115,6 +115,8 @@ static void check(struct slot *slot, uint32_t elapsed_ms)
 		check_beat(slot, has_beaten, elapsed_ms);
 	if (slot->role == ROLE_WORKER)
 		roles_announce_shard(slot);
+	if (!has_beaten && slot->pid != 0)
+		early_exit_check_stuck(slot);
 }
 
 void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms)

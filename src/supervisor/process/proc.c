@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,7 @@ enum {
 	STAT_PARENT = 4,
 	STAT_FLAGS = 9,
 	STAT_THREADS = 20,
+	STAT_PENDING_SIGNALS = 31,
 	STAT_EXIT_CODE = 52,
 	STAT_FIELDS,
 };
@@ -110,4 +112,30 @@ bool proc_has_exited(pid_t pid, int *ret_status)
 		return false;
 	*ret_status = (int)stat.field[STAT_EXIT_CODE];
 	return true;
+}
+
+/* The end of a process marks all its threads with SIGKILL before the main thread becomes a zombie.
+ * One that sleeps in the kernel after that handles the signal before it returns. */
+bool proc_is_stuck_exiting(pid_t pid, int *ret_status)
+{
+	struct task_stat leader, stat;
+	pid_t threads[THREADS_MAX];
+	int stuck = 0;
+
+	if (!read_stat(pid, pid, &leader) || leader.state != 'Z' ||
+	    leader.field[STAT_PARENT] != getpid())
+		return false;
+	const int n = list_threads(pid, threads);
+
+	for (int i = 0; i < n; i++) {
+		if (threads[i] == pid)
+			continue;
+		if (!read_stat(pid, threads[i], &stat) || stat.field[STAT_THREADS] != n ||
+		    stat.state != 'D' || !(stat.field[STAT_PENDING_SIGNALS] & 1L << (SIGKILL - 1)))
+			return false;
+		stuck++;
+	}
+	if (stuck > 0)
+		*ret_status = (int)leader.field[STAT_EXIT_CODE];
+	return stuck > 0;
 }

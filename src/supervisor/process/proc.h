@@ -14,4 +14,9 @@ char proc_state(pid_t pid);
  * False also if /proc does not tell. */
 bool proc_has_exited(pid_t pid, int *ret_status);
 
+/* Returns true if `pid`, an unreaped child, has exited except for threads in an uninterruptible
+ * system call. Those never run program code again, but their calls may still take effect.
+ * *ret_status is as above. */
+bool proc_is_stuck_exiting(pid_t pid, int *ret_status);
+
 #endif

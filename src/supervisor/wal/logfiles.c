@@ -355,8 +355,16 @@ static void asked_about_log(struct slot *worker, const struct control_log *reque
 void logfiles_unlock(struct slot *worker)
 {
 	disk_cancel(worker);
-	if (worker->wal_lock >= 0)
+	if (worker->wal_lock >= 0 && !early_exit_has_stuck(worker))
 		(void)flock(worker->wal_lock, LOCK_UN);
+}
+
+void logfiles_tick(struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (sup->worker[i].pid == 0)
+			logfiles_unlock(&sup->worker[i]);
+	}
 }
 
 void logfiles_forget_lock(struct slot *worker)
@@ -461,6 +469,8 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 		asked_about_log(worker, request);
 	else if (request->request == LOG_LOCK)
 		answer_lock(worker, &answer);
+	else if (request->request == LOG_DIRECTORY && early_exit_has_stuck(worker))
+		answer_to(worker, &answer, -EWOULDBLOCK);
 	else if (request->request == LOG_REMOVE && exports_hold_files(worker->sup))
 		answer_to(worker, &answer, -EAGAIN);
 	else

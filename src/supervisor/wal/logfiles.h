@@ -15,8 +15,12 @@ void logfiles_open(struct supervisor *sup);
 void logfiles_asked(struct slot *worker, const struct control_log *request);
 
 /* Releases the lock of a worker that has ended. The kernel would do that only after it has freed
- * the worker's page tables. Also cancels the worker's waiting requests. */
+ * the worker's page tables. Also cancels the worker's waiting requests. The lock stays while a
+ * thread of the worker may still write (early_exit_has_stuck()). */
 void logfiles_unlock(struct slot *worker);
+
+/* With each tick: releases the locks that have stayed for that reason. */
+void logfiles_tick(struct supervisor *sup);
 
 /* Closes the directory that was kept for the slot's next worker. */
 void logfiles_forget_lock(struct slot *worker);

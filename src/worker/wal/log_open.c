@@ -1,8 +1,8 @@
 /* Opens the WAL's directory and its newest file, for recovery and for a warm start. */
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <sysexits.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
@@ -11,7 +11,8 @@
 #include "wal/log-local.h"
 #include "wal/log.h"
 
-enum { LOCK_RETRY_NS = 1000000 };
+/* After this many tries for the lock, its holder is probably waiting for a disk. */
+enum { QUICK_TRIES = 1000, SLOW_TRY_MS = 100 };
 
 static int open_for_reading(void *arg, uint64_t number)
 {
@@ -27,8 +28,8 @@ int log_ask_for_lock(struct worker_log *log, enum log_request request, struct co
 {
 	int fd;
 
-	while ((fd = log_ask(log, request, 0, told)) == -EWOULDBLOCK)
-		nanosleep(&(struct timespec){ .tv_nsec = LOCK_RETRY_NS }, NULL);
+	for (int tries = 0; (fd = log_ask(log, request, 0, told)) == -EWOULDBLOCK; tries++)
+		(void)poll(NULL, 0, tries < QUICK_TRIES ? 1 : SLOW_TRY_MS);
 	return fd;
 }
 
