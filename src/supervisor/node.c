@@ -31,6 +31,7 @@
 #include "gossip/cluster_command.h"
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
+#include "health/checkpoint_watch.h"
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
@@ -272,6 +273,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	heartbeat_tick(sup, elapsed_ms);
 	shard_figures_tick(sup);
 	wal_watch_tick(sup, elapsed_ms);
+	checkpoint_watch_tick(sup, elapsed_ms);
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);

@@ -29,6 +29,7 @@
 #include "admin/shard_figures.h"
 #include "control/channel.h"
 #include "crossshard/publication.h"
+#include "health/checkpoint_watch.h"
 #include "health/wal_watch.h"
 #include "hooks.h"
 #include "process/child.h"
@@ -245,6 +246,7 @@ struct supervisor {
 
 	struct shard_rates rates;
 	struct wal_watch wal_watch[BH_SHARDS_MAX];
+	struct checkpoint_watch checkpoint_watch[BH_SHARDS_MAX];
 	struct logswitch log;
 	struct upgrade_state upgrade;
 	struct settings_sync *sync;

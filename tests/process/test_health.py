@@ -96,6 +96,38 @@ def test_a_stalled_wal_is_reported_and_logged(make_cluster, tmp_path):
             "worker 1: a WAL write or sync is stalled", "worker 1: the WAL is making progress again")] == 2 * [cases[case]])
 
 
+def test_a_stalled_save_is_reported_and_logged(make_cluster, tmp_path):
+    """No client writes, so no LSN shows the stall. A checkpoint begins with a sync of the WAL."""
+    cases = [("yes", "begin", "wal_stalled"), ("yes", "middle", "disk_stalled"), ("no", "middle", "disk_stalled")]
+    nodes = []
+    with contextlib.ExitStack() as stack:
+        for i, (appendonly, when, _) in enumerate(cases):
+            switch = stack.enter_context(open(tmp_path / f"switch{i}", "wb", buffering=0))
+            switch.write(b"-")
+            nodes.append(make_cluster(
+                shards=1, appendonly=appendonly, checkpoint_rate="20kb",
+                environment={"LD_PRELOAD": str(harness.TOOLS / "hung_wal.so"), "BULKHEAD_HUNG_WAL": switch.name}))
+            client = nodes[-1].client()
+            client.mset({f"key:{i}": "x" * 100 for i in range(20000)})
+            if appendonly == "yes":
+                client.execute_command("WAITAOF", 1, 0, 0)
+            if when == "middle":
+                client.bgsave()
+                await_event("it is being copied", lambda client=client: client.info()["current_save_perc"] > 0)
+            os.pwrite(switch.fileno(), b"w", 0)
+            stack.callback(os.pwrite, switch.fileno(), b"-", 0)
+            client.config_set("checkpoint-rate", 0)
+            if when == "begin":
+                client.bgsave()
+        for node, (_, _, name) in zip(nodes, cases):
+            await_event(name, lambda node=node, name=name: any(
+                c["condition"] == name and c["text"].startswith("worker 0: ") for c in conditions(node)), every=0.05)
+            assert node.ctl("health", check=False).returncode == 1
+    for node in nodes:
+        await_conditions(node)
+        await_event("the log has both ends", lambda node=node: "is stalled for" in node.log() and "progress again" in node.log())
+
+
 def test_a_failing_wal_and_checkpoint(make_cluster):
     node = make_cluster(shards=1, appendonly="yes", admin_port=harness.free_port())
     node.expect_errors(r"cannot be written", r"the checkpoint of shard 0 has failed")

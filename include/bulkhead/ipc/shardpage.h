@@ -198,6 +198,7 @@ struct log_words {
 	_Atomic uint32_t error;                /* errno of what keeps it from writing; 0: nothing */
 	/* A sync was begun and did not succeed: nobody knows what of the file is on the disk. */
 	_Atomic uint32_t is_doubtful;
+	_Atomic uint64_t disk_job; /* number of the file operations under way; 0: none */
 	uint64_t syncs, failures;
 	struct log_part part[LOG_PARTS_MAX]; /* by number % LOG_PARTS_MAX */
 };
@@ -208,6 +209,9 @@ static inline uint32_t log_words_refusal(const struct log_words *log)
 	uint32_t own = atomic_load_explicit(&log->error, memory_order_acquire);
 	return own != 0 ? own : atomic_load_explicit(&log->others_error, memory_order_acquire);
 }
+
+/* What a worker copies its shard for. Each kind has its own disk thread. */
+enum copier_kind { COPIER_OF_CHECKPOINTS, COPIER_OF_SNAPSHOTS, COPIER_KINDS };
 
 /* Checkpoints of the shard (worker/checkpoint/saver.c). Times are wall clock. */
 struct checkpoint_words {
@@ -233,6 +237,8 @@ struct checkpoint_words {
 	_Atomic uint64_t reload_wanted; /* [tx] */
 	_Atomic uint64_t reloaded;
 	uint64_t snapshot_cut; /* number of the snapshot whose cut was executed last */
+	/* Written by each disk thread: the number of the job that it is in; 0: none. */
+	_Atomic uint64_t disk_job[COPIER_KINDS];
 };
 
 /* Conflicts are counted by enum value_type, and last those between two types. */

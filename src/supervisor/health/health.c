@@ -15,6 +15,7 @@
 #include "admin/slot_report.h"
 #include "disk/disk.h"
 #include "gossip/cluster_status.h"
+#include "health/checkpoint_watch.h"
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
@@ -129,11 +130,16 @@ static void check_shard(const struct slot *worker, struct health *h)
 	const struct shardpage *page = shard_figures_page(sup, worker->index);
 	const uint64_t busy_shards = page->script.shards;
 	const uint32_t pressure = page->pressure;
+	const uint64_t stalled_ms = checkpoint_watch_stalled_ms(sup, worker->index);
 
 	if (worker->policy.state != SLOT_UP)
 		return; /* the page describes its predecessor */
 	if (worker->log != 0)
 		check_wal(worker, page, h);
+	if (stalled_ms != 0)
+		add(h, HEALTH_DISK_STALLED, amount(stalled_ms / 1000, "s so far").text,
+		    "%s: a disk does not respond: writing a checkpoint or snapshot is stalled",
+		    slot_name(worker));
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (busy_shards >> i & 1)
 			add(h, HEALTH_SHARD_BUSY, "",

@@ -1,5 +1,6 @@
 /* Watches the LSNs in the shard page rather than the system calls of the WAL thread. That costs the
- * worker nothing, and covers every cause: a write, a sync, or a next file that does not arrive. */
+ * worker nothing, and covers every cause: a write, a sync, or a next file that does not arrive.
+ * An idle shard moves no LSN, though a checkpoint waits for the thread, so its jobs count too. */
 #include "health/wal_watch.h"
 
 #include <inttypes.h>
@@ -29,12 +30,14 @@ static void watch_shard(struct supervisor *sup, uint32_t shard, uint32_t elapsed
 	const uint64_t committed = wal->committed;
 	const uint64_t position =
 		sup->settings.appendfsync == FSYNC_NO ? wal->written : wal->synced;
+	const uint64_t disk_job = wal->disk_job;
 	struct wal_watch *watch = &sup->wal_watch[shard];
+	const bool is_in_same_job = disk_job != 0 && disk_job == watch->disk_job;
 
 	if (worker->log == 0 || wal->number != worker->log || wal->error != 0 ||
 	    worker->policy.state != SLOT_UP) {
 		watch->waited_ms = 0; /* there is no WAL, or its trouble is reported elsewhere */
-	} else if (position != watch->position || position >= committed) {
+	} else if (position != watch->position || (position >= committed && !is_in_same_job)) {
 		if (stalled_ms != 0)
 			log_info("%s: the WAL is making progress again after %" PRIu64 " s",
 				 slot_name(worker), stalled_ms / 1000);
@@ -47,6 +50,7 @@ static void watch_shard(struct supervisor *sup, uint32_t shard, uint32_t elapsed
 				 slot_name(worker), STALL_MS / 1000);
 	}
 	watch->position = position;
+	watch->disk_job = disk_job;
 }
 
 void wal_watch_tick(struct supervisor *sup, uint32_t elapsed_ms)

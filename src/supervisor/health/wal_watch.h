@@ -11,7 +11,8 @@ struct supervisor;
 
 struct wal_watch {
 	uint64_t position;  /* the LSN that was synced, or under appendfsync no written */
-	uint64_t waited_ms; /* for how long later frames have waited without a change of it */
+	uint64_t waited_ms; /* for how long work has waited without a change of it */
+	uint64_t disk_job;  /* log_words.disk_job at the last tick */
 };
 
 /* Call on every tick. */

@@ -30,7 +30,7 @@ static void on_pace(struct ev_loop *loop, struct ev_timer *timer, int events)
 	(void)events;
 }
 
-void copier_init(struct copier *c, struct worker *w)
+void copier_init(struct copier *c, struct worker *w, enum copier_kind kind)
 {
 	int bell = doorbell_create();
 	if (bell < 0)
@@ -39,6 +39,7 @@ void copier_init(struct copier *c, struct worker *w)
 	c->fd = -1;
 	c->disk.io = &wal_disk;
 	c->disk.bell = bell;
+	c->disk.shown_job = &w->page->checkpoint.disk_job[kind];
 	c->disk.worker_bell = (struct doorbell){ .fd = w->own_bell, .sleeper = &w->page->sleep };
 	ev_timer_init(&c->pace, on_pace, PACE_S, PACE_S);
 	thread_start("checkpoint", disk_thread_main, &c->disk);

@@ -37,7 +37,7 @@ struct copier {
 };
 
 /* Starts the disk thread. Call it before the sandbox. */
-void copier_init(struct copier *c, struct worker *w);
+void copier_init(struct copier *c, struct worker *w, enum copier_kind kind);
 /* Takes `fd`, an empty file. The disk thread must be idle. */
 void copier_begin(struct copier *c, int fd, unsigned flags);
 /* One step, between transactions. After COPIER_DONE or COPIER_FAILED, copying has stopped. */

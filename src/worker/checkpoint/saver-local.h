@@ -28,6 +28,7 @@ struct disk_thread {
 	const struct wal_io *io;
 	int bell;
 	struct doorbell worker_bell;
+	_Atomic uint64_t *shown_job; /* its word of checkpoint_words.disk_job */
 	/* While is_busy, the rest is the thread's. */
 	_Atomic bool is_busy;
 	struct disk_job job;

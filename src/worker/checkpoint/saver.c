@@ -119,7 +119,7 @@ void saver_prepare(struct worker *w)
 	store(&c->begun_ms, 0);
 	store(&c->waits_for, 0);
 	w->saver = s;
-	copier_init(&s->copier, w);
+	copier_init(&s->copier, w, COPIER_OF_CHECKPOINTS);
 }
 
 /* The successor begins again with what this one was at. */

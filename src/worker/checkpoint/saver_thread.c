@@ -30,6 +30,8 @@ static int perform(const struct wal_io *io, const struct disk_job *job)
 void *disk_thread_main(void *arg)
 {
 	struct disk_thread *t = arg;
+	uint64_t jobs = 0;
+	atomic_store_explicit(t->shown_job, 0, memory_order_relaxed);
 	thread_ready();
 	for (;;) {
 		struct pollfd bell = { .fd = t->bell, .events = POLLIN };
@@ -37,7 +39,9 @@ void *disk_thread_main(void *arg)
 		doorbell_clear(t->bell);
 		if (!disk_thread_is_busy(t))
 			continue;
+		atomic_store_explicit(t->shown_job, ++jobs, memory_order_relaxed);
 		t->error = perform(t->io, &t->job);
+		atomic_store_explicit(t->shown_job, 0, memory_order_relaxed);
 		atomic_store_explicit(&t->is_busy, false, memory_order_release);
 		doorbell_ring(&t->worker_bell);
 	}

@@ -31,7 +31,7 @@ static struct {
 
 void snapshot_prepare(struct worker *w)
 {
-	copier_init(&snap.copier, w);
+	copier_init(&snap.copier, w, COPIER_OF_SNAPSHOTS);
 }
 
 void snapshot_told(struct control_message *msg)

@@ -97,6 +97,14 @@ static bool wants_sync(struct worker_log *log)
 	return words(log)->written - log->writer.file.begin >= log->writer.segment_bytes;
 }
 
+/* For the supervisor: marks and changes of file can stall while no frame waits. */
+static void show_job(struct worker_log *log, bool is_running)
+{
+	static uint64_t jobs;
+	atomic_store_explicit(&log->writer.page->log.disk_job, is_running ? ++jobs : 0,
+			      memory_order_relaxed);
+}
+
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
@@ -148,8 +156,10 @@ static void wait_for_bell(const struct worker_log *log, int ms)
 
 static void mark(struct worker_log *log)
 {
+	show_job(log, true);
 	(void)wal_mark(&log->writer,
 		       atomic_load_explicit(&words(log)->stable, memory_order_acquire));
+	show_job(log, false);
 }
 
 /* Nothing is to be done: a mark says how far the log is final, once that has not changed for a
@@ -215,6 +225,7 @@ void *log_writer_main(void *arg)
 	thread_ready();
 	while (order(log) == WRITER_WAITS)
 		wait_for_bell(log, -1);
+	show_job(log, false);
 	if (log->is_reopened)
 		reopen(log);
 	log->synced_ns = clock_mono_ns();
@@ -223,7 +234,9 @@ void *log_writer_main(void *arg)
 		bool is_ending = order(log) == WRITER_ENDS;
 		uint64_t before = words(log)->written, begun_ns = clock_mono_ns();
 		bool is_shared = has_group(log);
+		show_job(log, true);
 		bool is_done = work(log);
+		show_job(log, false);
 		if (is_done && is_shared)
 			await_group(log, clock_mono_ns() - begun_ns);
 		else
