@@ -53,6 +53,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/scratch.h \
 	src/crdt/object/stamps.c \
 	src/crdt/object/stamps.h \
+	src/crdt/object/walk.c \
+	src/crdt/object/walk.h \
 	src/crdt/partition.c \
 	src/crdt/partition.h \
 	src/crdt/replica-local.h \
@@ -79,6 +81,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/types/stream_entries.c \
 	src/crdt/types/stream_groups.c \
 	src/crdt/types/stream_heads.c \
+	src/crdt/types/stream_records.c \
 	src/crdt/types/string.c \
 	src/crdt/types/string_cell.c \
 	src/crdt/types/string_cell.h \

@@ -13,6 +13,7 @@
 #include "object/key.h"
 #include "object/scratch.h"
 #include "object/stamps.h"
+#include "object/walk.h"
 #include "replica-local.h"
 #include "types/collection.h"
 #include "types/patch.h"
@@ -22,51 +23,12 @@
 enum {
 	SAMPLE = 64,
 	GARBAGE_SHARE = 10,
-	VISIBLE = HIDDEN__COUNT, /* in place of a hidden table */
 	/* While a peer stays away, every restart adds a span. Past the first number the newer ones
 	 * are merged once the peers that are there have had time to return lost writes. */
 	OWN_SPANS_MAX = 16,
 	OWN_SPANS_KEPT = 8,
 	FORCED_MERGE_MS = 60000,
 };
-
-/* ---- walking over keys ---- */
-
-struct bucket {
-	unsigned db, partition;
-	struct buf *names;
-};
-
-static void list_entry(void *item, void *arg)
-{
-	uint32_t len;
-	const uint8_t *ptr = entry_key(item, &len);
-	wire_put_bytes(arg, (struct slice){ ptr, len });
-}
-
-/* Lists the next bucket. Returns false at the end, after which the walk starts over. */
-static bool walk_next(const struct replica *r, struct walk *walk, unsigned hidden, struct bucket *b)
-{
-	buf_clear(b->names);
-	for (; walk->table < (r->end - r->first) * BH_DBS; walk->table++, walk->cursor = 0) {
-		b->db = walk->table % BH_DBS;
-		b->partition = r->first + walk->table / BH_DBS;
-		if (hidden != VISIBLE && !r->sh->arena->root->replicated[b->partition].hidden) {
-			walk->table |= BH_DBS - 1;
-			continue;
-		}
-		const struct keyspace *ks =
-			keyspace_at(r->sh, hidden == VISIBLE ? b->db : hidden_db(b->db, hidden),
-				    b->partition);
-		if (ks == NULL || ks->keys.count == 0)
-			continue;
-		walk->cursor = dict_scan(&ks->keys, walk->cursor, list_entry, b->names);
-		walk->table += walk->cursor == 0;
-		return true;
-	}
-	walk->table = 0;
-	return false;
-}
 
 /* ---- conversion ---- */
 
@@ -77,7 +39,7 @@ static enum refusal convert_bucket(struct replica *r, void *arg)
 	struct shard *sh = r->sh;
 	struct bucket b = { .names = replica_buffer(r) };
 	(void)arg;
-	if (!walk_next(r, &r->conversion, VISIBLE, &b)) {
+	if (!walk_next(r, &r->conversion, WALK_VISIBLE, &b)) {
 		unsigned membership = replicated_membership(sh) | MEMBERSHIP_CONVERTED;
 		for (unsigned db = 0; db < BH_DBS; db++)
 			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
@@ -174,9 +136,8 @@ bool replica_maintain(struct replica *r)
 {
 	static const unsigned tables[SWEEPS] = { HIDDEN_META + TYPE_STRING, HIDDEN_META + TYPE_HASH,
 						 HIDDEN_META + TYPE_ZSET, HIDDEN_PATCHES };
-	bool has_more = false;
+	bool has_more = upgrade_step(r);
 	replica_set_reclaim(r);
-	upgrade_begin(r);
 	for (unsigned p = r->first; p < r->end; p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);

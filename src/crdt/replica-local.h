@@ -45,7 +45,7 @@ struct replica {
 	unsigned protocol; /* of the last WORKER_PROTOCOL */
 	bool is_cut_due;   /* the staged round came on this socket */
 	/* background work */
-	struct walk conversion, sweeps[SWEEPS];
+	struct walk conversion, sharing, sweeps[SWEEPS];
 	uint64_t samples;
 	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
 	struct buf conflicts;               /* of the open transaction */

@@ -183,7 +183,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		break;
 	case WORKER_PROTOCOL:
 		r->protocol = wire_u8(&in);
-		upgrade_begin(r);
+		(void)upgrade_step(r);
 		break;
 	case WORKER_AUDIT:
 		audit_serve(r, &in, pressure, out);

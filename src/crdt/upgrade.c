@@ -1,21 +1,50 @@
-/* A shard's step to a newer version of the peer protocol. The version is stored with the data, so
- * a worker knows it before gossip has connected. */
+/* A shard's step to version 3 of the peer protocol. The version is stored with the data, so a
+ * worker knows it before gossip has connected. A walk over the streams then sends the consumers and
+ * pending entries that version 2 kept on this node. */
 #include "upgrade.h"
 
 #include "bulkhead/store/replicated.h"
 #include "merge/transact.h"
+#include "object/key.h"
+#include "object/scratch.h"
+#include "object/walk.h"
 #include "replica-local.h"
+
+enum { BUCKETS_PER_STEP = 256 };
 
 static enum refusal record_version(struct replica *r, void *arg)
 {
 	(void)arg;
-	mut_membership(r->sh, replicated_membership(r->sh) | MEMBERSHIP_VERSION_3,
-		       r->config.node_id);
+	replicated_begin_version_3(r->sh);
 	return REFUSAL_NONE;
 }
 
-void upgrade_begin(struct replica *r)
+static enum refusal share_bucket(struct replica *r, void *arg)
+{
+	struct shard *sh = r->sh;
+	struct bucket b = { .names = replica_buffer(r) };
+	(void)arg;
+	if (!walk_next(r, &r->sharing, HIDDEN_META + TYPE_STREAM, &b))
+		mut_membership(sh, replicated_membership(sh) | MEMBERSHIP_GROUPS_SHARED,
+			       r->config.node_id);
+	sh->tx.fixed_stamp = tx_stamp(sh);
+	for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;) {
+		const struct key k = key_in_partition(b.partition, wire_bytes(&in));
+		struct object o = key_locate(r, b.db, &k, TYPE_STREAM);
+		stream_object_share(&o);
+	}
+	return REFUSAL_NONE;
+}
+
+bool upgrade_step(struct replica *r)
 {
 	if (r->protocol >= PEER_VERSION_3 && !replicated_uses_version_3(r->sh))
 		(void)replica_transact(r, record_version, NULL);
+	for (unsigned i = 0; i < BUCKETS_PER_STEP && replicated_has_local_groups(r->sh); i++) {
+		if (replica_transact(r, share_bucket, NULL) != REFUSAL_NONE) {
+			r->sharing = (struct walk){ 0 };
+			return false;
+		}
+	}
+	return replicated_has_local_groups(r->sh);
 }

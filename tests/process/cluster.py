@@ -154,7 +154,7 @@ def _normalize(call, key, kind, value):
         expiries = call("HPEXPIRETIME", key, "FIELDS", len(value) // 2, *value[::2])
         return dict(zip(value[::2], zip(value[1::2], expiries)))
     if kind == b"stream":
-        # Consumers, pending entries and the read position belong to one node.
+        # Before version 3 of the peer protocol, the rest of a group belongs to one node.
         return value, {_pairs(group)[b"name"] for group in call("XINFO", "GROUPS", key)}
     return value
 

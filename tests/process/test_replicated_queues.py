@@ -32,6 +32,37 @@ def test_late_entry_wakes_a_blocked_consumer(make_mesh):
     assert read_new(b.redis, "s") == []
 
 
+def groups(node, key):
+    """Everything about the groups, with the times of deliveries and of consumers."""
+    client = node.client()
+    client.response_callbacks.clear()
+    return client.execute_command("XINFO", "STREAM", key, "FULL", "COUNT", 0)[-1]
+
+
+def test_group_continues_exactly_on_another_node(make_mesh):
+    a, b, c = mesh = make_mesh([2, 1, 1], start=False)
+    a.start().redis.xgroup_create("s", "g", 0, mkstream=True)
+    for ms in range(1, 301):
+        add(a.redis, "s", ms)
+    assert len(read_new(a.redis, "s", count=200)) == 200  # while it has no peer
+    b.start()
+    await_event("the group has arrived", lambda: b.redis.exists("s") and groups(b, "s") == groups(a, "s"), every=0.02)
+    assert a.redis.xack("s", "g", *range(3, 201)) == 198
+    a.redis.xclaim("s", "g", "other", 0, [2])
+    assert a.redis.wait(1, 50000) == 1
+    expected = groups(a, "s")
+    a.crash()
+    c.start()
+    await_event("a new node has it", lambda: c.redis.exists("s") and groups(c, "s") == expected, every=0.02)
+    assert [(p["consumer"], p["times_delivered"]) for p in c.redis.xpending_range("s", "g", "-", "+", 9)] == [("c", 1), ("other", 2)]
+    assert c.redis.xinfo_groups("s")[0]["lag"] == 100
+    assert read_new(c.redis, "s") == list(range(201, 301))
+    assert c.redis.xack("s", "g", 1, 2) == 2
+    a.start()
+    mesh.await_converged()
+    assert groups(a, "s") == groups(b, "s") == groups(c, "s")
+
+
 def test_queues_survive_renaming_and_recovery_from_a_checkpoint(make_mesh):
     a, b = mesh = make_mesh([2, 1])
     pipe = a.redis.pipeline(transaction=False)
@@ -47,7 +78,8 @@ def test_queues_survive_renaming_and_recovery_from_a_checkpoint(make_mesh):
     b.redis.save()
     b.crash()
     b.start()
-    assert read_new(b.redis, "{b}s", count=3, noack=True) == [2, 3, 4]
+    assert b.redis.xpending("{b}s", "g") == a.redis.xpending("{b}s", "g")
+    assert read_new(b.redis, "{b}s", count=3, noack=True) == [4, 5, 6]
     b.redis.xtrim("{b}s", 10, approximate=False)
     b.redis.ltrim("{b}l", 1500, 1501)
     a.redis.xack("{b}s", "g", 2, 3)

@@ -5,6 +5,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/set.h"
+#include "bulkhead/store/stream.h"
 #include "../unit/replica_net.h"
 #include "moves.h"
 
@@ -150,9 +151,22 @@ static void check_sum(struct node *n, unsigned tag, const char *line, long long 
 		    line, sim.tag[tag].text, found, expected);
 }
 
+static void check_queue(struct node *n, unsigned write)
+{
+	const struct entry *e = find(n, sim.write[write].tag, "@queue#", write);
+	const struct stream_name name = { (const uint8_t *)"g", 1 };
+	const struct stream_group *g = e != NULL ? stream_group_find(stream_of(e), name) : NULL;
+	sim_require(g != NULL && g->last.ms == 2 && g->entries_read == 2 && g->pending.count == 1 &&
+			    stream_pending_find(g, (struct stream_id){ 1, 0 }) != NULL,
+		    "the group of write %u would not continue exactly on node %u", write, n->id);
+}
+
 void check_node(struct node *n)
 {
 	long long sum[TAGS_MAX] = { 0 };
+	EACH_WORKER (w, n)
+		sim_require(n->protocol_max == 0 || !replicated_uses_version_3(&w->h.sh),
+			    "node %u runs an old release, and got data of version 3", n->id);
 	for (unsigned i = 0; i < sim.writes; i++) {
 		const struct write *write = &sim.write[i];
 		bool has = node_has(n, i);
@@ -161,6 +175,8 @@ void check_node(struct node *n)
 		sum[write->tag] += has ? write->amount : 0;
 		if (write->kind != WRITE_CREATE)
 			continue;
+		if (has && write->has_queue)
+			check_queue(n, i);
 		bool is_deleted = write->deleted_by != 0 && node_has(n, write->deleted_by);
 		bool exists = find(n, write->tag, "@key#", i) != NULL;
 		sim_require(!exists || !is_deleted, "deleted key %u returned on node %u", i, n->id);

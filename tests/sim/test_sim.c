@@ -23,6 +23,18 @@ enum { SLOWDOWN = 1 };
 enum { CAUSAL_EVERY = 5 }; /* seeds */
 static bool checks_eventual_mode;
 
+enum { UPGRADE_EVERY = 7, BURSTS_PER_UPGRADE = 5 }; /* seeds; bursts */
+
+static void upgrade_next(unsigned burst)
+{
+	struct node *n = &sim.node[burst / BURSTS_PER_UPGRADE];
+	if (burst % BURSTS_PER_UPGRADE != BURSTS_PER_UPGRADE - 1 || n->protocol_max == 0)
+		return;
+	sim_trace("node %u is upgraded", n->id);
+	n->protocol_max = 0;
+	node_kill_gossip(n, n->resume_us > sim.now_us ? n->resume_us - sim.now_us : 0);
+}
+
 static uint64_t run_seed(uint64_t seed)
 {
 	static const unsigned sizes[] = { 3, 3, 4, 3, 5, 3, 4, 3, 6, 3, 4, 3, 5, 3, 3, 7 };
@@ -32,6 +44,8 @@ static uint64_t run_seed(uint64_t seed)
 		causal_enable(false);
 	else if (seed % CAUSAL_EVERY == 0 || getenv("CAUSAL_SIM") != NULL)
 		causal_enable_randomly();
+	EACH_NODE (n)
+		n->protocol_max = seed % UPGRADE_EVERY == 0 ? PEER_VERSION_OLDEST : 0;
 	sim_start();
 	unsigned calm = 2 + below(4), pace_ms = one_in(8) ? 600 : 120;
 	for (unsigned burst = 0; burst < BURSTS; burst++) {
@@ -44,6 +58,7 @@ static uint64_t run_seed(uint64_t seed)
 		}
 		if (seed % 3 == 0 && one_in(8))
 			membership_inject();
+		upgrade_next(burst);
 		if (one_in(8))
 			check_node(&sim.node[below(sim.nodes)]);
 	}
@@ -141,6 +156,7 @@ static const struct planted {
 { "replica.siblings", "differ in", 40 },
 { "replica.union", "deleted key", 4 },
 { "replica.epochs", "wrong sum", 28 },
+{ "stream.keeps_concurrent_delivery", "would not continue exactly", 1 },
 { "causal.bound", "without its cause", 5 },
 { "causal.cut", "without its cause", 5 },
 { "causal.unverified", "without its cause", 10 },

@@ -4,6 +4,7 @@
 
 #include "../model/commands.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "causal.h"
 #include "moves.h"
@@ -140,6 +141,21 @@ void workload_end_cross_shard(struct node *n)
 	n->cross.shards = 0;
 }
 
+static void create_queue(struct node *n, struct write *write)
+{
+	static const char *const lines[] = {
+		"XGROUP CREATE @queue# g 0 MKSTREAM",
+		"XADD @queue# 1 f v",
+		"XADD @queue# 2 f v",
+		"XADD @queue# 3 f v",
+		"XREADGROUP GROUP g c COUNT 2 STREAMS @queue# >",
+		"XACK @queue# g 2",
+	};
+	for (size_t i = 0; i < COUNT_OF(lines); i++)
+		run_in_tx(n, write->tag, lines[i], sim.writes);
+	write->has_queue = replicated_uses_version_3(&worker_of(n, write->tag)->h.sh);
+}
+
 static void create_key(struct node *n, unsigned tag)
 {
 	static const char *const lines[] = {
@@ -149,6 +165,8 @@ static void create_key(struct node *n, unsigned tag)
 	};
 	struct write *write = begin_write(n, tag, WRITE_CREATE);
 	run_in_tx(n, tag, lines[below(COUNT_OF(lines))], sim.writes);
+	if (sim.writes % 4 == 0)
+		create_queue(n, write);
 	if (one_in(16)) /* too large for the smallest backlog */
 		run_in_tx(n, tag, "BITOP NOT @large @padding", 0);
 	else if (one_in(8))

@@ -10,6 +10,7 @@
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/stream.h"
 #include "bulkhead/store/tx.h"
 
 static void emit(struct effect_sink *sink, const struct effect *e)
@@ -40,6 +41,16 @@ static void replay(struct shard *sh, const struct buf *wal)
 	tx_commit(sh);
 }
 
+unsigned net_protocol = PEER_VERSION;
+
+void net_set_protocol(struct net *n, unsigned node, unsigned version)
+{
+	const uint8_t message[] = { WORKER_PROTOCOL, (uint8_t)version };
+	struct buf out = { 0 };
+	BH_ASSERT(replica_serve(wake(n, node)->replica, (struct slice){ message, sizeof(message) },
+				REFUSAL_NONE, &out));
+}
+
 static void start(struct net *n, unsigned i)
 {
 	const struct replica_config config = { i + 1, 1, 256 << 20, 600000, NULL };
@@ -55,6 +66,7 @@ static void start(struct net *n, unsigned i)
 	node->replica = replica_create(sh, &config);
 	for (bool more = true; more;)
 		BH_ASSERT(replica_convert(node->replica, &more) == REFUSAL_NONE);
+	net_set_protocol(n, i, net_protocol);
 	for (unsigned peer = 0; peer < n->count; peer++)
 		node->sent[peer] = n->node[peer].sent[i] = 0;
 	n->now_ms += CLOCK_SKEW_MAX_MS;
@@ -209,6 +221,41 @@ static void digest(struct harness *h, unsigned db, const struct key *k, const st
 	}
 }
 
+struct description {
+	struct effect_sink sink;
+	struct buf effects;
+};
+
+static void describe_effect(struct effect_sink *sink, const struct effect *e)
+{
+	effect_encode(e, &((struct description *)(void *)sink)->effects);
+}
+
+static void describe_groups(const struct stream *s, struct description *d)
+{
+	static const struct effect base;
+	for (struct otree_pos at = otree_first(&s->groups); !otree_is_end(at);
+	     at = otree_next(&stream_group_type, at)) {
+		const struct stream_group *g =
+			*(struct stream_group **)otree_item(&stream_group_type, at);
+		stream_tell_group(&d->sink, &base, g);
+		for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
+		     pos = otree_next(&stream_item_type, pos))
+			stream_tell_pending(&d->sink, &base, g, otree_item(&stream_item_type, pos));
+	}
+}
+
+static bool have_same_groups(const struct entry *a, const struct entry *b)
+{
+	struct description x = { .sink.emit = describe_effect }, y = x;
+	describe_groups(stream_of(a), &x);
+	describe_groups(stream_of(b), &y);
+	bool is_same = slice_equals(slice_of_buf(&x.effects), slice_of_buf(&y.effects));
+	buf_free(&x.effects);
+	buf_free(&y.effects);
+	return is_same;
+}
+
 bool net_same_key(struct harness *a, struct harness *b, unsigned db, const struct key *k)
 {
 	uint8_t own[KEYSPACE_DIGEST_BYTES], theirs[KEYSPACE_DIGEST_BYTES];
@@ -217,7 +264,10 @@ bool net_same_key(struct harness *a, struct harness *b, unsigned db, const struc
 		return false;
 	digest(a, db, k, e, own);
 	digest(b, db, k, other, theirs);
-	return memcmp(own, theirs, sizeof(own)) == 0;
+	unsigned membership = replicated_membership(&a->sh) & replicated_membership(&b->sh);
+	return memcmp(own, theirs, sizeof(own)) == 0 &&
+	       (entry_type(e) != TYPE_STREAM || !(membership & MEMBERSHIP_GROUPS_SHARED) ||
+		have_same_groups(e, other));
 }
 
 struct comparison {

@@ -25,9 +25,15 @@ struct net {
 	struct net_node node[NET_NODES_MAX];
 };
 
+/* The version of the peer protocol that nodes are told when they start; the newest by default. */
+extern unsigned net_protocol;
+
 void net_open(struct net *n, unsigned count);
 /* Verifies each keyspace first. */
 void net_close(struct net *n);
+
+/* Tells the node that the cluster uses that version. */
+void net_set_protocol(struct net *n, unsigned node, unsigned version);
 
 /* Runs a command line; returns its reply, valid until the node's next command. */
 const char *net_run(struct net *n, unsigned node, const char *format, ...)
@@ -47,7 +53,7 @@ void net_settle(struct net *n);
 void net_recover(struct net *n, unsigned node, size_t wal_bytes);
 
 /* Returns NULL if clients read the same on both nodes, else a key that differs. HyperLogLogs are
- * compared by registers, streams by entries. */
+ * compared by registers, streams by entries and, once these are replicated in full, groups. */
 const char *net_difference(struct net *n, unsigned a, unsigned b);
 /* The same comparison for one key, which `a` has. */
 bool net_same_key(struct harness *a, struct harness *b, unsigned db, const struct key *k);

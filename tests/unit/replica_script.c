@@ -218,12 +218,17 @@ static bool have_same_counters(unsigned a, unsigned b)
 	       stream_id_compare(x->max_deleted, y->max_deleted) == 0;
 }
 
-static void check_equal(struct history *h, unsigned a, unsigned b)
+static void check_views(struct history *h, unsigned a, unsigned b)
 {
 	for (size_t i = 0; i < COUNT_OF(h->w->views); i++) {
 		const char *view = h->w->views[i];
 		check_reply(h, view, net_run(&net, a, "%s", view), net_run(&net, b, "%s", view));
 	}
+}
+
+static void check_equal(struct history *h, unsigned a, unsigned b)
+{
+	check_views(h, a, b);
 	ck_assert_msg(net_difference(&net, a, b) == NULL && have_same_counters(a, b),
 		      "SEED=%" PRIu64, h->seed);
 	/* A state has its keys in no particular order. */
@@ -269,9 +274,8 @@ static void check_restore(struct history *h)
 		{ (const uint8_t *)"0", 1 },       { (const uint8_t *)end + 2, (uint32_t)len },
 		{ (const uint8_t *)"REPLACE", 7 },
 	};
-	ck_assert_msg(harness_run(&net.node[1].h, COUNT_OF(argv), argv) &&
-			      net_difference(&net, 0, 1) == NULL,
-		      "SEED=%" PRIu64, h->seed);
+	ck_assert_msg(harness_run(&net.node[1].h, COUNT_OF(argv), argv), "SEED=%" PRIu64, h->seed);
+	check_views(h, 0, 1); /* a payload does not say when a consumer was last active */
 	check_all_equal(h);
 }
 

@@ -40,7 +40,7 @@ static const struct script entry_scripts[] = {
 	  NULL },
 };
 
-static const struct script group_scripts[] = {
+static const struct script version_2_scripts[] = {
 	/* A consumer that fails over continues at the oldest unacknowledged entry. */
 	{ ABC "0 " READ "; 0 XACK k g 1; sync; 1 XPENDING k g ~ 0 nil; 1 " READ
 	      " = k 2-0 f b 3-0 f c",
@@ -53,6 +53,43 @@ static const struct script group_scripts[] = {
 	  NULL },
 	/* An abandoned entry holds back progress only until it is trimmed. */
 	{ ABC "0 " READ "; 0 XTRIM k MAXLEN 2; 0 XACK k g 2; sync; 1 " READ " = k 3-0 f c", NULL },
+};
+
+#define PENDING "; sync; * XPENDING k g = "
+
+static const struct script pending_scripts[] = {
+	/* Another node continues exactly. */
+	{ ABC "0 " READ "; 0 XACK k g 2 3" PENDING "1 1-0 1-0 c 1; * XINFO GROUPS k ~ "
+	      "consumers 1 pending 1 last-delivered-id 3-0 entries-read 3 lag 0; 1 " READ " = nil; "
+	      "1 XREADGROUP GROUP g c STREAMS k 0 = k 1-0 f a; 1 XACK k g 1 = 1" PENDING
+	      "0 nil nil nil",
+	  NULL },
+	{ ABC "0 " READ "; sync; 1 XCLAIM k g d 0 2 TIME 7 RETRYCOUNT 5; sync; "
+	      "* XINFO STREAM k FULL ~ 2-0 d 7 5; 2 XAUTOCLAIM k g e 0 0" PENDING "3 1-0 3-0 e 3",
+	  NULL },
+	{ ABC "0 " READ "; 0 XGROUP SETID k g 0; 0 RENAME k {k}2; 0 RENAME {k}2 k" PENDING
+	      "3 1-0 3-0 c 3",
+	  NULL },
+	{ ABC "0 " READ "; sync; 1 XGROUP DELCONSUMER k g c = 3; sync; "
+	      "* XINFO GROUPS k ~ consumers 0 pending 0",
+	  NULL },
+	/* The later delivery owns the entry, and a removal takes only what it has seen. */
+	{ ABC "0 " READ "; 1 XREADGROUP GROUP g d COUNT 1 STREAMS k >" PENDING "3 1-0 3-0 c 2 d 1",
+	  NULL },
+	{ ABC "0 " READ "; 1 XREADGROUP GROUP g d COUNT 1 STREAMS k >; 1 XACK k g 1" PENDING
+	      "3 1-0 3-0 c 3",
+	  "stream.keeps_concurrent_delivery" },
+	{ ABC "0 " READ "; sync; 1 XCLAIM k g d 0 2; 0 XACK k g 1 2 3" PENDING "1 2-0 2-0 d 1",
+	  NULL },
+	{ ABC "0 " READ "; sync; 1 XCLAIM k g c 0 2; 0 XGROUP DELCONSUMER k g c" PENDING
+	      "1 2-0 2-0 c 1",
+	  NULL },
+	/* Deliveries do not outlive the group that they were made in. */
+	{ ABC "1 " READ "; 0 XGROUP DESTROY k g; 0 XGROUP CREATE k g 0" PENDING "0 nil nil nil",
+	  "stream.records_end_with_their_generation" },
+};
+
+static const struct script group_scripts[] = {
 	/* A late entry is delivered, and nothing else again. */
 	{ ABC "1 XADD k 4 f d; 0 XADD k 5 f e; 0 " CONSUME "; sync; * " READ " = k 4-0 f d",
 	  "stream.delivers_late_entries" },
@@ -102,13 +139,18 @@ static const char *const commands[] = {
 	"COPY k {k}2",
 	"RENAME {k}2 k",
 	"DEL k",
+	"XREADGROUP GROUP g d# COUNT 2 STREAMS k >",
+	"XCLAIM k g d# 0 ^ ^ ^ FORCE JUSTID",
+	"XAUTOCLAIM k g d# 0 0 COUNT 2",
+	"XGROUP CREATECONSUMER k g d#",
+	"XGROUP DELCONSUMER k g d#",
 	"XADD k * f @",
 };
+enum { OTHER_CONSUMERS = 5 }; /* commands before the last */
 
 static const struct workload workload = {
 	.commands = commands,
 	.commands_count = COUNT_OF(commands),
-	.quiesce = "XGROUP DELCONSUMER k g c",
 	.views = { "XRANGE k - +", "XINFO GROUPS k" },
 };
 
@@ -121,6 +163,73 @@ END_TEST
 START_TEST(test_concurrent_groups)
 {
 	script_check_all(group_scripts, COUNT_OF(group_scripts));
+}
+END_TEST
+
+START_TEST(test_pending_entries)
+{
+	script_check_all(pending_scripts, COUNT_OF(pending_scripts));
+}
+END_TEST
+
+START_TEST(test_version_2)
+{
+	struct workload old = workload;
+	old.quiesce = "XGROUP DELCONSUMER k g c";
+	old.commands_count -= OTHER_CONSUMERS + 1;
+	net_protocol = PEER_VERSION_OLDEST;
+	script_check_all(version_2_scripts, COUNT_OF(version_2_scripts));
+	script_check_all(group_scripts, COUNT_OF(group_scripts));
+	script_check_convergence(&old);
+	net_protocol = PEER_VERSION;
+}
+END_TEST
+
+START_TEST(test_pending_entries_from_before_version_3_are_shared)
+{
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		net_protocol = PEER_VERSION_OLDEST;
+		net_open(&net, SCRIPT_WRITERS);
+		net_protocol = PEER_VERSION;
+		script_run(&net,
+			   ABC "0 " READ "; 0 XACK k g 2 3; sync; 1 XPENDING k g ~ 0 nil; "
+			       "1 XGROUP CREATE k h 0; 1 XREADGROUP GROUP h d STREAMS k >",
+			   by_state);
+		net_set_protocol(&net, 0, PEER_VERSION);
+		/* Node 1 learns the version from the records, and acts before its walk. */
+		script_run(&net,
+			   "sync; * XPENDING k g = 1 1-0 1-0 c 1; 2 " READ " = nil; 1 XACK k h 2; "
+			   "sync; * XPENDING k h = 2 1-0 3-0 d 2; "
+			   "* XINFO GROUPS k ~ pending 2 last-delivered-id 3-0 entries-read 3",
+			   by_state);
+		net_close(&net);
+	}
+}
+END_TEST
+
+/* Acknowledging costs the same with few pending entries as with many, and leaves no metadata. */
+START_TEST(test_cost_does_not_grow_with_the_pending_list)
+{
+	enum { ENTRIES = 2000 };
+	uint64_t bytes[ENTRIES + 1];
+	net_open(&net, 2);
+	script_run(&net, "0 XGROUP CREATE k g 0 MKSTREAM; 0 XGROUP CREATECONSUMER k g c; 0>1",
+		   false);
+	for (unsigned i = 1; i <= ENTRIES; i++) {
+		size_t wal_bytes = net.node[0].wal.len;
+		(void)net_run(&net, 0, "XADD k * f v");
+		(void)net_run(&net, 0, READ);
+		(void)net_run(&net, 0, "XADD k * f v");
+		const char *id = script_words(net_run(&net, 0, READ)) + strlen("k ");
+		ck_assert_str_eq(net_run(&net, 0, "XACK k g %.*s", (int)strcspn(id, " "), id),
+				 ":1\r\n");
+		bytes[i] =
+			net.node[0].wal.len - wal_bytes + net_send_deltas(&net, 0, 1, UINT64_MAX);
+	}
+	ck_assert_uint_lt(bytes[ENTRIES], bytes[1] * 11 / 10);
+	script_run(&net, "1 XGROUP DELCONSUMER k g c = 2000; 1>0", false);
+	ck_assert_uint_eq(net_metadata(&net, 0), 2); /* the heads and the marks */
+	net_close(&net);
 }
 END_TEST
 
@@ -234,6 +343,10 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_concurrent_entries),
 		TEST_SLOW(test_concurrent_groups),
+		TEST_SLOW(test_pending_entries),
+		TEST_SLOW(test_version_2),
+		TEST_SLOW(test_pending_entries_from_before_version_3_are_shared),
+		TEST_SLOW(test_cost_does_not_grow_with_the_pending_list),
 		TEST_SLOW(test_convergence),
 		TEST_SLOW(test_lone_writer),
 		TEST_SLOW(test_damage),

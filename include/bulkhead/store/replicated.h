@@ -54,11 +54,12 @@ static inline bool effect_is_hidden(const struct effect *e)
 
 /* Bits of keyspace_root.membership; 0 on a standalone shard. Part of files. */
 enum membership {
-	MEMBERSHIP_BEGUN = 1,     /* writes get dots */
-	MEMBERSHIP_CONVERTED = 2, /* and so has all data from before */
-	MEMBERSHIP_HAD_DATA = 4,  /* there was such data */
-	MEMBERSHIP_VERSION_3 = 8, /* the cluster uses that version of the peer protocol */
-	MEMBERSHIP_ALL = 15,
+	MEMBERSHIP_BEGUN = 1,          /* writes get dots */
+	MEMBERSHIP_CONVERTED = 2,      /* and so has all data from before */
+	MEMBERSHIP_HAD_DATA = 4,       /* there was such data */
+	MEMBERSHIP_VERSION_3 = 8,      /* the cluster uses that version of the peer protocol */
+	MEMBERSHIP_GROUPS_SHARED = 16, /* and peers were sent the pending entries from before */
+	MEMBERSHIP_ALL = 31,
 };
 
 unsigned replicated_membership(const struct shard *sh);
@@ -69,6 +70,15 @@ static inline bool replicated_uses_version_3(const struct shard *sh)
 	return (replicated_membership(sh) & MEMBERSHIP_VERSION_3) != 0;
 }
 
+/* Returns true if it does, and groups may still have state that only this node knows. */
+static inline bool replicated_has_local_groups(const struct shard *sh)
+{
+	return (replicated_membership(sh) & (MEMBERSHIP_VERSION_3 | MEMBERSHIP_GROUPS_SHARED)) ==
+	       MEMBERSHIP_VERSION_3;
+}
+
+/* Sets MEMBERSHIP_VERSION_3 unless it is set. In the open transaction. */
+void replicated_begin_version_3(struct shard *sh);
 void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
 struct effect replicated_membership_effect(const struct shard *sh);
 

@@ -2,7 +2,7 @@
  *
  * It covers what clients read, and the hidden values, dots and counter parts that decide later
  * merges. It leaves out encodings, the stamps of patched ranges, which each node drops on its own,
- * and what a consumer group keeps per node. Expired data counts, since its removal is a write.
+ * and a consumer group's position. Expired data counts, since its removal is a write.
  *
  * A digest is a sum of terms, so neither their order nor the size of a step matters.
  */

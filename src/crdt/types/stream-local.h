@@ -1,4 +1,4 @@
-/* The three parts of a replicated stream, which stream.c puts together. */
+/* The parts of a replicated stream, which stream.c puts together. */
 #ifndef BULKHEAD_CRDT_TYPES_STREAM_LOCAL_H
 #define BULKHEAD_CRDT_TYPES_STREAM_LOCAL_H
 
@@ -8,7 +8,18 @@
 struct digest;
 
 /* Keys in HIDDEN_DERIVED. The numbers are part of files. */
-enum stream_part { STREAM_VERSIONS, STREAM_MARKS };
+enum stream_part { STREAM_VERSIONS, STREAM_MARKS, STREAM_RECORDS /* + enum record_table */ };
+
+/* An operation is its kind, one byte, and these fields. */
+enum stream_op {
+	OP_ADD,    /* head, whose last id is the entry's | fields */
+	OP_DELETE, /* head | id */
+	OP_SET_ID, /* head */
+	OP_DEFINE, /* head | state of one group */
+	OP_GROUP,  /* state of one group */
+	OP_TRIM,   /* lowest id | highest id */
+	OP_RECORD, /* group | table u8 | raises an event u8 | name | record; since version 3 */
+};
 
 /* A stream during one call of an object_type function. */
 struct replicated_stream {
@@ -31,6 +42,11 @@ static inline bool stream_id_is_below(struct stream_id a, struct stream_id b)
 static inline struct stream_id stream_id_max(struct stream_id a, struct stream_id b)
 {
 	return stream_id_is_below(a, b) ? b : a;
+}
+
+static inline struct stream_name stream_name_of(struct slice name)
+{
+	return (struct stream_name){ name.ptr, (uint32_t)name.len };
 }
 
 static inline void wire_put_stream_id(struct buf *out, struct stream_id id)
@@ -92,12 +108,52 @@ bool stream_entries_digest(const struct replicated_stream *s, struct digest *d);
 bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 			  const struct sides *sides);
 
+/* ---- stream_records.c ---- */
+
+enum record_table { RECORD_CONSUMER, RECORD_PENDING, RECORD_TABLES };
+
+/* The consumers and pending entries of one group. */
+struct group_records {
+	struct replicated_stream *s;
+	struct slice name;
+	struct stream_group *group; /* NULL: the value has none */
+	struct slice generations;   /* 64-bit words */
+	struct key key[RECORD_TABLES];
+};
+
+/* The generations are needed only to write and to merge. */
+void stream_records_open(struct group_records *ret, struct replicated_stream *s, struct slice group,
+			 struct slice generations);
+void stream_records_drop(const struct group_records *g);
+/* A client has changed or removed the consumer, or the pending entry. */
+void stream_records_write_consumer(const struct group_records *g, struct slice name);
+void stream_records_write_pending(const struct group_records *g, struct stream_id id);
+/* Writes the records that the value lacks. Returns false, in constant time, if there are none. */
+bool stream_records_share(const struct group_records *g);
+/* A client has begun a new generation: writes all records again. */
+void stream_records_renew(const struct group_records *g);
+/* A merge has ended a generation: removes the versions that have no other. */
+void stream_records_prune(const struct group_records *g);
+/* Takes the fields of OP_RECORD after the group. */
+bool stream_records_apply(const struct group_records *g, struct op *op);
+/* Appends nothing if there are no records. */
+void stream_records_dump(const struct group_records *g, struct buf *out);
+bool stream_records_merge(const struct group_records *g, const struct slice tables[RECORD_TABLES],
+			  const struct sides *sides);
+/* Adds a piece, from the cursor's `at` on. Returns true after the last. */
+bool stream_records_digest(const struct group_records *g, enum record_table table,
+			   struct digest *d);
+
 /* ---- stream_groups.c ---- */
 
+void stream_groups_open_records(struct replicated_stream *s, struct slice name,
+				struct group_records *ret);
+/* Removes the marks and records of all groups. */
+void stream_groups_drop(struct replicated_stream *s);
 /* A client has created, repositioned or destroyed the group. */
 void stream_groups_define(struct replicated_stream *s, struct slice name);
 /* The group has reached or acknowledged the id: adds its progress to its state. Returns false if it
- * has no state yet, or if an entry up to the id is still pending. */
+ * has no state yet or, before version 3, if an entry up to the id is still pending. */
 bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, struct stream_id id);
 bool stream_groups_was_delivered(struct replicated_stream *s, struct slice name,
 				 struct stream_id id);

@@ -1,25 +1,17 @@
-/* Streams: operations and states, made of heads, entries and groups (stream-local.h).
+/* Streams: operations and states, made of heads, entries, groups and records (stream-local.h).
  *
- * A state is three sections, in that order. An operation is its kind, one byte, and the fields
- * listed below. Unlike other types, record() reads the value: stream mutators emit an effect only
- * when the value is consistent again.
+ * A state is a section for each, in that order. The last is left out if it is empty, as it is in
+ * version 2 of the peer protocol. Unlike other types, record() reads the value: stream mutators
+ * emit an effect only when the value is consistent again.
  */
 #include "bulkhead/store/notify.h"
+#include "bulkhead/store/zset.h"
 #include "object/digest.h"
 #include "object/key.h"
 #include "object/object.h"
 #include "object/op.h"
 #include "object/scratch.h"
 #include "types/stream-local.h"
-
-enum stream_op {
-	OP_ADD,    /* head, whose last id is the entry's | fields */
-	OP_DELETE, /* head | id */
-	OP_SET_ID, /* head */
-	OP_DEFINE, /* head | state of one group */
-	OP_GROUP,  /* state of one group */
-	OP_TRIM,   /* lowest id | highest id */
-};
 
 static void open_stream(struct replicated_stream *s, struct object *o)
 {
@@ -32,10 +24,10 @@ static void open_stream(struct replicated_stream *s, struct object *o)
 	o->event_class = NOTIFY_STREAM;
 }
 
-static void drop_metadata(const struct replicated_stream *s)
+static void drop_metadata(struct replicated_stream *s)
 {
 	object_drop(s->o, s->derived_db, &s->versions_key);
-	object_drop(s->o, s->derived_db, &s->marks_key);
+	stream_groups_drop(s);
 	object_drop(s->o, s->o->meta_db, s->o->key);
 }
 
@@ -70,9 +62,20 @@ static void send_group(struct replicated_stream *s, struct slice name,
 	object_op_end(s->o);
 }
 
+/* Returns true if the group had consumers or pending entries that only this node knew. */
+static bool share_records(struct replicated_stream *s, struct slice name)
+{
+	struct group_records records;
+	if (!replicated_has_local_groups(s->o->sh))
+		return false;
+	stream_groups_open_records(s, name, &records);
+	return records.generations.len > 0 && stream_records_share(&records);
+}
+
 static void record_progress(struct replicated_stream *s, struct slice name, struct stream_id id)
 {
 	unsigned buffers = replica_mark(s->o->r);
+	(void)share_records(s, name); /* or peers would skip pending entries that they lack */
 	if (stream_groups_acknowledge(s, name, id))
 		send_group(s, name, NULL);
 	stream_groups_settle(s, name);
@@ -84,6 +87,44 @@ static void record_definition(struct replicated_stream *s, struct slice name)
 	const struct stream_head head = stream_heads_next(s);
 	stream_groups_define(s, name);
 	send_group(s, name, stream_groups_find(s, name) != NULL ? &head : NULL);
+	struct group_records records;
+	stream_groups_open_records(s, name, &records);
+	stream_records_renew(&records);
+	(void)share_records(s, name);
+}
+
+static void record_consumer_or_pending(struct replicated_stream *s, const struct effect *e)
+{
+	const struct slice group = { e->member, e->member_len };
+	struct group_records records;
+	if (!replicated_uses_version_3(s->o->sh)) {
+		if (e->kind == EFFECT_PENDING_REMOVE || e->kind == EFFECT_CONSUMER_REMOVE)
+			record_progress(s, group, e->id);
+		return;
+	}
+	stream_groups_open_records(s, group, &records);
+	if (e->kind == EFFECT_CONSUMER_SET || e->kind == EFFECT_CONSUMER_REMOVE)
+		stream_records_write_consumer(&records, (struct slice){ e->value, e->value_len });
+	else
+		stream_records_write_pending(&records, e->id);
+	/* Pending entries may have held the group's marks back. */
+	if (replicated_has_local_groups(s->o->sh))
+		record_progress(s, group, e->id);
+}
+
+void stream_object_share(struct object *o)
+{
+	unsigned all_buffers = replica_mark(o->r);
+	struct replicated_stream s;
+	open_stream(&s, o);
+	unsigned buffers = replica_mark(o->r);
+	const struct stream_group *g;
+	for (uint64_t i = 0; (g = stream_groups_at(&s, i)) != NULL; i++) {
+		if (share_records(&s, slice_of_group(g)))
+			record_progress(&s, slice_of_group(g), g->last);
+		replica_release(o->r, buffers);
+	}
+	replica_release(o->r, all_buffers);
 }
 
 static void record_add(struct replicated_stream *s, const struct effect *e)
@@ -136,8 +177,6 @@ static void record(struct object *o, const struct effect *e)
 {
 	const struct slice group = { e->member, e->member_len };
 	struct replicated_stream s;
-	if (e->kind == EFFECT_CONSUMER_SET || e->kind == EFFECT_PENDING_SET)
-		return;
 	open_stream(&s, o);
 	switch (e->kind) {
 	case EFFECT_STREAM_ADD:
@@ -159,9 +198,11 @@ static void record(struct object *o, const struct effect *e)
 		else
 			record_definition(&s, group);
 		break;
-	case EFFECT_PENDING_REMOVE:
+	case EFFECT_CONSUMER_SET:
 	case EFFECT_CONSUMER_REMOVE:
-		record_progress(&s, group, e->id);
+	case EFFECT_PENDING_SET:
+	case EFFECT_PENDING_REMOVE:
+		record_consumer_or_pending(&s, e);
 		break;
 	default:
 		break;
@@ -199,10 +240,16 @@ static bool apply(struct object *o, struct op *op)
 	struct replicated_stream s;
 	struct stream_head head = { 0 };
 	unsigned kind = wire_u8(in);
-	if (kind > OP_TRIM)
+	if (kind > OP_RECORD)
 		return false;
 	open_stream(&s, o);
 	s.seen = op->ours;
+	if (kind == OP_RECORD) {
+		struct group_records records;
+		replicated_begin_version_3(o->sh); /* gossip may not have said so yet */
+		stream_groups_open_records(&s, wire_bytes(in), &records);
+		return stream_records_apply(&records, op) && in->left == 0;
+	}
 	if (kind <= OP_DEFINE) {
 		head = wire_stream_head(in, op->dot);
 		stream_heads_replace(&s, &head, op->seen, kind == OP_SET_ID);
@@ -228,6 +275,23 @@ static bool apply(struct object *o, struct op *op)
 
 /* ---- states ---- */
 
+static void dump_records(struct replicated_stream *s, struct buf *out)
+{
+	unsigned buffers = replica_mark(s->o->r);
+	size_t start = out->len, section = wire_begin_section(out), empty = out->len;
+	const struct stream_group *g;
+	for (uint64_t i = 0; (g = stream_groups_at(s, i)) != NULL; i++) {
+		struct group_records records;
+		stream_records_open(&records, s, slice_of_group(g), (struct slice){ 0 });
+		stream_records_dump(&records, out);
+		replica_release(s->o->r, buffers);
+	}
+	if (out->len > empty)
+		wire_end_section(out, section);
+	else
+		out->len = start;
+}
+
 static void dump(struct object *o, struct buf *out)
 {
 	struct replicated_stream s;
@@ -243,6 +307,22 @@ static void dump(struct object *o, struct buf *out)
 	section = wire_begin_section(out);
 	stream_groups_dump(&s, out);
 	wire_end_section(out, section);
+	dump_records(&s, out);
+}
+
+/* Adds a piece of the table in the cursor's `minor`, or after the tables the marks. Returns true
+ * after those. */
+static bool digest_group(struct replicated_stream *s, const struct stream_group *g,
+			 struct digest *d)
+{
+	struct group_records records;
+	if (d->cursor.minor == RECORD_TABLES) {
+		stream_groups_digest(s, g, d);
+		return true;
+	}
+	stream_records_open(&records, s, slice_of_group(g), (struct slice){ 0 });
+	d->cursor.minor += stream_records_digest(&records, d->cursor.minor, d);
+	return false;
 }
 
 /* The parts are the entries, then each group, then the heads. */
@@ -250,13 +330,10 @@ bool stream_digest(struct object *o, struct digest *d)
 {
 	struct replicated_stream s;
 	open_stream(&s, o);
-	if (d->cursor.part == 0) {
-		d->cursor.part = stream_entries_digest(&s, d);
-		return false;
-	}
-	const struct stream_group *g = stream_groups_at(&s, d->cursor.part++ - 1);
-	if (g != NULL) {
-		stream_groups_digest(&s, g, d);
+	const struct stream_group *g = stream_groups_at(&s, d->cursor.part - 1);
+	if (d->cursor.part == 0 || g != NULL) {
+		if (g != NULL ? digest_group(&s, g, d) : stream_entries_digest(&s, d))
+			d->cursor = (struct digest_cursor){ .part = d->cursor.part + 1 };
 		return false;
 	}
 	struct buf *heads = replica_buffer(o->r);
@@ -265,14 +342,54 @@ bool stream_digest(struct object *o, struct digest *d)
 	return true;
 }
 
+/* Reads on to the group's tables. They are empty if the state does not list it. */
+static void seek_records(struct wire *in, struct slice group, struct slice ret[RECORD_TABLES])
+{
+	while (in->left > 0) {
+		struct wire next = *in;
+		const struct slice name = wire_bytes(&next);
+		int order = zset_compare_bytes(name.ptr, name.len, group.ptr, group.len);
+		if (order > 0)
+			return;
+		*in = next;
+		for (unsigned table = 0; table < RECORD_TABLES; table++) {
+			const struct slice records = wire_section(in);
+			if (order == 0)
+				ret[table] = records;
+		}
+	}
+}
+
+static bool merge_records(struct replicated_stream *s, struct slice state,
+			  const struct sides *sides)
+{
+	unsigned buffers = replica_mark(s->o->r);
+	struct wire in = wire_of(state);
+	const struct stream_group *g;
+	for (uint64_t i = 0; (g = stream_groups_at(s, i)) != NULL; i++) {
+		struct slice tables[RECORD_TABLES] = { 0 };
+		struct group_records records;
+		seek_records(&in, slice_of_group(g), tables);
+		stream_groups_open_records(s, slice_of_group(g), &records);
+		if (in.is_bad || !stream_records_merge(&records, tables, sides))
+			return false;
+		replica_release(s->o->r, buffers);
+	}
+	return true;
+}
+
 static bool merge(struct object *o, struct wire *state, const struct sides *sides)
 {
-	struct slice heads = { 0 }, entries = { 0 }, groups = { 0 };
+	struct slice heads = { 0 }, entries = { 0 }, groups = { 0 }, records = { 0 };
 	struct replicated_stream s;
 	if (state->left > 0) {
 		heads = wire_section(state);
 		entries = wire_section(state);
 		groups = wire_section(state);
+		if (state->left > 0) {
+			records = wire_section(state);
+			replicated_begin_version_3(o->sh);
+		}
 		if (!wire_require(state, state->left == 0 && heads.len > 0))
 			return false;
 	}
@@ -291,7 +408,7 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	if (stream_heads_show(&s))
 		o->event = "xsetid";
 	stream_groups_follow(&s);
-	if (!stream_groups_merge(&s, groups, sides))
+	if (!stream_groups_merge(&s, groups, sides) || !merge_records(&s, records, sides))
 		return false;
 	if (s.has_added || s.has_removed)
 		o->event = s.has_added ? "xadd" : "xdel";

@@ -1,9 +1,12 @@
-/* Consumer groups. What a group has consumed replicates; consumers and pending entries do not.
+/* Consumer groups, and which entries they have consumed.
  *
  * An id alone cannot say what was consumed, because a peer's entry may arrive below it. A mark is
  * an id and a vector: it covers the entries up to that id whose dots the vector covers. A node that
- * acknowledges adds a mark just below its oldest pending entry. A mark that another one dominates
- * is dropped, which leaves about one for each node that consumes concurrently.
+ * delivers entries adds a mark at its position. A mark that another one dominates is dropped, which
+ * leaves about one for each node that consumes concurrently.
+ *
+ * Before version 3 of the peer protocol, peers do not get pending entries (stream_records.c). A
+ * mark then stays just below the oldest one, so that a peer delivers it again.
  *
  * Marks belong to a generation, the dot of an XGROUP CREATE or SETID. Generations are an
  * observed-remove set and take their marks along, so an acknowledgement never undoes a concurrent
@@ -23,6 +26,7 @@
 #include "bulkhead/store/mutate_hash.h"
 #include "bulkhead/store/zset.h"
 #include "object/digest.h"
+#include "object/key.h"
 #include "object/scratch.h"
 #include "types/stream-local.h"
 
@@ -131,16 +135,48 @@ static void store_marks(struct replicated_stream *s, struct slice name, struct s
 				   marks.ptr, marks.len, 0, NULL);
 }
 
-/* ---- groups of the value ---- */
-
-static struct stream_name name_of(struct slice name)
+void stream_groups_open_records(struct replicated_stream *s, struct slice name,
+				struct group_records *ret)
 {
-	return (struct stream_name){ name.ptr, (uint32_t)name.len };
+	struct buf *generations = replica_buffer(s->o->r);
+	uint64_t previous = GENERATION_LOCAL;
+	struct mark m;
+	FOR_EACH_MARK (m, slice_of_buf(load_marks(s, name))) {
+		if (m.generation != previous)
+			wire_put_u64(generations, m.generation);
+		previous = m.generation;
+	}
+	stream_records_open(ret, s, name, slice_of_buf(generations));
 }
+
+static void drop_records(struct replicated_stream *s, struct slice name)
+{
+	unsigned buffers = replica_mark(s->o->r);
+	struct group_records records;
+	stream_records_open(&records, s, name, (struct slice){ 0 });
+	stream_records_drop(&records);
+	replica_release(s->o->r, buffers);
+}
+
+static void drop_records_of(const struct hash_item *item, void *s)
+{
+	drop_records(s, (struct slice){ item->field, item->field_len });
+}
+
+void stream_groups_drop(struct replicated_stream *s)
+{
+	const struct entry *hash = keyspace_find(s->o->sh, s->derived_db, &s->marks_key);
+	if (hash != NULL)
+		hash_each(hash, HASH_EVERY, drop_records_of, s);
+	object_drop(s->o, s->derived_db, &s->marks_key);
+}
+
+/* ---- groups of the value ---- */
 
 struct stream_group *stream_groups_find(const struct replicated_stream *s, struct slice name)
 {
-	return s->data.stream != NULL ? stream_group_find(s->data.stream, name_of(name)) : NULL;
+	return s->data.stream != NULL ? stream_group_find(s->data.stream, stream_name_of(name))
+				      : NULL;
 }
 
 struct stream_group *stream_groups_at(const struct replicated_stream *s, uint64_t rank)
@@ -151,12 +187,17 @@ struct stream_group *stream_groups_at(const struct replicated_stream *s, uint64_
 	return *(struct stream_group **)otree_item(&stream_group_type, pos);
 }
 
-/* Ignores pending entries that were trimmed: no peer has to deliver them. */
+static bool has_local_pending(const struct replicated_stream *s, const struct stream_group *g)
+{
+	return g->pending.count > 0 && !replicated_uses_version_3(s->o->sh);
+}
+
+/* Of those that peers do not get. Ignores trimmed ones: no peer has to deliver them. */
 static const struct stream_item *oldest_pending(const struct replicated_stream *s,
 						const struct stream_group *g,
 						struct stream_id up_to)
 {
-	if (g->pending.count == 0)
+	if (!has_local_pending(s, g))
 		return NULL;
 	const struct stream_id first = stream_first_id(s->data.stream);
 	const struct otree_pos pos = otree_lower(&g->pending, &stream_item_type, &first);
@@ -285,11 +326,11 @@ static void reposition(struct replicated_stream *s, struct slice name, struct sl
 	if (stream_id_is_below(top, position))
 		return; /* local deliveries are ahead of all marks */
 	/* A pending entry may be a late one that no mark has counted. */
-	bool has_pending = g != NULL && g->pending.count > 0;
+	bool has_pending = g != NULL && has_local_pending(s, g);
 	int64_t entries_read = has_pending ? STREAM_READ_UNKNOWN : entries_read_at(marks, position);
 	if (g == NULL || stream_id_compare(position, g->last) != 0 ||
 	    entries_read != g->entries_read)
-		(void)mut_group_set(&s->data, name_of(name), position, entries_read);
+		(void)mut_group_set(&s->data, stream_name_of(name), position, entries_read);
 }
 
 void stream_groups_settle(struct replicated_stream *s, struct slice name)
@@ -377,6 +418,8 @@ void stream_groups_define(struct replicated_stream *s, struct slice name)
 		mark_progress(s, g, &start);
 		start.generation = s->o->sh->tx.fixed_stamp;
 		add_mark(s->o->r, marks, &start);
+	} else {
+		drop_records(s, name);
 	}
 	store_marks(s, name, slice_of_buf(marks));
 }
@@ -489,10 +532,14 @@ bool stream_groups_merge_one(struct replicated_stream *s, struct slice name, str
 		return true;
 	if (merged->len == 0) {
 		store_marks(s, name, slice_of_buf(merged));
+		drop_records(s, name);
 		mut_group_remove(&s->data, g);
 		s->o->event = "xgroup-destroy";
 	} else if (restarts) {
 		reposition(s, name, slice_of_buf(merged), STREAM_ID_MIN);
+		struct group_records records;
+		stream_groups_open_records(s, name, &records);
+		stream_records_prune(&records);
 		s->o->event = g == NULL ? "xgroup-create" : "xgroup-setid";
 	} else {
 		reposition(s, name, slice_of_buf(merged), g->last);

@@ -132,7 +132,8 @@ static void set_member(struct shard *sh, struct cluster_member member)
 /* A shard made of several is converted for replication only if all of them were. */
 static struct cluster_member join_members(struct cluster_member a, struct cluster_member b)
 {
-	unsigned disputed = (a.membership ^ b.membership) & MEMBERSHIP_CONVERTED;
+	unsigned disputed =
+		(a.membership ^ b.membership) & (MEMBERSHIP_CONVERTED | MEMBERSHIP_GROUPS_SHARED);
 	return (struct cluster_member){ .membership = (a.membership | b.membership) & ~disputed,
 					.node_id = b.node_id != 0 ? b.node_id : a.node_id };
 }

@@ -31,6 +31,13 @@ void mut_membership(struct shard *sh, unsigned membership, unsigned node_id)
 	mut_emit(sh, &effect);
 }
 
+void replicated_begin_version_3(struct shard *sh)
+{
+	const struct cluster_member *member = &keyspace_root_of(sh)->member;
+	if (!replicated_uses_version_3(sh))
+		mut_membership(sh, member->membership | MEMBERSHIP_VERSION_3, member->node_id);
+}
+
 struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition)
 {
 	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];

@@ -222,6 +222,13 @@ struct stream_consumer *mut_consumer_set(struct stream_edit *ed, struct stream_g
 void mut_consumer_remove(struct stream_edit *ed, struct stream_group *g, struct stream_consumer *c)
 {
 	renew(ed);
+	/* Peers are told which pending entries go. */
+	while (replicated_is_recording(ed->sh) && replicated_uses_version_3(ed->sh) &&
+	       c->pending.count > 0) {
+		const struct stream_item *item =
+			otree_item(&stream_item_type, otree_last(&c->pending));
+		(void)mut_pending_remove(ed, g, item->id);
+	}
 	struct effect effect = group_effect(ed, EFFECT_CONSUMER_REMOVE, g, c);
 	stream_consumer_remove(ed->sh, g, c);
 	mut_emit(ed->sh, &effect);

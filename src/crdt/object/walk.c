@@ -1,0 +1,35 @@
+#include "object/walk.h"
+
+#include "bulkhead/store/arena.h"
+
+static void list_entry(void *item, void *arg)
+{
+	uint32_t len;
+	const uint8_t *ptr = entry_key(item, &len);
+	wire_put_bytes(arg, (struct slice){ ptr, len });
+}
+
+bool walk_next(const struct replica *r, struct walk *walk, unsigned hidden, struct bucket *b)
+{
+	buf_clear(b->names);
+	for (; walk->table < (r->end - r->first) * BH_DBS; walk->table++, walk->cursor = 0) {
+		b->db = walk->table % BH_DBS;
+		b->partition = r->first + walk->table / BH_DBS;
+		if (hidden != WALK_VISIBLE &&
+		    !r->sh->arena->root->replicated[b->partition].hidden) {
+			walk->table |= BH_DBS - 1;
+			continue;
+		}
+		const struct keyspace *ks =
+			keyspace_at(r->sh,
+				    hidden == WALK_VISIBLE ? b->db : hidden_db(b->db, hidden),
+				    b->partition);
+		if (ks == NULL || ks->keys.count == 0)
+			continue;
+		walk->cursor = dict_scan(&ks->keys, walk->cursor, list_entry, b->names);
+		walk->table += walk->cursor == 0;
+		return true;
+	}
+	walk->table = 0;
+	return false;
+}
