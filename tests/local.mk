@@ -196,6 +196,7 @@ AM_TESTS_ENVIRONMENT = \
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_causal
+MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_audit
 MODEL_TESTS += tests/sim/test_members tests/sim/test_scale
 SIMULATOR = \
@@ -223,6 +224,8 @@ tests_sim_test_scale_SOURCES = tests/sim/test_scale.c $(SIMULATOR)
 tests_sim_test_scale_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_catch_up_SOURCES = tests/sim/test_catch_up.c $(SIMULATOR)
+tests_sim_test_catch_up_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)
 tests_sim_test_causal_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
@@ -512,6 +515,7 @@ EXTRA_DIST += \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_proxy_death.py \
+	tests/process/test_catch_up.py \
 	tests/process/test_causal.py \
 	tests/process/test_replicated_queues.py \
 	tests/process/test_redis_conf.py \

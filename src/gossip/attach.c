@@ -62,6 +62,7 @@ static struct mesh_options options_of(const struct gossip *g)
 		.address = membership_own_address(g),
 		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
 		.merge_data = s->cluster_merge_data,
+		.serves_while_syncing = s->serve_while_syncing,
 		.consistency_wait_ms = (uint64_t)s->consistency_wait * 1000,
 		.audit_interval_ms = (uint64_t)s->cluster_audit_interval * 1000,
 		.factor_max = (unsigned)s->replication_factor_max,
@@ -126,6 +127,8 @@ static void create_mesh(struct gossip *g)
 	while (config.instance == 0)
 		rand_bytes(&config.instance, sizeof(config.instance));
 	gossip_read_clocks(g);
+	config.catch_up =
+		gossippage_catch_up(g->page, g->clock, &g->settings, g->now.mono_us / 1000);
 	g->mesh = mesh_create(&config, &options, g->now);
 }
 

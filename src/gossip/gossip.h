@@ -115,6 +115,7 @@ void dial_read_result(struct gossip *g);
 /* publish.c */
 void publish_acks(struct gossip *g);
 void publish_routes(struct gossip *g);
+void publish_catch_up(struct gossip *g);
 void publish_status(struct gossip *g);
 
 #endif

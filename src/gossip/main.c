@@ -122,6 +122,8 @@ static uint64_t step(struct gossip *g)
 {
 	crashpage_beat(g->crash);
 	gossip_read_clocks(g);
+	if (g->clock->start.ready_mono_ms == 0)
+		mesh_note_loading(g->mesh);
 	uint64_t deadline_us = mesh_step(g->mesh, g->now);
 	list_each_safe (it, &g->connections) {
 		if (!connection_flush(g, list_container(it, struct connection, link)))
@@ -133,6 +135,7 @@ static uint64_t step(struct gossip *g)
 		publish_acks(g);
 	if (mesh_routes_version(g->mesh) != g->routes_version)
 		publish_routes(g);
+	publish_catch_up(g);
 	if (g->now.mono_us >= g->status_due_us) {
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);

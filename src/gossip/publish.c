@@ -47,6 +47,13 @@ void publish_routes(struct gossip *g)
 		doorbell_kick(g->proxy_bells[i]);
 }
 
+void publish_catch_up(struct gossip *g)
+{
+	uint64_t word = mesh_catch_up(g->mesh) + 1;
+	if (g->page->catch_up != word)
+		g->page->catch_up = word;
+}
+
 void publish_status(struct gossip *g)
 {
 	struct gossip_status *status = &g->page->status[(g->page->status_version + 1) & 1];

@@ -123,6 +123,8 @@ static const char *check_ownership(const struct mesh *m)
 				have_owners_confirmed(m, p),
 			"a copy is dropped only after every owner has confirmed");
 	}
+	REQUIRE(partset_is_empty(&m->catch_up.missing) == (m->catch_up.state == MESH_CAUGHT_UP),
+		"a node has caught up exactly if no partition is missing");
 	REQUIRE(partset_includes(&own->complete, &own->serves), "only a complete copy is served");
 	return NULL;
 }

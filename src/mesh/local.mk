@@ -16,6 +16,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/audit/audit_compare.h \
 	src/mesh/audit/audit_relay.c \
 	src/mesh/audit/audit_relay.h \
+	src/mesh/catch_up.c \
+	src/mesh/catch_up.h \
 	src/mesh/check.c \
 	src/mesh/commands.c \
 	src/mesh/commands.h \

@@ -7,6 +7,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/keyspace.h"
 #include "audit/audit.h"
+#include "catch_up.h"
 #include "handshake.h"
 #include "membership/addresses.h"
 #include "membership/members.h"
@@ -56,6 +57,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	causal_create(m, config);
 	mesh_configure(m, options);
 	members_open(m, config->membership);
+	catch_up_init(m, config->catch_up);
 	return m;
 }
 
@@ -184,6 +186,7 @@ static void write_links(struct mesh *m, bool is_tick)
 static void tick(struct mesh *m)
 {
 	members_tick(m, link_destroy);
+	catch_up_tick(m);
 	ownership_tick(m);
 	uint64_t membership_hash = members_hash(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
@@ -273,6 +276,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 {
 	m->sends_only_durable = options->sends_only_durable;
 	m->consistency_wait_us = options->consistency_wait_ms * 1000;
+	m->catch_up.serves_while_syncing = options->serves_while_syncing;
 	m->audit.interval_ms = options->audit_interval_ms;
 	m->origins.merge_data = options->merge_data;
 	m->origins_version++;

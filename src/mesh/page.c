@@ -56,6 +56,21 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
 	return is_current;
 }
 
+enum mesh_catch_up gossippage_catch_up(const struct gossippage *page, const struct clockpage *clock,
+				       const struct settings *settings, uint64_t mono_ms)
+{
+	uint64_t published = atomic_load(&page->catch_up);
+	uint64_t state = published != 0 ? published - 1 : clock->start.catch_up;
+	if (state != MESH_SYNCING)
+		return state == MESH_CAUGHT_UP ? MESH_CAUGHT_UP : MESH_BEHIND;
+	uint64_t ready_ms = clock->start.ready_mono_ms;
+	uint64_t alive_ms = page->status[atomic_load(&page->status_version) & 1].mono_ms;
+	uint64_t since_ms = alive_ms > ready_ms ? alive_ms : ready_ms;
+	bool has_lapsed =
+		ready_ms != 0 && mono_ms > since_ms + (uint64_t)settings->consistency_wait * 1000;
+	return has_lapsed || settings->serve_while_syncing ? MESH_BEHIND : MESH_SYNCING;
+}
+
 static void sanitize_routes(struct mesh_routes *routes)
 {
 	if (routes->node_count > ROUTE_NODES_MAX)

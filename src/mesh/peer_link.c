@@ -6,6 +6,7 @@
 #include "peer_link.h"
 
 #include "bulkhead/base/mem.h"
+#include "catch_up.h"
 #include "membership/members.h"
 #include "placement/ownership.h"
 #include "sync/causal/cuts.h"
@@ -27,6 +28,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	l->ack.changed = l->report.changed;
 	push_open(m, l);
 	causal_open_link(m, l);
+	catch_up_open(m, l);
 	ownership_open(m, l);
 	s->link = peer->link = m->link[m->links++] = l;
 	m->acked_version++;
@@ -39,6 +41,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);
 		fifo_free(&l->inbox.held[p]);
+		stored_free(&l->catch_up.goal[p]);
 		stored_free(&l->push.theirs[p]);
 		stored_free(&l->release.request[p].vector);
 		stored_free(&l->report.latest[p]);

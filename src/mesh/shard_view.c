@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "audit/audit_relay.h"
+#include "catch_up.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "placement/ownership.h"
@@ -145,6 +146,7 @@ static void note_lost_writes(struct mesh *m, const struct worker_channel *channe
 	if (FAULT_BREAKS("mesh.reconnect"))
 		return;
 	m->self.recoveries++;
+	catch_up_note_loss(m);
 	for (unsigned i = 0; i < m->connections; i++) {
 		if (m->connection[i]->phase >= PHASE_HELLO_SENT)
 			connection_end(m, m->connection[i], PEER_BYE_FAILED,

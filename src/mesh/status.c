@@ -141,6 +141,8 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 		ret->received_ms = min_u64(ret->received_ms, m->channel[i].received_ms);
 		ret->stable_ms = min_u64(ret->stable_ms, m->channel[i].stable_ms);
 	}
+	ret->catch_up = m->catch_up.state;
+	ret->missing_partitions = partset_count(&m->catch_up.missing);
 	causal_describe(m, ret);
 	ret->member_state = members_self(m)->state;
 	ret->members = members_count(m);

@@ -41,6 +41,8 @@
 enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
 /* A start from files that takes no longer is a pause to clients, not an error. */
 enum { LOADING_PATIENCE_MS = 1000 };
+/* Some clients match Redis' words. */
+#define ERR_SYNCING "LOADING Redis is loading the dataset in memory: catching up with peers"
 
 /* Redis quotes the name and the first arguments, cut, so that the user sees the typing error. */
 static void unknown_command(struct client *c, uint32_t argc, const struct arg *argv)
@@ -203,17 +205,23 @@ static void before_command(struct client *c, const struct command *cmd)
 /* When the last command that was run here ended, so that a row of them costs one look at the clock
  * each; 0 when something else happened since. */
 static uint64_t lap_ns;
-/* Since when the causal gate has been closed; 0: it is open. */
-static uint64_t gated_ms;
+/* Since when the causal gate has been closed, and the node has been catching up; 0: it is not. */
+static uint64_t gated_ms, syncing_ms;
+
+static void note_since(uint64_t *since_ms, bool holds)
+{
+	if (!holds)
+		*since_ms = 0;
+	else if (*since_ms == 0)
+		*since_ms = proxy.mono_ms;
+}
 
 void dispatch_begin(void)
 {
 	lap_ns = 0;
 	lookahead_reset();
-	if (!shards_are_gated())
-		gated_ms = 0;
-	else if (gated_ms == 0)
-		gated_ms = proxy.mono_ms;
+	note_since(&gated_ms, shards_are_gated());
+	note_since(&syncing_ms, shards_catch_up() == MESH_SYNCING);
 	scripts_look();
 }
 
@@ -381,14 +389,27 @@ static enum dispatch_result await_data(struct client *c, const struct command *c
 	return reject(c, cmd);
 }
 
-static enum dispatch_result await_gate(struct client *c, const struct command *cmd)
+static enum dispatch_result await_peers(struct client *c, const struct command *cmd,
+					uint64_t since_ms, const char *error)
 {
-	if (proxy.mono_ms - gated_ms < LOADING_PATIENCE_MS) {
+	if (proxy.mono_ms - since_ms < LOADING_PATIENCE_MS) {
 		c->waits_for = 0; /* any shard's list is tried by the cron */
 		return DISPATCH_PARK;
 	}
-	refuse(c, cmd, ERR_CATCHING_UP);
+	refuse(c, cmd, error);
 	return reject(c, cmd);
+}
+
+/* While the node is catching up. Plain clients may use a node in cluster mode, so a short wait
+ * comes before MOVED too. */
+static bool needs_peers(const struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv)
+{
+	if (c->user == &loader_user)
+		return false;
+	return !proxy.may_redirect ||
+	       redirect_needs_catch_up(cmd, argc, argv,
+				       proxy.mono_ms - syncing_ms >= LOADING_PATIENCE_MS);
 }
 
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
@@ -410,7 +431,9 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if ((loading || loader_excludes(c, cmd)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
 	if (gated_ms != 0 && !(cmd->flags & CMD_LOADING))
-		return await_gate(c, cmd);
+		return await_peers(c, cmd, gated_ms, ERR_CATCHING_UP);
+	if (syncing_ms != 0 && !(cmd->flags & CMD_LOADING) && needs_peers(c, cmd, argc, argv))
+		return await_peers(c, cmd, syncing_ms, ERR_SYNCING);
 	if (proxy.may_redirect) {
 		if (redirect_must_wait(cmd, argc, argv)) {
 			c->waits_for = WAIT_FOR_REPLIES;

@@ -144,24 +144,40 @@ static void stop_now(struct supervisor *sup)
 /* ---- starting
  * --------------------------------------------------------------------------------- */
 
+/* systemd hears READY only once clients are served, so that a rolling restart does not go on to
+ * the next node too early. */
+static void notify_ready(struct supervisor *sup)
+{
+	const uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
+	char text[1024];
+
+	if (!sup->was_ready || sup->has_notified || sup->is_stopping ||
+	    gossip_catch_up(sup) == MESH_SYNCING)
+		return;
+	sup->has_notified = true;
+	node_describe(sup, text, sizeof(text));
+	if (up == all)
+		notify_send("READY=1\nSTATUS=Running: %s", text);
+	else
+		notify_send("READY=1\nSTATUS=Degraded: %u of %u processes are up", up, all);
+}
+
 static void become_ready(struct supervisor *sup)
 {
 	const uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
 	char text[1024];
 
 	sup->was_ready = true;
+	sup->segments.clock_map->start.ready_mono_ms = clock_mono_ms();
 	escrow_discharge(sup);
 	node_describe(sup, text, sizeof(text));
 	log_info("ready: %s, pid %d", text, (int)getpid());
 	proctitle_set("bulkheadd: %s", text);
 	upgrade_complete(sup, up < all);
-	if (up == all) {
-		notify_send("READY=1\nSTATUS=Running: %s", text);
-		return;
-	}
-	log_warn("degraded: %u of %u shards are down; see bulkheadctl health", all - up,
-		 sup->shards);
-	notify_send("READY=1\nSTATUS=Degraded: %u of %u processes are up", up, all);
+	if (up < all)
+		log_warn("degraded: %u of %u shards are down; see bulkheadctl health", all - up,
+			 sup->shards);
+	notify_ready(sup);
 }
 
 /* A node that took over its predecessor's memory does not wait for workers that failed to start:
@@ -229,8 +245,8 @@ void node_slot_changed(struct slot *slot)
 	report_status(sup);
 }
 
-/* A start that loads data takes its time, and so does the last RDB file; as long as hearts beat,
- * systemd should wait. */
+/* A start that loads data or catches up takes its time, and so does the last RDB file; as long as
+ * hearts beat, systemd should wait. */
 static void ask_for_patience(struct supervisor *sup)
 {
 	uint64_t now_ms = clock_mono_ms(), stalled_ms;
@@ -243,9 +259,14 @@ static void ask_for_patience(struct supervisor *sup)
 		sup->patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 	}
-	if (sup->was_ready || sup->is_stopping)
+	if (sup->has_notified || sup->is_stopping)
 		return;
 	sup->patience_ms = now_ms;
+	if (sup->was_ready) {
+		notify_send("STATUS=Catching up with peers\nEXTEND_TIMEOUT_USEC=%d",
+			    PATIENCE_MS * 1000);
+		return;
+	}
 	slots_each(slot, i, sup)
 	{
 		if ((slot->policy.state == SLOT_LOADING || sup->loader) &&
@@ -292,6 +313,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	escrow_turn(sup);
 	snapshots_turn(sup);
 	logfile_tick(sup);
+	notify_ready(sup);
 	notify_retry();
 	ask_for_patience(sup);
 	status_draw_progress(sup);

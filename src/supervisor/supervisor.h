@@ -260,7 +260,8 @@ struct supervisor {
 	struct archiver *archiver; /* NULL: there is no archive */
 	unsigned migrators;        /* that run: migrators.c */
 
-	bool was_ready; /* startup has completed, perhaps with shards down */
+	bool was_ready;    /* startup has completed, perhaps with shards down */
+	bool has_notified; /* systemd of that */
 	bool is_stopping;
 	bool is_now; /* the second SIGINT came: nobody is waited for */
 	bool are_proxies_gone, is_gossip_gone;

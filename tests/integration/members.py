@@ -14,7 +14,7 @@ def make_pair(directory, shards=(4, 3), **settings):
     ports = [harness.free_port() for _ in shards]
     peers = " ".join(f"127.0.0.1:{port}" for port in ports)
     return [Node(directory / f"member{i}", shards[i], 1, appendonly="yes", node_id=i + 1, peer_port=port, peers=peers,
-                 cluster_secret="a secret for tests only", **settings) for i, port in enumerate(ports)]
+                 cluster_secret="a secret for tests only", consistency_wait=1, **settings) for i, port in enumerate(ports)]
 
 
 if __name__ == "__main__":

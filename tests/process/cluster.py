@@ -79,6 +79,8 @@ class Relay:
 class Node(harness.Cluster):
     def __init__(self, directory, shards, **options):
         defaults = {"appendonly": "yes", "cluster_secret": SECRET, "peer_port": harness.free_port()}
+        if options.get("consistency") != "causal":
+            defaults["consistency_wait"] = 1  # how long a start takes while the peers are down
         super().__init__(directory, shards, **{**defaults, **options})
         self.port = harness.free_port()
         self.node_id = self.settings["node_id"]
@@ -90,10 +92,28 @@ class Node(harness.Cluster):
         return self.client()
 
     def start(self):
-        """On the same ports each time, with self.shards and self.settings as they are now."""
+        """On the same ports each time, with self.shards and self.settings as they are now. Waits until it serves."""
         self.start_again()
         self.await_all_up()
         return self
+
+    def start_syncing(self):
+        """The same for a node that cannot catch up yet."""
+        self.launch()
+        self.await_state("syncing")
+        self.await_all_up()
+        return self
+
+    def await_state(self, state):
+        def has_state():
+            with contextlib.suppress(OSError, ValueError):
+                return self.status()["state"] == state
+            return False
+        await_event(f"node {self.node_id} is {state}", has_state, every=0.02)
+
+    def await_catch_up(self, state="caught_up"):
+        await_event(f"node {self.node_id} is {state}", lambda: self.cluster_status()["catch_up_state"] == state,
+                    every=0.02)
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
@@ -208,6 +228,8 @@ class Mesh(list):
             await_event(f"all peers of node {node.node_id} are online",
                         lambda: [p["state"] for p in node.cluster_status()["peers"]] == ["online"] * (len(self) - 1),
                         every=0.02)
+        for node in self:
+            node.await_catch_up()
         return self
 
     def partition(self, *groups, mode="cut"):

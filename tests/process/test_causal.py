@@ -139,7 +139,7 @@ def test_a_recovered_node_waits_for_its_peers_but_not_forever(make_mesh):
     a.stop()
     b.redis.set("unsent", 1)
     b.stop()
-    b.start()
+    b.start_syncing()
     with pytest.raises(redis.BusyLoadingError, match="causally consistent"):
         b.redis.get("job")
     assert b.redis.info("replication")["causal_state"] == "catching_up"

@@ -234,7 +234,7 @@ def test_a_node_that_waits_for_its_peers_is_degraded(make_mesh):
     peer.stop()
     node.redis.set("unsent", 1)
     node.stop()
-    node.start()
+    node.start_syncing()
     await_conditions(node, "catching_up", "peer_down")
     peer.start()
     await_conditions(node)

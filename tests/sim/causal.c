@@ -149,7 +149,7 @@ static void check_causality(struct node *n)
 
 void causal_note_warning(const char *line)
 {
-	bool is_timeout = strstr(line, "consistency-wait") != NULL;
+	bool is_timeout = strstr(line, "may lack writes") != NULL;
 	timeouts += is_timeout;
 	has_timed_out |= is_timeout;
 }

@@ -117,6 +117,39 @@ void check_acks(struct node *n)
 	}
 }
 
+static void note_due_writes(struct node *n)
+{
+	n->catch_up_us = sim.now_us;
+	memset(n->is_due, 0, sizeof(n->is_due));
+	for (unsigned i = 0; i < sim.writes; i++) {
+		n->is_due[i] = true;
+		EACH_NODE (other)
+			n->is_due[i] = n->is_due[i] && (other == n || node_has(other, i));
+	}
+}
+
+void check_catch_up(struct node *n)
+{
+	uint64_t since_us = n->catch_up_us;
+	if (sim.factor != 0 || sim.nodes > LISTED_MAX)
+		return;
+	if (n->catch_up != MESH_CAUGHT_UP) {
+		if (since_us == 0)
+			note_due_writes(n);
+		return;
+	}
+	n->catch_up_us = 0;
+	if (since_us == 0 || node_status(n)->members <= 1 || n->members.is_doomed)
+		return;
+	EACH_NODE (other) {
+		if (other->lost_us >= since_us || other->clock_wrong_until_us >= since_us)
+			return;
+	}
+	for (unsigned i = 0; i < sim.writes; i++)
+		sim_require(!n->is_due[i] || node_has(n, i), "node %u caught up without write %u",
+			    n->id, i);
+}
+
 void check_loss(struct node *n, enum loss loss)
 {
 	n->lost_us = sim.now_us;

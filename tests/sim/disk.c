@@ -172,6 +172,8 @@ static void kill_all(struct node *n, uint64_t for_us)
 	node_kill_gossip(n, for_us);
 	EACH_WORKER (w, n)
 		worker_kill(w, for_us);
+	n->catch_up = MESH_SYNCING;
+	n->catch_up_us = 0;
 	n->cross.shards = 0;
 	n->first_write = sim.writes;
 }

@@ -127,6 +127,7 @@ static struct mesh_options options_of(const struct node *n)
 {
 	struct mesh_options options = { .sends_only_durable = n->fsyncs_always,
 					.consistency_wait_ms = sim.consistency_wait_ms,
+					.serves_while_syncing = n->serves_while_syncing,
 					.merge_data = n->merge_data,
 					.factor_max = moves.factor_max,
 					.hot_rate = HOT_RATE };
@@ -169,6 +170,7 @@ static void start_gossip(struct node *n)
 				      .escrow_key_bound = &n->escrow_key_bound,
 				      .is_causal = sim.is_causal,
 				      .protocol_max = n->protocol_max,
+				      .catch_up = n->catch_up,
 				      .pending_bytes = sim.pending_bytes,
 				      .log = log_line,
 				      .log_context = n };
@@ -228,6 +230,8 @@ static void run_gossip(struct node *n)
 		n->step_us = mesh_step(n->mesh, node_time(n)) - n->phase_us;
 		n->steps++;
 		sim_check_invariants(n);
+		n->catch_up = mesh_catch_up(n->mesh);
+		check_catch_up(n);
 		check_acks(n);
 		moves_step(n);
 	}

@@ -19,6 +19,7 @@ void sim_init(uint64_t seed, unsigned nodes)
 	sim.is_verbose = getenv("VERBOSE_SIM") != NULL;
 	sim.latency_us = 200;
 	sim.pipe_bytes = 256 << 10;
+	sim.consistency_wait_ms = 5000;
 	sim.nodes = nodes;
 	sim.tags = TAGS_MAX;
 	rng_seed(&sim.rng, seed);

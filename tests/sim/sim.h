@@ -104,6 +104,11 @@ struct node {
 		uint64_t key, shards, due_us;
 		unsigned tag;
 	} cross;
+	enum mesh_catch_up catch_up; /* as in the gossip page */
+	bool serves_while_syncing;
+	/* When it began to catch up, or 0; and the writes that all others had then. */
+	uint64_t catch_up_us;
+	bool is_due[WRITES_MAX];
 	uint64_t lost_us;     /* when it last lost writes */
 	unsigned first_write; /* earlier ones have no acknowledgement left to check */
 	uint64_t acked_version, steps;
@@ -298,6 +303,8 @@ bool node_has(struct node *n, unsigned write);
 /* Called with each message before a worker handles it. */
 void check_request(struct worker *w, struct slice message);
 void check_acks(struct node *n);
+/* After each step: a node that has caught up has what all others had when it began to. */
+void check_catch_up(struct node *n);
 void check_loss(struct node *n, enum loss loss);
 /* Counters and deleted keys agree with the writes that the node has. Holds at any time. */
 void check_node(struct node *n);

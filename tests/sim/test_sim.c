@@ -144,7 +144,8 @@ static const struct planted {
 	const char *rule, *complaint;
 	uint64_t seed;
 } planted[] = {
-	{ "members.ban", "after stable_ms", 51 },
+	{ "catch_up.goal", "caught up without", 13 },
+{ "members.ban", "after stable_ms", 51 },
 { "members.durable", "without handing over", 54 },
 { "mesh.ack", "WAIT counted", 2 },
 { "mesh.durable", "before it was durable", 4 },

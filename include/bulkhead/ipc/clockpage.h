@@ -100,6 +100,13 @@ struct node_follower {
 	_Atomic uint64_t heard_ms, down_since_ms;
 };
 
+struct node_start {
+	_Atomic uint64_t ready_mono_ms; /* when the shards had been loaded; 0: not yet */
+	/* An upgrade that keeps the memory is no start, so it passes on how far the node has caught
+	 * up with its peers (enum mesh_catch_up): what this supervisor got, and what it leaves. */
+	_Atomic uint64_t catch_up, next_catch_up;
+};
+
 struct clockpage {
 	uint64_t magic;
 	uint64_t started_mono_ms; /* CLOCK_MONOTONIC at the start of this supervisor */
@@ -114,6 +121,7 @@ struct clockpage {
 	_Alignas(64) struct node_import import;
 	_Alignas(64) struct node_snapshots snapshots;
 	_Alignas(64) struct node_follower follower;
+	_Alignas(64) struct node_start start;
 	/* Since when, by the monotonic clock, clients' writes are refused because no peer would get
 	 * them (ADR 53); 0: they are not. */
 	_Alignas(64) _Atomic uint64_t leaving_since_ms;

@@ -45,6 +45,19 @@ struct mesh_endpoint {
 	uint16_t port, tls_port, peer_port;
 };
 
+/* Whether a node has what its reachable peers had when it started or joined. */
+enum mesh_catch_up {
+	MESH_SYNCING, /* not yet, and clients wait */
+	MESH_BEHIND,  /* not yet, but it serves clients */
+	MESH_CAUGHT_UP,
+};
+
+static inline const char *mesh_catch_up_name(enum mesh_catch_up state)
+{
+	static const char *const names[] = { "syncing", "behind", "caught_up" };
+	return state <= MESH_CAUGHT_UP ? names[state] : "unknown";
+}
+
 /* Fixed for the life of a mesh. */
 struct mesh_config {
 	unsigned node_id;
@@ -57,7 +70,8 @@ struct mesh_config {
 	bool has_routes; /* cluster-enabled, or a factor */
 	bool is_causal;
 	unsigned protocol_max; /* not 0: for tests, it acts as a release with that newest version */
-	uint64_t pending_bytes; /* that may wait for a cut in causal mode; 0: the default */
+	enum mesh_catch_up catch_up; /* that the previous mesh of a running node had reached */
+	uint64_t pending_bytes;      /* that may wait for a cut in causal mode; 0: the default */
 	const struct shardpage *pages[BH_SHARDS_MAX]; /* only read, including the backlog */
 	const _Atomic uint64_t *escrow_key_bound; /* ipc/clockpage.h; NULL: there are no escrows */
 	/* Gets one printable line per event; an error that repeats is logged once. May be NULL. */
@@ -73,6 +87,7 @@ struct mesh_options {
 	const char *address;     /* where peers dial this node; "": nowhere; NULL: as before */
 	bool sends_only_durable; /* the WAL is on, with appendfsync always */
 	bool merge_data;         /* cluster-merge-data */
+	bool serves_while_syncing;
 	uint64_t consistency_wait_ms;
 	unsigned factor_max; /* replication-factor-max */
 	uint64_t hot_rate;   /* hot-partition-rate */
@@ -93,6 +108,11 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now);
 /* Returns NULL if the mesh's invariants hold, else the first broken one as a static text. For
  * tests, right after mesh_step(). */
 const char *mesh_check(const struct mesh *m);
+
+/* Publish the routes of a step before its result. */
+enum mesh_catch_up mesh_catch_up(const struct mesh *m);
+/* The node is still loading its files, so the time so far does not count as waiting for peers. */
+void mesh_note_loading(struct mesh *m);
 
 /* ---- streams: each is valid until the driver passes it to mesh_close() ---- */
 
@@ -212,7 +232,9 @@ struct mesh_audit_status {
 };
 
 struct mesh_status {
-	uint32_t gate; /* enum mesh_gate */
+	uint32_t catch_up;           /* enum mesh_catch_up */
+	uint32_t missing_partitions; /* in which it has not caught up */
+	uint32_t gate;               /* enum mesh_gate */
 	uint64_t gate_timeouts, pending_bytes;
 	struct mesh_placement_status placement;
 	uint64_t received_ms, stable_ms; /* the lowest of all shards; see WORKER_WATERMARKS */

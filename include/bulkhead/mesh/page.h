@@ -8,6 +8,8 @@
 #ifndef BULKHEAD_MESH_PAGE_H
 #define BULKHEAD_MESH_PAGE_H
 
+#include "bulkhead/base/settings.h"
+#include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/mesh/routes.h"
 
@@ -38,6 +40,7 @@ struct gossip_acks {
 
 struct gossippage {
 	_Atomic uint64_t status_version, acks_version, routes_version;
+	_Atomic uint64_t catch_up; /* mesh_catch_up() + 1; 0: gossip has not run yet */
 	struct mesh_routes routes[2];
 	struct gossip_acks acks[2];
 	struct gossip_status status[2];
@@ -46,6 +49,11 @@ _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment"
 
 /* Copies the status, with counts in range and texts printable. Returns false if it is stale. */
 bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct gossip_status *ret);
+
+/* Returns whether the node serves clients yet. Gossip normally ends MESH_SYNCING; while it does
+ * not run, that state lapses here after consistency-wait. */
+enum mesh_catch_up gossippage_catch_up(const struct gossippage *page, const struct clockpage *clock,
+				       const struct settings *settings, uint64_t mono_ms);
 
 /* Copies the routes, with counts and indexes in range and hosts printable. Returns the version
  * that they have, or 0 if there are none yet or they changed too often to be read. */

@@ -1,13 +1,14 @@
 /* The state of each partition on this node.
  *
  *   NONE → INCOMING → SERVING → RETIRING → RELEASING → DROPPING → NONE
+ *         RETURNING ↗
  *
  * Placement only says what a node should hold. Peers act on what it announces: they send it the
  * partitions that it wants, and route clients to those that it serves. So nodes may disagree about
  * the members for any time. A node that should not hold a partition serves it until all owners do.
  *
  * A node's own span in the vector records that it has had a complete copy, so after a restart it
- * serves that partition without waiting for any peer.
+ * needs no owner to serve that partition again. It only waits while it is catching up.
  *
  * Invariant: `wants`, `serves` and `frozen` follow from the partition's state. A node serves only a
  * complete copy that it also wants.
@@ -287,6 +288,15 @@ static void claim(struct mesh *m, unsigned p)
 		channel_put(channel, WORKER_CLAIM, (struct slice){ &field, 1 });
 }
 
+/* Returns the state of a complete copy. Under full replication the proxies admit clients to the
+ * whole node at once, so peers must send none earlier. */
+static enum copy_state when_complete(const struct mesh *m, unsigned p)
+{
+	bool waits = m->catch_up.state == MESH_SYNCING &&
+		     (m->ownership.factor == 0 || !has_caught_up(m, p));
+	return waits && !FAULT_BREAKS("ownership.returning") ? COPY_RETURNING : COPY_SERVING;
+}
+
 /* What holds for all partitions during one tick. */
 struct situation {
 	bool has_all_members;
@@ -303,7 +313,9 @@ static enum copy_state after_incoming(struct mesh *m, unsigned p, const struct s
 		return COPY_RETIRING;
 	if (!is_synced(m, p, s->has_all_members))
 		return COPY_INCOMING;
-	if (s->is_alone || partset_has(&m->written, p))
+	if (partset_has(&m->written, p))
+		return when_complete(m, p);
+	if (s->is_alone)
 		return COPY_SERVING;
 	claim(m, p);
 	return COPY_INCOMING;
@@ -317,7 +329,7 @@ static enum copy_state after_serving(struct mesh *m, unsigned p, const struct si
 		return s->is_alone ? COPY_SERVING : COPY_INCOMING;
 	if (!partset_has(&m->written, p))
 		claim(m, p);
-	return COPY_SERVING;
+	return m->ownership.factor == 0 ? when_complete(m, p) : COPY_SERVING;
 }
 
 static enum copy_state next_state(struct mesh *m, unsigned p, const struct situation *s)
@@ -329,6 +341,8 @@ static enum copy_state next_state(struct mesh *m, unsigned p, const struct situa
 										     : COPY_NONE;
 	case COPY_INCOMING:
 		return after_incoming(m, p, s);
+	case COPY_RETURNING:
+		return partset_has(&m->written, p) ? when_complete(m, p) : COPY_INCOMING;
 	case COPY_SERVING:
 		return after_serving(m, p, s);
 	case COPY_RETIRING:
@@ -355,7 +369,7 @@ void ownership_on_channel_ready(struct mesh *m, const struct worker_channel *cha
 		else if (state == COPY_DROPPING)
 			ownership_set(m, p, COPY_RETIRING);
 		else if (partset_has(&m->written, p) && !channel->has_reported)
-			ownership_set(m, p, COPY_SERVING);
+			ownership_set(m, p, when_complete(m, p));
 	}
 	announce_changes(m); /* ahead of any PEER_ACK, which the announcement would void */
 }

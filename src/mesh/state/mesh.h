@@ -166,6 +166,7 @@ struct target {
 
 struct link_report {
 	bool has_arrived;       /* the peer's first report */
+	uint64_t first_ms;      /* the peer's clock in that report */
 	struct partset changed; /* local vectors to report */
 	uint64_t sent_tick_us;
 	struct remote_shard shard[BH_SHARDS_MAX];
@@ -201,6 +202,12 @@ struct link_transfer {
 	struct buf incoming;
 };
 
+struct link_catch_up {
+	bool has_begun;
+	struct partset has_goal;
+	struct stored_vector goal[BH_PARTITIONS];
+};
+
 /* Each part belongs to the file of its name. */
 struct peer_link {
 	struct mesh_stream *stream;
@@ -215,6 +222,7 @@ struct peer_link {
 	struct link_ack ack;
 	struct link_repair repair;
 	struct link_transfer transfer;
+	struct link_catch_up catch_up;
 	struct link_cuts *cuts; /* NULL in eventual mode */
 	struct link_ownership ownership;
 	struct link_release release;
@@ -275,6 +283,15 @@ struct mesh_partition {
 	struct repair repair;
 };
 
+struct catch_up {
+	enum mesh_catch_up state;
+	struct partset missing; /* empty exactly in MESH_CAUGHT_UP */
+	unsigned missing_min;   /* the fewest so far */
+	uint64_t began_us, progress_us;
+	bool was_alone; /* it knew no other member at the last tick, and has had no link since */
+	bool serves_while_syncing;
+};
+
 struct mesh {
 	struct identity self;
 	char cluster_name[MESH_NAME_SIZE];
@@ -307,6 +324,7 @@ struct mesh {
 	struct origins origins;
 	uint64_t origins_version, acked_version;
 	struct mesh_audit audit;
+	struct catch_up catch_up;
 
 	struct ownership ownership;
 	struct release release[BH_PARTITIONS];
@@ -322,6 +340,13 @@ struct mesh {
 static inline const struct member *members_self(const struct mesh *m)
 {
 	return &m->members.table.row[0];
+}
+
+/* Returns true if the node has, in this partition, what its reachable peers had when it started or
+ * joined. Neither consistency-wait nor serve-while-syncing makes it true. */
+static inline bool has_caught_up(const struct mesh *m, unsigned p)
+{
+	return !partset_has(&m->catch_up.missing, p);
 }
 
 static inline uint64_t min_u64(uint64_t a, uint64_t b)

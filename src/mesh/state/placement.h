@@ -12,6 +12,7 @@ struct worker_channel;
 enum copy_state {
 	COPY_NONE,
 	COPY_INCOMING,  /* receives writes; its copy may be incomplete */
+	COPY_RETURNING, /* receives writes; its copy is complete, but may be old */
 	COPY_SERVING,   /* receives writes and takes clients' commands */
 	COPY_RETIRING,  /* receives writes while the last commands drain */
 	COPY_RELEASING, /* waits until the owners have its copy on disk */

@@ -151,7 +151,8 @@ static void read_shard(struct remote_shard *shard, struct wire *in)
 
 void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in)
 {
-	if (!connection_check_clock(m, l->stream, wire_u64(in)))
+	uint64_t wall_ms = wire_u64(in);
+	if (!connection_check_clock(m, l->stream, wall_ms))
 		return;
 	unsigned refusal = wire_u8(in);
 	if (!wire_require(in, refusal < REFUSAL__COUNT))
@@ -174,8 +175,10 @@ void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in)
 		} else if (!partset_has(&l->report.behind, p))
 			retarget(m, l, p, report_shard(l, p)->previous_ms);
 	}
-	if (!l->report.has_arrived)
+	if (!l->report.has_arrived) {
+		l->report.first_ms = wall_ms;
 		repair_note_first_report(l);
+	}
 	l->report.has_arrived = true;
 }
 

@@ -160,6 +160,34 @@ bool redirect_must_wait(const struct command *cmd, uint32_t argc, const struct a
 	       (cmd->flags & CMD_READONLY);
 }
 
+/* Returns the partitions that this node will serve, and that no node serves now. */
+static struct partset awaited_partitions(const struct topology *t)
+{
+	struct partset awaited = t->version != 0 ? t->routes.node[0].receives : partset_all();
+	for (unsigned i = 0; i < t->routes.node_count; i++)
+		awaited = partset_without(awaited, &t->routes.node[i].serves);
+	return awaited;
+}
+
+bool redirect_needs_catch_up(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			     bool may_move)
+{
+	const struct topology *t = redirect_topology();
+	const struct partset awaited = awaited_partitions(t);
+	const bool has_factor = proxy.settings.replication_factor != 0;
+	struct footprint f = { 0 };
+	if (cmd->parent == COMMAND_cluster && cmd->where == RUN_PROXY)
+		return false;
+	footprint_add(&f, cmd, argc, argv);
+	if (partset_is_empty(&f.partitions))
+		return !has_factor ||
+		       ((cmd->flags & (CMD_READONLY | CMD_WRITE)) && !partset_is_empty(&awaited));
+	if (footprint_is_served(&f, t))
+		return !has_factor;
+	const struct partset elsewhere = partset_without(f.partitions, &awaited);
+	return !may_move || !partset_includes(&elsewhere, &f.partitions);
+}
+
 bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {

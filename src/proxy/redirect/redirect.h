@@ -11,7 +11,11 @@ void redirect_start(void);
 /* With proxy.may_redirect, before each command. Returns true if the node has just started and
  * the command needs the routes, which have not arrived. */
 bool redirect_must_wait(const struct command *cmd, uint32_t argc, const struct arg *argv);
-/* After that. Returns true if the command must not run here and has been answered. Otherwise it
+/* Likewise, while the node is catching up with its peers. Returns true if the command needs data
+ * that is not served here yet; with `may_move`, only if no other node serves it either. */
+bool redirect_needs_catch_up(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			     bool may_move);
+/* After those. Returns true if the command must not run here and has been answered. Otherwise it
  * notes the command's partitions for WAIT, WATCH and the load figures. */
 bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv);

@@ -41,7 +41,8 @@ const struct node_view *stats_view(void)
 		.shard_count = proxy.shard_count,
 		.proxy_count = proxy.page_count,
 		.rates = &proxy.page->rates,
-		.is_loading = shards_loading() || shards_are_gated() || loader_is_active(),
+		.is_loading = shards_loading() || shards_are_gated() ||
+			      shards_catch_up() == MESH_SYNCING || loader_is_active(),
 		.uses_epoll = ev_backend(proxy.loop) == EVBACKEND_EPOLL,
 	};
 	for (unsigned s = 0; s < proxy.shard_count; s++) {

@@ -69,6 +69,7 @@ void info_peers(const struct info *i)
 	/* The shards' own pages are more recent than gossip's copy. */
 	if (shards_are_gated())
 		status->mesh.gate = MESH_GATE_CLOSED;
+	status->mesh.catch_up = shards_catch_up();
 	status->totals = (struct replica_totals){ 0 };
 	for (unsigned s = 0; s < proxy.shard_count; s++)
 		replica_totals_add(&status->totals, proxy.shards[s].page);

@@ -1,6 +1,7 @@
 /* The proxy's end of its links: ringing doorbells, knowing which shards are available. receive.c
  * reads the replies. */
 #include "bulkhead/base/clock.h"
+#include "bulkhead/mesh/page.h"
 #include "bulkhead/base/panic.h"
 #include "proxy.h"
 #include "reply/pending.h"
@@ -216,6 +217,13 @@ bool shards_are_gated(void)
 			return true;
 	}
 	return false;
+}
+
+enum mesh_catch_up shards_catch_up(void)
+{
+	if (proxy.gossip == NULL)
+		return MESH_CAUGHT_UP;
+	return gossippage_catch_up(proxy.gossip, proxy.clock, &proxy.settings, proxy.mono_ms);
 }
 
 const char *shards_refusal(unsigned shard)

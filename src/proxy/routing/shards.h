@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_PROXY_ROUTING_SHARDS_H
 #define BULKHEAD_PROXY_ROUTING_SHARDS_H
 
+#include "bulkhead/mesh/mesh.h"
 #include "proxy.h"
 
 #define SHARD_IS_HELD "WORKERLOST shard is held because it cannot start, command not executed"
@@ -40,6 +41,8 @@ const char *shards_absence(unsigned shard);
 const struct shard_link *shards_loading(void);
 /* In causal mode: is the node catching up, so that clients must not use its data? */
 bool shards_are_gated(void);
+/* Returns whether the shards have what the peers had when this node started or joined. */
+enum mesh_catch_up shards_catch_up(void);
 /* Where to run what any shard can: the first one, unless something long occupies it. */
 unsigned shards_any(void);
 

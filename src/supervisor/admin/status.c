@@ -11,6 +11,7 @@
 #include "admin/age.h"
 #include "admin/slot_report.h"
 #include "config/settings_sync.h"
+#include "gossip/gossip.h"
 #include "health/health.h"
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
@@ -39,7 +40,9 @@ static const char *node_state(const struct supervisor *sup)
 {
 	if (sup->is_stopping)
 		return "stopping";
-	return sup->was_ready ? "ready" : "starting";
+	if (!sup->was_ready)
+		return "starting";
+	return gossip_catch_up(sup) == MESH_SYNCING ? "syncing" : "ready";
 }
 
 /* Time since READY, in ms; 0: not ready. */

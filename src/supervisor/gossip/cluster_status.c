@@ -7,6 +7,7 @@
 #include "bulkhead/base/json.h"
 
 #include "admin/age.h"
+#include "gossip/gossip.h"
 
 enum { AGO_SIZE = 48 };
 
@@ -15,6 +16,7 @@ bool cluster_status_read(const struct supervisor *sup, struct figure_source *v)
 	enum slot_state state = sup->gossip.policy.state;
 	bool is_current = gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &v->status);
 
+	v->status.mesh.catch_up = gossip_catch_up(sup);
 	v->settings = &sup->settings;
 	v->gossip_state = state == SLOT_UP && !is_current ? "stalled" : slot_state_name(state);
 	v->now_ms = clock_real_ms();
@@ -124,6 +126,10 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
 	text_protocol(mesh, out);
+	if (mesh->catch_up != MESH_CAUGHT_UP)
+		buf_printf(out, "catching up: %u of %d partitions left, clients %s\n",
+			   mesh->missing_partitions, BH_PARTITIONS,
+			   mesh->catch_up == MESH_SYNCING ? "wait" : "may read old data");
 	text_placement(&mesh->placement, out);
 	text_audit(&v, &mesh->audit, out);
 	if (mesh->paused_partitions > 0)

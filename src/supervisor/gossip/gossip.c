@@ -98,6 +98,14 @@ void gossip_reconcile(struct supervisor *sup)
 	reconcile_dialer(sup);
 }
 
+enum mesh_catch_up gossip_catch_up(const struct supervisor *sup)
+{
+	if (!sup->has_gossip)
+		return MESH_CAUGHT_UP;
+	return gossippage_catch_up(sup->segments.gossip_map, sup->segments.clock_map,
+				   &sup->settings, clock_mono_ms());
+}
+
 void gossip_stop_dialer(struct supervisor *sup)
 {
 	child_stop(&sup->dialer.child);

@@ -2,6 +2,8 @@
 #ifndef BULKHEAD_SUPERVISOR_GOSSIP_GOSSIP_H
 #define BULKHEAD_SUPERVISOR_GOSSIP_GOSSIP_H
 
+#include "bulkhead/mesh/page.h"
+
 #include "supervisor.h"
 
 /* Creates whatever is missing or outdated. Idempotent; what fails is retried by the next call. */
@@ -9,5 +11,8 @@ void gossip_reconcile(struct supervisor *sup);
 
 /* Kills the dialer and waits for it. */
 void gossip_stop_dialer(struct supervisor *sup);
+
+/* Returns MESH_CAUGHT_UP on a standalone node. */
+enum mesh_catch_up gossip_catch_up(const struct supervisor *sup);
 
 #endif

@@ -26,6 +26,8 @@ enum {
 	ARCHIVE_GRACE_MS = 60000, /* beyond two archive intervals */
 };
 
+#define CATCHING_UP_TEXT "the node is catching up with its peers, clients get LOADING"
+
 enum severity { SEVERITY_ERROR, SEVERITY_WARNING };
 
 static const struct {
@@ -266,6 +268,18 @@ static void check_mesh(const struct mesh_status *mesh, struct health *h)
 		    "an audit found keys that differ between nodes");
 }
 
+static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)
+{
+	const struct amount left = amount(mesh->missing_partitions, "partitions left");
+	const char *detail = is_current ? left.text : "";
+
+	if (mesh->catch_up == MESH_SYNCING)
+		add(h, HEALTH_CATCHING_UP, detail, CATCHING_UP_TEXT);
+	else if (mesh->catch_up == MESH_BEHIND)
+		add(h, HEALTH_BEHIND_PEERS, detail,
+		    "the node has not caught up with its peers, clients may read old data");
+}
+
 static void check_causality(const struct supervisor *sup, enum mesh_gate gate, struct health *h)
 {
 	for (uint32_t i = 0; i < sup->shards; i++) {
@@ -273,8 +287,7 @@ static void check_causality(const struct supervisor *sup, enum mesh_gate gate, s
 			gate = MESH_GATE_CLOSED;
 	}
 	if (gate == MESH_GATE_CLOSED)
-		add(h, HEALTH_CATCHING_UP, "",
-		    "the node is catching up with its peers, clients get LOADING");
+		add(h, HEALTH_CATCHING_UP, "", CATCHING_UP_TEXT);
 	else if (gate == MESH_GATE_FORCED)
 		add(h, HEALTH_CAUSALITY_SUSPENDED, "",
 		    "consistency-wait has passed, reads may not be causally consistent");
@@ -295,6 +308,7 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 	is_current = cluster_status_read(sup, &view);
 	if (is_current)
 		check_mesh(&view.status.mesh, h);
+	check_catch_up(&view.status.mesh, is_current, h);
 	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
 		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
 }

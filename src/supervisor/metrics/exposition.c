@@ -16,6 +16,7 @@
 
 #include "admin/slot_report.h"
 #include "gossip/cluster_status.h"
+#include "gossip/gossip.h"
 #include "health/health.h"
 #include "process/crashes.h"
 
@@ -78,9 +79,9 @@ static void put_node(struct scrape *s)
 
 	metrics_family(&s->w, "build_info", "Version of the supervisor.");
 	put_info(s, "version", PACKAGE_VERSION);
-	put(s, "ready", "1 if the node has started, and a proxy and a shard are up.",
-	    sup->was_ready && !sup->is_stopping && is_any_up(sup->proxy, sup->proxies) &&
-		    is_any_up(sup->worker, sup->shards));
+	put(s, "ready", "1 if the node has started and caught up, and a proxy and a shard are up.",
+	    sup->was_ready && !sup->is_stopping && gossip_catch_up(sup) != MESH_SYNCING &&
+		    is_any_up(sup->proxy, sup->proxies) && is_any_up(sup->worker, sup->shards));
 	put(s, "uptime_seconds", "Time since the supervisor started.",
 	    (double)(clock_mono_ms() - sup->started_ms) / 1e3);
 	put_count(s, "crashes_total", "Entries added to bulkheadctl crash list.",

@@ -33,6 +33,7 @@
 
 #include "admin/admin.h"
 #include "disk/disk.h"
+#include "gossip/gossip.h"
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
 #include "jobs/snapshots.h"
@@ -228,6 +229,7 @@ void upgrade_exec(struct supervisor *sup)
 	}
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
+	sup->segments.clock_map->start.next_catch_up = gossip_catch_up(sup);
 	if (client) {
 		origin.operator_fd = client->fd;
 		inherit_note(OPERATOR_NAME, client->fd);

@@ -1,0 +1,232 @@
+/* Decides when a node that has started or joined has caught up with its peers (ADR 76).
+ *
+ *   SYNCING → CAUGHT_UP            it has every goal
+ *   SYNCING → BEHIND → CAUGHT_UP   no progress for consistency-wait, or serve-while-syncing
+ *
+ * A link's goal in a partition is the vector in the peer's first report that is newer than the
+ * link. It stays fixed, so it is reached even under constant writes. Only reports are needed, so
+ * peers that are catching up themselves serve as sources, and nodes may all start at once.
+ *
+ * Invariant: a node that knows another member becomes CAUGHT_UP only if it has reached a goal in
+ * every partition that it holds or owns, and no link has a goal that it has not reached.
+ */
+#include "catch_up.h"
+
+#include <inttypes.h>
+
+#include "membership/addresses.h"
+#include "membership/members.h"
+#include "membership/reach.h"
+#include "placement/ownership.h"
+#include "state/lookup.h"
+#include "util/events.h"
+
+/* How long a peer gets to connect, and then to report, before it counts as unreachable. */
+enum { ANSWER_US = PEER_DOWN_US };
+
+static bool is_alone(const struct mesh *m)
+{
+	return members_count(m) <= 1 || member_is_removed(members_self(m));
+}
+
+static void begin(struct mesh *m, enum mesh_catch_up state)
+{
+	struct catch_up *c = &m->catch_up;
+	c->state = state;
+	c->missing = state == MESH_CAUGHT_UP ? (struct partset){ 0 } : partset_all();
+	c->missing_min = BH_PARTITIONS;
+	c->began_us = c->progress_us = m->now.mono_us;
+}
+
+void catch_up_init(struct mesh *m, enum mesh_catch_up state)
+{
+	begin(m, state);
+	m->catch_up.was_alone = is_alone(m);
+}
+
+static bool has_foreign_writes(const struct mesh *m, const struct origins *origins)
+{
+	struct nodeset others = origins->seen;
+	uint64_t any = 0;
+	others.word[m->self.node_id / 64] &= ~(1ull << m->self.node_id % 64);
+	for (unsigned i = 0; i < sizeof(others.word) / sizeof(*others.word); i++)
+		any |= others.word[i];
+	return any != 0;
+}
+
+/* A node that was alone joins if its first peer has data. If that peer is empty, it is the one that
+ * joins, and this node's clients are not disturbed. */
+void catch_up_open(struct mesh *m, const struct peer_link *l)
+{
+	struct catch_up *c = &m->catch_up;
+	if (c->was_alone && has_foreign_writes(m, &l->stream->origins) &&
+	    !FAULT_BREAKS("catch_up.join"))
+		begin(m, c->serves_while_syncing ? MESH_BEHIND : MESH_SYNCING);
+	c->was_alone = false;
+}
+
+void catch_up_note_loss(struct mesh *m)
+{
+	if (m->catch_up.state == MESH_CAUGHT_UP)
+		begin(m, MESH_BEHIND);
+}
+
+void mesh_note_loading(struct mesh *m)
+{
+	m->catch_up.began_us = m->catch_up.progress_us = m->now.mono_us;
+}
+
+enum mesh_catch_up mesh_catch_up(const struct mesh *m)
+{
+	return m->catch_up.state;
+}
+
+static bool is_first_attempt(const struct mesh *m, const struct address *a)
+{
+	return a->text[0] != '\0' && a->failures == 0 && address_is_pending(m, a);
+}
+
+/* Returns true while a node that is not connected may still turn out to be reachable. */
+static bool expects_link(const struct mesh *m)
+{
+	if (elapsed_us(m, m->catch_up.began_us) >= ANSWER_US ||
+	    member_is_removed(members_self(m)) || FAULT_BREAKS("catch_up.dial"))
+		return false;
+	for (unsigned i = 0; i < m->addresses; i++) {
+		if (is_first_attempt(m, m->address[i]))
+			return true;
+	}
+	for (unsigned i = 0; i < m->connections; i++) {
+		const struct mesh_stream *s = m->connection[i];
+		if (s->phase >= PHASE_IDENTIFIED && s->link == NULL && !s->is_finished)
+			return true;
+	}
+	for (const struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+		if (peer->node_id == 0 || peer->link != NULL)
+			continue;
+		if (reach_relay(m, peer) != NULL || (seeds_find(m, peer->announced.text) == NULL &&
+						     is_first_attempt(m, &peer->announced)))
+			return true;
+	}
+	return false;
+}
+
+static bool is_overdue(const struct mesh *m, const struct peer_link *l)
+{
+	return elapsed_us(m, l->stream->identified_us) >= ANSWER_US;
+}
+
+/* A report has the vectors of the workers' last poll, which may be older than the link. No goal is
+ * set in the tick of the first report, so that the placement already includes the peer's members.
+ * Nor is one set while the local worker is loading, since it would be old by the end. */
+static void set_goals(const struct mesh *m, struct peer_link *l)
+{
+	struct link_catch_up *c = &l->catch_up;
+	const struct partset unset = partset_without(partset_all(), &c->has_goal);
+	if (!c->has_begun) {
+		c->has_begun = l->report.has_arrived;
+		return;
+	}
+	PARTSET_EACH (p, &unset) {
+		const struct remote_shard *shard = report_shard(l, p);
+		if (shard->is_stalled || !m->partition[p].channel->is_ready ||
+		    (shard->clock_ms < l->report.first_ms && !is_overdue(m, l)))
+			continue;
+		stored_set(&c->goal[p], stored_get(&l->report.latest[p]));
+		partset_add(&c->has_goal, p);
+	}
+}
+
+/* A peer that has since dropped its copy reports less than the goal. */
+static bool lacks_goal(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return partset_has(&l->report.behind, p) &&
+	       !stored_includes(&m->partition[p].applied, &l->catch_up.goal[p]) &&
+	       !FAULT_BREAKS("catch_up.goal");
+}
+
+static bool has_partition(const struct mesh *m, unsigned p)
+{
+	const struct ownership *own = &m->ownership;
+	bool has_source = false;
+	if (own->is_enabled && ownership_is_owner(m, p) && !partset_has(&m->written, p))
+		return false; /* its copy is not complete */
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		bool has_goal = partset_has(&l->catch_up.has_goal, p);
+		if (!reach_hears(m, l))
+			continue;
+		if (has_goal ? lacks_goal(m, l, p) : !is_overdue(m, l))
+			return false;
+		has_source |= has_goal;
+	}
+	return has_source;
+}
+
+static struct partset find_missing(struct mesh *m)
+{
+	struct partset missing = { 0 };
+	for (unsigned i = 0; i < m->links; i++)
+		set_goals(m, m->link[i]);
+	if (expects_link(m))
+		return partset_all();
+	for (unsigned p = 0; p < BH_PARTITIONS && !is_alone(m); p++) {
+		if (!has_partition(m, p))
+			partset_add(&missing, p);
+	}
+	return missing;
+}
+
+/* One partition can take long to fetch or to merge. A repair ends when its source stalls. */
+static bool is_moving(const struct mesh *m, unsigned p)
+{
+	const struct mesh_partition *part = &m->partition[p];
+	bool is_merging = part->channel->is_polling && !stored_includes(&part->applied, &part->fed);
+	return !partset_has(&m->paused, p) && (partset_has(&m->repairing, p) || is_merging);
+}
+
+static void note_progress(struct mesh *m)
+{
+	struct catch_up *c = &m->catch_up;
+	unsigned count = partset_count(&c->missing);
+	if (count < c->missing_min) {
+		c->missing_min = count;
+		c->progress_us = m->now.mono_us;
+	}
+	PARTSET_EACH (p, &c->missing) {
+		if (is_moving(m, p))
+			c->progress_us = m->now.mono_us;
+	}
+}
+
+static const char *obstacle(const struct mesh *m)
+{
+	if (m->links == 0)
+		return "no member is reachable";
+	return partset_is_empty(&m->paused) ? "a peer or a shard is unavailable"
+					    : "merging is paused";
+}
+
+void catch_up_tick(struct mesh *m)
+{
+	struct catch_up *c = &m->catch_up;
+	c->was_alone = is_alone(m);
+	if (c->state == MESH_CAUGHT_UP)
+		return;
+	c->missing = find_missing(m);
+	note_progress(m);
+	if (partset_is_empty(&c->missing)) {
+		c->state = MESH_CAUGHT_UP;
+		if (!c->was_alone)
+			events_log(m, false, "this node has caught up with its peers");
+	} else if (c->state == MESH_SYNCING && c->serves_while_syncing) {
+		c->state = MESH_BEHIND;
+	} else if (c->state == MESH_SYNCING && !c->was_alone &&
+		   elapsed_us(m, c->progress_us) > m->consistency_wait_us) {
+		c->state = MESH_BEHIND;
+		events_log(m, true,
+			   "serving clients although this node may be behind its peers: %s, and "
+			   "consistency-wait (%" PRIu64 " s) has passed",
+			   obstacle(m), m->consistency_wait_us / (1000 * 1000));
+	}
+}

@@ -1,0 +1,14 @@
+#ifndef BULKHEAD_MESH_CATCH_UP_H
+#define BULKHEAD_MESH_CATCH_UP_H
+
+#include "state/mesh.h"
+
+/* After the member table has been opened. */
+void catch_up_init(struct mesh *m, enum mesh_catch_up state);
+void catch_up_open(struct mesh *m, const struct peer_link *l);
+/* A worker has been reloaded from files, and may have lost writes. */
+void catch_up_note_loss(struct mesh *m);
+/* Ahead of ownership_tick(), which acts on the result. */
+void catch_up_tick(struct mesh *m);
+
+#endif
