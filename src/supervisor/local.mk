@@ -136,6 +136,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/shm/clock.h \
 	src/supervisor/shm/memory.c \
 	src/supervisor/shm/memory.h \
+	src/supervisor/shm/transient.c \
+	src/supervisor/shm/transient.h \
 	src/supervisor/shm/nodepage.c \
 	src/supervisor/shm/nodepage.h \
 	src/supervisor/shm/segments.c \

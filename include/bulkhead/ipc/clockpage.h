@@ -41,6 +41,11 @@ struct node_memory {
 	_Atomic uint64_t page_tables, private;                 /* of all processes of the node */
 	/* `used` is over the second line and has stopped falling: waiting is in vain (ADR 38) */
 	_Atomic uint64_t is_stuck;
+	/* The part of `used` that requests and clients have taken lately. No key is evicted for it
+	 * (ADR 62). */
+	_Atomic uint64_t transient;
+	/* The part of that which long-running requests hold. Their claims include it as well. */
+	_Atomic uint64_t running;
 };
 
 /* Exports of the data as RDB files: one at a time. `saves` is an rdb_number (info/checkpoints.h);

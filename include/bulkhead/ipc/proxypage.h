@@ -127,6 +127,11 @@ struct proxypage {
 	uint64_t direct_reads[BH_SHARDS_MAX]; /* stats.direct_reads by shard */
 	int64_t tls_expiry_s;                 /* of the server certificate, as Unix time; 0: none */
 	uint64_t partition_commands[BH_PARTITIONS]; /* only under a replication factor */
+	/* Of node-memory (proxy/budget.c): what this proxy has taken since the measurement
+	 * claimed_sample, and what its clients' subscriptions take here and in the shards. */
+	_Alignas(64) _Atomic uint64_t claimed_bytes;
+	_Atomic uint64_t claimed_sample;
+	_Atomic uint64_t subscription_bytes;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

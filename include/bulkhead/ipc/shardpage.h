@@ -319,6 +319,12 @@ struct shard_usage {
 	_Atomic uint64_t grown_bytes, sample; /* growth since that node-memory sample */
 };
 
+/* Memory that a shard's requests take between two measurements (worker/memory/claim.c). */
+struct shard_claim {
+	_Atomic uint64_t bytes;        /* which other processes leave to it */
+	_Atomic uint64_t recent_bytes; /* of its arena that lately held no data, at most */
+};
+
 /* Stores only a changed value, so that the line stays in the readers' caches. */
 static inline void shard_usage_set(_Atomic uint64_t *word, uint64_t value)
 {
@@ -379,6 +385,7 @@ struct shardpage {
 	_Alignas(64) struct round_words round;
 	_Alignas(64) struct gate_words gate;
 	_Alignas(64) struct conflict_log conflict_log;
+	_Alignas(64) struct shard_claim claim;
 };
 
 /* Returns true if a round is staged. It may be visible on other shards already. */

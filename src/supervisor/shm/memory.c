@@ -28,6 +28,7 @@
 
 #include "jobs/snapshots.h"
 #include "shm/segments.h"
+#include "shm/transient.h"
 
 #define PROC_FILE_MAX 8192
 #define STAT_BLOCK_BYTES 512 /* whatever st_blksize says */
@@ -68,6 +69,8 @@ struct process_memory memory_of_process(pid_t pid)
 
 struct figures {
 	uint64_t arenas, shardpages, replies, requests, pages, page_tables, private;
+	/* What requests can drive besides data, by shard and for all proxies. */
+	uint64_t of_shard[BH_SHARDS_MAX], of_proxies;
 };
 
 static uint64_t segment_bytes(int fd)
@@ -77,6 +80,23 @@ static uint64_t segment_bytes(int fd)
 	return fstat(fd, &st) == 0 ? (uint64_t)st.st_blocks * STAT_BLOCK_BYTES : 0;
 }
 
+#define PAGE_WORD(sup, shard, field) \
+	segments_read_word(sup, shard, offsetof(struct shardpage, field))
+
+static void add_shard(const struct supervisor *sup, uint32_t i, struct figures *f)
+{
+	uint64_t arena = segment_bytes(sup->segments.shard[i].arena);
+	uint64_t page = segment_bytes(sup->segments.shard[i].page);
+	uint64_t data = PAGE_WORD(sup, i, usage.data_bytes);
+	uint64_t recent = PAGE_WORD(sup, i, claim.recent_bytes);
+	uint64_t not_data = arena > data ? arena - data : 0;
+
+	f->arenas += arena;
+	f->shardpages += page;
+	f->replies += segment_bytes(sup->segments.shard[i].replies);
+	f->of_shard[i] += page + (recent < not_data ? recent : not_data);
+}
+
 static void add_segments(const struct supervisor *sup, struct figures *f)
 {
 	const struct segments *seg = &sup->segments;
@@ -84,11 +104,8 @@ static void add_segments(const struct supervisor *sup, struct figures *f)
 	f->pages += segment_bytes(seg->clock);
 	if (sup->has_gossip)
 		f->pages += segment_bytes(seg->gossip);
-	for (uint32_t i = 0; i < sup->shards; i++) {
-		f->arenas += segment_bytes(seg->shard[i].arena);
-		f->shardpages += segment_bytes(seg->shard[i].page);
-		f->replies += segment_bytes(seg->shard[i].replies);
-	}
+	for (uint32_t i = 0; i < sup->shards; i++)
+		add_shard(sup, i, f);
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		const struct proxy_segments *p = &seg->proxy[i];
 
@@ -100,12 +117,14 @@ static void add_segments(const struct supervisor *sup, struct figures *f)
 	}
 }
 
-static void add_process(struct figures *f, pid_t pid)
+/* Returns the process's private bytes. */
+static uint64_t add_process(struct figures *f, pid_t pid)
 {
 	struct process_memory m = memory_of_process(pid);
 
 	f->private += m.private_bytes;
 	f->page_tables += m.table_bytes;
+	return m.private_bytes;
 }
 
 static void add_processes(struct supervisor *sup, struct figures *f)
@@ -117,8 +136,12 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 	slots_each(slot, i, sup)
 	{
 		f->pages += segment_bytes(slot->crashpage_fd);
-		if (slot->pid > 0)
-			add_process(f, slot->pid);
+		uint64_t bytes = slot->pid > 0 ? add_process(f, slot->pid) : 0;
+
+		if (slot->role == ROLE_WORKER)
+			f->of_shard[slot->index] += bytes;
+		else if (slot->role == ROLE_PROXY)
+			f->of_proxies += bytes;
 	}
 	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
 		if (c->memory != CHILD_MEMORY_NONE)
@@ -126,6 +149,33 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		if (c->memory == CHILD_MEMORY_ALL)
 			f->private += memory_of_process(c->pid).shared_bytes;
 	}
+}
+
+/* What a worker takes during one request is transient, however long the request runs. */
+static void publish_transient(const struct supervisor *sup, const struct figures *f)
+{
+	static struct transient history;
+	static struct {
+		uint64_t loop_turns, bytes;
+	} between[BH_SHARDS_MAX]; /* when the worker was last seen to get on */
+	struct node_memory *m = &sup->segments.clock_map->memory;
+	uint64_t bytes = f->of_proxies + f->requests, running = 0;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		uint64_t turns = PAGE_WORD(sup, i, stats.loop_turns);
+
+		if (turns != between[i].loop_turns || f->of_shard[i] < between[i].bytes ||
+		    PAGE_WORD(sup, i, open_link) == UINT64_MAX)
+			between[i].bytes = f->of_shard[i];
+		between[i].loop_turns = turns;
+		bytes += between[i].bytes;
+		running += f->of_shard[i] - between[i].bytes;
+	}
+	bool is_full = node_memory_room(m, NODE_FULL_PERCENT) < 0;
+	uint64_t lasting = transient_add(&history, bytes, is_full);
+
+	atomic_store_explicit(&m->transient, running + bytes - lasting, memory_order_relaxed);
+	atomic_store_explicit(&m->running, running, memory_order_relaxed);
 }
 
 static void publish(struct node_memory *m, const struct figures *f, uint64_t limit)
@@ -225,6 +275,7 @@ void memory_measure(struct supervisor *sup)
 
 	add_segments(sup, &f);
 	add_processes(sup, &f);
+	publish_transient(sup, &f);
 	publish(&sup->segments.clock_map->memory, &f, sup->settings.node_memory);
 	judge_progress(sup);
 	report(sup);
