@@ -7,8 +7,11 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
+#include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
+
+enum { SHORT_FRAME_BYTES = 64 << 10 }; /* too little to check against node-memory */
 
 static uint64_t load(const _Atomic uint64_t *word)
 {
@@ -50,6 +53,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 			       "the log takes no effect of this length");
 	if (frame->len + bytes + 256 > WAL_PAYLOAD_MAX)
 		tx_out_of_room(wal->sh, TX_SHORT_OF_UNDO, "the log takes no frame of this length");
+	if (frame->len + bytes > SHORT_FRAME_BYTES)
+		memory_enforce(wal->sh, 0, 2 * bytes); /* the frame and its copy in the buffer */
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
 	effect_encode(e, frame);

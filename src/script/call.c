@@ -323,17 +323,33 @@ static void settle(lua_State *L, const struct exec *y, enum tx_shortage shortage
 	(void)engine_doom(L, DOOM_ABORTED, n > 0 ? text : "ERR another shard was lost");
 }
 
-static void run_command(lua_State *L, struct exec *y, uint64_t begin_ns)
+void call_free_reply(void)
 {
-	struct attempt a = { script_run.x, y };
 	buf_clear(&call.reply);
 	if (call.reply.cap > REPLY_KEEP_BYTES)
 		buf_free(&call.reply);
+}
+
+/* Redis never refuses a script for memory after its first write, so scripts do not expect it. Such
+ * a script is undone instead. */
+static void doom_if_written(lua_State *L, bool has_written)
+{
+	if (has_written)
+		(void)engine_doom(L, DOOM_ABORTED, ERR_OOM_NODE);
+}
+
+static void run_command(lua_State *L, struct exec *y, uint64_t begin_ns)
+{
+	struct attempt a = { script_run.x, y };
+	bool has_written = script_run.is_dirty;
+	call_free_reply();
 	script_run.is_dirty |= (y->cmd->flags & CMD_WRITE) != 0;
 	enum tx_shortage shortage = tx_try(y->sh, attempt, &a);
 	y->db = script_run.db; /* as MONITOR shows a SELECT */
 	command_count(y, begin_ns);
 	settle(L, y, shortage);
+	if (exec_lacked_memory(y))
+		doom_if_written(L, has_written);
 }
 
 /* ---- errors that count ---- */
@@ -403,6 +419,8 @@ static int run_call(lua_State *L, bool is_raised)
 	if (error) {
 		if (y.cmd)
 			y.sh->page->stats.commands[y.cmd->id].rejected++;
+		if (strcmp(error, ERR_OOM_NODE) == 0)
+			doom_if_written(L, run->is_dirty);
 		char text[SCRIPT_ERROR_MAX];
 		snprintf(text, sizeof(text), "%s%s", has_code(error) ? "-" : "", error);
 		engine_push_error(L, text);

@@ -23,8 +23,7 @@ enum {
 	DEPTH_MAX = RESP_DEPTH_MAX - 8, /* of a reply: EXEC may put it into another one */
 	STACK_SLOTS = 8,                /* that one level takes */
 	LOOK_EVERY = 1024,              /* values */
-	REPLY_COPIES = 3,               /* built here, lent in the arena, kept by the proxy */
-	ROOM_STEP = 1 << 20,            /* bytes after which memory is asked for again */
+	LOOK_EVERY_BYTES = 1 << 20,
 	REPLY_BYTES_MAX = 512 << 20,
 };
 
@@ -154,25 +153,26 @@ void convert_reply(lua_State *L, const char *p, size_t n)
 
 struct writing {
 	struct buf *out;
-	size_t room_to; /* up to there memory has been asked for */
+	size_t look_at; /* length of the reply at which to look again */
 	unsigned values;
 };
 
 static void write_one(lua_State *L, struct writing *w, unsigned depth);
 
-/* Before `n` bytes more. A table that holds a long string many times is a long reply. */
+/* Before `n` bytes more. A table that holds a long string many times is a long reply. A script
+ * whose reply is refused is undone, so that the error is true. */
 static void ask_for_room(lua_State *L, struct writing *w, size_t n)
 {
-	if (++w->values % LOOK_EVERY == 0)
+	size_t len = w->out->len + n;
+	if (++w->values % LOOK_EVERY == 0 || len > w->look_at) {
 		engine_look(L);
-	if (w->out->len + n <= w->room_to)
-		return;
-	engine_look(L);
-	w->room_to = w->out->len + n + ROOM_STEP;
-	if (w->room_to > REPLY_BYTES_MAX)
-		(void)engine_raise(L, "the script's reply is too long: at most 512 MiB");
-	if (!memory_allows(script_run.x->sh, REPLY_COPIES * w->room_to))
-		(void)engine_raise(L, "-" ERR_OOM_NODE);
+		w->look_at = len + LOOK_EVERY_BYTES;
+	}
+	if (len > REPLY_BYTES_MAX)
+		(void)engine_doom(L, DOOM_ABORTED,
+				  "ERR the script's reply is too long: at most 512 MiB");
+	if (!memory_allows_reply(script_run.x->sh, w->out, n))
+		(void)engine_doom(L, DOOM_ABORTED, ERR_OOM_NODE);
 }
 
 static void write_number(lua_State *L, struct writing *w)

@@ -1,8 +1,7 @@
 /* Lua states and the running of scripts.
  *
  * Two states: one for EVAL, one for functions, so that a library cannot reach what scripts see.
- * Their memory is counted and limited by the allocator below; a script that asks for more gets
- * Lua's own memory error.
+ * heap.c counts and limits their memory.
  *
  * A script is interrupted now and then to look whether it shall end (interrupt.c), and redis.call()
  * looks, too. A script that shall end is doomed: the error that says so is raised again at each
@@ -19,7 +18,6 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/scope.h"
@@ -29,23 +27,14 @@
 #include "interrupt.h"
 
 enum { LOOK_EVERY_NS = 5000000 };
-/* Garbage that is left where it is, and steps of Lua's collector at a time. */
-enum { GARBAGE_BYTES = 1 << 20, COLLECTOR_STEPS = 32 };
 
 struct script_run script_run;
 struct engine script_engine, function_engine;
 
-static uint64_t bytes_max = 256ull << 20;
-
-void script_set_memory(uint64_t bytes)
-{
-	bytes_max = bytes;
-}
-
 void script_follow(const struct shard *sh)
 {
 	static uint64_t seen;
-	if (sh->scripts_flushed == seen || script_run.x)
+	if (script_run.x || (sh->scripts_flushed == seen && !heap_is_crowded(&script_engine, sh)))
 		return;
 	seen = sh->scripts_flushed;
 	engine_close(&script_engine);
@@ -63,20 +52,6 @@ uint64_t script_function_bytes(void)
 
 /* ---- states ---- */
 
-static void *allocate(void *arg, void *block, size_t old_size, size_t size)
-{
-	struct engine *e = arg;
-	size_t old = block ? old_size : 0; /* without a block it is a type */
-	if (size > old && e->bytes - old + size > bytes_max)
-		return NULL;
-	e->bytes = e->bytes - old + size;
-	if (size == 0) {
-		mem_free(block);
-		return NULL;
-	}
-	return mem_realloc(block, size);
-}
-
 static int on_panic(lua_State *L)
 {
 	const char *text = lua_tostring(L, -1);
@@ -87,7 +62,7 @@ lua_State *engine_state(struct engine *e)
 {
 	if (e->L)
 		return e->L;
-	lua_State *L = lua_newstate(allocate, e);
+	lua_State *L = lua_newstate(heap_allocate, e);
 	if (!L)
 		fatal(EX_CONFIG, "no memory for a Lua state: raise script-memory");
 	lua_atpanic(L, on_panic);
@@ -107,47 +82,7 @@ void engine_close(struct engine *e)
 		lua_close(e->L);
 	e->L = NULL;
 	e->live_bytes = 0;
-}
-
-void engine_rest(struct engine *e)
-{
-	if (e->L && e->bytes > bytes_max / 2)
-		lua_gc(e->L, LUA_GCCOLLECT, 0);
-}
-
-/* Those of the last script. */
-static int forget_arguments(lua_State *L)
-{
-	lua_pushnil(L);
-	script_sandbox_set_global(L, "KEYS");
-	lua_pushnil(L);
-	script_sandbox_set_global(L, "ARGV");
-	return 0;
-}
-
-/* False: there is little garbage. */
-static bool collect_some(struct engine *e)
-{
-	if (!e->L || e->bytes < e->live_bytes + GARBAGE_BYTES)
-		return false;
-	lua_pushcfunction(e->L, forget_arguments);
-	if (lua_pcall(e->L, 0, 0, 0) != LUA_OK)
-		lua_pop(e->L, 1); /* there is no memory, even for that */
-	for (unsigned i = 0; i < COLLECTOR_STEPS; i++) {
-		if (lua_gc(e->L, LUA_GCSTEP, 0) == 0)
-			continue;
-		/* The first cycle may have begun before there was garbage. */
-		if (++e->cycles >= 2)
-			e->live_bytes = e->bytes;
-		break;
-	}
-	return true;
-}
-
-bool script_idle_step(void)
-{
-	bool more = collect_some(&script_engine);
-	return collect_some(&function_engine) || more;
+	e->allowed_bytes = 0;
 }
 
 /* ---- errors ---- */
@@ -347,7 +282,8 @@ static void end(struct script_run *run)
 	interrupt_end(run->engine->L);
 	if (host)
 		host->script_end(host->arg);
-	engine_rest(run->engine);
+	call_free_reply();
+	heap_rest(run->engine, run->x->sh);
 }
 
 static void reply_error(const struct script_run *run, const struct described *d)
@@ -368,6 +304,10 @@ void engine_run(engine_push_fn push)
 	begin(run);
 	pushing = push;
 	bool is_done = call_protected(run->engine->L, call_and_reply, &d);
+	if (!is_done && run->lacks_memory && run->doom == DOOM_NONE) {
+		run->doom = DOOM_ABORTED;
+		snprintf(run->error, sizeof(run->error), "%s", ERR_OOM_NODE);
+	}
 	end(run);
 	switch (run->doom) {
 	case DOOM_NEEDS_ALL:

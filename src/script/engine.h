@@ -1,6 +1,7 @@
 /* Private to src/script: Lua states, and the script that runs.
  *
- *   engine.c   states, their memory, running a function with everything that can end it
+ *   engine.c   states, running a function with everything that can end it
+ *   heap.c     their memory
  *   call.c     redis.call and redis.pcall
  *   api.c      the rest of the table `redis`
  *   convert.c  replies to Lua values and back
@@ -28,8 +29,9 @@ struct engine {
 	lua_State *L; /* NULL: is made when it is needed */
 	uint64_t bytes;
 	uint64_t number;     /* counts the states: another one knows nothing of what this one did */
-	uint64_t live_bytes; /* after the last collection by script_idle_step() */
-	unsigned cycles;     /* since the last script */
+	uint64_t live_bytes; /* after the last complete collection */
+	uint64_t allowed_bytes; /* for which node-memory has been asked */
+	unsigned cycles;        /* since the last script */
 };
 
 /* Why a script must end, whatever it does about it. */
@@ -50,7 +52,8 @@ struct script_run {
 	bool is_loading;   /* the body of a library: registers functions, calls no commands */
 	bool is_read_only; /* may not write */
 	bool allows_oom;
-	bool is_dirty; /* it has written, so memory that runs out stops it no more */
+	bool is_dirty;     /* it has written, so maxmemory stops it no more */
+	bool lacks_memory; /* node-memory had no room for Lua's heap */
 	unsigned db;
 	int resp;             /* of what redis.call() answers */
 	uint64_t looked_ns;   /* when it last looked whether it shall end */
@@ -69,8 +72,13 @@ extern struct engine script_engine, function_engine;
 lua_State *engine_state(struct engine *e);
 /* Gives the state up: everything that was compiled is forgotten. No script runs. */
 void engine_close(struct engine *e);
-/* After a script: closes a state that has come close to its limit, collects garbage else. */
-void engine_rest(struct engine *e);
+
+/* heap.c: the lua_Alloc of the engine `arg`. */
+void *heap_allocate(void *arg, void *block, size_t old_size, size_t size);
+/* Do compiled scripts take so much that the state should be given up? */
+bool heap_is_crowded(const struct engine *e, const struct shard *sh);
+/* After a script: collects its garbage at once if memory is short. */
+void heap_rest(struct engine *e, const struct shard *sh);
 
 /* What runs in protected mode, because Lua may run out of memory anywhere: pushes a function and
  * its arguments and returns how many these are. */
@@ -103,6 +111,8 @@ int api_call(lua_State *L);
  * this object; else it is told now that there was one. */
 void call_settle_error(const void *reply);
 int api_pcall(lua_State *L);
+/* Frees the last command's reply if it was long. */
+void call_free_reply(void);
 /* The n values on the stack as the arguments of a command, valid until the next call; NULL: one of
  * them is no string or number. */
 const struct arg *call_read_args(lua_State *L, int n);

@@ -140,6 +140,10 @@ static const struct compiled *get_compiled(struct exec *x, const uint8_t sha[HAS
 	compiling.error[0] = 0;
 	bool is_done = engine_try(compile);
 	script_run.x = NULL;
+	if (script_run.lacks_memory && (!is_done || compiling.error[0])) {
+		exec_error(x, ERR_OOM_NODE);
+		return NULL;
+	}
 	if (!is_done || compiling.error[0]) {
 		exec_errorf(x, "ERR Error compiling script (new function): %s",
 			    is_done ? compiling.error : "not enough memory");

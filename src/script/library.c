@@ -477,7 +477,9 @@ static bool learn(struct exec *x, const struct arg *code, uint32_t skip,
 	bool is_done = engine_try(run_new_body);
 	script_run.x = NULL;
 	const char *error = script_run.error, *compiling = strstr(error, "Error compiling");
-	if (!is_done && compiling)
+	if (!is_done && script_run.lacks_memory)
+		exec_error(x, ERR_OOM_NODE);
+	else if (!is_done && compiling)
 		exec_errorf(x, "ERR %s", compiling);
 	else if (!is_done)
 		exec_errorf(x, "ERR Error registering functions: %s", error);

@@ -31,6 +31,7 @@ src_script_libscript_a_SOURCES = \
 	src/script/fetch.c \
 	src/script/format.c \
 	src/script/frame.c \
+	src/script/heap.c \
 	src/script/interrupt.c \
 	src/script/interrupt.h \
 	src/script/library.c \

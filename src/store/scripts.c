@@ -85,6 +85,32 @@ static void keep(struct shard *sh, struct script_text *t)
 	t->is_kept = true;
 }
 
+static uint64_t transient_bytes(const struct shard *sh, const struct scripts *s)
+{
+	uint64_t bytes = 0;
+	for (const struct script_text *t = s->oldest; t; t = t->next)
+		bytes += arena_usable(sh, t);
+	return bytes;
+}
+
+/* Makes room for a text of `len` bytes that only EVAL brought. Returns true if any was dropped. */
+static bool drop_oldest(struct shard *sh, struct scripts *s, uint32_t len)
+{
+	uint64_t before = s->transient, limit = sh->table_bytes_max;
+	for (unsigned i = 0; before >= SCRIPTS_TRANSIENT_MAX && i < SCRIPTS_DROP; i++)
+		drop(sh, s, s->oldest);
+	if (limit != 0 && s->text_bytes + len > limit) {
+		uint64_t bytes = transient_bytes(sh, s) + len;
+		uint64_t target = bytes > limit ? limit / 2 : bytes;
+		while (s->oldest && bytes > target) {
+			bytes -= arena_usable(sh, s->oldest);
+			drop(sh, s, s->oldest);
+		}
+	}
+	sh->page->stats.evicted_scripts += before - s->transient;
+	return s->transient != before;
+}
+
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,
 		 uint32_t len, bool is_kept)
 {
@@ -95,11 +121,7 @@ bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void
 		return false;
 	}
 	struct scripts *s = touched(sh);
-	bool is_dropping = !is_kept && s->transient >= SCRIPTS_TRANSIENT_MAX;
-	for (unsigned i = 0; is_dropping && i < SCRIPTS_DROP && s->oldest; i++) {
-		drop(sh, s, s->oldest);
-		sh->page->stats.evicted_scripts++;
-	}
+	bool is_dropping = !is_kept && drop_oldest(sh, s, len);
 	t = arena_alloc(sh, sizeof(*t) + len);
 	*t = (struct script_text){ .len = len, .is_kept = is_kept };
 	memcpy(t->sha, sha, sizeof(t->sha));

@@ -45,6 +45,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/hooks.h \
 	src/worker/memory/budget.c \
 	src/worker/memory/budget.h \
+	src/worker/memory/claim.c \
+	src/worker/memory/claim.h \
 	src/worker/memory/defragger.c \
 	src/worker/memory/defragger.h \
 	src/worker/memory/eviction.c \

@@ -25,6 +25,7 @@ enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500 };
 /* Where requests never end, upkeep gets 1/n of their time, but not much of it in one piece. */
 enum { BUSY_SHARE = 4, SHARE_NS_MAX = 2000000 };
 enum { RESERVE_STEPS = 8 }; /* of filling up the allocator's reserve in one turn */
+enum { LOST_SHARE = 16 };   /* a worker may leak at most 1/n of node-memory */
 
 static uint64_t micros(const struct timeval *t)
 {
@@ -61,9 +62,15 @@ static unsigned elapsed_ms(struct worker *w)
  * begins without, and to clients that is a pause of milliseconds. */
 static void look_at_lost_memory(struct worker *w)
 {
-	if (w->shard.tx.lost_bytes < WORKER_LOST_BYTES_MAX || w->is_stopping)
+	uint64_t share = w->settings.node_memory / LOST_SHARE;
+	uint64_t limit =
+		share != 0 && share < WORKER_LOST_BYTES_MAX ? share : WORKER_LOST_BYTES_MAX;
+	if (w->shard.tx.lost_bytes > mem_used())
+		w->shard.tx.lost_bytes =
+			mem_used(); /* buffers that had an owner were freed since */
+	if (w->shard.tx.lost_bytes < limit || w->is_stopping)
 		return;
-	log_info("commands that ran out of undo space or arena leaked %" PRIu64 " bytes; "
+	log_info("commands that ran out of undo space or memory leaked %" PRIu64 " bytes; "
 		 "restarting the worker to free them",
 		 w->shard.tx.lost_bytes);
 	w->is_stopping = true;
@@ -80,6 +87,7 @@ static void return_memory(struct worker *w)
 	if (w->body.capacity > SCRATCH_KEEP_BYTES)
 		request_body_fini(&w->body);
 	scratch_trim();
+	claim_tick(w);
 }
 
 static void count_time_over_maxmemory(struct worker *w, unsigned ms)
@@ -113,8 +121,8 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	saver_tick(w);
 	defragger_tick(w);
 	w->replication.needs_maintenance = true;
-	look_at_lost_memory(w);
 	return_memory(w);
+	look_at_lost_memory(w);
 }
 
 void upkeep_start(struct worker *w)

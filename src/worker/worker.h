@@ -24,6 +24,7 @@
 #include "bulkhead/store/reader.h"
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
+#include "memory/claim.h"
 #include "memory/defragger.h"
 #include "memory/eviction.h"
 #include "memory/usage.h"
@@ -159,6 +160,7 @@ struct worker {
 	uint64_t freeing_at; /* bytes of data when last something waited to be freed; 0: nothing */
 	bool expire_is_behind, evict_is_behind;
 	struct usage usage;
+	struct claim claim;
 	struct eviction eviction;
 	struct defragger defragger;
 	uint64_t overhead_bytes; /* of the allocator, as of the last tick */

@@ -146,6 +146,8 @@ struct exec {
 	bool in_script;
 	/* Such a key was named: everything is undone and run again with all shards. */
 	bool needs_all;
+	/* One of several parts that shards run independently: it cannot be refused as a whole. */
+	bool is_part;
 	bool is_reply_unused; /* by the calling script, unless it is an error */
 	uint8_t reach;        /* enum script_reach; set by EVAL and EVALSHA */
 };
@@ -184,6 +186,8 @@ void exec_abort(struct exec *x, const char *text);
 /* The same for a command whose transaction ran out of something; by whoever caught that. */
 void exec_abort_short(struct exec *x, enum tx_shortage what);
 const char *exec_shortage(const struct shardpage *page, enum tx_shortage what);
+/* Is x's reply ERR_OOM_NODE? */
+bool exec_lacked_memory(const struct exec *x);
 /* Why the shard of this page takes no writes, if its log cannot be written; else NULL. Any
  * process; the text is good until the next call. */
 const char *exec_log_refusal(const struct shardpage *page);
@@ -195,6 +199,7 @@ const char *exec_log_refusal(const struct shardpage *page);
 #define ERR_NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
 #define ERR_OOM "OOM command not allowed when used memory > 'maxmemory'."
 #define ERR_OOM_NODE "OOM command not allowed when used memory > 'node-memory'."
+#define ERR_REPLY_DROPPED "OOM the command was executed, but there is no memory for its reply"
 #define ERR_ELEMENT_TOO_LARGE "ERR Elements are too large to be stored"
 #define ERR_TOO_MANY_CHANGES "ERR the command changes too many elements at once"
 #define ERR_LOG_FULL "MISCONF Errors writing to the AOF file: disk writes are stalled"

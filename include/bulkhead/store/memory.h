@@ -12,6 +12,10 @@
  * limits of bytes below (worker/memory/budget.c), because only it knows how much of the machine's
  * memory its arena holds already.
  *
+ * node_ceiling limits everything that requests take: blocks, the growth of the private heap (reply
+ * buffers, Lua, watched keys, the WAL frame) and the undo area. A large request publishes a claim,
+ * and may then use all of the node's room that no other process has taken (ADR 62).
+ *
  * Unused parts of chunks count nowhere here: removing a key moves its bytes from "used" to "unused
  * part of a chunk" until the chunk is empty, so a fragmented arena would evict far more than it
  * has to. Worker only.
@@ -28,8 +32,33 @@ bool memory_is_over(const struct shard *sh);
 bool memory_is_over_maxmemory(const struct shard *sh);
 /* The same for node-memory alone. */
 bool memory_is_over_node_limit(const struct shard *sh);
-/* May a request take so many bytes at once, here or in buffers on their way to the client? */
-bool memory_allows(const struct shard *sh, uint64_t bytes);
+/* What counts against node_ceiling. */
+uint64_t memory_taken_bytes(const struct shard *sh);
+/* What is left below node_ceiling; UINT64_MAX without a limit. */
+uint64_t memory_room(const struct shard *sh);
+/* May a request take so many bytes more, here or in buffers on their way to the client? */
+bool memory_allows(struct shard *sh, uint64_t bytes);
+/* The same for the private heap, to which the arena's free pages are of no use. */
+bool memory_allows_heap(struct shard *sh, uint64_t bytes);
+/* The same for memory that stays with the client after the request. A full cache grants each
+ * request a little, which must not add up. */
+bool memory_allows_keeping(struct shard *sh, uint64_t bytes);
+/* Called before the open transaction takes so many bytes in the arena and outside it. A client's
+ * large transaction that does not fit ends by tx_out_of_room(), unless it must not be refused. */
+void memory_enforce(struct shard *sh, uint64_t arena_bytes, uint64_t other_bytes);
+/* The slow half of memory_allows_reply(). */
+bool memory_allows_long_reply(struct shard *sh, const struct buf *reply, uint64_t more);
+
+/* Shorter replies are never refused, so that a full node still answers. */
+enum { MEMORY_LONG_REPLY_BYTES = 16 << 10 };
+
+/* May `reply` grow by `more` bytes, and then be copied on its way to the client? */
+static inline bool memory_allows_reply(struct shard *sh, const struct buf *reply, uint64_t more)
+{
+	return reply->len + more < MEMORY_LONG_REPLY_BYTES ||
+	       memory_allows_long_reply(sh, reply, more);
+}
+
 /* So many bytes go to another process's memory: until node-memory is measured again there is that
  * much less to take. */
 void memory_spend(struct shard *sh, uint64_t bytes);

@@ -157,6 +157,24 @@ struct recording {
 	uint64_t reclaim_ms;
 };
 
+/* What requests take besides the arena's blocks; store/memory.h. */
+struct memory_account {
+	bool is_admitted;       /* nothing is refused: other shards run parts of the same write */
+	uint64_t heap_bytes;    /* mem_used() when node_ceiling was set */
+	uint64_t held_bytes;    /* what the arena held then, without its slack */
+	uint64_t shared_bytes;  /* of the node's room above node_ceiling, which needs a claim */
+	uint64_t granted_bytes; /* memory_taken_bytes() that a full cache allows the next request */
+	uint64_t claimed_bytes; /* by the running request */
+	uint64_t grown_tx;      /* tx.begun_id of the next two */
+	uint64_t grown_bytes;   /* that it has passed to memory_enforce() */
+	uint64_t checked_bytes; /* grown_bytes at the last check */
+	/* Tells other processes of claimed_bytes. Returns what they have taken or claimed since
+	 * node_ceiling was set. NULL: there are none. */
+	uint64_t (*claim)(struct shard *sh);
+	/* Returns true if the open transaction may be aborted for lack of memory. NULL: never. */
+	bool (*may_abort)(struct shard *sh);
+};
+
 /* Whose request the open transaction runs; all 0: nobody's. */
 struct origin {
 	uint64_t client; /* id */
@@ -191,10 +209,14 @@ struct shard {
 	/* limits in bytes, 0: none; see store/memory.h */
 	uint64_t maxmemory;        /* of the data: what the other shards leave */
 	uint64_t node_limit;       /* of the data, by what is left of node-memory */
-	uint64_t node_ceiling;     /* of all blocks, for what cannot be evicted again */
+	uint64_t node_ceiling;     /* of memory_taken_bytes() */
 	uint64_t reply_bytes;      /* in blocks that hold unread replies: no data */
 	uint64_t string_bytes_max; /* proto-max-bulk-len; 0: 512 MiB */
 	uint64_t undo_bytes_max;   /* DEBUG UNDO-BYTES; 0: the whole undo area */
+	/* For each table that reads fill, tracked keys and EVAL's scripts: it must not displace the
+	 * keys of a cache. */
+	uint64_t table_bytes_max;
+	struct memory_account account;
 	/* tracking-table-max-keys: what this shard may track, if there is a limit */
 	uint64_t tracked_keys_max;
 	bool limits_tracked_keys;

@@ -24,6 +24,10 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
  * key. Any other command may change it. */
 bool watch_claim(struct shard *sh, const struct watcher_id *id, unsigned db, const struct key *k,
 		 bool *ret_is_new);
+/* What a watched key takes besides its name: its record, malloc's header and its buckets. */
+enum { WATCH_KEY_OVERHEAD = 96 };
+/* The memory that its keys take here. */
+uint64_t watch_bytes(const struct shard *sh, const struct watcher_id *id);
 /* How many keys it watches here; -1: one of them was changed, or has expired since. */
 int64_t watch_look(struct shard *sh, const struct watcher_id *id);
 void watch_remove(struct shard *sh, const struct watcher_id *id);

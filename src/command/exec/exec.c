@@ -17,10 +17,8 @@ enum {
 	ERROR_TEXT_MAX = 1024,
 	KEY_COPIES = 2,
 	KEY_COPY_KEEP = 65536, /* larger copies are given back with the next use of their slot */
-	REPLY_BIG_BYTES = 16 << 10,  /* from here on memory is asked for before a reply is built */
 	ELEMENT_OVERHEAD_MAX = 128,  /* of an element in any collection, tables included */
 	STRING_GROW_SLACK = 2 << 20, /* spare room of a growing string, and rounding */
-	REPLY_COPIES = 3,            /* built by the worker, lent in the arena, kept by the proxy */
 };
 
 /* ---- errors ---- */
@@ -68,12 +66,21 @@ const char *exec_shortage(const struct shardpage *page, enum tx_shortage what)
 	}
 	if (what == TX_SHORT_OF_FORMAT)
 		return ERR_ELEMENT_TOO_LARGE;
+	if (what == TX_SHORT_OF_MEMORY)
+		return ERR_OOM_NODE;
 	return what == TX_SHORT_OF_ARENA ? ERR_OOM_ARENA : ERR_TOO_MANY_CHANGES;
 }
 
 void exec_abort_short(struct exec *x, enum tx_shortage what)
 {
 	exec_abort(x, exec_shortage(x->sh->page, what));
+}
+
+bool exec_lacked_memory(const struct exec *x)
+{
+	static const char error[] = "-" ERR_OOM_NODE;
+	return x->is_error && x->reply->len >= sizeof(error) - 1 &&
+	       memcmp(x->reply->data, error, sizeof(error) - 1) == 0;
 }
 
 /* ---- arguments ---- */
@@ -380,8 +387,7 @@ bool exec_may_hold_string(struct exec *x, uint64_t len)
 
 bool exec_may_reply(struct exec *x, uint64_t len)
 {
-	uint64_t all = x->reply->len + len;
-	if (all < REPLY_BIG_BYTES || memory_allows(x->sh, REPLY_COPIES * all))
+	if (memory_allows_reply(x->sh, x->reply, len))
 		return true;
 	buf_clear(x->reply);
 	exec_error(x, ERR_OOM_NODE);

@@ -10,7 +10,9 @@
  *   as a home itself       further shards belong to it; they are run by this one
  *   everywhere             FLUSHALL and the like: each shard's reply is a part
  *
- * As in Redis a transaction is refused as a whole for want of memory before it begins.
+ * As in Redis a transaction is refused as a whole for want of memory before it begins. If
+ * node-memory runs out later, all of it is undone. One part of several cannot be undone, so its
+ * writes always run, and only replies that do not fit become errors.
  */
 #include "bulkhead/command/transaction.h"
 
@@ -20,6 +22,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/memory.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 
@@ -101,6 +104,38 @@ static bool is_unchanged(struct exec *x, const struct transaction_head *h)
 
 /* ---- EXEC ---- */
 
+/* Replaces the reply of a part's command y by an error that tells whether y has taken effect. */
+static void drop_reply(struct exec *y)
+{
+	buf_free(y->reply);
+	resp_write_error(y->reply, (y->cmd->flags & CMD_WRITE) ? ERR_REPLY_DROPPED : ERR_OOM_NODE);
+}
+
+/* Appends the reply of the queued command y, or aborts the transaction x. */
+static void add_reply(struct exec *x, struct exec *y)
+{
+	enum { SHORT_BYTES = 128 }; /* dropping such a reply would save nothing */
+	bool fits = memory_allows_reply(x->sh, x->reply, y->reply->len);
+	if (!x->is_part && (!fits || exec_lacked_memory(y))) {
+		exec_abort(x, NOT_RUN ERR_OOM_NODE);
+		return;
+	}
+	if (y->is_aborted) {
+		exec_abort(x, NOT_RUN "it could not be completed");
+		return;
+	}
+	if (!fits && y->reply->len > SHORT_BYTES)
+		drop_reply(y);
+	buf_append(x->reply, y->reply->data, y->reply->len);
+}
+
+static void run_queued(struct exec *x, struct exec *y, unsigned shard)
+{
+	x->sh->account.is_admitted = x->is_part && (y->cmd->flags & CMD_WRITE);
+	command_run(x, y, shard);
+	x->sh->account.is_admitted = false;
+}
+
 void run_shard_exec(struct exec *x)
 {
 	struct transaction_head h;
@@ -127,17 +162,14 @@ void run_shard_exec(struct exec *x)
 		at += e.argc;
 		buf_clear(&reply);
 		uint64_t begin_ns = clock_mono_ns();
-		command_run(x, &y, e.shard);
+		run_queued(x, &y, e.shard);
 		exec_track(&y);
 		command_count(&y, begin_ns);
 		x->is_foreign |= y.is_foreign;
 		x->needs_all |= y.needs_all; /* a script of it */
 		if (x->needs_all)
 			break;
-		if (y.is_aborted)
-			exec_abort(x, NOT_RUN "it could not be completed");
-		else
-			buf_append(x->reply, reply.data, reply.len);
+		add_reply(x, &y);
 	}
 	buf_free(&reply);
 }

@@ -32,15 +32,20 @@ void dump_write(struct buf *reply, const struct entry *e)
 	buf_free(&payload);
 }
 
+bool dump_may_reply(struct exec *x, const struct entry *e)
+{
+	return exec_may_reply(x, exec_value_bytes(x, e, 0));
+}
+
 void run_dump(struct exec *x)
 {
 	struct key k;
 	exec_key(x, 1, &k);
 	const struct entry *e = exec_lookup(x, &k);
-	if (e)
-		dump_write(x->reply, e);
-	else
+	if (!e)
 		resp_write_nil(x->reply, x->resp);
+	else if (dump_may_reply(x, e))
+		dump_write(x->reply, e);
 }
 
 /* ---- RESTORE ---- */

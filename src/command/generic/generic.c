@@ -134,6 +134,8 @@ static void list_key(struct entry *e, void *arg)
 		return;
 	if (w->has_pattern && !glob_matches(&w->pattern, key, len))
 		return;
+	if (w->x->is_error || !exec_may_reply(w->x, len))
+		return;
 	resp_write_bulk(w->x->reply, key, len);
 	w->count++;
 }
@@ -148,9 +150,10 @@ void run_keys(struct exec *x)
 	if (!pattern_read(x, &x->argv[1], false, &w.pattern))
 		return;
 	w.has_pattern = !exec_arg_is(&x->argv[1], "*");
-	while (cursor >> 48 <= last)
+	while (cursor >> 48 <= last && !x->is_error)
 		cursor = scope_scan(scope, x->sh, x->db, cursor, last, list_key, &w);
-	resp_insert_head(x->reply, at, x->resp, '*', w.count);
+	if (!x->is_error)
+		resp_insert_head(x->reply, at, x->resp, '*', w.count);
 	glob_fini(&w.pattern);
 }
 

@@ -54,6 +54,8 @@ void run_shard_migrate_get(struct exec *x)
 		struct key k;
 		exec_key(x, i, &k);
 		const struct entry *e = exec_peek(x, &k);
+		if (e && !dump_may_reply(x, e))
+			return;
 		if (e) {
 			write_restore(x, &k, e, how != MIGRATE_NEW);
 		} else if (how == MIGRATE_AGAIN) {

@@ -114,6 +114,8 @@ static void visit(struct entry *e, void *arg)
 		return;
 	if (s->has_type && !is_of_type(s, e))
 		return;
+	if (s->x->is_error || !exec_may_reply(s->x, s->keys.len + len))
+		return;
 	resp_write_bulk(&s->keys, key, len);
 	s->found++;
 }
@@ -145,7 +147,7 @@ static uint64_t walk(struct scan *s, uint64_t cursor)
 	const struct key_scope *scope = scope_current();
 	if (!x->home && !x->in_script && cursor < shard_begin(x, x->sh->index))
 		cursor = shard_begin(x, x->sh->index); /* the proxy has skipped empty shards */
-	while (cursor >> DICT_CURSOR_BITS < BH_PARTITIONS && may_step(s, cursor)) {
+	while (cursor >> DICT_CURSOR_BITS < BH_PARTITIONS && !x->is_error && may_step(s, cursor)) {
 		unsigned index = partition_shard((unsigned)(cursor >> DICT_CURSOR_BITS), x->shards);
 		const struct shard *sh = readable_shard(x, index);
 		if (!sh) {
@@ -159,6 +161,16 @@ static uint64_t walk(struct scan *s, uint64_t cursor)
 	return cursor;
 }
 
+static void reply_found(struct exec *x, const struct scan *s, uint64_t cursor)
+{
+	char text[24];
+	int len = snprintf(text, sizeof(text), "%" PRIu64, cursor);
+	resp_write_array_head(x->reply, 2);
+	resp_write_bulk(x->reply, text, (size_t)len);
+	resp_write_array_head(x->reply, s->found);
+	buf_append(x->reply, s->keys.data, s->keys.len);
+}
+
 void run_scan(struct exec *x)
 {
 	struct scan s = { .x = x, .count = COUNT_DEFAULT };
@@ -166,13 +178,9 @@ void run_scan(struct exec *x)
 	buf_init(&s.keys);
 	exec_catch_up(x);
 	if (!x->is_aborted && exec_cursor(x, 1, &cursor) && read_options(x, &s)) {
-		char text[24];
 		cursor = scan_cursor_encode(walk(&s, scan_cursor_decode(cursor)));
-		int len = snprintf(text, sizeof(text), "%" PRIu64, cursor);
-		resp_write_array_head(x->reply, 2);
-		resp_write_bulk(x->reply, text, (size_t)len);
-		resp_write_array_head(x->reply, s.found);
-		buf_append(x->reply, s.keys.data, s.keys.len);
+		if (!x->is_error)
+			reply_found(x, &s, cursor);
 	}
 	glob_fini(&s.pattern);
 	buf_free(&s.keys);

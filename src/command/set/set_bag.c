@@ -57,7 +57,7 @@ static bool grow(struct bag *b)
 	uint64_t cap = b->cap > 0 ? 2 * b->cap : CAP_MIN;
 	uint64_t each = sizeof(*b->items) + SLOTS_PER_ITEM * sizeof(*b->slots);
 	if (cap > UINT32_MAX / SLOTS_PER_ITEM ||
-	    (cap > CAP_MIN * CAP_MIN && !memory_allows(b->x->sh, cap * each))) {
+	    (cap > CAP_MIN * CAP_MIN && !memory_allows_heap(b->x->sh, cap * each))) {
 		exec_abort(b->x, ERR_OOM_NODE);
 		return false;
 	}

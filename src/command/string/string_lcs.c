@@ -11,6 +11,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/memory.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 
@@ -163,6 +164,12 @@ static bool is_affordable(struct exec *x, uint64_t a_len, uint64_t b_len)
 
 static void run(struct exec *x, struct lcs *l, const struct lcs_options *o)
 {
+	uint64_t rows = 2 * ((uint64_t)l->b_len + 1) * sizeof(uint32_t);
+	uint64_t bytes = rows + (o->len ? 0 : (uint64_t)l->a_len * l->b_len / CHAR_BIT);
+	if (bytes >= MEMORY_LONG_REPLY_BYTES && !memory_allows_heap(x->sh, bytes)) {
+		exec_error(x, ERR_OOM_NODE);
+		return;
+	}
 	compute(l, !o->len);
 	if (o->len)
 		resp_write_int(x->reply, l->total);

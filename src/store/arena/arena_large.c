@@ -8,6 +8,7 @@
 #include "arena/arena-local.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/memory.h"
 
 /* Pages populated at once; the rest of a big block faults when it is used, if it is. */
 enum { POPULATE_PAGES_MAX = 64 };
@@ -34,6 +35,7 @@ void *large_alloc(struct shard *sh, uint64_t bytes)
 {
 	struct arena_heap *h = heap_of(sh);
 	uint64_t pages = pages_for(bytes);
+	memory_enforce(sh, bytes, 0);
 	uint32_t index = take_run(sh, pages);
 	struct chunk *c = chunk_at(h, index);
 	tx_touch(sh, &c->pages, sizeof(c->pages));
@@ -67,6 +69,7 @@ bool large_grow(struct shard *sh, uint32_t index, uint64_t bytes)
 	uint64_t more = pages - c->pages;
 	uint32_t run = chunks_for(pages);
 	BH_ASSERT(pages > c->pages);
+	memory_enforce(sh, more * ARENA_PAGE_BYTES, 0);
 	if (run > c->run && !chunks_extend(sh, index, run - c->run))
 		return false;
 	uint64_t now = c->pages + POPULATE_PAGES_MAX;

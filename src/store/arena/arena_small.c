@@ -13,6 +13,7 @@
 #include "arena/arena-local.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/memory.h"
 
 enum { SPARSE_SHARE = 16 }; /* a chunk is sparse if 1/n of its blocks are free */
 
@@ -61,6 +62,7 @@ static void list_remove(struct shard *sh, unsigned class, uint32_t index)
 static uint32_t take_chunk(struct shard *sh, unsigned class)
 {
 	struct arena_heap *h = heap_of(sh);
+	memory_enforce(sh, ARENA_CHUNK_BYTES, 0);
 	uint32_t index = chunks_take(sh, 1, CHUNK_SMALL);
 	struct chunk *c = chunk_at(h, index);
 	const uint64_t *bitmap = bitmap_of(h, index);

@@ -1,6 +1,23 @@
 #include "bulkhead/store/memory.h"
 
+#include "bulkhead/base/mem.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/tx.h"
+
+enum {
+	REPLY_COPIES = 3,          /* built by the worker, lent in the arena, kept by the proxy */
+	CLAIM_BYTES_MIN = 1 << 20, /* other shards are not told of less */
+	CLAIM_MARGIN_SHARE = 8,    /* 1/n more is claimed, for the allocators' own overhead */
+	/* A transaction is checked once it has taken this much, which is more than all copies of a
+	 * write that a full cache grants, and then after each step. */
+	ENFORCED_BYTES_MIN = 4 << 20,
+	ENFORCED_STEP_BYTES = 64 << 10,
+};
+
+static uint64_t excess(uint64_t bytes, uint64_t over)
+{
+	return bytes > over ? bytes - over : 0;
+}
 
 uint64_t memory_data_bytes(const struct shard *sh)
 {
@@ -22,12 +39,115 @@ bool memory_is_over(const struct shard *sh)
 	return memory_is_over_maxmemory(sh) || memory_is_over_node_limit(sh);
 }
 
-bool memory_allows(const struct shard *sh, uint64_t bytes)
+/* The WAL frame counts twice, because the commit copies it into the shardpage. The rest of its
+ * buffer is never touched. */
+static uint64_t bytes_outside_arena(const struct shard *sh)
 {
-	uint64_t used = arena_used_bytes(sh);
+	const struct buf *frame = &sh->journal.frame;
+	return excess(mem_used() - frame->cap, sh->account.heap_bytes) + 2 * frame->len +
+	       sh->tx.undo_len;
+}
 
-	return sh->node_ceiling == 0 ||
-	       (used <= sh->node_ceiling && bytes <= sh->node_ceiling - used);
+uint64_t memory_taken_bytes(const struct shard *sh)
+{
+	return arena_used_bytes(sh) + bytes_outside_arena(sh);
+}
+
+uint64_t memory_room(const struct shard *sh)
+{
+	return sh->node_ceiling == 0 ? UINT64_MAX
+				     : excess(sh->node_ceiling, memory_taken_bytes(sh));
+}
+
+/* Returns true if `spare` bytes are enough for a claim's margin and for the other processes. The
+ * arena's free pages beyond `arena_bytes` are part of `spare`, but of no use to them. */
+static bool claim(struct shard *sh, uint64_t bytes, uint64_t arena_bytes, uint64_t spare)
+{
+	struct memory_account *a = &sh->account;
+	uint64_t before = a->claimed_bytes, margin = bytes / CLAIM_MARGIN_SHARE;
+	uint64_t used = arena_used_bytes(sh) + arena_bytes;
+	a->claimed_bytes = bytes + margin;
+	uint64_t others = a->claim(sh);
+	if (others <= spare && margin <= spare - others) {
+		spare -= others + margin;
+		/* The arena may have returned pages since; counting them is slow. */
+		if (excess(a->held_bytes, used) <= spare ||
+		    excess(arena_held_bytes(sh) - arena_slack_bytes(sh), used) <= spare)
+			return true;
+	}
+	a->claimed_bytes = before;
+	(void)a->claim(sh);
+	return false;
+}
+
+/* May a request take `bytes`, of which `arena_bytes` lie in the arena? A claim includes its margin,
+ * so it is renewed only each time that the request has grown by that much. */
+static bool has_room(struct shard *sh, uint64_t bytes, uint64_t arena_bytes)
+{
+	const struct memory_account *a = &sh->account;
+	if (sh->node_ceiling == 0)
+		return true;
+	uint64_t outside = bytes_outside_arena(sh), taken = arena_used_bytes(sh) + outside;
+	uint64_t limit = sh->node_ceiling + a->shared_bytes;
+	if (taken > limit || bytes > limit - taken)
+		return false;
+	uint64_t all = bytes + outside + excess(memory_data_bytes(sh), sh->page->usage.data_bytes);
+	if (all < CLAIM_BYTES_MIN || !a->claim)
+		return taken + bytes <= sh->node_ceiling;
+	return all <= a->claimed_bytes || claim(sh, all, arena_bytes, limit - taken - bytes);
+}
+
+static bool allows(struct shard *sh, uint64_t bytes, uint64_t arena_bytes)
+{
+	if (has_room(sh, bytes, arena_bytes) || sh->account.is_admitted)
+		return true;
+	uint64_t taken = memory_taken_bytes(sh), granted = sh->account.granted_bytes;
+	return taken <= granted && bytes <= granted - taken;
+}
+
+/* Every write asks this. Many small ones in one transaction are left to memory_enforce(). */
+bool memory_allows(struct shard *sh, uint64_t bytes)
+{
+	if (bytes < ENFORCED_STEP_BYTES && arena_used_bytes(sh) + bytes <= sh->node_ceiling)
+		return true;
+	return allows(sh, bytes, bytes);
+}
+
+bool memory_allows_heap(struct shard *sh, uint64_t bytes)
+{
+	return allows(sh, bytes, 0);
+}
+
+bool memory_allows_keeping(struct shard *sh, uint64_t bytes)
+{
+	return has_room(sh, bytes, 0);
+}
+
+bool memory_allows_long_reply(struct shard *sh, const struct buf *reply, uint64_t more)
+{
+	if (more > BUF_SIZE_MAX)
+		return sh->node_ceiling == 0;
+	/* The buffer is counted already. One that an earlier reply left larger is no credit. */
+	uint64_t bytes = reply->len + more,
+		 counted = reply->cap < 2 * bytes ? reply->cap : 2 * bytes;
+	return allows(sh, REPLY_COPIES * bytes - counted, bytes);
+}
+
+void memory_enforce(struct shard *sh, uint64_t arena_bytes, uint64_t other_bytes)
+{
+	struct memory_account *a = &sh->account;
+	if (a->grown_tx != sh->tx.begun_id) {
+		a->grown_tx = sh->tx.begun_id;
+		a->grown_bytes = a->checked_bytes = 0;
+	}
+	a->grown_bytes += arena_bytes + other_bytes;
+	if (a->grown_bytes < ENFORCED_BYTES_MIN ||
+	    a->grown_bytes < a->checked_bytes + ENFORCED_STEP_BYTES)
+		return;
+	a->checked_bytes = a->grown_bytes;
+	if (sh->tx.refuge && a->may_abort && a->may_abort(sh) &&
+	    !allows(sh, arena_bytes + other_bytes, arena_bytes))
+		tx_out_of_room(sh, TX_SHORT_OF_MEMORY, "tx: node-memory exhausted");
 }
 
 void memory_spend(struct shard *sh, uint64_t bytes)

@@ -20,6 +20,8 @@ enum {
 	KEYS_PER_READ = 2,     /* the same: more than one read adds, so the limit holds */
 	TABLE_SLACK = 4096,    /* by which the table may grow with one key */
 	TABLE_BLOCKS = 4,
+	KEY_OVERHEAD = 64, /* of a tracked key: its header, its set of clients, its slot */
+	MEAN_KEYS = 256,   /* the mean length of names follows about so many recent ones */
 };
 
 /* Exists while there is a key with clients, or a prefix. */
@@ -28,6 +30,7 @@ struct tracking_tap {
 	struct shard *sh;
 	/* The change that subscribers were told of last: transaction, key, by whom. */
 	uint64_t told_tx, told_hash, told_client;
+	uint64_t name_bytes; /* of MEAN_KEYS names of mean length */
 };
 
 static uint64_t hash_tracked(const void *item)
@@ -202,8 +205,10 @@ void tracking_flushed(struct shard *sh)
 
 /* ---- reading ---- */
 
-static bool has_room(const struct shard *sh, const struct key *k, const struct tracked *t)
+static bool has_room(struct shard *sh, const struct key *k, const struct tracked *t)
 {
+	if (sh->table_bytes_max != 0 && k->len > sh->table_bytes_max / MEAN_KEYS)
+		return false;
 	uint64_t bytes = sizeof(struct tracking_table) + sizeof(*t) + k->len + TABLE_SLACK;
 	if (t)
 		bytes = 2 * arena_usable(sh, t->clients);
@@ -226,6 +231,7 @@ static struct tracked *create(struct shard *sh, const struct key *k)
 	memcpy(t->name, k->ptr, k->len);
 	dict_insert(sh, &tr->table->keys, &tracked_dict_type, k->hash, t);
 	count(sh, 1, 0);
+	sh->tracking->name_bytes += k->len - sh->tracking->name_bytes / MEAN_KEYS;
 	return t;
 }
 
@@ -252,9 +258,17 @@ void tracking_refuse(struct shard *sh, uint64_t client, const struct key *k)
 		post_add(sh, links, MESSAGE_INVALID, k->ptr, k->len, message, sizeof(message));
 }
 
+/* The size is an estimate, so that it needs no place in the arena. */
 static bool is_over(const struct shard *sh)
 {
-	return sh->limits_tracked_keys && sh->page->tracked_keys > sh->tracked_keys_max;
+	const struct shardpage *page = sh->page;
+	if (sh->limits_tracked_keys && page->tracked_keys > sh->tracked_keys_max)
+		return true;
+	if (sh->table_bytes_max == 0 || !sh->tracking)
+		return false;
+	uint64_t each = KEY_OVERHEAD + sh->tracking->name_bytes / MEAN_KEYS;
+	return page->tracked_keys * each + page->tracked_items * sizeof(uint64_t) >
+	       sh->table_bytes_max;
 }
 
 /* Which keys go is left to chance, as in Redis. */

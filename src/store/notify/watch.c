@@ -26,7 +26,8 @@ struct watcher {
 	struct watcher_id id;
 	struct watch *first;
 	int64_t count;
-	bool claims; /* what it watches: watch_claim() */
+	uint64_t bytes; /* of its watches */
+	bool claims;    /* what it watches: watch_claim() */
 	bool is_dirty;
 	bool is_marked; /* by the open transaction */
 };
@@ -253,6 +254,7 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 	w->next_of_watcher = watcher->first;
 	watcher->first = w;
 	watcher->count++;
+	watcher->bytes += WATCH_KEY_OVERHEAD + k->len;
 	w->next_of_key = *bucket;
 	*bucket = w;
 	t->watches++;
@@ -271,6 +273,12 @@ bool watch_claim(struct shard *sh, const struct watcher_id *id, unsigned db, con
 	*ret_is_new = watch_add(sh, id, db, k);
 	(*place_of(t, id))->claims = true;
 	return true;
+}
+
+uint64_t watch_bytes(const struct shard *sh, const struct watcher_id *id)
+{
+	const struct watcher *watcher = sh->watches ? *place_of(sh->watches, id) : NULL;
+	return watcher ? watcher->bytes : 0;
 }
 
 int64_t watch_look(struct shard *sh, const struct watcher_id *id)

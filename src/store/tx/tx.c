@@ -23,6 +23,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/watch.h"
@@ -72,6 +73,14 @@ bool tx_can_end(const struct shard *sh)
 	return tx_undo_room(sh) >= REPLY_UNDO + sh->tx.freed_count * FREED_UNDO;
 }
 
+/* The rollback frees the transaction's own buffers, so they are not lost. */
+static void count_lost(struct shard *sh, size_t heap_before)
+{
+	size_t kept = heap_before + sh->journal.frame.cap + sh->recording.ops.cap;
+	if (mem_used() > kept)
+		sh->tx.lost_bytes += mem_used() - kept;
+}
+
 enum tx_shortage tx_try(struct shard *sh, void (*fn)(void *arg), void *arg)
 {
 	struct tx_refuge refuge; /* not cleared: the registers are most of it */
@@ -81,8 +90,8 @@ enum tx_shortage tx_try(struct shard *sh, void (*fn)(void *arg), void *arg)
 	size_t heap = mem_used();
 	if (setjmp(refuge.env) == 0)
 		fn(arg);
-	else if (mem_used() > heap)
-		sh->tx.lost_bytes += mem_used() - heap;
+	else
+		count_lost(sh, heap);
 	sh->tx.refuge = refuge.outer;
 	return refuge.what;
 }
@@ -161,6 +170,8 @@ void tx_touch_quiet_any(struct shard *sh, const void *ptr, size_t len)
 	uint64_t room = tx->refuge ? tx_undo_room(sh) : SHARDPAGE_UNDO_BYTES - tx->undo_len;
 	if (image_bytes + sizeof(struct tx_foot) > room)
 		tx_out_of_room(sh, TX_SHORT_OF_UNDO, "tx: undo area exhausted");
+	if (tx->undo_len + image_bytes > TX_UNDO_KEEP_BYTES)
+		memory_enforce(sh, 0, image_bytes + sizeof(struct tx_foot));
 	tx_record(sh, ptr, len);
 }
 

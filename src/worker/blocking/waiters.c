@@ -233,9 +233,11 @@ const char *waiters_refusal(struct worker *w, const struct exec *x)
 		return "ERR the command would wait for too many keys";
 	if (w->waiters && w->waiters->count >= WAITERS_MAX)
 		return "ERR too many clients are blocked on this shard";
-	if (!memory_allows(&w->shard, bytes_of(x) + keys * sizeof(struct wait)))
-		return ERR_OOM_NODE;
-	return NULL;
+	/* The keys are copied twice, and the proxy keeps the command as well. */
+	uint64_t bytes = 3 * bytes_of(x) + keys * sizeof(struct wait);
+	bool has_room = bytes < MEMORY_LONG_REPLY_BYTES ? memory_allows_heap(&w->shard, bytes)
+							: memory_allows_keeping(&w->shard, bytes);
+	return has_room ? NULL : ERR_OOM_NODE;
 }
 
 /* It watches for its proxy, which wants to be told again, maybe in another generation. */

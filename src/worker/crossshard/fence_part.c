@@ -268,9 +268,7 @@ static void end(struct part *p, enum fence_verdict verdict)
 	FAULT_POINT("fence.ended");
 	fence_leave(w, p->op.key);
 	fence_trim_outbox(w, p->outbox_bytes);
-	w->page->open_link = UINT64_MAX;
-	w->running = NULL;
-	w->shard.origin = (struct origin){ 0 };
+	serve_forget(w);
 }
 
 /* ---- waiting ---- */

@@ -9,7 +9,10 @@
  * Over the line the room is negative, and its part is as large as the arena's part in all arenas.
  * Below it a shard may take what the others have not (usage.c), so that together they cannot take
  * more than there is until the supervisor looks again, however late that is. Of the 97 % line each
- * may take half at once: one big value must not be refused because there are many shards.
+ * may take half at once, and a large request may claim the rest (claim.c).
+ *
+ * The transient memory of requests and clients can keep the data from growing, but never lowers
+ * node_limit below what is there: no key is evicted for a read (ADR 62).
  *
  * What the arena holds includes its free pages and the unused parts of its chunks. They are room,
  * because using them takes nothing from the machine; and they keep a fragmented arena, which gives
@@ -30,6 +33,7 @@
 
 /* Above NODE_TIGHT_PERCENT, so that all data that a node accepts can be loaded again. */
 enum { LOAD_PERCENT = 95 };
+enum { TABLE_SHARE = 16 };           /* 1/n of node-memory for the table_bytes_max of all shards */
 enum { LOAD_STEP_BYTES = 64 << 10 }; /* of growth between two checks */
 
 /* `base` bytes and this arena's part of the room; at least 1, because 0 is no limit. */
@@ -45,26 +49,51 @@ static uint64_t limit_for(uint64_t base, int64_t room, unsigned divisor, uint64_
 	return base > part ? base - part : 1;
 }
 
+/* The room below `percent` of node-memory if `ignored` bytes did not count. */
+static int64_t room_without(const struct node_memory *m, unsigned percent, uint64_t ignored)
+{
+	int64_t room = node_memory_room(m, percent);
+	return room == INT64_MAX ? room : room + (int64_t)ignored;
+}
+
+/* The data that this shard may keep when the node is over the 90 % line. */
+static uint64_t data_to_keep(const struct shard *sh, const struct node_memory *m, uint64_t own,
+			     uint64_t all)
+{
+	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
+	int64_t tight = room_without(m, NODE_TIGHT_PERCENT, transient);
+	int64_t full = room_without(m, NODE_FULL_PERCENT, transient);
+	uint64_t data = memory_data_bytes(sh), keep = limit_for(own, tight, 1, own, all);
+	uint64_t most = full < 0 ? limit_for(data, full, 1, own, all) : data + 1;
+	return most < keep ? most : keep;
+}
+
 static void apply(struct worker *w, const struct node_memory *m)
 {
 	struct shard *sh = &w->shard;
-	int64_t tight = node_memory_room(m, NODE_TIGHT_PERCENT);
-	int64_t full = node_memory_room(m, NODE_FULL_PERCENT);
+	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
+	uint64_t returned = claim_returned_bytes(w),
+		 gone = returned < transient ? returned : transient;
+	int64_t tight = room_without(m, NODE_TIGHT_PERCENT, gone);
+	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
 	uint64_t own = arena_held_bytes(sh) - arena_slack_bytes(sh);
 	uint64_t all = atomic_load_explicit(&m->arenas, memory_order_relaxed);
 	w->is_tight = tight < 0;
 	w->is_full = full < 0;
 	sh->node_limit = limit_for(own, tight, 1, own, all);
+	if (w->is_tight) {
+		uint64_t keep = data_to_keep(sh, m, own, all);
+		if (w->is_full || keep > sh->node_limit)
+			sh->node_limit = keep;
+	}
 	w->usage.held_bytes = own;
 	w->usage.room_bytes = tight > 0 && tight != INT64_MAX ? (uint64_t)tight : 0;
 	w->usage.is_current = false;
-	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
-	if (w->is_full) {
-		uint64_t less = limit_for(memory_data_bytes(sh), full, 1, own, all);
-		if (less < sh->node_limit)
-			sh->node_limit = less;
-	}
 	w->defragger.footprint_limit = limit_for(own, tight, w->shards, own, all);
+	sh->table_bytes_max =
+		atomic_load_explicit(&m->limit, memory_order_relaxed) / TABLE_SHARE / w->shards;
+	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
+	claim_restart(w, own, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0);
 	if (w->is_tight)
 		sh->wants_trim = true;
 }
@@ -82,12 +111,12 @@ void budget_look(struct worker *w)
 bool budget_grant_to_cache(struct worker *w)
 {
 	struct shard *sh = &w->shard;
+	sh->account.granted_bytes = 0;
 	if (!settings_is_cache(&w->settings) ||
 	    atomic_load_explicit(&w->clock->memory.is_stuck, memory_order_relaxed))
 		return false;
-	uint64_t least = arena_used_bytes(sh) + NODE_SMALL_WRITE_BYTES;
-	if (sh->node_ceiling != 0 && sh->node_ceiling < least)
-		sh->node_ceiling = least;
+	if (w->is_tight || arena_used_bytes(sh) + NODE_SMALL_WRITE_BYTES > sh->node_ceiling)
+		sh->account.granted_bytes = memory_taken_bytes(sh) + NODE_SMALL_WRITE_BYTES;
 	w->is_full = false;
 	return true;
 }

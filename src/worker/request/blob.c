@@ -8,6 +8,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
@@ -36,10 +37,20 @@ void blob_count(struct worker *w)
 	w->shard.reply_bytes = bytes;
 }
 
+void blob_note_recent(struct worker *w, uint64_t bytes)
+{
+	if (bytes < w->page->claim.recent_bytes / 2)
+		return;
+	w->claim.recent_ms = clock_mono_ms();
+	if (bytes > w->page->claim.recent_bytes)
+		shard_usage_set(&w->page->claim.recent_bytes, bytes);
+}
+
 struct blob *blob_put(struct worker *w, struct link_position *pos, const struct buf *reply,
 		      struct reply_blob *out)
 {
 	struct shard *sh = &w->shard;
+	blob_note_recent(w, sh->reply_bytes + reply->len);
 	struct blob *b = arena_alloc(sh, sizeof(*b) + reply->len);
 	b->next = NULL;
 	b->ring_end = UINT64_MAX;

@@ -15,5 +15,8 @@ void blob_collect(struct worker *w, struct link *l, bool all);
 uint64_t blob_unread_bytes(const struct link *l, const struct link_position *pos);
 /* Sets shard.reply_bytes; after a start. */
 void blob_count(struct worker *w);
+/* Tells the supervisor that `bytes` of the arena hold no data for a moment: blobs, or blocks that
+ * a rollback may free. */
+void blob_note_recent(struct worker *w, uint64_t bytes);
 
 #endif

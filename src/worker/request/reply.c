@@ -4,6 +4,9 @@
  * with what the request has changed, and serve_publish() shows them. What does not fit the ring
  * goes to the arena, as a blob.
  */
+#include <string.h>
+
+#include "bulkhead/command/transaction.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
@@ -73,6 +76,26 @@ static void write_blob(struct worker *w, struct link *l, struct reply_head *head
 	blob_set_end(b, pos->reply_tail);
 }
 
+/* For a reply that nothing can hold. A write has taken effect, and its client must learn that. In a
+ * ring that is nearly full, the record must stay as small as a blob's. */
+static void write_refusal(struct worker *w, struct link *l, struct reply_head *head, uint64_t room)
+{
+	static const char refused[] = "-OOM no reply memory\r\n",
+			  ran[] = "-OOM ran, reply lost\r\n";
+	static const char dropped[] = "-" ERR_REPLY_DROPPED "\r\n";
+	_Static_assert(sizeof(ran) == sizeof(refused) &&
+			       sizeof(struct reply_head) + sizeof(ran) - 1 <=
+				       REPLY_RECORD_MAX_SMALL - 16,
+		       "as small as the record of a blob");
+	const struct exec *x = w->running;
+	const char *text = refused;
+	if (x && !x->is_aborted && !(x->cmd->flags & CMD_READONLY) &&
+	    (exec_flags(x) & (CMD_WRITE | CMD_SCRIPT)))
+		text = fits_inline(w, l, room, sizeof(dropped)) ? dropped : ran;
+	head->flags = REPLY_IS_ERROR;
+	write_inline(w, l, head, text, strlen(text));
+}
+
 void reply_write(struct worker *w, struct link *l, struct reply_head *head,
 		 const struct buf *payload)
 {
@@ -92,13 +115,8 @@ void reply_write(struct worker *w, struct link *l, struct reply_head *head,
 		link_broken(w, l, "reply_head moved backwards");
 		return;
 	}
-	/* A reply that nothing can hold: the record must stay as small as a blob's. */
-	static const char full[] = "-OOM no reply memory\r\n";
-	_Static_assert(sizeof(struct reply_head) + sizeof(full) - 1 <= REPLY_RECORD_MAX_SMALL - 16,
-		       "as small as the record of a blob");
 	if (!may_hold_reply(w, l, pos, payload->len)) {
-		head->flags = REPLY_IS_ERROR;
-		write_inline(w, l, head, full, sizeof(full) - 1);
+		write_refusal(w, l, head, room);
 		return;
 	}
 	write_blob(w, l, head, payload);

@@ -211,6 +211,8 @@ bool serve_open(struct worker *w, struct link *l, const struct request_head *hea
 			    .no_touch = (head->flags & REQUEST_NO_TOUCH) != 0,
 			    .may = permissions_of(w, head),
 			    .tracks = (head->flags & REQUEST_TRACKS) != 0,
+			    .is_part =
+				    head->kind == REQUEST_MULTI && !(head->flags & REQUEST_FENCED),
 			    .client_id = head->client_id,
 			    .host = &w->host,
 			    .link = links_number(l),
@@ -317,6 +319,7 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);
 	if (shortage != TX_SHORT_OF_NOTHING) {
+		w->shard.account.is_admitted = false; /* of a command that did not return */
 		exec_abort_short(&x, shortage);
 		if (head->kind == REQUEST_MULTI)
 			exec_fail_part(&x);

@@ -59,10 +59,10 @@ static uint64_t request_bytes(const struct exec *x)
 	return bytes;
 }
 
-const char *serve_memory_refusal(const struct worker *w, const struct exec *x,
-				 enum evict_result room, bool is_hard)
+const char *serve_memory_refusal(struct worker *w, const struct exec *x, enum evict_result room,
+				 bool is_hard)
 {
-	const struct shard *sh = &w->shard;
+	struct shard *sh = &w->shard;
 	uint32_t flags = exec_flags(x);
 	if ((flags & CMD_WRITE) && w->clock->leaving_since_ms != 0)
 		return ERR_NOT_A_MEMBER;
@@ -145,18 +145,25 @@ uint16_t serve_note_waiting(struct worker *w, struct exec *x, bool here)
 	return REPLY_IS_WAITING;
 }
 
+void serve_forget(struct worker *w)
+{
+	if (w->copies.cap > REPLY_KEEP_BYTES)
+		buf_free(&w->copies);
+	if (w->reply.cap > REPLY_KEEP_BYTES)
+		buf_free(&w->reply); /* before the proxy makes its copy of a big one */
+	if (w->shard.account.claimed_bytes != 0)
+		claim_release(w);
+	w->page->open_link = UINT64_MAX;
+	w->running = NULL;
+	w->shard.origin = (struct origin){ 0 };
+}
+
 void serve_close(struct worker *w, const struct request_head *head, const struct exec *x,
 		 bool has_run, uint32_t usec)
 {
 	if (head->kind != REQUEST_SAMPLE && !x->needs_all)
 		count(w, x, head->kind, has_run, usec);
-	if (w->copies.cap > REPLY_KEEP_BYTES)
-		buf_free(&w->copies);
-	if (w->reply.cap > REPLY_KEEP_BYTES)
-		buf_free(&w->reply); /* before the proxy makes its copy of a big one */
-	w->page->open_link = UINT64_MAX;
-	w->running = NULL;
-	w->shard.origin = (struct origin){ 0 };
+	serve_forget(w);
 }
 
 bool serve_may_write(const struct exec *x)

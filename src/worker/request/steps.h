@@ -28,8 +28,8 @@ static inline bool is_replica_read(const struct exec *x)
 
 /* What keeps this command from running for want of memory, or NULL; `room` is what came of making
  * some, and only the node's and the arena's limits count if `is_hard`. */
-const char *serve_memory_refusal(const struct worker *w, const struct exec *x,
-				 enum evict_result room, bool is_hard);
+const char *serve_memory_refusal(struct worker *w, const struct exec *x, enum evict_result room,
+				 bool is_hard);
 /* Scripts may write unless their command says otherwise. */
 bool serve_may_write(const struct exec *x);
 /* Returns true if expired keys stay in place, unseen, while this command runs. */
@@ -46,6 +46,8 @@ uint32_t serve_record(struct worker *w, struct link *l, const struct request_hea
 /* After the handler: if it found nothing and waits, makes what the proxy is to know of it the reply
  * and returns the record's flag, else 0. `here`: it is to wait in this shard's table. */
 uint16_t serve_note_waiting(struct worker *w, struct exec *x, bool here);
+/* No request is running any more; its memory is freed. */
+void serve_forget(struct worker *w);
 /* After the commit: counts it, and forgets what is open. */
 void serve_close(struct worker *w, const struct request_head *head, const struct exec *x,
 		 bool has_run, uint32_t usec);

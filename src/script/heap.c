@@ -1,0 +1,139 @@
+/* The memory of the Lua states. Worker only.
+ *
+ * A heap is limited by script-memory and by what is left of node-memory. At either limit Lua
+ * collects its garbage, tries once more, and raises its own memory error. A script that fails for
+ * lack of node-memory is undone (engine.c).
+ *
+ * Garbage is collected between requests. It is collected right after the script if the next request
+ * might need the memory.
+ */
+#include "bulkhead/base/mem.h"
+#include "bulkhead/script/sandbox.h"
+#include "bulkhead/script/script.h"
+#include "bulkhead/store/memory.h"
+#include "engine.h"
+
+enum {
+	STEP_BYTES = 256 << 10, /* of growth between two looks at node-memory */
+	SMALL_BYTES = 1 << 20,  /* of growth are always allowed, so that a full node runs scripts */
+	OVERHEAD_SHARE = 8,     /* malloc's headers add about 1/n to Lua's small objects */
+	GARBAGE_BYTES = 1 << 20, /* are left where they are */
+	GARBAGE_SHARE = 8,       /* garbage above 1/n of the room is collected at once */
+	COLLECTOR_STEPS = 32,    /* at a time */
+};
+
+static uint64_t bytes_max = 256ull << 20;
+
+void script_set_memory(uint64_t bytes)
+{
+	bytes_max = bytes;
+}
+
+static uint64_t garbage_bytes(const struct engine *e)
+{
+	return e->bytes > e->live_bytes ? e->bytes - e->live_bytes : 0;
+}
+
+static bool may_grow(struct engine *e, uint64_t more)
+{
+	static uint64_t refused; /* Lua's second attempt asks for the same again */
+	struct script_run *run = &script_run;
+	if (more > bytes_max || e->bytes > bytes_max - more)
+		return false;
+	bool is_allowed = !run->x || e->bytes + more <= e->allowed_bytes + SMALL_BYTES;
+	if (!is_allowed &&
+	    memory_allows_heap(run->x->sh, more + STEP_BYTES + garbage_bytes(e) / OVERHEAD_SHARE)) {
+		e->allowed_bytes = e->bytes + more + STEP_BYTES - SMALL_BYTES;
+		is_allowed = true;
+	}
+	if (!is_allowed)
+		refused = more;
+	if (more == refused)
+		run->lacks_memory = !is_allowed;
+	return is_allowed;
+}
+
+void *heap_allocate(void *arg, void *block, size_t old_size, size_t size)
+{
+	struct engine *e = arg;
+	size_t old = block ? old_size : 0; /* without a block it is a type */
+	if (size > old && !may_grow(e, size - old))
+		return NULL;
+	e->bytes = e->bytes - old + size;
+	if (size == 0) {
+		mem_free(block);
+		return NULL;
+	}
+	return mem_realloc(block, size);
+}
+
+static int clear_arguments(lua_State *L)
+{
+	lua_pushnil(L);
+	script_sandbox_set_global(L, "KEYS");
+	lua_pushnil(L);
+	script_sandbox_set_global(L, "ARGV");
+	return 0;
+}
+
+/* Those of the last script. */
+static void forget_arguments(lua_State *L)
+{
+	lua_pushcfunction(L, clear_arguments);
+	if (lua_pcall(L, 0, 0, 0) != LUA_OK)
+		lua_pop(L, 1); /* there is no memory, even for that */
+}
+
+/* Each cycle halves Lua's table of short strings, so one may not be enough. */
+static void collect_all(struct engine *e)
+{
+	uint64_t before;
+	forget_arguments(e->L);
+	do {
+		before = e->bytes;
+		lua_gc(e->L, LUA_GCCOLLECT, 0);
+	} while (e->bytes < before - before / 4);
+	e->live_bytes = e->bytes;
+}
+
+void heap_rest(struct engine *e, const struct shard *sh)
+{
+	uint64_t garbage = garbage_bytes(e);
+	if (e->bytes > bytes_max / 2 ||
+	    (garbage > GARBAGE_BYTES && garbage > memory_room(sh) / GARBAGE_SHARE))
+		collect_all(e);
+	if (e->allowed_bytes > e->bytes)
+		e->allowed_bytes = e->bytes;
+}
+
+bool heap_is_crowded(const struct engine *e, const struct shard *sh)
+{
+	if (e->live_bytes > bytes_max / 2)
+		return true;
+	return sh->table_bytes_max != 0 && e->live_bytes > sh->table_bytes_max + SMALL_BYTES;
+}
+
+/* False: there is little garbage. */
+static bool collect_some(struct engine *e)
+{
+	if (!e->L || garbage_bytes(e) < GARBAGE_BYTES)
+		return false;
+	forget_arguments(e->L);
+	for (unsigned i = 0; i < COLLECTOR_STEPS; i++) {
+		if (lua_gc(e->L, LUA_GCSTEP, 0) == 0)
+			continue;
+		/* The first cycle may have begun before there was garbage. */
+		if (++e->cycles >= 2)
+			e->live_bytes = e->bytes;
+		break;
+	}
+	if (e->allowed_bytes > e->bytes)
+		e->allowed_bytes = e->bytes;
+	return true;
+}
+
+bool script_idle_step(void)
+{
+	bool more = collect_some(&script_engine);
+	return collect_some(&function_engine) || more;
+}

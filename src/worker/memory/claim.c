@@ -1,0 +1,145 @@
+/* A request that takes much memory publishes a claim in its shardpage, and leaves alone what other
+ * shards and the proxies have taken or claimed since the last measurement. Without that, concurrent
+ * requests would each count on the same room, and none would see its own copies in the proxy.
+ *
+ * A worker stores its claim and then loads the others', with a full fence in between. Of two
+ * concurrent requests at least one therefore sees the other; both may be refused. A successor's
+ * first measurement clears the claim of a worker that died.
+ */
+#include "memory/claim.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/command/transaction.h"
+#include "bulkhead/store/memory.h"
+#include "request/blob.h"
+#include "worker.h"
+
+enum {
+	RECENT_MS = 1000,     /* in which the arena returns the pages that a request has freed */
+	TRIM_BYTES = 2 << 20, /* less freed memory stays in the heap for the next request */
+	TRIM_SHARE = 16,      /* above 1/n of the room it is returned before the next request */
+};
+
+static uint64_t excess(uint64_t bytes, uint64_t over)
+{
+	return bytes > over ? bytes - over : 0;
+}
+
+static uint64_t of_other_shards(struct worker *w)
+{
+	uint64_t claimed = 0, data = 1, grown = 0; /* data is never 0 */
+	for (unsigned s = 0; s < w->shards; s++) {
+		if (s == w->index)
+			continue;
+		const struct shardpage *page = w->peers[s].page;
+		claimed += page->claim.bytes;
+		data += page->usage.data_bytes;
+		grown += page->usage.sample == w->budget_sample ? page->usage.grown_bytes : 0;
+	}
+	if (w->claim.others_data_bytes == 0)
+		w->claim.others_data_bytes = excess(data, grown);
+	return excess(claimed, w->claim.running_bytes) + excess(data, w->claim.others_data_bytes);
+}
+
+/* A long request keeps its limits, while the proxies' claims restart with each measurement. */
+static uint64_t of_proxies(struct worker *w)
+{
+	uint64_t bytes = 0, sample = w->clock->memory.sample;
+	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
+		const struct proxypage *page = w->proxypages[slot];
+		bytes += page->claimed_sample >= w->budget_sample ? page->claimed_bytes : 0;
+	}
+	if (sample != w->budget_sample)
+		return w->claim.proxies_bytes + bytes;
+	w->claim.proxies_bytes = bytes;
+	return bytes;
+}
+
+static struct worker *worker_of(struct shard *sh)
+{
+	return (struct worker *)(void *)((char *)sh - offsetof(struct worker, shard));
+}
+
+/* Not so for a peer's write, a part of a split write, or a command that frees memory. */
+static bool may_abort(struct shard *sh)
+{
+	const struct exec *x = worker_of(sh)->running;
+	if (!x || x->is_part)
+		return false;
+	uint32_t flags = exec_flags(x);
+	return !(flags & CMD_FREES) || (flags & CMD_SCRIPT);
+}
+
+static uint64_t publish(struct shard *sh)
+{
+	struct worker *w = worker_of(sh);
+	blob_note_recent(w, sh->account.claimed_bytes + sh->reply_bytes);
+	shard_usage_set(&w->page->claim.bytes, sh->account.claimed_bytes);
+	atomic_thread_fence(memory_order_seq_cst);
+	return of_other_shards(w) + of_proxies(w);
+}
+
+void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes)
+{
+	/* A request that has just been loaded is not in the measurement yet. */
+	uint64_t heap_bytes = excess(mem_used(), w->copies.cap + w->body.capacity);
+	w->shard.account = (struct memory_account){ .heap_bytes = heap_bytes,
+						    .held_bytes = held_bytes,
+						    .shared_bytes = shared_bytes,
+						    .claim = publish,
+						    .may_abort = may_abort };
+	w->claim.others_data_bytes = w->claim.proxies_bytes = 0;
+	w->claim.running_bytes = w->clock->memory.running;
+	shard_usage_set(&w->page->claim.bytes, 0);
+}
+
+uint64_t claim_returned_bytes(const struct worker *w)
+{
+	return w->budget_sample <= w->claim.returned_sample ? w->claim.returned_bytes : 0;
+}
+
+/* A measurement that is under way may have seen the memory, too. */
+static void trim(struct worker *w, uint64_t freed_bytes)
+{
+	mem_trim();
+	if (freed_bytes > claim_returned_bytes(w))
+		w->claim.returned_bytes = freed_bytes;
+	w->claim.returned_sample = w->clock->memory.sample + 1;
+}
+
+/* A request may have used up the shard's half of the room. Small ones get half of what is left. */
+static void divide_room(struct shard *sh)
+{
+	uint64_t limit = sh->node_ceiling + sh->account.shared_bytes;
+	uint64_t shared = excess(limit, memory_taken_bytes(sh)) / 2;
+	if (shared >= sh->account.shared_bytes)
+		return;
+	sh->node_ceiling = limit - shared;
+	sh->account.shared_bytes = shared;
+}
+
+void claim_release(struct worker *w)
+{
+	struct memory_account *a = &w->shard.account;
+	uint64_t used = mem_used(), freed = excess(mem_peak(), used);
+	if (freed >= TRIM_BYTES && freed > memory_room(&w->shard) / TRIM_SHARE)
+		trim(w, freed);
+	blob_note_recent(w, a->claimed_bytes);
+	divide_room(&w->shard);
+	a->claimed_bytes = 0;
+	usage_publish(w); /* the data that the claim has covered */
+	/* What stays in the heap, watched keys for example, is claimed until it is measured. */
+	shard_usage_set(&w->page->claim.bytes, excess(used, a->heap_bytes));
+}
+
+void claim_tick(struct worker *w)
+{
+	if (w->shard.account.claimed_bytes != 0)
+		claim_release(w); /* of work that is no request, such as a peer's write */
+	uint64_t freed = excess(mem_peak(), mem_used());
+	if (freed >= TRIM_BYTES)
+		trim(w, freed);
+	if (clock_mono_ms() - w->claim.recent_ms >= RECENT_MS)
+		shard_usage_set(&w->page->claim.recent_bytes, w->shard.reply_bytes);
+}
