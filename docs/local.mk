@@ -81,6 +81,7 @@ EXTRA_DIST += \
 	docs/adr/0057-placement-by-announcement.md \
 	docs/adr/0058-commands-have-fixed-numbers.md \
 	docs/adr/0060-archive-requests-are-repeatable.md \
+	docs/adr/0062-requests-count-against-node-memory.md \
 	docs/adr/0064-absolute-times-follow-the-system-clock.md \
 	docs/adr/0065-queued-requests-are-withdrawn-for-busy.md \
 	docs/adr/0066-health-is-evaluated-once.md \

@@ -1,6 +1,10 @@
 /* The node's memory, as the supervisor measured it last, against what clients want to send.
  * Commands for one shard are judged by their worker; here is what must be decided before anything
- * is published, or before bytes are read. */
+ * is published, or before bytes are read.
+ *
+ * A client can send hundreds of megabytes between two measurements. So the proxy adds what its
+ * heap, its slab and its large arguments have grown since, and what other processes claim (ADR
+ * 62). */
 #include "budget.h"
 
 #include "bulkhead/base/mem.h"
@@ -15,6 +19,12 @@ enum {
 	CLIENT_SHARE = 32,          /* of node-memory: unread replies of one client */
 	HEAP_TRIM_BYTES = 16 << 20, /* that were freed since the last trim */
 	ARGUMENT_SMALL = 1 << 20,   /* up to here received even when memory is full */
+	CLAIM_BYTES_MIN = 1 << 20,  /* a proxy that has grown less neither tells nor asks others */
+	SUBSCRIPTION_SHARE = 8,     /* of a cache's node-memory: all subscriptions */
+	/* A generous estimate of what a write takes: slab, request, arena, undo, WAL frame and
+	 * buffer, and deltas for peers. */
+	PART_COPIES = 8,
+	PART_ARGUMENT_BYTES = 512,
 };
 
 bool budget_is_tight(void)
@@ -26,6 +36,114 @@ bool budget_is_full(void)
 {
 	return node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT) < 0;
 }
+
+/* ---- growth since the last measurement ---- */
+
+static struct {
+	uint64_t sample;
+	uint64_t taken_bytes;  /* when it was noticed */
+	uint64_t others_bytes; /* claimed by other processes, as of this turn */
+} ledger;
+
+static uint64_t own_growth(void)
+{
+	uint64_t sample = atomic_load_explicit(&proxy.clock->memory.sample, memory_order_acquire);
+	uint64_t taken = mem_used() + slab_asked_bytes() + proxy.big_private;
+	if (sample != ledger.sample) {
+		ledger.sample = sample;
+		ledger.taken_bytes = taken;
+		ledger.others_bytes = 0;
+	}
+	return taken > ledger.taken_bytes ? taken - ledger.taken_bytes : 0;
+}
+
+static uint64_t growth(void)
+{
+	uint64_t own = own_growth();
+	return own + ledger.others_bytes;
+}
+
+static int64_t room_now(unsigned percent)
+{
+	return node_memory_room(&proxy.clock->memory, percent) - (int64_t)growth();
+}
+
+/* A node that is full of data is not crowded: its clients get their answers at once. */
+static bool is_crowded(void)
+{
+	uint64_t transient =
+		atomic_load_explicit(&proxy.clock->memory.transient, memory_order_relaxed);
+	return room_now(NODE_FULL_PERCENT) < 0 &&
+	       transient + growth() > budget_node_bytes() / CLIENT_SHARE;
+}
+
+static uint64_t others_claims(void)
+{
+	uint64_t bytes = 0, running = proxy.clock->memory.running;
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		bytes += proxy.shards[s].page->claim.bytes;
+	bytes = bytes > running ? bytes - running : 0;
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		const struct proxypage *page = proxy.pages[i];
+		if (proxy.page_slot[i] != proxy.slot && page->claimed_sample == ledger.sample)
+			bytes += page->claimed_bytes;
+	}
+	return bytes;
+}
+
+void budget_step(void)
+{
+	uint64_t own = own_growth();
+	bool is_much = own >= CLAIM_BYTES_MIN;
+	shard_usage_set(&proxy.page->claimed_bytes, is_much ? own : 0);
+	shard_usage_set(&proxy.page->claimed_sample, ledger.sample);
+	ledger.others_bytes = is_much ? others_claims() : 0;
+	proxy.is_crowded = is_crowded();
+}
+
+bool budget_allows_holding(uint64_t bytes)
+{
+	return bytes <= ARGUMENT_SMALL || room_now(NODE_FULL_PERCENT) >= (int64_t)bytes;
+}
+
+bool budget_allows_parts(uint64_t bytes, uint64_t arguments)
+{
+	uint64_t cost = PART_COPIES * bytes + PART_ARGUMENT_BYTES * arguments;
+	return cost <= PART_COPIES * NODE_SMALL_WRITE_BYTES ||
+	       room_now(NODE_FULL_PERCENT) >= (int64_t)cost;
+}
+
+/* Others' claims are left out, because a claim may be in the measurement already. */
+uint64_t budget_excess(void)
+{
+	uint64_t own = own_growth();
+	if (own < CLAIM_BYTES_MIN || !proxy.is_crowded)
+		return 0;
+	int64_t room = node_memory_room(&proxy.clock->memory, 100) - (int64_t)own;
+	return room < 0 ? (uint64_t)-room : 0;
+}
+
+/* Shards keep subscriptions in their arenas, where they displace keys. */
+bool budget_allows_subscriptions(uint64_t bytes)
+{
+	uint64_t all = bytes, limit = budget_node_bytes() / SUBSCRIPTION_SHARE;
+	if (room_now(NODE_FULL_PERCENT) < (int64_t)bytes)
+		return false;
+	if (limit == 0 || proxy.settings.maxmemory_policy == POLICY_NOEVICTION)
+		return true;
+	for (unsigned i = 0; i < proxy.page_count; i++)
+		all += proxy.pages[i]->subscription_bytes;
+	return all <= limit;
+}
+
+void budget_count_subscriptions(int64_t bytes)
+{
+	static uint64_t sum; /* the page may hold a predecessor's */
+	sum += (uint64_t)bytes;
+	shard_usage_set(&proxy.page->subscription_bytes, sum);
+}
+
+/* ---- replies ---- */
 
 static uint64_t spent, long_replies, spent_sample; /* since that measurement */
 static uint64_t spent_since_ms;
@@ -155,8 +273,11 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 static void return_heap(void)
 {
 	static unsigned ticks; /* since the last time */
+	uint64_t share = budget_node_bytes() / CLIENT_SHARE, freed = mem_peak() - mem_used();
+	bool is_urgent = share != 0 && freed >= (budget_is_tight() ? CLAIM_BYTES_MIN : share);
 	ticks++;
-	if (ticks < TRIM_TICKS || mem_peak() < mem_used() + HEAP_TRIM_BYTES)
+	if (mem_peak() < mem_used() ||
+	    (!is_urgent && (ticks < TRIM_TICKS || freed < HEAP_TRIM_BYTES)))
 		return;
 	mem_trim();
 	ticks = 0;
@@ -165,8 +286,10 @@ static void return_heap(void)
 void budget_cron(void)
 {
 	static unsigned ticks;
+	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
 	return_heap();
-	if (!budget_is_tight())
+	budget_count_subscriptions(0);
+	if (!budget_is_tight() && (share == 0 || slab_freed_bytes() < share))
 		ticks = 0;
 	else if (ticks++ % TRIM_TICKS == 0)
 		slab_trim();

@@ -18,6 +18,20 @@ bool budget_is_full(void);
  * could keep everybody else from sending; what arrives is measured, and if it is too much, the
  * clients that hold most are closed. */
 bool budget_allows_argument(uint64_t bytes);
+/* May a client hold `bytes` of one request, transaction or reply? They are copied once more before
+ * they are freed. Unlike above, this counts what was taken since the last measurement. */
+bool budget_allows_holding(uint64_t bytes);
+/* Is there ample room for a write of this size? Only then may it be split into parts, which workers
+ * cannot refuse. Otherwise it needs two-phase commit, where they count exactly. */
+bool budget_allows_parts(uint64_t bytes, uint64_t arguments);
+/* What the tables of the proxy and the worker take for each argument of a request. */
+enum { BUDGET_ARGUMENT_BYTES = 64 };
+/* Bytes by which this proxy's clients have just pushed the node over all of node-memory, or 0. */
+uint64_t budget_excess(void);
+/* May subscriptions take so many bytes more? Those of a cache's clients get a share of the node. */
+bool budget_allows_subscriptions(uint64_t bytes);
+/* Subscriptions of this proxy's clients take so many bytes more, or less. */
+void budget_count_subscriptions(int64_t bytes);
 /* The proxy's own replies, which no worker counts: may so many more bytes be made now? What has
  * been made since the last measurement counts too. */
 bool budget_allows_output(uint64_t bytes);
@@ -42,7 +56,10 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 bool budget_awaits_release(uint32_t flags);
 /* Returns true while writes must wait for a full cache to release memory (ADR 38). */
 bool budget_awaits_eviction(void);
-/* From the cron: gives free slab memory back as long as memory is tight. */
+/* Once a turn: tells other proxies what this one has taken, and learns what they have. Sets
+ * proxy.is_crowded while clients have filled the node up to 97 %. */
+void budget_step(void);
+/* From the cron: gives freed heap and slab memory back to the kernel. */
 void budget_cron(void);
 
 #endif

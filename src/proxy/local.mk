@@ -83,6 +83,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/memory/bigmem.h \
 	src/proxy/memory/slab.c \
 	src/proxy/memory/slab.h \
+	src/proxy/multi/bounded.c \
+	src/proxy/multi/bounded.h \
 	src/proxy/multi/transaction-local.h \
 	src/proxy/multi/transaction.c \
 	src/proxy/multi/transaction.h \

@@ -283,6 +283,8 @@ static void turn(void)
 	export_step();
 	any = bigmem_step() || any;
 	any = slab_step() || any;
+	budget_step();
+	client_eviction_step();
 	any = client_turns_step() || any;
 	if (slab_was_given()) {
 		client_resume_parked(WAIT_FOR_SLAB);

@@ -254,9 +254,12 @@ struct client {
 	struct pubsub *pubsub;           /* after SUBSCRIBE and the like; see pubsub.h */
 	struct suspended *suspended;     /* a blocked command across a handover; see blocked.h */
 	struct {
-		uint64_t shards; /* on which it may watch keys */
-		int64_t keys;    /* that it watches there */
-		uintptr_t ended; /* how often it has stopped to */
+		uint64_t shards;    /* on which it may watch keys */
+		int64_t keys;       /* that it watches there */
+		uint64_t bytes;     /* that they take in the workers */
+		uint64_t key_bytes; /* of each key of the last WATCH, on average */
+		bool has_failed;    /* a WATCH was refused, so EXEC must not run */
+		uintptr_t ended;    /* how often it has stopped to */
 	} watch;
 	struct {
 		uint32_t options;  /* enum tracking_option */
@@ -264,7 +267,9 @@ struct client {
 	} tracking;
 	struct buf *capture; /* where the reply of a command of its transaction goes, else NULL */
 	struct buf in;
-	size_t in_at; /* bytes of `in` that are done with */
+	size_t big_received; /* bytes of the large arguments that the parser holds */
+	size_t big_private;  /* the part of them that lies outside the slab */
+	size_t in_at;        /* bytes of `in` that are done with */
 	struct output out;
 	struct pending *first, *last;
 	struct pending *pushed_last; /* a message among these that no other one may overtake */
@@ -347,12 +352,14 @@ struct proxy {
 	struct list clients, dirty, held, closing, readable, woken, parked[WAITS];
 	unsigned writers; /* clients that are owed more than the last write took */
 	uint64_t client_count, next_client_id;
-	uint64_t bells_due; /* shards that were sent something since their doorbell rang */
-	uint64_t in_flight; /* the sum over all shards */
-	unsigned monitors;  /* MONITOR clients of this proxy */
-	bool is_monitored;  /* some proxy has one */
-	uint64_t now_ms;    /* wall clock, which may step: for expiry and what users see as times */
-	uint64_t mono_ms;   /* for intervals */
+	uint64_t bells_due;   /* shards that were sent something since their doorbell rang */
+	uint64_t in_flight;   /* the sum over all shards */
+	uint64_t big_private; /* the sum over all clients */
+	unsigned monitors;    /* MONITOR clients of this proxy */
+	bool is_crowded;      /* clients have filled the node, as of this turn; see budget.h */
+	bool is_monitored;    /* some proxy has one */
+	uint64_t now_ms;  /* wall clock, which may step: for expiry and what users see as times */
+	uint64_t mono_ms; /* for intervals */
 	struct control_quarantine quarantine[QUARANTINE_MAX];
 	unsigned quarantine_count;
 	bool may_redirect; /* a member of a cluster, in cluster mode */

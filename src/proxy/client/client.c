@@ -48,6 +48,9 @@ enum { SPARE_BYTES_MAX = 4 * PROXY_READ_BYTES };
  * be owed to have a command run while the node's memory is full. */
 enum { TURN_OUTPUT_BYTES = 256 << 10, FULL_OUTPUT_BYTES = 64 << 10 };
 
+/* While clients crowd the node: what one may hold and still be read, and the size of a read. */
+enum { CROWDED_CLIENT_BYTES = 16 << 10, CROWDED_READ_BYTES = 4 << 10 };
+
 /* After so many commands the other clients are read in the next turn. If all were read first,
  * proxy, workers and clients would work one after the other instead of side by side. */
 enum { TURN_COMMANDS = 256 };
@@ -152,12 +155,22 @@ static bool must_read_first(const struct client *c, size_t owed)
 	return owed + expected > 0 && owed + expected > budget_client_bytes();
 }
 
+/* While clients crowd the node, one that holds much is not read, and the others send one request at
+ * a time. Requests in flight then drain; if memory stays short, the largest clients are closed. */
+static bool must_wait_for_memory(const struct client *c)
+{
+	if (!proxy.is_crowded)
+		return false;
+	size_t unused = c->in.cap - (c->in.len - c->in_at);
+	return c->pending_count > 0 || client_memory(c) - unused > CROWDED_CLIENT_BYTES;
+}
+
 /* Have this client's commands made so much, in this turn or with memory full, that others come
  * first? `before` is what it was owed when its turn began. */
 static bool must_give_way(const struct client *c, size_t before)
 {
 	size_t owed = client_owed(c);
-	if (must_read_first(c, owed))
+	if (must_read_first(c, owed) || must_wait_for_memory(c))
 		return true;
 	if (owed <= FULL_OUTPUT_BYTES)
 		return false;
@@ -376,24 +389,39 @@ static size_t big_read_bytes(void)
 	return n < PROXY_READ_BIG ? n : PROXY_READ_BIG;
 }
 
+/* The slab counts its own blocks. */
+static void count_big(struct client *c, size_t bytes)
+{
+	c->big_received += bytes;
+	if (slab_unit_of(c->parser.bigs[c->parser.big_count - 1].memory))
+		return;
+	c->big_private += bytes;
+	proxy.big_private += bytes;
+}
+
 /* One recv(2), into the slab if a large argument is on its way, else behind the query buffer. */
 static ssize_t read_some(struct client *c)
 {
+	/* The rest of a TLS record would stay in the session, where no event tells of it. */
+	bool is_short = proxy.is_crowded && !c->tls;
 	size_t want;
 	void *cursor = resp_parser_big_cursor(&c->parser, &want);
 	if (cursor) {
-		size_t most = big_read_bytes();
+		size_t most = is_short ? CROWDED_READ_BYTES : big_read_bytes();
 		ssize_t n = tls_stream_recv(c->tls, c->fd, cursor, want < most ? want : most);
-		if (n > 0)
-			resp_parser_big_advance(&c->parser, (size_t)n);
+		if (n <= 0)
+			return n;
+		resp_parser_big_advance(&c->parser, (size_t)n);
+		count_big(c, (size_t)n);
 		return n;
 	}
 	if (c->in.cap == 0) {
 		c->in = proxy.spare;
 		buf_init(&proxy.spare);
 	}
-	buf_reserve(&c->in, PROXY_READ_BYTES);
-	ssize_t n = tls_stream_recv(c->tls, c->fd, c->in.data + c->in.len, PROXY_READ_BYTES);
+	size_t most = is_short ? CROWDED_READ_BYTES : PROXY_READ_BYTES;
+	buf_reserve(&c->in, most);
+	ssize_t n = tls_stream_recv(c->tls, c->fd, c->in.data + c->in.len, most);
 	if (n > 0)
 		c->in.len += (size_t)n;
 	return n;
@@ -432,6 +460,14 @@ static bool has_sent_too_much(const struct client *c)
 	       ((c->flags & CLIENT_WAITING) && !budget_allows_argument(kept));
 }
 
+/* What sending the request that is arriving will take, after a read of `fresh` bytes. */
+static uint64_t incomplete_bytes(const struct client *c, size_t fresh)
+{
+	size_t kept = c->in.len - c->in_at;
+	size_t arguments = kept > fresh ? c->parser.argc : 0; /* else those of an earlier request */
+	return kept + c->big_received + arguments * BUDGET_ARGUMENT_BYTES;
+}
+
 static void read_client(struct client *c)
 {
 	ssize_t n = read_some(c);
@@ -460,6 +496,12 @@ static void read_client(struct client *c)
 		st->query_buffer_limit_disconnections++;
 		client_close(c);
 		return;
+	}
+	if (n > CROWDED_READ_BYTES)
+		budget_step(); /* a turn may read thousands of clients */
+	if (client_may_run(c) && !budget_allows_holding(incomplete_bytes(c, (size_t)n))) {
+		refuse_argument(c);
+		client_give_back_bigs(c);
 	}
 	client_process(c);
 }

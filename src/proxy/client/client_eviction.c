@@ -8,7 +8,9 @@
  * While the node's memory is tight, an eighth of it is such a limit too.
  *
  * The same when the node's memory stays full (node-memory): buffers that are large already are what
- * is left to give back then, as many of them as it takes.
+ * is left to give back then, as many of them as it takes. That happens at once if this proxy's
+ * clients push the node over the whole limit: output for MONITOR and subscribers cannot be held
+ * back.
  */
 #include "client/client_eviction.h"
 
@@ -19,6 +21,7 @@
 
 enum {
 	EVICTIONS_PER_TICK = 64,
+	LOOK_EVERY_MS = 5,
 	FULL_TICKS = 5,         /* what shards evict, and free pages, come first */
 	QUIET_TICKS = 10,       /* without a limit the figures are only for INFO */
 	GREEDY_BYTES = 1 << 20, /* what a client may hold even then */
@@ -84,17 +87,27 @@ static void evict(struct client *c, const char *why)
 	client_close(c);
 }
 
-static void evict_for_node(void)
+/* `is_own_fault`: this proxy does not wait for one with a greedier client. */
+static void evict_for_node(uint64_t over, bool is_own_fault)
 {
-	uint64_t over = budget_overrun();
 	for (unsigned n = 0; n < EVICTIONS_PER_TICK && over > 0; n++) {
 		struct client *c = measure();
 		uint64_t bytes = c ? client_memory(c) : 0;
-		if (bytes <= GREEDY_BYTES || !is_our_turn(0))
+		if (bytes <= GREEDY_BYTES || (!is_own_fault && !is_our_turn(0)))
 			return;
 		evict(c, "the node's memory is full (node-memory)");
 		over -= bytes < over ? bytes : over;
 	}
+}
+
+void client_eviction_step(void)
+{
+	static uint64_t looked_ms; /* a look walks all clients */
+	uint64_t over = budget_excess();
+	if (over == 0 || proxy.mono_ms - looked_ms < LOOK_EVERY_MS)
+		return;
+	looked_ms = proxy.mono_ms;
+	evict_for_node(over, true);
 }
 
 void client_eviction_cron(void)
@@ -117,5 +130,5 @@ void client_eviction_cron(void)
 				 : "node-memory is low and clients hold more than an eighth of it");
 	}
 	if (is_full)
-		evict_for_node();
+		evict_for_node(budget_overrun(), false);
 }

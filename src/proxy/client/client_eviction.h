@@ -5,5 +5,7 @@
 
 /* Measures this proxy's clients and evicts while the limit is exceeded. From the timer. */
 void client_eviction_cron(void);
+/* Once a turn: closes clients whose buffers have just pushed the node over node-memory. */
+void client_eviction_step(void);
 
 #endif

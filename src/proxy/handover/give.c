@@ -206,7 +206,8 @@ static struct record_head head_of(const struct client *c)
 		.total_out = c->total_out,
 		.total_commands = c->total_commands,
 		.watched_shards = c->watch.shards,
-		.watched_keys = (uint64_t)c->watch.keys,
+		/* After a refused WATCH, a count that never matches keeps EXEC from running. */
+		.watched_keys = c->watch.has_failed ? INT32_MAX : (uint64_t)c->watch.keys,
 		.redirect = c->tracking.redirect,
 		.flags = record_pack_flags(c->flags),
 		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |

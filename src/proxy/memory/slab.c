@@ -30,6 +30,8 @@ static struct {
 	uint8_t *base;
 	uint32_t pages;
 	uint64_t used;
+	uint64_t asked_pages; /* of the blocks in use, which have theirs in `next` */
+	uint64_t peak_pages;  /* the most of them since the last trim */
 	bool was_given;
 	uint8_t *mark;
 	uint32_t *next, *prev;
@@ -92,9 +94,14 @@ void slab_init(uint8_t *base, uint64_t bytes)
 	}
 }
 
+static uint64_t pages_for(uint64_t bytes)
+{
+	return (bytes + (1u << PAGE_SHIFT) - 1) >> PAGE_SHIFT;
+}
+
 static unsigned order_for(uint64_t bytes)
 {
-	uint64_t pages = (bytes + (1u << PAGE_SHIFT) - 1) >> PAGE_SHIFT;
+	uint64_t pages = pages_for(bytes);
 	unsigned order = 0;
 	while (order < ORDERS && ((uint64_t)1 << order) < pages)
 		order++;
@@ -120,6 +127,10 @@ uint32_t slab_take(uint64_t bytes)
 		free_push(page + (1u << order), order);
 	}
 	slab.mark[page] = (uint8_t)(MARK_USED | order);
+	slab.next[page] = (uint32_t)pages_for(bytes);
+	slab.asked_pages += slab.next[page];
+	if (slab.asked_pages > slab.peak_pages)
+		slab.peak_pages = slab.asked_pages;
 	slab.used += (uint64_t)1 << (order + PAGE_SHIFT);
 	struct proxy_stats *st = proxy_stats();
 	st->slab_bytes_used = slab.used;
@@ -137,6 +148,7 @@ static void punch(uint32_t page, unsigned order)
 /* Neighbours are merged, so there are few free blocks, most of them large and long empty. */
 void slab_trim(void)
 {
+	slab.peak_pages = slab.asked_pages;
 	for (unsigned order = 0; order < ORDERS; order++) {
 		for (uint32_t page = slab.free[order]; page; page = slab.next[page])
 			punch(page, order);
@@ -193,6 +205,7 @@ void slab_give(uint32_t unit)
 	BH_ASSERT(page < slab.pages && slab.mark[page] & MARK_USED);
 	unsigned order = slab.mark[page] & MARK_ORDER;
 	slab.mark[page] = 0;
+	slab.asked_pages -= slab.next[page];
 	if (order > SLICE_ORDER) {
 		leave(page, order);
 		return;
@@ -227,4 +240,19 @@ uint32_t slab_unit_of(const void *ptr)
 uint64_t slab_used(void)
 {
 	return slab.used;
+}
+
+uint64_t slab_asked_bytes(void)
+{
+	return slab.asked_pages << PAGE_SHIFT;
+}
+
+uint64_t slab_freed_bytes(void)
+{
+	return (slab.peak_pages - slab.asked_pages) << PAGE_SHIFT;
+}
+
+uint64_t slab_touched_bytes(uint64_t bytes)
+{
+	return pages_for(bytes) << PAGE_SHIFT;
 }

@@ -14,6 +14,12 @@ void *slab_at(uint32_t unit);
 /* Unit of a block that starts at `ptr`, 0 if ptr is not the start of one in use. */
 uint32_t slab_unit_of(const void *ptr);
 uint64_t slab_used(void);
+/* The same without the rounding, whose pages are never touched. */
+uint64_t slab_asked_bytes(void);
+/* About what slab_trim() would return. */
+uint64_t slab_freed_bytes(void);
+/* The memory that a block for so many bytes takes. */
+uint64_t slab_touched_bytes(uint64_t bytes);
 /* Gives the memory of all free blocks back to the kernel. */
 void slab_trim(void);
 /* Once a turn: a slice of what large blocks that were given back give back to the kernel. True if

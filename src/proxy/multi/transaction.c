@@ -18,6 +18,8 @@
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
+#include "memory/slab.h"
+#include "multi/bounded.h"
 #include "pubsub/message_order.h"
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
@@ -32,6 +34,7 @@ enum {
 	KEYS_ON_STACK = 16,
 	QUEUE_ARGS_MAX = REQUEST_ARGC_MAX - TRANSACTION_ARGS,
 	WATCHED_MAX = 1 << 20,
+	WATCHED_SHARE = 8, /* of node-memory: the watched keys of one client */
 };
 #define QUEUE_BYTES_MAX (1ull << 30)
 
@@ -89,8 +92,8 @@ size_t transaction_bytes(const struct client *c)
 {
 	const struct transaction *t = c->answering ? c->answering : c->transaction;
 	if (!t)
-		return 0;
-	return sizeof(*t) + t->queue.cap + t->of_shards.cap +
+		return c->watch.bytes;
+	return c->watch.bytes + sizeof(*t) + t->queue.cap + t->of_shards.cap +
 	       (t->answer ? t->answer->reply.cap : 0);
 }
 
@@ -213,6 +216,17 @@ static void remember_select(struct transaction *t, const struct arg *argv)
 		t->db = (unsigned)db;
 }
 
+/* What sending a command takes. A long argument gets whole pages of the slab; a short one is copied
+ * into the request and again by the worker. */
+static uint64_t send_bytes_of(uint32_t argc, const struct arg *argv)
+{
+	uint64_t bytes = (uint64_t)argc * BUDGET_ARGUMENT_BYTES;
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += argv[i].len < REQUEST_INLINE_MAX ? 2 * argv[i].len
+							  : slab_touched_bytes(argv[i].len);
+	return bytes;
+}
+
 static const char *refusal(const struct transaction *t, const struct command *cmd, uint32_t argc,
 			   uint64_t bytes)
 {
@@ -220,7 +234,7 @@ static const char *refusal(const struct transaction *t, const struct command *cm
 		return "ERR Command not allowed inside a transaction";
 	if (t->queue.len + bytes > QUEUE_BYTES_MAX || argc > QUEUE_ARGS_MAX - t->args)
 		return "ERR transaction too large for this server";
-	return budget_allows_argument(bytes) ? NULL : ERR_OOM_NODE;
+	return budget_allows_holding(t->send_bytes) ? NULL : ERR_OOM_NODE;
 }
 
 /* EXEC will ask again. */
@@ -242,6 +256,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += argv[i].len;
 	bytes = (bytes + 7) & ~7ull;
+	t->send_bytes += send_bytes_of(argc, argv);
 	const char *text = refusal(t, cmd, argc, bytes);
 	uint64_t shards = cmd->where == RUN_PROXY ? 0 : shards_of(cmd, argc, argv);
 	if (!text && cmd->where != RUN_PROXY)
@@ -268,6 +283,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 			shard = (unsigned)__builtin_ctzll(shards);
 		else
 			t->is_spread = true;
+		t->is_unbounded |= !bounded_by_arguments(cmd, argc, argv);
 	}
 	if (cmd->where != RUN_PROXY)
 		add_flags(t, cmd->flags);
@@ -338,37 +354,60 @@ static int64_t count_watched(const struct buf *reply)
 static void on_watched(struct pending *p, void *arg)
 {
 	int64_t keys = count_watched(&p->reply);
-	if (!p->client || keys < 0)
+	struct client *c = p->client;
+	/* UNWATCH may have come right behind it. */
+	if (c && c->watch.ended == (uintptr_t)arg) {
+		c->watch.has_failed |= keys < 0;
+		c->watch.keys += keys < 0 ? 0 : keys;
+		c->watch.bytes += keys < 0 ? 0 : (uint64_t)keys * c->watch.key_bytes;
+	}
+	if (!c || keys < 0)
 		return;
-	if (p->client->watch.ended == (uintptr_t)arg) /* or UNWATCH came right behind it */
-		p->client->watch.keys += keys;
 	buf_clear(&p->reply);
 	resp_write_ok(&p->reply);
+}
+
+/* One client cannot fill the node. The shards refuse what several clients ask for together. */
+static const char *watch_refusal(const struct client *c, uint32_t keys, uint64_t bytes)
+{
+	uint64_t limit = budget_node_bytes() / WATCHED_SHARE;
+	if (c->watch.keys + keys >= WATCHED_MAX)
+		return "ERR too many watched keys";
+	return limit != 0 && c->watch.bytes + bytes > limit ? ERR_OOM_NODE : NULL;
+}
+
+static void watch_on(struct client *c, uint64_t shards)
+{
+	proxy_stats()->watching_clients += c->watch.shards == 0;
+	c->watch.shards |= shards;
 }
 
 enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	struct watcher_id id = transaction_watcher(c->id);
 	const struct pending *before = c->last;
-	struct arg *all = mem_alloc((argc + 1) * sizeof(*all));
-	uint64_t shards = 0;
-	if (c->watch.keys + argc > WATCHED_MAX) {
-		mem_free(all);
-		client_error(c, "ERR too many watched keys");
+	uint64_t shards = 0, bytes = 0;
+	for (uint32_t i = 1; i < argc; i++) {
+		shards |= 1ull << route_shard_of(argv[i].ptr, argv[i].len);
+		bytes += WATCH_KEY_OVERHEAD + argv[i].len;
+	}
+	const char *text = watch_refusal(c, argc - 1, bytes);
+	if (text) {
+		watch_on(c, shards);
+		c->watch.has_failed = true;
+		client_error(c, text);
 		return DISPATCH_DONE;
 	}
+	struct arg *all = mem_alloc((argc + 1) * sizeof(*all));
 	all[0] = argv[0];
 	all[1] = (struct arg){ (const uint8_t *)&id, sizeof(id) };
-	for (uint32_t i = 1; i < argc; i++) {
-		all[i + 1] = argv[i];
-		shards |= 1ull << route_shard_of(argv[i].ptr, argv[i].len);
-	}
+	memcpy(&all[2], &argv[1], (argc - 1) * sizeof(*all));
 	enum dispatch_result r = route(c, &command_table[COMMAND_shard_watch], argc + 1, all);
 	mem_free(all);
 	if (r != DISPATCH_DONE || c->last == before || c->last->state == PENDING_DONE)
 		return r; /* parked, or refused */
-	proxy_stats()->watching_clients += c->watch.shards == 0;
-	c->watch.shards |= shards;
+	watch_on(c, shards);
+	c->watch.key_bytes = bytes / (argc - 1);
 	c->last->on_done = on_watched;
 	c->last->on_done_arg = (void *)c->watch.ended;
 	return r;
@@ -418,6 +457,8 @@ void transaction_unwatch(struct client *c)
 	proxy_stats()->watching_clients -= shards != 0;
 	c->watch.shards = 0;
 	c->watch.keys = 0;
+	c->watch.bytes = 0;
+	c->watch.has_failed = false;
 	c->watch.ended++;
 	transaction_forget_watcher(c->id, shards);
 }
@@ -472,7 +513,7 @@ static void request_end(struct request *r, const struct client *c)
 		.flags = flags_of(c->transaction),
 		.count = r->count,
 		.watching = c->watch.shards,
-		.watched = c->watch.keys,
+		.watched = c->watch.has_failed ? -1 : c->watch.keys, /* no count matches -1 */
 		.watcher = transaction_watcher(c->id),
 	};
 	memcpy(r->table.data, &head, sizeof(head));
@@ -506,13 +547,14 @@ static enum dispatch_result send_whole(struct client *c)
 /* May each shard get its commands, and run them in the order of operations over several shards?
  * Then none waits for another. WATCH needs an answer first, and so do commands with keys of
  * several shards. Messages on several shards must be created in order. No part may be one that
- * its shard alone refuses, or has no undo space for. */
+ * its shard alone refuses, or has no undo space or memory for. */
 static bool is_splittable(const struct client *c)
 {
 	const struct transaction *t = c->transaction;
 	bool is_of_several = (t->shards & (t->shards - 1)) != 0;
 	return is_of_several && !t->is_spread && t->of_proxy == 0 && c->watch.shards == 0 &&
-	       !route_parts_may_be_refused() &&
+	       !t->is_unbounded && !route_parts_may_be_refused() &&
+	       (!(t->flags & CMD_DENYOOM) || budget_allows_parts(t->queue.len, t->args)) &&
 	       t->queue.len <= SHARDPAGE_UNDO_BYTES / UNDO_PER_ARGUMENT_BYTE &&
 	       __builtin_popcountll(transaction_message_shards(c)) <= 1;
 }
@@ -627,8 +669,10 @@ static void judge_again(struct client *c, refusal_fn refuse)
 enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse)
 {
 	struct transaction *t = c->transaction;
-	if (t->is_spoilt) {
-		client_error(c, "EXECABORT Transaction discarded because of previous errors.");
+	/* Other clients may have taken the room since. A resumed EXEC has its blocks already. */
+	if (t->is_spoilt || (!c->move && !budget_allows_holding(t->send_bytes))) {
+		client_errorf(c, "EXECABORT Transaction discarded because of%s",
+			      t->is_spoilt ? " previous errors." : ": " ERR_OOM_NODE);
 		transaction_end(c);
 		transaction_unwatch(c);
 		return DISPATCH_DONE;

@@ -9,11 +9,21 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
+#include "budget.h"
 #include "multi/transaction-local.h"
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+
+/* The shards have committed, so a reply that does not fit cannot abort the transaction. */
+static void add_reply(struct buf *all, const struct buf *one)
+{
+	if (one->len > sizeof(ERR_REPLY_DROPPED) && !budget_allows_holding(all->len + one->len))
+		resp_write_error(all, ERR_REPLY_DROPPED);
+	else
+		buf_append(all, one->data, one->len);
+}
 
 static void run_here(struct client *c, const struct transaction_item *it, transaction_run_fn run)
 {
@@ -23,7 +33,7 @@ static void run_here(struct client *c, const struct transaction_item *it, transa
 	run(c, it->cmd, it->q.argc, it->argv, it->q.shard == REFUSED);
 	c->capture = NULL;
 	if (!(c->flags & CLIENT_CLOSING))
-		buf_append(&c->answering->answer->reply, out.data, out.len);
+		add_reply(&c->answering->answer->reply, &out);
 	if (out.cap > PROXY_READ_BYTES)
 		buf_free(&out);
 }

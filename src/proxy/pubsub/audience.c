@@ -141,9 +141,16 @@ struct subscription *subscription_find(const struct client *c, enum channel_kind
 	return NULL;
 }
 
+size_t subscription_bytes_for(uint32_t len, uint64_t shards)
+{
+	enum { SHARD_OVERHEAD = 64 };
+	return sizeof(struct subscription) + sizeof(struct audience) + len +
+	       (size_t)__builtin_popcountll(shards) * (SHARD_OVERHEAD + len);
+}
+
 size_t subscription_bytes(const struct subscription *s)
 {
-	return sizeof(*s) + sizeof(*s->audience) + s->audience->len;
+	return subscription_bytes_for(s->audience->len, s->audience->shards);
 }
 
 /* Its shards are to hear of it, one after the other. */

@@ -72,6 +72,8 @@ void subscription_leave(struct subscription *s);
 void subscription_end(struct subscription *s);
 /* What one takes, with its share of the name. */
 size_t subscription_bytes(const struct subscription *s);
+/* What one takes here and in `shards` if no other client has the same name, of `len` bytes. */
+size_t subscription_bytes_for(uint32_t len, uint64_t shards);
 
 /* Once a turn: tells the shards what they do not know. */
 void audience_step(void);

@@ -25,6 +25,7 @@
 #include "stats/stats.h"
 
 enum { NAME_BYTES_MAX = 1 << 20, NAME_SLAB_SHARE = 8 };
+enum { FEW_BYTES = 8 << 10 }; /* of subscriptions that a client may have on a full node */
 
 struct pubsub {
 	struct list subscriptions[CHANNEL_KINDS];
@@ -330,10 +331,11 @@ static const char *refusal(const struct client *c, enum channel_kind kind, uint3
 		if (kind == CHANNEL_PATTERN &&
 		    glob_is_too_costly((const char *)names[i].ptr, names[i].len, false))
 			return ERR_GLOB_TOO_COSTLY;
-		shards |= audience_shards(kind, names[i].ptr, names[i].len);
-		bytes += sizeof(struct subscription) + sizeof(struct audience) + names[i].len;
+		uint64_t of_name = audience_shards(kind, names[i].ptr, names[i].len);
+		shards |= of_name;
+		bytes += subscription_bytes_for(names[i].len, of_name);
 	}
-	if (!budget_allows_argument(bytes))
+	if (pubsub_bytes(c) + bytes > FEW_BYTES && !budget_allows_subscriptions(bytes))
 		return ERR_OOM_NODE;
 	for (; shards != 0; shards &= shards - 1) {
 		const char *text = shards_refusal((unsigned)__builtin_ctzll(shards));
@@ -348,6 +350,7 @@ static void add(struct subscription *s)
 	struct pubsub *ps = state_of(s->client);
 	list_append(&ps->subscriptions[s->audience->kind], &s->of_client);
 	ps->bytes += subscription_bytes(s);
+	budget_count_subscriptions((int64_t)subscription_bytes(s));
 	count(s->client, s->audience->kind, 1);
 }
 
@@ -391,6 +394,7 @@ bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n, cons
 void pubsub_forget(struct subscription *s)
 {
 	s->client->pubsub->bytes -= subscription_bytes(s);
+	budget_count_subscriptions(-(int64_t)subscription_bytes(s));
 	list_remove(&s->of_client);
 }
 

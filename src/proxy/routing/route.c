@@ -699,9 +699,9 @@ static enum dispatch_result route_home(struct client *c, const struct command *c
 			     shards, argc, argv);
 }
 
-/* Could a shard run out of undo or WAL space for its part? The bound covers a value that is freed
- * in the transaction, and keeps the arguments well below the WAL's limit. */
-static bool may_exceed_limits(const struct multi *m, const struct command *cmd)
+/* Could a shard run out of undo space, WAL space or memory for its part? The bound covers a value
+ * that is freed in the transaction, and keeps the arguments well below the WAL's limit. */
+static bool may_exceed_limits(const struct multi *m, const struct command *cmd, uint32_t argc)
 {
 	enum { UNDO_PER_KEY = 128 << 10 };
 	for (unsigned i = 0; i < m->parts && (cmd->flags & CMD_WRITE); i++) {
@@ -712,7 +712,7 @@ static bool may_exceed_limits(const struct multi *m, const struct command *cmd)
 		if (undo > SHARDPAGE_UNDO_BYTES)
 			return true;
 	}
-	return false;
+	return (cmd->flags & CMD_DENYOOM) && !budget_allows_parts(argument_bytes(m), argc);
 }
 
 bool route_parts_may_be_refused(void)
@@ -729,7 +729,7 @@ static enum dispatch_result route_split(struct client *c, const struct command *
 	multi_init(&m, cmd->flags);
 	split_draft(&m, cmd, argc, argv);
 	bool may_be_refused = (cmd->flags & CMD_WRITE) && route_parts_may_be_refused();
-	enum dispatch_result r = may_be_refused || may_exceed_limits(&m, cmd)
+	enum dispatch_result r = may_be_refused || may_exceed_limits(&m, cmd, argc)
 					 ? route_home(c, cmd, argc, argv, keys, n, 0)
 					 : multi_publish(c, cmd, &m, argc, argv);
 	multi_free(&m);

@@ -95,6 +95,8 @@ void client_give_back_bigs(struct client *c)
 			bigmem_give(big->memory, big->len + RESP_BIG_TAIL);
 	}
 	c->parser.big_count = 0;
+	proxy.big_private -= c->big_private;
+	c->big_received = c->big_private = 0;
 }
 
 void client_close(struct client *c)

@@ -15,6 +15,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "budget.h"
 #include "proxy.h"
 #include "util/redact.h"
 
@@ -33,12 +34,15 @@ struct packed {
 };
 
 static struct list log_entries = { &log_entries, &log_entries }; /* newest first */
-static uint64_t count, next_id;
+static uint64_t count, next_id, log_bytes;
+
+enum { NODE_MEMORY_SHARE = 32 }; /* the logs of all proxies take at most 1/n of it */
 
 static void drop(struct node *n)
 {
 	list_remove(&n->link);
 	count--;
+	log_bytes -= sizeof(*n) + n->line.cap;
 	buf_free(&n->line);
 	mem_free(n);
 }
@@ -93,6 +97,7 @@ static struct node *add(const char *peer, const char *name, uint64_t usec)
 	n->entry.name = n->name;
 	list_insert(&log_entries, &n->link);
 	count++;
+	log_bytes += sizeof(*n);
 	while (count > (uint64_t)proxy.settings.slowlog_max_len)
 		drop(list_container(log_entries.prev, struct node, link));
 	return count ? n : NULL;
@@ -102,6 +107,10 @@ static void set_line(struct node *n)
 {
 	n->entry.line = (const uint8_t *)n->line.data;
 	n->entry.line_len = n->line.len;
+	log_bytes += n->line.cap;
+	uint64_t limit = budget_node_bytes() / NODE_MEMORY_SHARE / proxy.page_count;
+	while (limit != 0 && log_bytes > limit && count > 1)
+		drop(list_container(log_entries.prev, struct node, link));
 }
 
 static void pack(struct buf *line, const struct command *cmd, uint32_t argc, const struct arg *argv)

@@ -1,0 +1,326 @@
+"""What requests and clients take counts against node-memory: it is refused at the limit, returned afterwards, and
+costs a cache no keys."""
+import contextlib
+import os
+import re
+import threading
+from pathlib import Path
+
+import harness
+import pytest
+import redis
+from harness import await_event, resp
+
+IS_SANITIZED = "asan" in str(harness.BIN)
+MIB = 1 << 20
+LIMIT = 96 * MIB
+OOM_NODE = "OOM command not allowed when used memory > 'node-memory'."
+ABORTED = "Transaction discarded because of: " + OOM_NODE
+KIB_TEXT = "x" * 1000
+HEAP = "local t = {} for i = 1, 300000 do t[i] = string.rep('x', 1000) .. i end"
+WRITES = "redis.call('INCR', '{a}n') redis.call('INCR', '{b}n') "  # {a} and {b} are on different shards
+
+
+def answer_of(client, *words):
+    try:
+        return client.execute_command(*words)
+    except redis.ResponseError as error:
+        return str(error)
+
+
+def exec_of(client, commands):
+    pipe = client.pipeline()
+    for words in commands:
+        pipe.execute_command(*words)
+    try:
+        return [str(r) if isinstance(r, Exception) else r for r in pipe.execute(raise_on_error=False)]
+    except redis.ResponseError as error:
+        return str(error)
+
+
+def first_error(client, requests):
+    return next((a for a in (answer_of(client, *words) for words in requests) if a == OOM_NODE), None)
+
+
+def names(batch, count=500):
+    return [f"{batch}-{i}-{KIB_TEXT}" for i in range(count)]
+
+
+@contextlib.contextmanager
+def staying_below(cluster, limit):
+    """Samples the resident memory of all processes. A sanitizer multiplies private memory, so then it is left out."""
+    pids, peaks, ended = list(cluster.pids().values()), [], threading.Event()
+    field = re.compile(r"^Pss_Shmem: +(\d+)" if IS_SANITIZED else r"^Pss_(?:Anon|Shmem): +(\d+)", re.M)
+
+    def resident():
+        return sum(int(kib) << 10 for pid in pids for kib in field.findall(Path(f"/proc/{pid}/smaps_rollup").read_text()))
+
+    def sample():
+        while not peaks or not ended.wait(0.02):
+            peaks.append(min(resident(), resident()))  # a page that a second process maps meanwhile counts too much
+    thread = threading.Thread(target=sample)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+    assert max(peaks) <= limit
+
+
+class Node:
+    """A server with 20 MB of keys, and a value of 1 MB under {a}big."""
+
+    def __init__(self, make_cluster, policy="allkeys-lru", shards=2, **settings):
+        self.cluster = make_cluster(shards=shards, proxies=1, node_memory=str(LIMIT), maxmemory="0",
+                                    maxmemory_policy=policy, **settings)
+        self.client = self.cluster.client()
+        for batch in range(4):
+            self.client.mset({f"k{batch}-{i}": KIB_TEXT * 10 for i in range(500)})
+        self.client.set("{a}big", KIB_TEXT * 1000)
+
+    def used(self):
+        return self.cluster.status()["memory"]["used"]
+
+    def check(self):
+        """No process came near the limit by itself, the memory is back, and nothing else has suffered."""
+        for role, pid in self.cluster.pids().items():
+            assert harness.status_kib(pid, "VmHWM") * 1024 < 1.25 * LIMIT, role
+        await_event("the memory is returned", lambda: self.used() < 0.75 * LIMIT, every=0.05)
+        await_event("writes work", lambda: answer_of(self.client, "SET", "after", 1) is True)
+        assert self.client.info("stats")["evicted_keys"] == 0
+        assert all(role["deaths"] == 0 for role in self.cluster.status()["roles"])
+
+
+@pytest.fixture
+def node(make_cluster):
+    made = Node(make_cluster)
+    yield made
+    made.check()
+
+
+# ---- scripts ---------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("shards, policy", [(1, "noeviction"), (2, "allkeys-lru")])
+def test_a_script_that_does_not_fit_is_undone(make_cluster, shards, policy):
+    node = Node(make_cluster, policy, shards, appendonly="yes")
+    many = "local s = string.rep('x', 1e6) local t = {} for i = 1, 200 do t[i] = s end "
+    for body in (HEAP, many + "return t", many + "return #cjson.encode(t)", many + "return #cmsgpack.pack(t)",
+                 many + "for i = 1, 200 do redis.pcall('RPUSH', '{a}list', s) end",
+                 "redis.pcall('SETRANGE', '{b}long', 2e8, 'x')"):
+        assert answer_of(node.client, "EVAL", WRITES + body, 2, "{a}n", "{b}n") == OOM_NODE, body
+        assert node.client.exists("{a}n", "{b}n", "{a}list") == 0, body
+    assert answer_of(node.client, "EVAL_RO", HEAP, 0) == OOM_NODE
+    library = "#!lua name=l\n{} redis.register_function('f', function() {} end)"
+    doubling = "local s = 'x' for i = 1, 27 do s = s .. s end"
+    assert answer_of(node.client, "FUNCTION", "LOAD", library.format(doubling, "")) == OOM_NODE
+    await_event("the library loads", lambda: answer_of(node.client, "FUNCTION", "LOAD", library.format("", HEAP)) == "l")
+    assert answer_of(node.client, "FCALL", "f", 0) == OOM_NODE
+    node.check()
+    for _ in range(5):
+        assert node.client.eval(HEAP.replace("300000", "8000") + " return #t", 0) == 8000
+
+
+def test_scripts_on_several_shards_share_the_room(make_cluster):
+    node = Node(make_cluster, shards=4)
+    peaks, answers = [], []
+
+    def run(key):
+        answers.append(answer_of(node.cluster.client(), "EVAL_RO", HEAP, 1, key))
+    threads = [threading.Thread(target=run, args=node.cluster.keys_on(shard, 1)) for shard in range(4)]
+    for thread in threads:
+        thread.start()
+    while not peaks or any(thread.is_alive() for thread in threads):
+        peaks.append(node.used())
+    assert answers == [OOM_NODE] * 4 and max(peaks) < LIMIT
+    node.check()
+
+
+def test_a_full_node_runs_small_scripts(make_cluster):
+    node = Node(make_cluster, "noeviction")
+    node.client.mset({f"more{i}": KIB_TEXT * 10 for i in range(1000)})
+    node.client.config_set("node-memory", str(32 * MIB))
+    await_event("the node is full", lambda: answer_of(node.client, "PERSIST", "k0-0") == OOM_NODE)
+    assert node.client.eval("return {redis.call('DEL', KEYS[1]), 'done'}", 1, "k0-0") == [1, "done"]
+    assert node.client.execute_command("WATCH", "k0-1")
+
+
+def test_a_long_read_evicts_nothing_from_a_full_cache(make_cluster):
+    node = Node(make_cluster, shards=1)
+    client, batch = node.client, 0
+    while client.info("stats")["evicted_keys"] == 0:
+        batch += 1
+        client.mset({f"more{batch}-{i}": KIB_TEXT * 10 for i in range(50)})
+    # It holds 3 MB until the supervisor has measured them.
+    script = """
+        local t = {}
+        for i = 1, 3000 do t[i] = string.rep('x', 1000) .. i end
+        for i = 1, 20000 do
+            if tonumber(redis.call('INFO', 'memory'):match('node_memory_private:(%d+)')) > tonumber(ARGV[1]) then return 1 end
+        end"""
+
+    def private():
+        return client.info("memory")["node_memory_private"]
+    high, before = private() + 2 * MIB, client.dbsize()
+    for _ in range(3):
+        await_event("the script has been measured", lambda: answer_of(client, "EVAL_RO", script, 0, high) == 1)
+        await_event("its memory is returned", lambda: private() < high, every=0.05)
+    assert client.dbsize() > before - 100  # 1 MB: the node's own memory varies a little
+
+
+# ---- transactions and replies --------------------------------------------------------------------
+
+
+def test_a_transaction_that_does_not_fit_is_undone(node):
+    reads = [("GET", "{a}big")] * 200
+    copies = [("SETRANGE", f"{{a}}copy{i}", 1000000, "x") for i in range(200)]
+    for commands in ([("INCR", "{a}n"), *reads], [("INCR", "{a}n"), *copies],
+                     [("INCR", "{b}n"), *copies], [("INCR", "{b}n"), ("EVAL", HEAP, 1, "{a}n")]):
+        assert ABORTED in exec_of(node.client, commands)
+        assert node.client.exists("{a}n", "{b}n", "{a}copy0") == 0
+
+
+def write_in(wrapper, client, values):
+    if wrapper == "MSET":
+        return answer_of(client, "MSET", *(word for pair in values.items() for word in pair))
+    if wrapper == "MULTI":
+        return exec_of(client, [("SET", *pair) for pair in values.items()])
+    script = "for i, key in ipairs(KEYS) do redis.call('SET', key, ARGV[i]) end"
+    return answer_of(client, "EVAL", script, len(values), *values, *values.values())
+
+
+@pytest.mark.parametrize("wrapper, tag, size", [("MULTI", "", 2100), ("MULTI", "{a}", 400000), ("MSET", "", 400000),
+                                                ("EVAL", "", 400000), ("MSET", "", None)])
+def test_all_copies_of_a_large_write_count(make_cluster, wrapper, tag, size):
+    """The larger write would fit once or twice, but the slab, the arena and the WAL each take a copy."""
+    cluster = make_cluster(shards=2, proxies=1, node_memory=str(LIMIT), maxmemory="0", appendonly="yes")
+    client = cluster.client()
+    small, large = ({f"{tag}{total}-{i}": "x" * (size or total) for i in range(total // (size or total))}
+                    for total in (5 * MIB, 28 * MIB))
+    with staying_below(cluster, LIMIT):
+        assert "OOM" not in str(write_in(wrapper, client, small))
+        assert OOM_NODE in write_in(wrapper, client, large)
+    assert client.dbsize() == len(small)
+
+
+def test_one_request_may_take_more_than_half_of_the_room(make_cluster):
+    cluster = make_cluster(shards=2, proxies=1, node_memory=str(LIMIT), maxmemory="0", appendonly="no")
+    client = cluster.client()
+    assert client.setrange("{a}long", 52 * MIB, "x") and client.set("{a}short", 1)
+
+
+def test_a_split_transaction_writes_everything_and_drops_replies(node):
+    replies = exec_of(node.client, [("INCR", "{b}n"), *[("GET", "{a}big")] * 200, ("INCR", "{a}n")])
+    assert replies[0] == replies[-1] == 1
+    assert set(replies[1:-1]) == {KIB_TEXT * 1000, OOM_NODE}
+
+
+def test_a_transaction_is_refused_while_it_is_queued(node):
+    with node.cluster.connect() as s:
+        s.sendall(resp("MULTI") + resp("INCR", "n"))
+        for _ in range(300):
+            s.sendall(resp("EXISTS", KIB_TEXT * 500))
+        s.sendall(resp("EXEC"))
+        replies = harness.receive(s, lambda data: data.endswith(b"previous errors.\r\n"))
+    assert OOM_NODE.encode() in replies and b"-EXECABORT" in replies and node.client.exists("n") == 0
+
+
+def test_long_replies_are_refused_before_they_are_built(make_cluster):
+    node = Node(make_cluster, "noeviction")
+    node.client.flushall()
+    for batch in range(50):
+        node.client.mset({"{a}" + name: 1 for name in names(batch)})
+    assert answer_of(node.client, "KEYS", "*") == OOM_NODE
+    assert answer_of(node.client, "SCAN", 0, "COUNT", 1000000) == OOM_NODE
+    node.client.flushall()
+    await_event("there is room", lambda: answer_of(node.client, "SETRANGE", "{a}long", 28 * MIB, "x") != OOM_NODE)
+    node.client.set("{a}short", "xx")
+    assert answer_of(node.client, "DUMP", "{a}long") == OOM_NODE
+    assert answer_of(node.client, "LCS", "{a}short", "{a}long") == OOM_NODE
+    node.check()
+
+
+# ---- what stays with a client --------------------------------------------------------------------
+
+
+def test_a_refused_watch_keeps_exec_from_running(node):
+    client = node.cluster.client(single_connection_client=True)
+    assert first_error(client, (("WATCH", *names(batch)) for batch in range(300))) == OOM_NODE
+    client.execute_command("MULTI")
+    client.execute_command("SET", "guarded", 1)
+    assert client.execute_command("EXEC") is None and node.client.exists("guarded") == 0
+    assert client.execute_command("WATCH", "guarded")
+
+
+def test_the_shards_refuse_what_many_clients_watch(make_cluster):
+    node = Node(make_cluster, "noeviction")
+    clients = [node.cluster.client(single_connection_client=True) for _ in range(20)]
+    batches = [["WATCH", *("{a}" + name for name in names(batch, 800))] for batch in range(10)]
+    assert any(first_error(client, batches) for client in clients)
+    for client in clients:
+        client.connection.disconnect()
+    node.check()
+
+
+def test_tables_that_reads_fill_displace_no_keys(node):
+    client = node.cluster.client(single_connection_client=True)
+    client.execute_command("CLIENT", "TRACKING", "ON")
+    node.client.config_set("slowlog-log-slower-than", 0)
+    node.client.config_set("slowlog-max-len", 1000000)
+    for batch in range(160):
+        assert client.mget(names(batch)) == [None] * 500
+        assert client.execute_command("EVAL_RO", f"return #'{batch:03}{KIB_TEXT * 250}'", 0) == 250003
+    assert 0 < node.client.info("stats")["tracking_total_keys"] < 10000
+    assert node.client.info("memory")["number_of_cached_scripts"] < 20
+    pipe = client.pipeline(transaction=False)
+    for _ in range(1500):
+        pipe.touch(*["{a}" + "x" * 128] * 32)
+    pipe.execute()
+    assert 0 < node.client.slowlog_len() < 1000
+
+
+@pytest.mark.parametrize("command", ["SUBSCRIBE", "PSUBSCRIBE"])
+def test_subscriptions_of_a_cache_get_a_share(node, command):
+    with node.cluster.connect() as s:
+        for batch in range(100):
+            s.sendall(resp(command, *names(batch)))
+            last = b":%d\r\n" % (500 * (batch + 1))
+            reply = harness.receive(s, lambda data, last=last: data.endswith((last, b"'node-memory'.\r\n")))
+            if reply.startswith(b"-"):
+                break
+        assert reply == f"-{OOM_NODE}\r\n".encode() and batch > 0
+
+
+# ---- buffers of the proxy ------------------------------------------------------------------------
+
+
+def test_an_endless_request_is_refused(node):
+    piece = b"$1000\r\n%s\r\n" % KIB_TEXT.encode() * 1000
+    with node.cluster.connect() as s, pytest.raises(ConnectionError):
+        s.sendall(b"*1000000\r\n")
+        for _ in range(300):
+            s.sendall(piece)
+
+
+def test_many_incomplete_requests_are_not_read(node):
+    data = resp("EXISTS", KIB_TEXT * 900)[:-9]
+    left = {node.cluster.connect(): memoryview(data) for _ in range(250)}
+
+    def is_closing_clients():
+        for s, rest in left.items():
+            with contextlib.suppress(BlockingIOError, ConnectionError):
+                left[s] = rest[os.write(s.fileno(), rest):]
+        return node.client.info("stats")["evicted_clients"] > 0
+    await_event("clients are closed", is_closing_clients)
+    for s in left:
+        s.close()
+
+
+def test_a_monitor_that_does_not_read_is_closed(node):
+    with node.cluster.connect() as s:
+        s.sendall(resp("MONITOR"))
+        assert harness.receive_line(s) == b"+OK\r\n"
+        for _ in range(100):
+            assert node.client.exists("\1" * 500000) == 0  # shown as 2 MB
+        assert harness.is_closed(s)
