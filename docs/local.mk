@@ -90,6 +90,7 @@ EXTRA_DIST += \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
 	docs/adr/0073-the-cluster-agrees-on-a-protocol-version.md \
 	docs/adr/0074-pending-entries-are-registers.md \
+	docs/adr/0075-libraries-replicate-by-name.md \
 	docs/adr/0076-catch-up-before-serving.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

@@ -518,6 +518,7 @@ EXTRA_DIST += \
 	tests/process/test_proxy_death.py \
 	tests/process/test_catch_up.py \
 	tests/process/test_causal.py \
+	tests/process/test_replicated_functions.py \
 	tests/process/test_replicated_queues.py \
 	tests/process/test_redis_conf.py \
 	tests/process/test_redis_files.py \

@@ -5,6 +5,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/audit.h \
 	include/bulkhead/crdt/backlog.h \
 	include/bulkhead/crdt/delta.h \
+	include/bulkhead/crdt/library.h \
 	include/bulkhead/crdt/channel.h \
 	include/bulkhead/crdt/replica.h \
 	include/bulkhead/crdt/round.h \
@@ -24,6 +25,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/cell/conflicts.h \
 	src/crdt/cell/counter.c \
 	src/crdt/cell/counter.h \
+	src/crdt/libraries.c \
+	src/crdt/libraries.h \
 	src/crdt/maintain.c \
 	src/crdt/merge/digest_key.c \
 	src/crdt/merge/digest_key.h \
@@ -43,6 +46,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/dirty.h \
 	src/crdt/object/key.c \
 	src/crdt/object/key.h \
+	src/crdt/object/library_notice.c \
 	src/crdt/object/nameset.c \
 	src/crdt/object/nameset.h \
 	src/crdt/object/object.h \

@@ -8,6 +8,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/dots.h"
+#include "libraries.h"
 #include "merge/record.h"
 #include "merge/transact.h"
 #include "object/key.h"
@@ -138,6 +139,7 @@ bool replica_maintain(struct replica *r)
 						 HIDDEN_META + TYPE_ZSET, HIDDEN_PATCHES };
 	bool has_more = upgrade_step(r);
 	replica_set_reclaim(r);
+	libraries_forget_removals(r);
 	for (unsigned p = r->first; p < r->end; p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);

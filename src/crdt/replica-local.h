@@ -42,8 +42,9 @@ struct replica {
 	uint64_t wake_after;
 	uint64_t received_ms, stable_ms;
 	bool has_peers;
-	unsigned protocol; /* of the last WORKER_PROTOCOL */
-	bool is_cut_due;   /* the staged round came on this socket */
+	uint64_t libraries_offered; /* scripts.library_changes at that time */
+	unsigned protocol;          /* of the last WORKER_PROTOCOL */
+	bool is_cut_due;            /* the staged round came on this socket */
 	/* background work */
 	struct walk conversion, sharing, sweeps[SWEEPS];
 	uint64_t samples;

@@ -8,6 +8,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/post.h"
 #include "audit/audit.h"
+#include "libraries.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/stamps.h"
@@ -20,6 +21,7 @@ void replica_connect(struct replica *r)
 {
 	memset(r->is_reported, 0, sizeof(r->is_reported));
 	r->wants_wake = r->is_cut_due = false;
+	r->libraries_offered = 0;
 	audit_cancel_all(r);
 }
 
@@ -151,6 +153,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		serve_deltas(r, &in, pressure, out);
 		break;
 	case WORKER_POLL:
+		libraries_offer(r, out);
 		serve_poll(r, out);
 		break;
 	case WORKER_SLEEP:
@@ -184,6 +187,9 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 	case WORKER_PROTOCOL:
 		r->protocol = wire_u8(&in);
 		(void)upgrade_step(r);
+		break;
+	case WORKER_LIBRARY:
+		libraries_serve(r, &in, pressure, out);
 		break;
 	case WORKER_AUDIT:
 		audit_serve(r, &in, pressure, out);

@@ -101,6 +101,10 @@ static bool apply(struct shard *sh, const struct effect *e)
 		return true;
 	case EFFECT_LIBRARY_REMOVE:
 		return remove_library(sh, e);
+	case EFFECT_LIBRARY_VERSION:
+		library_version_set(sh, e->member, (uint32_t)e->member_len, e->offset,
+				    e->expire_ms);
+		return true;
 	case EFFECT_MEMBERSHIP:
 		mut_membership(sh, (unsigned)e->offset, (unsigned)e->count);
 		return true;

@@ -28,8 +28,9 @@ _Static_assert((int)EFFECT__COUNT <= (int)HEAD_KIND + 1, "the kind has six bits"
 static bool is_about_a_key(enum effect_kind kind)
 {
 	return kind != EFFECT_FLUSH && kind != EFFECT_SWAPDB && kind != EFFECT_LIBRARY_PUT &&
-	       kind != EFFECT_LIBRARY_REMOVE && kind != EFFECT_MEMBERSHIP &&
-	       kind != EFFECT_VECTOR_ADD && kind != EFFECT_PARTITION_DROP;
+	       kind != EFFECT_LIBRARY_REMOVE && kind != EFFECT_LIBRARY_VERSION &&
+	       kind != EFFECT_MEMBERSHIP && kind != EFFECT_VECTOR_ADD &&
+	       kind != EFFECT_PARTITION_DROP;
 }
 
 static bool is_library(const struct effect *e)

@@ -27,10 +27,11 @@ struct note {
 _Static_assert(sizeof(struct note) == 8, "part of files");
 
 enum note_kind {
-	NOTE_BEGIN,        /* struct note_begin */
-	NOTE_END,          /* struct note_end */
-	NOTE_NO_LIBRARIES, /* what was told of libraries is void */
-	NOTE_LIBRARY,      /* struct note_library and its data */
+	NOTE_BEGIN,           /* struct note_begin */
+	NOTE_END,             /* struct note_end */
+	NOTE_NO_LIBRARIES,    /* what was told of libraries is void */
+	NOTE_LIBRARY,         /* struct note_library and its data */
+	NOTE_LIBRARY_VERSION, /* struct note_library_version and the name */
 };
 
 #define CHECKPOINT_MAGIC 0x3174706b63484275ull
@@ -47,6 +48,10 @@ _Static_assert(sizeof(struct note_begin) == 32, "part of files");
 struct note_end {
 	uint64_t cut, keys, hlc;
 	uint64_t operation; /* key of the last one over several shards before the cut */
+};
+
+struct note_library_version {
+	uint64_t version, removed_ms;
 };
 
 struct note_library {

@@ -8,6 +8,10 @@ enum { PASSES_MAX = 8 };
 static void begin_pass(struct checkpoint *c, const struct scripts *s)
 {
 	checkpoint_note(c, NOTE_NO_LIBRARIES, NULL, 0, NULL, 0);
+	for (const struct library_version *v = s->versions; v != NULL; v = v->next) {
+		const struct note_library_version head = { v->version, v->removed_ms };
+		checkpoint_note(c, NOTE_LIBRARY_VERSION, &head, sizeof(head), v->name, v->name_len);
+	}
 	c->passes++;
 	c->libraries_seen = s->library_changes;
 	buf_clear(&c->libraries);

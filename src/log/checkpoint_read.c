@@ -96,6 +96,17 @@ static bool read_library(struct checkpoint_reader *r, const uint8_t *p, uint32_t
 	return true;
 }
 
+static bool read_library_version(struct checkpoint_reader *r, const uint8_t *p, uint32_t n)
+{
+	struct note_library_version head;
+	if (n <= sizeof(head))
+		return damaged(r, "corrupt function library");
+	memcpy(&head, p, sizeof(head));
+	library_version_set(r->sh, p + sizeof(head), n - (uint32_t)sizeof(head), head.version,
+			    head.removed_ms);
+	return true;
+}
+
 static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uint8_t *end)
 {
 	struct note note;
@@ -118,6 +129,8 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 		return true;
 	case NOTE_LIBRARY:
 		return read_library(r, p, note.bytes);
+	case NOTE_LIBRARY_VERSION:
+		return read_library_version(r, p, note.bytes);
 	default:
 		return damaged(r, "unknown record type");
 	}

@@ -19,6 +19,7 @@
 #include "membership/reach.h"
 #include "placement/ownership.h"
 #include "state/lookup.h"
+#include "sync/libraries.h"
 #include "util/events.h"
 
 /* How long a peer gets to connect, and then to report, before it counts as unreachable. */
@@ -160,7 +161,7 @@ static bool has_partition(const struct mesh *m, unsigned p)
 			return false;
 		has_source |= has_goal;
 	}
-	return has_source;
+	return has_source && libraries_have_arrived(m, p);
 }
 
 static struct partset find_missing(struct mesh *m)

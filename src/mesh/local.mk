@@ -61,6 +61,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/shard_view.h \
 	src/mesh/state/audit.h \
 	src/mesh/state/causal.h \
+	src/mesh/state/libraries.h \
 	src/mesh/state/lookup.c \
 	src/mesh/state/lookup.h \
 	src/mesh/state/membership.h \
@@ -79,6 +80,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/rounds.h \
 	src/mesh/sync/inbox.c \
 	src/mesh/sync/inbox.h \
+	src/mesh/sync/libraries.c \
+	src/mesh/sync/libraries.h \
 	src/mesh/sync/push.c \
 	src/mesh/sync/push.h \
 	src/mesh/sync/repair.c \

@@ -20,6 +20,7 @@
 #include "sync/ack.h"
 #include "sync/causal/rounds.h"
 #include "sync/inbox.h"
+#include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -82,6 +83,7 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->partition[p].repair.refused);
 	}
 	audit_free(m);
+	libraries_free(m);
 	mem_free(m);
 }
 
@@ -172,6 +174,7 @@ static void write_links(struct mesh *m, bool is_tick)
 		if (!members_send(m, l, is_tick))
 			continue;
 		origins_send(m, l);
+		libraries_send(m, l);
 		ack_step(m, l);
 		if (has_room && l->push.has_more)
 			push_send(m, l);
@@ -206,6 +209,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 
 	read_input(m, is_tick);
 	inbox_step(m);
+	libraries_step(m, is_tick);
 	if (is_tick)
 		tick(m);
 	if (m->is_repair_due)

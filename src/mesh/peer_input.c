@@ -20,6 +20,7 @@
 #include "sync/ack.h"
 #include "sync/causal/cuts.h"
 #include "sync/inbox.h"
+#include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -111,6 +112,9 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		break;
 	case PEER_RELEASED:
 		release_on_released(m, l, in);
+		break;
+	case PEER_LIBRARY:
+		libraries_on_peer_notice(m, l, in);
 		break;
 	case PEER_LOAD:
 		load_on_rates(l, in);

@@ -10,6 +10,7 @@
 #include "membership/members.h"
 #include "placement/ownership.h"
 #include "sync/causal/cuts.h"
+#include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "util/containers.h"
@@ -52,6 +53,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 			m->channel[i].dump.link = NULL;
 	}
 	causal_close_link(m, l);
+	libraries_close_link(m, l);
 	fifo_free(&l->transfer.chunks);
 	buf_free(&l->transfer.incoming);
 	unsigned i = 0;

@@ -14,6 +14,7 @@
 #include "placement/ownership.h"
 #include "placement/release.h"
 #include "sync/causal/rounds.h"
+#include "sync/libraries.h"
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "sync/transfer.h"
@@ -40,6 +41,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
 		repair_cancel(m, p);
 	causal_abandon_round(m);
+	libraries_close_channel(m, channel);
 }
 
 void shard_view_flush(struct mesh *m, struct worker_channel *channel)
@@ -270,6 +272,9 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		break;
 	case WORKER_DROPPED:
 		release_on_dropped(m, channel, &in);
+		break;
+	case WORKER_LIBRARY:
+		libraries_on_worker_notice(m, channel, &in);
 		break;
 	case WORKER_AUDITED:
 		audit_relay_on_answer(m, channel, &in);

@@ -48,6 +48,8 @@ static void copy_libraries(struct shard *to, const struct scripts *from)
 		libraries_put(to, all[n]->name_len, all[n]->code_len, all[n]->functions,
 			      all[n]->data, all[n]->data_len);
 	mem_free(all);
+	for (const struct library_version *v = from->versions; v; v = v->next)
+		library_version_set(to, v->name, v->name_len, v->version, v->removed_ms);
 }
 
 static const struct shard *find_source(const struct exec *x)

@@ -19,6 +19,7 @@
 #include "bulkhead/command/script_store.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/script/sandbox.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
 
@@ -537,6 +538,10 @@ static bool load(struct exec *x, const struct arg *code, bool may_replace, struc
 	if (!check_line(x, line))
 		return false;
 	const struct library *old = libraries_find(x->sh, line->name, line->name_len);
+	hash_sha1(code->ptr, code->len, sha);
+	/* A client that loads it on every node may find that its first request has arrived. */
+	may_replace |=
+		old && replicated_uses_version_3(x->sh) && memcmp(old->sha, sha, sizeof(sha)) == 0;
 	if (old && !may_replace) {
 		/* Redis quotes it in one of the two commands only. */
 		const char *quote = x->cmd->id == COMMAND_function_load ? "'" : "";
@@ -544,7 +549,6 @@ static bool load(struct exec *x, const struct arg *code, bool may_replace, struc
 			    (const char *)line->name, quote);
 		return false;
 	}
-	hash_sha1(code->ptr, code->len, sha);
 	return learn(x, code, skip, sha) && has_no_clash(x, old) && put(x, line, code);
 }
 

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/zset.h"
 #include "keyspace/keyspace-local.h"
 #include "keyspace/mutate-local.h"
 
@@ -210,21 +212,37 @@ static bool is_same_word(const uint8_t *a, const uint8_t *b, size_t len)
 	return true;
 }
 
+static bool has_function(const struct library *lib, const void *name, size_t len,
+			 struct library_function *ret)
+{
+	struct library_function f;
+	const uint8_t *own, *text;
+	for (uint64_t at = 0; library_next(lib, &at, &f, &own, &text);) {
+		if (f.name_len == len && is_same_word(own, name, len)) {
+			*ret = f;
+			return true;
+		}
+	}
+	return false;
+}
+
+static bool is_named_before(const struct library *a, const struct library *b)
+{
+	return zset_compare_bytes(library_name(a), a->name_len, library_name(b), b->name_len) < 0;
+}
+
 const struct library *libraries_find_function(const struct shard *sh, const void *name, size_t len,
 					      struct library_function *ret)
 {
+	const struct library *found = NULL;
 	for (const struct library *lib = scripts_of(sh)->libraries; lib; lib = lib->next) {
-		struct library_function f;
-		const uint8_t *own, *text;
-		uint64_t at = 0;
-		while (library_next(lib, &at, &f, &own, &text)) {
-			if (f.name_len == len && is_same_word(own, name, len)) {
-				*ret = f;
-				return lib;
-			}
-		}
+		if ((found && !is_named_before(lib, found)) || !has_function(lib, name, len, ret))
+			continue;
+		found = lib;
+		if (!replicated_uses_version_3(sh))
+			break;
 	}
-	return NULL;
+	return found;
 }
 
 static struct effect library_effect(struct shard *sh, enum effect_kind kind)
@@ -295,4 +313,48 @@ void libraries_flush(struct shard *sh)
 {
 	while (scripts_of(sh)->libraries)
 		libraries_remove(sh, scripts_of(sh)->libraries);
+	for (const struct library_version *v; (v = scripts_of(sh)->versions) != NULL;)
+		library_version_set(sh, v->name, v->name_len, 0, 0);
+}
+
+/* ---- versions ---- */
+
+/* Returns the pointer to the name's record, or the null pointer at the end of the list. */
+static struct library_version **find_version(const struct shard *sh, const void *name, size_t len)
+{
+	struct library_version **at = &keyspace_root_of(sh)->scripts.versions;
+	while (*at && ((*at)->name_len != len || memcmp((*at)->name, name, len) != 0))
+		at = &(*at)->next;
+	return at;
+}
+
+const struct library_version *library_version_find(const struct shard *sh, const void *name,
+						   size_t len)
+{
+	return *find_version(sh, name, len);
+}
+
+void library_version_set(struct shard *sh, const void *name, uint32_t len, uint64_t version,
+			 uint64_t removed_ms)
+{
+	struct scripts *s = touched(sh);
+	struct library_version **at = find_version(sh, name, len), *old = *at;
+	if (old) {
+		tx_touch(sh, at, sizeof(*at));
+		*at = old->next;
+		arena_free(sh, old); /* it stays readable until the transaction's end */
+	}
+	if (version != 0) {
+		struct library_version *v = arena_alloc(sh, sizeof(*v) + len);
+		*v = (struct library_version){ s->versions, version, removed_ms, len };
+		memcpy(v->name, name, len);
+		s->versions = v;
+	}
+	s->library_changes++;
+	struct effect effect = library_effect(sh, EFFECT_LIBRARY_VERSION);
+	effect.member = name;
+	effect.member_len = len;
+	effect.offset = version;
+	effect.expire_ms = removed_ms;
+	mut_emit(sh, &effect);
 }

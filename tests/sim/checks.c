@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/scripts.h"
 #include "bulkhead/store/set.h"
 #include "bulkhead/store/stream.h"
 #include "../unit/replica_net.h"
@@ -292,6 +293,32 @@ static void compare_with_next(struct worker *w, unsigned db, const struct key *k
 		    "nodes %u and %u differ in %s %.*s of database %u", w->node->id, next->id,
 		    value_type_name(entry_type(keyspace_find(&w->h.sh, db, k))), (int)k->len,
 		    (const char *)k->ptr, db);
+}
+
+unsigned worker_library(const struct worker *w, unsigned name)
+{
+	const uint8_t letter = (uint8_t)('a' + name);
+	const struct library *lib = libraries_find(&w->h.sh, &letter, 1);
+	return lib != NULL ? *library_code(lib) : 0;
+}
+
+static bool have_same_libraries(void)
+{
+	EACH_NODE (n) {
+		EACH_WORKER (w, n) {
+			for (unsigned name = 0; name < LIBRARY_NAMES; name++) {
+				if (worker_library(w, name) !=
+				    worker_library(sim.node->worker, name))
+					return false;
+			}
+		}
+	}
+	return true;
+}
+
+void check_libraries(void)
+{
+	sim_require(sim_run_until(have_same_libraries, HEAL_LIMIT_US), "the libraries differ");
 }
 
 void check_convergence(void)

@@ -20,6 +20,7 @@
 enum { NODES_MAX = 100, LISTED_MAX = 7, SHARDS_MAX = 4, TAGS_MAX = 12, WRITES_MAX = 4096 };
 /* Holds the writes whose outcome is predicted. Random commands stay out of it. */
 enum { TRACKED_DB = 9 };
+enum { LIBRARY_NAMES = 3 };
 
 /* One direction of a socket. */
 struct pipe {
@@ -257,6 +258,8 @@ unsigned workload_begin_cross_shard(struct node *n, unsigned tag, unsigned other
 void workload_end_cross_shard(struct node *n);
 /* Prepares a write and rolls it back, as the successor of a killed worker does. */
 void workload_abort(struct node *n, unsigned tag);
+/* Loads a library on the running shards, with one byte as its code. Code 0 deletes it. */
+void workload_library(struct node *n, unsigned name, unsigned code);
 void workload_random(struct node *n);
 
 /* ---- membership.c ---- */
@@ -309,6 +312,10 @@ void check_loss(struct node *n, enum loss loss);
 /* Counters and deleted keys agree with the writes that the node has. Holds at any time. */
 void check_node(struct node *n);
 void check_each_key(struct worker *w, void (*visit)(struct worker *, unsigned, const struct key *));
+/* Returns the code of workload_library(). */
+unsigned worker_library(const struct worker *w, unsigned name);
+/* Runs until all shards have the same libraries. */
+void check_libraries(void);
 /* Runs until all nodes have the same writes, then compares them. */
 void check_convergence(void);
 /* Deletes all keys and runs until no metadata is left. */

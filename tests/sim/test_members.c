@@ -1,6 +1,8 @@
 /* Membership in scripted situations. All times are simulated. */
 #include "../unit/test_base.h"
+#include "bulkhead/crdt/library.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/scripts.h"
 #include "moves.h"
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2],
@@ -190,6 +192,51 @@ START_TEST(test_members_new_node_joins_an_old_cluster)
 	ck_assert_str_eq(state_of(c, a), "online");
 	assert_version(c, PEER_VERSION_OLDEST);
 	sim_heal_and_finish();
+}
+END_TEST
+
+/* ---- function libraries ---- */
+
+static void assert_library(unsigned name, unsigned code)
+{
+	sim_run(3 * SECOND);
+	EACH_NODE (n) {
+		EACH_WORKER (w, n)
+			ck_assert_uint_eq(worker_library(w, name), code);
+	}
+}
+
+START_TEST(test_members_later_load_wins_and_removal_takes_what_it_saw)
+{
+	start(3, 3);
+	for (unsigned name = 0; name < LIBRARY_NAMES; name++)
+		workload_library(a, name, 1);
+	assert_library(2, 1);
+	isolate(c);
+	workload_library(c, 0, 2);
+	workload_library(c, 1, 2);
+	sim_run(10 * MS);
+	workload_library(a, 0, 3);
+	workload_library(a, 1, 0);
+	workload_library(a, 2, 0);
+	sim_run(SECOND);
+	EACH_NODE (n) {
+		disk_checkpoint(n);
+		disk_power_off(n, LOSE_NOTHING, 0);
+	}
+	faults_heal();
+	assert_library(0, 3);
+	assert_library(1, 2);
+	assert_library(2, 0);
+
+	ck_assert_ptr_nonnull(library_version_find(&b->worker->h.sh, "c", 1));
+	EACH_NODE (n)
+		n->skew_ms += LIBRARY_REMOVAL_KEPT_MS;
+	sim_run(10 * SECOND);
+	EACH_NODE (n)
+		ck_assert_ptr_null(library_version_find(&n->worker->h.sh, "c", 1));
+	assert_library(2, 0);
+	sim_finish();
 }
 END_TEST
 
@@ -503,6 +550,7 @@ int main(void)
 		TEST_SLOW(test_members_new_version_begins_when_the_last_member_speaks_it),
 		TEST_SLOW(test_members_outdated_node_is_refused_until_it_is_upgraded),
 		TEST_SLOW(test_members_new_node_joins_an_old_cluster),
+		TEST_SLOW(test_members_later_load_wins_and_removal_takes_what_it_saw),
 		TEST_SLOW(test_members_two_join_at_once_through_different_seeds),
 		TEST_SLOW(test_members_one_of_two_with_the_same_id_gets_in),
 		TEST_SLOW(test_members_new_node_gets_no_data_until_its_row_is_saved),

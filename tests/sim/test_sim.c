@@ -65,6 +65,7 @@ static uint64_t run_seed(uint64_t seed)
 	faults_heal();
 	check_convergence();
 	causal_check_open();
+	check_libraries();
 	if (seed % 5 == 0 && seed % 3 != 0) /* with the members that it began with */
 		check_audit();
 	check_reclamation();
@@ -158,6 +159,7 @@ static const struct planted {
 { "replica.union", "deleted key", 4 },
 { "replica.epochs", "wrong sum", 28 },
 { "stream.keeps_concurrent_delivery", "would not continue exactly", 1 },
+{ "libraries.removal", "the libraries differ", 1 },
 { "causal.bound", "without its cause", 5 },
 { "causal.cut", "without its cause", 5 },
 { "causal.unverified", "without its cause", 10 },

@@ -5,6 +5,7 @@
 #include "../model/commands.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tx.h"
 #include "causal.h"
 #include "moves.h"
@@ -188,6 +189,34 @@ static void delete_key(struct node *n, unsigned tag)
 	}
 }
 
+void workload_library(struct node *n, unsigned name, unsigned code)
+{
+	const struct library_function function = { .name_len = 1 };
+	const uint8_t text[] = { (uint8_t)('a' + name), (uint8_t)code };
+	const uint32_t head[] = { 1, 1, 1 }; /* lengths of name and code; functions */
+	struct buf data = { 0 };
+	buf_append(&data, text, sizeof(text));
+	buf_append(&data, &function, sizeof(function));
+	buf_append(&data, text, 1);
+	const struct arg put[] = { { (const uint8_t *)"put", 3 },
+				   { (const uint8_t *)head, sizeof(head) },
+				   { (const uint8_t *)data.data, (uint32_t)data.len } };
+	const struct arg del[] = { { (const uint8_t *)"function", 8 },
+				   { (const uint8_t *)"delete", 6 },
+				   { text, 1 } };
+	sim_trace("node %u> library %c = %u", n->id, text[0], code);
+	EACH_WORKER (w, n) {
+		if (!worker_is_running(w))
+			continue;
+		(void)harness_row(worker_enter(w),
+				  &command_table[code != 0 ? COMMAND_shard_function_put
+							   : COMMAND_function_delete],
+				  3, code != 0 ? put : del);
+		worker_leave(w);
+	}
+	buf_free(&data);
+}
+
 static bool is_usable(const struct command *cmd)
 {
 	if (cmd->id == COMMAND_flushdb)
@@ -234,6 +263,8 @@ void workload_random(struct node *n)
 	    !moves_accepts(n, tag) || causal_is_gated(n))
 		return;
 	causal_admit(worker_of(n, tag));
+	if (choice == 19 && other % 2 == 0)
+		workload_library(n, sim.writes % LIBRARY_NAMES, sim.writes % 2 * (1 + n->index));
 	if (choice >= 9)
 		random_command(n, tag);
 	else if (choice >= 7)

@@ -29,7 +29,7 @@ static struct effect sample_of_library(enum effect_kind kind)
 	} data = { "libcode", { [4] = 1 }, 'f' };
 	struct effect e = { .kind = kind, .stamp = STAMP, .partition = EFFECT_ALL_PARTITIONS };
 	_Static_assert(offsetof(struct library_function, name_len) == 4, "name_len is 1");
-	if (kind == EFFECT_LIBRARY_REMOVE) {
+	if (kind != EFFECT_LIBRARY_PUT) {
 		e.member = bytes_of("lib");
 		e.member_len = 3;
 		return e;
@@ -45,7 +45,8 @@ static struct effect sample_of_library(enum effect_kind kind)
 /* A valid effect on the key "key", if the kind is about one. */
 static struct effect sample(enum effect_kind kind)
 {
-	if (kind == EFFECT_LIBRARY_PUT || kind == EFFECT_LIBRARY_REMOVE)
+	if (kind == EFFECT_LIBRARY_PUT || kind == EFFECT_LIBRARY_REMOVE ||
+	    kind == EFFECT_LIBRARY_VERSION)
 		return sample_of_library(kind);
 	struct effect e = { .kind = kind, .scope = effect_scope(kind), .stamp = STAMP, .db = 3 };
 	unsigned fields = effect_fields(kind);

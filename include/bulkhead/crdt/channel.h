@@ -76,6 +76,8 @@ enum worker_message {
 
 	/* To the worker: version u8. The cluster uses it from now on. */
 	WORKER_PROTOCOL,
+	/* Either way: a notice of crdt/library.h. A worker offers what has changed when polled. */
+	WORKER_LIBRARY,
 };
 
 enum refusal {

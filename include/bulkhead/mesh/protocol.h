@@ -76,6 +76,8 @@ enum peer_type {
 	/* A request and an answer of crdt/audit.h. */
 	PEER_AUDIT,
 	PEER_AUDITED,
+	/* Version 3. A notice of crdt/library.h. */
+	PEER_LIBRARY,
 };
 
 /* Added to the replication factor in PEER_HELLO by a node in causal mode. */

@@ -21,8 +21,9 @@ enum {
 	SCRIPTS_TRANSIENT_MAX = 500, /* texts that only EVAL brought */
 	/* Dropped together, because proxies then have to find out again which texts are known. */
 	SCRIPTS_DROP = 50,
-	SCRIPT_BYTES_MAX = 16 << 20, /* of one text or library */
-	FUNCTIONS_MAX = 65536,       /* of one library */
+	SCRIPT_BYTES_MAX = 16 << 20,             /* of one text or library */
+	LIBRARY_REPLICATED_BYTES_MAX = 24 << 20, /* of its data and once more its name */
+	FUNCTIONS_MAX = 65536,                   /* of one library */
 };
 
 struct script_text {
@@ -50,6 +51,16 @@ struct library {
 	uint8_t data[];
 };
 
+/* On a cluster member: what orders the changes to a name (crdt/library.h). A library without one
+ * has version 0. */
+struct library_version {
+	struct library_version *next;
+	uint64_t version;
+	uint64_t removed_ms; /* 0: the library is there */
+	uint32_t name_len;
+	uint8_t name[];
+};
+
 /* Part of the keyspace's root; all [tx], all 0 at the begin. */
 struct scripts {
 	struct dict texts;
@@ -58,7 +69,8 @@ struct scripts {
 	uint64_t text_bytes;                 /* of all texts' blocks */
 	struct library *libraries;           /* the newest first */
 	uint64_t library_count, function_count, library_bytes;
-	uint64_t library_changes; /* ever */
+	uint64_t library_changes; /* ever, with those of versions */
+	struct library_version *versions;
 };
 
 const struct scripts *scripts_of(const struct shard *sh);
@@ -83,7 +95,8 @@ bool library_is_valid(uint32_t name_len, uint32_t code_len, uint32_t functions, 
 
 /* The library of this name (exactly), or NULL. */
 const struct library *libraries_find(const struct shard *sh, const void *name, size_t len);
-/* The library with this function, whose name is compared without regard to case, or NULL. */
+/* The library with this function, whose name is compared without regard to case, or NULL. If
+ * concurrent loads on two nodes have left several, it is the first by name. */
 const struct library *libraries_find_function(const struct shard *sh, const void *name, size_t len,
 					      struct library_function *ret);
 /* Stores a library whose `functions` are described by `data` as above (the name, the code, the
@@ -91,6 +104,13 @@ const struct library *libraries_find_function(const struct shard *sh, const void
 void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint32_t functions,
 		   const void *data, uint64_t data_len);
 void libraries_remove(struct shard *sh, const struct library *lib);
+/* Removes the versions too. */
 void libraries_flush(struct shard *sh);
+
+const struct library_version *library_version_find(const struct shard *sh, const void *name,
+						   size_t len);
+/* Version 0 removes the record. */
+void library_version_set(struct shard *sh, const void *name, uint32_t len, uint64_t version,
+			 uint64_t removed_ms);
 
 #endif

@@ -6,6 +6,7 @@
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -14,6 +15,25 @@
 
 enum { DUMP_LIBRARY = 0xf5, FOOTER_VERSION_BYTES = 2, FOOTER_BYTES = 10 };
 
+/* On a cluster member, puts a client's change after those that the shard has seen. Every shard
+ * finds the same version: a load runs at the time of its transaction, and a removal needs none. */
+static void raise_version(struct shard *sh, const void *name, uint32_t len, bool is_removal)
+{
+	if (!replicated_uses_version_3(sh))
+		return;
+	const struct library_version *old = library_version_find(sh, name, len);
+	uint64_t version = (old ? old->version : 0) + 1;
+	if (!is_removal && version < sh->now_ms)
+		version = sh->now_ms;
+	library_version_set(sh, name, len, version, is_removal ? sh->now_ms : 0);
+}
+
+static void remove_library(struct shard *sh, const struct library *lib)
+{
+	raise_version(sh, library_name(lib), lib->name_len, true);
+	libraries_remove(sh, lib);
+}
+
 void run_function_delete(struct exec *x)
 {
 	const struct library *lib = libraries_find(x->sh, x->argv[2].ptr, x->argv[2].len);
@@ -21,11 +41,13 @@ void run_function_delete(struct exec *x)
 		resp_write_ok(x->reply); /* the others know whether it was there */
 		return;
 	}
-	if (!lib) {
+	/* A client that deletes it on every node may find that its first request has arrived. */
+	if (!lib && !library_version_find(x->sh, x->argv[2].ptr, x->argv[2].len)) {
 		exec_error(x, "ERR Library not found");
 		return;
 	}
-	libraries_remove(x->sh, lib);
+	if (lib)
+		remove_library(x->sh, lib);
 	resp_write_ok(x->reply);
 }
 
@@ -38,7 +60,8 @@ void run_function_flush(struct exec *x)
 	}
 	if (!script_flush_mode_is_valid(x, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))
 		return;
-	libraries_flush(x->sh);
+	while (scripts_of(x->sh)->libraries)
+		remove_library(x->sh, scripts_of(x->sh)->libraries);
 	resp_write_ok(x->reply);
 }
 
@@ -71,9 +94,17 @@ void run_shard_function_put(struct exec *x)
 		x->is_foreign = true;
 		return;
 	}
+	if (replicated_membership(x->sh) != 0 &&
+	    (uint64_t)h.name_len + data->len > LIBRARY_REPLICATED_BYTES_MAX) {
+		exec_errorf(
+			x, "ERR a replicated library can have at most %d MiB with its descriptions",
+			LIBRARY_REPLICATED_BYTES_MAX >> 20);
+		return;
+	}
 	if (!exec_may_store(x, data->len, 1))
 		return;
 	libraries_put(x->sh, h.name_len, h.code_len, h.functions, data->ptr, data->len);
+	raise_version(x->sh, data->ptr, h.name_len, false);
 	resp_write_ok(x->reply);
 }
 

@@ -24,6 +24,7 @@
 #include "state/lookup.h"
 #include "sync/ack.h"
 #include "sync/inbox.h"
+#include "sync/libraries.h"
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "transport/channel.h"
@@ -267,6 +268,8 @@ static bool is_replaced(const struct mesh *m, unsigned p)
 static bool is_synced(struct mesh *m, unsigned p, bool has_all_members)
 {
 	bool has_reached_all = has_all_members;
+	if (!libraries_have_arrived(m, p))
+		return false;
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];
 		bool has_vector = l->report.has_arrived && !report_shard(l, p)->is_stalled;

@@ -18,6 +18,7 @@
 #include "bulkhead/mesh/protocol.h"
 #include "bulkhead/mesh/routes.h"
 #include "state/audit.h"
+#include "state/libraries.h"
 #include "state/membership.h"
 #include "state/placement.h"
 #include "util/containers.h"
@@ -214,6 +215,7 @@ struct peer_link {
 	struct peer *peer;
 	uint64_t origins_version, members_version; /* sent */
 	bool has_members;                          /* the peer's table has arrived */
+	uint64_t libraries_offered;                /* up to this change */
 	struct link_reach reach;
 	struct link_leave leave;
 	struct link_push push;
@@ -255,10 +257,11 @@ struct worker_channel {
 	uint64_t vectors_lsn; /* of the last WORKER_VECTORS or WORKER_CUT */
 	bool is_withdrawn;    /* the worker was last sent no watermarks */
 	bool had_peers;
-	unsigned protocol;     /* of the last WORKER_PROTOCOL on this stream */
-	size_t open_batch;     /* start of the unfinished WORKER_DELTAS, or 0 */
-	unsigned next_release; /* rotates over the partitions, for fairness */
-	struct buf chunk;      /* scratch space */
+	uint64_t libraries_offered; /* up to this change */
+	unsigned protocol;          /* of the last WORKER_PROTOCOL on this stream */
+	size_t open_batch;          /* start of the unfinished WORKER_DELTAS, or 0 */
+	unsigned next_release;      /* rotates over the partitions, for fairness */
+	struct buf chunk;           /* scratch space */
 	struct dump dump;
 	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
 };
@@ -325,6 +328,7 @@ struct mesh {
 	uint64_t origins_version, acked_version;
 	struct mesh_audit audit;
 	struct catch_up catch_up;
+	struct known_libraries libraries;
 
 	struct ownership ownership;
 	struct release release[BH_PARTITIONS];

@@ -368,6 +368,12 @@ static bool check_scripts(struct audit *a)
 		if (!claim(a, lib, sizeof(*lib)) || !check_library(a, lib))
 			return false;
 	}
+	for (const struct library_version *v = s->versions; v; v = v->next) {
+		if (!claim(a, v, sizeof(*v)))
+			return false;
+		if (v->name_len > arena_usable(a->sh, v) - sizeof(*v))
+			return fail(a, "a library's name is longer than its block");
+	}
 	return libraries == s->library_count || fail(a, "the count of libraries is wrong");
 }
 

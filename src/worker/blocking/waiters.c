@@ -97,6 +97,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		break; /* nobody waits for less */
 	case EFFECT_LIBRARY_PUT:
 	case EFFECT_LIBRARY_REMOVE:
+	case EFFECT_LIBRARY_VERSION:
 		break; /* no key */
 	case EFFECT_KEY_MOVE:
 		mark_key(t, e->db, e->key, e->key_len);

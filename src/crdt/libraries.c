@@ -1,0 +1,113 @@
+/* A worker's side of the replication of function libraries (crdt/library.h).
+ *
+ * Invariant: a merge only raises the state of a name. A refused one is not reported: gossip offers
+ * a state again until the worker has offered it too.
+ */
+#include "libraries.h"
+
+#include "bulkhead/crdt/library.h"
+#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/scripts.h"
+#include "merge/transact.h"
+#include "replica-local.h"
+
+/* Returns what the shard has under the name, as an offer with the fields of a body. */
+static struct library_notice describe(const struct shard *sh, struct slice name,
+				      const struct library_version *v)
+{
+	const struct library *lib = libraries_find(sh, name.ptr, name.len);
+	struct library_notice n = { .kind = LIBRARY_OFFER, .name = name };
+	if (v != NULL)
+		n.state = (struct library_state){ v->version, false, v->removed_ms };
+	if (lib == NULL)
+		return n;
+	n.state.is_present = true;
+	memcpy(&n.state.tie, lib->sha, sizeof(n.state.tie));
+	n.code_len = lib->code_len;
+	n.functions = lib->functions;
+	n.data = (struct slice){ lib->data, lib->data_len };
+	return n;
+}
+
+static void put(struct buf *out, enum library_notice_kind kind, struct library_notice n)
+{
+	size_t begin = worker_message_begin(out, WORKER_LIBRARY);
+	n.kind = kind;
+	library_notice_put(out, &n);
+	wire_end_section(out, begin);
+}
+
+void libraries_offer(struct replica *r, struct buf *out)
+{
+	const struct scripts *s = scripts_of(r->sh);
+	if (!replicated_uses_version_3(r->sh) || r->libraries_offered == s->library_changes)
+		return;
+	r->libraries_offered = s->library_changes;
+	for (const struct library_version *v = s->versions; v != NULL; v = v->next)
+		put(out, LIBRARY_OFFER, describe(r->sh, (struct slice){ v->name, v->name_len }, v));
+	for (const struct library *lib = s->libraries; lib != NULL; lib = lib->next) {
+		const struct slice name = { library_name(lib), lib->name_len };
+		if (library_version_find(r->sh, name.ptr, name.len) == NULL)
+			put(out, LIBRARY_OFFER, describe(r->sh, name, NULL));
+	}
+}
+
+static enum refusal merge(struct replica *r, void *arg)
+{
+	const struct library_notice *n = arg;
+	const struct library *old = libraries_find(r->sh, n->name.ptr, n->name.len);
+	replicated_begin_version_3(r->sh);
+	if (n->state.is_present)
+		libraries_put(r->sh, (uint32_t)n->name.len, n->code_len, n->functions, n->data.ptr,
+			      n->data.len);
+	else if (old != NULL)
+		libraries_remove(r->sh, old);
+	library_version_set(r->sh, n->name.ptr, (uint32_t)n->name.len, n->state.version,
+			    n->state.is_present ? 0 : n->state.tie);
+	return REFUSAL_NONE;
+}
+
+void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
+{
+	struct library_notice n;
+	if (!library_notice_read(in, &n))
+		return;
+	const struct library_notice own =
+		describe(r->sh, n.name, library_version_find(r->sh, n.name.ptr, n.name.len));
+	if (n.kind == LIBRARY_ASK) {
+		if (own.state.is_present &&
+		    own.name.len + own.data.len <= LIBRARY_REPLICATED_BYTES_MAX)
+			put(out, LIBRARY_BODY, own);
+	} else if (library_state_compare(&n.state, &own.state) <= 0) {
+		put(out, LIBRARY_OFFER, own);
+	} else if (pressure != REFUSAL_NONE) {
+		return;
+	} else if (n.kind == LIBRARY_OFFER && n.state.is_present) {
+		put(out, LIBRARY_ASK, n);
+	} else {
+		(void)replica_transact(r, merge, &n);
+	}
+}
+
+static bool is_obsolete(const struct replica *r, const struct library_version *v)
+{
+	const struct library_state s = { v->version, v->removed_ms == 0, v->removed_ms };
+	return library_state_is_obsolete(&s, r->stable_ms);
+}
+
+static enum refusal forget_removals(struct replica *r, void *arg)
+{
+	(void)arg;
+	for (const struct library_version *v = scripts_of(r->sh)->versions, *next; v; v = next) {
+		next = v->next;
+		if (is_obsolete(r, v))
+			library_version_set(r->sh, v->name, v->name_len, 0, 0);
+	}
+	return REFUSAL_NONE;
+}
+
+void libraries_forget_removals(struct replica *r)
+{
+	if (scripts_of(r->sh)->versions != NULL)
+		(void)replica_transact(r, forget_removals, NULL);
+}
