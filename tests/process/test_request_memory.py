@@ -200,8 +200,20 @@ def test_all_copies_of_a_large_write_count(make_cluster, wrapper, tag, size):
                     for total in (5 * MIB, 28 * MIB))
     with staying_below(cluster, LIMIT):
         assert "OOM" not in str(write_in(wrapper, client, small))
-        assert OOM_NODE in write_in(wrapper, client, large)
-    assert client.dbsize() == len(small)
+        with contextlib.suppress(redis.ConnectionError):  # if it is refused while it arrives
+            assert OOM_NODE in write_in(wrapper, client, large)
+    assert cluster.client().dbsize() == len(small)
+    assert all(role["deaths"] == 0 for role in cluster.status()["roles"])
+
+
+def test_the_copies_of_a_watched_transaction_count(make_cluster):
+    """The proxy keeps its queue while the worker copies the arguments from the slab."""
+    cluster = make_cluster(shards=2, proxies=1, node_memory=str(LIMIT), maxmemory="0")
+    with staying_below(cluster, LIMIT), cluster.connect() as s:
+        s.sendall(resp("WATCH", "{a}n") + resp("MULTI") + resp("PFADD", "{a}n", *["x" * 17000] * 100) * 18 + resp("EXEC"))
+        replies = harness.receive(s, lambda data: re.search(rb"\n(-EXECABORT.*|\*18\r\n[^$]*)\r\n$", data))
+    assert OOM_NODE.encode() in replies and replies.endswith(b"previous errors.\r\n")  # no worker has seen it
+    assert cluster.client().dbsize() == 0
 
 
 def test_one_request_may_take_more_than_half_of_the_room(make_cluster):

@@ -216,14 +216,15 @@ static void remember_select(struct transaction *t, const struct arg *argv)
 		t->db = (unsigned)db;
 }
 
-/* What sending a command takes. A long argument gets whole pages of the slab; a short one is copied
- * into the request and again by the worker. */
+/* What sending a command takes: each argument goes into the request or into whole pages of the
+ * slab, and the worker copies it before it looks at its memory. */
 static uint64_t send_bytes_of(uint32_t argc, const struct arg *argv)
 {
 	uint64_t bytes = (uint64_t)argc * BUDGET_ARGUMENT_BYTES;
-	for (uint32_t i = 0; i < argc; i++)
-		bytes += argv[i].len < REQUEST_INLINE_MAX ? 2 * argv[i].len
-							  : slab_touched_bytes(argv[i].len);
+	for (uint32_t i = 0; i < argc; i++) {
+		uint64_t len = argv[i].len;
+		bytes += len + (len < REQUEST_INLINE_MAX ? len : slab_touched_bytes(len));
+	}
 	return bytes;
 }
 
