@@ -73,6 +73,9 @@ static const struct script pending_scripts[] = {
 	{ ABC "0 " READ "; sync; 1 XGROUP DELCONSUMER k g c = 3; sync; "
 	      "* XINFO GROUPS k ~ consumers 0 pending 0",
 	  NULL },
+	/* A value of another type replaces all of it. */
+	{ ABC "0 " READ "; 0 SET k 7; sync; * GET k = 7", NULL },
+	{ ABC "0 " READ "; 0 HSET {k}2 f v; 0 COPY {k}2 k REPLACE; sync; * HGET k f = v", NULL },
 	/* The later delivery owns the entry, and a removal takes only what it has seen. */
 	{ ABC "0 " READ "; 1 XREADGROUP GROUP g d COUNT 1 STREAMS k >" PENDING "3 1-0 3-0 c 2 d 1",
 	  NULL },

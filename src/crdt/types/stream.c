@@ -19,7 +19,10 @@ static void open_stream(struct replicated_stream *s, struct object *o)
 	s->seen = replicated_vector(o->sh, o->key->partition);
 	s->versions_key = object_derive_key(o, STREAM_VERSIONS, replica_buffer(o->r));
 	s->marks_key = object_derive_key(o, STREAM_MARKS, replica_buffer(o->r));
-	mut_stream_open(&s->data, o->sh, o->data_db, o->key, object_data(o));
+	/* When an overwrite is recorded, the key already has its new value. */
+	struct entry *e = object_data(o);
+	mut_stream_open(&s->data, o->sh, o->data_db, o->key,
+			e != NULL && entry_type(e) == TYPE_STREAM ? e : NULL);
 	stream_heads_load(s);
 	o->event_class = NOTIFY_STREAM;
 }
