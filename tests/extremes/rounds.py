@@ -6,6 +6,7 @@ taken effect entirely or not at all, and so must a transaction or a script.
 """
 import concurrent.futures
 import contextlib
+import os
 import random
 import re
 import threading
@@ -20,6 +21,7 @@ from servers import IS_SANITIZED, MIB, Node, RedisServer, await_event, harness
 from wire import Closed, ReplyError
 from work import Work, normalized
 
+ASAN_OPTIONS = os.environ.get("ASAN_OPTIONS", "handle_segv=0:abort_on_error=1")
 LUA_STACK = 3900  # elements whose pairs Redis' unpack() takes
 TOO_LARGE = "ERR command too large for this server"
 EXPECTED_ERRORS = (r"killed by SIGKILL", r"no heartbeat for .*SIGABRT", "the interrupted request fails with WORKERLOST",
@@ -62,9 +64,9 @@ class MemoryWatch(threading.Thread):
 
 
 class Round:
-    def __init__(self, seed, directory, is_member, bounds):
+    def __init__(self, seed, directory, is_member, bounds, fixed_settings):
         self.rng, self.seed, self.bounds = random.Random(seed), seed, dict(bounds)
-        self.directory, self.is_member = Path(directory), is_member
+        self.directory, self.is_member, self.fixed_settings = Path(directory), is_member, fixed_settings
         self.node = self.peer = self.redis = self.watch = None
         self.disturber = concurrent.futures.ThreadPoolExecutor(1)  # a node ends with the thread that started it
         self.directory.mkdir(parents=True)
@@ -88,12 +90,14 @@ class Round:
                 "worker_stall_ms": faults.IMPATIENT_MS if rng.random() < 0.3 else faults.PATIENT_MS,
                 "busy_reply_threshold": 600000,
                 "restart_deadline_ms": 120000, "shutdown_deadline_ms": 120000, "publish_stall_ms": 10000,
-                **self.authority.settings()}
+                **self.authority.settings(), **self.fixed_settings}
 
     def start(self):
         """Draws settings until the server accepts their combination."""
         for attempt in range(50):
             settings, member = self._settings(), {}
+            # The node counts the sanitizer's memory too. At its default, the quarantine alone would fill node-memory.
+            os.environ["ASAN_OPTIONS"] = ASAN_OPTIONS + ":quarantine_size_mb=2" * ("node_memory" in settings)
             if self.is_member:
                 ports = [harness.free_port(), harness.free_port()]
                 member = {"peers": " ".join(f"127.0.0.1:{port}" for port in ports), "appendonly": "yes",

@@ -25,7 +25,9 @@ QUICK = {"bytes_max": 5 << 20, "elements_max": 1 << 13, "value_max": 5 << 20}
 def run_round(seed, options, deadline):
     """Returns how many cases passed, and whether one failed."""
     directory = Path(tempfile.mkdtemp(prefix="bulkhead-extremes-"))
-    round_, passed, case = Round(seed, directory / "round", options.member, QUICK if options.quick else FULL), 0, None
+    fixed = {"node_memory": options.node_mib << 20, "maxmemory_policy": "noeviction"} if options.node_mib else {}
+    round_ = Round(seed, directory / "round", options.member, QUICK if options.quick else FULL, fixed)
+    passed, case = 0, None
     try:
         round_.start()
         print(round_, flush=True)
@@ -41,6 +43,7 @@ def run_round(seed, options, deadline):
         return passed, False
     except Exception as error:  # whatever goes wrong is a finding
         where = f"--seed {seed} --rounds 1{' --member' * options.member}{' --quick' * options.quick}"
+        where += f" --node-mib {options.node_mib}" * bool(options.node_mib)
         print(f"FAILED {where}, case {passed}: {case}: {type(error).__name__}: {error}\n{traceback.format_exc(-3, chain=False)}"
               f"{round_.node.log_tail(25) if round_.node else ''}\nfiles kept in {directory}", flush=True)
         return passed, True
@@ -56,6 +59,7 @@ def main():
     parser.add_argument("--case", type=int, action="append", help="only this case of each round")
     parser.add_argument("--member", action="store_true", help="the node has a peer, whose data is checked too")
     parser.add_argument("--quick", action="store_true", help="smaller sizes")
+    parser.add_argument("--node-mib", type=int, help="node-memory of every round; by default some rounds have a limit")
     options = parser.parse_args()
     deadline, passed, failed = time.monotonic() + options.minutes * 60, 0, 0
     for seed in itertools.islice(itertools.count(options.seed), options.rounds):
