@@ -75,11 +75,15 @@ static void sanitize_routes(struct mesh_routes *routes)
 {
 	if (routes->node_count > ROUTE_NODES_MAX)
 		routes->node_count = ROUTE_NODES_MAX;
-	for (unsigned i = 0; i < routes->node_count; i++)
+	for (unsigned i = 0; i < routes->node_count; i++) {
 		make_printable(routes->node[i].endpoint.host, MESH_HOST_SIZE);
+		make_printable(routes->node[i].endpoint.hostname, MESH_HOST_SIZE);
+	}
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (routes->primary[p] >= routes->node_count)
 			routes->primary[p] = ROUTE_NONE;
+		if (routes->placeholder[p] >= routes->node_count)
+			routes->placeholder[p] = ROUTE_NONE;
 	}
 }
 

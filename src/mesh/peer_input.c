@@ -53,6 +53,30 @@ static void on_audit_message(struct mesh *m, const struct peer_link *l, unsigned
 		audit_on_answer(m, l->peer->node_id, in);
 }
 
+static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned type,
+				 struct wire *in)
+{
+	switch (type) {
+	case PEER_OWNERSHIP:
+		ownership_on_announcement(m, l, in);
+		break;
+	case PEER_HOSTNAME:
+		ownership_on_hostname(l, in);
+		break;
+	case PEER_RELEASE:
+		release_on_release(l, in);
+		break;
+	case PEER_RELEASED:
+		release_on_released(m, l, in);
+		break;
+	case PEER_LOAD:
+		load_on_rates(l, in);
+		break;
+	default:
+		on_audit_message(m, l, type, in);
+	}
+}
+
 static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
@@ -104,23 +128,11 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 	case PEER_CUT_ASK:
 		causal_on_ask(l, in);
 		break;
-	case PEER_OWNERSHIP:
-		ownership_on_announcement(m, l, in);
-		break;
-	case PEER_RELEASE:
-		release_on_release(l, in);
-		break;
-	case PEER_RELEASED:
-		release_on_released(m, l, in);
-		break;
 	case PEER_LIBRARY:
 		libraries_on_peer_notice(m, l, in);
 		break;
-	case PEER_LOAD:
-		load_on_rates(l, in);
-		break;
 	default:
-		on_audit_message(m, l, type, in);
+		on_placement_message(m, l, type, in);
 	}
 }
 

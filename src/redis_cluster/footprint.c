@@ -75,8 +75,8 @@ const char *footprint_redirection(const struct footprint *f, const struct topolo
 	unsigned owner = find_owner(f, &t->routes);
 	if (owner != ROUTE_NONE) {
 		const struct mesh_endpoint to = topology_endpoint(t, owner, caller);
-		snprintf(text, sizeof(text), "MOVED %u %s:%u", f->slot, to.host,
-			 caller_port(caller, &to));
+		snprintf(text, sizeof(text), "MOVED %u %s:%u", f->slot,
+			 topology_preferred_host(t, &to), caller_port(caller, &to));
 		return text;
 	}
 	PARTSET_EACH (p, &f->partitions) {

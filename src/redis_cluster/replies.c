@@ -56,29 +56,45 @@ static bool next_range(const uint8_t primary[BH_PARTITIONS], struct range *r)
 	return true;
 }
 
+static void write_text_field(struct buf *out, const char *name, const char *value)
+{
+	resp_write_bulk_str(out, name);
+	resp_write_bulk_str(out, value);
+}
+
+/* The map at the end has the names that are not preferred. */
+static void write_slots_node(const struct cluster_query *q, unsigned node)
+{
+	const struct mesh_endpoint e = topology_endpoint(q->topology, node, &q->caller);
+	const int type = q->topology->settings->cluster_preferred_endpoint_type;
+	bool adds_ip = type != ENDPOINT_IP;
+	bool adds_hostname = type != ENDPOINT_HOSTNAME && e.hostname[0] != '\0';
+	resp_write_array_head(q->out, 4);
+	if (type == ENDPOINT_UNKNOWN)
+		resp_write_nil(q->out, q->resp);
+	else
+		resp_write_bulk_str(q->out, topology_preferred_host(q->topology, &e));
+	resp_write_int(q->out, caller_port(&q->caller, &e));
+	resp_write_bulk_str(q->out, name_of(q, "node", node).text);
+	resp_write_map_head(q->out, q->resp, (unsigned)adds_ip + adds_hostname);
+	if (adds_ip)
+		write_text_field(q->out, "ip", e.host);
+	if (adds_hostname)
+		write_text_field(q->out, "hostname", e.hostname);
+}
+
 static void write_slots(const struct cluster_query *q)
 {
 	size_t at = q->out->len, count = 0;
 	uint8_t map[BH_PARTITIONS];
 	topology_slot_map(q->topology, &q->caller, map);
 	for (struct range r = { 0 }; next_range(map, &r); count++) {
-		const struct mesh_endpoint e = topology_endpoint(q->topology, r.node, &q->caller);
 		resp_write_array_head(q->out, 3);
 		resp_write_int(q->out, r.first);
 		resp_write_int(q->out, r.last);
-		resp_write_array_head(q->out, 4);
-		resp_write_bulk_str(q->out, e.host);
-		resp_write_int(q->out, caller_port(&q->caller, &e));
-		resp_write_bulk_str(q->out, name_of(q, "node", r.node).text);
-		resp_write_map_head(q->out, q->resp, 0);
+		write_slots_node(q, r.node);
 	}
 	resp_insert_head(q->out, at, q->resp, '*', count);
-}
-
-static void write_text_field(struct buf *out, const char *name, const char *value)
-{
-	resp_write_bulk_str(out, name);
-	resp_write_bulk_str(out, value);
 }
 
 static void write_number_field(struct buf *out, const char *name, int64_t value)
@@ -91,14 +107,17 @@ static void write_shard_node(const struct cluster_query *q, unsigned node)
 {
 	const struct mesh_endpoint e = topology_endpoint(q->topology, node, &q->caller);
 	bool is_up = q->topology->routes.node[node].is_up;
-	resp_write_map_head(q->out, q->resp, 6u + (e.port != 0) + (e.tls_port != 0));
+	bool has_hostname = e.hostname[0] != '\0';
+	resp_write_map_head(q->out, q->resp, 6u + (e.port != 0) + (e.tls_port != 0) + has_hostname);
 	write_text_field(q->out, "id", name_of(q, "node", node).text);
 	if (e.port != 0)
 		write_number_field(q->out, "port", e.port);
 	if (e.tls_port != 0)
 		write_number_field(q->out, "tls-port", e.tls_port);
 	write_text_field(q->out, "ip", e.host);
-	write_text_field(q->out, "endpoint", e.host);
+	write_text_field(q->out, "endpoint", topology_preferred_host(q->topology, &e));
+	if (has_hostname)
+		write_text_field(q->out, "hostname", e.hostname);
 	write_text_field(q->out, "role", "master");
 	write_number_field(q->out, "replication-offset", 0);
 	write_text_field(q->out, "health", is_up ? "online" : "fail");
@@ -136,11 +155,15 @@ static void describe_node(const struct cluster_query *q, unsigned node, struct b
 {
 	const struct route_node *n = &q->topology->routes.node[node];
 	const struct mesh_endpoint e = topology_endpoint(q->topology, node, &q->caller);
-	buf_printf(text, "%s %s:%u@%u %smaster%s%s - 0 0 %u %s", name_of(q, "node", node).text,
-		   e.host, caller_port(&q->caller, &e), e.peer_port, node == 0 ? "myself," : "",
+	uint8_t map[BH_PARTITIONS];
+	topology_slot_map(q->topology, &(struct caller){ 0 }, map);
+	buf_printf(text, "%s %s:%u@%u%s%s ", name_of(q, "node", node).text, e.host,
+		   caller_port(&q->caller, &e), e.peer_port, e.hostname[0] != '\0' ? "," : "",
+		   e.hostname);
+	buf_printf(text, "%smaster%s%s - 0 0 %u %s", node == 0 ? "myself," : "",
 		   n->is_up ? "" : ",fail", e.host[0] != '\0' ? "" : ",noaddr", n->node_id,
 		   n->is_up ? "connected" : "disconnected");
-	for (struct range r = { 0 }; next_range(q->topology->routes.primary, &r);) {
+	for (struct range r = { 0 }; next_range(map, &r);) {
 		if (r.node == node)
 			buf_printf(text, " %u-%u", r.first, r.last);
 	}

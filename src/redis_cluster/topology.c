@@ -30,6 +30,7 @@ void topology_init(struct topology *t, const struct settings *settings,
 	self->node_id = (uint32_t)settings->node_id;
 	self->is_up = true;
 	memset(t->routes.primary, ROUTE_NONE, sizeof(t->routes.primary));
+	memset(t->routes.placeholder, ROUTE_NONE, sizeof(t->routes.placeholder));
 	derive_sets(t);
 	if (topology_is_stale(t))
 		topology_update(t);
@@ -83,6 +84,7 @@ struct mesh_endpoint topology_own_endpoint(const struct settings *s)
 	};
 	snprintf(endpoint.host, sizeof(endpoint.host), "%s",
 		 s->cluster_announce_ip[0] != '\0' ? s->cluster_announce_ip : bound_host(&s->bind));
+	snprintf(endpoint.hostname, sizeof(endpoint.hostname), "%s", s->cluster_announce_hostname);
 	return endpoint;
 }
 
@@ -109,6 +111,15 @@ struct mesh_endpoint topology_endpoint(const struct topology *t, unsigned node,
 	return endpoint;
 }
 
+/* Redis gives "?" for a node without a host name, which no client can reach. */
+const char *topology_preferred_host(const struct topology *t, const struct mesh_endpoint *e)
+{
+	int type = t->settings->cluster_preferred_endpoint_type;
+	if (type == ENDPOINT_UNKNOWN)
+		return "";
+	return type == ENDPOINT_HOSTNAME && e->hostname[0] != '\0' ? e->hostname : e->host;
+}
+
 /* By rendezvous, so that a host keeps its node while others come and go. */
 static uint8_t choose_server(const struct mesh_routes *routes, unsigned p, uint64_t host)
 {
@@ -130,9 +141,13 @@ void topology_slot_map(const struct topology *t, const struct caller *caller,
 {
 	const char *colon = caller->peer != NULL ? strrchr(caller->peer, ':') : NULL;
 	memcpy(ret, t->routes.primary, BH_PARTITIONS);
-	if (colon == NULL)
-		return;
-	uint64_t host = hash_xxh3(caller->peer, (size_t)(colon - caller->peer));
-	PARTSET_EACH (p, &t->routes.hot)
-		ret[p] = choose_server(&t->routes, p, host);
+	if (colon != NULL) {
+		uint64_t host = hash_xxh3(caller->peer, (size_t)(colon - caller->peer));
+		PARTSET_EACH (p, &t->routes.hot)
+			ret[p] = choose_server(&t->routes, p, host);
+	}
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (ret[p] == ROUTE_NONE)
+			ret[p] = t->routes.placeholder[p];
+	}
 }

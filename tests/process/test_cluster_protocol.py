@@ -260,8 +260,37 @@ def test_clients_of_a_partition_that_moves_away(make_mesh, tmp_path):
     await_event("the copies are dropped", lambda: a.redis.info("keyspace")["db0"]["keys"] == wire("DBSIZE"), every=0.1)
     b.crash()
     await_event("the slots of the dead node are not served", lambda: wire.error("GET", gone[0]).startswith("CLUSTERDOWN"))
-    assert b"master,fail - 0 0 2 disconnected\n" in wire("CLUSTER", "NODES")
+    assert re.search(rb"master,fail - 0 0 2 disconnected \d+-", wire("CLUSTER", "NODES"))
+    assert primaries(wire) == [owners[tag][0].port for tag in TAGS]
+    a.ctl("restart", "gossip")  # which forgets the dead node's address
+    await_event("the slots stay listed", lambda: primaries(wire) == [a.port] * len(TAGS))
+    assert wire.error("GET", gone[0]).startswith("CLUSTERDOWN")
     assert b"cluster_state:ok" in wire("CLUSTER", "INFO") and b"cluster_slots_fail:0" not in wire("CLUSTER", "INFO")
+
+
+def test_nodes_are_named_by_the_preferred_endpoint_type(make_mesh):
+    a, b = mesh = make_mesh([1, 1], start=False, replication_factor=1)
+    b.settings["cluster_announce_hostname"] = "b.example"
+    key = tag_of(await_settled(mesh.start(), 1), b)
+    wire = connect(a, 3)
+
+    def listed(node):
+        host, _, _, more = next(entry for _, _, entry in wire("CLUSTER", "SLOTS") if entry[1] == node.port)
+        shard = next(s[b"nodes"][0] for s in wire("CLUSTER", "SHARDS") if s[b"nodes"][0][b"port"] == node.port)
+        return host, more, shard[b"endpoint"], shard.get(b"hostname")
+
+    address, name = b"127.0.0.1", b"b.example"
+    for kind, host, more in (("ip", address, {b"hostname": name}), ("unknown-endpoint", None, {b"ip": address, b"hostname": name}),
+                             ("hostname", name, {b"ip": address})):
+        wire("CONFIG", "SET", "cluster-preferred-endpoint-type", kind)
+        assert listed(b) == (host, more, host or b"", name)
+        assert wire.error("GET", key) == f"MOVED {slot(key)} {(host or b'').decode()}:{b.port}"
+        assert f"127.0.0.1:{b.port}@{b.peer_port},b.example master".encode() in wire("CLUSTER", "NODES")
+    assert listed(a) == (address, {b"ip": address}, address, None)
+
+    assert "must be a host name" in connect(b).error("CONFIG", "SET", "cluster-announce-hostname", "b.example:1")
+    b.redis.config_set("cluster-announce-hostname", "")
+    await_event("the name is withdrawn", lambda: listed(b) == listed(a))
 
 
 def test_requests_that_were_delayed_during_a_move_are_not_executed(make_mesh):

@@ -59,6 +59,7 @@ enum settings_tls_auth { TLS_AUTH_CLIENTS_YES, TLS_AUTH_CLIENTS_OPTIONAL, TLS_AU
 enum settings_tls_user { TLS_USER_OFF, TLS_USER_CN };
 enum settings_appendfsync { FSYNC_ALWAYS, FSYNC_EVERYSEC, FSYNC_NO };
 enum settings_rdb_on_save { RDB_ON_SAVE_NO, RDB_ON_SAVE_YES, RDB_ON_SAVE_REDIS };
+enum settings_endpoint_type { ENDPOINT_IP, ENDPOINT_HOSTNAME, ENDPOINT_UNKNOWN };
 enum settings_consistency { CONSISTENCY_EVENTUAL, CONSISTENCY_CAUSAL };
 enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
 enum settings_statsd_format { STATSD_FORMAT_DOGSTATSD, STATSD_FORMAT_PLAIN };

@@ -42,6 +42,7 @@ struct mesh_time {
 /* Where clients reach a node. A port is 0 if it is not open. */
 struct mesh_endpoint {
 	char host[MESH_HOST_SIZE];
+	char hostname[MESH_HOST_SIZE]; /* cluster-announce-hostname; may be empty */
 	uint16_t port, tls_port, peer_port;
 };
 

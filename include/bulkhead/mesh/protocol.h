@@ -78,6 +78,8 @@ enum peer_type {
 	PEER_AUDITED,
 	/* Version 3. A notice of crdt/library.h. */
 	PEER_LIBRARY,
+	/* Version 3. The sender's cluster-announce-hostname, ahead of each PEER_OWNERSHIP. */
+	PEER_HOSTNAME,
 };
 
 /* Added to the replication factor in PEER_HELLO by a node in causal mode. */

@@ -24,6 +24,9 @@ struct mesh_routes {
 	/* Index of the node that clients should prefer, among those that are up and serve the
 	 * partition; else ROUTE_NONE. Nodes that see the same cluster choose the same one. */
 	uint8_t primary[BH_PARTITIONS];
+	/* Without a primary, the node to list the partition under, since clients refuse a slot map
+	 * with holes. ROUTE_NONE while a new cluster has yet to serve it. */
+	uint8_t placeholder[BH_PARTITIONS];
 	struct partset hot;                      /* these have extra replicas */
 	struct route_node node[ROUTE_NODES_MAX]; /* this node, then the others by id */
 };

@@ -46,8 +46,12 @@ struct mesh_endpoint topology_own_endpoint(const struct settings *s);
 struct mesh_endpoint topology_endpoint(const struct topology *t, unsigned node,
 				       const struct caller *caller);
 
+/* Returns the host by which cluster-preferred-endpoint-type names the endpoint; it may be empty. */
+const char *topology_preferred_host(const struct topology *t, const struct mesh_endpoint *e);
+
 /* Fills in the index of the node that the caller should use for each partition, or ROUTE_NONE. That
- * is the primary, except that client hosts are spread over the servers of a hot partition. */
+ * is the primary or its placeholder, except that client hosts are spread over the servers of a hot
+ * partition. */
 void topology_slot_map(const struct topology *t, const struct caller *caller,
 		       uint8_t ret[BH_PARTITIONS]);
 

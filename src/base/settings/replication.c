@@ -121,6 +121,13 @@ bool settings_check_announce_ip(const struct settings *s, char *reason)
 	       settings_refuse(reason, "must be an IP address or a host name, without a port");
 }
 
+bool settings_check_announce_hostname(const struct settings *s, char *reason)
+{
+	const char *name = s->cluster_announce_hostname;
+	return name[strspn(name, NAME_CHARACTERS)] == '\0' ||
+	       settings_refuse(reason, "must be a host name, without a port");
+}
+
 bool settings_check_replication_wal(const struct settings *s, char *reason)
 {
 	return s->node_id == 0 || s->appendonly ||

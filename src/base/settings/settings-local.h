@@ -208,6 +208,7 @@ bool settings_check_cluster_name(const struct settings *s, char *reason);
 bool settings_check_consistency(const struct settings *s, char *reason);
 bool settings_check_factor(const struct settings *s, char *reason);
 bool settings_check_factor_max(const struct settings *s, char *reason);
+bool settings_check_announce_hostname(const struct settings *s, char *reason);
 bool settings_check_announce_ip(const struct settings *s, char *reason);
 bool settings_check_replication_wal(const struct settings *s, char *reason);
 

@@ -17,6 +17,7 @@
 
 #include "membership/members.h"
 #include "membership/reach.h"
+#include "membership/version.h"
 #include "placement/load.h"
 #include "placement/placement.h"
 #include "placement/release.h"
@@ -117,11 +118,26 @@ static struct partset read_set(struct wire *in)
 	return set;
 }
 
+static void announce_hostname(const struct mesh *m, struct peer_link *l)
+{
+	const char *name = m->ownership.endpoint.hostname;
+	size_t begin = peer_begin(link_out(l), PEER_HOSTNAME);
+	wire_put_bytes(link_out(l), (struct slice){ (const uint8_t *)name, strlen(name) });
+	wire_end_section(link_out(l), begin);
+}
+
+void ownership_on_hostname(struct peer_link *l, struct wire *in)
+{
+	printable_copy(l->ownership.endpoint.hostname, MESH_HOST_SIZE, wire_bytes(in));
+}
+
 /* Sent whether or not the link has room: a peer must see every change of `wants`. */
 static void announce(const struct mesh *m, struct peer_link *l)
 {
 	const struct ownership *h = &m->ownership;
 	struct buf *out = link_out(l);
+	if (version_is_spoken(m, l, 3))
+		announce_hostname(m, l);
 	size_t begin = peer_begin(out, PEER_OWNERSHIP);
 	put_set(out, &h->wants);
 	put_set(out, &h->serves);
@@ -167,7 +183,7 @@ static uint16_t read_port(struct wire *in)
 
 void ownership_on_announcement(struct mesh *m, struct peer_link *l, struct wire *in)
 {
-	struct link_ownership next = { .has_arrived = true };
+	struct link_ownership next = { .has_arrived = true, .endpoint = l->ownership.endpoint };
 	next.wants = read_set(in);
 	next.serves = read_set(in);
 	printable_copy(next.endpoint.host, sizeof(next.endpoint.host), wire_bytes(in));

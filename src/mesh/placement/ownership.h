@@ -8,6 +8,7 @@ void ownership_configure(struct mesh *m, const struct mesh_options *options);
 void ownership_open(struct mesh *m, struct peer_link *l);
 void ownership_tick(struct mesh *m);
 void ownership_on_announcement(struct mesh *m, struct peer_link *l, struct wire *in);
+void ownership_on_hostname(struct peer_link *l, struct wire *in);
 /* A worker has sent its first vectors on a new stream. */
 void ownership_on_channel_ready(struct mesh *m, const struct worker_channel *channel);
 void ownership_set(struct mesh *m, unsigned p, enum copy_state state);

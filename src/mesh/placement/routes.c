@@ -100,6 +100,30 @@ static void choose_primaries(const struct mesh *m, struct mesh_routes *routes)
 	}
 }
 
+static bool was_listed(const struct mesh *m, unsigned p)
+{
+	const struct mesh_routes *before = mesh_routes(m);
+	return before != NULL &&
+	       (before->primary[p] != ROUTE_NONE || before->placeholder[p] != ROUTE_NONE);
+}
+
+/* The first owner stands in. If its address is unknown this node does, and answers CLUSTERDOWN. */
+static void choose_placeholders(const struct mesh *m, struct mesh_routes *routes)
+{
+	memset(routes->placeholder, ROUTE_NONE, sizeof(routes->placeholder));
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (routes->primary[p] != ROUTE_NONE)
+			continue;
+		const struct route_node *owner =
+			find_node(routes, m->ownership.placement.rank[p][0]);
+		bool is_new = owner != NULL && owner->is_up && !was_listed(m, p) &&
+			      m->ownership.state[p] != COPY_RETURNING;
+		bool has_address = owner != NULL && owner->endpoint.host[0] != '\0';
+		if (!is_new)
+			routes->placeholder[p] = has_address ? (uint8_t)(owner - routes->node) : 0;
+	}
+}
+
 /* A node that is leaving is listed while it still holds something. */
 static void build(const struct mesh *m, struct mesh_routes *routes)
 {
@@ -174,6 +198,7 @@ void routes_tick(struct mesh *m)
 		build_farewell(m, routes);
 	else
 		build(m, routes);
+	choose_placeholders(m, routes);
 	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): at worst a needless version */
 	if (memcmp(routes, &routing->routes, sizeof(*routes)) != 0) {
 		memcpy(&routing->routes, routes, sizeof(*routes));
