@@ -505,6 +505,7 @@ EXTRA_DIST += \
 	tests/process/test_manual.py \
 	tests/process/test_loans.py \
 	tests/process/test_message_order.py \
+	tests/process/test_min_replicas.py \
 	tests/process/test_monitoring.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_object_store.py \

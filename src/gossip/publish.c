@@ -17,9 +17,12 @@ void publish_acks(struct gossip *g)
 	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
 		if (mesh_slot_node(g->mesh, slot) == 0)
 			continue;
-		for (unsigned i = 0; i < g->shards; i++)
+		for (unsigned i = 0; i < g->shards; i++) {
 			atomic_store_explicit(&acks->position[peers][i],
 					      mesh_acked(g->mesh, slot, i), memory_order_relaxed);
+			atomic_store_explicit(&acks->durable[peers][i],
+					      mesh_durable(g->mesh, slot, i), memory_order_relaxed);
+		}
 		const struct partset holds = mesh_slot_partitions(g->mesh, slot);
 		for (unsigned i = 0; i < PARTSET_WORDS; i++)
 			atomic_store_explicit(&acks->holds[peers][i], holds.word[i],
@@ -61,6 +64,8 @@ void publish_status(struct gossip *g)
 	status->totals = (struct replica_totals){ 0 };
 	for (unsigned i = 0; i < g->shards; i++)
 		replica_totals_add(&status->totals, g->shardpages[i]);
+	mesh_good_peers(g->mesh, (uint64_t)g->settings.min_replicas_max_lag * 1000,
+			&status->good_peers);
 	mesh_status(g->mesh, &status->mesh);
 	flip(&g->page->status_version);
 }

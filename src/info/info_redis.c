@@ -423,6 +423,8 @@ void info_replication(const struct info *i)
 	if (is_replica)
 		info_master_link(i);
 	info_number(i, "connected_slaves", 0);
+	if (settings_min_replicas(i->node->settings) != 0)
+		info_number(i, "min_slaves_good_slaves", i->node->good_peers);
 	info_line(i, "master_failover_state", "no-failover");
 	info_line(i, "master_replid", "%.40s", (const char *)i->node->clock->run_id);
 	info_line(i, "master_replid2", "%040d", 0);

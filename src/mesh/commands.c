@@ -97,8 +97,7 @@ static void describe_handover(const struct mesh *m, struct buf *out)
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		unsigned missing = leave_is_receiver(m, l) ? leave_missing(m, l) : 0;
-		confirmed +=
-			leave_is_receiver(m, l) && l->leave.confirmed == m->members.leave.round;
+		confirmed += leave_is_receiver(m, l) && leave_is_confirmed(m, l);
 		if (missing > most) {
 			most = missing;
 			slowest = l;

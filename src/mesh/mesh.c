@@ -26,6 +26,7 @@
 #include "sync/report.h"
 #include "sync/transfer.h"
 #include "transport/connection.h"
+#include "transport/durable.h"
 #include "util/containers.h"
 
 struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,
@@ -176,6 +177,7 @@ static void write_links(struct mesh *m, bool is_tick)
 		origins_send(m, l);
 		libraries_send(m, l);
 		ack_step(m, l);
+		durable_step(m, l);
 		if (has_room && l->push.has_more)
 			push_send(m, l);
 		if (has_room)

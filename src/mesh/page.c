@@ -100,13 +100,16 @@ uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *re
 	return 0;
 }
 
-static unsigned count_acks(const struct gossip_acks *acks, const uint64_t *positions,
-			   unsigned shards, const struct partset *partitions)
+static unsigned count_acks(const struct gossip_acks *acks, bool is_durable,
+			   const uint64_t *positions, unsigned shards,
+			   const struct partset *partitions)
 {
 	unsigned acknowledged[MESH_PEERS_MAX], count = 0;
 	for (unsigned peer = 0; peer < MESH_PEERS_MAX && peer < acks->peers; peer++) {
+		const _Atomic uint64_t *acked =
+			is_durable ? acks->durable[peer] : acks->position[peer];
 		unsigned shard = 0;
-		while (shard < shards && acks->position[peer][shard] >= positions[shard])
+		while (shard < shards && acked[shard] >= positions[shard])
 			shard++;
 		if (shard == shards)
 			acknowledged[count++] = peer;
@@ -122,14 +125,56 @@ static unsigned count_acks(const struct gossip_acks *acks, const uint64_t *posit
 	return least;
 }
 
-unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
-			       unsigned shards, const struct partset *partitions)
+static unsigned read_acks(const struct gossippage *page, bool is_durable, const uint64_t *positions,
+			  unsigned shards, const struct partset *partitions)
 {
 	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
 		uint64_t version = atomic_load(&page->acks_version);
-		unsigned count =
-			count_acks(&page->acks[version & 1], positions, shards, partitions);
+		unsigned count = count_acks(&page->acks[version & 1], is_durable, positions, shards,
+					    partitions);
 		if (is_unchanged(&page->acks_version, version))
+			return count;
+	}
+	return 0;
+}
+
+unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
+			       unsigned shards, const struct partset *partitions)
+{
+	return read_acks(page, false, positions, shards, partitions);
+}
+
+unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t *positions,
+				  unsigned shards, const struct partset *partitions)
+{
+	return read_acks(page, true, positions, shards, partitions);
+}
+
+/* Counts that gossip no longer renews lapse like a peer's acknowledgements. */
+static unsigned count_good_peers(const struct gossip_status *status, uint64_t max_lag_ms,
+				 uint64_t mono_ms, const struct partset *partitions)
+{
+	unsigned least = UINT8_MAX;
+	if (mono_ms > status->mono_ms + max_lag_ms)
+		return 0;
+	if (partitions == NULL || partset_is_empty(partitions))
+		return status->good_peers.least;
+	PARTSET_EACH (p, partitions) {
+		if (status->good_peers.of[p] < least)
+			least = status->good_peers.of[p];
+	}
+	return least;
+}
+
+unsigned gossippage_good_peers(const struct gossippage *page, const struct settings *settings,
+			       uint64_t mono_ms, const struct partset *partitions)
+{
+	const uint64_t max_lag_ms = (uint64_t)settings->min_replicas_max_lag * 1000;
+	for (unsigned i = 0; i < READ_ATTEMPTS && page != NULL; i++) {
+		uint64_t version = atomic_load(&page->status_version);
+		unsigned count = count_good_peers(&page->status[version & 1], max_lag_ms, mono_ms,
+						  partitions);
+		if (is_unchanged(&page->status_version, version))
 			return count;
 	}
 	return 0;

@@ -10,7 +10,6 @@
 #include "audit/audit.h"
 #include "audit/audit_relay.h"
 #include "handshake.h"
-#include "membership/leave.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
@@ -26,6 +25,7 @@
 #include "sync/report.h"
 #include "sync/transfer.h"
 #include "transport/connection.h"
+#include "transport/durable.h"
 #include "util/containers.h"
 #include "util/printable.h"
 
@@ -91,11 +91,11 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 	case PEER_REACH:
 		reach_on_reach(m, l, in);
 		break;
-	case PEER_HANDOVER:
-		leave_on_handover(m, l, in);
+	case PEER_DURABLE_ASK:
+		durable_on_ask(m, l, in);
 		break;
-	case PEER_HANDOVER_DURABLE:
-		l->leave.confirmed = wire_varint(in);
+	case PEER_DURABLE:
+		durable_on_answer(l, in);
 		break;
 	case PEER_REPORT:
 		report_on_report(m, l, in);

@@ -1,7 +1,7 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
  *
  *   known? → arity → DEBUG allowed? → authenticated? → user's rules → quarantined? → loading?
- *     → served here? → paused? → barrier → proxy handler | directly | shards
+ *     → served here? → enough peers? → paused? → barrier → proxy handler | directly | shards
  */
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +10,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/permission.h"
+#include "bulkhead/redis_cluster/min_replicas.h"
 #include "acl/users.h"
 #include "budget.h"
 #include "commands/commands.h"
@@ -412,6 +413,28 @@ static bool needs_peers(const struct client *c, const struct command *cmd, uint3
 				       proxy.mono_ms - syncing_ms >= LOADING_PATIENCE_MS);
 }
 
+/* A script is checked by its worker, which knows whether it writes. */
+static void check_replicas(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			   void *are_missing)
+{
+	if ((cmd->flags & CMD_WRITE) &&
+	    min_replicas_are_missing(proxy.gossip, &proxy.settings, cmd, argc, argv))
+		*(bool *)are_missing = true;
+}
+
+static bool lacks_replicas(const struct client *c, const struct command *cmd, uint32_t argc,
+			   const struct arg *argv)
+{
+	bool are_missing = false;
+	if (proxy.settings.min_replicas_to_write == 0 || c->user == &loader_user)
+		return false;
+	if (cmd->id == COMMAND_exec && c->transaction && !transaction_is_spoilt(c))
+		transaction_each(c, check_replicas, &are_missing);
+	else
+		check_replicas(cmd, argc, argv, &are_missing);
+	return are_missing;
+}
+
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	bool unknown_sub = false;
@@ -441,6 +464,10 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		}
 		if (redirect_command(c, cmd, argc, argv))
 			return reject(c, cmd);
+	}
+	if (lacks_replicas(c, cmd, argc, argv)) {
+		refuse(c, cmd, ERR_NO_REPLICAS);
+		return reject(c, cmd);
 	}
 	if (c->transaction && transaction_takes(cmd)) {
 		hotkeys_note(c->db, cmd, argc, argv);

@@ -295,6 +295,10 @@ static const char *refusal(const struct command *cmd, const struct exec *y)
 		return ERR_READ_ONLY_REPLICA;
 	if (!host)
 		return NULL;
+	if ((cmd->flags & CMD_WRITE) && !run->is_dirty)
+		error = host->write_refusal(host->arg, y);
+	if (error)
+		return error;
 	return host->refusal(host->arg, y, run->x->sh->index, run->allows_oom || run->is_dirty);
 }
 

@@ -412,6 +412,8 @@ bool script_prepare(struct exec *x, uint32_t flags, bool is_read_only)
 	}
 	bool is_careful = !is_plain && may_write && !(flags & SCRIPT_ALLOW_OOM);
 	const char *refusal = is_careful ? memory_refusal(x) : NULL;
+	if (!refusal && !is_plain && may_write && x->host)
+		refusal = x->host->write_refusal(x->host->arg, x);
 	if (refusal) {
 		exec_error(x, refusal);
 		return false;

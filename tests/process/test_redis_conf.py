@@ -93,7 +93,7 @@ def test_include(make_cluster, tmp_path):
     ("include other", "other:2: Unknown command"),
     ("bind ::1\nmaxmemroy 1gb", ":2: unknown setting 'maxmemroy'"),
     ("loadmodule /usr/lib/redisearch.so", "loadmodule: not supported; there are no modules"),
-    ("min-slaves-to-write 1", "only '0' is supported; use appendfsync always"),
+    ("slave-serve-stale-data no", "only 'yes' is supported; have clients check"),
     ("appenddirname aof", "bulkheadctl import"),
     ('user bob "~a b"', "cannot contain spaces"),
 ])

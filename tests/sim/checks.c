@@ -100,6 +100,9 @@ static void check_ack(struct node *n, unsigned number)
 				    n->worker[shard].h.sh.page->log.stable >= write->lsn,
 			    "write %u left before it was durable", number);
 		write->acked |= 1u << peer->index;
+		if (mesh_durable(n->mesh, slot, shard) >= write->position && sim.factor == 0 &&
+		    peer->lost_us < write->at_us)
+			write->durable |= 1u << peer->index;
 	}
 }
 
@@ -111,7 +114,8 @@ void check_acks(struct node *n)
 	unsigned peers = ((1u << sim.nodes) - 1) & ~(1u << n->index);
 	for (unsigned i = n->first_write; i < sim.writes; i++) {
 		const struct write *write = &sim.write[i];
-		if (write->origin == n->index && !write->origin_lost && write->acked != peers)
+		if (write->origin == n->index && !write->origin_lost &&
+		    (sim.factor == 0 ? write->durable : write->acked) != peers)
 			check_ack(n, i);
 		else
 			n->first_write += i == n->first_write;
@@ -158,6 +162,10 @@ void check_loss(struct node *n, enum loss loss)
 		sim.disk_lost_us = sim.now_us;
 	for (unsigned i = 0; i < sim.writes; i++) {
 		struct write *write = &sim.write[i];
+		if (loss >= LOSE_WAL)
+			write->durable &= ~(1u << n->index);
+		sim_require(!(write->durable >> n->index & 1) || node_has(n, i),
+			    "WAITAOF counted node %u, which has lost write %u", n->id, i);
 		if (loss == LOSE_DISK) /* with all that it knew to be stable, and its bans */
 			write->settled_without &= ~(1u << n->index);
 		if ((write->origin != n->index && !write->origin_lost) || node_has(n, i))

@@ -128,7 +128,7 @@ struct write {
 	uint64_t at_us, stamp_ms, position, lsn;
 	bool origin_lost, all_lost;
 	bool has_queue; /* it left one of three entries pending, in version 3 */
-	unsigned acked, settled_without, delivered; /* a bit per node */
+	unsigned acked, durable, settled_without, delivered; /* a bit per node */
 };
 
 struct sim {

@@ -149,6 +149,7 @@ static const struct planted {
 { "members.ban", "after stable_ms", 51 },
 { "members.durable", "without handing over", 54 },
 { "mesh.ack", "WAIT counted", 2 },
+{ "mesh.ack_durable", "WAITAOF counted", 7 },
 { "mesh.durable", "before it was durable", 4 },
 { "mesh.received", "received_ms", 1 },
 { "mesh.publish_once", "twice", 1 },

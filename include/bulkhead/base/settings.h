@@ -332,6 +332,13 @@ static inline bool settings_is_cluster(const struct settings *s)
 	return s->cluster_enabled || s->replication_factor != 0;
 }
 
+/* Returns how many good peers a write needs. As in Redis, a replica needs none. */
+static inline unsigned settings_min_replicas(const struct settings *s)
+{
+	bool is_on = s->min_replicas_max_lag != 0 && s->replicaof[0] == '\0';
+	return is_on ? (unsigned)s->min_replicas_to_write : 0;
+}
+
 /* ---- Documentation ------------------------------------------------------------------------ */
 
 /* Each writes a text that depends on the table only, not on the machine. */

@@ -86,6 +86,8 @@ struct exec_host {
 	/* Why `shard` may not run the command, or NULL: for want of memory, of which only the hard
 	 * limits count if `is_hard`. */
 	const char *(*refusal)(void *arg, const struct exec *x, unsigned shard, bool is_hard);
+	/* Why a script may not begin to write, or NULL. x is the script, or its first write. */
+	const char *(*write_refusal)(void *arg, const struct exec *x);
 	/* x, a command of EXEC or of a script, has been run. */
 	void (*ran)(void *arg, const struct exec *x, uint64_t usec);
 	/* A script's command x was denied it by the rules of its user; `index` as acl_check() has

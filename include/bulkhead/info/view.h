@@ -15,6 +15,7 @@ struct node_view {
 	unsigned shard_count, proxy_count;
 	const struct proxy_rates *rates; /* of any live proxy */
 	uint64_t held_shards;            /* a bit each */
+	unsigned good_peers;             /* for min-replicas-to-write */
 	bool is_loading;
 	bool uses_epoll;
 };

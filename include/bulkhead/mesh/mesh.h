@@ -273,7 +273,19 @@ unsigned mesh_slot_node(const struct mesh *m, unsigned slot);
 /* Returns the position in the shard's backlog up to which that node has applied all writes of this
  * node: compare it with replica.committed_own. Starts at 0 with each connection. */
 uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard);
-/* Returns a number that changes whenever a result of the two functions above does. */
+/* The same for the writes that the node has on disk. */
+uint64_t mesh_durable(const struct mesh *m, unsigned slot, unsigned shard);
+/* Returns a number that changes whenever a result of the functions above does. */
 uint64_t mesh_acked_version(const struct mesh *m);
+
+/* Numbers of connected peers that hold a partition and keep up with this node's writes. */
+struct mesh_good_peers {
+	uint8_t of[BH_PARTITIONS];
+	uint8_t least; /* for any partition that this node serves */
+};
+_Static_assert(MESH_PEERS_MAX <= UINT8_MAX, "a byte holds a number of peers");
+
+/* A peer does not count once it has been silent, or has left a write unacknowledged, for longer. */
+void mesh_good_peers(const struct mesh *m, uint64_t max_lag_ms, struct mesh_good_peers *ret);
 
 #endif

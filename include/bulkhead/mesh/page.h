@@ -29,12 +29,14 @@ struct replica_totals {
 struct gossip_status {
 	uint64_t mono_ms; /* when it was written; 0: never */
 	struct replica_totals totals;
+	struct mesh_good_peers good_peers;
 	struct mesh_status mesh;
 };
 
 struct gossip_acks {
 	_Atomic uint64_t peers;                                   /* connected ones */
 	_Atomic uint64_t position[MESH_PEERS_MAX][BH_SHARDS_MAX]; /* mesh_acked() */
+	_Atomic uint64_t durable[MESH_PEERS_MAX][BH_SHARDS_MAX];  /* mesh_durable() */
 	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];    /* mesh_slot_partitions() */
 };
 
@@ -63,6 +65,14 @@ uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *re
  * smallest number of them that receive any one of `partitions`, or all if that set is empty. */
 unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
 			       unsigned shards, const struct partset *partitions);
+/* The same for the peers that have those writes on disk. */
+unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t *positions,
+				  unsigned shards, const struct partset *partitions);
+
+/* Returns how many peers count for min-replicas-to-write: the fewest for any one of `partitions`,
+ * or for any served partition if that is NULL or empty. `page` is NULL on a standalone node. */
+unsigned gossippage_good_peers(const struct gossippage *page, const struct settings *settings,
+			       uint64_t mono_ms, const struct partset *partitions);
 
 unsigned gossip_status_connected(const struct gossip_status *status);
 

@@ -69,10 +69,10 @@ enum peer_type {
 	/* Repeated, where it has changed: node id varint, the instance u64 that the sender hears
 	 * under that id, or 0. */
 	PEER_REACH,
-	/* Round varint. The sender is leaving, and the receiver has reported all its writes. */
-	PEER_HANDOVER,
-	/* Round varint. The sender is active, and what it had reported by then is durable. */
-	PEER_HANDOVER_DURABLE,
+	/* A varint that grows with each request. */
+	PEER_DURABLE_ASK,
+	/* That varint. The sender is active, and what it had applied by then is durable. */
+	PEER_DURABLE,
 	/* A request and an answer of crdt/audit.h. */
 	PEER_AUDIT,
 	PEER_AUDITED,

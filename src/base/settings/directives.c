@@ -37,7 +37,7 @@ static const char ignored[] =
 	"list-max-ziplist-entries list-max-ziplist-value locale-collate log-format "
 	"log-timestamp-format lookahead lua-replicate-commands "
 	"max-new-connections-per-cycle max-new-tls-connections-per-cycle "
-	"maxmemory-eviction-tenacity min-replicas-max-lag min-slaves-max-lag mptcp "
+	"maxmemory-eviction-tenacity mptcp "
 	"no-appendfsync-on-rewrite oom-score-adj oom-score-adj-values prefetch-batch-max-size "
 	"proc-title-template propagation-error-behavior rdb-del-sync-files "
 	"rdb-save-incremental-fsync rdb-version-check rdbchecksum rdbcompression rdma-bind "
@@ -67,7 +67,6 @@ static const struct guarded {
 	{ "bind-source-addr", "", "select the source address with a routing rule" },
 	{ "loadmodule", NULL,
 	  "there are no modules; use Lua functions, or keep that data in Redis" },
-	{ "min-replicas-to-write", "0", "use appendfsync always, or WAIT after each write" },
 	{ "rdma-port", "0", "use port, tls-port or unixsocket" },
 	{ "rename-command", NULL,
 	  "deny the command with an ACL rule, such as: user default on >PASSWORD ~* &* +@all "
@@ -87,7 +86,6 @@ static const struct {
 } synonyms[] = {
 	{ "commandlog-execution-slower-than", "slowlog-log-slower-than" },
 	{ "commandlog-slow-execution-max-len", "slowlog-max-len" },
-	{ "min-slaves-to-write", "min-replicas-to-write" },
 	{ "slave-serve-stale-data", "replica-serve-stale-data" },
 };
 

@@ -15,7 +15,7 @@
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
+#include "transport/durable.h"
 #include "util/containers.h"
 
 /* For cross-shard writes that a proxy had admitted before the node became read-only.
@@ -58,6 +58,12 @@ bool leave_is_receiver(const struct mesh *m, const struct peer_link *l)
 	return reach_hears(m, l) && members_row(m, l->peer->node_id)->state == MEMBER_ACTIVE;
 }
 
+bool leave_is_confirmed(const struct mesh *m, const struct peer_link *l)
+{
+	return l->leave.asked == m->members.leave.round &&
+	       durable_is_confirmed(l, l->leave.request);
+}
+
 static bool is_handed_over(const struct mesh *m)
 {
 	unsigned receivers = 0;
@@ -65,7 +71,7 @@ static bool is_handed_over(const struct mesh *m)
 		const struct peer_link *l = m->link[i];
 		if (!leave_is_receiver(m, l))
 			continue;
-		if (l->leave.confirmed != m->members.leave.round)
+		if (!leave_is_confirmed(m, l))
 			return false;
 		receivers++;
 	}
@@ -90,40 +96,11 @@ void leave_tick(struct mesh *m)
 		members_set_state(m, m->self.node_id, MEMBER_LEFT);
 }
 
-static void put_round(struct peer_link *l, enum peer_type type, uint64_t round)
-{
-	size_t begin = peer_begin(link_out(l), type);
-	wire_put_varint(link_out(l), round);
-	wire_end_section(link_out(l), begin);
-}
-
-static bool is_durable(const struct mesh *m, const struct peer_link *l)
-{
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (!m->channel[i].is_ready ||
-		    channel_durable_lsn(&m->channel[i]) < l->leave.lsn[i])
-			return FAULT_BREAKS("members.durable");
-	}
-	return true;
-}
-
 void leave_send(const struct mesh *m, struct peer_link *l)
 {
 	const struct leave *leave = &m->members.leave;
 	if (leave->has_goal && l->leave.asked != leave->round && leave_missing(m, l) == 0) {
 		l->leave.asked = leave->round;
-		put_round(l, PEER_HANDOVER, leave->round);
+		l->leave.request = durable_ask(l);
 	}
-	if (l->leave.requested != 0 && members_self(m)->state == MEMBER_ACTIVE &&
-	    is_durable(m, l)) {
-		put_round(l, PEER_HANDOVER_DURABLE, l->leave.requested);
-		l->leave.requested = 0;
-	}
-}
-
-void leave_on_handover(const struct mesh *m, struct peer_link *l, struct wire *in)
-{
-	l->leave.requested = wire_varint(in);
-	for (unsigned i = 0; i < m->self.shards; i++)
-		l->leave.lsn[i] = m->channel[i].vectors_lsn;
 }

@@ -51,9 +51,8 @@ struct link_reach {
 };
 
 struct link_leave {
-	uint64_t asked, confirmed; /* rounds of this node */
-	uint64_t requested;        /* a round of the peer, to confirm once the LSNs are durable */
-	uint64_t lsn[BH_SHARDS_MAX];
+	uint64_t asked;   /* the round of this node whose goal the peer has reached */
+	uint64_t request; /* of durable_ask(), for that round */
 };
 
 #endif

@@ -184,6 +184,14 @@ struct link_ack {
 	uint64_t acked[BH_SHARDS_MAX], goal[BH_SHARDS_MAX], goal_us[BH_SHARDS_MAX];
 	struct partset waiting;
 	uint64_t awaited[BH_PARTITIONS];
+	/* `durable` becomes `syncing`, an earlier `acked`, once the peer confirms the request. */
+	uint64_t durable[BH_SHARDS_MAX], syncing[BH_SHARDS_MAX], request;
+};
+
+struct link_durable {
+	uint64_t asked, confirmed; /* requests of this node */
+	uint64_t requested;        /* the peer's, to confirm once the LSNs are durable; 0: none */
+	uint64_t lsn[BH_SHARDS_MAX];
 };
 
 struct link_repair {
@@ -222,6 +230,7 @@ struct peer_link {
 	struct link_inbox inbox;
 	struct link_report report;
 	struct link_ack ack;
+	struct link_durable durable;
 	struct link_repair repair;
 	struct link_transfer transfer;
 	struct link_catch_up catch_up;

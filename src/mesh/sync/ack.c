@@ -1,4 +1,4 @@
-/* Acknowledgements, for WAIT.
+/* Acknowledgements, for WAIT, WAITAOF and min-replicas-to-write.
  *
  * Delivery is causal per partition, so a peer that has our latest stamp in a partition has all our
  * writes there, by whatever route. It acknowledges stamps; here they become backlog positions.
@@ -8,6 +8,7 @@
  */
 #include "sync/ack.h"
 
+#include "transport/durable.h"
 #include "util/containers.h"
 
 static const struct span *latest_span(const struct vector *v, unsigned node_id)
@@ -110,9 +111,30 @@ void ack_note_wants(struct mesh *m, struct peer_link *l, const struct partset *a
 		l->peer->applied[p] = (struct span){ 0 };
 		ack->awaited[p] = 0;
 		if (partset_has(&m->written, p) && !FAULT_BREAKS("mesh.ack_wants"))
-			ack->acked[shard] = ack->goal[shard] = 0;
+			ack->acked[shard] = ack->goal[shard] = ack->durable[shard] =
+				ack->syncing[shard] = 0;
 	}
 	m->acked_version++;
+}
+
+/* One request is outstanding at a time, so the peer's disk sets the pace. */
+static void advance_durable(struct mesh *m, struct peer_link *l)
+{
+	struct link_ack *ack = &l->ack;
+	bool is_due = false;
+	if (!durable_is_confirmed(l, ack->request))
+		return;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		m->acked_version += ack->durable[i] != ack->syncing[i];
+		ack->durable[i] = ack->syncing[i];
+		is_due |=
+			ack->durable[i] < ack->acked[i] &&
+			ack->durable[i] < load_acquire(&m->channel[i].page->replica.committed_own);
+	}
+	if (!is_due)
+		return;
+	memcpy(ack->syncing, ack->acked, sizeof(ack->syncing));
+	ack->request = FAULT_BREAKS("mesh.ack_durable") ? 0 : durable_ask(l);
 }
 
 void ack_step(struct mesh *m, struct peer_link *l)
@@ -123,6 +145,7 @@ void ack_step(struct mesh *m, struct peer_link *l)
 		return;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		advance(m, l, &m->channel[i]);
+	advance_durable(m, l);
 }
 
 unsigned mesh_slot_node(const struct mesh *m, unsigned slot)
@@ -134,6 +157,42 @@ uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard)
 {
 	const struct peer_link *l = m->peer[slot].link;
 	return l != NULL ? l->ack.acked[shard] : 0;
+}
+
+uint64_t mesh_durable(const struct mesh *m, unsigned slot, unsigned shard)
+{
+	const struct peer_link *l = m->peer[slot].link;
+	return l != NULL ? l->ack.durable[shard] : 0;
+}
+
+/* On a new link the peer first has to acknowledge the writes from before. */
+static bool is_good(const struct mesh *m, const struct peer_link *l, uint64_t max_lag_us)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct worker_channel *channel = &m->channel[i];
+		bool has_written = partset_next(&m->written, channel->first) < channel->end;
+		if ((has_written && l->peer->acked_us[i] < l->stream->identified_us) ||
+		    elapsed_us(m, l->peer->acked_us[i]) > max_lag_us)
+			return false;
+	}
+	return l->report.has_arrived && elapsed_us(m, l->stream->received_us) <= max_lag_us;
+}
+
+void mesh_good_peers(const struct mesh *m, uint64_t max_lag_ms, struct mesh_good_peers *ret)
+{
+	const struct partset all = partset_all();
+	const bool has_factor = m->ownership.factor != 0;
+	*ret = (struct mesh_good_peers){ 0 };
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (!is_good(m, l, max_lag_ms * 1000))
+			continue;
+		ret->least++;
+		PARTSET_EACH (p, has_factor ? &l->ownership.serves : &all)
+			ret->of[p]++;
+	}
+	PARTSET_EACH (p, &m->ownership.serves)
+		ret->least = (uint8_t)min_u64(ret->least, ret->of[p]);
 }
 
 uint64_t mesh_acked_version(const struct mesh *m)

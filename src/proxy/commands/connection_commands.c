@@ -110,7 +110,7 @@ void proxy_wait(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	if (!wait_timeout(c, &argv[2], &timeout_ms))
 		return;
-	struct peer_wait *wait = peer_wait_create(c, replicas);
+	struct peer_wait *wait = peer_wait_create(c, replicas, false);
 	if (c->capture || peer_wait_is_over(wait)) {
 		reply_int(c, peer_wait_count(wait));
 		peer_wait_destroy(wait);
@@ -148,9 +148,10 @@ void proxy_waitaof(struct client *c, uint32_t argc, const struct arg *argv)
 				"disabled.");
 		return;
 	}
-	saving_begin(&saving, c, replicas > 0);
-	if (c->capture || (local == 0 && replicas == 0) || saving_is_over(&saving)) {
+	saving_begin(&saving, c, local > 0, replicas);
+	if (c->capture || saving_is_over(&saving)) {
 		saving_write(&saving, c, client_reply(c));
+		saving_end(&saving);
 		client_reply_end(c);
 		return;
 	}

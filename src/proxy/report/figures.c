@@ -11,6 +11,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/tls/context.h"
+#include "bulkhead/mesh/page.h"
 #include "proxy.h"
 #include "routing/shards.h"
 #include "session/loader.h"
@@ -43,6 +44,8 @@ const struct node_view *stats_view(void)
 		.rates = &proxy.page->rates,
 		.is_loading = shards_loading() || shards_are_gated() ||
 			      shards_catch_up() == MESH_SYNCING || loader_is_active(),
+		.good_peers =
+			gossippage_good_peers(proxy.gossip, &proxy.settings, proxy.mono_ms, NULL),
 		.uses_epoll = ev_backend(proxy.loop) == EVBACKEND_EPOLL,
 	};
 	for (unsigned s = 0; s < proxy.shard_count; s++) {

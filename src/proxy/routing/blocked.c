@@ -450,8 +450,8 @@ static void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)
 static void write_command(const struct blocked *b, struct buf *out)
 {
 	if (b->saving) {
-		buf_append_str(out,
-			       b->saving->is_in_vain ? "WAITAOF 0 1 0\r\n" : "WAITAOF 1 0 0\r\n");
+		buf_printf(out, "WAITAOF %d %lld 0\r\n", b->saving->wants_local,
+			   (long long)peer_wait_wanted(b->saving->peers));
 	} else if (b->peers) {
 		buf_printf(out, "WAIT %lld 0\r\n", (long long)peer_wait_wanted(b->peers));
 	} else {
@@ -657,6 +657,8 @@ static void blocked_end(struct pending *p)
 	uncount(b);
 	for (unsigned i = 0; i < b->count; i++)
 		drop_errand(&b->errands[i]);
+	if (b->saving)
+		saving_end(b->saving);
 	if (b->saving && --savings == 0)
 		ev_timer_stop(proxy.loop, &disk_timer);
 	if (b->peers)

@@ -52,7 +52,7 @@ bool blocked_must_queue(unsigned shard);
 void blocked_begin(struct pending *p);
 /* Waits for peers (WAIT) and takes over `wait`. A timeout of 0 is none. */
 void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms);
-/* Waits for the disk (WAITAOF). */
+/* Waits for the disks (WAITAOF), and then ends the saving. */
 void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64_t timeout_ms);
 /* The shard says that p's request waits; `bytes` are a struct reply_waiting and what follows it. */
 void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len);

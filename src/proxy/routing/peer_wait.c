@@ -7,6 +7,7 @@
 
 struct peer_wait {
 	int64_t wanted;
+	bool is_durable;
 	uint64_t client;
 	struct written written;
 	unsigned count;       /* the highest so far: a peer may acknowledge and then disconnect */
@@ -39,7 +40,7 @@ static struct partset held_partitions(void)
 							     : partset_all();
 }
 
-struct peer_wait *peer_wait_create(struct client *c, int64_t wanted)
+struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_durable)
 {
 	struct peer_wait *w = mem_calloc(1, sizeof(*w) + proxy.shard_count * sizeof(uint64_t));
 	if (c->written.has_scripts && c->written.undeclared_writes != undeclared_writes()) {
@@ -48,8 +49,11 @@ struct peer_wait *peer_wait_create(struct client *c, int64_t wanted)
 	}
 	c->written.has_scripts = false;
 	w->wanted = wanted;
+	w->is_durable = is_durable;
 	w->client = c->id;
 	w->written = c->written;
+	if (is_durable) /* what an earlier WAIT has counted may not be on disk */
+		partset_join(&w->written.recent, &w->written.earlier);
 	for (unsigned i = 0; i < proxy.shard_count; i++)
 		w->positions[i] = atomic_load(&proxy.shards[i].page->replica.committed_own);
 	atomic_store(&proxy.page->peer_waits, ++waits);
@@ -61,7 +65,7 @@ void peer_wait_destroy(struct peer_wait *w)
 	if (w == NULL)
 		return;
 	struct client *c = client_find(w->client);
-	if (c != NULL) {
+	if (c != NULL && !w->is_durable) {
 		partset_join(&c->written.earlier, &c->written.recent);
 		c->written.recent = (struct partset){ 0 };
 		c->written.earlier_count = w->count;
@@ -78,6 +82,9 @@ static unsigned count_acks(const struct peer_wait *w, const struct partset *part
 static unsigned count_now(const struct peer_wait *w)
 {
 	const struct written *written = &w->written;
+	if (w->is_durable)
+		return gossippage_count_durable(proxy.gossip, w->positions, proxy.shard_count,
+						&written->recent);
 	if (partset_is_empty(&written->earlier))
 		return count_acks(w, &written->recent);
 	unsigned earlier = count_acks(w, &written->earlier);

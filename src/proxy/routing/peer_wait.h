@@ -1,4 +1,5 @@
-/* WAIT: counting the peers that have applied this node's writes up to some moment.
+/* WAIT and WAITAOF: counting the peers that have applied this node's writes up to some moment, or
+ * have them on disk.
  *
  * WAIT is a barrier, so the connection's earlier writes are committed when it starts. It covers
  * other connections' earlier writes too; in return, writes need no bookkeeping in the proxy.
@@ -21,7 +22,7 @@ struct peer_wait;
 void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script);
 
 /* While one exists, the gossip process rings this proxy's doorbell for new acknowledgements. */
-struct peer_wait *peer_wait_create(struct client *c, int64_t wanted);
+struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_durable);
 /* NULL is allowed. */
 void peer_wait_destroy(struct peer_wait *w);
 

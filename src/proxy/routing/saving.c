@@ -2,13 +2,21 @@
 
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"
+#include "routing/peer_wait.h"
 
-void saving_begin(struct saving *s, const struct client *c, bool is_in_vain)
+void saving_begin(struct saving *s, struct client *c, bool wants_local, int64_t replicas)
 {
-	*s = (struct saving){ .written_shards = c->written_shards, .is_in_vain = is_in_vain };
+	*s = (struct saving){ .written_shards = c->written_shards,
+			      .wants_local = wants_local,
+			      .peers = peer_wait_create(c, replicas, true) };
 	for (unsigned i = 0; i < proxy.shard_count; i++)
 		s->end[i] =
 			atomic_load_explicit(&proxy.shards[i].page->log.end, memory_order_acquire);
+}
+
+void saving_end(struct saving *s)
+{
+	peer_wait_destroy(s->peers);
 }
 
 bool saving_is_done(const struct saving *s)
@@ -29,7 +37,7 @@ bool saving_is_done(const struct saving *s)
 
 bool saving_is_over(const struct saving *s)
 {
-	return !s->is_in_vain && saving_is_done(s);
+	return peer_wait_is_over(s->peers) && (!s->wants_local || saving_is_done(s));
 }
 
 void saving_write(const struct saving *s, struct client *c, struct buf *reply)
@@ -39,5 +47,5 @@ void saving_write(const struct saving *s, struct client *c, struct buf *reply)
 		c->written_shards = 0;
 	resp_write_array_head(reply, 2);
 	resp_write_int(reply, is_done);
-	resp_write_int(reply, 0);
+	resp_write_int(reply, peer_wait_count(s->peers));
 }

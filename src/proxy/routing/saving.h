@@ -10,14 +10,17 @@
 #include "bulkhead/ipc/limits.h"
 
 struct client;
+struct peer_wait;
 
 struct saving {
 	uint64_t end[BH_SHARDS_MAX];
 	uint64_t written_shards;
-	bool is_in_vain; /* for replicas too, of which there are none */
+	bool wants_local;
+	struct peer_wait *peers;
 };
 
-void saving_begin(struct saving *s, const struct client *c, bool is_in_vain);
+void saving_begin(struct saving *s, struct client *c, bool wants_local, int64_t replicas);
+void saving_end(struct saving *s);
 /* Without a log: never. */
 bool saving_is_done(const struct saving *s);
 /* Is there nothing more to wait for? */

@@ -293,6 +293,16 @@ static void check_causality(const struct supervisor *sup, enum mesh_gate gate, s
 		    "consistency-wait has passed, reads may not be causally consistent");
 }
 
+static void check_replicas(const struct supervisor *sup, struct health *h)
+{
+	const unsigned good = gossippage_good_peers(sup->segments.gossip_map, &sup->settings,
+						    clock_mono_ms(), NULL);
+
+	if (good < settings_min_replicas(&sup->settings))
+		add(h, HEALTH_TOO_FEW_REPLICAS, amount(good, "connected and up to date").text,
+		    "fewer good peers than min-replicas-to-write, writes get NOREPLICAS");
+}
+
 static void check_cluster(const struct supervisor *sup, struct health *h)
 {
 	struct figure_source view;
@@ -326,6 +336,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_saves(sup, ret);
 	check_archive(sup, ret);
 	check_master(sup, ret);
+	check_replicas(sup, ret);
 	check_cluster(sup, ret);
 	if (!sup->was_ready || sup->is_stopping)
 		return;

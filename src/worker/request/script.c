@@ -6,6 +6,7 @@
  * that is to stop meanwhile does so at once, like one that is killed: its successor undoes the
  * script and runs it again.
  */
+#include "bulkhead/redis_cluster/min_replicas.h"
 #include "bulkhead/script/script.h"
 
 #include <string.h>
@@ -55,6 +56,14 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 	if (pressure & PRESSURE_NODE)
 		return ERR_OOM_NODE;
 	return (pressure & PRESSURE_FULL) ? ERR_OOM_ARENA : NULL;
+}
+
+static const char *write_refusal(void *arg, const struct exec *x)
+{
+	const struct worker *w = arg;
+	return min_replicas_are_missing(w->gossip, &w->settings, x->cmd, x->argc, x->argv)
+		       ? ERR_NO_REPLICAS
+		       : NULL;
 }
 
 static void begin(void *arg, const struct exec *x, bool is_function, const char *name, size_t len)
@@ -168,6 +177,7 @@ static void report(void *arg, struct exec *x)
 		.shard_count = w->shards,
 		.proxy_count = w->proxy_count,
 		.rates = &w->proxypages[w->script.x->link / BH_RING_GENERATIONS]->rates,
+		.good_peers = gossippage_good_peers(w->gossip, &w->settings, clock_mono_ms(), NULL),
 		.uses_epoll = ev_backend(w->loop) == EVBACKEND_EPOLL,
 	};
 	for (unsigned s = 0; s < w->shards; s++)
@@ -211,6 +221,7 @@ void script_host_start(struct worker *w)
 {
 	w->host = (struct exec_host){ .arg = w,
 				      .refusal = refusal,
+				      .write_refusal = write_refusal,
 				      .ran = calls_note,
 				      .denied = calls_note_denied,
 				      .failed = calls_note_error,
