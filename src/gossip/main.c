@@ -145,19 +145,20 @@ static uint64_t step(struct gossip *g)
 	return deadline_us < g->status_due_us ? deadline_us : g->status_due_us;
 }
 
-/* Gives connected peers a short time to acknowledge the writes made so far. */
+/* Gives connected peers time to acknowledge the writes made so far: what is left of a shutdown's
+ * wait, but at least a short time. */
 static void drain(struct gossip *g)
 {
-	const struct partset any = { 0 };
 	uint64_t positions[BH_SHARDS_MAX] = { 0 };
 	uint64_t until_us = clock_mono_ns() / 1000 + GOSSIP_DRAIN_MS * 1000;
+	if (until_us < g->clock->shutdown.until_ms * 1000)
+		until_us = g->clock->shutdown.until_ms * 1000;
 	crashpage_set_phase(g->crash, CRASH_PHASE_STOPPING);
 	for (unsigned i = 0; i < g->shards; i++)
 		positions[i] = atomic_load(&g->shardpages[i]->replica.committed_own);
 	while (g->now.mono_us < until_us) {
 		uint64_t deadline_us = step(g);
-		uint64_t connected = g->page->acks[g->page->acks_version & 1].peers;
-		if (gossippage_count_acks(g->page, positions, g->shards, &any) == connected)
+		if (gossippage_is_acked(g->page, positions, g->shards))
 			return;
 		handle_events(g, deadline_us);
 	}

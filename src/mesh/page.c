@@ -144,6 +144,13 @@ unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *po
 	return read_acks(page, false, positions, shards, partitions);
 }
 
+bool gossippage_is_acked(const struct gossippage *page, const uint64_t *positions, unsigned shards)
+{
+	const struct partset any = { 0 };
+	uint64_t connected = page->acks[atomic_load(&page->acks_version) & 1].peers;
+	return gossippage_count_acks(page, positions, shards, &any) >= connected;
+}
+
 unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t *positions,
 				  unsigned shards, const struct partset *partitions)
 {

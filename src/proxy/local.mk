@@ -53,6 +53,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/replicaof_commands.c \
 	src/proxy/commands/replicaof_commands.h \
 	src/proxy/commands/server_commands.c \
+	src/proxy/commands/shutdown_command.c \
 	src/proxy/commands/slowlog_commands.c \
 	src/proxy/commands/sync_commands.c \
 	src/proxy/commands/table.c \

@@ -42,6 +42,7 @@
 #include "client/coalesce.h"
 #include "client/hangups.h"
 #include "client/spinner.h"
+#include "commands/commands.h"
 #include "control/relay.h"
 #include "direct.h"
 #include "feature_hooks.h"
@@ -142,6 +143,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	hangups_find();
 	client_tls_cron();
 	trim_idle_clients();
+	shutdown_cron();
 	pause_cron();
 	client_output_cron();
 	shards_cron();
@@ -322,6 +324,7 @@ static _Noreturn void stop(void)
 {
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_STOPPING);
 	accept_stop();
+	shutdown_cron();
 	if (!handover_give(turn))
 		finish_requests();
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_DONE);

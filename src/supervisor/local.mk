@@ -128,6 +128,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/roles.c \
 	src/supervisor/process/roles.h \
 	src/supervisor/process/spawn-local.h \
+	src/supervisor/process/shutdown.c \
+	src/supervisor/process/shutdown.h \
 	src/supervisor/process/spawn.c \
 	src/supervisor/process/spawn.h \
 	src/supervisor/process/ulimits.c \

@@ -44,6 +44,7 @@
 #include "logfile.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
+#include "process/shutdown.h"
 #include "shm/clock.h"
 #include "shm/memory.h"
 #include "systemd/notify.h"
@@ -108,7 +109,8 @@ static void continue_stop(struct supervisor *sup)
 void node_stop(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
-	uint64_t longest_ms = 2 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS);
+	uint64_t longest_ms = 2 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS) +
+			      (sup->has_gossip ? (uint64_t)s->shutdown_timeout * 1000 : 0);
 
 	if (sup->is_stopping) {
 		upgrade_cancel(sup);
@@ -313,6 +315,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	escrow_turn(sup);
 	snapshots_turn(sup);
 	logfile_tick(sup);
+	shutdown_tick(sup);
 	notify_ready(sup);
 	notify_retry();
 	ask_for_patience(sup);
@@ -335,12 +338,12 @@ static void on_interrupt(struct ev_loop *loop, ev_signal *w, int events)
 
 	(void)loop;
 	(void)events;
-	if (sup->is_stopping) {
+	if (is_shutting_down(sup)) {
 		stop_now(sup);
 		return;
 	}
 	log_info("SIGINT: shutting down; send it again to stop immediately");
-	node_stop(sup);
+	shutdown_begin(sup, false, 0);
 }
 
 static void on_terminate(struct ev_loop *loop, ev_signal *w, int events)
@@ -348,7 +351,7 @@ static void on_terminate(struct ev_loop *loop, ev_signal *w, int events)
 	(void)loop;
 	(void)events;
 	log_info("%s", w->signum == SIGTERM ? "SIGTERM" : "SIGQUIT");
-	node_stop(w->data);
+	shutdown_begin(w->data, false, 0);
 }
 
 static void on_hangup(struct ev_loop *loop, ev_signal *w, int events)

@@ -291,4 +291,10 @@ static inline struct slot *supervisor_slot(struct supervisor *sup, uint32_t i)
 	return i < sup->proxies ? &sup->proxy[i] : &sup->worker[i - sup->proxies];
 }
 
+/* Unlike `is_stopping`, this includes the wait for lagging peers (process/shutdown.h). */
+static inline bool is_shutting_down(const struct supervisor *sup)
+{
+	return sup->is_stopping || sup->segments.clock_map->shutdown.is_waiting;
+}
+
 #endif

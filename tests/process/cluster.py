@@ -78,7 +78,7 @@ class Relay:
 
 class Node(harness.Cluster):
     def __init__(self, directory, shards, **options):
-        defaults = {"appendonly": "yes", "cluster_secret": SECRET, "peer_port": harness.free_port()}
+        defaults = {"appendonly": "yes", "cluster_secret": SECRET, "shutdown_timeout": 1, "peer_port": harness.free_port()}
         if options.get("consistency") != "causal":
             defaults["consistency_wait"] = 1  # how long a start takes while the peers are down
         super().__init__(directory, shards, **{**defaults, **options})

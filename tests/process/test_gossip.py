@@ -224,7 +224,7 @@ def test_node_is_ready_without_gossip(make_mesh, tmp_path):
 
 
 def test_shutdown_waits_briefly_for_peers(make_mesh):
-    a, b = make_mesh([2, 1])
+    a, b = make_mesh([2, 1], shutdown_timeout=0)
     with stopped(b, "worker"):
         with stopped(a, "gossip"):
             a.redis.set("last", 1)

@@ -112,6 +112,12 @@ struct node_start {
 	_Atomic uint64_t catch_up, next_catch_up;
 };
 
+struct node_shutdown {
+	_Atomic uint64_t is_waiting; /* for lagging peers; proxies hold writes */
+	_Atomic uint64_t until_ms;   /* monotonic: the end of the wait; 0: there is no shutdown */
+	_Atomic uint64_t aborts;     /* SHUTDOWN ABORT commands that have taken effect */
+};
+
 struct clockpage {
 	uint64_t magic;
 	uint64_t started_mono_ms; /* CLOCK_MONOTONIC at the start of this supervisor */
@@ -127,6 +133,7 @@ struct clockpage {
 	_Alignas(64) struct node_snapshots snapshots;
 	_Alignas(64) struct node_follower follower;
 	_Alignas(64) struct node_start start;
+	_Alignas(64) struct node_shutdown shutdown;
 	/* Since when, by the monotonic clock, clients' writes are refused because no peer would get
 	 * them (ADR 53); 0: they are not. */
 	_Alignas(64) _Atomic uint64_t leaving_since_ms;

@@ -164,7 +164,13 @@ struct control_request {
 	uint32_t result; /* 0: done */
 	uint32_t flags;  /* of SHUTDOWN: below */
 };
-enum { SHUTDOWN_NOW = 1, SHUTDOWN_FORCE = 2, SHUTDOWN_NOSAVE = 4, SHUTDOWN_SAVE = 8 };
+enum {
+	SHUTDOWN_NOW = 1,
+	SHUTDOWN_FORCE = 2,
+	SHUTDOWN_NOSAVE = 4,
+	SHUTDOWN_SAVE = 8,
+	SHUTDOWN_ABORT = 16
+};
 struct control_relay {
 	uint32_t from_slot, to_slot; /* to_slot UINT32_MAX: all others */
 	uint64_t id;

@@ -65,7 +65,9 @@ uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *re
  * smallest number of them that receive any one of `partitions`, or all if that set is empty. */
 unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
 			       unsigned shards, const struct partset *partitions);
-/* The same for the peers that have those writes on disk. */
+/* Returns true if every connected peer has acknowledged those positions. */
+bool gossippage_is_acked(const struct gossippage *page, const uint64_t *positions, unsigned shards);
+/* Like gossippage_count_acks(), for the peers that have those writes on disk. */
 unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t *positions,
 				  unsigned shards, const struct partset *partitions);
 

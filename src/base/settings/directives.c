@@ -47,7 +47,7 @@ static const char ignored[] =
 	"repl-ping-slave-period repl-timeout replica-announce-ip replica-announce-port "
 	"replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors "
 	"replica-ignore-maxmemory replica-lazy-flush replica-priority "
-	"sanitize-dump-payload server-cpulist server_cpulist set-proc-title shutdown-timeout "
+	"sanitize-dump-payload server-cpulist server_cpulist set-proc-title "
 	"slave-announce-ip slave-announce-port slave-ignore-maxmemory slave-lazy-flush "
 	"slave-priority slot-migration-max-failover-repl-bytes slowlog-entry-max-argc "
 	"slowlog-entry-max-string-len stop-writes-on-bgsave-error stream-idmp-duration "

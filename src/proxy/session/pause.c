@@ -1,4 +1,6 @@
-/* CLIENT PAUSE. A held client keeps its complete command in its parser and is not read from; when
+/* CLIENT PAUSE, and the pause of writes while a shutdown waits for peers.
+ *
+ * A held client keeps its complete command in its parser and is not read from; when
  * the pause ends, commands run in the order in which they were held.
  *
  * The bakery page says when the pause ends: workers, who neither expire nor evict meanwhile, read
@@ -46,6 +48,17 @@ static void arm(void)
 	ev_timer_start(proxy.loop, &timer);
 }
 
+static void release_all(void)
+{
+	while (!list_empty(&held)) {
+		struct client *c = list_container(held.next, struct client, waiting);
+		list_remove(&c->waiting);
+		c->flags &= ~(uint32_t)CLIENT_PAUSED;
+		proxy_stats()->blocked_clients--;
+		client_wake(c);
+	}
+}
+
 static void on_timer(struct ev_loop *loop, struct ev_timer *t, int events)
 {
 	(void)loop;
@@ -57,13 +70,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *t, int events)
 	}
 	current = (struct pause_order){ 0 };
 	publish();
-	while (!list_empty(&held)) {
-		struct client *c = list_container(held.next, struct client, waiting);
-		list_remove(&c->waiting);
-		c->flags &= ~(uint32_t)CLIENT_PAUSED;
-		proxy_stats()->blocked_clients--;
-		client_wake(c);
-	}
+	release_all();
 }
 
 void pause_apply(const struct pause_order *order)
@@ -103,12 +110,14 @@ void pause_start(void)
 
 bool pause_holds(const struct command *cmd)
 {
+	bool writes = (cmd->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0;
+	if (writes && proxy.clock->shutdown.is_waiting)
+		return true;
 	switch ((enum pause_mode)current.mode) {
 	case PAUSE_NONE:
 		return false;
 	case PAUSE_WRITE:
-		return (cmd->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0 &&
-		       now_ms() < current.until_ms;
+		return writes && now_ms() < current.until_ms;
 	case PAUSE_ALL:
 		return now_ms() < current.until_ms;
 	}
@@ -136,6 +145,8 @@ void pause_cron(void)
 		if (client_has_left(c))
 			client_close(c);
 	}
+	if (current.mode == PAUSE_NONE && !proxy.clock->shutdown.is_waiting)
+		release_all();
 }
 
 void pause_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)

@@ -428,6 +428,18 @@ void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run)
 	sup->admin = admin;
 }
 
+void admin_stop_aborted(struct supervisor *sup)
+{
+	list_each_safe (it, &sup->admin->clients) {
+		struct admin_client *client = list_container(it, struct admin_client, link);
+
+		if (!client->waits_for_stop)
+			continue;
+		admin_err(client, "the shutdown was aborted by SHUTDOWN ABORT\n");
+		admin_end(client, 1);
+	}
+}
+
 void admin_stopped(struct supervisor *sup)
 {
 	struct admin *admin = sup->admin;

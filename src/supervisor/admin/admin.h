@@ -49,6 +49,9 @@ struct admin {
  * when that fails. Once, at start. */
 void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run);
 
+/* The node does not stop after all: fails the clients that wait for that. */
+void admin_stop_aborted(struct supervisor *sup);
+
 /* The node has stopped: ends all connections and removes the socket. */
 void admin_stopped(struct supervisor *sup);
 

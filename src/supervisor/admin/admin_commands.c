@@ -26,6 +26,7 @@
 #include "process/crashes.h"
 #include "process/restart.h"
 #include "process/roles.h"
+#include "process/shutdown.h"
 #include "systemd/notify.h"
 #include "upgrade/upgrade.h"
 #include "wal/logswitch.h"
@@ -234,7 +235,7 @@ static void run_stop(struct admin_client *client, const struct words *args)
 	admin_out(client, "stopping\n");
 	client->waits_for_stop = true;
 	log_info("shutdown requested by an operator");
-	client->sup->node_hooks->stop(client->sup);
+	shutdown_begin(client->sup, false, 0);
 }
 
 static void run_reload(struct admin_client *client, const struct words *args)

@@ -38,7 +38,7 @@ static const char *start_name(const struct slot *slot)
 
 static const char *node_state(const struct supervisor *sup)
 {
-	if (sup->is_stopping)
+	if (is_shutting_down(sup))
 		return "stopping";
 	if (!sup->was_ready)
 		return "starting";

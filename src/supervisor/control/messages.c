@@ -21,6 +21,7 @@
 #include "metrics/hotkeys.h"
 #include "process/handover.h"
 #include "process/roles.h"
+#include "process/shutdown.h"
 #include "shm/segments.h"
 #include "wal/logfiles.h"
 
@@ -88,10 +89,12 @@ static void on_shutdown(struct slot *slot, const struct control_message *msg)
 {
 	const struct control_request *request = (const void *)msg->payload;
 
+	if (request->flags & SHUTDOWN_ABORT) {
+		shutdown_abort(slot->sup);
+		return;
+	}
 	log_info("SHUTDOWN by a client of %s", slot_name(slot));
-	if (!slot->sup->is_stopping)
-		snapshots_shutdown_asked(slot->sup, request->flags);
-	slot->sup->node_hooks->stop(slot->sup);
+	shutdown_begin(slot->sup, true, request->flags);
 }
 
 /* Proxy to proxy. Only the sender's name is ours to say; the rest is between the two. */

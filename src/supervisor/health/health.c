@@ -327,7 +327,7 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 
 void health_evaluate(struct supervisor *sup, struct health *ret)
 {
-	*ret = (struct health){ .state = sup->is_stopping ? "stopping" : "starting" };
+	*ret = (struct health){ .state = is_shutting_down(sup) ? "stopping" : "starting" };
 	check_processes(sup, ret);
 	for (uint32_t i = 0; i < sup->shards; i++)
 		check_shard(&sup->worker[i], ret);
@@ -338,7 +338,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_master(sup, ret);
 	check_replicas(sup, ret);
 	check_cluster(sup, ret);
-	if (!sup->was_ready || sup->is_stopping)
+	if (!sup->was_ready || is_shutting_down(sup))
 		return;
 	ret->is_degraded =
 		ret->count > 0 && kinds[ret->condition[0].kind].severity == SEVERITY_ERROR;

@@ -80,7 +80,7 @@ static void put_node(struct scrape *s)
 	metrics_family(&s->w, "build_info", "Version of the supervisor.");
 	put_info(s, "version", PACKAGE_VERSION);
 	put(s, "ready", "1 if the node has started and caught up, and a proxy and a shard are up.",
-	    sup->was_ready && !sup->is_stopping && gossip_catch_up(sup) != MESH_SYNCING &&
+	    sup->was_ready && !is_shutting_down(sup) && gossip_catch_up(sup) != MESH_SYNCING &&
 		    is_any_up(sup->proxy, sup->proxies) && is_any_up(sup->worker, sup->shards));
 	put(s, "uptime_seconds", "Time since the supervisor started.",
 	    (double)(clock_mono_ms() - sup->started_ms) / 1e3);

@@ -60,7 +60,7 @@ static void on_probed(struct supervisor *sup, uint64_t client_id, const char *er
 	(void)output;
 	if (!job)
 		return;
-	if (sup->is_stopping)
+	if (is_shutting_down(sup))
 		error = "the node is stopping";
 	if (!error) {
 		ask(job);

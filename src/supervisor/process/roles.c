@@ -102,6 +102,16 @@ void roles_start(struct supervisor *sup)
 	slots_each(slot, i, sup) slot_event(slot, SLOT_START);
 }
 
+static uint32_t peer_wait_left_ms(const struct supervisor *sup)
+{
+	const uint64_t now_ms = clock_mono_ms(),
+		       until_ms = sup->segments.clock_map->shutdown.until_ms;
+
+	if (until_ms <= now_ms)
+		return 0;
+	return until_ms - now_ms < INT32_MAX ? (uint32_t)(until_ms - now_ms) : INT32_MAX;
+}
+
 static struct policy_limits limits_for(const struct slot *slot)
 {
 	const struct settings *s = &slot->sup->settings;
@@ -110,7 +120,8 @@ static struct policy_limits limits_for(const struct slot *slot)
 		return (struct policy_limits){ .hello_ms = HELLO_MS,
 					       .ready_ms = READY_MS,
 					       .restart_ms = GOSSIP_STOP_MS,
-					       .shutdown_ms = GOSSIP_STOP_MS,
+					       .shutdown_ms = GOSSIP_STOP_MS +
+							      peer_wait_left_ms(slot->sup),
 					       .kill_ms = KILL_MS };
 	return (struct policy_limits){
 		.hello_ms = HELLO_MS,

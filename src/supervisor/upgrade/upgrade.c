@@ -259,7 +259,7 @@ static bool is_operators_import(const struct admin_client *client)
 static const char *obstacle(const struct supervisor *sup)
 {
 	uint64_t stalled_ms;
-	if (sup->is_stopping)
+	if (is_shutting_down(sup))
 		return "the node is stopping";
 	if (!sup->was_ready)
 		return "the node is still starting";

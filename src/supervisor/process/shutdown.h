@@ -1,0 +1,14 @@
+/* A shutdown that an operator or a client asks for. It first waits for lagging peers. */
+#ifndef BULKHEAD_SUPERVISOR_PROCESS_SHUTDOWN_H
+#define BULKHEAD_SUPERVISOR_PROCESS_SHUTDOWN_H
+
+#include "supervisor.h"
+
+/* Stops the node, at once or from a later tick. `flags` are those of SHUTDOWN; a client's request
+ * is `is_by_client`. During the wait, another request can only end it, with SHUTDOWN_NOW. */
+void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags);
+/* Does nothing unless the shutdown is still waiting. */
+void shutdown_abort(struct supervisor *sup);
+void shutdown_tick(struct supervisor *sup);
+
+#endif
