@@ -560,6 +560,7 @@ EXTRA_DIST += \
 	tests/unit/script_cases.py \
 	tests/unit/script_different.inc \
 	tests/unit/test_base.h \
+	tests/unit/test_child.h \
 	tests/unit/test_ipc_link.h \
 	tests/unit/read_collection.h \
 	tests/unit/read_string.h \

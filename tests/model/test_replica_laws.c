@@ -7,6 +7,7 @@
 
 #include "../unit/replica_net.h"
 #include "../unit/test_base.h"
+#include "../unit/test_child.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/keyspace.h"
 #include "commands.h"

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "../unit/test_base.h"
+#include "../unit/test_child.h"
 #include "../unit/test_store.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/store/otree.h"

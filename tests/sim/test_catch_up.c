@@ -1,5 +1,6 @@
 /* Catching up before serving, in scripted situations. All times are simulated. */
 #include "../unit/test_base.h"
+#include "../unit/test_child.h"
 #include "moves.h"
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];

@@ -1,5 +1,6 @@
 /* Membership in scripted situations. All times are simulated. */
 #include "../unit/test_base.h"
+#include "../unit/test_child.h"
 #include "bulkhead/crdt/library.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"

@@ -6,6 +6,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "../../src/mesh/placement/placement.h"
 #include "../unit/test_base.h"
+#include "../unit/test_child.h"
 #include "moves.h"
 
 enum { BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };

@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "../unit/test_base.h"
+#include "../unit/test_child.h"
 #include "causal.h"
 #include "sim.h"
 

@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "test_base.h"
+#include "test_child.h"
 
 START_TEST(test_append_and_consume)
 {

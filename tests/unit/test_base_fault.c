@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "test_base.h"
+#include "test_child.h"
 
 static const char *spec;
 

@@ -8,6 +8,7 @@
 #include <sys/time.h>
 
 #include "test_base.h"
+#include "test_child.h"
 
 #define BIG ((size_t)100000)
 

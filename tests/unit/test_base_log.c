@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "test_base.h"
+#include "test_child.h"
 
 static void assert_matches(const char *text, const char *pattern)
 {

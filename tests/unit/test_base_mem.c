@@ -5,6 +5,7 @@
 #include <sysexits.h>
 
 #include "test_base.h"
+#include "test_child.h"
 
 START_TEST(test_counts_what_is_allocated)
 {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "test_base.h"
+#include "test_child.h"
 
 static void do_panic(void)
 {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "test_base.h"
+#include "test_child.h"
 
 START_TEST(test_seed_is_splitmix64)
 {

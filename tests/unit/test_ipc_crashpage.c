@@ -6,6 +6,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/limits.h"
 #include "test_base.h"
+#include "test_child.h"
 
 static struct crashpage *page;
 static struct child child;

@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "test_base.h"
+#include "test_child.h"
 
 static bool readable(int fd)
 {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "test_base.h"
+#include "test_child.h"
 #include "test_ipc_link.h"
 
 #define RING 1024u

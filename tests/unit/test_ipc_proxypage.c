@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/rand.h"
 #include "test_base.h"
+#include "test_child.h"
 
 #define PROXIES 3
 

@@ -10,6 +10,7 @@
 
 #include "bulkhead/ipc/limits.h"
 #include "test_base.h"
+#include "test_child.h"
 
 #define BYTES (256u << 10)
 #define NOBODY 65534

@@ -25,6 +25,7 @@
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 #include "test_base.h"
+#include "test_child.h"
 
 /* The proof that each changed byte was touched takes its time. */
 #ifdef BH_UNDO_CHECK

@@ -9,6 +9,7 @@
 #include "../../src/store/arena/arena-local.h"
 
 #include "test_base.h"
+#include "test_child.h"
 #include "test_store.h"
 
 static struct store s;

@@ -3,6 +3,7 @@
 
 #include "bulkhead/base/rand.h"
 #include "test_base.h"
+#include "test_child.h"
 #include "test_store.h"
 
 enum { ITEMS = 20000 };

@@ -7,6 +7,7 @@
 #include "bulkhead/store/pack.h"
 
 #include "test_base.h"
+#include "test_child.h"
 #include "test_store.h"
 
 static struct store s;
