@@ -456,6 +456,19 @@ START_TEST(test_members_leave_moves_partitions_first)
 }
 END_TEST
 
+START_TEST(test_members_last_active_node_takes_over_all_partitions)
+{
+	sim_init(1, 2);
+	sim.factor = 1;
+	sim_start();
+	sim_run(5 * SECOND);
+	assert_command(b, "leave", MESH_DONE, "safe to stop");
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		ck_assert(moves_serves(a, p));
+	sim_finish();
+}
+END_TEST
+
 /* ---- forgetting ---- */
 
 START_TEST(test_members_forget_keeps_writes_that_reached_any_member)
@@ -563,6 +576,7 @@ int main(void)
 		TEST_SLOW(test_members_leave_waits_for_a_receiver_that_cannot_merge),
 		TEST_SLOW(test_members_last_two_cannot_both_leave),
 		TEST_SLOW(test_members_leave_moves_partitions_first),
+		TEST_SLOW(test_members_last_active_node_takes_over_all_partitions),
 		TEST_SLOW(test_members_forget_keeps_writes_that_reached_any_member),
 		TEST_SLOW(test_members_that_forgot_each_other_stay_apart),
 		TEST_SLOW(test_members_seed_of_a_removed_node_holds_nothing_up),

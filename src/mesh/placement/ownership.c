@@ -403,7 +403,8 @@ static struct situation assess(struct mesh *m)
 		m->routing.is_current = false;
 	}
 	bool has_all_members = members_hash(m) != 0;
-	bool is_settled = count > 1 && elapsed_us(m, h->placed_us) >= SETTLE_US;
+	/* The only owner has peers while these are leaving. */
+	bool is_settled = (count > 1 || m->links > 0) && elapsed_us(m, h->placed_us) >= SETTLE_US;
 	return (struct situation){
 		.has_all_members = has_all_members,
 		.is_alone = has_all_members && m->links == 0,
