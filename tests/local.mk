@@ -521,6 +521,7 @@ EXTRA_DIST += \
 	tests/process/test_causal.py \
 	tests/process/test_replicated_functions.py \
 	tests/process/test_replicated_queues.py \
+	tests/process/test_rolling_upgrade.py \
 	tests/process/test_redis_conf.py \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \

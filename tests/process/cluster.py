@@ -229,7 +229,8 @@ class Mesh(list):
                         lambda: [p["state"] for p in node.cluster_status()["peers"]] == ["online"] * (len(self) - 1),
                         every=0.02)
         for node in self:
-            node.await_catch_up()
+            if node.programs == harness.BIN:  # a release may not report it
+                node.await_catch_up()
         return self
 
     def partition(self, *groups, mode="cut"):

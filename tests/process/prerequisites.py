@@ -45,6 +45,22 @@ def conda_install(package):
     return directory / "bin"
 
 
+def build_release(commit):
+    """Builds that commit of the git history in .build/release-COMMIT, once, and returns the directory of its programs."""
+    directory = BUILD / f"release-{commit}"
+    stamp = directory / "built"
+    if not stamp.exists():
+        archive = subprocess.run(["git", "-C", BUILD.parent, "archive", commit], capture_output=True, check=False)
+        if archive.returncode != 0:
+            unavailable(f"the git history lacks the release {commit}")
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(parents=True)
+        subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+        subprocess.run([directory / "scripts/build"], cwd=directory, check=True, timeout=3600)
+        stamp.touch()
+    return directory / "src"
+
+
 def _is_ptrace_eperm(errors):
     return "cannot trace" in errors and "Operation not permitted" in errors
 
