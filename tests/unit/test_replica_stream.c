@@ -51,6 +51,9 @@ static const struct script version_2_scripts[] = {
 	{ ABC "0 " READ "; 0 XACK k g 1 2; 0 RENAME k {k}2; 0 RENAME {k}2 k; sync; 1 " READ
 	      " = k 3-0 f c",
 	  NULL },
+	/* A late entry does not bring back those that are pending here. */
+	{ ABC "1 XADD k 4 f d; 0 XADD k 5 f e; 0 " READ "; sync; 0 " READ " = k 4-0 f d",
+	  "stream.delivers_once" },
 	/* An abandoned entry holds back progress only until it is trimmed. */
 	{ ABC "0 " READ "; 0 XTRIM k MAXLEN 2; 0 XACK k g 2; sync; 1 " READ " = k 3-0 f c", NULL },
 };
@@ -98,7 +101,7 @@ static const struct script group_scripts[] = {
 	  "stream.delivers_late_entries" },
 	{ ABC "1 XADD k 4 f d; 0 XADD k 5 f e; 0 " READ "; sync; 0 " READ " = k 4-0 f d; 0 " READ
 	      " = nil",
-	  "stream.delivers_once" },
+	  NULL },
 	{ "1 XADD k 1 f a; 0 XADD k 2 f b; 0 XGROUP CREATE k g $; sync; * " READ " = k 1-0 f a",
 	  NULL },
 	{ "0 XGROUP CREATE k g 9 MKSTREAM; sync; 1 XADD k 1 f a; sync; * " READ " = nil", NULL },
