@@ -1,5 +1,6 @@
 """A cluster of the last release is upgraded node by node. The release has to be built first, so these tests belong to the
 long run, unless BULKHEAD_RELEASED names its programs. In the short run, tests/sim has nodes that act as that release."""
+import functools
 import os
 from pathlib import Path
 
@@ -20,6 +21,12 @@ pytestmark = pytest.mark.skipif(not (harness.IS_LONG or GIVEN), reason="builds t
 @pytest.fixture(scope="module")
 def released():
     return Path(GIVEN).resolve() if GIVEN else build_release(RELEASE)
+
+
+@pytest.fixture
+def make_mesh(make_mesh):
+    """Without the defaults of the tests that the release does not know."""
+    return functools.partial(make_mesh, shutdown_timeout=None)
 
 
 def restart(node, programs):
