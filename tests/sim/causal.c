@@ -116,9 +116,20 @@ void causal_note_forgotten(const struct node *n)
 	views[n->index].was_forgotten = true;
 }
 
+/* Its origin has handed it over and left, and the members that had it have lost their disks. */
+static bool is_lost_after_leave(unsigned write)
+{
+	const struct write *w = &sim.write[write];
+	bool is_lost = sim.node[w->origin].members.is_doomed && sim.disk_lost_us > w->at_us;
+	EACH_NODE (n)
+		is_lost = is_lost && (n->members.is_doomed || !node_has(n, write));
+	return is_lost;
+}
+
 static bool is_lost(unsigned write)
 {
-	return sim.write[write].origin_lost || views[sim.write[write].origin].was_forgotten;
+	return sim.write[write].origin_lost || views[sim.write[write].origin].was_forgotten ||
+	       is_lost_after_leave(write);
 }
 
 static void check_causality(struct node *n)

@@ -152,6 +152,8 @@ static void grow(void)
 	moves_check_convergence();
 	for (unsigned members = 4; members <= 5; members++) {
 		uint64_t drops = moves.drops;
+		sim.node[members - 1].serves_while_syncing = true; /* moves are safe even so */
+		node_configure(&sim.node[members - 1]);
 		join(&sim.node[members - 1]);
 		run_until_moved();
 		const struct mesh_placement_status *status =

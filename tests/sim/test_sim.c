@@ -146,7 +146,7 @@ static const struct planted {
 	const char *rule, *complaint;
 	uint64_t seed;
 } planted[] = {
-	{ "catch_up.goal", "caught up without", 13 },
+	{ "catch_up.goal", "caught up without", 34 },
 { "members.ban", "after stable_ms", 51 },
 { "members.durable", "without handing over", 54 },
 { "mesh.ack", "WAIT counted", 2 },
@@ -167,7 +167,7 @@ static const struct planted {
 { "causal.unverified", "without its cause", 10 },
 { "causal.gate", "without its cause", 12 },
 { "causal.recovery", "without its cause", 10 },
-{ "causal.state", "without its cause", 15 },
+{ "causal.state", "without its cause", 33 },
 { "causal.ask_all", "without its cause", 65 },
 { "causal.vote", "without its cause", 40 },
 { "audit.dirty", "false alarm", 10 },

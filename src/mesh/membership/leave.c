@@ -61,7 +61,7 @@ bool leave_is_receiver(const struct mesh *m, const struct peer_link *l)
 bool leave_is_confirmed(const struct mesh *m, const struct peer_link *l)
 {
 	return l->leave.asked == m->members.leave.round &&
-	       durable_is_confirmed(l, l->leave.request);
+	       (durable_is_confirmed(l, l->leave.request) || FAULT_BREAKS("members.durable"));
 }
 
 static bool is_handed_over(const struct mesh *m)

@@ -134,7 +134,7 @@ static void advance_durable(struct mesh *m, struct peer_link *l)
 	if (!is_due)
 		return;
 	memcpy(ack->syncing, ack->acked, sizeof(ack->syncing));
-	ack->request = FAULT_BREAKS("mesh.ack_durable") ? 0 : durable_ask(l);
+	ack->request = durable_ask(l);
 }
 
 void ack_step(struct mesh *m, struct peer_link *l)

@@ -36,7 +36,7 @@ static bool is_durable(const struct mesh *m, const struct peer_link *l)
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (!m->channel[i].is_ready ||
 		    channel_durable_lsn(&m->channel[i]) < l->durable.lsn[i])
-			return FAULT_BREAKS("members.durable");
+			return FAULT_BREAKS("mesh.ack_durable");
 	}
 	return true;
 }
