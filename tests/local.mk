@@ -409,6 +409,7 @@ EXTRA_DIST += \
 	tests/model/escrow.pml \
 	tests/model/fence.pml \
 	tests/model/order.pml \
+	tests/model/primary.pml \
 	tests/model/release.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
