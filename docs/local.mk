@@ -10,6 +10,7 @@ EXTRA_DIST += \
 	docs/COMMANDS.md \
 	docs/COMPATIBILITY.md \
 	docs/DURABILITY.md \
+	docs/FAILOVER.md \
 	docs/GLOSSARY.md \
 	docs/MIGRATION.md \
 	docs/MONITORING.md \
@@ -88,6 +89,7 @@ EXTRA_DIST += \
 	docs/adr/0067-file-operations-run-on-threads.md \
 	docs/adr/0068-exports-fall-back-to-memory.md \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
+	docs/adr/0071-one-writer-per-partition.md \
 	docs/adr/0073-the-cluster-agrees-on-a-protocol-version.md \
 	docs/adr/0074-pending-entries-are-registers.md \
 	docs/adr/0075-libraries-replicate-by-name.md \

@@ -195,6 +195,7 @@ AM_TESTS_ENVIRONMENT = \
 # The cluster simulator; see tests/sim/sim.h.
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
+MODEL_TESTS += tests/sim/test_primary
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_audit
@@ -212,6 +213,8 @@ SIMULATOR = \
 	tests/sim/membership.c \
 	tests/sim/network.c \
 	tests/sim/node.c \
+	tests/sim/primary.c \
+	tests/sim/primary.h \
 	tests/sim/sim.c \
 	tests/sim/sim.h \
 	tests/sim/workload.c \
@@ -230,6 +233,8 @@ tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)
 tests_sim_test_causal_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
 tests_sim_test_moves_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_primary_SOURCES = tests/sim/test_primary.c $(SIMULATOR)
+tests_sim_test_primary_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 
@@ -477,6 +482,7 @@ EXTRA_DIST += \
 	tests/process/test_fence.py \
 	tests/process/test_format_v1.py \
 	tests/process/test_handover.py \
+	tests/process/test_failover.py \
 	tests/process/test_health.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \

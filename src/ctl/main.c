@@ -51,6 +51,8 @@ static const char usage[] =
 	"                               remove a member that is lost for good\n"
 	"  cluster rebalance [--dry-run] [--reset]\n"
 	"                               even out the load between the nodes\n"
+	"  cluster failover [--to ID] [--force]\n"
+	"                               make another node the primary\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"
 	"  restart proxy N [--now]      restart one proxy; plain connections stay open\n"
 	"  restart gossip [--now]       restart replication; clients are not affected\n"

@@ -116,7 +116,10 @@ static bool apply(struct shard *sh, const struct effect *e)
 		mut_partition_drop(sh, e->partition);
 		return true;
 	case EFFECT_FLUSH:
-		mut_flush(sh, e->db);
+		if (e->partition == EFFECT_ALL_PARTITIONS)
+			mut_flush(sh, e->db);
+		else
+			mut_flush_partition(sh, e->db, e->partition);
 		return true;
 	case EFFECT_SWAPDB:
 		mut_swapdb(sh, e->db, (unsigned)e->offset);

@@ -48,6 +48,8 @@ static bool place_is_valid(const struct effect *e)
 		return false;
 	if (e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_PARTITION_DROP)
 		return e->partition < BH_PARTITIONS && e->db == 0;
+	if (e->kind == EFFECT_FLUSH && e->partition < BH_PARTITIONS)
+		return e->db < BH_DBS || e->db == EFFECT_ALL_DBS;
 	if (!is_about_a_key(e->kind))
 		return e->partition == EFFECT_ALL_PARTITIONS &&
 		       (e->db < BH_DBS || (e->db == EFFECT_ALL_DBS && e->kind == EFFECT_FLUSH));

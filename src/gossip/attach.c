@@ -19,6 +19,9 @@ _Static_assert((int)PEERS_MAX <= MEMBERSHIP_SEEDS_MAX &&
 		       (int)PEER_TEXT_SIZE <= MEMBERSHIP_SEED_SIZE,
 	       "the mesh takes every valid peer list");
 
+_Static_assert((int)WRITERS_ANY == MESH_WRITERS_ANY && (int)WRITERS_PRIMARY == MESH_WRITERS_PRIMARY,
+	       "the setting is passed as it is");
+
 static void take_segment(struct gossip *g, const struct control_segment *segment, int fd)
 {
 	void *base = region_map(fd, 0, segment->bytes, segment->writable);
@@ -63,6 +66,8 @@ static struct mesh_options options_of(const struct gossip *g)
 		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
 		.merge_data = s->cluster_merge_data,
 		.serves_while_syncing = s->serve_while_syncing,
+		.writers = (enum mesh_writers)s->writers,
+		.failover_quorum = (unsigned)s->failover_quorum,
 		.consistency_wait_ms = (uint64_t)s->consistency_wait * 1000,
 		.audit_interval_ms = (uint64_t)s->cluster_audit_interval * 1000,
 		.factor_max = (unsigned)s->replication_factor_max,
@@ -119,6 +124,8 @@ static void create_mesh(struct gossip *g)
 		.factor = (unsigned)g->settings.replication_factor,
 		.has_routes = settings_is_cluster(&g->settings),
 		.is_causal = g->settings.consistency == CONSISTENCY_CAUSAL,
+		.prefers_primary = settings_prefer_primary(&g->settings),
+		.writable = host_writable(g),
 		.log = log_line,
 	};
 	BH_ASSERT(g->crash && g->clock && g->page && g->tls);
@@ -130,6 +137,7 @@ static void create_mesh(struct gossip *g)
 	config.catch_up =
 		gossippage_catch_up(g->page, g->clock, &g->settings, g->now.mono_us / 1000);
 	g->mesh = mesh_create(&config, &options, g->now);
+	host_start(g);
 }
 
 static void take_port(struct gossip *g, uint32_t shard, int fd)

@@ -57,7 +57,8 @@ struct gossip {
 	uint64_t accept_after_us, status_due_us, load_due_us;
 	uint64_t acked_version, routes_version; /* of the mesh, as published */
 	bool is_stopping;
-	struct member_table membership; /* as last exchanged with the supervisor */
+	uint64_t failover_request[BH_PROXIES_MAX]; /* the last that was handled */
+	struct member_table membership;            /* as last exchanged with the supervisor */
 	uint64_t saved_version;
 	bool is_saving;
 	char local_host[INET6_ADDRSTRLEN]; /* of a peer connection; empty: there was none */
@@ -88,6 +89,13 @@ const char *membership_own_address(const struct gossip *g);
 /* A node that listens on a wildcard learns its address from an authenticated connection. */
 void membership_note_socket(struct gossip *g, int fd);
 
+/* host.c */
+/* Returns the partitions that the workers may write before this process publishes routes. */
+struct partset host_writable(const struct gossip *g);
+void host_start(struct gossip *g);
+/* Before each step. */
+void host_report(struct gossip *g);
+
 /* connection.c */
 struct connection *connection_add(struct gossip *g, enum connection_state state, int fd,
 				  const char *address);
@@ -116,6 +124,7 @@ void dial_read_result(struct gossip *g);
 void publish_acks(struct gossip *g);
 void publish_routes(struct gossip *g);
 void publish_catch_up(struct gossip *g);
+void publish_lease(struct gossip *g);
 void publish_status(struct gossip *g);
 
 #endif

@@ -6,6 +6,7 @@ src_bulkhead_gossip_SOURCES = \
 	src/gossip/connection.c \
 	src/gossip/dial.c \
 	src/gossip/gossip.h \
+	src/gossip/host.c \
 	src/gossip/main.c \
 	src/gossip/membership.c \
 	src/gossip/publish.c

@@ -124,7 +124,11 @@ static uint64_t step(struct gossip *g)
 	gossip_read_clocks(g);
 	if (g->clock->start.ready_mono_ms == 0)
 		mesh_note_loading(g->mesh);
+	host_report(g);
 	uint64_t deadline_us = mesh_step(g->mesh, g->now);
+	if (mesh_routes_version(g->mesh) != g->routes_version)
+		publish_routes(g);
+	publish_lease(g);
 	list_each_safe (it, &g->connections) {
 		if (!connection_flush(g, list_container(it, struct connection, link)))
 			deadline_us = 0;
@@ -133,8 +137,6 @@ static uint64_t step(struct gossip *g)
 	membership_save(g);
 	if (mesh_acked_version(g->mesh) != g->acked_version)
 		publish_acks(g);
-	if (mesh_routes_version(g->mesh) != g->routes_version)
-		publish_routes(g);
 	publish_catch_up(g);
 	if (g->now.mono_us >= g->status_due_us) {
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
@@ -200,6 +202,7 @@ int main(int argc, char **argv, char **envp)
 	start(&g);
 	while (!g.is_stopping && !is_terminated)
 		handle_events(&g, step(&g));
+	g.is_stopping = true;
 	drain(&g);
 	gossip_exit(&g);
 }

@@ -2,6 +2,8 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "gossip.h"
 
+enum { LEASE_STEP_MS = 25 }; /* each store costs all readers a cache miss */
+
 /* The fence orders the new version before later stores to the old buffer, and before the load of
  * a proxy's `peer_waits`, which the proxy stores before it loads the version. */
 static void flip(_Atomic uint64_t *version)
@@ -55,6 +57,19 @@ void publish_catch_up(struct gossip *g)
 	uint64_t word = mesh_catch_up(g->mesh) + 1;
 	if (g->page->catch_up != word)
 		g->page->catch_up = word;
+}
+
+/* The proxies may be holding writes for it. */
+void publish_lease(struct gossip *g)
+{
+	const uint64_t lease_ms = mesh_lease_us(g->mesh) / 1000, before_ms = g->page->lease_ms;
+	if (lease_ms < before_ms + LEASE_STEP_MS)
+		return;
+	atomic_store_explicit(&g->page->lease_ms, lease_ms, memory_order_release);
+	for (unsigned i = 0; i < g->proxies; i++) {
+		if (before_ms <= g->now.mono_us / 1000 + GOSSIP_LEASE_MARGIN_MS)
+			doorbell_kick(g->proxy_bells[i]);
+	}
 }
 
 void publish_status(struct gossip *g)

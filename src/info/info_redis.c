@@ -419,10 +419,14 @@ void info_replication(const struct info *i)
 {
 	const bool is_replica = i->node->settings->replicaof[0] != '\0';
 
-	info_line(i, "role", is_replica ? "slave" : "master");
-	if (is_replica)
-		info_master_link(i);
-	info_number(i, "connected_slaves", 0);
+	if (node_view_roles(i->node) != NULL) {
+		info_role(i, i->node->routes);
+	} else {
+		info_line(i, "role", is_replica ? "slave" : "master");
+		if (is_replica)
+			info_master_link(i);
+		info_number(i, "connected_slaves", 0);
+	}
 	if (settings_min_replicas(i->node->settings) != 0)
 		info_number(i, "min_slaves_good_slaves", i->node->good_peers);
 	info_line(i, "master_failover_state", "no-failover");

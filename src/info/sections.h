@@ -22,4 +22,6 @@ void info_keyspace(const struct info *info);
 void info_defrag_running(const struct info *i);
 void info_defrag_stats(const struct info *i);
 
+void info_role(const struct info *i, const struct mesh_routes *routes);
+
 #endif

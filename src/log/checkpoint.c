@@ -103,7 +103,7 @@ static bool concerns_written(const struct checkpoint *c, const struct effect *e)
 		       e->kind == EFFECT_MEMBERSHIP;
 	if (e->kind == EFFECT_VECTOR_ADD)
 		return false; /* vectors are written at the end */
-	if (e->kind == EFFECT_PARTITION_DROP)
+	if (e->kind == EFFECT_PARTITION_DROP || e->kind == EFFECT_FLUSH)
 		return true;
 	unsigned row = e->db < BH_DBS ? c->sh->arena->root->db_of[e->db] : e->db;
 	if (row != c->row)

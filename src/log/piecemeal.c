@@ -249,15 +249,16 @@ void piecemeal_follow(struct checkpoint *c, struct effect *e)
 {
 	struct piecemeal *v = &c->value;
 	bool is_of_value = !v->is_followed && e->kind != EFFECT_PARTITION_DROP &&
-			   e->partition == c->partition && e->db == v->db &&
-			   e->key_len == c->last.len &&
+			   e->kind != EFFECT_FLUSH && e->partition == c->partition &&
+			   e->db == v->db && e->key_len == c->last.len &&
 			   memcmp(e->key, c->last.data, e->key_len) == 0;
 	if (is_of_value) {
 		follow_value(c, e);
 		return;
 	}
 	if (e->kind == EFFECT_FLUSH && (e->db == visible_db(v->db) || e->db == EFFECT_ALL_DBS))
-		v->is_followed = true;
+		v->is_followed |=
+			e->partition == EFFECT_ALL_PARTITIONS || e->partition == c->partition;
 	else if (e->kind == EFFECT_PARTITION_DROP)
 		v->is_followed |= e->partition == c->partition;
 	else if (e->kind == EFFECT_SWAPDB)

@@ -138,9 +138,36 @@ static const char *check_routes(const struct mesh *m)
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		unsigned primary = routes->primary[p];
 		REQUIRE(primary == ROUTE_NONE || (primary < routes->node_count &&
-						  partset_has(&routes->node[primary].serves, p)),
+						  (routes->has_primary ||
+						   partset_has(&routes->node[primary].serves, p))),
 			"a primary serves its partition");
 	}
+	return NULL;
+}
+
+static const char *check_primary(const struct mesh *m)
+{
+	const struct primary *pr = &m->primary;
+	const struct partset both = partset_common(pr->writable, &pr->unfenced);
+	if (!pr->is_on)
+		return NULL;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct primary_row *row = &m->members.table.primary[p];
+		REQUIRE(partset_has(&pr->named, p) == (row->node_id == m->self.node_id),
+			"the named partitions are those whose rows name this node");
+		REQUIRE(!partset_has(&pr->active, p) ||
+				(partset_has(&pr->named, p) && row->instance == m->self.instance),
+			"the row of an active partition names this process");
+	}
+	REQUIRE(pr->switching_us != 0 || partset_includes(&pr->active, &pr->writable),
+		"only active partitions are writable");
+	REQUIRE(partset_is_empty(&both), "an unfenced partition is not writable");
+	REQUIRE(partset_includes(&pr->named, &pr->handover.partitions),
+		"a node hands over only its own partitions");
+	REQUIRE(pr->lease_us <= m->now.mono_us + LEASE_US, "the lease is short");
+	REQUIRE(m->routing.version == 0 || members_self(m)->state >= MEMBER_LEFT ||
+			partset_equals(&m->routing.routes.writable, &pr->writable),
+		"the routes show what is writable");
 	return NULL;
 }
 
@@ -238,9 +265,8 @@ typedef const char *link_check_fn(const struct mesh *m, const struct peer_link *
 const char *mesh_check(const struct mesh *m)
 {
 	static node_check_fn *const node_checks[] = {
-		check_connections, check_members,   check_channels,
-		check_partitions,  check_ownership, check_routes,
-		check_audit,       check_causal,    NULL,
+		check_connections, check_members, check_channels, check_partitions, check_ownership,
+		check_routes,      check_audit,   check_causal,   check_primary,    NULL,
 	};
 	static link_check_fn *const link_checks[] = { check_link, check_sending, check_receiving,
 						      NULL };

@@ -9,6 +9,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/store/tx.h"
+#include "failover.h"
 #include "membership/addresses.h"
 #include "membership/leave.h"
 #include "membership/members.h"
@@ -120,6 +121,9 @@ static void describe_leave(const struct mesh *m, struct buf *out)
 	else if (count_receivers(m) == 0)
 		buf_append_str(out, "waiting: no active member is connected to take over the data; "
 				    "keep this node running, or use cluster leave --cancel\n");
+	else if (m->primary.is_on && !partset_is_empty(&m->primary.named))
+		buf_printf(out, "handing over to new primaries: %u partitions left\n",
+			   partset_count(&m->primary.named));
 	else if (!m->members.table.is_read_only && !ownership_is_empty(m))
 		buf_printf(out, "moving this node's partitions to their new owners: %u left\n",
 			   partset_count(&m->ownership.wants) +
@@ -292,6 +296,7 @@ static const struct {
 	{ "leave", "[--cancel]", run_leave },
 	{ "forget", "ID [--dry-run | --force]", run_forget },
 	{ "rebalance", "[--dry-run] [--reset]", rebalance_run },
+	{ "failover", "[--to ID] [--force]", failover_run },
 };
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 

@@ -50,6 +50,9 @@ void figures_of_node(const struct figure_source *source, struct figures *ret)
 	const struct settings *settings = source->settings;
 	const struct mesh_status *mesh = &source->status.mesh;
 	const struct replica_totals *totals = &source->status.totals;
+	const struct mesh_primary_status *primary = &mesh->primary;
+	const struct primary_share *lead =
+		primary->sole.node_id != 0 ? &primary->sole : &primary->own;
 	const bool is_causal = settings->consistency == CONSISTENCY_CAUSAL;
 	struct builder b = { .figures = ret, .is_present = true };
 

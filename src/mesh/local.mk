@@ -7,6 +7,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/mesh.h \
 	include/bulkhead/mesh/page.h \
 	include/bulkhead/mesh/partset.h \
+	include/bulkhead/mesh/primary.h \
 	include/bulkhead/mesh/protocol.h \
 	include/bulkhead/mesh/routes.h \
 	include/bulkhead/mesh/table.h \
@@ -21,6 +22,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/check.c \
 	src/mesh/commands.c \
 	src/mesh/commands.h \
+	src/mesh/failover.c \
+	src/mesh/failover.h \
 	src/mesh/figures.c \
 	src/mesh/handshake.c \
 	src/mesh/handshake.h \
@@ -55,6 +58,20 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/placement/release.h \
 	src/mesh/placement/routes.c \
 	src/mesh/placement/routes.h \
+	src/mesh/primary/announce.c \
+	src/mesh/primary/announce.h \
+	src/mesh/primary/election.c \
+	src/mesh/primary/election.h \
+	src/mesh/primary/handover.c \
+	src/mesh/primary/handover.h \
+	src/mesh/primary/mode.c \
+	src/mesh/primary/mode.h \
+	src/mesh/primary/primary.c \
+	src/mesh/primary/primary.h \
+	src/mesh/primary/quorum.c \
+	src/mesh/primary/quorum.h \
+	src/mesh/primary/rows.c \
+	src/mesh/primary/rows.h \
 	src/mesh/rebalance.c \
 	src/mesh/rebalance.h \
 	src/mesh/shard_view.c \
@@ -67,6 +84,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/membership.h \
 	src/mesh/state/mesh.h \
 	src/mesh/state/placement.h \
+	src/mesh/state/primary.h \
 	src/mesh/status.c \
 	src/mesh/sync/ack.c \
 	src/mesh/sync/ack.h \

@@ -15,6 +15,8 @@
 #include "peer_input.h"
 #include "peer_link.h"
 #include "placement/ownership.h"
+#include "primary/announce.h"
+#include "primary/primary.h"
 #include "shard_view.h"
 #include "state/mesh.h"
 #include "sync/ack.h"
@@ -60,6 +62,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	mesh_configure(m, options);
 	members_open(m, config->membership);
 	catch_up_init(m, config->catch_up);
+	primary_open(m, config);
 	return m;
 }
 
@@ -73,6 +76,7 @@ void mesh_destroy(struct mesh *m)
 		buf_free(&m->channel[i].chunk);
 	}
 	causal_destroy(m);
+	primary_close(m);
 	members_close(m);
 	for (unsigned i = 0; i < m->addresses; i++)
 		mem_free(m->address[i]);
@@ -182,8 +186,10 @@ static void write_links(struct mesh *m, bool is_tick)
 			push_send(m, l);
 		if (has_room)
 			transfer_send(m, l);
-		if (is_tick && is_report_due(m, l))
+		bool is_due = is_tick && is_report_due(m, l);
+		if (is_due)
 			report_send(m, l);
+		announce_send(m, l, is_due);
 		watch_if_full(m, l->stream);
 	}
 }
@@ -219,6 +225,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->channel[i]);
 	audit_step(m, is_tick);
+	primary_step(m, is_tick);
 	write_links(m, is_tick);
 	causal_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
@@ -287,6 +294,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	m->origins.merge_data = options->merge_data;
 	m->origins_version++;
 	ownership_configure(m, options);
+	primary_configure(m, options);
 	seeds_configure(m, options);
 	members_configure(m, options);
 }

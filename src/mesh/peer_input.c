@@ -16,6 +16,8 @@
 #include "placement/load.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
+#include "primary/announce.h"
+#include "primary/quorum.h"
 #include "sync/ack.h"
 #include "sync/causal/cuts.h"
 #include "sync/inbox.h"
@@ -44,10 +46,13 @@ static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	connection_note_end(m, s, kind, cause);
 }
 
-static void on_audit_message(struct mesh *m, const struct peer_link *l, unsigned type,
-			     struct wire *in)
+static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
-	if (type == PEER_AUDIT)
+	if (type == PEER_PRIMARY)
+		announce_on_primary(m, l, in);
+	else if (type == PEER_LEASE)
+		quorum_on_lease(m, l, in);
+	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))
 		audit_on_answer(m, l->peer->node_id, in);
@@ -73,7 +78,7 @@ static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned t
 		load_on_rates(l, in);
 		break;
 	default:
-		on_audit_message(m, l, type, in);
+		on_other_message(m, l, type, in);
 	}
 }
 

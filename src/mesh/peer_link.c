@@ -9,6 +9,7 @@
 #include "catch_up.h"
 #include "membership/members.h"
 #include "placement/ownership.h"
+#include "primary/quorum.h"
 #include "sync/causal/cuts.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
@@ -38,6 +39,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 void link_destroy(struct mesh *m, struct peer_link *l)
 {
 	members_note_unlink(l);
+	quorum_note_unlink(m, l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);

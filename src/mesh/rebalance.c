@@ -58,7 +58,7 @@ static bool describe(const struct mesh *m, const struct placement *plan, const u
 static const char *obstacle(const struct mesh *m)
 {
 	const struct placement *pl = &m->ownership.placement;
-	if (!m->ownership.is_enabled)
+	if (!m->primary.stance.is_cluster)
 		return "clients choose their own node; set cluster-enabled or replication-factor";
 	for (unsigned i = 0; i < pl->count; i++) {
 		if (pl->id[i] != m->self.node_id && !ownership_is_up(m, link_of_node(m, pl->id[i])))

@@ -13,6 +13,7 @@
 #include "membership/origins.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
+#include "primary/primary.h"
 #include "sync/causal/rounds.h"
 #include "sync/libraries.h"
 #include "sync/repair.h"
@@ -180,8 +181,10 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		note_vector(m, p, &v);
 		partset_add(&m->releasable, p);
 	}
-	if (has_lost)
+	if (has_lost) {
 		note_lost_writes(m, channel);
+		primary_note_loss(m);
+	}
 	if (!wire_require(in, channel->is_polling))
 		return;
 	if (!channel->is_ready) {

@@ -6,6 +6,7 @@
 #include "membership/reach.h"
 #include "placement/ownership.h"
 #include "placement/routes.h"
+#include "primary/primary.h"
 #include "state/lookup.h"
 #include "state/mesh.h"
 #include "sync/causal/gate.h"
@@ -167,4 +168,5 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 		if (peer->node_id != 0 && !has_row(m, peer) && !member_is_removed(members_self(m)))
 			describe_unlisted(m, peer, &ret->peer[ret->peer_count++]);
 	}
+	primary_describe(m, ret);
 }

@@ -90,6 +90,16 @@ static void read_peer(const struct snapshot *now, const struct sample *up, struc
 	p->lag_bytes = value_of(find_like(now, "peer_lag_bytes", up));
 }
 
+static void read_primary(const struct snapshot *now, const struct sample *partitions,
+			 struct summary_primary *p)
+{
+	sample_label(partitions, "node", p->node, sizeof(p->node));
+	sample_label(find_like(now, "cluster_primary_info", partitions), "reason", p->reason,
+		     sizeof(p->reason));
+	p->partitions = partitions->value;
+	p->age_s = value_of(find_like(now, "cluster_primary_age_seconds", partitions));
+}
+
 static bool is_ahead(const struct summary_ranked *a, const struct summary_ranked *b)
 {
 	if (a->per_second > b->per_second || a->per_second < b->per_second)
@@ -200,6 +210,10 @@ void summary_make(const struct snapshot *now, const struct snapshot *before, str
 	at = NULL;
 	while (ret->peer_count < SUMMARY_PEERS_MAX && (at = snapshot_next(now, "peer_up", at)))
 		read_peer(now, at, &ret->peer[ret->peer_count++]);
+	at = NULL;
+	while (ret->primary_count < SUMMARY_PEERS_MAX &&
+	       (at = snapshot_next(now, "cluster_primary_partitions", at)))
+		read_primary(now, at, &ret->primary[ret->primary_count++]);
 	rank(&in, "command_calls_total", "command", &ret->commands);
 	rank(&in, "errors_total", "code", &ret->errors);
 }

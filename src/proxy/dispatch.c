@@ -24,6 +24,7 @@
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "redirect/primary.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "report/hotkeys.h"
@@ -435,6 +436,25 @@ static bool lacks_replicas(const struct client *c, const struct command *cmd, ui
 	return are_missing;
 }
 
+/* Returns false, and *ret, if the command waits for its primary or has been sent away. */
+static bool runs_here(struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv, enum dispatch_result *ret)
+{
+	const char *error = NULL;
+	if ((proxy.may_redirect && redirect_must_wait(cmd, argc, argv)) ||
+	    (proxy.has_primary && primary_holds(c, cmd, argc, argv, &error))) {
+		c->waits_for = WAIT_FOR_REPLIES;
+		*ret = DISPATCH_PARK;
+		return false;
+	}
+	if (error)
+		refuse(c, cmd, error);
+	else if (!proxy.may_redirect || !redirect_command(c, cmd, argc, argv))
+		return true;
+	*ret = reject(c, cmd);
+	return false;
+}
+
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	bool unknown_sub = false;
@@ -457,14 +477,9 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		return await_peers(c, cmd, gated_ms, ERR_CATCHING_UP);
 	if (syncing_ms != 0 && !(cmd->flags & CMD_LOADING) && needs_peers(c, cmd, argc, argv))
 		return await_peers(c, cmd, syncing_ms, ERR_SYNCING);
-	if (proxy.may_redirect) {
-		if (redirect_must_wait(cmd, argc, argv)) {
-			c->waits_for = WAIT_FOR_REPLIES;
-			return DISPATCH_PARK;
-		}
-		if (redirect_command(c, cmd, argc, argv))
-			return reject(c, cmd);
-	}
+	enum dispatch_result elsewhere;
+	if ((proxy.may_redirect || proxy.has_primary) && !runs_here(c, cmd, argc, argv, &elsewhere))
+		return elsewhere;
 	if (lacks_replicas(c, cmd, argc, argv)) {
 		refuse(c, cmd, ERR_NO_REPLICAS);
 		return reject(c, cmd);

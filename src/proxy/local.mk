@@ -40,6 +40,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/connection_commands.c \
 	src/proxy/commands/crdt_commands.c \
 	src/proxy/commands/debug_commands.c \
+	src/proxy/commands/failover_commands.c \
+	src/proxy/commands/failover_commands.h \
 	src/proxy/commands/info_command.c \
 	src/proxy/commands/latency_commands.c \
 	src/proxy/commands/latency_graph.c \
@@ -117,6 +119,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/pubsub/tracking.h \
 	src/proxy/receive.c \
 	src/proxy/receive.h \
+	src/proxy/redirect/primary.c \
+	src/proxy/redirect/primary.h \
 	src/proxy/redirect/redirect.c \
 	src/proxy/redirect/redirect.h \
 	src/proxy/reply/loan.c \

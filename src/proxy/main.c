@@ -61,6 +61,7 @@
 #include "pubsub/push.h"
 #include "pubsub/tracking.h"
 #include "receive.h"
+#include "redirect/primary.h"
 #include "redirect/redirect.h"
 #include "reply/loan.h"
 #include "reply/pending.h"
@@ -212,6 +213,8 @@ static void start(void)
 	ev_timer_start(proxy.loop, &proxy.cron_timer);
 	pause_start();
 	redirect_start();
+	if (proxy.gossip != NULL)
+		(void)primary_step();
 	accept_start(takeover_connections());
 	sandbox_enter(ROLE_PROXY, s->sandbox);
 	takeover_clients();
@@ -292,7 +295,11 @@ static void turn(void)
 		client_resume_parked(WAIT_FOR_SLAB);
 		(void)slab_was_given(); /* what a vain attempt gave back is no news */
 	}
+	if (proxy.gossip != NULL && primary_step())
+		client_parked_cron();
 	client_run_woken();
+	if (proxy.has_primary)
+		primary_note_drained();
 	client_flush_all();
 	audience_step();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */

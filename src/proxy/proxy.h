@@ -37,6 +37,7 @@ struct chunk;
 struct client;
 struct client_hooks;
 struct loan;
+struct mesh_routes;
 struct move;
 struct pending;
 struct pending_ops;
@@ -216,8 +217,9 @@ enum client_flag {
 	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC: export.h */
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
 	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
-	CLIENT_HUNG_UP = 1u << 29,    /* it will send no more: client_note_hangup() */
-	CLIENT_IN_SCRIPT = 1u << 30,  /* a confined script of its own may be running */
+	CLIENT_READS_REPLICAS = 1u << 25, /* READONLY in cluster mode */
+	CLIENT_HUNG_UP = 1u << 29,        /* it will send no more: client_note_hangup() */
+	CLIENT_IN_SCRIPT = 1u << 30,      /* a confined script of its own may be running */
 };
 
 /* The partitions that a client has written, for WAIT in cluster mode. */
@@ -332,7 +334,8 @@ struct proxy {
 	struct resp_limits limits;
 	struct crashpage *crash;
 	const struct clockpage *clock;
-	const struct gossippage *gossip; /* NULL on a standalone node */
+	const struct gossippage *gossip;  /* NULL on a standalone node */
+	const struct mesh_routes *routes; /* a copy, at most a turn old */
 	struct proxypage *page;
 	const struct proxypage *pages[BH_PROXIES_MAX]; /* by slot; own included */
 	unsigned page_slot[BH_PROXIES_MAX];
@@ -363,6 +366,7 @@ struct proxy {
 	struct control_quarantine quarantine[QUARANTINE_MAX];
 	unsigned quarantine_count;
 	bool may_redirect; /* a member of a cluster, in cluster mode */
+	bool has_primary;  /* the cluster has `writers = primary` */
 	bool is_going, is_stopping, is_orphan;
 	uint64_t stop_deadline_ms;
 	uint64_t turns;      /* of the loop */

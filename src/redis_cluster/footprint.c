@@ -55,9 +55,21 @@ static bool is_served_by(const struct footprint *f, const struct route_node *nod
 	return node->is_up && partset_includes(&node->serves, &f->partitions);
 }
 
+static unsigned find_common_primary(const struct footprint *f, const struct mesh_routes *routes)
+{
+	unsigned primary = routes->primary[f->slot / SLOTS_PER_PARTITION];
+	PARTSET_EACH (p, &f->partitions) {
+		if (routes->primary[p] != primary)
+			return ROUTE_NONE;
+	}
+	return primary;
+}
+
 /* Returns the index of another node that serves all of the footprint, or ROUTE_NONE. */
 static unsigned find_owner(const struct footprint *f, const struct mesh_routes *routes)
 {
+	if (routes->has_primary)
+		return find_common_primary(f, routes);
 	unsigned primary = routes->primary[f->slot / SLOTS_PER_PARTITION];
 	if (primary != ROUTE_NONE && primary != 0 && is_served_by(f, &routes->node[primary]))
 		return primary;

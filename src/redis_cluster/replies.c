@@ -1,5 +1,6 @@
-/* Every node is shown as a master without replicas, with the slots of the partitions whose primary
- * it is. Clients give each node one role, and here a node has both (ADR 56).
+/* A node is shown as a master, with the slots of the partitions whose primary it is. Clients give
+ * each node one role, and here a node has both (ADR 56). So only a node without slots can be shown
+ * as a replica: under `writers = primary`, of a master of whose partitions it has every copy.
  */
 #include "bulkhead/redis_cluster/replies.h"
 
@@ -83,16 +84,62 @@ static void write_slots_node(const struct cluster_query *q, unsigned node)
 		write_text_field(q->out, "hostname", e.hostname);
 }
 
+/* For each node, the index of the master whose replica it is shown as, or ROUTE_NONE. */
+struct roles {
+	uint8_t master[ROUTE_NODES_MAX];
+};
+
+static unsigned find_master(const struct mesh_routes *routes, unsigned node)
+{
+	bool has_gap[ROUTE_NODES_MAX] = { false };
+	unsigned master = ROUTE_NONE;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (routes->primary[p] != ROUTE_NONE && !partset_has(&routes->node[node].serves, p))
+			has_gap[routes->primary[p]] = true;
+	}
+	for (unsigned p = 0; p < BH_PARTITIONS && master == ROUTE_NONE; p++) {
+		if (routes->primary[p] != ROUTE_NONE && !has_gap[routes->primary[p]])
+			master = routes->primary[p];
+	}
+	return master;
+}
+
+static struct roles roles_of(const struct topology *t)
+{
+	struct roles roles;
+	uint8_t map[BH_PARTITIONS];
+	memset(roles.master, ROUTE_NONE, sizeof(roles.master));
+	topology_slot_map(t, &(struct caller){ 0 }, map);
+	for (unsigned node = 0; node < t->routes.node_count && t->routes.has_primary; node++) {
+		if (memchr(map, (int)node, sizeof(map)) == NULL)
+			roles.master[node] = (uint8_t)find_master(&t->routes, node);
+	}
+	return roles;
+}
+
+static unsigned count_replicas(const struct roles *roles, unsigned master)
+{
+	unsigned count = 0;
+	for (unsigned node = 0; node < ROUTE_NODES_MAX; node++)
+		count += roles->master[node] == master;
+	return count;
+}
+
 static void write_slots(const struct cluster_query *q)
 {
 	size_t at = q->out->len, count = 0;
 	uint8_t map[BH_PARTITIONS];
 	topology_slot_map(q->topology, &q->caller, map);
+	const struct roles roles = roles_of(q->topology);
 	for (struct range r = { 0 }; next_range(map, &r); count++) {
-		resp_write_array_head(q->out, 3);
+		resp_write_array_head(q->out, 3 + count_replicas(&roles, r.node));
 		resp_write_int(q->out, r.first);
 		resp_write_int(q->out, r.last);
 		write_slots_node(q, r.node);
+		for (unsigned replica = 0; replica < ROUTE_NODES_MAX; replica++) {
+			if (roles.master[replica] == r.node)
+				write_slots_node(q, replica);
+		}
 	}
 	resp_insert_head(q->out, at, q->resp, '*', count);
 }
@@ -103,7 +150,7 @@ static void write_number_field(struct buf *out, const char *name, int64_t value)
 	resp_write_int(out, value);
 }
 
-static void write_shard_node(const struct cluster_query *q, unsigned node)
+static void write_shard_node(const struct cluster_query *q, unsigned node, const char *role)
 {
 	const struct mesh_endpoint e = topology_endpoint(q->topology, node, &q->caller);
 	bool is_up = q->topology->routes.node[node].is_up;
@@ -118,12 +165,12 @@ static void write_shard_node(const struct cluster_query *q, unsigned node)
 	write_text_field(q->out, "endpoint", topology_preferred_host(q->topology, &e));
 	if (has_hostname)
 		write_text_field(q->out, "hostname", e.hostname);
-	write_text_field(q->out, "role", "master");
+	write_text_field(q->out, "role", role);
 	write_number_field(q->out, "replication-offset", 0);
 	write_text_field(q->out, "health", is_up ? "online" : "fail");
 }
 
-static void write_shard(const struct cluster_query *q, unsigned node)
+static void write_shard(const struct cluster_query *q, const struct roles *roles, unsigned node)
 {
 	resp_write_map_head(q->out, q->resp, 2);
 	resp_write_bulk_str(q->out, "slots");
@@ -139,29 +186,43 @@ static void write_shard(const struct cluster_query *q, unsigned node)
 	}
 	resp_insert_head(q->out, at, q->resp, '*', count);
 	resp_write_bulk_str(q->out, "nodes");
-	resp_write_array_head(q->out, 1);
-	write_shard_node(q, node);
+	resp_write_array_head(q->out, 1 + count_replicas(roles, node));
+	write_shard_node(q, node, "master");
+	for (unsigned replica = 0; replica < ROUTE_NODES_MAX; replica++) {
+		if (roles->master[replica] == node)
+			write_shard_node(q, replica, "replica");
+	}
 }
 
 static void write_shards(const struct cluster_query *q)
 {
-	resp_write_array_head(q->out, q->topology->routes.node_count);
-	for (unsigned node = 0; node < q->topology->routes.node_count; node++)
-		write_shard(q, node);
+	const struct roles roles = roles_of(q->topology);
+	size_t at = q->out->len, count = 0;
+	for (unsigned node = 0; node < q->topology->routes.node_count; node++) {
+		if (roles.master[node] != ROUTE_NONE)
+			continue;
+		write_shard(q, &roles, node);
+		count++;
+	}
+	resp_insert_head(q->out, at, q->resp, '*', count);
 }
 
 /* The node-id stands in for the configuration epoch, which tools expect to be unique. */
-static void describe_node(const struct cluster_query *q, unsigned node, struct buf *text)
+static void describe_node(const struct cluster_query *q, unsigned node, unsigned master,
+			  struct buf *text)
 {
 	const struct route_node *n = &q->topology->routes.node[node];
 	const struct mesh_endpoint e = topology_endpoint(q->topology, node, &q->caller);
 	uint8_t map[BH_PARTITIONS];
+	const struct name of =
+		master == ROUTE_NONE ? (struct name){ "-" } : name_of(q, "node", master);
 	topology_slot_map(q->topology, &(struct caller){ 0 }, map);
 	buf_printf(text, "%s %s:%u@%u%s%s ", name_of(q, "node", node).text, e.host,
 		   caller_port(&q->caller, &e), e.peer_port, e.hostname[0] != '\0' ? "," : "",
 		   e.hostname);
-	buf_printf(text, "%smaster%s%s - 0 0 %u %s", node == 0 ? "myself," : "",
-		   n->is_up ? "" : ",fail", e.host[0] != '\0' ? "" : ",noaddr", n->node_id,
+	buf_printf(text, "%s%s%s%s %s 0 0 %u %s", node == 0 ? "myself," : "",
+		   master == ROUTE_NONE ? "master" : "slave", n->is_up ? "" : ",fail",
+		   e.host[0] != '\0' ? "" : ",noaddr", of.text, n->node_id,
 		   n->is_up ? "connected" : "disconnected");
 	for (struct range r = { 0 }; next_range(map, &r);) {
 		if (r.node == node)
@@ -172,8 +233,9 @@ static void describe_node(const struct cluster_query *q, unsigned node, struct b
 
 static void describe_nodes(const struct cluster_query *q, struct buf *text)
 {
+	const struct roles roles = roles_of(q->topology);
 	for (unsigned node = 0; node < q->topology->routes.node_count; node++)
-		describe_node(q, node, text);
+		describe_node(q, node, roles.master[node], text);
 }
 
 /* As in Redis without cluster-require-full-coverage, the state is "ok" while any slot is served:
@@ -222,6 +284,21 @@ static unsigned find_node(const struct cluster_query *q, const struct arg *name)
 	return ROUTE_NONE;
 }
 
+static void write_replicas(const struct cluster_query *q, unsigned master)
+{
+	const struct roles roles = roles_of(q->topology);
+	struct buf line = { 0 };
+	resp_write_array_head(q->out, count_replicas(&roles, master));
+	for (unsigned node = 0; node < ROUTE_NODES_MAX; node++) {
+		if (roles.master[node] != master)
+			continue;
+		buf_clear(&line);
+		describe_node(q, node, master, &line);
+		resp_write_bulk(q->out, line.data, line.len - 1);
+	}
+	buf_free(&line);
+}
+
 static const char *answer_about_node(enum command_id id, const struct cluster_query *q)
 {
 	unsigned node = find_node(q, &q->argv[2]);
@@ -230,7 +307,7 @@ static const char *answer_about_node(enum command_id id, const struct cluster_qu
 	if (id == COMMAND_cluster_count_failure_reports)
 		resp_write_int(q->out, !q->topology->routes.node[node].is_up);
 	else
-		resp_write_array_head(q->out, 0);
+		write_replicas(q, node);
 	return NULL;
 }
 
@@ -253,7 +330,7 @@ static void write_help(const struct cluster_query *q)
 		"NODES",
 		"    List the nodes and their slots, one per line.",
 		"REPLICAS <node-id>",
-		"    Return an empty list: every node is a master.",
+		"    List the replicas of a node. A node that has slots is never one.",
 		"SHARDS",
 		"    List the nodes, each with its slots.",
 		"SLOTS",
@@ -277,8 +354,10 @@ static const char *refusal(enum command_id id)
 	case COMMAND_cluster_reset:
 		return "ERR not supported: remove this node with 'bulkheadctl cluster leave'";
 	case COMMAND_cluster_failover:
+		return "ERR not supported: failover is automatic; see 'bulkheadctl cluster status' "
+		       "and 'bulkheadctl cluster failover'";
 	case COMMAND_cluster_replicate:
-		return "ERR not supported: every node is a master and failover is automatic; "
+		return "ERR not supported: roles are assigned automatically; "
 		       "see 'bulkheadctl cluster status'";
 	case COMMAND_cluster_links:
 		return "ERR not supported: see 'bulkheadctl cluster status'";
@@ -299,7 +378,7 @@ const char *cluster_answer(enum command_id id, const struct cluster_query *q)
 	case COMMAND_asking:
 	case COMMAND_readonly:
 	case COMMAND_readwrite:
-		resp_write_ok(q->out); /* every owner takes reads and writes anyway */
+		resp_write_ok(q->out); /* the proxy keeps a connection's READONLY */
 		break;
 	case COMMAND_cluster_count_failure_reports:
 	case COMMAND_cluster_replicas:

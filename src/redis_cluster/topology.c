@@ -8,25 +8,28 @@
 /* Under full replication, a node that is joining or leaving redirects only if another can serve. */
 static void derive_sets(struct topology *t)
 {
-	t->served = t->routes.node[0].serves;
+	const bool serves_orphans = t->settings->replication_factor == 0 && !t->routes.has_primary;
 	t->primaries = (struct partset){ 0 };
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		if (t->routes.primary[p] == ROUTE_NONE && t->settings->replication_factor == 0)
+		if (t->routes.primary[p] == ROUTE_NONE && serves_orphans)
 			t->routes.primary[p] = 0;
 		if (t->routes.primary[p] == 0)
 			partset_add(&t->primaries, p);
 	}
-	partset_join(&t->served, &t->primaries);
+	t->copies = t->routes.node[0].serves;
+	partset_join(&t->copies, &t->primaries);
+	t->served = t->routes.has_primary ? t->primaries : t->copies;
 }
 
 void topology_init(struct topology *t, const struct settings *settings,
-		   const struct gossippage *page)
+		   const struct gossippage *page, bool expects_primary)
 {
 	struct route_node *self = &t->routes.node[0];
 	memset(t, 0, sizeof(*t));
 	t->settings = settings;
 	t->page = page;
 	t->routes.node_count = 1;
+	t->routes.has_primary = t->routes.has_quorum = expects_primary;
 	self->node_id = (uint32_t)settings->node_id;
 	self->is_up = true;
 	memset(t->routes.primary, ROUTE_NONE, sizeof(t->routes.primary));

@@ -128,6 +128,9 @@ static void load_settings(struct supervisor *sup)
 	if (sup->settings.requirepass[0] && !users_require_auth(&sup->users))
 		log_warn("requirepass has no effect: the user default is defined with nopass, so "
 			 "clients need no password");
+	if (sup->settings.node_id != 0 && settings_is_cluster(&sup->settings) &&
+	    sup->settings.writers == WRITERS_AUTO && !settings_prefer_primary(&sup->settings))
+		log_warn(ANY_WRITER_WARNING);
 	ulimits_check(&sup->settings);
 	if (sup->options.is_check_only) {
 		certificates_open(sup, sup->settings.dir);

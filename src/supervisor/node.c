@@ -29,6 +29,7 @@
 #include "crossshard/tickets.h"
 #include "disk/disk.h"
 #include "gossip/cluster_command.h"
+#include "gossip/cluster_status.h"
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
 #include "health/checkpoint_watch.h"
@@ -54,6 +55,7 @@
 
 /* How often and by how much a start that takes long asks systemd for patience. */
 enum { PATIENCE_EVERY_MS = 5000, PATIENCE_MS = 30000 };
+enum { HANDOVER_MS = 3000 };
 
 /* Without gossip: the node is ready when it can serve clients. */
 static uint32_t count_up(struct supervisor *sup)
@@ -82,8 +84,21 @@ static void stop_all(struct slot *slots, uint32_t n, enum slot_event event)
 		slot_event(&slots[i], event);
 }
 
+/* A primary first hands its partitions over, so that the proxies can still redirect clients. */
+static bool awaits_handover(struct supervisor *sup)
+{
+	return !sup->is_now && clock_mono_ms() < sup->handover_until_ms &&
+	       shutdown_can_hand_over(sup);
+}
+
 static void continue_stop(struct supervisor *sup)
 {
+	if (!sup->are_proxies_stopping) {
+		if (awaits_handover(sup))
+			return;
+		sup->are_proxies_stopping = true;
+		stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN);
+	}
 	if (!are_down(sup->proxy, sup->proxies))
 		return;
 	if (!sup->are_proxies_gone) {
@@ -109,11 +124,12 @@ static void continue_stop(struct supervisor *sup)
 void node_stop(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
-	uint64_t longest_ms = 2 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS) +
+	uint64_t longest_ms = 2 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS) + HANDOVER_MS +
 			      (sup->has_gossip ? (uint64_t)s->shutdown_timeout * 1000 : 0);
 
 	if (sup->is_stopping) {
 		upgrade_cancel(sup);
+		sup->segments.clock_map->shutdown.is_final = true;
 		return;
 	}
 	sup->is_stopping = true;
@@ -125,7 +141,10 @@ void node_stop(struct supervisor *sup)
 		    upgrade_is_stopping(&sup->upgrade) ? "RELOADING=1\nSTATUS=Upgrading"
 						       : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
-	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN);
+	if (!upgrade_is_stopping(&sup->upgrade)) {
+		sup->segments.clock_map->shutdown.is_final = true;
+		sup->handover_until_ms = clock_mono_ms() + HANDOVER_MS;
+	}
 	continue_stop(sup);
 }
 
@@ -306,6 +325,8 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	member_file_retry();
 	follower_file_retry();
 	cluster_command_tick(sup);
+	if (sup->is_stopping && !sup->are_proxies_stopping)
+		continue_stop(sup);
 	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
 		loader_start(sup);
 	if (count_up(sup) == sup->proxies + sup->shards)

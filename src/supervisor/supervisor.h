@@ -263,7 +263,9 @@ struct supervisor {
 	bool was_ready;    /* startup has completed, perhaps with shards down */
 	bool has_notified; /* systemd of that */
 	bool is_stopping;
-	bool is_now; /* the second SIGINT came: nobody is waited for */
+	bool is_now;                /* the second SIGINT came: nobody is waited for */
+	uint64_t handover_until_ms; /* a stop waits so long for other nodes to become primary */
+	bool are_proxies_stopping;
 	bool are_proxies_gone, is_gossip_gone;
 	int exit_code;
 	enum memory_state memory_state;

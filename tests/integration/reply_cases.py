@@ -1768,6 +1768,11 @@ replconf rdb-only 1
 replconf rdb-filter-only functions
 replconf rdb-filter-only other
 
+failover
+failover abort
+failover to
+failover timeout 0
+failover timeout x
 replicaof no one
 replicaof no
 replicaof 127.0.0.1 x

@@ -275,24 +275,6 @@ def test_every_command_is_asked():
             assert asked.get(name, 0) >= (1 if name in seldom else 2), name
 
 
-# ---- what is not here ----------------------------------------------------------------------------
-
-# Commands of these groups that need what Bulkhead does not have (yet), or never will: see
-# docs/COMPATIBILITY.md.
-ABSENT = ["failover"]
-
-
-@pytest.mark.parametrize("name", ABSENT)
-def test_an_absent_command_says_so(node, name):
-    """Never a fake OK, whatever the arguments."""
-    wire = node.wire()
-    assert wire.error(name) == f"ERR unknown command '{name}', with args beginning with: "
-    for words in (["no", "one"], ["1", "0"], ["127.0.0.1", "6379"], ["LIST"], ["ABORT"]):
-        quoted = " ".join(f"'{w}'" for w in words)
-        assert wire.error(name, *words) == f"ERR unknown command '{name}', with args beginning with: {quoted} "
-    assert wire("COMMAND", "INFO", name) == [None]
-
-
 # Figures of Redis' allocator, of Lua and of tables that are counted as data here.
 MEMORY_STATS_ABSENT = {
     b"startup.allocated", b"lua.caches", b"functions.caches", b"db.0",

@@ -35,14 +35,14 @@ def connect(node, resp=2):
 def primaries(wire):
     """The port of each partition's primary, or None."""
     ports = [None] * PARTITIONS
-    for first, last, (_, port, *_) in wire("CLUSTER", "SLOTS"):
+    for first, last, (_, port, *_), *_ in wire("CLUSTER", "SLOTS"):
         ports[first // 64:last // 64 + 1] = [port] * (last // 64 + 1 - first // 64)
     return ports
 
 
 def served(wire):
-    """The tags for which the node takes commands. Needs no worker."""
-    replies = wire.pipeline([("MULTI",), *(("GET", tag) for tag in TAGS), ("DISCARD",)])[1:]
+    """The tags for which the node takes reads. Needs no worker."""
+    replies = wire.pipeline([("READONLY",), ("MULTI",), *(("GET", tag) for tag in TAGS), ("DISCARD",), ("READWRITE",)])[2:]
     return {tag for tag, reply in zip(TAGS, replies) if not isinstance(reply, ReplyError)}
 
 

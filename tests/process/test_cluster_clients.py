@@ -49,6 +49,11 @@ class Client:
         return time.monotonic()
 
 
+def read_copies(node, keys):
+    """Also where the node is not their primary."""
+    return node.redis.pipeline(transaction=False).execute_command("READONLY").mget(keys).execute()[1]
+
+
 class Scenario:
     def __init__(self, mesh, copies):
         self.nodes, self.spare, self.copies = mesh[:3], mesh[3:], copies
@@ -76,7 +81,7 @@ class Scenario:
         found = {tag: [] for tag in COUNTED}
         for node in self.nodes:
             tags = [tag for tag in COUNTED if node in self.owners[tag]]
-            for tag, value in zip(tags, node.redis.mget(client.keys[tag] for tag in tags)):
+            for tag, value in zip(tags, read_copies(node, [client.keys[tag] for tag in tags])):
                 found[tag].append(int(value))
         return found
 
@@ -121,7 +126,7 @@ class Scenario:
 
     def kill(self, victim):
         """Follows check_exact(). The node is then forgotten."""
-        exposed = [tag for tag in COUNTED if victim in self.owners[tag]]
+        exposed = sorted((tag for tag in COUNTED if victim in self.owners[tag]), key=lambda tag: self.owners[tag].index(victim))
         safe_rounds = {client: client.rounds for client in self.clients}
         confirmed_key, confirmed = f"{exposed[0]}confirmed", []
 
@@ -149,7 +154,7 @@ class Scenario:
         self.nodes[0].ctl("cluster", "forget", str(victim.node_id), "--force")
         with self.paused():
             for node in self.owners[exposed[0]]:
-                await_event("confirmed writes survive", lambda: int(node.redis.get(confirmed_key)) - confirmed[-1] in (0, 1))
+                await_event("confirmed writes survive", lambda: int(read_copies(node, [confirmed_key])[0]) - confirmed[-1] in (0, 1))
             for client in self.clients:
                 self.check_bounds(client, exposed, safe_rounds[client] + client.rounds)
 

@@ -199,7 +199,7 @@ def check_wait(owners, a, b, c):
 
 
 def test_three_nodes_with_two_copies(make_mesh):
-    mesh = make_mesh([2, 1, 1], replication_factor=2)
+    mesh = make_mesh([2, 1, 1], replication_factor=2, writers="any")
     owners = await_settled(mesh, 2)
     check_redirections(owners, *mesh)
     check_messages(owners, *mesh)
@@ -294,7 +294,7 @@ def test_nodes_are_named_by_the_preferred_endpoint_type(make_mesh):
 
 
 def test_requests_that_were_delayed_during_a_move_are_not_executed(make_mesh):
-    a, _, c = mesh = make_mesh([2, 1, 1], start=False, replication_factor=2, worker_stall_ms=600000)
+    a, _, c = mesh = make_mesh([2, 1, 1], start=False, replication_factor=2, writers="any", worker_stall_ms=600000)
     grow(mesh, 2)
     wire, single, read, write, transaction = (connect(a) for _ in range(5))
     wire("MSET", *(word for tag in TAGS for word in (tag, 1)))

@@ -6,6 +6,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
+#include "primary.h"
 #include "sim.h"
 
 #define ARENA_BYTES (256ull << 20)
@@ -185,6 +186,7 @@ void disk_power_off(struct node *n, enum loss loss, uint64_t for_us)
 			n->socket[i]->other->is_half_open = true;
 	}
 	kill_all(n, for_us);
+	primary_note_power_off(n);
 	if (loss == LOSE_DISK)
 		membership_erase(n);
 	for (unsigned i = 0; i < n->shards; i++) {
@@ -201,6 +203,7 @@ void disk_reshard(struct node *n, unsigned shards, uint64_t for_us)
 	struct buf files[SHARDS_MAX] = { 0 };
 	disk_checkpoint(n);
 	kill_all(n, for_us);
+	primary_note_power_off(n);
 	for (unsigned i = 0; i < n->shards; i++) {
 		files[i] = n->worker[i].disk.checkpoint;
 		buf_init(&n->worker[i].disk.checkpoint);

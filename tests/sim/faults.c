@@ -6,6 +6,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/tx.h"
 #include "hello.h"
+#include "primary.h"
 #include "sim.h"
 
 /* From 10 ms to past every timeout. */
@@ -271,6 +272,7 @@ static bool power_loss(struct node *n)
 static bool power_loss_between_parts(struct node *n)
 {
 	if (n->shards == 1 || n->cross.shards != 0 || !node_takes_writes(n) ||
+	    !primary_accepts(n, 0) || !primary_accepts(n, sim.tags - 1) ||
 	    !worker_is_running(node_worker(n, sim.tag[0].partition)) ||
 	    node_worker(n, sim.tag[0].partition) == node_worker(n, sim.tag[sim.tags - 1].partition))
 		return false;

@@ -3,6 +3,7 @@
 #include "bulkhead/store/upkeep.h"
 #include "causal.h"
 #include "moves.h"
+#include "primary.h"
 
 #define WALL_START_MS 1800000000000ull
 /* Budgets are in real time; this one is never used up, so runs repeat exactly. */
@@ -133,6 +134,7 @@ static struct mesh_options options_of(const struct node *n)
 					.hot_rate = HOT_RATE };
 	options.address = node_address(n->index);
 	options.audit_interval_ms = sim.audit_interval_ms;
+	options.writers = primaries.writers[n->index];
 	for (unsigned i = 0; i < LISTED_MAX; i++) {
 		if (n->listed >> i & 1)
 			options.peers[options.peer_count++] = node_address(i);
@@ -178,6 +180,10 @@ static void start_gossip(struct node *n)
 	for (unsigned i = 0; i < n->shards; i++)
 		config.pages[i] = n->worker[i].h.sh.page;
 	config.membership = membership_load(n);
+	config.has_routes |= primaries.is_cluster;
+	config.prefers_primary = options.writers == MESH_WRITERS_PRIMARY;
+	config.writable = primaries.fence[n->index].writable;
+	primaries.fence[n->index].version = 0;
 	n->mesh = mesh_create(&config, &options, node_time(n));
 	n->step_us = sim.now_us;
 }
@@ -227,6 +233,7 @@ static void run_gossip(struct node *n)
 	EACH_WORKER (w, n)
 		has_event |= receive_answers(w);
 	if (has_event || sim.now_us >= n->step_us) {
+		primary_before_step(n);
 		n->step_us = mesh_step(n->mesh, node_time(n)) - n->phase_us;
 		n->steps++;
 		sim_check_invariants(n);
@@ -234,6 +241,7 @@ static void run_gossip(struct node *n)
 		check_catch_up(n);
 		check_acks(n);
 		moves_step(n);
+		primary_after_step(n);
 	}
 	membership_step(n);
 	network_send(n);

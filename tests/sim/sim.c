@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "moves.h"
+#include "primary.h"
 
 struct sim sim;
 static bool checks_invariants = true;
@@ -14,6 +15,7 @@ void sim_init(uint64_t seed, unsigned nodes)
 {
 	memset(&sim, 0, sizeof(sim));
 	memset(&moves, 0, sizeof(moves));
+	memset(&primaries, 0, sizeof(primaries));
 	sim.seed = seed;
 	sim.now_us = SECOND;
 	sim.is_verbose = getenv("VERBOSE_SIM") != NULL;

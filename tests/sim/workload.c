@@ -9,6 +9,7 @@
 #include "bulkhead/store/tx.h"
 #include "causal.h"
 #include "moves.h"
+#include "primary.h"
 
 enum { LINE_BYTES = 128, RANDOM_TAGS = 2 };
 
@@ -63,6 +64,8 @@ static void run_in_tx(struct node *n, unsigned tag, const char *line, uint64_t n
 static struct write *begin_write(struct node *n, unsigned tag, enum write_kind kind)
 {
 	BH_ASSERT(sim.writes < WRITES_MAX && worker_is_running(worker_of(n, tag)));
+	if (primary_accepts(n, tag))
+		primary_check_write(n, tag);
 	tx_begin(&worker_enter(worker_of(n, tag))->sh);
 	run_in_tx(n, tag, "SADD @writes #", sim.writes);
 	sim.write[sim.writes] =
@@ -260,7 +263,7 @@ void workload_random(struct node *n)
 	unsigned choice = below(20);
 	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
 	if (!node_takes_writes(n) || !worker_is_running(worker_of(n, tag)) ||
-	    !moves_accepts(n, tag) || causal_is_gated(n))
+	    !moves_accepts(n, tag) || !primary_accepts(n, tag) || causal_is_gated(n))
 		return;
 	causal_admit(worker_of(n, tag));
 	if (choice == 19 && other % 2 == 0)
@@ -273,7 +276,8 @@ void workload_random(struct node *n)
 		delete_key(n, tag);
 	else if (choice == 4)
 		(void)workload_publish(n, tag);
-	else if (choice == 3 && n->cross.shards == 0 && worker_of(n, tag) != worker_of(n, other))
+	else if (choice == 3 && n->cross.shards == 0 && primary_accepts(n, other) &&
+		 worker_of(n, tag) != worker_of(n, other))
 		(void)workload_begin_cross_shard(n, tag, other, below(20) * MS);
 	else
 		(void)workload_increment(n, tag);

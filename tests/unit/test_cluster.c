@@ -48,7 +48,7 @@ static void setup(void)
 	routes->primary[0] = 0;
 	routes->primary[1] = routes->primary[2] = 2;
 	page.routes_version = 1;
-	topology_init(&topology, &settings, &page);
+	topology_init(&topology, &settings, &page, false);
 }
 
 static const char *redirection(unsigned slot, unsigned partitions, const struct caller *caller)
@@ -75,7 +75,7 @@ START_TEST(serves_nothing_before_the_first_routes)
 {
 	setup();
 	page.routes_version = 0;
-	topology_init(&topology, &settings, &page);
+	topology_init(&topology, &settings, &page, false);
 	ck_assert_str_eq(redirection(5, 1, &plain), "CLUSTERDOWN Hash slot not served");
 	page.routes_version = 1;
 	ck_assert(topology_is_stale(&topology));

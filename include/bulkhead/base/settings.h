@@ -61,6 +61,7 @@ enum settings_appendfsync { FSYNC_ALWAYS, FSYNC_EVERYSEC, FSYNC_NO };
 enum settings_rdb_on_save { RDB_ON_SAVE_NO, RDB_ON_SAVE_YES, RDB_ON_SAVE_REDIS };
 enum settings_endpoint_type { ENDPOINT_IP, ENDPOINT_HOSTNAME, ENDPOINT_UNKNOWN };
 enum settings_consistency { CONSISTENCY_EVENTUAL, CONSISTENCY_CAUSAL };
+enum settings_writers { WRITERS_AUTO, WRITERS_ANY, WRITERS_PRIMARY };
 enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
 enum settings_statsd_format { STATSD_FORMAT_DOGSTATSD, STATSD_FORMAT_PLAIN };
 enum settings_maxmemory_policy {
@@ -337,6 +338,14 @@ static inline unsigned settings_min_replicas(const struct settings *s)
 {
 	bool is_on = s->min_replicas_max_lag != 0 && s->replicaof[0] == '\0';
 	return is_on ? (unsigned)s->min_replicas_to_write : 0;
+}
+
+/* Does a new cluster have primaries? */
+static inline bool settings_prefer_primary(const struct settings *s)
+{
+	if (s->writers != WRITERS_AUTO)
+		return s->writers == WRITERS_PRIMARY;
+	return s->replication_factor != 0 && s->replication_factor_max == 0;
 }
 
 /* ---- Documentation ------------------------------------------------------------------------ */

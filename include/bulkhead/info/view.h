@@ -6,10 +6,12 @@
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/mesh/routes.h"
 
 struct node_view {
 	const struct settings *settings;
 	const struct clockpage *clock;
+	const struct mesh_routes *routes; /* may be NULL */
 	const struct shardpage *shards[BH_SHARDS_MAX];
 	const struct proxypage *const *proxies;
 	unsigned shard_count, proxy_count;
@@ -19,5 +21,13 @@ struct node_view {
 	bool is_loading;
 	bool uses_epoll;
 };
+
+/* Returns the routes if the node is the primary or a replica of all keys, and else NULL. */
+static inline const struct mesh_routes *node_view_roles(const struct node_view *node)
+{
+	bool has_roles = node->routes != NULL && node->routes->has_primary &&
+			 !settings_is_cluster(node->settings);
+	return has_roles ? node->routes : NULL;
+}
 
 #endif

@@ -113,6 +113,7 @@ struct node_start {
 };
 
 struct node_shutdown {
+	_Atomic uint64_t is_final;   /* the node is stopping, and not for an upgrade */
 	_Atomic uint64_t is_waiting; /* for lagging peers; proxies hold writes */
 	_Atomic uint64_t until_ms;   /* monotonic: the end of the wait; 0: there is no shutdown */
 	_Atomic uint64_t aborts;     /* SHUTDOWN ABORT commands that have taken effect */
@@ -134,6 +135,8 @@ struct clockpage {
 	_Alignas(64) struct node_follower follower;
 	_Alignas(64) struct node_start start;
 	_Alignas(64) struct node_shutdown shutdown;
+	/* The cluster has primaries, by the member file. It counts until there are routes. */
+	_Alignas(64) _Atomic uint32_t expects_primary;
 	/* Since when, by the monotonic clock, clients' writes are refused because no peer would get
 	 * them (ADR 53); 0: they are not. */
 	_Alignas(64) _Atomic uint64_t leaving_since_ms;

@@ -132,6 +132,11 @@ struct proxypage {
 	_Alignas(64) _Atomic uint64_t claimed_bytes;
 	_Atomic uint64_t claimed_sample;
 	_Atomic uint64_t subscription_bytes;
+	/* For gossip, under `writers = primary`. */
+	_Atomic uint64_t routes_drained; /* mesh/routes.h */
+	_Atomic uint64_t alive_ms;       /* monotonic; stored several times a second */
+	/* FAILOVER: a count << 16, plus the successor's node id or 0. */
+	_Atomic uint64_t failover_request;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

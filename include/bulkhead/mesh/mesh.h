@@ -15,6 +15,7 @@
 #define BULKHEAD_MESH_MESH_H
 
 #include "bulkhead/ipc/limits.h"
+#include "bulkhead/mesh/partset.h"
 #include "bulkhead/mesh/table.h"
 
 struct mesh;
@@ -70,6 +71,8 @@ struct mesh_config {
 	unsigned factor; /* replication-factor; 0: every node holds every partition */
 	bool has_routes; /* cluster-enabled, or a factor */
 	bool is_causal;
+	bool prefers_primary;    /* if the cluster is new */
+	struct partset writable; /* by the workers, under the routes that they have now */
 	unsigned protocol_max; /* not 0: for tests, it acts as a release with that newest version */
 	enum mesh_catch_up catch_up; /* that the previous mesh of a running node had reached */
 	uint64_t pending_bytes;      /* that may wait for a cut in causal mode; 0: the default */
@@ -79,6 +82,8 @@ struct mesh_config {
 	void (*log)(void *context, bool is_warning, const char *line);
 	void *log_context;
 };
+
+enum mesh_writers { MESH_WRITERS_AUTO, MESH_WRITERS_ANY, MESH_WRITERS_PRIMARY };
 
 /* May change at any time. */
 struct mesh_options {
@@ -90,8 +95,10 @@ struct mesh_options {
 	bool merge_data;         /* cluster-merge-data */
 	bool serves_while_syncing;
 	uint64_t consistency_wait_ms;
-	unsigned factor_max; /* replication-factor-max */
-	uint64_t hot_rate;   /* hot-partition-rate */
+	enum mesh_writers writers;
+	unsigned failover_quorum; /* 0: half of the members, rounded up */
+	unsigned factor_max;      /* replication-factor-max */
+	uint64_t hot_rate;        /* hot-partition-rate */
 	/* cluster-audit-interval; 0: this node begins no audits. */
 	uint64_t audit_interval_ms;
 	struct mesh_endpoint endpoint;
@@ -114,6 +121,23 @@ const char *mesh_check(const struct mesh *m);
 enum mesh_catch_up mesh_catch_up(const struct mesh *m);
 /* The node is still loading its files, so the time so far does not count as waiting for peers. */
 void mesh_note_loading(struct mesh *m);
+
+/* ---- primaries; the driver publishes a step's routes before it writes the step's output ---- */
+
+/* The rest of the node. */
+struct mesh_host {
+	bool is_stopping;   /* the node is shutting down */
+	bool is_restarting; /* this gossip process is about to be replaced */
+	bool has_no_proxy;
+	/* The mesh_routes_version() under which every proxy has drained (routes.h), or 0. */
+	uint64_t drained_version;
+};
+
+/* Before a step. */
+void mesh_set_host(struct mesh *m, const struct mesh_host *host);
+/* Returns the mono_us until which the workers may write the routes' `writable` partitions. It is
+ * at most half a second ahead, and 0 while there are no routes. */
+uint64_t mesh_lease_us(const struct mesh *m);
 
 /* ---- streams: each is valid until the driver passes it to mesh_close() ---- */
 
@@ -201,6 +225,7 @@ struct mesh_peer_status {
 	uint64_t lag_bytes, lag_ms; /* backlog that it has not acknowledged, and for how long */
 	uint64_t bytes_sent, bytes_received;
 	uint64_t states_sent, states_received; /* partitions */
+	struct primary_share primary;
 };
 
 /* Numbers of partitions; all 0 without a replication factor. */
@@ -232,12 +257,25 @@ struct mesh_audit_status {
 	char last_divergence[MESH_ERROR_SIZE]; /* names a key: not for clients */
 };
 
+/* All 0 but `dissent` under `writers = any`. */
+struct mesh_primary_status {
+	uint32_t has_primary;
+	uint32_t quorum, heard; /* members, with this node */
+	uint32_t vacant;        /* partitions without a primary */
+	uint32_t can_hand_over; /* a peer could take some of this node's partitions */
+	struct primary_share own;
+	struct primary_share sole;      /* of the node that has all partitions, if there is one */
+	char obstacle[MESH_ERROR_SIZE]; /* why some writes are not taken; or empty */
+	char dissent[MESH_ERROR_SIZE];  /* a member's `writers` is not in force; or empty */
+};
+
 struct mesh_status {
 	uint32_t catch_up;           /* enum mesh_catch_up */
 	uint32_t missing_partitions; /* in which it has not caught up */
 	uint32_t gate;               /* enum mesh_gate */
 	uint64_t gate_timeouts, pending_bytes;
 	struct mesh_placement_status placement;
+	struct mesh_primary_status primary;
 	uint64_t received_ms, stable_ms; /* the lowest of all shards; see WORKER_WATERMARKS */
 	uint64_t rejected;               /* inbound connections that never became a peer's */
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE]; /* "address: cause" */

@@ -18,6 +18,8 @@
 enum {
 	GOSSIP_STATUS_PERIOD_MS = 100,
 	GOSSIP_STATUS_STALE_MS = 2000,
+	/* Proxies send no writes so close to the end of the lease: a worker would refuse them. */
+	GOSSIP_LEASE_MARGIN_MS = 150,
 	GOSSIP_PEER_UNKNOWN = MESH_PEER_ONLINE + 1, /* the state of every peer in a stale status */
 };
 
@@ -41,7 +43,10 @@ struct gossip_acks {
 };
 
 struct gossippage {
-	_Atomic uint64_t status_version, acks_version, routes_version;
+	_Atomic uint64_t status_version, acks_version;
+	/* Every worker and proxy polls these, so they do not share a cache line with the above. */
+	_Alignas(64) _Atomic uint64_t routes_version;
+	_Atomic uint64_t lease_ms; /* mesh_lease_us(); stored after the routes that it is for */
 	_Atomic uint64_t catch_up; /* mesh_catch_up() + 1; 0: gossip has not run yet */
 	struct mesh_routes routes[2];
 	struct gossip_acks acks[2];
@@ -60,6 +65,13 @@ enum mesh_catch_up gossippage_catch_up(const struct gossippage *page, const stru
 /* Copies the routes, with counts and indexes in range and hosts printable. Returns the version
  * that they have, or 0 if there are none yet or they changed too often to be read. */
 uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *ret);
+
+/* Under `writers = primary`: returns true if gossip runs and hears the quorum, so that the routes
+ * can be trusted. Call it before reading them. */
+static inline bool gossippage_has_lease(const struct gossippage *page, uint64_t mono_ms)
+{
+	return mono_ms < atomic_load_explicit(&page->lease_ms, memory_order_acquire);
+}
 
 /* Counts the peers that have acknowledged the given backlog position of every shard. Returns the
  * smallest number of them that receive any one of `partitions`, or all if that set is empty. */

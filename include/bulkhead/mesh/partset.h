@@ -75,6 +75,19 @@ static inline struct partset partset_without(struct partset set, const struct pa
 	return set;
 }
 
+static inline struct partset partset_common(struct partset set, const struct partset *other)
+{
+	for (unsigned i = 0; i < PARTSET_WORDS; i++)
+		set.word[i] &= other->word[i];
+	return set;
+}
+
+static inline bool partset_equals(const struct partset *a, const struct partset *b)
+{
+	return ((a->word[0] ^ b->word[0]) | (a->word[1] ^ b->word[1]) | (a->word[2] ^ b->word[2]) |
+		(a->word[3] ^ b->word[3])) == 0;
+}
+
 static inline bool partset_includes(const struct partset *set, const struct partset *other)
 {
 	const struct partset rest = partset_without(*other, set);

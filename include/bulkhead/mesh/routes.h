@@ -1,5 +1,10 @@
 /* Which node serves which partition, as one node sees it: what CLUSTER SLOTS and MOVED are made
- * from. Plain data, fit for shared memory. */
+ * from. Plain data, fit for shared memory.
+ *
+ * Under `writers = primary` there are routes without cluster mode too, and they say who is primary.
+ * Proxies and workers have them in their topology (redis_cluster/topology.h); any other process
+ * calls gossippage_routes() and gossippage_has_lease() (mesh/page.h).
+ */
 #ifndef BULKHEAD_MESH_ROUTES_H
 #define BULKHEAD_MESH_ROUTES_H
 
@@ -22,14 +27,37 @@ struct route_node {
 struct mesh_routes {
 	uint32_t node_count; /* 0: no routes yet */
 	/* Index of the node that clients should prefer, among those that are up and serve the
-	 * partition; else ROUTE_NONE. Nodes that see the same cluster choose the same one. */
+	 * partition; else ROUTE_NONE. Nodes that see the same cluster choose the same one.
+	 * With `has_primary` it is the one node that takes its writes, or is about to. */
 	uint8_t primary[BH_PARTITIONS];
 	/* Without a primary, the node to list the partition under, since clients refuse a slot map
 	 * with holes. ROUTE_NONE while a new cluster has yet to serve it. */
 	uint8_t placeholder[BH_PARTITIONS];
 	struct partset hot;                      /* these have extra replicas */
 	struct route_node node[ROUTE_NODES_MAX]; /* this node, then the others by id */
+
+	/* The rest is 0 under `writers = any`. */
+	uint32_t has_primary;
+	uint32_t has_quorum; /* 0: this node has lacked it for a second, and names no primary */
+	/* Proxies must hold new commands, and store the version of these routes in their
+	 * `routes_drained` once the shards have answered all earlier ones. */
+	uint32_t is_draining;
+	struct partset writable;             /* by this node's workers, while the lease lasts */
+	uint64_t arena_epoch[BH_SHARDS_MAX]; /* a shard that has another one must not write */
+	uint64_t epoch[BH_PARTITIONS];
 };
+
+/* With `has_primary` and without cluster mode: returns the primary of all keys, or NULL if there is
+ * none at the moment. It is this node if it is routes->node; routes->epoch[0] is its epoch. */
+static inline const struct route_node *routes_sole_primary(const struct mesh_routes *routes)
+{
+	return routes->primary[0] != ROUTE_NONE ? &routes->node[routes->primary[0]] : NULL;
+}
+
+static inline unsigned endpoint_port(const struct mesh_endpoint *e)
+{
+	return e->port != 0 ? e->port : e->tls_port;
+}
 
 /* Returns NULL until a new mesh knows enough to replace its predecessor's routes. The result is
  * valid until the next mesh_step(). */

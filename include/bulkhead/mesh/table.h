@@ -12,6 +12,7 @@
 
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/limits.h"
+#include "bulkhead/mesh/primary.h"
 
 enum {
 	MEMBERS_MAX = 128,
@@ -47,6 +48,8 @@ struct member_table {
 	bool is_read_only; /* no peer would get further writes */
 	unsigned protocol; /* the version that the cluster uses; 0 stands for the oldest */
 	struct pins pins;
+	struct writers_mode writers;
+	struct primary_row primary[BH_PARTITIONS];
 	unsigned rows, seeds;
 	struct member row[MEMBER_ROWS_MAX]; /* in order of arrival */
 	/* The node that last answered at each address of `peers`. */
@@ -77,6 +80,9 @@ bool pins_decode(struct wire *in, struct pins *ret);
 /* Likewise, with no line for the oldest version. Decoding returns that one if there is no line. */
 void protocol_encode(unsigned version, struct buf *out);
 unsigned protocol_decode(struct wire *in);
+
+/* Returns the mode in force at a node that starts with this table, which may be NULL. */
+struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary);
 
 /* Appends at most MEMBERSHIP_TEXT_MAX bytes. */
 void membership_encode(const struct member_table *ms, struct buf *out);

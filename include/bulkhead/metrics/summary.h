@@ -32,6 +32,11 @@ struct summary_peer {
 	double lag_s, lag_bytes;
 };
 
+struct summary_primary {
+	char node[SUMMARY_WORD_MAX], reason[SAMPLE_VALUE_MAX];
+	double partitions, age_s;
+};
+
 /* The most frequent commands or error codes of the interval, in descending order. */
 struct summary_ranking {
 	unsigned count;
@@ -61,9 +66,10 @@ struct summary {
 	struct summary_condition condition[SUMMARY_CONDITIONS_MAX];
 	struct summary_persistence persistence;
 	struct summary_load load;
-	unsigned process_count, peer_count;
+	unsigned process_count, peer_count, primary_count;
 	struct summary_process process[SUMMARY_PROCESSES_MAX];
 	struct summary_peer peer[SUMMARY_PEERS_MAX];
+	struct summary_primary primary[SUMMARY_PEERS_MAX];
 	struct summary_ranking commands, errors;
 };
 

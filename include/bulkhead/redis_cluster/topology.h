@@ -14,6 +14,7 @@ struct topology {
 	uint64_t version;              /* of the routes in the page; 0: none yet */
 	struct mesh_routes routes;     /* always has this node */
 	struct partset served;         /* commands for these run here */
+	struct partset copies;         /* reads of these may run here; includes `served` */
 	struct partset primaries;      /* CLUSTER SLOTS gives these to this node */
 };
 
@@ -25,9 +26,9 @@ struct caller {
 };
 
 /* Both pointers must stay valid. Until gossip publishes routes, the node appears to be alone: with
- * all slots, or with none under a replication factor. */
+ * all slots, or with none under a replication factor or if it `expects_primary`. */
 void topology_init(struct topology *t, const struct settings *settings,
-		   const struct gossippage *page);
+		   const struct gossippage *page, bool expects_primary);
 
 static inline bool topology_is_stale(const struct topology *t)
 {

@@ -65,6 +65,8 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 void mut_emit_move_target(struct shard *sh, const struct effect *move, struct effect_sink *sink);
 /* Empties one database, or all with EFFECT_ALL_DBS: O(partitions); the memory is freed in steps. */
 void mut_flush(struct shard *sh, unsigned db);
+/* The same for one partition. The caller tells tracking clients. */
+void mut_flush_partition(struct shard *sh, unsigned db, unsigned partition);
 void mut_swapdb(struct shard *sh, unsigned a, unsigned b);
 /* The same for the partitions first … last alone, for reading what another shard had written. No
  * effect is told. */

@@ -175,6 +175,14 @@ struct memory_account {
 	bool (*may_abort)(struct shard *sh);
 };
 
+/* Under `writers = primary`; else all 0. */
+struct write_fence {
+	bool has_primary;
+	bool is_in_use;    /* some partition is fenced */
+	bool mutes_events; /* of fenced partitions: all, not only expiry and eviction */
+	uint64_t partitions[BH_PARTITIONS / 64]; /* that only peers' writes may change */
+};
+
 /* Whose request the open transaction runs; all 0: nobody's. */
 struct origin {
 	uint64_t client; /* id */
@@ -196,6 +204,7 @@ struct shard {
 	struct post post;
 	struct journal journal;
 	struct recording recording;
+	struct write_fence fence;
 	unsigned notify;      /* events that are wanted: enum settings_notify; see store/notify.h */
 	uint64_t links_alive; /* links whose proxies live, a bit each; see store/channels.h */
 	uint64_t now_ms;      /* wall clock of the running request; one value for all it does */
@@ -253,7 +262,12 @@ static inline uint64_t shard_expiry_ms(const struct shard *sh)
 static inline uint64_t shard_reclaim_ms(const struct shard *sh)
 {
 	uint64_t expired = shard_expiry_ms(sh), limit = sh->recording.reclaim_ms;
-	return limit != 0 && limit < expired ? limit : expired;
+	return limit != 0 && limit < expired && !sh->fence.has_primary ? limit : expired;
+}
+
+static inline bool shard_is_fenced(const struct shard *sh, unsigned partition)
+{
+	return sh->fence.partitions[partition / 64] >> partition % 64 & 1;
 }
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/tracking.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -19,11 +20,27 @@ static bool flush_mode_is_valid(struct exec *x)
 	return false;
 }
 
+/* Under `writers = primary` a node empties only the partitions whose primary it is. */
+static void flush(const struct exec *x, unsigned db)
+{
+	struct shard *sh = x->sh;
+	if (!sh->fence.is_in_use) {
+		mut_flush(sh, db);
+		return;
+	}
+	const unsigned end = partition_first(sh->index + 1, x->shards);
+	for (unsigned p = partition_first(sh->index, x->shards); p < end; p++) {
+		if (!shard_is_fenced(sh, p))
+			mut_flush_partition(sh, db, p);
+	}
+	tracking_flushed(sh);
+}
+
 void run_flushall(struct exec *x)
 {
 	if (!flush_mode_is_valid(x))
 		return;
-	mut_flush(x->sh, EFFECT_ALL_DBS);
+	flush(x, EFFECT_ALL_DBS);
 	resp_write_ok(x->reply);
 }
 
@@ -31,7 +48,7 @@ void run_flushdb(struct exec *x)
 {
 	if (!flush_mode_is_valid(x))
 		return;
-	mut_flush(x->sh, x->db);
+	flush(x, x->db);
 	resp_write_ok(x->reply);
 }
 

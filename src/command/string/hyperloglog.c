@@ -186,8 +186,10 @@ static void count_one(struct exec *x)
 	struct entry *e = exec_lookup(x, &k);
 	if (!read_value(x, e, &bytes, &len))
 		return;
+	const bool may_cache = !shard_is_fenced(x->sh, k.partition);
 	if (bytes && hll_cached(bytes, &count)) {
-		(void)make_raw(x, &k, e);
+		if (may_cache)
+			(void)make_raw(x, &k, e);
 	} else if (bytes) {
 		uint8_t header[HLL_HEADER_BYTES];
 		const size_t at = HLL_HEADER_BYTES - sizeof(count);
@@ -196,7 +198,8 @@ static void count_one(struct exec *x)
 			return;
 		}
 		hll_set_cached(header, count);
-		write_part(x, &k, e, at, header + at, sizeof(count));
+		if (may_cache)
+			write_part(x, &k, e, at, header + at, sizeof(count));
 	}
 	resp_write_int(x->reply, (int64_t)count);
 }

@@ -34,9 +34,11 @@ static struct replica *replica_of(const struct shard *sh)
 
 /* ---- effects ---- */
 
-static void record_flush(struct replica *r, unsigned flushed)
+static void record_flush(struct replica *r, unsigned flushed, unsigned partition)
 {
-	for (unsigned p = r->first; p < r->end; p++) {
+	const bool is_whole = partition == EFFECT_ALL_PARTITIONS;
+	const unsigned end = is_whole ? r->end : partition + 1;
+	for (unsigned p = is_whole ? r->first : partition; p < end; p++) {
 		const struct key k = { .partition = (uint8_t)p };
 		const struct object o = key_object(r, 0, &k, TYPE_STRING);
 		audit_cancel(r, p);
@@ -96,7 +98,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	unsigned mark = replica_mark(r);
 	sh->tx.fixed_stamp = e->stamp;
 	if (e->kind == EFFECT_FLUSH)
-		record_flush(r, e->db);
+		record_flush(r, e->db, e->partition);
 	else if (e->partition != EFFECT_ALL_PARTITIONS)
 		record_key_effect(r, e);
 	sh->tx.fixed_stamp = 0;

@@ -86,6 +86,22 @@ static void put_peer(struct buf *out, const struct summary_peer *p)
 	json_end_object(out);
 }
 
+static void put_primaries(struct buf *out)
+{
+	json_begin_array(out, "primaries");
+	for (unsigned i = 0; i < summary.primary_count; i++) {
+		const struct summary_primary *p = &summary.primary[i];
+
+		json_begin_object(out, NULL);
+		json_put_string(out, "node", p->node);
+		json_put_string(out, "reason", p->reason);
+		put_number(out, "partitions", p->partitions);
+		put_number(out, "age_s", p->age_s);
+		json_end_object(out);
+	}
+	json_end_array(out);
+}
+
 static void put_ranking(struct buf *out, const char *name, const struct summary_ranking *r)
 {
 	json_begin_array(out, name);
@@ -158,6 +174,7 @@ void report_write_json(struct buf *out)
 	for (unsigned i = 0; i < summary.process_count; i++)
 		put_process(out, &summary.process[i]);
 	json_end_array(out);
+	put_primaries(out);
 	json_begin_array(out, "peers");
 	for (unsigned i = 0; i < summary.peer_count; i++)
 		put_peer(out, &summary.peer[i]);

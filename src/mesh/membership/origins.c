@@ -19,38 +19,20 @@ static uint64_t bit_in_word(unsigned node_id, unsigned word)
 	return node_id / 64 == word ? 1ull << node_id % 64 : 0;
 }
 
-static void put_set(struct buf *out, const struct nodeset *set)
-{
-	for (unsigned i = 0; i < WORDS; i++) {
-		for (uint64_t rest = set->word[i]; rest != 0; rest &= rest - 1)
-			wire_put_varint(out, i * 64 + (unsigned)__builtin_ctzll(rest));
-	}
-	wire_put_varint(out, 0);
-}
-
-static void read_set(struct wire *in, struct nodeset *ret)
-{
-	*ret = (struct nodeset){ 0 };
-	for (uint64_t id = wire_varint(in); id != 0; id = wire_varint(in)) {
-		if (wire_require(in, id <= NODE_ID_MAX))
-			ret->word[id / 64] |= 1ull << id % 64;
-	}
-}
-
 void origins_put(const struct mesh *m, struct buf *out)
 {
 	wire_put_u8(out, m->origins.merge_data);
-	put_set(out, &m->origins.seen);
-	put_set(out, &m->origins.with_data);
-	put_set(out, &m->origins.without_data);
+	nodeset_put(out, &m->origins.seen);
+	nodeset_put(out, &m->origins.with_data);
+	nodeset_put(out, &m->origins.without_data);
 }
 
 void origins_read(struct wire *in, struct origins *ret)
 {
 	ret->merge_data = wire_u8(in) != 0;
-	read_set(in, &ret->seen);
-	read_set(in, &ret->with_data);
-	read_set(in, &ret->without_data);
+	nodeset_read(in, &ret->seen);
+	nodeset_read(in, &ret->with_data);
+	nodeset_read(in, &ret->without_data);
 }
 
 void origins_send(const struct mesh *m, struct peer_link *l)

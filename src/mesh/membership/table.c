@@ -6,6 +6,8 @@
  *   protocol VERSION .
  *   pins VERSION ID... .
  *   seed ID ADDRESS
+ *   writers VERSION primary|any
+ *   primary FIRST LAST EPOCH ID REASON SINCE-MS .
  *   end
  *
  * Invariant: the order of rows is total, so the result of merging does not depend on their arrival.
@@ -22,7 +24,7 @@
 
 /* `peers` has at most 2000 bytes. */
 _Static_assert(MEMBER_ROWS_MAX *(54 + MEMBER_ADDRESS_SIZE) + MEMBERSHIP_SEEDS_MAX * 12 + 2000 +
-			       BH_PARTITIONS * 5 + 300 <=
+			       BH_PARTITIONS * 5 + 400 <=
 		       MEMBERSHIP_TEXT_MAX,
 	       "holds any table");
 
@@ -131,8 +133,65 @@ unsigned protocol_decode(struct wire *in)
 	return wire_require(in, skip(in, ".\n")) && !in->is_bad ? version : PEER_VERSION_OLDEST;
 }
 
+/* A cluster that has never had primaries has no line. */
+static void writers_encode(const struct writers_mode *mode, struct buf *out)
+{
+	if (mode->has_primary || mode->version > 1)
+		buf_printf(out, "writers %" PRIu64 " %s\n", mode->version,
+			   mode->has_primary ? "primary" : "any");
+}
+
+static void writers_decode(struct wire *in, struct writers_mode *ret)
+{
+	if (!skip(in, "writers "))
+		return;
+	ret->version = read_number(in, 0, PRIMARY_EPOCH_MAX);
+	ret->has_primary = skip(in, "primary\n");
+	(void)wire_require(in, ret->has_primary || skip(in, "any\n"));
+}
+
+struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary)
+{
+	if (saved == NULL || (saved->writers.version == 0 && saved->rows <= 1))
+		return (struct writers_mode){ 0, prefers_primary };
+	if (saved->writers.version == 0 && !saved->writers.has_primary)
+		return (struct writers_mode){ 1, false };
+	return saved->writers;
+}
+
+/* Rows that do not fit are left out, and learned from the peers again. */
+static void primaries_encode(const struct primary_row *rows, size_t len_max, struct buf *out)
+{
+	enum { LINE_BYTES_MAX = 80 };
+	for (unsigned first = 0, last = 0; first < BH_PARTITIONS; first = ++last) {
+		const struct primary_row *row = &rows[first];
+		while (last + 1 < BH_PARTITIONS && row_equals(row, &rows[last + 1]))
+			last++;
+		if (row->epoch != 0 && out->len + LINE_BYTES_MAX <= len_max)
+			buf_printf(out, "primary %u %u %" PRIu64 " %u %u %" PRIu64 " .\n", first,
+				   last, row->epoch, row->node_id, row->reason, row->since_ms);
+	}
+}
+
+static void primaries_decode(struct wire *in, struct primary_row *ret)
+{
+	while (skip(in, "primary ")) {
+		struct primary_row row = { 0 };
+		uint64_t first = read_number(in, 0, BH_PARTITIONS - 1);
+		uint64_t last = read_number(in, first, BH_PARTITIONS - 1);
+		row.epoch = read_number(in, 1, PRIMARY_EPOCH_MAX);
+		row.node_id = (uint16_t)read_number(in, 1, NODE_ID_MAX);
+		row.reason = (uint8_t)read_number(in, 0, REASON__COUNT - 1);
+		row.since_ms = read_number(in, 0, UINT64_MAX);
+		while (!in->is_bad && first <= last)
+			ret[first++] = row;
+		(void)wire_require(in, skip(in, ".\n"));
+	}
+}
+
 void membership_encode(const struct member_table *ms, struct buf *out)
 {
+	const size_t len_max = out->len + MEMBERSHIP_TEXT_MAX - sizeof("end\n");
 	buf_printf(out, FIRST_LINE "node %u %" PRIu64 " %s %s\n", ms->node_id, ms->incarnation,
 		   ms->is_read_only ? "read-only" : "writable", ms->cluster_name);
 	for (unsigned i = 0; i < ms->rows; i++)
@@ -141,6 +200,8 @@ void membership_encode(const struct member_table *ms, struct buf *out)
 	pins_encode(&ms->pins, out);
 	for (unsigned i = 0; i < ms->seeds; i++)
 		buf_printf(out, "seed %u %s\n", ms->seed[i].node_id, ms->seed[i].address);
+	writers_encode(&ms->writers, out);
+	primaries_encode(ms->primary, len_max, out);
 	buf_append_str(out, "end\n");
 }
 
@@ -163,5 +224,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 		seed->node_id = (unsigned)read_number(&in, 1, NODE_ID_MAX);
 		read_word(&in, "\n", seed->address, sizeof(seed->address));
 	}
+	writers_decode(&in, &ret->writers);
+	primaries_decode(&in, ret->primary);
 	return skip(&in, "end\n") && in.left == 0;
 }

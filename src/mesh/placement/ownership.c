@@ -104,20 +104,6 @@ struct partset mesh_slot_partitions(const struct mesh *m, unsigned slot)
 
 /* ---- announcements ---- */
 
-static void put_set(struct buf *out, const struct partset *set)
-{
-	for (unsigned i = 0; i < PARTSET_WORDS; i++)
-		wire_put_u64(out, set->word[i]);
-}
-
-static struct partset read_set(struct wire *in)
-{
-	struct partset set;
-	for (unsigned i = 0; i < PARTSET_WORDS; i++)
-		set.word[i] = wire_u64(in);
-	return set;
-}
-
 static void announce_hostname(const struct mesh *m, struct peer_link *l)
 {
 	const char *name = m->ownership.endpoint.hostname;
@@ -139,8 +125,8 @@ static void announce(const struct mesh *m, struct peer_link *l)
 	if (version_is_spoken(m, l, 3))
 		announce_hostname(m, l);
 	size_t begin = peer_begin(out, PEER_OWNERSHIP);
-	put_set(out, &h->wants);
-	put_set(out, &h->serves);
+	partset_put(out, &h->wants);
+	partset_put(out, &h->serves);
 	wire_put_bytes(out, (struct slice){ (const uint8_t *)h->endpoint.host,
 					    strlen(h->endpoint.host) });
 	wire_put_varint(out, h->endpoint.port);
@@ -184,8 +170,8 @@ static uint16_t read_port(struct wire *in)
 void ownership_on_announcement(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_ownership next = { .has_arrived = true, .endpoint = l->ownership.endpoint };
-	next.wants = read_set(in);
-	next.serves = read_set(in);
+	next.wants = partset_read(in);
+	next.serves = partset_read(in);
 	printable_copy(next.endpoint.host, sizeof(next.endpoint.host), wire_bytes(in));
 	next.endpoint.port = read_port(in);
 	next.endpoint.tls_port = read_port(in);
@@ -261,7 +247,7 @@ static bool has_copy(const struct mesh *m, unsigned p)
 /* Returns true if every owner serves the partition, so that clients do not need this node. */
 static bool is_replaced(const struct mesh *m, unsigned p)
 {
-	if (ownership_is_owner(m, p) || m->ownership.placement.count == 0)
+	if (ownership_is_owner(m, p) || m->ownership.placement.count == 0 || is_primary(m, p))
 		return false;
 	if (m->ownership.factor == 0) {
 		for (unsigned i = 0; i < m->links; i++) {

@@ -1,6 +1,7 @@
 /* Builds the routes for clients from what this node and its peers serve.
  *
- * Invariant: the first node is this one, and a partition's primary serves that partition.
+ * Invariant: the first node is this one, and a partition's primary serves that partition. Under
+ * `writers = primary` it is the node in the partition's row instead.
  */
 #include "placement/routes.h"
 
@@ -56,6 +57,16 @@ static void copy_host(char host[MESH_HOST_SIZE], const char *address)
 	printable_copy(host, MESH_HOST_SIZE, text);
 }
 
+/* A primary stays one while its gossip restarts, and while only other members hear it. */
+static bool is_up(const struct mesh *m, unsigned node_id)
+{
+	const struct peer *peer = members_peer(m, node_id);
+	const struct route_node *known = find_node(&m->routing.routes, node_id);
+	return ownership_is_up(m, link_of_node(m, node_id)) ||
+	       (m->primary.is_on && peer != NULL && !peer->primary.has_failed && known != NULL &&
+		known->endpoint.host[0] != '\0');
+}
+
 static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned node_id)
 {
 	if (routes->node_count == ROUTE_NODES_MAX || find_node(routes, node_id) != NULL)
@@ -64,8 +75,8 @@ static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned 
 	const struct route_node *known = find_node(&m->routing.routes, node_id);
 	struct route_node *node = &routes->node[routes->node_count++];
 	node->node_id = node_id;
-	node->is_up = ownership_is_up(m, l);
-	if (!node->is_up) {
+	node->is_up = is_up(m, node_id);
+	if (!ownership_is_up(m, l)) {
 		if (known != NULL)
 			node->endpoint = known->endpoint;
 		return;
@@ -124,6 +135,25 @@ static void choose_placeholders(const struct mesh *m, struct mesh_routes *routes
 	}
 }
 
+static void follow_rows(const struct mesh *m, struct mesh_routes *routes)
+{
+	const struct primary *pr = &m->primary;
+	routes->has_primary = true;
+	routes->has_quorum = !pr->stance.has_resigned;
+	routes->is_draining = pr->switching_us != 0 || pr->handover.stage == HANDOVER_DRAINING;
+	routes->writable = pr->writable;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		routes->arena_epoch[i] = m->channel[i].arena_epoch;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct primary_row *row = &m->members.table.primary[p];
+		const struct route_node *node = find_node(routes, row->node_id);
+		bool is_led = node != NULL && node->is_up && routes->has_quorum &&
+			      !partset_has(&pr->vacant, p);
+		routes->primary[p] = is_led ? (uint8_t)(node - routes->node) : ROUTE_NONE;
+		routes->epoch[p] = row->epoch;
+	}
+}
+
 /* A node that is leaving is listed while it still holds something. */
 static void build(const struct mesh *m, struct mesh_routes *routes)
 {
@@ -138,7 +168,15 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 	}
 	for (unsigned i = 0; i < h->placement.count; i++)
 		add_peer(m, routes, h->placement.id[i]);
+	for (unsigned p = 0; p < BH_PARTITIONS && m->primary.is_on; p++) {
+		if (!partset_has(&m->primary.vacant, p) && m->members.table.primary[p].node_id != 0)
+			add_peer(m, routes, m->members.table.primary[p].node_id);
+	}
 	qsort(routes->node + 1, routes->node_count - 1, sizeof(*routes->node), by_id);
+	if (m->primary.is_on) {
+		follow_rows(m, routes);
+		return;
+	}
 	choose_primaries(m, routes);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->load.extra[p] > 0)
@@ -150,18 +188,30 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 static void build_farewell(const struct mesh *m, struct mesh_routes *routes)
 {
 	*routes = m->routing.routes;
+	routes->has_primary = m->primary.is_on;
 	routes->node[0] = (struct route_node){ .node_id = m->self.node_id,
 					       .is_up = true,
 					       .endpoint = m->ownership.endpoint };
 	if (routes->node_count == 0)
 		routes->node_count = 1;
-	choose_primaries(m, routes);
+	if (!routes->has_primary)
+		choose_primaries(m, routes);
+	routes->writable = (struct partset){ 0 };
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (routes->primary[p] == 0)
+			routes->primary[p] = ROUTE_NONE;
+	}
 }
 
 static bool is_informed(const struct mesh *m)
 {
 	uint64_t patience_us = channels_have_reported(m) ? START_US : WORKERS_START_US;
 	if (m->routing.version != 0 || elapsed_us(m, m->created_us) > patience_us)
+		return true;
+	/* The workers go on under the previous lease while this process confirms its rows. */
+	if (m->primary.is_on && !partset_is_empty(&m->primary.unfenced))
+		return elapsed_us(m, m->created_us) > LEASE_US && channels_have_reported(m);
+	if (!partset_is_empty(&m->primary.active))
 		return true;
 	for (unsigned i = 0; i < m->links; i++) {
 		if (!m->link[i]->ownership.has_arrived)
@@ -176,7 +226,7 @@ static bool has_liveness_changed(const struct mesh *m)
 	const struct mesh_routes *routes = &m->routing.routes;
 	for (unsigned i = 1; i < routes->node_count; i++) {
 		const struct route_node *node = &routes->node[i];
-		if (node->is_up != ownership_is_up(m, link_of_node(m, node->node_id)))
+		if (node->is_up != is_up(m, node->node_id))
 			return true;
 	}
 	for (unsigned i = 0; i < m->links; i++) {

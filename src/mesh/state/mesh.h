@@ -21,6 +21,7 @@
 #include "state/libraries.h"
 #include "state/membership.h"
 #include "state/placement.h"
+#include "state/primary.h"
 #include "util/containers.h"
 
 enum {
@@ -39,10 +40,6 @@ enum {
 	WINDOW_BYTES = 4 * CHUNK_BYTES, /* a stream with this much output takes no more deltas */
 	OUTPUT_BYTES_MAX = 8 << 20,     /* nor, with this much, reports, states or messages */
 	RECENT_WARNINGS = 2 * MESH_STATUS_MAX,
-};
-
-struct nodeset {
-	uint64_t word[(NODE_ID_MAX + 1) / 64];
 };
 
 /* See PEER_ORIGINS. */
@@ -115,6 +112,7 @@ struct peer {
 	char address[MESH_ADDRESS_SIZE]; /* of its latest link */
 	struct last_error error;
 	struct mesh_time contact;
+	struct peer_primary primary;
 	uint64_t bytes_sent, bytes_received, states_sent, states_received;
 	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
 	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
@@ -237,6 +235,7 @@ struct peer_link {
 	struct link_cuts *cuts; /* NULL in eventual mode */
 	struct link_ownership ownership;
 	struct link_release release;
+	struct link_primary primary;
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 };
 
@@ -344,6 +343,7 @@ struct mesh {
 	uint64_t release_rounds;
 	struct routing routing;
 	struct load load;
+	struct primary primary;
 
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
@@ -360,6 +360,12 @@ static inline const struct member *members_self(const struct mesh *m)
 static inline bool has_caught_up(const struct mesh *m, unsigned p)
 {
 	return !partset_has(&m->catch_up.missing, p);
+}
+
+/* Returns true if the cluster has primaries and the partition's row names this node. */
+static inline bool is_primary(const struct mesh *m, unsigned p)
+{
+	return m->primary.is_on && partset_has(&m->primary.named, p);
 }
 
 static inline uint64_t min_u64(uint64_t a, uint64_t b)

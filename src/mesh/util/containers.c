@@ -71,3 +71,35 @@ void stored_free(struct stored_vector *s)
 		mem_free(s->vector);
 	*s = (struct stored_vector){ 0 };
 }
+
+void nodeset_put(struct buf *out, const struct nodeset *set)
+{
+	for (unsigned i = 0; i < sizeof(set->word) / sizeof(*set->word); i++) {
+		for (uint64_t rest = set->word[i]; rest != 0; rest &= rest - 1)
+			wire_put_varint(out, i * 64 + (unsigned)__builtin_ctzll(rest));
+	}
+	wire_put_varint(out, 0);
+}
+
+void nodeset_read(struct wire *in, struct nodeset *ret)
+{
+	*ret = (struct nodeset){ 0 };
+	for (uint64_t id = wire_varint(in); id != 0; id = wire_varint(in)) {
+		if (wire_require(in, id <= NODE_ID_MAX))
+			ret->word[id / 64] |= 1ull << id % 64;
+	}
+}
+
+void partset_put(struct buf *out, const struct partset *set)
+{
+	for (unsigned i = 0; i < PARTSET_WORDS; i++)
+		wire_put_u64(out, set->word[i]);
+}
+
+struct partset partset_read(struct wire *in)
+{
+	struct partset set;
+	for (unsigned i = 0; i < PARTSET_WORDS; i++)
+		set.word[i] = wire_u64(in);
+	return set;
+}

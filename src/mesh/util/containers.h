@@ -1,4 +1,4 @@
-/* Byte queues and compactly stored vectors. Both are empty when zeroed. */
+/* Byte queues, compactly stored vectors and sets of nodes. All are empty when zeroed. */
 #ifndef BULKHEAD_MESH_UTIL_CONTAINERS_H
 #define BULKHEAD_MESH_UTIL_CONTAINERS_H
 
@@ -39,5 +39,25 @@ void stored_add(struct stored_vector *s, const struct span *span);
 void stored_join(struct stored_vector *s, const struct vector *v);
 bool stored_includes(const struct stored_vector *s, const struct stored_vector *other);
 void stored_free(struct stored_vector *s);
+
+struct nodeset {
+	uint64_t word[(NODE_ID_MAX + 1) / 64];
+};
+
+static inline bool nodeset_has(const struct nodeset *set, unsigned node_id)
+{
+	return set->word[node_id / 64] >> node_id % 64 & 1;
+}
+
+static inline void nodeset_add(struct nodeset *set, unsigned node_id)
+{
+	set->word[node_id / 64] |= 1ull << node_id % 64;
+}
+
+/* On the wire: the ids as varints, ended by 0; and four u64. */
+void nodeset_put(struct buf *out, const struct nodeset *set);
+void nodeset_read(struct wire *in, struct nodeset *ret);
+void partset_put(struct buf *out, const struct partset *set);
+struct partset partset_read(struct wire *in);
 
 #endif

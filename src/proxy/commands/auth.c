@@ -7,6 +7,7 @@
 #include "acl/users.h"
 #include "commands.h"
 #include "proxy.h"
+#include "redirect/primary.h"
 #include "reply/reply.h"
 
 #define WRONG_PASSWORD "WRONGPASS invalid username-password pair or user is disabled."
@@ -93,6 +94,12 @@ void proxy_auth(struct client *c, uint32_t argc, const struct arg *argv)
 		reply_ok(c);
 }
 
+static bool is_replica(void)
+{
+	const struct mesh_routes *routes = primary_roles();
+	return proxy.settings.replicaof[0] || (routes != NULL && routes->primary[0] != 0);
+}
+
 static void reply_hello(struct client *c)
 {
 	struct buf *out = client_reply(c);
@@ -108,7 +115,7 @@ static void reply_hello(struct client *c)
 	resp_write_bulk_str(out, "mode");
 	resp_write_bulk_str(out, settings_is_cluster(&proxy.settings) ? "cluster" : "standalone");
 	resp_write_bulk_str(out, "role");
-	resp_write_bulk_str(out, proxy.settings.replicaof[0] ? "replica" : "master");
+	resp_write_bulk_str(out, is_replica() ? "replica" : "master");
 	resp_write_bulk_str(out, "modules");
 	resp_write_array_head(out, 0);
 	client_reply_end(c);

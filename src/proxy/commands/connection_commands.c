@@ -78,7 +78,7 @@ void proxy_reset(struct client *c, uint32_t argc, const struct arg *argv)
 	pubsub_close(c);
 	tracking_close(c);
 	c->flags &= ~(uint32_t)(CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP | CLIENT_NO_EVICT |
-				CLIENT_NO_TOUCH);
+				CLIENT_NO_TOUCH | CLIENT_READS_REPLICAS);
 	c->db = 0;
 	c->resp = 2;
 	c->name[0] = 0;

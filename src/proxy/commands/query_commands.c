@@ -23,6 +23,10 @@ static void answer(struct client *c, enum command_id id, uint32_t argc, const st
 		buf_free(&out);
 		return;
 	}
+	if (id == COMMAND_readonly)
+		c->flags |= CLIENT_READS_REPLICAS;
+	else if (id == COMMAND_readwrite)
+		c->flags &= ~(uint32_t)CLIENT_READS_REPLICAS;
 	buf_append(client_reply(c), out.data, out.len);
 	client_reply_end(c);
 	buf_free(&out);

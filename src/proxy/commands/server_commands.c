@@ -4,10 +4,12 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
+#include "commands/failover_commands.h"
 #include "commands/replicaof_commands.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "pubsub/monitor.h"
+#include "redirect/primary.h"
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "routing/route.h"
@@ -33,6 +35,8 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argv;
 	if (proxy.settings.replicaof[0]) {
 		replicaof_write_role(out);
+	} else if (primary_roles() != NULL) {
+		failover_write_role(c, out);
 	} else {
 		resp_write_array_head(out, 3);
 		resp_write_bulk_str(out, "master");

@@ -24,17 +24,19 @@ void redirect_start(void)
 {
 	started_ms = proxy.mono_ms;
 	proxy.may_redirect = proxy.gossip != NULL && settings_is_cluster(&proxy.settings);
-	if (settings_is_cluster(&proxy.settings))
-		topology_init(&topology, &proxy.settings, proxy.gossip);
+	proxy.routes = &topology.routes;
+	topology_init(&topology, &proxy.settings, proxy.gossip, proxy.clock->expects_primary);
 }
 
 const struct topology *redirect_topology(void)
 {
 	if (topology_is_stale(&topology)) {
-		const struct partset before = topology.served;
+		struct partset served = topology.served, copies = topology.copies;
 		topology_update(&topology);
-		const struct partset gone = partset_without(before, &topology.served);
-		partset_join(&lost, &gone);
+		served = partset_without(served, &topology.served);
+		copies = partset_without(copies, &topology.copies);
+		partset_join(&lost, &served);
+		partset_join(&lost, &copies);
 	}
 	return &topology;
 }
@@ -44,6 +46,18 @@ struct caller redirect_caller(const struct client *c)
 	return (struct caller){ .local = c->is_unix ? NULL : c->local,
 				.peer = c->is_unix ? NULL : c->peer,
 				.is_tls = c->tls != NULL };
+}
+
+/* Returns true if any node with a copy of the keys may run the command. */
+static bool may_use_copy(const struct client *c, const struct command *cmd, uint32_t argc,
+			 const struct arg *argv, const struct footprint *f)
+{
+	if (!(c->flags & CLIENT_READS_REPLICAS) && cmd->id != COMMAND_ssubscribe)
+		return false;
+	bool may_write = cmd->id == COMMAND_exec ? transaction_kind(c)->id == COMMAND_shard_exec
+						 : (cmd->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) ||
+							   scripts_may_write(cmd, argc, argv);
+	return !may_write && partset_includes(&topology.copies, &f->partitions);
 }
 
 static const char *redirection(const struct client *c, const struct footprint *f)
@@ -124,7 +138,9 @@ static bool redirect_exec(struct client *c)
 		return true;
 	}
 	transaction_each(c, add_to_footprint, &f);
-	const char *error = redirection(c, &f);
+	const char *error = may_use_copy(c, &command_table[COMMAND_exec], 0, NULL, &f)
+				    ? NULL
+				    : redirection(c, &f);
 	if (error == NULL) {
 		transaction_each(c, note_queued_writes, c);
 		return false;
@@ -188,6 +204,19 @@ bool redirect_needs_catch_up(const struct command *cmd, uint32_t argc, const str
 	return !may_move || !partset_includes(&elsewhere, &f.partitions);
 }
 
+struct partset redirect_needs_primary(const struct client *c, const struct command *cmd,
+				      uint32_t argc, const struct arg *argv)
+{
+	struct footprint f = { 0 };
+	if (cmd->where == RUN_ALL && (cmd->flags & CMD_WRITE))
+		return topology.primaries;
+	if (cmd->id != COMMAND_exec)
+		footprint_add(&f, cmd, argc, argv);
+	else if (c->transaction && !transaction_is_spoilt(c))
+		transaction_each(c, add_to_footprint, &f);
+	return may_use_copy(c, cmd, argc, argv, &f) ? (struct partset){ 0 } : f.partitions;
+}
+
 bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {
@@ -197,7 +226,7 @@ bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc
 	if (c->transaction && has_lost_watch(c))
 		return false; /* it is queued, but will not run */
 	footprint_add(&f, cmd, argc, argv);
-	if (!footprint_is_served(&f, &topology)) {
+	if (!footprint_is_served(&f, &topology) && !may_use_copy(c, cmd, argc, argv, &f)) {
 		client_error(c, c->transaction ? queue_refusal(c, &f) : redirection(c, &f));
 		return true;
 	}
@@ -219,12 +248,12 @@ static const char *blocked_refusal(struct client *c, const struct command *cmd, 
 {
 	struct footprint f = { 0 };
 	footprint_add(&f, cmd, argc, argv);
-	return redirection(c, &f);
+	return may_use_copy(c, cmd, argc, argv, &f) ? NULL : redirection(c, &f);
 }
 
 static bool is_moved_channel(const void *name, size_t len)
 {
-	return !partset_has(&topology.served, key_slot(name, len) / SLOTS_PER_PARTITION);
+	return !partset_has(&topology.copies, key_slot(name, len) / SLOTS_PER_PARTITION);
 }
 
 void redirect_cron(void)

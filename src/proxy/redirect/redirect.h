@@ -19,12 +19,15 @@ bool redirect_needs_catch_up(const struct command *cmd, uint32_t argc, const str
  * notes the command's partitions for WAIT, WATCH and the load figures. */
 bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv);
+/* Returns the partitions for which the command needs their primary. */
+struct partset redirect_needs_primary(const struct client *c, const struct command *cmd,
+				      uint32_t argc, const struct arg *argv);
 /* The client has been taken over from the previous proxy process. */
 void redirect_restore(struct client *c);
 /* Releases the clients of partitions that this node has stopped serving. */
 void redirect_cron(void);
 
-/* Returns the current routes. Only in cluster mode. */
+/* Returns the current routes. Without cluster mode they matter only with `has_primary`. */
 const struct topology *redirect_topology(void);
 struct caller redirect_caller(const struct client *c);
 

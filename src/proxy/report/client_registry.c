@@ -34,6 +34,8 @@ static const char *flag_letters(const struct client *c, char dst[16])
 		*at++ = 'A';
 	if (c->is_unix)
 		*at++ = 'U';
+	if (c->flags & CLIENT_READS_REPLICAS)
+		*at++ = 'r';
 	if (c->flags & CLIENT_NO_EVICT)
 		*at++ = 'e';
 	if (c->flags & CLIENT_NO_TOUCH)

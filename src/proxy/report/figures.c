@@ -38,6 +38,7 @@ const struct node_view *stats_view(void)
 	node = (struct node_view){
 		.settings = &proxy.settings,
 		.clock = proxy.clock,
+		.routes = proxy.routes,
 		.proxies = proxy.pages,
 		.shard_count = proxy.shard_count,
 		.proxy_count = proxy.page_count,

@@ -217,6 +217,11 @@ void again_end(struct pending *p)
 	p->again = NULL;
 }
 
+bool again_is_idle(void)
+{
+	return list_empty(&waiting);
+}
+
 /* Once round, with a mark at the end: who still cannot be sent goes behind it. */
 void again_step(void)
 {

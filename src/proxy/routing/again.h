@@ -38,6 +38,7 @@ void again_leave_slab(struct pending *p);
 size_t again_bytes(const struct pending *p);
 /* p is answered, or its client gone. */
 void again_end(struct pending *p);
+bool again_is_idle(void);
 /* Once a turn: sends what found no room before. */
 void again_step(void);
 

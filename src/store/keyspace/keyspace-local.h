@@ -40,6 +40,11 @@ struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition
  * likely as it has many; NULL if there is none. `rnd` is a random number. */
 struct keyspace *keyspace_pick(const struct shard *sh, unsigned db, enum keyspace_table table,
 			       uint64_t rnd, unsigned *ret_partition);
+/* The same, and the number of keys in the table, without the partitions that are fenced. */
+struct keyspace *keyspace_pick_unfenced(const struct shard *sh, unsigned db,
+					enum keyspace_table table, uint64_t rnd,
+					unsigned *ret_partition);
+uint64_t keyspace_count_unfenced(const struct shard *sh, unsigned db, enum keyspace_table table);
 
 /* keyspace_scan() over all partitions of this shard, for any table; 0 when done. */
 uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table table,

@@ -133,9 +133,51 @@ uint64_t keyspace_scan(const struct shard *sh, unsigned db, uint64_t cursor,
 	return scan(sh, db, KEYSPACE_KEYS, cursor, last_partition, visit_entry, &v);
 }
 
+static uint64_t count_unfenced(const struct shard *sh, unsigned db, enum keyspace_table table,
+			       unsigned partition)
+{
+	struct keyspace *ks = keyspace_row(sh, db)[partition];
+	return ks != NULL && !shard_is_fenced(sh, partition) ? keyspace_dict(ks, table)->count : 0;
+}
+
+uint64_t keyspace_count_unfenced(const struct shard *sh, unsigned db, enum keyspace_table table)
+{
+	uint64_t total = table == KEYSPACE_EXPIRES ? sh->page->expires[db] : sh->page->keys[db];
+	if (!sh->fence.is_in_use || total == 0)
+		return total;
+	total = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		total += count_unfenced(sh, db, table, p);
+	return total;
+}
+
+struct keyspace *keyspace_pick_unfenced(const struct shard *sh, unsigned db,
+					enum keyspace_table table, uint64_t rnd,
+					unsigned *ret_partition)
+{
+	if (!sh->fence.is_in_use)
+		return keyspace_pick(sh, db, table, rnd, ret_partition);
+	uint64_t total = keyspace_count_unfenced(sh, db, table);
+	uint64_t n = (uint64_t)((unsigned __int128)rnd * total >> 64);
+	for (unsigned p = 0; total != 0 && p < BH_PARTITIONS; p++) {
+		uint64_t here = count_unfenced(sh, db, table, p);
+		if (n < here) {
+			*ret_partition = p;
+			return keyspace_row(sh, db)[p];
+		}
+		n -= here;
+	}
+	return NULL;
+}
+
 uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table table,
 			uint64_t cursor, void (*visit)(void *item, void *arg), void *arg)
 {
+	unsigned first = (unsigned)(cursor >> DICT_CURSOR_BITS);
+	if (sh->fence.is_in_use) {
+		for (; first < BH_PARTITIONS && count_unfenced(sh, db, table, first) == 0; first++)
+			cursor = (first + 1ull) << DICT_CURSOR_BITS;
+	}
 	cursor = scan(sh, db, table, cursor, BH_PARTITIONS - 1, visit, arg);
 	return cursor >> DICT_CURSOR_BITS == BH_PARTITIONS ? 0 : cursor;
 }

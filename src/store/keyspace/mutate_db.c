@@ -95,21 +95,33 @@ void mut_flush_partitions(struct shard *sh, unsigned db, unsigned first, unsigne
 	sh->page->stats.lazyfree_pending = keyspace_root_of(sh)->graveyard_len;
 }
 
-void mut_flush(struct shard *sh, unsigned db)
+static void emit_flush(struct shard *sh, unsigned db, unsigned partition)
 {
-	mut_flush_partitions(sh, db, 0, BH_PARTITIONS - 1);
-	tracking_flushed(sh);
-	sh->page->changes++;
 	if (sh->sink == NULL)
 		return;
 	struct effect effect = {
 		.kind = EFFECT_FLUSH,
 		.scope = EFFECT_GLOBAL,
-		.partition = EFFECT_ALL_PARTITIONS,
+		.partition = (uint16_t)partition,
 		.db = (uint8_t)db,
 		.stamp = tx_stamp(sh),
 	};
 	mut_emit(sh, &effect);
+}
+
+void mut_flush(struct shard *sh, unsigned db)
+{
+	mut_flush_partitions(sh, db, 0, BH_PARTITIONS - 1);
+	tracking_flushed(sh);
+	sh->page->changes++;
+	emit_flush(sh, db, EFFECT_ALL_PARTITIONS);
+}
+
+void mut_flush_partition(struct shard *sh, unsigned db, unsigned partition)
+{
+	mut_flush_partitions(sh, db, partition, partition);
+	sh->page->changes++;
+	emit_flush(sh, db, partition);
 }
 
 void mut_swapdb(struct shard *sh, unsigned a, unsigned b)

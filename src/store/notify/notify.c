@@ -23,6 +23,9 @@ void notify_post(struct shard *sh, unsigned db, const struct key *k, unsigned cl
 	uint32_t len = (uint32_t)strlen(event);
 	if (!(sh->notify & class) || db >= BH_DBS)
 		return;
+	if (sh->tx.fixed_stamp != 0 && shard_is_fenced(sh, k->partition) &&
+	    (sh->fence.mutes_events || (class & (NOTIFY_EXPIRED | NOTIFY_EVICTED))))
+		return; /* the primary has raised it */
 	if (sh->notify & NOTIFY_KEYSPACE)
 		publish(sh, "keyspace", db, k->ptr, k->len, event, len);
 	if (sh->notify & NOTIFY_KEYEVENT)

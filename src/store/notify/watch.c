@@ -105,7 +105,8 @@ static void dbs_changed(struct watch_table *t, const struct effect *e)
 	for (uint64_t i = 0; i < t->key_buckets; i++) {
 		for (struct watch *w = t->by_key[i]; w; w = w->next_of_key) {
 			bool is_meant = e->db == EFFECT_ALL_DBS || w->db == e->db;
-			bool changed = w->existed;
+			bool changed = w->existed && (e->partition == EFFECT_ALL_PARTITIONS ||
+						      e->partition == w->key.partition);
 			if (e->kind == EFFECT_SWAPDB) {
 				is_meant = w->db == e->db || w->db == e->offset;
 				changed |= is_there(t->sh, w->db, &w->key);

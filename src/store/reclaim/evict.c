@@ -38,7 +38,7 @@ bool evict_is_random(const struct shard *sh)
 
 static uint64_t candidates(const struct shard *sh, unsigned db)
 {
-	return is_volatile(sh) ? sh->page->expires[db] : sh->page->keys[db];
+	return keyspace_count_unfenced(sh, db, table_of(sh));
 }
 
 static bool is_lfu(const struct shard *sh)
@@ -78,7 +78,8 @@ static bool evict_random(struct shard *sh)
 	while (n >= candidates(sh, db))
 		n -= candidates(sh, db++);
 	unsigned partition;
-	struct keyspace *ks = keyspace_pick(sh, db, table_of(sh), shard_random(sh), &partition);
+	struct keyspace *ks =
+		keyspace_pick_unfenced(sh, db, table_of(sh), shard_random(sh), &partition);
 	evict_key(sh, db, dict_random(keyspace_dict(ks, table_of(sh)), shard_random(sh)));
 	return true;
 }
@@ -136,7 +137,8 @@ static void pool_fill(struct shard *sh, unsigned db)
 	unsigned samples = sh->maxmemory_samples;
 	struct evict_candidate c = { .db = (uint8_t)db };
 	unsigned partition;
-	struct keyspace *ks = keyspace_pick(sh, db, table_of(sh), shard_random(sh), &partition);
+	struct keyspace *ks =
+		keyspace_pick_unfenced(sh, db, table_of(sh), shard_random(sh), &partition);
 	if (ks == NULL)
 		return;
 	if (samples == 0 || samples > SAMPLES_MAX)
@@ -160,7 +162,8 @@ static const struct evict_candidate *pool_best(struct shard *sh)
 	for (; sh->evict_pool_len > 0; sh->evict_pool_len--) {
 		const struct evict_candidate *c = &sh->evict_pool[sh->evict_pool_len - 1];
 		struct keyspace *ks = keyspace_at(sh, c->db, c->partition);
-		if (ks != NULL && dict_holds(keyspace_dict(ks, table_of(sh)), c->hash, c->entry) &&
+		if (ks != NULL && !shard_is_fenced(sh, c->partition) &&
+		    dict_holds(keyspace_dict(ks, table_of(sh)), c->hash, c->entry) &&
 		    score_of(sh, c->entry) >= c->score)
 			return c;
 	}

@@ -93,6 +93,39 @@ static void text_protocol(const struct mesh_status *mesh, struct buf *out)
 	buf_append_str(out, "\n");
 }
 
+static void text_share(const struct figure_source *v, const struct primary_share *s,
+		       struct buf *out)
+{
+	char when[AGO_SIZE], part[32] = "";
+
+	if (s->partitions == 0)
+		return;
+	if (s->partitions < BH_PARTITIONS)
+		snprintf(part, sizeof(part), " of %u partitions", s->partitions);
+	buf_printf(out, "primary%s: node %u%s, since %s, epoch %" PRIu64 " (%s)\n", part,
+		   s->node_id, s->node_id == (unsigned)v->settings->node_id ? " (this node)" : "",
+		   ago(v, s->since_ms, when), s->epoch, reason_text(s->reason));
+}
+
+static void text_primaries(const struct figure_source *v, struct buf *out)
+{
+	const struct mesh_status *mesh = &v->status.mesh;
+	const struct mesh_primary_status *p = &mesh->primary;
+
+	if (p->has_primary)
+		buf_printf(out, "writers: primary; failover-quorum is %u, and this node hears %u\n",
+			   p->quorum, p->heard);
+	else
+		buf_append_str(out, "writers: any\n");
+	if (p->dissent[0])
+		buf_printf(out, "warning: %s\n", p->dissent);
+	text_share(v, &p->own, out);
+	for (unsigned i = 0; i < mesh->peer_count; i++)
+		text_share(v, &mesh->peer[i].primary, out);
+	if (p->obstacle[0])
+		buf_printf(out, "writes are not taken: %s\n", p->obstacle);
+}
+
 static void text_audit(const struct figure_source *v, const struct mesh_audit_status *a,
 		       struct buf *out)
 {
@@ -130,6 +163,7 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 		buf_printf(out, "catching up: %u of %d partitions left, clients %s\n",
 			   mesh->missing_partitions, BH_PARTITIONS,
 			   mesh->catch_up == MESH_SYNCING ? "wait" : "may read old data");
+	text_primaries(&v, out);
 	text_placement(&mesh->placement, out);
 	text_audit(&v, &mesh->audit, out);
 	if (mesh->paused_partitions > 0)

@@ -73,6 +73,12 @@ static bool read_file(const struct supervisor *sup)
 	return true;
 }
 
+static bool has_primary(const struct settings *s)
+{
+	return s->node_id != 0 &&
+	       membership_writers(&members.table, settings_prefer_primary(s)).has_primary;
+}
+
 void member_file_open(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
@@ -89,6 +95,8 @@ void member_file_open(struct supervisor *sup)
 			 table->node_id, table->cluster_name);
 		table->rows = table->seeds = 0;
 		table->is_read_only = false;
+		table->writers = (struct writers_mode){ 0 };
+		memset(table->primary, 0, sizeof(table->primary));
 	}
 	if (!exists && log_count_shards(sup->dir_fd) == 0)
 		table->incarnation = clock_real_ms();
@@ -97,6 +105,8 @@ void member_file_open(struct supervisor *sup)
 	buf_clear(&members.text);
 	membership_encode(table, &members.text);
 	file.arg = sup;
+	if (s->writers == WRITERS_AUTO && settings_prefer_primary(s) && !has_primary(s))
+		log_warn(ANY_WRITER_WARNING);
 	if (!exists)
 		save();
 	if (members.error != 0)
@@ -108,6 +118,7 @@ void member_file_publish(struct supervisor *sup)
 {
 	_Atomic uint64_t *since_ms = &sup->segments.clock_map->leaving_since_ms;
 
+	sup->segments.clock_map->expects_primary = has_primary(&sup->settings);
 	if (members.table.is_read_only != (*since_ms != 0))
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
 }

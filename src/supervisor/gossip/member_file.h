@@ -4,6 +4,11 @@
 
 #include "supervisor.h"
 
+#define ANY_WRITER_WARNING \
+	"writers is not set, so every node takes writes, and after a restart cluster clients may " \
+	"use different nodes for one key; set writers = primary for locks and queues, or " \
+	"writers = any to keep this"
+
 /* Reads or creates the file; fatal if that fails. Once, at start, before the WAL's directories are
  * made. Does nothing on a standalone node. */
 void member_file_open(struct supervisor *sup);

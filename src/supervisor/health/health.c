@@ -256,6 +256,12 @@ static void check_mesh(const struct mesh_status *mesh, struct health *h)
 		add(h, HEALTH_PARTITIONS_UNAVAILABLE,
 		    amount(placement->unavailable, "partitions").text,
 		    "no node serves some keys, clients get CLUSTERDOWN");
+	if (mesh->primary.obstacle[0])
+		add(h, HEALTH_NO_PRIMARY, mesh->primary.obstacle,
+		    "some keys have no primary, their writes wait or fail");
+	if (mesh->primary.dissent[0])
+		add(h, HEALTH_WRITERS_CONFLICT, mesh->primary.dissent,
+		    "the members disagree on the setting writers");
 	if (placement->under_replicated > 0)
 		add(h, HEALTH_UNDER_REPLICATED,
 		    amount(placement->under_replicated, "partitions").text,

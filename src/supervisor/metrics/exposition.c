@@ -501,6 +501,36 @@ static void put_peer_states(struct scrape *s, const struct mesh_peer_status *pee
 	}
 }
 
+static void put_primaries(struct scrape *s, const struct figure_source *source)
+{
+	const struct mesh_status *mesh = &source->status.mesh;
+	const struct primary_share *share[MESH_STATUS_MAX + 1];
+	unsigned n = 0;
+
+	for (unsigned i = 0; i <= mesh->peer_count; i++) {
+		share[n] = i == 0 ? &mesh->primary.own : &mesh->peer[i - 1].primary;
+		n += share[n]->partitions > 0;
+	}
+	if (n == 0)
+		return;
+	metrics_family(&s->w, "cluster_primary_partitions", "Partitions of each primary.");
+	for (unsigned i = 0; i < n; i++) {
+		metrics_label_number(&s->w, "node", share[i]->node_id);
+		metrics_sample(&s->w, share[i]->partitions);
+	}
+	metrics_family(&s->w, "cluster_primary_age_seconds", "Since it last became a primary.");
+	for (unsigned i = 0; i < n; i++) {
+		metrics_label_number(&s->w, "node", share[i]->node_id);
+		metrics_sample(&s->w,
+			       (double)gossip_age_ms(share[i]->since_ms, source->now_ms) / 1e3);
+	}
+	metrics_family(&s->w, "cluster_primary_info", "Why it last became a primary.");
+	for (unsigned i = 0; i < n; i++) {
+		metrics_label_number(&s->w, "node", share[i]->node_id);
+		put_info(s, "reason", reason_text(share[i]->reason));
+	}
+}
+
 static void put_replication(struct scrape *s)
 {
 	struct figure_source source;
@@ -513,6 +543,7 @@ static void put_replication(struct scrape *s)
 	drop_repeated_peers(mesh);
 	put_peer_figures(s, &source);
 	put_peer_states(s, mesh->peer, mesh->peer_count);
+	put_primaries(s, &source);
 	metrics_family(&s->w, "cluster_membership_info",
 		       "Whether this node is active, leaving, left or forgotten.");
 	put_info(s, "state", member_state_name(mesh->member_state));

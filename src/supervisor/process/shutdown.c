@@ -2,7 +2,8 @@
  * peer lacks some, the proxies hold new writes and the stop waits, up to shutdown-timeout. Nothing
  * has been stopped by then, which is why SHUTDOWN ABORT can still cancel it.
  *
- * Gossip gets the rest of that time for the writes that were in flight.
+ * Gossip gets the rest of that time for the writes that were in flight. A primary that has a
+ * successor does not wait here: its handover delivers the writes, and lets clients go on at once.
  */
 #include "process/shutdown.h"
 
@@ -38,6 +39,15 @@ static bool has_lagging_peer(const struct supervisor *sup)
 	return !gossippage_is_acked(sup->segments.gossip_map, positions, sup->shards);
 }
 
+bool shutdown_can_hand_over(const struct supervisor *sup)
+{
+	struct gossip_status status;
+
+	return sup->has_gossip && sup->gossip.policy.state == SLOT_UP &&
+	       gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status) &&
+	       status.mesh.primary.can_hand_over;
+}
+
 static void stop(struct supervisor *sup)
 {
 	if (request.is_by_client)
@@ -62,7 +72,8 @@ void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		w->until_ms = clock_mono_ms();
 	else if (!w->is_waiting)
 		w->until_ms = clock_mono_ms() + timeout_ms;
-	if (w->until_ms <= clock_mono_ms() || !has_lagging_peer(sup)) {
+	if (w->until_ms <= clock_mono_ms() || !has_lagging_peer(sup) ||
+	    shutdown_can_hand_over(sup)) {
 		stop(sup);
 	} else if (!w->is_waiting) {
 		w->is_waiting = true;

@@ -70,6 +70,12 @@ static void mark_dbs(struct waiters *t, const struct effect *e)
 	}
 }
 
+void waiters_mark_all(struct worker *w)
+{
+	if (w->waiters)
+		mark_dbs(w->waiters, &(struct effect){ .db = EFFECT_ALL_DBS });
+}
+
 static void mark_key(struct waiters *t, unsigned db, const void *name, size_t len)
 {
 	struct key k;

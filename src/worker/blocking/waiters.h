@@ -22,4 +22,7 @@ bool waiters_are_stuck(const struct worker *w);
 /* Called by the timer: what was kept for proxies that are late is others'. */
 void waiters_tick(struct worker *w);
 
+/* The fence has opened for some keys, so their waiters may be served. */
+void waiters_mark_all(struct worker *w);
+
 #endif

@@ -182,6 +182,7 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 	struct worker *w = t->w;
 	struct entry *e = find(w, a);
 	uint64_t kept = 0; /* for those who were told */
+	const bool is_fenced = shard_is_fenced(&w->shard, a->key.partition);
 	list_each_safe (it, &a->waits) {
 		struct wait *wait = list_container(it, struct wait, of_key);
 		struct waiter *wt = wait->waiter;
@@ -189,6 +190,8 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 			break;
 		kept += wt->state == WAITER_TOLD;
 		if (wt->state != WAITER_WAITS || !fits(wt->kind, e))
+			continue;
+		if (is_fenced && ((wt->cmd->flags & CMD_WRITE) || wt->kind != AWAIT_STREAM))
 			continue;
 		if (wt->kind != AWAIT_GROUP && supply(e) <= kept)
 			continue;
@@ -220,7 +223,7 @@ void waiters_serve_ready(struct worker *w)
 		struct awaited *a = list_container(t->ready.next, struct awaited, ready);
 		list_remove(&a->ready);
 		a->is_served = true;
-		w->shard.keeps_expired = false;
+		w->shard.keeps_expired = shard_is_fenced(&w->shard, a->key.partition);
 		t->is_stuck = !serve_key(t, a);
 		a->is_served = false;
 		if (t->is_stuck && list_empty(&a->ready))

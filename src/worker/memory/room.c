@@ -5,12 +5,14 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/mesh/routes.h"
 #include "bulkhead/script/script.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/upkeep.h"
 #include "memory/budget.h"
+#include "request/ownership.h"
 #include "worker.h"
 
 enum { EVICT_STEP_US = 500 };
@@ -43,11 +45,18 @@ void upkeep_publish_memory(struct worker *w)
 
 void upkeep_look_at_pause(struct worker *w)
 {
+	ownership_refresh();
 	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
 		       log_words_refusal(&w->page->log) != 0;
 	w->shard.is_importing =
 		w->settings.import_mode ||
 		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;
+}
+
+static bool is_all_fenced(const struct worker *w)
+{
+	const struct write_fence *fence = &w->shard.fence;
+	return fence->is_in_use && partset_is_empty(&ownership_routes()->writable);
 }
 
 enum evict_result upkeep_make_room(struct worker *w)
@@ -60,6 +69,11 @@ enum evict_result upkeep_make_room(struct worker *w)
 	usage_update(w);
 	if (w->is_paused)
 		return EVICT_OK;
+	if (is_all_fenced(w)) { /* its primary evicts, and refuses what does not fit */
+		set_pressure(w, PRESSURE_OOM, false);
+		set_pressure(w, PRESSURE_NODE, w->is_full);
+		return EVICT_OK;
+	}
 	if (memory_is_over(sh)) {
 		result = eviction_run(w, EVICT_STEP_US);
 		is_maxmemory = memory_is_over_maxmemory(sh);

@@ -11,7 +11,7 @@ static inline void set_pressure(struct worker *w, uint32_t bit, bool on)
 		atomic_store_explicit(&w->page->pressure, new, memory_order_relaxed);
 }
 
-/* Sees whether CLIENT PAUSE has begun or ended. */
+/* Sees whether CLIENT PAUSE has begun or ended, and whether the fence has moved. */
 void upkeep_look_at_pause(struct worker *w);
 /* Over a memory limit? Then evicts for a moment, unless CLIENT PAUSE lasts, and keeps the
  * pressure word true. */

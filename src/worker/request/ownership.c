@@ -1,42 +1,99 @@
 #include "request/ownership.h"
 
+#include "bulkhead/base/clock.h"
+#include "bulkhead/command/permission.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/scope.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/redis_cluster/replies.h"
+#include "blocking/waiters.h"
 #include "worker.h"
 
 static struct worker *worker;
 static struct topology topology;
+static struct partset writable;
 static struct footprint declared; /* by the running request */
+static bool may_write;            /* likewise */
 
-/* A script keeps the routes that it began with: no copy is dropped while it runs. */
-static void refresh(void)
+/* Only the shard's own partitions are fenced, so that it can tell when none is. */
+static void move_fence(struct worker *w)
 {
-	if (topology_is_stale(&topology) && worker->script.begin_ns == 0)
+	struct write_fence *fence = &w->shard.fence;
+	const bool is_cluster = settings_is_cluster(&w->settings);
+	const unsigned end = partition_first(w->index + 1, w->shards);
+	struct partset fenced = { 0 }, before;
+	for (unsigned p = partition_first(w->index, w->shards); p < end; p++) {
+		if (!partset_has(&writable, p))
+			partset_add(&fenced, p);
+	}
+	memcpy(before.word, fence->partitions, sizeof(before.word));
+	*fence = (struct write_fence){ .has_primary = topology.routes.has_primary,
+				       .is_in_use = !partset_is_empty(&fenced),
+				       .mutes_events = is_cluster };
+	memcpy(fence->partitions, fenced.word, sizeof(fence->partitions));
+	w->checks_ownership = is_cluster || fence->has_primary;
+	if (!partset_includes(&fenced, &before))
+		waiters_mark_all(w);
+}
+
+/* A script keeps the routes that it began with: no copy is dropped while it runs, and a handover
+ * waits for it. */
+static void refresh(uint64_t mono_ms)
+{
+	struct worker *w = worker;
+	if (w->gossip == NULL || w->script.begin_ns != 0)
+		return;
+	const bool has_lease = gossippage_has_lease(w->gossip, mono_ms);
+	if (topology_is_stale(&topology))
 		topology_update(&topology);
+	const struct mesh_routes *routes = &topology.routes;
+	struct partset now = { 0 };
+	if (!routes->has_primary || w->clock->import.is_loading)
+		now = partset_all();
+	else if (has_lease && routes->arena_epoch[w->index] == w->page->arena_epoch)
+		now = routes->writable;
+	if (partset_equals(&now, &writable) && routes->has_primary == w->shard.fence.has_primary)
+		return;
+	writable = now;
+	move_fence(w);
+}
+
+void ownership_refresh(void)
+{
+	if (worker != NULL && (topology.routes.has_primary || topology_is_stale(&topology)))
+		refresh(clock_mono_ms());
+}
+
+const struct mesh_routes *ownership_routes(void)
+{
+	return &topology.routes;
 }
 
 static const struct key_scope *current_scope(void)
 {
 	static struct key_scope scope;
-	refresh();
+	if (!topology.routes.has_primary) /* else the fence stays put during a command */
+		ownership_refresh();
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		scope.is_listed[p] = partset_has(&topology.primaries, p);
-		scope.is_served[p] = partset_has(&topology.served, p);
+		scope.is_served[p] = partset_has(&topology.copies, p);
 	}
 	return &scope;
 }
 
 void ownership_start(struct worker *w)
 {
-	if (!settings_is_cluster(&w->settings))
+	const bool is_cluster = settings_is_cluster(&w->settings);
+	if (!is_cluster && w->gossip == NULL)
 		return;
 	worker = w;
-	w->checks_ownership = w->gossip != NULL;
-	topology_init(&topology, &w->settings, w->gossip);
-	command_set_scope(current_scope);
+	writable = partset_all();
+	w->checks_ownership = is_cluster && w->gossip != NULL;
+	topology_init(&topology, &w->settings, w->gossip, w->clock->expects_primary);
+	refresh(clock_mono_ms());
+	if (is_cluster)
+		command_set_scope(current_scope);
 }
 
 /* Stops at a malformed entry, for which the handler rejects the whole request. */
@@ -56,15 +113,44 @@ static void declare_transaction(const struct exec *x)
 	}
 }
 
-bool ownership_refuses(struct exec *x)
+static bool is_replica(void)
 {
-	refresh();
+	return partset_count(&writable) != BH_PARTITIONS;
+}
+
+/* Without cluster mode a replica runs scripts, and refuses the writes that they call. */
+static bool replica_refuses(struct exec *x)
+{
+	if (!is_replica())
+		return false;
+	if (exec_flags(x) & CMD_WRITE) {
+		exec_error(x, ERR_READ_ONLY_REPLICA);
+		return true;
+	}
+	x->sh->keeps_expired = true;
+	return false;
+}
+
+/* Whatever may write may also remove an expired key that it only reads. */
+static bool is_allowed(const struct footprint *f)
+{
+	if (!topology.routes.has_primary)
+		return footprint_is_served(f, &topology);
+	return partset_includes(may_write ? &writable : &topology.copies, &f->partitions);
+}
+
+bool ownership_refuses(struct exec *x, bool is_write)
+{
+	refresh(worker->last_ns / 1000000);
+	if (!settings_is_cluster(&worker->settings))
+		return replica_refuses(x);
+	may_write = is_write;
 	declared = (struct footprint){ 0 };
 	if (x->cmd->id == COMMAND_shard_exec)
 		declare_transaction(x);
 	else if (x->cmd->id != COMMAND_shard_watch && x->cmd->id != COMMAND_shard_await)
 		footprint_add(&declared, x->cmd, x->argc, x->argv);
-	if (footprint_is_served(&declared, &topology))
+	if (is_allowed(&declared))
 		return false;
 	exec_error(x, "TRYAGAIN the slot has moved to another node, command not executed");
 	return true;
@@ -73,8 +159,10 @@ bool ownership_refuses(struct exec *x)
 const char *ownership_script_refusal(const struct exec *x)
 {
 	struct footprint touched = { 0 };
+	if (!settings_is_cluster(&worker->settings))
+		return (x->cmd->flags & CMD_WRITE) && is_replica() ? ERR_READ_ONLY_REPLICA : NULL;
 	footprint_add(&touched, x->cmd, x->argc, x->argv);
-	if (!footprint_is_served(&touched, &topology))
+	if (!is_allowed(&touched))
 		return "ERR Script attempted to access a non local key in a cluster node";
 	bool is_declared = x->cmd->where != RUN_ALL &&
 			   partset_includes(&declared.partitions, &touched.partitions);
@@ -85,7 +173,8 @@ const char *ownership_script_refusal(const struct exec *x)
 
 bool ownership_answers(struct exec *x)
 {
-	if (worker == NULL || !command_is_cluster_query(x->cmd->id))
+	if (worker == NULL || !settings_is_cluster(&worker->settings) ||
+	    !command_is_cluster_query(x->cmd->id))
 		return false;
 	const struct cluster_query q = {
 		.topology = &topology, .out = x->reply, .resp = x->resp, .argv = x->argv

@@ -1,6 +1,9 @@
 /* The worker in cluster mode: it must not touch a partition that this node does not serve, because
  * its copy may be incomplete or dropped. Proxies check the keys first. This catches the keys that
  * scripts do not declare, and requests that were delayed while a partition moved.
+ *
+ * Under `writers = primary` it is also the fence, in any mode: the shard changes only the
+ * partitions that the routes call writable, and only while the lease lasts.
  */
 #ifndef BULKHEAD_WORKER_REQUEST_OWNERSHIP_H
 #define BULKHEAD_WORKER_REQUEST_OWNERSHIP_H
@@ -8,13 +11,17 @@
 #include <stdbool.h>
 
 struct exec;
+struct mesh_routes;
 struct worker;
 
-/* Once, before the first request. Sets w->checks_ownership on a member in cluster mode. */
+/* Once, before the first request. w->checks_ownership is set while the checks are needed. */
 void ownership_start(struct worker *w);
+/* Between transactions: moves the shard's fence to where the routes and the lease put it. */
+void ownership_refresh(void);
+const struct mesh_routes *ownership_routes(void);
 /* With checks_ownership, before a request that may be refused: not a part of a split write.
- * Returns true if it has answered TRYAGAIN. */
-bool ownership_refuses(struct exec *x);
+ * Returns true if it has answered TRYAGAIN or READONLY. */
+bool ownership_refuses(struct exec *x, bool is_write);
 /* With checks_ownership, before each command of a script. Returns an error, or NULL. */
 const char *ownership_script_refusal(const struct exec *x);
 /* Answers a script's CLUSTER command in cluster mode. Returns false for anything else. */

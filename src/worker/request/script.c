@@ -173,6 +173,7 @@ static void report(void *arg, struct exec *x)
 	struct node_view node = {
 		.settings = &w->settings,
 		.clock = w->clock,
+		.routes = ownership_routes(),
 		.proxies = w->proxypages,
 		.shard_count = w->shards,
 		.proxy_count = w->proxy_count,

@@ -182,6 +182,13 @@ function drawTables(node, history) {
     ["unplanned", (p) => count(p.deaths)],
     ["last exit", (p) => p.last_exit, "note"],
   ]);
+  byId("primaries").parentElement.hidden = node.primaries.length === 0;
+  fillTable("primaries", node.primaries, [
+    ["node", (p) => (p.node === String(node.node_id) ? `${p.node} (this node)` : p.node), "text"],
+    ["partitions", (p) => count(p.partitions)],
+    ["since", (p) => `${age(p.age_s)} ago`],
+    ["reason", (p) => p.reason, "note"],
+  ]);
   fillTable("peers", node.peers, [
     ["address", (p) => p.address, "text"],
     ["node", (p) => (p.node === "0" ? "–" : p.node)],

@@ -1,0 +1,83 @@
+/* What the nodes of a cluster agree on under `writers = primary` (docs/FAILOVER.md, ADR 71). Plain
+ * data; any process. mesh/routes.h says how a process learns who is primary now.
+ */
+#ifndef BULKHEAD_MESH_PRIMARY_H
+#define BULKHEAD_MESH_PRIMARY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PRIMARY_EPOCH_MAX (1ull << 40)
+
+/* Why a node became primary. The numbers are part of the peer protocol and of the member file. */
+enum primary_reason {
+	REASON_FIRST,
+	/* Handovers: no write is lost or concurrent. */
+	REASON_SHUTDOWN,
+	REASON_LEAVE,
+	REASON_PLACEMENT,
+	REASON_COMMAND,
+	REASON_SICK,
+	/* Failovers. */
+	REASON_DOWN,
+	REASON_UNFINISHED,
+	REASON_FORCED,
+	REASON_RESTART,
+	REASON__COUNT
+};
+
+static inline bool reason_is_handover(enum primary_reason reason)
+{
+	return reason >= REASON_SHUTDOWN && reason <= REASON_SICK;
+}
+
+static inline const char *reason_text(enum primary_reason reason)
+{
+	static const char *const texts[REASON__COUNT] = {
+		"first election",
+		"handover: the previous primary was shut down",
+		"handover: the previous primary was leaving the cluster",
+		"handover: the placement prefers this node",
+		"handover: requested by an operator",
+		"handover: the previous primary could not serve",
+		"failover: the previous primary was down or cut off",
+		"failover: the previous primary could not complete a handover",
+		"failover: forced by an operator",
+		"failover: it resumed after a restart while a member was unreachable",
+	};
+	return reason < REASON__COUNT ? texts[reason] : "unknown";
+}
+
+/* The primary of one partition. The higher epoch wins, then the higher node id. */
+struct primary_row {
+	uint64_t epoch;    /* 0: there has been none, or the node is alone; never sent or saved */
+	uint64_t since_ms; /* wall clock */
+	uint64_t instance; /* of the gossip process that was named; not saved */
+	uint16_t node_id;
+	uint8_t reason; /* enum primary_reason */
+};
+
+static inline uint64_t row_rank(const struct primary_row *row)
+{
+	return row->epoch << 16 | row->node_id;
+}
+
+static inline bool row_equals(const struct primary_row *a, const struct primary_row *b)
+{
+	return row_rank(a) == row_rank(b) && a->since_ms == b->since_ms &&
+	       a->instance == b->instance && a->reason == b->reason;
+}
+
+/* The mode that is in force. The higher version wins, then `has_primary`. */
+struct writers_mode {
+	uint64_t version; /* 0: a new node's own choice, which yields to any cluster's */
+	bool has_primary;
+};
+
+/* What one node is the primary of, and its latest row. */
+struct primary_share {
+	uint32_t node_id, partitions, reason;
+	uint64_t epoch, since_ms;
+};
+
+#endif

@@ -1,0 +1,148 @@
+/* PEER_PRIMARY: all that a node says about primaries, sent whole whenever any of it changes.
+ *
+ * Invariant: a report precedes each announcement under `writers = primary`, and no echo overtakes
+ * one. So a peer that counts this node for its quorum knows its rows, and one that sees it stop
+ * writing knows its vectors.
+ */
+#include "primary/announce.h"
+
+#include "membership/version.h"
+#include "primary/handover.h"
+#include "primary/mode.h"
+#include "primary/quorum.h"
+#include "primary/rows.h"
+#include "sync/report.h"
+
+enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
+
+static void put_stance(struct buf *out, const struct stance *s)
+{
+	partset_put(out, &s->ready);
+	partset_put(out, &s->writing);
+	wire_put_varint(out, s->request.number);
+	wire_put_varint(out, s->request.from);
+	wire_put_varint(out, s->request.to);
+	nodeset_put(out, &s->suspects);
+}
+
+static void put_rows(const struct mesh *m, struct buf *out)
+{
+	for (unsigned first = 0, last = 0; first < BH_PARTITIONS; first = ++last) {
+		const struct primary_row *row = row_of(m, first);
+		while (last + 1 < BH_PARTITIONS && row_equals(row, row_of(m, last + 1)))
+			last++;
+		if (row->epoch == 0)
+			continue;
+		wire_put_u8(out, first);
+		wire_put_u8(out, last);
+		wire_put_varint(out, row->epoch);
+		wire_put_varint(out, row->node_id);
+		wire_put_u8(out, row->reason);
+		wire_put_varint(out, row->since_ms);
+		wire_put_u64(out, row->instance);
+	}
+}
+
+void announce_update(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	const struct stance *s = &pr->stance;
+	const struct writers_mode *mode = &m->members.table.writers;
+	struct buf next = { 0 };
+	wire_put_varint(&next, mode->version);
+	wire_put_u8(&next, s->writers);
+	wire_put_u8(&next, mode->has_primary * HAS_PRIMARY | s->is_cluster * IS_CLUSTER |
+				   s->has_resigned * HAS_RESIGNED |
+				   s->is_restarting * IS_RESTARTING);
+	if (mode->has_primary) {
+		put_stance(&next, s);
+		put_rows(m, &next);
+	}
+	pr->version += !slice_equals(slice_of_buf(&next), slice_of_buf(&pr->announcement));
+	buf_free(&pr->announcement);
+	pr->announcement = next;
+}
+
+void announce_send(struct mesh *m, struct peer_link *l, bool is_due)
+{
+	const struct primary *pr = &m->primary;
+	bool has_changed = l->primary.version != pr->version;
+	if (!has_changed && !(pr->is_on && (is_due || l->primary.is_lease_due)))
+		return;
+	if (!version_is_spoken(m, l, PRIMARY_PROTOCOL) || !link_has_room(l, OUTPUT_BYTES_MAX))
+		return;
+	if (has_changed) {
+		if (pr->is_on)
+			report_send(m, l);
+		size_t begin = peer_begin(link_out(l), PEER_PRIMARY);
+		buf_append(link_out(l), pr->announcement.data, pr->announcement.len);
+		wire_end_section(link_out(l), begin);
+		l->primary.version = pr->version;
+	}
+	if (pr->is_on)
+		quorum_send_lease(m, l);
+}
+
+static unsigned read_node(struct wire *in)
+{
+	uint64_t node_id = wire_varint(in);
+	return wire_require(in, node_id <= NODE_ID_MAX) ? (unsigned)node_id : 0;
+}
+
+static void read_stance(struct wire *in, struct stance *s)
+{
+	s->ready = partset_read(in);
+	s->writing = partset_read(in);
+	s->request.number = wire_varint(in);
+	s->request.from = read_node(in);
+	s->request.to = read_node(in);
+	nodeset_read(in, &s->suspects);
+}
+
+static void read_rows(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	memset(l->primary.rank, 0, sizeof(l->primary.rank));
+	while (in->left > 0) {
+		struct primary_row row = { 0 };
+		unsigned first = wire_u8(in), last = wire_u8(in);
+		row.epoch = wire_varint(in);
+		row.node_id = (uint16_t)read_node(in);
+		row.reason = (uint8_t)wire_u8(in);
+		row.since_ms = wire_varint(in);
+		row.instance = wire_u64(in);
+		if (!wire_require(in, row.epoch >= 1 && row.epoch <= PRIMARY_EPOCH_MAX &&
+					      row.node_id != 0 && row.reason < REASON__COUNT))
+			return;
+		for (unsigned p = first; p <= last; p++) {
+			l->primary.rank[p] = row_rank(&row);
+			if (row_rank(&row) > row_rank(row_of(m, p)))
+				rows_store(m, p, &row);
+		}
+	}
+}
+
+void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	struct link_primary *theirs = &l->primary;
+	uint64_t version = wire_varint(in);
+	unsigned writers = wire_u8(in), flags = wire_u8(in);
+	struct stance s = { .writers = writers,
+			    .is_cluster = flags & IS_CLUSTER,
+			    .has_resigned = flags & HAS_RESIGNED,
+			    .is_restarting = flags & IS_RESTARTING,
+			    .writing = partset_all() };
+	if (flags & HAS_PRIMARY)
+		read_stance(in, &s);
+	if (!wire_require(in, writers <= MESH_WRITERS_PRIMARY && version <= PRIMARY_EPOCH_MAX))
+		return;
+	mode_merge(m, (struct writers_mode){ version, flags & HAS_PRIMARY });
+	read_rows(m, l, in);
+	if (theirs->has_arrived && s.request.number > theirs->stance.request.number)
+		handover_request(m, &s.request);
+	l->peer->primary.trusted_until_us = s.is_restarting && !FAULT_BREAKS("primary.grace")
+						    ? m->now.mono_us + RESTART_GRACE_US
+						    : 0;
+	theirs->stance = s;
+	theirs->has_arrived = true;
+	m->primary.is_due = true;
+}

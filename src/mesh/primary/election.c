@@ -1,0 +1,253 @@
+/* How a node becomes primary.
+ *
+ * The best of the ready nodes takes the next epoch of a vacant partition. Nodes may disagree about
+ * who that is, so a row alone gives no right to write. Whatever made the row, its node leads only
+ * once every peer that it hears has announced the same row and has stopped writing, and all that
+ * those peers have reported has arrived. A peer's report precedes its announcement.
+ *
+ * Invariant: an active partition has a row that names this gossip process.
+ */
+#include "primary/election.h"
+
+#include <inttypes.h>
+
+#include "membership/members.h"
+#include "membership/reach.h"
+#include "primary/quorum.h"
+#include "primary/rows.h"
+#include "state/lookup.h"
+#include "util/events.h"
+
+enum {
+	WAL_PATIENCE_US = 1000 * 1000,
+	SHARD_PATIENCE_US = 3000 * 1000, /* far more than a worker takes to restart */
+	LAG_MAX_US = 1000 * 1000,
+};
+
+static const char *find_sickness(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	bool is_wal_good = true, are_shards_good = true;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		is_wal_good &= log_words_refusal(&m->channel[i].page->log) == 0;
+		are_shards_good &= m->channel[i].is_ready;
+	}
+	if (is_wal_good)
+		pr->wal_good_us = m->now.mono_us;
+	if (are_shards_good)
+		pr->shards_good_us = m->now.mono_us;
+	if (elapsed_us(m, pr->wal_good_us) > WAL_PATIENCE_US)
+		return "its WAL cannot be written";
+	if (elapsed_us(m, pr->shards_good_us) > SHARD_PATIENCE_US)
+		return "a shard is down";
+	return pr->host.has_no_proxy ? "no proxy runs" : NULL;
+}
+
+static struct partset find_ready(const struct mesh *m)
+{
+	const struct primary *pr = &m->primary;
+	const struct partset none = { 0 };
+	struct partset ready = m->ownership.serves;
+	if (!pr->has_quorum || pr->host.is_stopping || pr->host.is_restarting ||
+	    pr->host.has_no_proxy || pr->wal_good_us != m->now.mono_us ||
+	    pr->shards_good_us != m->now.mono_us || m->members.table.is_read_only)
+		return none;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		PARTSET_EACH (p, &l->report.behind) {
+			if (reach_hears(m, l) && !report_shard(l, p)->is_stalled &&
+			    elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US)
+				partset_remove(&ready, p);
+		}
+	}
+	return pr->is_spread || partset_count(&ready) == BH_PARTITIONS ? ready : none;
+}
+
+void election_assess(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	pr->is_spread = pr->stance.is_cluster;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct link_primary *theirs = &m->link[i]->primary;
+		pr->is_spread &= !theirs->has_arrived || theirs->stance.is_cluster;
+	}
+	pr->sickness = find_sickness(m);
+	pr->stance.ready = find_ready(m);
+}
+
+uint32_t election_priority(const struct mesh *m, unsigned p, unsigned node_id)
+{
+	if (m->primary.is_spread)
+		return placement_priority(&m->ownership.placement, p, node_id);
+	bool is_active = members_row(m, node_id)->state == MEMBER_ACTIVE;
+	return (is_active + 1u) * (NODE_ID_MAX + 1) - node_id;
+}
+
+bool election_is_ready(const struct mesh *m, unsigned p, unsigned node_id)
+{
+	const struct peer_link *l = link_of_node(m, node_id);
+	return quorum_is_informed_by(m, l) && partset_has(&l->primary.stance.ready, p);
+}
+
+unsigned election_best_peer(const struct mesh *m, unsigned p)
+{
+	unsigned best = 0;
+	for (unsigned i = 0; i < m->links; i++) {
+		unsigned id = m->link[i]->peer->node_id;
+		if (election_is_ready(m, p, id) &&
+		    (best == 0 || election_priority(m, p, id) > election_priority(m, p, best)))
+			best = id;
+	}
+	return best;
+}
+
+/* ---- vacant partitions ---- */
+
+static bool is_informed(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		if (reach_hears(m, m->link[i]) && !m->link[i]->primary.has_arrived)
+			return false;
+	}
+	return true;
+}
+
+/* A node that is alone leads under epoch 0, so that it cannot displace the primary of a cluster
+ * that it joins later. If it is the one that is joined, it goes on under the first epoch. */
+static void review_lone_row(struct mesh *m, unsigned p)
+{
+	struct primary *pr = &m->primary;
+	struct primary_row *row = &m->members.table.primary[p];
+	if (!partset_has(&m->ownership.serves, p)) {
+		rows_store(m, p, &(struct primary_row){ 0 });
+	} else if (m->links > 0 && is_informed(m)) {
+		row->epoch = 1;
+		m->members.version++;
+		m->routing.is_current = false;
+		pr->is_due = true;
+	}
+}
+
+/* The nodes of a new cluster become ready one after the other. A short wait for the preferred one
+ * saves a handover. */
+static bool awaits_founder(const struct mesh *m, unsigned p)
+{
+	for (unsigned i = 0; i < m->links && row_of(m, p)->epoch == 0; i++) {
+		const struct peer_link *l = m->link[i];
+		if (elapsed_us(m, l->stream->opened_us) < PEER_DOWN_US &&
+		    election_priority(m, p, l->peer->node_id) >
+			    election_priority(m, p, m->self.node_id))
+			return true;
+	}
+	return false;
+}
+
+static void claim(struct mesh *m, unsigned p)
+{
+	const unsigned self = m->self.node_id, rival = election_best_peer(m, p);
+	if (rival != 0 && election_priority(m, p, rival) > election_priority(m, p, self))
+		return;
+	if (awaits_founder(m, p))
+		return;
+	if (row_of(m, p)->epoch == 0 && members_count(m) == 1)
+		rows_store(m, p,
+			   &(struct primary_row){ .since_ms = m->now.wall_ms,
+						  .instance = m->self.instance,
+						  .node_id = (uint16_t)self });
+	else
+		rows_appoint(m, p, self, row_of(m, p)->epoch == 0 ? REASON_FIRST : REASON_DOWN);
+	partset_remove(&m->primary.vacant, p);
+}
+
+/* ---- activation ---- */
+
+static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct link_primary *theirs = &l->primary;
+	bool agrees = theirs->has_arrived && theirs->rank[p] == row_rank(row_of(m, p)) &&
+		      !partset_has(&theirs->stance.writing, p);
+	if (!agrees && !FAULT_BREAKS("primary.agreement"))
+		return false;
+	return report_shard(l, p)->is_stalled || FAULT_BREAKS("primary.catch_up") ||
+	       (l->report.has_arrived &&
+		stored_includes(&m->partition[p].applied, &l->report.latest[p]));
+}
+
+const struct peer_link *election_awaited(const struct mesh *m, unsigned p)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		if (reach_hears(m, m->link[i]) && !has_confirmed(m, m->link[i], p))
+			return m->link[i];
+	}
+	return NULL;
+}
+
+/* Returns true while a member that is not heard may still connect to this new process. */
+static bool expects_member(const struct mesh *m)
+{
+	if (elapsed_us(m, m->created_us) >= PEER_DOWN_US)
+		return false;
+	for (const struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+		if (peer->node_id != 0 && peer->link == NULL && reach_relay(m, peer) != NULL)
+			return true;
+	}
+	return 2 * m->primary.heard <= members_count(m);
+}
+
+/* This node may have handed the partition on before its restart, and lost that row. Only a member
+ * that it does not hear could know, so to resume without one is a failover. */
+static bool may_resume(struct mesh *m, unsigned p)
+{
+	if (m->primary.heard >= members_count(m) || FAULT_BREAKS("primary.restart")) {
+		m->members.table.primary[p].instance = m->self.instance;
+		return true;
+	}
+	if (!expects_member(m))
+		rows_appoint(m, p, m->self.node_id, REASON_RESTART);
+	return false;
+}
+
+static void activate(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	const struct partset waiting = partset_without(pr->named, &pr->active);
+	struct partset confirmed = { 0 };
+	PARTSET_EACH (p, &waiting) {
+		if (partset_has(&m->ownership.serves, p) && m->partition[p].channel->is_ready &&
+		    !partset_has(&pr->handover.partitions, p) && election_awaited(m, p) == NULL)
+			partset_add(&confirmed, p);
+	}
+	if (partset_is_empty(&confirmed) ||
+	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
+		return;
+	PARTSET_EACH (p, &confirmed) {
+		if (row_of(m, p)->instance != m->self.instance && !may_resume(m, p))
+			partset_remove(&confirmed, p);
+	}
+	if (partset_is_empty(&confirmed))
+		return;
+	partset_join(&pr->active, &confirmed);
+	partset_join(&pr->writable, &confirmed);
+	pr->unfenced = partset_without(pr->unfenced, &confirmed);
+	m->routing.is_current = false;
+	const struct primary_row *row = row_of(m, partset_next(&confirmed, 0));
+	events_log(m, false, "this node is the primary of %u partitions, in epoch %" PRIu64 " (%s)",
+		   partset_count(&pr->active), row->epoch, reason_text(row->reason));
+}
+
+void election_step(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	PARTSET_EACH (p, &pr->named) {
+		if (row_of(m, p)->epoch == 0)
+			review_lone_row(m, p);
+	}
+	if (!pr->has_quorum)
+		return;
+	const struct partset open = partset_common(pr->vacant, &pr->stance.ready);
+	if (!partset_is_empty(&open) && is_informed(m)) {
+		PARTSET_EACH (p, &open)
+			claim(m, p);
+	}
+	activate(m);
+}

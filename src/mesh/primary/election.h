@@ -1,0 +1,19 @@
+#ifndef BULKHEAD_MESH_PRIMARY_ELECTION_H
+#define BULKHEAD_MESH_PRIMARY_ELECTION_H
+
+#include "state/mesh.h"
+
+/* Finds out whether this node is sick, and which partitions it is ready to lead. */
+void election_assess(struct mesh *m);
+/* Orders the nodes as primaries of a partition; the highest is preferred. */
+uint32_t election_priority(const struct mesh *m, unsigned p, unsigned node_id);
+/* Returns true if the peer is heard and ready to lead the partition. */
+bool election_is_ready(const struct mesh *m, unsigned p, unsigned node_id);
+/* Returns the best peer that is ready to lead the partition, or 0. */
+unsigned election_best_peer(const struct mesh *m, unsigned p);
+/* Returns a peer whose agreement or writes this node needs before it leads, or NULL. */
+const struct peer_link *election_awaited(const struct mesh *m, unsigned p);
+/* Claims the vacant partitions for which this node is the best, and activates its rows. */
+void election_step(struct mesh *m);
+
+#endif

@@ -1,0 +1,252 @@
+/* How a primary gives partitions to other nodes without losing a write. One handover runs at a
+ * time, for any number of partitions and successors.
+ *
+ *   1. The proxies hold new commands and finish those that they have sent.
+ *   2. The workers are fenced, and answer a poll.
+ *   3. Each successor acknowledges the vectors of that answer.
+ *   4. The rows name the successors.
+ *
+ * Nothing has left the node before step 4, so after HANDOVER_US it can simply go on as primary. A
+ * node that is sick or stopping takes step 4 anyway, which is a failover.
+ *
+ * Invariant: a row with the reason of a handover names a node that has all earlier writes.
+ */
+#include "primary/handover.h"
+
+#include "placement/ownership.h"
+#include "primary/election.h"
+#include "primary/rows.h"
+#include "state/lookup.h"
+#include "util/events.h"
+
+enum {
+	REQUEST_US = 3000 * 1000, /* for which a request waits for its turn */
+	SETTLED_US = 1000 * 1000, /* age of a link or a process that may get or lose partitions */
+	PAUSE_US = 200 * 1000,    /* between two handovers */
+	FAILED_PAUSE_US = 5000 * 1000,
+};
+
+void handover_request(struct mesh *m, const struct handover_request *request)
+{
+	struct handover *h = &m->primary.handover;
+	bool is_busy = h->request.number != 0 ||
+		       (h->stage != HANDOVER_NONE && h->reason == REASON_COMMAND);
+	if (is_busy || (request->from != 0 && request->from != m->self.node_id))
+		return;
+	h->request = *request;
+	h->requested_us = m->now.mono_us;
+	m->primary.is_due = true;
+}
+
+bool handover_is_possible(const struct mesh *m)
+{
+	PARTSET_EACH (p, &m->primary.named) {
+		if (m->primary.is_on && election_best_peer(m, p) != 0)
+			return true;
+	}
+	return false;
+}
+
+/* ---- what to hand over: each function returns a partition's successor, or 0 ---- */
+
+static unsigned for_shutdown(const struct mesh *m, unsigned p)
+{
+	return m->primary.host.is_stopping ? election_best_peer(m, p) : 0;
+}
+
+static unsigned for_sickness(const struct mesh *m, unsigned p)
+{
+	bool lacks_copy = !partset_has(&m->ownership.serves, p) &&
+			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
+	return m->primary.sickness != NULL || lacks_copy ? election_best_peer(m, p) : 0;
+}
+
+static unsigned for_request(const struct mesh *m, unsigned p)
+{
+	const struct handover_request *request = &m->primary.handover.request;
+	if (request->number == 0)
+		return 0;
+	if (request->to == 0)
+		return election_best_peer(m, p);
+	return election_is_ready(m, p, request->to) ? request->to : 0;
+}
+
+static unsigned better_peer(const struct mesh *m, unsigned p)
+{
+	unsigned best = election_best_peer(m, p);
+	if (best == 0 || election_priority(m, p, best) < election_priority(m, p, m->self.node_id))
+		return 0;
+	return best;
+}
+
+static unsigned for_leave(const struct mesh *m, unsigned p)
+{
+	return members_self(m)->state != MEMBER_ACTIVE ? better_peer(m, p) : 0;
+}
+
+/* An operator's choice stands until the next rebalance. Without cluster mode, the partitions only
+ * gather on one node, in case the cluster has had that mode. */
+static unsigned for_placement(const struct mesh *m, unsigned p)
+{
+	const struct primary_row *row = row_of(m, p);
+	if (!m->primary.is_spread)
+		return election_is_ready(m, p, row_of(m, 0)->node_id) ? row_of(m, 0)->node_id : 0;
+	if (row->reason == REASON_COMMAND && row->since_ms >= m->members.table.pins.version &&
+	    ownership_is_owner(m, p))
+		return 0;
+	unsigned best = better_peer(m, p);
+	if (best == 0 || elapsed_us(m, link_of_node(m, best)->stream->opened_us) < SETTLED_US)
+		return 0;
+	return best;
+}
+
+static const struct cause {
+	enum primary_reason reason;
+	unsigned (*successor)(const struct mesh *m, unsigned p);
+} causes[] = {
+	{ REASON_SHUTDOWN, for_shutdown },   { REASON_SICK, for_sickness },
+	{ REASON_COMMAND, for_request },     { REASON_LEAVE, for_leave },
+	{ REASON_PLACEMENT, for_placement },
+};
+
+static bool is_urgent(enum primary_reason reason)
+{
+	return reason == REASON_SHUTDOWN || reason == REASON_SICK;
+}
+
+static bool plan(struct mesh *m, const struct cause *cause)
+{
+	struct primary *pr = &m->primary;
+	struct handover *h = &pr->handover;
+	if (!is_urgent(cause->reason) && cause->reason != REASON_COMMAND &&
+	    m->now.mono_us < h->retry_us)
+		return false;
+	PARTSET_EACH (p, is_urgent(cause->reason) ? &pr->named : &pr->active) {
+		h->successor[p] = (uint16_t)cause->successor(m, p);
+		if (h->successor[p] != 0)
+			partset_add(&h->partitions, p);
+	}
+	return !partset_is_empty(&h->partitions);
+}
+
+static void begin(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	struct handover *h = &pr->handover;
+	const struct cause *cause = causes, *end = causes + sizeof(causes) / sizeof(*causes);
+	if (elapsed_us(m, h->requested_us) > REQUEST_US || partset_is_empty(&pr->named))
+		h->request.number = 0;
+	while (cause < end && !plan(m, cause))
+		cause++;
+	if (cause == end)
+		return;
+	if (cause->reason == REASON_COMMAND)
+		h->request.number = 0;
+	if (cause->reason == REASON_SICK)
+		events_log(m, true, "this node gives up being primary: %s",
+			   pr->sickness != NULL ? pr->sickness : "it has not caught up");
+	h->stage = HANDOVER_DRAINING;
+	h->reason = cause->reason;
+	h->began_us = m->now.mono_us;
+	m->routing.is_current = false;
+	wake_in(m, BATCH_US);
+}
+
+/* ---- the steps ---- */
+
+bool handover_is_drained(struct mesh *m)
+{
+	wake_in(m, BATCH_US); /* the proxies cannot wake gossip */
+	return m->routing.is_current && m->routing.version != 0 &&
+	       m->primary.host.drained_version == m->routing.version;
+}
+
+/* This node's own writes are acknowledged at once, all others with the next report. */
+static bool has_all_writes(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct vector *own = stored_get(&m->partition[p].applied);
+	const struct span *acked = &l->peer->applied[p];
+	for (const struct span *s = own->span; s < own->span + own->count; s++) {
+		bool is_acked = span_covers(acked, s->last) && acked->first_ms <= s->first_ms;
+		if (!is_acked && !vector_covers_span(stored_get(&l->report.latest[p]), s))
+			return FAULT_BREAKS("primary.delivery");
+	}
+	return true;
+}
+
+static bool is_delivered(const struct mesh *m, unsigned p)
+{
+	const struct handover *h = &m->primary.handover;
+	return h->stage == HANDOVER_FENCED && !partset_has(&m->primary.unfenced, p) &&
+	       election_is_ready(m, p, h->successor[p]) &&
+	       has_all_writes(m, link_of_node(m, h->successor[p]), p);
+}
+
+static void end(struct mesh *m, uint64_t pause_us)
+{
+	struct primary *pr = &m->primary;
+	pr->handover.stage = HANDOVER_NONE;
+	pr->handover.partitions = (struct partset){ 0 };
+	pr->handover.retry_us = m->now.mono_us + pause_us;
+	pr->writable = pr->active;
+	pr->unfenced = partset_without(pr->unfenced, &pr->active);
+	m->routing.is_current = false;
+}
+
+static void complete(struct mesh *m, bool is_safe)
+{
+	struct primary *pr = &m->primary;
+	struct handover *h = &pr->handover;
+	unsigned count = 0;
+	PARTSET_EACH (p, &h->partitions) {
+		if (!election_is_ready(m, p, h->successor[p]))
+			continue;
+		bool is_handover = is_safe && partset_has(&pr->active, p);
+		rows_appoint(m, p, h->successor[p], is_handover ? h->reason : REASON_UNFINISHED);
+		count++;
+	}
+	if (count > 0)
+		events_log(m, !is_safe, "this node has given %u partitions to other primaries (%s)",
+			   count, reason_text(is_safe ? h->reason : REASON_UNFINISHED));
+	end(m, PAUSE_US);
+}
+
+static void give_up(struct mesh *m, unsigned p)
+{
+	const struct handover *h = &m->primary.handover;
+	if (h->stage == HANDOVER_DRAINING || partset_has(&m->primary.unfenced, p))
+		events_log(m, true,
+			   "a handover failed: commands on this node did not finish in time; it "
+			   "stays primary");
+	else
+		events_log(m, true,
+			   "a handover failed: node %u did not confirm the last writes in time; "
+			   "this node stays primary",
+			   h->successor[p]);
+	end(m, FAILED_PAUSE_US);
+}
+
+void handover_step(struct mesh *m)
+{
+	struct handover *h = &m->primary.handover;
+	if (h->stage == HANDOVER_NONE) {
+		if (m->primary.has_quorum)
+			begin(m);
+		return;
+	}
+	if (h->stage == HANDOVER_DRAINING && handover_is_drained(m)) {
+		h->stage = HANDOVER_FENCED;
+		rows_revoke(m, &h->partitions);
+		m->routing.is_current = false;
+	}
+	unsigned p = partset_next(&h->partitions, 0);
+	bool is_late = elapsed_us(m, h->began_us) >= HANDOVER_US;
+	while (p < BH_PARTITIONS && !is_late && is_delivered(m, p))
+		p = partset_next(&h->partitions, p + 1);
+	if (p == BH_PARTITIONS)
+		complete(m, true);
+	else if (is_late && is_urgent(h->reason))
+		complete(m, false);
+	else if (is_late || !election_is_ready(m, p, h->successor[p]))
+		give_up(m, p);
+}

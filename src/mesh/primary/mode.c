@@ -1,0 +1,66 @@
+/* Whether the cluster has primaries. The mode belongs to the cluster, not to a node: it changes
+ * only when every member has the other one in its `writers` setting, so no single node can give a
+ * cluster a second writer or take its writers away.
+ *
+ * Invariant: a mode with primaries has a version only in a cluster whose protocol has them.
+ */
+#include "primary/mode.h"
+
+#include "membership/members.h"
+#include "membership/version.h"
+#include "util/events.h"
+
+static void store(struct mesh *m, struct writers_mode mode)
+{
+	struct writers_mode *own = &m->members.table.writers;
+	if (mode.has_primary != own->has_primary)
+		events_log(m, false, "the cluster now uses writers = %s",
+			   mode.has_primary ? "primary" : "any");
+	m->members.version += mode.has_primary || own->has_primary || mode.version > 1;
+	*own = mode;
+	m->primary.is_due = true;
+}
+
+void mode_merge(struct mesh *m, struct writers_mode mode)
+{
+	const struct writers_mode *own = &m->members.table.writers;
+	if (mode.version > own->version ||
+	    (mode.version == own->version && mode.has_primary && !own->has_primary))
+		store(m, mode);
+}
+
+static enum mesh_writers other_mode(const struct mesh *m)
+{
+	return m->members.table.writers.has_primary ? MESH_WRITERS_ANY : MESH_WRITERS_PRIMARY;
+}
+
+unsigned mode_dissenter(const struct mesh *m)
+{
+	if (m->primary.stance.writers == other_mode(m))
+		return m->self.node_id;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (m->link[i]->primary.stance.writers == other_mode(m))
+			return m->link[i]->peer->node_id;
+	}
+	return 0;
+}
+
+void mode_tick(struct mesh *m)
+{
+	const struct writers_mode own = m->members.table.writers;
+	bool is_unanimous = m->primary.stance.writers == other_mode(m), has_all = true;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (!version_is_spoken(m, l, PRIMARY_PROTOCOL))
+			mode_merge(m, (struct writers_mode){ .version = 1 });
+		has_all &= l->primary.has_arrived;
+		is_unanimous &= l->primary.stance.writers == other_mode(m);
+	}
+	if ((!is_unanimous && own.version != 0) || !has_all || members_hash(m) == 0)
+		return;
+	if (m->links == 0 && is_unanimous)
+		store(m,
+		      (struct writers_mode){ own.version + (own.version != 0), !own.has_primary });
+	else if (m->links > 0 && version_is_in_use(m, PRIMARY_PROTOCOL))
+		store(m, (struct writers_mode){ own.version + 1, own.has_primary != is_unanimous });
+}

@@ -1,0 +1,214 @@
+/* The order of work for `writers = primary`, changes of the mode, and the status.
+ *
+ * Invariant: the routes and the announcement that leave after a step describe the same state.
+ */
+#include "primary/primary.h"
+
+#include <stdio.h>
+
+#include "membership/members.h"
+#include "membership/version.h"
+#include "placement/routes.h"
+#include "primary/announce.h"
+#include "primary/election.h"
+#include "primary/handover.h"
+#include "primary/mode.h"
+#include "primary/quorum.h"
+#include "primary/rows.h"
+
+/* The routes tell clients where the primary is, also without cluster mode. */
+static void turn_on(struct mesh *m)
+{
+	m->primary.is_on = m->ownership.is_enabled = true;
+	m->primary.quorum_us = m->primary.wal_good_us = m->primary.shards_good_us = m->now.mono_us;
+	m->routing.is_current = false;
+}
+
+void primary_open(struct mesh *m, const struct mesh_config *config)
+{
+	struct primary *pr = &m->primary;
+	struct member_table *table = &m->members.table;
+	const struct member_table *saved = config->membership;
+	table->writers = membership_writers(saved, config->prefers_primary);
+	for (unsigned p = 0; p < BH_PARTITIONS && saved != NULL; p++) {
+		if (saved->primary[p].epoch != 0)
+			rows_store(m, p, &saved->primary[p]);
+	}
+	pr->stance.is_cluster = config->has_routes || config->factor != 0;
+	pr->is_due = true;
+	m->members.version += table->writers.has_primary;
+	if (!table->writers.has_primary)
+		return;
+	turn_on(m);
+	pr->unfenced = config->writable;
+}
+
+void primary_close(struct mesh *m)
+{
+	buf_free(&m->primary.announcement);
+}
+
+void primary_configure(struct mesh *m, const struct mesh_options *options)
+{
+	m->primary.stance.writers = options->writers;
+	m->primary.quorum_setting = options->failover_quorum;
+	m->primary.is_due = true;
+}
+
+void mesh_set_host(struct mesh *m, const struct mesh_host *host)
+{
+	struct primary *pr = &m->primary;
+	pr->is_due |= host->is_stopping != pr->host.is_stopping ||
+		      host->is_restarting != pr->host.is_restarting;
+	pr->host = *host;
+}
+
+uint64_t mesh_lease_us(const struct mesh *m)
+{
+	return m->routing.version != 0 ? m->primary.lease_us : 0;
+}
+
+void primary_note_loss(struct mesh *m)
+{
+	PARTSET_EACH (p, &m->primary.named) {
+		struct primary_row row = *row_of(m, p);
+		row.instance = 0;
+		if (!FAULT_BREAKS("primary.loss"))
+			rows_store(m, p, &row);
+	}
+}
+
+static void apply_mode(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	if (m->members.table.writers.has_primary == pr->is_on)
+		return;
+	pr->active = pr->writable = pr->unfenced = pr->vacant = (struct partset){ 0 };
+	pr->handover = (struct handover){ 0 };
+	pr->switching_us = 0;
+	pr->is_on = pr->is_forced = pr->stance.has_resigned = m->routing.is_current = false;
+	if (!m->members.table.writers.has_primary)
+		return;
+	turn_on(m);
+	pr->switching_us = m->now.mono_us;
+	pr->writable = partset_all();
+}
+
+/* Every node has been writing, so each begins as the old primary of a handover does. */
+static void continue_switch(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	const struct partset all = partset_all();
+	if (!handover_is_drained(m) && elapsed_us(m, pr->switching_us) < HANDOVER_US)
+		return;
+	pr->switching_us = 0;
+	rows_revoke(m, &all);
+}
+
+static void lead(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	quorum_step(m);
+	election_assess(m);
+	rows_confirm_fence(m);
+	if (pr->switching_us != 0) {
+		continue_switch(m);
+	} else {
+		election_step(m);
+		handover_step(m);
+	}
+	rows_confirm_fence(m);
+	pr->stance.writing = pr->writable;
+	partset_join(&pr->stance.writing, &pr->unfenced);
+	pr->stance.is_restarting = pr->host.is_restarting;
+}
+
+static bool is_settled(const struct primary *pr)
+{
+	return !pr->is_on ||
+	       (pr->switching_us == 0 && pr->handover.stage == HANDOVER_NONE &&
+		partset_is_empty(&pr->unfenced) && partset_equals(&pr->named, &pr->active));
+}
+
+void primary_step(struct mesh *m, bool is_tick)
+{
+	struct primary *pr = &m->primary;
+	if (is_tick)
+		mode_tick(m);
+	if (!pr->is_due && !(is_tick && pr->is_on) && is_settled(pr))
+		return;
+	pr->is_due = false;
+	apply_mode(m);
+	if (pr->is_on)
+		lead(m);
+	announce_update(m);
+	if (m->ownership.is_enabled && !m->routing.is_current)
+		routes_tick(m);
+	if (pr->is_due)
+		wake_in(m, BATCH_US);
+}
+
+/* ---- status ---- */
+
+static void describe_dissent(const struct mesh *m, char text[MESH_ERROR_SIZE])
+{
+	const unsigned node_id = mode_dissenter(m);
+	const bool is_on = m->primary.is_on;
+	if (node_id == 0)
+		return;
+	snprintf(text, MESH_ERROR_SIZE,
+		 "node %u has writers = %s, but the cluster keeps %s until every member is %s",
+		 node_id, is_on ? "any" : "primary", is_on ? "primary" : "any",
+		 version_is_in_use(m, PRIMARY_PROTOCOL)
+			 ? "connected and has that setting"
+			 : "upgraded, connected and has that setting");
+}
+
+static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
+{
+	const struct primary *pr = &m->primary;
+	const struct partset waiting = partset_without(pr->named, &pr->active);
+	const unsigned p = partset_next(&waiting, 0);
+	const struct peer_link *l = p < BH_PARTITIONS ? election_awaited(m, p) : NULL;
+	if (pr->stance.has_resigned)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node hears %u of the %u members that failover-quorum requires",
+			 pr->heard, quorum_size(m));
+	else if (!partset_is_empty(&pr->vacant) &&
+		 row_of(m, partset_next(&pr->vacant, 0))->epoch == 0)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "the first primary is elected once every address in peers has answered");
+	else if (!partset_is_empty(&pr->vacant))
+		snprintf(text, MESH_ERROR_SIZE,
+			 "%u partitions have no primary: no node that holds them is ready",
+			 partset_count(&pr->vacant));
+	else if (l != NULL)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node takes writes once node %u has agreed "
+			 "and its writes have arrived",
+			 l->peer->node_id);
+	else if (p < BH_PARTITIONS)
+		snprintf(text, MESH_ERROR_SIZE, "this node takes writes once it has caught up");
+}
+
+void primary_describe(const struct mesh *m, struct mesh_status *ret)
+{
+	const struct primary *pr = &m->primary;
+	struct mesh_primary_status *s = &ret->primary;
+	describe_dissent(m, s->dissent);
+	if (!pr->is_on)
+		return;
+	describe_obstacle(m, s->obstacle);
+	s->has_primary = true;
+	s->quorum = quorum_size(m);
+	s->heard = pr->heard;
+	s->vacant = partset_count(&pr->vacant);
+	s->can_hand_over = pr->has_quorum && handover_is_possible(m);
+	s->own = rows_share(m, m->self.node_id);
+	s->sole = rows_share(m, row_of(m, 0)->node_id);
+	if (s->sole.partitions != BH_PARTITIONS)
+		s->sole = (struct primary_share){ 0 };
+	for (unsigned i = 0; i < ret->peer_count; i++)
+		ret->peer[i].primary =
+			rows_share(m, ret->peer[i].is_member ? ret->peer[i].node_id : 0);
+}

@@ -1,0 +1,150 @@
+/* This node's lease, and which primaries have failed.
+ *
+ * Each node sends its own clock and echoes the peer's. An echo proves that the peer heard this
+ * node at that time or later, so it will not suspect it for PEER_DOWN_US from then. Input alone
+ * would prove nothing: it may have waited in a buffer while this node was paused, and the link may
+ * work in one direction only.
+ *
+ * Invariant: the lease grows only while the node has the quorum, and never beyond LEASE_US from
+ * now, so the workers stop by themselves when gossip dies.
+ */
+#include "primary/quorum.h"
+
+#include "membership/members.h"
+#include "membership/reach.h"
+#include "primary/rows.h"
+#include "state/lookup.h"
+#include "util/events.h"
+
+enum { RESIGN_US = 1000 * 1000 }; /* without the quorum */
+
+unsigned quorum_size(const struct mesh *m)
+{
+	unsigned members = members_count(m), setting = m->primary.quorum_setting;
+	return (unsigned)max_u64(setting != 0 ? min_u64(setting, members) : (members + 1) / 2, 1);
+}
+
+bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l)
+{
+	return reach_hears(m, l) && l->primary.has_arrived;
+}
+
+void quorum_send_lease(const struct mesh *m, struct peer_link *l)
+{
+	size_t begin = peer_begin(link_out(l), PEER_LEASE);
+	wire_put_varint(link_out(l), m->now.mono_us);
+	wire_put_varint(link_out(l), l->primary.stamp);
+	wire_end_section(link_out(l), begin);
+	l->primary.is_lease_due = false;
+}
+
+void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	struct link_primary *own = &l->primary;
+	uint64_t stamp = wire_varint(in), echo_us = wire_varint(in);
+	if (!wire_require(in, echo_us <= m->now.mono_us && own->has_arrived))
+		return;
+	own->is_lease_due |= own->stamp == 0;
+	own->stamp = stamp;
+	own->echo_us = max_u64(own->echo_us, echo_us);
+	m->primary.is_due |= !m->primary.has_quorum;
+}
+
+static unsigned count_echoes(const struct mesh *m, uint64_t until_us)
+{
+	unsigned count = !member_is_removed(members_self(m));
+	for (unsigned i = 0; i < m->links; i++) {
+		uint64_t echo_us = m->link[i]->primary.echo_us;
+		count += echo_us != 0 && echo_us + ECHO_US >= until_us;
+	}
+	return count;
+}
+
+static void renew_lease(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	const unsigned size = quorum_size(m);
+	const uint64_t now_us = m->now.mono_us;
+	pr->heard = count_echoes(m, now_us);
+	pr->is_forced &= pr->heard < size;
+	bool is_exempt = pr->is_forced || pr->switching_us != 0 || FAULT_BREAKS("primary.quorum");
+	pr->has_quorum = pr->heard >= size || is_exempt;
+	if (pr->has_quorum)
+		pr->quorum_us = now_us;
+	uint64_t until_us = now_us + LEASE_US;
+	while (!is_exempt && until_us > now_us && count_echoes(m, until_us) < size)
+		until_us -= TICK_US;
+	if (pr->has_quorum)
+		pr->lease_us = max_u64(pr->lease_us, until_us);
+
+	bool has_resigned = elapsed_us(m, pr->quorum_us) > RESIGN_US;
+	if (has_resigned && !pr->stance.has_resigned && !partset_is_empty(&pr->active))
+		events_log(m, true,
+			   "refusing writes: this node hears %u of the %u members that "
+			   "failover-quorum requires",
+			   pr->heard, size);
+	m->routing.is_current &= has_resigned == pr->stance.has_resigned;
+	pr->stance.has_resigned = has_resigned;
+}
+
+void quorum_note_unlink(const struct mesh *m, const struct peer_link *l)
+{
+	uint64_t *until_us = &l->peer->primary.trusted_until_us;
+	if (!l->primary.stance.has_resigned)
+		*until_us = max_u64(*until_us, min_u64(m->now.mono_us + CLOSED_WAIT_US,
+						       l->stream->received_us + PEER_DOWN_US));
+}
+
+static bool is_suspect(const struct mesh *m, const struct peer *peer)
+{
+	if (m->now.mono_us < max_u64(peer->primary.trusted_until_us, m->primary.patient_until_us))
+		return false;
+	if (reach_hears(m, peer->link))
+		return peer->link->primary.stance.has_resigned;
+	return elapsed_us(m, m->created_us) >= PEER_DOWN_US;
+}
+
+static bool is_suspect_everywhere(const struct mesh *m, const struct peer *peer)
+{
+	for (unsigned i = 0; i < m->links && !FAULT_BREAKS("primary.relay"); i++) {
+		const struct peer_link *l = m->link[i];
+		if (l != peer->link && reach_hears(m, l) &&
+		    !nodeset_has(&l->primary.stance.suspects, peer->node_id))
+			return false;
+	}
+	return true;
+}
+
+static bool has_failed(const struct mesh *m, unsigned node_id)
+{
+	if (node_id == m->self.node_id)
+		return m->primary.stance.has_resigned;
+	const struct peer *peer = members_peer(m, node_id);
+	return peer == NULL || peer->primary.has_failed;
+}
+
+void quorum_step(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	struct partset vacant = { 0 };
+	/* After a pause of its own, a node cannot tell whose silence it was. */
+	if (pr->stepped_us != 0 && elapsed_us(m, pr->stepped_us) > SILENCE_US)
+		pr->patient_until_us = m->now.mono_us + CLOSED_WAIT_US;
+	pr->stepped_us = m->now.mono_us;
+	renew_lease(m);
+	pr->stance.suspects = (struct nodeset){ 0 };
+	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+		if (peer->node_id == 0)
+			continue;
+		bool is_suspected = is_suspect(m, peer);
+		if (is_suspected)
+			nodeset_add(&pr->stance.suspects, peer->node_id);
+		peer->primary.has_failed = is_suspected && is_suspect_everywhere(m, peer);
+	}
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (has_failed(m, row_of(m, p)->node_id))
+			partset_add(&vacant, p);
+	}
+	m->routing.is_current &= partset_equals(&vacant, &pr->vacant);
+	pr->vacant = vacant;
+}

@@ -1,0 +1,91 @@
+/* The rows, and the fence that follows them.
+ *
+ * Invariant: `named` is the set of rows that name this node, and a partition that stops being
+ * writable is unfenced until its worker has answered a later poll. The vectors of that answer
+ * include all that clients wrote here.
+ */
+#include "primary/rows.h"
+
+#include "state/lookup.h"
+
+/* A worker in a long script cannot answer, and must not hold up a failover. */
+enum { FENCE_US = HANDOVER_US };
+
+void rows_revoke(struct mesh *m, const struct partset *partitions)
+{
+	struct primary *pr = &m->primary;
+	const struct partset revoked = partset_common(pr->writable, partitions);
+	if (partset_is_empty(&revoked))
+		return;
+	pr->writable = partset_without(pr->writable, &revoked);
+	if (!FAULT_BREAKS("primary.fence"))
+		partset_join(&pr->unfenced, &revoked);
+	pr->revoked_us = m->now.mono_us;
+	m->routing.is_current = false;
+}
+
+void rows_confirm_fence(struct mesh *m)
+{
+	struct primary *pr = &m->primary;
+	if (m->routing.version == 0)
+		pr->revoked_us = m->now.mono_us; /* the workers still have the previous routes */
+	PARTSET_EACH (p, &pr->unfenced) {
+		struct worker_channel *channel = m->partition[p].channel;
+		if ((channel->is_ready && channel->answered_us > pr->revoked_us) ||
+		    elapsed_us(m, pr->revoked_us) > FENCE_US) {
+			partset_remove(&pr->unfenced, p);
+		} else if (channel->polled_us <= pr->revoked_us || !channel->is_polling) {
+			channel->wants_poll = true;
+			wake_in(m, BATCH_US);
+		}
+	}
+}
+
+void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
+{
+	struct primary *pr = &m->primary;
+	struct partset one = { 0 };
+	partset_add(&one, p);
+	m->members.table.primary[p] = *row;
+	m->members.version += row->epoch != 0;
+	if (row->node_id == m->self.node_id)
+		partset_add(&pr->named, p);
+	else
+		partset_remove(&pr->named, p);
+	if (partset_has(&pr->active, p) && !FAULT_BREAKS("primary.step_down"))
+		rows_revoke(m, &one);
+	partset_remove(&pr->active, p);
+	partset_remove(&pr->handover.partitions, p);
+	pr->is_due = true;
+	m->routing.is_current = false;
+}
+
+void rows_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_reason reason)
+{
+	const struct identity *id =
+		node_id == m->self.node_id ? &m->self : &link_of_node(m, node_id)->stream->remote;
+	const struct primary_row row = {
+		.epoch = min_u64(row_of(m, p)->epoch + 1, PRIMARY_EPOCH_MAX),
+		.since_ms = m->now.wall_ms,
+		.instance = id->instance,
+		.node_id = (uint16_t)node_id,
+		.reason = (uint8_t)reason,
+	};
+	rows_store(m, p, &row);
+}
+
+struct primary_share rows_share(const struct mesh *m, unsigned node_id)
+{
+	struct primary_share share = { .node_id = node_id };
+	for (unsigned p = 0; p < BH_PARTITIONS && m->primary.is_on && node_id != 0; p++) {
+		const struct primary_row *row = row_of(m, p);
+		if (row->node_id != node_id || partset_has(&m->primary.vacant, p))
+			continue;
+		if (share.partitions++ > 0 && row->since_ms <= share.since_ms)
+			continue;
+		share.epoch = row->epoch;
+		share.since_ms = row->since_ms;
+		share.reason = row->reason;
+	}
+	return share;
+}

@@ -1,0 +1,21 @@
+#ifndef BULKHEAD_MESH_PRIMARY_ROWS_H
+#define BULKHEAD_MESH_PRIMARY_ROWS_H
+
+#include "state/mesh.h"
+
+static inline const struct primary_row *row_of(const struct mesh *m, unsigned p)
+{
+	return &m->members.table.primary[p];
+}
+
+/* Takes the next epoch of a partition for this node or a connected one. */
+void rows_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_reason reason);
+/* Replaces a row. This node stops leading the partition, even if the row names it. */
+void rows_store(struct mesh *m, unsigned p, const struct primary_row *row);
+/* Takes partitions from the workers. They are `unfenced` until the workers have noticed. */
+void rows_revoke(struct mesh *m, const struct partset *partitions);
+/* Ends `unfenced` where the workers have answered. */
+void rows_confirm_fence(struct mesh *m);
+struct primary_share rows_share(const struct mesh *m, unsigned node_id);
+
+#endif

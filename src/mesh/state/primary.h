@@ -1,0 +1,105 @@
+/* The state of primary/: one writer per partition (docs/internals/PEER-PROTOCOL.md, ADR 71,
+ * tests/model/primary.pml). The rows and the mode are in the member table.
+ *
+ *   a row names this node ──every peer that it hears agrees, has stopped writing, and its
+ *                           writes have arrived──▶ active ──a handover, or a winning row──▶
+ *   unfenced ──the workers have answered a poll──▶ a replica
+ *
+ * The workers write the active partitions only while the lease lasts, which needs the quorum.
+ */
+#ifndef BULKHEAD_MESH_STATE_PRIMARY_H
+#define BULKHEAD_MESH_STATE_PRIMARY_H
+
+#include "bulkhead/mesh/mesh.h"
+#include "util/containers.h"
+
+enum {
+	PRIMARY_PROTOCOL = 3, /* the first version of the peer protocol that has it */
+	/* A lease ends before any peer may elect: a peer waits longer after a link has closed than
+	 * LEASE_US, and longer after silence (PEER_DOWN_US) than ECHO_US. */
+	LEASE_US = 500 * 1000,
+	CLOSED_WAIT_US = 600 * 1000,
+	ECHO_US = 1500 * 1000,
+	RESTART_GRACE_US = 10 * 1000 * 1000, /* for a planned restart of gossip */
+	HANDOVER_US = 1000 * 1000,
+};
+
+/* Asks a primary, or with `from` 0 all of them, for a handover; with `to` 0, to the best node. */
+struct handover_request {
+	uint64_t number; /* 0: none */
+	unsigned from, to;
+};
+
+/* What a node announces in PEER_PRIMARY, apart from the mode and the rows. */
+struct stance {
+	enum mesh_writers writers; /* its setting */
+	bool is_cluster;           /* it answers the Redis Cluster protocol */
+	bool has_resigned;         /* it has lacked the quorum for a while */
+	bool is_restarting;
+	struct partset ready;    /* it could become their primary now */
+	struct partset writing;  /* its workers may write these */
+	struct nodeset suspects; /* the members that it would not accept as primary */
+	struct handover_request request;
+};
+
+struct link_primary {
+	bool has_arrived;
+	struct stance stance;
+	uint64_t rank[BH_PARTITIONS]; /* of the peer's rows */
+	uint64_t version;             /* of the announcement that was sent */
+	uint64_t stamp;               /* the peer's latest, to be echoed */
+	uint64_t echo_us;             /* the peer has heard this node at this time or later */
+	bool is_lease_due;
+};
+
+struct peer_primary {
+	uint64_t trusted_until_us; /* it is no suspect before this, even without a link */
+	bool has_failed;           /* this node and all that it hears suspect it */
+};
+
+struct handover {
+	enum { HANDOVER_NONE, HANDOVER_DRAINING, HANDOVER_FENCED } stage;
+	struct partset partitions;
+	uint16_t successor[BH_PARTITIONS];
+	enum primary_reason reason;
+	uint64_t began_us;
+	uint64_t retry_us; /* none begins earlier, unless it is requested */
+	struct handover_request request;
+	uint64_t requested_us;
+};
+
+struct primary {
+	unsigned quorum_setting;
+	struct mesh_host host;
+	struct stance stance;
+	struct buf announcement;
+	uint64_t version; /* of the announcement */
+	bool is_due;      /* something has changed since the last step */
+
+	bool is_on;            /* the mode has been applied */
+	uint64_t switching_us; /* since when proxies drain the writes of `writers = any`; or 0 */
+	bool is_spread;        /* each partition has a primary of its own */
+
+	struct partset named;    /* their rows name this node */
+	struct partset active;   /* of those */
+	struct partset writable; /* of those, not fenced for a handover; all while switching */
+	struct partset unfenced; /* no longer writable, but a worker may not know */
+	struct partset vacant;   /* they have no primary, or it has failed */
+	uint64_t revoked_us;
+	struct handover handover;
+
+	unsigned heard; /* members that count for the quorum, with this node */
+	bool has_quorum, is_forced;
+	uint64_t quorum_us; /* when it last had the quorum */
+	uint64_t lease_us;
+	uint64_t stepped_us, patient_until_us; /* it suspects nobody before the second */
+
+	const char *sickness; /* NULL: none */
+	uint64_t wal_good_us, shards_good_us;
+
+	/* `cluster failover` */
+	struct partset goal;
+	uint64_t asked_us;
+};
+
+#endif

@@ -1,0 +1,133 @@
+/* FAILOVER, and ROLE on a node that has a primary (docs/FAILOVER.md). */
+#include "commands/failover_commands.h"
+
+#include <string.h>
+
+#include "bulkhead/resp/writer.h"
+#include "commands/commands.h"
+#include "redirect/primary.h"
+#include "redirect/redirect.h"
+#include "reply/reply.h"
+
+static void write_replicas(const struct caller *caller, struct buf *out, int resp)
+{
+	const struct topology *t = redirect_topology();
+	size_t at = out->len, count = 0;
+	for (unsigned node = 1; node < t->routes.node_count; node++) {
+		const struct mesh_endpoint e = topology_endpoint(t, node, caller);
+		if (!t->routes.node[node].is_up)
+			continue;
+		resp_write_array_head(out, 3);
+		resp_write_bulk_str(out, e.host);
+		resp_write_bulk_int(out, caller_port(caller, &e));
+		resp_write_bulk_int(out, 0);
+		count++;
+	}
+	resp_insert_head(out, at, resp, '*', count);
+}
+
+void failover_write_role(const struct client *c, struct buf *out)
+{
+	const struct topology *t = redirect_topology();
+	const struct caller caller = redirect_caller(c);
+	const unsigned primary = t->routes.primary[0];
+	if (primary == 0) {
+		resp_write_array_head(out, 3);
+		resp_write_bulk_str(out, "master");
+		resp_write_int(out, 0);
+		write_replicas(&caller, out, c->resp);
+		return;
+	}
+	struct mesh_endpoint e = { .host = "?" };
+	const char *state = "connect";
+	if (primary != ROUTE_NONE) {
+		e = topology_endpoint(t, primary, &caller);
+		state = partset_is_empty(&t->copies) ? "sync" : "connected";
+	}
+	resp_write_array_head(out, 5);
+	resp_write_bulk_str(out, "slave");
+	resp_write_bulk_str(out, e.host);
+	resp_write_int(out, caller_port(&caller, &e));
+	resp_write_bulk_str(out, state);
+	resp_write_int(out, primary != ROUTE_NONE ? 0 : -1);
+}
+
+struct order {
+	const struct arg *host; /* NULL: any replica */
+	int64_t port, timeout_ms;
+	bool is_forced, aborts;
+};
+
+static const char *parse(uint32_t argc, const struct arg *argv, struct order *o)
+{
+	for (uint32_t i = 1; i < argc; i++) {
+		if (arg_is(&argv[i], "timeout") && i + 1 < argc && o->timeout_ms == 0) {
+			if (!arg_int(&argv[++i], INT64_MIN, INT64_MAX, &o->timeout_ms))
+				return "ERR value is not an integer or out of range";
+			if (o->timeout_ms <= 0)
+				return "ERR FAILOVER timeout must be greater than 0";
+		} else if (arg_is(&argv[i], "to") && i + 2 < argc && o->host == NULL) {
+			o->host = &argv[++i];
+			if (!arg_int(&argv[++i], INT64_MIN, INT64_MAX, &o->port))
+				return "ERR value is not an integer or out of range";
+		} else if (arg_is(&argv[i], "force") && !o->is_forced) {
+			o->is_forced = true;
+		} else if (arg_is(&argv[i], "abort") && argc == 2) {
+			o->aborts = true;
+		} else {
+			return "ERR syntax error";
+		}
+	}
+	return NULL;
+}
+
+/* Returns the id of the first replica that is up and fits the order, or 0. */
+static unsigned find_replica(const struct client *c, const struct order *o)
+{
+	const struct topology *t = redirect_topology();
+	const struct caller caller = redirect_caller(c);
+	for (unsigned node = 1; node < t->routes.node_count; node++) {
+		const struct mesh_endpoint e = topology_endpoint(t, node, &caller);
+		bool fits = o->host == NULL || (arg_is(o->host, e.host) &&
+						(o->port == e.port || o->port == e.tls_port));
+		if (fits && !partset_is_empty(&t->routes.node[node].serves))
+			return t->routes.node[node].node_id;
+	}
+	return 0;
+}
+
+static const char *refusal(const struct client *c, const struct order *o)
+{
+	const struct mesh_routes *routes = primary_roles();
+	if (settings_is_cluster(&proxy.settings))
+		return "ERR FAILOVER not allowed in cluster mode; "
+		       "use 'bulkheadctl cluster failover'";
+	if (o->aborts) /* a handover ends by itself within a second */
+		return "ERR No failover in progress.";
+	if (routes == NULL)
+		return proxy.gossip != NULL ? "ERR FAILOVER requires writers = primary."
+					    : "ERR FAILOVER requires connected replicas.";
+	if (routes->primary[0] != 0)
+		return "ERR FAILOVER is not valid when server is a replica.";
+	if (o->is_forced && (o->timeout_ms == 0 || o->host == NULL))
+		return "ERR FAILOVER with force option requires both a timeout and target HOST and "
+		       "IP.";
+	if (find_replica(c, o) != 0)
+		return NULL;
+	return o->host ? "ERR FAILOVER target HOST and PORT is not a replica."
+		       : "ERR FAILOVER requires connected replicas.";
+}
+
+void proxy_failover(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	struct order o = { 0 };
+	const char *error = parse(argc, argv, &o);
+	if (error == NULL)
+		error = refusal(c, &o);
+	if (error != NULL) {
+		client_error(c, error);
+		return;
+	}
+	primary_request_failover(o.host ? find_replica(c, &o) : 0);
+	reply_ok(c);
+}

@@ -1,0 +1,166 @@
+#include "redirect/primary.h"
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/command/permission.h"
+#include "multi/transaction.h"
+#include "redirect/redirect.h"
+#include "reply/reply.h"
+#include "routing/again.h"
+#include "routing/scripts.h"
+#include "routing/shards.h"
+#include "session/loader.h"
+
+/* Longer than a failover after silence. */
+enum { PATIENCE_MS = 3000, ALIVE_EVERY_MS = 500 };
+
+static struct {
+	uint64_t version; /* of the routes */
+	bool has_lease;
+	/* Their primary is this node, which cannot write them now, or they have none. */
+	struct partset awaited;
+	uint64_t awaited_since_ms;
+	bool was_writer; /* since clients were last disconnected */
+} state;
+
+const struct mesh_routes *primary_roles(void)
+{
+	if (proxy.gossip == NULL || settings_is_cluster(&proxy.settings))
+		return NULL;
+	const struct mesh_routes *routes = &redirect_topology()->routes;
+	return routes->has_primary ? routes : NULL;
+}
+
+void primary_request_failover(unsigned node_id)
+{
+	proxy.page->failover_request = ((proxy.page->failover_request >> 16) + 1) << 16 | node_id;
+}
+
+static void find_awaited(const struct topology *t)
+{
+	struct partset awaited =
+		state.has_lease ? partset_without(t->primaries, &t->routes.writable) : t->primaries;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (t->routes.primary[p] == ROUTE_NONE)
+			partset_add(&awaited, p);
+	}
+	if (!partset_includes(&state.awaited, &awaited))
+		state.awaited_since_ms = proxy.mono_ms;
+	state.awaited = awaited;
+}
+
+/* Several Sentinel clients look for the new primary only when their connection ends. A command
+ * that is held or blocked gets no reply, so that its client sends it there. */
+static void disconnect_clients(void)
+{
+	if (proxy.client_count > 0)
+		log_info("this node is no longer the primary; closing its clients' connections");
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (c->user == &loader_user || (c->flags & CLIENT_TAKES_RDB))
+			continue;
+		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+		client_wrote(c);
+	}
+}
+
+static void review_role(const struct topology *t)
+{
+	const struct route_node *primary = routes_sole_primary(&t->routes);
+	if (!t->routes.has_primary || primary == t->routes.node) {
+		state.was_writer = true;
+	} else if (state.was_writer && (primary != NULL || !t->routes.has_quorum)) {
+		state.was_writer = false;
+		disconnect_clients();
+	}
+}
+
+bool primary_step(void)
+{
+	const struct topology *t = redirect_topology();
+	if (proxy.mono_ms >= proxy.page->alive_ms + ALIVE_EVERY_MS)
+		proxy.page->alive_ms = proxy.mono_ms;
+	if (!t->routes.has_primary && !proxy.has_primary) {
+		state.was_writer = true;
+		return false;
+	}
+	bool has_lease = gossippage_has_lease(proxy.gossip, proxy.mono_ms + GOSSIP_LEASE_MARGIN_MS);
+	if (proxy.has_primary && t->version == state.version && has_lease == state.has_lease)
+		return false;
+	proxy.has_primary = t->routes.has_primary;
+	state.version = t->version;
+	state.has_lease = has_lease;
+	find_awaited(t);
+	if (settings_is_cluster(&proxy.settings))
+		redirect_cron();
+	else
+		review_role(t);
+	return true;
+}
+
+void primary_note_drained(void)
+{
+	const struct topology *t = redirect_topology();
+	if (t->routes.is_draining && t->version == state.version && shards_in_flight() == 0 &&
+	    again_is_idle())
+		proxy.page->routes_drained = t->version;
+}
+
+static bool uses_shards(const struct command *cmd)
+{
+	return cmd->where != RUN_PROXY || cmd->id == COMMAND_exec || (cmd->flags & CMD_WRITE);
+}
+
+static bool is_patient(const struct topology *t)
+{
+	return t->routes.has_quorum && proxy.mono_ms - state.awaited_since_ms < PATIENCE_MS;
+}
+
+/* Any node answers reads. A script on a replica runs until it calls a write. */
+static bool replica_holds(const struct client *c, const struct command *cmd, uint32_t argc,
+			  const struct arg *argv, const char **ret_error)
+{
+	const struct topology *t = redirect_topology();
+	const bool is_exec = cmd->id == COMMAND_exec;
+	const bool is_awaited = !partset_is_empty(&state.awaited);
+	if (!is_awaited && t->routes.primary[0] == 0)
+		return false;
+	bool is_write = (cmd->flags & CMD_WRITE) || (is_exec && transaction_has_write(c));
+	bool may_write = is_write || scripts_may_write(cmd, argc, argv) ||
+			 (is_exec && transaction_kind(c)->id == COMMAND_shard_exec);
+	if (may_write && is_awaited && is_patient(t))
+		return true;
+	*ret_error = is_write ? ERR_READ_ONLY_REPLICA : NULL;
+	return false;
+}
+
+/* Reads wait too: without the lease, another node may have taken writes. */
+static bool cluster_holds(const struct client *c, const struct command *cmd, uint32_t argc,
+			  const struct arg *argv, const char **ret_error)
+{
+	const struct topology *t = redirect_topology();
+	if (partset_is_empty(&state.awaited))
+		return false;
+	struct partset needed = redirect_needs_primary(c, cmd, argc, argv);
+	needed = partset_common(needed, &state.awaited);
+	if (partset_is_empty(&needed))
+		return false;
+	if (is_patient(t))
+		return true;
+	if (partset_includes(&t->primaries, &needed))
+		*ret_error = "CLUSTERDOWN The primary cannot serve this hash slot now";
+	return false;
+}
+
+bool primary_holds(const struct client *c, const struct command *cmd, uint32_t argc,
+		   const struct arg *argv, const char **ret_error)
+{
+	const struct topology *t = redirect_topology();
+	*ret_error = NULL;
+	if (c->user == &loader_user)
+		return false;
+	/* New routes are dealt with at the next step. */
+	if ((t->routes.is_draining || t->version != state.version) && uses_shards(cmd))
+		return true;
+	return settings_is_cluster(&proxy.settings) ? cluster_holds(c, cmd, argc, argv, ret_error)
+						    : replica_holds(c, cmd, argc, argv, ret_error);
+}

@@ -1,0 +1,23 @@
+/* The proxy under `writers = primary`: it holds writes while the primary changes, tells gossip when
+ * its requests have drained, and without cluster mode makes the node a primary or a replica. */
+#ifndef BULKHEAD_PROXY_REDIRECT_PRIMARY_H
+#define BULKHEAD_PROXY_REDIRECT_PRIMARY_H
+
+#include "bulkhead/mesh/routes.h"
+#include "proxy.h"
+
+/* Once a turn, on a member; sets proxy.has_primary. Returns true if held commands may go on. */
+bool primary_step(void);
+/* At the end of a turn's commands. */
+void primary_note_drained(void);
+/* With proxy.has_primary, before each command. Returns true if it must wait. Otherwise *ret_error
+ * is its refusal, or NULL. */
+bool primary_holds(const struct client *c, const struct command *cmd, uint32_t argc,
+		   const struct arg *argv, const char **ret_error);
+
+/* Returns the routes if the node is the primary or a replica of all keys, and else NULL. */
+const struct mesh_routes *primary_roles(void);
+/* Asks gossip for a handover to that node, or with 0 to the best one. */
+void primary_request_failover(unsigned node_id);
+
+#endif

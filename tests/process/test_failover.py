@@ -1,0 +1,290 @@
+"""`writers = primary` with real nodes. tests/sim/test_primary.c covers the protocol and its deadlines."""
+import contextlib
+import json
+import re
+import resource
+import threading
+import time
+import urllib.request
+
+import pytest
+import redis
+
+import harness
+from harness import await_event
+
+
+@contextlib.contextmanager
+def connection(port):
+    link = redis.Connection("127.0.0.1", port, socket_timeout=60, decode_responses=True)
+    try:
+        yield link
+    finally:
+        link.disconnect()
+
+
+def call(node, *words):
+    """On a new connection, since a former primary closes its clients'. Returns an error as its text."""
+    with connection(node.port) as link:
+        return ask(link, *words)
+
+
+def ask(link, *words):
+    link.send_command(*words)
+    try:
+        return link.read_response()
+    except redis.ReadOnlyError:
+        return "READONLY"
+    except redis.ResponseError as error:
+        return str(error)
+
+
+def primary_of(nodes):
+    """Waits until the nodes name the same one of them, and it takes writes."""
+    def find():
+        views = [node.cluster_status().get("primary", {}) for node in nodes]
+        named = [node for node in nodes if all(view.get("node_id") == node.node_id and not view["obstacle"] for view in views)]
+        return named[0] if named and named[0].cluster_status()["primary"]["own_partitions"] == 256 else None
+    await_event("the nodes have one primary", find, every=0.02)
+    return find() or primary_of(nodes)
+
+
+def fail_over(node, *options):
+    """A loaded machine can make a successor look behind, or a handover time out."""
+    await_event("a handover succeeds", lambda: node._admin(" ".join(["cluster failover", *map(str, options)]))[0] == 0, every=0.1)
+
+
+def owner_of(mesh, key):
+    slot = call(mesh[0], "CLUSTER", "KEYSLOT", key)
+    ports = [row[2][1] for row in call(mesh[0], "CLUSTER", "SLOTS") if row[0] <= slot <= row[1]]
+    return next((node for node in mesh if [node.port] == ports), None)
+
+
+def await_spread(mesh):
+    """Waits until each partition is on the node that the placement prefers, which no further handover changes."""
+    def is_spread():
+        shares = [node.cluster_status().get("primary", {}) for node in mesh]
+        maps = [[row[:2] + row[2][:2] for row in call(node, "CLUSTER", "SLOTS")] for node in mesh]
+        return (all(abs(s.get("own_partitions", 0) - 256 / len(mesh)) < 20 and not s["obstacle"] for s in shares) and
+                all(m == maps[0] for m in maps))
+    await_event("the primaries are spread", is_spread, every=0.05)
+
+
+class Counter(threading.Thread):
+    """Increments a key wherever that works, and keeps the replies. It follows MOVED, and else tries the next node."""
+
+    def __init__(self, mesh, key):
+        super().__init__(daemon=True)
+        self.ports, self.key, self.numbers, self.errors, self.runs = [n.port for n in mesh], key, [], set(), True
+        self.start()
+
+    def run(self):
+        port = self.ports[0]
+        while self.runs:
+            reply = None
+            with contextlib.suppress(redis.ConnectionError), connection(port) as link:
+                while self.runs and isinstance(reply := ask(link, "INCR", self.key), int):
+                    self.numbers.append(reply)
+                    time.sleep(0.001)
+            if isinstance(reply, str) and reply.startswith("MOVED"):
+                port = int(reply.rsplit(":", 1)[1])
+                continue
+            if isinstance(reply, str):
+                self.errors.add(reply)
+            port = self.ports[(self.ports.index(port) + 1) % len(self.ports)]
+            time.sleep(0.002)
+
+    def await_progress(self):
+        count = len(self.numbers)
+        await_event("the counter grows", lambda: len(self.numbers) > count + 5)
+
+
+def check_counters(counters):
+    """No number was given twice or skipped. Returns the errors."""
+    for counter in counters:
+        counter.await_progress()
+    for counter in counters:
+        counter.runs = False
+        counter.join()
+    numbers = sorted(n for counter in counters for n in counter.numbers)
+    assert numbers == list(range(1, len(numbers) + 1))
+    return set().union(*(counter.errors for counter in counters))
+
+
+def test_replicas_are_read_only_and_follow_handovers(make_mesh):
+    mesh = make_mesh([2, 1, 2], writers="primary")
+    primary = primary_of(mesh)
+    replica = next(node for node in mesh if node is not primary)
+    assert call(primary, "MSET", "a", 1, "b", 2, "c", 3) == "OK"
+    await_event("the replica has it", lambda: call(replica, "MGET", "a", "b", "c") == ["1", "2", "3"])
+    for words in (["SET", "a", 2], ["MSET", "a", 1, "b", 2, "c", 3], ["FLUSHALL"], ["BLPOP", "q", 0]):
+        assert call(replica, *words) == "READONLY"
+    assert call(replica, "EVAL", "return redis.call('GET', 'b')", 0) == "2"
+    assert "READONLY" in call(replica, "EVAL", "return redis.call('SET', 'b', 5)", 0)
+    assert call(replica, "ROLE") == ["slave", "127.0.0.1", primary.port, "connected", 0]
+    assert sorted(int(row[1]) for row in call(primary, "ROLE")[2]) == sorted(n.port for n in mesh if n is not primary)
+    info = call(replica, "INFO", "replication").split()
+    assert {"role:slave", "master_link_status:up", f"master_port:{primary.port}", "writers:primary"} <= set(info)
+    assert "not valid when server is a replica" in call(replica, "FAILOVER")
+    assert "is not a replica" in call(primary, "FAILOVER", "TO", "127.0.0.1", 1)
+    assert "not a member" in primary._admin("cluster failover --to 9")[2]
+
+    # A blocked client of the old primary must not take what is pushed on the new one.
+    blocked = primary.connect()
+    blocked.sendall(harness.resp("BLPOP", "q", "0"))
+    await_event("it blocks", lambda: "blocked_clients:1" in call(primary, "INFO", "clients"))
+    counters = [Counter(mesh, "n") for _ in range(2)]
+    counters[0].await_progress()
+    assert call(primary, "FAILOVER", "TO", "127.0.0.1", replica.port) == "OK"
+    await_event("the replica takes the push", lambda: call(replica, "RPUSH", "q", "job") == 1)
+    assert blocked.recv(100) == b""
+    line = rf"primary: node {replica.node_id} \(this node\), since .* ago, epoch \d+ \(handover: requested by an operator\)"
+    await_event("the status shows it", lambda: re.search(line, replica.ctl("cluster", "status")))
+
+    replica.ctl("restart", "gossip")
+    counters[0].await_progress()
+    assert primary_of(mesh) is replica
+    assert replica.stop() == 0
+    successor = primary_of([node for node in mesh if node is not replica])
+    assert successor.cluster_status()["primary"]["reason"] == "handover: the previous primary was shut down"
+    replica.start()
+    assert primary_of(mesh) is successor
+    fail_over(replica, "--to", primary.node_id)
+    assert check_counters(counters) <= {"READONLY"}
+    assert call(primary, "LRANGE", "q", 0, -1) == ["job"]
+
+    assert call(primary, "SET", "brief", 1, "PX", 50) == "OK"
+    assert call(primary, "WAIT", 2, 60000) == 2
+    await_event("it is gone everywhere", lambda: all("expires=0" in call(node, "INFO", "keyspace") for node in mesh))
+    assert "expired_keys:1" in call(primary, "INFO", "stats") and "expired_keys:0" in call(replica, "INFO", "stats")
+
+
+def test_failover_and_quorum(make_mesh):
+    mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", start=False)
+    for node in mesh:
+        node.settings["admin_port"] = harness.free_port()
+    old = primary_of(mesh.start())
+    rest = [node for node in mesh if node is not old]
+    assert call(old, "SET", "n", 100) == "OK" and call(old, "WAIT", 2, 60000) == 2
+    mesh.partition([old], rest)
+    unsent = call(old, "INCRBY", "n", 10) == 110
+    new = primary_of(rest)
+    assert call(new, "INCR", "n") == 101
+    assert call(old, "INCR", "n") == "READONLY"
+    await_event("health says why", lambda: "hears 1 of the 2 members" in old._admin("health")[1])
+    assert "add --force" in old._admin("cluster failover")[2]
+    mesh.heal()
+    assert primary_of(mesh) is new
+    await_event("the unsent write has merged", lambda: call(new, "GET", "n") == str(101 + 10 * unsent))
+
+    def page():
+        with urllib.request.urlopen(f"http://127.0.0.1:{old.settings['admin_port']}/page.json") as answer:
+            return [(row["node"], row["partitions"], row["reason"]) for row in json.load(answer)["primaries"]]
+    expected = [(str(new.node_id), 256, "failover: the previous primary was down or cut off")]
+    await_event("the status page shows it", lambda: page() == expected, every=0.1)
+
+    for node in rest:
+        node.crash()
+    await_event("there is no primary", lambda: old.cluster_status()["primary"]["vacant_partitions"] == 256, every=0.02)
+    assert call(old, "INCR", "n") == "READONLY"
+    old.ctl("cluster", "failover", "--force")
+    assert call(old, "INCR", "n") == 102 + 10 * unsent
+
+
+def test_a_primary_whose_disk_fails_is_replaced(make_mesh):
+    mesh = make_mesh([1, 1], writers="primary")
+    old = primary_of(mesh)
+    new = next(node for node in mesh if node is not old)
+    old.expect_errors(".*")
+    resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    call(old, "SET", "k", 0)
+    await_event("the other node takes writes", lambda: call(new, "SET", "k", 1) == "OK", every=0.05)
+    assert "its WAL cannot be written" in old.log()
+    resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+
+
+@pytest.mark.parametrize("options", [{"cluster_enabled": "yes", "writers": "primary"}, {"replication_factor": 2}], ids=["full", "factor"])
+def test_cluster_mode(make_mesh, options):
+    mesh = make_mesh([2, 1, 1], notify_keyspace_events="Ex", **options)
+    await_spread(mesh)
+    keys = {}
+    for key in (f"key{i}" for i in range(40)):
+        keys.setdefault(owner_of(mesh, key), key)
+    a, b, c = mesh
+    for node, key in keys.items():
+        assert call(node, "SET", key, 1) == "OK"
+    assert call(b, "GET", keys[a]).endswith(f" 127.0.0.1:{a.port}")
+    assert "non local key" in call(b, "EVAL", f"return redis.call('SET', '{keys[a]}', 2)", 0)
+    assert "hash to the same slot" in call(a, "MSET", keys[a], 1, keys[b], 1)
+
+    def read_copy(node, key):
+        with connection(node.port) as link:
+            assert ask(link, "READONLY") == "OK" and ask(link, "SET", key, 2).startswith("MOVED")
+            return ask(link, "GET", key)
+    await_event("a copy can be read", lambda: "1" in (read_copy(b, keys[a]), read_copy(c, keys[a])))
+
+    # FLUSHALL leaves the other primaries' keys, also after recovery from the WAL.
+    assert call(a, "FLUSHALL") == "OK"
+    assert [call(node, "GET", keys[node]) for node in mesh] == [None, "1", "1"]
+    counters = [Counter(mesh, keys[a]) for _ in range(2)]
+    counters[0].await_progress()
+    blocked = a.connect()
+    blocked.sendall(harness.resp("BLPOP", f"{{{keys[a]}}}q", "0"))
+    await_event("it blocks", lambda: "blocked_clients:1" in call(a, "INFO", "clients"))
+    assert a.stop() == 0
+    assert harness.receive_line(blocked).startswith(b"-MOVED")
+    counters[0].await_progress()
+    a.start()
+    await_spread(mesh)
+    assert {e for e in check_counters(counters) if "LOADING" not in e} == set()
+    assert [call(node, "GET", keys[node]) for node in (b, c)] == ["1", "1"]
+
+    subscribers = [node.client().pubsub(ignore_subscribe_messages=True) for node in mesh]
+    for node, subscriber in zip(mesh, subscribers):
+        subscriber.subscribe("__keyevent@0__:expired")
+        await_event("it is subscribed", lambda: call(node, "PUBSUB", "NUMSUB", "__keyevent@0__:expired")[1] == 1)
+    for node, key in keys.items():
+        assert call(node, "PEXPIRE", key, 20) == 1
+    await_event("all copies are gone", lambda: all("db0" not in call(node, "INFO", "keyspace") for node in mesh))
+    for node, subscriber in zip(mesh, subscribers):
+        subscriber.ping()
+        events = []
+        while (message := subscriber.get_message(timeout=60)) is None or message["type"] != "pong":
+            events += [message["data"]] if message else []
+        assert events == [keys[node]]
+
+
+def test_a_node_without_partitions_is_listed_as_a_replica(make_mesh):
+    a, b = mesh = make_mesh([1, 1], cluster_enabled="yes", writers="primary")
+    await_spread(mesh)
+    fail_over(b, "--to", a.node_id)
+    await_event("it has no slots", lambda: [[node[1] for node in row[2:]] for row in call(b, "CLUSTER", "SLOTS")] == [[a.port, b.port]])
+    name = call(a, "CLUSTER", "MYID")
+    (line,) = call(b, "CLUSTER", "REPLICAS", name)
+    assert f" myself,slave {name} " in line and line in call(b, "CLUSTER", "NODES")
+    ((*_, nodes),) = call(b, "CLUSTER", "SHARDS")
+    assert [node[node.index("role") + 1] for node in nodes] == ["master", "replica"]
+    a.ctl("cluster", "rebalance", "--reset")
+    await_spread(mesh)
+
+
+def test_changing_the_mode_loses_nothing(make_mesh):
+    mesh = make_mesh([1, 2])
+    assert "writers = any" in mesh[0]._admin("cluster failover")[2]
+    counters = [Counter([node], "n") for node in mesh]
+    assert call(mesh[0], "CONFIG", "SET", "writers", "primary") == "OK"
+    await_event("the conflict is reported", lambda: "node 1 has writers = primary" in mesh[1]._admin("health")[1])
+    for counter in counters:
+        counter.await_progress()
+    assert call(mesh[1], "CONFIG", "SET", "writers", "primary") == "OK"
+    primary = primary_of(mesh)
+    assert [call(node, "ROLE")[0] == "master" for node in mesh] == [node is primary for node in mesh]
+    for node in mesh:
+        assert call(node, "CONFIG", "SET", "writers", "any") == "OK"
+    await_event("both take writes", lambda: all(call(node, "SET", "k", 1) == "OK" for node in mesh))
+    for counter in counters:
+        counter.await_progress()
+        counter.runs = False
+        counter.join()
+    total = str(sum(len(counter.numbers) for counter in counters))
+    await_event("every increment counts", lambda: all(call(node, "GET", "n") == total for node in mesh))

@@ -1,0 +1,130 @@
+#include "primary.h"
+
+struct primaries primaries;
+
+void primary_enable(bool is_cluster)
+{
+	primaries.is_checked = true;
+	primaries.is_cluster = is_cluster;
+	EACH_NODE (n)
+		primaries.writers[n->index] = MESH_WRITERS_PRIMARY;
+}
+
+/* A simulated client has no command in flight, except the second part of a transaction. */
+void primary_before_step(struct node *n)
+{
+	struct mesh_host *host = &primaries.host[n->index];
+	host->drained_version = n->cross.shards == 0 ? mesh_routes_version(n->mesh) : 0;
+	mesh_set_host(n->mesh, host);
+}
+
+static void note_rows(const struct node *n)
+{
+	static struct member_table table;
+	mesh_membership(n->mesh, &table);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct primary_row *row = &table.primary[p];
+		if (row_rank(row) == primaries.rank[n->index][p] || row->instance == 0)
+			continue;
+		primaries.rank[n->index][p] = row_rank(row);
+		if (row->node_id != n->id || row->reason == REASON_FIRST)
+			continue;
+		if (!reason_is_handover(row->reason))
+			partset_add(&primaries.failed_over, p);
+		if (p == sim.tag[0].partition)
+			++*(reason_is_handover(row->reason) ? &primaries.handovers
+							    : &primaries.failovers);
+	}
+}
+
+void primary_after_step(struct node *n)
+{
+	struct fence *f = &primaries.fence[n->index];
+	const struct mesh_routes *routes = mesh_routes(n->mesh);
+	if (!primaries.is_checked || routes == NULL)
+		return;
+	if (mesh_lease_us(n->mesh) > f->lease_us)
+		f->lease_us = mesh_lease_us(n->mesh);
+	if (f->version == mesh_routes_version(n->mesh))
+		return;
+	f->version = mesh_routes_version(n->mesh);
+	f->has_routes = true;
+	f->has_primary = routes->has_primary;
+	f->is_draining = routes->is_draining;
+	f->writable = routes->writable;
+	memcpy(f->arena_epoch, routes->arena_epoch, sizeof(f->arena_epoch));
+	note_rows(n);
+}
+
+void primary_note_power_off(struct node *n)
+{
+	primaries.fence[n->index] = (struct fence){ 0 };
+	primaries.host[n->index] = (struct mesh_host){ 0 };
+}
+
+static bool is_unfenced(struct node *n, unsigned tag)
+{
+	const struct fence *f = &primaries.fence[n->index];
+	const unsigned p = sim.tag[tag].partition;
+	const struct shard *sh = &node_worker(n, p)->h.sh;
+	return f->has_routes &&
+	       (!f->has_primary ||
+		(partset_has(&f->writable, p) && sim.now_us + n->phase_us < f->lease_us &&
+		 f->arena_epoch[sh->index] == sh->page->arena_epoch));
+}
+
+bool primary_accepts(struct node *n, unsigned tag)
+{
+	return !primaries.is_checked ||
+	       (is_unfenced(n, tag) && !primaries.fence[n->index].is_draining);
+}
+
+struct node *primary_of(unsigned tag)
+{
+	struct node *found = NULL;
+	EACH_NODE (n) {
+		if (!is_unfenced(n, tag))
+			continue;
+		sim_require(found == NULL, "two primaries: nodes %u and %u", found->id, n->id);
+		found = n;
+	}
+	return found != NULL && primary_accepts(found, tag) ? found : NULL;
+}
+
+static bool lacks(struct node *n, unsigned tag, unsigned write)
+{
+	const struct write *w = &sim.write[write];
+	return w->tag == tag && !w->all_lost && !w->origin_lost && !node_has(n, write);
+}
+
+static bool do_all_agree(const struct node *writer, unsigned p)
+{
+	EACH_NODE (n) {
+		if (n->mesh == NULL ||
+		    primaries.rank[n->index][p] != primaries.rank[writer->index][p])
+			return false;
+	}
+	return true;
+}
+
+void primary_check_write(struct node *n, unsigned tag)
+{
+	const unsigned p = sim.tag[tag].partition;
+	unsigned write = 0;
+	if (!primaries.is_checked || !primaries.fence[n->index].has_primary)
+		return;
+	while (write < sim.writes && !lacks(n, tag, write))
+		write++;
+	if (partset_has(&primaries.failed_over, p)) {
+		bool is_sole = true;
+		EACH_NODE (other)
+			is_sole &= other == n || !is_unfenced(other, tag);
+		if (write == sim.writes && is_sole && do_all_agree(n, p))
+			partset_remove(&primaries.failed_over, p);
+		return;
+	}
+	primaries.checked_writes++;
+	sim_require(write == sim.writes,
+		    "concurrent writes without a failover: node %u lacks write %u of node %u",
+		    n->id, write, sim.node[sim.write[write].origin].id);
+}

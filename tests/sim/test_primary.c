@@ -1,0 +1,630 @@
+/* `writers = primary` in the simulator: scripted cases with their deadlines, and random runs in
+ * which every write is checked for "no concurrent writes without a failover". SEED, ROUNDS and
+ * VERBOSE_SIM work as in test_sim.c.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "bulkhead/base/mem.h"
+#include "../unit/test_child.h"
+#include "../unit/test_base.h"
+#include "causal.h"
+#include "moves.h"
+#include "primary.h"
+
+enum { SEEDS = 12, LONG_SEEDS = 3000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
+
+static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
+
+static bool has_all_primaries(void)
+{
+	for (unsigned tag = 0; tag < sim.tags; tag++) {
+		if (primary_of(tag) == NULL)
+			return false;
+	}
+	return true;
+}
+
+static void start(unsigned nodes, bool is_cluster, unsigned factor)
+{
+	sim_init(1, nodes);
+	sim.factor = factor;
+	sim.tags = 4;
+	sim.consistency_wait_ms = 5000;
+	primary_enable(is_cluster);
+	sim_start();
+	sim_run(4 * SECOND);
+	ck_assert(has_all_primaries());
+}
+
+/* Writes to tag 0 wherever that is accepted, every `step_us`. Returns the longest pause. */
+static uint64_t write_for(uint64_t us, uint64_t step_us)
+{
+	uint64_t last_us = sim.now_us, longest_us = 0;
+	for (uint64_t end_us = sim.now_us + us; sim.now_us < end_us; sim_run(step_us)) {
+		struct node *n = primary_of(0);
+		if (n != NULL && worker_is_running(node_worker(n, sim.tag[0].partition))) {
+			(void)workload_increment(n, 0);
+			last_us = sim.now_us;
+		}
+		if (sim.now_us - last_us > longest_us)
+			longest_us = sim.now_us - last_us;
+	}
+	return longest_us;
+}
+
+static enum mesh_result finish_command(struct node *n, const char *line)
+{
+	enum mesh_result result = MESH_PENDING;
+	for (uint64_t ms = 200; result == MESH_PENDING; ms += 200) {
+		(void)write_for(200 * MS, 20 * MS);
+		result = membership_command(n, line, ms);
+	}
+	return result;
+}
+
+static void make_primary(struct node *n)
+{
+	char line[32];
+	snprintf(line, sizeof(line), "failover --to %u", n->id);
+	if (membership_command(n, line, 0) == MESH_PENDING)
+		ck_assert_int_eq(finish_command(n, line), MESH_DONE);
+	ck_assert_ptr_eq(primary_of(0), n);
+	primaries.handovers = 0;
+}
+
+static void start_with_a(unsigned nodes)
+{
+	start(nodes, false, 0);
+	make_primary(a);
+}
+
+static void isolate(struct node *n)
+{
+	EACH_NODE (other) {
+		if (other != n)
+			network_cut(n, other);
+	}
+}
+
+static void finish(uint64_t failovers)
+{
+	faults_heal();
+	(void)write_for(3 * SECOND, 50 * MS);
+	sim_require(has_all_primaries(), "no primary");
+	sim_require(primaries.failovers == failovers, "%" PRIu64 " failovers", primaries.failovers);
+	if (sim.factor == 0)
+		check_convergence();
+	sim_finish();
+}
+
+/* ---- handovers ---- */
+
+static void hand_over_under_writes(void)
+{
+	start_with_a(3);
+	for (unsigned i = 0; i < 6; i++) {
+		struct node *old = primary_of(0);
+		(void)write_for((30 + 7 * i) * MS, MS);
+		ck_assert_int_eq(membership_command(&sim.node[i % 3], "failover", 0), MESH_PENDING);
+		ck_assert_uint_lt(write_for(100 * MS, MS / 2), 20 * MS);
+		ck_assert_int_eq(finish_command(&sim.node[i % 3], "failover"), MESH_DONE);
+		ck_assert_ptr_ne(primary_of(0), old);
+	}
+	ck_assert_uint_eq(primaries.handovers, 6);
+	finish(0);
+}
+
+/* Gossip has not polled the last write, and the successor gets it late. */
+static void outrun_a_slow_worker(void)
+{
+	start_with_a(3);
+	sim_run(200 * MS);
+	node_worker(a, sim.tag[0].partition)->slow_until_us = sim.now_us + SECOND;
+	a->fsyncs_always = true;
+	node_configure(a);
+	(void)workload_increment(a, 0);
+	a->fsync_us = sim.now_us + 100 * MS;
+	ck_assert_int_eq(membership_command(a, "failover", 0), MESH_PENDING);
+	while (primary_of(0) != b)
+		sim_run(MS);
+	(void)workload_increment(b, 0);
+	finish(0);
+}
+
+/* The link to the successor breaks just as the handover begins. */
+static void lose_the_successor(void)
+{
+	start_with_a(3);
+	network_cut(a, b);
+	(void)write_for(20 * MS, MS);
+	a->blocked_until_us[c->index] = NEVER;
+	(void)write_for(20 * MS, MS);
+	ck_assert_int_eq(membership_command(a, "failover --to 2", 0), MESH_PENDING);
+	(void)write_for(900 * MS, 10 * MS);
+	a->blocked_until_us[c->index] = 0;
+	ck_assert_int_eq(finish_command(a, "failover --to 2"), MESH_FAILED);
+	ck_assert_ptr_eq(primary_of(0), a);
+	ck_assert_ptr_nonnull(strstr(a->log.data, "node 2 did not confirm the last writes"));
+	finish(0);
+}
+
+/* The last write waits for a disk, and cannot leave before the handover times out. */
+static void outrun_a_slow_disk(void)
+{
+	start_with_a(3);
+	a->fsyncs_always = true;
+	node_configure(a);
+	(void)workload_increment(a, 0);
+	a->fsync_us = sim.now_us + 4 * SECOND;
+	ck_assert_int_eq(membership_command(a, "failover", 0), MESH_PENDING);
+	(void)write_for(3 * SECOND, 100 * MS);
+	ck_assert_ptr_eq(primary_of(0), a);
+	finish(0);
+}
+
+static void request_two_handovers(void)
+{
+	start_with_a(3);
+	ck_assert_int_eq(membership_command(b, "failover --to 2", 0), MESH_PENDING);
+	ck_assert_int_eq(membership_command(b, "failover --to 3", 0), MESH_FAILED);
+	ck_assert_str_eq(sim.answer, "another failover is in progress\n");
+	ck_assert_int_eq(membership_command(c, "failover --to 3", 0), MESH_PENDING);
+	enum mesh_result first = finish_command(b, "failover --to 2");
+	ck_assert_int_ne(finish_command(c, "failover --to 3"), first);
+	ck_assert_uint_eq(primaries.handovers, 1);
+	finish(0);
+}
+
+static void shut_down_and_return(void)
+{
+	start_with_a(3);
+	primaries.host[0].is_stopping = true;
+	ck_assert_uint_lt(write_for(200 * MS, MS), 20 * MS);
+	disk_power_off(a, LOSE_NOTHING, 2 * SECOND);
+	ck_assert_uint_eq(write_for(6 * SECOND, 20 * MS), 0);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(0);
+}
+
+static void leave_as_primary(void)
+{
+	start_with_a(3);
+	ck_assert_int_eq(membership_command(a, "leave", 0), MESH_PENDING);
+	ck_assert_int_eq(finish_command(a, "leave"), MESH_DONE);
+	ck_assert_ptr_eq(primary_of(0), b);
+	ck_assert_uint_eq(primaries.failovers, 0);
+	sim_finish();
+}
+
+static void return_partitions(unsigned factor)
+{
+	start(3, true, factor);
+	struct node *n = primary_of(0);
+	node_kill_gossip(n, 3 * SECOND);
+	ck_assert_uint_lt(write_for(2 * SECOND, 20 * MS), SECOND);
+	ck_assert_ptr_ne(primary_of(0), n);
+	ck_assert_uint_lt(write_for(6 * SECOND, 10 * MS), 100 * MS);
+	ck_assert_ptr_eq(primary_of(0), n);
+	ck_assert_int_eq(membership_command(n, "failover", 0), MESH_PENDING);
+	ck_assert_int_eq(finish_command(n, "failover"), MESH_DONE);
+	(void)write_for(3 * SECOND, 50 * MS);
+	ck_assert_ptr_ne(primary_of(0), n);
+	ck_assert_int_eq(membership_command(n, "rebalance --reset", 0), MESH_PENDING);
+	(void)write_for(2 * SECOND, 50 * MS);
+	ck_assert_ptr_eq(primary_of(0), n);
+	finish(1);
+}
+
+static void return_partitions_of_all(void)
+{
+	return_partitions(0);
+}
+
+static void return_partitions_of_two(void)
+{
+	return_partitions(2);
+}
+
+/* ---- failovers ---- */
+
+static void kill_the_primary(void)
+{
+	start_with_a(3);
+	node_kill_gossip(a, 5 * SECOND);
+	worker_kill(node_worker(a, sim.tag[0].partition), 5 * SECOND);
+	ck_assert_uint_lt(write_for(2 * SECOND, 10 * MS), 800 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(1);
+}
+
+static void cut_off_the_primary(void)
+{
+	start_with_a(3);
+	isolate(a);
+	ck_assert_uint_lt(write_for(2500 * MS, 10 * MS), SECOND);
+	ck_assert_ptr_eq(primary_of(0), b);
+	ck_assert_int_eq(membership_command(a, "failover --to 1", 0), MESH_FAILED);
+	ck_assert_ptr_nonnull(strstr(sim.answer, "hears 1 of the 2 members"));
+	finish(1);
+}
+
+static void mute_the_primary(void)
+{
+	start_with_a(3);
+	a->blocked_until_us[b->index] = a->blocked_until_us[c->index] = NEVER;
+	(void)write_for(2500 * MS, 10 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(1);
+}
+
+static void pause_the_primary(void)
+{
+	start_with_a(3);
+	a->resume_us = sim.now_us + 3 * SECOND;
+	(void)write_for(5 * SECOND, 10 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(1);
+}
+
+/* Node 2 is preferred, but only node 3 has the last write. */
+static void elect_a_lagging_node(void)
+{
+	start_with_a(3);
+	struct worker *w = node_worker(b, sim.tag[0].partition);
+	w->pressure = REFUSAL_MEMORY;
+	w->pressure_until_us = sim.now_us + 900 * MS;
+	(void)workload_increment(a, 0);
+	sim_run(20 * MS);
+	node_kill_gossip(a, 5 * SECOND);
+	while (primary_of(0) == NULL || primary_of(0) == a)
+		sim_run(MS);
+	sim_require(node_has(primary_of(0), sim.writes - 1), "the new primary is behind");
+	finish(1);
+}
+
+/* The old primary still has the quorum, and learns of the new row through node 3. */
+static void force_beside_a_primary(void)
+{
+	start_with_a(3);
+	network_cut(a, b);
+	(void)write_for(2500 * MS, 50 * MS);
+	ck_assert_int_eq(membership_command(b, "failover --force", 0), MESH_PENDING);
+	sim_run(2 * SECOND);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(1);
+}
+
+static void force_the_last_node(void)
+{
+	start_with_a(3);
+	isolate(c);
+	node_kill_gossip(a, 10 * SECOND);
+	node_kill_gossip(b, 10 * SECOND);
+	sim_run(4 * SECOND);
+	ck_assert_ptr_null(primary_of(0));
+	ck_assert_int_eq(membership_command(c, "failover --force", 0), MESH_PENDING);
+	ck_assert_int_eq(finish_command(c, "failover --force"), MESH_DONE);
+	ck_assert_ptr_eq(primary_of(0), c);
+	faults_heal();
+	sim_run(3 * SECOND);
+	ck_assert_ptr_eq(primary_of(0), c);
+	finish(1);
+}
+
+/* Node 2 still hears the primary, but that is too few of five. */
+static void leave_the_primary_one_peer(void)
+{
+	start_with_a(5);
+	for (unsigned i = 2; i < 5; i++)
+		network_cut(a, &sim.node[i]);
+	(void)write_for(4 * SECOND, 20 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(1);
+}
+
+static void lose_a_shard(void)
+{
+	start_with_a(3);
+	worker_kill(&a->worker[1], 10 * SECOND);
+	(void)write_for(6 * SECOND, 20 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	ck_assert_ptr_nonnull(strstr(a->log.data, "a shard is down"));
+	finish(1);
+}
+
+/* ---- no change ---- */
+
+static void break_one_link(void)
+{
+	start_with_a(3);
+	for (unsigned i = 0; i < 3; i++) {
+		network_cut(a, b);
+		uint64_t pause_us = write_for((1 + 2 * i) * SECOND, 50 * MS);
+		sim_require(pause_us == 0 && primary_of(0) == a, "the primary has changed");
+		faults_heal();
+		(void)write_for(300 * MS, 50 * MS);
+	}
+	finish(0);
+}
+
+static void restart_gossip(void)
+{
+	start_with_a(3);
+	node_kill_gossip(a, 20 * MS);
+	ck_assert_uint_eq(write_for(2 * SECOND, 20 * MS), 0);
+	primaries.host[0].is_restarting = true;
+	sim_run(60 * MS);
+	primaries.host[0].is_restarting = false;
+	node_kill_gossip(a, 4 * SECOND);
+	(void)write_for(6 * SECOND, 20 * MS);
+	sim_require(primary_of(0) == a, "the primary has changed");
+	finish(0);
+}
+
+static void reload_a_shard(void)
+{
+	start_with_a(3);
+	(void)write_for(300 * MS, 10 * MS);
+	disk_reload(node_worker(a, sim.tag[0].partition), LOSE_TAIL, 10 * MS);
+	const unsigned last = sim.writes - 1;
+	while (primary_of(0) == NULL)
+		sim_run(MS);
+	sim_require(node_has(primary_of(0), last), "the new primary is behind");
+	sim_heal_and_finish();
+}
+
+/* The old primary restarts without the row of its handover, and hears only a node that has not
+ * seen it either. To resume then must count as a failover. */
+static void forget_a_handover(void)
+{
+	start_with_a(4);
+	struct node *d = &sim.node[3];
+	network_cut(d, b);
+	network_cut(d, c);
+	network_cut(d, a);
+	sim_run(6 * SECOND);
+	a->members.slow_until_us = sim.now_us + 10 * SECOND;
+	make_primary(b);
+	(void)write_for(100 * MS, 10 * MS);
+	isolate(a);
+	(void)write_for(100 * MS, 10 * MS);
+	disk_power_off(a, LOSE_NOTHING, 10 * MS);
+	a->members.slow_until_us = 0;
+	a->blocked_until_us[d->index] = d->blocked_until_us[a->index] = 0;
+	for (unsigned i = 0; i < 100 && !primary_accepts(a, 0); i++)
+		sim_run(100 * MS);
+	ck_assert(primary_accepts(a, 0));
+	(void)workload_increment(a, 0);
+	faults_heal();
+	sim_run(3 * SECOND);
+	ck_assert(has_all_primaries());
+	sim_heal_and_finish();
+}
+
+/* ---- the mode ---- */
+
+static void set_writers(struct node *n, enum mesh_writers writers)
+{
+	primaries.writers[n->index] = writers;
+	node_configure(n);
+	sim_run(SECOND);
+}
+
+static void change_the_mode(void)
+{
+	start(3, true, 0);
+	EACH_NODE (n) {
+		ck_assert(node_status(a)->primary.has_primary);
+		ck_assert_int_eq(node_status(c)->primary.dissent[0] != '\0', n != a);
+		set_writers(n, MESH_WRITERS_ANY);
+	}
+	EACH_NODE (n) {
+		ck_assert(!node_status(a)->primary.has_primary && primary_accepts(c, 0));
+		set_writers(n, n != a ? MESH_WRITERS_PRIMARY : MESH_WRITERS_AUTO);
+	}
+	c->resume_us = sim.now_us + 200 * MS; /* its workers go on writing meanwhile */
+	primaries.writers[a->index] = MESH_WRITERS_PRIMARY;
+	node_configure(a);
+	for (unsigned i = 0; i < 300; i++) {
+		struct node *n = &sim.node[i % 3];
+		for (unsigned tag = 0; tag < sim.tags; tag++) {
+			if (primary_accepts(n, tag))
+				(void)workload_increment(n, tag);
+		}
+		sim_run(MS);
+	}
+	finish(0);
+}
+
+static void found_with_two_settings(void)
+{
+	sim_init(1, 3);
+	primary_enable(false);
+	primaries.writers[1] = MESH_WRITERS_ANY;
+	sim_start();
+	sim_run(4 * SECOND);
+	ck_assert_ptr_nonnull(strstr(node_status(a)->primary.dissent, "node 2 has writers = any"));
+	finish(0);
+}
+
+static void wait_for_an_upgrade(void)
+{
+	sim_init(1, 3);
+	primary_enable(true);
+	c->protocol_max = PEER_VERSION_OLDEST;
+	sim_start();
+	sim_run(4 * SECOND);
+	ck_assert(primary_accepts(a, 0) && primary_accepts(b, 0));
+	ck_assert_ptr_nonnull(strstr(node_status(a)->primary.dissent, "upgraded"));
+	c->protocol_max = 0;
+	node_kill_gossip(c, 0);
+	sim_run(4 * SECOND);
+	finish(0);
+}
+
+/* A node that was alone, and so its own primary, has a higher id than the cluster's. */
+static void join_after_running_alone(void)
+{
+	sim_init(1, 3);
+	primary_enable(false);
+	a->listed = b->listed = 3;
+	c->listed = 0;
+	sim_start();
+	sim_run(4 * SECOND);
+	ck_assert(primary_accepts(c, 0));
+	struct node *old = primary_accepts(a, 0) ? a : b;
+	(void)workload_increment(old, 0);
+	c->listed = 1;
+	node_configure(c);
+	sim_run(2 * SECOND);
+	ck_assert_ptr_eq(primary_of(0), old);
+	finish(0);
+}
+
+static void (*const cases[])(void) = {
+	hand_over_under_writes,
+	outrun_a_slow_worker,
+	lose_the_successor,
+	request_two_handovers,
+	shut_down_and_return,
+	leave_as_primary,
+	return_partitions_of_all,
+	return_partitions_of_two,
+	kill_the_primary,
+	cut_off_the_primary,
+	mute_the_primary,
+	pause_the_primary,
+	elect_a_lagging_node,
+	force_beside_a_primary,
+	force_the_last_node,
+	leave_the_primary_one_peer,
+	lose_a_shard,
+	break_one_link,
+	restart_gossip,
+	reload_a_shard,
+	forget_a_handover,
+	change_the_mode,
+	found_with_two_settings,
+	wait_for_an_upgrade,
+	join_after_running_alone,
+	outrun_a_slow_disk,
+};
+
+START_TEST(test_primary_cases)
+{
+	for (unsigned i = 0; i < COUNT_OF(cases); i++) {
+		if (sim_option("CASE", i) == i)
+			cases[i]();
+	}
+}
+END_TEST
+
+/* ---- random runs ---- */
+
+static void disturb(void)
+{
+	struct node *n = &sim.node[below(sim.nodes)];
+	char line[32];
+	snprintf(line, sizeof(line), "failover --to %u", sim.node[below(sim.nodes)].id);
+	if (one_in(2))
+		faults_inject();
+	else if (n->mesh != NULL)
+		(void)membership_command(n, one_in(2) ? line : "failover", 0);
+}
+
+static void run_seed(uint64_t seed)
+{
+	sim_init(seed, 2 + seed % 4);
+	faults_configure();
+	if (seed % 5 == 0)
+		causal_enable_randomly();
+	primary_enable(one_in(2));
+	sim_start();
+	sim_run(2 * SECOND);
+	for (unsigned burst = 0; burst < BURSTS; burst++) {
+		if (one_in(2))
+			disturb();
+		for (unsigned left = 40; left > 0; left--) {
+			workload_random(&sim.node[below(sim.nodes)]);
+			sim_run(below(2 * MS));
+		}
+		sim_run(below(one_in(4) ? 1500 : 100) * MS);
+	}
+	faults_heal();
+	check_convergence();
+	sim_run(3 * SECOND);
+	sim_require(sim_run_until(has_all_primaries, 30 * SECOND), "no primary");
+	sim_finish();
+}
+
+START_TEST(test_primary_has_no_concurrent_writes)
+{
+	uint64_t first = 1, handovers = 0, failovers = 0, writes = 0;
+	if (test_is_long())
+		rand_bytes(&first, sizeof(uint32_t));
+	first = sim_option("SEED", first);
+	uint64_t count = getenv("SEED") != NULL ? 1 : test_is_long() ? LONG_SEEDS : SEEDS;
+	count = sim_option("ROUNDS", count);
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		run_seed(seed);
+		handovers += primaries.handovers;
+		failovers += primaries.failovers;
+		writes += primaries.checked_writes;
+	}
+	printf("%" PRIu64 " seeds from %" PRIu64 ": %" PRIu64 " handovers, %" PRIu64
+	       " failovers, %" PRIu64 " checked writes\n",
+	       count, first, handovers, failovers, writes);
+	fflush(stdout);
+	ck_assert(count < SEEDS || (handovers > 0 && failovers > 0 && writes > 0));
+}
+END_TEST
+
+#ifdef BH_FAULT
+static const struct planted {
+	const char *rule, *complaint;
+	void (*run)(void);
+} planted[] = {
+	{ "primary.fence", "concurrent writes without a failover", outrun_a_slow_worker },
+	{ "primary.delivery", "concurrent writes without a failover", outrun_a_slow_disk },
+	{ "primary.restart", "concurrent writes without a failover", forget_a_handover },
+	{ "primary.agreement", "concurrent writes without a failover", change_the_mode },
+	{ "primary.quorum", "two primaries", cut_off_the_primary },
+	{ "primary.step_down", "two primaries", force_beside_a_primary },
+	{ "primary.catch_up", "the new primary is behind", elect_a_lagging_node },
+	{ "primary.loss", "the new primary is behind", reload_a_shard },
+	{ "primary.relay", "the primary has changed", break_one_link },
+	{ "primary.grace", "the primary has changed", restart_gossip },
+}, *bug;
+
+static void run_with_bug(void)
+{
+	sim_plant_bug(bug->rule, bug->complaint);
+	bug->run();
+}
+
+START_TEST(test_primary_catches_planted_bugs)
+{
+	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
+		struct child child = { 0 };
+		child_run(&child, run_with_bug);
+		ck_assert_msg(strstr(child.text, bug->complaint) != NULL,
+			      "%s is not caught: %.500s", bug->rule, child.text);
+	}
+}
+END_TEST
+#endif
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		{ "test_primary_has_no_concurrent_writes", test_primary_has_no_concurrent_writes,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_primary_cases),
+#ifdef BH_FAULT
+		TEST_SLOW(test_primary_catches_planted_bugs),
+#endif
+	};
+	mem_keep_freed();
+	return run_tests("primary", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+}
