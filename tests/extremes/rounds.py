@@ -23,6 +23,7 @@ from work import Work, normalized
 
 ASAN_OPTIONS = os.environ.get("ASAN_OPTIONS", "handle_segv=0:abort_on_error=1")
 LUA_STACK = 3900  # elements whose pairs Redis' unpack() takes
+WATCHED_MAX = 20000  # keys; Redis takes quadratic time for them
 TOO_LARGE = "ERR command too large for this server"
 EXPECTED_ERRORS = (r"killed by SIGKILL", r"no heartbeat for .*SIGABRT", "the interrupted request fails with WORKERLOST",
                    r"is held|crash loop|restarts in")
@@ -165,7 +166,8 @@ class Case:
         elif self.wrapper in ("script", "function"):
             bounds.update(width_max=LUA_STACK, commands_max=8192, elements_max=min(bounds["elements_max"], 1 << 17))
         self.work = Work(rng, **bounds)
-        self.requests = client.wrap(self.wrapper, self.work, rng.choice([0, 1, 1 << 17]))
+        declared_max = WATCHED_MAX if self.wrapper == "watch" else 1 << 17
+        self.requests = client.wrap(self.wrapper, self.work, rng.choice([0, 1, declared_max]))
         self.resp, self.is_tls = rng.choice([2, 3]), rng.random() < 0.2
         self.is_slow = rng.random() < 0.15
         self.share = rng.choice([1, rng.random()]) if rng.random() < 0.12 else None

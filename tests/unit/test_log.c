@@ -24,7 +24,6 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
-#include "test_base.h"
 #include "test_child.h"
 
 /* The proof that each changed byte was touched takes its time. */
