@@ -1,9 +1,10 @@
 """Transactions whose arguments are copied over several event-loop iterations, and requests that a worker cannot run."""
 import os
 import signal
+import time
 
 import pytest
-from harness import await_event, long_or_short, receive, resp
+from harness import await_event, long_or_short, process_state, receive, receive_line, resp
 
 SHAPES = [(300, 4096), (5000, 2048), (3, 1 << 20), (140000, 8), (20000, 200)]
 
@@ -68,6 +69,18 @@ def test_a_malformed_part_is_published_nowhere(make_cluster, fault_programs):
     s.sendall(resp("MULTI") + resp("SET", "a", 1) + resp("SET", "b", 1) + resp("EXEC"))
     assert b"-EXECABORT" in receive(s, lambda data: data.count(b"\n") == 4)
     assert cluster.client().dbsize() == 0
+
+
+def test_participants_wait_for_a_coordinator_that_reads_a_large_request(make_cluster, fault_programs):
+    """A retry would stop at the second fault point, and never be answered."""
+    cluster = make_cluster(programs=fault_programs,
+                           environment={"BULKHEAD_FAULT": "fence.reading:1:stop,fence.reading:2:stop"})
+    workers, s = [cluster.pid("worker", shard) for shard in range(2)], cluster.connect()
+    s.sendall(resp("MSETNX", "a", 1, "b", 1))
+    coordinator = await_event("the coordinator stops", lambda: [pid for pid in workers if process_state(pid) == "T"])[0]
+    time.sleep(0.5)  # five times the wait for a shard that has not reached the transaction
+    os.kill(coordinator, signal.SIGCONT)
+    assert receive_line(s).startswith(b":1")
 
 
 def test_a_hung_command_with_every_command_in_the_slow_log(make_cluster):

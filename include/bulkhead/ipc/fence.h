@@ -101,7 +101,9 @@ struct fence_words {
 	 * to run for it, each behind a struct fence_order. */
 	_Atomic uint64_t answered;
 	uint64_t reply_bytes, answer_bytes;
-	uint64_t answer_is_error;
+	uint32_t answer_is_error;
+	/* As coordinator: low bits of the key whose request it last began to read; a hint. */
+	_Atomic uint32_t reading;
 	_Alignas(64) _Atomic int cpu; /* as coordinator: where it runs; only a hint */
 	_Alignas(64) struct fence_commit {
 		_Atomic uint64_t key;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -94,6 +95,12 @@ bool fence_wait(struct worker *w, bool (*is_there)(const void *arg), const void 
 		if (now >= deadline_ns)
 			return false;
 	}
+}
+
+void fence_note_reading(struct worker *w, uint64_t key)
+{
+	atomic_store_explicit(&w->page->fence.reading, (uint32_t)key, memory_order_relaxed);
+	FAULT_POINT("fence.reading");
 }
 
 void fence_leave(struct worker *w, uint64_t key)

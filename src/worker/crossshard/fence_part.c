@@ -317,8 +317,17 @@ static uint64_t idle_until_ns(const struct part *p)
 	return looks ? p->look_ns : p->op.deadline_ns;
 }
 
+/* A large request takes its coordinator longer than FENCE_WAIT_MS to read, on every attempt. */
+static bool is_coordinator_reading(const struct part *p)
+{
+	const struct fence_words *f = home_words(p);
+	return atomic_load_explicit(&f->reading, memory_order_relaxed) == (uint32_t)p->op.key &&
+	       fence_state_in(f, p->op.key) == FENCE_NONE;
+}
+
 static enum fence_verdict take_part(struct part *p)
 {
+	unsigned extensions = 0;
 	p->look_ns = fence_deadline(clock_mono_ns(), OUTSIDE_EVERY_MS);
 	for (;;) {
 		enum fence_verdict verdict = fence_verdict(home_words(p), p->op.key);
@@ -336,6 +345,10 @@ static enum fence_verdict take_part(struct part *p)
 			continue;
 		if (clock_mono_ns() < p->op.deadline_ns) {
 			look_outside(p);
+			continue;
+		}
+		if (is_coordinator_reading(p) && ++extensions <= FENCE_ANSWER_MS / FENCE_WAIT_MS) {
+			p->op.deadline_ns = fence_deadline(clock_mono_ns(), FENCE_WAIT_MS);
 			continue;
 		}
 		p->op.deadline_ns = FENCE_FOR_EVER;

@@ -298,6 +298,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		fence_take_part(w, l, head, position);
 		return;
 	}
+	if (head->flags & REQUEST_FENCED)
+		fence_note_reading(w, head->order);
 	if (!serve_open(w, l, head, position, &x))
 		return;
 	if (is_pointless(l, x.cmd)) {
