@@ -54,6 +54,7 @@ include src/libexec/export/local.mk
 include src/libexec/archive/local.mk
 include src/libexec/migrate/local.mk
 include src/libexec/monitor/local.mk
+include src/libexec/relay/local.mk
 include src/ctl/local.mk
 include src/maelstrom/local.mk
 

@@ -94,6 +94,7 @@ EXTRA_DIST += \
 	docs/adr/0074-pending-entries-are-registers.md \
 	docs/adr/0075-libraries-replicate-by-name.md \
 	docs/adr/0076-catch-up-before-serving.md \
+	docs/adr/0078-sentinel-in-the-proxies-and-a-relay-process.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/MAELSTROM.md \

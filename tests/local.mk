@@ -465,6 +465,7 @@ EXTRA_DIST += \
 	tests/process/test_core.py \
 	tests/process/test_defrag.py \
 	tests/process/test_destructive.py \
+	tests/process/test_discovery.py \
 	tests/process/test_divide.py \
 	tests/process/test_environment.py \
 	tests/process/test_escrow.py \

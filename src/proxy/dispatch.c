@@ -33,6 +33,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "sentinel/sentinel.h"
 #include "session/loader.h"
 #include "session/pause.h"
 #include "session/replicaof.h"
@@ -455,6 +456,21 @@ static bool runs_here(struct client *c, const struct command *cmd, uint32_t argc
 	return false;
 }
 
+static enum dispatch_result run_as_sentinel(struct client *c, const struct command *cmd,
+					    uint32_t argc, const struct arg *argv)
+{
+	const bool is_client = cmd && (cmd->id == COMMAND_client || cmd->parent == COMMAND_client);
+	if (sentinel_knows(cmd, &argv[0]) && (!cmd || command_arity_ok(cmd, argc)))
+		sentinel_run(c, cmd, argc, argv);
+	else if (sentinel_knows(cmd, &argv[0]) || (is_client && argc == 1))
+		wrong_arity(c, cmd);
+	else if (is_client)
+		unknown_subcommand(c, &command_table[COMMAND_client], argv);
+	else if (!is_http(c, &argv[0]))
+		unknown_command(c, argc, argv);
+	return DISPATCH_DONE;
+}
+
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	bool unknown_sub = false;
@@ -462,6 +478,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	/* A command that came back after waiting was prepared the first time. */
 	if (!c->is_holding)
 		before_command(c, cmd);
+	if (__builtin_expect(c->is_sentinel, 0))
+		return run_as_sentinel(c, cmd, argc, argv);
 	if (!cmd) {
 		if (!is_http(c, &argv[0]))
 			unknown_command(c, argc, argv);

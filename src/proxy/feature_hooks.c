@@ -11,6 +11,7 @@
 #include "pubsub/tracking.h"
 #include "report/client_registry.h"
 #include "routing/blocked.h"
+#include "sentinel/channels.h"
 #include "session/hooks.h"
 #include "session/pause.h"
 #include "stats/latency.h"
@@ -28,6 +29,7 @@ static void on_unsubscribe(struct client *c)
 {
 	pubsub_close(c);
 	tracking_close(c);
+	channels_forget(c);
 }
 
 static void on_close(struct client *c)

@@ -164,6 +164,16 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
 	src/proxy/routing/shards.h \
+	src/proxy/sentinel/channels.c \
+	src/proxy/sentinel/channels.h \
+	src/proxy/sentinel/events.c \
+	src/proxy/sentinel/events.h \
+	src/proxy/sentinel/sentinel.c \
+	src/proxy/sentinel/sentinel.h \
+	src/proxy/sentinel/subcommands.c \
+	src/proxy/sentinel/subcommands.h \
+	src/proxy/sentinel/view.c \
+	src/proxy/sentinel/view.h \
 	src/proxy/session/hooks.h \
 	src/proxy/session/loader.c \
 	src/proxy/session/loader.h \

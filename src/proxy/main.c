@@ -71,6 +71,7 @@
 #include "routing/busy.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "sentinel/events.h"
 #include "session/move.h"
 #include "session/pause.h"
 #include "session/session.h"
@@ -297,6 +298,8 @@ static void turn(void)
 	}
 	if (proxy.gossip != NULL && primary_step())
 		client_parked_cron();
+	if (proxy.settings.sentinel_port != 0)
+		events_step();
 	client_run_woken();
 	if (proxy.has_primary)
 		primary_note_drained();

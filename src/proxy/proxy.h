@@ -43,6 +43,7 @@ struct pending;
 struct pending_ops;
 struct pubsub;
 struct relay_hooks;
+struct sentinel_channels;
 struct slow_sender;
 struct suspended;
 struct transaction;
@@ -50,7 +51,7 @@ struct transaction;
 enum {
 	PROXY_READ_BYTES = 64 << 10,                      /* one read(2) */
 	PROXY_READ_BIG = 256 << 10,                       /* one of a long argument */
-	PROXY_LISTENERS_MAX = 2 * SETTINGS_ADDRS_MAX + 1, /* port, tls-port, unixsocket */
+	PROXY_LISTENERS_MAX = 3 * SETTINGS_ADDRS_MAX + 2, /* TCP ports and Unix sockets */
 	PROXY_ACCEPTS_PER_TURN = 64,
 	PROXY_FDS_RESERVED = 32,       /* descriptors that clients never get */
 	PROXY_REPLIES_PER_TURN = 4096, /* of one shard, before clients get their turn */
@@ -294,7 +295,9 @@ struct client {
 	const struct command *last_command;
 	uint64_t total_in, total_out, total_commands;
 	bool is_unix;
-	bool is_holding; /* the parser's complete command has not been run yet */
+	bool is_sentinel; /* it has connected to sentinel-port */
+	bool is_holding;  /* the parser's complete command has not been run yet */
+	struct sentinel_channels *sentinel_channels; /* NULL: it has subscribed to none there */
 	/* With proxy.may_redirect. */
 	struct written written;
 	struct partset watched;
@@ -306,7 +309,8 @@ struct accepted {
 	uint64_t id; /* after a handover; 0: a new one */
 	int fd;
 	struct tls_session *tls;
-	bool is_unix, is_local;
+	bool is_unix, is_local, is_sentinel;
+	bool may_be_plain; /* its first byte decides whether it uses TLS */
 	char peer[64], local[64];
 };
 

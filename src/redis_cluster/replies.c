@@ -11,24 +11,19 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 
-enum { NAME_LEN = 40, NAME_ID_DIGITS = 8 };
-
-struct name {
-	char text[NAME_LEN + 1];
-};
+enum { NAME_ID_DIGITS = 8 };
 
 /* Starts with the node-id in decimal, which is the part that redis-cli shows. */
-static struct name name_of(const struct cluster_query *q, const char *kind, unsigned node)
+struct cluster_id cluster_id_of(const struct topology *t, const char *kind, unsigned node)
 {
-	const struct topology *t = q->topology;
 	char seed[2 * MESH_NAME_SIZE];
 	uint8_t digest[HASH_SHA1_SIZE];
-	struct name name;
+	struct cluster_id name;
 	unsigned id = (uint16_t)t->routes.node[node].node_id;
 	snprintf(seed, sizeof(seed), "%s %u %s", kind, id, t->settings->cluster_name);
 	hash_sha1(seed, strlen(seed), digest);
 	snprintf(name.text, sizeof(name.text), "%0*u", NAME_ID_DIGITS, id);
-	for (unsigned at = NAME_ID_DIGITS; at < NAME_LEN; at += 2)
+	for (unsigned at = NAME_ID_DIGITS; at < CLUSTER_ID_LEN; at += 2)
 		snprintf(name.text + at, 3, "%02x", digest[at / 2]);
 	return name;
 }
@@ -76,7 +71,7 @@ static void write_slots_node(const struct cluster_query *q, unsigned node)
 	else
 		resp_write_bulk_str(q->out, topology_preferred_host(q->topology, &e));
 	resp_write_int(q->out, caller_port(&q->caller, &e));
-	resp_write_bulk_str(q->out, name_of(q, "node", node).text);
+	resp_write_bulk_str(q->out, cluster_id_of(q->topology, "node", node).text);
 	resp_write_map_head(q->out, q->resp, (unsigned)adds_ip + adds_hostname);
 	if (adds_ip)
 		write_text_field(q->out, "ip", e.host);
@@ -156,7 +151,7 @@ static void write_shard_node(const struct cluster_query *q, unsigned node, const
 	bool is_up = q->topology->routes.node[node].is_up;
 	bool has_hostname = e.hostname[0] != '\0';
 	resp_write_map_head(q->out, q->resp, 6u + (e.port != 0) + (e.tls_port != 0) + has_hostname);
-	write_text_field(q->out, "id", name_of(q, "node", node).text);
+	write_text_field(q->out, "id", cluster_id_of(q->topology, "node", node).text);
 	if (e.port != 0)
 		write_number_field(q->out, "port", e.port);
 	if (e.tls_port != 0)
@@ -214,10 +209,11 @@ static void describe_node(const struct cluster_query *q, unsigned node, unsigned
 	const struct route_node *n = &q->topology->routes.node[node];
 	const struct mesh_endpoint e = topology_endpoint(q->topology, node, &q->caller);
 	uint8_t map[BH_PARTITIONS];
-	const struct name of =
-		master == ROUTE_NONE ? (struct name){ "-" } : name_of(q, "node", master);
+	const struct cluster_id of = master == ROUTE_NONE
+					     ? (struct cluster_id){ "-" }
+					     : cluster_id_of(q->topology, "node", master);
 	topology_slot_map(q->topology, &(struct caller){ 0 }, map);
-	buf_printf(text, "%s %s:%u@%u%s%s ", name_of(q, "node", node).text, e.host,
+	buf_printf(text, "%s %s:%u@%u%s%s ", cluster_id_of(q->topology, "node", node).text, e.host,
 		   caller_port(&q->caller, &e), e.peer_port, e.hostname[0] != '\0' ? "," : "",
 		   e.hostname);
 	buf_printf(text, "%s%s%s%s %s 0 0 %u %s", node == 0 ? "myself," : "",
@@ -277,8 +273,9 @@ static void write_text(const struct cluster_query *q,
 static unsigned find_node(const struct cluster_query *q, const struct arg *name)
 {
 	for (unsigned node = 0; node < q->topology->routes.node_count; node++) {
-		if (name->len == NAME_LEN &&
-		    memcmp(name->ptr, name_of(q, "node", node).text, NAME_LEN) == 0)
+		if (name->len == CLUSTER_ID_LEN &&
+		    memcmp(name->ptr, cluster_id_of(q->topology, "node", node).text,
+			   CLUSTER_ID_LEN) == 0)
 			return node;
 	}
 	return ROUTE_NONE;
@@ -394,10 +391,10 @@ const char *cluster_answer(enum command_id id, const struct cluster_query *q)
 		resp_write_int(q->out, key_slot(q->argv[2].ptr, q->argv[2].len));
 		break;
 	case COMMAND_cluster_myid:
-		resp_write_bulk_str(q->out, name_of(q, "node", 0).text);
+		resp_write_bulk_str(q->out, cluster_id_of(q->topology, "node", 0).text);
 		break;
 	case COMMAND_cluster_myshardid:
-		resp_write_bulk_str(q->out, name_of(q, "shard", 0).text);
+		resp_write_bulk_str(q->out, cluster_id_of(q->topology, "shard", 0).text);
 		break;
 	case COMMAND_cluster_nodes:
 		write_text(q, describe_nodes);

@@ -84,6 +84,9 @@ struct mesh_endpoint topology_own_endpoint(const struct settings *s)
 		.tls_port = (uint16_t)(s->cluster_announce_tls_port ? s->cluster_announce_tls_port
 								    : s->tls_port),
 		.peer_port = s->node_id != 0 ? (uint16_t)s->peer_port : 0,
+		.sentinel_port = (uint16_t)(s->sentinel_port && s->cluster_announce_sentinel_port
+						    ? s->cluster_announce_sentinel_port
+						    : s->sentinel_port),
 	};
 	snprintf(endpoint.host, sizeof(endpoint.host), "%s",
 		 s->cluster_announce_ip[0] != '\0' ? s->cluster_announce_ip : bound_host(&s->bind));

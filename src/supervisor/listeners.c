@@ -265,18 +265,40 @@ static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
 	return count;
 }
 
+/* Returns the port of a TCP listener, or 0. */
+static int port_of(const struct settings *s, enum listener_type type)
+{
+	const int ports[] = { [LISTENER_TCP] = s->port,
+			      [LISTENER_TLS] = s->tls_port,
+			      [LISTENER_SENTINEL] = s->sentinel_port,
+			      [LISTENER_PRIMARY] = s->primary_port };
+
+	return ports[type];
+}
+
+/* Returns the number of TCP listeners: one for each open port and each address in bind. */
+static int list_types(const struct settings *s, enum listener_type types[LISTENERS_MAX])
+{
+	int n = 0;
+
+	for (enum listener_type type = LISTENER_TCP; type <= LISTENER_PRIMARY; type++) {
+		for (int i = 0; i < s->bind.count && port_of(s, type) != 0; i++)
+			types[n++] = type;
+	}
+	return n;
+}
+
 void listeners_open(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
-	int plain = s->port != 0 ? s->bind.count : 0;
-	int n = plain + (s->tls_port != 0 ? s->bind.count : 0), fds[LISTENERS_MAX], patience_ms = 0;
+	enum listener_type types[LISTENERS_MAX];
+	int n = list_types(s, types), fds[LISTENERS_MAX], patience_ms = 0;
 	struct addrinfo *found[LISTENERS_MAX];
 	struct kept kept = { 0 };
 
 	take_kept(&kept);
 	for (int i = 0; i < n; i++) {
-		found[i] = resolve(s->bind.addr[i % s->bind.count].text,
-				   i < plain ? s->port : s->tls_port);
+		found[i] = resolve(s->bind.addr[i % s->bind.count].text, port_of(s, types[i]));
 		fds[i] = take_kept_at(&kept, found[i], s->tcp_backlog);
 	}
 	/* Processes of a node whose supervisor died finish what they do before they go. */
@@ -284,7 +306,7 @@ void listeners_open(struct supervisor *sup)
 		patience_ms = PATIENCE_MS;
 	for (int i = 0; i < n; i++) {
 		const struct settings_addr *addr = &s->bind.addr[i % s->bind.count];
-		int port = i < plain ? s->port : s->tls_port;
+		int port = port_of(s, types[i]);
 		bool is_kept = fds[i] >= 0;
 		char text[LISTENER_TEXT_MAX];
 
@@ -293,7 +315,7 @@ void listeners_open(struct supervisor *sup)
 			fds[i] = open_patiently(found[i], s->tcp_backlog, patience_ms);
 		freeaddrinfo(found[i]);
 		if (fds[i] >= 0)
-			add(sup, i < plain ? LISTENER_TCP : LISTENER_TLS, fds[i], is_kept, text);
+			add(sup, types[i], fds[i], is_kept, text);
 		else if (!addr->is_optional ||
 			 (fds[i] != -EADDRNOTAVAIL && fds[i] != -EAFNOSUPPORT))
 			refuse(text, port, fds[i]);
@@ -324,16 +346,20 @@ void listeners_close(const struct supervisor *sup)
 
 const char *listener_type_name(const struct listener *listener)
 {
-	static const char *const names[] = { [LISTENER_TCP] = "tcp",
-					     [LISTENER_TLS] = "tls",
-					     [LISTENER_UNIX] = "unix",
-					     [LISTENER_CTL] = "ctl" };
+	static const char *const names[] = {
+		[LISTENER_TCP] = "tcp",           [LISTENER_TLS] = "tls",
+		[LISTENER_SENTINEL] = "sentinel", [LISTENER_PRIMARY] = "primary",
+		[LISTENER_UNIX] = "unix",         [LISTENER_CTL] = "ctl"
+	};
 
 	return names[listener->type];
 }
 
 void node_describe(const struct supervisor *sup, char *dst, size_t size)
 {
+	static const char *const notes[LISTENER_CTL] = { [LISTENER_TLS] = " (TLS)",
+							 [LISTENER_SENTINEL] = " (Sentinel)",
+							 [LISTENER_PRIMARY] = " (to the primary)" };
 	size_t n = 0;
 
 	for (uint32_t i = 0; i < sup->listeners && n < size; i++) {
@@ -341,7 +367,7 @@ void node_describe(const struct supervisor *sup, char *dst, size_t size)
 
 		if (l->type != LISTENER_CTL)
 			n += (size_t)snprintf(dst + n, size - n, "%s%s%s", i > 0 ? " " : "",
-					      l->text, l->type == LISTENER_TLS ? " (TLS)" : "");
+					      l->text, notes[l->type] ? notes[l->type] : "");
 	}
 	if (sup->listeners == 0)
 		n = (size_t)snprintf(dst, size, "no TCP port");

@@ -12,7 +12,7 @@ void listeners_open(struct supervisor *sup);
 /* Removes the files of the Unix sockets. */
 void listeners_close(const struct supervisor *sup);
 
-/* "tcp", "tls", "unix" or "ctl". */
+/* "tcp", "tls", "sentinel", "primary", "unix" or "ctl". */
 const char *listener_type_name(const struct listener *listener);
 
 /* "127.0.0.1:6379, 2 shards, 1 proxy" */

@@ -89,6 +89,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/jobs/migrators.h \
 	src/supervisor/jobs/monitor.c \
 	src/supervisor/jobs/monitor.h \
+	src/supervisor/jobs/relay.c \
+	src/supervisor/jobs/relay.h \
 	src/supervisor/jobs/snapshot_files.c \
 	src/supervisor/jobs/snapshot_files.h \
 	src/supervisor/jobs/snapshots.c \

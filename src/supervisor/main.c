@@ -50,6 +50,7 @@
 #include "jobs/follower.h"
 #include "jobs/loader.h"
 #include "jobs/monitor.h"
+#include "jobs/relay.h"
 #include "jobs/snapshots.h"
 #include "listeners.h"
 #include "logfile.h"
@@ -206,6 +207,7 @@ static void create_node(struct supervisor *sup)
 	snapshots_open(sup);
 	escrow_open(sup);
 	monitor_open(sup);
+	relay_open(sup);
 	if (sup->loader)
 		loader_open(sup);
 	else

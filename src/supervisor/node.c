@@ -40,6 +40,7 @@
 #include "jobs/follower.h"
 #include "jobs/follower_file.h"
 #include "jobs/loader.h"
+#include "jobs/relay.h"
 #include "jobs/snapshots.h"
 #include "listeners.h"
 #include "logfile.h"
@@ -94,7 +95,8 @@ static bool awaits_handover(struct supervisor *sup)
 static void continue_stop(struct supervisor *sup)
 {
 	if (!sup->are_proxies_stopping) {
-		if (awaits_handover(sup))
+		/* The relay's clients may still be owed replies by this node's proxies. */
+		if (!relay_stop(sup->is_now) || awaits_handover(sup))
 			return;
 		sup->are_proxies_stopping = true;
 		stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN);
@@ -325,6 +327,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	member_file_retry();
 	follower_file_retry();
 	cluster_command_tick(sup);
+	relay_tick(sup);
 	if (sup->is_stopping && !sup->are_proxies_stopping)
 		continue_stop(sup);
 	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)

@@ -45,8 +45,9 @@
 enum {
 	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 1,
 	SLOT_REASON_MAX = 512,
-	LISTENERS_MAX = 2 * SETTINGS_ADDRS_MAX + 1, /* port, tls-port, unixsocket */
-	LISTENER_TEXT_MAX = 108,                    /* the path of a Unix socket */
+	/* port, tls-port, sentinel-port and primary-port; unixsocket and that of bulkheadctl */
+	LISTENERS_MAX = 4 * SETTINGS_ADDRS_MAX + 2,
+	LISTENER_TEXT_MAX = 108, /* the path of a Unix socket */
 
 	TICK_MS = 200,       /* clock page, heartbeats */
 	HELLO_MS = 10000,    /* exec to HELLO */
@@ -151,7 +152,15 @@ struct segments {
 	struct proxy_segments proxy[BH_PROXIES_MAX];
 };
 
-enum listener_type { LISTENER_TCP, LISTENER_TLS, LISTENER_UNIX, LISTENER_CTL };
+/* The relay gets LISTENER_PRIMARY, and the proxies all others. */
+enum listener_type {
+	LISTENER_TCP,
+	LISTENER_TLS,
+	LISTENER_SENTINEL,
+	LISTENER_PRIMARY,
+	LISTENER_UNIX,
+	LISTENER_CTL,
+};
 
 struct listener {
 	enum listener_type type;

@@ -120,7 +120,7 @@ class Node(harness.Cluster):
 
     def await_no_leaks(self, seconds=60.0):
         """Peer connections come and go, so only processes are counted: the roles, gossip and its dialer."""
-        expected = self.shards + self.proxies + 2 + len({"archive", "admin_port"} & set(self.settings))
+        expected = self.shards + self.proxies + 2 + len({"archive", "admin_port", "primary_port"} & set(self.settings))
         await_event("no processes leak", lambda: len(harness.children_of(self.process.pid)) == expected, seconds)
 
     def cluster_status(self):

@@ -44,7 +44,7 @@ struct mesh_time {
 struct mesh_endpoint {
 	char host[MESH_HOST_SIZE];
 	char hostname[MESH_HOST_SIZE]; /* cluster-announce-hostname; may be empty */
-	uint16_t port, tls_port, peer_port;
+	uint16_t port, tls_port, peer_port, sentinel_port;
 };
 
 /* Whether a node has what its reachable peers had when it started or joined. */

@@ -20,6 +20,7 @@ enum {
 	GOSSIP_STATUS_STALE_MS = 2000,
 	/* Proxies send no writes so close to the end of the lease: a worker would refuse them. */
 	GOSSIP_LEASE_MARGIN_MS = 150,
+	GOSSIP_RECENT_MS = 1000,
 	GOSSIP_PEER_UNKNOWN = MESH_PEER_ONLINE + 1, /* the state of every peer in a stale status */
 };
 
@@ -71,6 +72,13 @@ uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *re
 static inline bool gossippage_has_lease(const struct gossippage *page, uint64_t mono_ms)
 {
 	return mono_ms < atomic_load_explicit(&page->lease_ms, memory_order_acquire);
+}
+
+/* The same, but it also holds for a short time after the lease: enough to name the primary to a
+ * client, which a restart of gossip should not interrupt. */
+static inline bool gossippage_is_recent(const struct gossippage *page, uint64_t mono_ms)
+{
+	return mono_ms < atomic_load(&page->lease_ms) + GOSSIP_RECENT_MS;
 }
 
 /* Counts the peers that have acknowledged the given backlog position of every shard. Returns the

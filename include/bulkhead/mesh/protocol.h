@@ -82,10 +82,10 @@ enum peer_type {
 	PEER_HOSTNAME,
 	/* Version 3. The version of the mode varint, enum mesh_writers u8, flags u8 (from the
 	 * lowest bit: has primaries, cluster mode, has resigned, is restarting). With primaries:
-	 * the partitions that the sender is ready to lead and those that it may be writing; its
-	 * request's number, from and to as varints; the ids that it suspects, ended by 0; then
-	 * repeated: first and last partition u8, epoch varint, node id varint, reason u8, since_ms
-	 * varint, instance u64. */
+	 * its sentinel-port varint; the partitions that the sender is ready to lead and those that
+	 * it may be writing; its request's number, from and to as varints; the ids that it
+	 * suspects, ended by 0; then repeated: first and last partition u8, epoch varint, node id
+	 * varint, reason u8, since_ms varint, instance u64. */
 	PEER_PRIMARY,
 	/* Version 3. The sender's monotonic clock, and the receiver's latest or 0, as varints. */
 	PEER_LEASE,

@@ -59,6 +59,16 @@ static inline unsigned endpoint_port(const struct mesh_endpoint *e)
 	return e->port != 0 ? e->port : e->tls_port;
 }
 
+/* Returns the port for a client with or without TLS, or the only one that is open. */
+static inline unsigned endpoint_port_for(const struct mesh_endpoint *e, bool is_tls)
+{
+	return is_tls && e->tls_port != 0 ? e->tls_port : endpoint_port(e);
+}
+
+/* For a client that asks for the primary while `has_primary` is 0. */
+#define ERR_NO_PRIMARIES \
+	"ERR this cluster has writers = any, so it has no primary; set writers = primary"
+
 /* Returns NULL until a new mesh knows enough to replace its predecessor's routes. The result is
  * valid until the next mesh_step(). */
 const struct mesh_routes *mesh_routes(const struct mesh *m);

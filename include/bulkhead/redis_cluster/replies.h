@@ -7,6 +7,16 @@
 #include "bulkhead/command/table.h"
 #include "bulkhead/redis_cluster/topology.h"
 
+enum { CLUSTER_ID_LEN = 40 };
+
+struct cluster_id {
+	char text[CLUSTER_ID_LEN + 1];
+};
+
+/* Returns the id that clients see for the node with this index, the same on every node. Each `kind`
+ * gives another one. */
+struct cluster_id cluster_id_of(const struct topology *t, const char *kind, unsigned node);
+
 struct cluster_query {
 	const struct topology *topology;
 	struct caller caller;

@@ -58,7 +58,7 @@ void topology_slot_map(const struct topology *t, const struct caller *caller,
 
 static inline unsigned caller_port(const struct caller *caller, const struct mesh_endpoint *e)
 {
-	return (caller->is_tls && e->tls_port != 0) || e->port == 0 ? e->tls_port : e->port;
+	return endpoint_port_for(e, caller->is_tls);
 }
 
 #endif

@@ -16,6 +16,8 @@
 
 enum { TLS_WRITE_MAX = 64 << 10 }; /* most bytes that one tls_write() takes */
 
+enum { TLS_FIRST_BYTE = 0x16 }; /* of every handshake; no RESP request starts with it */
+
 enum tls_status { TLS_DONE, TLS_WANT_READ, TLS_WANT_WRITE, TLS_FAILED };
 
 struct tls_session;

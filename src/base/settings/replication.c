@@ -84,6 +84,34 @@ bool settings_check_peer_port(const struct settings *s, char *reason)
 	       settings_refuse(reason, "%d is a client port; peers need their own", s->peer_port);
 }
 
+static bool check_way_to_primary(const struct settings *s, int port, char *reason)
+{
+	if (port == 0)
+		return true;
+	if (s->node_id == 0)
+		return settings_refuse(reason, "requires a node-id: a standalone node has no peers "
+					       "to fail over to");
+	if (settings_is_cluster(s))
+		return settings_refuse(reason,
+				       "not available in cluster mode, where each hash slot "
+				       "has its own primary; use a cluster client");
+	if (s->port == 0 && s->tls_port == 0)
+		return settings_refuse(reason, "requires port or tls-port");
+	return (port != s->port && port != s->tls_port && port != s->peer_port &&
+		port != s->admin_port && s->sentinel_port != s->primary_port) ||
+	       settings_refuse(reason, "%d is already another port of this node", port);
+}
+
+bool settings_check_sentinel_port(const struct settings *s, char *reason)
+{
+	return check_way_to_primary(s, s->sentinel_port, reason);
+}
+
+bool settings_check_primary_port(const struct settings *s, char *reason)
+{
+	return check_way_to_primary(s, s->primary_port, reason);
+}
+
 bool settings_check_cluster_name(const struct settings *s, char *reason)
 {
 	return s->cluster_name[strspn(s->cluster_name, NAME_CHARACTERS)] == '\0' ||

@@ -204,6 +204,8 @@ bool settings_check_replicaof(const struct settings *s, char *reason);
 bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_announce_address(const struct settings *s, char *reason);
 bool settings_check_peer_port(const struct settings *s, char *reason);
+bool settings_check_sentinel_port(const struct settings *s, char *reason);
+bool settings_check_primary_port(const struct settings *s, char *reason);
 bool settings_check_cluster_name(const struct settings *s, char *reason);
 bool settings_check_consistency(const struct settings *s, char *reason);
 bool settings_check_factor(const struct settings *s, char *reason);

@@ -72,6 +72,19 @@ static unsigned write_healthy(const struct buf *metrics, struct buf *body)
 	return write_probe(metrics, "healthy", body);
 }
 
+static unsigned write_primary(const struct buf *metrics, struct buf *body)
+{
+	struct snapshot s = { 0 };
+	bool is_primary;
+
+	snapshot_parse(&s, metrics->data, metrics->len);
+	is_primary = snapshot_value(&s, "primary") > 0 && snapshot_value(&s, "ready") > 0;
+	snapshot_fini(&s);
+	buf_append_str(body, is_primary ? "primary\n"
+					: "not the primary; see bulkheadctl cluster status\n");
+	return is_primary ? OK : UNAVAILABLE;
+}
+
 static const struct route {
 	const char *path, *content_type;
 	const char *content; /* NULL: write() makes it, and returns the status */
@@ -85,6 +98,7 @@ static const struct route {
 	{ "/livez", PLAIN_TEXT, NULL, write_live },
 	{ "/readyz", PLAIN_TEXT, NULL, write_ready },
 	{ "/healthz", PLAIN_TEXT, NULL, write_healthy },
+	{ "/primary", PLAIN_TEXT, NULL, write_primary },
 };
 
 static struct response fixed(unsigned status, const char *content_type, const char *text)
@@ -118,5 +132,5 @@ struct response routes_answer(const char *method, const char *path)
 			return follow(&routes[i]);
 	}
 	return fixed(NOT_FOUND, PLAIN_TEXT,
-		     "not found; try /, /metrics, /livez, /readyz or /healthz\n");
+		     "not found; try /, /metrics, /livez, /readyz, /healthz or /primary\n");
 }

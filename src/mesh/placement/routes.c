@@ -84,6 +84,7 @@ static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned 
 	node->serves = l->ownership.serves;
 	node->receives = l->ownership.wants;
 	node->endpoint = l->ownership.endpoint;
+	node->endpoint.sentinel_port = l->primary.stance.sentinel_port;
 	if (node->endpoint.host[0] == '\0')
 		copy_host(node->endpoint.host, l->peer->address);
 }

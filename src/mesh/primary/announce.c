@@ -55,6 +55,7 @@ void announce_update(struct mesh *m)
 				   s->has_resigned * HAS_RESIGNED |
 				   s->is_restarting * IS_RESTARTING);
 	if (mode->has_primary) {
+		wire_put_varint(&next, m->ownership.endpoint.sentinel_port);
 		put_stance(&next, s);
 		put_rows(m, &next);
 	}
@@ -91,6 +92,8 @@ static unsigned read_node(struct wire *in)
 
 static void read_stance(struct wire *in, struct stance *s)
 {
+	const uint64_t port = wire_varint(in);
+	s->sentinel_port = wire_require(in, port <= UINT16_MAX) ? (uint16_t)port : 0;
 	s->ready = partset_read(in);
 	s->writing = partset_read(in);
 	s->request.number = wire_varint(in);
@@ -142,6 +145,7 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 	l->peer->primary.trusted_until_us = s.is_restarting && !FAULT_BREAKS("primary.grace")
 						    ? m->now.mono_us + RESTART_GRACE_US
 						    : 0;
+	m->routing.is_current &= s.sentinel_port == theirs->stance.sentinel_port;
 	theirs->stance = s;
 	theirs->has_arrived = true;
 	m->primary.is_due = true;

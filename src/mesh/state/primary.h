@@ -36,6 +36,7 @@ struct stance {
 	bool is_cluster;           /* it answers the Redis Cluster protocol */
 	bool has_resigned;         /* it has lacked the quorum for a while */
 	bool is_restarting;
+	uint16_t sentinel_port;  /* only in a peer's stance */
 	struct partset ready;    /* it could become their primary now */
 	struct partset writing;  /* its workers may write these */
 	struct nodeset suspects; /* the members that it would not accept as primary */

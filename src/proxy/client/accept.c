@@ -43,7 +43,7 @@ enum { TURN_AWAY_FDS = PROXY_FDS_RESERVED / 2 };
 static uint64_t clients_max = UINT32_MAX;
 static int spare_fd = -1;
 
-static bool is_tls_listener[PROXY_LISTENERS_MAX];
+static int listener_port[PROXY_LISTENERS_MAX]; /* -1: a Unix socket */
 
 static uint64_t clients_of_all_proxies(void)
 {
@@ -158,9 +158,18 @@ void accept_admit(const struct accepted *connection)
 	client_create(connection);
 }
 
-static void welcome(int fd, const struct sockaddr_storage *from, bool is_tls)
+/* sentinel-port takes TLS if tls-port is open, and plain connections if port is. */
+static bool takes_tls(int port)
+{
+	const struct settings *s = &proxy.settings;
+	return port == s->tls_port || (port == s->sentinel_port && s->tls_port != 0);
+}
+
+static void welcome(int fd, const struct sockaddr_storage *from, int port)
 {
 	struct accepted connection = { .fd = fd, .is_unix = from->ss_family == AF_UNIX };
+	connection.is_sentinel = port == proxy.settings.sentinel_port;
+	connection.may_be_plain = connection.is_sentinel && proxy.settings.port != 0;
 	struct sockaddr_storage own = { 0 };
 	socklen_t len = sizeof(own);
 	if (getsockname(fd, (struct sockaddr *)&own, &len) == 0)
@@ -169,7 +178,7 @@ static void welcome(int fd, const struct sockaddr_storage *from, bool is_tls)
 	connection.is_local = connection.is_unix || is_loopback(from);
 	if (!connection.is_unix)
 		set_options(fd);
-	if (is_tls)
+	if (takes_tls(port))
 		client_tls_begin(&connection);
 	else
 		accept_admit(&connection);
@@ -220,7 +229,8 @@ static bool turn_away_with_spare(int listener, bool is_tls)
 static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
 {
 	(void)events;
-	bool is_tls = is_tls_listener[io - proxy.listener_watchers];
+	const int port = listener_port[io - proxy.listener_watchers];
+	bool is_tls = takes_tls(port);
 	for (unsigned n = 0; n < PROXY_ACCEPTS_PER_TURN; n++) {
 		if (!may_accept(is_tls)) {
 			ev_io_stop(loop, io);
@@ -232,7 +242,7 @@ static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
 		int fd = accept4(io->fd, (struct sockaddr *)&from, &len,
 				 SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd >= 0) {
-			welcome(fd, &from, is_tls);
+			welcome(fd, &from, port);
 			continue;
 		}
 		if (errno == EAGAIN)
@@ -259,7 +269,7 @@ static void on_pause_over(struct ev_loop *loop, struct ev_timer *timer, int even
 		ev_io_start(loop, &proxy.listener_watchers[i]);
 }
 
-static bool is_on_tls_port(int listener)
+static int port_of(int listener)
 {
 	union {
 		struct sockaddr any;
@@ -270,7 +280,7 @@ static bool is_on_tls_port(int listener)
 	if (getsockname(listener, &own.any, &len) != 0)
 		fatal(EX_OSERR, "cannot read a listener's address: %s", strerror(errno));
 	in_port_t port = own.any.sa_family == AF_INET ? own.in.sin_port : own.in6.sin6_port;
-	return own.any.sa_family != AF_UNIX && ntohs(port) == proxy.settings.tls_port;
+	return own.any.sa_family != AF_UNIX ? ntohs(port) : -1;
 }
 
 void accept_start(uint32_t inherited)
@@ -285,7 +295,7 @@ void accept_start(uint32_t inherited)
 	}
 	ev_timer_init(&proxy.accept_timer, on_pause_over, ACCEPT_PAUSE_S, 0);
 	for (unsigned i = 0; i < proxy.listener_count; i++) {
-		is_tls_listener[i] = is_on_tls_port(proxy.listeners[i]);
+		listener_port[i] = port_of(proxy.listeners[i]);
 		ev_io_init(&proxy.listener_watchers[i], on_connection, proxy.listeners[i], EV_READ);
 		ev_io_start(proxy.loop, &proxy.listener_watchers[i]);
 	}

@@ -68,6 +68,7 @@ struct client *client_create(const struct accepted *connection)
 	c->fd = fd;
 	c->tls = connection->tls;
 	c->is_unix = connection->is_unix;
+	c->is_sentinel = connection->is_sentinel;
 	c->resp = 2;
 	c->created_ms = c->active_ms = proxy.mono_ms;
 	snprintf(c->peer, sizeof(c->peer), "%s", connection->peer);

@@ -96,6 +96,23 @@ static void disconnect(struct handshake *h, const char *cause)
 	close(fd);
 }
 
+static void admit_plain(struct handshake *h)
+{
+	struct accepted connection = h->connection;
+
+	destroy(h);
+	accept_admit(&connection);
+}
+
+/* A client without TLS may connect long before it sends anything. */
+static void expire(struct handshake *h, const char *cause)
+{
+	if (h->connection.may_be_plain && !h->connection.tls)
+		admit_plain(h);
+	else
+		disconnect(h, cause);
+}
+
 static void complete(struct handshake *h)
 {
 	struct accepted connection = h->connection;
@@ -142,6 +159,10 @@ static void on_ready(struct ev_loop *loop, struct ev_io *io, int events)
 			disconnect(h, NULL); /* a TCP health check */
 			return;
 		}
+		if (n == 1 && byte != TLS_FIRST_BYTE && connection->may_be_plain) {
+			admit_plain(h);
+			return;
+		}
 		h->step.session = connection->tls = tls_session_accept(context, connection->fd);
 	}
 	proxy.page->tls.budget_exhausted += handshaker_submit(&h->step);
@@ -184,7 +205,7 @@ bool client_tls_make_room(uint64_t descriptors)
 
 	/* A queued one waits for this process, not for its client. */
 	if (oldest && ev_is_active(&oldest->watcher))
-		disconnect(oldest, "stalled while other connections were waiting");
+		expire(oldest, "stalled while other connections were waiting");
 	return count < max;
 }
 
@@ -196,6 +217,6 @@ void client_tls_cron(void)
 		if (h->step.deadline_ms > proxy.mono_ms)
 			return;
 		if (ev_is_active(&h->watcher))
-			disconnect(h, "timed out");
+			expire(h, "timed out");
 	}
 }

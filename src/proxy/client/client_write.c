@@ -25,7 +25,7 @@ static const struct settings_output_limit *output_limit(const struct client *c)
 	enum settings_client_class class = CLIENT_CLASS_NORMAL;
 	if (c->flags & (CLIENT_MONITOR | CLIENT_TAKES_RDB))
 		class = CLIENT_CLASS_REPLICA;
-	else if (c->pubsub && proxy.client_hooks->is_subscriber(c))
+	else if ((c->pubsub || c->sentinel_channels) && proxy.client_hooks->is_subscriber(c))
 		class = CLIENT_CLASS_PUBSUB;
 	return &proxy.settings.client_output_buffer_limit.of[class];
 }

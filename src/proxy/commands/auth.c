@@ -103,7 +103,7 @@ static bool is_replica(void)
 static void reply_hello(struct client *c)
 {
 	struct buf *out = client_reply(c);
-	resp_write_map_head(out, c->resp, 7);
+	resp_write_map_head(out, c->resp, c->is_sentinel ? 6 : 7);
 	resp_write_bulk_str(out, "server");
 	resp_write_bulk_str(out, "redis"); /* clients look whether they understand the server */
 	resp_write_bulk_str(out, "version");
@@ -113,9 +113,14 @@ static void reply_hello(struct client *c)
 	resp_write_bulk_str(out, "id");
 	resp_write_int(out, (int64_t)c->id);
 	resp_write_bulk_str(out, "mode");
-	resp_write_bulk_str(out, settings_is_cluster(&proxy.settings) ? "cluster" : "standalone");
-	resp_write_bulk_str(out, "role");
-	resp_write_bulk_str(out, is_replica() ? "replica" : "master");
+	if (c->is_sentinel) {
+		resp_write_bulk_str(out, "sentinel");
+	} else {
+		resp_write_bulk_str(out, settings_is_cluster(&proxy.settings) ? "cluster"
+									      : "standalone");
+		resp_write_bulk_str(out, "role");
+		resp_write_bulk_str(out, is_replica() ? "replica" : "master");
+	}
 	resp_write_bulk_str(out, "modules");
 	resp_write_array_head(out, 0);
 	client_reply_end(c);

@@ -1,5 +1,5 @@
-/* 1. Drain. Connections that cannot be passed on (TLS, SYNC, the loader) are closed between two
- *    requests. All others are served as usual.
+/* 1. Drain. Connections that cannot be passed on (TLS, SYNC, Sentinel, the loader) are closed
+ *    between two requests. All others are served as usual.
  * 2. Freeze. No client starts a command; blocked commands are cancelled and kept as input. The
  *    requests in flight are answered.
  * 3. Send. Nothing is read from the reply rings any more: the successor continues there.
@@ -53,7 +53,8 @@ void handover_order(struct control_message *msg)
 
 static bool can_be_passed(const struct client *c)
 {
-	return !c->tls && !(c->flags & CLIENT_TAKES_RDB) && c->user != &loader_user;
+	return !c->tls && !c->is_sentinel && !(c->flags & CLIENT_TAKES_RDB) &&
+	       c->user != &loader_user;
 }
 
 static void freeze(struct client *c)

@@ -42,6 +42,8 @@ struct pubsub {
 bool pubsub_is_on(const struct client *c)
 {
 	const struct pubsub *ps = c->pubsub;
+	if (c->is_sentinel)
+		return c->sentinel_channels != NULL;
 	return ps &&
 	       ps->count[CHANNEL_EXACT] + ps->count[CHANNEL_PATTERN] + ps->count[CHANNEL_SHARD] > 0;
 }

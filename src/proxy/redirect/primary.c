@@ -56,7 +56,7 @@ static void disconnect_clients(void)
 		log_info("this node is no longer the primary; closing its clients' connections");
 	list_each_safe (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
-		if (c->user == &loader_user || (c->flags & CLIENT_TAKES_RDB))
+		if (c->is_sentinel || c->user == &loader_user || (c->flags & CLIENT_TAKES_RDB))
 			continue;
 		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
 		client_wrote(c);

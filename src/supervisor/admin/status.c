@@ -16,6 +16,7 @@
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
 #include "jobs/monitor.h"
+#include "jobs/relay.h"
 #include "listeners.h"
 #include "process/crashes.h"
 #include "process/roles.h"
@@ -300,6 +301,8 @@ void status_ps(struct supervisor *sup, struct buf *out)
 	}
 	if (sup->dialer.child.pid > 0)
 		ps_line(out, "dialer", sup->dialer.child.pid, 0);
+	if (relay_pid() > 0)
+		ps_line(out, "relay", relay_pid(), 0);
 	if (archiver_pid(sup) > 0)
 		ps_line(out, "archiver", archiver_pid(sup), 0);
 	if (follower_pid(sup) > 0)

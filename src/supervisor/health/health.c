@@ -19,6 +19,7 @@
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
+#include "jobs/relay.h"
 #include "process/roles.h"
 
 enum {
@@ -99,6 +100,9 @@ static void check_processes(struct supervisor *sup, struct health *h)
 		add(h, HEALTH_PROCESS_DOWN, note, "%s: %s", slot_name(slot),
 		    slot_report_state(slot));
 	}
+	if (relay_problem() != NULL)
+		add(h, HEALTH_PROCESS_DOWN, "primary-port does not answer", "relay: %s",
+		    relay_problem());
 }
 
 static void check_wal(const struct slot *worker, const struct shardpage *page, struct health *h)

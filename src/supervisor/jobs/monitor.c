@@ -144,30 +144,11 @@ static void on_death(void *owner, const siginfo_t *info)
 	restart_later(m);
 }
 
-/* Returns a socket from which the monitor can read its listeners, or a negative errno. */
-static int queue_listeners(const struct monitor *m)
-{
-	uint32_t count = m->mode == MONITOR_HTTP ? m->sup->admin_listeners : 0;
-	int pair[2], err = 0;
-
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
-		return -errno;
-	for (uint32_t i = 0; i < count && err == 0; i++) {
-		const struct control_bell which = { .index = i };
-
-		err = control_send(pair[0], 0, CONTROL_LISTENER, &which, sizeof(which), NULL, 0,
-				   m->sup->admin_listener[i]);
-	}
-	close(pair[0]);
-	if (err != 0)
-		close(pair[1]);
-	return err != 0 ? err : pair[1];
-}
-
 /* Returns 0 or a negative errno. */
 static int spawn(struct monitor *m, int feed)
 {
 	const struct settings *s = &m->sup->settings;
+	const uint32_t listeners = m->mode == MONITOR_HTTP ? m->sup->admin_listeners : 0;
 	char interval[16], format[SETTINGS_VALUE_MAX];
 	const char *argv[] = { MONITOR_PROGRAM,
 			       monitor_name(m->mode),
@@ -179,7 +160,7 @@ static int spawn(struct monitor *m, int feed)
 			       s->statsd_tags,
 			       NULL };
 	struct helper helper = { .argv = (char *const *)argv,
-				 .in = queue_listeners(m),
+				 .in = spawn_queue_listeners(m->sup->admin_listener, listeners),
 				 .out = STDOUT_FILENO,
 				 .hold = feed };
 	int err;

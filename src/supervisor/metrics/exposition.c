@@ -73,6 +73,21 @@ static bool is_any_up(const struct slot *slots, uint32_t n)
 	return false;
 }
 
+/* A standalone node is its own primary, unless it follows a Redis. */
+static bool is_sole_primary(const struct supervisor *sup)
+{
+	static struct mesh_routes routes;
+	const struct gossippage *page = sup->segments.gossip_map;
+	const struct partset all = partset_all();
+
+	if (!sup->has_gossip)
+		return sup->settings.replicaof[0] == '\0';
+	return gossippage_has_lease(page, clock_mono_ms()) &&
+	       gossippage_routes(page, &routes) != 0 && routes.has_primary &&
+	       routes.primary[0] == 0 &&
+	       (!settings_is_cluster(&sup->settings) || partset_includes(&routes.writable, &all));
+}
+
 static void put_node(struct scrape *s)
 {
 	struct supervisor *sup = s->sup;
@@ -82,6 +97,7 @@ static void put_node(struct scrape *s)
 	put(s, "ready", "1 if the node has started and caught up, and a proxy and a shard are up.",
 	    sup->was_ready && !is_shutting_down(sup) && gossip_catch_up(sup) != MESH_SYNCING &&
 		    is_any_up(sup->proxy, sup->proxies) && is_any_up(sup->worker, sup->shards));
+	put(s, "primary", "1 if the node is the one that takes all writes.", is_sole_primary(sup));
 	put(s, "uptime_seconds", "Time since the supervisor started.",
 	    (double)(clock_mono_ms() - sup->started_ms) / 1e3);
 	put_count(s, "crashes_total", "Entries added to bulkheadctl crash list.",

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,6 +19,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/monitor.h"
+#include "bulkhead/ipc/relay.h"
 
 #include "process/spawn-local.h"
 
@@ -88,6 +90,8 @@ void spawn_locate(struct supervisor *sup)
 	}
 	if (sup->settings.admin_port != 0 || sup->settings.statsd_address[0] != '\0')
 		need_program(sup, MONITOR_PROGRAM, path);
+	if (sup->settings.primary_port != 0)
+		need_program(sup, RELAY_PROGRAM, path);
 }
 
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role
@@ -152,6 +156,24 @@ int spawn_pin(const struct supervisor *sup, const char *name)
 	if (fd < 0)
 		fatal(EX_OSFILE, "cannot open %s: %m", path);
 	return fd;
+}
+
+int spawn_queue_listeners(const int *fds, uint32_t count)
+{
+	int pair[2], err = 0;
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
+		return -errno;
+	for (uint32_t i = 0; i < count && err == 0; i++) {
+		const struct control_bell which = { .index = i };
+
+		err = control_send(pair[0], 0, CONTROL_LISTENER, &which, sizeof(which), NULL, 0,
+				   fds[i]);
+	}
+	close(pair[0]);
+	if (err != 0)
+		close(pair[1]);
+	return err != 0 ? err : pair[1];
 }
 
 /* Each of them out of the others' way first. */

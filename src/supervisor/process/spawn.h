@@ -32,6 +32,10 @@ struct helper {
  * fatal(EX_OSFILE) if it is not there. */
 int spawn_pin(const struct supervisor *sup, const char *name);
 
+/* Returns a socket from which a program can read one CONTROL_LISTENER for each descriptor, or a
+ * negative errno. */
+int spawn_queue_listeners(const int *fds, uint32_t count);
+
 /* Starts it, for child_start(). Returns a pidfd, which is the caller's, or a negative errno. */
 int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *ret_pid);
 

@@ -404,8 +404,9 @@ void segments_send_proxy(struct slot *proxy)
 	for (uint32_t i = 0; i < sup->listeners; i++) {
 		struct control_bell msg = { .role = ROLE_PROXY, .index = i };
 
-		channel_send(&proxy->channel, CONTROL_LISTENER, &msg, sizeof(msg),
-			     sup->listener[i].fd);
+		if (sup->listener[i].type != LISTENER_PRIMARY)
+			channel_send(&proxy->channel, CONTROL_LISTENER, &msg, sizeof(msg),
+				     sup->listener[i].fd);
 	}
 }
 

@@ -1,0 +1,12 @@
+# relay: bulkhead-relay, which connects the clients of primary-port to the primary.
+pkglibexec_PROGRAMS += src/bulkhead-relay
+src_bulkhead_relay_SOURCES = \
+	include/bulkhead/ipc/relay.h \
+	src/libexec/relay/address.c \
+	src/libexec/relay/address.h \
+	src/libexec/relay/main.c \
+	src/libexec/relay/target.c \
+	src/libexec/relay/target.h \
+	src/libexec/relay/tunnel.c \
+	src/libexec/relay/tunnel.h
+src_bulkhead_relay_LDADD = src/mesh/libmesh.a $(STORE_LIBS) $(EV_LIBS)

@@ -1,0 +1,357 @@
+/*   NEW ──first byte──► WAITING ◄──► CONNECTING ──► OPEN ──► ENDING
+ *
+ * Bytes leave the source socket only once the other socket has taken them. So the process buffers
+ * nothing, a slow reader slows its writer down, and a client can wait for a failover with its first
+ * request unread. A tunnel that has been OPEN never gets another server, because the connection
+ * has state there.
+ *
+ * An ENDING tunnel passes on replies but no requests. Closing it at once could drop the reply to a
+ * command that has run, such as the job that a BRPOP has taken.
+ */
+#include "tunnel.h"
+
+#include <errno.h>
+#include <ev.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/list.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/tls/session.h"
+
+#include "target.h"
+
+enum {
+	SLICE_BYTES = 64 << 10,
+	FIRST_BYTE_MS = 10000, /* then the client is taken for one without TLS */
+	PATIENCE_MS = 5000,    /* for a connection to a primary; longer than a failover */
+	CONNECT_MS = 2000,     /* for one attempt */
+	RETRY_MS = 50,
+	LAST_REPLIES_MS = 250, /* from a former primary */
+	REFRESH_MS = 10,
+	WARN_EVERY_MS = 10000,
+	KEEPALIVE_PROBES = 3,
+};
+
+enum state { NEW, WAITING, CONNECTING, OPEN, ENDING };
+
+struct side {
+	ev_io reader, writer;
+};
+
+struct tunnel {
+	struct list link;
+	enum state state;
+	struct side client, server; /* the server's socket exists from CONNECTING on */
+	struct origin origin;
+	ev_timer timer;
+	uint64_t deadline_ms; /* for becoming OPEN */
+	unsigned attempts;
+};
+
+static struct {
+	struct list all;
+	unsigned count, limit;
+	unsigned open; /* in the state OPEN */
+	int keepalive_s;
+	ev_timer refresh; /* active while there are tunnels */
+} tunnels;
+
+static char slice[SLICE_BYTES];
+
+static void start_timer(struct tunnel *t, unsigned ms)
+{
+	ev_timer_stop(EV_DEFAULT, &t->timer);
+	ev_timer_set(&t->timer, ms / 1000.0, 0);
+	ev_timer_start(EV_DEFAULT, &t->timer);
+}
+
+static void set_state(struct tunnel *t, enum state state)
+{
+	tunnels.open += (unsigned)(state == OPEN) - (unsigned)(t->state == OPEN);
+	t->state = state;
+}
+
+/* Unread input would turn the close into a reset, which can overtake the last bytes sent. */
+static void close_socket(int fd)
+{
+	(void)recv(fd, slice, sizeof(slice), MSG_TRUNC);
+	close(fd);
+}
+
+static void side_close(struct side *s)
+{
+	ev_io_stop(EV_DEFAULT, &s->reader);
+	ev_io_stop(EV_DEFAULT, &s->writer);
+	close_socket(s->reader.fd);
+}
+
+static void destroy(struct tunnel *t)
+{
+	if (t->state >= CONNECTING)
+		side_close(&t->server);
+	side_close(&t->client);
+	set_state(t, ENDING);
+	ev_timer_stop(EV_DEFAULT, &t->timer);
+	list_remove(&t->link);
+	mem_free(t);
+	if (--tunnels.count == 0)
+		ev_timer_stop(EV_DEFAULT, &tunnels.refresh);
+}
+
+/* A TLS client cannot be told, so the log has the error too. */
+static void report(int fd, bool is_tls, const char *error)
+{
+	static uint64_t warned_ms;
+	char line[256];
+	const int len = snprintf(line, sizeof(line), "-%.250s\r\n", error);
+	if (!is_tls)
+		(void)send(fd, line, (size_t)len, MSG_NOSIGNAL);
+	if (warned_ms != 0 && clock_mono_ms() - warned_ms < WARN_EVERY_MS)
+		return;
+	warned_ms = clock_mono_ms();
+	log_warn("refused a client of primary-port: %s", error);
+}
+
+static void refuse(struct tunnel *t, const char *error)
+{
+	report(t->client.reader.fd, t->origin.is_tls, error);
+	destroy(t);
+}
+
+/* ---- passing bytes on ---- */
+
+static void end_requests(struct tunnel *t)
+{
+	ev_io_stop(EV_DEFAULT, &t->client.reader);
+	ev_io_stop(EV_DEFAULT, &t->server.writer);
+	(void)shutdown(t->server.reader.fd, SHUT_WR);
+	set_state(t, ENDING);
+}
+
+/* Returns false if the source has ended, or either socket has failed. */
+static bool pass_on(struct side *from, struct side *to)
+{
+	const ssize_t len = recv(from->reader.fd, slice, sizeof(slice), MSG_PEEK);
+	if (len <= 0)
+		return len < 0 && errno == EAGAIN;
+	const ssize_t sent = send(to->writer.fd, slice, (size_t)len, MSG_NOSIGNAL);
+	if (sent < 0 && errno != EAGAIN)
+		return false;
+	if (sent < len) {
+		ev_io_stop(EV_DEFAULT, &from->reader);
+		ev_io_start(EV_DEFAULT, &to->writer);
+	}
+	return sent <= 0 || recv(from->reader.fd, slice, (size_t)sent, MSG_TRUNC) == sent;
+}
+
+/* ---- connecting ---- */
+
+static void side_open(struct tunnel *t, struct side *s, int fd);
+
+static void retry_later(struct tunnel *t, const char *cause)
+{
+	char error[200];
+	if (t->state == CONNECTING)
+		side_close(&t->server);
+	set_state(t, WAITING);
+	if (clock_mono_ms() < t->deadline_ms) {
+		start_timer(t, RETRY_MS);
+		return;
+	}
+	snprintf(error, sizeof(error), "MASTERDOWN cannot connect to the primary: %s", cause);
+	refuse(t, error);
+}
+
+static void attempt(struct tunnel *t)
+{
+	const char *cause = NULL;
+	if (target_refusal() != NULL) {
+		refuse(t, target_refusal());
+		return;
+	}
+	const int fd = target_connect(&t->origin, t->attempts++, tunnels.open == 0, &cause);
+	if (fd < 0) {
+		retry_later(t, cause);
+		return;
+	}
+	side_open(t, &t->server, fd);
+	set_state(t, CONNECTING);
+	ev_io_start(EV_DEFAULT, &t->server.writer);
+	start_timer(t, CONNECT_MS);
+}
+
+static void finish_attempt(struct tunnel *t)
+{
+	int error = 0;
+	socklen_t len = sizeof(error);
+	if (getsockopt(t->server.writer.fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
+		error = errno;
+	if (error != 0) {
+		retry_later(t, strerror(error));
+		return;
+	}
+	ev_timer_stop(EV_DEFAULT, &t->timer);
+	set_state(t, OPEN);
+	ev_io_start(EV_DEFAULT, &t->client.reader);
+	ev_io_start(EV_DEFAULT, &t->server.reader);
+}
+
+static void end_within(struct tunnel *t, unsigned ms)
+{
+	if (t->state == OPEN)
+		end_requests(t);
+	if (!ev_is_active(&t->timer))
+		start_timer(t, ms);
+}
+
+/* Frees no tunnel. */
+static void follow_primary(void)
+{
+	if (!target_refresh())
+		return;
+	list_each (it, &tunnels.all) {
+		struct tunnel *t = list_container(it, struct tunnel, link);
+		if (t->state >= OPEN) {
+			end_within(t, LAST_REPLIES_MS);
+		} else if (t->state == CONNECTING) {
+			side_close(&t->server);
+			set_state(t, WAITING);
+		}
+		if (t->state == WAITING)
+			start_timer(t, 0);
+	}
+}
+
+static void begin(struct tunnel *t)
+{
+	ev_io_stop(EV_DEFAULT, &t->client.reader);
+	follow_primary();
+	t->deadline_ms = clock_mono_ms() + PATIENCE_MS;
+	set_state(t, WAITING);
+	attempt(t);
+}
+
+static void read_first_byte(struct tunnel *t)
+{
+	uint8_t byte;
+	const ssize_t n = recv(t->client.reader.fd, &byte, 1, MSG_PEEK);
+	if (n == 1) {
+		t->origin.is_tls = byte == TLS_FIRST_BYTE;
+		begin(t);
+	} else if (n == 0 || errno != EAGAIN) {
+		destroy(t);
+	}
+}
+
+/* ---- events ---- */
+
+static void on_readable(struct ev_loop *loop, ev_io *io, int events)
+{
+	struct tunnel *t = io->data;
+	(void)loop;
+	(void)events;
+	if (t->state == NEW) {
+		read_first_byte(t);
+	} else if (io == &t->client.reader) {
+		if (!pass_on(&t->client, &t->server))
+			end_requests(t);
+	} else if (!pass_on(&t->server, &t->client)) {
+		destroy(t);
+	}
+}
+
+static void on_writable(struct ev_loop *loop, ev_io *io, int events)
+{
+	struct tunnel *t = io->data;
+	(void)events;
+	ev_io_stop(loop, io);
+	if (t->state == CONNECTING)
+		finish_attempt(t);
+	else
+		ev_io_start(loop, io == &t->client.writer ? &t->server.reader : &t->client.reader);
+}
+
+static void on_timer(struct ev_loop *loop, ev_timer *timer, int events)
+{
+	struct tunnel *t = timer->data;
+	(void)loop;
+	(void)events;
+	if (t->state == NEW)
+		begin(t);
+	else if (t->state == WAITING)
+		attempt(t);
+	else if (t->state == CONNECTING)
+		retry_later(t, strerror(ETIMEDOUT));
+	else
+		destroy(t);
+}
+
+static void on_refresh(struct ev_loop *loop, ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
+	follow_primary();
+}
+
+static void side_open(struct tunnel *t, struct side *s, int fd)
+{
+	const int on = 1, idle_s = tunnels.keepalive_s, probes = KEEPALIVE_PROBES;
+	const int interval_s = idle_s > probes ? idle_s / probes : 1;
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+	if (idle_s > 0) {
+		setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+		setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
+		setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
+		setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
+	}
+	ev_io_init(&s->reader, on_readable, fd, EV_READ);
+	ev_io_init(&s->writer, on_writable, fd, EV_WRITE);
+	s->reader.data = s->writer.data = t;
+}
+
+void tunnels_init(unsigned limit, int keepalive_s)
+{
+	list_init(&tunnels.all);
+	tunnels.limit = limit;
+	tunnels.keepalive_s = keepalive_s;
+	ev_timer_init(&tunnels.refresh, on_refresh, 0, REFRESH_MS / 1000.0);
+}
+
+void tunnel_open(int fd, const union address *client)
+{
+	struct origin origin = { .is_local = address_is_loopback(client) };
+	if (tunnels.count >= tunnels.limit)
+		report(fd, false, "ERR max number of clients reached");
+	if (tunnels.count >= tunnels.limit || !address_of_socket(fd, &origin.reached)) {
+		close_socket(fd);
+		return;
+	}
+	struct tunnel *t = mem_calloc(1, sizeof(*t));
+	t->origin = origin;
+	side_open(t, &t->client, fd);
+	ev_io_start(EV_DEFAULT, &t->client.reader);
+	ev_init(&t->timer, on_timer);
+	ev_set_priority(&t->timer, EV_MINPRI); /* after a pause, what has arrived comes first */
+	t->timer.data = t;
+	start_timer(t, FIRST_BYTE_MS);
+	list_append(&tunnels.all, &t->link);
+	if (tunnels.count++ == 0)
+		ev_timer_again(EV_DEFAULT, &tunnels.refresh);
+}
+
+void tunnels_end(unsigned patience_ms)
+{
+	list_each_safe (it, &tunnels.all) {
+		struct tunnel *t = list_container(it, struct tunnel, link);
+		if (t->state >= OPEN)
+			end_within(t, patience_ms);
+		else
+			destroy(t);
+	}
+}

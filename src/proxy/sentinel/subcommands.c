@@ -1,0 +1,218 @@
+/* Every authenticated user may ask where the master is, since it could not connect otherwise.
+ * SENTINEL FAILOVER needs the right to run FAILOVER. */
+#include "sentinel/subcommands.h"
+
+#include <string.h>
+
+#include "bulkhead/command/arg.h"
+#include "bulkhead/resp/writer.h"
+#include "acl/users.h"
+#include "redirect/primary.h"
+#include "redirect/redirect.h"
+#include "reply/reply.h"
+#include "sentinel/view.h"
+
+#define ERR_NO_QUORUM \
+	"NOQUORUM This node does not hear failover-quorum members, and names no master"
+
+enum { ECHO_MAX = 128, HANDOVER_MS = 1000 };
+
+static bool has_quorum(const struct topology *t)
+{
+	return t->routes.has_quorum && gossippage_is_recent(t->page, proxy.mono_ms);
+}
+
+static void answer_address(struct client *c, const struct topology *t)
+{
+	struct buf *out = client_reply(c);
+	if (view_master(t) == ROUTE_NONE) {
+		resp_write_nil_array(out, c->resp);
+	} else {
+		const struct instance master = view_instance(t, view_master(t), INSTANCE_MASTER, c);
+		resp_write_array_head(out, 2);
+		resp_write_bulk_str(out, master.host);
+		resp_write_bulk_int(out, master.port);
+	}
+	client_reply_end(c);
+}
+
+/* An error makes a client ask the next Sentinel. */
+static void answer_master(struct client *c, const struct topology *t)
+{
+	if (view_master(t) == ROUTE_NONE) {
+		client_error(c, has_quorum(t) ? "MASTERDOWN A failover is in progress"
+					      : ERR_NO_QUORUM);
+		return;
+	}
+	view_write(client_reply(c), t, view_master(t), INSTANCE_MASTER, c);
+	client_reply_end(c);
+}
+
+static void answer_masters(struct client *c, const struct topology *t)
+{
+	struct buf *out = client_reply(c);
+	const unsigned master = view_master(t);
+	resp_write_array_head(out, master != ROUTE_NONE);
+	if (master != ROUTE_NONE)
+		view_write(out, t, master, INSTANCE_MASTER, c);
+	client_reply_end(c);
+}
+
+static void answer_list(struct client *c, const struct topology *t, enum instance_role role)
+{
+	struct buf *out = client_reply(c);
+	resp_write_array_head(out, view_count(t, role));
+	for (unsigned node = 0; node < t->routes.node_count; node++) {
+		if (view_lists(t, node, role))
+			view_write(out, t, node, role, c);
+	}
+	client_reply_end(c);
+}
+
+static void answer_replicas(struct client *c, const struct topology *t)
+{
+	answer_list(c, t, INSTANCE_REPLICA);
+}
+
+static void answer_sentinels(struct client *c, const struct topology *t)
+{
+	answer_list(c, t, INSTANCE_SENTINEL);
+}
+
+static void answer_myid(struct client *c, const struct topology *t)
+{
+	resp_write_bulk_str(client_reply(c), view_instance(t, 0, INSTANCE_SENTINEL, c).run_id.text);
+	client_reply_end(c);
+}
+
+static void answer_ckquorum(struct client *c, const struct topology *t)
+{
+	unsigned heard;
+	const unsigned quorum = view_quorum(&heard);
+	(void)t;
+	if (heard == 0 || heard < quorum) {
+		client_errorf(c,
+			      "NOQUORUM %u usable Sentinels. Not enough available Sentinels to "
+			      "reach the specified quorum for this master",
+			      heard);
+		return;
+	}
+	buf_printf(client_reply(c),
+		   "+OK %u usable Sentinels. Quorum and failover authorization can be reached\r\n",
+		   heard);
+	client_reply_end(c);
+}
+
+static bool has_successor(const struct topology *t)
+{
+	for (unsigned node = 0; node < t->routes.node_count; node++) {
+		if (node != view_master(t) && !view_is_down(t, node, INSTANCE_REPLICA))
+			return true;
+	}
+	return false;
+}
+
+static void run_failover(struct client *c, const struct topology *t)
+{
+	static const struct arg word = { (const uint8_t *)"failover", sizeof("failover") - 1 };
+	static uint64_t asked_ms, asked_epoch;
+	const bool was_asked =
+		asked_epoch == t->routes.epoch[0] && proxy.mono_ms - asked_ms < HANDOVER_MS;
+	const char *denial = users_refusal(c, &command_table[COMMAND_failover], 1, &word);
+	if (denial != NULL) {
+		client_error(c, denial);
+	} else if (!has_quorum(t)) {
+		client_error(c, ERR_NO_QUORUM);
+	} else if (was_asked || t->routes.is_draining || view_master(t) == ROUTE_NONE) {
+		client_error(c, "INPROG Failover already in progress");
+	} else if (!has_successor(t)) {
+		client_error(c, "NOGOODSLAVE No suitable replica to promote");
+	} else {
+		asked_ms = proxy.mono_ms;
+		asked_epoch = t->routes.epoch[0];
+		primary_request_failover(0);
+		reply_ok(c);
+	}
+}
+
+static void answer_help(struct client *c, const struct topology *t);
+
+static const struct subcommand {
+	const char *name;
+	bool takes_name, needs_primaries;
+	void (*run)(struct client *c, const struct topology *t);
+	const char *usage, *summary;
+} subcommands[] = {
+	{ "ckquorum", true, true, answer_ckquorum, "CKQUORUM <master-name>",
+	  "    Check that this node hears failover-quorum members." },
+	{ "failover", true, true, run_failover, "FAILOVER <master-name>",
+	  "    Hand the role of primary over to another node." },
+	{ "get-master-addr-by-name", true, true, answer_address,
+	  "GET-MASTER-ADDR-BY-NAME <master-name>", "    Return the primary's host and port." },
+	{ "master", true, true, answer_master, "MASTER <master-name>",
+	  "    Describe the primary." },
+	{ "masters", false, true, answer_masters, "MASTERS", "    The same, as a list." },
+	{ "myid", false, false, answer_myid, "MYID", "    Return the id of this Sentinel." },
+	{ "replicas", true, true, answer_replicas, "REPLICAS <master-name>",
+	  "    Describe the nodes that are not the primary." },
+	{ "sentinels", true, true, answer_sentinels, "SENTINELS <master-name>",
+	  "    Describe the other nodes that have a sentinel-port." },
+	{ "slaves", true, true, answer_replicas, "SLAVES <master-name>",
+	  "    The same as REPLICAS." },
+	{ "help", false, false, answer_help, "HELP", "    Print this help." },
+};
+enum { SUBCOMMANDS = sizeof(subcommands) / sizeof(subcommands[0]) };
+
+static void answer_help(struct client *c, const struct topology *t)
+{
+	struct buf *out = client_reply(c);
+	(void)t;
+	resp_write_array_head(out, 1 + 2 * SUBCOMMANDS);
+	resp_write_simple(out, "SENTINEL <subcommand> [<arg> ...]. Subcommands are:");
+	for (const struct subcommand *s = subcommands; s < subcommands + SUBCOMMANDS; s++) {
+		resp_write_simple(out, s->usage);
+		resp_write_simple(out, s->summary);
+	}
+	client_reply_end(c);
+}
+
+static bool is_own_name(const struct arg *name)
+{
+	const char *own = proxy.settings.cluster_name;
+	return name->len == strlen(own) && memcmp(name->ptr, own, name->len) == 0;
+}
+
+static void refuse_name(struct client *c, const struct subcommand *s)
+{
+	if (s->run != answer_address) {
+		client_error(c, "ERR No such master with that name");
+		return;
+	}
+	resp_write_nil_array(client_reply(c), c->resp);
+	client_reply_end(c);
+}
+
+void subcommands_run(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	const struct topology *t = redirect_topology();
+	const struct subcommand *s = subcommands;
+	if (argc < 2) {
+		client_error(c, "ERR wrong number of arguments for 'sentinel' command");
+		return;
+	}
+	while (s < subcommands + SUBCOMMANDS && !arg_is(&argv[1], s->name))
+		s++;
+	if (s == subcommands + SUBCOMMANDS)
+		client_errorf(c, "ERR unknown subcommand '%.*s'. Try SENTINEL HELP.",
+			      (int)(argv[1].len < ECHO_MAX ? argv[1].len : ECHO_MAX),
+			      (const char *)argv[1].ptr);
+	else if (argc != 2u + s->takes_name)
+		client_errorf(c, "ERR wrong number of arguments for 'sentinel|%s' command",
+			      s->name);
+	else if (s->takes_name && !is_own_name(&argv[2]))
+		refuse_name(c, s);
+	else if (s->needs_primaries && !t->routes.has_primary)
+		client_error(c, ERR_NO_PRIMARIES);
+	else
+		s->run(c, t);
+}

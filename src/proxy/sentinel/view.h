@@ -1,0 +1,39 @@
+/* The cluster as a Sentinel client sees it: one master, its replicas, and a Sentinel on every node
+ * that has a sentinel-port. Nodes are indexes into the routes, and 0 is this one. */
+#ifndef BULKHEAD_PROXY_SENTINEL_VIEW_H
+#define BULKHEAD_PROXY_SENTINEL_VIEW_H
+
+#include "bulkhead/redis_cluster/replies.h"
+#include "proxy.h"
+
+enum instance_role { INSTANCE_MASTER, INSTANCE_REPLICA, INSTANCE_SENTINEL };
+
+/* One node in one role, at the address that a given client would use. */
+struct instance {
+	char name[MESH_ADDRESS_SIZE];
+	char host[MESH_HOST_SIZE];
+	unsigned port;
+	struct cluster_id run_id;
+	bool is_down;
+};
+
+/* Returns the master, or ROUTE_NONE if this node has no recent knowledge of one. */
+unsigned view_master(const struct topology *t);
+/* For a replica or a Sentinel: returns true if the node is listed as one. */
+bool view_lists(const struct topology *t, unsigned node, enum instance_role role);
+unsigned view_count(const struct topology *t, enum instance_role role);
+/* A replica that has not caught up counts as down, so that no client reads from it. */
+bool view_is_down(const struct topology *t, unsigned node, enum instance_role role);
+struct instance view_instance(const struct topology *t, unsigned node, enum instance_role role,
+			      const struct client *c);
+/* "master", "slave" or "sentinel". */
+const char *view_role_name(enum instance_role role);
+/* Returns failover-quorum, and in *ret_heard how many members this node hears; 0 if gossip is
+ * down. */
+unsigned view_quorum(unsigned *ret_heard);
+
+/* Writes the fields of SENTINEL MASTER, REPLICAS or SENTINELS for one node. */
+void view_write(struct buf *out, const struct topology *t, unsigned node, enum instance_role role,
+		const struct client *c);
+
+#endif

@@ -1,0 +1,345 @@
+"""How clients find the primary without cluster mode: sentinel-port, primary-port and /primary."""
+import contextlib
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+import redis
+import redis.sentinel
+
+import harness
+import monitoring
+from certificates import Authority
+from cluster import Mesh
+from harness import await_event, free_port, is_closed, receive, receive_line, resp
+from prerequisites import unavailable
+
+NAME = "bulkhead"
+# The fields of Redis Sentinel 8.8, in its order.
+COMMON = ("name ip port runid flags link-pending-commands link-refcount last-ping-sent last-ok-ping-reply "
+          "last-ping-reply down-after-milliseconds ")
+REPORTED = COMMON + "info-refresh role-reported role-reported-time "
+MASTER = REPORTED + "config-epoch num-slaves num-other-sentinels quorum failover-timeout parallel-syncs"
+REPLICA = REPORTED + ("master-link-down-time master-link-status master-host master-port slave-priority "
+                      "slave-repl-offset replica-announced")
+SENTINEL = COMMON + "last-hello-message voted-leader voted-leader-epoch"
+
+
+def start(mesh, *more_ports):
+    for node in mesh:
+        node.settings.update({name: free_port() for name in ("sentinel_port", "primary_port", *more_ports)})
+    return mesh.start()
+
+
+@pytest.fixture
+def make(make_mesh):
+    return lambda count, *more_ports, writers="primary", **options: start(
+        make_mesh([1] * count, start=False, writers=writers, **options), *more_ports)
+
+
+def connect(node, port, host="127.0.0.1", **options):
+    return socket.create_connection((host, node.settings[port]), timeout=60, **options)
+
+
+def ask(node, *words, port="sentinel_port", **options):
+    """The reply as it is, or the error's text."""
+    connection = (redis.SSLConnection if "ssl_ca_certs" in options else redis.Connection)(
+        host="127.0.0.1", port=node.settings[port], socket_timeout=60, decode_responses=True, **options)
+    try:
+        connection.send_command(*words)
+        return connection.read_response()
+    except redis.RedisError as error:
+        return str(error)
+    finally:
+        connection.disconnect()
+
+
+def await_primary(nodes, other_than=None, **options):
+    """Waits until all of the nodes name the same one of them, and list the others as healthy replicas."""
+    def agreed():
+        named = {tuple(ask(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME, **options) or ()) for node in nodes}
+        flags = [fields[9] for node in nodes for fields in ask(node, "SENTINEL", "REPLICAS", NAME, **options)]
+        return flags.count("slave") == len(nodes) * (len(nodes) - 1) and next(
+            (node for node in nodes if named == {("127.0.0.1", str(node.port))} and node is not other_than), None)
+    return await_event("the nodes agree on a primary", agreed, every=0.02)
+
+
+def retry(call):
+    def attempt():
+        with contextlib.suppress(redis.ConnectionError, redis.ReadOnlyError):
+            return call()
+    return await_event("a client reaches the primary", attempt, every=0.02)
+
+
+def relayed(node, **options):
+    return redis.Redis("127.0.0.1", node.settings["primary_port"], socket_timeout=60, **options)
+
+
+def test_replies_are_those_of_redis_sentinel(make):
+    mesh = make(2)
+    primary = await_primary(mesh)
+    (replica,) = set(mesh) - {primary}
+    (master,) = ask(replica, "SENTINEL", "MASTERS")
+    assert master == ask(primary, "SENTINEL", "MASTER", NAME) and master[::2] == MASTER.split()
+    assert master[1:6:2] == [NAME, "127.0.0.1", str(primary.port)] and master[31:36:2] == ["1", "1", "1"]
+    (listed,) = ask(primary, "SENTINEL", "SLAVES", NAME)
+    assert listed[::2] == REPLICA.split() and listed[1] == f"127.0.0.1:{replica.port}"
+    (other,) = await_event("the other Sentinel is listed", lambda: ask(primary, "SENTINEL", "SENTINELS", NAME))
+    assert other[::2] == SENTINEL.split()
+    assert other[5:10:2] == [str(replica.settings["sentinel_port"]), ask(replica, "SENTINEL", "MYID"), "sentinel"]
+    assert ask(primary, "ROLE") == ["sentinel", [NAME]]
+    assert ask(primary, "HELLO")[8:] == ["mode", "sentinel", "modules", []]
+    assert "redis_mode:sentinel" in ask(primary, "INFO")
+    assert f"status=ok,address=127.0.0.1:{primary.port},slaves=1,sentinels=2" in ask(replica, "INFO", "sentinel")
+    await_event("both are usable", lambda: ask(primary, "SENTINEL", "CKQUORUM", NAME).startswith("OK 2 usable"))
+
+    assert ask(primary, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "other") is None
+    for word in ("MASTER", "REPLICAS", "SENTINELS", "CKQUORUM", "FAILOVER"):
+        assert ask(primary, "SENTINEL", word, "other") == "No such master with that name"
+        assert ask(primary, "SENTINEL", word) == f"wrong number of arguments for 'sentinel|{word.lower()}' command"
+    assert ask(primary, "SENTINEL", "x") == "unknown subcommand 'x'. Try SENTINEL HELP."
+    assert "allows 64 subscriptions" in ask(primary, "SUBSCRIBE", *range(65))
+    assert "allows 64 subscriptions" in ask(primary, "SUBSCRIBE", "x" * 100)
+
+    primary.redis.config_set("cluster-announce-hostname", "localhost")
+    replica.redis.config_set("cluster-preferred-endpoint-type", "hostname")
+    await_event("the host name is given", lambda: ask(replica, "SENTINEL", "MASTER", NAME)[3] == "localhost")
+
+    primary.redis.response_callbacks.clear()
+    names = {name.split("|")[0] for name in primary.redis.execute_command("COMMAND", "LIST")}
+    known = {name for name in names if "unknown command" not in str(ask(primary, name))}
+    assert known == set("auth client hello info ping psubscribe punsubscribe quit role subscribe unsubscribe".split())
+    assert ask(primary, "CLIENT", "KILL", "TYPE", "normal") == "unknown subcommand 'KILL'. Try CLIENT HELP."
+    with pytest.raises(redis.ResponseError, match="unknown command"):
+        primary.redis.execute_command("SENTINEL", "MASTERS")
+
+
+@contextlib.contextmanager
+def haproxy(mesh, directory):
+    """Runs the manual's configuration, and yields its port."""
+    port = free_port()
+    (text,) = re.findall(r"```haproxy\n(.*?)```", (harness.TOP / "docs/FAILOVER.md").read_text("utf-8"), re.S)
+    text = text.replace("127.0.0.1:6379", f"127.0.0.1:{port}")
+    for node in mesh:
+        text = text.replace(f"10.0.0.{node.node_id}:6379 port 9121",
+                            f"127.0.0.1:{node.port} port {node.settings['admin_port']}")
+    assert "10.0.0." not in text
+    (directory / "haproxy.cfg").write_text(text)
+    with subprocess.Popen([monitoring.program("haproxy"), "-db", "-n", "100", "-f", directory / "haproxy.cfg"]) as process:
+        try:
+            yield port
+        finally:
+            process.kill()
+
+
+def test_clients_follow_a_handover_and_a_failover(make, tmp_path):
+    mesh = make(3, "admin_port")
+    first = await_primary(mesh)
+    sentinel = redis.sentinel.Sentinel([("127.0.0.1", node.settings["sentinel_port"]) for node in mesh],
+                                       min_other_sentinels=2, socket_timeout=60)
+
+    def check(primary, nodes):
+        for client in [sentinel_client, balanced, *(relays[node] for node in nodes)]:
+            before = int(primary.client().get("n") or 0)
+            assert retry(lambda: client.incr("n")) == before + 1 == int(primary.client().get("n"))
+        await_event("/primary is 200 on the primary alone", lambda: all(
+            monitoring.request(node, "/primary")[0] == (200 if node is primary else 503) for node in nodes))
+        assert retry(lambda: primary.client().wait(len(nodes) - 1, 0)) == len(nodes) - 1
+
+    with haproxy(mesh, tmp_path) as port, connect(first, "sentinel_port") as events:
+        sentinel_client, balanced = sentinel.master_for(NAME), redis.Redis("127.0.0.1", port, socket_timeout=60)
+        relays = {node: relayed(node) for node in mesh}
+        check(first, mesh)
+        assert retry(lambda: sentinel.slave_for(NAME).info()["role"]) == "slave"
+
+        events.sendall(resp("PSUBSCRIBE", "*") + resp("PING"))
+        assert receive(events, lambda data: b"pong" in data).endswith(resp("pong", ""))
+        assert first.client().publish("+switch-master", "from a client") == 0
+        asker = next(node for node in mesh if node is not first)
+        assert ask(asker, "SENTINEL", "FAILOVER", NAME) == "OK"
+        second = await_primary(mesh, other_than=first)
+        switch = resp("pmessage", "*", "+switch-master", f"{NAME} 127.0.0.1 {first.port} 127.0.0.1 {second.port}")
+        heard = receive(events, lambda data: switch in data)
+        assert switch in heard and b"from a client" not in heard
+        check(second, mesh)
+
+        second.crash()
+        rest = [node for node in mesh if node is not second]
+        third = await_primary(rest)
+        assert b"+switch-master" in receive(events, lambda data: b"+switch-master" in data)
+        check(third, rest)
+        assert sentinel.discover_slaves(NAME) == [("127.0.0.1", node.port) for node in rest if node is not third]
+
+    (last,) = set(rest) - {third}
+    last.crash()
+    await_event("no master is named", lambda: ask(third, "SENTINEL", "MASTERS") == [])
+    assert ask(third, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME) is None
+    for word in ("MASTER", "CKQUORUM", "FAILOVER"):
+        assert ask(third, "SENTINEL", word, NAME).startswith("NOQUORUM")
+    assert monitoring.request(third, "/primary")[0] == 503
+    if harness.long_or_short(True, False):  # the relay waits for 5 s
+        assert "cannot connect to the primary: this node knows no" in ask(third, "PING", port="primary_port")
+
+
+def test_relay_passes_on_everything_and_survives_restarts(make):
+    mesh = make(2, maxclients=40)
+    primary = await_primary(mesh)
+    (replica,) = set(mesh) - {primary}
+    value = os.urandom(4 << 20)
+    with connect(replica, "primary_port") as s:  # more than the sockets hold, in both directions
+        expected = b"$%d\r\n%s\r\n" % (len(value), value) * 4
+        s.sendall(resp("ECHO", value) * 4)
+        s.shutdown(socket.SHUT_WR)
+        assert receive(s, lambda data: False) == expected
+
+    with connect(replica, "primary_port") as s:
+        s.sendall(resp("PING"))
+        assert receive_line(s) == b"+PONG\r\n"
+        for node in mesh:
+            node.ctl("restart", "proxy", "0")
+        s.sendall(resp("PING"))
+        assert receive_line(s) == b"+PONG\r\n"
+        os.kill(monitoring.monitor_pid(replica, "relay"), signal.SIGKILL)
+        assert is_closed(s)
+
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(connect(replica, "primary_port")) for _ in range(41)]
+        assert receive_line(sockets[-1]) == b"-ERR max number of clients reached\r\n"
+    assert retry(relayed(replica).ping)
+
+
+def test_a_stalled_relay_is_reported_and_replaced(make):
+    (node,) = make(1)
+    os.kill(monitoring.monitor_pid(node, "relay"), signal.SIGSTOP)
+    await_event("health reports it", lambda: "relay: stalled" in node.ctl("health", check=False).stdout, every=0.1)
+    with connect(node, "primary_port") as s:  # it waits in the listener's queue
+        s.sendall(resp("PING"))
+        node.redis.config_set("worker-stall-ms", 3000)
+        assert receive_line(s) == b"+PONG\r\n"
+
+
+def test_relay_loses_no_reply_in_planned_changes(make):
+    mesh = make(2)
+    primary = await_primary(mesh)
+    (replica,) = set(mesh) - {primary}
+    replies, done = [], threading.Event()
+
+    def count():
+        client = relayed(replica)
+        while not done.is_set():  # slow, so that a reply is due at most moments
+            replies.append(retry(lambda: client.eval("for i = 1, 2e6 do end return redis.call('incr', KEYS[1])", 1, "n")))
+
+    thread = threading.Thread(target=count)
+    thread.start()
+    try:
+        for words in (["cluster", "failover"], ["upgrade"], ["cluster", "failover"], ["upgrade"], ["ps"]):
+            seen = len(replies)
+            await_event("the client makes progress", lambda: len(replies) > seen + 3)
+            await_primary(mesh)
+            replica.ctl(*words)
+    finally:
+        done.set()
+        thread.join()
+    assert replies == list(range(1, len(replies) + 1))
+
+
+def test_passwords_and_tls(make, tmp_path):
+    ca = Authority(tmp_path / "ca")
+    cert, key = ca.issue("client")
+    mesh = make(2, "tls_port", requirepass="secret", **ca.settings())
+    primary = await_primary(mesh, password="secret")
+    (replica,) = set(mesh) - {primary}
+    tls = {"ssl_ca_certs": ca.cert, "ssl_certfile": cert, "ssl_keyfile": key}
+    where = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
+    for words in (where, ["INFO"], ["SUBSCRIBE", "+switch-master"]):
+        assert ask(replica, *words) == ask(replica, *words, **tls) == "Authentication required."
+    assert ask(replica, *where, password="secret", **tls) == ["127.0.0.1", str(primary.settings["tls_port"])]
+    replica.client(password="secret").execute_command("ACL SETUSER app on >pw +@read")
+    assert ask(replica, *where, username="app", password="pw") == ["127.0.0.1", str(primary.port)]
+    assert "no permissions" in ask(replica, "SENTINEL", "FAILOVER", NAME, username="app", password="pw")
+    for node in mesh:
+        assert ask(node, "PING", port="primary_port", **tls) == "Authentication required."
+        assert ask(node, "ROLE", port="primary_port", password="secret", **tls)[0] == "master"
+        for port in ("sentinel_port", "primary_port"):  # without a client certificate
+            assert ask(node, "PING", port=port, password="secret", ssl_ca_certs=ca.cert) != "PONG"
+
+    primary.stop()
+    primary.settings["port"] = 0
+    primary.start()
+    await_event("it knows the primary", lambda: ask(primary, *where, password="secret", **tls))
+    await_event("it is the primary", lambda: "is the primary" in replica.ctl(
+        "cluster", "failover", "--to", str(primary.node_id), check=False).stdout, every=0.1)
+    for node, port in ((primary, "sentinel_port"), (primary, "primary_port"), (replica, "primary_port")):
+        assert ask(node, "PING", port=port, password="secret") != "PONG"
+        assert ask(node, "PING", port=port, password="secret", **tls) == "PONG"
+
+
+def test_under_writers_any(make):
+    (node,) = make(1, "admin_port", writers="any")
+    assert "writers = any" in ask(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
+    assert "writers = any" in ask(node, "PING", port="primary_port")
+    assert monitoring.request(node, "/primary")[0] == 503
+    node.redis.config_set("writers", "primary")
+    await_event("it names itself", lambda: ask(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME) == [
+        "127.0.0.1", str(node.port)])
+    assert ask(node, "SENTINEL", "FAILOVER", NAME) == "NOGOODSLAVE No suitable replica to promote"
+    assert relayed(node).set("k", "v")
+
+
+@pytest.mark.parametrize("port", ["sentinel-port", "primary-port"])
+@pytest.mark.parametrize("settings, cause", [([], "requires a node-id"),
+                                             (["node-id=1", "cluster-enabled=yes"], "not available in cluster mode"),
+                                             (["node-id=1", "port=7000"], "7000 is already another port")])
+def test_settings_that_cannot_work(port, settings, cause):
+    done = subprocess.run([harness.BIN / "bulkheadd", "--check", f"--{port}=7000", *(f"--set={s}" for s in settings)],
+                          capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode != 0 and port in done.stderr and cause in done.stderr
+
+
+# ---- remote clients, in a network namespace whose loopback device has this address too ----
+
+REMOTE = "192.0.2.1"
+
+
+def check_remote_clients(directory):
+    def reply(node, port, *words, source=REMOTE, host=REMOTE):
+        with connect(node, port, host, source_address=(source, 0)) as s:
+            s.sendall(resp(*words))
+            return receive_line(s)
+
+    mesh = Mesh(directory, [1, 1], writers="primary", bind="*", enable_debug_command="local")
+    try:
+        await_primary(start(mesh))
+        for node in mesh:
+            for port in ("sentinel_port", "primary_port"):
+                assert reply(node, port, "PING").startswith(b"-DENIED")
+                assert reply(node, port, "PING", source="127.0.0.1", host="127.0.0.1") == b"+PONG\r\n"
+        for node in mesh:
+            node.redis.config_set("protected-mode", "no")
+        for node in mesh:
+            assert reply(node, "primary_port", "SET", "k", "v") == b"+OK\r\n"
+            assert b"DEBUG command not allowed" in reply(node, "primary_port", "DEBUG", "SLEEP", "0")
+            assert REMOTE.encode() in reply(node, "sentinel_port", "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
+        if harness.long_or_short(True, False):
+            assert b"for a local one" in reply(mesh[0], "primary_port", "PING", host="127.0.0.1")
+    finally:
+        for node in mesh:
+            node.end()
+
+
+def test_remote_clients_stay_remote(tmp_path):
+    namespace = ["unshare", "--map-root-user", "--net", "sh", "-c",
+                 f'{monitoring.program("ip")} link set lo up && ip address add {REMOTE} dev lo && exec "$@"', "sh"]
+    if subprocess.run([*namespace, "true"], check=False).returncode != 0:
+        unavailable("network namespaces are not permitted on this machine")
+    subprocess.run([*namespace, sys.executable, __file__, tmp_path], check=True, timeout=300)
+
+
+if __name__ == "__main__":
+    check_remote_clients(Path(sys.argv[1]))
