@@ -350,3 +350,20 @@ def test_run_cluster(tmp_path):
     with socket.create_server(("127.0.0.1", ports[1])):
         done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 75 and "address in use" in done.stderr
+
+
+def test_run_cluster_prints_the_ways_to_the_primary(tmp_path):
+    names, ports = ("port", "peer-port", "sentinel-port", "primary-port", "admin-port"), consecutive_ports(10)
+    command = [harness.TOP / "scripts/run-cluster", "--cluster", "2", "--dir", tmp_path, "--shards", "1",
+               *(f"--{name}={port}" for name, port in zip(names, ports[::2])), "--set", "writers=primary"]
+    output = tmp_path / "output"
+    with output.open("w") as out, subprocess.Popen(command, stdout=out, stderr=subprocess.DEVNULL) as script:
+        try:
+            await_event("it is ready", lambda: "Ctrl-C" in output.read_text() or script.poll())
+            lines = [line for line in output.read_text().splitlines() if line.startswith("  ") and "#" not in line]
+            replies = [subprocess.check_output(line, shell=True, text=True) for line in lines]
+        finally:
+            script.terminate()
+    direct, relayed, address, probe, failover, _ = replies
+    assert (direct, relayed) == ("1\n", "2\n") and address.split()[1] in map(str, ports[:2])
+    assert "primary" in probe and "is the primary, in epoch" in failover
