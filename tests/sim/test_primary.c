@@ -531,6 +531,9 @@ static void disturb(void)
 		faults_inject();
 	else if (n->mesh != NULL)
 		(void)membership_command(n, one_in(2) ? line : "failover", 0);
+	/* Without a seed, a node that loses its disk would found a cluster of its own. */
+	a->listed |= 1u << b->index;
+	node_configure(a);
 }
 
 static void run_seed(uint64_t seed)
@@ -539,6 +542,8 @@ static void run_seed(uint64_t seed)
 	faults_configure();
 	if (seed % 5 == 0)
 		causal_enable_randomly();
+	else if (seed % 3 == 0 && sim.nodes > 2)
+		sim.factor = 2;
 	primary_enable(one_in(2));
 	sim_start();
 	sim_run(2 * SECOND);
@@ -552,7 +557,10 @@ static void run_seed(uint64_t seed)
 		sim_run(below(one_in(4) ? 1500 : 100) * MS);
 	}
 	faults_heal();
-	check_convergence();
+	if (sim.factor != 0)
+		moves_check_convergence();
+	else
+		check_convergence();
 	sim_run(3 * SECOND);
 	sim_require(sim_run_until(has_all_primaries, 30 * SECOND), "no primary");
 	sim_finish();

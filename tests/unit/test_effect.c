@@ -239,7 +239,7 @@ START_TEST(test_effect_refuses_what_no_mutator_emits)
 	e = sample(EFFECT_SWAPDB);
 	e.db = EFFECT_ALL_DBS;
 	ck_assert(!effect_is_valid(&e));
-	e = sample(EFFECT_FLUSH);
+	e = sample(EFFECT_SWAPDB);
 	e.partition = 5;
 	ck_assert(!effect_is_valid(&e));
 }
@@ -353,6 +353,10 @@ START_TEST(test_effect_apply_every_kind)
 	assert_reply("EXISTS key", ":0\r\n");
 	e = sample(EFFECT_STRING_SET);
 	ck_assert(apply(&e));
+	e = sample(EFFECT_FLUSH);
+	e.partition = (key_slot("key", 3) >> 6) ^ 1;
+	ck_assert(apply(&e));
+	assert_reply("EXISTS key", ":1\r\n");
 	e = sample(EFFECT_FLUSH);
 	ck_assert(apply(&e));
 	assert_reply("EXISTS key", ":0\r\n");
