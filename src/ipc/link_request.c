@@ -254,6 +254,8 @@ static void body_resize(struct request_body *body, size_t need)
 
 	while (capacity < need)
 		capacity *= 2;
+	if (capacity > BODY_MEMORY_KEEP)
+		capacity = need; /* all of it counts against node-memory */
 	mem_free(body->memory);
 	body->memory = mem_alloc(capacity);
 	body->capacity = capacity;

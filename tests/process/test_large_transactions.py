@@ -83,6 +83,56 @@ def test_participants_wait_for_a_coordinator_that_reads_a_large_request(make_clu
     assert receive_line(s).startswith(b":1")
 
 
+def figure(client, name):
+    return client.info("bulkhead")[name]
+
+
+@pytest.mark.parametrize("wrapper", ["MULTI", "MSETNX", "EVAL"])
+def test_a_retry_takes_no_further_memory(make_cluster, wrapper):
+    """The coordinator gives up on the stopped participant, so the proxy retries."""
+    cluster = make_cluster(shards=2, proxies=1)
+    client, s, participant = cluster.client(), cluster.connect(), cluster.pid("worker", 1)
+    keys = cluster.keys_on(0, 1) + [f"k{i}" for i in range(1999)]
+    values = [str(i).ljust(1500, "v") for i in range(len(keys))]  # together they take a slab block of 4 MiB
+    script = "for i, key in ipairs(KEYS) do redis.call('SET', key, ARGV[i]) end return 1"
+    client.script_load(script)
+    if wrapper == "MULTI":
+        s.sendall(resp("WATCH", "w") + resp("MULTI") + b"".join(resp("SET", *pair) for pair in zip(keys, values)))
+        receive(s, lambda data: data.count(b"\n") == 2 + len(keys))
+    request, reply = {
+        "MULTI": (["EXEC"], b"*2000\r\n" + b"+OK\r\n" * 2000),
+        "MSETNX": (["MSETNX", *(word for pair in zip(keys, values) for word in pair)], b":1\r\n"),
+        "EVAL": (["EVAL", script, len(keys), *keys, *values], b":1\r\n")}[wrapper]
+    os.kill(participant, signal.SIGSTOP)
+    try:
+        s.sendall(resp(*request))
+        await_event("the request is in the slab", lambda: figure(client, "slab_bytes_used") >= 4 << 20)
+        client.pexpire(keys[0], 1)  # it is answered after the coordinator has given up
+    finally:
+        os.kill(participant, signal.SIGCONT)
+    assert receive(s, lambda data: len(data) >= len(reply)) == reply
+    assert client.mget(keys) == values
+    assert figure(client, "commands_sent_again") > 0
+    assert figure(client, "slab_bytes_peak") < 5 << 20
+    assert figure(client, "slab_bytes_used") == 0
+
+
+@pytest.mark.parametrize("tag", ["{a}", ""], ids=["one shard", "two-phase"])
+def test_a_blocked_command_with_a_large_body_keeps_its_arguments(make_cluster, tag):
+    """The shard replaces each $ by an ID, so the body of the first attempt cannot be sent again."""
+    cluster = make_cluster(shards=2, proxies=1)
+    client, s = cluster.client(), cluster.connect()
+    keys = [f"{tag}{i}".ljust(1500, "k") for i in range(400)]
+    client.xadd(keys[-1], {"f": "old"}, id="1-1")
+    s.sendall(resp("XREAD", "BLOCK", 0, "STREAMS", *keys, *["$"] * len(keys)))
+    await_event("it blocks", lambda: client.info("clients")["blocked_clients"] == 1)
+    client.mset({f"other{i}": "x" * 1500 for i in range(1000)})  # reuses the slab blocks that are free
+    client.xadd(keys[-1], {"f": "new"}, id="2-1")
+    reply = receive(s, lambda data: data.endswith(b"new\r\n"))
+    assert keys[-1].encode() in reply and b"old" not in reply
+    await_event("the slab is empty", lambda: figure(client, "slab_bytes_used") == 0)
+
+
 def test_a_hung_command_with_every_command_in_the_slow_log(make_cluster):
     """The successor answers a request that it has not loaded, and so has no arguments to log."""
     cluster = make_cluster(slowlog_log_slower_than=0, worker_stall_ms=3000)

@@ -206,6 +206,17 @@ def test_all_copies_of_a_large_write_count(make_cluster, wrapper, tag, size):
     assert all(role["deaths"] == 0 for role in cluster.status()["roles"])
 
 
+@pytest.mark.parametrize("wrapper", ["MULTI", "MSET", "EVAL"])
+def test_a_large_write_of_short_values_costs_a_cache_no_keys(make_cluster, wrapper):
+    """Short arguments lie in the request's body, which the proxy keeps for a retry and the coordinator copies."""
+    node = Node(make_cluster, shards=3, appendonly="yes")
+    before = node.client.dbsize()
+    with staying_below(node.cluster, LIMIT), contextlib.suppress(redis.ConnectionError):  # if refused while it arrives
+        assert OOM_NODE in write_in(wrapper, node.client, {f"new{i}": "x" * 1500 for i in range(13000)})
+    assert node.client.dbsize() == before
+    node.check()
+
+
 def test_the_copies_of_a_watched_transaction_count(make_cluster):
     """The proxy keeps its queue while the worker copies the arguments from the slab."""
     cluster = make_cluster(shards=2, proxies=1, node_memory=str(LIMIT), maxmemory="0")

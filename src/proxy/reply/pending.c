@@ -121,13 +121,14 @@ void pending_keep_slab(struct pending *p, uint32_t unit)
 	p->slab_units[p->slab_count++] = unit;
 }
 
-void pending_give_slab(struct pending *p)
+void pending_give_slab(struct pending *p, uint32_t kept)
 {
-	for (uint32_t i = 0; i < p->slab_count; i++)
-		slab_give(p->slab_units[i]);
+	while (p->slab_count > kept)
+		slab_give(p->slab_units[--p->slab_count]);
+	if (p->slab_count > 0)
+		return;
 	mem_free(p->slab_units);
 	p->slab_units = NULL;
-	p->slab_count = 0;
 }
 
 void pending_free_parts(struct part *parts, unsigned n)
@@ -160,7 +161,7 @@ static void free_extras(struct pending *p)
 	if (p->ops && p->ops->release)
 		p->ops->release(p);
 	p->ops = NULL;
-	pending_give_slab(p);
+	pending_give_slab(p, 0);
 	pending_free_parts(p->parts, p->parts_total);
 	p->parts = NULL;
 	chunk_free(p->big);

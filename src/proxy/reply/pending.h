@@ -66,7 +66,8 @@ void pending_fail_shard(unsigned shard, const char *if_read_only, const char *ot
 /* Like pending_count(), without the requests to absent shards that no client waits for. */
 uint64_t pending_count_awaited(uint64_t absent_shards);
 void pending_keep_slab(struct pending *p, uint32_t unit);
-void pending_give_slab(struct pending *p);
+/* Frees p's slab blocks, except the first `kept`. */
+void pending_give_slab(struct pending *p, uint32_t kept);
 uint64_t pending_count(void);
 /* Puts bytes of no request between the replies to c, which has pendings: push.h. */
 void pending_push(struct client *c, const struct buf *text, unsigned shard, enum push_place place);

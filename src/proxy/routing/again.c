@@ -1,4 +1,8 @@
-/* Commands that are sent again. */
+/* Commands that are sent again.
+ *
+ * A retry takes no further memory: what the first attempt has put into the slab stays there, and
+ * is not copied. Only changed arguments need new blocks, which last for one attempt.
+ */
 #include "routing/again.h"
 
 #include <string.h>
@@ -23,12 +27,15 @@ enum { HELD_UP_MS = 1000 };
 struct again {
 	struct list link; /* in `waiting`, when it could not be sent */
 	struct pending *pending;
-	struct request_head head;
+	struct request_head head; /* body_unit is 0 unless that block matches `args` */
 	struct request_source *args;
 	uint32_t argc;
+	/* How many of the pending's first slab blocks `args` may point into. */
+	uint32_t block_count;
 	uint64_t until_ms; /* monotonic */
 	uint64_t sent_ms;  /* likewise, of the last attempt */
 	size_t kept_bytes; /* of it */
+	size_t body_bytes; /* of the short arguments, if they lie in a body in the slab */
 	size_t own_bytes;  /* of arguments in memory of their own */
 	bool *owns;        /* which they are; NULL: none */
 	uint8_t bytes[];   /* of the arguments that are not in the slab */
@@ -44,8 +51,11 @@ void again_keep(struct pending *p, const struct request_head *head,
 	size_t bytes = 0;
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += args[i].unit ? 0 : args[i].len;
-	struct again *a = mem_calloc(1, sizeof(*a) + bytes);
-	a->kept_bytes = sizeof(*a) + bytes + argc * sizeof(*a->args);
+	size_t copied_bytes = head->body_unit ? 0 : bytes;
+	struct again *a = mem_calloc(1, sizeof(*a) + copied_bytes);
+	a->kept_bytes = sizeof(*a) + copied_bytes + argc * sizeof(*a->args);
+	a->body_bytes = bytes - copied_bytes;
+	a->block_count = p->slab_count;
 	list_init(&a->link);
 	a->pending = p;
 	a->head = *head;
@@ -54,13 +64,16 @@ void again_keep(struct pending *p, const struct request_head *head,
 	a->sent_ms = proxy.mono_ms;
 	a->until_ms = a->sent_ms + PATIENCE_MS;
 	uint8_t *at = a->bytes;
+	if (a->body_bytes > 0)
+		at = (uint8_t *)slab_at(head->body_unit) + argc * sizeof(struct request_arg);
 	for (uint32_t i = 0; i < argc; i++) {
 		a->args[i] = args[i];
 		if (args[i].unit) {
 			a->args[i].data = slab_at(args[i].unit);
 			continue;
 		}
-		memcpy(at, args[i].data, args[i].len);
+		if (copied_bytes > 0)
+			memcpy(at, args[i].data, args[i].len);
 		a->args[i].data = at;
 		at += args[i].len;
 	}
@@ -75,6 +88,7 @@ static void try(struct again *a)
 	struct pending *p = a->pending;
 	list_remove(&a->link);
 	list_init(&a->link);
+	pending_give_slab(p, a->block_count);
 	/* Only a blocked command waits for a slow script. */
 	scripts_look();
 	const char *busy = scripts_busy(a->head.shards);
@@ -182,6 +196,7 @@ bool again_change(struct pending *p, uint32_t i, const void *bytes, uint32_t len
 	void *copy = mem_memdup(bytes, len);
 	disown(a, i);
 	a->args[i] = (struct request_source){ .data = copy, .len = len };
+	a->head.body_unit = 0;
 	a->owns[i] = true;
 	a->own_bytes += len;
 	return true;
@@ -191,16 +206,19 @@ void again_leave_slab(struct pending *p)
 {
 	struct again *a = p->again;
 	for (uint32_t i = 0; i < a->argc; i++) {
-		if (a->args[i].unit)
+		if (a->args[i].unit || a->body_bytes > 0)
 			(void)again_change(p, i, a->args[i].data, a->args[i].len);
 	}
-	pending_give_slab(p);
+	a->head.body_unit = 0;
+	a->body_bytes = 0;
+	a->block_count = 0;
+	pending_give_slab(p, 0);
 }
 
 size_t again_bytes(const struct pending *p)
 {
 	const struct again *a = p->again;
-	return a ? a->kept_bytes + a->own_bytes : 0;
+	return a ? a->kept_bytes + a->body_bytes + a->own_bytes : 0;
 }
 
 void again_end(struct pending *p)

@@ -15,7 +15,8 @@
 struct arg;
 struct pending;
 
-/* Keeps what p's command needs to be sent again. Arguments in the slab are p's and stay there. */
+/* Keeps what p's command needs to be sent again. p must own its slab blocks already, including the
+ * body at head->body_unit, if there is one: they stay there. */
 void again_keep(struct pending *p, const struct request_head *head,
 		const struct request_source *args, uint32_t argc);
 /* All parts have answered and the shard that ran the command has undone it. False: it has been
@@ -34,7 +35,7 @@ bool again_change(struct pending *p, uint32_t i, const void *bytes, uint32_t len
 /* p will take long: its arguments go to private memory, and their place in the slab is given
  * back. */
 void again_leave_slab(struct pending *p);
-/* Private memory that is kept for p's command. */
+/* Memory that is kept for p's command, without its long arguments in the slab. */
 size_t again_bytes(const struct pending *p);
 /* p is answered, or its client gone. */
 void again_end(struct pending *p);

@@ -56,6 +56,7 @@ struct draft {
 	uint64_t slab_bytes; /* of the blocks for long arguments */
 	uint64_t body_bytes; /* grows with the arguments; within REQUEST_BODY_MAX once secured */
 	uint32_t body_unit;
+	bool is_body_written; /* into body_unit, by an earlier attempt */
 	/* How many of the first and of the last arguments the proxy has made for this attempt. The
 	 * others are the client's, and stay where they are while it is parked. */
 	uint8_t made_first, made_last;
@@ -129,7 +130,7 @@ static bool take_blocks(struct draft *d, struct blocks *t)
 		if (!s->unit)
 			return false;
 	}
-	if (!is_body_inline(d))
+	if (!is_body_inline(d) && !d->is_body_written)
 		d->body_unit = blocks_take(t, (uint32_t)d->body_bytes, NULL);
 	return is_body_inline(d) || d->body_unit;
 }
@@ -142,7 +143,7 @@ static void fill_made(const struct draft *d)
 		if (s->unit && (i < d->made_first || i >= d->argc - d->made_last))
 			memcpy(slab_at(s->unit), s->data, s->len);
 	}
-	if (d->body_unit)
+	if (d->body_unit && !d->is_body_written)
 		request_body_write(slab_at(d->body_unit), (uint32_t)d->body_bytes, d->args,
 				   d->argc);
 }
@@ -324,12 +325,12 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 		c->flags |= is_confined ? CLIENT_IN_SCRIPT : CLIENT_FENCED;
 	}
 	p->is_confined = is_confined;
+	take_over(p, c, &t);
 	/* Outside a pipeline, a confined script can still be retried after a cold start. */
 	if (may_wait || (may_spread && (!is_confined || c->first == p)))
 		again_keep(p, &head, d.args, d.argc);
 	if (may_wait)
 		blocked_begin(p);
-	take_over(p, c, &t);
 	return DISPATCH_DONE;
 }
 
@@ -572,15 +573,16 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 	if (proxy.settings.slowlog_log_slower_than >= 0 && !(cmd->flags & CMD_SKIP_SLOWLOG))
 		slow_pack(&p->line, argc, argv);
 	multi_send(m, &head, p);
+	take_over(p, c, &m->blocks);
 	if (m->home == NO_HOME) {
 		proxy.page->extra_parts[cmd->id] += m->parts - 1;
 	} else {
+		head.body_unit = m->draft[0].body_unit;
 		again_keep(p, &head, m->draft[0].args, m->draft[0].argc);
 		c->flags |= CLIENT_FENCED;
 		if (blocked_may_wait(cmd, argc, argv))
 			blocked_begin(p);
 	}
-	take_over(p, c, &m->blocks);
 	proxy_stats()->commands_processed++;
 	return DISPATCH_DONE;
 }
@@ -849,6 +851,8 @@ bool route_again(struct pending *p, const struct request_head *first,
 	home_draft(&m, 0, head.home, head.shards, argc); /* memory was asked for before */
 	for (uint32_t i = 0; i < argc; i++)
 		draft_arg(&m.draft[0], &(struct arg){ args[i].data, args[i].len });
+	m.draft[0].body_unit = head.body_unit;
+	m.draft[0].is_body_written = head.body_unit != 0;
 	bool is_sent = false;
 	/* A script that occupies them now is waited for: it is nobody's fault. */
 	scripts_look();
