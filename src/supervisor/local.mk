@@ -67,6 +67,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/health/conditions.def \
 	src/supervisor/health/health.c \
 	src/supervisor/health/health.h \
+	src/supervisor/health/request_watch.c \
+	src/supervisor/health/request_watch.h \
 	src/supervisor/health/wal_watch.c \
 	src/supervisor/health/wal_watch.h \
 	src/supervisor/hooks.c \

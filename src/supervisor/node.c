@@ -33,6 +33,7 @@
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
 #include "health/checkpoint_watch.h"
+#include "health/request_watch.h"
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
@@ -316,6 +317,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);
 	shard_figures_tick(sup);
+	request_watch_tick(sup, elapsed_ms);
 	wal_watch_tick(sup, elapsed_ms);
 	checkpoint_watch_tick(sup, elapsed_ms);
 	publication_tick(sup, elapsed_ms);

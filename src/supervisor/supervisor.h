@@ -30,6 +30,7 @@
 #include "control/channel.h"
 #include "crossshard/publication.h"
 #include "health/checkpoint_watch.h"
+#include "health/request_watch.h"
 #include "health/wal_watch.h"
 #include "hooks.h"
 #include "process/child.h"
@@ -254,6 +255,7 @@ struct supervisor {
 	int peer_listener[SETTINGS_ADDRS_MAX];
 
 	struct shard_rates rates;
+	struct request_watch request_watch[BH_SHARDS_MAX];
 	struct wal_watch wal_watch[BH_SHARDS_MAX];
 	struct checkpoint_watch checkpoint_watch[BH_SHARDS_MAX];
 	struct logswitch log;

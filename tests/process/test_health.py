@@ -167,6 +167,23 @@ def test_a_script_makes_all_its_shards_busy(make_cluster):
     assert check_all_views(node) == "ok\n"
 
 
+def test_a_long_request_is_reported_for_all_its_shards(make_cluster):
+    """The script never counts as slow, and ends when enough clients have connected. Shard 1 only waits for it."""
+    node = make_cluster(shards=2, busy_reply_threshold=3600000, admin_port=harness.free_port())
+    script = "repeat until tonumber(redis.call('INFO', 'clients'):match('connected_clients:(%d+)')) > 10 return 1"
+    s = node.connect()
+    s.sendall(harness.resp("EVAL", script, "2", *node.keys_on(0, 1), *node.keys_on(1, 1)))
+    try:
+        text = check_all_views(node, "long_request", "long_request")
+    finally:
+        others = [node.connect() for _ in range(10)]
+    assert re.findall(r"worker (\d): one request", text) == ["0", "1"]
+    assert harness.receive_line(s).startswith(b":1")
+    assert check_all_views(node) == "ok\n"
+    for other in others:
+        other.close()
+
+
 def test_limits_that_reject_clients(make_cluster):
     node = make_cluster(shards=1)
     client = node.client()

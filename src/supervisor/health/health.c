@@ -16,6 +16,7 @@
 #include "disk/disk.h"
 #include "gossip/cluster_status.h"
 #include "health/checkpoint_watch.h"
+#include "health/request_watch.h"
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
@@ -130,6 +131,16 @@ static const char *memory_limit_name(uint32_t pressure)
 	return (pressure & PRESSURE_NODE) ? "node-memory" : "arena-gib";
 }
 
+static bool answers_busy(const struct supervisor *sup, uint32_t shard)
+{
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (sup->worker[i].policy.state == SLOT_UP &&
+		    shard_figures_page(sup, i)->script.shards >> shard & 1)
+			return true;
+	}
+	return false;
+}
+
 static void check_shard(const struct slot *worker, struct health *h)
 {
 	const struct supervisor *sup = worker->sup;
@@ -137,6 +148,7 @@ static void check_shard(const struct slot *worker, struct health *h)
 	const uint64_t busy_shards = page->script.shards;
 	const uint32_t pressure = page->pressure;
 	const uint64_t stalled_ms = checkpoint_watch_stalled_ms(sup, worker->index);
+	const uint64_t held_ms = request_watch_held_ms(sup, worker->index);
 
 	if (worker->policy.state != SLOT_UP)
 		return; /* the page describes its predecessor */
@@ -153,6 +165,10 @@ static void check_shard(const struct slot *worker, struct health *h)
 			    page->script.is_function ? "function" : "script",
 			    page->script.is_function ? "FUNCTION" : "SCRIPT");
 	}
+	if (held_ms != 0 && !answers_busy(sup, worker->index))
+		add(h, HEALTH_LONG_REQUEST, amount(held_ms / 1000, "s so far").text,
+		    "%s: one request or transaction holds the shard, other requests wait",
+		    slot_name(worker));
 	if (pressure != 0)
 		add(h, HEALTH_OUT_OF_MEMORY, "", "%s: rejects writes with OOM: %s is reached",
 		    slot_name(worker), memory_limit_name(pressure));
