@@ -133,6 +133,22 @@ def test_a_blocked_command_with_a_large_body_keeps_its_arguments(make_cluster, t
     await_event("the slab is empty", lambda: figure(client, "slab_bytes_used") == 0)
 
 
+def test_a_two_phase_transaction_sends_its_sets_in_batches(make_cluster):
+    cluster = make_cluster(shards=4)
+    client = cluster.client()
+    source, target, counter = cluster.keys_on(1, 1) + cluster.keys_on(2, 2)
+    pipeline = client.pipeline()
+    keys = fill(pipeline, 3000, 10, "k")
+    pipeline.set(source, "a").get(source).set(source, "b").rename(source, target).set(source, "c").mget(source, target)
+    pipeline.set(counter, 1).incr(counter).set(counter, "x").lpush(counter, 1).dbsize().set(target, "last")
+    replies = [str(r) if isinstance(r, Exception) else r for r in pipeline.execute(raise_on_error=False)]
+    assert "WRONGTYPE" in replies.pop(-3)
+    assert replies == [True] * 3000 + [True, "a", True, True, True, ["c", "b"], True, 2, True, 3003, True]
+    assert figure(client, "cross_shard_round_trips") < 50
+    assert client.getdel(target) == "last" and client.delete(source, counter) == 2
+    assert_stored(client, keys, 10)
+
+
 def test_a_hung_command_with_every_command_in_the_slow_log(make_cluster):
     """The successor answers a request that it has not loaded, and so has no arguments to log."""
     cluster = make_cluster(slowlog_log_slower_than=0, worker_stall_ms=3000)

@@ -117,8 +117,8 @@ static bool may_have_events(const struct exec *y)
 	return (y->sh->notify & ~others) != 0;
 }
 
-/* These fail only for lack of memory, so any transaction may defer them. */
-static bool is_plain_set(const struct exec *y)
+/* These fail only for lack of memory. */
+bool remote_may_always_defer(const struct exec *y)
 {
 	return !(y->sh->notify & (NOTIFY_STRING | NOTIFY_NEW)) &&
 	       ((y->cmd->id == COMMAND_set && y->argc == 3) ||
@@ -130,7 +130,7 @@ void remote_run(struct exec *y, unsigned shard)
 	const struct exec_home *home = y->home;
 	bool may_defer = home->put_off && (home->shards >> shard & 1);
 	bool may_guess = may_defer && home->is_optimistic && !may_have_events(y);
-	bool is_ok = (may_defer && is_plain_set(y)) || (may_guess && y->is_reply_unused);
+	bool is_ok = (may_defer && remote_may_always_defer(y)) || (may_guess && y->is_reply_unused);
 	int64_t number = 0;
 	bool is_number = !is_ok && may_guess && predict_integer(y, &number);
 	if (y->is_aborted)

@@ -8,6 +8,10 @@
 /* Returns true if y's handler should run here and read the other arenas directly. */
 bool remote_is_read_directly(const struct exec *y);
 
+/* Returns true if y's reply is known, so that even a transaction that is not optimistic may defer
+ * it. */
+bool remote_may_always_defer(const struct exec *y);
+
 /* Defers y if its reply is unused or predictable, and otherwise sends it to `shard`. Appends the
  * reply. */
 void remote_run(struct exec *y, unsigned shard);

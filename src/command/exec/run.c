@@ -272,7 +272,10 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 		return;
 	}
 	if (shard != RUN_BY_KEYS) {
-		run_on(x, y, shard);
+		if (shard < x->shards && shard != x->sh->index && remote_may_always_defer(y))
+			remote_run(y, shard);
+		else
+			run_on(x, y, shard);
 		return;
 	}
 	switch ((enum run_where)y->cmd->where) {

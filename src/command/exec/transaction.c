@@ -163,6 +163,9 @@ void run_shard_exec(struct exec *x)
 		buf_clear(&reply);
 		uint64_t begin_ns = clock_mono_ns();
 		run_queued(x, &y, e.shard);
+		/* A deferred command that fails must abort EXEC like any other. */
+		if (i + 1 == h.count && !y.is_aborted && !y.needs_all)
+			exec_catch_up(&y);
 		exec_track(&y);
 		command_count(&y, begin_ns);
 		x->is_foreign |= y.is_foreign;
