@@ -181,6 +181,7 @@ def test_list_filters_find_what_redis_finds(node, peer):
 NEWER_DOCS = {
     ("client|kill", b"arguments"), ("client|kill", b"history"),  # MAXAGE
     ("client|list", b"history"),                                 # lib-name, lib-ver
+    ("command|getkeys", b"arguments"), ("command|getkeysandflags", b"arguments"),
     ("hscan", b"arguments"),                                     # NOVALUES
     ("xinfo|consumers", b"history"), ("xinfo|stream", b"history"),  # inactive, active-time
     *((name, field) for name in ("zrank", "zrevrank") for field in (b"arguments", b"history")),  # WITHSCORE

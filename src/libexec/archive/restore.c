@@ -79,8 +79,8 @@ static void choose(struct download *j, const struct manifest *m)
 		has_no_state(m, time_ms);
 	if (time_ms != UINT64_MAX && time_ms > j->history->reached_ms)
 		fatal(EX_DATAERR,
-		      "the archive does not reach %s yet, only %s; if the server is running, "
-		      "try again after archive-interval",
+		      "the archive does not reach %s yet: it ends within the second %s; if the "
+		      "server is running, try again after archive-interval",
 		      show_time(time_ms, wanted), show_time(j->history->reached_ms, reached));
 }
 
