@@ -5,6 +5,7 @@
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "primary.h"
 #include "sim.h"
@@ -198,9 +199,28 @@ void disk_power_off(struct node *n, enum loss loss, uint64_t for_us)
 	check_loss(n, loss);
 }
 
+/* As bulkhead-export does, from the old shards that had some of the worker's partitions. */
+static void load_old_shards(struct worker *w, const struct buf *files, unsigned count)
+{
+	struct shard *sh = &w->h.sh;
+	struct cluster_member joined = { 0 };
+	for (unsigned i = 0, sources = 0; i < count; i++) {
+		if (partition_first(i + 1, count) <= partition_first(sh->index, w->h.shards) ||
+		    partition_first(i, count) >= partition_first(sh->index + 1, w->h.shards))
+			continue;
+		load_checkpoint(w, &files[i]);
+		const struct cluster_member loaded = sh->arena->root->member;
+		joined = sources++ > 0 ? replicated_join_members(joined, loaded) : loaded;
+	}
+	tx_begin(sh);
+	mut_membership(sh, joined.membership, joined.node_id);
+	tx_commit(sh);
+}
+
 void disk_reshard(struct node *n, unsigned shards, uint64_t for_us)
 {
 	struct buf files[SHARDS_MAX] = { 0 };
+	const unsigned old_shards = n->shards;
 	disk_checkpoint(n);
 	kill_all(n, for_us);
 	primary_note_power_off(n);
@@ -212,8 +232,7 @@ void disk_reshard(struct node *n, unsigned shards, uint64_t for_us)
 	n->shards = shards;
 	for (unsigned i = 0; i < shards; i++) {
 		open_shard(n, i);
-		for (unsigned file = 0; file < SHARDS_MAX; file++)
-			load_checkpoint(&n->worker[i], &files[file]);
+		load_old_shards(&n->worker[i], files, old_shards);
 		attach_wal(&n->worker[i]);
 		n->worker[i].resume_us = n->resume_us;
 	}

@@ -165,6 +165,32 @@ START_TEST(test_members_new_version_begins_when_the_last_member_speaks_it)
 }
 END_TEST
 
+/* One shard is down while the other sends its pending entries, and then the two become one. */
+START_TEST(test_members_pending_entries_are_shared_after_resharding)
+{
+	sim_init(1, 2);
+	a->protocol_max = b->protocol_max = PEER_VERSION_OLDEST;
+	sim_start();
+	disk_reshard(a, 2, 0);
+	sim_run(SECOND);
+	for (unsigned tag = 0; tag < sim.tags; tag++) {
+		(void)workload_command(a, tag, "XGROUP CREATE @jobs g 0 MKSTREAM", 0);
+		(void)workload_command(a, tag, "XADD @jobs 1 f v", 0);
+		(void)workload_command(a, tag, "XREADGROUP GROUP g c STREAMS @jobs >", 0);
+	}
+	worker_kill(&a->worker[0], 3600 * SECOND);
+	upgrade(a);
+	upgrade(b);
+	ck_assert(!replicated_uses_version_3(&a->worker[0].h.sh));
+	ck_assert(replicated_membership(&a->worker[1].h.sh) & MEMBERSHIP_GROUPS_SHARED);
+	disk_reshard(a, 1, 0);
+	sim_run(SECOND);
+	for (unsigned tag = 0; tag < sim.tags; tag++)
+		ck_assert_str_eq(workload_command(b, tag, "XACK @jobs g 1", 0), ":1\r\n");
+	sim_heal_and_finish();
+}
+END_TEST
+
 START_TEST(test_members_outdated_node_is_refused_until_it_is_upgraded)
 {
 	start(3, 2);
@@ -562,6 +588,7 @@ int main(void)
 		TEST_SLOW(test_members_rows_have_a_total_order),
 		TEST_SLOW(test_members_bad_text_is_refused),
 		TEST_SLOW(test_members_new_version_begins_when_the_last_member_speaks_it),
+		TEST_SLOW(test_members_pending_entries_are_shared_after_resharding),
 		TEST_SLOW(test_members_outdated_node_is_refused_until_it_is_upgraded),
 		TEST_SLOW(test_members_new_node_joins_an_old_cluster),
 		TEST_SLOW(test_members_later_load_wins_and_removal_takes_what_it_saw),

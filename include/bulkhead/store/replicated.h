@@ -81,6 +81,9 @@ static inline bool replicated_has_local_groups(const struct shard *sh)
 void replicated_begin_version_3(struct shard *sh);
 void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
 struct effect replicated_membership_effect(const struct shard *sh);
+/* Returns the membership of a shard that is made of two. A walk over its data is complete only if
+ * it was in both. */
+struct cluster_member replicated_join_members(struct cluster_member a, struct cluster_member b);
 
 /* Returns the place of a hidden keyspace, allocating the table if needed. In the open
  * transaction. */

@@ -129,15 +129,6 @@ static void set_member(struct shard *sh, struct cluster_member member)
 	tx_commit(sh);
 }
 
-/* A shard made of several is converted for replication only if all of them were. */
-static struct cluster_member join_members(struct cluster_member a, struct cluster_member b)
-{
-	unsigned disputed =
-		(a.membership ^ b.membership) & (MEMBERSHIP_CONVERTED | MEMBERSHIP_GROUPS_SHARED);
-	return (struct cluster_member){ .membership = (a.membership | b.membership) & ~disputed,
-					.node_id = b.node_id != 0 ? b.node_id : a.node_id };
-}
-
 bool copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last)
 {
 	struct applying a = { .copy = c, .first = first, .last = last };
@@ -158,7 +149,7 @@ bool copy_add(struct copy *c, const struct source *s, unsigned first, unsigned l
 	if (s->redone.len > 0 && !apply(&a, &redone) && a.why)
 		panic("what shard %u owed: %s", s->shard, a.why);
 	if (c->sources++ > 0)
-		set_member(&c->sh, join_members(earlier, *member));
+		set_member(&c->sh, replicated_join_members(earlier, *member));
 	return true;
 }
 

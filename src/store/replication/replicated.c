@@ -38,6 +38,14 @@ void replicated_begin_version_3(struct shard *sh)
 		mut_membership(sh, member->membership | MEMBERSHIP_VERSION_3, member->node_id);
 }
 
+struct cluster_member replicated_join_members(struct cluster_member a, struct cluster_member b)
+{
+	unsigned disputed =
+		(a.membership ^ b.membership) & (MEMBERSHIP_CONVERTED | MEMBERSHIP_GROUPS_SHARED);
+	return (struct cluster_member){ .membership = (a.membership | b.membership) & ~disputed,
+					.node_id = b.node_id != 0 ? b.node_id : a.node_id };
+}
+
 struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition)
 {
 	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
