@@ -79,6 +79,13 @@ static const struct script pending_scripts[] = {
 	/* A value of another type replaces all of it. */
 	{ ABC "0 " READ "; 0 SET k 7; sync; * GET k = 7", NULL },
 	{ ABC "0 " READ "; 0 HSET {k}2 f v; 0 COPY {k}2 k REPLACE; sync; * HGET k f = v", NULL },
+	/* An import restores deleted entries, and any times. */
+	{ ABC "0 XDEL k 2; 0 XCLAIM k g d 0 0-0 2 9 TIME 9223372036854775807 RETRYCOUNT 5 "
+	      "RESTORE 9223372036854775807 -1; 0 XCLAIM k g e 0 RESTORE 7 6" PENDING
+	      "3 0-0 9-0 d 3; * XINFO STREAM k FULL ~ 2-0 d 9223372036854775807 5; "
+	      "* XINFO STREAM k FULL ~ d seen-time 9223372036854775807 active-time -1; "
+	      "* XINFO STREAM k FULL ~ e seen-time 7 active-time 6",
+	  NULL },
 	/* The later delivery owns the entry, and a removal takes only what it has seen. */
 	{ ABC "0 " READ "; 1 XREADGROUP GROUP g d COUNT 1 STREAMS k >" PENDING "3 1-0 3-0 c 2 d 1",
 	  NULL },
@@ -147,12 +154,13 @@ static const char *const commands[] = {
 	"DEL k",
 	"XREADGROUP GROUP g d# COUNT 2 STREAMS k >",
 	"XCLAIM k g d# 0 ^ ^ ^ FORCE JUSTID",
+	"XCLAIM k g d# 0 ^ ^ TIME # RETRYCOUNT # RESTORE # #",
 	"XAUTOCLAIM k g d# 0 0 COUNT 2",
 	"XGROUP CREATECONSUMER k g d#",
 	"XGROUP DELCONSUMER k g d#",
 	"XADD k * f @",
 };
-enum { OTHER_CONSUMERS = 5 }; /* commands before the last */
+enum { OTHER_CONSUMERS = 6 }; /* commands before the last */
 
 static const struct workload workload = {
 	.commands = commands,
