@@ -154,7 +154,8 @@ static bool has_partition(const struct mesh *m, unsigned p)
 		return false; /* its copy is not complete */
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
-		bool has_goal = partset_has(&l->catch_up.has_goal, p);
+		bool has_goal =
+			partset_has(&l->catch_up.has_goal, p) && libraries_are_offered(m, l);
 		if (!reach_hears(m, l))
 			continue;
 		if (has_goal ? lacks_goal(m, l, p) : !is_overdue(m, l))

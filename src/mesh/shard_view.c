@@ -198,6 +198,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->answered_us = channel->polled_us;
 	channel->is_polling = false;
 	channel->is_ready = channel->has_reported = true;
+	libraries_note_poll(m, channel);
 	m->had_data |= had_data;
 	if (m->had_data)
 		origins_add(m, &m->origins.with_data, m->self.node_id);

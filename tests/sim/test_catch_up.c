@@ -153,15 +153,48 @@ static void return_to_partitions(void)
 	sim_finish();
 }
 
+/* The two begin version 3, and so the exchange of libraries, only after they have connected. */
+static void join_lone_node_with_library(unsigned factor)
+{
+	sim_init(1, 2);
+	sim.factor = factor;
+	a->listed = 0;
+	a->has_partial_list = true;
+	b->resume_us = NEVER;
+	sim_start();
+	sim_run(SECOND);
+	workload_library(a, 0, 1);
+	power_on(b, 0);
+	while (node_status(a)->members < 2 || a->members.due_us != 0)
+		sim_run(MS);
+	a->members.slow_until_us = sim.now_us + 500 * MS; /* it saves the version late */
+	bool has_served = false;
+	for (unsigned ms = 0; ms < 3000; ms++) {
+		sim_run(MS);
+		for (unsigned p = 0; p < BH_PARTITIONS && b->catch_up != MESH_SYNCING; p++) {
+			bool serves = factor == 0 || moves_serves(b, p);
+			sim_require(!serves || worker_library(node_worker(b, p), 0) == 1,
+				    "node 2 serves without the library");
+			has_served |= serves;
+		}
+	}
+	ck_assert(has_served && b->catch_up == MESH_CAUGHT_UP);
+	sim_finish();
+}
+
+static void join_with_library(void)
+{
+	join_lone_node_with_library(0);
+	join_lone_node_with_library(1);
+}
+
 static const struct scenario {
 	void (*run)(void);
 	const char *rule; /* which it needs */
 } scenarios[] = {
-	{ restart_with_data, "catch_up.goal" },
-	{ replace, "catch_up.dial" },
-	{ restart_all, "catch_up.dial" },
-	{ join, "catch_up.join" },
-	{ return_to_partitions, "ownership.returning" },
+	{ restart_with_data, "catch_up.goal" }, { replace, "catch_up.dial" },
+	{ restart_all, "catch_up.dial" },       { join, "catch_up.join" },
+	{ join_with_library, "libraries.end" }, { return_to_partitions, "ownership.returning" },
 };
 
 START_TEST(test_catch_up_comes_before_service)
@@ -239,7 +272,7 @@ static const struct scenario *broken;
 
 static void run_with_bug(void)
 {
-	sim_plant_bug(broken->rule, "without write");
+	sim_plant_bug(broken->rule, "without ");
 	broken->run();
 }
 
@@ -248,7 +281,7 @@ START_TEST(test_catch_up_catches_planted_bugs)
 	for (broken = scenarios; broken < scenarios + COUNT_OF(scenarios); broken++) {
 		struct child child = { 0 };
 		child_run(&child, run_with_bug);
-		ck_assert_msg(strstr(child.text, "without write") != NULL, "%s is not caught: %s",
+		ck_assert_msg(strstr(child.text, "without ") != NULL, "%s is not caught: %s",
 			      broken->rule, child.text);
 	}
 }

@@ -76,7 +76,7 @@ enum peer_type {
 	/* A request and an answer of crdt/audit.h. */
 	PEER_AUDIT,
 	PEER_AUDITED,
-	/* Version 3. A notice of crdt/library.h. */
+	/* Version 3. A notice of crdt/library.h. Empty: all libraries have been offered. */
 	PEER_LIBRARY,
 	/* Version 3. The sender's cluster-announce-hostname, ahead of each PEER_OWNERSHIP. */
 	PEER_HOSTNAME,

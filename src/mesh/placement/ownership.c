@@ -277,7 +277,8 @@ static bool is_synced(struct mesh *m, unsigned p, bool has_all_members)
 		bool has_vector = l->report.has_arrived && !report_shard(l, p)->is_stalled;
 		if (has_vector && !partset_has(&l->report.behind, p))
 			partset_add(&l->ownership.reached, p);
-		bool is_reached = has_vector && partset_has(&l->ownership.reached, p);
+		bool is_reached = has_vector && partset_has(&l->ownership.reached, p) &&
+				  libraries_are_offered(m, l);
 		if (is_reached && partset_has(&l->ownership.serves, p))
 			return true;
 		has_reached_all &= is_reached;

@@ -17,12 +17,18 @@ struct known_library {
 	const struct peer_link *source; /* NULL: none */
 };
 
+struct link_libraries {
+	uint64_t offered; /* up to this change */
+	bool has_sent_end, has_received_end;
+};
+
 struct known_libraries {
 	struct known_library *entry; /* by name */
 	size_t count, capacity;
 	uint64_t changes;
 	uint64_t retry_us;
-	uint64_t lacking; /* a bit for each shard that lacks a library; as of the last tick */
+	bool is_collected; /* the table has had all libraries of one worker */
+	uint64_t lacking;  /* a bit for each shard that lacks a library; as of the last tick */
 };
 
 #endif

@@ -221,7 +221,7 @@ struct peer_link {
 	struct peer *peer;
 	uint64_t origins_version, members_version; /* sent */
 	bool has_members;                          /* the peer's table has arrived */
-	uint64_t libraries_offered;                /* up to this change */
+	struct link_libraries libraries;
 	struct link_reach reach;
 	struct link_leave leave;
 	struct link_push push;
@@ -267,6 +267,7 @@ struct worker_channel {
 	bool had_peers;
 	uint64_t libraries_offered; /* up to this change */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL on this stream */
+	unsigned library_polls;     /* answered since that named version 3 */
 	size_t open_batch;          /* start of the unfinished WORKER_DELTAS, or 0 */
 	unsigned next_release;      /* rotates over the partitions, for fairness */
 	struct buf chunk;           /* scratch space */

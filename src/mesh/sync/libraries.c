@@ -113,15 +113,26 @@ static void put_to_peer(const struct peer_link *l, const struct library_notice *
 
 void libraries_send(const struct mesh *m, struct peer_link *l)
 {
-	if (l->libraries_offered == m->libraries.changes || !version_is_in_use(m, PEER_VERSION_3) ||
-	    !link_has_room(l, OUTPUT_BYTES_MAX))
+	bool is_end_due = m->libraries.is_collected && !l->libraries.has_sent_end;
+	if ((l->libraries.offered == m->libraries.changes && !is_end_due) ||
+	    !version_is_in_use(m, PEER_VERSION_3) || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	EACH_LIBRARY (e, m) {
 		const struct library_notice offer = offer_of(e);
-		if (e->changed > l->libraries_offered)
+		if (e->changed > l->libraries.offered)
 			put_to_peer(l, &offer);
 	}
-	l->libraries_offered = m->libraries.changes;
+	l->libraries.offered = m->libraries.changes;
+	if (is_end_due)
+		wire_end_section(link_out(l), peer_begin(link_out(l), PEER_LIBRARY));
+	l->libraries.has_sent_end |= is_end_due;
+}
+
+/* The version counts before it is saved: a node and its first peer raise it as they connect. */
+bool libraries_are_offered(const struct mesh *m, const struct peer_link *l)
+{
+	return m->members.table.protocol < PEER_VERSION_3 || l->libraries.has_received_end ||
+	       FAULT_BREAKS("libraries.end");
 }
 
 /* Without room, the library is offered again later, and the peer asks again. */
@@ -130,7 +141,7 @@ static void answer_peer(struct peer_link *l, const struct known_library *e)
 	if (e->body.len == 0)
 		return;
 	if (!link_has_room(l, OUTPUT_BYTES_MAX)) {
-		l->libraries_offered = min_u64(l->libraries_offered, e->changed - 1);
+		l->libraries.offered = min_u64(l->libraries.offered, e->changed - 1);
 		return;
 	}
 	size_t begin = peer_begin(link_out(l), PEER_LIBRARY);
@@ -141,8 +152,13 @@ static void answer_peer(struct peer_link *l, const struct known_library *e)
 void libraries_on_peer_notice(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct library_notice n;
-	if (!wire_require(in, version_is_spoken(m, l, PEER_VERSION_3)) ||
-	    !library_notice_read(in, &n))
+	if (!wire_require(in, version_is_spoken(m, l, PEER_VERSION_3)))
+		return;
+	if (in->left == 0) {
+		l->libraries.has_received_end = true;
+		return;
+	}
+	if (!library_notice_read(in, &n))
 		return;
 	struct known_library *e = find(m, n.name);
 	if (e != NULL && n.kind == LIBRARY_ASK) {
@@ -192,8 +208,17 @@ void libraries_on_worker_notice(struct mesh *m, struct worker_channel *channel, 
 	e->holders = holds ? e->holders | bit : e->holders & ~bit;
 }
 
+/* The first poll may be older than WORKER_PROTOCOL. The answer to the second has the worker's
+ * offers, and the bodies that were asked for come before the answer to the third. */
+void libraries_note_poll(struct mesh *m, struct worker_channel *channel)
+{
+	if (!m->libraries.is_collected && channel->protocol >= PEER_VERSION_3)
+		m->libraries.is_collected = ++channel->library_polls == 3;
+}
+
 void libraries_close_channel(struct mesh *m, struct worker_channel *channel)
 {
+	channel->library_polls = 0;
 	channel->libraries_offered = 0;
 	EACH_LIBRARY (e, m)
 		e->holders &= ~(1ull << channel->shard);

@@ -6,6 +6,9 @@
 void libraries_on_peer_notice(struct mesh *m, struct peer_link *l, struct wire *in);
 void libraries_on_worker_notice(struct mesh *m, struct worker_channel *channel, struct wire *in);
 void libraries_send(const struct mesh *m, struct peer_link *l);
+void libraries_note_poll(struct mesh *m, struct worker_channel *channel);
+/* Returns false while the peer may have libraries that this node is about to hear of. */
+bool libraries_are_offered(const struct mesh *m, const struct peer_link *l);
 void libraries_step(struct mesh *m, bool is_tick);
 void libraries_close_link(struct mesh *m, const struct peer_link *l);
 void libraries_close_channel(struct mesh *m, struct worker_channel *channel);
