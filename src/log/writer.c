@@ -92,6 +92,8 @@ int wal_resume_newest(struct wal_writer *w, const struct wal_files *files)
 			return 0;
 		}
 		w->io->close(f.fd);
+		if (err != 0)
+			return err; /* it may be the newest, so no older one will do */
 	}
 	return -ENODATA;
 }

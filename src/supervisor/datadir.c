@@ -97,7 +97,8 @@ void datadir_write_pid(const struct supervisor *sup)
 	const char *path = sup->settings.pidfile;
 	int fd;
 
-	if (path[0] == '\0')
+	/* An upgrade keeps the process id, and must work on a read-only disk. */
+	if (path[0] == '\0' || (fdstore_is_from_upgrade() && access(path, F_OK) == 0))
 		return;
 	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOCTTY, 0644);
 	if (fd < 0 || dprintf(fd, "%d\n", (int)getpid()) < 0)

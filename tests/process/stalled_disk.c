@@ -21,8 +21,15 @@
 #include <time.h>
 #include <unistd.h>
 
-enum state { GOOD = 'g', SYNCS_STALL = 's', ALL_STALLS = 'a', FULL = 'f', READ_ONLY = 'r' };
-enum access { READ, CHANGE, APPEND, SYNC };
+enum state {
+	GOOD = 'g',
+	SYNCS_STALL = 's',
+	ALL_STALLS = 'a',
+	FULL = 'f',
+	READ_ONLY = 'r',
+	IO_ERRORS = 'e'
+};
+enum access { OPEN, READ, CHANGE, APPEND, SYNC };
 
 static const volatile char *state;
 static char dir[PATH_MAX]; /* a copy: the process title overwrites the environment */
@@ -53,8 +60,10 @@ static bool fails(enum access access)
 		nanosleep(&(struct timespec){ .tv_nsec = 10000000 }, NULL);
 	if (*state == FULL && access == APPEND)
 		errno = ENOSPC;
-	else if (*state == READ_ONLY && access != READ)
+	else if (*state == READ_ONLY && access != OPEN && access != READ)
 		errno = EROFS;
+	else if (*state == IO_ERRORS && access != OPEN)
+		errno = EIO;
 	else
 		return false;
 	return true;
@@ -76,8 +85,10 @@ static bool path_fails(const char *path, enum access access)
 static int open_file(int at, const char *path, int flags, va_list rest)
 {
 	const mode_t mode = flags & O_CREAT ? va_arg(rest, mode_t) : 0;
+	/* With I/O errors, cached names can still be opened. */
+	const bool changes = (flags & O_ACCMODE) != O_RDONLY && state && *state != IO_ERRORS;
 
-	if (path_fails(path, (flags & O_ACCMODE) == O_RDONLY ? READ : CHANGE))
+	if (path_fails(path, changes ? CHANGE : OPEN))
 		return -1;
 	return (int)syscall(SYS_openat, at, path, flags, mode);
 }
@@ -129,7 +140,7 @@ int rename(const char *from, const char *to)
 /* The log stalls with the disk but never fails, so that a test can still read it. */
 ssize_t write(int fd, const void *bytes, size_t n)
 {
-	return file_fails(fd, fd == STDERR_FILENO ? READ : APPEND)
+	return file_fails(fd, fd == STDERR_FILENO ? OPEN : APPEND)
 		       ? -1
 		       : syscall(SYS_write, fd, bytes, n);
 }

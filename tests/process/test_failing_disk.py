@@ -17,7 +17,7 @@ from certificates import Authority
 from harness import TOOLS, await_event, long_or_short
 from prerequisites import unavailable
 
-GOOD, SYNCS_STALL, ALL_STALLS, FULL, READ_ONLY = "gsafr"  # stalled_disk.c
+GOOD, SYNCS_STALL, ALL_STALLS, FULL, READ_ONLY, IO_ERRORS = "gsafre"  # stalled_disk.c
 WAL_ERRORS = (r"WAL of shard \d cannot be written", r"the end of the WAL is not on disk")
 KEYS = {"a": "on shard 1", "b": "on shard 0"}
 
@@ -319,3 +319,82 @@ def test_a_restart_does_not_wait_for_the_disk(disk, state):
     assert node.stop() == 0
     node.start_again()
     assert node.client().mget(*KEYS) == [*KEYS.values()]
+
+
+def assert_recovered(node):
+    """The disk works again: writes resume, and a start from disk has KEYS and the later writes."""
+    await_event("writes are accepted", lambda: accepts_writes(node))
+    assert node.stop() == 0
+    node.start_again()
+    assert node.client().mget(*KEYS, "{b}later") == [*KEYS.values(), "0"]
+
+
+@pytest.mark.parametrize("state, cause", [(READ_ONLY, "Read-only file system"), (IO_ERRORS, "Input/output error")])
+def test_a_successor_that_cannot_open_its_wal_serves_reads(disk, make_cluster, tmp_path, state, cause):
+    node = disk.start(appendonly="yes", pidfile=disk.directory / "pid")
+    disk.lose_writes(node, state)
+    node.ctl("restart", "worker", "0")
+    assert node.await_successor(node.kill("worker", 1)[0])["start"] == "warm"
+    if state == READ_ONLY:
+        assert "data kept in memory" in node.ctl("upgrade")
+    else:
+        assert "the data disk reports I/O errors" in node.ctl("upgrade", check=False).stderr
+    assert node.client().mget(*KEYS) == [*KEYS.values()]
+    assert re.match(f"MISCONF .*{cause}", error_of(node, "SET", "b", "lost"))
+    assert f"worker 0: rejects writes, WAL not durable: {cause}" in node.ctl("health", check=False).stdout
+    node.ctl("export", tmp_path / "rescue.rdb")
+    disk.become(GOOD)
+    assert load(make_cluster, tmp_path / "rescue.rdb").mget(*KEYS) == [*KEYS.values()]
+    assert_recovered(node)
+
+
+def test_a_successor_waits_for_a_missing_directory(make_cluster, tmp_path):
+    node = make_cluster(appendonly="yes", appendfsync="no")
+    node.expect_errors(*WAL_ERRORS)
+    assert node.client().mset(KEYS)
+    (node.directory / "wal/shard-0").rename(tmp_path / "away")
+    node.ctl("restart", "worker", "0")
+    assert "data kept in memory" in node.ctl("upgrade")
+    assert node.client().mget(*KEYS) == [*KEYS.values()]
+    assert "No such file or directory" in error_of(node, "SET", "b", "lost")
+    node.ctl("export", tmp_path / "rescue.rdb")
+    (tmp_path / "away").rename(node.directory / "wal/shard-0")
+
+    node.directory.rename(tmp_path / "moved")
+    node.directory.symlink_to(tmp_path)  # another directory, with a way to the control socket
+    (tmp_path / "bulkhead.ctl").symlink_to(tmp_path / "moved/bulkhead.ctl")
+    refusal = node.ctl("upgrade", check=False).stderr
+    node.directory.unlink()
+    (tmp_path / "moved").rename(node.directory)
+    assert "the data directory was moved or removed" in refusal
+    assert_recovered(node)
+
+
+# ---- a crash ----
+
+def send(node, command):
+    connection = node.connect()
+    connection.sendall(harness.resp(command))
+    return connection
+
+
+@pytest.mark.parametrize("state, cause", [(FULL, "No space left on device"), (READ_ONLY, "Read-only file system")])
+def test_a_shard_that_waits_for_the_disk_is_named(disk, tmp_path, state, cause):
+    node = disk.start(appendonly="yes", shard_timeout_ms=1000)
+    node.expect_errors("killed by SIGSEGV")
+    disk.lose_writes(node, state)
+    await_event("the WAL fails", lambda: node.client().info()["aof_last_write_status"] == "err")
+    crashed = node.kill("worker", 1, signal.SIGSEGV)[0]
+    await_event("health names the cause", lambda: f"worker 1: loading: waiting for the disk, the WAL cannot be "
+                f"written: {cause}" in node.ctl("health", check=False).stdout, every=0.02)
+    error = f"LOADING shard 1 is unavailable, and its WAL cannot be written: {cause}"
+    for _ in ("before shard-timeout-ms has passed", "afterwards"):
+        for connection in [send(node, command) for command in ("SYNC", "SAVE", "BGSAVE", "BGREWRITEAOF")]:
+            with connection:
+                assert error.encode() in harness.receive_line(connection)
+    export = node.ctl("export", tmp_path / "rescue.rdb", check=False)
+    assert export.returncode == 69 and error in export.stderr and not list(tmp_path.glob("rescue*"))
+    disk.become(GOOD)
+    node.await_successor(crashed)
+    node.ctl("export", tmp_path / "rescue.rdb")
+    assert_recovered(node)

@@ -39,6 +39,21 @@ static struct arg arg_of(const char *text)
 	return (struct arg){ (const uint8_t *)text, (uint32_t)strlen(text) };
 }
 
+/* Returns false if a shard is down. The client then waits for it, or has been told which it is. */
+static bool has_all_shards(struct client *c)
+{
+	const char *outage = shards_outage();
+	if (outage) {
+		client_error(c, outage);
+		return false;
+	}
+	if (shards_absent() == 0 || c->answering != NULL)
+		return true;
+	c->waits_for = 0; /* retried at least with each cron tick */
+	client_park(c);
+	return false;
+}
+
 /* The shards answer the text. */
 static void ask_shards(struct client *c, const char *text)
 {
@@ -61,6 +76,8 @@ void proxy_bgsave(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, "ERR syntax error");
 		return;
 	}
+	if (!has_all_shards(c))
+		return;
 	checkpoints_look(stats_view(), &s);
 	if (s.is_under_way && !may_join)
 		client_error(c, "ERR Background save already in progress");
@@ -74,6 +91,8 @@ void proxy_bgrewriteaof(struct client *c, uint32_t argc, const struct arg *argv)
 	struct checkpoints s;
 	(void)argc;
 	(void)argv;
+	if (!has_all_shards(c))
+		return;
 	checkpoints_look(stats_view(), &s);
 	ask_shards(c, is_later(c, &s) ? "Background append only file rewriting scheduled"
 				      : "Background append only file rewriting started");
@@ -95,6 +114,7 @@ struct save {
 	struct list link;
 	struct pending *reply;
 	bool is_asked, with_checkpoint, has_wal;
+	bool is_reload;      /* the shards are expected to go down */
 	bool then_shut_down; /* with these flags, instead of a reply */
 	uint32_t shutdown_flags;
 	/* checkpoint_words.answered and .reloaded */
@@ -123,6 +143,15 @@ static void end(struct save *s, const char *error, size_t len)
 		ev_timer_stop(proxy.loop, &look_timer);
 }
 
+static bool has_lost_shard(const struct save *s)
+{
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (s->is_reload ? proxy.shards[i].state == SHARD_HELD : shards_absence(i) != NULL)
+			return true;
+	}
+	return false;
+}
+
 /* False: not all shards have saved. */
 static bool is_over(const struct save *s, const char **ret_error)
 {
@@ -132,6 +161,10 @@ static bool is_over(const struct save *s, const char **ret_error)
 		*ret_error = "ERR appendonly was changed during the save";
 		return true;
 	}
+	if (has_lost_shard(s)) {
+		*ret_error = shards_outage();
+		return true;
+	}
 	if (!s->has_wal) {
 		bool is_answered = load(&snapshots->answered) >= s->saved[0];
 		*ret_error = load(&snapshots->saved) >= s->saved[0] ? NULL : NO_RDB;
@@ -139,12 +172,10 @@ static bool is_over(const struct save *s, const char **ret_error)
 	}
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		const struct checkpoint_words *c = &proxy.shards[i].page->checkpoint;
-		if (proxy.shards[i].state == SHARD_HELD)
-			*ret_error = "ERR cannot save: a shard is held; see bulkheadctl status";
-		else if (load(&c->answered) < s->saved[i] || load(&c->reloaded) < s->reloaded[i])
+		if (load(&c->answered) < s->saved[i] || load(&c->reloaded) < s->reloaded[i])
 			return false;
-		else if (s->with_checkpoint &&
-			 atomic_load_explicit(&c->error, memory_order_relaxed) != 0)
+		if (s->with_checkpoint &&
+		    atomic_load_explicit(&c->error, memory_order_relaxed) != 0)
 			*ret_error = "ERR a checkpoint could not be written. Check logs.";
 	}
 	return true;
@@ -188,7 +219,8 @@ static void on_asked(struct pending *p, void *arg)
 	struct save *s = arg;
 	const struct buf *reply = &p->reply;
 	if (reply->len > 3 && reply->data[0] == '-') {
-		end(s, reply->data + 1, reply->len - 3);
+		const char *outage = shards_outage();
+		end(s, outage ? outage : reply->data + 1, outage ? strlen(outage) : reply->len - 3);
 		return;
 	}
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
@@ -199,14 +231,10 @@ static void on_asked(struct pending *p, void *arg)
 	s->is_asked = true;
 }
 
-/* Like other commands, a save waits for a shard that is starting or whose ring is full. */
+/* Like other commands, a save waits for a shard whose ring is full. */
 static void wait_or_refuse(struct client *c)
 {
 	const char *refusal = scripts_busy(route_all_shards());
-	for (unsigned i = 0; i < proxy.shard_count && !refusal; i++) {
-		if (shards_absence(i))
-			refusal = "LOADING a shard is unavailable, try again later";
-	}
 	if (refusal) {
 		client_error(c, refusal);
 		return;
@@ -225,6 +253,8 @@ static struct save *have_done(struct client *c, enum command_id id, const char *
 		client_error(c, NEEDS_WAL);
 		return NULL;
 	}
+	if (!has_all_shards(c))
+		return NULL;
 	if (!route_silently(c, cmd, 2, words)) {
 		wait_or_refuse(c);
 		return NULL;
@@ -233,6 +263,7 @@ static struct save *have_done(struct client *c, enum command_id id, const char *
 	c->last->on_done = on_asked;
 	c->last->on_done_arg = s;
 	s->with_checkpoint = with_checkpoint;
+	s->is_reload = id == COMMAND_shard_reload;
 	s->has_wal = proxy.settings.appendonly;
 	s->reply = pending_create(c, c->last_command, 1);
 	list_init(&s->link);

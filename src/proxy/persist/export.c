@@ -1,6 +1,7 @@
 #include "persist/export.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "routing/route.h"
+#include "routing/shards.h"
 #include "session/loader.h"
 #include "session/session.h"
 
@@ -49,8 +51,9 @@ static struct {
 	uint64_t id, since_ms;
 	uint64_t wished_ms; /* when the client has sent its command */
 	const char *greeting;
-	bool has_begun; /* the client has been sent something of the file */
-	uint64_t taken; /* by the client, when it was looked after last */
+	bool has_begun;  /* the client has been sent something of the file */
+	bool is_copying; /* the workers are making a snapshot for it */
+	uint64_t taken;  /* by the client, when it was looked after last */
 	int fd;
 	ev_io reader;
 	ev_timer timer;
@@ -82,6 +85,7 @@ static void end(void)
 	x.marks = NULL;
 	x.client = NULL;
 	x.fd = -1;
+	x.is_copying = false;
 	x.stage = STAGE_NONE;
 }
 
@@ -110,10 +114,40 @@ static void refuse(struct client *c, const char *error)
 	client_wake(c);
 }
 
-static void fail(const char *error)
+/* Does the export still depend on the workers? Once the exporter has its input, it does not. */
+static bool needs_shards(void)
+{
+	if (x.stage != STAGE_ORDERED)
+		return x.stage != STAGE_NONE;
+	return x.is_copying &&
+	       atomic_load_explicit(&proxy.clock->exports.begun_ms, memory_order_acquire) == 0;
+}
+
+/* Returns an error that names a shard which the export should not wait for any longer, or NULL. A
+ * slow script gets more time than a shard that is down. */
+static const char *find_obstacle(void)
+{
+	static char text[96];
+	if (!needs_shards())
+		return NULL;
+	const char *outage = shards_outage();
+	if (outage || proxy.mono_ms - x.since_ms <= PATIENCE_MS)
+		return outage;
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (!shards_refusal(i))
+			continue;
+		snprintf(text, sizeof(text),
+			 "BUSY shard %u is running a script; see bulkheadctl health", i);
+		return text;
+	}
+	return NULL;
+}
+
+static void fail(const char *symptom)
 {
 	struct client *c = x.client;
 	bool has_begun = x.has_begun;
+	const char *obstacle = find_obstacle(), *error = obstacle ? obstacle : symptom;
 	end();
 	if (!c)
 		log_warn("no RDB file after this checkpoint: %s", error);
@@ -129,6 +163,7 @@ static void pass_on(struct buf *bytes)
 {
 	struct client *c = x.client;
 	x.has_begun = true;
+	x.is_copying = false;
 	c->active_ms = proxy.mono_ms;
 	output_add(&c->out, chunk_bytes(bytes));
 	client_wrote(c);
@@ -356,7 +391,7 @@ static bool is_free(void)
 
 static void begin_next(void)
 {
-	if (list_empty(&wishes) || !is_free() ||
+	if (list_empty(&wishes) || !is_free() || shards_outage() ||
 	    !ask(0, has_wal_error() ? EXPORT_FROM_SNAPSHOT : 0))
 		return;
 	struct wish *w = list_container(wishes.next, struct wish, link);
@@ -394,7 +429,8 @@ void export_given(struct control_message *msg)
 	x.stage = STAGE_STARTS;
 	ev_io_init(&x.reader, on_readable, x.fd, EV_READ);
 	ev_io_start(proxy.loop, &x.reader);
-	if (answer->request.flags & EXPORT_FROM_SNAPSHOT)
+	x.is_copying = (answer->request.flags & EXPORT_FROM_SNAPSHOT) != 0;
+	if (x.is_copying)
 		give_order();
 }
 
@@ -447,12 +483,12 @@ static bool is_late(const struct wish *w)
 	return proxy.mono_ms - w->since_ms > PATIENCE_MS;
 }
 
-/* One that has left or waited for too long; NULL: there is none. */
+/* One that has left, has waited for too long, or lacks a shard; NULL: there is none. */
 static struct wish *find_over(void)
 {
 	list_each (it, &wishes) {
 		struct wish *w = list_container(it, struct wish, link);
-		if (is_late(w) || client_has_left(w->client))
+		if (is_late(w) || shards_outage() || client_has_left(w->client))
 			return w;
 	}
 	return NULL;
@@ -461,6 +497,8 @@ static struct wish *find_over(void)
 void export_cron(void)
 {
 	struct wish *w;
+	if (find_obstacle())
+		fail(LATE);
 	begin_saved();
 	begin_next();
 	/* What a client has sent behind its SYNC may end others. */
@@ -469,8 +507,9 @@ void export_cron(void)
 		if (client_has_left(c)) {
 			client_close(c);
 		} else {
+			const char *outage = shards_outage();
 			drop(w);
-			refuse(c, BUSY);
+			refuse(c, outage ? outage : BUSY);
 		}
 	}
 }

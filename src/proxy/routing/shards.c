@@ -1,5 +1,8 @@
 /* The proxy's end of its links: ringing doorbells, knowing which shards are available. receive.c
  * reads the replies. */
+#include <stdio.h>
+#include <string.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/base/panic.h"
@@ -195,6 +198,25 @@ const char *shards_absence(unsigned shard)
 	if (l->state == SHARD_HELD)
 		return SHARD_IS_HELD;
 	return l->has_timed_out ? SHARD_TIMED_OUT : NULL;
+}
+
+const char *shards_outage(void)
+{
+	static char text[192];
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct shard_link *l = &proxy.shards[s];
+		if (!shards_absence(s))
+			continue;
+		const bool is_held = l->state == SHARD_HELD;
+		const int error =
+			(int)atomic_load_explicit(&l->page->log.error, memory_order_relaxed);
+		snprintf(text, sizeof(text), "%s shard %u is %s%s%s; see bulkheadctl health",
+			 is_held ? "WORKERLOST" : "LOADING", s, is_held ? "held" : "unavailable",
+			 error != 0 ? ", and its WAL cannot be written: " : "",
+			 error != 0 ? strerror(error) : "");
+		return text;
+	}
+	return NULL;
 }
 
 const struct shard_link *shards_loading(void)

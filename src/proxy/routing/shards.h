@@ -37,6 +37,9 @@ bool shards_is_behind(unsigned shard);
 const char *shards_refusal(unsigned shard);
 /* The same for what may wait there for a slow script. */
 const char *shards_absence(unsigned shard);
+/* For saves and exports, which need every shard. Returns an error that names the first shard that
+ * is held or past shard-timeout-ms, or NULL. The text is valid until the next call. */
+const char *shards_outage(void);
 /* A shard that has not got its data yet, while the node starts from files; else NULL. */
 const struct shard_link *shards_loading(void);
 /* In causal mode: is the node catching up, so that clients must not use its data? */

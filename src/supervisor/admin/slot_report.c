@@ -26,6 +26,13 @@ static int wal_error(const struct slot *slot)
 	return slot->role == ROLE_WORKER ? shard_figures_read(slot->sup, slot->index).wal_error : 0;
 }
 
+int slot_report_awaited_disk(const struct slot *slot)
+{
+	if (slot->role != ROLE_WORKER || slot->policy.state != SLOT_LOADING || slot->log == 0)
+		return 0;
+	return (int)shard_figures_page(slot->sup, slot->index)->log.error;
+}
+
 uint32_t slot_report_request_segments(const struct slot *proxy)
 {
 	uint32_t n = 0;
@@ -47,12 +54,15 @@ bool slot_report_is_loading(const struct slot *slot, uint32_t *ret_thousandths)
 
 void slot_report_note(const struct slot *slot, char *dst, size_t size)
 {
-	const int error = wal_error(slot);
+	const int error = wal_error(slot), awaited = slot_report_awaited_disk(slot);
 	uint32_t done;
 
 	dst[0] = '\0';
 	if (slot->is_frozen)
 		snprintf(dst, size, "stopped by a signal or a debugger");
+	else if (awaited != 0)
+		snprintf(dst, size, "waiting for the disk, the WAL cannot be written: %s",
+			 strerror(awaited));
 	else if (slot_report_is_loading(slot, &done))
 		snprintf(dst, size, "loading: %u.%u %%", done / 10, done % 10);
 	else if (slot->policy.state != SLOT_UP && slot->reason[0])

@@ -18,5 +18,7 @@ uint32_t slot_report_request_segments(const struct slot *proxy);
 
 /* Writes what an operator should know about the slot besides its state; may be empty. */
 void slot_report_note(const struct slot *slot, char *dst, size_t size);
+/* Returns the errno of the WAL write that a loading worker is retrying, or 0. */
+int slot_report_awaited_disk(const struct slot *slot);
 
 #endif

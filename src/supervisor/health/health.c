@@ -149,7 +149,11 @@ static void check_shard(const struct slot *worker, struct health *h)
 	const uint32_t pressure = page->pressure;
 	const uint64_t stalled_ms = checkpoint_watch_stalled_ms(sup, worker->index);
 	const uint64_t held_ms = request_watch_held_ms(sup, worker->index);
+	const int disk_error = slot_report_awaited_disk(worker);
 
+	if (disk_error != 0)
+		add(h, HEALTH_WAL_FAILED, "", "%s: cannot recover until its WAL is writable: %s",
+		    slot_name(worker), strerror(disk_error));
 	if (worker->policy.state != SLOT_UP)
 		return; /* the page describes its predecessor */
 	if (worker->log != 0)

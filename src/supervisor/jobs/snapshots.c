@@ -15,6 +15,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -378,12 +379,20 @@ static void watch_workers(struct snapshots *s, bool is_tick)
 	}
 }
 
+/* The proxy closes its end when the client has left or has been sent an error. */
+static bool is_abandoned(const struct snapshots *s)
+{
+	return s->orders >= 0 && poll(&(struct pollfd){ .fd = s->orders }, 1, 0) > 0;
+}
+
 static void advance(struct snapshots *s, bool is_tick)
 {
 	if (s->stage == STAGE_IDLE || s->stage >= STAGE_EXPORTING)
 		return;
 	if (s->sup->settings.appendonly && s->orders < 0)
 		end(s, "appendonly was turned on");
+	else if (is_abandoned(s))
+		end(s, "its client is no longer waiting");
 	else if (s->stage == STAGE_WAITING)
 		await_workers(s);
 	else if (is_partial(s->sup))

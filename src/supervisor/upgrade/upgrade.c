@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/auxv.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -387,11 +388,22 @@ struct disk_check {
 	uint64_t client; /* 0: it has been refused */
 };
 
-/* Returns 1 if the directory in which this process was started is gone. */
+enum disk_finding { DISK_USABLE, DISK_FAILS, DIR_IS_GONE, ORIGIN_IS_GONE };
+
+/* A full or read-only disk will do, because the successor only has to read it. */
 static int try_disk(struct disk_job *job)
 {
-	(void)fsync(((struct disk_check *)job)->sup->dir_fd);
-	return !origin.directory || access(origin.directory, X_OK) != 0;
+	const struct supervisor *sup = ((struct disk_check *)job)->sup;
+	struct stat ours, named;
+
+	if ((fsync(sup->dir_fd) != 0 && errno == EIO) || fstat(sup->dir_fd, &ours) != 0)
+		return DISK_FAILS;
+	if (stat(sup->dir, &named) != 0 || named.st_dev != ours.st_dev ||
+	    named.st_ino != ours.st_ino)
+		return DIR_IS_GONE;
+	if (!origin.directory || access(origin.directory, X_OK) != 0)
+		return ORIGIN_IS_GONE;
+	return DISK_USABLE;
 }
 
 static void refuse_check(struct disk_check *check, int code, const char *why)
@@ -428,7 +440,12 @@ static void on_disk_tried(struct disk_job *job, int result)
 
 	if (check->client != 0 && result < 0)
 		refuse_check(check, EX_TEMPFAIL, STALLED);
-	else if (check->client != 0 && result > 0 && check->sup->settings.dir[0] != '/')
+	else if (check->client != 0 && result == DISK_FAILS)
+		refuse_check(check, EX_TEMPFAIL, "the data disk reports I/O errors");
+	else if (check->client != 0 && result == DIR_IS_GONE)
+		refuse_check(check, 1, "the data directory was moved or removed");
+	else if (check->client != 0 && result == ORIGIN_IS_GONE &&
+		 check->sup->settings.dir[0] != '/')
 		refuse_check(check, 1, "dir is relative to a directory that no longer exists");
 	else if (check->client != 0)
 		check_programs(check->sup, check->client);

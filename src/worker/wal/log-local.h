@@ -18,6 +18,9 @@ enum writer_order {
 	WRITER_ENDS, /* when everything is on the disk, it ends */
 };
 
+/* Between two attempts to get a file. The supervisor logs each failure. */
+enum { OPEN_RETRY_MS = 1000 };
+
 struct worker_log {
 	struct wal wal;
 	struct worker *w;
@@ -45,7 +48,7 @@ struct worker_log {
 
 	/* A warm start leaves the files to the writer, so that it ends even if the disk stalls. */
 	bool is_reopened;       /* this start does so */
-	_Atomic bool has_files; /* the writer has finished that */
+	_Atomic bool has_tried; /* the writer has the files, or has stored why not */
 
 	/* From the main thread to the writer. */
 	struct sleep_word sleep;
@@ -88,13 +91,14 @@ void log_send(struct worker_log *log, enum log_request request, uint64_t number)
 #define IF_GONE "; if it is permanently lost, create an empty one and start with --recover=truncate"
 /* Like log_ask(), but waits while another process holds the lock. */
 int log_ask_for_lock(struct worker_log *log, enum log_request request, struct control_log *told);
-void log_open_directory(struct worker_log *log);
-/* The same, unless it is open. */
-void log_need_directory(struct worker_log *log);
-void log_open_last(struct worker_log *log);
-void log_fetch_spare(struct worker_log *log);
+/* These return 0 or a negative errno. */
+int log_open_directory(struct worker_log *log);
+int log_open_last(struct worker_log *log);
+int log_fetch_spare(struct worker_log *log);
 /* Opens the files that the predecessor was writing. Runs in the writer. */
-void log_reopen(struct worker_log *log);
+int log_reopen(struct worker_log *log);
+/* Opens the directory unless it is open. Ends the process if that fails. */
+void log_need_directory(struct worker_log *log);
 
 /* log_checkpoint.c */
 /* Fills the empty shard from the newest checkpoint that is good, and says in *files from where on

@@ -40,7 +40,6 @@ enum {
 	WATCH_MS = 10,      /* between two looks for other shards' disk errors */
 	BUFFERS_SHARE = 32, /* the buffers stay resident if they take at most 1/n of node-memory */
 	RELEASE_BYTES = 256 << 10,
-	NEXT_MS = 1000, /* between two attempts to get a file */
 };
 
 static uint64_t load(const _Atomic uint64_t *word)
@@ -351,7 +350,7 @@ static void release_buffer(struct worker_log *log)
 static bool wants_next(const struct worker_log *log)
 {
 	return atomic_load_explicit(&log->wants_next, memory_order_relaxed) && log->next_fd < 0 &&
-	       (log->next_failed_ms == 0 || clock_mono_ms() - log->next_failed_ms >= NEXT_MS);
+	       (log->next_failed_ms == 0 || clock_mono_ms() - log->next_failed_ms >= OPEN_RETRY_MS);
 }
 
 /* Returns the time until which the writer waits for more requests, or 0. */

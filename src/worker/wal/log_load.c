@@ -58,8 +58,10 @@ void log_lock(struct worker *w)
 
 	if (fd >= 0)
 		w->log->writer.dir_fd = fd;
+	else if (keeps_data)
+		(void)log_open_directory(w->log); /* the writer tries again before it writes */
 	else
-		log_open_directory(w->log);
+		log_need_directory(w->log);
 }
 
 /* ---- applying ---- */
@@ -249,7 +251,7 @@ static bool await_files(struct worker_log *log)
 	struct pollfd news[] = { { .fd = PROCFD_CONTROL, .events = POLLIN },
 				 { .fd = w->own_bell, .events = POLLIN } };
 
-	for (uint64_t waited_ms = 0; !log->has_files && waited_ms < REOPEN_MS;) {
+	for (uint64_t waited_ms = 0; !log->has_tried && waited_ms < REOPEN_MS;) {
 		uint64_t begun_ms = clock_mono_ms();
 
 		(void)poll(news, 2, POLL_MS);
@@ -262,7 +264,7 @@ static bool await_files(struct worker_log *log)
 		if (w->is_orphan)
 			_exit(EX_OK);
 	}
-	return log->has_files;
+	return log->has_tried;
 }
 
 /* The data is in memory, so reads need no files. Until the writer has them, the WAL counts as
@@ -288,7 +290,7 @@ void log_resume(struct worker *w)
 	if (words(w->log)->number != w->go.log) {
 		log_need_directory(w->log);
 		begin_log(w->log);
-		log_fetch_spare(w->log);
+		(void)log_fetch_spare(w->log);
 		log_begin_files(w->log);
 		(void)wal_settle(w->page, &w->log->peers);
 		fence_ring(w, UINT64_MAX); /* they wait until all have begun */
@@ -297,23 +299,47 @@ void log_resume(struct worker *w)
 	resume_files(w->log);
 }
 
+/* Publishes why recovery cannot go on, and waits before the next attempt. */
+static void pause_for_disk(struct worker_log *log, int err)
+{
+	const uint64_t begun_ms = clock_mono_ms();
+	atomic_store_explicit(&words(log)->error, (uint32_t)-err, memory_order_release);
+	log_report(log);
+	while (clock_mono_ms() - begun_ms < OPEN_RETRY_MS)
+		pause_for_others(log);
+}
+
+/* A failing disk is waited for. Other errors, such as wrong permissions, need an operator. */
+static void open_last(struct worker_log *log)
+{
+	int err;
+	while ((err = log_open_last(log)) != 0) {
+		if (err != -EROFS && err != -EIO && err != -ENOSPC && err != -EDQUOT)
+			fatal(EX_CONFIG, "cannot append to the WAL: %s", strerror(-err));
+		pause_for_disk(log, err);
+	}
+}
+
 /* What the predecessor had not written. The thread has nothing to do yet. */
 static void write_rest(struct worker_log *log)
 {
 	struct wal_writer *writer = &log->writer;
 	wal_hand_over(words(log), words(log)->end, words(log)->last_key);
 	while (wal_write_committed(writer) != 0 || wal_sync(writer) != 0) {
-		log_fetch_spare(log);
+		int err = log_fetch_spare(log);
+		if (err != 0)
+			pause_for_disk(log, err);
 		log_report(log);
 		pause_for_others(log);
 	}
+	atomic_store_explicit(&words(log)->error, 0, memory_order_release);
 }
 
 static void load_shard(struct worker_log *log)
 {
 	struct wal_files files = log->files;
 	struct wal_index index;
-	log_open_last(log);
+	open_last(log);
 	write_rest(log);
 	files.last = log->writer.file.number;
 	log_load_checkpoint(log, &files);
@@ -327,7 +353,7 @@ static void load_shard(struct worker_log *log)
 		go_on_behind(log, &index, &end);
 	}
 	wal_index_fini(&index);
-	log_fetch_spare(log);
+	(void)log_fetch_spare(log);
 	log_begin_files(log);
 }
 

@@ -33,14 +33,13 @@ int log_ask_for_lock(struct worker_log *log, enum log_request request, struct co
 	return fd;
 }
 
-void log_open_directory(struct worker_log *log)
+int log_open_directory(struct worker_log *log)
 {
 	struct control_log told;
 	int fd = log_ask_for_lock(log, LOG_DIRECTORY, &told);
 
 	if (fd < 0)
-		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
-		      strerror(-fd), fd == -ENOENT ? IF_GONE : "");
+		return fd;
 	log->files = (struct wal_files){ .io = &wal_disk,
 					 .shard = log->w->index,
 					 .first = told.first,
@@ -50,39 +49,54 @@ void log_open_directory(struct worker_log *log)
 	if (log->writer.dir_fd >= 0)
 		close(log->writer.dir_fd);
 	log->writer.dir_fd = fd;
+	return 0;
 }
 
 void log_need_directory(struct worker_log *log)
 {
-	if (!log->files.open)
-		log_open_directory(log);
+	int err = log->files.open ? 0 : log_open_directory(log);
+
+	if (err != 0)
+		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
+		      strerror(-err), err == -ENOENT ? IF_GONE : "");
 }
 
 /* The file that is written now: the newest that was begun. */
-void log_open_last(struct worker_log *log)
+int log_open_last(struct worker_log *log)
 {
 	struct wal_files files = log->files;
 	files.open = open_for_writing;
 	int err = wal_resume_newest(&log->writer, &files);
-	if (err != 0 && err != -ENODATA)
-		fatal(EX_CONFIG, "cannot append to the WAL: %s", strerror(-err));
-	if (err != 0 && log->w->page->log.base != LOG_BASE_NONE)
+	if (err != -ENODATA)
+		return err;
+	if (log->w->page->log.base != LOG_BASE_NONE)
 		log_error("the WAL files have disappeared: earlier writes are no longer on disk");
+	return 0;
 }
 
 /* The file may be one that is not to be written any more. Once requests run, the next one might be
  * waited for by who has to fetch it. */
-void log_fetch_spare(struct worker_log *log)
+int log_fetch_spare(struct worker_log *log)
 {
 	struct control_log told;
-	int fd = log->writer.spare.fd < 0 ? log_ask(log, LOG_NEXT, 0, &told) : -1;
-	if (fd >= 0)
-		log->writer.spare = (struct wal_file){ .fd = fd, .number = told.number };
+	if (log->writer.spare.fd >= 0)
+		return 0;
+	int fd = log_ask(log, LOG_NEXT, 0, &told);
+	if (fd < 0)
+		return fd;
+	log->writer.spare = (struct wal_file){ .fd = fd, .number = told.number };
+	return 0;
 }
 
-void log_reopen(struct worker_log *log)
+int log_reopen(struct worker_log *log)
 {
-	log_need_directory(log);
-	log_open_last(log);
-	log_fetch_spare(log);
+	int err = log->files.open ? 0 : log_open_directory(log);
+
+	if (err == 0)
+		err = log_open_last(log);
+	if (err == 0)
+		(void)log_fetch_spare(log);
+	else
+		log->files.open = NULL; /* a repair may change the directory */
+	return err;
 }

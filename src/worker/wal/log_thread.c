@@ -208,15 +208,29 @@ static bool has_group(struct worker_log *log)
 	return mode(log) == FSYNC_ALWAYS && log->writers_seen - before >= GROUP_WRITERS_MIN;
 }
 
+static void end_attempt(struct worker_log *log)
+{
+	atomic_store_explicit(&log->has_tried, true, memory_order_release);
+	doorbell_kick(log->worker_bell.fd);
+}
+
+/* Memory may hold the only copy of acknowledged writes, so no error ends the process. */
 static void reopen(struct worker_log *log)
 {
-	log_reopen(log);
-	atomic_store_explicit(&log->has_files, true, memory_order_release);
-	doorbell_kick(log->worker_bell.fd);
+	_Atomic uint32_t *error = &log->writer.page->log.error;
+	int err;
+	while ((err = log_reopen(log)) != 0) {
+		atomic_store_explicit(error, (uint32_t)-err, memory_order_release);
+		end_attempt(log);
+		(void)poll(NULL, 0, OPEN_RETRY_MS);
+	}
+	end_attempt(log);
 	while (order(log) == WRITER_OPENS)
 		wait_for_bell(log, -1);
-	if (words(log)->error == EBUSY) /* set by this start, or by a predecessor's */
-		atomic_store_explicit(&log->writer.page->log.error, 0, memory_order_release);
+	/* The error is this start's or a predecessor's. If a write is due, its result decides. */
+	bool is_write_due = committed(log) != words(log)->written || log->writer.is_spoiled;
+	if (*error == EBUSY || !is_write_due)
+		atomic_store_explicit(error, 0, memory_order_release);
 }
 
 void *log_writer_main(void *arg)
