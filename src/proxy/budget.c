@@ -123,6 +123,11 @@ uint64_t budget_excess(void)
 	return room < 0 ? (uint64_t)-room : 0;
 }
 
+bool budget_allows_push(uint64_t bytes, unsigned percent)
+{
+	return own_growth() + bytes < CLAIM_BYTES_MIN || room_now(percent) >= (int64_t)bytes;
+}
+
 /* Shards keep subscriptions in their arenas, where they displace keys. */
 bool budget_allows_subscriptions(uint64_t bytes)
 {

@@ -28,6 +28,8 @@ bool budget_allows_parts(uint64_t bytes, uint64_t arguments);
 enum { BUDGET_ARGUMENT_BYTES = 64 };
 /* Bytes by which this proxy's clients have just pushed the node over all of node-memory, or 0. */
 uint64_t budget_excess(void);
+/* May output that cannot wait take `bytes` more, without filling over `percent` of node-memory? */
+bool budget_allows_push(uint64_t bytes, unsigned percent);
 /* May subscriptions take so many bytes more? Those of a cache's clients get a share of the node. */
 bool budget_allows_subscriptions(uint64_t bytes);
 /* Subscriptions of this proxy's clients take so many bytes more, or less. */

@@ -342,6 +342,13 @@ static void doom_if_written(lua_State *L, bool has_written)
 		(void)engine_doom(L, DOOM_ABORTED, ERR_OOM_NODE);
 }
 
+/* Messages wait in memory until the script ends, on this shard or another. If memory has run out,
+ * there is none for sending them either. */
+static bool may_have_messages(const struct exec *x)
+{
+	return x->sh->post.letters.len > 0 || (x->home && x->home->shipped > 0);
+}
+
 static void run_command(lua_State *L, struct exec *y, uint64_t begin_ns)
 {
 	struct attempt a = { script_run.x, y };
@@ -353,7 +360,7 @@ static void run_command(lua_State *L, struct exec *y, uint64_t begin_ns)
 	command_count(y, begin_ns);
 	settle(L, y, shortage);
 	if (exec_lacked_memory(y))
-		doom_if_written(L, has_written);
+		doom_if_written(L, has_written || may_have_messages(script_run.x));
 }
 
 /* ---- errors that count ---- */

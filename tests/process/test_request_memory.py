@@ -347,3 +347,62 @@ def test_a_monitor_that_does_not_read_is_closed(node):
         for _ in range(100):
             assert node.client.exists("\1" * 500000) == 0  # shown as 2 MB
         assert harness.is_closed(s)
+
+
+# ---- output that cannot wait -----------------------------------------------------------------------
+
+
+def listener(node, *requests, until):
+    s = node.cluster.connect()
+    s.sendall(b"".join(resp(*words) for words in requests))
+    harness.receive(s, lambda data: data.endswith(until))
+    return s
+
+
+@pytest.mark.parametrize("size, times, count, limit", [(1000000, 1, 600, "32mb"), (15000, 20, 600, 0), (1000000, 1, 8, 0)])
+def test_a_message_for_many_patterns(node, size, times, count, limit):
+    """Long messages are shared. Short ones are copied for each pattern, until the subscriber is closed."""
+    node.client.config_set("client-output-buffer-limit", f"pubsub {limit} 0 0")
+    patterns, message = ["c" + "*" * (i + 1) for i in range(count)], "x" * size
+    with listener(node, ("PSUBSCRIBE", *patterns), until=b":%d\r\n" % count) as s, staying_below(node.cluster, LIMIT):
+        pipe = node.client.pipeline()
+        for _ in range(times):
+            pipe.publish("ch", message)
+        assert set(pipe.execute()) == {count}
+        if size * times * count > LIMIT:
+            await_event("the subscriber is closed", lambda: node.client.pubsub_numpat() == 0)
+        else:
+            expected = b"".join(resp("pmessage", pattern, "ch", message) for pattern in patterns)
+            assert harness.receive(s, lambda data: len(data) >= len(expected)) == expected
+
+
+@pytest.mark.parametrize("requests, until, words", [
+    ([("PSUBSCRIBE", "c*")], b":1\r\n", ("PUBLISH", "ch", KIB_TEXT * 1000)),
+    ([("MONITOR",)], b"+OK\r\n", ("EXISTS", KIB_TEXT * 1000)),
+    ([("HELLO", 3), ("CLIENT", "TRACKING", "ON", "BCAST")], b"+OK\r\n", ("SET", KIB_TEXT * 1000, 1)),
+    ([("HELLO", 3), ("SUBSCRIBE", "ch"), ("PING",)], b"+PONG\r\n", ("PUBLISH", "ch", KIB_TEXT * 3000)),
+], ids=["pattern", "monitor", "tracking", "channel"])
+def test_a_long_message_for_many_clients(node, requests, until, words):
+    with contextlib.ExitStack() as stack:
+        for _ in range(150):
+            stack.enter_context(listener(node, *requests, until=until))
+        with staying_below(node.cluster, LIMIT):
+            node.client.execute_command(*words)
+            await_event("it has been queued", lambda: node.client.info("stats")["total_net_output_bytes"] > 2 * MIB)
+
+
+@pytest.mark.parametrize("call", ["'GET', s", "'PUBLISH', '__key{a}', s", "'PUBLISH', '__key{b}', s"])
+def test_the_messages_of_a_script_count(node, call):
+    node.client.config_set("notify-keyspace-events", "KEAm")
+    script = f"local s = '{{a}}' .. string.rep('x', 100000) for i = 1, 2500 do redis.call({call}) end"
+    with listener(node, ("PSUBSCRIBE", "__key*"), until=b":1\r\n") as s, staying_below(node.cluster, LIMIT):
+        assert answer_of(node.client, "EVAL", script, 1, "{a}") == OOM_NODE
+        s.sendall(resp("PING"))
+        assert harness.receive(s, lambda data: data.endswith(b"\r\n\r\n")) == resp("pong", "")
+
+
+def test_the_copies_of_many_small_messages_count(node):
+    """They may fit into the worker's heap, but not once more into its arena and the proxy."""
+    script = "local s = string.rep('x', 8000) for i = 1, 3800 do redis.call('PUBLISH', '{a}', s) end"
+    with listener(node, ("SUBSCRIBE", "{a}"), until=b":1\r\n"), staying_below(node.cluster, LIMIT):
+        assert answer_of(node.client, "EVAL", script, 1, "{a}") in (None, OOM_NODE)

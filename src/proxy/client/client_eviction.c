@@ -9,8 +9,8 @@
  *
  * The same when the node's memory stays full (node-memory): buffers that are large already are what
  * is left to give back then, as many of them as it takes. That happens at once if this proxy's
- * clients push the node over the whole limit: output for MONITOR and subscribers cannot be held
- * back.
+ * clients push the node over the whole limit. Output for MONITOR and subscribers cannot be held
+ * back, so it is checked before it is queued (pubsub/push.c).
  */
 #include "client/client_eviction.h"
 
@@ -98,6 +98,11 @@ static void evict_for_node(uint64_t over, bool is_own_fault)
 		evict(c, "the node's memory is full (node-memory)");
 		over -= bytes < over ? bytes : over;
 	}
+}
+
+void client_evict_overflowed(struct client *c)
+{
+	evict(c, "its next message does not fit into node-memory");
 }
 
 void client_eviction_step(void)

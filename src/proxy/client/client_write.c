@@ -5,6 +5,7 @@
  */
 #include "bulkhead/base/log.h"
 #include "client/client.h"
+#include "client/client_eviction.h"
 #include "client/client_write.h"
 #include "dispatch.h"
 #include "proxy.h"
@@ -115,6 +116,10 @@ static void write_out(struct client *c)
 {
 	size_t sent = 0;
 	release(c);
+	if (c->flags & CLIENT_OVERFLOWED) {
+		client_evict_overflowed(c);
+		return;
+	}
 	/* Before the kernel takes any of it: the limit is for what a client is owed, and does not
 	 * depend on the size of a socket's buffer. */
 	if (over_hard_limit(c)) {

@@ -186,6 +186,7 @@ static void take_change(const struct message_cause *cause, const char *key, uint
 			      .at = names.len };
 	buf_append(&names, key, len);
 	buf_append(&changes, &ch, sizeof(ch));
+	proxy_worked(len); /* which limits what one turn collects */
 }
 
 static int compare_names(const struct changed *a, const struct changed *b)

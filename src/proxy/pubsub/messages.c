@@ -1,8 +1,9 @@
 /* Messages from the shards' reply rings to the clients that are subscribed.
  *
- * A message is put into the form of each protocol once. A short one is copied for each client; a
- * long one is shared by all of them.
+ * A short message is put into the form of each protocol once, and copied for each client. A long
+ * one is shared by all clients and patterns, unless it has to wait behind a client's replies.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/glob.h"
@@ -16,11 +17,9 @@
 #include "pubsub/tracking.h"
 #include "reply/loan.h"
 #include "reply/reply.h"
+#include "session/session.h"
 
-enum {
-	SHARED_BYTES_MIN = 16 << 10,
-	KEEP_BYTES = 1 << 20, /* of the buffers below */
-};
+enum { KEEP_BYTES = 1 << 20 }; /* of the buffers below */
 
 struct message {
 	enum channel_kind kind;
@@ -31,56 +30,78 @@ struct message {
 	enum push_place place;
 };
 
-/* A message as clients with RESP2, and with RESP3, are sent it; made when it is needed. */
+/* What goes to a client, in this order. Only the head depends on its protocol and pattern. */
+enum { PIECE_HEAD, PIECE_CHANNEL, PIECE_BETWEEN, PIECE_MESSAGE, PIECE_END, PIECES };
+
+/* A message as the clients of one audience get it with RESP2, and with RESP3; made when needed. */
 struct forms {
-	struct buf text[2];
-	struct shared *shared[2];
+	struct buf head[2], whole[2];
+	struct push_piece pieces[PIECES];
 };
 
-/* `pattern` NULL: c is subscribed to the channel itself. */
-static void write_form(struct buf *out, int resp, const struct message *m,
-		       const struct audience *pattern)
+/* Up to the channel's name. */
+static void write_head(struct buf *out, int resp, const struct message *m, const struct audience *a)
 {
-	resp_write_push_head(out, resp, pattern ? 4 : 3);
-	if (pattern) {
+	resp_write_push_head(out, resp, a->kind == CHANNEL_PATTERN ? 4 : 3);
+	if (a->kind == CHANNEL_PATTERN) {
 		resp_write_bulk_str(out, "pmessage");
-		resp_write_bulk(out, pattern->name, pattern->len);
+		resp_write_bulk(out, a->name, a->len);
 	} else {
 		resp_write_bulk_str(out, m->kind == CHANNEL_SHARD ? "smessage" : "message");
 	}
-	resp_write_bulk(out, m->channel, m->channel_len);
-	resp_write_bulk(out, m->bytes, m->len);
 }
 
-static void give(struct client *c, struct forms *f, unsigned i, const struct message *m)
+/* The channel's name and the message are shared with all other audiences. */
+static void give_pieces(struct client *c, const struct audience *a, const struct message *m,
+			struct forms *f)
 {
-	const struct buf *b = &f->text[i];
-	if (b->len < SHARED_BYTES_MIN || c->first || c->answering) {
-		push_give(c, b, m->shard, m->place);
-		return;
+	struct buf *head = &f->head[c->resp == 3];
+	if (head->len == 0) {
+		write_head(head, c->resp, m, a);
+		buf_printf(head, "$%u\r\n", m->channel_len);
 	}
-	if (!f->shared[i])
-		f->shared[i] = shared_create(b->data, b->len);
-	output_add(&c->out, chunk_shared(f->shared[i]));
-	client_wrote(c);
+	f->pieces[PIECE_HEAD] = (struct push_piece){ .bytes = head->data, .len = head->len };
+	push_pieces(c, f->pieces, PIECES);
+	shared_unref(f->pieces[PIECE_HEAD].shared);
+}
+
+static void give_copy(const struct subscription *s, const struct message *m, struct forms *f)
+{
+	struct client *c = s->client;
+	struct buf *text = &f->whole[c->resp == 3];
+	size_t len = s->audience->len + m->channel_len + m->len;
+	if (!push_admit(c, len, text->len == 0 ? 2 * len : len))
+		return;
+	if (text->len == 0) {
+		write_head(text, c->resp, m, s->audience);
+		resp_write_bulk(text, m->channel, m->channel_len);
+		resp_write_bulk(text, m->bytes, m->len);
+	}
+	if (s->state == SUBSCRIPTION_JOINS)
+		pubsub_hold(c, text->data, text->len);
+	else
+		push_give(c, text, m->shard, m->place);
+}
+
+static bool is_long(const struct message *m)
+{
+	return m->channel_len + m->len >= PUSH_SHARED_BYTES_MIN;
 }
 
 /* False: it does not hear of this shard's messages yet, or any more. */
 static bool deliver_to_one(const struct subscription *s, const struct message *m, struct forms *f)
 {
 	struct client *c = s->client;
-	const struct audience *a = s->audience;
-	unsigned i = c->resp == 3;
+	size_t before = client_owed(c);
 	if (!(s->state == SUBSCRIPTION_STAYS || (s->hears >> m->shard & 1)))
 		return false;
-	if (f->text[i].len == 0)
-		write_form(&f->text[i], c->resp, m, a->kind == CHANNEL_PATTERN ? a : NULL);
-	if (s->state == SUBSCRIPTION_JOINS)
-		pubsub_hold(c, f->text[i].data, f->text[i].len);
+	if (is_long(m) && s->state != SUBSCRIPTION_JOINS && !c->first && !c->answering)
+		give_pieces(c, s->audience, m, f);
 	else
-		give(c, f, i, m);
-	proxy_worked(f->text[i].len);
-	budget_spend(f->text[i].len);
+		give_copy(s, m, f);
+	size_t owed = client_owed(c), added = owed > before ? owed - before : 0;
+	proxy_worked(added);
+	budget_spend(added);
 	return true;
 }
 
@@ -95,32 +116,53 @@ static uint64_t deliver_to_each(const struct list *subscriptions, const struct m
 	return count;
 }
 
-static uint64_t deliver(const struct audience *a, const struct message *m)
+static void reset(struct buf *b)
 {
-	static struct forms f;
-	uint64_t count = deliver_to_each(&a->staying, m, &f);
-	count += deliver_to_each(&a->changing, m, &f);
+	buf_clear(b);
+	if (b->cap > KEEP_BYTES)
+		buf_free(b);
+}
+
+static uint64_t deliver(const struct audience *a, const struct message *m, struct forms *f)
+{
+	uint64_t count = deliver_to_each(&a->staying, m, f);
+	count += deliver_to_each(&a->changing, m, f);
 	for (unsigned i = 0; i < 2; i++) {
-		buf_clear(&f.text[i]);
-		if (f.text[i].cap > KEEP_BYTES)
-			buf_free(&f.text[i]);
-		shared_unref(f.shared[i]);
-		f.shared[i] = NULL;
+		reset(&f->head[i]);
+		reset(&f->whole[i]);
+	}
+	return count;
+}
+
+static uint64_t deliver_to_audiences(const struct message *m, struct forms *f)
+{
+	const struct audience *a = audience_find(m->kind, m->channel, m->channel_len);
+	uint64_t count = a ? deliver(a, m, f) : 0;
+	if (m->kind != CHANNEL_EXACT)
+		return count;
+	list_each (it, audience_patterns()) {
+		a = list_container(it, struct audience, patterns);
+		if (glob_match(a->name, a->len, m->channel, m->channel_len, false))
+			count += deliver(a, m, f);
 	}
 	return count;
 }
 
 static uint64_t deliver_to_all(const struct message *m)
 {
-	const struct audience *a = audience_find(m->kind, m->channel, m->channel_len);
-	uint64_t count = a ? deliver(a, m) : 0;
-	if (m->kind != CHANNEL_EXACT)
-		return count;
-	list_each (it, audience_patterns()) {
-		a = list_container(it, struct audience, patterns);
-		if (glob_match(a->name, a->len, m->channel, m->channel_len, false))
-			count += deliver(a, m);
-	}
+	static struct forms f;
+	char between[sizeof("\r\n$18446744073709551615\r\n")];
+	if (!is_long(m))
+		return deliver_to_audiences(m, &f);
+	size_t len = (size_t)snprintf(between, sizeof(between), "\r\n$%zu\r\n", m->len);
+	f.pieces[PIECE_CHANNEL] = (struct push_piece){ .bytes = m->channel, .len = m->channel_len };
+	f.pieces[PIECE_BETWEEN] = (struct push_piece){ .bytes = between, .len = len };
+	f.pieces[PIECE_MESSAGE] = (struct push_piece){ .bytes = m->bytes, .len = m->len };
+	f.pieces[PIECE_END] = (struct push_piece){ .bytes = "\r\n", .len = 2 };
+	uint64_t count = deliver_to_audiences(m, &f);
+	shared_unref(f.pieces[PIECE_CHANNEL].shared);
+	shared_unref(f.pieces[PIECE_MESSAGE].shared);
+	memset(f.pieces, 0, sizeof(f.pieces));
 	return count;
 }
 

@@ -16,7 +16,7 @@
 #include "bulkhead/base/mem.h"
 #include "control/relay.h"
 #include "proxy.h"
-#include "reply/reply.h"
+#include "pubsub/push.h"
 #include "util/quote.h"
 #include "util/redact.h"
 
@@ -91,12 +91,12 @@ void monitor_answer_recount(unsigned from, const uint8_t *question, size_t len, 
 
 static void show(const char *text, size_t len)
 {
+	struct push_piece lines = { .bytes = text, .len = len };
 	list_each (it, &monitors) {
-		struct client *c = list_container(it, struct client, monitor);
-		buf_append(output_tail(&c->out), text, len);
+		push_pieces(list_container(it, struct client, monitor), &lines, 1);
 		proxy_worked(len);
-		client_wrote(c);
 	}
+	shared_unref(lines.shared);
 }
 
 /* Sends one message of lines to `slot` if it has taken the last. */
@@ -118,10 +118,11 @@ static void on_before_sleep(struct ev_loop *loop, struct ev_prepare *w, int even
 	ev_prepare_stop(loop, w);
 }
 
+/* `line` NULL: it was too long to be made. */
 static void add_to_feed(unsigned slot, const struct buf *line)
 {
 	struct feed *f = &feeds[slot];
-	if (f->lines.len + line->len > MONITOR_BACKLOG_BYTES) {
+	if (!line || f->lines.len + line->len > MONITOR_BACKLOG_BYTES) {
 		if (f->dropped++ % 100000 == 0)
 			log_warn("MONITOR clients of proxy %u are too slow: lines are dropped",
 				 slot);
@@ -134,17 +135,34 @@ static void add_to_feed(unsigned slot, const struct buf *line)
 	}
 }
 
+/* A line that no feed takes is made only if a client here has room for it. */
+static bool is_wanted(uint32_t argc, const struct arg *argv)
+{
+	size_t bytes = 0;
+	bool any = false;
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += argv[i].len;
+	if (bytes <= MONITOR_BACKLOG_BYTES)
+		return true;
+	bytes = 4 * bytes < MONITOR_LINE_BYTES ? 4 * bytes : MONITOR_LINE_BYTES; /* all escaped */
+	list_each (it, &monitors)
+		any |= push_admit(list_container(it, struct client, monitor), bytes, bytes);
+	return any;
+}
+
 /* To all who watch, here and elsewhere. */
 static void feed(uint64_t now_us, unsigned db, const char *peer, uint32_t argc,
 		 const struct arg *argv)
 {
 	static struct buf line;
 	buf_clear(&line);
-	monitor_line(&line, now_us, db, peer, argc, argv);
-	show(line.data, line.len);
+	if (is_wanted(argc, argv)) {
+		monitor_line(&line, now_us, db, peer, argc, argv);
+		show(line.data, line.len);
+	}
 	for (unsigned slot = 0; slot < BH_PROXIES_MAX; slot++) {
 		if (watched_by >> slot & 1)
-			add_to_feed(slot, &line);
+			add_to_feed(slot, line.len > 0 ? &line : NULL);
 	}
 	if (line.cap > MONITOR_BACKLOG_BYTES)
 		buf_free(&line);

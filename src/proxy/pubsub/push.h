@@ -18,7 +18,23 @@
 #include "reply/pending.h"
 
 struct client;
+struct shared;
 
+/* Bytes that go to many clients. Long ones are copied once, and shared by all of them. */
+struct push_piece {
+	const char *bytes;
+	size_t len;
+	struct shared *shared; /* NULL at first; its owner ends with shared_unref() */
+};
+
+enum { PUSH_SHARED_BYTES_MIN = 16 << 10 };
+
+/* May a message of `len` bytes be queued for c, if that takes `new_bytes` of memory? If not, c gets
+ * no further message, and is closed before anything else is sent to it. */
+bool push_admit(struct client *c, size_t len, size_t new_bytes);
+/* Appends one message to c's output, regardless of pending replies. Asks push_admit(). */
+void push_pieces(struct client *c, struct push_piece *pieces, unsigned count);
+/* Queues a message in its place among c's replies. Asks push_admit(). */
 void push_give(struct client *c, const struct buf *text, unsigned shard, enum push_place place);
 /* Once a turn, when replies have been taken out. */
 void push_step(void);

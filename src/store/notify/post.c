@@ -5,8 +5,10 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/channels.h"
+#include "bulkhead/store/memory.h"
 
 enum { LETTER_ALIGN = 8, KEEP_BYTES = 1 << 20 };
+enum { MESSAGE_COPIES = 3 }; /* at a time, on its way through the arena and a proxy */
 
 void post_add(struct shard *sh, uint64_t links, uint32_t kind, const void *channel,
 	      uint32_t channel_len, const void *message, size_t len)
@@ -18,6 +20,7 @@ void post_add(struct shard *sh, uint64_t links, uint32_t kind, const void *chann
 				      .bytes = sizeof(head) + channel_len + len,
 				      .stamp = kind < CHANNEL_KINDS ? clock_mono_ns() : 0 };
 	BH_ASSERT(sh->tx.is_open && !sh->tx.is_prepared);
+	memory_enforce(sh, 0, MESSAGE_COPIES * (sizeof(letter) + letter.bytes));
 	buf_append(b, &letter, sizeof(letter));
 	buf_append(b, &head, sizeof(head));
 	buf_append(b, channel, channel_len);

@@ -24,7 +24,7 @@
 #include "request/reply.h"
 #include "worker.h"
 
-enum { MESSAGES_PER_STEP = 64 };
+enum { MESSAGES_PER_STEP = 64, MANY_MESSAGES_BYTES = 1 << 20 };
 
 /* A message that waits. */
 struct waiting {
@@ -71,13 +71,19 @@ static bool has_room(struct worker *w, const struct link *l)
 
 /* ---- sending ---- */
 
+/* memory_allows() ignores the heap for a small block, but many small messages can fill it. */
+static bool has_memory(struct shard *sh, uint64_t len)
+{
+	bool are_many = sh->post.letters.len > len + MANY_MESSAGES_BYTES;
+	return are_many ? memory_allows_heap(sh, len) : memory_allows(sh, len);
+}
+
 /* May the arena hold it for the proxy, which has not read what it holds already? */
 static bool may_keep(struct worker *w, const struct link *l, uint64_t len)
 {
 	uint64_t unread = blob_unread_bytes(l, link_position(w, l)) + backlog_of(w, l)->bytes;
 	return (unread == 0 || unread + len <= budget_blob_limit(w)) &&
-	       memory_allows(&w->shard, len) &&
-	       arena_has_room(&w->shard, len + REQUEST_ARENA_SLACK);
+	       has_memory(&w->shard, len) && arena_has_room(&w->shard, len + REQUEST_ARENA_SLACK);
 }
 
 static void let_wait(struct worker *w, struct link_backlog *b, uint64_t stamp, const char *bytes,
