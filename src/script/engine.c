@@ -34,10 +34,14 @@ struct engine script_engine, function_engine;
 void script_follow(const struct shard *sh)
 {
 	static uint64_t seen;
-	if (script_run.x || (sh->scripts_flushed == seen && !heap_is_crowded(&script_engine, sh)))
+	if (script_run.x)
 		return;
+	if (sh->scripts_flushed != seen || heap_is_crowded(&script_engine, sh))
+		engine_close(&script_engine);
 	seen = sh->scripts_flushed;
-	engine_close(&script_engine);
+	library_follow(sh);
+	if (heap_is_crowded(&function_engine, sh))
+		engine_close(&function_engine);
 }
 
 uint64_t script_eval_bytes(void)

@@ -1,7 +1,7 @@
 /* Private to src/script: Lua states, and the script that runs.
  *
  *   engine.c   states, running a function with everything that can end it
- *   heap.c     their memory
+ *   heap.c     their memory, and that of loaded code
  *   call.c     redis.call and redis.pcall
  *   api.c      the rest of the table `redis`
  *   convert.c  replies to Lua values and back
@@ -77,6 +77,10 @@ void engine_close(struct engine *e);
 void *heap_allocate(void *arg, void *block, size_t old_size, size_t size);
 /* Do compiled scripts take so much that the state should be given up? */
 bool heap_is_crowded(const struct engine *e, const struct shard *sh);
+/* May every shard keep so many bytes more of loaded code? Answers the error otherwise. */
+bool heap_may_keep_code(struct exec *x, uint64_t bytes);
+/* Collects all garbage now. */
+void heap_collect(struct engine *e);
 /* After a script: collects its garbage at once if memory is short. */
 void heap_rest(struct engine *e, const struct shard *sh);
 
@@ -140,6 +144,8 @@ struct arg script_word(const char *word);
 /* library.c: pushes the function of the library, loading it if this state does not know it. Raises
  * errors. */
 void library_push_function(lua_State *L, const struct library *lib, const void *name, size_t len);
+/* Between requests: frees what the state holds for libraries that were removed or replaced. */
+void library_follow(const struct shard *sh);
 
 /* Handlers. */
 void script_run_eval(struct exec *x);

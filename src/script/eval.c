@@ -258,7 +258,10 @@ void script_run_load(struct exec *x)
 		return;
 	}
 	find_sha(x, text, sha);
-	if (!get_compiled(x, sha, text->ptr, text->len))
+	const struct script_text *t = scripts_find(x->sh, sha);
+	bool is_kept = t && t->is_kept;
+	if ((!is_kept && !heap_may_keep_code(x, sizeof(*t) + text->len)) ||
+	    !get_compiled(x, sha, text->ptr, text->len))
 		return;
 	const struct arg argv[] = { script_word("shard_script_put"), script_word("keep"), *text };
 	if (!script_put_everywhere(x, COMMAND_shard_script_put, 3, argv))

@@ -1,4 +1,4 @@
-/* The memory of the Lua states. Worker only.
+/* The memory of the Lua states and of loaded code. Worker only.
  *
  * A heap is limited by script-memory and by what is left of node-memory. At either limit Lua
  * collects its garbage, tries once more, and raises its own memory error. A script that fails for
@@ -11,7 +11,12 @@
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/script/script.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/scripts.h"
 #include "engine.h"
+
+#define ERR_OOM_CODE \
+	"OOM loaded scripts and functions would take more than an eighth of 'node-memory'. Use " \
+	"SCRIPT FLUSH or FUNCTION DELETE."
 
 enum {
 	STEP_BYTES = 256 << 10, /* of growth between two looks at node-memory */
@@ -85,7 +90,7 @@ static void forget_arguments(lua_State *L)
 }
 
 /* Each cycle halves Lua's table of short strings, so one may not be enough. */
-static void collect_all(struct engine *e)
+void heap_collect(struct engine *e)
 {
 	uint64_t before;
 	forget_arguments(e->L);
@@ -101,13 +106,38 @@ void heap_rest(struct engine *e, const struct shard *sh)
 	uint64_t garbage = garbage_bytes(e);
 	if (e->bytes > bytes_max / 2 ||
 	    (garbage > GARBAGE_BYTES && garbage > memory_room(sh) / GARBAGE_SHARE))
-		collect_all(e);
+		heap_collect(e);
 	if (e->allowed_bytes > e->bytes)
 		e->allowed_bytes = e->bytes;
 }
 
+static bool evicts_keys(const struct shard *sh)
+{
+	return sh->policy != EVICT_NONE;
+}
+
+/* Within its share code is accepted by a node that is full of data, whose clients may need a script
+ * to delete some. Beyond it, code competes with data, unless that would evict keys. */
+bool heap_may_keep_code(struct exec *x, uint64_t bytes)
+{
+	const struct shard *sh = x->sh;
+	if (scripts_fit_share(sh, bytes))
+		return true;
+	if (evicts_keys(sh))
+		exec_error(x, ERR_OOM_CODE);
+	else if (memory_data_bytes(sh) + x->shards * bytes > sh->node_limit)
+		exec_error(x, ERR_OOM_NODE);
+	else
+		return true;
+	return false;
+}
+
+/* A new state for functions loses the variables of libraries, so only a cache's keys justify it. */
 bool heap_is_crowded(const struct engine *e, const struct shard *sh)
 {
+	uint64_t share = scripts_kept_share(sh);
+	if (e == &function_engine)
+		return evicts_keys(sh) && share != 0 && e->live_bytes > share + SMALL_BYTES;
 	if (e->live_bytes > bytes_max / 2)
 		return true;
 	return sh->table_bytes_max != 0 && e->live_bytes > sh->table_bytes_max + SMALL_BYTES;

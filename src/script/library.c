@@ -4,7 +4,7 @@
  * (store/scripts.h). FUNCTION LOAD runs it once to learn what it registers, and has every shard
  * store the result. A worker that is asked for a function for the first time runs the library once
  * more, in its own state; so what a library keeps in local variables is a worker's, and lasts until
- * its state is made anew.
+ * the library is removed or replaced, or the state is made anew.
  *
  * The globals of a library are a table of its own kind: while its body runs it holds nothing but
  * `redis` with redis.register_function(); afterwards reading falls through to the globals of
@@ -23,7 +23,7 @@
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
 
-enum { NAME_MAX_BYTES = 1024, LIBRARIES_SPARE = 64 };
+enum { NAME_MAX_BYTES = 1024 };
 #define LOAD_TIMEOUT_NS 500000000ull
 
 #define CHUNK_NAME "@user_function"
@@ -32,19 +32,35 @@ enum { NAME_MAX_BYTES = 1024, LIBRARIES_SPARE = 64 };
 	"one character long"
 
 /* Their addresses are keys of the registry: the globals of libraries, what these are while a
- * library is loaded, and the functions by the SHA-1 of the library's text. */
+ * library is loaded, and the functions of each library by push_key(). */
 static const char globals_key, loading_key, libraries_key;
 
 /* The library whose body runs. */
 static struct {
 	const uint8_t *code; /* behind the first line */
 	uint32_t len;
-	const uint8_t *sha;
-	struct buf functions; /* struct library_function, name and text of each */
+	const struct library *stored; /* NULL: FUNCTION LOAD is about to store it */
+	struct buf functions;         /* struct library_function, name and text of each */
 	uint32_t count;
-	uint64_t libraries; /* that the state of this number knows */
-	uint64_t number;
+	uint64_t number; /* of the state that has been opened */
 } loading;
+
+/* What library_follow() has last seen. */
+static struct {
+	uint64_t changes;
+	bool has_loaded; /* since then; the library's transaction may have been rolled back */
+} followed;
+
+/* A serial alone could come again after a rollback. */
+static void push_key(lua_State *L, const struct library *lib)
+{
+	char key[sizeof(lib->serial) + sizeof(lib->sha)] = { 0 };
+	if (lib) {
+		memcpy(key, &lib->serial, sizeof(lib->serial));
+		memcpy(key + sizeof(lib->serial), lib->sha, sizeof(lib->sha));
+	}
+	lua_pushlstring(L, key, sizeof(key));
+}
 
 /* ---- the globals of libraries ---- */
 
@@ -96,7 +112,6 @@ static void open(lua_State *L)
 	lua_pop(L, 1);
 	lua_rawsetp(L, LUA_REGISTRYINDEX, &globals_key);
 	loading.number = function_engine.number;
-	loading.libraries = 0;
 }
 
 /* What the globals of libraries show: those of functions, or those for loading. */
@@ -272,7 +287,7 @@ int api_register_function(lua_State *L)
 		return engine_raise(L, BAD_NAME);
 	/* The table of the library's functions. */
 	lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key);
-	lua_pushlstring(L, (const char *)loading.sha, HASH_SHA1_SIZE);
+	push_key(L, loading.stored);
 	lua_rawget(L, -2);
 	push_lower(L, name, len);
 	lua_pushvalue(L, -1);
@@ -288,23 +303,23 @@ int api_register_function(lua_State *L)
 
 /* ---- running the body ---- */
 
-static void forget(lua_State *L, const uint8_t *sha)
+static void forget(lua_State *L, const struct library *lib)
 {
 	lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key);
-	lua_pushlstring(L, (const char *)sha, HASH_SHA1_SIZE);
+	push_key(L, lib);
 	lua_pushnil(L);
 	lua_rawset(L, -3);
 	lua_pop(L, 1);
 }
 
 /* Pushes the library's functions by name, in a table; nil if this state does not know it. */
-static void push_known(lua_State *L, const uint8_t *sha)
+static void push_known(lua_State *L, const struct library *lib)
 {
 	luaL_checkstack(L, 8, NULL);
 	if (loading.number != function_engine.number)
 		open(L);
 	lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key);
-	lua_pushlstring(L, (const char *)sha, HASH_SHA1_SIZE);
+	push_key(L, lib);
 	lua_rawget(L, -2);
 	lua_remove(L, -2);
 }
@@ -314,18 +329,19 @@ static void run_body(lua_State *L)
 {
 	struct script_run *run = &script_run;
 	bool was_loading = run->is_loading;
-	push_known(L, loading.sha);
+	push_known(L, loading.stored);
 	lua_pop(L, 1);
 	buf_clear(&loading.functions);
 	loading.count = 0;
-	lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key);
-	lua_pushlstring(L, (const char *)loading.sha, HASH_SHA1_SIZE);
-	lua_newtable(L);
-	lua_rawset(L, -3);
-	lua_pop(L, 1);
 	int status = script_sandbox_load(L, (const char *)loading.code, loading.len, CHUNK_NAME);
 	if (status != LUA_OK)
 		(void)luaL_error(L, "Error compiling function: %s", lua_tostring(L, -1));
+	lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key);
+	push_key(L, loading.stored);
+	lua_newtable(L);
+	lua_rawset(L, -3);
+	lua_pop(L, 1);
+	followed.has_loaded = true;
 	lua_rawgetp(L, LUA_REGISTRYINDEX, &globals_key);
 	if (lua_setupvalue(L, -2, 1) == NULL)
 		lua_pop(L, 1); /* the body names no global */
@@ -336,24 +352,23 @@ static void run_body(lua_State *L)
 	show_globals(L, false);
 	run->is_loading = was_loading;
 	if (status != LUA_OK) {
-		forget(L, loading.sha);
+		forget(L, loading.stored);
 		(void)lua_error(L);
 	}
-	loading.libraries++;
 }
 
 void library_push_function(lua_State *L, const struct library *lib, const void *name, size_t len)
 {
-	push_known(L, lib->sha);
+	push_known(L, lib);
 	if (lua_isnil(L, -1)) {
 		struct script_line line;
 		uint32_t skip;
 		script_line_read(library_code(lib), lib->code_len, &line, &skip);
 		loading.code = library_code(lib) + skip;
 		loading.len = lib->code_len - skip;
-		loading.sha = lib->sha;
+		loading.stored = lib;
 		run_body(L);
-		push_known(L, lib->sha);
+		push_known(L, lib);
 		lua_remove(L, -2);
 	}
 	push_lower(L, name, len);
@@ -361,6 +376,50 @@ void library_push_function(lua_State *L, const struct library *lib, const void *
 	lua_remove(L, -2);
 	if (!lua_isfunction(L, -1))
 		(void)luaL_error(L, "the library does not register this function any more");
+}
+
+/* ---- libraries that are gone ---- */
+
+/* Keeps only the functions of the libraries in the list at 1. Returns whether there were others. */
+static int keep_stored(lua_State *L)
+{
+	int64_t gone = 0;
+	lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key);
+	for (lua_pushnil(L); lua_next(L, 2); lua_pop(L, 1))
+		gone++;
+	lua_newtable(L);
+	for (const struct library *lib = lua_touserdata(L, 1); lib; lib = lib->next) {
+		push_key(L, lib);
+		lua_pushvalue(L, -1);
+		lua_rawget(L, 2);
+		gone -= !lua_isnil(L, -1);
+		lua_rawset(L, 3);
+	}
+	lua_rawsetp(L, LUA_REGISTRYINDEX, &libraries_key);
+	lua_pushboolean(L, gone > 0);
+	return 1;
+}
+
+void library_follow(const struct shard *sh)
+{
+	const struct scripts *s = scripts_of(sh);
+	lua_State *L = function_engine.L;
+	if (s->library_changes == followed.changes && !followed.has_loaded)
+		return;
+	followed.changes = s->library_changes;
+	followed.has_loaded = false;
+	if (!L || loading.number != function_engine.number)
+		return;
+	lua_pushcfunction(L, keep_stored);
+	lua_pushlightuserdata(L, s->libraries);
+	if (!s->libraries || lua_pcall(L, 1, 1, 0) != LUA_OK) {
+		engine_close(&function_engine);
+		return;
+	}
+	bool has_dropped = lua_toboolean(L, -1);
+	lua_pop(L, 1);
+	if (has_dropped)
+		heap_collect(&function_engine);
 }
 
 /* ---- FUNCTION LOAD ---- */
@@ -451,26 +510,16 @@ static bool check_line(struct exec *x, const struct script_line *line)
 static int run_new_body(lua_State *L)
 {
 	run_body(L);
-	forget(L, loading.sha); /* until it is called */
+	forget(L, NULL); /* until it is called */
 	return 0;
 }
 
-/* Too many texts that no library has any more? */
-static void tidy(struct exec *x)
-{
-	uint64_t count = scripts_of(x->sh)->library_count;
-	if (loading.libraries > count + LIBRARIES_SPARE)
-		engine_close(&function_engine);
-}
-
 /* Learns what the library registers; false with the error answered. */
-static bool learn(struct exec *x, const struct arg *code, uint32_t skip,
-		  const uint8_t sha[HASH_SHA1_SIZE])
+static bool learn(struct exec *x, const struct arg *code, uint32_t skip)
 {
-	tidy(x);
 	loading.code = code->ptr + skip;
 	loading.len = code->len - skip;
-	loading.sha = sha;
+	loading.stored = NULL;
 	script_run = (struct script_run){
 		.x = x, .engine = &function_engine, .name = "load", .is_function = true
 	};
@@ -506,6 +555,15 @@ static bool has_no_clash(struct exec *x, const struct library *replaced)
 		p += sizeof(f) + f.name_len + f.text_len;
 	}
 	return true;
+}
+
+/* For the library in `loading`. `replaced` may be NULL. */
+static bool has_room(struct exec *x, const struct script_line *line, const struct arg *code,
+		     const struct library *replaced)
+{
+	uint64_t bytes = (uint64_t)line->name_len + code->len + loading.functions.len;
+	uint64_t freed = replaced ? replaced->data_len : 0;
+	return bytes <= freed || heap_may_keep_code(x, bytes - freed);
 }
 
 static bool put(struct exec *x, const struct script_line *line, const struct arg *code)
@@ -549,7 +607,8 @@ static bool load(struct exec *x, const struct arg *code, bool may_replace, struc
 			    (const char *)line->name, quote);
 		return false;
 	}
-	return learn(x, code, skip, sha) && has_no_clash(x, old) && put(x, line, code);
+	return learn(x, code, skip) && has_no_clash(x, old) && has_room(x, line, code, old) &&
+	       put(x, line, code);
 }
 
 /* Which names are taken is judged by this shard's copy. False: not now. */

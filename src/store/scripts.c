@@ -95,6 +95,18 @@ static uint64_t transient_bytes(const struct shard *sh, const struct scripts *s)
 	return bytes;
 }
 
+uint64_t scripts_kept_share(const struct shard *sh)
+{
+	return 2 * sh->table_bytes_max;
+}
+
+bool scripts_fit_share(const struct shard *sh, uint64_t bytes)
+{
+	const struct scripts *s = scripts_of(sh);
+	uint64_t all = s->text_bytes + s->library_bytes + bytes, share = scripts_kept_share(sh);
+	return share == 0 || all <= share || all - transient_bytes(sh, s) <= share;
+}
+
 /* Makes room for a text of `len` bytes that only EVAL brought. Returns true if any was dropped. */
 static bool drop_oldest(struct shard *sh, struct scripts *s, uint32_t len)
 {
@@ -264,6 +276,7 @@ void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint3
 	struct library *lib = arena_alloc(sh, sizeof(*lib) + data_len);
 	*lib = (struct library){ .next = s->libraries,
 				 .data_len = data_len,
+				 .serial = s->library_changes + 1,
 				 .name_len = name_len,
 				 .code_len = code_len,
 				 .functions = functions };

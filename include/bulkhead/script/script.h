@@ -17,7 +17,7 @@ void script_set_memory(uint64_t bytes);
 
 struct shard;
 
-/* Between requests: after SCRIPT FLUSH nothing that was compiled is kept. */
+/* Between requests: frees what Lua holds for scripts and libraries that are gone. */
 void script_follow(const struct shard *sh);
 
 /* Lua collects garbage while scripts run. When none does for a while: a piece of what the last ones

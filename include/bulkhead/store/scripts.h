@@ -46,6 +46,7 @@ struct library_function {
 struct library {
 	struct library *next;
 	uint64_t data_len;
+	uint64_t serial;             /* tells two loads of the same code apart, on this shard */
 	uint8_t sha[HASH_SHA1_SIZE]; /* of the code */
 	uint32_t name_len, code_len, functions;
 	uint8_t data[];
@@ -82,6 +83,12 @@ const struct script_text *scripts_find(const struct shard *sh, const uint8_t sha
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,
 		 uint32_t len, bool is_kept);
 void scripts_flush(struct shard *sh);
+
+/* This shard's share of node-memory for loaded code, which eviction cannot remove: libraries and
+ * the texts of SCRIPT LOAD. 0: no limit. */
+uint64_t scripts_kept_share(const struct shard *sh);
+/* Does loaded code stay within that share with so many bytes more? */
+bool scripts_fit_share(const struct shard *sh, uint64_t bytes);
 
 const uint8_t *library_name(const struct library *lib);
 const uint8_t *library_code(const struct library *lib);

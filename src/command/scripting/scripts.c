@@ -96,9 +96,9 @@ void run_shard_script_put(struct exec *x)
 		exec_error(x, ERR_SCRIPT_TOO_LONG);
 		return;
 	}
-	if (!exec_may_store(x, text->len, 1))
-		return;
 	hash_sha1(text->ptr, text->len, sha);
+	if (!scripts_find(x->sh, sha) && !exec_may_store(x, text->len, 1))
+		return;
 	if (scripts_put(x->sh, sha, text->ptr, text->len, exec_arg_is(&x->argv[1], "keep")))
 		scripts_have_changed(x);
 	resp_write_ok(x->reply);

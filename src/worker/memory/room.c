@@ -22,6 +22,7 @@ enum { ARENA_RESERVE_SHARE = 64 };
 void upkeep_publish_memory(struct worker *w)
 {
 	struct shard_stats *st = &w->page->stats;
+	script_follow(&w->shard);
 	usage_publish(w);
 	st->used_memory_dataset = memory_data_bytes(&w->shard);
 	st->reply_bytes = w->shard.reply_bytes;
@@ -29,7 +30,6 @@ void upkeep_publish_memory(struct worker *w)
 	st->used_memory = arena_used_bytes(&w->shard) + mem_used();
 	st->active_bytes = st->used_memory + w->overhead_bytes;
 	const struct scripts *scripts = scripts_of(&w->shard);
-	script_follow(&w->shard);
 	st->eval_lua_bytes = script_eval_bytes();
 	st->function_lua_bytes = script_function_bytes();
 	st->script_bytes = scripts->text_bytes;
