@@ -222,7 +222,7 @@ def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
     for commands in ([["DEL", here[0], there[0]]], [["MSET", here[2], long, there[2], long]], [["SWAPDB", "1", "2"]],
                      [["SELECT", "3"], ["FLUSHDB"]], [["FUNCTION", "DELETE", library]],
                      [["MULTI"], ["SET", there[3], "v", "EX", "1000"], ["GET", there[3]], ["RPUSH", there[1], "fails"],
-                      ["RENAME", there[2], there[4]], ["SET", here[3], "last"], ["EXEC"]]):
+                      ["APPEND", there[2], "w"], ["SET", here[3], "last"], ["EXEC"]]):
         before = node.info("aof_current_size")
         node.send(*commands)
         await_event("shard 0 has run its part", lambda: node.info("aof_current_size") > before)
@@ -241,7 +241,7 @@ def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
         node.start_again()
         cluster.before = cluster.census()
     client = cluster.client()
-    assert client.mget(there[:5]) == [None, "no list", None, "v", long] and client.get(here[3]) == "after"
+    assert client.mget(there[:4]) == [None, "no list", long + "w", "v"] and client.get(here[3]) == "after"
     assert 900 < client.ttl(there[3]) <= 1000
     assert [cluster.client(db=db).get(there[0]) for db in (1, 2, 3)] == [None, "1", None]
     with pytest.raises(redis.ResponseError, match="not found"):
