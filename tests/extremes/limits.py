@@ -1,7 +1,10 @@
 """The thresholds and the ranges of the settings, read from the sources so that new ones are tried too."""
 import functools
 import re
+import subprocess
 from pathlib import Path
+
+from harness import BIN
 
 TOP = Path(__file__).resolve().parents[2]
 NUMBER = r"\(?(\d+)u?l*(?: << (\d+))?\)?"
@@ -14,7 +17,7 @@ LEFT_ALONE = re.compile(r""".*port | .*-port | tls-(cluster|auth-clients.*) | pr
     | maxmemory | maxmemory-clients | node-memory | databases | import-mode | shards | proxies | node-id | core-dump
     | replication-factor.* | cluster-enabled | consistency.* | sandbox | huge-pages | loglevel | archive.*
     | worker-stall.* | worker-frozen-ms | publish-stall-ms | .*-deadline-ms | shard-timeout-ms | busy-reply-threshold
-    | spin-usec""", re.X)
+    | spin-usec | writers | min-replicas-to-write""", re.X)
 
 
 def _number(text):
@@ -51,12 +54,13 @@ def near_threshold(rng, most):
 
 @functools.cache
 def setting_extremes():
-    """{name: values} of the numeric, boolean and enumerated settings."""
+    """{name: values} of the numeric, boolean and enumerated settings that the programs know: they may be of a release."""
     row = re.compile(r'SETTING\((INT|I64|MEMORY|BOOL|ENUM),\s*\w+,\s*"([^"]+)",\s*"[^"]*",\s*"[^"]*",\s*([^,]+),\s*([^,]+),'
                      r'\s*"[^"]*",\s*((?:"[^"]*"\s*)+),')
+    known = re.findall(r"^ +(?:--)?([a-z0-9-]+)=", subprocess.check_output([BIN / "bulkheadd", "--help"], text=True), re.M)
     found = {}
     for kind, name, least, most, words in row.findall((TOP / "include/bulkhead/base/settings.def").read_text()):
-        if LEFT_ALONE.fullmatch(name):
+        if LEFT_ALONE.fullmatch(name) or name not in known:
             continue
         if kind in ("BOOL", "ENUM"):
             found[name] = ["yes", "no"] if kind == "BOOL" else "".join(re.findall(r'"([^"]*)"', words)).split()

@@ -45,6 +45,13 @@ def assert_same(what, ours, theirs):
     raise AssertionError(f"{what}: {brief(ours)}, on Redis {brief(theirs)}")
 
 
+def load_library(wire):
+    """Returns False while a member catches up."""
+    reply = wire.any("FUNCTION", "LOAD", client.LIBRARY)
+    assert not isinstance(reply, ReplyError) or reply.args[0].startswith("LOADING"), reply
+    return not isinstance(reply, ReplyError)
+
+
 class MemoryWatch(threading.Thread):
     """The peak of a node's resident memory. A sanitizer multiplies private memory, so then only shared memory counts."""
 
@@ -121,8 +128,7 @@ class Round:
         self.redis = RedisServer(self.directory / "redis", busy_reply_threshold=600000,
                                  notify_keyspace_events=settings.get("notify_keyspace_events", "")).start()
         for server in self.redis, self.node:
-            await_event("the library is loaded", lambda wire=server.wire():
-                        not isinstance(wire.any("FUNCTION", "LOAD", client.LIBRARY), ReplyError), every=0.05)
+            await_event("the library is loaded", lambda wire=server.wire(): load_library(wire), every=0.05)
         self.watch = MemoryWatch(self.node)
         if settings["worker_stall_ms"] == faults.IMPATIENT_MS:  # a command must not take that long
             self.bounds["elements_max"] = min(self.bounds["elements_max"], 1 << 13)
