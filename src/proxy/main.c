@@ -213,6 +213,7 @@ static void start(void)
 	ev_timer_init(&proxy.cron_timer, on_cron, CRON_PERIOD_S, CRON_PERIOD_S);
 	ev_timer_start(proxy.loop, &proxy.cron_timer);
 	pause_start();
+	monitor_recount();
 	redirect_start();
 	if (proxy.gossip != NULL)
 		(void)primary_step();

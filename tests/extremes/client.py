@@ -154,6 +154,16 @@ def finish(wire, value):
     return ask(wire, [["RPUSH", "last", value], ["PUBLISH", "last", "x"]])
 
 
+def finish_again(port, onlookers):
+    """Repeats the last message for onlookers that may have missed it."""
+    deadline = time.monotonic() + PATIENCE_S
+    with contextlib.closing(connect(port, 0)) as wire:
+        for onlooker in onlookers:
+            while onlooker.is_alive() and time.monotonic() < deadline:
+                wire.any("PUBLISH", "last", "x")
+                onlooker.join(0.1)
+
+
 def send(wire, wrapper, requests, *, is_slow=False, share=None, on_sent=None):
     """Returns the replies. With `share`, sends that part of the bytes and closes without reading."""
     if share is not None:

@@ -229,6 +229,8 @@ class Case:
                 refusals = list(client.errors_in(client.finish(other, b"x" * work.sizes["value"])))
             if refusals and all(map(self._is_excused, refusals)):
                 return replies, None
+            if is_node and "lines are dropped" in server.log():  # for a MONITOR client of another proxy
+                client.finish_again(server.port, [o for o in onlookers if o.kind == "monitor"])
             results = [onlooker.result() for onlooker in onlookers]
             is_cut_off = any(o.is_closed and (self.fault.closes or o.kind != "blocked") for o in onlookers)
             return replies, None if is_cut_off else results

@@ -122,3 +122,17 @@ def test_all_proxies_die(make_cluster):
     for slot in before:
         cluster.await_successor(slot)
     await_event("it is reaped", lambda: harness.process_state(before[0]["pid"]) == "")
+
+
+def test_a_successor_feeds_monitor_from_its_first_command(make_cluster):
+    cluster = make_cluster(proxies=2)
+    (monitor,) = cluster.connect_to_proxies(1)[0]
+    monitor.sendall(harness.resp("MONITOR"))
+    assert harness.receive_line(monitor).startswith(b"+OK")
+    for i in range(3):
+        cluster.await_successor(cluster.kill("proxy", 1)[0])
+        (s,) = cluster.connect_to_proxies(1)[1]
+        s.sendall(harness.resp("ECHO", f"first{i}"))
+        harness.receive(monitor, lambda data: b'"first%d"' % i in data)
+        s.close()
+    monitor.close()
