@@ -8,7 +8,6 @@
 #define NS_PER_MS UINT64_C(1000000)
 #define NS_PER_US UINT64_C(1000)
 #define US_PER_S UINT64_C(1000000)
-#define US_PER_MS UINT64_C(1000)
 
 static struct timespec read_clock(clockid_t id)
 {
@@ -26,9 +25,16 @@ uint64_t clock_mono_ns(void)
 	return (uint64_t)ts.tv_sec * NS_PER_S + (uint64_t)ts.tv_nsec;
 }
 
+static inline uint64_t read_ms(clockid_t id)
+{
+	struct timespec ts = read_clock(id);
+
+	return (uint64_t)ts.tv_sec * (NS_PER_S / NS_PER_MS) + (uint32_t)ts.tv_nsec / NS_PER_MS;
+}
+
 uint64_t clock_mono_ms(void)
 {
-	return clock_mono_ns() / NS_PER_MS;
+	return read_ms(CLOCK_MONOTONIC);
 }
 
 uint64_t clock_real_us(void)
@@ -40,5 +46,5 @@ uint64_t clock_real_us(void)
 
 uint64_t clock_real_ms(void)
 {
-	return clock_real_us() / US_PER_MS;
+	return read_ms(CLOCK_REALTIME);
 }

@@ -97,10 +97,10 @@ static void put_byte(struct buf *out, unsigned v)
 	buf_append(out, &b, 1);
 }
 
-static void put_varint(struct buf *out, uint64_t v)
+static inline void put_varint(struct buf *out, uint64_t v)
 {
-	uint8_t b[VARINT_BYTES_MAX];
-	buf_append(out, b, varint_encode(b, v));
+	buf_reserve(out, VARINT_BYTES_MAX);
+	out->len += varint_encode((uint8_t *)out->data + out->len, v);
 }
 
 static void put_signed(struct buf *out, int64_t v)

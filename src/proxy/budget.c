@@ -43,6 +43,7 @@ static struct {
 	uint64_t sample;
 	uint64_t taken_bytes;  /* when it was noticed */
 	uint64_t others_bytes; /* claimed by other processes, as of this turn */
+	bool is_calm;          /* until it has grown by CLAIM_BYTES_MIN, a step changes nothing */
 } ledger;
 
 static uint64_t own_growth(void)
@@ -53,6 +54,7 @@ static uint64_t own_growth(void)
 		ledger.sample = sample;
 		ledger.taken_bytes = taken;
 		ledger.others_bytes = 0;
+		ledger.is_calm = false;
 	}
 	return taken > ledger.taken_bytes ? taken - ledger.taken_bytes : 0;
 }
@@ -95,10 +97,14 @@ void budget_step(void)
 {
 	uint64_t own = own_growth();
 	bool is_much = own >= CLAIM_BYTES_MIN;
+	if (!is_much && ledger.is_calm)
+		return;
 	shard_usage_set(&proxy.page->claimed_bytes, is_much ? own : 0);
 	shard_usage_set(&proxy.page->claimed_sample, ledger.sample);
 	ledger.others_bytes = is_much ? others_claims() : 0;
 	proxy.is_crowded = is_crowded();
+	ledger.is_calm =
+		!is_much && !proxy.is_crowded && room_now(NODE_FULL_PERCENT) >= CLAIM_BYTES_MIN;
 }
 
 bool budget_allows_holding(uint64_t bytes)
@@ -116,8 +122,8 @@ bool budget_allows_parts(uint64_t bytes, uint64_t arguments)
 /* Others' claims are left out, because a claim may be in the measurement already. */
 uint64_t budget_excess(void)
 {
-	uint64_t own = own_growth();
-	if (own < CLAIM_BYTES_MIN || !proxy.is_crowded)
+	uint64_t own = proxy.is_crowded ? own_growth() : 0;
+	if (own < CLAIM_BYTES_MIN)
 		return 0;
 	int64_t room = node_memory_room(&proxy.clock->memory, 100) - (int64_t)own;
 	return room < 0 ? (uint64_t)-room : 0;

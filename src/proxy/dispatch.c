@@ -161,7 +161,7 @@ static bool refused(struct client *c, const struct command *cmd, bool unknown_su
 		reply_wrong_subcommand(c, "DEBUG", &argv[1]);
 		return true;
 	}
-	if (pubsub_refuses(c, cmd))
+	if (pubsub_is_on(c) && pubsub_refuses(c, cmd))
 		return true;
 	if (proxy.quarantine_count && cmd->where != RUN_PROXY && is_quarantined(cmd, argc, argv)) {
 		client_error(
@@ -405,8 +405,8 @@ static enum dispatch_result await_peers(struct client *c, const struct command *
 
 /* While the node is catching up. Plain clients may use a node in cluster mode, so a short wait
  * comes before MOVED too. */
-static bool needs_peers(const struct client *c, const struct command *cmd, uint32_t argc,
-			const struct arg *argv)
+__attribute__((noinline)) static bool needs_peers(const struct client *c, const struct command *cmd,
+						  uint32_t argc, const struct arg *argv)
 {
 	if (c->user == &loader_user)
 		return false;
@@ -424,11 +424,12 @@ static void check_replicas(const struct command *cmd, uint32_t argc, const struc
 		*(bool *)are_missing = true;
 }
 
-static bool lacks_replicas(const struct client *c, const struct command *cmd, uint32_t argc,
-			   const struct arg *argv)
+__attribute__((noinline)) static bool lacks_replicas(const struct client *c,
+						     const struct command *cmd, uint32_t argc,
+						     const struct arg *argv)
 {
 	bool are_missing = false;
-	if (proxy.settings.min_replicas_to_write == 0 || c->user == &loader_user)
+	if (c->user == &loader_user)
 		return false;
 	if (cmd->id == COMMAND_exec && c->transaction && !transaction_is_spoilt(c))
 		transaction_each(c, check_replicas, &are_missing);
@@ -438,8 +439,9 @@ static bool lacks_replicas(const struct client *c, const struct command *cmd, ui
 }
 
 /* Returns false, and *ret, if the command waits for its primary or has been sent away. */
-static bool runs_here(struct client *c, const struct command *cmd, uint32_t argc,
-		      const struct arg *argv, enum dispatch_result *ret)
+__attribute__((noinline)) static bool runs_here(struct client *c, const struct command *cmd,
+						uint32_t argc, const struct arg *argv,
+						enum dispatch_result *ret)
 {
 	const char *error = NULL;
 	if ((proxy.may_redirect && redirect_must_wait(cmd, argc, argv)) ||
@@ -456,8 +458,10 @@ static bool runs_here(struct client *c, const struct command *cmd, uint32_t argc
 	return false;
 }
 
-static enum dispatch_result run_as_sentinel(struct client *c, const struct command *cmd,
-					    uint32_t argc, const struct arg *argv)
+__attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct client *c,
+								      const struct command *cmd,
+								      uint32_t argc,
+								      const struct arg *argv)
 {
 	const bool is_client = cmd && (cmd->id == COMMAND_client || cmd->parent == COMMAND_client);
 	if (sentinel_knows(cmd, &argv[0]) && (!cmd || command_arity_ok(cmd, argc)))
@@ -498,7 +502,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	enum dispatch_result elsewhere;
 	if ((proxy.may_redirect || proxy.has_primary) && !runs_here(c, cmd, argc, argv, &elsewhere))
 		return elsewhere;
-	if (lacks_replicas(c, cmd, argc, argv)) {
+	if (proxy.settings.min_replicas_to_write != 0 && lacks_replicas(c, cmd, argc, argv)) {
 		refuse(c, cmd, ERR_NO_REPLICAS);
 		return reject(c, cmd);
 	}

@@ -168,7 +168,7 @@ static bool must_wait_for_memory(const struct client *c)
 
 /* Have this client's commands made so much, in this turn or with memory full, that others come
  * first? `before` is what it was owed when its turn began. */
-static bool must_give_way(const struct client *c, size_t before)
+static inline bool must_give_way(const struct client *c, size_t before)
 {
 	size_t owed = client_owed(c);
 	if (must_read_first(c, owed) || must_wait_for_memory(c))
