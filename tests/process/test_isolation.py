@@ -246,7 +246,7 @@ def test_a_save_that_times_out_is_not_a_success(make_cluster, tmp_path):
     stopper.sendall(resp("SHUTDOWN", "SAVE"))
     await_event("both wait", lambda: {"save", "shutdown"} <= {c["cmd"] for c in client.client_list()})
     client.config_set("shard-timeout-ms", 1)
-    assert replies(saver, 1) == [MAY_TAKE_EFFECT]
+    assert replies(saver, 1) == ["-LOADING shard 0 is unavailable; see bulkheadctl health"]
     assert replies(stopper, 1) == ["-ERR Errors trying to SHUTDOWN. Check logs."]
     outage.end(0)
 

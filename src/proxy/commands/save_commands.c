@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "bulkhead/base/list.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/resp/writer.h"
@@ -284,9 +285,16 @@ void proxy_save(struct client *c, uint32_t argc, const struct arg *argv)
 
 void save_then_shut_down(struct client *c, uint32_t flags)
 {
+	const char *outage = shards_outage();
+	if (outage) {
+		log_warn("SHUTDOWN cannot save first: %s", outage);
+		client_error(c, ERR_SHUTDOWN);
+		return;
+	}
 	struct save *s = have_done(c, COMMAND_shard_checkpoint, "OK", true);
 	if (!s)
 		return;
+	log_info("SHUTDOWN by client %llu at %s: saving first", (unsigned long long)c->id, c->peer);
 	s->then_shut_down = true;
 	s->shutdown_flags = flags;
 }

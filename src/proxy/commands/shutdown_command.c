@@ -122,8 +122,6 @@ void proxy_shutdown(struct client *c, uint32_t argc, const struct arg *argv)
 		if (!proxy.clock->shutdown.is_waiting || !request_and_wait(c, flags))
 			client_error(c, "ERR No shutdown in progress.");
 	} else if (saves_first(flags)) {
-		log_info("SHUTDOWN by client %llu at %s: saving first", (unsigned long long)c->id,
-			 c->peer);
 		save_then_shut_down(c, flags);
 	} else if (would_lose_data(flags) || !request_and_wait(c, flags)) {
 		client_error(c, ERR_SHUTDOWN);
