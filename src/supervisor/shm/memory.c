@@ -273,8 +273,10 @@ void memory_measure(struct supervisor *sup)
 {
 	struct figures f = { 0 };
 
-	add_segments(sup, &f);
+	/* Processes count their growth from the moment of publication, so what grows between its
+	 * measurement and then is missed. Reading /proc is slow, and slabs grow fastest. */
 	add_processes(sup, &f);
+	add_segments(sup, &f);
 	publish_transient(sup, &f);
 	publish(&sup->segments.clock_map->memory, &f, sup->settings.node_memory);
 	judge_progress(sup);
