@@ -26,7 +26,7 @@ LUA_STACK = 3900  # elements whose pairs Redis' unpack() takes
 WATCHED_MAX = 20000  # keys; Redis takes quadratic time for them
 TOO_LARGE = "ERR command too large for this server"
 EXPECTED_ERRORS = (r"killed by SIGKILL", r"no heartbeat for .*SIGABRT", "the interrupted request fails with WORKERLOST",
-                   r"is held|crash loop|restarts in")
+                   r"is held|crash loop|restarts in", "workers keep restarting; the previous file is unchanged")
 
 
 def brief(value):

@@ -484,6 +484,8 @@ class Cluster:
             if key[0] != "supervisor":
                 # At its start a role was perhaps just about to close what it had mapped.
                 fewer = {name: n for name, n in fewer.items() if not name.startswith("/memfd:")}
+            else:  # a disk thread had a file open for a moment
+                fewer = {name: n for name, n in fewer.items() if not name.startswith(str(self.directory))}
             if more or fewer:
                 difference.append(f"{key}: more {more}, fewer {fewer}")
         return difference
