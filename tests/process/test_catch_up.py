@@ -22,7 +22,7 @@ def first_answer(node, *words):
     def attempt():
         try:
             with contextlib.closing(connect(node)) as wire:
-                reply = wire(*words)
+                reply = wire.any(*words)
         except OSError:
             return None
         return None if isinstance(reply, ReplyError) and str(reply).startswith("LOADING") else [reply]
@@ -85,7 +85,8 @@ def test_a_node_without_peers_serves_after_a_while_and_says_so(make_mesh):
     a.stop()
     b.stop()
     assert first_answer(b, "PING") == "PONG"
-    assert b.redis.info("replication")["catch_up_state"] == "behind" and "behind_peers" in conditions(b)
+    assert b.redis.info("replication")["catch_up_state"] == "behind"
+    await_event("health says so", lambda: "behind_peers" in conditions(b))
     await_event("the log says why", lambda: "may be behind its peers: no member is reachable" in b.log())
 
 
