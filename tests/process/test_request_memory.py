@@ -82,10 +82,10 @@ class Node:
     def used(self):
         return self.cluster.status()["memory"]["used"]
 
-    def check(self):
+    def check(self, peak=1.25 * LIMIT):
         """No process came near the limit by itself, the memory is back, and nothing else has suffered."""
         for role, pid in self.cluster.pids().items():
-            assert harness.status_kib(pid, "VmHWM") * 1024 < 1.25 * LIMIT, role
+            assert harness.status_kib(pid, "VmHWM") * 1024 < peak, role
         await_event("the memory is returned", lambda: self.used() < 0.75 * LIMIT, every=0.05)
         await_event("writes work", lambda: answer_of(self.client, "SET", "after", 1) is True)
         assert self.client.info("stats")["evicted_keys"] == 0
@@ -133,7 +133,8 @@ def test_scripts_on_several_shards_share_the_room(make_cluster):
         thread.start()
     while not peaks or any(thread.is_alive() for thread in threads):
         peaks.append(node.used())
-    assert answers == [OOM_NODE] * 4 and max(peaks) < LIMIT
+    # Concurrent requests can pass the limit briefly (ADR 62). Unlimited, these would take ten times as much.
+    assert answers == [OOM_NODE] * 4 and max(peaks) < 1.5 * LIMIT
     node.check()
 
 
@@ -326,7 +327,8 @@ def test_an_endless_request_is_refused(node):
             s.sendall(piece)
 
 
-def test_many_incomplete_requests_are_not_read(node):
+def test_many_incomplete_requests_are_not_read(make_cluster):
+    node = Node(make_cluster)
     data = resp("EXISTS", KIB_TEXT * 900)[:-9]
     left = {node.cluster.connect(): memoryview(data) for _ in range(250)}
 
@@ -338,6 +340,7 @@ def test_many_incomplete_requests_are_not_read(node):
     await_event("clients are closed", is_closing_clients)
     for s in left:
         s.close()
+    node.check(peak=1.75 * LIMIT)  # a burst can pass the limit briefly (ADR 62); all requests are 2.2 times the limit
 
 
 def test_a_monitor_that_does_not_read_is_closed(node):
