@@ -93,6 +93,9 @@ static bool should_report(struct shard_link *l, uint32_t idle_s)
 	case POLICY_ALLKEYS_LRU:
 	case POLICY_VOLATILE_LRU:
 		return idle_s > 0;
+	case POLICY_ALLKEYS_LRM:
+	case POLICY_VOLATILE_LRM:
+		return false;
 	default:
 		return idle_s >= IDLE_TOLD_S ||
 		       (idle_s > 0 &&

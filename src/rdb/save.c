@@ -75,6 +75,8 @@ static void put_use(struct buf *out, const struct shard *sh, const struct entry 
 	switch (sh->policy) {
 	case EVICT_ALLKEYS_LRU:
 	case EVICT_VOLATILE_LRU:
+	case EVICT_ALLKEYS_LRM:
+	case EVICT_VOLATILE_LRM:
 		rdb_put_byte(out, RDB_OP_IDLE_SECONDS);
 		rdb_put_len(out, entry_idle_ms(sh, e) / 1000);
 		return;

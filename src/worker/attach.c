@@ -132,6 +132,10 @@ static enum evict_policy policy_of(int setting)
 		return EVICT_ALLKEYS_LFU;
 	case POLICY_ALLKEYS_RANDOM:
 		return EVICT_ALLKEYS_RANDOM;
+	case POLICY_VOLATILE_LRM:
+		return EVICT_VOLATILE_LRM;
+	case POLICY_ALLKEYS_LRM:
+		return EVICT_ALLKEYS_LRM;
 	case POLICY_NOEVICTION:
 		break;
 	}

@@ -1538,7 +1538,6 @@ config set latency-tracking yes
 config set slowlog-max-len -1
 config set slowlog-max-len x
 config set hz x
-config set maxmemory-policy x
 config set maxmemory-policy allkeys-lru
 config set maxmemory-policy noeviction
 config set lfu-log-factor -1

@@ -358,3 +358,23 @@ def test_keys_that_a_coordinator_reads_count_as_used(big_node, form):
                 "script": [("EVAL", "return redis.call('SINTER', unpack(KEYS))", 4, *names)]}[form]
     wire.pipeline(commands * 20)
     await_event("all have been used", lambda: min(wire("OBJECT", "FREQ", name) for name in names) >= 20)
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lrm", "volatile-lrm"])
+def test_lrm_evicts_what_was_only_read(start, policy):
+    node = start("four_shards", maxmemory_samples=10)
+    wire = node.wire()
+    limit_to(node, wire, policy, 13)
+    wire("SET", "pattern", "v" * VALUE)
+    payload = wire("DUMP", "pattern")
+    names = {kind: [f"{kind}:{i}" for i in range(1000)] for kind in ("read", "written")}
+    wire.pipeline([("RESTORE", name, 10000000, payload, "IDLETIME", 90000) for name in names["read"] + names["written"]])
+    wire.pipeline([("SETRANGE", name, 0, "w") for name in names["written"]])
+    wire.pipeline([(command, name) for name in names["read"] for command in ("GET", "TOUCH")])
+    assert wire("OBJECT", "IDLETIME", "read:0") >= 90000 > wire("OBJECT", "IDLETIME", "written:0")
+    rounds = 0
+    while int(node.info("stats", wire)["evicted_keys"]) < 400:
+        assert not fill(wire, 100, prefix=f"more{rounds}", ttl=100000)
+        rounds += 1
+        assert rounds < 40, "nothing is evicted"
+    assert wire("EXISTS", *names["written"]) >= 970 and wire("EXISTS", *names["read"]) < 800

@@ -211,7 +211,8 @@ static const struct {
 	  "argument(s) must be one of the following: debug, verbose, notice, warning" },
 	{ "maxmemory-policy", "foo",
 	  "argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, "
-	  "volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction" },
+	  "volatile-ttl, volatile-lrm, allkeys-lru, allkeys-lfu, allkeys-random, allkeys-lrm, "
+	  "noeviction" },
 	{ "requirepass", "a\nb", "argument must not contain a line break" },
 	{ "requirepass", "a\r", "argument must not contain a line break" },
 	{ "dir", "", "argument must not be empty" },

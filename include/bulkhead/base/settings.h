@@ -69,9 +69,11 @@ enum settings_maxmemory_policy {
 	POLICY_VOLATILE_LFU,
 	POLICY_VOLATILE_RANDOM,
 	POLICY_VOLATILE_TTL,
+	POLICY_VOLATILE_LRM,
 	POLICY_ALLKEYS_LRU,
 	POLICY_ALLKEYS_LFU,
 	POLICY_ALLKEYS_RANDOM,
+	POLICY_ALLKEYS_LRM,
 	POLICY_NOEVICTION,
 };
 
@@ -320,6 +322,7 @@ static inline bool settings_is_cache(const struct settings *s)
 {
 	return s->maxmemory_policy == POLICY_ALLKEYS_LRU ||
 	       s->maxmemory_policy == POLICY_ALLKEYS_LFU ||
+	       s->maxmemory_policy == POLICY_ALLKEYS_LRM ||
 	       s->maxmemory_policy == POLICY_ALLKEYS_RANDOM;
 }
 

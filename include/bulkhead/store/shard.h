@@ -25,12 +25,20 @@ enum evict_policy {
 	EVICT_NONE, /* noeviction */
 	EVICT_ALLKEYS_LRU,
 	EVICT_ALLKEYS_LFU,
+	EVICT_ALLKEYS_LRM,
 	EVICT_ALLKEYS_RANDOM,
 	EVICT_VOLATILE_LRU,
 	EVICT_VOLATILE_LFU,
+	EVICT_VOLATILE_LRM,
 	EVICT_VOLATILE_RANDOM,
 	EVICT_VOLATILE_TTL,
 };
+
+/* Least recently modified: LRU for which reads do not count. */
+static inline bool evict_policy_is_lrm(enum evict_policy policy)
+{
+	return policy == EVICT_ALLKEYS_LRM || policy == EVICT_VOLATILE_LRM;
+}
 
 struct tx_range;
 struct tx_refuge;

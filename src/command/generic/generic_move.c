@@ -11,13 +11,14 @@
 /* Elements looked at to estimate what a copy takes. */
 enum { COPY_SAMPLES = 5 };
 
-/* A key that only changed its name is as old, or as often used, as before. */
+/* A key that only changed its name is as old, or as often used, as before. For LRM it was
+ * modified. */
 static void carry_use(struct exec *x, const struct entry *from, struct entry *to)
 {
 	enum evict_policy policy = x->sh->policy;
 	if (policy == EVICT_ALLKEYS_LFU || policy == EVICT_VOLATILE_LFU)
 		mut_set_lfu(x->sh, to, entry_lfu(x->sh, from));
-	else
+	else if (!evict_policy_is_lrm(policy))
 		mut_set_idle(x->sh, to, entry_idle_ms(x->sh, from) / 1000);
 }
 

@@ -1,6 +1,7 @@
 /* When and how often a key was used: three bytes in each entry. Worker only.
  *
  *   LRU policies (and noeviction)   24 bits: seconds, wraps after 194 days as in Redis
+ *   LRM policies                    the same, of the last write
  *   LFU policies                    16 bits: minutes of the last access | 8 bits: log. counter
  *
  * The word is no part of the dataset's meaning: no effect is emitted, no stamp is given, and direct
@@ -83,6 +84,8 @@ static void store_word(struct shard *sh, struct entry *e, const uint8_t word[3])
 void mut_touch_access(struct shard *sh, struct entry *e)
 {
 	uint8_t word[3];
+	if (evict_policy_is_lrm(sh->policy))
+		return;
 	access_word(sh, e->lru, word);
 	store_word(sh, e, word);
 }

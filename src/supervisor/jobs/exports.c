@@ -136,6 +136,8 @@ static uint32_t flag_of_policy(int policy)
 	switch ((enum settings_maxmemory_policy)policy) {
 	case POLICY_ALLKEYS_LRU:
 	case POLICY_VOLATILE_LRU:
+	case POLICY_ALLKEYS_LRM:
+	case POLICY_VOLATILE_LRM:
 		return EXPORT_LRU;
 	case POLICY_ALLKEYS_LFU:
 	case POLICY_VOLATILE_LFU:
