@@ -532,6 +532,7 @@ EXTRA_DIST += \
 	tests/process/test_replicated_queues.py \
 	tests/process/test_rolling_upgrade.py \
 	tests/process/test_redis_conf.py \
+	tests/process/test_settings_variables.py \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \
 	tests/process/test_sandbox.py \

@@ -69,6 +69,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/directives.c \
 	src/base/settings/docs.c \
 	src/base/settings/encode.c \
+	src/base/settings/environment.c \
 	src/base/settings/file.c \
 	src/base/settings/loglevel.c \
 	src/base/settings/machine.c \

@@ -53,9 +53,14 @@ static bool exists(const char *path)
 	return lstat(path, &st) == 0;
 }
 
-/* The current directory if a server uses or has used it, else the service's. */
+/* The variable that sets the server's dir, or the current directory if a server uses or has used
+ * it, else the service's. */
 static const char *default_dir(void)
 {
+	const char *named = getenv("BULKHEAD_DIR");
+
+	if (named && named[0])
+		return named;
 	if (exists(SERVICE_DIR_LINK))
 		return SERVICE_DIR_LINK;
 	if (exists(ADMIN_SOCKET_NAME) || exists(SERVER_LOCK_NAME) || exists("wal/shard-0"))

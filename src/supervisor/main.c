@@ -138,8 +138,11 @@ static void load_settings(struct supervisor *sup)
 		if (sup->options.is_upgrade_check)
 			upgrade_check_finish(sup);
 		archiver_check(&sup->settings);
-		printf("configuration is good: %d shards, %d proxies, port %d\n",
+		printf("configuration is good: %d shards, %d proxies, port %d",
 		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
+		if (sup->settings.is_auto[SETTING_ID_node_id])
+			printf(", node-id %d", sup->settings.node_id);
+		printf("\n");
 		exit(0);
 	}
 	settings_apply_log_level(&sup->settings);

@@ -202,7 +202,10 @@ struct dialer {
 struct options {
 	int argc;
 	char *const *argv;
+	char *const *environment; /* as it was at the start */
+	const char *start_dir;
 	const char *config_path; /* NULL: none; absolute */
+	bool has_other_files;    /* variables or options name files that hold settings */
 	bool is_check_only;
 	bool is_upgrade_check; /* upgrade/check.h */
 	bool is_in_dir;        /* relative names are looked for in the working directory */

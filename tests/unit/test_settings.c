@@ -74,8 +74,8 @@ START_TEST(rows_are_well_formed)
 		ck_assert_uint_eq(strspn(row->name, "abcdefghijklmnopqrstuvwxyz-"),
 				  strlen(row->name));
 		/* To an enumeration, "auto" is a word like any other. */
-		ck_assert_int_eq(strcmp(row->default_text, "auto") == 0 && row->kind != KIND_ENUM,
-				 (row->flags & SETTING_AUTO) != 0);
+		if (strcmp(row->default_text, "auto") == 0 && row->kind != KIND_ENUM)
+			ck_assert(row->flags & SETTING_AUTO);
 		ck_assert_msg(help_len > 10 && row->help[help_len - 1] == '.', "%s", row->name);
 		for (int later = id + 1; later < SETTINGS_COUNT; later++)
 			if (strcmp(settings_rows[later].section, row->section) == 0)

@@ -123,8 +123,9 @@ struct settings {
 	/* The value was computed from this machine and follows it at the next load; set only in
 	 * the supervisor. */
 	bool is_auto[SETTINGS_COUNT];
-	/* Named in a redis.conf or an option. Like the next field, set only in the supervisor. */
+	/* Named in a redis.conf or an option. Like the next fields, set only in the supervisor. */
 	bool is_given[SETTINGS_COUNT];
+	bool is_from_environment[SETTINGS_COUNT]; /* CONFIG REWRITE leaves these out */
 	bool is_from_redis; /* a redis.conf, or redis-server's options for saving */
 };
 
@@ -206,6 +207,20 @@ bool settings_parse_file(struct settings *s, const char *path, struct buf *users
  */
 int settings_apply_option(struct settings *s, int argc, char *const *argv, int i,
 			  char reason[SETTINGS_REASON_MAX]);
+
+/*
+ * Applies those of `variables`, a list like environ, that are named BULKHEAD_NAME or
+ * BULKHEAD_NAME_FILE after a setting. Relative paths of such files start at `dir`. Returns false
+ * with a line in `errors` for each problem; `s` may then be partly changed. May block on the disk.
+ */
+bool settings_apply_environment(struct settings *s, char *const *variables, const char *dir,
+				struct buf *errors);
+/* Would it read a file? */
+bool settings_environment_has_files(char *const *variables);
+/* Returns a copy of the list environ, which the caller owns. The strings are shared. */
+char **settings_copy_environment(void);
+/* Removes the variables of sensitive settings from environ. For a child between fork and exec. */
+void settings_drop_secret_variables(void);
 
 /*
  * Decides whether a running server may go from `old` to `next` on SIGHUP: keeps old computed values

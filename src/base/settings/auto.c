@@ -7,7 +7,9 @@
  */
 #include "settings-local.h"
 
+#include <limits.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "bulkhead/base/panic.h"
 
@@ -72,6 +74,12 @@ void settings_resolve(struct settings *s)
 	struct settings_machine m;
 
 	settings_machine_read("", &m);
+	if (s->is_auto[SETTING_ID_node_id]) {
+		char host_name[HOST_NAME_MAX + 1] = "";
+
+		(void)gethostname(host_name, sizeof(host_name));
+		s->node_id = settings_node_id_of_host(host_name);
+	}
 	settings_resolve_for(s, &m);
 }
 

@@ -130,6 +130,8 @@ static bool is_given(const struct settings *old, const struct settings *next, in
 int settings_check(const struct settings *old, const struct settings *next,
 		   char reason[SETTINGS_REASON_MAX])
 {
+	if (!old && !settings_check_node_id(next, reason))
+		return SETTING_ID_node_id;
 	for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
 		const struct check *c = &checks[i];
 

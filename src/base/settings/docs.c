@@ -260,10 +260,9 @@ void settings_print_man(FILE *out)
 	      "bulkhead.conf \\- configuration file of the Bulkhead server\n"
 	      ".SH DESCRIPTION\n",
 	      out);
-	put_paragraph(
-		out, &roff,
-		"bulkheadd reads this file at startup and on SIGHUP. Command-line options (--set "
-		"NAME=VALUE) override it.");
+	put_paragraph(out, &roff,
+		      "bulkheadd reads this file at startup and on SIGHUP. Environment variables "
+		      "(BULKHEAD_NAME) and command-line options (--set NAME=VALUE) override it.");
 	for (size_t i = 0; i < FORMAT_PARAGRAPHS; i++) {
 		fputs(".PP\n", out);
 		put_paragraph(out, &roff, format_paragraphs[i]);

@@ -2,7 +2,10 @@
 #include "settings-local.h"
 
 #include <arpa/inet.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/peers.h"
@@ -55,6 +58,32 @@ int peers_parse(const char *text, struct peer_address ret[PEERS_MAX],
 		text += len;
 	}
 	return count;
+}
+
+int settings_node_id_of_host(const char *host_name)
+{
+	const char *end = strchrnul(host_name, '.');
+	const char *dash = memrchr(host_name, '-', (size_t)(end - host_name));
+	const size_t digits = dash ? strspn(dash + 1, "0123456789") : 0;
+	unsigned long ordinal;
+
+	if (digits == 0 || dash + 1 + digits != end)
+		return 0;
+	ordinal = strtoul(dash + 1, NULL, 10);
+	return ordinal < settings_rows[SETTING_ID_node_id].max ? (int)ordinal + 1 : 0;
+}
+
+bool settings_check_node_id(const struct settings *s, char *reason)
+{
+	char host_name[HOST_NAME_MAX + 1] = "";
+
+	if (!s->is_auto[SETTING_ID_node_id] || s->node_id != 0)
+		return true;
+	(void)gethostname(host_name, sizeof(host_name));
+	return settings_refuse(reason,
+			       "auto needs a host name that ends in a hyphen and a number from 0 "
+			       "to %d, such as bulkhead-0, but this host is named '%s'",
+			       (int)settings_rows[SETTING_ID_node_id].max - 1, host_name);
 }
 
 bool settings_check_peers(const struct settings *s, char *reason)

@@ -99,16 +99,20 @@ static void survey(struct rewrite *rw, const char *text, const char *end)
 
 bool settings_mean_the_same(const struct settings *a, const struct settings *b, enum settings_id id)
 {
+	if (a->is_from_environment[id])
+		return true;
 	if (a->is_auto[id] || b->is_auto[id])
 		return a->is_auto[id] && b->is_auto[id];
 	return settings_equal(a, b, id);
 }
 
-/* Settings that are computed are written only if the file already said so. */
+/* Is it missing from the file, and not the default? */
 static bool is_wanted(const struct rewrite *rw, int id)
 {
-	if (rw->has[id] || rw->s->is_auto[id])
+	if (rw->has[id] || rw->s->is_from_environment[id])
 		return false;
+	if (rw->s->is_auto[id])
+		return !rw->defaults.is_auto[id];
 	return rw->defaults.is_auto[id] ||
 	       !settings_equal(rw->s, &rw->defaults, (enum settings_id)id);
 }

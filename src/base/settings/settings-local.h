@@ -108,7 +108,8 @@ bool settings_set_row(struct settings *s, enum settings_id id, const char *value
 /* Appends "name = value" without a line end, in a form that the parser reads back exactly. */
 void settings_format_line(const struct settings *s, enum settings_id id, struct buf *out);
 
-/* Like settings_equal(), but "auto" equals only "auto". */
+/* May a file that gives `b` stay as it is while `a` is in effect? Like settings_equal(), but "auto"
+ * equals only "auto", and what came from the environment is no matter for the file. */
 bool settings_mean_the_same(const struct settings *a, const struct settings *b,
 			    enum settings_id id);
 
@@ -199,7 +200,11 @@ bool settings_check_statsd_address(const struct settings *s, char *reason);
 bool settings_check_statsd_prefix(const struct settings *s, char *reason);
 bool settings_check_statsd_tags(const struct settings *s, char *reason);
 
-/* replication.c: likewise. */
+/* replication.c: one more than the ordinal of a host name such as db-2.example.org, or 0. */
+int settings_node_id_of_host(const char *host_name);
+
+/* replication.c: for settings_check(). */
+bool settings_check_node_id(const struct settings *s, char *reason);
 bool settings_check_replicaof(const struct settings *s, char *reason);
 bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_announce_address(const struct settings *s, char *reason);

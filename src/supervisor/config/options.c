@@ -34,6 +34,8 @@ static _Noreturn void print_help(void)
 	       "\n");
 	settings_print_help(stdout);
 	printf("\n"
+	       "The variable BULKHEAD_NAME sets a setting too, such as BULKHEAD_TLS_PORT, and\n"
+	       "BULKHEAD_NAME_FILE names a file with its value. Options override variables.\n"
 	       "Signals: SIGTERM, SIGQUIT, SIGINT shut down gracefully; a second SIGINT\n"
 	       "stops immediately; SIGHUP reloads the configuration file.\n"
 	       "Exit status: 0 stopped, 64 usage, 72 a program is missing, 75 address or\n"
@@ -94,7 +96,13 @@ void options_parse(struct options *options, int argc, char *const *argv)
 {
 	char reason[SETTINGS_REASON_MAX];
 
-	*options = (struct options){ .argc = argc, .argv = argv };
+	*options = (struct options){ .argc = argc,
+				     .argv = argv,
+				     .environment = settings_copy_environment(),
+				     .start_dir = getcwd(NULL, 0) };
+	if (!options->start_dir)
+		options->start_dir = ".";
+	options->has_other_files = settings_environment_has_files(options->environment);
 	for (int i = 1; i < argc; i++) {
 		const char *value;
 		int took;
@@ -177,6 +185,7 @@ bool options_load(const struct options *options, struct settings *out, struct bu
 	/* A file in our own format was written for our defaults, whatever the options are. */
 	if (options->config_path && !s.is_from_redis)
 		s.is_given[SETTING_ID_appendonly] = s.is_given[SETTING_ID_rdb_on_save] = true;
+	is_good &= settings_apply_environment(&s, options->environment, options->start_dir, errors);
 	is_good = apply_command_line(options, &s, errors) && is_good;
 	if (is_good) {
 		settings_resolve(&s);

@@ -11,9 +11,9 @@
  * fatal(EX_USAGE). */
 void options_parse(struct options *options, int argc, char *const *argv);
 
-/* Defaults, then the file, then the command line, then what depends on the machine; and the users
- * (users.h) that go with them. On failure returns false with "source:line: reason" lines in
- * `errors`. At start and on every reload. May block. */
+/* Defaults, then the file, the environment and the command line, then what depends on the machine;
+ * and the users (users.h) that go with them. On failure returns false with "source:line: reason"
+ * lines in `errors`. At start and on every reload. May block. */
 bool options_load(const struct options *options, struct settings *out, struct buf *users,
 		  struct buf *errors);
 

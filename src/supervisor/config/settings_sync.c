@@ -446,7 +446,7 @@ static const char *merge_reload(struct settings_sync *sync, const struct buf *gi
 
 	sync->next_given_settings = sync->next;
 	users_copy(&sync->next_given, given);
-	/* Without a configuration file, only the ACL file can have changed. */
+	/* Without a configuration file, there is nowhere to save run-time changes. */
 	return config_merge(&merge,
 			    sup->options.config_path ? CONFIG_KEEP_PASSWORDS : CONFIG_KEEP_ALL,
 			    &sync->next, &sync->next_users, &sync->warnings);
@@ -482,7 +482,7 @@ static void begin_reload(struct settings_sync *sync)
 	struct supervisor *sup = sync->sup;
 
 	notify_reloading();
-	if (sup->options.config_path || sup->settings.aclfile[0]) {
+	if (sup->options.config_path || sup->options.has_other_files || sup->settings.aclfile[0]) {
 		config_files_run(sup, CONFIG_FILES_LOAD, on_loaded);
 	} else if (certificates_bundle() >= 0 || sup->has_gossip) {
 		copy_present(sync);

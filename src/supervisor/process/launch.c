@@ -105,6 +105,7 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
 		log_warn("cannot set no_new_privs: %m");
 	set_limits(slot);
+	settings_drop_secret_variables();
 	tune_memcpy();
 	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
 	snprintf(index, sizeof(index), "%u", slot->index);

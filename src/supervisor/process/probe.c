@@ -70,9 +70,11 @@ static const struct trial worker_and_proxy_trials[] = { { "--version", check_ver
 /* Returns 0 or a negative errno. */
 static int spawn(struct probe *p, char *const *argv, const char *dir)
 {
-	struct helper helper = {
-		.argv = argv, .in = STDIN_FILENO, .hold = STDIN_FILENO, .dir = dir
-	};
+	struct helper helper = { .argv = argv,
+				 .in = STDIN_FILENO,
+				 .hold = STDIN_FILENO,
+				 .dir = dir,
+				 .reads_settings = !p->trial };
 	int ends[2], err = spawn_find(p->sup, argv[0], p->path);
 
 	if (err != 0)

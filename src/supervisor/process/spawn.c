@@ -209,6 +209,8 @@ static _Noreturn void become_helper(const struct helper *h, pid_t supervisor, co
 		log_error("cannot set up file descriptors for %s: %m", h->argv[0]);
 		_exit(EX_OSERR);
 	}
+	if (!h->reads_settings)
+		settings_drop_secret_variables();
 	if (h->program != 0)
 		fexecve(HELPER_PROGRAM_FD, h->argv, environ);
 	else

@@ -21,11 +21,12 @@ void spawn_locate(struct supervisor *sup);
 
 /* A program that is no role: it does one thing and ends. */
 struct helper {
-	char *const *argv; /* its name first, NULL last */
-	int program;       /* by spawn_pin(); 0: what has that name now */
-	int in, out, hold; /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
-	int nice;          /* more than the roles have */
-	const char *dir;   /* its working directory, if that exists; NULL: the supervisor's */
+	char *const *argv;   /* its name first, NULL last */
+	int program;         /* by spawn_pin(); 0: what has that name now */
+	int in, out, hold;   /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
+	int nice;            /* more than the roles have */
+	const char *dir;     /* its working directory, if that exists; NULL: the supervisor's */
+	bool reads_settings; /* it inherits the variables that hold secret settings */
 };
 
 /* A descriptor of the program, which stays the same when another one is installed. At start:
