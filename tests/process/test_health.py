@@ -234,9 +234,12 @@ def test_a_peer_that_is_down_is_a_warning(make_mesh):
 
 def test_keys_without_a_node_are_an_error(make_mesh):
     node, peer = make_mesh([1, 1], replication_factor=1)
-    await_event("the peer serves its share", lambda: all(
-        (s := n.cluster_status())["owned_partitions"] and not s["incoming_partitions"] + s["outgoing_partitions"]
-        for n in (node, peer)), every=0.02)
+
+    def is_divided():
+        """Until they have met, each of the empty nodes owns and serves everything."""
+        both = [n.cluster_status() for n in (node, peer)]
+        return all(0 < s["owned_partitions"] < 256 and not s["incoming_partitions"] + s["outgoing_partitions"] for s in both)
+    await_event("the peer serves its share", is_divided, every=0.02)
     peer.stop()
     await_event("the error", lambda: "partitions_unavailable" in [c["condition"] for c in conditions(node)], every=0.02)
     assert node.ctl("health", check=False).returncode == 1
