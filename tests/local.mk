@@ -508,6 +508,7 @@ EXTRA_DIST += \
 	tests/process/test_job_queue.py \
 	tests/process/test_kill.py \
 	tests/process/test_large_values.py \
+	tests/process/test_compact_limits.py \
 	tests/process/test_limits.py \
 	tests/process/test_log.py \
 	tests/process/test_logswitch.py \

@@ -37,6 +37,9 @@ _Static_assert(sizeof(struct pack) == 8, "header");
 enum { PACK_COUNT_MAX = UINT16_MAX };
 /* Longest value, and most bytes of elements in one pack. */
 #define PACK_BYTES_MAX (1ull << 30)
+/* A hash, set or sorted set leaves its pack at this size, whatever the settings allow. A change may
+ * copy the pack, and a transaction keeps all copies until it ends. */
+enum { PACK_COLLECTION_BYTES_MAX = 128 << 10 };
 /* Longest text of a number. */
 enum { PACK_DIGITS_MAX = 21 };
 

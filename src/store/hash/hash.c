@@ -258,7 +258,7 @@ static bool needs_table(const struct shard *sh, const struct hash *h, uint64_t f
 	uint64_t bytes = h->value != NULL ? pack_bytes(h->value) : 0;
 	return field_len > limits->hash_listpack_value || value_len > limits->hash_listpack_value ||
 	       (is_new && (fields > limits->hash_listpack_entries || fields > PACK_FIELDS_MAX)) ||
-	       bytes + field_len + value_len + FIELD_OVERHEAD_MAX > PACK_BYTES_MAX / 2;
+	       bytes + field_len + value_len + FIELD_OVERHEAD_MAX > PACK_COLLECTION_BYTES_MAX;
 }
 
 static void create(struct shard *sh, struct hash *h, uint64_t field_len, uint64_t value_len,

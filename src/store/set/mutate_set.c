@@ -180,7 +180,7 @@ static bool pack_takes(const struct shard *sh, uint64_t n, uint64_t bytes,
 		       const struct set_member *m)
 {
 	return n < pack_max(sh) && m->len <= sh->limits.set_listpack_value &&
-	       bytes + m->len < PACK_BYTES_MAX / 2;
+	       bytes + m->len <= PACK_COLLECTION_BYTES_MAX;
 }
 
 /* May an intset become a pack? Its longest text is that of its first or last number. */

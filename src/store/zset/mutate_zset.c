@@ -21,8 +21,6 @@ enum {
 	PACK_MEMBERS_MAX = PACK_COUNT_MAX / 2,
 	PAIR_BYTES_MAX = 512, /* of pairs that are put together before they are inserted */
 };
-/* No pack of a sorted set is longer, whatever the settings say. */
-#define ZSET_PACK_BYTES_MAX (64ull << 20)
 
 /* What is being changed. */
 struct target {
@@ -147,7 +145,7 @@ static void *pack_move_pair(struct target *t, struct pack **pk, const uint8_t *a
 static bool pack_fits(const struct shard *sh, uint64_t members, uint64_t bytes, uint64_t longest)
 {
 	return members <= sh->limits.zset_listpack_entries && members <= PACK_MEMBERS_MAX &&
-	       longest <= sh->limits.zset_listpack_value && bytes <= ZSET_PACK_BYTES_MAX;
+	       longest <= sh->limits.zset_listpack_value && bytes <= PACK_COLLECTION_BYTES_MAX;
 }
 
 /* The entry gets the pack, which may have moved. */
