@@ -49,7 +49,8 @@ static struct {
 static uint64_t own_growth(void)
 {
 	uint64_t sample = atomic_load_explicit(&proxy.clock->memory.sample, memory_order_acquire);
-	uint64_t taken = mem_used() + slab_asked_bytes() + proxy.big_private;
+	/* An announced argument takes memory only as it arrives, maybe some measurements later. */
+	uint64_t taken = mem_used() + slab_asked_bytes() + proxy.big_private - proxy.big_missing;
 	if (sample != ledger.sample) {
 		ledger.sample = sample;
 		ledger.taken_bytes = taken;
@@ -79,12 +80,20 @@ static bool is_crowded(void)
 	       transient + growth() > budget_node_bytes() / CLIENT_SHARE;
 }
 
+static uint64_t arena_growth(const struct shardpage *page)
+{
+	uint64_t now = page->claim.arena_bytes, sampled = page->claim.sampled_arena_bytes;
+	return page->usage.sample == ledger.sample && now > sampled ? now - sampled : 0;
+}
+
 static uint64_t others_claims(void)
 {
-	uint64_t bytes = 0, running = proxy.clock->memory.running;
-	for (unsigned s = 0; s < proxy.shard_count; s++)
+	uint64_t bytes = 0, arenas = 0, running = proxy.clock->memory.running;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		bytes += proxy.shards[s].page->claim.bytes;
-	bytes = bytes > running ? bytes - running : 0;
+		arenas += arena_growth(proxy.shards[s].page);
+	}
+	bytes = arenas + (bytes > running ? bytes - running : 0);
 	for (unsigned i = 0; i < proxy.page_count; i++) {
 		const struct proxypage *page = proxy.pages[i];
 		if (proxy.page_slot[i] != proxy.slot && page->claimed_sample == ledger.sample)
@@ -131,7 +140,10 @@ uint64_t budget_excess(void)
 
 bool budget_allows_push(uint64_t bytes, unsigned percent)
 {
-	return own_growth() + bytes < CLAIM_BYTES_MIN || room_now(percent) >= (int64_t)bytes;
+	if (own_growth() + bytes < CLAIM_BYTES_MIN)
+		return true;
+	budget_step(); /* one message may go to thousands of clients in this turn */
+	return room_now(percent) >= (int64_t)bytes;
 }
 
 /* Shards keep subscriptions in their arenas, where they displace keys. */

@@ -271,9 +271,9 @@ struct client {
 	} tracking;
 	struct buf *capture; /* where the reply of a command of its transaction goes, else NULL */
 	struct buf in;
-	size_t big_received; /* bytes of the large arguments that the parser holds */
-	size_t big_private;  /* the part of them that lies outside the slab */
-	size_t in_at;        /* bytes of `in` that are done with */
+	size_t big_private; /* bytes that the parser holds for large arguments outside the slab */
+	size_t big_missing; /* bytes of its last large argument that have not arrived */
+	size_t in_at;       /* bytes of `in` that are done with */
 	struct output out;
 	struct pending *first, *last;
 	struct pending *pushed_last; /* a message among these that no other one may overtake */
@@ -360,14 +360,14 @@ struct proxy {
 	struct list clients, dirty, held, closing, readable, woken, parked[WAITS];
 	unsigned writers; /* clients that are owed more than the last write took */
 	uint64_t client_count, next_client_id;
-	uint64_t bells_due;   /* shards that were sent something since their doorbell rang */
-	uint64_t in_flight;   /* the sum over all shards */
-	uint64_t big_private; /* the sum over all clients */
-	unsigned monitors;    /* MONITOR clients of this proxy */
-	bool is_crowded;      /* clients have filled the node, as of this turn; see budget.h */
-	bool is_monitored;    /* some proxy has one */
-	uint64_t now_ms;  /* wall clock, which may step: for expiry and what users see as times */
-	uint64_t mono_ms; /* for intervals */
+	uint64_t bells_due; /* shards that were sent something since their doorbell rang */
+	uint64_t in_flight; /* the sum over all shards */
+	uint64_t big_private, big_missing; /* the sums over all clients */
+	unsigned monitors;                 /* MONITOR clients of this proxy */
+	bool is_crowded;   /* clients have filled the node, as of this turn; see budget.h */
+	bool is_monitored; /* some proxy has one */
+	uint64_t now_ms;   /* wall clock, which may step: for expiry and what users see as times */
+	uint64_t mono_ms;  /* for intervals */
 	struct control_quarantine quarantine[QUARANTINE_MAX];
 	unsigned quarantine_count;
 	bool may_redirect; /* a member of a cluster, in cluster mode */

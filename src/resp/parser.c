@@ -436,6 +436,13 @@ void *resp_parser_big_cursor(const struct resp_parser *p, size_t *want)
 	return (char *)p->bigs[p->big_count - 1].memory + p->big_got;
 }
 
+size_t resp_parser_big_missing(const struct resp_parser *p)
+{
+	const bool is_in_big = p->state == STATE_BIG_LENT || p->state == STATE_BIG_OPEN;
+
+	return is_in_big ? p->big_len + RESP_BIG_TAIL - p->big_got : 0;
+}
+
 void resp_parser_big_advance(struct resp_parser *p, size_t n)
 {
 	BH_ASSERT(p->state == STATE_BIG_OPEN);

@@ -192,6 +192,7 @@ static void become_ready(struct supervisor *sup)
 	char text[1024];
 
 	sup->was_ready = true;
+	memory_measure(sup); /* the last one may be older than the processes */
 	sup->segments.clock_map->start.ready_mono_ms = clock_mono_ms();
 	escrow_discharge(sup);
 	node_describe(sup, text, sizeof(text));

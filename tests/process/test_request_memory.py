@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import threading
+import time
 from pathlib import Path
 
 import harness
@@ -82,10 +83,10 @@ class Node:
     def used(self):
         return self.cluster.status()["memory"]["used"]
 
-    def check(self, peak=1.25 * LIMIT):
+    def check(self):
         """No process came near the limit by itself, the memory is back, and nothing else has suffered."""
         for role, pid in self.cluster.pids().items():
-            assert harness.status_kib(pid, "VmHWM") * 1024 < peak, role
+            assert harness.status_kib(pid, "VmHWM") * 1024 < 1.25 * LIMIT, role
         await_event("the memory is returned", lambda: self.used() < 0.75 * LIMIT, every=0.05)
         await_event("writes work", lambda: answer_of(self.client, "SET", "after", 1) is True)
         assert self.client.info("stats")["evicted_keys"] == 0
@@ -133,8 +134,7 @@ def test_scripts_on_several_shards_share_the_room(make_cluster):
         thread.start()
     while not peaks or any(thread.is_alive() for thread in threads):
         peaks.append(node.used())
-    # Concurrent requests can pass the limit briefly (ADR 62). Unlimited, these would take ten times as much.
-    assert answers == [OOM_NODE] * 4 and max(peaks) < 1.5 * LIMIT
+    assert answers == [OOM_NODE] * 4 and max(peaks) < LIMIT
     node.check()
 
 
@@ -330,7 +330,10 @@ def test_an_endless_request_is_refused(node):
 def test_clients_with_many_incomplete_requests_are_closed(make_cluster):
     node = Node(make_cluster)
     data = resp("EXISTS", KIB_TEXT * 900)[:-9]
-    left = {node.cluster.connect(): memoryview(data) for _ in range(250)}
+    left = {node.cluster.connect(): memoryview(data)[100:] for _ in range(250)}
+    for s in left:
+        s.sendall(data[:100])
+    time.sleep(0.5)  # a measurement falls between the announcement of the arguments and their bytes
 
     def is_closing_clients():
         for s, rest in left.items():
@@ -340,8 +343,7 @@ def test_clients_with_many_incomplete_requests_are_closed(make_cluster):
     await_event("clients are closed", is_closing_clients)
     for s in left:
         s.close()
-    # The peak is not checked: the proxy often reads nearly all of them, twice the limit, before it closes clients.
-    node.check(peak=float("inf"))
+    node.check()
 
 
 def test_a_monitor_that_does_not_read_is_closed(node):

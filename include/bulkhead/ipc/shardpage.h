@@ -323,6 +323,8 @@ struct shard_usage {
 struct shard_claim {
 	_Atomic uint64_t bytes;        /* which other processes leave to it */
 	_Atomic uint64_t recent_bytes; /* of its arena that lately held no data, at most */
+	/* What its arena holds, and what it held at the sample in shard_usage. */
+	_Atomic uint64_t arena_bytes, sampled_arena_bytes;
 };
 
 /* Stores only a changed value, so that the line stays in the readers' caches. */

@@ -140,6 +140,8 @@ void *resp_parser_big_cursor(const struct resp_parser *p, size_t *want);
  * the query buffer as it was.
  */
 void resp_parser_big_advance(struct resp_parser *p, size_t n);
+/* Returns how many bytes of the lent memory have not been written yet. */
+size_t resp_parser_big_missing(const struct resp_parser *p);
 
 /*
  * No more calls for now: gives back the memory that the last command needed for many arguments. It

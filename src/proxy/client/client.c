@@ -272,7 +272,17 @@ static bool lend_memory(struct client *c)
 		return false;
 	}
 	resp_parser_big_memory(&c->parser, memory);
+	c->big_private += bytes;
+	proxy.big_private += bytes;
 	return true;
+}
+
+/* Follows each change of the parser's large arguments before the budget is asked again. */
+static void count_missing(struct client *c)
+{
+	size_t missing = c->parser.big_count > 0 ? resp_parser_big_missing(&c->parser) : 0;
+	proxy.big_missing += missing - c->big_missing;
+	c->big_missing = missing;
 }
 
 /* Parses and runs one command or step. False: nothing more can be done now. */
@@ -281,11 +291,16 @@ static bool step(struct client *c)
 	enum resp_result r = RESP_COMMAND;
 	if (!c->is_holding)
 		r = resp_parse(&c->parser, c->in.data + c->in_at, c->in.len - c->in_at);
+	if (c->big_missing > 0)
+		count_missing(c);
 	switch (r) {
 	case RESP_MORE:
 		return false;
 	case RESP_BIG:
-		return lend_memory(c);
+		if (!lend_memory(c))
+			return false;
+		count_missing(c);
+		return true;
 	case RESP_COMMAND:
 		c->is_holding = !run_command(c);
 		if (c->is_holding)
@@ -390,16 +405,6 @@ static size_t big_read_bytes(void)
 	return n < PROXY_READ_BIG ? n : PROXY_READ_BIG;
 }
 
-/* The slab counts its own blocks. */
-static void count_big(struct client *c, size_t bytes)
-{
-	c->big_received += bytes;
-	if (slab_unit_of(c->parser.bigs[c->parser.big_count - 1].memory))
-		return;
-	c->big_private += bytes;
-	proxy.big_private += bytes;
-}
-
 /* One recv(2), into the slab if a large argument is on its way, else behind the query buffer. */
 static ssize_t read_some(struct client *c)
 {
@@ -413,7 +418,7 @@ static ssize_t read_some(struct client *c)
 		if (n <= 0)
 			return n;
 		resp_parser_big_advance(&c->parser, (size_t)n);
-		count_big(c, (size_t)n);
+		count_missing(c);
 		return n;
 	}
 	if (c->in.cap == 0) {
@@ -466,7 +471,8 @@ static uint64_t incomplete_bytes(const struct client *c, size_t fresh)
 {
 	size_t kept = c->in.len - c->in_at;
 	size_t arguments = kept > fresh ? c->parser.argc : 0; /* else those of an earlier request */
-	return kept + c->big_received + arguments * BUDGET_ARGUMENT_BYTES;
+	size_t big = client_announced_bytes(c) + c->parser.big_count * RESP_BIG_TAIL;
+	return kept + big - c->big_missing + arguments * BUDGET_ARGUMENT_BYTES;
 }
 
 static void read_client(struct client *c)

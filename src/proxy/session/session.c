@@ -96,7 +96,8 @@ void client_give_back_bigs(struct client *c)
 	}
 	c->parser.big_count = 0;
 	proxy.big_private -= c->big_private;
-	c->big_received = c->big_private = 0;
+	proxy.big_missing -= c->big_missing;
+	c->big_private = c->big_missing = 0;
 }
 
 void client_close(struct client *c)

@@ -17,6 +17,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -269,14 +270,35 @@ static void judge_progress(struct supervisor *sup)
 			      memory_order_relaxed);
 }
 
+static long preemptions(void)
+{
+	struct rusage usage;
+
+	return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_nivcsw : 0;
+}
+
+/* Processes count their growth from the moment of publication, so what grows between its
+ * measurement and then is missed. Therefore slabs, which grow fastest, come last, and a measurement
+ * that the scheduler has interrupted is repeated. */
+static struct figures measure(struct supervisor *sup)
+{
+	enum { ATTEMPTS = 3 };
+
+	for (unsigned attempt = 1;; attempt++) {
+		struct figures f = { 0 };
+		long before = preemptions();
+
+		add_processes(sup, &f);
+		add_segments(sup, &f);
+		if (attempt == ATTEMPTS || preemptions() == before)
+			return f;
+	}
+}
+
 void memory_measure(struct supervisor *sup)
 {
-	struct figures f = { 0 };
+	struct figures f = measure(sup);
 
-	/* Processes count their growth from the moment of publication, so what grows between its
-	 * measurement and then is missed. Reading /proc is slow, and slabs grow fastest. */
-	add_processes(sup, &f);
-	add_segments(sup, &f);
 	publish_transient(sup, &f);
 	publish(&sup->segments.clock_map->memory, &f, sup->settings.node_memory);
 	judge_progress(sup);

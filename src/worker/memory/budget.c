@@ -36,6 +36,10 @@ enum { LOAD_PERCENT = 95 };
 enum { TABLE_SHARE = 16 };           /* 1/n of node-memory for the table_bytes_max of all shards */
 enum { LOAD_STEP_BYTES = 64 << 10 }; /* of growth between two checks */
 
+/* What the data of all shards may grow by per measurement while transient memory fills the node.
+ * Without it, caching the text of a script would evict a key. */
+enum { TIGHT_GROWTH_BYTES = 64 << 10 };
+
 /* `base` bytes and this arena's part of the room; at least 1, because 0 is no limit. */
 static uint64_t limit_for(uint64_t base, int64_t room, unsigned divisor, uint64_t own, uint64_t all)
 {
@@ -57,14 +61,15 @@ static int64_t room_without(const struct node_memory *m, unsigned percent, uint6
 }
 
 /* The data that this shard may keep when the node is over the 90 % line. */
-static uint64_t data_to_keep(const struct shard *sh, const struct node_memory *m, uint64_t own,
+static uint64_t data_to_keep(const struct worker *w, const struct node_memory *m, uint64_t own,
 			     uint64_t all)
 {
 	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
 	int64_t tight = room_without(m, NODE_TIGHT_PERCENT, transient);
 	int64_t full = room_without(m, NODE_FULL_PERCENT, transient);
-	uint64_t data = memory_data_bytes(sh), keep = limit_for(own, tight, 1, own, all);
-	uint64_t most = full < 0 ? limit_for(data, full, 1, own, all) : data + 1;
+	uint64_t data = memory_data_bytes(&w->shard), keep = limit_for(own, tight, 1, own, all);
+	uint64_t most = limit_for(data, full < TIGHT_GROWTH_BYTES ? full : TIGHT_GROWTH_BYTES,
+				  w->shards, own, all);
 	return most < keep ? most : keep;
 }
 
@@ -82,7 +87,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	w->is_full = full < 0;
 	sh->node_limit = limit_for(own, tight, 1, own, all);
 	if (w->is_tight) {
-		uint64_t keep = data_to_keep(sh, m, own, all);
+		uint64_t keep = data_to_keep(w, m, own, all);
 		if (w->is_full || keep > sh->node_limit)
 			sh->node_limit = keep;
 	}

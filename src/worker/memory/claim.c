@@ -11,11 +11,13 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/transaction.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "request/blob.h"
 #include "worker.h"
 
 enum {
+	COUNT_STEP_BYTES = 256 << 10, /* of data between two counts of the arena's pages */
 	RECENT_MS = 1000,     /* in which the arena returns the pages that a request has freed */
 	TRIM_BYTES = 2 << 20, /* less freed memory stays in the heap for the next request */
 	TRIM_SHARE = 16,      /* above 1/n of the room it is returned before the next request */
@@ -26,20 +28,54 @@ static uint64_t excess(uint64_t bytes, uint64_t over)
 	return bytes > over ? bytes - over : 0;
 }
 
-static uint64_t of_other_shards(struct worker *w)
+static uint64_t count_arena(struct worker *w)
 {
-	uint64_t claimed = 0, data = 1, grown = 0; /* data is never 0 */
+	uint64_t bytes = arena_held_bytes(&w->shard);
+	w->claim.counted_data_bytes = memory_data_bytes(&w->shard);
+	shard_usage_set(&w->page->claim.arena_bytes, bytes);
+	return bytes;
+}
+
+void claim_note_data(struct worker *w, uint64_t data_bytes)
+{
+	uint64_t counted = w->claim.counted_data_bytes;
+	if (data_bytes > counted + COUNT_STEP_BYTES || data_bytes + COUNT_STEP_BYTES < counted)
+		(void)count_arena(w);
+}
+
+/* A shard that has not seen the measurement has been idle since, or runs a request with a claim. */
+static uint64_t other_arenas_when_measured(const struct worker *w)
+{
+	uint64_t bytes = 0;
 	for (unsigned s = 0; s < w->shards; s++) {
 		if (s == w->index)
 			continue;
 		const struct shardpage *page = w->peers[s].page;
-		claimed += page->claim.bytes;
-		data += page->usage.data_bytes;
-		grown += page->usage.sample == w->budget_sample ? page->usage.grown_bytes : 0;
+		bool has_seen = page->usage.sample == w->budget_sample;
+		bytes += has_seen ? page->claim.sampled_arena_bytes : page->claim.arena_bytes;
 	}
-	if (w->claim.others_data_bytes == 0)
-		w->claim.others_data_bytes = excess(data, grown);
-	return excess(claimed, w->claim.running_bytes) + excess(data, w->claim.others_data_bytes);
+	return bytes;
+}
+
+static uint64_t of_other_shards(const struct worker *w)
+{
+	uint64_t claimed = 0, arenas = 0;
+	for (unsigned s = 0; s < w->shards; s++) {
+		if (s == w->index)
+			continue;
+		claimed += w->peers[s].page->claim.bytes;
+		arenas += w->peers[s].page->claim.arena_bytes;
+	}
+	return excess(claimed, w->claim.running_bytes) +
+	       excess(arenas, w->claim.others_arena_bytes);
+}
+
+/* The growth of this shard's arena that its limits, which count used bytes, do not see. */
+static uint64_t of_own_arena(const struct worker *w)
+{
+	const struct shard_claim *own = &w->page->claim;
+	uint64_t used = arena_used_bytes(&w->shard), sampled = own->sampled_arena_bytes;
+	return excess(own->arena_bytes, used > sampled ? used : sampled);
 }
 
 /* A long request keeps its limits, while the proxies' claims restart with each measurement. */
@@ -77,7 +113,7 @@ static uint64_t publish(struct shard *sh)
 	blob_note_recent(w, sh->account.claimed_bytes + sh->reply_bytes);
 	shard_usage_set(&w->page->claim.bytes, sh->account.claimed_bytes);
 	atomic_thread_fence(memory_order_seq_cst);
-	return of_other_shards(w) + of_proxies(w);
+	return of_other_shards(w) + of_proxies(w) + of_own_arena(w);
 }
 
 void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes)
@@ -89,7 +125,9 @@ void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes)
 						    .shared_bytes = shared_bytes,
 						    .claim = publish,
 						    .may_abort = may_abort };
-	w->claim.others_data_bytes = w->claim.proxies_bytes = 0;
+	w->claim.others_arena_bytes = other_arenas_when_measured(w);
+	w->claim.proxies_bytes = 0;
+	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
 	w->claim.running_bytes = w->clock->memory.running;
 	shard_usage_set(&w->page->claim.bytes, 0);
 }

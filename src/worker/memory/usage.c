@@ -27,6 +27,7 @@ void usage_publish(struct worker *w)
 	struct shard_usage *own = &w->page->usage;
 	uint64_t data = memory_data_bytes(sh);
 	shard_usage_set(&own->data_bytes, data);
+	claim_note_data(w, data);
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
 	/* CLIENT PAUSE does not count: it ends for all shards at once, before idle ones notice. */
 	bool can_evict = log_words_refusal(&w->page->log) == 0;
