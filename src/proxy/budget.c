@@ -18,6 +18,7 @@ enum {
 	MEASURE_PATIENCE_MS = 2000, /* no client waits longer for a supervisor that is away */
 	CLIENT_SHARE = 32,          /* of node-memory: unread replies of one client */
 	HEAP_TRIM_BYTES = 16 << 20, /* that were freed since the last trim */
+	SPARE_BYTES_MAX = 64 << 20, /* of slab blocks that keep their memory */
 	ARGUMENT_SMALL = 1 << 20,   /* up to here received even when memory is full */
 	CLAIM_BYTES_MIN = 1 << 20,  /* a proxy that has grown less neither tells nor asks others */
 	SUBSCRIPTION_SHARE = 8,     /* of a cache's node-memory: all subscriptions */
@@ -306,12 +307,22 @@ static void return_heap(void)
 	ticks = 0;
 }
 
+static uint64_t spare_bytes_max(void)
+{
+	uint64_t share =
+		budget_node_bytes() / CLIENT_SHARE / (proxy.page_count ? proxy.page_count : 1);
+	if (budget_is_tight())
+		return 0;
+	return share != 0 && share < SPARE_BYTES_MAX ? share : SPARE_BYTES_MAX;
+}
+
 void budget_cron(void)
 {
 	static unsigned ticks;
 	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
 	return_heap();
 	budget_count_subscriptions(0);
+	slab_limit_spares(spare_bytes_max());
 	if (!budget_is_tight() && (share == 0 || slab_freed_bytes() < share))
 		ticks = 0;
 	else if (ticks++ % TRIM_TICKS == 0)

@@ -133,3 +133,21 @@ def test_replicaof(start, master):
     assert replica.xrange("stream") == master.xrange("stream")
     assert replica.xinfo_groups("stream") == master.xinfo_groups("stream")
     replica.replicaof("NO", "ONE")
+
+
+@pytest.mark.parametrize("size", [100_000, 2_000_000])
+def test_large_arguments_reuse_their_memory_and_return_it(make_cluster, size):
+    cluster = make_cluster(shards=1, proxies=1)
+    client, value, pid = cluster.client(), "x" * size, cluster.pids()[("proxy", 0)]
+
+    def page_faults():
+        with open(f"/proc/{pid}/stat") as stat:
+            return int(stat.read().rsplit(")", 1)[1].split()[7])
+
+    def faults_of_a_write():
+        before = page_faults()
+        client.set("k", value)
+        return page_faults() - before
+    await_event("a write finds its pages", lambda: faults_of_a_write() < size // 4096 // 4)
+    await_event("they are returned", lambda: cluster.status()["memory"]["requests"] < 1_000_000, every=0.05)
+    assert client.get("k") == value

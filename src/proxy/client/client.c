@@ -39,7 +39,7 @@
 
 /* Arguments under way: the longest that may wait in the slab, and 1/n of the slab for all of them.
  * */
-enum { BIG_IN_SLAB_MAX = 1 << 20, BIG_SLAB_SHARE = 4 };
+enum { BIG_IN_SLAB_MAX = 8 << 20, BIG_SLAB_SHARE = 4 };
 
 /* A read buffer that is longer, because of what a waiting client has sent, is not kept. */
 enum { SPARE_BYTES_MAX = 4 * PROXY_READ_BYTES };
@@ -258,7 +258,8 @@ static bool lend_memory(struct client *c)
 		refuse_argument(c);
 		return false;
 	}
-	if (bytes <= BIG_IN_SLAB_MAX && slab_used() < proxy.settings.slab_bytes / BIG_SLAB_SHARE)
+	if (bytes <= BIG_IN_SLAB_MAX &&
+	    slab_used() + slab_block_bytes(bytes) <= proxy.settings.slab_bytes / BIG_SLAB_SHARE)
 		unit = slab_take(bytes);
 	if (unit) {
 		resp_parser_big_memory(&c->parser, slab_at(unit));

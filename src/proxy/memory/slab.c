@@ -2,9 +2,12 @@
  * worker.
  *
  * A binary buddy allocator over 4 KiB pages whose bookkeeping is private. A block is used from
- * the moment its bytes are read off the socket until the last shard concerned has answered. Blocks
- * over 64 KiB give their memory back to the kernel before they are free, large ones a slice in each
- * turn; small ones stay warm until the node's memory is tight.
+ * the moment its bytes are read off the socket until the last shard concerned has answered.
+ *
+ * Page faults cost five times as much as receiving an argument, so blocks keep their memory for the
+ * next one. Free blocks of up to 64 KiB keep it until the node's memory is tight. Blocks of up to
+ * 8 MiB become spares, within a limit and while they are asked for. All others give their memory
+ * back to the kernel before they are free, the largest a slice in each turn.
  */
 #include <sys/mman.h>
 #include <sysexits.h>
@@ -30,7 +33,7 @@ static struct {
 	uint8_t *base;
 	uint32_t pages;
 	uint64_t used;
-	uint64_t asked_pages; /* of the blocks in use, which have theirs in `next` */
+	uint64_t asked_pages; /* of spares and blocks in use, which have theirs in `next` */
 	uint64_t peak_pages;  /* the most of them since the last trim */
 	bool was_given;
 	uint8_t *mark;
@@ -38,7 +41,10 @@ static struct {
 	uint32_t free[ORDERS];
 	/* Blocks that give their memory back, linked by `next`, with their order in `prev`. */
 	uint32_t leaving_first, leaving_last;
-	uint32_t left_pages; /* of the first */
+	uint32_t left_pages;              /* of the first */
+	uint32_t spares[SLICE_ORDER + 1]; /* by order, linked by `prev` */
+	uint64_t spare_pages, spare_pages_max;
+	uint32_t wanted_orders; /* a bit for each that was asked for since slab_limit_spares() */
 } slab;
 
 static void free_push(uint32_t page, unsigned order)
@@ -113,32 +119,6 @@ uint64_t slab_block_bytes(uint64_t bytes)
 	return (uint64_t)1 << (order_for(bytes) + PAGE_SHIFT);
 }
 
-uint32_t slab_take(uint64_t bytes)
-{
-	unsigned want = order_for(bytes), order = want;
-	while (order < ORDERS && !slab.free[order])
-		order++;
-	if (order >= ORDERS)
-		return 0;
-	uint32_t page = slab.free[order];
-	free_remove(page, order);
-	while (order > want) {
-		order--;
-		free_push(page + (1u << order), order);
-	}
-	slab.mark[page] = (uint8_t)(MARK_USED | order);
-	slab.next[page] = (uint32_t)pages_for(bytes);
-	slab.asked_pages += slab.next[page];
-	if (slab.asked_pages > slab.peak_pages)
-		slab.peak_pages = slab.asked_pages;
-	slab.used += (uint64_t)1 << (order + PAGE_SHIFT);
-	struct proxy_stats *st = proxy_stats();
-	st->slab_bytes_used = slab.used;
-	if (slab.used > st->slab_bytes_peak)
-		st->slab_bytes_peak = slab.used;
-	return page * ((1u << PAGE_SHIFT) / SLAB_UNIT);
-}
-
 static void punch(uint32_t page, unsigned order)
 {
 	(void)region_punch(slab.base, (uint64_t)page << PAGE_SHIFT,
@@ -158,8 +138,6 @@ void slab_trim(void)
 /* The block, whose mark is 0, becomes free. */
 static void make_free(uint32_t page, unsigned order)
 {
-	slab.used -= (uint64_t)1 << (order + PAGE_SHIFT);
-	proxy_stats()->slab_bytes_used = slab.used;
 	while (order + 1 < ORDERS) {
 		uint32_t buddy = page ^ (1u << order);
 		if (buddy == 0 || buddy >= slab.pages || slab.mark[buddy] != (MARK_FREE | order))
@@ -169,7 +147,92 @@ static void make_free(uint32_t page, unsigned order)
 		order++;
 	}
 	free_push(page, order);
+}
+
+static void count_given(unsigned order)
+{
+	slab.used -= (uint64_t)1 << (order + PAGE_SHIFT);
+	proxy_stats()->slab_bytes_used = slab.used;
 	slab.was_given = true;
+}
+
+/* Returns the first page of a block, or 0. */
+static uint32_t take_free(unsigned want)
+{
+	unsigned order = want;
+	while (order < ORDERS && !slab.free[order])
+		order++;
+	if (order >= ORDERS)
+		return 0;
+	uint32_t page = slab.free[order];
+	free_remove(page, order);
+	while (order > want) {
+		order--;
+		free_push(page + (1u << order), order);
+	}
+	slab.next[page] = 0;
+	return page;
+}
+
+static uint32_t take_spare(unsigned order)
+{
+	uint32_t page = order <= SLICE_ORDER ? slab.spares[order] : 0;
+	if (page) {
+		slab.spares[order] = slab.prev[page];
+		slab.spare_pages -= slab.next[page];
+	}
+	return page;
+}
+
+static void release(uint32_t page, unsigned order)
+{
+	slab.asked_pages -= slab.next[page];
+	if (order > WARM_ORDER)
+		punch(page, order);
+	make_free(page, order);
+}
+
+static void release_spares(uint32_t kept_orders)
+{
+	for (unsigned order = 0; order <= SLICE_ORDER; order++) {
+		while (!(kept_orders >> order & 1) && slab.spares[order])
+			release(take_spare(order), order);
+	}
+}
+
+void slab_limit_spares(uint64_t bytes)
+{
+	slab.spare_pages_max = bytes >> PAGE_SHIFT;
+	release_spares(slab.spare_pages <= slab.spare_pages_max ? slab.wanted_orders : 0);
+	slab.wanted_orders = 0;
+}
+
+uint32_t slab_take(uint64_t bytes)
+{
+	unsigned order = order_for(bytes);
+	uint32_t page = take_spare(order), pages = (uint32_t)pages_for(bytes);
+	if (!page)
+		page = take_free(order);
+	if (!page && slab.spare_pages > 0) {
+		release_spares(0);
+		page = take_free(order);
+	}
+	if (!page)
+		return 0;
+	slab.wanted_orders |= 1u << order;
+	slab.mark[page] = (uint8_t)(MARK_USED | order);
+	if (pages > slab.next[page]) {
+		slab.asked_pages += pages - slab.next[page];
+		slab.next[page] = pages;
+	}
+	if (slab.asked_pages > slab.peak_pages)
+		slab.peak_pages = slab.asked_pages;
+	slab.used += (uint64_t)1 << (order + PAGE_SHIFT);
+	struct proxy_stats *st = proxy_stats();
+	st->slab_bytes_used = slab.used;
+	if (slab.used > st->slab_bytes_peak)
+		st->slab_bytes_peak = slab.used;
+	return page * ((1u << PAGE_SHIFT) / SLAB_UNIT);
 }
 
 static void leave(uint32_t page, unsigned order)
@@ -194,6 +257,7 @@ bool slab_step(void)
 	if (slab.left_pages == 1u << order) {
 		slab.leaving_first = slab.next[page];
 		slab.left_pages = 0;
+		count_given(order);
 		make_free(page, order);
 	}
 	return slab.leaving_first != 0;
@@ -205,14 +269,19 @@ void slab_give(uint32_t unit)
 	BH_ASSERT(page < slab.pages && slab.mark[page] & MARK_USED);
 	unsigned order = slab.mark[page] & MARK_ORDER;
 	slab.mark[page] = 0;
-	slab.asked_pages -= slab.next[page];
 	if (order > SLICE_ORDER) {
+		slab.asked_pages -= slab.next[page];
 		leave(page, order);
 		return;
 	}
-	if (order > WARM_ORDER)
-		punch(page, order);
-	make_free(page, order);
+	count_given(order);
+	if (order <= WARM_ORDER || slab.spare_pages + slab.next[page] > slab.spare_pages_max) {
+		release(page, order);
+		return;
+	}
+	slab.spare_pages += slab.next[page];
+	slab.prev[page] = slab.spares[order];
+	slab.spares[order] = page;
 }
 
 bool slab_was_given(void)

@@ -14,7 +14,7 @@ void *slab_at(uint32_t unit);
 /* Unit of a block that starts at `ptr`, 0 if ptr is not the start of one in use. */
 uint32_t slab_unit_of(const void *ptr);
 uint64_t slab_used(void);
-/* The same without the rounding, whose pages are never touched. */
+/* The same with the spares, but without the rounding, whose pages are never touched. */
 uint64_t slab_asked_bytes(void);
 /* About what slab_trim() would return. */
 uint64_t slab_freed_bytes(void);
@@ -22,6 +22,9 @@ uint64_t slab_freed_bytes(void);
 uint64_t slab_touched_bytes(uint64_t bytes);
 /* Gives the memory of all free blocks back to the kernel. */
 void slab_trim(void);
+/* Sets how much memory spare blocks may keep, and frees those of sizes that nobody has asked for
+ * since the last call. */
+void slab_limit_spares(uint64_t bytes);
 /* Once a turn: a slice of what large blocks that were given back give back to the kernel. True if
  * there is more. */
 bool slab_step(void);
