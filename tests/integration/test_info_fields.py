@@ -29,6 +29,8 @@ def test_watchers(node):
     await_fields(node, wire, watching_clients=2, total_watched_keys=4)
     first.pipeline([("MULTI",), ("GET", "a"), ("EXEC",)])
     await_fields(node, wire, watching_clients=1, total_watched_keys=2)
+    wire("MSET", "a", 1, "d", 1)  # the transaction will fail, so its keys need no more watching
+    await_fields(node, wire, watching_clients=1, total_watched_keys=0)
     second.close()
     await_fields(node, wire, watching_clients=0, total_watched_keys=0)
 

@@ -10,7 +10,7 @@
 enum { BUCKETS = 4096, KEY_BUCKETS_MIN = 4096 };
 
 struct watch {
-	struct watch *next_of_key; /* in its bucket */
+	struct watch *next_of_key, **place; /* in its bucket, and the pointer to it there */
 	struct watch *next_of_watcher;
 	struct watcher *watcher;
 	struct key key; /* over `bytes` */
@@ -131,6 +131,9 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	effect_tap_pass(&t->tap, e);
 }
 
+static void forget_keys(struct watch_table *t, struct watcher *watcher);
+
+/* A dirty watcher needs its keys no more, so that the next change of a key does not meet it. */
 void watch_settle(struct shard *sh, bool is_committed)
 {
 	struct watch_table *t = sh->watches;
@@ -139,6 +142,8 @@ void watch_settle(struct shard *sh, bool is_committed)
 		t->marked = w->next_marked;
 		w->is_marked = false;
 		w->is_dirty |= is_committed;
+		if (is_committed && !w->claims)
+			forget_keys(t, w);
 	}
 }
 
@@ -208,6 +213,27 @@ static bool is_watched(const struct watch_table *t, unsigned db, const struct ke
 	return w != NULL;
 }
 
+static void link_key(struct watch_table *t, struct watch *w)
+{
+	w->place = bucket_of_key(t, &w->key);
+	w->next_of_key = *w->place;
+	if (w->next_of_key)
+		w->next_of_key->place = &w->next_of_key;
+	*w->place = w;
+}
+
+/* Walks both chains side by side, so that the shorter one ends the search. */
+static bool has_watch(const struct watch_table *t, const struct watcher *watcher, unsigned db,
+		      const struct key *k)
+{
+	const struct watch *of_key = *bucket_of_key(t, k), *own = watcher->first;
+	for (; of_key && own; of_key = of_key->next_of_key, own = own->next_of_watcher) {
+		if ((of_key->watcher == watcher && is_about(of_key, db, k)) || is_about(own, db, k))
+			return true;
+	}
+	return false;
+}
+
 static void make_room(struct watch_table *t)
 {
 	if (t->watches < t->key_buckets)
@@ -218,10 +244,9 @@ static void make_room(struct watch_table *t)
 	t->by_key = mem_calloc(t->key_buckets, sizeof(struct watch *));
 	for (uint64_t i = 0; i < old_buckets; i++) {
 		while (old[i]) {
-			struct watch *w = old[i], **bucket = bucket_of_key(t, &w->key);
+			struct watch *w = old[i];
 			old[i] = w->next_of_key;
-			w->next_of_key = *bucket;
-			*bucket = w;
+			link_key(t, w);
 		}
 	}
 	mem_free(old);
@@ -238,11 +263,8 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 		t->watchers++;
 	}
 	make_room(t);
-	struct watch **bucket = bucket_of_key(t, k);
-	for (struct watch *w = *bucket; w; w = w->next_of_key) {
-		if (w->watcher == watcher && is_about(w, db, k))
-			return false;
-	}
+	if (has_watch(t, watcher, db, k))
+		return false;
 	sh->page->stats.watched_keys += !is_watched(t, db, k);
 	struct watch *w = mem_calloc(1, sizeof(*w) + k->len);
 	const struct entry *e = keyspace_find(sh, db, k);
@@ -256,8 +278,7 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 	watcher->first = w;
 	watcher->count++;
 	watcher->bytes += WATCH_KEY_OVERHEAD + k->len;
-	w->next_of_key = *bucket;
-	*bucket = w;
+	link_key(t, w);
 	t->watches++;
 	return true;
 }
@@ -298,12 +319,23 @@ int64_t watch_look(struct shard *sh, const struct watcher_id *id)
 
 static void unlink_key(struct watch_table *t, struct watch *w)
 {
-	struct watch **at = bucket_of_key(t, &w->key);
-	while (*at != w)
-		at = &(*at)->next_of_key;
-	*at = w->next_of_key;
+	*w->place = w->next_of_key;
+	if (w->next_of_key)
+		w->next_of_key->place = w->place;
 	t->watches--;
 	t->sh->page->stats.watched_keys -= !is_watched(t, w->db, &w->key);
+}
+
+static void forget_keys(struct watch_table *t, struct watcher *watcher)
+{
+	while (watcher->first) {
+		struct watch *w = watcher->first;
+		watcher->first = w->next_of_watcher;
+		unlink_key(t, w);
+		mem_free(w);
+	}
+	watcher->count = 0;
+	watcher->bytes = 0;
 }
 
 static void unmark(struct watch_table *t, struct watcher *watcher)
@@ -321,12 +353,7 @@ static void remove_at(struct watch_table *t, struct watcher **at)
 	struct watcher *watcher = *at;
 	*at = watcher->next;
 	unmark(t, watcher);
-	while (watcher->first) {
-		struct watch *w = watcher->first;
-		watcher->first = w->next_of_watcher;
-		unlink_key(t, w);
-		mem_free(w);
-	}
+	forget_keys(t, watcher);
 	mem_free(watcher);
 	t->watchers--;
 }
