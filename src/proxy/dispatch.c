@@ -514,8 +514,9 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	}
 	if (is_held(c, cmd, argc, argv))
 		return DISPATCH_HELD;
-	if (c->first && ((cmd->flags & CMD_BARRIER) || awaits_earlier(c) ||
-			 transaction_must_wait(c, cmd) || blocked_may_wait(cmd, argc, argv)))
+	if (c->first &&
+	    (((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc)) || awaits_earlier(c) ||
+	     transaction_must_wait(c, cmd) || blocked_may_wait(cmd, argc, argv)))
 		return DISPATCH_WAIT;
 	int confined = (cmd->flags & CMD_SCRIPT) ? scripts_confined_shard(cmd, argc, argv) : -1;
 	uint64_t message_shards = message_shards_of(c, cmd, argv, confined);

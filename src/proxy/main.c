@@ -194,6 +194,7 @@ static void start(void)
 		page->stats.client_memory_largest = page->stats.migrations = page->stats.migrators =
 			0;
 	page->peer_waits = 0;
+	page->event_audiences = 0;
 	stats_start();
 	coalesce_start();
 	const struct settings *s = &proxy.settings;

@@ -233,6 +233,22 @@ def test_pipelines(server):
         assert mine == sorted(mine) and len(mine) == 250
 
 
+@pytest.mark.parametrize("prefix", ["", "P", "S"])
+def test_pipelined_commands_of_one_name(server, prefix):
+    """They are told to the shards together, but answered as if one by one; an error keeps its place."""
+    wire, publisher = server.wire(), server.wire()
+    names = [f"channel{i}".encode() for i in range(3000)]
+    joins, leaves = f"{prefix}SUBSCRIBE", f"{prefix}UNSUBSCRIBE"
+    got = wire.pipeline([(joins, name) for name in names[:100]] + [(joins,)] + [(joins, name) for name in names[99:]])
+    assert "wrong number of arguments" in str(got.pop(100))
+    assert [(g[1], g[2]) for g in got] == [(names[i], i + 1) for i in [*range(100), *range(99, 3000)]]
+    assert publisher.pipeline([("SPUBLISH" if prefix == "S" else "PUBLISH", name, 1) for name in names[::10]]) == [1] * 300
+    assert [wire.read()[-2] for _ in range(300)] == names[::10]
+    got = wire.pipeline([(leaves, name) for name in [names[0], *names[:-1]]] + [(leaves,), ("PING",)])
+    assert [(g[1], g[2]) for g in got[:-1]] == [(names[i], 2999 - i) for i in [0, *range(3000)]] and got[-1] == "PONG"
+    assert publisher("SPUBLISH" if prefix == "S" else "PUBLISH", names[5], 1) == 0
+
+
 def test_client_list_tells(server):
     wire, asker = server.wire(), server.wire()
     ident = wire("CLIENT", "ID")

@@ -36,11 +36,11 @@ def names_on_all_shards(cluster, count):
     return random.Random(1).choices(names, k=count)
 
 
-def subscribe(cluster):
+def subscribe(cluster, command=("PSUBSCRIBE", "*")):
     """Returns a publisher on proxy 0 and a subscriber on each proxy."""
     (publisher, near), (far, _) = connect(cluster, 2)
     for wire in near, far:
-        call(wire, "PSUBSCRIBE", "*")
+        call(wire, *command)
     return publisher, (near, far)
 
 
@@ -68,6 +68,16 @@ def test_keyspace_events_arrive_in_order(make_cluster, form):
     keys = names_on_all_shards(cluster, 40)
     with stopped(cluster, "proxy", 1):
         run(writer, form, [("SET", key, "value") for key in keys])
+    expect(subscribers, keys)
+
+
+@pytest.mark.parametrize("command", [("SUBSCRIBE", "__keyevent@0__:set"), ("PSUBSCRIBE", "__keyevent@*"),
+                                     ("PSUBSCRIBE", "_?keyevent*"), ("PSUBSCRIBE", "__[k]ey*")])
+def test_every_subscription_that_gets_events_has_them_ordered(make_cluster, command):
+    cluster = make_cluster(**NODE, notify_keyspace_events="E$")
+    writer, subscribers = subscribe(cluster, command)
+    keys = names_on_all_shards(cluster, 40)
+    run(writer, "pipeline", [("SET", key, "value") for key in keys])
     expect(subscribers, keys)
 
 

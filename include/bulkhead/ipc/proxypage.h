@@ -132,6 +132,7 @@ struct proxypage {
 	_Alignas(64) _Atomic uint64_t claimed_bytes;
 	_Atomic uint64_t claimed_sample;
 	_Atomic uint64_t subscription_bytes;
+	_Atomic uint64_t event_audiences; /* subscribed names that may get keyspace events */
 	/* For gossip, under `writers = primary`. */
 	_Atomic uint64_t routes_drained; /* mesh/routes.h */
 	_Atomic uint64_t alive_ms;       /* monotonic; stored several times a second */

@@ -39,6 +39,24 @@ static bool is_of_events(const char *name, uint32_t len)
 					    memcmp(name, event, sizeof(event) - 1) == 0);
 }
 
+/* For a pattern, only the text in front of its first special character is compared. */
+static bool may_hear_events(const struct audience *a)
+{
+	static const char common[] = "__key";
+	if (a->kind != CHANNEL_PATTERN)
+		return a->kind == CHANNEL_EXACT && is_of_events(a->name, a->len);
+	uint32_t i = 0;
+	while (i < a->len && common[i] != '\0' && a->name[i] == common[i])
+		i++;
+	return common[i] == '\0' || (i < a->len && memchr("*?[\\", a->name[i], 4) != NULL);
+}
+
+static void count_event_audience(const struct audience *a, int change)
+{
+	if (may_hear_events(a))
+		proxy.page->event_audiences = proxy.page->event_audiences + (uint64_t)change;
+}
+
 uint64_t audience_shards(enum channel_kind kind, const void *name, uint32_t len)
 {
 	if (kind == CHANNEL_PATTERN || kind == CHANNEL_PREFIX ||
@@ -85,6 +103,7 @@ static struct audience *create(enum channel_kind kind, const void *name, uint32_
 	list_init(&a->staying);
 	list_init(&a->changing);
 	table_add(&audiences, &a->node, hash_of(kind, name, len));
+	count_event_audience(a, 1);
 	if (kind == CHANNEL_PATTERN)
 		list_append(&patterns, &a->patterns);
 	else if (kind == CHANNEL_PREFIX)
@@ -115,6 +134,7 @@ static void consider(struct audience *a)
 	    !list_empty(&a->changing))
 		return;
 	table_remove(&audiences, &a->node);
+	count_event_audience(a, -1);
 	remove_untold(a);
 	list_remove(&a->patterns);
 	mem_free(a);

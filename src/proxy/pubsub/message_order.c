@@ -25,7 +25,7 @@ bool message_order_has_events(uint32_t flags)
 	    !((flags & CMD_READONLY) && (events & NOTIFY_MISS)))
 		return false;
 	for (unsigned i = 0; i < proxy.page_count; i++) {
-		if (__atomic_load_n(&proxy.pages[i]->stats.pubsub_clients, __ATOMIC_RELAXED) != 0)
+		if (proxy.pages[i]->event_audiences != 0)
 			return true;
 	}
 	return false;

@@ -4,6 +4,8 @@
  * reply, a confirmation for each name, leaves when all shards concerned have answered: from then on
  * every message that counts the client reaches it. Messages for a subscription that some of its
  * shards know already are held back until then.
+ *
+ * Pipelined commands of one name join the one under way, as if it had had their arguments too.
  */
 #include "pubsub/pubsub.h"
 
@@ -25,7 +27,8 @@
 #include "stats/stats.h"
 
 enum { NAME_BYTES_MAX = 1 << 20, NAME_SLAB_SHARE = 8 };
-enum { FEW_BYTES = 8 << 10 }; /* of subscriptions that a client may have on a full node */
+enum { JOINED_BYTES_MAX = 64 << 10 }; /* of confirmations that wait for each other */
+enum { FEW_BYTES = 8 << 10 };         /* of subscriptions that a client may have on a full node */
 
 struct pubsub {
 	struct list subscriptions[CHANNEL_KINDS];
@@ -34,6 +37,7 @@ struct pubsub {
 	/* the command under way */
 	struct pending *reply; /* NULL: there is none */
 	uint32_t changing;     /* subscriptions that it waits for */
+	bool is_joined;        /* by later commands */
 	struct buf confirmations, held;
 };
 
@@ -102,6 +106,14 @@ bool pubsub_refuses(struct client *c, const struct command *cmd)
 		      "QUIT / RESET are allowed in this context",
 		      cmd->name);
 	return true;
+}
+
+bool pubsub_may_join(const struct client *c, const struct command *cmd, uint32_t argc)
+{
+	const struct pubsub *ps = c->pubsub;
+	return ps && ps->reply && c->first == ps->reply && c->last == ps->reply &&
+	       cmd->id == ps->reply->command && (cmd->flags & CMD_PUBSUB) && argc > 1 &&
+	       ps->confirmations.len < JOINED_BYTES_MAX;
 }
 
 static struct pubsub *state_of(struct client *c)
@@ -189,6 +201,8 @@ static void finish(struct client *c)
 	struct pubsub *ps = c->pubsub;
 	struct pending *p = ps->reply;
 	ps->reply = NULL;
+	ps->changing = 0;
+	ps->is_joined = false;
 	if (pending_wants_reply(p))
 		buf_append(&p->reply, ps->confirmations.data, ps->confirmations.len);
 	buf_free(&ps->confirmations);
@@ -223,8 +237,9 @@ static void report_undone(struct client *c, const char *error)
 	buf_clear(&ps->confirmations);
 	resp_write_error(&ps->confirmations, error);
 	stats_count_error(error, strlen(error));
-	if (c->answering && ps->held.len > 0)
-		c->flags |= CLIENT_CLOSE_AFTER_REPLY; /* during EXEC, all messages are held */
+	/* During EXEC all messages are held, and one error cannot answer several commands. */
+	if ((c->answering && ps->held.len > 0) || ps->is_joined)
+		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
 	c->pending_bytes -= ps->held.len;
 	buf_free(&ps->held);
 	if ((c->tracking.options & TRACKING_BCAST) && ps->count[CHANNEL_PREFIX] == 0)
@@ -275,6 +290,11 @@ static void reply(struct client *c, enum channel_kind kind, uint64_t shards)
 	struct pubsub *ps = c->pubsub;
 	if (kind == CHANNEL_PREFIX) {
 		reply_ok_when_known(c, shards);
+		return;
+	}
+	if (ps->reply) {
+		ps->reply->shard_mask |= shards;
+		ps->is_joined = true;
 		return;
 	}
 	if (ps->changing == 0) {
@@ -376,7 +396,6 @@ bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n, cons
 		return false;
 	}
 	struct pubsub *ps = state_of(c);
-	ps->changing = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct arg *a = &names[i];
 		if (!subscription_find(c, kind, a->ptr, a->len)) {
@@ -439,9 +458,8 @@ static uint64_t leave_all(struct client *c, enum channel_kind kind)
 void pubsub_unsubscribe(struct client *c, enum channel_kind kind, uint32_t n,
 			const struct arg *names)
 {
-	struct pubsub *ps = state_of(c);
 	uint64_t shards = 0;
-	ps->changing = 0;
+	(void)state_of(c);
 	if (n == 0)
 		shards = leave_all(c, kind);
 	for (uint32_t i = 0; i < n; i++) {

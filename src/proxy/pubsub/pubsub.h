@@ -21,6 +21,8 @@ bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n,
 /* The opposite; without names: all of the kind. */
 void pubsub_unsubscribe(struct client *c, enum channel_kind kind, uint32_t n,
 			const struct arg *names);
+/* Returns true if the command need not wait for the client's command under way. */
+bool pubsub_may_join(const struct client *c, const struct command *cmd, uint32_t argc);
 /* Adds subscriptions that the shards count already, without a reply. Returns false if a name is
  * too long or repeated. */
 bool pubsub_restore(struct client *c, enum channel_kind kind, uint32_t n, const struct arg *names);
