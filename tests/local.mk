@@ -321,6 +321,8 @@ EXTRA_DIST += \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
 	tests/bench/shapes.py \
+	tests/bench/sweep.py \
+	tests/bench/sweep_commands.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \
 	tests/redis-tcl-member.skip \
@@ -562,6 +564,7 @@ EXTRA_DIST += \
 	tests/tools/test_layers.py \
 	tests/tools/test_lint.py \
 	tests/tools/test_runner.py \
+	tests/tools/test_sweep.py \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \
 	tests/unit/harness.c \
 	tests/model/commands.h \

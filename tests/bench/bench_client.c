@@ -9,7 +9,8 @@
  * TLS and does not verify the server.
  *
  * The commands are RESP as it goes over the wire; each "__rand_int__" in them becomes a number
- * below NUMBERS (100000), of twelve digits, another one every time.
+ * below NUMBERS (100000), of twelve digits, another one every time. Each "__same_int__"
+ * repeats the number before it.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -31,7 +32,7 @@
 #include "bulkhead/tls/stream.h"
 
 enum { NUMBERS = 100000, DIGITS = 12, READ_BYTES = 64 << 10, EVENTS = 64 };
-static const char placeholder[] = "__rand_int__";
+static const char placeholder[] = "__rand_int__", repetition[] = "__same_int__";
 _Static_assert(sizeof(placeholder) - 1 == DIGITS, "replaced in place");
 
 struct client {
@@ -46,7 +47,10 @@ struct client {
 
 static struct {
 	struct buf commands;
-	size_t *places; /* of placeholders */
+	struct place {
+		size_t at;
+		bool is_new;
+	} * places; /* of placeholders */
 	size_t place_count;
 	struct rng rng;
 	struct tls_context *tls;
@@ -60,21 +64,30 @@ static struct {
 static void find_places(void)
 {
 	char *p = load.commands.data, *end = p + load.commands.len;
-	while ((p = memmem(p, (size_t)(end - p), placeholder, DIGITS)) != NULL) {
+	while ((p = memchr(p, '_', (size_t)(end - p))) != NULL && end - p >= DIGITS) {
+		bool is_new = memcmp(p, placeholder, DIGITS) == 0;
+		if (!is_new && memcmp(p, repetition, DIGITS) != 0) {
+			p++;
+			continue;
+		}
 		load.places =
 			mem_realloc(load.places, (load.place_count + 1) * sizeof(*load.places));
-		load.places[load.place_count++] = (size_t)(p - load.commands.data);
+		load.places[load.place_count++] =
+			(struct place){ (size_t)(p - load.commands.data), is_new };
 		p += DIGITS;
 	}
 }
 
 static void send_request(struct client *c)
 {
+	uint64_t number = 0;
 	for (size_t i = 0; i < load.place_count; i++) {
-		char *at = load.commands.data + load.places[i] + DIGITS;
-		for (uint64_t n = rng_below(&load.rng, load.numbers); n > 0; n /= 10)
+		char *at = load.commands.data + load.places[i].at + DIGITS;
+		if (load.places[i].is_new)
+			number = rng_below(&load.rng, load.numbers);
+		for (uint64_t n = number; n > 0; n /= 10)
 			*--at = (char)('0' + n % 10);
-		while (at > load.commands.data + load.places[i])
+		while (at > load.commands.data + load.places[i].at)
 			*--at = '0';
 	}
 	c->sent_ns = clock_mono_ns();

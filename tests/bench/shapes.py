@@ -81,9 +81,9 @@ class Result(NamedTuple):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rows", default=".*", metavar="REGEX,...",
-                        help="of shapes: " + " ".join(row.name for row in ROWS))
-    parser.add_argument("--peers", default=",".join(PEERS), help="of shapes (default: %(default)s)")
-    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for shapes")
+                        help="of the sweep, or of shapes: " + " ".join(row.name for row in ROWS))
+    parser.add_argument("--peers", default=",".join(PEERS), help="of shapes and the sweep (default: %(default)s)")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for shapes and the sweep")
 
 
 def select_rows(patterns: str) -> list[Row]:
@@ -175,17 +175,25 @@ def print_row(row: Row, ours: list[Result], peers: dict[str, list[Result]], noop
           f"| {ceiling:.2f} × | {cpu(peers[fastest]):.1f} | {cpu(ours):.1f} |", flush=True)
 
 
-def run(bench: ModuleType, options: argparse.Namespace) -> None:
-    rows, names = select_rows(options.rows), options.peers.split(",")
+def start_servers(bench: ModuleType, options: argparse.Namespace, stack: contextlib.ExitStack) -> list[Any]:
+    """Returns Bulkhead and the peers, which run until the stack is closed."""
+    names = options.peers.split(",")
     if not set(names) <= set(PEERS):
         sys.exit("--peers: choose from " + ", ".join(PEERS))
     settings = {name: value for name, _, value in (pair.partition("=") for pair in options.set)}
+    servers = []
+    for name in [None, *names]:
+        servers.append(start_peer(bench, name) if name else bench.bulkhead(options, settings=settings))
+        stack.callback(servers[-1].stop)
+    return servers
+
+
+def run(bench: ModuleType, options: argparse.Namespace) -> None:
+    rows = select_rows(options.rows)
     with contextlib.ExitStack() as stack:
-        servers = []
-        for name in [None, *names]:
-            servers.append(start_peer(bench, name) if name else bench.bulkhead(options, settings=settings))
-            stack.callback(servers[-1].stop)
-            fill(bench, servers[-1], rows)
+        servers = start_servers(bench, options, stack)
+        for server in servers:
+            fill(bench, server, rows)
         print("\n| load | connections × pipeline | fastest peer | its rps | Bulkhead rps | throughput | range "
               "| no-op server | peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 10 + "|")
         for row in rows:

@@ -1,0 +1,203 @@
+"""Throughput of every data command in many shapes, beside Redis 8.8 and Valkey 9.1, for scripts/bench.
+
+A row is a command with a wrapper, a placement of its keys, a value size, a number of connections and a pipeline depth.
+There are tens of thousands, so a seeded sample is measured, in which all commands appear equally often.
+"""
+import argparse
+import contextlib
+import hashlib
+import itertools
+import random
+import re
+import statistics
+import subprocess
+import sys
+from collections.abc import Iterator
+from types import ModuleType
+from typing import Any, NamedTuple
+
+import shapes
+import sweep_commands
+
+WRAPPERS = ("plain", "multi", "watch", "publish", "eval", "eval-argv", "fcall")
+SIZES = (16, 1000, 16_000, 100_000, 500_000, 4_000_000)
+SIZE_WEIGHTS = (8, 4, 1, 1, 1, 1)
+CONNECTIONS, PIPELINES = (1, 8, 50), (1, 32)
+BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX = 4_000_000, 50_000_000  # of one connection's values, and of all
+DATA_BYTES, NUMBERS_MAX = 64_000_000, 1000  # of values in the server; sets of keys
+SECONDS, WARMUP_SECONDS, WORST_ROWS = 0.1, 0.05, 25
+KEYS = ("A", "B", "C")
+RANDOM, SAME = b"__rand_int__", b"__same_int__"
+
+Command = list[bytes]
+
+
+class Row(NamedTuple):
+    command: str
+    wrapper: str
+    is_spread: bool  # its keys have different hash tags
+    size: int
+    connections: int
+    pipeline: int
+
+    @property
+    def name(self) -> str:
+        placement = "spread" if self.is_spread else "tagged"
+        return f"{self.command}-{self.wrapper}-{placement}-{self.size}-{self.connections}x{self.pipeline}"
+
+    @property
+    def numbers(self) -> int:
+        return min(NUMBERS_MAX, DATA_BYTES // (len(KEYS) * self.size))
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--sample", type=int, default=300, help="how many rows the sweep measures (default: %(default)s)")
+    parser.add_argument("--seed", type=int, default=1, help="of that sample")
+
+
+def rows_of(name: str, kind: str, commands: list[list[str]]) -> Iterator[Row]:
+    words = {word for command in commands for word in command}
+    has_values = "V" in words or "V" in sweep_commands.FILLS[kind].split()
+    placements = (False, True) if len(words.intersection(KEYS)) > 1 else (False,)
+    for row in itertools.starmap(Row, itertools.product([name], WRAPPERS, placements, SIZES if has_values else SIZES[:1],
+                                                        CONNECTIONS, PIPELINES)):
+        batch_bytes = row.size * row.pipeline
+        if batch_bytes <= BATCH_BYTES_MAX and batch_bytes * row.connections <= IN_FLIGHT_BYTES_MAX:
+            yield row
+
+
+def sample(patterns: str, count: int, seed: int) -> list[Row]:
+    rng, wanted = random.Random(seed), re.compile("|".join(patterns.split(",")))
+    by_command = []
+    for name, recipe in sweep_commands.recipes().items():
+        rows = [row for row in rows_of(name, *recipe) if wanted.fullmatch(row.name)]
+        by_command.append(sorted(rows, key=lambda row: rng.expovariate(SIZE_WEIGHTS[SIZES.index(row.size)])))
+    rng.shuffle(by_command)
+    return [row for turn in itertools.zip_longest(*by_command) for row in turn if row][:count]
+
+
+# ---- what a row sends ----
+
+
+def key_name(key: str, row: Row, number: bytes) -> bytes:
+    return b"%s:{%s%s}" % (key.encode(), key.encode() if row.is_spread else b"", number)
+
+
+def filled_in(command: list[str], row: Row, number: bytes) -> Command:
+    known = {key: key_name(key, row, number) for key in KEYS} | {"V": b"x" * row.size, "N": number}
+    return [known.get(word, word.encode()) for word in command]
+
+
+def script_of(commands: list[list[str]], row: Row, keys: list[str]) -> bytes:
+    """ARGV holds the number and the value."""
+    known = {"N": "ARGV[1]", "V": "ARGV[2]"}
+    for i, key in enumerate(keys):
+        built = "'" + key_name(key, row, b"' .. ARGV[1] .. '").decode() + "'"
+        known[key] = built if row.wrapper == "eval-argv" else f"KEYS[{i + 1}]"
+    calls = [f"redis.call({', '.join(known.get(word, repr(word)) for word in command)})" for command in commands]
+    return " ".join([*calls[:-1], "return", calls[-1]]).encode()
+
+
+def wrapped(commands: list[list[str]], row: Row) -> tuple[list[Command], list[Command]]:
+    """Returns what must be sent once, and one request."""
+    words = {word for command in commands for word in command}
+    keys = [key for key in KEYS if key in words]
+    names = [key_name(key, row, SAME) for key in keys]
+    plain = [filled_in(command, row, SAME) for command in commands]
+    script, values = script_of(commands, row, keys), [SAME, *([b"x" * row.size] if "V" in words else [])]
+    declared = [b"%d" % len(names), *names, *values]
+    if row.wrapper == "fcall":
+        name = b"f" + hashlib.sha1(script).hexdigest().encode()
+        library = b"#!lua name=sweep\nredis.register_function('%s', function(KEYS, ARGV) %s end)" % (name, script)
+        return [[b"FUNCTION", b"LOAD", b"REPLACE", library]], [[b"FCALL", name, *declared]]
+    return [], {"plain": plain,
+                "multi": [[b"MULTI"], *plain, [b"EXEC"]],
+                "watch": [[b"WATCH", *(names or [key_name("A", row, SAME)])], [b"MULTI"], *plain, [b"EXEC"]],
+                "publish": [*plain, [b"PUBLISH", b"changes", SAME]],
+                "eval": [[b"EVAL", script, *declared]],
+                "eval-argv": [[b"EVAL", script, b"0", *values]]}[row.wrapper]
+
+
+def fills(kind: str, commands: list[list[str]], row: Row) -> Iterator[Command]:
+    yield [b"FLUSHALL"]
+    keys = ("A", "B") if any("B" in command for command in commands) else ("A",)
+    for number, key, command in itertools.product(range(row.numbers), keys, sweep_commands.FILLS[kind].split(";")):
+        yield filled_in([key if word == "K" else word for word in command.split()], row, b"%012d" % number)
+
+
+# ---- measuring ----
+
+
+def send(bench: ModuleType, server: Any, row: Row, request: list[Command], seconds: float) -> tuple[float, int]:
+    """Returns the requests per second and the number of errors."""
+    encoded = b"".join(map(bench.encode, request)).replace(SAME, RANDOM, 1)
+    arguments = (server.port, row.connections, shapes.REQUESTS_MAX, row.pipeline * len(request), row.numbers)
+    done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), *map(str, arguments)],
+                          input=row.pipeline * encoded, stdout=subprocess.PIPE, check=True, timeout=120)
+    batches_per_second, _, _, errors = done.stdout.split()
+    return float(batches_per_second) * row.pipeline, int(errors)
+
+
+def prepare(bench: ModuleType, server: Any, row: Row) -> list[Command] | None:
+    """Returns the row's request, or None if the server answers it with errors.
+
+    One connection tries it. Several may get errors later, for example when two of them rename the same key."""
+    kind, commands = sweep_commands.recipes()[row.command]
+    once, request = wrapped(commands, row)
+    bench.pipeline_all(server, itertools.chain(fills(kind, commands, row), once))
+    for tried in (wrapped(commands, row._replace(wrapper="plain"))[1], request):  # EXEC would hide an error
+        if send(bench, server, row._replace(connections=1, pipeline=1), tried, 0.005)[1]:
+            return None
+    send(bench, server, row, request, WARMUP_SECONDS)
+    return request
+
+
+def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, seconds: float) -> tuple[float, str] | None:
+    """Returns the median ratio to the fastest peer and its name; None if no peer has the command."""
+    ours, peers = servers[0], servers[1:]
+    requests = {}
+    for server in servers:
+        with shapes.alone(server, peers):
+            if request := prepare(bench, server, row):
+                requests[server] = request
+    if ours not in requests:
+        sys.exit(f"Bulkhead answers {row.name} with errors")
+    rates: dict[Any, list[float]] = {server: [] for server in requests}
+    for _, server in itertools.product(range(rounds), requests):
+        with shapes.alone(server, peers):
+            rates[server].append(send(bench, server, row, requests[server], seconds)[0])
+    own = rates.pop(ours)
+    if not rates:
+        return None
+    fastest = max(rates, key=lambda peer: statistics.median(rates[peer]))
+    return statistics.median(a / b for a, b in zip(own, rates[fastest])), fastest.name
+
+
+def report(results: dict[Row, tuple[float, str]]) -> None:
+    ratios = {row: ratio for row, (ratio, _) in results.items()}
+    print(f"\n{len(ratios)} rows. Geometric mean: **{statistics.geometric_mean(ratios.values()):.2f} ×** the fastest peer. "
+          f"Below 0.7 ×: {sum(ratio < 0.7 for ratio in ratios.values())}.")
+    print("\n| rows with | count | geometric mean | worst |\n" + "|---" * 4 + "|")
+    for field in Row._fields[1:]:
+        for value in sorted({getattr(row, field) for row in ratios}):
+            part = [ratio for row, ratio in ratios.items() if getattr(row, field) == value]
+            print(f"| {field} {value} | {len(part)} | {statistics.geometric_mean(part):.2f} × | {min(part):.2f} × |")
+    print("\n| row | fastest peer | throughput |\n" + "|---" * 3 + "|")
+    for row in sorted(ratios, key=ratios.__getitem__)[:WORST_ROWS]:
+        print("| `" + row.name.replace("|", "\\|") + f"` | {results[row][1]} | {ratios[row]:.2f} × |")
+
+
+def run(bench: ModuleType, options: argparse.Namespace) -> None:
+    rows = sample(options.rows, options.sample, options.seed)
+    if not rows:
+        sys.exit("--rows matches none; a row of the sweep has a name like lmove-multi-spread-1000-8x32")
+    results = {}
+    with contextlib.ExitStack() as stack:
+        servers = shapes.start_servers(bench, options, stack)
+        for i, row in enumerate(rows):
+            result = measure(bench, servers, row, options.rounds, options.seconds or SECONDS)
+            print(f"{i + 1}/{len(rows)} {row.name}:", f"{result[0]:.2f}" if result else "no peer has it", file=sys.stderr)
+            if result:
+                results[row] = result
+    if results:
+        report(results)
