@@ -151,7 +151,7 @@ void info_memory(const struct info *i)
 	char policy[SETTINGS_VALUE_MAX];
 	settings_get(i->node->settings, SETTING_ID_maxmemory_policy, policy);
 	size_line(i, "used_memory", t->used_memory);
-	size_line(i, "used_memory_rss", t->resident_bytes);
+	size_line(i, "used_memory_rss", t->resident_bytes + t->backlog_resident_bytes);
 	size_line(i, "used_memory_peak", t->used_memory_peak);
 	info_line(i, "used_memory_peak_perc", "%.2f%%",
 		  100 * ratio(t->used_memory, t->used_memory_peak));
@@ -178,8 +178,8 @@ void info_memory(const struct info *i)
 		  (long long)t->resident_bytes - (long long)t->used_memory);
 	info_number(i, "mem_not_counted_for_evict", t->used_memory - t->shard.used_memory_dataset);
 	info_number(i, "mem_unread_replies", t->shard.reply_bytes);
-	info_number(i, "mem_replication_backlog", 0);
-	info_number(i, "mem_total_replication_buffers", 0);
+	info_number(i, "mem_replication_backlog", t->backlog_resident_bytes);
+	info_number(i, "mem_total_replication_buffers", t->backlog_resident_bytes);
 	info_number(i, "mem_clients_slaves", 0);
 	info_number(i, "mem_clients_normal", t->proxy.client_memory_bytes);
 	info_number(i, "mem_cluster_links", 0);
@@ -434,10 +434,10 @@ void info_replication(const struct info *i)
 	info_line(i, "master_replid2", "%040d", 0);
 	info_number(i, "master_repl_offset", i->node->clock->follower.offset);
 	info_line(i, "second_repl_offset", "-1");
-	info_number(i, "repl_backlog_active", 0);
-	info_number(i, "repl_backlog_size", 0);
+	info_number(i, "repl_backlog_active", i->t->backlog_size != 0);
+	info_number(i, "repl_backlog_size", i->t->backlog_size);
 	info_number(i, "repl_backlog_first_byte_offset", 0);
-	info_number(i, "repl_backlog_histlen", 0);
+	info_number(i, "repl_backlog_histlen", i->t->backlog_record_bytes);
 }
 
 static void seconds_line(const struct info *i, const char *name, uint64_t us)

@@ -17,6 +17,15 @@ static void add_proxy_stats(struct proxy_stats *sum, const struct proxy_stats *o
 		to[i] += from[i];
 }
 
+/* A ring takes memory as it is first filled. */
+static void add_backlog(struct totals *sum, const struct replica_words *ring)
+{
+	uint64_t size = ring->size, begin = ring->begin, end = ring->committed;
+	sum->backlog_size += size;
+	sum->backlog_record_bytes += end > begin ? end - begin : 0;
+	sum->backlog_resident_bytes += end < size ? end : size;
+}
+
 void totals_sum(const struct node_view *node, struct totals *out)
 {
 	*out = (struct totals){ 0 };
@@ -27,6 +36,7 @@ void totals_sum(const struct node_view *node, struct totals *out)
 #define X(member) out->shard.member += page->stats.member;
 		SHARD_TOTALS(X)
 #undef X
+		add_backlog(out, &page->replica);
 		for (unsigned db = 0; db < BH_DBS; db++) {
 			out->keys[db] += page->keys[db];
 			out->expires[db] += page->expires[db];

@@ -14,6 +14,7 @@ import harness
 import manager
 from cluster import SECRET
 from harness import await_event, receive_line, resp
+from test_failover import primary_of
 
 MEMBER = ["node-id=1", f"cluster-secret={SECRET}"]
 
@@ -52,7 +53,7 @@ def await_blocked(node, count):
     (["node-id=1", "cluster-secret-file=."], "not a regular file"),
     ([*MEMBER, "peer-port=7000", "port=7000"], "client port"),
     ([*MEMBER, "cluster-name=a,b"], "only letters"),
-    ([*MEMBER, "shards=1", "proxies=1", "node-memory=100mb"], "lower peer-backlog-size"),
+    ([*MEMBER, "shards=1", "proxies=1", "node-memory=100mb", "peer-backlog-size=128mb"], "lower peer-backlog-size"),
     ([*MEMBER, "peers=" + "localhost:1 " * 33], "more than 32"),
     *(([*MEMBER, f"peers=[::1]:1 {bad}"], "address 2 is not host:port")
       for bad in ["localhost", ":1", "localhost:0", "localhost:65536", "::1:1", "[]:1", "localhost:1,localhost:2"]),
@@ -367,3 +368,18 @@ def test_run_cluster_prints_the_ways_to_the_primary(tmp_path):
     direct, relayed, address, probe, failover, _ = replies
     assert (direct, relayed) == ("1\n", "2\n") and address.split()[1] in map(str, ports[:2])
     assert "primary" in probe and "is the primary, in epoch" in failover
+
+
+@pytest.mark.parametrize("writers", ["any", "primary"])
+def test_a_member_runs_in_128_mib(make_mesh, writers):
+    mesh = make_mesh([2, 2], node_memory="128mb", maxmemory="96mb", writers=writers)
+    client = (primary_of(mesh) if writers == "primary" else mesh[0]).client()
+    for turn in range(50):  # 50 MB, twice
+        client.mset({f"{turn % 25}:{i}": "x" * 4000 for i in range(500)})
+        assert client.wait(1, 60000) == 1
+    for node in mesh:
+        info = node.client().info()
+        assert info["mem_replication_backlog"] == info["repl_backlog_size"] == 8 << 20
+        assert 7 << 20 < info["repl_backlog_histlen"] <= 8 << 20
+        assert info["used_memory_rss"] == info["allocator_resident"] + info["mem_replication_backlog"]
+        assert info["node_memory_state"] == "easy"

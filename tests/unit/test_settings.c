@@ -331,6 +331,24 @@ START_TEST(computed_values_follow_written_ones)
 }
 END_TEST
 
+START_TEST(defaults_follow_node_memory)
+{
+	struct settings_machine m = { 64, 128 << 20 };
+
+	settings_resolve_for(&s, &m);
+	ck_assert(s.proxies == 4 && s.shards == 4 && s.peer_backlog_size == 8 << 20);
+	m.memory_bytes = 64ull << 30;
+	settings_resolve_for(&s, &m);
+	ck_assert(s.proxies == 16 && s.shards == 48 && s.peer_backlog_size == 128 << 20);
+	ck_assert(parse("node-memory = 15mb\n"));
+	settings_resolve_for(&s, &m);
+	ck_assert(s.proxies == 1 && s.shards == 2 && s.peer_backlog_size == 1 << 20);
+	ck_assert(parse("node-memory = 0\n"));
+	settings_resolve_for(&s, &m);
+	ck_assert(s.proxies == 16 && s.shards == 48 && s.peer_backlog_size == 128 << 20);
+}
+END_TEST
+
 START_TEST(reload_keeps_what_is_fixed)
 {
 	struct settings_machine m = { 2, 8ull << 30 };
@@ -615,6 +633,7 @@ static TCase *value_cases(void)
 	tcase_add_test(tc, longest_lists_fit);
 	tcase_add_loop_test(tc, processes_follow_the_cpus, 0, COUNT(machines));
 	tcase_add_test(tc, computed_values_follow_written_ones);
+	tcase_add_test(tc, defaults_follow_node_memory);
 	return tc;
 }
 

@@ -59,6 +59,8 @@ struct totals {
 	struct shard_totals shard;
 	uint64_t keys[BH_DBS], expires[BH_DBS], subexpires[BH_DBS];
 	uint64_t used_memory, used_memory_peak, active_bytes, resident_bytes;
+	/* The rings of recent writes: their capacity, their records, and the memory in use. */
+	uint64_t backlog_size, backlog_record_bytes, backlog_resident_bytes;
 };
 
 void totals_sum(const struct node_view *node, struct totals *out);

@@ -17,6 +17,9 @@
 #define MIB (1ull << 20)
 #define SPIN_USEC 50    /* above the time in which a sleeping worker or local client responds */
 #define SPIN_CPUS_MIN 2 /* on one CPU, a wake-up needs no interrupt and is cheap */
+#define BYTES_PER_CPU (16 * MIB) /* so that idle roles take at most a quarter of node-memory */
+#define BACKLOG_SHARE 16
+#define BACKLOG_MAX (128 * MIB)
 
 void settings_init_fixed(struct settings *s)
 {
@@ -51,20 +54,39 @@ static int auto_arena_gib(const struct settings *s, const struct settings_machin
 	return gib >= 64 ? 512 : clamp((int)gib * 8, 64, 512);
 }
 
+/* A small container without a CPU limit sees all CPUs of its host. */
+static int usable_cpus(const struct settings *s, const struct settings_machine *m)
+{
+	uint64_t affordable = s->node_memory / BYTES_PER_CPU;
+
+	return s->node_memory != 0 && affordable < (uint64_t)m->cpus ? (int)affordable : m->cpus;
+}
+
+static uint64_t auto_backlog_bytes(const struct settings *s)
+{
+	uint64_t bytes = s->node_memory / BACKLOG_SHARE / MIB * MIB;
+
+	if (s->node_memory == 0 || bytes > BACKLOG_MAX)
+		return BACKLOG_MAX;
+	return bytes > MIB ? bytes : MIB;
+}
+
 void settings_resolve_for(struct settings *s, const struct settings_machine *m)
 {
 	const bool *is_auto = s->is_auto;
 
+	if (is_auto[SETTING_ID_node_memory])
+		s->node_memory = m->memory_bytes / MIB * MIB;
 	if (is_auto[SETTING_ID_proxies])
-		s->proxies = clamp(m->cpus / 2, 1, 16);
+		s->proxies = clamp(usable_cpus(s, m) / 2, 1, 16);
 	if (is_auto[SETTING_ID_shards])
-		s->shards = clamp(m->cpus - s->proxies, 2, 64);
+		s->shards = clamp(usable_cpus(s, m) - s->proxies, 2, 64);
 	if (is_auto[SETTING_ID_spin_usec])
 		s->spin_usec = m->cpus >= SPIN_CPUS_MIN ? SPIN_USEC : 0;
 	if (is_auto[SETTING_ID_maxmemory])
 		s->maxmemory = m->memory_bytes / MIB * 3 / 4 * MIB;
-	if (is_auto[SETTING_ID_node_memory])
-		s->node_memory = m->memory_bytes / MIB * MIB;
+	if (is_auto[SETTING_ID_peer_backlog_size])
+		s->peer_backlog_size = auto_backlog_bytes(s);
 	if (is_auto[SETTING_ID_arena_gib])
 		s->arena_gib = auto_arena_gib(s, m);
 }
