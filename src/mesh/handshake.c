@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "membership/addresses.h"
+#include "membership/cluster_id.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
@@ -46,6 +47,8 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	wire_put_u8(out, m->ownership.factor | (m->causal != NULL ? PEER_HELLO_CAUSAL : 0));
 	origins_put(m, out);
 	members_put_hello(m, out);
+	if (m->members.table.protocol >= PEER_VERSION_3)
+		wire_put_u64(out, m->members.table.cluster_id);
 	wire_end_section(out, begin);
 	s->phase = PHASE_HELLO_SENT;
 }
@@ -97,8 +100,10 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	unsigned mode = wire_u8(in), factor = mode & ~(unsigned)PEER_HELLO_CAUSAL;
 	origins_read(in, &s->origins);
 	members_read_hello(s, in);
+	s->cluster_id = s->protocol >= PEER_VERSION_3 ? wire_u64(in) : 0;
 	if (!wire_require(in, node_id >= 1 && node_id <= NODE_ID_MAX && shards >= 1 &&
-				      shards <= BH_SHARDS_MAX))
+				      shards <= BH_SHARDS_MAX) ||
+	    !cluster_id_check(m, s))
 		return;
 	s->remote = (struct identity){ (unsigned)node_id, shards, instance, recoveries };
 	s->protocol_max =
@@ -182,7 +187,8 @@ void handshake_step(struct mesh *m, struct mesh_stream *s)
 	if (s->phase == PHASE_CONNECTED &&
 	    (channels_have_reported(m) || elapsed_us(m, m->created_us) > WORKERS_WAIT_US))
 		send_hello(m, s);
-	if (s->phase < PHASE_IDENTIFIED || !members_check(m, s) || !version_check(m, s))
+	if (s->phase < PHASE_IDENTIFIED || !cluster_id_check(m, s) || !members_check(m, s) ||
+	    !version_check(m, s))
 		return;
 	if (m->self.node_id < s->remote.node_id) {
 		if (s->is_welcomed && outlasts_rival(m, s, true) && reach_check(m, s))

@@ -29,6 +29,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/handshake.h \
 	src/mesh/membership/addresses.c \
 	src/mesh/membership/addresses.h \
+	src/mesh/membership/cluster_id.c \
+	src/mesh/membership/cluster_id.h \
 	src/mesh/membership/leave.c \
 	src/mesh/membership/leave.h \
 	src/mesh/membership/members.c \

@@ -10,6 +10,7 @@
 #include "catch_up.h"
 #include "handshake.h"
 #include "membership/addresses.h"
+#include "membership/cluster_id.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "peer_input.h"
@@ -200,6 +201,7 @@ static void tick(struct mesh *m)
 	catch_up_tick(m);
 	ownership_tick(m);
 	uint64_t membership_hash = members_hash(m);
+	cluster_id_tick(m, membership_hash);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		report_watermarks(m, &m->channel[i], membership_hash);
 		m->channel[i].wants_poll = true;

@@ -44,6 +44,7 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
 	copy_status(page, ret);
 	bool is_current = ret->mono_ms != 0 && ret->mono_ms + GOSSIP_STATUS_STALE_MS > mono_ms;
 	make_printable(mesh->last_rejection, sizeof(mesh->last_rejection));
+	make_printable(mesh->cluster_id, sizeof(mesh->cluster_id));
 	make_printable(mesh->pause_cause, sizeof(mesh->pause_cause));
 	make_printable(mesh->primary.obstacle, sizeof(mesh->primary.obstacle));
 	make_printable(mesh->primary.dissent, sizeof(mesh->primary.dissent));

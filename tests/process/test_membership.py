@@ -159,3 +159,26 @@ def test_corrupt_member_file_is_named(make_mesh):
     done = subprocess.run([harness.BIN / "bulkheadd", "--dir", node.directory, "--node-id", "1", "--port", str(node.port),
                            "--peer-port", "0", "--set", "cluster-secret=" + "x" * 32], capture_output=True, text=True, timeout=60)
     assert done.returncode == 78 and "bulkhead.members: it is corrupt" in done.stderr
+
+
+def test_a_reused_address_does_not_unite_two_clusters(make_mesh):
+    def id_of(node):
+        return node.cluster_status()["cluster_id"]
+    (a, b), (c, d) = meshes = make_mesh([1, 1]), make_mesh([1, 1])
+    for mesh in meshes:
+        mesh[0].redis.set(f"key of {mesh[0].port}", "v")
+        mesh.await_converged()
+        for node in mesh:
+            await_event("the id is saved", lambda: f"\ncluster {id_of(node)}\n" in (node.directory / "bulkhead.members").read_text())
+    ids = [id_of(node) for node in (a, b, c, d)]
+    assert ids[0] == ids[1] != ids[2] == ids[3]
+    for node in a, b, c, d:
+        assert node.stop() == 0
+    d.settings.update(peer_port=b.peer_port, peers=a.peer_address)
+    a.start()
+    d.start()
+    for node in a, d:
+        await_event("it refuses the other", lambda: any(p["state"] == "refused" and "foreign cluster with id" in p["last_error"]
+                                                        for p in node.cluster_status()["peers"]))
+    assert a.client().dbsize() == d.client().dbsize() == 1
+    assert f"cluster id: {ids[0]}\n" in a.ctl("cluster", "status")

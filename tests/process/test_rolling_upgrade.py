@@ -65,6 +65,7 @@ def test_cluster_replicates_throughout(make_mesh, released, consistency):
                 assert node.cluster_status()["protocol"] == 2
                 assert f"upgraded and connected: {b.peer_address + ', ' if node is a else ''}{c.peer_address}\n" in node.ctl("cluster", "status")
         await_version_3(mesh)
+        await_event("all have one cluster id", lambda: len({node.cluster_status()["cluster_id"] or node for node in mesh}) == 1)
         load.await_progress()
     load.check()
 

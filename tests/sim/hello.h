@@ -28,6 +28,8 @@ static inline void hello_put(struct buf *out, struct hello hello)
 	wire_put_u8(out, 0); /* replication factor */
 	buf_append(out, no_origins, sizeof(no_origins));
 	buf_append(out, active_member, sizeof(active_member));
+	if (hello.version >= PEER_VERSION_3)
+		wire_put_u64(out, 0); /* cluster id */
 	wire_end_section(out, begin);
 	wire_end_section(out, peer_begin(out, PEER_WELCOME));
 }

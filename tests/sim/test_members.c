@@ -400,6 +400,113 @@ START_TEST(test_members_broken_link_is_bridged)
 }
 END_TEST
 
+/* ---- the cluster id ---- */
+
+static uint64_t id_of(const struct node *n)
+{
+	return strtoull(node_status(n)->cluster_id, NULL, 16);
+}
+
+static void assert_one_cluster(void)
+{
+	EACH_NODE (n) {
+		ck_assert_uint_eq(node_status(n)->members, sim.nodes);
+		ck_assert(id_of(n) != 0 && id_of(n) == id_of(a));
+	}
+}
+
+/* a with b, and c with d. A fifth node is not started yet. */
+static void start_two_clusters(unsigned nodes)
+{
+	sim_init(1, nodes);
+	EACH_NODE (n) {
+		n->listed = n->index < 2 ? 1 : 4;
+		n->has_partial_list = true;
+		n->resume_us = n->index < 4 ? 0 : NEVER;
+	}
+	sim_start();
+	sim_run(3 * SECOND);
+	ck_assert(id_of(a) == id_of(b) && id_of(c) == id_of(d) && id_of(a) != id_of(c));
+}
+
+START_TEST(test_members_of_two_clusters_unite_only_on_request)
+{
+	start_two_clusters(4);
+	unsigned write = workload_increment(a, 0);
+	b->listed |= 4;
+	node_kill_gossip(b, 0);
+	node_kill_gossip(c, 0);
+	sim_run(5 * SECOND);
+	ck_assert(has_logged(b, "foreign cluster with id") && !node_has(c, write));
+	EACH_NODE (n)
+		ck_assert_uint_eq(node_status(n)->members, 2);
+	b->merge_data = true;
+	node_configure(b);
+	sim_run(5 * SECOND);
+	assert_one_cluster();
+	ck_assert(node_has(d, write));
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_members_new_node_does_not_bridge_two_clusters)
+{
+	struct node *e = &sim.node[4];
+	start_two_clusters(5);
+	e->listed = 1 | 4;
+	e->resume_us = sim.now_us;
+	sim_run(5 * SECOND);
+	ck_assert(id_of(a) != id_of(c) && (id_of(e) == id_of(a) || id_of(e) == id_of(c)));
+	ck_assert_uint_eq(node_status(a)->members + node_status(c)->members, 5);
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_members_that_first_meet_in_two_groups_get_one_id)
+{
+	for (uint64_t seed = 1; seed <= 20; seed++) {
+		sim_init(seed, 4);
+		EACH_NODE (n) {
+			n->lists_all_by_name = n->has_partial_list = seed > 1;
+			n->listed = seed > 1 ? 0 : 15;
+			network_cut(n, n->index < 2 ? c : a);
+			network_cut(n, n->index < 2 ? d : b);
+		}
+		sim_start();
+		sim_run(10 * SECOND);
+		ck_assert(id_of(a) == 0 && id_of(c) == 0);
+		faults_heal();
+		sim_run(20 * SECOND);
+		assert_one_cluster();
+		sim_finish();
+	}
+}
+END_TEST
+
+START_TEST(test_members_get_one_id_in_an_upgrade)
+{
+	for (uint64_t seed = 1; seed <= 20; seed++) {
+		sim_init(seed, 4);
+		EACH_NODE (n)
+			n->protocol_max = PEER_VERSION_OLDEST;
+		sim_start();
+		EACH_NODE (n) {
+			sim_run(SECOND);
+			ck_assert_uint_eq(id_of(a), 0);
+			n->protocol_max = 0;
+			node_kill_gossip(n, 0);
+		}
+		for (unsigned i = 0; i < 8; i++) {
+			sim_run(below(400 * MS));
+			node_kill_gossip(&sim.node[below(4)], 0);
+		}
+		sim_run(5 * SECOND);
+		assert_one_cluster();
+		sim_finish();
+	}
+}
+END_TEST
+
 /* ---- leaving ---- */
 
 START_TEST(test_members_leave_waits_when_its_receivers_die)
@@ -443,6 +550,23 @@ static void leave_to_a_full_node(void)
 START_TEST(test_members_leave_waits_for_a_receiver_that_cannot_merge)
 {
 	leave_to_a_full_node();
+}
+END_TEST
+
+/* Some of these restarts make the node leave between its HELLO and the peer's WELCOME. */
+START_TEST(test_members_leave_during_a_handshake_is_no_error)
+{
+	for (uint64_t away_us = 0; away_us < 3 * SECOND; away_us += 40 * MS) {
+		start(3, 3);
+		sim.latency_us = 100 * MS;
+		node_kill_gossip(a, away_us);
+		assert_command(c, "leave", MESH_DONE, "safe to stop");
+		sim_run(4 * SECOND);
+		ck_assert_uint_eq(node_status(a)->members, 2);
+		EACH_NODE (n)
+			ck_assert(!has_logged(n, "malformed"));
+		sim_finish();
+	}
 }
 END_TEST
 
@@ -599,8 +723,13 @@ int main(void)
 		TEST_SLOW(test_members_name_with_several_addresses_leads_to_all),
 		TEST_SLOW(test_members_silent_node_is_down_within_three_seconds_and_stays_a_member),
 		TEST_SLOW(test_members_broken_link_is_bridged),
+		TEST_SLOW(test_members_of_two_clusters_unite_only_on_request),
+		TEST_SLOW(test_members_new_node_does_not_bridge_two_clusters),
+		TEST_SLOW(test_members_that_first_meet_in_two_groups_get_one_id),
+		TEST_SLOW(test_members_get_one_id_in_an_upgrade),
 		TEST_SLOW(test_members_leave_waits_when_its_receivers_die),
 		TEST_SLOW(test_members_leave_waits_for_a_receiver_that_cannot_merge),
+		TEST_SLOW(test_members_leave_during_a_handshake_is_no_error),
 		TEST_SLOW(test_members_last_two_cannot_both_leave),
 		TEST_SLOW(test_members_leave_moves_partitions_first),
 		TEST_SLOW(test_members_last_active_node_takes_over_all_partitions),

@@ -284,6 +284,7 @@ struct mesh_status {
 	uint32_t member_state;             /* of this node: enum member_state */
 	uint32_t members;                  /* with this node, unless it was removed */
 	uint32_t protocol, protocol_max;   /* the version in use, and this node's newest */
+	char cluster_id[CLUSTER_ID_SIZE]; /* empty: none yet */
 	struct mesh_audit_status audit;
 	uint32_t peer_count;
 	struct mesh_peer_status peer[MESH_STATUS_MAX]; /* without this node */

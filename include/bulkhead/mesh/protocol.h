@@ -21,7 +21,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 enum peer_type {
 	/* Magic u64, version in use varint, cluster name, node id varint, instance u64, recovery
 	 * count varint, wall_ms u64, shards u8, replication factor u8, then the fields of
-	 * PEER_ORIGINS; incarnation varint, and removed_ms varint and state u8 of its own row. */
+	 * PEER_ORIGINS; incarnation varint, and removed_ms varint and state u8 of its own row. If
+	 * version 3 is in use, the cluster id u64, or 0. */
 	PEER_HELLO = 1,
 	/* enum peer_bye u8, cause. */
 	PEER_BYE,
@@ -64,7 +65,7 @@ enum peer_type {
 	PEER_RELEASED,
 	/* Repeated: partition u8, commands per second varint. */
 	PEER_LOAD,
-	/* The version, pins and rows of the member table, where changed, as text (mesh/table.h). */
+	/* The version and cluster id, and the changed pins and rows, as text (mesh/table.h). */
 	PEER_MEMBERS,
 	/* Repeated, where it has changed: node id varint, the instance u64 that the sender hears
 	 * under that id, or 0. */

@@ -10,6 +10,8 @@
 #ifndef BULKHEAD_MESH_TABLE_H
 #define BULKHEAD_MESH_TABLE_H
 
+#include <inttypes.h>
+
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/mesh/primary.h"
@@ -22,7 +24,10 @@ enum {
 	MEMBERSHIP_SEED_SIZE = 264,
 	MEMBERSHIP_NAME_SIZE = 128,
 	MEMBERSHIP_TEXT_MAX = 65000,
+	CLUSTER_ID_SIZE = 17, /* as text */
 };
+
+#define CLUSTER_ID_FORMAT "%016" PRIx64
 
 enum member_state { MEMBER_ACTIVE, MEMBER_LEAVING, MEMBER_LEFT, MEMBER_FORGOTTEN };
 
@@ -45,8 +50,9 @@ struct member_table {
 	unsigned node_id;
 	char cluster_name[MEMBERSHIP_NAME_SIZE];
 	uint64_t incarnation;
-	bool is_read_only; /* no peer would get further writes */
-	unsigned protocol; /* the version that the cluster uses; 0 stands for the oldest */
+	uint64_t cluster_id; /* 0: none yet (ADR 86) */
+	bool is_read_only;   /* no peer would get further writes */
+	unsigned protocol;   /* the version that the cluster uses; 0 stands for the oldest */
 	struct pins pins;
 	struct writers_mode writers;
 	struct primary_row primary[BH_PARTITIONS];
@@ -80,6 +86,10 @@ bool pins_decode(struct wire *in, struct pins *ret);
 /* Likewise, with no line for the oldest version. Decoding returns that one if there is no line. */
 void protocol_encode(unsigned version, struct buf *out);
 unsigned protocol_decode(struct wire *in);
+
+/* Likewise, with no line for 0. */
+void cluster_id_encode(uint64_t id, struct buf *out);
+uint64_t cluster_id_decode(struct wire *in);
 
 /* Returns the mode in force at a node that starts with this table, which may be NULL. */
 struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary);

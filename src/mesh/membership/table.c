@@ -4,6 +4,7 @@
  *   node ID INCARNATION writable|read-only CLUSTER-NAME
  *   member ID STATE REMOVED-MS VERSION ADDRESS
  *   protocol VERSION .
+ *   cluster HEXADECIMAL-ID
  *   pins VERSION ID... .
  *   seed ID ADDRESS
  *   writers VERSION primary|any
@@ -15,6 +16,7 @@
 #include "bulkhead/mesh/table.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/crdt/channel.h"
@@ -133,6 +135,22 @@ unsigned protocol_decode(struct wire *in)
 	return wire_require(in, skip(in, ".\n")) && !in->is_bad ? version : PEER_VERSION_OLDEST;
 }
 
+void cluster_id_encode(uint64_t id, struct buf *out)
+{
+	if (id != 0)
+		buf_printf(out, "cluster " CLUSTER_ID_FORMAT "\n", id);
+}
+
+uint64_t cluster_id_decode(struct wire *in)
+{
+	char digits[CLUSTER_ID_SIZE];
+	if (!skip(in, "cluster "))
+		return 0;
+	read_word(in, "\n", digits, sizeof(digits));
+	bool is_whole = strspn(digits, "0123456789abcdef") == sizeof(digits) - 1;
+	return wire_require(in, is_whole) ? strtoull(digits, NULL, 16) : 0;
+}
+
 /* A cluster that has never had primaries has no line. */
 static void writers_encode(const struct writers_mode *mode, struct buf *out)
 {
@@ -197,6 +215,7 @@ void membership_encode(const struct member_table *ms, struct buf *out)
 	for (unsigned i = 0; i < ms->rows; i++)
 		member_encode(&ms->row[i], out);
 	protocol_encode(ms->protocol, out);
+	cluster_id_encode(ms->cluster_id, out);
 	pins_encode(&ms->pins, out);
 	for (unsigned i = 0; i < ms->seeds; i++)
 		buf_printf(out, "seed %u %s\n", ms->seed[i].node_id, ms->seed[i].address);
@@ -218,6 +237,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 	while (ret->rows < MEMBER_ROWS_MAX && in.left > 0 && *in.at == 'm')
 		(void)member_decode(&in, &ret->row[ret->rows++]);
 	ret->protocol = protocol_decode(&in);
+	ret->cluster_id = cluster_id_decode(&in);
 	(void)pins_decode(&in, &ret->pins);
 	while (ret->seeds < MEMBERSHIP_SEEDS_MAX && skip(&in, "seed ")) {
 		struct membership_seed *seed = &ret->seed[ret->seeds++];

@@ -83,6 +83,7 @@ struct mesh_stream {
 	unsigned protocol, protocol_max; /* the version that it used in HELLO, and its newest */
 	struct origins origins;
 	uint64_t incarnation;
+	uint64_t cluster_id; /* as of HELLO */
 	struct member claim; /* its own row, as of HELLO */
 	char address[MESH_ADDRESS_SIZE];
 };

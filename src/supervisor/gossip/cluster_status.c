@@ -159,6 +159,7 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
 	text_protocol(mesh, out);
+	buf_printf(out, "cluster id: %s\n", mesh->cluster_id[0] ? mesh->cluster_id : "none yet");
 	if (mesh->catch_up != MESH_CAUGHT_UP)
 		buf_printf(out, "catching up: %u of %d partitions left, clients %s\n",
 			   mesh->missing_partitions, BH_PARTITIONS,

@@ -94,6 +94,7 @@ void member_file_open(struct supervisor *sup)
 			 "cluster %s are dropped",
 			 table->node_id, table->cluster_name);
 		table->rows = table->seeds = 0;
+		table->cluster_id = 0;
 		table->is_read_only = false;
 		table->writers = (struct writers_mode){ 0 };
 		memset(table->primary, 0, sizeof(table->primary));

@@ -1,0 +1,84 @@
+/* The cluster id, which tells two clusters with one name and one secret apart (ADR 86).
+ *
+ * The id is the first membership hash that all members have reported. That hash covers their random
+ * instance numbers, and it is 0 while a member or a seed is not connected. A node sends its id
+ * ahead of its reports, so whoever sees the members agree on a later hash has the id already.
+ *
+ * Invariant: only cluster-merge-data links two nodes with different ids. The lower one then stays.
+ */
+#include "membership/cluster_id.h"
+
+#include "membership/version.h"
+#include "transport/connection.h"
+#include "util/events.h"
+
+/* For the probes of a name to find its other nodes. */
+enum { DISCOVERY_US = 30 * 1000 * 1000 };
+
+/* A node without an id is bound by the first one that it has welcomed. */
+static uint64_t expected_id(const struct mesh *m)
+{
+	uint64_t id = m->members.table.cluster_id;
+	for (unsigned i = 0; i < m->connections && id == 0; i++) {
+		const struct mesh_stream *s = m->connection[i];
+		if (s->phase >= PHASE_WELCOME_SENT && !s->is_finished)
+			id = s->cluster_id;
+	}
+	return id;
+}
+
+bool cluster_id_check(struct mesh *m, struct mesh_stream *s)
+{
+	uint64_t id = expected_id(m);
+	if (id == 0 || s->cluster_id == 0 || id == s->cluster_id || m->origins.merge_data ||
+	    s->origins.merge_data)
+		return true;
+	connection_end(m, s, PEER_BYE_REFUSED,
+		       "foreign cluster with id " CLUSTER_ID_FORMAT
+		       ": node %u belongs to cluster " CLUSTER_ID_FORMAT
+		       "; check the address, or set cluster-merge-data to unite both clusters",
+		       s->cluster_id, m->self.node_id, id);
+	return false;
+}
+
+void cluster_id_adopt(struct mesh *m, uint64_t id)
+{
+	struct members *ms = &m->members;
+	if (id == 0 || (ms->table.cluster_id != 0 && ms->table.cluster_id <= id))
+		return;
+	ms->table.cluster_id = id;
+	ms->rows_version = ++ms->version;
+	events_log(m, false, "the cluster id is " CLUSTER_ID_FORMAT, id);
+}
+
+static bool is_agreed(const struct mesh *m, uint64_t membership_hash)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		if (m->link[i]->report.shard[0].membership_hash != membership_hash)
+			return false;
+	}
+	return m->links > 0 && membership_hash != 0;
+}
+
+/* Nodes that share a name may first meet in separate groups. */
+static bool may_find_more_members(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->addresses; i++) {
+		if (m->address[i]->resolved > m->links + 1)
+			return true;
+	}
+	return false;
+}
+
+void cluster_id_tick(struct mesh *m, uint64_t membership_hash)
+{
+	struct members *ms = &m->members;
+	if (ms->table.cluster_id != 0 || !version_is_in_use(m, PEER_VERSION_3) ||
+	    !is_agreed(m, membership_hash))
+		return;
+	if (membership_hash != ms->agreed_hash)
+		ms->agreed_us = m->now.mono_us;
+	ms->agreed_hash = membership_hash;
+	if (!may_find_more_members(m) || elapsed_us(m, ms->agreed_us) > DISCOVERY_US)
+		cluster_id_adopt(m, membership_hash);
+}
