@@ -325,7 +325,9 @@ bool members_check(struct mesh *m, struct mesh_stream *s)
 	else if (members_peer(m, s->remote.node_id) == NULL && members_count(m) >= MEMBERS_MAX)
 		connection_end(m, s, PEER_BYE_REFUSED, "the cluster already has %d members",
 			       MEMBERS_MAX);
-	/* A removed node waits for the BYE that answers its HELLO. */
+	else if (member_is_removed(members_self(m)) && s->is_welcomed)
+		connection_end(m, s, PEER_BYE_REDUNDANT, "no longer a member");
+	/* A removed node waits for the BYE that answers its HELLO. WELCOME answers an older one. */
 	return !s->is_finished && !member_is_removed(members_self(m));
 }
 
