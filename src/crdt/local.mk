@@ -9,6 +9,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/channel.h \
 	include/bulkhead/crdt/replica.h \
 	include/bulkhead/crdt/round.h \
+	include/bulkhead/crdt/subscribers.h \
 	include/bulkhead/crdt/wire.h \
 	src/crdt/audit/audit.c \
 	src/crdt/audit/audit.h \
@@ -57,6 +58,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/scratch.h \
 	src/crdt/object/stamps.c \
 	src/crdt/object/stamps.h \
+	src/crdt/object/subscribers.c \
+	src/crdt/object/subscribers.h \
 	src/crdt/object/walk.c \
 	src/crdt/object/walk.h \
 	src/crdt/partition.c \

@@ -4,6 +4,7 @@
 
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/replica.h"
+#include "bulkhead/store/channel_counts.h"
 #include "bulkhead/store/tx.h"
 #include "object/object.h"
 
@@ -23,6 +24,13 @@ struct walk {
 };
 
 enum { SWEEPS = 4 };
+
+struct replica_subscribers {
+	struct channel_counts remote[CHANNEL_KINDS];
+	bool is_reporting, has_lost_changes;
+	uint64_t links;     /* that were alive at the last report */
+	struct buf changed; /* names, as in crdt/subscribers.h */
+};
 
 struct replica {
 	struct effect_tap tap;
@@ -45,6 +53,7 @@ struct replica {
 	uint64_t libraries_offered; /* scripts.library_changes at that time */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL */
 	bool is_cut_due;            /* the staged round came on this socket */
+	struct replica_subscribers subscribers;
 	/* background work */
 	struct walk conversion, sharing, sweeps[SWEEPS];
 	uint64_t samples;

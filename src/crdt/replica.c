@@ -8,6 +8,7 @@
 #include "merge/record.h"
 #include "object/dirty.h"
 #include "object/stamps.h"
+#include "object/subscribers.h"
 #include "replica-local.h"
 #include "round-local.h"
 
@@ -44,6 +45,7 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 		 sh->page->replica.begin > sh->page->replica.end) /* killed in a reset */
 		backlog_reset(sh, config->backlog_bytes);
 	replica_set_reclaim(r);
+	subscribers_init(r);
 	record_attach(r);
 	return r;
 }
@@ -53,6 +55,8 @@ void replica_destroy(struct replica *r)
 	if (r == NULL)
 		return;
 	record_detach(r);
+	subscribers_reset(r);
+	r->sh->recording.subscribers = NULL;
 	r->sh->recording.reclaim_ms = 0;
 	for (unsigned i = 0; i < r->buffers_count; i++) {
 		buf_free(r->buffers[i]);

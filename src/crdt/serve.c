@@ -12,6 +12,7 @@
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/stamps.h"
+#include "object/subscribers.h"
 #include "partition.h"
 #include "replica-local.h"
 #include "round-local.h"
@@ -22,6 +23,7 @@ void replica_connect(struct replica *r)
 	memset(r->is_reported, 0, sizeof(r->is_reported));
 	r->wants_wake = r->is_cut_due = false;
 	r->libraries_offered = 0;
+	subscribers_reset(r);
 	audit_cancel_all(r);
 }
 
@@ -191,6 +193,9 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 	case WORKER_LIBRARY:
 		libraries_serve(r, &in, pressure, out);
 		break;
+	case WORKER_SUBSCRIBERS:
+		subscribers_serve(r, &in);
+		break;
 	case WORKER_AUDIT:
 		audit_serve(r, &in, pressure, out);
 		break;
@@ -203,6 +208,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 void replica_flush(struct replica *r, struct buf *out)
 {
 	backlog_publish(r->sh);
+	subscribers_report(r, out);
 	if (!r->wants_wake || r->sh->page->replica.end <= r->wake_after)
 		return;
 	r->wants_wake = false;

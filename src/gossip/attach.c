@@ -72,6 +72,7 @@ static struct mesh_options options_of(const struct gossip *g)
 		.audit_interval_ms = (uint64_t)s->cluster_audit_interval * 1000,
 		.factor_max = (unsigned)s->replication_factor_max,
 		.hot_rate = (uint64_t)s->hot_partition_rate,
+		.node_memory = s->node_memory,
 		.endpoint = topology_own_endpoint(s),
 	};
 	for (int i = 0; i < count; i++)

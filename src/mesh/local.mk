@@ -87,6 +87,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/mesh.h \
 	src/mesh/state/placement.h \
 	src/mesh/state/primary.h \
+	src/mesh/state/subscribers.h \
 	src/mesh/status.c \
 	src/mesh/sync/ack.c \
 	src/mesh/sync/ack.h \
@@ -108,6 +109,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/repair.h \
 	src/mesh/sync/report.c \
 	src/mesh/sync/report.h \
+	src/mesh/sync/subscribers.c \
+	src/mesh/sync/subscribers.h \
 	src/mesh/sync/transfer.c \
 	src/mesh/sync/transfer.h \
 	src/mesh/transport/channel.c \

@@ -27,6 +27,7 @@
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
+#include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
@@ -60,6 +61,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	}
 	ownership_init(m, config);
 	causal_create(m, config);
+	subscribers_open(m, config);
 	mesh_configure(m, options);
 	members_open(m, config->membership);
 	catch_up_init(m, config->catch_up);
@@ -90,6 +92,7 @@ void mesh_destroy(struct mesh *m)
 	}
 	audit_free(m);
 	libraries_free(m);
+	subscribers_close(m);
 	mem_free(m);
 }
 
@@ -181,6 +184,7 @@ static void write_links(struct mesh *m, bool is_tick)
 			continue;
 		origins_send(m, l);
 		libraries_send(m, l);
+		subscribers_send(m, l);
 		ack_step(m, l);
 		durable_step(m, l);
 		if (has_room && l->push.has_more)
@@ -231,6 +235,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	write_links(m, is_tick);
 	causal_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
+		subscribers_feed(m, &m->channel[i]);
 		shard_view_flush(m, &m->channel[i]);
 		watch_if_full(m, m->channel[i].stream);
 	}
@@ -299,4 +304,5 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	primary_configure(m, options);
 	seeds_configure(m, options);
 	members_configure(m, options);
+	subscribers_configure(m, options);
 }

@@ -25,6 +25,7 @@
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
+#include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
@@ -52,6 +53,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		announce_on_primary(m, l, in);
 	else if (type == PEER_LEASE)
 		quorum_on_lease(m, l, in);
+	else if (type == PEER_SUBSCRIBERS)
+		subscribers_on_peer_counts(m, l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))

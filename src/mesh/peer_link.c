@@ -14,6 +14,7 @@
 #include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
+#include "sync/subscribers.h"
 #include "util/containers.h"
 
 void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
@@ -32,6 +33,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	causal_open_link(m, l);
 	catch_up_open(m, l);
 	ownership_open(m, l);
+	subscribers_open_link(l);
 	s->link = peer->link = m->link[m->links++] = l;
 	m->acked_version++;
 }
@@ -56,6 +58,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	}
 	causal_close_link(m, l);
 	libraries_close_link(m, l);
+	subscribers_close_link(m, l);
 	fifo_free(&l->transfer.chunks);
 	buf_free(&l->transfer.incoming);
 	unsigned i = 0;

@@ -18,6 +18,7 @@
 #include "sync/libraries.h"
 #include "sync/repair.h"
 #include "sync/report.h"
+#include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
@@ -43,6 +44,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 		repair_cancel(m, p);
 	causal_abandon_round(m);
 	libraries_close_channel(m, channel);
+	subscribers_close_channel(m, channel);
 }
 
 void shard_view_flush(struct mesh *m, struct worker_channel *channel)
@@ -279,6 +281,9 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		break;
 	case WORKER_LIBRARY:
 		libraries_on_worker_notice(m, channel, &in);
+		break;
+	case WORKER_SUBSCRIBERS:
+		subscribers_on_worker_counts(m, channel, &in);
 		break;
 	case WORKER_AUDITED:
 		audit_relay_on_answer(m, channel, &in);

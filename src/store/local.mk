@@ -4,6 +4,7 @@ STORE_LIBS = src/store/libstore.a $(IPC_LIBS)
 STORE_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/store
 src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/arena.h \
+	include/bulkhead/store/channel_counts.h \
 	include/bulkhead/store/channels.h \
 	include/bulkhead/store/defrag.h \
 	include/bulkhead/store/dict.h \
@@ -88,6 +89,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/list/list.c \
 	src/store/list/mutate_list.c \
 	src/store/list/value_list.c \
+	src/store/notify/channel_counts.c \
 	src/store/notify/channels.c \
 	src/store/notify/notify.c \
 	src/store/notify/post.c \

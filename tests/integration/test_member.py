@@ -122,8 +122,11 @@ def test_messages_reach_subscribers_on_a_peer_once(pair, prefix):
     listeners = [node.wire() for node in pair]
     for listener in listeners:
         listener(prefix + "SUBSCRIBE", "news")
+    for node in pair:
+        wire = node.wire()
+        await_event("it counts both", lambda: wire("PUBSUB", "SHARDNUMSUB" if prefix else "NUMSUB", "news")[1] == 2)
     for i in range(20):
-        assert pair[i % 2].wire()(prefix + "PUBLISH", "news", i) == 1
+        assert pair[i % 2].wire()(prefix + "PUBLISH", "news", i) == 2
         assert [listener.read()[2] for listener in listeners] == [b"%d" % i] * 2
 
 

@@ -78,6 +78,10 @@ enum worker_message {
 	WORKER_PROTOCOL,
 	/* Either way: a notice of crdt/library.h. A worker offers what has changed when polled. */
 	WORKER_LIBRARY,
+
+	/* To the worker: counts of crdt/subscribers.h, summed over the peers. From then on it sends
+	 * its own as they change, each time after a u8 that is 1 if all earlier ones are void. */
+	WORKER_SUBSCRIBERS,
 };
 
 enum refusal {

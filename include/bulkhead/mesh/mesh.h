@@ -99,6 +99,7 @@ struct mesh_options {
 	unsigned failover_quorum; /* 0: half of the members, rounded up */
 	unsigned factor_max;      /* replication-factor-max */
 	uint64_t hot_rate;        /* hot-partition-rate */
+	uint64_t node_memory;     /* 0: no limit */
 	/* cluster-audit-interval; 0: this node begins no audits. */
 	uint64_t audit_interval_ms;
 	struct mesh_endpoint endpoint;

@@ -90,6 +90,8 @@ enum peer_type {
 	PEER_PRIMARY,
 	/* Version 3. The sender's monotonic clock, and the receiver's latest or 0, as varints. */
 	PEER_LEASE,
+	/* Version 3. The sender's counts of crdt/subscribers.h that have changed. */
+	PEER_SUBSCRIBERS,
 };
 
 /* Added to the replication factor in PEER_HELLO by a node in causal mode. */

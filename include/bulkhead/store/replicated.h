@@ -112,8 +112,11 @@ struct write_recorder {
 	void (*before)(struct shard *sh, const struct entry *e, const void *member, uint64_t len);
 	/* A collection was stored under a key that was absent. */
 	void (*created)(struct shard *sh, unsigned db, const struct key *k);
-	/* A client has published a message. */
-	void (*published)(struct shard *sh, enum channel_kind kind, const void *channel,
+	/* The number of subscribers may have changed. */
+	void (*subscribed)(struct shard *sh, enum channel_kind kind, const void *name,
+			   uint32_t len);
+	/* A client has published a message. Returns false if it is too long for peers. */
+	bool (*published)(struct shard *sh, enum channel_kind kind, const void *channel,
 			  uint32_t channel_len, const void *message, size_t len);
 	/* The transaction has operations in sh->recording.ops and is about to commit. */
 	void (*prepare)(struct shard *sh);

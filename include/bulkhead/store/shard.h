@@ -14,6 +14,7 @@
 
 struct arena;
 struct arena_view;
+struct channel_counts;
 struct effect_sink;
 struct tracking_tap;
 struct wal;
@@ -161,6 +162,8 @@ struct recording {
 	const struct write_recorder *recorder; /* NULL on a standalone node */
 	struct buf ops;
 	struct string_intent intent;
+	/* Of the peers' clients, by kind: this shard's channels, and all patterns. May be NULL. */
+	const struct channel_counts *subscribers;
 	/* A peer may still have extended a TTL that ends after this time. 0: there are no peers. */
 	uint64_t reclaim_ms;
 };

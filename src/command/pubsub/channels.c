@@ -5,6 +5,7 @@
 #include "bulkhead/command/channels.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/channel_counts.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/replicated.h"
@@ -27,6 +28,26 @@ static bool owns(const struct exec *x, enum channel_kind kind, const void *name,
 	return channels_are_everywhere(kind) || owner_of(x, name, len) == x->sh->index;
 }
 
+static uint64_t count_on_peers(const struct exec *x, enum channel_kind kind, const struct arg *name)
+{
+	const struct channel_counts *tables = x->sh->recording.subscribers;
+	const struct channel_name wanted = { kind, name->len, name->ptr };
+	return tables != NULL ? channel_counts_get(&tables[kind], wanted) : 0;
+}
+
+static void each_on_peers(const struct exec *x, enum channel_kind kind, channel_count_fn *visit,
+			  void *arg)
+{
+	if (x->sh->recording.subscribers != NULL)
+		channel_counts_each(&x->sh->recording.subscribers[kind], visit, arg);
+}
+
+static bool is_subscribed_here(const struct exec *x, struct channel_name name)
+{
+	uint64_t links;
+	return channels_count(x->sh, name.kind, name.ptr, name.len, &links) != 0;
+}
+
 /* ---- PUBLISH ---- */
 
 /* It is copied for each proxy with subscribers, of which there are few. */
@@ -39,6 +60,33 @@ static bool may_publish(struct exec *x, uint64_t len)
 	return false;
 }
 
+struct receivers {
+	const struct arg *channel;
+	uint64_t count;
+};
+
+static void add_if_matching(const struct channel_count *pattern, void *arg)
+{
+	struct receivers *r = arg;
+	if (glob_match((const char *)pattern->name.ptr, pattern->name.len,
+		       (const char *)r->channel->ptr, r->channel->len, false))
+		r->count += pattern->clients;
+}
+
+/* Returns how many clients of peers will get the message. */
+static uint64_t forward(struct exec *x, enum channel_kind kind)
+{
+	const struct arg *channel = &x->argv[1], *message = &x->argv[2];
+	if (!replicated_is_recording(x->sh) ||
+	    !x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
+						  message->ptr, message->len))
+		return 0;
+	struct receivers r = { channel, count_on_peers(x, kind, channel) };
+	if (kind == CHANNEL_EXACT)
+		each_on_peers(x, CHANNEL_PATTERN, add_if_matching, &r);
+	return r.count;
+}
+
 static void publish(struct exec *x, enum channel_kind kind)
 {
 	const struct arg *channel = &x->argv[1], *message = &x->argv[2];
@@ -48,11 +96,9 @@ static void publish(struct exec *x, enum channel_kind kind)
 	}
 	if (!may_publish(x, message->len))
 		return;
-	if (replicated_is_recording(x->sh))
-		x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
-						     message->ptr, message->len);
-	resp_write_int(x->reply, (int64_t)post_publish(x->sh, kind, channel->ptr, channel->len,
-						       message->ptr, message->len));
+	uint64_t n = forward(x, kind);
+	n += post_publish(x->sh, kind, channel->ptr, channel->len, message->ptr, message->len);
+	resp_write_int(x->reply, (int64_t)n);
 }
 
 void run_publish(struct exec *x)
@@ -137,18 +183,29 @@ struct listing {
 	bool is_full;
 };
 
-static void list_one(const struct channel *c, void *arg)
+static void list_name(struct listing *l, const uint8_t *name, uint32_t len)
 {
-	struct listing *l = arg;
-	if (l->is_full || !owns(l->x, l->kind, c->name, c->len))
+	if (l->is_full || !owns(l->x, l->kind, name, len))
 		return;
-	if (l->has_pattern && !glob_matches(&l->pattern, c->name, c->len))
+	if (l->has_pattern && !glob_matches(&l->pattern, name, len))
 		return;
-	l->is_full = !exec_may_reply(l->x, c->len);
+	l->is_full = !exec_may_reply(l->x, len);
 	if (l->is_full)
 		return;
-	resp_write_bulk(l->x->reply, c->name, c->len);
+	resp_write_bulk(l->x->reply, name, len);
 	l->count++;
+}
+
+static void list_one(const struct channel *c, void *arg)
+{
+	list_name(arg, c->name, c->len);
+}
+
+static void list_remote(const struct channel_count *c, void *arg)
+{
+	struct listing *l = arg;
+	if (!is_subscribed_here(l->x, c->name))
+		list_name(l, c->name.ptr, c->name.len);
 }
 
 static void list(struct exec *x, enum channel_kind kind)
@@ -167,6 +224,7 @@ static void list(struct exec *x, enum channel_kind kind)
 	if (l.has_pattern && !pattern_read(x, &x->argv[2], false, &l.pattern))
 		return;
 	channels_each(x->sh, kind, list_one, &l);
+	each_on_peers(x, kind, list_remote, &l);
 	glob_fini(&l.pattern);
 	if (!l.is_full)
 		resp_insert_head(x->reply, at, 2, '*', l.count);
@@ -191,7 +249,8 @@ static void count_each(struct exec *x, enum channel_kind kind)
 		const struct arg *a = &x->argv[i];
 		uint64_t n = 0;
 		if (owns(x, kind, a->ptr, a->len))
-			n = channels_count(x->sh, kind, a->ptr, a->len, &links);
+			n = channels_count(x->sh, kind, a->ptr, a->len, &links) +
+			    count_on_peers(x, kind, a);
 		if (!exec_may_reply(x, a->len))
 			return;
 		resp_write_bulk(x->reply, a->ptr, a->len);
@@ -211,15 +270,22 @@ void run_pubsub_shardnumsub(struct exec *x)
 
 static void add_one(const struct channel *c, void *arg)
 {
-	int64_t *n = arg;
+	struct listing *l = arg;
 	(void)c;
-	++*n;
+	l->count++;
+}
+
+static void add_remote(const struct channel_count *c, void *arg)
+{
+	struct listing *l = arg;
+	l->count += !is_subscribed_here(l->x, c->name);
 }
 
 /* Every shard knows all patterns. */
 void run_pubsub_numpat(struct exec *x)
 {
-	int64_t n = 0;
-	channels_each(x->sh, CHANNEL_PATTERN, add_one, &n);
-	resp_write_int(x->reply, n);
+	struct listing l = { .x = x };
+	channels_each(x->sh, CHANNEL_PATTERN, add_one, &l);
+	each_on_peers(x, CHANNEL_PATTERN, add_remote, &l);
+	resp_write_int(x->reply, (int64_t)l.count);
 }

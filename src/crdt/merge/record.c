@@ -17,6 +17,7 @@
 #include "object/op.h"
 #include "object/scratch.h"
 #include "object/stamps.h"
+#include "object/subscribers.h"
 #include "replica-local.h"
 #include "types/collection.h"
 #include "types/hyperloglog.h"
@@ -146,20 +147,26 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 	replica_release(r, mark);
 }
 
-static void published(struct shard *sh, enum channel_kind kind, const void *channel,
+static void subscribed(struct shard *sh, enum channel_kind kind, const void *name, uint32_t len)
+{
+	subscribers_note(replica_of(sh), (struct channel_name){ kind, len, name });
+}
+
+static bool published(struct shard *sh, enum channel_kind kind, const void *channel,
 		      uint32_t channel_len, const void *message, size_t len)
 {
 	enum { HEAD_BYTES = 2 + VARINT_BYTES_MAX };
 	struct replica *r = replica_of(sh);
 	uint64_t bytes = HEAD_BYTES + len + channel_len;
 	if (bytes > DELTA_BYTES_MAX || !backlog_takes(sh, 1, bytes))
-		return;
+		return false;
 	struct buf *out = op_begin_tagged(r, TAG_PUBLISH);
 	wire_put_u8(out, key_slot(channel, channel_len) >> 6u);
 	wire_put_u8(out, kind);
 	wire_put_bytes(out, (struct slice){ channel, channel_len });
 	buf_append(out, message, len);
 	wire_end_section(out, r->op_begin);
+	return true;
 }
 
 static bool was_delivered(struct shard *sh, unsigned db, const struct key *k, const void *group,
@@ -288,7 +295,7 @@ void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_m
 
 void record_attach(struct replica *r)
 {
-	r->recorder = (struct write_recorder){ before, created, published, prepare, was_delivered };
+	r->recorder = (struct write_recorder){ before, created, subscribed, published, prepare, was_delivered };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->tap.sink.emit = emit;

@@ -22,6 +22,7 @@
 #include "state/membership.h"
 #include "state/placement.h"
 #include "state/primary.h"
+#include "state/subscribers.h"
 #include "util/containers.h"
 
 enum {
@@ -223,6 +224,7 @@ struct peer_link {
 	uint64_t origins_version, members_version; /* sent */
 	bool has_members;                          /* the peer's table has arrived */
 	struct link_libraries libraries;
+	struct link_subscribers subscribers;
 	struct link_reach reach;
 	struct link_leave leave;
 	struct link_push push;
@@ -273,6 +275,7 @@ struct worker_channel {
 	unsigned next_release;      /* rotates over the partitions, for fairness */
 	struct buf chunk;           /* scratch space */
 	struct dump dump;
+	struct channel_subscribers subscribers;
 	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
 };
 
@@ -339,6 +342,7 @@ struct mesh {
 	struct mesh_audit audit;
 	struct catch_up catch_up;
 	struct known_libraries libraries;
+	struct subscribers subscribers;
 
 	struct ownership ownership;
 	struct release release[BH_PARTITIONS];

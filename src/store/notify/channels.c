@@ -6,6 +6,7 @@
 #include "bulkhead/base/glob.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/keyspace-local.h"
 
@@ -64,6 +65,12 @@ static void count(struct shard *sh, enum channel_kind kind, int change)
 	*n += (uint64_t)(int64_t)change;
 }
 
+static void tell_peers(struct shard *sh, enum channel_kind kind, const void *name, uint32_t len)
+{
+	if (sh->recording.recorder != NULL)
+		sh->recording.recorder->subscribed(sh, kind, name, len);
+}
+
 static void mark_link(struct shard *sh, enum channel_kind kind, unsigned link, bool is_used)
 {
 	uint64_t *links = &channels_of(sh)->links[kind], bit = 1ull << link;
@@ -93,6 +100,7 @@ void channels_set(struct shard *sh, unsigned link, enum channel_kind kind, const
 	struct channel *c = find(d, hash, name, len);
 	if (!c && clients == 0)
 		return;
+	tell_peers(sh, kind, name, len);
 	if (c && clients != 0) {
 		tx_touch_quiet(sh, &c->clients, sizeof(c->clients));
 		c->clients = clients;
@@ -249,6 +257,7 @@ static void forget(void *item, void *arg)
 	if (f->owns(f->kind, c, f->arg) && !is_known_elsewhere(channels_of(f->sh), f->kind, f->link,
 							       hash_channel(c), c->name, c->len))
 		count(f->sh, f->kind, -1);
+	tell_peers(f->sh, f->kind, c->name, c->len);
 	arena_free(f->sh, c);
 }
 
