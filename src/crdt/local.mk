@@ -2,6 +2,7 @@
 noinst_LIBRARIES += src/crdt/libcrdt.a
 CRDT_LIBS = src/crdt/libcrdt.a $(COMMAND_LIBS)
 src_crdt_libcrdt_a_SOURCES = \
+	include/bulkhead/crdt/accesses.h \
 	include/bulkhead/crdt/audit.h \
 	include/bulkhead/crdt/backlog.h \
 	include/bulkhead/crdt/delta.h \
@@ -29,6 +30,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/libraries.c \
 	src/crdt/libraries.h \
 	src/crdt/maintain.c \
+	src/crdt/merge/accesses.c \
+	src/crdt/merge/accesses.h \
 	src/crdt/merge/digest_key.c \
 	src/crdt/merge/digest_key.h \
 	src/crdt/merge/merge.c \

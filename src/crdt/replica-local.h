@@ -53,6 +53,8 @@ struct replica {
 	uint64_t libraries_offered; /* scripts.library_changes at that time */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL */
 	bool is_cut_due;            /* the staged round came on this socket */
+	bool shares_accesses;
+	struct buf accesses; /* to report; crdt/accesses.h */
 	struct replica_subscribers subscribers;
 	/* background work */
 	struct walk conversion, sharing, sweeps[SWEEPS];

@@ -5,6 +5,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
+#include "merge/accesses.h"
 #include "merge/record.h"
 #include "object/dirty.h"
 #include "object/stamps.h"
@@ -56,6 +57,7 @@ void replica_destroy(struct replica *r)
 		return;
 	record_detach(r);
 	subscribers_reset(r);
+	accesses_reset(r);
 	r->sh->recording.subscribers = NULL;
 	r->sh->recording.reclaim_ms = 0;
 	for (unsigned i = 0; i < r->buffers_count; i++) {

@@ -9,6 +9,7 @@
 #include "bulkhead/store/post.h"
 #include "audit/audit.h"
 #include "libraries.h"
+#include "merge/accesses.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/stamps.h"
@@ -24,6 +25,7 @@ void replica_connect(struct replica *r)
 	r->wants_wake = r->is_cut_due = false;
 	r->libraries_offered = 0;
 	subscribers_reset(r);
+	accesses_reset(r);
 	audit_cancel_all(r);
 }
 
@@ -156,6 +158,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		break;
 	case WORKER_POLL:
 		libraries_offer(r, out);
+		accesses_report(r, true, out);
 		serve_poll(r, out);
 		break;
 	case WORKER_SLEEP:
@@ -196,6 +199,12 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 	case WORKER_SUBSCRIBERS:
 		subscribers_serve(r, &in);
 		break;
+	case WORKER_ACCESSES:
+		accesses_merge(r, &in);
+		break;
+	case WORKER_ACCESSES_GET:
+		accesses_copy(r, &in, out);
+		break;
 	case WORKER_AUDIT:
 		audit_serve(r, &in, pressure, out);
 		break;
@@ -209,6 +218,7 @@ void replica_flush(struct replica *r, struct buf *out)
 {
 	backlog_publish(r->sh);
 	subscribers_report(r, out);
+	accesses_report(r, false, out);
 	if (!r->wants_wake || r->sh->page->replica.end <= r->wake_after)
 		return;
 	r->wants_wake = false;

@@ -66,6 +66,7 @@ static struct mesh_options options_of(const struct gossip *g)
 		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
 		.merge_data = s->cluster_merge_data,
 		.serves_while_syncing = s->serve_while_syncing,
+		.evicts_by_access = settings_evict_by_access(s),
 		.writers = (enum mesh_writers)s->writers,
 		.failover_quorum = (unsigned)s->failover_quorum,
 		.consistency_wait_ms = (uint64_t)s->consistency_wait * 1000,

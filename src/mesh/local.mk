@@ -78,6 +78,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/rebalance.h \
 	src/mesh/shard_view.c \
 	src/mesh/shard_view.h \
+	src/mesh/state/accesses.h \
 	src/mesh/state/audit.h \
 	src/mesh/state/causal.h \
 	src/mesh/state/libraries.h \
@@ -89,6 +90,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/primary.h \
 	src/mesh/state/subscribers.h \
 	src/mesh/status.c \
+	src/mesh/sync/accesses.c \
+	src/mesh/sync/accesses.h \
 	src/mesh/sync/ack.c \
 	src/mesh/sync/ack.h \
 	src/mesh/sync/causal/cuts.c \

@@ -20,6 +20,7 @@
 #include "primary/primary.h"
 #include "shard_view.h"
 #include "state/mesh.h"
+#include "sync/accesses.h"
 #include "sync/ack.h"
 #include "sync/causal/rounds.h"
 #include "sync/inbox.h"
@@ -62,6 +63,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	ownership_init(m, config);
 	causal_create(m, config);
 	subscribers_open(m, config);
+	accesses_open(m, config);
 	mesh_configure(m, options);
 	members_open(m, config->membership);
 	catch_up_init(m, config->catch_up);
@@ -231,6 +233,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->channel[i]);
 	audit_step(m, is_tick);
+	accesses_step(m, is_tick);
 	primary_step(m, is_tick);
 	write_links(m, is_tick);
 	causal_step(m);
@@ -298,6 +301,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	m->consistency_wait_us = options->consistency_wait_ms * 1000;
 	m->catch_up.serves_while_syncing = options->serves_while_syncing;
 	m->audit.interval_ms = options->audit_interval_ms;
+	m->accesses.is_wanted = options->evicts_by_access;
 	m->origins.merge_data = options->merge_data;
 	m->origins_version++;
 	ownership_configure(m, options);

@@ -18,6 +18,7 @@
 #include "placement/release.h"
 #include "primary/announce.h"
 #include "primary/quorum.h"
+#include "sync/accesses.h"
 #include "sync/ack.h"
 #include "sync/causal/cuts.h"
 #include "sync/inbox.h"
@@ -55,6 +56,12 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		quorum_on_lease(m, l, in);
 	else if (type == PEER_SUBSCRIBERS)
 		subscribers_on_peer_counts(m, l, in);
+	else if (type == PEER_ACCESSES)
+		accesses_on_peer_reads(m, in);
+	else if (type == PEER_ACCESSES_GET)
+		accesses_on_peer_get(m, l, in);
+	else if (type == PEER_ACCESSES_COPY)
+		accesses_on_peer_copy(m, l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))

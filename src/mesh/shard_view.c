@@ -14,6 +14,7 @@
 #include "placement/ownership.h"
 #include "placement/release.h"
 #include "primary/primary.h"
+#include "sync/accesses.h"
 #include "sync/causal/rounds.h"
 #include "sync/libraries.h"
 #include "sync/repair.h"
@@ -284,6 +285,12 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		break;
 	case WORKER_SUBSCRIBERS:
 		subscribers_on_worker_counts(m, channel, &in);
+		break;
+	case WORKER_ACCESSES:
+		accesses_on_worker_reads(m, &in);
+		break;
+	case WORKER_ACCESSES_COPY:
+		accesses_on_worker_copy(m, &in);
 		break;
 	case WORKER_AUDITED:
 		audit_relay_on_answer(m, channel, &in);

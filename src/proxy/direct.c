@@ -116,19 +116,13 @@ static void sample(struct shard_link *l, unsigned db, const struct arg *key, uin
 		flush_samples(l);
 }
 
-static bool evicts_by_access(void)
-{
-	int policy = proxy.settings.maxmemory_policy;
-	return policy == POLICY_ALLKEYS_LRU || policy == POLICY_VOLATILE_LRU ||
-	       policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
-}
-
 void direct_sample_foreign(const struct client *c, const struct command *cmd, uint32_t argc,
 			   const struct arg *argv)
 {
 	static struct scratch room;
-	if ((cmd->where != RUN_HOME && cmd->where != RUN_SCRIPT) || !evicts_by_access() ||
-	    (c->flags & CLIENT_NO_TOUCH) || proxy.shard_count == 1)
+	if ((cmd->where != RUN_HOME && cmd->where != RUN_SCRIPT) ||
+	    !settings_evict_by_access(&proxy.settings) || (c->flags & CLIENT_NO_TOUCH) ||
+	    proxy.shard_count == 1)
 		return;
 	struct key_ref *keys = scratch_take(&room, argc * sizeof(*keys));
 	int n = command_keys(cmd, argc, argv, keys, argc);

@@ -332,6 +332,13 @@ enum { SETTINGS_SAVE_POINTS_MAX = 32 };
 /* How many it has, or -1: it has another form. */
 int settings_save_points(const char *text,
 			 struct settings_save_point ret[SETTINGS_SAVE_POINTS_MAX]);
+/* Does maxmemory-policy depend on reads? */
+static inline bool settings_evict_by_access(const struct settings *s)
+{
+	int policy = s->maxmemory_policy;
+	return policy == POLICY_ALLKEYS_LRU || policy == POLICY_VOLATILE_LRU ||
+	       policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
+}
 /* May maxmemory-policy evict every key? */
 static inline bool settings_is_cache(const struct settings *s)
 {

@@ -82,6 +82,14 @@ enum worker_message {
 	/* To the worker: counts of crdt/subscribers.h, summed over the peers. From then on it sends
 	 * its own as they change, each time after a u8 that is 1 if all earlier ones are void. */
 	WORKER_SUBSCRIBERS,
+
+	/* Accesses of crdt/accesses.h. From the worker: its clients' reads. To the worker: after a
+	 * u8 that is 1 for a copy, which replaces what the worker knows. */
+	WORKER_ACCESSES,
+	/* To the worker: node id varint, position. */
+	WORKER_ACCESSES_GET,
+	/* The answer: that node id, the next position, and the accesses of the keys in between. */
+	WORKER_ACCESSES_COPY,
 };
 
 enum refusal {

@@ -94,6 +94,7 @@ struct mesh_options {
 	bool sends_only_durable; /* the WAL is on, with appendfsync always */
 	bool merge_data;         /* cluster-merge-data */
 	bool serves_while_syncing;
+	bool evicts_by_access; /* maxmemory-policy is LRU or LFU */
 	uint64_t consistency_wait_ms;
 	enum mesh_writers writers;
 	unsigned failover_quorum; /* 0: half of the members, rounded up */
@@ -285,7 +286,7 @@ struct mesh_status {
 	uint32_t member_state;             /* of this node: enum member_state */
 	uint32_t members;                  /* with this node, unless it was removed */
 	uint32_t protocol, protocol_max;   /* the version in use, and this node's newest */
-	char cluster_id[CLUSTER_ID_SIZE]; /* empty: none yet */
+	char cluster_id[CLUSTER_ID_SIZE];  /* empty: none yet */
 	struct mesh_audit_status audit;
 	uint32_t peer_count;
 	struct mesh_peer_status peer[MESH_STATUS_MAX]; /* without this node */

@@ -92,6 +92,13 @@ enum peer_type {
 	PEER_LEASE,
 	/* Version 3. The sender's counts of crdt/subscribers.h that have changed. */
 	PEER_SUBSCRIBERS,
+	/* Version 3. The reads of the sender's clients, as in crdt/accesses.h. */
+	PEER_ACCESSES,
+	/* Version 3. A position of crdt/accesses.h. */
+	PEER_ACCESSES_GET,
+	/* Version 3. The next position, and the accesses of the keys in between. Empty: the sender
+	 * does not know the partition's history either. */
+	PEER_ACCESSES_COPY,
 };
 
 /* Added to the replication factor in PEER_HELLO by a node in causal mode. */

@@ -76,6 +76,8 @@ void mut_swapdb_partitions(struct shard *sh, unsigned a, unsigned b, unsigned fi
 /* LRU/LFU bookkeeping of one access (OBJECT FREQ/IDLETIME, eviction). Mutators that write an entry
  * do it by themselves. Direct readers are not disturbed by it. */
 void mut_touch_access(struct shard *sh, struct entry *e);
+/* The same for a client's read, which peers hear of. */
+void mut_note_read(struct shard *sh, unsigned db, const struct key *k, struct entry *e);
 /* Under an LRU policy: time since the last access, in steps of a second. Changes nothing. */
 uint64_t entry_idle_ms(const struct shard *sh, const struct entry *e);
 /* Under an LFU policy: the use counter, decayed until now, 0 … 255. Changes nothing. */

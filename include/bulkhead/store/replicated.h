@@ -112,6 +112,8 @@ struct write_recorder {
 	void (*before)(struct shard *sh, const struct entry *e, const void *member, uint64_t len);
 	/* A collection was stored under a key that was absent. */
 	void (*created)(struct shard *sh, unsigned db, const struct key *k);
+	/* A read has changed when or how often the key was used. */
+	void (*accessed)(struct shard *sh, unsigned db, const struct key *k, const struct entry *e);
 	/* The number of subscribers may have changed. */
 	void (*subscribed)(struct shard *sh, enum channel_kind kind, const void *name,
 			   uint32_t len);

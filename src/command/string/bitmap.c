@@ -70,7 +70,7 @@ void bitmap_end_write(struct exec *x, const struct key *k, struct entry *e, uint
 		if (end == len)
 			watch_restore(x->sh, savepoint);
 	} else if (!x->no_touch) {
-		mut_touch_access(x->sh, e);
+		mut_note_read(x->sh, x->db, k, e);
 	}
 }
 

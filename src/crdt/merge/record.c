@@ -11,6 +11,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/crdt/backlog.h"
+#include "merge/accesses.h"
 #include "object/dirty.h"
 #include "object/key.h"
 #include "object/object.h"
@@ -145,6 +146,11 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 	string_clear(&o, CLEAR_TTLS);
 	sh->tx.fixed_stamp = 0;
 	replica_release(r, mark);
+}
+
+static void accessed(struct shard *sh, unsigned db, const struct key *k, const struct entry *e)
+{
+	accesses_note(replica_of(sh), db, k, e);
 }
 
 static void subscribed(struct shard *sh, enum channel_kind kind, const void *name, uint32_t len)
@@ -295,7 +301,8 @@ void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_m
 
 void record_attach(struct replica *r)
 {
-	r->recorder = (struct write_recorder){ before, created, subscribed, published, prepare, was_delivered };
+	r->recorder = (struct write_recorder){ before,    created, accessed,     subscribed,
+					       published, prepare, was_delivered };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->tap.sink.emit = emit;

@@ -252,6 +252,12 @@ static void send_rows(const struct mesh *m, struct peer_link *l)
 	l->members_version = ms->rows_version;
 }
 
+bool members_may_send(const struct mesh *m, const struct peer_link *l)
+{
+	return !m->members.is_stored || m->members.saved_version >= l->peer->admitted_version ||
+	       FAULT_BREAKS("members.saved");
+}
+
 bool members_send(struct mesh *m, struct peer_link *l, bool is_tick)
 {
 	if ((is_tick || l->members_version == 0) && link_has_room(l, OUTPUT_BYTES_MAX)) {
@@ -259,8 +265,7 @@ bool members_send(struct mesh *m, struct peer_link *l, bool is_tick)
 		reach_send(m, l);
 		leave_send(m, l);
 	}
-	return !m->members.is_stored || m->members.saved_version >= l->peer->admitted_version ||
-	       FAULT_BREAKS("members.saved");
+	return members_may_send(m, l);
 }
 
 void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in)

@@ -28,6 +28,8 @@ bool members_check(struct mesh *m, struct mesh_stream *s);
 struct peer *members_admit(struct mesh *m, const struct mesh_stream *s);
 /* Sends the membership messages. Returns false while the peer must not be sent any data. */
 bool members_send(struct mesh *m, struct peer_link *l, bool is_tick);
+/* The result of members_send(), without sending. */
+bool members_may_send(const struct mesh *m, const struct peer_link *l);
 void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in);
 /* A peer has said PEER_BYE_REMOVED. */
 void members_on_removed(struct mesh *m);

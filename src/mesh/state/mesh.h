@@ -17,6 +17,7 @@
 #include "bulkhead/mesh/mesh.h"
 #include "bulkhead/mesh/protocol.h"
 #include "bulkhead/mesh/routes.h"
+#include "state/accesses.h"
 #include "state/audit.h"
 #include "state/libraries.h"
 #include "state/membership.h"
@@ -343,6 +344,7 @@ struct mesh {
 	struct catch_up catch_up;
 	struct known_libraries libraries;
 	struct subscribers subscribers;
+	struct accesses accesses;
 
 	struct ownership ownership;
 	struct release release[BH_PARTITIONS];

@@ -283,6 +283,6 @@ struct entry *mut_lookup_read(struct shard *sh, unsigned db, const struct key *k
 	}
 	sh->page->stats.keyspace_hits++;
 	if (touch)
-		mut_touch_access(sh, e);
+		mut_note_read(sh, db, k, e);
 	return e;
 }

@@ -9,6 +9,7 @@
  * words are read the other way, which is as good as random until the keys are used again. */
 #include "keyspace/mutate-local.h"
 
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 
 enum {
@@ -88,6 +89,15 @@ void mut_touch_access(struct shard *sh, struct entry *e)
 		return;
 	access_word(sh, e->lru, word);
 	store_word(sh, e, word);
+}
+
+void mut_note_read(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
+{
+	uint8_t old[sizeof(e->lru)];
+	memcpy(old, e->lru, sizeof(old));
+	mut_touch_access(sh, e);
+	if (replicated_is_recording(sh) && memcmp(old, e->lru, sizeof(old)) != 0)
+		sh->recording.recorder->accessed(sh, db, k, e);
 }
 
 uint64_t entry_idle_ms(const struct shard *sh, const struct entry *e)

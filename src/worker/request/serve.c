@@ -129,7 +129,7 @@ static bool run_sample(struct worker *w, unsigned db)
 			return false;
 		struct entry *e = keyspace_find(&w->shard, db, &k);
 		if (e && !entry_is_expired(e, shard_expiry_ms(&w->shard)))
-			mut_touch_access(&w->shard, e);
+			mut_note_read(&w->shard, db, &k, e);
 	}
 	return true;
 }
