@@ -489,6 +489,7 @@ EXTRA_DIST += \
 	tests/process/test_handover.py \
 	tests/process/test_failover.py \
 	tests/process/test_health.py \
+	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_large_transactions.py \
