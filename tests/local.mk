@@ -538,6 +538,9 @@ EXTRA_DIST += \
 	tests/process/test_replicated_queues.py \
 	tests/process/test_rolling_upgrade.py \
 	tests/process/test_redis_conf.py \
+	tests/process/test_redis_settings.py \
+	tests/process/test_rename_command.py \
+	tests/process/redis_settings.txt \
 	tests/process/test_settings_variables.py \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \

@@ -33,6 +33,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/rand.h \
 	include/bulkhead/base/replicaof.h \
 	include/bulkhead/base/scratch.h \
+	include/bulkhead/base/settings-redis.def \
 	include/bulkhead/base/settings.def \
 	include/bulkhead/base/settings.h \
 	include/bulkhead/base/thread.h \

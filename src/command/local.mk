@@ -104,12 +104,15 @@ src_command_libcommand_a_SOURCES = \
 	src/command/string/string_set.c \
 	include/bulkhead/command/arg.h \
 	include/bulkhead/command/queries.h \
+	src/command/table/absent.c \
 	src/command/table/arg.c \
 	src/command/table/finders.h \
 	src/command/table/fingerprint.c \
 	src/command/table/keys.c \
 	src/command/table/lookup.c \
 	src/command/table/numbers.c \
+	src/command/table/renames.c \
+	src/command/table/renames.h \
 	src/command/table/table.c \
 	src/command/util/collection_scan.c \
 	src/command/util/pattern.h \

@@ -164,7 +164,7 @@ const char *query_command_docs(const struct query *q)
 	struct map m = map_begin(q->out, q->resp);
 	for (unsigned id = 0; q->argc == 2 && id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
-		if (cmd->parent >= 0 || (cmd->flags & CMD_INTERNAL))
+		if (cmd->parent >= 0 || (cmd->flags & CMD_INTERNAL) || command_is_disabled(cmd))
 			continue;
 		write_docs(m.out, q->resp, cmd);
 		m.pairs++;
@@ -175,7 +175,7 @@ const char *query_command_docs(const struct query *q)
 			return ERR_QUERY_TOO_LONG;
 		}
 		const struct command *cmd =
-			command_by_name((const char *)q->argv[i].ptr, q->argv[i].len);
+			command_by_current_name((const char *)q->argv[i].ptr, q->argv[i].len);
 		if (!cmd)
 			continue;
 		write_docs(m.out, q->resp, cmd);

@@ -373,7 +373,7 @@ static void write_info(struct buf *out, int resp, const struct command *cmd)
 
 static bool is_top_level(const struct command *cmd)
 {
-	return cmd->parent < 0 && !(cmd->flags & CMD_INTERNAL);
+	return cmd->parent < 0 && !(cmd->flags & CMD_INTERNAL) && !command_is_disabled(cmd);
 }
 
 static void reply_all(const struct query *q)
@@ -410,7 +410,7 @@ const char *query_command_info(const struct query *q)
 			return ERR_QUERY_TOO_LONG;
 		}
 		const struct command *cmd =
-			command_by_name((const char *)q->argv[i].ptr, q->argv[i].len);
+			command_by_current_name((const char *)q->argv[i].ptr, q->argv[i].len);
 		if (cmd)
 			write_info(out, q->resp, cmd);
 		else
@@ -477,7 +477,8 @@ const char *query_command_list(const struct query *q)
 	size_t n = 0, at = out->len;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
-		if (is_listed(cmd, filter, q->argc == 5 ? &q->argv[4] : NULL, &pattern)) {
+		if (!command_is_disabled(cmd) &&
+		    is_listed(cmd, filter, q->argc == 5 ? &q->argv[4] : NULL, &pattern)) {
 			resp_write_bulk_str(out, cmd->name);
 			n++;
 		}

@@ -145,6 +145,7 @@ static void take_go(const struct control_message *msg)
 	if (!go || !proxy.crash || !proxy.clock || !proxy.page || !proxy.requests ||
 	    !proxy.shard_count)
 		panic("GO before everything was handed over");
+	command_set_renames(proxy.settings.rename_command);
 	command_hide_from(go->command_count);
 	proxy.is_going = true;
 }

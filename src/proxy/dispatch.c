@@ -478,7 +478,9 @@ __attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct cli
 enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	bool unknown_sub = false;
-	const struct command *cmd = command_find(argc, argv, &unknown_sub);
+	const struct command *cmd = __builtin_expect(c->user == &loader_user, 0)
+					    ? command_find_original(argc, argv, &unknown_sub)
+					    : command_find(argc, argv, &unknown_sub);
 	/* A command that came back after waiting was prepared the first time. */
 	if (!c->is_holding)
 		before_command(c, cmd);

@@ -14,6 +14,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/log/names.h"
 
 #include "systemd/fdstore.h"
 #include "systemd/unit.h"
@@ -50,6 +51,28 @@ static bool has_lock(const struct supervisor *sup)
 	return true;
 }
 
+static bool is_read_only(void)
+{
+	return access(".", W_OK) != 0 && (errno == EROFS || errno == EACCES);
+}
+
+/* Such a server writes no file, so it needs no lock. */
+static bool is_pure_cache(const struct settings *s)
+{
+	return !s->appendonly && !settings_has_save_points(s->save) && !s->replicaof[0] &&
+	       access(LOG_DIR, F_OK) != 0;
+}
+
+static _Noreturn void refuse_lock(const struct supervisor *sup, int error)
+{
+	fatal(EX_CANTCREAT, "cannot open %s/%s: %s%s%s", sup->dir, SERVER_LOCK_NAME,
+	      strerror(error), unit_write_hint(error),
+	      is_read_only()
+		      ? "; only a cache runs in a read-only directory: one with appendonly no, "
+			"save \"\", no replicaof and no old " LOG_DIR " directory"
+		      : "");
+}
+
 static void take_lock(struct supervisor *sup)
 {
 	sup->lock_fd = fdstore_take(SERVER_LOCK_NAME);
@@ -58,8 +81,7 @@ static void take_lock(struct supervisor *sup)
 	sup->lock_fd = openat(sup->dir_fd, SERVER_LOCK_NAME,
 			      O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (sup->lock_fd < 0)
-		fatal(EX_CANTCREAT, "cannot open %s/%s: %m%s", sup->dir, SERVER_LOCK_NAME,
-		      unit_write_hint(errno));
+		refuse_lock(sup, errno);
 	if (!has_lock(sup)) {
 		if (read_holder(sup) == 0)
 			fatal(EX_TEMPFAIL,
@@ -88,6 +110,15 @@ void datadir_open(struct supervisor *sup)
 	sup->dir_fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (sup->dir_fd < 0)
 		fatal(EX_CANTCREAT, "cannot open the directory %s: %m", sup->dir);
+	sup->lock_fd = -1;
+	sup->is_dir_read_only =
+		!fdstore_is_from_upgrade() && is_read_only() && is_pure_cache(&sup->settings);
+	if (sup->is_dir_read_only) {
+		log_warn("%s is not writable: bulkheadctl cannot reach this server, and nothing "
+			 "can be saved. Signals and admin-port work; for more, set dir",
+			 sup->dir);
+		return;
+	}
 	take_lock(sup);
 	inherit_note(SERVER_LOCK_NAME, sup->lock_fd);
 }
@@ -112,8 +143,9 @@ void datadir_close(struct supervisor *sup)
 	if (sup->settings.pidfile[0] != '\0' && unlink(sup->settings.pidfile) != 0)
 		log_warn("cannot remove the pid file %s: %m", sup->settings.pidfile);
 	/* The lock file stays: removing it would let two servers hold two files of that name. */
-	if (ftruncate(sup->lock_fd, 0) != 0)
+	if (sup->lock_fd >= 0 && ftruncate(sup->lock_fd, 0) != 0)
 		log_debug("%s: %m", SERVER_LOCK_NAME);
-	close(sup->lock_fd);
+	if (sup->lock_fd >= 0)
+		close(sup->lock_fd);
 	close(sup->dir_fd);
 }

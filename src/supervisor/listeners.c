@@ -32,25 +32,29 @@ struct kept {
 	bool is_used[LISTENERS_MAX];
 };
 
-/* Translates the configuration's spelling; "*" and "::*" are every address of one family. */
-static struct addrinfo *resolve(const char *text, int port)
+/* Translates the configuration's spelling; "*" and "::*" are every address of one family. A host
+ * name stands for its first IPv4 address, as in Redis, or else for its first IPv6 address. Returns
+ * NULL for an optional name that is unknown. */
+static struct addrinfo *resolve(const struct settings_addr *addr, int port)
 {
-	struct addrinfo hints = { .ai_family = AF_UNSPEC,
+	struct addrinfo hints = { .ai_family = strchr(addr->text, ':') ? AF_INET6 : AF_INET,
 				  .ai_socktype = SOCK_STREAM,
-				  .ai_flags = AI_PASSIVE | AI_NUMERICHOST | AI_NUMERICSERV };
+				  .ai_flags = AI_PASSIVE | AI_NUMERICSERV };
+	const char *host = strchr(addr->text, '*') ? NULL : addr->text;
 	struct addrinfo *found = NULL;
 	char service[16];
 	int err;
 
 	snprintf(service, sizeof(service), "%d", port);
-	if (strcmp(text, "*") == 0)
-		text = "0.0.0.0";
-	else if (strcmp(text, "::*") == 0)
-		text = "::";
-	err = getaddrinfo(text, service, &hints, &found);
-	if (err != 0)
-		fatal(EX_CONFIG, "bind %s: %s", text, gai_strerror(err));
-	return found;
+	err = getaddrinfo(host, service, &hints, &found);
+	if (err != 0 && hints.ai_family == AF_INET) {
+		hints.ai_family = AF_INET6;
+		err = getaddrinfo(host, service, &hints, &found);
+	}
+	if (err != 0 && !addr->is_optional)
+		fatal(err == EAI_AGAIN ? EX_TEMPFAIL : EX_CONFIG, "bind %s: %s", addr->text,
+		      gai_strerror(err));
+	return err == 0 ? found : NULL;
 }
 
 /* ---- kept by the service manager ------------------------------------------------------------ */
@@ -90,7 +94,7 @@ static int take_kept_at(struct kept *kept, const struct addrinfo *address, int b
 	for (uint32_t i = 0; i < LISTENERS_MAX; i++) {
 		int fd = kept->fd[i];
 
-		if (fd < 0 || !is_listening_at(fd, address))
+		if (fd < 0 || !address || !is_listening_at(fd, address))
 			continue;
 		kept->fd[i] = -1;
 		kept->is_used[i] = true;
@@ -177,7 +181,7 @@ static _Noreturn void refuse(const char *text, int port, int err)
 static int open_patiently(const struct addrinfo *address, int backlog, int patience_ms)
 {
 	const struct timespec pause = { .tv_nsec = RETRY_MS * 1000000 };
-	int fd = open_one(address, backlog);
+	int fd = address ? open_one(address, backlog) : -EADDRNOTAVAIL;
 
 	for (; fd == -EADDRINUSE && patience_ms > 0; patience_ms -= RETRY_MS) {
 		nanosleep(&pause, NULL);
@@ -201,8 +205,14 @@ static void add(struct supervisor *sup, enum listener_type type, int fd, bool is
 static void describe(const struct addrinfo *address, const char *text, int port,
 		     char dst[LISTENER_TEXT_MAX])
 {
-	snprintf(dst, LISTENER_TEXT_MAX, address->ai_family == AF_INET6 ? "[%s]:%d" : "%s:%d", text,
-		 port);
+	char numeric[SETTINGS_ADDR_LEN_MAX];
+
+	/* bulkheadctl connects to this text, and a name may have other addresses too. */
+	if (address && !strpbrk(text, "*:") &&
+	    getnameinfo(address->ai_addr, address->ai_addrlen, numeric, sizeof(numeric), NULL, 0,
+			NI_NUMERICHOST) == 0)
+		text = numeric;
+	snprintf(dst, LISTENER_TEXT_MAX, strchr(text, ':') ? "[%s]:%d" : "%s:%d", text, port);
 }
 
 /* An upgrade passes the socket on; it refuses a change of the path. */
@@ -227,7 +237,7 @@ static void open_unix(struct supervisor *sup, int patience_ms)
 		add(sup, LISTENER_UNIX,
 		    listen_unix("unix", s->unixsocket, mode, s->tcp_backlog, patience_ms), false,
 		    s->unixsocket);
-	if (s->port == 0 && sup->listeners > 0)
+	if (s->port == 0 && sup->listeners > 0 && !sup->is_dir_read_only)
 		add(sup, LISTENER_CTL,
 		    listen_unix("unix-ctl", ADMIN_CLIENT_SOCKET_NAME, 0600, s->tcp_backlog,
 				patience_ms),
@@ -245,12 +255,13 @@ static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
 
 	for (const struct settings_addr *addr = addrs->addr; addr < addrs->addr + addrs->count;
 	     addr++) {
-		struct addrinfo *found = resolve(addr->text, port);
+		struct addrinfo *found = resolve(addr, port);
 		int fd = open_patiently(found, sup->settings.tcp_backlog, patience_ms);
 		char text[LISTENER_TEXT_MAX], label[LISTENER_TEXT_MAX + 16];
 
 		describe(found, addr->text, port, text);
-		freeaddrinfo(found);
+		if (found)
+			freeaddrinfo(found);
 		snprintf(label, sizeof(label), "%s-port %s", kind, text);
 		if (addr->is_optional && (fd == -EADDRNOTAVAIL || fd == -EAFNOSUPPORT))
 			continue;
@@ -298,7 +309,7 @@ void listeners_open(struct supervisor *sup)
 
 	take_kept(&kept);
 	for (int i = 0; i < n; i++) {
-		found[i] = resolve(s->bind.addr[i % s->bind.count].text, port_of(s, types[i]));
+		found[i] = resolve(&s->bind.addr[i % s->bind.count], port_of(s, types[i]));
 		fds[i] = take_kept_at(&kept, found[i], s->tcp_backlog);
 	}
 	/* Processes of a node whose supervisor died finish what they do before they go. */
@@ -313,7 +324,8 @@ void listeners_open(struct supervisor *sup)
 		describe(found[i], addr->text, port, text);
 		if (!is_kept)
 			fds[i] = open_patiently(found[i], s->tcp_backlog, patience_ms);
-		freeaddrinfo(found[i]);
+		if (found[i])
+			freeaddrinfo(found[i]);
 		if (fds[i] >= 0)
 			add(sup, types[i], fds[i], is_kept, text);
 		else if (!addr->is_optional ||

@@ -114,6 +114,18 @@ static void lower_oom_score(void)
 	close(fd);
 }
 
+/* Whoever wrote these for redis-server expects its default, which is every address. */
+static void note_default_bind(const struct settings *s)
+{
+	const bool is_for_redis = s->is_from_redis || s->is_given[SETTING_ID_save] ||
+				  s->is_given[SETTING_ID_protected_mode];
+
+	if (is_for_redis && !s->is_given[SETTING_ID_bind] && (s->port != 0 || s->tls_port != 0))
+		log_info("bind is not set: listening on 127.0.0.1 only, where Redis listens on "
+			 "every address. For clients on other hosts or outside a container, set "
+			 "bind * -::*");
+}
+
 static void load_settings(struct supervisor *sup)
 {
 	struct buf errors;
@@ -132,6 +144,7 @@ static void load_settings(struct supervisor *sup)
 	if (sup->settings.node_id != 0 && settings_is_cluster(&sup->settings) &&
 	    sup->settings.writers == WRITERS_AUTO && !settings_prefer_primary(&sup->settings))
 		log_warn(ANY_WRITER_WARNING);
+	note_default_bind(&sup->settings);
 	ulimits_check(&sup->settings);
 	if (sup->options.is_check_only) {
 		certificates_open(sup, sup->settings.dir);

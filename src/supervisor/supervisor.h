@@ -237,10 +237,11 @@ struct supervisor {
 			[1024]; /* where role programs are looked for, in this order; "" : none */
 	char dir[1024];         /* absolute */
 	int dir_fd, lock_fd;
-	int lifeline_fd;     /* nodepage.h */
-	bool is_adopted;     /* the segments are an earlier node's */
-	bool is_after_crash; /* the last node in this directory did not end in order */
-	uint64_t started_ms; /* monotonic */
+	bool is_dir_read_only; /* a cache without lock, control socket and state files */
+	int lifeline_fd;       /* nodepage.h */
+	bool is_adopted;       /* the segments are an earlier node's */
+	bool is_after_crash;   /* the last node in this directory did not end in order */
+	uint64_t started_ms;   /* monotonic */
 
 	uint32_t shards, proxies;
 	struct slot worker[BH_SHARDS_MAX];

@@ -93,11 +93,11 @@ static void set_resumption(SSL_CTX *ssl, const struct tls_config *config)
 	}
 }
 
-static bool set_identity(SSL_CTX *ssl, const struct tls_config *config, char *error)
+static bool set_identity(SSL_CTX *ssl, const struct tls_config *config, bool connects, char *error)
 {
 	const struct credential *file = config->credentials->file;
 
-	if (config->mode == TLS_MODE_CLIENT) {
+	if (connects) {
 		if (file[CREDENTIAL_CLIENT_CERT].name || file[CREDENTIAL_CLIENT_KEY].name)
 			return tls_load_identity(ssl, &file[CREDENTIAL_CLIENT_CERT],
 						 &file[CREDENTIAL_CLIENT_KEY],
@@ -143,7 +143,7 @@ static void complete_chain(SSL_CTX *ssl)
 		SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
 }
 
-static bool configure(SSL_CTX *ssl, const struct tls_config *config, char *error)
+static bool configure(SSL_CTX *ssl, const struct tls_config *config, bool connects, char *error)
 {
 	bool is_peer = config->mode == TLS_MODE_PEER;
 
@@ -160,35 +160,54 @@ static bool configure(SSL_CTX *ssl, const struct tls_config *config, char *error
 				  tls_library_error());
 	if (!config->credentials)
 		return tls_refuse(error, "a secret or certificates are required");
-	if (!set_ciphers(ssl, config, error) || !set_identity(ssl, config, error) ||
+	if (!set_ciphers(ssl, config, error) || !set_identity(ssl, config, connects, error) ||
 	    !set_trust(ssl, config, error))
 		return false;
 	complete_chain(ssl);
 	return tls_load_dh_params(ssl, &config->credentials->file[CREDENTIAL_DH_PARAMS], error);
 }
 
-struct tls_context *tls_context_create(const struct tls_config *config, char error[TLS_ERROR_MAX])
+/* `connects` selects the client certificate, if there is one. */
+static SSL_CTX *create(const struct tls_config *config, bool connects, char *error)
 {
 	SSL_CTX *ssl = SSL_CTX_new(TLS_method());
-	bool is_valid = ssl ? configure(ssl, config, error)
+	bool is_valid = ssl ? configure(ssl, config, connects, error)
 			    : tls_refuse(error, "cannot set up TLS: %s", tls_library_error());
-	struct tls_context *context;
 
 	ERR_clear_error();
 	tls_wipe_stack();
-	if (!is_valid) {
-		SSL_CTX_free(ssl);
-		return NULL;
-	}
-	context = mem_alloc(sizeof(*context));
-	context->ssl = ssl;
-	return context;
+	if (is_valid)
+		return ssl;
+	SSL_CTX_free(ssl);
+	return NULL;
+}
+
+static bool has_two_identities(const struct tls_config *config)
+{
+	return config->mode == TLS_MODE_PEER && !is_set(config->secret) && config->credentials &&
+	       config->credentials->file[CREDENTIAL_CLIENT_CERT].name;
+}
+
+struct tls_context *tls_context_create(const struct tls_config *config, char error[TLS_ERROR_MAX])
+{
+	struct tls_context *context = mem_calloc(1, sizeof(*context));
+
+	context->ssl = create(config, config->mode == TLS_MODE_CLIENT, error);
+	if (context->ssl && !has_two_identities(config))
+		return context;
+	context->connecting = context->ssl ? create(config, true, error) : NULL;
+	if (context->connecting)
+		return context;
+	tls_context_destroy(context);
+	return NULL;
 }
 
 void tls_context_destroy(struct tls_context *context)
 {
-	if (context)
-		SSL_CTX_free(context->ssl);
+	if (!context)
+		return;
+	SSL_CTX_free(context->ssl);
+	SSL_CTX_free(context->connecting);
 	mem_free(context);
 }
 

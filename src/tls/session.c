@@ -166,13 +166,13 @@ static ssize_t no_progress(const struct tls_session *session)
 	return -1;
 }
 
-static struct tls_session *create_session(struct tls_context *context, int fd)
+static struct tls_session *create_session(SSL_CTX *context, int fd)
 {
 	struct tls_session *session = mem_calloc(1, sizeof(*session));
 	BIO *bio = create_bio();
 
 	session->fd = fd;
-	session->ssl = SSL_new(context->ssl);
+	session->ssl = SSL_new(context);
 	if (!bio || !session->ssl)
 		fatal(EX_OSERR, "cannot create a TLS session: %s", tls_library_error());
 	BIO_set_data(bio, session);
@@ -183,7 +183,7 @@ static struct tls_session *create_session(struct tls_context *context, int fd)
 
 struct tls_session *tls_session_accept(struct tls_context *context, int fd)
 {
-	struct tls_session *session = create_session(context, fd);
+	struct tls_session *session = create_session(context->ssl, fd);
 
 	SSL_set_accept_state(session->ssl);
 	return session;
@@ -202,7 +202,8 @@ static bool expect_host(SSL *ssl, const char *host)
 
 struct tls_session *tls_session_connect(struct tls_context *context, int fd, const char *host)
 {
-	struct tls_session *session = create_session(context, fd);
+	struct tls_session *session =
+		create_session(context->connecting ? context->connecting : context->ssl, fd);
 
 	SSL_set_connect_state(session->ssl);
 	if (host && !expect_host(session->ssl, host))

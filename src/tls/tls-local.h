@@ -8,6 +8,7 @@
 
 struct tls_context {
 	SSL_CTX *ssl;
+	SSL_CTX *connecting; /* of a peer with a client certificate; otherwise NULL */
 };
 
 /* heap.c: moves OpenSSL's allocations to memory that is excluded from core dumps. */

@@ -218,6 +218,7 @@ static void take_go(struct worker *w, const struct control_message *msg)
 	    !w->shards)
 		panic("GO before everything was handed over");
 	w->go = *go;
+	command_set_renames(w->settings.rename_command);
 	command_hide_from(go->command_count);
 	for (unsigned q = 0; q < w->proxy_count; q++) {
 		if (!w->proxypages[q])

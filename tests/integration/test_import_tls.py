@@ -76,3 +76,22 @@ def test_without_cacert(source, target, ca, monkeypatch, trust):
         monkeypatch.setenv("SSL_CERT_FILE", str(ca.cert))
     target.ctl("import", "--until-synced", "--from", source.url, *(["--insecure"] if trust == "insecure" else []))
     assert target.client().exists("k")
+
+
+def test_replicaof_uses_tls(source, tmp_path, ca):
+    source.client().set("snapshot", 1)
+    cert, key = ca.issue("replica", passphrase="secret", usage="clientAuth")
+    replica = Node(tmp_path / "replica", 2, 1, **ca.settings(ca.issue("front", usage="serverAuth")), tls_client_cert_file=cert,
+                   tls_client_key_file=key, tls_client_key_file_pass="secret", rename_command='FLUSHALL ""').start()
+    try:
+        client = replica.client()
+        client.config_set("tls-replication", "yes", "tls-ca-cert-file", str(Authority(tmp_path / "other").cert))
+        client.execute_command("REPLICAOF", "127.0.0.1", source.url.rpartition(":")[2])
+        harness.await_event("the master is distrusted", lambda: "certificate" in replica.log_path.read_text().rpartition("replicaof")[2])
+        assert client.get("snapshot") is None
+        client.config_set("tls-ca-cert-file", str(ca.cert))
+        harness.await_event("the link is up", lambda: client.info("replication").get("master_link_status") == "up")
+        source.client().set("streamed", 2)
+        harness.await_event("the write has arrived", lambda: client.mget("snapshot", "streamed") == ["1", "2"])
+    finally:
+        replica.end()

@@ -25,11 +25,11 @@ class Authority:
                 "-addext", "keyUsage=keyCertSign", "-keyout", self.key, "-out", self.cert)
         self.server = self.issue("server")
 
-    def issue(self, name, days=2, key=EC, passphrase=None, hosts="IP:127.0.0.1"):
+    def issue(self, name, days=2, key=EC, passphrase=None, hosts="IP:127.0.0.1", usage=None):
         made = Identity(self.directory / f"{name}.crt", self.directory / f"{name}.key")
         protection = ("-passout", f"pass:{passphrase}") if passphrase else ("-nodes",)
         request = openssl("req", *key, *protection, "-subj", f"/CN={name}", "-addext", f"subjectAltName={hosts}",
-                          "-keyout", made.key)
+                          *(("-addext", f"extendedKeyUsage={usage}") if usage else ()), "-keyout", made.key)
         openssl("x509", "-req", "-CA", self.cert, "-CAkey", self.key, "-days", days, "-copy_extensions", "copy",
                 "-out", made.cert, stdin=request)
         return made

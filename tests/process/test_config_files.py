@@ -75,7 +75,7 @@ def test_acl_file(make_cluster, tmp_path, bom, newline):
     ("hz 9\nrequirepass\nhunter", ":3: unknown setting"),
     ("masterauth a\nhunter b", ":2: unknown setting"),
     ("hz 9\n\nuser bob on hunter", "c:3: Syntax error (rule 2)"),
-    ("rename-command CONFIG hunter", ":1: rename-command: not supported; deny the command with an ACL rule"),
+    ("rename-command CONFIGG hunter", "rename-command: pair 1 ('CONFIGG'): no such command"),
     ("user = default\u00a0on\u00a0>hunter", ":1: rules are separated by no-break spaces"),
 ])
 def test_a_malformed_line_is_refused_without_its_password(check, text, message):

@@ -1,10 +1,11 @@
 """redis.conf and redis-server's options."""
+import contextlib
 import subprocess
 from pathlib import Path
 
 import pytest
 import redis
-from harness import BIN
+from harness import BIN, await_event, resp
 from prerequisites import unavailable
 
 STOCK = Path("/etc/redis/redis.conf")
@@ -89,12 +90,12 @@ def test_include(make_cluster, tmp_path):
 @pytest.mark.parametrize("text, message", [
     ("include c", "is there a cycle?"),
     ("hz 9\ninclude missing", "c:2: include /missing: cannot be read"),
-    ("include other\nhz 0", "c:2: bad value '0' for hz"),
+    ("include other\nhz -1", "c:2: bad value '-1' for hz"),
     ("include other", "other:2: Unknown command"),
     ("bind ::1\nmaxmemroy 1gb", ":2: unknown setting 'maxmemroy'"),
     ("loadmodule /usr/lib/redisearch.so", "loadmodule: not supported; there are no modules"),
-    ("slave-serve-stale-data no", "only 'yes' is supported; have clients check"),
-    ("appenddirname aof", "bulkheadctl import"),
+    ("slave-serve-stale-data no", "only 'yes' is supported. Clients would read stale data"),
+    ("appenddirname wal", "keeps its WAL under that name"),
     ('user bob "~a b"', "cannot contain spaces"),
 ])
 def test_refused(tmp_path, text, message):
@@ -119,8 +120,112 @@ def test_options(make_cluster, tmp_path, monkeypatch):
     assert "the option --daemonize has no effect" in node.log_path.read_text()
 
 
+def test_options_of_container_manifests(make_cluster, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    node = make_cluster(config="maxclients 66\n")
+    assert node.stop() == 0
+    (tmp_path / "common.conf").write_text('hz 12\ntimeout 900\nsave 5 5\nrename-command FLUSHDB ""\n')
+    command = [*node._command(), "--requirepass 'two words'", "--hz 11", "--save", '""', "--save 4", "4",  # pylint: disable=protected-access
+               "--include", "common.conf", "--timeout", "901", "--rename-command", "FLUSHALL", "", "--rename-command KEYS ''",
+               "--user", "al", "on", ">a b", "+ping", "--user", "bob on >b +ping", "--user carl on '>c' +ping"]
+    monkeypatch.setattr(node, "_command", lambda: command)
+    node.start_again()
+    client = node.client(password="two words")
+    assert client.config_get("hz", "timeout", "save") == {"hz": "12", "timeout": "901", "save": "4 4 5 5"}
+    assert all(node.client(username=name, password=password).ping() for name, password in (("al", "a b"), ("bob", "b"), ("carl", "c")))
+    assert not {"flushdb", "flushall", "keys"} & set(client.execute_command("COMMAND LIST"))
+    (tmp_path / "common.conf").write_text('hz 13\nrename-command FLUSHDB ""\n')
+    node.ctl("reload")
+    assert client.config_get("hz") == {"hz": "13"}
+    client.config_rewrite()
+    assert check(*command[1:])[0] == 0
+    client.execute_command("ACL SETUSER", "dan")
+    with pytest.raises(redis.ResponseError, match="defined by --user"):
+        client.config_rewrite()
+
+
+@pytest.mark.parametrize("short, long", [("-v", "--version"), ("-h", "--help")])
+def test_short_options(short, long):
+    assert subprocess.check_output([BIN / "bulkheadd", short]) == subprocess.check_output([BIN / "bulkheadd", long])
+
+
+@pytest.mark.parametrize("text, has_notice", [("hz 9", True), ("bind localhost", False), ("hz = 9", False)])
+def test_notice_about_the_default_address(tmp_path, text, has_notice):
+    (tmp_path / "c").write_text(text)
+    code, output = check(tmp_path / "c")
+    assert code == 0 and ("listening on 127.0.0.1 only" in output) == has_notice
+
+
+def in_namespace(*setup):
+    """A prefix for a command that runs as root of its own mount namespace, after these shell commands."""
+    prefix = ["unshare", "--map-root-user", "--mount", "sh", "-c", " && ".join([*setup, 'exec "$@"']), "sh"]
+    if subprocess.run([*prefix, "true"], check=False).returncode != 0:
+        unavailable("mount namespaces are not permitted on this machine")
+    return prefix
+
+
+def test_bind_takes_host_names(make_cluster, tmp_path, monkeypatch):
+    (tmp_path / "hosts").write_text("::1 cache\n127.0.0.1 cache\n")
+    (tmp_path / "nsswitch").write_text("hosts: files\n")
+    prefix = in_namespace(f"mount --bind {tmp_path}/hosts /etc/hosts", f"mount --bind {tmp_path}/nsswitch /etc/nsswitch.conf")
+    node = make_cluster()
+    assert node.stop() == 0
+    command = [*prefix, *node._command(), "--bind"]  # pylint: disable=protected-access
+    done = subprocess.run([*command, "nowhere"], capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 78 and "bind nowhere: " in done.stderr
+    monkeypatch.setattr(node, "_command", lambda: [*command, "cache", "-nowhere"])
+    node.start_again()
+    assert node.client().config_get("bind") == {"bind": "cache -nowhere"}
+    assert [listener["address"] for listener in node.status()["listeners"]] == [f"127.0.0.1:{node.port}"]
+
+
+def test_a_cache_runs_in_a_read_only_directory(make_cluster):
+    node = make_cluster(save="900 1")
+    node.client().set("old", 1)
+    assert node.stop() == 0
+    command = [*in_namespace(f"mount --bind -o ro {node.directory} {node.directory}"), *node._command()]  # pylint: disable=protected-access
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 73 and "only a cache runs in a read-only directory" in done.stderr
+
+    def has_loaded():
+        with contextlib.suppress(redis.ConnectionError):
+            return client.get("old") == "1"
+        return False
+
+    client = node.client()
+    with subprocess.Popen([*command, "--save", ""], stderr=subprocess.PIPE, text=True) as server:
+        try:
+            await_event("the cache has loaded dump.rdb", has_loaded)
+            assert client.set("new", 2) and client.config_set("hz", 11)
+            with pytest.raises(redis.ResponseError):
+                client.save()
+            assert client.set("new", 3)
+        finally:
+            server.terminate()
+            log = server.communicate(timeout=60)[1]
+    assert server.returncode == 0 and "bulkheadctl cannot reach this server" in log and "bulkhead.overrides" not in log
+
+
+def test_an_aof_with_other_names_is_loaded(make_cluster):
+    node = make_cluster(config="appendonly no\n")
+    assert node.stop() == 0
+    (node.directory / "aof").mkdir()
+    for name in ("6379.aof", "6380.aof"):
+        (node.directory / "aof" / f"{name}.manifest").write_text(f"file {name}.1.incr.aof seq 1 type i\n")
+        (node.directory / "aof" / f"{name}.1.incr.aof").write_bytes(resp("SET", "from", name))
+    node.config = "appendonly yes\nappenddirname aof\nappendfilename 6380.aof\n"
+    node.start_again()
+    assert node.client().get("from") == "6380.aof"
+    assert node.stop() == 0
+
+
 @pytest.mark.parametrize("words, status, message", [
-    (["--rename-command", "CONFIG", "hunter"], 78, "--rename-command: not supported"),
+    (["--loadmodule", "hunter"], 78, "--loadmodule: not supported"),
+    (["--requirepass a hunter"], 64, "--requirepass takes one value"),
+    (["--requirepass 'hunter"], 64, "--requirepass: unbalanced quotes"),
+    (["--include", "/missing"], 78, "include /missing: cannot be read"),
+    (["--hz", "9", "--user", "bob", ">hunter", "+nosuch"], 78, "argument:4: Unknown command"),
+    (["-"], 64, "cannot come from standard input"),
     (["--requirepass", "a", "hunter"], 64, "position 4"),
     (["--maxmemory"], 64, "needs a value"),
     (["missing.conf"], 66, "missing.conf"),

@@ -490,3 +490,11 @@ def test_bulkheadctl_with_a_tls_only_node(make_node, ca, tmp_path, monkeypatch):
         node.ctl("import", tmp_path / "dump.rdb")
         assert call(s, "GET k") == "$1\r\nv\r\n"
     assert node.stop() == 0
+
+
+def test_peers_present_the_client_certificate(make_mesh, ca):
+    cert, key = ca.issue("dialer", usage="clientAuth")
+    a, b = make_mesh((1, 1), cluster_secret="", tls_client_cert_file=cert, tls_client_key_file=key,
+                     **ca.settings(ca.issue("listener", usage="serverAuth")))
+    a.client().set("key", "value")
+    harness.await_event("the write has arrived", lambda: b.client().get("key") == "value")

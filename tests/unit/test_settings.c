@@ -149,6 +149,7 @@ static const struct {
 	{ "bind", "::1 -10.0.0.1\t* ::* fe80::1%lo", "::1 -10.0.0.1 * ::* fe80::1%lo" },
 	{ "client-output-buffer-limit", "normal 1mb 2mb 3 slave 1k 2kb 4",
 	  "normal 1048576 2097152 3 slave 1000 2048 4 pubsub 33554432 8388608 60" },
+	{ "bind", "LocalHost 127.0.0.1 -db-1.example", "127.0.0.1 -db-1.example" },
 	{ "notify-keyspace-events", "", "" },
 	{ "notify-keyspace-events", "KEA", "AKE" },
 	{ "notify-keyspace-events", "mEnKg$lshzxetd", "AnKEm" },
@@ -206,9 +207,9 @@ static const struct {
 	{ "latency-tracking", "maybe", "argument must be 'yes' or 'no'" },
 	{ "latency-tracking", "", "argument must be 'yes' or 'no'" },
 	{ "loglevel", "x",
-	  "argument(s) must be one of the following: debug, verbose, notice, warning" },
+	  "argument(s) must be one of the following: debug, verbose, notice, warning, nothing" },
 	{ "loglevel", "debug verbose",
-	  "argument(s) must be one of the following: debug, verbose, notice, warning" },
+	  "argument(s) must be one of the following: debug, verbose, notice, warning, nothing" },
 	{ "maxmemory-policy", "foo",
 	  "argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, "
 	  "volatile-ttl, volatile-lrm, allkeys-lru, allkeys-lfu, allkeys-random, allkeys-lrm, "
@@ -218,10 +219,10 @@ static const struct {
 	{ "dir", "", "argument must not be empty" },
 	{ "bind", "", "argument must name at least one address" },
 	{ "bind", "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17",
-	  "'1' is not a numeric IPv4 or IPv6 address, * or ::*" },
-	{ "bind", "localhost", "'localhost' is not a numeric IPv4 or IPv6 address, * or ::*" },
-	{ "bind", "1.2.3.4%lo", "'1.2.3.4%lo' is not a numeric IPv4 or IPv6 address, * or ::*" },
-	{ "bind", "fe80::1%", "'fe80::1%' is not a numeric IPv4 or IPv6 address, * or ::*" },
+	  "'1' is not an IP address, a host name, * or ::*" },
+	{ "bind", "10.0.0.256", "'10.0.0.256' is not an IP address, a host name, * or ::*" },
+	{ "bind", "1.2.3.4%lo", "'1.2.3.4%lo' is not an IP address, a host name, * or ::*" },
+	{ "bind", "fe80::1%", "'fe80::1%' is not an IP address, a host name, * or ::*" },
 	{ "bind", "::1 -::1", "address '::1' is given twice" },
 	{ "bind",
 	  "1.1.1.1 1.1.1.2 1.1.1.3 1.1.1.4 1.1.1.5 1.1.1.6 1.1.1.7 1.1.1.8 1.1.1.9 1.1.1.10 "
@@ -379,10 +380,10 @@ END_TEST
 static int option(const char *first, const char *second)
 {
 	char *argv[] = { (char *)first, (char *)second, NULL };
-	int argc = second ? 2 : 1, taken = settings_apply_option(&s, argc, argv, 0, reason);
+	int argc = second ? 2 : 1, taken = settings_apply_option(&s, NULL, argc, argv, 0, reason);
 
 	if (taken >= 0)
-		ck_assert_int_eq(settings_apply_option(NULL, argc, argv, 0, reason), taken);
+		ck_assert_int_eq(settings_apply_option(NULL, NULL, argc, argv, 0, reason), taken);
 	return taken;
 }
 

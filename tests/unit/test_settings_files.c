@@ -310,6 +310,8 @@ static void set_random(struct settings *any)
 	uint64_t spread = (uint64_t)row->max - (uint64_t)row->min;
 	char text[SETTINGS_VALUE_MAX];
 
+	if (row->flags & SETTING_HIDDEN) /* CONFIG cannot change it */
+		return;
 	switch (row->kind) {
 	case KIND_BOOL:
 		strcpy(text, rand() % 2 ? "yes" : "no");
@@ -581,7 +583,9 @@ START_TEST(example_gives_the_defaults)
 			settings++;
 		}
 	}
-	ck_assert_int_eq(settings, SETTINGS_COUNT + 1); /* and a user */
+	for (int id = 0; id < SETTINGS_COUNT; id++)
+		settings -= !(settings_rows[id].flags & SETTING_INERT);
+	ck_assert_int_eq(settings, 1); /* a user */
 	ck_assert(settings_parse_text(&s, "example", out.data, out.len, &errors));
 	buf_free(&errors);
 	settings_resolve(&s);
@@ -597,8 +601,10 @@ START_TEST(documents_are_complete)
 		buf_clear(&out);
 		print(prints[i], &out);
 		for (int id = 0; id < SETTINGS_COUNT; id++)
-			ck_assert_ptr_nonnull(
-				strstr(text_of(&out), settings_name((enum settings_id)id)));
+			if (prints[i] == settings_print_help ||
+			    !(settings_rows[id].flags & SETTING_INERT))
+				ck_assert_ptr_nonnull(
+					strstr(text_of(&out), settings_rows[id].name));
 	}
 }
 END_TEST

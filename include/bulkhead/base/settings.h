@@ -22,6 +22,7 @@
 #define SETTINGS_REASON_MAX 512     /* longest reason of a refused value, terminator included */
 #define SETTINGS_FILE_MAX (1 << 20) /* bytes of a configuration file */
 #define SETTINGS_ERRORS_MAX 20      /* errors listed for one file */
+#define SETTINGS_NO_NAME "\"\""     /* in rename-command: the command is disabled */
 #define SETTINGS_ADDRS_MAX 16
 #define SETTINGS_ADDR_LEN_MAX 64
 
@@ -53,7 +54,13 @@ struct settings_percentiles {
 
 /* Values of the enum settings, in the order of the choices in settings.def. */
 enum settings_debug_command { DEBUG_COMMAND_NO, DEBUG_COMMAND_YES, DEBUG_COMMAND_LOCAL };
-enum settings_loglevel { LOGLEVEL_DEBUG, LOGLEVEL_VERBOSE, LOGLEVEL_NOTICE, LOGLEVEL_WARNING };
+enum settings_loglevel {
+	LOGLEVEL_DEBUG,
+	LOGLEVEL_VERBOSE,
+	LOGLEVEL_NOTICE,
+	LOGLEVEL_WARNING,
+	LOGLEVEL_NOTHING
+};
 enum settings_acl_pubsub { ACL_PUBSUB_RESETCHANNELS, ACL_PUBSUB_ALLCHANNELS };
 enum settings_tls_auth { TLS_AUTH_CLIENTS_YES, TLS_AUTH_CLIENTS_OPTIONAL, TLS_AUTH_CLIENTS_NO };
 enum settings_tls_user { TLS_USER_OFF, TLS_USER_CN };
@@ -126,7 +133,8 @@ struct settings {
 	/* Named in a redis.conf or an option. Like the next fields, set only in the supervisor. */
 	bool is_given[SETTINGS_COUNT];
 	bool is_from_environment[SETTINGS_COUNT]; /* CONFIG REWRITE leaves these out */
-	bool is_from_redis; /* a redis.conf, or redis-server's options for saving */
+	bool is_from_redis;    /* a redis.conf, or redis-server's options for saving */
+	bool has_user_options; /* --user or --include has defined a user */
 };
 
 enum settings_flag {
@@ -139,6 +147,12 @@ enum settings_flag {
 	SETTING_AUTO = 1 << 4,      /* takes "auto": computed by settings_resolve() */
 	SETTING_POWER_OF_TWO = 1 << 5,
 	SETTING_OPTION = 1 << 6, /* a common option, which --help marks */
+	/* Redis takes numbers beyond the range. From its sources, they become the nearest valid
+	 * one. */
+	SETTING_CLAMPED = 1 << 7,
+	SETTING_HIDDEN = 1 << 8, /* unknown to CONFIG GET, SET and REWRITE */
+	SETTING_INERT = 1 << 9,  /* nothing acts on it: settings-redis.def */
+	SETTING_FIXED = 1 << 10, /* only the default is accepted; the help says why */
 };
 
 /* Which roles act on a setting; a set of bits. */
@@ -199,14 +213,21 @@ bool settings_parse_text(struct settings *s, const char *source, const char *tex
 bool settings_parse_file(struct settings *s, const char *path, struct buf *users,
 			 struct buf *errors);
 
+/* For --include and --user. */
+struct settings_option_scope {
+	const char *dir;   /* where relative paths start */
+	struct buf *users; /* as for settings_parse_file() */
+};
+
 /*
  * Applies the setting option at argv[i], if it is one: --set NAME=VALUE, --NAME VALUE... as in
  * redis-server, each also as --option=value. Returns how many elements it took, 0 if it is no
  * setting option, -1 with a reason in `reason`. With s == NULL it only tells how many it would
  * take, so that a program can look for its own options (--config) first.
  */
-int settings_apply_option(struct settings *s, int argc, char *const *argv, int i,
-			  char reason[SETTINGS_REASON_MAX]);
+int settings_apply_option(struct settings *s, const struct settings_option_scope *scope, int argc,
+			  char *const *argv, int i, char reason[SETTINGS_REASON_MAX]);
+bool settings_option_is_include(const char *arg);
 
 /*
  * Applies those of `variables`, a list like environ, that are named BULKHEAD_NAME or

@@ -149,8 +149,24 @@ extern const struct command command_table[COMMAND__COUNT];
 /* Row for a name in any case, or NULL; for a container with argc > 1 the subcommand's row, or the
  * container itself with *ret_unknown_sub = true when there is no such subcommand. O(1). */
 const struct command *command_find(uint32_t argc, const struct arg *argv, bool *ret_unknown_sub);
-/* Row by full name "client|list" or "get". */
+/* The same for the server's own loader, to which rename-command does not apply. */
+const struct command *command_find_original(uint32_t argc, const struct arg *argv,
+					    bool *ret_unknown_sub);
+/* Row by full name "client|list" or "get", whatever rename-command says. */
 const struct command *command_by_name(const char *name, size_t len);
+/* The same by the name that clients use. */
+const struct command *command_by_current_name(const char *name, size_t len);
+
+/* Validates a value of rename-command. Any thread. */
+bool command_check_renames(const char *text, char *error, size_t error_size);
+/* Puts a valid one into effect in this process, for command_find(). */
+void command_set_renames(const char *text);
+/* Returns true if the command, or its container, has no name left. */
+bool command_is_disabled(const struct command *cmd);
+
+/* For a name that the table lacks: does Redis or Valkey have this command, subcommand ("a|b") or
+ * ACL category ("@a")? */
+bool command_is_absent(const char *name, size_t len);
 
 /* Makes both lookups ignore the commands with numbers from `count` on. A worker or proxy that is
  * newer than its supervisor hides those that the other processes may not know. */

@@ -1,5 +1,6 @@
 /* Between the supervisor and the follower that it runs for REPLICAOF (ADR 47): a SOCK_SEQPACKET
- * socket. The supervisor first sends the master's URL, which holds the password. */
+ * socket. The supervisor first sends the master's URL, which holds the password. After a rediss://
+ * URL it sends CONTROL_CREDENTIALS. */
 #ifndef BULKHEAD_IPC_FOLLOWER_H
 #define BULKHEAD_IPC_FOLLOWER_H
 

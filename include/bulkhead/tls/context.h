@@ -29,8 +29,8 @@ enum tls_verify { TLS_VERIFY_REQUIRED, TLS_VERIFY_OPTIONAL, TLS_VERIFY_NONE };
 /* Zero, NULL and "" select the default. Nothing is referenced after tls_context_create(). */
 struct tls_config {
 	enum tls_mode mode;
-	/* Clients present CREDENTIAL_CLIENT_CERT if there is one; otherwise CREDENTIAL_CERT is
-	 * used. May be NULL with `secret`. */
+	/* The connecting end presents CREDENTIAL_CLIENT_CERT if there is one; otherwise
+	 * CREDENTIAL_CERT is used. May be NULL with `secret`. */
 	const struct credentials *credentials;
 	const char *key_passphrase, *client_key_passphrase;
 	const char *secret;     /* peers: the pre-shared key is derived from it; used with ECDHE */

@@ -126,7 +126,11 @@ bool settings_accept_reload(const struct settings *old, struct settings *next, s
 			       row->size);
 		settings_get(old, (enum settings_id)id, from);
 		settings_get(next, (enum settings_id)id, to);
-		if (strcmp(from, to) != 0)
+		if (strcmp(from, to) == 0)
+			continue;
+		if (row->flags & SETTING_SENSITIVE)
+			buf_printf(errors, "%s cannot change while the server runs\n", row->name);
+		else
 			buf_printf(errors,
 				   "%s cannot change from '%s' to '%s' while the server runs\n",
 				   row->name, from, to);

@@ -66,11 +66,34 @@ static bool save_points_are_good(const struct settings *s, char *reason)
 	       settings_refuse(reason, "Invalid save parameters");
 }
 
+static bool is_plain_name(const char *name)
+{
+	return !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+}
+
 static bool is_file_name(const struct settings *s, char *reason)
 {
-	return (!strchr(s->dbfilename, '/') && strcmp(s->dbfilename, ".") != 0 &&
-		strcmp(s->dbfilename, "..") != 0) ||
+	return is_plain_name(s->dbfilename) ||
 	       settings_refuse(reason, "dbfilename can't be a path, just a filename");
+}
+
+static bool check_aof_name(const char *name, char *reason)
+{
+	if (!is_plain_name(name))
+		return settings_refuse(reason, "must be a name in dir, not a path");
+	return strcmp(name, "wal") != 0 ||
+	       settings_refuse(reason,
+			       "Bulkhead keeps its WAL under that name; rename Redis' files");
+}
+
+static bool is_aof_name(const struct settings *s, char *reason)
+{
+	return check_aof_name(s->appendfilename, reason);
+}
+
+static bool is_aof_dir_name(const struct settings *s, char *reason)
+{
+	return check_aof_name(s->appenddirname, reason);
 }
 
 /* Frames of the log hold values of no more than that. */
@@ -98,6 +121,8 @@ static const struct check {
 	{ SETTING_ID_save, -1, save_points_are_good },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_appendonly, log_takes_longest },
 	{ SETTING_ID_dbfilename, -1, is_file_name },
+	{ SETTING_ID_appendfilename, -1, is_aof_name },
+	{ SETTING_ID_appenddirname, -1, is_aof_dir_name },
 	{ SETTING_ID_appendonly, -1, has_log_for_archive },
 	{ SETTING_ID_appendonly, -1, settings_check_replication_wal },
 	{ SETTING_ID_replicaof, SETTING_ID_node_id, settings_check_replicaof },

@@ -33,6 +33,14 @@ static bool refuse_pair(char *error, const char *name, const char *why)
 			       name, why);
 }
 
+/* settings_lookup() for what a client may know of. */
+static int lookup(const struct settings_text *name, int *which)
+{
+	const int id = settings_lookup(name->data, name->len, which);
+
+	return id >= 0 && (settings_rows[id].flags & SETTING_HIDDEN) ? -1 : id;
+}
+
 /* A set of names: bit 0 of an element stands for the canonical name, bit 1 for the alias. */
 struct names_seen {
 	unsigned char bits[SETTINGS_COUNT];
@@ -66,7 +74,7 @@ static bool names_are_good(const struct settings *s, const struct settings_text 
 		int which, id;
 
 		echo(&args[i], name);
-		id = settings_lookup(args[i].data, args[i].len, &which);
+		id = lookup(&args[i], &which);
 		if (id < 0)
 			return settings_refuse(
 				error,
@@ -83,10 +91,10 @@ static bool names_are_good(const struct settings *s, const struct settings_text 
 
 static bool set_pair(struct settings *s, const struct settings_text *arg, char *error)
 {
-	int which, id = settings_lookup(arg[0].data, arg[0].len, &which);
+	int which, id = lookup(&arg[0], &which);
 	const struct settings_row *row = &settings_rows[id];
 	const char *name = which == 0 ? row->name : row->alias;
-	char value[SETTINGS_VALUE_MAX], why[SETTINGS_REASON_MAX];
+	char value[SETTINGS_VALUE_MAX], why[SETTINGS_REASON_MAX], number[SETTINGS_NUMBER_MAX];
 	bool is_good;
 
 	if (!(row->flags & SETTING_RELOADABLE))
@@ -97,7 +105,8 @@ static bool set_pair(struct settings *s, const struct settings_text *arg, char *
 		return refuse_pair(error, name, "argument must not contain a NUL byte");
 	memcpy(value, arg[1].data, arg[1].len);
 	value[arg[1].len] = '\0';
-	is_good = settings_value_parse(row, settings_field(s, row), value, why);
+	is_good = settings_value_parse(row, settings_field(s, row),
+				       settings_value_clamp(row, value, number), why);
 	explicit_bzero(value, sizeof(value));
 	if (!is_good)
 		return refuse_pair(error, name, why);
@@ -139,7 +148,7 @@ static void report_value(const struct settings *s, int id, const char *name, siz
 static void get_exact(const struct settings *s, const struct settings_text *name,
 		      struct names_seen *seen, settings_get_fn fn, void *arg)
 {
-	int which, id = settings_lookup(name->data, name->len, &which);
+	int which, id = lookup(name, &which);
 
 	if (id >= 0 && is_first(seen, id, which))
 		report_value(s, id, name->data, name->len, fn, arg);
@@ -154,6 +163,8 @@ static void get_matching(const struct settings *s, const struct settings_text *p
 	for (int id = 0; id < SETTINGS_COUNT; id++) {
 		const char *const names[] = { settings_rows[id].name, settings_rows[id].alias };
 
+		if (settings_rows[id].flags & SETTING_HIDDEN)
+			continue;
 		for (int which = 0; which < 2; which++) {
 			size_t len = strlen(names[which]);
 

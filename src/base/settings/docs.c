@@ -170,6 +170,31 @@ static bool starts_section(int id)
 	return id == 0 || strcmp(settings_rows[id].section, settings_rows[id - 1].section) != 0;
 }
 
+/* The inert settings come last, and are only named. */
+static bool is_described(int id)
+{
+	return id < SETTINGS_COUNT && !(settings_rows[id].flags & SETTING_INERT);
+}
+
+static void put_inert(FILE *out, const struct style *style)
+{
+	struct buf text = { 0 };
+
+	buf_append_str(&text, "These settings of Redis are accepted and have no effect:");
+	for (int id = 0; id < SETTINGS_COUNT; id++) {
+		const struct settings_row *row = &settings_rows[id];
+
+		if (row->flags & SETTING_FIXED)
+			buf_printf(&text, " %s (only \"%s\"),", row->name, row->default_text);
+		else if (row->flags & SETTING_INERT)
+			buf_printf(&text, " %s,", row->name);
+	}
+	text.data[text.len - 1] = '.';
+	buf_append(&text, "", 1);
+	put_paragraph(out, style, text.data);
+	buf_free(&text);
+}
+
 /* "name = value", without a blank at the end where there is no value. */
 static void put_default(FILE *out, const struct settings_row *row)
 {
@@ -212,7 +237,7 @@ void settings_print_example(FILE *out)
 		fputs("#\n", out);
 		put_paragraph(out, &plain_comment, format_paragraphs[i]);
 	}
-	for (int id = 0; id < SETTINGS_COUNT; id++) {
+	for (int id = 0; is_described(id); id++) {
 		const struct settings_row *row = &settings_rows[id];
 
 		if (starts_section(id))
@@ -268,11 +293,13 @@ void settings_print_man(FILE *out)
 		put_paragraph(out, &roff, format_paragraphs[i]);
 	}
 	fputs(".SH SETTINGS\n", out);
-	for (int id = 0; id < SETTINGS_COUNT; id++) {
+	for (int id = 0; is_described(id); id++) {
 		if (starts_section(id))
 			fprintf(out, ".SS [%s]\n", settings_rows[id].section);
 		put_man_setting(out, &settings_rows[id]);
 	}
+	fputs(".SS [redis]\n", out);
+	put_inert(out, &roff);
 	fputs(".SS [" SETTINGS_USERS_SECTION "]\n", out);
 	put_paragraph(out, &roff, users_text);
 	fputs(".PP\n", out);
@@ -298,9 +325,11 @@ void settings_print_help(FILE *out)
 	fputs("Settings and their defaults, for the configuration file or --set NAME=VALUE.\n"
 	      "Each is also an option: --port=7000 or --port 7000. Common ones show the --.\n",
 	      out);
-	for (int id = 0; id < SETTINGS_COUNT; id++) {
+	for (int id = 0; is_described(id); id++) {
 		if (starts_section(id))
 			fprintf(out, "\n[%s]\n", settings_rows[id].section);
 		put_help_setting(out, &settings_rows[id]);
 	}
+	fputs("\n[redis]\n", out);
+	put_inert(out, &help_text);
 }

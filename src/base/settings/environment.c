@@ -137,9 +137,9 @@ static void apply_variable(struct settings *s, const struct variable *v, const c
 		buf_printf(errors, "%.*s: %s %s\n", v->text_name_len, v->text, path, reason);
 	else if (!settings_directive_apply(s, &v->directive, value, false, reason))
 		buf_printf(errors, "%.*s: %s\n", v->text_name_len, v->text, reason);
-	else if (v->directive.id < 0)
+	else if (v->directive.is_inert)
 		log_info("the variable %.*s has no effect in Bulkhead", v->text_name_len, v->text);
-	else
+	if (v->directive.id >= 0)
 		s->is_from_environment[v->directive.id] = true;
 	settings_wipe_buf(&text);
 }

@@ -31,12 +31,6 @@ struct redis_parse {
 	int depth, files;
 };
 
-/* A line's words, one after the other, each terminated. */
-struct words {
-	struct buf text;
-	int count;
-};
-
 static void parse_lines(struct redis_parse *r, const char *text, size_t len);
 
 static const char *next_word(const char *word)
@@ -83,8 +77,7 @@ bool settings_is_redis_syntax(const char *text, size_t len)
 	return rest < end && *rest != '=' && *rest != ':';
 }
 
-/* Returns NULL, or why the line has no valid words. */
-static const char *split(const struct text_line *line, struct words *w)
+const char *settings_split_words(const struct text_line *line, struct settings_words *w)
 {
 	struct buf copy = { 0 };
 	struct inline_span word;
@@ -109,8 +102,7 @@ static const char *split(const struct text_line *line, struct words *w)
 	return found == INLINE_UNBALANCED ? "unbalanced quotes" : why;
 }
 
-/* Turns the arguments after the first word into one value, separated by spaces. */
-static const char *join_arguments(struct words *w)
+const char *settings_join_arguments(struct settings_words *w)
 {
 	char *first = w->text.data + strlen(w->text.data) + 1;
 
@@ -192,7 +184,7 @@ static void put_password_hash(struct buf *users, const char *rule)
 	buf_printf(users, " %c%s", rule[0] == '>' ? '#' : '!', digits);
 }
 
-static void take_user(struct settings_parse *p, const struct words *w)
+void settings_redis_user(struct settings_parse *p, const struct settings_words *w)
 {
 	const char *word = w->text.data;
 
@@ -233,10 +225,10 @@ static bool is_unwritable_pidfile(int id, const char *path)
 }
 
 static void take_directive(struct redis_parse *r, const struct settings_directive *d,
-			   struct words *w)
+			   struct settings_words *w)
 {
 	struct settings_parse *p = r->p;
-	const char *name = w->text.data, *value = join_arguments(w);
+	const char *name = w->text.data, *value = settings_join_arguments(w);
 	char reason[SETTINGS_REASON_MAX];
 
 	if (d->id >= 0 && strstr(value, LINES_NO_BREAK_SPACE))
@@ -246,16 +238,16 @@ static void take_directive(struct redis_parse *r, const struct settings_directiv
 		note_ignored(r, "pidfile (not writable)");
 	} else if (settings_directive_apply(p->s, d, value, r->has_save, reason)) {
 		r->has_save |= d->id == SETTING_ID_save;
-		if (d->id < 0)
+		if (d->is_inert)
 			note_ignored(r, name);
-	} else if (d->id < 0) {
+	} else if (d->id < 0 || d->is_inert) {
 		settings_report(p, "%s: %s", name, reason);
 	} else {
 		settings_report_bad_value(p, &settings_rows[d->id], value, reason);
 	}
 }
 
-static bool has_comment(const struct words *w)
+static bool has_comment(const struct settings_words *w)
 {
 	const char *word = w->text.data;
 
@@ -267,7 +259,7 @@ static bool has_comment(const struct words *w)
 	return false;
 }
 
-static void take_words(struct redis_parse *r, struct words *w)
+static void take_words(struct redis_parse *r, struct settings_words *w)
 {
 	struct settings_parse *p = r->p;
 	const char *name = w->text.data;
@@ -282,7 +274,7 @@ static void take_words(struct redis_parse *r, struct words *w)
 	else if (!is_user && !is_include && !settings_directive_find(name, strlen(name), &d))
 		settings_report_unknown(p, name, w->count > 1 ? next_word(name) : "");
 	else if (is_user)
-		take_user(p, w);
+		settings_redis_user(p, w);
 	else if (has_comment(w))
 		settings_report(p, "%s: a comment must be on its own line", name);
 	else if (w->count < 2 || (w->count > 2 && !d.takes_words))
@@ -304,12 +296,12 @@ static void parse_lines(struct redis_parse *r, const char *text, size_t len)
 	struct text_line line;
 
 	for (r->p->line = 1; lines_next(&pos, text + len, &line); r->p->line++) {
-		struct words w = { 0 };
+		struct settings_words w = { 0 };
 		const char *why;
 
 		if (settings_redis_name(&line, &name) == 0)
 			continue;
-		why = split(&line, &w);
+		why = settings_split_words(&line, &w);
 		if (why)
 			settings_report(r->p, "%s", why);
 		else
@@ -318,15 +310,37 @@ static void parse_lines(struct redis_parse *r, const char *text, size_t len)
 	}
 }
 
+/* The first file in this syntax brings Redis' defaults. */
+static struct redis_parse begin_parse(struct settings_parse *p)
+{
+	struct settings *s = p->s;
+
+	if (!s->is_given[SETTING_ID_save] && !s->save[0])
+		strcpy(s->save, REDIS_SAVE_POINTS);
+	settings_expect_redis(s);
+	return (struct redis_parse){ .p = p, .has_save = s->is_given[SETTING_ID_save] };
+}
+
+static void end_parse(struct redis_parse *r, const char *source)
+{
+	if (r->ignored.len > 0 && r->p->error_count == 0 && r->p->users)
+		log_info("%s: these directives have no effect in Bulkhead: %.*s", source,
+			 (int)r->ignored.len, r->ignored.data);
+	buf_free(&r->ignored);
+}
+
 void settings_parse_redis(struct settings_parse *p, const char *text, size_t len)
 {
-	struct redis_parse r = { .p = p };
+	struct redis_parse r = begin_parse(p);
 
-	strcpy(p->s->save, REDIS_SAVE_POINTS);
-	settings_expect_redis(p->s);
 	parse_lines(&r, text, len);
-	if (r.ignored.len > 0 && p->error_count == 0 && p->users)
-		log_info("%s: these directives have no effect in Bulkhead: %.*s", p->source,
-			 (int)r.ignored.len, r.ignored.data);
-	buf_free(&r.ignored);
+	end_parse(&r, p->source);
+}
+
+void settings_redis_include(struct settings_parse *p, const char *path)
+{
+	struct redis_parse r = begin_parse(p);
+
+	include(&r, path);
+	end_parse(&r, path);
 }

@@ -11,7 +11,7 @@
 #include "bulkhead/base/peers.h"
 
 #define BLANKS " \t"
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define NAME_CHARACTERS SETTINGS_HOST_CHARACTERS
 
 bool peers_parse_address(const char *text, size_t len, struct peer_address *ret)
 {

@@ -97,9 +97,14 @@ static void survey(struct rewrite *rw, const char *text, const char *end)
 	}
 }
 
+static bool is_left_out(const struct settings *s, int id)
+{
+	return s->is_from_environment[id] || (settings_rows[id].flags & SETTING_HIDDEN);
+}
+
 bool settings_mean_the_same(const struct settings *a, const struct settings *b, enum settings_id id)
 {
-	if (a->is_from_environment[id])
+	if (is_left_out(a, id))
 		return true;
 	if (a->is_auto[id] || b->is_auto[id])
 		return a->is_auto[id] && b->is_auto[id];
@@ -109,7 +114,7 @@ bool settings_mean_the_same(const struct settings *a, const struct settings *b, 
 /* Is it missing from the file, and not the default? */
 static bool is_wanted(const struct rewrite *rw, int id)
 {
-	if (rw->has[id] || rw->s->is_from_environment[id])
+	if (rw->has[id] || is_left_out(rw->s, id))
 		return false;
 	if (rw->s->is_auto[id])
 		return !rw->defaults.is_auto[id];

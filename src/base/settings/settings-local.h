@@ -24,6 +24,9 @@ enum settings_kind {
 	KIND_COUNT
 };
 
+#define SETTINGS_HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define SETTINGS_NUMBER_MAX 24 /* bytes of a number as text, terminator included */
+
 /* One row of settings.def; the columns are explained there. */
 struct settings_row {
 	const char *name;
@@ -70,6 +73,11 @@ int settings_lookup(const char *name, size_t len, int *which);
 bool settings_value_parse(const struct settings_row *row, void *field, const char *text,
 			  char reason[SETTINGS_REASON_MAX]);
 
+/* For a row with SETTING_CLAMPED and a number beyond its range, writes the nearest valid number to
+ * `scratch` and returns that. Otherwise returns `text`. */
+const char *settings_value_clamp(const struct settings_row *row, const char *text,
+				 char scratch[SETTINGS_NUMBER_MAX]);
+
 /* Writes the canonical text of the field; returns its length. */
 size_t settings_value_format(const struct settings_row *row, const void *field,
 			     char dst[SETTINGS_VALUE_MAX]);
@@ -109,7 +117,7 @@ bool settings_set_row(struct settings *s, enum settings_id id, const char *value
 void settings_format_line(const struct settings *s, enum settings_id id, struct buf *out);
 
 /* May a file that gives `b` stay as it is while `a` is in effect? Like settings_equal(), but "auto"
- * equals only "auto", and what came from the environment is no matter for the file. */
+ * equals only "auto", and what is hidden or came from the environment is no matter for the file. */
 bool settings_mean_the_same(const struct settings *a, const struct settings *b,
 			    enum settings_id id);
 
@@ -141,7 +149,8 @@ void settings_wipe_buf(struct buf *text);
 
 /* directives.c: what a name in redis.conf or on the command line stands for. */
 struct settings_directive {
-	int id;                  /* of the setting; -1: there is none, and it has no effect */
+	int id;                  /* of the setting; -1: there is none */
+	bool is_inert;           /* it has no effect */
 	bool takes_words;        /* several arguments, which are joined by spaces */
 	const char *harmless;    /* the only value that is accepted, if it has an alternative */
 	const char *alternative; /* NULL: any value is accepted */
@@ -157,6 +166,19 @@ bool settings_directive_apply(struct settings *s, const struct settings_directiv
 struct text_line;
 bool settings_is_redis_syntax(const char *text, size_t len);
 void settings_parse_redis(struct settings_parse *p, const char *text, size_t len);
+
+/* A line's words, one after the other, each terminated. */
+struct settings_words {
+	struct buf text;
+	int count;
+};
+/* Appends the words of a line, unquoted. Returns NULL, or why they are not valid. */
+const char *settings_split_words(const struct text_line *line, struct settings_words *w);
+/* Turns the words after the first into one value, separated by spaces. */
+const char *settings_join_arguments(struct settings_words *w);
+/* The directives user and include, as options give them. `path` is absolute. */
+void settings_redis_user(struct settings_parse *p, const struct settings_words *w);
+void settings_redis_include(struct settings_parse *p, const char *path);
 /* Returns the length of the line's first word, which *ret points to; 0 for a comment. */
 size_t settings_redis_name(const struct text_line *line, const char **ret);
 

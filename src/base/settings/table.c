@@ -14,9 +14,7 @@
 #define SETTING(kind_, field_, name_, alias_, section_, min_, max_, default_, unit_, flags_, \
 		roles_, help_) \
 	_Static_assert(IS_ONE_BIT((flags_)&CHANGE_FLAGS), name_ ": when does a change count?"); \
-	_Static_assert(((roles_)&SETTING_ROLE_ALL) != 0, name_ ": which role acts on it?"); \
-	_Static_assert(!((flags_)&SETTING_SENSITIVE) || ((flags_)&SETTING_RELOADABLE), \
-		       name_ ": a refused reload would print the secret");
+	_Static_assert(((roles_)&SETTING_ROLE_ALL) != 0, name_ ": which role acts on it?");
 #include "bulkhead/base/settings.def"
 #undef SETTING
 

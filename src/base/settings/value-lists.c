@@ -3,6 +3,7 @@
 #include "settings-local.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +30,15 @@ static size_t next_word(const char **text, char word[WORD_MAX])
 	return n;
 }
 
-/* Numeric addresses only: a name could mean another address at every start. */
+/* The last label begins with a letter, so that a mistyped address is no name. */
+static bool is_host_name(const char *text)
+{
+	const char *dot = strrchr(text, '.');
+
+	return text[strspn(text, SETTINGS_HOST_CHARACTERS)] == '\0' &&
+	       isalpha((unsigned char)(dot ? dot[1] : text[0]));
+}
+
 static bool is_address(const char *text)
 {
 	char numeric[INET6_ADDRSTRLEN];
@@ -71,10 +80,15 @@ bool settings_addrs_parse(const struct settings_row *row, void *field, const cha
 
 		if (addrs.count == SETTINGS_ADDRS_MAX)
 			return settings_refuse(reason, "Too many bind addresses specified.");
-		if (n >= sizeof(word) || !is_address(address))
-			return settings_refuse(
-				reason, "'%.*s' is not a numeric IPv4 or IPv6 address, * or ::*",
-				(int)strcspn(word, "="), word);
+		if (n >= sizeof(word) || (!is_address(address) && !is_host_name(address)))
+			return settings_refuse(reason,
+					       "'%.*s' is not an IP address, a host name, * or ::*",
+					       (int)strcspn(word, "="), word);
+		if (strcasecmp(address, "localhost") ==
+		    0) /* other code tells loopback by the text */
+			address = "127.0.0.1";
+		if (has_address(&addrs, address) && strcmp(address, "127.0.0.1") == 0)
+			continue;
 		if (has_address(&addrs, address))
 			return settings_refuse(reason, "address '%s' is given twice", address);
 		slot->is_optional = is_optional;

@@ -244,7 +244,28 @@ static const struct {
 bool settings_value_parse(const struct settings_row *row, void *field, const char *text,
 			  char reason[SETTINGS_REASON_MAX])
 {
-	return kinds[row->kind].parse(row, field, text, reason);
+	if (!(row->flags & SETTING_FIXED))
+		return kinds[row->kind].parse(row, field, text, reason);
+	if (strcasecmp(text, row->default_text) != 0)
+		return settings_refuse(reason, "only '%s' is supported. %s", row->default_text,
+				       row->help);
+	return kinds[row->kind].parse(row, field, row->default_text, reason);
+}
+
+const char *settings_value_clamp(const struct settings_row *row, const char *text,
+				 char scratch[SETTINGS_NUMBER_MAX])
+{
+	/* For the others with a minimum of 1, Redis refuses 0 too. */
+	const bool takes_zero = row == &settings_rows[SETTING_ID_hz] ||
+				row == &settings_rows[SETTING_ID_tcp_backlog];
+	uint64_t v;
+
+	if (!(row->flags & SETTING_CLAMPED) || !num_parse_memory(text, &v) || v > INT64_MAX)
+		return text;
+	if (v <= row->max && !(v == 0 && takes_zero))
+		return text;
+	snprintf(scratch, SETTINGS_NUMBER_MAX, "%" PRIu64, v == 0 ? (uint64_t)row->min : row->max);
+	return scratch;
 }
 
 size_t settings_value_format(const struct settings_row *row, const void *field,

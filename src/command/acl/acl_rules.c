@@ -6,14 +6,21 @@
  * is changed, and what is shown has the same effect as all that was ever said.
  *
  * A container has no bit: it stands for its subcommands.
+ *
+ * A rule about a command or category that only Redis has changes no bit. It is kept, so that a
+ * saved file still denies that command in Redis, or in a later release that has it.
  */
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
 #include "bulkhead/base/mem.h"
 #include "acl/acl_local.h"
 
-enum { FIRST_ARGS_MAX = 256 };
+enum {
+	FIRST_ARGS_MAX = 256,
+	ABSENT = UINT16_MAX, /* as a rule's command; its first_arg is the name */
+};
 
 const char *const acl_category_names[ACL_CATEGORIES] = {
 	"keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
@@ -81,7 +88,7 @@ static bool is_replaced(const struct acl_rule *r, const struct acl_rule *later)
 		return r->command == later->command &&
 		       has_first_arg(r, later->first_arg, strlen(later->first_arg));
 	return r->command == later->command ||
-	       command_table[r->command].parent == (int)later->command;
+	       (r->command != ABSENT && command_table[r->command].parent == (int)later->command);
 }
 
 static void forget_replaced(struct acl_selector *s, const struct acl_rule *later)
@@ -99,9 +106,12 @@ static void forget_replaced(struct acl_selector *s, const struct acl_rule *later
 static void add(struct acl_selector *s, struct acl_rule r)
 {
 	command_bits bits;
-	bits_of(&r, bits);
-	for (unsigned i = 0; i < ACL_COMMAND_WORDS && !r.first_arg; i++)
-		s->commands[i] = r.allows ? s->commands[i] | bits[i] : s->commands[i] & ~bits[i];
+	if (!r.first_arg) {
+		bits_of(&r, bits);
+		for (unsigned i = 0; i < ACL_COMMAND_WORDS; i++)
+			s->commands[i] =
+				r.allows ? s->commands[i] | bits[i] : s->commands[i] & ~bits[i];
+	}
 	forget_replaced(s, &r);
 	s->rules = mem_realloc(s->rules, (s->rule_count + 1) * sizeof(*s->rules));
 	s->rules[s->rule_count++] = r;
@@ -181,14 +191,27 @@ static const char *apply_first_arg(struct acl_selector *s, bool allows, const ch
 	return NULL;
 }
 
+static const char *apply_absent(struct acl_selector *s, bool allows, const char *name, size_t len)
+{
+	if (count_first_args(s) == FIRST_ARGS_MAX)
+		return "Too many rules for commands that this server does not have";
+	char *copy = mem_calloc(1, len + 1);
+	for (size_t i = 0; i < len; i++)
+		copy[i] = (char)tolower((unsigned char)name[i]);
+	add(s, (struct acl_rule){ .command = ABSENT, .allows = allows, .first_arg = copy });
+	return NULL;
+}
+
 const char *acl_rule_apply(struct acl_selector *s, const char *rule, size_t len)
 {
 	bool allows = *rule == '+';
 	const char *name = rule + 1;
 	len--;
+	const struct command *cmd = command_by_name(name, len);
+	if (!cmd && command_is_absent(name, len))
+		return apply_absent(s, allows, name, len);
 	if (len > 0 && *name == '@')
 		return apply_category(s, allows, name + 1, len - 1);
-	const struct command *cmd = command_by_name(name, len);
 	if (!cmd)
 		return apply_first_arg(s, allows, name, len);
 	add(s, (struct acl_rule){ .command = cmd->id, .allows = allows });
@@ -233,9 +256,9 @@ void acl_describe_commands(const struct acl_selector *s, struct buf *out)
 		buf_append_str(out, r->allows ? " +" : " -");
 		if (r->category)
 			buf_printf(out, "@%s", acl_category_names[__builtin_ctz(r->category)]);
-		else
+		else if (r->command != ABSENT)
 			buf_append_str(out, command_table[r->command].name);
 		if (r->first_arg)
-			buf_printf(out, "|%s", r->first_arg);
+			buf_printf(out, "%s%s", r->command == ABSENT ? "" : "|", r->first_arg);
 	}
 }

@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/table.h"
+#include "table/renames.h"
 
 enum {
 	WORD_BYTES = 8,
@@ -127,12 +128,16 @@ __attribute__((constructor)) static void build(void)
 	command_hide_from(COMMAND__COUNT);
 }
 
-const struct command *command_find(uint32_t argc, const struct arg *argv, bool *ret_unknown_sub)
+static inline const struct command *find_current(const void *ptr, size_t len)
+{
+	const struct command *cmd = find(ptr, len, NO_PARENT);
+	return __builtin_expect(command_has_renames, 0) ? renames_resolve(cmd, ptr, len) : cmd;
+}
+
+static inline const struct command *with_subcommand(const struct command *cmd, uint32_t argc,
+						    const struct arg *argv, bool *ret_unknown_sub)
 {
 	*ret_unknown_sub = false;
-	if (argc == 0)
-		return NULL;
-	const struct command *cmd = find(argv[0].ptr, argv[0].len, NO_PARENT);
 	if (!cmd || argc == 1 || !has_subcommands[cmd->id])
 		return cmd;
 	const struct command *sub = find(argv[1].ptr, argv[1].len, cmd->id);
@@ -140,14 +145,36 @@ const struct command *command_find(uint32_t argc, const struct arg *argv, bool *
 	return sub ? sub : cmd;
 }
 
-const struct command *command_by_name(const char *name, size_t len)
+const struct command *command_find(uint32_t argc, const struct arg *argv, bool *ret_unknown_sub)
+{
+	const struct command *cmd = argc > 0 ? find_current(argv[0].ptr, argv[0].len) : NULL;
+	return with_subcommand(cmd, argc, argv, ret_unknown_sub);
+}
+
+const struct command *command_find_original(uint32_t argc, const struct arg *argv,
+					    bool *ret_unknown_sub)
+{
+	const struct command *cmd = argc > 0 ? find(argv[0].ptr, argv[0].len, NO_PARENT) : NULL;
+	return with_subcommand(cmd, argc, argv, ret_unknown_sub);
+}
+
+static const struct command *by_name(const char *name, size_t len, bool is_current)
 {
 	const char *bar = len > 0 ? memchr(name, '|', len) : NULL;
-	if (!bar)
-		return find(name, len, NO_PARENT);
-	size_t head = (size_t)(bar - name);
-	const struct command *parent = find(name, head, NO_PARENT);
-	return parent ? find(bar + 1, len - head - 1, parent->id) : NULL;
+	size_t head = bar ? (size_t)(bar - name) : len;
+	const struct command *cmd =
+		is_current ? find_current(name, head) : find(name, head, NO_PARENT);
+	return cmd && bar ? find(bar + 1, len - head - 1, cmd->id) : cmd;
+}
+
+const struct command *command_by_name(const char *name, size_t len)
+{
+	return by_name(name, len, false);
+}
+
+const struct command *command_by_current_name(const char *name, size_t len)
+{
+	return by_name(name, len, true);
 }
 
 bool command_arity_ok(const struct command *cmd, uint32_t argc)

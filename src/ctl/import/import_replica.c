@@ -8,10 +8,20 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/ipc/control.h"
 
 enum { REPORT_MS = 50 };
 
 static struct follower_report report;
+
+static int receive_bundle(void)
+{
+	static struct control_message msg;
+
+	if (control_recv(FOLLOWER_FD, &msg) <= 0 || msg.fd < 0)
+		exit(EX_USAGE);
+	return msg.fd;
+}
 
 char *import_replica_begin(struct import *im)
 {
@@ -19,6 +29,8 @@ char *import_replica_begin(struct import *im)
 
 	if (recv(FOLLOWER_FD, url, sizeof(url) - 1, 0) <= 0)
 		exit(EX_USAGE);
+	if (import_tls_is_url(url))
+		im->tls.bundle = receive_bundle();
 	im->is_replica = im->is_startup = im->flushes = true;
 	/* The data directory is sized for a snapshot, and writable under systemd. */
 	setenv("TMPDIR", im->place->dir, 1);

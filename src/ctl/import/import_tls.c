@@ -42,7 +42,7 @@ bool import_tls_take_option(struct import_tls *tls, int argc, char **argv, int *
 	return true;
 }
 
-bool import_tls_open(struct import_tls *tls, char error[TLS_ERROR_MAX])
+static bool open_files(struct import_tls *tls, char error[TLS_ERROR_MAX])
 {
 	struct credentials credentials;
 	const struct tls_config config = {
@@ -64,20 +64,31 @@ bool import_tls_open(struct import_tls *tls, char error[TLS_ERROR_MAX])
 	return tls->context != NULL;
 }
 
+bool import_tls_open(struct import_tls *tls, char error[TLS_ERROR_MAX])
+{
+	if (tls->bundle == 0)
+		return open_files(tls, error);
+	tls->context = tls_context_from_bundle(tls->bundle, TLS_MODE_CLIENT, error);
+	return tls->context != NULL;
+}
+
 int import_tls_connect(const struct import_tls *tls, const char *address,
 		       struct tls_session **ret_session, char *error, size_t error_size)
 {
 	int fd = client_connect(address, error, error_size);
 	int bracket = address[0] == '[';
 	char host[256], cause[160];
+	const char *name;
 
 	*ret_session = NULL;
 	if (fd < 0 || !tls->context)
 		return fd;
 	snprintf(host, sizeof(host), "%.*s", (int)(strrchr(address, ':') - address) - 2 * bracket,
 		 address + bracket);
-	*ret_session = tls_stream_connect(tls->context, fd, tls->sni ? tls->sni : host,
-					  HANDSHAKE_MS, cause, sizeof(cause));
+	/* Like a Redis replica, the follower accepts any name from the configured CA. */
+	name = tls->bundle != 0 ? NULL : tls->sni ? tls->sni : host;
+	*ret_session =
+		tls_stream_connect(tls->context, fd, name, HANDSHAKE_MS, cause, sizeof(cause));
 	if (*ret_session)
 		return fd;
 	snprintf(error, error_size, "%s: %s", address, cause);

@@ -7,6 +7,7 @@
 struct import_tls {
 	const char *paths[CREDENTIAL__COUNT];
 	const char *sni;
+	int bundle; /* the follower's, which replaces the options; 0: none */
 	bool is_insecure;
 	bool has_options;
 	struct tls_context *context; /* NULL: the source is plain TCP */

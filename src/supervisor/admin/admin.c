@@ -419,13 +419,15 @@ void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run)
 	admin->run = run;
 	list_init(&admin->clients);
 	admin->fd = inherited_fd;
+	sup->admin = admin;
+	if (sup->is_dir_read_only)
+		return;
 	if (admin->fd < 0)
 		create_socket(sup, admin);
 	inherit_note(ADMIN_SOCKET_NAME, admin->fd);
 	ev_io_init(&admin->acceptor, on_connection, admin->fd, EV_READ);
 	admin->acceptor.data = admin;
 	ev_io_start(sup->loop, &admin->acceptor);
-	sup->admin = admin;
 }
 
 void admin_stop_aborted(struct supervisor *sup)
@@ -461,9 +463,11 @@ void admin_stopped(struct supervisor *sup)
 		client->job = NULL;
 		free_client(client);
 	}
-	ev_io_stop(sup->loop, &admin->acceptor);
-	unlinkat(sup->dir_fd, ADMIN_SOCKET_NAME, 0);
-	close(admin->fd);
+	if (admin->fd >= 0) {
+		ev_io_stop(sup->loop, &admin->acceptor);
+		unlinkat(sup->dir_fd, ADMIN_SOCKET_NAME, 0);
+		close(admin->fd);
+	}
 	mem_free(admin);
 	sup->admin = NULL;
 }

@@ -40,7 +40,8 @@ static bool is_used_by(enum role role, const struct settings *s)
 
 static bool is_used(const struct settings *s)
 {
-	return is_used_by(ROLE_PROXY, s) || is_used_by(ROLE_GOSSIP, s) || s->tls_cluster;
+	return is_used_by(ROLE_PROXY, s) || is_used_by(ROLE_GOSSIP, s) || s->tls_cluster ||
+	       s->tls_replication;
 }
 
 static const char *missing_setting(const struct settings *s)
@@ -59,6 +60,8 @@ static const char *missing_setting(const struct settings *s)
 		return NULL;
 	if (s->tls_cluster)
 		return "tls-cluster requires tls-ca-cert-file or tls-ca-cert-dir";
+	if (s->tls_replication)
+		return "tls-replication requires tls-ca-cert-file or tls-ca-cert-dir";
 	if (s->tls_auth_clients != TLS_AUTH_CLIENTS_NO)
 		return "tls-ca-cert-file or tls-ca-cert-dir is required "
 		       "unless tls-auth-clients is no";

@@ -44,13 +44,13 @@ static bool save_users(struct task *t)
 	return false;
 }
 
-/* Returns true if the configuration file defines exactly the running users. */
+/* Returns true if the configuration file and the options define exactly the running users. */
 static bool defines_users(const struct task *t)
 {
 	const char *path = t->options.config_path;
 	struct buf lines = { 0 }, given = { 0 }, errors = { 0 };
-	struct settings scratch = t->settings;
-	const bool is_same = settings_parse_file(&scratch, path, &lines, &errors) &&
+	struct settings scratch;
+	const bool is_same = options_read(&t->options, &scratch, &lines, &errors) &&
 			     users_load(&t->settings, path, &lines, NULL, &given, &errors) &&
 			     users_are_equal(&given, &t->users);
 
@@ -67,6 +67,11 @@ static bool rewrite(struct task *t)
 	struct buf given = { 0 }, errors = { 0 };
 	char reason[SETTINGS_REASON_MAX];
 
+	if (users && t->settings.has_user_options) {
+		buf_append_str(&t->error, "users have changed, and some are defined by --user or "
+					  "--include: move them to an aclfile");
+		return false;
+	}
 	if (!settings_rewrite_file(&t->settings, users, t->options.config_path, reason)) {
 		buf_append_str(&t->error, reason);
 		return false;

@@ -10,6 +10,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/table.h"
 
 #include "config/users.h"
 #include "process/ulimits.h"
@@ -29,8 +30,10 @@ static _Noreturn void print_help(void)
 	       "  --config FILE          read this configuration file, INI or redis.conf; the\n"
 	       "                         same as FILE\n"
 	       "  --check                validate the configuration and exit\n"
-	       "  --help                 print this text and exit\n"
-	       "  --version              print version and ABI and exit\n"
+	       "  --include FILE         read a redis.conf at this place among the options\n"
+	       "  --user NAME RULE...    define an ACL user\n"
+	       "  -h, --help             print this text and exit\n"
+	       "  -v, --version          print version and ABI and exit\n"
 	       "\n");
 	settings_print_help(stdout);
 	printf("\n"
@@ -86,6 +89,10 @@ static char *absolute_path(const char *path)
 /* Quotes no more than an option's name: the rest may be a password. */
 static _Noreturn void refuse_argument(const char *argument, int position)
 {
+	if (strcmp(argument, "-") == 0)
+		fatal(EX_USAGE,
+		      "the configuration cannot come from standard input, because a reload "
+		      "and an upgrade read it again; use a file or BULKHEAD_* variables");
 	if (strncmp(argument, "--", 2) != 0)
 		fatal(EX_USAGE, "unknown option at position %d; see bulkheadd --help", position);
 	fatal(EX_USAGE, "unknown option %.*s; see bulkheadd --help",
@@ -107,9 +114,9 @@ void options_parse(struct options *options, int argc, char *const *argv)
 		const char *value;
 		int took;
 
-		if (strcmp(argv[i], "--help") == 0)
+		if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
 			print_help();
-		if (strcmp(argv[i], "--version") == 0)
+		if (strcmp(argv[i], "--version") == 0 || strcmp(argv[i], "-v") == 0)
 			print_version();
 		if (strcmp(argv[i], "--check") == 0) {
 			options->is_check_only = true;
@@ -131,23 +138,26 @@ void options_parse(struct options *options, int argc, char *const *argv)
 			options->config_path = absolute_path(value);
 			continue;
 		}
-		took = settings_apply_option(NULL, argc, argv, i, reason);
+		took = settings_apply_option(NULL, NULL, argc, argv, i, reason);
 		if (took == 0)
 			refuse_argument(argv[i], i);
 		if (took < 0)
 			fatal(EX_USAGE, "%s", reason);
+		options->has_other_files |= settings_option_is_include(argv[i]);
 		i += took - 1;
 	}
 }
 
-static bool apply_command_line(const struct options *options, struct settings *s,
+static bool apply_command_line(const struct options *options, struct settings *s, struct buf *users,
 			       struct buf *errors)
 {
+	const struct settings_option_scope scope = { .dir = options->start_dir, .users = users };
 	char reason[SETTINGS_REASON_MAX];
 	bool is_good = true;
 
 	for (int i = 1; i < options->argc; i++) {
-		int took = settings_apply_option(s, options->argc, options->argv, i, reason);
+		int took =
+			settings_apply_option(s, &scope, options->argc, options->argv, i, reason);
 
 		if (took > 0) {
 			i += took - 1;
@@ -166,10 +176,28 @@ static bool fits_together(const struct settings *s, struct buf *errors)
 	char reason[SETTINGS_REASON_MAX];
 	int blamed = settings_check(NULL, s, reason);
 
+	if (blamed < 0 && !command_check_renames(s->rename_command, reason, sizeof(reason)))
+		blamed = SETTING_ID_rename_command;
 	if (blamed >= 0)
 		buf_printf(errors, "bad value for %s: %s\n",
 			   settings_name((enum settings_id)blamed), reason);
 	return blamed < 0;
+}
+
+bool options_read(const struct options *options, struct settings *s, struct buf *lines,
+		  struct buf *errors)
+{
+	bool is_good = true;
+
+	settings_init_defaults(s);
+	if (options->config_path)
+		is_good = settings_parse_file(s, options->config_path, lines, errors);
+	/* A file in our own format was written for our defaults, whatever the options are. */
+	if (options->config_path && !s->is_from_redis)
+		s->is_given[SETTING_ID_appendonly] = s->is_given[SETTING_ID_rdb_on_save] =
+			s->is_given[SETTING_ID_bind] = true;
+	is_good &= settings_apply_environment(s, options->environment, options->start_dir, errors);
+	return apply_command_line(options, s, lines, errors) && is_good;
 }
 
 bool options_load(const struct options *options, struct settings *out, struct buf *users,
@@ -177,16 +205,8 @@ bool options_load(const struct options *options, struct settings *out, struct bu
 {
 	struct settings s;
 	struct buf lines = { 0 };
-	bool is_good = true;
+	bool is_good = options_read(options, &s, &lines, errors);
 
-	settings_init_defaults(&s);
-	if (options->config_path)
-		is_good = settings_parse_file(&s, options->config_path, &lines, errors);
-	/* A file in our own format was written for our defaults, whatever the options are. */
-	if (options->config_path && !s.is_from_redis)
-		s.is_given[SETTING_ID_appendonly] = s.is_given[SETTING_ID_rdb_on_save] = true;
-	is_good &= settings_apply_environment(&s, options->environment, options->start_dir, errors);
-	is_good = apply_command_line(options, &s, errors) && is_good;
 	if (is_good) {
 		settings_resolve(&s);
 		ulimits_lower_maxclients(&s);

@@ -17,6 +17,11 @@ void options_parse(struct options *options, int argc, char *const *argv);
 bool options_load(const struct options *options, struct settings *out, struct buf *users,
 		  struct buf *errors);
 
+/* Its first step: the settings as they are written, and the users' lines
+ * (settings_parse_file()). */
+bool options_read(const struct options *options, struct settings *s, struct buf *lines,
+		  struct buf *errors);
+
 /* Writes each line of `errors` to the log. */
 void options_log_errors(const struct buf *errors);
 void options_log_warnings(const struct buf *warnings);

@@ -129,6 +129,8 @@ void overrides_save(struct supervisor *sup)
 	const bool is_upgrade = fdstore_is_from_upgrade() && !file.arg;
 	struct buf names = { 0 }, text = { 0 };
 
+	if (sup->is_dir_read_only)
+		return;
 	file.arg = sup;
 	list_changes(sup, &names);
 	if (names.len > 0) {
@@ -150,7 +152,7 @@ void overrides_retry(void)
 
 void overrides_discard(struct supervisor *sup)
 {
-	int err = remove_file(sup);
+	int err = sup->is_dir_read_only ? 0 : remove_file(sup);
 
 	if (err != 0) {
 		log_warn("cannot remove %s/" FILE_NAME ": %s; the next start will apply it",

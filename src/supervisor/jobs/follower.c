@@ -21,6 +21,7 @@
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
 
+#include "config/certificates.h"
 #include "jobs/follower_file.h"
 #include "jobs/loader.h"
 #include "process/spawn.h"
@@ -216,7 +217,7 @@ static void append_escaped(struct buf *out, const char *text)
 		buf_printf(out, "%%%02x", (unsigned char)*text);
 }
 
-static int send_url(const struct settings *s, int fd)
+static int send_master(const struct settings *s, int fd)
 {
 	struct master_address master;
 	struct buf url = { 0 };
@@ -226,7 +227,7 @@ static int send_url(const struct settings *s, int fd)
 	(void)replicaof_parse(s->replicaof, &master);
 	is_ipv6 = strchr(master.host, ':') != NULL;
 	buf_reserve(&url, FOLLOWER_URL_MAX);
-	buf_append_str(&url, "redis://");
+	buf_append_str(&url, s->tls_replication ? "rediss://" : "redis://");
 	if (s->masterauth[0]) {
 		append_escaped(&url, s->masteruser);
 		buf_append_str(&url, ":");
@@ -236,6 +237,9 @@ static int send_url(const struct settings *s, int fd)
 	buf_printf(&url, "%s%s%s:%d", is_ipv6 ? "[" : "", master.host, is_ipv6 ? "]" : "",
 		   master.port);
 	err = send(fd, url.data, url.len, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+	if (err == 0 && s->tls_replication)
+		err = control_send(fd, 0, CONTROL_CREDENTIALS, NULL, 0, NULL, 0,
+				   certificates_bundle());
 	explicit_bzero(url.data, url.len);
 	buf_free(&url);
 	return err;
@@ -261,7 +265,7 @@ static int start(struct follower *f)
 	f->connected_ms = 0;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		return -errno;
-	err = send_url(&f->sup->settings, pair[0]);
+	err = send_master(&f->sup->settings, pair[0]);
 	if (err == 0)
 		err = spawn(f, pair[1]);
 	close(pair[1]);
@@ -351,7 +355,8 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 	bool has_new_master = strcmp(old->replicaof, s->replicaof) != 0;
 
 	if (has_new_master || strcmp(old->masterauth, s->masterauth) != 0 ||
-	    strcmp(old->masteruser, s->masteruser) != 0)
+	    strcmp(old->masteruser, s->masteruser) != 0 ||
+	    old->tls_replication != s->tls_replication)
 		f->start_at_ms = f->retries = f->resyncs = 0;
 	if (!has_new_master)
 		return;

@@ -53,6 +53,8 @@ void follower_file_note_master(const struct supervisor *sup)
 	const char *configured = sup->given_settings.replicaof;
 	char line[SETTINGS_VALUE_MAX] = "";
 
+	if (sup->is_dir_read_only)
+		return;
 	if (configured[0] && strcmp(configured, sup->settings.replicaof) != 0)
 		snprintf(line, sizeof(line), LEFT_FORMAT, configured);
 	on_partial_noted = NULL;

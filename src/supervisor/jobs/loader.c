@@ -120,6 +120,17 @@ static void check_stale_wal(const struct supervisor *sup)
 		fatal(EX_IOERR, "cannot update %s/" LOG_DIR ": %s", sup->dir, strerror(-err));
 }
 
+/* Several servers may share the directory, each with its own appendfilename. */
+static void select_manifest(const struct supervisor *sup, struct buf *path)
+{
+	const struct settings *s = &sup->settings;
+	char name[PATH_MAX];
+
+	snprintf(name, sizeof(name), "%s/%s.manifest", s->appenddirname, s->appendfilename);
+	if (exists(sup, name))
+		buf_printf(path, "/%s.manifest", s->appendfilename);
+}
+
 /* Loads the file if it exists and nothing else takes precedence. */
 static void consider(struct supervisor *sup, const char *name, bool is_aof)
 {
@@ -141,6 +152,8 @@ static void consider(struct supervisor *sup, const char *name, bool is_aof)
 			check_aof_age(sup, name);
 		sup->loader = mem_calloc(1, sizeof(*sup->loader));
 		buf_printf(&sup->loader->path, "%s/%s", sup->dir, name);
+		if (name == s->appenddirname)
+			select_manifest(sup, &sup->loader->path);
 		buf_append(&sup->loader->path, "", 1);
 	} else if (!is_aof && precedes_save(sup, name, LOG_DIR "/" WAL_RDB_ID_NAME)) {
 		log_info("%s/%s is not loaded: the server has its own WAL", sup->dir, name);
@@ -164,8 +177,8 @@ void loader_find(struct supervisor *sup)
 {
 	roll_back(sup);
 	check_stale_wal(sup);
-	consider(sup, "appendonlydir", true);
-	consider(sup, "appendonly.aof", true);
+	consider(sup, sup->settings.appenddirname, true);
+	consider(sup, sup->settings.appendfilename, true);
 	consider(sup, sup->settings.dbfilename, false);
 	if (sup->settings.appendonly && sup->settings.rdb_on_save == RDB_ON_SAVE_NO &&
 	    exists(sup, sup->settings.dbfilename))
