@@ -371,6 +371,7 @@ EXTRA_DIST += \
 	tests/integration/test_commands_keys.py \
 	tests/integration/test_commands_list.py \
 	tests/integration/test_commands_memory.py \
+	tests/integration/test_commands_latest.py \
 	tests/integration/test_commands_newer.py \
 	tests/integration/test_commands_scan.py \
 	tests/integration/test_commands_script.py \

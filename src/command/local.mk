@@ -87,9 +87,11 @@ src_command_libcommand_a_SOURCES = \
 	src/command/stream/stream_args.c \
 	src/command/stream/stream_args.h \
 	src/command/stream/stream_group.c \
+	src/command/stream/stream_idmp.c \
 	src/command/stream/stream_info.c \
 	src/command/stream/stream_pending.c \
 	src/command/stream/stream_read.c \
+	src/command/stream/stream_references.c \
 	src/command/string/bitfield.c \
 	src/command/string/bitmap.c \
 	src/command/string/bitmap.h \
@@ -98,6 +100,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/string/string_change.c \
 	src/command/string/string_compare.c \
 	src/command/string/string_get.c \
+	src/command/string/string_increx.c \
 	src/command/string/string_lcs.c \
 	src/command/string/string_options.c \
 	src/command/string/string_options.h \

@@ -24,7 +24,6 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_rdb.c \
 	src/ctl/import/import_replica.c \
 	src/ctl/import/import_spool.c \
-	src/ctl/import/import_streams.c \
 	src/ctl/import/import_strings.c \
 	src/ctl/import/import_tls.c \
 	src/ctl/import/import_tls.h \

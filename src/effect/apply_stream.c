@@ -1,6 +1,7 @@
 /* Applying effects to streams and their groups. */
 #include "apply-local.h"
-#include "bulkhead/store/mutate_stream.h"
+#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/stream_idmp.h"
 
 static struct stream_name group_name(const struct effect *e)
 {
@@ -102,6 +103,25 @@ static bool apply_to_group(struct stream_edit *ed, const struct effect *e)
 	}
 }
 
+/* ---- idempotency ---- */
+
+static bool apply_to_idmp(struct stream_edit *ed, const struct effect *e)
+{
+	const struct stream_idmp_record r = { group_name(e), consumer_name(e), e->id, e->offset };
+	const struct stream_idmp_facts facts = { e->id.ms, e->id.seq, e->offset, e->id2.ms,
+						 e->id2.seq };
+	if (e->kind == EFFECT_IDMP_REMOVE)
+		return mut_idmp_remove(ed, &r);
+	if (e->kind == EFFECT_IDMP_SET && stream_idmp_facts_are_valid(&facts) && e->count <= 1)
+		mut_idmp_set(ed, &facts, e->count != 0);
+	else if (e->kind == EFFECT_IDMP_PUT && ed->stream->idmp != NULL && r.producer.len > 0 &&
+		 r.iid.len > 0)
+		mut_idmp_put(ed, &r);
+	else
+		return false;
+	return true;
+}
+
 static bool apply(struct stream_edit *ed, const struct effect *e)
 {
 	switch (e->kind) {
@@ -120,6 +140,8 @@ static bool apply(struct stream_edit *ed, const struct effect *e)
 	/* The rest needs the stream, and carries names. */
 	if (ed->stream == NULL || e->member_len > UINT32_MAX || e->value_len > UINT32_MAX)
 		return false;
+	if (effect_is_of_idmp(e))
+		return apply_to_idmp(ed, e);
 	return e->kind == EFFECT_GROUP_SET ? set_group(ed, e) : apply_to_group(ed, e);
 }
 

@@ -1,5 +1,7 @@
-/* A stream written in pieces: its entries by their ids, then what it counts, then group by group
- * with its consumers, each group's pending entries by their ids. */
+/* A stream written in pieces: its entries by their ids, then what it counts and its idempotency
+ * records, then group by group with its consumers, each group's pending entries by their ids. */
+#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/stream_idmp.h"
 #include "bulkhead/store/zset.h"
 #include "checkpoint-local.h"
 
@@ -78,6 +80,7 @@ bool piecemeal_stream_go_on(struct checkpoint *c, const struct effect *base, con
 		if (!write_entries(c, base, s))
 			return false;
 		stream_tell_ids(&c->teller, base, s);
+		stream_tell_idmp(&c->teller, base, s);
 		v->has_entries = true;
 	}
 	for (;;) {
@@ -145,5 +148,6 @@ bool piecemeal_stream_has(struct piecemeal *v, struct effect *e)
 {
 	if (!v->has_entries)
 		return has_entry(v, e);
-	return (effect_fields(e->kind) & FIELD_MEMBER) == 0 || has_group(v, e);
+	return (effect_fields(e->kind) & FIELD_MEMBER) == 0 || effect_is_of_idmp(e) ||
+	       has_group(v, e);
 }

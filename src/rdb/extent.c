@@ -150,7 +150,7 @@ static bool pass_group(struct rdb_file *f)
 	return pass_consumers(f) && (f->kind < RDB_STREAM_LISTPACKS_5 || pass_ids(f));
 }
 
-bool rdb_file_pass_idempotency(struct rdb_file *f)
+static bool pass_idempotency(struct rdb_file *f)
 {
 	uint64_t producers, n;
 	if (!pass_lens(f, 2) || !rdb_file_len(f, &producers))
@@ -179,7 +179,7 @@ static bool pass_stream(struct rdb_file *f)
 	for (; groups > 0; groups--)
 		if (!pass_group(f))
 			return false;
-	return f->kind < RDB_STREAM_LISTPACKS_4 || rdb_file_pass_idempotency(f);
+	return f->kind < RDB_STREAM_LISTPACKS_4 || pass_idempotency(f);
 }
 
 /* ---- arrays ---- */

@@ -46,6 +46,5 @@ bool rdb_file_pass_element(struct rdb_file *f, const struct rdb_form *form);
 
 /* rdb_file_elements() for a stream. */
 bool rdb_file_stream_parts(struct rdb_file *f, rdb_element_fn visit, void *arg);
-bool rdb_file_pass_idempotency(struct rdb_file *f);
 
 #endif

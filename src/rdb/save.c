@@ -5,6 +5,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/mutate_hash.h"
 #include "rdb-local.h"
+#include "stream-local.h"
 
 enum { DB_NONE = -1 };
 
@@ -28,7 +29,10 @@ void rdb_save_begin(struct rdb_save *s, unsigned version)
 		rdb_save_aux(s, "valkey-ver", "9.0.0");
 	} else {
 		buf_printf(&s->out, RDB_MAGIC_REDIS "%04u", version);
-		rdb_save_aux(s, "redis-ver", version == RDB_VERSION_WRITTEN ? "7.0.0" : "7.4.0");
+		rdb_save_aux(s, "redis-ver",
+			     version == RDB_VERSION_WRITTEN ? "7.0.0"
+			     : version == RDB_VERSION_IDMP  ? "8.6.0"
+							    : "7.4.0");
 	}
 	rdb_save_aux(s, "redis-bits", "64");
 }
@@ -50,6 +54,7 @@ void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len)
 static void put_key_and_value(struct rdb_save *s, const struct entry *e)
 {
 	const bool has_field_ttls = entry_type(e) == TYPE_HASH && hash_first_expiry(e) != 0;
+	const bool has_idmp = rdb_value_version(e) == RDB_VERSION_IDMP;
 	struct buf *out = &s->out;
 	uint32_t len;
 	const uint8_t *name = entry_key(e, &len);
@@ -59,9 +64,12 @@ static void put_key_and_value(struct rdb_save *s, const struct entry *e)
 	rdb_put_string(&key, name, len);
 	if (has_field_ttls && s->version == RDB_VERSION_VALKEY)
 		rdb_write_valkey_hash(out, e);
+	else if (has_idmp && s->version != RDB_VERSION_IDMP)
+		rdb_stream_write_plain(out, e);
 	else
 		rdb_value_write(out, e);
 	s->has_field_ttls |= has_field_ttls;
+	s->has_idmp |= has_idmp;
 	size_t value_len = out->len - at;
 	buf_reserve(out, key.len);
 	memmove(out->data + at + key.len, out->data + at, value_len);

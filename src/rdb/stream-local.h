@@ -20,8 +20,7 @@
 #ifndef BULKHEAD_RDB_STREAM_LOCAL_H
 #define BULKHEAD_RDB_STREAM_LOCAL_H
 
-#include "bulkhead/store/mutate_stream.h"
-#include "bulkhead/store/stream.h"
+#include "bulkhead/store/stream_idmp.h"
 #include "rdb-local.h"
 
 enum {
@@ -31,6 +30,8 @@ enum {
 };
 
 void rdb_stream_write(struct buf *out, const struct entry *e);
+/* The same without idempotency records, so always as kind 19. */
+void rdb_stream_write_plain(struct buf *out, const struct entry *e);
 bool rdb_stream_read(struct rdb_target *target, uint8_t kind, struct rdb_reader *r);
 
 /* Gives `fn` the live entries of a node, the n bytes at p; their fields lie in `scratch`. False if

@@ -1,4 +1,4 @@
-/* Writing streams, as Redis 7.0 does; see stream-local.h. */
+/* Writing streams, as Redis 7.0 does or, with idempotency records, 8.6; see stream-local.h. */
 #include "bulkhead/base/bytes.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/mutate_stream.h"
@@ -69,10 +69,12 @@ static void put_name(struct buf *out, const uint8_t *name, uint32_t len)
 	rdb_put_string(out, name, len);
 }
 
-static void put_consumer(struct buf *out, const struct stream_consumer *c)
+static void put_consumer(struct buf *out, const struct stream_consumer *c, uint8_t kind)
 {
 	put_name(out, c->name, c->name_len);
 	rdb_put_word(out, (uint64_t)c->seen_ms);
+	if (kind >= RDB_STREAM_LISTPACKS_3)
+		rdb_put_word(out, (uint64_t)c->active_ms);
 	rdb_put_len(out, c->pending.count);
 	for (struct otree_pos pos = otree_first(&c->pending); !otree_is_end(pos);
 	     pos = otree_next(&stream_item_type, pos)) {
@@ -81,7 +83,7 @@ static void put_consumer(struct buf *out, const struct stream_consumer *c)
 	}
 }
 
-static void put_group(struct buf *out, const struct stream_group *g)
+static void put_group(struct buf *out, const struct stream_group *g, uint8_t kind)
 {
 	put_name(out, g->name, g->name_len);
 	put_id(out, g->last);
@@ -95,17 +97,51 @@ static void put_group(struct buf *out, const struct stream_group *g)
 		rdb_put_word(out, p->time_ms);
 		rdb_put_len(out, p->count);
 	}
-	rdb_put_len(out, g->consumers.count);
+	/* Released entries keep their consumer, so that every Redis loads them. */
+	const struct stream_consumer *released = stream_consumer_find(g, STREAM_RELEASED);
+	const struct stream_consumer *unused =
+		released != NULL && released->pending.count == 0 ? released : NULL;
+	rdb_put_len(out, g->consumers.count - (unused != NULL));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(&stream_consumer_type, pos))
-		put_consumer(out,
-			     *(struct stream_consumer **)otree_item(&stream_consumer_type, pos));
+	     pos = otree_next(&stream_consumer_type, pos)) {
+		const struct stream_consumer *c =
+			*(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
+		if (c != unused)
+			put_consumer(out, c, kind);
+	}
 }
 
-void rdb_stream_write(struct buf *out, const struct entry *e)
+/* ---- idempotency ---- */
+
+static void put_idmp(struct buf *out, const struct stream *s)
 {
-	const struct stream *s = stream_of(e);
-	rdb_put_byte(out, RDB_STREAM_LISTPACKS_2);
+	const uint64_t count = stream_idmp_count(s);
+	uint64_t producers = 0;
+	for (uint64_t i = 0; i < count; producers++)
+		i += stream_idmp_count_of(s, stream_idmp_at(s, IDMP_BY_PRODUCER, i).producer);
+	rdb_put_len(out, s->idmp->facts.duration_s);
+	rdb_put_len(out, s->idmp->facts.max_size);
+	rdb_put_len(out, producers);
+	for (uint64_t i = 0, left = 0; i < count; i++, left--) {
+		const struct stream_idmp_record r = stream_idmp_at(s, IDMP_BY_PRODUCER, i);
+		if (left == 0) {
+			left = stream_idmp_count_of(s, r.producer);
+			put_name(out, r.producer.bytes, r.producer.len);
+			rdb_put_len(out, left);
+		}
+		put_name(out, r.iid.bytes, r.iid.len);
+		put_id(out, r.id);
+	}
+	rdb_put_len(out, s->idmp->facts.added);
+	rdb_put_len(out, s->idmp->facts.duplicates);
+}
+
+/* ---- streams ---- */
+
+static void put_stream(struct buf *out, const struct stream *s, uint8_t kind)
+{
+	const struct stream_group *g;
+	rdb_put_byte(out, kind);
 	rdb_put_len(out, s->nodes.count);
 	for (struct otree_pos pos = otree_first(&s->nodes); !otree_is_end(pos);
 	     pos = otree_next(&stream_item_type, pos)) {
@@ -118,7 +154,19 @@ void rdb_stream_write(struct buf *out, const struct entry *e)
 	put_id(out, s->max_deleted);
 	rdb_put_len(out, s->added);
 	rdb_put_len(out, s->groups.count);
-	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos))
-		put_group(out, *(struct stream_group **)otree_item(&stream_group_type, pos));
+	STREAM_EACH_GROUP (g, s)
+		put_group(out, g, kind);
+	if (kind >= RDB_STREAM_LISTPACKS_4)
+		put_idmp(out, s);
+}
+
+void rdb_stream_write(struct buf *out, const struct entry *e)
+{
+	const struct stream *s = stream_of(e);
+	put_stream(out, s, s->idmp != NULL ? RDB_STREAM_LISTPACKS_4 : RDB_STREAM_LISTPACKS_2);
+}
+
+void rdb_stream_write_plain(struct buf *out, const struct entry *e)
+{
+	put_stream(out, stream_of(e), RDB_STREAM_LISTPACKS_2);
 }

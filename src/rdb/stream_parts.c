@@ -254,13 +254,35 @@ static bool walk_group(struct walk *w)
 		if (!walk_consumer(w))
 			return false;
 	}
-	/* As in stream_read.c, entries released by XNACK go to a consumer with an empty name. */
 	buf_clear(&w->consumer);
+	buf_append_str(&w->consumer, STREAM_RELEASED_NAME);
 	w->part.seen_ms = 0;
 	w->part.active_ms = STREAM_NEVER_ACTIVE;
 	if (w->f->kind >= RDB_STREAM_LISTPACKS_5 && !walk_claims(w))
 		return false;
 	return w->unclaimed == 0 || corrupt(w);
+}
+
+/* ---- idempotency ---------------------------------------------------------------------------- */
+
+static bool walk_idmp(struct walk *w)
+{
+	uint64_t producers, n, added, duplicates;
+
+	if (!rdb_file_len(w->f, &w->part.idmp_duration_s) ||
+	    !rdb_file_len(w->f, &w->part.idmp_max_size) || !rdb_file_len(w->f, &producers))
+		return false;
+	give(w, RDB_STREAM_IDMP_LIMITS, (struct rdb_element){ 0 });
+	for (; producers > 0; producers--) {
+		if (!get_text(w, &w->group) || !rdb_file_len(w->f, &n))
+			return false;
+		for (; n > 0; n--) {
+			if (!get_text(w, &w->consumer) || !get_id(w, &w->part.id))
+				return false;
+			give_with_names(w, RDB_STREAM_IDMP_RECORD);
+		}
+	}
+	return rdb_file_len(w->f, &added) && rdb_file_len(w->f, &duplicates);
 }
 
 bool rdb_file_stream_parts(struct rdb_file *f, rdb_element_fn visit, void *arg)
@@ -271,13 +293,8 @@ bool rdb_file_stream_parts(struct rdb_file *f, rdb_element_fn visit, void *arg)
 
 	for (; is_good && groups > 0; groups--)
 		is_good = walk_group(&w);
-	if (is_good && f->kind >= RDB_STREAM_LISTPACKS_4) {
-		const bool was_dropping = f->is_dropping;
-
-		f->is_dropping = true; /* the records are not kept, however many there are */
-		is_good = rdb_file_pass_idempotency(f);
-		f->is_dropping = was_dropping;
-	}
+	if (is_good && f->kind >= RDB_STREAM_LISTPACKS_4)
+		is_good = walk_idmp(&w);
 	buf_free(&w.elements);
 	buf_free(&w.group);
 	buf_free(&w.consumer);

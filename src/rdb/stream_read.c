@@ -316,24 +316,23 @@ static bool read_consumer(struct building *b, struct rdb_reader *r, const struct
 	return read_own(b, r, p, c, left);
 }
 
-/* Entries released by XNACK have no consumer in Redis, which shows an empty name for them. Here
- * they belong to a consumer of that name. Their delivery time is 0, so any claim gets them. */
+/* Entries released by XNACK, oldest first. Redis gives them no consumer. */
 static bool read_released(struct building *b, struct rdb_reader *r, const struct pending *p,
 			  struct stream_group *g, uint64_t *left)
 {
-	const struct stream_name nobody = { (const uint8_t *)"", 0 };
 	uint64_t n;
 	if (!rdb_get_len(r, &n) || n > *left)
 		return false;
-	struct stream_consumer *c = stream_consumer_find(g, nobody);
+	struct stream_consumer *c = stream_consumer_find(g, STREAM_RELEASED);
 	if (c == NULL && n > 0) {
-		c = stream_consumer_add(b->sh, g, nobody);
+		c = stream_consumer_add(b->sh, g, STREAM_RELEASED);
 		c->seen_ms = (int64_t)b->sh->now_ms;
 	}
 	for (*left -= n; n > 0; n--) {
 		struct stream_item item;
 		if (!read_claim(r, p, c, &item) || !may_store(b, 0))
 			return false;
+		((struct stream_pending *)item.ptr)->order = ++g->last_order;
 		otree_insert(b->sh, &c->pending, &stream_item_type, &item.id, &item);
 	}
 	return true;
@@ -378,35 +377,55 @@ static bool read_group(struct building *b, struct rdb_reader *r)
 	return is_good;
 }
 
-/* ---- idempotency: XADD has no IDMP option here, so these records are dropped ---- */
+/* ---- idempotency ---- */
 
-static bool skip_string(struct rdb_reader *r)
+static bool read_idmp_name(struct building *b, struct rdb_reader *r, struct rdb_string *s,
+			   struct stream_name *ret)
 {
-	struct rdb_string s;
-	bool is_good = rdb_get_string(r, &s);
-	rdb_string_fini(&s);
+	if (!rdb_get_string(r, s) || s->len == 0 || s->len > UINT32_MAX)
+		return false;
+	*ret = (struct stream_name){ s->bytes, (uint32_t)s->len };
+	return may_store(b, s->len);
+}
+
+static bool read_producer(struct building *b, struct rdb_reader *r)
+{
+	struct rdb_string producer = { 0 };
+	struct stream_idmp_record record = { 0 };
+	uint64_t n = 0;
+	bool is_good = read_idmp_name(b, r, &producer, &record.producer) && rdb_get_len(r, &n);
+	for (; is_good && n > 0; n--) {
+		struct rdb_string iid = { 0 };
+		is_good = read_idmp_name(b, r, &iid, &record.iid) && get_id(r, &record.id) &&
+			  may_store(b, producer.len);
+		if (is_good)
+			stream_idmp_put(b->sh, b->s, &record);
+		rdb_string_fini(&iid);
+	}
+	rdb_string_fini(&producer);
 	return is_good;
 }
 
-static bool skip_producer(struct rdb_reader *r)
+/* Redis writes this for every stream. One that has never used IDMP gets nothing here. */
+static bool read_idmp(struct building *b, struct rdb_reader *r)
 {
-	struct stream_id id;
-	uint64_t n;
-	if (!skip_string(r) || !rdb_get_len(r, &n))
+	const struct stream_idmp_facts unused = stream_idmp_facts_of(b->sh, NULL);
+	struct stream_idmp_facts facts = { 0 };
+	uint64_t producers;
+	if (!rdb_get_len(r, &facts.duration_s) || !rdb_get_len(r, &facts.max_size) ||
+	    !stream_idmp_facts_are_valid(&facts) || !rdb_get_len(r, &producers))
 		return false;
-	while (n > 0 && skip_string(r) && get_id(r, &id))
-		n--;
-	return n == 0;
-}
-
-static bool skip_idempotency(struct rdb_reader *r)
-{
-	uint64_t duration, limit, producers, added, duplicates;
-	if (!rdb_get_len(r, &duration) || !rdb_get_len(r, &limit) || !rdb_get_len(r, &producers))
+	if (producers > 0)
+		stream_idmp_set(b->sh, b->s, &facts);
+	for (; producers > 0; producers--) {
+		if (!read_producer(b, r))
+			return false;
+	}
+	if (!rdb_get_len(r, &facts.added) || !rdb_get_len(r, &facts.duplicates))
 		return false;
-	while (producers > 0 && skip_producer(r))
-		producers--;
-	return producers == 0 && rdb_get_len(r, &added) && rdb_get_len(r, &duplicates);
+	if (memcmp(&facts, &unused, sizeof(facts)) != 0)
+		stream_idmp_set(b->sh, b->s, &facts);
+	return true;
 }
 
 static bool read_all(struct building *b, struct rdb_reader *r)
@@ -417,7 +436,7 @@ static bool read_all(struct building *b, struct rdb_reader *r)
 	for (; groups > 0; groups--)
 		if (!read_group(b, r))
 			return false;
-	return b->kind < RDB_STREAM_LISTPACKS_4 || skip_idempotency(r);
+	return b->kind < RDB_STREAM_LISTPACKS_4 || read_idmp(b, r);
 }
 
 bool rdb_stream_read(struct rdb_target *target, uint8_t kind, struct rdb_reader *r)

@@ -88,6 +88,8 @@ void rdb_value_write(struct buf *out, const struct entry *e)
 
 unsigned rdb_value_version(const struct entry *e)
 {
+	if (entry_type(e) == TYPE_STREAM && stream_of(e)->idmp != NULL)
+		return RDB_VERSION_IDMP;
 	return (e->flags & ENTRY_FIELD_TTL) != 0 ? RDB_VERSION_FIELD_TTL : RDB_VERSION_WRITTEN;
 }
 

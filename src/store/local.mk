@@ -33,6 +33,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/set.h \
 	include/bulkhead/store/shard.h \
 	include/bulkhead/store/stream.h \
+	include/bulkhead/store/stream_idmp.h \
 	include/bulkhead/store/tracking.h \
 	include/bulkhead/store/tx.h \
 	include/bulkhead/store/upkeep.h \
@@ -122,6 +123,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/stream/stream.c \
 	src/store/stream/stream_change.c \
 	src/store/stream/stream_group.c \
+	src/store/stream/stream_idmp.c \
 	src/store/stream/stream_tell.c \
 	src/store/stream/value_stream.c \
 	src/store/stream/value_stream_group.c \

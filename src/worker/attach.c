@@ -156,6 +156,8 @@ static struct encoding_limits limits_of(const struct settings *s)
 		.stream_node_bytes = (uint32_t)s->stream_node_max_bytes,
 		.stream_node_entries = (uint32_t)s->stream_node_max_entries,
 		.hll_sparse_bytes = (uint32_t)s->hll_sparse_max_bytes,
+		.stream_idmp_duration_s = (uint32_t)s->stream_idmp_duration,
+		.stream_idmp_max_size = (uint32_t)s->stream_idmp_maxsize,
 	};
 }
 
@@ -166,10 +168,8 @@ void worker_apply_settings(struct worker *w)
 	w->shards = (unsigned)s->shards;
 	sh->string_bytes_max = s->proto_max_bulk_len;
 	sh->limits = limits_of(s);
-	/* Neither channel: nothing is to be done. */
-	sh->notify = s->notify_keyspace_events & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)
-			     ? s->notify_keyspace_events
-			     : 0;
+	/* No channel: nothing is to be done. */
+	sh->notify = s->notify_keyspace_events & NOTIFY_CHANNELS ? s->notify_keyspace_events : 0;
 	sh->policy = policy_of(s->maxmemory_policy);
 	sh->maxmemory_samples = (unsigned)s->maxmemory_samples;
 	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;

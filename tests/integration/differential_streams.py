@@ -1,6 +1,7 @@
 """What may differ between replies about streams:
 
 - times: of deliveries and of consumers, compared roughly or not at all;
+- the fields about IDMP, and a nacked-count of 0, which Redis 8 shows for streams that do not use them;
 - radix-tree-keys and radix-tree-nodes of XINFO STREAM: the layout of memory;
 - only if the reference is not Redis 7.4: consumers that were given nothing, as XREADGROUP makes its consumer even if there
   is nothing to read since 7.2; `active-time` and `inactive`, which are newer too; entries-read and lag of groups, which
@@ -43,7 +44,7 @@ def _consumers(reply, is_old=False):
 
 
 def _full_group(reply, is_old):
-    group = _group(reply, is_old)
+    group = {b"nacked-count": 0, **_group(reply, is_old)}
     group[b"pending"] = [[entry, consumer, count] for entry, consumer, _, count in group[b"pending"]]
     consumers = [_map(c) for c in group[b"consumers"]]
     group[b"consumers"] = [(c[b"name"], c[b"pel-count"], [[p[0], p[2]] for p in c[b"pending"]])
@@ -70,6 +71,12 @@ def _same_pending(a, b):
                for x, y in zip(a, b))
 
 
+def _without_idle_times(reply):
+    """XREADGROUP CLAIM: only whether an entry was released, which makes it idle since 1970."""
+    streams = reply.items() if isinstance(reply, dict) else reply
+    return [(name, [[*e[:2], e[2] > 10**12, e[3]] if len(e) == 4 else e for e in entries]) for name, entries in streams]
+
+
 def _both_numbers(a, b):
     return isinstance(a, int) and isinstance(b, int)
 
@@ -82,7 +89,7 @@ STREAM_CONTAINERS = (b"xinfo", b"xgroup")
 STRICT_STREAM_JUDGES = {
     b"xinfo consumers": _alike(_consumers), b"xinfo stream": _alike(_stream),
     b"xpending": _same_pending, b"xgroup createconsumer": _both_numbers, b"xinfo help": _same_help,
-    b"xgroup help": _same_help,
+    b"xgroup help": _same_help, b"xreadgroup": _alike(_without_idle_times),
 }
 STREAM_JUDGES = {
     **STRICT_STREAM_JUDGES, b"xinfo groups": _alike(_old_groups),

@@ -12,11 +12,14 @@ FAR_MS = 4102444800000
 RULES_NEWER = [(name, weight, name) for name, weight in (
     ("hexpire", 30), ("hpexpire", 20), ("hexpireat", 40), ("hpexpireat", 40), ("httl", 10), ("hpttl", 10),
     ("hexpiretime", 12), ("hpexpiretime", 12), ("hpersist", 25), ("hgetdel", 25), ("hgetex", 50), ("hsetex", 60),
-    ("delex", 20), ("digest", 12), ("msetex", 20), ("waitaof", 1))]
+    ("delex", 20), ("digest", 12), ("msetex", 20), ("waitaof", 1), ("increx", 60),
+    ("xdelex", 25), ("xackdel", 25), ("xnack", 40), ("xcfgset", 10), ("xidmprecord", 15))]
 RULES_NEWER += [
     ("hash_of_these", 250, "hexpire"), ("hash_as_a_whole", 100, "hexpire"), ("hash_restored", 20, "hexpire"),
     ("set_compared", 30, "delex"), ("xread_last", 6, "hexpire"), ("xsetid_any", 6, "hexpire"),
-    ("client_newer", 5, "hexpire"), ("rank_with_score", 12, "hexpire")]
+    ("client_newer", 5, "hexpire"), ("rank_with_score", 12, "hexpire"),
+    ("bitop_newer", 30, "xdelex"), ("aggregate_count", 30, "increx"), ("trim_references", 40, "xdelex"),
+    ("xreadgroup_claim", 50, "xnack"), ("stream_consumed", 80, "xnack")]
 
 OF_FIELDS = ["hset"] * 5 + ["hmset", "hsetnx", "hget", "hmget", "hgetall", "hkeys", "hvals", "hdel", "hdel", "hexists",
                             "hlen", "hstrlen", "hincrby", "hincrby", "hincrbyfloat", "hrandfield", "hscan"]
@@ -164,6 +167,62 @@ class NewerRules:
         pairs = self.rule_mset()[1:]
         count = len(pairs) // 2 if self.rng.random() < 0.95 else self.rng.choice([0, -1, 1, 5, 1 << 31])
         return [b"msetex", b"%d" % count] + pairs + self.some([b"NX"], [b"XX"], [b"KEEPTTL"], self.expiry_options())
+
+    def rule_increx(self):
+        rng = self.rng
+        number = rng.choice([self.integer, self.small, lambda: rng.choice([b"0.5", b"-2.25", b"3", b"1e3", b"inf", b"-inf"])])
+        step = [rng.choice([b"BYINT", b"BYFLOAT"]), number()]
+        return [b"increx", self.met_key()] + self.some(
+            step, step, [b"LBOUND", number()], [b"UBOUND", number()], [b"SATURATE"], [b"ENX"], [b"PERSIST"],
+            self.expiry_options())
+
+    def rule_bitop_newer(self):
+        return [b"bitop", self.rng.choice([b"DIFF", b"diff1", b"ANDOR", b"one"])] + self.rule_bitop()[2:]
+
+    def rule_aggregate_count(self):
+        words = self.rng.choice([self.rule_zunion, self.rule_zinter, self.rule_zunionstore, self.rule_zinterstore])()
+        return words + [b"AGGREGATE", b"COUNT"]
+
+    def references(self):
+        return self.rng.choices([[], [b"KEEPREF"], [b"DELREF"], [b"ACKED"], [b"ACKED", b"DELREF"]], [2, 1, 5, 8, 1])[0]
+
+    def counted_ids(self):
+        ids = [i for i in self.ids() if len(i) < 10]  # see rule_xdel()
+        return [b"IDS", b"%d" % len(ids) if self.rng.random() < 0.95 else self.small(), *ids]
+
+    def rule_stream_consumed(self):
+        """What gives the others entries that are pending: a script, because a sequence is short."""
+        script = (b"for i = 1, 9 do redis.pcall('xadd', KEYS[1], i .. '-1', 'f', i) end "
+                  b"redis.pcall('xgroup', 'create', KEYS[1], ARGV[1], 0) "
+                  b"redis.pcall('xreadgroup', 'group', ARGV[1], 'c', 'count', ARGV[2], 'streams', KEYS[1], '>')")
+        return [b"eval", script, b"1", self.stream(), self.group(), b"%d" % self.rng.randint(1, 9)]
+
+    def rule_xdelex(self):
+        return [b"xdelex", self.stream(), *self.references(), *self.counted_ids()]
+
+    def rule_xackdel(self):
+        return [b"xackdel", self.stream(), self.group(), *self.references(), *self.counted_ids()]
+
+    def rule_xnack(self):
+        return [b"xnack", self.stream(), self.group(), self.rng.choice([b"SILENT", b"fail", b"FATAL"]), *self.counted_ids(),
+                *self.some([b"FORCE"], [b"RETRYCOUNT", self.small()])]
+
+    def rule_trim_references(self):
+        words = self.rng.choice([self.rule_xtrim, self.rule_xtrim, self.rule_xadd])()
+        return words[:2] + self.references() + words[2:]
+
+    def rule_xreadgroup_claim(self):
+        return [b"xreadgroup", b"GROUP", self.group(), self.consumer(), b"CLAIM", self.min_idle()] + self.count_option() + \
+            self.some([b"NOACK"]) + [b"STREAMS", self.stream(), self.rng.choice([b">", b">", b">", b"0"])]
+
+    def rule_xcfgset(self):
+        return [b"xcfgset", self.stream()] + self.some([b"IDMP-DURATION", self.integer()], [b"IDMP-MAXSIZE", self.small()])
+
+    def rule_xidmprecord(self):
+        """Each entry has an idempotent id of its own: when the record of such an old entry expires is a matter of time.
+        XADD IDMP generates its ids, so test_commands_latest.py compares it."""
+        entry = self.entry_id()
+        return [b"xidmprecord", self.stream(), self.consumer(), entry, entry]
 
     # -- what 7.0 has, but answers otherwise --
 

@@ -10,7 +10,8 @@ from wire import ReplyError, Set, Status
 # Commands and subcommands that came after 7.0, and what is Bulkhead's own.
 NEWER = {"client|no-touch", "client|setinfo", "cluster|myshardid", "hexpire", "hexpireat", "hexpiretime", "hpersist", "hpexpire",
          "hpexpireat", "hpexpiretime", "hpttl", "httl", "hgetdel", "hgetex", "hsetex",
-         "delex", "digest", "msetex", "waitaof", "crdt.conflicts"}
+         "delex", "digest", "msetex", "waitaof", "crdt.conflicts", "delifeq", "increx", "client|capa",
+         "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack"}
 # Commands that have taken more arguments since, or fewer: ZRANK … WITHSCORE, COMMAND GETKEYS PING.
 NEWER_ARITY = {"zrank", "zrevrank", "command|getkeys", "command|getkeysandflags"}
 # Commands that scripts may call since 7.2.
@@ -150,7 +151,7 @@ def test_count_list_info(node):
 def test_list_filters(node, peer):
     for wire in (node.wire(), peer.wire()):
         assert wire("COMMAND", "LIST", "FILTERBY", "PATTERN", "xyz*") == []
-        assert set(wire("COMMAND", "LIST", "FILTERBY", "PATTERN", "incr*")) == {
+        assert set(wire("COMMAND", "LIST", "FILTERBY", "PATTERN", "incr*")) - {b"increx"} == {
             b"incr", b"incrby", b"incrbyfloat"}
         connection = wire("COMMAND", "LIST", "FILTERBY", "ACLCAT", "connection")
         assert {b"ping", b"echo", b"hello", b"auth"} <= set(connection)
@@ -186,6 +187,8 @@ NEWER_DOCS = {
     ("xinfo|consumers", b"history"), ("xinfo|stream", b"history"),  # inactive, active-time
     *((name, field) for name in ("zrank", "zrevrank") for field in (b"arguments", b"history")),  # WITHSCORE
     ("set", b"arguments"), ("set", b"history"),                  # IFEQ, IFNE, IFDEQ, IFDNE
+    *((name, b"arguments") for name in ("bitop", "client|list", "geosearch", "geosearchstore", "zinter", "zinterstore",
+                                        "zunion", "zunionstore", "zscan", "xadd", "xreadgroup", "xtrim")),  # Redis 8 and Valkey
     ("client|pause", b"since"),                                  # 7.0 has it as 2.9.50
     *((name, field) for name in ("quit", "setex", "psetex", "setnx")
       for field in (b"doc_flags", b"deprecated_since", b"replaced_by")),

@@ -574,12 +574,12 @@ def test_cve_2022_35951_xautoclaim_takes_no_memory_by_count(node):
 
 
 def test_cve_2025_62507_more_ids_than_fit_the_stack(node):
-    """XACKDEL and XDELEX do not exist here; who adds them tests them here, like XACK and XDEL."""
     wire = node.wire()
     for count in (8, 9, 1000):
         ids = pending_entries(wire, count + 1)[1:]
-        for words in (("XACKDEL", "s", "g"), ("XDELEX", "s")):
-            assert wire.error(*words, "IDS", count, *ids).startswith(f"ERR unknown command '{words[0]}'")
+        for words in (("XACKDEL", "copy", "g"), ("XDELEX", "copy")):
+            wire("COPY", "s", "copy", "REPLACE")
+            assert wire(*words, "IDS", count, *ids) == [1] * count
         assert wire("XACK", "s", "g", *ids) == wire("XDEL", "s", *ids) == count
         assert wire("XLEN", "s") == wire("XPENDING", "s", "g")[0] == 1
         wire("DEL", "s")

@@ -1,8 +1,8 @@
 """Random commands against redis-server: every reply of one shard and of four must be Redis' reply, byte by
 byte but for the differences that differential.py names.
 
-Debian's Redis 7.0 does not know what is newer, and answers some things in another way. So there is a shorter run against
-Redis 7.4, if scripts/newer-redis can get one; BULKHEAD_REFERENCE=PATH names any other from 7.0 on for the first run. A
+Debian's Redis 7.0 does not know what is newer, and answers some things in another way. So there are shorter runs against
+Redis 7.4 and 8.8, if scripts/newer-redis can get them; BULKHEAD_REFERENCE=PATH names any other from 7.0 on for the first run. A
 newer one is also asked for what it knows, and no excuse is made for what only 7.0 does.
 
 Half of the sequences are asked in RESP3. In the test command always the same 10,000 commands at most, fewer if 20
@@ -21,6 +21,7 @@ from differential import Lane, Trouble, shrink_lines, shrink_list, shrink_words
 from grammar import Grammar
 from prerequisites import unavailable
 from servers import IS_LONG, NEWER_SERVER, environment_seed
+from test_import_formats import program_of
 
 IS_SEARCH = IS_LONG or "BULKHEAD_FUZZ_SECONDS" in os.environ
 SECONDS = float(os.environ.get("BULKHEAD_FUZZ_SECONDS", 600 if IS_LONG else 20))
@@ -88,6 +89,11 @@ def test_random_commands_answer_as_redis_does(lanes):
 
 def test_random_commands_answer_as_redis_7_4_does(newer_lanes):
     compare(newer_lanes, NEWER_SECONDS, NEWER_COMMANDS_MAX)
+
+
+def test_random_commands_answer_as_redis_8_8_does(start):
+    latest = [Lane(start("redis", program=program_of("redis-8.8")), "redis"), Lane(start("four_shards"), "four_shards")]
+    compare(latest, NEWER_SECONDS, NEWER_COMMANDS_MAX)
 
 
 def test_the_shrinker_finds_the_shortest_sequence():

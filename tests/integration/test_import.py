@@ -56,6 +56,9 @@ def fill(wire):
     wire("EXPIREAT", "hash:few", NEVER // 1000)
 
 
+RELEASED = b"(released by XNACK)"  # the consumer of such entries in an export
+
+
 def content(wire, key):
     """What a client can see of a key."""
     kind = wire("TYPE", key)
@@ -74,7 +77,7 @@ def content(wire, key):
     else:
         value = (wire("XRANGE", key, "-", "+"),
                  [wire("XPENDING", key, group[1], "-", "+", 1000) and
-                  [entry[:2] + entry[3:] for entry in wire("XPENDING", key, group[1], "-", "+", 1000)]
+                  [[entry[0], entry[1].replace(RELEASED, b""), entry[3]] for entry in wire("XPENDING", key, group[1], "-", "+", 1000)]
                   for group in wire("XINFO", "GROUPS", key)],
                  wire("XINFO", "STREAM", key)[1::2][0])
     return kind, value, wire("PEXPIRETIME", key)

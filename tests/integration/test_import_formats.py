@@ -61,6 +61,7 @@ STREAM_COMMANDS = [
     "XTRIM @ MAXLEN 2 KEEPREF", "XTRIM @ DELREF MINID 5", "XTRIM @ MAXLEN 0 ACKED", "XACK @ g 1;XTRIM @ MINID 3-0 ACKED",
     "XADD @ NOMKSTREAM MAXLEN = 3 DELREF 7-0 f 7", "XADD @ acked MAXLEN 1 * IDS ACKED", "XADD @ KEEPREF MAXLEN ~ 1 LIMIT 5 * f 7",
     "XCFGSET @ IDMP-DURATION 500;XADD @ IDMP p 1 * f 7;XADD @ IDMP p 1 * f 7;XADD @ IDMPAUTO q * f 8",
+    "XREADGROUP GROUP g c COUNT 2 CLAIM 0 STREAMS @ >", "XADD @ IDMP p 1 * f 7;XTRIM @ MAXLEN 0;XADD @ IDMP p 1 * f 7",
 ]
 
 
@@ -76,8 +77,11 @@ def write_newer(wire, product, prefix):
     if product != "redis-7.4":
         run(wire, f"HSETEX {prefix}h FNX EX 9000 FIELDS 2 a 1 b 2;HGETDEL {prefix}h FIELDS 1 a;MSETEX 1 {prefix}m v EX 9000")
     if product == "valkey-9.1":
-        run(wire, f"SET {prefix}d v;DELIFEQ {prefix}d v")
+        run(wire, f"SET {prefix}d v;DELIFEQ {prefix}d v;HSETEX {prefix}h XX FIELDS 1 c 3;GEOADD {prefix}g 1 1 a 9 9 b;"
+                  f"GEOSEARCHSTORE {prefix}in {prefix}g BYPOLYGON 3 0 0 3 0 0 3")
     if product == "redis-8.8":
+        run(wire, "INCREX @i BYINT 7 UBOUND 5 SATURATE EX 9000;INCREX @f BYFLOAT 0.5;BITOP DIFF @b @i @f;ZADD @z 5 a;"
+                  "ZUNIONSTORE @u 2 @z @z AGGREGATE COUNT".replace("@", prefix))
         for i, commands in enumerate(STREAM_COMMANDS):
             run(wire, consumed(f"{prefix}x{i}") + ";" + commands.replace("@", f"{prefix}x{i}"))
 
@@ -112,7 +116,8 @@ def test_by_file_and_back(start, launch, tmp_path, product):
     assert_equal(node, redis, product)
     code, data, err = test_export.ctl(node, "--format", product.partition("-")[0], "-")
     assert code == 0, err
-    assert data[:9] == {"redis-7.0": b"REDIS0010", "valkey-9.1": b"VALKEY080"}.get(product, b"REDIS0012")
+    assert data[:9] == {"redis-7.0": b"REDIS0010", "redis-7.4": b"REDIS0012", "redis-8.8": b"REDIS0013",
+                        "valkey-9.1": b"VALKEY080"}[product]
     (tmp_path / "back.rdb").write_bytes(data)
     test_export.load(back, tmp_path / "back.rdb")
     assert_equal(back, redis, product)
@@ -220,6 +225,18 @@ def test_released_entries_can_be_claimed_at_once(big_node, launch):
     run(wire, consumed("s") + ";XNACK s g FAIL IDS 1 3")
     ours("RESTORE", "s", 0, wire("DUMP", "s"))
     assert ours("XAUTOCLAIM", "s", "g", "c", 3600000, 0, "JUSTID")[1] == [b"3-0"]
+
+
+def test_a_large_stream_keeps_what_redis_8_adds(big_node, launch):
+    redis, ours = launch("redis-8.8"), big_node.wire()
+    wire = redis.wire()
+    run(wire, consumed("s") + ";XNACK s g FAIL IDS 1 3;XCFGSET s IDMP-DURATION 9000")
+    added = wire("XADD", "s", "IDMP", "p", 1, "*", "f", "v")
+    wire("XDEL", "s", added)
+    wire.pipeline([("XADD", "s", "*", "f", os.urandom(6 << 20))] * 3 + [("SAVE",)])
+    import_ok(big_node, redis.directory / "dump.rdb")
+    assert ours("XADD", "s", "IDMP", "p", 1, "*", "f", "v") == added
+    assert ours("XPENDING", "s", "g", 3, 3, 1) == [[b"3-0", b"", -1, 1]]
 
 
 def test_large_valkey_hash(big_node, tmp_path):

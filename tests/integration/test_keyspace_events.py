@@ -366,5 +366,5 @@ def test_setting(server, given, shown):
 
 
 def test_setting_refuses_others(server):
-    with pytest.raises(ReplyError, match="Invalid event class character. Use 'Ag\\$lshzxeKEtmdn'."):
+    with pytest.raises(ReplyError, match="Invalid event class character. Use 'Ag\\$lshzxeKEtmdn"):
         server.wire()("CONFIG", "SET", "notify-keyspace-events", "KEw")

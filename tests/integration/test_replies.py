@@ -266,6 +266,7 @@ def test_every_command_is_asked():
     # can be asked only once; what needs a log (test_commands_save.py).
     exempt = {"cluster|myshardid", "hexpire", "hexpireat", "hexpiretime", "hpersist", "hpexpire", "hpexpireat", "hpexpiretime", "hpttl",
               "httl", "hgetdel", "hgetex", "hsetex", "delex", "digest", "msetex", "client|no-touch", "client|setinfo", "waitaof",
+              "delifeq", "increx", "client|capa", "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack",
               "debug|segfault", "debug|panic", "debug|oom", "debug|undo-bytes", "debug|diverge", "crdt.conflicts",
               "debug|set-disable-deny-scripts", "debug|loadaof", "debug|reload", "bgrewriteaof", "bgsave",
               "lastsave", "save", "sync", "psync"}

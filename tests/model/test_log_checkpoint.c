@@ -178,7 +178,7 @@ static void run_line(const char *shape)
 static void fill(void)
 {
 	static const char *const lines[] = { "hset @h0 n# v", "sadd @e1 m#", "rpush @l0 #",
-					     "zadd @k1 # m#", "xadd @x0 * n# v" };
+					     "zadd @k1 # m#", "xadd @x0 idmp p n# * n# v" };
 	const char *tag = m.commands.tag ? m.commands.tag : "";
 	char shape[100];
 	tx_begin(&m.a.sh);

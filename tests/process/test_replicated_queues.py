@@ -85,3 +85,36 @@ def test_queues_survive_renaming_and_recovery_from_a_checkpoint(make_mesh):
     a.redis.xack("{b}s", "g", 2, 3)
     assert mesh.await_converged()[0, b"{b}l"].value == [b"1501", b"1502"]
     assert read_new(a.redis, "{b}s") == list(range(2991, 3001))
+
+
+def test_idempotency_and_released_entries_reach_a_new_node(make_mesh):
+    a, b, c = mesh = make_mesh([2, 1, 1], start=False)
+    a.start()
+    b.start()
+    await_event("version 3 is in use", lambda: a.cluster_status()["protocol"] == 3, every=0.02)
+    a.redis.xgroup_create("s", "g", 0, mkstream=True)
+    add(a.redis, "s", 1)
+    read_new(a.redis, "s")
+    await_event("b has the pending entry", lambda: b.redis.exists("s") and groups(b, "s") == groups(a, "s"), every=0.02)
+    once = "XADD s IDMP producer 1 * ms 2".split()
+    a.redis.execute_command(*"XCFGSET s IDMP-DURATION 9000".split())
+    added = a.redis.execute_command(*once)
+    a.redis.execute_command(*"XNACK s g FAIL IDS 1 1".split())
+    c.start()
+    mesh.await_converged()
+    for node in (b, c):
+        await_event("it is released", lambda node=node: node.redis.xpending_range("s", "g", 1, 1, 1)[0]["consumer"] == "", every=0.02)
+        assert node.redis.execute_command(*once) == added
+
+
+def test_writes_of_peers_raise_field_and_overwrite_events(make_mesh):
+    a, b = make_mesh([1, 1])
+    a.redis.set("connected", 1)
+    assert a.redis.wait(1, 50000) == 1
+    b.redis.config_set("notify-keyspace-events", "EhocS")
+    listener = b.redis.pubsub()
+    listener.subscribe("__subkeyspace@0__:h", "__keyevent@0__:type_changed")
+    assert [listener.get_message(timeout=60)["type"] for _ in range(2)] == ["subscribe"] * 2
+    a.redis.hset("h", mapping={"x": 1, "y": 2})
+    a.redis.set("h", 1)
+    assert [listener.get_message(timeout=60)["data"] for _ in range(3)] == ["hset|1:x", "hset|1:y", "h"]

@@ -78,6 +78,22 @@ def test_cluster_replicates_throughout(make_mesh, released, consistency):
         assert "malformed" not in node.log() and node.cluster_status()["audit"]["divergences"] == 0
 
 
+def test_commands_of_redis_8_beside_an_old_node(make_mesh, released):
+    new, old = mesh = make_mesh([2, 1], programs=released)
+    restart(new, harness.BIN)
+    await_online(mesh)
+    for command in ("XADD s 1 f 1;XADD s 2 f 2;XADD s 3 f 3;XGROUP CREATE s g 0;XREADGROUP GROUP g c STREAMS s >;"
+                    "XNACK s g FAIL IDS 1 1;XACKDEL s g ACKED IDS 1 2;XCFGSET s IDMP-DURATION 999;XADD s IDMP p 1 * f 4;"
+                    "XREADGROUP GROUP g d CLAIM 0 COUNT 1 STREAMS s >;RENAME s t;INCREX n BYINT 9 UBOUND 5 SATURATE EX 999").split(";"):
+        new.redis.execute_command(*command.split())
+    assert new.redis.wait(1, 50000) == 1
+    assert read_new(old.redis, "t") == [1, 3, 4] and old.redis.get("n") == "5" and old.redis.ttl("n") > 0
+    restart(old, harness.BIN)
+    await_version_3(mesh)
+    assert new.redis.execute_command(*"XADD t IDMP p 1 * f 4".split()) == old.redis.xrevrange("t", count=1)[0][0]
+    assert not any("malformed" in node.log() for node in mesh)
+
+
 def test_partitions_move_between_old_and_new_nodes(make_mesh, released):
     a, b = make_mesh([1, 2], start=False, programs=released, replication_factor=1)
     a.settings["peers"] = ""

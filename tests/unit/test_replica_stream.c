@@ -40,7 +40,39 @@ static const struct script entry_scripts[] = {
 	  NULL },
 };
 
+#define ONCE "XADD k IDMP p 1 * f v"
+
+static const struct script idempotency_scripts[] = {
+	/* A retry on another node adds nothing, unless it comes before the first entry does. */
+	{ "0 " ONCE "; sync; * " ONCE "; sync; * XLEN k = 1", NULL },
+	{ "0 " ONCE "; 1 " ONCE "; sync; * " ONCE "; sync; * XLEN k = 2", NULL },
+	{ "0 " ONCE "; 0 RENAME k {k}2; 0 RENAME {k}2 k; sync; * " ONCE "; sync; * XLEN k = 1",
+	  NULL },
+	/* DEL and XCFGSET remove the records that they have seen. */
+	{ "0 " ONCE "; sync; 1 XADD k IDMP p 2 * f w; 0 DEL k; sync; 2 XADD k IDMP p 2 * f w; "
+	  "2 XLEN k = 1; 1 " ONCE "; sync; * XLEN k = 2",
+	  NULL },
+	{ "0 " ONCE "; sync; 1 XADD k IDMP p 2 * f w; 0 XCFGSET k IDMP-MAXSIZE 5; sync; "
+	  "* XINFO STREAM k ~ idmp-maxsize 5 pids-tracked 1 iids-tracked 1",
+	  NULL },
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 5; 1 XCFGSET k IDMP-DURATION 7; sync; "
+	      "* XINFO STREAM k ~ idmp-duration 7 idmp-maxsize 100",
+	  NULL },
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 1; sync; 0 " ONCE "; 1 XADD k IDMP p 2 * f w; sync; "
+	      "* XINFO STREAM k ~ iids-tracked 1; * XADD k IDMP p 2 * f w; sync; * XLEN k = 5",
+	  NULL },
+};
+
 static const struct script version_2_scripts[] = {
+	/* Idempotency records stay on their node, and a peer's state does not remove them. */
+	{ "0 " ONCE "; sync; 1 XADD k * g w; sync; 0 " ONCE "; 0 XLEN k = 2; 1 " ONCE
+	  "; 1 XLEN k = 3",
+	  NULL },
+	/* A released entry is still pending, so ACKED keeps it on every node. */
+	{ ABC "0 " READ
+	      "; 0 XACK k g 1; 0 XNACK k g FAIL IDS 1 2; sync; 1 XTRIM k ACKED MAXLEN 0" GIVES
+	      "2-0 f b 3-0 f c",
+	  NULL },
 	/* A consumer that fails over continues at the oldest unacknowledged entry. */
 	{ ABC "0 " READ "; 0 XACK k g 1; sync; 1 XPENDING k g ~ 0 nil; 1 " READ
 	      " = k 2-0 f b 3-0 f c",
@@ -75,6 +107,15 @@ static const struct script pending_scripts[] = {
 	  NULL },
 	{ ABC "0 " READ "; sync; 1 XGROUP DELCONSUMER k g c = 3; sync; "
 	      "* XINFO GROUPS k ~ consumers 0 pending 0",
+	  NULL },
+	{ ABC "0 " READ "; 0 XNACK k g FAIL IDS 1 2; sync; * XPENDING k g 2 2 1 ~ -1 1; "
+	      "* XINFO GROUPS k ~ consumers 1 pending 3; "
+	      "1 XREADGROUP GROUP g d CLAIM 100000 STREAMS k > ~ 2-0 f b" PENDING
+	      "3 1-0 3-0 c 2 d 1",
+	  NULL },
+	{ ABC "0 " READ
+	      "; sync; 1 XACKDEL k g ACKED IDS 1 2 = 1; 2 XDELEX k DELREF IDS 1 1 = 1" PENDING
+	      "1 3-0 3-0 c 1" GIVES "3-0 f c",
 	  NULL },
 	/* A value of another type replaces all of it. */
 	{ ABC "0 " READ "; 0 SET k 7; sync; * GET k = 7", NULL },
@@ -149,6 +190,12 @@ static const char *const commands[] = {
 	"XACK k g ^ ^ ^ ^",
 	"XCLAIM k g c 0 ^ ^ FORCE LASTID ^",
 	"XAUTOCLAIM k g c 0 0",
+	"XREADGROUP GROUP g c COUNT 2 CLAIM 0 STREAMS k >",
+	"XACKDEL k g ACKED IDS 2 ^ ^",
+	"XDELEX k DELREF IDS 2 ^ ^",
+	"XTRIM k DELREF MAXLEN #",
+	"XCFGSET k IDMP-MAXSIZE 1#",
+	"XIDMPRECORD k p# @ ^",
 	"COPY k {k}2",
 	"RENAME {k}2 k",
 	"DEL k",
@@ -158,9 +205,10 @@ static const char *const commands[] = {
 	"XAUTOCLAIM k g d# 0 0 COUNT 2",
 	"XGROUP CREATECONSUMER k g d#",
 	"XGROUP DELCONSUMER k g d#",
+	"XNACK k g SILENT IDS 2 ^ ^ FORCE",
 	"XADD k * f @",
 };
-enum { OTHER_CONSUMERS = 6 }; /* commands before the last */
+enum { OTHER_CONSUMERS = 7 }; /* commands before the last */
 
 static const struct workload workload = {
 	.commands = commands,
@@ -183,6 +231,12 @@ END_TEST
 START_TEST(test_pending_entries)
 {
 	script_check_all(pending_scripts, COUNT_OF(pending_scripts));
+}
+END_TEST
+
+START_TEST(test_idempotency)
+{
+	script_check_all(idempotency_scripts, COUNT_OF(idempotency_scripts));
 }
 END_TEST
 
@@ -358,6 +412,7 @@ int main(void)
 		TEST_SLOW(test_concurrent_entries),
 		TEST_SLOW(test_concurrent_groups),
 		TEST_SLOW(test_pending_entries),
+		TEST_SLOW(test_idempotency),
 		TEST_SLOW(test_version_2),
 		TEST_SLOW(test_pending_entries_from_before_version_3_are_shared),
 		TEST_SLOW(test_cost_does_not_grow_with_the_pending_list),

@@ -239,9 +239,9 @@ static const struct {
 	{ "client-output-buffer-limit", "normal 1 2 3 pubsub 1 2 -3",
 	  "Error in hard, soft or soft_seconds setting in buffer limit configuration." },
 	{ "notify-keyspace-events", "KEw",
-	  "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." },
+	  "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'." },
 	{ "notify-keyspace-events", "K E",
-	  "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." },
+	  "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'." },
 	{ "nosuch", "1", "unknown setting 'nosuch'" },
 };
 

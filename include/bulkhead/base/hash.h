@@ -42,6 +42,8 @@ uint32_t crc32c_plain(uint32_t crc, const void *p, size_t n) __attribute__((pure
 
 /* XXH3 with 64 bits and no seed, as DIGEST answers it. p may be NULL if n is 0. */
 uint64_t hash_xxh3(const void *p, size_t n) __attribute__((pure));
+/* Its 128-bit form, low word first, of `a`, its length in 8 bytes, and `b`. */
+void hash_xxh3_pair(const void *a, uint64_t a_len, const void *b, uint64_t b_len, uint64_t out[2]);
 
 /*
  * SHA-1 (FIPS 180-4). It names scripts and digests datasets as Redis does; it protects nothing.

@@ -86,20 +86,30 @@ enum settings_maxmemory_policy {
 
 /* notify-keyspace-events: on which channels, and about what. */
 enum settings_notify {
-	NOTIFY_KEYSPACE = 1 << 0, /* K */
-	NOTIFY_KEYEVENT = 1 << 1, /* E */
-	NOTIFY_GENERIC = 1 << 2,  /* g */
-	NOTIFY_STRING = 1 << 3,   /* $ */
-	NOTIFY_LIST = 1 << 4,     /* l */
-	NOTIFY_SET = 1 << 5,      /* s */
-	NOTIFY_HASH = 1 << 6,     /* h */
-	NOTIFY_ZSET = 1 << 7,     /* z */
-	NOTIFY_EXPIRED = 1 << 8,  /* x */
-	NOTIFY_EVICTED = 1 << 9,  /* e */
-	NOTIFY_STREAM = 1 << 10,  /* t */
-	NOTIFY_MODULE = 1 << 11,  /* d */
-	NOTIFY_NEW = 1 << 12,     /* n */
-	NOTIFY_MISS = 1 << 13,    /* m */
+	NOTIFY_KEYSPACE = 1 << 0,          /* K */
+	NOTIFY_KEYEVENT = 1 << 1,          /* E */
+	NOTIFY_GENERIC = 1 << 2,           /* g */
+	NOTIFY_STRING = 1 << 3,            /* $ */
+	NOTIFY_LIST = 1 << 4,              /* l */
+	NOTIFY_SET = 1 << 5,               /* s */
+	NOTIFY_HASH = 1 << 6,              /* h */
+	NOTIFY_ZSET = 1 << 7,              /* z */
+	NOTIFY_EXPIRED = 1 << 8,           /* x */
+	NOTIFY_EVICTED = 1 << 9,           /* e */
+	NOTIFY_STREAM = 1 << 10,           /* t */
+	NOTIFY_MODULE = 1 << 11,           /* d */
+	NOTIFY_NEW = 1 << 12,              /* n */
+	NOTIFY_MISS = 1 << 13,             /* m */
+	NOTIFY_OVERWRITTEN = 1 << 14,      /* o */
+	NOTIFY_TYPE_CHANGED = 1 << 15,     /* c */
+	NOTIFY_ARRAY = 1 << 16,            /* a; like d, it has no events */
+	NOTIFY_SUBKEYSPACE = 1 << 17,      /* S */
+	NOTIFY_SUBKEYEVENT = 1 << 18,      /* T */
+	NOTIFY_SUBKEYSPACEITEM = 1 << 19,  /* I */
+	NOTIFY_SUBKEYSPACEEVENT = 1 << 20, /* V */
+	NOTIFY_SUBKEY_CHANNELS = NOTIFY_SUBKEYSPACE | NOTIFY_SUBKEYEVENT | NOTIFY_SUBKEYSPACEITEM |
+				 NOTIFY_SUBKEYSPACEEVENT,
+	NOTIFY_CHANNELS = NOTIFY_KEYSPACE | NOTIFY_KEYEVENT | NOTIFY_SUBKEY_CHANNELS,
 };
 
 /* The C type of a setting, by the kind its row names. A string's maximum is its longest length. */

@@ -71,6 +71,9 @@ struct exec_waiting {
 	enum exec_awaited kind;
 	uint32_t first_key, key_count, key_step; /* its arguments that name keys */
 	uint64_t timeout_ms;                     /* 0: none */
+	/* XREADGROUP CLAIM: when a pending entry will be idle enough; UINT64_MAX if none is
+	 * pending. 0 for other commands. */
+	uint64_t claim_due_ms;
 	/* Arguments that would mean something else later, as they are to be read from now on: of
 	 * each a struct exec_change and its bytes. */
 	struct buf changes;

@@ -80,12 +80,14 @@ struct rdb_file {
 
 /* The parts of a stream in their order, and what is set for each. */
 enum rdb_stream_step {
-	RDB_STREAM_FIELD,    /* of the next entry: name in the element's `bytes`, and `value` */
-	RDB_STREAM_ENTRY,    /* id; its fields have come */
-	RDB_STREAM_FACTS,    /* id (the last one), max_deleted, length, added */
-	RDB_STREAM_GROUP,    /* name in `bytes`; id (the last delivered), entries_read */
-	RDB_STREAM_CONSUMER, /* group in `bytes`, name in `value`; seen_ms, active_ms */
-	RDB_STREAM_PENDING,  /* the same, and id, delivered_ms, deliveries */
+	RDB_STREAM_FIELD,       /* of the next entry: name in the element's `bytes`, and `value` */
+	RDB_STREAM_ENTRY,       /* id; its fields have come */
+	RDB_STREAM_FACTS,       /* id (the last one), max_deleted, length, added */
+	RDB_STREAM_GROUP,       /* name in `bytes`; id (the last delivered), entries_read */
+	RDB_STREAM_CONSUMER,    /* group in `bytes`, name in `value`; seen_ms, active_ms */
+	RDB_STREAM_PENDING,     /* the same, and id, delivered_ms, deliveries */
+	RDB_STREAM_IDMP_LIMITS, /* idmp_duration_s, idmp_max_size */
+	RDB_STREAM_IDMP_RECORD, /* producer in `bytes`, idempotent id in `value`; id */
 };
 
 struct rdb_stream_id {
@@ -95,7 +97,7 @@ struct rdb_stream_id {
 struct rdb_stream_part {
 	enum rdb_stream_step step;
 	struct rdb_stream_id id, max_deleted;
-	uint64_t length, added, delivered_ms, deliveries;
+	uint64_t length, added, delivered_ms, deliveries, idmp_duration_s, idmp_max_size;
 	int64_t entries_read, seen_ms, active_ms;
 };
 

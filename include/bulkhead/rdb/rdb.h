@@ -17,6 +17,7 @@
 enum {
 	RDB_VERSION_WRITTEN = 10,   /* Redis 7.0 */
 	RDB_VERSION_FIELD_TTL = 12, /* Redis 7.4 */
+	RDB_VERSION_IDMP = 13,      /* Redis 8.6 */
 	RDB_VERSION_REDIS_MAX = 14, /* Redis 8.8 */
 	RDB_VERSION_VALKEY = 80,    /* Valkey 9; it shares the versions up to 11 with Redis */
 };
@@ -34,7 +35,7 @@ const char *rdb_unsupported_type(uint8_t kind, uint64_t version);
 void rdb_value_write(struct buf *out, const struct entry *e);
 
 /* The version that knows what rdb_value_write() appends: RDB_VERSION_WRITTEN, but for hashes with
- * fields that expire, which came later. */
+ * fields that expire and streams with idempotency records, which came later. */
 unsigned rdb_value_version(const struct entry *e);
 
 /* Where a value is read to. */

@@ -22,11 +22,12 @@ struct rdb_save {
 	int64_t db;   /* of the keys that come now; -1: none was chosen */
 	unsigned version;
 	bool has_field_ttls; /* a hash with field TTLs was written */
+	bool has_idmp;       /* a stream had idempotency records */
 };
 
 /* The head of the file. `s` is the caller's memory; buf_free(&s->out) releases what it takes.
- * `version` is RDB_VERSION_WRITTEN, which cannot hold field TTLs, RDB_VERSION_FIELD_TTL or
- * RDB_VERSION_VALKEY. */
+ * `version` is RDB_VERSION_WRITTEN, which cannot hold field TTLs, RDB_VERSION_FIELD_TTL,
+ * RDB_VERSION_VALKEY or RDB_VERSION_IDMP. All but the last leave out idempotency records. */
 void rdb_save_begin(struct rdb_save *s, unsigned version);
 /* A fact about the file: texts. */
 void rdb_save_aux(struct rdb_save *s, const char *name, const char *value);

@@ -74,6 +74,10 @@ void mut_pending_set(struct stream_edit *ed, struct stream_group *g, struct stre
 /* False if it was not pending. */
 bool mut_pending_remove(struct stream_edit *ed, struct stream_group *g, struct stream_id id);
 
+/* Fills g->deliveries, which is then kept up to date until nothing is pending. So only groups that
+ * use CLAIM pay for it. No effect is emitted. */
+void stream_group_index(struct shard *sh, struct stream_group *g);
+
 /* ---- building ---- */
 
 /* A stream that no key holds yet, with state STREAM_BUILDING: undo remembers nothing of each of

@@ -35,4 +35,54 @@ void notify_drop(struct shard *sh, size_t mark);
 void notify_first(struct shard *sh, size_t mark, unsigned db, const struct key *k, unsigned class,
 		  const char *event);
 
+enum { NOTIFY_NO_TYPE = -1 };
+static inline int notify_type_of(const struct entry *e)
+{
+	return e != NULL ? (int)entry_type(e) : NOTIFY_NO_TYPE;
+}
+/* A key gets a whole value of `type`; `old_type` is notify_type_of() from before. */
+static inline void notify_overwritten(struct shard *sh, unsigned db, const struct key *k,
+				      int old_type, enum value_type type)
+{
+	if (old_type == NOTIFY_NO_TYPE)
+		return;
+	notify(sh, db, k, NOTIFY_OVERWRITTEN, "overwritten");
+	if (old_type != (int)type)
+		notify(sh, db, k, NOTIFY_TYPE_CHANGED, "type_changed");
+}
+
+/* ---- events of hashes, which name their fields on the subkey channels ----
+ *
+ * Fields are collected on a stack, because some may expire while a command collects its own. */
+
+static inline bool notify_wants_subkeys(const struct shard *sh)
+{
+	return __builtin_expect((sh->notify & NOTIFY_SUBKEY_CHANNELS) != 0, 0) &&
+	       (sh->notify & NOTIFY_HASH) != 0;
+}
+static inline size_t notify_subkey_mark(const struct shard *sh)
+{
+	return sh->post.subkeys.len;
+}
+static inline void notify_subkey(struct shard *sh, const void *field, uint64_t len)
+{
+	if (!notify_wants_subkeys(sh))
+		return;
+	buf_append(&sh->post.subkeys, &len, sizeof(len));
+	buf_append(&sh->post.subkeys, field, len);
+}
+/* Takes the fields collected since the mark `subkeys`, and publishes the event with them, in front
+ * of all that was posted since `mark`. Uses only the subkey channels. */
+void notify_subkeys(struct shard *sh, size_t mark, size_t subkeys, unsigned db, const struct key *k,
+		    const char *event);
+/* The same on all channels. */
+static inline void notify_hash(struct shard *sh, size_t mark, size_t subkeys, unsigned db,
+			       const struct key *k, const char *event)
+{
+	if (__builtin_expect((sh->notify & NOTIFY_HASH) == 0, 1))
+		return;
+	notify_subkeys(sh, mark, subkeys, db, k, event);
+	notify_first(sh, mark, db, k, NOTIFY_HASH, event);
+}
+
 #endif

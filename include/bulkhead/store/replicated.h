@@ -44,11 +44,16 @@ static inline bool db_holds_data(unsigned db)
 	return db < BH_DBS || (db - BH_DBS) % HIDDEN__COUNT < HIDDEN_META;
 }
 
+static inline bool effect_is_of_idmp(const struct effect *e)
+{
+	return e->kind >= EFFECT_IDMP_SET && e->kind <= EFFECT_IDMP_REMOVE;
+}
+
 /* Returns true if the effect changes nothing that a client can see. */
 static inline bool effect_is_hidden(const struct effect *e)
 {
 	return (e->kind >= EFFECT_MEMBERSHIP && e->kind != EFFECT_STREAM_INSERT &&
-		e->kind != EFFECT_KEY_MOVE) ||
+		e->kind != EFFECT_KEY_MOVE && !effect_is_of_idmp(e)) ||
 	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
 }
 

@@ -123,11 +123,12 @@ struct encoding_limits {
 	int32_t list_listpack_size;
 	uint32_t stream_node_bytes, stream_node_entries;
 	uint32_t hll_sparse_bytes;
+	uint32_t stream_idmp_duration_s, stream_idmp_max_size; /* defaults for XADD IDMP */
 };
 #define ENCODING_LIMITS_DEFAULT \
 	(struct encoding_limits) \
 	{ \
-		128, 64, 512, 128, 64, 128, 64, -2, 4096, 100, 3000 \
+		128, 64, 512, 128, 64, 128, 64, -2, 4096, 100, 3000, 100, 100 \
 	}
 
 struct shard;
@@ -135,6 +136,7 @@ struct shard;
 /* What the open transaction has for subscribers; store/post.h. */
 struct post {
 	struct buf letters;
+	struct buf subkeys;                /* of events still to be posted: notify_subkey() */
 	void (*deliver)(struct shard *sh); /* NULL: nobody is there */
 	/* A key has been removed to be written anew: that is no new key. */
 	bool is_replacing;

@@ -30,6 +30,7 @@
 #include "bulkhead/store/pack.h"
 
 struct buf;
+struct stream_idmp;
 
 /* Most bytes of names and values of one entry, as elements: what an effect can carry. */
 #define STREAM_ENTRY_BYTES_MAX (512ull << 20)
@@ -39,6 +40,13 @@ struct buf;
 #define STREAM_READ_UNKNOWN (-1)
 /* Of a consumer: it was never given anything. */
 #define STREAM_NEVER_ACTIVE (-1)
+
+/* Entries that XNACK has released belong to the consumer of this name, which clients are not shown.
+ * Their time of delivery is 0. Part of files (ADR 88). */
+#define STREAM_RELEASED_NAME "(released by XNACK)"
+#define STREAM_RELEASED \
+	((struct stream_name){ (const uint8_t *)STREAM_RELEASED_NAME, \
+			       sizeof(STREAM_RELEASED_NAME) - 1 })
 
 enum stream_state {
 	STREAM_ALIVE,
@@ -68,9 +76,10 @@ struct stream {
 	struct stream_id last; /* largest id ever */
 	uint64_t added;        /* entries ever */
 	struct stream_id max_deleted;
-	uint64_t state;      /* enum stream_state */
-	struct otree nodes;  /* struct stream_item, of struct stream_node */
-	struct otree groups; /* struct stream_group * */
+	uint64_t state;           /* enum stream_state */
+	struct otree nodes;       /* struct stream_item, of struct stream_node */
+	struct otree groups;      /* struct stream_group * */
+	struct stream_idmp *idmp; /* stream_idmp.h; NULL until it is used */
 };
 
 struct stream_group {
@@ -80,6 +89,9 @@ struct stream_group {
 	uint64_t state;
 	struct otree pending;   /* struct stream_item, of struct stream_pending */
 	struct otree consumers; /* struct stream_consumer * */
+	/* struct stream_delivery: of all pending entries, or empty until stream_group_index(). */
+	struct otree deliveries;
+	uint64_t last_order; /* of its pending entries */
 	uint32_t name_len;
 	uint8_t name[];
 };
@@ -96,6 +108,14 @@ struct stream_pending {
 	uint64_t time_ms; /* of the last delivery */
 	uint64_t count;   /* of deliveries */
 	struct stream_consumer *consumer;
+	uint64_t order; /* among deliveries of the same millisecond; not logged */
+};
+
+/* A pending entry's place in the order in which XREADGROUP CLAIM takes them. */
+struct stream_delivery {
+	uint64_t time; /* 0 if it is released, else time_ms + 1 */
+	uint64_t order;
+	struct stream_id id;
 };
 
 /* A name to look for. */
@@ -104,7 +124,8 @@ struct stream_name {
 	uint32_t len;
 };
 
-extern const struct otree_type stream_item_type, stream_group_type, stream_consumer_type;
+extern const struct otree_type stream_item_type, stream_group_type, stream_consumer_type,
+	stream_delivery_type;
 
 int stream_id_compare(struct stream_id a, struct stream_id b);
 /* The next id, the one before; false if there is none. */
@@ -164,7 +185,25 @@ struct stream_trim {
 /* How many of the oldest entries go. */
 uint64_t stream_trim_count(const struct stream *s, const struct stream_trim *t);
 
+/* The same for DELREF and ACKED, which trim within a node even if is_whole_only is set. With
+ * `keeps_referenced`, entries may go behind one that stays: their ids are appended to `later`. */
+uint64_t stream_trim_select(const struct stream *s, const struct stream_trim *t,
+			    bool keeps_referenced, struct buf *later);
+
 /* ---- groups ---- */
+
+#define STREAM_EACH_GROUP(g, s) \
+	for (struct otree_pos g##_pos = otree_first(&(s)->groups); \
+	     !otree_is_end(g##_pos) && \
+	     ((g) = *(struct stream_group **)otree_item(&stream_group_type, g##_pos)) != NULL; \
+	     g##_pos = otree_next(&stream_group_type, g##_pos))
+
+int stream_name_compare(struct stream_name a, struct stream_name b);
+/* Is it the consumer that holds released entries? */
+bool stream_consumer_is_released(const struct stream_consumer *c);
+/* Has a group not read the id yet; has one not read or not acknowledged it? */
+bool stream_is_unread(const struct stream *s, struct stream_id id);
+bool stream_is_referenced(const struct stream *s, struct stream_id id);
 
 struct stream_group *stream_group_find(const struct stream *s, struct stream_name name);
 struct stream_consumer *stream_consumer_find(const struct stream_group *g, struct stream_name name);
@@ -178,8 +217,8 @@ int64_t stream_entries_up_to(const struct stream *s, struct stream_id first, str
 /* ---- as effects ---- */
 
 /* What makes a stream elsewhere hold the same, told piece by piece: all entries in their order, the
- * ids, each group with its consumers, its pending entries. `base` has everything but the kind, the
- * scope and the fields of the kind. */
+ * ids, the idempotency records, each group with its consumers, its pending entries. `base` has
+ * everything but the kind, the scope and the fields of the kind. */
 void stream_tell_entry(struct effect_sink *to, const struct effect *base, struct stream_entry *e,
 		       struct buf *scratch);
 void stream_tell_ids(struct effect_sink *to, const struct effect *base, const struct stream *s);

@@ -249,11 +249,27 @@ static const struct {
 	char letter;
 	unsigned bit;
 } notify_letters[] = {
-	{ 'g', NOTIFY_GENERIC },  { '$', NOTIFY_STRING },  { 'l', NOTIFY_LIST },
-	{ 's', NOTIFY_SET },      { 'h', NOTIFY_HASH },    { 'z', NOTIFY_ZSET },
-	{ 'x', NOTIFY_EXPIRED },  { 'e', NOTIFY_EVICTED }, { 't', NOTIFY_STREAM },
-	{ 'd', NOTIFY_MODULE },   { 'n', NOTIFY_NEW },     { 'K', NOTIFY_KEYSPACE },
-	{ 'E', NOTIFY_KEYEVENT }, { 'm', NOTIFY_MISS },
+	{ 'g', NOTIFY_GENERIC },
+	{ '$', NOTIFY_STRING },
+	{ 'l', NOTIFY_LIST },
+	{ 's', NOTIFY_SET },
+	{ 'h', NOTIFY_HASH },
+	{ 'z', NOTIFY_ZSET },
+	{ 'x', NOTIFY_EXPIRED },
+	{ 'e', NOTIFY_EVICTED },
+	{ 't', NOTIFY_STREAM },
+	{ 'd', NOTIFY_MODULE },
+	{ 'a', NOTIFY_ARRAY },
+	{ 'n', NOTIFY_NEW },
+	{ 'o', NOTIFY_OVERWRITTEN },
+	{ 'c', NOTIFY_TYPE_CHANGED },
+	{ 'K', NOTIFY_KEYSPACE },
+	{ 'E', NOTIFY_KEYEVENT },
+	{ 'm', NOTIFY_MISS },
+	{ 'S', NOTIFY_SUBKEYSPACE },
+	{ 'T', NOTIFY_SUBKEYEVENT },
+	{ 'I', NOTIFY_SUBKEYSPACEITEM },
+	{ 'V', NOTIFY_SUBKEYSPACEEVENT },
 };
 enum { NOTIFY_LETTERS = sizeof(notify_letters) / sizeof(notify_letters[0]), NOTIFY_IN_A = 10 };
 
@@ -280,7 +296,7 @@ bool settings_notify_parse(const struct settings_row *row, void *field, const ch
 				bit = notify_letters[i].bit;
 		if (bit == 0)
 			return settings_refuse(reason, "Invalid event class character. Use "
-						       "'Ag$lshzxeKEtmdn'.");
+						       "'Ag$lshzxeKEtmdnocaSTIV'.");
 		bits |= bit;
 	}
 	*(unsigned *)field = bits;

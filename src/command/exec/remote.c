@@ -113,14 +113,15 @@ static bool predict_integer(struct exec *y, int64_t *ret)
 /* A deferred command would create its keyspace events out of order. */
 static bool may_have_events(const struct exec *y)
 {
-	const unsigned others = NOTIFY_KEYSPACE | NOTIFY_KEYEVENT | NOTIFY_EXPIRED | NOTIFY_EVICTED;
+	const unsigned others = NOTIFY_CHANNELS | NOTIFY_EXPIRED | NOTIFY_EVICTED;
 	return (y->sh->notify & ~others) != 0;
 }
 
 /* These fail only for lack of memory. */
 bool remote_may_always_defer(const struct exec *y)
 {
-	return !(y->sh->notify & (NOTIFY_STRING | NOTIFY_NEW)) &&
+	return !(y->sh->notify &
+		 (NOTIFY_STRING | NOTIFY_NEW | NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED)) &&
 	       ((y->cmd->id == COMMAND_set && y->argc == 3) ||
 		(y->cmd->id == COMMAND_mset && y->argc % 2 == 1));
 }

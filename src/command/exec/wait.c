@@ -27,6 +27,7 @@ bool exec_wait(struct exec *x, enum exec_awaited kind, uint32_t first, uint32_t 
 	wt->key_count = count;
 	wt->key_step = step;
 	wt->timeout_ms = timeout_ms;
+	wt->claim_due_ms = 0;
 	return true;
 }
 
@@ -74,7 +75,8 @@ bool exec_timeout_ms(struct exec *x, uint32_t i, uint64_t *ret_ms)
 
 /* ---- watching keys for a command that several shards are needed for ---- */
 
-/* shard_await KIND GROUP key id [key id …]. KIND: a letter; GROUP and ids of streams only. */
+/* shard_await KIND GROUP key id [key id …]. KIND: a letter; GROUP and ids of streams only. With
+ * the letter c, each id is the idle time of XREADGROUP CLAIM. */
 enum { KIND_ARG = 1, GROUP_ARG = 2, FIRST_KEY_ARG = 3 };
 
 static bool read_kind(struct exec *x, enum exec_awaited *ret)
@@ -91,6 +93,7 @@ static bool read_kind(struct exec *x, enum exec_awaited *ret)
 		*ret = AWAIT_STREAM;
 		return true;
 	case 'g':
+	case 'c':
 		*ret = AWAIT_GROUP;
 		return true;
 	default:
@@ -124,6 +127,20 @@ static bool is_worth_it(struct exec *x, enum exec_awaited kind, uint32_t i, cons
 	return false;
 }
 
+/* When the key at argument i has something to claim, as exec_waiting has it. */
+static uint64_t claim_due_ms(struct exec *x, uint32_t i, const struct key *k)
+{
+	const struct entry *e = exec_lookup_write(x, k);
+	struct stream_group *g = NULL;
+	int64_t idle_ms;
+	if (e && entry_type(e) == TYPE_STREAM)
+		g = stream_group_find(stream_of(e), stream_arg_name(&x->argv[GROUP_ARG]));
+	if (!g || !num_parse_i64((const char *)x->argv[i + 1].ptr, x->argv[i + 1].len, &idle_ms) ||
+	    idle_ms < 0)
+		return UINT64_MAX;
+	return stream_claim_due_ms(x, stream_of(e), g, idle_ms);
+}
+
 void run_shard_await(struct exec *x)
 {
 	enum exec_awaited kind;
@@ -134,15 +151,22 @@ void run_shard_await(struct exec *x)
 		x->is_foreign = true; /* likewise */
 		return;
 	}
+	const bool claims = exec_arg_is(&x->argv[KIND_ARG], "c");
+	uint64_t first_due_ms = UINT64_MAX;
 	for (uint32_t i = FIRST_KEY_ARG; i < x->argc; i += 2) {
 		exec_key(x, i, &k);
-		if (x->woken_key == i && is_worth_it(x, kind, i, exec_lookup_write(x, &k))) {
+		uint64_t due_ms = claims && x->woken_key ? claim_due_ms(x, i, &k) : UINT64_MAX;
+		if (due_ms <= x->sh->now_ms ||
+		    (x->woken_key == i && is_worth_it(x, kind, i, exec_lookup_write(x, &k)))) {
 			resp_write_int(x->reply, 1);
 			return;
 		}
+		first_due_ms = due_ms < first_due_ms ? due_ms : first_due_ms;
 	}
 	if (!exec_wait(x, kind, FIRST_KEY_ARG, (x->argc - FIRST_KEY_ARG) / 2, 2, 0))
 		resp_write_int(x->reply, 0);
+	else if (claims)
+		x->waiting->claim_due_ms = first_due_ms;
 }
 
 void run_shard_cancel(struct exec *x)

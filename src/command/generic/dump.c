@@ -131,6 +131,7 @@ static void store(struct exec *x, const struct restore *r, const struct key *k,
 {
 	struct rdb_target target = { .sh = x->sh, .db = x->db, .key = k };
 	struct entry *old = exec_lookup_write(x, k);
+	const int old_type = notify_type_of(old);
 	if (old)
 		mut_key_remove(x->sh, x->db, k, old, REMOVE_OVERWRITTEN);
 	x->sh->post.is_replacing = false; /* to Redis it is a new key */
@@ -150,6 +151,7 @@ static void store(struct exec *x, const struct restore *r, const struct key *k,
 			e = mut_ttl_set(x->sh, x->db, k, e, expire_ms);
 		mark_use(x, r, e);
 		exec_notify(x, k, NOTIFY_GENERIC, "restore");
+		notify_overwritten(x->sh, x->db, k, old_type, entry_type(e));
 	}
 	resp_write_ok(x->reply);
 }

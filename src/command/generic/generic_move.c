@@ -79,6 +79,10 @@ static bool rename_key(struct exec *x, bool only_if_free)
 		resp_write_int(x->reply, 0);
 		return false;
 	}
+	const int old_type = notify_type_of(old);
+	const enum value_type type = entry_type(e);
+	if (old) /* to Redis it is a new key all the same */
+		exec_notify(x, &to, NOTIFY_NEW, "new");
 	if (!exec_is_own(x, &from)) {
 		if (!rename_foreign(x, &from, e, &to, old))
 			return false;
@@ -86,9 +90,8 @@ static bool rename_key(struct exec *x, bool only_if_free)
 		carry_use(x, e, mut_value_move(x->sh, x->db, &from, e, x->db, &to, old));
 		exec_notify(x, &from, NOTIFY_GENERIC, "rename_from");
 	}
-	if (old) /* to Redis it is a new key all the same */
-		exec_notify(x, &to, NOTIFY_NEW, "new");
 	exec_notify(x, &to, NOTIFY_GENERIC, "rename_to");
+	notify_overwritten(x->sh, x->db, &to, old_type, type);
 	return true;
 }
 
@@ -139,10 +142,12 @@ void run_copy(struct exec *x)
 	if (copies && !exec_may_store(x, exec_value_bytes(x, e, COPY_SAMPLES), 0))
 		return;
 	if (copies) {
+		const int old_type = notify_type_of(old);
 		mut_value_copy(x->sh, e, db, &to, old);
 		if (old)
 			notify(x->sh, db, &to, NOTIFY_NEW, "new");
 		notify(x->sh, db, &to, NOTIFY_GENERIC, "copy_to");
+		notify_overwritten(x->sh, db, &to, old_type, entry_type(e));
 	}
 	resp_write_int(x->reply, copies);
 }

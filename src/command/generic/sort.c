@@ -329,6 +329,8 @@ static void replace_target(struct exec *x, const struct sort *s, const struct te
 	struct list_edit ed;
 	exec_key(x, s->target, &k);
 	struct entry *old = exec_lookup_write(x, &k);
+	if (n > 0)
+		notify_overwritten(x->sh, x->db, &k, notify_type_of(old), TYPE_LIST);
 	if (old != NULL)
 		mut_key_remove(x->sh, x->db, &k, old, n > 0 ? REMOVE_OVERWRITTEN : REMOVE_DELETED);
 	resp_write_int(x->reply, (int64_t)n);

@@ -22,4 +22,20 @@ bool hash_read_fields(struct exec *x, uint32_t at, const char *bad_number, uint3
 /* Argument i as the time at which fields expire, absolute in ms; answers the error. */
 bool hash_read_time(struct exec *x, uint32_t i, bool in_seconds, bool is_absolute, uint64_t *ret);
 
+/* The field of argument i belongs to the next event. */
+static inline void hash_note_field(struct exec *x, uint32_t i)
+{
+	notify_subkey(x->sh, x->argv[i].ptr, x->argv[i].len);
+}
+/* The event of those fields, in front of what was posted since the mark. */
+static inline void hash_notify_at(struct exec *x, size_t mark, const struct key *k,
+				  const char *event)
+{
+	notify_hash(x->sh, mark, 0, x->db, k, event);
+}
+static inline void hash_notify(struct exec *x, const struct key *k, const char *event)
+{
+	hash_notify_at(x, notify_mark(x->sh), k, event);
+}
+
 #endif

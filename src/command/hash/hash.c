@@ -66,8 +66,9 @@ static bool set_pairs(struct exec *x, int64_t *ret_created)
 		e = mut_hash_set(x->sh, x->db, &k, e, field->ptr, field->len, value->ptr,
 				 value->len, TTL_NONE, &is_new);
 		created += is_new || was_hidden;
+		hash_note_field(x, i);
 	}
-	exec_notify(x, &k, NOTIFY_HASH, "hset");
+	hash_notify(x, &k, "hset");
 	*ret_created = created;
 	return true;
 }
@@ -95,11 +96,12 @@ void run_hsetnx(struct exec *x)
 	if (!hash_lookup_write(x, &k, &e) || !hash_may_grow(x, e, 1))
 		return;
 	bool is_there = mut_hash_lookup(x->sh, x->db, &k, &e, field->ptr, field->len, &item);
-	if (!is_there)
+	if (!is_there) {
 		mut_hash_set(x->sh, x->db, &k, e, field->ptr, field->len, value->ptr, value->len,
 			     TTL_NONE, NULL);
-	if (!is_there)
-		exec_notify(x, &k, NOTIFY_HASH, "hset");
+		hash_note_field(x, 2);
+		hash_notify(x, &k, "hset");
+	}
 	resp_write_int(x->reply, !is_there);
 }
 
@@ -125,7 +127,8 @@ void run_hincrby(struct exec *x)
 		return;
 	}
 	mut_hash_add(x->sh, x->db, &k, e, field->ptr, field->len, delta, result);
-	exec_notify(x, &k, NOTIFY_HASH, "hincrby");
+	hash_note_field(x, 2);
+	hash_notify(x, &k, "hincrby");
 	resp_write_int(x->reply, result);
 }
 
@@ -167,7 +170,8 @@ void run_hincrbyfloat(struct exec *x)
 	size_t len = num_format_ld_human(result, value);
 	mut_hash_add_float(x->sh, x->db, &k, e, field->ptr, field->len, (const char *)given->ptr,
 			   given->len, result, len);
-	exec_notify(x, &k, NOTIFY_HASH, "hincrbyfloat");
+	hash_note_field(x, 2);
+	hash_notify(x, &k, "hincrbyfloat");
 	resp_write_bulk(x->reply, result, len);
 }
 
@@ -187,10 +191,11 @@ void run_hdel(struct exec *x)
 		if (!mut_hash_lookup(x->sh, x->db, &k, &e, field->ptr, field->len, &item))
 			continue;
 		e = mut_hash_remove(x->sh, x->db, &k, e, field->ptr, field->len, REMOVE_DELETED);
+		hash_note_field(x, i);
 		removed++;
 	}
 	if (removed > 0)
-		notify_first(x->sh, mark, x->db, &k, NOTIFY_HASH, "hdel");
+		hash_notify_at(x, mark, &k, "hdel");
 	resp_write_int(x->reply, removed);
 }
 

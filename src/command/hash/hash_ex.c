@@ -14,9 +14,10 @@ enum expiry { UNSET, KEEP, PERSIST, TIME };
 struct options {
 	enum kind kind;
 	enum expiry expiry;
-	uint64_t at;       /* with TIME: absolute in ms */
-	bool only_if_none; /* FNX */
-	bool only_if_all;  /* FXX */
+	uint64_t at;                        /* with TIME: absolute in ms */
+	bool only_if_none;                  /* FNX */
+	bool only_if_all;                   /* FXX */
+	bool if_key_absent, if_key_present; /* NX, XX */
 	uint32_t first, n; /* the fields: argument of the first one; 0: not seen yet */
 };
 
@@ -94,6 +95,14 @@ static bool read_condition(struct exec *x, struct options *o, bool if_all)
 	return true;
 }
 
+static bool read_key_condition(struct exec *x, struct options *o, bool if_present)
+{
+	*(if_present ? &o->if_key_present : &o->if_key_absent) = true;
+	if (o->if_key_present && o->if_key_absent)
+		exec_error(x, ERR_SYNTAX);
+	return !x->is_error;
+}
+
 static bool read_option(struct exec *x, struct options *o, uint32_t *i)
 {
 	const struct arg *a = &x->argv[*i];
@@ -108,6 +117,8 @@ static bool read_option(struct exec *x, struct options *o, uint32_t *i)
 		return set_expiry(x, o, PERSIST);
 	if (is_set && (exec_arg_is(a, "fxx") || exec_arg_is(a, "fnx")))
 		return read_condition(x, o, exec_arg_is(a, "fxx"));
+	if (is_set && (exec_arg_is(a, "xx") || exec_arg_is(a, "nx")))
+		return read_key_condition(x, o, exec_arg_is(a, "xx"));
 	exec_errorf(x, "ERR unknown argument: %.*s", a->len < 128 ? (int)a->len : 128,
 		    (const char *)a->ptr);
 	return false;
@@ -161,25 +172,24 @@ void run_hgetdel(struct exec *x)
 		bool is_there;
 		if (!reply_field(x, &k, &e, i, &item, &is_there))
 			return;
-		if (is_there)
-			e = mut_hash_remove(x->sh, x->db, &k, e, field->ptr, field->len,
-					    REMOVE_DELETED);
-		has_removed |= is_there;
+		if (!is_there)
+			continue;
+		e = mut_hash_remove(x->sh, x->db, &k, e, field->ptr, field->len, REMOVE_DELETED);
+		hash_note_field(x, i);
+		has_removed = true;
 	}
 	if (has_removed)
-		notify_first(x->sh, mark, x->db, &k, NOTIFY_HASH, "hdel");
+		hash_notify_at(x, mark, &k, "hdel");
 }
 
 static struct entry *retime(struct exec *x, const struct options *o, const struct key *k,
-			    struct entry *e, uint32_t i, const struct hash_item *item)
+			    struct entry *e, uint32_t i)
 {
 	const struct arg *field = &x->argv[i];
 	if (o->expiry == TIME && o->at <= shard_expiry_ms(x->sh))
 		return mut_hash_remove(x->sh, x->db, k, e, field->ptr, field->len, REMOVE_DELETED);
-	if (o->expiry == TIME || (o->expiry == PERSIST && item->expire_ms != 0))
-		return mut_hash_ttl_set(x->sh, x->db, k, e, field->ptr, field->len,
-					o->expiry == TIME ? o->at : TTL_NONE);
-	return e;
+	return mut_hash_ttl_set(x->sh, x->db, k, e, field->ptr, field->len,
+				o->expiry == TIME ? o->at : TTL_NONE);
 }
 
 /* `mark`: before the first field. */
@@ -187,10 +197,9 @@ static void notify_retimed(struct exec *x, const struct options *o, const struct
 			   size_t mark)
 {
 	if (o->expiry == PERSIST)
-		notify_first(x->sh, mark, x->db, k, NOTIFY_HASH, "hpersist");
-	else if (o->expiry == TIME)
-		notify_first(x->sh, mark, x->db, k, NOTIFY_HASH,
-			     o->at <= shard_expiry_ms(x->sh) ? "hdel" : "hexpire");
+		hash_notify_at(x, mark, k, "hpersist");
+	else
+		hash_notify_at(x, mark, k, o->at <= shard_expiry_ms(x->sh) ? "hdel" : "hexpire");
 }
 
 void run_hgetex(struct exec *x)
@@ -210,10 +219,11 @@ void run_hgetex(struct exec *x)
 		bool is_there;
 		if (!reply_field(x, &k, &e, i, &item, &is_there))
 			return;
-		if (!is_there)
+		if (!is_there || o.expiry == UNSET || (o.expiry == PERSIST && item.expire_ms == 0))
 			continue;
-		has_changed |= o.expiry == TIME || item.expire_ms != 0;
-		e = retime(x, &o, &k, e, i, &item);
+		e = retime(x, &o, &k, e, i);
+		hash_note_field(x, i);
+		has_changed = true;
 	}
 	if (has_changed)
 		notify_retimed(x, &o, &k, mark);
@@ -224,6 +234,8 @@ void run_hgetex(struct exec *x)
 static bool holds(const struct exec *x, const struct options *o, const struct entry *e)
 {
 	struct hash_item item;
+	if (e != NULL ? o->if_key_absent : o->if_key_present)
+		return false;
 	if (!o->only_if_all && !o->only_if_none)
 		return true;
 	for (uint32_t i = o->first; i < o->first + 2 * o->n; i += 2) {
@@ -253,6 +265,14 @@ static struct entry *set_field(struct exec *x, const struct options *o, const st
 	return mut_hash_remove(x->sh, x->db, k, e, field->ptr, field->len, REMOVE_DELETED);
 }
 
+static void notify_fields(struct exec *x, const struct options *o, const struct key *k, size_t mark,
+			  const char *event)
+{
+	for (uint32_t i = o->first; i < o->first + 2 * o->n; i += 2)
+		hash_note_field(x, i);
+	hash_notify_at(x, mark, k, event);
+}
+
 void run_hsetex(struct exec *x)
 {
 	struct options o = { .kind = SETEX };
@@ -270,12 +290,12 @@ void run_hsetex(struct exec *x)
 	for (uint32_t i = o.first; i < o.first + 2 * o.n; i += 2)
 		e = set_field(x, &o, &k, e, i);
 	if (o.expiry == TIME && o.at <= shard_expiry_ms(x->sh)) {
-		notify_retimed(x, &o, &k, mark);
-		notify_first(x->sh, mark, x->db, &k, NOTIFY_HASH, "hset");
+		notify_fields(x, &o, &k, mark, "hdel");
+		notify_fields(x, &o, &k, mark, "hset");
 	} else {
-		exec_notify(x, &k, NOTIFY_HASH, "hset");
+		notify_fields(x, &o, &k, notify_mark(x->sh), "hset");
 		if (o.expiry == TIME)
-			exec_notify(x, &k, NOTIFY_HASH, "hexpire");
+			notify_fields(x, &o, &k, notify_mark(x->sh), "hexpire");
 	}
 	resp_write_int(x->reply, 1);
 }

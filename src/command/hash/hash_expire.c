@@ -123,14 +123,16 @@ static void expire(struct exec *x, bool in_seconds, bool is_absolute)
 	bool has_removed = false, has_changed = false;
 	for (uint32_t i = first; i < x->argc; i++) {
 		int answer = expire_field(x, &k, &e, i, c, at);
+		if (answer == REMOVED || answer == CHANGED) /* never both in one command */
+			hash_note_field(x, i);
 		has_removed |= answer == REMOVED;
 		has_changed |= answer == CHANGED;
 		resp_write_int(x->reply, answer);
 	}
 	if (has_removed)
-		notify_first(x->sh, mark, x->db, &k, NOTIFY_HASH, "hdel");
+		hash_notify_at(x, mark, &k, "hdel");
 	if (has_changed)
-		exec_notify(x, &k, NOTIFY_HASH, "hexpire");
+		hash_notify(x, &k, "hexpire");
 }
 
 void run_hexpire(struct exec *x)
@@ -173,11 +175,13 @@ void run_hpersist(struct exec *x)
 				e = mut_hash_ttl_set(x->sh, x->db, &k, e, field->ptr, field->len,
 						     TTL_NONE);
 		}
+		if (answer == CHANGED)
+			hash_note_field(x, i);
 		has_changed |= answer == CHANGED;
 		resp_write_int(x->reply, answer);
 	}
 	if (has_changed)
-		exec_notify(x, &k, NOTIFY_HASH, "hpersist");
+		hash_notify(x, &k, "hpersist");
 }
 
 /* ---- showing ---- */

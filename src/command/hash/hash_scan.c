@@ -24,5 +24,5 @@ void run_hscan(struct exec *x)
 	uint64_t cursor;
 	struct entry *e;
 	if (exec_cursor(x, 2, &cursor) && hash_lookup_read(x, &e))
-		collection_scan(x, e, cursor, step, true);
+		collection_scan(x, e, cursor, step, "novalues");
 }

@@ -219,9 +219,12 @@ static void store_result(struct exec *x, combine_fn combine)
 		mut_set_open_new(&ed, x->sh, x->db, &target);
 		combine(&s, &out);
 		if (!x->is_aborted) {
+			int old_type = notify_type_of(old);
 			struct entry *e = mut_set_replace(&ed, old);
-			if (e != NULL)
+			if (e != NULL) {
+				notify_overwritten(x->sh, x->db, &target, old_type, TYPE_SET);
 				exec_notify(x, &target, NOTIFY_SET, x->cmd->name);
+			}
 			resp_write_int(x->reply, (int64_t)size_of(e));
 		}
 	}

@@ -232,5 +232,5 @@ void run_sscan(struct exec *x)
 	struct entry *e;
 	uint64_t cursor;
 	if (exec_cursor(x, 2, &cursor) && lookup(x, &e))
-		collection_scan(x, e, cursor, scan_step, false);
+		collection_scan(x, e, cursor, scan_step, NULL);
 }

@@ -24,6 +24,8 @@ struct options {
 	uint32_t id_at; /* argument that is the id, or "*" */
 	int64_t limit, length;
 	struct stream_trim trim;
+	enum references references;
+	struct idempotency idempotency;
 };
 
 static bool is_word(const struct arg *a, char c)
@@ -75,6 +77,13 @@ static bool read_id(struct exec *x, uint32_t i, struct options *o)
 {
 	if (!stream_arg_id(&x->argv[i], 0, &o->has_seq, &o->id))
 		return exec_stream_id(x, i, false, &o->id); /* which words the error */
+	/* Redis logs and replicates an idempotent XADD with the id that it generated. */
+	if (o->idempotency.record.producer.len > 0 && !x->sh->is_importing) {
+		exec_error(
+			x,
+			"ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+		return false;
+	}
 	o->has_id = true;
 	return true;
 }
@@ -129,6 +138,10 @@ static bool read_options(struct exec *x, bool is_add, struct options *o)
 			is_good = read_strategy(x, &i, true, o);
 		} else if (has_more && exec_arg_is(a, "limit")) {
 			is_good = read_limit(x, ++i, o);
+		} else if (stream_arg_references(a, &o->references)) {
+			continue;
+		} else if (is_add && stream_idempotency_option(x, &i, &o->idempotency)) {
+			is_good = !x->is_error;
 		} else if (is_add && exec_arg_is(a, "nomkstream")) {
 			o->only_if_there = true;
 		} else if (is_add) {
@@ -204,8 +217,9 @@ static bool encode_fields(struct exec *x, uint32_t i, const struct stream *s,
 	return true;
 }
 
-static void add(struct exec *x, const struct options *o)
+static void add(struct exec *x, struct options *o)
 {
+	const bool is_idempotent = o->idempotency.record.producer.len > 0;
 	struct key k;
 	struct stream_id id;
 	struct stream_fields fields;
@@ -219,16 +233,25 @@ static void add(struct exec *x, const struct options *o)
 		return;
 	}
 	mut_stream_open(&ed, x->sh, x->db, &k, e);
+	if (is_idempotent) {
+		stream_idempotency_digest(x, o->id_at + 1, &o->idempotency);
+		if (!o->has_id && stream_reply_duplicate(x, &ed, &o->idempotency))
+			return;
+	}
 	if (!next_id(x, o, ed.stream, &id) || !encode_fields(x, o->id_at + 1, ed.stream, &fields))
 		return;
 	if (!o->has_id && replicated_is_recording(x->sh))
 		id = mut_stream_unique_id(&ed, id);
 	mut_stream_add(&ed, id, &fields);
+	if (ed.stream->idmp)
+		mut_idmp_expire(&ed);
+	if (is_idempotent) {
+		o->idempotency.record.id = id;
+		mut_idmp_add(&ed, &o->idempotency.record);
+	}
 	exec_notify(x, &k, NOTIFY_STREAM, "xadd");
-	uint64_t count = o->trims ? stream_trim_count(ed.stream, &o->trim) : 0;
-	mut_stream_trim(&ed, count);
-	if (count > 0)
-		exec_notify(x, &k, NOTIFY_STREAM, "xtrim");
+	if (o->trims)
+		(void)stream_trim(x, &ed, &o->trim, o->references);
 	reply_stream_id(x, id);
 }
 
@@ -253,7 +276,6 @@ void run_xtrim(struct exec *x)
 	struct options o = { 0 };
 	struct key k;
 	struct stream_edit ed;
-	uint64_t count = 0;
 	if (!read_options(x, false, &o))
 		return;
 	exec_key(x, 1, &k);
@@ -261,12 +283,7 @@ void run_xtrim(struct exec *x)
 	if (!exec_is_type(x, e, TYPE_STREAM))
 		return;
 	mut_stream_open(&ed, x->sh, x->db, &k, e);
-	if (e)
-		count = stream_trim_count(ed.stream, &o.trim);
-	mut_stream_trim(&ed, count);
-	if (count > 0)
-		exec_notify(x, &k, NOTIFY_STREAM, "xtrim");
-	resp_write_int(x->reply, (int64_t)count);
+	resp_write_int(x->reply, e ? (int64_t)stream_trim(x, &ed, &o.trim, o.references) : 0);
 }
 
 void run_xdel(struct exec *x)

@@ -151,11 +151,12 @@ static void reply_element(struct exec *x, const uint8_t *at)
 		resp_write_bulk_int(x->reply, v.number);
 }
 
-bool reply_stream_entry(struct exec *x, struct stream_entry *e)
+/* Its first two of `parts`. */
+static bool reply_entry(struct exec *x, struct stream_entry *e, size_t parts)
 {
 	if (!exec_may_reply(x, e->bytes + ENTRY_OVERHEAD))
 		return false;
-	resp_write_array_head(x->reply, 2);
+	resp_write_array_head(x->reply, parts);
 	reply_stream_id(x, e->id);
 	resp_write_array_head(x->reply, 2 * e->fields);
 	for (uint64_t i = 0; i < e->fields; i++) {
@@ -164,6 +165,21 @@ bool reply_stream_entry(struct exec *x, struct stream_entry *e)
 		reply_element(x, name);
 		reply_element(x, value);
 	}
+	return true;
+}
+
+bool reply_stream_entry(struct exec *x, struct stream_entry *e)
+{
+	return reply_entry(x, e, 2);
+}
+
+bool reply_stream_claimed(struct exec *x, struct stream_entry *e, uint64_t idle_ms,
+			  uint64_t deliveries)
+{
+	if (!reply_entry(x, e, 4))
+		return false;
+	resp_write_int(x->reply, (int64_t)idle_ms);
+	resp_write_int(x->reply, (int64_t)deliveries);
 	return true;
 }
 

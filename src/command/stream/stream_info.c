@@ -1,4 +1,7 @@
-/* XINFO: what a stream, its groups and its consumers look like. */
+/* XINFO: what a stream, its groups and its consumers look like.
+ *
+ * Redis 8's fields appear only once their feature is used, because clients written for 7.4 reject
+ * fields that they do not know. */
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "stream/stream_args.h"
@@ -83,6 +86,12 @@ static const struct stream_consumer *consumer_at(struct otree_pos pos)
 	return *(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
 }
 
+/* Without the one that holds released entries. */
+static uint64_t consumer_count(const struct stream_group *g)
+{
+	return g->consumers.count - (stream_consumer_find(g, STREAM_RELEASED) != NULL);
+}
+
 void run_xinfo_groups(struct exec *x)
 {
 	const struct stream *s = subject(x);
@@ -97,7 +106,7 @@ void run_xinfo_groups(struct exec *x)
 		resp_write_map_head(x->reply, x->resp, 6);
 		name_field(x, "name");
 		resp_write_bulk(x->reply, g->name, g->name_len);
-		int_field(x, "consumers", g->consumers.count);
+		int_field(x, "consumers", consumer_count(g));
 		int_field(x, "pending", g->pending.count);
 		read_fields(x, s, g);
 	}
@@ -131,10 +140,12 @@ void run_xinfo_consumers(struct exec *x)
 			    ARG_TEXT(&x->argv[3]), ARG_TEXT(&x->argv[2]));
 		return;
 	}
-	resp_write_array_head(x->reply, g->consumers.count);
+	resp_write_array_head(x->reply, consumer_count(g));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
 	     pos = otree_next(&stream_consumer_type, pos)) {
 		const struct stream_consumer *c = consumer_at(pos);
+		if (stream_consumer_is_released(c))
+			continue;
 		if (!exec_may_reply(x, c->name_len + CONSUMER_REPLY_BYTES))
 			return;
 		reply_consumer(x, c);
@@ -160,7 +171,8 @@ static bool reply_pending(struct exec *x, const struct otree *pending, uint64_t 
 		resp_write_array_head(x->reply, with_consumer ? 4 : 3);
 		reply_stream_id(x, item->id);
 		if (with_consumer)
-			resp_write_bulk(x->reply, c->name, c->name_len);
+			resp_write_bulk(x->reply, c->name,
+					stream_consumer_is_released(c) ? 0 : c->name_len);
 		resp_write_int(x->reply, (int64_t)p->time_ms);
 		resp_write_int(x->reply, (int64_t)p->count);
 	}
@@ -187,19 +199,23 @@ static bool reply_full_group(struct exec *x, const struct stream *s, const struc
 {
 	if (!exec_may_reply(x, g->name_len + GROUP_REPLY_BYTES))
 		return false;
-	resp_write_map_head(x->reply, x->resp, 7);
+	const struct stream_consumer *nobody = stream_consumer_find(g, STREAM_RELEASED);
+	const uint64_t released = nobody ? nobody->pending.count : 0;
+	resp_write_map_head(x->reply, x->resp, released > 0 ? 8 : 7);
 	name_field(x, "name");
 	resp_write_bulk(x->reply, g->name, g->name_len);
 	read_fields(x, s, g);
 	int_field(x, "pel-count", g->pending.count);
+	if (released > 0)
+		int_field(x, "nacked-count", released);
 	name_field(x, "pending");
 	if (!reply_pending(x, &g->pending, count, true))
 		return false;
 	name_field(x, "consumers");
-	resp_write_array_head(x->reply, g->consumers.count);
+	resp_write_array_head(x->reply, consumer_count(g));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
 	     pos = otree_next(&stream_consumer_type, pos)) {
-		if (!reply_full_consumer(x, consumer_at(pos), count))
+		if (consumer_at(pos) != nobody && !reply_full_consumer(x, consumer_at(pos), count))
 			return false;
 	}
 	return true;
@@ -251,6 +267,28 @@ static bool read_full(struct exec *x, int64_t *ret)
 	return true;
 }
 
+enum { IDMP_FIELDS = 6 };
+
+static void idmp_fields(struct exec *x, const struct stream *s)
+{
+	uint64_t producers = 0, records = 0;
+	struct stream_name previous = { 0 };
+	for (uint64_t i = 0; i < stream_idmp_count(s); i++) {
+		const struct stream_idmp_record r = stream_idmp_at(s, IDMP_BY_NAME, i);
+		if (stream_idmp_has_expired(x->sh, s, r.id))
+			continue;
+		producers += stream_name_compare(previous, r.producer) != 0;
+		previous = r.producer;
+		records++;
+	}
+	int_field(x, "idmp-duration", s->idmp->facts.duration_s);
+	int_field(x, "idmp-maxsize", s->idmp->facts.max_size);
+	int_field(x, "pids-tracked", producers);
+	int_field(x, "iids-tracked", records);
+	int_field(x, "iids-added", s->idmp->facts.added);
+	int_field(x, "iids-duplicates", s->idmp->facts.duplicates);
+}
+
 void run_xinfo_stream(struct exec *x)
 {
 	int64_t count;
@@ -258,7 +296,7 @@ void run_xinfo_stream(struct exec *x)
 	if (!s || !read_full(x, &count))
 		return;
 	bool is_full = count >= 0;
-	resp_write_map_head(x->reply, x->resp, is_full ? 9 : 10);
+	resp_write_map_head(x->reply, x->resp, (is_full ? 9u : 10u) + (s->idmp ? IDMP_FIELDS : 0));
 	int_field(x, "length", s->length);
 	/* Of the tree that finds the nodes; Redis has another one. */
 	int_field(x, "radix-tree-keys", s->nodes.count);
@@ -267,6 +305,8 @@ void run_xinfo_stream(struct exec *x)
 	id_field(x, "max-deleted-entry-id", s->max_deleted);
 	int_field(x, "entries-added", s->added);
 	id_field(x, "recorded-first-entry-id", stream_first_id(s));
+	if (s->idmp)
+		idmp_fields(x, s);
 	if (is_full) {
 		reply_full(x, s, (uint64_t)count);
 		return;

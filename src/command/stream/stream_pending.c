@@ -1,4 +1,4 @@
-/* Commands about what consumers have not acknowledged: XPENDING, XCLAIM, XAUTOCLAIM. */
+/* Commands about what consumers have not acknowledged: XPENDING, XCLAIM, XAUTOCLAIM, XNACK. */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
 #include "exec/handlers.h"
@@ -31,7 +31,8 @@ static int64_t idle_ms(const struct exec *x, const struct stream_pending *p)
 
 static bool is_idle_for(const struct exec *x, const struct stream_pending *p, int64_t min_ms)
 {
-	return min_ms == 0 || (int64_t)(x->sh->now_ms - p->time_ms) >= min_ms;
+	return min_ms == 0 || (int64_t)(x->sh->now_ms - p->time_ms) >= min_ms ||
+	       stream_consumer_is_released(p->consumer);
 }
 
 /* ---- XPENDING ---- */
@@ -72,8 +73,9 @@ static void reply_pending(struct exec *x, const struct stream_item *item)
 	const struct stream_pending *p = item->ptr;
 	resp_write_array_head(x->reply, 4);
 	reply_stream_id(x, item->id);
-	resp_write_bulk(x->reply, p->consumer->name, p->consumer->name_len);
-	resp_write_int(x->reply, idle_ms(x, p));
+	const bool is_released = stream_consumer_is_released(p->consumer);
+	resp_write_bulk(x->reply, p->consumer->name, is_released ? 0 : p->consumer->name_len);
+	resp_write_int(x->reply, is_released ? -1 : idle_ms(x, p));
 	resp_write_int(x->reply, (int64_t)p->count);
 }
 
@@ -104,7 +106,7 @@ static void reply_consumers(struct exec *x, const struct stream_group *g)
 	     pos = otree_next(&stream_consumer_type, pos)) {
 		const struct stream_consumer *c =
 			*(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
-		if (c->pending.count == 0)
+		if (c->pending.count == 0 || stream_consumer_is_released(c))
 			continue;
 		if (!exec_may_reply(x, c->name_len + PENDING_REPLY_BYTES))
 			return;
@@ -198,7 +200,8 @@ static void begin(struct exec *x, struct claim *c, const struct key *k, struct e
 		return;
 	c->consumer = mut_consumer_set(&c->ed, c->group, name, (int64_t)x->sh->now_ms,
 				       STREAM_NEVER_ACTIVE);
-	exec_notify(x, k, NOTIFY_STREAM, "xgroup-createconsumer");
+	if (!stream_consumer_is_released(c->consumer)) /* as an import names it */
+		exec_notify(x, k, NOTIFY_STREAM, "xgroup-createconsumer");
 }
 
 static void end(struct exec *x, struct claim *c)
@@ -221,7 +224,7 @@ static bool take(struct exec *x, struct claim *c, struct stream_entry *entry,
 	if (c->retry_count >= 0)
 		count = (uint64_t)c->retry_count;
 	else if (!c->only_ids)
-		count++;
+		count = stream_count_delivery(count);
 	mut_pending_set(&c->ed, c->group, c->consumer, id, (uint64_t)c->delivery_ms, count);
 	c->claimed++;
 	if (c->only_ids)
@@ -452,4 +455,94 @@ void run_xautoclaim(struct exec *x)
 		end(x, &a.claim);
 	}
 	buf_free(&a.deleted);
+}
+
+/* ---- XNACK ---- */
+
+enum release_mode { RELEASE_SILENT, RELEASE_FAIL, RELEASE_FATAL, RELEASE_MODES };
+
+struct release {
+	enum release_mode mode;
+	uint32_t first, end; /* arguments that are ids */
+	int64_t retry_count; /* -1: by the mode */
+	bool is_forced;
+};
+
+/* The option at argument *i, which moves to its last argument. */
+static void read_release_option(struct exec *x, uint32_t *i, struct release *r)
+{
+	const struct arg *a = &x->argv[*i];
+	const bool has_more = *i + 1 < x->argc;
+	int64_t count;
+	if (exec_arg_is(a, "force")) {
+		r->is_forced = true;
+	} else if (has_more && exec_arg_is(a, "retrycount")) {
+		if (exec_i64(x, ++*i, NULL, &r->retry_count) && r->retry_count < 0)
+			exec_error(x, "ERR Invalid RETRYCOUNT value, must be >= 0");
+	} else if (!has_more || !exec_arg_is(a, "ids")) {
+		exec_errorf(x, "ERR Unrecognized XNACK option '%.*s'", ARG_TEXT(a));
+	} else if (exec_i64_within(x, ++*i, 1, INT32_MAX, "ERR numids must be a positive integer",
+				   &count)) {
+		if (count > x->argc - *i - 1)
+			exec_error(x, "ERR number of IDs doesn't match numids");
+		r->first = *i + 1;
+		*i += (uint32_t)count;
+		r->end = *i + 1;
+	}
+}
+
+static bool read_release(struct exec *x, struct release *r)
+{
+	static const char *const modes[RELEASE_MODES] = { "silent", "fail", "fatal" };
+	struct stream_id id;
+	while (r->mode < RELEASE_MODES && !exec_arg_is(&x->argv[3], modes[r->mode]))
+		r->mode++;
+	if (r->mode == RELEASE_MODES)
+		exec_error(x, "ERR mode must be SILENT, FAIL, or FATAL");
+	for (uint32_t i = 4; i < x->argc && !x->is_error; i++)
+		read_release_option(x, &i, r);
+	if (!x->is_error && r->first == 0)
+		exec_error(x, "ERR syntax error, expected IDS keyword");
+	for (uint32_t i = r->first; i < r->end && !x->is_error; i++)
+		(void)exec_stream_id(x, i, false, &id);
+	return !x->is_error;
+}
+
+static bool release_one(const struct release *r, struct stream_edit *ed, struct stream_group *g,
+			struct stream_id id)
+{
+	struct stream_entry unused;
+	const struct stream_pending *p = stream_pending_find(g, id);
+	if (!p && !(r->is_forced && stream_find(ed->stream, id, &unused)))
+		return false;
+	uint64_t count = p ? p->count : 0;
+	if (r->retry_count >= 0)
+		count = (uint64_t)r->retry_count;
+	else if (r->mode == RELEASE_FATAL)
+		count = INT64_MAX;
+	else if (r->mode == RELEASE_SILENT && count > 0)
+		count--;
+	struct stream_consumer *nobody = stream_consumer_find(g, STREAM_RELEASED);
+	if (!nobody)
+		nobody = mut_consumer_set(ed, g, STREAM_RELEASED, (int64_t)ed->sh->now_ms,
+					  STREAM_NEVER_ACTIVE);
+	mut_pending_set(ed, g, nobody, id, 0, count);
+	return true;
+}
+
+void run_xnack(struct exec *x)
+{
+	struct release r = { .retry_count = -1 };
+	struct stream_edit ed;
+	struct stream_id id;
+	struct key k;
+	struct entry *e;
+	int64_t released = 0;
+	struct stream_group *g = find_group(x, &k, &e);
+	if (!g || !read_release(x, &r))
+		return;
+	mut_stream_open(&ed, x->sh, x->db, &k, e);
+	for (uint32_t i = r.first; i < r.end; i++)
+		released += stream_arg_id(&x->argv[i], 0, NULL, &id) && release_one(&r, &ed, g, id);
+	resp_write_int(x->reply, released);
 }

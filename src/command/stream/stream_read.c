@@ -79,6 +79,8 @@ struct reading {
 	int64_t limit;             /* entries of each stream; 0: no limit */
 	uint32_t group_arg;        /* 0: none */
 	bool is_group, no_ack, blocks;
+	uint32_t claim_arg; /* 0: no CLAIM */
+	int64_t claim_idle_ms;
 	uint64_t timeout_ms; /* if it blocks; 0: none */
 };
 
@@ -105,6 +107,16 @@ static bool read_option(struct exec *x, uint32_t *i, struct reading *r)
 		if (r->limit < 0)
 			r->limit = 0;
 		return true;
+	}
+	if (more >= 1 && exec_arg_is(a, "claim")) {
+		if (!r->is_group)
+			return refuse_option(x, "CLAIM");
+		r->claim_arg = ++*i;
+		if (exec_i64(x, *i, "ERR min-idle-time is not an integer or out of range",
+			     &r->claim_idle_ms) &&
+		    r->claim_idle_ms < 0)
+			exec_error(x, "ERR min-idle-time must be a positive integer");
+		return !x->is_error;
 	}
 	if (more >= 2 && exec_arg_is(a, "group")) {
 		if (!r->is_group)
@@ -233,7 +245,7 @@ struct delivery {
 	struct stream_id first; /* of the stream */
 	struct stream_id last;  /* of the group, afterwards */
 	int64_t entries_read;
-	uint64_t count;
+	uint64_t count, claimed; /* new entries; those that were pending */
 };
 
 /* How far the group has read when it gets the entry. Counted on from what is known, if that was
@@ -256,17 +268,71 @@ static bool was_delivered(const struct delivery *d, struct stream_id id)
 						     d->group->name_len, id);
 }
 
-/* New entries. What they make pending is bounded by what one transaction can remember; a client
- * gets the rest with its next command. */
+/* Finds the first delivery from *at on whose entry still exists. The group is indexed. */
+static bool next_claimable(const struct stream *s, const struct stream_group *g,
+			   struct stream_delivery *at, struct stream_entry *ret)
+{
+	for (struct otree_pos pos = otree_lower(&g->deliveries, &stream_delivery_type, at);
+	     !otree_is_end(pos); pos = otree_next(&stream_delivery_type, pos)) {
+		*at = *(const struct stream_delivery *)otree_item(&stream_delivery_type, pos);
+		if (stream_find(s, at->id, ret))
+			return true;
+	}
+	return false;
+}
+
+static uint64_t due_ms(const struct stream_delivery *d, int64_t idle_ms)
+{
+	return d->time == 0 ? 1 : d->time - 1 + (uint64_t)idle_ms;
+}
+
+uint64_t stream_claim_due_ms(struct exec *x, const struct stream *s, struct stream_group *g,
+			     int64_t idle_ms)
+{
+	struct stream_delivery first = { 0 };
+	struct stream_entry unused;
+	stream_group_index(x->sh, g);
+	if (!next_claimable(s, g, &first, &unused))
+		return UINT64_MAX;
+	return due_ms(&first, idle_ms) > 0 ? due_ms(&first, idle_ms) : 1;
+}
+
+static bool wants_more(const struct exec *x, const struct reading *r, const struct delivery *d)
+{
+	const uint64_t n = d->claimed + d->count;
+	return (r->limit == 0 || n < (uint64_t)r->limit) && n < PENDING_MAX && !tx_is_full(x->sh);
+}
+
+/* Released entries, then those that have been idle longest. */
+static bool deliver_idle(struct exec *x, const struct reading *r, struct delivery *d)
+{
+	const uint64_t now_ms = x->sh->now_ms, last_order = d->group->last_order;
+	struct stream_delivery at = { 0 };
+	struct stream_entry e;
+	while (wants_more(x, r, d) && next_claimable(d->ed.stream, d->group, &at, &e) &&
+	       due_ms(&at, r->claim_idle_ms) <= now_ms && at.order <= last_order) {
+		const struct stream_pending *p = stream_pending_find(d->group, at.id);
+		if (!reply_stream_claimed(x, &e, now_ms - p->time_ms, p->count))
+			return false;
+		mut_pending_set(&d->ed, d->group, d->consumer, at.id, now_ms,
+				stream_count_delivery(p->count));
+		d->claimed++;
+	}
+	return true;
+}
+
+/* New entries, behind those that CLAIM takes. What they make pending is bounded by what one
+ * transaction can remember; a client gets the rest with its next command. */
 static bool deliver_new(struct exec *x, const struct reading *r, struct delivery *d)
 {
 	const struct stream *s = d->ed.stream;
 	struct stream_walk w;
 	struct stream_entry e;
 	size_t at = x->reply->len;
+	if (r->claim_arg && !deliver_idle(x, r, d))
+		return false;
 	stream_walk_init(&w, s, d->last, STREAM_ID_MAX, false);
-	while ((r->limit == 0 || d->count < (uint64_t)r->limit) && !tx_is_full(x->sh) &&
-	       d->count < PENDING_MAX && stream_walk_next(&w, &e)) {
+	while (wants_more(x, r, d) && stream_walk_next(&w, &e)) {
 		struct stream_id id = e.id;
 		if (stream_id_compare(id, d->last) <= 0)
 			continue;
@@ -274,14 +340,14 @@ static bool deliver_new(struct exec *x, const struct reading *r, struct delivery
 			count_read(d, s, id);
 			continue;
 		}
-		if (!reply_stream_entry(x, &e))
+		if (!(r->claim_arg ? reply_stream_claimed(x, &e, 0, 0) : reply_stream_entry(x, &e)))
 			return false;
 		count_read(d, s, id);
 		if (!r->no_ack)
 			mut_pending_set(&d->ed, d->group, d->consumer, id, x->sh->now_ms, 1);
 		d->count++;
 	}
-	resp_insert_head(x->reply, at, x->resp, '*', d->count);
+	resp_insert_head(x->reply, at, x->resp, '*', d->claimed + d->count);
 	return true;
 }
 
@@ -304,7 +370,7 @@ static bool deliver_again(struct exec *x, const struct reading *r, struct delive
 			if (!reply_stream_entry(x, &e))
 				return false;
 			mut_pending_set(&d->ed, d->group, d->consumer, item->id, x->sh->now_ms,
-					p->count + 1);
+					stream_count_delivery(p->count));
 		} else {
 			resp_write_array_head(x->reply, 2);
 			reply_stream_id(x, item->id);
@@ -352,6 +418,13 @@ static bool serve_group(struct exec *x, const struct reading *r, const struct so
 	}
 	*ret_served = !src->is_new || (d.ed.stream->length > 0 &&
 				       stream_id_compare(stream_last_id(d.ed.stream), d.last) > 0);
+	if (r->claim_arg && src->is_new) {
+		if (d.group->deliveries.count == 0 && d.group->pending.count > PENDING_UNASKED &&
+		    !exec_may_store(x, 0, d.group->pending.count))
+			return false;
+		*ret_served |= stream_claim_due_ms(x, d.ed.stream, d.group, r->claim_idle_ms) <=
+			       x->sh->now_ms;
+	}
 	if (*ret_served) {
 		if (src->is_new && !may_deliver(x, r, d.ed.stream))
 			return false;
@@ -363,7 +436,7 @@ static bool serve_group(struct exec *x, const struct reading *r, const struct so
 	}
 	if (d.count > 0)
 		mut_group_advance(&d.ed, d.group, d.last, d.entries_read);
-	bool is_active = d.count > 0 && !r->no_ack;
+	bool is_active = d.claimed > 0 || (d.count > 0 && !r->no_ack);
 	if (is_active || d.consumer->seen_ms != now)
 		(void)mut_consumer_set(&d.ed, d.group, name, now,
 				       is_active ? now : d.consumer->active_ms);
@@ -375,7 +448,7 @@ static bool serve_group(struct exec *x, const struct reading *r, const struct so
 static bool ship_group(struct exec *x, const struct reading *r, const struct source *src,
 		       bool *ret_served)
 {
-	struct arg argv[10];
+	struct arg argv[12];
 	uint32_t argc = 0;
 	char digits[NUM_I64_MAX];
 	const struct arg *group = &x->argv[r->group_arg];
@@ -387,6 +460,10 @@ static bool ship_group(struct exec *x, const struct reading *r, const struct sou
 		argv[argc++] = exec_word("count");
 		argv[argc] = (struct arg){ (const uint8_t *)digits, 0 };
 		argv[argc++].len = (uint32_t)num_format_i64(digits, r->limit);
+	}
+	if (r->claim_arg) {
+		argv[argc++] = exec_word("claim");
+		argv[argc++] = x->argv[r->claim_arg];
 	}
 	if (r->no_ack)
 		argv[argc++] = exec_word("noack");
@@ -421,6 +498,20 @@ static bool serve(struct exec *x, const struct reading *r, const struct source *
 	return reply_stream_range(x, s, from, STREAM_ID_MAX, (uint64_t)r->limit, false);
 }
 
+/* Other shards are asked by the proxy, with shard_await. */
+static uint64_t first_claim_due_ms(struct exec *x, const struct reading *r)
+{
+	uint64_t first_ms = UINT64_MAX;
+	for (const struct source *src = r->sources; src < r->sources + r->count; src++) {
+		if (!exec_is_own(x, &src->key))
+			continue;
+		uint64_t ms = stream_claim_due_ms(x, stream_of(src->entry), group_of(x, r, src),
+						  r->claim_idle_ms);
+		first_ms = ms < first_ms ? ms : first_ms;
+	}
+	return first_ms;
+}
+
 static bool wait_for_entries(struct exec *x, const struct reading *r)
 {
 	for (uint32_t i = 0; i < r->count; i++) {
@@ -432,8 +523,12 @@ static bool wait_for_entries(struct exec *x, const struct reading *r)
 				 (unsigned long long)src->after.seq);
 		exec_wait_change(x, r->first_arg + r->count + i, id, (uint32_t)n);
 	}
-	return exec_wait(x, r->is_group ? AWAIT_GROUP : AWAIT_STREAM, r->first_arg, r->count, 1,
-			 r->timeout_ms);
+	if (!exec_wait(x, r->is_group ? AWAIT_GROUP : AWAIT_STREAM, r->first_arg, r->count, 1,
+		       r->timeout_ms))
+		return false;
+	if (r->claim_arg)
+		x->waiting->claim_due_ms = first_claim_due_ms(x, r);
+	return true;
 }
 
 static void read_sources(struct exec *x, struct reading *r)

@@ -246,29 +246,39 @@ struct source {
 	char digits[NUM_I64_MAX];
 };
 
+/* DIFF, DIFF1 and ANDOR combine the first source with the union of the others. */
+enum bitop_kind { OP_AND, OP_OR, OP_XOR, OP_NOT, OP_ONE, OP_DIFF, OP_DIFF1, OP_ANDOR, OP_KINDS };
+
 struct bitop {
-	bool is_not;
-	enum bits_op op;
+	enum bitop_kind kind;
+	enum bits_op op; /* of bitop_piece() */
 	struct source *sources;
 	uint32_t count;
 };
 
 static bool bitop_parse(struct exec *x, struct bitop *ret)
 {
-	const struct arg *a = &x->argv[1];
-	if (exec_arg_is(a, "and"))
-		ret->op = BITS_AND;
-	else if (exec_arg_is(a, "or"))
-		ret->op = BITS_OR;
-	else if (exec_arg_is(a, "xor"))
-		ret->op = BITS_XOR;
-	else if (exec_arg_is(a, "not"))
-		ret->is_not = true;
-	else
+	static const char *const words[OP_KINDS] = { "and", "or",   "xor",   "not",
+						     "one", "diff", "diff1", "andor" };
+	static const char *const with_two[] = { "DIFF", "DIFF1", "ANDOR" };
+	while (ret->kind < OP_KINDS && !exec_arg_is(&x->argv[1], words[ret->kind]))
+		ret->kind++;
+	if (ret->kind == OP_KINDS)
 		exec_error(x, ERR_SYNTAX);
-	if (ret->is_not && x->argc != 4)
+	else if (ret->kind == OP_NOT && ret->count != 1)
 		exec_error(x, "ERR BITOP NOT must be called with a single source key.");
+	else if (ret->kind >= OP_DIFF && ret->count < 2)
+		exec_errorf(x, "ERR BITOP %s must be called with at least two source keys.",
+			    with_two[ret->kind - OP_DIFF]);
+	ret->op = ret->kind == OP_AND ? BITS_AND : ret->kind == OP_XOR ? BITS_XOR : BITS_OR;
 	return !x->is_error;
+}
+
+/* How many of the bytes [at, at + n) the source has. */
+static size_t bytes_within(const struct source *s, uint64_t at, size_t n)
+{
+	uint64_t rest = s->len > at ? s->len - at : 0;
+	return rest < n ? (size_t)rest : n;
 }
 
 /* Bytes [at, at + n) of the result. Sources that end in front of `at` are taken from the list, so
@@ -283,8 +293,7 @@ static void bitop_piece(struct bitop *b, uint8_t *out, uint64_t at, size_t n)
 			b->sources[i] = b->sources[--b->count];
 			continue;
 		}
-		uint64_t rest = s->len > at ? s->len - at : 0;
-		size_t here = rest < n ? (size_t)rest : n;
+		size_t here = bytes_within(s, at, n);
 		if (is_first && here > 0)
 			memcpy(out, s->bytes + at, here);
 		else if (here > 0)
@@ -298,17 +307,63 @@ static void bitop_piece(struct bitop *b, uint8_t *out, uint64_t at, size_t n)
 	}
 }
 
+/* The same for ONE: the bits of the union that no two sources have. */
+static void bitop_piece_once(struct bitop *b, uint8_t *out, uint64_t at, size_t n)
+{
+	uint8_t twice[PIECE_BYTES] = { 0 };
+	memset(out, 0, n);
+	for (uint32_t i = 0; i < b->count;) {
+		const struct source *s = &b->sources[i];
+		size_t here = bytes_within(s, at, n);
+		for (size_t j = 0; j < here; j++) {
+			twice[j] |= out[j] & s->bytes[at + j];
+			out[j] |= s->bytes[at + j];
+		}
+		if (here == 0)
+			b->sources[i] = b->sources[--b->count];
+		else
+			i++;
+	}
+	bits_combine(BITS_XOR, out, twice, n);
+}
+
+/* `out` has the union of the other sources. */
+static void bitop_join_first(enum bitop_kind kind, const struct source *first, uint8_t *out,
+			     uint64_t at, size_t n)
+{
+	size_t here = bytes_within(first, at, n);
+	if (kind != OP_DIFF1)
+		memset(out + here, 0, n - here);
+	if (here == 0)
+		return;
+	if (kind == OP_DIFF)
+		bits_invert(out, here);
+	bits_combine(kind == OP_DIFF1 ? BITS_OR : BITS_AND, out, first->bytes + at, here);
+	if (kind == OP_DIFF1)
+		bits_combine(BITS_XOR, out, first->bytes + at, here);
+}
+
 static void bitop_fill(uint8_t *bytes, uint64_t len, void *arg)
 {
-	struct bitop *b = arg;
-	if (b->is_not) {
-		memcpy(bytes, b->sources[0].bytes, len);
+	struct bitop b = *(struct bitop *)arg;
+	const struct source *first = b.sources;
+	if (b.kind == OP_NOT) {
+		memcpy(bytes, first->bytes, len);
 		bits_invert(bytes, len);
 		return;
 	}
+	if (b.kind >= OP_DIFF) {
+		b.sources++;
+		b.count--;
+	}
 	for (uint64_t at = 0; at < len; at += PIECE_BYTES) {
-		uint64_t rest = len - at;
-		bitop_piece(b, bytes + at, at, rest < PIECE_BYTES ? (size_t)rest : PIECE_BYTES);
+		size_t n = len - at < PIECE_BYTES ? (size_t)(len - at) : PIECE_BYTES;
+		if (b.kind == OP_ONE)
+			bitop_piece_once(&b, bytes + at, at, n);
+		else
+			bitop_piece(&b, bytes + at, at, n);
+		if (b.kind >= OP_DIFF)
+			bitop_join_first(b.kind, first, bytes + at, at, n);
 	}
 }
 
@@ -340,6 +395,7 @@ static void bitop_store(struct exec *x, struct bitop *b)
 	exec_key(x, 2, &k);
 	struct entry *old = exec_lookup_write(x, &k);
 	if (len > 0) {
+		notify_overwritten(x->sh, x->db, &k, notify_type_of(old), TYPE_STRING);
 		mut_string_fill(x->sh, x->db, &k, old, len, TTL_NONE, bitop_fill, b);
 		exec_notify(x, &k, NOTIFY_STRING, "set");
 	} else if (old) {

@@ -4,13 +4,12 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "string/string_options.h"
 
 /* ---- integers ---- */
 
-/* The number a string holds; false if it holds none. */
-static bool stored_i64(const struct entry *e, int64_t *ret)
+bool string_stored_i64(const struct entry *e, int64_t *ret)
 {
 	char digits[NUM_I64_MAX];
 	uint64_t len;
@@ -28,7 +27,7 @@ static void add(struct exec *x, int64_t delta)
 	struct entry *e = exec_lookup_write(x, &k);
 	if (!exec_is_string(x, e))
 		return;
-	if (e && !stored_i64(e, &value)) {
+	if (e && !string_stored_i64(e, &value)) {
 		exec_error(x, ERR_NOT_INT);
 		return;
 	}
@@ -72,7 +71,7 @@ void run_decrby(struct exec *x)
 
 /* ---- decimals ---- */
 
-static bool stored_ld(const struct entry *e, long double *ret)
+bool string_stored_ld(const struct entry *e, long double *ret)
 {
 	char digits[NUM_I64_MAX];
 	uint64_t len;
@@ -92,7 +91,7 @@ void run_incrbyfloat(struct exec *x)
 	const struct arg *a = &x->argv[2];
 	size_t given_len = a->len < sizeof(given) ? a->len : 0;
 	memcpy(given, a->ptr, given_len);
-	if ((e && !stored_ld(e, &value)) || !num_parse_ld(given, given_len, &delta)) {
+	if ((e && !string_stored_ld(e, &value)) || !num_parse_ld(given, given_len, &delta)) {
 		exec_error(x, ERR_NOT_FLOAT);
 		return;
 	}

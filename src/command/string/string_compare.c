@@ -1,5 +1,5 @@
-/* Strings compared with a value or by their digests: DIGEST, DELEX, and SET's IFEQ, IFNE, IFDEQ and
- * IFDNE. A digest is XXH3's, as 16 hexadecimal digits. */
+/* Strings compared with a value or by their digests: DIGEST, DELEX, DELIFEQ, and SET's IFEQ, IFNE,
+ * IFDEQ and IFDNE. A digest is XXH3's, as 16 hexadecimal digits. */
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
@@ -111,7 +111,7 @@ bool string_condition_holds(const struct exec *x, const struct string_condition 
 	}
 }
 
-/* ---- DELEX ---- */
+/* ---- DELEX, DELIFEQ ---- */
 
 static bool read_condition(struct exec *x, struct string_condition *ret)
 {
@@ -142,6 +142,19 @@ void run_delex(struct exec *x)
 		return;
 	}
 	bool removes = e != NULL && string_condition_holds(x, &c, e);
+	if (removes)
+		mut_key_remove(x->sh, x->db, &k, e, REMOVE_DELETED);
+	resp_write_int(x->reply, removes);
+}
+
+void run_delifeq(struct exec *x)
+{
+	struct key k;
+	exec_key(x, 1, &k);
+	struct entry *e = exec_lookup_write(x, &k);
+	if (!exec_is_string(x, e))
+		return;
+	bool removes = e != NULL && equals(e, &x->argv[2]);
 	if (removes)
 		mut_key_remove(x->sh, x->db, &k, e, REMOVE_DELETED);
 	resp_write_int(x->reply, removes);

@@ -1,4 +1,4 @@
-/* Options of SET, MSETEX, GETEX and DELEX. */
+/* Options of SET, MSETEX, GETEX and DELEX, and what counters share. */
 #ifndef BULKHEAD_COMMAND_STRING_STRING_OPTIONS_H
 #define BULKHEAD_COMMAND_STRING_STRING_OPTIONS_H
 
@@ -52,5 +52,9 @@ bool getex_options(struct exec *x, uint32_t from, struct string_options *ret);
 
 /* The time that argument `arg` means, absolute in ms, always positive; answers the error. */
 bool string_expiry(struct exec *x, enum expiry_option kind, uint32_t arg, uint64_t *ret_ms);
+
+/* The number that a string holds; false if it holds none. */
+bool string_stored_i64(const struct entry *e, int64_t *ret);
+bool string_stored_ld(const struct entry *e, long double *ret);
 
 #endif

@@ -15,6 +15,7 @@ static void store(struct exec *x, const struct key *k, struct entry *old, uint32
 	bool has_expiry = expire_ms != TTL_NONE && expire_ms != TTL_KEEP;
 	/* A time that has passed: the key would only be stored to expire at once. */
 	bool is_over = has_expiry && expire_ms <= shard_expiry_ms(x->sh);
+	notify_overwritten(x->sh, x->db, k, notify_type_of(old), TYPE_STRING);
 	if (!is_over)
 		mut_string_set(x->sh, x->db, k, old, a->ptr, a->len, expire_ms);
 	else

@@ -303,7 +303,8 @@ int keys_xread(const struct command *cmd, uint32_t argc, const struct arg *argv,
 	/* Step by step as the handler does it, for an option may have "streams" as its value. */
 	uint32_t at = 1;
 	while (at < argc && !is_word(&argv[at], "streams")) {
-		if (is_word(&argv[at], "block") || is_word(&argv[at], "count"))
+		if (is_word(&argv[at], "block") || is_word(&argv[at], "count") ||
+		    is_word(&argv[at], "claim"))
 			at += 2;
 		else
 			at += is_word(&argv[at], "group") ? 3 : 1;

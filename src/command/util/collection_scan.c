@@ -26,7 +26,7 @@ void collection_scan_put(struct collection_scan *s, const void *bytes, uint64_t 
 	resp_write_bulk(&s->out, bytes, len);
 }
 
-static bool read_options(struct exec *x, struct collection_scan *s, bool may_omit_values)
+static bool read_options(struct exec *x, struct collection_scan *s, const char *omit_option)
 {
 	for (uint32_t i = 3; i < x->argc; i++) {
 		const struct arg *a = &x->argv[i];
@@ -39,7 +39,7 @@ static bool read_options(struct exec *x, struct collection_scan *s, bool may_omi
 		} else if (has_value && exec_arg_is(a, "match")) {
 			s->pattern = &x->argv[++i];
 			continue;
-		} else if (may_omit_values && exec_arg_is(a, "novalues")) {
+		} else if (omit_option != NULL && exec_arg_is(a, omit_option)) {
 			s->no_values = true;
 			continue;
 		}
@@ -62,13 +62,13 @@ static uint64_t walk(const struct entry *e, uint64_t cursor, collection_step_fn 
 }
 
 void collection_scan(struct exec *x, const struct entry *e, uint64_t cursor,
-		     collection_step_fn step, bool may_omit_values)
+		     collection_step_fn step, const char *omit_option)
 {
 	struct collection_scan s = { .count = COUNT_DEFAULT, .now_ms = shard_expiry_ms(x->sh) };
 	char text[CURSOR_TEXT_MAX];
 	buf_init(&s.out);
 	/* As in Redis, options are not judged if there is nothing to scan. */
-	if (e != NULL && !read_options(x, &s, may_omit_values))
+	if (e != NULL && !read_options(x, &s, omit_option))
 		return;
 	cursor =
 		e != NULL ? scan_cursor_reverse(walk(e, scan_cursor_reverse(cursor), step, &s)) : 0;

@@ -9,7 +9,7 @@
 struct collection_scan {
 	const struct arg *pattern; /* NULL: all */
 	struct glob glob;          /* of `pattern` */
-	bool no_values;            /* HSCAN … NOVALUES */
+	bool no_values;            /* NOVALUES, NOSCORES */
 	int64_t count;
 	uint64_t now_ms;
 	uint64_t visited, found; /* elements looked at; parts of the reply */
@@ -25,8 +25,9 @@ bool collection_scan_takes(struct collection_scan *s, const void *name, uint64_t
 /* One more part of the reply. */
 void collection_scan_put(struct collection_scan *s, const void *bytes, uint64_t len);
 
-/* Reads the options from argument 3 on, walks and replies. `e` is the collection, or NULL. */
+/* Reads the options from argument 3 on, walks and replies. `e` is the collection, or NULL.
+ * `omit_option` is the word that sets no_values, or NULL. */
 void collection_scan(struct exec *x, const struct entry *e, uint64_t cursor,
-		     collection_step_fn step, bool may_omit_values);
+		     collection_step_fn step, const char *omit_option);
 
 #endif

@@ -2,6 +2,7 @@
 #include "zset/geo_math.h"
 
 #include <math.h>
+#include <stddef.h>
 
 #define EARTH_RADIUS 6372797.560856 /* metres */
 #define MERCATOR_MAX 20037726.37    /* metres, half the side of the map */
@@ -161,8 +162,41 @@ double geo_distance(const struct geo_point *a, const struct geo_point *b)
 	return 2.0 * EARTH_RADIUS * asin(sqrt(u * u + cos(y1) * cos(y2) * v * v));
 }
 
+struct geo_point geo_centroid(const struct geo_point *vertices, uint32_t count)
+{
+	double x = 0, y = 0, z = 0;
+	for (const struct geo_point *p = vertices; p < vertices + count; p++) {
+		x += cos(radians(p->latitude)) * cos(radians(p->longitude));
+		y += cos(radians(p->latitude)) * sin(radians(p->longitude));
+		z += sin(radians(p->latitude));
+	}
+	return (struct geo_point){ degrees(atan2(y, x)), degrees(atan2(z, sqrt(x * x + y * y))) };
+}
+
+/* The even-odd rule, along the parallel to the east. Edges are straight in degrees. */
+static bool is_in_polygon(const struct geo_shape *shape, const struct geo_point *p)
+{
+	const struct geo_point *to = &shape->vertices[shape->vertex_count - 1];
+	unsigned crossings = 0;
+	for (uint32_t i = 0; i < shape->vertex_count; to = &shape->vertices[i++]) {
+		const struct geo_point *from = &shape->vertices[i];
+		if ((from->latitude > p->latitude) == (to->latitude > p->latitude))
+			continue;
+		double east = (to->longitude - from->longitude) * (p->latitude - from->latitude) /
+			      (to->latitude - from->latitude);
+		crossings += p->longitude < from->longitude + east;
+	}
+	return crossings % 2 != 0;
+}
+
 bool geo_contains(const struct geo_shape *shape, const struct geo_point *p, double *ret_distance)
 {
+	if (shape->vertices != NULL) {
+		if (!is_in_polygon(shape, p))
+			return false;
+		*ret_distance = geo_distance(&shape->center, p);
+		return true;
+	}
 	if (shape->is_box) {
 		const struct geo_point beside = { shape->center.longitude, p->latitude };
 		if (latitude_distance(p->latitude, shape->center.latitude) > shape->height / 2 ||
@@ -180,8 +214,25 @@ bool geo_contains(const struct geo_shape *shape, const struct geo_point *p, doub
 
 /* ---- cells that cover a shape ---- */
 
+static struct area bounds_of_polygon(const struct geo_shape *shape)
+{
+	struct area a = {
+		.west = INFINITY, .east = -INFINITY, .south = INFINITY, .north = -INFINITY
+	};
+	for (uint32_t i = 0; i < shape->vertex_count; i++) {
+		const struct geo_point *p = &shape->vertices[i];
+		a.west = fmin(a.west, p->longitude);
+		a.east = fmax(a.east, p->longitude);
+		a.south = fmin(a.south, p->latitude);
+		a.north = fmax(a.north, p->latitude);
+	}
+	return a;
+}
+
 static struct area bounds_of(const struct geo_shape *shape)
 {
+	if (shape->vertices != NULL)
+		return bounds_of_polygon(shape);
 	const struct geo_point *c = &shape->center;
 	double height = shape->is_box ? shape->height / 2 : shape->radius;
 	double width = shape->is_box ? shape->width / 2 : shape->radius;
@@ -195,6 +246,23 @@ static struct area bounds_of(const struct geo_shape *shape)
 		.south = c->latitude - dy,
 		.north = c->latitude + dy,
 	};
+}
+
+/* Of a circle around the center that holds the shape. */
+static double radius_of(const struct geo_shape *shape, const struct area *bounds)
+{
+	if (shape->is_box)
+		return sqrt((shape->width / 2) * (shape->width / 2) +
+			    (shape->height / 2) * (shape->height / 2));
+	if (shape->vertices == NULL)
+		return shape->radius;
+	double radius = 0;
+	for (unsigned i = 0; i < 4; i++) {
+		const struct geo_point corner = { i & 1 ? bounds->east : bounds->west,
+						  i & 2 ? bounds->north : bounds->south };
+		radius = fmax(radius, geo_distance(&shape->center, &corner));
+	}
+	return radius;
 }
 
 /* Steps of cells that are about as large as the shape; towards the poles cells are narrower. */
@@ -245,9 +313,7 @@ unsigned geo_cover(const struct geo_shape *shape, struct geo_scores out[GEO_CELL
 	} way[GEO_CELLS_MAX] = { { 0, 0 }, { 0, 1 },  { 0, -1 }, { 1, 0 },  { -1, 0 },
 				 { 1, 1 }, { -1, 1 }, { 1, -1 }, { -1, -1 } };
 	const struct area bounds = bounds_of(shape);
-	double radius = shape->is_box ? sqrt((shape->width / 2) * (shape->width / 2) +
-					     (shape->height / 2) * (shape->height / 2))
-				      : shape->radius;
+	double radius = radius_of(shape, &bounds);
 	unsigned steps = estimate_steps(radius, shape->center.latitude), n = 0, last = 0;
 	struct cell c = cell_of(&shape->center, GEO_LATITUDE_MAX, steps), cells[GEO_CELLS_MAX];
 	if (steps > 1 && !neighbours_reach(&c, &bounds)) {

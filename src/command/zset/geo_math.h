@@ -37,7 +37,12 @@ struct geo_shape {
 	struct geo_point center;
 	double radius;        /* metres; of a box: unused */
 	double width, height; /* metres */
+	const struct geo_point
+		*vertices; /* of a polygon, which needs nothing else but the center */
+	uint32_t vertex_count;
 };
+/* The center of a polygon: the direction of the sum of its vertices, as vectors. */
+struct geo_point geo_centroid(const struct geo_point *vertices, uint32_t count);
 /* Is the point in the shape? Then its distance from the center. */
 bool geo_contains(const struct geo_shape *shape, const struct geo_point *p, double *ret_distance);
 

@@ -1,4 +1,4 @@
-/* Finding the places of a geo index that lie in a circle or a box.
+/* Finding the places of a geo index that lie in a circle, a box or a polygon.
  *
  * The shape is covered by up to nine cells of the grid, each of which is a range of scores; what is
  * found there is measured. Places are collected in private memory, so the index may be the target.
@@ -24,7 +24,8 @@ struct search {
 	uint32_t options;
 	const struct entry *e;
 	struct geo_shape shape;
-	double unit; /* metres */
+	struct geo_point *vertices; /* of the shape; owned */
+	double unit;                /* metres */
 	bool has_member, has_point, has_radius, has_box;
 	bool with_distance, with_cell, with_place, stores_distance, is_any;
 	enum search_sort sort;
@@ -76,6 +77,27 @@ static bool read_box(struct exec *x, struct search *s, uint32_t i)
 	s->shape.is_box = true;
 	s->shape.width = width * s->unit;
 	s->shape.height = height * s->unit;
+	return true;
+}
+
+/* The number of vertices at argument i, then these. */
+static bool read_polygon(struct exec *x, struct search *s, uint32_t i)
+{
+	int64_t count;
+	if (!exec_i64(x, i, "ERR invalid number of vertices", &count))
+		return false;
+	if (count < 3 || count > (x->argc - i - 1) / 2) {
+		exec_error(x, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+		return false;
+	}
+	s->shape.vertex_count = (uint32_t)count;
+	s->vertices = mem_realloc(s->vertices, (size_t)count * sizeof(*s->vertices));
+	s->shape.vertices = s->vertices;
+	for (uint32_t j = 0; j < count; j++) {
+		if (!geo_read_point(x, i + 1 + 2 * j, &s->vertices[j]))
+			return false;
+	}
+	s->shape.center = geo_centroid(s->vertices, (uint32_t)count);
 	return true;
 }
 
@@ -133,6 +155,13 @@ static bool read_flag(struct search *s, const struct arg *a)
 static uint32_t read_shape_option(struct exec *x, struct search *s, uint32_t i, uint32_t rest)
 {
 	const struct arg *a = &x->argv[i];
+	bool has_other = s->has_member || s->has_point || s->has_radius || s->has_box;
+	if (rest > 2 && !has_other && exec_arg_is(a, "bypolygon"))
+		return read_polygon(x, s, i + 1) ? 2 + 2 * s->shape.vertex_count : 0;
+	if (s->vertices != NULL) {
+		exec_error(x, ERR_SYNTAX);
+		return 0;
+	}
 	if (rest > 1 && !s->has_point && exec_arg_is(a, "frommember")) {
 		s->has_member = true;
 		return s->e == NULL || read_member(x, s, i + 1) ? 2 : 0;
@@ -182,15 +211,16 @@ static bool options_fit(struct exec *x, const struct search *s)
 {
 	const char *name = s->is_to_key ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS";
 	int len = (int)x->argv[0].len;
+	bool needs_shape = s->kind == SEARCH_ANY && s->vertices == NULL;
 	if (s->target != 0 && (s->with_distance || s->with_cell || s->with_place))
 		exec_errorf(
 			x, "ERR %s is not compatible with WITHDIST, WITHHASH and WITHCOORD options",
 			name);
-	else if (s->kind == SEARCH_ANY && !s->has_member && !s->has_point)
+	else if (needs_shape && !s->has_member && !s->has_point)
 		exec_errorf(x,
 			    "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for %.*s",
 			    len, (const char *)x->argv[0].ptr);
-	else if (s->kind == SEARCH_ANY && !s->has_radius && !s->has_box)
+	else if (needs_shape && !s->has_radius && !s->has_box)
 		exec_errorf(x, "ERR exactly one of BYRADIUS and BYBOX can be specified for %.*s",
 			    len, (const char *)x->argv[0].ptr);
 	else if (s->is_any && s->count == 0)
@@ -347,13 +377,12 @@ static void run(struct exec *x, struct search *s)
 	if (!zset_lookup(x, s->source, &k, &e))
 		return;
 	s->e = e;
-	if (!read_search(x, s))
-		return;
 	zset_table_init(&f.members, false);
-	if (e == NULL || search(x, s, &f))
+	if (read_search(x, s) && (e == NULL || search(x, s, &f)))
 		finish(x, s, &f);
 	zset_table_fini(&f.members);
 	mem_free(f.found);
+	mem_free(s->vertices);
 }
 
 void run_georadius(struct exec *x)

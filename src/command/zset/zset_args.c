@@ -137,6 +137,8 @@ void zset_store(struct exec *x, const struct key *k, const struct zset_element *
 		uint64_t n)
 {
 	struct entry *old = exec_lookup_write(x, k);
+	if (n > 0)
+		notify_overwritten(x->sh, x->db, k, notify_type_of(old), TYPE_ZSET);
 	if (old != NULL)
 		mut_key_remove(x->sh, x->db, k, old, n > 0 ? REMOVE_OVERWRITTEN : REMOVE_DELETED);
 	if (n == 0)

@@ -13,7 +13,7 @@
 #include "zset/zset_table.h"
 
 enum combine { COMBINE_UNION, COMBINE_INTER, COMBINE_DIFF };
-enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };
+enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT };
 
 /* Private memory of a collected member: its element, its slot, the growth of both. */
 enum { MEMBER_BYTES = 128 };
@@ -46,7 +46,7 @@ static bool read_weights(struct exec *x, struct operation *op, uint32_t first)
 
 static bool read_aggregate(struct operation *op, const struct arg *a)
 {
-	static const char *const words[] = { "sum", "min", "max" };
+	static const char *const words[] = { "sum", "min", "max", "count" };
 	for (unsigned i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
 		if (exec_arg_is(a, words[i])) {
 			op->aggregate = i;
@@ -127,10 +127,17 @@ static double not_nan(double v)
 	return isnan(v) ? 0 : v;
 }
 
+/* COUNT is the sum in which every score counts as 1. */
+static double weigh(const struct operation *op, const struct zset_source *s, double score)
+{
+	return op->aggregate == AGGREGATE_COUNT ? s->weight : s->weight * score;
+}
+
 static double aggregate(enum aggregate how, double a, double b)
 {
 	switch (how) {
 	case AGGREGATE_SUM:
+	case AGGREGATE_COUNT:
 		return not_nan(a + b);
 	case AGGREGATE_MIN:
 		return b < a ? b : a;
@@ -176,7 +183,7 @@ static bool unite_member(const struct zset_element *given, void *arg)
 	struct walk *w = arg;
 	struct zset_element member = *given;
 	bool is_new;
-	member.score = not_nan(w->s->weight * given->score);
+	member.score = not_nan(weigh(w->op, w->s, given->score));
 	struct zset_element *e = zset_table_get(&w->op->result, &member, &is_new);
 	if (is_new)
 		w->op->result_bytes += member.len;
@@ -200,12 +207,12 @@ static bool unite(struct exec *x, struct operation *op)
 /* Is the member in all inputs from the second on? Its score follows. */
 static bool is_in_all(const struct operation *op, struct zset_element *member)
 {
-	double score = not_nan(op->sources[0].weight * member->score), other = member->score;
+	double score = not_nan(weigh(op, &op->sources[0], member->score)), other = member->score;
 	for (uint32_t i = 1; i < op->n; i++) {
 		const struct zset_source *s = &op->sources[i];
 		if (!zset_source_find(s, member, &other))
 			return false;
-		score = aggregate(op->aggregate, score, s->weight * other);
+		score = aggregate(op->aggregate, score, weigh(op, s, other));
 	}
 	member->score = score;
 	return true;

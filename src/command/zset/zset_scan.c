@@ -12,7 +12,8 @@ static void visit(const struct zset_element *element, void *arg)
 	if (!collection_scan_takes(s, element->bytes, element->len))
 		return;
 	collection_scan_put(s, element->bytes, element->len);
-	collection_scan_put(s, text, num_format_double(text, element->score));
+	if (!s->no_values)
+		collection_scan_put(s, text, num_format_double(text, element->score));
 }
 
 static uint64_t step(const struct entry *e, uint64_t cursor, struct collection_scan *s)
@@ -26,5 +27,5 @@ void run_zscan(struct exec *x)
 	struct key k;
 	struct entry *e;
 	if (exec_cursor(x, 2, &cursor) && zset_lookup(x, 1, &k, &e))
-		collection_scan(x, e, cursor, step, false);
+		collection_scan(x, e, cursor, step, "noscores");
 }

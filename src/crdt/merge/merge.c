@@ -41,14 +41,35 @@ static void raise_event(struct merge *m, const struct object *o, size_t mark)
 	const struct slice name = { o->key->ptr, o->key->len };
 	if (o->event == NULL || !(o->sh->notify & o->event_class) || o->data_db != o->db)
 		return;
+	/* The store's "new" comes before the event and its "del" after. */
+	if (object_data(o) != NULL)
+		mark = notify_mark(o->sh);
+	if (o->event_field.ptr != NULL) {
+		size_t subkeys = notify_subkey_mark(o->sh);
+		notify_subkey(o->sh, o->event_field.ptr, o->event_field.len);
+		notify_subkeys(o->sh, mark, subkeys, o->db, o->key, o->event);
+	}
 	if (o->event == m->last_event && o->db == m->last_db && slice_equals(name, m->last_key))
 		return;
 	m->last_event = o->event;
 	m->last_db = o->db;
 	m->last_key = name;
-	/* The store's "new" comes before the event and its "del" after. */
-	notify_first(o->sh, object_data(o) != NULL ? notify_mark(o->sh) : mark, o->db, o->key,
-		     o->event_class, o->event);
+	notify_first(o->sh, mark, o->db, o->key, o->event_class, o->event);
+}
+
+/* For raise_overwritten(); looks only if its events are wanted. */
+static int type_before(const struct replica *r, unsigned db, const struct key *k)
+{
+	if (!(r->sh->notify & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED)))
+		return NOTIFY_NO_TYPE;
+	return notify_type_of(keyspace_find(r->sh, db, k));
+}
+
+/* A peer's SET. Its other overwrites arrive as a removal and new elements. */
+static void raise_overwritten(const struct object *o, int old_type)
+{
+	if (old_type != NOTIFY_NO_TYPE && o->event != NULL && strcmp(o->event, "set") == 0)
+		notify_overwritten(o->sh, o->db, o->key, old_type, TYPE_STRING);
 }
 
 /* Merges the key's objects; the input has a section for each of `types`. */
@@ -184,6 +205,7 @@ static bool apply_op(struct merge *m, struct op *op)
 	    (target >= TYPE__COUNT && target != OP_REMOVES_ONLY))
 		return false;
 	audit_note_write(r, db, &k);
+	const int old_type = type_before(r, db, &k);
 	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
 	if (removal & ALL_TYPES)
 		remove_objects(m, &o, removal & key_types(r->sh, db, &k), op);
@@ -193,6 +215,7 @@ static bool apply_op(struct merge *m, struct op *op)
 		o.reason = removal >> OP_REASON_SHIFT;
 		if (!object_types[target]->apply(&o, op))
 			return false;
+		raise_overwritten(&o, old_type);
 		raise_event(m, &o, events);
 	}
 	key_settle(r, db, &k);

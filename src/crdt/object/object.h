@@ -32,6 +32,7 @@ struct object {
 	/* The keyspace event that a merge raises if the object is visible; NULL: none. */
 	const char *event;
 	unsigned event_class;
+	struct slice event_field; /* of a hash, in the operation; ptr is NULL if there is none */
 };
 
 /* One operation of a peer's delta. */

@@ -453,6 +453,8 @@ static bool apply(struct object *o, struct op *op)
 	struct slot s = load(o, member);
 	if (!store(o, &s, cell_apply(&s.cell, &change)))
 		o->event = NULL;
+	if (o->type == TYPE_HASH)
+		o->event_field = member;
 	return true;
 }
 

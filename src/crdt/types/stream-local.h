@@ -12,13 +12,15 @@ enum stream_part { STREAM_VERSIONS, STREAM_MARKS, STREAM_RECORDS /* + enum recor
 
 /* An operation is its kind, one byte, and these fields. */
 enum stream_op {
-	OP_ADD,    /* head, whose last id is the entry's | fields */
-	OP_DELETE, /* head | id */
-	OP_SET_ID, /* head */
-	OP_DEFINE, /* head | state of one group */
-	OP_GROUP,  /* state of one group */
-	OP_TRIM,   /* lowest id | highest id */
-	OP_RECORD, /* group | table u8 | raises an event u8 | name | record; since version 3 */
+	OP_ADD,         /* head, whose last id is the entry's | fields */
+	OP_DELETE,      /* head | id */
+	OP_SET_ID,      /* head */
+	OP_DEFINE,      /* head | state of one group */
+	OP_GROUP,       /* state of one group */
+	OP_TRIM,        /* lowest id | highest id */
+	OP_RECORD,      /* group | table u8 | raises an event u8 | name | record; since version 3 */
+	OP_IDMP_LIMITS, /* limits, which remove the records; likewise */
+	OP_IDMP_PUT,    /* idempotency record; likewise */
 };
 
 /* A stream during one call of an object_type function. */
@@ -143,6 +145,16 @@ bool stream_records_merge(const struct group_records *g, const struct slice tabl
 /* Adds a piece, from the cursor's `at` on. Returns true after the last. */
 bool stream_records_digest(const struct group_records *g, enum record_table table,
 			   struct digest *d);
+
+/* ---- stream_idmp.c ---- */
+
+/* A client has set the limits, or added a record. Both append the fields of their operation. */
+void stream_idmp_record_limits(struct replicated_stream *s, struct buf *op);
+void stream_idmp_record_put(struct replicated_stream *s, const struct effect *e, struct buf *op);
+bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op);
+/* Appends nothing if peers need nothing. */
+void stream_idmp_dump(const struct replicated_stream *s, struct buf *out);
+bool stream_idmp_merge(struct replicated_stream *s, struct slice state, const struct sides *sides);
 
 /* ---- stream_groups.c ---- */
 

@@ -1,8 +1,9 @@
-/* Streams: operations and states, made of heads, entries, groups and records (stream-local.h).
+/* Streams: operations and states, made of heads, entries, groups, the groups' records and
+ * idempotency records (stream-local.h).
  *
- * A state is a section for each, in that order. The last is left out if it is empty, as it is in
- * version 2 of the peer protocol. Unlike other types, record() reads the value: stream mutators
- * emit an effect only when the value is consistent again.
+ * A state is a section for each, in that order. The last two are left out at the end if they are
+ * empty, as they are in version 2 of the peer protocol. Unlike other types, record() reads the
+ * value: stream mutators emit an effect only when the value is consistent again.
  */
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/zset.h"
@@ -176,6 +177,18 @@ static void record_set_id(struct replicated_stream *s, const struct effect *e)
 	object_op_end(s->o);
 }
 
+static void record_idmp(struct replicated_stream *s, const struct effect *e)
+{
+	const bool is_put = e->kind == EFFECT_IDMP_PUT;
+	if (!replicated_uses_version_3(s->o->sh) || (!is_put && e->count == 0))
+		return; /* the latter only counts */
+	if (is_put)
+		stream_idmp_record_put(s, e, begin_op(s, OP_IDMP_PUT, NULL));
+	else
+		stream_idmp_record_limits(s, begin_op(s, OP_IDMP_LIMITS, NULL));
+	object_op_end(s->o);
+}
+
 static void record(struct object *o, const struct effect *e)
 {
 	const struct slice group = { e->member, e->member_len };
@@ -206,6 +219,10 @@ static void record(struct object *o, const struct effect *e)
 	case EFFECT_PENDING_SET:
 	case EFFECT_PENDING_REMOVE:
 		record_consumer_or_pending(&s, e);
+		break;
+	case EFFECT_IDMP_SET:
+	case EFFECT_IDMP_PUT:
+		record_idmp(&s, e);
 		break;
 	default:
 		break;
@@ -243,13 +260,16 @@ static bool apply(struct object *o, struct op *op)
 	struct replicated_stream s;
 	struct stream_head head = { 0 };
 	unsigned kind = wire_u8(in);
-	if (kind > OP_RECORD)
+	if (kind > OP_IDMP_PUT)
 		return false;
 	open_stream(&s, o);
 	s.seen = op->ours;
+	if (kind >= OP_RECORD)
+		replicated_begin_version_3(o->sh); /* gossip may not have said so yet */
+	if (kind > OP_RECORD)
+		return stream_idmp_apply(&s, kind, op) && in->left == 0;
 	if (kind == OP_RECORD) {
 		struct group_records records;
-		replicated_begin_version_3(o->sh); /* gossip may not have said so yet */
 		stream_groups_open_records(&s, wire_bytes(in), &records);
 		return stream_records_apply(&records, op) && in->left == 0;
 	}
@@ -278,6 +298,7 @@ static bool apply(struct object *o, struct op *op)
 
 /* ---- states ---- */
 
+/* Of both kinds. */
 static void dump_records(struct replicated_stream *s, struct buf *out)
 {
 	unsigned buffers = replica_mark(s->o->r);
@@ -289,10 +310,18 @@ static void dump_records(struct replicated_stream *s, struct buf *out)
 		stream_records_dump(&records, out);
 		replica_release(s->o->r, buffers);
 	}
-	if (out->len > empty)
-		wire_end_section(out, section);
-	else
+	struct buf *idmp = replica_buffer(s->o->r);
+	stream_idmp_dump(s, idmp);
+	if (out->len == empty && idmp->len == 0) {
 		out->len = start;
+		return;
+	}
+	wire_end_section(out, section);
+	if (idmp->len > 0) {
+		section = wire_begin_section(out);
+		buf_append(out, idmp->data, idmp->len);
+		wire_end_section(out, section);
+	}
 }
 
 static void dump(struct object *o, struct buf *out)
@@ -383,7 +412,7 @@ static bool merge_records(struct replicated_stream *s, struct slice state,
 
 static bool merge(struct object *o, struct wire *state, const struct sides *sides)
 {
-	struct slice heads = { 0 }, entries = { 0 }, groups = { 0 }, records = { 0 };
+	struct slice heads = { 0 }, entries = { 0 }, groups = { 0 }, records = { 0 }, idmp = { 0 };
 	struct replicated_stream s;
 	if (state->left > 0) {
 		heads = wire_section(state);
@@ -393,6 +422,8 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 			records = wire_section(state);
 			replicated_begin_version_3(o->sh);
 		}
+		if (state->left > 0)
+			idmp = wire_section(state);
 		if (!wire_require(state, state->left == 0 && heads.len > 0))
 			return false;
 	}
@@ -411,7 +442,8 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	if (stream_heads_show(&s))
 		o->event = "xsetid";
 	stream_groups_follow(&s);
-	if (!stream_groups_merge(&s, groups, sides) || !merge_records(&s, records, sides))
+	if (!stream_groups_merge(&s, groups, sides) || !merge_records(&s, records, sides) ||
+	    !stream_idmp_merge(&s, idmp, sides))
 		return false;
 	if (s.has_added || s.has_removed)
 		o->event = s.has_added ? "xadd" : "xdel";

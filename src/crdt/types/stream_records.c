@@ -257,7 +257,8 @@ bool stream_records_share(const struct group_records *g)
 
 void stream_records_write_consumer(const struct group_records *g, struct slice name)
 {
-	write_from_value(g, RECORD_CONSUMER, name, true);
+	write_from_value(g, RECORD_CONSUMER, name,
+			 stream_name_compare(stream_name_of(name), STREAM_RELEASED) != 0);
 }
 
 /* A consumer without a record would go with its last pending entry. It gets one instead, because

@@ -7,7 +7,6 @@
  *   import_pieces.c    its large values, in several commands
  *   import_strings.c   its small strings, in batches
  *   import_commands.c  commands, to be run again
- *   import_streams.c   stream commands of Redis 8, in terms of those of Redis 7
  *   import_gzip.c      compressed files
  *   import_replica.c   reports to the supervisor, for REPLICAOF
  *   import_spool.c     a temporary copy of input that cannot be read twice
@@ -31,7 +30,7 @@ enum {
 	IMPORT_DB_NONE = -1,
 	IMPORT_FAILURE_BYTES = 512,
 	IMPORT_DB_ALL = -1,
-	IMPORT_ARGS_KNOWN = 10, /* enough for the options of XADD */
+	IMPORT_ARGS_KNOWN = 6, /* enough for the options of COPY */
 };
 
 #define IMPORT_LIMITS "proto-max-bulk-len or client-query-buffer-limit"
@@ -159,12 +158,6 @@ struct import_request {
 
 /* Compares in any case. Returns false for an argument that is absent or not among the first. */
 bool import_is_arg(const struct import_request *c, unsigned i, const char *word);
-
-bool import_streams_needs_script(const struct import_request *c);
-/* Writes the request that replaces such a command. */
-void import_streams_put_script(struct client *server, const struct import_request *c);
-/* Returns true for commands that only change idempotency records, which are not imported. */
-bool import_streams_is_dropped(const struct import_request *c);
 
 /* Returns the name of the compression format that the input begins with, or NULL. Reads nothing. */
 const char *import_packed_format(struct input *in);

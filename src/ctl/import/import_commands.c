@@ -144,15 +144,11 @@ static void send_command(struct import *im, const struct import_request *c, uint
 {
 	char name[CLIENT_NAME_BYTES];
 
-	if (import_streams_needs_script(c)) {
-		import_streams_put_script(im->server, c);
-	} else if (is_supported(c)) {
-		client_put(im->server, c->bytes, c->len);
-	} else { /* not sent, because it would abort the transaction around it */
-		if (!import_streams_is_dropped(c))
-			lose_command(im, c, position, "the command is not supported");
+	if (!is_supported(c)) { /* not sent, because it would abort the transaction around it */
+		lose_command(im, c, position, "the command is not supported");
 		return;
 	}
+	client_put(im->server, c->bytes, c->len);
 	client_sent(im->server, ABOUT_COMMAND, (uint32_t)im->stream_db, position, name,
 		    describe(c, name));
 	im->commands++;

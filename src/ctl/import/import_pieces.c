@@ -232,6 +232,24 @@ static void send_claim(struct pieces *p, const struct rdb_element *e)
 	import_key_sent(p->im, p->f);
 }
 
+/* XIDMPRECORD refuses a deleted entry; this server's option RESTORE does not. */
+static void send_idmp(struct pieces *p, const struct rdb_element *e)
+{
+	const struct rdb_stream_part *s = e->stream;
+	struct buf *out = begin(p->im, p->f, "XCFGSET", 4);
+
+	if (s->step == RDB_STREAM_IDMP_RECORD) {
+		resp_write_bulk_str(out, "RESTORE");
+		resp_write_bulk(out, e->bytes, e->len);
+		resp_write_bulk(out, e->value, e->value_len);
+		put_id(out, s->id);
+	} else {
+		put_option(out, "IDMP-DURATION", (int64_t)s->idmp_duration_s);
+		put_option(out, "IDMP-MAXSIZE", (int64_t)s->idmp_max_size);
+	}
+	import_key_sent(p->im, p->f);
+}
+
 static void add_stream_part(struct pieces *p, const struct rdb_element *e)
 {
 	switch (e->stream->step) {
@@ -254,6 +272,10 @@ static void add_stream_part(struct pieces *p, const struct rdb_element *e)
 	case RDB_STREAM_CONSUMER:
 	case RDB_STREAM_PENDING:
 		send_claim(p, e);
+		break;
+	case RDB_STREAM_IDMP_LIMITS:
+	case RDB_STREAM_IDMP_RECORD:
+		send_idmp(p, e);
 		break;
 	}
 }

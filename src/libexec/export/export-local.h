@@ -79,7 +79,7 @@ void copy_end(struct copy *c);
 
 /* Returns true if the files give any field a TTL, even one that they remove later. Corruption is
  * left for copy_add() to report. No copy may exist meanwhile. */
-bool survey_may_have_field_ttls(const struct source *source);
+bool survey_may_need_newer_version(const struct source *source);
 
 /* ---- output.c ---- */
 

@@ -230,26 +230,33 @@ static void write_shard(struct export *x, struct output *o, unsigned shard)
 	}
 }
 
-static bool has_field_ttls(struct export *x, unsigned shard)
+/* Valkey has no idempotency records. */
+static unsigned version_of_shard(struct export *x, unsigned shard)
 {
 	struct output o;
-	if (!survey_may_have_field_ttls(&x->sources[shard]))
-		return false;
-	output_begin(&o, -1, RDB_VERSION_FIELD_TTL);
+	if (!survey_may_need_newer_version(&x->sources[shard]))
+		return RDB_VERSION_WRITTEN;
+	output_begin(&o, -1, RDB_VERSION_IDMP);
 	write_shard(x, &o, shard);
 	output_end(&o);
-	return o.save.has_field_ttls;
+	if (o.save.has_idmp && !(x->flags & EXPORT_VALKEY))
+		return RDB_VERSION_IDMP;
+	if (!o.save.has_field_ttls)
+		return RDB_VERSION_WRITTEN;
+	return x->flags & EXPORT_VALKEY ? RDB_VERSION_VALKEY : RDB_VERSION_FIELD_TTL;
 }
 
 /* Returns the oldest version that can hold the data, because more servers load it. */
 static unsigned choose_version(struct export *x)
 {
-	for (unsigned i = 0; i < x->shards && !(x->flags & EXPORT_ONLY_LIBRARIES); i++) {
-		if (has_field_ttls(x, i))
-			return x->flags & EXPORT_VALKEY ? RDB_VERSION_VALKEY
-							: RDB_VERSION_FIELD_TTL;
+	unsigned version = RDB_VERSION_WRITTEN;
+	if (x->flags & EXPORT_ONLY_LIBRARIES)
+		return version;
+	for (unsigned i = 0; i < x->shards && version < RDB_VERSION_IDMP; i++) {
+		const unsigned needed = version_of_shard(x, i);
+		version = needed > version ? needed : version;
 	}
-	return RDB_VERSION_WRITTEN;
+	return version;
 }
 
 static uint64_t write_file(struct export *x, int fd, const char *now)
@@ -309,6 +316,9 @@ static void write_all(struct export *x)
 	if (x->version == RDB_VERSION_FIELD_TTL)
 		log_warn("hashes have field TTLs, so the RDB file needs Redis 7.4 or later; for "
 			 "Valkey 9, use bulkheadctl export --format valkey");
+	if (x->version == RDB_VERSION_IDMP)
+		log_warn("streams use IDMP, so the RDB file needs Redis 8.6 or later; bulkheadctl "
+			 "export --format valkey leaves their idempotency records out");
 	uint64_t bytes = x->to ? write_to_name(x, now) : write_out(x, now);
 	log_info("exported %" PRIu64 " bytes in %" PRIu64 " ms", bytes, clock_mono_ms() - begun_ms);
 }

@@ -1,6 +1,6 @@
-/* An RDB file states its version first, and the version depends on whether any hash has field TTLs.
- * Decoding a shard's files without storing anything rules that out at a fraction of a load's cost.
- */
+/* An RDB file states its version first, and the version depends on whether any hash has field TTLs,
+ * or any stream idempotency records. Decoding a shard's files without storing anything rules that
+ * out at a fraction of a load's cost. */
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/entry.h"
 #include "export-local.h"
@@ -15,6 +15,8 @@ static void look(struct effect_sink *sink, const struct effect *e)
 	struct survey *s = (struct survey *)sink;
 	if (e->kind == EFFECT_HASH_SET || e->kind == EFFECT_HASH_TTL_SET)
 		s->is_found |= e->expire_ms != 0;
+	else if (e->kind == EFFECT_IDMP_SET)
+		s->is_found = true;
 	else if (e->kind == EFFECT_IMAGE_SET)
 		s->is_found |= entry_encoding(&(struct entry){ .type_enc = (uint8_t)e->count }) ==
 			       ENCODING_LISTPACK_EX;
@@ -47,7 +49,7 @@ static void look_at_checkpoint(struct survey *s, const struct source *source)
 	copy_end(&unused);
 }
 
-bool survey_may_have_field_ttls(const struct source *source)
+bool survey_may_need_newer_version(const struct source *source)
 {
 	struct survey s = { .sink.emit = look };
 	struct wal_end end;

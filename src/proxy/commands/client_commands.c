@@ -138,6 +138,16 @@ void proxy_client_no_evict(struct client *c, uint32_t argc, const struct arg *ar
 	switch_flag(c, &argv[2], CLIENT_NO_EVICT);
 }
 
+/* As in Valkey, unknown capabilities are ignored. */
+void proxy_client_capa(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	for (uint32_t i = 2; i < argc; i++) {
+		if (arg_is(&argv[i], "redirect"))
+			c->flags |= CLIENT_CAPA_REDIRECT;
+	}
+	reply_ok(c);
+}
+
 void proxy_client_no_touch(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;

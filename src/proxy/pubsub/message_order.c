@@ -16,7 +16,7 @@ static uint64_t holding; /* shards with a held_stamp */
 
 bool message_order_has_events(uint32_t flags)
 {
-	const unsigned spaces = NOTIFY_KEYSPACE | NOTIFY_KEYEVENT;
+	const unsigned spaces = NOTIFY_CHANNELS;
 	unsigned events = (unsigned)proxy.settings.notify_keyspace_events;
 	if (!(events & spaces))
 		return false;

@@ -1,6 +1,7 @@
 /* The clients of this proxy as CLIENT LIST and CLIENT KILL see them. */
 #include "report/client_registry.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "bulkhead/base/log.h"
@@ -20,6 +21,8 @@ static const char *flag_letters(const struct client *c, char dst[16])
 		*at++ = 'S';
 	if (pubsub_is_on(c))
 		*at++ = 'P';
+	if (transaction_length(c) >= 0)
+		*at++ = 'x';
 	if (c->flags & (CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING))
 		*at++ = 'b';
 	if (c->tracking.options & TRACKING_ON)
@@ -99,51 +102,101 @@ void client_describe(const struct client *c, struct buf *out)
 		   c->lib_name, c->lib_ver);
 }
 
-static bool is_of_type(const struct client *c, uint32_t type)
+/* ---- filters ---- */
+
+int client_compare_ids(const void *a, const void *b)
 {
-	switch (type) {
-	case CLIENT_TYPE_ANY:
-		return true;
-	case CLIENT_TYPE_NORMAL:
-		return !pubsub_is_on(c);
-	case CLIENT_TYPE_PUBSUB:
-		return pubsub_is_on(c);
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+	return (x > y) - (x < y);
+}
+
+static bool is_text(const struct client_condition *k, const void *text, size_t len)
+{
+	return k->len == len && memcmp(k->text, text, len) == 0;
+}
+
+static bool is_string(const struct client_condition *k, const char *text)
+{
+	return is_text(k, text, strlen(text));
+}
+
+/* An IPv6 address may be given with or without its brackets. */
+static bool is_ip_of(const struct client_condition *k, const char *address)
+{
+	const char *colon = strrchr(address, ':');
+	size_t len = colon ? (size_t)(colon - address) : 0;
+	return is_text(k, address, len) ||
+	       (len >= 2 && address[0] == '[' && is_text(k, address + 1, len - 2));
+}
+
+static bool has_letters(const struct client_condition *k, const char *letters)
+{
+	for (uint32_t i = 0; i < k->len; i++) {
+		if (!memchr(letters, k->text[i], strlen(letters)))
+			return false;
+	}
+	return true;
+}
+
+static bool meets(const struct client *c, enum client_property property,
+		  const struct client_condition *k, const uint64_t *ids)
+{
+	char letters[16];
+	switch (property) {
+	case PROPERTY_ID:
+		return bsearch(&c->id, ids, k->number, sizeof(*ids), client_compare_ids) != NULL;
+	case PROPERTY_TYPE:
+		return k->number == (pubsub_is_on(c) ? CLIENT_TYPE_PUBSUB : CLIENT_TYPE_NORMAL);
+	case PROPERTY_DB:
+		return k->number == c->db;
+	case PROPERTY_AGE:
+		return (proxy.mono_ms - c->created_ms) / 1000 >= k->number;
+	case PROPERTY_IDLE:
+		return (proxy.mono_ms - c->active_ms) / 1000 >= k->number;
+	case PROPERTY_ADDR:
+		return is_string(k, c->peer);
+	case PROPERTY_LADDR:
+		return is_string(k, c->local);
+	case PROPERTY_IP:
+		return is_ip_of(k, c->peer);
+	case PROPERTY_USER:
+		return is_text(k, c->user->name.ptr, c->user->name.len);
+	case PROPERTY_NAME:
+		return k->len > 0 && is_string(k, c->name);
+	case PROPERTY_LIB_NAME:
+		return k->len > 0 && is_string(k, c->lib_name);
+	case PROPERTY_LIB_VER:
+		return k->len > 0 && is_string(k, c->lib_ver);
+	case PROPERTY_FLAGS:
+		return has_letters(k, flag_letters(c, letters));
 	default:
-		return false;
+		return has_letters(k, c->flags & CLIENT_CAPA_REDIRECT ? "r" : "");
 	}
 }
 
-static bool is_listed(const struct client_list_filter *f, uint64_t id)
+static bool fits(const struct client_filter *f, const struct client *c)
 {
-	for (uint32_t i = 0; i < f->id_count; i++) {
-		if (f->ids[i] == id)
-			return true;
+	const uint64_t *excluded = f->ids + f->is[PROPERTY_ID].number;
+	for (unsigned p = 0; p < PROPERTY__COUNT; p++) {
+		if ((f->is[p].is_given && !meets(c, p, &f->is[p], f->ids)) ||
+		    (f->is_not[p].is_given && meets(c, p, &f->is_not[p], excluded)))
+			return false;
 	}
-	return f->id_count == 0;
+	return c->id != f->skip_id;
 }
 
-void client_list(const struct client_list_filter *f, struct buf *out)
+void client_list(const struct client_filter *f, struct buf *out)
 {
 	list_each (it, &proxy.clients) {
 		const struct client *c = list_container(it, struct client, all);
 		if (out->len > RELAY_ANSWER_BYTES / 2)
 			break;
-		if (is_of_type(c, f->type) && is_listed(f, c->id))
+		if (fits(f, c))
 			client_describe(c, out);
 	}
 }
 
-static bool fits(const struct client_kill_filter *f, const struct client *c)
-{
-	return (f->id == 0 || f->id == c->id) && f->skip_id != c->id && is_of_type(c, f->type) &&
-	       (!f->addr[0] || strcmp(f->addr, c->peer) == 0) &&
-	       (!f->laddr[0] || strcmp(f->laddr, c->local) == 0) &&
-	       (proxy.mono_ms - c->created_ms) / 1000 >= f->age_s &&
-	       (f->user_len == 0 || (f->user_len == c->user->name.len &&
-				     memcmp(f->user, c->user->name.ptr, f->user_len) == 0));
-}
-
-uint64_t client_kill(const struct client_kill_filter *f, struct client *self)
+uint64_t client_kill(const struct client_filter *f, struct client *self)
 {
 	uint64_t n = 0;
 	list_each_safe (it, &proxy.clients) {
@@ -161,10 +214,24 @@ uint64_t client_kill(const struct client_kill_filter *f, struct client *self)
 
 /* ---- messages ---- */
 
+static bool is_filter(const struct client_filter *f, size_t len)
+{
+	if (len < sizeof(*f))
+		return false;
+	uint64_t ids = (len - sizeof(*f)) / sizeof(f->ids[0]);
+	for (unsigned p = 0; p < PROPERTY__COUNT; p++) {
+		if (f->is[p].len > sizeof(f->is[p].text) ||
+		    f->is_not[p].len > sizeof(f->is[p].text))
+			return false;
+	}
+	return f->is[PROPERTY_ID].number <= ids &&
+	       f->is_not[PROPERTY_ID].number <= ids - f->is[PROPERTY_ID].number;
+}
+
 void client_list_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
 {
-	const struct client_list_filter *f = (const void *)question;
-	if (len < sizeof(*f) || (len - sizeof(*f)) / sizeof(f->ids[0]) < f->id_count) {
+	const struct client_filter *f = (const void *)question;
+	if (!is_filter(f, len)) {
 		log_warn("proxy %u sent a malformed CLIENT LIST request", from);
 		return;
 	}
@@ -173,14 +240,11 @@ void client_list_answer(unsigned from, const uint8_t *question, size_t len, stru
 
 void client_kill_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
 {
-	struct client_kill_filter f = { 0 };
-	if (len == sizeof(f))
-		memcpy(&f, question, sizeof(f));
-	if (len != sizeof(f) || f.user_len > sizeof(f.user)) {
+	const struct client_filter *f = (const void *)question;
+	if (!is_filter(f, len)) {
 		log_warn("proxy %u sent a malformed CLIENT KILL", from);
 		return;
 	}
-	f.addr[sizeof(f.addr) - 1] = f.laddr[sizeof(f.laddr) - 1] = 0;
-	uint64_t n = client_kill(&f, NULL);
+	uint64_t n = client_kill(f, NULL);
 	buf_append(out, &n, sizeof(n));
 }

@@ -11,36 +11,54 @@
 struct client;
 
 enum client_type {
-	CLIENT_TYPE_ANY,
 	CLIENT_TYPE_NORMAL,
 	CLIENT_TYPE_MASTER,
 	CLIENT_TYPE_REPLICA,
 	CLIENT_TYPE_PUBSUB
 };
 
-/* Question of RELAY_CLIENT_LIST; the answer is text. */
-struct client_list_filter {
-	uint32_t type;     /* enum client_type */
-	uint32_t id_count; /* of ids behind this struct; 0: all clients */
-	uint64_t ids[];
+enum client_property {
+	/* compared with a number */
+	PROPERTY_ID, /* how many ids there are */
+	PROPERTY_TYPE,
+	PROPERTY_DB,
+	PROPERTY_AGE,  /* seconds, at least */
+	PROPERTY_IDLE, /* likewise */
+	/* with a text */
+	PROPERTY_ADDR,
+	PROPERTY_LADDR,
+	PROPERTY_IP,
+	PROPERTY_USER,
+	PROPERTY_NAME,
+	PROPERTY_LIB_NAME,
+	PROPERTY_LIB_VER,
+	PROPERTY_FLAGS, /* letters, all of which the client has */
+	PROPERTY_CAPA,  /* likewise */
+	PROPERTY__COUNT
 };
 
-/* Question of RELAY_CLIENT_KILL; the answer is a u64: how many. All that is set must fit. */
-struct client_kill_filter {
-	uint64_t id;              /* 0: any */
-	uint64_t skip_id;         /* never this one; 0: none is skipped */
-	uint64_t age_s;           /* at least that long connected */
-	uint32_t type;            /* enum client_type */
-	uint32_t user_len;        /* 0: any */
-	char addr[64], laddr[64]; /* empty: any */
-	char user[ACL_NAME_MAX];
+struct client_condition {
+	uint64_t number;
+	uint32_t is_given;
+	uint32_t len; /* of the text; one that is too long is cut off behind every possible value */
+	char text[ACL_NAME_MAX + 8];
 };
+
+/* Question of RELAY_CLIENT_LIST, whose answer is text, and of RELAY_CLIENT_KILL, whose answer is a
+ * u64: how many. A client fits if it meets all conditions of `is` and none of `is_not`. */
+struct client_filter {
+	uint64_t skip_id; /* never this one; 0: none is skipped */
+	struct client_condition is[PROPERTY__COUNT], is_not[PROPERTY__COUNT];
+	uint64_t ids[]; /* those of `is`, then those of `is_not`; each part is sorted */
+};
+
+int client_compare_ids(const void *a, const void *b);
 
 /* One line of CLIENT LIST. */
 void client_describe(const struct client *c, struct buf *out);
-void client_list(const struct client_list_filter *f, struct buf *out);
+void client_list(const struct client_filter *f, struct buf *out);
 /* Closes the clients that fit, `self` only after its reply. Returns how many fitted. */
-uint64_t client_kill(const struct client_kill_filter *f, struct client *self);
+uint64_t client_kill(const struct client_filter *f, struct client *self);
 
 /* Messages; see relay.c. */
 void client_list_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);

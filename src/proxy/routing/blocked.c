@@ -175,14 +175,16 @@ static bool gives_to_second_key(uint16_t command)
 	return command == COMMAND_blmove || command == COMMAND_brpoplpush;
 }
 
-static const struct arg *group_of(uint32_t argc, const struct arg *argv)
+/* The value of an option of XREADGROUP, or NULL. If it is repeated, the last one counts. */
+static const struct arg *option_of(uint32_t argc, const struct arg *argv, const char *name)
 {
-	static const struct arg none = { (const uint8_t *)"", 0 };
-	for (uint32_t i = 1; i + 1 < argc; i++) {
-		if (is_word(&argv[i], "group"))
-			return &argv[i + 1];
+	const struct arg *value = NULL;
+	for (uint32_t i = 1; i + 1 < argc && !is_word(&argv[i], "streams");) {
+		if (is_word(&argv[i], name))
+			value = &argv[i + 1];
+		i += is_word(&argv[i], "group") ? 3 : is_word(&argv[i], "noack") ? 1 : 2;
 	}
-	return &none;
+	return value;
 }
 
 /* The keys that the command waits for: not the one that it writes. *ret is the caller's. */
@@ -206,17 +208,19 @@ static bool send_watch(struct errand *e)
 	struct key_ref *keys;
 	int count = awaited_keys(p, argc, argv, &keys);
 	bool has_ids = p->command == COMMAND_xread || p->command == COMMAND_xreadgroup;
+	const struct arg none = { (const uint8_t *)"", 0 };
+	const struct arg *group = has_ids ? option_of(argc, argv, "group") : NULL;
+	const struct arg *claim = has_ids ? option_of(argc, argv, "claim") : NULL;
 	struct arg *out = mem_alloc((3 + 2 * (size_t)count) * sizeof(*out));
 	out[n++] = (struct arg){ (const uint8_t *)"shard_await", 11 };
-	out[n++] = (struct arg){ (const uint8_t *)kind_of(p->command), 1 };
-	out[n++] = *group_of(argc, argv);
+	out[n++] = (struct arg){ (const uint8_t *)(claim ? "c" : kind_of(p->command)), 1 };
+	out[n++] = group ? *group : none;
 	for (int i = 0; i < count; i++) {
 		const struct arg *key = &argv[keys[i].index];
 		if (route_shard_of(key->ptr, key->len) != e->shard)
 			continue;
 		out[n++] = *key;
-		out[n++] = has_ids ? argv[keys[i].index + (uint32_t)count]
-				   : (struct arg){ (const uint8_t *)"", 0 };
+		out[n++] = claim ? *claim : has_ids ? argv[keys[i].index + (uint32_t)count] : none;
 	}
 	struct request_head head = *again_head(p);
 	head.command = COMMAND_shard_await;

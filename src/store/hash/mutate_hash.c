@@ -200,15 +200,22 @@ struct entry *mut_hash_remove(struct shard *sh, unsigned db, const struct key *k
 
 /* ---- expiry ---- */
 
+static void note_field(const struct hash_item *item, void *sh)
+{
+	notify_subkey(sh, item->field, item->field_len);
+}
+
 static struct entry *expire_until(struct shard *sh, unsigned db, const struct key *k,
 				  struct entry *e, uint64_t until_ms, unsigned max,
 				  uint64_t *ret_removed)
 {
 	struct hash h = hash_of(e);
 	uint64_t removed = 0;
-	size_t mark = notify_mark(sh);
+	size_t mark = notify_mark(sh), subkeys = notify_subkey_mark(sh);
 	if (hash_is_over(&h, hash_fields(&h) > max ? until_ms : shard_reclaim_ms(sh))) {
 		removed = hash_fields(&h);
+		if (notify_wants_subkeys(sh))
+			hash_each(e, HASH_EVERY, note_field, sh);
 		mut_key_remove(sh, db, k, e, REMOVE_EXPIRED);
 		e = NULL;
 		notify_drop(sh, mark); /* not the key has expired, but its fields */
@@ -221,12 +228,13 @@ static struct entry *expire_until(struct shard *sh, unsigned db, const struct ke
 		if (earliest == 0 || earliest > until_ms)
 			break;
 		hash_earliest_item(&h, &item);
+		note_field(&item, sh);
 		e = mut_hash_remove(sh, db, k, e, item.field, item.field_len, REMOVE_EXPIRED);
 		removed++;
 	}
 	sh->page->stats.expired_fields += removed;
 	if (removed > 0)
-		notify_first(sh, mark, db, k, NOTIFY_HASH, "hexpired");
+		notify_hash(sh, mark, subkeys, db, k, "hexpired");
 	if (ret_removed != NULL)
 		*ret_removed += removed;
 	return e;
@@ -259,9 +267,10 @@ bool mut_hash_lookup(struct shard *sh, unsigned db, const struct key *k, struct 
 		return false;
 	if (ret->expire_ms == 0 || ret->expire_ms > shard_expiry_ms(sh))
 		return true;
-	size_t mark = notify_mark(sh);
+	size_t mark = notify_mark(sh), subkeys = notify_subkey_mark(sh);
+	notify_subkey(sh, field, len);
 	*e = mut_hash_remove(sh, db, k, *e, field, len, REMOVE_EXPIRED);
-	notify_first(sh, mark, db, k, NOTIFY_HASH, "hexpired");
+	notify_hash(sh, mark, subkeys, db, k, "hexpired");
 	sh->page->stats.expired_fields++;
 	return false;
 }

@@ -28,7 +28,8 @@ static const struct value_ops *const rows[TYPE__COUNT][ENCODING__COUNT] = {
 			[ENCODING_LISTPACK_EX] = &value_ops_hash_pack_ex,
 			[ENCODING_HASHTABLE] = &value_ops_hash_table },
 	[TYPE_STREAM] = { [ENCODING_STREAM] = &value_ops_stream,
-			  [STREAM_GROUP_ENCODING] = &value_ops_stream_group },
+			  [STREAM_GROUP_ENCODING] = &value_ops_stream_group,
+			  [STREAM_IDMP_ENCODING] = &value_ops_stream_idmp },
 };
 
 const struct value_ops *value_ops_of(uint8_t type_enc)

@@ -64,7 +64,7 @@ static struct watch **bucket_of_key(const struct watch_table *t, const struct ke
 	return &t->by_key[k->hash & (t->key_buckets - 1)];
 }
 
-/* As in Redis, consumer groups and XSETID do not abort EXEC. MIGRATE has to see them. */
+/* As in Redis, consumer groups, XSETID and XCFGSET do not abort EXEC. MIGRATE has to see them. */
 static bool is_ignored(const struct watch *w, const struct effect *e)
 {
 	switch (e->kind) {
@@ -75,6 +75,9 @@ static bool is_ignored(const struct watch *w, const struct effect *e)
 	case EFFECT_CONSUMER_REMOVE:
 	case EFFECT_PENDING_SET:
 	case EFFECT_PENDING_REMOVE:
+	case EFFECT_IDMP_SET:
+	case EFFECT_IDMP_PUT:
+	case EFFECT_IDMP_REMOVE:
 		return w->existed && !w->watcher->claims;
 	default:
 		return false;

@@ -12,7 +12,14 @@
 /* A consumer with more pending entries stays in place, because each of them points to it. */
 enum { CONSUMER_PENDING_MAX = 128 };
 
-enum { PHASE_ELEMENTS, PHASE_INDEX, PHASE_GROUP_PENDING, PHASE_CONSUMERS, PHASE_CONSUMER_PENDING };
+enum {
+	PHASE_ELEMENTS,
+	PHASE_INDEX,
+	PHASE_GROUP_PENDING,
+	PHASE_DELIVERIES,
+	PHASE_CONSUMERS,
+	PHASE_CONSUMER_PENDING
+};
 
 static void move_item(struct defrag *d, void *item, void *arg)
 {
@@ -116,6 +123,9 @@ static void step_group(struct defrag *d, struct stream_group *g, struct defrag_c
 	uint64_t *at = &c->position;
 	if (c->phase == PHASE_GROUP_PENDING) {
 		if (defrag_otree(d, &g->pending, &stream_item_type, at, move_pending, NULL))
+			c->phase = PHASE_DELIVERIES;
+	} else if (c->phase == PHASE_DELIVERIES) {
+		if (defrag_otree(d, &g->deliveries, &stream_delivery_type, at, NULL, NULL))
 			c->phase = PHASE_CONSUMERS;
 	} else if (c->phase == PHASE_CONSUMERS) {
 		if (defrag_otree(d, &g->consumers, &stream_consumer_type, at, move_consumer, NULL))
@@ -130,6 +140,7 @@ static void step_group(struct defrag *d, struct stream_group *g, struct defrag_c
 	}
 }
 
+/* Idempotency records stay in place: they are short-lived, and three trees name each. */
 static bool step_stream(struct defrag *d, struct stream *s, struct defrag_cursor *c)
 {
 	uint64_t *at = &c->position;

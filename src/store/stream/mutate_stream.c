@@ -261,3 +261,63 @@ bool mut_pending_remove(struct stream_edit *ed, struct stream_group *g, struct s
 	}
 	return true;
 }
+
+/* ---- idempotency ----------------------------------------------------------------------------- */
+
+void mut_idmp_set(struct stream_edit *ed, const struct stream_idmp_facts *facts, bool clears)
+{
+	renew(ed);
+	if (clears)
+		stream_idmp_drop(ed->sh, ed->stream);
+	stream_idmp_set(ed->sh, ed->stream, facts);
+	struct effect effect = effect_of(ed, EFFECT_IDMP_SET);
+	stream_tell_idmp_facts(&effect, facts, clears);
+	mut_emit(ed->sh, &effect);
+}
+
+void mut_idmp_put(struct stream_edit *ed, const struct stream_idmp_record *r)
+{
+	renew(ed);
+	stream_idmp_put(ed->sh, ed->stream, r);
+	struct effect effect = effect_of(ed, EFFECT_IDMP_PUT);
+	stream_tell_idmp_record(&effect, r);
+	mut_emit(ed->sh, &effect);
+}
+
+bool mut_idmp_remove(struct stream_edit *ed, const struct stream_idmp_record *r)
+{
+	struct stream_idmp_record stored;
+	if (!stream_idmp_find(ed->stream, r, &stored))
+		return false;
+	renew(ed);
+	struct effect effect = effect_of(ed, EFFECT_IDMP_REMOVE);
+	stream_tell_idmp_record(&effect, &stored); /* freed blocks stay until the commit */
+	(void)stream_idmp_remove(ed->sh, ed->stream, &stored);
+	mut_emit(ed->sh, &effect);
+	return true;
+}
+
+void mut_idmp_add(struct stream_edit *ed, const struct stream_idmp_record *r)
+{
+	struct stream_idmp_facts facts = stream_idmp_facts_of(ed->sh, ed->stream);
+	facts.added++;
+	mut_idmp_set(ed, &facts, false);
+	mut_idmp_put(ed, r);
+	for (uint64_t n = stream_idmp_count_of(ed->stream, r->producer); n > facts.max_size; n--) {
+		const struct stream_idmp_record oldest =
+			stream_idmp_oldest_of(ed->stream, r->producer);
+		(void)mut_idmp_remove(ed, &oldest);
+	}
+}
+
+void mut_idmp_expire(struct stream_edit *ed)
+{
+	enum { STEP = 8 };
+	for (unsigned i = 0; i < STEP && stream_idmp_count(ed->stream) > 0; i++) {
+		const struct stream_idmp_record oldest =
+			stream_idmp_at(ed->stream, IDMP_BY_ENTRY, 0);
+		if (!stream_idmp_has_expired(ed->sh, ed->stream, oldest.id))
+			return;
+		(void)mut_idmp_remove(ed, &oldest);
+	}
+}

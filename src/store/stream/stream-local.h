@@ -4,7 +4,7 @@
 #ifndef BULKHEAD_STORE_STREAM_STREAM_LOCAL_H
 #define BULKHEAD_STORE_STREAM_STREAM_LOCAL_H
 
-#include "bulkhead/store/mutate_stream.h"
+#include "bulkhead/store/stream_idmp.h"
 #include "keyspace/value-local.h"
 
 enum { STREAM_ENTRY_DELETED = 1, STREAM_ENTRY_SAME_NAMES = 2 };
@@ -13,6 +13,9 @@ extern const struct value_ops value_ops_stream;
 /* A group that was given up has a row too, under this encoding, so that it goes in steps. */
 enum { STREAM_GROUP_ENCODING = ENCODING_HASHTABLE };
 extern const struct value_ops value_ops_stream_group;
+/* Likewise for idempotency records. */
+enum { STREAM_IDMP_ENCODING = ENCODING_SKIPLIST };
+extern const struct value_ops value_ops_stream_idmp;
 
 /* ---- nodes: stream.c ---- */
 
@@ -41,6 +44,21 @@ void stream_consumer_remove(struct shard *sh, struct stream_group *g, struct str
 void stream_pending_set(struct shard *sh, struct stream_group *g, struct stream_consumer *c,
 			struct stream_id id, uint64_t time_ms, uint64_t count);
 bool stream_pending_remove(struct shard *sh, struct stream_group *g, struct stream_id id);
+
+struct stream_delivery stream_delivery_of(struct stream_id id, const struct stream_pending *p);
+
+/* ---- idempotency: stream_idmp.c ---- */
+
+/* The producer must have a record. */
+struct stream_idmp_record stream_idmp_oldest_of(const struct stream *s,
+						struct stream_name producer);
+bool stream_idmp_remove(struct shard *sh, struct stream *s, const struct stream_idmp_record *r);
+/* Gives up the facts and all records. */
+void stream_idmp_drop(struct shard *sh, struct stream *s);
+void stream_idmp_copy(struct shard *sh, struct stream *to, const struct stream *from);
+/* Fill in the fields of IDMP_SET; of IDMP_PUT and IDMP_REMOVE. In stream_tell.c. */
+void stream_tell_idmp_facts(struct effect *effect, const struct stream_idmp_facts *f, bool clears);
+void stream_tell_idmp_record(struct effect *effect, const struct stream_idmp_record *r);
 
 /* ---- a group as a value: value_stream_group.c ---- */
 

@@ -260,3 +260,39 @@ uint64_t stream_trim_count(const struct stream *s, const struct stream_trim *t)
 	}
 	return goes;
 }
+
+uint64_t stream_trim_select(const struct stream *s, const struct stream_trim *t,
+			    bool keeps_referenced, struct buf *later)
+{
+	uint64_t oldest = 0, goes = 0;
+	bool has_kept = false, is_whole = true;
+	struct stream_walk w;
+	struct stream_entry e;
+	stream_walk_init(&w, s, STREAM_ID_MIN, STREAM_ID_MAX, false);
+	for (struct otree_pos pos = otree_first(&s->nodes); is_whole && !otree_is_end(pos);
+	     pos = otree_next(&stream_item_type, pos)) {
+		const struct stream_item *item = otree_item(&stream_item_type, pos);
+		const uint32_t live = ((const struct stream_node *)item->ptr)->live;
+		if (t->limit > 0 && goes + live > t->limit)
+			break;
+		/* As in Redis, the first node that could not go as a whole is the last one. */
+		is_whole = t->by_id || s->length - goes - live >= t->length;
+		for (uint32_t i = 0; i < live && stream_walk_next(&w, &e); i++) {
+			if (t->by_id ? stream_id_compare(e.id, t->min) >= 0
+				     : s->length - goes <= t->length)
+				return oldest;
+			if (keeps_referenced && stream_is_referenced(s, e.id)) {
+				if (stream_is_unread(s, e.id))
+					return oldest; /* and so are all behind it */
+				has_kept = true;
+				continue;
+			}
+			goes++;
+			if (has_kept)
+				buf_append(later, &e.id, sizeof(e.id));
+			else
+				oldest++;
+		}
+	}
+	return oldest;
+}

@@ -2,10 +2,12 @@
  * the shard changes, in the open transaction.
  *
  * A pending entry is a block that two trees name: the group's and its consumer's. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "stream/stream-local.h"
 
+#include "bulkhead/base/buf.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
@@ -19,6 +21,11 @@ static int compare_names(const uint8_t *a, uint32_t a_len, const uint8_t *b, uin
 	if (order != 0)
 		return order;
 	return a_len < b_len ? -1 : a_len > b_len;
+}
+
+int stream_name_compare(struct stream_name a, struct stream_name b)
+{
+	return compare_names(a.bytes, a.len, b.bytes, b.len);
 }
 
 static const struct stream_group *group_in(const void *item)
@@ -70,6 +77,21 @@ const struct otree_type stream_consumer_type = {
 	.compare_items = compare_consumers,
 };
 
+static int compare_deliveries(const void *item, const void *key)
+{
+	const struct stream_delivery *a = item, *b = key;
+	if (a->time != b->time)
+		return a->time < b->time ? -1 : 1;
+	if (a->order != b->order)
+		return a->order < b->order ? -1 : 1;
+	return stream_id_compare(a->id, b->id);
+}
+
+const struct otree_type stream_delivery_type = {
+	.item_bytes = sizeof(struct stream_delivery),
+	.compare = compare_deliveries,
+};
+
 /* ---- finding --------------------------------------------------------------------------------- */
 
 struct stream_group *stream_group_find(const struct stream *s, struct stream_name name)
@@ -88,6 +110,32 @@ struct stream_pending *stream_pending_find(const struct stream_group *g, struct 
 {
 	const struct stream_item *item = otree_find(&g->pending, &stream_item_type, &id);
 	return item != NULL ? item->ptr : NULL;
+}
+
+bool stream_consumer_is_released(const struct stream_consumer *c)
+{
+	return stream_name_compare((struct stream_name){ c->name, c->name_len }, STREAM_RELEASED) ==
+	       0;
+}
+
+bool stream_is_unread(const struct stream *s, struct stream_id id)
+{
+	const struct stream_group *g;
+	STREAM_EACH_GROUP (g, s) {
+		if (stream_id_compare(g->last, id) < 0)
+			return true;
+	}
+	return false;
+}
+
+bool stream_is_referenced(const struct stream *s, struct stream_id id)
+{
+	const struct stream_group *g;
+	STREAM_EACH_GROUP (g, s) {
+		if (stream_pending_find(g, id) != NULL)
+			return true;
+	}
+	return stream_is_unread(s, id);
 }
 
 bool stream_has_gap(const struct stream *s, struct stream_id first, struct stream_id from)
@@ -179,24 +227,65 @@ static void take_pending(struct shard *sh, struct otree *t, struct stream_id id)
 	BH_ASSERT(found);
 }
 
+struct stream_delivery stream_delivery_of(struct stream_id id, const struct stream_pending *p)
+{
+	uint64_t time = stream_consumer_is_released(p->consumer) ? 0 : p->time_ms + 1;
+	return (struct stream_delivery){ time, p->order, id };
+}
+
+void stream_group_index(struct shard *sh, struct stream_group *g)
+{
+	static struct buf items; /* building may leave by a jump */
+	if (g->deliveries.count == g->pending.count)
+		return;
+	buf_clear(&items);
+	for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
+	     pos = otree_next(&stream_item_type, pos)) {
+		const struct stream_item *item = otree_item(&stream_item_type, pos);
+		const struct stream_delivery d = stream_delivery_of(item->id, item->ptr);
+		buf_append(&items, &d, sizeof(d));
+	}
+	qsort(items.data, g->pending.count, sizeof(struct stream_delivery), compare_deliveries);
+	otree_build(sh, &g->deliveries, &stream_delivery_type, items.data, g->pending.count);
+	buf_free(&items);
+}
+
+static void take_delivery(struct shard *sh, struct stream_group *g, struct stream_id id,
+			  const struct stream_pending *p)
+{
+	if (g->deliveries.count == 0)
+		return;
+	const struct stream_delivery d = stream_delivery_of(id, p);
+	bool found = otree_remove(sh, &g->deliveries, &stream_delivery_type, &d);
+	BH_ASSERT(found);
+}
+
 void stream_pending_set(struct shard *sh, struct stream_group *g, struct stream_consumer *c,
 			struct stream_id id, uint64_t time_ms, uint64_t count)
 {
+	const bool is_indexed = g->deliveries.count > 0;
 	struct stream_pending *p = stream_pending_find(g, id);
 	if (p == NULL) {
 		p = stream_pending_create(sh, time_ms, count);
 		put_pending(sh, &g->pending, id, p);
 	} else {
+		take_delivery(sh, g, id, p);
 		tx_touch(sh, p, sizeof(*p));
 		p->time_ms = time_ms;
 		p->count = count;
 	}
-	if (p->consumer == c)
-		return;
-	if (p->consumer != NULL)
-		take_pending(sh, &p->consumer->pending, id);
-	p->consumer = c;
-	put_pending(sh, &c->pending, id, p);
+	tx_touch(sh, &g->last_order, sizeof(g->last_order));
+	p->order = ++g->last_order;
+	if (p->consumer != c) {
+		if (p->consumer != NULL)
+			take_pending(sh, &p->consumer->pending, id);
+		p->consumer = c;
+		put_pending(sh, &c->pending, id, p);
+	}
+	if (is_indexed) {
+		const struct stream_delivery d = stream_delivery_of(id, p);
+		otree_insert(sh, &g->deliveries, &stream_delivery_type, &d, &d);
+	}
 }
 
 bool stream_pending_remove(struct shard *sh, struct stream_group *g, struct stream_id id)
@@ -204,6 +293,7 @@ bool stream_pending_remove(struct shard *sh, struct stream_group *g, struct stre
 	struct stream_pending *p = stream_pending_find(g, id);
 	if (p == NULL)
 		return false;
+	take_delivery(sh, g, id, p);
 	take_pending(sh, &p->consumer->pending, id);
 	take_pending(sh, &g->pending, id);
 	arena_free(sh, p);

@@ -1,6 +1,7 @@
 /* Streams as the effects that make them. Worker only; changes nothing. */
+#include "stream/stream-local.h"
+
 #include "bulkhead/base/buf.h"
-#include "bulkhead/store/stream.h"
 
 static struct effect effect_of(const struct effect *base, enum effect_kind kind)
 {
@@ -28,6 +29,41 @@ void stream_tell_ids(struct effect_sink *to, const struct effect *base, const st
 	set.id = s->last;
 	set.id2 = s->max_deleted;
 	to->emit(to, &set);
+}
+
+void stream_tell_idmp_facts(struct effect *effect, const struct stream_idmp_facts *f, bool clears)
+{
+	effect->offset = f->dot;
+	effect->count = clears;
+	effect->id = (struct stream_id){ f->duration_s, f->max_size };
+	effect->id2 = (struct stream_id){ f->added, f->duplicates };
+}
+
+void stream_tell_idmp_record(struct effect *effect, const struct stream_idmp_record *r)
+{
+	if (effect->kind == EFFECT_IDMP_PUT) {
+		effect->offset = r->dot;
+		effect->id = r->id;
+	}
+	effect->member = r->producer.bytes;
+	effect->member_len = r->producer.len;
+	effect->value = r->iid.bytes;
+	effect->value_len = r->iid.len;
+}
+
+void stream_tell_idmp(struct effect_sink *to, const struct effect *base, const struct stream *s)
+{
+	if (s->idmp == NULL)
+		return;
+	struct effect effect = effect_of(base, EFFECT_IDMP_SET);
+	stream_tell_idmp_facts(&effect, &s->idmp->facts, true);
+	to->emit(to, &effect);
+	for (uint64_t i = 0; i < stream_idmp_count(s); i++) {
+		const struct stream_idmp_record r = stream_idmp_at(s, IDMP_BY_NAME, i);
+		effect = effect_of(base, EFFECT_IDMP_PUT);
+		stream_tell_idmp_record(&effect, &r);
+		to->emit(to, &effect);
+	}
 }
 
 void stream_tell_whose(struct effect *effect, const struct stream_group *g,

@@ -24,6 +24,8 @@ static uint64_t blocks(const void *value)
 	const struct stream *s = value;
 	uint64_t n = otree_blocks(&s->nodes, &stream_item_type) + s->nodes.count +
 		     otree_blocks(&s->groups, &stream_group_type);
+	if (s->idmp != NULL)
+		n += 1 + value_ops_stream_idmp.blocks(s->idmp);
 	for (struct otree_pos pos = otree_first(&s->groups);
 	     !otree_is_end(pos) && n < BLOCKS_COUNTED_MAX;
 	     pos = otree_next(&stream_group_type, pos))
@@ -57,6 +59,13 @@ static bool shed(struct shard *sh, void *value, unsigned n)
 		freed += 1 + otree_shed(sh, &s->nodes, &stream_item_type, free_node, sh);
 	if (s->nodes.count > 0)
 		return false;
+	if (s->idmp != NULL) {
+		if (!value_ops_stream_idmp.shed(sh, s->idmp, n))
+			return false;
+		arena_free(sh, s->idmp);
+		tx_touch(sh, &s->idmp, sizeof(s->idmp));
+		s->idmp = NULL;
+	}
 	if (s->groups.count > 0)
 		shed_group(sh, s, n);
 	return s->groups.count == 0;
@@ -81,7 +90,7 @@ static uint64_t bytes(const struct shard *sh, const void *value, uint64_t sample
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos))
 		sum += stream_group_bytes(sh, group_at(pos));
-	return sum;
+	return sum + (s->idmp != NULL ? value_ops_stream_idmp.bytes(sh, s->idmp, samples) : 0);
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
@@ -123,6 +132,7 @@ static void *copy(struct shard *sh, const void *value)
 	to->max_deleted = from->max_deleted;
 	copy_nodes(sh, to, from);
 	copy_groups(sh, to, from);
+	stream_idmp_copy(sh, to, from);
 	to->state = STREAM_ALIVE;
 	return to;
 }
@@ -143,6 +153,18 @@ static void digest_entry(struct stream_entry *e, uint8_t sum[VALUE_DIGEST_BYTES]
 	}
 }
 
+static void digest_idmp(const struct stream *s, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	const struct stream_idmp_facts *f = &s->idmp->facts;
+	const uint64_t facts[] = { f->duration_s, f->max_size }; /* counters differ between nodes */
+	value_digest_next(sum, facts, sizeof(facts), NULL, 0);
+	for (uint64_t i = 0; i < stream_idmp_count(s); i++) {
+		const struct stream_idmp_record r = stream_idmp_at(s, IDMP_BY_NAME, i);
+		value_digest_next(sum, r.producer.bytes, r.producer.len, r.iid.bytes, r.iid.len);
+		value_digest_next(sum, &r.id, sizeof(r.id), NULL, 0);
+	}
+}
+
 static void digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
 	const struct stream *s = value;
@@ -154,6 +176,8 @@ static void digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 	while (stream_walk_next(&w, &e))
 		digest_entry(&e, sum);
 	value_digest_next(sum, facts, sizeof(facts), NULL, 0);
+	if (s->idmp != NULL)
+		digest_idmp(s, sum);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos))
 		stream_group_digest(group_at(pos), sum);
@@ -171,6 +195,7 @@ static void emit(struct shard *sh, const struct effect *base, const void *value)
 		stream_tell_entry(sh->sink, base, &e, &elements);
 	buf_free(&elements);
 	stream_tell_ids(sh->sink, base, s);
+	stream_tell_idmp(sh->sink, base, s);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos))
 		stream_group_emit(sh, base, group_at(pos));
@@ -285,6 +310,8 @@ static bool check(struct value_check *c, const void *value, const char **ret_why
 		*ret_why = k.why != NULL ? k.why : why;
 		return false;
 	}
+	if (s->idmp != NULL && !value_ops_stream_idmp.check(c, s->idmp, ret_why))
+		return false;
 	if (s->state == STREAM_SHED)
 		return true;
 	if (k.live != s->length || stream_id_compare(k.last, s->last) > 0) {

@@ -1,9 +1,9 @@
 /* A stream's group, as a part of the stream's value and, once it was given up, as a value of its
  * own. Worker only.
  *
- * It is taken apart in this order: each consumer's tree and the consumer, then the group's tree and
- * the pending entries. So no tree ever names what is gone; a pending entry may, but who looks at
- * one comes from its consumer. */
+ * It is taken apart in this order: the deliveries, each consumer's tree and the consumer, then the
+ * group's tree and the pending entries. So no tree ever names what is gone; a pending entry may,
+ * but who looks at one comes from its consumer. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,7 +40,8 @@ static uint64_t blocks(const void *value)
 	const struct stream_group *g = value;
 	/* The consumers' trees have together about as many nodes as the group's. */
 	return g->pending.count + 2 * otree_blocks(&g->pending, &stream_item_type) +
-	       2 * g->consumers.count + otree_blocks(&g->consumers, &stream_consumer_type);
+	       otree_blocks(&g->deliveries, &stream_delivery_type) + 2 * g->consumers.count +
+	       otree_blocks(&g->consumers, &stream_consumer_type);
 }
 
 static void free_pending(void *item, void *arg)
@@ -68,6 +69,8 @@ static bool shed(struct shard *sh, void *value, unsigned n)
 	size_t freed = 0;
 	tx_touch(sh, &g->state, sizeof(g->state));
 	g->state = STREAM_SHED;
+	for (; g->deliveries.count > 0 && freed < n; freed++)
+		(void)otree_shed(sh, &g->deliveries, &stream_delivery_type, NULL, NULL);
 	while (g->consumers.count > 0 && freed < n)
 		freed += shed_consumer(sh, g);
 	while (g->consumers.count == 0 && g->pending.count > 0 && freed < n)
@@ -81,6 +84,7 @@ uint64_t stream_group_bytes(const struct shard *sh, const struct stream_group *g
 {
 	uint64_t sum = arena_usable(sh, g) + otree_bytes(&g->pending, &stream_item_type) +
 		       otree_bytes(&g->consumers, &stream_consumer_type) +
+		       otree_bytes(&g->deliveries, &stream_delivery_type) +
 		       g->pending.count * PENDING_BYTES_MAX;
 	FOR_EACH_CONSUMER(pos, g)
 	{
@@ -110,6 +114,7 @@ static struct stream_consumer *consumer_copy(struct shard *sh, const struct stre
 		const struct stream_pending *old = item->ptr;
 		struct stream_pending *p = stream_pending_create(sh, old->time_ms, old->count);
 		p->consumer = to;
+		p->order = old->order;
 		items[n++] = (struct stream_item){ item->id, p };
 	}
 	otree_build(sh, &to->pending, &stream_item_type, items, n);
@@ -126,6 +131,7 @@ struct stream_group *stream_group_copy(struct shard *sh, const struct stream_gro
 	memcpy(to, from, sizeof(*to) + from->name_len);
 	otree_init(&to->pending);
 	otree_init(&to->consumers);
+	otree_init(&to->deliveries);
 	FOR_EACH_CONSUMER(pos, from)
 	{
 		consumers[n] = consumer_copy(sh, consumer_at(pos), items + pending);
@@ -199,6 +205,16 @@ static bool check_own(void *arg_item, void *arg)
 	return p != NULL && p == item->ptr && p->consumer == k->consumer;
 }
 
+static bool check_delivery(void *item, void *arg)
+{
+	const struct stream_delivery *d = item;
+	const struct stream_pending *p = stream_pending_find(((struct check *)arg)->g, d->id);
+	if (p == NULL)
+		return false;
+	const struct stream_delivery expected = stream_delivery_of(d->id, p);
+	return d->time == expected.time && d->order == expected.order;
+}
+
 static bool check_consumer(void *arg_item, void *arg)
 {
 	struct check *k = arg;
@@ -218,14 +234,17 @@ bool stream_group_check(struct value_check *c, const struct stream_group *g, con
 	struct check k = { .c = c, .g = g };
 	const struct otree_check pending = { check_block, check_pending, &k };
 	const struct otree_check consumers = { check_block, check_consumer, &k };
+	const struct otree_check deliveries = { check_block, check_delivery, &k };
 	const char *why;
 	*ret_why = "a group of a stream that is damaged";
 	if (!c->claim(c, g, sizeof(*g)) || g->name_len > arena_usable(c->sh, g) - sizeof(*g))
 		return false;
 	if (!otree_verify(&g->pending, &stream_item_type, &pending, &why) ||
-	    !otree_verify(&g->consumers, &stream_consumer_type, &consumers, &why))
+	    !otree_verify(&g->consumers, &stream_consumer_type, &consumers, &why) ||
+	    !otree_verify(&g->deliveries, &stream_delivery_type, &deliveries, &why))
 		return false;
-	return k.pending == g->pending.count || g->state != STREAM_ALIVE;
+	bool is_index_whole = g->deliveries.count == 0 || g->deliveries.count == g->pending.count;
+	return (k.pending == g->pending.count && is_index_whole) || g->state != STREAM_ALIVE;
 }
 
 static bool check(struct value_check *c, const void *value, const char **ret_why)

@@ -287,6 +287,8 @@ static void finish(struct shard *sh, bool is_committed)
 	if (sh->post.letters.len > 0)
 		post_cut(sh, 0);
 	sh->post.is_replacing = false;
+	if (sh->post.subkeys.cap > 0)
+		buf_free(&sh->post.subkeys);
 	if (sh->journal.frame.len > 0)
 		cut_journal(sh, 0);
 	sh->journal.shards = 0;
@@ -365,6 +367,7 @@ void tx_rollback_to(struct shard *sh, const struct tx_savepoint *point)
 	atomic_signal_fence(memory_order_seq_cst);
 	tx->freed_count = point->freed_count;
 	post_cut(sh, point->post_len);
+	buf_clear(&sh->post.subkeys); /* savepoints lie between commands */
 	cut_journal(sh, point->journal_len);
 	cut_recording(sh, point->ops_len);
 	tx->id++; /* the images are gone */

@@ -35,8 +35,10 @@ struct wait {
 enum waiter_state { WAITER_WAITS, WAITER_TOLD, WAITER_LATE };
 
 struct waiter {
-	struct waiter *next; /* in its bucket */
-	struct list told;    /* in waiters.told, in state WAITER_TOLD */
+	struct waiter *next;   /* in its bucket */
+	struct list told;      /* in waiters.told, in state WAITER_TOLD */
+	struct list claiming;  /* in waiters.claiming, if claim_due_ms is not 0 */
+	uint64_t claim_due_ms; /* as in struct exec_waiting */
 	struct link *link;
 	uint64_t client, token;
 	uint64_t told_ms; /* monotonic */
@@ -57,6 +59,7 @@ struct waiters {
 	uint64_t count, keys, group_keys; /* the last: with groups */
 	struct list ready;                /* struct awaited */
 	struct list told;                 /* struct waiter, the longest ago first */
+	struct list claiming;             /* struct waiter, of XREADGROUP CLAIM */
 	bool is_stuck;                    /* a reply found no room: the next turn goes on */
 	struct awaited *by_key[WAITERS_BUCKETS];
 	struct waiter *by_client[WAITERS_BUCKETS];

@@ -31,6 +31,7 @@ static struct waiters *table(struct worker *w)
 		w->waiters->w = w;
 		list_init(&w->waiters->ready);
 		list_init(&w->waiters->told);
+		list_init(&w->waiters->claiming);
 	}
 	return w->waiters;
 }
@@ -98,9 +99,12 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	case EFFECT_ZSET_REMOVE:
 	case EFFECT_CONSUMER_SET:
 	case EFFECT_CONSUMER_REMOVE:
-	case EFFECT_PENDING_SET:
 	case EFFECT_PENDING_REMOVE:
 		break; /* nobody waits for less */
+	case EFFECT_PENDING_SET:
+		if (!list_empty(&t->claiming) && !effect_is_hidden(e))
+			mark_key(t, e->db, e->key, e->key_len);
+		break;
 	case EFFECT_LIBRARY_PUT:
 	case EFFECT_LIBRARY_REMOVE:
 	case EFFECT_LIBRARY_VERSION:
@@ -160,6 +164,7 @@ void waiters_remove(struct waiters *t, struct waiter *wt)
 	BH_ASSERT(*at == wt);
 	*at = wt->next;
 	list_remove(&wt->told);
+	list_remove(&wt->claiming);
 	for (uint32_t i = 0; i < wt->wait_count; i++)
 		leave_key(t, &wt->waits[i]);
 	mem_free(wt);
@@ -277,10 +282,14 @@ void waiters_add(struct worker *w, struct link *l, const struct request_head *he
 			       .token = head->token,
 			       .cmd = x->cmd,
 			       .kind = waiting->kind,
+			       .claim_due_ms = waiting->claim_due_ms,
 			       .db = (uint8_t)x->db,
 			       .resp = (uint8_t)x->resp,
 			       .no_touch = x->no_touch };
 	list_init(&wt->told);
+	list_init(&wt->claiming);
+	if (wt->claim_due_ms != 0)
+		list_append(&t->claiming, &wt->claiming);
 	keep_args(wt, x, (uint8_t *)wt + fixed);
 	*client_place(t, l, wt->client) = wt;
 	for (uint32_t i = 0; i < waiting->key_count; i++)

@@ -126,6 +126,8 @@ static enum serve_result try(struct worker *w, struct waiter *wt, uint32_t arg)
 	w->running = NULL;
 	w->shard.origin.client = 0;
 	buf_free(&t.waiting.changes);
+	if (t.result == SERVE_WAITS)
+		wt->claim_due_ms = t.waiting.claim_due_ms;
 	if (shortage != TX_SHORT_OF_NOTHING || t.result == SERVE_NO_ROOM)
 		blob_count(w); /* a reply that was put there first is gone */
 	if (t.x.is_error && t.result == SERVE_DONE) {
@@ -242,17 +244,29 @@ bool waiters_are_stuck(const struct worker *w)
 	return w->waiters && w->waiters->is_stuck;
 }
 
+static void mark_keys(struct waiters *t, struct waiter *wt)
+{
+	for (uint32_t i = 0; i < wt->wait_count; i++)
+		waiters_mark_ready(t, wt->waits[i].awaited);
+}
+
 void waiters_tick(struct worker *w)
 {
 	struct waiters *t = w->waiters;
 	uint64_t now = clock_mono_ms();
-	while (t && !list_empty(&t->told)) {
+	if (!t)
+		return;
+	list_each (it, &t->claiming) {
+		struct waiter *wt = list_container(it, struct waiter, claiming);
+		if (wt->state == WAITER_WAITS && wt->claim_due_ms <= w->shard.now_ms)
+			mark_keys(t, wt);
+	}
+	while (!list_empty(&t->told)) {
 		struct waiter *wt = list_container(t->told.next, struct waiter, told);
 		if (now - wt->told_ms < TOLD_MS)
 			break;
 		list_remove(&wt->told);
 		wt->state = WAITER_LATE;
-		for (uint32_t i = 0; i < wt->wait_count; i++)
-			waiters_mark_ready(t, wt->waits[i].awaited);
+		mark_keys(t, wt);
 	}
 }

@@ -1,0 +1,199 @@
+/* Idempotency records and their limits, from version 3 of the peer protocol on (ADR 88).
+ *
+ * The records are an observed-remove map, and the limits a register; the later dot wins in both.
+ * Each node applies the limits itself, so expiry and eviction are no operations. For the same
+ * reason records are not part of the audit's digest. What has no dot stays on its node.
+ *
+ *   limits   dot u64 | duration varint | size varint
+ *   record   dot u64 | id | producer | idempotent id
+ *   state    limits | record …
+ */
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/store/stream_idmp.h"
+#include "object/nameset.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "types/stream-local.h"
+
+static void put_limits(struct buf *out, const struct stream_idmp_facts *f)
+{
+	wire_put_u64(out, f->dot);
+	wire_put_varint(out, f->duration_s);
+	wire_put_varint(out, f->max_size);
+}
+
+static bool read_limits(struct wire *in, const struct vector *seen, struct stream_idmp_facts *ret)
+{
+	ret->dot = wire_u64(in);
+	ret->duration_s = wire_varint(in);
+	ret->max_size = wire_varint(in);
+	return wire_require(in, stream_idmp_facts_are_valid(ret) &&
+					(ret->dot == 0 || vector_covers(seen, ret->dot)));
+}
+
+static void put_record(struct buf *out, const struct stream_idmp_record *r)
+{
+	wire_put_u64(out, r->dot);
+	wire_put_stream_id(out, r->id);
+	wire_put_bytes(out, (struct slice){ r->producer.bytes, r->producer.len });
+	wire_put_bytes(out, (struct slice){ r->iid.bytes, r->iid.len });
+}
+
+static bool read_name(struct wire *in, struct stream_name *ret)
+{
+	const struct slice name = wire_bytes(in);
+	*ret = stream_name_of(name);
+	return wire_require(in, name.len > 0 && name.len <= EFFECT_BYTES_MAX);
+}
+
+static bool read_record(struct wire *in, const struct vector *seen, struct stream_idmp_record *ret)
+{
+	ret->dot = wire_u64(in);
+	ret->id = wire_stream_id(in);
+	return read_name(in, &ret->producer) && read_name(in, &ret->iid) &&
+	       wire_require(in, ret->dot != 0 && vector_covers(seen, ret->dot));
+}
+
+/* ---- recording: a local write gets its dot ---- */
+
+void stream_idmp_record_limits(struct replicated_stream *s, struct buf *op)
+{
+	struct stream_idmp_facts facts = s->data.stream->idmp->facts;
+	facts.dot = s->o->sh->tx.fixed_stamp;
+	mut_idmp_set(&s->data, &facts, false);
+	put_limits(op, &facts);
+}
+
+void stream_idmp_record_put(struct replicated_stream *s, const struct effect *e, struct buf *op)
+{
+	const struct stream_idmp_record r = { { e->member, (uint32_t)e->member_len },
+					      { e->value, (uint32_t)e->value_len },
+					      e->id,
+					      s->o->sh->tx.fixed_stamp };
+	mut_idmp_put(&s->data, &r);
+	put_record(op, &r);
+}
+
+/* ---- merging ---- */
+
+static void take_limits(struct replicated_stream *s, const struct stream_idmp_facts *limits,
+			bool clears)
+{
+	struct stream_idmp_facts facts = stream_idmp_facts_of(s->o->sh, s->data.stream);
+	facts.dot = limits->dot;
+	facts.duration_s = limits->duration_s;
+	facts.max_size = limits->max_size;
+	mut_idmp_set(&s->data, &facts, clears);
+}
+
+static void take_record(struct replicated_stream *s, const struct stream_idmp_record *r)
+{
+	struct stream_idmp_record old;
+	if (stream_idmp_find(s->data.stream, r, &old) && old.dot > r->dot)
+		return;
+	mut_idmp_add(&s->data, r);
+	mut_idmp_expire(&s->data);
+}
+
+static bool is_seen(const struct vector *seen, uint64_t dot)
+{
+	return dot != 0 && vector_covers(seen, dot);
+}
+
+/* Removes the records that the other side has seen and does not list. `listed` may be NULL. */
+static void remove_seen(struct replicated_stream *s, const struct vector *seen,
+			const struct nameset *listed)
+{
+	const struct stream *value = s->data.stream;
+	struct buf *encoded = replica_buffer(s->o->r);
+	uint64_t count = stream_idmp_count(value), covered = 0;
+	while (listed == NULL && covered < count &&
+	       is_seen(seen, stream_idmp_at(value, IDMP_BY_NAME, covered).dot))
+		covered++;
+	if (count > 0 && covered == count) { /* at once, however many they are */
+		take_limits(s, &value->idmp->facts, true);
+		return;
+	}
+	while (count-- > 0) {
+		const struct stream_idmp_record r = stream_idmp_at(value, IDMP_BY_NAME, count);
+		buf_clear(encoded);
+		put_record(encoded, &r);
+		if (is_seen(seen, r.dot) &&
+		    (listed == NULL || !nameset_has(listed, slice_of_buf(encoded))))
+			(void)mut_idmp_remove(&s->data, &r);
+	}
+}
+
+bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op)
+{
+	struct stream_idmp_facts limits;
+	struct stream_idmp_record r;
+	if (kind == OP_IDMP_PUT ? !read_record(&op->payload, op->seen, &r)
+				: !read_limits(&op->payload, op->seen, &limits))
+		return false;
+	if (s->data.stream == NULL)
+		return true;
+	if (kind == OP_IDMP_PUT) {
+		take_record(s, &r);
+		return true;
+	}
+	remove_seen(s, op->seen, NULL);
+	if (limits.dot >= stream_idmp_facts_of(s->o->sh, s->data.stream).dot)
+		take_limits(s, &limits, false);
+	return true;
+}
+
+/* ---- states ---- */
+
+void stream_idmp_dump(const struct replicated_stream *s, struct buf *out)
+{
+	const struct stream *value = s->data.stream;
+	if (value == NULL || value->idmp == NULL)
+		return;
+	const size_t start = out->len;
+	put_limits(out, &value->idmp->facts);
+	const size_t limits_end = out->len;
+	for (uint64_t i = 0; i < stream_idmp_count(value); i++) {
+		const struct stream_idmp_record r = stream_idmp_at(value, IDMP_BY_NAME, i);
+		if (r.dot != 0)
+			put_record(out, &r);
+	}
+	if (out->len == limits_end && value->idmp->facts.dot == 0)
+		out->len = start;
+}
+
+static void merge_limits(struct replicated_stream *s, const struct stream_idmp_facts *theirs,
+			 const struct sides *sides)
+{
+	const uint64_t ours = stream_idmp_facts_of(s->o->sh, s->data.stream).dot;
+	const bool is_new = theirs->dot != 0 && !vector_covers(sides->ours, theirs->dot);
+	const bool is_replaced = ours != theirs->dot && is_seen(sides->theirs, ours);
+	if (is_replaced || (is_new && theirs->dot > ours))
+		take_limits(s, theirs, false);
+}
+
+bool stream_idmp_merge(struct replicated_stream *s, struct slice state, const struct sides *sides)
+{
+	struct stream_idmp_facts limits = stream_idmp_facts_of(s->o->sh, NULL);
+	struct stream_idmp_record r;
+	struct wire in = wire_of(state);
+	if (s->data.stream == NULL || (state.len == 0 && s->data.stream->idmp == NULL))
+		return true;
+	if (state.len > 0 && !read_limits(&in, sides->theirs, &limits))
+		return false;
+	struct nameset listed = nameset_make(s->o->r);
+	for (struct wire all = in; all.left > 0;) {
+		const uint8_t *begin = all.at;
+		if (!read_record(&all, sides->theirs, &r))
+			return false;
+		nameset_add(&listed, (struct slice){ begin, (uint64_t)(all.at - begin) });
+	}
+	nameset_index(&listed);
+	merge_limits(s, &limits, sides);
+	remove_seen(s, sides->theirs, in.left > 0 ? &listed : NULL);
+	while (in.left > 0 && read_record(&in, sides->theirs, &r)) {
+		if (!vector_covers(sides->ours, r.dot))
+			take_record(s, &r);
+	}
+	return true;
+}
