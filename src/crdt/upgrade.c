@@ -23,7 +23,8 @@ static enum refusal share_bucket(struct replica *r, void *arg)
 {
 	struct shard *sh = r->sh;
 	struct bucket b = { .names = replica_buffer(r) };
-	(void)arg;
+	const struct walk before = r->sharing;
+	uint64_t *budget = arg;
 	if (!walk_next(r, &r->sharing, HIDDEN_META + TYPE_STREAM, &b))
 		mut_membership(sh, replicated_membership(sh) | MEMBERSHIP_GROUPS_SHARED,
 			       r->config.node_id);
@@ -31,8 +32,10 @@ static enum refusal share_bucket(struct replica *r, void *arg)
 	for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;) {
 		const struct key k = key_in_partition(b.partition, wire_bytes(&in));
 		struct object o = key_locate(r, b.db, &k, TYPE_STREAM);
-		stream_object_share(&o);
+		stream_object_share(&o, budget);
 	}
+	if (*budget == 0)
+		r->sharing = before;
 	return REFUSAL_NONE;
 }
 
@@ -40,8 +43,10 @@ bool upgrade_step(struct replica *r)
 {
 	if (r->protocol >= PEER_VERSION_3 && !replicated_uses_version_3(r->sh))
 		(void)replica_transact(r, record_version, NULL);
-	for (unsigned i = 0; i < BUCKETS_PER_STEP && replicated_has_local_groups(r->sh); i++) {
-		if (replica_transact(r, share_bucket, NULL) != REFUSAL_NONE) {
+	uint64_t budget = STREAM_SHARE_MAX;
+	for (unsigned i = 0;
+	     i < BUCKETS_PER_STEP && budget > 0 && replicated_has_local_groups(r->sh); i++) {
+		if (replica_transact(r, share_bucket, &budget) != REFUSAL_NONE) {
 			r->sharing = (struct walk){ 0 };
 			return false;
 		}

@@ -191,6 +191,39 @@ START_TEST(test_members_pending_entries_are_shared_after_resharding)
 }
 END_TEST
 
+/* A client works on the group while its list is sent. */
+START_TEST(test_members_a_long_pending_list_is_shared_in_pieces)
+{
+	sim_init(1, 2);
+	a->protocol_max = b->protocol_max = PEER_VERSION_OLDEST;
+	sim_start();
+	sim_run(SECOND);
+	(void)workload_command(a, 0, "XGROUP CREATE @jobs g 0 MKSTREAM", 0);
+	for (unsigned i = 0; i < 50; i++) {
+		for (unsigned j = 0; j < 100; j++)
+			(void)workload_command(a, 0, "XADD @jobs 1-* f v", 0);
+		(void)workload_command(a, 0, "XREADGROUP GROUP g c COUNT 99 STREAMS @jobs >", 0);
+		sim_run(10 * MS);
+	}
+	upgrade(a);
+	const struct shard *sh = &node_worker(a, sim.tag[0].partition)->h.sh;
+	b->protocol_max = 0;
+	node_kill_gossip(b, 0);
+	while (!replicated_uses_version_3(sh))
+		sim_run(MS / 10);
+	ck_assert(replicated_has_local_groups(sh));
+	ck_assert_str_eq(workload_command(a, 0, "XACK @jobs g 1-7 1-4000", 0), ":2\r\n");
+	(void)workload_command(a, 0, "XREADGROUP GROUP g c COUNT 10 STREAMS @jobs >", 0);
+	sim_run(5 * SECOND);
+	ck_assert(!replicated_has_local_groups(sh));
+	ck_assert_ptr_nonnull(strstr(workload_command(b, 0, "XPENDING @jobs g", 0), ":4958\r\n"));
+	ck_assert_ptr_nonnull(
+		strstr(workload_command(b, 0, "XREADGROUP GROUP g c COUNT 1 STREAMS @jobs >", 0),
+		       "1-4960"));
+	sim_heal_and_finish();
+}
+END_TEST
+
 START_TEST(test_members_outdated_node_is_refused_until_it_is_upgraded)
 {
 	start(3, 2);
@@ -713,6 +746,7 @@ int main(void)
 		TEST_SLOW(test_members_bad_text_is_refused),
 		TEST_SLOW(test_members_new_version_begins_when_the_last_member_speaks_it),
 		TEST_SLOW(test_members_pending_entries_are_shared_after_resharding),
+		TEST_SLOW(test_members_a_long_pending_list_is_shared_in_pieces),
 		TEST_SLOW(test_members_outdated_node_is_refused_until_it_is_upgraded),
 		TEST_SLOW(test_members_new_node_joins_an_old_cluster),
 		TEST_SLOW(test_members_later_load_wins_and_removal_takes_what_it_saw),

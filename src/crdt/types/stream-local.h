@@ -130,8 +130,10 @@ void stream_records_drop(const struct group_records *g);
 /* A client has changed or removed the consumer, or the pending entry. */
 void stream_records_write_consumer(const struct group_records *g, struct slice name);
 void stream_records_write_pending(const struct group_records *g, struct stream_id id);
-/* Writes the records that the value lacks. Returns false, in constant time, if there are none. */
-bool stream_records_share(const struct group_records *g);
+/* Returns, in constant time, how many consumers and pending entries have no record. */
+uint64_t stream_records_unshared(const struct group_records *g);
+/* Writes those of the consumers, and of at most `limit` pending entries. */
+void stream_records_share(const struct group_records *g, uint64_t limit);
 /* A client has begun a new generation: writes all records again. */
 void stream_records_renew(const struct group_records *g);
 /* A merge has ended a generation: removes the versions that have no other. */

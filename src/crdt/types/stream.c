@@ -66,21 +66,31 @@ static void send_group(struct replicated_stream *s, struct slice name,
 	object_op_end(s->o);
 }
 
-/* Returns true if the group had consumers or pending entries that only this node knew. */
+/* Returns how many of the group's consumers and pending entries only this node knows. */
+static uint64_t find_unshared(struct replicated_stream *s, struct slice name,
+			      struct group_records *ret)
+{
+	if (!replicated_has_local_groups(s->o->sh))
+		return 0;
+	stream_groups_open_records(s, name, ret);
+	return ret->generations.len > 0 ? stream_records_unshared(ret) : 0;
+}
+
+/* Returns false if there are too many for one transaction, and leaves them to the upgrade walk. */
 static bool share_records(struct replicated_stream *s, struct slice name)
 {
 	struct group_records records;
-	if (!replicated_has_local_groups(s->o->sh))
-		return false;
-	stream_groups_open_records(s, name, &records);
-	return records.generations.len > 0 && stream_records_share(&records);
+	const uint64_t count = find_unshared(s, name, &records);
+	if (count > 0 && count <= STREAM_SHARE_MAX)
+		stream_records_share(&records, count);
+	return count <= STREAM_SHARE_MAX;
 }
 
 static void record_progress(struct replicated_stream *s, struct slice name, struct stream_id id)
 {
 	unsigned buffers = replica_mark(s->o->r);
-	(void)share_records(s, name); /* or peers would skip pending entries that they lack */
-	if (stream_groups_acknowledge(s, name, id))
+	/* Peers must not skip pending entries that they lack. */
+	if (share_records(s, name) && stream_groups_acknowledge(s, name, id))
 		send_group(s, name, NULL);
 	stream_groups_settle(s, name);
 	replica_release(s->o->r, buffers);
@@ -116,16 +126,22 @@ static void record_consumer_or_pending(struct replicated_stream *s, const struct
 		record_progress(s, group, e->id);
 }
 
-void stream_object_share(struct object *o)
+void stream_object_share(struct object *o, uint64_t *budget)
 {
 	unsigned all_buffers = replica_mark(o->r);
 	struct replicated_stream s;
 	open_stream(&s, o);
 	unsigned buffers = replica_mark(o->r);
 	const struct stream_group *g;
-	for (uint64_t i = 0; (g = stream_groups_at(&s, i)) != NULL; i++) {
-		if (share_records(&s, slice_of_group(g)))
+	for (uint64_t i = 0; *budget > 0 && (g = stream_groups_at(&s, i)) != NULL; i++) {
+		struct group_records records;
+		const uint64_t all = find_unshared(&s, slice_of_group(g), &records);
+		const uint64_t count = all < *budget ? all : *budget;
+		if (count > 0) {
+			stream_records_share(&records, count);
 			record_progress(&s, slice_of_group(g), g->last);
+			*budget -= count;
+		}
 		replica_release(o->r, buffers);
 	}
 	replica_release(o->r, all_buffers);

@@ -133,7 +133,7 @@ static void store(const struct group_records *g, enum record_table table, struct
 	if (record.len > 0)
 		(void)mut_hash_set(sh, g->s->derived_db, &g->key[table], hash, name.ptr, name.len,
 				   record.ptr, record.len, 0, NULL);
-	else if (hash != NULL)
+	else if (has_record(g, table, name)) /* not if the entry is from before version 3 */
 		(void)mut_hash_remove(sh, g->s->derived_db, &g->key[table], hash, name.ptr,
 				      name.len, REMOVE_DELETED);
 }
@@ -241,18 +241,45 @@ static void write_all(const struct group_records *g, enum record_table table, bo
 	}
 }
 
-static bool share(const struct group_records *g, enum record_table table)
+static uint64_t count_unshared(const struct group_records *g, enum record_table table)
 {
-	if (tree_of(g, table)->count <= count_records(g, table))
-		return false;
-	write_all(g, table, false);
-	return true;
+	const uint64_t count = tree_of(g, table)->count, records = count_records(g, table);
+	return count > records ? count - records : 0;
 }
 
-bool stream_records_share(const struct group_records *g)
+uint64_t stream_records_unshared(const struct group_records *g)
 {
-	bool had_consumers = share(g, RECORD_CONSUMER);
-	return share(g, RECORD_PENDING) || had_consumers;
+	return count_unshared(g, RECORD_CONSUMER) + count_unshared(g, RECORD_PENDING);
+}
+
+static void share_consumers(const struct group_records *g)
+{
+	if (count_unshared(g, RECORD_CONSUMER) > 0)
+		write_all(g, RECORD_CONSUMER, false);
+}
+
+/* Earlier calls have mostly written a prefix of the list, so the search begins after as many
+ * entries as have records, and wraps around. */
+void stream_records_share(const struct group_records *g, uint64_t limit)
+{
+	const struct otree *list = &g->group->pending;
+	uint64_t left = count_unshared(g, RECORD_PENDING);
+	if (left > limit)
+		left = limit;
+	share_consumers(g);
+	if (left == 0)
+		return;
+	for (struct otree_pos pos =
+		     otree_at(list, &stream_item_type, count_records(g, RECORD_PENDING));
+	     left > 0; pos = otree_next(&stream_item_type, pos)) {
+		if (otree_is_end(pos))
+			pos = otree_first(list);
+		const struct stream_item *item = otree_item(&stream_item_type, pos);
+		if (has_record(g, RECORD_PENDING, name_of_id(&item->id)))
+			continue;
+		write_from_value(g, RECORD_PENDING, name_of_id(&item->id), false);
+		left--;
+	}
 }
 
 void stream_records_write_consumer(const struct group_records *g, struct slice name)
@@ -265,7 +292,7 @@ void stream_records_write_consumer(const struct group_records *g, struct slice n
  * the running command may hold a pointer to it. */
 void stream_records_write_pending(const struct group_records *g, struct stream_id id)
 {
-	(void)share(g, RECORD_CONSUMER);
+	share_consumers(g);
 	write_from_value(g, RECORD_PENDING, name_of_id(&id), false);
 }
 
