@@ -9,7 +9,10 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "merge/transact.h"
+#include "object/stamps.h"
 #include "replica-local.h"
+
+enum { CHANGES_MAX = 1000 }; /* of one name, that a shard may have missed */
 
 /* Returns what the shard has under the name, as an offer with the fields of a body. */
 static struct library_notice describe(const struct shard *sh, struct slice name,
@@ -67,6 +70,15 @@ static enum refusal merge(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+/* As with a write's stamp. A version that merely counts on from this shard's is never early, so
+ * changes replicate after all clocks have been set back. */
+static bool is_early(const struct replica *r, const struct library_state *s,
+		     const struct library_state *own)
+{
+	return (s->version - own->version > CHANGES_MAX && replica_is_time_early(r, s->version)) ||
+	       (!s->is_present && replica_is_time_early(r, s->tie));
+}
+
 void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	struct library_notice n;
@@ -80,7 +92,7 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 			put(out, LIBRARY_BODY, own);
 	} else if (library_state_compare(&n.state, &own.state) <= 0) {
 		put(out, LIBRARY_OFFER, own);
-	} else if (pressure != REFUSAL_NONE) {
+	} else if (pressure != REFUSAL_NONE || is_early(r, &n.state, &own.state)) {
 		return;
 	} else if (n.kind == LIBRARY_OFFER && n.state.is_present) {
 		put(out, LIBRARY_ASK, n);

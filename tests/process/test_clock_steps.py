@@ -7,6 +7,7 @@ import pytest
 
 import harness
 from harness import await_event
+from test_replicated_functions import await_result, await_version_3, function, library, results
 
 HOUR = 3600
 SLACK = 300  # seconds: far from an hour, and more than any test takes
@@ -83,3 +84,20 @@ def test_members_that_are_set_back_keep_replicating(make_mesh, tmp_path):
     mesh.heal()
     await_event("a write after recovery arrives", lambda: a.redis.get("k") == "restarted")
     mesh.await_converged()
+
+
+def test_a_library_from_the_future_waits_for_its_time(make_mesh, tmp_path):
+    clock = Clock(tmp_path / "shift", HOUR)
+    a, b = mesh = make_mesh([1, 1], start=False, environment=clock.environment)
+    await_version_3(mesh.start())
+    assert b.stop() == 0
+    function(a, "LOAD", library("early", 1))
+    clock.set(0)
+    b.lose_disk()
+    b.start()
+    function(a, "LOAD", library("timely", 2))
+    await_result([b], "timely", 2)
+    await_event("the log says why", lambda: "has a function library whose version is" in b.log())
+    assert results(b, "early") == {None}
+    clock.set(HOUR)
+    await_result([b], "early", 1)

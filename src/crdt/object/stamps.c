@@ -42,8 +42,12 @@ uint64_t replica_set_back_ms(const struct shard *sh)
 
 /* Members whose clocks were set back together all have stamps ahead, and must keep merging. Twice
  * the lead allows for members that were corrected later than this one. */
+bool replica_is_time_early(const struct replica *r, uint64_t time_ms)
+{
+	return time_ms > r->sh->now_ms + 2 * replica_set_back_ms(r->sh) + CLOCK_SKEW_MAX_MS;
+}
+
 bool replica_is_stamp_early(const struct replica *r, uint64_t stamp)
 {
-	return tx_stamp_ms(stamp) >
-	       r->sh->now_ms + 2 * replica_set_back_ms(r->sh) + CLOCK_SKEW_MAX_MS;
+	return replica_is_time_early(r, tx_stamp_ms(stamp));
 }

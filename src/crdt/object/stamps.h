@@ -14,5 +14,6 @@ bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms);
 uint64_t replica_set_back_ms(const struct shard *sh);
 /* Returns true if a peer's stamp is too far ahead of the clock to be merged yet. */
 bool replica_is_stamp_early(const struct replica *r, uint64_t stamp);
+bool replica_is_time_early(const struct replica *r, uint64_t time_ms);
 
 #endif

@@ -6,7 +6,10 @@
  */
 #include "sync/libraries.h"
 
+#include <inttypes.h>
+
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/store/zset.h"
 #include "membership/version.h"
 #include "transport/channel.h"
@@ -164,6 +167,11 @@ void libraries_on_peer_notice(struct mesh *m, struct peer_link *l, struct wire *
 	if (e != NULL && n.kind == LIBRARY_ASK) {
 		answer_peer(l, e);
 	} else if (e != NULL && learn(m, e, &n)) {
+		if (n.state.version > m->now.wall_ms + CLOCK_SET_BACK_MS)
+			events_log(m, true,
+				   "node %u has a function library whose version is %" PRIu64
+				   " s ahead of this node's clock; it may have to wait until then",
+				   l->peer->node_id, (n.state.version - m->now.wall_ms) / 1000);
 		e->awaited = n.state;
 		e->source = l;
 		n.kind = LIBRARY_ASK;
