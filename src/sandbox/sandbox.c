@@ -48,7 +48,8 @@ enum {
 	EXPORTER = 1u << ROLE__COUNT, /* no role, but it reads what workers have written */
 	HTTP = EXPORTER << 1,         /* the two modes of bulkhead-monitor */
 	STATSD = EXPORTER << 2,
-	ALL_OF_THEM = BOTH | GOSSIP | EXPORTER | HTTP | STATSD,
+	RELAY = EXPORTER << 3,
+	ALL_OF_THEM = BOTH | GOSSIP | EXPORTER | HTTP | STATSD | RELAY,
 };
 enum { CONDITIONS_MAX = 2 };
 #define ELEMENTS(array) (sizeof(array) / sizeof((array)[0]))
@@ -147,6 +148,16 @@ static const int http_may[] = {
 	SCMP_SYS(recvfrom),
 };
 
+static const int relays_may[] = {
+	SCMP_SYS(accept4),
+	SCMP_SYS(connect),
+	SCMP_SYS(getsockname),
+	SCMP_SYS(getsockopt),
+	SCMP_SYS(recvfrom),
+	/* libev, after an event for a closed socket */
+	SCMP_SYS(epoll_create1),
+};
+
 /* Let through if for each condition (argument & mask) == value; mask 0: no condition. */
 struct limited {
 	unsigned roles;
@@ -157,14 +168,28 @@ struct limited {
 	} condition[CONDITIONS_MAX];
 };
 #define ALL UINT64_MAX
+#define RELAY_SOCKET (SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC)
 
 static const struct limited limited[] = {
-	{ PROXY | GOSSIP | HTTP, SCMP_SYS(sendto), { { 4, ALL, 0 } } },
-	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NODELAY } } },
-	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPIDLE } } },
-	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPINTVL } } },
-	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPCNT } } },
-	{ PROXY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
+	{ PROXY | GOSSIP | HTTP | RELAY, SCMP_SYS(sendto), { { 4, ALL, 0 } } },
+	{ PROXY | RELAY,
+	  SCMP_SYS(setsockopt),
+	  { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NODELAY } } },
+	{ PROXY | RELAY,
+	  SCMP_SYS(setsockopt),
+	  { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPIDLE } } },
+	{ PROXY | RELAY,
+	  SCMP_SYS(setsockopt),
+	  { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPINTVL } } },
+	{ PROXY | RELAY,
+	  SCMP_SYS(setsockopt),
+	  { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_KEEPCNT } } },
+	{ PROXY | RELAY,
+	  SCMP_SYS(setsockopt),
+	  { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
+	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET }, { 1, ALL, RELAY_SOCKET } } },
+	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET6 }, { 1, ALL, RELAY_SOCKET } } },
+	{ RELAY, SCMP_SYS(shutdown), { { 1, ALL, SHUT_WR } } },     /* no effect on a listener */
 	{ WORKER, SCMP_SYS(sched_getaffinity), { { 0, ALL, 0 } } }, /* only its own */
 	{ WORKER, SCMP_SYS(sched_setaffinity), { { 0, ALL, 0 } } },
 	{ BOTH | GOSSIP, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
@@ -274,6 +299,8 @@ static int add_rules(scmp_filter_ctx filter, unsigned who)
 		err = allow_all(filter, exporters_may, ELEMENTS(exporters_may));
 	if (err == 0 && (who == HTTP || who == STATSD))
 		err = allow_all(filter, monitors_may, ELEMENTS(monitors_may));
+	if (err == 0 && who == RELAY)
+		err = allow_all(filter, relays_may, ELEMENTS(relays_may));
 	if (err == 0 && who == HTTP)
 		err = allow_all(filter, http_may, ELEMENTS(http_may));
 	if (err == 0 && who == HTTP)
@@ -340,15 +367,25 @@ void sandbox_enter_exporter(void)
 		log_warn("cannot install the seccomp filter: %s", strerror(-err));
 }
 
-void sandbox_enter_monitor(bool serves_http)
+static void enter_or_exit(unsigned who)
 {
 	int err;
 
 	if (!sandbox_is_available())
 		return;
 	tzset();
-	err = load(serves_http ? HTTP : STATSD);
+	err = load(who);
 	if (err != 0)
 		fatal(EX_CONFIG, "cannot load the seccomp filter: %s; see the setting sandbox",
 		      strerror(-err));
+}
+
+void sandbox_enter_monitor(bool serves_http)
+{
+	enter_or_exit(serves_http ? HTTP : STATSD);
+}
+
+void sandbox_enter_relay(void)
+{
+	enter_or_exit(RELAY);
 }

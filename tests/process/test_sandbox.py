@@ -152,6 +152,15 @@ def test_the_exporter_has_one(make_cluster):
         await_event("it has a filter", lambda: "Seccomp:\t2" in Path(f"/proc/{pid}/status").read_text())
 
 
+def test_the_relay_has_one(make_mesh):
+    (node,) = make_mesh([1], writers="primary", primary_port=harness.free_port())
+    pid = await_event("it is there", lambda: monitor_pid(node, "relay"))
+    await_event("it has a filter", lambda: "Seccomp:\t2" in Path(f"/proc/{pid}/status").read_text())
+    (resolver,) = harness.children_of(pid)
+    os.kill(pid, signal.SIGKILL)
+    await_event("its resolver ends with it", lambda: not harness.is_alive(resolver))
+
+
 def test_setting_cannot_change_at_run_time(make_cluster):
     """A proxy that was taken over asks the supervisor for settings."""
     client = make_cluster(shards=1).client()

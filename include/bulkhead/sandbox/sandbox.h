@@ -30,6 +30,9 @@ void sandbox_enter_exporter(void);
 /* The same for bulkhead-monitor, in HTTP or StatsD mode. Fatal if the kernel refuses the filter. */
 void sandbox_enter_monitor(bool serves_http);
 
+/* Likewise for bulkhead-relay, which may also open TCP connections. */
+void sandbox_enter_relay(void);
+
 /* "openat" for its number on this machine, or NULL. Async-signal-safe. */
 const char *sandbox_call_name(int number);
 

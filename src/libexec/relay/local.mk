@@ -5,8 +5,10 @@ src_bulkhead_relay_SOURCES = \
 	src/libexec/relay/address.c \
 	src/libexec/relay/address.h \
 	src/libexec/relay/main.c \
+	src/libexec/relay/resolver.c \
+	src/libexec/relay/resolver.h \
 	src/libexec/relay/target.c \
 	src/libexec/relay/target.h \
 	src/libexec/relay/tunnel.c \
 	src/libexec/relay/tunnel.h
-src_bulkhead_relay_LDADD = src/mesh/libmesh.a $(STORE_LIBS) $(EV_LIBS)
+src_bulkhead_relay_LDADD = src/mesh/libmesh.a $(STORE_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)

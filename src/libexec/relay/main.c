@@ -1,9 +1,9 @@
 /* bulkhead-relay: connects each client of primary-port to the primary (ipc/relay.h, ADR 78).
  *
- *   bulkhead-relay PORT TLS-PORT MAXCLIENTS TCP-KEEPALIVE
+ *   bulkhead-relay PORT TLS-PORT MAXCLIENTS TCP-KEEPALIVE SANDBOX
  *
- * It has no sandbox, because it resolves names and connects. In return it holds no password or key,
- * and of a client's bytes it examines only the first.
+ * Its sandbox lets it open TCP connections. It holds no password or key, and of a client's bytes it
+ * examines only the first.
  */
 #include <errno.h>
 #include <ev.h>
@@ -13,13 +13,14 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/relay.h"
 #include "bulkhead/ipc/startup.h"
+#include "bulkhead/sandbox/sandbox.h"
 
+#include "resolver.h"
 #include "target.h"
 #include "tunnel.h"
 
@@ -107,9 +108,9 @@ int main(int argc, char **argv)
 {
 	ev_signal term;
 	log_open("relay", -1);
-	logfile_follow();
-	if (argc != 5)
+	if (argc != 6)
 		fatal(EX_USAGE, "this program is started by bulkheadd; see primary-port");
+	resolver_start();
 	const struct gossippage *page = region_map(RELAY_PAGE_FD, 0, GOSSIPPAGE_BYTES, false);
 	if (page == NULL)
 		fatal(EX_OSERR, "cannot map the gossip page: %m");
@@ -128,6 +129,8 @@ int main(int argc, char **argv)
 	ev_timer_start(loop, &heartbeat);
 	ev_signal_init(&term, on_term, SIGTERM);
 	ev_signal_start(loop, &term);
+	if (startup_parse_number(argv[5], "sandbox", 1) != 0)
+		sandbox_enter_relay();
 	ev_run(loop, 0);
 	return EX_OK;
 }

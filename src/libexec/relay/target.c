@@ -8,9 +8,10 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/log.h"
 
-enum { ADDRESSES_MAX = 8, RESOLVE_EVERY_MS = 1000 };
+#include "resolver.h"
+
+enum { RESOLVE_EVERY_MS = 1000 };
 
 static const struct gossippage *gossip;
 static struct mesh_endpoint own;
@@ -19,8 +20,7 @@ static uint64_t routes_version;
 
 static struct {
 	char host[MESH_HOST_SIZE];
-	union address address[ADDRESSES_MAX];
-	unsigned count;
+	struct resolution found;
 	uint64_t at_ms;
 } resolved;
 
@@ -65,21 +65,14 @@ const char *target_refusal(void)
 
 static void resolve(const char *host)
 {
-	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
-	struct addrinfo *found = NULL;
-	const int err = getaddrinfo(host, NULL, &hints, &found);
 	const bool is_new = strcmp(resolved.host, host) != 0;
-	if (err != 0 && is_new)
-		log_warn("cannot resolve %s, the primary's host: %s", host, gai_strerror(err));
-	if (err == 0 || is_new)
-		resolved.count = 0;
-	for (const struct addrinfo *a = found; a && resolved.count < ADDRESSES_MAX;
-	     a = a->ai_next) {
-		if (a->ai_addrlen <= sizeof(union address))
-			memcpy(&resolved.address[resolved.count++], a->ai_addr, a->ai_addrlen);
-	}
-	if (found != NULL)
-		freeaddrinfo(found);
+	struct resolution found;
+	resolver_resolve(host, &found);
+	if (found.error != 0 && is_new)
+		resolver_warn("cannot resolve %s, the primary's host: %s", host,
+			      gai_strerror(found.error));
+	if (found.error == 0 || is_new)
+		resolved.found = found;
 	memcpy(resolved.host, host, sizeof(resolved.host));
 	resolved.at_ms = clock_mono_ms();
 }
@@ -95,10 +88,11 @@ static bool find_address(const struct route_node *node, const struct origin *ori
 		if (strcmp(resolved.host, e->host) != 0 ||
 		    (may_block && clock_mono_ms() - resolved.at_ms >= RESOLVE_EVERY_MS))
 			resolve(e->host);
-		if (resolved.count == 0)
+		if (resolved.found.count == 0)
 			return false;
 		/* A remote client would find a primary on this machine at the same address. */
-		const union address *announced = &resolved.address[attempt % resolved.count];
+		const union address *announced =
+			&resolved.found.address[attempt % resolved.found.count];
 		if (origin->is_local || !address_is_loopback(announced))
 			*ret = *announced;
 	}

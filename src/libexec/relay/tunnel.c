@@ -19,10 +19,10 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/tls/session.h"
 
+#include "resolver.h"
 #include "target.h"
 
 enum {
@@ -114,7 +114,7 @@ static void report(int fd, bool is_tls, const char *error)
 	if (warned_ms != 0 && clock_mono_ms() - warned_ms < WARN_EVERY_MS)
 		return;
 	warned_ms = clock_mono_ms();
-	log_warn("refused a client of primary-port: %s", error);
+	resolver_warn("refused a client of primary-port: %s", error);
 }
 
 static void refuse(struct tunnel *t, const char *error)

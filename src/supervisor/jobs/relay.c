@@ -58,9 +58,9 @@ static uint32_t find_listeners(const struct supervisor *sup, int fds[SETTINGS_AD
 static int spawn(const struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
-	const int numbers[] = { s->port, s->tls_port, s->maxclients, s->tcp_keepalive };
-	char text[4][NUMBER_SIZE];
-	char *argv[] = { (char *)RELAY_PROGRAM, text[0], text[1], text[2], text[3], NULL };
+	const int numbers[] = { s->port, s->tls_port, s->maxclients, s->tcp_keepalive, s->sandbox };
+	char text[5][NUMBER_SIZE];
+	char *argv[] = { (char *)RELAY_PROGRAM, text[0], text[1], text[2], text[3], text[4], NULL };
 	int fds[SETTINGS_ADDRS_MAX], err;
 	const struct helper helper = { .argv = argv,
 				       .in = spawn_queue_listeners(fds, find_listeners(sup, fds)),
