@@ -311,6 +311,7 @@ EXTRA_DIST += \
 	tests/bench/complexity.py \
 	tests/bench/disturbance.py \
 	tests/bench/disturbance_plot.py \
+	tests/bench/failover.py \
 	tests/bench/hit_rate.py \
 	tests/bench/job_queue.js \
 	tests/bench/kill_pause.py \

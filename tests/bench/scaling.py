@@ -132,13 +132,14 @@ class Counter:
         dumps = ((self.directory / f"{name}.out.{self.marks}").read_text() for name in ("proxy0", "worker0", "worker1"))
         return [int(re.findall(r"^summary: (\d+)", dump, re.MULTILINE)[0]) for dump in dumps]
 
-    def cell(self, load: Load) -> str:
+    def count(self, load: Load) -> tuple[float, float]:
+        """Returns the instructions per request in the proxy, and in the workers."""
         commands = list(map(load.command, *self.keys))
         self.send(commands[:WARMUP_REQUESTS], load.pipeline)
         self.mark()
         self.send(commands, load.pipeline)
         proxy, *workers = self.mark()
-        return f"{proxy / REQUESTS:,.0f} + {sum(workers[:load.shards]) / REQUESTS:,.0f}"
+        return proxy / REQUESTS, sum(workers[:load.shards]) / REQUESTS
 
 
 def count_instructions(bench: ModuleType, node: Node) -> list[str]:
@@ -156,7 +157,7 @@ def count_instructions(bench: ModuleType, node: Node) -> list[str]:
             subprocess.run([programs / "bulkheadctl", "--dir", server.dir, "restart", "worker", shard], check=True,
                            stdout=subprocess.DEVNULL)
         counter = stack.enter_context(contextlib.closing(Counter(bench, server, node, directory)))
-        return [counter.cell(load) for load in LOADS]
+        return ["{:,.0f} + {:,.0f}".format(*counter.count(load)) for load in LOADS]
 
 
 def context_switches(bench: ModuleType, server: Any) -> int:
