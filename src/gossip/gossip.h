@@ -57,8 +57,8 @@ struct gossip {
 	uint64_t accept_after_us, status_due_us, load_due_us;
 	uint64_t acked_version, routes_version; /* of the mesh, as published */
 	bool is_stopping;
-	uint64_t failover_request[BH_PROXIES_MAX]; /* the last that was handled */
-	struct member_table membership;            /* as last exchanged with the supervisor */
+	uint64_t failover_order[BH_PROXIES_MAX]; /* the last that was handled */
+	struct member_table membership;          /* as last exchanged with the supervisor */
 	uint64_t saved_version;
 	bool is_saving;
 	char local_host[INET6_ADDRSTRLEN]; /* of a peer connection; empty: there was none */

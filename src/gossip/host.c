@@ -1,7 +1,5 @@
 /* Tells the mesh about the rest of the node, for `writers = primary`: whether it is stopping, and
  * what the proxies say in their pages. */
-#include <stdio.h>
-
 #include "bulkhead/base/log.h"
 #include "gossip.h"
 
@@ -19,42 +17,53 @@ struct partset host_writable(const struct gossip *g)
 void host_start(struct gossip *g)
 {
 	for (unsigned i = 0; i < g->proxies; i++)
-		g->failover_request[i] = g->proxypages[i]->failover_request;
+		g->failover_order[i] = g->proxypages[i]->failover_order;
 }
 
-/* As in Redis, FAILOVER has already answered, so only the log can say that it has failed. */
-static void run_failover(struct gossip *g, unsigned node_id)
+/* The client has its reply already, so only the log can say that this has failed. */
+static void ask_for_handover(struct gossip *g)
 {
-	char id[16];
 	struct buf out = { 0 };
-	const struct mesh_command command = { .words = node_id != 0 ? 3 : 1,
-					      .word = { "failover", "--to", id },
-					      .is_first = true,
-					      .out = &out };
-	snprintf(id, sizeof(id), "%u", node_id);
+	const struct mesh_command command = {
+		.words = 1, .word = { "failover" }, .is_first = true, .out = &out
+	};
 	if (mesh_command(g->mesh, &command) != MESH_PENDING && out.len > 0)
-		log_warn("FAILOVER: %.*s", (int)out.len - 1, out.data);
+		log_warn("SENTINEL FAILOVER: %.*s", (int)out.len - 1, out.data);
 	buf_free(&out);
+}
+
+static void run_order(struct gossip *g, uint64_t order, uint64_t timeout_ms)
+{
+	const enum failover_order kind = (uint16_t)(order >> 16);
+	if (kind == ORDER_SENTINEL_FAILOVER)
+		ask_for_handover(g);
+	else if (kind == ORDER_FAILOVER_ABORT)
+		mesh_abort_failover(g->mesh);
+	else
+		mesh_begin_failover(g->mesh, (uint16_t)order, timeout_ms,
+				    kind == ORDER_FAILOVER_FORCE);
 }
 
 void host_report(struct gossip *g)
 {
 	const uint64_t now_ms = g->now.mono_us / 1000;
 	struct mesh_host host = { .is_stopping = g->clock->shutdown.is_final,
+				  .stop_by_us = g->clock->shutdown.until_ms * 1000,
 				  .drained_version = g->routes_version };
 	host.is_restarting = g->is_stopping && !host.is_stopping;
 	host.has_no_proxy = true;
 	for (unsigned i = 0; i < g->proxies; i++) {
 		const struct proxypage *page = g->proxypages[i];
-		const uint64_t request = page->failover_request;
+		const uint64_t order = page->failover_order;
 		bool runs = page->alive_ms + PROXY_PATIENCE_MS > now_ms &&
 			    !(g->is_stopping && host.is_stopping);
 		host.has_no_proxy &= !runs;
 		if (runs && page->routes_drained != g->page->routes_version)
 			host.drained_version = 0;
-		if (request != g->failover_request[i] && request != 0)
-			run_failover(g, (uint16_t)request);
-		g->failover_request[i] = request;
+		if (order != g->failover_order[i] && order != 0)
+			run_order(g, order, page->failover_timeout_ms);
+		g->failover_order[i] = order;
+		host.failover_orders += order;
 	}
 	mesh_set_host(g->mesh, &host);
 }

@@ -429,7 +429,10 @@ void info_replication(const struct info *i)
 	}
 	if (settings_min_replicas(i->node->settings) != 0)
 		info_number(i, "min_slaves_good_slaves", i->node->good_peers);
-	info_line(i, "master_failover_state", "no-failover");
+	const bool is_failing_over =
+		node_view_roles(i->node) != NULL &&
+		routes_show_failover(i->node->routes, i->node->proxies, i->node->proxy_count);
+	info_line(i, "master_failover_state", is_failing_over ? "waiting-for-sync" : "no-failover");
 	info_line(i, "master_replid", "%.40s", (const char *)i->node->clock->run_id);
 	info_line(i, "master_replid2", "%040d", 0);
 	info_number(i, "master_repl_offset", i->node->clock->follower.offset);

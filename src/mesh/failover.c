@@ -95,7 +95,9 @@ static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsi
 {
 	struct primary *pr = &m->primary;
 	const unsigned self = m->self.node_id, from = pr->is_spread ? self : row_of(m, 0)->node_id;
-	const struct handover_request r = { pr->stance.request.number + 1, to != 0 ? 0 : from, to };
+	const struct handover_request r = { .number = pr->stance.request.number + 1,
+					    .from = to != 0 ? 0 : from,
+					    .to = to };
 	struct partset goal = { 0 };
 	if (is_forced)
 		force(m, &goal);

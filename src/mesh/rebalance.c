@@ -11,6 +11,7 @@
 #include "placement/load.h"
 #include "placement/ownership.h"
 #include "placement/placement.h"
+#include "primary/rows.h"
 #include "state/lookup.h"
 
 /* Below this many commands per second, the load is noise and partitions count the same. */
@@ -26,24 +27,37 @@ static bool weigh(const struct mesh *m, uint64_t weight[BH_PARTITIONS])
 	return total >= RATE_MIN;
 }
 
+/* A handover or a failover may have put it elsewhere than the placement prefers. */
+static unsigned primary_now(const struct mesh *m, unsigned p)
+{
+	return m->primary.is_on ? row_of(m, p)->node_id : m->ownership.placement.rank[p][0];
+}
+
+static uint64_t load_now(const struct mesh *m, unsigned node_id, const uint64_t *weight)
+{
+	uint64_t load = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		load += primary_now(m, p) == node_id ? weight[p] : 0;
+	return load;
+}
+
 /* Returns false if the plan changes no partition's primary. */
 static bool describe(const struct mesh *m, const struct placement *plan, const uint64_t *weight,
 		     bool is_measured, struct buf *out)
 {
 	const struct placement *now = &m->ownership.placement;
-	uint64_t before[ROUTE_NODES_MAX], after[ROUTE_NODES_MAX];
+	uint64_t after[ROUTE_NODES_MAX];
 	unsigned primaries = 0, copies = 0;
-	placement_loads(now, weight, before);
 	placement_loads(plan, weight, after);
 	buf_printf(out, "%s of which each node is the primary:\nnode  %10s  %10s\n",
 		   is_measured ? "commands/s to the partitions" : "the cluster is idle; partitions",
 		   "now", "planned");
 	for (unsigned i = 0; i < now->count; i++)
-		buf_printf(out, "%4u  %10" PRIu64 "  %10" PRIu64 "\n", now->id[i], before[i],
-			   after[i]);
+		buf_printf(out, "%4u  %10" PRIu64 "  %10" PRIu64 "\n", now->id[i],
+			   load_now(m, now->id[i], weight), after[i]);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		unsigned count = m->ownership.factor != 0 ? ownership_copies(m, p) : 0;
-		primaries += plan->rank[p][0] != now->rank[p][0];
+		primaries += plan->rank[p][0] != primary_now(m, p);
 		for (unsigned i = 0; i < count; i++)
 			copies += !placement_owns(now, p, count, plan->rank[p][i]);
 	}

@@ -284,8 +284,11 @@ static void end(struct script_run *run)
 {
 	const struct exec_host *host = run->x->host;
 	interrupt_end(run->engine->L);
-	if (host)
-		host->script_end(host->arg);
+	const char *refusal = host ? host->script_end(host->arg, run->is_dirty) : NULL;
+	if (refusal != NULL && run->doom == DOOM_NONE) {
+		run->doom = DOOM_ABORTED;
+		snprintf(run->error, sizeof(run->error), "%s", refusal);
+	}
 	call_free_reply();
 	heap_rest(run->engine, run->x->sh);
 }

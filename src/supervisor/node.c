@@ -145,8 +145,11 @@ void node_stop(struct supervisor *sup)
 						       : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
 	if (!upgrade_is_stopping(&sup->upgrade)) {
+		const uint64_t now_ms = clock_mono_ms(),
+			       until_ms = sup->segments.clock_map->shutdown.until_ms;
+
 		sup->segments.clock_map->shutdown.is_final = true;
-		sup->handover_until_ms = clock_mono_ms() + HANDOVER_MS;
+		sup->handover_until_ms = (until_ms > now_ms ? until_ms : now_ms) + HANDOVER_MS;
 	}
 	continue_stop(sup);
 }

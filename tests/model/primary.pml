@@ -7,7 +7,8 @@
  *
  * ONE WRITER: a node that may write has the write, and no other may write, unless there was a
  * failover: a node began to lead without hearing every member, and not by a handover to its
- * present gossip process.
+ * present gossip process. After such a handover a node may pass over any peer's agreement; the code
+ * does so only for a silent one.
  *
  * Mutants:
  *   NO_FENCE      the old primary does not wait for its worker
@@ -47,7 +48,7 @@ bool is_cut, has_failed_over;
 #ifdef NO_AGREEMENT
 #define AGREES(peer) true
 #else
-#define AGREES(peer) VIEW(me, peer).agrees
+#define AGREES(peer) (is_handed[me] || VIEW(me, peer).agrees)
 #endif
 #ifdef NO_STEP_DOWN
 #define IS_FENCED(peer) true

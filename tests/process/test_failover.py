@@ -1,8 +1,10 @@
 """`writers = primary` with real nodes. tests/sim/test_primary.c covers the protocol and its deadlines."""
 import contextlib
 import json
+import os
 import re
 import resource
+import signal
 import threading
 import time
 import urllib.request
@@ -27,6 +29,13 @@ def call(node, *words):
     """On a new connection, since a former primary closes its clients'. Returns an error as its text."""
     with connection(node.port) as link:
         return ask(link, *words)
+
+
+def try_call(node, *words):
+    """Returns None if the node closes the connection."""
+    with contextlib.suppress(redis.ConnectionError):
+        return call(node, *words)
+    return None
 
 
 def ask(link, *words):
@@ -126,6 +135,8 @@ def test_replicas_are_read_only_and_follow_handovers(make_mesh):
     info = call(replica, "INFO", "replication").split()
     assert {"role:slave", "master_link_status:up", f"master_port:{primary.port}", "writers:primary"} <= set(info)
     assert "not valid when server is a replica" in call(replica, "FAILOVER")
+    assert "cluster failover" in call(replica, "REPLICAOF", "NO", "ONE") and call(primary, "REPLICAOF", "NO", "ONE") == "OK"
+    assert "set consistency = causal" in primary.log()
     assert "is not a replica" in call(primary, "FAILOVER", "TO", "127.0.0.1", 1)
     assert "not a member" in primary._admin("cluster failover --to 9")[2]
 
@@ -159,6 +170,90 @@ def test_replicas_are_read_only_and_follow_handovers(make_mesh):
     assert "expired_keys:1" in call(primary, "INFO", "stats") and "expired_keys:0" in call(replica, "INFO", "stats")
 
 
+def failover_state(node):
+    return re.search(r"master_failover_state:(\S+)", call(node, "INFO", "replication"))[1]
+
+
+def test_failover_waits_for_its_target_as_in_redis(make_mesh):
+    mesh = make_mesh([1, 1], writers="primary", worker_stall_ms=600000, cluster_announce_hostname="localhost")
+    old = primary_of(mesh)
+    new = next(node for node in mesh if node is not old)
+    target = ["FAILOVER", "TO", "localhost", new.port]
+    assert call(old, "SET", "n", 0) == "OK" and call(old, "WAIT", 1, 60000) == 1
+    await_event("it lists the replica", lambda: "state=online" in call(old, "INFO", "replication"), every=0.02)
+    worker = new.pid("worker")
+    os.kill(worker, signal.SIGSTOP)
+    try:
+        assert call(old, "INCR", "n") == 1
+        assert call(old, "FAILOVER", "ABORT") == "No failover in progress."
+        assert call(old, *target) == "OK"
+        assert failover_state(old) == "waiting-for-sync" and call(old, "FAILOVER") == "FAILOVER already in progress."
+        with connection(old.port) as link:
+            link.send_command("INCR", "n")
+            assert call(old, "FAILOVER", "ABORT") == "OK"
+            assert link.read_response() == 2
+        await_event("it is aborted", lambda: failover_state(old) == "no-failover", every=0.02)
+
+        assert call(old, *target, "TIMEOUT", 100) == "OK"
+        await_event("it times out", lambda: failover_state(old) == "no-failover", every=0.02)
+        assert call(old, "INCR", "n") == 3
+
+        assert call(old, *target, "TIMEOUT", 100, "FORCE") == "OK"
+        await_event("it steps down", lambda: "has given 256 partitions" in old.log(), every=0.02)
+    finally:
+        os.kill(worker, signal.SIGCONT)
+    await_event("the target is the primary", lambda: primary_of(mesh) is new, every=0.02)
+    await_event("no write is lost", lambda: call(new, "GET", "n") == "3")
+
+
+def begin_slow_lock(node, link, condition):
+    """A script takes the lock, and then runs until the Lua condition holds."""
+    link.send_command("EVAL", f"""local reply = redis.call('SET', KEYS[1], 'script', 'NX')
+                                  redis.log(redis.LOG_WARNING, 'the script has begun')
+                                  local began = os.clock()
+                                  repeat for i = 1, 1e5 do end until {condition}
+                                  return reply""", 1, "lock")
+    await_event("the script runs", lambda: "the script has begun" in node.log(), every=0.02)
+
+
+def test_a_shutdown_waits_for_a_slow_script(make_mesh):
+    mesh = make_mesh([1, 1], writers="primary", shutdown_timeout=60, busy_reply_threshold=600000)
+    old = primary_of(mesh)
+    new = next(node for node in mesh if node is not old)
+    await_event("it has a successor", lambda: call(old, "SET", "k", 1) == "OK" and call(old, "WAIT", 1, 100) == 1)
+    with connection(old.port) as link:
+        begin_slow_lock(old, link, "os.clock() - began > 1.5")
+        assert old.stop() == 0
+        assert link.read_response() == "OK"
+    assert primary_of([new]) is new and call(new, "SET", "lock", "other", "NX") is None
+    assert "could not complete a handover" not in old.log()
+
+
+def test_a_script_that_outlasts_its_primary_is_undone(make_mesh):
+    mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", busy_reply_threshold=600000)
+    old = primary_of(mesh)
+    rest = [node for node in mesh if node is not old]
+    with connection(old.port) as link:
+        begin_slow_lock(old, link, "redis.call('INFO', 'commandstats'):find('cmdstat_echo')")
+        mesh.partition([old], rest)
+        assert call(primary_of(rest), "SET", "lock", "other", "NX") == "OK"
+        await_event("it has lost its lease", lambda: "refusing writes" in old.log(), every=0.02)
+        await_event("the script is told to end", lambda: try_call(old, "ECHO", "end") == "end")
+        with pytest.raises((redis.ReadOnlyError, redis.ConnectionError)):
+            link.read_response()
+    await_event("it has left nothing", lambda: try_call(old, "EXISTS", "lock") == 0)
+
+
+def test_a_causal_failover_keeps_a_transaction_whole(make_mesh):
+    mesh = make_mesh([2, 2, 2], writers="primary", consistency="causal")
+    old = primary_of(mesh)
+    keys = [f"k{i}" for i in range(8)] + ["payload"]
+    assert call(old, "MSET", *(word for key in keys for word in (key, "x" * (8 << 20 if key == "payload" else 1)))) == "OK"
+    old.crash()
+    assert call(primary_of([node for node in mesh if node is not old]), "EXISTS", *keys) in (0, len(keys))
+    assert "set consistency = causal" not in old.log()
+
+
 def test_failover_and_quorum(make_mesh):
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", start=False)
     for node in mesh:
@@ -189,6 +284,29 @@ def test_failover_and_quorum(make_mesh):
     assert call(old, "INCR", "n") == "READONLY"
     old.ctl("cluster", "failover", "--force")
     assert call(old, "INCR", "n") == 102 + 10 * unsent
+
+
+def test_health_reports_that_primary_port_cannot_reach_the_primary(make_mesh):
+    mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", start=False)
+    for node in mesh:
+        node.settings["primary_port"] = harness.free_port()
+    primary = primary_of(mesh.start())
+    far, between = (node for node in mesh if node is not primary)
+    mesh.partition([primary, between], [between, far])
+    await_event("health says so", lambda: "only other nodes reach the primary" in far._admin("health")[1], every=0.05)
+    mesh.heal()
+    await_event("it is healthy again", lambda: far._admin("health")[0] == 0, every=0.05)
+
+
+def test_a_former_primary_gives_a_load_balancer_time(make_mesh):
+    mesh = make_mesh([1, 1], writers="primary", start=False)
+    for node in mesh:
+        node.settings["admin_port"] = harness.free_port()
+    old = primary_of(mesh.start())
+    began = time.monotonic()
+    fail_over(old)
+    await_event("it refuses writes", lambda: try_call(old, "SET", "k", 1) == "READONLY")
+    assert time.monotonic() - began > 0.9
 
 
 def test_a_primary_whose_disk_fails_is_replaced(make_mesh):
@@ -266,7 +384,7 @@ def test_a_node_without_partitions_is_listed_as_a_replica(make_mesh):
     assert f" myself,slave {name} " in line and line in call(b, "CLUSTER", "NODES")
     ((*_, nodes),) = call(b, "CLUSTER", "SHARDS")
     assert [node[node.index("role") + 1] for node in nodes] == ["master", "replica"]
-    a.ctl("cluster", "rebalance", "--reset")
+    assert re.search(r"1 +256 +\d+\n +2 +0 +(\d+)\n\1 partitions get another primary", a.ctl("cluster", "rebalance", "--reset"))
     await_spread(mesh)
 
 

@@ -187,6 +187,88 @@ static void shut_down_and_return(void)
 	finish(0);
 }
 
+static void hand_over_beside_a_frozen_member(void)
+{
+	start_with_a(3);
+	c->resume_us = sim.now_us + 5 * SECOND;
+	ck_assert_int_eq(membership_command(a, "failover", 0), MESH_PENDING);
+	ck_assert_uint_lt(write_for(500 * MS, MS), 130 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	(void)write_for(5 * SECOND, 50 * MS);
+	finish(0);
+}
+
+/* The preferred successor freezes, or dies, after the last write. */
+static void shut_down_without_b(bool is_frozen)
+{
+	start_with_a(3);
+	b->resume_us = sim.now_us + (is_frozen ? 5 * SECOND : 20 * MS);
+	(void)workload_increment(a, 0);
+	primaries.host[0].is_stopping = true;
+	sim_run(10 * MS);
+	if (!is_frozen)
+		node_kill_gossip(b, 5 * SECOND);
+	ck_assert_uint_lt(write_for(SECOND, 10 * MS), 700 * MS);
+	ck_assert_ptr_eq(primary_of(0), c);
+	(void)write_for(5 * SECOND, 50 * MS);
+	finish(0);
+}
+
+static void replace_a_frozen_successor(void)
+{
+	shut_down_without_b(true);
+}
+
+static void replace_a_dead_successor(void)
+{
+	shut_down_without_b(false);
+}
+
+static void wait_for_a_disk_at_shutdown(void)
+{
+	start_with_a(3);
+	a->fsyncs_always = true;
+	node_configure(a);
+	(void)workload_increment(a, 0);
+	a->fsync_us = sim.now_us + 3 * SECOND;
+	primaries.host[0] =
+		(struct mesh_host){ .is_stopping = true, .stop_by_us = sim.now_us + 10 * SECOND };
+	(void)write_for(5 * SECOND, 50 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(0);
+}
+
+/* FAILOVER, while node 2 cannot merge the last write for 4 s. */
+static void fail_over_to_a_lagging_node(uint64_t timeout_ms, bool is_forced)
+{
+	start_with_a(3);
+	struct worker *w = node_worker(b, sim.tag[0].partition);
+	w->pressure = REFUSAL_MEMORY;
+	w->pressure_until_us = sim.now_us + 4 * SECOND;
+	(void)workload_increment(a, 0);
+	mesh_begin_failover(a->mesh, b->id, timeout_ms, is_forced);
+	sim_run(1900 * MS);
+	ck_assert_ptr_null(primary_of(0));
+}
+
+static void wait_as_failover_says(void)
+{
+	fail_over_to_a_lagging_node(UINT64_MAX, false);
+	(void)write_for(4 * SECOND, 50 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(0);
+
+	fail_over_to_a_lagging_node(2000, false);
+	sim_run(200 * MS);
+	ck_assert_ptr_eq(primary_of(0), a);
+	finish(0);
+
+	fail_over_to_a_lagging_node(2000, true);
+	(void)write_for(4 * SECOND, 50 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	finish(1);
+}
+
 static void leave_as_primary(void)
 {
 	start_with_a(3);
@@ -509,6 +591,11 @@ static void (*const cases[])(void) = {
 	wait_for_an_upgrade,
 	join_after_running_alone,
 	outrun_a_slow_disk,
+	hand_over_beside_a_frozen_member,
+	replace_a_frozen_successor,
+	replace_a_dead_successor,
+	wait_for_a_disk_at_shutdown,
+	wait_as_failover_says,
 };
 
 START_TEST(test_primary_cases)

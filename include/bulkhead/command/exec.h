@@ -103,7 +103,8 @@ struct exec_host {
 			     size_t len);
 	/* Shows that it is alive, and tells everybody once it is slow. True: it shall be killed. */
 	bool (*script_look)(void *arg);
-	void (*script_end)(void *arg);
+	/* Returns NULL, or the error for which its writes must be undone. */
+	const char *(*script_end)(void *arg, bool has_written);
 	/* Replies to a script's INFO or LASTSAVE. */
 	void (*report)(void *arg, struct exec *x);
 };

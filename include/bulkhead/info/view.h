@@ -30,4 +30,14 @@ static inline const struct mesh_routes *node_view_roles(const struct node_view *
 	return has_roles ? node->routes : NULL;
 }
 
+/* Under `writers = primary`: returns true from the reply to FAILOVER until its handover ends. */
+static inline bool routes_show_failover(const struct mesh_routes *routes,
+					const struct proxypage *const *proxies, unsigned count)
+{
+	uint64_t orders = 0; /* differs until gossip has seen them all */
+	for (unsigned i = 0; i < count; i++)
+		orders += proxies[i]->failover_order;
+	return orders != routes->failover_orders || routes->handover == HANDOVER_REQUESTED;
+}
+
 #endif

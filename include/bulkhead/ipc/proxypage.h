@@ -95,6 +95,13 @@ struct error_counter {
 /* The limit of the node that this process belongs to, set once; before: BAKERY_TICKET_MAX. */
 extern const _Atomic uint64_t *bakery_limit;
 
+enum failover_order {
+	ORDER_SENTINEL_FAILOVER,
+	ORDER_FAILOVER,
+	ORDER_FAILOVER_FORCE,
+	ORDER_FAILOVER_ABORT,
+};
+
 struct proxypage {
 	uint64_t magic;
 	uint32_t abi;
@@ -136,8 +143,9 @@ struct proxypage {
 	/* For gossip, under `writers = primary`. */
 	_Atomic uint64_t routes_drained; /* mesh/routes.h */
 	_Atomic uint64_t alive_ms;       /* monotonic; stored several times a second */
-	/* FAILOVER: a count << 16, plus the successor's node id or 0. */
-	_Atomic uint64_t failover_request;
+	/* The latest order: a count << 32 | enum failover_order << 16 | the successor's id or 0. */
+	_Atomic uint64_t failover_order;
+	_Atomic uint64_t failover_timeout_ms; /* stored before it */
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

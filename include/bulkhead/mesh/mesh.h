@@ -131,12 +131,18 @@ struct mesh_host {
 	bool is_stopping;   /* the node is shutting down */
 	bool is_restarting; /* this gossip process is about to be replaced */
 	bool has_no_proxy;
+	uint64_t stop_by_us;      /* when shutdown-timeout ends */
+	uint64_t failover_orders; /* passed on in the routes */
 	/* The mesh_routes_version() under which every proxy has drained (routes.h), or 0. */
 	uint64_t drained_version;
 };
 
 /* Before a step. */
 void mesh_set_host(struct mesh *m, const struct mesh_host *host);
+/* FAILOVER: hands over to that node, or with 0 to the best. After the timeout this node stays
+ * primary, unless `is_forced`. Ignored while another request is served. */
+void mesh_begin_failover(struct mesh *m, unsigned to, uint64_t timeout_ms, bool is_forced);
+void mesh_abort_failover(struct mesh *m);
 /* Returns the mono_us until which the workers may write the routes' `writable` partitions. It is
  * at most half a second ahead, and 0 while there are no routes. */
 uint64_t mesh_lease_us(const struct mesh *m);

@@ -48,6 +48,12 @@ static inline const char *reason_text(enum primary_reason reason)
 	return reason < REASON__COUNT ? texts[reason] : "unknown";
 }
 
+enum handover_kind {
+	NO_HANDOVER,
+	HANDOVER_AUTOMATIC,
+	HANDOVER_REQUESTED, /* by an operator; it may still wait for its turn */
+};
+
 /* The primary of one partition. The higher epoch wins, then the higher node id. */
 struct primary_row {
 	uint64_t epoch;    /* 0: there has been none, or the node is alone; never sent or saved */

@@ -42,7 +42,9 @@ struct mesh_routes {
 	/* Proxies must hold new commands, and store the version of these routes in their
 	 * `routes_drained` once the shards have answered all earlier ones. */
 	uint32_t is_draining;
-	struct partset writable;             /* by this node's workers, while the lease lasts */
+	uint32_t handover;        /* enum handover_kind, with this node as the old primary */
+	uint64_t failover_orders; /* the sum of the proxies' `failover_order`, as last seen */
+	struct partset writable;  /* by this node's workers, while the lease lasts */
 	uint64_t arena_epoch[BH_SHARDS_MAX]; /* a shard that has another one must not write */
 	uint64_t epoch[BH_PARTITIONS];
 };

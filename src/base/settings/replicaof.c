@@ -35,7 +35,7 @@ bool settings_check_replicaof(const struct settings *s, char *reason)
 	return s->node_id == 0 ||
 	       settings_refuse(
 		       reason,
-		       "a member of a cluster (node-id) cannot be a replica: its peers accept "
-		       "writes, and a full sync would erase their data too. Follow the master "
+		       "a member of a cluster (node-id) cannot be a replica of another server: "
+		       "a full sync would erase its peers' data too. Follow the master "
 		       "with a standalone node, cut over, then give that node a node-id");
 }

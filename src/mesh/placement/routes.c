@@ -142,6 +142,8 @@ static void follow_rows(const struct mesh *m, struct mesh_routes *routes)
 	routes->has_primary = true;
 	routes->has_quorum = !pr->stance.has_resigned;
 	routes->is_draining = pr->switching_us != 0 || pr->handover.stage == HANDOVER_DRAINING;
+	routes->handover = pr->handover_kind;
+	routes->failover_orders = pr->host.failover_orders;
 	routes->writable = pr->writable;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		routes->arena_epoch[i] = m->channel[i].arena_epoch;

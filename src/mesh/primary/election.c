@@ -5,6 +5,9 @@
  * once every peer that it hears has announced the same row and has stopped writing, and all that
  * those peers have reported has arrived. A peer's report precedes its announcement.
  *
+ * A row that a handover gave to this process needs no agreement from a silent peer: its predecessor
+ * was the only writer, and a rival needs this node's agreement. So a frozen member delays nothing.
+ *
  * Invariant: an active partition has a row that names this gossip process.
  */
 #include "primary/election.h"
@@ -22,6 +25,7 @@ enum {
 	WAL_PATIENCE_US = 1000 * 1000,
 	SHARD_PATIENCE_US = 3000 * 1000, /* far more than a worker takes to restart */
 	LAG_MAX_US = 1000 * 1000,
+	FROZEN_US = TICK_US + TICK_US / 2, /* a report has not come */
 };
 
 static const char *find_sickness(struct mesh *m)
@@ -89,16 +93,22 @@ bool election_is_ready(const struct mesh *m, unsigned p, unsigned node_id)
 	return quorum_is_informed_by(m, l) && partset_has(&l->primary.stance.ready, p);
 }
 
-unsigned election_best_peer(const struct mesh *m, unsigned p)
+unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t silence_us)
 {
 	unsigned best = 0;
 	for (unsigned i = 0; i < m->links; i++) {
 		unsigned id = m->link[i]->peer->node_id;
 		if (election_is_ready(m, p, id) &&
+		    elapsed_us(m, m->link[i]->stream->received_us) < silence_us &&
 		    (best == 0 || election_priority(m, p, id) > election_priority(m, p, best)))
 			best = id;
 	}
 	return best;
+}
+
+unsigned election_best_peer(const struct mesh *m, unsigned p)
+{
+	return election_best_peer_within(m, p, PEER_DOWN_US);
 }
 
 /* ---- vacant partitions ---- */
@@ -164,7 +174,10 @@ static void claim(struct mesh *m, unsigned p)
 static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct link_primary *theirs = &l->primary;
-	bool agrees = theirs->has_arrived && theirs->rank[p] == row_rank(row_of(m, p)) &&
+	const struct primary_row *row = row_of(m, p);
+	bool is_excused = reason_is_handover(row->reason) && row->instance == m->self.instance &&
+			  elapsed_us(m, l->stream->received_us) > FROZEN_US;
+	bool agrees = theirs->has_arrived && (is_excused || theirs->rank[p] == row_rank(row)) &&
 		      !partset_has(&theirs->stance.writing, p);
 	if (!agrees && !FAULT_BREAKS("primary.agreement"))
 		return false;

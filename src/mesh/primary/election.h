@@ -11,6 +11,8 @@ uint32_t election_priority(const struct mesh *m, unsigned p, unsigned node_id);
 bool election_is_ready(const struct mesh *m, unsigned p, unsigned node_id);
 /* Returns the best peer that is ready to lead the partition, or 0. */
 unsigned election_best_peer(const struct mesh *m, unsigned p);
+/* The same among the peers that have been silent for less than that. */
+unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t silence_us);
 /* Returns a peer whose agreement or writes this node needs before it leads, or NULL. */
 const struct peer_link *election_awaited(const struct mesh *m, unsigned p);
 /* Claims the vacant partitions for which this node is the best, and activates its rows. */

@@ -6,8 +6,9 @@
  *   3. Each successor acknowledges the vectors of that answer.
  *   4. The rows name the successors.
  *
- * Nothing has left the node before step 4, so after HANDOVER_US it can simply go on as primary. A
- * node that is sick or stopping takes step 4 anyway, which is a failover.
+ * Nothing has left the node before step 4, so until then it can choose another successor, and at
+ * the deadline it can simply go on as primary. A node that is sick or stopping takes step 4 anyway,
+ * and so does FAILOVER FORCE. That is a failover.
  *
  * Invariant: a row with the reason of a handover names a node that has all earlier writes.
  */
@@ -15,6 +16,7 @@
 
 #include "placement/ownership.h"
 #include "primary/election.h"
+#include "primary/quorum.h"
 #include "primary/rows.h"
 #include "state/lookup.h"
 #include "util/events.h"
@@ -24,14 +26,13 @@ enum {
 	SETTLED_US = 1000 * 1000, /* age of a link or a process that may get or lose partitions */
 	PAUSE_US = 200 * 1000,    /* between two handovers */
 	FAILED_PAUSE_US = 5000 * 1000,
+	PROMPT_US = 500 * 1000, /* more than the time between two reports */
 };
 
 void handover_request(struct mesh *m, const struct handover_request *request)
 {
 	struct handover *h = &m->primary.handover;
-	bool is_busy = h->request.number != 0 ||
-		       (h->stage != HANDOVER_NONE && h->reason == REASON_COMMAND);
-	if (is_busy || (request->from != 0 && request->from != m->self.node_id))
+	if (h->request.number != 0 || (request->from != 0 && request->from != m->self.node_id))
 		return;
 	h->request = *request;
 	h->requested_us = m->now.mono_us;
@@ -49,16 +50,32 @@ bool handover_is_possible(const struct mesh *m)
 
 /* ---- what to hand over: each function returns a partition's successor, or 0 ---- */
 
+/* A peer that has just frozen still looks ready. */
+static unsigned best_successor(const struct mesh *m, unsigned p)
+{
+	const unsigned prompt = election_best_peer_within(m, p, PROMPT_US);
+	return prompt != 0 ? prompt : election_best_peer(m, p);
+}
+
 static unsigned for_shutdown(const struct mesh *m, unsigned p)
 {
-	return m->primary.host.is_stopping ? election_best_peer(m, p) : 0;
+	return m->primary.host.is_stopping ? best_successor(m, p) : 0;
 }
 
 static unsigned for_sickness(const struct mesh *m, unsigned p)
 {
 	bool lacks_copy = !partset_has(&m->ownership.serves, p) &&
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
-	return m->primary.sickness != NULL || lacks_copy ? election_best_peer(m, p) : 0;
+	return m->primary.sickness != NULL || lacks_copy ? best_successor(m, p) : 0;
+}
+
+/* FAILOVER also waits for a node that has yet to catch up. */
+static bool suits_request(const struct mesh *m, unsigned p, unsigned node_id)
+{
+	const struct peer_link *l = link_of_node(m, node_id);
+	if (m->primary.handover.request.until_us == 0)
+		return election_is_ready(m, p, node_id);
+	return quorum_is_informed_by(m, l) && partset_has(&l->ownership.serves, p);
 }
 
 static unsigned for_request(const struct mesh *m, unsigned p)
@@ -66,14 +83,19 @@ static unsigned for_request(const struct mesh *m, unsigned p)
 	const struct handover_request *request = &m->primary.handover.request;
 	if (request->number == 0)
 		return 0;
-	if (request->to == 0)
-		return election_best_peer(m, p);
-	return election_is_ready(m, p, request->to) ? request->to : 0;
+	if (request->to != 0)
+		return suits_request(m, p, request->to) ? request->to : 0;
+	unsigned best = best_successor(m, p);
+	for (unsigned i = 0; i < m->links && best == 0; i++) {
+		if (suits_request(m, p, m->link[i]->peer->node_id))
+			best = m->link[i]->peer->node_id;
+	}
+	return best;
 }
 
 static unsigned better_peer(const struct mesh *m, unsigned p)
 {
-	unsigned best = election_best_peer(m, p);
+	unsigned best = election_best_peer_within(m, p, PROMPT_US);
 	if (best == 0 || election_priority(m, p, best) < election_priority(m, p, m->self.node_id))
 		return 0;
 	return best;
@@ -140,13 +162,12 @@ static void begin(struct mesh *m)
 		cause++;
 	if (cause == end)
 		return;
-	if (cause->reason == REASON_COMMAND)
-		h->request.number = 0;
 	if (cause->reason == REASON_SICK)
 		events_log(m, true, "this node gives up being primary: %s",
 			   pr->sickness != NULL ? pr->sickness : "it has not caught up");
 	h->stage = HANDOVER_DRAINING;
 	h->reason = cause->reason;
+	h->choose = cause->successor;
 	h->began_us = m->now.mono_us;
 	m->routing.is_current = false;
 	wake_in(m, BATCH_US);
@@ -185,6 +206,8 @@ static bool is_delivered(const struct mesh *m, unsigned p)
 static void end(struct mesh *m, uint64_t pause_us)
 {
 	struct primary *pr = &m->primary;
+	if (pr->handover.reason == REASON_COMMAND)
+		pr->handover.request.number = 0;
 	pr->handover.stage = HANDOVER_NONE;
 	pr->handover.partitions = (struct partset){ 0 };
 	pr->handover.retry_us = m->now.mono_us + pause_us;
@@ -193,13 +216,20 @@ static void end(struct mesh *m, uint64_t pause_us)
 	m->routing.is_current = false;
 }
 
+static bool has_successor(const struct mesh *m, unsigned p)
+{
+	const struct handover *h = &m->primary.handover;
+	return h->reason == REASON_COMMAND ? suits_request(m, p, h->successor[p])
+					   : election_is_ready(m, p, h->successor[p]);
+}
+
 static void complete(struct mesh *m, bool is_safe)
 {
 	struct primary *pr = &m->primary;
 	struct handover *h = &pr->handover;
 	unsigned count = 0;
 	PARTSET_EACH (p, &h->partitions) {
-		if (!election_is_ready(m, p, h->successor[p]))
+		if (!has_successor(m, p))
 			continue;
 		bool is_handover = is_safe && partset_has(&pr->active, p);
 		rows_appoint(m, p, h->successor[p], is_handover ? h->reason : REASON_UNFINISHED);
@@ -226,6 +256,37 @@ static void give_up(struct mesh *m, unsigned p)
 	end(m, FAILED_PAUSE_US);
 }
 
+/* A shutdown waits for a slow command or a lagging successor for as long as it may. */
+static bool is_overdue(const struct mesh *m)
+{
+	const struct primary *pr = &m->primary;
+	const struct handover *h = &pr->handover;
+	const bool is_healthy = pr->sickness == NULL;
+	if (h->reason == REASON_COMMAND && h->request.until_us != 0 && is_healthy &&
+	    !pr->host.is_stopping)
+		return m->now.mono_us >= h->request.until_us;
+	if (h->reason == REASON_SHUTDOWN && is_healthy && m->now.mono_us < pr->host.stop_by_us)
+		return false;
+	return elapsed_us(m, h->began_us) >= HANDOVER_US;
+}
+
+static bool must_complete(const struct mesh *m)
+{
+	const struct handover *h = &m->primary.handover;
+	return is_urgent(h->reason) || (h->reason == REASON_COMMAND && h->request.is_forced &&
+					m->now.mono_us >= h->request.until_us);
+}
+
+static void review_successors(struct mesh *m)
+{
+	struct handover *h = &m->primary.handover;
+	PARTSET_EACH (p, &h->partitions) {
+		const unsigned best = h->choose(m, p);
+		if (best != 0)
+			h->successor[p] = (uint16_t)best;
+	}
+}
+
 void handover_step(struct mesh *m)
 {
 	struct handover *h = &m->primary.handover;
@@ -239,14 +300,45 @@ void handover_step(struct mesh *m)
 		rows_revoke(m, &h->partitions);
 		m->routing.is_current = false;
 	}
+	review_successors(m);
 	unsigned p = partset_next(&h->partitions, 0);
-	bool is_late = elapsed_us(m, h->began_us) >= HANDOVER_US;
-	while (p < BH_PARTITIONS && !is_late && is_delivered(m, p))
+	while (p < BH_PARTITIONS && is_delivered(m, p))
 		p = partset_next(&h->partitions, p + 1);
 	if (p == BH_PARTITIONS)
 		complete(m, true);
-	else if (is_late && is_urgent(h->reason))
+	else if (is_overdue(m) && must_complete(m))
 		complete(m, false);
-	else if (is_late || !election_is_ready(m, p, h->successor[p]))
+	else if (is_overdue(m) || !has_successor(m, p))
 		give_up(m, p);
+}
+
+enum handover_kind handover_kind(const struct mesh *m)
+{
+	const struct handover *h = &m->primary.handover;
+	if (h->request.number != 0 && !partset_is_empty(&m->primary.named))
+		return HANDOVER_REQUESTED;
+	return h->stage != HANDOVER_NONE ? HANDOVER_AUTOMATIC : NO_HANDOVER;
+}
+
+/* ---- FAILOVER ---- */
+
+void mesh_begin_failover(struct mesh *m, unsigned to, uint64_t timeout_ms, bool is_forced)
+{
+	const uint64_t timeout_us = min_u64(timeout_ms, UINT64_MAX / 2000) * 1000;
+	handover_request(m, &(struct handover_request){ .number = 1,
+							.to = to,
+							.until_us = m->now.mono_us + timeout_us,
+							.is_forced = is_forced });
+}
+
+void mesh_abort_failover(struct mesh *m)
+{
+	struct handover *h = &m->primary.handover;
+	if (h->stage != HANDOVER_NONE && h->reason == REASON_COMMAND) {
+		events_log(m, false,
+			   "FAILOVER ABORT has ended the handover; this node stays primary");
+		end(m, PAUSE_US);
+	}
+	h->request.number = 0;
+	m->primary.is_due = true;
 }

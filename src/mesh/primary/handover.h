@@ -10,5 +10,6 @@ bool handover_is_possible(const struct mesh *m);
 /* Returns true once the proxies have finished all that they sent under the earlier routes. */
 bool handover_is_drained(struct mesh *m);
 void handover_step(struct mesh *m);
+enum handover_kind handover_kind(const struct mesh *m);
 
 #endif

@@ -60,6 +60,10 @@ void mesh_set_host(struct mesh *m, const struct mesh_host *host)
 	struct primary *pr = &m->primary;
 	pr->is_due |= host->is_stopping != pr->host.is_stopping ||
 		      host->is_restarting != pr->host.is_restarting;
+	if (host->failover_orders != pr->host.failover_orders) {
+		pr->is_due = true;
+		m->routing.is_current = false;
+	}
 	pr->host = *host;
 }
 
@@ -118,6 +122,8 @@ static void lead(struct mesh *m)
 		handover_step(m);
 	}
 	rows_confirm_fence(m);
+	m->routing.is_current &= pr->handover_kind == handover_kind(m);
+	pr->handover_kind = handover_kind(m);
 	pr->stance.writing = pr->writable;
 	partset_join(&pr->stance.writing, &pr->unfenced);
 	pr->stance.is_restarting = pr->host.is_restarting;

@@ -8,7 +8,8 @@
 
 #include "state/lookup.h"
 
-/* A worker in a long script cannot answer, and must not hold up a failover. */
+/* A worker in a long script cannot answer, and must not hold up a failover. A handover has a
+ * deadline of its own. */
 enum { FENCE_US = HANDOVER_US };
 
 void rows_revoke(struct mesh *m, const struct partset *partitions)
@@ -32,7 +33,8 @@ void rows_confirm_fence(struct mesh *m)
 	PARTSET_EACH (p, &pr->unfenced) {
 		struct worker_channel *channel = m->partition[p].channel;
 		if ((channel->is_ready && channel->answered_us > pr->revoked_us) ||
-		    elapsed_us(m, pr->revoked_us) > FENCE_US) {
+		    (elapsed_us(m, pr->revoked_us) > FENCE_US &&
+		     !partset_has(&pr->handover.partitions, p))) {
 			partset_remove(&pr->unfenced, p);
 		} else if (channel->polled_us <= pr->revoked_us || !channel->is_polling) {
 			channel->wants_poll = true;

@@ -28,6 +28,9 @@ enum {
 struct handover_request {
 	uint64_t number; /* 0: none */
 	unsigned from, to;
+	/* Of FAILOVER, and never sent. */
+	uint64_t until_us; /* 0: it may take HANDOVER_US */
+	bool is_forced;    /* at that time, the successor is named anyway */
 };
 
 /* What a node announces in PEER_PRIMARY, apart from the mode and the rows. */
@@ -63,6 +66,7 @@ struct handover {
 	struct partset partitions;
 	uint16_t successor[BH_PARTITIONS];
 	enum primary_reason reason;
+	unsigned (*choose)(const struct mesh *m, unsigned p); /* the best successor now, or 0 */
 	uint64_t began_us;
 	uint64_t retry_us; /* none begins earlier, unless it is requested */
 	struct handover_request request;
@@ -88,6 +92,7 @@ struct primary {
 	struct partset vacant;   /* they have no primary, or it has failed */
 	uint64_t revoked_us;
 	struct handover handover;
+	enum handover_kind handover_kind; /* as in the routes */
 
 	unsigned heard; /* members that count for the quorum, with this node */
 	bool has_quorum, is_forced;

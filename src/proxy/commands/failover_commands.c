@@ -2,7 +2,9 @@
 #include "commands/failover_commands.h"
 
 #include <string.h>
+#include <strings.h>
 
+#include "bulkhead/info/view.h"
 #include "bulkhead/resp/writer.h"
 #include "commands/commands.h"
 #include "redirect/primary.h"
@@ -81,6 +83,18 @@ static const char *parse(uint32_t argc, const struct arg *argv, struct order *o)
 	return NULL;
 }
 
+static bool is_name(const struct arg *given, const char *name)
+{
+	return given->len > 0 && given->len == strlen(name) &&
+	       strncasecmp((const char *)given->ptr, name, given->len) == 0;
+}
+
+static bool has_address(const struct mesh_endpoint *e, const struct order *o)
+{
+	return (is_name(o->host, e->host) || is_name(o->host, e->hostname)) && o->port != 0 &&
+	       (o->port == e->port || o->port == e->tls_port);
+}
+
 /* Returns the id of the first replica that is up and fits the order, or 0. */
 static unsigned find_replica(const struct client *c, const struct order *o)
 {
@@ -88,8 +102,7 @@ static unsigned find_replica(const struct client *c, const struct order *o)
 	const struct caller caller = redirect_caller(c);
 	for (unsigned node = 1; node < t->routes.node_count; node++) {
 		const struct mesh_endpoint e = topology_endpoint(t, node, &caller);
-		bool fits = o->host == NULL || (arg_is(o->host, e.host) &&
-						(o->port == e.port || o->port == e.tls_port));
+		bool fits = o->host == NULL || has_address(&e, o);
 		if (fits && !partset_is_empty(&t->routes.node[node].serves))
 			return t->routes.node[node].node_id;
 	}
@@ -102,8 +115,12 @@ static const char *refusal(const struct client *c, const struct order *o)
 	if (settings_is_cluster(&proxy.settings))
 		return "ERR FAILOVER not allowed in cluster mode; "
 		       "use 'bulkheadctl cluster failover'";
-	if (o->aborts) /* a handover ends by itself within a second */
-		return "ERR No failover in progress.";
+	const bool is_in_progress =
+		routes != NULL && routes_show_failover(routes, proxy.pages, proxy.page_count);
+	if (o->aborts)
+		return is_in_progress ? NULL : "ERR No failover in progress.";
+	if (is_in_progress)
+		return "ERR FAILOVER already in progress.";
 	if (routes == NULL)
 		return proxy.gossip != NULL ? "ERR FAILOVER requires writers = primary."
 					    : "ERR FAILOVER requires connected replicas.";
@@ -128,6 +145,11 @@ void proxy_failover(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, error);
 		return;
 	}
-	primary_request_failover(o.host ? find_replica(c, &o) : 0);
+	if (o.aborts)
+		primary_order(ORDER_FAILOVER_ABORT, 0, 0);
+	else
+		primary_order(o.is_forced ? ORDER_FAILOVER_FORCE : ORDER_FAILOVER,
+			      o.host ? find_replica(c, &o) : 0,
+			      o.timeout_ms != 0 ? (uint64_t)o.timeout_ms : UINT64_MAX);
 	reply_ok(c);
 }

@@ -8,6 +8,7 @@
 #include "bulkhead/resp/writer.h"
 #include "commands/commands.h"
 #include "control/relay.h"
+#include "redirect/primary.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "session/replicaof.h"
@@ -84,7 +85,10 @@ void proxy_replicaof(struct client *c, uint32_t argc, const struct arg *argv)
 
 	(void)argc;
 	next.replicaof[0] = '\0';
-	if (is_no_one || set_master(c, &argv[1], &argv[2], &next)) {
+	if (is_no_one && primary_roles() != NULL && primary_roles()->primary[0] != 0) {
+		client_error(c, "ERR the cluster chooses its primary; to make it this node, run "
+				"'bulkheadctl cluster failover --to ID'");
+	} else if (is_no_one || set_master(c, &argv[1], &argv[2], &next)) {
 		settings_encode_changes(&proxy.settings, &next, &change);
 		if (change.len > 0) {
 			relay_request(c, CONTROL_SETTINGS_SET, change.data, change.len);

@@ -10,8 +10,11 @@
 #include "routing/shards.h"
 #include "session/loader.h"
 
-/* Longer than a failover after silence. */
-enum { PATIENCE_MS = 3000, ALIVE_EVERY_MS = 500 };
+enum {
+	PATIENCE_MS = 3000, /* longer than a failover after silence */
+	BALANCER_MS = 1000, /* for a load balancer to notice that /primary has changed */
+	ALIVE_EVERY_MS = 500,
+};
 
 static struct {
 	uint64_t version; /* of the routes */
@@ -20,6 +23,8 @@ static struct {
 	struct partset awaited;
 	uint64_t awaited_since_ms;
 	bool was_writer; /* since clients were last disconnected */
+	bool has_led;    /* it has been the primary, not just one of many writers */
+	uint64_t balancer_until_ms;
 } state;
 
 const struct mesh_routes *primary_roles(void)
@@ -30,9 +35,11 @@ const struct mesh_routes *primary_roles(void)
 	return routes->has_primary ? routes : NULL;
 }
 
-void primary_request_failover(unsigned node_id)
+void primary_order(enum failover_order order, unsigned node_id, uint64_t timeout_ms)
 {
-	proxy.page->failover_request = ((proxy.page->failover_request >> 16) + 1) << 16 | node_id;
+	const uint64_t count = (proxy.page->failover_order >> 32) + 1;
+	proxy.page->failover_timeout_ms = timeout_ms;
+	proxy.page->failover_order = count << 32 | (uint64_t)order << 16 | node_id;
 }
 
 static void find_awaited(const struct topology *t)
@@ -68,8 +75,11 @@ static void review_role(const struct topology *t)
 	const struct route_node *primary = routes_sole_primary(&t->routes);
 	if (!t->routes.has_primary || primary == t->routes.node) {
 		state.was_writer = true;
+		state.has_led = t->routes.has_primary;
 	} else if (state.was_writer && (primary != NULL || !t->routes.has_quorum)) {
 		state.was_writer = false;
+		if (primary != NULL && state.has_led && proxy.settings.admin_port != 0)
+			state.balancer_until_ms = proxy.mono_ms + BALANCER_MS;
 		disconnect_clients();
 	}
 }
@@ -112,6 +122,8 @@ static bool uses_shards(const struct command *cmd)
 
 static bool is_patient(const struct topology *t)
 {
+	if (t->routes.handover != NO_HANDOVER && state.has_lease)
+		return true;
 	return t->routes.has_quorum && proxy.mono_ms - state.awaited_since_ms < PATIENCE_MS;
 }
 
@@ -128,6 +140,10 @@ static bool replica_holds(const struct client *c, const struct command *cmd, uin
 	bool may_write = is_write || scripts_may_write(cmd, argc, argv) ||
 			 (is_exec && transaction_kind(c)->id == COMMAND_shard_exec);
 	if (may_write && is_awaited && is_patient(t))
+		return true;
+	/* A balancer still sends clients here. It is about to close their connections, and they
+	 * repeat a command that has no reply, but not one that got READONLY. */
+	if (may_write && proxy.mono_ms < state.balancer_until_ms)
 		return true;
 	*ret_error = is_write ? ERR_READ_ONLY_REPLICA : NULL;
 	return false;

@@ -17,7 +17,7 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 
 /* Returns the routes if the node is the primary or a replica of all keys, and else NULL. */
 const struct mesh_routes *primary_roles(void);
-/* Asks gossip for a handover to that node, or with 0 to the best one. */
-void primary_request_failover(unsigned node_id);
+/* Passes an order to gossip. The successor is that node, or with 0 the best one. */
+void primary_order(enum failover_order order, unsigned node_id, uint64_t timeout_ms);
 
 #endif

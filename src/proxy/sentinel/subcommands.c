@@ -123,14 +123,14 @@ static void run_failover(struct client *c, const struct topology *t)
 		client_error(c, denial);
 	} else if (!has_quorum(t)) {
 		client_error(c, ERR_NO_QUORUM);
-	} else if (was_asked || t->routes.is_draining || view_master(t) == ROUTE_NONE) {
+	} else if (was_asked || t->routes.handover != NO_HANDOVER || view_master(t) == ROUTE_NONE) {
 		client_error(c, "INPROG Failover already in progress");
 	} else if (!has_successor(t)) {
 		client_error(c, "NOGOODSLAVE No suitable replica to promote");
 	} else {
 		asked_ms = proxy.mono_ms;
 		asked_epoch = t->routes.epoch[0];
-		primary_request_failover(0);
+		primary_order(ORDER_SENTINEL_FAILOVER, 0, 0);
 		reply_ok(c);
 	}
 }

@@ -79,8 +79,12 @@ static void text_placement(const struct mesh_placement_status *p, struct buf *ou
 
 static void text_protocol(const struct mesh_status *mesh, struct buf *out)
 {
-	const char *lead = "; the next begins once these are upgraded and connected:";
+	const char *lead = "; the next begins once these are connected:";
 
+	for (unsigned i = 0; i < mesh->peer_count; i++) {
+		if (mesh->peer[i].protocol_max != 0 && mesh->peer[i].protocol_max <= mesh->protocol)
+			lead = "; the next begins once these are upgraded and connected:";
+	}
 	buf_printf(out, "peer protocol: version %u", mesh->protocol);
 	for (unsigned i = 0; i < mesh->peer_count && mesh->protocol < mesh->protocol_max; i++) {
 		const struct mesh_peer_status *peer = &mesh->peer[i];

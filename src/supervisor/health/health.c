@@ -298,6 +298,18 @@ static void check_mesh(const struct mesh_status *mesh, struct health *h)
 		    "an audit found keys that differ between nodes");
 }
 
+/* Replication goes around a broken link, but primary-port cannot. */
+static void check_primary_port(const struct mesh_status *mesh, struct health *h)
+{
+	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
+	     p++) {
+		if (p->state == MESH_PEER_RELAYED && p->node_id == mesh->primary.sole.node_id)
+			add(h, HEALTH_PRIMARY_UNREACHABLE, p->address,
+			    "only other nodes reach the primary, clients of primary-port get "
+			    "MASTERDOWN");
+	}
+}
+
 static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)
 {
 	const struct amount left = amount(mesh->missing_partitions, "partitions left");
@@ -348,6 +360,8 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 	is_current = cluster_status_read(sup, &view);
 	if (is_current)
 		check_mesh(&view.status.mesh, h);
+	if (is_current && sup->settings.primary_port != 0)
+		check_primary_port(&view.status.mesh, h);
 	check_catch_up(&view.status.mesh, is_current, h);
 	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
 		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);

@@ -73,7 +73,8 @@ static bool is_any_up(const struct slot *slots, uint32_t n)
 	return false;
 }
 
-/* A standalone node is its own primary, unless it follows a Redis. */
+/* A standalone node is its own primary, unless it follows a Redis. A primary stays one during its
+ * handover, which may fail. */
 static bool is_sole_primary(const struct supervisor *sup)
 {
 	static struct mesh_routes routes;
@@ -85,7 +86,8 @@ static bool is_sole_primary(const struct supervisor *sup)
 	return gossippage_has_lease(page, clock_mono_ms()) &&
 	       gossippage_routes(page, &routes) != 0 && routes.has_primary &&
 	       routes.primary[0] == 0 &&
-	       (!settings_is_cluster(&sup->settings) || partset_includes(&routes.writable, &all));
+	       (partset_includes(&routes.writable, &all) ||
+		(!settings_is_cluster(&sup->settings) && routes.handover != NO_HANDOVER));
 }
 
 static void put_node(struct scrape *s)

@@ -10,6 +10,8 @@
 #include "blocking/waiters.h"
 #include "worker.h"
 
+#define ERR_SLOT_MOVED "TRYAGAIN the slot has moved to another node, command not executed"
+
 static struct worker *worker;
 static struct topology topology;
 static struct partset writable;
@@ -37,23 +39,29 @@ static void move_fence(struct worker *w)
 		waiters_mark_all(w);
 }
 
+static struct partset find_writable(const struct worker *w, uint64_t mono_ms)
+{
+	const bool has_lease = gossippage_has_lease(w->gossip, mono_ms);
+	if (topology_is_stale(&topology))
+		topology_update(&topology);
+	const struct mesh_routes *routes = &topology.routes;
+	if (!routes->has_primary || w->clock->import.is_loading)
+		return partset_all();
+	if (has_lease && routes->arena_epoch[w->index] == w->page->arena_epoch)
+		return routes->writable;
+	return (struct partset){ 0 };
+}
+
 /* A script keeps the routes that it began with: no copy is dropped while it runs, and a handover
- * waits for it. */
+ * waits for it. A failover does not; see ownership_late_refusal(). */
 static void refresh(uint64_t mono_ms)
 {
 	struct worker *w = worker;
 	if (w->gossip == NULL || w->script.begin_ns != 0)
 		return;
-	const bool has_lease = gossippage_has_lease(w->gossip, mono_ms);
-	if (topology_is_stale(&topology))
-		topology_update(&topology);
-	const struct mesh_routes *routes = &topology.routes;
-	struct partset now = { 0 };
-	if (!routes->has_primary || w->clock->import.is_loading)
-		now = partset_all();
-	else if (has_lease && routes->arena_epoch[w->index] == w->page->arena_epoch)
-		now = routes->writable;
-	if (partset_equals(&now, &writable) && routes->has_primary == w->shard.fence.has_primary)
+	const struct partset now = find_writable(w, mono_ms);
+	if (partset_equals(&now, &writable) &&
+	    topology.routes.has_primary == w->shard.fence.has_primary)
 		return;
 	writable = now;
 	move_fence(w);
@@ -152,7 +160,7 @@ bool ownership_refuses(struct exec *x, bool is_write)
 		footprint_add(&declared, x->cmd, x->argc, x->argv);
 	if (is_allowed(&declared))
 		return false;
-	exec_error(x, "TRYAGAIN the slot has moved to another node, command not executed");
+	exec_error(x, ERR_SLOT_MOVED);
 	return true;
 }
 
@@ -169,6 +177,14 @@ const char *ownership_script_refusal(const struct exec *x)
 	if ((x->cmd->flags & CMD_WRITE) && !is_declared)
 		worker->page->replica.undeclared_writes++;
 	return NULL;
+}
+
+const char *ownership_late_refusal(void)
+{
+	const struct partset now = find_writable(worker, clock_mono_ms());
+	if (partset_includes(&now, &writable))
+		return NULL;
+	return settings_is_cluster(&worker->settings) ? ERR_SLOT_MOVED : ERR_READ_ONLY_REPLICA;
 }
 
 bool ownership_answers(struct exec *x)

@@ -158,13 +158,14 @@ static bool look(void *arg)
 	return w->script.is_slow && is_killed(w);
 }
 
-static void end(void *arg)
+static const char *end(void *arg, bool has_written)
 {
 	struct worker *w = arg;
 	w->script.begin_ns = 0;
 	if (w->script.is_slow ||
 	    atomic_load_explicit(&w->page->script.long_shards, memory_order_relaxed) != 0)
 		script_host_forget(w);
+	return has_written && w->shard.fence.has_primary ? ownership_late_refusal() : NULL;
 }
 
 static void report(void *arg, struct exec *x)
