@@ -36,6 +36,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/stream_idmp.h \
 	include/bulkhead/store/tracking.h \
 	include/bulkhead/store/tx.h \
+	include/bulkhead/store/unchanged.h \
 	include/bulkhead/store/upkeep.h \
 	include/bulkhead/store/value.h \
 	include/bulkhead/store/vector.h \
@@ -110,6 +111,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/replication/dots-local.h \
 	src/store/replication/dots.c \
 	src/store/replication/replicated.c \
+	src/store/replication/unchanged.c \
 	src/store/replication/vector.c \
 	src/store/scripts.c \
 	src/store/set/intset.c \

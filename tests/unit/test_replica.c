@@ -11,6 +11,9 @@
 
 static struct net net;
 
+/* Too long for a pack. */
+#define LONG_MEMBER "0123456789012345678901234567890123456789012345678901234567890123456789"
+
 /* Commands are separated by semicolons. `first` runs on node 0 and then `second` on node 1, neither
  * seeing the other. In `reply` a blank stands for CR LF. */
 static const struct conflict {
@@ -24,6 +27,27 @@ static const struct conflict {
 	{ "INCRBY k 10", "INCR k", "DEL k", "GET k", "$1 1" },
 	{ "INCRBY k 10", "DEL k", "INCR k", "GET k", "$1 1" },
 	{ "INCRBY k 10", "INCR k", "SET k 100", "GET k", "$3 101" },
+	{ "INCR k;EXPIRE k 100", "DEL k", "INCR k", "TTL k", ":100" },
+	{ "SET k 7 EX 100", "INCRBYFLOAT k 0.5", "DEL k", "TTL k", ":100" },
+	{ "INCR k;EXPIRE k 100", "INCR k", "DEL k;INCR k", "TTL k", ":100" },
+	{ "INCR k;EXPIRE k 100", "INCR k", "SET k 5", "TTL k", ":-1" },
+	{ "INCR k;EXPIRE k 100", "EXPIRE k 50", "INCR k", "TTL k", ":50" },
+	{ "INCR k;EXPIRE k 100;INCR k", "DEL k;INCR k", "", "TTL k", ":-1" },
+	{ "HINCRBY k f 1;HEXPIRE k 100 FIELDS 1 f", "HDEL k f", "HINCRBY k f 1",
+	  "HTTL k FIELDS 1 f", "*1 :100" },
+	{ "SET k @", "SETBIT k 7 1", "SETBIT k 7 0", "GET k", "$1 @" },
+	{ "SET k @", "SETBIT k 7 1", "BITFIELD k SET u4 4 0", "GET k", "$1 @" },
+	{ "SET k @", "SETBIT k 7 1", "BITFIELD k SET u8 4 0", "GETRANGE k 0 0", "$1 @" },
+	{ "SET k a", "SETRANGE k 0 b", "SETRANGE k 0 a", "GET k", "$1 a" },
+	{ "SET k a", "EXPIRE k 100", "PERSIST k", "TTL k", ":-1" },
+	{ "SET k a", "EXPIRE k 100", "GETEX k PERSIST", "TTL k", ":-1" },
+	{ "SADD k a", "EXPIRE k 100", "PERSIST k", "TTL k", ":-1" },
+	{ "HSET k f a", "HEXPIRE k 100 FIELDS 1 f", "HPERSIST k FIELDS 1 f", "HTTL k FIELDS 1 f",
+	  "*1 :-1" },
+	{ "HSET k f a", "HEXPIRE k 100 FIELDS 1 f", "HGETEX k PERSIST FIELDS 1 f",
+	  "HTTL k FIELDS 1 f", "*1 :-1" },
+	{ "ZADD k 4 m", "ZREM k m", "ZINCRBY k 0 m", "ZSCORE k m", "$1 0" },
+	{ "ZADD k 1 " LONG_MEMBER, "ZADD k -0 m", "", "ZSCORE k m", "$2 -0" },
 	{ "", "SET k text", "INCR k", "GET k", "$4 text" },
 	{ "", "INCRBY k 9223372036854775807", "INCR k", "GET k", "$19 9223372036854775807" },
 	{ "", "INCRBYFLOAT k 1.5", "INCR k", "GET k", "$3 2.5" },

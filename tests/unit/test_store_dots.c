@@ -219,7 +219,7 @@ START_TEST(test_copy_from_another_arena)
 }
 END_TEST
 
-START_TEST(test_negative_zero_is_stored_as_zero)
+START_TEST(test_negative_zero_keeps_its_sign)
 {
 	const struct shape tree = { "zadd k -# m#", "m0", ENCODING_SKIPLIST };
 	open_shard(&tree, false);
@@ -227,9 +227,10 @@ START_TEST(test_negative_zero_is_stored_as_zero)
 	ck_assert_str_eq(harness_reply(&h, "zscore k old"), "$2\r\n-0\r\n");
 	join_cluster();
 	restamp();
+	run("zadd k 1 m1");
 	run("zadd k -0 m1 -0 new");
 	ck_assert_str_eq(harness_reply(&h, "zmscore k old m1 new"),
-			 "*3\r\n$1\r\n0\r\n$1\r\n0\r\n$1\r\n0\r\n");
+			 "*3\r\n$2\r\n-0\r\n$2\r\n-0\r\n$2\r\n-0\r\n");
 	close_shard();
 }
 END_TEST
@@ -292,7 +293,7 @@ int main(void)
 		TEST_SLOW(test_restamp_changes_only_dots),
 		TEST_SLOW(test_dump_is_unchanged_and_dots_are_small),
 		TEST_SLOW(test_copy_from_another_arena),
-		TEST(test_negative_zero_is_stored_as_zero),
+		TEST(test_negative_zero_keeps_its_sign),
 		TEST_SLOW(test_effects_that_do_not_fit_change_no_dot),
 		TEST(test_image_with_wrong_dot_count_is_rejected),
 	};

@@ -7,8 +7,7 @@
  * and merges choose the dot through sh->tx.fixed_stamp.
  *
  * An element written before membership began has the dot 0; after a checkpoint it may have its
- * key's stamp instead. A sorted set with dots stores a score of -0 as 0, so that replicas agree
- * whatever their encodings.
+ * key's stamp instead.
  *
  * Worker only.
  */

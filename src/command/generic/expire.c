@@ -1,5 +1,6 @@
 /* Commands that set, show and remove the time when a key expires. */
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/unchanged.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 
@@ -140,6 +141,8 @@ void run_persist(struct exec *x)
 	if (has_expiry) {
 		mut_ttl_set(x->sh, x->db, &k, e, TTL_NONE);
 		exec_notify(x, &k, NOTIFY_GENERIC, "persist");
+	} else if (e) {
+		mut_unchanged_persist(x->sh, x->db, &k, e);
 	}
 	resp_write_int(x->reply, has_expiry);
 }

@@ -4,6 +4,7 @@
 
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/mutate_hash.h"
+#include "bulkhead/store/unchanged.h"
 #include "exec/handlers.h"
 #include "hash/hash-local.h"
 
@@ -219,8 +220,13 @@ void run_hgetex(struct exec *x)
 		bool is_there;
 		if (!reply_field(x, &k, &e, i, &item, &is_there))
 			return;
-		if (!is_there || o.expiry == UNSET || (o.expiry == PERSIST && item.expire_ms == 0))
+		if (!is_there || o.expiry == UNSET)
 			continue;
+		if (o.expiry == PERSIST && item.expire_ms == 0) {
+			e = mut_unchanged_field_persist(x->sh, x->db, &k, e, x->argv[i].ptr,
+							x->argv[i].len);
+			continue;
+		}
 		e = retime(x, &o, &k, e, i);
 		hash_note_field(x, i);
 		has_changed = true;

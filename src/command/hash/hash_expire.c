@@ -1,6 +1,7 @@
 /* Commands on the expiry of a hash's fields: an array with an answer for each field. */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/mutate_hash.h"
+#include "bulkhead/store/unchanged.h"
 #include "exec/handlers.h"
 #include "hash/hash-local.h"
 
@@ -174,6 +175,9 @@ void run_hpersist(struct exec *x)
 			if (item.expire_ms != 0)
 				e = mut_hash_ttl_set(x->sh, x->db, &k, e, field->ptr, field->len,
 						     TTL_NONE);
+			else
+				e = mut_unchanged_field_persist(x->sh, x->db, &k, e, field->ptr,
+								field->len);
 		}
 		if (answer == CHANGED)
 			hash_note_field(x, i);

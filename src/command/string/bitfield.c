@@ -9,6 +9,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/unchanged.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "string/bitmap.h"
@@ -177,8 +178,11 @@ static struct entry *run_op(struct exec *x, const struct key *k, struct entry *e
 	} else if (!new_value(op, old, &value)) {
 		resp_write_nil(x->reply, x->resp);
 	} else {
-		if (value != old)
+		bool is_inside = op->first + op->width <= len * BYTE_BITS;
+		if (value != old || (!is_inside && replicated_is_recording(x->sh)))
 			e = write_field(x, k, e, op, value);
+		else if (is_inside)
+			e = mut_unchanged_bits(x->sh, x->db, k, e, op->first, op->width);
 		*has_changed |= value != old;
 		resp_write_int(x->reply, op->kind == FIELD_SET ? old : value);
 	}

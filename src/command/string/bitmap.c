@@ -6,6 +6,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/unchanged.h"
 #include "bulkhead/store/watch.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -98,7 +99,7 @@ void run_setbit(struct exec *x)
 	uint8_t old = at < len ? bytes[at] : 0, mask = (uint8_t)(0x80u >> offset % BYTE_BITS);
 	uint8_t new = bit ? old | mask : old &(uint8_t)~mask;
 	if (at < len && new == old) {
-		bitmap_end_write(x, &k, e, offset);
+		bitmap_end_write(x, &k, mut_unchanged_bits(x->sh, x->db, &k, e, offset, 1), offset);
 	} else if (at < len || exec_may_hold_string(x, at + 1)) {
 		replicated_intend_bits(x->sh, offset, 1);
 		mut_string_patch(x->sh, x->db, &k, e, at, &new, 1);

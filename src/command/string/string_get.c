@@ -1,6 +1,7 @@
 /* Commands that return strings or parts of them, GETEX and GETDEL included. */
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/unchanged.h"
 #include "exec/handlers.h"
 #include "string/string_options.h"
 
@@ -118,5 +119,7 @@ void run_getex(struct exec *x)
 	} else if (expire != TTL_NONE || entry_expire(e) != TTL_NONE) {
 		mut_ttl_set(x->sh, x->db, &k, e, expire);
 		exec_notify(x, &k, NOTIFY_GENERIC, expire != TTL_NONE ? "expire" : "persist");
+	} else {
+		mut_unchanged_persist(x->sh, x->db, &k, e);
 	}
 }

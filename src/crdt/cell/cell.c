@@ -88,7 +88,7 @@ bool cell_is_single_write(const struct cell *c, bool has_ttl)
 	       (!has_ttl || cell_find(c, ITEM_TTL, c->items[0].dot) != NULL);
 }
 
-uint64_t cell_expiry(const struct cell *c)
+uint64_t cell_ttl(const struct cell *c)
 {
 	uint64_t longest = 0;
 	CELL_EACH (item, c) {
@@ -96,6 +96,18 @@ uint64_t cell_expiry(const struct cell *c)
 			return 0;
 		if (item->kind == ITEM_TTL && item->expire_ms > longest)
 			longest = item->expire_ms;
+	}
+	return longest;
+}
+
+uint64_t cell_expiry(const struct cell *c)
+{
+	uint64_t longest = 0;
+	CELL_EACH (item, c) {
+		if (item->kind == ITEM_TTL)
+			return cell_ttl(c);
+		if (item_is_live_part(item) && item->seen_expire_ms > longest)
+			longest = item->seen_expire_ms;
 	}
 	return longest;
 }
@@ -111,6 +123,7 @@ static unsigned join_part(struct item *part, const struct item *other)
 		part->added = other->added;
 		part->value = other->value;
 		part->fingerprint = other->fingerprint;
+		part->seen_expire_ms = other->seen_expire_ms;
 	}
 	if (resets_more)
 		part->reset = other->reset;

@@ -8,7 +8,8 @@
  *   TTL     likewise; the longest counts, and 0 is forever.
  *   PART    one node's running total of increments, and how much of it a SET or DEL has reset.
  *           Both only grow. Other nodes reset a part; only its owner or a flush removes it, so no
- *           increment can arrive for a part whose reset has been forgotten.
+ *           increment can arrive for a part whose reset has been forgotten. It carries the TTL
+ *           that its last increment saw, which counts if a concurrent DEL has removed all others.
  *
  * The usual cell, one value and its TTL under one dot, is implicit: the data and its dot say it
  * all. Any other is encoded in the object's metadata.
@@ -16,7 +17,8 @@
  *   item:   kind | use << 2 | flags  u8, dot u64 unless it is that of the item before, then
  *   VALUE   floor varint, value as a byte string
  *   TTL     Unix ms varint
- *   PART    added tally, [reset tally], [fingerprint u64, result as a byte string]
+ *   PART    added tally, [TTL, since version 3], [reset tally], [fingerprint u64, result as a
+ *           byte string]
  *   tally:  stamp - dot varint, zigzagged 128-bit total as two varints, [double]
  *
  * Pure: nothing here touches the store.
@@ -49,6 +51,7 @@ struct item {
 		uint64_t fingerprint;
 	};
 	struct tally added, reset;
+	uint64_t seen_expire_ms; /* of a part; 0: none */
 };
 
 /* Items are sorted by dot, then kind. Their values are borrowed. */
@@ -108,6 +111,8 @@ struct item *cell_sole_value(const struct cell *c);
 /* Returns true if the cell is one value, with a TTL under the same dot if `has_ttl`. */
 bool cell_is_single_write(const struct cell *c, bool has_ttl);
 /* Returns the longest TTL; 0 if there is none, or one without end. */
+uint64_t cell_ttl(const struct cell *c);
+/* The same, or without any TTL the longest that a live part has seen. */
 uint64_t cell_expiry(const struct cell *c);
 
 unsigned cell_apply(struct cell *c, const struct change *change);

@@ -5,6 +5,7 @@
 enum {
 	HEAD_KIND = 3,
 	HEAD_USE_SHIFT = 2,
+	HEAD_HAS_TTL = 1 << HEAD_USE_SHIFT, /* of a part, which has no use */
 	HEAD_SAME_DOT = 1 << 4,
 	HEAD_HAS_REAL = 1 << 5,
 	HEAD_HAS_RESET = 1 << 6,
@@ -41,6 +42,7 @@ static unsigned head_of(const struct item *item, uint64_t last_dot)
 	if (item->kind != ITEM_PART)
 		return head;
 	head |= item->added.real != 0 || item->reset.real != 0 ? HEAD_HAS_REAL : 0;
+	head |= item->seen_expire_ms != 0 ? HEAD_HAS_TTL : 0;
 	head |= item->reset.stamp != 0 ? HEAD_HAS_RESET : 0;
 	return head | (item->value.len > 0 ? HEAD_HAS_RESULT : 0);
 }
@@ -60,6 +62,8 @@ void cell_encode(const struct cell *c, uint64_t dot, bool with_values, struct bu
 			wire_put_varint(out, item->expire_ms);
 		} else if (item->kind == ITEM_PART) {
 			put_tally(out, &item->added, dot, head);
+			if (head & HEAD_HAS_TTL)
+				wire_put_varint(out, item->seen_expire_ms);
 		}
 		if (head & HEAD_HAS_RESET)
 			put_tally(out, &item->reset, dot, head);
@@ -81,7 +85,11 @@ void cell_encode_write(struct slice value, enum string_use use, uint64_t expire_
 
 static void get_part(struct wire *in, unsigned head, struct item *item)
 {
+	item->use = STRING_PLAIN;
 	item->added = get_tally(in, item->dot, head);
+	if (head & HEAD_HAS_TTL)
+		item->seen_expire_ms = wire_varint(in);
+	(void)wire_require(in, item->seen_expire_ms <= INT64_MAX);
 	if (head & HEAD_HAS_RESET)
 		item->reset = get_tally(in, item->dot, head);
 	if (head & HEAD_HAS_RESULT) {

@@ -20,6 +20,8 @@ uint64_t digest_items(uint64_t hash, const struct cell *c)
 			hash = digest_mix(hash, item->expire_ms);
 		else if (item->kind == ITEM_PART)
 			hash = digest_tally(digest_tally(hash, &item->added), &item->reset);
+		if (item->seen_expire_ms != 0)
+			hash = digest_mix(hash, item->seen_expire_ms);
 	}
 	return hash;
 }

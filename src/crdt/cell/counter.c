@@ -103,6 +103,14 @@ static struct slice read_effect(const struct object *o, const struct effect *e, 
 	}
 }
 
+void counter_stamp_part(const struct object *o, const struct cell *c, struct item *part,
+			uint64_t stamp)
+{
+	if (replicated_uses_version_3(o->sh))
+		part->seen_expire_ms = cell_expiry(c);
+	part->added.stamp = stamp;
+}
+
 void counter_increment(const struct object *o, struct cell *c, const struct effect *e,
 		       struct slice prior, struct change *change)
 {
@@ -121,7 +129,7 @@ void counter_increment(const struct object *o, struct cell *c, const struct effe
 	(void)cell_apply(c, change);
 	part.added.whole += step.whole;
 	part.added.real += step.real;
-	part.added.stamp = change->dot;
+	counter_stamp_part(o, c, &part, change->dot);
 	part.value = (struct slice){ 0 };
 	cell_put(c, &part);
 	if (!slice_equals(counter_value(o, c), result)) {

@@ -20,6 +20,10 @@ struct slice counter_value(const struct object *o, const struct cell *c);
 void counter_increment(const struct object *o, struct cell *c, const struct effect *e,
 		       struct slice prior, struct change *change);
 
+/* Completes a local increment of a part of the cell. */
+void counter_stamp_part(const struct object *o, const struct cell *c, struct item *part,
+			uint64_t stamp);
+
 /* Returns the part that an integer increment only has to add to, or NULL if the cell needs
  * counter_increment(): it must consist of integer parts, one of them live and in `own`, whose exact
  * sum is `prior`. */

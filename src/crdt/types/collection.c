@@ -232,8 +232,10 @@ static bool is_valid(const struct object *o, struct slice member, const struct c
 {
 	CELL_EACH (item, c) {
 		bool has_value = item->kind == ITEM_VALUE || item->value.len > 0;
-		if (item->kind == ITEM_TTL &&
-		    (o->type != TYPE_HASH || item->expire_ms > HASH_EXPIRE_MAX))
+		uint64_t expire_ms =
+			item->kind == ITEM_TTL ? item->expire_ms : item->seen_expire_ms;
+		if ((item->kind == ITEM_TTL || expire_ms != 0) &&
+		    (o->type != TYPE_HASH || expire_ms > HASH_EXPIRE_MAX))
 			return false;
 		if (o->type == TYPE_SET && (item->kind != ITEM_VALUE || item->value.len > 0))
 			return false;
@@ -483,7 +485,7 @@ static void dump(struct object *o, struct buf *out)
 	visit_all(o, dump_slot, out);
 }
 
-/* A sorted set stores -0 as 0, but a hidden score may keep its sign. */
+/* Whether a score of -0 keeps its sign depends on the encoding, which is each node's own. */
 static uint64_t digest_value(const struct object *o, struct digest *d, uint64_t hash,
 			     struct slice value)
 {

@@ -50,6 +50,12 @@ bool patch_decode(struct wire *in, uint64_t stamp, struct patch *ret)
 	return wire_require(in, ret->from < ret->to || ret->from % 8 == 0);
 }
 
+bool patch_is_in(const struct patch *p, struct slice string)
+{
+	return p->to <= string.len * 8 &&
+	       memcmp(p->bytes, string.ptr + p->from / 8, bytes_between(p->from, p->to)) == 0;
+}
+
 /* ---- the ranges ---- */
 
 static struct place ranges_of(const struct object *o, uint64_t dot)

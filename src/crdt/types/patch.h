@@ -22,6 +22,8 @@ struct patch {
 
 void patch_encode(const struct patch *p, struct buf *out);
 bool patch_decode(struct wire *in, uint64_t stamp, struct patch *ret);
+/* Returns true if the string has the patch's bytes already. */
+bool patch_is_in(const struct patch *p, struct slice string);
 
 /* Writes bytes into a stored string unless they are there. */
 void patch_write_bytes(const struct object *o, const struct place *place, uint64_t offset,

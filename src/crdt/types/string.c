@@ -197,10 +197,11 @@ static bool apply_patch_op(struct object *o, struct string_cell *s, struct op *o
 	if (!patch_decode(&op->payload, op->dot, &p))
 		return false;
 	bool appends = winner != NULL && p.from == winner->value.len * 8;
-	if (apply_patch(o, s, op->seen, &p))
-		o->event = is_bitmap ? "setbit" : appends ? "append" : "setrange";
-	else
+	bool is_unchanged = is_bitmap && winner != NULL && patch_is_in(&p, winner->value);
+	if (!apply_patch(o, s, op->seen, &p))
 		conflict_note(o, CONFLICT_CHANGE_LOST, winner != NULL ? winner->dot : 0, op->dot);
+	else if (!is_unchanged)
+		o->event = is_bitmap ? "setbit" : appends ? "append" : "setrange";
 	return true;
 }
 

@@ -101,7 +101,7 @@ struct string_cell string_load_prior(const struct object *o, const struct prior 
 uint64_t string_key_ttl(const struct object *o)
 {
 	const struct string_cell s = string_load(o);
-	return cell_expiry(&s.cell);
+	return cell_ttl(&s.cell);
 }
 
 /* ---- storing ---- */
@@ -245,7 +245,7 @@ bool string_record_plain_increment(const struct object *o, const struct effect *
 	if (part == NULL)
 		return false;
 	part->added.whole += (unsigned __int128)e->delta;
-	part->added.stamp = e->stamp;
+	counter_stamp_part(o, &cell, part, e->stamp);
 
 	struct buf *bytes = replica_buffer(o->r);
 	cell_encode(&cell, 0, false, bytes);

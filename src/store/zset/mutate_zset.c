@@ -13,6 +13,7 @@
 #include "bulkhead/store/mutate_zset.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/watch.h"
 #include "container/pack-local.h"
 #include "keyspace/mutate-local.h"
 #include "zset/zset-local.h"
@@ -48,8 +49,7 @@ static void emit(const struct target *t, enum effect_kind kind, const struct zse
 	struct effect effect = mut_effect(kind, t->db, t->k, t->e);
 	effect.member = element->bytes;
 	effect.member_len = element->len;
-	effect.score =
-		kind != EFFECT_ZSET_REMOVE ? zset_stored_score(element->score, t->has_dots) : 0;
+	effect.score = kind != EFFECT_ZSET_REMOVE ? element->score : 0;
 	mut_emit(t->sh, &effect);
 }
 
@@ -269,8 +269,7 @@ static void *update(struct target *t, const struct found *f, const struct zset_e
 		set_pack(t, before, pk);
 		return slot;
 	}
-	tree_move(t->sh, entry_value(t->e), f->member,
-		  zset_stored_score(element->score, t->has_dots));
+	tree_move(t->sh, entry_value(t->e), f->member, element->score);
 	mut_renew(t->sh, t->e);
 	return zset_member_slot(f->member);
 }
@@ -319,8 +318,11 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 	struct found f = find(e, member, len);
 	*ret = judge(&f, flags, score);
 	bool is_refresh = t.has_dots && *ret == ZSET_KEPT && !(flags & ZSET_ADD_INCR);
-	if (*ret != ZSET_ADDED && *ret != ZSET_UPDATED && !is_refresh)
+	/* An increment that changes nothing here may count on a peer (store/unchanged.h). */
+	bool is_unchanged = *ret == ZSET_KEPT && t.has_dots && !is_refresh;
+	if (*ret != ZSET_ADDED && *ret != ZSET_UPDATED && !is_refresh && !is_unchanged)
 		return e;
+	const struct watcher *savepoint = is_unchanged ? watch_savepoint(sh) : NULL;
 	const struct zset_element element = { member, len, *score };
 	if (flags & ZSET_ADD_INCR)
 		replicated_before(sh, e, member, len);
@@ -338,6 +340,8 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 			dot_store(sh, slot, t.e->stamp);
 	}
 	emit(&t, flags & ZSET_ADD_INCR ? EFFECT_ZSET_ADD : EFFECT_ZSET_SET, &given);
+	if (is_unchanged)
+		watch_restore(sh, savepoint);
 	return t.e;
 }
 

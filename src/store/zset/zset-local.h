@@ -19,12 +19,6 @@ static inline void *zset_member_slot(struct zset_member *m)
 	return m->bytes + m->len;
 }
 
-/* Returns the score to store. With dots, trees drop the sign of a zero as packs do. */
-static inline double zset_stored_score(double score, bool has_dots)
-{
-	return has_dots && score == 0 ? 0 : score;
-}
-
 /* An item of the tree. */
 struct zset_item {
 	double score;

@@ -137,7 +137,7 @@ static struct zset_member *create_member(struct shard *sh, struct zset *z,
 {
 	struct zset_member *m =
 		arena_alloc(sh, ZSET_MEMBER_HEAD + element->len + dot_bytes(&z->head));
-	m->score = zset_stored_score(element->score, z->head.has_dots);
+	m->score = element->score;
 	m->len = (uint32_t)element->len;
 	memcpy(m->bytes, element->bytes, element->len);
 	if (z->head.has_dots)

@@ -1,0 +1,22 @@
+/* Writes that find their value already in place.
+ *
+ * A standalone shard skips them, as Redis does. A cluster member must record them, or an earlier
+ * write of another value on a peer would win. They do not abort WATCH.
+ *
+ * Worker only, in the open transaction. Each returns the entry, which may have moved.
+ */
+#ifndef BULKHEAD_STORE_UNCHANGED_H
+#define BULKHEAD_STORE_UNCHANGED_H
+
+#include "bulkhead/store/mutate.h"
+
+/* At most 64 bits, which lie within the string. */
+struct entry *mut_unchanged_bits(struct shard *sh, unsigned db, const struct key *k,
+				 struct entry *e, uint64_t first, uint64_t count);
+/* Removes the TTL of a key, or of a hash field, that has none. */
+struct entry *mut_unchanged_persist(struct shard *sh, unsigned db, const struct key *k,
+				    struct entry *e);
+struct entry *mut_unchanged_field_persist(struct shard *sh, unsigned db, const struct key *k,
+					  struct entry *e, const void *field, uint64_t len);
+
+#endif
