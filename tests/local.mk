@@ -199,6 +199,7 @@ MODEL_TESTS += tests/sim/test_primary
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_audit
+MODEL_TESTS += tests/sim/test_absence
 MODEL_TESTS += tests/sim/test_members tests/sim/test_scale
 SIMULATOR = \
 	tests/sim/causal.c \
@@ -219,6 +220,8 @@ SIMULATOR = \
 	tests/sim/sim.h \
 	tests/sim/workload.c \
 	tests/model/commands.c $(REPLICA_NET)
+tests_sim_test_absence_SOURCES = tests/sim/test_absence.c $(SIMULATOR)
+tests_sim_test_absence_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_audit_SOURCES = tests/sim/test_audit.c $(SIMULATOR)
 tests_sim_test_audit_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
 tests_sim_test_members_SOURCES = tests/sim/test_members.c $(SIMULATOR)
@@ -422,6 +425,8 @@ EXTRA_DIST += \
 	tests/model/release.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
+	tests/model/bits.pml \
+	tests/model/counter.pml \
 	tests/model/causal.pml \
 	tests/model/round.pml \
 	tests/model/pipeline.pml \
@@ -522,6 +527,7 @@ EXTRA_DIST += \
 	tests/process/test_manual.py \
 	tests/process/test_loans.py \
 	tests/process/test_message_order.py \
+	tests/process/test_member_down.py \
 	tests/process/test_min_replicas.py \
 	tests/process/test_monitoring.py \
 	tests/process/test_node_memory.py \

@@ -57,6 +57,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/op.c \
 	src/crdt/object/op.h \
 	src/crdt/object/refusal.c \
+	src/crdt/object/retention.c \
+	src/crdt/object/retention.h \
 	src/crdt/object/scratch.c \
 	src/crdt/object/scratch.h \
 	src/crdt/object/stamps.c \
@@ -84,6 +86,9 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/types/list_id.h \
 	src/crdt/types/patch.c \
 	src/crdt/types/patch.h \
+	src/crdt/types/patch_merge.c \
+	src/crdt/types/ranges.c \
+	src/crdt/types/ranges.h \
 	src/crdt/types/registry.c \
 	src/crdt/types/registry.h \
 	src/crdt/types/stream-local.h \
@@ -97,5 +102,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/types/string_cell.c \
 	src/crdt/types/string_cell.h \
 	src/crdt/types/string_digest.c \
+	src/crdt/types/witness.c \
+	src/crdt/types/witness.h \
 	src/crdt/types/sweep.h
 src_crdt_libcrdt_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/crdt

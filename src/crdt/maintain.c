@@ -3,7 +3,8 @@
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage.
  *
- * Invariant: removing garbage is an ordinary write, so convergence never depends on it.
+ * Invariant: convergence never depends on removing garbage. It does depend on the samples' finding
+ * unordered ranges (types/patch.h).
  */
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
@@ -12,6 +13,7 @@
 #include "merge/record.h"
 #include "merge/transact.h"
 #include "object/key.h"
+#include "object/retention.h"
 #include "object/scratch.h"
 #include "object/stamps.h"
 #include "object/walk.h"
@@ -138,7 +140,7 @@ bool replica_maintain(struct replica *r)
 	static const unsigned tables[SWEEPS] = { HIDDEN_META + TYPE_STRING, HIDDEN_META + TYPE_HASH,
 						 HIDDEN_META + TYPE_ZSET, HIDDEN_PATCHES };
 	bool has_more = upgrade_step(r);
-	replica_set_reclaim(r);
+	retention_update(r);
 	libraries_forget_removals(r);
 	for (unsigned p = r->first; p < r->end; p++) {
 		if (merge_from(r, p) != 0)

@@ -23,6 +23,22 @@ struct walk {
 	uint64_t cursor;
 };
 
+/* See object/retention.h. */
+struct retention {
+	uint64_t heard_ms;                      /* see WORKER_WATERMARKS */
+	uint64_t last_stable_ms, last_heard_ms; /* the latest that were not 0, or the start */
+	uint64_t short_ms, lagged_ms; /* when memory was last short; when heard_ms last lagged */
+	uint64_t base_bytes;          /* the least data since the shard began to wait */
+	uint64_t apart_stamp;         /* the clock when it last lost touch with a member */
+	bool is_dropping, is_apart, knows_members;
+	unsigned members;
+	struct known_member {
+		unsigned node_id;
+		bool is_away;
+		uint64_t holds[BH_PARTITIONS / 64];
+	} member[VECTOR_SPANS_MAX];
+};
+
 enum { SWEEPS = 4 };
 
 struct replica_subscribers {
@@ -50,6 +66,7 @@ struct replica {
 	uint64_t wake_after;
 	uint64_t received_ms, stable_ms;
 	bool has_peers;
+	struct retention retention;
 	uint64_t libraries_offered; /* scripts.library_changes at that time */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL */
 	bool is_cut_due;            /* the staged round came on this socket */

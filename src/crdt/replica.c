@@ -8,6 +8,7 @@
 #include "merge/accesses.h"
 #include "merge/record.h"
 #include "object/dirty.h"
+#include "object/retention.h"
 #include "object/stamps.h"
 #include "object/subscribers.h"
 #include "replica-local.h"
@@ -45,7 +46,7 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	else if (sh->page->replica.size != config->backlog_bytes ||
 		 sh->page->replica.begin > sh->page->replica.end) /* killed in a reset */
 		backlog_reset(sh, config->backlog_bytes);
-	replica_set_reclaim(r);
+	retention_init(r);
 	subscribers_init(r);
 	record_attach(r);
 	return r;

@@ -12,7 +12,7 @@
 #include "merge/accesses.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
-#include "object/stamps.h"
+#include "object/retention.h"
 #include "object/subscribers.h"
 #include "partition.h"
 #include "replica-local.h"
@@ -172,10 +172,10 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		serve_state_put(r, &in, pressure, out);
 		break;
 	case WORKER_WATERMARKS:
-		r->received_ms = wire_u64(&in);
-		r->stable_ms = wire_u64(&in);
-		r->has_peers = wire_u8(&in) != 0;
-		replica_set_reclaim(r);
+		retention_on_watermarks(r, &in);
+		break;
+	case WORKER_MEMBERS:
+		retention_on_members(r, &in);
 		break;
 	case WORKER_PUBLISH:
 		serve_publish_message(r, in);

@@ -9,6 +9,7 @@
 #include "audit/audit.h"
 #include "catch_up.h"
 #include "handshake.h"
+#include "membership/absence.h"
 #include "membership/addresses.h"
 #include "membership/cluster_id.h"
 #include "membership/members.h"
@@ -206,6 +207,7 @@ static void tick(struct mesh *m)
 	members_tick(m, link_destroy);
 	catch_up_tick(m);
 	ownership_tick(m);
+	absence_tick(m);
 	uint64_t membership_hash = members_hash(m);
 	cluster_id_tick(m, membership_hash);
 	for (unsigned i = 0; i < m->self.shards; i++) {

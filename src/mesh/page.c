@@ -212,6 +212,10 @@ void replica_totals_add(struct replica_totals *totals, const struct shardpage *p
 	totals->deltas_made += page->replica.deltas_made;
 	totals->deltas_merged += page->replica.deltas_merged;
 	totals->states_merged += page->replica.states_merged;
+	totals->dropping_shards += page->replica.is_dropping_history != 0;
+	totals->late_writes += page->replica.late_writes;
+	if (page->replica.late_write_ms > totals->late_write_ms)
+		totals->late_write_ms = page->replica.late_write_ms;
 	for (unsigned kind = 0; kind < CONFLICT_KINDS; kind++)
 		totals->conflicts[kind] += page->replica.conflicts[kind];
 }

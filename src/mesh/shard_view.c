@@ -37,8 +37,9 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->stream = NULL;
 	channel->is_ready = channel->is_polling = channel->is_sleeping = channel->is_withdrawn =
 		false;
-	channel->received_ms = channel->stable_ms = 0;
+	channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
 	channel->protocol = 0;
+	channel->members_digest = 0;
 	buf_free(&channel->dump.state);
 	channel->dump.stage = DUMP_NONE;
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)

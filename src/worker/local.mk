@@ -51,6 +51,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/memory/defragger.h \
 	src/worker/memory/eviction.c \
 	src/worker/memory/eviction.h \
+	src/worker/memory/history.c \
+	src/worker/memory/history.h \
 	src/worker/memory/room.c \
 	src/worker/memory/room.h \
 	src/worker/memory/usage.c \

@@ -6,6 +6,7 @@
 
 #include <ev.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "bulkhead/base/buf.h"
 
@@ -18,6 +19,7 @@ struct replication {
 	struct buf in, out;
 	size_t sent; /* of `out` */
 	bool needs_maintenance;
+	uint64_t little_history_ms; /* see memory/history.c */
 };
 
 /* After recovery, before the first write. Converts standalone data; ends the process if the data

@@ -7,6 +7,7 @@
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/set.h"
 #include "bulkhead/store/stream.h"
+#include "bulkhead/store/zset.h"
 #include "../unit/replica_net.h"
 #include "moves.h"
 
@@ -249,12 +250,39 @@ static bool is_online(struct node *n)
 	return status.peer_count == sim.nodes - 1;
 }
 
+static void find_unordered(void *item, void *arg)
+{
+	struct zset_iter it;
+	zset_iter_init(&it, item, 0, false);
+	for (struct zset_element el; zset_iter_next(&it, &el);) {
+		uint64_t range[3]; /* crdt/types/ranges.h */
+		memcpy(range, el.bytes, sizeof(range));
+		*(bool *)arg |= range[1] > INT64_MAX;
+	}
+}
+
+bool check_has_unordered(struct node *n)
+{
+	bool is_found = false;
+	for (unsigned i = 0; i < sim.tags * BH_DBS; i++) {
+		unsigned p = sim.tag[i / BH_DBS].partition;
+		const struct keyspace *ks = keyspace_at(&node_worker(n, p)->h.sh,
+							hidden_db(i % BH_DBS, HIDDEN_PATCHES), p);
+		for (uint64_t cursor = 0; ks != NULL && ks->keys.count > 0;) {
+			cursor = dict_scan(&ks->keys, cursor, find_unordered, &is_found);
+			if (cursor == 0)
+				break;
+		}
+	}
+	return is_found;
+}
+
 static bool has_converged(void)
 {
 	if (!membership_is_whole())
 		return false;
 	EACH_NODE (n) {
-		if (!is_online(n))
+		if (!is_online(n) || check_has_unordered(n))
 			return false;
 	}
 	EACH_NODE (n) {

@@ -459,6 +459,30 @@ void faults_inject(void)
 	}
 }
 
+static void churn_for(uint64_t us)
+{
+	for (uint64_t end_us = sim.now_us + us; sim.now_us < end_us; sim_run(below(150) * MS)) {
+		workload_churn(&sim.node[below(sim.nodes)]);
+		workload_churn(&sim.node[below(sim.nodes)]);
+		if (one_in(64))
+			faults_inject();
+	}
+}
+
+void faults_long_absence(void)
+{
+	struct node *absent = &sim.node[below(sim.nodes)];
+	uint64_t us = (5000 + below(4000)) * MS;
+	churn_for(2 * SECOND);
+	sim_trace("node %u: FAULT long absence", absent->id);
+	EACH_NODE (n) {
+		cut(absent, n, sim.now_us + us + below(2) * SECOND);
+		EACH_WORKER (w, n)
+			w->short_until_us = one_in(2) ? sim.now_us + us : 0;
+	}
+	churn_for(us + below(3) * SECOND);
+}
+
 void faults_heal(void)
 {
 	uint64_t end_us = sim.now_us + 10 * MS;

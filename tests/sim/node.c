@@ -39,6 +39,7 @@ struct harness *worker_enter(struct worker *w)
 {
 	w->h.now_ms = w->h.sh.now_ms = node_wall_ms(w->node);
 	w->h.db = TRACKED_DB;
+	w->h.sh.fence.has_primary = primaries.fence[w->node->index].has_primary;
 	return &w->h;
 }
 
@@ -116,6 +117,8 @@ static void run_worker(struct worker *w)
 	causal_turn(w);
 	if (sim.now_us >= w->maintain_us) {
 		struct shard *sh = &worker_enter(w)->sh;
+		if (sim.now_us < w->short_until_us)
+			(void)replica_note_shortage(w->replica);
 		w->maintain_us =
 			sim.now_us + (replica_maintain(w->replica) ? 50 : MAINTAIN_MS) * MS;
 		(void)expire_cycle(sh, 1, NO_BUDGET_US);

@@ -50,6 +50,7 @@ void sim_finish(void)
 		EACH_WORKER (w, n) {
 			worker_kill(w, 0);
 			harness_verify(&w->h);
+			sim.late_writes += w->h.sh.page->replica.late_writes;
 		}
 		disk_close(n);
 		membership_erase(n);

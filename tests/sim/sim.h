@@ -59,6 +59,7 @@ struct worker {
 	uint64_t resume_us; /* dead or stopped until then */
 	uint64_t maintain_us, slow_until_us, pressure_until_us;
 	enum refusal pressure;
+	uint64_t short_until_us; /* of memory, though it still merges */
 	uint64_t stable_ms;
 	unsigned received_checked, stable_checked; /* writes before these need no more checks */
 };
@@ -151,6 +152,7 @@ struct sim {
 	unsigned writes;
 	struct write write[WRITES_MAX];
 	uint64_t states_merged, refusals, writes_rescued;
+	uint64_t late_writes;
 	uint64_t joins, leaves, disk_lost_us;
 	bool cuts_power_after_leave;
 	const char *answer; /* to the last membership_command() */
@@ -261,6 +263,8 @@ void workload_abort(struct node *n, unsigned tag);
 /* Loads a library on the running shards, with one byte as its code. Code 0 deletes it. */
 void workload_library(struct node *n, unsigned name, unsigned code);
 void workload_random(struct node *n);
+/* A random write of the kinds that leave history: changes in place, counters and short TTLs. */
+void workload_churn(struct node *n);
 
 /* ---- membership.c ---- */
 /* "a", "b" and so on for the nodes that a peer list can hold. */
@@ -290,6 +294,8 @@ static inline bool node_takes_writes(const struct node *n)
 /* Chooses a cluster, and the faults that this seed uses. */
 void faults_configure(void);
 void faults_inject(void);
+/* Cuts a node off, under writes on both sides, until nodes have dropped their history. */
+void faults_long_absence(void);
 void faults_heal(void);
 /* Prints how often each fault fired in this process. Returns the lowest count. */
 uint64_t faults_report(void);
@@ -316,6 +322,8 @@ void check_each_key(struct worker *w, void (*visit)(struct worker *, unsigned, c
 unsigned worker_library(const struct worker *w, unsigned name);
 /* Runs until all shards have the same libraries. */
 void check_libraries(void);
+/* Returns true if the node has yet to write bits again whose order it could not tell. */
+bool check_has_unordered(struct node *n);
 /* Runs until all nodes have the same writes, then compares them. */
 void check_convergence(void);
 /* Deletes all keys and runs until no metadata is left. */

@@ -3,6 +3,7 @@
  *   SEED=n          run only that seed; with ROUNDS, start there
  *   ROUNDS=n        how many seeds
  *   CAUSAL_SIM=1    run every seed in causal mode, not only every fifth
+ *   ABSENCE_SIM=1   give every seed long absences, not only every eleventh
  *   VERBOSE_SIM=1   print the configuration, and every command, fault and log line
  */
 #include <inttypes.h>
@@ -23,6 +24,8 @@ enum { SLOWDOWN = 1 };
 
 enum { CAUSAL_EVERY = 5 }; /* seeds */
 static bool checks_eventual_mode;
+
+enum { ABSENCE_EVERY = 11, BURSTS_PER_ABSENCE = 20 }; /* seeds; bursts */
 
 enum { UPGRADE_EVERY = 7, BURSTS_PER_UPGRADE = 5 }; /* seeds; bursts */
 
@@ -60,6 +63,9 @@ static uint64_t run_seed(uint64_t seed)
 		if (seed % 3 == 0 && one_in(8))
 			membership_inject();
 		upgrade_next(burst);
+		if ((seed % ABSENCE_EVERY == 3 || getenv("ABSENCE_SIM") != NULL) &&
+		    burst % BURSTS_PER_ABSENCE == BURSTS_PER_ABSENCE - 1)
+			faults_long_absence();
 		if (one_in(8))
 			check_node(&sim.node[below(sim.nodes)]);
 	}
@@ -85,7 +91,7 @@ static void print_seed(int signal_number)
 START_TEST(test_sim_converges_under_faults)
 {
 	uint64_t first = 1, count = (test_is_long() ? LONG_SEEDS : SEEDS) / SLOWDOWN;
-	uint64_t states = 0, refusals = 0, rescued = 0, joins = 0, leaves = 0;
+	uint64_t states = 0, refusals = 0, rescued = 0, joins = 0, leaves = 0, late = 0;
 	if (test_is_long())
 		rand_bytes(&first, sizeof(uint32_t));
 	first = sim_option("SEED", first);
@@ -100,6 +106,7 @@ START_TEST(test_sim_converges_under_faults)
 		refusals += sim.refusals;
 		rescued += sim.writes_rescued;
 		joins += sim.joins;
+		late += sim.late_writes;
 		leaves += sim.leaves;
 	}
 	uint64_t rarest = faults_report();
@@ -109,9 +116,10 @@ START_TEST(test_sim_converges_under_faults)
 	       " writes that only peers kept\n",
 	       states, refusals, rescued);
 	printf("%10" PRIu64 " completed leaves\n%10" PRIu64 " joins by one seed\n", leaves, joins);
+	printf("%10" PRIu64 " writes after their history was dropped\n", late);
 	fflush(stdout);
 	if (count >= SEEDS)
-		ck_assert(leaves > 0 && joins > 0);
+		ck_assert(leaves > 0 && joins > 0 && late > 0);
 	if (count >= SEEDS)
 		ck_assert(rarest > 0 && states > 0 && refusals > 0 && rescued > 0);
 }

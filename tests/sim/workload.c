@@ -258,14 +258,37 @@ static void random_command(struct node *n, unsigned tag)
 	worker_leave(worker_of(n, tag));
 }
 
+static bool admits(struct node *n, unsigned tag)
+{
+	if (!node_takes_writes(n) || !worker_is_running(worker_of(n, tag)) ||
+	    !moves_accepts(n, tag) || !primary_accepts(n, tag) || causal_is_gated(n))
+		return false;
+	causal_admit(worker_of(n, tag));
+	return true;
+}
+
+void workload_churn(struct node *n)
+{
+	static const char *const lines[] = {
+		"SETBIT @bits # 1",    "SETBIT @bits # 0",   "BITFIELD @bits INCRBY u7 # 5",
+		"SETRANGE @text # #",  "SETRANGE @text 3 #", "APPEND @log #",
+		"INCRBY @quota #",     "INCRBY @quota #",    "DEL @quota",
+		"HINCRBY @quotas f #", "DEL @quotas",        "ZINCRBY @scores # m",
+		"ZREM @scores m",      "SET @brief # PX 50", "PEXPIRE @quota 9#0",
+	};
+	unsigned tag = below(RANDOM_TAGS), line = below(COUNT_OF(lines)), number = below(24);
+	if (!admits(n, tag))
+		return;
+	sim_trace("node %u> %s with %s and %u", n->id, lines[line], sim.tag[tag].text, number);
+	(void)workload_command(n, tag, lines[line], number);
+}
+
 void workload_random(struct node *n)
 {
 	unsigned choice = below(20);
 	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
-	if (!node_takes_writes(n) || !worker_is_running(worker_of(n, tag)) ||
-	    !moves_accepts(n, tag) || !primary_accepts(n, tag) || causal_is_gated(n))
+	if (!admits(n, tag))
 		return;
-	causal_admit(worker_of(n, tag));
 	if (choice == 19 && other % 2 == 0)
 		workload_library(n, sim.writes % LIBRARY_NAMES, sim.writes % 2 * (1 + n->index));
 	if (choice >= 9)

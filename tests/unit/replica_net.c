@@ -181,6 +181,7 @@ void net_settle(struct net *n)
 	wire_put_u64(&horizon, ++n->now_ms);
 	wire_put_u64(&horizon, n->now_ms);
 	wire_put_u8(&horizon, true);
+	wire_put_u64(&horizon, n->now_ms);
 	for (unsigned i = 0; i < n->count; i++) {
 		struct replica *replica = wake(n, i)->replica;
 		BH_ASSERT(replica_serve(replica, slice_of_buf(&horizon), REFUSAL_NONE, &out));

@@ -29,11 +29,12 @@ enum worker_message {
 	WORKER_STATE_GET,
 	/* A state, to be merged in one transaction, or refused. */
 	WORKER_STATE_PUT,
-	/* received_ms u64, stable_ms u64, has_peers u8.
+	/* received_ms u64, stable_ms u64, has_peers u8, heard_ms u64.
 	 * The shard has every write stamped before received_ms that a member has reported. Expired
 	 * keys are freed up to it.
 	 * No write stamped before stable_ms can ever arrive, not even one that its origin lost.
-	 * Metadata is dropped up to it and, if there are peers, epochs are merged. */
+	 * Metadata is dropped up to it and, if there are peers, epochs are merged.
+	 * heard_ms is like received_ms, but leaves out the members that are away. */
 	WORKER_WATERMARKS,
 	/* The payload of a peer's BACKLOG_PUBLISH record. */
 	WORKER_PUBLISH,
@@ -90,6 +91,10 @@ enum worker_message {
 	WORKER_ACCESSES_GET,
 	/* The answer: that node id, the next position, and the accesses of the keys in between. */
 	WORKER_ACCESSES_COPY,
+
+	/* To the worker, for each other member: node id varint, is_away u8, and the partitions
+	 * that it may hold as 4 u64. */
+	WORKER_MEMBERS,
 };
 
 enum refusal {

@@ -19,7 +19,7 @@ struct replica_config {
 	unsigned node_id; /* 1 … NODE_ID_MAX */
 	unsigned shards;  /* of this node */
 	uint64_t backlog_bytes;
-	/* How long an expired key is kept, unseen, while a peer is unreachable. */
+	/* How long history is kept, at most, for a member that is unreachable. */
 	uint64_t expire_hold_ms;
 	const struct round_host *host; /* in causal mode; else NULL */
 };
@@ -50,5 +50,8 @@ void replica_flush(struct replica *r, struct buf *out);
 /* One bounded step of background work: merges epochs and removes metadata that is no longer needed.
  * Several times a second, and again soon while it returns true. */
 bool replica_maintain(struct replica *r);
+/* Memory is short: for the next second, expiry and replica_maintain() drop what is kept for absent
+ * members. Returns true if there may be such history. */
+bool replica_note_shortage(struct replica *r);
 
 #endif

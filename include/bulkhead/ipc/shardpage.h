@@ -249,8 +249,10 @@ struct replica_words {
 	uint64_t end;     /* [tx] after the last record */
 	uint64_t own_end; /* [tx] after the last delta that this node wrote */
 	uint64_t deltas_made, deltas_merged, states_merged, conflicts[CONFLICT_KINDS];
-	_Alignas(64) _Atomic uint64_t size; /* of the ring; 0: the shard is not replicated */
-	_Atomic uint64_t begin;             /* the oldest record that is intact */
+	uint64_t is_dropping_history;        /* it no longer waits for absent members */
+	uint64_t late_writes, late_write_ms; /* that needed dropped history; when the last came */
+	_Alignas(64) _Atomic uint64_t size;  /* of the ring; 0: the shard is not replicated */
+	_Atomic uint64_t begin;              /* the oldest record that is intact */
 	/* `end`, `own_end` and shardpage.done between two transactions, stored in this order, and
 	 * before the replies of those transactions are published. */
 	_Atomic uint64_t committed, committed_own, committed_done;
@@ -285,6 +287,8 @@ enum conflict_outcome {
 	CONFLICT_CHANGE_LOST,  /* the value or list element that it changed is gone */
 	CONFLICT_BOTH_REMOVED, /* the same list element */
 	CONFLICT_TYPE_ORDER,
+	CONFLICT_INCREMENT_LOST, /* its counter was deleted, and the record of that dropped */
+	CONFLICT_ORDER_LOST,     /* a change in place came after later stamps were dropped */
 	CONFLICT_OUTCOME__COUNT
 };
 enum { CONFLICT_LOG_ENTRIES = 128, CONFLICT_KEY_BYTES = 476 };

@@ -27,6 +27,7 @@ enum {
 /* Sums over the shards. */
 struct replica_totals {
 	uint64_t deltas_made, deltas_merged, states_merged, conflicts[CONFLICT_KINDS];
+	uint64_t dropping_shards, late_writes, late_write_ms;
 };
 
 struct gossip_status {

@@ -141,13 +141,22 @@ static bool is_cleared(const struct item *item, const struct change *change)
 	       cell_find(&change->items, ITEM_DROP, item->dot) != NULL;
 }
 
+/* `seen` is the vector of the node that has removed the item; NULL: this node. */
+static unsigned note_removal(struct cell *c, const struct item *item, const struct vector *seen)
+{
+	if (seen == NULL || !item_is_live_part(item) || vector_covers(seen, item->added.stamp))
+		return 1u << item->kind;
+	c->lost = item->added.stamp;
+	return 1u << item->kind | LOST_INCREMENT;
+}
+
 unsigned cell_apply(struct cell *c, const struct change *change)
 {
 	unsigned outcome = 0;
 	size_t kept = 0;
 	CELL_EACH (item, c) {
 		if (is_cleared(item, change)) {
-			outcome |= 1u << item->kind;
+			outcome |= note_removal(c, item, change->seen);
 			continue;
 		}
 		if (item->kind == ITEM_VALUE && (change->clear & CLEAR_VALUES))
@@ -175,7 +184,7 @@ unsigned cell_merge(struct cell *c, const struct cell *theirs, const struct side
 	CELL_EACH (item, c) {
 		if (!cell_find(theirs, item->kind, item->dot) &&
 		    vector_covers(sides->theirs, item->dot))
-			outcome |= 1u << item->kind;
+			outcome |= note_removal(c, item, sides->theirs);
 		else
 			c->items[kept++] = *item;
 	}

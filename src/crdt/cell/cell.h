@@ -7,15 +7,16 @@
  *           because a remove may have seen only the latest.
  *   TTL     likewise; the longest counts, and 0 is forever.
  *   PART    one node's running total of increments, and how much of it a SET or DEL has reset.
- *           Both only grow. Other nodes reset a part; only its owner or a flush removes it, so no
- *           increment can arrive for a part whose reset has been forgotten. It carries the TTL
- *           that its last increment saw, which counts if a concurrent DEL has removed all others.
+ *           Both only grow. Other nodes reset a part, and normally its owner removes it. If a flush
+ *           does, or a node that has stopped waiting for the owner (object/retention.h), increments
+ *           that still arrive for it are lost. It carries the TTL that its last increment saw,
+ *           which counts if a concurrent DEL has removed all others.
  *
  * The usual cell, one value and its TTL under one dot, is implicit: the data and its dot say it
  * all. Any other is encoded in the object's metadata.
  *
  *   item:   kind | use << 2 | flags  u8, dot u64 unless it is that of the item before, then
- *   VALUE   floor varint, value as a byte string
+ *   VALUE   floor varint, [witnesses as a byte string, since version 3], value as a byte string
  *   TTL     Unix ms varint
  *   PART    added tally, [TTL, since version 3], [reset tally], [fingerprint u64, result as a
  *           byte string]
@@ -45,6 +46,7 @@ struct item {
 	/* Of a part: the result of its last increment, where the sum of all parts would round
 	 * differently; valid while the cell has the same fingerprint (counter.h). */
 	struct slice value;
+	struct slice witnesses; /* of a string that was changed in place; patch.h */
 	union {
 		uint64_t floor; /* of a string that was changed in place, else 0; patch.h */
 		uint64_t expire_ms;
@@ -59,6 +61,7 @@ struct cell {
 	struct buf *memory;
 	struct item *items;
 	size_t count;
+	uint64_t lost; /* with LOST_INCREMENT: its stamp */
 };
 
 #define CELL_EACH(item_, cell_) \
@@ -89,6 +92,7 @@ enum cell_outcome {
 	CHANGED_VALUE = 1 << ITEM_VALUE | 1 << ITEM_PART,
 	CHANGED_ANYTHING = CHANGED_VALUE | 1 << ITEM_TTL,
 	MET_CONFLICT = 8,
+	LOST_INCREMENT = 16, /* a part was removed by a node that had not seen all of it */
 };
 
 /* Returns an empty cell in a buffer from replica_buffer(). */

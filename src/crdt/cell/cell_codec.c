@@ -8,6 +8,7 @@ enum {
 	HEAD_HAS_TTL = 1 << HEAD_USE_SHIFT, /* of a part, which has no use */
 	HEAD_SAME_DOT = 1 << 4,
 	HEAD_HAS_REAL = 1 << 5,
+	HEAD_HAS_WITNESSES = HEAD_HAS_REAL, /* of a value */
 	HEAD_HAS_RESET = 1 << 6,
 	HEAD_HAS_RESULT = 1 << 7,
 	/* A counter gains a part with each epoch of each node that increments it. */
@@ -40,7 +41,7 @@ static unsigned head_of(const struct item *item, uint64_t last_dot)
 	unsigned head = item->kind | item->use << HEAD_USE_SHIFT;
 	head |= item->dot == last_dot ? HEAD_SAME_DOT : 0;
 	if (item->kind != ITEM_PART)
-		return head;
+		return head | (item->witnesses.len > 0 ? HEAD_HAS_WITNESSES : 0);
 	head |= item->added.real != 0 || item->reset.real != 0 ? HEAD_HAS_REAL : 0;
 	head |= item->seen_expire_ms != 0 ? HEAD_HAS_TTL : 0;
 	head |= item->reset.stamp != 0 ? HEAD_HAS_RESET : 0;
@@ -57,6 +58,8 @@ void cell_encode(const struct cell *c, uint64_t dot, bool with_values, struct bu
 			wire_put_u64(out, dot);
 		if (item->kind == ITEM_VALUE) {
 			wire_put_varint(out, item->floor);
+			if (head & HEAD_HAS_WITNESSES)
+				wire_put_bytes(out, item->witnesses);
 			wire_put_bytes(out, with_values ? item->value : (struct slice){ 0 });
 		} else if (item->kind == ITEM_TTL) {
 			wire_put_varint(out, item->expire_ms);
@@ -109,6 +112,9 @@ bool cell_decode(struct cell *c, uint64_t dot, struct slice bytes)
 				     .dot = dot };
 		if (item.kind == ITEM_VALUE) {
 			item.floor = wire_varint(&in);
+			if (head & HEAD_HAS_WITNESSES)
+				item.witnesses = wire_bytes(&in);
+			(void)wire_require(&in, item.witnesses.len % sizeof(uint64_t) == 0);
 			item.value = wire_bytes(&in);
 		} else if (item.kind == ITEM_TTL) {
 			item.expire_ms = wire_varint(&in);

@@ -7,6 +7,7 @@
 #include "bulkhead/base/settings.h"
 #include "cell/cell.h"
 #include "cell/counter.h"
+#include "object/retention.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 
@@ -83,7 +84,7 @@ static unsigned clear_for(const struct object *o, const struct cell *c, enum cha
 		return CLEAR_TTLS;
 	case EVENT_EXPIRED:
 		/* The TTL stays for a while, or an increment in flight would never expire. */
-		if (replica_holds_ttl(o->r, cell_expiry(c)))
+		if (retention_holds_ttl(o->r, cell_expiry(c)))
 			return CLEAR_VALUES | CLEAR_OWN_PARTS;
 		return CLEAR_OVERWRITE;
 	default:
@@ -117,10 +118,12 @@ bool change_collect(const struct object *o, const struct cell *c, bool is_vacant
 {
 	*ret = change_make(o, c, 0);
 	CELL_EACH (item, c) {
-		if (item->kind == ITEM_TTL && is_vacant && !replica_holds_ttl(o->r, cell_expiry(c)))
+		if (item->kind == ITEM_TTL && is_vacant &&
+		    !retention_holds_ttl(o->r, cell_expiry(c)))
 			ret->clear = CLEAR_TTLS;
 		if (item->kind == ITEM_PART && !item_is_live_part(item) &&
-		    span_covers(&ret->origin, item->dot))
+		    (span_covers(&ret->origin, item->dot) ||
+		     retention_drops_part(o->r, o->key->partition, item->dot)))
 			cell_put(&ret->items,
 				 &(struct item){ .kind = ITEM_DROP, .dot = item->dot });
 	}

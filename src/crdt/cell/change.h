@@ -26,8 +26,8 @@ struct change change_make(const struct object *o, const struct cell *c, unsigned
  * a whole value. */
 struct change change_record(const struct object *o, struct cell *c, const struct effect *e,
 			    const struct item *value);
-/* Returns false if the cell has no garbage: parts of this node that are fully reset, and TTLs if
- * the cell `is_vacant`. Else *ret removes it. */
+/* Returns false if the cell has no garbage: fully reset parts of this node or of one that is gone,
+ * and TTLs if the cell `is_vacant`. Else *ret removes it. */
 bool change_collect(const struct object *o, const struct cell *c, bool is_vacant,
 		    struct change *ret);
 

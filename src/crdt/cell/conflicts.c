@@ -44,6 +44,13 @@ void conflict_note(const struct object *o, enum conflict_outcome outcome, uint64
 	add(o, outcome, winner, loser);
 }
 
+void conflict_note_late(const struct object *o, enum conflict_outcome outcome, uint64_t write)
+{
+	o->sh->page->replica.late_writes++;
+	o->sh->page->replica.late_write_ms = o->sh->now_ms;
+	conflict_note(o, outcome, 0, write);
+}
+
 void conflict_note_writes(const struct object *o, uint64_t dot, uint64_t other)
 {
 	conflict_note(o, CONFLICT_LATER_WRITE, dot > other ? dot : other,
@@ -57,8 +64,15 @@ static uint64_t merged_dot(const struct object *o)
 	return span_covers(&own, o->sh->tx.fixed_stamp) ? 0 : o->sh->tx.fixed_stamp;
 }
 
-void conflict_note_cell(const struct object *o, const struct cell *c)
+void conflict_note_cell(const struct object *o, const struct cell *c, unsigned outcome)
 {
+	/* A recent increment has merely raced with a flush. */
+	if ((outcome & LOST_INCREMENT) && tx_stamp_ms(c->lost) + STABLE_MARGIN_MS < o->sh->now_ms)
+		conflict_note_late(o, CONFLICT_INCREMENT_LOST, c->lost);
+	else if (outcome & LOST_INCREMENT)
+		conflict_note(o, CONFLICT_INCREMENT_LOST, 0, c->lost);
+	if (!(outcome & MET_CONFLICT))
+		return;
 	uint64_t dot = merged_dot(o), latest = 0, second = 0;
 	CELL_EACH (item, c) {
 		if (item->kind == ITEM_VALUE) {

@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/num.h"
 #include "cell/cell.h"
+#include "object/retention.h"
 #include "object/scratch.h"
 
 static uint64_t mix(uint64_t hash, uint64_t word)
@@ -111,18 +112,36 @@ void counter_stamp_part(const struct object *o, const struct cell *c, struct ite
 	part->added.stamp = stamp;
 }
 
+/* Returns this node's part that the next increment adds to, or NULL if it begins a new one. */
+static struct item *part_to_continue(const struct object *o, const struct cell *c,
+				     const struct span *own)
+{
+	enum { OWN_PARTS_MAX = 4 };
+	struct item *part = NULL;
+	unsigned count = 0;
+	CELL_EACH (item, c) {
+		if (item_is_live_part(item) && span_covers(own, item->dot)) {
+			part = item;
+			count++;
+		}
+	}
+	return part != NULL && count < OWN_PARTS_MAX && retention_doubts_part(o->r, part->dot)
+		       ? NULL
+		       : part;
+}
+
 void counter_increment(const struct object *o, struct cell *c, const struct effect *e,
 		       struct slice prior, struct change *change)
 {
 	struct item part = { .kind = ITEM_PART, .dot = change->dot };
 	struct tally step = { 0 };
 	struct slice result = read_effect(o, e, prior, &step);
+	const struct item *continued = part_to_continue(o, c, &change->origin);
+	if (continued != NULL)
+		part = *continued;
 	CELL_EACH (item, c) {
-		if (item->kind != ITEM_PART || !span_covers(&change->origin, item->dot))
-			continue;
-		if (item_is_live_part(item))
-			part = *item;
-		else
+		if (item->kind == ITEM_PART && !item_is_live_part(item) &&
+		    span_covers(&change->origin, item->dot))
 			cell_put(&change->items,
 				 &(struct item){ .kind = ITEM_DROP, .dot = item->dot });
 	}
@@ -140,9 +159,9 @@ void counter_increment(const struct object *o, struct cell *c, const struct effe
 	cell_put(&change->items, &part);
 }
 
-struct item *counter_plain_part(const struct cell *c, const struct span *own, struct slice prior)
+struct item *counter_plain_part(const struct object *o, const struct cell *c,
+				const struct span *own, struct slice prior)
 {
-	struct item *part = NULL;
 	unsigned __int128 sum = 0;
 	int64_t number;
 	CELL_EACH (item, c) {
@@ -152,10 +171,8 @@ struct item *counter_plain_part(const struct cell *c, const struct span *own, st
 		    item->reset.real != 0)
 			return NULL;
 		sum += item->added.whole - item->reset.whole;
-		if (span_covers(own, item->dot))
-			part = item;
 	}
 	bool is_exact = num_parse_i64((const char *)prior.ptr, prior.len, &number) &&
 			sum == (unsigned __int128)number;
-	return is_exact ? part : NULL;
+	return is_exact ? part_to_continue(o, c, own) : NULL;
 }

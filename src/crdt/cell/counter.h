@@ -6,6 +6,9 @@
  * Redis rounds after each increment, which a sum of totals cannot reproduce. So where the two
  * differ a part carries the result that its client was told, with a fingerprint of the items that
  * it was computed from. Without concurrent writers every node reads that result.
+ *
+ * A node that has lost touch with a member begins a new part. That member may delete the counter
+ * and drop the parts that it knows, and the new one then still counts.
  */
 #ifndef BULKHEAD_CRDT_CELL_COUNTER_H
 #define BULKHEAD_CRDT_CELL_COUNTER_H
@@ -27,6 +30,7 @@ void counter_stamp_part(const struct object *o, const struct cell *c, struct ite
 /* Returns the part that an integer increment only has to add to, or NULL if the cell needs
  * counter_increment(): it must consist of integer parts, one of them live and in `own`, whose exact
  * sum is `prior`. */
-struct item *counter_plain_part(const struct cell *c, const struct span *own, struct slice prior);
+struct item *counter_plain_part(const struct object *o, const struct cell *c,
+				const struct span *own, struct slice prior);
 
 #endif

@@ -1,5 +1,4 @@
-/* The time bounds of a replica: the span of its own dots, how far expired keys may be freed, and
- * how far ahead a peer's stamp may be.
+/* The time bounds of a replica: the span of its own dots, and how far ahead a peer's stamp may be.
  */
 #include "object/stamps.h"
 
@@ -20,18 +19,6 @@ struct span replica_own_span(const struct replica *r, unsigned partition)
 			own.first_ms = s->first_ms;
 	}
 	return own;
-}
-
-void replica_set_reclaim(struct replica *r)
-{
-	uint64_t now = r->sh->now_ms, hold = r->config.expire_hold_ms;
-	uint64_t overdue = now > hold ? now - hold : 1;
-	r->sh->recording.reclaim_ms = r->received_ms > overdue ? r->received_ms : overdue;
-}
-
-bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms)
-{
-	return expire_ms > r->sh->recording.reclaim_ms && expire_ms <= r->sh->now_ms;
 }
 
 uint64_t replica_set_back_ms(const struct shard *sh)

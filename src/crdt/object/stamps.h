@@ -5,10 +5,6 @@
 
 /* Returns the span of the partition's dots that this node may continue, without an upper end. */
 struct span replica_own_span(const struct replica *r, unsigned partition);
-/* Updates sh->recording.reclaim_ms. */
-void replica_set_reclaim(struct replica *r);
-/* Returns true if a TTL has ended so recently that a peer's write to its value may be under way. */
-bool replica_holds_ttl(const struct replica *r, uint64_t expire_ms);
 
 /* Returns how far the shard's stamps are ahead of the clock because it was set back, or 0. */
 uint64_t replica_set_back_ms(const struct shard *sh);

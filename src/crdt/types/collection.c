@@ -199,8 +199,7 @@ static void store_meta(const struct object *o, const struct slot *s)
 /* Stores the cell after a merge. Returns true if clients see a difference. */
 static bool store(const struct object *o, const struct slot *s, unsigned outcome)
 {
-	if (outcome & MET_CONFLICT)
-		conflict_note_cell(o, &s->cell);
+	conflict_note_cell(o, &s->cell, outcome);
 	if (!(outcome & CHANGED_ANYTHING))
 		return false;
 	store_meta(o, s);
@@ -412,11 +411,12 @@ static void plan_clearing(const struct object *o, struct slot *s, void *arg)
 {
 	struct clearing *c = arg;
 	bool is_spared = c->spared != NULL && nameset_has(c->spared, s->member);
-	if (!is_spared && (cell_apply(&s->cell, c->change) & CHANGED_ANYTHING))
+	unsigned outcome = is_spared ? 0 : cell_apply(&s->cell, c->change);
+	conflict_note_cell(o, &s->cell, outcome & LOST_INCREMENT);
+	if (outcome & CHANGED_ANYTHING)
 		wire_put_bytes(c->members, s->member);
 	c->keeps_data |= cell_exists(&s->cell);
 	c->keeps_meta |= s->cell.count > 0;
-	(void)o;
 }
 
 /* Applies a change that only clears to all cells. What goes entirely is freed in the background. */
@@ -436,7 +436,8 @@ static void clear_all(struct object *o, struct change change, const struct names
 	}
 	for (struct wire in = wire_of(slice_of_buf(c.members)); in.left > 0;) {
 		struct slot s = load(o, wire_bytes(&in));
-		if (store(o, &s, cell_apply(&s.cell, &change)) && o->event == NULL)
+		if (store(o, &s, cell_apply(&s.cell, &change) & ~(unsigned)LOST_INCREMENT) &&
+		    o->event == NULL)
 			change_set_event(o, EVENT_REMOVE);
 		replica_release(o->r, mark);
 	}

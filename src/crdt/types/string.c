@@ -3,7 +3,7 @@
  * SET replaces the values that it saw. APPEND, SETRANGE, SETBIT, BITFIELD and PFADD change those
  * values in place and are removed with them, so their traffic is as long as the change.
  *
- *   operation:  enum string_op u8 | a change, a patch or registers
+ *   operation:  enum string_op u8 | a change, a patch, registers, or a value's dot u64 and a patch
  *   state:      the cell as a byte string | a section for each value with a floor (patch.h)
  */
 #include "bulkhead/base/settings.h"
@@ -71,7 +71,7 @@ static bool apply_patch(const struct object *o, struct string_cell *s, const str
 		return false;
 	CELL_EACH (item, &s->cell) {
 		if (is_target(item, seen, false))
-			patch_apply(o, &s->cell, item, p);
+			patch_apply(o, &s->cell, item, p, seen);
 	}
 	if (cell_sole_value(&s->cell) == NULL)
 		show_patch(o, p);
@@ -205,6 +205,22 @@ static bool apply_patch_op(struct object *o, struct string_cell *s, struct op *o
 	return true;
 }
 
+static bool apply_rewrite(const struct object *o, const struct string_cell *s, struct op *op)
+{
+	const struct item *value = cell_find(&s->cell, ITEM_VALUE, wire_u64(&op->payload));
+	struct patch p;
+	if (!patch_decode(&op->payload, op->dot, &p))
+		return false;
+	if (value == NULL)
+		return true;
+	if (value->floor == 0 || value->use == STRING_HLL)
+		return false;
+	patch_apply(o, &s->cell, value, &p, op->seen);
+	if (cell_sole_value(&s->cell) == NULL)
+		show_patch(o, &p);
+	return true;
+}
+
 static bool apply(struct object *o, struct op *op)
 {
 	struct string_cell s = string_load(o);
@@ -220,6 +236,8 @@ static bool apply(struct object *o, struct op *op)
 		return true;
 	case STRING_OP_PATCH:
 		return apply_patch_op(o, &s, op);
+	case STRING_OP_REWRITE:
+		return apply_rewrite(o, &s, op);
 	case STRING_OP_HLL:
 		registers = wire_take(&op->payload, op->payload.left);
 		if (!hyperloglog_registers_are_valid(registers))
@@ -247,21 +265,20 @@ static void dump(struct object *o, struct buf *out)
 }
 
 /* Merges what a peer has changed in place into the same value here. */
-static bool merge_in_place(struct object *o, const struct item *theirs, struct slice ranges)
+static bool merge_in_place(struct object *o, const struct item *theirs, struct slice ranges,
+			   const struct sides *sides)
 {
 	struct string_cell s = string_load(o);
-	struct item *own = cell_find(&s.cell, ITEM_VALUE, theirs->dot);
+	const struct item *own = cell_find(&s.cell, ITEM_VALUE, theirs->dot);
 	if (own == NULL)
 		return true;
-	const struct item old = *own;
-	own->floor = theirs->floor > own->floor ? theirs->floor : own->floor;
-	string_store_meta(o, &s);
-	if (old.use == STRING_HLL) {
+	if (own->use == STRING_HLL) {
 		const struct place place = string_place(o, &s.cell, own);
 		struct buf *registers = replica_buffer(o->r);
+		patch_note_dropped(o, own->dot, theirs->floor, (struct slice){ 0 });
 		hyperloglog_registers(theirs->value, registers);
 		(void)hyperloglog_raise(o, &place, slice_of_buf(registers));
-	} else if (!patch_merge(o, &s.cell, &old, theirs, ranges)) {
+	} else if (!patch_merge(o, theirs, ranges, sides)) {
 		return false;
 	}
 	s = string_load(o);
@@ -280,7 +297,7 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	unsigned mark = replica_mark(o->r);
 	CELL_EACH (item, &theirs) {
 		if (item->kind == ITEM_VALUE && item->floor != 0 &&
-		    !merge_in_place(o, item, wire_section(state)))
+		    !merge_in_place(o, item, wire_section(state), sides))
 			return false;
 		replica_release(o->r, mark);
 	}

@@ -193,8 +193,7 @@ static struct slice visible_value(const struct object *o, const struct cell *c)
 bool string_store(const struct object *o, struct string_cell *s, unsigned outcome)
 {
 	struct shard *sh = o->sh;
-	if (outcome & MET_CONFLICT)
-		conflict_note_cell(o, &s->cell);
+	conflict_note_cell(o, &s->cell, outcome);
 	if (!(outcome & CHANGED_ANYTHING))
 		return false;
 	string_store_meta(o, s);
@@ -241,7 +240,7 @@ bool string_record_plain_increment(const struct object *o, const struct effect *
 	struct cell cell = cell_make(o->r);
 	BH_ASSERT(cell_decode(&cell, 0, bytes_of(o, meta)));
 	const struct span own = replica_own_span(o->r, o->key->partition);
-	struct item *part = counter_plain_part(&cell, &own, slice_of_buf(&prior->value));
+	struct item *part = counter_plain_part(o, &cell, &own, slice_of_buf(&prior->value));
 	if (part == NULL)
 		return false;
 	part->added.whole += (unsigned __int128)e->delta;

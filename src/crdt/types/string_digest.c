@@ -2,8 +2,10 @@
 #include "cell/cell.h"
 #include "cell/cell_digest.h"
 #include "object/digest.h"
+#include "object/dirty.h"
 #include "object/scratch.h"
 #include "types/hyperloglog.h"
+#include "types/ranges.h"
 #include "types/string_cell.h"
 
 enum { BLOCK_BYTES = DIGEST_PIECE * DIGEST_BYTES_PER_WORK };
@@ -26,10 +28,24 @@ static bool digest_block(const struct object *o, struct digest *d, uint64_t dot,
 	return d->cursor.at == value.len;
 }
 
+/* Nodes may differ in unordered ranges until those are written again. */
+static void skip_if_unordered(const struct object *o, const struct cell *c)
+{
+	CELL_EACH (item, c) {
+		if (item->kind != ITEM_VALUE || item->floor <= 1)
+			continue;
+		const struct place ranges = ranges_of(o, item->dot);
+		if (ranges_have_unordered(o, &ranges))
+			audit_note_write(o->r, o->db, o->key);
+	}
+}
+
 /* The parts are the items of the cell, then the data. A sole value is the data. */
 bool string_digest(struct object *o, struct digest *d)
 {
 	const struct string_cell s = string_load(o);
+	if (d->cursor.part == 0 && d->cursor.at == 0)
+		skip_if_unordered(o, &s.cell);
 	if (cell_sole_value(&s.cell) != NULL)
 		d->cursor.part = s.cell.count;
 	for (; d->cursor.part < s.cell.count; d->cursor.part++, d->cursor.at = 0) {

@@ -7,6 +7,7 @@
 struct sweep {
 	uint64_t random; /* where to begin inside a large value */
 	uint64_t seen, removed;
+	uint64_t rewritten_bits;
 };
 
 #endif

@@ -265,9 +265,11 @@ struct worker_channel {
 	uint64_t committed, committed_done;              /* as of the last look at the backlog */
 	uint64_t scanned; /* own_last includes all records before this */
 	uint64_t received_ms, stable_ms, watermarks_us; /* of the last WORKER_WATERMARKS */
-	uint64_t blind_until_ms;                        /* watermarks wait for later reports */
-	uint64_t vectors_lsn; /* of the last WORKER_VECTORS or WORKER_CUT */
-	bool is_withdrawn;    /* the worker was last sent no watermarks */
+	uint64_t heard_ms;
+	uint64_t members_digest; /* of the last WORKER_MEMBERS on this stream */
+	uint64_t blind_until_ms; /* watermarks wait for later reports */
+	uint64_t vectors_lsn;    /* of the last WORKER_VECTORS or WORKER_CUT */
+	bool is_withdrawn;       /* the worker was last sent no watermarks */
 	bool had_peers;
 	uint64_t libraries_offered; /* up to this change */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL on this stream */

@@ -1,4 +1,4 @@
-/* Exchanges vectors and clocks, and derives the two watermarks of WORKER_WATERMARKS from them.
+/* Exchanges vectors and clocks, and derives the watermarks of WORKER_WATERMARKS from them.
  *
  * The received watermark of a peer is the clock of its last report whose vectors have been applied
  * here.
@@ -16,6 +16,7 @@
 
 #include <stdio.h>
 
+#include "membership/absence.h"
 #include "state/lookup.h"
 #include "sync/causal/rounds.h"
 #include "sync/repair.h"
@@ -23,9 +24,6 @@
 #include "transport/connection.h"
 #include "util/containers.h"
 #include "util/events.h"
-
-/* Covers a member that restarts with its clock set back by the tolerated skew. */
-enum { STABLE_MARGIN_MS = 4 * CLOCK_SKEW_MAX_MS };
 
 static bool is_stalled(const struct mesh *m, const struct worker_channel *channel,
 		       const struct cursor *c)
@@ -110,8 +108,10 @@ static void put_watermarks(struct worker_channel *channel, uint64_t stable_ms, b
 	wire_put_u64(&channel->chunk, channel->received_ms);
 	wire_put_u64(&channel->chunk, stable_ms);
 	wire_put_u8(&channel->chunk, has_peers);
+	wire_put_u64(&channel->chunk, channel->heard_ms);
 	channel_put(channel, WORKER_WATERMARKS, slice_of_buf(&channel->chunk));
-	channel->is_withdrawn = channel->received_ms == 0 && stable_ms == 0;
+	channel->is_withdrawn =
+		channel->received_ms == 0 && stable_ms == 0 && channel->heard_ms == 0;
 }
 
 void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel)
@@ -121,7 +121,7 @@ void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel)
 	await_later_reports(m, channel);
 	if (channel->is_withdrawn)
 		return;
-	channel->received_ms = channel->stable_ms = 0;
+	channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
 	put_watermarks(channel, 0, channel->had_peers);
 }
 
@@ -213,6 +213,9 @@ static void advance_watermarks(const struct mesh *m, struct worker_channel *chan
 	}
 	if (m->links > 0 && h.received_ms < channel->blind_until_ms)
 		return;
+	channel->heard_ms = min_u64(h.received_ms, absence_contact_ms(m));
+	if (membership_hash == 0)
+		return;
 	channel->received_ms = h.received_ms;
 	if (m->links == 0)
 		channel->stable_ms = h.received_ms;
@@ -228,12 +231,11 @@ void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t 
 		return;
 	bool has_peers = membership_hash == 0 || m->links > 0;
 	if (has_peers && !channel->had_peers)
-		channel->received_ms = channel->stable_ms = 0;
+		channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
 	channel->had_peers = has_peers;
 	channel->watermarks_us = m->now.mono_us;
 	/* A copy that receives no writes must not expire keys or drop metadata. */
-	if (membership_hash != 0 &&
-	    partset_next(&m->ownership.frozen, channel->first) >= channel->end)
+	if (partset_next(&m->ownership.frozen, channel->first) >= channel->end)
 		advance_watermarks(m, channel, membership_hash);
 	put_watermarks(channel,
 		       FAULT_BREAKS("mesh.stable") ? m->now.wall_ms - STABLE_MARGIN_MS

@@ -16,6 +16,8 @@ static const char *const outcomes[CONFLICT_OUTCOME__COUNT] = {
 	[CONFLICT_CHANGE_LOST] = "removal-beat-change",
 	[CONFLICT_BOTH_REMOVED] = "removed-twice",
 	[CONFLICT_TYPE_ORDER] = "type-won",
+	[CONFLICT_INCREMENT_LOST] = "increment-lost",
+	[CONFLICT_ORDER_LOST] = "order-unknown",
 };
 
 struct found {

@@ -143,6 +143,22 @@ static void text_audit(const struct figure_source *v, const struct mesh_audit_st
 		buf_printf(out, "last divergence: %s\n", a->last_divergence);
 }
 
+static void text_history(const struct figure_source *v, struct buf *out)
+{
+	const struct replica_totals *t = &v->status.totals;
+	char when[AGO_SIZE];
+
+	if (t->dropping_shards > 0)
+		buf_printf(out,
+			   "history: %" PRIu64 " shards no longer keep it for absent members\n",
+			   t->dropping_shards);
+	if (t->late_writes > 0)
+		buf_printf(out,
+			   "late writes: %" PRIu64 " were lost or merged out of order (last: %s); "
+			   "CRDT.CONFLICTS names the keys\n",
+			   t->late_writes, ago(v, t->late_write_ms, when));
+}
+
 void cluster_status_text(const struct supervisor *sup, struct buf *out)
 {
 	struct figure_source v;
@@ -171,6 +187,7 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	text_primaries(&v, out);
 	text_placement(&mesh->placement, out);
 	text_audit(&v, &mesh->audit, out);
+	text_history(&v, out);
 	if (mesh->paused_partitions > 0)
 		buf_printf(out, "merging is paused for %u of %d partitions: %s\n",
 			   mesh->paused_partitions, BH_PARTITIONS, mesh->pause_cause);

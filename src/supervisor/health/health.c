@@ -310,6 +310,21 @@ static void check_primary_port(const struct mesh_status *mesh, struct health *h)
 	}
 }
 
+static void check_history(const struct gossip_status *status, struct health *h)
+{
+	enum { LATE_WRITES_SHOWN_MS = 10 * 60 * 1000 };
+	const struct replica_totals *totals = &status->totals;
+
+	if (totals->dropping_shards > 0 &&
+	    gossip_status_connected(status) < status->mesh.peer_count)
+		add(h, HEALTH_HISTORY_DROPPED, amount(totals->dropping_shards, "shards").text,
+		    "no history is kept for absent members, their writes may merge inexactly");
+	if (totals->late_write_ms + LATE_WRITES_SHOWN_MS > clock_real_ms())
+		add(h, HEALTH_LATE_WRITES, amount(totals->late_writes, "writes").text,
+		    "writes of a member that was away were lost or merged out of order; see "
+		    "CRDT.CONFLICTS");
+}
+
 static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)
 {
 	const struct amount left = amount(mesh->missing_partitions, "partitions left");
@@ -362,6 +377,7 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 		check_mesh(&view.status.mesh, h);
 	if (is_current && sup->settings.primary_port != 0)
 		check_primary_port(&view.status.mesh, h);
+	check_history(&view.status, h);
 	check_catch_up(&view.status.mesh, is_current, h);
 	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
 		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);

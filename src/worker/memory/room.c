@@ -12,6 +12,7 @@
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/upkeep.h"
 #include "memory/budget.h"
+#include "memory/history.h"
 #include "request/ownership.h"
 #include "worker.h"
 
@@ -69,12 +70,13 @@ enum evict_result upkeep_make_room(struct worker *w)
 	usage_update(w);
 	if (w->is_paused)
 		return EVICT_OK;
+	w->evict_is_behind = history_make_room(w);
 	if (is_all_fenced(w)) { /* its primary evicts, and refuses what does not fit */
 		set_pressure(w, PRESSURE_OOM, false);
 		set_pressure(w, PRESSURE_NODE, w->is_full);
 		return EVICT_OK;
 	}
-	if (memory_is_over(sh)) {
+	if (memory_is_over(sh) && !w->evict_is_behind) {
 		result = eviction_run(w, EVICT_STEP_US);
 		is_maxmemory = memory_is_over_maxmemory(sh);
 	}
