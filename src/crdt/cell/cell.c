@@ -90,14 +90,15 @@ bool cell_is_single_write(const struct cell *c, bool has_ttl)
 
 uint64_t cell_ttl(const struct cell *c)
 {
-	uint64_t longest = 0;
+	uint64_t longest = 0, longest_weak = 0;
 	CELL_EACH (item, c) {
+		uint64_t *max = item->is_weak ? &longest_weak : &longest;
 		if (item->kind == ITEM_TTL && item->expire_ms == 0)
 			return 0;
-		if (item->kind == ITEM_TTL && item->expire_ms > longest)
-			longest = item->expire_ms;
+		if (item->kind == ITEM_TTL && item->expire_ms > *max)
+			*max = item->expire_ms;
 	}
-	return longest;
+	return longest != 0 ? longest : longest_weak;
 }
 
 uint64_t cell_expiry(const struct cell *c)
@@ -132,7 +133,7 @@ static unsigned join_part(struct item *part, const struct item *other)
 
 static bool is_cleared(const struct item *item, const struct change *change)
 {
-	if (change->clear & 1u << item->kind)
+	if (change->clear & (1u << item->kind | (item->is_weak ? CLEAR_WEAK_TTLS : 0)))
 		return change->seen == NULL || vector_covers(change->seen, item->dot) ||
 		       (FAULT_BREAKS("replica.siblings") && item->dot < change->dot);
 	if (item->kind != ITEM_PART)

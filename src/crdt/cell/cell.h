@@ -5,7 +5,8 @@
  *
  *   VALUE   several survive if they are concurrent; the latest is read. The others must stay,
  *           because a remove may have seen only the latest.
- *   TTL     likewise; the longest counts, and 0 is forever.
+ *   TTL     likewise; the longest counts, and 0 is forever. A weak one is the key's TTL as an
+ *           increment of a field or score saw it, and counts only if there is no other.
  *   PART    one node's running total of increments, and how much of it a SET or DEL has reset.
  *           Both only grow. Other nodes reset a part, and normally its owner removes it. If a flush
  *           does, or a node that has stopped waiting for the owner (object/retention.h), increments
@@ -42,6 +43,7 @@ struct tally {
 struct item {
 	enum item_kind kind;
 	enum string_use use;
+	bool is_weak; /* of a TTL; since version 3 */
 	uint64_t dot;
 	/* Of a part: the result of its last increment, where the sum of all parts would round
 	 * differently; valid while the cell has the same fingerprint (counter.h). */
@@ -73,6 +75,7 @@ enum clear {
 	CLEAR_TTLS = 1 << ITEM_TTL,
 	CLEAR_PARTS = 1 << ITEM_PART,
 	CLEAR_OWN_PARTS = 8, /* the origin's */
+	CLEAR_WEAK_TTLS = 16,
 	CLEAR_OVERWRITE = CLEAR_VALUES | CLEAR_TTLS | CLEAR_OWN_PARTS,
 	CLEAR_SEEN = CLEAR_VALUES | CLEAR_TTLS | CLEAR_PARTS,
 };

@@ -9,6 +9,7 @@ enum {
 	HEAD_SAME_DOT = 1 << 4,
 	HEAD_HAS_REAL = 1 << 5,
 	HEAD_HAS_WITNESSES = HEAD_HAS_REAL, /* of a value */
+	HEAD_IS_WEAK = HEAD_HAS_REAL,       /* of a TTL */
 	HEAD_HAS_RESET = 1 << 6,
 	HEAD_HAS_RESULT = 1 << 7,
 	/* A counter gains a part with each epoch of each node that increments it. */
@@ -40,6 +41,7 @@ static unsigned head_of(const struct item *item, uint64_t last_dot)
 {
 	unsigned head = item->kind | item->use << HEAD_USE_SHIFT;
 	head |= item->dot == last_dot ? HEAD_SAME_DOT : 0;
+	head |= item->is_weak ? HEAD_IS_WEAK : 0;
 	if (item->kind != ITEM_PART)
 		return head | (item->witnesses.len > 0 ? HEAD_HAS_WITNESSES : 0);
 	head |= item->added.real != 0 || item->reset.real != 0 ? HEAD_HAS_REAL : 0;
@@ -117,6 +119,7 @@ bool cell_decode(struct cell *c, uint64_t dot, struct slice bytes)
 			(void)wire_require(&in, item.witnesses.len % sizeof(uint64_t) == 0);
 			item.value = wire_bytes(&in);
 		} else if (item.kind == ITEM_TTL) {
+			item.is_weak = (head & HEAD_IS_WEAK) != 0;
 			item.expire_ms = wire_varint(&in);
 			(void)wire_require(&in, item.expire_ms <= INT64_MAX);
 		} else if (item.kind == ITEM_PART) {

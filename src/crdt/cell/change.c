@@ -142,8 +142,9 @@ bool change_decode(struct object *o, struct op *op, struct change *ret)
 	struct wire *in = &op->payload;
 	unsigned event = wire_u8(in);
 	*ret = (struct change){ op->dot, op->seen, *op->origin, wire_u8(in), cell_make(o->r) };
-	if (!wire_require(in,
-			  event < EVENT__COUNT && (ret->clear & ~(unsigned)CLEAR_OVERWRITE) == 0))
+	if (!wire_require(in, event < EVENT__COUNT &&
+				      (ret->clear &
+				       ~(unsigned)(CLEAR_OVERWRITE | CLEAR_WEAK_TTLS)) == 0))
 		return false;
 	change_set_event(o, event);
 	return cell_decode(&ret->items, op->dot, wire_take(in, in->left));

@@ -88,6 +88,12 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 		string_record_plain_set(&o, e);
 	else
 		object_types[o.type]->record(&o, e);
+	if (e->kind == EFFECT_HASH_ADD || e->kind == EFFECT_HASH_ADD_FLOAT ||
+	    e->kind == EFFECT_ZSET_ADD) {
+		o = key_object(r, e->db, &k, TYPE_STRING);
+		o.data_db = hidden_db(e->db, HIDDEN_SHADOW + TYPE_STRING);
+		string_note_key_ttl(&o);
+	}
 }
 
 static void emit(struct effect_sink *sink, const struct effect *e)

@@ -277,6 +277,20 @@ void string_clear(struct object *o, unsigned clear)
 	write_change(o, &s, &change);
 }
 
+void string_note_key_ttl(struct object *o)
+{
+	if (!replicated_uses_version_3(o->sh) || object_meta(o) == NULL)
+		return;
+	struct string_cell s = string_load(o);
+	struct change change = change_make(o, &s.cell, CLEAR_WEAK_TTLS);
+	const struct item ttl = {
+		.kind = ITEM_TTL, .is_weak = true, .dot = change.dot, .expire_ms = cell_ttl(&s.cell)
+	};
+	cell_put(&change.items, &ttl);
+	if (ttl.expire_ms != 0)
+		write_change(o, &s, &change);
+}
+
 void string_sweep(struct object *o, struct sweep *sweep)
 {
 	struct string_cell s = string_load(o);
