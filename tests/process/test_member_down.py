@@ -139,9 +139,9 @@ def test_a_lost_increment_is_reported(make_mesh):
         mesh.heal()
         return not mesh.await_converged()  # else B had noticed the cut, and begun a new part
     await_event("an increment is lost", loses_an_increment)
-    await_event("health reports it", lambda: "late_writes" in conditions(b), every=0.05)
-    assert "increment-lost" in str(b.redis.execute_command("CRDT.CONFLICTS"))
-    assert "were lost or merged out of order" in b.ctl("cluster", "status")
+    node = await_event("health reports it", lambda: [n for n in mesh if "late_writes" in conditions(n)], every=0.05)[0]
+    assert "increment-lost" in str(node.redis.execute_command("CRDT.CONFLICTS"))
+    assert "were lost or merged out of order" in node.ctl("cluster", "status")
 
 
 def test_the_counters_of_a_node_that_has_left_are_freed(make_mesh):

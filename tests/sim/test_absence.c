@@ -95,11 +95,14 @@ static void run_short_of_memory(uint64_t us)
 static void heal(void)
 {
 	EACH_NODE (n) {
-		if (by_state && (!primaries.is_checked || primary_of(0) == n))
-			run(n, "SETRANGE @large# 5000 x", n->id);
+		bool overflows = by_state && (!primaries.is_checked || primary_of(0) == n);
+		for (unsigned i = 0; overflows && i < BACKLOG_BYTES_MIN / 16; i++)
+			run(n, "SET @filler #", i);
 	}
+	uint64_t states = sim.states_merged;
 	faults_heal();
 	check_convergence();
+	sim_require(!by_state || sim.states_merged > states, "there was no state sync");
 }
 
 static void increment_all(struct node *n, uint64_t by)
@@ -131,7 +134,7 @@ static void increments_after_a_dropped_record_count_alone(void)
 	increment_all(c, 1);
 	heal();
 	expect_all("1");
-	sim_require(late_writes(c) == 0, "a loss is reported");
+	sim_require(late_writes(a) + late_writes(b) + late_writes(c) == 0, "a loss is reported");
 	sim_finish();
 }
 
@@ -146,7 +149,8 @@ static void increments_before_the_cut_is_noticed_are_reported(void)
 	increment_all(c, 2);
 	heal();
 	expect_all("2");
-	sim_require(late_writes(c) == 3, "%u losses are reported", (unsigned)late_writes(c));
+	sim_require(late_writes(a) == 3 || late_writes(b) == 3 || late_writes(c) == 3,
+		    "the losses are not reported");
 	sim_finish();
 }
 

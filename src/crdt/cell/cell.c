@@ -142,13 +142,13 @@ static bool is_cleared(const struct item *item, const struct change *change)
 	       cell_find(&change->items, ITEM_DROP, item->dot) != NULL;
 }
 
-/* `seen` is the vector of the node that has removed the item; NULL: this node. */
+/* The item was removed by a node with the vector `seen`; NULL: by a local write. */
 static unsigned note_removal(struct cell *c, const struct item *item, const struct vector *seen)
 {
 	if (seen == NULL || !item_is_live_part(item) || vector_covers(seen, item->added.stamp))
-		return 1u << item->kind;
+		return 0;
 	c->lost = item->added.stamp;
-	return 1u << item->kind | LOST_INCREMENT;
+	return LOST_INCREMENT;
 }
 
 unsigned cell_apply(struct cell *c, const struct change *change)
@@ -157,7 +157,7 @@ unsigned cell_apply(struct cell *c, const struct change *change)
 	size_t kept = 0;
 	CELL_EACH (item, c) {
 		if (is_cleared(item, change)) {
-			outcome |= note_removal(c, item, change->seen);
+			outcome |= 1u << item->kind | note_removal(c, item, change->seen);
 			continue;
 		}
 		if (item->kind == ITEM_VALUE && (change->clear & CLEAR_VALUES))
@@ -173,6 +173,10 @@ unsigned cell_apply(struct cell *c, const struct change *change)
 		} else if (own == NULL && item->dot == change->dot && item->kind != ITEM_DROP) {
 			cell_put(c, item);
 			outcome |= 1u << item->kind;
+		} else if (own == NULL && item->kind == ITEM_PART &&
+			   item->added.stamp == change->dot) {
+			c->lost = change->dot;
+			outcome |= LOST_INCREMENT;
 		}
 	}
 	return outcome;
@@ -185,7 +189,7 @@ unsigned cell_merge(struct cell *c, const struct cell *theirs, const struct side
 	CELL_EACH (item, c) {
 		if (!cell_find(theirs, item->kind, item->dot) &&
 		    vector_covers(sides->theirs, item->dot))
-			outcome |= note_removal(c, item, sides->theirs);
+			outcome |= 1u << item->kind | note_removal(c, item, sides->theirs);
 		else
 			c->items[kept++] = *item;
 	}
@@ -201,6 +205,8 @@ unsigned cell_merge(struct cell *c, const struct cell *theirs, const struct side
 			cell_put(c, item);
 			outcome |= 1u << item->kind;
 			outcome |= item->kind == ITEM_VALUE && has_value ? MET_CONFLICT : 0;
+		} else if (own == NULL) {
+			outcome |= note_removal(c, item, sides->ours);
 		}
 	}
 	return outcome;
