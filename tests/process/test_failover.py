@@ -206,25 +206,28 @@ def test_failover_waits_for_its_target_as_in_redis(make_mesh):
     await_event("no write is lost", lambda: call(new, "GET", "n") == "3")
 
 
-def begin_slow_lock(node, link, condition):
-    """A script takes the lock, and then runs until the Lua condition holds."""
-    link.send_command("EVAL", f"""local reply = redis.call('SET', KEYS[1], 'script', 'NX')
-                                  redis.log(redis.LOG_WARNING, 'the script has begun')
-                                  local began = os.clock()
-                                  repeat for i = 1, 1e5 do end until {condition}
-                                  return reply""", 1, "lock")
+def begin_slow_lock(node, link):
+    """A script takes the lock, and then runs until a client sends ECHO."""
+    link.send_command("EVAL", """local reply = redis.call('SET', KEYS[1], 'script', 'NX')
+                                 redis.log(redis.LOG_WARNING, 'the script has begun')
+                                 repeat for i = 1, 1e5 do end until redis.call('INFO', 'commandstats'):find('cmdstat_echo')
+                                 return reply""", 1, "lock")
     await_event("the script runs", lambda: "the script has begun" in node.log(), every=0.02)
 
 
 def test_a_shutdown_waits_for_a_slow_script(make_mesh):
     mesh = make_mesh([1, 1], writers="primary", shutdown_timeout=60, busy_reply_threshold=600000)
-    old = primary_of(mesh)
-    new = next(node for node in mesh if node is not old)
-    await_event("it has a successor", lambda: call(old, "SET", "k", 1) == "OK" and call(old, "WAIT", 1, 100) == 1)
+    new = primary_of(mesh)
+    old = next(node for node in mesh if node is not new)
+    fail_over(new, "--to", old.node_id)  # so both are known to be ready
+    await_event("it has taken over", lambda: primary_of(mesh) is old, every=0.02)
     with connection(old.port) as link:
-        begin_slow_lock(old, link, "os.clock() - began > 1.5")
-        assert old.stop() == 0
+        begin_slow_lock(old, link)
+        old.process.terminate()
+        time.sleep(1.3)  # longer than any other handover may take
+        assert call(old, "ECHO", "end") == "end"
         assert link.read_response() == "OK"
+    assert old.process.wait(60) == 0
     assert primary_of([new]) is new and call(new, "SET", "lock", "other", "NX") is None
     assert "could not complete a handover" not in old.log()
 
@@ -234,7 +237,7 @@ def test_a_script_that_outlasts_its_primary_is_undone(make_mesh):
     old = primary_of(mesh)
     rest = [node for node in mesh if node is not old]
     with connection(old.port) as link:
-        begin_slow_lock(old, link, "redis.call('INFO', 'commandstats'):find('cmdstat_echo')")
+        begin_slow_lock(old, link)
         mesh.partition([old], rest)
         assert call(primary_of(rest), "SET", "lock", "other", "NX") == "OK"
         await_event("it has lost its lease", lambda: "refusing writes" in old.log(), every=0.02)
