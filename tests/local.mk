@@ -452,8 +452,10 @@ EXTRA_DIST += \
 	tests/process/maelstrom.py \
 	tests/process/manager.py \
 	tests/process/manual.py \
+	tests/process/slow_link.py \
 	tests/process/test_peer_subscribers.py \
 	tests/process/test_shared_reads.py \
+	tests/process/test_strain.py \
 	tests/process/tutorial.py \
 	tests/process/monitoring.py \
 	tests/process/power.py \

@@ -13,6 +13,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/log_queue.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
@@ -117,6 +118,16 @@ static void pass_load(struct gossip *g)
 	mesh_set_load(g->mesh, commands);
 }
 
+/* What a burst of deltas has taken counts against node-memory until it goes back to the kernel. */
+static void return_memory(struct gossip *g)
+{
+	enum { TRIM_BYTES = 2 << 20, TRIM_PERIOD_US = 1000 * 1000 };
+	if (g->now.mono_us < g->trim_due_us || mem_peak() < mem_used() + TRIM_BYTES)
+		return;
+	g->trim_due_us = g->now.mono_us + TRIM_PERIOD_US;
+	mem_trim();
+}
+
 /* Returns when the next step is due. */
 static uint64_t step(struct gossip *g)
 {
@@ -142,6 +153,7 @@ static uint64_t step(struct gossip *g)
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);
 		pass_load(g);
+		return_memory(g);
 		publish_status(g);
 	}
 	return deadline_us < g->status_due_us ? deadline_us : g->status_due_us;

@@ -124,6 +124,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/transport/connection.h \
 	src/mesh/transport/durable.c \
 	src/mesh/transport/durable.h \
+	src/mesh/transport/flow.c \
+	src/mesh/transport/flow.h \
 	src/mesh/util/containers.c \
 	src/mesh/util/containers.h \
 	src/mesh/util/events.c \

@@ -33,6 +33,7 @@
 #include "sync/transfer.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
+#include "transport/flow.h"
 #include "util/containers.h"
 
 struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,
@@ -62,10 +63,10 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 			m->partition[p].channel = channel;
 	}
 	ownership_init(m, config);
-	causal_create(m, config);
 	subscribers_open(m, config);
 	accesses_open(m, config);
 	mesh_configure(m, options);
+	causal_create(m, config);
 	members_open(m, config->membership);
 	catch_up_init(m, config->catch_up);
 	primary_open(m, config);
@@ -103,7 +104,8 @@ static void note_traffic(const struct mesh *m, struct mesh_stream *s)
 {
 	if (s->bytes_received > 0 || !mesh_wants_input(s))
 		s->received_us = m->now.mono_us;
-	if (s->bytes_sent > 0 || fifo_len(&s->out) == 0)
+	if ((s->bytes_sent > 0 || fifo_len(&s->out) == 0) &&
+	    (s->link == NULL || !flow_awaits_confirmation(s->link)))
 		s->sent_us = m->now.mono_us;
 	if (s->link != NULL) {
 		struct peer *peer = s->link->peer;
@@ -181,9 +183,11 @@ static void write_links(struct mesh *m, bool is_tick)
 	bool has_grown = scan_backlogs(m);
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];
-		bool has_room = link_has_room(l, WINDOW_BYTES);
+		bool has_room = flow_room(l) > 0;
 		l->push.has_more |= has_grown;
-		if (!members_send(m, l, is_tick))
+		bool may_send = members_send(m, l, is_tick);
+		flow_confirm(m, l);
+		if (!may_send)
 			continue;
 		origins_send(m, l);
 		libraries_send(m, l);
@@ -194,6 +198,8 @@ static void write_links(struct mesh *m, bool is_tick)
 			push_send(m, l);
 		if (has_room)
 			transfer_send(m, l);
+		if (l->push.has_more || fifo_len(&l->transfer.chunks) > 0)
+			flow_note_backlog(m, l);
 		bool is_due = is_tick && is_report_due(m, l);
 		if (is_due)
 			report_send(m, l);
@@ -278,6 +284,7 @@ void mesh_receive(struct mesh_stream *s, struct slice bytes)
 {
 	buf_append(&s->in.buf, bytes.ptr, bytes.len);
 	s->bytes_received += bytes.len;
+	s->total_received += bytes.len;
 }
 
 struct slice mesh_output(const struct mesh_stream *s)
@@ -290,6 +297,7 @@ void mesh_sent(struct mesh_stream *s, uint64_t bytes)
 	BH_ASSERT(bytes <= fifo_len(&s->out));
 	fifo_consume(&s->out, bytes);
 	s->bytes_sent += bytes;
+	s->total_sent += bytes;
 }
 
 bool mesh_is_finished(const struct mesh_stream *s)
@@ -299,6 +307,7 @@ bool mesh_is_finished(const struct mesh_stream *s)
 
 void mesh_configure(struct mesh *m, const struct mesh_options *options)
 {
+	m->node_memory = options->node_memory;
 	m->sends_only_durable = options->sends_only_durable;
 	m->consistency_wait_us = options->consistency_wait_ms * 1000;
 	m->catch_up.serves_while_syncing = options->serves_while_syncing;
@@ -310,5 +319,4 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	primary_configure(m, options);
 	seeds_configure(m, options);
 	members_configure(m, options);
-	subscribers_configure(m, options);
 }

@@ -52,6 +52,7 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
 	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		struct mesh_peer_status *peer = &mesh->peer[i];
 		make_printable(peer->address, sizeof(peer->address));
+		make_printable(peer->lag_cause, sizeof(peer->lag_cause));
 		make_printable(peer->last_error, sizeof(peer->last_error));
 		if (!is_current)
 			peer->state = GOSSIP_PEER_UNKNOWN;

@@ -30,6 +30,7 @@
 #include "sync/transfer.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
+#include "transport/flow.h"
 #include "util/containers.h"
 #include "util/printable.h"
 
@@ -54,6 +55,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		announce_on_primary(m, l, in);
 	else if (type == PEER_LEASE)
 		quorum_on_lease(m, l, in);
+	else if (type == PEER_RECEIVED)
+		flow_on_received(m, l, in);
 	else if (type == PEER_SUBSCRIBERS)
 		subscribers_on_peer_counts(m, l, in);
 	else if (type == PEER_ACCESSES)

@@ -15,6 +15,7 @@
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/subscribers.h"
+#include "transport/flow.h"
 #include "util/containers.h"
 
 void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
@@ -24,11 +25,13 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	l->peer = peer;
 	memset(peer->applied, 0, sizeof(peer->applied)); /* it may have lost writes */
 	l->inbox.progress_us = m->now.mono_us;
+	l->inbox.limit_bytes = link_held_bytes_max(m);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (stored_get(&m->partition[p].applied)->count > 0)
 			partset_add(&l->report.changed, p);
 	}
 	l->ack.changed = l->report.changed;
+	flow_open(m, l);
 	push_open(m, l);
 	causal_open_link(m, l);
 	catch_up_open(m, l);

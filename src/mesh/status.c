@@ -11,7 +11,10 @@
 #include "state/mesh.h"
 #include "sync/causal/gate.h"
 #include "sync/repair.h"
+#include "transport/flow.h"
 #include "util/printable.h"
+
+enum { LAG_NOTED_MS = 1000 };
 
 static void describe_error(const struct last_error *error, struct mesh_peer_status *row)
 {
@@ -26,6 +29,12 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 {
 	row->sync_done = l->repair.synced;
 	row->sync_total = l->repair.synced + partset_count(&l->repair.needs_state);
+	if (row->lag_ms >= LAG_NOTED_MS)
+		flow_describe(m, l, row->lag_cause);
+	const struct partset awaited = partset_without(l->report.behind, &m->paused);
+	PARTSET_EACH (p, &awaited)
+		row->behind_ms =
+			max_u64(row->behind_ms, elapsed_us(m, l->report.target[p].since_us) / 1000);
 	if (l->report.refusal != REFUSAL_NONE || repair_refusal(m, l) != REFUSAL_NONE)
 		row->state = MESH_PEER_PAUSED;
 	else if (row->sync_total > 0 || repair_is_catching_up(m, l) ||

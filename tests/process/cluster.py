@@ -211,10 +211,10 @@ def differences(views):
 class Mesh(list):
     """Nodes with ids from 1. They share one `peers` line, or with `relayed` reach each other through relays."""
 
-    def __init__(self, directory, shards, relayed=False, **options):
+    def __init__(self, directory, shards, relayed=False, relay=Relay, **options):
         super().__init__(Node(directory / f"node{i}", count, **{"node_id": i, **options})
                          for i, count in enumerate(shards, 1))
-        self.relays = {(a, b): Relay(b.peer_port) for a, b in itertools.permutations(self, 2) if relayed}
+        self.relays = {(a, b): relay(b.peer_port) for a, b in itertools.permutations(self, 2) if relayed}
         for a in self:
             ports = [self.relays[a, b].port if (a, b) in self.relays else b.peer_port for b in self]
             a.settings.setdefault("peers", " ".join(f"127.0.0.1:{port}" for port in ports))

@@ -119,6 +119,11 @@ uint64_t socket_write(struct socket *s, struct slice bytes)
 	if (s->node != NULL && sim.now_us < s->node->throttled_until_us)
 		delay_us += (p->bytes.len + bytes.len) * THROTTLED_US_PER_BYTE;
 	lower(&delay_us, SECOND);
+	if (sim.bytes_per_s != 0) {
+		if (p->last_us > sim.now_us + delay_us)
+			delay_us = p->last_us - sim.now_us;
+		delay_us += bytes.len * SECOND / sim.bytes_per_s;
+	}
 	uint64_t written = pipe_write(p, bytes, delay_us);
 	if (written > 0)
 		wake(s->other, p->next_us);

@@ -138,6 +138,7 @@ struct sim {
 	uint64_t trace; /* hash of all traffic and its timing */
 	bool is_verbose;
 	uint64_t latency_us, pipe_bytes;
+	uint64_t bytes_per_s; /* in each direction of a connection; 0: no limit */
 	bool fragments, flushes;
 	bool is_causal, checks_causality; /* see causal.h */
 	uint64_t pending_bytes, consistency_wait_ms;

@@ -221,6 +221,7 @@ enum mesh_peer_state {
 struct mesh_peer_status {
 	char address[MESH_ADDRESS_SIZE];
 	char last_error[MESH_ERROR_SIZE]; /* kept after recovery */
+	char lag_cause[MESH_ERROR_SIZE];  /* empty unless writes are waiting for the link */
 	uint32_t node_id;                 /* 0: not known yet */
 	uint32_t state;                   /* enum mesh_peer_state */
 	uint32_t is_configured;           /* its address is in `peers` */
@@ -231,6 +232,7 @@ struct mesh_peer_status {
 	uint32_t sync_done, sync_total;   /* partitions of the running state sync from this peer */
 	uint64_t last_contact_ms, last_error_ms; /* wall clock; 0: never */
 	uint64_t lag_bytes, lag_ms; /* backlog that it has not acknowledged, and for how long */
+	uint64_t behind_ms; /* for how long this node has lacked writes that the peer reported */
 	uint64_t bytes_sent, bytes_received;
 	uint64_t states_sent, states_received; /* partitions */
 	struct primary_share primary;

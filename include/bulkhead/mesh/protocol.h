@@ -99,6 +99,9 @@ enum peer_type {
 	/* Version 3. The next position, and the accesses of the keys in between. Empty: the sender
 	 * does not know the partition's history either. */
 	PEER_ACCESSES_COPY,
+	/* Version 3. How many bytes the sender has read from this connection, as a varint; then a
+	 * u8 that is 1 if its workers are what holds it up. */
+	PEER_RECEIVED,
 };
 
 /* Added to the replication factor in PEER_HELLO by a node in causal mode. */

@@ -41,6 +41,7 @@ enum { CHUNK_BYTES = 64 << 10, HELD_BYTES_MAX = 8 << 20 };
 enum {
 	WINDOW_BYTES = 4 * CHUNK_BYTES, /* a stream with this much output takes no more deltas */
 	OUTPUT_BYTES_MAX = 8 << 20,     /* nor, with this much, reports, states or messages */
+	HELD_SHARE = 32,                /* of node-memory, for the held deltas of all links */
 	RECENT_WARNINGS = 2 * MESH_STATUS_MAX,
 };
 
@@ -73,7 +74,8 @@ enum phase {
 struct mesh_stream {
 	struct fifo in, out;
 	uint64_t bytes_received, bytes_sent; /* since the last step */
-	uint64_t received_us, sent_us;       /* last progress, or last time that none was due */
+	uint64_t total_received, total_sent;
+	uint64_t received_us, sent_us; /* last progress, or last time that none was due */
 	bool is_finished, is_closing;
 	struct worker_channel *channel; /* NULL: a connection to a peer, which the rest is about */
 	struct peer_link *link;
@@ -146,6 +148,7 @@ struct link_push {
 struct link_inbox {
 	struct fifo held[BH_PARTITIONS]; /* deltas, as byte strings */
 	uint64_t held_bytes;
+	uint64_t limit_bytes;  /* as of the last step */
 	uint64_t exempt_bytes; /* of those, within the `hold_bytes` of their partition */
 	uint64_t progress_us;  /* last time that it was below its limit, or released a delta */
 	struct partset stuck;  /* discarded, and no delta was usable since */
@@ -187,6 +190,16 @@ struct link_ack {
 	uint64_t awaited[BH_PARTITIONS];
 	/* `durable` becomes `syncing`, an earlier `acked`, once the peer confirms the request. */
 	uint64_t durable[BH_SHARDS_MAX], syncing[BH_SHARDS_MAX], request;
+};
+
+struct link_flow {
+	bool is_on;
+	uint64_t busy_us;                /* when the peer last said that its workers hold it up */
+	uint64_t reported, confirmed;    /* bytes read: by this node, and by the peer */
+	uint64_t delivered, decayed_us;  /* bytes that were confirmed lately */
+	uint64_t round_trip_us;          /* the shortest; 0: not known */
+	uint64_t probe, probe_us;        /* the byte that is being timed, or 0 */
+	uint64_t full_since_us, full_us; /* the latest period in which output had to wait */
 };
 
 struct link_durable {
@@ -233,6 +246,7 @@ struct peer_link {
 	struct link_report report;
 	struct link_ack ack;
 	struct link_durable durable;
+	struct link_flow flow;
 	struct link_repair repair;
 	struct link_transfer transfer;
 	struct link_catch_up catch_up;
@@ -317,6 +331,7 @@ struct mesh {
 	bool sends_only_durable;
 	struct causal *causal; /* NULL in eventual mode */
 	uint64_t consistency_wait_us;
+	uint64_t node_memory; /* 0: no limit */
 	const _Atomic uint64_t *escrow_key_bound;
 	void (*log)(void *context, bool is_warning, const char *line);
 	void *log_context;
@@ -386,6 +401,19 @@ static inline uint64_t min_u64(uint64_t a, uint64_t b)
 static inline uint64_t max_u64(uint64_t a, uint64_t b)
 {
 	return a > b ? a : b;
+}
+
+/* Returns the size of a buffer: one of so many parts of node-memory, within the usual range. */
+static inline uint64_t memory_share(const struct mesh *m, uint64_t parts, uint64_t bytes_max)
+{
+	uint64_t share = max_u64(m->node_memory / parts, WINDOW_BYTES);
+	return m->node_memory != 0 ? min_u64(share, bytes_max) : bytes_max;
+}
+
+/* Of deltas that wait for a worker or for their context. */
+static inline uint64_t link_held_bytes_max(const struct mesh *m)
+{
+	return memory_share(m, HELD_SHARE * max_u64(m->links, 1), HELD_BYTES_MAX);
 }
 
 static inline uint64_t load_acquire(const _Atomic uint64_t *word)

@@ -9,7 +9,6 @@ struct subscribers {
 	struct channel_counts own;    /* read by the links */
 	struct channel_counts remote; /* the sum over all links; read by the worker channels */
 	uint64_t link_bytes;          /* in the tables of all links */
-	uint64_t bytes_max;           /* of each of these three */
 };
 
 struct link_subscribers {

@@ -4,7 +4,7 @@
  * loaded or been sent a partition takes all its keys for new, so once it has caught up it copies
  * their history from a peer: one partition and one message at a time.
  *
- * Invariant: reads never fill the window that deltas need.
+ * Invariant: reads are not sent while deltas keep waiting for the link.
  */
 #include "sync/accesses.h"
 
@@ -12,6 +12,7 @@
 #include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
+#include "transport/flow.h"
 
 enum { ANSWER_US = 5 * 1000 * 1000 };
 
@@ -49,7 +50,7 @@ void accesses_on_worker_reads(struct mesh *m, struct wire *in)
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];
 		if (members_may_send(m, l) && version_is_spoken(m, l, PEER_VERSION_3) &&
-		    link_has_room(l, WINDOW_BYTES / 2))
+		    flow_takes_hints(m, l))
 			send_reads(l, reads);
 	}
 }

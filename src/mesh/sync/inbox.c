@@ -177,7 +177,7 @@ static void count_exempt(const struct mesh *m, struct peer_link *l)
 
 bool inbox_is_full(const struct peer_link *l)
 {
-	return l->inbox.held_bytes >= HELD_BYTES_MAX + l->inbox.exempt_bytes;
+	return l->inbox.held_bytes >= l->inbox.limit_bytes + l->inbox.exempt_bytes;
 }
 
 void inbox_step(struct mesh *m)
@@ -191,6 +191,7 @@ void inbox_step(struct mesh *m)
 		release_channel(m, &m->channel[i]);
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];
+		l->inbox.limit_bytes = link_held_bytes_max(m);
 		count_exempt(m, l);
 		if (inbox_is_full(l)) {
 			shed(m, l);

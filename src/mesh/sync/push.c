@@ -16,10 +16,12 @@
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
 #include "transport/channel.h"
+#include "transport/flow.h"
 #include "util/containers.h"
 
 /* Most backlog bytes to pass in one step, sent or not. */
 enum { PASS_BYTES_MAX = 4 * WINDOW_BYTES };
+enum { BATCH_BYTES_MIN = CHUNK_BYTES / 16 };
 
 struct reader {
 	struct worker_channel *channel;
@@ -37,6 +39,7 @@ struct batch {
 	struct buf *out;
 	size_t begin;
 	uint64_t passed;
+	uint64_t room;
 	struct reader *reader; /* by shard */
 };
 
@@ -236,7 +239,7 @@ static bool take_next(struct batch *b, struct reader *r)
 
 static bool is_full(const struct batch *b)
 {
-	return b->out->len - b->begin >= WINDOW_BYTES || b->passed >= PASS_BYTES_MAX;
+	return b->out->len - b->begin >= b->room || b->passed >= PASS_BYTES_MAX;
 }
 
 static void fill(struct batch *b)
@@ -269,6 +272,7 @@ void push_send(struct mesh *m, struct peer_link *l)
 		};
 	}
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
+	b.room = max_u64(flow_room(l), BATCH_BYTES_MIN);
 	size_t len_before = b.out->len;
 	b.begin = peer_begin(b.out, PEER_BATCH);
 	size_t len_empty = b.out->len;

@@ -143,7 +143,8 @@ void repair_on_replay(struct mesh *m, struct peer_link *l, enum peer_type type, 
 void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes)
 {
 	struct repair *r = &m->partition[p].repair;
-	r->hold_bytes = max_u64(r->hold_bytes, HELD_BYTES_MAX + state_bytes);
+	uint64_t extra_bytes = memory_share(m, HELD_SHARE * STATES_IN_FLIGHT_MAX, HELD_BYTES_MAX);
+	r->hold_bytes = max_u64(r->hold_bytes, extra_bytes + state_bytes);
 	partset_add(&m->holding, p);
 }
 
@@ -250,6 +251,11 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	struct peer_link *l = choose_source(m, p);
 	if (l == NULL || inbox_is_flowing(m, p))
 		return;
+	if (log_words_refusal(&channel->page->log) != 0) {
+		/* The peer would send it all again for each refusal. */
+		repair_pause(m, p, REFUSAL_DISK, causal_goal(m, l, p), false);
+		return;
+	}
 	if (!partset_has(&l->repair.needs_state, p)) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;

@@ -10,6 +10,7 @@
 #include "bulkhead/crdt/subscribers.h"
 #include "membership/version.h"
 #include "transport/channel.h"
+#include "transport/flow.h"
 #include "util/events.h"
 
 enum { NODE_MEMORY_SHARE = 32, TABLE_BYTES_MAX = 256 << 20 };
@@ -19,12 +20,6 @@ void subscribers_open(struct mesh *m, const struct mesh_config *config)
 	m->subscribers.is_on = !config->has_routes;
 	channel_counts_init(&m->subscribers.own);
 	channel_counts_init(&m->subscribers.remote);
-}
-
-void subscribers_configure(struct mesh *m, const struct mesh_options *options)
-{
-	uint64_t share = options->node_memory / NODE_MEMORY_SHARE;
-	m->subscribers.bytes_max = share != 0 ? min_u64(share, TABLE_BYTES_MAX) : TABLE_BYTES_MAX;
 }
 
 void subscribers_close(struct mesh *m)
@@ -37,7 +32,7 @@ void subscribers_close(struct mesh *m)
 static bool fits(struct mesh *m, const struct channel_counts *t, uint64_t bytes,
 		 const struct channel_count *c)
 {
-	if (bytes < m->subscribers.bytes_max || c->clients == 0 ||
+	if (bytes < memory_share(m, NODE_MEMORY_SHARE, TABLE_BYTES_MAX) || c->clients == 0 ||
 	    channel_counts_get(t, c->name) != 0)
 		return true;
 	events_log(m, true,
@@ -93,7 +88,7 @@ void subscribers_send(struct mesh *m, struct peer_link *l)
 		return;
 	channel_reader_open(&s->own, &l->subscribers.reader);
 	size_t start = out->len, begin = peer_begin(out, PEER_SUBSCRIBERS), empty = out->len;
-	while (link_has_room(l, WINDOW_BYTES) &&
+	while (flow_room(l) > 0 &&
 	       channel_reader_next(&s->own, &l->subscribers.reader, put_count, out))
 		;
 	wire_end_section(out, begin);

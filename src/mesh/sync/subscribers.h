@@ -4,7 +4,6 @@
 #include "state/mesh.h"
 
 void subscribers_open(struct mesh *m, const struct mesh_config *config);
-void subscribers_configure(struct mesh *m, const struct mesh_options *options);
 /* After all links and worker channels are closed. */
 void subscribers_close(struct mesh *m);
 

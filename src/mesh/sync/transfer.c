@@ -8,6 +8,7 @@
 
 #include "sync/repair.h"
 #include "transport/channel.h"
+#include "transport/flow.h"
 #include "util/containers.h"
 
 void transfer_request(struct peer_link *l, unsigned p)
@@ -139,7 +140,7 @@ void transfer_send(struct mesh *m, struct peer_link *l)
 		return;
 	struct slice queued = fifo_bytes(&l->transfer.chunks);
 	struct wire rest = wire_of(queued);
-	while (rest.left > 0 && queued.len - rest.left < WINDOW_BYTES)
+	while (rest.left > 0 && queued.len - rest.left <= flow_room(l))
 		(void)wire_section(&rest);
 	buf_append(link_out(l), queued.ptr, queued.len - rest.left);
 	fifo_consume(&l->transfer.chunks, queued.len - rest.left);

@@ -195,6 +195,8 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 		buf_printf(out, "rejected connections: %" PRIu64 ", the last from %s\n",
 			   mesh->rejected, mesh->last_rejection);
 	for (unsigned i = 0; i < mesh->peer_count; i++) {
+		if (mesh->peer[i].lag_cause[0])
+			buf_printf(out, "lag: %s\n", mesh->peer[i].lag_cause);
 		if (strlen(mesh->peer[i].address) > width)
 			width = strlen(mesh->peer[i].address);
 	}

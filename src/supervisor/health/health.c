@@ -260,14 +260,25 @@ static void check_master(const struct supervisor *sup, struct health *h)
 
 /* ---- the cluster ---- */
 
+static void add_lag(const struct mesh_peer_status *peer, struct health *h)
+{
+	char detail[sizeof(struct amount) + sizeof(peer->lag_cause) + 2];
+
+	snprintf(detail, sizeof(detail), "%s%s%s", amount(peer->lag_ms / 1000, "s").text,
+		 peer->lag_cause[0] ? "; " : "", peer->lag_cause);
+	add(h, HEALTH_PEER_LAGGING, detail, "peer %s: lagging", peer->address);
+}
+
 static void check_peer(const struct mesh_peer_status *peer, struct health *h)
 {
 	if (!gossip_peer_is_up(peer))
 		add(h, HEALTH_PEER_DOWN, peer->last_error, "peer %s: %s", peer->address,
 		    mesh_peer_state_name(peer->state));
 	else if (peer->lag_ms > PEER_LAG_MS)
-		add(h, HEALTH_PEER_LAGGING, amount(peer->lag_ms / 1000, "s").text,
-		    "peer %s: lagging", peer->address);
+		add_lag(peer, h);
+	if (peer->behind_ms > PEER_LAG_MS)
+		add(h, HEALTH_BEHIND_PEERS, amount(peer->behind_ms / 1000, "s").text,
+		    "peer %s: this node lags behind it, clients may read old data", peer->address);
 }
 
 static void check_mesh(const struct mesh_status *mesh, struct health *h)

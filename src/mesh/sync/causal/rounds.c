@@ -18,6 +18,8 @@
 #include "transport/channel.h"
 #include "util/containers.h"
 
+enum { PENDING_SHARE = 16 }; /* of node-memory */
+
 /* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */
 enum { ROUND_MIN_US = 4000, US_PER_LINK = 250, US_PER_ITEM = 64, ROUND_MAX_US = 12000 };
 
@@ -28,8 +30,9 @@ void causal_create(struct mesh *m, const struct mesh_config *config)
 	m->causal = mem_calloc(1, sizeof(*m->causal));
 	m->causal->round.stage = ROUND_ABANDONED;
 	m->causal->pending.needs_reset = true;
-	m->causal->pending.limit =
-		config->pending_bytes ? config->pending_bytes : PENDING_BYTES_MAX;
+	m->causal->pending.limit = config->pending_bytes
+					   ? config->pending_bytes
+					   : memory_share(m, PENDING_SHARE, PENDING_BYTES_MAX);
 }
 
 void causal_destroy(struct mesh *m)
