@@ -158,7 +158,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	ret->members = members_count(m);
 	ret->protocol = m->members.saved_protocol;
 	ret->protocol_max = m->members.protocol_max;
-	if (m->members.table.cluster_id != 0)
+	if (cluster_id_in_force(m->members.table.cluster_id) != 0)
 		snprintf(ret->cluster_id, sizeof(ret->cluster_id), CLUSTER_ID_FORMAT,
 			 m->members.table.cluster_id);
 	routes_status(m, &ret->placement);

@@ -268,8 +268,25 @@ uint64_t membership_report(void)
 	return lowest;
 }
 
+/* Nodes that lost their disks may have formed a new cluster while the old members were away. */
+static void unite_clusters(void)
+{
+	uint64_t id = 0;
+	EACH_NODE (n) {
+		uint64_t own = n->mesh != NULL ? strtoull(node_status(n)->cluster_id, NULL, 16) : 0;
+		if (id != 0 && own != 0 && own != id && sim.disk_lost_us != 0) {
+			EACH_NODE (any) {
+				any->merge_data = true;
+				node_configure(any);
+			}
+		}
+		id = id != 0 ? id : own;
+	}
+}
+
 bool membership_is_whole(void)
 {
+	unite_clusters();
 	bool is_whole = true;
 	EACH_NODE (n) {
 		if (n->mesh == NULL || (n->members.is_doomed && replace(n)))

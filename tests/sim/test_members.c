@@ -516,6 +516,28 @@ START_TEST(test_members_that_first_meet_in_two_groups_get_one_id)
 }
 END_TEST
 
+START_TEST(test_members_forgotten_while_the_id_spreads_learns_of_it)
+{
+	for (uint64_t linked_us = 400 * MS; linked_us < 1500 * MS; linked_us += 25 * MS) {
+		sim_init(1, 3);
+		sim.latency_us = 40 * MS;
+		c->phase_us = 20 * MS;
+		sim_start();
+		sim_run(linked_us);
+		isolate(c);
+		sim_run(6 * SECOND);
+		if (node_status(a)->members == 3) {
+			assert_command(a, "forget 3", MESH_DONE, "no longer a member");
+			sim_run(3 * SECOND);
+			faults_heal();
+			sim_run(5 * SECOND);
+			ck_assert(c->members.is_read_only);
+		}
+		sim_finish();
+	}
+}
+END_TEST
+
 START_TEST(test_members_get_one_id_in_an_upgrade)
 {
 	for (uint64_t seed = 1; seed <= 20; seed++) {
@@ -760,6 +782,7 @@ int main(void)
 		TEST_SLOW(test_members_of_two_clusters_unite_only_on_request),
 		TEST_SLOW(test_members_new_node_does_not_bridge_two_clusters),
 		TEST_SLOW(test_members_that_first_meet_in_two_groups_get_one_id),
+		TEST_SLOW(test_members_forgotten_while_the_id_spreads_learns_of_it),
 		TEST_SLOW(test_members_get_one_id_in_an_upgrade),
 		TEST_SLOW(test_members_leave_waits_when_its_receivers_die),
 		TEST_SLOW(test_members_leave_waits_for_a_receiver_that_cannot_merge),

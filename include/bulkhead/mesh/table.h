@@ -50,7 +50,7 @@ struct member_table {
 	unsigned node_id;
 	char cluster_name[MEMBERSHIP_NAME_SIZE];
 	uint64_t incarnation;
-	uint64_t cluster_id; /* 0: none yet (ADR 86) */
+	uint64_t cluster_id; /* 0: none yet; may be a proposal (ADR 86) */
 	bool is_read_only;   /* no peer would get further writes */
 	unsigned protocol;   /* the version that the cluster uses; 0 stands for the oldest */
 	struct pins pins;
@@ -64,6 +64,12 @@ struct member_table {
 		char address[MEMBERSHIP_SEED_SIZE];
 	} seed[MEMBERSHIP_SEEDS_MAX];
 };
+
+/* An even id is a proposal. Returns 0 until all members have saved it, which makes it odd. */
+static inline uint64_t cluster_id_in_force(uint64_t id)
+{
+	return id % 2 != 0 ? id : 0;
+}
 
 static inline bool member_is_removed(const struct member *row)
 {

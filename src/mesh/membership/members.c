@@ -182,7 +182,7 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	if (saved == NULL)
 		return;
 	ms->table.incarnation = saved->incarnation;
-	ms->table.cluster_id = saved->cluster_id;
+	ms->table.cluster_id = ms->saved_cluster_id = saved->cluster_id;
 	ms->table.is_read_only = saved->is_read_only;
 	for (unsigned i = 0; i < saved->rows; i++)
 		store_row(m, &saved->row[i], false);
@@ -241,7 +241,7 @@ static void send_rows(const struct mesh *m, struct peer_link *l)
 	size_t begin = peer_begin(link_out(l), PEER_MEMBERS);
 	protocol_encode(ms->table.protocol, link_out(l));
 	if (ms->table.protocol >= PEER_VERSION_3)
-		cluster_id_encode(ms->table.cluster_id, link_out(l));
+		cluster_id_encode(ms->saved_cluster_id, link_out(l));
 	if (ms->pins_version > l->members_version)
 		pins_encode(&ms->table.pins, link_out(l));
 	for (unsigned i = 0; i < ms->table.rows; i++) {
@@ -272,7 +272,8 @@ void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct pins pins;
 	version_adopt(m, protocol_decode(in));
-	cluster_id_adopt(m, cluster_id_decode(in));
+	l->cluster_id = cluster_id_decode(in);
+	cluster_id_adopt(m, l->cluster_id);
 	if (pins_decode(in, &pins))
 		members_merge_pins(m, &pins);
 	for (struct member row; in->left > 0 && member_decode(in, &row);) {

@@ -41,6 +41,7 @@ struct members {
 	char address[MEMBER_ADDRESS_SIZE]; /* that this node's row should have */
 	unsigned announcements;            /* how often it may still be corrected */
 	uint64_t reach_version;
+	uint64_t saved_cluster_id;       /* the one that peers are told */
 	uint64_t agreed_hash, agreed_us; /* cluster_id.c: the membership hash, and since when */
 	struct leave leave;
 };

@@ -237,6 +237,7 @@ struct peer_link {
 	struct peer *peer;
 	uint64_t origins_version, members_version; /* sent */
 	bool has_members;                          /* the peer's table has arrived */
+	uint64_t cluster_id;                       /* that the peer has saved */
 	struct link_libraries libraries;
 	struct link_subscribers subscribers;
 	struct link_reach reach;
