@@ -55,6 +55,8 @@ def is_comparable_with_newer(words, is_8):
         return False
     if is_8 and name.startswith(b"z") and any(LOOSE_NUMBER.match(word) for word in rest[1:]):
         return False
+    if name == b"hsetex" and (b"nx" in rest or b"xx" in rest):
+        return False  # Valkey's options
     if name == b"hsetex" and b"fields" in rest:
         fields = words[rest.index(b"fields") + 3::2]
         return len(set(fields)) == len(fields)

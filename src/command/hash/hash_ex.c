@@ -120,7 +120,7 @@ static bool read_option(struct exec *x, struct options *o, uint32_t *i)
 		return read_condition(x, o, exec_arg_is(a, "fxx"));
 	if (is_set && (exec_arg_is(a, "xx") || exec_arg_is(a, "nx")))
 		return read_key_condition(x, o, exec_arg_is(a, "xx"));
-	exec_errorf(x, "ERR unknown argument: %.*s", a->len < 128 ? (int)a->len : 128,
+	exec_errorf(x, "ERR unknown argument: %.*s", a->len < 512 ? (int)a->len : 512,
 		    (const char *)a->ptr);
 	return false;
 }
