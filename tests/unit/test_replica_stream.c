@@ -276,6 +276,23 @@ START_TEST(test_pending_entries_from_before_version_3_are_shared)
 END_TEST
 
 /* Acknowledging costs the same with few pending entries as with many, and leaves no metadata. */
+START_TEST(test_idempotency_from_before_version_3_is_shared)
+{
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		net_protocol = PEER_VERSION_OLDEST;
+		net_open(&net, SCRIPT_WRITERS);
+		net_protocol = PEER_VERSION;
+		script_run(&net, ABC "0 XCFGSET k IDMP-DURATION 999; 0 " ONCE "; sync", by_state);
+		net_set_protocol(&net, 0, PEER_VERSION);
+		script_run(&net,
+			   "sync; * XINFO STREAM k ~ idmp-duration 999; * " ONCE
+			   "; sync; * XLEN k = 4",
+			   by_state);
+		net_close(&net);
+	}
+}
+END_TEST
+
 START_TEST(test_cost_does_not_grow_with_the_pending_list)
 {
 	enum { ENTRIES = 2000 };
@@ -415,6 +432,7 @@ int main(void)
 		TEST_SLOW(test_idempotency),
 		TEST_SLOW(test_version_2),
 		TEST_SLOW(test_pending_entries_from_before_version_3_are_shared),
+		TEST_SLOW(test_idempotency_from_before_version_3_is_shared),
 		TEST_SLOW(test_cost_does_not_grow_with_the_pending_list),
 		TEST_SLOW(test_convergence),
 		TEST_SLOW(test_lone_writer),

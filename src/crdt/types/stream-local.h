@@ -150,9 +150,11 @@ bool stream_records_digest(const struct group_records *g, enum record_table tabl
 
 /* ---- stream_idmp.c ---- */
 
-/* A client has set the limits, or added a record. Both append the fields of their operation. */
-void stream_idmp_record_limits(struct replicated_stream *s, struct buf *op);
-void stream_idmp_record_put(struct replicated_stream *s, const struct effect *e, struct buf *op);
+/* A client has set the limits, or added a record. */
+void stream_idmp_send_limits(struct replicated_stream *s);
+void stream_idmp_send_put(struct replicated_stream *s, const struct effect *e);
+/* Sends what this node has kept to itself before version 3. */
+void stream_idmp_share(struct replicated_stream *s);
 bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op);
 /* Appends nothing if peers need nothing. */
 void stream_idmp_dump(const struct replicated_stream *s, struct buf *out);

@@ -144,6 +144,7 @@ void stream_object_share(struct object *o, uint64_t *budget)
 		}
 		replica_release(o->r, buffers);
 	}
+	stream_idmp_share(&s);
 	replica_release(o->r, all_buffers);
 }
 
@@ -195,14 +196,12 @@ static void record_set_id(struct replicated_stream *s, const struct effect *e)
 
 static void record_idmp(struct replicated_stream *s, const struct effect *e)
 {
-	const bool is_put = e->kind == EFFECT_IDMP_PUT;
-	if (!replicated_uses_version_3(s->o->sh) || (!is_put && e->count == 0))
-		return; /* the latter only counts */
-	if (is_put)
-		stream_idmp_record_put(s, e, begin_op(s, OP_IDMP_PUT, NULL));
-	else
-		stream_idmp_record_limits(s, begin_op(s, OP_IDMP_LIMITS, NULL));
-	object_op_end(s->o);
+	if (!replicated_uses_version_3(s->o->sh))
+		return;
+	if (e->kind == EFFECT_IDMP_PUT)
+		stream_idmp_send_put(s, e);
+	else if (e->count != 0) /* else only its counters have changed */
+		stream_idmp_send_limits(s);
 }
 
 static void record(struct object *o, const struct effect *e)

@@ -2,7 +2,8 @@
  *
  * The records are an observed-remove map, and the limits a register; the later dot wins in both.
  * Each node applies the limits itself, so expiry and eviction are no operations. For the same
- * reason records are not part of the audit's digest. What has no dot stays on its node.
+ * reason records are not part of the audit's digest. What has no dot stays on its node until
+ * version 3 begins.
  *
  *   limits   dot u64 | duration varint | size varint
  *   record   dot u64 | id | producer | idempotent id
@@ -56,22 +57,52 @@ static bool read_record(struct wire *in, const struct vector *seen, struct strea
 
 /* ---- recording: a local write gets its dot ---- */
 
-void stream_idmp_record_limits(struct replicated_stream *s, struct buf *op)
+void stream_idmp_send_limits(struct replicated_stream *s)
 {
 	struct stream_idmp_facts facts = s->data.stream->idmp->facts;
 	facts.dot = s->o->sh->tx.fixed_stamp;
 	mut_idmp_set(&s->data, &facts, false);
+	struct buf *op = object_op_begin(s->o);
+	wire_put_u8(op, OP_IDMP_LIMITS);
 	put_limits(op, &facts);
+	object_op_end(s->o);
 }
 
-void stream_idmp_record_put(struct replicated_stream *s, const struct effect *e, struct buf *op)
+static void send_record(struct replicated_stream *s, struct stream_idmp_record r)
 {
-	const struct stream_idmp_record r = { { e->member, (uint32_t)e->member_len },
-					      { e->value, (uint32_t)e->value_len },
-					      e->id,
-					      s->o->sh->tx.fixed_stamp };
+	r.dot = s->o->sh->tx.fixed_stamp;
 	mut_idmp_put(&s->data, &r);
+	struct buf *op = object_op_begin(s->o);
+	wire_put_u8(op, OP_IDMP_PUT);
 	put_record(op, &r);
+	object_op_end(s->o);
+}
+
+void stream_idmp_send_put(struct replicated_stream *s, const struct effect *e)
+{
+	send_record(s,
+		    (struct stream_idmp_record){ .producer = { e->member, (uint32_t)e->member_len },
+						 .iid = { e->value, (uint32_t)e->value_len },
+						 .id = e->id });
+}
+
+/* New limits remove the records that peers have from this node, so all of them follow. */
+void stream_idmp_share(struct replicated_stream *s)
+{
+	const struct stream *value = s->data.stream;
+	if (value == NULL || value->idmp == NULL)
+		return;
+	const struct stream_idmp_facts *own = &value->idmp->facts;
+	const struct stream_idmp_facts defaults = stream_idmp_facts_of(s->o->sh, NULL);
+	const bool sends_limits = own->dot == 0 && (own->duration_s != defaults.duration_s ||
+						    own->max_size != defaults.max_size);
+	if (sends_limits)
+		stream_idmp_send_limits(s);
+	for (uint64_t i = 0; i < stream_idmp_count(value); i++) {
+		const struct stream_idmp_record r = stream_idmp_at(value, IDMP_BY_NAME, i);
+		if (sends_limits || r.dot == 0)
+			send_record(s, r);
+	}
 }
 
 /* ---- merging ---- */
