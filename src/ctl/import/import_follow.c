@@ -353,6 +353,24 @@ static const char *read_line(struct source *s, char line[LINE_BYTES])
 	return line;
 }
 
+/* Is the reply an error that passes by itself? Then it is shown, and the source is tried again. */
+static bool is_not_ready(struct source *s, const char *line)
+{
+	static const char *const errors[] = { "-BUSY ",   "-ERR max number of clients",
+					      "-LOADING", "-MASTERDOWN",
+					      "-MISCONF", "-NOMASTERLINK",
+					      "-OOM",     "-TRYAGAIN" };
+
+	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+		if (strncmp(line, errors[i], strlen(errors[i])) == 0) {
+			import_progress_end(s->im);
+			fprintf(stderr, "waiting for %s: %s\n", s->address, line + 1);
+			return true;
+		}
+	}
+	return false;
+}
+
 /* Says it and expects no error. */
 static bool greet(struct source *s, uint32_t argc, const char *const *argv)
 {
@@ -361,7 +379,7 @@ static bool greet(struct source *s, uint32_t argc, const char *const *argv)
 	say(s, argc, argv);
 	if (!read_line(s, line))
 		return false;
-	if (line[0] == '-' && strncmp(line, "-LOADING", 8) != 0)
+	if (line[0] == '-' && !is_not_ready(s, line))
 		return import_fail(s->im, EX_NOPERM, "%s refuses %s: %s", s->address, argv[0],
 				   line + 1);
 	return line[0] != '-';
@@ -529,8 +547,7 @@ static bool synchronize(struct source *s)
 	say(s, 3, argv);
 	if (!read_line(s, line))
 		return false;
-	if (line[0] == '-' &&
-	    (strncmp(line, "-NOMASTERLINK", 13) == 0 || strncmp(line, "-LOADING", 8) == 0))
+	if (is_not_ready(s, line))
 		return false;
 	if (strncmp(line, "+CONTINUE", 9) != 0)
 		return begin_anew(s, line);
