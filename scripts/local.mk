@@ -6,6 +6,8 @@ EXTRA_DIST += \
 	scripts/check-calls \
 	scripts/check-layers \
 	scripts/check-style \
+	scripts/commit \
+	scripts/commit-id \
 	scripts/deps \
 	scripts/fuzz \
 	scripts/generate-docs \
@@ -23,3 +25,9 @@ EXTRA_DIST += \
 	scripts/test-fresh \
 	scripts/test-long \
 	scripts/test-systemd
+
+dist-hook: dist-commit
+.PHONY: dist-commit
+dist-commit:
+	if id=$$($(top_srcdir)/scripts/commit-id); then \
+		rm -f "$(distdir)/scripts/commit" && echo "$$id" >"$(distdir)/scripts/commit"; fi

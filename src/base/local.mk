@@ -8,6 +8,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/buf.h \
 	include/bulkhead/base/bytes.h \
 	include/bulkhead/base/clock.h \
+	include/bulkhead/base/commit.h \
 	include/bulkhead/base/credentials.h \
 	include/bulkhead/base/fault.h \
 	include/bulkhead/base/glob.h \
@@ -42,6 +43,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/bits.c \
 	src/base/buf.c \
 	src/base/clock.c \
+	src/base/commit.c \
 	src/base/crc.c \
 	src/base/crc32c.c \
 	src/base/credentials.c \
@@ -94,3 +96,15 @@ src_base_libbase_a_SOURCES = \
 	src/base/thread.c \
 	src/base/url.c \
 	src/base/xxh3.c
+
+# The commit is asked for at every build, but the file changes only with it. If there is no answer, as for
+# root in a user's checkout, the last one stays. scripts/package reads the comment.
+COMMIT_SOURCE = src/base/commit_id.c
+CLEANFILES += $(COMMIT_SOURCE)
+$(COMMIT_SOURCE): ask-for-commit
+	@$(MKDIR_P) src/base; \
+	id=$$($(top_srcdir)/scripts/commit-id) || { test ! -e $@ || exit 0; id='0 unknown'; }; \
+	text=$$(printf '/* commit-id: %s */\nconst char build_commit[] = "%s";' "$$id" "$${id#* }"); \
+	test "$$text" = "$$(cat $@ 2>/dev/null)" || printf '%s\n' "$$text" >$@
+ask-for-commit:
+.PHONY: ask-for-commit

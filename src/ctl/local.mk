@@ -70,4 +70,5 @@ src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 bin_PROGRAMS += src/bulkheadctl
 src_bulkheadctl_SOURCES = src/ctl/main.c
 src_bulkheadctl_CPPFLAGS = $(CTL_CPPFLAGS)
+nodist_src_bulkheadctl_SOURCES = $(COMMIT_SOURCE)
 src_bulkheadctl_LDADD = $(CTL_LIBS)

@@ -16,6 +16,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/commit.h"
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/service.h"
@@ -107,7 +109,7 @@ static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **ar
 
 static int print_version(void)
 {
-	printf("bulkheadctl %s, abi %u\n", PACKAGE_VERSION, BH_ABI);
+	printf("bulkheadctl %s, abi %u, commit %s\n", PACKAGE_VERSION, BH_ABI, build_commit);
 	return 0;
 }
 

@@ -203,6 +203,7 @@ src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-proxy
 src_bulkhead_proxy_SOURCES = src/proxy/main.c
+nodist_src_bulkhead_proxy_SOURCES = $(COMMIT_SOURCE)
 src_bulkhead_proxy_CPPFLAGS = $(PROXY_CPPFLAGS)
 src_bulkhead_proxy_LDFLAGS = $(HOT_LINK_OPTIONS)
 src_bulkhead_proxy_LDADD = $(PROXY_LIBS)

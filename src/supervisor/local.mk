@@ -178,5 +178,6 @@ src_supervisor_libsupervisor_a_CPPFLAGS = $(SUPERVISOR_CPPFLAGS) -DPKGLIBEXECDIR
 
 sbin_PROGRAMS += src/bulkheadd
 src_bulkheadd_SOURCES = src/supervisor/main.c
+nodist_src_bulkheadd_SOURCES = $(COMMIT_SOURCE)
 src_bulkheadd_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 src_bulkheadd_LDADD = $(SUPERVISOR_LIBS)

@@ -1,4 +1,5 @@
 /* The section of INFO that is about Bulkhead's own parts. */
+#include "bulkhead/base/commit.h"
 #include "proxy.h"
 #include "report/info.h"
 
@@ -61,6 +62,7 @@ void info_bulkhead(const struct info *i)
 	const struct proxy_stats *p = &i->t->proxy;
 	const struct shard_totals *s = &i->t->shard;
 	info_line(i, "bulkhead_version", "%s", PACKAGE_VERSION);
+	info_line(i, "bulkhead_commit", "%s", build_commit);
 	info_number(i, "shards", proxy.shard_count);
 	info_number(i, "proxies", proxy.page_count);
 	info_number(i, "this_proxy", proxy.slot);

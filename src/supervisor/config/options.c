@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "bulkhead/base/commit.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -48,7 +49,7 @@ static _Noreturn void print_help(void)
 
 static _Noreturn void print_version(void)
 {
-	printf("bulkheadd %s, abi %u\n", PACKAGE_VERSION, BH_ABI);
+	printf("bulkheadd %s, abi %u, commit %s\n", PACKAGE_VERSION, BH_ABI, build_commit);
 	exit(0);
 }
 
