@@ -69,6 +69,7 @@ PKG_CHECK_MODULES([MD],[libmd])
 PKG_CHECK_MODULES([SECCOMP],[libseccomp >= 2.5])
 PKG_CHECK_MODULES([OPENSSL],[openssl >= 3.0])
 PKG_CHECK_MODULES([ZLIB],[zlib])
+PKG_CHECK_MODULES([ZSTD],[libzstd >= 1.4])
 PKG_CHECK_MODULES([JANSSON],[jansson >= 2.11])
 # Signatures of S3 requests with the SHA-256 that is given are in libcurl from 7.87 on.
 PKG_CHECK_MODULES([CURL],[libcurl >= 7.87])

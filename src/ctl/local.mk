@@ -63,6 +63,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/top.h \
 	src/ctl/top_frame.c \
 	src/ctl/top_frame.h \
+	src/ctl/verify.c \
+	src/ctl/verify.h \
 	src/ctl/usage.c \
 	src/ctl/usage.h
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'

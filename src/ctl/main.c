@@ -30,6 +30,7 @@
 #include "shadow/shadow.h"
 #include "top.h"
 #include "usage.h"
+#include "verify.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
@@ -74,6 +75,8 @@ static const char usage[] =
 	"  export FILE                  write an RDB file; see export --help\n"
 	"  restore --from ARCHIVE --dir DIR\n"
 	"                               restore a data directory; see restore --help\n"
+	"  verify-backup --from ARCHIVE\n"
+	"                               prove that an archive restores, without a server\n"
 	"  shadow --listen ADDRESS --primary ADDRESS --secondary ADDRESS\n"
 	"                               compare replies with a Redis; see shadow --help\n"
 	"  version [--abi]              print the version, or compare the ABI with the server's\n"
@@ -188,6 +191,7 @@ static const struct local_command {
 	{ .name = "restore", .run = run_restore, .has_help = true },
 	{ .name = "shadow", .run = shadow_run, .has_help = true },
 	{ .name = "top", .run = top_run, .has_help = true },
+	{ .name = "verify-backup", .run = verify_run, .has_help = true },
 	{ .name = "version", .run = run_version },
 };
 

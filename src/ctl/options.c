@@ -70,10 +70,12 @@ static const char *default_dir(void)
 	return exists(SERVICE_STATE_DIR) ? SERVICE_STATE_DIR : ".";
 }
 
-/* Every word after `restore` is its own: its --dir names a directory to create. */
+/* Every word after `restore` is its own: its --dir names a directory to create. So is every
+ * word after `verify-backup`. */
 static bool is_restore(const struct ctl_options *o)
 {
-	return o->argc > 0 && strcmp(o->argv[0], "restore") == 0;
+	return o->argc > 0 &&
+	       (strcmp(o->argv[0], "restore") == 0 || strcmp(o->argv[0], "verify-backup") == 0);
 }
 
 static bool refuse(struct ctl_options *o, const char *why, const char *arg)

@@ -11,6 +11,9 @@
 
 /* ---- the file ---- */
 
+/* A key and a value as long as they can be, and their numbers. */
+#define BLOCK_BYTES_MAX (3 * EFFECT_BYTES_MAX + CHECKPOINT_BLOCK_BYTES)
+
 struct block_head {
 	uint32_t bytes; /* of records */
 	uint32_t crc;
@@ -33,6 +36,9 @@ enum note_kind {
 	NOTE_LIBRARY,         /* struct note_library and its data */
 	NOTE_LIBRARY_VERSION, /* struct note_library_version and the name */
 };
+
+#define UNKNOWN_RECORD \
+	"is unknown to this release; if a newer one wrote it, the file is intact, so start that"
 
 #define CHECKPOINT_MAGIC 0x3174706b63484275ull
 /* Version 2 adds replication metadata; only members of a cluster write it. */

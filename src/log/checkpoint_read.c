@@ -7,9 +7,6 @@
 #include "bulkhead/store/tx.h"
 #include "checkpoint-local.h"
 
-/* A key and a value as long as they can be, and their numbers. */
-#define BLOCK_BYTES_MAX (3 * EFFECT_BYTES_MAX + CHECKPOINT_BLOCK_BYTES)
-
 void checkpoint_reader_init(struct checkpoint_reader *r, struct shard *sh)
 {
 	*r = (struct checkpoint_reader){ .sh = sh, .last = BH_PARTITIONS - 1 };
@@ -132,7 +129,7 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 	case NOTE_LIBRARY_VERSION:
 		return read_library_version(r, p, note.bytes);
 	default:
-		return damaged(r, "unknown record type");
+		return damaged(r, "a record with a valid checksum " UNKNOWN_RECORD);
 	}
 }
 

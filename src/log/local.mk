@@ -8,6 +8,7 @@ src_log_liblog_a_SOURCES = \
 	include/bulkhead/log/file.h \
 	include/bulkhead/log/frame.h \
 	include/bulkhead/log/names.h \
+	include/bulkhead/log/newer.h \
 	include/bulkhead/log/parts.h \
 	include/bulkhead/log/reader.h \
 	include/bulkhead/log/recovery.h \
@@ -23,6 +24,7 @@ src_log_liblog_a_SOURCES = \
 	src/log/files.c \
 	src/log/frame.c \
 	src/log/names.c \
+	src/log/newer.c \
 	src/log/parts.c \
 	src/log/piecemeal.c \
 	src/log/piecemeal_stream.c \

@@ -164,7 +164,7 @@ static const char *apply_effects(struct shard *sh, const struct wal_view *frame,
 		struct effect e;
 		size_t n = effect_decode(at, (size_t)(end - at), &e);
 		if (n == 0)
-			return "malformed WAL record";
+			return "a record with a valid checksum " UNKNOWN_RECORD;
 		at += n;
 		bool is_for_all = e.partition == EFFECT_ALL_PARTITIONS;
 		if (!is_for_all && (e.partition < first || e.partition > last))

@@ -154,7 +154,7 @@ static void load_settings(struct supervisor *sup)
 		certificates_open(sup, sup->settings.dir);
 		if (sup->options.is_upgrade_check)
 			upgrade_check_finish(sup);
-		archiver_check(&sup->settings);
+		archiver_check(sup);
 		printf("configuration is good: %d shards, %d proxies, port %d",
 		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
 		if (sup->settings.is_auto[SETTING_ID_node_id])

@@ -1,4 +1,5 @@
 """The manual's commands and configuration examples work as printed, and its links resolve. See manual.py."""
+import contextlib
 import os
 import re
 import shutil
@@ -11,6 +12,7 @@ import redis
 
 import harness
 import manual
+import s3_store
 import tutorial
 from prerequisites import npm_install
 
@@ -337,12 +339,18 @@ def test_every_command_example_is_tested():
 @pytest.mark.parametrize("block", [b for b in manual.BLOCKS if b.language == "ini"], ids=lambda b: b.section)
 def test_configuration_example(operator, block):
     (credentials,) = [b.text for b in manual.BLOCKS if "aws_access_key_id =" in b.text]
-    operator.config.with_name("s3").write_text(credentials)
+    operator.config.with_name("s3").write_text(
+        credentials.replace("= KEY", f"= {s3_store.KEY}").replace("= SECRET", f"= {s3_store.SECRET}"))
     operator.config.with_name("cluster.secret").write_text(64 * "a")
     make_certificates(operator, operator.config.parent)
-    operator.config.write_text(operator.localize(block.text))
+    (operator.root / "mnt/backup/node-7").mkdir(parents=True)
     assert not re.search(r"^[^#\n]*=.* #", block.text, re.M), "a trailing comment becomes part of the value"
-    operator.run("bulkheadd --check --config /etc/bulkhead/bulkhead.conf")
+    with contextlib.closing(s3_store.Store()) as store:  # --check tries the archive
+        store.token = "TOKEN"
+        text = re.sub(r"(?m)^(archive-endpoint = ).*", rf"\g<1>{store.url}", operator.localize(block.text))
+        assert "s3://" not in text or store.url in text, "needs a local stand-in"
+        operator.config.write_text(text)
+        operator.run("bulkheadd --check --config /etc/bulkhead/bulkhead.conf")
 
 
 def test_links_resolve():

@@ -70,6 +70,8 @@ enum settings_endpoint_type { ENDPOINT_IP, ENDPOINT_HOSTNAME, ENDPOINT_UNKNOWN }
 enum settings_consistency { CONSISTENCY_EVENTUAL, CONSISTENCY_CAUSAL };
 enum settings_writers { WRITERS_AUTO, WRITERS_ANY, WRITERS_PRIMARY };
 enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
+enum settings_log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON, LOG_FORMAT_LEGACY, LOG_FORMAT_LOGFMT };
+enum settings_archive_compression { ARCHIVE_COMPRESSION_NO, ARCHIVE_COMPRESSION_ZSTD };
 enum settings_statsd_format { STATSD_FORMAT_DOGSTATSD, STATSD_FORMAT_PLAIN };
 enum settings_maxmemory_policy {
 	POLICY_VOLATILE_LRU,

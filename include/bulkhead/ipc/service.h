@@ -4,6 +4,9 @@
 
 #include "bulkhead/ipc/admin.h"
 
+/* The unit's User=. */
+#define SERVICE_USER "bulkhead"
+
 /* The unit's StateDirectory= and WorkingDirectory=, and so its default data directory. */
 #define SERVICE_STATE_DIR "/var/lib/bulkhead"
 

@@ -7,11 +7,13 @@
  *   checkpoints.c   copying checkpoints
  *   prune.c      finding what nobody needs any more; garbage.c deleting it
  *   notes.c      what the server's directory remembers of the archive
+ *   probe.c      trying the archive for bulkheadd --check
  *   restore.c    the way back: a server's directory from an archive
  *   download.c   fetching its files; progress.c what an interrupted restore has fetched
  *   cut.c        how much of the logs counts there
  *
  *   manifest.c   what there is; tail.c the log's files; place.c, directory.c, s3.c where it lies
+ *   object.c     compression; moment.c the times that an operator gives
  */
 #ifndef BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
 #define BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
@@ -21,14 +23,12 @@
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/log/escrow.h"
 #include "manifest.h"
+#include "object.h"
 #include "place.h"
 #include "tail.h"
 
 #define MANIFEST_NAME "manifest"
-enum {
-	OBJECT_NAME_MAX = 96,
-	PIECE_BYTES = 16 << 20, /* of a log or checkpoint in one object, and in memory */
-};
+enum { OBJECT_NAME_MAX = 96 };
 
 /* The object of a session's log that begins at this position; the next one begins where it ends. */
 void name_log(char name[OBJECT_NAME_MAX], const char *session, unsigned shard, uint64_t at);
@@ -64,6 +64,7 @@ struct archiver {
 	int dir_fd;
 	unsigned shards;
 	uint64_t interval_ms, keep_ms; /* keep_ms 0: for ever */
+	bool compresses;
 	char session[SESSION_BYTES];
 	struct escrow escrow; /* its head only */
 	bool has_ended;       /* the server: all of its logs is final */
@@ -159,6 +160,10 @@ int notes_begin_checkpoint(struct archiver *a, const struct archived_checkpoint 
 
 _Noreturn void archiver_run(struct archiver *a);
 
+/* probe.c */
+/* Does what an archiver needs to do, and leaves nothing behind. Ends the process if that fails. */
+void archive_probe(struct place *p);
+
 /* ---- the way back --------------------------------------------------------------------------- */
 
 struct restore_request {
@@ -166,6 +171,9 @@ struct restore_request {
 	const char *dir;
 	uint64_t history; /* counted from 1; 0: the one that manifest_choose() takes */
 	uint64_t time_ms; /* wall clock; UINT64_MAX: the newest state */
+	/* The time was given as this span, up to time_ms. The archive must reach into it. */
+	uint64_t earliest_ms;
+	bool is_trial;    /* for verify-backup: no server will be started there */
 	unsigned jobs;    /* objects fetched at once */
 	unsigned retries; /* per object, after a temporary failure */
 };

@@ -225,7 +225,7 @@ static int copy_piece(struct archiver *a)
 	} else {
 		name_checkpoint(name, &c->c, c->done / PIECE_BYTES);
 		c->has_used_names = true;
-		err = place_put(a->place, name, &data, NULL);
+		err = object_put(a->place, name, &data);
 		if (err != 0) {
 			c->sum = before;
 			err = archiver_refused(a, err);

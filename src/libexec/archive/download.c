@@ -88,9 +88,9 @@ static void exit_if_failed(const struct pool *pool)
 {
 	if (exit_code == 0)
 		return;
-	if (exit_code == EX_DATAERR) {
+	if (exit_code == EX_DATAERR || pool->d->request->is_trial) {
 		(void)log_remove_new_dir(pool->d->dir_fd);
-		fatal(EX_DATAERR, "%s", pool->why);
+		fatal(exit_code, "%s", pool->why);
 	}
 	fatal(exit_code, "%s; run the same command again to resume from %s/" LOG_NEW_DIR, pool->why,
 	      pool->d->request->dir);
@@ -128,6 +128,7 @@ static bool fetch(struct fetcher *f, const char *name)
 		return fail(pool, err == -ENOENT ? EX_DATAERR : EX_UNAVAILABLE, "%s",
 			    place_why(f->place));
 	pool->fetched_bytes += f->data.len;
+	object_unpack(name, &f->data);
 	return f->data.len > 0 || corrupt(pool, name);
 }
 

@@ -128,7 +128,7 @@ static int find_batch(struct archiver *a, const struct archived_log *log, struct
 		int err;
 
 		name_log(name, log->session, log->shard, b->end);
-		err = place_size(a->place, name, &bytes);
+		err = object_size(a->place, name, &bytes);
 		if (err == -ENOENT || (err == 0 && bytes == 0)) {
 			place_remove_partial(a->place, name);
 			return 0;

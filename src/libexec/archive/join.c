@@ -18,6 +18,8 @@ static void begin_session(struct archiver *a)
 
 	rand_bytes(random, sizeof(random));
 	num_format_hex(a->session, random, sizeof(random));
+	if (a->compresses)
+		a->session[0] = SESSION_COMPRESSED;
 }
 
 static int read_manifest(struct archiver *a)
@@ -32,8 +34,7 @@ static int read_manifest(struct archiver *a)
 	if (err == 0) {
 		why = manifest_read(&a->manifest, text.data, text.len);
 		if (why) {
-			snprintf(a->why, sizeof(a->why), "the archive's manifest is corrupt: %s",
-				 why);
+			snprintf(a->why, sizeof(a->why), "the archive's manifest %s", why);
 			err = -EBADMSG;
 		}
 	} else if (err == -ENOENT) {

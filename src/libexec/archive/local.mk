@@ -1,7 +1,7 @@
-# archive: bulkhead-archiver, the only program that links libcurl.
+# archive: bulkhead-archiver, the only program that links libzstd.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/libexec/archive/libarchiver.a
-ARCHIVER_LIBS = src/libexec/archive/libarchiver.a $(LOG_LIBS) $(TLS_LIBS) $(CURL_LIBS) -lpthread
+ARCHIVER_LIBS = src/libexec/archive/libarchiver.a $(LOG_LIBS) $(TLS_LIBS) $(CURL_LIBS) $(ZSTD_LIBS) -lpthread
 src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/archive-local.h \
 	src/libexec/archive/archiver.c \
@@ -15,11 +15,16 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/logs.c \
 	src/libexec/archive/manifest.c \
 	src/libexec/archive/manifest.h \
+	src/libexec/archive/moment.c \
+	src/libexec/archive/moment.h \
 	src/libexec/archive/names.c \
 	src/libexec/archive/notes.c \
+	src/libexec/archive/object.c \
+	src/libexec/archive/object.h \
 	src/libexec/archive/place-local.h \
 	src/libexec/archive/place.c \
 	src/libexec/archive/place.h \
+	src/libexec/archive/probe.c \
 	src/libexec/archive/progress.c \
 	src/libexec/archive/progress.h \
 	src/libexec/archive/prune.c \
@@ -27,7 +32,7 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/s3.c \
 	src/libexec/archive/tail.c \
 	src/libexec/archive/tail.h
-src_libexec_archive_libarchiver_a_CPPFLAGS = $(AM_CPPFLAGS) $(CURL_CFLAGS)
+src_libexec_archive_libarchiver_a_CPPFLAGS = $(AM_CPPFLAGS) $(CURL_CFLAGS) $(ZSTD_CFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-archiver
 src_bulkhead_archiver_SOURCES = src/libexec/archive/main.c

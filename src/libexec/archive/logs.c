@@ -47,7 +47,7 @@ static int copy_bytes(struct archiver *a, unsigned shard, const struct tail_roun
 			break;
 		}
 		name_log(name, a->session, shard, at);
-		err = place_put(a->place, name, &data, NULL);
+		err = object_put(a->place, name, &data);
 		if (err != 0) {
 			err = archiver_refused(a, err);
 			break;

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "archive-local.h"
@@ -20,7 +19,9 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/url.h"
+#include "bulkhead/ipc/service.h"
 #include "bulkhead/log/names.h"
+#include "moment.h"
 
 static const char usage[] =
 	"usage: bulkheadctl restore --from ARCHIVE --dir DIR [--to-time TIME] [--history N]\n"
@@ -32,8 +33,12 @@ static const char usage[] =
 	"  TIME. --list shows the archive's timelines (histories) and their time ranges.\n"
 	"\n"
 	"  ARCHIVE       a directory, or s3://BUCKET/PREFIX\n"
-	"  DIR           created if missing; must not contain a wal directory\n"
-	"  TIME          UTC, such as 2026-05-17T08:21:03Z, or a Unix timestamp\n"
+	"  DIR           created if missing; must not contain a wal directory. Run as root,\n"
+	"                the files go to the owner of DIR, or to the user " SERVICE_USER " if DIR\n"
+	"                is new.\n"
+	"  TIME          RFC 3339, such as 2026-05-17T08:21:03Z or\n"
+	"                2026-05-17T10:21:03.250+02:00, or Unix time in seconds or\n"
+	"                milliseconds\n"
 	"  N             a timeline from --list; default: the newest that covers TIME, or\n"
 	"                else the one that ends last\n"
 	"  --endpoint    S3 endpoint if not AWS, such as https://minio.example:9000\n"
@@ -52,8 +57,9 @@ enum { JOBS_DEFAULT = 8, JOBS_MAX = 64, RETRIES_DEFAULT = 8, RETRIES_MAX = 10000
 
 struct options {
 	bool is_restore, is_list;
+	bool is_trial, is_probe; /* for bulkheadctl verify-backup, and for bulkheadd --check */
 	struct place_options place;
-	const char *dir, *time, *history, *jobs, *retries, *interval, *keep;
+	const char *dir, *time, *history, *jobs, *retries, *interval, *keep, *compression;
 };
 
 static _Noreturn void die_usage(void)
@@ -79,13 +85,16 @@ static void parse(struct options *o, int argc, char **argv)
 		{ "--retries", &o->retries },
 		{ "--interval", &o->interval }, /* the supervisor's, in seconds */
 		{ "--keep", &o->keep },         /* likewise */
+		{ "--compression", &o->compression },
 	};
 	size_t n = sizeof(known) / sizeof(known[0]), k;
 	int i = 1;
 
-	if (i < argc && strcmp(argv[i], "restore") == 0) {
-		o->is_restore = true;
-		i++;
+	if (i < argc) {
+		o->is_probe = strcmp(argv[i], "probe") == 0;
+		o->is_trial = strcmp(argv[i], "trial") == 0;
+		o->is_restore = o->is_trial || strcmp(argv[i], "restore") == 0;
+		i += o->is_restore || o->is_probe;
 	}
 	if (i < argc && strcmp(argv[i], "--help") == 0) {
 		fputs(usage, stdout);
@@ -104,26 +113,22 @@ static void parse(struct options *o, int argc, char **argv)
 		*known[k].value = argv[i + 1];
 		i += 2;
 	}
-	if (!o->place.to || !o->place.to[0] || (!o->dir && !o->is_list))
+	if (!o->place.to || !o->place.to[0] || (!o->dir && !o->is_list && !o->is_probe))
 		die_usage();
 }
 
-/* Wall clock in ms, in UTC. */
-static uint64_t parse_time(const char *text)
+static struct moment parse_time(const char *text)
 {
-	struct tm tm = { 0 };
-	uint64_t seconds;
-	const char *end;
+	struct moment moment = { UINT64_MAX, UINT64_MAX };
 
-	if (num_parse_u64(text, strlen(text), &seconds) && seconds < INT64_MAX / 1000)
-		return seconds * 1000 + 999;
-	end = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
-	if (!end || (strcmp(end, "Z") != 0 && end[0] != '\0') || timegm(&tm) < 0) {
-		fprintf(stderr, "invalid time %s; expected a format like 2026-05-17T08:21:03Z\n",
+	if (text && !moment_parse(text, &moment)) {
+		fprintf(stderr,
+			"invalid time %s; expected a format like 2026-05-17T08:21:03Z, "
+			"2026-05-17T10:21:03.250+02:00 or 1779006063\n",
 			text);
 		exit(EX_USAGE);
 	}
-	return (uint64_t)timegm(&tm) * 1000 + 999; /* all of that second */
+	return moment;
 }
 
 static uint64_t parse_number(const char *text)
@@ -156,10 +161,13 @@ static void hide_userinfo(const struct place_options *place)
 
 static void run_restore(const struct options *o)
 {
+	const struct moment time = parse_time(o->time);
 	struct restore_request r = {
 		.dir = o->dir,
 		.history = parse_number(o->history),
-		.time_ms = o->time ? parse_time(o->time) : UINT64_MAX,
+		.time_ms = time.last_ms,
+		.earliest_ms = time.first_ms,
+		.is_trial = o->is_trial,
 		.jobs = o->jobs ? parse_count("--jobs", o->jobs, 1, JOBS_MAX) : JOBS_DEFAULT,
 		.retries = o->retries ? parse_count("--retries", o->retries, 0, RETRIES_MAX)
 				      : RETRIES_DEFAULT,
@@ -172,12 +180,21 @@ static void run_restore(const struct options *o)
 		restore(&r);
 }
 
+static void run_probe(const struct options *o)
+{
+	struct place *p = place_open(&o->place);
+
+	archive_probe(p);
+	place_close(p);
+}
+
 static _Noreturn void archive(const struct options *o)
 {
 	static struct archiver a;
 
 	a.interval_ms = parse_number(o->interval) * 1000;
 	a.keep_ms = parse_number(o->keep) * 1000;
+	a.compresses = o->compression && strcmp(o->compression, "zstd") == 0;
 	a.dir_fd = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (a.dir_fd < 0)
 		fatal(EX_NOINPUT, "cannot open the directory %s: %m", o->dir);
@@ -200,9 +217,12 @@ int main(int argc, char **argv)
 	signal(SIGPIPE, SIG_IGN);
 	parse(&o, argc, argv);
 	hide_userinfo(&o.place);
-	if (!o.is_restore)
+	if (!o.is_restore && !o.is_probe)
 		archive(&o);
 	log_set_level(LOG_LEVEL_WARN); /* it speaks to a person */
-	run_restore(&o);
+	if (o.is_probe)
+		run_probe(&o);
+	else
+		run_restore(&o);
 	return EX_OK;
 }

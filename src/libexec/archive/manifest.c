@@ -9,9 +9,9 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 
-#define FIRST_LINE "bulkhead-archive 1\n"
+#define FIRST_WORD "bulkhead-archive"
 #define LAST_WORD "end "
-enum { CRC_DIGITS = 8 };
+enum { CRC_DIGITS = 8, VERSION_PLAIN = 1, VERSION_COMPRESSED };
 
 /* ---- memory --------------------------------------------------------------------------------- */
 
@@ -239,11 +239,27 @@ static void write_history(const struct history *h, struct buf *out)
 	}
 }
 
+/* The oldest that fits, so that earlier releases can use an archive without compression. */
+static int version_of(const struct manifest *m)
+{
+	bool is_compressed = false;
+
+	for (size_t i = 0; i < m->histories; i++) {
+		const struct history *h = &m->history[i];
+
+		for (size_t j = 0; j < h->logs; j++)
+			is_compressed |= session_is_compressed(h->log[j].session);
+		for (size_t j = 0; j < h->checkpoints; j++)
+			is_compressed |= session_is_compressed(h->checkpoint[j].session);
+	}
+	return is_compressed ? VERSION_COMPRESSED : VERSION_PLAIN;
+}
+
 void manifest_write(const struct manifest *m, struct buf *out)
 {
 	size_t begin = out->len;
 
-	buf_append_str(out, FIRST_LINE);
+	buf_printf(out, FIRST_WORD " %d\n", version_of(m));
 	for (size_t i = 0; i < m->histories; i++)
 		write_history(&m->history[i], out);
 	buf_printf(out, LAST_WORD "%08" PRIx32 "\n",
@@ -294,7 +310,8 @@ static bool read_session(struct line *l, char ret[SESSION_BYTES])
 		return false;
 	memcpy(ret, word, n);
 	ret[n] = '\0';
-	return strspn(ret, "0123456789abcdef") == n;
+	word = ret + session_is_compressed(ret);
+	return word[strspn(word, "0123456789abcdef")] == '\0' && strlen(ret) == n;
 }
 
 static bool read_history(struct line *l, struct manifest *m)
@@ -393,23 +410,40 @@ static bool is_whole(const char *text, size_t n)
 	return memcmp(text + n - len, last, len) == 0;
 }
 
+/* Returns the second line, or NULL. */
+static const char *read_version(const char *text, const char *end, uint64_t *ret)
+{
+	const char *lf = memchr(text, '\n', (size_t)(end - text)), *word;
+	struct line line = { text, lf };
+	size_t n;
+
+	if (!lf || !next_word(&line, &word, &n) || n != strlen(FIRST_WORD) ||
+	    memcmp(word, FIRST_WORD, n) != 0 || !next_number(&line, UINT64_MAX, ret))
+		return NULL;
+	return lf + 1;
+}
+
 const char *manifest_read(struct manifest *m, const char *text, size_t n)
 {
-	const char *end = text + n - (sizeof(LAST_WORD) + CRC_DIGITS);
-	const char *at = text + sizeof(FIRST_LINE) - 1;
+	const char *at, *end;
+	uint64_t version;
 
 	*m = (struct manifest){ 0 };
-	if (n < sizeof(FIRST_LINE) - 1 || memcmp(text, FIRST_LINE, sizeof(FIRST_LINE) - 1) != 0)
-		return "unsupported format version";
 	if (!is_whole(text, n))
-		return "checksum mismatch";
+		return "is corrupt: checksum mismatch";
+	end = text + n - (sizeof(LAST_WORD) + CRC_DIGITS);
+	at = read_version(text, end, &version);
+	if (!at)
+		return "is corrupt: it has no format version";
+	if (version > VERSION_COMPRESSED)
+		return "has a newer format: use the release that wrote it, or a later one";
 	while (at < end) {
 		const char *lf = memchr(at, '\n', (size_t)(end - at));
 		struct line line = { at, lf };
 
 		if (!lf || !read_line(&line, m)) {
 			manifest_fini(m);
-			return "it has a malformed line";
+			return "is corrupt: it has a malformed line";
 		}
 		at = lf + 1;
 	}

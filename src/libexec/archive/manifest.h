@@ -21,6 +21,8 @@
  * A *session* is one life of an archiver, or of a history in that. It is part of the names of what
  * was copied, so two archivers never write the same object, and two histories never share one.
  *
+ * The version in the first line is 2 while the manifest names a compressed session.
+ *
  * Pure functions over memory; any process.
  */
 #ifndef BULKHEAD_LIBEXEC_ARCHIVE_MANIFEST_H
@@ -34,7 +36,13 @@
 
 struct buf;
 
-enum { SESSION_BYTES = 17 }; /* 16 hexadecimal digits, terminated */
+enum { SESSION_BYTES = 17 };   /* 16 hexadecimal digits, terminated */
+#define SESSION_COMPRESSED 'z' /* instead of the first digit: its objects are compressed */
+
+static inline bool session_is_compressed(const char *session)
+{
+	return session[0] == SESSION_COMPRESSED;
+}
 
 /* Bytes [from, to) of a shard's log. */
 struct archived_log {
@@ -77,8 +85,8 @@ struct manifest {
 	size_t histories;
 };
 
-/* Reads the text into an empty manifest. NULL, or why it is none, a static text; then *m is empty.
- * Trusts nothing. */
+/* Reads the text into an empty manifest. NULL, or a static text that completes "the manifest
+ * ..."; then *m is empty. Trusts nothing. */
 const char *manifest_read(struct manifest *m, const char *text, size_t n);
 void manifest_write(const struct manifest *m, struct buf *out);
 void manifest_fini(struct manifest *m);

@@ -32,6 +32,7 @@ static int read_back(struct archiver *a, const struct archived_checkpoint *c, bo
 		} else if (err != 0) {
 			err = archiver_refused(a, err);
 		} else {
+			object_unpack(name, &data);
 			is_good = data.len > 0 && checkpoint_sum_add(&sum, data.data, data.len);
 			at += data.len;
 			err = archiver_keep_up(a);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -13,8 +14,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/ipc/service.h"
 #include "bulkhead/log/names.h"
 #include "download.h"
 
@@ -57,8 +60,16 @@ static void read_manifest(const struct restore_request *r, struct manifest *m)
 	if (err != 0)
 		fatal(EX_UNAVAILABLE, "%s", place_why(r->place));
 	if (why)
-		fatal(EX_DATAERR, "the archive's manifest is corrupt: %s", why);
+		fatal(EX_DATAERR, "the archive's manifest %s", why);
 	buf_free(&text);
+}
+
+/* Of a short history all is there before a whole second is. */
+static uint64_t end_of(const struct history *h)
+{
+	const uint64_t begin_ms = history_begin(h);
+
+	return h->reached_ms > begin_ms ? h->reached_ms : begin_ms;
 }
 
 static void choose(struct download *j, const struct manifest *m)
@@ -77,11 +88,15 @@ static void choose(struct download *j, const struct manifest *m)
 		      history);
 	if (!j->history)
 		has_no_state(m, time_ms);
-	if (time_ms != UINT64_MAX && time_ms > j->history->reached_ms)
+	if (time_ms != UINT64_MAX && j->request->earliest_ms > end_of(j->history))
 		fatal(EX_DATAERR,
 		      "the archive does not reach %s yet: it ends within the second %s; if the "
 		      "server is running, try again after archive-interval",
-		      show_time(time_ms, wanted), show_time(j->history->reached_ms, reached));
+		      show_time(time_ms, wanted), show_time(end_of(j->history), reached));
+	if (time_ms != UINT64_MAX && time_ms > j->history->reached_ms)
+		log_warn("the archive ends within the second %s, so writes of that second may be "
+			 "missing",
+			 show_time(time_ms, wanted));
 }
 
 void restore_list(const struct restore_request *request)
@@ -94,20 +109,44 @@ void restore_list(const struct restore_request *request)
 	for (size_t i = 0; i < m.histories; i++) {
 		const struct history *h = &m.history[i];
 		uint64_t begin_ms = history_begin(h);
-		/* Of a short one all is there before a whole second is. */
-		uint64_t end_ms = h->reached_ms > begin_ms ? h->reached_ms : begin_ms;
 
 		if (begin_ms == UINT64_MAX)
 			printf("%7zu  %6u  no complete state yet\n", i + 1, h->shards);
 		else
 			printf("%7zu  %6u  %s  %s\n", i + 1, h->shards, show_time(begin_ms, begin),
-			       show_time(end_ms, end));
+			       show_time(end_of(h), end));
 	}
 	place_close(request->place);
 	manifest_fini(&m);
 }
 
 /* ---- files ---------------------------------------------------------------------------------- */
+
+/* A server cannot use files that only root may write. */
+static int give_away(const struct download *j, int dir, const char *name)
+{
+	struct stat owner;
+
+	if (geteuid() != 0)
+		return 0;
+	if (fstat(j->dir_fd, &owner) != 0 ||
+	    fchownat(dir, name, owner.st_uid, owner.st_gid, AT_SYMLINK_NOFOLLOW) != 0)
+		return -errno;
+	return 0;
+}
+
+static int give_shard_away(const struct download *j, int dir)
+{
+	char name[LOG_NAME_BYTES];
+	int err;
+
+	log_file_name(name, RESTORED_FILE_NUMBER, CHECKPOINT_SUFFIX);
+	err = give_away(j, dir, name);
+	log_file_name(name, RESTORED_FILE_NUMBER, LOG_SUFFIX);
+	if (err == 0 || err == -ENOENT)
+		err = give_away(j, dir, name);
+	return err != 0 ? err : give_away(j, dir, ".");
+}
 
 /* Everything in it is final: the others have it too. */
 static void finish_log(const struct download *j, const struct restored *log)
@@ -128,8 +167,10 @@ static void finish_log(const struct download *j, const struct restored *log)
 		err = -errno;
 	close(log->fd);
 	snprintf(name, sizeof(name), "shard-%u", log->shard);
-	dir = openat(j->new_dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (err == 0 && (dir < 0 || fsync(dir) != 0))
+	dir = openat(j->new_dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+	if (err == 0)
+		err = dir < 0 ? -errno : give_shard_away(j, dir);
+	if (err == 0 && fsync(dir) != 0)
 		err = -errno;
 	if (dir >= 0)
 		close(dir);
@@ -141,13 +182,17 @@ static void finish_log(const struct download *j, const struct restored *log)
 
 static void open_dir(struct download *j, const char *dir)
 {
+	const struct passwd *service = geteuid() == 0 ? getpwnam(SERVICE_USER) : NULL;
+	const bool is_new = mkdir(dir, 0750) == 0;
 	struct stat st;
 
-	if (mkdir(dir, 0750) != 0 && errno != EEXIST)
+	if (!is_new && errno != EEXIST)
 		fatal(EX_CANTCREAT, "cannot create the directory %s: %m", dir);
 	j->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (j->dir_fd < 0)
 		fatal(EX_CANTCREAT, "cannot open the directory %s: %m", dir);
+	if (is_new && service && fchown(j->dir_fd, service->pw_uid, service->pw_gid) != 0)
+		fatal(EX_CANTCREAT, "cannot give %s to the user " SERVICE_USER ": %m", dir);
 	if (fstatat(j->dir_fd, LOG_DIR, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		fatal(EX_CANTCREAT,
 		      "%s/" LOG_DIR " already exists: move it away, or choose another directory",
@@ -173,13 +218,28 @@ static void lock_dir(const struct download *j, const char *dir)
 	fatal(EX_TEMPFAIL, "%s is in use by a server or another restore", dir);
 }
 
+static void report(const struct download *j)
+{
+	const struct restore_request *r = j->request;
+	const uint64_t end_ms = end_of(j->history);
+	char text[32];
+
+	printf("%s holds the data of %u shards as of %s: %" PRIu64 " bytes were fetched.%s\n",
+	       r->is_trial ? "The archive" : r->dir, j->history->shards,
+	       show_time(r->time_ms < end_ms ? r->time_ms : end_ms, text), j->fetched_bytes,
+	       r->is_trial ? "" : " Start a server there.");
+	if (j->reused_bytes > 0)
+		printf("Resumed: %" PRIu64 " bytes were kept from an earlier attempt.\n",
+		       j->reused_bytes);
+}
+
 void restore(const struct restore_request *request)
 {
 	static struct download j;
 	const char *dir = request->dir;
 	uint64_t time_ms = request->time_ms;
 	struct manifest m;
-	char text[32];
+	int err;
 
 	j = (struct download){ .request = request };
 	read_manifest(request, &m);
@@ -190,16 +250,12 @@ void restore(const struct restore_request *request)
 	restore_cut(j.log, j.history->shards, time_ms);
 	for (unsigned i = 0; i < j.history->shards; i++)
 		finish_log(&j, &j.log[i]);
+	err = give_away(&j, j.new_dir, ".");
+	if (err != 0)
+		no_disk(&j, err);
 	if (fsync(j.new_dir) != 0 || renameat(j.dir_fd, LOG_NEW_DIR, j.dir_fd, LOG_DIR) != 0 ||
 	    fsync(j.dir_fd) != 0)
 		no_disk(&j, -errno);
-	printf("%s holds the data of %u shards as of %s: %" PRIu64 " bytes were fetched. Start a "
-	       "server there.\n",
-	       dir, j.history->shards,
-	       show_time(time_ms < j.history->reached_ms ? time_ms : j.history->reached_ms, text),
-	       j.fetched_bytes);
-	if (j.reused_bytes > 0)
-		printf("Resumed: %" PRIu64 " bytes were kept from an earlier attempt.\n",
-		       j.reused_bytes);
+	report(&j);
 	manifest_fini(&m);
 }

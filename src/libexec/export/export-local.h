@@ -87,6 +87,7 @@ struct output {
 	struct rdb_save save;
 	int fd;         /* -1: only counted */
 	uint64_t bytes; /* written or counted */
+	uint64_t keys;
 };
 
 void output_begin(struct output *o, int fd, unsigned version);

@@ -9,6 +9,8 @@
  *
  * With --snapshot it reads the workers' snapshots instead (ADR 37, 68).
  *
+ * With --verify it writes nothing, and only shows that the data loads.
+ *
  * With --shards it divides the data of a server that is about to start anew (divide.c). The caller
  * has the server's lock.
  */
@@ -37,6 +39,7 @@
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/log/newer.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/keyspace.h"
@@ -50,6 +53,7 @@ struct export
 	const char *dir;
 	const char *to; /* name of a file in it; NULL: EXPORT_OUT_FD */
 	bool is_running;
+	bool is_verifying;   /* no RDB file: the data is only loaded and counted */
 	bool has_lock;       /* the caller: nobody else changes the files */
 	uint64_t new_shards; /* no RDB file, but logs for so many shards; 0: not so */
 	uint64_t snapshots;  /* read the snapshots of this many shards; 0: read the WAL */
@@ -139,6 +143,7 @@ static void open_sources(struct export *x)
 {
 	open_dir(x);
 	count_shards(x);
+	log_refuse_newer(x->dir_fd, x->dir);
 	int lock = x->is_running || x->has_lock ? -1 : lock_stopped(x);
 	for (unsigned i = 0; i < x->shards; i++)
 		source_open(&x->sources[i], x->dir_fd, i, x->is_running);
@@ -323,6 +328,17 @@ static void write_all(struct export *x)
 	log_info("exported %" PRIu64 " bytes in %" PRIu64 " ms", bytes, clock_mono_ms() - begun_ms);
 }
 
+static void verify(struct export *x)
+{
+	struct output o;
+	char text[64];
+	output_begin(&o, -1, RDB_VERSION_FIELD_TTL);
+	for (unsigned i = 0; i < x->shards; i++)
+		write_shard(x, &o, i);
+	output_end(&o);
+	put(text, (size_t)snprintf(text, sizeof(text), "Loaded %" PRIu64 " keys.\n", o.keys));
+}
+
 static void parse(struct export *x, int argc, char **argv)
 {
 	const struct {
@@ -341,6 +357,8 @@ static void parse(struct export *x, int argc, char **argv)
 			;
 		if (strcmp(argv[i], "--running") == 0)
 			x->is_running = true;
+		else if (strcmp(argv[i], "--verify") == 0)
+			x->is_verifying = true;
 		else if (strcmp(argv[i], "--stopped") == 0)
 			x->has_lock = true;
 		else if (k < n && i + 1 < argc &&
@@ -360,6 +378,7 @@ static void parse(struct export *x, int argc, char **argv)
 		      "                       [--snapshot SHARDS]\n"
 		      "                       [--flags N] [--lfu-decay MINUTES] DIR [--to NAME]\n"
 		      "       bulkhead-export --stopped --shards N DIR\n"
+		      "       bulkhead-export --verify DIR\n"
 		      "(started by bulkheadd and bulkheadctl)");
 }
 
@@ -391,6 +410,8 @@ int main(int argc, char **argv)
 		open_sources(&x);
 	if (x.new_shards != 0)
 		divide(x.dir_fd, x.sources, x.shards, (unsigned)x.new_shards);
+	else if (x.is_verifying)
+		verify(&x);
 	else
 		write_all(&x);
 	return EX_OK;

@@ -52,6 +52,7 @@ static void write_key(void *item, void *arg)
 {
 	const struct visit *v = arg;
 	rdb_save_key(&v->output->save, v->sh, v->db, item);
+	v->output->keys++;
 	output_step(v->output);
 }
 

@@ -131,6 +131,9 @@ static int start(struct archiver *a, int reports)
 			 interval,
 			 (char *)"--keep",
 			 keep,
+			 s->archive_compression == ARCHIVE_COMPRESSION_NO ? NULL
+									  : (char *)"--compression",
+			 (char *)"zstd",
 			 NULL };
 
 	snprintf(interval, sizeof(interval), "%d", s->archive_interval);
@@ -205,7 +208,8 @@ static void on_death(void *owner, const siginfo_t *info)
 	child_retry_later(a->sup, &a->child);
 }
 
-void archiver_check(const struct settings *s)
+/* False if there are none to try the archive with. */
+static bool check_credentials(const struct settings *s)
 {
 	const char *file = s->archive_credentials;
 	bool is_relative = file[0] && file[0] != '/';
@@ -213,15 +217,50 @@ void archiver_check(const struct settings *s)
 	struct aws_credentials credentials;
 
 	if (strncmp(s->archive, "s3://", 5) != 0)
-		return;
+		return true;
 	snprintf(path, sizeof(path), "%s%s%s", is_relative ? s->dir : "", is_relative ? "/" : "",
 		 file);
-	if (aws_credentials_load(path, &credentials, error))
+	if (aws_credentials_load(path, &credentials, error)) {
 		explicit_bzero(&credentials, sizeof(credentials));
-	else if (file[0])
+		return true;
+	}
+	if (file[0])
 		fatal(EX_CONFIG, "archive-credentials: %s", error);
-	else
-		log_warn("%s", error); /* the server's environment may differ from this one */
+	/* The server's environment may differ from this one. */
+	log_warn("%s; the archive was not tried", error);
+	return false;
+}
+
+void archiver_check(struct supervisor *sup)
+{
+	const struct settings *s = &sup->settings;
+	const char *argv[] = { "bulkhead-archiver",
+			       "probe",
+			       "--from",
+			       s->archive,
+			       "--endpoint",
+			       s->archive_endpoint,
+			       "--region",
+			       s->archive_region,
+			       "--credentials",
+			       s->archive_credentials,
+			       NULL };
+	const struct helper helper = { .argv = (char *const *)argv,
+				       .dir = s->dir,
+				       .out = STDOUT_FILENO,
+				       .hold = STDERR_FILENO };
+	int pidfd, status;
+	pid_t pid;
+
+	if (s->archive[0] == '\0' || !check_credentials(s))
+		return;
+	spawn_locate(sup);
+	pidfd = spawn_helper(sup, &helper, &pid);
+	if (pidfd < 0)
+		fatal(EX_OSFILE, "cannot start the archiver: %s", strerror(-pidfd));
+	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0 || status != 0)
+		fatal(EX_CONFIG, "the archive is unusable, so a server would run without a backup");
+	close(pidfd);
 }
 
 void archiver_open(struct supervisor *sup)

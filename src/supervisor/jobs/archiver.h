@@ -7,8 +7,8 @@
 
 #include "supervisor.h"
 
-/* For --check: fatal(EX_CONFIG) if the S3 credentials file is unusable. Contacts no store. */
-void archiver_check(const struct settings *s);
+/* For --check: fatal(EX_CONFIG) unless the archive can be read and written. Blocks on the store. */
+void archiver_check(struct supervisor *sup);
 
 /* Starts it, if the settings name an archive. Once, when the logs' directories are there. */
 void archiver_open(struct supervisor *sup);

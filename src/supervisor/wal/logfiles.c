@@ -29,6 +29,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/log/newer.h"
 
 #include "disk/disk.h"
 #include "jobs/archiver.h"
@@ -132,6 +133,7 @@ void logfiles_open(struct supervisor *sup)
 	struct settings *s = &sup->settings;
 	uint32_t found = log_count_shards(sup->dir_fd);
 
+	log_refuse_newer(sup->dir_fd, sup->dir);
 	loader_find(sup);
 	if (!s->appendonly)
 		return;

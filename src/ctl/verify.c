@@ -1,0 +1,128 @@
+/* Proves that an archive restores: bulkhead-archiver restores it into a temporary directory, and
+ * bulkhead-export loads that with the code that a server recovers with. */
+#include "verify.h"
+
+#include <errno.h>
+#include <ftw.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "program.h"
+
+static const char usage[] =
+	"usage: bulkheadctl verify-backup --from ARCHIVE [--to-time TIME] [--history N]\n"
+	"                                 [--endpoint URL] [--region REGION]\n"
+	"                                 [--credentials FILE] [--jobs N] [--retries N]\n"
+	"\n"
+	"  Restores the archive into a temporary directory, loads all of its data, prints the\n"
+	"  number of keys and removes the directory. It changes neither the archive nor a\n"
+	"  server. $TMPDIR, or else /var/tmp, needs room for the restored files.\n"
+	"  The options and exit codes are those of restore; see restore --help.\n";
+
+enum { ARGUMENTS_MAX = 32, OPEN_DIRS_MAX = 8, EXIT_INTERRUPTED = 130 };
+
+static volatile sig_atomic_t is_interrupted, child;
+
+static void on_interrupt(int sig)
+{
+	(void)sig;
+	is_interrupted = true;
+	if (child > 0)
+		kill(child, SIGKILL);
+}
+
+static int run_program(char *const argv[])
+{
+	const pid_t pid = fork();
+	int status = 0;
+
+	if (pid == 0)
+		program_exec(argv);
+	if (pid <= 0)
+		fprintf(stderr, "bulkheadctl: cannot run %s: %m\n", argv[0]);
+	if (pid == 0)
+		_exit(EX_OSFILE);
+	if (pid < 0)
+		return EX_OSERR;
+	child = pid;
+	if (is_interrupted)
+		kill(pid, SIGKILL);
+	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0)
+		status = W_EXITCODE(EX_OSERR, 0);
+	child = 0;
+	if (is_interrupted)
+		return EXIT_INTERRUPTED;
+	if (WIFEXITED(status))
+		return WEXITSTATUS(status);
+	fprintf(stderr, "bulkheadctl: %s was killed: %s\n", argv[0], strsignal(WTERMSIG(status)));
+	return EX_SOFTWARE;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+	(void)st;
+	(void)type;
+	(void)walk;
+	return remove(path);
+}
+
+/* --list would succeed without restoring anything, and --dir is this command's to choose. */
+static bool are_options_good(int argc, char **argv)
+{
+	bool has_archive = false;
+
+	for (int i = 1; i < argc; i += 2) {
+		if (strcmp(argv[i], "--list") == 0 || strcmp(argv[i], "--dir") == 0)
+			return false;
+		has_archive |= strcmp(argv[i], "--from") == 0;
+	}
+	return has_archive && argc % 2 == 1 && argc <= ARGUMENTS_MAX;
+}
+
+static int restore_and_load(char *dir, int argc, char **argv)
+{
+	char *restore[ARGUMENTS_MAX + 4] = { (char *)"bulkhead-archiver", (char *)"trial",
+					     (char *)"--dir", dir };
+	char *load[] = { (char *)"bulkhead-export", (char *)"--verify", dir, NULL };
+	int code;
+
+	memcpy(restore + 4, argv + 1, (size_t)(argc - 1) * sizeof(*argv));
+	code = run_program(restore);
+	return code != 0 ? code : run_program(load);
+}
+
+int verify_run(const struct control_place *place, int argc, char **argv)
+{
+	const char *parent = getenv("TMPDIR");
+	const bool wants_help = argc == 2 && strcmp(argv[1], "--help") == 0;
+	char dir[PATH_MAX];
+	int code;
+
+	(void)place;
+	if (wants_help || !are_options_good(argc, argv)) {
+		fputs(usage, wants_help ? stdout : stderr);
+		return wants_help ? EX_OK : EX_USAGE;
+	}
+	signal(SIGHUP, on_interrupt);
+	signal(SIGINT, on_interrupt);
+	signal(SIGTERM, on_interrupt);
+	if (!parent || !parent[0])
+		parent = "/var/tmp";
+	snprintf(dir, sizeof(dir), "%s/bulkhead-verify.XXXXXX", parent);
+	if (!mkdtemp(dir)) {
+		fprintf(stderr, "bulkheadctl: cannot create a directory in %s: %m\n", parent);
+		return EX_CANTCREAT;
+	}
+	code = restore_and_load(dir, argc, argv);
+	if (nftw(dir, remove_entry, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS) != 0)
+		fprintf(stderr, "bulkheadctl: cannot remove %s: %m\n", dir);
+	puts(code == 0 ? "The backup is good." : "The backup is NOT verified.");
+	return code;
+}
