@@ -58,6 +58,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/lines.c \
 	src/base/log.c \
 	src/base/log_queue.c \
+	src/base/log_stdio.c \
 	src/base/mem.c \
 	src/base/net.c \
 	src/base/newfile.c \

@@ -23,11 +23,16 @@
 #include "bulkhead/base/logfile.h"
 
 #define LOG_IDENT_MAX 48
+#define JSON_END "\"}"
+
+enum { TIME_BYTES = 64, ESCAPE_MAX = 6 };
 
 enum log_level log_threshold = LOG_LEVEL_INFO;
 
 static char log_ident[LOG_IDENT_MAX] = "bulkhead";
-static bool is_journal;
+static char log_role[LOG_IDENT_MAX] = "bulkhead";
+static int log_slot = -1;
+static bool is_journal, is_json;
 static const char *followed_path; /* NULL: standard error is never reopened here */
 static void (*_Atomic line_output)(const char *line, size_t len);
 
@@ -61,6 +66,9 @@ static bool is_stderr_journal(void)
 void log_open(const char *role, int slot)
 {
 	is_journal = is_stderr_journal();
+	is_json = getenv(LOG_JSON_ENVIRONMENT) != NULL;
+	snprintf(log_role, sizeof(log_role), "%s", role);
+	log_slot = slot;
 	if (slot < 0)
 		snprintf(log_ident, sizeof(log_ident), "bulkhead-%s", role);
 	else
@@ -70,6 +78,11 @@ void log_open(const char *role, int slot)
 void log_set_level(enum log_level level)
 {
 	log_threshold = level;
+}
+
+void log_set_json(bool is_wanted)
+{
+	is_json = is_wanted;
 }
 
 void log_set_output(void (*output)(const char *line, size_t len))
@@ -104,27 +117,52 @@ void logfile_follow(void)
 	followed_path = getenv(LOGFILE_ENVIRONMENT);
 }
 
-/* Writes time, process and level to `line`; they are short, so they always fit. */
-static size_t put_prefix(char *line, enum log_level level)
+static const char *format_now(char text[TIME_BYTES])
 {
 	struct timespec now = { 0 };
 	struct tm tm = { 0 };
 	size_t n;
 
-	if (is_journal)
-		return (size_t)snprintf(line, LOG_LINE_MAX, "<%d>%s %s: ", level_priorities[level],
-					log_ident, level_names[level]);
 	clock_gettime(CLOCK_REALTIME, &now);
 	gmtime_r(&now.tv_sec, &tm);
-	n = strftime(line, LOG_LINE_MAX, "%Y-%m-%dT%H:%M:%S", &tm);
-	n += (size_t)snprintf(line + n, LOG_LINE_MAX - n,
-			      ".%03dZ %s %s: ", (int)(now.tv_nsec / 1000000), log_ident,
-			      level_names[level]);
-	return n;
+	n = strftime(text, TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &tm);
+	snprintf(text + n, TIME_BYTES - n, ".%03dZ", (int)(now.tv_nsec / 1000000));
+	return text;
+}
+
+/* Writes time, process and level to `line`; they are short, so they always fit. */
+static size_t put_prefix(char *line, enum log_level level)
+{
+	char now[TIME_BYTES], slot[32] = "";
+	size_t n = 0;
+
+	if (is_journal)
+		n = (size_t)snprintf(line, LOG_LINE_MAX, "<%d>", level_priorities[level]);
+	if (!is_json)
+		return n + (size_t)snprintf(line + n, LOG_LINE_MAX - n,
+					    "%s%s%s %s: ", is_journal ? "" : format_now(now),
+					    is_journal ? "" : " ", log_ident, level_names[level]);
+	if (log_slot >= 0)
+		snprintf(slot, sizeof(slot), "\"slot\":%d,", log_slot);
+	return n +
+	       (size_t)snprintf(line + n, LOG_LINE_MAX - n,
+				"{\"time\":\"%s\",\"level\":\"%s\",\"role\":\"%s\",%s\"pid\":%d,"
+				"\"message\":\"",
+				format_now(now), level_names[level], log_role, slot, (int)getpid());
+}
+
+/* Like json_quote(), which allocates. Returns the length. */
+static size_t escape_json(char *out, unsigned char c)
+{
+	if (c < ' ' || c > '~')
+		return (size_t)snprintf(out, ESCAPE_MAX + 1, "\\u%04x", c);
+	out[0] = c == '"' || c == '\\' ? '\\' : (char)c;
+	out[1] = (char)c;
+	return out[0] == '\\' ? 2 : 1;
 }
 
 /* Writes one byte of text so that it cannot control anything; returns 1 to 4 bytes' length. */
-static size_t escape_byte(char out[4], unsigned char c)
+static size_t escape_byte(char *out, unsigned char c)
 {
 	static const char hex[] = "0123456789abcdef";
 
@@ -157,11 +195,12 @@ static size_t escape_byte(char out[4], unsigned char c)
 /* Appends `text`, escaped, to the `n` bytes of `line`; leaves room for the newline. */
 static size_t put_text(char *line, size_t n, const char *text)
 {
-	const size_t room = LOG_LINE_MAX - 1 - (sizeof(ellipsis) - 1);
+	const size_t room =
+		LOG_LINE_MAX - 1 - (sizeof(ellipsis) - 1) - (is_json ? strlen(JSON_END) : 0);
 
 	for (; *text != '\0'; text++) {
-		char piece[4];
-		size_t len = escape_byte(piece, (unsigned char)*text);
+		char piece[ESCAPE_MAX + 1];
+		size_t len = (is_json ? escape_json : escape_byte)(piece, (unsigned char)*text);
 
 		if (n + len > room) {
 			for (const char *e = ellipsis; *e != '\0'; e++)
@@ -171,6 +210,8 @@ static size_t put_text(char *line, size_t n, const char *text)
 		for (size_t i = 0; i < len; i++)
 			line[n++] = piece[i];
 	}
+	for (const char *e = JSON_END; is_json && *e != '\0'; e++)
+		line[n++] = *e;
 	return n;
 }
 

@@ -217,6 +217,7 @@ int main(int argc, char **argv)
 	const struct local_command *command;
 	struct ctl_options o;
 
+	log_capture_stdio("import"); /* what a supervisor runs this program for */
 	usage_set("bulkheadctl", usage);
 	if (!ctl_options_parse(&o, argc, argv))
 		die_usage(o.error, "");

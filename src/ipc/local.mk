@@ -27,6 +27,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/region.h \
 	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
+	include/bulkhead/ipc/spans.h \
 	include/bulkhead/ipc/startup.h \
 	include/bulkhead/ipc/users.h \
 	include/bulkhead/ipc/version.h \
@@ -40,6 +41,7 @@ src_ipc_libipc_a_SOURCES = \
 	src/ipc/link_reply.c \
 	src/ipc/link_request.c \
 	src/ipc/link_segment.c \
+	src/ipc/monitor_feed.c \
 	src/ipc/proxypage.c \
 	src/ipc/region.c \
 	src/ipc/startup.c \

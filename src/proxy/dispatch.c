@@ -39,6 +39,7 @@
 #include "session/replicaof.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
+#include "stats/spans.h"
 #include "stats/stats.h"
 
 enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
@@ -230,11 +231,12 @@ void dispatch_begin(void)
 
 /* Bookkeeping of a command that this proxy has run itself. */
 static void ran_here(const struct client *c, const struct command *cmd, uint32_t argc,
-		     const struct arg *argv)
+		     const struct arg *argv, bool is_error)
 {
 	uint64_t now = clock_mono_ns(), usec = stats_count_command(cmd, now - lap_ns);
 	int64_t slow = proxy.settings.slowlog_log_slower_than;
 	lap_ns = now;
+	spans_note(c, cmd, usec, is_error);
 	if (slow >= 0 && usec >= (uint64_t)slow && !(cmd->flags & CMD_SKIP_SLOWLOG))
 		slowlog_add(c, usec, cmd, argc, argv);
 }
@@ -254,7 +256,7 @@ static enum dispatch_result run_handler(struct client *c, const struct command *
 	}
 	if (proxy_stats()->error_replies > errors)
 		proxy.page->commands[cmd->id].failed++;
-	ran_here(c, cmd, argc, argv);
+	ran_here(c, cmd, argc, argv, proxy_stats()->error_replies > errors);
 	return DISPATCH_DONE;
 }
 
@@ -286,7 +288,7 @@ static enum dispatch_result load_script(struct client *c, const struct command *
 	uint64_t epoch = scripts_epoch();
 	lap_ns = clock_mono_ns();
 	if (loaded_answer(c, &argv[2])) {
-		ran_here(c, cmd, argc, argv);
+		ran_here(c, cmd, argc, argv, false);
 		return DISPATCH_DONE;
 	}
 	lap_ns = 0;
@@ -310,7 +312,7 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	if (cmd->where == RUN_PROXY)
 		return run_handler(c, cmd, argc, argv);
 	if ((cmd->flags & CMD_DIRECT) && direct_run(c, cmd, argc, argv)) {
-		ran_here(c, cmd, argc, argv);
+		ran_here(c, cmd, argc, argv, false);
 		return DISPATCH_DONE;
 	}
 	lap_ns = 0;

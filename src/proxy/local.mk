@@ -190,6 +190,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/stats/slowlog.c \
 	src/proxy/stats/slowlog.h \
 	src/proxy/stats/slowlog_line.c \
+	src/proxy/stats/spans.c \
+	src/proxy/stats/spans.h \
 	src/proxy/stats/stats.c \
 	src/proxy/stats/stats.h \
 	src/proxy/util/quote.c \

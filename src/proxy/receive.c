@@ -27,6 +27,7 @@
 #include "session/session.h"
 #include "stats/latency.h"
 #include "stats/slowlog.h"
+#include "stats/spans.h"
 #include "stats/stats.h"
 
 #define UNSAVED \
@@ -96,6 +97,15 @@ static void deliver_blob(struct shard_link *l, struct pending *p, const struct r
 	end_part(p, l->index, is_lost || (head->flags & REPLY_IS_ERROR));
 }
 
+static bool has_failed(const struct pending *p, const struct reply_head *last)
+{
+	for (unsigned i = 0; p->parts_total > 1 && i < p->parts_total; i++) {
+		if (p->parts[i].is_error)
+			return true;
+	}
+	return last->flags & REPLY_IS_ERROR;
+}
+
 /* What an answer tells about its command. One that several shards run takes as long as the slowest
  * of them; its errors are merge.c's business. */
 static void note_answer(struct pending *p, const struct reply_head *head, const uint8_t *payload)
@@ -107,6 +117,7 @@ static void note_answer(struct pending *p, const struct reply_head *head, const 
 	if (p->parts_left > 1 || p->wants_again || p->state == PENDING_DONE)
 		return;
 	latency_command(cmd, p->usec);
+	spans_note(p->client, cmd, p->usec, has_failed(p, head));
 	if (p->parts_total > 1) {
 		stats_count_latency(cmd, p->usec);
 		slowlog_several(p);

@@ -105,6 +105,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/metrics/exposition.h \
 	src/supervisor/metrics/hotkeys.c \
 	src/supervisor/metrics/hotkeys.h \
+	src/supervisor/metrics/spans.c \
+	src/supervisor/metrics/spans.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
 	src/supervisor/process/child.c \
@@ -119,6 +121,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/handover.h \
 	src/supervisor/process/heartbeat.c \
 	src/supervisor/process/heartbeat.h \
+	src/supervisor/process/kernel.c \
+	src/supervisor/process/kernel.h \
 	src/supervisor/process/launch.c \
 	src/supervisor/process/launch.h \
 	src/supervisor/process/policy.c \

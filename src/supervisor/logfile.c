@@ -12,6 +12,23 @@
 #include "jobs/monitor.h"
 #include "systemd/unit.h"
 
+void logfile_guess_format(void)
+{
+	const char *given = getenv("BULKHEAD_LOG_FORMAT");
+
+	if (given && strcasecmp(given, "json") == 0)
+		log_set_json(true);
+}
+
+void logfile_set_format(bool is_json)
+{
+	log_set_json(is_json);
+	if (is_json)
+		setenv(LOG_JSON_ENVIRONMENT, "1", 1);
+	else
+		unsetenv(LOG_JSON_ENVIRONMENT);
+}
+
 void logfile_open(const struct supervisor *sup)
 {
 	const char *path = sup->settings.logfile;

@@ -10,4 +10,10 @@ void logfile_open(const struct supervisor *sup);
 /* With each tick: if the file was renamed or removed, opens a new one and sends it to the roles. */
 void logfile_tick(struct supervisor *sup);
 
+/* For the lines before the settings are known: goes by the environment alone. */
+void logfile_guess_format(void);
+
+/* Applies log-format to this process and its future children. */
+void logfile_set_format(bool is_json);
+
 #endif

@@ -58,6 +58,7 @@
 #include "process/crashes.h"
 #include "process/deaths.h"
 #include "process/handover.h"
+#include "process/kernel.h"
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "process/ulimits.h"
@@ -136,6 +137,8 @@ static void load_settings(struct supervisor *sup)
 		fatal(EX_CONFIG, "invalid configuration");
 	}
 	buf_free(&errors);
+	if (!sup->options.is_check_only)
+		logfile_set_format(sup->settings.log_format == LOG_FORMAT_JSON);
 	buf_append(&sup->given_users, sup->users.data, sup->users.len);
 	sup->given_settings = sup->settings;
 	if (sup->settings.requirepass[0] && !users_require_auth(&sup->users))
@@ -150,6 +153,7 @@ static void load_settings(struct supervisor *sup)
 		log_warn("a failover can keep a part of a transaction whose keys have no common "
 			 "hash tag; set consistency = causal on all nodes");
 	ulimits_check(&sup->settings);
+	kernel_check();
 	if (sup->options.is_check_only) {
 		certificates_open(sup, sup->settings.dir);
 		if (sup->options.is_upgrade_check)
@@ -244,6 +248,7 @@ int main(int argc, char **argv, char **envp)
 
 	fill_standard_descriptors();
 	log_open("supervisor", -1);
+	logfile_guess_format();
 	fdstore_open();
 	proctitle_init(argc, argv, envp);
 	upgrade_open(argv);

@@ -16,6 +16,7 @@ LEFT_ALONE = re.compile(r""".*port | .*-port | tls-(cluster|auth-clients.*) | pr
     | client-query-buffer-limit | proto-max-bulk-len | slab-bytes | subscriptions-per-client | script-memory
     | maxmemory | maxmemory-clients | node-memory | databases | import-mode | shards | proxies | node-id | core-dump
     | replication-factor.* | cluster-enabled | consistency.* | sandbox | huge-pages | loglevel | archive.*
+    | log-format | otlp-.*
     | worker-stall.* | worker-frozen-ms | publish-stall-ms | .*-deadline-ms | shard-timeout-ms | busy-reply-threshold
     | spin-usec | writers | min-replicas-to-write""", re.X)
 

@@ -61,7 +61,7 @@ def complete(line):
 
 def test_completion():
     manual = (harness.TOP / "docs/man/bulkheadctl.1").read_text().split(".SH COMMANDS")[1].split(".SH")[0]
-    commands = set(re.findall(r'^\.TP\n\.B[IR]? "?([a-z]+)', manual, re.M))
+    commands = set(re.findall(r'^\.TP\n\.B[IR]? "?([a-z][a-z-]*)', manual.replace(r"\-", "-"), re.M))
     assert "status" in commands and complete("") == commands | {"help"}
     assert complete("--dir data crash ") == {"list", "show", "clear"}
     assert complete("restart w") == {"worker"}

@@ -90,6 +90,10 @@ START_TEST(machine_with_cgroup_2)
 	write_file("sys/fs/cgroup/memory.max", "10485760\n");
 	settings_machine_read(dir, &m);
 	ck_assert_uint_eq(m.memory_bytes, 10485760);
+	write_file("sys/fs/cgroup/a/b/memory.high", "max\n");
+	write_file("sys/fs/cgroup/a/memory.high", "5242880\n");
+	settings_machine_read(dir, &m);
+	ck_assert_uint_eq(m.memory_bytes, 5242880);
 }
 END_TEST
 
@@ -109,6 +113,10 @@ START_TEST(machine_with_cgroup_1)
 	write_file("sys/fs/cgroup/memory/x/elsewhere/memory.limit_in_bytes", "10485760\n");
 	settings_machine_read(dir, &m);
 	ck_assert_uint_eq(m.memory_bytes, 10485760);
+	write_file("sys/fs/cgroup/memory/memory.stat",
+		   "cache 1\nhierarchical_memory_limit 5242880\n");
+	settings_machine_read(dir, &m);
+	ck_assert_uint_eq(m.memory_bytes, 5242880);
 }
 END_TEST
 

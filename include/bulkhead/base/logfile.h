@@ -2,10 +2,21 @@
 #ifndef BULKHEAD_BASE_LOGFILE_H
 #define BULKHEAD_BASE_LOGFILE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* The supervisor sets it to the path of the log file for its children. */
 #define LOGFILE_ENVIRONMENT "BULKHEAD_LOGFILE"
+
+/* The supervisor sets it for its children under `log-format json`; log_open() reads it. */
+#define LOG_JSON_ENVIRONMENT "BULKHEAD_CHILD_LOGS_JSON"
+
+/* From now on, each line is a JSON object, or text again. */
+void log_set_json(bool is_wanted);
+
+/* In a child of a supervisor that logs JSON, turns what is printed to stdout and stderr into log
+ * lines of `role`. Otherwise it does nothing. For a program that usually speaks to a person. */
+void log_capture_stdio(const char *role);
 
 /* Makes standard error the file `path`, unless it is that file already. Returns 1 if it has opened
  * the file, 0 if there was no need, or a negative errno. Blocks on the disk; not in a sandbox. */

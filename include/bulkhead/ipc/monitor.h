@@ -17,4 +17,14 @@ enum {
 	MONITOR_PAUSE_MS = 50,    /* the supervisor answers at most this often */
 };
 
+struct buf;
+
+/* For the monitor. Returns the supervisor's next answer, each one once, valid until the next call.
+ * Returns NULL if the supervisor does not answer: after waiting the first time, and at once from
+ * then on. Exits if the supervisor is gone. */
+const struct buf *monitor_fetch_next(void);
+
+/* The same for metrics: the answer is never a late one, and calls in quick succession share it. */
+const struct buf *monitor_fetch(void);
+
 #endif

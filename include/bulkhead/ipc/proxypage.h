@@ -27,6 +27,7 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/histogram.h"
 #include "bulkhead/ipc/limits.h"
+#include "bulkhead/ipc/spans.h"
 
 #define PROXYPAGE_MAGIC 0x7978727048427562ull
 #define PROXYPAGE_BYTES 1048576u
@@ -146,6 +147,7 @@ struct proxypage {
 	/* The latest order: a count << 32 | enum failover_order << 16 | the successor's id or 0. */
 	_Atomic uint64_t failover_order;
 	_Atomic uint64_t failover_timeout_ms; /* stored before it */
+	struct span_ring spans;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

@@ -140,6 +140,7 @@ static const struct check {
 	{ SETTING_ID_admin_port, -1, settings_check_admin_port },
 	{ SETTING_ID_statsd_address, -1, settings_check_statsd_address },
 	{ SETTING_ID_statsd_prefix, -1, settings_check_statsd_prefix },
+	{ SETTING_ID_otlp_endpoint, -1, settings_check_otlp_endpoint },
 	{ SETTING_ID_statsd_tags, -1, settings_check_statsd_tags },
 	{ SETTING_ID_node_memory, SETTING_ID_peer_backlog_size, backlog_fits },
 };

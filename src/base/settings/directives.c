@@ -21,7 +21,7 @@ static const char ignored[] =
 	"commandlog-request-larger-than dual-channel-replication-enabled "
 	"extended-redis-compatibility hash-seed io-threads-do-reads key-load-delay "
 	"list-max-ziplist-entries list-max-ziplist-value loading-process-events-interval-bytes "
-	"log-format log-timestamp-format lua-enable-deprecated-api lua-replicate-commands mptcp "
+	"log-timestamp-format lua-enable-deprecated-api lua-replicate-commands mptcp "
 	"prefetch-batch-max-size rdb-key-save-delay rdb-version-check rdma-bind "
 	"rdma-completion-vector rdma-rx-size repl-mptcp slot-migration-max-failover-repl-bytes "
 	"use-exit-on-panic watchdog-period ";

@@ -69,8 +69,25 @@ static void apply_v2(struct settings_machine *m, const char *dir)
 
 	if (read_numbers(dir, "memory.max", v) >= 1)
 		limit_memory(m, v[0]);
+	/* Above it the kernel throttles, and without swap it cannot reclaim shared memory. */
+	if (read_numbers(dir, "memory.high", v) >= 1)
+		limit_memory(m, v[0]);
 	if (read_numbers(dir, "cpu.max", v) == 2)
 		limit_cpus(m, v[0], v[1]);
+}
+
+/* The lowest limit of the group and its parents, including those that a container cannot see. */
+static void apply_v1_hierarchy(struct settings_machine *m, const char *dir)
+{
+	static const char field[] = "hierarchical_memory_limit ";
+	char path[PATH_MAX];
+	struct buf text = { 0 };
+	const char *at;
+
+	if (snprintf(path, sizeof(path), "%s/memory.stat", dir) < (int)sizeof(path) &&
+	    read_text(path, &text) && (at = strstr(text.data, field)))
+		limit_memory(m, strtoll(at + strlen(field), NULL, 10));
+	buf_free(&text);
 }
 
 static void apply_v1_memory(struct settings_machine *m, const char *dir)
@@ -79,6 +96,7 @@ static void apply_v1_memory(struct settings_machine *m, const char *dir)
 
 	if (read_numbers(dir, "memory.limit_in_bytes", v) >= 1)
 		limit_memory(m, v[0]);
+	apply_v1_hierarchy(m, dir);
 }
 
 static void apply_v1_cpu(struct settings_machine *m, const char *dir)

@@ -39,3 +39,16 @@ bool settings_check_statsd_tags(const struct settings *s, char *reason)
 	return s->statsd_tags[0] == '\0' || s->statsd_format == STATSD_FORMAT_DOGSTATSD ||
 	       settings_refuse(reason, "tags need statsd-format = dogstatsd");
 }
+
+bool settings_check_otlp_endpoint(const struct settings *s, char *reason)
+{
+	const char *url = s->otlp_endpoint, *host = strstr(url, "://");
+
+	if (url[0] == '\0')
+		return true;
+	if ((strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) ||
+	    strchr("/:", host[3]) || strpbrk(url, " ?#"))
+		return settings_refuse(reason, "expected a URL such as http://localhost:4318");
+	return !strchr(url, '@') ||
+	       settings_refuse(reason, "credentials belong in otlp-headers-file, not in the URL");
+}

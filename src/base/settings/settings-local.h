@@ -220,6 +220,7 @@ bool settings_check_unixsocketperm(const struct settings *s, char *reason);
 bool settings_check_admin_port(const struct settings *s, char *reason);
 bool settings_check_statsd_address(const struct settings *s, char *reason);
 bool settings_check_statsd_prefix(const struct settings *s, char *reason);
+bool settings_check_otlp_endpoint(const struct settings *s, char *reason);
 bool settings_check_statsd_tags(const struct settings *s, char *reason);
 
 /* replication.c: one more than the ordinal of a host name such as db-2.example.org, or 0. */

@@ -14,7 +14,6 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/monitor.h"
 
-#include "feed.h"
 #include "report.h"
 #include "routes.h"
 
@@ -161,7 +160,7 @@ static void serve_once(uint64_t timeout_ms)
 void http_serve(void)
 {
 	for (;;) {
-		const struct buf *metrics = feed_fetch();
+		const struct buf *metrics = monitor_fetch();
 		uint64_t now_ms = clock_mono_ms(), next_ms = now_ms + MONITOR_SAMPLE_MS;
 
 		if (metrics)

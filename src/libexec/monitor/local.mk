@@ -1,8 +1,6 @@
 # monitor: bulkhead-monitor, the only program that links libmicrohttpd.
 pkglibexec_PROGRAMS += src/bulkhead-monitor
 src_bulkhead_monitor_SOURCES = \
-	src/libexec/monitor/feed.c \
-	src/libexec/monitor/feed.h \
 	src/libexec/monitor/http.c \
 	src/libexec/monitor/http.h \
 	src/libexec/monitor/main.c \

@@ -2,9 +2,9 @@
 
 #include <stdbool.h>
 
+#include "bulkhead/ipc/monitor.h"
 #include "bulkhead/metrics/snapshot.h"
 
-#include "feed.h"
 #include "report.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
@@ -116,7 +116,7 @@ static struct response follow(const struct route *route)
 
 	if (route->content)
 		return fixed(OK, route->content_type, route->content);
-	metrics = feed_fetch();
+	metrics = monitor_fetch();
 	if (!metrics)
 		return fixed(UNAVAILABLE, PLAIN_TEXT, "the supervisor does not answer\n");
 	r.status = route->write(metrics, &r.body);

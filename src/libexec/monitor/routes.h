@@ -10,7 +10,7 @@ struct response {
 	struct buf body; /* the caller frees it */
 };
 
-/* May wait for the supervisor; see feed_fetch(). */
+/* May wait for the supervisor; see monitor_fetch(). */
 struct response routes_answer(const char *method, const char *path);
 
 #endif

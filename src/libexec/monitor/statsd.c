@@ -12,12 +12,11 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/ipc/monitor.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/metrics/snapshot.h"
-
-#include "feed.h"
 
 enum { DATAGRAM_MAX = 1432 }; /* fits an Ethernet frame */
 
@@ -151,7 +150,7 @@ void statsd_run(struct statsd *s)
 	int logged = 0;
 
 	for (;; (void)poll(NULL, 0, (int)s->interval_s * 1000)) {
-		const struct buf *metrics = feed_fetch();
+		const struct buf *metrics = monitor_fetch();
 		struct snapshot now = { 0 };
 
 		if (!metrics)

@@ -19,6 +19,7 @@
 #include "session/move.h"
 #include "session/pause.h"
 #include "stats/slowlog.h"
+#include "stats/spans.h"
 #include "stats/stats.h"
 
 /* A client whose replies are not known yet is taken for one that asks for long values. Each reply
@@ -209,6 +210,7 @@ static void count_answered(struct pending *p)
 	}
 	p->usec = usec < UINT32_MAX ? (uint32_t)usec : UINT32_MAX;
 	slowlog_several(p);
+	spans_note(p->client, cmd, usec, p->reply.len > 0 && p->reply.data[0] == '-');
 }
 
 void client_unblock(struct pending *p)

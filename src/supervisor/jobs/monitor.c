@@ -14,8 +14,10 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/monitor.h"
+#include "bulkhead/ipc/spans.h"
 
 #include "metrics/exposition.h"
+#include "metrics/spans.h"
 #include "process/spawn.h"
 
 enum { STABLE_MS = 10000, SILENCE_MIN_MS = 2000 };
@@ -40,7 +42,9 @@ pid_t monitor_pid(enum monitor_mode mode)
 
 const char *monitor_name(enum monitor_mode mode)
 {
-	return mode == MONITOR_HTTP ? "http" : "statsd";
+	static const char *const names[MONITOR_MODES] = { "http", "statsd", "otlp" };
+
+	return names[mode];
 }
 
 /* ---- the feed: reader, then writer, then pause ---- */
@@ -48,7 +52,7 @@ const char *monitor_name(enum monitor_mode mode)
 static void expect_request(struct monitor *m)
 {
 	const struct settings *s = &m->sup->settings;
-	int period_ms = m->mode == MONITOR_HTTP ? MONITOR_SAMPLE_MS : s->statsd_interval * 1000;
+	int period_ms = m->mode == MONITOR_STATSD ? s->statsd_interval * 1000 : MONITOR_SAMPLE_MS;
 	int limit_ms = s->worker_stall_ms > SILENCE_MIN_MS ? s->worker_stall_ms : SILENCE_MIN_MS;
 
 	m->silence.repeat = (period_ms + limit_ms) / 1000.0;
@@ -94,7 +98,10 @@ static void on_request(struct ev_loop *loop, ev_io *w, int events)
 	ev_timer_again(loop, &m->silence);
 	buf_clear(&m->answer);
 	buf_append(&m->answer, &len, sizeof(len));
-	exposition_write(m->sup, &m->answer);
+	if (m->mode == MONITOR_OTLP)
+		spans_write(m->sup, &m->answer);
+	else
+		exposition_write(m->sup, &m->answer);
 	len = (uint32_t)(m->answer.len - sizeof(len));
 	memcpy(m->answer.data, &len, sizeof(len));
 	m->sent = 0;
@@ -159,7 +166,9 @@ static int spawn(struct monitor *m, int feed)
 			       s->statsd_prefix,
 			       s->statsd_tags,
 			       NULL };
-	struct helper helper = { .argv = (char *const *)argv,
+	const char *tracer[] = { TRACER_PROGRAM, s->otlp_endpoint, s->otlp_service_name,
+				 s->otlp_headers_file, NULL };
+	struct helper helper = { .argv = (char *const *)(m->mode == MONITOR_OTLP ? tracer : argv),
 				 .in = spawn_queue_listeners(m->sup->admin_listener, listeners),
 				 .out = STDOUT_FILENO,
 				 .hold = feed };
@@ -202,7 +211,8 @@ static void start(struct monitor *m)
 		log_info("monitor (%s): started pid %d", monitor_name(m->mode), (int)m->child.pid);
 		return;
 	}
-	log_error("cannot start " MONITOR_PROGRAM ": %s; retrying", strerror(-err));
+	log_error("cannot start %s: %s; retrying",
+		  m->mode == MONITOR_OTLP ? TRACER_PROGRAM : MONITOR_PROGRAM, strerror(-err));
 	restart_later(m);
 }
 
@@ -237,6 +247,10 @@ void monitor_open(struct supervisor *sup)
 		open_one(sup, MONITOR_HTTP);
 	if (sup->settings.statsd_address[0] != '\0')
 		open_one(sup, MONITOR_STATSD);
+	if (sup->settings.otlp_endpoint[0] != '\0') {
+		spans_open(sup);
+		open_one(sup, MONITOR_OTLP);
+	}
 }
 
 void monitor_close(void)

@@ -20,6 +20,7 @@
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/monitor.h"
 #include "bulkhead/ipc/relay.h"
+#include "bulkhead/ipc/spans.h"
 
 #include "process/spawn-local.h"
 
@@ -90,6 +91,8 @@ void spawn_locate(struct supervisor *sup)
 	}
 	if (sup->settings.admin_port != 0 || sup->settings.statsd_address[0] != '\0')
 		need_program(sup, MONITOR_PROGRAM, path);
+	if (sup->settings.otlp_endpoint[0] != '\0')
+		need_program(sup, TRACER_PROGRAM, path);
 	if (sup->settings.primary_port != 0)
 		need_program(sup, RELAY_PROGRAM, path);
 }

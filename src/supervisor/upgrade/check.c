@@ -6,6 +6,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/numbers.h"
@@ -25,6 +26,7 @@ void upgrade_check_begin(void)
 {
 	version_print("bulkheadd", arena_layout_hash());
 	dup2(STDOUT_FILENO, STDERR_FILENO);
+	log_set_json(false); /* the lines are for the operator who asked */
 }
 
 static void on_probed(struct supervisor *sup, uint64_t tag, const char *error, const char *output)

@@ -1,4 +1,4 @@
-#include "feed.h"
+#include "bulkhead/ipc/monitor.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "bulkhead/base/buf.h"
 #include "bulkhead/base/clock.h"
-#include "bulkhead/ipc/monitor.h"
 
 enum { PATIENCE_MS = 2000, READ_BYTES = 65536 };
 
@@ -39,14 +39,12 @@ static bool receive(void)
 	return true;
 }
 
-const struct buf *feed_fetch(void)
+const struct buf *monitor_fetch_next(void)
 {
 	struct pollfd feed = { .fd = MONITOR_FEED_FD, .events = POLLIN };
 
-	if (is_pending && !receive())
-		return NULL;
-	if (answered_ms != 0 && clock_mono_ms() - answered_ms <= MONITOR_PAUSE_MS)
-		return &answer;
+	if (is_pending)
+		return receive() ? &answer : NULL;
 	buf_clear(&answer);
 	if (write(MONITOR_FEED_FD, "?", 1) != 1)
 		exit(0);
@@ -55,6 +53,17 @@ const struct buf *feed_fetch(void)
 		if (poll(&feed, 1, PATIENCE_MS) == 0)
 			return NULL;
 	}
+	return &answer;
+}
+
+const struct buf *monitor_fetch(void)
+{
+	if (is_pending && !receive())
+		return NULL;
+	if (answered_ms != 0 && clock_mono_ms() - answered_ms <= MONITOR_PAUSE_MS)
+		return &answer;
+	if (!monitor_fetch_next())
+		return NULL;
 	answered_ms = clock_mono_ms();
 	return &answer;
 }
