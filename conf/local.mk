@@ -1,15 +1,19 @@
-# conf: the example configuration, the systemd unit and the files of the Debian package. An operator's
+# conf: the example configuration, the systemd unit, container manifests and the Debian package's files. An operator's
 # configuration is never overwritten: it is installed only where none is, and removed only if nobody changed it.
 EXTRA_DIST += \
+	conf/Containerfile \
 	conf/bulkhead.conf \
 	conf/bulkhead.logrotate \
 	conf/bulkhead.service.in \
 	conf/bulkhead.sysusers \
 	conf/bulkheadctl.bash \
+	conf/compose.yaml \
 	conf/debian/control.in \
+	conf/debian/lintian-overrides \
 	conf/debian/postinst \
 	conf/debian/postrm \
-	conf/debian/prerm
+	conf/debian/prerm \
+	conf/kubernetes.yaml
 
 confdir = $(sysconfdir)/bulkhead
 unitdir = $(prefix)/lib/systemd/system

@@ -9,6 +9,7 @@ EXTRA_DIST += \
 	docs/CLUSTER.md \
 	docs/COMMANDS.md \
 	docs/COMPATIBILITY.md \
+	docs/CONTAINERS.md \
 	docs/DURABILITY.md \
 	docs/FAILOVER.md \
 	docs/GLOSSARY.md \
@@ -99,6 +100,8 @@ EXTRA_DIST += \
 	docs/adr/0086-a-cluster-has-a-generated-id.md \
 	docs/adr/0087-reads-are-shared-as-hints.md \
 	docs/adr/0088-streams-of-redis-8.md \
+	docs/adr/0091-compression-belongs-to-the-archive-session.md \
+	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/MAELSTROM.md \

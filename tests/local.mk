@@ -533,7 +533,11 @@ EXTRA_DIST += \
 	tests/process/test_min_replicas.py \
 	tests/process/test_monitoring.py \
 	tests/process/test_node_memory.py \
+	tests/process/test_backup_tools.py \
+	tests/process/test_containers.py \
+	tests/process/test_import_waits.py \
 	tests/process/test_object_store.py \
+	tests/process/test_otlp.py \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \
 	tests/process/test_peer_input.py \
