@@ -268,7 +268,7 @@ def test_failover_and_quorum(make_mesh):
     unsent = call(old, "INCRBY", "n", 10) == 110
     new = primary_of(rest)
     assert call(new, "INCR", "n") == 101
-    assert call(old, "INCR", "n") == "READONLY"
+    assert await_event("the old primary answers", lambda: try_call(old, "INCR", "n")) == "READONLY"
     await_event("health says why", lambda: "hears 1 of the 2 members" in old._admin("health")[1])
     assert "add --force" in old._admin("cluster failover")[2]
     mesh.heal()
@@ -284,7 +284,7 @@ def test_failover_and_quorum(make_mesh):
     for node in rest:
         node.crash()
     await_event("there is no primary", lambda: old.cluster_status()["primary"]["vacant_partitions"] == 256, every=0.02)
-    assert call(old, "INCR", "n") == "READONLY"
+    assert await_event("it answers", lambda: try_call(old, "INCR", "n")) == "READONLY"
     old.ctl("cluster", "failover", "--force")
     assert call(old, "INCR", "n") == 102 + 10 * unsent
 
