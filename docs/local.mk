@@ -97,6 +97,7 @@ EXTRA_DIST += \
 	docs/adr/0076-catch-up-before-serving.md \
 	docs/adr/0078-sentinel-in-the-proxies-and-a-relay-process.md \
 	docs/adr/0082-history-is-dropped-without-agreement.md \
+	docs/adr/0084-state-sync-copies-a-partition-in-pieces.md \
 	docs/adr/0086-a-cluster-has-a-generated-id.md \
 	docs/adr/0087-reads-are-shared-as-hints.md \
 	docs/adr/0088-streams-of-redis-8.md \

@@ -198,6 +198,7 @@ MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_primary
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
+MODEL_TESTS += tests/sim/test_copy
 MODEL_TESTS += tests/sim/test_audit
 MODEL_TESTS += tests/sim/test_absence
 MODEL_TESTS += tests/sim/test_members tests/sim/test_scale
@@ -230,6 +231,8 @@ tests_sim_test_scale_SOURCES = tests/sim/test_scale.c $(SIMULATOR)
 tests_sim_test_scale_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_copy_SOURCES = tests/sim/test_copy.c $(SIMULATOR)
+tests_sim_test_copy_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_catch_up_SOURCES = tests/sim/test_catch_up.c $(SIMULATOR)
 tests_sim_test_catch_up_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)
@@ -422,6 +425,7 @@ EXTRA_DIST += \
 	tests/model/fence.pml \
 	tests/model/order.pml \
 	tests/model/primary.pml \
+	tests/model/copy.pml \
 	tests/model/release.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
@@ -474,6 +478,7 @@ EXTRA_DIST += \
 	tests/process/test_audit.py \
 	tests/process/test_checker.py \
 	tests/process/test_config_files.py \
+	tests/process/test_state_sync.py \
 	tests/process/test_convergence.py \
 	tests/process/test_core.py \
 	tests/process/test_defrag.py \

@@ -1,10 +1,11 @@
 # crdt: a shard as a CRDT replica. Records writes as deltas and merges deltas and states.
 noinst_LIBRARIES += src/crdt/libcrdt.a
-CRDT_LIBS = src/crdt/libcrdt.a $(COMMAND_LIBS)
+CRDT_LIBS = src/crdt/libcrdt.a src/log/liblog.a $(COMMAND_LIBS)
 src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/accesses.h \
 	include/bulkhead/crdt/audit.h \
 	include/bulkhead/crdt/backlog.h \
+	include/bulkhead/crdt/copy.h \
 	include/bulkhead/crdt/delta.h \
 	include/bulkhead/crdt/library.h \
 	include/bulkhead/crdt/channel.h \
@@ -27,6 +28,13 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/cell/conflicts.h \
 	src/crdt/cell/counter.c \
 	src/crdt/cell/counter.h \
+	src/crdt/convert.c \
+	src/crdt/copy/rebase.c \
+	src/crdt/copy/rebase.h \
+	src/crdt/copy/receiver.c \
+	src/crdt/copy/receiver.h \
+	src/crdt/copy/source.c \
+	src/crdt/copy/source.h \
 	src/crdt/libraries.c \
 	src/crdt/libraries.h \
 	src/crdt/maintain.c \
@@ -56,11 +64,15 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/object.h \
 	src/crdt/object/op.c \
 	src/crdt/object/op.h \
+	src/crdt/object/recent.c \
+	src/crdt/object/recent.h \
 	src/crdt/object/refusal.c \
 	src/crdt/object/retention.c \
 	src/crdt/object/retention.h \
 	src/crdt/object/scratch.c \
 	src/crdt/object/scratch.h \
+	src/crdt/object/size.c \
+	src/crdt/object/size.h \
 	src/crdt/object/stamps.c \
 	src/crdt/object/stamps.h \
 	src/crdt/object/subscribers.c \

@@ -1,4 +1,4 @@
-/* A replica's background work: converting standalone data, merging epochs and removing garbage.
+/* A replica's background work: merging epochs and removing garbage.
  *
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage.
@@ -6,9 +6,9 @@
  * Invariant: convergence never depends on removing garbage. It does depend on the samples' finding
  * unordered ranges (types/patch.h).
  */
-#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/dots.h"
+#include "copy/receiver.h"
+#include "copy/source.h"
 #include "libraries.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -32,39 +32,6 @@ enum {
 	OWN_SPANS_KEPT = 8,
 	FORCED_MERGE_MS = 60000,
 };
-
-/* ---- conversion ---- */
-
-/* Each value is written again as a client would write it. Doing that twice does no harm, so a
- * conversion that was interrupted starts over. */
-static enum refusal convert_bucket(struct replica *r, void *arg)
-{
-	struct shard *sh = r->sh;
-	struct bucket b = { .names = replica_buffer(r) };
-	(void)arg;
-	if (!walk_next(r, &r->conversion, WALK_VISIBLE, &b)) {
-		unsigned membership = replicated_membership(sh) | MEMBERSHIP_CONVERTED;
-		for (unsigned db = 0; db < BH_DBS; db++)
-			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
-		mut_membership(sh, membership, r->config.node_id);
-	}
-	for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;) {
-		const struct key k = key_in_partition(b.partition, wire_bytes(&in));
-		(void)mut_value_restamp(sh, b.db, &k, keyspace_find(sh, b.db, &k));
-	}
-	return REFUSAL_NONE;
-}
-
-enum refusal replica_convert(struct replica *r, bool *ret_more)
-{
-	*ret_more = !(replicated_membership(r->sh) & MEMBERSHIP_CONVERTED);
-	if (!*ret_more)
-		return REFUSAL_NONE;
-	enum refusal refusal = replica_transact(r, convert_bucket, NULL);
-	if (replicated_membership(r->sh) & MEMBERSHIP_HAD_DATA)
-		backlog_reset(r->sh, r->config.backlog_bytes); /* peers get it by state sync */
-	return refusal;
-}
 
 /* ---- epochs ---- */
 
@@ -142,6 +109,8 @@ bool replica_maintain(struct replica *r)
 	bool has_more = upgrade_step(r);
 	retention_update(r);
 	libraries_forget_removals(r);
+	source_maintain(r);
+	receiver_maintain(r);
 	for (unsigned p = r->first; p < r->end; p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);

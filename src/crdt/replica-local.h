@@ -39,7 +39,18 @@ struct retention {
 	} member[VECTOR_SPANS_MAX];
 };
 
+struct conversion {
+	struct walk walk;
+	/* The large values of the last bucket, as byte strings, and the place in the first. */
+	struct buf large;
+	unsigned db, partition;
+	bool has_begun;
+	uint64_t cursor;
+	struct stream_id last;
+};
+
 enum { SWEEPS = 4 };
+enum { RECENT_DEPTHS = 12 };
 
 struct replica_subscribers {
 	struct channel_counts remote[CHANNEL_KINDS];
@@ -73,8 +84,16 @@ struct replica {
 	bool shares_accesses;
 	struct buf accesses; /* to report; crdt/accesses.h */
 	struct replica_subscribers subscribers;
+	/* state sync; NULL: none */
+	struct source *sources[PARTITION_COPIES_MAX];
+	struct receiver *receivers[BH_PARTITIONS];
+	bool has_leftovers; /* a partition without a receiver may have staged data */
+	struct {
+		uint64_t position, next;
+	} recent[RECENT_DEPTHS]; /* object/recent.c */
 	/* background work */
-	struct walk conversion, sharing, sweeps[SWEEPS];
+	struct conversion conversion;
+	struct walk sharing, sweeps[SWEEPS];
 	uint64_t samples;
 	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
 	struct buf conflicts;               /* of the open transaction */
@@ -83,6 +102,12 @@ struct replica {
 static inline bool replica_owns(const struct replica *r, unsigned partition)
 {
 	return partition >= r->first && partition < r->end;
+}
+
+/* Returns false while streams may have state that no peer knows, which a copy would mix up. */
+static inline bool replica_can_copy(const struct replica *r)
+{
+	return replicated_uses_version_3(r->sh) && !replicated_has_local_groups(r->sh);
 }
 
 #endif

@@ -4,8 +4,11 @@
  */
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/copy.h"
 #include "bulkhead/store/arena.h"
 #include "merge/accesses.h"
+#include "copy/receiver.h"
+#include "copy/source.h"
 #include "merge/record.h"
 #include "object/dirty.h"
 #include "object/retention.h"
@@ -13,6 +16,8 @@
 #include "object/subscribers.h"
 #include "replica-local.h"
 #include "round-local.h"
+
+enum { COPY_KEEP_MS = 60000 };
 
 /* Stamps that were sent and then lost with the WAL's tail are at most the skew limit ahead of the
  * clock, or peers would not have taken them. */
@@ -36,6 +41,9 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	struct replica *r = mem_calloc(1, sizeof(*r));
 	r->sh = sh;
 	r->config = *config;
+	r->config.piece_bytes = config->piece_bytes != 0 ? config->piece_bytes : PIECE_BYTES;
+	r->config.copy_keep_ms = config->copy_keep_ms != 0 ? config->copy_keep_ms : COPY_KEEP_MS;
+	r->has_leftovers = true;
 	r->first = partition_first(sh->index, config->shards);
 	r->end = partition_first(sh->index + 1, config->shards);
 	sh->actor = (uint16_t)config->node_id;
@@ -56,6 +64,10 @@ void replica_destroy(struct replica *r)
 {
 	if (r == NULL)
 		return;
+	for (unsigned p = r->first; p < r->end; p++) {
+		source_cancel(r, p);
+		receiver_cancel(r, p);
+	}
 	record_detach(r);
 	subscribers_reset(r);
 	accesses_reset(r);
@@ -68,6 +80,7 @@ void replica_destroy(struct replica *r)
 	mem_free(r->buffers);
 	buf_free(&r->prior.value);
 	buf_free(&r->conflicts);
+	buf_free(&r->conversion.large);
 	audit_cancel_all(r);
 	mem_free(r);
 }

@@ -7,6 +7,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
+#include "copy/receiver.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 #include "round-local.h"
@@ -167,7 +168,7 @@ static void merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 		if (type == WORKER_PUBLISH || is_refused[item.ptr[0]])
 			continue;
 		enum refusal refusal = type == WORKER_DELTAS ? replica_merge_delta(r, item)
-							     : replica_merge_state(r, item);
+							     : receiver_merge_state(r, item);
 		if (refusal == REFUSAL_NONE)
 			continue;
 		is_refused[item.ptr[0]] = true;

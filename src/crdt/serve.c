@@ -8,10 +8,13 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/post.h"
 #include "audit/audit.h"
+#include "copy/receiver.h"
+#include "copy/source.h"
 #include "libraries.h"
 #include "merge/accesses.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
+#include "object/recent.h"
 #include "object/retention.h"
 #include "object/subscribers.h"
 #include "partition.h"
@@ -97,6 +100,32 @@ static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
 	serve_put_refusal(r, WORKER_STATE_GET, partition, refusal, out);
 }
 
+/* A request for a copy shows that the cluster uses version 3, even if gossip has not said so. */
+static void serve_copy_get(struct replica *r, struct wire *in, struct buf *out)
+{
+	struct wire partition = *in;
+	r->protocol = PEER_VERSION_3;
+	if (!replica_can_copy(r))
+		(void)upgrade_step(r);
+	if (!source_serve_get(r, in, out))
+		serve_state_get(r, &partition, out);
+}
+
+/* Returns false if the message is not about a copy. */
+static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum refusal pressure,
+		       struct buf *out)
+{
+	if (type == WORKER_COPY_GET)
+		serve_copy_get(r, in, out);
+	else if (type == WORKER_COPY_END)
+		source_serve_end(r, in);
+	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP)
+		receiver_serve(r, type, in, pressure, out);
+	else
+		return false;
+	return true;
+}
+
 static void serve_state_put(struct replica *r, struct wire *in, enum refusal pressure,
 			    struct buf *out)
 {
@@ -104,7 +133,7 @@ static void serve_state_put(struct replica *r, struct wire *in, enum refusal pre
 	if (wire_require(in, state.len > 0))
 		serve_put_refusal(r, WORKER_STATE_PUT, state.ptr[0],
 				  pressure != REFUSAL_NONE ? pressure
-							   : replica_merge_state(r, state),
+							   : receiver_merge_state(r, state),
 				  out);
 }
 
@@ -122,6 +151,8 @@ static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
 	if (!wire_vector(in, &safe) || !wire_require(in, replica_owns(r, partition)))
 		return;
 	audit_cancel(r, partition);
+	source_cancel(r, partition);
+	receiver_cancel(r, partition);
 	bool is_dropped = replica_drop(r, partition, &safe);
 	backlog_publish(r->sh);
 	size_t begin = worker_message_begin(out, WORKER_DROPPED);
@@ -152,7 +183,8 @@ void serve_publish_message(struct replica *r, struct wire message)
 bool replica_serve(struct replica *r, struct slice message, enum refusal pressure, struct buf *out)
 {
 	struct wire in = wire_of(message);
-	switch (wire_u8(&in)) {
+	const unsigned type = wire_u8(&in);
+	switch (type) {
 	case WORKER_DELTAS:
 		serve_deltas(r, &in, pressure, out);
 		break;
@@ -209,7 +241,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		audit_serve(r, &in, pressure, out);
 		break;
 	default:
-		return false;
+		return serve_copy(r, type, &in, pressure, out) && !in.is_bad;
 	}
 	return !in.is_bad;
 }
@@ -219,6 +251,7 @@ void replica_flush(struct replica *r, struct buf *out)
 	backlog_publish(r->sh);
 	subscribers_report(r, out);
 	accesses_report(r, false, out);
+	recent_note(r);
 	if (!r->wants_wake || r->sh->page->replica.end <= r->wake_after)
 		return;
 	r->wants_wake = false;

@@ -115,6 +115,9 @@ static bool apply(struct shard *sh, const struct effect *e)
 	case EFFECT_PARTITION_DROP:
 		mut_partition_drop(sh, e->partition);
 		return true;
+	case EFFECT_PARTITION_ADOPT:
+		mut_partition_adopt(sh, e->partition);
+		return true;
 	case EFFECT_FLUSH:
 		if (e->partition == EFFECT_ALL_PARTITIONS)
 			mut_flush(sh, e->db);

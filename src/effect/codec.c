@@ -30,7 +30,7 @@ static bool is_about_a_key(enum effect_kind kind)
 	return kind != EFFECT_FLUSH && kind != EFFECT_SWAPDB && kind != EFFECT_LIBRARY_PUT &&
 	       kind != EFFECT_LIBRARY_REMOVE && kind != EFFECT_LIBRARY_VERSION &&
 	       kind != EFFECT_MEMBERSHIP && kind != EFFECT_VECTOR_ADD &&
-	       kind != EFFECT_PARTITION_DROP;
+	       kind != EFFECT_PARTITION_DROP && kind != EFFECT_PARTITION_ADOPT;
 }
 
 static bool is_library(const struct effect *e)
@@ -46,15 +46,16 @@ static bool place_is_valid(const struct effect *e)
 	if (e->kind <= EFFECT__NONE || e->kind >= EFFECT__COUNT || e->scope > EFFECT_LOCAL ||
 	    e->scope < effect_scope(e->kind))
 		return false;
-	if (e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_PARTITION_DROP)
+	if (e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_PARTITION_DROP ||
+	    e->kind == EFFECT_PARTITION_ADOPT)
 		return e->partition < BH_PARTITIONS && e->db == 0;
 	if (e->kind == EFFECT_FLUSH && e->partition < BH_PARTITIONS)
-		return e->db < BH_DBS || e->db == EFFECT_ALL_DBS;
+		return (e->db & ~STAGED_DB) < BH_DBS || e->db == EFFECT_ALL_DBS;
 	if (!is_about_a_key(e->kind))
 		return e->partition == EFFECT_ALL_PARTITIONS &&
 		       (e->db < BH_DBS || (e->db == EFFECT_ALL_DBS && e->kind == EFFECT_FLUSH));
-	if (e->db >= BH_DBS)
-		return e->db < ALL_DBS && e->partition < BH_PARTITIONS;
+	if ((e->db & ~STAGED_DB) >= BH_DBS)
+		return (e->db & ~STAGED_DB) < ALL_DBS && e->partition < BH_PARTITIONS;
 	return key_slot(e->key, e->key_len) >> 6 == e->partition;
 }
 
@@ -162,7 +163,9 @@ void effect_encode(const struct effect *e, struct buf *out)
 	BH_ASSERT(effect_is_valid(e));
 	put_byte(out, (unsigned)e->kind | (e->scope == EFFECT_LOCAL ? HEAD_LOCAL : 0u) |
 			      (all ? HEAD_ALL_PARTITIONS : 0u));
-	put_byte(out, e->db);
+	if (e->db >= STAGED_DB)
+		put_byte(out, EFFECT_STAGED);
+	put_byte(out, e->db % STAGED_DB);
 	if (!all)
 		put_byte(out, e->partition);
 	put_word(out, e->stamp);
@@ -259,6 +262,15 @@ static bool get_short_bytes(struct cursor *c, const uint8_t **ret, uint32_t *ret
 	return true;
 }
 
+static bool get_db(struct cursor *c, uint16_t *ret)
+{
+	uint8_t first, second = 0;
+	if (!get_byte(c, &first) || (first == EFFECT_STAGED && !get_byte(c, &second)))
+		return false;
+	*ret = first == EFFECT_STAGED ? STAGED_DB + second : first;
+	return true;
+}
+
 static bool get_head(struct cursor *c, struct effect *e)
 {
 	uint8_t head, partition = 0;
@@ -266,7 +278,7 @@ static bool get_head(struct cursor *c, struct effect *e)
 		return false;
 	e->kind = head & HEAD_KIND;
 	e->scope = head & HEAD_LOCAL ? EFFECT_LOCAL : EFFECT_GLOBAL;
-	if (!get_byte(c, &e->db) || (!(head & HEAD_ALL_PARTITIONS) && !get_byte(c, &partition)))
+	if (!get_db(c, &e->db) || (!(head & HEAD_ALL_PARTITIONS) && !get_byte(c, &partition)))
 		return false;
 	e->partition = head & HEAD_ALL_PARTITIONS ? EFFECT_ALL_PARTITIONS : partition;
 	return get_word(c, &e->stamp);

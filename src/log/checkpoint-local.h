@@ -72,7 +72,7 @@ struct piecemeal {
 	bool is_active;
 	/* It was replaced, or has gone: nothing is left to be written, all of it follows. */
 	bool is_followed;
-	uint8_t db;
+	uint16_t db;
 	enum value_type type;
 	/* How far it was written: an element's dict_position(), index, offset; entries of a
 	 * stream. */
@@ -93,15 +93,20 @@ struct checkpoint {
 	struct effect_tap tap;
 	struct shard *sh;
 	unsigned shards; /* of the node */
+	/* It is the copy of one partition, `first`. Else it has all, and their staged databases. */
+	bool is_partition;
+	unsigned first, end;
+	uint64_t *followed, followed_max; /* the [tx] word, and the limit of `heard` */
 	/* Effects on what had been written when they came. The first `told` bytes are in the
 	 * file. */
 	struct buf heard;
 	size_t told;
-	uint64_t heard_at; /* shardpage.followed when the first byte behind these came */
+	uint64_t heard_at; /* *followed when the first byte behind these came */
 	bool has_begun, is_lost, has_too_long, is_copied, is_end_deferred, is_done;
-	/* The cursor. Keys are written by row of the keyspace's root, which SWAPDB does not change,
-	 * partition, dict_position(), and, should two be in one place, by their bytes: there all up
-	 * to `last` have been written. */
+	bool is_rewound; /* what is left in `heard` of the cursor's partition is void */
+	/* The cursor. Keys are written by partition, row of the keyspace's root, which SWAPDB does
+	 * not change, dict_position(), and, should two be in one place, by their bytes: there all
+	 * up to `last` have been written. */
 	unsigned row, partition;
 	uint64_t position;
 	bool has_last;

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -100,16 +101,20 @@ static bool concerns_written(const struct checkpoint *c, const struct effect *e)
 {
 	if (e->partition == EFFECT_ALL_PARTITIONS)
 		return e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB ||
-		       e->kind == EFFECT_MEMBERSHIP;
+		       (e->kind == EFFECT_MEMBERSHIP && !c->is_partition);
+	if (c->is_partition && (e->partition != c->first || e->db >= STAGED_DB))
+		return false;
 	if (e->kind == EFFECT_VECTOR_ADD)
 		return false; /* vectors are written at the end */
 	if (e->kind == EFFECT_PARTITION_DROP || e->kind == EFFECT_FLUSH)
 		return true;
+	if (e->partition != c->partition)
+		return e->partition < c->partition;
+	if (e->kind == EFFECT_PARTITION_ADOPT)
+		return true;
 	unsigned row = e->db < BH_DBS ? c->sh->arena->root->db_of[e->db] : e->db;
 	if (row != c->row)
 		return row < c->row;
-	if (e->partition != c->partition)
-		return e->partition < c->partition;
 	uint64_t position = dict_position(hash_bytes(e->key, e->key_len));
 	if (position != c->position)
 		return position < c->position;
@@ -119,15 +124,15 @@ static bool concerns_written(const struct checkpoint *c, const struct effect *e)
 /* Takes back what undone transactions had told. */
 static void settle_heard(struct checkpoint *c)
 {
-	c->heard.len = c->told + (c->sh->page->followed - c->heard_at);
+	c->heard.len = c->told + (*c->followed - c->heard_at);
 }
 
 static void hear(struct checkpoint *c, const struct effect *e)
 {
-	uint64_t *followed = &c->sh->page->followed;
+	uint64_t *followed = c->followed;
 	settle_heard(c);
 	size_t before = c->heard.len;
-	if (before > CHECKPOINT_FOLLOWED_MAX) {
+	if (before > c->followed_max) {
 		c->is_lost = true;
 		buf_free(&c->heard);
 		return;
@@ -188,6 +193,38 @@ static void forget_told(struct checkpoint *c)
 		buf_free(&c->heard);
 }
 
+/* The partition has been replaced by tables that were not all written. It is written again. */
+static void rewind_partition(struct checkpoint *c, const struct effect *adoption)
+{
+	struct effect flush = *adoption;
+	flush.kind = EFFECT_FLUSH;
+	flush.db = EFFECT_ALL_DBS;
+	if (!c->is_partition)
+		checkpoint_tell(c, adoption);
+	checkpoint_tell(c, &flush);
+	c->partition = adoption->partition;
+	c->row = 0;
+	c->position = 0;
+	c->has_last = c->value.is_active = c->is_copied = false;
+	c->is_rewound = true;
+}
+
+static void follow_effect(struct checkpoint *c, struct effect *e, const char *bytes, size_t len)
+{
+	if (c->is_rewound && e->partition == c->partition)
+		return;
+	if (e->kind == EFFECT_PARTITION_ADOPT &&
+	    (c->is_partition || e->partition == c->partition) &&
+	    !FAULT_BREAKS("checkpoint.adoption")) {
+		rewind_partition(c, e);
+	} else if (c->value.is_active) {
+		piecemeal_follow(c, e);
+	} else {
+		buf_append(c->out, bytes, len);
+		end_record(c);
+	}
+}
+
 /* Writes what was heard, about so many bytes. False: there is more. */
 static bool follow(struct checkpoint *c, uint64_t bytes)
 {
@@ -198,16 +235,12 @@ static bool follow(struct checkpoint *c, uint64_t bytes)
 		const char *at = c->heard.data + c->told;
 		size_t used = effect_decode(at, end - c->told, &e);
 		BH_ASSERT(used > 0);
-		if (c->value.is_active) {
-			piecemeal_follow(c, &e);
-		} else {
-			buf_append(c->out, at, used);
-			end_record(c);
-		}
+		follow_effect(c, &e, at, used);
 		c->told += used;
 	}
 	c->heard_at += c->told - begin;
 	bool is_up_to_date = c->told == end;
+	c->is_rewound &= !is_up_to_date;
 	if (end > 0)
 		forget_told(c);
 	return is_up_to_date;
@@ -215,14 +248,17 @@ static bool follow(struct checkpoint *c, uint64_t bytes)
 
 /* ---- the cursor ---- */
 
-static void next_partition(struct checkpoint *c)
+static void next_table(struct checkpoint *c)
 {
+	unsigned rows = c->is_partition ? ALL_DBS : STAGED_DBS_END;
+	if (c->sh->arena->root->replicated[c->partition].hidden == NULL)
+		rows = BH_DBS;
 	c->position = 0;
 	c->has_last = false;
-	if (++c->partition < BH_PARTITIONS)
+	if (++c->row < rows)
 		return;
-	c->partition = 0;
-	c->row++;
+	c->row = 0;
+	c->partition++;
 }
 
 static unsigned db_of_row(const struct checkpoint *c)
@@ -273,7 +309,7 @@ struct effect checkpoint_effect(unsigned db, const struct key *k, const struct e
 {
 	return (struct effect){
 		.partition = k->partition,
-		.db = (uint8_t)db,
+		.db = (uint16_t)db,
 		.stamp = e->stamp,
 		.key = k->ptr,
 		.key_len = k->len,
@@ -323,7 +359,7 @@ static void write_bucket(struct checkpoint *c)
 	unsigned db = db_of_row(c);
 	const struct keyspace *ks = keyspace_at(c->sh, db, c->partition);
 	if (ks == NULL || ks->keys.count == 0) {
-		next_partition(c);
+		next_table(c);
 		return;
 	}
 	buf_clear(&c->found);
@@ -346,21 +382,42 @@ static void write_bucket(struct checkpoint *c)
 	c->position = next;
 	c->has_last = false;
 	if (next == 0)
-		next_partition(c);
+		next_table(c);
 }
 
 /* ---- steps ---- */
 
-struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards)
+static struct checkpoint *begin(struct shard *sh, uint64_t *followed)
 {
 	struct checkpoint *c = mem_calloc(1, sizeof(*c));
 	BH_ASSERT(!sh->tx.is_open);
 	c->sh = sh;
-	c->shards = shards;
 	c->teller.emit = tell;
 	c->tap.sink.emit = emit;
-	c->heard_at = sh->page->followed;
+	c->followed = followed;
+	c->heard_at = *followed;
 	effect_tap_attach(&sh->sink, &c->tap);
+	return c;
+}
+
+struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards)
+{
+	struct checkpoint *c = begin(sh, &sh->page->followed);
+	c->shards = shards;
+	c->end = BH_PARTITIONS;
+	c->followed_max = CHECKPOINT_FOLLOWED_MAX;
+	return c;
+}
+
+struct checkpoint *checkpoint_begin_partition(struct shard *sh, unsigned partition, unsigned slot,
+					      uint64_t followed_max)
+{
+	BH_ASSERT(partition < BH_PARTITIONS && slot < PARTITION_COPIES_MAX);
+	struct checkpoint *c = begin(sh, &sh->arena->root->followed[slot]);
+	c->is_partition = c->has_begun = c->is_end_deferred = true;
+	c->first = c->partition = partition;
+	c->end = partition + 1;
+	c->followed_max = followed_max;
 	return c;
 }
 
@@ -409,14 +466,13 @@ static void write_end(struct checkpoint *c, uint64_t position)
 /* Writes what comes next, until it is enough. True: there is nothing more. */
 static bool go_on(struct checkpoint *c)
 {
-	unsigned rows = replicated_membership(c->sh) != 0 ? ALL_DBS : BH_DBS;
 	while (!checkpoint_has_enough(c)) {
 		if (c->value.is_active)
 			(void)piecemeal_go_on(c);
-		else if (c->row < rows)
+		else if (c->partition < c->end)
 			write_bucket(c);
 		else
-			return checkpoint_libraries_go_on(c);
+			return c->is_partition || checkpoint_libraries_go_on(c);
 	}
 	return false;
 }
@@ -460,7 +516,7 @@ bool checkpoint_is_copied(const struct checkpoint *c)
 
 uint64_t checkpoint_backlog(const struct checkpoint *c)
 {
-	return c->sh->page->followed - c->heard_at;
+	return *c->followed - c->heard_at;
 }
 
 unsigned checkpoint_progress(const struct checkpoint *c)

@@ -211,27 +211,38 @@ static enum checkpoint_read read_block(struct checkpoint_reader *r, const uint8_
 	return r->is_complete ? CHECKPOINT_COMPLETE : CHECKPOINT_READ;
 }
 
-enum checkpoint_read checkpoint_read(struct checkpoint_reader *r, const void *p, size_t n,
-				     size_t *ret_used)
+enum checkpoint_read checkpoint_find_block(const void *p, size_t n, uint32_t crc,
+					   struct checkpoint_block *ret)
 {
 	struct block_head head = { 0 };
 	if (n >= sizeof(head))
 		memcpy(&head, p, sizeof(head));
-	r->needs = sizeof(head) + head.bytes;
-	if (r->is_complete || head.bytes > BLOCK_BYTES_MAX) {
-		(void)damaged(r, "invalid block header");
+	*ret = (struct checkpoint_block){ .bytes = head.bytes,
+					  .used = sizeof(head) + head.bytes,
+					  .why = "invalid block header" };
+	if (head.bytes > BLOCK_BYTES_MAX)
 		return CHECKPOINT_DAMAGED;
-	}
-	if (n < r->needs)
+	if (n < ret->used)
 		return CHECKPOINT_SHORT;
-	const uint8_t *records = (const uint8_t *)p + sizeof(head);
-	uint32_t crc = crc32c(r->crc, &head.bytes, sizeof(head.bytes));
-	crc = crc32c(crc, records, head.bytes);
-	if (head.bytes == 0 || crc != head.crc) {
-		(void)damaged(r, "checksum mismatch");
+	ret->records = (const uint8_t *)p + sizeof(head);
+	ret->crc = crc32c(crc32c(crc, &head.bytes, sizeof(head.bytes)), ret->records, head.bytes);
+	ret->why = "checksum mismatch";
+	return head.bytes > 0 && ret->crc == head.crc ? CHECKPOINT_READ : CHECKPOINT_DAMAGED;
+}
+
+enum checkpoint_read checkpoint_read(struct checkpoint_reader *r, const void *p, size_t n,
+				     size_t *ret_used)
+{
+	struct checkpoint_block block;
+	enum checkpoint_read found = checkpoint_find_block(p, n, r->crc, &block);
+	r->needs = block.used;
+	if (r->is_complete || found == CHECKPOINT_DAMAGED) {
+		(void)damaged(r, r->is_complete ? "invalid block header" : block.why);
 		return CHECKPOINT_DAMAGED;
 	}
-	r->crc = crc;
+	if (found == CHECKPOINT_SHORT)
+		return found;
+	r->crc = block.crc;
 	*ret_used = r->needs;
-	return read_block(r, records, head.bytes);
+	return read_block(r, block.records, (uint32_t)block.bytes);
 }

@@ -15,7 +15,7 @@
 #include "bulkhead/store/zset.h"
 #include "checkpoint-local.h"
 
-enum { STRING_PIECE = 32768 };
+enum { STRING_PIECE = 32768, BYTES_PER_SEEK = 32, SEEK_BYTES_MAX = 4 << 20 };
 
 /* ---- writing ---- */
 
@@ -32,7 +32,7 @@ void piecemeal_begin(struct checkpoint *c, unsigned db, const struct entry *e)
 	buf_clear(&group);
 	*v = (struct piecemeal){
 		.is_active = true,
-		.db = (uint8_t)db,
+		.db = (uint16_t)db,
 		.type = entry_type(e),
 		.group = group,
 	};
@@ -98,12 +98,24 @@ static bool write_members(struct telling *t, const struct entry *e)
 	return v->at == 0;
 }
 
+/* Each step seeks pack by pack from the nearer end. A copy has no pauses between its steps, so it
+ * makes them longer as that takes longer, and its time stays linear. */
+static void repay_seek(struct checkpoint *c, const struct entry *e, const struct list_place *place)
+{
+	uint64_t rest = list_count(e) - place->index;
+	uint64_t packs = (rest < place->index ? rest : place->index) / place->pack->count;
+	uint64_t bytes = packs * BYTES_PER_SEEK;
+	c->budget += bytes < SEEK_BYTES_MAX ? bytes : SEEK_BYTES_MAX;
+}
+
 static bool write_list(struct telling *t, const struct entry *e)
 {
 	struct piecemeal *v = &t->c->value;
 	char digits[PACK_DIGITS_MAX];
 	struct list_place place;
 	bool more = list_seek(e, (int64_t)v->at, &place);
+	if (more && t->c->is_partition)
+		repay_seek(t->c, e, &place);
 	while (more && !checkpoint_has_enough(t->c)) {
 		t->effect.value = pack_text(place.at, digits, &t->effect.value_len);
 		t->effect.offset = v->at++;
@@ -113,14 +125,24 @@ static bool write_list(struct telling *t, const struct entry *e)
 	return !more;
 }
 
-/* The last byte comes first: then whoever reads it knows the length at once. */
+static void tell_length(struct telling *t, uint64_t len)
+{
+	struct effect length = t->effect;
+	length.scope = EFFECT_LOCAL;
+	length.offset = len;
+	length.value_len = 0;
+	checkpoint_tell(t->c, &length);
+}
+
+/* The last byte comes first: then whoever reads it knows the length at once. A peer must not stop
+ * to fill the gap, so it is told the length after the first piece instead. */
 static bool write_string(struct telling *t, const struct entry *e)
 {
 	struct piecemeal *v = &t->c->value;
 	char digits[24];
 	uint64_t len;
 	const uint8_t *bytes = entry_string(e, digits, &len);
-	if (v->at == 0) {
+	if (v->at == 0 && !t->c->is_partition) {
 		t->effect.offset = len - 1;
 		t->effect.value = bytes + len - 1;
 		t->effect.value_len = 1;
@@ -132,6 +154,8 @@ static bool write_string(struct telling *t, const struct entry *e)
 		t->effect.value = bytes + v->at;
 		t->effect.value_len = rest < STRING_PIECE ? rest : STRING_PIECE;
 		checkpoint_tell(t->c, &t->effect);
+		if (v->at == 0 && t->c->is_partition)
+			tell_length(t, len);
 		v->at += t->effect.value_len;
 	} while (v->at < len && !checkpoint_has_enough(t->c));
 	return v->at == len;
@@ -240,7 +264,7 @@ static void follow_value(struct checkpoint *c, struct effect *e)
 static void follow_swap(struct piecemeal *v, const struct effect *e)
 {
 	if (v->db == e->db)
-		v->db = (uint8_t)e->offset;
+		v->db = (uint16_t)e->offset;
 	else if (v->db == e->offset)
 		v->db = e->db;
 }
@@ -256,11 +280,13 @@ void piecemeal_follow(struct checkpoint *c, struct effect *e)
 		follow_value(c, e);
 		return;
 	}
-	if (e->kind == EFFECT_FLUSH && (e->db == visible_db(v->db) || e->db == EFFECT_ALL_DBS))
+	bool is_staged = v->db >= STAGED_DB;
+	if (e->kind == EFFECT_FLUSH &&
+	    (e->db == visible_db(v->db) || (e->db == EFFECT_ALL_DBS && !is_staged)))
 		v->is_followed |=
 			e->partition == EFFECT_ALL_PARTITIONS || e->partition == c->partition;
 	else if (e->kind == EFFECT_PARTITION_DROP)
-		v->is_followed |= e->partition == c->partition;
+		v->is_followed |= e->partition == c->partition && !is_staged;
 	else if (e->kind == EFFECT_SWAPDB)
 		follow_swap(v, e);
 	checkpoint_tell(c, e);

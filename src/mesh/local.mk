@@ -104,6 +104,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/pending.h \
 	src/mesh/sync/causal/rounds.c \
 	src/mesh/sync/causal/rounds.h \
+	src/mesh/sync/copy.c \
+	src/mesh/sync/copy.h \
 	src/mesh/sync/inbox.c \
 	src/mesh/sync/inbox.h \
 	src/mesh/sync/libraries.c \

@@ -24,6 +24,7 @@
 #include "sync/accesses.h"
 #include "sync/ack.h"
 #include "sync/causal/rounds.h"
+#include "sync/copy.h"
 #include "sync/inbox.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
@@ -238,6 +239,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		tick(m);
 	if (m->is_repair_due)
 		repair_step(m);
+	copy_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->channel[i]);
 	audit_step(m, is_tick);

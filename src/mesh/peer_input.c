@@ -21,6 +21,7 @@
 #include "sync/accesses.h"
 #include "sync/ack.h"
 #include "sync/causal/cuts.h"
+#include "sync/copy.h"
 #include "sync/inbox.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
@@ -132,7 +133,13 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		repair_on_replay(m, l, type, in);
 		break;
 	case PEER_STATE_GET:
-		partset_add(&l->transfer.wanted, wire_u8(in));
+	case PEER_COPY_GET:
+	case PEER_COPY_ACK:
+	case PEER_COPY_END:
+		transfer_on_request(m, l, type, in);
+		break;
+	case PEER_PIECE:
+		copy_on_piece(m, l, in);
 		break;
 	case PEER_STATE_CHUNK:
 		transfer_on_chunk(m, l, in);

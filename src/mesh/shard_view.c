@@ -16,6 +16,7 @@
 #include "primary/primary.h"
 #include "sync/accesses.h"
 #include "sync/causal/rounds.h"
+#include "sync/copy.h"
 #include "sync/libraries.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -42,6 +43,8 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->members_digest = 0;
 	buf_free(&channel->dump.state);
 	channel->dump.stage = DUMP_NONE;
+	fifo_free(&channel->copy_requests);
+	channel->copy_unanswered = 0;
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
 		repair_cancel(m, p);
 	causal_abandon_round(m);
@@ -267,7 +270,13 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		channel->is_sleeping = false;
 		break;
 	case WORKER_STATE:
-		transfer_on_dump(channel, &in);
+		transfer_on_dump(channel, false, &in);
+		break;
+	case WORKER_PIECE:
+		transfer_on_dump(channel, true, &in);
+		break;
+	case WORKER_COPY_STATUS:
+		copy_on_status(m, channel, &in);
 		break;
 	case WORKER_REFUSED:
 		on_refused(m, channel, &in);

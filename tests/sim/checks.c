@@ -388,6 +388,8 @@ static bool is_partition_clean(struct node *n, unsigned p)
 		if (stamp_node(v->span[i].last) == stamp_node(v->span[i - 1].last))
 			return false;
 	}
+	if (replicated_has_staged(&node_worker(n, p)->h.sh, p))
+		return false;
 	for (unsigned db = BH_DBS; db < ALL_DBS && v->count > 0; db++) {
 		const struct keyspace *ks = keyspace_at(&node_worker(n, p)->h.sh, db, p);
 		if (ks != NULL && ks->keys.count > 0) {

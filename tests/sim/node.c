@@ -8,7 +8,7 @@
 #define WALL_START_MS 1800000000000ull
 /* Budgets are in real time; this one is never used up, so runs repeat exactly. */
 #define NO_BUDGET_US (3600 * SECOND)
-enum { MAINTAIN_MS = 500, EXPIRE_HOLD_MS = 3000 };
+enum { MAINTAIN_MS = 500, EXPIRE_HOLD_MS = 3000, COPY_KEEP_MS = 8000 };
 
 uint64_t node_wall_ms(const struct node *n)
 {
@@ -77,6 +77,8 @@ static void start_worker(struct worker *w)
 					       .shards = n->shards,
 					       .backlog_bytes = n->backlog_bytes,
 					       .host = causal_host(w->node),
+					       .piece_bytes = sim.piece_bytes,
+					       .copy_keep_ms = COPY_KEEP_MS,
 					       .expire_hold_ms = EXPIRE_HOLD_MS };
 	w->replica = replica_create(&worker_enter(w)->sh, &config);
 	for (bool has_more = true; has_more;)
@@ -95,6 +97,8 @@ static void serve(struct worker *w)
 		check_request(w, message);
 		causal_note_request(w, message);
 		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
+		sim.pieces += message.ptr[0] == WORKER_COPY_PUT;
+		sim.rebase_steps += message.ptr[0] == WORKER_COPY_STEP;
 		sim.refusals += message.ptr[0] == WORKER_DELTAS && pressure != REFUSAL_NONE;
 		if (sim.factor != 0)
 			moves_serve(w, message, pressure);

@@ -321,11 +321,13 @@ static bool is_state_sent(void)
 	return row(a, "b")->states_sent > 0;
 }
 
-/* Runs until a is sending b a state of that size, at 256 KiB per `latency_us`. */
+/* Runs until a is sending b a whole state of that size, as in version 2, at 256 KiB per
+ * `latency_us`. */
 static void begin_state_sync(unsigned megabytes, uint64_t latency_us)
 {
 	sim_init(1, 2);
 	sim.latency_us = latency_us;
+	a->protocol_max = PEER_VERSION_OLDEST;
 	a->backlog_bytes = 4 << 20;
 	b->resume_us = NEVER;
 	start();

@@ -50,6 +50,7 @@ static uint64_t run_seed(uint64_t seed)
 		causal_enable_randomly();
 	EACH_NODE (n)
 		n->protocol_max = seed % UPGRADE_EVERY == 0 ? PEER_VERSION_OLDEST : 0;
+	sim.piece_bytes = seed % 4 == 1 ? 0 : 32u << seed % 5;
 	sim_start();
 	unsigned calm = 2 + below(4), pace_ms = one_in(8) ? 600 : 120;
 	for (unsigned burst = 0; burst < BURSTS; burst++) {
@@ -92,6 +93,7 @@ START_TEST(test_sim_converges_under_faults)
 {
 	uint64_t first = 1, count = (test_is_long() ? LONG_SEEDS : SEEDS) / SLOWDOWN;
 	uint64_t states = 0, refusals = 0, rescued = 0, joins = 0, leaves = 0, late = 0;
+	uint64_t pieces = 0, steps = 0;
 	if (test_is_long())
 		rand_bytes(&first, sizeof(uint32_t));
 	first = sim_option("SEED", first);
@@ -103,6 +105,8 @@ START_TEST(test_sim_converges_under_faults)
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		(void)run_seed(seed);
 		states += sim.states_merged;
+		pieces += sim.pieces;
+		steps += sim.rebase_steps;
 		refusals += sim.refusals;
 		rescued += sim.writes_rescued;
 		joins += sim.joins;
@@ -115,11 +119,13 @@ START_TEST(test_sim_converges_under_faults)
 	printf("%10" PRIu64 " state syncs\n%10" PRIu64 " refused batches\n%10" PRIu64
 	       " writes that only peers kept\n",
 	       states, refusals, rescued);
+	printf("%10" PRIu64 " pieces of copies\n%10" PRIu64 " steps to add own writes to them\n",
+	       pieces, steps);
 	printf("%10" PRIu64 " completed leaves\n%10" PRIu64 " joins by one seed\n", leaves, joins);
 	printf("%10" PRIu64 " writes after their history was dropped\n", late);
 	fflush(stdout);
 	if (count >= SEEDS)
-		ck_assert(leaves > 0 && joins > 0 && late > 0);
+		ck_assert(leaves > 0 && joins > 0 && late > 0 && pieces > 0 && steps > 0);
 	if (count >= SEEDS)
 		ck_assert(rarest > 0 && states > 0 && refusals > 0 && rescued > 0);
 }
@@ -157,6 +163,8 @@ static const struct planted {
 	{ "catch_up.goal", "caught up without", 34 },
 { "members.ban", "after stable_ms", 51 },
 { "members.durable", "without handing over", 54 },
+{ "copy.late_writes", "differ in", 2 },
+{ "copy.follow_walk", "differ in", 2 },
 { "mesh.ack", "WAIT counted", 2 },
 { "mesh.ack_durable", "WAITAOF counted", 7 },
 { "mesh.durable", "before it was durable", 4 },

@@ -61,7 +61,7 @@ static struct effect sample(enum effect_kind kind)
 		e.count = NODE_ID_MAX;
 		return e;
 	}
-	if (kind == EFFECT_PARTITION_DROP) {
+	if (kind == EFFECT_PARTITION_DROP || kind == EFFECT_PARTITION_ADOPT) {
 		e.db = 0;
 		return e;
 	}

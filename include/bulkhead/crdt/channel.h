@@ -12,7 +12,7 @@
 /* The versions of the peer protocol, with its deltas and states, that this release speaks. */
 enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION = PEER_VERSION_3 };
 
-/* Longest state of one partition, and longest message. */
+/* Longest state that is sent whole, and longest message. */
 #define STATE_BYTES_MAX (960ull << 20)
 #define WORKER_MESSAGE_MAX (STATE_BYTES_MAX + 64)
 
@@ -70,6 +70,25 @@ enum worker_message {
 	WORKER_DROP,
 	/* The answer: partition u8, is_dropped u8, backlog position u64. */
 	WORKER_DROPPED,
+
+	/* ---- state sync in pieces (crdt/copy.h) ---- */
+	/* To the source's worker: partition u8, attempt varint, the receiver's node id varint,
+	 * needs_copy u8, id u64, acknowledged offset varint, offset varint. An unknown id begins a
+	 * new copy. Answered by WORKER_PIECE; or, if little data is there, like
+	 * WORKER_STATE_GET. */
+	WORKER_COPY_GET,
+	/* lsn u64, as above; then a piece. Id 0: ask again later. */
+	WORKER_PIECE,
+	/* To the source's worker: partition u8, node id varint. The receiver has all of it. */
+	WORKER_COPY_END,
+	/* To the receiver's worker: partition u8, attempt varint; a piece; again those two. */
+	WORKER_COPY_ASK,
+	WORKER_COPY_PUT,
+	WORKER_COPY_STEP,
+	/* The answer to each: partition u8, attempt varint, enum refusal u8, enum copy_stage u8,
+	 * needs_copy u8, offset varint; then the id u64 or, in COPY_READY, the state that
+	 * adopts. */
+	WORKER_COPY_STATUS,
 
 	/* A request of crdt/audit.h from gossip, and the worker's answer. */
 	WORKER_AUDIT,

@@ -2,7 +2,7 @@
  * peer.
  *
  *   0   kind (6 bits) | local (1) | all partitions (1)
- *   1   database, or 255 for all
+ *   1   database, or 255 for all; or 254, and a byte with that of a staged one
  *       partition            1   unless all partitions
  *       stamp                8   little endian
  *       length, key              unless the effect is about whole databases

@@ -68,6 +68,12 @@ enum checkpoint_state {
 /* Between transactions. From here on every transaction is followed. One at a time. `shards`: how
  * many the node has. */
 struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards);
+/* The same for a copy of one partition that goes to a peer: blocks with effects only, without the
+ * vector and without an end. They stand for the partition whenever checkpoint_is_copied() holds and
+ * the backlog is empty. An empty STRING_PATCH of local scope announces the length that the string
+ * will reach. Copies that run at once need different slots, below PARTITION_COPIES_MAX. */
+struct checkpoint *checkpoint_begin_partition(struct shard *sh, unsigned partition, unsigned slot,
+					      uint64_t followed_max);
 /* Between transactions: appends the next bytes to `out`, which belong into the file in this order:
  * about `followed` bytes of what has changed; and if that was all, of what comes next about
  * `bytes` (0: nothing). It takes some 8 µs per KiB; longer only for one element of many megabytes,
@@ -129,6 +135,19 @@ void checkpoint_reader_init(struct checkpoint_reader *r, struct shard *sh);
  * evicted. After DAMAGED and NO_ROOM the shard holds a part of the data: discard it. */
 enum checkpoint_read checkpoint_read(struct checkpoint_reader *r, const void *p, size_t n,
 				     size_t *ret_used);
+
+struct checkpoint_block {
+	const uint8_t *records;
+	uint64_t bytes; /* of those */
+	uint64_t used;  /* with the head; also after CHECKPOINT_SHORT */
+	uint32_t crc;
+	const char *why; /* after CHECKPOINT_DAMAGED: static text */
+};
+
+/* Checks the first block in the n bytes at p, which follows one with that CRC (0: none). Returns
+ * CHECKPOINT_READ, CHECKPOINT_SHORT or CHECKPOINT_DAMAGED. */
+enum checkpoint_read checkpoint_find_block(const void *p, size_t n, uint32_t crc,
+					   struct checkpoint_block *ret);
 
 /* ---- checking, without storing anything ---- */
 

@@ -102,6 +102,15 @@ enum peer_type {
 	/* Version 3. How many bytes the sender has read from this connection, as a varint; then a
 	 * u8 that is 1 if its workers are what holds it up. */
 	PEER_RECEIVED,
+	/* Version 3 (crdt/copy.h). Partition u8, attempt varint, id u64, offset varint, needs_copy
+	 * u8. Asks for pieces from there on. Without needs_copy the answer may be a whole state. */
+	PEER_COPY_GET,
+	/* Version 3. The same without needs_copy: the bytes before the offset are stored. */
+	PEER_COPY_ACK,
+	/* Version 3. Partition u8, is_complete u8. No more pieces are wanted. */
+	PEER_COPY_END,
+	/* Version 3. A piece. */
+	PEER_PIECE,
 };
 
 /* Added to the replication factor in PEER_HELLO by a node in causal mode. */

@@ -34,6 +34,7 @@ enum effect_field {
 enum effect_scope { EFFECT_GLOBAL, EFFECT_LOCAL };
 enum remove_reason { REMOVE_DELETED, REMOVE_EXPIRED, REMOVE_EVICTED, REMOVE_OVERWRITTEN };
 enum { EFFECT_ALL_DBS = 255, EFFECT_ALL_PARTITIONS = 256 };
+enum { EFFECT_STAGED = 254 }; /* in the encoding only: the database is a staged one */
 
 /* The fields that effects of the kind carry (enum effect_field), and who gets them at most. */
 unsigned effect_fields(enum effect_kind kind);
@@ -51,7 +52,7 @@ struct effect {
 	enum effect_kind kind;
 	enum effect_scope scope; /* at least as local as the kind */
 	uint16_t partition;      /* or EFFECT_ALL_PARTITIONS: of this shard */
-	uint8_t db;
+	uint16_t db;
 	uint8_t reason;
 	uint64_t stamp;
 	const uint8_t *key;

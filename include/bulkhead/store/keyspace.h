@@ -47,11 +47,14 @@ struct cluster_member {
 
 /* Both blocks are allocated at their first use, and small: every write reads them. */
 struct replicated_partition {
-	struct keyspace **hidden; /* HIDDEN_DBS of them */
+	struct keyspace **hidden; /* HIDDEN_SLOTS of them */
 	struct vector *vector;    /* cut off after `capacity` spans */
 	uint64_t capacity;
 	uint64_t epoch_start_ms; /* overrides the member's if it is later; not in files either */
 };
+
+/* Most partitions that a shard copies to peers at once. */
+enum { PARTITION_COPIES_MAX = 8 };
 
 /* Everything here is [tx]. */
 struct keyspace_root {
@@ -66,6 +69,7 @@ struct keyspace_root {
 	struct scripts scripts;
 	struct cluster_member member;
 	struct replicated_partition replicated[BH_PARTITIONS];
+	uint64_t followed[PARTITION_COPIES_MAX]; /* shardpage.followed, for each of those copies */
 };
 
 extern const struct dict_type entry_dict_type;

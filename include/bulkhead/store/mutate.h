@@ -63,9 +63,13 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 /* Tells `sink` the effects that create the target of `move` with its current value. For a sink that
  * has just received the KEY_MOVE and may not know its source. */
 void mut_emit_move_target(struct shard *sh, const struct effect *move, struct effect_sink *sink);
+/* Makes room for a long string to grow to `len` bytes without being moved. It has no effect. */
+void mut_string_reserve(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+			uint64_t len);
 /* Empties one database, or all with EFFECT_ALL_DBS: O(partitions); the memory is freed in steps. */
 void mut_flush(struct shard *sh, unsigned db);
-/* The same for one partition. The caller tells tracking clients. */
+/* The same for one partition, where `db` may also be the staged counterpart of a visible database.
+ * The caller tells tracking clients. */
 void mut_flush_partition(struct shard *sh, unsigned db, unsigned partition);
 void mut_swapdb(struct shard *sh, unsigned a, unsigned b);
 /* The same for the partitions first … last alone, for reading what another shard had written. No

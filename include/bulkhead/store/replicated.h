@@ -7,6 +7,10 @@
  * Hidden keys are never counted, expired, evicted or announced, a flush takes them along, and their
  * partition is whatever `struct key` says, so that a name may be derived from a visible key's.
  *
+ * A partition also has a second, staged set of all these databases, numbered from STAGED_DB on and
+ * all hidden. State sync builds a peer's copy there, until mut_partition_adopt() makes it the
+ * partition's own. Flushes of the visible databases leave it alone.
+ *
  * Worker only. Functions named mut_ run in the open transaction.
  */
 #ifndef BULKHEAD_STORE_REPLICATED_H
@@ -25,23 +29,28 @@ enum hidden_table {
 	HIDDEN__COUNT
 };
 enum { HIDDEN_DBS = BH_DBS * HIDDEN__COUNT, ALL_DBS = BH_DBS + HIDDEN_DBS };
-_Static_assert((int)ALL_DBS <= (int)EFFECT_ALL_DBS, "an effect has one byte for its database");
+enum { STAGED_DB = 256, STAGED_DBS_END = STAGED_DB + ALL_DBS };
+enum { HIDDEN_SLOTS = STAGED_DBS_END - BH_DBS }; /* of replicated_partition.hidden */
+_Static_assert((int)ALL_DBS <= (int)EFFECT_STAGED, "an effect has one byte for its database");
 
+/* `db` is a visible database, or the staged counterpart of one. */
 static inline unsigned hidden_db(unsigned db, unsigned table)
 {
-	return BH_DBS + db * HIDDEN__COUNT + table;
+	return (db & STAGED_DB) + BH_DBS + db % STAGED_DB * HIDDEN__COUNT + table;
 }
 
-/* Returns the visible database that `db` is, or belongs to. */
+/* Undoes hidden_db(), and leaves the databases that it takes as they are. */
 static inline unsigned visible_db(unsigned db)
 {
-	return db < BH_DBS ? db : (db - BH_DBS) / HIDDEN__COUNT;
+	unsigned own = db % STAGED_DB;
+	return own < BH_DBS ? db : (db & STAGED_DB) + (own - BH_DBS) / HIDDEN__COUNT;
 }
 
 /* Returns true for a visible or shadow database, false for one with metadata. */
 static inline bool db_holds_data(unsigned db)
 {
-	return db < BH_DBS || (db - BH_DBS) % HIDDEN__COUNT < HIDDEN_META;
+	unsigned own = db % STAGED_DB;
+	return own < BH_DBS || (own - BH_DBS) % HIDDEN__COUNT < HIDDEN_META;
 }
 
 static inline bool effect_is_of_idmp(const struct effect *e)
@@ -53,7 +62,8 @@ static inline bool effect_is_of_idmp(const struct effect *e)
 static inline bool effect_is_hidden(const struct effect *e)
 {
 	return (e->kind >= EFFECT_MEMBERSHIP && e->kind != EFFECT_STREAM_INSERT &&
-		e->kind != EFFECT_KEY_MOVE && !effect_is_of_idmp(e)) ||
+		e->kind != EFFECT_KEY_MOVE && !effect_is_of_idmp(e) &&
+		e->kind != EFFECT_PARTITION_ADOPT) ||
 	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
 }
 
@@ -106,6 +116,10 @@ uint64_t replicated_epoch_start_ms(const struct shard *sh, unsigned partition);
 void mut_partition_epoch(struct shard *sh, unsigned partition, uint64_t epoch_start_ms);
 /* Removes the partition's keys, metadata and vector, without telling peers or clients. */
 void mut_partition_drop(struct shard *sh, unsigned partition);
+/* Replaces the partition's keys and metadata with the staged ones, in constant time. */
+void mut_partition_adopt(struct shard *sh, unsigned partition);
+/* Returns true if the partition has a staged database, even an empty one. */
+bool replicated_has_staged(const struct shard *sh, unsigned partition);
 struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
 				     const struct span *s);
 struct span replicated_span_of(const struct effect *e);

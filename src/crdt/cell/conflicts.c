@@ -25,7 +25,7 @@ static void add(const struct object *o, enum conflict_outcome outcome, uint64_t 
 				    .key_len = o->key->len,
 				    .winner = (uint16_t)stamp_node(winner),
 				    .loser = (uint16_t)stamp_node(loser),
-				    .db = (uint16_t)o->db,
+				    .db = (uint16_t)(o->db % STAGED_DB),
 				    .type = (uint8_t)o->type,
 				    .outcome = (uint8_t)outcome };
 	memcpy(c.key, o->key->ptr, c.key_len < sizeof(c.key) ? c.key_len : sizeof(c.key));

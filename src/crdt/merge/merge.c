@@ -10,13 +10,16 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/notify.h"
+#include "bulkhead/store/tracking.h"
 #include "merge/settle.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/key.h"
 #include "object/nameset.h"
 #include "object/op.h"
+#include "object/recent.h"
 #include "object/scratch.h"
+#include "object/size.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 #include "types/registry.h"
@@ -29,7 +32,8 @@ struct merge {
 	struct sides sides;
 	struct wire in;
 	struct slice bytes;
-	const struct span *span; /* of a delta */
+	const struct span *span;         /* of a delta */
+	const struct key_filter *staged; /* NULL: the delta is for the partition itself */
 	/* A command raises its event once, not once per element. */
 	const char *last_event;
 	unsigned last_db;
@@ -155,19 +159,78 @@ static void merge_init(struct merge *m, struct replica *r, unsigned partition,
 	m->theirs = theirs;
 	m->sides = (struct sides){ &m->ours, theirs };
 	m->last_event = NULL;
+	m->staged = NULL;
 }
 
 /* ---- deltas ---- */
 
-/* A flush is a merge with an empty state. Like a local one it raises no events. */
+/* Returns the keys with writes that the delta's origin had not seen; NULL if they are unknown. */
+static const struct written_key *concurrent_keys(struct merge *m, size_t *ret_count)
+{
+	if (m->staged != NULL && !vector_includes(m->theirs, &m->ours))
+		return NULL;
+	return recent_keys(m->r, m->partition, &m->ours, m->theirs, ret_count);
+}
+
+/* Leaves the tables to be freed in the background, and stores again what is left of the keys that
+ * were written concurrently. Returns false, with nothing changed, if those are unknown. */
+static bool flush_tables(struct merge *m, unsigned db)
+{
+	struct replica *r = m->r;
+	struct buf *kept = replica_buffer(r);
+	size_t count;
+	const struct written_key *written = concurrent_keys(m, &count);
+	if (written == NULL)
+		return false;
+	for (size_t i = 0; i < count && !FAULT_BREAKS("replica.flush_concurrent"); i++) {
+		const struct key k = key_in_partition(m->partition, written[i].name);
+		if (written[i].db != db)
+			continue;
+		(void)merge_key(m, db, &k, 0, &(struct wire){ 0 });
+		merge_dump_key(r, db, &k, kept);
+	}
+	audit_cancel(r, m->partition);
+	mut_flush_partition(r->sh, db, m->partition);
+	if (m->staged == NULL)
+		tracking_flushed(r->sh);
+	for (struct wire in = wire_of(slice_of_buf(kept)); in.left > 0;) {
+		const struct key k = key_in_partition(m->partition, wire_bytes(&in));
+		(void)merge_load_key(r, db, &k, replicated_vector(r->sh, m->partition), &in);
+	}
+	return true;
+}
+
+/* A flush is a merge with an empty state. Like a local one it raises no events. Version 2 has no
+ * effect for the flush of one partition. */
 static void apply_flush(struct merge *m, unsigned flushed)
 {
 	size_t events = notify_mark(m->r->sh);
-	for (unsigned db = 0; db < BH_DBS; db++) {
-		if (flushed == db || flushed == EFFECT_ALL_DBS)
+	unsigned mark = replica_mark(m->r);
+	for (unsigned i = 0; i < BH_DBS; i++) {
+		unsigned db = m->staged != NULL ? STAGED_DB + i : i;
+		if (flushed != i && flushed != EFFECT_ALL_DBS)
+			continue;
+		if (!replica_can_copy(m->r) || !size_is_large_db(m->r, db, m->partition) ||
+		    !flush_tables(m, db))
 			(void)merge_db(m, db, (struct wire){ 0 });
+		replica_release(m->r, mark);
 	}
 	notify_drop(m->r->sh, events);
+}
+
+/* A large value that nobody has written concurrently goes without a visit to its elements. */
+static bool was_seen_whole(struct merge *m, const struct object *o)
+{
+	if (!size_is_large_value(m->r, keyspace_find(m->r->sh, o->db, o->key)))
+		return false;
+	size_t count;
+	const struct written_key *written = concurrent_keys(m, &count);
+	for (size_t i = 0; written != NULL && i < count; i++) {
+		if (written[i].db == o->db &&
+		    slice_equals(written[i].name, (struct slice){ o->key->ptr, o->key->len }))
+			return false;
+	}
+	return written != NULL;
 }
 
 static void remove_objects(struct merge *m, const struct object *like, unsigned types,
@@ -204,11 +267,18 @@ static bool apply_op(struct merge *m, struct op *op)
 	if (!key_decode(in, m->partition, &k) ||
 	    (target >= TYPE__COUNT && target != OP_REMOVES_ONLY))
 		return false;
-	audit_note_write(r, db, &k);
+	if (m->staged == NULL)
+		audit_note_write(r, db, &k);
+	else if (m->staged->takes(m->staged->context, db, &k))
+		db += STAGED_DB;
+	else
+		return true;
 	const int old_type = type_before(r, db, &k);
 	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
-	if (removal & ALL_TYPES)
-		remove_objects(m, &o, removal & key_types(r->sh, db, &k), op);
+	unsigned removed = removal & ALL_TYPES ? removal & key_types(r->sh, db, &k) : 0;
+	if (!op->saw_everything && (removed != 0 || (target < TYPE__COUNT && in->left == 0)))
+		op->saw_everything = was_seen_whole(m, &o);
+	remove_objects(m, &o, removed, op);
 	if (target != OP_REMOVES_ONLY) {
 		size_t events = notify_mark(r->sh);
 		o = key_locate(r, db, &k, target);
@@ -222,19 +292,40 @@ static bool apply_op(struct merge *m, struct op *op)
 	return !in->is_bad;
 }
 
+static bool apply_ops(struct merge *m)
+{
+	struct op op = { .seen = m->theirs, .origin = m->span, .ours = &m->ours };
+	const bool saw_everything = vector_includes(m->theirs, &m->ours);
+	const unsigned mark = replica_mark(m->r);
+	while (m->in.left > 0) {
+		op.payload = wire_of(wire_bytes(&m->in));
+		op.saw_everything = saw_everything;
+		if (!apply_op(m, &op))
+			return false;
+		replica_release(m->r, mark);
+	}
+	return true;
+}
+
+bool merge_staged_delta(struct replica *r, struct delta *d, const struct vector *ours,
+			const struct key_filter *filter)
+{
+	struct merge m;
+	merge_init(&m, r, d->partition, &d->context);
+	vector_copy(&m.ours, ours);
+	m.in = wire_of(d->ops);
+	m.span = &d->span;
+	m.staged = filter;
+	return vector_add(&d->context, &d->span) && apply_ops(&m);
+}
+
 static enum refusal apply_delta(struct replica *r, void *arg)
 {
 	struct merge *m = arg;
-	struct op op = { .seen = m->theirs, .origin = m->span, .ours = &m->ours };
 	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
 		return REFUSAL_EPOCHS;
-	op.saw_everything = vector_includes(m->theirs, &m->ours);
-	while (m->in.left > 0) {
-		op.payload = wire_of(wire_bytes(&m->in));
-		if (!apply_op(m, &op))
-			return REFUSAL_MALFORMED;
-		replica_release(r, 0);
-	}
+	if (!apply_ops(m))
+		return REFUSAL_MALFORMED;
 	if (backlog_takes(r->sh, 1, m->bytes.len))
 		backlog_append(r->sh, BACKLOG_MERGED, m->bytes);
 	r->sh->page->replica.deltas_merged++;
@@ -261,13 +352,32 @@ enum refusal replica_merge_delta(struct replica *r, struct slice delta)
 
 /* ---- states ---- */
 
+enum refusal merge_check_vector(struct replica *r, unsigned partition, const struct vector *theirs)
+{
+	struct merge m;
+	enum refusal refusal = REFUSAL_NONE;
+	merge_init(&m, r, partition, NULL);
+	for (uint64_t i = 0; i < theirs->count && refusal == REFUSAL_NONE; i++)
+		refusal = check_span(&m, &theirs->span[i]);
+	return refusal;
+}
+
+bool merge_add_vector(struct replica *r, unsigned partition, const struct vector *theirs)
+{
+	struct merge m;
+	merge_init(&m, r, partition, NULL);
+	for (uint64_t i = 0; i < theirs->count; i++) {
+		if (!add_span(&m, &theirs->span[i]))
+			return false;
+	}
+	return true;
+}
+
 static enum refusal apply_state(struct replica *r, void *arg)
 {
 	struct merge *m = arg;
-	for (uint64_t i = 0; i < m->theirs->count; i++) {
-		if (!add_span(m, &m->theirs->span[i]))
-			return REFUSAL_EPOCHS;
-	}
+	if (!merge_add_vector(r, m->partition, m->theirs))
+		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (unsigned db = 0; db < BH_DBS; db++) {
 		struct slice keys = wire_section(&m->in);
@@ -287,13 +397,10 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 	if (!wire_vector(&m.in, &theirs) || !replica_owns(r, partition))
 		return REFUSAL_MALFORMED;
 	merge_init(&m, r, partition, &theirs);
-	for (uint64_t i = 0; i < theirs.count; i++) {
-		enum refusal refusal = check_span(&m, &theirs.span[i]);
-		if (refusal != REFUSAL_NONE)
-			return refusal;
-	}
-	return vector_includes(&m.ours, &theirs) ? REFUSAL_NONE
-						 : replica_transact(r, apply_state, &m);
+	enum refusal refusal = merge_check_vector(r, partition, &theirs);
+	if (refusal != REFUSAL_NONE || vector_includes(&m.ours, &theirs))
+		return refusal;
+	return replica_transact(r, apply_state, &m);
 }
 
 bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,
@@ -316,6 +423,23 @@ void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct 
 		wire_end_section(out, begin);
 	}
 	replica_release(r, mark);
+}
+
+bool merge_staged_key(struct replica *r, unsigned db, const struct key *k,
+		      const struct sides *sides, uint64_t *work)
+{
+	unsigned mark = replica_mark(r);
+	struct buf *state = replica_buffer(r);
+	struct merge m;
+	merge_init(&m, r, k->partition, NULL);
+	m.sides = *sides;
+	merge_dump_key(r, db, k, state);
+	*work += state->len;
+	struct wire in = wire_of(slice_of_buf(state));
+	(void)wire_bytes(&in);
+	bool is_valid = merge_key(&m, STAGED_DB + db, k, wire_u8(&in), &in);
+	replica_release(r, mark);
+	return is_valid;
 }
 
 enum refusal replica_dump_state(struct replica *r, unsigned partition, struct buf *out)

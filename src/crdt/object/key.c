@@ -167,3 +167,52 @@ void key_list(const struct shard *sh, unsigned db, unsigned partition, struct bu
 		l.tables_done |= 1u << table;
 	}
 }
+
+struct scanning {
+	uint64_t from, to; /* positions */
+	struct buf *out;
+};
+
+static void skip_entry(void *item, void *arg)
+{
+	(void)item;
+	(void)arg;
+}
+
+static void scan_entry(void *item, void *arg)
+{
+	const struct scanning *s = arg;
+	uint32_t len;
+	const uint8_t *ptr = entry_key(item, &len);
+	const struct slice name = { ptr, len };
+	uint64_t position = dict_position(hash_bytes(ptr, len));
+	if (position < s->from || position >= s->to)
+		return;
+	for (struct wire in = wire_of(slice_of_buf(s->out)); in.left > 0;) {
+		if (slice_equals(wire_bytes(&in), name))
+			return;
+	}
+	wire_put_bytes(s->out, name);
+}
+
+uint64_t key_scan_both(const struct shard *sh, unsigned db, unsigned partition, uint64_t cursor,
+		       struct buf *out)
+{
+	const struct dict *tables[2 * (1 + HIDDEN_DERIVED)];
+	struct scanning s = { cursor, UINT64_MAX, out };
+	size_t count = 0;
+	for (unsigned side = db; side <= STAGED_DB + db; side += STAGED_DB) {
+		for (unsigned i = 0; i <= HIDDEN_DERIVED; i++) {
+			const struct keyspace *ks =
+				keyspace_at(sh, i == 0 ? side : hidden_db(side, i - 1), partition);
+			if (ks == NULL)
+				continue;
+			uint64_t next = dict_scan(&ks->keys, cursor, skip_entry, NULL);
+			s.to = next != 0 && next < s.to ? next : s.to;
+			tables[count++] = &ks->keys;
+		}
+	}
+	while (count > 0)
+		(void)dict_scan(tables[--count], cursor, scan_entry, &s);
+	return s.to != UINT64_MAX ? s.to : 0;
+}

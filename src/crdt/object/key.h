@@ -19,6 +19,11 @@ unsigned key_types(const struct shard *sh, unsigned db, const struct key *k);
 /* Appends the names of all keys that have an object, as byte strings, each once. */
 void key_list(const struct shard *sh, unsigned db, unsigned partition, struct buf *out);
 
+/* The same for one step of a walk over a database and its staged counterpart together, in the order
+ * of dict_position(). Returns the next cursor; 0 at the end. */
+uint64_t key_scan_both(const struct shard *sh, unsigned db, unsigned partition, uint64_t cursor,
+		       struct buf *out);
+
 /* Returns the key's object of a type, taking it to be the visible one. */
 struct object key_object(struct replica *r, unsigned db, const struct key *k, unsigned type);
 /* The same with data_db set to where the value is, or can be put. */

@@ -41,7 +41,7 @@ struct op {
 	const struct vector *seen; /* by the origin, this whole delta included */
 	const struct vector *ours; /* the partition's, from before the delta */
 	const struct span *origin; /* the origin's own span */
-	bool saw_everything;       /* `seen` includes the partition's vector */
+	bool saw_everything;       /* `seen` has every write to the key that the partition has */
 	struct wire payload;
 };
 

@@ -142,6 +142,32 @@ void collection_copy(struct object *o, const struct entry *from)
 	elements_each(from, copy_element, o);
 }
 
+struct restamping {
+	const struct object *o;
+	struct buf *elements;
+};
+
+static void note_element(const struct element *el, void *arg)
+{
+	const struct restamping *r = arg;
+	wire_put_bytes(r->elements, (struct slice){ el->member, el->member_len });
+	wire_put_bytes(r->elements, value_of(r->o, el->value, el->value_len, &el->score));
+	wire_put_varint(r->elements, el->expire_ms);
+}
+
+uint64_t collection_restamp(struct object *o, uint64_t cursor, uint64_t bytes)
+{
+	struct restamping r = { o, replica_buffer(o->r) };
+	do
+		cursor = elements_scan(object_data(o), cursor, note_element, &r);
+	while (cursor != 0 && r.elements->len < bytes);
+	for (struct wire in = wire_of(slice_of_buf(r.elements)); in.left > 0;) {
+		const struct slice member = wire_bytes(&in), value = wire_bytes(&in);
+		put_element(o, member, value, wire_varint(&in), o->sh->tx.fixed_stamp);
+	}
+	return cursor;
+}
+
 /* ---- cells ---- */
 
 /* Completes a slot whose data is filled in. */
@@ -445,6 +471,11 @@ static void clear_all(struct object *o, struct change change, const struct names
 
 static bool apply(struct object *o, struct op *op)
 {
+	if (op->payload.left == 0 && op->saw_everything) {
+		object_drop(o, o->data_db, o->key);
+		object_drop(o, o->meta_db, o->key);
+		return true;
+	}
 	if (op->payload.left == 0) {
 		clear_all(o, (struct change){ .seen = op->seen, .clear = CLEAR_SEEN }, NULL);
 		return true;
@@ -463,9 +494,9 @@ static bool apply(struct object *o, struct op *op)
 
 static void remove_seen(struct object *o, const struct op *op)
 {
-	if (op->saw_everything && object_meta(o) == NULL)
+	if (op->saw_everything)
 		object_drop(o, o->data_db, o->key);
-	else
+	if (!op->saw_everything || object_meta(o) != NULL)
 		clear_all(o,
 			  (struct change){ .seen = op->seen,
 					   .origin = *op->origin,

@@ -17,6 +17,9 @@ void collection_read(const struct entry *e, struct slice member, uint64_t value_
 		     struct prior *ret);
 /* Adds all elements of `from` to the object's data under their own dots. */
 void collection_copy(struct object *o, const struct entry *from);
+/* Gives about so many bytes of elements the fixed stamp as their dot, from a cursor of
+ * elements_scan() on. Returns the next cursor. */
+uint64_t collection_restamp(struct object *o, uint64_t cursor, uint64_t bytes);
 /* Removes the garbage from some of the object's cells. */
 void collection_sweep(struct object *o, struct sweep *sweep);
 

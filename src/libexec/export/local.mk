@@ -10,4 +10,4 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/output.c \
 	src/libexec/export/sources.c \
 	src/libexec/export/survey.c
-src_bulkhead_export_LDADD = src/log/liblog.a $(CRDT_LIBS) $(SANDBOX_LIBS)
+src_bulkhead_export_LDADD = $(CRDT_LIBS) $(SANDBOX_LIBS)

@@ -216,7 +216,18 @@ struct link_repair {
 	unsigned synced;            /* partitions that left that set since it was empty */
 };
 
+/* What a peer has asked for by PEER_COPY_GET. */
+struct wanted_copy {
+	uint64_t attempt; /* 0: it wants a whole state */
+	bool needs_copy;
+	uint64_t id, acked, sent; /* the last two are offsets */
+	uint64_t retry_us;
+};
+
 struct link_transfer {
+	struct wanted_copy copy[BH_PARTITIONS];
+	struct partset copying; /* by us, until PEER_COPY_END */
+	unsigned next_wanted;   /* rotates, for fairness */
 	struct partset wanted;  /* by the peer */
 	struct fifo chunks;     /* messages for it */
 	struct partset asked;   /* by us, at any time */
@@ -258,11 +269,13 @@ struct peer_link {
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 };
 
-/* The state that a worker is making for a peer. */
+/* The state or piece that a worker is making for a peer. */
 struct dump {
 	enum { DUMP_NONE, DUMP_REQUESTED, DUMP_MADE } stage;
 	struct peer_link *link; /* NULL: closed meanwhile */
 	unsigned partition, turn;
+	uint64_t attempt; /* as in wanted_copy */
+	bool is_piece;
 	uint64_t lsn, since_us;
 	struct buf state;
 };
@@ -294,6 +307,8 @@ struct worker_channel {
 	struct buf chunk;           /* scratch space */
 	struct dump dump;
 	struct channel_subscribers subscribers;
+	struct fifo copy_requests; /* messages that wait for the worker */
+	unsigned copy_unanswered;
 	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
 };
 
@@ -306,6 +321,9 @@ struct repair {
 	struct stored_vector refused; /* the refusal is over once this is applied */
 	uint64_t retry_us, backoff_us;
 	uint64_t hold_bytes; /* extra room per link for the deltas that must follow a state */
+	uint64_t attempt;    /* at a copy (copy.c), or 0 */
+	enum { REPAIR_ASKS_WORKER, REPAIR_ASKS_SOURCE } copy;
+	unsigned copy_node; /* whose pieces came last; it can continue */
 };
 
 struct mesh_partition {
@@ -354,6 +372,7 @@ struct mesh {
 	struct partset repairing, paused;
 	struct partset holding; /* hold_bytes is not 0 */
 	unsigned next_repair;
+	uint64_t copy_attempts;
 	bool is_repair_due;
 	bool had_data; /* a local shard was converted with standalone data */
 	struct origins origins;

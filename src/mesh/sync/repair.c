@@ -12,9 +12,11 @@
 #include "sync/repair.h"
 
 #include "bulkhead/store/tx.h"
+#include "membership/version.h"
 #include "state/lookup.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
+#include "sync/copy.h"
 #include "sync/inbox.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
@@ -28,12 +30,14 @@ enum {
 	RETRY_MAX_US = 2000 * 1000,
 	RETRY_COSTLY_US = 30 * 1000 * 1000, /* each attempt makes a whole state */
 	PAUSE_LAPSE_US = 2000 * 1000,
+	VERSION_WAIT_US = 1000 * 1000,
 };
 
 static void finish(struct mesh *m, unsigned p)
 {
 	m->partition[p].repair.stage = REPAIR_NONE;
 	m->partition[p].repair.source = NULL;
+	m->partition[p].repair.attempt = 0;
 	partset_remove(&m->repairing, p);
 }
 
@@ -55,6 +59,7 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 					is_costly ? RETRY_COSTLY_US : RETRY_MAX_US);
 		r->retry_us = m->now.mono_us + r->backoff_us;
 		r->turn++;
+		r->copy_node = 0;
 	}
 	r->refusal = refusal;
 	stored_join(&r->refused, refused);
@@ -148,6 +153,12 @@ void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes)
 	partset_add(&m->holding, p);
 }
 
+void repair_release_deltas(struct mesh *m, unsigned p)
+{
+	m->partition[p].repair.hold_bytes = 0;
+	partset_remove(&m->holding, p);
+}
+
 /* The extra room lasts while the state is being transferred or merged. */
 static void review_hold(struct mesh *m, unsigned p)
 {
@@ -156,11 +167,10 @@ static void review_hold(struct mesh *m, unsigned p)
 		if (partset_has(&m->link[i]->transfer.pending, p))
 			return;
 	}
-	if (stored_includes(&part->fed, &part->repair.goal) &&
-	    !stored_includes(&part->applied, &part->repair.goal))
-		return;
-	part->repair.hold_bytes = 0;
-	partset_remove(&m->holding, p);
+	bool is_merging = stored_includes(&part->fed, &part->repair.goal) &&
+			  !stored_includes(&part->applied, &part->repair.goal);
+	if (!is_merging && part->repair.attempt == 0)
+		repair_release_deltas(m, p);
 }
 
 /* A state that arrives after its request was given up is still used if there is room. */
@@ -180,6 +190,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 		return true;
 	m->is_repair_due = true;
 	l->peer->states_received++;
+	part->repair.copy_node = 0;
 	if (partset_has(&l->report.behind, p))
 		partset_add(&l->repair.got_state, p);
 	for (unsigned i = 0; i < m->links; i++)
@@ -223,7 +234,7 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 	return is_missing;
 }
 
-/* Prefers a peer whose backlog has not been tried. */
+/* Prefers a peer whose backlog has not been tried, then one that can continue a copy. */
 static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 {
 	struct peer_link *for_state = NULL;
@@ -234,10 +245,20 @@ static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 			continue;
 		if (!partset_has(&l->repair.needs_state, p))
 			return l;
-		if (for_state == NULL)
+		if (for_state == NULL || l->peer->node_id == m->partition[p].repair.copy_node)
 			for_state = l;
 	}
 	return for_state;
+}
+
+/* A lone node and its first peer begin version 3 just after they connect, and a whole state may be
+ * too large for them. */
+static bool awaits_version_3(const struct mesh *m, const struct peer_link *l)
+{
+	uint64_t wait_us = m->members.table.protocol >= PEER_VERSION_3 ? 10 * VERSION_WAIT_US
+								       : VERSION_WAIT_US;
+	return !version_is_in_use(m, PEER_VERSION_3) && version_is_spoken(m, l, PEER_VERSION_3) &&
+	       elapsed_us(m, l->stream->opened_us) < wait_us;
 }
 
 static void start(struct mesh *m, unsigned p, unsigned *states)
@@ -259,7 +280,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	if (!partset_has(&l->repair.needs_state, p)) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;
-	} else if (*states < STATES_IN_FLIGHT_MAX) {
+	} else if (*states < STATES_IN_FLIGHT_MAX && !awaits_version_3(m, l)) {
 		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE)
 			events_log(m, false,
 				   "peer %s: state sync from node %u, whose backlog no longer "
@@ -271,7 +292,10 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 					 "raise peer-backlog-size on that peer");
 		++*states;
 		m->next_repair = p + 1;
-		transfer_request(l, p);
+		if (version_is_in_use(m, PEER_VERSION_3))
+			copy_begin(m, p);
+		else
+			transfer_request(l, p);
 		repair_hold_deltas(m, p, 0);
 		r->stage = REPAIR_STATE;
 	} else {

@@ -10,6 +10,7 @@ void repair_note_reached(struct peer_link *l, unsigned p);
 void repair_on_replay(struct mesh *m, struct peer_link *l, enum peer_type type, struct wire *in);
 /* Makes room for the deltas that follow a state, of which `state_bytes` have arrived. */
 void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes);
+void repair_release_deltas(struct mesh *m, unsigned p);
 /* Returns false if the state is malformed. May take over its memory. */
 bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */

@@ -1,15 +1,20 @@
-/* Carries the state of a partition from a worker to a peer, in chunks between the live batches. A
- * worker makes one state at a time, so that its clients are served in between.
+/* Carries the state of a partition from a worker to a peer, in chunks between the live batches,
+ * or the pieces of its copy (crdt/copy.h). A worker makes one state or piece at a time, so that its
+ * clients are served in between.
  *
  * Invariant: a worker makes a state only while its channel is open. Chunks are accepted only for a
  * partition that was asked for.
  */
 #include "sync/transfer.h"
 
+#include "bulkhead/crdt/copy.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
 #include "util/containers.h"
+
+/* Of all copies for one peer. */
+enum { UNACKED_BYTES_MAX = 64 * CHUNK_BYTES };
 
 void transfer_request(struct peer_link *l, unsigned p)
 {
@@ -20,6 +25,42 @@ void transfer_request(struct peer_link *l, unsigned p)
 	wire_end_section(link_out(l), begin);
 	partset_add(&l->transfer.asked, p);
 	partset_add(&l->transfer.pending, p);
+}
+
+static void end_copy(struct mesh *m, struct peer_link *l, unsigned p, bool is_complete)
+{
+	struct worker_channel *channel = m->partition[p].channel;
+	l->transfer.copy[p] = (struct wanted_copy){ 0 };
+	partset_remove(&l->transfer.wanted, p);
+	if (!is_complete || !channel_has_room(channel, OUTPUT_BYTES_MAX))
+		return;
+	buf_clear(&channel->chunk);
+	wire_put_u8(&channel->chunk, p);
+	wire_put_varint(&channel->chunk, l->peer->node_id);
+	channel_put(channel, WORKER_COPY_END, slice_of_buf(&channel->chunk));
+}
+
+void transfer_on_request(struct mesh *m, struct peer_link *l, enum peer_type type, struct wire *in)
+{
+	unsigned p = wire_u8(in);
+	struct wanted_copy *copy = &l->transfer.copy[p], asked = { 0 };
+	if (type == PEER_COPY_END) {
+		end_copy(m, l, p, wire_u8(in) != 0);
+		return;
+	}
+	if (type != PEER_STATE_GET) {
+		asked.attempt = wire_varint(in);
+		asked.id = wire_u64(in);
+		asked.acked = asked.sent = wire_varint(in);
+	}
+	if (type == PEER_COPY_ACK) {
+		if (asked.attempt == copy->attempt && asked.id == copy->id)
+			copy->acked = min_u64(asked.acked, copy->sent);
+		return;
+	}
+	asked.needs_copy = type == PEER_COPY_GET && wire_u8(in) != 0;
+	*copy = asked;
+	partset_add(&l->transfer.wanted, p);
 }
 
 void transfer_on_chunk(struct mesh *m, struct peer_link *l, struct wire *in)
@@ -52,7 +93,7 @@ void transfer_on_refused(struct mesh *m, struct peer_link *l, struct wire *in)
 		repair_pause(m, p, refusal, stored_get(&l->report.target[p].vector), true);
 }
 
-void transfer_on_dump(struct worker_channel *channel, struct wire *in)
+void transfer_on_dump(struct worker_channel *channel, bool is_piece, struct wire *in)
 {
 	uint64_t lsn = wire_u64(in);
 	struct slice state = wire_take(in, in->left);
@@ -60,12 +101,13 @@ void transfer_on_dump(struct worker_channel *channel, struct wire *in)
 		return;
 	buf_append(&channel->dump.state, state.ptr, state.len);
 	channel->dump.lsn = lsn;
+	channel->dump.is_piece = is_piece;
 	channel->dump.stage = DUMP_MADE;
 }
 
 static void end_dump(struct dump *dump)
 {
-	if (dump->link != NULL)
+	if (dump->link != NULL && !dump->is_piece)
 		partset_remove(&dump->link->transfer.wanted, dump->partition);
 	buf_free(&dump->state);
 	dump->stage = DUMP_NONE;
@@ -96,6 +138,67 @@ static void queue_chunks(struct peer_link *l, struct slice state)
 	l->peer->states_sent++;
 }
 
+/* A piece of another copy than the one asked for is the first of a new one. */
+static void queue_piece(const struct mesh *m, const struct dump *dump)
+{
+	struct link_transfer *t = &dump->link->transfer;
+	struct wanted_copy *copy = &t->copy[dump->partition];
+	struct wire in = wire_of(slice_of_buf(&dump->state));
+	struct piece piece;
+	if (!piece_decode(&in, &piece) || copy->attempt != dump->attempt)
+		return;
+	if (piece.id != copy->id)
+		copy->acked = copy->sent = 0;
+	copy->id = piece.id;
+	if (piece.id == 0) {
+		copy->retry_us = m->now.mono_us + TICK_US;
+		return;
+	}
+	copy->sent = piece.offset + piece.bytes.len;
+	size_t begin = peer_begin(&t->chunks.buf, PEER_PIECE);
+	buf_append(&t->chunks.buf, dump->state.data, dump->state.len);
+	wire_end_section(&t->chunks.buf, begin);
+	if (piece.is_last) {
+		partset_remove(&t->wanted, dump->partition);
+		dump->link->peer->states_sent++;
+	}
+}
+
+/* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. */
+static unsigned choose_partition(const struct mesh *m, struct link_transfer *t,
+				 const struct worker_channel *channel)
+{
+	unsigned chosen = BH_PARTITIONS;
+	uint64_t unacked = 0;
+	PARTSET_EACH (p, &t->wanted) {
+		unacked += t->copy[p].sent - t->copy[p].acked;
+		if (m->partition[p].channel == channel && t->copy[p].retry_us <= m->now.mono_us &&
+		    (chosen == BH_PARTITIONS || (chosen < t->next_wanted && p >= t->next_wanted)))
+			chosen = p;
+	}
+	if (unacked >= UNACKED_BYTES_MAX || fifo_len(&t->chunks) >= OUTPUT_BYTES_MAX)
+		return BH_PARTITIONS;
+	return chosen;
+}
+
+static void request_dump(struct worker_channel *channel, const struct peer_link *l, unsigned p)
+{
+	const struct wanted_copy *copy = &l->transfer.copy[p];
+	struct buf *fields = &channel->chunk;
+	buf_clear(fields);
+	wire_put_u8(fields, p);
+	if (copy->attempt != 0) {
+		wire_put_varint(fields, copy->attempt);
+		wire_put_varint(fields, l->peer->node_id);
+		wire_put_u8(fields, copy->needs_copy);
+		wire_put_u64(fields, copy->id);
+		wire_put_varint(fields, copy->acked);
+		wire_put_varint(fields, copy->sent);
+	}
+	channel_put(channel, copy->attempt != 0 ? WORKER_COPY_GET : WORKER_STATE_GET,
+		    slice_of_buf(fields));
+}
+
 static void begin_dump(const struct mesh *m, struct worker_channel *channel)
 {
 	struct dump *dump = &channel->dump;
@@ -103,11 +206,13 @@ static void begin_dump(const struct mesh *m, struct worker_channel *channel)
 		struct peer_link *l = m->link[(dump->turn + i) % m->links];
 		if (partset_is_empty(&l->transfer.wanted))
 			continue;
-		unsigned p = partset_next(&l->transfer.wanted, channel->first);
-		if (p >= channel->end || fifo_len(&l->transfer.chunks) >= OUTPUT_BYTES_MAX)
+		unsigned p = choose_partition(m, &l->transfer, channel);
+		if (p == BH_PARTITIONS)
 			continue;
-		const uint8_t field = (uint8_t)p;
-		channel_put(channel, WORKER_STATE_GET, (struct slice){ &field, 1 });
+		request_dump(channel, l, p);
+		l->transfer.next_wanted = p + 1;
+		dump->attempt = l->transfer.copy[p].attempt;
+		dump->is_piece = false;
 		dump->stage = DUMP_REQUESTED;
 		dump->link = l;
 		dump->partition = p;
@@ -126,7 +231,9 @@ void transfer_dump(struct mesh *m, struct worker_channel *channel)
 			wake_in(m, max_u64(BATCH_US, elapsed_us(m, dump->since_us) / 4));
 			return;
 		}
-		if (dump->link != NULL)
+		if (dump->link != NULL && dump->is_piece)
+			queue_piece(m, dump);
+		else if (dump->link != NULL)
 			queue_chunks(dump->link, slice_of_buf(&dump->state));
 		end_dump(dump);
 	}

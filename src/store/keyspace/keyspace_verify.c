@@ -237,12 +237,12 @@ static bool check_db(struct audit *a, unsigned db)
 
 static bool check_replicated(struct audit *a, const struct replicated_partition *p)
 {
-	if (p->hidden != NULL && !claim(a, p->hidden, HIDDEN_DBS * sizeof(*p->hidden)))
+	if (p->hidden != NULL && !claim(a, p->hidden, HIDDEN_SLOTS * sizeof(*p->hidden)))
 		return false;
 	if (p->vector != NULL && !claim(a, p->vector, vector_bytes(p->capacity)))
 		return false;
 	a->partition = BH_PARTITIONS; /* a hidden key's name does not give its partition */
-	for (unsigned i = 0; p->hidden != NULL && i < HIDDEN_DBS; i++) {
+	for (unsigned i = 0; p->hidden != NULL && i < HIDDEN_SLOTS; i++) {
 		if (p->hidden[i] != NULL && !check_keyspace(a, p->hidden[i]))
 			return false;
 	}

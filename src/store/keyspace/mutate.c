@@ -23,7 +23,7 @@ struct effect mut_effect(enum effect_kind kind, unsigned db, const struct key *k
 		.kind = kind,
 		.scope = effect_scope(kind),
 		.partition = k->partition,
-		.db = (uint8_t)db,
+		.db = (uint16_t)db,
 		.stamp = e->stamp,
 		.key = k->ptr,
 		.key_len = k->len,

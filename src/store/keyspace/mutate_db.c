@@ -86,6 +86,13 @@ static void flush_one(struct shard *sh, unsigned db, unsigned first, unsigned la
 	recount(sh, db, &lost, &nothing);
 }
 
+static void flush_staged(struct shard *sh, unsigned db, unsigned partition)
+{
+	flush_hidden(sh, db, partition, partition);
+	if (keyspace_at(sh, db, partition) != NULL)
+		detach(sh, keyspace_root_of(sh), keyspace_slot(sh, db, partition));
+}
+
 void mut_flush_partitions(struct shard *sh, unsigned db, unsigned first, unsigned last)
 {
 	BH_ASSERT((db < BH_DBS || db == EFFECT_ALL_DBS) && last < BH_PARTITIONS);
@@ -103,7 +110,7 @@ static void emit_flush(struct shard *sh, unsigned db, unsigned partition)
 		.kind = EFFECT_FLUSH,
 		.scope = EFFECT_GLOBAL,
 		.partition = (uint16_t)partition,
-		.db = (uint8_t)db,
+		.db = (uint16_t)db,
 		.stamp = tx_stamp(sh),
 	};
 	mut_emit(sh, &effect);
@@ -119,9 +126,63 @@ void mut_flush(struct shard *sh, unsigned db)
 
 void mut_flush_partition(struct shard *sh, unsigned db, unsigned partition)
 {
-	mut_flush_partitions(sh, db, partition, partition);
+	if (db >= STAGED_DB)
+		flush_staged(sh, db, partition);
+	else
+		mut_flush_partitions(sh, db, partition, partition);
 	sh->page->changes++;
 	emit_flush(sh, db, partition);
+}
+
+/* Moves a staged table to its place, which is empty. Returns true if clients see keys in it. */
+static bool unstage(struct shard *sh, unsigned db, unsigned partition)
+{
+	static const struct counts nothing;
+	struct counts gained = { 0 };
+	struct keyspace *ks = keyspace_at(sh, STAGED_DB + db, partition);
+	if (ks == NULL)
+		return false;
+	struct keyspace **from = keyspace_slot(sh, STAGED_DB + db, partition);
+	struct keyspace **to = keyspace_slot(sh, db, partition);
+	tx_touch(sh, from, sizeof(*from));
+	tx_touch(sh, to, sizeof(*to));
+	*from = NULL;
+	*to = ks;
+	if (db >= BH_DBS)
+		return false;
+	add_counts(&gained, ks);
+	recount(sh, db, &nothing, &gained);
+	return gained.keys > 0;
+}
+
+void mut_partition_adopt(struct shard *sh, unsigned partition)
+{
+	struct keyspace_root *root = keyspace_root_of(sh);
+	bool is_seen = false;
+	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
+	for (unsigned db = 0; db < ALL_DBS; db++) {
+		static const struct counts nothing;
+		struct counts lost = { 0 };
+		const struct keyspace *old = keyspace_at(sh, db, partition);
+		if (old != NULL && db < BH_DBS) {
+			add_counts(&lost, old);
+			recount(sh, db, &lost, &nothing);
+		}
+		if (old != NULL)
+			detach(sh, root, keyspace_slot(sh, db, partition));
+		is_seen |= unstage(sh, db, partition) || lost.keys > 0;
+	}
+	sh->page->stats.lazyfree_pending = root->graveyard_len;
+	sh->page->changes++;
+	if (is_seen)
+		tracking_flushed(sh);
+	const struct effect effect = {
+		.kind = EFFECT_PARTITION_ADOPT,
+		.scope = EFFECT_LOCAL,
+		.partition = (uint16_t)partition,
+		.stamp = tx_stamp_at(sh->now_ms),
+	};
+	mut_emit(sh, &effect);
 }
 
 void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
@@ -150,7 +211,7 @@ void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
 		.kind = EFFECT_SWAPDB,
 		.scope = EFFECT_GLOBAL,
 		.partition = EFFECT_ALL_PARTITIONS,
-		.db = (uint8_t)a,
+		.db = (uint16_t)a,
 		.offset = b,
 		.stamp = tx_stamp(sh),
 	};

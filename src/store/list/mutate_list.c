@@ -36,7 +36,7 @@ static void emit(const struct list_edit *ed, enum effect_kind kind, uint64_t off
 		.kind = kind,
 		.scope = effect_scope(kind),
 		.partition = ed->key->partition,
-		.db = (uint8_t)ed->db,
+		.db = (uint16_t)ed->db,
 		.stamp = ed->stamp,
 		.key = ed->key->ptr,
 		.key_len = ed->key->len,

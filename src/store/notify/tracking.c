@@ -147,7 +147,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct tracking_tap *tap = (struct tracking_tap *)(void *)sink;
 	/* Of whole databases the mutators tell themselves, for that is for all clients. */
-	if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e))
+	if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e) &&
+	    e->kind != EFFECT_FLUSH && e->kind != EFFECT_PARTITION_ADOPT)
 		key_changed(tap, e);
 	if (e->kind == EFFECT_KEY_MOVE) {
 		const struct effect removal = effect_source_removal(e);

@@ -102,7 +102,7 @@ static bool is_there(const struct shard *sh, unsigned db, const struct key *k)
 	return e && !entry_is_expired(e, shard_expiry_ms(sh));
 }
 
-/* A flush changes the keys that were there, a swap also those that are there now. */
+/* A flush changes the keys that were there, a swap or an adoption also those that are there now. */
 static void dbs_changed(struct watch_table *t, const struct effect *e)
 {
 	for (uint64_t i = 0; i < t->key_buckets; i++) {
@@ -114,6 +114,10 @@ static void dbs_changed(struct watch_table *t, const struct effect *e)
 				is_meant = w->db == e->db || w->db == e->offset;
 				changed |= is_there(t->sh, w->db, &w->key);
 			}
+			if (e->kind == EFFECT_PARTITION_ADOPT) {
+				is_meant = e->partition == w->key.partition;
+				changed |= is_there(t->sh, w->db, &w->key);
+			}
 			if (is_meant && changed)
 				mark(t, w->watcher);
 		}
@@ -123,7 +127,8 @@ static void dbs_changed(struct watch_table *t, const struct effect *e)
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct watch_table *t = (struct watch_table *)(void *)sink;
-	if (e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB)
+	if (e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB ||
+	    e->kind == EFFECT_PARTITION_ADOPT)
 		dbs_changed(t, e);
 	else if (e->partition != EFFECT_ALL_PARTITIONS && !effect_is_hidden(e))
 		key_changed(t, e);

@@ -51,8 +51,8 @@ struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned
 	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
 	if (p->hidden == NULL) {
 		tx_touch(sh, p, sizeof(*p));
-		p->hidden = arena_alloc(sh, HIDDEN_DBS * sizeof(*p->hidden));
-		memset(p->hidden, 0, HIDDEN_DBS * sizeof(*p->hidden));
+		p->hidden = arena_alloc(sh, HIDDEN_SLOTS * sizeof(*p->hidden));
+		memset(p->hidden, 0, HIDDEN_SLOTS * sizeof(*p->hidden));
 	}
 	return &p->hidden[db - BH_DBS];
 }
@@ -161,4 +161,14 @@ void mut_partition_drop(struct shard *sh, unsigned partition)
 		.stamp = tx_stamp_at(sh->now_ms),
 	};
 	mut_emit(sh, &effect);
+}
+
+bool replicated_has_staged(const struct shard *sh, unsigned partition)
+{
+	struct keyspace *const *hidden = keyspace_root_of(sh)->replicated[partition].hidden;
+	for (unsigned db = STAGED_DB; hidden != NULL && db < STAGED_DBS_END; db++) {
+		if (hidden[db - BH_DBS] != NULL)
+			return true;
+	}
+	return false;
 }

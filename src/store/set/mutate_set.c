@@ -111,7 +111,7 @@ static void emit(const struct set_edit *ed, enum effect_kind kind, const struct 
 		.kind = kind,
 		.scope = effect_scope(kind),
 		.partition = ed->key->partition,
-		.db = (uint8_t)ed->db,
+		.db = (uint16_t)ed->db,
 		.stamp = ed->stamp,
 		.key = ed->key->ptr,
 		.key_len = ed->key->len,

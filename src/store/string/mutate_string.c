@@ -277,3 +277,18 @@ struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *
 	}
 	return e;
 }
+
+void mut_string_reserve(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+			uint64_t len)
+{
+	struct entry_plan plan = entry_plan_of(e);
+	const struct string_block *old = plan.block;
+	if (old == NULL || old->cap >= len)
+		return;
+	struct string_block *block = string_block_create(sh, grown_capacity(len));
+	memcpy(block->bytes, old->bytes, old->len);
+	block->len = old->len;
+	plan.block = block;
+	uint64_t stamp = e->stamp;
+	mut_place(sh, db, k, e, &plan)->stamp = stamp;
+}

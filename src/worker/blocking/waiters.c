@@ -94,6 +94,9 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	case EFFECT_SWAPDB:
 		mark_dbs(t, e);
 		break;
+	case EFFECT_PARTITION_ADOPT:
+		mark_dbs(t, &(struct effect){ .db = EFFECT_ALL_DBS });
+		break;
 	case EFFECT_TTL_SET:
 	case EFFECT_LIST_REMOVE:
 	case EFFECT_ZSET_REMOVE:

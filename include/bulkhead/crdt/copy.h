@@ -1,0 +1,52 @@
+/* State sync in pieces, from version 3 of the peer protocol on (ADR 84).
+ *
+ *   source's worker → piece → gossip → gossip → receiver's worker → staged databases → adoption
+ *
+ * A copy is a stream of bytes: a checkpoint of one partition that keeps following its writes
+ * (log/checkpoint.h). The source's worker names it by an id and keeps the bytes that are not
+ * acknowledged, and the receiver's knows its offset, so it continues on a new connection.
+ *
+ *   piece:  partition u8 | attempt varint | id u64 | offset varint | is_last u8 | [vector] | bytes
+ *
+ * After a last piece the stream so far stands for the partition as of that vector. The attempt is
+ * a number of the receiver's gossip process, which every answer repeats.
+ *
+ * Pure; any process.
+ */
+#ifndef BULKHEAD_CRDT_COPY_H
+#define BULKHEAD_CRDT_COPY_H
+
+#include "bulkhead/crdt/delta.h"
+
+/* New bytes in a piece. With the writes that it follows, it is up to PIECE_GROWTH times as long. */
+enum { PIECE_BYTES = 128 << 10, PIECE_GROWTH = 8 };
+
+/* Of the receiver's worker. */
+enum copy_stage {
+	COPY_RECEIVING, /* it expects the piece at its offset */
+	COPY_MERGING,   /* it has the last one, and adds its own writes at each WORKER_COPY_STEP */
+	COPY_READY,     /* a state that consists of the vector and the id adopts the copy */
+};
+
+struct piece {
+	unsigned partition;
+	uint64_t attempt, id, offset;
+	bool is_last;
+	struct slice bytes;
+	struct vector vector; /* if it is the last */
+};
+
+static inline bool piece_decode(struct wire *in, struct piece *ret)
+{
+	ret->partition = wire_u8(in);
+	ret->attempt = wire_varint(in);
+	ret->id = wire_u64(in);
+	ret->offset = wire_varint(in);
+	ret->is_last = wire_u8(in) != 0;
+	if (ret->is_last)
+		(void)wire_vector(in, &ret->vector);
+	ret->bytes = wire_take(in, in->left);
+	return wire_require(in, ret->bytes.len <= PIECE_GROWTH * PIECE_BYTES);
+}
+
+#endif

@@ -1,0 +1,282 @@
+/* Stores the pieces of a peer's copy (crdt/copy.h) in the partition's staged databases, and adopts
+ * it. The data is in the WAL like any other, but what is known about it is private: a successor
+ * removes it.
+ *
+ * Invariant: clients and peers see nothing of a copy before the one transaction that adopts it with
+ * its vector, and by then it has every write that the partition had.
+ */
+#include "copy/receiver.h"
+
+#include "bulkhead/base/fault.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/copy.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/log/checkpoint.h"
+#include "copy/rebase.h"
+#include "merge/merge.h"
+#include "merge/transact.h"
+#include "object/dirty.h"
+#include "object/key.h"
+#include "object/size.h"
+#include "object/stamps.h"
+
+struct receiver {
+	unsigned partition;
+	enum copy_stage stage;
+	uint64_t id, used_ms;
+	uint64_t offset;  /* of the stream, after `bytes` */
+	struct buf bytes; /* not yet stored */
+	uint32_t crc;     /* of the block before them */
+	struct vector theirs;
+	struct rebase rebase;
+};
+
+static void flush_staged(struct shard *sh, unsigned partition, unsigned flushed)
+{
+	for (unsigned db = 0; db < BH_DBS; db++) {
+		if (flushed == db || flushed == EFFECT_ALL_DBS)
+			mut_flush_partition(sh, STAGED_DB + db, partition);
+	}
+}
+
+static enum refusal clear(struct replica *r, void *arg)
+{
+	r->sh->tx.fixed_stamp = tx_stamp_at(r->sh->now_ms);
+	flush_staged(r->sh, *(const unsigned *)arg, EFFECT_ALL_DBS);
+	return REFUSAL_NONE;
+}
+
+void receiver_cancel(struct replica *r, unsigned partition)
+{
+	struct receiver *c = r->receivers[partition];
+	if (c == NULL)
+		return;
+	buf_free(&c->bytes);
+	mem_free(c);
+	r->receivers[partition] = NULL;
+	r->has_leftovers = true;
+}
+
+static enum refusal discard(struct replica *r, unsigned partition)
+{
+	receiver_cancel(r, partition);
+	return replicated_has_staged(r->sh, partition) ? replica_transact(r, clear, &partition)
+						       : REFUSAL_NONE;
+}
+
+void receiver_maintain(struct replica *r)
+{
+	bool had_leftovers = r->has_leftovers;
+	r->has_leftovers = false;
+	for (unsigned p = r->first; p < r->end; p++) {
+		const struct receiver *c = r->receivers[p];
+		if (c != NULL ? r->sh->now_ms > c->used_ms + r->config.copy_keep_ms : had_leftovers)
+			r->has_leftovers |= discard(r, p) != REFUSAL_NONE;
+	}
+}
+
+/* ---- pieces ---- */
+
+static bool reserve_string(struct shard *sh, const struct effect *e)
+{
+	const struct key k = key_in_partition(e->partition, (struct slice){ e->key, e->key_len });
+	struct entry *string = keyspace_find(sh, e->db, &k);
+	if (string == NULL || entry_type(string) != TYPE_STRING)
+		return false;
+	mut_string_reserve(sh, e->db, &k, string, e->offset);
+	return true;
+}
+
+static bool stage_effect(struct shard *sh, unsigned partition, struct effect *e)
+{
+	if (e->kind == EFFECT_FLUSH || e->kind == EFFECT_PARTITION_DROP) {
+		flush_staged(sh, partition, e->kind == EFFECT_FLUSH ? e->db : EFFECT_ALL_DBS);
+		return true;
+	}
+	if (e->partition != partition || e->db >= STAGED_DB || e->kind == EFFECT_VECTOR_ADD ||
+	    e->kind == EFFECT_KEY_MOVE || e->kind == EFFECT_PARTITION_ADOPT)
+		return false;
+	e->db += STAGED_DB;
+	if (e->kind == EFFECT_STRING_PATCH && e->scope == EFFECT_LOCAL)
+		return reserve_string(sh, e);
+	return effect_apply(sh, e);
+}
+
+struct storing {
+	const struct receiver *c;
+	uint64_t used;
+	uint32_t crc;
+};
+
+static enum refusal store_blocks(struct replica *r, void *arg)
+{
+	struct storing *s = arg;
+	struct shard *sh = r->sh;
+	const struct slice bytes = slice_of_buf(&s->c->bytes);
+	struct checkpoint_block block;
+	enum checkpoint_read found;
+	sh->tx.fixed_stamp = tx_stamp_at(sh->now_ms);
+	/* The archive dates a frame by its first effect, and those that follow are old. */
+	mut_membership(sh, replicated_membership(sh), r->config.node_id);
+	while ((found = checkpoint_find_block(bytes.ptr + s->used, bytes.len - s->used, s->crc,
+					      &block)) == CHECKPOINT_READ) {
+		for (uint64_t at = 0, used; at < block.bytes; at += used) {
+			struct effect e;
+			used = effect_decode(block.records + at, block.bytes - at, &e);
+			if (used > 0 && replica_is_stamp_early(r, e.stamp))
+				return REFUSAL_CLOCK;
+			if (used == 0 || !stage_effect(sh, s->c->partition, &e))
+				return REFUSAL_MALFORMED;
+		}
+		s->used += block.used;
+		s->crc = block.crc;
+	}
+	return found == CHECKPOINT_SHORT ? REFUSAL_NONE : REFUSAL_MALFORMED;
+}
+
+static enum refusal begin(struct replica *r, const struct piece *piece)
+{
+	enum refusal refusal = discard(r, piece->partition);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	struct receiver *c = r->receivers[piece->partition] = mem_calloc(1, sizeof(*c));
+	c->partition = piece->partition;
+	c->id = piece->id;
+	return REFUSAL_NONE;
+}
+
+static enum refusal put(struct replica *r, const struct piece *piece)
+{
+	enum refusal refusal = piece->offset == 0 ? begin(r, piece) : REFUSAL_NONE;
+	struct receiver *c = r->receivers[piece->partition];
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	if (c == NULL || c->stage != COPY_RECEIVING || c->id != piece->id ||
+	    c->offset != piece->offset)
+		return REFUSAL_GAP;
+	c->used_ms = r->sh->now_ms;
+	buf_append(&c->bytes, piece->bytes.ptr, piece->bytes.len);
+	struct storing s = { .c = c, .crc = c->crc };
+	refusal = replica_transact(r, store_blocks, &s);
+	if (refusal != REFUSAL_NONE) {
+		c->bytes.len -= piece->bytes.len;
+		return refusal;
+	}
+	if (s.used > 0)
+		buf_consume(&c->bytes, s.used);
+	c->crc = s.crc;
+	c->offset += piece->bytes.len;
+	if (!piece->is_last)
+		return REFUSAL_NONE;
+	refusal = c->bytes.len > 0 ? REFUSAL_MALFORMED
+				   : merge_check_vector(r, c->partition, &piece->vector);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	buf_free(&c->bytes);
+	vector_copy(&c->theirs, &piece->vector);
+	rebase_init(r, &c->rebase, c->partition, &c->theirs);
+	c->stage = rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
+	return REFUSAL_NONE;
+}
+
+/* ---- adoption ---- */
+
+static enum refusal step(struct replica *r, struct receiver *c)
+{
+	if (c == NULL || c->stage == COPY_RECEIVING)
+		return REFUSAL_GAP;
+	c->used_ms = r->sh->now_ms;
+	enum refusal refusal = rebase_step(r, &c->rebase);
+	if (refusal == REFUSAL_NONE && rebase_is_done(r, &c->rebase))
+		c->stage = COPY_READY;
+	return refusal;
+}
+
+static enum refusal adopt(struct replica *r, void *arg)
+{
+	const struct receiver *c = arg;
+	if (!merge_add_vector(r, c->partition, &c->theirs))
+		return REFUSAL_EPOCHS;
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	audit_cancel(r, c->partition);
+	mut_partition_adopt(r->sh, c->partition);
+	r->sh->page->replica.states_merged++;
+	return REFUSAL_NONE;
+}
+
+enum refusal receiver_merge_state(struct replica *r, struct slice state)
+{
+	struct wire in = wire_of(state);
+	struct vector theirs;
+	unsigned partition = wire_u8(&in);
+	if (!wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
+		return replica_merge_state(r, state);
+	struct receiver *c = r->receivers[partition];
+	if (vector_includes(replicated_vector(r->sh, partition), &theirs)) {
+		receiver_cancel(r, partition);
+		return REFUSAL_NONE;
+	}
+	if (c == NULL || c->stage != COPY_READY || c->id != wire_u64(&in) ||
+	    !vector_includes(&c->theirs, &theirs))
+		return REFUSAL_GAP;
+	enum refusal refusal = merge_check_vector(r, partition, &c->theirs);
+	if (refusal == REFUSAL_NONE && !FAULT_BREAKS("copy.late_writes"))
+		refusal = rebase_finish(r, &c->rebase);
+	if (refusal == REFUSAL_NONE)
+		refusal = replica_transact(r, adopt, c);
+	receiver_cancel(r, partition);
+	return refusal;
+}
+
+/* ---- requests ---- */
+
+/* A copy beside the partition's own data must not keep the memory that clients lack. */
+static bool survives(const struct replica *r, const struct receiver *c, enum refusal refusal)
+{
+	if (c->stage != COPY_RECEIVING || refusal == REFUSAL_MALFORMED)
+		return false;
+	return refusal != REFUSAL_MEMORY || !size_needs_copy(r, c->partition);
+}
+
+static void put_status(struct replica *r, const struct piece *request, enum refusal refusal,
+		       bool needs_copy, struct buf *out)
+{
+	const struct receiver *c = r->receivers[request->partition];
+	size_t section = worker_message_begin(out, WORKER_COPY_STATUS);
+	wire_put_u8(out, request->partition);
+	wire_put_varint(out, request->attempt);
+	wire_put_u8(out, refusal);
+	wire_put_u8(out, c != NULL ? c->stage : COPY_RECEIVING);
+	wire_put_u8(out, needs_copy);
+	wire_put_varint(out, c != NULL ? c->offset : 0);
+	if (c != NULL && c->stage == COPY_READY) {
+		wire_put_u8(out, c->partition);
+		wire_put_vector(out, &c->theirs);
+	}
+	wire_put_u64(out, c != NULL ? c->id : 0);
+	wire_end_section(out, section);
+}
+
+void receiver_serve(struct replica *r, enum worker_message type, struct wire *in,
+		    enum refusal pressure, struct buf *out)
+{
+	struct piece piece;
+	if (type == WORKER_COPY_PUT) {
+		(void)piece_decode(in, &piece);
+	} else {
+		piece.partition = wire_u8(in);
+		piece.attempt = wire_varint(in);
+	}
+	if (!wire_require(in, replica_owns(r, piece.partition)))
+		return;
+	enum refusal refusal = replica_can_copy(r) ? pressure : REFUSAL_GAP;
+	if (refusal == REFUSAL_NONE && type == WORKER_COPY_PUT)
+		refusal = put(r, &piece);
+	else if (refusal == REFUSAL_NONE && type == WORKER_COPY_STEP)
+		refusal = step(r, r->receivers[piece.partition]);
+	const struct receiver *c = r->receivers[piece.partition];
+	bool is_asked = type == WORKER_COPY_ASK;
+	if (c != NULL && (is_asked || refusal != REFUSAL_NONE) && !survives(r, c, refusal))
+		(void)discard(r, piece.partition);
+	put_status(r, &piece, refusal, is_asked && size_needs_copy(r, piece.partition), out);
+}

@@ -1,0 +1,16 @@
+#ifndef BULKHEAD_CRDT_COPY_RECEIVER_H
+#define BULKHEAD_CRDT_COPY_RECEIVER_H
+
+#include "replica-local.h"
+
+/* Answers WORKER_COPY_ASK, WORKER_COPY_PUT or WORKER_COPY_STEP. */
+void receiver_serve(struct replica *r, enum worker_message type, struct wire *in,
+		    enum refusal pressure, struct buf *out);
+/* Like replica_merge_state(), but a state that names a copy adopts that. */
+enum refusal receiver_merge_state(struct replica *r, struct slice state);
+/* Forgets a partition's copy. receiver_maintain() removes its data. */
+void receiver_cancel(struct replica *r, unsigned partition);
+/* Removes copies that are idle, or that a predecessor has left. */
+void receiver_maintain(struct replica *r);
+
+#endif

@@ -1,0 +1,28 @@
+/* Finds the recent deltas of a partition in the shard's own backlog. */
+#ifndef BULKHEAD_CRDT_OBJECT_RECENT_H
+#define BULKHEAD_CRDT_OBJECT_RECENT_H
+
+#include "replica-local.h"
+
+/* Notes the end of the backlog. Between transactions. */
+void recent_note(struct replica *r);
+/* Returns the position of a record. It lies about twice as far back with each depth. */
+uint64_t recent_position(const struct replica *r, unsigned depth);
+bool recent_is_oldest(const struct replica *r, unsigned depth);
+/* Reads on to the partition's next delta that `seen` lacks. Returns false at the end. */
+bool recent_next(struct wire *records, unsigned partition, const struct vector *seen,
+		 struct delta *ret);
+
+struct written_key {
+	unsigned db;
+	struct slice name;
+};
+
+/* Lists, each once, the keys of the writes that `ours` has and `seen` lacks, in buffers from
+ * replica_buffer(). Returns NULL if those writes are not all recent. Before the open transaction
+ * has appended to the backlog. */
+const struct written_key *recent_keys(struct replica *r, unsigned partition,
+				      const struct vector *ours, const struct vector *seen,
+				      size_t *ret_count);
+
+#endif

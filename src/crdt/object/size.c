@@ -1,0 +1,61 @@
+#include "object/size.h"
+
+#include "bulkhead/store/value.h"
+
+/* One message can flush every partition, so the limit for a removal is the lower one. */
+enum { KEY_BYTES = 128, SAMPLES = 8, STATE_PIECES = 2, REMOVALS_PER_PIECE = 16 };
+
+struct scale {
+	const struct shard *sh;
+	uint64_t bytes, limit;
+};
+
+static void weigh_entry(void *item, void *arg)
+{
+	struct scale *s = arg;
+	uint32_t len;
+	(void)entry_key(item, &len);
+	s->bytes += KEY_BYTES + len + value_bytes(s->sh, item, SAMPLES);
+}
+
+static void weigh_table(struct scale *s, unsigned db, unsigned partition)
+{
+	const struct keyspace *ks = keyspace_at(s->sh, db, partition);
+	uint64_t cursor = 0;
+	if (ks == NULL || s->bytes > s->limit)
+		return;
+	if (ks->keys.count * KEY_BYTES > s->limit) {
+		s->bytes += ks->keys.count * KEY_BYTES;
+		return;
+	}
+	do
+		cursor = dict_scan(&ks->keys, cursor, weigh_entry, s);
+	while (cursor != 0 && s->bytes <= s->limit);
+}
+
+static void weigh_db(struct scale *s, unsigned db, unsigned partition)
+{
+	weigh_table(s, db, partition);
+	for (unsigned table = 0; table < HIDDEN__COUNT; table++)
+		weigh_table(s, hidden_db(db, table), partition);
+}
+
+bool size_needs_copy(const struct replica *r, unsigned partition)
+{
+	struct scale s = { .sh = r->sh, .limit = STATE_PIECES * r->config.piece_bytes };
+	for (unsigned db = 0; db < BH_DBS; db++)
+		weigh_db(&s, db, partition);
+	return s.bytes > s.limit;
+}
+
+bool size_is_large_db(const struct replica *r, unsigned db, unsigned partition)
+{
+	struct scale s = { .sh = r->sh, .limit = r->config.piece_bytes / REMOVALS_PER_PIECE };
+	weigh_db(&s, db, partition);
+	return s.bytes > s.limit;
+}
+
+bool size_is_large_value(const struct replica *r, const struct entry *e)
+{
+	return e != NULL && value_bytes(r->sh, e, SAMPLES) > r->config.piece_bytes / 2;
+}

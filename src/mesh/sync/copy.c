@@ -1,0 +1,160 @@
+/* The receiver's side of a state sync from version 3 on (crdt/copy.h). It asks its worker how far
+ * it has got, asks the source for the rest, and passes pieces one way and acknowledgements the
+ * other. A source with little data answers with a whole state instead (transfer.c).
+ *
+ * Only two requests at a time are with a worker, so that live deltas pass between the pieces. The
+ * source's window bounds those that wait.
+ *
+ * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
+ */
+#include "sync/copy.h"
+
+#include "bulkhead/crdt/copy.h"
+#include "sync/repair.h"
+#include "transport/channel.h"
+#include "util/containers.h"
+
+enum { UNANSWERED_MAX = 2, QUEUED_BYTES_MAX = 64 << 20 };
+
+static void queue_request(struct mesh *m, enum worker_message type, unsigned p)
+{
+	struct buf *queue = &m->partition[p].channel->copy_requests.buf;
+	size_t begin = worker_message_begin(queue, type);
+	wire_put_u8(queue, p);
+	wire_put_varint(queue, m->partition[p].repair.attempt);
+	wire_end_section(queue, begin);
+}
+
+static bool is_current(const struct mesh *m, unsigned p, uint64_t attempt)
+{
+	return attempt != 0 && m->partition[p].repair.attempt == attempt;
+}
+
+void copy_begin(struct mesh *m, unsigned p)
+{
+	m->partition[p].repair.attempt = ++m->copy_attempts;
+	m->partition[p].repair.copy = REPAIR_ASKS_WORKER;
+	queue_request(m, WORKER_COPY_ASK, p);
+}
+
+void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	const struct slice fields = { in->at, in->left };
+	struct piece piece;
+	if (!piece_decode(in, &piece))
+		return;
+	struct mesh_partition *part = &m->partition[piece.partition];
+	struct fifo *queue = &part->channel->copy_requests;
+	l->transfer.chunk_us = m->now.mono_us;
+	if (!is_current(m, piece.partition, piece.attempt) || part->repair.source != l)
+		return;
+	if (fifo_len(queue) > QUEUED_BYTES_MAX) {
+		repair_cancel(m, piece.partition);
+		return;
+	}
+	/* The copy includes the deltas that arrive before its end. */
+	if (piece.is_last)
+		repair_hold_deltas(m, piece.partition, 0);
+	else
+		repair_release_deltas(m, piece.partition);
+	part->repair.copy_node = l->peer->node_id;
+	size_t begin = worker_message_begin(&queue->buf, WORKER_COPY_PUT);
+	buf_append(&queue->buf, fields.ptr, fields.len);
+	wire_end_section(&queue->buf, begin);
+}
+
+static void end_request(struct peer_link *l, unsigned p, bool is_complete)
+{
+	if (!partset_has(&l->transfer.copying, p))
+		return;
+	partset_remove(&l->transfer.copying, p);
+	size_t begin = peer_begin(link_out(l), PEER_COPY_END);
+	wire_put_u8(link_out(l), p);
+	wire_put_u8(link_out(l), is_complete);
+	wire_end_section(link_out(l), begin);
+}
+
+static void send_offset(struct repair *r, unsigned p, bool needs_copy, uint64_t id, uint64_t offset)
+{
+	struct buf *out = link_out(r->source);
+	bool is_first = r->copy == REPAIR_ASKS_WORKER;
+	size_t begin = peer_begin(out, is_first ? PEER_COPY_GET : PEER_COPY_ACK);
+	wire_put_u8(out, p);
+	wire_put_varint(out, r->attempt);
+	wire_put_u64(out, id);
+	wire_put_varint(out, offset);
+	if (is_first)
+		wire_put_u8(out, needs_copy);
+	wire_end_section(out, begin);
+	partset_add(&r->source->transfer.asked, p);
+	partset_add(&r->source->transfer.copying, p);
+	r->copy = REPAIR_ASKS_SOURCE;
+}
+
+static bool adopt(struct mesh *m, struct peer_link *l, struct slice state)
+{
+	struct buf copy = { 0 };
+	buf_append(&copy, state.ptr, state.len);
+	bool is_valid = repair_merge_state(m, l, &copy);
+	buf_free(&copy);
+	return is_valid;
+}
+
+void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire *in)
+{
+	unsigned p = wire_u8(in);
+	uint64_t attempt = wire_varint(in);
+	unsigned refusal = wire_u8(in), stage = wire_u8(in);
+	bool needs_copy = wire_u8(in) != 0;
+	uint64_t offset = wire_varint(in);
+	struct wire rest = wire_of(wire_take(in, in->left));
+	struct repair *r = &m->partition[p].repair;
+	if (!wire_require(in, channel->copy_unanswered > 0 && refusal < REFUSAL__COUNT))
+		return;
+	channel->copy_unanswered--;
+	if (!is_current(m, p, attempt))
+		return;
+	if (refusal == REFUSAL_GAP) {
+		repair_cancel(m, p);
+	} else if (refusal != REFUSAL_NONE) {
+		repair_pause(m, p, refusal, stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
+	} else if (stage == COPY_RECEIVING) {
+		send_offset(r, p, needs_copy, wire_u64(&rest), offset);
+	} else {
+		end_request(r->source, p, true);
+		if (stage == COPY_MERGING)
+			queue_request(m, WORKER_COPY_STEP, p);
+		else
+			(void)wire_require(in, adopt(m, r->source, wire_take(&rest, rest.left)));
+	}
+}
+
+static void feed(struct mesh *m, struct worker_channel *channel)
+{
+	while (fifo_len(&channel->copy_requests) > 0 && channel->copy_unanswered < UNANSWERED_MAX) {
+		struct wire queue = wire_of(fifo_bytes(&channel->copy_requests));
+		struct wire message = wire_of(wire_section(&queue));
+		unsigned type = wire_u8(&message);
+		const struct slice fields = { message.at, message.left };
+		unsigned p = wire_u8(&message);
+		if (is_current(m, p, wire_varint(&message))) {
+			channel_put(channel, type, fields);
+			channel->copy_unanswered++;
+		}
+		fifo_consume(&channel->copy_requests,
+			     fifo_len(&channel->copy_requests) - queue.left);
+	}
+}
+
+void copy_step(struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards; i++)
+		feed(m, &m->channel[i]);
+	for (unsigned i = 0; i < m->links; i++) {
+		PARTSET_EACH (p, &m->link[i]->transfer.copying) {
+			const struct repair *r = &m->partition[p].repair;
+			if (r->attempt == 0 || r->source != m->link[i])
+				end_request(m->link[i], p, false);
+		}
+	}
+}

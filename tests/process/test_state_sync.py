@@ -1,0 +1,69 @@
+"""Large values are converted and reach a new node in pieces, also when a process dies meanwhile."""
+import pytest
+
+from harness import await_event
+
+ELEMENTS = 20000
+KEYS = ["{t}string", "{t}list", "{t}set", "{t}hash", "{t}zset", "{t}stream"]
+
+
+def fill(client):
+    names = [f"element:{i}" for i in range(ELEMENTS)]
+    client.setrange("{t}string", 3_000_000, "end")
+    client.rpush("{t}list", *names)
+    client.sadd("{t}set", *names)
+    client.hset("{t}hash", mapping=dict.fromkeys(names, "value"))
+    client.zadd("{t}zset", dict(zip(names, range(ELEMENTS))))
+    client.eval("for i = 1, 10000 do redis.call('XADD', KEYS[1], i .. '-1', 'field', i) end", 1, "{t}stream")
+    client.xgroup_create("{t}stream", "group", "0")
+    client.xreadgroup("group", "consumer", {"{t}stream": ">"}, count=100)
+    for key in KEYS:
+        client.pexpireat(key, 4_000_000_000_000)
+
+
+def digests(node):
+    return node.redis.execute_command("DEBUG", "DIGEST-VALUE", *KEYS)
+
+
+def test_large_values_are_converted_and_joined(make_mesh):
+    a, b = mesh = make_mesh([1, 2], start=False, enable_debug_command="yes")
+    settings = dict(a.settings)
+    for name in ("node_id", "peers", "peer_port", "cluster_secret"):
+        del a.settings[name]
+    fill(a.start().redis)
+    before = digests(a)
+    assert a.stop() == 0
+    a.settings.update(settings)
+    a.start().crash()  # the converted values must also load from the WAL
+    mesh.start()
+    await_event("the pending entries are shared", lambda: b.redis.xpending("{t}stream", "group")["pending"] == 100)
+    assert digests(a) == digests(b) == before
+
+    b.redis.srem("{t}set", "element:7")
+    b.redis.hdel("{t}hash", "element:7")
+    b.redis.zrem("{t}zset", "element:7")
+    b.redis.lset("{t}list", ELEMENTS // 2, "changed")
+    b.redis.xdel("{t}stream", "7-1")
+    b.redis.append("{t}string", "more")
+    assert b.redis.wait(1, 50000) == 1
+    assert digests(a) == digests(b) and not set(digests(a)) & set(before)
+
+
+@pytest.mark.parametrize("writers", ["any", "primary"])
+def test_an_adopted_copy_survives_a_crash_and_is_flushed_in_the_background(make_mesh, writers):
+    a, b, c = mesh = make_mesh([1, 1, 2], enable_debug_command="yes", peer_backlog_size="256kb", writers=writers)
+    source = await_event("a node takes writes", lambda: next((n for n in mesh if n.redis.info("replication")["role"] == "master"), None))
+    late = c if source is not c else b
+    assert late.stop() == 0
+    fill(source.redis)
+    late.start()
+    await_event("the copy is adopted", lambda: digests(late) == digests(source))
+    assert late.redis.dbsize() == len(KEYS) and late.redis.info("keyspace")["db0"]["expires"] == len(KEYS)
+    late.crash()
+    late.start()
+    assert digests(late) == digests(a)
+
+    freed = late.redis.info("memory")["lazyfreed_objects"]
+    source.redis.flushall(asynchronous=True)
+    await_event("the peer frees the keys in the background", lambda: late.redis.info("memory")["lazyfreed_objects"] >= freed + len(KEYS))
+    assert late.redis.dbsize() == 0
