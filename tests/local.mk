@@ -325,6 +325,7 @@ EXTRA_DIST += \
 	tests/bench/memory_use.py \
 	tests/bench/scaling.py \
 	tests/bench/synced_writes.py \
+	tests/bench/joins.py \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
 	tests/bench/shapes.py \

@@ -8,8 +8,9 @@ import subprocess
 import threading
 import time
 
+import joins
+
 VALKEY = ".build/valkey-9.1/bin/valkey-server"
-KEYS = 1000000
 
 
 class Bench:
@@ -19,8 +20,8 @@ class Bench:
     # ---- servers ----
 
     @contextlib.contextmanager
-    def cluster(self, size, started=None, consistency="eventual"):
-        """Yields the members, and a function that starts one more."""
+    def cluster(self, size, consistency="eventual"):
+        """Yields the members."""
         ports, nodes = [self.bench.free_port() for _ in range(size)], []
 
         def start():
@@ -29,10 +30,10 @@ class Bench:
             nodes.append(self.bench.bulkhead(self.options, "everysec", settings=settings))
             return nodes[-1]
         try:
-            for _ in range(started or size):
+            for _ in range(size):
                 start()
             self.drain(nodes)
-            yield nodes, start
+            yield nodes
         finally:
             for node in nodes:
                 node.stop()
@@ -40,7 +41,7 @@ class Bench:
     @contextlib.contextmanager
     def servers(self, kind, replicas):
         if kind == "bulkhead" and replicas:
-            with self.cluster(1 + replicas) as (nodes, _):
+            with self.cluster(1 + replicas) as nodes:
                 yield nodes
             return
         nodes = [self.bench.bulkhead(self.options, "everysec") if kind == "bulkhead" else self.bench.redis("everysec", VALKEY)
@@ -134,7 +135,7 @@ class Bench:
         """The two clusters take turns, so that both see the same machine."""
         tests = dict(self.bench.TESTS + self.bench.TYPE_TESTS)
         print("\n| CPU of three nodes per write, µs | eventual | causal | ratio |\n|---|---|---|---|")
-        with self.cluster(3) as (eventual, _), self.cluster(3, consistency="causal") as (causal, _):
+        with self.cluster(3) as eventual, self.cluster(3, consistency="causal") as causal:
             for nodes in (eventual, causal) * 3:  # touches all pages of the buffers and the backlog
                 self.cluster_cpu_per_write(nodes, 1, tests["SET"], 16)
             for name, depth, writers in (("SET", 1, 1), ("SET", 16, 1), ("SET", 1, 3), ("INCR", 16, 3)):
@@ -147,7 +148,7 @@ class Bench:
     def visibility(self, consistency="eventual"):
         """Ten SETs each millisecond; the last of each batch raises a keyspace event on a peer."""
         sent, delays = [], []
-        with self.cluster(3, consistency=consistency) as (nodes, _), socket.create_connection(("127.0.0.1", nodes[0].port)) as writer, \
+        with self.cluster(3, consistency=consistency) as nodes, socket.create_connection(("127.0.0.1", nodes[0].port)) as writer, \
                 socket.create_connection(("127.0.0.1", nodes[1].port), timeout=60) as listener:
             nodes[1].call("CONFIG", "SET", "notify-keyspace-events", "K$")
             listener.sendall(b"SUBSCRIBE __keyspace@0__:probe\r\n")
@@ -173,7 +174,7 @@ class Bench:
                 "the same, p99 ms": statistics.quantiles(delays, n=100)[98]}
 
     def healing(self):
-        with self.cluster(3) as (nodes, _):
+        with self.cluster(3) as nodes:
             stopped = [self.gossip(node) for node in nodes[:2]]
             for pid in stopped:
                 os.kill(pid, signal.SIGSTOP)
@@ -182,41 +183,6 @@ class Bench:
             for pid in stopped:
                 os.kill(pid, signal.SIGKILL)
             return {"100,000 divergent keys heal, s": self.seconds_until(lambda: all(n.call("DBSIZE") == "100000" for n in nodes))}
-
-    def join(self, fill, is_joined):
-        """Returns the seconds that an empty node needs, and the slowest request on either node in ms."""
-        slowest, done = [0], threading.Event()
-
-        def probe(node):
-            with socket.create_connection(("127.0.0.1", node.port), timeout=60) as s:
-                while not done.wait(0.001):
-                    for key in b"abcd":
-                        begin = time.monotonic()
-                        s.sendall(b"LLEN %c\r\n" % key)
-                        s.recv(100)
-                        slowest[0] = max(slowest[0], time.monotonic() - begin)
-        with self.cluster(2, started=1) as (nodes, start):
-            fill(nodes[0])
-            nodes[0].end()  # empties the backlog
-            nodes[0].start()
-            begin = time.monotonic()
-            start()
-            threads = [threading.Thread(target=probe, args=[node]) for node in nodes]
-            for thread in threads:
-                thread.start()
-            self.seconds_until(lambda: is_joined(nodes[1]))
-            seconds = time.monotonic() - begin
-            done.set()
-            for thread in threads:
-                thread.join()
-        return seconds, slowest[0] * 1000
-
-    def joins(self):
-        seconds, pause = self.join(lambda node: self.fill(node, b"key", KEYS), lambda node: node.call("DBSIZE") == str(KEYS))
-        members = self.bench.in_hundreds(b"SADD", b"set", KEYS, lambda i: [b"member:%d" % i])
-        _, set_pause = self.join(lambda node: self.bench.pipeline_all(node, members), lambda node: node.call("DBSIZE") == "1")
-        return {"join with 1 million small keys, keys/s": KEYS / seconds, "slowest request meanwhile, ms": pause,
-                "slowest request in a join with one set of 1 million members, ms": set_pause}
 
     def memory(self):
         count = 100000
@@ -235,7 +201,7 @@ class Bench:
             before = used()
             self.bench.pipeline_all(node, map(words_of, range(count)))
             return (used() - before) / count
-        with self.servers("bulkhead", 0) as alone, self.cluster(1) as (member, _):
+        with self.servers("bulkhead", 0) as alone, self.cluster(1) as member:
             member[0].call("FLUSHALL")  # allocates every partition's vector
             return {f"extra bytes per {name}": growth(member[0], words) - growth(alone[0], words) for name, words in kinds.items()}
 
@@ -254,8 +220,9 @@ def run(bench, options):
     b = Bench(bench, options)
     b.cost()
     print("\n| measure | result |\n|---|---|")
-    for measure, rounds in ((b.visibility, options.rounds), (b.healing, options.rounds), (b.joins, options.rounds), (b.memory, 1)):
+    for measure, rounds in ((b.visibility, options.rounds), (b.healing, options.rounds), (b.memory, 1)):
         found = [measure() for _ in range(rounds)]
         for name in found[0]:
             value = statistics.median(one[name] for one in found)
             print(f"| {name} | {value:,.{0 if value >= 100 else 1}f} |", flush=True)
+    joins.run(bench, options)

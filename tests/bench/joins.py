@@ -1,0 +1,118 @@
+"""The part `joins` of scripts/bench, which passes itself as `bench`. `replication` includes it."""
+import argparse
+import contextlib
+import itertools
+import socket
+import threading
+import time
+from types import ModuleType
+from typing import Any, Callable, Iterator
+
+MB = 1000000
+VALUE = b"x" * 200
+ELEMENT = b"x" * 1000
+WRITES_PER_MS = 10
+Words = list[bytes]
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--join-mb", default="200,2000", help="sizes of the joins of replication and joins")
+
+
+def shapes(size: int) -> dict[str, tuple[Iterator[Words], Callable[[int], Words]]]:
+    """For each, the commands that store the data, and the nth write of the load."""
+    keys = size // (len(VALUE) + 16)
+
+    def write(prefix: bytes) -> Callable[[int], Words]:
+        return lambda n: [b"SET", b"%s:%012d" % (prefix, n * 7919 % keys), VALUE]
+
+    def fill(prefix: bytes) -> Iterator[Words]:
+        return ([b"SET", b"%s:%012d" % (prefix, i), VALUE] for i in range(keys))
+    return {"small keys": (fill(b"key"), write(b"key")), "one hash tag": (fill(b"{t}"), write(b"{t}")),
+            "one list": (itertools.repeat([b"RPUSH", b"list"] + [ELEMENT] * 10, size // len(ELEMENT) // 10),
+                         lambda n: [b"LPOP", b"list"] if n % 2 else [b"RPUSH", b"list", ELEMENT])}
+
+
+class Join:
+    def __init__(self, bench: ModuleType) -> None:
+        self.bench, self.done = bench, threading.Event()
+        self.refused, self.slowest = 0, 0.0
+        self.peak: dict[Any, int] = {}
+
+    def write(self, node: Any, words: Callable[[int], Words]) -> None:
+        numbers = itertools.count()
+        with socket.create_connection(("127.0.0.1", node.port), timeout=120) as s, s.makefile("rb") as f:
+            while not self.done.wait(0.001):
+                batch = b"".join(self.bench.encode(words(next(numbers))) for _ in range(WRITES_PER_MS))
+                begin = time.monotonic()
+                s.sendall(batch)
+                for _ in range(WRITES_PER_MS):
+                    line = f.readline()
+                    self.refused += line[:1] == b"-"
+                    if line[:1] == b"$" and line[1:2] != b"-":
+                        f.read(int(line[1:]) + 2)
+                self.slowest = max(self.slowest, time.monotonic() - begin)
+
+    def probe(self, node: Any) -> None:
+        """DBSIZE waits for every shard."""
+        with socket.create_connection(("127.0.0.1", node.port), timeout=120) as s:
+            while not self.done.wait(0.001):
+                begin = time.monotonic()
+                s.sendall(b"DBSIZE\r\n")
+                s.recv(200)
+                self.slowest = max(self.slowest, time.monotonic() - begin)
+
+    def private_bytes(self, node: Any) -> int:
+        total = 0
+        for pid in self.bench.children(node.process.pid):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/status", encoding="ascii") as f:
+                total += sum(int(line.split()[1]) * 1024 for line in f if line.startswith("RssAnon:"))
+        return total
+
+    def sample(self, node: Any) -> None:
+        while not self.done.wait(0.02):
+            self.peak[node] = max(self.peak.get(node, 0), self.private_bytes(node))
+
+    def run(self, options: argparse.Namespace, commands: Iterator[Words], words: Callable[[int], Words]) -> list[float]:
+        ports = [self.bench.free_port() for _ in range(2)]
+        threads: list[threading.Thread] = []
+
+        def spawn(target: Callable[..., None], *args: Any) -> None:
+            threads.append(threading.Thread(target=target, args=args))
+            threads[-1].start()
+
+        with contextlib.ExitStack() as stack:
+            def start(index: int, **settings: str) -> Any:
+                node = self.bench.bulkhead(options, "everysec", settings={
+                    "node-id": index + 1, "peer-port": ports[index], "cluster-secret": "a secret for benchmarks",
+                    "serve-while-syncing": "yes", "writers": "any", **settings})
+                stack.callback(node.stop)
+                return node
+            source, receiver = start(0), start(1)
+            self.bench.pipeline_all(source, commands)
+            source.call("SAVE")
+            source.end()  # empties the backlog
+            source.start()
+            keys = source.call("DBSIZE")
+            stack.callback(lambda: [self.done.set()] + [thread.join() for thread in threads])
+            before = {node: self.private_bytes(node) for node in (source, receiver)}
+            spawn(self.write, source, words)
+            for node in before:
+                spawn(self.probe, node)
+                spawn(self.sample, node)
+            begin = time.monotonic()
+            assert receiver.call("CONFIG", "SET", "peers", f"127.0.0.1:{ports[0]}") == "OK"
+            while receiver.call("DBSIZE") != keys:
+                assert time.monotonic() - begin < 600, "the node does not join"
+                time.sleep(0.02)
+            seconds = time.monotonic() - begin
+        return [seconds, *((self.peak[node] - before[node]) / 2**20 for node in before), self.slowest * 1000, self.refused]
+
+
+def run(bench: ModuleType, options: argparse.Namespace) -> None:
+    print("\n| join | MB | time, s | extra MiB, source | extra MiB, receiver | longest pause, ms | refused writes |")
+    print("|---|---|---|---|---|---|---|")
+    for size in map(int, options.join_mb.split(",")):
+        for name, (commands, words) in shapes(size * MB).items():
+            seconds, *rest = Join(bench).run(options, commands, words)
+            print(f"| {name} | {size} | {seconds:.1f} |", *(f"{cell:.0f} |" for cell in rest), flush=True)
