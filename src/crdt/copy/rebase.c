@@ -1,6 +1,7 @@
 /* Usually the backlog has the writes that the copy lacks, and they are replayed into it. Otherwise
  * a walk merges each key into its staged counterpart, and later writes are replayed into the keys
- * behind the walk. A walk can start over at any time, since merging a key twice does no harm.
+ * behind the walk. A walk can start over at any time, since merging a key twice does no harm. A
+ * large value is merged in pieces, and gets the later writes meanwhile.
  *
  * Invariant: the walk moves only while `reached` includes the partition's vector.
  */
@@ -9,10 +10,14 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "merge/merge.h"
+#include "merge/settle.h"
 #include "merge/transact.h"
 #include "object/key.h"
 #include "object/recent.h"
 #include "object/scratch.h"
+#include "object/size.h"
+#include "types/collection.h"
+#include "types/registry.h"
 
 void rebase_init(struct replica *r, struct rebase *b, unsigned partition,
 		 const struct vector *theirs)
@@ -23,6 +28,12 @@ void rebase_init(struct replica *r, struct rebase *b, unsigned partition,
 	b->depth = 0;
 	b->is_walking = false;
 	b->position = rebase_is_done(r, b) ? r->sh->page->replica.end : recent_position(r, 0);
+}
+
+void rebase_fini(struct rebase *b)
+{
+	buf_free(&b->large);
+	buf_free(&b->piece.id);
 }
 
 static bool has_everything(const struct replica *r, const struct rebase *b)
@@ -98,37 +109,115 @@ enum refusal rebase_finish(struct replica *r, struct rebase *b)
 
 /* ---- the walk ---- */
 
-static enum refusal begin_walk(const struct replica *r, struct rebase *b)
+enum { STEP_COST = 256 }; /* of a key or an element, in bytes */
+
+/* The same dot means the same write. */
+static bool is_same_string(const struct object *o, const struct object *from)
 {
-	b->is_walking = true;
-	b->db = 0;
-	b->cursor = 0;
-	b->position = r->sh->page->replica.end;
-	return vector_join(&b->reached, replicated_vector(r->sh, b->partition)) ? REFUSAL_NONE
-										: REFUSAL_EPOCHS;
+	const struct entry *ours = object_data(o), *theirs = object_data(from);
+	return o->type == TYPE_STRING && ours != NULL && theirs != NULL &&
+	       ours->stamp == theirs->stamp && object_meta(o) == NULL && object_meta(from) == NULL;
+}
+
+/* Merges the key's small values and notes the large ones. Returns the bytes that it has handled. */
+static uint64_t merge_key(struct replica *r, struct rebase *b, const struct key *k,
+			  const struct sides *sides)
+{
+	const unsigned mark = replica_mark(r), staged = STAGED_DB + b->db;
+	uint64_t work = STEP_COST;
+	for (unsigned left = key_types(r->sh, b->db, k) | key_types(r->sh, staged, k); left != 0;
+	     left &= left - 1) {
+		const unsigned type = (unsigned)__builtin_ctz(left);
+		struct object o = key_locate(r, staged, k, type),
+			      from = key_locate(r, b->db, k, type);
+		if (object_types[type]->merge_piece != NULL &&
+		    (size_is_large_value(r, object_data(&o)) ||
+		     size_is_large_value(r, object_data(&from)))) {
+			(void)object_types[type]->merge_piece(&o, &from, sides, NULL);
+			wire_put_u8(&b->large, type);
+			wire_put_bytes(&b->large, (struct slice){ k->ptr, k->len });
+		} else if (!is_same_string(&o, &from)) {
+			struct buf *state = replica_buffer(r);
+			object_types[type]->dump(&from, state);
+			struct wire in = wire_of(slice_of_buf(state));
+			(void)object_types[type]->merge(&o, &in, sides);
+			work += state->len;
+		}
+	}
+	key_settle(r, staged, k);
+	replica_release(r, mark);
+	return work;
+}
+
+static void forget_piece(struct rebase *b)
+{
+	b->piece = (struct merge_cursor){ .id = b->piece.id };
+	buf_clear(&b->piece.id);
+}
+
+/* Returns an estimate of the bytes that it has handled. */
+static uint64_t merge_piece(struct replica *r, struct rebase *b, const struct sides *sides)
+{
+	const unsigned mark = replica_mark(r), staged = STAGED_DB + b->db;
+	struct wire in = wire_of(slice_of_buf(&b->large));
+	const unsigned type = wire_u8(&in);
+	const struct key k = key_in_partition(b->partition, wire_bytes(&in));
+	struct object o = key_locate(r, staged, &k, type), from = key_locate(r, b->db, &k, type);
+	bool is_last = object_types[type]->merge_piece(&o, &from, sides, &b->piece);
+	key_settle(r, staged, &k);
+	replica_release(r, mark);
+	if (is_last) {
+		buf_consume(&b->large, b->large.len - in.left);
+		forget_piece(b);
+	}
+	return object_types[type] == &collection_object ? 8 * STEP_COST : r->config.piece_bytes;
+}
+
+static uint64_t merge_bucket(struct replica *r, struct rebase *b, const struct sides *sides)
+{
+	const unsigned mark = replica_mark(r);
+	struct buf *names = replica_buffer(r);
+	uint64_t work = 0, next = key_scan_both(r->sh, b->db, b->partition, b->cursor, names);
+	b->cursor = next != 0 ? next : UINT64_MAX;
+	for (struct wire in = wire_of(slice_of_buf(names)); in.left > 0;) {
+		const struct key k = key_in_partition(b->partition, wire_bytes(&in));
+		work += merge_key(r, b, &k, sides);
+	}
+	replica_release(r, mark);
+	return work;
 }
 
 static enum refusal walk(struct replica *r, void *arg)
 {
-	enum { KEY_COST = 256 };
 	struct rebase *b = arg;
 	const struct sides sides = { &b->base, replicated_vector(r->sh, b->partition) };
-	struct buf *names = replica_buffer(r);
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (uint64_t work = 0; b->db < BH_DBS && work < r->config.piece_bytes;) {
-		buf_clear(names);
-		b->cursor = key_scan_both(r->sh, b->db, b->partition, b->cursor, names);
-		for (struct wire in = wire_of(slice_of_buf(names)); in.left > 0; work += KEY_COST) {
-			const struct key k = key_in_partition(b->partition, wire_bytes(&in));
-			if (!merge_staged_key(r, b->db, &k, &sides, &work))
-				return REFUSAL_MALFORMED;
+		if (b->large.len > 0) {
+			work += merge_piece(r, b, &sides);
+		} else if (b->cursor != UINT64_MAX) {
+			work += merge_bucket(r, b, &sides);
+		} else {
+			b->db++;
+			b->cursor = 0;
 		}
-		b->db += b->cursor == 0;
 	}
 	b->is_walking = b->db < BH_DBS;
 	if (!b->is_walking)
 		vector_copy(&b->base, &b->reached);
 	return REFUSAL_NONE;
+}
+
+static enum refusal begin_walk(const struct replica *r, struct rebase *b)
+{
+	b->is_walking = true;
+	b->db = 0;
+	b->cursor = 0;
+	buf_clear(&b->large);
+	forget_piece(b);
+	b->position = r->sh->page->replica.end;
+	return vector_join(&b->reached, replicated_vector(r->sh, b->partition)) ? REFUSAL_NONE
+										: REFUSAL_EPOCHS;
 }
 
 enum refusal rebase_step(struct replica *r, struct rebase *b)

@@ -14,10 +14,14 @@ struct rebase {
 	bool is_walking;
 	unsigned db;
 	uint64_t cursor; /* a dict_position() */
+	/* The large values behind the walk that it has yet to merge: type u8 and name, each. */
+	struct buf large;
+	struct merge_cursor piece; /* in the first */
 };
 
 void rebase_init(struct replica *r, struct rebase *b, unsigned partition,
 		 const struct vector *theirs);
+void rebase_fini(struct rebase *b);
 /* Returns true if the copy has all that the partition has now. */
 bool rebase_is_done(const struct replica *r, const struct rebase *b);
 /* One bounded step. After a refusal the copy must be discarded. */

@@ -52,6 +52,7 @@ void receiver_cancel(struct replica *r, unsigned partition)
 	if (c == NULL)
 		return;
 	buf_free(&c->bytes);
+	rebase_fini(&c->rebase);
 	mem_free(c);
 	r->receivers[partition] = NULL;
 	r->has_leftovers = true;

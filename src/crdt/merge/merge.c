@@ -425,23 +425,6 @@ void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct 
 	replica_release(r, mark);
 }
 
-bool merge_staged_key(struct replica *r, unsigned db, const struct key *k,
-		      const struct sides *sides, uint64_t *work)
-{
-	unsigned mark = replica_mark(r);
-	struct buf *state = replica_buffer(r);
-	struct merge m;
-	merge_init(&m, r, k->partition, NULL);
-	m.sides = *sides;
-	merge_dump_key(r, db, k, state);
-	*work += state->len;
-	struct wire in = wire_of(slice_of_buf(state));
-	(void)wire_bytes(&in);
-	bool is_valid = merge_key(&m, STAGED_DB + db, k, wire_u8(&in), &in);
-	replica_release(r, mark);
-	return is_valid;
-}
-
 enum refusal replica_dump_state(struct replica *r, unsigned partition, struct buf *out)
 {
 	size_t start = out->len;

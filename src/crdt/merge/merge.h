@@ -27,8 +27,5 @@ struct key_filter {
  * its span to its context. */
 bool merge_staged_delta(struct replica *r, struct delta *d, const struct vector *ours,
 			const struct key_filter *filter);
-/* Merges a key into its staged counterpart, and adds the size of its state to *work. */
-bool merge_staged_key(struct replica *r, unsigned db, const struct key *k,
-		      const struct sides *sides, uint64_t *work);
 
 #endif

@@ -51,6 +51,13 @@ struct sides {
 	const struct vector *ours, *theirs;
 };
 
+/* How far a large value has been merged into its staged counterpart. */
+struct merge_cursor {
+	unsigned part;
+	uint64_t at;
+	struct buf id; /* of the last element, if the value is ordered */
+};
+
 struct object_type {
 	/* A client has changed the value: updates the metadata and appends operations. Called from
 	 * inside the mutator, where the value may be half edited or already further along, so only
@@ -69,7 +76,15 @@ struct object_type {
 	/* Merges what dump() made on a peer; an empty input stands for an absent object. Returns
 	 * false if it is malformed. */
 	bool (*merge)(struct object *o, struct wire *state, const struct sides *sides);
+	/* Merges a piece of `from` into its staged counterpart `o`; operations are applied to both
+	 * in between. Without a cursor it merges what those need first. Returns true after the last
+	 * piece. NULL: the type has no pieces. */
+	bool (*merge_piece)(struct object *o, struct object *from, const struct sides *sides,
+			    struct merge_cursor *cursor);
 };
+
+/* Elements of each side in such a piece, at most. */
+enum { MERGE_PIECE_ELEMENTS = 128 };
 
 extern const struct object_type string_object, collection_object, list_object, stream_object;
 /* See write_recorder.was_delivered. Changes nothing. */

@@ -32,3 +32,8 @@ void replica_release(struct replica *r, unsigned mark)
 			buf_free(b);
 	}
 }
+
+uint64_t replica_piece_bytes(const struct replica *r)
+{
+	return r->config.piece_bytes;
+}

@@ -9,4 +9,7 @@ struct buf *replica_buffer(struct replica *r);
 unsigned replica_mark(const struct replica *r);
 void replica_release(struct replica *r, unsigned mark);
 
+/* Returns how much a step of a long task should handle. */
+uint64_t replica_piece_bytes(const struct replica *r);
+
 #endif

@@ -576,5 +576,41 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	return !state->is_bad;
 }
 
-const struct object_type collection_object = { record,      record_removal, apply,
-					       remove_seen, dump,           merge };
+static void list_element(const struct element *el, void *arg)
+{
+	wire_put_bytes(arg, (struct slice){ el->member, el->member_len });
+}
+
+/* The parts are the elements and the cells of one side, then those of the other. */
+static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			struct merge_cursor *c)
+{
+	if (c == NULL)
+		return false;
+	const struct object *side = c->part < 2 ? from : o;
+	const struct entry *e = c->part % 2 == 0 ? object_data(side) : object_meta(side);
+	struct buf *members = replica_buffer(o->r);
+	unsigned mark = replica_mark(o->r);
+	if (e != NULL && c->part % 2 != 0)
+		c->at = hash_scan(e, HASH_EVERY, c->at, list_field, members);
+	else
+		c->at = elements_scan(e, c->at, list_element, members);
+	for (struct wire in = wire_of(slice_of_buf(members)); in.left > 0;) {
+		struct slot s = load(o, wire_bytes(&in));
+		const struct slot theirs = load(from, s.member);
+		(void)store(o, &s, cell_merge(&s.cell, &theirs.cell, sides));
+		replica_release(o->r, mark);
+	}
+	c->part += c->at == 0;
+	return c->part == 4;
+}
+
+const struct object_type collection_object = {
+	.record = record,
+	.record_removal = record_removal,
+	.apply = apply,
+	.remove = remove_seen,
+	.dump = dump,
+	.merge = merge,
+	.merge_piece = merge_piece,
+};

@@ -274,6 +274,7 @@ struct rewrite {
 	uint64_t index;   /* everything before it is final */
 	uint64_t dropped; /* elements from `index` on that are to be removed */
 	unsigned edits;
+	bool is_inside;    /* the list goes on behind the merged part, so all edits are in place */
 	bool is_appending; /* all old elements from `index` on are dropped, and `tail` is open */
 	struct list_edit tail;
 };
@@ -290,7 +291,7 @@ static void rewrite_flush(struct rewrite *w)
 static void rewrite_put(struct rewrite *w, const struct element *e, bool is_new)
 {
 	const struct slice bytes = w->db == w->o->meta_db ? e->encoded_id : e->value;
-	if (!w->is_appending && w->edits >= EDITS_IN_PLACE_MAX) {
+	if (!w->is_appending && !w->is_inside && w->edits >= EDITS_IN_PLACE_MAX) {
 		open_list(&w->tail, w->o, w->db);
 		w->is_appending = true;
 	}
@@ -312,6 +313,8 @@ struct merge {
 	struct wire ours, theirs; /* well-formed states */
 	const struct sides *sides;
 	const struct id_range *range; /* that their state is about; NULL: the whole list */
+	uint64_t index;               /* of the first element of our state */
+	bool is_inside;
 };
 
 static bool is_removed(const struct merge *m, const struct list_id *id)
@@ -323,7 +326,7 @@ static bool is_removed(const struct merge *m, const struct list_id *id)
 
 static void merge_into(struct object *o, unsigned db, struct merge m)
 {
-	struct rewrite w = { .o = o, .db = db };
+	struct rewrite w = { .o = o, .db = db, .index = m.index, .is_inside = m.is_inside };
 	struct element ours = { 0 }, theirs = { 0 };
 	bool has_ours = read_element(&m.ours, &ours), has_theirs = read_element(&m.theirs, &theirs);
 	while (has_ours || has_theirs) {
@@ -360,7 +363,10 @@ static void merge_range(struct object *o, struct slice theirs, const struct side
 	dump(o, ours);
 	if (slice_equals(slice_of_buf(ours), theirs))
 		return;
-	const struct merge m = { wire_of(slice_of_buf(ours)), wire_of(theirs), sides, range };
+	const struct merge m = { .ours = wire_of(slice_of_buf(ours)),
+				 .theirs = wire_of(theirs),
+				 .sides = sides,
+				 .range = range };
 	merge_into(o, o->meta_db, m);
 	merge_into(o, o->data_db, m);
 }
@@ -372,6 +378,73 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 		return false;
 	merge_range(o, theirs, sides, NULL);
 	return true;
+}
+
+/* The elements between two encoded ids. An empty one stands for an end of the list. */
+struct window {
+	struct slice after;
+	struct buf *last;
+};
+
+static int compare_encoded(const uint8_t *element, struct slice encoded)
+{
+	struct wire in = wire_of(encoded);
+	const struct list_id id = wire_list_id(&in);
+	return compare_element(element, &id);
+}
+
+static int compare_after(const uint8_t *element, const void *after)
+{
+	const struct slice *id = after;
+	return id->len == 0 || compare_encoded(element, *id) > 0 ? 1 : -1;
+}
+
+/* Replaces `out` with the state of the window, which it narrows to one piece. Returns the index of
+ * its first element. */
+static uint64_t dump_window(const struct object *o, const struct window *w, struct buf *out)
+{
+	const struct entry *meta = object_meta(o);
+	struct list_place id;
+	buf_clear(out);
+	if (meta == NULL || !list_lower_bound(meta, compare_after, &w->after, &id))
+		return length_of(meta);
+	const uint64_t first = id.index;
+	struct list_place value = place_at(object_data(o), first);
+	while (w->last->len == 0 || compare_encoded(id.at, slice_of_buf(w->last)) <= 0) {
+		char id_digits[PACK_DIGITS_MAX], digits[PACK_DIGITS_MAX];
+		const struct slice encoded = text_of(id.at, id_digits);
+		buf_append(out, encoded.ptr, encoded.len);
+		wire_put_bytes(out, text_of(value.at, digits));
+		if (!list_next(&id) || !list_next(&value))
+			break;
+		if (id.index - first >= MERGE_PIECE_ELEMENTS ||
+		    out->len >= replica_piece_bytes(o->r)) {
+			buf_clear(w->last);
+			buf_append(w->last, encoded.ptr, encoded.len);
+			break;
+		}
+	}
+	return first;
+}
+
+static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			struct merge_cursor *c)
+{
+	if (c == NULL)
+		return false;
+	struct buf *ours = replica_buffer(o->r), *theirs = replica_buffer(o->r);
+	const struct window w = { slice_of_buf(&c->id), replica_buffer(o->r) };
+	(void)dump_window(from, &w, theirs);
+	struct merge m = { .sides = sides, .index = dump_window(o, &w, ours) };
+	(void)dump_window(from, &w, theirs); /* our side may have narrowed it */
+	m.ours = wire_of(slice_of_buf(ours));
+	m.theirs = wire_of(slice_of_buf(theirs));
+	m.is_inside = w.last->len > 0;
+	merge_into(o, o->meta_db, m);
+	merge_into(o, o->data_db, m);
+	buf_clear(&c->id);
+	buf_append(&c->id, w.last->data, w.last->len);
+	return !m.is_inside;
 }
 
 /* ---- operations ---- */
@@ -490,4 +563,5 @@ const struct object_type list_object = {
 	.remove = remove_list,
 	.dump = dump,
 	.merge = merge,
+	.merge_piece = merge_piece,
 };

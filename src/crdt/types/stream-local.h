@@ -110,6 +110,11 @@ bool stream_entries_digest(const struct replicated_stream *s, struct digest *d);
 bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 			  const struct sides *sides);
 
+/* Merges a piece of another stream's entries, from *low on, and moves that. Returns true after the
+ * last. */
+bool stream_entries_merge_piece(struct replicated_stream *s, const struct replicated_stream *from,
+				const struct sides *sides, struct stream_id *low);
+
 /* ---- stream_records.c ---- */
 
 enum record_table { RECORD_CONSUMER, RECORD_PENDING, RECORD_TABLES };

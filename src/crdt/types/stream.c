@@ -339,7 +339,7 @@ static void dump_records(struct replicated_stream *s, struct buf *out)
 	}
 }
 
-static void dump(struct object *o, struct buf *out)
+static void dump_sections(struct object *o, bool has_entries, struct buf *out)
 {
 	struct replicated_stream s;
 	open_stream(&s, o);
@@ -349,12 +349,18 @@ static void dump(struct object *o, struct buf *out)
 	stream_heads_dump(&s, out);
 	wire_end_section(out, section);
 	section = wire_begin_section(out);
-	stream_entries_dump(&s, out);
+	if (has_entries)
+		stream_entries_dump(&s, out);
 	wire_end_section(out, section);
 	section = wire_begin_section(out);
 	stream_groups_dump(&s, out);
 	wire_end_section(out, section);
 	dump_records(&s, out);
+}
+
+static void dump(struct object *o, struct buf *out)
+{
+	dump_sections(o, true, out);
 }
 
 /* Adds a piece of the table in the cursor's `minor`, or after the tables the marks. Returns true
@@ -425,7 +431,8 @@ static bool merge_records(struct replicated_stream *s, struct slice state,
 	return true;
 }
 
-static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+static bool merge_sections(struct object *o, bool has_entries, struct wire *state,
+			   const struct sides *sides)
 {
 	struct slice heads = { 0 }, entries = { 0 }, groups = { 0 }, records = { 0 }, idmp = { 0 };
 	struct replicated_stream s;
@@ -452,7 +459,7 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 		return true;
 	}
 	stream_heads_store(&s);
-	if (!stream_entries_merge(&s, entries, sides))
+	if (has_entries && !stream_entries_merge(&s, entries, sides))
 		return false;
 	if (stream_heads_show(&s))
 		o->event = "xsetid";
@@ -465,10 +472,43 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	return true;
 }
 
+static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+{
+	return merge_sections(o, true, state, sides);
+}
+
+/* The heads and groups come first. The entries then arrive like late ones. */
+static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			struct merge_cursor *c)
+{
+	if (c == NULL) {
+		struct buf *state = replica_buffer(o->r);
+		dump_sections(from, false, state);
+		struct wire in = wire_of(slice_of_buf(state));
+		(void)merge_sections(o, false, &in, sides);
+		return false;
+	}
+	struct replicated_stream s, theirs;
+	struct wire id = wire_of(slice_of_buf(&c->id));
+	struct stream_id low = id.left > 0 ? wire_stream_id(&id) : STREAM_ID_MIN;
+	open_stream(&s, o);
+	open_stream(&theirs, from);
+	if (s.heads->len == 0)
+		return true;
+	s.seen = sides->ours;
+	bool is_last = stream_entries_merge_piece(&s, &theirs, sides, &low);
+	(void)stream_heads_show(&s);
+	stream_groups_follow(&s);
+	buf_clear(&c->id);
+	wire_put_stream_id(&c->id, low);
+	return is_last;
+}
+
 const struct object_type stream_object = {
 	.record = record,
 	.record_removal = record_removal,
 	.apply = apply,
 	.dump = dump,
 	.merge = merge,
+	.merge_piece = merge_piece,
 };

@@ -395,18 +395,12 @@ static void rewrite_entry(struct rewrite *w, struct stream_id id, struct slice o
 	store(w->s, id, merged);
 }
 
-bool stream_entries_merge(struct replicated_stream *s, struct slice state,
-			  const struct sides *sides)
+static void merge_rows(struct replicated_stream *s, struct slice own, struct slice state,
+		       const struct sides *sides)
 {
-	struct buf *own = replica_buffer(s->o->r);
-	stream_entries_dump(s, own);
-	if (slice_equals(slice_of_buf(own), state))
-		return true;
-	if (!check_state(state, sides->theirs))
-		return false;
 	unsigned mark = replica_mark(s->o->r);
 	struct rewrite w = { .s = s };
-	struct wire ours = wire_of(slice_of_buf(own)), theirs = wire_of(state);
+	struct wire ours = wire_of(own), theirs = wire_of(state);
 	struct row a = { 0 }, b = { 0 };
 	bool has_a = next_row(&ours, &a), has_b = next_row(&theirs, &b);
 	while (has_a || has_b) {
@@ -422,5 +416,51 @@ bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 			has_b = next_row(&theirs, &b);
 	}
 	rewrite_flush(&w);
+}
+
+bool stream_entries_merge(struct replicated_stream *s, struct slice state,
+			  const struct sides *sides)
+{
+	struct buf *own = replica_buffer(s->o->r);
+	stream_entries_dump(s, own);
+	if (slice_equals(slice_of_buf(own), state))
+		return true;
+	if (!check_state(state, sides->theirs))
+		return false;
+	merge_rows(s, slice_of_buf(own), state, sides);
 	return true;
+}
+
+_Static_assert(2 * MERGE_PIECE_ELEMENTS <= INSERTS_IN_PLACE_MAX, "a piece leaves the rest alone");
+
+/* Replaces `out` with the state of a range, which it narrows to one piece. */
+static void dump_range(const struct replicated_stream *s, struct stream_id low,
+		       struct stream_id *high, struct buf *out)
+{
+	unsigned mark = replica_mark(s->o->r);
+	struct cursor c;
+	buf_clear(out);
+	cursor_init(&c, s, low, *high);
+	for (unsigned count = 1; cursor_next(&c); count++) {
+		wire_put_stream_id(out, c.entry.id);
+		wire_put_bytes(out, cursor_versions(s, &c));
+		replica_release(s->o->r, mark);
+		if (count == MERGE_PIECE_ELEMENTS || out->len >= replica_piece_bytes(s->o->r)) {
+			*high = c.entry.id;
+			return;
+		}
+	}
+}
+
+bool stream_entries_merge_piece(struct replicated_stream *s, const struct replicated_stream *from,
+				const struct sides *sides, struct stream_id *low)
+{
+	struct buf *ours = replica_buffer(s->o->r), *theirs = replica_buffer(s->o->r);
+	struct stream_id high = STREAM_ID_MAX;
+	dump_range(from, *low, &high, theirs);
+	dump_range(s, *low, &high, ours);
+	dump_range(from, *low, &high, theirs); /* our side may have narrowed it */
+	merge_rows(s, slice_of_buf(ours), slice_of_buf(theirs), sides);
+	*low = high;
+	return !stream_id_increment(low);
 }
