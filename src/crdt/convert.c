@@ -7,7 +7,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/dots.h"
 #include "bulkhead/store/list.h"
-#include "bulkhead/store/stream.h"
+#include "bulkhead/store/stream_idmp.h"
 #include "merge/transact.h"
 #include "object/key.h"
 #include "object/op.h"
@@ -73,6 +73,7 @@ static void finish_value(const struct object *o)
 		struct effect base = effect_on(o, EFFECT__NONE);
 		base.stamp = tx_stamp(sh);
 		stream_tell_ids(sh->sink, &base, s);
+		stream_tell_idmp(sh->sink, &base, s);
 		for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 		     pos = otree_next(&stream_group_type, pos))
 			stream_tell_group(sh->sink, &base,
