@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 
-#include "bulkhead/base/fault.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -214,8 +213,7 @@ static void follow_effect(struct checkpoint *c, struct effect *e, const char *by
 	if (c->is_rewound && e->partition == c->partition)
 		return;
 	if (e->kind == EFFECT_PARTITION_ADOPT &&
-	    (c->is_partition || e->partition == c->partition) &&
-	    !FAULT_BREAKS("checkpoint.adoption")) {
+	    (c->is_partition || e->partition == c->partition)) {
 		rewind_partition(c, e);
 	} else if (c->value.is_active) {
 		piecemeal_follow(c, e);

@@ -38,7 +38,8 @@ void rebase_fini(struct rebase *b)
 
 static bool has_everything(const struct replica *r, const struct rebase *b)
 {
-	return vector_includes(&b->reached, replicated_vector(r->sh, b->partition));
+	return vector_includes(&b->reached, replicated_vector(r->sh, b->partition)) ||
+	       FAULT_BREAKS("copy.own_writes");
 }
 
 bool rebase_is_done(const struct replica *r, const struct rebase *b)
@@ -56,8 +57,6 @@ struct replay {
 static bool is_behind_walk(const void *context, unsigned db, const struct key *k)
 {
 	const struct rebase *b = context;
-	if (b->is_walking && FAULT_BREAKS("copy.follow_walk"))
-		return false;
 	return !b->is_walking || db < b->db || (db == b->db && dict_position(k->hash) < b->cursor);
 }
 

@@ -7,7 +7,6 @@
  */
 #include "copy/receiver.h"
 
-#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/effect/effect.h"
@@ -221,7 +220,7 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	    !vector_includes(&c->theirs, &theirs))
 		return REFUSAL_GAP;
 	enum refusal refusal = merge_check_vector(r, partition, &c->theirs);
-	if (refusal == REFUSAL_NONE && !FAULT_BREAKS("copy.late_writes"))
+	if (refusal == REFUSAL_NONE)
 		refusal = rebase_finish(r, &c->rebase);
 	if (refusal == REFUSAL_NONE)
 		refusal = replica_transact(r, adopt, c);

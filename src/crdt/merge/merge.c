@@ -182,7 +182,7 @@ static bool flush_tables(struct merge *m, unsigned db)
 	const struct written_key *written = concurrent_keys(m, &count);
 	if (written == NULL)
 		return false;
-	for (size_t i = 0; i < count && !FAULT_BREAKS("replica.flush_concurrent"); i++) {
+	for (size_t i = 0; i < count; i++) {
 		const struct key k = key_in_partition(m->partition, written[i].name);
 		if (written[i].db != db)
 			continue;
