@@ -163,7 +163,7 @@ static const struct planted {
 	{ "catch_up.goal", "caught up without", 34 },
 { "members.ban", "after stable_ms", 51 },
 { "members.durable", "without handing over", 54 },
-{ "copy.own_writes", "differ in", 2 },
+{ "copy.own_writes", "passed the missing write", 2 },
 { "mesh.ack", "WAIT counted", 2 },
 { "mesh.ack_durable", "WAITAOF counted", 7 },
 { "mesh.durable", "before it was durable", 4 },
