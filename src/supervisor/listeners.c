@@ -245,10 +245,11 @@ static void open_unix(struct supervisor *sup, int patience_ms)
 }
 
 /* Opens peer-port or admin-port, as `kind` says, and returns the number of listeners in `fds`.
- * These are not in the service manager's store either: their clients reconnect. */
+ * These are not in the service manager's store either: their clients reconnect. With
+ * `is_inherited` an upgrade passes them on, so that a load balancer's checks wait instead of failing. */
 static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
 				const struct settings_addrs *addrs, int port, int patience_ms,
-				int fds[SETTINGS_ADDRS_MAX])
+				bool is_inherited, int fds[SETTINGS_ADDRS_MAX])
 {
 	const int on = 1;
 	uint32_t count = 0;
@@ -256,9 +257,17 @@ static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
 	for (const struct settings_addr *addr = addrs->addr; addr < addrs->addr + addrs->count;
 	     addr++) {
 		struct addrinfo *found = resolve(addr, port);
-		int fd = open_patiently(found, sup->settings.tcp_backlog, patience_ms);
-		char text[LISTENER_TEXT_MAX], label[LISTENER_TEXT_MAX + 16];
+		char text[LISTENER_TEXT_MAX], label[LISTENER_TEXT_MAX + 16], name[STORE_NAME_MAX];
+		int fd;
 
+		snprintf(name, sizeof(name), "%s-port-%d", kind, (int)(addr - addrs->addr));
+		fd = fdstore_take(name);
+		if (fd >= 0 && !(found && is_listening_at(fd, found))) {
+			close(fd); /* the configuration has changed since the upgrade's check */
+			fd = -1;
+		}
+		if (fd < 0)
+			fd = open_patiently(found, sup->settings.tcp_backlog, patience_ms);
 		describe(found, addr->text, port, text);
 		if (found)
 			freeaddrinfo(found);
@@ -268,6 +277,8 @@ static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
 		if (fd < 0)
 			refuse(label, port, fd);
 		setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); /* accept(2) copies it */
+		if (is_inherited)
+			inherit_note(name, fd);
 		fds[count++] = fd;
 		log_info("listening on %s", label);
 	}
@@ -339,10 +350,10 @@ void listeners_open(struct supervisor *sup)
 		fatal(EX_CONFIG, "cannot listen on any address in bind");
 	if (sup->has_gossip && s->peer_port != 0)
 		sup->peer_listeners = open_extra_port(sup, "peer", &s->peer_bind, s->peer_port,
-						      patience_ms, sup->peer_listener);
+						      patience_ms, false, sup->peer_listener);
 	if (s->admin_port != 0)
 		sup->admin_listeners = open_extra_port(sup, "admin", &s->admin_bind, s->admin_port,
-						       patience_ms, sup->admin_listener);
+						       patience_ms, true, sup->admin_listener);
 	open_unix(sup, patience_ms);
 }
 

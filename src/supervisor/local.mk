@@ -62,6 +62,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/gossip/gossip.h \
 	src/supervisor/gossip/member_file.c \
 	src/supervisor/gossip/member_file.h \
+	src/supervisor/gossip/sole_primary.c \
+	src/supervisor/gossip/sole_primary.h \
 	src/supervisor/health/checkpoint_watch.c \
 	src/supervisor/health/checkpoint_watch.h \
 	src/supervisor/health/conditions.def \

@@ -187,6 +187,21 @@ def test_clients_follow_a_handover_and_a_failover(make, tmp_path):
         assert "cannot connect to the primary: this node knows no" in ask(third, "PING", port="primary_port")
 
 
+def test_primary_passes_the_check_during_planned_restarts(make):
+    """Otherwise a balancer closes connections, and a reply with a popped job is lost."""
+    primary = await_primary(make(2, "admin_port"))
+    await_event("/primary is 200", lambda: monitoring.request(primary, "/primary")[0] == 200)
+    for words in (["upgrade"], ["restart", "gossip"], ["restart", "proxy", "0"]):
+        statuses = []
+        with subprocess.Popen([harness.BIN / "bulkheadctl", "--dir", primary.directory, *words]) as ctl:
+            while ctl.poll() is None or not statuses:
+                with contextlib.suppress(ConnectionResetError):  # the one request that the old monitor had accepted
+                    statuses.append(monitoring.request(primary, "/primary")[0])
+        assert ctl.returncode == 0 and set(statuses) == {200}
+    await_event("it hands over", lambda: primary.ctl("cluster", "failover", check=False).returncode == 0, every=0.1)
+    await_event("/primary is 503", lambda: monitoring.request(primary, "/primary")[0] == 503, every=0.02)
+
+
 def test_relay_passes_on_everything_and_survives_restarts(make):
     mesh = make(2, maxclients=40)
     primary = await_primary(mesh)

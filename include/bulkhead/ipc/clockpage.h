@@ -110,6 +110,8 @@ struct node_start {
 	/* An upgrade that keeps the memory is no start, so it passes on how far the node has caught
 	 * up with its peers (enum mesh_catch_up): what this supervisor got, and what it leaves. */
 	_Atomic uint64_t catch_up, next_catch_up;
+	_Atomic uint64_t
+		primary_until_ms; /* monotonic: the latest end of a primary's planned pause */
 };
 
 struct node_shutdown {

@@ -78,7 +78,7 @@ static unsigned write_primary(const struct buf *metrics, struct buf *body)
 	bool is_primary;
 
 	snapshot_parse(&s, metrics->data, metrics->len);
-	is_primary = snapshot_value(&s, "primary") > 0 && snapshot_value(&s, "ready") > 0;
+	is_primary = snapshot_value(&s, "primary") > 0;
 	snapshot_fini(&s);
 	buf_append_str(body, is_primary ? "primary\n"
 					: "not the primary; see bulkheadctl cluster status\n");

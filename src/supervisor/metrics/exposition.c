@@ -17,6 +17,7 @@
 #include "admin/slot_report.h"
 #include "gossip/cluster_status.h"
 #include "gossip/gossip.h"
+#include "gossip/sole_primary.h"
 #include "health/health.h"
 #include "process/crashes.h"
 
@@ -73,33 +74,19 @@ static bool is_any_up(const struct slot *slots, uint32_t n)
 	return false;
 }
 
-/* A standalone node is its own primary, unless it follows a Redis. A primary stays one during its
- * handover, which may fail. */
-static bool is_sole_primary(const struct supervisor *sup)
-{
-	static struct mesh_routes routes;
-	const struct gossippage *page = sup->segments.gossip_map;
-	const struct partset all = partset_all();
-
-	if (!sup->has_gossip)
-		return sup->settings.replicaof[0] == '\0';
-	return gossippage_has_lease(page, clock_mono_ms()) &&
-	       gossippage_routes(page, &routes) != 0 && routes.has_primary &&
-	       routes.primary[0] == 0 &&
-	       (partset_includes(&routes.writable, &all) ||
-		(!settings_is_cluster(&sup->settings) && routes.handover != NO_HANDOVER));
-}
-
 static void put_node(struct scrape *s)
 {
 	struct supervisor *sup = s->sup;
+	const bool is_ready =
+		sup->was_ready && !is_shutting_down(sup) && gossip_catch_up(sup) != MESH_SYNCING &&
+		is_any_up(sup->proxy, sup->proxies) && is_any_up(sup->worker, sup->shards);
 
 	metrics_family(&s->w, "build_info", "Version of the supervisor.");
 	put_info(s, "version", PACKAGE_VERSION);
 	put(s, "ready", "1 if the node has started and caught up, and a proxy and a shard are up.",
-	    sup->was_ready && !is_shutting_down(sup) && gossip_catch_up(sup) != MESH_SYNCING &&
-		    is_any_up(sup->proxy, sup->proxies) && is_any_up(sup->worker, sup->shards));
-	put(s, "primary", "1 if the node is the one that takes all writes.", is_sole_primary(sup));
+	    is_ready);
+	put(s, "primary", "1 if the node is the one that takes all writes.",
+	    sole_primary_check(sup, is_ready));
 	put(s, "uptime_seconds", "Time since the supervisor started.",
 	    (double)(clock_mono_ms() - sup->started_ms) / 1e3);
 	put_count(s, "crashes_total", "Entries added to bulkheadctl crash list.",

@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin/admin.h"
+#include "gossip/sole_primary.h"
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
@@ -46,8 +47,10 @@ static void ask(struct restart_job *job)
 			  slot->generation);
 	log_info("%s: restart%s requested by an operator", slot_label(slot),
 		 job->is_now ? " without waiting" : "");
-	if (!job->is_now)
+	if (!job->is_now) {
+		sole_primary_begin_pause(slot->sup);
 		handover_ask(slot, (uint32_t)slot->sup->settings.restart_deadline_ms);
+	}
 	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
 }
 

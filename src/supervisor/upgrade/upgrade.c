@@ -35,6 +35,7 @@
 #include "admin/admin.h"
 #include "disk/disk.h"
 #include "gossip/gossip.h"
+#include "gossip/sole_primary.h"
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
 #include "jobs/snapshots.h"
@@ -374,6 +375,8 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 		return;
 	}
 	log_info("upgrade requested by an operator");
+	if (sup->upgrade.keeps_memory)
+		sole_primary_begin_pause(sup);
 	sup->upgrade.phase = UPGRADE_STOPPING;
 	sup->upgrade.client = client_id;
 	for (uint32_t i = 0; i < sup->proxies && sup->upgrade.keeps_memory; i++)

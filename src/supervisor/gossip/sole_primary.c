@@ -1,0 +1,57 @@
+#include "gossip/sole_primary.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/mesh/page.h"
+
+enum { PAUSE_MAX_MS = 10000 }; /* as long as peers wait for a planned restart of gossip */
+
+enum primary { PRIMARY_UNKNOWN, PRIMARY_HERE, PRIMARY_ELSEWHERE };
+
+/* A standalone node is its own primary, unless it follows a Redis. */
+static enum primary find_primary(const struct supervisor *sup)
+{
+	static struct mesh_routes routes;
+	const struct gossippage *page = sup->segments.gossip_map;
+	const struct partset all = partset_all();
+
+	if (!sup->has_gossip)
+		return sup->settings.replicaof[0] == '\0' ? PRIMARY_HERE : PRIMARY_ELSEWHERE;
+	if (!gossippage_has_lease(page, clock_mono_ms()) || gossippage_routes(page, &routes) == 0 ||
+	    !routes.has_primary || routes.primary[0] == ROUTE_NONE)
+		return PRIMARY_UNKNOWN;
+	if (routes.primary[0] != 0)
+		return PRIMARY_ELSEWHERE;
+	if (!settings_is_cluster(&sup->settings) && routes.handover != NO_HANDOVER)
+		return PRIMARY_HERE; /* the handover may fail */
+	return partset_includes(&routes.writable, &all) ? PRIMARY_HERE : PRIMARY_UNKNOWN;
+}
+
+static bool are_up(const struct slot *slots, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		if (slots[i].policy.state != SLOT_UP)
+			return false;
+	}
+	return true;
+}
+
+void sole_primary_begin_pause(struct supervisor *sup)
+{
+	if (find_primary(sup) == PRIMARY_HERE)
+		sup->segments.clock_map->start.primary_until_ms = clock_mono_ms() + PAUSE_MAX_MS;
+}
+
+bool sole_primary_check(struct supervisor *sup, bool is_ready)
+{
+	struct clockpage *page = sup->segments.clock_map;
+	const enum primary primary = find_primary(sup);
+	const bool is_serving = is_ready && primary == PRIMARY_HERE;
+	const bool is_back = is_serving && are_up(sup->proxy, sup->proxies) &&
+			     are_up(sup->worker, sup->shards) &&
+			     are_up(&sup->gossip, sup->has_gossip);
+
+	if (is_back || primary == PRIMARY_ELSEWHERE ||
+	    (is_shutting_down(sup) && !upgrade_is_stopping(&sup->upgrade)))
+		page->start.primary_until_ms = 0;
+	return is_serving || clock_mono_ms() < page->start.primary_until_ms;
+}
