@@ -437,6 +437,15 @@ EXTRA_DIST += \
 	tests/model/pipeline.pml \
 	tests/model/snapshot.pml \
 	tests/model/run-spin \
+	tests/process/applications/celery_app.py \
+	tests/process/applications/history.py \
+	tests/process/applications/hosts.py \
+	tests/process/applications/node_apps.js \
+	tests/process/applications/package-lock.json \
+	tests/process/applications/package.json \
+	tests/process/applications/sidekiq_app.rb \
+	tests/process/applications/stores.py \
+	tests/process/applications/trial.py \
 	tests/process/cluster.py \
 	tests/process/conftest.py \
 	tests/process/disk_trace.c \
@@ -474,6 +483,7 @@ EXTRA_DIST += \
 	tests/process/step_kill.c \
 	tests/process/step_shard.c \
 	tests/process/test_admin_port.py \
+	tests/process/test_applications.py \
 	tests/process/test_archive.py \
 	tests/process/test_archive_faults.py \
 	tests/process/test_audit.py \

@@ -1,0 +1,77 @@
+"""BullMQ, Sidekiq, Celery, redlock, a stream group and Sentinel clients on three hosts; see applications/trial.py."""
+import subprocess
+
+import pytest
+
+import harness
+from applications import hosts, trial
+from applications.history import History
+from harness import long_or_short
+from monitoring import program
+from prerequisites import unavailable
+
+WAYS = ["sentinel", "primary-port", "haproxy"]
+SETUPS = {"one primary": (WAYS, {"writers": "primary"}),
+          "cluster mode": (["cluster"], {"writers": "primary", "cluster_enabled": "yes"})}
+if harness.IS_LONG:
+    SETUPS["factor 2"] = (["cluster"], {"writers": "primary", "replication_factor": 2})
+
+
+def provide(*command):
+    done = subprocess.run(command, cwd=harness.TOP, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode != 0:
+        unavailable(f"{' '.join(command)} failed: {' '.join(done.stdout.split())[-300:]}")
+
+
+@pytest.fixture(scope="module")
+def applications():
+    for name in ("celery", "haproxy", "ip", "node", "sidekiq"):
+        program(name)
+    provide(*hosts.ISOLATED, "ip", "link", "add", "type", "veth")
+    provide("scripts/deps", "--npm")
+
+
+@pytest.mark.parametrize("setup", SETUPS)
+def test_planned_events_cost_nothing(applications, tmp_path, setup):
+    routes, settings = SETUPS[setup]
+    history = trial.run(tmp_path, routes, trial.PLANNED, interval_ms=long_or_short(50, 200), **settings)
+    assert not history.violations()
+    assert all(application.is_finished() for application in history.values())
+
+
+def test_two_writers_are_caught(applications, tmp_path):
+    found = trial.run(tmp_path, ["spread"], ["split_writers"], drain_s=0, writers="any").violations()
+    assert found["redlock/spread"]["overlaps"] and found["stream/spread"]["doubled"]
+
+
+@pytest.mark.parametrize("events, expected", [
+    ("sent 1, accepted 1, run 1, sent 2", {}),
+    ("sent 1, accepted 1", {"lost": ["1"]}),
+    ("sent 1, run 1, accepted 1, run 1", {"doubled": ["1"]}),
+    ("sent 1, error closed, sent 1, accepted 1, run 1, run 1", {}),
+    ("sent 1, sent 1, accepted 1, run 1, run 1, run 1", {"doubled": ["1"]}),
+    ("held 1 2, held 2 3", {}),
+    ("held 4 5, held 2 3, held 1 6", {"overlaps": [(2, 3), (4, 5)]}),
+    ("held 1 4, held 3 2", {}),  # the second lease had ended before its reply came
+    ("counted 1, counted 3, counted 3", {"regressions": [(3, 3)]})])
+def test_checker(tmp_path, events, expected):
+    (tmp_path / "history").write_text("".join(f"a/b {event}\n" for event in events.split(", ")) + "a/b ru")
+    assert History(tmp_path / "history")["a/b"].violations() == expected
+
+
+if harness.IS_LONG:
+    def test_faults_cost_no_more_than_with_redis(applications, tmp_path):
+        provide("scripts/newer-redis", "8.8.0")
+
+        def costs(name, routes, **options):
+            print(f"\n{name}", flush=True)
+            history = trial.run(tmp_path / name.replace(" ", "-"), routes, trial.FAULTS, interval_ms=100, stalled_ms=6000, drain_s=20,
+                                min_replicas_to_write=1, min_replicas_max_lag=2, **options)
+            return {route: history.lost_and_doubled(route) for route in routes}
+
+        ours = {}
+        for name in ("one primary", "cluster mode"):
+            ours.update(costs(name, SETUPS[name][0], **SETUPS[name][1]))
+        theirs = costs("Redis", ["sentinel"], redis_server=harness.TOP / ".build/redis-8.8/bin/redis-server")["sentinel"]
+        print(f"lost and doubled jobs: {ours}; Redis with Sentinel: {theirs}")
+        assert max(ours.values()) <= theirs
