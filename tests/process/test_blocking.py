@@ -7,6 +7,7 @@ served at once. With a worker's death no client sees an error.
 """
 import os
 import random
+import socket
 import threading
 import time
 
@@ -209,6 +210,25 @@ def test_the_order_survives_the_worker(make_cluster):
     numbers = {s: int(a.split(b"\r\n")[4]) for s, a in answers.items()}
     assert sorted(numbers.values()) == list(range(20))
     assert [numbers[s] for s in alone] == sorted(numbers[s] for s in alone)
+
+
+@pytest.mark.parametrize("is_pushed", [True, False])
+def test_a_closing_client_gets_the_element_that_was_popped_for_it(make_cluster, is_pushed):
+    """primary-port ends its connections with a half-close. Here that overtakes the shard's reply."""
+    cluster = make_cluster(shards=1)
+    client, popper, pusher = cluster.client(), cluster.connect(), cluster.connect()
+    popper.sendall(harness.resp("BRPOP", "jobs", 0))
+    await_event("it waits", lambda: client.info("clients")["blocked_clients"] == 1)
+    worker = cluster.pid("worker")
+    os.kill(worker, harness.signal.SIGSTOP)
+    await_event("the worker is stopped", lambda: harness.process_state(worker) == "T")
+    pusher.sendall(harness.resp("LPUSH", "jobs" if is_pushed else "other", "job"))
+    assert client.ping() and client.ping()  # two turns of the proxy
+    popper.shutdown(socket.SHUT_WR)
+    assert client.ping() and client.ping()
+    os.kill(worker, harness.signal.SIGCONT)
+    assert harness.receive(popper, lambda data: False) == (harness.resp("jobs", "job") if is_pushed else b"")
+    assert client.lpush("jobs", "next") == 1 and client.lrange("jobs", 0, -1) == ["next"]
 
 
 def test_a_stopped_proxy_does_not_keep_elements(make_cluster):

@@ -132,7 +132,8 @@ static void write_out(struct client *c)
 	} while (proxy.is_stopping && sent > 0);
 	if (output_bytes(&c->out) == 0) {
 		client_want_writable(c, false);
-		if ((c->flags & CLIENT_CLOSE_AFTER_REPLY) && (!c->first || blocked_is_idle(c)))
+		if ((c->flags & CLIENT_CLOSE_AFTER_REPLY) &&
+		    (!c->first || (blocked_is_idle(c) && !blocked_recall(c))))
 			client_close(c);
 		return;
 	}

@@ -559,6 +559,21 @@ void blocked_suspend(struct client *c)
 		end_waiting(p->blocked, ENDS_BY_HANDOVER);
 }
 
+bool blocked_recall(struct client *c)
+{
+	struct blocked *b = blocked_pending(c)->blocked;
+	if (b->is_of_one) {
+		const struct shard_link *l = &proxy.shards[b->errands[0].shard];
+		if (b->errands[0].state == ERRAND_UNSENT || l->state != SHARD_UP ||
+		    l->has_timed_out)
+			return false;
+	} else if (!b->is_trying) {
+		return false;
+	}
+	end_waiting(b, ENDS_BY_HANDOVER);
+	return true;
+}
+
 bool blocked_is_suspended(const struct client *c)
 {
 	return c->suspended && c->suspended->number == c->total_commands;
@@ -914,8 +929,10 @@ uint64_t blocked_step(void)
 
 void blocked_stop(void)
 {
-	while (!list_empty(&all)) {
-		struct blocked *b = list_container(all.next, struct blocked, link);
-		client_close(b->pending->client);
+	list_each_safe (it, &all) {
+		struct client *c = list_container(it, struct blocked, link)->pending->client;
+		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+		if (!blocked_recall(c))
+			client_close(c);
 	}
 }

@@ -251,6 +251,8 @@ static bool may_read(const struct client *c)
 
 void client_waits(struct client *c)
 {
+	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
+		client_wrote(c); /* the end of the turn closes it */
 	if (may_read(c))
 		start_reading(c);
 }
