@@ -45,6 +45,10 @@ class Application:
     def progress(self):
         return len(self.runs) + len(self.holds) + len(self.counts)
 
+    def backlog(self):
+        """How many jobs the workers are behind the producer, if both go by the jobs' numbers."""
+        return max(map(int, self.accepted), default=0) - max(map(int, self.runs), default=0)
+
     def lost(self):
         """Accepted jobs that have not run. They are lost only once the queue has had time to drain."""
         return sorted(self.accepted - set(self.runs))

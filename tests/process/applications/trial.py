@@ -159,6 +159,9 @@ class Trial:
     def _fault(self):
         """The body breaks the primary. It stays broken for a while after another member has taken over."""
         primary = self.settle()
+        # Any store delivers again what a cut-off primary pops from a backlog, so each fault starts without one.
+        await_event("the workers have caught up", lambda: all(
+            application.backlog() <= 1 for application in self.history.update_from_file().values()), 120, every=0.05)
         yield primary
         others = [member for member in self.store if member is not primary]
         await_event("another member takes writes", lambda: any(
