@@ -246,7 +246,7 @@ static void open_unix(struct supervisor *sup, int patience_ms)
 
 /* Opens peer-port or admin-port, as `kind` says, and returns the number of listeners in `fds`.
  * These are not in the service manager's store either: their clients reconnect. With
- * `is_inherited` an upgrade passes them on, so that a load balancer's checks wait instead of failing. */
+ * `is_inherited` an upgrade passes them on, so that a load balancer's checks wait. */
 static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
 				const struct settings_addrs *addrs, int port, int patience_ms,
 				bool is_inherited, int fds[SETTINGS_ADDRS_MAX])
