@@ -1,4 +1,4 @@
-/* node_apps.js ROUTE: BullMQ, redlock, a stream group and counters. See trial.py.
+/* node_apps.js ROUTE NAME...: BullMQ, redlock, a stream group and counters. See trial.py.
  * Every worker, consumer and contender has its own client. On the route "spread", these go to different nodes. */
 const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
@@ -137,9 +137,7 @@ async function nodeRedis(app) {
 	await app.count(sentinel);
 }
 
-const route = process.argv[2];
-const programs = { bullmq, stream, redlock, ioredis: (app) => app.count(app.connect(0)) };
-if (route === 'sentinel')
-	programs['node-redis'] = nodeRedis;
-for (const [name, program] of Object.entries(programs))
-	program(new Application(name, route));
+const [route, ...names] = process.argv.slice(2);
+const programs = { bullmq, stream, redlock, ioredis: (app) => app.count(app.connect(0)), 'node-redis': nodeRedis };
+for (const name of names)
+	programs[name](new Application(name, route));

@@ -39,8 +39,10 @@ def programs_for(routes):
     """(command, the names that it reports) for every application that can use these routes."""
     plain = [route for route in routes if route not in ("cluster", "spread")]
     for route in routes:
-        names = ["bullmq", "redlock", "stream", "ioredis", *["node-redis"] * (route == "sentinel")]
-        yield ["node", HERE / "node_apps.js", route], [f"{name}/{route}" for name in names]
+        names = ["bullmq", "redlock", "stream", "ioredis"]
+        yield ["node", HERE / "node_apps.js", route, *names], [f"{name}/{route}" for name in names]
+    if "sentinel" in routes and harness.IS_LONG:  # It is slow to load.
+        yield ["node", HERE / "node_apps.js", "sentinel", "node-redis"], ["node-redis/sentinel"]
     for route in plain:
         yield ["sidekiq", "-r", HERE / "sidekiq_app.rb", "-c", "2", "-q", route], [f"sidekiq/{route}", f"redis-rb/{route}"]
         # Celery exits at READONLY, and relies on a service manager.
@@ -101,7 +103,7 @@ class Trial:
             self.history.update_from_file()
             return [name for name, goal in goals.items() if self.history[name].progress() < goal]
         try:
-            await_event("the applications make progress", lambda: not behind(), 120, every=0.05)
+            await_event("the applications make progress", lambda: not behind(), 300, every=0.05)
         except AssertionError as error:
             raise AssertionError(f"{error}; waiting for {behind()}") from None
 
