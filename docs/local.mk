@@ -101,6 +101,7 @@ EXTRA_DIST += \
 	docs/adr/0086-a-cluster-has-a-generated-id.md \
 	docs/adr/0087-reads-are-shared-as-hints.md \
 	docs/adr/0088-streams-of-redis-8.md \
+	docs/adr/0089-more-databases-on-standalone-nodes.md \
 	docs/adr/0091-compression-belongs-to-the-archive-session.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/README.md \

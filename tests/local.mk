@@ -492,6 +492,7 @@ EXTRA_DIST += \
 	tests/process/test_state_sync.py \
 	tests/process/test_convergence.py \
 	tests/process/test_core.py \
+	tests/process/test_databases.py \
 	tests/process/test_defrag.py \
 	tests/process/test_destructive.py \
 	tests/process/test_discovery.py \

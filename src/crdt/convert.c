@@ -131,7 +131,7 @@ static enum refusal convert_bucket(struct replica *r, void *arg)
 	struct bucket b = { .names = replica_buffer(r) };
 	if (!walk_next(r, &c->walk, WALK_VISIBLE, &b)) {
 		unsigned membership = replicated_membership(sh) | MEMBERSHIP_CONVERTED;
-		for (unsigned db = 0; db < BH_DBS; db++)
+		for (unsigned db = 0; db < BH_MEMBER_DBS; db++)
 			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
 		mut_membership(sh, membership, r->config.node_id);
 	}

@@ -19,7 +19,7 @@ struct prior {
 
 /* A place in the keys of one hidden table, or of the visible databases. */
 struct walk {
-	unsigned table; /* partitions passed * BH_DBS + database */
+	unsigned table; /* partitions passed * BH_MEMBER_DBS + database */
 	uint64_t cursor;
 };
 

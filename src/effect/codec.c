@@ -20,7 +20,12 @@ enum {
 	HEAD_LOCAL = 64,
 	HEAD_ALL_PARTITIONS = 128,
 	WORD_BYTES = 8,
+	/* The byte of the database. Below these: the first 16, then the hidden ones (ADR 89). */
+	DB_BYTE_WIDE = 253,   /* any other visible one follows in two bytes */
+	DB_BYTE_STAGED = 254, /* the staged counterpart of the next byte */
+	DB_BYTE_ALL = 255,
 };
+_Static_assert((int)BH_MEMBER_DBS + (int)HIDDEN_DBS <= (int)DB_BYTE_WIDE, "they fit the byte");
 _Static_assert((int)EFFECT__COUNT <= (int)HEAD_KIND + 1, "the kind has six bits");
 
 /* ---- what is valid ---- */
@@ -45,6 +50,8 @@ static bool place_is_valid(const struct effect *e)
 {
 	if (e->kind <= EFFECT__NONE || e->kind >= EFFECT__COUNT || e->scope > EFFECT_LOCAL ||
 	    e->scope < effect_scope(e->kind))
+		return false;
+	if (e->db >= STAGED_DB && !db_is_replicated(e->db % STAGED_DB))
 		return false;
 	if (e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_PARTITION_DROP ||
 	    e->kind == EFFECT_PARTITION_ADOPT)
@@ -129,6 +136,22 @@ static void put_bytes(struct buf *out, const uint8_t *p, uint64_t n)
 	buf_append(out, p, n);
 }
 
+static void put_db(struct buf *out, unsigned db)
+{
+	if (db >= STAGED_DB)
+		put_byte(out, DB_BYTE_STAGED);
+	db %= STAGED_DB;
+	if (db < BH_MEMBER_DBS) {
+		put_byte(out, db);
+	} else if (db < BH_DBS) {
+		put_byte(out, DB_BYTE_WIDE);
+		put_byte(out, db);
+		put_byte(out, db >> 8);
+	} else {
+		put_byte(out, db == EFFECT_ALL_DBS ? DB_BYTE_ALL : db - BH_DBS + BH_MEMBER_DBS);
+	}
+}
+
 static void put_fields(struct buf *out, const struct effect *e, unsigned fields)
 {
 	uint64_t score;
@@ -163,9 +186,7 @@ void effect_encode(const struct effect *e, struct buf *out)
 	BH_ASSERT(effect_is_valid(e));
 	put_byte(out, (unsigned)e->kind | (e->scope == EFFECT_LOCAL ? HEAD_LOCAL : 0u) |
 			      (all ? HEAD_ALL_PARTITIONS : 0u));
-	if (e->db >= STAGED_DB)
-		put_byte(out, EFFECT_STAGED);
-	put_byte(out, e->db % STAGED_DB);
+	put_db(out, e->db);
 	if (!all)
 		put_byte(out, e->partition);
 	put_word(out, e->stamp);
@@ -262,13 +283,30 @@ static bool get_short_bytes(struct cursor *c, const uint8_t **ret, uint32_t *ret
 	return true;
 }
 
+static uint16_t db_of_byte(uint8_t byte)
+{
+	return byte < BH_MEMBER_DBS ? byte : (uint16_t)(byte - BH_MEMBER_DBS + BH_DBS);
+}
+
 static bool get_db(struct cursor *c, uint16_t *ret)
 {
-	uint8_t first, second = 0;
-	if (!get_byte(c, &first) || (first == EFFECT_STAGED && !get_byte(c, &second)))
+	uint8_t first, second, third;
+	if (!get_byte(c, &first))
 		return false;
-	*ret = first == EFFECT_STAGED ? STAGED_DB + second : first;
-	return true;
+	if (first != DB_BYTE_WIDE && first != DB_BYTE_STAGED) {
+		*ret = first == DB_BYTE_ALL ? EFFECT_ALL_DBS : db_of_byte(first);
+		return true;
+	}
+	if (!get_byte(c, &second))
+		return false;
+	if (first == DB_BYTE_STAGED) {
+		*ret = STAGED_DB + db_of_byte(second);
+		return true;
+	}
+	if (!get_byte(c, &third))
+		return false;
+	*ret = (uint16_t)(third << 8 | second);
+	return !db_is_replicated(*ret);
 }
 
 static bool get_head(struct cursor *c, struct effect *e)

@@ -302,11 +302,9 @@ static double expired_stale_percent(const struct info *i)
 	uint64_t sum_ppm = 0, keys = 0;
 	for (unsigned s = 0; s < i->node->shard_count; s++) {
 		const struct shardpage *page = i->node->shards[s];
-		for (unsigned db = 0; db < BH_DBS; db++) {
-			uint64_t expiring = page->expires[db];
-			sum_ppm += page->stats.expired_stale_ppm * expiring;
-			keys += expiring;
-		}
+		const uint64_t expiring = shardpage_sum(page, page->expires);
+		sum_ppm += page->stats.expired_stale_ppm * expiring;
+		keys += expiring;
 	}
 	return ratio(sum_ppm, keys) / 10000;
 }
@@ -538,7 +536,7 @@ static uint64_t avg_ttl_ms(const struct info *i, unsigned db)
 	double sum = 0, keys = 0;
 	for (unsigned s = 0; s < i->node->shard_count; s++) {
 		const struct shardpage *page = i->node->shards[s];
-		double avg = (double)page->stats.avg_ttl_ms[db];
+		double avg = (double)page->avg_ttl_ms[db];
 		double weight = avg > 0 ? (double)page->expires[db] : 0;
 		sum += avg * weight;
 		keys += weight;
@@ -548,7 +546,7 @@ static uint64_t avg_ttl_ms(const struct info *i, unsigned db)
 
 void info_keyspace(const struct info *i)
 {
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < i->t->dbs; db++) {
 		char name[16];
 		if (!i->t->keys[db])
 			continue;

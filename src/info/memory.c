@@ -42,7 +42,7 @@ const char *query_memory_stats(const struct query *q)
 	struct map m = { .out = q->out, .resp = q->resp };
 	size_t at = m.out->len;
 	totals_sum(q->node, &t);
-	for (unsigned db = 0; db < BH_DBS; db++)
+	for (unsigned db = 0; db < t.dbs; db++)
 		keys += t.keys[db];
 	put_int(&m, "peak.allocated", t.used_memory_peak);
 	put_int(&m, "total.allocated", t.used_memory);

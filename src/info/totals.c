@@ -28,7 +28,7 @@ static void add_backlog(struct totals *sum, const struct replica_words *ring)
 
 void totals_sum(const struct node_view *node, struct totals *out)
 {
-	*out = (struct totals){ 0 };
+	memset(out, 0, offsetof(struct totals, keys));
 	for (unsigned i = 0; i < node->proxy_count; i++)
 		add_proxy_stats(&out->proxy, &node->proxies[i]->stats);
 	for (unsigned s = 0; s < node->shard_count; s++) {
@@ -37,7 +37,11 @@ void totals_sum(const struct node_view *node, struct totals *out)
 		SHARD_TOTALS(X)
 #undef X
 		add_backlog(out, &page->replica);
-		for (unsigned db = 0; db < BH_DBS; db++) {
+		const unsigned dbs = shardpage_dbs(page);
+		for (; out->dbs < dbs; out->dbs++)
+			out->keys[out->dbs] = out->expires[out->dbs] = out->subexpires[out->dbs] =
+				0;
+		for (unsigned db = 0; db < dbs; db++) {
 			out->keys[db] += page->keys[db];
 			out->expires[db] += page->expires[db];
 			out->subexpires[db] += page->subexpires[db];

@@ -111,7 +111,7 @@ static bool concerns_written(const struct checkpoint *c, const struct effect *e)
 		return e->partition < c->partition;
 	if (e->kind == EFFECT_PARTITION_ADOPT)
 		return true;
-	unsigned row = e->db < BH_DBS ? c->sh->arena->root->db_of[e->db] : e->db;
+	unsigned row = e->db < BH_DBS ? keyspace_row_number(c->sh->arena->root, e->db) : e->db;
 	if (row != c->row)
 		return row < c->row;
 	uint64_t position = dict_position(hash_bytes(e->key, e->key_len));
@@ -253,20 +253,21 @@ static void next_table(struct checkpoint *c)
 		rows = BH_DBS;
 	c->position = 0;
 	c->has_last = false;
-	if (++c->row < rows)
+	c->row = next_db(c->sh, c->row); /* what a skipped row gets later is followed */
+	if (c->row < rows)
 		return;
 	c->row = 0;
 	c->partition++;
+	c->looks += shardpage_dbs(c->sh->page) / DB_GROUP - 1; /* many empty tables take time too */
 }
 
 static unsigned db_of_row(const struct checkpoint *c)
 {
-	const uint8_t *db_of = c->sh->arena->root->db_of;
-	unsigned db = 0;
-	if (c->row >= BH_DBS)
-		return c->row;
-	while (db_of[db] != c->row)
-		db++;
+	const struct keyspace_root *root = c->sh->arena->root;
+	unsigned db = c->row;
+	/* The rows are a permutation of the databases, so this cycle leads back to the row. */
+	while (c->row < BH_DBS && keyspace_row_number(root, db) != c->row)
+		db = keyspace_row_number(root, db);
 	return db;
 }
 
@@ -454,8 +455,7 @@ static void write_end(struct checkpoint *c, uint64_t position)
 	struct note_end end = { .cut = position,
 				.hlc = page->hlc,
 				.operation = page->log.last_key };
-	for (unsigned db = 0; db < BH_DBS; db++)
-		end.keys += keyspace_count(c->sh, db);
+	end.keys = shardpage_sum(page, page->keys);
 	write_vectors(c);
 	checkpoint_note(c, NOTE_END, &end, sizeof(end), NULL, 0);
 	c->is_done = true;
@@ -519,11 +519,9 @@ uint64_t checkpoint_backlog(const struct checkpoint *c)
 
 unsigned checkpoint_progress(const struct checkpoint *c)
 {
-	uint64_t all = 0;
+	const uint64_t all = shardpage_sum(c->sh->page, c->sh->page->keys);
 	if (c->is_done)
 		return 1000;
-	for (unsigned db = 0; db < BH_DBS; db++)
-		all += keyspace_count(c->sh, db);
 	return c->keys < all ? (unsigned)(c->keys * 1000 / all) : 999;
 }
 

@@ -50,7 +50,7 @@ static bool read_begin(struct checkpoint_reader *r, const uint8_t *p, uint32_t n
 static uint64_t count_keys(const struct shard *sh, unsigned first, unsigned last)
 {
 	uint64_t n = 0;
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < shardpage_dbs(sh->page); db++) {
 		for (unsigned p = first; p <= last; p++) {
 			const struct keyspace *ks = keyspace_at(sh, db, p);
 			n += ks != NULL ? ks->keys.count : 0;

@@ -105,7 +105,7 @@ static void run_select(struct exec *y)
 	} else if (db < INT32_MIN || db > INT32_MAX) {
 		exec_error(y, "ERR value is out of range, value must between -2147483648 and "
 			      "2147483647");
-	} else if (db < 0 || db >= BH_DBS) {
+	} else if (db < 0 || db >= shard_databases(y->sh)) {
 		exec_error(y, "ERR DB index is out of range");
 	} else {
 		script_run.db = (unsigned)db;

@@ -46,6 +46,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/crossshard/publication.h \
 	src/supervisor/crossshard/tickets.c \
 	src/supervisor/crossshard/tickets.h \
+	src/supervisor/databases.c \
+	src/supervisor/databases.h \
 	src/supervisor/datadir.c \
 	src/supervisor/datadir.h \
 	src/supervisor/disk/disk.c \

@@ -41,6 +41,7 @@
 #include "config/settings_sync.h"
 #include "config/users.h"
 #include "crossshard/tickets.h"
+#include "databases.h"
 #include "datadir.h"
 #include "gossip/member_file.h"
 #include "hooks.h"
@@ -211,6 +212,7 @@ static void create_node(struct supervisor *sup)
 	logfile_open(sup);
 	overrides_restore(sup);
 	certificates_open(sup, sup->dir);
+	databases_open(sup);
 	member_file_open(sup);
 	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)

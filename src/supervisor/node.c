@@ -27,6 +27,7 @@
 #include "control/handshake.h"
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
+#include "databases.h"
 #include "disk/disk.h"
 #include "gossip/cluster_command.h"
 #include "gossip/cluster_status.h"
@@ -198,6 +199,8 @@ static void become_ready(struct supervisor *sup)
 	memory_measure(sup); /* the last one may be older than the processes */
 	sup->segments.clock_map->start.ready_mono_ms = clock_mono_ms();
 	escrow_discharge(sup);
+	if (up == all)
+		databases_loaded(sup);
 	node_describe(sup, text, sizeof(text));
 	log_info("ready: %s, pid %d", text, (int)getpid());
 	proctitle_set("bulkheadd: %s", text);

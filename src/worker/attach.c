@@ -167,6 +167,7 @@ void worker_apply_settings(struct worker *w)
 	struct shard *sh = &w->shard;
 	w->shards = (unsigned)s->shards;
 	sh->string_bytes_max = s->proto_max_bulk_len;
+	sh->databases = (unsigned)s->databases;
 	sh->limits = limits_of(s);
 	/* No channel: nothing is to be done. */
 	sh->notify = s->notify_keyspace_events & NOTIFY_CHANNELS ? s->notify_keyspace_events : 0;

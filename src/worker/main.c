@@ -119,8 +119,7 @@ static void start(struct worker *w)
 	crashpage_set_phase(w->crash, CRASH_PHASE_RUNNING);
 
 	struct control_ready ready = { 0 };
-	for (unsigned db = 0; db < BH_DBS; db++)
-		ready.keys += w->page->keys[db];
+	ready.keys = shardpage_sum(w->page, w->page->keys);
 	ready.bytes = w->page->stats.used_memory;
 	ready.mode = w->go.mode;
 	if (control_send(PROCFD_CONTROL, w->generation, CONTROL_READY, &ready, sizeof(ready), NULL,

@@ -64,6 +64,14 @@ void replication_start(struct worker *w)
 		      w->index, w->shard.arena->root->member.node_id);
 	if (s->node_id == 0 || w->replication.replica != NULL)
 		return;
+	for (unsigned db = BH_MEMBER_DBS; db < shardpage_dbs(w->page); db++) {
+		/* The supervisor has no mark of them in a directory that was restored. */
+		if (w->page->keys[db] != 0)
+			fatal(EX_CONFIG,
+			      "shard %u: database %u has keys, and a cluster replicates only %d "
+			      "databases",
+			      w->index, db, BH_MEMBER_DBS);
+	}
 	BH_ASSERT(w->log != NULL);
 	uint64_t backlog = s->peer_backlog_size / w->shards;
 	const struct replica_config config = {

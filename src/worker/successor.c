@@ -86,9 +86,7 @@ static bool is_to_reload(const struct worker *w)
 
 static void start_cold(struct worker *w)
 {
-	uint64_t keys = 0;
-	for (unsigned db = 0; db < BH_DBS; db++)
-		keys += w->page->keys[db];
+	const uint64_t keys = shardpage_sum(w->page, w->page->keys);
 	w->shard.arena = NULL;
 	if (!page_is_usable(w->page)) {
 		start_page(w);

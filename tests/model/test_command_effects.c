@@ -73,10 +73,10 @@ static void change(struct effect *e)
 		e->expire_ms ^= 1;
 		break;
 	case EFFECT_FLUSH:
-		e->db = (uint8_t)((e->db + 1) % BH_DBS);
+		e->db = (uint16_t)((e->db + 1) % BH_MEMBER_DBS);
 		break;
 	case EFFECT_SWAPDB:
-		e->offset = (e->offset + 1) % BH_DBS;
+		e->offset = (e->offset + 1) % BH_MEMBER_DBS;
 		break;
 	default:
 		e->db = e->db ? 0 : 1;
@@ -178,7 +178,7 @@ static void compare_entry(struct entry *e, void *arg)
 	uint32_t len;
 	const uint8_t *name = entry_key(e, &len);
 	key_init(&k, name, len);
-	for (unsigned db = 0; *same && db < BH_DBS; db++) {
+	for (unsigned db = 0; *same && db < BH_MEMBER_DBS; db++) {
 		if (keyspace_find(&m.a.sh, db, &k) != e)
 			continue;
 		const struct entry *other = keyspace_find(&m.b.sh, db, &k);
@@ -194,7 +194,7 @@ static bool shards_agree(void)
 	keyspace_digest(&m.b.sh, KEYSPACE_ALL_DBS, b);
 	if (memcmp(a, b, sizeof(a)) != 0)
 		return false;
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		uint64_t cursor = 0;
 		while (cursor >> 48 < BH_PARTITIONS)
 			cursor = keyspace_scan(&m.a.sh, db, cursor, BH_PARTITIONS - 1,

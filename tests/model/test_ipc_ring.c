@@ -86,7 +86,7 @@ static void make_request(struct sent_request *r, struct request_source *args)
 	r->head.order = rng_u64(&rng);
 	r->head.shards = 1u << LINK_SHARD | below(1u << LINK_SHARDS);
 	r->head.client_id = rng_u64(&rng);
-	r->head.db = (uint8_t)below(BH_DBS);
+	r->head.db = (uint16_t)below(BH_DBS);
 	r->head.resp = (uint8_t)(2 + below(2));
 	r->head.argc = below(ARGS_MAX + 1);
 	r->head.body_unit = below(4) == 0 ? 900 : 0;

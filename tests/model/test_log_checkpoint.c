@@ -321,7 +321,7 @@ static bool shards_agree(void)
 	struct comparison c = { .is_same = true };
 	keyspace_digest(&m.a.sh, KEYSPACE_ALL_DBS, a);
 	keyspace_digest(&m.b.sh, KEYSPACE_ALL_DBS, b);
-	for (; c.db < BH_DBS; c.db++) {
+	for (; c.db < BH_MEMBER_DBS; c.db++) {
 		uint64_t cursor = 0;
 		while (cursor >> DICT_CURSOR_BITS < BH_PARTITIONS)
 			cursor = keyspace_scan(&m.a.sh, c.db, cursor, BH_PARTITIONS - 1,

@@ -137,7 +137,7 @@ static uint64_t visit_keys(const struct shard *sh, unsigned db, unsigned partiti
 
 static void visit_visible(void (*fn)(struct visit *v))
 {
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		for (unsigned p = 0; keyspace_count(&m.h.sh, db) > 0 && p < BH_PARTITIONS; p++)
 			(void)visit_keys(&m.h.sh, db, p, fn);
 	}
@@ -361,7 +361,7 @@ static void check_recovery(bool uses_checkpoint)
 	replay(&other.sh, cut);
 	ck_assert_uint_eq(replicated_membership(&other.sh), MEMBERSHIP_ALL);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		for (unsigned db = 0; db < ALL_DBS; db++) {
+		for (unsigned db = 0; db < ALL_DBS; db = next_member_db(db)) {
 			if (visit_keys(&m.h.sh, db, p, sum_key) !=
 			    visit_keys(&other.sh, db, p, sum_key))
 				ck_abort_msg(

@@ -70,7 +70,7 @@ void image_restore(const struct image *image, struct segments *s);
 /* What must be equal: the data, and what is committed together with it. */
 struct state {
 	uint8_t content[KEYSPACE_DIGEST_BYTES];
-	uint64_t keys[BH_DBS], expires[BH_DBS];
+	uint64_t keys[BH_MEMBER_DBS], expires[BH_MEMBER_DBS];
 	uint64_t scripts; /* and functions */
 	uint64_t used_bytes, applied, reply_tail, done, hlc;
 };

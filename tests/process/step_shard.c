@@ -41,7 +41,7 @@ uint64_t state_keys(const struct state *s)
 {
 	uint64_t n = 0;
 
-	for (unsigned db = 0; db < BH_DBS; db++)
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++)
 		n += s->keys[db];
 	return n;
 }

@@ -13,7 +13,6 @@ REFUSED = {
     "aof-load-truncated no": "would be dropped",
     "bind-source-addr 127.0.0.1": "would leave from another address",
     "proto-max-bulk-len 9223372036854775807": "needs slab-bytes of at least",
-    "databases 2147483647": "between 1 and 16",
     "replica-serve-stale-data no": "would read stale data",
     "slave-serve-stale-data no": "would read stale data",
     "socket-mark-id 4294967295": "Firewall rules would miss",

@@ -264,10 +264,11 @@ static void find_unordered(void *item, void *arg)
 bool check_has_unordered(struct node *n)
 {
 	bool is_found = false;
-	for (unsigned i = 0; i < sim.tags * BH_DBS; i++) {
-		unsigned p = sim.tag[i / BH_DBS].partition;
-		const struct keyspace *ks = keyspace_at(&node_worker(n, p)->h.sh,
-							hidden_db(i % BH_DBS, HIDDEN_PATCHES), p);
+	for (unsigned i = 0; i < sim.tags * BH_MEMBER_DBS; i++) {
+		unsigned p = sim.tag[i / BH_MEMBER_DBS].partition;
+		const struct keyspace *ks =
+			keyspace_at(&node_worker(n, p)->h.sh,
+				    hidden_db(i % BH_MEMBER_DBS, HIDDEN_PATCHES), p);
 		for (uint64_t cursor = 0; ks != NULL && ks->keys.count > 0;) {
 			cursor = dict_scan(&ks->keys, cursor, find_unordered, &is_found);
 			if (cursor == 0)
@@ -305,7 +306,7 @@ static void list_key(struct entry *e, void *arg)
 void check_each_key(struct worker *w, void (*visit)(struct worker *, unsigned, const struct key *))
 {
 	struct buf names = { 0 };
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		buf_clear(&names);
 		for (uint64_t cursor = 0; keyspace_count(&w->h.sh, db) > 0 &&
 					  cursor >> DICT_CURSOR_BITS < BH_PARTITIONS;)

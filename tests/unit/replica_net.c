@@ -293,7 +293,7 @@ static void compare_key(struct entry *e, void *arg)
 
 static void compare(struct comparison c)
 {
-	for (; c.db < BH_DBS; c.db++) {
+	for (; c.db < BH_MEMBER_DBS; c.db++) {
 		uint64_t cursor = 0;
 		while (keyspace_count(&c.a->sh, c.db) > 0 &&
 		       cursor >> DICT_CURSOR_BITS < BH_PARTITIONS)

@@ -204,6 +204,33 @@ START_TEST(test_effect_refuses_truncation)
 }
 END_TEST
 
+/* Released files have one byte: 16 visible databases, 224 hidden ones, and 255 for all. */
+START_TEST(test_effect_database_bytes)
+{
+	static const struct {
+		unsigned db, first, more;
+	} cases[] = { { 15, 15, 0 },  { BH_DBS, 16, 0 }, { ALL_DBS - 1, 239, 0 },
+		      { 16, 253, 2 }, { 255, 253, 2 },   { BH_DBS - 1, 253, 2 } };
+	struct effect e = sample(EFFECT_STRING_SET), back;
+	struct buf out = { 0 };
+	e.db = 0;
+	effect_encode(&e, &out);
+	const size_t len = out.len;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		buf_clear(&out);
+		e.db = (uint16_t)cases[i].db;
+		effect_encode(&e, &out);
+		ck_assert_uint_eq((uint8_t)out.data[1], cases[i].first);
+		ck_assert_uint_eq(effect_decode(out.data, out.len, &back), len + cases[i].more);
+		ck_assert_uint_eq(back.db, cases[i].db);
+	}
+	out.data[2] = 15; /* a second spelling of a low database */
+	out.data[3] = 0;
+	ck_assert_uint_eq(effect_decode(out.data, out.len, &back), 0);
+	buf_free(&out);
+}
+END_TEST
+
 START_TEST(test_effect_refuses_what_no_mutator_emits)
 {
 	struct effect e = sample(EFFECT_STRING_SET);
@@ -479,6 +506,7 @@ int main(void)
 		TEST(test_effect_is_small),
 		TEST(test_effect_refuses_truncation),
 		TEST(test_effect_refuses_what_no_mutator_emits),
+		TEST(test_effect_database_bytes),
 		TEST(test_effect_refuses_long_varints),
 		TEST_SLOW(test_effect_decode_of_damaged_bytes),
 		TEST(test_effect_apply_every_kind),

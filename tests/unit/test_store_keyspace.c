@@ -203,11 +203,11 @@ START_TEST(test_verify_fields)
 	} while (0)
 	DAMAGE(store.sh.page->keys[0], 499, "counters");
 	DAMAGE(store.sh.page->expires[0], 0, "counters");
-	DAMAGE(root->db_of[1], 0, "share a row");
-	DAMAGE(root->db_of[1], 200, "share a row");
+	DAMAGE(root->first.row_of[1], 0, "share a row");
+	DAMAGE(root->first.row_of[1], 200, "share a row");
 	DAMAGE(root->graveyard_len, 1, "graveyard");
 	DAMAGE(root->graveyard, ks, "two owners");
-	DAMAGE(root->space[0][k.partition], 0x123450, "no block");
+	DAMAGE(root->first.space[0][k.partition], 0x123450, "no block");
 	DAMAGE(store.sh.arena->root, 8, "no block");
 	DAMAGE(ks->keys.table, 48, "no block");
 	DAMAGE(ks->keys.level, 60, "level");

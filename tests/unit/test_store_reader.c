@@ -224,7 +224,7 @@ START_TEST(test_garbage)
 	TEST_UNPOISON(store.sh.arena, atomic_load(&store.sh.arena->brk));
 	root = store.sh.arena->root;
 	struct key k = key_of("{tag}");
-	struct keyspace *ks = root->space[0][k.partition];
+	struct keyspace *ks = root->first.space[0][k.partition];
 	for (unsigned i = 0; i < ROUNDS; i++) {
 		snprintf(name, sizeof(name), "{tag}%u", (unsigned)rng_below(&rng, 3000));
 		struct key victim = key_of(name);

@@ -25,8 +25,8 @@ struct transaction_head {
 
 struct transaction_entry {
 	uint16_t command; /* row */
-	uint8_t db;
-	uint8_t shard; /* that runs it, or TRANSACTION_BY_KEYS: that of its keys */
+	uint16_t db;
+	uint32_t shard; /* that runs it, or TRANSACTION_BY_KEYS: that of its keys */
 	uint32_t argc;
 };
 

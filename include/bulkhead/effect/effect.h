@@ -2,7 +2,8 @@
  * peer.
  *
  *   0   kind (6 bits) | local (1) | all partitions (1)
- *   1   database, or 255 for all; or 254, and a byte with that of a staged one
+ *   1   database: 0 to 15, or from 16 a hidden one; 255 for all; 254 and such a byte for a staged
+ *       one; 253 and two bytes, little endian, for a visible one from 16 on
  *       partition            1   unless all partitions
  *       stamp                8   little endian
  *       length, key              unless the effect is about whole databases

@@ -74,13 +74,13 @@ struct fence_message {
 	uint64_t now_ms; /* what the home takes for now */
 	uint32_t argc;
 	uint16_t command;
-	uint8_t db;
+	uint16_t db;
 	uint8_t resp;
 	uint8_t no_touch, keeps_expired;
 	uint8_t is_home; /* may name keys of others, which it reads; what is to be changed there, it
 			  * tells */
 	uint8_t in_script;
-	uint8_t pad[4];
+	uint8_t pad[3];
 };
 _Static_assert(sizeof(struct fence_message) == 24, "the lengths are aligned");
 

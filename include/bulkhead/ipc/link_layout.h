@@ -64,13 +64,13 @@ struct request_head {
 	uint64_t shards;
 	uint64_t client_id;
 	uint32_t argc;
-	uint8_t db;
-	uint8_t resp;       /* 2 or 3; of no meaning in a SAMPLE */
+	uint16_t db;
 	uint16_t flags;     /* enum request_flag */
 	uint32_t body_unit; /* slab unit of the body, 0: the body follows this head */
 	uint32_t body_bytes;
 	uint32_t home; /* with REQUEST_FENCED */
-	uint32_t pad;
+	uint8_t resp;  /* 2 or 3; of no meaning in a SAMPLE */
+	uint8_t pad[3];
 };
 _Static_assert(sizeof(struct request_head) == 64, "one cache line");
 

@@ -107,8 +107,8 @@ struct shard_stats {
 	uint64_t scripts, libraries, functions;
 	uint64_t log_waits; /* times that a transaction waited for room in the log buffer */
 	int64_t last_start_pause_us; /* death of the predecessor to first request served */
-	uint64_t avg_ttl_ms[BH_DBS]; /* estimated by the expiry cycle; 0: unknown */
-	uint64_t expired_stale_ppm;  /* likewise: share of the keys with a TTL that await removal */
+	/* Estimated by the expiry cycle: share of the keys with a TTL that await removal. */
+	uint64_t expired_stale_ppm;
 	uint64_t used_memory_startup, watched_keys, evicted_scripts;
 	/* Time over maxmemory, sampled by the timer: in total, and in the current period. */
 	uint64_t over_maxmemory_total_ms, over_maxmemory_ms;
@@ -365,9 +365,7 @@ struct shardpage {
 	uint64_t changes;   /* grows with every change of the data, even if it is rolled back */
 	struct sleep_word sleep;
 	struct link_position link[BH_PROXIES_MAX][BH_RING_GENERATIONS];
-	_Alignas(64) uint64_t keys[BH_DBS]; /* [tx] */
-	uint64_t expires[BH_DBS];           /* [tx] */
-	uint64_t subexpires[BH_DBS];        /* [tx] hashes with fields that expire */
+	_Alignas(64) uint64_t more_dbs; /* [tx] see shardpage_dbs() */
 	struct fence_words fence;
 	struct link_backlog backlog[BH_PROXIES_MAX][BH_RING_GENERATIONS];
 	/* [tx] names with subscribers, by enum channel_kind, of which this shard is the owner;
@@ -392,7 +390,28 @@ struct shardpage {
 	_Alignas(64) struct gate_words gate;
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
+	/* By database. Last, because most of these pages are never touched. */
+	_Alignas(64) uint64_t keys[BH_DBS]; /* [tx] */
+	uint64_t expires[BH_DBS];           /* [tx] */
+	uint64_t subexpires[BH_DBS];        /* [tx] hashes with fields that expire */
+	uint64_t avg_ttl_ms[BH_DBS];        /* estimated by the expiry cycle; 0: unknown */
 };
+
+/* The databases from this number on have never been used, so loops over databases end here. */
+static inline unsigned shardpage_dbs(const struct shardpage *page)
+{
+	const uint64_t more = __atomic_load_n(&page->more_dbs, __ATOMIC_RELAXED);
+	return more < BH_DBS - BH_MEMBER_DBS ? BH_MEMBER_DBS + (unsigned)more : BH_DBS;
+}
+
+/* Returns the sum of page->keys or of another of the page's counters by database. */
+static inline uint64_t shardpage_sum(const struct shardpage *page, const uint64_t counts[BH_DBS])
+{
+	uint64_t sum = 0;
+	for (unsigned db = 0, end = shardpage_dbs(page); db < end; db++)
+		sum += counts[db];
+	return sum;
+}
 
 /* Returns true if a round is staged. It may be visible on other shards already. */
 static inline bool shardpage_is_in_round(const struct shardpage *page)

@@ -33,8 +33,8 @@ enum effect_field {
 
 enum effect_scope { EFFECT_GLOBAL, EFFECT_LOCAL };
 enum remove_reason { REMOVE_DELETED, REMOVE_EXPIRED, REMOVE_EVICTED, REMOVE_OVERWRITTEN };
-enum { EFFECT_ALL_DBS = 255, EFFECT_ALL_PARTITIONS = 256 };
-enum { EFFECT_STAGED = 254 }; /* in the encoding only: the database is a staged one */
+/* The first lies above the visible and the hidden databases (store/replicated.h). */
+enum { EFFECT_ALL_DBS = 8191, EFFECT_ALL_PARTITIONS = 256 };
 
 /* The fields that effects of the kind carry (enum effect_field), and who gets them at most. */
 unsigned effect_fields(enum effect_kind kind);

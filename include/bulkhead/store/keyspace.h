@@ -56,10 +56,19 @@ struct replicated_partition {
 /* Most partitions that a shard copies to peers at once. */
 enum { PARTITION_COPIES_MAX = 8 };
 
+/* The tables of consecutive rows, and the rows of the databases with the same numbers. They differ
+ * after SWAPDB. */
+enum { DB_GROUP = BH_MEMBER_DBS };
+struct db_group {
+	struct keyspace *space[DB_GROUP][BH_PARTITIONS]; /* NULL: never used, or flushed */
+	uint16_t row_of[DB_GROUP];
+};
+
 /* Everything here is [tx]. */
 struct keyspace_root {
-	struct keyspace *space[BH_DBS][BH_PARTITIONS]; /* NULL: never used, or flushed */
-	uint8_t db_of[BH_DBS];          /* SWAPDB: database number → row of space */
+	struct db_group first;
+	/* By number / DB_GROUP, from 1. NULL: never written to or swapped. */
+	struct db_group *more[BH_DBS / DB_GROUP];
 	struct keyspace *graveyard;     /* detached by FLUSH…, freed in bounded steps */
 	uint64_t graveyard_len;         /* keys in it */
 	struct value_head *dead_values; /* big values of removed keys, freed in bounded steps */
@@ -71,6 +80,19 @@ struct keyspace_root {
 	struct replicated_partition replicated[BH_PARTITIONS];
 	uint64_t followed[PARTITION_COPIES_MAX]; /* shardpage.followed, for each of those copies */
 };
+
+/* Returns the group of a row or of a database, or NULL. */
+static inline struct db_group *keyspace_group(const struct keyspace_root *root, unsigned number)
+{
+	return __builtin_expect(number < DB_GROUP, 1) ? (struct db_group *)(uintptr_t)&root->first
+						      : root->more[number / DB_GROUP];
+}
+
+static inline unsigned keyspace_row_number(const struct keyspace_root *root, unsigned db)
+{
+	const struct db_group *group = keyspace_group(root, db);
+	return group != NULL ? group->row_of[db % DB_GROUP] : db;
+}
 
 extern const struct dict_type entry_dict_type;
 
@@ -117,7 +139,7 @@ typedef void (*keyspace_others_fn)(const struct shard *sh,
  * not a crash. Not in a transaction. Slow; warm `verify`, DEBUG, tests. */
 bool keyspace_verify(const struct shard *sh, keyspace_others_fn others, const char **ret_why);
 
-enum { KEYSPACE_DIGEST_BYTES = 20, KEYSPACE_ALL_DBS = 255 };
+enum { KEYSPACE_DIGEST_BYTES = 20, KEYSPACE_ALL_DBS = UINT16_MAX };
 /* Digest of a value with its type and expiry (DEBUG DIGEST-VALUE). Encodings and history do not
  * show. */
 void keyspace_digest_entry(const struct entry *e, uint8_t out[KEYSPACE_DIGEST_BYTES]);

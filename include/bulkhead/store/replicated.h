@@ -3,7 +3,7 @@
  *
  * Metadata lives in hidden databases, numbered from BH_DBS on, as ordinary values written by the
  * ordinary mutators. So undo, the WAL, checkpoints, resharding, lazy freeing and memory accounting
- * cover it with no code of their own. Each visible database has one for each enum hidden_table.
+ * cover it with no code of their own. Each of a member's databases has one for each hidden_table.
  * Hidden keys are never counted, expired, evicted or announced, a flush takes them along, and their
  * partition is whatever `struct key` says, so that a name may be derived from a visible key's.
  *
@@ -28,15 +28,47 @@ enum hidden_table {
 	HIDDEN_PATCHES, /* stamps of recently patched ranges of strings */
 	HIDDEN__COUNT
 };
-enum { HIDDEN_DBS = BH_DBS * HIDDEN__COUNT, ALL_DBS = BH_DBS + HIDDEN_DBS };
-enum { STAGED_DB = 256, STAGED_DBS_END = STAGED_DB + ALL_DBS };
-enum { HIDDEN_SLOTS = STAGED_DBS_END - BH_DBS }; /* of replicated_partition.hidden */
-_Static_assert((int)ALL_DBS <= (int)EFFECT_STAGED, "an effect has one byte for its database");
+enum { HIDDEN_DBS = BH_MEMBER_DBS * HIDDEN__COUNT, ALL_DBS = BH_DBS + HIDDEN_DBS };
+enum { STAGED_DB = 8192, STAGED_DBS_END = STAGED_DB + ALL_DBS };
+enum { HIDDEN_SLOTS = 2 * HIDDEN_DBS + BH_MEMBER_DBS }; /* of replicated_partition.hidden */
+_Static_assert((int)ALL_DBS <= (int)EFFECT_ALL_DBS && (int)EFFECT_ALL_DBS < (int)STAGED_DB,
+	       "in order");
 
 /* `db` is a visible database, or the staged counterpart of one. */
 static inline unsigned hidden_db(unsigned db, unsigned table)
 {
 	return (db & STAGED_DB) + BH_DBS + db % STAGED_DB * HIDDEN__COUNT + table;
+}
+
+/* Returns the index of a hidden or staged database in replicated_partition.hidden. */
+static inline unsigned hidden_slot(unsigned db)
+{
+	const unsigned own = db % STAGED_DB;
+	if (own < BH_DBS)
+		return 2 * HIDDEN_DBS + own;
+	return (db < STAGED_DB ? 0 : HIDDEN_DBS) + own - BH_DBS;
+}
+
+/* Returns false for the visible databases that only a standalone node has. */
+static inline bool db_is_replicated(unsigned db)
+{
+	return db < BH_MEMBER_DBS || db >= BH_DBS;
+}
+
+/* Returns the next database of a member: visible, hidden, staged, and STAGED_DBS_END at the end. */
+static inline unsigned next_member_db(unsigned db)
+{
+	if (db % STAGED_DB == BH_MEMBER_DBS - 1)
+		return (db & STAGED_DB) + BH_DBS;
+	return db + 1 == ALL_DBS ? STAGED_DB : db + 1;
+}
+
+/* The same, but with all visible databases that the shard has used. */
+static inline unsigned next_db(const struct shard *sh, unsigned db)
+{
+	if (db >= BH_DBS)
+		return next_member_db(db);
+	return db + 1 < shardpage_dbs(sh->page) ? db + 1 : BH_DBS;
 }
 
 /* Undoes hidden_db(), and leaves the databases that it takes as they are. */

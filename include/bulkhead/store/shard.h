@@ -111,7 +111,8 @@ struct evict_candidate {
 	const struct entry *entry;
 	uint64_t hash;
 	uint64_t score; /* the higher, the sooner it goes */
-	uint8_t db, partition;
+	uint16_t db;
+	uint8_t partition;
 };
 enum { SHARD_EVICT_POOL = 16 };
 
@@ -224,6 +225,7 @@ struct shard {
 	uint64_t arena_tx_header; /* tx id that touched the arena header's hot words */
 	uint16_t actor;           /* 12-bit origin of stamps */
 	/* policy, from the settings */
+	unsigned databases; /* 0: the default; see shard_databases() */
 	enum evict_policy policy;
 	unsigned maxmemory_samples, lfu_log_factor, lfu_decay_minutes;
 	struct encoding_limits limits;
@@ -276,6 +278,12 @@ static inline uint64_t shard_reclaim_ms(const struct shard *sh)
 {
 	uint64_t expired = shard_expiry_ms(sh), limit = sh->recording.reclaim_ms;
 	return limit != 0 && limit < expired && !sh->fence.has_primary ? limit : expired;
+}
+
+/* How many databases a command may name. */
+static inline int shard_databases(const struct shard *sh)
+{
+	return sh->databases != 0 ? (int)sh->databases : BH_MEMBER_DBS;
 }
 
 static inline bool shard_is_fenced(const struct shard *sh, unsigned partition)

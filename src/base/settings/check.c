@@ -126,6 +126,7 @@ static const struct check {
 	{ SETTING_ID_appendonly, -1, has_log_for_archive },
 	{ SETTING_ID_appendonly, -1, settings_check_replication_wal },
 	{ SETTING_ID_replicaof, SETTING_ID_node_id, settings_check_replicaof },
+	{ SETTING_ID_databases, -1, settings_check_member_databases },
 	{ SETTING_ID_peers, -1, settings_check_peers },
 	{ SETTING_ID_peer_announce_address, -1, settings_check_peer_announce_address },
 	{ SETTING_ID_peer_port, -1, settings_check_peer_port },

@@ -86,6 +86,15 @@ bool settings_check_node_id(const struct settings *s, char *reason)
 			       (int)settings_rows[SETTING_ID_node_id].max - 1, host_name);
 }
 
+bool settings_check_member_databases(const struct settings *s, char *reason)
+{
+	return s->node_id == 0 || s->databases <= SETTINGS_MEMBER_DATABASES ||
+	       settings_refuse(reason,
+			       "a cluster member has at most %d databases, because no others are "
+			       "replicated",
+			       SETTINGS_MEMBER_DATABASES);
+}
+
 bool settings_check_peers(const struct settings *s, char *reason)
 {
 	struct peer_address peers[PEERS_MAX];

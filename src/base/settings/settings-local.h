@@ -25,7 +25,8 @@ enum settings_kind {
 };
 
 #define SETTINGS_HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
-#define SETTINGS_NUMBER_MAX 24 /* bytes of a number as text, terminator included */
+#define SETTINGS_MEMBER_DATABASES 16 /* BH_MEMBER_DBS */
+#define SETTINGS_NUMBER_MAX 24       /* bytes of a number as text, terminator included */
 
 /* One row of settings.def; the columns are explained there. */
 struct settings_row {
@@ -229,6 +230,7 @@ int settings_node_id_of_host(const char *host_name);
 /* replication.c: for settings_check(). */
 bool settings_check_node_id(const struct settings *s, char *reason);
 bool settings_check_replicaof(const struct settings *s, char *reason);
+bool settings_check_member_databases(const struct settings *s, char *reason);
 bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_announce_address(const struct settings *s, char *reason);
 bool settings_check_peer_port(const struct settings *s, char *reason);

@@ -166,7 +166,7 @@ bool exec_db(struct exec *x, uint32_t i, unsigned *ret)
 	int db;
 	if (!exec_int(x, i, NULL, &db))
 		return false;
-	if (db < 0 || db >= BH_DBS) {
+	if (db < 0 || db >= shard_databases(x->sh)) {
 		exec_error(x, "ERR DB index is out of range");
 		return false;
 	}

@@ -58,7 +58,7 @@ void run_swapdb(struct exec *x)
 	if (!exec_int(x, 1, "ERR invalid first DB index", &a) ||
 	    !exec_int(x, 2, "ERR invalid second DB index", &b))
 		return;
-	if (a < 0 || a >= BH_DBS || b < 0 || b >= BH_DBS) {
+	if (a < 0 || a >= shard_databases(x->sh) || b < 0 || b >= shard_databases(x->sh)) {
 		exec_error(x, "ERR DB index is out of range");
 		return;
 	}

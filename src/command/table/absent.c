@@ -7,15 +7,15 @@
 #include "bulkhead/command/table.h"
 
 static const char names[] =
-	"arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget "
-	"armset arnext arop arring arscan arseek arset client|capa client|import-source "
+	"arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
+	"armget armset arnext arop arring arscan arseek arset client|import-source "
 	"cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations "
 	"cluster|migrateslots cluster|migration cluster|slot-stats cluster|syncslots clusterscan "
-	"commandlog commandlog|get commandlog|help commandlog|len commandlog|reset delifeq hotkeys "
-	"hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop increx script|show "
-	"sentinel sflush trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks "
-	"vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack "
-	"@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk ";
+	"commandlog commandlog|get commandlog|help commandlog|len commandlog|reset hotkeys "
+	"hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop script|show sentinel "
+	"sflush trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember "
+	"vrange vrem vsetattr vsim @array @bloom @cms @cuckoo @json @search @tdigest @timeseries "
+	"@topk ";
 
 /* Any command that begins with one of these. */
 static const char module_prefixes[] = "bf. cf. cms. ft. json. tdigest. topk. ts. ";

@@ -21,7 +21,7 @@ enum { STEP_WORK = 8 };
 enum { STEP_WORK = 1024 };
 #endif
 /* Of each database, the visible table and the hidden ones that go by the key's own name. */
-enum { TABLES_PER_DB = 1 + HIDDEN_DERIVED, TABLES = BH_DBS * TABLES_PER_DB };
+enum { TABLES_PER_DB = 1 + HIDDEN_DERIVED, TABLES = BH_MEMBER_DBS * TABLES_PER_DB };
 
 /* ---- the walk ---- */
 
@@ -183,7 +183,7 @@ static enum audit_result serve_get(struct replica *r, const struct audit *a, str
 	struct key k;
 	size_t start = out->len;
 	unsigned db = wire_u8(in);
-	if (!key_decode(in, a->partition, &k) || db >= BH_DBS)
+	if (!key_decode(in, a->partition, &k) || db >= BH_MEMBER_DBS)
 		return AUDIT_FAILED;
 	if (buckets_have(&a->dirty, audit_bucket_of(a, db, &k)))
 		return AUDIT_WRITTEN;
@@ -199,7 +199,7 @@ static enum audit_result serve_put(struct replica *r, const struct audit *a, str
 	struct replacement with = { .db = wire_u8(in), .seen = &seen };
 	with.digest = wire_u64(in);
 	if (!wire_vector(in, &seen) || !key_decode(in, a->partition, &with.key) ||
-	    with.db >= BH_DBS)
+	    with.db >= BH_MEMBER_DBS)
 		return AUDIT_FAILED;
 	if (buckets_have(&a->dirty, audit_bucket_of(a, with.db, &with.key)))
 		return AUDIT_WRITTEN;

@@ -191,7 +191,7 @@ static enum refusal walk(struct replica *r, void *arg)
 	struct rebase *b = arg;
 	const struct sides sides = { &b->base, replicated_vector(r->sh, b->partition) };
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
-	for (uint64_t work = 0; b->db < BH_DBS && work < r->config.piece_bytes;) {
+	for (uint64_t work = 0; b->db < BH_MEMBER_DBS && work < r->config.piece_bytes;) {
 		if (b->large.len > 0) {
 			work += merge_piece(r, b, &sides);
 		} else if (b->cursor != UINT64_MAX) {
@@ -201,7 +201,7 @@ static enum refusal walk(struct replica *r, void *arg)
 			b->cursor = 0;
 		}
 	}
-	b->is_walking = b->db < BH_DBS;
+	b->is_walking = b->db < BH_MEMBER_DBS;
 	if (!b->is_walking)
 		vector_copy(&b->base, &b->reached);
 	return REFUSAL_NONE;

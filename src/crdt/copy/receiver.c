@@ -32,7 +32,7 @@ struct receiver {
 
 static void flush_staged(struct shard *sh, unsigned partition, unsigned flushed)
 {
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		if (flushed == db || flushed == EFFECT_ALL_DBS)
 			mut_flush_partition(sh, STAGED_DB + db, partition);
 	}
@@ -93,8 +93,9 @@ static bool stage_effect(struct shard *sh, unsigned partition, struct effect *e)
 		flush_staged(sh, partition, e->kind == EFFECT_FLUSH ? e->db : EFFECT_ALL_DBS);
 		return true;
 	}
-	if (e->partition != partition || e->db >= STAGED_DB || e->kind == EFFECT_VECTOR_ADD ||
-	    e->kind == EFFECT_KEY_MOVE || e->kind == EFFECT_PARTITION_ADOPT)
+	if (e->partition != partition || e->db >= STAGED_DB || !db_is_replicated(e->db) ||
+	    e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_KEY_MOVE ||
+	    e->kind == EFFECT_PARTITION_ADOPT)
 		return false;
 	e->db += STAGED_DB;
 	if (e->kind == EFFECT_STRING_PATCH && e->scope == EFFECT_LOCAL)

@@ -112,7 +112,7 @@ void accesses_copy(struct replica *r, struct wire *in, struct buf *out)
 	if (!wire_require(in, replica_owns(r, c.at.partition)))
 		return;
 	for (unsigned n = 0;
-	     n < COPY_BUCKETS_MAX && c.at.db < BH_DBS && accesses.len < MESSAGE_BYTES; n++) {
+	     n < COPY_BUCKETS_MAX && c.at.db < BH_MEMBER_DBS && accesses.len < MESSAGE_BYTES; n++) {
 		const struct keyspace *ks = keyspace_at(r->sh, c.at.db, c.at.partition);
 		c.at.cursor = ks != NULL ? dict_scan(&ks->keys, c.at.cursor, copy_entry, &c) : 0;
 		c.at.db += c.at.cursor == 0;

@@ -206,9 +206,9 @@ static void apply_flush(struct merge *m, unsigned flushed)
 {
 	size_t events = notify_mark(m->r->sh);
 	unsigned mark = replica_mark(m->r);
-	for (unsigned i = 0; i < BH_DBS; i++) {
+	for (unsigned i = 0; i < BH_MEMBER_DBS; i++) {
 		unsigned db = m->staged != NULL ? STAGED_DB + i : i;
-		if (flushed != i && flushed != EFFECT_ALL_DBS)
+		if (flushed != i && flushed != OP_ALL_DBS)
 			continue;
 		if (!replica_can_copy(m->r) || !size_is_large_db(m->r, db, m->partition) ||
 		    !flush_tables(m, db))
@@ -254,7 +254,7 @@ static bool apply_op(struct merge *m, struct op *op)
 	struct replica *r = m->r;
 	struct wire *in = &op->payload;
 	unsigned head = wire_u8(in), removal = wire_u8(in);
-	unsigned db = head >> OP_DB_SHIFT, target = head & (BH_DBS - 1);
+	unsigned db = head >> OP_DB_SHIFT, target = head & (BH_MEMBER_DBS - 1);
 	struct key k;
 	r->sh->tx.fixed_stamp = op->dot = wire_u64(in);
 	if (!span_covers(op->origin, op->dot) || vector_covers(&m->ours, op->dot))
@@ -379,7 +379,7 @@ static enum refusal apply_state(struct replica *r, void *arg)
 	if (!merge_add_vector(r, m->partition, m->theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		struct slice keys = wire_section(&m->in);
 		if (m->in.is_bad || !merge_db(m, db, wire_of(keys)))
 			return REFUSAL_MALFORMED;
@@ -430,7 +430,7 @@ enum refusal replica_dump_state(struct replica *r, unsigned partition, struct bu
 	size_t start = out->len;
 	wire_put_u8(out, partition);
 	wire_put_vector(out, replicated_vector(r->sh, partition));
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		struct buf *names = replica_buffer(r);
 		size_t begin = wire_begin_section(out);
 		key_list(r->sh, db, partition, names);

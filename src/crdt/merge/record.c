@@ -44,7 +44,8 @@ static void record_flush(struct replica *r, unsigned flushed, unsigned partition
 		const struct key k = { .partition = (uint8_t)p };
 		const struct object o = key_object(r, 0, &k, TYPE_STRING);
 		audit_cancel(r, p);
-		wire_put_u8(op_begin(&o, OP_FLUSH, 0), flushed);
+		wire_put_u8(op_begin(&o, OP_FLUSH, 0),
+			    flushed == EFFECT_ALL_DBS ? OP_ALL_DBS : flushed);
 		object_op_end(&o);
 	}
 }
@@ -259,7 +260,7 @@ static size_t count_idle_flushes(const struct replica *r, const struct tagged *o
 	if (replicated_vector(r->sh, ops->tag)->count > 0)
 		return 0;
 	for (; n < count && ops[n].tag == ops->tag; n++) {
-		if ((ops[n].bytes.ptr[0] & (BH_DBS - 1)) != OP_FLUSH)
+		if ((ops[n].bytes.ptr[0] & (BH_MEMBER_DBS - 1)) != OP_FLUSH)
 			return 0;
 	}
 	return n;

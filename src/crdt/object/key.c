@@ -66,7 +66,7 @@ void object_drop(const struct object *o, unsigned db, const struct key *k)
 {
 	struct entry *e = keyspace_find(o->sh, db, k);
 	if (e != NULL)
-		mut_key_remove(o->sh, db, k, e, db < BH_DBS ? o->reason : REMOVE_DELETED);
+		mut_key_remove(o->sh, db, k, e, db < BH_MEMBER_DBS ? o->reason : REMOVE_DELETED);
 }
 
 struct object key_object(struct replica *r, unsigned db, const struct key *k, unsigned type)
@@ -97,7 +97,7 @@ unsigned key_hidden_tables(const struct shard *sh, unsigned db, unsigned partiti
 	struct keyspace *const *hidden = sh->arena->root->replicated[partition].hidden;
 	unsigned tables = 0;
 	for (unsigned table = 0; hidden != NULL && table < HIDDEN_DERIVED; table++) {
-		const struct keyspace *ks = hidden[hidden_db(db, table) - BH_DBS];
+		const struct keyspace *ks = hidden[hidden_slot(hidden_db(db, table))];
 		if (ks != NULL && ks->keys.count > 0)
 			tables |= 1u << table;
 	}

@@ -17,7 +17,8 @@ struct prior;
 
 enum op_target { OP_REMOVES_ONLY = 14, OP_FLUSH = 15 };
 enum { OP_DB_SHIFT = 4, OP_REASON_SHIFT = 6, ALL_TYPES = (1 << TYPE__COUNT) - 1 };
-_Static_assert(BH_DBS == 1 << OP_DB_SHIFT && (int)TYPE__COUNT <= (int)OP_REASON_SHIFT,
+enum { OP_ALL_DBS = 255 }; /* in the byte that names the database of an OP_FLUSH */
+_Static_assert(BH_MEMBER_DBS == 1 << OP_DB_SHIFT && (int)TYPE__COUNT <= (int)OP_REASON_SHIFT,
 	       "they share bytes");
 
 /* Like object_op_begin(), for an operation that first removes the key's other objects. */

@@ -52,7 +52,7 @@ static void list_keys(struct slice ops, struct buf *names)
 		struct wire op = wire_of(wire_bytes(&in));
 		unsigned head = wire_u8(&op);
 		(void)wire_take(&op, 1 + sizeof(uint64_t));
-		if ((head & (BH_DBS - 1)) == OP_FLUSH)
+		if ((head & (BH_MEMBER_DBS - 1)) == OP_FLUSH)
 			continue;
 		wire_put_u8(names, head >> OP_DB_SHIFT);
 		wire_put_bytes(names, wire_bytes(&op));

@@ -43,7 +43,7 @@ static void weigh_db(struct scale *s, unsigned db, unsigned partition)
 bool size_needs_copy(const struct replica *r, unsigned partition)
 {
 	struct scale s = { .sh = r->sh, .limit = STATE_PIECES * r->config.piece_bytes };
-	for (unsigned db = 0; db < BH_DBS; db++)
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++)
 		weigh_db(&s, db, partition);
 	return s.bytes > s.limit;
 }

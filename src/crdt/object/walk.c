@@ -12,12 +12,12 @@ static void list_entry(void *item, void *arg)
 bool walk_next(const struct replica *r, struct walk *walk, unsigned hidden, struct bucket *b)
 {
 	buf_clear(b->names);
-	for (; walk->table < (r->end - r->first) * BH_DBS; walk->table++, walk->cursor = 0) {
-		b->db = walk->table % BH_DBS;
-		b->partition = r->first + walk->table / BH_DBS;
+	for (; walk->table < (r->end - r->first) * BH_MEMBER_DBS; walk->table++, walk->cursor = 0) {
+		b->db = walk->table % BH_MEMBER_DBS;
+		b->partition = r->first + walk->table / BH_MEMBER_DBS;
 		if (hidden != WALK_VISIBLE &&
 		    !r->sh->arena->root->replicated[b->partition].hidden) {
-			walk->table |= BH_DBS - 1;
+			walk->table |= BH_MEMBER_DBS - 1;
 			continue;
 		}
 		const struct keyspace *ks =

@@ -133,8 +133,7 @@ void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shard
 	int new_dir = log_make_new_dir(dir_fd, shards), err = new_dir < 0 ? new_dir : 0;
 	for (unsigned i = 0; i < shards && err == 0; i++) {
 		load(&copy, sources, n, i, shards);
-		for (unsigned db = 0; db < BH_DBS; db++)
-			keys += keyspace_count(&copy.sh, db);
+		keys += shardpage_sum(copy.sh.page, copy.sh.page->keys);
 		err = write_shard(&copy.sh, shards, new_dir);
 		copy_end(&copy);
 	}

@@ -59,7 +59,7 @@ static void write_key(void *item, void *arg)
 void output_keys(struct output *o, const struct shard *sh, unsigned first, unsigned last)
 {
 	struct visit v = { .output = o, .sh = sh };
-	for (v.db = 0; v.db < BH_DBS; v.db++) {
+	for (v.db = 0; v.db < shardpage_dbs(sh->page); v.db++) {
 		for (unsigned p = first; p <= last; p++) {
 			const struct keyspace *ks = keyspace_at(sh, v.db, p);
 			uint64_t cursor = 0;

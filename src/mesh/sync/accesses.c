@@ -129,7 +129,7 @@ void accesses_on_peer_copy(struct mesh *m, struct peer_link *l, struct wire *in)
 	feed_workers(m, in, true);
 	a->position = next;
 	a->asked_us = 0;
-	if (next.db == BH_DBS)
+	if (next.db == BH_MEMBER_DBS)
 		finish_partition(a);
 }
 

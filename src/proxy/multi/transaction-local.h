@@ -9,7 +9,7 @@
 /* In the queue; the arguments' lengths (u32 each) and bytes follow, padded to 8. */
 struct queued {
 	uint16_t command;
-	uint8_t db;
+	uint16_t db;
 	uint8_t shard; /* the one that runs it, NO_SHARD: that of its keys, or REFUSED */
 	uint32_t argc;
 	uint64_t bytes; /* of all of it */

@@ -181,7 +181,7 @@ static void append(struct transaction *t, const struct command *cmd, unsigned sh
 {
 	static const char zeros[8];
 	struct queued q = { .command = cmd->id,
-			    .db = (uint8_t)t->db,
+			    .db = (uint16_t)t->db,
 			    .shard = (uint8_t)shard,
 			    .argc = argc,
 			    .bytes = bytes };

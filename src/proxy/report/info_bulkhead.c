@@ -17,14 +17,6 @@ static const char *state_name(const struct shard_link *l)
 	return names[l->state];
 }
 
-static uint64_t keys_of(const struct shardpage *page)
-{
-	uint64_t n = 0;
-	for (unsigned db = 0; db < BH_DBS; db++)
-		n += page->keys[db];
-	return n;
-}
-
 static void write_shard(const struct info *i, const struct shard_link *l)
 {
 	const struct shardpage *page = l->page;
@@ -36,8 +28,8 @@ static void write_shard(const struct info *i, const struct shard_link *l)
 		  "used_memory_dataset=%llu,maxmemory=%llu,commands=%llu,starts_warm=%llu,"
 		  "starts_cold=%llu,last_start_pause_us=%lld,rollbacks=%llu,in_flight=%llu",
 		  state_name(l), atomic_load_explicit(&page->generation, memory_order_relaxed),
-		  (unsigned long long)keys_of(page), (unsigned long long)st->used_memory,
-		  (unsigned long long)st->used_memory_dataset,
+		  (unsigned long long)shardpage_sum(page, page->keys),
+		  (unsigned long long)st->used_memory, (unsigned long long)st->used_memory_dataset,
 		  (unsigned long long)st->maxmemory_share,
 		  (unsigned long long)st->commands_processed, (unsigned long long)st->warm_starts,
 		  (unsigned long long)st->cold_starts, (long long)st->last_start_pause_us,

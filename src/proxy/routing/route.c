@@ -253,7 +253,7 @@ static inline struct request_head head_for(const struct client *c, const struct 
 		.command = cmd->id,
 		.token = pending_token(p),
 		.client_id = c->id,
-		.db = (uint8_t)c->db,
+		.db = (uint16_t)c->db,
 		.resp = (uint8_t)c->resp,
 		.flags = request_flags(c) | (needs_rules(c, flags) ? REQUEST_HAS_RULES : 0),
 	};
@@ -410,7 +410,7 @@ bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd
 		    int resp, uint32_t argc, const struct arg *argv)
 {
 	const struct request_head head = { .command = cmd->id,
-					   .db = (uint8_t)db,
+					   .db = (uint16_t)db,
 					   .resp = (uint8_t)resp };
 	return route_head(p, shard, &head, argc, argv);
 }
@@ -783,7 +783,7 @@ static struct pending *send_internal(struct client *c, const struct command *cmd
 	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.blocks, &waits_for)) {
 		p = pending_create(c, cmd, m.parts);
 		struct request_head head = {
-			.command = cmd->id, .token = pending_token(p), .db = (uint8_t)db, .resp = 2
+			.command = cmd->id, .token = pending_token(p), .db = (uint16_t)db, .resp = 2
 		};
 		if (c) {
 			head = head_for(c, cmd, 0, p);

@@ -10,11 +10,18 @@ static inline struct keyspace_root *keyspace_root_of(const struct shard *sh)
 	return sh->arena->root;
 }
 
+extern struct keyspace *const keyspace_empty_row[BH_PARTITIONS];
+
 static inline struct keyspace *const *keyspace_row(const struct shard *sh, unsigned db)
 {
-	struct keyspace_root *root = keyspace_root_of(sh);
-	return root->space[root->db_of[db]];
+	const struct keyspace_root *root = keyspace_root_of(sh);
+	const unsigned row = keyspace_row_number(root, db);
+	const struct db_group *group = keyspace_group(root, row);
+	return group != NULL ? group->space[row % DB_GROUP] : keyspace_empty_row;
 }
+
+/* Returns the row for changes, and allocates its group if needed. In the open transaction. */
+struct keyspace **keyspace_make_row(struct shard *sh, unsigned db);
 
 /* The table of a keyspace that a walk is about. */
 enum keyspace_table { KEYSPACE_KEYS, KEYSPACE_EXPIRES, KEYSPACE_SUBEXPIRES };

@@ -31,23 +31,59 @@ static bool equal_entry(const void *item, const void *key, size_t len)
 
 const struct dict_type entry_dict_type = { .hash = hash_entry, .equal = equal_entry };
 
+struct keyspace *const keyspace_empty_row[BH_PARTITIONS] = { NULL };
+
+static void init_group(struct db_group *group, unsigned first)
+{
+	memset(group, 0, sizeof(*group));
+	for (unsigned i = 0; i < DB_GROUP; i++)
+		group->row_of[i] = (uint16_t)(first + i);
+}
+
+static void clear_counters(struct shard *sh, uint64_t *counters, unsigned count)
+{
+	tx_touch_quiet(sh, counters, count * sizeof(*counters));
+	memset(counters, 0, count * sizeof(*counters));
+}
+
 void keyspace_format(struct shard *sh)
 {
+	const unsigned dbs = shardpage_dbs(sh->page);
 	tx_begin(sh);
 	struct keyspace_root *root = arena_alloc(sh, sizeof(*root));
 	memset(root, 0, sizeof(*root));
-	for (unsigned db = 0; db < BH_DBS; db++)
-		root->db_of[db] = (uint8_t)db;
+	init_group(&root->first, 0);
 	dict_init(&root->scripts.texts);
 	tx_touch(sh, &sh->arena->root, sizeof(sh->arena->root));
 	sh->arena->root = root;
-	tx_touch_quiet(sh, sh->page->keys, sizeof(sh->page->keys));
-	memset(sh->page->keys, 0, sizeof(sh->page->keys));
-	tx_touch_quiet(sh, sh->page->expires, sizeof(sh->page->expires));
-	memset(sh->page->expires, 0, sizeof(sh->page->expires));
-	tx_touch_quiet(sh, sh->page->subexpires, sizeof(sh->page->subexpires));
-	memset(sh->page->subexpires, 0, sizeof(sh->page->subexpires));
+	clear_counters(sh, sh->page->keys, dbs);
+	clear_counters(sh, sh->page->expires, dbs);
+	clear_counters(sh, sh->page->subexpires, dbs);
+	clear_counters(sh, &sh->page->more_dbs, 1);
 	tx_commit(sh);
+}
+
+static void add_group(struct shard *sh, unsigned first)
+{
+	struct db_group **place = &keyspace_root_of(sh)->more[first / DB_GROUP];
+	struct db_group *group = arena_alloc(sh, sizeof(*group));
+	init_group(group, first);
+	tx_touch(sh, place, sizeof(*place));
+	*place = group;
+	if (first < shardpage_dbs(sh->page))
+		return;
+	tx_touch_quiet(sh, &sh->page->more_dbs, sizeof(sh->page->more_dbs));
+	sh->page->more_dbs = first + DB_GROUP - BH_MEMBER_DBS;
+}
+
+struct keyspace **keyspace_make_row(struct shard *sh, unsigned db)
+{
+	const struct keyspace_root *root = keyspace_root_of(sh);
+	if (__builtin_expect(keyspace_group(root, db) == NULL, 0))
+		add_group(sh, db - db % DB_GROUP);
+	/* A swap has made the groups of both its databases. */
+	const unsigned row = keyspace_row_number(root, db);
+	return keyspace_group(root, row)->space[row % DB_GROUP];
 }
 
 struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned partition)
@@ -55,13 +91,12 @@ struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned parti
 	if (__builtin_expect(db < BH_DBS, 1))
 		return keyspace_row(sh, db)[partition];
 	struct keyspace *const *hidden = keyspace_root_of(sh)->replicated[partition].hidden;
-	return hidden != NULL ? hidden[db - BH_DBS] : NULL;
+	return hidden != NULL ? hidden[hidden_slot(db)] : NULL;
 }
 
 struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition)
 {
-	struct keyspace_root *root = keyspace_root_of(sh);
-	return db < BH_DBS ? &root->space[root->db_of[db]][partition]
+	return db < BH_DBS ? &keyspace_make_row(sh, db)[partition]
 			   : replicated_hidden_make(sh, db, partition);
 }
 

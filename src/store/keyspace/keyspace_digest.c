@@ -54,7 +54,7 @@ void keyspace_digest(const struct shard *sh, unsigned db, uint8_t out[KEYSPACE_D
 	bool all = db == KEYSPACE_ALL_DBS;
 	buf_init(&d.text);
 	memset(out, 0, KEYSPACE_DIGEST_BYTES);
-	for (d.db = all ? 0 : db; d.db < (all ? BH_DBS : db + 1); d.db++) {
+	for (d.db = all ? 0 : db; d.db < (all ? shardpage_dbs(sh->page) : db + 1); d.db++) {
 		uint64_t cursor = 0;
 		do {
 			cursor = keyspace_sweep(sh, (unsigned)d.db, KEYSPACE_KEYS, cursor, add_key,

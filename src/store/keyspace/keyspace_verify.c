@@ -377,13 +377,23 @@ static bool check_scripts(struct audit *a)
 	return libraries == s->library_count || fail(a, "the count of libraries is wrong");
 }
 
-static bool is_permutation(const uint8_t db_of[BH_DBS])
+static bool check_groups(struct audit *a, const struct keyspace_root *root)
 {
-	uint32_t seen = 0;
-	for (unsigned db = 0; db < BH_DBS; db++)
-		if (db_of[db] < BH_DBS)
-			seen |= 1u << db_of[db];
-	return seen == (1u << BH_DBS) - 1;
+	const unsigned dbs = shardpage_dbs(a->sh->page);
+	uint64_t seen[BH_DBS / 64] = { 0 };
+	for (unsigned i = 1; i < BH_DBS / DB_GROUP; i++) {
+		if (root->more[i] != NULL && i * DB_GROUP >= dbs)
+			return fail(a, "the page's number of databases is too low");
+		if (root->more[i] != NULL && !claim(a, root->more[i], sizeof(struct db_group)))
+			return false;
+	}
+	for (unsigned db = 0; db < dbs; db++) {
+		const unsigned row = keyspace_row_number(root, db);
+		if (row >= dbs || (seen[row / 64] >> row % 64 & 1))
+			return fail(a, "two databases share a row");
+		seen[row / 64] |= 1ull << row % 64;
+	}
+	return true;
 }
 
 static bool check_all(struct audit *a, keyspace_others_fn others)
@@ -392,10 +402,10 @@ static bool check_all(struct audit *a, keyspace_others_fn others)
 	uint64_t blocks, bytes;
 	if (!arena_verify(a->sh, &blocks, &bytes, &a->why) || !claim(a, root, sizeof(*root)))
 		return false;
-	if (!is_permutation(root->db_of))
-		return fail(a, "two databases share a row");
+	if (!check_groups(a, root))
+		return false;
 	a->is_alive = true;
-	for (unsigned db = 0; db < BH_DBS; db++)
+	for (unsigned db = 0; db < shardpage_dbs(a->sh->page); db++)
 		if (!check_db(a, db))
 			return false;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)

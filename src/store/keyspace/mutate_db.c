@@ -58,7 +58,7 @@ static void flush_hidden(struct shard *sh, unsigned db, unsigned first, unsigned
 		for (unsigned table = 0; root->replicated[p].hidden && table < HIDDEN__COUNT;
 		     table++) {
 			struct keyspace **place =
-				&root->replicated[p].hidden[hidden_db(db, table) - BH_DBS];
+				&root->replicated[p].hidden[hidden_slot(hidden_db(db, table))];
 			if (*place != NULL)
 				detach(sh, root, place);
 		}
@@ -68,14 +68,14 @@ static void flush_hidden(struct shard *sh, unsigned db, unsigned first, unsigned
 static void flush_one(struct shard *sh, unsigned db, unsigned first, unsigned last)
 {
 	struct keyspace_root *root = keyspace_root_of(sh);
-	struct keyspace **row = root->space[root->db_of[db]];
 	struct counts lost = { 0 };
 	static const struct counts nothing;
-	if (root->member.membership != 0)
+	if (root->member.membership != 0 && db < BH_MEMBER_DBS)
 		flush_hidden(sh, db, first, last);
-	sh->page->stats.avg_ttl_ms[db] = 0;
+	sh->page->avg_ttl_ms[db] = 0;
 	if (sh->page->keys[db] == 0)
 		return;
+	struct keyspace **row = keyspace_make_row(sh, db);
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
 	for (unsigned p = first; p <= last; p++) {
 		if (row[p] == NULL)
@@ -96,7 +96,7 @@ static void flush_staged(struct shard *sh, unsigned db, unsigned partition)
 void mut_flush_partitions(struct shard *sh, unsigned db, unsigned first, unsigned last)
 {
 	BH_ASSERT((db < BH_DBS || db == EFFECT_ALL_DBS) && last < BH_PARTITIONS);
-	for (unsigned i = 0; i < BH_DBS; i++)
+	for (unsigned i = 0; i < shardpage_dbs(sh->page); i++)
 		if (db == EFFECT_ALL_DBS || db == i)
 			flush_one(sh, i, first, last);
 	sh->page->stats.lazyfree_pending = keyspace_root_of(sh)->graveyard_len;
@@ -160,7 +160,7 @@ void mut_partition_adopt(struct shard *sh, unsigned partition)
 	struct keyspace_root *root = keyspace_root_of(sh);
 	bool is_seen = false;
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
-	for (unsigned db = 0; db < ALL_DBS; db++) {
+	for (unsigned db = 0; db < ALL_DBS; db = next_member_db(db)) {
 		static const struct counts nothing;
 		struct counts lost = { 0 };
 		const struct keyspace *old = keyspace_at(sh, db, partition);
@@ -185,24 +185,36 @@ void mut_partition_adopt(struct shard *sh, unsigned partition)
 	mut_emit(sh, &effect);
 }
 
+static uint16_t *touch_row_number(struct shard *sh, unsigned db)
+{
+	(void)keyspace_make_row(sh, db);
+	struct db_group *group = keyspace_group(keyspace_root_of(sh), db);
+	tx_touch(sh, group->row_of, sizeof(group->row_of));
+	return &group->row_of[db % DB_GROUP];
+}
+
+static void swap_rows(struct shard *sh, unsigned a, unsigned b)
+{
+	uint16_t *row_a = touch_row_number(sh, a), *row_b = touch_row_number(sh, b);
+	const uint16_t row = *row_a;
+	*row_a = *row_b;
+	*row_b = row;
+}
+
 void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
 {
-	struct keyspace_root *root = keyspace_root_of(sh);
 	struct shardpage *page = sh->page;
 	BH_ASSERT(a < BH_DBS && b < BH_DBS);
 	uint64_t keys = page->keys[a], expires = page->expires[a];
 	uint64_t subexpires = page->subexpires[a];
-	uint8_t row = root->db_of[a];
-	tx_touch(sh, root->db_of, sizeof(root->db_of));
-	root->db_of[a] = root->db_of[b];
-	root->db_of[b] = row;
+	swap_rows(sh, a, b);
 	set_counter(sh, &page->keys[a], page->keys[b]);
 	set_counter(sh, &page->keys[b], keys);
 	set_counter(sh, &page->expires[a], page->expires[b]);
 	set_counter(sh, &page->expires[b], expires);
 	set_counter(sh, &page->subexpires[a], page->subexpires[b]);
 	set_counter(sh, &page->subexpires[b], subexpires);
-	page->stats.avg_ttl_ms[a] = page->stats.avg_ttl_ms[b] = 0;
+	page->avg_ttl_ms[a] = page->avg_ttl_ms[b] = 0;
 	tracking_flushed(sh);
 	sh->page->changes++;
 	if (sh->sink == NULL)
@@ -220,11 +232,9 @@ void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
 
 void mut_swapdb_partitions(struct shard *sh, unsigned a, unsigned b, unsigned first, unsigned last)
 {
-	struct keyspace_root *root = keyspace_root_of(sh);
-	struct keyspace **row_a = root->space[root->db_of[a]],
-			**row_b = root->space[root->db_of[b]];
-	struct counts of_a = { 0 }, of_b = { 0 };
 	BH_ASSERT(a < BH_DBS && b < BH_DBS && last < BH_PARTITIONS);
+	struct keyspace **row_a = keyspace_make_row(sh, a), **row_b = keyspace_make_row(sh, b);
+	struct counts of_a = { 0 }, of_b = { 0 };
 	for (unsigned p = first; p <= last; p++) {
 		struct keyspace *ks = row_a[p];
 		add_counts(&of_a, row_a[p]);

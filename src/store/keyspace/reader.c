@@ -233,16 +233,29 @@ const struct keyspace_root *reader_root(const struct arena_view *view)
 	return reader_may_load(view, root, sizeof(*root)) ? root : NULL;
 }
 
+static const struct db_group *find_group(const struct arena_view *view,
+					 const struct keyspace_root *root, unsigned number)
+{
+	if (__builtin_expect(number < DB_GROUP, 1))
+		return &root->first;
+	const struct db_group *group = LOAD(root->more[number / DB_GROUP]);
+	return reader_may_load(view, group, sizeof(*group)) ? group : NULL;
+}
+
 static enum read_result find_keys(const struct arena_view *view, unsigned db, unsigned partition,
 				  const struct dict **ret)
 {
 	const struct keyspace_root *root = reader_root(view);
 	if (root == NULL || db >= BH_DBS)
 		return READ_ASK;
-	unsigned row = LOAD(root->db_of[db]);
-	if (row >= BH_DBS)
+	const struct db_group *group = find_group(view, root, db);
+	if (group == NULL)
 		return READ_ASK;
-	const struct keyspace *ks = LOAD(root->space[row][partition]);
+	unsigned row = LOAD(group->row_of[db % DB_GROUP]);
+	group = row < BH_DBS ? find_group(view, root, row) : NULL;
+	if (group == NULL)
+		return READ_ASK;
+	const struct keyspace *ks = LOAD(group->space[row % DB_GROUP][partition]);
 	if (ks == NULL)
 		return READ_ABSENT;
 	if (!reader_may_load(view, ks, sizeof(*ks)))

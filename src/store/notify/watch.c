@@ -14,7 +14,7 @@ struct watch {
 	struct watch *next_of_watcher;
 	struct watcher *watcher;
 	struct key key; /* over `bytes` */
-	uint8_t db;
+	uint16_t db;
 	bool existed;     /* when it was first watched; an expired key did not */
 	bool was_expired; /* it was there, but over */
 	uint8_t bytes[];
@@ -278,7 +278,7 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 	const struct entry *e = keyspace_find(sh, db, k);
 	memcpy(w->bytes, k->ptr, k->len);
 	key_init(&w->key, w->bytes, k->len);
-	w->db = (uint8_t)db;
+	w->db = (uint16_t)db;
 	w->was_expired = e && entry_is_expired(e, shard_expiry_ms(sh));
 	w->existed = e && !w->was_expired;
 	w->watcher = watcher;

@@ -114,7 +114,7 @@ static void next_keyspace(struct defrag *d)
 	d->bucket = 0;
 	d->value = (struct defrag_cursor){ 0 };
 	buf_clear(&d->pending);
-	while (++d->db < STAGED_DBS_END) {
+	while ((d->db = next_db(d->sh, d->db)) < STAGED_DBS_END) {
 		if (keyspace_at(d->sh, d->db, d->partition) != NULL)
 			return;
 	}

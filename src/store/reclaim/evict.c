@@ -51,7 +51,7 @@ uint64_t evict_candidate_count(const struct shard *sh)
 	if (sh->policy == EVICT_NONE)
 		return 0;
 	uint64_t total = 0;
-	for (unsigned db = 0; db < BH_DBS; db++)
+	for (unsigned db = 0, end = shardpage_dbs(sh->page); db < end; db++)
 		total += candidates(sh, db);
 	return total;
 }
@@ -135,7 +135,7 @@ static void pool_fill(struct shard *sh, unsigned db)
 {
 	void *items[SAMPLE_SKIP_MAX + SAMPLES_MAX];
 	unsigned samples = sh->maxmemory_samples;
-	struct evict_candidate c = { .db = (uint8_t)db };
+	struct evict_candidate c = { .db = (uint16_t)db };
 	unsigned partition;
 	struct keyspace *ks =
 		keyspace_pick_unfenced(sh, db, table_of(sh), shard_random(sh), &partition);
@@ -177,7 +177,7 @@ static const struct evict_candidate *sample_best(struct shard *sh)
 		sh->evict_pool_len = 0;
 	sh->evict_pool_policy = sh->policy;
 	for (unsigned i = 0; i < SAMPLE_ROUNDS && best == NULL; i++) {
-		for (unsigned db = 0; db < BH_DBS; db++)
+		for (unsigned db = 0, end = shardpage_dbs(sh->page); db < end; db++)
 			if (candidates(sh, db) != 0)
 				pool_fill(sh, db);
 		best = pool_best(sh);

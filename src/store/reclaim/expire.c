@@ -84,7 +84,7 @@ static bool look_and_remove(struct shard *sh, unsigned db, uint64_t *cursor,
 /* Folds the keys of a look into the moving average that INFO reports. */
 static void update_avg_ttl(struct shard *sh, unsigned db, const struct expire_look *look)
 {
-	uint64_t *avg = &sh->page->stats.avg_ttl_ms[db], keys = sh->page->expires[db];
+	uint64_t *avg = &sh->page->avg_ttl_ms[db], keys = sh->page->expires[db];
 	uint64_t span = keys < AVG_TTL_KEYS ? keys : AVG_TTL_KEYS;
 	if (look->ttl_count == 0 || look->now_ms != sh->now_ms) /* import-mode stops the clock */
 		return;
@@ -138,8 +138,9 @@ static bool sweep_dbs(struct shard *sh, const struct expiring *what, unsigned *f
 		what->table == KEYSPACE_EXPIRES ? sh->page->expires : sh->page->subexpires;
 	bool is_behind = false;
 	uint64_t begin = 0;
-	for (unsigned i = 0; i < BH_DBS; i++) {
-		unsigned db = (*first + i) % BH_DBS;
+	const unsigned dbs = shardpage_dbs(sh->page);
+	for (unsigned i = 0; i < dbs; i++) {
+		unsigned db = (*first + i) % dbs;
 		if (counts[db] == 0)
 			continue;
 		if (begin == 0)
@@ -150,7 +151,7 @@ static bool sweep_dbs(struct shard *sh, const struct expiring *what, unsigned *f
 			continue;
 		/* Out of time: the next call begins with the database after this one. */
 		is_behind = s == SWEEP_TIMEOUT_STALE;
-		*first = (db + 1) % BH_DBS;
+		*first = (db + 1) % dbs;
 		sh->page->stats.expired_time_cap_reached++;
 		break;
 	}
@@ -165,10 +166,10 @@ bool expire_cycle(struct shard *sh, unsigned effort, uint64_t budget_us)
 	if (sh->expire_is_off)
 		return false;
 	uint64_t expiring = 0;
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < shardpage_dbs(sh->page); db++) {
 		expiring += sh->page->expires[db];
 		if (sh->page->expires[db] == 0)
-			sh->page->stats.avg_ttl_ms[db] = 0;
+			sh->page->avg_ttl_ms[db] = 0;
 	}
 	if (expiring == 0)
 		sh->page->stats.expired_stale_ppm = 0;

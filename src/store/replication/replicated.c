@@ -54,7 +54,7 @@ struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned
 		p->hidden = arena_alloc(sh, HIDDEN_SLOTS * sizeof(*p->hidden));
 		memset(p->hidden, 0, HIDDEN_SLOTS * sizeof(*p->hidden));
 	}
-	return &p->hidden[db - BH_DBS];
+	return &p->hidden[hidden_slot(db)];
 }
 
 const struct vector *replicated_vector(const struct shard *sh, unsigned partition)
@@ -166,8 +166,9 @@ void mut_partition_drop(struct shard *sh, unsigned partition)
 bool replicated_has_staged(const struct shard *sh, unsigned partition)
 {
 	struct keyspace *const *hidden = keyspace_root_of(sh)->replicated[partition].hidden;
-	for (unsigned db = STAGED_DB; hidden != NULL && db < STAGED_DBS_END; db++) {
-		if (hidden[db - BH_DBS] != NULL)
+	for (unsigned db = STAGED_DB; hidden != NULL && db < STAGED_DBS_END;
+	     db = next_member_db(db)) {
+		if (hidden[hidden_slot(db)] != NULL)
 			return true;
 	}
 	return false;

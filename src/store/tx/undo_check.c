@@ -44,8 +44,10 @@ static const struct {
 	{ offsetof(struct shardpage, done), sizeof(uint64_t) },
 	{ offsetof(struct shardpage, hlc), sizeof(uint64_t) },
 	{ offsetof(struct shardpage, link), sizeof(((struct shardpage *)0)->link) },
-	{ offsetof(struct shardpage, keys), sizeof(((struct shardpage *)0)->keys) },
-	{ offsetof(struct shardpage, expires), sizeof(((struct shardpage *)0)->expires) },
+	{ offsetof(struct shardpage, more_dbs), sizeof(uint64_t) },
+	/* Of the first databases only: all of them would slow every transaction down. */
+	{ offsetof(struct shardpage, keys), BH_MEMBER_DBS * sizeof(uint64_t) },
+	{ offsetof(struct shardpage, expires), BH_MEMBER_DBS * sizeof(uint64_t) },
 	{ offsetof(struct shardpage, log), offsetof(struct log_words, part_head) },
 	{ offsetof(struct shardpage, followed), sizeof(uint64_t) },
 };

@@ -36,8 +36,7 @@ struct shard_figures shard_figures_read(const struct supervisor *sup, uint32_t s
 					 .ops = count_ops(sup, shard),
 					 .ops_per_sec = sup->rates.ops_per_sec[shard] };
 
-	for (unsigned db = 0; db < BH_DBS; db++)
-		figures.keys += page->keys[db];
+	figures.keys = shardpage_sum(page, page->keys);
 	if (sup->worker[shard].log != 0)
 		figures.wal_error = (int)log_words_refusal(&page->log);
 	return figures;

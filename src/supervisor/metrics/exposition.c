@@ -189,7 +189,7 @@ static void put_keyspace(struct scrape *s)
 	put_count(s, "keyspace_misses_total", "Reads that did not find their key.",
 		  t->proxy.keyspace_misses + t->shard.keyspace_misses);
 	metrics_family(&s->w, "db_keys", "Keys in database 0 and in others that are not empty.");
-	for (unsigned db = 0; db < BH_DBS; db++) {
+	for (unsigned db = 0; db < t->dbs; db++) {
 		if (db > 0 && t->keys[db] == 0)
 			continue;
 		metrics_label_number(&s->w, "db", db);
@@ -383,15 +383,6 @@ static void label_shard(struct scrape *s, unsigned i)
 	metrics_label_number(&s->w, "shard", i);
 }
 
-static uint64_t sum_of_dbs(const uint64_t *counts)
-{
-	uint64_t sum = 0;
-
-	for (unsigned db = 0; db < BH_DBS; db++)
-		sum += counts[db];
-	return sum;
-}
-
 static uint64_t unsynced_bytes(const struct log_words *wal)
 {
 	uint64_t synced = wal->synced, end = wal->committed;
@@ -404,9 +395,10 @@ static void put_shards(struct scrape *s)
 	const struct shardpage *const *page = s->node.shards;
 	unsigned n = s->node.shard_count;
 
-	PUT_EACH(s, i, n, label_shard, "shard_keys", "Keys.", sum_of_dbs(page[i]->keys));
+	PUT_EACH(s, i, n, label_shard, "shard_keys", "Keys.",
+		 shardpage_sum(page[i], page[i]->keys));
 	PUT_EACH(s, i, n, label_shard, "shard_expiring_keys", "Keys with a TTL.",
-		 sum_of_dbs(page[i]->expires));
+		 shardpage_sum(page[i], page[i]->expires));
 	PUT_EACH(s, i, n, label_shard, "shard_dataset_bytes", "Data that counts against maxmemory.",
 		 page[i]->stats.used_memory_dataset);
 	PUT_EACH(s, i, n, label_shard, "shard_expired_keys_total", "Keys removed by expiry.",

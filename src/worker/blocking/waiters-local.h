@@ -15,7 +15,7 @@ struct awaited {
 	struct list ready;    /* in waiters.ready, if something has happened to it */
 	uint32_t groups;      /* waits of kind AWAIT_GROUP: what is missing wakes them too */
 	bool is_served;       /* just now: it stays, also without waits */
-	uint8_t db;
+	uint16_t db;
 	struct key key; /* over `bytes` */
 	uint8_t bytes[];
 };
@@ -48,7 +48,8 @@ struct waiter {
 	uint32_t wait_count;
 	enum exec_awaited kind;
 	enum waiter_state state;
-	uint8_t db, resp;
+	uint16_t db;
+	uint8_t resp;
 	bool no_touch;
 	struct wait waits[];
 };

@@ -184,7 +184,7 @@ static struct awaited *awaited_of(struct waiters *t, unsigned db, const struct k
 	a = mem_calloc(1, sizeof(*a) + k->len);
 	memcpy(a->bytes, k->ptr, k->len);
 	key_init(&a->key, a->bytes, k->len);
-	a->db = (uint8_t)db;
+	a->db = (uint16_t)db;
 	list_init(&a->waits);
 	list_init(&a->ready);
 	*at = a;
@@ -286,7 +286,7 @@ void waiters_add(struct worker *w, struct link *l, const struct request_head *he
 			       .cmd = x->cmd,
 			       .kind = waiting->kind,
 			       .claim_due_ms = waiting->claim_due_ms,
-			       .db = (uint8_t)x->db,
+			       .db = (uint16_t)x->db,
 			       .resp = (uint8_t)x->resp,
 			       .no_touch = x->no_touch };
 	list_init(&wt->told);

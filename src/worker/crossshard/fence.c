@@ -187,7 +187,7 @@ void fence_write_message(struct buf *out, const struct exec *x, const struct com
 		.now_ms = x->sh->now_ms,
 		.argc = argc,
 		.command = cmd->id,
-		.db = (uint8_t)x->db,
+		.db = (uint16_t)x->db,
 		.resp = (uint8_t)x->resp,
 		.no_touch = x->no_touch,
 		.keeps_expired = x->sh->keeps_expired,
