@@ -15,6 +15,7 @@
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "session/hooks.h"
 #include "session/move.h"
 #include "session/pause.h"
