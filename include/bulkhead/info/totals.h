@@ -58,10 +58,10 @@ struct totals {
 	struct proxy_stats proxy; /* sums over all proxies */
 	struct shard_totals shard;
 	uint64_t used_memory, used_memory_peak, active_bytes, resident_bytes;
-	unsigned dbs; /* how many elements of the next arrays are set */
-	uint64_t keys[BH_DBS], expires[BH_DBS], subexpires[BH_DBS];
 	/* The rings of recent writes: their capacity, their records, and the memory in use. */
 	uint64_t backlog_size, backlog_record_bytes, backlog_resident_bytes;
+	unsigned dbs; /* how many elements of the next arrays are set; they must come last */
+	uint64_t keys[BH_DBS], expires[BH_DBS], subexpires[BH_DBS];
 };
 
 void totals_sum(const struct node_view *node, struct totals *out);
