@@ -172,7 +172,7 @@ static void run_model(bool has_dots)
 		(void)run(removals[below(COUNT(removals))], below(ELEMENTS));
 		run_any_command();
 		(void)lazyfree_step(&subject.sh, 0);
-		for (uint64_t steps = below(20); steps > 0; steps--) {
+		for (uint64_t steps = below(30); steps > 0; steps--) {
 			if (!defrag_step(&pass)) {
 				compare();
 				restart_pass();

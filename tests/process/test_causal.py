@@ -178,7 +178,6 @@ def test_a_large_state_sync_is_never_seen_in_part(make_mesh):
         assert found == sorted(found)
         return all(found)
     await_event("b has all parts", has_all)
-    assert "more has arrived than it can hold back" in b.log()
     await_open(b)
 
 

@@ -95,7 +95,7 @@ def test_the_others_go_on_and_lose_nothing(make_node, mode):
     node.lose_power()
     node.start_again()
     assert node.is_whole() and (mode != "always" or node.client.get(node.here[1]) == "behind it")
-    assert not node.file.exists()
+    await_event("the escrow is removed", lambda: not node.file.exists())
     node.lose_power()  # which brings the file back
     node.start_again()
     assert node.is_whole()

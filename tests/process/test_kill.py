@@ -174,9 +174,9 @@ def test_sigsegv_is_cold_and_alone(make_cluster):
     """The victim forgets, and answers WORKERLOST where it cannot know; its neighbours lose nothing."""
     victim = 1
     rng, seed = seeded()
-    cluster = make_cluster(shards=4, proxies=2, core_dump="no", worker_stall_ms=600000)  # steps take long
-    cluster.expect_errors(r"COLD START of shard 1", r"worker 1 .*SIGSEGV", r"worker\[1\].*WORKERLOST",
-                          r"quarantine")
+    # Steps take long, and two crashes may hit the same request by chance.
+    cluster = make_cluster(shards=4, proxies=2, core_dump="no", worker_stall_ms=600000, quarantine_seconds=0)
+    cluster.expect_errors(r"COLD START of shard 1", r"worker 1 .*SIGSEGV", r"worker\[1\].*WORKERLOST")
     load = cluster.load(clients=50, probes=1, fill=long_or_short(200000, 20000), cold=victim, seed=seed).await_running()
     moments, outages = [], []
     for _ in range(long_or_short(5, 3)):
