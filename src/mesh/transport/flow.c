@@ -70,6 +70,12 @@ void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in
 	f->probe = 0;
 }
 
+/* During a repair, deltas are held for what the link has yet to bring. */
+static bool merges_slowly(const struct mesh *m, const struct peer_link *l)
+{
+	return l->inbox.held_bytes >= l->inbox.limit_bytes / 2 && partset_is_empty(&m->repairing);
+}
+
 void flow_confirm(const struct mesh *m, struct peer_link *l)
 {
 	struct link_flow *f = &l->flow;
@@ -80,7 +86,7 @@ void flow_confirm(const struct mesh *m, struct peer_link *l)
 	f->reported = l->stream->total_received;
 	size_t begin = peer_begin(link_out(l), PEER_RECEIVED);
 	wire_put_varint(link_out(l), f->reported);
-	wire_put_u8(link_out(l), l->inbox.held_bytes >= l->inbox.limit_bytes / 2);
+	wire_put_u8(link_out(l), merges_slowly(m, l));
 	wire_end_section(link_out(l), begin);
 }
 
