@@ -104,8 +104,8 @@ def test_a_crashed_worker_loses_its_request_only(make_cluster, mode, _node):
     """SIGSEGV in the middle of a request: the dataset is not trusted any more, and comes back from the log."""
     victim = 1
     rng = seeded()
-    cluster = make_cluster(shards=2, proxies=2, **logged(mode))
-    cluster.expect_errors(r"worker 1 .*SIGSEGV", r"worker\[1\].*WORKERLOST", r"quarantine")
+    cluster = make_cluster(shards=2, proxies=2, quarantine_seconds=0, **logged(mode))
+    cluster.expect_errors(r"worker 1 .*SIGSEGV", r"worker\[1\].*WORKERLOST")
     load = cluster.load(clients=20, probes=1, fill=5000, crashing=victim, patience=60,
                         mix="set=3,get=3,incr=3").await_running()
     for _ in range(2):
