@@ -53,8 +53,10 @@ def test_cve_2021_21309_and_41099_sizes_that_wrap(start, kind):
         assert got == b"-ERR Protocol error: invalid bulk length\r\n"
     assert wire("EXISTS", "k") == 0
     if not server.is_redis:
-        for value in (4 * GB, 2**63, 2**64):
-            assert wire.error("CONFIG", "SET", "proto-max-bulk-len", value).startswith("ERR CONFIG SET")
+        for value in (4 * GB, 2**63 - 1):  # which Redis accepts: they become the limit
+            assert wire("CONFIG", "SET", "proto-max-bulk-len", value) == "OK"
+            assert int(wire("CONFIG", "GET", "proto-max-bulk-len")[1]) == largest
+        assert wire.error("CONFIG", "SET", "proto-max-bulk-len", 2**64).startswith("ERR CONFIG SET")
 
 
 def test_cve_2021_29477_and_32625_lcs_of_long_strings(wire):
