@@ -188,7 +188,8 @@ static void scan_entry(void *item, void *arg)
 	uint64_t position = dict_position(hash_bytes(ptr, len));
 	if (position < s->from || position >= s->to)
 		return;
-	for (struct wire in = wire_of(slice_of_buf(s->out)); in.left > 0;) {
+	const struct slice listed = { (const uint8_t *)s->out->data, s->out->len };
+	for (struct wire in = wire_of(listed); in.left > 0;) {
 		if (slice_equals(wire_bytes(&in), name))
 			return;
 	}
