@@ -128,10 +128,10 @@ static bool is_patient(const struct topology *t)
 }
 
 /* Any node answers reads. A script on a replica runs until it calls a write. */
-static bool replica_holds(const struct client *c, const struct command *cmd, uint32_t argc,
-			  const struct arg *argv, const char **ret_error)
+static bool replica_holds(const struct topology *t, const struct client *c,
+			  const struct command *cmd, uint32_t argc, const struct arg *argv,
+			  const char **ret_error)
 {
-	const struct topology *t = redirect_topology();
 	const bool is_exec = cmd->id == COMMAND_exec;
 	const bool is_awaited = !partset_is_empty(&state.awaited);
 	if (!is_awaited && t->routes.primary[0] == 0)
@@ -150,10 +150,10 @@ static bool replica_holds(const struct client *c, const struct command *cmd, uin
 }
 
 /* Reads wait too: without the lease, another node may have taken writes. */
-static bool cluster_holds(const struct client *c, const struct command *cmd, uint32_t argc,
-			  const struct arg *argv, const char **ret_error)
+static bool cluster_holds(const struct topology *t, const struct client *c,
+			  const struct command *cmd, uint32_t argc, const struct arg *argv,
+			  const char **ret_error)
 {
-	const struct topology *t = redirect_topology();
 	if (partset_is_empty(&state.awaited))
 		return false;
 	struct partset needed = redirect_needs_primary(c, cmd, argc, argv);
@@ -177,6 +177,7 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 	/* New routes are dealt with at the next step. */
 	if ((t->routes.is_draining || t->version != state.version) && uses_shards(cmd))
 		return true;
-	return settings_is_cluster(&proxy.settings) ? cluster_holds(c, cmd, argc, argv, ret_error)
-						    : replica_holds(c, cmd, argc, argv, ret_error);
+	return settings_is_cluster(&proxy.settings)
+		       ? cluster_holds(t, c, cmd, argc, argv, ret_error)
+		       : replica_holds(t, c, cmd, argc, argv, ret_error);
 }

@@ -123,7 +123,8 @@ static void declare_transaction(const struct exec *x)
 
 static bool is_replica(void)
 {
-	return partset_count(&writable) != BH_PARTITIONS;
+	const struct partset all = partset_all();
+	return !partset_equals(&writable, &all);
 }
 
 /* Without cluster mode a replica runs scripts, and refuses the writes that they call. */
