@@ -184,6 +184,8 @@ def test_an_upgrade_writes_the_wal_without_a_sync_unless_the_node_is_stopped(mak
     disk = Disk(tmp_path / "node0", seeded(), keeps=0)
     cluster = make_cluster(shards=1, appendonly="yes", appendfsync="no", environment=disk.environment,
                            worker_frozen_ms=600000, shutdown_deadline_ms=600000)
+    cluster.client().set("k", "first frame")  # may share the last sync of the start
+    await_event("it is written", lambda: any(b"first frame" in data for _, _, _, data in disk.records()), every=0.01)
     cluster.client().set("k", "before the upgrade")
     cluster.ctl("upgrade")
     records = list(disk.records())
