@@ -1,10 +1,12 @@
 """Commands that wait for data: BLPOP and its kind, BZPOPMIN and its kind, XREAD and XREADGROUP with BLOCK, WAIT,
 CLIENT UNBLOCK. Each with keys on one shard and with keys on several."""
+import os
+import signal
 import time
 
 import pytest
 
-from servers import ReplyError, await_event, keys_on, wait_until
+from servers import ReplyError, await_event, keys_on, shard_of, wait_until
 from wire import encode
 
 LONG = 60  # seconds: longer than any test waits
@@ -398,6 +400,21 @@ def test_unblock(clients, keys, words):
     clients.go_on(wire, "BLPOP", keys[0], keys[1], 0)
     clients.boss("RPUSH", keys[1], "v")
     assert wire.read() == [keys[1].encode(), b"v"]
+
+
+def test_unblock_a_command_that_its_shard_has_not_seen(big_node, keys):
+    wire, boss = big_node.wires_by_proxy(2)[0]
+    number = id_of(wire)
+    stopped = big_node.pids()["worker", shard_of(keys[0], 4)]
+    os.kill(stopped, signal.SIGSTOP)
+    try:
+        wire.send("BLPOP", keys[0], keys[1], 0)
+        await_event("the command is taken back", lambda: boss("CLIENT", "UNBLOCK", number) == 1)
+    finally:
+        os.kill(stopped, signal.SIGCONT)
+    assert wire.read() is None
+    boss("RPUSH", keys[0], "v")
+    assert boss("LPOP", keys[0]) == b"v"
 
 
 def test_a_closed_client_takes_nothing(clients, keys):

@@ -104,6 +104,7 @@ def test_a_crashed_worker_loses_its_request_only(make_cluster, mode, _node):
     """SIGSEGV in the middle of a request: the dataset is not trusted any more, and comes back from the log."""
     victim = 1
     rng = seeded()
+    # Both crashes may hit the same kind of request by chance, which the quarantine would then refuse.
     cluster = make_cluster(shards=2, proxies=2, quarantine_seconds=0, **logged(mode))
     cluster.expect_errors(r"worker 1 .*SIGSEGV", r"worker\[1\].*WORKERLOST")
     load = cluster.load(clients=20, probes=1, fill=5000, crashing=victim, patience=60,

@@ -602,14 +602,12 @@ void blocked_judge(struct client *c, refusal_fn refuse)
 
 uint64_t blocked_unblock(const struct unblock_order *order)
 {
-	list_each (it, &all) {
-		struct blocked *b = list_container(it, struct blocked, link);
-		if (b->client != order->client || b->ending != NOT_ENDING)
-			continue;
-		end_waiting(b, order->with_error ? ENDS_BY_ERROR : ENDS_BY_TIMEOUT);
-		return 1;
-	}
-	return 0;
+	const struct client *c = client_find(order->client);
+	struct pending *p = c ? blocked_pending(c) : NULL;
+	if (!p || p->blocked->ending != NOT_ENDING)
+		return 0;
+	end_waiting(p->blocked, order->with_error ? ENDS_BY_ERROR : ENDS_BY_TIMEOUT);
+	return 1;
 }
 
 void blocked_unblock_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
