@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "../unit/test_base.h"
 #include "moves.h"
 #include "primary.h"
 
@@ -13,6 +14,9 @@ static bool checks_invariants = true;
 
 void sim_init(uint64_t seed, unsigned nodes)
 {
+	/* The undo check of every transaction would take two thirds of the time. */
+	if (!test_is_long())
+		(void)setenv("BULKHEAD_UNDO_CHECK_EVERY", "32", 0);
 	memset(&sim, 0, sizeof(sim));
 	memset(&moves, 0, sizeof(moves));
 	memset(&primaries, 0, sizeof(primaries));
