@@ -447,7 +447,7 @@ __attribute__((noinline)) static bool runs_here(struct client *c, const struct c
 {
 	const char *error = NULL;
 	if ((proxy.may_redirect && redirect_must_wait(cmd, argc, argv)) ||
-	    (proxy.has_primary && primary_holds(c, cmd, argc, argv, &error))) {
+	    (primary_may_hold() && primary_holds(c, cmd, argc, argv, &error))) {
 		c->waits_for = WAIT_FOR_REPLIES;
 		*ret = DISPATCH_PARK;
 		return false;
@@ -504,7 +504,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if (syncing_ms != 0 && !(cmd->flags & CMD_LOADING) && needs_peers(c, cmd, argc, argv))
 		return await_peers(c, cmd, syncing_ms, ERR_SYNCING);
 	enum dispatch_result elsewhere;
-	if ((proxy.may_redirect || proxy.has_primary) && !runs_here(c, cmd, argc, argv, &elsewhere))
+	if ((proxy.may_redirect || primary_may_hold()) &&
+	    !runs_here(c, cmd, argc, argv, &elsewhere))
 		return elsewhere;
 	if (proxy.settings.min_replicas_to_write != 0 && lacks_replicas(c, cmd, argc, argv)) {
 		refuse(c, cmd, ERR_NO_REPLICAS);

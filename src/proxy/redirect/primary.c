@@ -22,6 +22,7 @@ static struct {
 	/* Their primary is this node, which cannot write them now, or they have none. */
 	struct partset awaited;
 	uint64_t awaited_since_ms;
+	bool is_open;    /* under these routes no command is held or refused */
 	bool was_writer; /* since clients were last disconnected */
 	bool has_led;    /* it has been the primary, not just one of many writers */
 	uint64_t balancer_until_ms;
@@ -100,6 +101,8 @@ bool primary_step(void)
 	state.version = t->version;
 	state.has_lease = has_lease;
 	find_awaited(t);
+	state.is_open = !t->routes.is_draining && partset_is_empty(&state.awaited) &&
+			(settings_is_cluster(&proxy.settings) || t->routes.primary[0] == 0);
 	if (settings_is_cluster(&proxy.settings))
 		redirect_cron();
 	else
@@ -165,6 +168,12 @@ static bool cluster_holds(const struct topology *t, const struct client *c,
 	if (partset_includes(&t->primaries, &needed))
 		*ret_error = "CLUSTERDOWN The primary cannot serve this hash slot now";
 	return false;
+}
+
+bool primary_may_hold(void)
+{
+	return proxy.has_primary &&
+	       !(state.is_open && atomic_load(&proxy.gossip->routes_version) == state.version);
 }
 
 bool primary_holds(const struct client *c, const struct command *cmd, uint32_t argc,

@@ -10,8 +10,10 @@
 bool primary_step(void);
 /* At the end of a turn's commands. */
 void primary_note_drained(void);
-/* With proxy.has_primary, before each command. Returns true if it must wait. Otherwise *ret_error
- * is its refusal, or NULL. */
+/* Before each command. Returns false if primary_holds() would let any command run. */
+bool primary_may_hold(void);
+/* After primary_may_hold(). Returns true if the command must wait. Otherwise *ret_error is its
+ * refusal, or NULL. */
 bool primary_holds(const struct client *c, const struct command *cmd, uint32_t argc,
 		   const struct arg *argv, const char **ret_error);
 

@@ -447,7 +447,7 @@ static void attempt(void *arg)
 	const char *refusal = causal_refusal(w, x);
 	if (refusal)
 		exec_refuse(x, refusal);
-	else if (!w->checks_ownership || !ownership_refuses(x, serve_may_write(x)))
+	else if (!w->checks_ownership || !ownership_refuses(x))
 		command_handler(x->cmd->id)(x);
 	exec_track(x);
 	if (!x->is_aborted)

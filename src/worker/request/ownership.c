@@ -8,6 +8,7 @@
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/redis_cluster/replies.h"
 #include "blocking/waiters.h"
+#include "request/steps.h"
 #include "worker.h"
 
 #define ERR_SLOT_MOVED "TRYAGAIN the slot has moved to another node, command not executed"
@@ -17,6 +18,9 @@ static struct topology topology;
 static struct partset writable;
 static struct footprint declared; /* by the running request */
 static bool may_write;            /* likewise */
+/* The version of the routes under which this node, without cluster mode, is the primary of all
+ * keys and no partition is fenced; or 0. */
+static uint64_t leading_version;
 
 /* Only the shard's own partitions are fenced, so that it can tell when none is. */
 static void move_fence(struct worker *w)
@@ -39,6 +43,11 @@ static void move_fence(struct worker *w)
 		waiters_mark_all(w);
 }
 
+static bool routes_are_for_arena(const struct worker *w)
+{
+	return topology.routes.arena_epoch[w->index] == w->page->arena_epoch;
+}
+
 static struct partset find_writable(const struct worker *w, uint64_t mono_ms)
 {
 	const bool has_lease = gossippage_has_lease(w->gossip, mono_ms);
@@ -47,9 +56,16 @@ static struct partset find_writable(const struct worker *w, uint64_t mono_ms)
 	const struct mesh_routes *routes = &topology.routes;
 	if (!routes->has_primary || w->clock->import.is_loading)
 		return partset_all();
-	if (has_lease && routes->arena_epoch[w->index] == w->page->arena_epoch)
+	if (has_lease && routes_are_for_arena(w))
 		return routes->writable;
 	return (struct partset){ 0 };
+}
+
+/* Returns true if refresh() would leave every partition writable. */
+static bool still_leads(uint64_t mono_ms)
+{
+	return leading_version != 0 && gossippage_has_lease(worker->gossip, mono_ms) &&
+	       atomic_load(&worker->gossip->routes_version) == leading_version;
 }
 
 /* A script keeps the routes that it began with: no copy is dropped while it runs, and a handover
@@ -59,7 +75,11 @@ static void refresh(uint64_t mono_ms)
 	struct worker *w = worker;
 	if (w->gossip == NULL || w->script.begin_ns != 0)
 		return;
-	const struct partset now = find_writable(w, mono_ms);
+	const struct partset now = find_writable(w, mono_ms), all = partset_all();
+	const bool leads = topology.routes.has_primary && !settings_is_cluster(&w->settings) &&
+			   partset_equals(&now, &all) && routes_are_for_arena(w) &&
+			   partset_equals(&topology.routes.writable, &all);
+	leading_version = leads ? topology.version : 0;
 	if (partset_equals(&now, &writable) &&
 	    topology.routes.has_primary == w->shard.fence.has_primary)
 		return;
@@ -69,8 +89,11 @@ static void refresh(uint64_t mono_ms)
 
 void ownership_refresh(void)
 {
-	if (worker != NULL && (topology.routes.has_primary || topology_is_stale(&topology)))
-		refresh(clock_mono_ms());
+	if (worker == NULL || !(topology.routes.has_primary || topology_is_stale(&topology)))
+		return;
+	const uint64_t mono_ms = clock_mono_ms();
+	if (!still_leads(mono_ms))
+		refresh(mono_ms);
 }
 
 const struct mesh_routes *ownership_routes(void)
@@ -148,12 +171,12 @@ static bool is_allowed(const struct footprint *f)
 	return partset_includes(may_write ? &writable : &topology.copies, &f->partitions);
 }
 
-bool ownership_refuses(struct exec *x, bool is_write)
+__attribute__((noinline)) static bool check_request(struct exec *x, uint64_t mono_ms)
 {
-	refresh(worker->last_ns / 1000000);
+	refresh(mono_ms);
 	if (!settings_is_cluster(&worker->settings))
 		return replica_refuses(x);
-	may_write = is_write;
+	may_write = serve_may_write(x);
 	declared = (struct footprint){ 0 };
 	if (x->cmd->id == COMMAND_shard_exec)
 		declare_transaction(x);
@@ -163,6 +186,12 @@ bool ownership_refuses(struct exec *x, bool is_write)
 		return false;
 	exec_error(x, ERR_SLOT_MOVED);
 	return true;
+}
+
+bool ownership_refuses(struct exec *x)
+{
+	const uint64_t mono_ms = worker->last_ns / 1000000;
+	return !still_leads(mono_ms) && check_request(x, mono_ms);
 }
 
 const char *ownership_script_refusal(const struct exec *x)

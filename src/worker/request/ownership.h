@@ -21,7 +21,7 @@ void ownership_refresh(void);
 const struct mesh_routes *ownership_routes(void);
 /* With checks_ownership, before a request that may be refused: not a part of a split write.
  * Returns true if it has answered TRYAGAIN or READONLY. */
-bool ownership_refuses(struct exec *x, bool is_write);
+bool ownership_refuses(struct exec *x);
 /* With checks_ownership, before each command of a script. Returns an error, or NULL. */
 const char *ownership_script_refusal(const struct exec *x);
 /* At the end of a script that has written, under `writers = primary`. Returns an error if the node

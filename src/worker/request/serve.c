@@ -110,7 +110,7 @@ static bool admitted(struct worker *w, struct exec *x, const struct request_head
 	w->room = upkeep_make_room(w);
 	if (w->checks_ownership &&
 	    (head->kind == REQUEST_SINGLE || (x->cmd->flags & CMD_READONLY)) &&
-	    ownership_refuses(x, serve_may_write(x)))
+	    ownership_refuses(x))
 		return false;
 	if (!refusal && head->kind == REQUEST_SINGLE)
 		refusal = serve_memory_refusal(w, x, w->room, false);
