@@ -8,35 +8,75 @@
 
 _Static_assert(BH_PARTITIONS == 256 && VECTOR_SPANS_MAX == 255, "any byte is a valid number");
 
-void wire_put_span(struct buf *out, const struct span *s)
+/* Every delta carries a whole vector, which each peer decodes twice. So the encoders reserve room
+ * once, and the decoders work on a copy of the reader, which the compiler keeps in registers. */
+
+enum { SPAN_BYTES_MAX = sizeof(uint64_t) + 2 * VARINT_BYTES_MAX };
+
+static uint8_t *reserve(struct buf *out, uint64_t spans)
 {
-	wire_put_u64(out, s->last);
-	wire_put_varint(out, tx_stamp_ms(s->last) - s->epoch_start_ms);
-	wire_put_varint(out, s->epoch_start_ms - s->first_ms);
+	buf_reserve(out, 2 + spans * SPAN_BYTES_MAX);
+	return (uint8_t *)out->data + out->len;
 }
 
-struct span wire_span(struct wire *in)
+static void end_at(struct buf *out, const uint8_t *at)
+{
+	out->len = (size_t)(at - (const uint8_t *)out->data);
+}
+
+static inline uint8_t *encode_span(uint8_t *at, struct span s)
+{
+	memcpy(at, &s.last, sizeof(s.last));
+	at += sizeof(s.last);
+	at += varint_encode(at, tx_stamp_ms(s.last) - s.epoch_start_ms);
+	return at + varint_encode(at, s.epoch_start_ms - s.first_ms);
+}
+
+static inline uint8_t *encode_vector(uint8_t *at, const struct vector *v)
+{
+	*at++ = (uint8_t)v->count;
+	for (const struct span *s = v->span, *end = s + v->count; s < end; s++)
+		at = encode_span(at, *s);
+	return at;
+}
+
+/* The result may be invalid. */
+static inline struct span decode_span(struct wire *in)
 {
 	struct span s;
 	s.last = wire_u64(in);
 	s.epoch_start_ms = tx_stamp_ms(s.last) - wire_varint(in);
 	s.first_ms = s.epoch_start_ms - wire_varint(in);
+	return s;
+}
+
+void wire_put_span(struct buf *out, const struct span *s)
+{
+	end_at(out, encode_span(reserve(out, 1), *s));
+}
+
+__attribute__((flatten)) struct span wire_span(struct wire *in)
+{
+	struct wire rest = *in;
+	const struct span s = decode_span(&rest);
+	*in = rest;
 	(void)wire_require(in, span_is_valid(&s));
 	return s;
 }
 
 void wire_put_vector(struct buf *out, const struct vector *v)
 {
-	wire_put_u8(out, (unsigned)v->count);
-	for (uint64_t i = 0; i < v->count; i++)
-		wire_put_span(out, &v->span[i]);
+	end_at(out, encode_vector(reserve(out, v->count), v));
 }
 
-bool wire_vector(struct wire *in, struct vector *ret)
+__attribute__((flatten)) bool wire_vector(struct wire *in, struct vector *ret)
 {
-	ret->count = wire_u8(in);
-	for (uint64_t i = 0; i < ret->count; i++)
-		ret->span[i] = wire_span(in);
+	struct wire rest = *in;
+	const unsigned count = wire_u8(&rest);
+	for (unsigned i = 0; i < count; i++)
+		ret->span[i] = decode_span(&rest);
+	ret->count = count;
+	*in = rest;
 	if (!wire_require(in, vector_is_valid(ret)))
 		ret->count = 0;
 	return !in->is_bad;
@@ -45,9 +85,9 @@ bool wire_vector(struct wire *in, struct vector *ret)
 void delta_put_head(struct buf *out, unsigned partition, const struct span *span,
 		    const struct vector *context)
 {
-	wire_put_u8(out, partition);
-	wire_put_span(out, span);
-	wire_put_vector(out, context);
+	uint8_t *at = reserve(out, 1 + context->count);
+	*at++ = (uint8_t)partition;
+	end_at(out, encode_vector(encode_span(at, *span), context));
 }
 
 bool delta_decode(struct slice bytes, struct delta *ret)

@@ -56,7 +56,12 @@ bool vector_covers_span(const struct vector *v, const struct span *s)
 bool vector_includes(const struct vector *v, const struct vector *other)
 {
 	for (uint64_t i = 0; i < other->count; i++) {
-		if (!vector_covers_span(v, &other->span[i]))
+		const struct span *s = &other->span[i];
+		/* Most spans are of nodes that do not write, and so are equal in both. */
+		if (i < v->count && v->span[i].last == s->last &&
+		    v->span[i].first_ms == s->first_ms)
+			continue;
+		if (!vector_covers_span(v, s))
 			return false;
 	}
 	return true;
