@@ -7,8 +7,9 @@
  *
  * ONE WRITER: a node that may write has the write, and no other may write, unless there was a
  * failover: a node began to lead without hearing every member, and not by a handover to its
- * present gossip process. After such a handover a node may pass over any peer's agreement; the code
- * does so only for a silent one.
+ * present gossip process, which the process that wrote the row has announced and whose node the
+ * previous row named. After such a handover a node may pass over any peer's agreement; the code does
+ * so only for a silent one.
  *
  * Mutants:
  *   NO_FENCE      the old primary does not wait for its worker
@@ -17,6 +18,8 @@
  *   NO_STEP_DOWN  a node leads while a peer's worker may still write
  *   NO_CATCH_UP   it leads without the writes that its peers have reported
  *   NO_INSTANCE   it trusts a row from before its restart
+ *   RELAYED       it trusts a handover of which only a third node has told it (needs EVENTS=3)
+ *   RIVAL         it trusts a handover although it has accepted a rival's row (likewise)
  */
 #define N 3
 #ifndef EVENTS
@@ -38,7 +41,8 @@ typedef announcement {
 };
 
 byte row[N] = ROW(1, 0);
-bool is_handed[N]; /* the row was handed to its node's present process */
+bool is_handed[N]; /* n has handed the row to its node's present process, or is that process */
+byte predecessor[N]; /* if the row names n: the node of its previous row */
 bool is_active[N], is_handing[N], may_write[N];
 byte data[N], polled[N];
 announcement view[N * N];
@@ -82,17 +86,27 @@ inline forget(a, b) {
 inline set_row(n, value, handed) {
 	forget(n, (n + 1) % N);
 	forget(n, (n + 2) % N);
+	predecessor[n] = ((value) % N == n -> row[n] % N : n);
 	row[n] = value;
 	is_handed[n] = handed;
 	is_active[n] = false;
 	is_handing[n] = false
 }
 
+#if defined(RELAYED)
+#define BELIEVES(peer) true
+#elif defined(RIVAL)
+#define BELIEVES(peer) (row[me] % N == peer)
+#else
+#define BELIEVES(peer) (predecessor[peer] == me)
+#endif
+
 inline tell(peer) {
 	if
-	:: row[me] > row[peer] -> set_row(peer, row[me], is_handed[me])
+	:: row[me] > row[peer] -> set_row(peer, row[me], false)
 	:: else
 	fi;
+	is_handed[peer] = is_handed[peer] || (row[me] == row[peer] && is_handed[me] && BELIEVES(peer));
 	if
 	:: row[peer] % N == peer ->
 		VIEW(peer, me).agrees = row[me] == row[peer];

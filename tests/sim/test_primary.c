@@ -484,6 +484,21 @@ static void forget_a_handover(void)
 	sim_heal_and_finish();
 }
 
+/* Only node 3 passes the row on. For all the successor knows, the old primary has lost it. */
+static void relay_a_handover(void)
+{
+	start_with_a(3);
+	sim_run(200 * MS);
+	a->blocked_until_us[b->index] = NEVER;
+	ck_assert_int_eq(membership_command(a, "failover --to 2", 0), MESH_PENDING);
+	sim_run(SECOND);
+	ck_assert_ptr_null(primary_of(0));
+	sim_run(1500 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	ck_assert_int_eq(node_status(b)->primary.own.reason, REASON_UNFINISHED);
+	finish(1);
+}
+
 /* ---- the mode ---- */
 
 static void set_writers(struct node *n, enum mesh_writers writers)
@@ -596,6 +611,7 @@ static void (*const cases[])(void) = {
 	replace_a_dead_successor,
 	wait_for_a_disk_at_shutdown,
 	wait_as_failover_says,
+	relay_a_handover,
 };
 
 /* Leases share a link with the writes, which here need five times its bandwidth. */

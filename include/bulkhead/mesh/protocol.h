@@ -86,7 +86,8 @@ enum peer_type {
 	 * its sentinel-port varint; the partitions that the sender is ready to lead and those that
 	 * it may be writing; its request's number, from and to as varints; the ids that it
 	 * suspects, ended by 0; then repeated: first and last partition u8, epoch varint, node id
-	 * varint, reason u8, since_ms varint, instance u64. */
+	 * varint, reason u8 (plus 128 if the sending process wrote the row), since_ms varint,
+	 * instance u64. */
 	PEER_PRIMARY,
 	/* Version 3. The sender's monotonic clock, and the receiver's latest or 0, as varints. */
 	PEER_LEASE,

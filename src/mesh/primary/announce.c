@@ -14,6 +14,7 @@
 #include "sync/report.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
+enum { IS_AUTHOR = 128 }; /* added to a row's reason */
 
 static void put_stance(struct buf *out, const struct stance *s)
 {
@@ -29,7 +30,9 @@ static void put_rows(const struct mesh *m, struct buf *out)
 {
 	for (unsigned first = 0, last = 0; first < BH_PARTITIONS; first = ++last) {
 		const struct primary_row *row = row_of(m, first);
-		while (last + 1 < BH_PARTITIONS && row_equals(row, row_of(m, last + 1)))
+		const bool is_author = partset_has(&m->primary.authored, first);
+		while (last + 1 < BH_PARTITIONS && row_equals(row, row_of(m, last + 1)) &&
+		       partset_has(&m->primary.authored, last + 1) == is_author)
 			last++;
 		if (row->epoch == 0)
 			continue;
@@ -37,7 +40,7 @@ static void put_rows(const struct mesh *m, struct buf *out)
 		wire_put_u8(out, last);
 		wire_put_varint(out, row->epoch);
 		wire_put_varint(out, row->node_id);
-		wire_put_u8(out, row->reason);
+		wire_put_u8(out, row->reason | is_author * IS_AUTHOR);
 		wire_put_varint(out, row->since_ms);
 		wire_put_u64(out, row->instance);
 	}
@@ -110,7 +113,8 @@ static void read_rows(struct mesh *m, struct peer_link *l, struct wire *in)
 		unsigned first = wire_u8(in), last = wire_u8(in);
 		row.epoch = wire_varint(in);
 		row.node_id = (uint16_t)read_node(in);
-		row.reason = (uint8_t)wire_u8(in);
+		const unsigned reason = wire_u8(in);
+		row.reason = (uint8_t)(reason % IS_AUTHOR);
 		row.since_ms = wire_varint(in);
 		row.instance = wire_u64(in);
 		if (!wire_require(in, row.epoch >= 1 && row.epoch <= PRIMARY_EPOCH_MAX &&
@@ -120,6 +124,9 @@ static void read_rows(struct mesh *m, struct peer_link *l, struct wire *in)
 			l->primary.rank[p] = row_rank(&row);
 			if (row_rank(&row) > row_rank(row_of(m, p)))
 				rows_store(m, p, &row);
+			if ((reason & IS_AUTHOR) && row_equals(&row, row_of(m, p)) &&
+			    m->primary.predecessor[p] == l->peer->node_id)
+				partset_add(&m->primary.vouched, p);
 		}
 	}
 }

@@ -7,6 +7,9 @@
  *
  * A row that a handover gave to this process needs no agreement from a silent peer: its predecessor
  * was the only writer, and a rival needs this node's agreement. So a frozen member delays nothing.
+ * That holds only once the predecessor's process has announced the row, and if this node's previous
+ * row named it. Otherwise this node may have given its agreement already: to a rival, or to a
+ * predecessor that has restarted and lost the row.
  *
  * Invariant: an active partition has a row that names this gossip process.
  */
@@ -171,12 +174,18 @@ static void claim(struct mesh *m, unsigned p)
 
 /* ---- activation ---- */
 
+static bool is_handed(const struct mesh *m, unsigned p)
+{
+	const struct primary_row *row = row_of(m, p);
+	return reason_is_handover(row->reason) && row->instance == m->self.instance &&
+	       partset_has(&m->primary.vouched, p);
+}
+
 static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct link_primary *theirs = &l->primary;
 	const struct primary_row *row = row_of(m, p);
-	bool is_excused = reason_is_handover(row->reason) && row->instance == m->self.instance &&
-			  elapsed_us(m, l->stream->received_us) > FROZEN_US;
+	bool is_excused = is_handed(m, p) && elapsed_us(m, l->stream->received_us) > FROZEN_US;
 	bool agrees = theirs->has_arrived && (is_excused || theirs->rank[p] == row_rank(row)) &&
 		      !partset_has(&theirs->stance.writing, p);
 	if (!agrees && !FAULT_BREAKS("primary.agreement"))
@@ -220,6 +229,16 @@ static bool may_resume(struct mesh *m, unsigned p)
 	return false;
 }
 
+/* Likewise only a member that is not heard could know of a rival to a doubtful handover. */
+static bool may_succeed(struct mesh *m, unsigned p)
+{
+	if (!reason_is_handover(row_of(m, p)->reason) || is_handed(m, p) ||
+	    m->primary.heard >= members_count(m))
+		return true;
+	rows_appoint(m, p, m->self.node_id, REASON_UNFINISHED);
+	return false;
+}
+
 static void activate(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
@@ -234,7 +253,8 @@ static void activate(struct mesh *m)
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
 		return;
 	PARTSET_EACH (p, &confirmed) {
-		if (row_of(m, p)->instance != m->self.instance && !may_resume(m, p))
+		if (row_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)
+							       : !may_resume(m, p))
 			partset_remove(&confirmed, p);
 	}
 	if (partset_is_empty(&confirmed))

@@ -48,6 +48,7 @@ void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
 	struct primary *pr = &m->primary;
 	struct partset one = { 0 };
 	partset_add(&one, p);
+	pr->predecessor[p] = row_of(m, p)->node_id;
 	m->members.table.primary[p] = *row;
 	m->members.version += row->epoch != 0;
 	if (row->node_id == m->self.node_id)
@@ -58,6 +59,8 @@ void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
 		rows_revoke(m, &one);
 	partset_remove(&pr->active, p);
 	partset_remove(&pr->handover.partitions, p);
+	partset_remove(&pr->authored, p);
+	partset_remove(&pr->vouched, p);
 	pr->is_due = true;
 	m->routing.is_current = false;
 }
@@ -74,6 +77,7 @@ void rows_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_rea
 		.reason = (uint8_t)reason,
 	};
 	rows_store(m, p, &row);
+	partset_add(&m->primary.authored, p);
 }
 
 struct primary_share rows_share(const struct mesh *m, unsigned node_id)

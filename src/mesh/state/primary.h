@@ -90,6 +90,9 @@ struct primary {
 	struct partset writable; /* of those, not fenced for a handover; all while switching */
 	struct partset unfenced; /* no longer writable, but a worker may not know */
 	struct partset vacant;   /* they have no primary, or it has failed */
+	struct partset authored; /* this process has written their rows */
+	struct partset vouched;  /* the predecessor has written their rows, and announced that */
+	uint16_t predecessor[BH_PARTITIONS]; /* the node of the previous row */
 	uint64_t revoked_us;
 	struct handover handover;
 	enum handover_kind handover_kind; /* as in the routes */
