@@ -126,7 +126,7 @@ static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsi
 				    rows_share(m, from).partitions == 0
 					    ? "there is no primary here to replace"
 					    : "no other node is ready to take over");
-	pr->goal = goal;
+	pr->goal = pr->unchanged = goal;
 	pr->asked_us = m->now.mono_us;
 	pr->stance.request = r;
 	pr->is_due = true;
@@ -178,7 +178,7 @@ enum mesh_result failover_run(struct mesh *m, const struct mesh_command *c)
 		return command_fail(c, "node %u is not a member; see cluster status", to);
 	if (is_forced && to != 0 && to != m->self.node_id)
 		return command_fail(c, "run --force on the node that is to take over, node %u", to);
-	if (find_unmoved(m) < BH_PARTITIONS &&
+	if (find_unmoved(m) < BH_PARTITIONS && !partset_is_empty(&m->primary.unchanged) &&
 	    elapsed_us(m, m->primary.asked_us) < MOVE_MS * 1000ull && !is_forced)
 		return command_fail(c, "another failover is in progress");
 	return start(m, c, is_forced ? m->self.node_id : to, is_forced);

@@ -176,6 +176,17 @@ static void request_two_handovers(void)
 	finish(0);
 }
 
+static void hand_over_back_and_forth(void)
+{
+	start_with_a(2);
+	for (unsigned i = 0; i < 3; i++) {
+		ck_assert_int_eq(membership_command(&sim.node[i % 2], "failover", 0), MESH_PENDING);
+		(void)write_for(200 * MS, 20 * MS);
+		ck_assert_ptr_eq(primary_of(0), &sim.node[(i + 1) % 2]);
+	}
+	finish(0);
+}
+
 static void shut_down_and_return(void)
 {
 	start_with_a(3);
@@ -612,6 +623,7 @@ static void (*const cases[])(void) = {
 	wait_for_a_disk_at_shutdown,
 	wait_as_failover_says,
 	relay_a_handover,
+	hand_over_back_and_forth,
 };
 
 /* Leases share a link with the writes, which here need five times its bandwidth. */

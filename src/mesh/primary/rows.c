@@ -61,6 +61,7 @@ void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
 	partset_remove(&pr->handover.partitions, p);
 	partset_remove(&pr->authored, p);
 	partset_remove(&pr->vouched, p);
+	partset_remove(&pr->unchanged, p);
 	pr->is_due = true;
 	m->routing.is_current = false;
 }

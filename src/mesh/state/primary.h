@@ -108,6 +108,7 @@ struct primary {
 
 	/* `cluster failover` */
 	struct partset goal;
+	struct partset unchanged; /* of those, with the rows that they had at the request */
 	uint64_t asked_us;
 };
 
