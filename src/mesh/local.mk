@@ -108,6 +108,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/copy.h \
 	src/mesh/sync/inbox.c \
 	src/mesh/sync/inbox.h \
+	src/mesh/sync/late.c \
+	src/mesh/sync/late.h \
 	src/mesh/sync/libraries.c \
 	src/mesh/sync/libraries.h \
 	src/mesh/sync/push.c \

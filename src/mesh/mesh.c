@@ -26,6 +26,7 @@
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
 #include "sync/inbox.h"
+#include "sync/late.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
@@ -245,6 +246,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	audit_step(m, is_tick);
 	accesses_step(m, is_tick);
 	primary_step(m, is_tick);
+	late_step(m);
 	write_links(m, is_tick);
 	causal_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
@@ -265,12 +267,12 @@ void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)
 	s->is_closing = true;
 	note_traffic(m, s);
 	peer_input_read(m, s);
-	for (unsigned i = 0; i < m->self.shards; i++)
-		shard_view_flush(m, &m->channel[i]);
 	bool is_truncated = s->phase >= PHASE_HELLO_SENT && fifo_len(&s->in) > 0;
 	connection_end(m, s, PEER_BYE_FAILED, "%s%s", is_truncated ? "truncated message: " : "",
 		       cause != NULL ? cause : "connection closed");
 	connection_destroy(m, s);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		shard_view_flush(m, &m->channel[i]);
 }
 
 bool mesh_wants_input(const struct mesh_stream *s)

@@ -11,6 +11,7 @@
 #include "placement/ownership.h"
 #include "primary/quorum.h"
 #include "sync/causal/cuts.h"
+#include "sync/inbox.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
@@ -45,10 +46,10 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 {
 	members_note_unlink(l);
 	quorum_note_unlink(m, l);
+	inbox_close(m, l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);
-		fifo_free(&l->inbox.held[p]);
 		stored_free(&l->catch_up.goal[p]);
 		stored_free(&l->push.theirs[p]);
 		stored_free(&l->release.request[p].vector);

@@ -41,6 +41,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
 	channel->protocol = 0;
 	channel->members_digest = 0;
+	buf_free(&channel->late_deltas);
 	buf_free(&channel->dump.state);
 	channel->dump.stage = DUMP_NONE;
 	fifo_free(&channel->copy_requests);
@@ -74,7 +75,8 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	channel->wants_poll = false;
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
-	channel->polled_membership_hash = causal_has_leftovers(m) ? 0 : members_hash(m);
+	channel->polled_membership_hash =
+		causal_has_leftovers(m) || m->late.bytes != 0 ? 0 : members_hash(m);
 }
 
 static unsigned read_partition(const struct worker_channel *channel, struct wire *in)

@@ -149,10 +149,6 @@ static void load_settings(struct supervisor *sup)
 	    sup->settings.writers == WRITERS_AUTO && !settings_prefer_primary(&sup->settings))
 		log_warn(ANY_WRITER_WARNING);
 	note_default_bind(&sup->settings);
-	if (sup->settings.writers == WRITERS_PRIMARY && !settings_is_cluster(&sup->settings) &&
-	    sup->settings.consistency == CONSISTENCY_EVENTUAL)
-		log_warn("a failover can keep a part of a transaction whose keys have no common "
-			 "hash tag; set consistency = causal on all nodes");
 	ulimits_check(&sup->settings);
 	kernel_check();
 	if (sup->options.is_check_only) {

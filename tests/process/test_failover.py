@@ -136,7 +136,6 @@ def test_replicas_are_read_only_and_follow_handovers(make_mesh):
     assert {"role:slave", "master_link_status:up", f"master_port:{primary.port}", "writers:primary"} <= set(info)
     assert "not valid when server is a replica" in call(replica, "FAILOVER")
     assert "cluster failover" in call(replica, "REPLICAOF", "NO", "ONE") and call(primary, "REPLICAOF", "NO", "ONE") == "OK"
-    assert "set consistency = causal" in primary.log()
     assert "is not a replica" in call(primary, "FAILOVER", "TO", "127.0.0.1", 1)
     assert "not a member" in primary._admin("cluster failover --to 9")[2]
 
@@ -247,14 +246,42 @@ def test_a_script_that_outlasts_its_primary_is_undone(make_mesh):
     await_event("it has left nothing", lambda: try_call(old, "EXISTS", "lock") == 0)
 
 
-def test_a_causal_failover_keeps_a_transaction_whole(make_mesh):
-    mesh = make_mesh([2, 2, 2], writers="primary", consistency="causal")
+@pytest.mark.parametrize("options", [{}, {"appendfsync": "always"}, {"consistency": "causal"}], ids=str)
+def test_a_failover_keeps_a_transaction_whole(make_mesh, options):
+    """The primary dies as soon as its peer has the first key."""
+    mesh = make_mesh([2, 2], writers="primary", **options)
     old = primary_of(mesh)
-    keys = [f"k{i}" for i in range(8)] + ["payload"]
-    assert call(old, "MSET", *(word for key in keys for word in (key, "x" * (8 << 20 if key == "payload" else 1)))) == "OK"
-    old.crash()
-    assert call(primary_of([node for node in mesh if node is not old]), "EXISTS", *keys) in (0, len(keys))
-    assert "set consistency = causal" not in old.log()
+    new, = (node for node in mesh if node is not old)
+    keys = [f"k{i}" for i in range(64)]
+    assert call(old, "SET", "n", 1) == "OK" and call(old, "WAIT", 1, 60000) == 1
+    gossip = old.pids()["gossip", 0]
+    with connection(old.port) as writer, connection(new.port) as reader:
+        writer.send_command("MSET", *(word for key in keys for word in (key, "x" * (100 << 10))))
+        await_event("the peer has a key", lambda: ask(reader, "EXISTS", *keys), every=0.001)
+        os.kill(gossip, signal.SIGKILL)
+        old.crash()
+    primary_of([new])
+    await_event("the successor has all keys", lambda: call(new, "EXISTS", *keys) == len(keys))
+
+
+@pytest.mark.parametrize("consistency, mode", [("eventual", "cut"), ("eventual", "silent"), ("causal", "silent")])
+def test_a_former_primarys_finished_jobs_do_not_reappear(make_mesh, consistency, mode):
+    """Both of two nodes lead while they are apart. The unsent writes take many messages, and no client may pop between them."""
+    mesh = make_mesh([1, 1], relayed=True, writers="primary", consistency=consistency)
+    old = primary_of(mesh)
+    new, = (node for node in mesh if node is not old)
+    assert call(old, "SET", "n", 1) == "OK" and call(old, "WAIT", 1, 60000) == 1
+    mesh.partition([old], [new], mode=mode)
+    with connection(old.port) as link:
+        assert ask(link, "RPUSH", "jobs", "finished") == 1
+        for _ in range(40):
+            assert ask(link, "SET", "{jobs}payload", "x" * 10000) == "OK"
+        assert ask(link, "LPOP", "jobs") == "finished" and ask(link, "RPUSH", "jobs", "waiting") == 1
+    with connection(primary_of([new]).port) as worker:
+        worker.send_command("BLPOP", "jobs", 0)
+        await_event("the worker is blocked", lambda: "blocked_clients:1" in call(new, "INFO", "clients"))
+        mesh.heal()
+        assert worker.read_response() == ["jobs", "waiting"]
 
 
 def test_failover_and_quorum(make_mesh):

@@ -134,6 +134,7 @@ struct cursor {
 	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
 	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
 	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
+	uint64_t split_end;  /* durable transactions before this position may leave in parts */
 };
 
 struct link_push {
@@ -152,6 +153,7 @@ struct link_inbox {
 	uint64_t exempt_bytes; /* of those, within the `hold_bytes` of their partition */
 	uint64_t progress_us;  /* last time that it was below its limit, or released a delta */
 	struct partset stuck;  /* discarded, and no delta was usable since */
+	bool is_draining;      /* the link ends, so no delta waits for its worker to have room */
 };
 
 struct remote_shard {
@@ -310,6 +312,7 @@ struct worker_channel {
 	struct fifo copy_requests; /* messages that wait for the worker */
 	unsigned copy_unanswered;
 	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
+	struct buf late_deltas;  /* as in WORKER_DELTAS */
 };
 
 struct repair {
@@ -342,6 +345,12 @@ struct catch_up {
 	uint64_t began_us, progress_us;
 	bool was_alone; /* it knew no other member at the last tick, and has had no link since */
 	bool serves_while_syncing;
+};
+
+/* A former primary's writes that wait for the rest of them (sync/late.c). */
+struct late_writes {
+	struct partset partitions;
+	uint64_t bytes, since_us;
 };
 
 struct mesh {
@@ -389,6 +398,7 @@ struct mesh {
 	struct routing routing;
 	struct load load;
 	struct primary primary;
+	struct late_writes late;
 
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
@@ -411,6 +421,12 @@ static inline bool has_caught_up(const struct mesh *m, unsigned p)
 static inline bool is_primary(const struct mesh *m, unsigned p)
 {
 	return m->primary.is_on && partset_has(&m->primary.named, p);
+}
+
+/* Returns true if one node leads all partitions, so that a transaction may span any of them. */
+static inline bool has_sole_primary(const struct mesh *m)
+{
+	return m->primary.is_on && !m->primary.is_spread;
 }
 
 static inline uint64_t min_u64(uint64_t a, uint64_t b)

@@ -14,6 +14,7 @@
 
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
+#include "sync/late.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -36,7 +37,7 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta, struct slice bytes)
 {
 	struct mesh_partition *part = &m->partition[delta->partition];
-	if (!channel_has_room(part->channel, WINDOW_BYTES)) {
+	if (!channel_has_room(part->channel, l->inbox.is_draining ? UINT64_MAX : WINDOW_BYTES)) {
 		partset_add(&m->releasable, delta->partition);
 		return false;
 	}
@@ -45,7 +46,8 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 		return false;
 	/* Refusing an overlap is left to the worker. */
 	if (verdict == VERDICT_OVERLAP ||
-	    (verdict == VERDICT_USABLE && !causal_defer(m, WORKER_DELTAS, bytes)))
+	    (verdict == VERDICT_USABLE && !late_defer(m, delta, bytes) &&
+	     !causal_defer(m, WORKER_DELTAS, bytes)))
 		channel_put_delta(part->channel, bytes);
 	if (verdict == VERDICT_USABLE) {
 		stored_add(&part->fed, &delta->span);
@@ -127,6 +129,17 @@ static void release_queue(struct mesh *m, struct peer_link *l, unsigned p)
 		fifo_consume(held, fifo_len(held) - in.left);
 	}
 	fifo_free(held);
+}
+
+/* The held deltas may be the rest of a transaction, and the peer a primary that has failed. */
+void inbox_close(struct mesh *m, struct peer_link *l)
+{
+	l->inbox.is_draining = has_sole_primary(m) && m->causal == NULL;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (l->inbox.is_draining)
+			release_queue(m, l, p);
+		fifo_free(&l->inbox.held[p]);
+	}
 }
 
 static void release_channel(struct mesh *m, struct worker_channel *channel)

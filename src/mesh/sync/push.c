@@ -6,7 +6,8 @@
  *
  * A transaction that is not durable leaves in one message, so that a power failure here leaves no
  * half of it on the peer. Every shard runs cross-shard transactions in key order, so the one with
- * the lowest key can always bring all its participants' cursors to its parts.
+ * the lowest key can always bring all its participants' cursors to its parts. A primary of all keys
+ * sends durable transactions in one message too, since its successor does not wait for its return.
  *
  * Invariant: a cursor is never ahead of its `live` position, so a replay repeats no published
  * message. A partition is replayed only while its cursor has a replay end.
@@ -223,10 +224,22 @@ static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
 	return b->passed != before;
 }
 
+/* A shard that is down must not hold up the durable writes of the others for good. */
+static bool may_split(const struct batch *b, struct reader *r)
+{
+	struct cursor *c = r->cursor;
+	if (r->head.lsn >= r->durable_lsn)
+		return false;
+	if (c->blocked_us != 0 && elapsed_us(b->m, c->blocked_us) > STALL_US)
+		c->split_end = r->channel->committed;
+	return !has_sole_primary(b->m) || b->m->causal != NULL ||
+	       c->position < max_u64(c->live, c->split_end);
+}
+
 /* Returns false if the record at the cursor has to wait. */
 static bool take_next(struct batch *b, struct reader *r)
 {
-	if (!is_delta(&r->head) || r->head.lsn < r->durable_lsn)
+	if (!is_delta(&r->head) || may_split(b, r))
 		take(b, r);
 	else if (awaits_fsync(r))
 		return false;

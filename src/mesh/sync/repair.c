@@ -18,6 +18,7 @@
 #include "sync/causal/pending.h"
 #include "sync/copy.h"
 #include "sync/inbox.h"
+#include "sync/late.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -197,6 +198,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 		clear_needs_state(m->link[i], p);
 	if (vector_includes(stored_get(&part->fed), &v))
 		return true;
+	late_release(m);
 	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
 		channel_put_state(part->channel, state);
 	part->channel->wants_poll = true;

@@ -87,7 +87,7 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 bool pending_is_ready(const struct causal *c)
 {
 	return c->pending.has_news && c->pending.bytes > 0 && !c->pending.needs_reset &&
-	       partset_is_empty(&c->pending.states.used);
+	       !c->pending.awaits_late_writes && partset_is_empty(&c->pending.states.used);
 }
 
 static bool is_safe(const struct pending *pending, unsigned type, struct slice item)
