@@ -438,6 +438,7 @@ EXTRA_DIST += \
 	tests/model/snapshot.pml \
 	tests/model/run-spin \
 	tests/process/applications/celery_app.py \
+	tests/process/applications/counter.go \
 	tests/process/applications/history.py \
 	tests/process/applications/hosts.py \
 	tests/process/applications/node_apps.js \

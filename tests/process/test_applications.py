@@ -75,3 +75,18 @@ if harness.IS_LONG:
         theirs = costs("Redis", ["sentinel"], redis_server=harness.TOP / ".build/redis-8.8/bin/redis-server")["sentinel"]
         print(f"lost and doubled jobs: {ours}; Redis with Sentinel: {theirs}")
         assert max(ours.values()) <= theirs
+
+    def test_celerys_defaults_cost_no_more_than_with_redis(applications, tmp_path):
+        """When its connection closes, a worker drops a task that it has just popped, and queues again those that it holds."""
+        provide("scripts/newer-redis", "8.8.0")
+        events = ["sentinel_failover"] * 3 + ["kill"]
+
+        def costs(name, **options):
+            print(f"\n{name}", flush=True)
+            return trial.run(tmp_path / name, [], events, more_programs=list(trial.celery_programs(["sentinel"], "--defaults")),
+                             drain_s=20, **options).lost_and_doubled("sentinel")
+
+        ours = costs("Bulkhead", writers="primary")
+        theirs = costs("Redis", redis_server=harness.TOP / ".build/redis-8.8/bin/redis-server")
+        print(f"lost and doubled tasks: {ours}; Redis with Sentinel: {theirs}")
+        assert ours <= theirs

@@ -187,6 +187,29 @@ def test_clients_follow_a_handover_and_a_failover(make, tmp_path):
         assert "cannot connect to the primary: this node knows no" in ask(third, "PING", port="primary_port")
 
 
+if harness.IS_LONG:
+    def test_go_redis_follows_a_handover_and_a_failover(make, tmp_path):
+        """Debian's version sends no password to a Sentinel, so it cannot join test_applications.py."""
+        subprocess.run([monitoring.program("go"), "build", "-o", tmp_path / "counter", "counter.go"], check=True,
+                       cwd=Path(__file__).parent / "applications",
+                       env={**os.environ, "GO111MODULE": "off", "GOFLAGS": "", "GOPATH": "/usr/share/gocode", "CGO_ENABLED": "0"})
+        mesh = make(3)
+        first = await_primary(mesh)
+        with subprocess.Popen([tmp_path / "counter", *(f"127.0.0.1:{node.settings['sentinel_port']}" for node in mesh)],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as counter:
+            def check(primary, expected):
+                print(file=counter.stdin, flush=True)
+                assert int(counter.stdout.readline()) == expected == int(primary.client().get("n"))
+
+            check(first, 1)
+            assert ask(first, "SENTINEL", "FAILOVER", NAME) == "OK"
+            second = await_primary(mesh, other_than=first)
+            check(second, 2)
+            assert second.client().wait(2, 0) == 2
+            second.crash()
+            check(await_primary([node for node in mesh if node is not second]), 3)
+
+
 def test_primary_passes_the_check_during_planned_restarts(make):
     """Otherwise a balancer closes connections, and a reply with a popped job is lost."""
     primary = await_primary(make(2, "admin_port"))

@@ -1,4 +1,7 @@
-"""celery_app.py work ROUTE | produce ROUTE...: a Celery worker, or producers and redis-py counters. See trial.py."""
+"""celery_app.py work ROUTE | produce ROUTE...: a Celery worker, or producers and redis-py counters. See trial.py.
+
+With --defaults before the other arguments, Celery keeps its default settings, except that the producer records each attempt.
+"""
 import itertools
 import json
 import os
@@ -15,6 +18,7 @@ ROUTES, PASSWORD = json.loads(os.environ["ROUTES"]), os.environ["PASSWORD"]
 INTERVAL = int(os.environ["INTERVAL_MS"]) / 1000
 HISTORY = os.open(os.environ["HISTORY"], os.O_WRONLY | os.O_APPEND)
 SENTINEL_OPTIONS = {"password": PASSWORD, "socket_timeout": 1}
+HAS_DEFAULTS = sys.argv[1] == "--defaults"
 
 
 def record(*words):
@@ -34,10 +38,12 @@ def make_celery(route):
     """With ack_emulation, a worker writes each task back after BRPOP, and drops the task if that write fails."""
     scheme = "sentinel" if route == "sentinel" else "redis"
     app = celery.Celery(broker=";".join(f"{scheme}://:{PASSWORD}@{host}:{port}" for host, port in ROUTES[route]))
-    app.conf.update(task_default_queue=f"celery-{route}", task_publish_retry=False, worker_enable_remote_control=False,
-                    task_queues=[kombu.Queue(f"celery-{route}", no_ack=True)], broker_connection_max_retries=None,
-                    broker_transport_options={"master_name": "bulkhead", "sentinel_kwargs": SENTINEL_OPTIONS,
-                                              "ack_emulation": False})
+    app.conf.update(task_default_queue=f"celery-{route}", task_publish_retry=False,
+                    broker_transport_options={"master_name": "bulkhead", "sentinel_kwargs": SENTINEL_OPTIONS})
+    if not HAS_DEFAULTS:
+        app.conf.update(worker_enable_remote_control=False, task_queues=[kombu.Queue(f"celery-{route}", no_ack=True)],
+                        broker_connection_max_retries=None)
+        app.conf.broker_transport_options["ack_emulation"] = False
     return app
 
 
@@ -54,8 +60,8 @@ def work(route):
     def _(job):
         record(f"celery/{route}", "run", job)
 
-    app.worker_main(["--quiet", "worker", "--pool=solo", "--concurrency=1", "--without-heartbeat",
-                     "--without-gossip", "--without-mingle"])
+    lean = ["--pool=solo", "--concurrency=1", "--without-heartbeat", "--without-gossip", "--without-mingle"]
+    app.worker_main(["--quiet", "worker", *([] if HAS_DEFAULTS else lean)])
 
 
 def produce(route):
@@ -90,4 +96,4 @@ def main(role, *routes):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main(*sys.argv[1 + HAS_DEFAULTS:])

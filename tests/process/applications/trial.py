@@ -35,6 +35,14 @@ PLANNED = ["rolling_restart", "upgrade", "join", "handover", "leave"]
 FAULTS = ["kill", "fail_disk", "partition"]
 
 
+def celery_programs(routes, *options):
+    """Like programs_for(). A worker exits at READONLY, and relies on a service manager."""
+    command = [sys.executable, HERE / "celery_app.py", *options]
+    for route in routes:
+        yield ["sh", "-c", 'while :; do "$@"; done', "sh", *command, "work", route], []
+    yield [*command, "produce", *routes], [f"{name}/{route}" for name in ("celery", "redis-py") for route in routes]
+
+
 def programs_for(routes):
     """(command, the names that it reports) for every application that can use these routes."""
     plain = [route for route in routes if route not in ("cluster", "spread")]
@@ -45,11 +53,8 @@ def programs_for(routes):
         yield ["node", HERE / "node_apps.js", "sentinel", "node-redis"], ["node-redis/sentinel"]
     for route in plain:
         yield ["sidekiq", "-r", HERE / "sidekiq_app.rb", "-c", "2", "-q", route], [f"sidekiq/{route}", f"redis-rb/{route}"]
-        # Celery exits at READONLY, and relies on a service manager.
-        yield ["sh", "-c", 'while :; do "$@"; done', "sh", sys.executable, HERE / "celery_app.py", "work", route], []
     if plain:
-        yield [sys.executable, HERE / "celery_app.py", "produce", *plain], [
-            f"{name}/{route}" for name in ("celery", "redis-py") for route in plain]
+        yield from celery_programs(plain)
 
 
 class Trial:
@@ -145,6 +150,14 @@ class Trial:
         await_event("the handover is done", lambda: primary.ctl(  # It is refused during another one.
             "cluster", "failover", "--to", str(successor.node_id), check=False).returncode == 0, every=0.2)
         self.settle()
+
+    def sentinel_failover(self):
+        """The one planned event that Redis has too."""
+        primary = stores.await_settled(self.store)
+        await_event("the failover begins", lambda: stores.ask(
+            primary.host, "SENTINEL", "FAILOVER", stores.NAME, port=stores.SENTINEL_PORT), every=0.2)
+        await_event("the primary has changed", lambda: stores.await_settled(self.store) is not primary, 120, every=0.1)
+        self.await_progress()
 
     def leave(self):
         primary = stores.await_settled(self.store)
