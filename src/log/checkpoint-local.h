@@ -6,6 +6,7 @@
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/list.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/stream.h"
 
@@ -77,6 +78,7 @@ struct piecemeal {
 	/* How far it was written: an element's dict_position(), index, offset; entries of a
 	 * stream. */
 	uint64_t at;
+	struct list_mark mark; /* of a list: at or before that element */
 	/* Of a stream: the last entry; then group by group, its pending entries up to `pending`. */
 	struct stream_id entry, pending;
 	bool has_entries;

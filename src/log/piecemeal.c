@@ -98,8 +98,8 @@ static bool write_members(struct telling *t, const struct entry *e)
 	return v->at == 0;
 }
 
-/* Each step seeks pack by pack from the nearer end. A copy has no pauses between its steps, so it
- * makes them longer as that takes longer, and its time stays linear. */
+/* A step whose mark is void seeks pack by pack from the nearer end. A copy has no pauses between
+ * its steps, so it makes this one longer, and its time stays linear even if that happens often. */
 static void repay_seek(struct checkpoint *c, const struct entry *e, const struct list_place *place)
 {
 	uint64_t rest = list_count(e) - place->index;
@@ -113,8 +113,9 @@ static bool write_list(struct telling *t, const struct entry *e)
 	struct piecemeal *v = &t->c->value;
 	char digits[PACK_DIGITS_MAX];
 	struct list_place place;
-	bool more = list_seek(e, (int64_t)v->at, &place);
-	if (more && t->c->is_partition)
+	bool is_marked = list_seek_from(e, &v->mark, v->at, &place);
+	bool more = is_marked || list_seek(e, (int64_t)v->at, &place);
+	if (more && !is_marked && t->c->is_partition)
 		repay_seek(t->c, e, &place);
 	while (more && !checkpoint_has_enough(t->c)) {
 		t->effect.value = pack_text(place.at, digits, &t->effect.value_len);
@@ -122,6 +123,8 @@ static bool write_list(struct telling *t, const struct entry *e)
 		checkpoint_tell(t->c, &t->effect);
 		more = list_next(&place);
 	}
+	if (more)
+		v->mark = list_mark_at(e, &place);
 	return !more;
 }
 
@@ -208,6 +211,10 @@ bool piecemeal_go_on(struct checkpoint *c)
 /* Changes the effect to what it means for the elements that have been written; false: nothing. */
 static bool list_has(struct piecemeal *v, struct effect *e)
 {
+	if (e->kind == EFFECT_LIST_REMOVE)
+		list_mark_follow(&v->mark, e->offset, e->count, 0);
+	else
+		list_mark_follow(&v->mark, e->offset, e->kind == EFFECT_LIST_SET, 1);
 	if (e->offset >= v->at)
 		return false;
 	if (e->kind == EFFECT_LIST_INSERT) {

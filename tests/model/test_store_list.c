@@ -28,6 +28,8 @@ static uint64_t seed;
 static const char *const names[LISTS] = { "one", "two", "three" };
 static struct model models[LISTS], models_before[LISTS];
 static struct buf log_of_effects;
+static struct list_mark marks[LISTS];
+static unsigned marks_used;
 
 /* --- effects ---------------------------------------------------------------------------------- */
 
@@ -39,6 +41,21 @@ static void keep_effect(struct effect_sink *sink, const struct effect *e)
 
 static struct effect_sink sink = { keep_effect };
 
+static void follow(const struct effect *e)
+{
+	for (unsigned i = 0; i < LISTS; i++) {
+		if (effect_type(e->kind) != TYPE_LIST)
+			marks[i].node = NULL;
+		else if (e->key_len != strlen(names[i]) ||
+			 memcmp(e->key, names[i], e->key_len) != 0)
+			continue;
+		else if (e->kind == EFFECT_LIST_REMOVE)
+			list_mark_follow(&marks[i], e->offset, e->count, 0);
+		else
+			list_mark_follow(&marks[i], e->offset, e->kind == EFFECT_LIST_SET, 1);
+	}
+}
+
 static void replay(void)
 {
 	size_t at = 0, used;
@@ -47,6 +64,7 @@ static void replay(void)
 	while (at < log_of_effects.len) {
 		used = effect_decode(log_of_effects.data + at, log_of_effects.len - at, &e);
 		ck_assert_msg(used > 0 && effect_apply(&replica.sh, &e), "seed %" PRIu64, seed);
+		follow(&e);
 		at += used;
 	}
 	tx_commit(&replica.sh);
@@ -127,6 +145,28 @@ static void check_list(const struct store *s, unsigned which)
 	ck_assert(list_seek(e, (int64_t)i - (int64_t)m->count, &place));
 	check_place(&place, m, i);
 	ck_assert(!list_seek(e, m->count, &place) && !list_seek(e, -1 - (int64_t)m->count, &place));
+}
+
+/* A mark that is not void still stands at the beginning of a node of its list. */
+static void check_mark(unsigned which)
+{
+	const struct entry *e = find(&store, 0, names[which]);
+	struct list_mark *mark = &marks[which];
+	struct list_place place, sought;
+	if (e == NULL)
+		return;
+	if (list_seek_from(e, mark, mark->index, &place)) {
+		ck_assert(list_seek(e, (int64_t)mark->index, &sought));
+		ck_assert_msg(place.node == sought.node && place.at == sought.at,
+			      "seed %" PRIu64 ": mark", seed);
+		uint64_t last = list_count(e) - 1;
+		ck_assert(list_seek_from(e, mark, last, &place));
+		check_place(&place, &models[which], last);
+		marks_used++;
+		return;
+	}
+	ck_assert(list_seek(e, (int64_t)rng_below(&rng, list_count(e)), &place));
+	*mark = list_mark_at(e, &place);
 }
 
 /* --- operations ------------------------------------------------------------------------------- */
@@ -285,6 +325,8 @@ static void open_both(int fill)
 	replica.sh.limits.list_listpack_size = -3;
 	store.sh.sink = &sink;
 	memset(models, 0, sizeof(models));
+	memset(marks, 0, sizeof(marks));
+	marks_used = 0;
 	buf_init(&log_of_effects);
 }
 
@@ -317,6 +359,7 @@ static void run(int fill)
 		for (unsigned i = 0; i < LISTS; i++) {
 			check_list(&store, i);
 			check_list(&replica, i);
+			check_mark(i);
 		}
 		if (round % 64 == 0) {
 			keys_verify(&store);
@@ -326,6 +369,7 @@ static void run(int fill)
 			(void)lazyfree_step(&store.sh, 10);
 	}
 	close_both();
+	ck_assert_uint_gt(marks_used, rounds / 10);
 	for (unsigned i = 0; i < VALUES; i++)
 		mem_free(values[i].bytes);
 }
@@ -391,6 +435,31 @@ START_TEST(test_encodings)
 }
 END_TEST
 
+/* An insertion splits a full node, whose second half then takes the elements of the marked one. */
+START_TEST(test_mark_of_merged_node)
+{
+	struct key k = key_of("one");
+	struct list_edit ed;
+	struct list_place place;
+	keys_open(&store);
+	store.sh.limits.list_listpack_size = 10;
+	push_and_remove(22, 0, LIST_FIT_NOT);
+	const struct entry *e = find(&store, 0, "one");
+	ck_assert(list_seek(e, 21, &place));
+	struct list_mark mark = list_mark_at(e, &place);
+	ck_assert(list_seek_from(e, &mark, 21, &place));
+	ck_assert(list_seek(e, 15, &place));
+	tx_begin(&store.sh);
+	mut_list_open(&ed, &store.sh, 0, &k, mut_lookup_write(&store.sh, 0, &k));
+	mut_list_insert(&ed, &place, false, "new", 3);
+	e = mut_list_close(&ed, LIST_FIT_NOT);
+	tx_commit(&store.sh);
+	list_mark_follow(&mark, 15, 0, 1);
+	ck_assert(!list_seek_from(e, &mark, 22, &place));
+	keys_close(&store);
+}
+END_TEST
+
 /* A long range is given up in one step, whatever its length, and freed later. */
 START_TEST(test_lazy)
 {
@@ -416,7 +485,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST(test_by_bytes),  TEST(test_by_count), TEST(test_single),
-		TEST(test_encodings), TEST(test_lazy),
+		TEST(test_encodings), TEST(test_lazy),     TEST(test_mark_of_merged_node),
 	};
 
 	return RUN_TESTS("store/list model", tests);

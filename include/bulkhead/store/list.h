@@ -20,11 +20,25 @@ struct list_place {
 	uint64_t index;               /* from the head */
 };
 
+/* A node from which a walk can go on after the list has changed, without seeking from an end. It is
+ * taken and used between transactions. Its holder reports every change with list_mark_follow(). */
+struct list_mark {
+	const struct list_node *node; /* NULL: void */
+	uint64_t index;               /* of the node's first element */
+	uint64_t moves;
+};
+
 /* `e` is the live entry of a list. */
 uint64_t list_count(const struct entry *e);
 /* Element `index`, negative ones from the end; walks pack by pack from the nearer end. False: there
  * is none. */
 bool list_seek(const struct entry *e, int64_t index, struct list_place *ret);
+struct list_mark list_mark_at(const struct entry *e, const struct list_place *place);
+/* At `index`, so many elements were removed and then so many inserted. */
+void list_mark_follow(struct list_mark *mark, uint64_t index, uint64_t removed, uint64_t inserted);
+/* list_seek() forwards from the mark. False: the mark is void, or there is no such element. */
+bool list_seek_from(const struct entry *e, const struct list_mark *mark, uint64_t index,
+		    struct list_place *ret);
 /* To the neighbour. False, and the place stays: there is none. */
 bool list_next(struct list_place *place);
 bool list_prev(struct list_place *place);

@@ -18,6 +18,8 @@ struct list {
 	uint64_t count, nodes; /* elements, nodes */
 	/* Where defragmentation resumes: a node of this list, or NULL. */
 	struct list_node *defrag_next;
+	/* How often a node was freed while its elements stayed, which voids every list_mark. */
+	uint64_t moves;
 };
 
 extern const struct value_ops value_ops_list_pack, value_ops_list;
@@ -49,6 +51,7 @@ void list_replace(struct shard *sh, struct list *list, struct list_node *node, c
 void list_cut(struct shard *sh, struct list *list, uint64_t count, uint64_t from, uint64_t n);
 /* Takes the node out and frees it with its pack. */
 void list_drop(struct shard *sh, struct list *list, struct list_node *node);
+void list_count_move(struct shard *sh, struct list *list);
 /* The pack moved. */
 void list_node_set_pack(struct shard *sh, struct list_node *node, struct pack *pk);
 

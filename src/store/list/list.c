@@ -142,6 +142,44 @@ bool list_seek(const struct entry *e, int64_t index, struct list_place *ret)
 			    ret);
 }
 
+/* The first node gets no mark: it is freed when the list becomes one pack. */
+struct list_mark list_mark_at(const struct entry *e, const struct list_place *place)
+{
+	if (place->node == NULL || place->node->prev == NULL)
+		return (struct list_mark){ 0 };
+	const struct list *list = entry_value(e);
+	struct list_mark mark = { place->node, place->index, list->moves };
+	for (const uint8_t *at = place->at; (at = pack_prev(place->pack, at)) != NULL;)
+		mark.index--;
+	return mark;
+}
+
+/* A change at or just before the node's first element may give it another one, or free it. */
+void list_mark_follow(struct list_mark *mark, uint64_t index, uint64_t removed, uint64_t inserted)
+{
+	if (index > mark->index)
+		return;
+	if (index + removed >= mark->index)
+		mark->node = NULL;
+	else
+		mark->index = mark->index - removed + inserted;
+}
+
+bool list_seek_from(const struct entry *e, const struct list_mark *mark, uint64_t index,
+		    struct list_place *ret)
+{
+	const struct list *list = entry_value(e);
+	const struct list_node *node = mark->node;
+	if (node == NULL || mark->moves != list->moves || index < mark->index ||
+	    index >= list->count)
+		return false;
+	uint64_t offset = index - mark->index;
+	for (; offset >= node->pack->count; node = node->next)
+		offset -= node->pack->count;
+	*ret = (struct list_place){ node, node->pack, pack_at(node->pack, (int64_t)offset), index };
+	return true;
+}
+
 bool list_next(struct list_place *place)
 {
 	const uint8_t *at = pack_next(place->pack, place->at);
@@ -345,6 +383,12 @@ void list_drop(struct shard *sh, struct list *list, struct list_node *node)
 	drop_chain(sh, list, node, node, 1, node->pack->count);
 }
 
+void list_count_move(struct shard *sh, struct list *list)
+{
+	tx_touch(sh, &list->moves, sizeof(list->moves));
+	list->moves++;
+}
+
 /* Appends the next node's elements to this one's, if they fit. */
 static void merge_next(struct shard *sh, struct list *list, struct list_node *node)
 {
@@ -359,6 +403,7 @@ static void merge_next(struct shard *sh, struct list *list, struct list_node *no
 			     next->pack->count, PACK_TIGHT);
 	list_node_set_pack(sh, node, pk);
 	list_drop(sh, list, next);
+	list_count_move(sh, list);
 }
 
 /* --- elements --------------------------------------------------------------------------------- */

@@ -41,6 +41,7 @@ static bool step_list(struct defrag *d, struct list *list, struct defrag_cursor 
 	if (defrag_move(d, ref) != NULL) {
 		node = *ref;
 		defrag_set(d, node->next != NULL ? &node->next->prev : &list->last, node);
+		list_count_move(d->sh, list);
 	}
 	(void)defrag_move(d, &node->pack);
 	c->position--;
