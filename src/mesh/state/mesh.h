@@ -282,6 +282,11 @@ struct dump {
 	struct buf state;
 };
 
+/* A number in checkpoint_words.disk_job, and when it was first seen. */
+struct disk_job_seen {
+	uint64_t job, since_us;
+};
+
 struct worker_channel {
 	unsigned shard, first, end; /* its partitions are first … end - 1 */
 	const struct shardpage *page;
@@ -311,6 +316,7 @@ struct worker_channel {
 	struct channel_subscribers subscribers;
 	struct fifo copy_requests; /* messages that wait for the worker */
 	unsigned copy_unanswered;
+	struct disk_job_seen disk_job[COPIER_KINDS];
 	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
 	struct buf late_deltas;  /* as in WORKER_DELTAS */
 };

@@ -3,7 +3,8 @@
  * other. A source with little data answers with a whole state instead (transfer.c).
  *
  * Only two requests at a time are with a worker, so that live deltas pass between the pieces. The
- * source's window bounds those that wait.
+ * source's window bounds those that wait. They also wait while the worker's disk is behind, since
+ * the worker could only wait for it together with its clients.
  *
  * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
  */
@@ -14,7 +15,12 @@
 #include "transport/channel.h"
 #include "util/containers.h"
 
-enum { UNANSWERED_MAX = 2, QUEUED_BYTES_MAX = 64 << 20 };
+enum {
+	UNANSWERED_MAX = 2,
+	QUEUED_BYTES_MAX = 64 << 20,
+	WAL_SHARE = 2,           /* pieces fill at most 1/n of the WAL's buffer */
+	DISK_JOB_SLOW_US = 3000, /* pieces for so long fit in a checkpoint's buffer */
+};
 
 static void queue_request(struct mesh *m, enum worker_message type, unsigned p)
 {
@@ -129,8 +135,38 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	}
 }
 
+/* A checkpoint or an export follows the pieces, and buffers them while it waits for its file. */
+static bool is_checkpoint_behind(const struct mesh *m, struct worker_channel *channel)
+{
+	bool is_behind = false;
+	for (unsigned kind = 0; kind < COPIER_KINDS; kind++) {
+		struct disk_job_seen *seen = &channel->disk_job[kind];
+		uint64_t job = load_acquire(&channel->page->checkpoint.disk_job[kind]);
+		if (job != seen->job)
+			*seen = (struct disk_job_seen){ job, m->now.mono_us };
+		is_behind |= job != 0 && elapsed_us(m, seen->since_us) > DISK_JOB_SLOW_US;
+	}
+	return is_behind;
+}
+
+/* If the disk refuses, so does the worker, which pauses the partition and names the cause. */
+static bool waits_for_disk(const struct mesh *m, struct worker_channel *channel)
+{
+	const struct log_words *log = &channel->page->log;
+	bool has_wal = atomic_load_explicit(&log->number, memory_order_acquire) != 0;
+	if (!has_wal || log_words_refusal(log) != 0)
+		return false;
+	uint64_t written = load_acquire(&log->written);
+	return is_checkpoint_behind(m, channel) ||
+	       load_acquire(&log->end) - written > SHARDPAGE_LOG_BYTES / WAL_SHARE;
+}
+
 static void feed(struct mesh *m, struct worker_channel *channel)
 {
+	if (fifo_len(&channel->copy_requests) > 0 && waits_for_disk(m, channel)) {
+		wake_in(m, BATCH_US);
+		return;
+	}
 	while (fifo_len(&channel->copy_requests) > 0 && channel->copy_unanswered < UNANSWERED_MAX) {
 		struct wire queue = wire_of(fifo_bytes(&channel->copy_requests));
 		struct wire message = wire_of(wire_section(&queue));
