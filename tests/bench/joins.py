@@ -12,6 +12,7 @@ MB = 1000000
 VALUE = b"x" * 200
 ELEMENT = b"x" * 1000
 WRITES_PER_MS = 10
+BATCH = 1000
 Words = list[bytes]
 
 
@@ -19,18 +20,36 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--join-mb", default="200,2000", help="sizes of the joins of replication and joins")
 
 
-def shapes(size: int) -> dict[str, tuple[Iterator[Words], Callable[[int], Words]]]:
-    """For each, the commands that store the data, and the nth write of the load."""
-    keys = size // (len(VALUE) + 16)
+def shapes(size: int) -> dict[str, tuple[Iterator[bytes], Callable[[int], Words]]]:
+    """For each, the batches of BATCH commands that store the data, and the nth write of the load."""
+    keys = size // (len(VALUE) + 16) // BATCH * BATCH
 
     def write(prefix: bytes) -> Callable[[int], Words]:
         return lambda n: [b"SET", b"%s:%012d" % (prefix, n * 7919 % keys), VALUE]
 
-    def fill(prefix: bytes) -> Iterator[Words]:
-        return ([b"SET", b"%s:%012d" % (prefix, i), VALUE] for i in range(keys))
+    def fill(prefix: bytes) -> Iterator[bytes]:
+        batch = b"".join(b"*3\r\n$3\r\nSET\r\n$16\r\n%s:NNNNNNNNN%03d\r\n$%d\r\n%s\r\n" % (prefix, i, len(VALUE), VALUE)
+                         for i in range(BATCH))
+        return (batch.replace(b"NNNNNNNNN", b"%09d" % n) for n in range(keys // BATCH))
+    pushes = b"*3\r\n$5\r\nRPUSH\r\n$4\r\nlist\r\n$%d\r\n%s\r\n" % (len(ELEMENT), ELEMENT) * BATCH
     return {"small keys": (fill(b"key"), write(b"key")), "one hash tag": (fill(b"{t}"), write(b"{t}")),
-            "one list": (itertools.repeat([b"RPUSH", b"list"] + [ELEMENT] * 10, size // len(ELEMENT) // 10),
+            "one list": (itertools.repeat(pushes, size // len(ELEMENT) // BATCH),
                          lambda n: [b"LPOP", b"list"] if n % 2 else [b"RPUSH", b"list", ELEMENT])}
+
+
+def store(node: Any, batches: Iterator[bytes]) -> None:
+    """Returns when all is on the disk. Each reply is one line, and the next batch is sent before they are read."""
+    with socket.create_connection(("127.0.0.1", node.port), timeout=120) as s, s.makefile("rb") as f:
+        lines = 0
+        for batch in itertools.chain(batches, [b""]):
+            s.sendall(batch)
+            lines += BATCH if batch else 0
+            while lines > (BATCH if batch else 0):
+                replies = f.read1(1 << 16)
+                assert replies and b"-" not in replies, replies[-200:]
+                lines -= replies.count(b"\n")
+        s.sendall(b"WAITAOF 1 0 0\r\n")
+        assert f.readline() == b"*2\r\n"
 
 
 class Join:
@@ -73,7 +92,7 @@ class Join:
         while not self.done.wait(0.02):
             self.peak[node] = max(self.peak.get(node, 0), self.private_bytes(node))
 
-    def run(self, options: argparse.Namespace, commands: Iterator[Words], words: Callable[[int], Words]) -> list[float]:
+    def run(self, options: argparse.Namespace, size: int, batches: Iterator[bytes], words: Callable[[int], Words]) -> list[float]:
         ports = [self.bench.free_port() for _ in range(2)]
         threads: list[threading.Thread] = []
 
@@ -82,17 +101,16 @@ class Join:
             threads[-1].start()
 
         with contextlib.ExitStack() as stack:
-            def start(index: int, **settings: str) -> Any:
+            def start(index: int, settings: dict[str, int]) -> Any:
                 node = self.bench.bulkhead(options, "everysec", settings={
                     "node-id": index + 1, "peer-port": ports[index], "cluster-secret": "a secret for benchmarks",
                     "serve-while-syncing": "yes", "writers": "any", **settings})
                 stack.callback(node.stop)
                 return node
-            source, receiver = start(0), start(1)
-            self.bench.pipeline_all(source, commands)
-            source.call("SAVE")
-            source.end()  # empties the backlog
-            source.start()
+            # The backlog must not have all the data. With fewer checkpoints the source is filled sooner.
+            source = start(0, {"peer-backlog-size": min(size // 2, 128 << 20), "auto-aof-rewrite-percentage": 0})
+            receiver = start(1, {})
+            store(source, batches)
             keys = source.call("DBSIZE")
             stack.callback(lambda: [self.done.set()] + [thread.join() for thread in threads])
             before = {node: self.private_bytes(node) for node in (source, receiver)}
@@ -113,6 +131,6 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
     print("\n| join | MB | time, s | extra MiB, source | extra MiB, receiver | longest pause, ms | refused writes |")
     print("|---|---|---|---|---|---|---|")
     for size in map(int, options.join_mb.split(",")):
-        for name, (commands, words) in shapes(size * MB).items():
-            seconds, *rest = Join(bench).run(options, commands, words)
+        for name, (batches, words) in shapes(size * MB).items():
+            seconds, *rest = Join(bench).run(options, size * MB, batches, words)
             print(f"| {name} | {size} | {seconds:.1f} |", *(f"{cell:.0f} |" for cell in rest), flush=True)
