@@ -87,6 +87,7 @@ struct replica {
 	/* state sync; NULL: none */
 	struct source *sources[PARTITION_COPIES_MAX];
 	struct receiver *receivers[BH_PARTITIONS];
+	uint64_t staged_bytes[BH_PARTITIONS]; /* by which each copy has made the data grow */
 	bool has_leftovers; /* a partition without a receiver may have staged data */
 	struct {
 		uint64_t position, next;

@@ -67,3 +67,19 @@ def test_an_adopted_copy_survives_a_crash_and_is_flushed_in_the_background(make_
     source.redis.flushall(asynchronous=True)
     await_event("the peer frees the keys in the background", lambda: late.redis.info("memory")["lazyfreed_objects"] >= freed + len(KEYS))
     assert late.redis.dbsize() == 0
+
+
+def test_a_cache_that_returns_evicts_nothing_for_its_copy(make_mesh):
+    a, b = make_mesh([1, 2], maxmemory="8mb", maxmemory_policy="allkeys-lru", peer_backlog_size="256kb", writers="any")
+
+    def write(letter):
+        for first in range(0, 5000, 100):
+            a.redis.mset({f"{{t}}{i}": letter * 1000 for i in range(first, first + 100)})
+
+    write("a")
+    await_event("the peer has the keys", lambda: b.redis.dbsize() == 5000)
+    assert b.stop() == 0
+    write("b")
+    b.start()
+    await_event("the copy is adopted", lambda: b.redis.get("{t}4999") == a.redis.get("{t}4999"))
+    assert [(node.redis.dbsize(), node.redis.info("stats")["evicted_keys"]) for node in (a, b)] == [(5000, 0)] * 2

@@ -314,13 +314,14 @@ struct conflict_log {
 /* What a shard uses of the limits that all shards share (worker/memory/usage.c,
  * worker/memory/eviction.c). */
 struct shard_usage {
-	_Atomic uint64_t data_bytes;     /* counted against maxmemory */
+	_Atomic uint64_t data_bytes;     /* counted against maxmemory, unless staged */
 	_Atomic uint64_t is_freeing;     /* some of them await lazy freeing */
 	_Atomic uint64_t evictable_keys; /* under the current policy */
 	_Atomic uint64_t evict_rank;     /* see evict_rank() */
 	_Atomic uint64_t evictions;
 	_Atomic uint64_t tracked_keys;
 	_Atomic uint64_t grown_bytes, sample; /* growth since that node-memory sample */
+	_Atomic uint64_t staged_bytes; /* of data_bytes, in copies that a state sync is receiving */
 };
 
 /* Memory that a shard's requests take between two measurements (worker/memory/claim.c). */

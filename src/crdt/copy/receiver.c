@@ -11,6 +11,7 @@
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/checkpoint.h"
+#include "bulkhead/store/memory.h"
 #include "copy/rebase.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
@@ -29,6 +30,22 @@ struct receiver {
 	struct vector theirs;
 	struct rebase rebase;
 };
+
+/* Staged data does not count against maxmemory (worker/memory/usage.c). */
+static void set_staged_bytes(struct replica *r, unsigned partition, uint64_t bytes)
+{
+	uint64_t sum = 0;
+	r->staged_bytes[partition] = bytes;
+	for (unsigned p = r->first; p < r->end; p++)
+		sum += r->staged_bytes[p];
+	shard_usage_set(&r->sh->page->usage.staged_bytes, sum);
+}
+
+static void count_growth(struct replica *r, unsigned partition, uint64_t data_bytes_before)
+{
+	uint64_t sum = r->staged_bytes[partition] + memory_data_bytes(r->sh);
+	set_staged_bytes(r, partition, sum > data_bytes_before ? sum - data_bytes_before : 0);
+}
 
 static void flush_staged(struct shard *sh, unsigned partition, unsigned flushed)
 {
@@ -60,8 +77,12 @@ void receiver_cancel(struct replica *r, unsigned partition)
 static enum refusal discard(struct replica *r, unsigned partition)
 {
 	receiver_cancel(r, partition);
-	return replicated_has_staged(r->sh, partition) ? replica_transact(r, clear, &partition)
-						       : REFUSAL_NONE;
+	enum refusal refusal = replicated_has_staged(r->sh, partition)
+				       ? replica_transact(r, clear, &partition)
+				       : REFUSAL_NONE;
+	if (refusal == REFUSAL_NONE)
+		set_staged_bytes(r, partition, 0);
+	return refusal;
 }
 
 void receiver_maintain(struct replica *r)
@@ -158,7 +179,9 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	c->used_ms = r->sh->now_ms;
 	buf_append(&c->bytes, piece->bytes.ptr, piece->bytes.len);
 	struct storing s = { .c = c, .crc = c->crc };
+	const uint64_t before = memory_data_bytes(r->sh);
 	refusal = replica_transact(r, store_blocks, &s);
+	count_growth(r, c->partition, before);
 	if (refusal != REFUSAL_NONE) {
 		c->bytes.len -= piece->bytes.len;
 		return refusal;
@@ -187,7 +210,9 @@ static enum refusal step(struct replica *r, struct receiver *c)
 	if (c == NULL || c->stage == COPY_RECEIVING)
 		return REFUSAL_GAP;
 	c->used_ms = r->sh->now_ms;
+	const uint64_t before = memory_data_bytes(r->sh);
 	enum refusal refusal = rebase_step(r, &c->rebase);
+	count_growth(r, c->partition, before);
 	if (refusal == REFUSAL_NONE && rebase_is_done(r, &c->rebase))
 		c->stage = COPY_READY;
 	return refusal;
@@ -225,6 +250,8 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 		refusal = rebase_finish(r, &c->rebase);
 	if (refusal == REFUSAL_NONE)
 		refusal = replica_transact(r, adopt, c);
+	if (refusal == REFUSAL_NONE)
+		set_staged_bytes(r, partition, 0);
 	receiver_cancel(r, partition);
 	return refusal;
 }

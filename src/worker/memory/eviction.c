@@ -53,7 +53,7 @@ static uint64_t evictable_keys(struct worker *w, unsigned shard)
 
 static bool is_far_over(const struct worker *w)
 {
-	uint64_t limit = w->settings.maxmemory;
+	uint64_t limit = w->usage.maxmemory;
 	return w->usage.node_bytes > limit && w->usage.node_bytes - limit > limit / OVERSHOOT_SHARE;
 }
 
@@ -68,7 +68,7 @@ static unsigned freeing_shard(struct worker *w)
 		else
 			remaining += usage_of(w, s)->data_bytes;
 	}
-	return remaining <= w->settings.maxmemory ? found : NO_SHARD;
+	return remaining <= w->usage.maxmemory ? found : NO_SHARD;
 }
 
 /* Returns true if unresponsive shards alone fill maxmemory: emptying the others would not help. */
@@ -77,7 +77,7 @@ static bool is_futile(struct worker *w)
 	uint64_t bytes = 0;
 	for (unsigned s = 0; s < w->shards; s++)
 		bytes += is_responsive(w, s) ? 0 : usage_of(w, s)->data_bytes;
-	return bytes >= w->settings.maxmemory;
+	return bytes >= w->usage.maxmemory;
 }
 
 /* Of shards with equal ranks, the one with the most keys is chosen. */

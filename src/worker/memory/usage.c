@@ -52,7 +52,7 @@ void usage_refresh(struct worker *w)
 {
 	struct usage *u = &w->usage;
 	struct shard *sh = &w->shard;
-	uint64_t data = 0, grown = 0, tracked = 0;
+	uint64_t data = 0, grown = 0, tracked = 0, staged = w->page->usage.staged_bytes;
 	usage_publish(w);
 	for (unsigned s = 0; s < w->shards; s++) {
 		if (s == w->index)
@@ -60,14 +60,18 @@ void usage_refresh(struct worker *w)
 		const struct shard_usage *other = &w->peers[s].page->usage;
 		data += other->data_bytes;
 		tracked += other->tracked_keys;
+		staged += other->staged_bytes;
 		if (other->sample == w->budget_sample)
 			grown += other->grown_bytes;
 	}
 	u->is_current = true;
 	u->data_bytes = memory_data_bytes(sh);
 	u->node_bytes = u->data_bytes + data;
+	/* A staged copy replaces data, so no key is evicted and no write refused for it. */
+	uint64_t limit = u->maxmemory = w->settings.maxmemory;
+	if (limit != 0 && staged <= UINT64_MAX - limit)
+		limit = u->maxmemory += staged;
 	/* A limit is at least 1, because 0 means that there is none. */
-	uint64_t limit = w->settings.maxmemory;
 	sh->maxmemory = limit == 0 ? 0 : remainder_of(limit - 1, data) + 1;
 	if (u->room_bytes != 0)
 		sh->node_limit = u->held_bytes + remainder_of(u->room_bytes, grown) + 1;

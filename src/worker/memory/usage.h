@@ -13,6 +13,7 @@ struct usage {
 	uint64_t refreshed_ms;
 	uint64_t data_bytes; /* of this shard, at the last refresh */
 	uint64_t node_bytes; /* of all shards, likewise */
+	uint64_t maxmemory;  /* the limit of node_bytes: the setting, plus what is staged */
 	/* At the last node-memory sample: the arena's size, and the room that all shards share.
 	 * Without room, budget.c sets the shard's limit. */
 	uint64_t held_bytes, room_bytes;
