@@ -214,6 +214,18 @@ def test_big_groups_come_and_go(wire):
     assert wire("DEL", "s") == 1
 
 
+def test_lag_after_passing_a_deleted_entry(node):
+    """As in Redis 7.4. Counting only the delivered entries would leave a lag of 1 for ever."""
+    wire = node.wire()
+    wire.pipeline([["XADD", "s", i, "f", "v"] for i in range(1, 5)])
+    wire("XGROUP", "CREATE", "s", "g", 0)
+    wire("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "s", ">")
+    wire("XDEL", "s", 2)
+    for read, lag in (None, None), (4, 0):
+        wire("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "s", ">")
+        assert wire("XINFO", "GROUPS", "s")[0][8:] == [b"entries-read", read, b"lag", lag]
+
+
 def test_a_group_in_front_of_all_entries(node):
     """What it was said to have read is not counted on, as in Redis 7.4; in 7.0 its lag becomes -1."""
     wire = node.wire()

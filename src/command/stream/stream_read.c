@@ -249,11 +249,11 @@ struct delivery {
 };
 
 /* How far the group has read when it gets the entry. Counted on from what is known, if that was
- * about an entry that is still there. */
+ * about an entry that is still there, and none after it was deleted. */
 static void count_read(struct delivery *d, const struct stream *s, struct stream_id id)
 {
 	if (d->entries_read != STREAM_READ_UNKNOWN && stream_id_compare(d->last, d->first) >= 0 &&
-	    !stream_has_gap(s, d->first, id))
+	    !stream_has_gap(s, d->first, d->last))
 		d->entries_read++;
 	else if (s->added > 0)
 		d->entries_read = stream_entries_up_to(s, d->first, id);
