@@ -61,6 +61,17 @@ def test_the_server_loads_its_files_with_the_original_names(make_cluster):
     assert node.client().mget("a", "b") == ["1", "2"]
 
 
+def test_import_without_config(make_cluster, tmp_path):
+    source = make_cluster(shards=1, config="databases 6\nappendonly yes\n")
+    for db in 0, 4, 5:
+        source.client(db=db).set("a", db)
+    source.ctl("export", str(tmp_path / "all.rdb"))
+    node = make_cluster(config='databases 5\nrename-command CONFIG ""\n')
+    done = node.ctl("import", str(tmp_path / "all.rdb"), check=False)
+    assert done.returncode == 1 and "the server has no such database" in done.stderr
+    assert [node.client(db=db).get("a") for db in (0, 4)] == ["0", "4"]
+
+
 @pytest.mark.parametrize("text, message", [
     ('rename-command FLUSHAL ""', "('FLUSHAL'): no such command"),
     ('rename-command CONFIG|SET ""', "no such command"),

@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/admin.h"
 #include "import/import-local.h"
 #include "usage.h"
@@ -113,21 +114,29 @@ void import_progress_end(struct import *im)
 
 /* ---- the server ---- */
 
-static uint64_t read_size(struct import *im, const char *setting)
+static bool is_refused(const struct buf *answer)
+{
+	return !answer || answer->data[0] == '-';
+}
+
+static uint64_t read_size(struct import *im, const char *setting, uint64_t fallback)
 {
 	char value[32];
 
-	return strtoull(client_setting(im->server, setting, value, sizeof(value)), NULL, 10);
+	(void)client_setting(im->server, setting, value, sizeof(value));
+	return value[0] ? strtoull(value, NULL, 10) : fallback;
 }
 
 static void read_limits(struct import *im)
 {
 	enum { HEADROOM = 4096, SMALLEST = 1 << 20 };
+	struct settings defaults;
 	uint64_t buffer;
 
+	settings_init_defaults(&defaults);
 	/* The server's own loader is limited only by the slab, which has power-of-two blocks. */
 	if (im->is_startup) {
-		const uint64_t half = read_size(im, "slab-bytes") / 2;
+		const uint64_t half = read_size(im, "slab-bytes", defaults.slab_bytes) / 2;
 
 		for (im->string_max = SMALLEST;
 		     2 * im->string_max <= half && im->string_max <= INT32_MAX;)
@@ -136,16 +145,36 @@ static void read_limits(struct import *im)
 		im->arguments_max = UINT64_MAX;
 		return;
 	}
-	im->string_max = read_size(im, "proto-max-bulk-len");
-	buffer = read_size(im, "client-query-buffer-limit");
+	im->string_max = read_size(im, "proto-max-bulk-len", defaults.proto_max_bulk_len);
+	buffer = read_size(im, "client-query-buffer-limit", defaults.client_query_buffer_limit);
 	im->arguments_max = buffer - HEADROOM;
 	im->argument_max = im->arguments_max < im->string_max ? im->arguments_max : im->string_max;
 	im->request_max = buffer / 2 < im->string_max ? buffer / 2 : im->string_max;
 }
 
+/* For a server whose CONFIG is disabled or renamed: a binary search with SELECT. */
+static uint64_t count_databases(struct client *server)
+{
+	uint64_t accepted = 0, refused = INT32_MAX;
+	char select[32];
+
+	while (refused - accepted > 1) {
+		const uint64_t db = (accepted + refused) / 2;
+
+		snprintf(select, sizeof(select), "SELECT %" PRIu64, db);
+		if (is_refused(client_call(server, select)))
+			refused = db;
+		else
+			accepted = db;
+	}
+	(void)client_call(server, "SELECT 0");
+	return refused;
+}
+
 static bool connect_server(struct import *im)
 {
-	char error[256], value[32];
+	static const char unknown[] = "-ERR unknown command";
+	char error[256];
 	int code = 0;
 
 	im->server = im->is_startup ? client_adopt(STDIN_FILENO, &im->losses)
@@ -154,8 +183,10 @@ static bool connect_server(struct import *im)
 	if (!im->server)
 		return import_fail(im, code, "%s", error);
 	im->selected_db = 0;
-	im->databases =
-		strtoull(client_setting(im->server, "databases", value, sizeof(value)), NULL, 10);
+	im->databases = read_size(im, "databases", 0);
+	if (im->server->answer.len >= strlen(unknown) &&
+	    memcmp(im->server->answer.data, unknown, strlen(unknown)) == 0)
+		im->databases = count_databases(im->server);
 	if (im->databases == 0 && !im->server->failure[0])
 		return import_fail(im, EX_NOPERM, "the server rejected CONFIG GET: %.*s",
 				   (int)im->server->answer.len - 3, im->server->answer.data + 1);
@@ -179,11 +210,6 @@ bool import_select(struct import *im, uint64_t db, const char **ret_why)
 		im->selected_db = (int64_t)db;
 	}
 	return true;
-}
-
-static bool is_refused(const struct buf *answer)
-{
-	return !answer || answer->data[0] == '-';
 }
 
 bool import_flush(struct import *im)
@@ -310,10 +336,8 @@ static bool takes_all_keys(struct import *im)
 {
 	/* The pattern may name any key, so only a node that serves all slots accepts it. */
 	const char *const probe[] = { "SORT_RO", "bulkhead:import-probe", "BY", "*" };
-	char factor[16];
 
-	if (strtoul(client_setting(im->server, "replication-factor", factor, sizeof(factor)), NULL,
-		    10) == 0)
+	if (read_size(im, "replication-factor", 1) == 0)
 		return true;
 	const struct buf *answer = client_call_args(im->server, 4, probe);
 	if (answer && strncmp(answer->data, "-MOVED", 6) != 0 &&
