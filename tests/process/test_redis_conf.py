@@ -74,7 +74,7 @@ def test_include(make_cluster, tmp_path):
     (tmp_path / "a.inc").write_text("hz 12\nsave 5 5\ninclude nested\n")
     (tmp_path / "b.inc").write_text("")
     (tmp_path / "nested").write_text("timeout 900\nuser bob on nopass +ping\n")
-    node = make_cluster(config=f"hz 11\nsave 4 4\ninclude {tmp_path}/*.inc\ninclude none*\nmaxclients 99\n")
+    node = make_cluster(config=f"hz 11\nsave 4 4\ninclude {tmp_path}/*.inc\ninclude none*\ninclude no/*.conf\nmaxclients 99\n")
     client = node.client()
     assert client.config_get("hz", "save", "timeout", "maxclients") == {"hz": "12", "save": "4 4 5 5", "timeout": "900", "maxclients": "99"}
     (tmp_path / "b.inc").write_text("timeout 901\n")
@@ -87,9 +87,16 @@ def test_include(make_cluster, tmp_path):
         node.client().config_rewrite()
 
 
+def test_settings_that_config_get_hides(tmp_path):
+    (tmp_path / "c").write_text("repl-rdb-channel no\nlazyexpire-nested-arbitrary-keys no\nlua-enable-insecure-api no\n")
+    code, output = check(tmp_path / "c")
+    assert code == 0 and "no effect in Bulkhead: repl-rdb-channel, lazyexpire" in output
+
+
 @pytest.mark.parametrize("text, message", [
     ("include c", "is there a cycle?"),
     ("hz 9\ninclude missing", "c:2: include /missing: cannot be read"),
+    ("include loop/*.conf", "include /loop/*.conf: the directory cannot be read"),
     ("include other\nhz -1", "c:2: bad value '-1' for hz"),
     ("include other", "other:2: Unknown command"),
     ("bind ::1\nmaxmemroy 1gb", ":2: unknown setting 'maxmemroy'"),
@@ -100,6 +107,7 @@ def test_include(make_cluster, tmp_path):
 ])
 def test_refused(tmp_path, text, message):
     (tmp_path / "other").write_text("\nuser bob +nosuch\n")
+    (tmp_path / "loop").symlink_to("loop")
     (tmp_path / "c").write_text(text)
     code, output = check(tmp_path / "c")
     assert code == 78 and message in output.replace(str(tmp_path), "")

@@ -15,16 +15,21 @@ static const char ignored[] =
 	"active-defrag-cycle-us aof-disable-auto-gc availability-zone "
 	"cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port "
 	"cluster-announce-client-tls-port cluster-blacklist-ttl cluster-config-save-behavior "
-	"cluster-databases cluster-manual-failover-timeout cluster-ping-interval "
-	"cluster-slot-migration-log-max-len commandlog-large-reply-max-len "
+	"cluster-databases cluster-manual-failover-timeout cluster-message-gossip-perc "
+	"cluster-ping-interval cluster-slot-migration-log-max-len "
+	"cluster-slot-migration-max-archived-tasks "
+	"cluster-slot-migration-sync-buffer-drain-timeout commandlog-large-reply-max-len "
 	"commandlog-large-request-max-len commandlog-reply-larger-than "
-	"commandlog-request-larger-than dual-channel-replication-enabled "
-	"extended-redis-compatibility hash-seed io-threads-do-reads key-load-delay "
+	"commandlog-request-larger-than debug-context dual-channel-replication-enabled "
+	"enable-debug-assert extended-redis-compatibility hash-seed io-threads-always-active "
+	"io-threads-do-reads key-load-delay lazyexpire-nested-arbitrary-keys "
 	"list-max-ziplist-entries list-max-ziplist-value loading-process-events-interval-bytes "
-	"log-timestamp-format lua-enable-deprecated-api lua-replicate-commands mptcp "
-	"prefetch-batch-max-size rdb-key-save-delay rdb-version-check rdma-bind "
-	"rdma-completion-vector rdma-rx-size repl-mptcp slot-migration-max-failover-repl-bytes "
-	"use-exit-on-panic watchdog-period ";
+	"log-timestamp-format lua-enable-deprecated-api lua-enable-insecure-api "
+	"lua-replicate-commands min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply "
+	"min-string-size-avoid-copy-reply-threaded mptcp prefetch-batch-max-size "
+	"rdb-key-save-delay rdb-version-check rdma-bind rdma-completion-vector rdma-rx-size "
+	"repl-mptcp repl-rdb-channel slot-migration-max-failover-repl-bytes use-exit-on-panic "
+	"watchdog-period ";
 
 /* Ignoring one of these would lose data or protection, unless it has its harmless value. */
 static const struct guarded {

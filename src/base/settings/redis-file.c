@@ -5,6 +5,7 @@
  */
 #include "settings-local.h"
 
+#include <errno.h>
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
@@ -142,6 +143,13 @@ static void include_file(struct redis_parse *r, const char *path)
 	settings_wipe_buf(&text);
 }
 
+/* As in Redis, a directory that does not exist is like an empty one. */
+static int stops_glob(const char *path, int error)
+{
+	(void)path;
+	return error != ENOENT;
+}
+
 /* Relative to the including file, because the server changes its directory before any reload. If
  * the main file is a symbolic link, its target counts. */
 static void include(struct redis_parse *r, const char *name)
@@ -163,7 +171,7 @@ static void include(struct redis_parse *r, const char *name)
 		include_file(r, pattern);
 		return;
 	}
-	result = glob(pattern, GLOB_ERR, NULL, &found);
+	result = glob(pattern, 0, stops_glob, &found);
 	for (size_t i = 0; result == 0 && i < found.gl_pathc; i++)
 		include_file(r, found.gl_pathv[i]);
 	if (result != 0 && result != GLOB_NOMATCH)
