@@ -8,24 +8,14 @@ import time
 import pytest
 from harness import BIN, await_event, free_port
 from s3_store import Store
-from test_archive import (STRICT_KEYS, Archive, archived, await_archived, keep_one_second, now_ms, restart_with,
-                          restore, state, stop_archived)
+from test_archive import (STRICT_KEYS, archive, archived, await_archived, keep_one_second, now_ms, place,
+                          restart_with, restore, state, stop_archived)
 from test_log import digest, fill, logged, segments
 from test_checkpoint import checkpoints
 
 # pylint: disable=redefined-outer-name
+__all__ = ["archive", "place"]  # fixtures
 NOBODY = 65534
-
-
-@pytest.fixture
-def archive(request, make_cluster, tmp_path):
-    return Archive(request, make_cluster, tmp_path)
-
-
-@pytest.fixture
-def place(tmp_path):
-    (tmp_path / "archive").mkdir()
-    return tmp_path / "archive"
 
 
 def run(program, *words, code=0, **environment):
@@ -110,6 +100,16 @@ def test_check_tries_the_archive(place, tmp_path):
         wrong = {**STRICT_KEYS, "AWS_SECRET_ACCESS_KEY": "wrong"}
         assert "403" in check("s3://b/p", "--archive-endpoint", store.url, code=78, **wrong)
     assert "unusable" in check("s3://b/p", "--archive-endpoint", f"http://127.0.0.1:{free_port()}", code=78, **STRICT_KEYS)
+
+
+def test_an_unreachable_store_stops_neither_start_nor_upgrade(make_cluster):
+    """Only --check tries the archive. The service starts without it, and the package runs bulkheadctl upgrade."""
+    cluster = make_cluster(shards=1, environment=STRICT_KEYS,
+                           **archived("s3://b/p", archive_endpoint=f"http://127.0.0.1:{free_port()}"))
+    cluster.allowed_errors += ["archive"]
+    cluster.client().set("a", 1)
+    assert "data kept in memory" in cluster.ctl("upgrade")
+    assert cluster.client().get("a") == "1" and cluster.stop() == 0
 
 
 @pytest.mark.parametrize("compression", ["no", "zstd"])

@@ -13,10 +13,11 @@ import pytest
 from harness import BIN, await_event, free_port, long_or_short
 from prerequisites import conda_install
 from s3_store import KEY, SECRET, Store
-from test_archive import STRICT_KEYS, Archive, archived, await_archived, restore, state
+from test_archive import STRICT_KEYS, archive, archived, await_archived, restore, state
 from test_log import digest, fill
 
 # pylint: disable=redefined-outer-name
+__all__ = ["archive"]  # a fixture
 BUCKET = "s3://b/p"
 GOOD = f"aws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n"
 BAD = "aws_access_key_id = other\naws_secret_access_key = hunter2\n"
@@ -27,11 +28,6 @@ NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SESSION_TO
 def store():
     with contextlib.closing(Store()) as opened:
         yield opened
-
-
-@pytest.fixture
-def archive(request, make_cluster, tmp_path):
-    return Archive(request, make_cluster, tmp_path)
 
 
 def archiving(make_cluster, store, shards=1, **settings):
