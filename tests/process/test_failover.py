@@ -345,10 +345,19 @@ def test_a_primary_whose_disk_fails_is_replaced(make_mesh):
     new = next(node for node in mesh if node is not old)
     old.expect_errors(".*")
     resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
-    call(old, "SET", "k", 0)
+    began = time.monotonic()
+    try_call(old, "SET", "k", 0)
+    await_event("the WAL has failed", lambda: "aof_last_write_status:err" in (try_call(old, "INFO", "persistence") or ""))
+    reply = try_call(old, "SET", "k", 0)
+    assert reply in (None, "READONLY") or time.monotonic() - began > 2, "a write waits for the successor"
     await_event("the other node takes writes", lambda: call(new, "SET", "k", 1) == "OK", every=0.05)
     assert "its WAL cannot be written" in old.log()
-    resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+
+    new.expect_errors(".*")
+    resource.prlimit(new.pid("worker"), resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    await_event("without a fit successor, writes are refused", lambda: call(new, "SET", "k", 2).startswith("MISCONF"))
+    for node in mesh:
+        resource.prlimit(node.pid("worker"), resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
 
 
 @pytest.mark.parametrize("options", [{"cluster_enabled": "yes", "writers": "primary"}, {"replication_factor": 2}], ids=["full", "factor"])

@@ -22,6 +22,8 @@ static struct {
 	/* Their primary is this node, which cannot write them now, or they have none. */
 	struct partset awaited;
 	uint64_t awaited_since_ms;
+	uint64_t wal_good_ms; /* when every shard's WAL last took writes */
+	bool awaits_successor;
 	bool is_open;    /* under these routes no command is held or refused */
 	bool was_writer; /* since clients were last disconnected */
 	bool has_led;    /* it has been the primary, not just one of many writers */
@@ -85,6 +87,26 @@ static void review_role(const struct topology *t)
 	}
 }
 
+/* A primary whose WAL fails is about to hand over. Few clients repeat a command that got MISCONF,
+ * so its writes wait for that. Gossip would notice too late for the very next command. */
+static bool awaits_successor(const struct topology *t)
+{
+	unsigned shard = 0;
+	while (shard < proxy.shard_count && log_words_refusal(&proxy.shards[shard].page->log) == 0)
+		shard++;
+	if (shard == proxy.shard_count)
+		state.wal_good_ms = proxy.mono_ms;
+	if (shard == proxy.shard_count || proxy.mono_ms - state.wal_good_ms >= PATIENCE_MS)
+		return false;
+	for (unsigned node = 1; node < t->routes.node_count; node++) {
+		const struct partset shared =
+			partset_common(t->primaries, &t->routes.node[node].serves);
+		if (t->routes.has_primary && !partset_is_empty(&shared))
+			return true;
+	}
+	return false;
+}
+
 bool primary_step(void)
 {
 	const struct topology *t = redirect_topology();
@@ -95,13 +117,16 @@ bool primary_step(void)
 		return false;
 	}
 	bool has_lease = gossippage_has_lease(proxy.gossip, proxy.mono_ms + GOSSIP_LEASE_MARGIN_MS);
-	if (proxy.has_primary && t->version == state.version && has_lease == state.has_lease)
+	const bool awaits = awaits_successor(t);
+	if (proxy.has_primary && t->version == state.version && has_lease == state.has_lease &&
+	    awaits == state.awaits_successor)
 		return false;
+	state.awaits_successor = awaits;
 	proxy.has_primary = t->routes.has_primary;
 	state.version = t->version;
 	state.has_lease = has_lease;
 	find_awaited(t);
-	state.is_open = !t->routes.is_draining && partset_is_empty(&state.awaited) &&
+	state.is_open = !t->routes.is_draining && !awaits && partset_is_empty(&state.awaited) &&
 			(settings_is_cluster(&proxy.settings) || t->routes.primary[0] == 0);
 	if (settings_is_cluster(&proxy.settings))
 		redirect_cron();
@@ -130,25 +155,34 @@ static bool is_patient(const struct topology *t)
 	return t->routes.has_quorum && proxy.mono_ms - state.awaited_since_ms < PATIENCE_MS;
 }
 
+static bool is_write(const struct client *c, const struct command *cmd)
+{
+	return (cmd->flags & CMD_WRITE) || (cmd->id == COMMAND_exec && transaction_has_write(c));
+}
+
+static bool may_write(const struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv)
+{
+	return is_write(c, cmd) || scripts_may_write(cmd, argc, argv) ||
+	       (cmd->id == COMMAND_exec && transaction_kind(c)->id == COMMAND_shard_exec);
+}
+
 /* Any node answers reads. A script on a replica runs until it calls a write. */
 static bool replica_holds(const struct topology *t, const struct client *c,
 			  const struct command *cmd, uint32_t argc, const struct arg *argv,
 			  const char **ret_error)
 {
-	const bool is_exec = cmd->id == COMMAND_exec;
 	const bool is_awaited = !partset_is_empty(&state.awaited);
 	if (!is_awaited && t->routes.primary[0] == 0)
 		return false;
-	bool is_write = (cmd->flags & CMD_WRITE) || (is_exec && transaction_has_write(c));
-	bool may_write = is_write || scripts_may_write(cmd, argc, argv) ||
-			 (is_exec && transaction_kind(c)->id == COMMAND_shard_exec);
-	if (may_write && is_awaited && is_patient(t))
+	const bool needs_primary = may_write(c, cmd, argc, argv);
+	if (needs_primary && is_awaited && is_patient(t))
 		return true;
 	/* A balancer still sends clients here. It is about to close their connections, and they
 	 * repeat a command that has no reply, but not one that got READONLY. */
-	if (may_write && proxy.mono_ms < state.balancer_until_ms)
+	if (needs_primary && proxy.mono_ms < state.balancer_until_ms)
 		return true;
-	*ret_error = is_write ? ERR_READ_ONLY_REPLICA : NULL;
+	*ret_error = is_write(c, cmd) ? ERR_READ_ONLY_REPLICA : NULL;
 	return false;
 }
 
@@ -185,6 +219,8 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 		return false;
 	/* New routes are dealt with at the next step. */
 	if ((t->routes.is_draining || t->version != state.version) && uses_shards(cmd))
+		return true;
+	if (state.awaits_successor && may_write(c, cmd, argc, argv))
 		return true;
 	return settings_is_cluster(&proxy.settings)
 		       ? cluster_holds(t, c, cmd, argc, argv, ret_error)
