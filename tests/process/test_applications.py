@@ -61,12 +61,15 @@ def test_checker(tmp_path, events, expected):
 
 if harness.IS_LONG:
     def test_faults_cost_no_more_than_with_redis(applications, tmp_path):
+        """A queue that is always empty has at most the job in flight to lose, so by itself it would compare luck.
+        With delayed jobs beside it, every fault meets jobs that wait."""
         provide("scripts/newer-redis", "8.8.0")
 
         def costs(name, routes, **options):
             print(f"\n{name}", flush=True)
             history = trial.run(tmp_path / name.replace(" ", "-"), routes, trial.FAULTS, interval_ms=100, stalled_ms=6000, drain_s=20,
-                                min_replicas_to_write=1, min_replicas_max_lag=2, **options)
+                                more_programs=trial.delayed_programs(routes), min_replicas_to_write=1, min_replicas_max_lag=2,
+                                **options)
             return {route: history.lost_and_doubled(route) for route in routes}
 
         ours = {}

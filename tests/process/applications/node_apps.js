@@ -9,7 +9,7 @@ const Redlock = require('redlock');
 const { HISTORY, STOP, PASSWORD: password } = process.env;
 const ROUTES = JSON.parse(process.env.ROUTES);
 const INTERVAL_MS = Number(process.env.INTERVAL_MS), STALLED_MS = Number(process.env.STALLED_MS);
-const RETRY_MS = 100, LEASE_MS = 2000, HOLDS_PER_CLIENT = 10;
+const RETRY_MS = 100, LEASE_MS = 2000, HOLDS_PER_CLIENT = 10, DELAY_MS = 1000;
 const historyFile = fs.openSync(HISTORY, 'a');
 const now = () => Number(process.hrtime.bigint()) / 1e9;
 
@@ -69,14 +69,14 @@ class Application {
 	}
 }
 
-async function bullmq(app) {
-	const options = { prefix: '{app}' }, name = `bullmq-${app.route}`;
+async function bullmq(app, delay = 0) {
+	const options = { prefix: '{app}' }, name = app.name.replace('/', '-');
 	const queue = new Queue(name, { ...options, connection: app.connect(2, false) }).on('error', app.complain);
 	for (const index of [0, 1])
 		new Worker(name, async (job) => app.record('run', job.data.job), { ...options, connection: app.connect(index),
 			lockDuration: STALLED_MS, stalledInterval: STALLED_MS / 2, runRetryDelay: RETRY_MS }).on('error', app.complain);
-	await app.produce((job) => queue.add('job', { job }, { removeOnComplete: true }),
-		() => queue.getJobCountByTypes('waiting', 'active'));
+	await app.produce((job) => queue.add('job', { job }, { delay, removeOnComplete: true }),
+		() => queue.getJobCountByTypes('delayed', 'waiting', 'active'));
 }
 
 /* A consumer asks for its pending entries first, in case a reply was lost. */
@@ -138,6 +138,7 @@ async function nodeRedis(app) {
 }
 
 const [route, ...names] = process.argv.slice(2);
-const programs = { bullmq, stream, redlock, ioredis: (app) => app.count(app.connect(0)), 'node-redis': nodeRedis };
+const programs = { bullmq, stream, redlock, ioredis: (app) => app.count(app.connect(0)), 'node-redis': nodeRedis,
+	delayed: (app) => bullmq(app, DELAY_MS) };
 for (const name of names)
 	programs[name](new Application(name, route));

@@ -43,6 +43,11 @@ def celery_programs(routes, *options):
     yield [*command, "produce", *routes], [f"{name}/{route}" for name in ("celery", "redis-py") for route in routes]
 
 
+def delayed_programs(routes):
+    """Like programs_for(): BullMQ with jobs that wait in the store for a second, as retries and scheduled jobs do."""
+    return [(["node", HERE / "node_apps.js", route, "delayed"], [f"delayed/{route}"]) for route in routes]
+
+
 def programs_for(routes):
     """(command, the names that it reports) for every application that can use these routes."""
     plain = [route for route in routes if route not in ("cluster", "spread")]
@@ -176,7 +181,8 @@ class Trial:
         primary = self.settle()
         # Any store delivers again what a cut-off primary pops from a backlog, so each fault starts without one.
         await_event("the workers have caught up", lambda: all(
-            application.backlog() <= 1 for application in self.history.update_from_file().values()), 120, every=0.05)
+            application.backlog() <= 1 for name, application in self.history.update_from_file().items()
+            if not name.startswith("delayed/")), 120, every=0.05)
         yield primary
         others = [member for member in self.store if member is not primary]
         await_event("another member takes writes", lambda: any(
