@@ -5,8 +5,8 @@
  *
  *   VALUE   several survive if they are concurrent; the latest is read. The others must stay,
  *           because a remove may have seen only the latest.
- *   TTL     likewise; the longest counts, and 0 is forever. A weak one is the key's TTL as an
- *           increment of a field or score saw it, and counts only if there is no other.
+ *   TTL     likewise; the longest counts, and 0 is forever. A weak one is the key's TTL as a
+ *           write to its collection saw it, and counts only if there is no other.
  *   PART    one node's running total of increments, and how much of it a SET or DEL has reset.
  *           Both only grow. Other nodes reset a part, and normally its owner removes it. If a flush
  *           does, or a node that has stopped waiting for the owner (object/retention.h), increments

@@ -11,6 +11,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/mutate_stream.h"
 #include "merge/accesses.h"
 #include "object/dirty.h"
 #include "object/key.h"
@@ -70,6 +71,30 @@ static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
 	}
 }
 
+/* Returns true for a write that keeps its collection from a concurrent DEL. */
+static bool outlives_removal(const struct effect *e)
+{
+	switch (e->kind) {
+	case EFFECT_LIST_INSERT:
+	case EFFECT_SET_ADD:
+	case EFFECT_SET_REFRESH:
+	case EFFECT_HASH_SET:
+	case EFFECT_HASH_ADD:
+	case EFFECT_HASH_ADD_FLOAT:
+	case EFFECT_ZSET_SET:
+	case EFFECT_ZSET_ADD:
+	case EFFECT_ZSET_REFRESH:
+	case EFFECT_STREAM_ADD:
+	case EFFECT_STREAM_REMOVE:
+	case EFFECT_STREAM_SET_ID:
+		return true;
+	case EFFECT_GROUP_SET:
+		return e->count != GROUP_SET_BY_READING;
+	default:
+		return false;
+	}
+}
+
 /* Effects without a type concern the string's cell, which also holds the TTL of any key. */
 static void record_key_effect(struct replica *r, const struct effect *e)
 {
@@ -89,8 +114,7 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 		string_record_plain_set(&o, e);
 	else
 		object_types[o.type]->record(&o, e);
-	if (e->kind == EFFECT_HASH_ADD || e->kind == EFFECT_HASH_ADD_FLOAT ||
-	    e->kind == EFFECT_ZSET_ADD) {
+	if ((tables & 1u << (HIDDEN_META + TYPE_STRING)) && outlives_removal(e)) {
 		o = key_object(r, e->db, &k, TYPE_STRING);
 		o.data_db = hidden_db(e->db, HIDDEN_SHADOW + TYPE_STRING);
 		string_note_key_ttl(&o);

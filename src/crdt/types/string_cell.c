@@ -277,18 +277,30 @@ void string_clear(struct object *o, unsigned clear)
 	write_change(o, &s, &change);
 }
 
+/* A peer sees all of a transaction's writes to a key or none, so one TTL serves them all. */
+static bool has_uncommitted_ttl(const struct object *o, const struct cell *c)
+{
+	CELL_EACH (item, c) {
+		if (item->kind == ITEM_TTL &&
+		    !vector_covers(replicated_vector(o->sh, o->key->partition), item->dot))
+			return true;
+	}
+	return false;
+}
+
 void string_note_key_ttl(struct object *o)
 {
 	if (!replicated_uses_version_3(o->sh) || object_meta(o) == NULL)
 		return;
 	struct string_cell s = string_load(o);
+	if (cell_ttl(&s.cell) == 0 || has_uncommitted_ttl(o, &s.cell))
+		return;
 	struct change change = change_make(o, &s.cell, CLEAR_WEAK_TTLS);
 	const struct item ttl = {
 		.kind = ITEM_TTL, .is_weak = true, .dot = change.dot, .expire_ms = cell_ttl(&s.cell)
 	};
 	cell_put(&change.items, &ttl);
-	if (ttl.expire_ms != 0)
-		write_change(o, &s, &change);
+	write_change(o, &s, &change);
 }
 
 void string_sweep(struct object *o, struct sweep *sweep)

@@ -54,7 +54,7 @@ bool string_record_plain_increment(const struct object *o, const struct effect *
 				   const struct prior *prior);
 /* A local write that only clears. */
 void string_clear(struct object *o, unsigned clear);
-/* A field or score of the key was incremented: the key keeps its TTL if it survives a DEL. */
+/* The key's collection was written: the key keeps its TTL if that write survives a DEL. */
 void string_note_key_ttl(struct object *o);
 /* Removes the cell's garbage. */
 void string_sweep(struct object *o, struct sweep *sweep);
