@@ -48,6 +48,7 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	r->end = partition_first(sh->index + 1, config->shards);
 	sh->actor = (uint16_t)config->node_id;
 	bool is_new_epoch = member->epoch_start_ms == 0 || member->node_id != config->node_id;
+	replica_watch_clock(r, is_new_epoch);
 	round_start(r, is_new_epoch);
 	if (is_new_epoch)
 		begin_epoch(r);
@@ -73,6 +74,7 @@ void replica_destroy(struct replica *r)
 	accesses_reset(r);
 	r->sh->recording.subscribers = NULL;
 	r->sh->recording.reclaim_ms = 0;
+	r->sh->recording.mono_ms = NULL;
 	for (unsigned i = 0; i < r->buffers_count; i++) {
 		buf_free(r->buffers[i]);
 		mem_free(r->buffers[i]);

@@ -16,6 +16,7 @@
 #include "object/dirty.h"
 #include "object/recent.h"
 #include "object/retention.h"
+#include "object/stamps.h"
 #include "object/subscribers.h"
 #include "partition.h"
 #include "replica-local.h"
@@ -73,17 +74,25 @@ void serve_put_vectors(struct replica *r, struct buf *out)
 static void serve_poll(struct replica *r, struct buf *out)
 {
 	struct shard *sh = r->sh;
+	const uint64_t clock_ms = shard_steady_ms(sh);
 	tx_begin(sh);
-	tx_stamp_seen(sh, tx_stamp_at(sh->now_ms)); /* holds even if the clock goes back */
+	tx_stamp_seen(sh, tx_stamp_at(clock_ms)); /* holds even if the clock goes back */
 	tx_commit(sh);
 	backlog_publish(sh);
 	size_t begin = worker_message_begin(out, WORKER_VECTORS);
-	wire_put_u64(out, sh->now_ms);
+	wire_put_u64(out, clock_ms);
 	wire_put_u64(out, sh->page->replica.end);
 	wire_put_u64(out, sh->page->log.end);
 	wire_put_u8(out, (replicated_membership(sh) & MEMBERSHIP_HAD_DATA) != 0);
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);
+}
+
+static void serve_watermarks(struct replica *r, struct wire *in)
+{
+	retention_on_watermarks(r, in);
+	replica_compare_clock(r, wire_u64(in));
+	retention_update(r);
 }
 
 static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
@@ -204,7 +213,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		serve_state_put(r, &in, pressure, out);
 		break;
 	case WORKER_WATERMARKS:
-		retention_on_watermarks(r, &in);
+		serve_watermarks(r, &in);
 		break;
 	case WORKER_MEMBERS:
 		retention_on_members(r, &in);

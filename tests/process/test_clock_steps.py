@@ -7,6 +7,7 @@ import pytest
 
 import harness
 from harness import await_event
+from test_failover import primary_of
 from test_replicated_functions import await_result, await_version_3, function, library, results
 
 HOUR = 3600
@@ -84,6 +85,29 @@ def test_members_that_are_set_back_keep_replicating(make_mesh, tmp_path):
     mesh.heal()
     await_event("a write after recovery arrives", lambda: a.redis.get("k") == "restarted")
     mesh.await_converged()
+
+
+@pytest.mark.parametrize("writers", ["any", "primary"])
+def test_a_clock_that_jumps_and_returns_leaves_no_trace(make_mesh, tmp_path, writers):
+    mesh = make_mesh([1, 1], start=False, writers=writers)
+    clocks = {node: Clock(tmp_path / f"shift{node.node_id}", 0) for node in mesh}
+    for node in mesh:
+        node.environment = clocks[node].environment
+    mesh.start()
+    wrong = primary_of(mesh) if writers == "primary" else mesh[0]
+    wrong.client().set("session", "v", ex=HOUR // 2)
+    mesh.await_converged()
+    clocks[wrong].set(HOUR)
+    assert wrong.client().get("session") is None
+    await_event("the link is refused", lambda: "synchronize the clocks" in wrong.log(), every=0.02)
+    if writers == "any":
+        wrong.ctl("restart", "worker", "0")
+        assert abs(int(wrong.redis.xadd("meanwhile", {"f": "v"}).split("-")[0]) / 1000 - time.time()) < SLACK
+    clocks[wrong].set(0)
+    if writers == "any":
+        wrong.redis.set("after", "v")
+    mesh.await_converged()
+    assert [node.client().get("session") for node in mesh] == ["v", "v"]
 
 
 def test_a_library_from_the_future_waits_for_its_time(make_mesh, tmp_path):

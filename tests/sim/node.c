@@ -20,6 +20,11 @@ uint64_t node_wall_ms(const struct node *n)
 	       (is_wrong ? n->jump_ms : 0);
 }
 
+static uint64_t mono_ms(void)
+{
+	return sim.now_us / MS;
+}
+
 static struct mesh_time node_time(const struct node *n)
 {
 	return (struct mesh_time){ sim.now_us + n->phase_us, node_wall_ms(n) };
@@ -77,6 +82,7 @@ static void start_worker(struct worker *w)
 					       .shards = n->shards,
 					       .backlog_bytes = n->backlog_bytes,
 					       .host = causal_host(w->node),
+					       .mono_ms = mono_ms,
 					       .piece_bytes = sim.piece_bytes,
 					       .copy_keep_ms = COPY_KEEP_MS,
 					       .expire_hold_ms = EXPIRE_HOLD_MS };

@@ -6,6 +6,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/tx.h"
 #include "../unit/test_base.h"
 #include "../unit/test_child.h"
 #include "moves.h"
@@ -37,6 +38,15 @@ static void run(struct node *n, const char *line, uint64_t number)
 	const char *reply = workload_command(n, 0, line, number);
 	sim_require(reply[0] != '-', "%s: %s", line, reply);
 	sim_run(2 * MS);
+}
+
+/* Commands are separated by semicolons. */
+static void run_all(struct node *n, const char *lines)
+{
+	char copy[128], *rest = NULL;
+	snprintf(copy, sizeof(copy), "%s", lines);
+	for (char *line = strtok_r(copy, ";", &rest); line; line = strtok_r(NULL, ";", &rest))
+		run(n, line, 0);
 }
 
 /* The reply must end with this string or number. */
@@ -208,25 +218,24 @@ static void records_of_a_former_owner_go(void)
 
 /* ---- changes in place ---- */
 
-static void await_dropped_ranges(void)
+static void heal_without_ranges(void)
 {
 	sim_run(GIVE_UP_US);
 	EACH_NODE (n)
 		sim_require(hidden_keys(n, HIDDEN_PATCHES) == 0, "node %u keeps ranges", n->id);
+	heal();
 }
 
 static void a_member_that_wrote_nothing_merges_exactly(void)
 {
 	start();
-	run(c, "BITFIELD @bits SET u8 0 255", 0);
-	run(c, "SETBIT @bits 8 1", 0);
+	run_all(c, "BITFIELD @bits SET u8 0 255;SETBIT @bits 8 1");
 	sim_run(3 * SECOND);
 	isolate(c);
 	run(a, "BITFIELD @bits SET u4 0 0", 0);
 	run(b, "SETBIT @bits 8 0", 0);
 	run(c, "SET @other 1", 0);
-	await_dropped_ranges();
-	heal();
+	heal_without_ranges();
 	expect("BITFIELD @bits GET u16 0", "3840");
 	EACH_NODE (n)
 		sim_require(late_writes(n) == 0, "node %u reports late writes", n->id);
@@ -236,18 +245,13 @@ static void a_member_that_wrote_nothing_merges_exactly(void)
 static void both_sides_keep_their_changes(void)
 {
 	start();
-	run(a, "SETBIT @bits 15 0", 0);
-	run(a, "SETRANGE @text 5 .", 0);
+	run_all(a, "SETBIT @bits 15 0;SETRANGE @text 5 .");
 	isolate(c);
-	run(c, "SETBIT @bits 1 1", 0);
-	run(c, "SETBIT @bits 2 1", 0);
-	run(c, "SETBIT @bits 2 0", 0);
-	run(c, "SETRANGE @text 0 cc", 0);
+	run_all(c, "SETBIT @bits 1 1;SETBIT @bits 2 1;SETBIT @bits 2 0;SETRANGE @text 0 cc");
 	run(a, "SETBIT @bits 3 1", 0);
 	run(b, "SETBIT @bits 12 1", 0);
 	run(a, "SETRANGE @text 2 aaa", 0);
-	await_dropped_ranges();
-	heal();
+	heal_without_ranges();
 	expect("BITFIELD @bits GET u16 0", "20488");
 	expect("GET @text", "ccaaa.");
 	sim_require(late_writes(a) + late_writes(c) > 0, "nothing is reported");
@@ -262,8 +266,7 @@ static void both_sides_agree_on_the_same_bytes(void)
 	isolate(c);
 	run(c, "SETRANGE @text 0 ccc", 0);
 	run(a, "SETRANGE @text 1 aaa", 0);
-	await_dropped_ranges();
-	heal();
+	heal_without_ranges();
 	sim_finish();
 }
 
@@ -279,8 +282,7 @@ static void a_former_primary_undoes_nothing(void)
 	run(old, "APPEND @log old", 0);
 	sim_run(5 * SECOND);
 	run(primary_of(0), "APPEND @log newer", 0);
-	await_dropped_ranges();
-	heal();
+	heal_without_ranges();
 	expect("GET @log", ">newer");
 	sim_finish();
 }
@@ -323,6 +325,49 @@ static void keys_expire_in_time_without_the_member(void)
 	sim_finish();
 }
 
+/* ---- clocks ---- */
+
+enum { HOUR_MS = 3600 * 1000 };
+
+static void a_clock_that_jumps_and_returns_delays_nothing(void)
+{
+	start();
+	run(a, "SET @session v EX 600", 0);
+	c->jump_ms = HOUR_MS;
+	c->clock_wrong_until_us = NEVER;
+	run(c, "SET @k first", 0);
+	sim_run(GIVE_UP_US);
+	EACH_WORKER (w, c)
+		worker_kill(w, 0);
+	sim_run(SECOND);
+	run(c, "SET @k second", 0);
+	run(a, "SET @k third", 0);
+	run(c, "INCR @n", 0);
+	heal();
+	expect("GET @k", "third");
+	expect("GET @n", "1");
+	expect("GET @session", "v");
+	sim_run(4 * SECOND);
+	EACH_NODE (n)
+		sim_require(node_status(n)->stable_ms + 4000 > node_wall_ms(n),
+			    "the watermarks of node %u stand still", n->id);
+	sim_finish();
+}
+
+static void stamps_follow_a_step_of_all_clocks(void)
+{
+	start();
+	EACH_NODE (n)
+		n->skew_ms += HOUR_MS;
+	sim_run(3 * SECOND);
+	run(c, "SET @k v", 0);
+	EACH_NODE (n)
+		sim_require(tx_stamp_ms(shard_of(n)->page->hlc) + 1000 > node_wall_ms(n),
+			    "the stamps of node %u lag", n->id);
+	check_convergence();
+	sim_finish();
+}
+
 static void (*const cases[])(void) = {
 	increments_after_a_dropped_record_count_alone,
 	increments_before_the_cut_is_noticed_are_reported,
@@ -335,6 +380,8 @@ static void (*const cases[])(void) = {
 	a_former_primary_undoes_nothing,
 	an_older_member_keeps_its_history,
 	keys_expire_in_time_without_the_member,
+	a_clock_that_jumps_and_returns_delays_nothing,
+	stamps_follow_a_step_of_all_clocks,
 };
 
 static void run_cases(void)

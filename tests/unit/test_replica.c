@@ -175,31 +175,26 @@ START_TEST(test_hidden_type_does_not_resurface)
 }
 END_TEST
 
-START_TEST(test_late_increment_expires_with_its_counter)
+/* Node 1 writes before the deadline and node 0 after it, neither seeing the other. */
+START_TEST(test_late_write_expires_with_what_it_changed)
 {
-	net_open(&net, 2);
-	run_all(0, "SET k 0 PX 100");
-	net_sync(&net, false);
-	run_all(1, "INCR k");
-	net.now_ms += 200;
-	run_all(0, "DEL k");
-	net_sync(&net, false);
-	expect_everywhere("EXISTS k", ":0", "expired");
-	net_close(&net);
-}
-END_TEST
-
-START_TEST(test_late_increment_expires_with_the_last_field)
-{
-	net_open(&net, 2);
-	run_all(0, "HINCRBY k f 1;HPEXPIRE k 100 FIELDS 1 f");
-	net_sync(&net, false);
-	run_all(1, "HINCRBY k f 1");
-	net.now_ms += 200;
-	run_all(0, "HINCRBY k other 1");
-	net_sync(&net, false);
-	expect_everywhere("HKEYS k", "*1 $5 other", "expired");
-	net_close(&net);
+	static const struct conflict rows[] = {
+		{ "SET k 0 PX 100", "INCR k", "DEL k", "EXISTS k", ":0" },
+		{ "ZADD k 1 a;PEXPIRE k 100", "ZADD k 2 b", "DEL k", "EXISTS k", ":0" },
+		{ "HINCRBY k f 1;HPEXPIRE k 100 FIELDS 1 f", "HINCRBY k f 1", "HINCRBY k other 1",
+		  "HKEYS k", "*1 $5 other" },
+	};
+	for (const struct conflict *c = rows; c < rows + sizeof(rows) / sizeof(*c); c++) {
+		net_open(&net, 2);
+		run_all(0, c->before);
+		net_sync(&net, false);
+		run_all(1, c->first);
+		net.now_ms += 200;
+		run_all(0, c->second);
+		net_sync(&net, false);
+		expect_everywhere(c->read, c->reply, c->first);
+		net_close(&net);
+	}
 }
 END_TEST
 
@@ -383,8 +378,7 @@ int main(void)
 		TEST_SLOW(test_conflicts_by_deltas),
 		TEST_SLOW(test_conflicts_by_states),
 		TEST(test_hidden_type_does_not_resurface),
-		TEST(test_late_increment_expires_with_its_counter),
-		TEST(test_late_increment_expires_with_the_last_field),
+		TEST(test_late_write_expires_with_what_it_changed),
 		TEST(test_field_ttl_extended_on_a_peer_keeps_the_field),
 		TEST_SLOW(test_removing_many_remote_counters_is_bounded),
 		TEST(test_lost_writes_return_and_epochs_are_merged),

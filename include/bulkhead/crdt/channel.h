@@ -29,12 +29,14 @@ enum worker_message {
 	WORKER_STATE_GET,
 	/* A state, to be merged in one transaction, or refused. */
 	WORKER_STATE_PUT,
-	/* received_ms u64, stable_ms u64, has_peers u8, heard_ms u64.
+	/* received_ms u64, stable_ms u64, has_peers u8, heard_ms u64, cluster_ms u64.
 	 * The shard has every write stamped before received_ms that a member has reported. Expired
 	 * keys are freed up to it.
 	 * No write stamped before stable_ms can ever arrive, not even one that its origin lost.
 	 * Metadata is dropped up to it and, if there are peers, epochs are merged.
-	 * heard_ms is like received_ms, but leaves out the members that are away. */
+	 * heard_ms is like received_ms, but leaves out the members that are away.
+	 * cluster_ms is the latest clock that a connected peer has reported, or 0; on a node
+	 * without peers, its own. */
 	WORKER_WATERMARKS,
 	/* The payload of a peer's BACKLOG_PUBLISH record. */
 	WORKER_PUBLISH,

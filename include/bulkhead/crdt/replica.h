@@ -22,6 +22,7 @@ struct replica_config {
 	/* How long history is kept, at most, for a member that is unreachable. */
 	uint64_t expire_hold_ms;
 	const struct round_host *host; /* in causal mode; else NULL */
+	uint64_t (*mono_ms)(void);     /* NULL: stamps follow every step of the clock */
 	/* For state sync (crdt/copy.h); 0: the default. The size of a piece, at most PIECE_BYTES,
 	 * and how long a copy that was broken off waits to be continued. */
 	uint64_t piece_bytes, copy_keep_ms;

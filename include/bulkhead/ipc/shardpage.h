@@ -251,6 +251,7 @@ struct replica_words {
 	uint64_t deltas_made, deltas_merged, states_merged, conflicts[CONFLICT_KINDS];
 	uint64_t is_dropping_history;        /* it no longer waits for absent members */
 	uint64_t late_writes, late_write_ms; /* that needed dropped history; when the last came */
+	uint64_t clock_offset_ms;            /* the confirmed wall clock, less the monotonic one */
 	_Alignas(64) _Atomic uint64_t size;  /* of the ring; 0: the shard is not replicated */
 	_Atomic uint64_t begin;              /* the oldest record that is intact */
 	/* `end`, `own_end` and shardpage.done between two transactions, stored in this order, and

@@ -169,6 +169,9 @@ struct recording {
 	const struct channel_counts *subscribers;
 	/* A peer may still have extended a TTL that ends after this time. 0: there are no peers. */
 	uint64_t reclaim_ms;
+	/* For shard_steady_ms(): the monotonic clock, or NULL; and a time that needs no check. */
+	uint64_t (*mono_ms)(void);
+	uint64_t plausible_ms;
 };
 
 /* What requests take besides the arena's blocks; store/memory.h. */
@@ -272,12 +275,25 @@ static inline uint64_t shard_expiry_ms(const struct shard *sh)
 	return sh->is_importing ? 0 : sh->now_ms;
 }
 
+/* A member's clock that steps forward by more than this must be confirmed by a peer. */
+enum { CLOCK_STEP_MAX_MS = 2000 };
+
+/* Returns now_ms, but without a step that no peer has confirmed (ADR 94). */
+static inline uint64_t shard_steady_ms(const struct shard *sh)
+{
+	if (sh->recording.mono_ms == NULL || sh->now_ms <= sh->recording.plausible_ms)
+		return sh->now_ms;
+	uint64_t steady_ms = sh->recording.mono_ms() + sh->page->replica.clock_offset_ms;
+	return sh->now_ms <= steady_ms + CLOCK_STEP_MAX_MS ? sh->now_ms : steady_ms;
+}
+
 /* Returns the time up to which expired keys and fields are removed even if no write needs their
  * place. */
 static inline uint64_t shard_reclaim_ms(const struct shard *sh)
 {
-	uint64_t expired = shard_expiry_ms(sh), limit = sh->recording.reclaim_ms;
-	return limit != 0 && limit < expired && !sh->fence.has_primary ? limit : expired;
+	uint64_t expired = shard_expiry_ms(sh);
+	uint64_t limit = sh->fence.has_primary ? shard_steady_ms(sh) : sh->recording.reclaim_ms;
+	return limit != 0 && limit < expired ? limit : expired;
 }
 
 /* How many databases a command may name. */

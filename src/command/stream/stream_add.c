@@ -174,7 +174,7 @@ static bool next_id(struct exec *x, const struct options *o, const struct stream
 	}
 	*ret = o->id;
 	if (!o->has_id) {
-		*ret = (struct stream_id){ x->sh->now_ms, 0 };
+		*ret = (struct stream_id){ shard_steady_ms(x->sh), 0 };
 		if (ret->ms <= last.ms) {
 			*ret = last;
 			(void)stream_id_increment(ret);

@@ -57,7 +57,7 @@ static void flush_staged(struct shard *sh, unsigned partition, unsigned flushed)
 
 static enum refusal clear(struct replica *r, void *arg)
 {
-	r->sh->tx.fixed_stamp = tx_stamp_at(r->sh->now_ms);
+	r->sh->tx.fixed_stamp = tx_stamp_at(shard_steady_ms(r->sh));
 	flush_staged(r->sh, *(const unsigned *)arg, EFFECT_ALL_DBS);
 	return REFUSAL_NONE;
 }
@@ -137,7 +137,7 @@ static enum refusal store_blocks(struct replica *r, void *arg)
 	const struct slice bytes = slice_of_buf(&s->c->bytes);
 	struct checkpoint_block block;
 	enum checkpoint_read found;
-	sh->tx.fixed_stamp = tx_stamp_at(sh->now_ms);
+	sh->tx.fixed_stamp = tx_stamp_at(shard_steady_ms(sh));
 	/* The archive dates a frame by its first effect, and those that follow are old. */
 	mut_membership(sh, replicated_membership(sh), r->config.node_id);
 	while ((found = checkpoint_find_block(bytes.ptr + s->used, bytes.len - s->used, s->crc,

@@ -24,6 +24,16 @@ static uint64_t later(uint64_t a, uint64_t b)
 	return a > b ? a : b;
 }
 
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static uint64_t now(const struct replica *r)
+{
+	return shard_steady_ms(r->sh);
+}
+
 static uint64_t before(uint64_t time_ms, uint64_t ms)
 {
 	return time_ms > ms ? time_ms - ms : 1;
@@ -31,13 +41,12 @@ static uint64_t before(uint64_t time_ms, uint64_t ms)
 
 static uint64_t age(const struct replica *r, uint64_t time_ms)
 {
-	return r->sh->now_ms > time_ms ? r->sh->now_ms - time_ms : 0;
+	return later(now(r), time_ms) - time_ms;
 }
 
 static bool is_short(const struct replica *r)
 {
-	return r->retention.short_ms <= r->sh->now_ms &&
-	       age(r, r->retention.short_ms) < SHORTAGE_MS;
+	return r->retention.short_ms <= now(r) && age(r, r->retention.short_ms) < SHORTAGE_MS;
 }
 
 static bool is_waiting(const struct replica *r)
@@ -49,7 +58,7 @@ static bool is_waiting(const struct replica *r)
 
 void retention_init(struct replica *r)
 {
-	r->retention.last_stable_ms = r->retention.last_heard_ms = r->sh->now_ms;
+	r->retention.last_stable_ms = r->retention.last_heard_ms = now(r);
 	retention_update(r);
 }
 
@@ -74,7 +83,7 @@ static void update_contact(struct replica *r)
 		t->apart_stamp = r->sh->page->hlc;
 	t->is_apart = is_apart;
 	if (age(r, t->heard_ms) > LAG_MAX_MS)
-		t->lagged_ms = r->sh->now_ms;
+		t->lagged_ms = now(r);
 }
 
 void retention_update(struct replica *r)
@@ -82,7 +91,7 @@ void retention_update(struct replica *r)
 	struct shard *sh = r->sh;
 	update_dropping(r);
 	update_contact(r);
-	uint64_t reclaim_ms = later(r->received_ms, before(sh->now_ms, r->config.expire_hold_ms));
+	uint64_t reclaim_ms = later(r->received_ms, before(now(r), r->config.expire_hold_ms));
 	/* With primaries, a member that is away takes no writes. */
 	if (r->retention.is_dropping || sh->fence.has_primary)
 		reclaim_ms = later(reclaim_ms, r->retention.heard_ms);
@@ -93,7 +102,7 @@ void retention_update(struct replica *r)
 
 bool replica_note_shortage(struct replica *r)
 {
-	r->retention.short_ms = r->sh->now_ms;
+	r->retention.short_ms = now(r);
 	retention_update(r);
 	return is_waiting(r) || age(r, r->received_ms) > 2 * SHORT_HOLD_MS;
 }
@@ -104,10 +113,9 @@ void retention_on_watermarks(struct replica *r, struct wire *in)
 	r->received_ms = wire_u64(in);
 	r->stable_ms = wire_u64(in);
 	r->has_peers = wire_u8(in) != 0;
-	t->heard_ms = wire_u64(in);
+	t->heard_ms = earlier(wire_u64(in), now(r));
 	t->last_stable_ms = r->stable_ms != 0 ? r->stable_ms : t->last_stable_ms;
 	t->last_heard_ms = t->heard_ms != 0 ? t->heard_ms : t->last_heard_ms;
-	retention_update(r);
 }
 
 void retention_on_members(struct replica *r, struct wire *in)
@@ -137,7 +145,7 @@ uint64_t retention_range_limit(const struct replica *r)
 		return tx_stamp_at(r->stable_ms);
 	/* A peer that is connected but slow is waited for as long as possible. */
 	uint64_t hold_ms = is_short(r) ? 0 : r->config.expire_hold_ms;
-	uint64_t heard_ms = later(t->heard_ms, before(r->sh->now_ms, hold_ms));
+	uint64_t heard_ms = later(t->heard_ms, before(now(r), hold_ms));
 	return tx_stamp_at(later(r->stable_ms, before(heard_ms, STABLE_MARGIN_MS)));
 }
 

@@ -13,7 +13,7 @@
 void retention_init(struct replica *r);
 /* Follows the clock, the watermarks and the memory in use. Sets sh->recording.reclaim_ms. */
 void retention_update(struct replica *r);
-/* Handle WORKER_WATERMARKS and WORKER_MEMBERS. */
+/* Read WORKER_WATERMARKS, up to heard_ms, and WORKER_MEMBERS. */
 void retention_on_watermarks(struct replica *r, struct wire *in);
 void retention_on_members(struct replica *r, struct wire *in);
 

@@ -1,5 +1,5 @@
-/* The time bounds of a replica: the span of its own dots, and how far ahead a peer's stamp may be.
- */
+/* The time bounds of a replica: the span of its own dots, how far its clock is trusted, and how far
+ * ahead a peer's stamp may be. */
 #include "object/stamps.h"
 
 #include "replica-local.h"
@@ -19,6 +19,25 @@ struct span replica_own_span(const struct replica *r, unsigned partition)
 			own.first_ms = s->first_ms;
 	}
 	return own;
+}
+
+void replica_watch_clock(struct replica *r, bool is_new_epoch)
+{
+	struct shard *sh = r->sh;
+	sh->recording.mono_ms = r->config.mono_ms;
+	sh->recording.plausible_ms = 0;
+	if (is_new_epoch || sh->page->replica.clock_offset_ms == 0)
+		replica_compare_clock(r, sh->now_ms);
+}
+
+void replica_compare_clock(struct replica *r, uint64_t other_ms)
+{
+	struct shard *sh = r->sh;
+	if (sh->recording.mono_ms == NULL || other_ms + CLOCK_STEP_MAX_MS < sh->now_ms ||
+	    other_ms > sh->now_ms + CLOCK_STEP_MAX_MS)
+		return;
+	sh->page->replica.clock_offset_ms = sh->now_ms - sh->recording.mono_ms();
+	sh->recording.plausible_ms = sh->now_ms + CLOCK_STEP_MAX_MS;
 }
 
 uint64_t replica_set_back_ms(const struct shard *sh)

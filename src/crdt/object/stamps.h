@@ -6,6 +6,11 @@
 /* Returns the span of the partition's dots that this node may continue, without an upper end. */
 struct span replica_own_span(const struct replica *r, unsigned partition);
 
+/* Starts the check of shard_steady_ms(). A new epoch takes the clock as it is. */
+void replica_watch_clock(struct replica *r, bool is_new_epoch);
+/* Takes the shard's clock to be right if it is close to `other_ms`. */
+void replica_compare_clock(struct replica *r, uint64_t other_ms);
+
 /* Returns how far the shard's stamps are ahead of the clock because it was set back, or 0. */
 uint64_t replica_set_back_ms(const struct shard *sh);
 /* Returns true if a peer's stamp is too far ahead of the clock to be merged yet. */

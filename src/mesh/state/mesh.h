@@ -174,6 +174,7 @@ struct target {
 struct link_report {
 	bool has_arrived;       /* the peer's first report */
 	uint64_t first_ms;      /* the peer's clock in that report */
+	uint64_t last_ms;       /* and in the latest */
 	struct partset changed; /* local vectors to report */
 	uint64_t sent_tick_us;
 	struct remote_shard shard[BH_SHARDS_MAX];

@@ -102,13 +102,23 @@ static void await_later_reports(const struct mesh *m, struct worker_channel *cha
 	channel->blind_until_ms = m->now.wall_ms + 2 * CLOCK_SKEW_MAX_MS;
 }
 
-static void put_watermarks(struct worker_channel *channel, uint64_t stable_ms, bool has_peers)
+static uint64_t cluster_clock_ms(const struct mesh *m, bool has_peers)
+{
+	uint64_t clock_ms = has_peers ? 0 : m->now.wall_ms;
+	for (unsigned i = 0; i < m->links; i++)
+		clock_ms = max_u64(clock_ms, m->link[i]->report.last_ms);
+	return clock_ms;
+}
+
+static void put_watermarks(struct worker_channel *channel, uint64_t stable_ms, bool has_peers,
+			   uint64_t cluster_ms)
 {
 	buf_clear(&channel->chunk);
 	wire_put_u64(&channel->chunk, channel->received_ms);
 	wire_put_u64(&channel->chunk, stable_ms);
 	wire_put_u8(&channel->chunk, has_peers);
 	wire_put_u64(&channel->chunk, channel->heard_ms);
+	wire_put_u64(&channel->chunk, cluster_ms);
 	channel_put(channel, WORKER_WATERMARKS, slice_of_buf(&channel->chunk));
 	channel->is_withdrawn =
 		channel->received_ms == 0 && stable_ms == 0 && channel->heard_ms == 0;
@@ -122,7 +132,7 @@ void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel)
 	if (channel->is_withdrawn)
 		return;
 	channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
-	put_watermarks(channel, 0, channel->had_peers);
+	put_watermarks(channel, 0, channel->had_peers, 0);
 }
 
 void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p)
@@ -179,6 +189,7 @@ void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in)
 		l->report.first_ms = wall_ms;
 		repair_note_first_report(l);
 	}
+	l->report.last_ms = wall_ms;
 	l->report.has_arrived = true;
 }
 
@@ -211,6 +222,8 @@ static void advance_watermarks(const struct mesh *m, struct worker_channel *chan
 						 l->report.target[p].received_ms);
 		}
 	}
+	if (channel->blind_until_ms > m->now.wall_ms + CLOCK_SET_BACK_MS)
+		await_later_reports(m, channel); /* by the corrected clock */
 	if (m->links > 0 && h.received_ms < channel->blind_until_ms)
 		return;
 	channel->heard_ms = min_u64(h.received_ms, absence_contact_ms(m));
@@ -240,5 +253,6 @@ void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t 
 	put_watermarks(channel,
 		       FAULT_BREAKS("mesh.stable") ? m->now.wall_ms - STABLE_MARGIN_MS
 						   : channel->stable_ms,
-		       has_peers && !FAULT_BREAKS("mesh.merge_epochs"));
+		       has_peers && !FAULT_BREAKS("mesh.merge_epochs"),
+		       cluster_clock_ms(m, has_peers));
 }

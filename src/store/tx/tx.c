@@ -399,7 +399,8 @@ uint64_t tx_stamp(struct shard *sh)
 	sh->page->changes++;
 	if (sh->tx.fixed_stamp != 0)
 		return sh->tx.fixed_stamp;
-	uint64_t now = sh->now_ms > TX_STAMP_EPOCH_MS ? sh->now_ms - TX_STAMP_EPOCH_MS : 0;
+	uint64_t now_ms = shard_steady_ms(sh);
+	uint64_t now = now_ms > TX_STAMP_EPOCH_MS ? now_ms - TX_STAMP_EPOCH_MS : 0;
 	uint64_t time = now << LOGICAL_BITS;
 	uint64_t after = (sh->page->hlc >> ACTOR_BITS) + 1;
 	/* A full logical counter carries into the milliseconds, which keeps the order. */
