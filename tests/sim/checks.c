@@ -159,6 +159,7 @@ void check_catch_up(struct node *n)
 void check_loss(struct node *n, enum loss loss)
 {
 	n->lost_us = sim.now_us;
+	n->was_emptied |= loss == LOSE_DISK;
 	if (loss >= LOSE_WAL)
 		sim.disk_lost_us = sim.now_us;
 	for (unsigned i = 0; i < sim.writes; i++) {
@@ -204,6 +205,17 @@ static void check_queue(struct node *n, unsigned write)
 		    "the group of write %u would not continue exactly on node %u", write, n->id);
 }
 
+/* A node that starts empty knows no bans. If it meets a forgotten node first, it takes that node's
+ * writes and passes them on. */
+static bool may_evade_ban(const struct write *write)
+{
+	EACH_NODE (n) {
+		if (n->was_emptied && n->index != write->origin)
+			return sim.node[write->origin].members.is_doomed;
+	}
+	return false;
+}
+
 void check_node(struct node *n)
 {
 	long long sum[TAGS_MAX] = { 0 };
@@ -213,7 +225,8 @@ void check_node(struct node *n)
 	for (unsigned i = 0; i < sim.writes; i++) {
 		const struct write *write = &sim.write[i];
 		bool has = node_has(n, i);
-		sim_require(!has || write->settled_without == 0 || n->members.is_doomed,
+		sim_require(!has || write->settled_without == 0 || n->members.is_doomed ||
+				    may_evade_ban(write),
 			    "write %u arrived after stable_ms", i);
 		sum[write->tag] += has ? write->amount : 0;
 		if (write->kind != WRITE_CREATE)
@@ -423,6 +436,7 @@ void check_reclamation(void)
 {
 	sim_require(sim_run_until(is_clean, RECLAIM_LIMIT_US), "metadata is not reclaimed");
 	for (unsigned i = 0; i < sim.writes; i++)
-		sim_require(sim.write[i].settled_without == 0 || !node_has(sim.node, i),
+		sim_require(sim.write[i].settled_without == 0 || !node_has(sim.node, i) ||
+				    may_evade_ban(&sim.write[i]),
 			    "write %u arrived after stable_ms", i);
 }

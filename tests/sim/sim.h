@@ -112,6 +112,7 @@ struct node {
 	uint64_t catch_up_us;
 	bool is_due[WRITES_MAX];
 	uint64_t lost_us;     /* when it last lost writes */
+	bool was_emptied;     /* it has lost its disk, now or earlier */
 	unsigned first_write; /* earlier ones have no acknowledgement left to check */
 	uint64_t acked_version, steps;
 	struct buf log;
