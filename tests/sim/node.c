@@ -50,8 +50,9 @@ struct harness *worker_enter(struct worker *w)
 
 void worker_leave(struct worker *w)
 {
-	const struct log_words *log = &w->h.sh.page->log;
+	struct log_words *log = &w->h.sh.page->log;
 	replica_flush(w->replica, &w->answers);
+	log->written = log->end;
 	if (log->stable < log->end && w->node->fsync_us == NEVER)
 		w->node->fsync_us = sim.now_us + (w->node->fsyncs_always ? 4 * MS : SECOND);
 }
