@@ -525,6 +525,7 @@ START_TEST(test_mesh_refuses_a_clock_far_ahead)
 {
 	start_healthy();
 	c->skew_ms = 5000;
+	sim_run(SECOND);
 	write_rounds(c, 1);
 	sim_run(2 * SECOND);
 	assert_row(a, "c", "refused", "clock of node 3 is about 5 s ahead");
