@@ -159,7 +159,7 @@ class Bulkhead(System):
 
     def start(self) -> None:
         ports = [self.bench.free_port() for _ in range(3)]
-        settings = [["writers=primary", *(["cluster-enabled=yes"] if self.is_cluster else ["consistency=causal", f"sentinel-port={port}"])]
+        settings = [["writers=primary", *(["cluster-enabled=yes"] if self.is_cluster else [f"sentinel-port={port}"])]
                     for port in ports]
         for node, port in zip(start_members(self.bench, self.stack, settings), ports):
             self.hosts[node.port] = [node]
