@@ -20,6 +20,7 @@
 #include "placement/ownership.h"
 #include "state/lookup.h"
 #include "sync/libraries.h"
+#include "transport/connection.h"
 #include "util/events.h"
 
 /* How long a peer gets to connect, and then to report, before it counts as unreachable. */
@@ -66,10 +67,21 @@ void catch_up_open(struct mesh *m, const struct peer_link *l)
 	c->was_alone = false;
 }
 
-void catch_up_note_loss(struct mesh *m)
+/* Writes that the worker has lost may still be queued on any connection, and peers rely on vectors
+ * that no longer hold. Reconnecting discards both, so within a link vectors only grow. */
+void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause)
 {
+	if (FAULT_BREAKS("mesh.reconnect"))
+		return;
+	m->self.recoveries++;
 	if (m->catch_up.state == MESH_CAUGHT_UP)
 		begin(m, MESH_BEHIND);
+	for (unsigned i = 0; i < m->connections; i++) {
+		if (m->connection[i]->phase >= PHASE_HELLO_SENT)
+			connection_end(m, m->connection[i], PEER_BYE_FAILED,
+				       "shard %u of node %u %s; reconnecting", shard,
+				       m->self.node_id, cause);
+	}
 }
 
 void mesh_note_loading(struct mesh *m)
@@ -150,6 +162,8 @@ static bool has_partition(const struct mesh *m, unsigned p)
 {
 	const struct ownership *own = &m->ownership;
 	bool has_source = false;
+	if (m->partition[p].repair.room.is_dropping)
+		return false;
 	if (own->is_enabled && ownership_is_owner(m, p) && !partset_has(&m->written, p))
 		return false; /* its copy is not complete */
 	for (unsigned i = 0; i < m->links; i++) {

@@ -6,8 +6,8 @@
 /* After the member table has been opened. */
 void catch_up_init(struct mesh *m, enum mesh_catch_up state);
 void catch_up_open(struct mesh *m, const struct peer_link *l);
-/* A worker has been reloaded from files, and may have lost writes. */
-void catch_up_note_loss(struct mesh *m);
+/* A worker may have fewer writes than it has reported. `cause` completes "shard 0 of node 1". */
+void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause);
 /* Ahead of ownership_tick(), which acts on the result. */
 void catch_up_tick(struct mesh *m);
 

@@ -45,6 +45,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/membership/version.c \
 	src/mesh/membership/version.h \
 	src/mesh/mesh.c \
+	src/mesh/old_copy.c \
+	src/mesh/old_copy.h \
 	src/mesh/page.c \
 	src/mesh/peer_input.c \
 	src/mesh/peer_input.h \

@@ -14,6 +14,7 @@
 #include "membership/cluster_id.h"
 #include "membership/members.h"
 #include "membership/origins.h"
+#include "old_copy.h"
 #include "peer_input.h"
 #include "peer_link.h"
 #include "placement/ownership.h"
@@ -240,6 +241,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		tick(m);
 	if (m->is_repair_due)
 		repair_step(m);
+	old_copy_step(m);
 	copy_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->channel[i]);

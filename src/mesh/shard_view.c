@@ -11,6 +11,7 @@
 #include "catch_up.h"
 #include "membership/members.h"
 #include "membership/origins.h"
+#include "old_copy.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
 #include "primary/primary.h"
@@ -23,7 +24,6 @@
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
-#include "transport/connection.h"
 #include "util/containers.h"
 #include "util/events.h"
 
@@ -48,6 +48,8 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->copy_unanswered = 0;
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
 		repair_cancel(m, p);
+	for (unsigned p = channel->first; p < channel->end; p++)
+		m->partition[p].repair.room.is_dropping = false;
 	causal_abandon_round(m);
 	libraries_close_channel(m, channel);
 	subscribers_close_channel(m, channel);
@@ -151,22 +153,6 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 	}
 }
 
-/* Writes that the worker has lost may still be queued on any connection, and peers rely on vectors
- * that no longer hold. Reconnecting discards both, so within a link vectors only grow. */
-static void note_lost_writes(struct mesh *m, const struct worker_channel *channel)
-{
-	if (FAULT_BREAKS("mesh.reconnect"))
-		return;
-	m->self.recoveries++;
-	catch_up_note_loss(m);
-	for (unsigned i = 0; i < m->connections; i++) {
-		if (m->connection[i]->phase >= PHASE_HELLO_SENT)
-			connection_end(m, m->connection[i], PEER_BYE_FAILED,
-				       "shard %u of node %u was reloaded; reconnecting",
-				       channel->shard, m->self.node_id);
-	}
-}
-
 static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	uint64_t clock_ms = wire_u64(in);
@@ -191,7 +177,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		partset_add(&m->releasable, p);
 	}
 	if (has_lost) {
-		note_lost_writes(m, channel);
+		catch_up_after_loss(m, channel->shard, "was reloaded");
 		primary_note_loss(m);
 	}
 	if (!wire_require(in, channel->is_polling))
@@ -290,7 +276,8 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		causal_on_declined(m, &in);
 		break;
 	case WORKER_DROPPED:
-		release_on_dropped(m, channel, &in);
+		if (!old_copy_on_dropped(m, channel, &in))
+			release_on_dropped(m, channel, &in);
 		break;
 	case WORKER_LIBRARY:
 		libraries_on_worker_notice(m, channel, &in);

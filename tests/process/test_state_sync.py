@@ -83,3 +83,19 @@ def test_a_cache_that_returns_evicts_nothing_for_its_copy(make_mesh):
     b.start()
     await_event("the copy is adopted", lambda: b.redis.get("{t}4999") == a.redis.get("{t}4999"))
     assert [(node.redis.dbsize(), node.redis.info("stats")["evicted_keys"]) for node in (a, b)] == [(5000, 0)] * 2
+
+
+def test_a_node_that_returns_needs_no_room_for_a_partition_twice(make_mesh):
+    source, late = mesh = make_mesh([1, 1], node_memory="128mb", maxmemory_policy="allkeys-lru", peer_backlog_size="8mb", writers="any")
+    for _ in range(60):
+        source.redis.rpush("{t}list", *["x" * 10000] * 100)
+        assert source.redis.wait(1, 50000) == 1
+    assert late.stop() == 0
+    for _ in range(100):
+        source.redis.set("{t}string", "y" * 100000)
+    source.redis.set("{t}string", "last")
+    late.settings["consistency_wait"] = 60
+    late.start()
+    await_event("the copy is adopted", lambda: late.redis.get("{t}string") == "last")
+    assert [(node.redis.llen("{t}list"), node.redis.info("stats")["evicted_keys"]) for node in mesh] == [(6000, 0)] * 2
+    assert "dropped its old copy" in late.log_path.read_text()

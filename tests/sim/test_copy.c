@@ -178,6 +178,86 @@ START_TEST(test_copy_large_removals_spare_concurrent_writes)
 }
 END_TEST
 
+/* ---- a node without room for the partition twice ---- */
+
+static bool has_dropped(void)
+{
+	static const char text[] = "dropped its old copy";
+	return memmem(b->log.data, b->log.len, text, strlen(text)) != NULL;
+}
+
+static bool has_caught_up(void)
+{
+	return b->mesh != NULL && b->catch_up == MESH_CAUGHT_UP;
+}
+
+/* b misses more writes than a's backlog has, and returns with no memory to spare. */
+static void return_crowded(unsigned factor, bool has_unsent_write)
+{
+	sim_init(1, 2);
+	sim.factor = factor;
+	sim.piece_bytes = PIECE;
+	a->backlog_bytes = b->backlog_bytes = 64 << 10;
+	sim_start();
+	sim_run(2 * SECOND);
+	for (unsigned i = 0; i < ELEMENTS; i++)
+		(void)workload_command(i % 2 ? a : b, TAG, "RPUSH @old #", i);
+	check_convergence();
+	separate(2 * SECOND);
+	if (has_unsent_write)
+		(void)workload_command(b, TAG, "SET @unsent v", 0);
+	disk_fsync(b);
+	disk_power_off(b, LOSE_NOTHING, 2 * SECOND);
+	for (unsigned i = 0; i < 2 * ELEMENTS; i++)
+		(void)workload_command(a, TAG, "RPUSH @new a-rather-long-element-#", i);
+	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 1;
+}
+
+static void finish_crowded(bool has_unsent_write)
+{
+	check_convergence();
+	ck_assert_str_eq(workload_command(b, TAG, "LLEN @old", 0), ":1000\r\n");
+	ck_assert_str_eq(workload_command(b, TAG, "EXISTS @new @unsent", 0),
+			 has_unsent_write ? ":2\r\n" : ":1\r\n");
+	ck_assert_str_eq(workload_command(b, TAG, "RPUSH @old #", 0), ":1001\r\n");
+	finish();
+}
+
+START_TEST(test_copy_replaces_an_old_one_that_leaves_no_room)
+{
+	for (unsigned i = 0; i < 8; i++) {
+		const bool has_unsent_write = i & 1, crashes = i & 2;
+		return_crowded(i & 4 ? 2 : 0, has_unsent_write);
+		ck_assert(sim_run_until(has_dropped, 30 * SECOND));
+		ck_assert_int_eq(b->catch_up, MESH_SYNCING);
+		if (crashes) {
+			disk_power_off(a, LOSE_TAIL, 100 * MS);
+			disk_fsync(b);
+			disk_power_off(b, LOSE_NOTHING, 100 * MS);
+		}
+		ck_assert(sim_run_until(has_caught_up, 30 * SECOND));
+		ck_assert_str_eq(workload_command(b, TAG, "LLEN @old", 0), ":1000\r\n");
+		finish_crowded(has_unsent_write);
+	}
+}
+END_TEST
+
+START_TEST(test_copy_keeps_an_old_one_that_is_needed)
+{
+	for (unsigned has_unsent_write = 0; has_unsent_write < 2; has_unsent_write++) {
+		return_crowded(0, has_unsent_write);
+		struct worker *source = node_worker(a, sim.tag[TAG].partition);
+		source->pressure = REFUSAL_MEMORY;
+		source->pressure_until_us = has_unsent_write ? NEVER : 0;
+		b->serves_while_syncing = !has_unsent_write;
+		ck_assert(sim_run_until(has_caught_up, 60 * SECOND));
+		ck_assert(!has_dropped());
+		source->pressure_until_us = 0;
+		finish_crowded(has_unsent_write);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -185,6 +265,8 @@ int main(void)
 		TEST_SLOW(test_copy_starts_over_after_a_crash),
 		TEST_SLOW(test_copy_keeps_the_writes_of_the_receiver),
 		TEST_SLOW(test_copy_large_removals_spare_concurrent_writes),
+		TEST_SLOW(test_copy_replaces_an_old_one_that_leaves_no_room),
+		TEST_SLOW(test_copy_keeps_an_old_one_that_is_needed),
 	};
 	mem_keep_freed();
 	return run_tests("copy", tests, COUNT_OF(tests));

@@ -88,8 +88,8 @@ enum worker_message {
 	WORKER_COPY_PUT,
 	WORKER_COPY_STEP,
 	/* The answer to each: partition u8, attempt varint, enum refusal u8, enum copy_stage u8,
-	 * needs_copy u8, offset varint; then the id u64 or, in COPY_READY, the state that
-	 * adopts. */
+	 * needs_copy u8, the partition's bytes varint if it does not fit twice or else 0, offset
+	 * varint; then the id u64 or, in COPY_READY, the state that adopts. */
 	WORKER_COPY_STATUS,
 
 	/* A request of crdt/audit.h from gossip, and the worker's answer. */

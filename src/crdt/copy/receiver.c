@@ -266,8 +266,22 @@ static bool survives(const struct replica *r, const struct receiver *c, enum ref
 	return refusal != REFUSAL_MEMORY || !size_needs_copy(r, c->partition);
 }
 
+/* Returns about how large the partition is if the node has no room to hold it twice, and else 0.
+ * This shows before the limit is reached, at which a cache evicts keys on all nodes. */
+static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool is_asked,
+			      enum refusal refusal)
+{
+	const uint64_t limit = r->sh->node_limit, staged = r->staged_bytes[partition];
+	const uint64_t old = is_asked ? size_estimate(r, partition) : 0;
+	const uint64_t size = old > staged ? old : staged;
+	const uint64_t needed = size - staged + 2 * PIECE_GROWTH * r->config.piece_bytes;
+	bool is_short = limit != 0 &&
+			(refusal == REFUSAL_MEMORY || memory_data_bytes(r->sh) + needed > limit);
+	return is_short && size_needs_copy(r, partition) ? size : 0;
+}
+
 static void put_status(struct replica *r, const struct piece *request, enum refusal refusal,
-		       bool needs_copy, struct buf *out)
+		       bool needs_copy, uint64_t crowded, struct buf *out)
 {
 	const struct receiver *c = r->receivers[request->partition];
 	size_t section = worker_message_begin(out, WORKER_COPY_STATUS);
@@ -276,6 +290,7 @@ static void put_status(struct replica *r, const struct piece *request, enum refu
 	wire_put_u8(out, refusal);
 	wire_put_u8(out, c != NULL ? c->stage : COPY_RECEIVING);
 	wire_put_u8(out, needs_copy);
+	wire_put_varint(out, crowded);
 	wire_put_varint(out, c != NULL ? c->offset : 0);
 	if (c != NULL && c->stage == COPY_READY) {
 		wire_put_u8(out, c->partition);
@@ -304,7 +319,9 @@ void receiver_serve(struct replica *r, enum worker_message type, struct wire *in
 		refusal = step(r, r->receivers[piece.partition]);
 	const struct receiver *c = r->receivers[piece.partition];
 	bool is_asked = type == WORKER_COPY_ASK;
+	const uint64_t crowded = crowded_bytes(r, piece.partition, is_asked, refusal);
 	if (c != NULL && (is_asked || refusal != REFUSAL_NONE) && !survives(r, c, refusal))
 		(void)discard(r, piece.partition);
-	put_status(r, &piece, refusal, is_asked && size_needs_copy(r, piece.partition), out);
+	put_status(r, &piece, refusal, is_asked && size_needs_copy(r, piece.partition), crowded,
+		   out);
 }

@@ -7,7 +7,7 @@ enum { KEY_BYTES = 128, SAMPLES = 8, STATE_PIECES = 2, REMOVALS_PER_PIECE = 16 }
 
 struct scale {
 	const struct shard *sh;
-	uint64_t bytes, limit;
+	uint64_t keys, bytes, limit;
 };
 
 static void weigh_entry(void *item, void *arg)
@@ -15,6 +15,7 @@ static void weigh_entry(void *item, void *arg)
 	struct scale *s = arg;
 	uint32_t len;
 	(void)entry_key(item, &len);
+	s->keys++;
 	s->bytes += KEY_BYTES + len + value_bytes(s->sh, item, SAMPLES);
 }
 
@@ -58,4 +59,29 @@ bool size_is_large_db(const struct replica *r, unsigned db, unsigned partition)
 bool size_is_large_value(const struct replica *r, const struct entry *e)
 {
 	return e != NULL && value_bytes(r->sh, e, SAMPLES) > r->config.piece_bytes / 2;
+}
+
+static uint64_t estimate_table(const struct shard *sh, unsigned db, unsigned partition)
+{
+	enum { KEYS_MAX = 4096 };
+	const struct keyspace *ks = keyspace_at(sh, db, partition);
+	struct scale s = { .sh = sh };
+	uint64_t cursor = 0;
+	if (ks == NULL)
+		return 0;
+	do
+		cursor = dict_scan(&ks->keys, cursor, weigh_entry, &s);
+	while (cursor != 0 && s.keys < KEYS_MAX);
+	return cursor == 0 ? s.bytes : s.bytes / s.keys * ks->keys.count;
+}
+
+uint64_t size_estimate(const struct replica *r, unsigned partition)
+{
+	uint64_t bytes = 0;
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
+		bytes += estimate_table(r->sh, db, partition);
+		for (unsigned table = 0; table < HIDDEN__COUNT; table++)
+			bytes += estimate_table(r->sh, hidden_db(db, table), partition);
+	}
+	return bytes;
 }

@@ -332,8 +332,14 @@ struct repair {
 	uint64_t retry_us, backoff_us;
 	uint64_t hold_bytes; /* extra room per link for the deltas that must follow a state */
 	uint64_t attempt;    /* at a copy (copy.c), or 0 */
-	enum { REPAIR_ASKS_WORKER, REPAIR_ASKS_SOURCE } copy;
+	enum { REPAIR_ASKS_WORKER, REPAIR_ASKS_SOURCE, REPAIR_MAKES_ROOM } copy;
 	unsigned copy_node; /* whose pieces came last; it can continue */
+	struct {
+		uint64_t since_us;
+		uint64_t request; /* of durable_ask(), for `goal`; 0: none yet */
+		bool is_dropping; /* WORKER_DROP is not answered; this outlasts the repair */
+		bool has_failed;
+	} room; /* old_copy.c */
 };
 
 struct mesh_partition {

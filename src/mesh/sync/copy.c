@@ -19,6 +19,7 @@ enum {
 	UNANSWERED_MAX = 2,
 	QUEUED_BYTES_MAX = 64 << 20,
 	WAL_SHARE = 2,           /* pieces fill at most 1/n of the WAL's buffer */
+	DROPPED_SHARE = 16,      /* an old copy below 1/n of node-memory is kept */
 	DISK_JOB_SLOW_US = 3000, /* pieces for so long fit in a checkpoint's buffer */
 };
 
@@ -106,13 +107,33 @@ static bool adopt(struct mesh *m, struct peer_link *l, struct slice state)
 	return is_valid;
 }
 
+/* Clients must not see the partition empty, and a cut must not shrink. */
+bool copy_may_drop_old(const struct mesh *m, unsigned p)
+{
+	const struct repair *r = &m->partition[p].repair;
+	return m->catch_up.state == MESH_SYNCING && !has_caught_up(m, p) &&
+	       m->ownership.state[p] < COPY_SERVING && !is_primary(m, p) && m->causal == NULL &&
+	       !r->room.has_failed && !r->room.is_dropping;
+}
+
+/* The new attempt makes the pieces that are on their way obsolete. */
+static void make_room(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	end_request(r->source, p, false);
+	r->attempt = ++m->copy_attempts;
+	r->copy = REPAIR_MAKES_ROOM;
+	r->room.since_us = m->now.mono_us;
+	r->room.request = 0;
+}
+
 void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	unsigned p = wire_u8(in);
 	uint64_t attempt = wire_varint(in);
 	unsigned refusal = wire_u8(in), stage = wire_u8(in);
 	bool needs_copy = wire_u8(in) != 0;
-	uint64_t offset = wire_varint(in);
+	uint64_t crowded_bytes = wire_varint(in), offset = wire_varint(in);
 	struct wire rest = wire_of(wire_take(in, in->left));
 	struct repair *r = &m->partition[p].repair;
 	if (!wire_require(in, channel->copy_unanswered > 0 && refusal < REFUSAL__COUNT))
@@ -122,6 +143,10 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		return;
 	if (refusal == REFUSAL_GAP) {
 		repair_cancel(m, p);
+	} else if (crowded_bytes > m->node_memory / DROPPED_SHARE && stage == COPY_RECEIVING &&
+		   (refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) &&
+		   copy_may_drop_old(m, p)) {
+		make_room(m, p);
 	} else if (refusal != REFUSAL_NONE) {
 		repair_pause(m, p, refusal, stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
 	} else if (stage == COPY_RECEIVING) {
