@@ -105,6 +105,7 @@ EXTRA_DIST += \
 	docs/adr/0091-compression-belongs-to-the-archive-session.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/0094-stamps-follow-a-clock-step-once-confirmed.md \
+	docs/adr/0095-an-old-copy-gives-way.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/MAELSTROM.md \

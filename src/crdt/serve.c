@@ -128,7 +128,8 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		serve_copy_get(r, in, out);
 	else if (type == WORKER_COPY_END)
 		source_serve_end(r, in);
-	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP)
+	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP ||
+		 type == WORKER_COPY_REPLACE)
 		receiver_serve(r, type, in, pressure, out);
 	else
 		return false;

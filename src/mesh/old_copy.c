@@ -30,10 +30,10 @@ static void advance(struct mesh *m, unsigned p)
 	struct repair *r = &part->repair;
 	struct peer_link *l = r->source;
 	if (partset_has(&l->transfer.wanted, p) && l->report.refusal == REFUSAL_NONE)
-		r->room.since_us = m->now.mono_us; /* it is copying them */
+		r->since_us = m->now.mono_us; /* it is copying them */
 	if (!copy_may_drop_old(m, p) || stored_includes(&part->fed, &l->report.latest[p])) {
 		repair_cancel(m, p);
-	} else if (elapsed_us(m, r->room.since_us) > WAIT_US) {
+	} else if (elapsed_us(m, r->since_us) > WAIT_US) {
 		events_log(m, true,
 			   "partition %u may not fit in memory twice, but its old copy is kept: "
 			   "node %u has not confirmed all its writes",

@@ -64,7 +64,7 @@ static void attach_wal(struct worker *w)
 {
 	struct log_words *log = log_of(w);
 	log->number = 1;
-	log->stable = log->end = w->disk.first_lsn + w->disk.wal.len;
+	log->written = log->stable = log->end = w->disk.first_lsn + w->disk.wal.len;
 	tx_check_reset(&w->h.sh);
 	w->disk.cross_shard_lsn = NEVER;
 	w->sink.emit = emit;
@@ -98,7 +98,7 @@ void disk_fsync(struct node *n)
 	}
 	n->fsync_us = NEVER;
 	EACH_WORKER (w, n) {
-		log_of(w)->stable = log_of(w)->end;
+		log_of(w)->written = log_of(w)->stable = log_of(w)->end;
 		w->disk.cross_shard_lsn = NEVER;
 	}
 }

@@ -7,6 +7,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "../unit/test_base.h"
+#include "causal.h"
 #include "sim.h"
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
@@ -112,6 +113,70 @@ START_TEST(test_audit_saves_what_it_replaces)
 	disk_fsync(c);
 	disk_power_off(c, LOSE_NOTHING, 0);
 	ck_assert_str_eq(run(c, "GET @k"), "$1\r\nv\r\n");
+	sim_heal_and_finish();
+}
+END_TEST
+
+static void start_with_large_key(unsigned nodes, bool is_causal)
+{
+	sim_init(1, nodes);
+	sim.audit_interval_ms = 1000;
+	causal_enable(is_causal);
+	sim_start();
+	sim_run(2 * SECOND);
+	(void)workload_command(a, TAG, "SETRANGE @large # x", AUDIT_BYTES_MAX + 1);
+	(void)run(a, "SET @small v");
+	check_convergence();
+}
+
+/* The small key goes first, so that its value is saved. The victim's writes survive the copy. */
+START_TEST(test_audit_repairs_a_large_key_by_a_copy)
+{
+	for (unsigned is_causal = 0; is_causal < 2; is_causal++) {
+		struct node *victim = is_causal ? a : c;
+		char expected[32];
+		unsigned writes = 0;
+		start_with_large_key(3, is_causal);
+		divergence_plant(victim, TAG, "SETRANGE @large 7 wrong");
+		divergence_plant(victim, TAG, "DEBUG DIVERGE @small w");
+		for (; audit_of(victim).repairs < 2; writes++) {
+			ck_assert_uint_lt(writes, 10000);
+			EACH_NODE (n) {
+				causal_admit(node_worker(n, sim.tag[TAG].partition));
+				(void)run(n, "RPUSH @busy v");
+			}
+			sim_run(5 * MS);
+		}
+		await_audit();
+		assert_logged(victim, "its old value is saved");
+		assert_logged(victim, "replaced partition");
+		ck_assert_uint_eq(audit_of(b).unrepaired, 0);
+		disk_fsync(victim);
+		disk_power_off(victim, LOSE_NOTHING, 0);
+		snprintf(expected, sizeof(expected), ":%u\r\n", 3 * writes);
+		ck_assert_str_eq(run(victim, "LLEN @busy"), expected);
+		ck_assert_str_eq(run(victim, "BITCOUNT @large 0 20"), ":0\r\n");
+		sim_heal_and_finish();
+	}
+}
+END_TEST
+
+START_TEST(test_audit_copies_over_no_key_without_a_majority)
+{
+	start_with_large_key(2, false);
+	divergence_plant(b, TAG, "DEL @large");
+	divergence_plant(b, TAG, "DEBUG DIVERGE @small w");
+	await_audit();
+	assert_logged(a, "other keys of its partition must be repaired first");
+	ck_assert_str_eq(run(b, "GET @small"), "$1\r\nw\r\n");
+	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 1;
+	(void)run(b, "SET @small w");
+	(void)run(b, "SETRANGE @medium 300000 x");
+	await_audit();
+	assert_logged(a, "must fit in memory twice");
+	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 0;
+	await_audit();
+	ck_assert_str_eq(run(b, "EXISTS @large"), ":1\r\n");
 	sim_heal_and_finish();
 }
 END_TEST
@@ -292,6 +357,8 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_audit_repairs_every_type),
 		TEST_SLOW(test_audit_saves_what_it_replaces),
+		TEST_SLOW(test_audit_repairs_a_large_key_by_a_copy),
+		TEST_SLOW(test_audit_copies_over_no_key_without_a_majority),
 		TEST_SLOW(test_audit_agrees_after_a_write_in_place_creates_a_key),
 		TEST_SLOW(test_audit_covers_hidden_values),
 		TEST_SLOW(test_audit_destroys_nothing_without_a_majority),

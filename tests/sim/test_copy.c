@@ -228,7 +228,10 @@ START_TEST(test_copy_replaces_an_old_one_that_leaves_no_room)
 	for (unsigned i = 0; i < 8; i++) {
 		const bool has_unsent_write = i & 1, crashes = i & 2;
 		return_crowded(i & 4 ? 2 : 0, has_unsent_write);
-		ck_assert(sim_run_until(has_dropped, 30 * SECOND));
+		for (unsigned ms = 0; !has_dropped(); ms++) {
+			ck_assert_uint_lt(ms, 30000);
+			sim_run(MS);
+		}
 		ck_assert_int_eq(b->catch_up, MESH_SYNCING);
 		if (crashes) {
 			disk_power_off(a, LOSE_TAIL, 100 * MS);

@@ -36,6 +36,10 @@ enum audit_op {
 	AUDIT_PUT,
 	/* is_complete u8, divergent keys varint, those not repaired varint, a text about one. */
 	AUDIT_END,
+	/* From version 3, and for gossip alone: node id varint. Replaces the partition with a copy
+	 * (crdt/copy.h) from that node. */
+	AUDIT_COPY,
+	AUDIT__COUNT,
 };
 
 enum audit_result {
@@ -63,7 +67,7 @@ static inline struct audit_head wire_audit_head(struct wire *in)
 	struct audit_head head = { .partition = wire_u8(in) };
 	head.round = wire_u64(in);
 	unsigned op = wire_u8(in);
-	head.op = wire_require(in, op <= AUDIT_END) ? op : AUDIT_END;
+	head.op = wire_require(in, op < AUDIT__COUNT) ? op : AUDIT_END;
 	return head;
 }
 

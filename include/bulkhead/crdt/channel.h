@@ -116,6 +116,10 @@ enum worker_message {
 	/* To the worker, for each other member: node id varint, is_away u8, and the partitions
 	 * that it may hold as 4 u64. */
 	WORKER_MEMBERS,
+
+	/* Like WORKER_COPY_STEP, for an audit. Adopts a copy that is ready and has no write that
+	 * the partition lacks, so the vector stays. Discards any other, with a refusal. */
+	WORKER_COPY_REPLACE,
 };
 
 enum refusal {

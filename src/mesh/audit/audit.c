@@ -3,6 +3,7 @@
  *
  *   SCAN → SUMS → END                          the copies agree
  *   SCAN → SUMS → LIST → (GET → PUT)… → END    some keys differ
+ *   SCAN → SUMS → LIST → COPY → END            only keys that are too large for a message differ
  *
  * A round that loses a participant is given up; the next pass comes back to its partition.
  *
@@ -13,6 +14,7 @@
 #include "audit/audit_compare.h"
 #include "audit/audit_relay.h"
 #include "membership/members.h"
+#include "membership/version.h"
 #include "placement/ownership.h"
 #include "state/lookup.h"
 #include "util/containers.h"
@@ -20,11 +22,19 @@
 #include "util/printable.h"
 
 #define SCAN_LIMIT_US (3600 * 1000000ull)
+#define NOT_COPIED "a node could not copy its partition, which must fit in memory twice"
 enum { ANSWER_LIMIT_US = 10 * 1000 * 1000, LOGGED_KEYS_MAX = 16, NAME_SIZE = 96 };
+/* With the dots of small elements, the state of such a key can exceed the limit. */
+enum { MAY_BE_LARGE_BYTES = AUDIT_BYTES_MAX / 32 };
 
-static const struct finding *current_finding(const struct audit_round *round)
+static struct finding *current_finding(const struct audit_round *round)
 {
-	return (const struct finding *)(void *)round->findings.data + round->next_finding;
+	return (struct finding *)(void *)round->findings.data + round->next_finding;
+}
+
+static size_t findings_left(const struct audit_round *round)
+{
+	return round->findings.len / sizeof(struct finding) - round->next_finding;
 }
 
 /* Returns NULL unless it is the connection that the round began with. */
@@ -38,8 +48,14 @@ static bool is_addressed(const struct audit_round *round, unsigned i)
 {
 	if (round->head.op == AUDIT_GET)
 		return i == round->source;
-	return round->head.op != AUDIT_PUT ||
-	       current_finding(round)->digest[i] != current_finding(round)->digest[round->source];
+	if (round->head.op != AUDIT_PUT && round->head.op != AUDIT_COPY)
+		return true;
+	const struct finding *f = current_finding(round);
+	for (size_t n = round->head.op == AUDIT_COPY ? findings_left(round) : 1; n > 0; n--, f++) {
+		if (f->digest[i] != f->digest[round->source])
+			return true;
+	}
+	return false;
 }
 
 /* Frees the fields. */
@@ -122,7 +138,7 @@ static void begin_round(struct mesh *m, unsigned p)
 static void free_round(struct audit_round *round)
 {
 	for (unsigned i = 0; i < round->copies; i++) {
-		for (unsigned op = 0; op < AUDIT_END; op++)
+		for (unsigned op = 0; op < AUDIT__COUNT; op++)
 			buf_free(&round->copy[i].answer[op]);
 	}
 	buf_free(&round->findings);
@@ -134,7 +150,7 @@ static void end_round(struct mesh *m, bool is_complete)
 	struct audit_round *round = &m->audit.round;
 	struct buf fields = { 0 };
 	unsigned p = round->head.partition;
-	bool may_have_more = round->repaired > 0;
+	bool may_have_more = round->repaired > 0, has_copied = round->head.op == AUDIT_COPY;
 	wire_put_u8(&fields, is_complete);
 	wire_put_varint(&fields, round->divergent);
 	wire_put_varint(&fields, round->unrepaired);
@@ -144,6 +160,7 @@ static void end_round(struct mesh *m, bool is_complete)
 	free_round(round);
 	if (may_have_more)
 		begin_round(m, p);
+	round->follows_copy = has_copied && round->copies > 0;
 }
 
 void audit_free(struct mesh *m)
@@ -221,10 +238,28 @@ static void close_finding(struct mesh *m, const char *obstacle)
 	round->next_finding++;
 }
 
+/* Returns why it cannot; NULL: it has asked. */
+static const char *ask_for_copy(struct mesh *m)
+{
+	struct audit_round *round = &m->audit.round;
+	struct buf fields = { 0 };
+	int source = audit_choose_whole_source(round);
+	if (!version_is_in_use(m, PEER_VERSION_3))
+		return "it is too large for a member's release; write the key again";
+	if (round->follows_copy)
+		return "it still differs after a copy; write the key again";
+	if (source < 0)
+		return "it is large, and other keys of its partition must be repaired first";
+	round->source = (unsigned)source;
+	wire_put_varint(&fields, round->copy[source].node_id);
+	ask(m, AUDIT_COPY, &fields);
+	return NULL;
+}
+
 static void repair_next(struct mesh *m)
 {
 	struct audit_round *round = &m->audit.round;
-	while (round->next_finding < round->findings.len / sizeof(struct finding)) {
+	while (findings_left(round) > 0) {
 		const struct finding *f = current_finding(round);
 		int source = audit_choose_source(f, round->copies);
 		if (!round->has_all_copies) {
@@ -232,7 +267,10 @@ static void repair_next(struct mesh *m)
 		} else if (source < 0) {
 			close_finding(m, "no version has a majority; write the key again");
 		} else if (f->bytes > AUDIT_BYTES_MAX) {
-			close_finding(m, "it is too large; write the key again");
+			const char *obstacle = ask_for_copy(m);
+			if (obstacle == NULL)
+				return;
+			close_finding(m, obstacle);
 		} else {
 			struct buf fields = { 0 };
 			round->source = (unsigned)source;
@@ -259,12 +297,19 @@ static void put_state(struct mesh *m)
 
 static void continue_repair(struct mesh *m, enum audit_result result)
 {
-	if (result == AUDIT_DONE && m->audit.round.head.op == AUDIT_GET) {
+	const struct audit_round *round = &m->audit.round;
+	if (result == AUDIT_DONE && round->head.op == AUDIT_GET) {
 		put_state(m);
 		return;
 	}
+	while (round->head.op == AUDIT_COPY && findings_left(round) > 1)
+		close_finding(m, result == AUDIT_DONE ? NULL : NOT_COPIED);
 	if (result == AUDIT_WRITTEN)
 		close_finding(m, "it was being written; the next audit retries");
+	else if (round->head.op == AUDIT_GET && current_finding(round)->bytes > MAY_BE_LARGE_BYTES)
+		current_finding(round)->bytes = UINT64_MAX;
+	else if (round->head.op == AUDIT_COPY)
+		close_finding(m, result == AUDIT_DONE ? NULL : NOT_COPIED);
 	else
 		close_finding(m, result == AUDIT_DONE ? NULL : "a node could not send or store it");
 	repair_next(m);
@@ -292,7 +337,7 @@ static void advance(struct mesh *m, enum audit_result result)
 	enum audit_op op = round->head.op;
 	struct buf fields = { 0 };
 	bool is_done = result == AUDIT_DONE;
-	if (op == AUDIT_GET || op == AUDIT_PUT) {
+	if (op == AUDIT_GET || op == AUDIT_PUT || op == AUDIT_COPY) {
 		continue_repair(m, result);
 	} else if (is_done && op == AUDIT_SCAN && join_vectors(round, &fields)) {
 		ask(m, AUDIT_SUMS, &fields);
@@ -312,7 +357,8 @@ static void review(struct mesh *m)
 {
 	const struct audit_round *round = &m->audit.round;
 	unsigned p = round->head.partition;
-	bool is_walking = round->head.op == AUDIT_SCAN || round->head.op == AUDIT_LIST;
+	bool is_walking = round->head.op == AUDIT_SCAN || round->head.op == AUDIT_LIST ||
+			  round->head.op == AUDIT_COPY;
 	bool is_lost =
 		elapsed_us(m, round->asked_us) > (is_walking ? SCAN_LIMIT_US : ANSWER_LIMIT_US);
 	bool is_waiting = false;

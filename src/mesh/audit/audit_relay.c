@@ -9,6 +9,7 @@
 
 #include "audit/audit.h"
 #include "state/lookup.h"
+#include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/events.h"
 #include "util/printable.h"
@@ -28,11 +29,12 @@ static void answer(struct mesh *m, unsigned asker, struct slice message)
 	}
 }
 
-static void refuse(struct mesh *m, unsigned asker, const struct audit_head *head)
+static void answer_with(struct mesh *m, unsigned asker, const struct audit_head *head,
+			enum audit_result result)
 {
 	struct buf message = { 0 };
 	wire_put_audit_head(&message, head);
-	wire_put_u8(&message, AUDIT_FAILED);
+	wire_put_u8(&message, result);
 	answer(m, asker, slice_of_buf(&message));
 	buf_free(&message);
 }
@@ -81,12 +83,13 @@ void audit_relay_on_request(struct mesh *m, unsigned node_id, struct wire *in)
 	/* A repair saves the old value with a write, which a leaving node must not make. */
 	if ((partset_has(&m->audit.relaying, head.partition) && relay->asker != node_id) ||
 	    (head.op == AUDIT_PUT && members_self(m)->state != MEMBER_ACTIVE)) {
-		refuse(m, node_id, &head);
+		answer_with(m, node_id, &head, AUDIT_FAILED);
 		return;
 	}
 	relay->asker = node_id;
 	relay->head = head;
 	relay->due_us = 0;
+	relay->is_copying = false;
 	buf_clear(&relay->request);
 	buf_append(&relay->request, request.ptr, request.len);
 	partset_add(&m->audit.relaying, head.partition);
@@ -127,6 +130,26 @@ void audit_relay_on_answer(struct mesh *m, const struct worker_channel *channel,
 	finish(m, head.partition);
 }
 
+static void step_copy(struct mesh *m, unsigned p)
+{
+	struct audit_relay *relay = &m->audit.relay[p];
+	const struct repair *r = &m->partition[p].repair;
+	if (!relay->is_copying) {
+		struct wire in = wire_of(slice_of_buf(&relay->request));
+		(void)wire_audit_head(&in);
+		struct peer_link *l = link_of_node(m, (unsigned)wire_varint(&in));
+		relay->is_copying = !in.is_bad && l != NULL && repair_replace(m, p, l);
+	}
+	if (relay->is_copying && r->is_replacement)
+		return;
+	bool is_done = relay->is_copying && r->has_replaced;
+	m->audit.status.repairs += is_done;
+	if (is_done)
+		events_log(m, true, "audit: replaced partition %u with a peer's copy", p);
+	answer_with(m, relay->asker, &relay->head, is_done ? AUDIT_DONE : AUDIT_FAILED);
+	finish(m, p);
+}
+
 void audit_relay_step(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->audit.relaying) {
@@ -135,10 +158,12 @@ void audit_relay_step(struct mesh *m)
 		bool is_orphan =
 			relay->asker != m->self.node_id && link_of_node(m, relay->asker) == NULL;
 		if (!channel->is_ready || (is_orphan && !relay->is_sent)) {
-			refuse(m, relay->asker, &relay->head);
+			answer_with(m, relay->asker, &relay->head, AUDIT_FAILED);
 			finish(m, p);
 		} else if (m->now.mono_us < relay->due_us) {
 			wake_in(m, relay->due_us - m->now.mono_us);
+		} else if (!relay->is_sent && relay->head.op == AUDIT_COPY) {
+			step_copy(m, p);
 		} else if (!relay->is_sent) {
 			channel_put(channel, WORKER_AUDIT, slice_of_buf(&relay->request));
 			relay->is_sent = true;

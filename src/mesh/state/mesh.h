@@ -332,10 +332,18 @@ struct repair {
 	uint64_t retry_us, backoff_us;
 	uint64_t hold_bytes; /* extra room per link for the deltas that must follow a state */
 	uint64_t attempt;    /* at a copy (copy.c), or 0 */
-	enum { REPAIR_ASKS_WORKER, REPAIR_ASKS_SOURCE, REPAIR_MAKES_ROOM } copy;
-	unsigned copy_node; /* whose pieces came last; it can continue */
+	enum {
+		REPAIR_ASKS_WORKER,
+		REPAIR_ASKS_SOURCE,
+		REPAIR_MAKES_ROOM,
+		REPAIR_AWAITS_WRITES, /* those of a replacement, in `goal` */
+		REPAIR_REPLACES,
+	} copy;
+	uint64_t since_us;   /* of REPAIR_MAKES_ROOM or REPAIR_AWAITS_WRITES */
+	bool is_replacement; /* the attempt is for an audit, not for missing writes */
+	bool has_replaced;   /* the last such attempt has succeeded */
+	unsigned copy_node;  /* whose pieces came last; it can continue */
 	struct {
-		uint64_t since_us;
 		uint64_t request; /* of durable_ask(), for `goal`; 0: none yet */
 		bool is_dropping; /* WORKER_DROP is not answered; this outlasts the repair */
 		bool has_failed;

@@ -18,6 +18,7 @@
 enum {
 	UNANSWERED_MAX = 2,
 	QUEUED_BYTES_MAX = 64 << 20,
+	WRITES_WAIT_US = 5 * 1000 * 1000,
 	WAL_SHARE = 2,           /* pieces fill at most 1/n of the WAL's buffer */
 	DROPPED_SHARE = 16,      /* an old copy below 1/n of node-memory is kept */
 	DISK_JOB_SLOW_US = 3000, /* pieces for so long fit in a checkpoint's buffer */
@@ -91,7 +92,7 @@ static void send_offset(struct repair *r, unsigned p, bool needs_copy, uint64_t 
 	wire_put_u64(out, id);
 	wire_put_varint(out, offset);
 	if (is_first)
-		wire_put_u8(out, needs_copy);
+		wire_put_u8(out, needs_copy || r->is_replacement);
 	wire_end_section(out, begin);
 	partset_add(&r->source->transfer.asked, p);
 	partset_add(&r->source->transfer.copying, p);
@@ -123,8 +124,31 @@ static void make_room(struct mesh *m, unsigned p)
 	end_request(r->source, p, false);
 	r->attempt = ++m->copy_attempts;
 	r->copy = REPAIR_MAKES_ROOM;
-	r->room.since_us = m->now.mono_us;
+	r->since_us = m->now.mono_us;
 	r->room.request = 0;
+}
+
+/* The worker discards a copy that is not fit to replace the partition. */
+static void end_replacement(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	end_request(r->source, p, true);
+	r->attempt = ++m->copy_attempts;
+	r->copy = REPAIR_REPLACES;
+	queue_request(m, WORKER_COPY_REPLACE, p);
+}
+
+/* A replacement is adopted once the source's writes have also arrived in the usual way. So it
+ * changes no vector, and needs no round in causal mode. */
+static void await_writes(struct mesh *m, unsigned p, struct wire *state)
+{
+	struct repair *r = &m->partition[p].repair;
+	struct vector v;
+	(void)wire_u8(state);
+	if (wire_vector(state, &v))
+		stored_set(&r->goal, &v);
+	r->copy = REPAIR_AWAITS_WRITES;
+	r->since_us = m->now.mono_us;
 }
 
 void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire *in)
@@ -141,10 +165,15 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	channel->copy_unanswered--;
 	if (!is_current(m, p, attempt))
 		return;
-	if (refusal == REFUSAL_GAP) {
+	bool is_crowded = stage == COPY_RECEIVING && crowded_bytes > m->node_memory / DROPPED_SHARE;
+	if (r->copy == REPAIR_REPLACES) {
+		r->has_replaced = refusal == REFUSAL_NONE;
 		repair_cancel(m, p);
-	} else if (crowded_bytes > m->node_memory / DROPPED_SHARE && stage == COPY_RECEIVING &&
-		   (refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) &&
+	} else if (r->is_replacement && (refusal != REFUSAL_NONE || is_crowded)) {
+		end_replacement(m, p);
+	} else if (refusal == REFUSAL_GAP) {
+		repair_cancel(m, p);
+	} else if (is_crowded && (refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) &&
 		   copy_may_drop_old(m, p)) {
 		make_room(m, p);
 	} else if (refusal != REFUSAL_NONE) {
@@ -155,6 +184,8 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		end_request(r->source, p, true);
 		if (stage == COPY_MERGING)
 			queue_request(m, WORKER_COPY_STEP, p);
+		else if (r->is_replacement)
+			await_writes(m, p, &rest);
 		else
 			(void)wire_require(in, adopt(m, r->source, wire_take(&rest, rest.left)));
 	}
@@ -209,6 +240,13 @@ static void feed(struct mesh *m, struct worker_channel *channel)
 
 void copy_step(struct mesh *m)
 {
+	PARTSET_EACH (p, &m->repairing) {
+		const struct repair *r = &m->partition[p].repair;
+		if (r->is_replacement && r->copy == REPAIR_AWAITS_WRITES &&
+		    (stored_includes(&m->partition[p].applied, &r->goal) ||
+		     elapsed_us(m, r->since_us) > WRITES_WAIT_US))
+			end_replacement(m, p);
+	}
 	for (unsigned i = 0; i < m->self.shards; i++)
 		feed(m, &m->channel[i]);
 	for (unsigned i = 0; i < m->links; i++) {

@@ -39,6 +39,7 @@ static void finish(struct mesh *m, unsigned p)
 	m->partition[p].repair.stage = REPAIR_NONE;
 	m->partition[p].repair.source = NULL;
 	m->partition[p].repair.attempt = 0;
+	m->partition[p].repair.is_replacement = false;
 	partset_remove(&m->repairing, p);
 }
 
@@ -307,6 +308,23 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	partset_add(&l->repair.catching_up, p);
 	stored_set(&r->goal, causal_goal(m, l, p));
 	partset_add(&m->repairing, p);
+}
+
+bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l)
+{
+	struct repair *r = &m->partition[p].repair;
+	if (r->stage != REPAIR_NONE || !partset_has(&m->ownership.wants, p) ||
+	    !version_is_in_use(m, PEER_VERSION_3))
+		return false;
+	copy_begin(m, p);
+	r->stage = REPAIR_STATE;
+	r->source = l;
+	r->is_replacement = true;
+	r->has_replaced = false;
+	stored_free(&r->goal);
+	partset_add(&m->repairing, p);
+	wake_in(m, 0);
+	return true;
 }
 
 static void review(struct mesh *m, unsigned p)
