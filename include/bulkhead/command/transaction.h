@@ -64,6 +64,8 @@ bool transaction_part_is_valid(const struct exec *x, unsigned shard, unsigned sh
 /* What kind of command is it: its row's flags, for a shard_exec those of what it runs. Worker; x's
  * arguments are private copies. */
 uint32_t exec_flags(const struct exec *x);
+/* Scripts may write unless their command says otherwise. */
+bool exec_may_write(const struct exec *x);
 /* The error that refuses it as a whole. `text` says why. */
 void exec_refuse(struct exec *x, const char *text);
 /* x is one shard's part of a split command and has been aborted; the other parts commit regardless.

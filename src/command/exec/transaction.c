@@ -38,6 +38,14 @@ uint32_t exec_flags(const struct exec *x)
 	return h.flags;
 }
 
+bool exec_may_write(const struct exec *x)
+{
+	uint32_t flags = exec_flags(x);
+	/* EXEC has the flags of all its commands, so CMD_READONLY may not be its script's. */
+	bool script_writes = !(flags & CMD_READONLY) || (flags & CMD_MAY_REPLICATE);
+	return (flags & CMD_WRITE) || ((flags & CMD_SCRIPT) && script_writes);
+}
+
 void exec_refuse(struct exec *x, const char *text)
 {
 	if (x->cmd->id == COMMAND_shard_exec)

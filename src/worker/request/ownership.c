@@ -8,7 +8,6 @@
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/redis_cluster/replies.h"
 #include "blocking/waiters.h"
-#include "request/steps.h"
 #include "worker.h"
 
 #define ERR_SLOT_MOVED "TRYAGAIN the slot has moved to another node, command not executed"
@@ -176,7 +175,7 @@ __attribute__((noinline)) static bool check_request(struct exec *x, uint64_t mon
 	refresh(mono_ms);
 	if (!settings_is_cluster(&worker->settings))
 		return replica_refuses(x);
-	may_write = serve_may_write(x);
+	may_write = exec_may_write(x);
 	declared = (struct footprint){ 0 };
 	if (x->cmd->id == COMMAND_shard_exec)
 		declare_transaction(x);

@@ -166,18 +166,10 @@ void serve_close(struct worker *w, const struct request_head *head, const struct
 	serve_forget(w);
 }
 
-bool serve_may_write(const struct exec *x)
-{
-	uint32_t flags = exec_flags(x);
-	/* EXEC has the flags of all its commands, so CMD_READONLY may not be its script's. */
-	bool script_writes = !(flags & CMD_READONLY) || (flags & CMD_MAY_REPLICATE);
-	return (flags & CMD_WRITE) || ((flags & CMD_SCRIPT) && script_writes);
-}
-
 /* A peer may have extended the TTL, so on a replica no read removes a key. */
 bool serve_keeps_expired(const struct worker *w, const struct exec *x)
 {
-	return ((w->is_paused || w->replication.replica != NULL) && !serve_may_write(x)) ||
+	return ((w->is_paused || w->replication.replica != NULL) && !exec_may_write(x)) ||
 	       is_replica_read(x);
 }
 

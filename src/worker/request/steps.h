@@ -30,8 +30,6 @@ static inline bool is_replica_read(const struct exec *x)
  * some, and only the node's and the arena's limits count if `is_hard`. */
 const char *serve_memory_refusal(struct worker *w, const struct exec *x, enum evict_result room,
 				 bool is_hard);
-/* Scripts may write unless their command says otherwise. */
-bool serve_may_write(const struct exec *x);
 /* Returns true if expired keys stay in place, unseen, while this command runs. */
 bool serve_keeps_expired(const struct worker *w, const struct exec *x);
 /* What the next transaction changes, it changes in this request. */
