@@ -255,6 +255,7 @@ def test_a_failover_keeps_a_transaction_whole(make_mesh, options):
     keys = [f"k{i}" for i in range(64)]
     assert call(old, "SET", "n", 1) == "OK" and call(old, "WAIT", 1, 60000) == 1
     gossip = old.pids()["gossip", 0]
+    old.allowed_errors += [r"gossip 0 .*killed by SIGKILL"]  # if the supervisor lives to see it
     with connection(old.port) as writer, connection(new.port) as reader:
         writer.send_command("MSET", *(word for key in keys for word in (key, "x" * (100 << 10))))
         await_event("the peer has a key", lambda: ask(reader, "EXISTS", *keys), every=0.001)
