@@ -346,7 +346,7 @@ static void close_both(void)
 
 static void run(int fill)
 {
-	uint64_t rounds = test_rounds(600);
+	uint64_t rounds = test_rounds(1200);
 	unsigned insert_percent = 50;
 	seed = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1;
 	rng_seed(&rng, seed);
