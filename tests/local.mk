@@ -326,6 +326,7 @@ EXTRA_DIST += \
 	tests/bench/scaling.py \
 	tests/bench/synced_writes.py \
 	tests/bench/joins.py \
+	tests/bench/stalls.py \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
 	tests/bench/shapes.py \

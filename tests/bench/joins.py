@@ -8,6 +8,8 @@ import time
 from types import ModuleType
 from typing import Any, Callable, Iterator
 
+import stalls
+
 MB = 1000000
 VALUE = b"x" * 200
 ELEMENT = b"x" * 1000
@@ -55,7 +57,8 @@ def store(node: Any, batches: Iterator[bytes]) -> None:
 class Join:
     def __init__(self, bench: ModuleType) -> None:
         self.bench, self.done = bench, threading.Event()
-        self.refused, self.slowest = 0, 0.0
+        self.refused = 0
+        self.waits: list[stalls.Interval] = []
         self.peak: dict[Any, int] = {}
 
     def write(self, node: Any, words: Callable[[int], Words]) -> None:
@@ -70,7 +73,7 @@ class Join:
                     self.refused += line[:1] == b"-"
                     if line[:1] == b"$" and line[1:2] != b"-":
                         f.read(int(line[1:]) + 2)
-                self.slowest = max(self.slowest, time.monotonic() - begin)
+                self.waits.append((begin, time.monotonic()))
 
     def probe(self, node: Any) -> None:
         """DBSIZE waits for every shard."""
@@ -79,7 +82,7 @@ class Join:
                 begin = time.monotonic()
                 s.sendall(b"DBSIZE\r\n")
                 s.recv(200)
-                self.slowest = max(self.slowest, time.monotonic() - begin)
+                self.waits.append((begin, time.monotonic()))
 
     def private_bytes(self, node: Any) -> int:
         total = 0
@@ -112,6 +115,7 @@ class Join:
             receiver = start(1, {})
             store(source, batches)
             keys = source.call("DBSIZE")
+            stalled = stack.enter_context(stalls.watching())
             stack.callback(lambda: [self.done.set()] + [thread.join() for thread in threads])
             before = {node: self.private_bytes(node) for node in (source, receiver)}
             spawn(self.write, source, words)
@@ -124,12 +128,13 @@ class Join:
                 assert time.monotonic() - begin < 600, "the node does not join"
                 time.sleep(0.02)
             seconds = time.monotonic() - begin
-        return [seconds, *((self.peak[node] - before[node]) / 2**20 for node in before), self.slowest * 1000, self.refused]
+        pauses = max(end - begin for begin, end in self.waits), max(stalls.seconds_without(wait, stalled) for wait in self.waits)
+        return [seconds, *((self.peak[node] - before[node]) / 2**20 for node in before), *(1000 * s for s in pauses), self.refused]
 
 
 def run(bench: ModuleType, options: argparse.Namespace) -> None:
-    print("\n| join | MB | time, s | extra MiB, source | extra MiB, receiver | longest pause, ms | refused writes |")
-    print("|---|---|---|---|---|---|---|")
+    print("\n| join | MB | time, s | extra MiB, source | extra MiB, receiver | longest pause, ms | without the machine's stalls | refused writes |")
+    print("|---" * 8 + "|")
     for size in map(int, options.join_mb.split(",")):
         for name, (batches, words) in shapes(size * MB).items():
             seconds, *rest = Join(bench).run(options, size * MB, batches, words)
