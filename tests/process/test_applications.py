@@ -1,4 +1,5 @@
 """BullMQ, Sidekiq, Celery, redlock, a stream group and Sentinel clients on three hosts; see applications/trial.py."""
+import os
 import subprocess
 
 import pytest
@@ -79,17 +80,10 @@ if harness.IS_LONG:
         print(f"lost and doubled jobs: {ours}; Redis with Sentinel: {theirs}")
         assert max(ours.values()) <= theirs
 
-    def test_celerys_defaults_cost_no_more_than_with_redis(applications, tmp_path):
+    def test_celerys_defaults_cost_only_the_tasks_that_a_worker_holds(applications, tmp_path):
         """When its connection closes, a worker drops a task that it has just popped, and queues again those that it holds."""
-        provide("scripts/newer-redis", "8.8.0")
         events = ["sentinel_failover"] * 3 + ["kill"]
-
-        def costs(name, **options):
-            print(f"\n{name}", flush=True)
-            return trial.run(tmp_path / name, [], events, more_programs=list(trial.celery_programs(["sentinel"], "--defaults")),
-                             drain_s=20, **options).lost_and_doubled("sentinel")
-
-        ours = costs("Bulkhead", writers="primary")
-        theirs = costs("Redis", redis_server=harness.TOP / ".build/redis-8.8/bin/redis-server")
-        print(f"lost and doubled tasks: {ours}; Redis with Sentinel: {theirs}")
-        assert ours <= theirs
+        prefetched = 4 * os.cpu_count()
+        tasks = trial.run(tmp_path, [], events, more_programs=list(trial.celery_programs(["sentinel"], "--defaults")),
+                          drain_s=20, writers="primary")["celery/sentinel"]
+        assert len(tasks.lost()) <= len(events) and len(tasks.doubled()) <= prefetched * len(events)
