@@ -1,6 +1,7 @@
 """The part `joins` of scripts/bench, which passes itself as `bench`. `replication` includes it."""
 import argparse
 import contextlib
+import gc
 import itertools
 import socket
 import threading
@@ -115,6 +116,8 @@ class Join:
             receiver = start(1, {})
             store(source, batches)
             keys = source.call("DBSIZE")
+            gc.disable()  # A collection stops all threads for up to 80 ms.
+            stack.callback(gc.enable)
             stalled = stack.enter_context(stalls.watching())
             stack.callback(lambda: [self.done.set()] + [thread.join() for thread in threads])
             before = {node: self.private_bytes(node) for node in (source, receiver)}
