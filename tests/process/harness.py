@@ -205,8 +205,13 @@ def step_kill_in_background(*args, seconds=300):
 
 def inject(pid, number, *args):
     """tests/process/inject: the process performs a system call. ("result", N) or ("signal", N)."""
-    done = subprocess.run([str(TOOLS / "inject"), str(pid), str(number), *map(str, args)],
-                          capture_output=True, text=True, timeout=60, check=False)
+    def attempt():
+        """A process that is just running is left as it was."""
+        done = subprocess.run([str(TOOLS / "inject"), str(pid), str(number), *map(str, args)],
+                              capture_output=True, text=True, timeout=60, check=False)
+        return "does not wait in a system call" not in done.stderr and done
+
+    done = await_event("the process waits in a system call", attempt)
     check_ptrace(done.stderr, TOOLS)
     assert done.returncode == 0, done.stderr
     word, value = done.stdout.split()
