@@ -52,7 +52,8 @@ void round_start(struct replica *r, bool is_new_epoch)
 		page->round.is_in_use = false;
 		return;
 	}
-	if ((is_new_epoch || !page->round.is_in_use) && !FAULT_BREAKS("causal.recovery"))
+	if ((is_new_epoch || !page->round.is_in_use) && !r->config.is_strong &&
+	    !FAULT_BREAKS("causal.recovery"))
 		count_recovery(r);
 	page->round.is_in_use = true;
 	if (load(&page->round.bounded) != load(&page->round.staged))
@@ -128,6 +129,8 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	struct round_words *words = &r->sh->page->round;
 	uint64_t number = wire_u64(in), verifies = wire_u64(in);
 	bool closes = wire_u8(in) != 0;
+	const struct cut_id cut = wire_cut_id(in);
+	const uint64_t leads = wire_u64(in);
 	const struct slice items = { in->at, in->left };
 	if (!wire_require(in, r->config.host != NULL && number > load(&words->staged) &&
 				      items.len <= SHARDPAGE_STAGING_BYTES))
@@ -144,6 +147,8 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	words->published = 0;
 	words->verifies = verifies;
 	words->closes = closes;
+	words->cut = cut;
+	words->leads = leads;
 	r->is_cut_due = true;
 	store(&words->staged, number);
 	publish_bound(r);
@@ -151,10 +156,11 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 
 /* ---- the point ---- */
 
-static void merge_items(struct replica *r, struct buf *out, void (*progress)(void *context))
+/* Returns false if an item was refused. */
+static bool merge_items(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct round_words *words = &r->sh->page->round;
-	bool is_refused[BH_PARTITIONS] = { 0 };
+	bool is_refused[BH_PARTITIONS] = { 0 }, is_whole = true;
 	struct wire in = wire_of((struct slice){ staging_area(r), words->bytes });
 	while (in.left > 0) {
 		unsigned type = wire_u8(&in);
@@ -172,17 +178,21 @@ static void merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 		if (refusal == REFUSAL_NONE)
 			continue;
 		is_refused[item.ptr[0]] = true;
+		is_whole = false;
 		count_recovery(r);
 		if (r->is_cut_due)
 			serve_put_refusal(r, type, item.ptr[0], refusal, out);
 	}
+	return is_whole;
 }
 
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct round_words *words = &page->round;
-	merge_items(r, out, progress);
+	if (merge_items(r, out, progress) && words->cut.epoch != 0)
+		page->cut = words->cut;
+	page->leads = words->leads;
 	if (load(&page->gate.is_closed) != words->closes)
 		store(&page->gate.is_closed, words->closes);
 	if (words->verifies > load(&page->gate.verified))
@@ -195,6 +205,7 @@ void round_apply(struct replica *r, struct buf *out, void (*progress)(void *cont
 	size_t begin = worker_message_begin(out, WORKER_CUT);
 	wire_put_u64(out, load(&words->staged));
 	wire_put_u64(out, page->replica.end);
+	wire_put_cut_id(out, page->cut);
 	wire_put_u64(out, page->log.end);
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);

@@ -215,6 +215,8 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 	case WORKER_ROUND:
 		round_stage(r, &in, pressure, out);
 		break;
+	case WORKER_COMMITTED:
+		break;
 	case WORKER_CLAIM:
 		serve_claim(r, &in);
 		break;

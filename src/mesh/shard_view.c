@@ -7,6 +7,7 @@
 #include "shard_view.h"
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/round.h"
 #include "audit/audit_relay.h"
 #include "catch_up.h"
 #include "membership/members.h"
@@ -216,6 +217,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	uint64_t number = wire_u64(in), position = wire_u64(in);
+	channel->cut = wire_cut_id(in);
 	channel->vectors_lsn = wire_u64(in);
 	(void)wire_require(in, m->causal != NULL && channel->is_ready);
 	while (in->left > 0) {

@@ -12,7 +12,7 @@ static uint64_t bound(void *context)
 const struct round_host *causal_host(struct worker *w)
 {
 	static struct round_host host = { .bound = bound };
-	if (w->settings.consistency != CONSISTENCY_CAUSAL)
+	if (!settings_has_rounds(&w->settings))
 		return NULL;
 	for (unsigned i = 0; i < w->shards; i++)
 		host.pages[i] = i == w->index ? w->page : w->peers[i].page;

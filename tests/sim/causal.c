@@ -174,6 +174,7 @@ void causal_note_request(struct worker *w, struct slice message)
 		return;
 	(void)wire_take(&in, 2 * sizeof(uint64_t));
 	gated_rounds += wire_u8(&in);
+	(void)wire_take(&in, 3 * sizeof(uint64_t));
 	while (in.left > 0) {
 		struct buf item = { 0 };
 		wire_put_u8(&item, type = wire_u8(&in));

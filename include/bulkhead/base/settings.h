@@ -67,7 +67,7 @@ enum settings_tls_user { TLS_USER_OFF, TLS_USER_CN };
 enum settings_appendfsync { FSYNC_ALWAYS, FSYNC_EVERYSEC, FSYNC_NO };
 enum settings_rdb_on_save { RDB_ON_SAVE_NO, RDB_ON_SAVE_YES, RDB_ON_SAVE_REDIS };
 enum settings_endpoint_type { ENDPOINT_IP, ENDPOINT_HOSTNAME, ENDPOINT_UNKNOWN };
-enum settings_consistency { CONSISTENCY_EVENTUAL, CONSISTENCY_CAUSAL };
+enum settings_consistency { CONSISTENCY_EVENTUAL, CONSISTENCY_CAUSAL, CONSISTENCY_STRONG };
 enum settings_writers { WRITERS_AUTO, WRITERS_ANY, WRITERS_PRIMARY };
 enum settings_recover { RECOVERY_STRICT, RECOVERY_TRUNCATE };
 enum settings_log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON, LOG_FORMAT_LEGACY, LOG_FORMAT_LOGFMT };
@@ -398,9 +398,23 @@ static inline unsigned settings_min_replicas(const struct settings *s)
 	return is_on ? (unsigned)s->min_replicas_to_write : 0;
 }
 
+/* Do the shards merge peers' writes and make cuts in rounds (crdt/round.h)? */
+static inline bool settings_has_rounds(const struct settings *s)
+{
+	return s->consistency != CONSISTENCY_EVENTUAL;
+}
+
+static inline const char *settings_consistency_name(const struct settings *s)
+{
+	static const char *const names[] = { "eventual", "causal", "strong" };
+	return names[s->consistency];
+}
+
 /* Does a new cluster have primaries? */
 static inline bool settings_prefer_primary(const struct settings *s)
 {
+	if (s->consistency == CONSISTENCY_STRONG)
+		return true;
 	if (s->writers != WRITERS_AUTO)
 		return s->writers == WRITERS_PRIMARY;
 	return s->replication_factor != 0 && s->replication_factor_max == 0;

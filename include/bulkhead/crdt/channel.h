@@ -54,11 +54,13 @@ enum worker_message {
 	WORKER_REFUSED,
 
 	/* ---- causal mode (crdt/round.h) ---- */
-	/* To the worker: round u64, gate_words.verified u64, is_closed u8; then items, each the
-	 * type WORKER_DELTAS, WORKER_STATE_PUT or WORKER_PUBLISH and a byte string. Answered by one
-	 * of the next two, unless another worker declines the round. */
+	/* To the worker: round u64, gate_words.verified u64, is_closed u8, round_words.cut as 2 u64,
+	 * round_words.leads u64; then items, each the type WORKER_DELTAS, WORKER_STATE_PUT or
+	 * WORKER_PUBLISH and a byte string. Answered by one of the next two, unless another worker
+	 * declines the round. */
 	WORKER_ROUND,
-	/* Round u64, backlog position u64, then the lsn and the vectors as in WORKER_VECTORS. */
+	/* Round u64, backlog position u64, shardpage.cut as 2 u64, then the lsn and the vectors as
+	 * in WORKER_VECTORS. */
 	WORKER_CUT,
 	/* Round u64. Follows the WORKER_REFUSED that says why. */
 	WORKER_ROUND_DECLINED,
@@ -114,6 +116,9 @@ enum worker_message {
 	/* To the worker, for each other member: node id varint, is_away u8, and the partitions
 	 * that it may hold as 4 u64. */
 	WORKER_MEMBERS,
+
+	/* Strong mode, to the worker; no fields. The gossip page's `commit` or lease has changed. */
+	WORKER_COMMITTED,
 };
 
 enum refusal {

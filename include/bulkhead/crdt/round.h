@@ -18,6 +18,18 @@
 
 struct replica;
 
+static inline void wire_put_cut_id(struct buf *out, struct cut_id cut)
+{
+	wire_put_u64(out, cut.epoch);
+	wire_put_u64(out, cut.index);
+}
+
+static inline struct cut_id wire_cut_id(struct wire *in)
+{
+	const uint64_t epoch = wire_u64(in);
+	return (struct cut_id){ epoch, wire_u64(in) };
+}
+
 /* The node around a replica. It must outlive the replica. */
 struct round_host {
 	const struct shardpage *pages[BH_SHARDS_MAX];

@@ -23,6 +23,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/ipc/cut.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/fence.h"
 #include "bulkhead/ipc/limits.h"
@@ -268,6 +269,8 @@ struct round_words {
 	uint64_t published; /* the messages within so many of them are never published again */
 	uint64_t closes, verifies; /* the round's gate_words.is_closed and verified */
 	uint64_t is_in_use;        /* the last worker ran in causal mode */
+	struct cut_id cut;         /* the round's shardpage.cut, unless its epoch is 0 */
+	uint64_t leads;            /* and its shardpage.leads */
 };
 
 /* Causal mode: clients are kept out while any shard may lack writes that others depend on. */
@@ -388,6 +391,10 @@ struct shardpage {
 	_Alignas(64) _Atomic uint64_t message_stamp[BH_PROXIES_MAX][BH_RING_GENERATIONS];
 	_Alignas(64) struct round_words round;
 	_Alignas(64) struct gate_words gate;
+	/* Strong mode, as of the last round: the latest cut that the shard has in full, and the
+	 * epoch in which this node is the primary, or 0. */
+	struct cut_id cut;
+	uint64_t leads;
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
 	/* By database. Last, because most of these pages are never touched. */

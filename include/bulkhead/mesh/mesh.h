@@ -60,6 +60,16 @@ static inline const char *mesh_catch_up_name(enum mesh_catch_up state)
 	return state <= MESH_CAUGHT_UP ? names[state] : "unknown";
 }
 
+/* Strong mode: which replies may leave. The driver keeps it for the next mesh of a running node. */
+struct mesh_commit {
+	/* 0 on a replica. On the primary it stays the same until the node yields to another one,
+	 * and is never used again. */
+	uint64_t tenure;
+	/* A majority has each shard's writes up to this position in its backlog. */
+	uint64_t position[BH_SHARDS_MAX];
+	bool is_recall_saved; /* the ballot accounts for what the node's last stop may have lost */
+};
+
 /* Fixed for the life of a mesh. */
 struct mesh_config {
 	unsigned node_id;
@@ -68,9 +78,10 @@ struct mesh_config {
 	/* Copied. NULL: the node is new, and the driver saves nothing. */
 	const struct member_table *membership;
 	unsigned shards;
-	unsigned factor; /* replication-factor; 0: every node holds every partition */
-	bool has_routes; /* cluster-enabled, or a factor */
-	bool is_causal;
+	unsigned factor;           /* replication-factor; 0: every node holds every partition */
+	bool has_routes;           /* cluster-enabled, or a factor */
+	bool is_causal, is_strong; /* at most one */
+	struct mesh_commit commit;
 	bool prefers_primary;    /* if the cluster is new */
 	struct partset writable; /* by the workers, under the routes that they have now */
 	unsigned protocol_max; /* not 0: for tests, it acts as a release with that newest version */
@@ -146,6 +157,9 @@ void mesh_abort_failover(struct mesh *m);
 /* Returns the mono_us until which the workers may write the routes' `writable` partitions. It is
  * at most half a second ahead, and 0 while there are no routes. */
 uint64_t mesh_lease_us(const struct mesh *m);
+/* Returns NULL outside strong mode. There the lease may also end early, so the driver publishes
+ * this and then the lease before it writes a step's output. */
+const struct mesh_commit *mesh_commit(const struct mesh *m);
 
 /* ---- streams: each is valid until the driver passes it to mesh_close() ---- */
 
@@ -279,6 +293,28 @@ struct mesh_primary_status {
 	char dissent[MESH_ERROR_SIZE];  /* a member's `writers` is not in force; or empty */
 };
 
+enum mesh_vote {
+	MESH_VOTE_NONE,
+	MESH_VOTE_RECOVERING, /* a voter that may have forgotten something */
+	MESH_VOTE_FULL,
+};
+
+static inline const char *mesh_vote_name(enum mesh_vote vote)
+{
+	static const char *const names[] = { "replica", "recovering", "voter" };
+	return vote <= MESH_VOTE_FULL ? names[vote] : "unknown";
+}
+
+/* All 0 outside strong mode. */
+struct mesh_consensus_status {
+	uint32_t vote;                 /* enum mesh_vote */
+	char voters[6 * VOTERS_ROOM];  /* their ids, separated by commas */
+	uint64_t epoch, loss_epoch;    /* as in the ballot */
+	struct cut_id cut;             /* this node's latest */
+	uint64_t commit_index;         /* in `epoch` */
+	char warning[MESH_ERROR_SIZE]; /* why fewer failures are tolerated than usual; or empty */
+};
+
 struct mesh_status {
 	uint32_t catch_up;           /* enum mesh_catch_up */
 	uint32_t missing_partitions; /* in which it has not caught up */
@@ -286,6 +322,7 @@ struct mesh_status {
 	uint64_t gate_timeouts, pending_bytes;
 	struct mesh_placement_status placement;
 	struct mesh_primary_status primary;
+	struct mesh_consensus_status consensus;
 	uint64_t received_ms, stable_ms; /* the lowest of all shards; see WORKER_WATERMARKS */
 	uint64_t rejected;               /* inbound connections that never became a peer's */
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE]; /* "address: cause" */

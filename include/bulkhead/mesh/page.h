@@ -44,12 +44,20 @@ struct gossip_acks {
 	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];    /* mesh_slot_partitions() */
 };
 
+/* Strong mode: struct mesh_commit. A new tenure is stored before its positions. */
+struct gossip_commit {
+	_Atomic uint64_t tenure;
+	_Atomic uint64_t position[BH_SHARDS_MAX];
+	_Atomic uint64_t is_recall_saved;
+};
+
 struct gossippage {
 	_Atomic uint64_t status_version, acks_version;
 	/* Every worker and proxy polls these, so they do not share a cache line with the above. */
 	_Alignas(64) _Atomic uint64_t routes_version;
 	_Atomic uint64_t lease_ms; /* mesh_lease_us(); stored after the routes that it is for */
 	_Atomic uint64_t catch_up; /* mesh_catch_up() + 1; 0: gossip has not run yet */
+	_Alignas(64) struct gossip_commit commit;
 	struct mesh_routes routes[2];
 	struct gossip_acks acks[2];
 	struct gossip_status status[2];
@@ -80,6 +88,32 @@ static inline bool gossippage_has_lease(const struct gossippage *page, uint64_t 
 static inline bool gossippage_is_recent(const struct gossippage *page, uint64_t mono_ms)
 {
 	return mono_ms < atomic_load(&page->lease_ms) + GOSSIP_RECENT_MS;
+}
+
+enum commit_state {
+	COMMIT_DONE,
+	COMMIT_PENDING,
+	COMMIT_UNKNOWN, /* for good: the node has taken another primary's data since */
+};
+
+/* Strong mode. Call it before a command runs. */
+static inline uint64_t gossippage_tenure(const struct gossippage *page)
+{
+	return atomic_load_explicit(&page->commit.tenure, memory_order_acquire);
+}
+
+/* Says whether a reply may leave that shows the shard as of a backlog position. `mono_ms` must be
+ * read after the command has run. A replica, with tenure 0, needs no lease: it may be stale. */
+static inline enum commit_state gossippage_commit_state(const struct gossippage *page,
+							uint64_t tenure, unsigned shard,
+							uint64_t position, uint64_t mono_ms)
+{
+	const bool is_done = atomic_load_explicit(&page->commit.position[shard],
+						  memory_order_acquire) >= position &&
+			     (tenure == 0 || gossippage_has_lease(page, mono_ms));
+	if (gossippage_tenure(page) != tenure)
+		return COMMIT_UNKNOWN;
+	return is_done ? COMMIT_DONE : COMMIT_PENDING;
 }
 
 /* Counts the peers that have acknowledged the given backlog position of every shard. Returns the

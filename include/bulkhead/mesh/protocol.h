@@ -49,9 +49,9 @@ enum peer_type {
 	PEER_STATE_CHUNK,
 	/* Partition u8, enum refusal u8. */
 	PEER_STATE_REFUSED,
-	/* Causal mode. is_inconsistent u8, the ask that it answers as a varint, then partition u8
-	 * and vector for each partition that changed; for all after a new ask or an
-	 * inconsistent cut. */
+	/* Causal mode. is_inconsistent u8, the ask that it answers as a varint, in strong mode its
+	 * index as a varint; then partition u8 and vector for each partition that changed; for all
+	 * after a new ask or an inconsistent cut. */
 	PEER_CUT,
 	/* A varint that grows with each ask. */
 	PEER_CUT_ASK,
@@ -111,10 +111,22 @@ enum peer_type {
 	PEER_COPY_END,
 	/* Version 3. A piece. */
 	PEER_PIECE,
+
+	/* ---- strong mode; numbers are varints unless stated ---- */
+	/* struct standing of src/mesh/state/consensus.h, field by field. */
+	PEER_STANDING,
+	/* The epoch that the primary's data was of when it was elected; then partition u8 and
+	 * vector for each partition, as of its first cut. Follows its first PEER_STANDING. */
+	PEER_BASE,
+	/* The primary's monotonic clock, or 0 if it asks for no lease; the committed index. */
+	PEER_HEARTBEAT,
+	/* Epoch; the index of the latest cut that the sender holds, or 0; the clock of the latest
+	 * PEER_HEARTBEAT for which it grants a lease, or 0. */
+	PEER_ACCEPTED,
 };
 
-/* Added to the replication factor in PEER_HELLO by a node in causal mode. */
-enum { PEER_HELLO_CAUSAL = 128 };
+/* Added to the replication factor in PEER_HELLO. Strong mode sets both. */
+enum { PEER_HELLO_CAUSAL = 128, PEER_HELLO_STRONG = 64 };
 
 enum peer_item { PEER_ITEM_DELTA, PEER_ITEM_PUBLISH };
 

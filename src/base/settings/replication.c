@@ -156,15 +156,31 @@ bool settings_check_cluster_name(const struct settings *s, char *reason)
 	       settings_refuse(reason, "only letters, digits, '.', '-' and '_' are allowed");
 }
 
+static bool check_strong(const struct settings *s, char *reason)
+{
+	if (s->writers == WRITERS_ANY)
+		return settings_refuse(reason, "strong mode has one writer; remove writers = any");
+	if (s->failover_quorum != 0)
+		return settings_refuse(reason, "strong mode always needs a majority; remove "
+					       "failover-quorum");
+	return !s->serve_while_syncing ||
+	       settings_refuse(reason, "strong mode serves no incomplete data; remove "
+				       "serve-while-syncing");
+}
+
 bool settings_check_consistency(const struct settings *s, char *reason)
 {
+	const char *mode = settings_consistency_name(s);
 	if (s->consistency == CONSISTENCY_EVENTUAL)
 		return true;
 	if (s->node_id == 0)
-		return settings_refuse(reason, "causal mode requires a node-id");
-	return s->replication_factor == 0 ||
-	       settings_refuse(reason, "causal mode requires replication-factor 0, so that every "
-				       "node holds every key");
+		return settings_refuse(reason, "%s mode requires a node-id", mode);
+	if (s->replication_factor != 0)
+		return settings_refuse(reason,
+				       "%s mode requires replication-factor 0, so that every node "
+				       "holds every key",
+				       mode);
+	return s->consistency != CONSISTENCY_STRONG || check_strong(s, reason);
 }
 
 bool settings_check_factor(const struct settings *s, char *reason)

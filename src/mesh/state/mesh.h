@@ -297,6 +297,7 @@ struct worker_channel {
 	uint64_t members_digest; /* of the last WORKER_MEMBERS on this stream */
 	uint64_t blind_until_ms; /* watermarks wait for later reports */
 	uint64_t vectors_lsn;    /* of the last WORKER_VECTORS or WORKER_CUT */
+	struct cut_id cut;       /* of the last WORKER_CUT */
 	bool is_withdrawn;       /* the worker was last sent no watermarks */
 	bool had_peers;
 	uint64_t libraries_offered; /* up to this change */

@@ -719,8 +719,7 @@ static bool may_exceed_limits(const struct multi *m, const struct command *cmd, 
 
 bool route_parts_may_be_refused(void)
 {
-	return proxy.settings.replication_factor != 0 ||
-	       proxy.settings.consistency == CONSISTENCY_CAUSAL;
+	return proxy.settings.replication_factor != 0 || settings_has_rounds(&proxy.settings);
 }
 
 /* Parts commit independently, so a command of which one might fail gets a coordinator instead. */

@@ -232,7 +232,7 @@ const struct shard_link *shards_loading(void)
 
 bool shards_are_gated(void)
 {
-	if (proxy.settings.consistency != CONSISTENCY_CAUSAL)
+	if (!settings_has_rounds(&proxy.settings))
 		return false;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (shardpage_is_gated(proxy.shards[s].page))

@@ -12,6 +12,7 @@
 #include "sync/causal/rounds.h"
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/round.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/gate.h"
 #include "sync/causal/pending.h"
@@ -179,6 +180,8 @@ static void start(struct mesh *m)
 		wire_put_u64(fields, round->number);
 		wire_put_u64(fields, c->gate.recoveries[i]);
 		wire_put_u8(fields, round->closes);
+		wire_put_cut_id(fields, (struct cut_id){ 0 });
+		wire_put_u64(fields, 0);
 		round->items += merges ? pending_take(c, i, fields) : 0;
 		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
 		if (fields->cap > OUTPUT_BYTES_MAX)

@@ -1,0 +1,18 @@
+/* Strong mode: the place of a cut in the cluster's log (ADR 97). Plain data; any process. */
+#ifndef BULKHEAD_IPC_CUT_H
+#define BULKHEAD_IPC_CUT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cut_id {
+	uint64_t epoch; /* of the primary that made it; 0: there is none */
+	uint64_t index; /* grows within the epoch */
+};
+
+static inline bool cut_precedes(struct cut_id a, struct cut_id b)
+{
+	return a.epoch != b.epoch ? a.epoch < b.epoch : a.index < b.index;
+}
+
+#endif
