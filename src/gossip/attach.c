@@ -126,11 +126,13 @@ static void create_mesh(struct gossip *g)
 		.factor = (unsigned)g->settings.replication_factor,
 		.has_routes = settings_is_cluster(&g->settings),
 		.is_causal = g->settings.consistency == CONSISTENCY_CAUSAL,
+		.is_strong = g->settings.consistency == CONSISTENCY_STRONG,
 		.prefers_primary = settings_prefer_primary(&g->settings),
 		.writable = host_writable(g),
 		.log = log_line,
 	};
 	BH_ASSERT(g->crash && g->clock && g->page && g->tls);
+	config.commit = published_commit(g);
 	config.escrow_key_bound = &g->clock->escrow.key_bound;
 	memcpy(config.pages, g->shardpages, sizeof(config.pages));
 	while (config.instance == 0)

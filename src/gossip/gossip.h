@@ -124,6 +124,9 @@ void dial_read_result(struct gossip *g);
 void publish_acks(struct gossip *g);
 void publish_routes(struct gossip *g);
 void publish_catch_up(struct gossip *g);
+/* Returns what the previous gossip process has left in the page. */
+struct mesh_commit published_commit(const struct gossip *g);
+void publish_commit(struct gossip *g);
 void publish_lease(struct gossip *g);
 void publish_status(struct gossip *g);
 

@@ -139,6 +139,7 @@ static uint64_t step(struct gossip *g)
 	uint64_t deadline_us = mesh_step(g->mesh, g->now);
 	if (mesh_routes_version(g->mesh) != g->routes_version)
 		publish_routes(g);
+	publish_commit(g);
 	publish_lease(g);
 	list_each_safe (it, &g->connections) {
 		if (!connection_flush(g, list_container(it, struct connection, link)))
@@ -160,7 +161,8 @@ static uint64_t step(struct gossip *g)
 }
 
 /* Gives connected peers time to acknowledge the writes made so far: what is left of a shutdown's
- * wait, but at least a short time. */
+ * wait, but at least a short time. In strong mode they have all that was acknowledged, and it is
+ * the ballot that has to be saved. */
 static void drain(struct gossip *g)
 {
 	uint64_t positions[BH_SHARDS_MAX] = { 0 };
@@ -172,7 +174,9 @@ static void drain(struct gossip *g)
 		positions[i] = atomic_load(&g->shardpages[i]->replica.committed_own);
 	while (g->now.mono_us < until_us) {
 		uint64_t deadline_us = step(g);
-		if (gossippage_is_acked(g->page, positions, g->shards))
+		if (mesh_commit(g->mesh) != NULL
+			    ? !g->is_saving
+			    : gossippage_is_acked(g->page, positions, g->shards))
 			return;
 		handle_events(g, deadline_us);
 	}

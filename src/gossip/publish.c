@@ -59,6 +59,38 @@ void publish_catch_up(struct gossip *g)
 		g->page->catch_up = word;
 }
 
+struct mesh_commit published_commit(const struct gossip *g)
+{
+	const struct gossip_commit *words = &g->page->commit;
+	struct mesh_commit commit = { .tenure = words->tenure,
+				      .is_recall_saved = words->is_recall_saved != 0 };
+	for (unsigned i = 0; i < g->shards; i++)
+		commit.position[i] = words->position[i];
+	return commit;
+}
+
+/* Only a changed word is stored, so that the line stays in the readers' caches. */
+static void update(_Atomic uint64_t *word, uint64_t value)
+{
+	if (atomic_load_explicit(word, memory_order_relaxed) != value)
+		atomic_store_explicit(word, value, memory_order_release);
+}
+
+void publish_commit(struct gossip *g)
+{
+	const struct mesh_commit *commit = mesh_commit(g->mesh);
+	struct gossip_commit *words = &g->page->commit;
+	if (commit == NULL)
+		return;
+	/* Peers may elect as soon as this step's output has told them that the lease has ended. */
+	if (mesh_lease_us(g->mesh) / 1000 < g->page->lease_ms)
+		atomic_store(&g->page->lease_ms, mesh_lease_us(g->mesh) / 1000);
+	update(&words->tenure, commit->tenure);
+	for (unsigned i = 0; i < g->shards; i++)
+		update(&words->position[i], commit->position[i]);
+	update(&words->is_recall_saved, commit->is_recall_saved);
+}
+
 /* The proxies may be holding writes for it. */
 void publish_lease(struct gossip *g)
 {

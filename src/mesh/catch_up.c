@@ -7,6 +7,8 @@
  * link. It stays fixed, so it is reached even under constant writes. Only reports are needed, so
  * peers that are catching up themselves serve as sources, and nodes may all start at once.
  *
+ * In strong mode the one goal is a cut of the present primary.
+ *
  * Invariant: a node that knows another member becomes CAUGHT_UP only if it has reached a goal in
  * every partition that it holds or owns, and no link has a goal that it has not reached.
  */
@@ -168,6 +170,8 @@ static bool has_partition(const struct mesh *m, unsigned p)
 static struct partset find_missing(struct mesh *m)
 {
 	struct partset missing = { 0 };
+	if (m->consensus != NULL)
+		return m->consensus->log.held != 0 || is_alone(m) ? missing : partset_all();
 	for (unsigned i = 0; i < m->links; i++)
 		set_goals(m, m->link[i]);
 	if (expects_link(m))
@@ -226,6 +230,8 @@ void catch_up_tick(struct mesh *m)
 	} else if (c->state == MESH_SYNCING && !c->was_alone &&
 		   elapsed_us(m, c->progress_us) > m->consistency_wait_us) {
 		c->state = MESH_BEHIND;
+		if (m->consensus != NULL)
+			return; /* its clients are told that there is no primary */
 		events_log(m, true,
 			   "serving clients although this node may be behind its peers: %s, and "
 			   "consistency-wait (%" PRIu64 " s) has passed",

@@ -75,7 +75,7 @@ static const char *check_partitions(const struct mesh *m)
 		const struct repair *r = &part->repair;
 		bool is_repairing = partset_has(&m->repairing, p);
 		/* A full vector leaves spans out. */
-		REQUIRE(part->applied.vector == NULL ||
+		REQUIRE(part->applied.vector == NULL || m->consensus != NULL ||
 				stored_includes(&part->fed, &part->applied) ||
 				stored_get(&part->fed)->count == VECTOR_SPANS_MAX,
 			"fed includes applied");
@@ -201,6 +201,24 @@ static const char *check_causal(const struct mesh *m)
 	return NULL;
 }
 
+static const char *check_consensus(const struct mesh *m)
+{
+	const struct consensus *c = m->consensus;
+	if (c == NULL)
+		return NULL;
+	const struct cut_log *log = &c->log;
+	REQUIRE(log->is_leading == (c->role >= ROLE_ELECTED), "exactly an elected node makes cuts");
+	REQUIRE(log->source == NULL ||
+			(is_live(m, log->source) && c->role == ROLE_REPLICA && log->leads == 0),
+		"a node that follows does not write");
+	REQUIRE(m->primary.lease_us == 0 || (c->role == ROLE_PRIMARY && log->committed != 0),
+		"only a primary that has committed a cut has a lease");
+	PARTSET_EACH (p, &log->replacement.due)
+		REQUIRE(stored_get(&m->partition[p].fed)->count == 0,
+			"nothing is fed to a partition that is to be replaced");
+	return NULL;
+}
+
 /* ---- each link ---- */
 
 static const char *check_link(const struct mesh *m, const struct peer_link *l)
@@ -265,8 +283,9 @@ typedef const char *link_check_fn(const struct mesh *m, const struct peer_link *
 const char *mesh_check(const struct mesh *m)
 {
 	static node_check_fn *const node_checks[] = {
-		check_connections, check_members, check_channels, check_partitions, check_ownership,
-		check_routes,      check_audit,   check_causal,   check_primary,    NULL,
+		check_connections, check_members,   check_channels, check_partitions,
+		check_ownership,   check_routes,    check_audit,    check_causal,
+		check_primary,     check_consensus, NULL,
 	};
 	static link_check_fn *const link_checks[] = { check_link, check_sending, check_receiving,
 						      NULL };

@@ -17,6 +17,7 @@
 #include "placement/ownership.h"
 #include "placement/routes.h"
 #include "rebalance.h"
+#include "recover.h"
 #include "state/lookup.h"
 #include "util/containers.h"
 
@@ -91,6 +92,17 @@ static unsigned count_receivers(const struct mesh *m)
 	return count;
 }
 
+static unsigned count_active(const struct mesh *m)
+{
+	uint16_t ids[MEMBERS_MAX];
+	return members_placed(m, ids);
+}
+
+static bool is_voter(const struct mesh *m)
+{
+	return voters_have(&m->members.table.ballot.voters, m->self.node_id);
+}
+
 static void describe_handover(const struct mesh *m, struct buf *out)
 {
 	const struct peer_link *slowest = NULL;
@@ -124,6 +136,8 @@ static void describe_leave(const struct mesh *m, struct buf *out)
 	else if (m->primary.is_on && !partset_is_empty(&m->primary.named))
 		buf_printf(out, "handing over to new primaries: %u partitions left\n",
 			   partset_count(&m->primary.named));
+	else if (is_voter(m))
+		buf_append_str(out, "waiting for the primary to take this node's vote away\n");
 	else if (!m->members.table.is_read_only && !ownership_is_empty(m))
 		buf_printf(out, "moving this node's partitions to their new owners: %u left\n",
 			   partset_count(&m->ownership.wants) +
@@ -161,6 +175,10 @@ static enum mesh_result run_leave(struct mesh *m, const struct mesh_command *c)
 	if (state == MEMBER_ACTIVE && count_receivers(m) == 0)
 		return command_fail(c, "cannot leave: no active member is connected to take over "
 				       "the data");
+	if (state == MEMBER_ACTIVE && is_voter(m) && count_active(m) <= VOTERS_MIN)
+		return command_fail(c,
+				    "cannot leave: consistency = strong needs 3 members; add the "
+				    "replacement first");
 	if (state == MEMBER_ACTIVE)
 		members_set_state(m, m->self.node_id, MEMBER_LEAVING);
 	if (m->members.is_removal_known && members_are_saved(m)) {
@@ -278,7 +296,9 @@ static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 				    id);
 	if (!is_forced && elapsed_us(m, m->created_us) < PEER_DOWN_US)
 		return MESH_NOT_STARTED; /* too early to tell */
-	if (members_peer(m, id) != NULL)
+	if (m->consensus != NULL)
+		buf_append_str(c->out, "forgetting it loses no acknowledged write\n");
+	else if (members_peer(m, id) != NULL)
 		describe_loss(m, members_peer(m, id), c->out);
 	if (is_dry)
 		return MESH_DONE;
@@ -297,6 +317,7 @@ static const struct {
 	{ "forget", "ID [--dry-run | --force]", run_forget },
 	{ "rebalance", "[--dry-run] [--reset]", rebalance_run },
 	{ "failover", "[--to ID] [--force]", failover_run },
+	{ "recover", "--dry-run | --accept-data-loss", recover_run },
 };
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 

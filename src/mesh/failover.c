@@ -101,6 +101,8 @@ static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsi
 	struct partset goal = { 0 };
 	if (is_forced)
 		force(m, &goal);
+	else if (!pr->has_quorum && m->consensus != NULL)
+		return command_fail(c, "this node hears no majority; see cluster status");
 	else if (!pr->has_quorum)
 		return command_fail(c,
 				    "this node hears %u of the %u members that failover-quorum "
@@ -172,6 +174,10 @@ enum mesh_result failover_run(struct mesh *m, const struct mesh_command *c)
 	if (!m->primary.is_on)
 		return command_fail(c, "the cluster has writers = any, so every node takes writes "
 				       "and there is no primary to replace");
+	if (is_forced && m->consensus != NULL)
+		return command_fail(c,
+				    "--force would break consistency = strong; if the majority is "
+				    "lost for good, see cluster recover");
 	if (!c->is_first)
 		return watch(m, c);
 	if (to != 0 && (members_row(m, to) == NULL || member_is_removed(members_row(m, to))))

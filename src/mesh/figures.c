@@ -54,6 +54,7 @@ void figures_of_node(const struct figure_source *source, struct figures *ret)
 	const struct primary_share *lead =
 		primary->sole.node_id != 0 ? &primary->sole : &primary->own;
 	const bool is_causal = settings->consistency == CONSISTENCY_CAUSAL;
+	const struct mesh_consensus_status *consensus = &mesh->consensus;
 	struct builder b = { .figures = ret, .is_present = true };
 
 	ret->count = 0;

@@ -32,6 +32,12 @@ static struct slice cluster_name(const struct mesh *m)
 	return (struct slice){ (const uint8_t *)m->cluster_name, strlen(m->cluster_name) };
 }
 
+static unsigned consistency_bits(const struct mesh *m)
+{
+	return (m->causal != NULL ? PEER_HELLO_CAUSAL : 0) |
+	       (m->consensus != NULL ? PEER_HELLO_STRONG : 0);
+}
+
 static void send_hello(const struct mesh *m, struct mesh_stream *s)
 {
 	struct buf *out = &s->out.buf;
@@ -44,7 +50,7 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	wire_put_varint(out, m->self.recoveries);
 	wire_put_u64(out, m->now.wall_ms);
 	wire_put_u8(out, m->self.shards);
-	wire_put_u8(out, m->ownership.factor | (m->causal != NULL ? PEER_HELLO_CAUSAL : 0));
+	wire_put_u8(out, m->ownership.factor | consistency_bits(m));
 	origins_put(m, out);
 	members_put_hello(m, out);
 	if (m->members.table.protocol >= PEER_VERSION_3)
@@ -53,15 +59,22 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	s->phase = PHASE_HELLO_SENT;
 }
 
-static void refuse_consistency(struct mesh *m, struct mesh_stream *s)
+static const char *consistency_name(uint64_t bits)
 {
-	bool is_causal = m->causal != NULL;
+	return bits & PEER_HELLO_STRONG ? "strong" : bits != 0 ? "causal" : "eventual";
+}
+
+/* Both nodes give the same text. */
+static void refuse_consistency(struct mesh *m, struct mesh_stream *s, unsigned theirs)
+{
+	const unsigned own = consistency_bits(m);
 	connection_end(
 		m, s, PEER_BYE_REFUSED,
-		"consistency is causal on node %u and eventual on node %u; set the same mode "
-		"on every node",
-		is_causal ? m->self.node_id : s->remote.node_id,
-		is_causal ? s->remote.node_id : m->self.node_id);
+		"consistency is %s on node %u and %s on node %u; set the same mode on every node",
+		consistency_name(max_u64(own, theirs)),
+		own > theirs ? m->self.node_id : s->remote.node_id,
+		consistency_name(min_u64(own, theirs)),
+		own > theirs ? s->remote.node_id : m->self.node_id);
 }
 
 static bool check_cluster(struct mesh *m, struct mesh_stream *s, struct wire *in)
@@ -97,7 +110,8 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	uint64_t recoveries = wire_varint(in);
 	uint64_t wall_ms = wire_u64(in);
 	unsigned shards = wire_u8(in);
-	unsigned mode = wire_u8(in), factor = mode & ~(unsigned)PEER_HELLO_CAUSAL;
+	unsigned mode = wire_u8(in), consistency = mode & (PEER_HELLO_CAUSAL | PEER_HELLO_STRONG);
+	unsigned factor = mode - consistency;
 	origins_read(in, &s->origins);
 	members_read_hello(s, in);
 	s->cluster_id = s->protocol >= PEER_VERSION_3 ? wire_u64(in) : 0;
@@ -118,8 +132,8 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "connected to itself");
 	else if (node_id == m->self.node_id)
 		connection_refuse_duplicate(m, s);
-	else if (((mode & PEER_HELLO_CAUSAL) != 0) != (m->causal != NULL))
-		refuse_consistency(m, s);
+	else if (consistency != consistency_bits(m))
+		refuse_consistency(m, s, consistency);
 	else if (factor != m->ownership.factor)
 		connection_end(
 			m, s, PEER_BYE_REFUSED,

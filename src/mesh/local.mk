@@ -23,6 +23,20 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/check.c \
 	src/mesh/commands.c \
 	src/mesh/commands.h \
+	src/mesh/consensus/ballot.c \
+	src/mesh/consensus/ballot.h \
+	src/mesh/consensus/campaign.c \
+	src/mesh/consensus/campaign.h \
+	src/mesh/consensus/commit.c \
+	src/mesh/consensus/commit.h \
+	src/mesh/consensus/consensus.c \
+	src/mesh/consensus/consensus.h \
+	src/mesh/consensus/describe.c \
+	src/mesh/consensus/describe.h \
+	src/mesh/consensus/standing.c \
+	src/mesh/consensus/standing.h \
+	src/mesh/consensus/voters.c \
+	src/mesh/consensus/voters.h \
 	src/mesh/failover.c \
 	src/mesh/failover.h \
 	src/mesh/figures.c \
@@ -79,11 +93,14 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/primary/rows.h \
 	src/mesh/rebalance.c \
 	src/mesh/rebalance.h \
+	src/mesh/recover.c \
+	src/mesh/recover.h \
 	src/mesh/shard_view.c \
 	src/mesh/shard_view.h \
 	src/mesh/state/accesses.h \
 	src/mesh/state/audit.h \
 	src/mesh/state/causal.h \
+	src/mesh/state/consensus.h \
 	src/mesh/state/libraries.h \
 	src/mesh/state/lookup.c \
 	src/mesh/state/lookup.h \
@@ -101,8 +118,12 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/cuts.h \
 	src/mesh/sync/causal/gate.c \
 	src/mesh/sync/causal/gate.h \
+	src/mesh/sync/causal/log.c \
+	src/mesh/sync/causal/log.h \
 	src/mesh/sync/causal/pending.c \
 	src/mesh/sync/causal/pending.h \
+	src/mesh/sync/causal/replace.c \
+	src/mesh/sync/causal/replace.h \
 	src/mesh/sync/causal/rounds.c \
 	src/mesh/sync/causal/rounds.h \
 	src/mesh/sync/copy.c \

@@ -8,6 +8,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "audit/audit.h"
 #include "catch_up.h"
+#include "consensus/consensus.h"
 #include "handshake.h"
 #include "membership/absence.h"
 #include "membership/addresses.h"
@@ -69,6 +70,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	mesh_configure(m, options);
 	causal_create(m, config);
 	members_open(m, config->membership);
+	consensus_open(m, config);
 	catch_up_init(m, config->catch_up);
 	primary_open(m, config);
 	return m;
@@ -84,6 +86,7 @@ void mesh_destroy(struct mesh *m)
 		buf_free(&m->channel[i].chunk);
 	}
 	causal_destroy(m);
+	consensus_close(m);
 	primary_close(m);
 	members_close(m);
 	for (unsigned i = 0; i < m->addresses; i++)
@@ -149,11 +152,11 @@ static bool scan_backlogs(struct mesh *m)
 	enum { US_PER_RECORD = 32, BATCH_MAX_US = 8 * BATCH_US };
 	uint64_t records = 0;
 	bool has_grown = false;
-	if (m->links > 0 && m->now.mono_us >= m->batch_us) {
+	if ((m->links > 0 || m->consensus != NULL) && m->now.mono_us >= m->batch_us) {
 		for (unsigned i = 0; i < m->self.shards; i++)
 			has_grown |= shard_view_scan(m, &m->channel[i], &records);
 		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
-		if (has_grown)
+		if (has_grown && m->consensus == NULL)
 			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
 	}
 	if (m->now.mono_us < m->batch_us)
@@ -193,8 +196,10 @@ static void write_links(struct mesh *m, bool is_tick)
 		origins_send(m, l);
 		libraries_send(m, l);
 		subscribers_send(m, l);
+		consensus_send(m, l);
 		ack_step(m, l);
 		durable_step(m, l);
+		l->push.has_more &= sends_writes_to(m, l);
 		if (has_room && l->push.has_more)
 			push_send(m, l);
 		if (has_room)
@@ -244,6 +249,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		transfer_dump(m, &m->channel[i]);
 	audit_step(m, is_tick);
 	accesses_step(m, is_tick);
+	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
 	write_links(m, is_tick);
 	causal_step(m);

@@ -48,6 +48,8 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
 	make_printable(mesh->pause_cause, sizeof(mesh->pause_cause));
 	make_printable(mesh->primary.obstacle, sizeof(mesh->primary.obstacle));
 	make_printable(mesh->primary.dissent, sizeof(mesh->primary.dissent));
+	make_printable(mesh->consensus.voters, sizeof(mesh->consensus.voters));
+	make_printable(mesh->consensus.warning, sizeof(mesh->consensus.warning));
 	make_printable(mesh->audit.last_divergence, sizeof(mesh->audit.last_divergence));
 	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		struct mesh_peer_status *peer = &mesh->peer[i];

@@ -9,6 +9,7 @@
 
 #include "audit/audit.h"
 #include "audit/audit_relay.h"
+#include "consensus/consensus.h"
 #include "handshake.h"
 #include "membership/members.h"
 #include "membership/origins.h"
@@ -52,7 +53,9 @@ static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
 
 static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
-	if (type == PEER_PRIMARY)
+	if (type >= PEER_STANDING && type <= PEER_ACCEPTED)
+		consensus_on_message(m, l, type, in);
+	else if (type == PEER_PRIMARY)
 		announce_on_primary(m, l, in);
 	else if (type == PEER_LEASE)
 		quorum_on_lease(m, l, in);
@@ -148,7 +151,7 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		transfer_on_refused(m, l, in);
 		break;
 	case PEER_CUT:
-		causal_on_cut(l, in);
+		causal_on_cut(m, l, in);
 		break;
 	case PEER_CUT_ASK:
 		causal_on_ask(l, in);

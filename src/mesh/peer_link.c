@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "catch_up.h"
+#include "consensus/consensus.h"
 #include "membership/members.h"
 #include "placement/ownership.h"
 #include "primary/quorum.h"
@@ -34,6 +35,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	flow_open(m, l);
 	push_open(m, l);
 	causal_open_link(m, l);
+	consensus_open_link(l);
 	catch_up_open(m, l);
 	ownership_open(m, l);
 	subscribers_open_link(l);
@@ -43,6 +45,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 
 void link_destroy(struct mesh *m, struct peer_link *l)
 {
+	consensus_close_link(m, l);
 	members_note_unlink(l);
 	quorum_note_unlink(m, l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {

@@ -2,7 +2,7 @@
  * and scans the backlog.
  *
  * Invariant: `fed` includes `applied` in every partition. While a link lasts, `applied` only grows,
- * except when the copy is dropped.
+ * except when the copy is dropped. Neither holds where strong mode replaces a partition.
  */
 #include "shard_view.h"
 
@@ -16,6 +16,7 @@
 #include "placement/release.h"
 #include "primary/primary.h"
 #include "sync/accesses.h"
+#include "sync/causal/replace.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
 #include "sync/libraries.h"
@@ -58,8 +59,9 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	if (channel->stream == NULL)
 		return;
 	channel_end_batch(channel);
-	if (channel->is_ready && !channel->is_sleeping && m->links > 0 &&
-	    m->now.mono_us >= m->batch_us) {
+	if (channel->is_ready && !channel->is_sleeping &&
+	    (m->consensus != NULL ? causal_awaits_writes(m)
+				  : m->links > 0 && m->now.mono_us >= m->batch_us)) {
 		channel_put(channel, WORKER_SLEEP,
 			    (struct slice){ (const uint8_t *)&channel->committed,
 					    sizeof(channel->committed) });
@@ -122,7 +124,7 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 	uint64_t before = channel->committed;
 	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
 	channel->committed = load_acquire(&channel->page->replica.committed);
-	while (channel->is_ready && channel->scanned < channel->committed) {
+	while (channel->is_ready && channel->scanned < channel->committed && m->consensus == NULL) {
 		if (!scan_chunk(m, channel, count)) {
 			channel->wants_poll = true;
 			break;
@@ -135,9 +137,10 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	stored_set(&m->partition[p].applied, v);
 	causal_note_vector(m, p);
-	if (v->count == 0)
+	if (v->count == 0 && m->consensus == NULL)
 		return;
-	stored_join(&m->partition[p].fed, v);
+	if (!replace_is_unfinished(m, p))
+		stored_join(&m->partition[p].fed, v);
 	for (uint64_t i = 0; i < v->count; i++) {
 		unsigned node_id = stamp_node(v->span[i].last);
 		origins_add(m, &m->origins.seen, node_id);
@@ -173,7 +176,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->vectors_lsn = wire_u64(in); /* vectors are reported whether durable or not */
 	bool had_data = wire_u8(in) != 0;
 	uint64_t arena_epoch = load_acquire(&channel->page->arena_epoch);
-	bool has_lost =
+	bool is_behind = false;
+	bool is_reloaded =
 		!channel->is_ready && channel->has_reported && arena_epoch != channel->arena_epoch;
 	while (in->left > 0) {
 		struct vector v;
@@ -181,7 +185,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		if (!wire_vector(in, &v))
 			break;
 		if (!channel->is_ready) {
-			has_lost |= !vector_includes(&v, stored_get(&m->partition[p].applied));
+			is_behind |= !vector_includes(&v, stored_get(&m->partition[p].applied)) &&
+				     !replace_is_unfinished(m, p);
 			stored_free(&m->partition[p].fed);
 			m->partition[p].own_last = 0;
 			partset_remove(&m->written, p);
@@ -189,7 +194,10 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		note_vector(m, p, &v);
 		partset_add(&m->releasable, p);
 	}
-	if (has_lost) {
+	if (m->consensus != NULL) {
+		m->consensus->log.is_torn |= is_behind;
+		m->routing.is_current &= !is_reloaded;
+	} else if (is_reloaded || is_behind) {
 		note_lost_writes(m, channel);
 		primary_note_loss(m);
 	}
@@ -218,7 +226,7 @@ static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *
 {
 	uint64_t number = wire_u64(in), position = wire_u64(in);
 	channel->cut = wire_cut_id(in);
-	channel->vectors_lsn = wire_u64(in);
+	channel->vectors_lsn = channel->cut_lsn = wire_u64(in);
 	(void)wire_require(in, m->causal != NULL && channel->is_ready);
 	while (in->left > 0) {
 		struct vector v;

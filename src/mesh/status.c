@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "bulkhead/store/tx.h"
+#include "consensus/describe.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "placement/ownership.h"
@@ -48,6 +49,8 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 static void describe_lag(const struct mesh *m, const struct peer *peer,
 			 struct mesh_peer_status *row)
 {
+	if (m->consensus != NULL && !m->consensus->log.is_leading)
+		return;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		const struct replica_words *words = &m->channel[i].page->replica;
 		uint64_t end = load_acquire(&words->committed_own);
@@ -59,6 +62,11 @@ static void describe_lag(const struct mesh *m, const struct peer *peer,
 		uint64_t since_us = peer != NULL ? peer->acked_us[i] : m->created_us;
 		row->lag_bytes += end - acked;
 		row->lag_ms = max_u64(row->lag_ms, elapsed_us(m, since_us) / 1000);
+	}
+	if (m->consensus != NULL) {
+		if (peer == NULL || peer->link == NULL || peer->link->consensus.accepted == 0)
+			row->lag_bytes = max_u64(row->lag_bytes, 1);
+		return;
 	}
 	/* Backlog positions miss writes from before a restart, and those that the peer lost. */
 	PARTSET_EACH (p, &m->written) {
@@ -181,4 +189,5 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 			describe_unlisted(m, peer, &ret->peer[ret->peer_count++]);
 	}
 	primary_describe(m, ret);
+	consensus_describe(m, ret);
 }

@@ -23,6 +23,7 @@ enum primary_reason {
 	REASON_UNFINISHED,
 	REASON_FORCED,
 	REASON_RESTART,
+	REASON_REELECTED, /* strong mode */
 	REASON__COUNT
 };
 
@@ -44,6 +45,7 @@ static inline const char *reason_text(enum primary_reason reason)
 		"failover: the previous primary could not complete a handover",
 		"failover: forced by an operator",
 		"failover: it resumed after a restart while a member was unreachable",
+		"the previous primary was elected again",
 	};
 	return reason < REASON__COUNT ? texts[reason] : "unknown";
 }

@@ -8,6 +8,8 @@
  *   pins VERSION ID... .
  *   seed ID ADDRESS
  *   writers VERSION primary|any
+ *   ballot EPOCH VOTE RECALL IS-VOLATILE FLOOR-EPOCH FLOOR-INDEX .
+ *   voters EPOCH VERSION LOSS-EPOCH ID... .
  *   primary FIRST LAST EPOCH ID REASON SINCE-MS .
  *   end
  *
@@ -26,7 +28,7 @@
 
 /* `peers` has at most 2000 bytes. */
 _Static_assert(MEMBER_ROWS_MAX *(54 + MEMBER_ADDRESS_SIZE) + MEMBERSHIP_SEEDS_MAX * 12 + 2000 +
-			       BH_PARTITIONS * 5 + 400 <=
+			       BH_PARTITIONS * 5 + 700 <=
 		       MEMBERSHIP_TEXT_MAX,
 	       "holds any table");
 
@@ -177,6 +179,52 @@ struct writers_mode membership_writers(const struct member_table *saved, bool pr
 	return saved->writers;
 }
 
+/* Only strong mode has these lines. */
+static void ballot_encode(const struct ballot *b, struct buf *out)
+{
+	if (b->epoch != 0)
+		buf_printf(out, "ballot %" PRIu64 " %u %u %" PRIu64 " %" PRIu64 " %" PRIu64 " .\n",
+			   b->epoch, b->vote, b->recall, b->is_volatile, b->floor.epoch,
+			   b->floor.index);
+	if (b->voters.epoch == 0)
+		return;
+	buf_printf(out, "voters %" PRIu64 " %" PRIu64 " %" PRIu64 " ", b->voters.epoch,
+		   b->voters.version, b->voters.loss_epoch);
+	for (unsigned i = 0; i < b->voters.count; i++)
+		buf_printf(out, "%u ", b->voters.id[i]);
+	buf_append_str(out, ".\n");
+}
+
+static void voters_decode(struct wire *in, struct voters *ret)
+{
+	if (!skip(in, "voters "))
+		return;
+	ret->epoch = read_number(in, 1, PRIMARY_EPOCH_MAX);
+	ret->version = read_number(in, 0, UINT64_MAX);
+	ret->loss_epoch = read_number(in, 0, PRIMARY_EPOCH_MAX);
+	for (uint64_t id = 0; ret->count < VOTERS_ROOM && !in->is_bad; ret->count++) {
+		if (id != 0 && in->left > 0 && *in->at == '.')
+			break;
+		id = read_number(in, id + 1, NODE_ID_MAX);
+		ret->id[ret->count] = (uint16_t)id;
+	}
+	(void)wire_require(in, skip(in, ".\n"));
+}
+
+static void ballot_decode(struct wire *in, struct ballot *ret)
+{
+	if (skip(in, "ballot ")) {
+		ret->epoch = read_number(in, 1, PRIMARY_EPOCH_MAX);
+		ret->vote = (uint32_t)read_number(in, 0, NODE_ID_MAX);
+		ret->recall = (uint32_t)read_number(in, 0, RECALL_ALL);
+		ret->is_volatile = read_number(in, 0, 1);
+		ret->floor.epoch = read_number(in, 0, PRIMARY_EPOCH_MAX);
+		ret->floor.index = read_number(in, 0, UINT64_MAX);
+		(void)wire_require(in, skip(in, ".\n"));
+	}
+	voters_decode(in, &ret->voters);
+}
+
 /* Rows that do not fit are left out, and learned from the peers again. */
 static void primaries_encode(const struct primary_row *rows, size_t len_max, struct buf *out)
 {
@@ -220,6 +268,7 @@ void membership_encode(const struct member_table *ms, struct buf *out)
 	for (unsigned i = 0; i < ms->seeds; i++)
 		buf_printf(out, "seed %u %s\n", ms->seed[i].node_id, ms->seed[i].address);
 	writers_encode(&ms->writers, out);
+	ballot_encode(&ms->ballot, out);
 	primaries_encode(ms->primary, len_max, out);
 	buf_append_str(out, "end\n");
 }
@@ -245,6 +294,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 		read_word(&in, "\n", seed->address, sizeof(seed->address));
 	}
 	writers_decode(&in, &ret->writers);
+	ballot_decode(&in, &ret->ballot);
 	primaries_decode(&in, ret->primary);
 	return skip(&in, "end\n") && in.left == 0;
 }

@@ -151,7 +151,7 @@ static void announce_changes(struct mesh *m)
 void ownership_open(struct mesh *m, struct peer_link *l)
 {
 	/* An empty node served everything while it was alone; the peer must not be told so. */
-	if (partset_is_empty(&m->written)) {
+	if (partset_is_empty(&m->written) && m->consensus == NULL) {
 		PARTSET_EACH (p, &m->ownership.serves)
 			ownership_set(m, p, COPY_INCOMING);
 	}
@@ -341,6 +341,8 @@ static enum copy_state after_serving(struct mesh *m, unsigned p, const struct si
 static enum copy_state next_state(struct mesh *m, unsigned p, const struct situation *s)
 {
 	const struct ownership *h = &m->ownership;
+	if (m->consensus != NULL) /* only the primary writes, so nothing is claimed */
+		return is_replaced(m, p) ? COPY_RETIRING : when_complete(m, p);
 	switch ((enum copy_state)h->state[p]) {
 	case COPY_NONE:
 		return has_copy(m, p) || (s->is_settled && ownership_is_owner(m, p)) ? COPY_INCOMING
@@ -364,7 +366,7 @@ static enum copy_state next_state(struct mesh *m, unsigned p, const struct situa
 
 void ownership_on_channel_ready(struct mesh *m, const struct worker_channel *channel)
 {
-	if (!m->ownership.is_enabled)
+	if (!m->ownership.is_enabled || m->consensus != NULL)
 		return;
 	for (unsigned p = channel->first; p < channel->end; p++) {
 		enum copy_state state = m->ownership.state[p];

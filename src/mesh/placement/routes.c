@@ -141,7 +141,8 @@ static void follow_rows(const struct mesh *m, struct mesh_routes *routes)
 	const struct primary *pr = &m->primary;
 	routes->has_primary = true;
 	routes->has_quorum = !pr->stance.has_resigned;
-	routes->is_draining = pr->switching_us != 0 || pr->handover.stage == HANDOVER_DRAINING;
+	routes->is_draining = pr->switching_us != 0 || pr->handover.stage == HANDOVER_DRAINING ||
+			      pr->holds_clients;
 	routes->handover = pr->handover_kind;
 	routes->failover_orders = pr->host.failover_orders;
 	routes->writable = pr->writable;

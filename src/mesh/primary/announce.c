@@ -138,6 +138,8 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 		read_stance(in, &s);
 	if (!wire_require(in, writers <= MESH_WRITERS_PRIMARY && version <= PRIMARY_EPOCH_MAX))
 		return;
+	if (!wire_require(in, m->consensus == NULL || (flags & HAS_PRIMARY)))
+		return;
 	mode_merge(m, (struct writers_mode){ version, flags & HAS_PRIMARY });
 	read_rows(m, l, in);
 	if (theirs->has_arrived && s.request.number > theirs->stance.request.number)

@@ -54,7 +54,8 @@ static struct partset find_ready(const struct mesh *m)
 	struct partset ready = m->ownership.serves;
 	if (!pr->has_quorum || pr->host.is_stopping || pr->host.is_restarting ||
 	    pr->host.has_no_proxy || pr->wal_good_us != m->now.mono_us ||
-	    pr->shards_good_us != m->now.mono_us || m->members.table.is_read_only)
+	    pr->shards_good_us != m->now.mono_us || m->members.table.is_read_only ||
+	    (m->consensus != NULL && !pr->is_eligible))
 		return none;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
@@ -70,7 +71,7 @@ static struct partset find_ready(const struct mesh *m)
 void election_assess(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
-	pr->is_spread = pr->stance.is_cluster;
+	pr->is_spread = pr->stance.is_cluster && m->consensus == NULL;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct link_primary *theirs = &m->link[i]->primary;
 		pr->is_spread &= !theirs->has_arrived || theirs->stance.is_cluster;

@@ -10,6 +10,9 @@
  * the deadline it can simply go on as primary. A node that is sick or stopping takes step 4 anyway,
  * and so does FAILOVER FORCE. That is a failover.
  *
+ * In strong mode the fence is a cut, and in step 4 the primary steps down and names the successor,
+ * which then stands for election.
+ *
  * Invariant: a row with the reason of a handover names a node that has all earlier writes.
  */
 #include "primary/handover.h"
@@ -185,6 +188,11 @@ bool handover_is_drained(struct mesh *m)
 /* This node's own writes are acknowledged at once, all others with the next report. */
 static bool has_all_writes(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
+	if (m->consensus != NULL) {
+		const struct cut_log *log = &m->consensus->log;
+		return log->fence_index != 0 &&
+		       min_u64(log->committed, l->consensus.accepted) >= log->held;
+	}
 	const struct vector *own = stored_get(&m->partition[p].applied);
 	const struct span *acked = &l->peer->applied[p];
 	for (const struct span *s = own->span; s < own->span + own->count; s++) {
@@ -223,13 +231,30 @@ static bool has_successor(const struct mesh *m, unsigned p)
 					   : election_is_ready(m, p, h->successor[p]);
 }
 
+static void name_successor(struct mesh *m, enum primary_reason reason)
+{
+	struct consensus *c = m->consensus;
+	if (!has_successor(m, 0))
+		return;
+	c->successor = m->primary.handover.successor[0];
+	c->reason = reason;
+	c->is_due = true;
+	m->primary.active = (struct partset){ 0 };
+	m->primary.holds_clients = true;
+	wake_in(m, 0);
+	events_log(m, false, "this node steps down for node %u (%s)", c->successor,
+		   reason_text(reason));
+}
+
 static void complete(struct mesh *m, bool is_safe)
 {
 	struct primary *pr = &m->primary;
 	struct handover *h = &pr->handover;
 	unsigned count = 0;
+	if (m->consensus != NULL)
+		name_successor(m, is_safe ? h->reason : REASON_UNFINISHED);
 	PARTSET_EACH (p, &h->partitions) {
-		if (!has_successor(m, p))
+		if (m->consensus != NULL || !has_successor(m, p))
 			continue;
 		bool is_handover = is_safe && partset_has(&pr->active, p);
 		rows_appoint(m, p, h->successor[p], is_handover ? h->reason : REASON_UNFINISHED);

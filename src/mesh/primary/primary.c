@@ -29,7 +29,9 @@ void primary_open(struct mesh *m, const struct mesh_config *config)
 	struct primary *pr = &m->primary;
 	struct member_table *table = &m->members.table;
 	const struct member_table *saved = config->membership;
-	table->writers = membership_writers(saved, config->prefers_primary);
+	table->writers = membership_writers(saved, config->prefers_primary || config->is_strong);
+	if (config->is_strong && !table->writers.has_primary)
+		table->writers = (struct writers_mode){ table->writers.version + 1, true };
 	for (unsigned p = 0; p < BH_PARTITIONS && saved != NULL; p++) {
 		if (saved->primary[p].epoch != 0)
 			rows_store(m, p, &saved->primary[p]);
@@ -40,7 +42,8 @@ void primary_open(struct mesh *m, const struct mesh_config *config)
 	if (!table->writers.has_primary)
 		return;
 	turn_on(m);
-	pr->unfenced = config->writable;
+	if (!config->is_strong)
+		pr->unfenced = config->writable;
 }
 
 void primary_close(struct mesh *m)
@@ -112,13 +115,16 @@ static void continue_switch(struct mesh *m)
 static void lead(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
-	quorum_step(m);
+	if (m->consensus == NULL)
+		quorum_step(m);
 	election_assess(m);
 	rows_confirm_fence(m);
 	if (pr->switching_us != 0) {
 		continue_switch(m);
-	} else {
+	} else if (m->consensus == NULL) {
 		election_step(m);
+		handover_step(m);
+	} else if (m->consensus->role == ROLE_PRIMARY && m->consensus->successor == 0) {
 		handover_step(m);
 	}
 	rows_confirm_fence(m);
@@ -139,7 +145,7 @@ static bool is_settled(const struct primary *pr)
 void primary_step(struct mesh *m, bool is_tick)
 {
 	struct primary *pr = &m->primary;
-	if (is_tick)
+	if (is_tick && m->consensus == NULL)
 		mode_tick(m);
 	if (!pr->is_due && !(is_tick && pr->is_on) && is_settled(pr))
 		return;
@@ -204,7 +210,8 @@ void primary_describe(const struct mesh *m, struct mesh_status *ret)
 	describe_dissent(m, s->dissent);
 	if (!pr->is_on)
 		return;
-	describe_obstacle(m, s->obstacle);
+	if (m->consensus == NULL)
+		describe_obstacle(m, s->obstacle);
 	s->has_primary = true;
 	s->quorum = quorum_size(m);
 	s->heard = pr->heard;

@@ -9,6 +9,8 @@
  * merges them on all shards at once and yields this node's next cut. A union of cuts is a cut.
  *
  * What is too large to wait is merged at once, behind the gate (gate.c).
+ *
+ * Strong mode uses all this with one source, its primary (log.c, replace.c).
  */
 #ifndef BULKHEAD_MESH_STATE_CAUSAL_H
 #define BULKHEAD_MESH_STATE_CAUSAL_H
@@ -34,6 +36,7 @@ struct link_cuts {
 	uint64_t answering; /* `asked` when the running round began */
 	uint64_t answered;  /* in the last cut */
 	bool has_sent_inconsistent;
+	uint64_t sent_index; /* strong mode */
 	/* Receiving. */
 	struct fifo queue; /* cuts that are not reached yet, and the messages that follow them */
 	uint64_t checked;  /* bytes of the first one's vectors that are reached */

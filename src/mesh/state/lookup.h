@@ -11,7 +11,8 @@ struct peer *members_peer(const struct mesh *m, unsigned node_id);
 /* Returns the link to the node that has answered at the address. */
 struct peer_link *address_link(const struct mesh *m, const struct address *a);
 bool address_is_of_removed(const struct mesh *m, const struct address *a);
-/* Returns false while the node has a partition left to hand over, as its owner or primary. */
+/* Returns false while the node has a partition left to hand over, as its owner or primary, or a
+ * vote. */
 bool ownership_is_empty(const struct mesh *m);
 
 #endif

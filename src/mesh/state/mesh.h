@@ -19,6 +19,7 @@
 #include "bulkhead/mesh/routes.h"
 #include "state/accesses.h"
 #include "state/audit.h"
+#include "state/consensus.h"
 #include "state/libraries.h"
 #include "state/membership.h"
 #include "state/placement.h"
@@ -118,6 +119,7 @@ struct peer {
 	struct last_error error;
 	struct mesh_time contact;
 	struct peer_primary primary;
+	struct peer_consensus consensus;
 	uint64_t bytes_sent, bytes_received, states_sent, states_received;
 	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
 	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
@@ -186,6 +188,7 @@ struct link_ack {
 	uint64_t sent[BH_PARTITIONS]; /* the peer's stamp that we acknowledged */
 	/* A shard's `acked` becomes its `goal` once the peer has the awaited stamps. */
 	uint64_t acked[BH_SHARDS_MAX], goal[BH_SHARDS_MAX], goal_us[BH_SHARDS_MAX];
+	uint64_t goal_index; /* strong mode: of the cut that the goals are */
 	struct partset waiting;
 	uint64_t awaited[BH_PARTITIONS];
 	/* `durable` becomes `syncing`, an earlier `acked`, once the peer confirms the request. */
@@ -266,6 +269,7 @@ struct peer_link {
 	struct link_ownership ownership;
 	struct link_release release;
 	struct link_primary primary;
+	struct link_consensus consensus;
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 };
 
@@ -298,6 +302,7 @@ struct worker_channel {
 	uint64_t blind_until_ms; /* watermarks wait for later reports */
 	uint64_t vectors_lsn;    /* of the last WORKER_VECTORS or WORKER_CUT */
 	struct cut_id cut;       /* of the last WORKER_CUT */
+	uint64_t cut_lsn;        /* likewise */
 	bool is_withdrawn;       /* the worker was last sent no watermarks */
 	bool had_peers;
 	uint64_t libraries_offered; /* up to this change */
@@ -349,7 +354,8 @@ struct mesh {
 	struct identity self;
 	char cluster_name[MESH_NAME_SIZE];
 	bool sends_only_durable;
-	struct causal *causal; /* NULL in eventual mode */
+	struct causal *causal;       /* NULL in eventual mode */
+	struct consensus *consensus; /* NULL outside strong mode */
 	uint64_t consistency_wait_us;
 	uint64_t node_memory; /* 0: no limit */
 	const _Atomic uint64_t *escrow_key_bound;
@@ -412,6 +418,19 @@ static inline bool has_caught_up(const struct mesh *m, unsigned p)
 static inline bool is_primary(const struct mesh *m, unsigned p)
 {
 	return m->primary.is_on && partset_has(&m->primary.named, p);
+}
+
+/* Returns true if this node takes writes from the peer: in strong mode, only from its primary. */
+static inline bool takes_writes_from(const struct mesh *m, const struct peer_link *l)
+{
+	return m->consensus == NULL || m->consensus->log.source == l;
+}
+
+/* Returns true if it sends writes to the peer. */
+static inline bool sends_writes_to(const struct mesh *m, const struct peer_link *l)
+{
+	return m->consensus == NULL ||
+	       (m->consensus->log.is_leading && l->consensus.led_epoch == m->consensus->log.epoch);
 }
 
 static inline uint64_t min_u64(uint64_t a, uint64_t b)

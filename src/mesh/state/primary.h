@@ -100,6 +100,10 @@ struct primary {
 	uint64_t lease_us;
 	uint64_t stepped_us, patient_until_us; /* it suspects nobody before the second */
 
+	/* Strong mode, where consensus/ also sets the rows, the quorum and the lease. */
+	bool is_eligible;   /* this node could win an election */
+	bool holds_clients; /* it has stepped down, and the next primary is not known yet */
+
 	const char *sickness; /* NULL: none */
 	uint64_t wal_good_us, shards_good_us;
 

@@ -8,6 +8,7 @@
  */
 #include "sync/ack.h"
 
+#include "state/causal.h"
 #include "transport/durable.h"
 #include "util/containers.h"
 
@@ -137,8 +138,37 @@ static void advance_durable(struct mesh *m, struct peer_link *l)
 	ack->request = durable_ask(l);
 }
 
+/* In strong mode the peer acknowledges whole cuts instead, and only to the primary. */
+static void advance_by_cuts(struct mesh *m, struct peer_link *l)
+{
+	const struct cut_log *log = &m->consensus->log;
+	struct link_ack *ack = &l->ack;
+	while (l->consensus.accepted >= ack->goal_index) {
+		for (unsigned i = 0; i < m->self.shards && ack->goal_index != 0; i++) {
+			m->acked_version += ack->acked[i] != ack->goal[i];
+			l->peer->acked[i] = ack->acked[i] = ack->goal[i];
+			l->peer->acked_us[i] =
+				ack->goal_index == log->held ? m->now.mono_us : ack->goal_us[i];
+		}
+		if (ack->goal_index == log->held || m->causal->round.stage != ROUND_IDLE)
+			return;
+		ack->goal_index = log->held;
+		for (unsigned i = 0; i < m->self.shards; i++) {
+			ack->goal[i] = m->causal->round.position[i];
+			ack->goal_us[i] = m->now.mono_us;
+		}
+	}
+}
+
 void ack_step(struct mesh *m, struct peer_link *l)
 {
+	if (m->consensus != NULL) {
+		if (sends_writes_to(m, l)) {
+			advance_by_cuts(m, l);
+			advance_durable(m, l);
+		}
+		return;
+	}
 	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_acks(m, l);
 	if (m->ownership.factor != 0 && !l->ownership.has_arrived)

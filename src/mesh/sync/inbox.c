@@ -14,6 +14,7 @@
 
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
+#include "sync/causal/replace.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -25,6 +26,8 @@ enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP };
 static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
+	if (replace_blocks(m, delta->partition))
+		return VERDICT_EARLY;
 	if (vector_conflicts(fed, &delta->span))
 		return VERDICT_OVERLAP;
 	if (vector_covers(fed, delta->span.last))
@@ -60,7 +63,7 @@ static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes)
 	struct delta delta;
 	if (!delta_decode(bytes, &delta))
 		return false;
-	if (!partset_has(&m->ownership.wants, delta.partition))
+	if (!partset_has(&m->ownership.wants, delta.partition) || !takes_writes_from(m, l))
 		return true;
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);
@@ -75,6 +78,8 @@ static bool on_publish(struct mesh *m, struct peer_link *l, struct slice bytes)
 {
 	if (bytes.len == 0)
 		return false;
+	if (!takes_writes_from(m, l))
+		return true;
 	struct worker_channel *channel = m->partition[bytes.ptr[0]].channel;
 	if (!causal_on_publish(l, bytes) && channel_has_room(channel, OUTPUT_BYTES_MAX))
 		channel_put(channel, WORKER_PUBLISH, bytes);

@@ -267,7 +267,9 @@ void push_send(struct mesh *m, struct peer_link *l)
 		reader[i] = (struct reader){
 			.channel = &m->channel[i],
 			.cursor = &l->push.cursor[i],
-			.durable_lsn = channel_durable_lsn(&m->channel[i]),
+			/* In strong mode a cut is whole anyway, and leaves before it is durable. */
+			.durable_lsn = m->consensus != NULL ? UINT64_MAX
+							    : channel_durable_lsn(&m->channel[i]),
 			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
 		};
 	}

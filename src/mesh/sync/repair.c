@@ -16,6 +16,7 @@
 #include "state/lookup.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
+#include "sync/causal/replace.h"
 #include "sync/copy.h"
 #include "sync/inbox.h"
 #include "sync/transfer.h"
@@ -173,7 +174,8 @@ static void review_hold(struct mesh *m, unsigned p)
 		repair_release_deltas(m, p);
 }
 
-/* A state that arrives after its request was given up is still used if there is room. */
+/* A state that arrives after its request was given up is still used if there is room, except in
+ * strong mode, where it may be of another epoch. */
 bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 {
 	struct wire in = wire_of(slice_of_buf(state));
@@ -186,7 +188,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 		return true;
 	if (part->repair.source == l && part->repair.stage == REPAIR_STATE)
 		finish(m, p);
-	else if (!channel_has_room(part->channel, OUTPUT_BYTES_MAX))
+	else if (m->consensus != NULL || !channel_has_room(part->channel, OUTPUT_BYTES_MAX))
 		return true;
 	m->is_repair_due = true;
 	l->peer->states_received++;
@@ -195,7 +197,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 		partset_add(&l->repair.got_state, p);
 	for (unsigned i = 0; i < m->links; i++)
 		clear_needs_state(m->link[i], p);
-	if (vector_includes(stored_get(&part->fed), &v))
+	if (vector_includes(stored_get(&part->fed), &v) && !replace_is_due(m, p))
 		return true;
 	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
 		channel_put_state(part->channel, state);
@@ -215,6 +217,8 @@ static bool is_responsive(const struct mesh *m, const struct peer_link *l, unsig
 static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct target *target = &l->report.target[p];
+	if (replace_is_due(m, p))
+		return true;
 	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US)
 		return false;
 	const struct vector *fed = stored_get(&m->partition[p].fed), *v = causal_goal(m, l, p);
@@ -277,11 +281,12 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		repair_pause(m, p, REFUSAL_DISK, causal_goal(m, l, p), false);
 		return;
 	}
-	if (!partset_has(&l->repair.needs_state, p)) {
+	if (!partset_has(&l->repair.needs_state, p) && !replace_is_due(m, p)) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;
 	} else if (*states < STATES_IN_FLIGHT_MAX && !awaits_version_3(m, l)) {
-		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE)
+		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE &&
+		    !replace_is_due(m, p))
 			events_log(m, false,
 				   "peer %s: state sync from node %u, whose backlog no longer "
 				   "has the missing writes",
@@ -302,7 +307,8 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		return;
 	}
 	r->source = l;
-	partset_add(&l->repair.catching_up, p);
+	if (partset_has(&l->report.behind, p))
+		partset_add(&l->repair.catching_up, p);
 	stored_set(&r->goal, causal_goal(m, l, p));
 	partset_add(&m->repairing, p);
 }
@@ -353,6 +359,8 @@ void repair_step(struct mesh *m)
 	}
 	for (unsigned i = 0; i < m->links; i++)
 		partset_join(&lagging, &m->link[i]->report.behind);
+	if (m->consensus != NULL)
+		partset_join(&lagging, &m->consensus->log.replacement.due);
 	/* Goes round, so that a partition that keeps falling behind does not starve the rest. */
 	unsigned first = m->next_repair;
 	PARTSET_RANGE (p, &lagging, first, BH_PARTITIONS)

@@ -76,7 +76,7 @@ void report_send(struct mesh *m, struct peer_link *l)
 /* Makes the latest report the target, unless it has been reached too. */
 static void retarget(const struct mesh *m, struct peer_link *l, unsigned p, uint64_t received_ms)
 {
-	if (!partset_has(&m->ownership.wants, p) ||
+	if (!partset_has(&m->ownership.wants, p) || !takes_writes_from(m, l) ||
 	    stored_includes(&m->partition[p].applied, &l->report.latest[p])) {
 		partset_remove(&l->report.behind, p);
 		return;

@@ -204,7 +204,7 @@ static void begin_dump(const struct mesh *m, struct worker_channel *channel)
 	struct dump *dump = &channel->dump;
 	for (unsigned i = 1; i <= m->links; i++) {
 		struct peer_link *l = m->link[(dump->turn + i) % m->links];
-		if (partset_is_empty(&l->transfer.wanted))
+		if (partset_is_empty(&l->transfer.wanted) || !sends_writes_to(m, l))
 			continue;
 		unsigned p = choose_partition(m, &l->transfer, channel);
 		if (p == BH_PARTITIONS)

@@ -49,7 +49,8 @@ static bool may_be_redone(const struct mesh *m, const struct log_words *log)
 
 bool channel_sends_only_durable(const struct mesh *m, const struct worker_channel *channel)
 {
-	return m->sends_only_durable || may_be_redone(m, &channel->page->log);
+	return m->consensus == NULL &&
+	       (m->sends_only_durable || may_be_redone(m, &channel->page->log));
 }
 
 void channel_end_batch(struct worker_channel *channel)

@@ -4,7 +4,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"
@@ -12,6 +15,9 @@
 #include "bulkhead/base/newfile.h"
 
 #include "disk/disk.h"
+
+#define ORIGIN_WORD "origin "
+enum { ORIGIN_SIZE = 32 };
 
 struct save {
 	struct disk_job job;
@@ -33,6 +39,32 @@ static int remove_file(const char *name)
 	return err;
 }
 
+/* Inode numbers are reused at once, so the time of creation is better where there is one. */
+static void format_origin(int dir_fd, const char *name, char line[ORIGIN_SIZE])
+{
+	struct statx st = { 0 };
+
+	(void)statx(dir_fd, name, AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &st);
+	const uint64_t born_ns = (uint64_t)st.stx_btime.tv_sec * 1000000000 + st.stx_btime.tv_nsec;
+	snprintf(line, ORIGIN_SIZE, ORIGIN_WORD "%" PRIu64 "\n",
+		 (st.stx_mask & STATX_BTIME) && born_ns != 0 ? born_ns : (uint64_t)st.stx_ino);
+}
+
+bool state_file_strip_origin(const struct state_file *file, struct buf *text)
+{
+	const char *newline = text->len > 1 ? memrchr(text->data, '\n', text->len - 1) : NULL;
+	const size_t at = newline != NULL ? (size_t)(newline + 1 - text->data) : text->len;
+	const size_t len = text->len - at;
+	char line[ORIGIN_SIZE];
+
+	if (len < strlen(ORIGIN_WORD) ||
+	    memcmp(text->data + at, ORIGIN_WORD, strlen(ORIGIN_WORD)) != 0)
+		return true;
+	format_origin(AT_FDCWD, file->name, line);
+	text->len = at;
+	return len == strlen(line) && memcmp(text->data + at, line, len) == 0;
+}
+
 static int write_file(struct disk_job *job)
 {
 	const struct save *s = (struct save *)job;
@@ -45,6 +77,12 @@ static int write_file(struct disk_job *job)
 	if (err != 0)
 		return err;
 	err = io_write_all(file.fd, s->text, s->len);
+	if (err == 0 && s->file->has_origin) {
+		char line[ORIGIN_SIZE];
+
+		format_origin(file.fd, "", line);
+		err = io_write_all(file.fd, line, strlen(line));
+	}
 	if (err == 0)
 		return newfile_keep(&file);
 	newfile_drop(&file);

@@ -15,6 +15,8 @@ struct state_file {
 	 * failed attempt. -EBUSY means that the disk does not respond. */
 	void (*on_saved)(void *arg, int err);
 	void *arg;
+	/* A last line tells the file from a copy of it; see state_file_strip_origin(). */
+	bool has_origin;
 
 	/* Private. */
 	struct buf text;
@@ -24,6 +26,10 @@ struct state_file {
 
 /* Sets the content; an empty text removes the file. The text is copied. */
 void state_file_save(struct state_file *file, const void *text, size_t len);
+
+/* Removes that line from the file's text, if it has one. Returns false if the text was written to
+ * another file than the one that has the name now, as after a restore from a backup. */
+bool state_file_strip_origin(const struct state_file *file, struct buf *text);
 
 /* Repeats the last attempt if it has failed. */
 void state_file_retry(struct state_file *file);

@@ -111,12 +111,37 @@ static void text_share(const struct figure_source *v, const struct primary_share
 		   ago(v, s->since_ms, when), s->epoch, reason_text(s->reason));
 }
 
+static void text_voters(const struct figure_source *v, struct buf *out)
+{
+	static const char *const votes[] = { "has no vote", "is recovering", "votes" };
+	const struct mesh_consensus_status *c = &v->status.mesh.consensus;
+
+	if (c->voters[0])
+		buf_printf(out, "voters: %s; this node %s, and hears %u of them\n", c->voters,
+			   votes[c->vote <= MESH_VOTE_FULL ? c->vote : 0],
+			   v->status.mesh.primary.heard);
+	if (c->voters[0] && c->vote == MESH_VOTE_NONE)
+		buf_append_str(out,
+			       "only 3, 5 or 7 members vote, since an even number tolerates no "
+			       "more failures\n");
+	buf_printf(out, "log: cut %" PRIu64 " of epoch %" PRIu64 "\n", c->cut.index, c->cut.epoch);
+	if (c->loss_epoch != 0)
+		buf_printf(out,
+			   "possible loss: acknowledged writes from before epoch %" PRIu64
+			   " may be missing\n",
+			   c->loss_epoch);
+	if (c->warning[0])
+		buf_printf(out, "warning: %s\n", c->warning);
+}
+
 static void text_primaries(const struct figure_source *v, struct buf *out)
 {
 	const struct mesh_status *mesh = &v->status.mesh;
 	const struct mesh_primary_status *p = &mesh->primary;
 
-	if (p->has_primary)
+	if (v->settings->consistency == CONSISTENCY_STRONG)
+		text_voters(v, out);
+	else if (p->has_primary)
 		buf_printf(out, "writers: primary; failover-quorum is %u, and this node hears %u\n",
 			   p->quorum, p->heard);
 	else
@@ -175,7 +200,7 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
 		buf_printf(out, "consistency: causal (%s)\n", mesh_gate_name(mesh->gate));
 	else
-		buf_append_str(out, "consistency: eventual\n");
+		buf_printf(out, "consistency: %s\n", settings_consistency_name(&sup->settings));
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
 	text_protocol(mesh, out);

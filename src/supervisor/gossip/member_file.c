@@ -64,19 +64,29 @@ static bool read_file(const struct supervisor *sup)
 
 	if (err == -ENOENT)
 		return false;
+	const bool is_original = err != 0 || state_file_strip_origin(&file, &members.text);
+
 	if (err != 0 || !membership_decode(slice_of_buf(&members.text), &members.table))
 		fatal(EX_CONFIG,
 		      "cannot read %s/" FILE_NAME ": %s; restore it, or remove it so that the node "
 		      "learns the members from its peers again",
 		      sup->dir,
 		      err != 0 ? strerror(-err) : "it is corrupt or from a newer version");
+	if (!is_original && members.table.ballot.recall != RECALL_NOTHING) {
+		log_warn(
+			"the data directory is a copy and may be old, so this node has no vote until "
+			"it has caught up");
+		members.table.ballot.recall = RECALL_NOTHING;
+		members.is_dirty = true;
+	}
 	return true;
 }
 
 static bool has_primary(const struct settings *s)
 {
 	return s->node_id != 0 &&
-	       membership_writers(&members.table, settings_prefer_primary(s)).has_primary;
+	       (s->consistency == CONSISTENCY_STRONG ||
+		membership_writers(&members.table, settings_prefer_primary(s)).has_primary);
 }
 
 void member_file_open(struct supervisor *sup)
@@ -87,6 +97,7 @@ void member_file_open(struct supervisor *sup)
 
 	if (s->node_id == 0)
 		return;
+	file.has_origin = s->consistency == CONSISTENCY_STRONG;
 	exists = read_file(sup);
 	if (exists && (table->node_id != (unsigned)s->node_id ||
 		       strcmp(table->cluster_name, s->cluster_name) != 0)) {
@@ -97,6 +108,7 @@ void member_file_open(struct supervisor *sup)
 		table->cluster_id = 0;
 		table->is_read_only = false;
 		table->writers = (struct writers_mode){ 0 };
+		table->ballot = (struct ballot){ 0 };
 		memset(table->primary, 0, sizeof(table->primary));
 	}
 	if (!exists && log_count_shards(sup->dir_fd) == 0)
@@ -108,7 +120,7 @@ void member_file_open(struct supervisor *sup)
 	file.arg = sup;
 	if (s->writers == WRITERS_AUTO && settings_prefer_primary(s) && !has_primary(s))
 		log_warn(ANY_WRITER_WARNING);
-	if (!exists)
+	if (!exists || members.is_dirty)
 		save();
 	if (members.error != 0)
 		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->dir,

@@ -297,6 +297,9 @@ static void check_mesh(const struct mesh_status *mesh, struct health *h)
 	if (mesh->primary.dissent[0])
 		add(h, HEALTH_WRITERS_CONFLICT, mesh->primary.dissent,
 		    "the members disagree on the setting writers");
+	if (mesh->consensus.warning[0])
+		add(h, HEALTH_VOTER_MISSING, mesh->consensus.warning,
+		    "the cluster has fewer working voters than it should");
 	if (placement->under_replicated > 0)
 		add(h, HEALTH_UNDER_REPLICATED,
 		    amount(placement->under_replicated, "partitions").text,

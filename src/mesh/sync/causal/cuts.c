@@ -12,6 +12,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "sync/causal/pending.h"
+#include "sync/causal/replace.h"
 #include "transport/connection.h"
 #include "util/containers.h"
 
@@ -43,21 +44,31 @@ void causal_close_link(struct mesh *m, struct peer_link *l)
 
 /* ---- sending ---- */
 
-bool cuts_are_due(const struct peer_link *l)
+/* In strong mode a cut counts even if no vector has changed. */
+static bool lacks_index(const struct mesh *m, const struct link_cuts *cuts)
 {
-	const struct link_cuts *cuts = l->cuts;
-	return cuts->asked != 0 && link_has_room(l, OUTPUT_BYTES_MAX) &&
-	       (cuts->asked != cuts->answered || !partset_is_empty(&cuts->changed));
+	return m->consensus != NULL && cuts->sent_index != m->consensus->log.held;
 }
 
-static void put_cut(const struct round *round, struct peer_link *l, bool is_inconsistent)
+bool cuts_are_due(const struct mesh *m, const struct peer_link *l)
 {
+	const struct link_cuts *cuts = l->cuts;
+	return cuts->asked != 0 && link_has_room(l, OUTPUT_BYTES_MAX) && sends_writes_to(m, l) &&
+	       (cuts->asked != cuts->answered || !partset_is_empty(&cuts->changed) ||
+		lacks_index(m, cuts));
+}
+
+static void put_cut(const struct mesh *m, struct peer_link *l, bool is_inconsistent)
+{
+	const struct round *round = &m->causal->round;
 	struct link_cuts *cuts = l->cuts;
 	struct buf *out = link_out(l);
 	bool lists_all = cuts->answering != cuts->answered || cuts->has_sent_inconsistent;
 	size_t begin = peer_begin(out, PEER_CUT);
 	wire_put_u8(out, is_inconsistent);
 	wire_put_varint(out, cuts->answering);
+	if (m->consensus != NULL)
+		wire_put_varint(out, cuts->sent_index = m->consensus->log.held);
 	if (lists_all)
 		memset(&cuts->changed, 0xff, sizeof(cuts->changed));
 	PARTSET_EACH (p, &cuts->changed) {
@@ -77,11 +88,11 @@ void cuts_send(struct mesh *m, struct peer_link *l, bool is_inconsistent)
 	const struct round *round = &m->causal->round;
 	struct link_cuts *cuts = l->cuts;
 	partset_join(&cuts->changed, &round->changed);
-	if (cuts->answering == 0 || !link_has_room(l, OUTPUT_BYTES_MAX))
+	if (cuts->answering == 0 || !sends_writes_to(m, l) || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	if (cuts->answering != cuts->answered || is_inconsistent != cuts->has_sent_inconsistent ||
-	    (!is_inconsistent && !partset_is_empty(&cuts->changed)))
-		put_cut(round, l, is_inconsistent);
+	    (!is_inconsistent && !partset_is_empty(&cuts->changed)) || lacks_index(m, cuts))
+		put_cut(m, l, is_inconsistent);
 	cuts->changed = (struct partset){ 0 };
 	for (unsigned i = 0; i < m->self.shards; i++)
 		l->push.cursor[i].limit = round->position[i] + 1;
@@ -106,7 +117,7 @@ static void enqueue(struct link_cuts *cuts, enum entry_kind kind, struct slice b
 	wire_end_section(out, begin);
 }
 
-void causal_on_cut(struct peer_link *l, struct wire *in)
+void causal_on_cut(const struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_cuts *cuts = l->cuts;
 	bool is_inconsistent = wire_u8(in) != 0;
@@ -117,7 +128,7 @@ void causal_on_cut(struct peer_link *l, struct wire *in)
 		return;
 	cuts->is_inconsistent = is_inconsistent;
 	cuts->is_overrun |= fifo_len(&cuts->queue) > CUTS_BYTES_MAX;
-	if (answers < cuts->awaited || cuts->is_overrun)
+	if (answers < cuts->awaited || cuts->is_overrun || !takes_writes_from(m, l))
 		return;
 	cuts->awaited = 0;
 	enqueue(cuts, is_inconsistent ? ENTRY_INCONSISTENT_CUT : ENTRY_CUT, cut);
@@ -196,7 +207,9 @@ static bool is_merged(const struct mesh *m, struct wire in)
 static bool pass_cut(struct mesh *m, struct peer_link *l, bool is_inconsistent, struct wire in)
 {
 	struct causal *c = m->causal;
-	uint64_t answers = wire_varint(&in);
+	uint64_t answers = wire_varint(&in), index = m->consensus != NULL ? wire_varint(&in) : 0;
+	if (m->consensus != NULL && (is_inconsistent || !replace_is_fed(m)))
+		return is_inconsistent;
 	if (is_inconsistent && (!c->gate.has_broadcast || answers < l->cuts->broadcast))
 		return true;
 	if (!is_reached(m, l, in))
@@ -208,6 +221,8 @@ static bool pass_cut(struct mesh *m, struct peer_link *l, bool is_inconsistent, 
 		return false;
 	}
 	l->cuts->reached = answers;
+	if (m->consensus != NULL)
+		m->consensus->log.reached = index;
 	return true;
 }
 
@@ -241,6 +256,8 @@ void cuts_step(struct mesh *m, struct peer_link *l)
 /* An inconsistent peer's writes are of no use to an open node until that peer has caught up. */
 bool causal_is_source(const struct mesh *m, const struct peer_link *l)
 {
+	if (m->consensus != NULL)
+		return takes_writes_from(m, l) && m->consensus->log.replacement.is_planned;
 	return m->causal == NULL || !l->cuts->is_inconsistent ||
 	       m->causal->gate.state != MESH_GATE_OPEN;
 }

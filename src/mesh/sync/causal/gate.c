@@ -9,6 +9,8 @@
  * When neither way makes progress for consistency-wait, the gate is forced open and the writes stay
  * unverified.
  *
+ * In strong mode the gate opens only at a cut of the primary, however long that takes.
+ *
  * Invariant: in state MESH_GATE_OPEN there are no unverified writes. Unless the gate was forced
  * open, writes are merged outside a round only after a round has closed it on all shards.
  */
@@ -17,6 +19,7 @@
 #include <inttypes.h>
 
 #include "membership/members.h"
+#include "sync/causal/log.h"
 #include "sync/causal/pending.h"
 #include "util/containers.h"
 #include "util/events.h"
@@ -28,7 +31,8 @@ static void close_gate(struct mesh *m, const char *cause)
 		return;
 	gate->state = MESH_GATE_CLOSED;
 	gate->progress_us = m->now.mono_us;
-	events_log(m, false, "clients wait until this node is causally consistent: %s", cause);
+	events_log(m, false, "clients wait until this node is %s: %s",
+		   m->consensus != NULL ? "consistent" : "causally consistent", cause);
 }
 
 void gate_add_unverified(struct mesh *m, unsigned p, const struct vector *v)
@@ -53,10 +57,15 @@ static bool has_new_recovery(const struct mesh *m, unsigned shard)
 static void look_for_recoveries(struct mesh *m)
 {
 	struct gate *gate = &m->causal->gate;
+	/* In strong mode a worker closes it when it has lost a part of its WAL. */
+	bool looks = !gate->has_looked || (m->consensus != NULL && gate->state == MESH_GATE_OPEN);
+	if (m->consensus != NULL && m->consensus->log.is_torn) {
+		m->consensus->log.is_torn = false;
+		close_gate(m, "its shards are not at the same cut");
+	}
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		const struct gate_words *words = &m->channel[i].page->gate;
-		if (!has_new_recovery(m, i) &&
-		    (gate->has_looked || !load_acquire(&words->is_closed)))
+		if (!has_new_recovery(m, i) && (!looks || !load_acquire(&words->is_closed)))
 			continue;
 		gate->recoveries[i] = load_acquire(&words->recoveries);
 		gate->is_all_unverified = true;
@@ -136,6 +145,16 @@ static void time_out(struct mesh *m)
 		   m->consistency_wait_us / (1000 * 1000));
 }
 
+/* Strong mode. A replica keeps its old cut until the new one is whole, so that it can stand for
+ * election. Once a majority has a later cut that is no longer worth holding partitions twice. */
+static bool is_overtaken(const struct mesh *m)
+{
+	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
+	return log != NULL && log->committed > log->held &&
+	       !partset_is_empty(&m->causal->pending.states.used) &&
+	       elapsed_us(m, m->causal->round.begun_us) > SILENCE_US;
+}
+
 static bool must_flush(const struct mesh *m)
 {
 	const struct causal *c = m->causal;
@@ -145,7 +164,7 @@ static bool must_flush(const struct mesh *m)
 						    c->pending.bytes > SHARDPAGE_STAGING_BYTES))
 		return true;
 	if (c->gate.state == MESH_GATE_OPEN)
-		return false;
+		return is_overtaken(m);
 	return c->gate.wants_flush || !partset_is_empty(&c->pending.states.used) ||
 	       (c->gate.state == MESH_GATE_FORCED && !partset_is_empty(&m->paused));
 }
@@ -191,8 +210,11 @@ void gate_step(struct mesh *m)
 	 * covers it. No reset may be due, since the opening round must merge all safe writes. */
 	if (!flushes && !gate->is_all_unverified && !gate->has_unanswered_flush &&
 	    !c->pending.needs_reset)
-		gate->is_verified = is_covered_by_cuts(c) || ask_all_members(m);
-	time_out(m);
+		gate->is_verified = m->consensus != NULL
+					    ? log_can_complete(m)
+					    : is_covered_by_cuts(c) || ask_all_members(m);
+	if (m->consensus == NULL)
+		time_out(m);
 }
 
 bool gate_closes(const struct mesh *m)

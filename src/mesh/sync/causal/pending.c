@@ -7,6 +7,7 @@
 
 #include "sync/causal/cuts.h"
 #include "sync/causal/gate.h"
+#include "sync/causal/replace.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -75,6 +76,7 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 		struct vector v;
 		writes_of(type, item, &v);
 		vectors_join(&pending->states, item.ptr[0], &v);
+		replace_note_state(m, item.ptr[0]);
 		pending->states_us = m->now.mono_us;
 	}
 	if (pending->bytes > pending->limit)
@@ -152,6 +154,8 @@ void pending_flush(struct mesh *m)
 		}
 	}
 	drop_items(m);
+	if (m->consensus != NULL)
+		replace_note_sent(m);
 }
 
 void pending_reset(struct mesh *m)
@@ -168,6 +172,8 @@ void pending_reset(struct mesh *m)
 	}
 	for (unsigned i = 0; i < m->links; i++)
 		cuts_reset(m->link[i]);
+	if (m->consensus != NULL)
+		replace_reset(m);
 }
 
 void pending_review_states(struct mesh *m)

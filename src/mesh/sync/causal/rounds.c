@@ -15,7 +15,9 @@
 #include "bulkhead/crdt/round.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/gate.h"
+#include "sync/causal/log.h"
 #include "sync/causal/pending.h"
+#include "sync/causal/replace.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -23,10 +25,13 @@ enum { PENDING_SHARE = 16 }; /* of node-memory */
 
 /* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */
 enum { ROUND_MIN_US = 4000, US_PER_LINK = 250, US_PER_ITEM = 64, ROUND_MAX_US = 12000 };
+/* In strong mode replies wait, so the next cut follows the last one's commit, or this long after its
+ * start. */
+enum { UNCOMMITTED_US = 1000 };
 
 void causal_create(struct mesh *m, const struct mesh_config *config)
 {
-	if (!config->is_causal)
+	if (!config->is_causal && !config->is_strong)
 		return;
 	m->causal = mem_calloc(1, sizeof(*m->causal));
 	m->causal->round.stage = ROUND_ABANDONED;
@@ -87,7 +92,8 @@ static void complete(struct mesh *m)
 	struct causal *c = m->causal;
 	bool is_inconsistent = gate_is_inconsistent(m);
 	c->round.stage = ROUND_IDLE;
-	for (unsigned i = 0; i < m->links; i++)
+	bool is_cut = m->consensus == NULL || log_end_round(m);
+	for (unsigned i = 0; i < m->links && is_cut; i++)
 		cuts_send(m, m->link[i], is_inconsistent);
 	c->round.changed = (struct partset){ 0 };
 	gate_note_round(m);
@@ -146,7 +152,8 @@ static bool has_settled(struct mesh *m)
 
 static bool has_new_records(const struct mesh *m)
 {
-	for (unsigned i = 0; i < m->self.shards && m->links > 0; i++) {
+	bool makes_cuts = m->consensus != NULL ? m->consensus->log.is_leading : m->links > 0;
+	for (unsigned i = 0; i < m->self.shards && makes_cuts; i++) {
 		if (m->channel[i].committed > m->causal->round.position[i])
 			return true;
 	}
@@ -156,9 +163,10 @@ static bool has_new_records(const struct mesh *m)
 static bool is_wanted(const struct mesh *m)
 {
 	const struct causal *c = m->causal;
-	bool is_cut_due = m->links > 0 && !partset_is_empty(&c->round.stale);
+	bool is_cut_due = m->consensus != NULL ? log_wants_round(m)
+					       : m->links > 0 && !partset_is_empty(&c->round.stale);
 	for (unsigned i = 0; i < m->links; i++)
-		is_cut_due |= cuts_are_due(m->link[i]);
+		is_cut_due |= cuts_are_due(m, m->link[i]);
 	return is_cut_due || c->pending.needs_reset || pending_is_ready(c) || gate_wants_round(m) ||
 	       has_new_records(m);
 }
@@ -174,14 +182,17 @@ static void start(struct mesh *m)
 	round->unanswered = UINT64_MAX >> (64 - m->self.shards);
 	round->closes = gate_closes(m);
 	round->items = 0;
+	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
+	if (log != NULL)
+		log_begin_round(m, merges);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct buf *fields = &m->channel[i].chunk;
 		buf_clear(fields);
 		wire_put_u64(fields, round->number);
 		wire_put_u64(fields, c->gate.recoveries[i]);
 		wire_put_u8(fields, round->closes);
-		wire_put_cut_id(fields, (struct cut_id){ 0 });
-		wire_put_u64(fields, 0);
+		wire_put_cut_id(fields, log != NULL ? log->round_cut : (struct cut_id){ 0 });
+		wire_put_u64(fields, log != NULL ? log->round_leads : 0);
 		round->items += merges ? pending_take(c, i, fields) : 0;
 		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
 		if (fields->cap > OUTPUT_BYTES_MAX)
@@ -195,10 +206,19 @@ static void start(struct mesh *m)
 			min_u64(ROUND_MIN_US + round->items * US_PER_ITEM, ROUND_MAX_US);
 }
 
+static uint64_t next_round_us(const struct mesh *m)
+{
+	const struct round *round = &m->causal->round;
+	if (m->consensus == NULL)
+		return round->due_us;
+	const struct cut_log *log = &m->consensus->log;
+	return log->is_leading && log->committed < log->held ? round->begun_us + UNCOMMITTED_US : 0;
+}
+
 /* A shard that takes no more items must not wait for the pause to end. */
 static bool is_due(struct mesh *m)
 {
-	uint64_t due_us = max_u64(m->causal->round.due_us, m->now.mono_us);
+	uint64_t due_us = max_u64(next_round_us(m), m->now.mono_us);
 	for (unsigned i = 0; i < m->self.shards && pending_is_ready(m->causal); i++) {
 		if (m->channel[i].deferred_bytes >= WINDOW_BYTES)
 			return true;
@@ -206,6 +226,11 @@ static bool is_due(struct mesh *m)
 	if (due_us > m->now.mono_us)
 		wake_in(m, due_us - m->now.mono_us);
 	return due_us == m->now.mono_us;
+}
+
+bool causal_awaits_writes(struct mesh *m)
+{
+	return m->consensus->log.is_leading && m->causal->round.stage == ROUND_IDLE && is_due(m);
 }
 
 void causal_step(struct mesh *m)
@@ -220,6 +245,8 @@ void causal_step(struct mesh *m)
 		c->round.stage = ROUND_IDLE;
 	if (c->round.stage == ROUND_IDLE) {
 		gate_step(m);
+		if (m->consensus != NULL)
+			replace_plan(m);
 		if (is_wanted(m) && is_due(m))
 			start(m);
 	}

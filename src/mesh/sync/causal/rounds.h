@@ -15,6 +15,8 @@ void causal_note_refusal(struct mesh *m);
 void causal_note_vector(struct mesh *m, unsigned p);
 /* Returns true while writes from a closed link may still reach a worker, behind the next poll. */
 bool causal_has_leftovers(const struct mesh *m);
+/* Strong mode: returns true if the next write would start a round at once. */
+bool causal_awaits_writes(struct mesh *m);
 bool causal_is_stalled(const struct mesh *m);
 
 #endif

@@ -1,0 +1,259 @@
+/* Commits and leases. The primary's heartbeat carries its clock and the committed index. A replica
+ * answers with the latest cut that it holds, and grants a lease by echoing the clock.
+ *
+ * A primary that does not hear a majority asks for no lease, so that the others are free to elect
+ * (check-quorum). It keeps its epoch, and goes on if they return without having done so.
+ *
+ * Invariant: only cuts of the primary's own epoch are counted, and it has no lease before one of
+ * them is committed. The lease ends before any of its grants does.
+ */
+#include "consensus/commit.h"
+
+#include <inttypes.h>
+
+#include "consensus/ballot.h"
+#include "consensus/standing.h"
+#include "primary/rows.h"
+#include "state/lookup.h"
+#include "sync/causal/log.h"
+#include "transport/channel.h"
+#include "util/events.h"
+
+/* The committed index travels with the next cut, or alone after this time. */
+enum { COMMIT_NOTICE_US = 2000 };
+
+static void note_durable(struct mesh *m)
+{
+	struct cut_log *log = &m->consensus->log;
+	for (const struct queued_cut *cut; (cut = cut_queue_first(&log->unsynced)) != NULL;) {
+		for (unsigned i = 0; i < m->self.shards; i++) {
+			if (channel_durable_lsn(&m->channel[i]) >= cut->mark[i] ||
+			    FAULT_BREAKS("strong.durable"))
+				continue;
+			if (m->sends_only_durable)
+				wake_in(m, BATCH_US);
+			return;
+		}
+		log->durable = cut->index;
+		cut_queue_pop(&log->unsynced);
+	}
+}
+
+/* Returns the index up to which this node may be counted on. */
+static uint64_t acknowledge(struct mesh *m)
+{
+	struct consensus *c = m->consensus;
+	const bool is_volatile = c->saved.is_volatile && ballot_of(m)->is_volatile;
+	const struct cut_id cut = { c->log.epoch, is_volatile ? c->log.held : c->log.durable };
+	if (cut.index != 0 && cut_precedes(c->acknowledged, cut))
+		c->acknowledged = cut;
+	return cut.index;
+}
+
+static void wake_workers(struct mesh *m, uint64_t shards)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if ((shards >> i & 1) && channel_has_room(&m->channel[i], OUTPUT_BYTES_MAX))
+			channel_put(&m->channel[i], WORKER_COMMITTED, (struct slice){ 0 });
+	}
+}
+
+static void release_replies(struct mesh *m)
+{
+	struct consensus *c = m->consensus;
+	uint64_t shards = 0;
+	for (const struct queued_cut *cut; (cut = cut_queue_first(&c->log.uncommitted)) != NULL &&
+					   cut->index <= c->log.committed;) {
+		for (unsigned i = 0; i < m->self.shards; i++) {
+			shards |= (uint64_t)(cut->mark[i] > c->commit.position[i]) << i;
+			c->commit.position[i] = max_u64(c->commit.position[i], cut->mark[i]);
+		}
+		cut_queue_pop(&c->log.uncommitted);
+	}
+	wake_workers(m, shards);
+}
+
+/* ---- the primary ---- */
+
+typedef uint64_t value_fn(const struct mesh *m, const struct peer *peer);
+
+/* Returns the highest value that a majority of the voters has reached. */
+static uint64_t majority_value(const struct mesh *m, uint64_t own, value_fn *value_of)
+{
+	const struct voters *v = &m->consensus->saved.voters;
+	uint64_t sorted[VOTERS_ROOM] = { 0 };
+	for (unsigned i = 0; i < v->count; i++) {
+		const struct peer *peer = members_peer(m, v->id[i]);
+		uint64_t value = peer != NULL ? value_of(m, peer) : 0;
+		unsigned at = i;
+		if (v->id[i] == m->self.node_id)
+			value = own;
+		for (; at > 0 && sorted[at - 1] < value; at--)
+			sorted[at] = sorted[at - 1];
+		sorted[at] = value;
+	}
+	return sorted[FAULT_BREAKS("strong.majority") ? 0 : voters_majority(v) - 1];
+}
+
+static bool counts(const struct peer_link *l)
+{
+	return l != NULL && l->consensus.standing.recall != RECALL_NOTHING;
+}
+
+static uint64_t accepted_by(const struct mesh *m, const struct peer *peer)
+{
+	return counts(peer->link) && sends_writes_to(m, peer->link) ? peer->link->consensus.accepted
+								    : 0;
+}
+
+static uint64_t granted_by(const struct mesh *m, const struct peer *peer)
+{
+	(void)m;
+	return peer->consensus.granted_us;
+}
+
+static uint64_t could_follow(const struct mesh *m, const struct peer *peer)
+{
+	const struct peer_link *l = standing_link(m, peer->node_id);
+	return counts(l) && l->consensus.standing.epoch <= m->consensus->log.epoch;
+}
+
+static void activate(struct mesh *m)
+{
+	struct consensus *c = m->consensus;
+	struct primary *pr = &m->primary;
+	if (c->commit.tenure == 0)
+		c->commit.tenure = c->log.epoch;
+	c->interval_until_us = 0;
+	pr->active = pr->writable = partset_all();
+	pr->unfenced = (struct partset){ 0 };
+	pr->is_due = c->is_due = true;
+	m->routing.is_current = false;
+	events_log(m, false, "this node is the primary, in epoch %" PRIu64 " (%s)", c->log.epoch,
+		   reason_text(row_of(m, 0)->reason));
+}
+
+static void renew_lease(struct mesh *m)
+{
+	struct consensus *c = m->consensus;
+	const uint64_t now_us = m->now.mono_us, before_us = m->primary.lease_us;
+	const uint64_t granted_us = majority_value(m, now_us, granted_by);
+	const bool is_granted = granted_us != 0 && granted_us + GRANT_TRUSTED_US > now_us;
+	m->primary.lease_us = is_granted && c->log.committed != 0
+				      ? min_u64(granted_us + GRANT_TRUSTED_US, now_us + LEASE_US)
+				      : 0;
+	if (is_granted)
+		c->leased_us = now_us;
+	if (m->primary.lease_us != 0 && before_us <= now_us) {
+		wake_workers(m, UINT64_MAX);
+		c->is_due = true;
+	}
+}
+
+static void lead(struct mesh *m, bool is_tick)
+{
+	struct consensus *c = m->consensus;
+	if (c->saved.voters.epoch != c->log.epoch)
+		return;
+	if (is_tick || c->stamp == 0)
+		c->stamp = majority_value(m, true, could_follow) ? m->now.mono_us : 0;
+	const uint64_t index = majority_value(m, acknowledge(m), accepted_by);
+	if (index > c->log.committed) {
+		if (c->log.committed == 0)
+			activate(m);
+		c->log.committed = index;
+		c->committed_us = m->now.mono_us;
+	}
+	renew_lease(m);
+}
+
+void commit_step(struct mesh *m, bool is_tick)
+{
+	struct cut_log *log = &m->consensus->log;
+	note_durable(m);
+	if (m->consensus->role == ROLE_PRIMARY)
+		lead(m, is_tick);
+	else if (log->source != NULL)
+		log->committed = max_u64(log->committed, log->source->consensus.committed);
+	release_replies(m);
+}
+
+static void send_heartbeat(struct mesh *m, struct peer_link *l)
+{
+	const struct consensus *c = m->consensus;
+	struct link_consensus *own = &l->consensus;
+	const uint64_t waited_us = elapsed_us(m, c->committed_us);
+	if (own->sent_stamp == c->stamp && own->sent_commit == c->log.committed)
+		return;
+	if (own->sent_stamp == c->stamp && fifo_len(&l->stream->out) == 0 &&
+	    waited_us < COMMIT_NOTICE_US) {
+		wake_in(m, COMMIT_NOTICE_US - waited_us);
+		return;
+	}
+	size_t begin = peer_begin(link_out(l), PEER_HEARTBEAT);
+	wire_put_varint(link_out(l), own->sent_stamp = c->stamp);
+	wire_put_varint(link_out(l), own->sent_commit = c->log.committed);
+	wire_end_section(link_out(l), begin);
+}
+
+void commit_on_accepted(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	const struct cut_log *log = &m->consensus->log;
+	struct peer_consensus *peer = &l->peer->consensus;
+	const uint64_t epoch = wire_varint(in), index = wire_varint(in), stamp = wire_varint(in);
+	if (epoch != log->epoch || !sends_writes_to(m, l) ||
+	    !wire_require(in, index <= log->held && stamp <= m->now.mono_us))
+		return;
+	l->consensus.accepted = max_u64(l->consensus.accepted, index);
+	if (index != 0)
+		peer->witness.cut = (struct cut_id){ epoch, index };
+	if (counts(l))
+		peer->granted_us = max_u64(peer->granted_us, stamp);
+}
+
+/* ---- a replica ---- */
+
+void commit_on_heartbeat(struct peer_link *l, struct wire *in)
+{
+	l->consensus.stamp = wire_varint(in);
+	l->consensus.committed = wire_varint(in);
+	(void)wire_require(in, l->consensus.standing.role == ROLE_PRIMARY);
+}
+
+static void grant(struct mesh *m, struct peer_link *l)
+{
+	struct consensus *c = m->consensus;
+	c->is_due |= standing_is_free(m) || c->holder != l->peer->node_id;
+	c->holder = l->peer->node_id;
+	c->holder_epoch = c->log.epoch;
+	c->granted_until_us = m->now.mono_us + GRANT_US;
+	l->consensus.granted_stamp = l->consensus.stamp;
+}
+
+static void send_accepted(struct mesh *m, struct peer_link *l)
+{
+	struct cut_log *log = &m->consensus->log;
+	struct link_consensus *own = &l->consensus;
+	if (!ballot_is_promised(m) || ballot_of(m)->epoch != log->epoch)
+		return;
+	const uint64_t index = acknowledge(m);
+	if (own->stamp > own->granted_stamp)
+		grant(m, l);
+	else if (index == own->sent_accepted)
+		return;
+	size_t begin = peer_begin(link_out(l), PEER_ACCEPTED);
+	wire_put_varint(link_out(l), log->epoch);
+	wire_put_varint(link_out(l), own->sent_accepted = index);
+	wire_put_varint(link_out(l), own->granted_stamp);
+	wire_end_section(link_out(l), begin);
+}
+
+void commit_send(struct mesh *m, struct peer_link *l)
+{
+	if (!link_has_room(l, OUTPUT_BYTES_MAX))
+		return;
+	if (sends_writes_to(m, l))
+		send_heartbeat(m, l);
+	else if (m->consensus->log.source == l)
+		send_accepted(m, l);
+}

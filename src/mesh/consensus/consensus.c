@@ -1,0 +1,163 @@
+/* The order of work in strong mode, and what primary/ and the workers are told of its outcome.
+ *
+ * Invariant: the workers may write only on a node that leads or still has its tenure, so a replica
+ * that merges has stopped them first.
+ */
+#include "consensus/consensus.h"
+
+#include "bulkhead/base/mem.h"
+#include "consensus/ballot.h"
+#include "consensus/campaign.h"
+#include "consensus/commit.h"
+#include "consensus/standing.h"
+#include "consensus/voters.h"
+#include "membership/reach.h"
+#include "primary/rows.h"
+#include "sync/causal/log.h"
+#include "util/events.h"
+
+/* The predecessor may have granted a lease until its last moment: to the node that the ballot
+ * names, if that can be trusted. */
+void consensus_open(struct mesh *m, const struct mesh_config *config)
+{
+	if (!config->is_strong)
+		return;
+	struct consensus *c = m->consensus = mem_calloc(1, sizeof(*c));
+	c->commit = config->commit;
+	c->version = 1;
+	c->log.leads = c->commit.tenure;
+	ballot_open(m, config);
+	c->holder = ballot_of(m)->recall != RECALL_NOTHING ? ballot_of(m)->vote : 0;
+	c->holder_epoch = ballot_of(m)->epoch;
+	if (c->holder != m->self.node_id && !FAULT_BREAKS("strong.restart"))
+		c->granted_until_us = m->now.mono_us + GRANT_US;
+	if (c->commit.tenure != 0)
+		c->interval_until_us = m->now.mono_us + GRANT_US;
+}
+
+void consensus_close(struct mesh *m)
+{
+	if (m->consensus == NULL)
+		return;
+	buf_free(&m->consensus->log.base);
+	mem_free(m->consensus);
+}
+
+void consensus_open_link(struct peer_link *l)
+{
+	l->consensus.witness = l->peer->consensus.witness;
+}
+
+void consensus_close_link(struct mesh *m, struct peer_link *l)
+{
+	if (m->consensus == NULL)
+		return;
+	if (m->consensus->log.source == l)
+		log_follow(m, NULL, 0);
+	m->consensus->is_due = true;
+	buf_free(&l->consensus.sent);
+	buf_free(&l->consensus.base);
+}
+
+const struct mesh_commit *mesh_commit(const struct mesh *m)
+{
+	return m->consensus != NULL ? &m->consensus->commit : NULL;
+}
+
+static unsigned count_heard(const struct mesh *m)
+{
+	const struct voters *v = &ballot_of(m)->voters;
+	unsigned count = 0;
+	for (unsigned i = 0; i < v->count; i++)
+		count += v->id[i] == m->self.node_id || standing_link(m, v->id[i]) != NULL;
+	return count;
+}
+
+static void assess_quorum(struct mesh *m, bool is_granting)
+{
+	const struct consensus *c = m->consensus;
+	struct primary *pr = &m->primary;
+	pr->heard = count_heard(m);
+	pr->has_quorum =
+		c->role == ROLE_PRIMARY
+			? c->leased_us == m->now.mono_us
+			: is_granting || pr->heard >= voters_majority(&ballot_of(m)->voters);
+	if (pr->has_quorum)
+		pr->quorum_us = m->now.mono_us;
+	const bool has_resigned = elapsed_us(m, pr->quorum_us) > SILENCE_US;
+	if (has_resigned && !pr->stance.has_resigned && c->role == ROLE_PRIMARY)
+		events_log(m, true,
+			   "refusing commands: no majority of the voters follows this node");
+	m->routing.is_current &= has_resigned == pr->stance.has_resigned;
+	pr->stance.has_resigned = has_resigned;
+}
+
+static void tell_routes(struct mesh *m)
+{
+	const struct consensus *c = m->consensus;
+	struct primary *pr = &m->primary;
+	const unsigned named = row_of(m, 0)->node_id;
+	const bool is_granting = m->now.mono_us < c->granted_until_us && c->holder != 0;
+	const bool is_interval = m->now.mono_us < c->interval_until_us;
+	const bool is_led =
+		c->role == ROLE_PRIMARY || is_interval || (is_granting && c->holder == named);
+	const struct partset vacant = is_led ? (struct partset){ 0 } : partset_all();
+	const bool holds_clients = is_interval && named == m->self.node_id;
+	assess_quorum(m, is_granting);
+	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+		if (peer->node_id != 0)
+			peer->primary.has_failed =
+				!reach_hears(m, peer->link) && !(is_led && peer->node_id == named);
+	}
+	m->routing.is_current &=
+		partset_equals(&vacant, &pr->vacant) && holds_clients == pr->holds_clients;
+	pr->vacant = vacant;
+	pr->holds_clients = holds_clients;
+	pr->is_eligible = standing_can_lead(m) && ballot_recall(m) == RECALL_ALL;
+	pr->is_due = true;
+}
+
+void consensus_step(struct mesh *m, bool is_tick)
+{
+	struct consensus *c = m->consensus;
+	if (c == NULL)
+		return;
+	ballot_note_saved(m);
+	const bool reviews = c->is_due || is_tick || m->primary.is_due;
+	if (reviews) {
+		c->is_due = false;
+		c->version++;
+		ballot_review(m);
+		campaign_step(m);
+	}
+	commit_step(m, is_tick);
+	if (reviews && c->role == ROLE_PRIMARY && c->log.committed != 0)
+		voters_step(m);
+	if (reviews || c->is_due)
+		tell_routes(m);
+	c->log.leads = c->role >= ROLE_ELECTED ? c->log.epoch : c->commit.tenure;
+	if (m->primary.handover.stage == HANDOVER_FENCED)
+		c->log.leads = 0;
+}
+
+void consensus_send(struct mesh *m, struct peer_link *l)
+{
+	if (m->consensus == NULL)
+		return;
+	standing_send(m, l);
+	commit_send(m, l);
+}
+
+void consensus_on_message(struct mesh *m, struct peer_link *l, enum peer_type type, struct wire *in)
+{
+	if (!wire_require(in, m->consensus != NULL))
+		return;
+	if (type == PEER_STANDING)
+		standing_on_standing(m, l, in);
+	else if (type == PEER_BASE)
+		standing_on_base(m, l, in);
+	else if (type == PEER_HEARTBEAT)
+		commit_on_heartbeat(l, in);
+	else
+		commit_on_accepted(m, l, in);
+}

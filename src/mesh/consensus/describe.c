@@ -1,0 +1,104 @@
+/* The status in strong mode: who votes, and why there is no primary. */
+#include "consensus/describe.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "consensus/ballot.h"
+#include "consensus/standing.h"
+#include "membership/members.h"
+#include "state/lookup.h"
+#include "sync/causal/log.h"
+
+static const char *founding_obstacle(const struct mesh *m)
+{
+	if (members_hash(m) == 0)
+		return "the cluster is founded once every member and address in peers has answered";
+	if (members_count(m) < VOTERS_MIN)
+		return "strong mode needs at least 3 members";
+	return "the cluster is founded once one node has all data; if this lasts, run the nodes in "
+	       "their previous mode until no peer lags";
+}
+
+static unsigned count_recovering(const struct mesh *m)
+{
+	const struct voters *v = &ballot_of(m)->voters;
+	unsigned count = voters_have(v, m->self.node_id) && ballot_recall(m) != RECALL_ALL;
+	for (unsigned i = 0; i < v->count; i++) {
+		const struct peer_link *l = standing_link(m, v->id[i]);
+		count += l != NULL && l->consensus.standing.recall != RECALL_ALL;
+	}
+	return count;
+}
+
+static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
+{
+	const struct primary *pr = &m->primary;
+	const struct voters *v = &ballot_of(m)->voters;
+	const unsigned majority = voters_majority(v), recovering = count_recovering(m);
+	const bool is_vacant = !partset_is_empty(&pr->vacant) || pr->stance.has_resigned;
+	text[0] = '\0';
+	if (m->consensus->log.replacement.is_refused)
+		snprintf(text, MESH_ERROR_SIZE, OWN_DATA_ADVICE);
+	else if (v->epoch == 0)
+		snprintf(text, MESH_ERROR_SIZE, "%s", founding_obstacle(m));
+	else if (is_vacant && pr->heard < majority)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node hears %u of the %" PRIu64 " voters, and a majority is %u",
+			 pr->heard, v->count, majority);
+	else if (is_vacant && pr->heard < majority + recovering && pr->heard < v->count)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "%u of the %u voters that this node hears may have lost writes, so an "
+			 "election needs more of the %" PRIu64,
+			 recovering, pr->heard, v->count);
+	else if (is_vacant && log_is_partial(m))
+		snprintf(text, MESH_ERROR_SIZE,
+			 "no primary is elected, and this node cannot stand: its data is partial");
+	else if (is_vacant)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "no primary is elected yet, or this node cannot reach it");
+	else if (m->consensus->role == ROLE_PRIMARY && m->consensus->log.committed == 0)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node takes commands once a majority has its data");
+}
+
+static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
+{
+	const struct voters *v = &ballot_of(m)->voters;
+	for (unsigned i = 0; i < v->count; i++) {
+		const struct member *row = members_row(m, v->id[i]);
+		if (row != NULL && member_is_removed(row))
+			snprintf(text, MESH_ERROR_SIZE,
+				 "node %u is no member but still counts as a voter; add a node",
+				 v->id[i]);
+	}
+	if (v->epoch != 0 && v->count < VOTERS_MIN)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "with %" PRIu64 " voters no failure is tolerated; add nodes", v->count);
+	if (voters_have(v, m->self.node_id) && ballot_recall(m) != RECALL_ALL)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node may have lost %s, and has no vote until it has caught up",
+			 ballot_recall(m) == RECALL_NOTHING ? "its promises" : "writes");
+}
+
+void consensus_describe(const struct mesh *m, struct mesh_status *ret)
+{
+	const struct consensus *c = m->consensus;
+	struct mesh_consensus_status *s = &ret->consensus;
+	if (c == NULL)
+		return;
+	const struct voters *v = &c->saved.voters;
+	size_t len = 0;
+	for (unsigned i = 0; i < v->count; i++)
+		len += (size_t)snprintf(s->voters + len, sizeof(s->voters) - len, "%s%u",
+					i > 0 ? "," : "", v->id[i]);
+	if (voters_have(v, m->self.node_id))
+		s->vote = ballot_recall(m) == RECALL_ALL ? MESH_VOTE_FULL : MESH_VOTE_RECOVERING;
+	s->epoch = c->saved.epoch;
+	s->loss_epoch = v->loss_epoch;
+	s->cut = c->log.cut;
+	s->commit_index = c->log.epoch == s->epoch ? c->log.committed : 0;
+	ret->primary.quorum = voters_majority(v);
+	describe_obstacle(m, ret->primary.obstacle);
+	describe_warning(m, s->warning);
+}

@@ -1,0 +1,176 @@
+/* Who votes. The primary keeps 3, 5 or 7 of the members as voters, since an even number tolerates no
+ * more failures than the odd one below it.
+ *
+ * The voters are not in the log. They change one at a time by the protocol of Schultz et al.,
+ * "Design and Analysis of a Logless Dynamic Reconfiguration Protocol" (2021): each primary marks
+ * them with its epoch, and nodes take the newest from any peer.
+ *
+ * Invariant: the voters change only when a majority of them has saved them and this epoch, and has
+ * committed a cut since. So the majorities of any two sets that could still elect overlap.
+ */
+#include "consensus/voters.h"
+
+#include <inttypes.h>
+
+#include "consensus/ballot.h"
+#include "consensus/standing.h"
+#include "membership/members.h"
+#include "state/lookup.h"
+#include "util/events.h"
+
+void voters_add(struct voters *v, unsigned node_id)
+{
+	uint64_t at = v->count++;
+	for (; at > 0 && v->id[at - 1] > node_id; at--)
+		v->id[at] = v->id[at - 1];
+	v->id[at] = (uint16_t)node_id;
+}
+
+static void voters_remove(struct voters *v, unsigned node_id)
+{
+	unsigned kept = 0;
+	for (unsigned i = 0; i < v->count; i++) {
+		if (v->id[i] != node_id)
+			v->id[kept++] = v->id[i];
+	}
+	v->id[kept] = 0;
+	v->count = kept;
+}
+
+bool voters_adopt(struct mesh *m, const struct voters *theirs)
+{
+	if (!voters_precede(&ballot_of(m)->voters, theirs))
+		return false;
+	ballot_change(m)->voters = *theirs;
+	return true;
+}
+
+static unsigned fitting_count(unsigned nodes)
+{
+	return (unsigned)max_u64(VOTERS_MIN, (min_u64(nodes, VOTERS_MAX) - 1) | 1);
+}
+
+static void found(const struct mesh *m, struct voters *v)
+{
+	uint16_t ids[MEMBERS_MAX];
+	const unsigned members = members_placed(m, ids);
+	voters_add(v, m->self.node_id);
+	for (unsigned i = 0; i < members && v->count < fitting_count(members); i++) {
+		if (ids[i] != m->self.node_id)
+			voters_add(v, ids[i]);
+	}
+}
+
+void voters_take_over(struct mesh *m, bool needed_all)
+{
+	struct ballot *ballot = ballot_change(m);
+	struct voters *v = &ballot->voters;
+	if (v->epoch == 0) {
+		found(m, v);
+	} else if (needed_all) {
+		v->loss_epoch = ballot->epoch;
+		events_log(
+			m, true,
+			"most voters may have lost writes, so acknowledged writes may be missing: "
+			"epoch %" PRIu64 " continues from the latest cut that any voter has",
+			ballot->epoch);
+	}
+	v->epoch = ballot->epoch;
+	m->consensus->voters_index = 0;
+}
+
+/* ---- changes ---- */
+
+static bool is_settled(struct mesh *m)
+{
+	struct consensus *c = m->consensus;
+	const struct voters *v = &ballot_of(m)->voters;
+	unsigned count = 1;
+	if (voters_precede(&c->saved.voters, v))
+		return false;
+	if (c->voters_index == 0) {
+		c->voters_index = c->log.made + 1;
+		c->log.wants_cut = true;
+	}
+	for (unsigned i = 0; i < v->count; i++) {
+		const struct peer_link *l = standing_link(m, v->id[i]);
+		const struct standing *s = l != NULL ? &l->consensus.standing : NULL;
+		count += s != NULL && s->epoch == v->epoch && s->recall != RECALL_NOTHING &&
+			 !voters_precede(&s->voters, v);
+	}
+	return (count >= voters_majority(v) && c->log.committed >= c->voters_index) ||
+	       FAULT_BREAKS("strong.change");
+}
+
+static bool is_active(const struct mesh *m, unsigned node_id)
+{
+	const struct member *row = members_row(m, node_id);
+	return row != NULL && row->state == MEMBER_ACTIVE;
+}
+
+static bool keeps_up(const struct mesh *m, unsigned node_id)
+{
+	const struct peer_link *l = standing_link(m, node_id);
+	return l != NULL && l->consensus.standing.recall == RECALL_ALL &&
+	       l->consensus.accepted != 0 && elapsed_us(m, l->peer->acked_us[0]) < SILENCE_US;
+}
+
+/* Returns the voter that is missed least. The primary hands over before it leaves. */
+static unsigned choose_surplus(const struct mesh *m, const struct voters *v)
+{
+	unsigned chosen = 0, least = UINT32_MAX;
+	for (unsigned i = 0; i < v->count; i++) {
+		const unsigned worth = 2u * is_active(m, v->id[i]) + keeps_up(m, v->id[i]);
+		if (v->id[i] != m->self.node_id && worth <= least) {
+			chosen = v->id[i];
+			least = worth;
+		}
+	}
+	return chosen;
+}
+
+static bool can_commit(const struct mesh *m, const struct voters *v)
+{
+	unsigned count = 1;
+	for (unsigned i = 0; i < v->count; i++)
+		count += keeps_up(m, v->id[i]);
+	return count >= voters_majority(v);
+}
+
+/* Returns the node to add or remove, or 0. */
+static unsigned choose_change(const struct mesh *m, const struct voters *v)
+{
+	unsigned staying = 0, spares = 0, spare = 0;
+	for (unsigned i = 0; i < v->count; i++)
+		staying += is_active(m, v->id[i]);
+	for (unsigned i = 0; i < m->links; i++) {
+		const unsigned node_id = m->link[i]->peer->node_id;
+		if (voters_have(v, node_id) || !is_active(m, node_id) || !keeps_up(m, node_id))
+			continue;
+		spare = spares++ == 0 || node_id < spare ? node_id : spare;
+	}
+	const unsigned wanted = fitting_count((unsigned)max_u64(staying + spares, 1));
+	if (staying < wanted && spare != 0 && v->count < VOTERS_ROOM)
+		return spare;
+	return v->count > wanted && is_active(m, m->self.node_id) ? choose_surplus(m, v) : 0;
+}
+
+void voters_step(struct mesh *m)
+{
+	struct voters next = ballot_of(m)->voters;
+	const unsigned node_id = choose_change(m, &next);
+	if (node_id == 0 || !is_settled(m))
+		return;
+	const bool is_added = !voters_have(&next, node_id);
+	if (is_added)
+		voters_add(&next, node_id);
+	else
+		voters_remove(&next, node_id);
+	if (!can_commit(m, &next))
+		return;
+	next.version++;
+	ballot_change(m)->voters = next;
+	m->consensus->voters_index = 0;
+	events_log(m, false, "node %u %s; there are %" PRIu64 " voters", node_id,
+		   is_added ? "becomes a voter" : "is no longer a voter", next.count);
+}

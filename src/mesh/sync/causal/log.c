@@ -1,0 +1,207 @@
+/* Strong mode: gives each round its place in the log. Every round of the primary is a new cut. A
+ * replica takes writes from the primary alone, and names the cut that a round completes.
+ *
+ * Invariant: unless the gate is closed, the shards hold the cut in `cut`, and besides it only writes
+ * that this node made as the primary of that epoch. A node leads or follows, never both.
+ */
+#include "sync/causal/log.h"
+
+#include "bulkhead/crdt/delta.h"
+#include "sync/causal/replace.h"
+#include "sync/inbox.h"
+#include "sync/repair.h"
+#include "sync/report.h"
+#include "transport/connection.h"
+
+const struct queued_cut *cut_queue_first(const struct cut_queue *q)
+{
+	return q->count > 0 ? &q->cut[q->first] : NULL;
+}
+
+void cut_queue_pop(struct cut_queue *q)
+{
+	q->first = (q->first + 1) % CUT_QUEUE_MAX;
+	q->count--;
+}
+
+static uint64_t *enqueue(struct cut_queue *q, uint64_t index)
+{
+	q->count += q->count < CUT_QUEUE_MAX;
+	struct queued_cut *last = &q->cut[(q->first + q->count - 1) % CUT_QUEUE_MAX];
+	last->index = index;
+	return last->mark;
+}
+
+/* ---- roles ---- */
+
+static void enter_epoch(struct cut_log *log, uint64_t epoch)
+{
+	if (epoch == log->epoch)
+		return;
+	log->epoch = epoch;
+	log->made = log->held = log->durable = log->committed = log->fence_index = 0;
+	log->unsynced.count = log->uncommitted.count = 0;
+	log->replacement = (struct replacement){ 0 };
+	buf_free(&log->base);
+}
+
+/* A state does not name its epoch, so none may be on its way when this node leads again. */
+static void stop_serving(struct mesh *m, struct peer_link *l)
+{
+	bool is_sending = fifo_len(&l->transfer.chunks) > 0;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		is_sending |= m->channel[i].dump.stage != DUMP_NONE && m->channel[i].dump.link == l;
+	if (is_sending)
+		connection_end(m, l->stream, PEER_BYE_FAILED,
+			       "node %u has stopped being the primary during a state sync",
+			       m->self.node_id);
+	l->transfer.wanted = l->push.requested = l->push.replaying = (struct partset){ 0 };
+}
+
+static void retarget_all(struct mesh *m, struct peer_link *l)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS && l != NULL; p++) {
+		repair_cancel(m, p);
+		inbox_discard(l, p);
+		report_restart(m, l, p);
+	}
+}
+
+void log_follow(struct mesh *m, struct peer_link *l, uint64_t epoch)
+{
+	struct cut_log *log = &m->consensus->log;
+	struct peer_link *before = log->source;
+	for (unsigned i = 0; i < m->links && log->is_leading; i++)
+		stop_serving(m, m->link[i]);
+	log->is_leading = false;
+	if (l == NULL && before == NULL)
+		return;
+	log->source = l;
+	log->reached = 0;
+	log->is_torn |= log->accepts_torn;
+	log->accepts_torn = false;
+	m->causal->pending.needs_reset = true;
+	retarget_all(m, before);
+	retarget_all(m, l);
+	if (l != NULL)
+		enter_epoch(log, epoch);
+}
+
+void log_lead(struct mesh *m, uint64_t epoch)
+{
+	struct cut_log *log = &m->consensus->log;
+	enter_epoch(log, epoch);
+	log->is_leading = log->wants_cut = true;
+	wire_put_varint(&log->base, log->cut.epoch);
+}
+
+/* ---- rounds ---- */
+
+bool log_is_partial(const struct mesh *m)
+{
+	const struct cut_log *log = &m->consensus->log;
+	bool is_partial = !log->is_known || log->is_torn || m->causal->gate.state != MESH_GATE_OPEN;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		is_partial |= shardpage_is_gated(m->channel[i].page);
+	return is_partial;
+}
+
+static bool is_mergeable(const struct mesh *m)
+{
+	const struct pending *pending = &m->causal->pending;
+	return m->consensus->log.reached != 0 && !pending->needs_reset &&
+	       partset_is_empty(&pending->states.used);
+}
+
+bool log_can_complete(const struct mesh *m)
+{
+	if (m->consensus->log.accepts_torn)
+		return true;
+	for (unsigned p = 0; p < BH_PARTITIONS && is_mergeable(m); p++) {
+		if (!stored_includes(&m->causal->pending.safe.of[p], &m->partition[p].applied))
+			return false;
+	}
+	return is_mergeable(m);
+}
+
+bool log_wants_round(const struct mesh *m)
+{
+	const struct cut_log *log = &m->consensus->log;
+	if (log->leads != log->led || (log->is_leading && log->wants_cut))
+		return true;
+	return log->reached > log->held && is_mergeable(m) &&
+	       m->causal->gate.state == MESH_GATE_OPEN;
+}
+
+void log_begin_round(struct mesh *m, bool merges)
+{
+	struct cut_log *log = &m->consensus->log;
+	uint64_t index = 0;
+	if (log->is_leading && !log_is_partial(m))
+		index = ++log->made;
+	else if (is_mergeable(m) && !m->causal->round.closes)
+		index = log->reached;
+	log->round_cut = (struct cut_id){ index != 0 ? log->epoch : 0, index };
+	log->round_leads = log->leads;
+	log->wants_cut = false;
+	if (merges)
+		replace_note_sent(m);
+	replace_begin_round(m);
+}
+
+static void read_cut(struct mesh *m)
+{
+	struct cut_log *log = &m->consensus->log;
+	struct cut_id lowest = m->channel[0].cut;
+	bool differ = false;
+	for (unsigned i = 1; i < m->self.shards; i++) {
+		const struct cut_id cut = m->channel[i].cut;
+		differ |= cut_precedes(cut, lowest) || cut_precedes(lowest, cut);
+		lowest = cut_precedes(cut, lowest) ? cut : lowest;
+	}
+	log->is_torn |= differ && !log->accepts_torn && m->causal->gate.state == MESH_GATE_OPEN;
+	m->consensus->is_due |=
+		!log->is_known || log->held == 0 || log->is_torn || log->led != log->round_leads;
+	log->cut = lowest;
+	log->is_known = true;
+	log->led = log->round_leads;
+}
+
+static void keep_base(struct mesh *m)
+{
+	struct buf *base = &m->consensus->log.base;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct vector *v = stored_get(&m->causal->round.cut[p]);
+		if (v->count == 0)
+			continue;
+		wire_put_u8(base, p);
+		wire_put_vector(base, v);
+	}
+}
+
+bool log_end_round(struct mesh *m)
+{
+	struct cut_log *log = &m->consensus->log;
+	const struct cut_id cut = log->round_cut;
+	read_cut(m);
+	const bool is_held = cut.epoch != 0 && cut.epoch == log->epoch &&
+			     !cut_precedes(log->cut, cut) && !log->is_torn;
+	replace_end_round(m, is_held);
+	if (!is_held || cut.index == log->held)
+		return false;
+	if (log->is_leading && log->held == 0)
+		keep_base(m);
+	log->held = cut.index;
+	log->accepts_torn = false;
+	if (log->led != 0)
+		log->fence_index = 0;
+	else if (log->fence_index == 0)
+		log->fence_index = cut.index;
+	uint64_t *lsn = enqueue(&log->unsynced, cut.index),
+		 *position = enqueue(&log->uncommitted, cut.index);
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		lsn[i] = m->channel[i].cut_lsn;
+		position[i] = m->causal->round.position[i];
+	}
+	return log->is_leading;
+}

@@ -1,0 +1,157 @@
+/* Strong mode: the counterpart of truncating a log. Writes that a new primary lacks are void, and
+ * merging cannot undo them, so a replica replaces each partition that may have some by the
+ * primary's state.
+ *
+ *   due ──the state arrives──▶ pending ──▶ sent ──a round begins──▶ in_round ──it ends──▶ done
+ *
+ * Vectors can be compared only within the history of one primary: a node that leads twice extends
+ * its span over its own void writes. So the test depends on the epoch of the replica's latest cut:
+ *
+ *   the primary's own                    nothing is void
+ *   that of the primary's data (base)    the partitions that have more than the base
+ *   any other, or the data is partial    those that differ from the base
+ *
+ * Invariant: `fed` is empty for a partition that is due, and no cut is reached while there is one.
+ */
+#include "sync/causal/replace.h"
+
+#include "bulkhead/crdt/delta.h"
+#include "sync/causal/log.h"
+#include "transport/connection.h"
+#include "util/events.h"
+
+bool replace_blocks(const struct mesh *m, unsigned p)
+{
+	return m->consensus != NULL &&
+	       (!m->consensus->log.replacement.is_planned || replace_is_due(m, p));
+}
+
+bool replace_is_due(const struct mesh *m, unsigned p)
+{
+	return m->consensus != NULL && partset_has(&m->consensus->log.replacement.due, p);
+}
+
+bool replace_is_unfinished(const struct mesh *m, unsigned p)
+{
+	if (m->consensus == NULL)
+		return false;
+	const struct replacement *r = &m->consensus->log.replacement;
+	return partset_has(&r->due, p) || partset_has(&r->pending, p) || partset_has(&r->sent, p);
+}
+
+bool replace_is_fed(const struct mesh *m)
+{
+	const struct replacement *r = &m->consensus->log.replacement;
+	return r->is_planned && partset_is_empty(&r->due);
+}
+
+void replace_note_state(struct mesh *m, unsigned p)
+{
+	if (!replace_is_due(m, p))
+		return;
+	partset_remove(&m->consensus->log.replacement.due, p);
+	partset_add(&m->consensus->log.replacement.pending, p);
+}
+
+void replace_note_sent(struct mesh *m)
+{
+	struct replacement *r = &m->consensus->log.replacement;
+	partset_join(&r->sent, &r->pending);
+	r->pending = (struct partset){ 0 };
+}
+
+void replace_begin_round(struct mesh *m)
+{
+	struct replacement *r = &m->consensus->log.replacement;
+	r->in_round = r->sent;
+}
+
+void replace_end_round(struct mesh *m, bool has_reached_cut)
+{
+	struct replacement *r = &m->consensus->log.replacement;
+	if (has_reached_cut || !m->causal->pending.needs_reset)
+		r->sent = partset_without(r->sent, &r->in_round);
+}
+
+static void restart_feeding(struct mesh *m)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		struct mesh_partition *part = &m->partition[p];
+		if (replace_is_due(m, p))
+			stored_free(&part->fed);
+		else
+			stored_set(&part->fed, stored_get(&part->applied));
+	}
+	m->releasable = partset_all();
+	m->is_repair_due = true;
+	wake_in(m, 0);
+}
+
+void replace_reset(struct mesh *m)
+{
+	struct cut_log *log = &m->consensus->log;
+	struct replacement *r = &log->replacement;
+	partset_join(&r->due, &r->pending);
+	partset_join(&r->due, &r->sent);
+	log->reached = 0;
+	r->pending = r->sent = r->in_round = (struct partset){ 0 };
+	if (log->cut.epoch == log->epoch)
+		r->due = (struct partset){ 0 }; /* an abandoned round was applied */
+	restart_feeding(m);
+}
+
+/* Sorts the partitions that have data by how they compare with the base. */
+static bool compare(const struct mesh *m, struct wire *in, struct partset *ahead,
+		    struct partset *different)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (stored_get(&m->partition[p].applied)->count > 0)
+			partset_add(ahead, p);
+	}
+	*different = *ahead;
+	while (in->left > 0) {
+		struct vector base;
+		const unsigned p = wire_u8(in);
+		const struct vector *own = stored_get(&m->partition[p].applied);
+		if (!wire_vector(in, &base))
+			return false;
+		if (!vector_includes(&base, own))
+			continue;
+		partset_remove(ahead, p);
+		if (vector_includes(own, &base))
+			partset_remove(different, p);
+	}
+	return !in->is_bad;
+}
+
+void replace_plan(struct mesh *m)
+{
+	struct cut_log *log = &m->consensus->log;
+	struct replacement *r = &log->replacement;
+	struct partset ahead = { 0 }, different;
+	if (r->is_planned || r->is_refused || log->source == NULL ||
+	    !log->source->consensus.has_base || !log->is_known || log->led != 0 ||
+	    m->causal->pending.needs_reset || m->causal->gate.has_unanswered_flush)
+		return;
+	struct wire in = wire_of(slice_of_buf(&log->source->consensus.base));
+	const uint64_t base_epoch = wire_varint(&in);
+	const bool is_partial = log_is_partial(m);
+	if (!compare(m, &in, &ahead, &different)) {
+		connection_end(m, log->source->stream, PEER_BYE_FAILED,
+			       "malformed message of type %u", PEER_BASE);
+		return;
+	}
+	r->is_refused = log->cut.epoch == 0 && !is_partial && !partset_is_empty(&ahead);
+	r->is_planned = !r->is_refused;
+	if (r->is_refused)
+		events_log(m, true, OWN_DATA_ADVICE);
+	if (r->is_refused || log->cut.epoch == log->epoch || FAULT_BREAKS("strong.truncate"))
+		return;
+	r->due = log->cut.epoch == base_epoch && !is_partial ? ahead : different;
+	if (!partset_is_empty(&r->due))
+		events_log(
+			m, false,
+			"replacing %u partitions, which may hold writes that were never committed",
+			partset_count(&r->due));
+	restart_feeding(m);
+}
