@@ -421,6 +421,7 @@ EXTRA_DIST += \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \
+	tests/model/hold.pml \
 	tests/model/log.pml \
 	tests/model/escrow.pml \
 	tests/model/fence.pml \
