@@ -583,6 +583,7 @@ EXTRA_DIST += \
 	tests/process/test_switched_links.py \
 	tests/process/test_step_kill.py \
 	tests/process/test_stress.py \
+	tests/process/test_strong_replies.py \
 	tests/process/test_tracking.py \
 	tests/process/test_supervisor.py \
 	tests/process/certificates.py \

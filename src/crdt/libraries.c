@@ -43,7 +43,7 @@ static void put(struct buf *out, enum library_notice_kind kind, struct library_n
 void libraries_offer(struct replica *r, struct buf *out)
 {
 	const struct scripts *s = scripts_of(r->sh);
-	if (!replicated_uses_version_3(r->sh) || r->libraries_offered == s->library_changes)
+	if (!replicated_merges_libraries(r->sh) || r->libraries_offered == s->library_changes)
 		return;
 	r->libraries_offered = s->library_changes;
 	for (const struct library_version *v = s->versions; v != NULL; v = v->next)
@@ -82,7 +82,7 @@ static bool is_early(const struct replica *r, const struct library_state *s,
 void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	struct library_notice n;
-	if (!library_notice_read(in, &n))
+	if (!library_notice_read(in, &n) || r->config.is_strong)
 		return;
 	const struct library_notice own =
 		describe(r->sh, n.name, library_version_find(r->sh, n.name.ptr, n.name.len));

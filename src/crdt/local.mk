@@ -33,10 +33,16 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/copy/rebase.h \
 	src/crdt/copy/receiver.c \
 	src/crdt/copy/receiver.h \
+	src/crdt/copy/replacement.c \
+	src/crdt/copy/replacement.h \
 	src/crdt/copy/source.c \
 	src/crdt/copy/source.h \
+	src/crdt/cut.c \
+	src/crdt/cut.h \
 	src/crdt/libraries.c \
 	src/crdt/libraries.h \
+	src/crdt/library_set.c \
+	src/crdt/library_set.h \
 	src/crdt/maintain.c \
 	src/crdt/merge/accesses.c \
 	src/crdt/merge/accesses.h \

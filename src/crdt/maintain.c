@@ -111,7 +111,7 @@ bool replica_maintain(struct replica *r)
 	libraries_forget_removals(r);
 	source_maintain(r);
 	receiver_maintain(r);
-	for (unsigned p = r->first; p < r->end; p++) {
+	for (unsigned p = r->first; p < r->end && !replica_is_read_only(r); p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);
 	}

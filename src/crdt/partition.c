@@ -11,16 +11,6 @@
 #include "object/stamps.h"
 #include "replica-local.h"
 
-static uint64_t own_last_stamp(const struct replica *r, unsigned partition)
-{
-	const struct vector *v = replicated_vector(r->sh, partition);
-	for (uint64_t i = v->count; i-- > 0;) {
-		if (stamp_node(v->span[i].last) == r->config.node_id)
-			return v->span[i].last;
-	}
-	return 0;
-}
-
 static enum refusal claim(struct replica *r, void *arg)
 {
 	unsigned partition = *(const unsigned *)arg;
@@ -30,21 +20,17 @@ static enum refusal claim(struct replica *r, void *arg)
 
 void replica_claim(struct replica *r, unsigned partition)
 {
-	if (own_last_stamp(r, partition) == 0)
+	if (replica_own_last(r, partition) == 0)
 		(void)replica_transact(r, claim, &partition);
 }
 
-/* A later write must not extend the span of the dropped ones, or peers would take it to have seen
- * and removed them. So it belongs to a new epoch. */
 static enum refusal drop(struct replica *r, void *arg)
 {
 	unsigned partition = *(const unsigned *)arg;
-	uint64_t epoch_start_ms = tx_stamp_ms(own_last_stamp(r, partition)) + 1;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	if (!FAULT_BREAKS("replica.drop_epoch"))
+		record_end_epoch(r, partition);
 	mut_partition_drop(r->sh, partition);
-	if (epoch_start_ms > replicated_epoch_start_ms(r->sh, partition) &&
-	    !FAULT_BREAKS("replica.drop_epoch"))
-		mut_partition_epoch(r->sh, partition, epoch_start_ms);
 	r->is_reported[partition] = false;
 	return REFUSAL_NONE;
 }

@@ -82,7 +82,11 @@ struct replica {
 	unsigned protocol;          /* of the last WORKER_PROTOCOL */
 	bool is_cut_due;            /* the staged round came on this socket */
 	bool shares_accesses;
-	struct buf accesses; /* to report; crdt/accesses.h */
+	/* strong mode */
+	uint64_t cut_lsn, durable_lsn; /* of the last WORKER_CUT; log.stable at the last look */
+	uint64_t marked_tx;            /* tx.id of the last BACKLOG_MARK */
+	uint64_t merged_bytes;         /* that the open transaction has put into the backlog */
+	struct buf accesses;           /* to report; crdt/accesses.h */
 	struct replica_subscribers subscribers;
 	/* state sync; NULL: none */
 	struct source *sources[PARTITION_COPIES_MAX];
@@ -104,10 +108,18 @@ static inline bool replica_owns(const struct replica *r, unsigned partition)
 	return partition >= r->first && partition < r->end;
 }
 
+/* In strong mode only the primary issues deltas. Any other node's would be void. */
+static inline bool replica_is_read_only(const struct replica *r)
+{
+	return r->config.is_strong && r->sh->page->leads == 0 &&
+	       (replicated_membership(r->sh) & MEMBERSHIP_CONVERTED);
+}
+
 /* Returns false while streams may have state that no peer knows, which a copy would mix up. */
 static inline bool replica_can_copy(const struct replica *r)
 {
-	return replicated_uses_version_3(r->sh) && !replicated_has_local_groups(r->sh);
+	return replicated_uses_version_3(r->sh) &&
+	       (!replicated_has_local_groups(r->sh) || replica_is_read_only(r));
 }
 
 #endif

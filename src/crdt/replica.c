@@ -9,6 +9,7 @@
 #include "merge/accesses.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
+#include "cut.h"
 #include "merge/record.h"
 #include "object/dirty.h"
 #include "object/retention.h"
@@ -49,6 +50,7 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	sh->actor = (uint16_t)config->node_id;
 	bool is_new_epoch = member->epoch_start_ms == 0 || member->node_id != config->node_id;
 	round_start(r, is_new_epoch);
+	cut_start(r);
 	if (is_new_epoch)
 		begin_epoch(r);
 	else if (sh->page->replica.size != config->backlog_bytes ||

@@ -7,7 +7,10 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
+#include "bulkhead/store/arena.h"
 #include "copy/receiver.h"
+#include "cut.h"
+#include "library_set.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 #include "round-local.h"
@@ -109,6 +112,8 @@ static bool vote(const struct replica *r, struct wire *items, enum refusal press
 	while (items->left > 0) {
 		unsigned type = wire_u8(items);
 		struct slice item = wire_bytes(items);
+		if (type == WORKER_LIBRARIES && r->config.is_strong && item.len > 0)
+			continue;
 		bool is_merge = type == WORKER_DELTAS || type == WORKER_STATE_PUT;
 		if (!wire_require(items, (is_merge || type == WORKER_PUBLISH) && item.len > 0 &&
 						 replica_owns(r, item.ptr[0])))
@@ -156,11 +161,11 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 
 /* ---- the point ---- */
 
-/* Returns false if an item was refused. */
-static bool merge_items(struct replica *r, struct buf *out, void (*progress)(void *context))
+/* In strong mode only the messages are left to do. */
+static void merge_items(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct round_words *words = &r->sh->page->round;
-	bool is_refused[BH_PARTITIONS] = { 0 }, is_whole = true;
+	bool is_refused[BH_PARTITIONS] = { 0 };
 	struct wire in = wire_of((struct slice){ staging_area(r), words->bytes });
 	while (in.left > 0) {
 		unsigned type = wire_u8(&in);
@@ -171,27 +176,42 @@ static bool merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 			words->published = words->bytes - in.left;
 			serve_publish_message(r, wire_of(item));
 		}
-		if (type == WORKER_PUBLISH || is_refused[item.ptr[0]])
+		if (type == WORKER_PUBLISH || r->config.is_strong || is_refused[item.ptr[0]])
 			continue;
 		enum refusal refusal = type == WORKER_DELTAS ? replica_merge_delta(r, item)
 							     : receiver_merge_state(r, item);
 		if (refusal == REFUSAL_NONE)
 			continue;
 		is_refused[item.ptr[0]] = true;
-		is_whole = false;
 		count_recovery(r);
 		if (r->is_cut_due)
 			serve_put_refusal(r, type, item.ptr[0], refusal, out);
 	}
-	return is_whole;
+}
+
+static void apply_cut(struct replica *r, struct buf *out, void (*progress)(void *context))
+{
+	struct shardpage *page = r->sh->page;
+	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
+				   .progress = progress };
+	(void)round_check(r, &round.key);
+	const enum refusal refusal = cut_apply(r, &round);
+	FAULT_POINT("round.logged");
+	page->cut = r->sh->arena->root->member.cut;
+	r->cut_lsn = page->log.end;
+	if (!r->is_cut_due)
+		return;
+	serve_put_refusal(r, round.type, round.partition, refusal, out);
+	library_set_report(r, out);
 }
 
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct round_words *words = &page->round;
-	if (merge_items(r, out, progress) && words->cut.epoch != 0)
-		page->cut = words->cut;
+	if (r->config.is_strong)
+		apply_cut(r, out, progress);
+	merge_items(r, out, progress);
 	page->leads = words->leads;
 	if (load(&page->gate.is_closed) != words->closes)
 		store(&page->gate.is_closed, words->closes);

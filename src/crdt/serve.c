@@ -10,6 +10,7 @@
 #include "audit/audit.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
+#include "cut.h"
 #include "libraries.h"
 #include "merge/accesses.h"
 #include "merge/transact.h"
@@ -254,7 +255,7 @@ void replica_flush(struct replica *r, struct buf *out)
 	subscribers_report(r, out);
 	accesses_report(r, false, out);
 	recent_note(r);
-	if (!r->wants_wake || r->sh->page->replica.end <= r->wake_after)
+	if (!cut_became_durable(r) && (!r->wants_wake || r->sh->page->replica.end <= r->wake_after))
 		return;
 	r->wants_wake = false;
 	wire_end_section(out, worker_message_begin(out, WORKER_WAKE));

@@ -108,6 +108,9 @@ static bool apply(struct shard *sh, const struct effect *e)
 	case EFFECT_MEMBERSHIP:
 		mut_membership(sh, (unsigned)e->offset, (unsigned)e->count);
 		return true;
+	case EFFECT_CUT:
+		mut_cut(sh, (struct cut_id){ e->id.ms, e->id.seq }, e->count != 0);
+		return true;
 	case EFFECT_VECTOR_ADD: {
 		const struct span span = replicated_span_of(e);
 		return mut_vector_add(sh, e->partition, &span);

@@ -35,7 +35,8 @@ static bool is_about_a_key(enum effect_kind kind)
 	return kind != EFFECT_FLUSH && kind != EFFECT_SWAPDB && kind != EFFECT_LIBRARY_PUT &&
 	       kind != EFFECT_LIBRARY_REMOVE && kind != EFFECT_LIBRARY_VERSION &&
 	       kind != EFFECT_MEMBERSHIP && kind != EFFECT_VECTOR_ADD &&
-	       kind != EFFECT_PARTITION_DROP && kind != EFFECT_PARTITION_ADOPT;
+	       kind != EFFECT_PARTITION_DROP && kind != EFFECT_PARTITION_ADOPT &&
+	       kind != EFFECT_CUT;
 }
 
 static bool is_library(const struct effect *e)
@@ -85,6 +86,8 @@ bool effect_is_valid(const struct effect *e)
 		return is_library(e);
 	case EFFECT_MEMBERSHIP:
 		return e->offset <= MEMBERSHIP_ALL && e->count <= NODE_ID_MAX;
+	case EFFECT_CUT:
+		return e->count <= 1;
 	case EFFECT_VECTOR_ADD: {
 		const struct span span = replicated_span_of(e);
 		return span_is_valid(&span);

@@ -456,7 +456,10 @@ static void write_end(struct checkpoint *c, uint64_t position)
 				.hlc = page->hlc,
 				.operation = page->log.last_key };
 	end.keys = shardpage_sum(page, page->keys);
+	const struct effect reached = replicated_cut_effect(c->sh);
 	write_vectors(c);
+	if (reached.id.ms != 0 || reached.count != 0)
+		checkpoint_tell(c, &reached);
 	checkpoint_note(c, NOTE_END, &end, sizeof(end), NULL, 0);
 	c->is_done = true;
 }

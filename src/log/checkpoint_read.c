@@ -139,7 +139,7 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 static bool apply_to_dbs(struct checkpoint_reader *r, const struct effect *e)
 {
 	unsigned first, last;
-	if (e->kind == EFFECT_MEMBERSHIP)
+	if (e->kind == EFFECT_MEMBERSHIP || e->kind == EFFECT_CUT)
 		return effect_apply(r->sh, e);
 	if (e->kind != EFFECT_FLUSH && e->kind != EFFECT_SWAPDB)
 		return damaged(r, "unexpected record");

@@ -130,6 +130,8 @@ uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers)
 	}
 	log->part_head = head;
 	uint64_t synced_key = log->key_base + load(&page->done), stable = synced;
+	if (synced_key < log->last_key) /* a round's, which `done` does not count */
+		synced_key = log->last_key;
 	if (head < log->part_tail && part_at(log, head)->begin < synced)
 		stable = part_at(log, head)->begin;
 	for (uint64_t i = head; i < log->part_tail; i++) {

@@ -118,6 +118,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/cuts.h \
 	src/mesh/sync/causal/gate.c \
 	src/mesh/sync/causal/gate.h \
+	src/mesh/sync/causal/library_set.c \
+	src/mesh/sync/causal/library_set.h \
 	src/mesh/sync/causal/log.c \
 	src/mesh/sync/causal/log.h \
 	src/mesh/sync/causal/pending.c \

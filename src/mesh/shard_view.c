@@ -16,6 +16,7 @@
 #include "placement/release.h"
 #include "primary/primary.h"
 #include "sync/accesses.h"
+#include "sync/causal/library_set.h"
 #include "sync/causal/replace.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
@@ -302,6 +303,9 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		break;
 	case WORKER_LIBRARY:
 		libraries_on_worker_notice(m, channel, &in);
+		break;
+	case WORKER_LIBRARIES:
+		library_set_on_worker(m, &in);
 		break;
 	case WORKER_SUBSCRIBERS:
 		subscribers_on_worker_counts(m, channel, &in);

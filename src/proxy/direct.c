@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/mesh/page.h"
 #include "bulkhead/resp/writer.h"
 #include "direct.h"
 #include "direct/answer.h"
@@ -19,6 +20,7 @@
 #include "proxy.h"
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
+#include "redirect/strong.h"
 #include "reply/reply.h"
 #include "routing/batch.h"
 #include "routing/route.h"
@@ -215,7 +217,7 @@ static bool may_read(const struct client *c, uint32_t argc, const struct arg *ar
 {
 	/* With appendfsync always an answer waits for the disk, and the shard knows how long. */
 	if (c->busy_shards != 0 || (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) ||
-	    (proxy.settings.appendonly && proxy.settings.appendfsync == FSYNC_ALWAYS) ||
+	    (settings_holds_replies(&proxy.settings) && !strong_is_on()) ||
 	    argc - 1 > READ_ARGS_MAX)
 		return false;
 	/* A read of a longer key could not be reported to the worker. */
@@ -242,7 +244,9 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 		r.shards |= 1ull << r.lookups[i].shard;
 	}
 	const struct answer a = { argc, argv, c->resp, r.found, &proxy.scratch };
-	if (!build_reply(&r, c->db, kind, &a)) {
+	const uint64_t tenure = strong_is_on() ? gossippage_tenure(proxy.gossip) : 0;
+	if (!build_reply(&r, c->db, kind, &a) ||
+	    (strong_is_on() && !strong_confirms_read(c, r.shards, tenure))) {
 		proxy_stats()->direct_read_misses++;
 		return false;
 	}

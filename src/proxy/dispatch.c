@@ -452,10 +452,12 @@ __attribute__((noinline)) static bool runs_here(struct client *c, const struct c
 		*ret = DISPATCH_PARK;
 		return false;
 	}
-	if (error)
+	if (error) {
 		refuse(c, cmd, error);
-	else if (!proxy.may_redirect || !redirect_command(c, cmd, argc, argv))
+		primary_note_refusal(c);
+	} else if (!proxy.may_redirect || !redirect_command(c, cmd, argc, argv)) {
 		return true;
+	}
 	*ret = reject(c, cmd);
 	return false;
 }

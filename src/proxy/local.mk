@@ -123,6 +123,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/redirect/primary.h \
 	src/proxy/redirect/redirect.c \
 	src/proxy/redirect/redirect.h \
+	src/proxy/redirect/strong.c \
+	src/proxy/redirect/strong.h \
 	src/proxy/reply/loan.c \
 	src/proxy/reply/loan.h \
 	src/proxy/reply/merge.c \

@@ -237,9 +237,8 @@ static bool poll_for_events(void)
 	const uint64_t in_flight = shards_in_flight();
 	const enum spinner_goal goal = in_flight > 0 ? SPIN_FOR_REPLY : SPIN_FOR_REQUEST;
 	bool has_polled = false;
-	/* With appendfsync always, replies wait for the disk. */
-	const bool is_syncing =
-		proxy.settings.appendonly && proxy.settings.appendfsync == FSYNC_ALWAYS;
+	/* Replies then wait for the disk or for other nodes. */
+	const bool is_syncing = settings_holds_replies(&proxy.settings);
 	if (limit_ns == 0 || in_flight > (is_syncing ? 0 : POLL_IN_FLIGHT_MAX) ||
 	    coalesce_has_many_clients())
 		return false;

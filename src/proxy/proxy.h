@@ -149,6 +149,7 @@ struct pending {
 	bool is_message;     /* no reply, but what stands between replies: push.h */
 	bool is_confined;    /* a script that later commands do not wait for: route_confined() */
 	bool is_multi_write; /* cross-shard: no worker refuses its parts */
+	bool accepts_stale;  /* its client had sent READONLY */
 	uint32_t usec;       /* of the slowest part that has answered */
 	uint64_t shard_mask; /* shards that still owe a part */
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */
@@ -218,7 +219,7 @@ enum client_flag {
 	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC: export.h */
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
 	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
-	CLIENT_READS_REPLICAS = 1u << 25, /* READONLY in cluster mode */
+	CLIENT_READS_REPLICAS = 1u << 25, /* it has sent READONLY */
 	CLIENT_CAPA_REDIRECT = 1u << 27,  /* CLIENT CAPA; only filters look at it */
 	CLIENT_OVERFLOWED = 1u << 28,     /* a message found no memory: it is about to be closed */
 	CLIENT_HUNG_UP = 1u << 29,        /* it will send no more: client_note_hangup() */

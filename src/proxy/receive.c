@@ -17,6 +17,7 @@
 #include "pubsub/message_order.h"
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
+#include "redirect/strong.h"
 #include "reply/loan.h"
 #include "reply/merge.h"
 #include "reply/pending.h"
@@ -173,6 +174,28 @@ static bool is_stranded(const struct pending *p, const struct reply_head *head)
 	       p->state == PENDING_OPEN && !p->wants_again && !(head->flags & REPLY_IS_ERROR);
 }
 
+/* Returns true if an error has taken the reply's place. A command that waits on its shard has to be
+ * cancelled there first. */
+__attribute__((noinline)) static bool is_unconfirmed(struct shard_link *l, struct pending *p,
+						     const struct reply_head *head)
+{
+	const char *error = strong_reply_error(p, head->flags);
+	if (error == NULL)
+		return false;
+	if ((head->flags & REPLY_IS_WAITING) && p->parts_total == 1) {
+		blocked_deny(p, error);
+		return false;
+	}
+	const bool was_owed = !p->is_waiting;
+	if (p->parts_total == 1)
+		stats_count_error(error, strlen(error));
+	resp_write_error(pending_part_begin(p, l->index), error);
+	end_part(p, l->index, true);
+	if (was_owed)
+		shards_note_reply(l);
+	return true;
+}
+
 /* False: it needs a loan and there are too many. Or it is a message that must wait for
  * another shard. The record is offered again later. */
 static bool deliver(struct shard_link *l, const struct reply_head *head, const uint8_t *payload)
@@ -205,6 +228,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 		slowlog_from_shard(p, head, payload);
 		return true;
 	}
+	if ((head->flags & (REPLY_IS_STALE | REPLY_IS_UNCOMMITTED)) && is_unconfirmed(l, p, head))
+		return true;
 	if (head->flags & REPLY_IS_RETRY)
 		p->wants_again = true;
 	if (head->flags & REPLY_NEEDS_ALL)

@@ -598,8 +598,8 @@ static bool load(struct exec *x, const struct arg *code, bool may_replace, struc
 	const struct library *old = libraries_find(x->sh, line->name, line->name_len);
 	hash_sha1(code->ptr, code->len, sha);
 	/* A client that loads it on every node may find that its first request has arrived. */
-	may_replace |=
-		old && replicated_uses_version_3(x->sh) && memcmp(old->sha, sha, sizeof(sha)) == 0;
+	may_replace |= old && replicated_merges_libraries(x->sh) &&
+		       memcmp(old->sha, sha, sizeof(sha)) == 0;
 	if (old && !may_replace) {
 		/* Redis quotes it in one of the two commands only. */
 		const char *quote = x->cmd->id == COMMAND_function_load ? "'" : "";

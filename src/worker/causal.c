@@ -17,6 +17,8 @@ static void apply(struct worker *w)
 	uint64_t bytes = w->page->round.bytes;
 	round_apply(w->replication.replica, &w->replication.out, beat);
 	replication_send(w);
+	w->hold.cut_position = w->page->replica.end;
+	upkeep_look_at_pause(w); /* the round may have moved the fence */
 	if (bytes > STAGING_KEEP_BYTES)
 		(void)region_punch(w->page, SHARDPAGE_STAGING_OFFSET, SHARDPAGE_STAGING_BYTES);
 	upkeep_publish_memory(w);

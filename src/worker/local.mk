@@ -65,6 +65,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/blob.h \
 	src/worker/request/calls.c \
 	src/worker/request/calls.h \
+	src/worker/request/hold.c \
+	src/worker/request/hold.h \
 	src/worker/request/link_set.c \
 	src/worker/request/link_set.h \
 	src/worker/request/links.c \

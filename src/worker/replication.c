@@ -81,10 +81,12 @@ void replication_start(struct worker *w)
 			backlog < SHARDPAGE_BACKLOG_BYTES ? backlog : SHARDPAGE_BACKLOG_BYTES,
 		.expire_hold_ms = (uint64_t)s->peer_expire_hold * 1000,
 		.host = causal_host(w),
+		.has_lost_writes = w->replication.has_lost_writes,
 		.is_strong = s->consistency == CONSISTENCY_STRONG,
 	};
 	w->shard.now_ms = clock_real_ms();
 	w->replication.replica = replica_create(&w->shard, &config);
+	w->hold.is_on = s->consistency == CONSISTENCY_STRONG;
 	causal_announce(w);
 	if (!(membership & MEMBERSHIP_CONVERTED))
 		convert(w);

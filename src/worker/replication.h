@@ -17,7 +17,8 @@ struct replication {
 	struct ev_io channel;
 	bool is_connected;
 	struct buf in, out;
-	size_t sent; /* of `out` */
+	size_t sent;          /* of `out` */
+	bool has_lost_writes; /* this start has found the WAL damaged */
 	bool needs_maintenance;
 	uint64_t little_history_ms; /* see memory/history.c */
 };

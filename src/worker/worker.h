@@ -30,6 +30,7 @@
 #include "memory/usage.h"
 #include "replication.h"
 #include "request/ahead.h"
+#include "request/hold.h"
 
 enum {
 	WORKER_LINKS_MAX = BH_LINKS_MAX,
@@ -60,7 +61,8 @@ struct multi_ref {
 	bool is_batch;
 };
 
-/* A link's positions that are not shown before the log is final up to `end`. */
+/* A link's positions that are not shown before the log is final up to `end`; under strong
+ * consistency, before the backlog is committed up to it. */
 struct held_replies {
 	uint64_t end, applied, reply_tail;
 };
@@ -189,6 +191,7 @@ struct worker {
 	struct worker_log *log; /* NULL: appendonly is off */
 	struct saver *saver;    /* likewise */
 	struct replication replication;
+	struct hold hold;
 	struct worker_hooks hooks;
 };
 

@@ -214,6 +214,7 @@ static void load_old_shards(struct worker *w, const struct buf *files, unsigned 
 	}
 	tx_begin(sh);
 	mut_membership(sh, joined.membership, joined.node_id);
+	mut_cut(sh, joined.cut, joined.is_partial);
 	tx_commit(sh);
 }
 

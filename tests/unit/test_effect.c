@@ -61,6 +61,12 @@ static struct effect sample(enum effect_kind kind)
 		e.count = NODE_ID_MAX;
 		return e;
 	}
+	if (kind == EFFECT_CUT) {
+		e.partition = EFFECT_ALL_PARTITIONS;
+		e.id = (struct stream_id){ 7, 1000 };
+		e.count = 1;
+		return e;
+	}
 	if (kind == EFFECT_PARTITION_DROP || kind == EFFECT_PARTITION_ADOPT) {
 		e.db = 0;
 		return e;

@@ -404,6 +404,13 @@ static inline bool settings_has_rounds(const struct settings *s)
 	return s->consistency != CONSISTENCY_EVENTUAL;
 }
 
+/* Do workers hold replies, for the disk or for a majority? */
+static inline bool settings_holds_replies(const struct settings *s)
+{
+	return (s->appendonly && s->appendfsync == FSYNC_ALWAYS) ||
+	       s->consistency == CONSISTENCY_STRONG;
+}
+
 static inline const char *settings_consistency_name(const struct settings *s)
 {
 	static const char *const names[] = { "eventual", "causal", "strong" };

@@ -24,6 +24,7 @@ enum backlog_kind {
 	BACKLOG_MERGED,  /* a delta from a peer */
 	BACKLOG_OMITTED, /* empty: a local transaction was too large, peers need a state sync */
 	BACKLOG_PUBLISH, /* a client's message: partition u8, then bytes private to src/crdt */
+	BACKLOG_MARK,    /* empty; strong mode: a change without a delta, which replies wait for */
 };
 
 struct backlog_record {

@@ -54,7 +54,7 @@ enum worker_message {
 	WORKER_REFUSED,
 
 	/* ---- causal mode (crdt/round.h) ---- */
-	/* To the worker: round u64, gate_words.verified u64, is_closed u8, round_words.cut as 2 u64,
+	/* To the worker: round u64, gate_words.verified u64, is_closed u8, the cut as 2 u64,
 	 * round_words.leads u64; then items, each the type WORKER_DELTAS, WORKER_STATE_PUT or
 	 * WORKER_PUBLISH and a byte string. Answered by one of the next two, unless another worker
 	 * declines the round. */
@@ -117,8 +117,12 @@ enum worker_message {
 	 * that it may hold as 4 u64. */
 	WORKER_MEMBERS,
 
-	/* Strong mode, to the worker; no fields. The gossip page's `commit` or lease has changed. */
+	/* Strong mode, to the worker; no fields. The page's `commit` or lease has changed. */
 	WORKER_COMMITTED,
+	/* Strong mode: a byte 0, then all libraries in a form private to src/crdt. Shard 0's
+	 * worker sends it ahead of a WORKER_CUT, at first and when they have changed. As an item
+	 * of a round, it replaces the shard's libraries. */
+	WORKER_LIBRARIES,
 };
 
 enum refusal {

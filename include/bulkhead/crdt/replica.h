@@ -23,6 +23,7 @@ struct replica_config {
 	uint64_t expire_hold_ms;
 	const struct round_host *host; /* in causal and strong mode; else NULL */
 	bool is_strong;
+	bool has_lost_writes; /* recovery has dropped durable ones */
 	/* For state sync (crdt/copy.h); 0: the default. The size of a piece, at most PIECE_BYTES,
 	 * and how long a copy that was broken off waits to be continued. */
 	uint64_t piece_bytes, copy_keep_ms;

@@ -247,9 +247,10 @@ struct control_log {
 /* The order of bulkhead-escrow, behind the segments that it needs. */
 struct control_escrow {
 	uint32_t abi, shards;
-	uint32_t log;     /* its number */
-	uint32_t is_last; /* all roles have ended: for all operations, whatever `key` is */
-	uint64_t key;     /* up to which one; 0: only the logs of shards without a worker */
+	uint32_t log;         /* its number */
+	uint32_t is_last;     /* all roles have ended: for all operations, whatever `key` is */
+	uint64_t key;         /* up to which one; 0: only the logs of shards without a worker */
+	uint64_t keeps_parts; /* 0: only those logs, even if it is the last */
 };
 struct control_escrow_made {
 	uint64_t bytes; /* all as in struct escrow_head */

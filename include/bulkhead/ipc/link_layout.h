@@ -150,8 +150,14 @@ enum reply_flag {
 	/* The enum script_reach of an EVAL's or EVALSHA's script, times REPLY_REACH_UNIT. */
 	REPLY_REACH_UNIT = 1u << 6,
 	REPLY_REACH = 3u << 6,
+	/* Strong mode. A majority holds all that the record shows, but this node has no
+	 * lease, so it may be out of date. */
+	REPLY_IS_STALE = 1u << 8,
+	/* It may show writes that no majority holds, and that may or may not take effect. */
+	REPLY_IS_UNCOMMITTED = 1u << 9,
 	REPLY_FLAGS_ALL = REPLY_IS_ERROR | REPLY_IS_RETRY | REPLY_IS_WAITING | REPLY_NEEDS_ALL |
-			  REPLY_OF_SCRIPT | REPLY_IS_UNSAVED | REPLY_REACH,
+			  REPLY_OF_SCRIPT | REPLY_IS_UNSAVED | REPLY_REACH | REPLY_IS_STALE |
+			  REPLY_IS_UNCOMMITTED,
 };
 
 /* What the slow log keeps of a command line. */

@@ -164,10 +164,12 @@ struct log_words {
 	uint64_t part_tail;                    /* [tx] parts so far */
 	uint64_t last_key;                     /* [tx] of the last one */
 	uint64_t part_head;                    /* those before it are final */
-	uint64_t is_complete;    /* everything that the arena holds can be had from the log */
-	uint64_t changes;        /* effects told so far, also those that were undone */
-	uint64_t dirty;          /* those of them that clients can see, for INFO */
-	uint64_t key_base;       /* keys of operations of this node's life begin here in the log */
+	uint64_t is_complete; /* everything that the arena holds can be had from the log */
+	uint64_t changes;     /* effects told so far, also those that were undone */
+	uint64_t dirty;       /* those of them that clients can see, for INFO */
+	/* [tx] Turns a sequence number into a key in the log. It is set at the node's start, and
+	 * a logged round raises it on all shards, which gives the round a key of its own. */
+	uint64_t key_base;
 	_Atomic uint64_t stable; /* everything before it is final */
 	/* Places + 1: what is being applied at a start, and what ended workers before, and how
 	 * many. 0: nothing. */
@@ -271,6 +273,7 @@ struct round_words {
 	uint64_t is_in_use;        /* the last worker ran in causal mode */
 	struct cut_id cut;         /* the round's shardpage.cut, unless its epoch is 0 */
 	uint64_t leads;            /* and its shardpage.leads */
+	uint64_t logged;           /* [tx] strong mode: the last round that is in the WAL */
 };
 
 /* Causal mode: clients are kept out while any shard may lack writes that others depend on. */
@@ -395,6 +398,7 @@ struct shardpage {
 	 * epoch in which this node is the primary, or 0. */
 	struct cut_id cut;
 	uint64_t leads;
+	uint64_t held_tenure; /* in which the unpublished replies were written; 0: as a replica */
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
 	/* By database. Last, because most of these pages are never touched. */

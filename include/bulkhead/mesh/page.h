@@ -102,6 +102,12 @@ static inline uint64_t gossippage_tenure(const struct gossippage *page)
 	return atomic_load_explicit(&page->commit.tenure, memory_order_acquire);
 }
 
+/* Returns the shard's commit position. Only a later gossippage_tenure() says whose log it is in. */
+static inline uint64_t gossippage_committed(const struct gossippage *page, unsigned shard)
+{
+	return atomic_load_explicit(&page->commit.position[shard], memory_order_acquire);
+}
+
 /* Says whether a reply may leave that shows the shard as of a backlog position. `mono_ms` must be
  * read after the command has run. A replica, with tenure 0, needs no lease: it may be stale. */
 static inline enum commit_state gossippage_commit_state(const struct gossippage *page,

@@ -50,8 +50,8 @@ enum peer_type {
 	/* Partition u8, enum refusal u8. */
 	PEER_STATE_REFUSED,
 	/* Causal mode. is_inconsistent u8, the ask that it answers as a varint, in strong mode its
-	 * index as a varint; then partition u8 and vector for each partition that changed; for all
-	 * after a new ask or an inconsistent cut. */
+	 * index as a varint and the libraries as a byte string, empty if unchanged. Then partition
+	 * u8 and vector for each that changed; for all after a new ask or an inconsistent cut. */
 	PEER_CUT,
 	/* A varint that grows with each ask. */
 	PEER_CUT_ASK,

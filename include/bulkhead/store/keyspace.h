@@ -43,6 +43,8 @@ struct cluster_member {
 	uint32_t membership; /* enum membership */
 	uint32_t node_id;
 	uint64_t epoch_start_ms; /* not in files: every recovery starts a new epoch */
+	struct cut_id cut;       /* strong mode: the latest that the shard has in full */
+	bool is_partial;         /* it also has a part of later ones, or has lost writes */
 };
 
 /* Both blocks are allocated at their first use, and small: every write reads them. */

@@ -124,10 +124,18 @@ static inline bool replicated_has_local_groups(const struct shard *sh)
 	       MEMBERSHIP_VERSION_3;
 }
 
+/* Returns true if libraries replicate by name, each with a version (crdt/library.h). */
+static inline bool replicated_merges_libraries(const struct shard *sh)
+{
+	return replicated_uses_version_3(sh) && !sh->recording.is_strong;
+}
+
 /* Sets MEMBERSHIP_VERSION_3 unless it is set. In the open transaction. */
 void replicated_begin_version_3(struct shard *sh);
 void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
 struct effect replicated_membership_effect(const struct shard *sh);
+void mut_cut(struct shard *sh, struct cut_id cut, bool is_partial);
+struct effect replicated_cut_effect(const struct shard *sh);
 /* Returns the membership of a shard that is made of two. A walk over its data is complete only if
  * it was in both. */
 struct cluster_member replicated_join_members(struct cluster_member a, struct cluster_member b);

@@ -23,6 +23,7 @@ enum {
 	SCRIPTS_DROP = 50,
 	SCRIPT_BYTES_MAX = 16 << 20,             /* of one text or library */
 	LIBRARY_REPLICATED_BYTES_MAX = 24 << 20, /* of its data and once more its name */
+	LIBRARY_SET_BYTES_MAX = 4 << 20,         /* strong mode: of all libraries together */
 	FUNCTIONS_MAX = 65536,                   /* of one library */
 };
 

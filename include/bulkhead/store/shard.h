@@ -169,6 +169,7 @@ struct recording {
 	const struct channel_counts *subscribers;
 	/* A peer may still have extended a TTL that ends after this time. 0: there are no peers. */
 	uint64_t reclaim_ms;
+	bool is_strong; /* consistency = strong: no write is concurrent with another */
 };
 
 /* What requests take besides the arena's blocks; store/memory.h. */
@@ -249,6 +250,9 @@ struct shard {
 	/* CLIENT PAUSE: what has expired stays where it is, unseen. Only for commands that do not
 	 * write: a write needs the place of the key. */
 	bool keeps_expired;
+	/* Strong mode, on the primary: a command removes every key and field that it
+	 * treats as expired. Otherwise a successor with a slower clock would show it again. */
+	bool removes_expired;
 	bool is_importing; /* the setting import-mode: nothing expires */
 	bool wants_trim;   /* MEMORY PURGE: give free memory back when the request is done */
 	bool wants_defrag; /* MEMORY PURGE: run a defragmentation pass */

@@ -75,6 +75,10 @@ struct entry *exec_lookup(struct exec *x, const struct key *k);
 struct entry *exec_peek(struct exec *x, const struct key *k);
 /* For writing: mutators count as use, so this does not. */
 struct entry *exec_lookup_write(struct exec *x, const struct key *k);
+/* For a walk over keys: returns true if `e` has expired. After the walk, exec_walk_end() removes
+ * those keys if the shard must (shard.removes_expired); it may abort x. */
+bool exec_walk_skips(const struct exec *x, const struct entry *e);
+void exec_walk_end(struct exec *x);
 
 /* True if `e` is NULL or of the type; else answers WRONGTYPE. */
 bool exec_is_type(struct exec *x, const struct entry *e, enum value_type type);

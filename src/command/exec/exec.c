@@ -210,6 +210,22 @@ bool exec_is_own(const struct exec *x, const struct key *k)
 	return partition_shard(k->partition, x->shards) == x->sh->index;
 }
 
+static bool has_expired_part(const struct entry *e, uint64_t now_ms)
+{
+	const uint64_t field_ms = (e->flags & ENTRY_FIELD_TTL) ? hash_first_expiry(e) : 0;
+	return entry_is_expired(e, now_ms) || (field_ms != 0 && field_ms <= now_ms);
+}
+
+/* Not deferred: a later lookup would then move the entry under its reader. */
+static bool expire_foreign(struct exec *x, const struct key *k)
+{
+	const struct arg argv[] = { exec_word("shard_expire"), exec_key_arg(k) };
+	struct buf reply = { 0 };
+	bool is_done = exec_ship(x, k, COMMAND_shard_expire, 2, argv, &reply);
+	buf_free(&reply);
+	return is_done;
+}
+
 /* Of another shard. What has expired there is not there, but its own shard will remove it. */
 static struct entry *find_foreign(struct exec *x, const struct key *k)
 {
@@ -222,6 +238,8 @@ static struct entry *find_foreign(struct exec *x, const struct key *k)
 		return NULL;
 	struct entry *e = keyspace_find(&x->home->peers[shard], x->db, k);
 	uint64_t now_ms = shard_expiry_ms(x->sh);
+	if (e && x->sh->removes_expired && has_expired_part(e, now_ms))
+		e = expire_foreign(x, k) ? keyspace_find(&x->home->peers[shard], x->db, k) : NULL;
 	if (!e || entry_is_expired(e, now_ms))
 		return NULL;
 	return (e->flags & ENTRY_FIELD_TTL) && hash_count(e, now_ms) == 0 ? NULL : e;
@@ -256,6 +274,37 @@ struct entry *exec_lookup_write(struct exec *x, const struct key *k)
 	if (!exec_is_own(x, k))
 		return find_foreign(x, k);
 	return mut_lookup_write(x->sh, x->db, k);
+}
+
+/* The keys that the running walk has skipped: each a uint32_t length and the name. */
+static struct buf skipped;
+
+bool exec_walk_skips(const struct exec *x, const struct entry *e)
+{
+	if (!entry_is_expired(e, shard_expiry_ms(x->sh)))
+		return false;
+	if (x->sh->removes_expired) {
+		uint32_t len;
+		const uint8_t *name = entry_key(e, &len);
+		buf_append(&skipped, &len, sizeof(len));
+		buf_append(&skipped, name, len);
+	}
+	return true;
+}
+
+void exec_walk_end(struct exec *x)
+{
+	const size_t end = skipped.len;
+	skipped.len = 0; /* a removal may leave by longjmp() */
+	for (size_t at = 0; at < end && !x->is_aborted;) {
+		struct key k;
+		uint32_t len;
+		memcpy(&len, skipped.data + at, sizeof(len));
+		key_init(&k, skipped.data + at + sizeof(len), len);
+		(void)exec_lookup_write(x, &k);
+		at += sizeof(len) + len;
+	}
+	buf_free(&skipped);
 }
 
 /* ---- other shards ---- */

@@ -146,3 +146,10 @@ void run_persist(struct exec *x)
 	}
 	resp_write_int(x->reply, has_expiry);
 }
+
+void run_shard_expire(struct exec *x)
+{
+	struct key k;
+	exec_key(x, 1, &k);
+	resp_write_int(x->reply, exec_lookup_write(x, &k) != NULL);
+}

@@ -130,9 +130,7 @@ static void list_key(struct entry *e, void *arg)
 	struct keys_walk *w = arg;
 	uint32_t len;
 	const uint8_t *key = entry_key(e, &len);
-	if (entry_is_expired(e, shard_expiry_ms(w->x->sh)))
-		return;
-	if (w->has_pattern && !glob_matches(&w->pattern, key, len))
+	if ((w->has_pattern && !glob_matches(&w->pattern, key, len)) || exec_walk_skips(w->x, e))
 		return;
 	if (w->x->is_error || !exec_may_reply(w->x, len))
 		return;
@@ -155,6 +153,7 @@ void run_keys(struct exec *x)
 	if (!x->is_error)
 		resp_insert_head(x->reply, at, x->resp, '*', w.count);
 	glob_fini(&w.pattern);
+	exec_walk_end(x);
 }
 
 void run_shard_dbsize(struct exec *x)

@@ -108,7 +108,7 @@ static void visit(struct entry *e, void *arg)
 	uint32_t len;
 	const uint8_t *key = entry_key(e, &len);
 	s->visited++;
-	if (entry_is_expired(e, shard_expiry_ms(s->x->sh)))
+	if (exec_walk_skips(s->x, e))
 		return;
 	if (s->has_pattern && !glob_matches(&s->pattern, key, len))
 		return;
@@ -184,4 +184,5 @@ void run_scan(struct exec *x)
 	}
 	glob_fini(&s.pattern);
 	buf_free(&s.keys);
+	exec_walk_end(x);
 }

@@ -83,8 +83,7 @@ static void visit_slot(struct entry *e, void *arg)
 	struct slot_walk *w = arg;
 	uint32_t len;
 	const uint8_t *key = entry_key(e, &len);
-	if (w->found == w->limit || key_slot(key, len) != w->slot ||
-	    entry_is_expired(e, shard_expiry_ms(w->x->sh)))
+	if (w->found == w->limit || key_slot(key, len) != w->slot || exec_walk_skips(w->x, e))
 		return;
 	w->found++;
 	if (w->writes_keys)
@@ -121,6 +120,7 @@ void run_cluster_countkeysinslot(struct exec *x)
 	}
 	walk_slot(scope, &w);
 	resp_write_int(x->reply, w.found);
+	exec_walk_end(x);
 }
 
 void run_cluster_getkeysinslot(struct exec *x)
@@ -136,4 +136,5 @@ void run_cluster_getkeysinslot(struct exec *x)
 	}
 	walk_slot(scope, &w);
 	resp_insert_head(x->reply, at, x->resp, '*', (size_t)w.found);
+	exec_walk_end(x);
 }

@@ -33,7 +33,8 @@ static struct entry *lookup_unnamed(struct exec *x, const struct key *k)
 	bool is_own = shard == x->sh->index;
 	if (!is_own && !(x->home && (x->home->shards >> shard & 1)))
 		x->is_foreign = true;
-	if (!is_own || SHARDPAGE_UNDO_BYTES - x->sh->tx.undo_len > UNDO_RESERVE)
+	if (!is_own || x->sh->removes_expired ||
+	    SHARDPAGE_UNDO_BYTES - x->sh->tx.undo_len > UNDO_RESERVE)
 		return exec_lookup(x, k);
 	struct entry *e = keyspace_find(x->sh, x->db, k);
 	return e != NULL && !entry_is_expired(e, shard_expiry_ms(x->sh)) ? e : NULL;

@@ -19,7 +19,7 @@ enum { DUMP_LIBRARY = 0xf5, FOOTER_VERSION_BYTES = 2, FOOTER_BYTES = 10 };
  * finds the same version: a load runs at the time of its transaction, and a removal needs none. */
 static void raise_version(struct shard *sh, const void *name, uint32_t len, bool is_removal)
 {
-	if (!replicated_uses_version_3(sh))
+	if (!replicated_merges_libraries(sh))
 		return;
 	const struct library_version *old = library_version_find(sh, name, len);
 	uint64_t version = (old ? old->version : 0) + 1;
@@ -42,7 +42,8 @@ void run_function_delete(struct exec *x)
 		return;
 	}
 	/* A client that deletes it on every node may find that its first request has arrived. */
-	if (!lib && !library_version_find(x->sh, x->argv[2].ptr, x->argv[2].len)) {
+	if (!lib && (!replicated_merges_libraries(x->sh) ||
+		     !library_version_find(x->sh, x->argv[2].ptr, x->argv[2].len))) {
 		exec_error(x, "ERR Library not found");
 		return;
 	}
@@ -81,6 +82,16 @@ static bool is_library(const struct library_head *h, const struct arg *data)
 	return at == data->len && h->functions <= FUNCTIONS_MAX;
 }
 
+/* In strong mode all libraries travel with a cut, as one value. */
+static bool fits_set(const struct shard *sh, const struct arg *data, uint32_t name_len)
+{
+	const struct library *old = libraries_find(sh, data->ptr, name_len);
+	uint64_t bytes = data->len;
+	for (const struct library *lib = scripts_of(sh)->libraries; lib != NULL; lib = lib->next)
+		bytes += lib != old ? lib->data_len : 0;
+	return bytes <= LIBRARY_SET_BYTES_MAX;
+}
+
 void run_shard_function_put(struct exec *x)
 {
 	const struct arg *data = &x->argv[2];
@@ -99,6 +110,13 @@ void run_shard_function_put(struct exec *x)
 		exec_errorf(
 			x, "ERR a replicated library can have at most %d MiB with its descriptions",
 			LIBRARY_REPLICATED_BYTES_MAX >> 20);
+		return;
+	}
+	if (x->sh->recording.is_strong && !fits_set(x->sh, data, h.name_len)) {
+		exec_errorf(x,
+			    "ERR with consistency = strong all libraries together can have at "
+			    "most %d MiB",
+			    LIBRARY_SET_BYTES_MAX >> 20);
 		return;
 	}
 	if (!exec_may_store(x, data->len, 1))

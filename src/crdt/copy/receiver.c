@@ -7,11 +7,14 @@
  */
 #include "copy/receiver.h"
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/checkpoint.h"
+#include "bulkhead/store/notify.h"
 #include "copy/rebase.h"
+#include "copy/replacement.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -29,6 +32,11 @@ struct receiver {
 	struct vector theirs;
 	struct rebase rebase;
 };
+
+static bool replaces(const struct replica *r)
+{
+	return r->config.is_strong && !FAULT_BREAKS("strong.void");
+}
 
 static void flush_staged(struct shard *sh, unsigned partition, unsigned flushed)
 {
@@ -169,14 +177,16 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	c->offset += piece->bytes.len;
 	if (!piece->is_last)
 		return REFUSAL_NONE;
-	refusal = c->bytes.len > 0 ? REFUSAL_MALFORMED
-				   : merge_check_vector(r, c->partition, &piece->vector);
+	if (c->bytes.len > 0)
+		return REFUSAL_MALFORMED;
+	refusal = replaces(r) ? REFUSAL_NONE : merge_check_vector(r, c->partition, &piece->vector);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	buf_free(&c->bytes);
 	vector_copy(&c->theirs, &piece->vector);
-	rebase_init(r, &c->rebase, c->partition, &c->theirs);
-	c->stage = rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
+	if (!replaces(r))
+		rebase_init(r, &c->rebase, c->partition, &c->theirs);
+	c->stage = replaces(r) || rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
 	return REFUSAL_NONE;
 }
 
@@ -187,6 +197,8 @@ static enum refusal step(struct replica *r, struct receiver *c)
 	if (c == NULL || c->stage == COPY_RECEIVING)
 		return REFUSAL_GAP;
 	c->used_ms = r->sh->now_ms;
+	if (replaces(r))
+		return REFUSAL_NONE;
 	enum refusal refusal = rebase_step(r, &c->rebase);
 	if (refusal == REFUSAL_NONE && rebase_is_done(r, &c->rebase))
 		c->stage = COPY_READY;
@@ -196,6 +208,8 @@ static enum refusal step(struct replica *r, struct receiver *c)
 static enum refusal adopt(struct replica *r, void *arg)
 {
 	const struct receiver *c = arg;
+	if (replaces(r))
+		replacement_begin(r, c->partition, &c->theirs);
 	if (!merge_add_vector(r, c->partition, &c->theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
@@ -205,8 +219,53 @@ static enum refusal adopt(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+struct whole_state {
+	struct slice bytes;
+	const struct vector *theirs;
+};
+
+/* Clients see it as the adoption of a copy, which raises no events. */
+static enum refusal replace_by_state(struct replica *r, void *arg)
+{
+	const struct whole_state *s = arg;
+	const unsigned partition = s->bytes.ptr[0];
+	const size_t events = notify_mark(r->sh);
+	replacement_begin(r, partition, s->theirs);
+	flush_staged(r->sh, partition, EFFECT_ALL_DBS);
+	mut_partition_adopt(r->sh, partition);
+	const enum refusal refusal = merge_load_state(r, s->bytes);
+	notify_drop(r->sh, events);
+	return refusal;
+}
+
+static enum refusal replace(struct replica *r, struct slice state)
+{
+	struct wire in = wire_of(state);
+	struct vector theirs;
+	const unsigned partition = wire_u8(&in);
+	if (!wire_vector(&in, &theirs) || !replica_owns(r, partition))
+		return REFUSAL_MALFORMED;
+	struct receiver *c = r->receivers[partition];
+	const struct vector *ours = replicated_vector(r->sh, partition);
+	enum refusal refusal = REFUSAL_GAP;
+	if (!r->sh->tx.is_open)
+		replacement_prepare(r, state);
+	if (in.left != sizeof(uint64_t))
+		refusal = replica_transact(r, replace_by_state,
+					   &(struct whole_state){ state, &theirs });
+	else if (c != NULL && c->stage == COPY_READY && c->id == wire_u64(&in) &&
+		 vector_includes(&c->theirs, &theirs))
+		refusal = replica_transact(r, adopt, c);
+	else if (vector_includes(ours, &theirs) && vector_includes(&theirs, ours))
+		refusal = REFUSAL_NONE;
+	receiver_cancel(r, partition);
+	return refusal;
+}
+
 enum refusal receiver_merge_state(struct replica *r, struct slice state)
 {
+	if (replaces(r))
+		return replace(r, state);
 	struct wire in = wire_of(state);
 	struct vector theirs;
 	unsigned partition = wire_u8(&in);

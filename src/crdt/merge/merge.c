@@ -326,8 +326,10 @@ static enum refusal apply_delta(struct replica *r, void *arg)
 		return REFUSAL_EPOCHS;
 	if (!apply_ops(m))
 		return REFUSAL_MALFORMED;
-	if (backlog_takes(r->sh, 1, m->bytes.len))
+	const uint64_t end = r->sh->page->replica.end;
+	if (backlog_takes(r->sh, 1, r->merged_bytes + m->bytes.len))
 		backlog_append(r->sh, BACKLOG_MERGED, m->bytes);
+	r->merged_bytes += r->sh->page->replica.end - end;
 	r->sh->page->replica.deltas_merged++;
 	return REFUSAL_NONE;
 }
@@ -401,6 +403,22 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 	if (refusal != REFUSAL_NONE || vector_includes(&m.ours, &theirs))
 		return refusal;
 	return replica_transact(r, apply_state, &m);
+}
+
+enum refusal merge_load_state(struct replica *r, struct slice state)
+{
+	struct vector theirs;
+	struct merge m;
+	m.in = wire_of(state);
+	unsigned partition = wire_u8(&m.in);
+	if (!wire_vector(&m.in, &theirs))
+		return REFUSAL_MALFORMED;
+	merge_init(&m, r, partition, &theirs);
+	for (uint64_t i = 0; i < theirs.count; i++) {
+		if (replica_is_stamp_early(r, theirs.span[i].last))
+			return REFUSAL_CLOCK;
+	}
+	return apply_state(r, &m);
 }
 
 bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,

@@ -110,6 +110,9 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		record_flush(r, e->db, e->partition);
 	else if (e->partition != EFFECT_ALL_PARTITIONS)
 		record_key_effect(r, e);
+	else if (r->config.is_strong && !replica_is_read_only(r) &&
+		 (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE))
+		record_mark(r);
 	sh->tx.fixed_stamp = 0;
 	sh->recording.intent.use = STRING_PLAIN;
 	r->prior.tx = 0;
@@ -173,6 +176,8 @@ static bool published(struct shard *sh, enum channel_kind kind, const void *chan
 	uint64_t bytes = HEAD_BYTES + len + channel_len;
 	if (bytes > DELTA_BYTES_MAX || !backlog_takes(sh, 1, bytes))
 		return false;
+	if (replica_is_read_only(r))
+		return true; /* a script's, which stays on this node */
 	struct buf *out = op_begin_tagged(r, TAG_PUBLISH);
 	wire_put_u8(out, key_slot(channel, channel_len) >> 6u);
 	wire_put_u8(out, kind);
@@ -306,12 +311,27 @@ void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_m
 		backlog_append(r->sh, BACKLOG_OMITTED, (struct slice){ 0 });
 }
 
+void record_end_epoch(struct replica *r, unsigned partition)
+{
+	uint64_t epoch_start_ms = tx_stamp_ms(replica_own_last(r, partition)) + 1;
+	if (epoch_start_ms > replicated_epoch_start_ms(r->sh, partition))
+		mut_partition_epoch(r->sh, partition, epoch_start_ms);
+}
+
+void record_mark(struct replica *r)
+{
+	if (r->marked_tx != r->sh->tx.id)
+		backlog_append(r->sh, BACKLOG_MARK, (struct slice){ 0 });
+	r->marked_tx = r->sh->tx.id;
+}
+
 void record_attach(struct replica *r)
 {
 	r->recorder = (struct write_recorder){ before,    created, accessed,     subscribed,
 					       published, prepare, was_delivered };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
+	r->sh->recording.is_strong = r->config.is_strong;
 	r->tap.sink.emit = emit;
 	effect_tap_attach(&r->sh->sink, &r->tap);
 }

@@ -10,5 +10,10 @@ void record_detach(struct replica *r);
 /* Issues an empty delta that extends this node's span back to `first_ms`. In a transaction that
  * records nothing else. */
 void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms);
+/* Before the partition's writes are dropped: later ones get a new span. If they extended the old
+ * one, peers would take them to have seen and removed those. In the open transaction. */
+void record_end_epoch(struct replica *r, unsigned partition);
+/* Moves the backlog's end, so that replies wait for the next cut. In the open transaction. */
+void record_mark(struct replica *r);
 
 #endif

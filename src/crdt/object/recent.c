@@ -110,8 +110,10 @@ const struct written_key *recent_keys(struct replica *r, unsigned partition,
 	struct buf *names = replica_buffer(r);
 	struct vector reached;
 	vector_copy(&reached, seen);
-	backlog_publish(r->sh);
 	for (unsigned depth = 0; !vector_includes(&reached, ours); depth++) {
+		if (r->config.is_strong)
+			return NULL; /* the backlog's end belongs to the open round */
+		backlog_publish(r->sh);
 		uint64_t position = recent_position(r, depth);
 		if ((depth > 0 && recent_is_oldest(r, depth - 1)) ||
 		    r->sh->page->replica.end - position > SEARCH_BYTES_MAX)

@@ -21,6 +21,16 @@ struct span replica_own_span(const struct replica *r, unsigned partition)
 	return own;
 }
 
+uint64_t replica_own_last(const struct replica *r, unsigned partition)
+{
+	const struct vector *v = replicated_vector(r->sh, partition);
+	for (uint64_t i = v->count; i-- > 0;) {
+		if (stamp_node(v->span[i].last) == r->config.node_id)
+			return v->span[i].last;
+	}
+	return 0;
+}
+
 uint64_t replica_set_back_ms(const struct shard *sh)
 {
 	uint64_t stamp_ms = tx_stamp_ms(sh->page->hlc);

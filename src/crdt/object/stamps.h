@@ -5,6 +5,8 @@
 
 /* Returns the span of the partition's dots that this node may continue, without an upper end. */
 struct span replica_own_span(const struct replica *r, unsigned partition);
+/* Returns this node's latest dot in the partition, or 0. */
+uint64_t replica_own_last(const struct replica *r, unsigned partition);
 
 /* Returns how far the shard's stamps are ahead of the clock because it was set back, or 0. */
 uint64_t replica_set_back_ms(const struct shard *sh);

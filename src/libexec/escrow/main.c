@@ -130,7 +130,7 @@ int main(void)
 	open_dirs(&a, dir);
 	for (unsigned s = 0; s < a.order.shards; s++)
 		(void)stand_in(&a, s);
-	if (a.order.key == 0 && !a.order.is_last)
+	if (!a.order.keeps_parts || (a.order.key == 0 && !a.order.is_last))
 		return EX_OK;
 	e.head.key = choose_key(&a, dir);
 	if (!fill(&a, &e))

@@ -126,6 +126,7 @@ static void set_member(struct shard *sh, struct cluster_member member)
 {
 	tx_begin(sh);
 	mut_membership(sh, member.membership, member.node_id);
+	mut_cut(sh, member.cut, member.is_partial);
 	tx_commit(sh);
 }
 

@@ -36,10 +36,11 @@ struct link_cuts {
 	uint64_t answering; /* `asked` when the running round began */
 	uint64_t answered;  /* in the last cut */
 	bool has_sent_inconsistent;
-	uint64_t sent_index; /* strong mode */
+	uint64_t sent_index, sent_libraries; /* strong mode */
 	/* Receiving. */
 	struct fifo queue; /* cuts that are not reached yet, and the messages that follow them */
-	uint64_t checked;  /* bytes of the first one's vectors that are reached */
+	uint64_t library_bytes; /* of the last set among them, which does not count as overrun */
+	uint64_t checked;       /* bytes of the first one's vectors that are reached */
 	uint64_t ask, sent_ask;
 	uint64_t awaited;     /* cuts that answer an earlier ask are useless */
 	uint64_t reached;     /* the ask that the last reached cut answers */
@@ -87,7 +88,16 @@ struct gate {
 	uint64_t timeouts;
 };
 
+/* Strong mode: the function libraries, as in WORKER_LIBRARIES. Each number counts changes. */
+struct library_sets {
+	struct buf own,
+		reached; /* as of the last round; of the source's last cut that was reached */
+	uint64_t own_version, reached_version;
+	uint64_t in_round, applied; /* values of reached_version */
+};
+
 struct causal {
+	struct library_sets libraries;
 	struct round round;
 	struct pending pending;
 	struct gate gate;

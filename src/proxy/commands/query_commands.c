@@ -1,20 +1,24 @@
 /* Commands that info/query.h and redis_cluster/replies.h answer. */
 #include "bulkhead/info/query.h"
 #include "bulkhead/redis_cluster/replies.h"
+#include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
 #include "redirect/redirect.h"
+#include "redirect/strong.h"
 #include "reply/reply.h"
 #include "report/figures.h"
 
 static void answer(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
 {
 	struct buf out = { 0 };
-	const char *error;
+	const char *error = NULL;
 	if (command_is_cluster_query(id) && settings_is_cluster(&proxy.settings))
 		error = cluster_answer(id, &(struct cluster_query){ redirect_topology(),
 								    redirect_caller(c), &out,
 								    c->resp, argv });
+	else if ((id == COMMAND_readonly || id == COMMAND_readwrite) && strong_is_on())
+		resp_write_ok(&out);
 	else
 		error = query_answer(id,
 				     &(struct query){ stats_view(), &out, c->resp, argc, argv });

@@ -18,6 +18,7 @@ struct random_ask {
 	struct pending *reply; /* the client's */
 	unsigned db;
 	int resp;
+	bool accepts_stale;
 	uint64_t asked; /* shards that had nothing */
 };
 
@@ -69,6 +70,7 @@ static bool ask(struct random_ask *a, unsigned shard)
 	static const struct arg name = { (const uint8_t *)"shard_randomkey", 15 };
 	const struct command *cmd = &command_table[COMMAND_shard_randomkey];
 	struct pending *p = pending_create(NULL, cmd, 1);
+	p->accepts_stale = a->accepts_stale;
 	p->on_done = on_answer;
 	p->on_done_arg = a;
 	a->asked |= 1ull << shard;
@@ -110,6 +112,7 @@ void proxy_randomkey(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argv;
 	a->db = c->db;
 	a->resp = c->resp;
+	a->accepts_stale = (c->flags & CLIENT_READS_REPLICAS) != 0;
 	int shard = choose_shard(a->db, a->asked);
 	if (shard < 0) {
 		mem_free(a);

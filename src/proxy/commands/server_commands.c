@@ -8,6 +8,7 @@
 #include "commands/replicaof_commands.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "redirect/strong.h"
 #include "pubsub/monitor.h"
 #include "redirect/primary.h"
 #include "reply/reply.h"
@@ -49,8 +50,8 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 static bool must_ask_shards(void)
 {
 	bool is_behind = false;
-	if (proxy.may_redirect)
-		return true; /* the counts in their pages include copies */
+	if (proxy.may_redirect || strong_is_on())
+		return true; /* the counts in their pages include copies, or uncommitted keys */
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s))
 			return false;

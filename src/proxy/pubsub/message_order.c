@@ -64,7 +64,7 @@ static bool has_only_uncommitted(const struct shard_link *l)
 	uint64_t word = fence_ready(fence);
 	enum fence_state state = fence_state_of(word);
 	if (state == FENCE_NONE || state == FENCE_LEFT || state == FENCE_HOME ||
-	    (proxy.settings.appendonly && proxy.settings.appendfsync == FSYNC_ALWAYS) ||
+	    settings_holds_replies(&proxy.settings) ||
 	    atomic_load_explicit(&l->reader.ring->backlog, memory_order_acquire) != 0)
 		return false;
 	uint64_t home =

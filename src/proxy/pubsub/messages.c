@@ -230,7 +230,9 @@ static void lose(const struct shard_link *l, const char *why)
 
 void messages_take(struct shard_link *l, const struct reply_head *head, const uint8_t *payload)
 {
-	if (head->kind == REPLY_MESSAGE)
+	if (head->flags & REPLY_IS_UNCOMMITTED)
+		lose(l, "no majority has confirmed the messages");
+	else if (head->kind == REPLY_MESSAGE)
 		take(l->index, (const char *)payload, head->len);
 	else if (head->kind == REPLY_MESSAGES_LOST)
 		lose(l, "this proxy could not keep up with the messages");

@@ -4,15 +4,18 @@
 #include "bulkhead/command/permission.h"
 #include "multi/transaction.h"
 #include "redirect/redirect.h"
+#include "redirect/strong.h"
 #include "reply/reply.h"
 #include "routing/again.h"
+#include "routing/blocked.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/loader.h"
 
 enum {
-	PATIENCE_MS = 3000, /* longer than a failover after silence */
-	BALANCER_MS = 1000, /* for a load balancer to notice that /primary has changed */
+	PATIENCE_MS = 3000,        /* longer than a failover after silence */
+	STRONG_PATIENCE_MS = 2500, /* clients are promised an answer within 3 s */
+	BALANCER_MS = 1000,        /* for a load balancer to notice that /primary has changed */
 	ALIVE_EVERY_MS = 500,
 };
 
@@ -55,6 +58,31 @@ static void find_awaited(const struct topology *t)
 	state.awaited = awaited;
 }
 
+static const char *no_quorum(struct client *c, const struct command *cmd, uint32_t argc,
+			     const struct arg *argv)
+{
+	(void)argc;
+	(void)argv;
+	if ((c->flags & CLIENT_READS_REPLICAS) && !(cmd->flags & CMD_WRITE))
+		return NULL;
+	return cmd->id == COMMAND_xreadgroup ? ERR_UNCERTAIN : ERR_NO_QUORUM; /* adds a consumer */
+}
+
+/* Under strong consistency a client without a majority gets errors, so it keeps its connection.
+ * Those that only listen to a primary would not notice that messages and invalidations are over. */
+static void release_waiting_clients(void)
+{
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		blocked_judge(c, no_quorum);
+		if (state.was_writer && state.has_led &&
+		    (c->pubsub != NULL || (c->flags & CLIENT_TRACKS))) {
+			c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+			client_wrote(c);
+		}
+	}
+}
+
 /* Several Sentinel clients look for the new primary only when their connection ends. A command
  * that is held or blocked gets no reply, so that its client sends it there. */
 static void disconnect_clients(void)
@@ -76,7 +104,8 @@ static void review_role(const struct topology *t)
 	if (!t->routes.has_primary || primary == t->routes.node) {
 		state.was_writer = true;
 		state.has_led = t->routes.has_primary;
-	} else if (state.was_writer && (primary != NULL || !t->routes.has_quorum)) {
+	} else if (state.was_writer &&
+		   (primary != NULL || (!t->routes.has_quorum && !strong_is_on()))) {
 		state.was_writer = false;
 		if (primary != NULL && state.has_led && proxy.settings.admin_port != 0)
 			state.balancer_until_ms = proxy.mono_ms + BALANCER_MS;
@@ -100,6 +129,8 @@ bool primary_step(void)
 	state.version = t->version;
 	state.has_lease = has_lease;
 	find_awaited(t);
+	if (strong_is_on() && !t->routes.has_quorum)
+		release_waiting_clients();
 	if (settings_is_cluster(&proxy.settings))
 		redirect_cron();
 	else
@@ -124,7 +155,8 @@ static bool is_patient(const struct topology *t)
 {
 	if (t->routes.handover != NO_HANDOVER && state.has_lease)
 		return true;
-	return t->routes.has_quorum && proxy.mono_ms - state.awaited_since_ms < PATIENCE_MS;
+	return t->routes.has_quorum && proxy.mono_ms - state.awaited_since_ms <
+					       (strong_is_on() ? STRONG_PATIENCE_MS : PATIENCE_MS);
 }
 
 /* Any node answers reads. A script on a replica runs until it calls a write. */
@@ -167,6 +199,53 @@ static bool cluster_holds(const struct topology *t, const struct client *c,
 	return false;
 }
 
+/* `cmd` is not EXEC. A replica runs a script until it calls a write. */
+static bool needs_primary(const struct client *c, const struct command *cmd)
+{
+	if (c->flags & CLIENT_READS_REPLICAS)
+		return (cmd->flags & CMD_WRITE) || cmd->where == RUN_CHANNEL;
+	return strong_covers(cmd);
+}
+
+struct demand {
+	const struct client *c;
+	bool needs_primary, writes;
+};
+
+static void add_demand(const struct command *cmd, uint32_t argc, const struct arg *argv, void *arg)
+{
+	struct demand *d = arg;
+	(void)argc;
+	(void)argv;
+	d->needs_primary |= needs_primary(d->c, cmd);
+	d->writes |= (cmd->flags & CMD_WRITE) || cmd->where == RUN_CHANNEL;
+}
+
+/* Reads need the primary too, unless the client has sent READONLY. */
+static bool strong_holds(const struct topology *t, const struct client *c,
+			 const struct command *cmd, uint32_t argc, const struct arg *argv,
+			 const char **ret_error)
+{
+	const bool is_awaited = !partset_is_empty(&state.awaited) || !t->routes.has_quorum;
+	struct demand d = { .c = c };
+	if (!is_awaited && t->routes.primary[0] == 0)
+		return false;
+	if (cmd->id != COMMAND_exec)
+		add_demand(cmd, argc, argv, &d);
+	else if (c->transaction && !transaction_is_spoilt(c))
+		transaction_each(c, add_demand, &d);
+	if (!d.needs_primary)
+		return false;
+	if ((is_awaited && is_patient(t)) || proxy.mono_ms < state.balancer_until_ms)
+		return true;
+	if (is_awaited) {
+		*ret_error = ERR_NO_QUORUM;
+	} else if (!proxy.may_redirect || !redirect_has_slot(c, cmd, argc, argv)) {
+		*ret_error = d.writes ? ERR_READ_ONLY_REPLICA : ERR_REPLICA_READ;
+	}
+	return false;
+}
+
 bool primary_holds(const struct client *c, const struct command *cmd, uint32_t argc,
 		   const struct arg *argv, const char **ret_error)
 {
@@ -177,7 +256,17 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 	/* New routes are dealt with at the next step. */
 	if ((t->routes.is_draining || t->version != state.version) && uses_shards(cmd))
 		return true;
+	if (strong_is_on())
+		return strong_holds(t, c, cmd, argc, argv, ret_error);
 	return settings_is_cluster(&proxy.settings)
 		       ? cluster_holds(t, c, cmd, argc, argv, ret_error)
 		       : replica_holds(t, c, cmd, argc, argv, ret_error);
+}
+
+/* Sentinel clients ask again after READONLY, but would keep a connection that answers NOQUORUM. */
+void primary_note_refusal(struct client *c)
+{
+	if (strong_is_on() && proxy.settings.sentinel_port != 0 &&
+	    !redirect_topology()->routes.has_quorum)
+		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
 }

@@ -19,5 +19,7 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 const struct mesh_routes *primary_roles(void);
 /* Passes an order to gossip. The successor is that node, or with 0 the best one. */
 void primary_order(enum failover_order order, unsigned node_id, uint64_t timeout_ms);
+/* The client has been sent that error. */
+void primary_note_refusal(struct client *c);
 
 #endif

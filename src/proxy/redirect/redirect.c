@@ -9,6 +9,7 @@
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "redirect/strong.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/peer_wait.h"
@@ -217,6 +218,20 @@ struct partset redirect_needs_primary(const struct client *c, const struct comma
 	return may_use_copy(c, cmd, argc, argv, &f) ? (struct partset){ 0 } : f.partitions;
 }
 
+/* Under strong consistency only the primary publishes, so PUBLISH is redirected like SPUBLISH. */
+static const struct command *as_redirected(const struct command *cmd)
+{
+	return cmd->id == COMMAND_publish && strong_is_on() ? &command_table[COMMAND_spublish]
+							    : cmd;
+}
+
+bool redirect_has_slot(const struct client *c, const struct command *cmd, uint32_t argc,
+		       const struct arg *argv)
+{
+	const struct partset needed = redirect_needs_primary(c, as_redirected(cmd), argc, argv);
+	return !partset_is_empty(&needed);
+}
+
 bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {
@@ -225,6 +240,7 @@ bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc
 		return !transaction_is_spoilt(c) && redirect_exec(c);
 	if (c->transaction && has_lost_watch(c))
 		return false; /* it is queued, but will not run */
+	cmd = as_redirected(cmd);
 	footprint_add(&f, cmd, argc, argv);
 	if (!footprint_is_served(&f, &topology) && !may_use_copy(c, cmd, argc, argv, &f)) {
 		client_error(c, c->transaction ? queue_refusal(c, &f) : redirection(c, &f));

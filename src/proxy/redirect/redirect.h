@@ -22,6 +22,9 @@ bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc
 /* Returns the partitions for which the command needs their primary. */
 struct partset redirect_needs_primary(const struct client *c, const struct command *cmd,
 				      uint32_t argc, const struct arg *argv);
+/* Returns true if the command has a slot for which redirect_command() can name the primary. */
+bool redirect_has_slot(const struct client *c, const struct command *cmd, uint32_t argc,
+		       const struct arg *argv);
 /* The client has been taken over from the previous proxy process. */
 void redirect_restore(struct client *c);
 /* Releases the clients of partitions that this node has stopped serving. */

@@ -90,7 +90,7 @@ static struct pending *take(const struct command *cmd, unsigned parts)
 	p->on_done = NULL;
 	p->is_silent = p->takes_loans = p->is_message = p->is_confined = false;
 	p->wants_again = p->wants_all = p->found_nothing = p->is_waiting = false;
-	p->is_multi_write = false;
+	p->is_multi_write = p->accepts_stale = false;
 	p->bytes = 0;
 	p->usec = 0;
 	if (parts > 1)
@@ -105,6 +105,7 @@ struct pending *pending_create(struct client *c, const struct command *cmd, unsi
 		return p;
 	p->client = c;
 	p->is_silent = (c->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_THIS)) != 0;
+	p->accepts_stale = (c->flags & CLIENT_READS_REPLICAS) != 0;
 	p->resp = (uint8_t)c->resp;
 	if (c->last)
 		c->last->next = p;

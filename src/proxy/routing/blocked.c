@@ -585,6 +585,14 @@ void blocked_expect(struct client *c, uint64_t deadline_ms, uint64_t arrival)
 	*c->suspended = (struct suspended){ c->total_commands, deadline_ms, arrival, 0 };
 }
 
+void blocked_deny(struct pending *p, const char *error)
+{
+	if (!p->blocked || p->blocked->ending != NOT_ENDING)
+		return;
+	p->blocked->denial = mem_strdup(error);
+	end_waiting(p->blocked, ENDS_BY_DENIAL);
+}
+
 void blocked_judge(struct client *c, refusal_fn refuse)
 {
 	struct pending *p = blocked_pending(c);
@@ -593,10 +601,8 @@ void blocked_judge(struct client *c, refusal_fn refuse)
 	uint32_t argc;
 	struct arg *argv = again_args(p, &argc);
 	const char *refusal = refuse(c, &command_table[p->command], argc, argv);
-	if (refusal && p->blocked->ending == NOT_ENDING) {
-		p->blocked->denial = mem_strdup(refusal);
-		end_waiting(p->blocked, ENDS_BY_DENIAL);
-	}
+	if (refusal)
+		blocked_deny(p, refusal);
 	mem_free(argv);
 }
 

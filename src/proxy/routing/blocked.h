@@ -69,6 +69,8 @@ void blocked_stop(void);
 
 /* c waits and its user's rules have changed: a command that they forbid ends with an error. */
 void blocked_judge(struct client *c, refusal_fn refuse);
+/* Ends the wait with this error, unless the command is served first. */
+void blocked_deny(struct pending *p, const char *error);
 
 /* Cancels c's blocked command, if any. Unless a shard has served it first, it gets no reply and
  * goes to c->suspended. */

@@ -22,6 +22,7 @@
 #include "budget.h"
 #include "memory/slab.h"
 #include "proxy.h"
+#include "redirect/strong.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/again.h"
@@ -719,7 +720,8 @@ static bool may_exceed_limits(const struct multi *m, const struct command *cmd, 
 
 bool route_parts_may_be_refused(void)
 {
-	return proxy.settings.replication_factor != 0 || settings_has_rounds(&proxy.settings);
+	return proxy.settings.replication_factor != 0 ||
+	       proxy.settings.consistency == CONSISTENCY_CAUSAL;
 }
 
 /* Parts commit independently, so a command of which one might fail gets a coordinator instead. */
@@ -932,7 +934,7 @@ static unsigned next_scan_shard(const struct client *c, const struct arg *cursor
 {
 	unsigned s = command_scan_shard(cursor, proxy.shard_count);
 	while (s + 1 < proxy.shard_count && proxy.shards[s].state == SHARD_UP &&
-	       c->busy_shards == 0 &&
+	       c->busy_shards == 0 && !strong_is_on() &&
 	       arena_read_is_empty(&proxy.shards[s].view, c->db, shards_horizon(s)))
 		s++;
 	return s;

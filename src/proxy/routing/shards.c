@@ -7,6 +7,7 @@
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/base/panic.h"
 #include "proxy.h"
+#include "redirect/strong.h"
 #include "reply/pending.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
@@ -61,7 +62,8 @@ uint64_t shards_horizon(unsigned shard)
 bool shards_is_behind(unsigned shard)
 {
 	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);
-	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page)) &&
+	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page) ||
+		strong_is_on()) &&
 	       !shards_refusal(shard);
 }
 

@@ -257,7 +257,7 @@ struct entry *mut_hash_settle(struct shard *sh, unsigned db, const struct key *k
 		return is_over ? NULL : e;
 	if (is_over)
 		return expire_until(sh, db, k, e, shard_expiry_ms(sh), HELD_FIELDS_MAX, NULL);
-	return mut_hash_expire(sh, db, k, e, SETTLE_MAX, NULL);
+	return mut_hash_expire(sh, db, k, e, sh->removes_expired ? UINT32_MAX : SETTLE_MAX, NULL);
 }
 
 bool mut_hash_lookup(struct shard *sh, unsigned db, const struct key *k, struct entry **e,

@@ -31,6 +31,30 @@ void mut_membership(struct shard *sh, unsigned membership, unsigned node_id)
 	mut_emit(sh, &effect);
 }
 
+struct effect replicated_cut_effect(const struct shard *sh)
+{
+	const struct cluster_member *member = &keyspace_root_of(sh)->member;
+	return (struct effect){
+		.kind = EFFECT_CUT,
+		.scope = EFFECT_LOCAL,
+		.partition = EFFECT_ALL_PARTITIONS,
+		.stamp = tx_stamp_at(sh->now_ms),
+		.id = { member->cut.epoch, member->cut.index },
+		.count = member->is_partial,
+	};
+}
+
+/* Direct readers do not look at it. */
+void mut_cut(struct shard *sh, struct cut_id cut, bool is_partial)
+{
+	struct cluster_member *member = &keyspace_root_of(sh)->member;
+	tx_touch_quiet(sh, member, sizeof(*member));
+	member->cut = cut;
+	member->is_partial = is_partial;
+	const struct effect effect = replicated_cut_effect(sh);
+	mut_emit(sh, &effect);
+}
+
 void replicated_begin_version_3(struct shard *sh)
 {
 	const struct cluster_member *member = &keyspace_root_of(sh)->member;
@@ -42,8 +66,14 @@ struct cluster_member replicated_join_members(struct cluster_member a, struct cl
 {
 	unsigned disputed =
 		(a.membership ^ b.membership) & (MEMBERSHIP_CONVERTED | MEMBERSHIP_GROUPS_SHARED);
-	return (struct cluster_member){ .membership = (a.membership | b.membership) & ~disputed,
-					.node_id = b.node_id != 0 ? b.node_id : a.node_id };
+	const bool is_a_earlier = cut_precedes(a.cut, b.cut);
+	return (struct cluster_member){
+		.membership = (a.membership | b.membership) & ~disputed,
+		.node_id = b.node_id != 0 ? b.node_id : a.node_id,
+		.cut = is_a_earlier ? a.cut : b.cut,
+		.is_partial =
+			a.is_partial || b.is_partial || is_a_earlier || cut_precedes(b.cut, a.cut),
+	};
 }
 
 struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition)

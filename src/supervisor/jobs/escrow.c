@@ -192,12 +192,19 @@ static void on_directory_opened(struct disk_job *job, int dir)
 		close(dir);
 }
 
+/* In strong mode a stalled shard stops all commits anyway, and an escrow could not redo a round. */
+static bool keeps_parts(const struct supervisor *sup)
+{
+	return sup->settings.consistency != CONSISTENCY_STRONG;
+}
+
 static void start(struct escrow_agent *a, uint64_t key)
 {
 	a->order = (struct control_escrow){ .abi = BH_ABI,
 					    .shards = a->sup->shards,
 					    .log = a->sup->log.number,
 					    .is_last = a->finish_ms != 0,
+					    .keeps_parts = keeps_parts(a->sup),
 					    .key = key };
 	a->needs_stand_in = false;
 	a->is_starting = true;
@@ -271,7 +278,7 @@ void escrow_turn(struct supervisor *sup)
 	if (a->finish_ms != 0)
 		return;
 	a->needs_stand_in &= logswitch_is_on(sup);
-	for (uint32_t s = 0; s < sup->shards && logswitch_is_on(sup); s++) {
+	for (uint32_t s = 0; s < sup->shards && logswitch_is_on(sup) && keeps_parts(sup); s++) {
 		uint64_t needed = look_at(a, s, now_ms);
 
 		if (needed > key && is_published(sup, needed))

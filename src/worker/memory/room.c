@@ -47,6 +47,8 @@ void upkeep_publish_memory(struct worker *w)
 void upkeep_look_at_pause(struct worker *w)
 {
 	ownership_refresh();
+	if (w->hold.is_on)
+		hold_follow_tenure(w);
 	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
 		       log_words_refusal(&w->page->log) != 0;
 	w->shard.is_importing =

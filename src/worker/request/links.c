@@ -1,5 +1,7 @@
 /* One request ring: its number, its position, and the violations of its proxy. */
 
+#include <string.h>
+
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/procfd.h"
 #include "request/links.h"
@@ -62,4 +64,25 @@ void link_report(struct worker *w, unsigned slot, const char *why)
 			  why);
 		accuse(w, l);
 	}
+}
+
+void link_hold(struct link *l, struct held_replies now)
+{
+	struct held_replies *last = l->held_count > 0 ? &l->held[l->held_count - 1] : NULL;
+	if (last && last->applied == now.applied && last->reply_tail == now.reply_tail)
+		return;
+	if (l->held_count < WORKER_HELD_MAX)
+		last = &l->held[l->held_count++];
+	*last = now;
+}
+
+bool link_release(struct link *l, unsigned count, uint64_t *ret_applied, uint64_t *ret_reply_tail)
+{
+	if (count == 0)
+		return false;
+	*ret_applied = l->held[count - 1].applied;
+	*ret_reply_tail = l->held[count - 1].reply_tail;
+	l->held_count -= count;
+	memmove(l->held, l->held + count, l->held_count * sizeof(l->held[0]));
+	return true;
 }

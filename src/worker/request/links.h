@@ -17,4 +17,9 @@ void link_broken(struct worker *w, struct link *l, const char *why);
  * valid: what becomes of the rest is decided after its death, for all shards alike. */
 void link_report(struct worker *w, unsigned slot, const char *why);
 
+/* Adds the link's positions to those that wait. Without a free place they replace the last. */
+void link_hold(struct link *l, struct held_replies now);
+/* Removes the oldest `count` of them and returns the last of those. False if `count` is 0. */
+bool link_release(struct link *l, unsigned count, uint64_t *ret_applied, uint64_t *ret_reply_tail);
+
 #endif

@@ -145,7 +145,7 @@ void messages_publish(struct worker *w)
 {
 	uint64_t links = w->unpublished;
 	w->unpublished = 0;
-	if (w->settings.appendonly && w->settings.appendfsync == FSYNC_ALWAYS)
+	if (settings_holds_replies(&w->settings))
 		return; /* they wait for the group commit */
 	for (; links != 0; links &= links - 1) {
 		struct link *l = links_by_number(w, (unsigned)__builtin_ctzll(links));

@@ -18,6 +18,18 @@ static struct partset writable;
 static struct footprint declared; /* by the running request */
 static bool may_write;            /* likewise */
 
+/* Then the node has one role for all partitions, which changes at a round's point, so all shards
+ * refuse a cross-shard write or none does. The lease only gates replies (hold.c). */
+static bool is_strong(const struct worker *w)
+{
+	return w->settings.consistency == CONSISTENCY_STRONG;
+}
+
+static bool has_one_role(void)
+{
+	return !settings_is_cluster(&worker->settings) || is_strong(worker);
+}
+
 /* Only the shard's own partitions are fenced, so that it can tell when none is. */
 static void move_fence(struct worker *w)
 {
@@ -35,6 +47,7 @@ static void move_fence(struct worker *w)
 				       .mutes_events = is_cluster };
 	memcpy(fence->partitions, fenced.word, sizeof(fence->partitions));
 	w->checks_ownership = is_cluster || fence->has_primary;
+	w->shard.removes_expired = is_strong(w) && !fence->is_in_use;
 	if (!partset_includes(&fenced, &before))
 		waiters_mark_all(w);
 }
@@ -45,6 +58,8 @@ static struct partset find_writable(const struct worker *w, uint64_t mono_ms)
 	if (topology_is_stale(&topology))
 		topology_update(&topology);
 	const struct mesh_routes *routes = &topology.routes;
+	if (is_strong(w))
+		return w->page->leads != 0 ? partset_all() : (struct partset){ 0 };
 	if (!routes->has_primary || w->clock->import.is_loading)
 		return partset_all();
 	if (has_lease && routes->arena_epoch[w->index] == w->page->arena_epoch)
@@ -151,7 +166,7 @@ static bool is_allowed(const struct footprint *f)
 bool ownership_refuses(struct exec *x, bool is_write)
 {
 	refresh(worker->last_ns / 1000000);
-	if (!settings_is_cluster(&worker->settings))
+	if (has_one_role())
 		return replica_refuses(x);
 	may_write = is_write;
 	declared = (struct footprint){ 0 };
@@ -168,7 +183,7 @@ bool ownership_refuses(struct exec *x, bool is_write)
 const char *ownership_script_refusal(const struct exec *x)
 {
 	struct footprint touched = { 0 };
-	if (!settings_is_cluster(&worker->settings))
+	if (has_one_role())
 		return (x->cmd->flags & CMD_WRITE) && is_replica() ? ERR_READ_ONLY_REPLICA : NULL;
 	footprint_add(&touched, x->cmd, x->argc, x->argv);
 	if (!is_allowed(&touched))

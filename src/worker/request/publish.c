@@ -6,12 +6,19 @@
 #include "wal/log.h"
 #include "worker.h"
 
+static bool may_show(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail)
+{
+	if (w->hold.is_on)
+		return hold_shows(w, l, applied, reply_tail);
+	return !w->log || log_shows(w, l, applied, reply_tail);
+}
+
 void serve_publish(struct worker *w, struct link *l)
 {
 	const struct link_position *pos = link_position(w, l);
 	uint64_t applied = pos->applied, tail = pos->reply_tail;
 	if ((l->published_applied == applied && l->published_tail == tail) ||
-	    (w->log && !log_shows(w, l, &applied, &tail)))
+	    !may_show(w, l, &applied, &tail))
 		return;
 	replication_flush(w);     /* WAIT after a reply covers the request */
 	upkeep_publish_memory(w); /* INFO after a reply shows what the request did */

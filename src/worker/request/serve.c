@@ -109,7 +109,7 @@ static bool admitted(struct worker *w, struct exec *x, const struct request_head
 	const char *refusal = causal_refusal(w, x);
 	w->room = upkeep_make_room(w);
 	if (w->checks_ownership &&
-	    (head->kind == REQUEST_SINGLE || (x->cmd->flags & CMD_READONLY)) &&
+	    (head->kind == REQUEST_SINGLE || (x->cmd->flags & CMD_READONLY) || w->hold.is_on) &&
 	    ownership_refuses(x, serve_may_write(x)))
 		return false;
 	if (!refusal && head->kind == REQUEST_SINGLE)

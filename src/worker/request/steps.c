@@ -177,6 +177,8 @@ bool serve_may_write(const struct exec *x)
 /* A peer may have extended the TTL, so on a replica no read removes a key. */
 bool serve_keeps_expired(const struct worker *w, const struct exec *x)
 {
+	if (w->hold.is_on)
+		return !w->shard.removes_expired;
 	return ((w->is_paused || w->replication.replica != NULL) && !serve_may_write(x)) ||
 	       is_replica_read(x);
 }

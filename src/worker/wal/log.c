@@ -26,6 +26,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/bell.h"
+#include "request/links.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -473,12 +474,7 @@ bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *re
 		return true;
 	}
 	struct held_replies now = { load(&words(w)->end), *applied, *reply_tail };
-	struct held_replies *last = l->held_count > 0 ? &l->held[l->held_count - 1] : NULL;
-	if (!last || last->applied != now.applied || last->reply_tail != now.reply_tail) {
-		if (l->held_count < WORKER_HELD_MAX)
-			last = &l->held[l->held_count++];
-		*last = now;
-	}
+	link_hold(l, now);
 	unsigned n = 0;
 	uint64_t stable = FAULT_BREAKS("log.reply") ? now.end : load(&words(w)->stable);
 	while (n < l->held_count && l->held[n].end <= stable)
@@ -489,13 +485,7 @@ bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *re
 				REPLY_IS_UNSAVED);
 		n = l->held_count;
 	}
-	if (n == 0)
-		return false;
-	*applied = l->held[n - 1].applied;
-	*reply_tail = l->held[n - 1].reply_tail;
-	l->held_count -= n;
-	memmove(l->held, l->held + n, l->held_count * sizeof(l->held[0]));
-	return true;
+	return link_release(l, n, applied, reply_tail);
 }
 
 bool log_has_news(struct worker *w)

@@ -161,6 +161,7 @@ static void judge_end(const struct load *ld, const struct wal_end *end)
 		      "restore a backup (see RECOVERY.md), or discard the WAL from there on with "
 		      "--recover=truncate",
 		      dir, w->index, end->number, end->offset, why);
+	w->replication.has_lost_writes = true;
 	log_error("%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; later writes "
 		  "are LOST, as recover = truncate allows",
 		  dir, w->index, end->number, end->offset, why);
@@ -351,6 +352,7 @@ static void load_shard(struct worker_log *log)
 			  "instead of %" PRIu64,
 			  end.lsn, (uint64_t)words(log)->end);
 		go_on_behind(log, &index, &end);
+		log->w->replication.has_lost_writes = true;
 	}
 	wal_index_fini(&index);
 	(void)log_fetch_spare(log);
@@ -462,8 +464,10 @@ static void load_node(struct worker_log *log)
 	struct wal_end last = wal_survey(&files, &index, &found);
 	refuse_unusable(log, index.end.verdict != WAL_WHOLE ? &index.end : &last);
 	refuse_lost(log, &index, &last);
-	if (index.emptied != 0 || index.end.verdict == WAL_DAMAGED || last.verdict == WAL_DAMAGED)
+	if (index.emptied != 0 || index.end.verdict == WAL_DAMAGED || last.verdict == WAL_DAMAGED) {
 		wal_tell_loss(words(log));
+		log->w->replication.has_lost_writes = true;
+	}
 	log_read_escrow(log, &found, &escrow);
 	uint64_t limit = decide(log, &found);
 	struct wal_end end = load_files(log, &files, &index, limit, last.lsn);

@@ -11,6 +11,7 @@
 #include "sync/causal/cuts.h"
 
 #include "bulkhead/base/mem.h"
+#include "sync/causal/library_set.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
 #include "transport/connection.h"
@@ -67,8 +68,10 @@ static void put_cut(const struct mesh *m, struct peer_link *l, bool is_inconsist
 	size_t begin = peer_begin(out, PEER_CUT);
 	wire_put_u8(out, is_inconsistent);
 	wire_put_varint(out, cuts->answering);
-	if (m->consensus != NULL)
+	if (m->consensus != NULL) {
 		wire_put_varint(out, cuts->sent_index = m->consensus->log.held);
+		library_set_put(m, cuts, lists_all, out);
+	}
 	if (lists_all)
 		memset(&cuts->changed, 0xff, sizeof(cuts->changed));
 	PARTSET_EACH (p, &cuts->changed) {
@@ -123,11 +126,17 @@ void causal_on_cut(const struct mesh *m, struct peer_link *l, struct wire *in)
 	bool is_inconsistent = wire_u8(in) != 0;
 	struct slice cut = wire_take(in, in->left);
 	struct wire head = wire_of(cut);
-	uint64_t answers = wire_varint(&head);
+	uint64_t answers = wire_varint(&head), library_bytes = 0;
+	if (m->consensus != NULL) {
+		(void)wire_varint(&head);
+		library_bytes = wire_bytes(&head).len;
+	}
 	if (!wire_require(in, cuts != NULL && !head.is_bad && answers <= cuts->sent_ask))
 		return;
 	cuts->is_inconsistent = is_inconsistent;
-	cuts->is_overrun |= fifo_len(&cuts->queue) > CUTS_BYTES_MAX;
+	cuts->is_overrun |= fifo_len(&cuts->queue) > CUTS_BYTES_MAX + cuts->library_bytes;
+	if (library_bytes != 0)
+		cuts->library_bytes = library_bytes;
 	if (answers < cuts->awaited || cuts->is_overrun || !takes_writes_from(m, l))
 		return;
 	cuts->awaited = 0;
@@ -208,6 +217,7 @@ static bool pass_cut(struct mesh *m, struct peer_link *l, bool is_inconsistent, 
 {
 	struct causal *c = m->causal;
 	uint64_t answers = wire_varint(&in), index = m->consensus != NULL ? wire_varint(&in) : 0;
+	const struct slice libraries = m->consensus != NULL ? wire_bytes(&in) : (struct slice){ 0 };
 	if (m->consensus != NULL && (is_inconsistent || !replace_is_fed(m)))
 		return is_inconsistent;
 	if (is_inconsistent && (!c->gate.has_broadcast || answers < l->cuts->broadcast))
@@ -223,6 +233,7 @@ static bool pass_cut(struct mesh *m, struct peer_link *l, bool is_inconsistent, 
 	l->cuts->reached = answers;
 	if (m->consensus != NULL)
 		m->consensus->log.reached = index;
+	library_set_reach(m, libraries);
 	return true;
 }
 

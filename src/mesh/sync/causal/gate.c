@@ -24,6 +24,9 @@
 #include "util/containers.h"
 #include "util/events.h"
 
+/* The rest of the staging area is for the function libraries. */
+#define ROUND_BYTES_MAX (SHARDPAGE_STAGING_BYTES / 8 * 7)
+
 static void close_gate(struct mesh *m, const char *cause)
 {
 	struct gate *gate = &m->causal->gate;
@@ -160,8 +163,8 @@ static bool must_flush(const struct mesh *m)
 	const struct causal *c = m->causal;
 	if (c->pending.bytes == 0 || c->pending.needs_reset)
 		return false;
-	if (c->pending.bytes > c->pending.limit && (c->pending.is_full || !pending_is_ready(c) ||
-						    c->pending.bytes > SHARDPAGE_STAGING_BYTES))
+	if (c->pending.bytes > c->pending.limit &&
+	    (c->pending.is_full || !pending_is_ready(c) || c->pending.bytes > ROUND_BYTES_MAX))
 		return true;
 	if (c->gate.state == MESH_GATE_OPEN)
 		return is_overtaken(m);

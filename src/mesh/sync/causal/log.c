@@ -7,6 +7,7 @@
 #include "sync/causal/log.h"
 
 #include "bulkhead/crdt/delta.h"
+#include "sync/causal/library_set.h"
 #include "sync/causal/replace.h"
 #include "sync/inbox.h"
 #include "sync/repair.h"
@@ -187,6 +188,8 @@ bool log_end_round(struct mesh *m)
 	const bool is_held = cut.epoch != 0 && cut.epoch == log->epoch &&
 			     !cut_precedes(log->cut, cut) && !log->is_torn;
 	replace_end_round(m, is_held);
+	if (is_held)
+		library_set_note_held(m);
 	if (!is_held || cut.index == log->held)
 		return false;
 	if (log->is_leading && log->held == 0)

@@ -15,6 +15,7 @@
 #include "bulkhead/crdt/round.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/gate.h"
+#include "sync/causal/library_set.h"
 #include "sync/causal/log.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
@@ -47,6 +48,7 @@ void causal_destroy(struct mesh *m)
 	if (c == NULL)
 		return;
 	pending_reset(m);
+	library_set_free(m);
 	vectors_free(&c->gate.unverified);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
 		stored_free(&c->round.cut[p]);
@@ -194,6 +196,8 @@ static void start(struct mesh *m)
 		wire_put_cut_id(fields, log != NULL ? log->round_cut : (struct cut_id){ 0 });
 		wire_put_u64(fields, log != NULL ? log->round_leads : 0);
 		round->items += merges ? pending_take(c, i, fields) : 0;
+		if (log != NULL)
+			library_set_stage(m, fields);
 		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
 		if (fields->cap > OUTPUT_BYTES_MAX)
 			buf_free(fields);

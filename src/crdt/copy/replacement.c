@@ -1,0 +1,33 @@
+#include "copy/replacement.h"
+
+#include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/tracking.h"
+#include "copy/source.h"
+#include "merge/record.h"
+#include "object/dirty.h"
+#include "replica-local.h"
+
+void replacement_prepare(struct replica *r, struct slice state)
+{
+	struct wire in = wire_of(state);
+	struct vector theirs;
+	const unsigned partition = wire_u8(&in);
+	if (wire_vector(&in, &theirs) && replica_owns(r, partition) &&
+	    !vector_includes(&theirs, replicated_vector(r->sh, partition)))
+		backlog_reset(r->sh, r->config.backlog_bytes);
+}
+
+void replacement_begin(struct replica *r, unsigned partition, const struct vector *theirs)
+{
+	const struct vector *ours = replicated_vector(r->sh, partition);
+	const bool had_writes = ours->count > 0;
+	source_cancel(r, partition);
+	audit_cancel(r, partition);
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	if (!vector_includes(theirs, ours))
+		record_end_epoch(r, partition);
+	mut_partition_drop(r->sh, partition);
+	if (had_writes)
+		tracking_flushed(r->sh);
+	r->is_reported[partition] = false;
+}

@@ -1,0 +1,18 @@
+/* Strong mode: a state or a copy from the primary replaces the partition. Merging it could not undo
+ * the void writes of an earlier epoch. */
+#ifndef BULKHEAD_CRDT_COPY_REPLACEMENT_H
+#define BULKHEAD_CRDT_COPY_REPLACEMENT_H
+
+#include "bulkhead/crdt/channel.h"
+
+struct replica;
+struct vector;
+
+/* Before the transaction that takes the state: if that will drop writes, empties the backlog, from
+ * which they must never be sent. */
+void replacement_prepare(struct replica *r, struct slice state);
+/* Removes the partition's keys, metadata and vector for those of a state with the vector `theirs`.
+ * In the open transaction. */
+void replacement_begin(struct replica *r, unsigned partition, const struct vector *theirs);
+
+#endif

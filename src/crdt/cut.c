@@ -1,0 +1,127 @@
+/* Invariant: every shard logs every decided round exactly once, so all give it the same key. */
+#include "cut.h"
+
+#include "bulkhead/base/fault.h"
+#include "bulkhead/crdt/round.h"
+#include "bulkhead/store/arena.h"
+#include "copy/receiver.h"
+#include "copy/replacement.h"
+#include "library_set.h"
+#include "merge/record.h"
+#include "merge/transact.h"
+#include "replica-local.h"
+
+static const struct cluster_member *member_of(const struct replica *r)
+{
+	return &r->sh->arena->root->member;
+}
+
+static void set_cut(struct replica *r, struct cut_id cut, bool is_partial)
+{
+	tx_begin(r->sh);
+	mut_cut(r->sh, cut, is_partial);
+	tx_commit(r->sh);
+}
+
+void cut_start(struct replica *r)
+{
+	const struct cluster_member *member = member_of(r);
+	struct shardpage *page = r->sh->page;
+	if (!r->config.is_strong) {
+		page->leads = 0;
+		if (member->cut.epoch != 0 || member->is_partial)
+			set_cut(r, (struct cut_id){ 0 }, false);
+	} else if (r->config.has_lost_writes && member->cut.epoch != 0) {
+		set_cut(r, member->cut, true);
+	}
+	page->cut = member->cut;
+	if (member->is_partial)
+		page->gate.is_closed = true;
+}
+
+/* Raising the base on all shards gives the round a key above those of the transactions before it,
+ * and below those after it. */
+static void log_round(struct replica *r, uint64_t key, struct cut_id cut, bool is_partial)
+{
+	struct shard *sh = r->sh;
+	struct shardpage *page = sh->page;
+	mut_cut(sh, cut, is_partial);
+	tx_touch_quiet(sh, &page->round.logged, sizeof(page->round.logged));
+	page->round.logged = page->round.staged;
+	if (FAULT_BREAKS("strong.cut"))
+		return;
+	tx_touch_quiet(sh, &page->log.key_base, sizeof(page->log.key_base));
+	page->log.key_base++;
+	sh->journal.key = key;
+	sh->journal.shards = UINT64_MAX >> (BH_SHARDS_MAX - r->config.shards);
+}
+
+static enum refusal merge_item(struct replica *r, unsigned type, struct slice item)
+{
+	if (type == WORKER_DELTAS)
+		return replica_merge_delta(r, item);
+	return type == WORKER_STATE_PUT ? receiver_merge_state(r, item)
+					: library_set_replace(r, item);
+}
+
+static enum refusal merge_and_log(struct replica *r, void *arg)
+{
+	struct cut_round *round = arg;
+	const struct shardpage *page = r->sh->page;
+	const struct round_words *words = &page->round;
+	const uint64_t end = page->replica.end;
+	bool has_merged = false;
+	for (struct wire in = wire_of(round->items); in.left > 0;) {
+		const unsigned type = wire_u8(&in);
+		const struct slice item = wire_bytes(&in);
+		if (type == WORKER_PUBLISH)
+			continue;
+		if (round->progress != NULL)
+			round->progress(r->config.host->context);
+		round->type = type == WORKER_DELTAS ? WORKER_DELTAS : WORKER_STATE_PUT;
+		round->partition = type == WORKER_LIBRARIES ? r->first : item.ptr[0];
+		const enum refusal refusal = merge_item(r, type, item);
+		if (refusal != REFUSAL_NONE)
+			return refusal;
+		has_merged = true;
+	}
+	if (has_merged && page->replica.end == end)
+		record_mark(r);
+	const bool is_verified = page->gate.recoveries == page->gate.verified ||
+				 page->gate.recoveries == words->verifies;
+	log_round(r, round->key, words->cut.epoch != 0 ? words->cut : member_of(r)->cut,
+		  words->closes || !is_verified);
+	return REFUSAL_NONE;
+}
+
+enum refusal cut_apply(struct replica *r, struct cut_round *round)
+{
+	struct shardpage *page = r->sh->page;
+	if (page->round.logged == page->round.staged)
+		return REFUSAL_NONE;
+	for (struct wire in = wire_of(round->items); in.left > 0;) {
+		const unsigned type = wire_u8(&in);
+		const struct slice item = wire_bytes(&in);
+		if (type == WORKER_STATE_PUT)
+			replacement_prepare(r, item);
+	}
+	round->type = WORKER_DELTAS;
+	round->partition = r->first;
+	const enum refusal refusal = replica_transact(r, merge_and_log, round);
+	if (refusal == REFUSAL_NONE)
+		return REFUSAL_NONE;
+	page->gate.recoveries = page->gate.recoveries + 1;
+	tx_begin(r->sh);
+	log_round(r, round->key, member_of(r)->cut, true);
+	tx_commit(r->sh);
+	return refusal;
+}
+
+bool cut_became_durable(struct replica *r)
+{
+	if (r->durable_lsn >= r->cut_lsn)
+		return false;
+	const uint64_t before = r->durable_lsn;
+	r->durable_lsn = atomic_load_explicit(&r->sh->page->log.stable, memory_order_acquire);
+	return r->durable_lsn != before;
+}

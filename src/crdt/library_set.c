@@ -1,0 +1,83 @@
+/*   set:  0 u8 | for each library: name length, code length, functions as varints | data as a byte
+ *         string (store/scripts.h)
+ */
+#include "library_set.h"
+
+#include "bulkhead/store/scripts.h"
+#include "merge/transact.h"
+#include "replica-local.h"
+
+void library_set_report(struct replica *r, struct buf *out)
+{
+	const struct scripts *s = scripts_of(r->sh);
+	if (r->sh->index != 0 || r->libraries_offered == s->library_changes + 1)
+		return;
+	r->libraries_offered = s->library_changes + 1;
+	size_t begin = worker_message_begin(out, WORKER_LIBRARIES);
+	wire_put_u8(out, 0);
+	for (const struct library *lib = s->libraries; lib != NULL; lib = lib->next) {
+		wire_put_varint(out, lib->name_len);
+		wire_put_varint(out, lib->code_len);
+		wire_put_varint(out, lib->functions);
+		wire_put_bytes(out, (struct slice){ lib->data, lib->data_len });
+	}
+	wire_end_section(out, begin);
+}
+
+struct item {
+	uint32_t name_len, code_len, functions;
+	struct slice data;
+};
+
+static bool read_item(struct wire *in, struct item *ret)
+{
+	const uint64_t name_len = wire_varint(in), code_len = wire_varint(in),
+		       functions = wire_varint(in);
+	*ret = (struct item){ (uint32_t)name_len, (uint32_t)code_len, (uint32_t)functions,
+			      wire_bytes(in) };
+	return !in->is_bad && (name_len | code_len | functions) <= UINT32_MAX &&
+	       library_is_valid(ret->name_len, ret->code_len, ret->functions, ret->data.ptr,
+				ret->data.len);
+}
+
+static bool has_item(const struct shard *sh, const struct item *item)
+{
+	const struct library *lib = libraries_find(sh, item->data.ptr, item->name_len);
+	return lib != NULL && slice_equals((struct slice){ lib->data, lib->data_len }, item->data);
+}
+
+static bool names(struct wire in, const struct library *lib)
+{
+	const struct slice name = { library_name(lib), lib->name_len };
+	for (struct item item; in.left > 0 && read_item(&in, &item);) {
+		if (slice_equals((struct slice){ item.data.ptr, item.name_len }, name))
+			return true;
+	}
+	return false;
+}
+
+static enum refusal replace(struct replica *r, void *arg)
+{
+	struct wire all = wire_of(*(const struct slice *)arg);
+	(void)wire_u8(&all);
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	for (struct wire in = all; in.left > 0;) {
+		struct item item;
+		if (!read_item(&in, &item))
+			return REFUSAL_MALFORMED;
+		if (!has_item(r->sh, &item))
+			libraries_put(r->sh, item.name_len, item.code_len, item.functions,
+				      item.data.ptr, item.data.len);
+	}
+	for (const struct library *lib = scripts_of(r->sh)->libraries, *next; lib; lib = next) {
+		next = lib->next;
+		if (!names(all, lib))
+			libraries_remove(r->sh, lib);
+	}
+	return REFUSAL_NONE;
+}
+
+enum refusal library_set_replace(struct replica *r, struct slice set)
+{
+	return replica_transact(r, replace, &set);
+}

@@ -1,0 +1,50 @@
+#include "redirect/strong.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
+#include "bulkhead/mesh/page.h"
+
+bool strong_covers(const struct command *cmd)
+{
+	switch (cmd->id) {
+	case COMMAND_cluster_countkeysinslot:
+	case COMMAND_cluster_getkeysinslot:
+	case COMMAND_function_dump:
+	case COMMAND_function_list:
+	case COMMAND_shard_dbsize:
+	case COMMAND_shard_migrate_get:
+	case COMMAND_shard_migrate_look:
+	case COMMAND_shard_randomkey:
+		return true;
+	default:
+		/* The other internal reads concern connections and files. */
+		return (cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE)) ||
+		       (cmd->flags & (CMD_READONLY | CMD_INTERNAL)) == CMD_READONLY;
+	}
+}
+
+const char *strong_reply_error(const struct pending *p, uint16_t flags)
+{
+	const struct command *cmd = &command_table[p->command];
+	if ((flags & REPLY_IS_RETRY) || !strong_covers(cmd) ||
+	    (p->accepts_stale && !(flags & REPLY_IS_UNCOMMITTED)))
+		return NULL;
+	const bool only_reads = !(cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE));
+	return only_reads ? ERR_NO_QUORUM : ERR_UNCERTAIN;
+}
+
+/* The backlog's end is read after the data, so it is at least as late (tests/model/hold.pml). */
+bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t tenure)
+{
+	if (tenure == 0 && !(c->flags & CLIENT_READS_REPLICAS))
+		return false;
+	const uint64_t now_ms = FAULT_BREAKS("strong.lease") ? 0 : clock_mono_ms();
+	for (; shards != 0; shards &= shards - 1) {
+		const unsigned s = (unsigned)__builtin_ctzll(shards);
+		const uint64_t end =
+			__atomic_load_n(&proxy.shards[s].page->replica.end, __ATOMIC_ACQUIRE);
+		if (gossippage_commit_state(proxy.gossip, tenure, s, end, now_ms) != COMMIT_DONE)
+			return false;
+	}
+	return true;
+}

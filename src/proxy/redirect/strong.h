@@ -1,0 +1,29 @@
+/* What `consistency = strong` asks of a proxy. The workers hold replies for the majority
+ * (worker/request/hold.c); the proxy turns those that they gave up into errors. */
+#ifndef BULKHEAD_PROXY_REDIRECT_STRONG_H
+#define BULKHEAD_PROXY_REDIRECT_STRONG_H
+
+#include "proxy.h"
+
+#define ERR_NO_QUORUM "NOQUORUM this node cannot reach a majority, command not executed"
+#define ERR_UNCERTAIN \
+	"UNCERTAIN no majority has confirmed the command, which may or may not take effect"
+#define ERR_REPLICA_READ \
+	"READONLY this node is a replica: use the primary, or send READONLY to accept stale reads"
+
+static inline bool strong_is_on(void)
+{
+	return proxy.settings.consistency == CONSISTENCY_STRONG;
+}
+
+/* Returns true if the command's reply depends on replicated data, or it changes some. */
+bool strong_covers(const struct command *cmd);
+
+/* Returns the error that replaces a reply with these flags (enum reply_flag), or NULL. */
+const char *strong_reply_error(const struct pending *p, uint16_t flags);
+
+/* After a direct read of `shards`: returns true if the client may have the reply. `tenure` is
+ * gossippage_tenure() from before the read. */
+bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t tenure);
+
+#endif
