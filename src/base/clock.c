@@ -18,9 +18,10 @@ static struct timespec read_clock(clockid_t id)
 	return ts;
 }
 
+/* Unlike CLOCK_MONOTONIC it runs through a suspend, as a lease must. */
 uint64_t clock_mono_ns(void)
 {
-	struct timespec ts = read_clock(CLOCK_MONOTONIC);
+	struct timespec ts = read_clock(CLOCK_BOOTTIME);
 
 	return (uint64_t)ts.tv_sec * NS_PER_S + (uint64_t)ts.tv_nsec;
 }
@@ -34,7 +35,7 @@ static inline uint64_t read_ms(clockid_t id)
 
 uint64_t clock_mono_ms(void)
 {
-	return read_ms(CLOCK_MONOTONIC);
+	return read_ms(CLOCK_BOOTTIME);
 }
 
 uint64_t clock_real_us(void)

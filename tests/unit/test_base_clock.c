@@ -16,7 +16,7 @@ START_TEST(test_every_clock_is_libcs_in_its_unit)
 {
 	/* Often enough to meet every part of a second; the real clock is taken not to step. */
 	for (int i = 0; i < 1000; i++) {
-		uint64_t mono = libc_ns(CLOCK_MONOTONIC);
+		uint64_t mono = libc_ns(CLOCK_BOOTTIME);
 		uint64_t real = libc_ns(CLOCK_REALTIME);
 		uint64_t mono_ns = clock_mono_ns(), mono_ms = clock_mono_ms();
 		uint64_t real_us = clock_real_us(), real_ms = clock_real_ms();
@@ -25,7 +25,7 @@ START_TEST(test_every_clock_is_libcs_in_its_unit)
 		ck_assert_uint_ge(mono_ms, mono / 1000000);
 		ck_assert_uint_ge(real_us, real / 1000);
 		ck_assert_uint_ge(real_ms, real / 1000000);
-		mono = libc_ns(CLOCK_MONOTONIC);
+		mono = libc_ns(CLOCK_BOOTTIME);
 		real = libc_ns(CLOCK_REALTIME);
 		ck_assert_uint_le(mono_ns, mono);
 		ck_assert_uint_le(mono_ms, mono / 1000000);

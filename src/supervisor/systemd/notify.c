@@ -10,9 +10,9 @@
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
-#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
 
@@ -159,8 +159,11 @@ void notify_retry(void)
 
 void notify_reloading(void)
 {
+	struct timespec now; /* not the clock of clock_mono_ns() */
+
+	(void)clock_gettime(CLOCK_MONOTONIC, &now);
 	notify_send("RELOADING=1\nMONOTONIC_USEC=%llu\nSTATUS=Reloading the configuration",
-		    (unsigned long long)(clock_mono_ns() / 1000));
+		    now.tv_sec * 1000000ull + now.tv_nsec / 1000ull);
 }
 
 uint32_t notify_watchdog_ms(void)
