@@ -53,7 +53,9 @@ void net_set_protocol(struct net *n, unsigned node, unsigned version)
 
 static void start(struct net *n, unsigned i)
 {
-	const struct replica_config config = { i + 1, 1, 256 << 20, 600000, NULL, 0, 0 };
+	const struct replica_config config = {
+		.node_id = i + 1, .shards = 1, .backlog_bytes = 256 << 20, .expire_hold_ms = 600000
+	};
 	struct net_node *node = &n->node[i];
 	struct shard *sh = &node->h.sh;
 	harness_open_bytes(&node->h, i, NET_NODES_MAX, 1ull << 30);

@@ -10,10 +10,11 @@
 void replacement_prepare(struct replica *r, struct slice state)
 {
 	struct wire in = wire_of(state);
-	struct vector theirs;
 	const unsigned partition = wire_u8(&in);
-	if (wire_vector(&in, &theirs) && replica_owns(r, partition) &&
-	    !vector_includes(&theirs, replicated_vector(r->sh, partition)))
+	if (!replica_owns(r, partition))
+		return;
+	source_cancel(r, partition);
+	if (replicated_vector(r->sh, partition)->count > 0)
 		backlog_reset(r->sh, r->config.backlog_bytes);
 }
 
@@ -21,7 +22,6 @@ void replacement_begin(struct replica *r, unsigned partition, const struct vecto
 {
 	const struct vector *ours = replicated_vector(r->sh, partition);
 	const bool had_writes = ours->count > 0;
-	source_cancel(r, partition);
 	audit_cancel(r, partition);
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	if (!vector_includes(theirs, ours))
