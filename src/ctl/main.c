@@ -56,6 +56,8 @@ static const char usage[] =
 	"                               even out the load between the nodes\n"
 	"  cluster failover [--to ID] [--force]\n"
 	"                               make another node the primary\n"
+	"  cluster recover --dry-run | --accept-data-loss\n"
+	"                               go on after losing the majority in strong mode\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"
 	"  restart proxy N [--now]      restart one proxy; plain connections stay open\n"
 	"  restart gossip [--now]       restart replication; clients are not affected\n"

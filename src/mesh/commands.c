@@ -264,6 +264,18 @@ static void describe_loss(const struct mesh *m, const struct peer *peer, struct 
 			   count_sole_copies(m, peer));
 }
 
+/* Forgetting changes no voter: only a majority can do that. */
+static bool is_needed_to_vote(const struct mesh *m, unsigned node_id)
+{
+	const struct voters *v = &m->members.table.ballot.voters;
+	unsigned others = 0;
+	for (unsigned i = 0; i < v->count; i++) {
+		const struct member *row = members_row(m, v->id[i]);
+		others += v->id[i] != node_id && row != NULL && !member_is_removed(row);
+	}
+	return voters_have(v, node_id) && others < voters_majority(v);
+}
+
 static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 {
 	bool is_forced = has_option(c, 2, "--force"), is_dry = has_option(c, 2, "--dry-run");
@@ -294,10 +306,15 @@ static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 				    "node %u is up; run cluster leave on it, which loses nothing, "
 				    "or add --force",
 				    id);
+	if (is_needed_to_vote(m, id))
+		return command_fail(c,
+				    "without node %u the voters have no majority; if it is lost "
+				    "for good, see cluster recover",
+				    id);
 	if (!is_forced && elapsed_us(m, m->created_us) < PEER_DOWN_US)
 		return MESH_NOT_STARTED; /* too early to tell */
 	if (m->consensus != NULL)
-		buf_append_str(c->out, "forgetting it loses no acknowledged write\n");
+		buf_append_str(c->out, "every acknowledged write is on a majority of the voters\n");
 	else if (members_peer(m, id) != NULL)
 		describe_loss(m, members_peer(m, id), c->out);
 	if (is_dry)

@@ -224,7 +224,7 @@ static unsigned count_better(const struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++) {
 		const unsigned node_id = m->link[i]->peer->node_id;
 		const struct standing *s = &m->link[i]->consensus.standing;
-		if (standing_link(m, node_id) == NULL || !s->can_lead ||
+		if (elapsed_us(m, m->link[i]->stream->received_us) > SILENCE_US || !s->can_lead ||
 		    (s->is_free ? cut_precedes(s->cut, own) : s->role == ROLE_PRIMARY))
 			continue;
 		count += cut_precedes(own, s->cut) ||

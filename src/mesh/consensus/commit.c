@@ -162,8 +162,10 @@ static void lead(struct mesh *m, bool is_tick)
 		if (c->log.committed == 0)
 			activate(m);
 		c->log.committed = index;
-		c->committed_us = m->now.mono_us;
+		c->settled_us = c->committed_us = m->now.mono_us;
 	}
+	if (c->log.committed == c->log.held)
+		c->settled_us = m->now.mono_us;
 	renew_lease(m);
 }
 

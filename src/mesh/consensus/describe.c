@@ -8,7 +8,6 @@
 #include "consensus/standing.h"
 #include "membership/members.h"
 #include "state/lookup.h"
-#include "sync/causal/log.h"
 
 static const char *founding_obstacle(const struct mesh *m)
 {
@@ -31,6 +30,26 @@ static unsigned count_recovering(const struct mesh *m)
 	return count;
 }
 
+/* Returns a voter that cannot lead and has a later cut than all that can, or 0. */
+static unsigned find_blocker(const struct mesh *m)
+{
+	const struct voters *v = &ballot_of(m)->voters;
+	struct cut_id best = m->consensus->log.cut;
+	unsigned node_id = standing_can_lead(m) ? 0 : m->self.node_id;
+	for (unsigned i = 0; i < v->count; i++) {
+		const struct peer_link *l = standing_link(m, v->id[i]);
+		const struct standing *s = l != NULL ? &l->consensus.standing : NULL;
+		if (s != NULL && !s->is_free)
+			return 0;
+		if (s == NULL ||
+		    (s->can_lead ? cut_precedes(s->cut, best) : !cut_precedes(best, s->cut)))
+			continue;
+		best = s->cut;
+		node_id = s->can_lead ? 0 : v->id[i];
+	}
+	return voters_have(v, node_id) ? node_id : 0;
+}
+
 static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 {
 	const struct primary *pr = &m->primary;
@@ -51,15 +70,22 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			 "%u of the %u voters that this node hears may have lost writes, so an "
 			 "election needs more of the %" PRIu64,
 			 recovering, pr->heard, v->count);
-	else if (is_vacant && log_is_partial(m))
-		snprintf(text, MESH_ERROR_SIZE,
-			 "no primary is elected, and this node cannot stand: its data is partial");
+	else if (is_vacant && find_blocker(m) != 0)
+		snprintf(
+			text, MESH_ERROR_SIZE,
+			"node %u has the latest writes but cannot lead, because its data is partial "
+			"or it is sick; if no better node returns, see cluster recover",
+			find_blocker(m));
 	else if (is_vacant)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "no primary is elected yet, or this node cannot reach it");
 	else if (m->consensus->role == ROLE_PRIMARY && m->consensus->log.committed == 0)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node takes commands once a majority has its data");
+	else if (m->consensus->role == ROLE_PRIMARY &&
+		 elapsed_us(m, m->consensus->settled_us) > STALL_US)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "a majority of the voters is connected, but does not confirm writes");
 }
 
 static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])

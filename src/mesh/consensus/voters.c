@@ -1,9 +1,8 @@
 /* Who votes. The primary keeps 3, 5 or 7 of the members as voters, since an even number tolerates no
  * more failures than the odd one below it.
  *
- * The voters are not in the log. They change one at a time by the protocol of Schultz et al.,
- * "Design and Analysis of a Logless Dynamic Reconfiguration Protocol" (2021): each primary marks
- * them with its epoch, and nodes take the newest from any peer.
+ * The voters are not in the log. They change one at a time as in MongoRaftReconfig: each primary
+ * marks them with its epoch, and nodes take the newest from any peer.
  *
  * Invariant: the voters change only when a majority of them has saved them and this epoch, and has
  * committed a cut since. So the majorities of any two sets that could still elect overlap.

@@ -147,7 +147,8 @@ struct consensus {
 	uint64_t interval_until_us;
 
 	uint64_t voters_index; /* a cut that was made under the present voters */
-	uint64_t committed_us;
+	uint64_t committed_us; /* when the committed index last grew */
+	uint64_t settled_us;   /* likewise, or when no cut last waited for that */
 	struct mesh_commit commit;
 	struct cut_log log;
 };

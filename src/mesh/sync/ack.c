@@ -160,12 +160,25 @@ static void advance_by_cuts(struct mesh *m, struct peer_link *l)
 	}
 }
 
+/* A former primary must not wait for its old writes when it shuts down. */
+static void owe_nothing(struct mesh *m, struct peer_link *l)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const uint64_t end = load_acquire(&m->channel[i].page->replica.committed_own);
+		m->acked_version += l->ack.acked[i] != end;
+		l->peer->acked[i] = l->ack.acked[i] = l->ack.goal[i] = end;
+		l->peer->acked_us[i] = m->now.mono_us;
+	}
+}
+
 void ack_step(struct mesh *m, struct peer_link *l)
 {
 	if (m->consensus != NULL) {
 		if (sends_writes_to(m, l)) {
 			advance_by_cuts(m, l);
 			advance_durable(m, l);
+		} else if (!m->consensus->log.is_leading) {
+			owe_nothing(m, l);
 		}
 		return;
 	}

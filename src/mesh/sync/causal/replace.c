@@ -124,6 +124,17 @@ static bool compare(const struct mesh *m, struct wire *in, struct partset *ahead
 	return !in->is_bad;
 }
 
+/* Data without a cut is the cluster's if the primary has it too. */
+static bool is_foreign(const struct mesh *m, const struct partset *ahead)
+{
+	const struct link_report *report = &m->consensus->log.source->report;
+	PARTSET_EACH (p, ahead) {
+		if (!stored_includes(&report->latest[p], &m->partition[p].applied))
+			return true;
+	}
+	return false;
+}
+
 void replace_plan(struct mesh *m)
 {
 	struct cut_log *log = &m->consensus->log;
@@ -131,7 +142,8 @@ void replace_plan(struct mesh *m)
 	struct partset ahead = { 0 }, different;
 	if (r->is_planned || r->is_refused || log->source == NULL ||
 	    !log->source->consensus.has_base || !log->is_known || log->led != 0 ||
-	    m->causal->pending.needs_reset || m->causal->gate.has_unanswered_flush)
+	    m->causal->pending.needs_reset || m->causal->gate.has_unanswered_flush ||
+	    !log->source->report.has_arrived)
 		return;
 	struct wire in = wire_of(slice_of_buf(&log->source->consensus.base));
 	const uint64_t base_epoch = wire_varint(&in);
@@ -141,7 +153,7 @@ void replace_plan(struct mesh *m)
 			       "malformed message of type %u", PEER_BASE);
 		return;
 	}
-	r->is_refused = log->cut.epoch == 0 && !is_partial && !partset_is_empty(&ahead);
+	r->is_refused = log->cut.epoch == 0 && !is_partial && is_foreign(m, &ahead);
 	r->is_planned = !r->is_refused;
 	if (r->is_refused)
 		events_log(m, true, OWN_DATA_ADVICE);
