@@ -196,6 +196,7 @@ AM_TESTS_ENVIRONMENT = \
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_primary
+MODEL_TESTS += tests/sim/test_strong
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_copy
@@ -219,6 +220,8 @@ SIMULATOR = \
 	tests/sim/primary.h \
 	tests/sim/sim.c \
 	tests/sim/sim.h \
+	tests/sim/strong.c \
+	tests/sim/strong.h \
 	tests/sim/workload.c \
 	tests/model/commands.c $(REPLICA_NET)
 tests_sim_test_absence_SOURCES = tests/sim/test_absence.c $(SIMULATOR)
@@ -241,6 +244,8 @@ tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
 tests_sim_test_moves_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_primary_SOURCES = tests/sim/test_primary.c $(SIMULATOR)
 tests_sim_test_primary_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_strong_SOURCES = tests/sim/test_strong.c $(SIMULATOR)
+tests_sim_test_strong_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 
@@ -427,6 +432,7 @@ EXTRA_DIST += \
 	tests/model/fence.pml \
 	tests/model/order.pml \
 	tests/model/primary.pml \
+	tests/model/consensus.pml \
 	tests/model/copy.pml \
 	tests/model/release.pml \
 	tests/model/replica.pml \
@@ -515,6 +521,7 @@ EXTRA_DIST += \
 	tests/process/test_format_v1.py \
 	tests/process/test_handover.py \
 	tests/process/test_failover.py \
+	tests/process/test_strong_voters.py \
 	tests/process/test_health.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \

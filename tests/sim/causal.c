@@ -84,7 +84,7 @@ static struct view *look_at(struct node *n)
 
 void causal_note_write(struct node *n, unsigned write)
 {
-	if (!sim.checks_causality)
+	if (!sim.checks_causality || sim.is_strong)
 		return;
 	needs[write] = look_at(n)->has;
 }
@@ -134,7 +134,7 @@ static bool is_lost(unsigned write)
 
 static void check_causality(struct node *n)
 {
-	if (has_timed_out || causal_is_gated(n))
+	if (has_timed_out || causal_is_gated(n) || sim.is_strong)
 		return;
 	struct view *v = look_at(n);
 	for (unsigned i = 0; i < sim.writes; i++) {
@@ -221,6 +221,7 @@ static void apply_round(struct worker *w)
 {
 	(void)worker_enter(w);
 	round_apply(w->replica, &w->answers, NULL);
+	(void)worker_enter(w); /* the fence may have moved */
 	worker_leave(w);
 	views[w->node->index].apply_us[w->h.sh.index] = 0;
 	w->node->due_us = sim.now_us;

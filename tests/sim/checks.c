@@ -10,6 +10,7 @@
 #include "bulkhead/store/zset.h"
 #include "../unit/replica_net.h"
 #include "moves.h"
+#include "strong.h"
 
 #define HEAL_LIMIT_US (20 * SECOND)
 #define RECLAIM_LIMIT_US (20 * SECOND)
@@ -76,7 +77,7 @@ void check_request(struct worker *w, struct slice message)
 {
 	struct wire in = wire_of(message);
 	unsigned type = wire_u8(&in);
-	if (type == WORKER_WATERMARKS && sim.factor == 0) {
+	if (type == WORKER_WATERMARKS && sim.factor == 0 && !sim.is_strong) {
 		uint64_t received_ms = wire_u64(&in);
 		check_watermarks(w, received_ms, wire_u64(&in));
 	} else if (type == WORKER_PUBLISH) {
@@ -112,6 +113,8 @@ void check_acks(struct node *n)
 	if (n->acked_version == mesh_acked_version(n->mesh) || sim.nodes > LISTED_MAX)
 		return;
 	n->acked_version = mesh_acked_version(n->mesh);
+	if (sim.is_strong) /* a position may be that of a void write */
+		return;
 	unsigned peers = ((1u << sim.nodes) - 1) & ~(1u << n->index);
 	for (unsigned i = n->first_write; i < sim.writes; i++) {
 		const struct write *write = &sim.write[i];
@@ -137,7 +140,7 @@ static void note_due_writes(struct node *n)
 void check_catch_up(struct node *n)
 {
 	uint64_t since_us = n->catch_up_us;
-	if (sim.factor != 0 || sim.nodes > LISTED_MAX)
+	if (sim.factor != 0 || sim.nodes > LISTED_MAX || sim.is_strong)
 		return;
 	if (n->catch_up != MESH_CAUGHT_UP) {
 		if (since_us == 0)
@@ -161,6 +164,10 @@ void check_loss(struct node *n, enum loss loss)
 	n->lost_us = sim.now_us;
 	if (loss >= LOSE_WAL)
 		sim.disk_lost_us = sim.now_us;
+	if (sim.is_strong) {
+		strong_note_loss(n, loss);
+		return;
+	}
 	for (unsigned i = 0; i < sim.writes; i++) {
 		struct write *write = &sim.write[i];
 		if (loss >= LOSE_WAL)
@@ -344,9 +351,12 @@ static bool have_same_libraries(void)
 	EACH_NODE (n) {
 		EACH_WORKER (w, n) {
 			for (unsigned name = 0; name < LIBRARY_NAMES; name++) {
-				if (worker_library(w, name) !=
+				if (worker_library(w, name) ==
 				    worker_library(sim.node->worker, name))
-					return false;
+					continue;
+				sim_trace("shard %u of node %u has library %c = %u", w->h.sh.index,
+					  n->id, 'a' + name, worker_library(w, name));
+				return false;
 			}
 		}
 	}

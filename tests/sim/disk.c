@@ -8,7 +8,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "primary.h"
-#include "sim.h"
+#include "strong.h"
 
 #define ARENA_BYTES (256ull << 20)
 
@@ -90,10 +90,19 @@ void disk_close(struct node *n)
 	}
 }
 
+bool disk_is_between_parts(const struct node *n)
+{
+	bool differ = false;
+	for (unsigned i = 1; i < n->shards; i++)
+		differ |= n->worker[i].h.sh.page->round.logged !=
+			  n->worker[0].h.sh.page->round.logged;
+	return differ || n->cross.shards != 0;
+}
+
 void disk_fsync(struct node *n)
 {
-	if (n->cross.shards != 0) {
-		n->fsync_us = sim.now_us + 20 * MS;
+	if (disk_is_between_parts(n)) {
+		n->fsync_us = sim.now_us + (sim.is_strong ? 2 : 20) * MS;
 		return;
 	}
 	n->fsync_us = NEVER;
@@ -105,7 +114,7 @@ void disk_fsync(struct node *n)
 
 void disk_checkpoint(struct node *n)
 {
-	BH_ASSERT(n->cross.shards == 0);
+	BH_ASSERT(!disk_is_between_parts(n));
 	disk_fsync(n);
 	EACH_WORKER (w, n) {
 		struct checkpoint *c = checkpoint_begin(&worker_enter(w)->sh, n->shards);
@@ -188,6 +197,9 @@ void disk_power_off(struct node *n, enum loss loss, uint64_t for_us)
 	}
 	kill_all(n, for_us);
 	primary_note_power_off(n);
+	if (sim.is_strong)
+		strong_note_power_off(n);
+	n->members.is_copy |= loss == LOSE_WAL;
 	if (loss == LOSE_DISK)
 		membership_erase(n);
 	for (unsigned i = 0; i < n->shards; i++) {
@@ -225,6 +237,8 @@ void disk_reshard(struct node *n, unsigned shards, uint64_t for_us)
 	disk_checkpoint(n);
 	kill_all(n, for_us);
 	primary_note_power_off(n);
+	if (sim.is_strong)
+		strong_note_power_off(n);
 	for (unsigned i = 0; i < n->shards; i++) {
 		files[i] = n->worker[i].disk.checkpoint;
 		buf_init(&n->worker[i].disk.checkpoint);
@@ -248,6 +262,7 @@ void disk_reload(struct worker *w, enum loss loss, uint64_t for_us)
 	struct shard *sh = &w->h.sh;
 	worker_kill(w, for_us);
 	damage(w, loss);
+	w->has_lost_writes |= w->disk.first_lsn + w->disk.wal.len < log_of(w)->end;
 	sh->sink = NULL;
 	sh->journal.append = NULL;
 	sh->page->arena_epoch++;

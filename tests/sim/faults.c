@@ -7,7 +7,7 @@
 #include "bulkhead/store/tx.h"
 #include "hello.h"
 #include "primary.h"
-#include "sim.h"
+#include "strong.h"
 
 /* From 10 ms to past every timeout. */
 static uint64_t duration_us(void)
@@ -250,7 +250,7 @@ static bool slow_fsync(struct node *n)
 
 static bool checkpoint(struct node *n)
 {
-	if (n->cross.shards != 0)
+	if (disk_is_between_parts(n))
 		return false;
 	disk_checkpoint(n);
 	return true;
@@ -258,7 +258,7 @@ static bool checkpoint(struct node *n)
 
 static bool power_off(struct node *n, enum loss loss)
 {
-	if (!may_recover(n))
+	if (!may_recover(n) || (sim.is_strong && !strong_may_lose(n, loss)))
 		return false;
 	disk_power_off(n, loss, duration_us());
 	return true;
@@ -295,7 +295,7 @@ static bool reload_worker(struct node *n)
 {
 	struct worker *w = any_worker(n);
 	enum loss loss = one_in(2) ? LOSE_NOTHING : LOSE_TAIL;
-	if (!may_recover(n) || n->cross.shards != 0)
+	if (!may_recover(n) || disk_is_between_parts(n))
 		return false;
 	disk_reload(w, loss, duration_us());
 	return true;
@@ -304,7 +304,7 @@ static bool reload_worker(struct node *n)
 static bool reshard(struct node *n)
 {
 	unsigned shards = 1 + below(SHARDS_MAX);
-	if (!may_recover(n) || n->cross.shards != 0 || shards == n->shards)
+	if (!may_recover(n) || disk_is_between_parts(n) || shards == n->shards)
 		return false;
 	disk_reshard(n, shards, duration_us());
 	return true;

@@ -51,6 +51,8 @@ const struct member_table *membership_load(struct node *n)
 	table.incarnation = f->incarnation;
 	if (f->on_disk.len > 0)
 		BH_ASSERT(membership_decode(slice_of_buf(&f->on_disk), &table));
+	if (f->is_copy)
+		table.ballot.recall = RECALL_NOTHING;
 	f->is_read_only = table.is_read_only;
 	f->version = f->due_us = 0;
 	return &table;
@@ -61,7 +63,8 @@ static void check_handover(const struct node *n)
 {
 	for (unsigned i = 0; i < sim.writes && sim.disk_lost_us < n->members.leave_us; i++) {
 		const struct write *write = &sim.write[i];
-		bool is_safe = write->origin != n->index || !node_has(&sim.node[n->index], i);
+		bool is_safe = sim.is_strong || write->origin != n->index ||
+			       !node_has(&sim.node[n->index], i);
 		EACH_NODE (other)
 			is_safe = is_safe || (other != n && node_has(other, i));
 		sim_require(is_safe, "node %u left without handing over write %u", n->id, i);
@@ -112,6 +115,7 @@ void membership_step(struct node *n)
 		buf_clear(&f->on_disk);
 		buf_append(&f->on_disk, f->in_flight.data, f->in_flight.len);
 		mesh_membership_saved(n->mesh, f->version);
+		f->is_copy = false;
 		f->due_us = 0;
 		n->step_us = sim.now_us;
 	}

@@ -4,6 +4,7 @@
 #include "causal.h"
 #include "moves.h"
 #include "primary.h"
+#include "strong.h"
 
 #define WALL_START_MS 1800000000000ull
 /* Budgets are in real time; this one is never used up, so runs repeat exactly. */
@@ -20,9 +21,21 @@ uint64_t node_wall_ms(const struct node *n)
 	       (is_wrong ? n->jump_ms : 0);
 }
 
+uint64_t node_mono_us(const struct node *n)
+{
+	return sim.now_us * (uint64_t)(1000000 + n->rate_ppm) / 1000000 + n->phase_us;
+}
+
+/* Returns when the node's monotonic clock shows that time. */
+static uint64_t sim_time_us(const struct node *n, uint64_t mono_us)
+{
+	const uint64_t rate = (uint64_t)(1000000 + n->rate_ppm);
+	return ((mono_us - n->phase_us) * 1000000 + rate - 1) / rate;
+}
+
 static struct mesh_time node_time(const struct node *n)
 {
-	return (struct mesh_time){ sim.now_us + n->phase_us, node_wall_ms(n) };
+	return (struct mesh_time){ node_mono_us(n), node_wall_ms(n) };
 }
 
 struct worker *node_worker(struct node *n, unsigned partition)
@@ -40,6 +53,13 @@ struct harness *worker_enter(struct worker *w)
 	w->h.now_ms = w->h.sh.now_ms = node_wall_ms(w->node);
 	w->h.db = TRACKED_DB;
 	w->h.sh.fence.has_primary = primaries.fence[w->node->index].has_primary;
+	if (sim.is_strong) {
+		struct write_fence *fence = &w->h.sh.fence;
+		fence->has_primary = true;
+		fence->is_in_use = w->h.sh.page->leads == 0 && w->replica != NULL;
+		memset(fence->partitions, fence->is_in_use ? 0xff : 0, sizeof(fence->partitions));
+		w->h.sh.removes_expired = !fence->is_in_use;
+	}
 	return &w->h;
 }
 
@@ -77,10 +97,13 @@ static void start_worker(struct worker *w)
 					       .shards = n->shards,
 					       .backlog_bytes = n->backlog_bytes,
 					       .host = causal_host(w->node),
+					       .is_strong = sim.is_strong,
+					       .has_lost_writes = w->has_lost_writes,
 					       .piece_bytes = sim.piece_bytes,
 					       .copy_keep_ms = COPY_KEEP_MS,
 					       .expire_hold_ms = EXPIRE_HOLD_MS };
 	w->replica = replica_create(&worker_enter(w)->sh, &config);
+	w->has_lost_writes = false;
 	for (bool has_more = true; has_more;)
 		BH_ASSERT(replica_convert(w->replica, &has_more) == REFUSAL_NONE);
 	worker_leave(w);
@@ -177,7 +200,8 @@ static void start_gossip(struct node *n)
 				      .shards = n->shards,
 				      .factor = sim.factor,
 				      .escrow_key_bound = &n->escrow_key_bound,
-				      .is_causal = sim.is_causal,
+				      .is_causal = sim.is_causal && !sim.is_strong,
+				      .is_strong = sim.is_strong,
 				      .protocol_max = n->protocol_max,
 				      .catch_up = n->catch_up,
 				      .pending_bytes = sim.pending_bytes,
@@ -187,6 +211,8 @@ static void start_gossip(struct node *n)
 	for (unsigned i = 0; i < n->shards; i++)
 		config.pages[i] = n->worker[i].h.sh.page;
 	config.membership = membership_load(n);
+	if (sim.is_strong)
+		config.commit = *strong_commit(n);
 	config.has_routes |= primaries.is_cluster;
 	config.prefers_primary = options.writers == MESH_WRITERS_PRIMARY;
 	config.writable = primaries.fence[n->index].writable;
@@ -241,7 +267,7 @@ static void run_gossip(struct node *n)
 		has_event |= receive_answers(w);
 	if (has_event || sim.now_us >= n->step_us) {
 		primary_before_step(n);
-		n->step_us = mesh_step(n->mesh, node_time(n)) - n->phase_us;
+		n->step_us = sim_time_us(n, mesh_step(n->mesh, node_time(n)));
 		n->steps++;
 		sim_check_invariants(n);
 		n->catch_up = mesh_catch_up(n->mesh);
@@ -249,6 +275,8 @@ static void run_gossip(struct node *n)
 		check_acks(n);
 		moves_step(n);
 		primary_after_step(n);
+		if (sim.is_strong)
+			strong_after_step(n);
 	}
 	membership_step(n);
 	network_send(n);

@@ -1,5 +1,7 @@
 #include "primary.h"
 
+#include "strong.h"
+
 struct primaries primaries;
 
 void primary_enable(bool is_cluster)
@@ -75,6 +77,8 @@ static bool is_unfenced(struct node *n, unsigned tag)
 
 bool primary_accepts(struct node *n, unsigned tag)
 {
+	if (sim.is_strong)
+		return strong_accepts(n, tag);
 	return !primaries.is_checked ||
 	       (is_unfenced(n, tag) && !primaries.fence[n->index].is_draining);
 }

@@ -61,6 +61,7 @@ struct worker {
 	enum refusal pressure;
 	uint64_t short_until_us; /* of memory, though it still merges */
 	uint64_t stable_ms;
+	bool has_lost_writes;                      /* its shard alone, since its last start */
 	unsigned received_checked, stable_checked; /* writes before these need no more checks */
 };
 
@@ -70,6 +71,7 @@ struct member_file {
 	uint64_t incarnation; /* while there is no file */
 	uint64_t version, due_us, slow_until_us;
 	bool is_read_only;
+	bool is_copy;    /* it came back with an old snapshot, and was not saved since */
 	bool is_doomed;  /* it was told to leave or forgotten, now or earlier */
 	bool is_joining; /* it gets no clients yet */
 	bool has_left;
@@ -87,6 +89,7 @@ struct node {
 	_Atomic uint64_t escrow_key_bound;
 	uint64_t backlog_bytes;
 	uint64_t phase_us; /* of its monotonic clock */
+	int64_t rate_ppm;  /* by which that one is fast */
 	int64_t skew_ms, drift_ppm, jump_ms;
 	uint64_t frozen_ms; /* not 0: what its clock shows */
 	uint64_t clock_wrong_until_us, clock_safe_us;
@@ -128,6 +131,7 @@ struct write {
 	unsigned deleted_by; /* number of a write, or 0 */
 	uint64_t at_us, stamp_ms, position, lsn;
 	bool origin_lost, all_lost;
+	bool is_part;   /* of a cross-shard transaction */
 	bool has_queue; /* it left one of three entries pending, in version 3 */
 	unsigned acked, durable, settled_without, delivered; /* a bit per node */
 };
@@ -141,6 +145,7 @@ struct sim {
 	uint64_t bytes_per_s; /* in each direction of a connection; 0: no limit */
 	bool fragments, flushes;
 	bool is_causal, checks_causality; /* see causal.h */
+	bool is_strong;                   /* as well; see strong.h */
 	uint64_t pending_bytes, consistency_wait_ms;
 	enum effect_kind favorite; /* most random commands are of its type */
 	unsigned nodes, tags;
@@ -228,6 +233,7 @@ uint64_t socket_write(struct socket *s, struct slice bytes);
 
 /* ---- node.c ---- */
 uint64_t node_wall_ms(const struct node *n);
+uint64_t node_mono_us(const struct node *n);
 void node_run(struct node *n);
 void node_configure(struct node *n);
 void node_kill_gossip(struct node *n, uint64_t for_us);
@@ -243,6 +249,8 @@ void worker_leave(struct worker *w);
 enum loss { LOSE_NOTHING, LOSE_TAIL, LOSE_WAL, LOSE_DISK };
 void disk_format(struct node *n);
 void disk_close(struct node *n);
+/* Returns true while only some shards have logged a transaction or a round. */
+bool disk_is_between_parts(const struct node *n);
 void disk_fsync(struct node *n);
 void disk_checkpoint(struct node *n);
 /* Kills all processes and recovers the shards from what is left. */

@@ -10,6 +10,7 @@
 #include "causal.h"
 #include "moves.h"
 #include "primary.h"
+#include "strong.h"
 
 enum { LINE_BYTES = 128, RANDOM_TAGS = 2 };
 
@@ -64,7 +65,7 @@ static void run_in_tx(struct node *n, unsigned tag, const char *line, uint64_t n
 static struct write *begin_write(struct node *n, unsigned tag, enum write_kind kind)
 {
 	BH_ASSERT(sim.writes < WRITES_MAX && worker_is_running(worker_of(n, tag)));
-	if (primary_accepts(n, tag))
+	if (!sim.is_strong && primary_accepts(n, tag))
 		primary_check_write(n, tag);
 	tx_begin(&worker_enter(worker_of(n, tag))->sh);
 	run_in_tx(n, tag, "SADD @writes #", sim.writes);
@@ -82,7 +83,10 @@ static unsigned commit(struct write *write)
 	write->stamp_ms = tx_stamp_ms(w->h.sh.page->hlc);
 	write->position = w->h.sh.page->replica.committed_own;
 	write->lsn = w->h.sh.page->log.end;
-	return sim.writes++;
+	sim.writes++;
+	if (sim.is_strong)
+		strong_note_write(w->node, sim.writes - 1);
+	return sim.writes - 1;
 }
 
 static struct write *begin_increment(struct node *n, unsigned tag)
@@ -119,6 +123,7 @@ static unsigned commit_part(struct node *n, unsigned tag)
 	struct shard *sh = &worker_of(n, tag)->h.sh;
 	causal_admit_part(worker_of(n, tag));
 	struct write *write = begin_increment(n, tag);
+	write->is_part = true;
 	causal_note_part(n, sim.writes);
 	sh->journal.key = n->cross.key;
 	sh->journal.shards = n->cross.shards;
@@ -289,7 +294,7 @@ void workload_random(struct node *n)
 	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
 	if (!admits(n, tag))
 		return;
-	if (choice == 19 && other % 2 == 0)
+	if (choice == 19 && other % 2 == 0 && (!sim.is_strong || strong_accepts_all(n)))
 		workload_library(n, sim.writes % LIBRARY_NAMES, sim.writes % 2 * (1 + n->index));
 	if (choice >= 9)
 		random_command(n, tag);

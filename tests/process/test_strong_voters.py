@@ -1,0 +1,135 @@
+"""`consistency = strong` as an operator sees it: settings, founding, restarts, backups, voters and recovery."""
+import shutil
+import subprocess
+
+import pytest
+
+import harness
+from harness import await_event
+from test_failover import primary_of, try_call
+
+
+def await_status(nodes, field, expected):
+    for node in nodes:
+        await_event(f"{field} is {expected!r} on node {node.node_id}",
+                    lambda: node.cluster_status()[field] == expected, every=0.02)
+
+
+def await_obstacle(node, part):
+    await_event(f"node {node.node_id} says {part!r}",
+                lambda: part in node.cluster_status().get("primary", {}).get("obstacle", ""), every=0.02)
+
+
+def await_reply(nodes, expected, *words):
+    """From whichever node is the primary."""
+    await_event(f"{words} gives {expected!r}", lambda: any(try_call(node, *words) == expected for node in nodes), every=0.02)
+
+
+def start(make_mesh, shards=(1, 1, 1), **options):
+    mesh = make_mesh(shards, consistency="strong", **options)
+    await_reply(mesh, "OK", "SET", "key", "first")
+    await_status(mesh, "vote", "voter")
+    return mesh
+
+
+@pytest.mark.parametrize("options, cause", [
+    (["--replication-factor", "3"], "strong mode requires replication-factor 0"),
+    (["--writers", "any"], "remove writers = any"),
+    (["--failover-quorum", "1"], "remove failover-quorum"),
+    (["--serve-while-syncing", "yes"], "remove serve-while-syncing"),
+])
+def test_settings_that_contradict_the_mode_are_refused(tmp_path, options, cause):
+    result = subprocess.run([harness.BIN / "bulkheadd", "--check", "--dir", tmp_path, "--node-id", "1", "--consistency", "strong",
+                             *options], capture_output=True, text=True, check=False)
+    assert result.returncode != 0 and cause in result.stderr
+
+
+def test_a_cluster_moves_to_the_mode_and_back(make_mesh):
+    mesh = a, b, c = make_mesh((1, 2, 1))
+    a.redis.set("key", "eventual")
+    b.redis.rpush("queue", "job")
+    mesh.await_converged()
+    for node in mesh:
+        node.stop()
+    a.settings["consistency"] = b.settings["consistency"] = "strong"
+    for node in mesh:
+        node.start()
+    await_event("the odd node is refused",
+                lambda: "consistency is strong on node 1 and eventual on node 3" in a.peer(3).get("last_error", ""))
+    await_obstacle(a, "founded once every member")
+    c.stop()
+    c.settings["consistency"] = "strong"
+    c.start()
+    await_reply(mesh, "eventual", "GET", "key")
+    await_reply(mesh, "OK", "SET", "key", "strong")
+    await_status(mesh, "voters", "1,2,3")
+    assert "voters: 1,2,3" in a.ctl("cluster", "status")
+
+    for node in mesh:
+        node.stop()
+        node.settings["consistency"] = "eventual"
+    mesh.start()
+    await_reply(mesh, "strong", "GET", "key")
+    await_reply(mesh, "job", "LINDEX", "queue", 0)
+    assert all("ballot" not in (node.directory / "bulkhead.members").read_text() for node in mesh)
+
+
+def test_a_clean_stop_keeps_the_vote_and_a_copy_does_not(make_mesh, tmp_path):
+    mesh = a, b, c = start(make_mesh)
+    b.stop()
+    shutil.copytree(b.directory, tmp_path / "backup", ignore=shutil.ignore_patterns("*.sock", b.log_path.name))
+    c.stop()
+    a.stop()
+    a.start()
+    b.start()
+    await_reply([a, b], "OK", "SET", "key", "second")
+    assert "no vote" not in a.log() + b.log()
+
+    a.stop()
+    b.stop()
+    b.lose_disk()
+    shutil.copytree(tmp_path / "backup", b.directory, dirs_exist_ok=True)
+    b.start()
+    c.start()
+    await_obstacle(c, "may have lost writes")
+    assert b.cluster_status()["vote"] == "recovering" and "the data directory is a copy" in b.log()
+    await_event("health warns", lambda: "fewer working voters" in b.ctl("health", check=False).stdout)
+    a.start()
+    await_reply(mesh, "second", "GET", "key")
+    await_status(mesh, "vote", "voter")
+    await_status(mesh, "possible_loss_epoch", 0)
+
+
+def test_a_fourth_member_votes_once_another_has_left(make_mesh):
+    mesh = make_mesh((1, 1, 1, 1), consistency="strong")
+    await_reply(mesh, "OK", "SET", "key", "first")
+    primary = primary_of(mesh)
+    voters = [int(word) for word in primary.cluster_status()["voters"].split(",")]
+    spare, = (node for node in mesh if node.node_id not in voters)
+    await_event("the status gives the cause", lambda: "only 3, 5 or 7 members vote" in spare.ctl("cluster", "status"))
+    assert "safe to stop" in primary.ctl("cluster", "leave")
+    rest = [node for node in mesh if node is not primary]
+    await_status(rest, "voters", ",".join(str(node.node_id) for node in rest))
+    await_reply(rest, "first", "GET", "key")
+    assert "needs 3 members" in spare.ctl("cluster", "leave", check=False).stderr
+
+
+def test_recovery_after_losing_the_majority(make_mesh):
+    mesh = start(make_mesh)
+    survivor = primary_of(mesh)
+    first, second = (node for node in mesh if node is not survivor)
+    assert "see cluster recover" in survivor.ctl("cluster", "failover", "--force", check=False).stderr
+    first.crash()
+    second.crash()
+    await_obstacle(survivor, "hears 1 of the 3 voters")
+    survivor.ctl("cluster", "forget", str(first.node_id), "--force")
+    assert "see cluster recover" in survivor.ctl("cluster", "forget", str(second.node_id), "--force", check=False).stderr
+    await_event("a dry run works", lambda: survivor.ctl("cluster", "recover", "--dry-run", check=False).returncode == 0)
+    said = survivor.ctl("cluster", "recover", "--accept-data-loss")
+    assert f"node {second.node_id} is forgotten" in said and "acknowledged later are lost" in said
+    await_reply([survivor], "first", "GET", "key")
+    assert "possible loss" in survivor.ctl("cluster", "status")
+    for node in (first, second):
+        node.lose_disk()
+        node.start()
+    await_status(mesh, "voters", "1,2,3")

@@ -1,0 +1,503 @@
+/* `consistency = strong` in the simulator: random runs in which every reply is checked for
+ * linearizability (strong.c), and scripted cases with their deadlines. SEED, ROUNDS and VERBOSE_SIM
+ * work as in test_sim.c.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "bulkhead/base/mem.h"
+#include "../unit/test_base.h"
+#include "../unit/test_child.h"
+#include "causal.h"
+#include "primary.h"
+#include "strong.h"
+
+enum { SEEDS = 40, LONG_SEEDS = 10000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
+#if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
+enum { SLOWDOWN = 10 };
+#else
+enum { SLOWDOWN = 1 };
+#endif
+enum { RATE_PPM_MAX = 100000 }; /* of a monotonic clock */
+
+/* ---- random runs ---- */
+
+static void run_clients(void)
+{
+	for (unsigned left = 1 + below(6); left > 0; left--) {
+		EACH_NODE (n) {
+			workload_random(n);
+			strong_read(n, one_in(3) ? TAGS_MAX : below(sim.tags));
+		}
+		if (one_in(3))
+			sim_run(below(4 * sim.latency_us));
+	}
+}
+
+static void configure(uint64_t seed)
+{
+	static const unsigned sizes[] = { 3, 3, 5, 3, 4, 3, 5, 3, 3, 6, 3, 5, 3, 3, 5, 7 };
+	sim_init(seed, sizes[seed % COUNT_OF(sizes)]);
+	faults_configure();
+	strong_enable();
+	primaries.is_cluster = one_in(4);
+	sim.piece_bytes = one_in(4) ? 0 : 32u << below(5);
+	if (one_in(3))
+		sim.pending_bytes = 2048 << below(4);
+	const bool all_fsync = one_in(3), drifts = one_in(2);
+	EACH_NODE (n) {
+		n->fsyncs_always |= all_fsync;
+		n->rate_ppm = drifts ? ((int64_t)below(3) - 1) * RATE_PPM_MAX : 0;
+	}
+}
+
+static void run_seed(uint64_t seed)
+{
+	configure(seed);
+	sim_start();
+	sim_run(below(3000) * MS);
+	const unsigned calm = 3 + below(6), pace_ms = one_in(2) ? 900 : 300;
+	for (unsigned burst = 0; burst < BURSTS; burst++) {
+		sim_run(below(one_in(4) ? 3 : pace_ms) * MS);
+		run_clients();
+		if (one_in(calm))
+			(one_in(2) ? faults_inject : strong_inject)();
+		if (seed % 3 == 0 && one_in(12))
+			membership_inject();
+		run_clients();
+		if (one_in(8))
+			check_node(&sim.node[below(sim.nodes)]);
+	}
+	faults_heal();
+	strong_check_end();
+	check_libraries();
+	sim_finish();
+}
+
+/* Also for a panic in the code under test. */
+static void print_seed(int signal_number)
+{
+	/* NOLINTNEXTLINE(bugprone-signal-handler): the process is about to die */
+	fprintf(stderr, "replay with SEED=%" PRIu64 " VERBOSE_SIM=1\n", sim.seed);
+	signal(signal_number, SIG_DFL);
+}
+
+START_TEST(test_strong_is_linearizable_under_faults)
+{
+	uint64_t first = 1, count = (test_is_long() ? LONG_SEEDS : SEEDS) / SLOWDOWN;
+	uint64_t replies = 0, uncertain = 0, losses = 0, torn = 0;
+	if (test_is_long())
+		rand_bytes(&first, sizeof(uint32_t));
+	first = sim_option("SEED", first);
+	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
+	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
+	fflush(stdout);
+	signal(SIGABRT, print_seed);
+	signal(SIGSEGV, print_seed);
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		run_seed(seed);
+		replies += strong.replies;
+		uncertain += strong.uncertain;
+		losses += strong.lost_writes > 0;
+		torn += strong.is_torn;
+	}
+	(void)faults_report();
+	(void)membership_report();
+	(void)causal_report();
+	const uint64_t rarest = strong_report();
+	printf("%10" PRIu64 " replies\n%10" PRIu64 " commands without one\n%10" PRIu64
+	       " runs with a reported loss, after a majority had lost data\n",
+	       replies, uncertain, losses);
+	printf("%10" PRIu64 " runs that needed cluster recover\n", torn);
+	fflush(stdout);
+	if (count >= SEEDS)
+		ck_assert(rarest > 0 && replies > 50 * count && uncertain > 0 &&
+			  torn * 40 <= count);
+}
+END_TEST
+
+/* ---- scripted cases ---- */
+
+static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
+
+static void prepare(unsigned nodes, bool fsyncs_always)
+{
+	sim_init(1, nodes);
+	sim.tags = 4;
+	strong_enable();
+	EACH_NODE (n)
+		n->fsyncs_always = fsyncs_always;
+}
+
+static void start(unsigned nodes, bool fsyncs_always)
+{
+	prepare(nodes, fsyncs_always);
+	sim_start();
+	sim_run(2 * SECOND);
+	ck_assert_ptr_eq(strong_primary(), a);
+}
+
+static void finish(void)
+{
+	faults_heal();
+	strong_check_end();
+	sim_finish();
+}
+
+/* Writes on every node that takes it. Returns the longest time without an acknowledgement. */
+static uint64_t write_for(uint64_t us)
+{
+	uint64_t longest_us = 0;
+	strong.replied_us = sim.now_us;
+	for (const uint64_t end_us = sim.now_us + us; sim.now_us < end_us; sim_run(20 * MS)) {
+		if (sim.now_us - strong.replied_us > longest_us)
+			longest_us = sim.now_us - strong.replied_us;
+		EACH_NODE (n) {
+			const unsigned tag = below(sim.tags);
+			if (strong_accepts(n, tag))
+				(void)workload_increment(n, tag);
+		}
+	}
+	return longest_us;
+}
+
+static enum mesh_result run_command(struct node *n, const char *line)
+{
+	enum mesh_result result = membership_command(n, line, 0);
+	for (uint64_t ms = 200; result == MESH_PENDING && ms < 20000; ms += 200) {
+		(void)write_for(200 * MS);
+		result = membership_command(n, line, ms);
+	}
+	return result;
+}
+
+static void isolate(struct node *n)
+{
+	EACH_NODE (other)
+		network_cut(n, other);
+}
+
+static uint64_t epoch_of(const struct node *n)
+{
+	return node_status(n)->consensus.epoch;
+}
+
+#define assert_says(text, part) ck_assert_msg(strstr(text, part) != NULL, "%s", text)
+
+START_TEST(test_strong_a_write_takes_one_round_trip)
+{
+	start(3, false);
+	const uint64_t began_us = sim.now_us;
+	const unsigned write = workload_increment(a, 0);
+	ck_assert(!strong_is_acknowledged(write));
+	sim_run(20 * MS);
+	ck_assert(strong_is_acknowledged(write));
+	ck_assert_uint_lt(strong.replied_us - began_us, 2 * sim.latency_us + 7 * MS);
+
+	const uint64_t index = node_status(a)->consensus.cut.index, replies = strong.replies;
+	sim_run(3 * SECOND);
+	strong_read(a, TAGS_MAX);
+	ck_assert_uint_eq(strong.replies, replies + 1);
+	ck_assert_uint_eq(node_status(a)->consensus.cut.index, index);
+	finish();
+}
+END_TEST
+
+START_TEST(test_strong_fails_over_in_time)
+{
+	for (unsigned fault = 0; fault < 4; fault++) {
+		start(fault == 3 ? 5 : 3, false);
+		(void)write_for(200 * MS);
+		if (fault == 0)
+			disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+		else if (fault == 1)
+			a->resume_us = sim.now_us + 60 * SECOND;
+		else if (fault == 2)
+			isolate(a);
+		else /* it can send, but hears nobody */
+			EACH_NODE (n)
+				n->blocked_until_us[a->index] = NEVER;
+		ck_assert_uint_lt(write_for(4 * SECOND), 3 * SECOND);
+		ck_assert_ptr_nonnull(strong_primary());
+		ck_assert_ptr_ne(strong_primary(), a);
+		finish();
+		ck_assert_uint_eq(strong.loss_epoch, 0);
+	}
+}
+END_TEST
+
+START_TEST(test_strong_void_writes_are_replaced)
+{
+	start(3, false);
+	isolate(a);
+	const unsigned write = workload_increment(a, 0);
+	sim_run(3 * SECOND);
+	assert_says(node_status(a)->primary.obstacle, "hears 1 of the 3 voters");
+	ck_assert(node_has(a, write));
+	faults_heal();
+	strong_check_end();
+	ck_assert(!node_has(a, write));
+	ck_assert_uint_eq(node_status(a)->peer[0].states_received +
+				  node_status(a)->peer[1].states_received,
+			  1);
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_strong_restarts_keep_the_primary)
+{
+	start(3, false);
+	const uint64_t epoch = epoch_of(a);
+	worker_kill(a->worker, 5 * MS);
+	ck_assert_uint_lt(write_for(SECOND), 100 * MS);
+	disk_reload(a->worker, LOSE_NOTHING, 5 * MS);
+	ck_assert_uint_lt(write_for(SECOND), 400 * MS);
+	network_cut(a, b);
+	ck_assert_uint_lt(write_for(8 * SECOND), 100 * MS);
+	faults_heal();
+	ck_assert_uint_lt(write_for(3 * SECOND), 100 * MS);
+	ck_assert_uint_eq(epoch_of(a), epoch);
+
+	node_kill_gossip(a, 5 * MS);
+	ck_assert_uint_lt(write_for(2 * SECOND), 500 * MS);
+	ck_assert_ptr_eq(strong_primary(), a);
+	ck_assert_uint_eq(strong.uncertain, 0);
+	finish();
+}
+END_TEST
+
+START_TEST(test_strong_hands_over)
+{
+	start(3, false);
+	ck_assert_int_eq(membership_command(a, "failover --to 3", 0), MESH_PENDING);
+	ck_assert_uint_lt(write_for(SECOND), 200 * MS);
+	ck_assert_int_eq(membership_command(a, "failover --to 3", 1000), MESH_DONE);
+	ck_assert_ptr_eq(strong_primary(), c);
+	ck_assert_int_eq(membership_command(a, "failover --force", 0), MESH_FAILED);
+
+	EACH_NODE (n) {
+		strong_stop(n, SECOND);
+		ck_assert_uint_lt(write_for(3 * SECOND), 200 * MS);
+		ck_assert(n->log.len == 0 || strstr(n->log.data, "has no vote") == NULL);
+	}
+	finish();
+}
+END_TEST
+
+START_TEST(test_strong_survives_a_power_failure_of_all)
+{
+	for (unsigned always = 0; always < 2; always++) {
+		start(3, always);
+		(void)write_for(1500 * MS);
+		EACH_NODE (n)
+			disk_power_off(n, LOSE_TAIL, n == a ? 60 * SECOND : SECOND);
+		sim_run(6 * SECOND);
+		ck_assert_int_eq(strong_primary() != NULL, always);
+		if (!always)
+			assert_says(node_status(b)->primary.obstacle, "may have lost writes");
+		finish();
+		ck_assert_int_eq(strong.loss_epoch == 0, always);
+	}
+}
+END_TEST
+
+/* Only a and b have the writes, and then b forgets. */
+START_TEST(test_strong_a_node_that_forgot_does_not_vote)
+{
+	for (enum loss loss = LOSE_TAIL; loss <= LOSE_DISK; loss++) {
+		start(3, false);
+		isolate(c);
+		(void)write_for(100 * MS);
+		faults_heal();
+		isolate(a);
+		disk_power_off(b, loss, 10 * MS);
+		(void)write_for(10 * SECOND);
+		ck_assert_ptr_null(strong_primary());
+		ck_assert_uint_eq(node_status(b)->consensus.vote, MESH_VOTE_RECOVERING);
+		finish();
+		ck_assert_uint_eq(strong.loss_epoch, 0);
+	}
+}
+END_TEST
+
+/* b has helped to replace a, forgets that, and then meets only a. */
+START_TEST(test_strong_a_deposed_primary_gets_no_help)
+{
+	start(3, false);
+	isolate(a);
+	(void)write_for(4 * SECOND);
+	ck_assert_ptr_nonnull(strong_primary());
+	faults_heal();
+	isolate(c);
+	disk_power_off(b, LOSE_DISK, 10 * MS);
+	node_kill_gossip(c, 0);
+	(void)write_for(12 * SECOND);
+	ck_assert_ptr_null(strong_primary());
+	finish();
+}
+END_TEST
+
+START_TEST(test_strong_keeps_an_odd_number_of_voters)
+{
+	prepare(5, false);
+	struct node *const d = &sim.node[3], *const e = &sim.node[4];
+	EACH_NODE (n)
+		n->listed = n->index < 3 ? 7 : 1;
+	d->resume_us = 4 * SECOND;
+	e->resume_us = 9 * SECOND;
+	sim_start();
+	sim_run(2 * SECOND);
+	ck_assert_int_eq(membership_command(c, "leave", 0), MESH_FAILED);
+	ck_assert_uint_lt(write_for(5 * SECOND), 100 * MS);
+	ck_assert_str_eq(node_status(d)->consensus.voters, "1,2,3");
+	ck_assert_uint_lt(write_for(5 * SECOND), 100 * MS);
+	ck_assert_str_eq(node_status(d)->consensus.voters, "1,2,3,4,5");
+
+	ck_assert_int_eq(run_command(a, "leave"), MESH_DONE);
+	ck_assert_str_eq(node_status(b)->consensus.voters, "2,3,4");
+	disk_power_off(c, LOSE_TAIL, 60 * SECOND);
+	(void)write_for(3 * SECOND);
+	ck_assert_int_eq(run_command(b, "forget 3"), MESH_DONE);
+	ck_assert_uint_lt(write_for(SECOND), 100 * MS);
+	ck_assert_str_eq(node_status(b)->consensus.voters, "2,4,5");
+	a->members.is_doomed = c->members.is_doomed = true;
+	finish();
+}
+END_TEST
+
+START_TEST(test_strong_recovers_without_the_majority)
+{
+	start(3, false);
+	(void)write_for(SECOND);
+	ck_assert_int_eq(membership_command(c, "recover --accept-data-loss", 0), MESH_FAILED);
+	isolate(c);
+	(void)write_for(100 * MS);
+	disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+	disk_power_off(b, LOSE_TAIL, 60 * SECOND);
+	sim_run(3 * SECOND);
+	ck_assert_int_eq(membership_command(c, "recover --dry-run", 0), MESH_DONE);
+	assert_says(sim.answer, "node 2 is forgotten");
+	ck_assert_int_eq(run_command(c, "recover --accept-data-loss"), MESH_DONE);
+	ck_assert_uint_lt(write_for(SECOND), 100 * MS);
+	ck_assert_uint_gt(strong.lost_writes, 0);
+	assert_says(node_status(c)->consensus.warning, "no failure is tolerated");
+	a->members.is_doomed = b->members.is_doomed = true;
+	finish();
+}
+END_TEST
+
+static void restart_all(void)
+{
+	EACH_NODE (n) {
+		disk_fsync(n);
+		disk_power_off(n, LOSE_NOTHING, 10 * MS);
+	}
+}
+
+START_TEST(test_strong_is_entered_and_left)
+{
+	prepare(3, false);
+	sim.is_strong = sim.is_causal = primaries.is_checked = false;
+	memset(primaries.writers, 0, sizeof(primaries.writers));
+	sim_start();
+	sim_run(SECOND);
+	isolate(b);
+	const unsigned first = workload_increment(a, 0), second = workload_increment(b, 1);
+	sim_run(10 * MS);
+	for (unsigned attempt = 0; attempt < 2; attempt++) {
+		restart_all();
+		faults_heal();
+		sim.is_strong = sim.is_causal = primaries.is_checked = true;
+		sim_run(3 * SECOND);
+		ck_assert_int_eq(strong_primary() != NULL, attempt);
+		if (attempt == 0)
+			assert_says(node_status(a)->primary.obstacle, "once one node has all data");
+		else
+			ck_assert_uint_lt(write_for(SECOND), 100 * MS);
+		sim_run(SECOND);
+		restart_all();
+		sim.is_strong = sim.is_causal = primaries.is_checked = false;
+		check_convergence();
+	}
+	ck_assert(node_has(c, first) && node_has(c, second));
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_strong_refuses_a_node_with_other_data)
+{
+	prepare(4, false);
+	struct node *const d = &sim.node[3];
+	EACH_NODE (n)
+		n->listed = 7;
+	d->resume_us = 4 * SECOND;
+	sim_start();
+	(void)workload_command(d, 0, "SET @own 1", 0);
+	sim_run(6 * SECOND);
+	assert_says(node_status(d)->primary.obstacle, "never belonged to the cluster");
+	ck_assert_str_eq(workload_command(d, 0, "EXISTS @own", 0), ":1\r\n");
+	sim_finish();
+}
+END_TEST
+
+#ifdef BH_FAULT
+/* The search for each starts at a seed that is known to find it, which only saves time. */
+static const struct planted {
+	const char *rule;
+	uint64_t seed;
+} planted[] = {
+	{ "strong.majority", 1 }, { "strong.grant", 1 },    { "strong.vote", 1 },
+	{ "strong.forget", 1 },   { "strong.truncate", 1 }, { "strong.durable", 1 },
+	{ "strong.restart", 1 },  { "strong.cut", 1 },
+}, *bug;
+static uint64_t bug_seed;
+
+static void run_with_bug(void)
+{
+	sim_plant_bug(bug->rule, "");
+	run_seed(bug_seed);
+}
+
+START_TEST(test_strong_catches_planted_bugs)
+{
+	enum { SEARCH_SEEDS = 300 };
+	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
+		struct child child = { 0 };
+		for (bug_seed = bug->seed; strstr(child.text, "not linearizable") == NULL;
+		     bug_seed++) {
+			ck_assert_msg(bug_seed < bug->seed + SEARCH_SEEDS, "%s is not caught",
+				      bug->rule);
+			child_run(&child, run_with_bug);
+		}
+		printf("%s: caught with seed %" PRIu64 "\n", bug->rule, bug_seed - 1);
+		fflush(stdout);
+	}
+}
+END_TEST
+#endif
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		{ "test_strong_is_linearizable_under_faults",
+		  test_strong_is_linearizable_under_faults,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_strong_a_write_takes_one_round_trip),
+		TEST_SLOW(test_strong_fails_over_in_time),
+		TEST_SLOW(test_strong_void_writes_are_replaced),
+		TEST_SLOW(test_strong_restarts_keep_the_primary),
+		TEST_SLOW(test_strong_hands_over),
+		TEST_SLOW(test_strong_survives_a_power_failure_of_all),
+		TEST_SLOW(test_strong_a_node_that_forgot_does_not_vote),
+		TEST_SLOW(test_strong_a_deposed_primary_gets_no_help),
+		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
+		TEST_SLOW(test_strong_recovers_without_the_majority),
+		TEST_SLOW(test_strong_is_entered_and_left),
+		TEST_SLOW(test_strong_refuses_a_node_with_other_data),
+#ifdef BH_FAULT
+		TEST_SLOW(test_strong_catches_planted_bugs),
+#endif
+	};
+	mem_keep_freed();
+	return run_tests("strong", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+}
