@@ -104,9 +104,11 @@ EXTRA_DIST += \
 	docs/adr/0089-more-databases-on-standalone-nodes.md \
 	docs/adr/0091-compression-belongs-to-the-archive-session.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
+	docs/adr/0097-raft-over-cuts.md \
 	docs/adr/0098-replies-wait-for-a-committed-cut.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
+	docs/internals/CONSENSUS.md \
 	docs/internals/MAELSTROM.md \
 	docs/internals/PEER-PROTOCOL.md \
 	docs/internals/PROTOCOLS.md \
