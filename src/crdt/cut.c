@@ -70,7 +70,6 @@ static enum refusal merge_and_log(struct replica *r, void *arg)
 	const struct shardpage *page = r->sh->page;
 	const struct round_words *words = &page->round;
 	const uint64_t end = page->replica.end;
-	bool has_merged = false;
 	for (struct wire in = wire_of(round->items); in.left > 0;) {
 		const unsigned type = wire_u8(&in);
 		const struct slice item = wire_bytes(&in);
@@ -83,10 +82,9 @@ static enum refusal merge_and_log(struct replica *r, void *arg)
 		const enum refusal refusal = merge_item(r, type, item);
 		if (refusal != REFUSAL_NONE)
 			return refusal;
-		has_merged = true;
 	}
-	if (has_merged && page->replica.end == end)
-		record_mark(r);
+	if (round->items.len > 0 && page->replica.end == end)
+		record_mark(r); /* for the messages too, which follow */
 	const bool is_verified = page->gate.recoveries == page->gate.verified ||
 				 page->gate.recoveries == words->verifies;
 	log_round(r, round->key, words->cut.epoch != 0 ? words->cut : member_of(r)->cut,

@@ -196,7 +196,6 @@ static void apply_cut(struct replica *r, struct buf *out, void (*progress)(void 
 				   .progress = progress };
 	(void)round_check(r, &round.key);
 	const enum refusal refusal = cut_apply(r, &round);
-	FAULT_POINT("round.logged");
 	page->cut = r->sh->arena->root->member.cut;
 	r->cut_lsn = page->log.end;
 	if (!r->is_cut_due)

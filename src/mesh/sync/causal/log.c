@@ -190,6 +190,9 @@ bool log_end_round(struct mesh *m)
 	replace_end_round(m, is_held);
 	if (is_held)
 		library_set_note_held(m);
+	if (is_held) /* also for the same cut again: its messages may come in a later round */
+		memcpy(enqueue(&log->uncommitted, cut.index), m->causal->round.position,
+		       m->self.shards * sizeof(uint64_t));
 	if (!is_held || cut.index == log->held)
 		return false;
 	if (log->is_leading && log->held == 0)
@@ -200,11 +203,8 @@ bool log_end_round(struct mesh *m)
 		log->fence_index = 0;
 	else if (log->fence_index == 0)
 		log->fence_index = cut.index;
-	uint64_t *lsn = enqueue(&log->unsynced, cut.index),
-		 *position = enqueue(&log->uncommitted, cut.index);
-	for (unsigned i = 0; i < m->self.shards; i++) {
+	uint64_t *lsn = enqueue(&log->unsynced, cut.index);
+	for (unsigned i = 0; i < m->self.shards; i++)
 		lsn[i] = m->channel[i].cut_lsn;
-		position[i] = m->causal->round.position[i];
-	}
 	return log->is_leading;
 }
