@@ -2,20 +2,27 @@
 import contextlib
 import os
 import signal
+import threading
 
 import redis
 
 import harness
-from harness import await_event, long_or_short, resp
-from test_failover import Counter, ask, call, check_counters, connection, primary_of
+from harness import await_event, long_or_short, resp, seeded
+from power import Disk
+from test_failover import Counter, ask, call, check_counters, connection, primary_of, try_call
 from test_replicated_functions import library
+
+
+def serving_primary(mesh):
+    primary = primary_of(mesh)
+    await_event("it serves", lambda: call(primary, "DEL", "ready") == 0)
+    return primary
 
 
 def start(make_mesh, shards=(2, 1, 3), **options):
     """Returns the nodes, the primary first."""
     mesh = make_mesh(shards, consistency="strong", enable_debug_command="yes", **options)
-    primary = primary_of(mesh)
-    await_event("it takes writes", lambda: call(primary, "DEL", "ready") == 0)
+    primary = serving_primary(mesh)
     return mesh, primary, [node for node in mesh if node is not primary]
 
 
@@ -194,12 +201,14 @@ def test_void_writes_are_replaced(make_mesh):
     await_event("the successor writes", lambda: call(successor, "SET", "new", 1) == "OK")
     assert not isinstance(stale(primary, "EXISTS", "void"), int)
     mesh.heal()
-    for _ in range(2):
+    for shards in None, primary.shards + 1:
+        if shards:  # the replacement is in its files
+            primary.stop()
+            primary.shards = shards
+            primary.start()
         await_stale(mesh, ["1", "1", "kept", None, None], "MGET", "new", "counter", "deleted", "void", "{large}void")
         await_stale(mesh, len(large), "STRLEN", "{large}")
         await_stale(mesh, 1, "FCALL", "f", 0)
-        primary.stop()
-        primary.start()
 
 
 def test_a_read_removes_what_it_treats_as_expired(make_mesh):
@@ -241,3 +250,117 @@ def test_a_restart_of_a_worker_is_only_a_pause(make_mesh):
     assert check_counters(counters) == set()
     assert primary.cluster_status()["primary"]["epoch"] == epoch
     await_stale(mesh, call(primary, "GET", "n"), "GET", "n")
+
+
+def test_a_held_pop_is_not_repeated_after_a_restart_of_its_worker(make_mesh):
+    _, primary, replicas = start(make_mesh, (1, 1, 1), worker_stall_ms=600000)
+    blocked = send(primary, ["BLPOP", "queue", "0"])
+    await_event("it blocks", lambda: primary.client().info("clients")["blocked_clients"] == 1)
+    with frozen_workers(replicas):
+        writer = send(primary, ["RPUSH", "queue", "first", "second"])
+        await_event("it has been executed", lambda: key_count(primary) == 1)
+        primary.await_successor(primary.kill("worker", 0)[0])
+        assert lines(blocked, 1)[0].startswith("-UNCERTAIN") and lines(writer, 1)[0].startswith("-UNCERTAIN")
+        assert key_count(primary) == 1
+
+
+def test_a_cold_start_on_the_primary_keeps_what_was_acknowledged(make_mesh):
+    mesh, primary, _ = start(make_mesh, (2, 2, 2), core_dump="no")
+    keys = primary.keys_on(0, 1, "a") + primary.keys_on(1, 1, "b")
+    primary.expect_errors("SIGSEGV", "COLD START")
+    assert call(primary, "FUNCTION", "LOAD", library("f", 1)) == "f"
+    assert call(primary, "MSET", keys[0], 1, keys[1], 1) == "OK"
+    primary.await_successor(primary.kill("worker", 0, signal.SIGSEGV)[0])
+    await_event("it writes again", lambda: any(try_call(node, "SET", "after", 1) == "OK" for node in mesh))
+    await_stale(mesh, ["1", "1", "1"], "MGET", *keys, "after")
+    await_stale(mesh, 1, "FCALL", "f", 1, keys[0])
+
+
+def test_a_replica_holds_a_message_until_it_is_committed(make_mesh):
+    _, primary, (replica, *others) = start(make_mesh, (1,) * 5, worker_stall_ms=600000)
+    listener = send(replica, ["SUBSCRIBE", "channel"])
+    assert lines(listener, 6)[-1] == ":1"
+    for number in range(20):
+        call(primary, "PUBLISH", "channel", number)
+        assert lines(listener, 7)[-1] == str(number)
+    with frozen_workers(others):
+        assert call(primary, "PUBLISH", "channel", "uncommitted").startswith("UNCERTAIN")
+        assert lines(listener, 1) == []
+
+
+def test_an_invalidation_waits_for_the_majority(make_mesh):
+    _, primary, replicas = start(make_mesh, (1, 1, 1), worker_stall_ms=600000)
+    cache = send(primary, ["HELLO", "3"], ["CLIENT", "TRACKING", "ON"], ["GET", "key"], ["GET", "other"], ["PING"])
+    harness.receive(cache, lambda data: data.endswith(b"+PONG\r\n"))
+    assert call(primary, "SET", "key", 1) == "OK"
+    assert lines(cache, 6)[-1] == "key"
+    with frozen_workers(replicas):
+        assert call(primary, "SET", "other", 1).startswith("UNCERTAIN")
+        assert lines(cache, 4) in ([], [">2", "$10", "invalidate", "_"])  # it is closed, or forgets all keys
+
+
+class PairWriter(threading.Thread):
+    """Counts in keys of two shards at once, until it gets an error."""
+
+    def __init__(self, node, keys):
+        super().__init__(daemon=True)
+        self.client, self.keys = node.client(), keys
+        self.answered = int(self.client.get(keys[0]) or 0)
+        self.start()
+
+    def run(self):
+        with contextlib.suppress(redis.RedisError, OSError, ValueError):
+            while self.keys and self.client.mset(dict.fromkeys(self.keys, self.answered + 1)):
+                self.answered += 1
+
+    def await_progress(self, count):
+        goal = self.answered + count
+        await_event("it counts", lambda: self.answered >= goal or not self.is_alive())
+
+
+def start_on_disks(make_mesh, rng, **options):
+    mesh = make_mesh((2, 2, 2), start=False, consistency="strong", **options)
+    disks = [Disk(node.directory, rng) for node in mesh]
+    for node, disk in zip(mesh, disks):
+        node.environment = disk.environment
+    return mesh.start(), dict(zip(mesh, disks))
+
+
+def test_a_replica_recovers_to_one_cut(make_mesh):
+    """Each shard loses another part of its WAL. Only a message of the gossip process would tell."""
+    rng = seeded()
+    mesh, disks = start_on_disks(make_mesh, rng)
+    primary = serving_primary(mesh)
+    replica = next(node for node in mesh if node is not primary)
+    keys = primary.keys_on(0, 1, "a") + primary.keys_on(1, 1, "b")
+    writer = PairWriter(primary, keys)
+    for i in range(long_or_short(30, 3)):
+        if i % 2:
+            assert replica.client().save()
+        writer.await_progress(rng.randrange(50, 200))
+        replica.crash()
+        disks[replica].fail()
+        replica.start()
+        await_event("it votes again", lambda: replica.cluster_status()["vote"] == "voter", every=0.02)
+    writer.keys = []
+    writer.join()
+    assert "not at the same cut" not in replica.log()
+    await_stale(mesh, call(primary, "MGET", *keys), "MGET", *keys)
+
+
+def test_acknowledged_writes_survive_a_power_failure_of_all_nodes(make_mesh):
+    rng = seeded()
+    mesh, disks = start_on_disks(make_mesh, rng, appendfsync="always")
+    keys = mesh[0].keys_on(0, 1, "a") + mesh[0].keys_on(1, 1, "b")
+    for _ in range(long_or_short(20, 2)):
+        primary = serving_primary(mesh)
+        writer = PairWriter(primary, keys)
+        writer.await_progress(rng.randrange(5, 30))
+        for node in mesh:
+            node.crash()
+            disks[node].fail()
+        writer.join()
+        for node in rng.sample(mesh, 3):
+            node.start()
+        first, second = call(serving_primary(mesh), "MGET", *keys)
+        assert first == second and int(first) - writer.answered in (0, 1)
