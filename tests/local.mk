@@ -455,6 +455,12 @@ EXTRA_DIST += \
 	tests/process/applications/trial.py \
 	tests/process/cluster.py \
 	tests/process/conftest.py \
+	tests/process/consistency/clients.py \
+	tests/process/consistency/connection.py \
+	tests/process/consistency/faults.py \
+	tests/process/consistency/nodes.py \
+	tests/process/consistency/objects.py \
+	tests/process/consistency/trial.py \
 	tests/process/disk_trace.c \
 	tests/process/fake_role.c \
 	tests/process/handover_client.js \
@@ -462,6 +468,7 @@ EXTRA_DIST += \
 	tests/process/inject.c \
 	tests/process/installation.py \
 	tests/process/job_queue.js \
+	tests/process/linearizability.py \
 	tests/process/load.c \
 	tests/process/load.h \
 	tests/process/load_check.c \
@@ -477,6 +484,7 @@ EXTRA_DIST += \
 	tests/process/test_peer_subscribers.py \
 	tests/process/test_shared_reads.py \
 	tests/process/test_strain.py \
+	tests/process/test_strong_histories.py \
 	tests/process/tutorial.py \
 	tests/process/monitoring.py \
 	tests/process/power.py \
@@ -495,6 +503,7 @@ EXTRA_DIST += \
 	tests/process/test_archive_faults.py \
 	tests/process/test_audit.py \
 	tests/process/test_checker.py \
+	tests/process/test_history_checkers.py \
 	tests/process/test_config_files.py \
 	tests/process/test_state_sync.py \
 	tests/process/test_convergence.py \

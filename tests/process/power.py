@@ -88,6 +88,14 @@ class Disk:
         self._write()
         self.trace.write_bytes(b"")
 
+    def begin_again(self):
+        """All processes are dead, and the files have been replaced. What there is now counts as synced."""
+        files = {directory.stat().st_ino: [path for path in directory.iterdir() if path.is_file()]
+                 for directory in self._directories() if directory.exists()}
+        self.names = {inode: {path.name: path.stat().st_ino for path in paths} for inode, paths in files.items()}
+        self.contents = {path.stat().st_ino: bytearray(path.read_bytes()) for paths in files.values() for path in paths}
+        self.trace.write_bytes(b"")
+
     def _write(self):
         """What there is now is the next failure's beginning."""
         contents, names = self.contents, self.names

@@ -7,6 +7,7 @@ import pytest
 import harness
 from harness import await_event
 from test_failover import primary_of, try_call
+from test_strong_replies import await_stale
 
 
 def await_status(nodes, field, expected):
@@ -98,6 +99,22 @@ def test_a_clean_stop_keeps_the_vote_and_a_copy_does_not(make_mesh, tmp_path):
     await_reply(mesh, "second", "GET", "key")
     await_status(mesh, "vote", "voter")
     await_status(mesh, "possible_loss_epoch", 0)
+
+
+def test_a_cluster_is_founded_again_from_an_old_copy(make_mesh, tmp_path):
+    mesh = _, restored, _ = start(make_mesh)
+    await_stale([restored], "first", "GET", "key")
+    restored.stop()
+    shutil.copytree(restored.directory / "wal", tmp_path / "wal")
+    await_reply(mesh, "OK", "FLUSHALL")
+    for node in mesh:
+        node.stop()
+        node.lose_disk()
+    shutil.copytree(tmp_path / "wal", restored.directory / "wal")
+    for node in mesh:
+        node.start()
+    await_reply(mesh, "OK", "SET", "other", 1)
+    await_stale(mesh, "first", "GET", "key")
 
 
 def test_a_fourth_member_votes_once_another_has_left(make_mesh):

@@ -37,10 +37,17 @@ class Network(list):
         ip("link set lo up", "link add name bridge0 type bridge", "address add 10.0.0.100/24 dev bridge0", "link set bridge0 up")
         super().__init__(Host(number) for number in range(1, count + 1))
 
+    def drop(self, source, target):
+        """Packets in this direction vanish. The applications still reach both hosts."""
+        source.ip(f"neigh replace {target.address} lladdr 02:00:00:00:00:01 nud permanent dev eth0")
+
     def cut(self, a, b):
-        """Packets between the two hosts vanish. The applications still reach both."""
+        self.drop(a, b)
+        self.drop(b, a)
+
+    def mend(self, a, b):
         for source, target in ((a, b), (b, a)):
-            source.ip(f"neigh replace {target.address} lladdr 02:00:00:00:00:01 nud permanent dev eth0")
+            source.ip(f"neigh flush to {target.address} dev eth0 nud permanent")
 
     def heal(self):
         for host in self:
