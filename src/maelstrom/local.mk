@@ -4,6 +4,7 @@ src_bulkhead_maelstrom_SOURCES = \
 	src/maelstrom/maelstrom.h \
 	src/maelstrom/main.c \
 	src/maelstrom/node.c \
+	src/maelstrom/replies.c \
 	src/maelstrom/transport.c \
 	src/maelstrom/workloads.c
 src_bulkhead_maelstrom_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)

@@ -19,6 +19,7 @@ static const char usage[] =
 static const struct workload *workload;
 static json_t *init; /* the message that has the names; NULL until it arrives */
 static const char *names[NODES_MAX], *own_name;
+static bool is_strong;
 
 static void send_from(const char *src, const char *dest, json_t *body)
 {
@@ -47,6 +48,8 @@ static json_t *serve_init(json_t *body)
 		return message_error(ERROR_MALFORMED, "the node is already initialized");
 	if (count > NODES_MAX)
 		return message_error(ERROR_NOT_SUPPORTED, "a cluster has at most 32 nodes");
+	if (workload_is_linearizable(workload) && count > 1 && count < VOTERS_MIN)
+		return message_error(ERROR_NOT_SUPPORTED, "lin-kv needs one node, or at least 3");
 	for (size_t i = 0; i < count; i++) {
 		const json_t *name = json_array_get(all, i);
 		if (!json_is_string(name) || json_string_length(name) >= MESH_NAME_SIZE)
@@ -60,19 +63,35 @@ static json_t *serve_init(json_t *body)
 		for (size_t i = 0; i < count; i++)
 			names[i] = json_string_value(json_array_get(all, i));
 		own_name = names[self];
-		transport_open(node_open(names, (unsigned)count, (unsigned)self), names,
+		is_strong = workload_is_linearizable(workload) && count > 1;
+		transport_open(node_open(names, (unsigned)count, (unsigned)self, is_strong), names,
 			       (unsigned)count);
 	}
 	return json_pack("{s:s}", "type", "init_ok");
 }
 
-static json_t *serve_request(const char *type, json_t *body)
+static void serve_request(const char *src, const char *dest, const char *type, json_t *body)
 {
-	if (strcmp(type, "init") == 0)
-		return serve_init(body);
-	if (init == NULL)
-		return message_error(ERROR_UNAVAILABLE, "the node has not received init");
-	return workload_serve(workload, type, body);
+	const uint64_t now_us = clock_mono_ns() / 1000;
+	bool must_wait = false;
+	json_t *reply;
+	if (strcmp(type, "init") == 0) {
+		reply = serve_init(body);
+	} else if (init == NULL) {
+		reply = message_error(ERROR_UNAVAILABLE, "the node has not received init");
+	} else if (is_strong && !node_leads(now_us)) {
+		reply = message_error(ERROR_UNAVAILABLE, "the node is not the primary");
+	} else if (!replies_have_room()) {
+		reply = message_error(ERROR_UNAVAILABLE, "too many replies wait for a majority");
+	} else {
+		reply = workload_serve(workload, type, body);
+		must_wait = is_strong;
+	}
+	json_object_set(reply, "in_reply_to", json_object_get(body, "msg_id"));
+	if (must_wait)
+		replies_hold(src, reply, now_us);
+	else
+		send_from(dest, src, reply);
 }
 
 static void handle_line(const char *line, size_t len)
@@ -88,9 +107,7 @@ static void handle_line(const char *line, size_t len)
 		if (init != NULL && !transport_receive(src, body))
 			log_warn("ignored a malformed segment");
 	} else if (json_is_integer(json_object_get(body, "msg_id"))) {
-		json_t *reply = serve_request(type, body);
-		json_object_set(reply, "in_reply_to", json_object_get(body, "msg_id"));
-		send_from(dest, src, reply);
+		serve_request(src, dest, type, body);
 	} else {
 		log_warn("ignored a request without msg_id");
 	}
@@ -125,7 +142,9 @@ static int step(void)
 		return -1;
 	uint64_t now_us = clock_mono_ns() / 1000;
 	uint64_t node_us = node_step(now_us), transport_us = transport_send(now_us);
-	uint64_t due_us = node_us < transport_us ? node_us : transport_us;
+	uint64_t due_us = replies_release(now_us);
+	due_us = node_us < due_us ? node_us : due_us;
+	due_us = transport_us < due_us ? transport_us : due_us;
 	return due_us > now_us ? (int)((due_us - now_us + 999) / 1000) : 0;
 }
 

@@ -2,11 +2,13 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/crdt/replica.h"
+#include "bulkhead/crdt/round.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
@@ -25,6 +27,7 @@ enum {
 
 static struct {
 	struct shard shard;
+	struct round_host host;
 	struct replica *replica;
 	struct mesh *mesh;
 	struct mesh_stream *channel;
@@ -59,12 +62,23 @@ static void log_line(void *context, bool is_warning, const char *line)
 	log_at(is_warning ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "%s", line);
 }
 
-struct mesh *node_open(const char *const *names, unsigned count, unsigned self)
+/* One shard has no cross-shard transactions. */
+static uint64_t no_bound(void *context)
+{
+	(void)context;
+	return 0;
+}
+
+struct mesh *node_open(const char *const *names, unsigned count, unsigned self, bool is_strong)
 {
 	const struct replica_config replica = { .node_id = self + 1,
 						.shards = 1,
-						.backlog_bytes = BACKLOG_BYTES };
+						.backlog_bytes = BACKLOG_BYTES,
+						.host = is_strong ? &node.host : NULL,
+						.is_strong = is_strong };
 	open_shard(&node.shard);
+	node.shard.fence.has_primary = is_strong;
+	node.host = (struct round_host){ .pages = { node.shard.page }, .bound = no_bound };
 	node.replica = replica_create(&node.shard, &replica);
 	for (bool has_more = true; has_more;) {
 		enum refusal refusal = replica_convert(node.replica, &has_more);
@@ -74,6 +88,8 @@ struct mesh *node_open(const char *const *names, unsigned count, unsigned self)
 	struct mesh_config config = { .node_id = replica.node_id,
 				      .cluster_name = "maelstrom",
 				      .shards = 1,
+				      .is_strong = is_strong,
+				      .prefers_primary = is_strong,
 				      .pages = { node.shard.page },
 				      .log = log_line };
 	struct mesh_options options = { .audit_interval_ms = AUDIT_INTERVAL_MS };
@@ -133,6 +149,9 @@ static bool serve_channel(void)
 		bool is_valid =
 			replica_serve(node.replica, wire_section(&in), REFUSAL_NONE, &answers);
 		BH_ASSERT(is_valid);
+		uint64_t key;
+		if (round_check(node.replica, &key) == ROUND_DECIDED)
+			round_apply(node.replica, &answers, NULL);
 	}
 	mesh_sent(node.channel, requests.len);
 	replica_flush(node.replica, &answers);
@@ -152,4 +171,24 @@ uint64_t node_step(uint64_t now_us)
 	}
 	uint64_t due_us = mesh_step(node.mesh, (struct mesh_time){ now_us, node.shard.now_ms });
 	return serve_channel() ? now_us : due_us;
+}
+
+bool node_leads(uint64_t now_us)
+{
+	return node.shard.page->leads != 0 && mesh_commit(node.mesh)->tenure != 0 &&
+	       now_us < mesh_lease_us(node.mesh);
+}
+
+struct node_point node_point(void)
+{
+	return (struct node_point){ mesh_commit(node.mesh)->tenure, node.shard.page->replica.end };
+}
+
+enum commit_state node_commit_state(struct node_point point, uint64_t now_us)
+{
+	const struct mesh_commit *commit = mesh_commit(node.mesh);
+	if (commit->tenure != point.tenure)
+		return COMMIT_UNKNOWN;
+	bool is_committed = commit->position[0] >= point.position || FAULT_BREAKS("strong.commit");
+	return is_committed && now_us < mesh_lease_us(node.mesh) ? COMMIT_DONE : COMMIT_PENDING;
 }

@@ -150,6 +150,11 @@ const struct workload *workload_find(const char *name)
 	return NULL;
 }
 
+bool workload_is_linearizable(const struct workload *w)
+{
+	return strcmp(w->name, "lin-kv") == 0;
+}
+
 static json_t *serve(const struct operation *op, const json_t *request)
 {
 	char *field[FIELDS_MAX] = { 0 };

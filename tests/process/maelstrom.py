@@ -1,5 +1,5 @@
-"""Plays Maelstrom for bulkhead-maelstrom: the network, the clients, and a linearizability checker."""
-import dataclasses
+"""Plays Maelstrom for bulkhead-maelstrom: the network, the clients, and the checker. Times are positions in the order of events."""
+import collections
 import heapq
 import itertools
 import json
@@ -9,25 +9,18 @@ import subprocess
 import time
 
 import harness
+import linearizability
+from linearizability import Operation
 
 PROGRAM = str(harness.BIN / "bulkhead-maelstrom")
 LOSS, REPETITION, LATENCY_S = 0.2, 0.05, 0.003
 
 
-@dataclasses.dataclass
-class Operation:
-    """Times are positions in the order of events."""
-    node: str
-    request: dict
-    invoked: int
-    completed: int = None
-    reply: dict = None
-
-
 class Network:
     """Delays every message at random. Those between nodes are also lost, repeated and partitioned."""
 
-    def __init__(self, workload, count, rng, directory):
+    def __init__(self, workload, count, rng, directory, program=PROGRAM, environment=None):
+        self.program, self.environment = program, {**os.environ, **(environment or {})}
         self.rng, self.workload, self.directory = rng, workload, directory
         self.nodes = [f"n{i}" for i in range(count)]
         self.history, self.lost = [], 0
@@ -39,7 +32,7 @@ class Network:
     def start(self):
         for node in self.nodes:
             with open(self.directory / f"{node}.log", "wb") as log:
-                self._processes[node] = subprocess.Popen([PROGRAM, self.workload], stdin=subprocess.PIPE,
+                self._processes[node] = subprocess.Popen([self.program, self.workload], stdin=subprocess.PIPE, env=self.environment,
                                                          stdout=subprocess.PIPE, stderr=log, bufsize=0)
             self._unread[self._processes[node].stdout] = b""
         for node in self.nodes:
@@ -124,41 +117,32 @@ class Network:
         return self.history[first:]
 
 
-ABSENT, IMPOSSIBLE = object(), object()
+ABSENT = object()
+TIMEOUT, UNAVAILABLE = 0, 11  # errors: the request may take effect; it will not
 
 
-def _apply(op, value):
-    """The register's value after the operation, or IMPOSSIBLE if it cannot have given its reply."""
-    request, result = op.request, op.reply.get("code", op.reply["type"])
+def _register(value, op):
+    request = op.request
     if request["type"] == "write":
-        return request["value"] if result == "write_ok" else IMPOSSIBLE
-    if value is ABSENT:
-        return value if result == 20 else IMPOSSIBLE
-    if request["type"] == "read":
-        return value if result == "read_ok" and op.reply["value"] == value else IMPOSSIBLE
-    if value == request["from"]:
-        return request["to"] if result == "cas_ok" else IMPOSSIBLE
-    return value if result == 22 else IMPOSSIBLE
+        yield request["value"], ("write_ok", None)
+    elif value is ABSENT:
+        yield value, (20, None)
+    elif request["type"] == "read":
+        yield value, ("read_ok", value)
+    else:
+        yield (request["to"], ("cas_ok", None)) if value == request["from"] else (value, (22, None))
 
 
-def _register_is_linearizable(ops):
-    """Tries every order. A state is a value, and the open operations that have already taken effect."""
-    states, running = {(ABSENT, frozenset())}, set()
-    for _, i in sorted((at, i) for i, op in enumerate(ops) for at in (op.invoked, op.completed)):
-        if i not in running:
-            running.add(i)
-            continue
-        fresh = states
-        while fresh:
-            fresh = {(after, done | {j}) for value, done in fresh for j in running - done
-                     if (after := _apply(ops[j], value)) is not IMPOSSIBLE} - states
-            states = states | fresh
-        running.remove(i)
-        states = {(value, done - {i}) for value, done in states if i in done}
-    return bool(states)
+def outcome(op):
+    return op.reply.get("code", op.reply["type"])
 
 
 def is_linearizable(history):
-    """For completed lin-kv operations with hashable keys and values. Keys are independent."""
-    return all(_register_is_linearizable([op for op in history if op.request["key"] == key])
-               for key in {op.request["key"] for op in history})
+    """For answered lin-kv operations with hashable keys and values. Keys are independent."""
+    by_key = collections.defaultdict(list)
+    for op in history:
+        if outcome(op) not in (TIMEOUT, UNAVAILABLE):
+            by_key[op.request["key"]].append(Operation(op.node, op.request, op.invoked, op.completed, (outcome(op), op.reply.get("value"))))
+        elif outcome(op) == TIMEOUT and op.request["type"] != "read":
+            by_key[op.request["key"]].append(Operation(op.node, op.request, op.invoked))
+    return not any(linearizability.violation(_register, ABSENT, ops) for ops in by_key.values())

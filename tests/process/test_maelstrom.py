@@ -2,12 +2,13 @@
 import json
 import random
 import subprocess
+import time
 
 import pytest
 
 import harness
 from harness import long_or_short
-from maelstrom import PROGRAM, Network, Operation, is_linearizable
+from maelstrom import PROGRAM, Network, Operation, is_linearizable, outcome
 
 ROUNDS = long_or_short(60, 4)
 
@@ -16,8 +17,8 @@ ROUNDS = long_or_short(60, 4)
 def start(tmp_path):
     made = []
 
-    def make(workload, nodes):
-        made.append(Network(workload, nodes, random.Random(harness.environment_seed()), tmp_path))
+    def make(workload, nodes, **options):
+        made.append(Network(workload, nodes, random.Random(harness.environment_seed()), tmp_path, **options))
         return made[-1].start()
 
     yield make
@@ -79,13 +80,14 @@ def test_nodes_reconnect_after_a_partition_that_outlasts_their_timeouts(start):
     await_reads(network, lambda value: value == 31)
 
 
-def kv_history(network):
-    def request():
-        key, old, new = (network.rng.randrange(3) for _ in range(3))
-        return network.rng.choice([{"type": "read", "key": key}, {"type": "write", "key": key, "value": new},
-                                   {"type": "cas", "key": key, "from": old, "to": new}])
+def kv_request(rng, first_key=0):
+    key, old, new = first_key + rng.randrange(3), rng.randrange(3), rng.randrange(3)
+    return rng.choice([{"type": "read", "key": key}, {"type": "write", "key": key, "value": new},
+                       {"type": "cas", "key": key, "from": old, "to": new}])
 
-    return run_under_faults(network, request)
+
+def kv_history(network):
+    return run_under_faults(network, lambda: kv_request(network.rng))
 
 
 def test_lin_kv_is_linearizable_on_one_node(start):
@@ -114,17 +116,36 @@ def test_the_checker_knows_real_time():
     assert is_linearizable(history(read_at=4)) and not is_linearizable(history(read_at=6))
 
 
+def use_until_written(network, nodes, first_key):
+    """Clients ask all nodes, until those given have acknowledged some writes. Returns the last that has."""
+    writers, deadline = [], time.monotonic() + 120
+    while len(writers) < 5:
+        assert time.monotonic() < deadline, network.logs()
+        writers += [op.node for op in network.run_clients(6, 5, lambda: kv_request(network.rng, first_key))
+                    if outcome(op) == "write_ok" and op.node in nodes]
+    return writers[-1]
+
+
+def cut_off_primaries(network, rounds):
+    """In each round the primary is in a minority, until the majority has taken writes. Keys last for three rounds."""
+    for number in range(rounds):
+        primary = use_until_written(network, network.nodes, number)
+        others = [node for node in network.nodes if node != primary]
+        minority = {primary, *network.rng.sample(others, network.rng.randrange(len(network.nodes) // 2))}
+        network.split(minority)
+        use_until_written(network, set(network.nodes) - minority, number)
+        network.heal()
+    return network.history
+
+
 @pytest.mark.parametrize("nodes", [3, 5])
-def test_lin_kv_converges_but_is_not_linearizable_on_several_nodes(start, nodes):
-    network = start("lin-kv", nodes)
-    network.split({"n0"})
-    network.call("n0", type="write", key="k", value=1)
-    network.call("n1", type="read", key="k")
-    assert not is_linearizable(network.history)
-    print("random history linearizable:", is_linearizable(kv_history(network)))
-    for key in ("k", 0, 1, 2):
-        network.run_until(lambda: len({network.call(node, type="read", key=key).get("value") for node in network.nodes}) == 1)
-    assert network.call("n1", type="read", key="k")["value"] == 1
+def test_lin_kv_is_linearizable_under_partitions(start, nodes):
+    assert is_linearizable(cut_off_primaries(start("lin-kv", nodes), long_or_short(40, 1)))
+
+
+def test_a_reply_that_does_not_wait_for_the_majority_is_caught(start, fault_programs):
+    network = start("lin-kv", 3, program=fault_programs / "bulkhead-maelstrom", environment={"BULKHEAD_BREAK": "strong.commit"})
+    assert any(not is_linearizable(cut_off_primaries(network, 1)) for _ in range(20))
 
 
 def converse(workload, lines):
@@ -154,5 +175,6 @@ def test_bad_input_gets_an_error_and_changes_nothing():
         {"type": "add", "delta": -1}, {"type": "add", "delta": 2**63 - 1}, {"type": "add", "delta": 1}, {"type": "read"}])
     assert replies == [11, 12, 10, "init_ok", 10, 12, 12, 12, "add_ok", 14, 2**63 - 1]
     assert log.count("not a Maelstrom message") == 2 and "malformed segment" in log
+    assert converse("lin-kv", [{**INIT, "node_ids": ["n0", "n1"]}])[0] == [10]
     done = subprocess.run([PROGRAM, "kafka"], capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 64 and "usage:" in done.stderr
