@@ -484,6 +484,7 @@ EXTRA_DIST += \
 	tests/process/test_peer_subscribers.py \
 	tests/process/test_shared_reads.py \
 	tests/process/test_strain.py \
+	tests/process/test_strong_applications.py \
 	tests/process/test_strong_histories.py \
 	tests/process/tutorial.py \
 	tests/process/monitoring.py \
