@@ -9,6 +9,7 @@ EXTRA_DIST += \
 	docs/CLUSTER.md \
 	docs/COMMANDS.md \
 	docs/COMPATIBILITY.md \
+	docs/CONSISTENCY.md \
 	docs/CONTAINERS.md \
 	docs/DURABILITY.md \
 	docs/FAILOVER.md \
