@@ -182,6 +182,8 @@ __attribute__((noinline)) static bool is_unconfirmed(struct shard_link *l, struc
 	const char *error = strong_reply_error(p, head->flags);
 	if (error == NULL)
 		return false;
+	if (head->flags & REPLY_IS_UNCOMMITTED)
+		strong_note_uncommitted(l);
 	if ((head->flags & REPLY_IS_WAITING) && p->parts_total == 1) {
 		blocked_deny(p, error);
 		return false;

@@ -60,18 +60,21 @@ def key_count(node):
 
 
 @contextlib.contextmanager
-def frozen_workers(nodes):
-    """The nodes go on granting the lease, but acknowledge no cut."""
-    pids = [node.pid("worker", 0) for node in nodes]
+def frozen(pids):
     try:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
-            await_event("the worker is stopped", lambda: harness.process_state(pid) == "T")
+            await_event("the process is stopped", lambda: harness.process_state(pid) == "T")
         yield
     finally:
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGCONT)
+
+
+def frozen_workers(nodes):
+    """Replicas go on granting the lease, but acknowledge no cut."""
+    return frozen([node.pid("worker", 0) for node in nodes])
 
 
 def test_commands_work_on_the_primary_and_replicas_need_readonly(make_mesh):
@@ -163,6 +166,9 @@ def test_nothing_shows_a_write_that_no_majority_has(make_mesh):
         assert stale(primary, "SCARD", a).startswith("NOQUORUM")
         assert lines(listener, 1) == []
         assert lines(send(primary, ["SUBSCRIBE", "channel"]), 6)[-1] == ":1"
+        keys = key_count(primary)
+        assert call(primary, "SET", "refused", 1).startswith("NOQUORUM") and key_count(primary) == keys
+    await_event("it writes again", lambda: any(try_call(node, "SET", "after", 1) == "OK" for node in (primary, *replicas)))
 
 
 def test_without_a_majority_only_readonly_clients_read(make_mesh):
@@ -179,6 +185,19 @@ def test_without_a_majority_only_readonly_clients_read(make_mesh):
     assert stale(primary, "GET", "key") == "old"
     mesh.heal()
     await_stale([primary], "new", "GET", "key")
+
+
+def test_the_lease_is_checked_after_the_read(make_mesh):
+    """The read is admitted under the lease, and runs when another node is the primary."""
+    _, primary, replicas = start(make_mesh, (1, 1, 1), worker_stall_ms=600000)
+    assert call(primary, "RPUSH", "list", "old") == 1
+    with contextlib.ExitStack() as gossip_is_frozen:
+        with frozen_workers([primary]):
+            reader = send(primary, ["LINDEX", "list", "0"])
+            await_event("the proxy has it", lambda: "cmd=lindex" in call(primary, "CLIENT", "LIST"))
+            gossip_is_frozen.enter_context(frozen([primary.pid("gossip")]))
+            assert call(serving_primary(replicas), "LPUSH", "list", "new") == 2
+        assert lines(reader, 1)[0].startswith("-NOQUORUM")
 
 
 def test_void_writes_are_replaced(make_mesh):

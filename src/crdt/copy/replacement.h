@@ -9,7 +9,7 @@ struct replica;
 struct vector;
 
 /* Before the transaction that takes the state: ends the partition's copies and empties the backlog,
- * since void writes must never be sent. The vectors cannot tell whether there are any: a merged span
+ * since void writes must never be sent. The vectors cannot tell if there are any: a merged span
  * covers them too. */
 void replacement_prepare(struct replica *r, struct slice state);
 /* Removes the partition's keys, metadata and vector for those of a state with the vector `theirs`.

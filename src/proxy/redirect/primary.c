@@ -227,8 +227,9 @@ static bool strong_holds(const struct topology *t, const struct client *c,
 			 const char **ret_error)
 {
 	const bool is_awaited = !partset_is_empty(&state.awaited) || !t->routes.has_quorum;
+	const bool is_primary = t->routes.primary[0] == 0;
 	struct demand d = { .c = c };
-	if (!is_awaited && t->routes.primary[0] == 0)
+	if (!is_awaited && is_primary && !strong_is_stalled())
 		return false;
 	if (cmd->id != COMMAND_exec)
 		add_demand(cmd, argc, argv, &d);
@@ -238,7 +239,7 @@ static bool strong_holds(const struct topology *t, const struct client *c,
 		return false;
 	if ((is_awaited && is_patient(t)) || proxy.mono_ms < state.balancer_until_ms)
 		return true;
-	if (is_awaited) {
+	if (is_awaited || is_primary) {
 		*ret_error = ERR_NO_QUORUM;
 	} else if (!proxy.may_redirect || !redirect_has_slot(c, cmd, argc, argv)) {
 		*ret_error = d.writes ? ERR_READ_ONLY_REPLICA : ERR_REPLICA_READ;

@@ -4,6 +4,31 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/mesh/page.h"
 
+/* The shard that last gave up a reply, and its commit position then. */
+static struct {
+	const struct shard_link *shard;
+	uint64_t position;
+} stall;
+
+static uint64_t backlog_end(const struct shard_link *l)
+{
+	return __atomic_load_n(&l->page->replica.end, __ATOMIC_ACQUIRE);
+}
+
+void strong_note_uncommitted(const struct shard_link *l)
+{
+	stall.position = gossippage_committed(proxy.gossip, l->index);
+	stall.shard = backlog_end(l) > stall.position ? l : NULL;
+}
+
+bool strong_is_stalled(void)
+{
+	if (stall.shard != NULL &&
+	    gossippage_committed(proxy.gossip, stall.shard->index) != stall.position)
+		stall.shard = NULL;
+	return stall.shard != NULL;
+}
+
 bool strong_covers(const struct command *cmd)
 {
 	switch (cmd->id) {
@@ -41,8 +66,7 @@ bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t tenu
 	const uint64_t now_ms = FAULT_BREAKS("strong.lease") ? 0 : clock_mono_ms();
 	for (; shards != 0; shards &= shards - 1) {
 		const unsigned s = (unsigned)__builtin_ctzll(shards);
-		const uint64_t end =
-			__atomic_load_n(&proxy.shards[s].page->replica.end, __ATOMIC_ACQUIRE);
+		const uint64_t end = backlog_end(&proxy.shards[s]);
 		if (gossippage_commit_state(proxy.gossip, tenure, s, end, now_ms) != COMMIT_DONE)
 			return false;
 	}

@@ -22,6 +22,11 @@ bool strong_covers(const struct command *cmd);
 /* Returns the error that replaces a reply with these flags (enum reply_flag), or NULL. */
 const char *strong_reply_error(const struct pending *p, uint16_t flags);
 
+/* A record of the shard had REPLY_IS_UNCOMMITTED. Until more is committed there, the node counts as
+ * stalled: it refuses commands even under a lease, since their outcome would be uncertain. */
+void strong_note_uncommitted(const struct shard_link *l);
+bool strong_is_stalled(void);
+
 /* After a direct read of `shards`: returns true if the client may have the reply. `tenure` is
  * gossippage_tenure() from before the read. */
 bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t tenure);
