@@ -117,6 +117,25 @@ def test_a_cluster_is_founded_again_from_an_old_copy(make_mesh, tmp_path):
     await_stale(mesh, "first", "GET", "key")
 
 
+def test_restarts_and_upgrades_keep_the_data_and_the_votes(make_mesh):
+    mesh = start(make_mesh, (2, 1, 1), shutdown_timeout=60)
+    count = 0
+    await_reply(mesh, "OK", "SET", "count", count)
+    for step in (["restart", "gossip"], ["restart", "--rolling"], ["upgrade"], None):
+        for node in mesh:
+            if step:
+                node.ctl(*step)
+            else:
+                node.stop()
+                node.start()
+            await_reply(mesh, str(count), "GET", "count")
+            count += 1
+            await_reply(mesh, "OK", "SET", "count", count)
+            await_status(mesh, "vote", "voter")
+    for node in mesh:
+        assert "no vote" not in node.log() and "lacks writes" not in node.log()
+
+
 def test_a_fourth_member_votes_once_another_has_left(make_mesh):
     mesh = make_mesh((1, 1, 1, 1), consistency="strong")
     await_reply(mesh, "OK", "SET", "key", "first")

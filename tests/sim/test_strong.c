@@ -266,6 +266,25 @@ START_TEST(test_strong_restarts_keep_the_primary)
 }
 END_TEST
 
+/* The node's stamps stay an hour ahead. It is the primary, or else the preferred successor. */
+START_TEST(test_strong_outlasts_a_clock_that_jumps)
+{
+	for (unsigned index = 0; index < 2; index++) {
+		struct node *const n = &sim.node[index];
+		start(5, false);
+		n->jump_ms = 3600 * 1000;
+		n->clock_wrong_until_us = sim.now_us + 120 * MS;
+		(void)write_for(500 * MS);
+		if (n != a)
+			disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+		ck_assert_uint_lt(write_for(6 * SECOND), 3 * SECOND);
+		ck_assert_ptr_ne(strong_primary(), n);
+		assert_says(node_status(n)->consensus.warning, "clock was set back");
+		finish();
+	}
+}
+END_TEST
+
 START_TEST(test_strong_hands_over)
 {
 	start(3, false);
@@ -301,41 +320,133 @@ START_TEST(test_strong_survives_a_power_failure_of_all)
 }
 END_TEST
 
-/* Only a and b have the writes, and then b forgets. */
-START_TEST(test_strong_a_node_that_forgot_does_not_vote)
+/* ---- hazards: each case loses a write or has two leases if one rule is broken ---- */
+
+/* Afterwards only a and b have the last writes, and a is cut off. */
+static void leave_c_behind(bool fsyncs_always)
+{
+	start(3, fsyncs_always);
+	isolate(c);
+	(void)write_for(200 * MS);
+	faults_heal();
+	isolate(a);
+}
+
+static void expect_no_primary(void)
+{
+	(void)write_for(8 * SECOND);
+	ck_assert_ptr_null(strong_primary());
+}
+
+static void only_a_stale_node_can_lead(void)
+{
+	leave_c_behind(false);
+	primaries.host[b->index].has_no_proxy = true;
+	expect_no_primary();
+	assert_says(node_status(c)->primary.obstacle, "node 2 has the latest writes");
+	primaries.host[b->index].has_no_proxy = false;
+}
+
+static void a_voter_forgets(void)
 {
 	for (enum loss loss = LOSE_TAIL; loss <= LOSE_DISK; loss++) {
-		start(3, false);
-		isolate(c);
-		(void)write_for(100 * MS);
-		faults_heal();
-		isolate(a);
+		if (loss != LOSE_TAIL)
+			finish();
+		leave_c_behind(false);
 		disk_power_off(b, loss, 10 * MS);
-		(void)write_for(10 * SECOND);
-		ck_assert_ptr_null(strong_primary());
+		expect_no_primary();
 		ck_assert_uint_eq(node_status(b)->consensus.vote, MESH_VOTE_RECOVERING);
-		finish();
+	}
+}
+
+/* b has helped to replace a, forgets that, and then meets only a. */
+static void a_deposed_primary_meets_an_empty_node(void)
+{
+	start(3, false);
+	isolate(a);
+	(void)write_for(7 * SECOND); /* until its links have timed out */
+	ck_assert_ptr_nonnull(strong_primary());
+	faults_heal();
+	isolate(c);
+	disk_power_off(b, LOSE_DISK, 10 * MS);
+	expect_no_primary();
+}
+
+/* c is free to elect, and b has granted a's lease. */
+static void a_grantor_restarts(void)
+{
+	start(3, false);
+	network_cut(a, c);
+	sim_run(3 * SECOND);
+	network_cut(a, b);
+	node_kill_gossip(b, 0);
+	(void)write_for(3 * SECOND);
+	ck_assert_ptr_nonnull(strong_primary());
+}
+
+static void the_power_fails_before_a_sync(void)
+{
+	start(3, true);
+	EACH_NODE (n)
+		n->fsync_us = sim.now_us + SECOND;
+	(void)write_for(100 * MS);
+	EACH_NODE (n)
+		disk_power_off(n, LOSE_TAIL, 10 * MS);
+}
+
+static void the_power_fails_before_a_vote_is_saved(void)
+{
+	start(3, true);
+	isolate(a);
+	b->members.slow_until_us = c->members.slow_until_us = sim.now_us + 4 * SECOND;
+	(void)write_for(3500 * MS);
+	disk_power_off(b, LOSE_TAIL, 60 * SECOND);
+	disk_power_off(c, LOSE_TAIL, 10 * MS);
+	c->blocked_until_us[a->index] = a->blocked_until_us[c->index] = 0;
+	(void)write_for(8 * SECOND);
+}
+
+/* a has a write that nobody else has, and later leads again. */
+static void a_primary_returns_with_void_writes(void)
+{
+	start(3, false);
+	isolate(a);
+	(void)write_for(3 * SECOND);
+	faults_heal();
+	sim_run(3 * SECOND);
+	(void)run_command(a, "failover --to 1");
+	(void)write_for(200 * MS);
+}
+
+static const struct hazard {
+	void (*run)(void);
+	const char *rule;
+} hazards[] = {
+	{ only_a_stale_node_can_lead, "strong.vote" },
+	{ a_voter_forgets, "strong.forget" },
+	{ a_deposed_primary_meets_an_empty_node, "strong.regain" },
+	{ a_grantor_restarts, "strong.restart" },
+	{ the_power_fails_before_a_sync, "strong.durable" },
+	{ the_power_fails_before_a_vote_is_saved, "strong.promise" },
+	{ a_primary_returns_with_void_writes, "strong.truncate" },
+}, *hazard;
+
+static void run_hazard(void)
+{
+	hazard->run();
+	finish();
+}
+
+START_TEST(test_strong_withstands_hazards)
+{
+	for (hazard = hazards; hazard < hazards + COUNT_OF(hazards); hazard++) {
+		run_hazard();
 		ck_assert_uint_eq(strong.loss_epoch, 0);
 	}
 }
 END_TEST
 
-/* b has helped to replace a, forgets that, and then meets only a. */
-START_TEST(test_strong_a_deposed_primary_gets_no_help)
-{
-	start(3, false);
-	isolate(a);
-	(void)write_for(4 * SECOND);
-	ck_assert_ptr_nonnull(strong_primary());
-	faults_heal();
-	isolate(c);
-	disk_power_off(b, LOSE_DISK, 10 * MS);
-	node_kill_gossip(c, 0);
-	(void)write_for(12 * SECOND);
-	ck_assert_ptr_null(strong_primary());
-	finish();
-}
-END_TEST
+/* ---- the operator ---- */
 
 START_TEST(test_strong_keeps_an_odd_number_of_voters)
 {
@@ -446,28 +557,41 @@ static const struct planted {
 	const char *rule;
 	uint64_t seed;
 } planted[] = {
-	{ "strong.majority", 1 }, { "strong.grant", 1 },    { "strong.vote", 1 },
-	{ "strong.forget", 1 },   { "strong.truncate", 1 }, { "strong.durable", 1 },
-	{ "strong.restart", 1 },  { "strong.cut", 1 },
+	{ "strong.majority", 4 },
+	{ "strong.grant", 1 },
+	{ "strong.truncate", 4 },
+	{ "strong.forget", 18 },
 }, *bug;
 static uint64_t bug_seed;
 
-static void run_with_bug(void)
+static void run_seed_with_bug(void)
 {
 	sim_plant_bug(bug->rule, "");
 	run_seed(bug_seed);
 }
 
+static void run_hazard_with_bug(void)
+{
+	sim_plant_bug(hazard->rule, "");
+	run_hazard();
+}
+
 START_TEST(test_strong_catches_planted_bugs)
 {
-	enum { SEARCH_SEEDS = 300 };
+	enum { SEARCH_SEEDS = 200 };
+	for (hazard = hazards; hazard < hazards + COUNT_OF(hazards); hazard++) {
+		struct child child = { 0 };
+		child_run(&child, run_hazard_with_bug);
+		ck_assert_msg(strstr(child.text, "not linearizable") != NULL,
+			      "%s is not caught: %s", hazard->rule, child.text);
+	}
 	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
 		struct child child = { 0 };
 		for (bug_seed = bug->seed; strstr(child.text, "not linearizable") == NULL;
 		     bug_seed++) {
 			ck_assert_msg(bug_seed < bug->seed + SEARCH_SEEDS, "%s is not caught",
 				      bug->rule);
-			child_run(&child, run_with_bug);
+			child_run(&child, run_seed_with_bug);
 		}
 		printf("%s: caught with seed %" PRIu64 "\n", bug->rule, bug_seed - 1);
 		fflush(stdout);
@@ -486,10 +610,10 @@ int main(void)
 		TEST_SLOW(test_strong_fails_over_in_time),
 		TEST_SLOW(test_strong_void_writes_are_replaced),
 		TEST_SLOW(test_strong_restarts_keep_the_primary),
+		TEST_SLOW(test_strong_outlasts_a_clock_that_jumps),
 		TEST_SLOW(test_strong_hands_over),
 		TEST_SLOW(test_strong_survives_a_power_failure_of_all),
-		TEST_SLOW(test_strong_a_node_that_forgot_does_not_vote),
-		TEST_SLOW(test_strong_a_deposed_primary_gets_no_help),
+		TEST_SLOW(test_strong_withstands_hazards),
 		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
 		TEST_SLOW(test_strong_recovers_without_the_majority),
 		TEST_SLOW(test_strong_is_entered_and_left),

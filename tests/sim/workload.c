@@ -216,6 +216,8 @@ void workload_library(struct node *n, unsigned name, unsigned code)
 	EACH_WORKER (w, n) {
 		if (!worker_is_running(w))
 			continue;
+		if (sim.is_strong) /* recovery keeps it on all shards or on none */
+			lower(&w->disk.cross_shard_lsn, w->h.sh.page->log.end);
 		(void)harness_row(worker_enter(w),
 				  &command_table[code != 0 ? COMMAND_shard_function_put
 							   : COMMAND_function_delete],

@@ -237,7 +237,7 @@ static void stand(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
 	const uint64_t now_us = m->now.mono_us;
-	if (!standing_is_free(m) || !standing_can_lead(m) || c->stamp != 0 ||
+	if (!standing_is_free(m) || !standing_is_healthy(m) || c->stamp != 0 ||
 	    now_us < c->campaign_us || c->ballot_version != 0 || m->primary.host.has_no_proxy ||
 	    tally(m, would_vote) == LOST) {
 		c->electable_us = 0;
@@ -246,8 +246,8 @@ static void stand(struct mesh *m)
 	if (c->electable_us == 0)
 		c->electable_us = now_us;
 	const uint64_t epoch = campaign_latest_epoch(m) + 1;
-	if (elapsed_us(m, c->electable_us) < count_better(m) * (uint64_t)TURN_US ||
-	    epoch > PRIMARY_EPOCH_MAX)
+	const uint64_t turns = count_better(m) + (standing_can_lead(m) ? 0 : VOTERS_MAX);
+	if (elapsed_us(m, c->electable_us) < turns * TURN_US || epoch > PRIMARY_EPOCH_MAX)
 		return;
 	promise(m, epoch, m->self.node_id);
 	log_follow(m, NULL, 0);
@@ -302,7 +302,7 @@ static void take_office(struct mesh *m)
 					 .node_id = (uint16_t)m->self.node_id,
 					 .reason = (uint8_t)c->reason };
 	c->role = ROLE_PRIMARY;
-	c->leased_us = m->now.mono_us;
+	c->settled_us = c->leased_us = m->now.mono_us;
 	if (ballot_of(m)->recall != RECALL_ALL)
 		ballot_change(m)->recall = RECALL_ALL;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
@@ -330,6 +330,9 @@ static void review_role(struct mesh *m)
 	} else if (c->role == ROLE_PRIMARY && c->successor != 0) {
 		c->commit.tenure = 0;
 		c->campaign_us = m->now.mono_us + 2 * TURN_US;
+	} else if (c->role == ROLE_PRIMARY && elapsed_us(m, c->settled_us) > SILENCE_US &&
+		   standing_stamps_ahead_ms(m) != 0) {
+		events_log(m, true, "this node gives up being primary: its clock was set back");
 	} else if (!is_outdated(m)) {
 		return;
 	}

@@ -98,6 +98,12 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 				 "node %u is no member but still counts as a voter; add a node",
 				 v->id[i]);
 	}
+	if (standing_stamps_ahead_ms(m) != 0)
+		snprintf(
+			text, MESH_ERROR_SIZE,
+			"this node's clock was set back, so it leads only as a last resort for %" PRIu64
+			" s, or until it starts with an empty data directory",
+			standing_stamps_ahead_ms(m) / 1000);
 	if (v->epoch != 0 && v->count < VOTERS_MIN)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "with %" PRIu64 " voters no failure is tolerated; add nodes", v->count);

@@ -7,6 +7,7 @@
  */
 #include "consensus/standing.h"
 
+#include "bulkhead/store/tx.h"
 #include "consensus/ballot.h"
 #include "membership/version.h"
 #include "state/lookup.h"
@@ -31,13 +32,28 @@ bool standing_is_free(const struct mesh *m)
 	       FAULT_BREAKS("strong.grant");
 }
 
-bool standing_can_lead(const struct mesh *m)
+uint64_t standing_stamps_ahead_ms(const struct mesh *m)
+{
+	uint64_t stamp_ms = 0;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const uint64_t stamp = __atomic_load_n(&m->channel[i].page->hlc, __ATOMIC_RELAXED);
+		stamp_ms = max_u64(stamp_ms, tx_stamp_ms(stamp));
+	}
+	return stamp_ms > m->now.wall_ms + CLOCK_SET_BACK_MS ? stamp_ms - m->now.wall_ms : 0;
+}
+
+bool standing_is_healthy(const struct mesh *m)
 {
 	const struct primary *pr = &m->primary;
 	const struct voters *voters = &ballot_of(m)->voters;
 	return (voters->epoch == 0 || voters_have(voters, m->self.node_id)) && !log_is_partial(m) &&
 	       !m->consensus->log.replacement.is_refused && pr->sickness == NULL &&
 	       !pr->host.is_stopping && !pr->host.is_restarting && !m->members.table.is_read_only;
+}
+
+bool standing_can_lead(const struct mesh *m)
+{
+	return standing_is_healthy(m) && standing_stamps_ahead_ms(m) == 0;
 }
 
 /* ---- sending ---- */

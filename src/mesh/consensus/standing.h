@@ -8,6 +8,11 @@
 struct peer_link *standing_link(const struct mesh *m, unsigned node_id);
 /* Returns true if no lease keeps this node from voting. */
 bool standing_is_free(const struct mesh *m);
+/* Returns by how much this node's stamps are ahead of its clock, if that was set back; else 0. Its
+ * peers may refuse its writes for so long. */
+uint64_t standing_stamps_ahead_ms(const struct mesh *m);
+/* The first is what it takes to stand, and the second also rules out such stamps. */
+bool standing_is_healthy(const struct mesh *m);
 bool standing_can_lead(const struct mesh *m);
 
 void standing_send(struct mesh *m, struct peer_link *l);

@@ -97,8 +97,7 @@ static bool is_settled(struct mesh *m)
 		count += s != NULL && s->epoch == v->epoch && s->recall != RECALL_NOTHING &&
 			 !voters_precede(&s->voters, v);
 	}
-	return (count >= voters_majority(v) && c->log.committed >= c->voters_index) ||
-	       FAULT_BREAKS("strong.change");
+	return count >= voters_majority(v) && c->log.committed >= c->voters_index;
 }
 
 static bool is_active(const struct mesh *m, unsigned node_id)
