@@ -398,8 +398,8 @@ static void the_power_fails_before_a_vote_is_saved(void)
 {
 	start(3, true);
 	isolate(a);
-	b->members.slow_until_us = c->members.slow_until_us = sim.now_us + 4 * SECOND;
-	(void)write_for(3500 * MS);
+	b->members.slow_until_us = c->members.slow_until_us = sim.now_us + 8 * SECOND;
+	(void)write_for(7 * SECOND);
 	disk_power_off(b, LOSE_TAIL, 60 * SECOND);
 	disk_power_off(c, LOSE_TAIL, 10 * MS);
 	c->blocked_until_us[a->index] = a->blocked_until_us[c->index] = 0;
@@ -535,6 +535,29 @@ START_TEST(test_strong_is_entered_and_left)
 }
 END_TEST
 
+/* The cluster goes back in time and reaches the same epoch again. Then a node is restored from a
+ * backup of the abandoned history. */
+START_TEST(test_strong_distrusts_the_cut_of_a_restored_node)
+{
+	prepare(4, false);
+	struct node *const d = &sim.node[3];
+	EACH_NODE (n)
+		n->listed = 7;
+	sim_start();
+	sim_run(3 * SECOND);
+	for (unsigned i = 0; i < 20; i++, sim_run(20 * MS))
+		(void)workload_command(a, 0, "INCR @abandoned", 0);
+	ck_assert_str_eq(workload_command(d, 0, "EXISTS @abandoned", 0), ":1\r\n");
+	EACH_NODE (n)
+		disk_power_off(n, n == d ? LOSE_NOTHING : LOSE_DISK, n == d ? 4 * SECOND : SECOND);
+	membership_erase(d);
+	(void)write_for(8 * SECOND);
+	ck_assert_uint_eq(epoch_of(d), 1);
+	ck_assert_str_eq(workload_command(d, 0, "EXISTS @abandoned", 0), ":0\r\n");
+	finish();
+}
+END_TEST
+
 START_TEST(test_strong_refuses_a_node_with_other_data)
 {
 	prepare(4, false);
@@ -617,6 +640,7 @@ int main(void)
 		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
 		TEST_SLOW(test_strong_recovers_without_the_majority),
 		TEST_SLOW(test_strong_is_entered_and_left),
+		TEST_SLOW(test_strong_distrusts_the_cut_of_a_restored_node),
 		TEST_SLOW(test_strong_refuses_a_node_with_other_data),
 #ifdef BH_FAULT
 		TEST_SLOW(test_strong_catches_planted_bugs),

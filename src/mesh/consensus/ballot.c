@@ -123,7 +123,8 @@ void ballot_review(struct mesh *m)
 	if (lacks_cuts(m))
 		doubt(m, RECALL_PROMISES, "it has lost writes that it acknowledged");
 	/* The previous gossip process may have acknowledged all that the shards hold. */
-	if (ballot_of(m)->is_volatile && c->acknowledged.epoch == 0)
+	if (ballot_of(m)->is_volatile && ballot_of(m)->recall == RECALL_ALL &&
+	    c->acknowledged.epoch == 0)
 		c->acknowledged = c->log.cut;
 	if (ballot_of(m)->is_volatile != is_volatile || (is_ending && !c->was_ending))
 		ballot_change(m)->is_volatile = is_volatile;

@@ -1,5 +1,5 @@
-/* Elections, as in Raft with pre-vote. A node votes once per epoch, for a candidate whose latest cut
- * and voters are at least as new as its own, and not while a lease that it granted runs.
+/* Elections, as in Raft with pre-vote. A node votes once per epoch, for a candidate whose latest
+ * cut and voters are at least as new as its own, and not while a lease that it granted runs.
  *
  * A candidate needs a majority of voters that remember everything, or else all voters. The second
  * rule founds a cluster, where the voters are all members, and restarts one whose majority has

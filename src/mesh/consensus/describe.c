@@ -71,11 +71,10 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			 "election needs more of the %" PRIu64,
 			 recovering, pr->heard, v->count);
 	else if (is_vacant && find_blocker(m) != 0)
-		snprintf(
-			text, MESH_ERROR_SIZE,
-			"node %u has the latest writes but cannot lead, because its data is partial "
-			"or it is sick; if no better node returns, see cluster recover",
-			find_blocker(m));
+		snprintf(text, MESH_ERROR_SIZE,
+			 "node %u has the latest writes but cannot lead, because its data is "
+			 "partial or it is sick; if no better node returns, see cluster recover",
+			 find_blocker(m));
 	else if (is_vacant)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "no primary is elected yet, or this node cannot reach it");
@@ -99,11 +98,10 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 				 v->id[i]);
 	}
 	if (standing_stamps_ahead_ms(m) != 0)
-		snprintf(
-			text, MESH_ERROR_SIZE,
-			"this node's clock was set back, so it leads only as a last resort for %" PRIu64
-			" s, or until it starts with an empty data directory",
-			standing_stamps_ahead_ms(m) / 1000);
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node's clock was set back, so it leads only as a last resort "
+			 "for %" PRIu64 " s, or until it starts with an empty data directory",
+			 standing_stamps_ahead_ms(m) / 1000);
 	if (v->epoch != 0 && v->count < VOTERS_MIN)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "with %" PRIu64 " voters no failure is tolerated; add nodes", v->count);

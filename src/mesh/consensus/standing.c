@@ -2,8 +2,8 @@
  * the place of Raft's requests and answers for votes. A node that knows everybody's standing can
  * also tell whether it would win, which is the pre-vote.
  *
- * Invariant: a primary's standing and base precede its cuts, deltas and heartbeats on a link, so the
- * receiver knows their epoch.
+ * Invariant: a primary's standing and base precede its cuts, deltas and heartbeats on a link, so
+ * the receiver knows their epoch.
  */
 #include "consensus/standing.h"
 

@@ -1,5 +1,5 @@
-/* Who votes. The primary keeps 3, 5 or 7 of the members as voters, since an even number tolerates no
- * more failures than the odd one below it.
+/* Who votes. The primary keeps 3, 5 or 7 of the members as voters, since an even number tolerates
+ * no more failures than the odd one below it.
  *
  * The voters are not in the log. They change one at a time as in MongoRaftReconfig: each primary
  * marks them with its epoch, and nodes take the newest from any peer.

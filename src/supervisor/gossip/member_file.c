@@ -73,9 +73,8 @@ static bool read_file(const struct supervisor *sup)
 		      sup->dir,
 		      err != 0 ? strerror(-err) : "it is corrupt or from a newer version");
 	if (!is_original && members.table.ballot.recall != RECALL_NOTHING) {
-		log_warn(
-			"the data directory is a copy and may be old, so this node has no vote until "
-			"it has caught up");
+		log_warn("the data directory is a copy and may be old, so this node has no vote "
+			 "until it has caught up");
 		members.table.ballot.recall = RECALL_NOTHING;
 		members.is_dirty = true;
 	}

@@ -1,8 +1,8 @@
 /* Strong mode: gives each round its place in the log. Every round of the primary is a new cut. A
  * replica takes writes from the primary alone, and names the cut that a round completes.
  *
- * Invariant: unless the gate is closed, the shards hold the cut in `cut`, and besides it only writes
- * that this node made as the primary of that epoch. A node leads or follows, never both.
+ * Invariant: unless the gate is closed, the shards hold the cut in `cut`, and besides it only
+ * writes that this node made as the primary of that epoch. A node leads or follows, never both.
  */
 #include "sync/causal/log.h"
 

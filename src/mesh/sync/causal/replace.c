@@ -11,6 +11,9 @@
  *   that of the primary's data (base)    the partitions that have more than the base
  *   any other, or the data is partial    those that differ from the base
  *
+ * The last rule also holds for a restored node. Its backup may be of a cluster that was since
+ * founded again, and has used the same epochs.
+ *
  * Invariant: `fed` is empty for a partition that is due, and no cut is reached while there is one.
  */
 #include "sync/causal/replace.h"
@@ -95,8 +98,6 @@ void replace_reset(struct mesh *m)
 	partset_join(&r->due, &r->sent);
 	log->reached = 0;
 	r->pending = r->sent = r->in_round = (struct partset){ 0 };
-	if (log->cut.epoch == log->epoch)
-		r->due = (struct partset){ 0 }; /* an abandoned round was applied */
 	restart_feeding(m);
 }
 
@@ -157,9 +158,11 @@ void replace_plan(struct mesh *m)
 	r->is_planned = !r->is_refused;
 	if (r->is_refused)
 		events_log(m, true, OWN_DATA_ADVICE);
-	if (r->is_refused || log->cut.epoch == log->epoch || FAULT_BREAKS("strong.truncate"))
+	const bool is_trusted = m->members.table.ballot.recall != RECALL_NOTHING;
+	if (r->is_refused || (is_trusted && log->cut.epoch == log->epoch) ||
+	    FAULT_BREAKS("strong.truncate"))
 		return;
-	r->due = log->cut.epoch == base_epoch && !is_partial ? ahead : different;
+	r->due = is_trusted && log->cut.epoch == base_epoch && !is_partial ? ahead : different;
 	if (!partset_is_empty(&r->due))
 		events_log(
 			m, false,

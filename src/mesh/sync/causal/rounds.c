@@ -26,8 +26,8 @@ enum { PENDING_SHARE = 16 }; /* of node-memory */
 
 /* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */
 enum { ROUND_MIN_US = 4000, US_PER_LINK = 250, US_PER_ITEM = 64, ROUND_MAX_US = 12000 };
-/* In strong mode replies wait, so the next cut follows the last one's commit, or this long after its
- * start. */
+/* In strong mode replies wait, so the next cut follows the last one's commit, or this long after
+ * its start. */
 enum { UNCOMMITTED_US = 1000 };
 
 void causal_create(struct mesh *m, const struct mesh_config *config)
