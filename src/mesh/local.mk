@@ -33,6 +33,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/consensus/consensus.h \
 	src/mesh/consensus/describe.c \
 	src/mesh/consensus/describe.h \
+	src/mesh/consensus/source.c \
+	src/mesh/consensus/source.h \
 	src/mesh/consensus/standing.c \
 	src/mesh/consensus/standing.h \
 	src/mesh/consensus/voters.c \

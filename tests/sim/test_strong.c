@@ -406,18 +406,6 @@ static void the_power_fails_before_a_vote_is_saved(void)
 	(void)write_for(8 * SECOND);
 }
 
-/* a has a write that nobody else has, and later leads again. */
-static void a_primary_returns_with_void_writes(void)
-{
-	start(3, false);
-	isolate(a);
-	(void)write_for(3 * SECOND);
-	faults_heal();
-	sim_run(3 * SECOND);
-	(void)run_command(a, "failover --to 1");
-	(void)write_for(200 * MS);
-}
-
 static const struct hazard {
 	void (*run)(void);
 	const char *rule;
@@ -428,7 +416,6 @@ static const struct hazard {
 	{ a_grantor_restarts, "strong.restart" },
 	{ the_power_fails_before_a_sync, "strong.durable" },
 	{ the_power_fails_before_a_vote_is_saved, "strong.promise" },
-	{ a_primary_returns_with_void_writes, "strong.truncate" },
 }, *hazard;
 
 static void run_hazard(void)

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 
 #include "consensus/ballot.h"
+#include "consensus/source.h"
 #include "consensus/standing.h"
 #include "consensus/voters.h"
 #include "membership/members.h"
@@ -52,7 +53,7 @@ void campaign_step_down(struct mesh *m)
 	if (c->role == ROLE_PRIMARY && !standing_is_free(m))
 		c->interval_until_us = m->now.mono_us + INTERVAL_US;
 	if (c->role >= ROLE_ELECTED)
-		log_follow(m, NULL, 0);
+		source_follow(m, NULL, 0);
 	c->role = ROLE_REPLICA;
 	c->stamp = pr->lease_us = 0;
 	rows_revoke(m, &all);
@@ -95,7 +96,7 @@ static void follow(struct mesh *m, struct peer_link *l)
 		events_log(m, false, "this node follows node %u, the primary of epoch %" PRIu64,
 			   l->peer->node_id, s->epoch);
 	promise(m, s->epoch, l->peer->node_id);
-	log_follow(m, l, s->epoch);
+	source_follow(m, l, s->epoch);
 	c->successor = c->campaigns = 0;
 }
 
@@ -128,7 +129,7 @@ static void vote(struct mesh *m, const struct peer_link *l)
 	if (!standing_is_free(m) || !deserves_vote(m, l))
 		return;
 	promise(m, l->consensus.standing.epoch, l->peer->node_id);
-	log_follow(m, NULL, 0);
+	source_follow(m, NULL, 0);
 	m->consensus->voted_epoch = l->consensus.standing.epoch;
 	pause_campaigns(m);
 }
@@ -250,7 +251,7 @@ static void stand(struct mesh *m)
 	if (elapsed_us(m, c->electable_us) < turns * TURN_US || epoch > PRIMARY_EPOCH_MAX)
 		return;
 	promise(m, epoch, m->self.node_id);
-	log_follow(m, NULL, 0);
+	source_follow(m, NULL, 0);
 	c->role = ROLE_CANDIDATE;
 	pause_campaigns(m);
 	c->campaigns++;
@@ -288,7 +289,7 @@ static void count_votes(struct mesh *m)
 	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++)
 		m->peer[slot].consensus.granted_us = 0;
 	voters_take_over(m, outcome == WON_BY_ALL);
-	log_lead(m, ballot_of(m)->epoch);
+	source_lead(m, ballot_of(m)->epoch);
 }
 
 /* ---- primaries ---- */

@@ -9,11 +9,11 @@
 #include "consensus/ballot.h"
 #include "consensus/campaign.h"
 #include "consensus/commit.h"
+#include "consensus/source.h"
 #include "consensus/standing.h"
 #include "consensus/voters.h"
 #include "membership/reach.h"
 #include "primary/rows.h"
-#include "sync/causal/log.h"
 #include "util/events.h"
 
 /* The predecessor may have granted a lease until its last moment: to the node that the ballot
@@ -53,7 +53,7 @@ void consensus_close_link(struct mesh *m, struct peer_link *l)
 	if (m->consensus == NULL)
 		return;
 	if (m->consensus->log.source == l)
-		log_follow(m, NULL, 0);
+		source_follow(m, NULL, 0);
 	m->consensus->is_due = true;
 	buf_free(&l->consensus.sent);
 	buf_free(&l->consensus.base);

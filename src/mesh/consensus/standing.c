@@ -9,6 +9,7 @@
 
 #include "bulkhead/store/tx.h"
 #include "consensus/ballot.h"
+#include "consensus/source.h"
 #include "membership/version.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
@@ -212,7 +213,7 @@ void standing_on_standing(struct mesh *m, struct peer_link *l, struct wire *in)
 		own->stamp = own->committed = own->granted_stamp = own->sent_accepted = 0;
 		own->fresh_ask = own->fresh_index = 0;
 		if (c->log.source == l)
-			log_follow(m, NULL, 0);
+			source_follow(m, NULL, 0);
 	}
 	own->standing = s;
 	own->has_arrived = c->is_due = true;

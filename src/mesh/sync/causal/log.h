@@ -5,11 +5,6 @@
 
 /* For strong mode only. */
 
-/* This node makes the cuts of the epoch from now on. No round may be running. */
-void log_lead(struct mesh *m, uint64_t epoch);
-/* It takes them from the peer, or with NULL from nobody. */
-void log_follow(struct mesh *m, struct peer_link *l, uint64_t epoch);
-
 /* Returns true unless the shards are known to be at one cut, or at a cut and this node's own
  * writes. */
 bool log_is_partial(const struct mesh *m);
