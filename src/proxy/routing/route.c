@@ -22,7 +22,6 @@
 #include "budget.h"
 #include "memory/slab.h"
 #include "proxy.h"
-#include "redirect/strong.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/again.h"
@@ -929,12 +928,12 @@ static enum dispatch_result route_by_keys(struct client *c, const struct command
 }
 
 /* Empty shards are skipped, which saves a retry with all shards. This is a direct read, so it
- * must not overtake the client's requests in flight. */
+ * must not overtake the client's requests in flight, nor show an uncommitted removal. */
 static unsigned next_scan_shard(const struct client *c, const struct arg *cursor)
 {
 	unsigned s = command_scan_shard(cursor, proxy.shard_count);
 	while (s + 1 < proxy.shard_count && proxy.shards[s].state == SHARD_UP &&
-	       c->busy_shards == 0 && !strong_is_on() &&
+	       c->busy_shards == 0 && proxy.settings.consistency != CONSISTENCY_STRONG &&
 	       arena_read_is_empty(&proxy.shards[s].view, c->db, shards_horizon(s)))
 		s++;
 	return s;

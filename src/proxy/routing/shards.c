@@ -7,7 +7,6 @@
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/base/panic.h"
 #include "proxy.h"
-#include "redirect/strong.h"
 #include "reply/pending.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
@@ -63,7 +62,7 @@ bool shards_is_behind(unsigned shard)
 {
 	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);
 	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page) ||
-		strong_is_on()) &&
+		proxy.settings.consistency == CONSISTENCY_STRONG) &&
 	       !shards_refusal(shard);
 }
 
