@@ -751,7 +751,8 @@ START_TEST(test_log_zeros_ahead_are_no_torn_write)
 	open_node(1, 1);
 	start_well();
 	node[0].writer.fill_bytes = FILL_STEP_BYTES;
-	for (unsigned i = 0; i < 5 || node[0].h.sh.page->log.end == 0; i++)
+	node[0].writer.segment_bytes = 1 << 20; /* the frames stay in the last file */
+	for (unsigned i = 0; i < 5; i++)
 		change_alone(&node[0]);
 	write_some(&node[0], true);
 	uint64_t number = node[0].writer.file.number;
