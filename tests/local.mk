@@ -334,6 +334,7 @@ EXTRA_DIST += \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
 	tests/bench/shapes.py \
+	tests/bench/strong.py \
 	tests/bench/sweep.py \
 	tests/bench/sweep_commands.py \
 	tests/integration/members.py \

@@ -16,7 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import ModuleType
@@ -128,7 +128,7 @@ class System:
     def await_replicas(self, count: int) -> None:
         def is_replicated() -> bool:
             link = connect(self.primary() or 0)
-            return bool(ask(link, "RPUSH", KEY, -1) and ask(link, "WAIT", count, 100) == count)
+            return bool(ask(link, "RPUSH", KEY, -1) and ask(link, "WAIT", count, 1000) == count)
         wait_for(f"{self.title} replicates", is_replicated)
 
     def signal_host(self, port: int, number: int) -> None:
@@ -155,11 +155,11 @@ class System:
 
 
 class Bulkhead(System):
-    title = "Bulkhead"
+    title, consistency = "Bulkhead", "causal"
 
     def start(self) -> None:
         ports = [self.bench.free_port() for _ in range(3)]
-        settings = [["writers=primary", *(["cluster-enabled=yes"] if self.is_cluster else ["consistency=causal", f"sentinel-port={port}"])]
+        settings = [["writers=primary", *(["cluster-enabled=yes"] if self.is_cluster else [f"consistency={self.consistency}", f"sentinel-port={port}"])]
                     for port in ports]
         for node, port in zip(start_members(self.bench, self.stack, settings), ports):
             self.hosts[node.port] = [node]
@@ -293,22 +293,22 @@ def measure_pause(system: System, event: str) -> Outcome:
     return Outcome(1000 * max(b - a for a, b in itertools.pairwise(acknowledged.values())), len(lost))
 
 
-def measure_event(bench: ModuleType, event: str) -> list[Outcome]:
+def measure_event(bench: ModuleType, event: str, kinds: Sequence[type[System]]) -> list[Outcome]:
     """On new servers. After a failure they mostly wait for timers, so all systems take it at once."""
     with contextlib.ExitStack() as stack:
-        systems = [kind(bench, stack) for kind in SYSTEMS]
+        systems = [kind(bench, stack) for kind in kinds]
         for system in systems:
             system.await_ready()
         with ThreadPoolExecutor(1 if event == "handover" else len(systems)) as threads:
             return list(threads.map(measure_pause, systems, itertools.repeat(event)))
 
 
-def print_pauses(bench: ModuleType, rounds: int) -> None:
-    print("\n| pause of writes, ms (longest); acknowledged writes lost |", *(f"{kind.title} |" for kind in SYSTEMS))
-    print("|---" * (len(SYSTEMS) + 1) + "|", flush=True)
+def print_pauses(bench: ModuleType, rounds: int, kinds: Sequence[type[System]]) -> None:
+    print("\n| pause of writes, ms (longest); acknowledged writes lost |", *(f"{kind.title} |" for kind in kinds))
+    print("|---" * (len(kinds) + 1) + "|", flush=True)
     for event in EVENTS:
         cells = []
-        for outcomes in zip(*(measure_event(bench, event) for _ in range(rounds))):
+        for outcomes in zip(*(measure_event(bench, event, kinds) for _ in range(rounds))):
             pauses, lost = zip(*outcomes)
             cells.append(f"{statistics.median(pauses):,.0f} ({max(pauses):,.0f}); {statistics.median(lost):,.0f} |")
         print(f"| {event} |", *cells, flush=True)
@@ -379,6 +379,6 @@ def print_instructions(bench: ModuleType) -> None:
 
 def run(bench: ModuleType, options: argparse.Namespace) -> None:
     subprocess.run(["scripts/newer-redis", "8.8.0"], check=True, cwd=bench.TOP)
-    print_pauses(bench, min(options.rounds, PAUSE_ROUNDS_MAX))
+    print_pauses(bench, min(options.rounds, PAUSE_ROUNDS_MAX), SYSTEMS)
     print_cpu_time(bench, options.rounds)
     print_instructions(bench)
