@@ -1,12 +1,14 @@
 """`consistency = strong` as an operator sees it: settings, founding, restarts, backups, voters and recovery."""
+import contextlib
 import shutil
 import subprocess
 
 import pytest
+import redis
 
 import harness
 from harness import await_event
-from test_failover import primary_of, try_call
+from test_failover import ask, connection, primary_of, try_call
 from test_strong_replies import await_stale
 
 
@@ -169,3 +171,19 @@ def test_recovery_after_losing_the_majority(make_mesh):
         node.lose_disk()
         node.start()
     await_status(mesh, "voters", "1,2,3")
+
+
+def test_replicas_lead_clients_to_the_primary(make_mesh):
+    mesh = make_mesh((1, 1, 1), start=False, consistency="strong")
+    for node in mesh:
+        node.settings.update(sentinel_port=harness.free_port(), primary_port=harness.free_port())
+    mesh.start()
+
+    def reply(port, *words):
+        with contextlib.suppress(redis.RedisError), connection(port) as link:
+            return ask(link, *words)
+        return None
+    for node in mesh:
+        await_event(f"node {node.node_id} names the primary", lambda: reply(
+            node.settings["sentinel_port"], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "bulkhead") == ["127.0.0.1", str(primary_of(mesh).port)], every=0.02)
+        await_event(f"node {node.node_id} relays", lambda: reply(node.settings["primary_port"], "SET", "key", 1) == "OK", every=0.02)
