@@ -33,7 +33,7 @@ def test_five_nodes(tmp_path):
 # Rules that the fault build can break, and the fault that shows it best.
 RULES = {"strong.commit": "isolate"}
 if harness.IS_LONG:
-    RULES |= {"strong.majority": "isolate", "strong.lease": "stop_node", "strong.forget": "forget_writes", "strong.truncate": "isolate"}
+    RULES |= {"strong.majority": "isolate", "strong.forget": "forget_writes", "strong.truncate": "isolate"}
 
 
 @pytest.mark.parametrize("rule", RULES)

@@ -1,7 +1,7 @@
 """Clients that try every node, and the objects that they share.
 
-Writers stay on a node until it fails them, and then pick one at random. Each node also has a reader that never leaves it
-and gives up soon, so that a former primary is asked all the while, and finds recent requests when it wakes up.
+Writers stay on a node for a while or until it fails them, and then pick one at random. Each node also has a reader that never
+leaves it and gives up soon, so that a former primary is asked all the while, and finds recent requests when it wakes up.
 """
 import collections
 import contextlib
@@ -15,6 +15,7 @@ from harness import await_event
 from .connection import Connection, Error
 
 WRITERS = 6
+STAY = 200  # requests of a writer on one connection, on average
 PAUSE_S = 0.01  # the mean, between two requests of a client
 WRITER_TIMEOUTS_S, READER_TIMEOUT_S = (0.5, 1, 5), 0.3
 
@@ -62,6 +63,8 @@ class Clients:
                 (chosen.write if is_write else chosen.read)(link, rng)
             self.outcomes["ok"] += 1
             self.writes_on[link.node] += is_write
+            if is_writer and rng.random() < 1 / STAY:
+                return
 
     def _run(self, home, rng):
         while not self._is_over.wait(rng.uniform(0, 0.1 if home else 0.03)):
