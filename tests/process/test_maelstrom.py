@@ -8,7 +8,7 @@ import pytest
 
 import harness
 from harness import long_or_short
-from maelstrom import PROGRAM, Network, Operation, is_linearizable, outcome
+from maelstrom import PROGRAM, TIMEOUT, Network, Operation, is_linearizable, outcome
 
 ROUNDS = long_or_short(60, 4)
 
@@ -121,13 +121,14 @@ def use_until_written(network, nodes, first_key):
     writers, deadline = [], time.monotonic() + 120
     while len(writers) < 5:
         assert time.monotonic() < deadline, network.logs()
-        writers += [op.node for op in network.run_clients(6, 5, lambda: kv_request(network.rng, first_key))
+        timeouts = sum(outcome(op) == TIMEOUT for op in network.history)  # they make a key dear to check, so they retire keys too
+        writers += [op.node for op in network.run_clients(6, 2, lambda: kv_request(network.rng, first_key + timeouts // 3))
                     if outcome(op) == "write_ok" and op.node in nodes]
     return writers[-1]
 
 
 def cut_off_primaries(network, rounds):
-    """In each round the primary is in a minority, until the majority has taken writes. Keys last for three rounds."""
+    """In each round the primary is in a minority, until the majority has taken writes. Keys last for up to three rounds."""
     for number in range(rounds):
         primary = use_until_written(network, network.nodes, number)
         others = [node for node in network.nodes if node != primary]
