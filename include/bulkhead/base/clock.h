@@ -8,10 +8,10 @@
 
 #include <stdint.h>
 
-/* CLOCK_MONOTONIC in nanoseconds. */
+/* CLOCK_BOOTTIME in nanoseconds. */
 uint64_t clock_mono_ns(void);
 
-/* CLOCK_MONOTONIC in milliseconds, rounded down. */
+/* CLOCK_BOOTTIME in milliseconds, rounded down. */
 uint64_t clock_mono_ms(void);
 
 /* CLOCK_REALTIME in microseconds since 1970-01-01 UTC; an earlier date panics. */

@@ -123,7 +123,7 @@ struct node_shutdown {
 
 struct clockpage {
 	uint64_t magic;
-	uint64_t started_mono_ms; /* CLOCK_MONOTONIC at the start of this supervisor */
+	uint64_t started_mono_ms; /* CLOCK_BOOTTIME at the start of this supervisor */
 	uint64_t node_started_ms; /* wall clock at the same moment */
 	uint8_t run_id[40];       /* lower-case hex, not terminated: INFO's run_id */
 	uint8_t hash_seed[16];    /* key of hash_bytes() in every role; survives warm starts */
