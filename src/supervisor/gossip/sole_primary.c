@@ -16,11 +16,17 @@ static enum primary find_primary(const struct supervisor *sup)
 
 	if (!sup->has_gossip)
 		return sup->settings.replicaof[0] == '\0' ? PRIMARY_HERE : PRIMARY_ELSEWHERE;
-	if (!gossippage_has_lease(page, clock_mono_ms()) || gossippage_routes(page, &routes) == 0 ||
-	    !routes.has_primary || routes.primary[0] == ROUTE_NONE)
+	const bool has_lease = gossippage_has_lease(page, clock_mono_ms());
+
+	if (gossippage_routes(page, &routes) == 0 || !routes.has_primary ||
+	    routes.primary[0] == ROUTE_NONE)
 		return PRIMARY_UNKNOWN;
-	if (routes.primary[0] != 0)
+	/* In strong mode a replica has no lease. */
+	if (routes.primary[0] != 0 &&
+	    (has_lease || sup->settings.consistency == CONSISTENCY_STRONG))
 		return PRIMARY_ELSEWHERE;
+	if (!has_lease)
+		return PRIMARY_UNKNOWN;
 	if (!settings_is_cluster(&sup->settings) && routes.handover != NO_HANDOVER)
 		return PRIMARY_HERE; /* the handover may fail */
 	return partset_includes(&routes.writable, &all) ? PRIMARY_HERE : PRIMARY_UNKNOWN;
