@@ -9,6 +9,7 @@ EXTRA_DIST += \
 	docs/CLUSTER.md \
 	docs/COMMANDS.md \
 	docs/COMPATIBILITY.md \
+	docs/CONSISTENCY.md \
 	docs/CONTAINERS.md \
 	docs/DURABILITY.md \
 	docs/FAILOVER.md \
@@ -106,8 +107,11 @@ EXTRA_DIST += \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/0094-stamps-follow-a-clock-step-once-confirmed.md \
 	docs/adr/0095-an-old-copy-gives-way.md \
+	docs/adr/0097-raft-over-cuts.md \
+	docs/adr/0098-replies-wait-for-a-committed-cut.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
+	docs/internals/CONSENSUS.md \
 	docs/internals/MAELSTROM.md \
 	docs/internals/PEER-PROTOCOL.md \
 	docs/internals/PROTOCOLS.md \

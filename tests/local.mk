@@ -196,6 +196,7 @@ AM_TESTS_ENVIRONMENT = \
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_primary
+MODEL_TESTS += tests/sim/test_strong
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_copy
@@ -219,6 +220,8 @@ SIMULATOR = \
 	tests/sim/primary.h \
 	tests/sim/sim.c \
 	tests/sim/sim.h \
+	tests/sim/strong.c \
+	tests/sim/strong.h \
 	tests/sim/workload.c \
 	tests/model/commands.c $(REPLICA_NET)
 tests_sim_test_absence_SOURCES = tests/sim/test_absence.c $(SIMULATOR)
@@ -241,6 +244,8 @@ tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
 tests_sim_test_moves_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_primary_SOURCES = tests/sim/test_primary.c $(SIMULATOR)
 tests_sim_test_primary_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_strong_SOURCES = tests/sim/test_strong.c $(SIMULATOR)
+tests_sim_test_strong_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 
@@ -330,6 +335,7 @@ EXTRA_DIST += \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
 	tests/bench/shapes.py \
+	tests/bench/strong.py \
 	tests/bench/sweep.py \
 	tests/bench/sweep_commands.py \
 	tests/integration/members.py \
@@ -422,11 +428,13 @@ EXTRA_DIST += \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \
+	tests/model/hold.pml \
 	tests/model/log.pml \
 	tests/model/escrow.pml \
 	tests/model/fence.pml \
 	tests/model/order.pml \
 	tests/model/primary.pml \
+	tests/model/consensus.pml \
 	tests/model/copy.pml \
 	tests/model/release.pml \
 	tests/model/replica.pml \
@@ -450,6 +458,12 @@ EXTRA_DIST += \
 	tests/process/applications/trial.py \
 	tests/process/cluster.py \
 	tests/process/conftest.py \
+	tests/process/consistency/clients.py \
+	tests/process/consistency/connection.py \
+	tests/process/consistency/faults.py \
+	tests/process/consistency/nodes.py \
+	tests/process/consistency/objects.py \
+	tests/process/consistency/trial.py \
 	tests/process/disk_trace.c \
 	tests/process/fake_role.c \
 	tests/process/handover_client.js \
@@ -457,6 +471,7 @@ EXTRA_DIST += \
 	tests/process/inject.c \
 	tests/process/installation.py \
 	tests/process/job_queue.js \
+	tests/process/linearizability.py \
 	tests/process/load.c \
 	tests/process/load.h \
 	tests/process/load_check.c \
@@ -472,6 +487,8 @@ EXTRA_DIST += \
 	tests/process/test_peer_subscribers.py \
 	tests/process/test_shared_reads.py \
 	tests/process/test_strain.py \
+	tests/process/test_strong_applications.py \
+	tests/process/test_strong_histories.py \
 	tests/process/tutorial.py \
 	tests/process/monitoring.py \
 	tests/process/power.py \
@@ -490,6 +507,7 @@ EXTRA_DIST += \
 	tests/process/test_archive_faults.py \
 	tests/process/test_audit.py \
 	tests/process/test_checker.py \
+	tests/process/test_history_checkers.py \
 	tests/process/test_config_files.py \
 	tests/process/test_state_sync.py \
 	tests/process/test_convergence.py \
@@ -516,6 +534,7 @@ EXTRA_DIST += \
 	tests/process/test_format_v1.py \
 	tests/process/test_handover.py \
 	tests/process/test_failover.py \
+	tests/process/test_strong_voters.py \
 	tests/process/test_health.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
@@ -584,6 +603,7 @@ EXTRA_DIST += \
 	tests/process/test_switched_links.py \
 	tests/process/test_step_kill.py \
 	tests/process/test_stress.py \
+	tests/process/test_strong_replies.py \
 	tests/process/test_tracking.py \
 	tests/process/test_supervisor.py \
 	tests/process/certificates.py \

@@ -7,7 +7,10 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
+#include "bulkhead/store/arena.h"
 #include "copy/receiver.h"
+#include "cut.h"
+#include "library_set.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 #include "round-local.h"
@@ -52,7 +55,8 @@ void round_start(struct replica *r, bool is_new_epoch)
 		page->round.is_in_use = false;
 		return;
 	}
-	if ((is_new_epoch || !page->round.is_in_use) && !FAULT_BREAKS("causal.recovery"))
+	if ((is_new_epoch || !page->round.is_in_use) && !r->config.is_strong &&
+	    !FAULT_BREAKS("causal.recovery"))
 		count_recovery(r);
 	page->round.is_in_use = true;
 	if (load(&page->round.bounded) != load(&page->round.staged))
@@ -108,6 +112,8 @@ static bool vote(const struct replica *r, struct wire *items, enum refusal press
 	while (items->left > 0) {
 		unsigned type = wire_u8(items);
 		struct slice item = wire_bytes(items);
+		if (type == WORKER_LIBRARIES && r->config.is_strong && item.len > 0)
+			continue;
 		bool is_merge = type == WORKER_DELTAS || type == WORKER_STATE_PUT;
 		if (!wire_require(items, (is_merge || type == WORKER_PUBLISH) && item.len > 0 &&
 						 replica_owns(r, item.ptr[0])))
@@ -128,6 +134,8 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	struct round_words *words = &r->sh->page->round;
 	uint64_t number = wire_u64(in), verifies = wire_u64(in);
 	bool closes = wire_u8(in) != 0;
+	const struct cut_id cut = wire_cut_id(in);
+	const uint64_t leads = wire_u64(in);
 	const struct slice items = { in->at, in->left };
 	if (!wire_require(in, r->config.host != NULL && number > load(&words->staged) &&
 				      items.len <= SHARDPAGE_STAGING_BYTES))
@@ -144,6 +152,8 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	words->published = 0;
 	words->verifies = verifies;
 	words->closes = closes;
+	words->cut = cut;
+	words->leads = leads;
 	r->is_cut_due = true;
 	store(&words->staged, number);
 	publish_bound(r);
@@ -151,6 +161,7 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 
 /* ---- the point ---- */
 
+/* In strong mode only the messages are left to do. */
 static void merge_items(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct round_words *words = &r->sh->page->round;
@@ -165,7 +176,7 @@ static void merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 			words->published = words->bytes - in.left;
 			serve_publish_message(r, wire_of(item));
 		}
-		if (type == WORKER_PUBLISH || is_refused[item.ptr[0]])
+		if (type == WORKER_PUBLISH || r->config.is_strong || is_refused[item.ptr[0]])
 			continue;
 		enum refusal refusal = type == WORKER_DELTAS ? replica_merge_delta(r, item)
 							     : receiver_merge_state(r, item);
@@ -178,11 +189,29 @@ static void merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 	}
 }
 
+static void apply_cut(struct replica *r, struct buf *out, void (*progress)(void *context))
+{
+	struct shardpage *page = r->sh->page;
+	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
+				   .progress = progress };
+	(void)round_check(r, &round.key);
+	const enum refusal refusal = cut_apply(r, &round);
+	page->cut = r->sh->arena->root->member.cut;
+	r->cut_lsn = page->log.end;
+	if (!r->is_cut_due)
+		return;
+	serve_put_refusal(r, round.type, round.partition, refusal, out);
+	library_set_report(r, out);
+}
+
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct round_words *words = &page->round;
+	if (r->config.is_strong)
+		apply_cut(r, out, progress);
 	merge_items(r, out, progress);
+	page->leads = words->leads;
 	if (load(&page->gate.is_closed) != words->closes)
 		store(&page->gate.is_closed, words->closes);
 	if (words->verifies > load(&page->gate.verified))
@@ -195,6 +224,7 @@ void round_apply(struct replica *r, struct buf *out, void (*progress)(void *cont
 	size_t begin = worker_message_begin(out, WORKER_CUT);
 	wire_put_u64(out, load(&words->staged));
 	wire_put_u64(out, page->replica.end);
+	wire_put_cut_id(out, page->cut);
 	wire_put_u64(out, page->log.end);
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);

@@ -17,6 +17,7 @@
 #include "placement/ownership.h"
 #include "placement/routes.h"
 #include "rebalance.h"
+#include "recover.h"
 #include "state/lookup.h"
 #include "util/containers.h"
 
@@ -91,6 +92,17 @@ static unsigned count_receivers(const struct mesh *m)
 	return count;
 }
 
+static unsigned count_active(const struct mesh *m)
+{
+	uint16_t ids[MEMBERS_MAX];
+	return members_placed(m, ids);
+}
+
+static bool is_voter(const struct mesh *m)
+{
+	return voters_have(&m->members.table.ballot.voters, m->self.node_id);
+}
+
 static void describe_handover(const struct mesh *m, struct buf *out)
 {
 	const struct peer_link *slowest = NULL;
@@ -124,6 +136,8 @@ static void describe_leave(const struct mesh *m, struct buf *out)
 	else if (m->primary.is_on && !partset_is_empty(&m->primary.named))
 		buf_printf(out, "handing over to new primaries: %u partitions left\n",
 			   partset_count(&m->primary.named));
+	else if (is_voter(m))
+		buf_append_str(out, "waiting for the primary to take this node's vote away\n");
 	else if (!m->members.table.is_read_only && !ownership_is_empty(m))
 		buf_printf(out, "moving this node's partitions to their new owners: %u left\n",
 			   partset_count(&m->ownership.wants) +
@@ -161,6 +175,10 @@ static enum mesh_result run_leave(struct mesh *m, const struct mesh_command *c)
 	if (state == MEMBER_ACTIVE && count_receivers(m) == 0)
 		return command_fail(c, "cannot leave: no active member is connected to take over "
 				       "the data");
+	if (state == MEMBER_ACTIVE && is_voter(m) && count_active(m) <= VOTERS_MIN)
+		return command_fail(c,
+				    "cannot leave: consistency = strong needs 3 members; add the "
+				    "replacement first");
 	if (state == MEMBER_ACTIVE)
 		members_set_state(m, m->self.node_id, MEMBER_LEAVING);
 	if (m->members.is_removal_known && members_are_saved(m)) {
@@ -246,6 +264,18 @@ static void describe_loss(const struct mesh *m, const struct peer *peer, struct 
 			   count_sole_copies(m, peer));
 }
 
+/* Forgetting changes no voter: only a majority can do that. */
+static bool is_needed_to_vote(const struct mesh *m, unsigned node_id)
+{
+	const struct voters *v = &m->members.table.ballot.voters;
+	unsigned others = 0;
+	for (unsigned i = 0; i < v->count; i++) {
+		const struct member *row = members_row(m, v->id[i]);
+		others += v->id[i] != node_id && row != NULL && !member_is_removed(row);
+	}
+	return voters_have(v, node_id) && others < voters_majority(v);
+}
+
 static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 {
 	bool is_forced = has_option(c, 2, "--force"), is_dry = has_option(c, 2, "--dry-run");
@@ -276,9 +306,16 @@ static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 				    "node %u is up; run cluster leave on it, which loses nothing, "
 				    "or add --force",
 				    id);
+	if (is_needed_to_vote(m, id))
+		return command_fail(c,
+				    "without node %u the voters have no majority; if it is lost "
+				    "for good, see cluster recover",
+				    id);
 	if (!is_forced && elapsed_us(m, m->created_us) < PEER_DOWN_US)
 		return MESH_NOT_STARTED; /* too early to tell */
-	if (members_peer(m, id) != NULL)
+	if (m->consensus != NULL)
+		buf_append_str(c->out, "every acknowledged write is on a majority of the voters\n");
+	else if (members_peer(m, id) != NULL)
 		describe_loss(m, members_peer(m, id), c->out);
 	if (is_dry)
 		return MESH_DONE;
@@ -297,6 +334,7 @@ static const struct {
 	{ "forget", "ID [--dry-run | --force]", run_forget },
 	{ "rebalance", "[--dry-run] [--reset]", rebalance_run },
 	{ "failover", "[--to ID] [--force]", failover_run },
+	{ "recover", "--dry-run | --accept-data-loss", recover_run },
 };
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 

@@ -2,11 +2,12 @@
  * and scans the backlog.
  *
  * Invariant: `fed` includes `applied` in every partition. While a link lasts, `applied` only grows,
- * except when the copy is dropped.
+ * except when the copy is dropped. Neither holds where strong mode replaces a partition.
  */
 #include "shard_view.h"
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/round.h"
 #include "audit/audit_relay.h"
 #include "catch_up.h"
 #include "membership/members.h"
@@ -16,6 +17,8 @@
 #include "placement/release.h"
 #include "primary/primary.h"
 #include "sync/accesses.h"
+#include "sync/causal/library_set.h"
+#include "sync/causal/replace.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
 #include "sync/libraries.h"
@@ -60,8 +63,9 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	if (channel->stream == NULL)
 		return;
 	channel_end_batch(channel);
-	if (channel->is_ready && !channel->is_sleeping && m->links > 0 &&
-	    m->now.mono_us >= m->batch_us) {
+	if (channel->is_ready && !channel->is_sleeping &&
+	    (m->consensus != NULL ? causal_awaits_writes(m)
+				  : m->links > 0 && m->now.mono_us >= m->batch_us)) {
 		channel_put(channel, WORKER_SLEEP,
 			    (struct slice){ (const uint8_t *)&channel->committed,
 					    sizeof(channel->committed) });
@@ -125,7 +129,7 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 	uint64_t before = channel->committed;
 	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
 	channel->committed = load_acquire(&channel->page->replica.committed);
-	while (channel->is_ready && channel->scanned < channel->committed) {
+	while (channel->is_ready && channel->scanned < channel->committed && m->consensus == NULL) {
 		if (!scan_chunk(m, channel, count)) {
 			channel->wants_poll = true;
 			break;
@@ -138,9 +142,10 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	stored_set(&m->partition[p].applied, v);
 	causal_note_vector(m, p);
-	if (v->count == 0)
+	if (v->count == 0 && m->consensus == NULL)
 		return;
-	stored_join(&m->partition[p].fed, v);
+	if (!replace_is_unfinished(m, p))
+		stored_join(&m->partition[p].fed, v);
 	for (uint64_t i = 0; i < v->count; i++) {
 		unsigned node_id = stamp_node(v->span[i].last);
 		origins_add(m, &m->origins.seen, node_id);
@@ -160,7 +165,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->vectors_lsn = wire_u64(in); /* vectors are reported whether durable or not */
 	bool had_data = wire_u8(in) != 0;
 	uint64_t arena_epoch = load_acquire(&channel->page->arena_epoch);
-	bool has_lost =
+	bool is_behind = false;
+	bool is_reloaded =
 		!channel->is_ready && channel->has_reported && arena_epoch != channel->arena_epoch;
 	while (in->left > 0) {
 		struct vector v;
@@ -168,7 +174,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		if (!wire_vector(in, &v))
 			break;
 		if (!channel->is_ready) {
-			has_lost |= !vector_includes(&v, stored_get(&m->partition[p].applied));
+			is_behind |= !vector_includes(&v, stored_get(&m->partition[p].applied)) &&
+				     !replace_is_unfinished(m, p);
 			stored_free(&m->partition[p].fed);
 			m->partition[p].own_last = 0;
 			partset_remove(&m->written, p);
@@ -176,7 +183,10 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		note_vector(m, p, &v);
 		partset_add(&m->releasable, p);
 	}
-	if (has_lost) {
+	if (m->consensus != NULL) {
+		m->consensus->log.is_torn |= is_behind;
+		m->routing.is_current &= !is_reloaded;
+	} else if (is_reloaded || is_behind) {
 		catch_up_after_loss(m, channel->shard, "was reloaded");
 		primary_note_loss(m);
 	}
@@ -204,7 +214,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	uint64_t number = wire_u64(in), position = wire_u64(in);
-	channel->vectors_lsn = wire_u64(in);
+	channel->cut = wire_cut_id(in);
+	channel->vectors_lsn = channel->cut_lsn = wire_u64(in);
 	(void)wire_require(in, m->causal != NULL && channel->is_ready);
 	while (in->left > 0) {
 		struct vector v;
@@ -281,6 +292,9 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		break;
 	case WORKER_LIBRARY:
 		libraries_on_worker_notice(m, channel, &in);
+		break;
+	case WORKER_LIBRARIES:
+		library_set_on_worker(m, &in);
 		break;
 	case WORKER_SUBSCRIBERS:
 		subscribers_on_worker_counts(m, channel, &in);

@@ -751,6 +751,7 @@ START_TEST(test_log_zeros_ahead_are_no_torn_write)
 	open_node(1, 1);
 	start_well();
 	node[0].writer.fill_bytes = FILL_STEP_BYTES;
+	node[0].writer.segment_bytes = 1 << 20; /* the frames stay in the last file */
 	for (unsigned i = 0; i < 5; i++)
 		change_alone(&node[0]);
 	write_some(&node[0], true);

@@ -56,11 +56,13 @@ enum worker_message {
 	WORKER_REFUSED,
 
 	/* ---- causal mode (crdt/round.h) ---- */
-	/* To the worker: round u64, gate_words.verified u64, is_closed u8; then items, each the
-	 * type WORKER_DELTAS, WORKER_STATE_PUT or WORKER_PUBLISH and a byte string. Answered by one
-	 * of the next two, unless another worker declines the round. */
+	/* To the worker: round u64, gate_words.verified u64, is_closed u8, the cut as 2 u64,
+	 * round_words.leads u64; then items, each the type WORKER_DELTAS, WORKER_STATE_PUT or
+	 * WORKER_PUBLISH and a byte string. Answered by one of the next two, unless another worker
+	 * declines the round. */
 	WORKER_ROUND,
-	/* Round u64, backlog position u64, then the lsn and the vectors as in WORKER_VECTORS. */
+	/* Round u64, backlog position u64, shardpage.cut as 2 u64, then the lsn and the vectors as
+	 * in WORKER_VECTORS. */
 	WORKER_CUT,
 	/* Round u64. Follows the WORKER_REFUSED that says why. */
 	WORKER_ROUND_DECLINED,
@@ -120,6 +122,12 @@ enum worker_message {
 	/* Like WORKER_COPY_STEP, for an audit. Adopts a copy that is ready and has no write that
 	 * the partition lacks, so the vector stays. Discards any other, with a refusal. */
 	WORKER_COPY_REPLACE,
+	/* Strong mode, to the worker; no fields. The page's `commit` or lease has changed. */
+	WORKER_COMMITTED,
+	/* Strong mode: a byte 0, then all libraries in a form private to src/crdt. Shard 0's
+	 * worker sends it ahead of a WORKER_CUT, at first and when they have changed. As an item
+	 * of a round, it replaces the shard's libraries. */
+	WORKER_LIBRARIES,
 };
 
 enum refusal {

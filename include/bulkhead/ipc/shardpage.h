@@ -23,6 +23,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/ipc/cut.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/fence.h"
 #include "bulkhead/ipc/limits.h"
@@ -163,10 +164,12 @@ struct log_words {
 	uint64_t part_tail;                    /* [tx] parts so far */
 	uint64_t last_key;                     /* [tx] of the last one */
 	uint64_t part_head;                    /* those before it are final */
-	uint64_t is_complete;    /* everything that the arena holds can be had from the log */
-	uint64_t changes;        /* effects told so far, also those that were undone */
-	uint64_t dirty;          /* those of them that clients can see, for INFO */
-	uint64_t key_base;       /* keys of operations of this node's life begin here in the log */
+	uint64_t is_complete; /* everything that the arena holds can be had from the log */
+	uint64_t changes;     /* effects told so far, also those that were undone */
+	uint64_t dirty;       /* those of them that clients can see, for INFO */
+	/* [tx] Turns a sequence number into a key in the log. It is set at the node's start, and
+	 * a logged round raises it on all shards, which gives the round a key of its own. */
+	uint64_t key_base;
 	_Atomic uint64_t stable; /* everything before it is final */
 	/* Places + 1: what is being applied at a start, and what ended workers before, and how
 	 * many. 0: nothing. */
@@ -269,6 +272,9 @@ struct round_words {
 	uint64_t published; /* the messages within so many of them are never published again */
 	uint64_t closes, verifies; /* the round's gate_words.is_closed and verified */
 	uint64_t is_in_use;        /* the last worker ran in causal mode */
+	struct cut_id cut;         /* the round's shardpage.cut, unless its epoch is 0 */
+	uint64_t leads;            /* and its shardpage.leads */
+	uint64_t logged;           /* [tx] strong mode: the last round that is in the WAL */
 };
 
 /* Causal mode: clients are kept out while any shard may lack writes that others depend on. */
@@ -390,6 +396,11 @@ struct shardpage {
 	_Alignas(64) _Atomic uint64_t message_stamp[BH_PROXIES_MAX][BH_RING_GENERATIONS];
 	_Alignas(64) struct round_words round;
 	_Alignas(64) struct gate_words gate;
+	/* Strong mode, as of the last round: the latest cut that the shard has in full, and the
+	 * epoch in which this node is the primary, or 0. */
+	struct cut_id cut;
+	uint64_t leads;
+	uint64_t held_tenure; /* in which the unpublished replies were written; 0: as a replica */
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
 	/* By database. Last, because most of these pages are never touched. */

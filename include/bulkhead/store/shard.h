@@ -172,6 +172,7 @@ struct recording {
 	/* For shard_steady_ms(): the monotonic clock, or NULL; and a time that needs no check. */
 	uint64_t (*mono_ms)(void);
 	uint64_t plausible_ms;
+	bool is_strong; /* consistency = strong: no write is concurrent with another */
 };
 
 /* What requests take besides the arena's blocks; store/memory.h. */
@@ -252,6 +253,9 @@ struct shard {
 	/* CLIENT PAUSE: what has expired stays where it is, unseen. Only for commands that do not
 	 * write: a write needs the place of the key. */
 	bool keeps_expired;
+	/* Strong mode, on the primary: a command removes every key and field that it
+	 * treats as expired. Otherwise a successor with a slower clock would show it again. */
+	bool removes_expired;
 	bool is_importing; /* the setting import-mode: nothing expires */
 	bool wants_trim;   /* MEMORY PURGE: give free memory back when the request is done */
 	bool wants_defrag; /* MEMORY PURGE: run a defragmentation pass */

@@ -7,12 +7,15 @@
  */
 #include "copy/receiver.h"
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/notify.h"
 #include "copy/rebase.h"
+#include "copy/replacement.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -45,6 +48,11 @@ static void count_growth(struct replica *r, unsigned partition, uint64_t data_by
 {
 	uint64_t sum = r->staged_bytes[partition] + memory_data_bytes(r->sh);
 	set_staged_bytes(r, partition, sum > data_bytes_before ? sum - data_bytes_before : 0);
+}
+
+static bool replaces(const struct replica *r)
+{
+	return r->config.is_strong && !FAULT_BREAKS("strong.void");
 }
 
 static void flush_staged(struct shard *sh, unsigned partition, unsigned flushed)
@@ -192,14 +200,16 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	c->offset += piece->bytes.len;
 	if (!piece->is_last)
 		return REFUSAL_NONE;
-	refusal = c->bytes.len > 0 ? REFUSAL_MALFORMED
-				   : merge_check_vector(r, c->partition, &piece->vector);
+	if (c->bytes.len > 0)
+		return REFUSAL_MALFORMED;
+	refusal = replaces(r) ? REFUSAL_NONE : merge_check_vector(r, c->partition, &piece->vector);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	buf_free(&c->bytes);
 	vector_copy(&c->theirs, &piece->vector);
-	rebase_init(r, &c->rebase, c->partition, &c->theirs);
-	c->stage = rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
+	if (!replaces(r))
+		rebase_init(r, &c->rebase, c->partition, &c->theirs);
+	c->stage = replaces(r) || rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
 	return REFUSAL_NONE;
 }
 
@@ -210,6 +220,8 @@ static enum refusal step(struct replica *r, struct receiver *c)
 	if (c == NULL || c->stage == COPY_RECEIVING)
 		return REFUSAL_GAP;
 	c->used_ms = r->sh->now_ms;
+	if (replaces(r))
+		return REFUSAL_NONE;
 	const uint64_t before = memory_data_bytes(r->sh);
 	enum refusal refusal = rebase_step(r, &c->rebase);
 	count_growth(r, c->partition, before);
@@ -230,8 +242,60 @@ static enum refusal adopt(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+static enum refusal replace_by_copy(struct replica *r, void *arg)
+{
+	const struct receiver *c = arg;
+	replacement_begin(r, c->partition, &c->theirs);
+	return adopt(r, arg);
+}
+
+struct whole_state {
+	struct slice bytes;
+	const struct vector *theirs;
+};
+
+/* Clients see it as the adoption of a copy, which raises no events. */
+static enum refusal replace_by_state(struct replica *r, void *arg)
+{
+	const struct whole_state *s = arg;
+	const unsigned partition = s->bytes.ptr[0];
+	const size_t events = notify_mark(r->sh);
+	replacement_begin(r, partition, s->theirs);
+	flush_staged(r->sh, partition, EFFECT_ALL_DBS);
+	mut_partition_adopt(r->sh, partition);
+	const enum refusal refusal = merge_load_state(r, s->bytes);
+	notify_drop(r->sh, events);
+	return refusal;
+}
+
+static enum refusal replace(struct replica *r, struct slice state)
+{
+	struct wire in = wire_of(state);
+	struct vector theirs;
+	const unsigned partition = wire_u8(&in);
+	if (!wire_vector(&in, &theirs) || !replica_owns(r, partition))
+		return REFUSAL_MALFORMED;
+	struct receiver *c = r->receivers[partition];
+	const struct vector *ours = replicated_vector(r->sh, partition);
+	enum refusal refusal = REFUSAL_GAP;
+	if (!r->sh->tx.is_open)
+		replacement_prepare(r, state);
+	if (in.left != sizeof(uint64_t))
+		refusal = replica_transact(r, replace_by_state,
+					   &(struct whole_state){ state, &theirs });
+	else if (c != NULL && c->stage == COPY_READY && c->id == wire_u64(&in) &&
+		 vector_includes(&c->theirs, &theirs))
+		refusal = replica_transact(r, replace_by_copy, c);
+	else if (vector_includes(ours, &theirs) && vector_includes(&theirs, ours))
+		refusal = REFUSAL_NONE;
+	receiver_cancel(r, partition);
+	return refusal;
+}
+
 enum refusal receiver_merge_state(struct replica *r, struct slice state)
 {
+	if (replaces(r))
+		return replace(r, state);
 	struct wire in = wire_of(state);
 	struct vector theirs;
 	unsigned partition = wire_u8(&in);
@@ -256,11 +320,14 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	return refusal;
 }
 
-static enum refusal replace(struct replica *r, struct receiver *c)
+/* An audit's copy gets the partition's later writes, in every mode. */
+static enum refusal repair(struct replica *r, struct receiver *c)
 {
 	if (c == NULL || c->stage != COPY_READY ||
 	    !vector_includes(replicated_vector(r->sh, c->partition), &c->theirs))
 		return REFUSAL_GAP;
+	if (replaces(r))
+		rebase_init(r, &c->rebase, c->partition, &c->theirs);
 	enum refusal refusal = rebase_finish(r, &c->rebase);
 	return refusal == REFUSAL_NONE ? replica_transact(r, adopt, c) : refusal;
 }
@@ -327,7 +394,7 @@ void receiver_serve(struct replica *r, enum worker_message type, struct wire *in
 	else if (refusal == REFUSAL_NONE && type == WORKER_COPY_STEP)
 		refusal = step(r, r->receivers[piece.partition]);
 	else if (refusal == REFUSAL_NONE && type == WORKER_COPY_REPLACE)
-		refusal = replace(r, r->receivers[piece.partition]);
+		refusal = repair(r, r->receivers[piece.partition]);
 	if (type == WORKER_COPY_REPLACE) {
 		(void)discard(r, piece.partition);
 		put_status(r, &piece, refusal, false, 0, out);

@@ -5,6 +5,8 @@
 
 /* Returns the span of the partition's dots that this node may continue, without an upper end. */
 struct span replica_own_span(const struct replica *r, unsigned partition);
+/* Returns this node's latest dot in the partition, or 0. */
+uint64_t replica_own_last(const struct replica *r, unsigned partition);
 
 /* Starts the check of shard_steady_ms(). A new epoch takes the clock as it is. */
 void replica_watch_clock(struct replica *r, bool is_new_epoch);

@@ -61,7 +61,8 @@ uint64_t shards_horizon(unsigned shard)
 bool shards_is_behind(unsigned shard)
 {
 	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);
-	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page)) &&
+	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page) ||
+		proxy.settings.consistency == CONSISTENCY_STRONG) &&
 	       !shards_refusal(shard);
 }
 
@@ -76,6 +77,21 @@ bool shards_has_reader(struct shard_link *l)
 		l->has_reader = true;
 	}
 	return l->has_reader;
+}
+
+uint64_t shards_written_tail(const struct shard_link *l)
+{
+	const struct link_position *link =
+		&l->page->link[proxy.slot][proxy.link_generation % BH_RING_GENERATIONS];
+	if (__atomic_load_n(&link->generation, __ATOMIC_ACQUIRE) != proxy.link_generation)
+		return 0;
+	return __atomic_load_n(&link->reply_tail, __ATOMIC_ACQUIRE);
+}
+
+/* The mark may have come from a transaction that was rolled back since. */
+bool shards_has_read_to(const struct shard_link *l, uint64_t mark)
+{
+	return l->reply_position >= mark || l->reply_position >= shards_written_tail(l);
 }
 
 bool shards_is_attached(struct shard_link *l)
@@ -232,7 +248,7 @@ const struct shard_link *shards_loading(void)
 
 bool shards_are_gated(void)
 {
-	if (proxy.settings.consistency != CONSISTENCY_CAUSAL)
+	if (!settings_has_rounds(&proxy.settings))
 		return false;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (shardpage_is_gated(proxy.shards[s].page))

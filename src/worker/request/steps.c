@@ -169,6 +169,8 @@ void serve_close(struct worker *w, const struct request_head *head, const struct
 /* A peer may have extended the TTL, so on a replica no read removes a key. */
 bool serve_keeps_expired(const struct worker *w, const struct exec *x)
 {
+	if (w->hold.is_on)
+		return !w->shard.removes_expired;
 	return ((w->is_paused || w->replication.replica != NULL) && !exec_may_write(x)) ||
 	       is_replica_read(x);
 }

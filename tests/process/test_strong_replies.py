@@ -1,0 +1,385 @@
+"""`consistency = strong` on the side of workers and proxies: what a reply may show, and when it leaves."""
+import contextlib
+import os
+import signal
+import threading
+
+import redis
+
+import harness
+from harness import await_event, long_or_short, resp, seeded
+from power import Disk
+from test_failover import Counter, ask, call, check_counters, connection, primary_of, try_call
+from test_replicated_functions import library
+
+
+def serving_primary(mesh):
+    primary = primary_of(mesh)
+    await_event("it serves", lambda: call(primary, "DEL", "ready") == 0)
+    return primary
+
+
+def start(make_mesh, shards=(2, 1, 3), **options):
+    """Returns the nodes, the primary first."""
+    mesh = make_mesh(shards, consistency="strong", enable_debug_command="yes", **options)
+    primary = serving_primary(mesh)
+    return mesh, primary, [node for node in mesh if node is not primary]
+
+
+def stale(node, *words):
+    """Returns None if the node closes the connection."""
+    with contextlib.suppress(redis.ConnectionError), connection(node.port) as link:
+        assert ask(link, "READONLY") == "OK"
+        return ask(link, *words)
+    return None
+
+
+def await_stale(nodes, expected, *words):
+    for node in nodes:
+        await_event(f"{words} gives {expected!r} on node {node.node_id}", lambda: stale(node, *words) == expected, every=0.02)
+
+
+def send(node, *commands):
+    link = node.connect()
+    link.sendall(b"".join(resp(*words) for words in commands))
+    return link
+
+
+def lines(link, count):
+    """The next replies, which are a line each; fewer if the node closes the connection."""
+    data = b""
+    with contextlib.suppress(ConnectionResetError):
+        while data.count(b"\r\n") < count and (more := link.recv(1 << 16)):
+            data += more
+    return data.decode().splitlines()
+
+
+def key_count(node):
+    """INFO is not held, so it shows what has been executed."""
+    return node.client().info("keyspace").get("db0", {}).get("keys", 0)
+
+
+@contextlib.contextmanager
+def frozen(pids):
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+            await_event("the process is stopped", lambda: harness.process_state(pid) == "T")
+        yield
+    finally:
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGCONT)
+
+
+def frozen_workers(nodes):
+    """Replicas go on granting the lease, but acknowledge no cut."""
+    return frozen([node.pid("worker", 0) for node in nodes])
+
+
+def test_commands_work_on_the_primary_and_replicas_need_readonly(make_mesh):
+    _, primary, replicas = start(make_mesh, (2, 2, 3))
+    a, b = primary.keys_on(0, 1, "a") + primary.keys_on(1, 1, "b")
+    client = primary.client()
+    assert client.randomkey() is None and client.scan() == (0, [])
+    assert client.mset({a: 1, b: 2})
+    with client.pipeline() as pipe:
+        pipe.watch(a, b)
+        pipe.multi()
+        assert pipe.incr(a).incr(b).execute() == [2, 3]
+    assert client.eval("return redis.call('INCRBY', KEYS[1], redis.call('GET', KEYS[2]))", 2, a, b) == 5
+    assert client.dbsize() == 2 and sorted(client.scan_iter()) == [a, b] and client.randomkey() in (a, b)
+    await_event("a read is direct", lambda: client.get(a) == "5" and client.info("bulkhead")["direct_reads"] > 0)
+
+    blocked = send(primary, ["BLPOP", "queue", "0"])
+    await_event("it blocks", lambda: client.info("clients")["blocked_clients"] == 1)
+    client.rpush("queue", "job")
+    assert lines(blocked, 5)[-1] == "job"
+    assert client.blpop(["queue", "other"], 0.01) is None
+    client.xgroup_create("stream", "group", mkstream=True)
+    client.xadd("stream", {"f": "v"}, id="1-1")
+    assert client.xreadgroup("group", "consumer", {"stream": ">"}) == [["stream", [("1-1", {"f": "v"})]]]
+    assert call(primary, "FUNCTION", "LOAD", library("f", 1)) == "f"
+    assert "already exists" in call(primary, "FUNCTION", "LOAD", library("f", 1))
+    assert "at most 4 MiB" in call(primary, "FUNCTION", "LOAD", library("large", 1, 4 << 20))
+
+    subscribers = [node.client().pubsub() for node in (primary, *replicas)]
+    for subscriber in subscribers:
+        subscriber.subscribe("news")
+        assert subscriber.get_message(timeout=60)["type"] == "subscribe"
+    client.publish("news", "hello")
+    assert [subscriber.get_message(timeout=60)["data"] for subscriber in subscribers] == ["hello"] * 3
+
+    for words in (["GET", a], ["MGET", a, b], ["DBSIZE"], ["SCAN", 0], ["RANDOMKEY"], ["EVAL", "return 1", 0],
+                  ["FUNCTION", "LIST"], ["XREAD", "STREAMS", "stream", 0]):
+        assert call(replicas[0], *words) == "READONLY"
+    for words in (["SET", a, 1], ["MSET", a, 1, b, 1], ["FLUSHALL"], ["PUBLISH", "news", 1], ["BLPOP", "queue", 0]):
+        assert call(replicas[0], *words) == stale(replicas[0], *words) == "READONLY"
+    await_stale(replicas, ["5", "3"], "MGET", a, b)
+    await_stale(replicas, [1, "1-1", "1-1", [["consumer", "1"]]], "XPENDING", "stream", "group")
+    await_stale(replicas, 1, "FCALL", "f", 0)
+    assert call(primary, "FUNCTION", "DELETE", "f") == call(primary, "FLUSHALL") == "OK"
+    assert "not found" in call(primary, "FUNCTION", "DELETE", "f")
+    await_stale(replicas, 0, "DBSIZE")
+    await_stale(replicas, [], "FUNCTION", "LIST")
+
+
+def test_cluster_mode_redirects_to_the_primary(make_mesh):
+    _, primary, (replica, _) = start(make_mesh, cluster_enabled="yes")
+    assert call(primary, "SET", "key", 1) == "OK"
+    for words in (["GET", "key"], ["SET", "key", 2], ["PUBLISH", "key", 1]):
+        assert call(replica, *words).endswith(f"12539 127.0.0.1:{primary.port}")
+    for words in (["DBSIZE"], ["FLUSHALL"], ["FUNCTION", "LOAD", library("f", 1)]):
+        assert call(replica, *words) == "READONLY"
+    await_stale([replica], "1", "GET", "key")
+
+
+def test_nothing_shows_a_write_that_no_majority_has(make_mesh):
+    _, primary, replicas = start(make_mesh, (2, 2, 2), worker_stall_ms=600000, notify_keyspace_events="KA")
+    (a, queue), (b, other) = primary.keys_on(0, 2, "a"), primary.keys_on(1, 2, "b")
+    assert call(primary, "XGROUP", "CREATE", "stream", "group", "$", "MKSTREAM") == "OK"
+    listener = send(primary, ["PSUBSCRIBE", "*"])
+    assert lines(listener, 6)[-1] == ":1"
+    served = [send(primary, ["BLPOP", queue, "0"]),
+              send(primary, ["XREADGROUP", "GROUP", "group", "c", "BLOCK", "0", "STREAMS", "stream", ">"])]
+    await_event("both block", lambda: primary.client().info("clients")["blocked_clients"] == 2)
+    assert call(primary, "PUBLISH", "channel", "committed") == 1
+    harness.receive(listener, lambda data: data.endswith(b"committed\r\n"))
+
+    with frozen_workers(replicas):
+        writer = send(primary, ["MULTI"], ["SADD", a, "x"], ["SADD", b, "y"], ["RPUSH", queue, "job"],
+                      ["XADD", "stream", "*", "f", "v"], ["PUBLISH", "channel", "uncommitted"], ["EXEC"])
+        await_event("it has been executed", lambda: key_count(primary) == 3)
+        readers = [send(primary, words) for words in (
+            ["SCARD", a], ["GET", a], ["EXISTS", a, b], ["SUNION", other, a], ["DBSIZE"], ["KEYS", "*"], ["SCAN", "0"],
+            ["RANDOMKEY"], ["LLEN", queue], ["XREAD", "BLOCK", "1", "STREAMS", "stream", "$"])]
+        writers = [send(primary, words) for words in (
+            ["EVAL", "return redis.call('SCARD', KEYS[1])", "1", a], ["BLPOP", queue, "0.01"], ["MSET", other, "1", queue, "1"],
+            ["FUNCTION", "LOAD", library("f", 1)], ["FLUSHALL"])]
+        assert lines(writer, 7)[-1].startswith("-UNCERTAIN")
+        for link in served:
+            assert lines(link, 1)[0].startswith("-UNCERTAIN")
+        for link in readers:
+            assert lines(link, 1)[0].startswith("-NOQUORUM")
+        for link in writers:
+            assert lines(link, 1)[0].startswith(("-UNCERTAIN", "-NOQUORUM"))
+        assert stale(primary, "SCARD", a).startswith("NOQUORUM")
+        assert lines(listener, 1) == []
+        assert lines(send(primary, ["SUBSCRIBE", "channel"]), 6)[-1] == ":1"
+        keys = key_count(primary)
+        assert call(primary, "SET", "refused", 1).startswith("NOQUORUM") and key_count(primary) == keys
+    await_event("it writes again", lambda: any(try_call(node, "SET", "after", 1) == "OK" for node in (primary, *replicas)))
+
+
+def test_without_a_majority_only_readonly_clients_read(make_mesh):
+    mesh, primary, replicas = start(make_mesh, relayed=True)
+    assert call(primary, "SET", "key", "old") == "OK"
+    blocked = send(primary, ["BLPOP", "queue", "0"])
+    await_event("it blocks", lambda: primary.client().info("clients")["blocked_clients"] == 1)
+    mesh.partition([primary], replicas, mode="silent")
+    successor = primary_of(replicas)
+    await_event("the successor writes", lambda: call(successor, "SET", "key", "new") == "OK")
+    for words in (["GET", "key"], ["DBSIZE"], ["SET", "key", "lost"], ["PUBLISH", "channel", 1]):
+        assert call(primary, *words).startswith("NOQUORUM")
+    assert lines(blocked, 1)[0].startswith("-NOQUORUM")
+    assert stale(primary, "GET", "key") == "old"
+    mesh.heal()
+    await_stale([primary], "new", "GET", "key")
+
+
+def test_the_lease_is_checked_after_the_read(make_mesh):
+    """The read is admitted under the lease, and runs when another node is the primary."""
+    _, primary, replicas = start(make_mesh, (1, 1, 1), worker_stall_ms=600000)
+    assert call(primary, "RPUSH", "list", "old") == 1
+    with contextlib.ExitStack() as gossip_is_frozen:
+        with frozen_workers([primary]):
+            reader = send(primary, ["LINDEX", "list", "0"])
+            await_event("the proxy has it", lambda: "cmd=lindex" in call(primary, "CLIENT", "LIST"))
+            gossip_is_frozen.enter_context(frozen([primary.pid("gossip")]))
+            assert call(serving_primary(replicas), "LPUSH", "list", "new") == 2
+        assert lines(reader, 1)[0].startswith("-NOQUORUM")
+
+
+def test_void_writes_are_replaced(make_mesh):
+    mesh, primary, replicas = start(make_mesh, relayed=True, appendfsync="always", worker_stall_ms=600000)
+    large = "x" * (1 << 20)  # its partition is copied in pieces
+    assert call(primary, "MSET", "counter", 1, "{large}", large, "deleted", "kept") == "OK"
+    assert call(primary, "FUNCTION", "LOAD", library("f", 1)) == "f"
+    await_stale(replicas, 1, "FCALL", "f", 0)
+    with frozen_workers(replicas):
+        writer = send(primary, ["MULTI"], ["INCRBY", "counter", "10"], ["APPEND", "{large}", "void"], ["DEL", "deleted"],
+                      ["MSET", "void", "1", "{large}void", "1"], ["FUNCTION", "LOAD", "REPLACE", library("f", 2)], ["EXEC"])
+        await_event("it has been executed", lambda: key_count(primary) == 4)
+        for node in replicas:
+            node.crash()
+    assert lines(writer, 7)[-1].startswith("-UNCERTAIN")
+    mesh.partition([primary], replicas)
+    for node in replicas:
+        node.start()
+    successor = primary_of(replicas)
+    await_event("the successor writes", lambda: call(successor, "SET", "new", 1) == "OK")
+    assert not isinstance(stale(primary, "EXISTS", "void"), int)
+    mesh.heal()
+    for shards in None, primary.shards + 1:
+        if shards:  # the replacement is in its files
+            primary.stop()
+            primary.shards = shards
+            primary.start()
+        await_stale(mesh, ["1", "1", "kept", None, None], "MGET", "new", "counter", "deleted", "void", "{large}void")
+        await_stale(mesh, len(large), "STRLEN", "{large}")
+        await_stale(mesh, 1, "FCALL", "f", 0)
+
+
+def test_a_read_removes_what_it_treats_as_expired(make_mesh):
+    _, primary, replicas = start(make_mesh, (2, 2, 2))
+    assert call(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0) == "OK"
+    (home,), (foreign,) = primary.keys_on(0, 1, "a"), primary.keys_on(1, 1, "b")
+    client = primary.client()
+
+    def outlive(milliseconds):
+        start_s, start_us = client.time()
+        await_event("it has expired", lambda: (now := client.time()) and
+                    (now[0] - start_s) * 1000 + (now[1] - start_us) / 1000 > milliseconds + 1)
+
+    for read in (lambda: client.scard(foreign), lambda: client.sunion(home, foreign), lambda: client.sunion(foreign, home),
+                 client.keys, lambda: list(client.scan_iter()), lambda: client.eval_ro("return #redis.call('KEYS', '*')", 0),
+                 lambda: client.eval("return #redis.call('SCAN', 0, 'COUNT', 1000)[2]", 0)):
+        client.pipeline().sadd(foreign, "x").pexpire(foreign, 5).execute()
+        outlive(5)
+        assert key_count(primary) == 1
+        assert not read()
+        assert key_count(primary) == 0
+    fields = [f"field{i}" for i in range(100)]
+    pipe = client.pipeline().hset("hash", mapping=dict.fromkeys(fields + ["kept"], 1))
+    pipe.execute_command("HPEXPIRE", "hash", 5, "FIELDS", len(fields), *fields).execute()
+    outlive(5)
+    assert client.hlen("hash") == 1
+    assert client.info("stats")["expired_subkeys"] == len(fields)
+    await_stale(replicas, 1, "DBSIZE")
+
+
+def test_a_restart_of_a_worker_is_only_a_pause(make_mesh):
+    mesh, primary, replicas = start(make_mesh, (2, 2, 2))
+    epoch = primary.cluster_status()["primary"]["epoch"]
+    counters = [Counter([primary], "n") for _ in range(3)]
+    for i in range(long_or_short(100, 6)):
+        counters[0].await_progress()
+        node = replicas[0] if i % 3 == 2 else primary
+        node.await_successor(node.kill("worker", i % 2)[0])
+    assert check_counters(counters) == set()
+    assert primary.cluster_status()["primary"]["epoch"] == epoch
+    await_stale(mesh, call(primary, "GET", "n"), "GET", "n")
+
+
+def test_a_held_pop_is_not_repeated_after_a_restart_of_its_worker(make_mesh):
+    _, primary, replicas = start(make_mesh, (1, 1, 1), worker_stall_ms=600000)
+    blocked = send(primary, ["BLPOP", "queue", "0"])
+    await_event("it blocks", lambda: primary.client().info("clients")["blocked_clients"] == 1)
+    with frozen_workers(replicas):
+        writer = send(primary, ["RPUSH", "queue", "first", "second"])
+        await_event("it has been executed", lambda: key_count(primary) == 1)
+        primary.await_successor(primary.kill("worker", 0)[0])
+        assert lines(blocked, 1)[0].startswith("-UNCERTAIN") and lines(writer, 1)[0].startswith("-UNCERTAIN")
+        assert key_count(primary) == 1
+
+
+def test_a_cold_start_on_the_primary_keeps_what_was_acknowledged(make_mesh):
+    mesh, primary, _ = start(make_mesh, (2, 2, 2), core_dump="no")
+    keys = primary.keys_on(0, 1, "a") + primary.keys_on(1, 1, "b")
+    primary.expect_errors("SIGSEGV", "COLD START")
+    assert call(primary, "FUNCTION", "LOAD", library("f", 1)) == "f"
+    assert call(primary, "MSET", keys[0], 1, keys[1], 1) == "OK"
+    primary.await_successor(primary.kill("worker", 0, signal.SIGSEGV)[0])
+    await_event("it writes again", lambda: any(try_call(node, "SET", "after", 1) == "OK" for node in mesh))
+    await_stale(mesh, ["1", "1", "1"], "MGET", *keys, "after")
+    await_stale(mesh, 1, "FCALL", "f", 1, keys[0])
+
+
+def test_a_replica_holds_a_message_until_it_is_committed(make_mesh):
+    _, primary, (replica, *others) = start(make_mesh, (1,) * 5, worker_stall_ms=600000)
+    listener = send(replica, ["SUBSCRIBE", "channel"])
+    assert lines(listener, 6)[-1] == ":1"
+    for number in range(20):
+        call(primary, "PUBLISH", "channel", number)
+        assert lines(listener, 7)[-1] == str(number)
+    with frozen_workers(others):
+        assert call(primary, "PUBLISH", "channel", "uncommitted").startswith("UNCERTAIN")
+        assert lines(listener, 1) == []
+
+
+def test_an_invalidation_waits_for_the_majority(make_mesh):
+    _, primary, replicas = start(make_mesh, (1, 1, 1), worker_stall_ms=600000)
+    cache = send(primary, ["HELLO", "3"], ["CLIENT", "TRACKING", "ON"], ["GET", "key"], ["GET", "other"], ["PING"])
+    harness.receive(cache, lambda data: data.endswith(b"+PONG\r\n"))
+    assert call(primary, "SET", "key", 1) == "OK"
+    assert lines(cache, 6)[-1] == "key"
+    with frozen_workers(replicas):
+        assert call(primary, "SET", "other", 1).startswith("UNCERTAIN")
+        assert lines(cache, 4) in ([], [">2", "$10", "invalidate", "_"])  # it is closed, or forgets all keys
+
+
+class PairWriter(threading.Thread):
+    """Counts in keys of two shards at once, until it gets an error."""
+
+    def __init__(self, node, keys):
+        super().__init__(daemon=True)
+        self.client, self.keys = node.client(), keys
+        self.answered = int(self.client.get(keys[0]) or 0)
+        self.start()
+
+    def run(self):
+        with contextlib.suppress(redis.RedisError, OSError, ValueError):
+            while self.keys and self.client.mset(dict.fromkeys(self.keys, self.answered + 1)):
+                self.answered += 1
+
+    def await_progress(self, count):
+        goal = self.answered + count
+        await_event("it counts", lambda: self.answered >= goal or not self.is_alive())
+
+
+def start_on_disks(make_mesh, rng, **options):
+    mesh = make_mesh((2, 2, 2), start=False, consistency="strong", **options)
+    disks = [Disk(node.directory, rng) for node in mesh]
+    for node, disk in zip(mesh, disks):
+        node.environment = disk.environment
+    return mesh.start(), dict(zip(mesh, disks))
+
+
+def test_a_replica_recovers_to_one_cut(make_mesh):
+    """Each shard loses another part of its WAL. Only a message of the gossip process would tell."""
+    rng = seeded()
+    mesh, disks = start_on_disks(make_mesh, rng)
+    primary = serving_primary(mesh)
+    replica = next(node for node in mesh if node is not primary)
+    keys = primary.keys_on(0, 1, "a") + primary.keys_on(1, 1, "b")
+    writer = PairWriter(primary, keys)
+    for i in range(long_or_short(30, 3)):
+        if i % 2:
+            assert replica.client().save()
+        writer.await_progress(rng.randrange(50, 200))
+        replica.crash()
+        disks[replica].fail()
+        replica.start()
+        await_event("it votes again", lambda: replica.cluster_status()["vote"] == "voter", every=0.02)
+    writer.keys = []
+    writer.join()
+    assert "not at the same cut" not in replica.log()
+    await_stale(mesh, call(primary, "MGET", *keys), "MGET", *keys)
+
+
+def test_acknowledged_writes_survive_a_power_failure_of_all_nodes(make_mesh):
+    rng = seeded()
+    mesh, disks = start_on_disks(make_mesh, rng, appendfsync="always")
+    keys = mesh[0].keys_on(0, 1, "a") + mesh[0].keys_on(1, 1, "b")
+    for _ in range(long_or_short(20, 2)):
+        primary = serving_primary(mesh)
+        writer = PairWriter(primary, keys)
+        writer.await_progress(rng.randrange(5, 30))
+        for node in mesh:
+            node.crash()
+            disks[node].fail()
+        writer.join()
+        for node in rng.sample(mesh, 3):
+            node.start()
+        first, second = call(serving_primary(mesh), "MGET", *keys)
+        assert first == second and int(first) - writer.answered in (0, 1)
