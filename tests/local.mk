@@ -606,6 +606,7 @@ EXTRA_DIST += \
 	tests/process/test_strong_replies.py \
 	tests/process/test_tracking.py \
 	tests/process/test_supervisor.py \
+	tests/process/test_sweep_recipes.py \
 	tests/process/certificates.py \
 	tests/process/test_tls.py \
 	tests/process/test_top.py \

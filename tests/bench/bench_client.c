@@ -175,7 +175,7 @@ static int compare(const void *a, const void *b)
 static void report(uint64_t ns)
 {
 	qsort(load.usec, load.done, sizeof(*load.usec), compare);
-	printf("%.0f %.3f %.3f %llu\n", (double)load.done * 1e9 / (double)ns,
+	printf("%.1f %.3f %.3f %llu\n", (double)load.done * 1e9 / (double)ns,
 	       load.usec[load.done / 2] / 1e3, load.usec[load.done * 99 / 100] / 1e3,
 	       (unsigned long long)load.errors);
 }

@@ -13,6 +13,7 @@ import statistics
 import subprocess
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
@@ -25,7 +26,7 @@ SIZE_WEIGHTS = (8, 4, 1, 1, 1, 1)
 CONNECTIONS, PIPELINES = (1, 8, 50), (1, 32)
 BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX = 4_000_000, 50_000_000  # of one connection's values, and of all
 DATA_BYTES, NUMBERS_MAX = 64_000_000, 1000  # of values in the server; sets of keys
-SECONDS, WARMUP_SECONDS, WORST_ROWS = 0.1, 0.05, 25
+SECONDS, WORST_ROWS = 0.1, 25
 KEYS = ("A", "B", "C")
 RANDOM, SAME = b"__rand_int__", b"__same_int__"
 
@@ -48,6 +49,19 @@ class Row(NamedTuple):
     @property
     def numbers(self) -> int:
         return min(NUMBERS_MAX, DATA_BYTES // (len(KEYS) * self.size))
+
+
+class Figures(NamedTuple):
+    rps: float
+    cpu_us: float  # per request
+    errors: int
+
+
+class Result(NamedTuple):
+    ratio: float  # of the throughput, to the fastest peer's
+    peer: str
+    peer_cpu_us: float
+    cpu_us: float
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -128,17 +142,34 @@ def fills(kind: str, commands: list[list[str]], row: Row) -> Iterator[Command]:
 # ---- measuring ----
 
 
-def send(bench: ModuleType, server: Any, row: Row, request: list[Command], seconds: float) -> tuple[float, int]:
-    """Returns the requests per second and the number of errors."""
+def cpu_ns(bench: ModuleType, server: Any) -> int:
+    """Of all the server's threads. The ticks of server.cpu() are too coarse for a tenth of a second."""
+    total = 0
+    for pid in bench.children(server.process.pid):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            total += sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{pid}/task").glob("*/schedstat"))
+    return total
+
+
+def received_bytes(server: Any) -> int:
+    return int(server.call("INFO", "stats").partition("total_net_input_bytes:")[2].split()[0])
+
+
+def send(bench: ModuleType, server: Any, row: Row, request: list[Command], seconds: float) -> Figures:
+    """A request that got an error does not count."""
     encoded = b"".join(map(bench.encode, request)).replace(SAME, RANDOM, 1)
     arguments = (server.port, row.connections, shapes.REQUESTS_MAX, row.pipeline * len(request), row.numbers)
+    bytes_before, ns_before = received_bytes(server), cpu_ns(bench, server)
     done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), *map(str, arguments)],
                           input=row.pipeline * encoded, stdout=subprocess.PIPE, check=True, timeout=120)
+    used_ns = cpu_ns(bench, server) - ns_before
+    requests = (received_bytes(server) - bytes_before) // len(encoded)
     batches_per_second, _, _, errors = done.stdout.split()
-    return float(batches_per_second) * row.pipeline, int(errors)
+    good = max(1, requests - int(errors))
+    return Figures(float(batches_per_second) * row.pipeline * good / requests, used_ns / 1000 / good, int(errors))
 
 
-def prepare(bench: ModuleType, server: Any, row: Row) -> list[Command] | None:
+def prepare(bench: ModuleType, server: Any, row: Row, seconds: float) -> list[Command] | None:
     """Returns the row's request, or None if the server answers it with errors.
 
     One connection tries it. Several may get errors later, for example when two of them rename the same key."""
@@ -146,35 +177,41 @@ def prepare(bench: ModuleType, server: Any, row: Row) -> list[Command] | None:
     once, request = wrapped(commands, row)
     bench.pipeline_all(server, itertools.chain(fills(kind, commands, row), once))
     for tried in (wrapped(commands, row._replace(wrapper="plain"))[1], request):  # EXEC would hide an error
-        if send(bench, server, row._replace(connections=1, pipeline=1), tried, 0.005)[1]:
+        if send(bench, server, row._replace(connections=1, pipeline=1), tried, 0.002).errors:
             return None
-    send(bench, server, row, request, WARMUP_SECONDS)
+    send(bench, server, row, request, seconds / 2)
     return request
 
 
-def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, seconds: float) -> tuple[float, str] | None:
-    """Returns the median ratio to the fastest peer and its name; None if no peer has the command."""
+def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, seconds: float) -> Result | None:
+    """Returns the medians of the rounds; None if no peer has the command."""
     ours, peers = servers[0], servers[1:]
     requests = {}
     for server in servers:
         with shapes.alone(server, peers):
-            if request := prepare(bench, server, row):
+            if request := prepare(bench, server, row, seconds):
                 requests[server] = request
     if ours not in requests:
         sys.exit(f"Bulkhead answers {row.name} with errors")
-    rates: dict[Any, list[float]] = {server: [] for server in requests}
+    figures: dict[Any, list[Figures]] = {server: [] for server in requests}
     for _, server in itertools.product(range(rounds), requests):
         with shapes.alone(server, peers):
-            rates[server].append(send(bench, server, row, requests[server], seconds)[0])
-    own = rates.pop(ours)
-    if not rates:
+            figures[server].append(send(bench, server, row, requests[server], seconds))
+    own = figures.pop(ours)
+    if not figures:
         return None
-    fastest = max(rates, key=lambda peer: statistics.median(rates[peer]))
-    return statistics.median(a / b for a, b in zip(own, rates[fastest])), fastest.name
+    fastest = max(figures, key=lambda peer: statistics.median(f.rps for f in figures[peer]))
+    return Result(statistics.median(a.rps / b.rps for a, b in zip(own, figures[fastest])), fastest.name,
+                  statistics.median(f.cpu_us for f in figures[fastest]), statistics.median(f.cpu_us for f in own))
 
 
-def report(results: dict[Row, tuple[float, str]]) -> None:
-    ratios = {row: ratio for row, (ratio, _) in results.items()}
+def line_of(row: Row, result: Result) -> str:
+    name = row.name.replace("|", "\\|")
+    return f"| `{name}` | {result.peer} | {result.ratio:.2f} × | {result.peer_cpu_us:.1f} | {result.cpu_us:.1f} |"
+
+
+def report(results: dict[Row, Result]) -> None:
+    ratios = {row: result.ratio for row, result in results.items()}
     print(f"\n{len(ratios)} rows. Geometric mean: **{statistics.geometric_mean(ratios.values()):.2f} ×** the fastest peer. "
           f"Below 0.7 ×: {sum(ratio < 0.7 for ratio in ratios.values())}.")
     print("\n| rows with | count | geometric mean | worst |\n" + "|---" * 4 + "|")
@@ -182,9 +219,9 @@ def report(results: dict[Row, tuple[float, str]]) -> None:
         for value in sorted({getattr(row, field) for row in ratios}):
             part = [ratio for row, ratio in ratios.items() if getattr(row, field) == value]
             print(f"| {field} {value} | {len(part)} | {statistics.geometric_mean(part):.2f} × | {min(part):.2f} × |")
-    print("\n| row | fastest peer | throughput |\n" + "|---" * 3 + "|")
+    print("\n| row | fastest peer | throughput | peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 5 + "|")
     for row in sorted(ratios, key=ratios.__getitem__)[:WORST_ROWS]:
-        print("| `" + row.name.replace("|", "\\|") + f"` | {results[row][1]} | {ratios[row]:.2f} × |")
+        print(line_of(row, results[row]))
 
 
 def run(bench: ModuleType, options: argparse.Namespace) -> None:
@@ -196,7 +233,7 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
         servers = shapes.start_servers(bench, options, stack)
         for i, row in enumerate(rows):
             result = measure(bench, servers, row, options.rounds, options.seconds or SECONDS)
-            print(f"{i + 1}/{len(rows)} {row.name}:", f"{result[0]:.2f}" if result else "no peer has it", file=sys.stderr)
+            print(f"{i + 1}/{len(rows)}", line_of(row, result) if result else f"no peer has {row.name}", file=sys.stderr)
             if result:
                 results[row] = result
     if results:
