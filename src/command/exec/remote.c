@@ -110,8 +110,7 @@ static bool predict_integer(struct exec *y, int64_t *ret)
 
 /* ---- deferring ---- */
 
-/* A deferred command would create its keyspace events out of order. */
-static bool may_have_events(const struct exec *y)
+bool remote_may_have_events(const struct exec *y)
 {
 	const unsigned others = NOTIFY_CHANNELS | NOTIFY_EXPIRED | NOTIFY_EVICTED;
 	return (y->sh->notify & ~others) != 0;
@@ -130,7 +129,7 @@ void remote_run(struct exec *y, unsigned shard)
 {
 	const struct exec_home *home = y->home;
 	bool may_defer = home->put_off && (home->shards >> shard & 1);
-	bool may_guess = may_defer && home->is_optimistic && !may_have_events(y);
+	bool may_guess = may_defer && home->is_optimistic && !remote_may_have_events(y);
 	bool is_ok = (may_defer && remote_may_always_defer(y)) || (may_guess && y->is_reply_unused);
 	int64_t number = 0;
 	bool is_number = !is_ok && may_guess && predict_integer(y, &number);

@@ -8,6 +8,9 @@
 /* Returns true if y's handler should run here and read the other arenas directly. */
 bool remote_is_read_directly(const struct exec *y);
 
+/* Returns true if y may create keyspace events, which must not be created out of order. */
+bool remote_may_have_events(const struct exec *y);
+
 /* Returns true if y's reply is known, so that even a transaction that is not optimistic may defer
  * it. */
 bool remote_may_always_defer(const struct exec *y);

@@ -23,6 +23,7 @@
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
+#include "exec/bundle.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 
@@ -158,6 +159,7 @@ void run_shard_exec(struct exec *x)
 		return;
 	}
 	resp_write_array_head(x->reply, h.count);
+	bundle_reset();
 	for (uint32_t i = 0; i < h.count && !x->is_aborted && !x->is_foreign; i++) {
 		struct transaction_entry e = transaction_entry_at(x, i);
 		struct exec y = *x;
@@ -170,12 +172,15 @@ void run_shard_exec(struct exec *x)
 		at += e.argc;
 		buf_clear(&reply);
 		uint64_t begin_ns = clock_mono_ns();
-		run_queued(x, &y, e.shard);
+		const bool is_bundled = bundle_run(x, &y, i, h.count, e.shard);
+		if (!is_bundled)
+			run_queued(x, &y, e.shard);
 		/* A deferred command that fails must abort EXEC like any other. */
 		if (i + 1 == h.count && !y.is_aborted && !y.needs_all)
 			exec_catch_up(&y);
 		exec_track(&y);
-		command_count(&y, begin_ns);
+		if (!is_bundled)
+			command_count(&y, begin_ns);
 		x->is_foreign |= y.is_foreign;
 		x->needs_all |= y.needs_all; /* a script of it */
 		if (x->needs_all)
