@@ -443,6 +443,7 @@ EXTRA_DIST += \
 	tests/model/counter.pml \
 	tests/model/causal.pml \
 	tests/model/round.pml \
+	tests/model/group.pml \
 	tests/model/pipeline.pml \
 	tests/model/snapshot.pml \
 	tests/model/run-spin \
@@ -580,6 +581,7 @@ EXTRA_DIST += \
 	tests/process/test_overrides.py \
 	tests/process/test_peer_input.py \
 	tests/process/test_placement.py \
+	tests/process/test_groups.py \
 	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \

@@ -125,7 +125,7 @@ void request_writer_withdraw(struct request_writer *w, request_choose_fn choose,
 
 		if (head.bytes < sizeof(head) || head.bytes > room)
 			return; /* `consumed` is the worker's word, and may be no record's start */
-		if ((head.kind == REQUEST_SINGLE || head.kind == REQUEST_MULTI) &&
+		if (head.kind != REQUEST_SAMPLE && !request_is_marker(&head) &&
 		    choose(&head, at, arg))
 			__atomic_store_n(&record->flags, (uint16_t)(head.flags | REQUEST_WITHDRAWN),
 					 __ATOMIC_RELAXED);
@@ -203,11 +203,18 @@ static bool head_valid(const struct request_reader *r, const struct request_head
 		if ((head->flags & REQUEST_FENCED) &&
 		    (head->home >= BH_SHARDS_MAX || (head->shards >> head->home & 1) == 0))
 			return false;
+		if ((head->flags & REQUEST_MEMBER) ||
+		    (head->flags & (REQUEST_GROUP | REQUEST_FENCED)) == REQUEST_GROUP)
+			return false;
 		break;
+	case REQUEST_JOINT:
+		if (!(head->flags & REQUEST_MEMBER))
+			return false;
+		__attribute__((fallthrough));
 	case REQUEST_SINGLE:
 	case REQUEST_BATCH_BEGIN:
 	case REQUEST_BATCH_END:
-		if (head->flags & REQUEST_FENCED)
+		if (head->flags & (REQUEST_FENCED | REQUEST_GROUP))
 			return false;
 		break;
 	case REQUEST_SAMPLE:

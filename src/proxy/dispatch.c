@@ -19,6 +19,7 @@
 #include "direct/lookahead.h"
 #include "dispatch.h"
 #include "multi/transaction.h"
+#include "pipeline.h"
 #include "proxy.h"
 #include "pubsub/message_order.h"
 #include "pubsub/monitor.h"
@@ -109,14 +110,6 @@ static const char *dispatch_refusal(struct client *c, const struct command *cmd,
 	    (cmd->flags & (CMD_READONLY | CMD_WRITE | CMD_MAY_REPLICATE)))
 		return "ERR Replica can't interact with the keyspace";
 	return NULL;
-}
-
-/* Whoever gets the message may look at what the publisher has done before. */
-static bool must_wait_to_publish(const struct client *c, const struct command *cmd,
-				 const struct arg *argv)
-{
-	return cmd->where == RUN_CHANNEL && c->first &&
-	       (c->busy_shards & ~(1ull << route_shard_of(argv[1].ptr, argv[1].len))) != 0;
 }
 
 /* Whatever EXEC is refused for, its transaction has ended. */
@@ -281,13 +274,12 @@ void dispatch_continue(struct client *c)
 	transaction_continue(c, run_queued);
 }
 
-/* SCRIPT LOAD is a barrier, so no SCRIPT FLUSH of this client is in flight. */
 static enum dispatch_result load_script(struct client *c, const struct command *cmd, uint32_t argc,
 					const struct arg *argv)
 {
 	uint64_t epoch = scripts_epoch();
 	lap_ns = clock_mono_ns();
-	if (loaded_answer(c, &argv[2])) {
+	if (!c->first && loaded_answer(c, &argv[2])) { /* else a SCRIPT FLUSH may be in flight */
 		ran_here(c, cmd, argc, argv, false);
 		return DISPATCH_DONE;
 	}
@@ -295,6 +287,16 @@ static enum dispatch_result load_script(struct client *c, const struct command *
 	enum dispatch_result result = route(c, cmd, argc, argv);
 	if (result == DISPATCH_DONE)
 		loaded_expect(c, &argv[2], epoch);
+	return result;
+}
+
+/* Sends a command without arguments as the internal one that EXEC would run for it. */
+static enum dispatch_result route_as(struct client *c, const struct command *cmd, uint16_t id,
+				     const struct arg *argv)
+{
+	lap_ns = 0;
+	enum dispatch_result result = route(c, &command_table[id], 1, argv);
+	proxy.page->commands[cmd->id].calls += result == DISPATCH_DONE;
 	return result;
 }
 
@@ -309,8 +311,14 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		return transaction_watch(c, argc, argv);
 	if (cmd->id == COMMAND_script_load)
 		return load_script(c, cmd, argc, argv);
-	if (cmd->where == RUN_PROXY)
+	if (cmd->id == COMMAND_dbsize && c->grouping == GROUPING_NEEDED)
+		return route_as(c, cmd, COMMAND_shard_dbsize, argv);
+	if (cmd->id == COMMAND_randomkey && c->grouping >= GROUPING_PIPELINED)
+		return route_as(c, cmd, COMMAND_shard_randomkey, argv);
+	if (cmd->where == RUN_PROXY) {
+		c->grouping = GROUPING_NONE; /* for what the handler sends */
 		return run_handler(c, cmd, argc, argv);
+	}
 	if ((cmd->flags & CMD_DIRECT) && direct_run(c, cmd, argc, argv)) {
 		ran_here(c, cmd, argc, argv, false);
 		return DISPATCH_DONE;
@@ -343,13 +351,6 @@ static uint64_t message_shards_of(struct client *c, const struct command *cmd,
 		return message_order_has_events(CMD_WRITE | CMD_READONLY) ? 1ull << confined : 0;
 	return cmd->id == COMMAND_exec ? transaction_message_shards(c)
 				       : message_order_shards(cmd, argv);
-}
-
-/* As in Redis, commands behind the client's own slow script wait instead of getting BUSY. */
-static bool awaits_earlier(const struct client *c)
-{
-	return (c->flags & CLIENT_FENCED) ||
-	       ((c->flags & CLIENT_IN_SCRIPT) && scripts_busy(c->busy_shards));
 }
 
 static bool is_held(struct client *c, const struct command *cmd, uint32_t argc,
@@ -521,22 +522,21 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	}
 	if (is_held(c, cmd, argc, argv))
 		return DISPATCH_HELD;
-	if (c->first &&
-	    (((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc)) || awaits_earlier(c) ||
-	     transaction_must_wait(c, cmd) || blocked_may_wait(cmd, argc, argv)))
-		return DISPATCH_WAIT;
 	int confined = (cmd->flags & CMD_SCRIPT) ? scripts_confined_shard(cmd, argc, argv) : -1;
 	uint64_t message_shards = message_shards_of(c, cmd, argv, confined);
-	if (must_wait_to_publish(c, cmd, argv) || message_order_must_wait(c, message_shards))
+	enum grouping grouping;
+	if (!pipeline_admits(c, cmd, argc, argv, message_shards, &grouping))
 		return DISPATCH_WAIT;
 	if (budget_awaits_eviction() && may_take_memory(c, cmd, argc, argv)) {
 		c->waits_for = WAIT_FOR_EVICTION;
 		return DISPATCH_PARK;
 	}
 	bool awaits_release = budget_awaits_release(cmd->flags);
+	c->grouping = grouping;
 	enum dispatch_result r = confined < 0
 					 ? run(c, cmd, argc, argv)
 					 : run_confined(c, cmd, (unsigned)confined, argc, argv);
+	c->grouping = GROUPING_NONE;
 	if (awaits_release && c->first)
 		c->flags |= CLIENT_FENCED;
 	if (r == DISPATCH_DONE) {

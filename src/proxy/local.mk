@@ -101,6 +101,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/persist/snapshot.c \
 	src/proxy/persist/snapshot.h \
 	src/proxy/proxy.c \
+	src/proxy/pipeline.c \
+	src/proxy/pipeline.h \
 	src/proxy/proxy.h \
 	src/proxy/pubsub/audience.c \
 	src/proxy/pubsub/audience.h \
@@ -154,6 +156,12 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/blocks.h \
 	src/proxy/routing/busy.c \
 	src/proxy/routing/busy.h \
+	src/proxy/routing/draft.c \
+	src/proxy/routing/draft.h \
+	src/proxy/routing/group.c \
+	src/proxy/routing/group.h \
+	src/proxy/routing/guess.c \
+	src/proxy/routing/guess.h \
 	src/proxy/routing/loaded.c \
 	src/proxy/routing/loaded.h \
 	src/proxy/routing/peer_wait.c \

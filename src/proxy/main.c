@@ -68,6 +68,7 @@
 #include "report/figures.h"
 #include "routing/again.h"
 #include "routing/blocked.h"
+#include "routing/group.h"
 #include "routing/busy.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -273,6 +274,7 @@ static void turn(void)
 {
 	crashpage_beat(proxy.crash);
 	audience_step();
+	group_publish();
 	shards_ring_bells();
 	bool any = receive_replies();
 	any = loans_step() || any;
@@ -282,7 +284,7 @@ static void turn(void)
 	any = any || !list_empty(&proxy.parked[WAIT_FOR_MOVE]);
 	invalid_step();
 	push_step();
-	again_step();
+	any = again_step() || any;
 	for (uint64_t shards = blocked_step(); shards != 0; shards &= shards - 1)
 		client_resume_parked((unsigned)__builtin_ctzll(shards));
 	transaction_step();
@@ -306,6 +308,7 @@ static void turn(void)
 		primary_note_drained();
 	client_flush_all();
 	audience_step();
+	group_publish();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
 		look_for_events(any || !list_empty(&proxy.woken));

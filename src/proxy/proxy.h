@@ -150,6 +150,8 @@ struct pending {
 	bool is_confined;    /* a script that later commands do not wait for: route_confined() */
 	bool is_multi_write; /* cross-shard: no worker refuses its parts */
 	bool accepts_stale;  /* its client had sent READONLY */
+	bool is_member;      /* of a group, and not yet sent alone: group.h */
+	bool is_follower;    /* that group has an earlier request of its client */
 	uint32_t usec;       /* of the slowest part that has answered */
 	uint64_t shard_mask; /* shards that still owe a part */
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */
@@ -226,6 +228,14 @@ enum client_flag {
 	CLIENT_IN_SCRIPT = 1u << 30,      /* a confined script of its own may be running */
 };
 
+/* When the running command joins the open group: group.h. */
+enum grouping {
+	GROUPING_NONE,
+	GROUPING_SHARED,    /* if it needs a two-phase commit that others can share */
+	GROUPING_PIPELINED, /* if the command that follows it would have to wait */
+	GROUPING_NEEDED,    /* always: it would have to wait itself */
+};
+
 /* The partitions that a client has written, for WAIT in cluster mode. */
 struct written {
 	struct partset recent;      /* since its last WAIT */
@@ -262,6 +272,7 @@ struct client {
 	struct {
 		uint64_t shards;    /* on which it may watch keys */
 		int64_t keys;       /* that it watches there */
+		int64_t named;      /* keys in its WATCH commands; known before their replies */
 		uint64_t bytes;     /* that they take in the workers */
 		uint64_t key_bytes; /* of each key of the last WATCH, on average */
 		bool has_failed;    /* a WATCH was refused, so EXEC must not run */
@@ -288,6 +299,10 @@ struct client {
 	uint64_t message_shards; /* those of them on which it may publish messages */
 	uint64_t last_shards;    /* of its latest request; 0 when nothing is in flight */
 	bool is_last_ordered;    /* a sequence number covers that request: batch.h */
+	enum grouping grouping;
+	uint64_t group_number; /* of the latest group that it has joined */
+	unsigned group_member; /* its latest request there */
+	uint32_t request_usec; /* that its latest request has taken */
 	unsigned db;
 	int resp;
 	uint32_t replconf; /* what it has said of itself: sync_commands.c */

@@ -117,10 +117,13 @@ static void note_answer(struct pending *p, const struct reply_head *head, const 
 		p->usec = head->usec;
 	if (p->parts_left > 1 || p->wants_again || p->state == PENDING_DONE)
 		return;
+	if (p->client)
+		p->client->request_usec = p->usec;
 	latency_command(cmd, p->usec);
 	spans_note(p->client, cmd, p->usec, has_failed(p, head));
 	if (p->parts_total > 1) {
 		stats_count_latency(cmd, p->usec);
+		again_keep_for_slowlog(p);
 		slowlog_several(p);
 	} else if (head->flags & REPLY_IS_ERROR) {
 		stats_count_error((const char *)payload + is_inline, is_inline ? head->len - 1 : 0);
@@ -156,6 +159,17 @@ static void deliver_waiting(struct shard_link *l, struct pending *p, const struc
 		take_part(p, l->index, LOST_REPLY, sizeof(LOST_REPLY) - 1, true);
 	}
 	buf_free(&copy);
+}
+
+/* The payload is the key that a script came to, if any. */
+static void deliver_needs_all(struct shard_link *l, struct pending *p,
+			      const struct reply_head *head, const uint8_t *payload)
+{
+	p->wants_all = true;
+	scripts_note_spread(p,
+			    &(struct arg){ payload, head->kind == REPLY_INLINE ? head->len : 0 });
+	end_part(p, l->index, false);
+	shards_note_reply(l);
 }
 
 /* The shard's disk refuses what the command may have written. */
@@ -234,8 +248,10 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 		return true;
 	if (head->flags & REPLY_IS_RETRY)
 		p->wants_again = true;
-	if (head->flags & REPLY_NEEDS_ALL)
-		p->wants_all = true;
+	if (head->flags & REPLY_NEEDS_ALL) {
+		deliver_needs_all(l, p, head, payload);
+		return true;
+	}
 	if (head->flags & REPLY_REACH)
 		scripts_note_reach(p, (head->flags & REPLY_REACH) / REPLY_REACH_UNIT);
 	bool was_owed = !p->is_waiting;

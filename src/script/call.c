@@ -309,6 +309,17 @@ static const struct command *find(void)
 	return unknown_sub ? NULL : cmd;
 }
 
+/* The command's first key goes to the proxy, as a hint for the script's next calls. */
+static void doom_for_key(lua_State *L, const struct exec *y)
+{
+	char text[SCRIPT_ERROR_MAX] = "";
+	struct key_ref key;
+	if (command_keys(y->cmd, y->argc, y->argv, &key, 1) > 0 &&
+	    y->argv[key.index].len < sizeof(text))
+		memcpy(text, y->argv[key.index].ptr, y->argv[key.index].len);
+	(void)engine_doom(L, DOOM_NEEDS_ALL, text);
+}
+
 /* What became of the command as a whole, which may be the script's end. */
 static void settle(lua_State *L, const struct exec *y, enum tx_shortage shortage)
 {
@@ -316,7 +327,7 @@ static void settle(lua_State *L, const struct exec *y, enum tx_shortage shortage
 	if (shortage != TX_SHORT_OF_NOTHING)
 		(void)engine_doom(L, DOOM_ABORTED, exec_shortage(y->sh->page, shortage));
 	if (y->needs_all || y->is_foreign)
-		(void)engine_doom(L, DOOM_NEEDS_ALL, NULL);
+		doom_for_key(L, y);
 	if (!y->is_aborted)
 		return;
 	/* What follows the error was written by a handler that did not look. */

@@ -319,6 +319,8 @@ void engine_run(engine_push_fn push)
 	switch (run->doom) {
 	case DOOM_NEEDS_ALL:
 		x->needs_all = true;
+		buf_clear(x->reply);
+		buf_append_str(x->reply, run->error);
 		break;
 	case DOOM_ABORTED:
 		exec_abort(x, run->error);

@@ -35,6 +35,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/crossshard/fence_home.c \
 	src/worker/crossshard/fence_part.c \
 	src/worker/crossshard/fence_recover.c \
+	src/worker/crossshard/group.c \
+	src/worker/crossshard/group.h \
 	src/worker/crossshard/order.c \
 	src/worker/crossshard/order.h \
 	src/worker/exit_pipe.c \

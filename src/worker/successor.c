@@ -108,6 +108,21 @@ static void start_cold(struct worker *w)
 		  w->index, (unsigned long long)keys);
 }
 
+/* Returns true if the record at `wanted` is next, or becomes so once the earlier members of its
+ * aborted group have been sent back. */
+static bool advance_to(struct worker *w, struct link *l, uint64_t wanted, struct request_head *ret)
+{
+	const uint64_t tail = request_reader_tail(&l->reader);
+	for (;;) {
+		uint64_t position = link_position(w, l)->applied;
+		if (request_ring_next(&l->reader, tail, &position, ret) != RING_RECORD)
+			return false;
+		if (position >= wanted || !(ret->flags & REQUEST_MEMBER))
+			return position == wanted;
+		serve_request(w, l, ret, position, false);
+	}
+}
+
 /* The request that was running when the predecessor crashed gets its answer. */
 static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t open_position)
 {
@@ -118,15 +133,12 @@ static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t o
 		if (!l->in_use || !l->is_ready || l->is_broken ||
 		    open_link != ((uint64_t)l->slot << 8 | l->index))
 			continue;
-		uint64_t tail = request_reader_tail(&l->reader);
-		uint64_t position = link_position(w, l)->applied;
 		struct request_head head;
-		if (request_ring_next(&l->reader, tail, &position, &head) != RING_RECORD ||
-		    position != open_position)
+		if (!advance_to(w, l, open_position, &head))
 			return;
 		log_error("the interrupted request fails with WORKERLOST");
 		w->page->stats.worker_lost_replies++;
-		serve_refuse(w, l, &head, position, WORKERLOST);
+		serve_refuse(w, l, &head, open_position, WORKERLOST);
 		doorbell_kick(w->proxy_bells[l->slot].fd);
 		return;
 	}

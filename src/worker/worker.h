@@ -21,6 +21,7 @@
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/post.h"
 #include "bulkhead/store/reader.h"
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
@@ -95,6 +96,24 @@ struct link {
 	struct ring_rest rest; /* of the replies */
 };
 
+/* The group that is being run: crossshard/group.h. */
+struct group {
+	struct link *link; /* NULL: none */
+	uint64_t key;
+	uint64_t position, tail; /* of the first record that has not been run; of the ring */
+	uint64_t first_stamp, deadline_ns;
+	struct post_stamps stamps; /* of the running command */
+	unsigned member;           /* those below it are done */
+	bool has_failed;
+};
+
+/* Follows each struct fence_message. In a group, the participant first runs its members below
+ * `member`; if the message has no command, that is all. */
+struct group_place {
+	uint64_t stamp; /* the first of `stamps` that the command's Pub/Sub messages may take */
+	uint32_t stamps, member;
+};
+
 /* The only calls from a lower layer to a higher one (hooks.c). They serve long waits, so no
  * ordinary command goes through them. */
 struct worker_hooks {
@@ -142,6 +161,7 @@ struct worker {
 	struct waiters *waiters;     /* NULL: nobody has waited yet */
 	struct request_body body;    /* of the running request, unless it was read ahead */
 	struct ahead ahead;
+	struct group group;
 	uint64_t last_ns;           /* end of the request before: start of this one */
 	unsigned shards;            /* of the node */
 	const struct exec *running; /* for the crash page; NULL between requests */

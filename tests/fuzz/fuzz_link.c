@@ -81,7 +81,7 @@ static void repair_request(uint64_t position, uint64_t tail)
 
 	if (RING - (position & (RING - 1)) < sizeof(*h) || tail - position < sizeof(*h))
 		return;
-	h->kind = (uint16_t)(1 + h->kind % REQUEST_BATCH_END);
+	h->kind = (uint16_t)(1 + h->kind % REQUEST_JOINT);
 	h->command %= BH_COMMANDS_MAX;
 	h->db %= BH_DBS;
 	h->resp = (uint8_t)(2 + h->resp % 2);

@@ -281,16 +281,29 @@ static bool judge_home(const struct request_head *h)
 	return h->kind == REQUEST_MULTI && h->home < 64 && (h->shards >> h->home & 1);
 }
 
+/* A group's head is a two-phase commit, and its members are not. A joint request is a member. */
+static bool judge_group(const struct request_head *h)
+{
+	const bool is_head = h->flags & 256, is_member = h->flags & 512;
+
+	if (h->kind == REQUEST_SAMPLE)
+		return true;
+	if (h->kind == REQUEST_MULTI)
+		return !is_member && (!is_head || (h->flags & 2));
+	return !is_head && (is_member || h->kind != REQUEST_JOINT);
+}
+
 static bool judge_fields(const struct request_head *h)
 {
-	if (h->kind < REQUEST_SINGLE || h->kind > REQUEST_BATCH_END || !judge_home(h))
+	if (h->kind < REQUEST_SINGLE || h->kind > REQUEST_JOINT || !judge_home(h) ||
+	    !judge_group(h))
 		return false;
 	if (h->kind == REQUEST_MULTI &&
 	    (!(h->shards >> LINK_SHARD & 1) || h->shards >> LINK_SHARDS != 0))
 		return false;
 	if (h->kind != REQUEST_SAMPLE && h->resp != 2 && h->resp != 3)
 		return false;
-	return h->command < BH_COMMANDS_MAX && h->db < BH_DBS && h->flags < 32;
+	return h->command < BH_COMMANDS_MAX && h->db < BH_DBS && h->flags < 2048;
 }
 
 static enum ring_result judge_head(uint64_t tail, uint64_t *p, struct request_head *h)

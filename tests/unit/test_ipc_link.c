@@ -381,7 +381,9 @@ START_TEST(test_malformed_heads)
 	VIOLATES(h->bytes = RING * 2);
 	VIOLATES(h->kind = REQUEST_PAD);
 	VIOLATES(h->kind = REQUEST_PAD, h->bytes = RING);
-	VIOLATES(h->kind = REQUEST_BATCH_END + 1);
+	VIOLATES(h->kind = REQUEST_JOINT + 1);
+	VIOLATES(h->kind = REQUEST_JOINT); /* not a member */
+	VIOLATES(h->flags = REQUEST_GROUP);
 	VIOLATES(h->kind = UINT16_MAX);
 	VIOLATES(h->command = BH_COMMANDS_MAX);
 	VIOLATES(h->db = BH_DBS);

@@ -19,7 +19,7 @@ struct transaction_head {
 	uint32_t flags; /* of all commands together (enum command_flag) */
 	uint32_t count;
 	uint64_t watching; /* shards on which the client watches keys */
-	int64_t watched;   /* how many there are, together */
+	int64_t watched;   /* keys that its WATCH commands have named, repeats included */
 	struct watcher_id watcher;
 };
 

@@ -32,7 +32,11 @@ enum request_kind {
 	/* Markers around singles that run at the sequence number in `order`; no body, no reply. */
 	REQUEST_BATCH_BEGIN = 4,
 	REQUEST_BATCH_END = 5,
+	/* A group's member that needs several `shards`. The coordinator's record has the body. */
+	REQUEST_JOINT = 6,
 };
+
+enum { GROUP_MEMBERS_MAX = 256 };
 
 enum { REQUEST_ALIGN = 16, REPLY_ALIGN = 16, SLAB_UNIT = 64 };
 
@@ -68,9 +72,12 @@ struct request_head {
 	uint16_t flags;     /* enum request_flag */
 	uint32_t body_unit; /* slab unit of the body, 0: the body follows this head */
 	uint32_t body_bytes;
-	uint32_t home; /* with REQUEST_FENCED */
+	uint32_t home; /* with REQUEST_FENCED or REQUEST_JOINT */
 	uint8_t resp;  /* 2 or 3; of no meaning in a SAMPLE */
-	uint8_t pad[3];
+	uint8_t pad;
+	/* With REQUEST_MEMBER: its index in the group. With REQUEST_GROUP: the index that follows
+	 * the last joint member. */
+	uint16_t member;
 };
 _Static_assert(sizeof(struct request_head) == 64, "one cache line");
 
@@ -100,7 +107,13 @@ enum request_flag {
 	REQUEST_WITHDRAWN = 1u << 6,
 	/* The previous attempt was aborted, perhaps because a deferred command failed. */
 	REQUEST_IS_RETRY = 1u << 7,
-	REQUEST_FLAGS_ALL = REQUEST_IS_RETRY | REQUEST_WITHDRAWN | REQUEST_READ_ONLY |
+	/* Of a fenced multi without body or reply: it runs the members that follow in the rings. */
+	REQUEST_GROUP = 1u << 8,
+	/* Of a single or joint request. Outside its group it is answered with REPLY_IS_RETRY. */
+	REQUEST_MEMBER = 1u << 9,
+	REQUEST_IS_FOLLOWED = 1u << 10, /* by another member of the same connection */
+	REQUEST_FLAGS_ALL = REQUEST_GROUP | REQUEST_MEMBER | REQUEST_IS_FOLLOWED |
+			    REQUEST_IS_RETRY | REQUEST_WITHDRAWN | REQUEST_READ_ONLY |
 			    REQUEST_NO_TOUCH | REQUEST_FENCED | REQUEST_MAY_DEBUG | REQUEST_TRACKS |
 			    REQUEST_HAS_RULES,
 };

@@ -28,6 +28,15 @@ static inline size_t post_letter_bytes(const char *at)
 	return sizeof(letter) + ((letter.bytes + 7) & ~7ull);
 }
 
+/* A range of stamps. */
+struct post_stamps {
+	uint64_t next, end;
+	bool is_overrun; /* a message has found none left */
+};
+/* From now on this process takes stamps from the range, which the caller owns. NULL: from the
+ * clock. */
+void post_use_stamps(struct post_stamps *stamps);
+
 /* Adds a message for the links; `kind` as in struct message_head. Both parts are copied. */
 void post_add(struct shard *sh, uint64_t links, uint32_t kind, const void *channel,
 	      uint32_t channel_len, const void *message, size_t len);

@@ -28,7 +28,7 @@ bool watch_claim(struct shard *sh, const struct watcher_id *id, unsigned db, con
 enum { WATCH_KEY_OVERHEAD = 96 };
 /* The memory that its keys take here. */
 uint64_t watch_bytes(const struct shard *sh, const struct watcher_id *id);
-/* How many keys it watches here; -1: one of them was changed, or has expired since. */
+/* How often watch_add() was called for it; -1: one of its keys was changed, or has expired. */
 int64_t watch_look(struct shard *sh, const struct watcher_id *id);
 void watch_remove(struct shard *sh, const struct watcher_id *id);
 /* Of all clients of a proxy that is dead. */

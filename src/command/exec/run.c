@@ -9,6 +9,7 @@
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
 #include "exec/remote.h"
+#include "generic/scope.h"
 
 enum { KEYS_ON_STACK = 16, DIGEST_DIGITS = 40 };
 
@@ -246,6 +247,25 @@ static int random_shard(const struct exec *x, const struct exec *y, uint64_t exc
 	return (int)s;
 }
 
+/* Answers a random key from a participant's arena. False: the one that it found has expired. */
+static bool read_random_key(struct exec *y, unsigned shard)
+{
+	struct shard peer = y->home->peers[shard];
+	struct key k;
+	uint32_t len;
+	for (size_t i = 0; i < sizeof(peer.rng_state) / sizeof(peer.rng_state[0]); i++)
+		peer.rng_state[i] = shard_random(y->sh);
+	const struct entry *e = scope_random(scope_current(), &peer, y->db);
+	if (!e)
+		return false;
+	const uint8_t *name = entry_key(e, &len);
+	key_init(&k, name, len);
+	if (!exec_lookup_write(y, &k))
+		return false;
+	resp_write_bulk(y->reply, name, len);
+	return true;
+}
+
 /* All keys of a shard may have expired: then another one is asked. */
 static void run_randomkey(struct exec *x, struct exec *y)
 {
@@ -258,7 +278,9 @@ static void run_randomkey(struct exec *x, struct exec *y)
 	while (head.is_nil && !y->is_aborted && (s = random_shard(x, y, asked)) >= 0) {
 		asked |= 1ull << s;
 		y->reply->len = at;
-		run_on(x, y, (unsigned)s);
+		if ((unsigned)s == x->sh->index || !(participants(x) >> s & 1) ||
+		    !read_random_key(y, (unsigned)s))
+			run_on(x, y, (unsigned)s);
 		if (resp_read_head(y->reply->data + at, y->reply->len - at, &head) !=
 		    RESP_READ_DONE)
 			return;

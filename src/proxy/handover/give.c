@@ -208,7 +208,9 @@ static struct record_head head_of(const struct client *c)
 		.total_commands = c->total_commands,
 		.watched_shards = c->watch.shards,
 		/* After a refused WATCH, a count that never matches keeps EXEC from running. */
-		.watched_keys = c->watch.has_failed ? INT32_MAX : (uint64_t)c->watch.keys,
+		.watched_keys = c->watch.has_failed || c->watch.named > INT32_MAX
+					? INT32_MAX
+					: (uint64_t)c->watch.named,
 		.redirect = c->tracking.redirect,
 		.flags = record_pack_flags(c->flags),
 		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |

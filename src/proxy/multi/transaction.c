@@ -97,9 +97,10 @@ size_t transaction_bytes(const struct client *c)
 	       (t->answer ? t->answer->reply.cap : 0);
 }
 
-bool transaction_must_wait(const struct client *c, const struct command *cmd)
+bool transaction_may_be_grouped(const struct client *c)
 {
-	return cmd->id == COMMAND_exec && c->transaction && c->transaction->of_proxy > 0;
+	/* Watches are not rolled back with a transaction. */
+	return c->transaction && c->transaction->of_proxy == 0 && c->watch.shards == 0;
 }
 
 bool transaction_has_write(const struct client *c)
@@ -408,6 +409,7 @@ enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const st
 	if (r != DISPATCH_DONE || c->last == before || c->last->state == PENDING_DONE)
 		return r; /* parked, or refused */
 	watch_on(c, shards);
+	c->watch.named += argc - 1;
 	c->watch.key_bytes = bytes / (argc - 1);
 	c->last->on_done = on_watched;
 	c->last->on_done_arg = (void *)c->watch.ended;
@@ -457,7 +459,7 @@ void transaction_unwatch(struct client *c)
 	uint64_t shards = c->watch.shards;
 	proxy_stats()->watching_clients -= shards != 0;
 	c->watch.shards = 0;
-	c->watch.keys = 0;
+	c->watch.keys = c->watch.named = 0;
 	c->watch.bytes = 0;
 	c->watch.has_failed = false;
 	c->watch.ended++;
@@ -514,7 +516,7 @@ static void request_end(struct request *r, const struct client *c)
 		.flags = flags_of(c->transaction),
 		.count = r->count,
 		.watching = c->watch.shards,
-		.watched = c->watch.has_failed ? -1 : c->watch.keys, /* no count matches -1 */
+		.watched = c->watch.has_failed ? -1 : c->watch.named, /* no count matches -1 */
 		.watcher = transaction_watcher(c->id),
 	};
 	memcpy(r->table.data, &head, sizeof(head));
@@ -553,8 +555,9 @@ static bool is_splittable(const struct client *c)
 {
 	const struct transaction *t = c->transaction;
 	bool is_of_several = (t->shards & (t->shards - 1)) != 0;
-	return is_of_several && !t->is_spread && t->of_proxy == 0 && c->watch.shards == 0 &&
-	       !t->is_unbounded && !route_parts_may_be_refused() &&
+	return is_of_several && c->grouping != GROUPING_NEEDED && !t->is_spread &&
+	       t->of_proxy == 0 && c->watch.shards == 0 && !t->is_unbounded &&
+	       !route_parts_may_be_refused() &&
 	       (!(t->flags & CMD_DENYOOM) || budget_allows_parts(t->queue.len, t->args)) &&
 	       t->queue.len <= SHARDPAGE_UNDO_BYTES / UNDO_PER_ARGUMENT_BYTE &&
 	       __builtin_popcountll(transaction_message_shards(c)) <= 1;
@@ -641,10 +644,12 @@ static enum dispatch_result send(struct client *c)
 		transaction_unwatch(c); /* it was refused */
 		return result;
 	}
-	c->flags |= CLIENT_FENCED; /* what is queued here may change the connection's state */
+	/* What is queued here may change the connection's state; see transaction_answer(). */
 	if (t->of_proxy > 0)
-		c->flags |= CLIENT_BARRIER; /* see transaction_answer() */
-	if (t->of_proxy > 0 || c->watch.shards != 0) {
+		c->flags |= CLIENT_FENCED | CLIENT_BARRIER;
+	if (t->of_proxy == 0 && !c->last->again) {
+		transaction_unwatch(c); /* it follows EXEC in the ring */
+	} else if (t->of_proxy > 0 || c->watch.shards != 0) {
 		c->last->on_done = on_reply;
 		c->last->on_done_arg = t;
 		c->transaction = NULL;
@@ -679,6 +684,9 @@ enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse)
 		return DISPATCH_DONE;
 	}
 	judge_again(c, refuse);
+	/* While an earlier UNWATCH is overdue, its keys could make up for a WATCH that fails. */
+	if (c->first && (t->of_proxy > 0 || !list_empty(&unwatches)))
+		return DISPATCH_WAIT;
 	bool is_ours = t->count == t->of_proxy && c->watch.shards == 0;
 	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);
 	if (result != DISPATCH_DONE)

@@ -34,8 +34,8 @@ bool transaction_takes(const struct command *cmd);
 /* Puts it there and answers QUEUED, or an error. */
 void transaction_queue(struct client *c, const struct command *cmd, uint32_t argc,
 		       const struct arg *argv);
-/* Has this command to wait until all that c sent before has been answered? */
-bool transaction_must_wait(const struct client *c, const struct command *cmd);
+/* Returns true if c's EXEC may be a member of a group. */
+bool transaction_may_be_grouped(const struct client *c);
 /* Runs the queue, except the commands that `refuse` now rejects. */
 enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse);
 /* Goes on with the reply of c's EXEC, which c->answering is about. */

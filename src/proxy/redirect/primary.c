@@ -8,6 +8,7 @@
 #include "reply/reply.h"
 #include "routing/again.h"
 #include "routing/blocked.h"
+#include "routing/group.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/loader.h"
@@ -177,7 +178,7 @@ void primary_note_drained(void)
 {
 	const struct topology *t = redirect_topology();
 	if (t->routes.is_draining && t->version == state.version && shards_in_flight() == 0 &&
-	    again_is_idle())
+	    again_is_idle() && group_is_empty())
 		proxy.page->routes_drained = t->version;
 }
 

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
@@ -16,6 +17,8 @@
 #include "routing/busy.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
+#include "session/pause.h"
+#include "stats/slowlog.h"
 
 /* From the first attempt on: longer than a worker takes to be replaced, shorter than clients
  * wait. */
@@ -81,8 +84,8 @@ void again_keep(struct pending *p, const struct request_head *head,
 	p->ops = &ops;
 }
 
-/* Sends it, or leaves it waiting, or answers why not. */
-static void try(struct again *a)
+/* Sends it, or leaves it waiting, or answers why not. Returns true in the last case. */
+static bool try(struct again *a)
 {
 	const char *refusal = NULL;
 	struct pending *p = a->pending;
@@ -95,22 +98,23 @@ static void try(struct again *a)
 	if (busy && !p->blocked) {
 		resp_write_error(&p->reply, busy_error(p, busy));
 		pending_finish(p);
-		return;
+		return true;
 	}
 	if (busy && proxy.mono_ms < a->until_ms) {
 		list_append(&waiting, &a->link);
-		return;
+		return false;
 	}
 	if (route_again(p, &a->head, a->args, a->argc, &refusal)) {
 		a->sent_ms = proxy.mono_ms;
-		return;
+		return false;
 	}
 	if (!refusal && proxy.mono_ms < a->until_ms) {
 		list_append(&waiting, &a->link);
-		return;
+		return false;
 	}
 	resp_write_error(&p->reply, refusal ? refusal : AGAIN_TOO_LONG);
 	pending_finish(p);
+	return true;
 }
 
 /* A retry is a normal step of a script, so it does not depend on the connection being open. The
@@ -126,6 +130,12 @@ bool again_begin(struct pending *p)
 	struct again *a = p->again;
 	if (!a || !is_wanted(p))
 		return false;
+	if (p->is_member) {
+		proxy_stats()->sent_again++;
+		pending_renew(p, 1);
+		again_send_in_turn(p);
+		return true;
+	}
 	if (proxy.mono_ms - a->sent_ms >= HELD_UP_MS)
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;
 	if (proxy.mono_ms >= a->until_ms && !p->wants_all)
@@ -142,19 +152,73 @@ bool again_begin(struct pending *p)
 		/* It came to a key that nobody had told of. */
 		a->head.shards = route_all_shards();
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;
-		if ((command_table[p->command].flags & CMD_SCRIPT) && a->argc > 1)
-			scripts_note_all(a->args[1].data, a->args[1].len);
 	} else {
 		a->head.flags |= REQUEST_IS_RETRY;
 	}
-	try(a);
+	(void)try(a);
 	return true;
 }
 
 void again_now(struct pending *p)
 {
 	p->again->until_ms = proxy.mono_ms + PATIENCE_MS;
-	try(p->again);
+	(void)try(p->again);
+}
+
+/* ---- members of groups ---- */
+
+static bool send_alone(struct pending *p)
+{
+	p->is_member = false;
+	p->again->until_ms = proxy.mono_ms + PATIENCE_MS;
+	return try(p->again);
+}
+
+void again_send_alone(struct pending *p)
+{
+	(void)send_alone(p);
+}
+
+void again_send_in_turn(struct pending *p)
+{
+	list_append(&waiting, &p->again->link);
+}
+
+/* Without its group, a follower would still be in the input buffer: it would be dropped with its
+ * connection, and held by CLIENT PAUSE. Returns true if it has ended. */
+static bool step_member(struct again *a)
+{
+	struct pending *p = a->pending;
+	const struct command *cmd = &command_table[p->command];
+	if (!is_wanted(p) || (p->is_follower && !p->client)) {
+		list_remove(&a->link);
+		list_init(&a->link);
+		pending_finish(p);
+		return true;
+	}
+	if (cmd->flags & CMD_SCRIPT)
+		cmd = &command_table[COMMAND_shard_exec];
+	const bool is_early = p->client && p->client->first != p && !FAULT_BREAKS("group.turn");
+	if (!is_early && !(p->is_follower && pause_holds(cmd)))
+		return send_alone(p);
+	list_remove(&a->link);
+	list_append(&waiting, &a->link);
+	return false;
+}
+
+/* ---- the request ---- */
+
+const struct request_source *again_sources(const struct pending *p)
+{
+	return p->again->args;
+}
+
+uint64_t again_argument_bytes(const struct pending *p)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 0; i < p->again->argc; i++)
+		bytes += p->again->args[i].len;
+	return bytes;
 }
 
 const struct request_head *again_head(const struct pending *p)
@@ -175,6 +239,18 @@ struct arg *again_args(const struct pending *p, uint32_t *ret_argc)
 		argv[i] = again_arg(p, i);
 	*ret_argc = a->argc;
 	return argv;
+}
+
+void again_keep_for_slowlog(struct pending *p)
+{
+	const int64_t slow = proxy.settings.slowlog_log_slower_than;
+	uint32_t argc;
+	if (!p->again || p->line.len > 0 || slow < 0 || p->usec < (uint64_t)slow)
+		return;
+	struct arg *argv = again_args(p, &argc);
+	argc -= (p->again->head.flags & REQUEST_HAS_RULES) != 0;
+	slowlog_keep(p, &command_table[p->command], argc, argv);
+	mem_free(argv);
 }
 
 static void disown(struct again *a, uint32_t i)
@@ -241,13 +317,17 @@ bool again_is_idle(void)
 }
 
 /* Once round, with a mark at the end: who still cannot be sent goes behind it. */
-void again_step(void)
+bool again_step(void)
 {
 	struct list end;
+	bool has_ended = false;
 	if (list_empty(&waiting))
-		return;
+		return false;
 	list_append(&waiting, &end);
-	while (waiting.next != &end)
-		try(list_container(waiting.next, struct again, link));
+	while (waiting.next != &end) {
+		struct again *a = list_container(waiting.next, struct again, link);
+		has_ended |= a->pending->is_member ? step_member(a) : try(a);
+	}
 	list_remove(&end);
+	return has_ended;
 }

@@ -1,7 +1,8 @@
 /* Commands that one shard runs for several (PROTOCOLS 4) and that left no trace, because one of the
  * shards died or was late: they are sent again, until that has been tried for too long. And scripts
  * that came to a key of a shard that took no part: then all shards take part. Their client waits
- * meanwhile with its next commands, so the order of its commands stays.
+ * meanwhile with its next commands, so the order of its commands stays. The members of an aborted
+ * group are sent again too, each when its client's earlier requests have been answered.
  */
 #ifndef BULKHEAD_PROXY_ROUTING_AGAIN_H
 #define BULKHEAD_PROXY_ROUTING_AGAIN_H
@@ -25,11 +26,18 @@ bool again_begin(struct pending *p);
 /* The same, now, for a command that has found nothing: a first attempt of its own. p may be
  * answered at once, with an error. */
 void again_now(struct pending *p);
+/* For a member of a group that is not published: sends it at once, or when its turn comes. */
+void again_send_alone(struct pending *p);
+void again_send_in_turn(struct pending *p);
 /* The request as it was sent, and its arguments: the caller frees the array, but its bytes are
  * p's. */
 const struct request_head *again_head(const struct pending *p);
 struct arg *again_args(const struct pending *p, uint32_t *ret_argc);
+const struct request_source *again_sources(const struct pending *p);
+uint64_t again_argument_bytes(const struct pending *p);
 struct arg again_arg(const struct pending *p, uint32_t i);
+/* If p has been slow and has no line for the slow log yet, makes one from the kept request. */
+void again_keep_for_slowlog(struct pending *p);
 /* An argument is another one from now on. False: there is no such argument. */
 bool again_change(struct pending *p, uint32_t i, const void *bytes, uint32_t len);
 /* p will take long: its arguments go to private memory, and their place in the slab is given
@@ -40,7 +48,8 @@ size_t again_bytes(const struct pending *p);
 /* p is answered, or its client gone. */
 void again_end(struct pending *p);
 bool again_is_idle(void);
-/* Once a turn: sends what found no room before. */
-void again_step(void);
+/* Once a turn: sends what had to wait. Returns true if a request has ended, which may be what
+ * another one waits for. */
+bool again_step(void);
 
 #endif

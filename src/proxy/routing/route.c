@@ -4,11 +4,6 @@
  * per shard, all with one key from the bakery (PROTOCOLS 3). Everything a publication needs - room
  * in every ring, slab blocks - is secured first; from the ticket to the last tail nothing waits,
  * fails or calls the kernel.
- *
- * Arguments that are in the slab already (read there by client.c) are only referred to; others of
- * REQUEST_INLINE_MAX or more bytes are copied there, after everything has been secured: an attempt
- * that finds no room is repeated, so it must be cheap. Blocks belong to the pending until it is
- * answered.
  */
 #include <string.h>
 
@@ -28,6 +23,8 @@
 #include "routing/batch.h"
 #include "routing/blocked.h"
 #include "routing/blocks.h"
+#include "routing/draft.h"
+#include "routing/group.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -37,144 +34,18 @@
 
 enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };
 
-_Static_assert(REQUEST_ARGC_MAX == 1 << 20 && REQUEST_BODY_MAX == 256 << 20, "said below");
-#define TOO_LARGE \
-	"ERR command too large for this server: at most 1048576 arguments and 256 MiB of short " \
-	"arguments"
-#define TOO_LARGE_FOR_SLAB \
-	"ERR command too large for this server: its arguments need more than half of slab-bytes"
-
 #define NO_TICKET \
 	"ERR cross-shard commands are unavailable: a proxy corrupted the sequence counter; " \
 	"restart the node"
-
-/* A request being put together for one shard. */
-struct draft {
-	unsigned shard;
-	uint32_t argc;
-	struct request_source *args;
-	uint64_t slab_bytes; /* of the blocks for long arguments */
-	uint64_t body_bytes; /* grows with the arguments; within REQUEST_BODY_MAX once secured */
-	uint32_t body_unit;
-	bool is_body_written; /* into body_unit, by an earlier attempt */
-	/* How many of the first and of the last arguments the proxy has made for this attempt. The
-	 * others are the client's, and stay where they are while it is parked. */
-	uint8_t made_first, made_last;
-};
 
 unsigned route_shard_of(const void *key, size_t len)
 {
 	return partition_shard(key_slot(key, len) >> 6, proxy.shard_count);
 }
 
-static void draft_arg(struct draft *d, const struct arg *a)
-{
-	struct request_source *s = &d->args[d->argc++];
-	*s = (struct request_source){ .data = a->ptr, .len = a->len, .unit = slab_unit_of(a->ptr) };
-	d->body_bytes += sizeof(struct request_arg);
-	if (!s->unit && s->len < REQUEST_INLINE_MAX)
-		d->body_bytes += s->len;
-	else if (!s->unit)
-		d->slab_bytes += slab_block_bytes(s->len);
-}
-
 uint64_t route_all_shards(void)
 {
 	return proxy.shard_count == BH_SHARDS_MAX ? UINT64_MAX : (1ull << proxy.shard_count) - 1;
-}
-
-static bool is_body_inline(const struct draft *d)
-{
-	return d->body_bytes <= request_inline_body_max(&proxy.shards[d->shard].writer);
-}
-
-/* An error if the command can never be sent: what a link's reader would take for a violation, and
- * what would wait for ever, because half of the slab is the largest block. */
-static const char *size_refusal(const struct draft *drafts, unsigned n)
-{
-	uint64_t slab = 0;
-	for (unsigned i = 0; i < n; i++) {
-		const struct draft *d = &drafts[i];
-		if (d->argc > REQUEST_ARGC_MAX || d->body_bytes > REQUEST_BODY_MAX)
-			return TOO_LARGE;
-		slab += d->slab_bytes;
-		if (!is_body_inline(d))
-			slab += slab_block_bytes(d->body_bytes);
-	}
-	return slab > proxy.settings.slab_bytes / 2 ? TOO_LARGE_FOR_SLAB : NULL;
-}
-
-static uint32_t record_bytes(const struct draft *d)
-{
-	return request_record_bytes(is_body_inline(d) ? (uint32_t)d->body_bytes : 0);
-}
-
-/* The last part of each ring is kept for what proxies themselves have to tell all shards, for it
- * comes before commands that have nothing to do with the shard whose ring is full. */
-static bool fits_ring(const struct draft *d, bool is_command)
-{
-	struct request_writer *w = &proxy.shards[d->shard].writer;
-	return request_writer_leaves(w, record_bytes(d),
-				     is_command ? w->size / RING_RESERVE_PART : BATCH_MARKER_ROOM);
-}
-
-/* Blocks for all that does not go into the ring. False: the slab is full. */
-static bool take_blocks(struct draft *d, struct blocks *t)
-{
-	for (uint32_t i = 0; i < d->argc; i++) {
-		struct request_source *s = &d->args[i];
-		if (s->unit || s->len < REQUEST_INLINE_MAX)
-			continue;
-		bool is_lasting = i >= d->made_first && i < d->argc - d->made_last;
-		s->unit = blocks_take(t, s->len, is_lasting ? s->data : NULL);
-		if (!s->unit)
-			return false;
-	}
-	if (!is_body_inline(d) && !d->is_body_written)
-		d->body_unit = blocks_take(t, (uint32_t)d->body_bytes, NULL);
-	return is_body_inline(d) || d->body_unit;
-}
-
-/* Writes what the proxy has made for this attempt into its blocks. */
-static void fill_made(const struct draft *d)
-{
-	for (uint32_t i = 0; i < d->argc; i++) {
-		const struct request_source *s = &d->args[i];
-		if (s->unit && (i < d->made_first || i >= d->argc - d->made_last))
-			memcpy(slab_at(s->unit), s->data, s->len);
-	}
-	if (d->body_unit && !d->is_body_written)
-		request_body_write(slab_at(d->body_unit), (uint32_t)d->body_bytes, d->args,
-				   d->argc);
-}
-
-/* Room for all drafts, and their large arguments in it; or nothing is taken, and c waits for the
- * shard that has no room in its ring, or something else. */
-static bool secure(struct client *c, struct draft *drafts, unsigned n, struct blocks *t,
-		   unsigned *waits_for)
-{
-	for (unsigned i = 0; i < n; i++) {
-		*waits_for = drafts[i].shard;
-		if (!fits_ring(&drafts[i], c != NULL))
-			return false;
-	}
-	if (c && c->move)
-		blocks_resume(t, c);
-	*waits_for = WAIT_FOR_SLAB;
-	for (unsigned i = 0; i < n; i++) {
-		if (!take_blocks(&drafts[i], t)) {
-			blocks_give(t);
-			return false;
-		}
-	}
-	if (t->count == 0)
-		return true;
-	*waits_for = WAIT_FOR_MOVE;
-	if (!blocks_fill(t, c))
-		return false;
-	for (unsigned i = 0; i < n; i++)
-		fill_made(&drafts[i]);
-	return true;
 }
 
 static inline void put(const struct draft *d, struct request_head *head)
@@ -259,13 +130,45 @@ static inline struct request_head head_for(const struct client *c, const struct 
 	};
 }
 
+/* ---- a member of the open group ---- */
+
+/* The draft's shard runs the request if it is sent alone, with the other `shards` taking part. */
+static enum dispatch_result route_member(struct client *c, const struct command *cmd,
+					 uint32_t flags, struct draft *d, uint64_t shards)
+{
+	struct blocks t = { 0 };
+	if (!group_make_way(c, shards))
+		return DISPATCH_WAIT;
+	if ((!group_has(c) && batch_is_needed(c, shards) && !batch_cover_previous(c)) ||
+	    !draft_secure(c, d, 1, &t, &c->waits_for))
+		return DISPATCH_PARK;
+	struct pending *p = pending_create(c, cmd, 1);
+	struct request_head head = head_for(c, cmd, flags, p);
+	head.kind = REQUEST_SINGLE;
+	head.shards = c->last_shards = shards;
+	head.home = d->shard;
+	head.argc = d->argc;
+	head.body_unit = d->body_unit;
+	head.body_bytes = (uint32_t)d->body_bytes;
+	c->is_last_ordered = true;
+	c->busy_shards |= shards;
+	c->written_shards |= command_is_logged(cmd) ? shards : 0;
+	p->merge = MERGE_OK; /* the coordinator's reply is complete */
+	p->is_multi_write = (flags & CMD_WRITE) && shards != 1ull << d->shard;
+	take_over(p, c, &t);
+	again_keep(p, &head, d->args, d->argc);
+	proxy_stats()->commands_processed++;
+	group_add(p, flags);
+	return DISPATCH_DONE;
+}
+
 /* ---- one shard ---- */
 
 /* Orders the draft after c's previous request. False: c must be parked. */
 static inline bool keep_order(struct client *c, const struct draft *d)
 {
 	return !batch_is_needed(c, 1ull << d->shard) ||
-	       (batch_cover_previous(c) && batch_join(c, d->shard, record_bytes(d)));
+	       (batch_cover_previous(c) && batch_join(c, d->shard, draft_record_bytes(d)));
 }
 
 /* Sends the draft, for which everything is secured. */
@@ -305,21 +208,23 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 		draft_arg(&d, &argv[i]);
 	if (needs_rules(c, flags))
 		draft_rules(&d, c);
-	refusal = size_refusal(&d, 1);
+	refusal = draft_size_refusal(&d, 1);
 	if (refusal) {
 		refuse(c, cmd, refusal);
 		return DISPATCH_DONE;
 	}
+	/* A script or SCAN may reach other shards, and then all of them have to take part. */
+	bool may_spread = ((flags & CMD_SCRIPT) || cmd->where == RUN_SCAN) && proxy.shard_count > 1;
+	if (group_wants(c, 1ull << shard, may_spread && !is_confined))
+		return route_member(c, cmd, flags, &d, 1ull << shard);
 	bool may_wait = blocked_may_wait(cmd, argc, argv);
 	c->waits_for = shard;
 	if (may_wait && blocked_must_queue(shard))
 		return DISPATCH_PARK;
-	if (!keep_order(c, &d) || !secure(c, &d, 1, &t, &c->waits_for))
+	if (!keep_order(c, &d) || !draft_secure(c, &d, 1, &t, &c->waits_for))
 		return DISPATCH_PARK;
 	struct request_head head;
 	struct pending *p = send_single(c, cmd, flags, &d, &head);
-	/* A script or SCAN may reach other shards, and then all of them have to take part. */
-	bool may_spread = ((flags & CMD_SCRIPT) || cmd->where == RUN_SCAN) && proxy.shard_count > 1;
 	if (may_spread) {
 		head.home = shard;
 		c->flags |= is_confined ? CLIENT_IN_SCRIPT : CLIENT_FENCED;
@@ -358,7 +263,7 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 	bool may_have_others = cmd->find_keys && !(cmd->key_flags & KEY_VARIABLE);
 	if (cmd->first_key != 1 || cmd->last_key != 1 || may_have_others || argc < 2 ||
 	    argc > ARGS_ON_STACK || (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING)) ||
-	    (cmd->key_flags & KEY_NOT_KEY))
+	    (cmd->key_flags & KEY_NOT_KEY) || c->grouping == GROUPING_NEEDED)
 		return false;
 	for (uint32_t i = 0; i < argc; i++) {
 		if (argv[i].len >= REQUEST_INLINE_MAX)
@@ -367,8 +272,8 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 		d.body_bytes += sizeof(struct request_arg) + argv[i].len;
 	}
 	d.shard = route_shard_of(argv[1].ptr, argv[1].len);
-	if (shards_refusal(d.shard) || !is_body_inline(&d) || !keep_order(c, &d) ||
-	    !fits_ring(&d, true))
+	if (shards_refusal(d.shard) || !draft_is_inline(&d) || !keep_order(c, &d) ||
+	    !draft_fits_ring(&d, true))
 		return false;
 	struct request_head head;
 	(void)send_single(c, cmd, cmd->flags, &d, &head);
@@ -386,7 +291,7 @@ bool route_head(struct pending *p, unsigned shard, const struct request_head *gi
 		d.args = mem_alloc(argc * sizeof(*d.args));
 	for (uint32_t i = 0; i < argc; i++)
 		draft_arg(&d, &argv[i]);
-	bool is_secured = secure(NULL, &d, 1, &t, &full);
+	bool is_secured = draft_secure(NULL, &d, 1, &t, &full);
 	if (is_secured) {
 		struct request_head head = *given;
 		head.kind = REQUEST_SINGLE;
@@ -457,7 +362,7 @@ static uint64_t argument_bytes(const struct multi *m)
 /* Why this command cannot be sent at all, or NULL. */
 static const char *multi_refusal(const struct multi *m)
 {
-	const char *refusal = size_refusal(m->draft, m->parts);
+	const char *refusal = draft_size_refusal(m->draft, m->parts);
 	uint64_t bytes = (m->flags & CMD_DENYOOM) ? argument_bytes(m) : 0;
 	for (unsigned i = 0; i < m->parts && !refusal; i++) {
 		unsigned shard = m->draft[i].shard;
@@ -533,6 +438,8 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 					  struct multi *m, uint32_t argc, const struct arg *argv)
 {
 	const char *refusal = multi_refusal(m);
+	if (!refusal && m->home != NO_HOME && group_wants(c, m->mask, true))
+		return route_member(c, cmd, m->flags, &m->draft[0], m->mask);
 	if (!refusal && batch_is_needed(c, m->mask) && !batch_cover_previous(c))
 		return DISPATCH_PARK;
 	batch_publish();
@@ -551,7 +458,7 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 		    scripts_may_become_busy(c->waits_for))
 			return DISPATCH_PARK;
 	}
-	if (!secure(c, m->draft, m->parts, &m->blocks, &c->waits_for))
+	if (!draft_secure(c, m->draft, m->parts, &m->blocks, &c->waits_for))
 		return DISPATCH_PARK;
 	if (cmd->id == COMMAND_shard_exec && m->home == NO_HOME && !parts_are_valid(c, m)) {
 		log_error("a transaction of client %llu was malformed by the proxy and is not run",
@@ -731,9 +638,10 @@ static enum dispatch_result route_split(struct client *c, const struct command *
 	multi_init(&m, cmd->flags);
 	split_draft(&m, cmd, argc, argv);
 	bool may_be_refused = (cmd->flags & CMD_WRITE) && route_parts_may_be_refused();
-	enum dispatch_result r = may_be_refused || may_exceed_limits(&m, cmd, argc)
-					 ? route_home(c, cmd, argc, argv, keys, n, 0)
-					 : multi_publish(c, cmd, &m, argc, argv);
+	enum dispatch_result r =
+		may_be_refused || c->grouping == GROUPING_NEEDED || may_exceed_limits(&m, cmd, argc)
+			? route_home(c, cmd, argc, argv, keys, n, 0)
+			: multi_publish(c, cmd, &m, argc, argv);
 	multi_free(&m);
 	return r;
 }
@@ -753,7 +661,8 @@ static enum dispatch_result route_script(struct client *c, const struct command 
 					 const struct arg *argv, const struct key_ref *keys, int n)
 {
 	uint64_t shards = scripts_wants_all(&argv[1]) ? route_all_shards() : 0;
-	unsigned home = n > 0 ? command_home(argv, keys, n, proxy.shard_count) : shards_any();
+	unsigned home = n > 0 ? command_home(argv, keys, n, proxy.shard_count)
+			      : scripts_likely_shard(argc, argv);
 	for (int i = 0; i < n; i++) {
 		const struct arg *a = &argv[keys[i].index];
 		shards |= 1ull << route_shard_of(a->ptr, a->len);
@@ -780,7 +689,7 @@ static struct pending *send_internal(struct client *c, const struct command *cmd
 	batch_publish();
 	if (!multi_refusal(&m) &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
-	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.blocks, &waits_for)) {
+	    all_take_multis(&m) && draft_secure(NULL, m.draft, m.parts, &m.blocks, &waits_for)) {
 		p = pending_create(c, cmd, m.parts);
 		struct request_head head = {
 			.command = cmd->id, .token = pending_token(p), .db = (uint16_t)db, .resp = 2
@@ -842,6 +751,13 @@ enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,
 	return r;
 }
 
+static void resend_single(const struct draft *d, struct request_head *head, struct pending *p)
+{
+	head->order = shards_horizon(d->shard);
+	p->shard_mask = head->shards;
+	put(d, head);
+}
+
 bool route_again(struct pending *p, const struct request_head *first,
 		 const struct request_source *args, uint32_t argc, const char **refusal)
 {
@@ -863,10 +779,14 @@ bool route_again(struct pending *p, const struct request_head *first,
 	batch_publish();
 	if (!busy && !*refusal &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
-	    all_take_multis(&m) && secure(NULL, m.draft, m.parts, &m.blocks, &waits_for)) {
+	    (m.parts == 1 || all_take_multis(&m)) &&
+	    draft_secure(NULL, m.draft, m.parts, &m.blocks, &waits_for)) {
 		pending_renew(p, m.parts);
 		head.token = pending_token(p);
-		multi_send(&m, &head, p);
+		if (m.parts > 1)
+			multi_send(&m, &head, p);
+		else
+			resend_single(&m.draft[0], &head, p);
 		take_over(p, NULL, &m.blocks);
 		is_sent = true;
 	}
@@ -947,6 +867,11 @@ enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t
 		return route_plain(c, cmd, argc, argv) ? DISPATCH_DONE
 						       : route_by_keys(c, cmd, argc, argv);
 	case RUN_SCAN:
+		/* As a local member it would abort its group at the end of the shard. */
+		if (c->grouping >= GROUPING_PIPELINED)
+			return route_at_home(c, cmd, cmd->flags,
+					     command_scan_shard(&argv[1], proxy.shard_count),
+					     route_all_shards(), argc, argv);
 		return route_single(c, cmd, cmd->flags, next_scan_shard(c, &argv[1]), argc, argv);
 	case RUN_CHANNEL:
 		return route_single(c, cmd, cmd->flags, route_shard_of(argv[1].ptr, argv[1].len),
@@ -954,6 +879,8 @@ enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t
 	case RUN_ALL:
 		if (proxy.shard_count == 1)
 			return route_single(c, cmd, cmd->flags, 0, argc, argv);
+		if (c->grouping != GROUPING_NONE)
+			return route_at_home(c, cmd, cmd->flags, 0, route_all_shards(), argc, argv);
 		return route_all(c, cmd, argc, argv);
 	case RUN_HOME_ALL:
 		if (proxy.shard_count == 1)

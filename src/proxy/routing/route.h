@@ -12,8 +12,9 @@ bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd
 /* The same with a head whose command, db, resp, client and flags are given. */
 bool route_head(struct pending *p, unsigned shard, const struct request_head *head, uint32_t argc,
 		const struct arg *argv);
-/* Sends a command of several shards with a home again. False: not now, or never, if *refusal says
- * why. Unless it is 0, first->body_unit is a block of p that holds the body for these arguments. */
+/* Sends a request again: to one shard, or to several with a home. False: not now, or never, if
+ * *refusal says why. Unless it is 0, first->body_unit is a block of p that holds the body for these
+ * arguments. */
 bool route_again(struct pending *p, const struct request_head *first,
 		 const struct request_source *args, uint32_t argc, const char **refusal);
 /* A shard_exec request (command/transaction.h) whose keys are of `shards`, home included; `flags`

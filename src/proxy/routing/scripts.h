@@ -16,8 +16,11 @@ struct shardpage;
 /* Does this script (its text, SHA-1 or function) touch keys that it does not declare, as far as is
  * known? Now and then the answer is no, to see whether it still does. */
 bool scripts_wants_all(const struct arg *script);
-/* It does. */
-void scripts_note_all(const void *script, size_t len);
+/* p's request came to a shard that took no part; for a script, because of `key` unless it is
+ * empty. */
+void scripts_note_spread(const struct pending *p, const struct arg *key);
+/* Returns the shard for a script without declared keys. */
+unsigned scripts_likely_shard(uint32_t argc, const struct arg *argv);
 
 /* A worker has proved `reach` (enum script_reach, not ANY) for the script of p's request. */
 void scripts_note_reach(const struct pending *p, unsigned reach);

@@ -10,6 +10,21 @@
 enum { LETTER_ALIGN = 8, KEEP_BYTES = 1 << 20 };
 enum { MESSAGE_COPIES = 3 }; /* at a time, on its way through the arena and a proxy */
 
+static struct post_stamps *given;
+
+void post_use_stamps(struct post_stamps *stamps)
+{
+	given = stamps;
+}
+
+static uint64_t next_stamp(void)
+{
+	if (!given)
+		return clock_mono_ns();
+	given->is_overrun |= given->next == given->end;
+	return given->is_overrun ? given->next : given->next++;
+}
+
 void post_add(struct shard *sh, uint64_t links, uint32_t kind, const void *channel,
 	      uint32_t channel_len, const void *message, size_t len)
 {
@@ -18,7 +33,7 @@ void post_add(struct shard *sh, uint64_t links, uint32_t kind, const void *chann
 	struct message_head head = { .kind = kind, .channel_len = channel_len };
 	struct post_letter letter = { .links = links,
 				      .bytes = sizeof(head) + channel_len + len,
-				      .stamp = kind < CHANNEL_KINDS ? clock_mono_ns() : 0 };
+				      .stamp = kind < CHANNEL_KINDS ? next_stamp() : 0 };
 	BH_ASSERT(sh->tx.is_open && !sh->tx.is_prepared);
 	memory_enforce(sh, 0, MESSAGE_COPIES * (sizeof(letter) + letter.bytes));
 	buf_append(b, &letter, sizeof(letter));

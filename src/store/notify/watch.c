@@ -25,7 +25,7 @@ struct watcher {
 	struct watcher *next_marked;
 	struct watcher_id id;
 	struct watch *first;
-	int64_t count;
+	int64_t count;  /* calls of watch_add() */
 	uint64_t bytes; /* of its watches */
 	bool claims;    /* what it watches: watch_claim() */
 	bool is_dirty;
@@ -271,6 +271,7 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 		t->watchers++;
 	}
 	make_room(t);
+	watcher->count++;
 	if (has_watch(t, watcher, db, k))
 		return false;
 	sh->page->stats.watched_keys += !is_watched(t, db, k);
@@ -284,7 +285,6 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 	w->watcher = watcher;
 	w->next_of_watcher = watcher->first;
 	watcher->first = w;
-	watcher->count++;
 	watcher->bytes += WATCH_KEY_OVERHEAD + k->len;
 	link_key(t, w);
 	t->watches++;

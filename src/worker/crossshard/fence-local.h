@@ -33,15 +33,23 @@ static inline uint64_t fence_deadline(uint64_t now_ns, unsigned ms)
 
 /* ---- messages: a command on its way to another shard ---- */
 
+/* What precedes the arguments. */
+struct fence_head {
+	struct fence_message message;
+	struct group_place place;
+};
+
 struct fence_args {
+	struct group_place place;
 	struct arg *argv;
 	struct scratch memory;
 };
 
 uint64_t fence_message_bytes(uint32_t argc, const struct arg *argv);
-void fence_write_message(struct buf *out, const struct exec *x, const struct command *cmd,
-			 uint32_t argc, const struct arg *argv, bool is_home);
-/* The arguments stay where they lie. False: it is no message. */
+void fence_write_message(struct worker *w, struct buf *out, const struct exec *x,
+			 const struct command *cmd, uint32_t argc, const struct arg *argv,
+			 bool is_home);
+/* The arguments stay where they lie. False: it is no message. It may have no command (argc 0). */
 bool fence_read_message(struct fence_args *args, const uint8_t *at, uint64_t bytes,
 			struct fence_message *msg);
 /* What the message asks for, ready to be run here. */

@@ -26,6 +26,7 @@ enum {
 	TRY_EVERY = 64,
 	SLEEP_MS_MAX = 20, /* a bell that was never rung costs no more than this */
 	OUTBOX_KEEP_BYTES = 1 << 20,
+	STAMPS = 8, /* in a group: for the Pub/Sub messages of a command that is shipped */
 };
 
 static inline void relax(void)
@@ -180,8 +181,22 @@ void fence_answer_lost(struct worker *w, struct exec *x)
 	exec_error(x, WORKERLOST);
 }
 
-void fence_write_message(struct buf *out, const struct exec *x, const struct command *cmd,
-			 uint32_t argc, const struct arg *argv, bool is_home)
+/* Passes some of the running member's stamps on to a command that it ships. */
+static struct group_place take_place(struct group *g, uint32_t stamps)
+{
+	const uint64_t left = g->stamps.end - g->stamps.next;
+	const struct group_place place = {
+		.stamp = g->stamps.next - (left == 0), /* always within the member's range */
+		.stamps = left < stamps ? (uint32_t)left : stamps,
+		.member = g->member,
+	};
+	g->stamps.next += place.stamps;
+	return place;
+}
+
+void fence_write_message(struct worker *w, struct buf *out, const struct exec *x,
+			 const struct command *cmd, uint32_t argc, const struct arg *argv,
+			 bool is_home)
 {
 	struct fence_message msg = {
 		.now_ms = x->sh->now_ms,
@@ -194,7 +209,9 @@ void fence_write_message(struct buf *out, const struct exec *x, const struct com
 		.is_home = is_home,
 		.in_script = x->in_script,
 	};
+	const struct group_place place = take_place(&w->group, is_home ? 4 * STAMPS : STAMPS);
 	buf_append(out, &msg, sizeof(msg));
+	buf_append(out, &place, sizeof(place));
 	for (uint32_t i = 0; i < argc; i++) {
 		uint64_t len = argv[i].len;
 		buf_append(out, &len, sizeof(len));
@@ -205,7 +222,7 @@ void fence_write_message(struct buf *out, const struct exec *x, const struct com
 
 uint64_t fence_message_bytes(uint32_t argc, const struct arg *argv)
 {
-	uint64_t bytes = sizeof(struct fence_message) + argc * sizeof(uint64_t);
+	uint64_t bytes = sizeof(struct fence_head) + argc * sizeof(uint64_t);
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += argv[i].len;
 	return bytes;
@@ -214,14 +231,17 @@ uint64_t fence_message_bytes(uint32_t argc, const struct arg *argv)
 bool fence_read_message(struct fence_args *args, const uint8_t *at, uint64_t bytes,
 			struct fence_message *msg)
 {
-	if (bytes < sizeof(*msg) || bytes > SHARDPAGE_OUTBOX_BYTES)
+	if (bytes < sizeof(struct fence_head) || bytes > SHARDPAGE_OUTBOX_BYTES)
 		return false;
 	memcpy(msg, at, sizeof(*msg));
-	bytes -= sizeof(*msg);
+	memcpy(&args->place, at + sizeof(*msg), sizeof(args->place));
+	bytes -= sizeof(struct fence_head);
+	if (msg->argc == 0)
+		return true;
 	if (msg->command >= COMMAND__COUNT || !command_handler(msg->command) ||
 	    msg->argc > bytes / sizeof(uint64_t) || msg->db >= BH_DBS)
 		return false;
-	const uint8_t *lengths = at + sizeof(*msg);
+	const uint8_t *lengths = at + sizeof(struct fence_head);
 	const uint8_t *next = lengths + msg->argc * sizeof(uint64_t);
 	bytes -= msg->argc * sizeof(uint64_t);
 	args->argv = scratch_take(&args->memory, msg->argc * sizeof(*args->argv));

@@ -20,6 +20,9 @@ bool fence_has_lost_one(const struct exec *x);
 /* Runs the record, whose home this shard is. */
 void fence_lead(struct worker *w, struct link *l, const struct request_head *head,
 		uint64_t position, struct exec *x);
+/* The same for the head of a group. */
+void fence_lead_group(struct worker *w, struct link *l, const struct request_head *head,
+		      uint64_t position);
 /* fence_part.c: takes part in the record's operation. */
 void fence_take_part(struct worker *w, struct link *l, const struct request_head *head,
 		     uint64_t position);

@@ -14,6 +14,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/run.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
@@ -21,8 +22,10 @@
 #include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
+#include "crossshard/group.h"
 #include "memory/room.h"
 #include "request/blob.h"
+#include "request/links.h"
 #include "request/ownership.h"
 #include "request/serve.h"
 #include "request/steps.h"
@@ -44,6 +47,7 @@ static struct {
 struct lead {
 	struct fence_op op;
 	uint64_t late;                 /* shards for which something is put off */
+	uint64_t behind;               /* those of them that may have members to run first */
 	uint64_t asked[BH_SHARDS_MAX]; /* requests, by shard */
 	uint64_t changed;              /* shards that ran one */
 	uint64_t outbox_bytes;
@@ -182,7 +186,7 @@ static enum exec_shipping follow(struct lead *ld, struct exec *x, uint64_t shard
 	struct fence_message msg;
 	struct buf dropped = { 0 };
 	if (shard >= w->shards || !(ld->op.shards >> shard & 1) ||
-	    !fence_read_message(&args, message, bytes, &msg))
+	    !fence_read_message(&args, message, bytes, &msg) || msg.argc == 0)
 		return EXEC_SHIP_ERROR;
 	if (shard != w->index) {
 		memcpy(fence_outbox(w->page), message, bytes);
@@ -256,13 +260,26 @@ static void forget_pending(void)
 	pending.round = 1;
 }
 
+/* Has a participant run its members of the group that precede w->group.member. */
+static struct fence_head members_message(const struct worker *w)
+{
+	return (struct fence_head){ { .now_ms = w->shard.now_ms }, group_place(&w->group) };
+}
+
 /* Runs the shard's deferred commands. If one fails, its error is appended to `reply`. */
 static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *reply)
 {
 	struct worker *w = ld->op.w;
 	struct buf *b = &put_off[shard];
+	if (ld->behind >> shard & 1) {
+		const struct fence_head msg = members_message(w);
+		buf_append(b, &(struct fence_order){ shard, sizeof(msg) },
+			   sizeof(struct fence_order));
+		buf_append(b, &msg, sizeof(msg));
+	}
 	size_t bytes = b->len;
 	ld->late &= ~(1ull << shard);
+	ld->behind &= ~(1ull << shard);
 	memcpy(fence_outbox(w->page), b->data, bytes);
 	buf_clear(b);
 	if (b->cap > 2 * PUT_OFF_BYTES_MAX)
@@ -307,7 +324,8 @@ static bool put_off_command(struct exec *x, unsigned shard, const struct command
 			return true;
 	}
 	buf_append(b, &o, sizeof(o));
-	fence_write_message(b, x, cmd, argc, argv, false);
+	fence_write_message(ld->op.w, b, x, cmd, argc, argv, false);
+	ld->behind &= ~(1ull << shard); /* every message names its member */
 	note_pending(cmd, argc, argv);
 	ld->late |= 1ull << shard;
 	x->home->is_behind = true;
@@ -349,7 +367,7 @@ static enum exec_shipping ship(struct exec *x, unsigned shard, const struct comm
 	if ((ld->late >> shard & 1) &&
 	    (ship_with_late(x, shard, cmd, argc, argv, reply, &result) || result != EXEC_SHIPPED))
 		return result;
-	fence_write_message(&message, x, cmd, argc, argv, as_home);
+	fence_write_message(w, &message, x, cmd, argc, argv, as_home);
 	memcpy(fence_outbox(w->page), message.data, message.len);
 	buf_free(&message);
 	result = have_run(ld, shard, FENCE_RUN, bytes);
@@ -439,6 +457,14 @@ struct attempt {
 	bool is_prepared;
 };
 
+static void execute(struct exec *x)
+{
+	if (x->cmd->where == RUN_ALL)
+		command_run(x, x, RUN_BY_KEYS);
+	else
+		command_handler(x->cmd->id)(x);
+}
+
 static void attempt(void *arg)
 {
 	struct attempt *a = arg;
@@ -448,7 +474,7 @@ static void attempt(void *arg)
 	if (refusal)
 		exec_refuse(x, refusal);
 	else if (!w->checks_ownership || !ownership_refuses(x))
-		command_handler(x->cmd->id)(x);
+		execute(x);
 	exec_track(x);
 	if (!x->is_aborted)
 		exec_catch_up(x);
@@ -463,15 +489,13 @@ static void attempt(void *arg)
 	a->is_prepared = true;
 }
 
-static void commit(struct lead *ld, struct fence_commit *slot, const struct attempt *a)
+static void commit(struct lead *ld, struct fence_commit *slot)
 {
-	struct worker *w = ld->op.w;
 	FAULT_POINT("fence.before_decision");
 	fence_decide(slot, ld->op.key, ld->op.shards);
 	FAULT_POINT("fence.decided");
-	tx_commit(&w->shard);
+	tx_commit(&ld->op.w->shard);
 	FAULT_POINT("fence.committed");
-	serve_close(w, a->head, a->x, true, a->usec);
 }
 
 bool fence_has_lost_one(const struct exec *x)
@@ -486,11 +510,15 @@ bool fence_has_lost_one(const struct exec *x)
 	return ld->is_lost;
 }
 
-static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
-		const struct request_head *head, uint64_t position, struct exec *x)
+/* Starts with nothing deferred. */
+static struct exec_home home_for(struct lead *ld, bool is_optimistic)
 {
 	struct worker *w = ld->op.w;
-	struct exec_home home = {
+	for (unsigned shard = 0; shard < w->shards; shard++)
+		buf_clear(&put_off[shard]); /* of an operation that was undone */
+	forget_pending();
+	ld->is_optimistic = is_optimistic;
+	return (struct exec_home){
 		.shards = ld->op.shards,
 		.peers = w->peers,
 		.ship = ship,
@@ -498,14 +526,18 @@ static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
 		.catch_up = catch_up,
 		.is_pending = is_pending,
 		.arg = ld,
-		.is_optimistic = (exec_flags(x) & CMD_SCRIPT) && !(head->flags & REQUEST_IS_RETRY),
+		.is_optimistic = is_optimistic,
 	};
-	ld->is_optimistic = home.is_optimistic;
+}
+
+static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
+		const struct request_head *head, uint64_t position, struct exec *x)
+{
+	struct worker *w = ld->op.w;
+	struct exec_home home =
+		home_for(ld, (exec_flags(x) & CMD_SCRIPT) && !(head->flags & REQUEST_IS_RETRY));
 	struct attempt a = { ld, l, head, position, x, 0, false };
 	x->home = &home;
-	for (unsigned shard = 0; shard < w->shards; shard++)
-		buf_clear(&put_off[shard]); /* of an operation that was undone */
-	forget_pending();
 	serve_set_origin(w, head);
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);
@@ -517,7 +549,8 @@ static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
 		return;
 	}
 	if (a.is_prepared) {
-		commit(ld, slot, &a);
+		commit(ld, slot);
+		serve_close(w, head, x, true, a.usec);
 		return;
 	}
 	tx_rollback(&w->shard);
@@ -534,6 +567,10 @@ static bool is_home(struct worker *w, const struct exec *x)
 	/* These write elsewhere by other shards only. */
 	if (x->cmd->id == COMMAND_shard_exec || x->cmd->where == RUN_SCRIPT ||
 	    x->cmd->where == RUN_HOME_ALL || x->cmd->where == RUN_SCAN)
+		return true;
+	/* A read that was a joint member of a group. */
+	if ((x->cmd->where == RUN_SPLIT || x->cmd->where == RUN_ALL) &&
+	    (x->cmd->flags & CMD_READONLY))
 		return true;
 	struct key_ref few[KEYS_ON_STACK], *keys = few;
 	int n = command_keys(x->cmd, x->argc, x->argv, few, KEYS_ON_STACK);
@@ -558,6 +595,14 @@ static void publish_cpu(struct fence_words *own)
 		atomic_store_explicit(&own->cpu, cpu, memory_order_relaxed);
 }
 
+static void leave(struct lead *ld)
+{
+	struct worker *w = ld->op.w;
+	fence_leave(w, ld->op.key);
+	fence_ring(w, ld->op.shards);
+	fence_trim_outbox(w, ld->outbox_bytes);
+}
+
 void fence_lead(struct worker *w, struct link *l, const struct request_head *head,
 		uint64_t position, struct exec *x)
 {
@@ -576,7 +621,108 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 		run(&ld, slot, l, head, position, x);
 	else
 		retry(w, l, head, position, x);
-	fence_leave(w, ld.op.key);
-	fence_ring(w, ld.op.shards);
-	fence_trim_outbox(w, ld.outbox_bytes);
+	leave(&ld);
+}
+
+/* ---- a group ---- */
+
+/* Runs this shard's members below `end`. A gap in their indexes means that another shard has a
+ * member there, which has to run before a later joint member uses that shard. */
+static bool run_interleaved(struct lead *ld, unsigned end)
+{
+	struct worker *w = ld->op.w;
+	struct exec_home home = home_for(ld, true);
+	const uint64_t others = ld->op.shards & ~(1ull << w->index);
+	uint64_t passed = 0; /* shards that may have a member in such a gap */
+	const struct request_head *head;
+	while (!ld->is_lost && (head = group_next(w, end)) != NULL) {
+		if (head->member > w->group.member)
+			passed = others;
+		const bool is_joint = head->kind == REQUEST_JOINT;
+		home.shards = ld->op.shards & head->shards;
+		if (is_joint && (passed & home.shards)) {
+			ld->behind |= passed & home.shards;
+			ld->late |= ld->behind;
+			passed &= ~home.shards;
+			pending.has_unknown_keys = true;
+		}
+		home.is_behind = ld->late != 0;
+		group_run_next(w, is_joint ? &home : NULL);
+	}
+	return !ld->is_lost && !w->group.has_failed;
+}
+
+/* After the last joint member, all shards run their remaining members at the same time. */
+static bool run_parallel(struct lead *ld)
+{
+	struct worker *w = ld->op.w;
+	const uint64_t others = ld->op.shards & ~(1ull << w->index);
+	const unsigned member = w->group.member;
+	uint64_t left = others;
+	w->group.member = GROUP_MEMBERS_MAX;
+	for (uint64_t s = ld->late; s != 0; s &= s - 1) {
+		const unsigned shard = (unsigned)__builtin_ctzll(s);
+		if (put_off[shard].len == 0)
+			continue;
+		ld->behind |= 1ull << shard;
+		left &= ~(1ull << shard);
+		if (run_late(ld, shard, NULL) != EXEC_SHIPPED)
+			return false;
+	}
+	const struct fence_head msg = members_message(w);
+	w->group.member = member;
+	memcpy(fence_outbox(w->page), &msg, sizeof(msg));
+	for (uint64_t s = left; s != 0; s &= s - 1)
+		ask(ld, (unsigned)__builtin_ctzll(s), FENCE_RUN, sizeof(msg));
+	group_run_local(w, GROUP_MEMBERS_MAX);
+	/* Also after a failure: the participants are reading the outbox. */
+	for (uint64_t s = others; s != 0; s &= s - 1) {
+		const unsigned shard = (unsigned)__builtin_ctzll(s);
+		w->group.has_failed |= !await(ld, shard) || !is_prepared(ld, shard);
+	}
+	return !w->group.has_failed;
+}
+
+static void attempt_group(void *arg)
+{
+	struct attempt *a = arg;
+	struct worker *w = a->ld->op.w;
+	if (!run_interleaved(a->ld, a->head->member) || !run_parallel(a->ld))
+		return;
+	group_settle(w, a->l, a->head, a->position);
+	log_note_part(w, a->head);
+	tx_prepare(&w->shard);
+	a->is_prepared = true;
+}
+
+void fence_lead_group(struct worker *w, struct link *l, const struct request_head *head,
+		      uint64_t position)
+{
+	struct lead ld = { 0 };
+	struct attempt a = { .ld = &ld, .l = l, .head = head, .position = position };
+	if (!fence_op_init(&ld.op, w, head)) {
+		link_broken(w, l, "cross-shard transaction names nonexistent shards");
+		return;
+	}
+	publish_cpu(&w->page->fence);
+	w->room = upkeep_make_room(w);
+	struct fence_commit *slot = start(&ld.op);
+	if (slot) {
+		group_begin(w, l, head, position);
+		tx_begin(&w->shard);
+		(void)tx_try(&w->shard, attempt_group, &a);
+		if (a.is_prepared) {
+			commit(&ld, slot);
+		} else {
+			tx_rollback(&w->shard);
+			blob_count(w);
+		}
+		group_end(w, a.is_prepared);
+	}
+	if (!a.is_prepared) {
+		tx_begin(&w->shard);
+		group_settle(w, l, head, position);
+		tx_commit(&w->shard);
+	}
+	leave(&ld);
 }

@@ -14,6 +14,7 @@
 #include "crossshard/cpu_sharing.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
+#include "crossshard/group.h"
 #include "memory/room.h"
 #include "request/blob.h"
 #include "request/links.h"
@@ -105,7 +106,7 @@ static enum exec_shipping order(struct exec *x, unsigned shard, const struct com
 	if (p->orders.len + sizeof(o) + o.bytes > SHARDPAGE_OUTBOX_BYTES / 2)
 		return EXEC_SHIP_NO_ROOM;
 	buf_append(&p->orders, &o, sizeof(o));
-	fence_write_message(&p->orders, x, cmd, argc, argv, false);
+	fence_write_message(p->op.w, &p->orders, x, cmd, argc, argv, false);
 	x->home->shipped++;
 	resp_write_ok(reply); /* of what nobody looks at */
 	return EXEC_SHIPPED;
@@ -121,6 +122,11 @@ static void handle(void *arg)
 		exec_abort_short(x, TX_SHORT_OF_UNDO);
 }
 
+static bool is_group(const struct part *p)
+{
+	return (p->head->flags & REQUEST_GROUP) != 0;
+}
+
 /* One message; its reply is in w->reply. False: that is an error. */
 static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 {
@@ -132,19 +138,26 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 		log_error("shard %u sent an invalid command", p->op.home);
 		return false;
 	}
+	/* The request on whose behalf the command runs. */
+	const struct request_head *head = p->head;
+	uint64_t position = p->position;
+	if (is_group(p) && !group_prepare_for(w, &msg, &args.place, &head, &position))
+		return false;
+	if (msg.argc == 0)
+		return is_group(p);
 	struct exec x = fence_exec(w, &args, &msg, &w->reply);
 	struct exec_home home = {
-		.shards = p->op.shards, .peers = w->peers, .ship = order, .arg = p
+		.shards = p->op.shards & head->shards, .peers = w->peers, .ship = order, .arg = p
 	};
 	if (msg.is_home)
 		x.home = &home;
-	x.client_id = p->head->client_id;
+	x.client_id = head->client_id;
 	w->shard.now_ms = msg.now_ms;
 	w->shard.keeps_expired = msg.keeps_expired != 0;
 	if (w->shard.keeps_expired && (p->head->flags & REQUEST_READ_ONLY))
 		w->shard.is_importing = false; /* as in serve(); serve_request() restores it */
-	serve_mark_open(w, p->link, p->position, &x);
-	serve_set_origin(w, p->head);
+	serve_mark_open(w, p->link, position, &x);
+	serve_set_origin(w, head);
 	struct tx_savepoint before = tx_save(&w->shard);
 	FAULT_POINT("fence.run");
 	enum tx_shortage shortage = tx_try(&w->shard, handle, &x);
@@ -153,6 +166,8 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	if (x.is_aborted)
 		tx_rollback_to(&w->shard, &before);
 	w->running = NULL;
+	if (is_group(p) && !group_goes_on(w, head))
+		return false;
 	return !x.is_error && !x.is_foreign;
 }
 
@@ -189,6 +204,10 @@ static void write_record(struct part *p)
 {
 	struct worker *w = p->op.w;
 	struct exec x = { .reply = &w->reply };
+	if (is_group(p)) {
+		group_settle(w, p->link, p->head, p->position);
+		return;
+	}
 	buf_clear(&w->reply);
 	if (w->is_lost)
 		fence_answer_lost(w, &x);
@@ -225,6 +244,16 @@ static bool is_short(const struct shard *sh)
 	return sh->tx.undo_len + sh->journal.frame.len <= PROMISE_BYTES_MAX;
 }
 
+/* False: the home has started, or may have. */
+static bool withdraw(struct part *p)
+{
+	struct worker *w = p->op.w;
+	fence_set(&w->page->fence, p->op.key, FENCE_WITHDRAWN);
+	bool may_leave = fence_may_leave(home_words(p), p->op.key);
+	fence_ring(w, 1ull << p->op.home);
+	return may_leave;
+}
+
 static void serve_request_of_home(struct part *p)
 {
 	struct worker *w = p->op.w;
@@ -240,9 +269,13 @@ static void serve_request_of_home(struct part *p)
 		run(p);
 	else if (kind == FENCE_RUN_ALL)
 		run_all(p);
-	bool has_run = kind == FENCE_RUN || kind == FENCE_RUN_ALL;
+	if (w->group.has_failed) {
+		(void)withdraw(p);
+		return;
+	}
 	/* It may have been the last command: then the home need not ask for this. */
-	if (kind == FENCE_PREPARE || (has_run && is_short(&w->shard)))
+	bool may_be_last = is_group(p) ? w->group.member == GROUP_MEMBERS_MAX : is_short(&w->shard);
+	if (kind == FENCE_PREPARE || (kind != FENCE_REOPEN && may_be_last))
 		prepare(p);
 	tell_answer(p);
 }
@@ -254,7 +287,9 @@ static void end(struct part *p, enum fence_verdict verdict)
 	FAULT_POINT("fence.verdict");
 	if (p->is_open && verdict == FENCE_COMMIT && own_state(p) == FENCE_PREPARED) {
 		tx_commit(sh);
+		group_end(w, true);
 	} else {
+		group_end(w, false);
 		if (p->is_open) {
 			tx_rollback(sh);
 			blob_count(w); /* of messages that were not sent */
@@ -277,16 +312,6 @@ static bool has_news(const void *arg)
 {
 	const struct part *p = arg;
 	return fence_verdict(home_words(p), p->op.key) != FENCE_UNDECIDED || has_request(p);
-}
-
-/* Waited for long, and nothing was asked. False: the home has started, or may have. */
-static bool withdraw(struct part *p)
-{
-	struct worker *w = p->op.w;
-	fence_set(&w->page->fence, p->op.key, FENCE_WITHDRAWN);
-	bool may_leave = fence_may_leave(home_words(p), p->op.key);
-	fence_ring(w, 1ull << p->op.home);
-	return may_leave;
 }
 
 /* The home may run a script that never ends. Who is to stop does not wait for it, but ends like one
@@ -381,10 +406,12 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 	}
 	if (fence_state_in(own, p.op.key) == FENCE_NONE) {
 		/* Only before it arrives: from then on the coordinator reads the arena. */
-		(void)upkeep_make_room(w);
+		w->room = upkeep_make_room(w);
 		fence_arrive(own, p.op.key, w->index, p.op.home);
 		fence_ring(w, 1ull << p.op.home);
 	}
+	if (is_group(&p))
+		group_begin(w, l, head, position);
 	/* A key of the past comes from a proxy that lies. */
 	enum fence_verdict verdict = FENCE_ABORT;
 	if (own_state(&p) != FENCE_LEFT)

@@ -70,6 +70,8 @@ static enum ring_result read_on(struct ahead *a, uint64_t tail, uint64_t positio
 		a->count++;
 		if (rec->head.kind == REQUEST_BATCH_BEGIN)
 			break; /* another link's batch may come first */
+		if (rec->head.flags & REQUEST_GROUP)
+			break; /* it reads ahead by itself */
 	}
 	return RING_RECORD;
 }

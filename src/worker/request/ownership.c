@@ -83,12 +83,12 @@ static bool still_leads(uint64_t mono_ms)
 	       (!is_strong(worker) || worker->page->leads != 0);
 }
 
-/* A script keeps the routes that it began with: no copy is dropped while it runs, and a handover
- * waits for it. A failover does not; see ownership_late_refusal(). */
+/* A script or group keeps the routes that it began with: no copy is dropped while it runs, and a
+ * handover waits for it. A failover does not; see ownership_late_refusal(). */
 static void refresh(uint64_t mono_ms)
 {
 	struct worker *w = worker;
-	if (w->gossip == NULL || w->script.begin_ns != 0)
+	if (w->gossip == NULL || w->script.begin_ns != 0 || w->group.link)
 		return;
 	const struct partset now = find_writable(w, mono_ms), all = partset_all();
 	const bool leads = topology.routes.has_primary && !settings_is_cluster(&w->settings) &&

@@ -24,8 +24,9 @@ const struct mesh_routes *ownership_routes(void);
 bool ownership_refuses(struct exec *x);
 /* With checks_ownership, before each command of a script. Returns an error, or NULL. */
 const char *ownership_script_refusal(const struct exec *x);
-/* At the end of a script that has written, under `writers = primary`. Returns an error if the node
- * has lost partitions or its lease meanwhile, since another node may have taken writes. */
+/* At the end of a group, or of a script that has written, under `writers = primary`. Returns an
+ * error if the node has lost partitions or its lease meanwhile, since another node may have taken
+ * writes. */
 const char *ownership_late_refusal(void);
 /* Answers a script's CLUSTER command in cluster mode. Returns false for anything else. */
 bool ownership_answers(struct exec *x);

@@ -142,14 +142,21 @@ static bool look(void *arg)
 	crashpage_beat(w->crash);
 	FAULT_POINT("script.look");
 	serve_ring_for_published(w);
-	if (now - w->script.begin_ns >= SCRIPT_LONG_MS * 1000000ull)
+	/* A long script is run again outside its group, where it holds up nothing that it need
+	 * not. */
+	uint64_t spent = now - w->script.begin_ns;
+	if (w->group.link && (spent >= SCRIPT_LONG_MS * 1000000ull || spent >= limit)) {
+		w->group.has_failed = true;
+		return true;
+	}
+	if (spent >= SCRIPT_LONG_MS * 1000000ull)
 		atomic_store_explicit(&w->page->script.long_shards, w->script.shards,
 				      memory_order_relaxed);
-	if (!w->script.is_slow && now - w->script.begin_ns >= limit)
+	if (!w->script.is_slow && spent >= limit)
 		tell(w);
 	if (now - w->script.looked_ns >= OUTSIDE_EVERY_NS) {
 		w->script.looked_ns = now;
-		if (now - w->script.begin_ns >= STOP_PATIENCE_NS)
+		if (spent >= STOP_PATIENCE_NS)
 			look_at_stop(w);
 		/* Its successor is not ready before this operation is over. */
 		if (w->script.x->home && fence_has_lost_one(w->script.x))

@@ -75,10 +75,10 @@ static bool take_rules(struct worker *w, struct exec *x)
 
 /* Private argument vector of the request; the worker checks again what it can, for the proxy is
  * less trusted. False: refuse the link. */
-static bool load(struct worker *w, struct link *l, const struct request_head *head,
-		 uint64_t position, struct exec *x)
+static bool load(struct worker *w, struct ahead *ahead, struct link *l,
+		 const struct request_head *head, uint64_t position, struct exec *x)
 {
-	const struct ahead_record *read = ahead_find(&w->ahead, &l->reader, position);
+	const struct ahead_record *read = ahead_find(ahead, &l->reader, position);
 	const struct request_body *body = &w->body;
 	if (read && read->is_loaded) {
 		body = &read->body;
@@ -102,14 +102,13 @@ static bool load(struct worker *w, struct link *l, const struct request_head *he
 	return true;
 }
 
-/* Under memory pressure: makes room, or answers why not. Parts of multis are never refused: their
- * proxy looked at the pressure word before it published. */
-static bool admitted(struct worker *w, struct exec *x, const struct request_head *head)
+/* Parts of multis are never refused for memory: their proxy looked at the pressure word before it
+ * published. */
+bool serve_admits(struct worker *w, struct exec *x, const struct request_head *head)
 {
 	const char *refusal = causal_refusal(w, x);
-	w->room = upkeep_make_room(w);
 	if (w->checks_ownership &&
-	    (head->kind == REQUEST_SINGLE || (x->cmd->flags & CMD_READONLY) || w->hold.is_on) &&
+	    (head->kind != REQUEST_MULTI || (x->cmd->flags & CMD_READONLY) || w->hold.is_on) &&
 	    ownership_refuses(x))
 		return false;
 	if (!refusal && head->kind == REQUEST_SINGLE)
@@ -201,8 +200,8 @@ static bool cancel_waiting(struct exec *x)
 	return waiters_cancel(worker_of(x->waiting), x->waiting->arg, x->client_id);
 }
 
-bool serve_open(struct worker *w, struct link *l, const struct request_head *head,
-		uint64_t position, struct exec *x)
+bool serve_open(struct worker *w, struct ahead *ahead, struct link *l,
+		const struct request_head *head, uint64_t position, struct exec *x)
 {
 	*x = (struct exec){ .sh = &w->shard,
 			    .db = head->db,
@@ -223,11 +222,7 @@ bool serve_open(struct worker *w, struct link *l, const struct request_head *hea
 	w->waiting = (struct exec_waiting){ .changes = w->waiting.changes,
 					    .cancel = cancel_waiting,
 					    .arg = l };
-	if (!load(w, l, head, position, x)) {
-		serve_reject(w, l, head, position, "bad request");
-		return false;
-	}
-	return true;
+	return load(w, ahead, l, head, position, x);
 }
 
 static bool is_pointless(const struct link *l, const struct command *cmd)
@@ -252,10 +247,9 @@ static void conclude(const struct attempt *a)
 		tx_rollback(sh);
 		tx_begin(sh);
 	}
-	if (a->x->needs_all) {
-		buf_clear(&a->w->reply);
-		a->x->is_error = false;
-	}
+	if (a->x->needs_all && a->x->cmd->where != RUN_SCRIPT)
+		buf_clear(&a->w->reply); /* a script's is the key that it came to */
+	a->x->is_error &= !a->x->needs_all;
 	if (a->x->is_foreign)
 		serve_reject(a->w, a->l, a->head, a->position, "another shard's key");
 	else
@@ -273,23 +267,41 @@ static void attempt(void *arg)
 	conclude(a);
 }
 
+/* Answers a member whose group was aborted. */
+static void send_back(struct worker *w, struct link *l, const struct request_head *head,
+		      uint64_t position)
+{
+	const struct exec none = { 0 };
+	buf_clear(&w->reply);
+	tx_begin(&w->shard);
+	(void)serve_record(w, l, head, position, &none, REPLY_IS_RETRY);
+	tx_commit(&w->shard);
+}
+
+/* Returns true if the record has no command to run, and has been dealt with. */
+static bool serve_without_running(struct worker *w, struct link *l, const struct request_head *head,
+				  uint64_t position, bool is_void)
+{
+	/* A part of a split command cannot be withdrawn: the other shards may have run theirs. */
+	const bool is_whole = head->kind != REQUEST_MULTI || (head->flags & REQUEST_FENCED);
+	if (is_void)
+		skip(w, l, head, position);
+	else if (head->kind == REQUEST_SAMPLE)
+		serve_sample(w, l, head, position);
+	else if (is_whole && request_is_withdrawn(&l->reader, position))
+		serve_refuse(w, l, head, position, ERR_WITHDRAWN);
+	else if (head->flags & REQUEST_MEMBER)
+		send_back(w, l, head, position);
+	else
+		return false;
+	return true;
+}
+
 static void serve(struct worker *w, struct link *l, const struct request_head *head,
 		  uint64_t position, bool is_void)
 {
-	if (is_void) {
-		skip(w, l, head, position);
+	if (serve_without_running(w, l, head, position, is_void))
 		return;
-	}
-	if (head->kind == REQUEST_SAMPLE) {
-		serve_sample(w, l, head, position);
-		return;
-	}
-	/* A part of a split command cannot be withdrawn: the other shards may have run theirs. */
-	if (request_is_withdrawn(&l->reader, position) &&
-	    (head->kind == REQUEST_SINGLE || (head->flags & REQUEST_FENCED))) {
-		serve_refuse(w, l, head, position, ERR_WITHDRAWN);
-		return;
-	}
 	struct exec x;
 	crashpage_beat(w->crash);
 	if (head->kind == REQUEST_MULTI)
@@ -300,8 +312,14 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	}
 	if (head->flags & REQUEST_FENCED)
 		fence_note_reading(w, head->order);
-	if (!serve_open(w, l, head, position, &x))
+	if (head->flags & REQUEST_GROUP) {
+		fence_lead_group(w, l, head, position);
 		return;
+	}
+	if (!serve_open(w, &w->ahead, l, head, position, &x)) {
+		serve_reject(w, l, head, position, "bad request");
+		return;
+	}
 	if (is_pointless(l, x.cmd)) {
 		skip(w, l, head, position);
 		return;
@@ -316,7 +334,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	}
 	serve_mark_open(w, l, position, &x);
 	w->shard.keeps_expired = serve_keeps_expired(w, &x);
-	struct attempt a = { w, l, head, position, &x, admitted(w, &x, head) };
+	w->room = upkeep_make_room(w);
+	struct attempt a = { w, l, head, position, &x, serve_admits(w, &x, head) };
 	serve_set_origin(w, head);
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);

@@ -12,9 +12,12 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
 		  uint64_t position, const char *text);
 
-/* Loads the record's arguments and fills *x. False: the link is broken. */
-bool serve_open(struct worker *w, struct link *l, const struct request_head *head,
-		uint64_t position, struct exec *x);
+/* Loads the record's arguments, from `ahead` if they are there, and fills *x. False: the record is
+ * invalid. */
+bool serve_open(struct worker *w, struct ahead *ahead, struct link *l,
+		const struct request_head *head, uint64_t position, struct exec *x);
+/* Returns true if the request may run, given w->room. Otherwise the refusal is its reply. */
+bool serve_admits(struct worker *w, struct exec *x, const struct request_head *head);
 /* Undoes what an invalid record has done so far, answers it with an error and reports its proxy.
  * The ring is read on, because other shards commit their parts of the transactions that follow in
  * it. */

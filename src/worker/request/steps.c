@@ -33,22 +33,21 @@ static void write_slow(struct worker *w, struct link *l, const struct exec *x, u
 }
 
 /* The time of a part of a multi is counted by its proxy, which knows the slowest part. */
-static void count(struct worker *w, const struct exec *x, enum request_kind kind, bool has_run,
-		  uint32_t usec)
+void serve_count(struct worker *w, const struct tally *t)
 {
 	struct shard_stats *st = &w->page->stats;
-	struct command_counter *c = &st->commands[x->cmd->id];
-	st->error_replies += x->is_error;
-	if (!has_run) {
+	struct command_counter *c = &st->commands[t->command];
+	st->error_replies += t->is_error;
+	if (!t->has_run) {
 		c->rejected++;
 		return;
 	}
 	st->commands_processed++;
 	c->calls++;
-	c->usec += usec;
-	c->failed += x->is_error;
-	if (kind == REQUEST_SINGLE && w->settings.latency_tracking)
-		st->latency[x->cmd->id][latency_bucket(usec)]++;
+	c->usec += t->usec;
+	c->failed += t->is_error;
+	if (t->is_single && w->settings.latency_tracking)
+		st->latency[t->command][latency_bucket(t->usec)]++;
 }
 
 static uint64_t request_bytes(const struct exec *x)
@@ -162,7 +161,8 @@ void serve_close(struct worker *w, const struct request_head *head, const struct
 		 bool has_run, uint32_t usec)
 {
 	if (head->kind != REQUEST_SAMPLE && !x->needs_all)
-		count(w, x, head->kind, has_run, usec);
+		serve_count(w, &(struct tally){ x->cmd->id, head->kind == REQUEST_SINGLE, has_run,
+						x->is_error, usec });
 	serve_forget(w);
 }
 
@@ -189,6 +189,8 @@ void serve_set_origin(struct worker *w, const struct request_head *head)
 {
 	w->shard.origin = (struct origin){
 		.client = head->client_id,
-		.order = head->kind == REQUEST_MULTI ? head->order : 0,
+		.order = head->kind == REQUEST_MULTI   ? head->order
+			 : head->kind == REQUEST_JOINT ? w->group.key
+						       : 0,
 	};
 }

@@ -46,6 +46,13 @@ uint32_t serve_record(struct worker *w, struct link *l, const struct request_hea
 uint16_t serve_note_waiting(struct worker *w, struct exec *x, bool here);
 /* No request is running any more; its memory is freed. */
 void serve_forget(struct worker *w);
+/* What INFO counts of a request. */
+struct tally {
+	uint16_t command;
+	bool is_single, has_run, is_error;
+	uint32_t usec;
+};
+void serve_count(struct worker *w, const struct tally *t);
 /* After the commit: counts it, and forgets what is open. */
 void serve_close(struct worker *w, const struct request_head *head, const struct exec *x,
 		 bool has_run, uint32_t usec);

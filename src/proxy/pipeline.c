@@ -1,0 +1,92 @@
+/* A command depends on its connection's earlier requests if
+ *
+ *   - one of them may be retried (CLIENT_FENCED),
+ *   - it is a barrier, because the proxy answers it from what the shards have done, or
+ *   - both may publish messages, on different shards.
+ *
+ * It then joins the open group if it can, and waits for their replies otherwise. A group does not
+ * help against a retry of a request outside it.
+ */
+#include "pipeline.h"
+
+#include "budget.h"
+#include "multi/transaction.h"
+#include "pubsub/message_order.h"
+#include "pubsub/pubsub.h"
+#include "routing/blocked.h"
+#include "routing/group.h"
+#include "routing/route.h"
+#include "routing/scripts.h"
+
+/* A local subscriber finds the publisher's earlier writes because of the batch's horizon. In causal
+ * mode a peer's subscribers must find them too. */
+static bool must_wait_to_publish(const struct client *c, const struct command *cmd,
+				 const struct arg *argv)
+{
+	return cmd->where == RUN_CHANNEL && proxy.settings.consistency == CONSISTENCY_CAUSAL &&
+	       (c->busy_shards & ~(1ull << route_shard_of(argv[1].ptr, argv[1].len))) != 0;
+}
+
+static bool must_wait(const struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv)
+{
+	if ((c->flags & CLIENT_FENCED) && !group_has(c))
+		return true;
+	/* As in Redis, commands behind the client's own slow script wait instead of getting
+	 * BUSY. */
+	if ((c->flags & CLIENT_IN_SCRIPT) && scripts_busy(c->busy_shards))
+		return true;
+	return blocked_may_wait(cmd, argc, argv) || must_wait_to_publish(c, cmd, argv);
+}
+
+/* These use no shard, and change nothing that a retry of an earlier request would see. */
+static bool is_independent(const struct command *cmd)
+{
+	return cmd->id == COMMAND_ping || cmd->id == COMMAND_echo || cmd->id == COMMAND_multi ||
+	       cmd->id == COMMAND_select;
+}
+
+static bool may_be_member(const struct client *c, const struct command *cmd, uint32_t argc,
+			  const struct arg *argv)
+{
+	switch (cmd->id) {
+	case COMMAND_exec:
+		return transaction_may_be_grouped(c);
+	case COMMAND_dbsize:
+	case COMMAND_randomkey:
+		return !proxy.may_redirect;
+	default:
+		return cmd->where != RUN_PROXY && cmd->where != RUN_ALL &&
+		       !blocked_may_wait(cmd, argc, argv) && !budget_awaits_release(cmd->flags);
+	}
+}
+
+static bool has_more_input(const struct client *c)
+{
+	return c->in_at + c->parser.consumed < c->in.len;
+}
+
+bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv, uint64_t message_shards, enum grouping *ret)
+{
+	bool depends = false;
+	if (c->first) {
+		if (must_wait(c, cmd, argc, argv))
+			return false;
+		depends = (group_has(c) && !is_independent(cmd)) ||
+			  ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc)) ||
+			  message_order_must_wait(c, message_shards);
+	}
+	/* Most commands stop here: one of a single shard is never retried. */
+	const bool may_join = (depends || cmd->where != RUN_ONE) &&
+			      may_be_member(c, cmd, argc, argv) && group_accepts(c, cmd);
+	if (depends && !may_join)
+		return false;
+	if (!may_join)
+		*ret = GROUPING_NONE;
+	else if (depends)
+		*ret = GROUPING_NEEDED;
+	else
+		*ret = has_more_input(c) ? GROUPING_PIPELINED : GROUPING_SHARED;
+	return true;
+}

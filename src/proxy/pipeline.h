@@ -1,0 +1,13 @@
+/* Decides whether a command may be sent while its connection has requests in flight. Proxy only;
+ * nothing blocks. */
+#ifndef BULKHEAD_PROXY_PIPELINE_H
+#define BULKHEAD_PROXY_PIPELINE_H
+
+#include "proxy.h"
+
+/* Returns false if the command must wait for c's earlier replies. It may publish messages on
+ * `message_shards`. */
+bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv, uint64_t message_shards, enum grouping *ret);
+
+#endif

@@ -1,0 +1,259 @@
+/* A request that may be retried makes its connection's next command wait, since that must not
+ * overtake the retry. The members of a group commit or abort together, so they need not wait for
+ * each other (ADR 100; tests/model/group.pml).
+ *
+ * The open group is private memory. It reaches the rings only when it is published, because its
+ * shards and its coordinator are not known earlier. again.c has the members' requests, and sends
+ * them one by one if the group aborts or cannot be published.
+ */
+#include "routing/group.h"
+
+#include "bulkhead/base/panic.h"
+#include "budget.h"
+#include "reply/pending.h"
+#include "routing/again.h"
+#include "routing/batch.h"
+#include "routing/scripts.h"
+#include "routing/shards.h"
+#include "session/replicaof.h"
+
+/* A group is full at this much expected work. A request that takes a part of that time gains
+ * nothing. */
+enum { USEC_MAX = 5000, BYTES_MAX = 1 << 20, REPLY_BYTES_MAX = 32 << 20, WORTHWHILE_PART = 8 };
+/* Its records take at most this part of a ring, plus one record. */
+enum { RING_PART = 8 };
+
+uint64_t group_number = 1;
+
+static struct open_group {
+	unsigned count;
+	unsigned joint_end; /* the index that follows the last joint member */
+	unsigned home;      /* the coordinator: of the first joint member, or of the first member */
+	uint64_t shards;
+	uint64_t usec, bytes, reply_bytes;
+	uint32_t ring_bytes; /* an upper bound for each ring */
+	bool is_logged;      /* as a cross-shard transaction */
+} group;
+
+static struct group_member {
+	struct pending *pending;
+	bool is_followed;
+} members[GROUP_MEMBERS_MAX];
+
+static bool is_joint(uint64_t shards)
+{
+	return (shards & (shards - 1)) != 0;
+}
+
+/* Otherwise requests go alone, so that only those of the affected shards wait. */
+static bool are_all_ready(void)
+{
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		struct shard_link *l = &proxy.shards[s];
+		if (l->state != SHARD_UP || !shards_is_attached(l) || scripts_may_become_busy(s))
+			return false;
+	}
+	return true;
+}
+
+bool group_accepts(const struct client *c, const struct command *cmd)
+{
+	/* Messages and MONITOR lines have their places among the replies of separate requests. */
+	if (proxy.shard_count == 1 || proxy.is_monitored || c->pubsub || c->tracking.options != 0 ||
+	    replicaof_is_read_only(c))
+		return false;
+	if ((cmd->flags & CMD_ADMIN) || c->request_usec > USEC_MAX / WORTHWHILE_PART)
+		return false;
+	return group.count > 0 || are_all_ready();
+}
+
+bool group_wants(const struct client *c, uint64_t shards, bool may_be_retried)
+{
+	switch (c->grouping) {
+	case GROUPING_NEEDED:
+		return true;
+	case GROUPING_PIPELINED:
+		return may_be_retried;
+	case GROUPING_SHARED:
+		/* It must not pause further shards, nor lose its own coordinator for nothing. */
+		return may_be_retried && is_joint(shards) &&
+		       (group.count == 0 ||
+			((shards & ~group.shards) == 0 && (shards >> group.home & 1)));
+	default:
+		return false;
+	}
+}
+
+/* A joint member is answered by the coordinator too. If that shard stalls, it must not hold up a
+ * client that does not use it. */
+bool group_make_way(const struct client *c, uint64_t shards)
+{
+	if (!is_joint(shards) || group.joint_end == 0 ||
+	    ((shards | c->busy_shards) >> group.home & 1))
+		return true;
+	if (group_has(c))
+		return false;
+	group_publish();
+	return true;
+}
+
+static bool is_full(void)
+{
+	return group.count == GROUP_MEMBERS_MAX || group.usec >= USEC_MAX ||
+	       group.bytes >= BYTES_MAX || group.reply_bytes >= REPLY_BYTES_MAX ||
+	       group.ring_bytes >= proxy.shards[0].writer.size / RING_PART;
+}
+
+/* With appendfsync always, a reply also waits for what the request has read on other shards. */
+static bool needs_shared_log(uint32_t flags)
+{
+	return (flags & (CMD_WRITE | CMD_SCRIPT)) ||
+	       (proxy.settings.appendonly && proxy.settings.appendfsync == FSYNC_ALWAYS);
+}
+
+void group_add(struct pending *p, uint32_t flags)
+{
+	struct client *c = p->client;
+	const struct request_head *head = again_head(p);
+	if (group_has(c))
+		members[c->group_member].is_followed = true;
+	p->is_member = true;
+	p->is_follower = group_has(c);
+	c->group_number = group_number;
+	c->group_member = group.count;
+	c->flags |= CLIENT_FENCED;
+	if (group.count == 0 || (is_joint(head->shards) && group.joint_end == 0))
+		group.home = head->home;
+	members[group.count++] = (struct group_member){ .pending = p };
+	if (is_joint(head->shards)) {
+		group.joint_end = group.count;
+		group.is_logged |= needs_shared_log(flags);
+	}
+	/* The connection's earlier messages are created before the group starts. */
+	group.shards |= head->shards | c->message_shards;
+	group.usec += c->request_usec;
+	group.reply_bytes += c->reply_bytes;
+	group.bytes += again_argument_bytes(p);
+	group.ring_bytes += request_record_bytes(head->body_unit ? 0 : head->body_bytes);
+	if (is_full())
+		group_publish();
+}
+
+bool group_is_empty(void)
+{
+	return group.count == 0;
+}
+
+/* ---- publishing ---- */
+
+static bool can_publish(void)
+{
+	/* A PAD is shorter than the record that follows it. */
+	const uint32_t bytes = 2 * (group.ring_bytes + (uint32_t)sizeof(struct request_head));
+	for (uint64_t s = group.shards; s != 0; s &= s - 1) {
+		struct shard_link *l = &proxy.shards[__builtin_ctzll(s)];
+		if (l->state != SHARD_UP ||
+		    !request_writer_leaves(&l->writer, 0, bytes + BATCH_MARKER_ROOM))
+			return false;
+	}
+	return !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
+}
+
+static struct request_head *stage_head(struct shard_link *l)
+{
+	struct request_head *head = request_writer_reserve(&l->writer, sizeof(*head));
+	BH_ASSERT(head);
+	*head = (struct request_head){
+		.bytes = sizeof(*head),
+		.kind = REQUEST_MULTI,
+		/* The row tells the workers and the escrow whether the WALs share the commit. */
+		.command = group.is_logged ? COMMAND_shard_exec : COMMAND_exec,
+		.shards = group.shards,
+		.flags = REQUEST_FENCED | REQUEST_GROUP,
+		.home = group.home,
+		.resp = 2,
+		.member = (uint16_t)group.joint_end,
+	};
+	request_writer_stage(&l->writer);
+	return head;
+}
+
+static void stage(unsigned shard, const struct request_head *head,
+		  const struct request_source *args)
+{
+	struct shard_link *l = &proxy.shards[shard];
+	const bool fits = request_writer_put(&l->writer, head, args);
+	BH_ASSERT(fits);
+	request_writer_stage(&l->writer);
+	l->in_flight++;
+	proxy.in_flight++;
+}
+
+/* Like a two-phase commit of its own, a joint member is answered by each of its shards. */
+static void stage_joint(struct pending *p, struct request_head *head)
+{
+	const uint64_t others = head->shards & ~(1ull << group.home);
+	unsigned part = 0;
+	pending_renew(p, 1 + (unsigned)__builtin_popcountll(others));
+	head->kind = REQUEST_JOINT;
+	head->token = pending_token(p);
+	head->shards = p->shard_mask = others | 1ull << group.home;
+	head->home = p->parts[part++].shard = group.home;
+	stage(group.home, head, again_sources(p));
+	head->argc = head->body_bytes = head->body_unit = 0;
+	for (uint64_t s = others; s != 0; s &= s - 1) {
+		p->parts[part].shard = (unsigned)__builtin_ctzll(s);
+		stage(p->parts[part++].shard, head, NULL);
+	}
+	if (p->client && command_is_logged(&command_table[p->command]))
+		p->client->written_shards |= p->shard_mask;
+}
+
+static void stage_member(unsigned index)
+{
+	struct pending *p = members[index].pending;
+	struct request_head head = *again_head(p);
+	head.flags |= REQUEST_MEMBER | (members[index].is_followed ? REQUEST_IS_FOLLOWED : 0);
+	head.member = (uint16_t)index;
+	if (is_joint(head.shards)) {
+		stage_joint(p, &head);
+		return;
+	}
+	p->shard_mask = head.shards;
+	stage(head.home, &head, again_sources(p));
+}
+
+static void send_together(void)
+{
+	struct request_head *heads[BH_SHARDS_MAX];
+	for (uint64_t s = group.shards; s != 0; s &= s - 1)
+		heads[__builtin_ctzll(s)] = stage_head(&proxy.shards[__builtin_ctzll(s)]);
+	for (unsigned i = 0; i < group.count; i++)
+		stage_member(i);
+	const uint64_t key =
+		bakery_begin(proxy.page, proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
+	for (uint64_t s = group.shards; s != 0; s &= s - 1) {
+		struct shard_link *l = &proxy.shards[__builtin_ctzll(s)];
+		heads[l->index]->order = key;
+		batch_submit(l);
+		bakery_sent(proxy.page, l->index, key);
+	}
+	bakery_end(proxy.page);
+}
+
+void group_publish(void)
+{
+	if (group.count == 0)
+		return;
+	group_number++;
+	batch_publish();
+	if (group.count == 1 && again_head(members[0].pending)->shards == group.shards) {
+		again_send_alone(members[0].pending);
+	} else if (can_publish()) {
+		send_together();
+	} else {
+		for (unsigned i = 0; i < group.count; i++)
+			again_send_in_turn(members[i].pending);
+	}
+	group = (struct open_group){ 0 };
+}

@@ -1,0 +1,232 @@
+/* Groups: requests that share one two-phase commit (PROTOCOLS 4, "Groups").
+ *
+ * One connection pipelines N commands. Each is local to a shard, joint (it uses both shards), or
+ * stray (a script that is sent as local and turns out to need both). The proxy may publish its
+ * group after any command. Shard 0 coordinates. The verdict is one step here, and a worker's death
+ * before it is an abort; fence.pml verifies that. Tickets are in order.pml.
+ *
+ * ORDER     Each shard commits the commands that use it in the connection's order.
+ * ONCE      No command takes effect twice; all do unless the proxy dies.
+ * PREFIX    A command commits only if all earlier ones do, also if the proxy dies.
+ * PROGRESS  All rings are drained.
+ *
+ * -DDEATH lets the proxy die at any step. Mutants:
+ *   SEND_BEHIND    a command is sent while its connection's published group is undecided
+ *   RETRY_AT_ONCE  a member is sent again without waiting for the member before it
+ *   ORPHAN_RUNS    a member is executed although its group was aborted
+ *   NO_CATCH_UP    a joint member does not wait for the participant's earlier members
+ *   RUN_AHEAD      the participant runs members that follow a joint member that has not run
+ *   FORGET_TAIL    the coordinator decides without the participant's last members
+ *   KEEP_POSITION  an abort does not take the ring position back to the first member
+ */
+#ifndef N
+#define N 3
+#endif
+#define BIT(i) (1 << (i))
+#define BEFORE(i) (BIT(i) - 1)
+#define USERS(s) (spread | ((s) == 1 -> on_one : ~on_one))
+#define KIND ring[s].kind[ring[s].applied]
+#define WHAT ring[s].what[ring[s].applied]
+#define RING_OF(i) (joint & BIT(i) -> 0 : (on_one >> (i)) & 1)
+
+mtype = { GROUP, MEMBER, SINGLE, COMMIT, ABORT };
+
+typedef Ring {
+	mtype kind[3 * N];
+	byte what[3 * N];	/* a command; for GROUP, the set of its members */
+	byte tail, applied
+}
+
+Ring ring[2];
+byte on_one, joint, spread;	/* sets of commands; `spread` holds the joint and the stray ones */
+byte kept[2], work[2];		/* committed, and in the open transaction */
+byte answered, retried;		/* replies that the proxy has not acted on stay in `retried` */
+byte arrived[2], left[2];	/* numbers of groups */
+byte due, served;		/* members below `due` are requested; below `served` they have run */
+mtype verdict[N + 1];		/* by the group's number */
+bool is_early[2];		/* the open transaction has a command that overtook another */
+bool is_dead;
+
+inline put(to, k, w) {
+	ring[to].kind[ring[to].tail] = k;
+	ring[to].what[ring[to].tail] = w;
+	ring[to].tail++
+}
+
+inline apply(at, nth) {
+	assert(((kept[at] | work[at]) & BIT(nth)) == 0);
+	is_early[at] = is_early[at] || (USERS(at) & BEFORE(nth) & ~(kept[at] | work[at])) != 0;
+	work[at] = work[at] | BIT(nth)
+}
+
+inline keep(by) {
+	assert(!is_early[by]);
+	kept[by] = kept[by] | work[by];
+	work[by] = 0
+}
+
+/* A request outside a group. One that needs both shards is one step, after the other shard has
+ * left the group. */
+inline run_alone() {
+	assert((BEFORE(WHAT) & ~(kept[0] | kept[1])) == 0);
+	apply(s, WHAT);
+	keep(s);
+	if
+	:: spread & BIT(WHAT) -> apply(1 - s, WHAT); keep(1 - s)
+	:: else
+	fi;
+	answered = answered | BIT(WHAT)
+}
+
+#ifdef SEND_BEHIND
+#define MAY_SEND true
+#else
+#define MAY_SEND (BEFORE(next) & ~(answered | open)) == 0
+#endif
+#ifdef RETRY_AT_ONCE
+#define HAS_TURN(i) true
+#else
+#define HAS_TURN(i) (BEFORE(i) & ~answered) == 0
+#endif
+#define RESEND(i) :: d_step { (retried & BIT(i)) && HAS_TURN(i) -> \
+	retried = retried & ~BIT(i); put(RING_OF(i), SINGLE, i) }
+
+proctype proxy() {
+	byte next, open, i;
+
+end:	do
+	:: d_step { next < N && MAY_SEND -> open = open | BIT(next); next++ }
+	:: d_step {
+		open != 0 ->
+		put(0, GROUP, open);
+		put(1, GROUP, open);
+		for (i : 0 .. N - 1) {
+			if
+			:: open & BIT(i) -> put(RING_OF(i), MEMBER, i)
+			:: else
+			fi
+		}
+		i = 0;
+		open = 0
+	   }
+	RESEND(0)
+	RESEND(1)
+	RESEND(2)
+	RESEND(3)
+#ifdef DEATH
+	:: is_dead = true; break
+#endif
+	od
+}
+
+#define HAS_RECORD (ring[s].applied < ring[s].tail)
+#define HAS_MEMBER (HAS_RECORD && KIND == MEMBER)
+#define REMOTE (members & on_one & ~joint)
+
+#ifdef NO_CATCH_UP
+#define HAS_CAUGHT_UP true
+#else
+#define HAS_CAUGHT_UP (REMOTE & BEFORE(WHAT) & ~BEFORE(served)) == 0
+#endif
+#ifdef RUN_AHEAD
+#define IS_DUE (due > 0)
+#else
+#define IS_DUE (WHAT < due)
+#endif
+#ifdef FORGET_TAIL
+#define IS_PREPARED (served == due)
+#else
+#define IS_PREPARED (served == N)
+#endif
+
+inline coordinate() {
+	do
+	:: d_step { arrived[1] == number && HAS_MEMBER && (spread & BIT(WHAT)) == 0 ->
+		apply(0, WHAT); ring[s].applied++ }
+	:: d_step { arrived[1] == number && HAS_MEMBER && (joint & BIT(WHAT)) && due < WHAT ->
+		due = WHAT }
+	:: d_step { arrived[1] == number && HAS_MEMBER && (joint & BIT(WHAT)) && HAS_CAUGHT_UP ->
+		apply(0, WHAT); apply(1, WHAT); ring[s].applied++ }
+	/* After the last joint member, the shards run in parallel. */
+	:: d_step { arrived[1] == number && due < N && (members & joint & ~work[0]) == 0 -> due = N }
+	:: d_step { arrived[1] == number && !HAS_MEMBER && IS_PREPARED ->
+		verdict[number] = COMMIT; answered = answered | members }
+	   break
+	:: verdict[number] = ABORT; break /* a stray script, a limit, or a death */
+	od
+}
+
+inline take_part() {
+	do
+	:: d_step { verdict[number] == 0 && HAS_MEMBER && IS_DUE && (spread & BIT(WHAT)) == 0 ->
+		apply(1, WHAT); ring[s].applied++ }
+	:: d_step { verdict[number] == 0 && served < due && !(HAS_MEMBER && WHAT < due) ->
+		served = due }
+	:: verdict[number] != 0 -> break
+	od
+}
+
+proctype worker(byte s) {
+	byte number, members, first;
+
+end:	do
+	:: d_step { HAS_RECORD && KIND == SINGLE && left[1 - s] >= number ->
+		run_alone(); ring[s].applied++ }
+	:: d_step { HAS_MEMBER ->
+#ifdef ORPHAN_RUNS
+		run_alone();
+#else
+		retried = retried | BIT(WHAT);
+#endif
+		ring[s].applied++ }
+	:: d_step { HAS_RECORD && KIND == GROUP ->
+		number++;
+		members = WHAT;
+		ring[s].applied++;
+		first = ring[s].applied;
+		arrived[s] = number;
+		due = (s == 1 -> 0 : due);
+		served = (s == 1 -> 0 : served) }
+	   if
+	   :: s == 0 -> coordinate()
+	   :: else -> take_part()
+	   fi;
+	   skip;
+	   d_step {
+		if
+		:: verdict[number] == COMMIT -> keep(s)
+		:: else ->
+			work[s] = 0;
+			is_early[s] = false;
+#ifndef KEEP_POSITION
+			ring[s].applied = first
+#endif
+		fi;
+		left[s] = number
+	   }
+	od
+}
+
+init {
+	byte i;
+
+	atomic {
+		for (i : 0 .. N - 1) {
+			if
+			:: skip
+			:: on_one = on_one | BIT(i)
+			:: spread = spread | BIT(i)
+			:: spread = spread | BIT(i); on_one = on_one | BIT(i)
+			:: spread = spread | BIT(i); joint = joint | BIT(i)
+			fi
+		}
+		run proxy(); run worker(0); run worker(1)
+	}
+	timeout;
+	d_step {
+		assert(ring[0].applied == ring[0].tail && ring[1].applied == ring[1].tail);
+		assert(kept[0] == (USERS(0) & answered) && kept[1] == (USERS(1) & answered));
+		assert((answered & (answered + 1)) == 0);
+		assert(is_dead || answered == BEFORE(N))
+	}
+}
