@@ -6,7 +6,10 @@ import threading
 
 import pytest
 
+import test_strong_replies as strong
 from harness import await_event, long_or_short, seeded
+from power import Disk
+from test_log import kill_everything, logged
 from test_pipeline_order import SHARDS, allow_early_reply, call, connect, pipeline, stopped
 from wire import Closed, Connection  # pylint: disable=wrong-import-order
 
@@ -230,25 +233,32 @@ class Writer(threading.Thread):
         goal = self.answered + 50
         await_event("the writer goes on", lambda: self.answered >= goal)
 
-    def is_in_order(self, cluster):
-        """Ends it. The lists must hold a prefix of its commands, which includes the answered ones."""
+    def end(self, cluster):
+        """Returns the lists."""
         self.is_over = True
         self.join(60)
         assert not self.is_alive() and not self.errors
         script = "local all = {} for i, key in ipairs(KEYS) do all[i] = redis.call('LRANGE', key, 0, -1) end return all"
-        lists = [list(map(int, found)) for found in cluster.client().eval(script, len(self.keys), *self.keys)]
-        count = max(self.answered, *(max(found, default=-1) + 1 for found in lists))
-        return lists == [[n for n in range(count) if key in self.sent[n]] for key in self.keys]
+        return [list(map(int, found)) for found in cluster.client().eval(script, len(self.keys), *self.keys)]
+
+    def lists_after(self, count):
+        return [[n for n in range(count) if key in self.sent[n]] for key in self.keys]
+
+    def is_in_order(self, cluster):
+        """Ends it. The lists must hold a prefix of its commands, which includes the answered ones."""
+        lists = self.end(cluster)
+        return lists == self.lists_after(max(self.answered, *(max(found, default=-1) + 1 for found in lists)))
 
 
 def writers_of(cluster, wires):
     rng = seeded()
-    return [Writer(wire, [cluster.keys_on(shard, 1, f"list{i}")[0] for shard in range(SHARDS)], type(rng)(rng.random()))
+    return [Writer(wire, [cluster.keys_on(shard, 1, f"list{i}")[0] for shard in range(cluster.shards)], type(rng)(rng.random()))
             for i, wire in enumerate(wires)]
 
 
-def test_each_command_runs_once_and_in_order_while_workers_are_killed(make_cluster):
-    cluster, _, *wires = start(make_cluster)
+@pytest.mark.parametrize("settings", [{}, logged("always")], ids=["default", "always"])
+def test_each_command_runs_once_and_in_order_while_workers_are_killed(make_cluster, settings):
+    cluster, _, *wires = start(make_cluster, **settings)
     writers = writers_of(cluster, wires + connect(cluster, 1)[1])
     for i in range(long_or_short(200, 8)):
         writers[i % len(writers)].await_progress()
@@ -264,6 +274,41 @@ def test_a_killed_proxy_leaves_a_prefix_of_each_pipeline(make_cluster):
         writers[0].await_progress()
         cluster.await_successor(cluster.kill("proxy", 0)[0])
         assert all([writer.is_in_order(cluster) for writer in writers])
+
+
+def test_answered_members_survive_a_power_failure(make_cluster, tmp_path):
+    disk = Disk(tmp_path / "node0", seeded())
+    cluster, *_ = start(make_cluster, environment=disk.environment, **logged("always"))
+    for _ in range(long_or_short(50, 2)):
+        cluster.client().flushall()
+        writers = writers_of(cluster, connect(cluster, 2)[0])
+        writers[0].await_progress()
+        kill_everything(cluster)
+        disk.fail()
+        cluster.start_again()
+        for writer in writers:
+            lists = writer.end(cluster)
+            kept = sorted({n for found in lists for n in found})
+            assert kept[:writer.answered] == list(range(writer.answered))
+            assert lists == [[n for n in kept if key in writer.sent[n]] for key in writer.keys]
+
+
+def test_in_strong_mode_members_wait_for_the_majority(make_mesh):
+    _, primary, replicas = strong.start(make_mesh, (2, 1, 3), worker_stall_ms=600000)
+    assert strong.call(primary, "FUNCTION", "LOAD", LIBRARY) == "groups"
+    writer, = writers_of(primary, [Connection(0, timeout=60, sock=primary.connect())])
+    for _ in range(long_or_short(200, 3)):
+        writer.await_progress()
+    assert writer.is_in_order(primary)
+    for key, expected in zip(writer.keys, writer.lists_after(writer.answered)):
+        strong.await_stale(replicas, list(map(str, expected)), "LRANGE", key, 0, -1)
+
+    (a,), (b,) = primary.keys_on(0, 1, "a"), primary.keys_on(1, 1, "b")
+    with strong.frozen_workers(replicas):
+        link = strong.send(primary, push(a, 1), push(b, 1), ("LMOVE", a, b, "LEFT", "LEFT"), ("EXISTS", a, b), ("LLEN", b))
+        codes = [line.split()[0] for line in strong.lines(link, 5)]
+    # Behind a request that was sent alone, the others are refused without having run.
+    assert codes[0] == "-UNCERTAIN" and set(codes[1:3]) <= {"-UNCERTAIN", "-NOQUORUM"} and codes[3:] == ["-NOQUORUM"] * 2
 
 
 @pytest.mark.parametrize("point", ["group.member", "fence.run", "fence.answer", "fence.prepared", "fence.promised",
