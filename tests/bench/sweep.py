@@ -28,6 +28,9 @@ BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX = 4_000_000, 50_000_000  # of one connectio
 DATA_BYTES, NUMBERS_MAX = 64_000_000, 1000  # of values in the server; sets of keys
 SECONDS, WORST_ROWS = 0.1, 25
 KEYS = ("A", "B", "C")
+# CRC16 is linear, so the distance between two keys' slots depends only on these prefixes of their hash tags. They put the keys
+# into different quarters of the slots, and A into another half than B and C.
+TAGS = {"A": b"A", "B": b"a", "C": b"p"}
 RANDOM, SAME = b"__rand_int__", b"__same_int__"
 
 Command = list[bytes]
@@ -36,7 +39,7 @@ Command = list[bytes]
 class Row(NamedTuple):
     command: str
     wrapper: str
-    is_spread: bool  # its keys have different hash tags
+    is_spread: bool  # its keys are on different shards
     size: int
     connections: int
     pipeline: int
@@ -94,7 +97,7 @@ def sample(patterns: str, count: int, seed: int) -> list[Row]:
 
 
 def key_name(key: str, row: Row, number: bytes) -> bytes:
-    return b"%s:{%s%s}" % (key.encode(), key.encode() if row.is_spread else b"", number)
+    return b"%s:{%s%s}" % (key.encode(), TAGS[key] if row.is_spread else b"", number)
 
 
 def filled_in(command: list[str], row: Row, number: bytes) -> Command:
