@@ -755,10 +755,9 @@ START_TEST(test_log_zeros_ahead_are_no_torn_write)
 	for (unsigned i = 0; i < 5; i++)
 		change_alone(&node[0]);
 	write_some(&node[0], true);
-	uint64_t number = node[0].writer.file.number;
+	struct sim_file *f = sim_find(0, SIM_LOG, node[0].writer.file.number);
 	end_life(false);
 	struct wal_end end = find_end();
-	struct sim_file *f = sim_find(0, SIM_LOG, number);
 	ck_assert_uint_gt(f->size, end.offset);
 	ck_assert_int_eq(end.verdict, WAL_WHOLE);
 	f->now[f->size - 1] = 1;
