@@ -1,5 +1,6 @@
 """`consistency = strong` as an operator sees it: settings, founding, restarts, backups, voters and recovery."""
 import contextlib
+import re
 import shutil
 import subprocess
 
@@ -136,6 +137,25 @@ def test_restarts_and_upgrades_keep_the_data_and_the_votes(make_mesh):
             await_status(mesh, "vote", "voter")
     for node in mesh:
         assert "no vote" not in node.log() and "lacks writes" not in node.log()
+
+
+def test_one_handover_follows_another(make_mesh):
+    """The successor has also seen the request that made it the primary."""
+    mesh = start(make_mesh)
+    primary = primary_of(mesh)
+    for _ in mesh:
+        successor = mesh[(mesh.index(primary) + 1) % len(mesh)]
+        await_event("the successor is ready", lambda: "cannot take over" not in primary.ctl(
+            "cluster", "failover", "--to", str(successor.node_id), check=False).stderr, every=0.05)
+        assert re.search(f"steps down for node {successor.node_id}|a handover failed", primary.log())
+        await_reply(mesh, "first", "GET", "key")
+        primary = primary_of(mesh)
+
+
+def test_two_members_elect_nobody(make_mesh):
+    for node in make_mesh((1, 1), consistency="strong"):
+        await_obstacle(node, "needs at least 3 members")
+        assert try_call(node, "SET", "key", 1) != "OK"
 
 
 def test_a_fourth_member_votes_once_another_has_left(make_mesh):

@@ -84,12 +84,12 @@ static inline bool gossippage_has_lease(const struct gossippage *page, uint64_t 
 }
 
 /* The same, but it also holds for a short time after the lease: enough to name the primary to a
- * client, which a restart of gossip should not interrupt. A replica in strong mode has no lease,
- * and its routes drop a primary that it does not hear, so there it is enough that gossip runs. */
+ * client, which a restart of gossip should not interrupt. In strong mode a replica has no lease,
+ * and a wrong name does no harm, so there it is enough that gossip runs. */
 static inline bool gossippage_is_recent(const struct gossippage *page, uint64_t mono_ms)
 {
 	const struct gossip_status *status = &page->status[atomic_load(&page->status_version) & 1];
-	if (atomic_load(&page->commit.is_recall_saved) && atomic_load(&page->commit.tenure) == 0)
+	if (atomic_load(&page->commit.is_recall_saved))
 		return mono_ms < status->mono_ms + GOSSIP_STATUS_STALE_MS;
 	return mono_ms < atomic_load(&page->lease_ms) + GOSSIP_RECENT_MS;
 }

@@ -126,6 +126,8 @@ static void lead(struct mesh *m)
 		handover_step(m);
 	} else if (m->consensus->role == ROLE_PRIMARY && m->consensus->successor == 0) {
 		handover_step(m);
+	} else {
+		pr->handover.request.number = 0; /* it was meant for the primary */
 	}
 	rows_confirm_fence(m);
 	m->routing.is_current &= pr->handover_kind == handover_kind(m);
