@@ -7,7 +7,10 @@ import pytest
 import redis
 
 import harness
+import test_strong_replies
 from harness import await_event
+from test_failover import call, fail_over, primary_of, try_call
+from test_strong_replies import await_stale
 
 
 def audit_of(node):
@@ -53,6 +56,35 @@ def test_an_audit_repairs_planted_divergences_under_writes(make_mesh):
     assert info["audits"] > 0 and info["audit_divergences"] >= 3 and info["audit_repairs"] == 1
     with urllib.request.urlopen(f"http://127.0.0.1:{c.settings['admin_port']}/metrics", timeout=60) as page:
         assert b"\nbulkhead_audit_repairs_total 1\n" in page.read()
+
+
+def test_an_audit_repairs_the_primary_and_a_replica_in_strong_mode(make_mesh):
+    """A large key is repaired by a copy of its partition, which must keep the later writes."""
+    mesh, victim, others = test_strong_replies.start(make_mesh, (1, 2, 1), cluster_audit_interval=0)
+    size = 17 << 20
+
+    def set_interval(seconds):
+        for node in mesh:
+            node.client().config_set("cluster-audit-interval", seconds)
+
+    def await_repairs(count):
+        await_event("the audit repairs it", lambda: [try_call(node, "INCR", "{t}busy") for node in mesh] and
+                    audit_of(victim)["repairs"] == count, every=0.01)
+
+    await_event("the values are written", lambda: call(victim, "MSET", "{t}large", size * "v", "{t}small", "v") == "OK")
+    await_stale(mesh, size, "STRLEN", "{t}large")
+    for key in "{t}small", "{t}large":
+        call(victim, "DEBUG", "DIVERGE", key, "wrong")
+    set_interval(1)
+    await_repairs(1)
+    await_event("the log says what to do", lambda: any("wrong on the primary" in node.log() for node in mesh), every=0.05)
+    set_interval(0)
+    call(victim, "DEBUG", "DIVERGE", "{t}small", "wrong")
+    fail_over(victim)
+    set_interval(1)
+    await_repairs(3)
+    await_stale(mesh, size, "STRLEN", "{t}large")
+    await_stale(mesh, ["v", call(primary_of(others), "GET", "{t}busy")], "MGET", "{t}small", "{t}busy")
 
 
 def conflicts(client, *count):

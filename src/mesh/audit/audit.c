@@ -243,11 +243,15 @@ static const char *ask_for_copy(struct mesh *m)
 {
 	struct audit_round *round = &m->audit.round;
 	struct buf fields = { 0 };
-	int source = audit_choose_whole_source(round);
+	/* In strong mode only the primary sends copies. */
+	const unsigned sender = m->consensus != NULL ? m->members.table.primary[0].node_id : 0;
+	int source = audit_choose_whole_source(round, sender);
 	if (!version_is_in_use(m, PEER_VERSION_3))
 		return "it is too large for a member's release; write the key again";
 	if (round->follows_copy)
 		return "it still differs after a copy; write the key again";
+	if (source < 0 && audit_choose_whole_source(round, 0) >= 0)
+		return "it is large, and wrong on the primary; run cluster failover";
 	if (source < 0)
 		return "it is large, and other keys of its partition must be repaired first";
 	round->source = (unsigned)source;

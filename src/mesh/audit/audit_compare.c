@@ -147,10 +147,10 @@ static bool may_copy_from(const struct audit_round *round, unsigned copy)
 	return true;
 }
 
-int audit_choose_whole_source(const struct audit_round *round)
+int audit_choose_whole_source(const struct audit_round *round, unsigned node_id)
 {
 	for (unsigned i = 0; i < round->copies; i++) {
-		if (may_copy_from(round, i))
+		if ((node_id == 0 || round->copy[i].node_id == node_id) && may_copy_from(round, i))
 			return (int)i;
 	}
 	return -1;

@@ -320,7 +320,7 @@ bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l)
 {
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_NONE || !partset_has(&m->ownership.wants, p) ||
-	    !version_is_in_use(m, PEER_VERSION_3))
+	    !version_is_in_use(m, PEER_VERSION_3) || !takes_writes_from(m, l))
 		return false;
 	copy_begin(m, p);
 	r->stage = REPAIR_STATE;
