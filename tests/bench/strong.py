@@ -13,13 +13,16 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
 import urllib.request
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
 import failover
+import redis
 import replication
 import shapes
 
@@ -27,6 +30,9 @@ SECONDS, WARMUP_SECONDS = 1.0, 0.2
 SHAPES = [(1, 1), (50, 1), (50, 16)]  # connections, and requests in a pipeline
 SET, GET, WAIT = shapes.LOADS["set"].command, shapes.LOADS["get"].command, [b"WAIT", b"1", b"0"]
 ETCD_KEY = b"key:000000000000"
+KINDS = [("GET", "a"), ("INCR", "a"), ("MSET", "a", 1, "b", 1), ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "b"),
+         ("BLPOP", "empty", 0.2), ("PUBLISH", "channel", 1), ("DBSIZE",)]
+REFUSALS = 5  # after which a client of each kind stops
 
 
 class Result(NamedTuple):
@@ -139,9 +145,44 @@ class Strong(failover.Bulkhead):
     title, consistency = "Bulkhead, strong", "strong"
 
 
+def slowest_refusal(bench: ModuleType, event: str) -> float:
+    """Clients of all kinds go on while both replicas fail. Returns the longest wait for a reply, in seconds."""
+    def longest_wait(port: int, words: tuple[Any, ...]) -> float:
+        link, longest, refused = None, 0.0, 0
+        while refused < REFUSALS:
+            link, began = link or failover.connect(port), time.monotonic()
+            try:
+                failover.ask(link, *words)
+            except redis.ResponseError:
+                refused += 1
+            except redis.ConnectionError:
+                link = None
+            longest = max(longest, time.monotonic() - began)
+            time.sleep(failover.WRITE_EVERY_S)
+        return longest
+
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(len(KINDS)) as clients:
+        system = Strong(bench, stack)
+        system.await_ready()
+        primary = system.primary() or sys.exit("there is no primary")
+        waits = [clients.submit(longest_wait, primary, words) for words in KINDS]
+        time.sleep(failover.LEAD_S)
+        for port in system.hosts.keys() - {primary}:
+            failover.EVENTS[event](system, port)
+        return max(wait.result() for wait in waits)
+
+
+def print_refusals(bench: ModuleType, rounds: int) -> None:
+    print("\n| longest wait for a reply without a majority, ms | Bulkhead, strong |\n|---|---|")
+    for event in ("kill -9", "silence"):
+        print(f"| {event} of both replicas | {1000 * max(slowest_refusal(bench, event) for _ in range(rounds)):,.0f} |", flush=True)
+
+
 def run(bench: ModuleType, options: argparse.Namespace) -> None:
     if not shutil.which("etcd") or not shutil.which("h2load"):
         sys.exit("strong needs etcd and h2load: run scripts/deps --bench")
     subprocess.run(["scripts/newer-redis", *shapes.PRODUCTS["valkey"][0]], check=True, cwd=bench.TOP)
     print_speed(bench, options)
-    failover.print_pauses(bench, min(options.rounds, failover.PAUSE_ROUNDS_MAX), [Strong])
+    rounds = min(options.rounds, failover.PAUSE_ROUNDS_MAX)
+    failover.print_pauses(bench, rounds, [Strong])
+    print_refusals(bench, rounds)
