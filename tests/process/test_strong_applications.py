@@ -18,7 +18,7 @@ def test_no_job_is_lost_and_no_lock_is_granted_twice(applications, tmp_path):
         found = application.violations()
         if name.startswith("bullmq/"):  # It runs a job again if it could not record its end.
             assert len(found.pop("doubled", [])) <= 2 * len(FAULTS), name
-        if name.startswith(("sidekiq/", "celery/")):  # They fetch with BRPOP, so a job is lost with the reply that carries it.
-            assert len(found.pop("lost", [])) <= 2 * len(FAULTS), name
+        if name.startswith(("sidekiq/", "celery/")):  # They fetch with BRPOP, whose reply can be on its way when the primary fails.
+            assert len(found.pop("lost", [])) <= 1 + len(FAULTS) // 5, name
         assert not found, name
         assert application.is_drained or not application.sent, name

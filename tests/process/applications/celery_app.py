@@ -43,7 +43,7 @@ def make_celery(route):
     if not HAS_DEFAULTS:
         app.conf.update(worker_enable_remote_control=False, task_queues=[kombu.Queue(f"celery-{route}", no_ack=True)],
                         broker_connection_max_retries=None)
-        app.conf.broker_transport_options["ack_emulation"] = False
+        app.conf.broker_transport_options.update(ack_emulation=False, priority_steps=[0])
     return app
 
 
