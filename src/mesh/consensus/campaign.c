@@ -98,7 +98,6 @@ static void follow(struct mesh *m, struct peer_link *l)
 	promise(m, s->epoch, l->peer->node_id);
 	source_follow(m, l, s->epoch);
 	c->successor = c->campaigns = 0;
-	c->campaign_us = 0;
 }
 
 /* Before the first epoch, data has no cut to be compared by. */

@@ -229,6 +229,7 @@ static void grant(struct mesh *m, struct peer_link *l)
 	c->holder = l->peer->node_id;
 	c->holder_epoch = c->log.epoch;
 	c->granted_until_us = m->now.mono_us + GRANT_US;
+	c->campaign_us = 0; /* the election is over, and a handover need not wait */
 	l->consensus.granted_stamp = l->consensus.stamp;
 }
 
