@@ -156,6 +156,8 @@ def test_two_members_elect_nobody(make_mesh):
     for node in make_mesh((1, 1), consistency="strong"):
         await_obstacle(node, "needs at least 3 members")
         assert try_call(node, "SET", "key", 1) != "OK"
+        assert "remove writers = any" in try_call(node, "CONFIG", "SET", "writers", "any")
+        assert "remove failover-quorum" in try_call(node, "CONFIG", "SET", "failover-quorum", 1)
 
 
 def test_a_fourth_member_votes_once_another_has_left(make_mesh):
@@ -206,4 +208,5 @@ def test_replicas_lead_clients_to_the_primary(make_mesh):
     for node in mesh:
         await_event(f"node {node.node_id} names the primary", lambda: reply(
             node.settings["sentinel_port"], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "bulkhead") == ["127.0.0.1", str(primary_of(mesh).port)], every=0.02)
+        assert reply(node.settings["sentinel_port"], "SENTINEL", "REPLICAS", "bulkhead") == []
         await_event(f"node {node.node_id} relays", lambda: reply(node.settings["primary_port"], "SET", "key", 1) == "OK", every=0.02)

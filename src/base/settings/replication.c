@@ -156,8 +156,10 @@ bool settings_check_cluster_name(const struct settings *s, char *reason)
 	       settings_refuse(reason, "only letters, digits, '.', '-' and '_' are allowed");
 }
 
-static bool check_strong(const struct settings *s, char *reason)
+bool settings_check_strong(const struct settings *s, char *reason)
 {
+	if (s->consistency != CONSISTENCY_STRONG)
+		return true;
 	if (s->writers == WRITERS_ANY)
 		return settings_refuse(reason, "strong mode has one writer; remove writers = any");
 	if (s->failover_quorum != 0)
@@ -180,7 +182,7 @@ bool settings_check_consistency(const struct settings *s, char *reason)
 				       "%s mode requires replication-factor 0, so that every node "
 				       "holds every key",
 				       mode);
-	return s->consistency != CONSISTENCY_STRONG || check_strong(s, reason);
+	return settings_check_strong(s, reason);
 }
 
 bool settings_check_factor(const struct settings *s, char *reason)

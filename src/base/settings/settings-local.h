@@ -238,6 +238,7 @@ bool settings_check_sentinel_port(const struct settings *s, char *reason);
 bool settings_check_primary_port(const struct settings *s, char *reason);
 bool settings_check_cluster_name(const struct settings *s, char *reason);
 bool settings_check_consistency(const struct settings *s, char *reason);
+bool settings_check_strong(const struct settings *s, char *reason);
 bool settings_check_factor(const struct settings *s, char *reason);
 bool settings_check_factor_max(const struct settings *s, char *reason);
 bool settings_check_announce_hostname(const struct settings *s, char *reason);

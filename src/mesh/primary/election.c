@@ -34,9 +34,10 @@ enum {
 static const char *find_sickness(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
-	bool is_wal_good = true, are_shards_good = true;
+	bool is_wal_good = true, are_shards_good = true, has_wal_failed = false;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		is_wal_good &= log_words_refusal(&m->channel[i].page->log) == 0;
+		has_wal_failed |= m->channel[i].page->log.error != 0;
 		are_shards_good &= m->channel[i].is_ready;
 	}
 	if (is_wal_good)
@@ -44,7 +45,8 @@ static const char *find_sickness(struct mesh *m)
 	if (are_shards_good)
 		pr->shards_good_us = m->now.mono_us;
 	if (elapsed_us(m, pr->wal_good_us) > WAL_PATIENCE_US)
-		return "its WAL cannot be written";
+		return has_wal_failed ? "its WAL cannot be written"
+				      : "a shard is stalled, by its disk or a slow command";
 	if (elapsed_us(m, pr->shards_good_us) > SHARD_PATIENCE_US)
 		return "a shard is down";
 	return pr->host.has_no_proxy ? "no proxy runs" : NULL;

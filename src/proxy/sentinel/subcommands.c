@@ -69,9 +69,16 @@ static void answer_list(struct client *c, const struct topology *t, enum instanc
 	client_reply_end(c);
 }
 
+/* Replicas in strong mode refuse the reads of clients that do not send READONLY. They are left out
+ * as with Redis' `replica-announced no`, so that such clients read from the primary. */
 static void answer_replicas(struct client *c, const struct topology *t)
 {
-	answer_list(c, t, INSTANCE_REPLICA);
+	if (proxy.settings.consistency != CONSISTENCY_STRONG) {
+		answer_list(c, t, INSTANCE_REPLICA);
+		return;
+	}
+	resp_write_array_head(client_reply(c), 0);
+	client_reply_end(c);
 }
 
 static void answer_sentinels(struct client *c, const struct topology *t)

@@ -123,7 +123,7 @@ static void text_voters(const struct figure_source *v, struct buf *out)
 	if (c->voters[0] && c->vote == MESH_VOTE_NONE)
 		buf_append_str(out,
 			       "only 3, 5 or 7 members vote, since an even number tolerates no "
-			       "more failures\n");
+			       "more failures; a new member first has to catch up\n");
 	buf_printf(out, "log: cut %" PRIu64 " of epoch %" PRIu64 "\n", c->cut.index, c->cut.epoch);
 	if (c->loss_epoch != 0)
 		buf_printf(out,
