@@ -63,6 +63,7 @@ struct mesh_commit published_commit(const struct gossip *g)
 {
 	const struct gossip_commit *words = &g->page->commit;
 	struct mesh_commit commit = { .tenure = words->tenure,
+				      .progress_us = words->progress_us,
 				      .is_recall_saved = words->is_recall_saved != 0 };
 	for (unsigned i = 0; i < g->shards; i++)
 		commit.position[i] = words->position[i];
@@ -88,6 +89,7 @@ void publish_commit(struct gossip *g)
 	update(&words->tenure, commit->tenure);
 	for (unsigned i = 0; i < g->shards; i++)
 		update(&words->position[i], commit->position[i]);
+	update(&words->progress_us, commit->progress_us);
 	update(&words->is_recall_saved, commit->is_recall_saved);
 }
 

@@ -27,6 +27,7 @@
 #include "pubsub/tracking.h"
 #include "redirect/primary.h"
 #include "redirect/redirect.h"
+#include "redirect/strong.h"
 #include "reply/reply.h"
 #include "report/hotkeys.h"
 #include "routing/blocked.h"
@@ -220,6 +221,8 @@ void dispatch_begin(void)
 	note_since(&gated_ms, shards_are_gated());
 	note_since(&syncing_ms, shards_catch_up() == MESH_SYNCING);
 	scripts_look();
+	if (strong_is_on())
+		strong_look();
 }
 
 /* Bookkeeping of a command that this proxy has run itself. */

@@ -13,6 +13,7 @@
 #include "multi/transaction.h"
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
+#include "redirect/strong.h"
 #include "routing/blocked.h"
 #include "routing/group.h"
 #include "routing/route.h"
@@ -30,7 +31,7 @@ static bool must_wait_to_publish(const struct client *c, const struct command *c
 static bool must_wait(const struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {
-	if ((c->flags & CLIENT_FENCED) && !group_has(c))
+	if (((c->flags & CLIENT_FENCED) && !group_has(c)) || strong_is_congested())
 		return true;
 	/* As in Redis, commands behind the client's own slow script wait instead of getting
 	 * BUSY. */

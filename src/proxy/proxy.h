@@ -65,6 +65,8 @@ enum {
 	CLIENT_PENDINGS_MAX = 65536,   /* requests of one client that have not been answered */
 	PENDINGS_MAX = 1 << 24,        /* of all clients */
 	RELAY_ANSWER_BYTES = 64 << 20, /* of one proxy's answer to another */
+	/* Of uncommitted writes in strong mode: a quarter of what a replica holds for one cut. */
+	STRONG_WINDOW_BYTES = 8 << 20,
 };
 
 /* What a parked client waits for: a shard (room in its ring), or one of these. */
@@ -164,6 +166,7 @@ struct pending {
 	struct part *parts;         /* when parts_total > 1 */
 	uint8_t *key_part;          /* MERGE_BY_KEY: part of each key, in request order */
 	uint32_t *slab_units;       /* blocks to give back when all parts have answered */
+	uint64_t slab_bytes;        /* its share of pending_slab_bytes() */
 	struct slow_sender *sender; /* for the slow log, once the client is gone */
 	void (*on_done)(struct pending *p,
 			void *arg); /* other users than clients (NULL: plain reply) */

@@ -3,7 +3,9 @@ import contextlib
 import os
 import signal
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 import redis
 
 import harness
@@ -269,6 +271,26 @@ def test_a_restart_of_a_worker_is_only_a_pause(make_mesh):
     assert check_counters(counters) == set()
     assert primary.cluster_status()["primary"]["epoch"] == epoch
     await_stale(mesh, call(primary, "GET", "n"), "GET", "n")
+
+
+@pytest.mark.parametrize("connections", [1, 24])
+def test_a_bulk_load_waits_for_the_majority(make_mesh, connections):
+    """Otherwise it overruns the backlog, and no replica has complete data while they all copy it."""
+    _, primary, replicas = start(make_mesh, (2, 1, 1), worker_stall_ms=600000)
+    count, value = 48, "x" * 1000000
+    requests = [[("SET", f"key{i}", value) for i in range(first, count, connections)] for first in range(connections)]
+
+    def load(commands):
+        with contextlib.suppress(ConnectionError):
+            return lines(send(primary, *commands), len(commands))
+        return []
+
+    with ThreadPoolExecutor(connections) as clients, frozen_workers(replicas):
+        replies = [line for some in clients.map(load, requests) for line in some]
+        assert 0 < key_count(primary) < count // 3
+        assert all(line.startswith(("-UNCERTAIN", "-NOQUORUM")) for line in replies)
+    await_event("it writes again", lambda: any(try_call(node, "SET", "after", 1) == "OK" for node in (primary, *replicas)))
+    assert not any("more has arrived" in node.log() for node in replicas)
 
 
 def test_a_held_pop_is_not_repeated_after_a_restart_of_its_worker(make_mesh):

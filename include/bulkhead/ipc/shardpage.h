@@ -249,8 +249,9 @@ enum { CONFLICT_OF_TYPES = 6, CONFLICT_KINDS };
 
 /* Replication. Positions are byte counts in the backlog (crdt/backlog.h) that only grow. */
 struct replica_words {
-	uint64_t end;     /* [tx] after the last record */
-	uint64_t own_end; /* [tx] after the last delta that this node wrote */
+	uint64_t end;         /* [tx] after the last record */
+	uint64_t own_end;     /* [tx] after the last delta that this node wrote */
+	uint64_t omitted_end; /* [tx] after the last one that was too large for the ring */
 	uint64_t deltas_made, deltas_merged, states_merged, conflicts[CONFLICT_KINDS];
 	uint64_t is_dropping_history;        /* it no longer waits for absent members */
 	uint64_t late_writes, late_write_ms; /* that needed dropped history; when the last came */

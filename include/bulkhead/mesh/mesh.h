@@ -67,6 +67,7 @@ struct mesh_commit {
 	uint64_t tenure;
 	/* A majority has each shard's writes up to this position in its backlog. */
 	uint64_t position[BH_SHARDS_MAX];
+	uint64_t progress_us; /* grows while a majority copies the next cut's partitions */
 	bool is_recall_saved; /* the ballot accounts for what the node's last stop may have lost */
 };
 

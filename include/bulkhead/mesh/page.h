@@ -48,7 +48,7 @@ struct gossip_acks {
 struct gossip_commit {
 	_Atomic uint64_t tenure;
 	_Atomic uint64_t position[BH_SHARDS_MAX];
-	_Atomic uint64_t is_recall_saved;
+	_Atomic uint64_t progress_us, is_recall_saved;
 };
 
 struct gossippage {

@@ -178,6 +178,10 @@ void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice paylo
 	words->end += head.bytes;
 	if (kind == BACKLOG_OWN || kind == BACKLOG_OMITTED)
 		words->own_end = words->end;
+	if (kind == BACKLOG_OMITTED) {
+		tx_touch_quiet(sh, &words->omitted_end, sizeof(words->omitted_end));
+		words->omitted_end = words->end;
+	}
 }
 
 void backlog_publish(struct shard *sh)

@@ -112,6 +112,17 @@ static uint64_t granted_by(const struct mesh *m, const struct peer *peer)
 	return peer->consensus.granted_us;
 }
 
+/* A write that is too large for the backlog travels as a state sync. A replica that lacks earlier
+ * cuts as well may need any time, and does not count. */
+static uint64_t progress_of(const struct mesh *m, const struct peer *peer)
+{
+	const struct cut_log *log = &m->consensus->log;
+	const uint64_t accepted = accepted_by(m, peer);
+	if (accepted == 0 || accepted < log->committed)
+		return 0;
+	return accepted > log->committed ? m->now.mono_us : peer->link->transfer.stored_us;
+}
+
 static uint64_t could_follow(const struct mesh *m, const struct peer *peer)
 {
 	const struct peer_link *l = standing_link(m, peer->node_id);
@@ -164,8 +175,14 @@ static void lead(struct mesh *m, bool is_tick)
 		c->log.committed = index;
 		c->settled_us = c->committed_us = m->now.mono_us;
 	}
-	if (c->log.committed == c->log.held)
+	if (c->log.committed == c->log.held) {
 		c->settled_us = m->now.mono_us;
+	} else if (is_tick) {
+		const uint64_t own_us = acknowledge(m) > c->log.committed ? m->now.mono_us : 0;
+		c->commit.progress_us =
+			max_u64(c->commit.progress_us, majority_value(m, own_us, progress_of));
+		c->settled_us = max_u64(c->settled_us, c->commit.progress_us);
+	}
 	renew_lease(m);
 }
 

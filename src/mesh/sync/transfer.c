@@ -56,6 +56,7 @@ void transfer_on_request(struct mesh *m, struct peer_link *l, enum peer_type typ
 	if (type == PEER_COPY_ACK) {
 		if (asked.attempt == copy->attempt && asked.id == copy->id)
 			copy->acked = min_u64(asked.acked, copy->sent);
+		l->transfer.stored_us = m->now.mono_us;
 		return;
 	}
 	asked.needs_copy = type == PEER_COPY_GET && wire_u8(in) != 0;

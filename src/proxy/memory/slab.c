@@ -291,6 +291,12 @@ bool slab_was_given(void)
 	return was;
 }
 
+uint64_t slab_bytes_at(uint32_t unit)
+{
+	const uint32_t page = unit / ((1u << PAGE_SHIFT) / SLAB_UNIT);
+	return (uint64_t)1 << ((slab.mark[page] & MARK_ORDER) + PAGE_SHIFT);
+}
+
 void *slab_at(uint32_t unit)
 {
 	return slab.base + (uint64_t)unit * SLAB_UNIT;

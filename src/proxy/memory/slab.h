@@ -10,6 +10,7 @@ uint32_t slab_take(uint64_t bytes);
 void slab_give(uint32_t unit);
 /* What a block for so many bytes takes from the slab. */
 uint64_t slab_block_bytes(uint64_t bytes);
+uint64_t slab_bytes_at(uint32_t unit); /* of a block in use */
 void *slab_at(uint32_t unit);
 /* Unit of a block that starts at `ptr`, 0 if ptr is not the start of one in use. */
 uint32_t slab_unit_of(const void *ptr);

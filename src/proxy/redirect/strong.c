@@ -4,6 +4,10 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/mesh/page.h"
 
+enum { BACKLOG_SHARE = 4 }; /* 1/n of a shard's backlog may be uncommitted */
+
+static bool is_congested;
+
 /* The shard that last gave up a reply, and its commit position then. */
 static struct {
 	const struct shard_link *shard;
@@ -27,6 +31,27 @@ bool strong_is_stalled(void)
 	    gossippage_committed(proxy.gossip, stall.shard->index) != stall.position)
 		stall.shard = NULL;
 	return stall.shard != NULL;
+}
+
+void strong_look(void)
+{
+	uint64_t total = 0;
+	is_congested = false;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct replica_words *words = &proxy.shards[s].page->replica;
+		const uint64_t committed = gossippage_committed(proxy.gossip, s),
+			       end = backlog_end(&proxy.shards[s]),
+			       bytes = end > committed ? end - committed : 0;
+		total += bytes;
+		is_congested |= bytes > words->size / BACKLOG_SHARE ||
+				__atomic_load_n(&words->omitted_end, __ATOMIC_RELAXED) > committed;
+	}
+	is_congested |= total > STRONG_WINDOW_BYTES;
+}
+
+bool strong_is_congested(void)
+{
+	return is_congested;
 }
 
 bool strong_covers(const struct command *cmd)

@@ -27,6 +27,12 @@ const char *strong_reply_error(const struct pending *p, uint16_t flags);
 void strong_note_uncommitted(const struct shard_link *l);
 bool strong_is_stalled(void);
 
+/* Returns true if the shards were far ahead of the majority at the last strong_look(). A client
+ * with requests in flight then waits for them. Otherwise a bulk load would overrun the backlog, and
+ * all replicas would need a state sync at once. */
+bool strong_is_congested(void);
+void strong_look(void);
+
 /* After a direct read of `shards`: returns true if the client may have the reply. `tenure` is
  * gossippage_tenure() from before the read. */
 bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t tenure);

@@ -116,10 +116,21 @@ struct pending *pending_create(struct client *c, const struct command *cmd, unsi
 	return p;
 }
 
+static uint64_t slab_bytes; /* of all pendings */
+
 void pending_keep_slab(struct pending *p, uint32_t unit)
 {
 	p->slab_units = mem_realloc(p->slab_units, (p->slab_count + 1) * sizeof(*p->slab_units));
 	p->slab_units[p->slab_count++] = unit;
+	if (command_table[p->command].flags & CMD_BLOCKING)
+		return;
+	p->slab_bytes += slab_bytes_at(unit);
+	slab_bytes += slab_bytes_at(unit);
+}
+
+uint64_t pending_slab_bytes(void)
+{
+	return slab_bytes;
 }
 
 void pending_give_slab(struct pending *p, uint32_t kept)
@@ -128,6 +139,8 @@ void pending_give_slab(struct pending *p, uint32_t kept)
 		slab_give(p->slab_units[--p->slab_count]);
 	if (p->slab_count > 0)
 		return;
+	slab_bytes -= p->slab_bytes;
+	p->slab_bytes = 0;
 	mem_free(p->slab_units);
 	p->slab_units = NULL;
 }

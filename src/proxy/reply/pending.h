@@ -66,6 +66,8 @@ void pending_fail_shard(unsigned shard, const char *if_read_only, const char *ot
 /* Like pending_count(), without the requests to absent shards that no client waits for. */
 uint64_t pending_count_awaited(uint64_t absent_shards);
 void pending_keep_slab(struct pending *p, uint32_t unit);
+/* Returns the size of the blocks that requests keep, without those of blocking commands. */
+uint64_t pending_slab_bytes(void);
 /* Frees p's slab blocks, except the first `kept`. */
 void pending_give_slab(struct pending *p, uint32_t kept);
 uint64_t pending_count(void);

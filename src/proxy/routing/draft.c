@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "memory/slab.h"
+#include "reply/pending.h"
 
 _Static_assert(REQUEST_ARGC_MAX == 1 << 20 && REQUEST_BODY_MAX == 256 << 20, "said below");
 #define TOO_LARGE \
@@ -71,6 +72,18 @@ static void fill_made(const struct draft *d)
 				   d->argc);
 }
 
+/* In strong mode a request keeps its blocks until it is committed. Limiting those keeps the
+ * cuts small enough for replicas to merge each in one round. */
+static bool fits_window(const struct client *c, const struct draft *drafts, unsigned n)
+{
+	if (proxy.settings.consistency != CONSISTENCY_STRONG)
+		return true;
+	bool is_large = c->parser.big_count > 0;
+	for (unsigned i = 0; i < n; i++)
+		is_large |= drafts[i].slab_bytes > 0 || !draft_is_inline(&drafts[i]);
+	return !is_large || pending_slab_bytes() * proxy.page_count < STRONG_WINDOW_BYTES;
+}
+
 bool draft_secure(struct client *c, struct draft *drafts, unsigned n, struct blocks *t,
 		  unsigned *waits_for)
 {
@@ -79,9 +92,11 @@ bool draft_secure(struct client *c, struct draft *drafts, unsigned n, struct blo
 		if (!draft_fits_ring(&drafts[i], c != NULL))
 			return false;
 	}
+	*waits_for = WAIT_FOR_SLAB;
+	if (c && !c->move && !fits_window(c, drafts, n))
+		return false;
 	if (c && c->move)
 		blocks_resume(t, c);
-	*waits_for = WAIT_FOR_SLAB;
 	for (unsigned i = 0; i < n; i++) {
 		if (!take_blocks(&drafts[i], t)) {
 			blocks_give(t);

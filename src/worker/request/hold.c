@@ -15,6 +15,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/mesh/page.h"
 #include "request/links.h"
+#include "request/ownership.h"
 #include "worker.h"
 
 /* Clients are promised an answer within 3 s. The lease may run for 0.5 s of those, and then the
@@ -61,12 +62,13 @@ struct verdict {
 };
 
 /* Waiting for this node's own next cut does not count: a slow script delays that, and the majority
- * is not at fault. */
+ * is not at fault. Neither does the time in which a majority is copying a large write. */
 static bool is_overdue(struct worker *w, const struct verdict *v, uint64_t now_ms)
 {
 	struct hold *h = &w->hold;
 	const bool is_replica = w->page->held_tenure == 0;
 	const uint64_t sent = is_replica ? w->page->replica.end : h->cut_position;
+	const uint64_t progress_ms = w->gossip->commit.progress_us / 1000;
 	const bool keeps_up = (is_replica || v->is_primary) &&
 			      (v->committed >= sent || v->committed != h->committed);
 	h->committed = v->committed;
@@ -74,7 +76,10 @@ static bool is_overdue(struct worker *w, const struct verdict *v, uint64_t now_m
 		h->stalled_since_ms = 0;
 	else if (h->stalled_since_ms == 0)
 		h->stalled_since_ms = now_ms;
-	return !keeps_up && now_ms - h->stalled_since_ms >= PATIENCE_MS;
+	else if (v->is_primary && progress_ms > h->stalled_since_ms)
+		h->stalled_since_ms = progress_ms;
+	const bool has_resigned = !is_replica && !v->is_primary && !ownership_routes()->has_quorum;
+	return !keeps_up && (has_resigned || now_ms >= h->stalled_since_ms + PATIENCE_MS);
 }
 
 /* The caller must then follow the tenure, which vouches for the other words. */
