@@ -158,6 +158,16 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 	}
 }
 
+/* Strong mode keeps its links when a worker has lost writes. The primary's reports list only
+ * changes, so they would not show what an idle partition now lacks. */
+static void note_torn(struct mesh *m, const struct worker_channel *channel)
+{
+	struct cut_log *log = &m->consensus->log;
+	log->is_torn = true;
+	for (unsigned p = channel->first; p < channel->end && log->source != NULL; p++)
+		report_restart(m, log->source, p);
+}
+
 static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	uint64_t clock_ms = wire_u64(in);
@@ -184,7 +194,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		partset_add(&m->releasable, p);
 	}
 	if (m->consensus != NULL) {
-		m->consensus->log.is_torn |= is_behind;
+		if (is_behind)
+			note_torn(m, channel);
 		m->routing.is_current &= !is_reloaded;
 	} else if (is_reloaded || is_behind) {
 		catch_up_after_loss(m, channel->shard, "was reloaded");

@@ -203,6 +203,21 @@ START_TEST(test_strong_a_write_takes_one_round_trip)
 }
 END_TEST
 
+START_TEST(test_strong_a_replica_regains_an_idle_partition)
+{
+	start(3, false);
+	for (unsigned i = 0; i < 8; i++) {
+		disk_fsync(c);
+		(void)workload_increment(a, 0);
+		sim_run(400 * MS);
+		disk_reload(node_worker(c, sim.tag[0].partition), LOSE_TAIL, 10 * MS);
+		sim_run(3 * SECOND);
+		ck_assert(!causal_is_gated(c));
+	}
+	finish();
+}
+END_TEST
+
 START_TEST(test_strong_fails_over_in_time)
 {
 	for (unsigned fault = 0; fault < 4; fault++) {
@@ -617,6 +632,7 @@ int main(void)
 		  test_strong_is_linearizable_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_strong_a_write_takes_one_round_trip),
+		TEST_SLOW(test_strong_a_replica_regains_an_idle_partition),
 		TEST_SLOW(test_strong_fails_over_in_time),
 		TEST_SLOW(test_strong_void_writes_are_replaced),
 		TEST_SLOW(test_strong_restarts_keep_the_primary),
