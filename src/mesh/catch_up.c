@@ -66,7 +66,19 @@ void catch_up_open(struct mesh *m, const struct peer_link *l)
 	if (c->was_alone && has_foreign_writes(m, &l->stream->origins) &&
 	    !FAULT_BREAKS("catch_up.join"))
 		begin(m, c->serves_while_syncing ? MESH_BEHIND : MESH_SYNCING);
-	c->was_alone = false;
+	c->was_alone = c->is_refused = false;
+}
+
+/* A node with data or members may be a cluster of its own, whose clients must not be disturbed. */
+void catch_up_note_strong_seed(struct mesh *m)
+{
+	if (m->catch_up.is_refused || m->had_data || !is_alone(m) || m->consensus != NULL)
+		return;
+	m->catch_up.is_refused = true;
+	begin(m, MESH_SYNCING);
+	events_log(m, true,
+		   "refusing clients: the peers have consistency = strong, and this "
+		   "node has not");
 }
 
 /* Writes that the worker has lost may still be queued on any connection, and peers rely on vectors
@@ -231,7 +243,7 @@ void catch_up_tick(struct mesh *m)
 {
 	struct catch_up *c = &m->catch_up;
 	c->was_alone = is_alone(m);
-	if (c->state == MESH_CAUGHT_UP)
+	if (c->state == MESH_CAUGHT_UP || c->is_refused)
 		return;
 	c->missing = find_missing(m);
 	note_progress(m);

@@ -6,6 +6,9 @@
 /* After the member table has been opened. */
 void catch_up_init(struct mesh *m, enum mesh_catch_up state);
 void catch_up_open(struct mesh *m, const struct peer_link *l);
+/* An address in `peers` has refused this node for not being in strong mode. If the node is new, it
+ * serves nobody until it has a link: its replies would not be the cluster's. */
+void catch_up_note_strong_seed(struct mesh *m);
 /* A worker may have fewer writes than it has reported. `cause` completes "shard 0 of node 1". */
 void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause);
 /* Ahead of ownership_tick(), which acts on the result. */

@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 
+#include "catch_up.h"
 #include "membership/addresses.h"
 #include "membership/cluster_id.h"
 #include "membership/members.h"
@@ -68,6 +69,8 @@ static const char *consistency_name(uint64_t bits)
 static void refuse_consistency(struct mesh *m, struct mesh_stream *s, unsigned theirs)
 {
 	const unsigned own = consistency_bits(m);
+	if ((theirs & PEER_HELLO_STRONG) && s->dialed != NULL)
+		catch_up_note_strong_seed(m);
 	connection_end(
 		m, s, PEER_BYE_REFUSED,
 		"consistency is %s on node %u and %s on node %u; set the same mode on every node",

@@ -97,7 +97,8 @@ def test_a_clean_stop_keeps_the_vote_and_a_copy_does_not(make_mesh, tmp_path):
     c.start()
     await_obstacle(c, "may have lost writes")
     assert b.cluster_status()["vote"] == "recovering" and "the data directory is a copy" in b.log()
-    await_event("health warns", lambda: "fewer working voters" in b.ctl("health", check=False).stdout)
+    for node in b, c:
+        await_event("health warns", lambda: "fewer working voters" in node.ctl("health", check=False).stdout)
     a.start()
     await_reply(mesh, "second", "GET", "key")
     await_status(mesh, "vote", "voter")
@@ -150,6 +151,24 @@ def test_one_handover_follows_another(make_mesh):
         assert re.search(f"steps down for node {successor.node_id}|a handover failed", primary.log())
         await_reply(mesh, "first", "GET", "key")
         primary = primary_of(mesh)
+
+
+def test_a_replacement_without_the_setting_serves_nobody(make_mesh):
+    mesh = start(make_mesh)
+    primary = primary_of(mesh)
+    node = next(node for node in mesh if node is not primary)
+    node.stop()
+    node.lose_disk()
+    node.settings["consistency"] = "eventual"
+    node.start_syncing()
+    await_event("it says why", lambda: "refusing clients: the peers have consistency = strong" in node.log(), every=0.02)
+    await_event("health fails", lambda: node.ctl("health", check=False).returncode == 1, every=0.02)
+    with pytest.raises(redis.BusyLoadingError):
+        node.client().set("key", "lost")
+    node.stop()
+    node.settings["consistency"] = "strong"
+    node.start()
+    await_stale([node], "first", "GET", "key")
 
 
 def test_two_members_elect_nobody(make_mesh):

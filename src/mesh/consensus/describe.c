@@ -92,6 +92,11 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	const struct voters *v = &ballot_of(m)->voters;
 	for (unsigned i = 0; i < v->count; i++) {
 		const struct member *row = members_row(m, v->id[i]);
+		const struct peer_link *l = standing_link(m, v->id[i]);
+		if (l != NULL && l->consensus.standing.recall != RECALL_ALL)
+			snprintf(text, MESH_ERROR_SIZE,
+				 "node %u has no vote until it has caught up; see its status",
+				 v->id[i]);
 		if (row != NULL && member_is_removed(row))
 			snprintf(text, MESH_ERROR_SIZE,
 				 "node %u is no member but still counts as a voter; add a node",

@@ -373,6 +373,7 @@ struct catch_up {
 	uint64_t began_us, progress_us;
 	bool was_alone; /* it knew no other member at the last tick, and has had no link since */
 	bool serves_while_syncing;
+	bool is_refused; /* by a seed in strong mode */
 };
 
 /* A former primary's writes that wait for the rest of them (sync/late.c). */
