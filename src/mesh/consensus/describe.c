@@ -110,7 +110,8 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	if (v->epoch != 0 && v->count < VOTERS_MIN)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "with %" PRIu64 " voters no failure is tolerated; %s", v->count,
-			 members_count(m) < VOTERS_MIN ? "add nodes" : "the others are catching up");
+			 members_count(m) < VOTERS_MIN ? "add nodes"
+						       : "the others are catching up");
 	if (voters_have(v, m->self.node_id) && ballot_recall(m) != RECALL_ALL)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node may have lost %s, and has no vote until it has caught up",
