@@ -299,10 +299,11 @@ bool hll_merge(uint8_t registers[HLL_REGISTERS], const uint8_t *bytes, uint64_t 
 	for (uint64_t at = HLL_HEADER_BYTES; at < len; at += run.size) {
 		if (!hll_run_read(bytes, len, at, &run) || run.len > HLL_REGISTERS - i)
 			return false;
-		for (uint32_t end = i + run.len; i < end; i++) {
-			if (registers[i] < run.value)
-				registers[i] = run.value;
+		for (uint32_t k = i; run.value != 0 && k < i + run.len; k++) {
+			if (registers[k] < run.value)
+				registers[k] = run.value;
 		}
+		i += run.len;
 	}
 	return i == HLL_REGISTERS;
 }
@@ -388,8 +389,14 @@ bool hll_count(const uint8_t *bytes, uint64_t len, uint64_t *ret)
 uint64_t hll_count_registers(const uint8_t registers[HLL_REGISTERS])
 {
 	uint32_t histogram[HLL_HISTOGRAM] = { 0 };
-	for (unsigned i = 0; i < HLL_REGISTERS; i++)
-		histogram[registers[i]]++;
+	for (unsigned i = 0; i < HLL_REGISTERS; i += sizeof(uint64_t)) {
+		uint64_t eight;
+		memcpy(&eight, registers + i, sizeof(eight));
+		if (eight == 0) /* most of a small set's, and a chain of increments is slow */
+			histogram[0] += sizeof(eight);
+		for (unsigned k = 0; eight != 0 && k < sizeof(eight); k++)
+			histogram[registers[i + k]]++;
+	}
 	return estimate(histogram);
 }
 
