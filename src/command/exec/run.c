@@ -250,9 +250,13 @@ static int random_shard(const struct exec *x, const struct exec *y, uint64_t exc
 /* Answers a random key from a participant's arena. False: the one that it found has expired. */
 static bool read_random_key(struct exec *y, unsigned shard)
 {
-	struct shard peer = y->home->peers[shard];
+	static struct shard peer; /* needs a generator, and is too large to copy */
+	const struct shard *view = &y->home->peers[shard];
 	struct key k;
 	uint32_t len;
+	peer.index = view->index;
+	peer.arena = view->arena;
+	peer.page = view->page;
 	for (size_t i = 0; i < sizeof(peer.rng_state) / sizeof(peer.rng_state[0]); i++)
 		peer.rng_state[i] = shard_random(y->sh);
 	const struct entry *e = scope_random(scope_current(), &peer, y->db);

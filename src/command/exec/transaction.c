@@ -175,8 +175,10 @@ void run_shard_exec(struct exec *x)
 		const bool is_bundled = bundle_run(x, &y, i, h.count, e.shard);
 		if (!is_bundled)
 			run_queued(x, &y, e.shard);
-		/* A deferred command that fails must abort EXEC like any other. */
-		if (i + 1 == h.count && !y.is_aborted && !y.needs_all)
+		/* A deferred command that fails must abort EXEC like any other. An optimistic
+		 * transaction is retried then, so the next member of a group need not wait. */
+		if (i + 1 == h.count && !y.is_aborted && !y.needs_all && x->home &&
+		    !x->home->is_optimistic)
 			exec_catch_up(&y);
 		exec_track(&y);
 		if (!is_bundled)

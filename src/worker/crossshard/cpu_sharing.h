@@ -7,12 +7,13 @@
 
 /* All zero at first. */
 struct cpu_sharing {
-	unsigned count;    /* consecutive transactions on the coordinator's CPU */
+	unsigned count;    /* consecutive calls on the coordinator's CPU */
 	uint64_t since_ns; /* the first of them */
 	uint64_t moved_ns, pause_ns;
 };
 
-/* Call after each transaction as a participant. True: it is worth changing the CPU. */
+/* Call as a participant after each transaction, and after each exchange within a group.
+ * True: it is worth changing the CPU. */
 bool cpu_sharing_note(struct cpu_sharing *s, bool is_shared, uint64_t now_ns);
 
 /* Moves this thread to another of its CPUs, if there is one. The set of its CPUs stays the same. */

@@ -311,7 +311,7 @@ static void end(struct part *p, enum fence_verdict verdict)
 static bool has_news(const void *arg)
 {
 	const struct part *p = arg;
-	return fence_verdict(home_words(p), p->op.key) != FENCE_UNDECIDED || has_request(p);
+	return has_request(p) || fence_verdict(home_words(p), p->op.key) != FENCE_UNDECIDED;
 }
 
 /* The home may run a script that never ends. Who is to stop does not wait for it, but ends like one
@@ -350,6 +350,16 @@ static bool is_coordinator_reading(const struct part *p)
 	       fence_state_in(f, p->op.key) == FENCE_NONE;
 }
 
+static void avoid_coordinators_cpu(const struct part *p)
+{
+	static struct cpu_sharing sharing;
+	int cpu = sched_getcpu();
+	bool is_shared =
+		cpu >= 0 && cpu == atomic_load_explicit(&home_words(p)->cpu, memory_order_relaxed);
+	if (cpu_sharing_note(&sharing, is_shared, clock_mono_ns()))
+		cpu_leave(cpu);
+}
+
 static enum fence_verdict take_part(struct part *p)
 {
 	unsigned extensions = 0;
@@ -361,6 +371,8 @@ static enum fence_verdict take_part(struct part *p)
 		if (has_request(p)) {
 			p->op.deadline_ns = FENCE_FOR_EVER;
 			serve_request_of_home(p);
+			if (is_group(p))
+				avoid_coordinators_cpu(p);
 			look_outside(p);
 			continue;
 		}
@@ -383,16 +395,6 @@ static enum fence_verdict take_part(struct part *p)
 		if (own_state(p) == FENCE_READY && !has_started && withdraw(p))
 			return FENCE_ABORT;
 	}
-}
-
-static void avoid_coordinators_cpu(const struct part *p)
-{
-	static struct cpu_sharing sharing;
-	int cpu = sched_getcpu();
-	bool is_shared =
-		cpu >= 0 && cpu == atomic_load_explicit(&home_words(p)->cpu, memory_order_relaxed);
-	if (cpu_sharing_note(&sharing, is_shared, p->op.w->last_ns))
-		cpu_leave(cpu);
 }
 
 void fence_take_part(struct worker *w, struct link *l, const struct request_head *head,
