@@ -53,6 +53,8 @@ static bool may_be_member(const struct client *c, const struct command *cmd, uin
 	switch (cmd->id) {
 	case COMMAND_exec:
 		return transaction_may_be_grouped(c);
+	case COMMAND_watch:
+		return transaction_watch_may_be_grouped(c, argc);
 	case COMMAND_dbsize:
 	case COMMAND_randomkey:
 		return !proxy.may_redirect;

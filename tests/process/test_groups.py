@@ -52,7 +52,7 @@ def run(wire, *commands):
     return [wire.read() for _ in commands]
 
 
-@pytest.mark.parametrize("kind", ["FCALL", "joint script", "LMOVE", "MULTI", "WATCH", "PUBLISH", "keyspace events", "SCAN",
+@pytest.mark.parametrize("kind", ["FCALL", "joint script", "LMOVE", "MULTI", "WATCH", "joint WATCH", "PUBLISH", "keyspace events", "SCAN",
                                   "RANDOMKEY", "DBSIZE", "SCRIPT LOAD"])
 def test_a_pipeline_is_sent_without_waiting_for_replies(make_cluster, kind):
     cluster, (a, b), wire, other = start(make_cluster, shards=2, notify_keyspace_events="E$")
@@ -64,6 +64,7 @@ def test_a_pipeline_is_sent_without_waiting_for_replies(make_cluster, kind):
                 "LMOVE": [("RPUSH", a, "1"), ("LMOVE", a, b, "LEFT", "RIGHT"), ("LPOP", b), ("PING",)],
                 "MULTI": [("MULTI",), ("SET", a, "1"), ("RENAME", a, b), ("EXEC",)],
                 "WATCH": [("WATCH", a, a), ("MULTI",), ("INCR", a), ("EXEC",)],
+                "joint WATCH": [("WATCH", a, b, b), ("MULTI",), ("INCR", a), ("EXEC",)],
                 "PUBLISH": [("SET", a, "1"), ("PUBLISH", b, "changed")],
                 "keyspace events": [("SET", a, "1"), ("SET", b, "1")],
                 "SCAN": [("SCAN", "0")],
@@ -75,7 +76,7 @@ def test_a_pipeline_is_sent_without_waiting_for_replies(make_cluster, kind):
         await_event("the last command has run", lambda: b" db=1 " in call(other, "CLIENT", "LIST"))
     replies = [wire.read() for _ in commands]
     assert not [reply for reply in replies if isinstance(reply, Exception)]
-    assert kind != "WATCH" or replies[3::4] == [[1], [2], [3]]
+    assert "WATCH" not in kind or replies[3::4] == [[1], [2], [3]]
 
 
 def random_commands(rng, keys, number):
@@ -86,9 +87,11 @@ def random_commands(rng, keys, number):
               ("COPY", a, b, "REPLACE"), ("INCR", a + "n"), ("MGET", a + "n", b + "n"), ("DBSIZE",), ("PING",),
               ("PUBLISH", a, value), ("FCALL", "tell", "2", a, b, value, "3"), ("LMPOP", "2", a, b, "LEFT")]
     rare = [[stray(a, b, value)], [("SELECT", str(number % 2))], [("FCALL", "push_all", "2", a, b + "n", value)],
-            [("INCR", a)], [("FCALL", "tell", "1", a, value, "300")], [("DEL", a + "n")],
-            [("WATCH", a), *rng.choice([[], [push(a, value)]]), ("MULTI",), ("RPUSH", rng.choice([a, b]), value), ("EXEC",)]]
-    return rng.choices([[rng.choice(simple)], [("MULTI",), *rng.choices(simple, k=5), ("EXEC",)], rng.choice(rare)], [80, 12, 8])[0]
+            [("INCR", a)], [("FCALL", "tell", "1", a, value, "300")], [("DEL", a + "n")], [("UNWATCH",)], [("WATCH", c)],
+            [("MULTI",), ("NO SUCH COMMAND",), ("EXEC",)]]
+    queue = [("MULTI",), *rng.choices(simple, k=rng.choice([1, 5])), ("EXEC",)]
+    watched = [("WATCH", *rng.choices([a, b, c], k=rng.randint(1, 3))), *rng.choices(simple, k=rng.randint(0, 1)), *queue]
+    return rng.choices([[rng.choice(simple)], queue, watched, rng.choice(rare)], [70, 10, 10, 10])[0]
 
 
 def messages_until_end(wire, listener):
@@ -112,6 +115,40 @@ def test_random_pipelines_act_as_on_one_shard(make_cluster, events):
                         for pair in ((wire, listener), (reference, reference_listener)))
         assert ours == theirs, commands
     assert call(wire, "MGET", *keys) == call(reference, "MGET", *keys)
+    call(wire, "UNWATCH")
+    await_event("no watcher is left", lambda: b"total_watched_keys:0" in call(wire, "INFO", "clients"))
+
+
+def watched_increment(*keys):
+    return [("WATCH", *keys), ("MULTI",), *(("INCR", key) for key in keys), ("EXEC",)]
+
+
+def test_watches_of_an_aborted_group_begin_again(make_cluster):
+    _, (a, b, c, d), wire, _ = start(make_cluster)
+    replies = run(wire, push(c, 1), *watched_increment(a), *watched_increment(a, b), *watched_increment(b, a), stray(c, d, 1))
+    assert [reply for reply in replies if isinstance(reply, list)] == [[1], [2, 1], [2, 3]]
+
+
+def test_a_closed_connection_leaves_no_watcher_in_a_group(make_cluster):
+    cluster, (a, b, c, _), wire, other = start(make_cluster)
+    with stopped(cluster, "proxy", 0):
+        pipeline(wire, push(c, 1), ("WATCH", a, b), push(c, 2))
+        wire.sock.close()
+    await_event("it has run", lambda: call(other, "LLEN", c) > 0)
+    await_event("no watcher is left", lambda: b"total_watched_keys:0" in call(other, "INFO", "clients"))
+
+
+def only_one_of_two_watchers_succeeds(cluster, keys, *wires):
+    for wire in wires:
+        call(wire, "WATCH", *keys[:2])
+    with stopped(cluster, "proxy", 0):  # it then reads both in one turn
+        for wire in wires:
+            pipeline(wire, ("MULTI",), ("INCR", keys[1]), ("EXEC",))
+    return [[wire.read() for _ in range(3)][-1] for wire in wires].count(None) == 1
+
+
+def test_a_watch_sees_the_earlier_members_of_its_group(make_cluster):
+    assert only_one_of_two_watchers_succeeds(*start(make_cluster))
 
 
 def serves_a_blocked_client_in_between(cluster, keys, wire, blocked, is_joint):
@@ -339,3 +376,8 @@ def test_a_broken_order_of_retries_is_found(make_cluster, fault_programs):
 def test_a_blocked_client_that_is_passed_over_is_found(make_cluster, fault_programs):
     node = start(make_cluster, programs=fault_programs, environment={"BULKHEAD_BREAK": "group.waiters"})
     await_event("LPOP takes the element", lambda: not serves_a_blocked_client_in_between(*node, False))
+
+
+def test_a_watch_that_misses_a_member_is_found(make_cluster, fault_programs):
+    node = start(make_cluster, programs=fault_programs, environment={"BULKHEAD_BREAK": "group.watch"})
+    await_event("both succeed", lambda: not only_one_of_two_watchers_succeeds(*node))

@@ -3,7 +3,7 @@
  *
  * The table is private memory of the worker: a successor knows of no watch, and so answers nil. It
  * hears of changes as a sink of effects, attached only while somebody watches something. What a
- * transaction marked counts when it has committed.
+ * transaction has marked, and the watchers that it has created, go with its rollback.
  *
  * Worker only; nothing here blocks.
  */
@@ -12,9 +12,9 @@
 
 #include "bulkhead/store/keyspace.h"
 
-/* A client's connection. Part of the messages of proxies. */
+/* A connection from its first WATCH to EXEC or UNWATCH. Part of the messages of proxies. */
 struct watcher_id {
-	uint64_t client;
+	uint64_t client, serial;
 	uint32_t slot, generation; /* of its proxy */
 };
 

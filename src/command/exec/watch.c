@@ -28,6 +28,17 @@ static bool has_room(struct exec *x, const struct watcher_id *id)
 	return watch_bytes(x->sh, id) + bytes <= FEW_BYTES || memory_allows_keeping(x->sh, bytes);
 }
 
+/* A joint member of a group, which is the first WATCH of its watcher. Returns true if the key is
+ * new, without waiting for its shard. */
+static bool watch_elsewhere(struct exec *x, uint32_t index, const struct key *k)
+{
+	const struct arg argv[] = { x->argv[0], x->argv[1], x->argv[index] };
+	uint32_t first = 2;
+	while (x->argv[first].len != k->len || memcmp(x->argv[first].ptr, k->ptr, k->len) != 0)
+		first++;
+	return exec_ship(x, k, COMMAND_shard_watch, 3, argv, NULL) && first == index;
+}
+
 /* Answers how many keys it did not watch before. */
 void run_shard_watch(struct exec *x)
 {
@@ -39,12 +50,14 @@ void run_shard_watch(struct exec *x)
 		exec_error(x, ERR_OOM_NODE);
 		return;
 	}
-	for (uint32_t i = 2; i < x->argc; i++) {
+	for (uint32_t i = 2; i < x->argc && !x->is_aborted; i++) {
 		struct key k;
 		exec_key(x, i, &k);
-		added += watch_add(x->sh, &id, x->db, &k);
+		added += !x->home || exec_is_own(x, &k) ? watch_add(x->sh, &id, x->db, &k)
+							: watch_elsewhere(x, i, &k);
 	}
-	resp_write_int(x->reply, added);
+	if (!x->is_aborted)
+		resp_write_int(x->reply, added);
 }
 
 void run_shard_watched(struct exec *x)

@@ -34,7 +34,8 @@ enum {
 	KEYS_ON_STACK = 16,
 	QUEUE_ARGS_MAX = REQUEST_ARGC_MAX - TRANSACTION_ARGS,
 	WATCHED_MAX = 1 << 20,
-	WATCHED_SHARE = 8, /* of node-memory: the watched keys of one client */
+	GROUPED_KEYS_MAX = 32, /* of a WATCH: its coordinator compares each with the others */
+	WATCHED_SHARE = 8,     /* of node-memory: the watched keys of one client */
 };
 #define QUEUE_BYTES_MAX (1ull << 30)
 
@@ -99,8 +100,13 @@ size_t transaction_bytes(const struct client *c)
 
 bool transaction_may_be_grouped(const struct client *c)
 {
-	/* Watches are not rolled back with a transaction. */
-	return c->transaction && c->transaction->of_proxy == 0 && c->watch.shards == 0;
+	return c->transaction && c->transaction->of_proxy == 0;
+}
+
+/* A rollback removes new watchers, but not the keys that were added to older ones. */
+bool transaction_watch_may_be_grouped(const struct client *c, uint32_t argc)
+{
+	return !c->transaction && c->watch.shards == 0 && argc - 1 <= GROUPED_KEYS_MAX;
 }
 
 bool transaction_has_write(const struct client *c)
@@ -341,7 +347,42 @@ void transaction_write_queue(const struct client *c, struct buf *out)
 
 struct watcher_id transaction_watcher(uint64_t client)
 {
-	return (struct watcher_id){ client, proxy.slot, proxy.link_generation };
+	return (struct watcher_id){ client, 0, proxy.slot, proxy.link_generation };
+}
+
+static struct watcher_id watcher_of(const struct client *c)
+{
+	struct watcher_id id = transaction_watcher(c->id);
+	id.serial = c->watch.ended;
+	return id;
+}
+
+/* Keeps a watcher on its shards while a WATCH or EXEC of it may be sent again. The client may go on
+ * with its next watcher meanwhile. */
+struct watch_hold {
+	struct watcher_id id;
+	uint64_t shards; /* set when the client lets go */
+	unsigned holders;
+};
+
+static struct watch_hold *hold_watcher(struct client *c)
+{
+	if (!c->watch.hold) {
+		c->watch.hold = mem_alloc(sizeof(*c->watch.hold));
+		*c->watch.hold = (struct watch_hold){ .id = watcher_of(c), .holders = 1 };
+	}
+	c->watch.hold->holders++;
+	return c->watch.hold;
+}
+
+static void release_watcher(struct pending *p, void *arg)
+{
+	struct watch_hold *hold = arg;
+	(void)p;
+	if (--hold->holders > 0)
+		return;
+	transaction_forget_watcher(&hold->id, hold->shards);
+	mem_free(hold);
 }
 
 /* What a WATCH has answered: keys that it has added; -1: an error. */
@@ -369,6 +410,13 @@ static void on_watched(struct pending *p, void *arg)
 	resp_write_ok(&p->reply);
 }
 
+static void on_member_watched(struct pending *p, void *arg)
+{
+	const struct watch_hold *hold = arg;
+	on_watched(p, (void *)(uintptr_t)hold->id.serial);
+	release_watcher(p, arg);
+}
+
 /* One client cannot fill the node. The shards refuse what several clients ask for together. */
 static const char *watch_refusal(const struct client *c, uint32_t keys, uint64_t bytes)
 {
@@ -386,7 +434,7 @@ static void watch_on(struct client *c, uint64_t shards)
 
 enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	struct watcher_id id = transaction_watcher(c->id);
+	struct watcher_id id = watcher_of(c);
 	const struct pending *before = c->last;
 	uint64_t shards = 0, bytes = 0;
 	for (uint32_t i = 1; i < argc; i++) {
@@ -411,25 +459,25 @@ enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const st
 	watch_on(c, shards);
 	c->watch.named += argc - 1;
 	c->watch.key_bytes = bytes / (argc - 1);
-	c->last->on_done = on_watched;
-	c->last->on_done_arg = (void *)c->watch.ended;
+	c->last->on_done = c->last->again ? on_member_watched : on_watched;
+	c->last->on_done_arg = c->last->again ? hold_watcher(c) : (void *)c->watch.ended;
 	return r;
 }
 
 /* Shards that have not been told yet, because their rings were full. */
 struct unwatch {
 	struct list link;
-	uint64_t client, shards;
+	struct watcher_id id;
+	uint64_t shards;
 };
 static struct list unwatches = { &unwatches, &unwatches };
 
 /* Returns the shards that could not be told. */
-static uint64_t tell(uint64_t client, uint64_t shards)
+static uint64_t tell(const struct watcher_id *id, uint64_t shards)
 {
 	const struct command *cmd = &command_table[COMMAND_shard_unwatch];
-	struct watcher_id id = transaction_watcher(client);
 	const struct arg argv[] = { { (const uint8_t *)"shard_unwatch", 13 },
-				    { (const uint8_t *)&id, sizeof(id) } };
+				    { (const uint8_t *)id, sizeof(*id) } };
 	uint64_t left = 0;
 	for (; shards != 0; shards &= shards - 1) {
 		unsigned shard = (unsigned)__builtin_ctzll(shards);
@@ -442,13 +490,13 @@ static uint64_t tell(uint64_t client, uint64_t shards)
 	return left;
 }
 
-void transaction_forget_watcher(uint64_t client, uint64_t shards)
+void transaction_forget_watcher(const struct watcher_id *id, uint64_t shards)
 {
-	uint64_t left = tell(client, shards);
+	uint64_t left = tell(id, shards);
 	if (left == 0)
 		return;
 	struct unwatch *u = mem_calloc(1, sizeof(*u));
-	u->client = client;
+	u->id = *id;
 	u->shards = left;
 	list_init(&u->link);
 	list_append(&unwatches, &u->link);
@@ -456,6 +504,8 @@ void transaction_forget_watcher(uint64_t client, uint64_t shards)
 
 void transaction_unwatch(struct client *c)
 {
+	const struct watcher_id id = watcher_of(c);
+	struct watch_hold *hold = c->watch.hold;
 	uint64_t shards = c->watch.shards;
 	proxy_stats()->watching_clients -= shards != 0;
 	c->watch.shards = 0;
@@ -463,14 +513,20 @@ void transaction_unwatch(struct client *c)
 	c->watch.bytes = 0;
 	c->watch.has_failed = false;
 	c->watch.ended++;
-	transaction_forget_watcher(c->id, shards);
+	c->watch.hold = NULL;
+	if (hold) {
+		hold->shards = shards;
+		release_watcher(NULL, hold);
+	} else {
+		transaction_forget_watcher(&id, shards);
+	}
 }
 
 void transaction_step(void)
 {
 	list_each_safe (it, &unwatches) {
 		struct unwatch *u = list_container(it, struct unwatch, link);
-		u->shards = tell(u->client, u->shards);
+		u->shards = tell(&u->id, u->shards);
 		if (u->shards != 0)
 			continue;
 		list_remove(&u->link);
@@ -517,7 +573,7 @@ static void request_end(struct request *r, const struct client *c)
 		.count = r->count,
 		.watching = c->watch.shards,
 		.watched = c->watch.has_failed ? -1 : c->watch.named, /* no count matches -1 */
-		.watcher = transaction_watcher(c->id),
+		.watcher = watcher_of(c),
 	};
 	memcpy(r->table.data, &head, sizeof(head));
 	r->argv[0] = (struct arg){ (const uint8_t *)"exec", 4 };
@@ -620,7 +676,7 @@ static void on_reply(struct pending *p, void *arg)
 	/* Not before: until now it might have been sent again. */
 	if (p->client)
 		transaction_unwatch(p->client);
-	if (!p->client || t->of_proxy == 0 || !is_of_elements(&p->reply)) {
+	if (!p->client || !is_of_elements(&p->reply)) {
 		transaction_free(t);
 		return;
 	}
@@ -644,16 +700,19 @@ static enum dispatch_result send(struct client *c)
 		transaction_unwatch(c); /* it was refused */
 		return result;
 	}
-	/* What is queued here may change the connection's state; see transaction_answer(). */
-	if (t->of_proxy > 0)
+	if (t->of_proxy > 0) {
+		/* These may change the connection's state; see transaction_answer(). */
 		c->flags |= CLIENT_FENCED | CLIENT_BARRIER;
-	if (t->of_proxy == 0 && !c->last->again) {
-		transaction_unwatch(c); /* it follows EXEC in the ring */
-	} else if (t->of_proxy > 0 || c->watch.shards != 0) {
 		c->last->on_done = on_reply;
 		c->last->on_done_arg = t;
 		c->transaction = NULL;
+		return result;
 	}
+	if (c->last->again && c->watch.shards != 0) {
+		c->last->on_done = release_watcher;
+		c->last->on_done_arg = hold_watcher(c);
+	}
+	transaction_unwatch(c); /* without a hold, it follows EXEC in the ring */
 	return result;
 }
 
@@ -684,8 +743,7 @@ enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse)
 		return DISPATCH_DONE;
 	}
 	judge_again(c, refuse);
-	/* While an earlier UNWATCH is overdue, its keys could make up for a WATCH that fails. */
-	if (c->first && (t->of_proxy > 0 || !list_empty(&unwatches)))
+	if (c->first && t->of_proxy > 0)
 		return DISPATCH_WAIT;
 	bool is_ours = t->count == t->of_proxy && c->watch.shards == 0;
 	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);

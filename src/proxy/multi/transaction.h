@@ -34,8 +34,9 @@ bool transaction_takes(const struct command *cmd);
 /* Puts it there and answers QUEUED, or an error. */
 void transaction_queue(struct client *c, const struct command *cmd, uint32_t argc,
 		       const struct arg *argv);
-/* Returns true if c's EXEC may be a member of a group. */
+/* Return true if c's EXEC, or its WATCH, may be a member of a group. */
 bool transaction_may_be_grouped(const struct client *c);
+bool transaction_watch_may_be_grouped(const struct client *c, uint32_t argc);
 /* Runs the queue, except the commands that `refuse` now rejects. */
 enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse);
 /* Goes on with the reply of c's EXEC, which c->answering is about. */
@@ -53,7 +54,7 @@ void transaction_unwatch(struct client *c);
 /* Who watches, as shards know it. The client's id, or another number that is no client's. */
 struct watcher_id transaction_watcher(uint64_t client);
 /* That one watches nothing any more on these shards. */
-void transaction_forget_watcher(uint64_t client, uint64_t shards);
+void transaction_forget_watcher(const struct watcher_id *id, uint64_t shards);
 /* Once a turn: tells shards that had no room before. */
 void transaction_step(void);
 /* For CLIENT LIST: commands in the queue, -1 without MULTI; and what it takes. */

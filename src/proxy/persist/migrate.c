@@ -130,7 +130,7 @@ static bool hold_writes(struct migration *m)
 
 static void let_go(struct migration *m)
 {
-	transaction_forget_watcher(m->claimer.client, m->claimed);
+	transaction_forget_watcher(&m->claimer, m->claimed);
 	m->claimed = 0;
 }
 

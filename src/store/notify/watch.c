@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/replicated.h"
@@ -22,7 +23,7 @@ struct watch {
 
 struct watcher {
 	struct watcher *next; /* in its bucket */
-	struct watcher *next_marked;
+	struct watcher *next_marked, *next_new;
 	struct watcher_id id;
 	struct watch *first;
 	int64_t count;  /* calls of watch_add() */
@@ -36,11 +37,14 @@ struct watch_table {
 	struct effect_tap tap;
 	struct shard *sh;
 	uint64_t watchers;
-	struct watcher *marked;
+	struct watcher *marked, *created; /* by the open transaction */
 	struct watch **by_key;
 	uint64_t watches, key_buckets; /* a power of two, not less than the watches */
 	struct watcher *by_id[BUCKETS];
 };
+
+/* An empty table, because a busy shard's only watcher may come and go with every EXEC. */
+static struct watch_table *spare;
 
 /* ---- changes ---- */
 
@@ -142,9 +146,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 static void forget_keys(struct watch_table *t, struct watcher *watcher);
 
 /* A dirty watcher needs its keys no more, so that the next change of a key does not meet it. */
-void watch_settle(struct shard *sh, bool is_committed)
+static void settle_marks(struct watch_table *t, bool is_committed)
 {
-	struct watch_table *t = sh->watches;
 	while (t->marked) {
 		struct watcher *w = t->marked;
 		t->marked = w->next_marked;
@@ -171,7 +174,7 @@ void watch_restore(struct shard *sh, const struct watcher *savepoint)
 
 static uint64_t bucket_of_id(const struct watcher_id *id)
 {
-	uint64_t h = id->client * 0x9e3779b97f4a7c15ull + id->slot;
+	uint64_t h = (id->client * 0x9e3779b97f4a7c15ull + id->slot) ^ id->serial;
 	h += (uint64_t)id->generation << 8;
 	return (h ^ h >> 32) % BUCKETS;
 }
@@ -186,16 +189,19 @@ static struct watcher **place_of(struct watch_table *t, const struct watcher_id 
 
 static struct watch_table *table_of(struct shard *sh)
 {
-	struct watch_table *t = sh->watches;
+	if (sh->watches)
+		return sh->watches;
+	struct watch_table *t = spare;
+	spare = NULL;
 	if (!t) {
 		t = mem_calloc(1, sizeof(*t));
-		t->sh = sh;
 		t->key_buckets = KEY_BUCKETS_MIN;
 		t->by_key = mem_calloc(t->key_buckets, sizeof(struct watch *));
-		t->tap.sink.emit = emit;
-		sh->watches = t;
-		effect_tap_attach(&sh->sink, &t->tap);
 	}
+	t->sh = sh;
+	t->tap = (struct effect_tap){ .sink.emit = emit };
+	sh->watches = t;
+	effect_tap_attach(&sh->sink, &t->tap);
 	return t;
 }
 
@@ -269,6 +275,10 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 		watcher->id = *id;
 		*at = watcher;
 		t->watchers++;
+		if (sh->tx.is_open) {
+			watcher->next_new = t->created;
+			t->created = watcher;
+		}
 	}
 	make_room(t);
 	watcher->count++;
@@ -316,6 +326,8 @@ int64_t watch_look(struct shard *sh, const struct watcher_id *id)
 	struct watcher *watcher = sh->watches ? *place_of(sh->watches, id) : NULL;
 	if (!watcher)
 		return 0;
+	if (watcher->is_marked && !FAULT_BREAKS("group.watch"))
+		return -1; /* by an earlier member of the group */
 	for (const struct watch *w = watcher->first; w && !watcher->is_dirty;
 	     w = w->next_of_watcher) {
 		/* Over, and nobody has noticed yet. */
@@ -346,13 +358,17 @@ static void forget_keys(struct watch_table *t, struct watcher *watcher)
 	watcher->bytes = 0;
 }
 
-static void unmark(struct watch_table *t, struct watcher *watcher)
+static void unlist(struct watch_table *t, struct watcher *watcher)
 {
 	struct watcher **at = &t->marked;
 	while (*at && *at != watcher)
 		at = &(*at)->next_marked;
 	if (*at)
 		*at = watcher->next_marked;
+	for (at = &t->created; *at && *at != watcher;)
+		at = &(*at)->next_new;
+	if (*at)
+		*at = watcher->next_new;
 }
 
 /* Takes the watcher out of its place. */
@@ -360,7 +376,7 @@ static void remove_at(struct watch_table *t, struct watcher **at)
 {
 	struct watcher *watcher = *at;
 	*at = watcher->next;
-	unmark(t, watcher);
+	unlist(t, watcher);
 	forget_keys(t, watcher);
 	mem_free(watcher);
 	t->watchers--;
@@ -373,8 +389,22 @@ static void drop_if_empty(struct shard *sh)
 		return;
 	effect_tap_detach(&sh->sink, &t->tap);
 	sh->watches = NULL;
+	if (!spare && t->key_buckets == KEY_BUCKETS_MIN) {
+		spare = t;
+		return;
+	}
 	mem_free(t->by_key);
 	mem_free(t);
+}
+
+void watch_settle(struct shard *sh, bool is_committed)
+{
+	struct watch_table *t = sh->watches;
+	settle_marks(t, is_committed);
+	while (t->created && !is_committed)
+		remove_at(t, place_of(t, &t->created->id));
+	t->created = NULL;
+	drop_if_empty(sh);
 }
 
 void watch_remove(struct shard *sh, const struct watcher_id *id)
