@@ -84,8 +84,9 @@ def random_commands(rng, keys, number):
     value = str(number)
     simple = [push(a, value), ("FCALL", "push_all", "3", a, b, c, value), ("RPUSH", a, value), ("LPOP", a),
               ("LRANGE", a, "-2", "-1"), ("LMOVE", a, b, "LEFT", "RIGHT"), ("RENAME", a, b), ("EXISTS", a, b, c),
-              ("COPY", a, b, "REPLACE"), ("INCR", a + "n"), ("MGET", a + "n", b + "n"), ("DBSIZE",), ("PING",),
-              ("PUBLISH", a, value), ("FCALL", "tell", "2", a, b, value, "3"), ("LMPOP", "2", a, b, "LEFT")]
+              ("COPY", a, b, "REPLACE"), ("INCR", a + "n"), ("MGET", a + "n", b + "n"), ("DEL", a),
+              ("DBSIZE",), ("PING",), ("PUBLISH", a, value), ("FCALL", "tell", "2", a, b, value, "3"),
+              ("LMPOP", "2", a, b, "LEFT")]
     rare = [[stray(a, b, value)], [("SELECT", str(number % 2))], [("FCALL", "push_all", "2", a, b + "n", value)],
             [("INCR", a)], [("FCALL", "tell", "1", a, value, "300")], [("DEL", a + "n")], [("UNWATCH",)], [("WATCH", c)],
             [("MULTI",), ("NO SUCH COMMAND",), ("EXEC",)]]
@@ -183,6 +184,14 @@ def test_a_rename_does_not_make_the_rest_of_a_transaction_slow(make_cluster):
     assert info["cmdstat_incr"]["calls"] == 1200 and info["errorstat_WRONGTYPE"] == "count=600"
     assert info["cmdstat_lpush"]["failed_calls"] == 600
     assert info["cross_shard_round_trips"] < 20
+
+
+def test_a_transaction_reads_the_keys_of_other_shards_without_round_trips(make_cluster):
+    cluster, keys, wire, _ = start(make_cluster)
+    run(wire, *(("RPUSH", key, key) for key in keys))
+    replies = run(wire, ("MULTI",), *[("LRANGE", key, "0", "-1") for key in keys] * 100, ("PING",), ("EXEC",))[-1]
+    assert replies[:-1] == [[key.encode()] for key in keys] * 100
+    assert cluster.client().info("bulkhead")["cross_shard_round_trips"] < 30
 
 
 def test_a_script_without_declared_keys_goes_to_the_shard_of_its_key(make_cluster):

@@ -298,10 +298,12 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 		return;
 	}
 	if (shard != RUN_BY_KEYS) {
-		if (shard < x->shards && shard != x->sh->index && remote_may_always_defer(y))
-			remote_run(y, shard);
-		else
+		if (shard >= x->shards || shard == x->sh->index || !x->home)
 			run_on(x, y, shard);
+		else if (remote_is_read_directly(y))
+			run_here(y);
+		else
+			remote_run(y, shard);
 		return;
 	}
 	switch ((enum run_where)y->cmd->where) {
