@@ -156,6 +156,24 @@ START_TEST(test_crc64)
 }
 END_TEST
 
+START_TEST(test_crc64_of_long_input_equals_that_of_its_bytes)
+{
+	unsigned char bytes[400];
+
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (unsigned char)(i * 151 + i / 13);
+	for (size_t from = 0; from < 16; from++) {
+		const uint64_t before = crc64_jones(0, bytes, from);
+		uint64_t crc = before;
+
+		for (size_t end = from; end < sizeof(bytes); end++) {
+			ck_assert_uint_eq(crc64_jones(before, bytes + from, end - from), crc);
+			crc = crc64_jones(crc, bytes + end, 1);
+		}
+	}
+}
+END_TEST
+
 static const char *sha1_hex(const void *p, size_t n)
 {
 	static char text[2 * HASH_SHA1_SIZE + 1];
@@ -278,6 +296,7 @@ int main(void)
 		TEST(test_crc16),
 		TEST(test_crc32c),
 		TEST(test_crc64),
+		TEST(test_crc64_of_long_input_equals_that_of_its_bytes),
 		TEST(test_sha1_examples_of_the_standard),
 		TEST(test_sha1_around_block_borders),
 		TEST(test_sha256),
