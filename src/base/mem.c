@@ -11,7 +11,11 @@
 
 #include "bulkhead/base/panic.h"
 
+/* The lengths from which libc maps a block by itself; it accepts no more than the second. */
+enum { MMAP_FROM_MIN = 4 << 20, MMAP_FROM_MAX = 32 << 20 };
+
 static atomic_size_t used_bytes, peak_bytes;
+static atomic_size_t recent_peak_bytes; /* since mem_take_idle_bytes(); at most peak_bytes */
 
 /* Two threads at once may miss a peak by what the other adds: it is a hint. */
 static void count(size_t added, size_t removed)
@@ -19,7 +23,11 @@ static void count(size_t added, size_t removed)
 	size_t before =
 		atomic_fetch_add_explicit(&used_bytes, added - removed, memory_order_relaxed);
 	size_t now = before + added - removed;
-	if (added > removed && now > atomic_load_explicit(&peak_bytes, memory_order_relaxed))
+	if (added <= removed ||
+	    now <= atomic_load_explicit(&recent_peak_bytes, memory_order_relaxed))
+		return;
+	atomic_store_explicit(&recent_peak_bytes, now, memory_order_relaxed);
+	if (now > atomic_load_explicit(&peak_bytes, memory_order_relaxed))
 		atomic_store_explicit(&peak_bytes, now, memory_order_relaxed);
 }
 
@@ -92,10 +100,31 @@ size_t mem_used(void)
 
 void mem_keep_freed(void)
 {
-	enum { MMAP_FROM = 4 << 20, KEEP_AT_TOP = 256 << 20, GROW_BY = 1 << 20 };
-	(void)mallopt(M_MMAP_THRESHOLD, MMAP_FROM);
+	enum { KEEP_AT_TOP = 256 << 20, GROW_BY = 1 << 20 };
+	(void)mallopt(M_MMAP_THRESHOLD, MMAP_FROM_MIN);
 	(void)mallopt(M_TRIM_THRESHOLD, KEEP_AT_TOP);
 	(void)mallopt(M_TOP_PAD, GROW_BY);
+}
+
+void mem_afford(size_t bytes)
+{
+	static size_t current = MMAP_FROM_MIN;
+	size_t from = bytes / 2 < MMAP_FROM_MAX ? bytes / 2 : MMAP_FROM_MAX;
+
+	if (from < MMAP_FROM_MIN)
+		from = MMAP_FROM_MIN;
+	if (from != current)
+		(void)mallopt(M_MMAP_THRESHOLD, (int)from);
+	current = from;
+}
+
+size_t mem_take_idle_bytes(void)
+{
+	size_t peak = mem_peak();
+	size_t needed =
+		atomic_exchange_explicit(&recent_peak_bytes, mem_used(), memory_order_relaxed);
+
+	return peak > needed ? peak - needed : 0;
 }
 
 size_t mem_peak(void)
@@ -107,4 +136,5 @@ void mem_trim(void)
 {
 	(void)malloc_trim(0);
 	atomic_store_explicit(&peak_bytes, mem_used(), memory_order_relaxed);
+	atomic_store_explicit(&recent_peak_bytes, mem_peak(), memory_order_relaxed);
 }

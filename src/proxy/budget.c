@@ -15,13 +15,14 @@
 enum {
 	ARGUMENT_COPIES = 2,
 	TRIM_TICKS = 10,
-	MEASURE_PATIENCE_MS = 2000, /* no client waits longer for a supervisor that is away */
-	CLIENT_SHARE = 32,          /* of node-memory: unread replies of one client */
-	HEAP_TRIM_BYTES = 16 << 20, /* that were freed since the last trim */
-	SPARE_BYTES_MAX = 64 << 20, /* of slab blocks that keep their memory */
-	ARGUMENT_SMALL = 1 << 20,   /* up to here received even when memory is full */
-	CLAIM_BYTES_MIN = 1 << 20,  /* a proxy that has grown less neither tells nor asks others */
-	SUBSCRIPTION_SHARE = 8,     /* of a cache's node-memory: all subscriptions */
+	IDLE_TICKS = 10, /* freed memory that nobody has needed for so long is returned */
+	MEASURE_PATIENCE_MS = 2000,  /* no client waits longer for a supervisor that is away */
+	CLIENT_SHARE = 32,           /* of node-memory: unread replies of one client */
+	HEAP_TRIM_BYTES = 16 << 20,  /* that were freed and are idle */
+	SPARE_BYTES_MAX = 256 << 20, /* of slab blocks that keep their memory; of the heap too */
+	ARGUMENT_SMALL = 1 << 20,    /* up to here received even when memory is full */
+	CLAIM_BYTES_MIN = 1 << 20,   /* a proxy that has grown less neither tells nor asks others */
+	SUBSCRIPTION_SHARE = 8,      /* of a cache's node-memory: all subscriptions */
 	/* A generous estimate of what a write takes: slab, request, arena, undo, WAL frame and
 	 * buffer, and deltas for peers. */
 	PART_COPIES = 8,
@@ -294,17 +295,14 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 
 /* The allocator keeps freed memory for the next one; when many buffers have gone, the node may need
  * it elsewhere. */
-static void return_heap(void)
+static void return_heap(bool checks_idle)
 {
-	static unsigned ticks; /* since the last time */
-	uint64_t share = budget_node_bytes() / CLIENT_SHARE, freed = mem_peak() - mem_used();
+	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
+	uint64_t freed = mem_peak() > mem_used() ? mem_peak() - mem_used() : 0;
 	bool is_urgent = share != 0 && freed >= (budget_is_tight() ? CLAIM_BYTES_MIN : share);
-	ticks++;
-	if (mem_peak() < mem_used() ||
-	    (!is_urgent && (ticks < TRIM_TICKS || freed < HEAP_TRIM_BYTES)))
-		return;
-	mem_trim();
-	ticks = 0;
+	if (is_urgent ||
+	    (checks_idle && (mem_take_idle_bytes() >= HEAP_TRIM_BYTES || freed > SPARE_BYTES_MAX)))
+		mem_trim();
 }
 
 static uint64_t spare_bytes_max(void)
@@ -318,11 +316,15 @@ static uint64_t spare_bytes_max(void)
 
 void budget_cron(void)
 {
-	static unsigned ticks;
+	static unsigned ticks, idle_ticks;
 	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
-	return_heap();
+	bool checks_idle = ++idle_ticks % IDLE_TICKS == 0;
+	return_heap(checks_idle);
+	mem_afford(spare_bytes_max());
 	budget_count_subscriptions(0);
 	slab_limit_spares(spare_bytes_max());
+	if (checks_idle)
+		slab_release_idle_spares();
 	if (!budget_is_tight() && (share == 0 || slab_freed_bytes() < share))
 		ticks = 0;
 	else if (ticks++ % TRIM_TICKS == 0)

@@ -5,6 +5,9 @@
  * transaction. Anything unusual is left to the worker. Reads are reported to it in batches, so that
  * LRU and LFU know that the keys are in use.
  *
+ * A long value is copied once this way, and three times through the worker. But any write to its
+ * shard spoils the copy, so the snapshot is checked after each piece, and there is one attempt.
+ *
  * PUBLISH is done here if nobody else's clients are subscribed to anything of that shard: then this
  * proxy knows all who get the message, and gives messages their order. What any shard has sent here
  * before must have been given to them already.
@@ -14,6 +17,7 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/resp/writer.h"
+#include "budget.h"
 #include "direct.h"
 #include "direct/answer.h"
 #include "direct/lookahead.h"
@@ -25,12 +29,17 @@
 #include "routing/batch.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "session/session.h"
 
 enum { MESSAGE_MAX = 16 << 10 }; /* longer ones are counted against the node's memory first */
 enum { IDLE_TOLD_S = 60 };       /* a key that was not used for so long, as its owner believes */
 /* A batch is sent at this size, so that it fits any ring. */
 enum { SAMPLE_BYTES = 4096 };
+/* Nobody waits for samples, so the worker is woken only for this many bytes, or by the timer. */
+enum { QUIET_SAMPLE_BYTES = 8192 };
 enum { READ_ARGS_MAX = 128, READ_TRIES = 3 };
+/* Of all long replies in one turn. The others go through the worker, and are sent in slices. */
+enum { TURN_LONG_BYTES = 4 << 20 };
 
 /* A direct read in progress. The arrays have an element for each key, except `seq`. */
 struct read {
@@ -41,6 +50,19 @@ struct read {
 	struct read_entry entries[READ_ARGS_MAX];
 	const struct read_entry *found[READ_ARGS_MAX]; /* NULL: absent */
 };
+
+static struct read reading;
+
+static struct {
+	uint64_t turn, bytes;
+} long_replies;
+
+static void wake_for_samples(struct shard_link *l)
+{
+	if (l->quiet_sample_bytes > 0)
+		proxy.bells_due |= 1ull << l->index;
+	l->quiet_sample_bytes = 0;
+}
 
 static void flush_samples(struct shard_link *l)
 {
@@ -71,7 +93,10 @@ static void flush_samples(struct shard_link *l)
 	    request_writer_leaves(&l->writer, request_record_bytes(head.body_bytes),
 				  BATCH_MARKER_ROOM) &&
 	    request_writer_put(&l->writer, &head, keys))
-		batch_submit(l);
+		batch_submit_quietly(l);
+	l->quiet_sample_bytes += request_record_bytes(head.body_bytes);
+	if (l->quiet_sample_bytes >= QUIET_SAMPLE_BYTES)
+		wake_for_samples(l);
 	l->sample_count = 0;
 	buf_clear(&l->sample);
 }
@@ -80,6 +105,7 @@ void direct_flush_samples(void)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		flush_samples(&proxy.shards[s]);
+		wake_for_samples(&proxy.shards[s]);
 		proxy.shards[s].sample_skip = 0;
 	}
 }
@@ -170,6 +196,20 @@ static bool is_snapshot_valid(const struct read *r)
 	return true;
 }
 
+static bool may_copy(const struct answer *a, uint64_t left)
+{
+	if (long_replies.turn != proxy.turns) {
+		long_replies.turn = proxy.turns;
+		long_replies.bytes = 0;
+	}
+	uint64_t bytes = a->out->len + left;
+	if (long_replies.bytes + bytes > TURN_LONG_BYTES || !is_snapshot_valid(&reading))
+		return false;
+	/* Where memory is short, the worker decides who gets it. */
+	return bytes <= a->out->cap ||
+	       (!budget_is_tight() && budget_allows_push(2 * bytes, NODE_TIGHT_PERCENT));
+}
+
 static bool find_entries(struct read *r, unsigned db)
 {
 	bool is_miss_an_event = (proxy.settings.notify_keyspace_events & NOTIFY_MISS) != 0;
@@ -193,6 +233,8 @@ static bool build_reply(struct read *r, unsigned db, const struct answer_kind *k
 		bool is_built = find_entries(r, db) && kind->write(a);
 		if (is_snapshot_valid(r))
 			return is_built;
+		if (a->out->len > ANSWER_SHORT_BYTES)
+			break;
 	}
 	return false;
 }
@@ -231,29 +273,36 @@ static bool may_read(const struct client *c, uint32_t argc, const struct arg *ar
 static bool read_directly(struct client *c, const struct command *cmd, uint32_t argc,
 			  const struct arg *argv)
 {
-	static struct read r;
+	struct read *r = &reading;
 	const struct answer_kind *kind = answer_kind_of(cmd);
 	if (!may_read(c, argc, argv))
 		return false;
-	r.count = cmd->last_key == 1 ? 1 : argc - 1;
-	r.shards = 0;
-	lookahead_keys(c, &argv[1], r.count, r.lookups);
-	for (unsigned i = 0; i < r.count; i++) {
-		if (!r.lookups[i].view)
+	r->count = cmd->last_key == 1 ? 1 : argc - 1;
+	r->shards = 0;
+	lookahead_keys(c, &argv[1], r->count, r->lookups);
+	for (unsigned i = 0; i < r->count; i++) {
+		if (!r->lookups[i].view)
 			return false;
-		r.shards |= 1ull << r.lookups[i].shard;
+		r->shards |= 1ull << r->lookups[i].shard;
 	}
-	const struct answer a = { argc, argv, c->resp, r.found, &proxy.scratch };
+	const struct answer a = { argc, argv, c->resp, r->found, &proxy.scratch, may_copy };
 	const uint64_t tenure = strong_is_on() ? gossippage_tenure(proxy.gossip) : 0;
-	if (!build_reply(&r, c->db, kind, &a) ||
-	    (strong_is_on() && !strong_confirms_read(c, r.shards, tenure))) {
-		proxy_stats()->direct_read_misses++;
-		return false;
+	bool is_answered = build_reply(r, c->db, kind, &a) &&
+			   (!strong_is_on() || strong_confirms_read(c, r->shards, tenure));
+	if (a.out->len > ANSWER_SHORT_BYTES) {
+		long_replies.bytes += a.out->len;
+		proxy_worked(a.out->len);
 	}
-	buf_append(client_reply(c), a.out->data, a.out->len);
-	client_reply_end(c);
-	count_read(c, &r, kind->is_access);
-	return true;
+	if (is_answered) {
+		client_reply_buf(c, a.out);
+		count_read(c, r, kind->is_access);
+	} else {
+		proxy_stats()->direct_read_misses++;
+	}
+	buf_clear(a.out);
+	if (a.out->cap > 2 * ANSWER_SHORT_BYTES)
+		buf_free(a.out);
+	return is_answered;
 }
 
 /* ---- PUBLISH ---- */

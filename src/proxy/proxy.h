@@ -105,9 +105,10 @@ struct shard_link {
 	uint64_t lent_bytes;
 	struct buf sample; /* packed keys: u32 length, bytes */
 	unsigned sample_count, sample_db, sample_skip;
-	uint64_t told_epoch; /* of the dataset that has been told about subscriptions */
-	uint64_t emptied_at; /* end of the replies that may be of the dataset before */
-	bool is_emptied;     /* and they have not all been taken out */
+	size_t quiet_sample_bytes; /* sent without waking the worker */
+	uint64_t told_epoch;       /* of the dataset that has been told about subscriptions */
+	uint64_t emptied_at;       /* end of the replies that may be of the dataset before */
+	bool is_emptied;           /* and they have not all been taken out */
 	/* message_order.c */
 	uint64_t delivered_stamp;  /* of the last message taken from the ring */
 	uint64_t held_stamp;       /* of the message that waits at the ring's head; 0: none */

@@ -21,6 +21,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/log_queue.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/rand.h"
@@ -115,6 +116,7 @@ static void start(struct worker *w)
 	log_lock(w);
 	worker_take_over(w);
 	w->was_started = true;
+	mem_keep_freed(); /* from here on, the timer returns what is idle */
 	upkeep_start(w);
 	crashpage_set_phase(w->crash, CRASH_PHASE_RUNNING);
 

@@ -1,5 +1,6 @@
 """Reads that a proxy answers from the arena must be indistinguishable from the worker's."""
 import concurrent.futures
+import os
 
 import pytest
 
@@ -77,6 +78,40 @@ def test_every_command_and_encoding_is_served_directly(big_node):
             wire(*words)
             return direct_reads(big_node, wire) > before
         await_event(f"a direct {words}", is_direct)
+
+
+@pytest.mark.parametrize("size", [511, 512, 16385, 65536, 300_000, 1_500_000])
+def test_long_values_are_served_directly(big_node, size):
+    wire, value = big_node.wire(), os.urandom(size)
+    wire("SET", "s", value)
+    wire("HSET", "h", "f", value)
+    reads = [(["GET", "s"], value), (["HGET", "h", "f"], value), (["MGET", "s", "absent", "s"], [value, None, value])]
+    for words, expected in reads:
+        def is_direct(words=words, expected=expected):
+            before = direct_reads(big_node, wire)
+            assert wire(*words) == expected
+            return direct_reads(big_node, wire) > before
+        await_event(f"a direct {words}", is_direct)
+    # More than a turn may copy, so some go to the workers; and short replies in between.
+    reads = [*reads, (["STRLEN", "s"], size), (["PING"], "PONG")] * 3
+    assert wire.pipeline([words for words, _ in reads]) == [expected for _, expected in reads]
+
+
+def test_a_long_value_is_never_torn(big_node):
+    (writer,), (reader,) = big_node.wires_by_proxy()
+    size = 400_000
+    writer("SET", "k", b"a" * size)
+
+    def write():
+        for i in range(300):
+            writer("SET", "k", bytes([i % 256]) * size)
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writing = pool.submit(write)
+        while not writing.done():
+            value = reader("GET", "k")
+            assert value == value[:1] * size
+        writing.result()
 
 
 @pytest.mark.parametrize("fields", [2, 600])

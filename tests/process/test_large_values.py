@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 import redis
-from harness import await_event, free_port, long_or_short
+from harness import await_event, free_port, long_or_short, status_kib
 from prerequisites import unavailable
 
 MIB = 1 << 20
@@ -135,19 +135,35 @@ def test_replicaof(start, master):
     replica.replicaof("NO", "ONE")
 
 
-@pytest.mark.parametrize("size", [100_000, 2_000_000])
+def page_faults(pid):
+    with open(f"/proc/{pid}/stat") as stat:
+        return int(stat.read().rsplit(")", 1)[1].split()[7])
+
+
+def test_large_elements_and_replies_reuse_their_memory_and_return_it(make_cluster):
+    cluster = make_cluster(shards=1, proxies=1, appendonly="no", node_memory="8gb")
+    client, value, pid = cluster.client(decode_responses=False), os.urandom(12 * MIB), cluster.pid("worker")
+    idle_kib = status_kib(pid, "VmRSS")
+
+    def faults_of_a_round():
+        before = page_faults(pid)
+        client.rpush("k", value)
+        assert client.lpop("k") == value
+        return page_faults(pid) - before
+    await_event("the worker finds its pages", lambda: faults_of_a_round() < len(value) // 4096 // 4)
+    await_event("they are returned", lambda: status_kib(pid, "VmRSS") < idle_kib + 8 * 1024, every=0.05)
+
+
+@pytest.mark.parametrize("size", [100_000, 2_000_000, 12_000_000])
 def test_large_arguments_reuse_their_memory_and_return_it(make_cluster, size):
-    cluster = make_cluster(shards=1, proxies=1)
+    cluster = make_cluster(shards=1, proxies=1, appendonly="no", node_memory="8gb")
     client, value, pid = cluster.client(), "x" * size, cluster.pids()[("proxy", 0)]
 
-    def page_faults():
-        with open(f"/proc/{pid}/stat") as stat:
-            return int(stat.read().rsplit(")", 1)[1].split()[7])
-
     def faults_of_a_write():
-        before = page_faults()
+        before = page_faults(pid)
         client.set("k", value)
-        return page_faults() - before
+        assert client.echo(value) == value
+        return page_faults(pid) - before
     await_event("a write finds its pages", lambda: faults_of_a_write() < size // 4096 // 4)
     await_event("they are returned", lambda: cluster.status()["memory"]["requests"] < 1_000_000, every=0.05)
     assert client.get("k") == value

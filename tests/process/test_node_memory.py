@@ -400,7 +400,7 @@ def test_unread_replies_cost_no_keys(make_cluster, policy):
     worker, proxy = cluster.pid("worker", 0), cluster.pid("proxy", 0)
     before = proxy_commands(other, 0)
     os.kill(worker, signal.SIGSTOP)
-    reader.sendall(resp("GET", "big") * 64)
+    reader.sendall(resp("GETRANGE", "big", 0, -1) * 64)  # the proxy would answer a GET itself
     await_event("the proxy has sent them on", lambda: proxy_commands(other, 0) == before + 64)
     os.kill(proxy, signal.SIGSTOP)
     os.kill(worker, signal.SIGCONT)

@@ -31,8 +31,15 @@ size_t mem_used(void);
 
 /* For a process that takes and frees many long buffers: they come from the heap, which keeps what
  * is freed until mem_trim(). By itself libc would give their pages back and fault them in again,
- * for each of them. First thing in main(). */
+ * for each of them. */
 void mem_keep_freed(void);
+
+/* After mem_keep_freed(): the process can afford to keep `bytes` of freed memory. That decides up
+ * to which length, between 4 and 32 MiB, buffers come from the heap. */
+void mem_afford(size_t bytes);
+
+/* Returns the freed memory that has not been needed since the last call. */
+size_t mem_take_idle_bytes(void);
 
 /* The largest mem_used() since the last mem_trim(). */
 size_t mem_peak(void);

@@ -24,7 +24,7 @@ struct arena_view {
 };
 
 enum {
-	READ_VALUE_MAX = 16 << 10, /* longer values and packs are the worker's job */
+	READ_VALUE_MAX = 16 << 10, /* copied at once; a longer value is read in pieces */
 	READ_PACK_MAX = 8 << 10,
 	READ_PACK_PADDING = 16,
 	READ_PREFETCH_MAX = 16, /* lookups whose cache misses overlap */

@@ -72,10 +72,14 @@ struct tx {
 	struct undo_check *check; /* NULL except with BH_UNDO_CHECK */
 };
 
-/* For how long the arena has needed no chunk; store/arena/arena_maintain.c. */
+/* For how long the arena has needed no chunk, and what it needed lately;
+ * store/arena/arena_maintain.c. */
 struct arena_rest {
 	unsigned ms;
 	bool needs_little; /* the least reserve has been enough since it was at rest */
+	unsigned period_ms;
+	uint64_t large_chunks[2]; /* taken for large blocks in this period and in the last */
+	uint64_t spare_bytes_max; /* that may stay resident for more of them; set by the worker */
 };
 
 struct pack;

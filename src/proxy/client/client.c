@@ -37,9 +37,8 @@
 #include "session/session.h"
 #include "stats/stats.h"
 
-/* Arguments under way: the longest that may wait in the slab, and 1/n of the slab for all of them.
- * */
-enum { BIG_IN_SLAB_MAX = 8 << 20, BIG_SLAB_SHARE = 4 };
+/* Arguments under way may take 1/n of the slab. */
+enum { BIG_SLAB_SHARE = 4 };
 
 /* A read buffer that is longer, because of what a waiting client has sent, is not kept. */
 enum { SPARE_BYTES_MAX = 4 * PROXY_READ_BYTES };
@@ -258,7 +257,7 @@ static bool lend_memory(struct client *c)
 		refuse_argument(c);
 		return false;
 	}
-	if (bytes <= BIG_IN_SLAB_MAX &&
+	if (bytes <= SLAB_SPARE_BLOCK_MAX &&
 	    slab_used() + slab_block_bytes(bytes) <= proxy.settings.slab_bytes / BIG_SLAB_SHARE)
 		unit = slab_take(bytes);
 	if (unit) {

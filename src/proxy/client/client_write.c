@@ -15,6 +15,7 @@
 
 enum {
 	SLICE_BYTES_MIN = 16 << 10,
+	SLICE_BYTES_MAX = 1 << 20, /* while the turn has moved little */
 	HOLD_BYTES_MAX = 16 << 10, /* output of a client that is held back */
 };
 #define HOLD_S 0.001 /* the longest that any is */
@@ -89,7 +90,8 @@ static size_t slice_bytes(void)
 	size_t n = proxy.writers ? PROXY_TURN_BYTES / proxy.writers : PROXY_TURN_BYTES;
 	if (n < SLICE_BYTES_MIN)
 		return SLICE_BYTES_MIN;
-	return n < OUTPUT_SLICE_BYTES ? n : OUTPUT_SLICE_BYTES;
+	size_t most = proxy.turn_bytes < PROXY_TURN_BYTES ? SLICE_BYTES_MAX : OUTPUT_SLICE_BYTES;
+	return n < most ? n : most;
 }
 
 /* One slice. False: the client has been closed. */

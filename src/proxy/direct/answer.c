@@ -4,14 +4,28 @@
 
 #include "bulkhead/resp/writer.h"
 
-enum { REPLY_BYTES_MAX = 64 << 10 };
-
 typedef bool (*element_fn)(const struct answer *a, const struct read_collection *c,
 			   const struct arg *name);
 
 static bool write_int(const struct answer *a, int64_t value)
 {
 	resp_write_int(a->out, value);
+	return true;
+}
+
+static bool append_pieces(const struct answer *a, const struct read_text *t)
+{
+	struct read_text piece;
+	for (uint64_t at = 0; at < t->len; at += piece.len) {
+		uint64_t left = t->len - at;
+		if (a->out->len + left > ANSWER_SHORT_BYTES && !a->may_copy(a, left))
+			return false;
+		buf_reserve(a->out, left + 2);
+		piece.bytes = t->bytes + at;
+		piece.len = left < READ_VALUE_MAX ? left : READ_VALUE_MAX;
+		if (!arena_read_append(&piece, a->out))
+			return false;
+	}
 	return true;
 }
 
@@ -23,7 +37,7 @@ static bool write_text(const struct answer *a, enum read_result result, const st
 		return result == READ_ABSENT;
 	}
 	resp_write_bulk_head(a->out, t->len);
-	if (a->out->len + t->len > REPLY_BYTES_MAX || !arena_read_append(t, a->out))
+	if (!append_pieces(a, t))
 		return false;
 	buf_append(a->out, "\r\n", 2);
 	return true;

@@ -11,7 +11,12 @@ struct answer {
 	int resp;
 	const struct read_entry *const *entries; /* one per key; NULL for an absent key */
 	struct buf *out;
+	/* Asked before each piece of a long text, of which `left` bytes are still to be copied. */
+	bool (*may_copy)(const struct answer *a, uint64_t left);
 };
+
+/* Replies up to here are built without asking. */
+enum { ANSWER_SHORT_BYTES = 64 << 10 };
 
 struct answer_kind {
 	/* Appends the reply, which is valid only if the snapshot is. Returns false to leave the

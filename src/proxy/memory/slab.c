@@ -6,7 +6,7 @@
  *
  * Page faults cost five times as much as receiving an argument, so blocks keep their memory for the
  * next one. Free blocks of up to 64 KiB keep it until the node's memory is tight. Blocks of up to
- * 8 MiB become spares, within a limit and while they are asked for. All others give their memory
+ * 32 MiB become spares, within a limit and while they are asked for. All others give their memory
  * back to the kernel before they are free, the largest a slice in each turn.
  */
 #include <sys/mman.h>
@@ -22,10 +22,14 @@ enum {
 	ORDERS = 25,
 	WARM_ORDER = 4,
 	SLICE_ORDER = 11, /* larger blocks leave in slices of this size, 8 MiB */
+	SPARE_ORDER = 13,
+	LEAVING_SPARE = 0x80, /* beside the order of a leaving block: it is not counted as used */
 	MARK_FREE = 0x80,
 	MARK_USED = 0x40,
 	MARK_ORDER = 0x3f
 };
+
+_Static_assert(1 << (SPARE_ORDER + PAGE_SHIFT) == SLAB_SPARE_BLOCK_MAX, "one limit");
 
 /* Per page: a mark on the first page of a block, and the links of free blocks' lists. Page 0 is
  * never given out, so 0 ends a list and unit 0 means "no block". */
@@ -41,10 +45,13 @@ static struct {
 	uint32_t free[ORDERS];
 	/* Blocks that give their memory back, linked by `next`, with their order in `prev`. */
 	uint32_t leaving_first, leaving_last;
-	uint32_t left_pages;              /* of the first */
-	uint32_t spares[SLICE_ORDER + 1]; /* by order, linked by `prev` */
+	uint32_t left_pages; /* of the first */
+	struct {
+		uint32_t first; /* linked by `prev` */
+		uint32_t count;
+		uint32_t fewest; /* since slab_release_idle_spares() */
+	} spares[SPARE_ORDER + 1];
 	uint64_t spare_pages, spare_pages_max;
-	uint32_t wanted_orders; /* a bit for each that was asked for since slab_limit_spares() */
 } slab;
 
 static void free_push(uint32_t page, unsigned order)
@@ -176,12 +183,26 @@ static uint32_t take_free(unsigned want)
 
 static uint32_t take_spare(unsigned order)
 {
-	uint32_t page = order <= SLICE_ORDER ? slab.spares[order] : 0;
-	if (page) {
-		slab.spares[order] = slab.prev[page];
-		slab.spare_pages -= slab.next[page];
-	}
+	uint32_t page = order <= SPARE_ORDER ? slab.spares[order].first : 0;
+	if (!page)
+		return 0;
+	slab.spares[order].first = slab.prev[page];
+	if (--slab.spares[order].count < slab.spares[order].fewest)
+		slab.spares[order].fewest = slab.spares[order].count;
+	slab.spare_pages -= slab.next[page];
 	return page;
+}
+
+static void leave(uint32_t page, unsigned order_and_flag)
+{
+	slab.asked_pages -= slab.next[page];
+	slab.next[page] = 0;
+	slab.prev[page] = order_and_flag;
+	if (slab.leaving_first)
+		slab.next[slab.leaving_last] = page;
+	else
+		slab.leaving_first = page;
+	slab.leaving_last = page;
 }
 
 static void release(uint32_t page, unsigned order)
@@ -192,10 +213,11 @@ static void release(uint32_t page, unsigned order)
 	make_free(page, order);
 }
 
-static void release_spares(uint32_t kept_orders)
+/* At once, for their addresses or their memory are needed. */
+static void release_spares(void)
 {
-	for (unsigned order = 0; order <= SLICE_ORDER; order++) {
-		while (!(kept_orders >> order & 1) && slab.spares[order])
+	for (unsigned order = 0; order <= SPARE_ORDER; order++) {
+		while (slab.spares[order].first)
 			release(take_spare(order), order);
 	}
 }
@@ -203,8 +225,19 @@ static void release_spares(uint32_t kept_orders)
 void slab_limit_spares(uint64_t bytes)
 {
 	slab.spare_pages_max = bytes >> PAGE_SHIFT;
-	release_spares(slab.spare_pages <= slab.spare_pages_max ? slab.wanted_orders : 0);
-	slab.wanted_orders = 0;
+	if (slab.spare_pages > slab.spare_pages_max)
+		release_spares();
+}
+
+void slab_release_idle_spares(void)
+{
+	for (unsigned order = 0; order <= SPARE_ORDER; order++) {
+		while (slab.spares[order].fewest > 0) {
+			slab.spares[order].fewest--;
+			leave(take_spare(order), order | LEAVING_SPARE);
+		}
+		slab.spares[order].fewest = slab.spares[order].count;
+	}
 }
 
 uint32_t slab_take(uint64_t bytes)
@@ -214,12 +247,11 @@ uint32_t slab_take(uint64_t bytes)
 	if (!page)
 		page = take_free(order);
 	if (!page && slab.spare_pages > 0) {
-		release_spares(0);
+		release_spares();
 		page = take_free(order);
 	}
 	if (!page)
 		return 0;
-	slab.wanted_orders |= 1u << order;
 	slab.mark[page] = (uint8_t)(MARK_USED | order);
 	if (pages > slab.next[page]) {
 		slab.asked_pages += pages - slab.next[page];
@@ -235,29 +267,22 @@ uint32_t slab_take(uint64_t bytes)
 	return page * ((1u << PAGE_SHIFT) / SLAB_UNIT);
 }
 
-static void leave(uint32_t page, unsigned order)
-{
-	slab.next[page] = 0;
-	slab.prev[page] = order;
-	if (slab.leaving_first)
-		slab.next[slab.leaving_last] = page;
-	else
-		slab.leaving_first = page;
-	slab.leaving_last = page;
-}
-
 bool slab_step(void)
 {
 	uint32_t page = slab.leaving_first;
 	if (!page)
 		return false;
-	unsigned order = slab.prev[page];
-	punch(page + slab.left_pages, SLICE_ORDER);
-	slab.left_pages += 1u << SLICE_ORDER;
+	unsigned order = slab.prev[page] & MARK_ORDER;
+	unsigned slice_order = order < SLICE_ORDER ? order : SLICE_ORDER;
+	punch(page + slab.left_pages, slice_order);
+	slab.left_pages += 1u << slice_order;
 	if (slab.left_pages == 1u << order) {
 		slab.leaving_first = slab.next[page];
 		slab.left_pages = 0;
-		count_given(order);
+		if (slab.prev[page] & LEAVING_SPARE)
+			slab.was_given = true;
+		else
+			count_given(order);
 		make_free(page, order);
 	}
 	return slab.leaving_first != 0;
@@ -269,19 +294,21 @@ void slab_give(uint32_t unit)
 	BH_ASSERT(page < slab.pages && slab.mark[page] & MARK_USED);
 	unsigned order = slab.mark[page] & MARK_ORDER;
 	slab.mark[page] = 0;
-	if (order > SLICE_ORDER) {
-		slab.asked_pages -= slab.next[page];
+	bool is_kept = order > WARM_ORDER && order <= SPARE_ORDER &&
+		       slab.spare_pages + slab.next[page] <= slab.spare_pages_max;
+	if (!is_kept && order > SLICE_ORDER) {
 		leave(page, order);
 		return;
 	}
 	count_given(order);
-	if (order <= WARM_ORDER || slab.spare_pages + slab.next[page] > slab.spare_pages_max) {
+	if (!is_kept) {
 		release(page, order);
 		return;
 	}
 	slab.spare_pages += slab.next[page];
-	slab.prev[page] = slab.spares[order];
-	slab.spares[order] = page;
+	slab.prev[page] = slab.spares[order].first;
+	slab.spares[order].first = page;
+	slab.spares[order].count++;
 }
 
 bool slab_was_given(void)

@@ -4,6 +4,9 @@
 
 #include "proxy.h"
 
+/* Longer blocks never keep their memory. */
+enum { SLAB_SPARE_BLOCK_MAX = 32 << 20 };
+
 void slab_init(uint8_t *base, uint64_t bytes);
 /* A block of at least `bytes`; its unit number, 0 when the slab is full. */
 uint32_t slab_take(uint64_t bytes);
@@ -23,9 +26,10 @@ uint64_t slab_freed_bytes(void);
 uint64_t slab_touched_bytes(uint64_t bytes);
 /* Gives the memory of all free blocks back to the kernel. */
 void slab_trim(void);
-/* Sets how much memory spare blocks may keep, and frees those of sizes that nobody has asked for
- * since the last call. */
+/* Sets how much memory spare blocks may keep. */
 void slab_limit_spares(uint64_t bytes);
+/* Frees the spare blocks that nobody has taken since the last call. */
+void slab_release_idle_spares(void);
 /* Once a turn: a slice of what large blocks that were given back give back to the kernel. True if
  * there is more. */
 bool slab_step(void);

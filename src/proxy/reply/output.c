@@ -3,9 +3,10 @@
  *   chunks  [bytes]  [piece of a loan]  [merge: makes pieces when it is at the front]     tail
  *           └──────────── copied to one slice, sent with one write(2) ───────────────────┘
  *
- * A slice is copied although its bytes could be sent from where they are: what a shard lends can
- * vanish, and only of a copy it can be known before it is sent. The slice stays in the cache, so
- * this costs little beside the kernel's copy. What the socket does not take is copied again.
+ * What a shard lends is copied although it could be sent from where it is: it can vanish, and only
+ * of a copy that can be known before it is sent. The slice stays in the cache, so this costs little
+ * beside the kernel's copy. What the socket does not take is copied again. A long chunk in the
+ * proxy's own memory is sent without a copy.
  */
 #include "reply/output.h"
 
@@ -18,11 +19,13 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/session.h"
 #include "memory/bigmem.h"
+#include "memory/slab.h"
 #include "proxy.h"
 #include "reply/loan.h"
 #include "reply/merge.h"
 
 enum { TAIL_KEEP_BYTES = 32 << 10 };
+enum { IN_PLACE_BYTES_MIN = 64 << 10 }; /* of a chunk that is worth a write(2) of its own */
 
 enum chunk_kind { CHUNK_BYTES, CHUNK_SHARED, CHUNK_LENT, CHUNK_MAPPED, CHUNK_MERGE };
 
@@ -134,7 +137,10 @@ void chunk_free(struct chunk *c)
 		loan_unref(c->loan);
 		break;
 	case CHUNK_MAPPED:
-		bigmem_give(c->mapped.memory, c->mapped.len);
+		if (slab_unit_of(c->mapped.memory))
+			slab_give(slab_unit_of(c->mapped.memory));
+		else
+			bigmem_give(c->mapped.memory, c->mapped.len);
 		break;
 	case CHUNK_MERGE:
 		merge_free(c->merge);
@@ -143,31 +149,37 @@ void chunk_free(struct chunk *c)
 	mem_free(c);
 }
 
-static bool copy(const struct chunk *c, void *to, size_t n)
+/* Where the chunk's next bytes are; NULL unless that is this proxy's memory. */
+static const char *own_bytes(const struct chunk *c)
 {
 	switch (c->kind) {
 	case CHUNK_BYTES:
-		memcpy(to, c->bytes.data + c->at, n);
-		return true;
+		return c->bytes.data + c->at;
 	case CHUNK_SHARED:
-		memcpy(to, c->shared->bytes + c->at, n);
-		return true;
-	case CHUNK_LENT:
-		return loan_read(c->loan, c->at, to, n);
+		return c->shared->bytes + c->at;
 	case CHUNK_MAPPED:
-		memcpy(to, c->mapped.memory + c->at, n);
-		return true;
+		return c->mapped.memory + c->at;
+	case CHUNK_LENT:
 	case CHUNK_MERGE:
 		break;
 	}
-	BH_NEVER("a merge is replaced by what it makes");
+	return NULL;
+}
+
+static bool copy(const struct chunk *c, void *to, size_t n)
+{
+	BH_ASSERT(c->kind != CHUNK_MERGE); /* it is replaced by what it makes */
+	if (c->kind == CHUNK_LENT)
+		return loan_read(c->loan, c->at, to, n);
+	memcpy(to, own_bytes(c), n);
+	return true;
 }
 
 /* To unmap all of a long argument at once would take long. */
 static void forget_pages(struct chunk *c)
 {
 	size_t end = c->at / OUTPUT_SLICE_BYTES * OUTPUT_SLICE_BYTES;
-	if (end <= c->mapped.kept_from)
+	if (end <= c->mapped.kept_from || slab_unit_of(c->mapped.memory))
 		return;
 	(void)madvise(c->mapped.memory + c->mapped.kept_from, end - c->mapped.kept_from,
 		      MADV_DONTNEED);
@@ -375,18 +387,27 @@ bool output_take(struct output *o, struct buf *out)
 	return true;
 }
 
+static bool is_sent_in_place(const struct output *o, size_t max)
+{
+	if (list_empty(&o->chunks) || !own_bytes(first(o)))
+		return false;
+	size_t left = first(o)->left;
+	return left >= max || left >= IN_PLACE_BYTES_MIN || left == output_bytes(o);
+}
+
 enum output_result output_send(struct output *o, int fd, struct tls_session *tls, size_t max,
 			       size_t *sent)
 {
 	static char slice[OUTPUT_SLICE_BYTES];
 	const char *bytes = o->tail.data + o->tail_sent;
 	size_t n = o->tail.len - o->tail_sent;
-	if (max > OUTPUT_SLICE_BYTES)
-		max = OUTPUT_SLICE_BYTES;
 	if (tls && max > TLS_WRITE_MAX)
 		max = TLS_WRITE_MAX;
-	if (!list_empty(&o->chunks)) {
-		if (!gather(o, slice, max, &n))
+	if (is_sent_in_place(o, max)) {
+		bytes = own_bytes(first(o));
+		n = first(o)->left;
+	} else if (!list_empty(&o->chunks)) {
+		if (!gather(o, slice, max < sizeof(slice) ? max : sizeof(slice), &n))
 			return OUTPUT_LOST;
 		bytes = slice;
 	}

@@ -51,7 +51,8 @@ enum output_result {
 	OUTPUT_LOST,   /* a reply that has begun cannot be ended: its shard has lost it */
 };
 
-/* One write(2) of at most `max` bytes, itself at most OUTPUT_SLICE_BYTES. `tls` may be NULL. */
+/* One write(2) of at most `max` bytes, and of at most OUTPUT_SLICE_BYTES if they have to be copied
+ * first. `tls` may be NULL. */
 enum output_result output_send(struct output *o, int fd, struct tls_session *tls, size_t max,
 			       size_t *sent);
 
@@ -64,7 +65,7 @@ bool output_take(struct output *o, struct buf *out);
 struct chunk *chunk_bytes(struct buf *b);
 /* `len` bytes of a loan from offset `at`; a whole reply if that is all of it. */
 struct chunk *chunk_lent(struct loan *loan, size_t at, size_t len);
-/* `len` bytes of bigmem.c. */
+/* The `len` bytes of a large argument, in a slab block or from bigmem.c. */
 struct chunk *chunk_mapped(void *memory, size_t len);
 /* What merge.c puts together, `bytes` of parts. */
 struct chunk *chunk_merge(struct merge *m, size_t bytes);

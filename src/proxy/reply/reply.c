@@ -8,7 +8,6 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
-#include "memory/slab.h"
 #include "reply/pending.h"
 #include "stats/stats.h"
 
@@ -42,12 +41,12 @@ void client_reply_end(struct client *c)
 	pending_finish(c->last);
 }
 
-/* The private memory of a long argument, which now is the caller's; NULL if `a` is not one. */
+/* The memory of a long argument, which now is the caller's; NULL if `a` is not one. */
 static void *take_big(struct client *c, const struct arg *a)
 {
 	for (size_t i = 0; i < c->parser.big_count; i++) {
 		struct resp_big *big = &c->parser.bigs[i];
-		if (big->memory != a->ptr || slab_unit_of(a->ptr))
+		if (big->memory != a->ptr)
 			continue;
 		void *memory = big->memory;
 		big->memory = NULL;
@@ -73,6 +72,16 @@ void client_reply_arg(struct client *c, const struct arg *a)
 		c->last->big = bytes;
 	else
 		output_add(&c->out, bytes);
+	client_reply_end(c);
+}
+
+void client_reply_buf(struct client *c, struct buf *reply)
+{
+	struct buf *out = client_reply(c);
+	if (reply->len >= OUTPUT_TAIL_BYTES && out == &c->out.tail)
+		output_add(&c->out, chunk_bytes(reply));
+	else
+		buf_append(out, reply->data, reply->len);
 	client_reply_end(c);
 }
 

@@ -9,6 +9,8 @@ struct buf *client_reply(struct client *c);
 void client_reply_end(struct client *c);
 /* The reply is this argument of the running command, whose memory may go with it. */
 void client_reply_arg(struct client *c, const struct arg *a);
+/* The reply is what `reply` holds. A long one may take its memory along and leave it empty. */
+void client_reply_buf(struct client *c, struct buf *reply);
 /* Answers "+OK". */
 void reply_ok(struct client *c);
 void reply_int(struct client *c, int64_t v);

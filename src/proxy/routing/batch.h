@@ -26,12 +26,18 @@ static inline bool batch_cover_previous(struct client *c)
 }
 
 /* Publishes the record just written, or stages it if the shard is in the open batch. */
-static inline void batch_submit(struct shard_link *l)
+static inline void batch_submit_quietly(struct shard_link *l)
 {
 	if (l->batch_begin)
 		request_writer_stage(&l->writer);
 	else
 		request_writer_publish(&l->writer);
+}
+
+/* The same, and the worker is woken in this turn. */
+static inline void batch_submit(struct shard_link *l)
+{
+	batch_submit_quietly(l);
 	proxy.bells_due |= 1ull << l->index;
 }
 

@@ -43,6 +43,7 @@ void *large_alloc(struct shard *sh, uint64_t bytes)
 	touch_hot(sh);
 	h->hot.large_pages += pages;
 	h->hot.used += pages * ARENA_PAGE_BYTES - ARENA_REDZONE;
+	sh->rest.large_chunks[0] += c->run;
 	chunks_use(h, index, pages, pages < POPULATE_PAGES_MAX ? pages : POPULATE_PAGES_MAX);
 	chunks_drop_tail(h, index, pages);
 	ARENA_POISON(chunk_memory(h, index), (uint64_t)c->run << ARENA_CHUNK_SHIFT);

@@ -6,6 +6,10 @@
  * target the longest runs go back to the kernel. The distance between the two marks is what keeps
  * pages from being given back and taken again.
  *
+ * One large block can span that distance. So as many chunks stay warm as large blocks have taken in
+ * the last two periods, up to `spare_bytes_max`: page faults cost ten times as much as filling a
+ * block.
+ *
  * An arena that has needed no chunk for a second is at rest, and gives back all but the least
  * reserve. That stays its target until requests use it up faster than it is filled.
  *
@@ -22,6 +26,7 @@ enum {
 	RESERVE_MAX = 256,  /* 16 MiB */
 	RESERVE_SHARE = 64, /* one chunk of reserve per so many chunks in use */
 	REST_MS = 1000,
+	PERIOD_MS = 1000,
 	HIGH_FACTOR = 4,
 	HIGH_MIN = 128,  /* 8 MiB */
 	REFILL_STEP = 4, /* chunks populated in one call */
@@ -39,12 +44,19 @@ static uint32_t reserve_target(const struct shard *sh)
 	return (uint32_t)(target < fits ? target : fits);
 }
 
+static uint32_t spare_chunks(const struct arena_rest *rest)
+{
+	uint64_t wanted = rest->large_chunks[0] + rest->large_chunks[1];
+	uint64_t most = rest->spare_bytes_max >> ARENA_CHUNK_SHIFT;
+	return (uint32_t)(wanted < most ? wanted : most);
+}
+
 static uint32_t reserve_high(const struct shard *sh)
 {
 	if (sh->rest.ms >= REST_MS)
 		return reserve_target(sh) + REFILL_STEP;
 	uint32_t high = reserve_target(sh) * HIGH_FACTOR;
-	return high > HIGH_MIN ? high : HIGH_MIN;
+	return (high > HIGH_MIN ? high : HIGH_MIN) + spare_chunks(&sh->rest);
 }
 
 /* The allocator's own rows of the chunks, too: their pages are as cold as the chunks. */
@@ -118,6 +130,12 @@ bool arena_release_one(struct shard *sh)
 void arena_tick(struct shard *sh, unsigned elapsed_ms)
 {
 	struct arena_rest *rest = &sh->rest;
+	rest->period_ms += elapsed_ms;
+	if (rest->period_ms >= PERIOD_MS) {
+		rest->period_ms = 0;
+		rest->large_chunks[1] = rest->large_chunks[0];
+		rest->large_chunks[0] = 0;
+	}
 	if (rest->ms >= REST_MS)
 		return;
 	rest->ms += elapsed_ms;

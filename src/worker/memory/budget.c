@@ -36,6 +36,10 @@ enum { LOAD_PERCENT = 95 };
 enum { TABLE_SHARE = 16 };           /* 1/n of node-memory for the table_bytes_max of all shards */
 enum { LOAD_STEP_BYTES = 64 << 10 }; /* of growth between two checks */
 
+/* Freed memory that stays resident for the next large value or reply, in the arena and again in the
+ * heap: 1/n of node-memory for all shards, and so much for one. */
+enum { SPARE_SHARE = 64, SPARE_BYTES_MAX = 128 << 20 };
+
 /* What the data of all shards may grow by per measurement while transient memory fills the node.
  * Without it, caching the text of a script would evict a key. */
 enum { TIGHT_GROWTH_BYTES = 64 << 10 };
@@ -73,6 +77,15 @@ static uint64_t data_to_keep(const struct worker *w, const struct node_memory *m
 	return most < keep ? most : keep;
 }
 
+static uint64_t spare_bytes_max(const struct worker *w, const struct node_memory *m)
+{
+	uint64_t share =
+		atomic_load_explicit(&m->limit, memory_order_relaxed) / SPARE_SHARE / w->shards;
+	if (w->is_tight)
+		return 0;
+	return share != 0 && share < SPARE_BYTES_MAX ? share : SPARE_BYTES_MAX;
+}
+
 static void apply(struct worker *w, const struct node_memory *m)
 {
 	struct shard *sh = &w->shard;
@@ -97,6 +110,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	w->defragger.footprint_limit = limit_for(own, tight, w->shards, own, all);
 	sh->table_bytes_max =
 		atomic_load_explicit(&m->limit, memory_order_relaxed) / TABLE_SHARE / w->shards;
+	sh->rest.spare_bytes_max = spare_bytes_max(w, m);
 	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
 	claim_restart(w, own, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0);
 	if (w->is_tight)

@@ -20,6 +20,7 @@ enum {
 	COUNT_STEP_BYTES = 256 << 10, /* of data between two counts of the arena's pages */
 	RECENT_MS = 1000,     /* in which the arena returns the pages that a request has freed */
 	TRIM_BYTES = 2 << 20, /* less freed memory stays in the heap for the next request */
+	IDLE_CHECK_MS = 1000, /* more is returned if no request has needed it for so long */
 	TRIM_SHARE = 16,      /* above 1/n of the room it is returned before the next request */
 };
 
@@ -171,13 +172,24 @@ void claim_release(struct worker *w)
 	shard_usage_set(&w->page->claim.bytes, excess(used, a->heap_bytes));
 }
 
+static bool is_heap_idle(struct worker *w)
+{
+	uint64_t now_ms = clock_mono_ms();
+	if (now_ms - w->claim.idle_check_ms < IDLE_CHECK_MS)
+		return false;
+	w->claim.idle_check_ms = now_ms;
+	return mem_take_idle_bytes() >= TRIM_BYTES;
+}
+
 void claim_tick(struct worker *w)
 {
 	if (w->shard.account.claimed_bytes != 0)
 		claim_release(w); /* of work that is no request, such as a peer's write */
 	uint64_t freed = excess(mem_peak(), mem_used());
-	if (freed >= TRIM_BYTES)
+	uint64_t spare = w->shard.rest.spare_bytes_max;
+	if (is_heap_idle(w) || (freed >= TRIM_BYTES && freed > spare))
 		trim(w, freed);
+	mem_afford(spare);
 	if (clock_mono_ms() - w->claim.recent_ms >= RECENT_MS)
 		shard_usage_set(&w->page->claim.recent_bytes, w->shard.reply_bytes);
 }

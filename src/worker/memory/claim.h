@@ -12,6 +12,7 @@ struct claim {
 	uint64_t running_bytes;      /* of the others' claims that the measurement includes */
 	uint64_t proxies_bytes;      /* their claims, when last seen under that measurement */
 	uint64_t recent_ms;          /* when shard_claim.recent_bytes was last confirmed */
+	uint64_t idle_check_ms;      /* when the heap was last checked for idle memory */
 	/* What was returned to the kernel, and the last measurement that may still include it. */
 	uint64_t returned_bytes, returned_sample;
 };
