@@ -242,10 +242,14 @@ void run_pfcount(struct exec *x)
 static void raise_to(struct exec *x, const uint8_t registers[HLL_REGISTERS], bool is_dense)
 {
 	struct hll_cursor cursor = HLL_CURSOR_START;
-	for (unsigned i = 0; i < HLL_REGISTERS && !is_dense; i++) {
-		is_dense = registers[i] > 0 &&
-			   hll_raise(&work, i, registers[i], x->sh->limits.hll_sparse_bytes,
-				     &cursor) == HLL_FULL;
+	uint32_t bytes_max = x->sh->limits.hll_sparse_bytes;
+	static const uint8_t zeros[16]; /* most registers of a sparse value */
+	for (unsigned from = 0; from < HLL_REGISTERS && !is_dense; from += sizeof(zeros)) {
+		if (memcmp(registers + from, zeros, sizeof(zeros)) == 0)
+			continue;
+		for (unsigned i = from; i < from + sizeof(zeros) && !is_dense; i++)
+			is_dense = registers[i] > 0 && hll_raise(&work, i, registers[i], bytes_max,
+								 &cursor) == HLL_FULL;
 	}
 	if (is_dense)
 		hll_pack(&work, registers);
