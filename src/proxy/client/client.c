@@ -515,8 +515,9 @@ static void read_client(struct client *c)
 
 void client_read_some(void)
 {
-	uint64_t commands = 0;
-	while (!list_empty(&proxy.readable) && commands < TURN_COMMANDS) {
+	uint64_t commands = 0, bytes_end = proxy.turn_bytes + PROXY_TURN_BYTES;
+	while (!list_empty(&proxy.readable) && commands < TURN_COMMANDS &&
+	       proxy.turn_bytes < bytes_end) {
 		struct client *c = list_container(proxy.readable.next, struct client, readable);
 		uint64_t before = c->total_commands;
 		list_remove(&c->readable);

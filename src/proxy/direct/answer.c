@@ -4,6 +4,8 @@
 
 #include "bulkhead/resp/writer.h"
 
+enum { BULK_FRAME_BYTES = 32 }; /* at most, around a string's bytes */
+
 typedef bool (*element_fn)(const struct answer *a, const struct read_collection *c,
 			   const struct arg *name);
 
@@ -58,14 +60,41 @@ static bool answer_get(const struct answer *a)
 	return write_text(a, find_string(a->entries[0], &text), &text);
 }
 
+/* For MGET, a key of another type is absent. */
+static enum read_result find_mget_string(const struct answer *a, uint32_t i, struct read_text *ret)
+{
+	const struct read_entry *e = a->entries[i];
+	return find_string(e && e->type == TYPE_STRING ? e : NULL, ret);
+}
+
+/* Asks for the strings from key `i` on together, so that none is copied in vain, or moved. */
+static bool reserve_mget_strings(const struct answer *a, uint32_t i)
+{
+	uint64_t bytes = 0;
+	struct read_text text;
+	for (; i + 1 < a->argc; i++)
+		bytes += BULK_FRAME_BYTES +
+			 (find_mget_string(a, i, &text) == READ_FOUND ? text.len : 0);
+	if (!a->may_copy(a, bytes))
+		return false;
+	buf_reserve(a->out, bytes);
+	return true;
+}
+
 static bool answer_mget(const struct answer *a)
 {
+	bool is_reserved = false;
 	resp_write_array_head(a->out, a->argc - 1);
 	for (uint32_t i = 0; i + 1 < a->argc; i++) {
-		const struct read_entry *e = a->entries[i];
 		struct read_text text;
-		if (!write_text(a, find_string(e && e->type == TYPE_STRING ? e : NULL, &text),
-				&text))
+		enum read_result result = find_mget_string(a, i, &text);
+		if (!is_reserved && result == READ_FOUND &&
+		    a->out->len + text.len > ANSWER_SHORT_BYTES) {
+			if (!reserve_mget_strings(a, i))
+				return false;
+			is_reserved = true;
+		}
+		if (!write_text(a, result, &text))
 			return false;
 	}
 	return true;
