@@ -281,20 +281,30 @@ START_TEST(test_strong_restarts_keep_the_primary)
 }
 END_TEST
 
-/* The node's stamps stay an hour ahead. It is the primary, or else the preferred successor. */
+static void jump(struct node *n)
+{
+	n->jump_ms = 3600 * 1000;
+	n->clock_wrong_until_us = sim.now_us + 400 * MS;
+}
+
+/* The node is the primary, or else the preferred successor. If a peer confirms the jump, the node's
+ * stamps stay an hour ahead. */
 START_TEST(test_strong_outlasts_a_clock_that_jumps)
 {
-	for (unsigned index = 0; index < 2; index++) {
-		struct node *const n = &sim.node[index];
+	for (unsigned i = 0; i < 3; i++) {
+		struct node *const n = i == 0 ? b : a;
+		const bool is_confirmed = i == 2;
 		start(5, false);
-		n->jump_ms = 3600 * 1000;
-		n->clock_wrong_until_us = sim.now_us + 120 * MS;
+		jump(n);
+		if (is_confirmed)
+			jump(&sim.node[4]);
 		(void)write_for(500 * MS);
 		if (n != a)
 			disk_power_off(a, LOSE_TAIL, 60 * SECOND);
 		ck_assert_uint_lt(write_for(6 * SECOND), 3 * SECOND);
-		ck_assert_ptr_ne(strong_primary(), n);
-		assert_says(node_status(n)->consensus.warning, "clock was set back");
+		const char *warning = node_status(n)->consensus.warning;
+		ck_assert_int_eq(strstr(warning, "clock was set back") != NULL, is_confirmed);
+		ck_assert(!is_confirmed || strong_primary() != n);
 		finish();
 	}
 }

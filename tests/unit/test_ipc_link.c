@@ -670,7 +670,7 @@ START_TEST(test_malformed_replies)
 	REPLY_VIOLATES(h->kind = REPLY_PAD);
 	REPLY_VIOLATES(h->kind = REPLY__LAST + 1);
 	REPLY_VIOLATES(h->kind = REPLY_BLOB);
-	REPLY_VIOLATES(h->flags = 0x100);
+	REPLY_VIOLATES(h->flags = REPLY_FLAGS_ALL + 1);
 	REPLY_VIOLATES(l.replies->ring[LINK_SLOT][LINK_INDEX].tail = 16);
 	REPLY_VIOLATES(l.replies->ring[LINK_SLOT][LINK_INDEX].tail = 33);
 	REPLY_VIOLATES(l.replies->ring[LINK_SLOT][LINK_INDEX].tail = RING + 16);

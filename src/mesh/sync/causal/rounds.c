@@ -181,7 +181,7 @@ static void start(struct mesh *m)
 	round->stage = ROUND_RUNNING;
 	round->number++;
 	round->begun_us = m->now.mono_us;
-	round->unanswered = UINT64_MAX >> (64 - m->self.shards);
+	round->unanswered = 0;
 	round->closes = gate_closes(m);
 	round->items = 0;
 	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
@@ -189,6 +189,7 @@ static void start(struct mesh *m)
 		log_begin_round(m, merges);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct buf *fields = &m->channel[i].chunk;
+		round->unanswered |= 1ull << i;
 		buf_clear(fields);
 		wire_put_u64(fields, round->number);
 		wire_put_u64(fields, c->gate.recoveries[i]);
