@@ -130,6 +130,15 @@ def test_watches_of_an_aborted_group_begin_again(make_cluster):
     assert [reply for reply in replies if isinstance(reply, list)] == [[1], [2, 1], [2, 3]]
 
 
+def test_a_watch_behind_a_blocked_command_begins_when_that_has_ended(make_cluster):
+    cluster, (a, b, c, _), wire, other = start(make_cluster)
+    pipeline(wire, push(a, 1), ("BLPOP", b, "0"), *watched_increment(c))
+    await_event("the client is blocked", lambda: cluster.client().info("clients")["blocked_clients"] == 1)
+    call(other, "INCR", c)
+    call(other, "RPUSH", b, "x")
+    assert [wire.read() for _ in range(6)][-1] == [2]
+
+
 def test_a_closed_connection_leaves_no_watcher_in_a_group(make_cluster):
     cluster, (a, b, c, _), wire, other = start(make_cluster)
     with stopped(cluster, "proxy", 0):
@@ -309,6 +318,17 @@ def test_each_command_runs_once_and_in_order_while_workers_are_killed(make_clust
     for i in range(long_or_short(200, 8)):
         writers[i % len(writers)].await_progress()
         cluster.await_successor(cluster.kill("worker", i % SHARDS)[0])
+    assert all([writer.is_in_order(cluster) for writer in writers])
+
+
+def test_each_command_runs_once_and_in_order_through_restarts_and_upgrades(make_cluster):
+    cluster, _, *wires = start(make_cluster, restart_deadline_ms=600000, shutdown_deadline_ms=600000)
+    writers = writers_of(cluster, wires)
+    for how in [("restart", "proxy", "0"), ("restart", "worker", "1"), ("upgrade",)] * long_or_short(50, 1):
+        writers[0].await_progress()
+        cluster.ctl(*how)
+    for writer in writers:
+        writer.await_progress()
     assert all([writer.is_in_order(cluster) for writer in writers])
 
 
