@@ -8,8 +8,12 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
+#include "memory/slab.h"
 #include "reply/pending.h"
 #include "stats/stats.h"
+
+/* Up to here a slab block is copied, for a client that does not read would keep it from requests. */
+enum { SLAB_COPY_MAX = 8 << 20 };
 
 void client_wrote(struct client *c)
 {
@@ -46,7 +50,7 @@ static void *take_big(struct client *c, const struct arg *a)
 {
 	for (size_t i = 0; i < c->parser.big_count; i++) {
 		struct resp_big *big = &c->parser.bigs[i];
-		if (big->memory != a->ptr)
+		if (big->memory != a->ptr || (a->len <= SLAB_COPY_MAX && slab_unit_of(a->ptr)))
 			continue;
 		void *memory = big->memory;
 		big->memory = NULL;
