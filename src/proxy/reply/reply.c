@@ -12,7 +12,7 @@
 #include "reply/pending.h"
 #include "stats/stats.h"
 
-/* Up to here a slab block is copied, for a client that does not read would keep it from requests. */
+/* Up to here a slab block is copied: a client that does not read would keep it from requests. */
 enum { SLAB_COPY_MAX = 8 << 20 };
 
 void client_wrote(struct client *c)
