@@ -11,7 +11,7 @@ static const char *const builtin[] = {
 	"MASTERDOWN", "MISCONF",     "MOVED",     "NOAUTH",      "NOGOODSLAVE", "NOGROUP",
 	"NOPERM",     "NOPROTO",     "NOQUORUM",  "NOREPLICAS",  "NOSCRIPT",    "NOTBUSY",
 	"OOM",        "QUARANTINED", "READONLY",  "TESTFAILED",  "TRYAGAIN",    "UNBLOCKED",
-	"WORKERLOST", "WRONGPASS",   "WRONGTYPE",
+	"UNCERTAIN",  "WORKERLOST",  "WRONGPASS", "WRONGTYPE",
 };
 
 enum { BUILTIN_COUNT = sizeof(builtin) / sizeof(builtin[0]) };
