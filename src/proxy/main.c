@@ -32,6 +32,7 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/tls/context.h"
+#include "acl/changes.h"
 #include "attach.h"
 #include "budget.h"
 #include "client/accept.h"
@@ -273,6 +274,7 @@ static void look_for_events(bool has_work)
 static void turn(void)
 {
 	crashpage_beat(proxy.crash);
+	changes_send();
 	audience_step();
 	group_publish();
 	shards_ring_bells();
@@ -307,6 +309,7 @@ static void turn(void)
 	if (proxy.has_primary)
 		primary_note_drained();
 	client_flush_all();
+	changes_send();
 	audience_step();
 	group_publish();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */

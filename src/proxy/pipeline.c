@@ -9,6 +9,7 @@
  */
 #include "pipeline.h"
 
+#include "acl/changes.h"
 #include "budget.h"
 #include "multi/transaction.h"
 #include "pubsub/message_order.h"
@@ -31,8 +32,10 @@ static bool must_wait_to_publish(const struct client *c, const struct command *c
 static bool must_wait(const struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {
-	if (((c->flags & CLIENT_FENCED) && !group_has(c)) || strong_is_congested())
+	if (strong_is_congested())
 		return true;
+	if ((c->flags & CLIENT_FENCED) && !group_has(c))
+		return !changes_may_join(c, cmd, argc, argv);
 	/* As in Redis, commands behind the client's own slow script wait instead of getting
 	 * BUSY. */
 	if ((c->flags & CLIENT_IN_SCRIPT) && scripts_busy(c->busy_shards))

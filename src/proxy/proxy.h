@@ -190,7 +190,6 @@ struct user {
 	struct buf selectors; /* as text behind the name: what goes with scripts */
 	bool is_unlimited;
 	enum user_fate fate;
-	struct arg next; /* CHANGES: to these rules */
 };
 
 /* ---- clients ---- */

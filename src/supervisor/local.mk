@@ -32,6 +32,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/users.c \
 	src/supervisor/config/users.h \
 	src/supervisor/config/users_change.c \
+	src/supervisor/config/users_text.c \
+	src/supervisor/config/users_text.h \
 	src/supervisor/control/channel.c \
 	src/supervisor/control/channel.h \
 	src/supervisor/control/handshake.c \

@@ -439,6 +439,8 @@ int node_run(struct supervisor *sup)
 	roles_start(sup);
 	ev_run(sup->loop, 0);
 	disk_stop();
+	if (upgrade_is_stopping(&sup->upgrade))
+		overrides_hand_over(sup);
 	log_queue_stop();
 	gossip_stop_dialer(sup);
 	upgrade_exec(sup);

@@ -1,5 +1,6 @@
 /* The users as the supervisor keeps them: changes, and what files say. */
 #include "../../src/supervisor/config/users.h"
+#include "../../src/supervisor/config/users_text.h"
 
 #include <string.h>
 
@@ -67,6 +68,56 @@ START_TEST(test_files)
 }
 END_TEST
 
+static unsigned delete_each(uint32_t n, const struct arg *names)
+{
+	struct users_edit edit = { .users = &users };
+	unsigned deleted = 0;
+
+	for (uint32_t i = 0; i < n; i++)
+		deleted += users_edit_delete(&edit, &names[i]);
+	users_text_apply(&users, &edit.patch);
+	buf_free(&edit.patch);
+	return deleted;
+}
+
+/* Each of five users is absent or has one of two lines, as the digits of `state` say. */
+static void put_state(unsigned state, struct buf *text)
+{
+	static const char *const names[] = { "a", "aa", "b", "user", "z" };
+
+	buf_clear(text);
+	for (unsigned i = 0; i < 5; i++, state /= 3) {
+		if (state % 3 != 0)
+			buf_printf(text, "user %s %s\n", names[i],
+				   state % 3 == 1 ? "on" : "off +get");
+	}
+}
+
+START_TEST(test_patches)
+{
+	enum { STATES = 3 * 3 * 3 * 3 * 3 };
+	struct buf from = { 0 }, to = { 0 }, patch = { 0 };
+
+	for (unsigned pair = 0; pair < STATES * STATES; pair++) {
+		size_t changed = 0;
+
+		for (unsigned a = pair % STATES, b = pair / STATES; a + b > 0; a /= 3, b /= 3)
+			changed += a % 3 != b % 3;
+		put_state(pair % STATES, &from);
+		put_state(pair / STATES, &to);
+		buf_clear(&patch);
+		users_text_diff(&from, &to, &patch);
+		users_text_apply(&from, &patch);
+		if (users_text_count(&patch) != changed ||
+		    strcmp(terminated(&from), terminated(&to)) != 0)
+			ck_abort_msg("states %u and %u", pair % STATES, pair / STATES);
+	}
+	buf_free(&from);
+	buf_free(&to);
+	buf_free(&patch);
+}
+END_TEST
+
 START_TEST(test_changes)
 {
 	const struct arg names[] = { word("b"), word("nobody"), word("bb") };
@@ -81,12 +132,12 @@ START_TEST(test_changes)
 			 "user bb on sanitize-payload resetchannels -@all +get\n"
 			 "user default on nopass sanitize-payload ~* &* +@all\n");
 	ck_assert_ptr_nonnull(users_set(&users, &names[0], 1, &wrong, false));
-	ck_assert_uint_eq(users_delete(&users, 3, names), 2);
+	ck_assert_uint_eq(delete_each(3, names), 2);
 	ck_assert_str_eq(terminated(&users),
 			 "user default on nopass sanitize-payload ~* &* +@all\n");
 	/* A proxy that means harm could ask for these. */
 	const struct arg odd[] = { word("default"), word("a b"), word("a\nuser"), word("") };
-	ck_assert_uint_eq(users_delete(&users, 1, odd), 0);
+	ck_assert_uint_eq(delete_each(1, odd), 0);
 	for (size_t i = 1; i < 4; i++)
 		ck_assert_ptr_nonnull(users_set(&users, &odd[i], 2, rules, false));
 	ck_assert_ptr_null(users_set_password(&users, ""));
@@ -155,6 +206,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_default_user),
 		TEST(test_files),
+		TEST(test_patches),
 		TEST(test_changes),
 		TEST(test_limits),
 		TEST(test_change_near_the_limit),

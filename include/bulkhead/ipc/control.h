@@ -298,7 +298,7 @@ struct settings;
 
 /* Role's side of CONFIG: reads the settings, has the log and apply() follow them, and answers
  * CONFIG_ACK. *settings stays as it was if they cannot be used. `users`, which only proxies get,
- * are lines as ACL LIST shows them. A message without a file is a panic. */
+ * are described in ipc/users.h. A message without a file is a panic. */
 void control_take_config(int socket, uint32_t generation, const struct control_message *msg,
 			 struct settings *settings,
 			 void (*apply)(void *arg, const char *users, size_t len), void *arg);

@@ -1,5 +1,7 @@
 /* CONTROL_USERS: what an ACL command wants the supervisor to do, as words: "setuser", a name and
  * rules; "deluser" and names; "load"; "save". Each is its length, 32 bits, then its bytes.
+ * After "batch", each word is a whole "setuser" or "deluser" request, and the result has a line of
+ * RESP for each.
  */
 #ifndef BULKHEAD_IPC_USERS_H
 #define BULKHEAD_IPC_USERS_H
@@ -12,6 +14,17 @@
 #include "bulkhead/ipc/control.h"
 
 enum { USERS_REQUEST_MAX = CONTROL_PAYLOAD_MAX - sizeof(struct control_request) };
+enum { USERS_BATCH_MAX = 256 };
+
+/* The users in CONTROL_CONFIG are lines "user NAME RULES", sorted by name. After USERS_PATCH they
+ * are only those that have changed since the previous message. */
+#define USERS_PATCH "patch\n"
+#define USERS_DELETED "deleted" /* the rules of a user that a patch removes */
+
+static inline bool users_is_deletion(const void *rules, size_t len)
+{
+	return len == strlen(USERS_DELETED) && memcmp(rules, USERS_DELETED, len) == 0;
+}
 
 static inline void users_pack(struct buf *out, const void *word, size_t len)
 {

@@ -42,7 +42,9 @@ const struct settings_row settings_rows[SETTINGS_COUNT] = {
 
 static bool same_name(const char *ours, const char *name, size_t len)
 {
-	return strlen(ours) == len && strncasecmp(ours, name, len) == 0;
+	/* Bit 5 is the case of a letter. Most names differ in their first. */
+	return (ours[0] | 32) == (name[0] | 32) && strlen(ours) == len &&
+	       strncasecmp(ours, name, len) == 0;
 }
 
 int settings_row_match(const struct settings_row *row, const char *name, size_t len)

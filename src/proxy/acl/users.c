@@ -1,4 +1,4 @@
-/* Users in the proxy: a sorted array, brought up to date by one pass over the new text. Who has not
+/* Users in the proxy: a sorted array, brought up to date by one pass over the new text or patch. Who has not
  * changed keeps its place in memory, because clients point there.
  */
 #include "acl/users.h"
@@ -10,6 +10,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/permission.h"
+#include "bulkhead/ipc/users.h"
 #include "acl/acl_log.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
@@ -45,20 +46,24 @@ bool users_are_open(void)
 	return u->has_nopass && u->is_on;
 }
 
-const struct user *users_find(const struct arg *name)
+/* Returns the index of the first user whose name is not smaller. */
+static size_t lower_bound(struct user *const *all, size_t count, const struct arg *name)
 {
-	size_t low = 0, high = users.count;
+	size_t low = 0, high = count;
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
-		int order = acl_compare(&users.at[middle]->name, name);
-		if (order == 0)
-			return users.at[middle];
-		if (order < 0)
+		if (acl_compare(&all[middle]->name, name) < 0)
 			low = middle + 1;
 		else
 			high = middle;
 	}
-	return NULL;
+	return low;
+}
+
+const struct user *users_find(const struct arg *name)
+{
+	size_t i = lower_bound(users.at, users.count, name);
+	return i < users.count && acl_compare(&users.at[i]->name, name) == 0 ? users.at[i] : NULL;
 }
 
 void users_assign(struct client *c, const struct user *u)
@@ -175,28 +180,37 @@ static void destroy(struct user *u)
 	mem_free(u);
 }
 
+/* Users between two sets. */
+struct roll {
+	struct user **at;
+	size_t count;
+};
+
+static void roll_add(struct roll *r, struct user *const *from, size_t n)
+{
+	if (n > 0)
+		memcpy(r->at + r->count, from, n * sizeof(*from));
+	r->count += n;
+}
+
 /* True if the rules are others. */
-static bool mark_change(struct user *u, const struct arg *rules)
+static bool change(struct user *u, const struct arg *rules)
 {
 	if (u->rules.len == rules->len && memcmp(u->rules.data, rules->ptr, rules->len) == 0)
 		return false;
-	u->fate = USER_CHANGES;
-	u->next = *rules;
+	free_rights(u);
+	set_rules(u, rules);
 	return true;
 }
 
-static void change_marked(void)
+static void enforce_all(struct user **changed, size_t n)
 {
-	for (size_t i = 0; i < users.count; i++) {
-		struct user *u = users.at[i];
-		if (u->fate != USER_CHANGES)
-			continue;
-		free_rights(u);
-		set_rules(u, &u->next);
-	}
-	each_client_whose_user(USER_CHANGES, users_enforce);
-	for (size_t i = 0; i < users.count; i++)
-		users.at[i]->fate = USER_STAYS;
+	for (size_t i = 0; i < n; i++)
+		changed[i]->fate = USER_CHANGES;
+	if (n > 0)
+		each_client_whose_user(USER_CHANGES, users_enforce);
+	for (size_t i = 0; i < n; i++)
+		changed[i]->fate = USER_STAYS;
 }
 
 static void destroy_all(struct user **gone, size_t n)
@@ -231,35 +245,45 @@ static size_t count_lines(const char *text, size_t len)
 
 void users_take(const char *text, size_t len)
 {
-	struct user **old = users.at;
-	size_t old_count = users.count, i = 0;
-	struct arg name, rules;
-	users.at = mem_alloc((count_lines(text, len) + 1) * sizeof(struct user *));
-	users.count = 0;
-	/* Both are sorted; who is left out is destroyed last, when the default user is known. */
-	struct user **gone = mem_alloc((old_count + 1) * sizeof(struct user *));
-	size_t gone_count = 0;
-	bool is_changed = false;
-	for (const char *at = text; at < text + len;) {
-		at = read_line(at, text + len, &name, &rules);
-		while (i < old_count && acl_compare(&old[i]->name, &name) < 0)
-			gone[gone_count++] = old[i++];
-		if (i < old_count && acl_compare(&old[i]->name, &name) == 0) {
-			is_changed |= mark_change(old[i], &rules);
-			users.at[users.count++] = old[i++];
-		} else {
-			users.at[users.count++] = create(&name, &rules);
-		}
-	}
-	while (i < old_count)
-		gone[gone_count++] = old[i++];
 	static const struct arg by_default = { (const uint8_t *)"default", 7 };
+	const size_t mark = strlen(USERS_PATCH), lines = count_lines(text, len);
+	const bool is_patch = len >= mark && memcmp(text, USERS_PATCH, mark) == 0;
+	struct roll next = { .at = mem_alloc((users.count + lines) * sizeof(struct user *)) };
+	struct roll changed = { .at = mem_alloc(lines * sizeof(struct user *)) };
+	struct roll gone = { .at = mem_alloc((is_patch ? lines : users.count + 1) *
+					     sizeof(struct user *)) };
+	struct roll *unnamed = is_patch ? &next : &gone;
+	struct user **old = users.at;
+	size_t i = 0;
+	for (const char *at = is_patch ? text + mark : text; at < text + len;) {
+		struct arg name, rules;
+		at = read_line(at, text + len, &name, &rules);
+		const size_t skipped =
+			i < users.count ? lower_bound(old + i, users.count - i, &name) : 0;
+		if (skipped > 0)
+			roll_add(unnamed, old + i, skipped);
+		i += skipped;
+		struct user *u =
+			i < users.count && acl_compare(&old[i]->name, &name) == 0 ? old[i++] : NULL;
+		if (users_is_deletion(rules.ptr, rules.len)) {
+			roll_add(&gone, &u, u != NULL);
+			continue;
+		}
+		if (u && change(u, &rules))
+			roll_add(&changed, &u, 1);
+		next.at[next.count++] = u ? u : create(&name, &rules);
+	}
+	if (i < users.count)
+		roll_add(unnamed, old + i, users.count - i);
+	users.at = next.at;
+	users.count = next.count;
+	/* Users are destroyed last, when the default user is known. */
 	users.by_default = (struct user *)(uintptr_t)users_find(&by_default);
 	BH_ASSERT(users.by_default);
-	if (is_changed)
-		change_marked();
-	destroy_all(gone, gone_count);
-	mem_free(gone);
+	enforce_all(changed.at, changed.count);
+	destroy_all(gone.at, gone.count);
+	mem_free(changed.at);
+	mem_free(gone.at);
 	mem_free(old);
 }
 

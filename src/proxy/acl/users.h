@@ -14,7 +14,7 @@
 
 struct client;
 
-/* All users take the place of those before: lines of the form "user NAME RULES", sorted by name. */
+/* Takes all users, or a patch to the present ones (ipc/users.h). */
 void users_take(const char *text, size_t len);
 size_t users_count(void);
 const struct user *users_at(size_t i);

@@ -10,6 +10,7 @@
 #include "bulkhead/ipc/users.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/acl_log.h"
+#include "acl/changes.h"
 #include "acl/users.h"
 #include "commands.h"
 #include "control/relay.h"
@@ -322,14 +323,6 @@ void proxy_acl_log(struct client *c, uint32_t argc, const struct arg *argv)
 
 /* ---- changes ---- */
 
-static void ask_supervisor(struct client *c, const struct buf *packed)
-{
-	if (packed->len > USERS_REQUEST_MAX)
-		client_error(c, "ERR the command is too long for this server");
-	else
-		relay_request(c, CONTROL_USERS, packed->data, packed->len);
-}
-
 /* The supervisor only ever sees what a password hashes to. */
 static void pack_rule(struct buf *packed, const struct arg *rule)
 {
@@ -408,7 +401,7 @@ void proxy_acl_setuser(struct client *c, uint32_t argc, const struct arg *argv)
 	users_pack(&packed, argv[2].ptr, argv[2].len);
 	for (uint32_t i = 3; i < argc; i++)
 		pack_rule(&packed, &argv[i]);
-	ask_supervisor(c, &packed);
+	changes_submit(c, argc, argv, &packed);
 	buf_free(&packed);
 }
 
@@ -429,7 +422,7 @@ void proxy_acl_deluser(struct client *c, uint32_t argc, const struct arg *argv)
 	if (packed.len == head_len)
 		reply_int(c, 0);
 	else
-		ask_supervisor(c, &packed);
+		changes_submit(c, argc, argv, &packed);
 	buf_free(&packed);
 }
 
@@ -437,7 +430,7 @@ static void ask_about_file(struct client *c, const char *what)
 {
 	struct buf packed = { 0 };
 	users_pack(&packed, what, strlen(what));
-	ask_supervisor(c, &packed);
+	relay_request(c, CONTROL_USERS, packed.data, packed.len);
 	buf_free(&packed);
 }
 

@@ -58,8 +58,10 @@ struct outgoing {
 struct request {
 	struct list link;
 	uint64_t id;
-	struct pending *pending;
 	uint64_t deadline_ms;
+	bool blocks; /* its client */
+	unsigned count;
+	struct pending *pendings[];
 };
 
 static uint64_t last_id;
@@ -312,40 +314,78 @@ void relay_message(const struct control_message *msg)
 
 /* ---- the supervisor ---- */
 
-void relay_request(struct client *c, enum control_type type, const void *tail, size_t tail_len)
-{
-	struct control_request head = { .id = ++last_id };
-	if (request_count == RELAY_REQUESTS_MAX) {
-		client_error(c,
-			     "ERR too many configuration changes are in progress, try again later");
-		return;
-	}
-	if (!outbox_send(type, &head, sizeof(head), tail, tail_len)) {
-		client_error(c, "ERR cannot send the request to the supervisor, try again later");
-		return;
-	}
-	struct request *r = mem_calloc(1, sizeof(*r));
-	list_init(&r->link);
-	r->id = head.id;
-	r->deadline_ms = clock_mono_ms() + RELAY_RESULT_PATIENCE_MS;
-	r->pending = pending_block(c);
-	list_append(&requests, &r->link);
-	request_count++;
-}
-
-/* `text` is the error, or the reply if that is not "+OK". */
+/* `text` is the error for all. Or it is the reply if that is not "+OK", with a line for each
+ * pending if there are several. */
 static void end_request(struct request *r, bool is_error, const char *text, size_t len)
 {
-	if (is_error)
-		resp_write_error_n(&r->pending->reply, text, len);
-	else if (len > 0)
-		buf_append(&r->pending->reply, text, len);
-	else
-		resp_write_ok(&r->pending->reply);
 	list_remove(&r->link);
 	request_count--;
-	client_unblock(r->pending);
+	for (unsigned i = 0; i < r->count; i++) {
+		struct pending *p = r->pendings[i];
+		const char *newline = i + 1 < r->count ? memchr(text, '\n', len) : NULL;
+		const size_t n = newline ? (size_t)(newline + 1 - text) : len;
+		if (is_error) {
+			resp_write_error_n(&p->reply, text, len);
+		} else if (n > 0) {
+			buf_append(&p->reply, text, n);
+			text += n;
+			len -= n;
+		} else {
+			resp_write_ok(&p->reply);
+		}
+		if (r->blocks) {
+			client_unblock(p);
+			continue;
+		}
+		if (p->reply.data[0] == '-') {
+			stats_count_error(p->reply.data + 1, p->reply.len - 1);
+			proxy.page->commands[p->command].failed++;
+		}
+		pending_finish(p);
+	}
 	mem_free(r);
+}
+
+/* Registers a request for `count` pendings. Sets *ret_error unless it has been sent. */
+static struct request *send_request(unsigned count, enum control_type type, const void *tail,
+				    size_t tail_len, const char **ret_error)
+{
+	struct control_request head = { .id = ++last_id };
+	struct request *r = mem_calloc(1, sizeof(*r) + count * sizeof(*r->pendings));
+	if (request_count == RELAY_REQUESTS_MAX)
+		*ret_error = "ERR too many configuration changes are in progress, try again later";
+	else if (!outbox_send(type, &head, sizeof(head), tail, tail_len))
+		*ret_error = "ERR cannot send the request to the supervisor, try again later";
+	r->id = head.id;
+	r->deadline_ms = clock_mono_ms() + RELAY_RESULT_PATIENCE_MS;
+	list_init(&r->link);
+	list_append(&requests, &r->link);
+	request_count++;
+	return r;
+}
+
+void relay_request(struct client *c, enum control_type type, const void *tail, size_t tail_len)
+{
+	const char *error = NULL;
+	struct request *r = send_request(1, type, tail, tail_len, &error);
+	if (error) {
+		end_request(r, true, error, strlen(error));
+		client_error(c, error);
+		return;
+	}
+	r->blocks = true;
+	r->pendings[r->count++] = pending_block(c);
+}
+
+void relay_request_for(struct pending *const *pendings, unsigned count, enum control_type type,
+		       const void *tail, size_t tail_len)
+{
+	const char *error = NULL;
+	struct request *r = send_request(count, type, tail, tail_len, &error);
+	memcpy(r->pendings, pendings, count * sizeof(*pendings));
+	r->count = count;
+	if (error)
+		end_request(r, true, error, strlen(error));
 }
 
 void relay_result(const struct control_message *msg)

@@ -92,6 +92,9 @@ bool relay_tell(uint32_t slot, enum relay_kind kind, const void *bytes, size_t l
 /* SETTINGS_SET, SETTINGS_REWRITE or USERS with `tail` bytes; the client gets +OK, or the reply or
  * error that came back. */
 void relay_request(struct client *c, enum control_type type, const void *tail, size_t tail_len);
+/* The same for commands that have been counted and have their pendings. It blocks no client. */
+void relay_request_for(struct pending *const *pendings, unsigned count, enum control_type type,
+		       const void *tail, size_t tail_len);
 
 /* The set of slots that questions go to, and its restoration after a handover. */
 uint32_t relay_peers(void);

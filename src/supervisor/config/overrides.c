@@ -8,16 +8,28 @@
  *   running maxmemory 1000000
  *   running user default on nopass ...
  *   end
+ *
+ * With many users, the file has a second form, which earlier releases cannot read. Records follow
+ * the first part, and that part has no running users: they begin as those of the base. A record has
+ * all overridden settings, the users that have changed, and its CRC-32C. Each change appends one,
+ * until the file has doubled. An incomplete last record was never acknowledged, and is ignored.
+ *
+ *   base maxmemory auto
+ *   running maxmemory 2000000
+ *   running user bob deleted
+ *   end 1c291ca3
  */
 #include "config/overrides.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/hash.h"
 #include "bulkhead/base/io.h"
-#include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/acl.h"
@@ -25,6 +37,7 @@
 #include "config/config_merge.h"
 #include "config/options.h"
 #include "config/users.h"
+#include "config/users_text.h"
 #include "disk/state_file.h"
 #include "process/ulimits.h"
 #include "systemd/fdstore.h"
@@ -32,12 +45,15 @@
 #define FILE_NAME "bulkhead.overrides"
 #define FIRST_LINE "bulkhead-overrides 1"
 #define LAST_LINE "end\n"
+#define RECORD_END "end %08" PRIx32 "\n"
 
-enum { FILE_BYTES_MAX = 2 * (ACL_TEXT_MAX + SETTINGS_FILE_MAX) };
+enum { FILE_BYTES_MAX = 6 * (ACL_TEXT_MAX + SETTINGS_FILE_MAX) };
+enum { MANY_USERS_BYTES = 8 << 10, RECORD_END_BYTES = sizeof("end 01234567\n") - 1 };
 
 struct side {
 	struct settings settings;
 	struct buf user_lines, users;
+	struct buf patch_lines; /* of the records, in their order */
 };
 
 static void wipe_and_free(struct buf *text)
@@ -75,7 +91,6 @@ static void encode_side(const struct supervisor *sup, const char *label, const s
 			const struct buf *users, struct buf *out)
 {
 	char scratch[SETTINGS_VALUE_MAX];
-	struct text_line line;
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
 		if (config_is_overridden(&sup->given_settings, &sup->settings, id))
@@ -83,8 +98,14 @@ static void encode_side(const struct supervisor *sup, const char *label, const s
 				   config_value(s, id, scratch));
 	}
 	explicit_bzero(scratch, sizeof(scratch));
-	for (const char *at = users->data; lines_next(&at, users->data + users->len, &line);)
-		buf_printf(out, "%s %.*s\n", label, (int)line.len, line.start);
+	for (size_t at = 0, len; users && at < users->len; at += len) {
+		const char *line = users->data + at;
+
+		len = (size_t)((const char *)memchr(line, '\n', users->len - at) - line) + 1;
+		buf_append_str(out, label);
+		buf_append(out, " ", 1);
+		buf_append(out, line, len);
+	}
 }
 
 static bool has_text(const struct buf *text)
@@ -116,6 +137,8 @@ static struct state_file file = { .name = FILE_NAME,
 				  .what = "writing " FILE_NAME,
 				  .on_saved = on_saved };
 
+static size_t replaced_bytes; /* its length when it was last replaced; 0: it is in the first form */
+
 static int remove_file(const struct supervisor *sup)
 {
 	if (unlink(FILE_NAME) != 0)
@@ -123,26 +146,81 @@ static int remove_file(const struct supervisor *sup)
 	return fsync(sup->dir_fd) == 0 ? 0 : -errno;
 }
 
-void overrides_save(struct supervisor *sup)
+static bool has_changes(const struct supervisor *sup)
+{
+	struct buf names = { 0 };
+
+	list_changes(sup, &names);
+	const bool has_any = names.len > 0;
+
+	buf_free(&names);
+	return has_any;
+}
+
+static void encode_record(const struct supervisor *sup, const struct buf *patch, struct buf *out)
+{
+	const size_t begin = out->len;
+
+	encode_side(sup, "base", &sup->given_settings, NULL, out);
+	encode_side(sup, "running", &sup->settings, patch, out);
+	buf_printf(out, RECORD_END, crc32c(0, out->data + begin, out->len - begin));
+}
+
+static void encode(const struct supervisor *sup, bool has_records, struct buf *out)
+{
+	struct buf patch = { 0 };
+
+	buf_append_str(out, FIRST_LINE "\n");
+	encode_side(sup, "base", &sup->given_settings, &sup->given_users, out);
+	encode_side(sup, "running", &sup->settings, has_records ? NULL : &sup->users, out);
+	buf_append_str(out, LAST_LINE);
+	if (!has_records)
+		return;
+	users_text_diff(&sup->given_users, &sup->users, &patch);
+	encode_record(sup, &patch, out);
+	buf_free(&patch);
+}
+
+static void replace(struct supervisor *sup, bool has_records)
 {
 	/* Clients wait for this start, and the predecessor has synced the file. */
 	const bool is_upgrade = fdstore_is_from_upgrade() && !file.arg;
-	struct buf names = { 0 }, text = { 0 };
+	struct buf text = { 0 };
 
 	if (sup->is_dir_read_only)
 		return;
 	file.arg = sup;
-	list_changes(sup, &names);
-	if (names.len > 0) {
-		buf_append_str(&text, FIRST_LINE "\n");
-		encode_side(sup, "base", &sup->given_settings, &sup->given_users, &text);
-		encode_side(sup, "running", &sup->settings, &sup->users, &text);
-		buf_append_str(&text, LAST_LINE);
-	}
+	if (has_changes(sup))
+		encode(sup, has_records, &text);
+	replaced_bytes = has_records ? text.len : 0;
 	if (!is_upgrade || text.len == 0 || !has_text(&text))
-		state_file_save(&file, text.data, text.len);
+		state_file_take(&file, &text);
 	wipe_and_free(&text);
-	buf_free(&names);
+}
+
+void overrides_save(struct supervisor *sup)
+{
+	replace(sup, file.arg && sup->given_users.len + sup->users.len >= MANY_USERS_BYTES);
+}
+
+void overrides_save_change(struct supervisor *sup, const struct buf *patch)
+{
+	const size_t saved = state_file_saved_bytes(&file);
+	struct buf record = { 0 };
+
+	if (saved > 0 && replaced_bytes > 0 && has_changes(sup))
+		encode_record(sup, patch, &record);
+	if (record.len > 0 && saved + record.len <= 2 * replaced_bytes)
+		state_file_append(&file, record.data, record.len);
+	else
+		overrides_save(sup);
+	wipe_and_free(&record);
+}
+
+void overrides_hand_over(struct supervisor *sup)
+{
+	if (replaced_bytes > 0)
+		replace(sup, false);
 }
 
 void overrides_retry(void)
@@ -167,7 +245,7 @@ void overrides_discard(struct supervisor *sup)
 
 /* ---- reading -------------------------------------------------------------------------------- */
 
-static bool decode_line(char *line, struct side *base, struct side *running)
+static bool decode_line(char *line, bool is_of_record, struct side *base, struct side *running)
 {
 	const char *label = strsep(&line, " ");
 	const char *name = strsep(&line, " ");
@@ -178,8 +256,8 @@ static bool decode_line(char *line, struct side *base, struct side *running)
 		return false;
 	if (strcmp(name, "user") != 0)
 		return settings_set(&side->settings, name, line, reason);
-	buf_printf(&side->user_lines, "user %s\n", line);
-	return true;
+	buf_printf(is_of_record ? &side->patch_lines : &side->user_lines, "user %s\n", line);
+	return !is_of_record || (side == running && strchr(line, ' '));
 }
 
 static bool decode_users(struct side *side)
@@ -195,15 +273,90 @@ static bool decode_users(struct side *side)
 	return is_good;
 }
 
-static bool decode(char *text, struct side *base, struct side *running)
+/* Turns the users into lines again, with the changes. Those have yet to be parsed. */
+static void apply_patch_lines(struct side *side)
 {
-	if (strcmp(strsep(&text, "\n"), FIRST_LINE) != 0)
-		return false;
-	while (text && strcmp(text, LAST_LINE) != 0) {
-		if (!decode_line(strsep(&text, "\n"), base, running))
-			return false;
+	const struct buf *lines = &side->patch_lines;
+	struct buf patch = { 0 };
+
+	for (size_t at = 0; at < lines->len; at += patch.len) {
+		patch.data = lines->data + at;
+		patch.len =
+			(size_t)((char *)memchr(patch.data, '\n', lines->len - at) - patch.data) +
+			1;
+		users_text_apply(&side->users, &patch);
 	}
-	return text && decode_users(base) && decode_users(running);
+	users_copy(&side->user_lines, &side->users);
+	buf_clear(&side->users);
+}
+
+/* Returns the length of the record at `text`, or 0 if it has no end. */
+static size_t record_bytes(const char *text, size_t len)
+{
+	const char *end = memmem(text - 1, len + 1, "\nend ", 5); /* a line's end precedes it */
+	const size_t bytes = end ? (size_t)(end + 1 - text) + RECORD_END_BYTES : 0;
+
+	return bytes <= len ? bytes : 0;
+}
+
+static bool is_intact(const char *record, size_t len)
+{
+	char end[RECORD_END_BYTES + 1];
+
+	snprintf(end, sizeof(end), RECORD_END, crc32c(0, record, len - RECORD_END_BYTES));
+	return memcmp(record + len - RECORD_END_BYTES, end, RECORD_END_BYTES) == 0;
+}
+
+/* The lines from `text` up to `end`, where a line begins. */
+static bool decode_lines(char *text, const char *end, bool is_record, const struct settings *given,
+			 struct side *base, struct side *running)
+{
+	base->settings = running->settings = *given;
+	while (text < end) {
+		char *newline = memchr(text, '\n', (size_t)(end - text));
+
+		*newline = '\0';
+		const bool is_good = strlen(text) == (size_t)(newline - text) &&
+				     decode_line(text, is_record, base, running);
+
+		*newline = '\n';
+		if (!is_good)
+			return false;
+		text = newline + 1;
+	}
+	return true;
+}
+
+static bool decode(const struct buf *text, const struct settings *given, struct side *base,
+		   struct side *running)
+{
+	const size_t head = strlen(FIRST_LINE "\n");
+	bool has_records = false;
+	char *at = text->len > head ? memmem(text->data, text->len, "\n" LAST_LINE, 5) : NULL;
+
+	if (!at || memcmp(text->data, FIRST_LINE "\n", head) != 0 ||
+	    !decode_lines(text->data + head, at + 1, false, given, base, running))
+		return false;
+	at += strlen("\n" LAST_LINE);
+	for (size_t left = text->len - (size_t)(at - text->data), len; left > 0;
+	     at += len, left -= len) {
+		len = record_bytes(at, left);
+		if (len == 0 || (len == left && !is_intact(at, len))) {
+			log_warn(FILE_NAME ": ignoring an incomplete last change");
+			break;
+		}
+		if (!is_intact(at, len) ||
+		    !decode_lines(at, at + len - RECORD_END_BYTES, true, given, base, running))
+			return false;
+		has_records = true;
+	}
+	if (!decode_users(base))
+		return false;
+	if (has_records) {
+		users_copy(&running->users, &base->users);
+		apply_patch_lines(running);
+	}
+	return decode_users(running);
 }
 
 static _Noreturn void refuse_start(const struct supervisor *sup, const char *reason)
@@ -246,6 +399,7 @@ static void side_fini(struct side *side)
 	settings_wipe(&side->settings);
 	buf_free(&side->user_lines);
 	buf_free(&side->users);
+	buf_free(&side->patch_lines);
 }
 
 void overrides_restore(struct supervisor *sup)
@@ -258,9 +412,7 @@ void overrides_restore(struct supervisor *sup)
 		return;
 	if (err != 0)
 		refuse_start(sup, strerror(-err));
-	base.settings = running.settings = sup->given_settings;
-	buf_append(&text, "", 1);
-	if (!decode(text.data, &base, &running))
+	if (!decode(&text, &sup->given_settings, &base, &running))
 		refuse_start(sup, "it is corrupt or from a newer version");
 	apply(sup, &base, &running);
 	log_changes(sup,

@@ -12,6 +12,13 @@ void overrides_restore(struct supervisor *sup);
 /* After each change: brings the file up to date, on the queue DISK_STATE. A failure is logged. */
 void overrides_save(struct supervisor *sup);
 
+/* The same if only the running settings have changed, and the running users by `patch`
+ * (users_text.h). Its amortized cost does not depend on the number of users. */
+void overrides_save_change(struct supervisor *sup, const struct buf *patch);
+
+/* Before an upgrade, after disk_stop(): gives the file the form that every release reads. */
+void overrides_hand_over(struct supervisor *sup);
+
 /* With each tick: repeats a failed update. */
 void overrides_retry(void);
 

@@ -10,7 +10,8 @@
  * that starts meanwhile gets the settings in force; converge() brings it along when the change is
  * decided. Each role gets a sealed memfd of "name = value" lines with what it needs to know: a
  * worker never sees a password. Behind them and a NUL proxies find the users (users.h), which are
- * changed and rolled back like a setting, and together with requirepass.
+ * changed and rolled back like a setting, and together with requirepass. A proposal has only the
+ * users that it changes. All of them go to a proxy that starts, and after a rollback.
  */
 #include "config/settings_sync.h"
 
@@ -27,6 +28,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/users.h"
 
 #include "admin/admin.h"
 #include "config/certificates.h"
@@ -35,6 +37,7 @@
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/users.h"
+#include "config/users_text.h"
 #include "disk/disk.h"
 #include "gossip/gossip.h"
 #include "jobs/follower.h"
@@ -58,7 +61,7 @@ struct change {
 	uint32_t proxy_generation;
 	uint64_t request_id;
 	uint64_t client;  /* RELOAD: admin client, 0: a signal */
-	unsigned deleted; /* USERS: struct users_change's */
+	struct buf reply; /* USERS: in RESP; empty: +OK */
 	size_t len;
 	char text[]; /* SET: lines; USERS: words (ipc/users.h) */
 };
@@ -67,10 +70,10 @@ struct settings_sync {
 	struct supervisor *sup;
 	uint64_t last_generation; /* given out */
 	uint64_t generation;      /* of sup->settings */
-	int blob[ROLE__COUNT];    /* of sup->settings; -1: that role gets none */
+	int blob[ROLE__COUNT];    /* of sup->settings; -1: none, or not made yet */
 	struct change *change;    /* under way */
 	struct settings next;     /* its outcome, if all accept */
-	struct buf next_users;
+	struct users_edit next_users;
 	struct buf next_given;               /* RELOAD: those of the files */
 	struct settings next_given_settings; /* RELOAD: likewise */
 	struct buf warnings;                 /* lines for the operator if the change commits */
@@ -85,8 +88,9 @@ static void start_next(struct settings_sync *sync);
 
 /* ---- blobs -------------------------------------------------------------------------------- */
 
-/* A sealed memfd with the settings for one role, and users or NULL; or a negative errno. */
-static int make_blob(const struct settings *s, unsigned roles, const struct buf *users)
+/* A sealed memfd with the settings for one role, and users (after `mark`) or NULL; or a negative errno. */
+static int make_blob(const struct settings *s, unsigned roles, const char *mark,
+		     const struct buf *users)
 {
 	const unsigned seals = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE;
 	struct buf text;
@@ -98,6 +102,7 @@ static int make_blob(const struct settings *s, unsigned roles, const struct buf 
 	settings_encode(s, roles, &text);
 	if (users) {
 		buf_append(&text, "", 1);
+		buf_append_str(&text, mark);
 		buf_append(&text, users->data, users->len);
 	}
 	err = io_write_all(fd, text.data, text.len);
@@ -125,21 +130,57 @@ static void close_blobs(int blob[ROLE__COUNT])
 	}
 }
 
-static int make_blobs(const struct settings *s, const struct buf *users, int blob[ROLE__COUNT])
+static int make_worker_blob(const struct settings *s)
 {
-	for (int role = 0; role < ROLE__COUNT; role++)
-		blob[role] = -1;
-	blob[ROLE_PROXY] = make_blob(s, SETTING_ROLE_PROXY, users);
-	if (blob[ROLE_PROXY] < 0)
-		return blob[ROLE_PROXY];
-	blob[ROLE_WORKER] = make_blob(s, SETTING_ROLE_WORKER | SETTING_ROLE_GOSSIP, NULL);
-	if (blob[ROLE_WORKER] < 0) {
-		int err = blob[ROLE_WORKER];
+	return make_blob(s, SETTING_ROLE_WORKER | SETTING_ROLE_GOSSIP, NULL, NULL);
+}
 
+/* Returns true if the change concerns only proxies. */
+static bool is_of_users(const struct settings_sync *sync)
+{
+	return sync->change->kind == CHANGE_USERS;
+}
+
+static int make_next_blobs(struct settings_sync *sync)
+{
+	int *blob = sync->next_blob, err;
+
+	blob[ROLE_PROXY] =
+		make_blob(&sync->next, SETTING_ROLE_PROXY, USERS_PATCH, &sync->next_users.patch);
+	if (blob[ROLE_PROXY] >= 0 && is_of_users(sync))
+		return 0;
+	blob[ROLE_WORKER] = blob[ROLE_PROXY] < 0 ? blob[ROLE_PROXY] : make_worker_blob(&sync->next);
+	err = blob[ROLE_WORKER] < 0 ? blob[ROLE_WORKER] : 0;
+	if (err != 0)
 		close_blobs(blob);
-		return err;
-	}
-	return 0;
+	return err;
+}
+
+/* The proposal is in force. */
+static void keep_next_blobs(struct settings_sync *sync)
+{
+	int *blob = is_of_users(sync) ? sync->blob : sync->next_blob;
+	const int of_workers = blob[ROLE_WORKER];
+
+	blob[ROLE_WORKER] = -1;
+	close_blobs(sync->blob);
+	close_blobs(sync->next_blob);
+	sync->blob[ROLE_WORKER] = of_workers;
+}
+
+bool settings_sync_prepare(struct slot *proxy)
+{
+	const struct supervisor *sup = proxy->sup;
+	int *blob = &sup->sync->blob[ROLE_PROXY];
+	char why[SLOT_REASON_MAX];
+
+	if (*blob < 0)
+		*blob = make_blob(&sup->settings, SETTING_ROLE_PROXY, "", &sup->users);
+	if (*blob >= 0)
+		return true;
+	snprintf(why, sizeof(why), "cannot send it the settings: %s", strerror(-*blob));
+	slot_violation(proxy, why);
+	return false;
 }
 
 static void send_config(struct slot *slot, const int blob[ROLE__COUNT], uint64_t generation)
@@ -151,6 +192,14 @@ static void send_config(struct slot *slot, const int blob[ROLE__COUNT], uint64_t
 		     blob[slot->role == ROLE_GOSSIP ? ROLE_WORKER : slot->role]);
 }
 
+/* The proxies' blob has all users, so it exists only while it is being sent. */
+static void drop_proxy_blob(struct settings_sync *sync)
+{
+	if (sync->blob[ROLE_PROXY] >= 0)
+		close(sync->blob[ROLE_PROXY]);
+	sync->blob[ROLE_PROXY] = -1;
+}
+
 /* Everybody who was told something else than what is in force now learns it. */
 static void converge(struct settings_sync *sync)
 {
@@ -158,24 +207,24 @@ static void converge(struct settings_sync *sync)
 
 	slots_each(slot, i, sync->sup)
 	{
-		if (slot->is_granted && slot->config_generation != sync->generation)
+		if (slot->is_granted && slot->config_generation != sync->generation &&
+		    (slot->role != ROLE_PROXY || settings_sync_prepare(slot)))
 			send_config(slot, sync->blob, sync->generation);
 	}
+	drop_proxy_blob(sync);
 }
 
 /* ---- a change comes to its end -------------------------------------------------------------- */
 
 static void answer_proxy(const struct change *change, const char *error)
 {
-	char number[32] = ""; /* the reply, if it is not +OK */
 	struct control_request result = { .id = change->request_id, .result = error ? 1 : 0 };
 
 	if (change->proxy->generation != change->proxy_generation || !change->proxy->is_granted)
 		return;
-	if (!error && change->kind == CHANGE_USERS && change->deleted != USERS_NOT_DELETED)
-		snprintf(number, sizeof(number), ":%u\r\n", change->deleted);
 	channel_send_tail(&change->proxy->channel, CONTROL_RESULT, &result, sizeof(result),
-			  error ? error : number, strlen(error ? error : number), -1);
+			  error ? error : change->reply.data,
+			  error ? strlen(error) : change->reply.len, -1);
 }
 
 /* Tells whoever asked. `error` NULL: done. */
@@ -212,6 +261,7 @@ static void finish(struct settings_sync *sync, const char *error)
 	answer(sync, change, error);
 	buf_free(&sync->warnings);
 	settings_wipe(&sync->next_given_settings);
+	buf_free(&change->reply);
 	mem_free(change);
 	converge(sync);
 	start_next(sync);
@@ -265,36 +315,56 @@ static void drop_next(struct settings_sync *sync)
 {
 	certificates_discard();
 	settings_wipe(&sync->next);
-	buf_free(&sync->next_users);
+	buf_free(&sync->next_users.patch);
 	buf_free(&sync->next_given);
+}
+
+static void note_secret(void *has_secret, enum settings_id id)
+{
+	*(bool *)has_secret |= (settings_flags(id) & SETTING_SENSITIVE) != 0;
+}
+
+static void commit_users(struct settings_sync *sync)
+{
+	struct buf *users = &sync->sup->users;
+	const bool required_auth = users_require_auth(users);
+
+	if (sync->next_users.patch.len == 0)
+		return;
+	log_info("users changed%s%s", sync->change->proxy ? " by a client of " : "",
+		 sync->change->proxy ? slot_name(sync->change->proxy) : "");
+	users_text_apply(users, &sync->next_users.patch);
+	if (sync->change->kind != CHANGE_RELOAD && required_auth && !users_require_auth(users))
+		log_warn(USERS_AUTH_OFF);
 }
 
 static void commit(struct settings_sync *sync)
 {
 	struct settings old = sync->sup->settings;
+	/* The files have been read again, or a replaced password must leave the disk. */
+	bool saves_all = sync->change->kind == CHANGE_RELOAD || sync->next_given.len > 0;
 
-	if (!users_are_equal(&sync->sup->users, &sync->next_users))
-		log_info("users changed%s%s", sync->change->proxy ? " by a client of " : "",
-			 sync->change->proxy ? slot_name(sync->change->proxy) : "");
+	commit_users(sync);
 	if (sync->change->kind == CHANGE_RELOAD)
 		sync->sup->given_settings = sync->next_given_settings;
-	else if (users_require_auth(&sync->sup->users) && !users_require_auth(&sync->next_users))
-		log_warn(USERS_AUTH_OFF);
 	options_log_warnings(&sync->warnings);
-	move_users(&sync->sup->users, &sync->next_users);
 	if (sync->next_given.len > 0)
 		move_users(&sync->sup->given_users, &sync->next_given);
 	sync->sup->settings = sync->next;
 	sync->generation = sync->next_generation;
-	close_blobs(sync->blob);
-	memcpy(sync->blob, sync->next_blob, sizeof(sync->blob));
+	keep_next_blobs(sync);
+	settings_diff(&old, &sync->next, note_secret, &saves_all);
 	settings_diff(&old, &sync->next, log_change, &sync->next);
 	settings_diff(&old, &sync->next, warn_about_restart, NULL);
 	follower_settings_changed(sync->sup, &old);
 	settings_wipe(&old);
 	settings_wipe(&sync->next);
 	settings_apply_log_level(&sync->sup->settings);
-	overrides_save(sync->sup);
+	if (saves_all)
+		overrides_save(sync->sup);
+	else
+		overrides_save_change(sync->sup, &sync->next_users.patch);
+	buf_free(&sync->next_users.patch);
 	certificates_commit(sync->sup);
 	gossip_reconcile(sync->sup);
 	logswitch_turn(sync->sup);
@@ -347,7 +417,7 @@ static void propose(struct settings_sync *sync)
 
 	if (follower_delays_change(sync->sup, &sync->next, &refusal))
 		return;
-	err = refusal ? 0 : make_blobs(&sync->next, &sync->next_users, sync->next_blob);
+	err = refusal ? 0 : make_next_blobs(sync);
 	if (refusal || err != 0) {
 		drop_next(sync);
 		finish(sync, refusal ? refusal : strerror(-err));
@@ -356,6 +426,10 @@ static void propose(struct settings_sync *sync)
 	sync->next_generation = ++sync->last_generation;
 	slots_each(slot, i, sync->sup)
 	{
+		if (is_of_users(sync) && slot->role != ROLE_PROXY) {
+			slot->config_generation = sync->next_generation;
+			continue;
+		}
 		/* Nothing waits for gossip: converge() tells it the outcome. */
 		if (!slot->is_granted || slot->role == ROLE_GOSSIP)
 			continue;
@@ -382,7 +456,7 @@ bool settings_sync_is_busy(const struct supervisor *sup)
 static void copy_present(struct settings_sync *sync)
 {
 	sync->next = sync->sup->settings;
-	users_copy(&sync->next_users, &sync->sup->users);
+	sync->next_users = (struct users_edit){ .users = &sync->sup->users };
 }
 
 /* requirepass is the default user's password. */
@@ -390,7 +464,7 @@ static const char *follow_requirepass(struct settings_sync *sync)
 {
 	if (strcmp(sync->sup->settings.requirepass, sync->next.requirepass) == 0)
 		return NULL;
-	return users_set_password(&sync->next_users, sync->next.requirepass);
+	return users_edit_set_password(&sync->next_users, sync->next.requirepass);
 }
 
 /* The change is found to be none, or wrong. */
@@ -443,13 +517,19 @@ static const char *merge_reload(struct settings_sync *sync, const struct buf *gi
 		.running = { &sup->settings, &sup->users },
 		.files = { &sync->next_given_settings, &sync->next_given },
 	};
+	struct buf users = { 0 };
+	const char *error;
 
 	sync->next_given_settings = sync->next;
 	users_copy(&sync->next_given, given);
 	/* Without a configuration file, there is nowhere to save run-time changes. */
-	return config_merge(&merge,
-			    sup->options.config_path ? CONFIG_KEEP_PASSWORDS : CONFIG_KEEP_ALL,
-			    &sync->next, &sync->next_users, &sync->warnings);
+	error = config_merge(&merge,
+			     sup->options.config_path ? CONFIG_KEEP_PASSWORDS : CONFIG_KEEP_ALL,
+			     &sync->next, &users, &sync->warnings);
+	if (!error)
+		users_text_diff(&sup->users, &users, &sync->next_users.patch);
+	buf_free(&users);
+	return error;
 }
 
 static void on_loaded(struct supervisor *sup, const char *error, const struct settings *settings,
@@ -507,7 +587,7 @@ static void on_users_loaded(struct supervisor *sup, const char *error,
 		drop_next(sync);
 		finish_when_recorded(sync);
 	} else {
-		users_copy(&sync->next_users, users);
+		users_text_diff(&sup->users, users, &sync->next_users.patch);
 		users_copy(&sync->next_given, users);
 		propose(sync);
 	}
@@ -531,16 +611,16 @@ static void begin_users(struct settings_sync *sync)
 	struct users_change result;
 
 	copy_present(sync);
-	users_change(&sync->next, change->text, change->len, &sync->next_users, &result);
-	change->deleted = result.deleted;
+	result = users_change(&sync->next, change->text, change->len, &sync->next_users,
+			      &change->reply);
 	if (result.must_load)
 		config_files_run(sync->sup, CONFIG_FILES_LOAD_USERS, on_users_loaded);
 	else if (result.must_save)
 		config_files_run(sync->sup, CONFIG_FILES_SAVE_USERS, on_written);
-	else if (!result.error[0] && !users_are_equal(&sync->next_users, &sync->sup->users))
+	else if (!result.error && sync->next_users.patch.len > 0)
 		propose(sync);
 	else
-		end_early(sync, result.error[0] ? result.error : NULL);
+		end_early(sync, result.error);
 }
 
 static void on_rewritten(struct supervisor *sup, const char *error, const struct settings *settings,
@@ -712,6 +792,7 @@ void settings_sync_acknowledged(struct slot *slot, const struct control_config_a
 void settings_sync_greet(struct slot *slot)
 {
 	send_config(slot, slot->sup->sync->blob, slot->sup->sync->generation);
+	drop_proxy_blob(slot->sup->sync);
 	certificates_send(slot);
 }
 
@@ -734,15 +815,17 @@ uint64_t settings_sync_generation(const struct supervisor *sup)
 void settings_sync_init(struct supervisor *sup)
 {
 	struct settings_sync *sync = mem_calloc(1, sizeof(*sync));
-	int err;
 
 	sync->sup = sup;
 	sync->generation = sync->last_generation = 1;
 	list_init(&sync->queue);
 	ev_init(&sync->deadline, on_deadline);
 	sync->deadline.data = sync;
-	err = make_blobs(&sup->settings, &sup->users, sync->blob);
-	if (err != 0)
-		fatal(EX_OSERR, "cannot create the settings blob: %s", strerror(-err));
+	for (int role = 0; role < ROLE__COUNT; role++)
+		sync->blob[role] = sync->next_blob[role] = -1;
+	sync->blob[ROLE_WORKER] = make_worker_blob(&sup->settings);
+	if (sync->blob[ROLE_WORKER] < 0)
+		fatal(EX_OSERR, "cannot create the settings blob: %s",
+		      strerror(-sync->blob[ROLE_WORKER]));
 	sup->sync = sync;
 }

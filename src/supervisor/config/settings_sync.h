@@ -12,6 +12,9 @@ enum {
 /* Encodes sup->settings. Once, at start; fatal when the machine refuses a memfd. */
 void settings_sync_init(struct supervisor *sup);
 
+/* Before a proxy is greeted. On failure, stops the proxy and returns false. */
+bool settings_sync_prepare(struct slot *proxy);
+
 /* Sends the settings in force to a process that is about to get GO. */
 void settings_sync_greet(struct slot *slot);
 

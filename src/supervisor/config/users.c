@@ -12,6 +12,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 
+#include "config/users_text.h"
+
 #define USER "user "
 #define TOO_LONG "the user's rules are too large"
 #define TOO_MANY "there are too many users"
@@ -23,33 +25,6 @@ enum { USER_LEN = sizeof(USER) - 1, ERRORS_MAX = 4096, RULE_SHOWN_MAX = 64 };
 static const struct arg default_name = { (const uint8_t *)"default", 7 };
 
 /* ---- one user in the text ----------------------------------------------------------------- */
-
-/* A user's line, or the place where it belongs. */
-struct place {
-	size_t begin, rules, end;
-	bool is_there;
-};
-
-static struct place find(const struct buf *users, const struct arg *name)
-{
-	size_t at = 0;
-
-	while (at < users->len) {
-		const char *begin = users->data + at + USER_LEN;
-		const char *blank = memchr(begin, ' ', users->len - at - USER_LEN);
-		const char *end = memchr(blank, '\n', (size_t)(users->data + users->len - blank));
-		const struct arg other = { (const uint8_t *)begin, (uint32_t)(blank - begin) };
-		int order = acl_compare(&other, name);
-
-		if (order == 0)
-			return (struct place){ at, (size_t)(blank + 1 - users->data),
-					       (size_t)(end + 1 - users->data), true };
-		if (order > 0)
-			break;
-		at = (size_t)(end + 1 - users->data);
-	}
-	return (struct place){ at, at, at, false };
-}
 
 /* Into an empty buffer. NULL, or why there can be no such line: every proxy must be able to read
  * it.
@@ -74,61 +49,73 @@ static const char *put_line(struct buf *out, const struct arg *name, const struc
 	return why;
 }
 
-/* `line` takes the place of what is at `p`. */
-static void splice(struct buf *users, const struct place *p, const struct buf *line)
-{
-	struct buf next = { 0 };
-
-	buf_reserve(&next, users->len + line->len + 1);
-	buf_append(&next, users->data, p->begin);
-	buf_append(&next, line->data, line->len);
-	buf_append(&next, users->data + p->end, users->len - p->end);
-	buf_free(users);
-	*users = next;
-}
-
-static uint32_t count(const struct buf *users)
-{
-	uint32_t n = 0;
-
-	for (size_t i = 0; i < users->len; i++)
-		n += users->data[i] == '\n';
-	return n;
-}
-
 static bool is_name(const struct arg *name)
 {
 	return name->len > 0 && name->len <= ACL_NAME_MAX && acl_is_word(name->ptr, name->len);
 }
 
-const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
-		      const struct arg *rules, bool opens_channels)
+/* The user's line as of the edit. Points into its texts; empty if there is no such user. */
+static struct buf present_line(const struct users_edit *edit, const struct arg *name)
 {
-	struct place p = find(users, name);
+	const struct buf *text = &edit->patch;
+	struct users_line line = users_text_find(text, name);
+
+	if (!line.is_there) {
+		text = edit->users;
+		line = users_text_find(text, name);
+	}
+	if (!line.is_there || users_text_is_deletion(text, &line))
+		return (struct buf){ 0 };
+	return (struct buf){ .data = text->data + line.begin, .len = line.end - line.begin };
+}
+
+static void put_in_patch(struct users_edit *edit, const struct arg *name, const struct buf *line)
+{
+	const struct users_line place = users_text_find(&edit->patch, name);
+
+	users_text_replace(&edit->patch, &place, line);
+}
+
+static bool has_room(struct users_edit *edit, size_t old_len, size_t new_len)
+{
+	if (old_len == 0 && edit->count == 0)
+		edit->count = (int64_t)users_text_count(edit->users);
+	return (int64_t)(edit->users->len + new_len - old_len) + edit->added_bytes <=
+		       ACL_TEXT_MAX &&
+	       (old_len > 0 || edit->count + edit->added_users < ACL_USERS_MAX);
+}
+
+const char *users_edit_set(struct users_edit *edit, const struct arg *name, uint32_t n,
+			   const struct arg *rules, bool opens_channels)
+{
+	const struct buf old = present_line(edit, name);
+	const size_t head = USER_LEN + (size_t)name->len + 1;
 	struct acl_user u;
 	struct buf line = { 0 };
 	const char *why = NULL;
 
 	if (!is_name(name))
 		return "Usernames can't contain spaces or null characters";
-	acl_user_init(&u, !p.is_there && opens_channels);
-	if (p.is_there)
-		why = acl_user_parse(&u, users->data + p.rules, p.end - p.rules - 1, false);
+	acl_user_init(&u, old.len == 0 && opens_channels);
+	if (old.len > 0)
+		why = acl_user_parse(&u, old.data + head, old.len - head - 1, false);
 	if (!why)
 		why = acl_user_apply(&u, n, rules, opens_channels, NULL);
 	if (!why)
 		why = put_line(&line, name, &u);
-	if (!why && (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX ||
-		     (!p.is_there && count(users) >= ACL_USERS_MAX)))
+	if (!why && !has_room(edit, old.len, line.len))
 		why = TOO_MANY;
-	if (!why)
-		splice(users, &p, &line);
+	if (!why && !users_are_equal(&line, &old)) {
+		edit->added_users += old.len == 0;
+		edit->added_bytes += (int64_t)line.len - (int64_t)old.len;
+		put_in_patch(edit, name, &line);
+	}
 	buf_free(&line);
 	acl_user_free(&u);
 	return why;
 }
 
-const char *users_set_password(struct buf *users, const char *requirepass)
+const char *users_edit_set_password(struct users_edit *edit, const char *requirepass)
 {
 	char password[SETTINGS_VALUE_MAX + 1];
 	int len = snprintf(password, sizeof(password), ">%s", requirepass);
@@ -138,25 +125,46 @@ const char *users_set_password(struct buf *users, const char *requirepass)
 
 	if (!requirepass[0])
 		rules[1] = (struct arg){ (const uint8_t *)"nopass", 6 };
-	why = users_set(users, &default_name, 2, rules, false);
+	why = users_edit_set(edit, &default_name, 2, rules, false);
 	explicit_bzero(password, sizeof(password));
 	return why;
 }
 
-unsigned users_delete(struct buf *users, uint32_t n, const struct arg *names)
+bool users_edit_delete(struct users_edit *edit, const struct arg *name)
 {
-	const struct buf nothing = { 0 };
-	unsigned deleted = 0;
+	const struct buf old = present_line(edit, name);
+	struct buf line = { 0 };
 
-	for (uint32_t i = 0; i < n; i++) {
-		struct place p = find(users, &names[i]);
+	if (old.len == 0 || acl_compare(name, &default_name) == 0)
+		return false;
+	edit->added_users--;
+	edit->added_bytes -= (int64_t)old.len;
+	users_text_put_deletion(&line, name);
+	put_in_patch(edit, name, &line);
+	buf_free(&line);
+	return true;
+}
 
-		if (!p.is_there || acl_compare(&names[i], &default_name) == 0)
-			continue;
-		splice(users, &p, &nothing);
-		deleted++;
-	}
-	return deleted;
+static const char *apply_edit(struct buf *users, struct users_edit *edit, const char *why)
+{
+	users_text_apply(users, &edit->patch);
+	buf_free(&edit->patch);
+	return why;
+}
+
+const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
+		      const struct arg *rules, bool opens_channels)
+{
+	struct users_edit edit = { .users = users };
+
+	return apply_edit(users, &edit, users_edit_set(&edit, name, n, rules, opens_channels));
+}
+
+const char *users_set_password(struct buf *users, const char *requirepass)
+{
+	struct users_edit edit = { .users = users };
+
+	return apply_edit(users, &edit, users_edit_set_password(&edit, requirepass));
 }
 
 void users_copy(struct buf *to, const struct buf *from)
@@ -173,7 +181,7 @@ bool users_are_equal(const struct buf *a, const struct buf *b)
 /* Points into `users`. */
 static struct buf default_line(const struct buf *users)
 {
-	struct place p = find(users, &default_name);
+	const struct users_line p = users_text_find(users, &default_name);
 
 	return (struct buf){ .data = users->data + p.begin, .len = p.end - p.begin };
 }
@@ -188,17 +196,17 @@ bool users_have_same_default(const struct buf *a, const struct buf *b)
 const char *users_copy_default(struct buf *users, const struct buf *from)
 {
 	const struct buf line = default_line(from);
-	struct place p = find(users, &default_name);
+	const struct users_line p = users_text_find(users, &default_name);
 
 	if (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX)
 		return TOO_MANY;
-	splice(users, &p, &line);
+	users_text_replace(users, &p, &line);
 	return NULL;
 }
 
 bool users_require_auth(const struct buf *users)
 {
-	struct place p = find(users, &default_name);
+	const struct users_line p = users_text_find(users, &default_name);
 	struct acl_user u;
 	bool is_open;
 
@@ -404,7 +412,7 @@ static const char *add_default(const struct settings *s, struct buf *users)
 	struct arg rules[4];
 	const char *why;
 
-	if (find(users, &default_name).is_there)
+	if (users_text_find(users, &default_name).is_there)
 		return NULL;
 	for (size_t i = 0; i < 4; i++)
 		rules[i] = (struct arg){ (const uint8_t *)rights[i], (uint32_t)strlen(rights[i]) };

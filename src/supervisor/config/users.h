@@ -4,7 +4,6 @@
 #ifndef BULKHEAD_SUPERVISOR_CONFIG_USERS_H
 #define BULKHEAD_SUPERVISOR_CONFIG_USERS_H
 
-#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -24,8 +23,22 @@ const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
 		      const struct arg *rules, bool opens_channels);
 const char *users_set_password(struct buf *users, const char *requirepass);
 const char *users_copy_default(struct buf *users, const struct buf *from);
-/* Returns how many there were. The user "default" stays. */
-unsigned users_delete(struct buf *users, uint32_t n, const struct arg *names);
+
+/* Changes that leave `users` as they are, and are collected in a patch (users_text.h). All other
+ * members begin as zero. The caller frees the patch. */
+struct users_edit {
+	const struct buf *users;
+	struct buf patch;
+	int64_t count; /* of `users`; 0: not counted yet */
+	int64_t added_users, added_bytes;
+};
+
+/* Each returns NULL, or why it has changed nothing. */
+const char *users_edit_set(struct users_edit *edit, const struct arg *name, uint32_t n,
+			   const struct arg *rules, bool opens_channels);
+const char *users_edit_set_password(struct users_edit *edit, const char *requirepass);
+/* Returns false if there is no such user. The user "default" stays. */
+bool users_edit_delete(struct users_edit *edit, const struct arg *name);
 
 void users_copy(struct buf *to, const struct buf *from);
 bool users_are_equal(const struct buf *a, const struct buf *b);
@@ -37,15 +50,13 @@ bool users_require_auth(const struct buf *users);
 
 /* What a proxy's CONTROL_USERS (ipc/users.h) comes to. */
 enum { USERS_ERROR_MAX = 5120 };
-#define USERS_NOT_DELETED UINT_MAX
 struct users_change {
-	unsigned deleted;            /* by DELUSER; of others USERS_NOT_DELETED */
-	bool must_load, must_save;   /* the caller is to read or write the ACL file */
-	char error[USERS_ERROR_MAX]; /* empty: it is done */
+	bool must_load, must_save; /* the caller is to read or write the ACL file */
+	const char *error;         /* NULL: it is done */
 };
 
-/* *users are those that there are, and then those that there shall be. */
-void users_change(const struct settings *s, const char *words, size_t len, struct buf *users,
-		  struct users_change *ret);
+/* Makes the changes in `edit`, and appends the reply in RESP unless it is +OK or the error. */
+struct users_change users_change(const struct settings *s, const char *words, size_t len,
+				 struct users_edit *edit, struct buf *reply);
 
 #endif

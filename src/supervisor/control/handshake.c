@@ -140,8 +140,11 @@ static void report_wait(struct slot *slot, const char *why)
 
 static void grant_proxy(struct slot *slot)
 {
-	int err = handover_keeps_link(slot) ? 0 : segments_add_requests(slot);
+	int err;
 
+	if (!settings_sync_prepare(slot))
+		return;
+	err = handover_keeps_link(slot) ? 0 : segments_add_requests(slot);
 	if (err == -EAGAIN) {
 		report_wait(slot, "the service manager did not store its request segment");
 		return;

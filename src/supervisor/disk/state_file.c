@@ -13,6 +13,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/newfile.h"
+#include "bulkhead/base/panic.h"
 
 #include "disk/disk.h"
 
@@ -23,7 +24,7 @@ struct save {
 	struct disk_job job;
 	struct state_file *file;
 	uint64_t version;
-	size_t len;
+	size_t offset, len; /* of `text` in the file */
 	char text[];
 };
 
@@ -65,6 +66,22 @@ bool state_file_strip_origin(const struct state_file *file, struct buf *text)
 	return len == strlen(line) && memcmp(text->data + at, line, len) == 0;
 }
 
+static int append_to_file(struct disk_job *job)
+{
+	const struct save *s = (struct save *)job;
+	const int fd = open(s->file->name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+	int err;
+
+	if (fd < 0)
+		return -errno;
+	err = lseek(fd, 0, SEEK_END) == (off_t)s->offset ? io_write_all(fd, s->text, s->len)
+							 : -ESTALE;
+	if (err == 0 && fdatasync(fd) != 0)
+		err = -errno;
+	close(fd);
+	return err;
+}
+
 static int write_file(struct disk_job *job)
 {
 	const struct save *s = (struct save *)job;
@@ -103,44 +120,69 @@ static void on_done(struct disk_job *job, int err)
 
 	if (s->version == s->file->version) {
 		s->file->must_retry = err != 0;
+		s->file->is_saved = err == 0;
 		s->file->on_saved(s->file->arg, err);
 	}
 	explicit_bzero(s->text, s->len); /* it may hold passwords */
 	mem_free(s);
 }
 
-static void submit(struct state_file *file)
+/* Writes the content from `offset` on. */
+static void submit(struct state_file *file, size_t offset)
 {
-	struct save *s = mem_calloc(1, sizeof(*s) + file->text.len);
+	struct save *s = mem_calloc(1, sizeof(*s) + file->text.len - offset);
 
 	s->job = (struct disk_job){ .what = file->what,
-				    .run = write_file,
+				    .run = offset > 0 ? append_to_file : write_file,
 				    .done = on_done,
 				    .timed_out = on_timeout,
 				    .timeout_ms = DISK_STALL_MS,
 				    .owner = file };
 	s->file = file;
 	s->version = ++file->version;
-	s->len = file->text.len;
+	s->offset = offset;
+	s->len = file->text.len - offset;
 	if (s->len > 0)
-		memcpy(s->text, file->text.data, s->len);
-	file->must_retry = false;
+		memcpy(s->text, file->text.data + offset, s->len);
+	file->must_retry = file->is_saved = false;
 	disk_cancel(file);
 	disk_submit(DISK_STATE, &s->job);
 }
 
-void state_file_save(struct state_file *file, const void *text, size_t len)
+void state_file_take(struct state_file *file, struct buf *text)
 {
 	if (file->text.len > 0)
 		explicit_bzero(file->text.data, file->text.len);
-	buf_clear(&file->text);
-	if (len > 0)
-		buf_append(&file->text, text, len);
-	submit(file);
+	buf_free(&file->text);
+	file->text = *text;
+	*text = (struct buf){ 0 };
+	submit(file, 0);
+}
+
+void state_file_save(struct state_file *file, const void *text, size_t len)
+{
+	struct buf copy = { 0 };
+
+	buf_append(&copy, text, len);
+	state_file_take(file, &copy);
+}
+
+size_t state_file_saved_bytes(const struct state_file *file)
+{
+	return file->is_saved ? file->text.len : 0;
+}
+
+void state_file_append(struct state_file *file, const void *text, size_t len)
+{
+	const size_t offset = state_file_saved_bytes(file);
+
+	BH_ASSERT(offset > 0 && !file->has_origin);
+	buf_append(&file->text, text, len);
+	submit(file, offset);
 }
 
 void state_file_retry(struct state_file *file)
 {
 	if (file->must_retry)
-		submit(file);
+		submit(file, 0);
 }

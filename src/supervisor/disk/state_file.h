@@ -1,5 +1,5 @@
 /* Small files in the data directory that tell the next start about the node's state. Each is
- * replaced as a whole, durably and in the background. Only its newest content matters. */
+ * replaced as a whole or appended to, durably and in the background. Only its newest content matters. */
 #ifndef BULKHEAD_SUPERVISOR_DISK_STATE_FILE_H
 #define BULKHEAD_SUPERVISOR_DISK_STATE_FILE_H
 
@@ -22,10 +22,21 @@ struct state_file {
 	struct buf text;
 	uint64_t version;
 	bool must_retry;
+	bool is_saved; /* the file has `text` */
 };
 
 /* Sets the content; an empty text removes the file. The text is copied. */
 void state_file_save(struct state_file *file, const void *text, size_t len);
+
+/* The same without a copy; leaves *text empty. */
+void state_file_take(struct state_file *file, struct buf *text);
+
+/* Returns the length of the content if it is on the disk, and 0 otherwise. */
+size_t state_file_saved_bytes(const struct state_file *file);
+
+/* Adds to such a content, of a file without has_origin. A crash can leave a part of `text`, so the
+ * reader must be able to recognize that. The retry after a failure replaces the file. */
+void state_file_append(struct state_file *file, const void *text, size_t len);
 
 /* Removes that line from the file's text, if it has one. Returns false if the text was written to
  * another file than the one that has the name now, as after a restore from a backup. */
