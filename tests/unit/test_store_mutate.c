@@ -54,6 +54,35 @@ START_TEST(test_patch_short)
 }
 END_TEST
 
+/* Returns the capacity of a string that has had to move, after `limit` was set as maxmemory. */
+static uint64_t capacity_after_move(uint64_t len, uint64_t limit)
+{
+	struct key k = key_of("k"), neighbour = key_of("n");
+	keys_open(&store);
+	tx_begin(&store.sh);
+	struct entry *e = mut_string_patch(&store.sh, 0, &k, NULL, len - 1, "x", 1);
+	mut_string_patch(&store.sh, 0, &neighbour, NULL, len - 1, "x", 1);
+	const struct string_block *before = entry_value(e);
+	store.sh.maxmemory = limit;
+	e = mut_string_patch(&store.sh, 0, &k, e, before->cap, "y", 1);
+	const struct string_block *after = entry_value(e);
+	ck_assert_ptr_ne(after, before);
+	ck_assert(after->bytes[len - 1] == 'x' && after->bytes[after->len - 1] == 'y');
+	const uint64_t cap = after->cap;
+	tx_commit(&store.sh);
+	keys_close(&store);
+	return cap;
+}
+
+/* Otherwise two strings that grow in turn would be copied for every MiB. */
+START_TEST(test_moved_string_gains_a_quarter)
+{
+	enum { LEN = 6 << 20 };
+	ck_assert_uint_ge(capacity_after_move(LEN, 0), LEN + LEN / 4);
+	ck_assert_uint_lt(capacity_after_move(LEN, 3 * LEN), LEN + LEN / 4);
+}
+END_TEST
+
 /* Appending a byte at a time must neither be slow nor waste more than the doubling. */
 START_TEST(test_append_grows)
 {
@@ -484,6 +513,7 @@ int main(void)
 		TEST(test_set_and_ttl),
 		TEST(test_patch_short),
 		TEST(test_append_grows),
+		TEST(test_moved_string_gains_a_quarter),
 		TEST(test_patch_long),
 		TEST(test_dead_bytes_roll_back),
 		TEST(test_counters),

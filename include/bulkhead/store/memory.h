@@ -38,7 +38,9 @@ uint64_t memory_taken_bytes(const struct shard *sh);
 uint64_t memory_room(const struct shard *sh);
 /* May a request take so many bytes more, here or in buffers on their way to the client? */
 bool memory_allows(struct shard *sh, uint64_t bytes);
-/* The same for the private heap, to which the arena's free pages are of no use. */
+/* The same for a block that is larger than it has to be, and must not make any key go. */
+bool memory_has_spare(struct shard *sh, uint64_t bytes);
+/* Like memory_allows(), for the private heap, to which the arena's free pages are of no use. */
 bool memory_allows_heap(struct shard *sh, uint64_t bytes);
 /* The same for memory that stays with the client after the request. A full cache grants each
  * request a little, which must not add up. */

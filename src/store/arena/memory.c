@@ -113,6 +113,13 @@ bool memory_allows(struct shard *sh, uint64_t bytes)
 	return allows(sh, bytes, bytes);
 }
 
+bool memory_has_spare(struct shard *sh, uint64_t bytes)
+{
+	const uint64_t data = memory_data_bytes(sh) + bytes;
+	return (sh->maxmemory == 0 || data <= sh->maxmemory) &&
+	       (sh->node_limit == 0 || data <= sh->node_limit) && has_room(sh, bytes, bytes);
+}
+
 bool memory_allows_heap(struct shard *sh, uint64_t bytes)
 {
 	return allows(sh, bytes, 0);

@@ -6,10 +6,12 @@
  *                            capacity once it was patched
  *
  * A patched value is "raw" however short it is, as in Redis. Growing a block doubles its capacity
- * up to 1 MiB and adds 1 MiB from there on, so appending costs constant time per byte. */
+ * up to 1 MiB and adds 1 MiB from there on. One that has to move gains at least a quarter, so
+ * appending costs constant time per byte. */
 #include "keyspace/mutate-local.h"
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 
 #define GROW_STEP_MAX (1ull << 20)
@@ -195,6 +197,15 @@ static uint64_t grown_capacity(uint64_t len)
 	return len < GROW_STEP_MAX ? len * 2 : len + GROW_STEP_MAX;
 }
 
+/* For a growing value that is copied. Spare capacity must not cause a refusal or an eviction. */
+static uint64_t moved_capacity(struct shard *sh, uint64_t len)
+{
+	const uint64_t least = grown_capacity(len), ample = len + len / 4;
+	const bool has_room = ample > least && memory_has_spare(sh, ample) &&
+			      arena_has_room_for_block(sh, sizeof(struct string_block) + ample);
+	return has_room ? ample : least;
+}
+
 /* Makes the block large enough where it is. */
 static bool block_grow(struct shard *sh, struct string_block *block, uint64_t len)
 {
@@ -234,7 +245,7 @@ static struct string_block *block_patched_copy(struct shard *sh, const uint8_t *
 {
 	/* A value that grows is likely to grow again. */
 	bool is_growing = p->old_len > 0 && p->new_len > p->old_len;
-	uint64_t cap = is_growing ? grown_capacity(p->new_len) : p->new_len;
+	uint64_t cap = is_growing ? moved_capacity(sh, p->new_len) : p->new_len;
 	struct string_block *block = string_block_create(sh, cap);
 	if (p->old_len > 0)
 		memcpy(block->bytes, old, p->old_len);
