@@ -387,6 +387,8 @@ static int keep_stored(lua_State *L)
 	lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key);
 	for (lua_pushnil(L); lua_next(L, 2); lua_pop(L, 1))
 		gone++;
+	if (gone == 0)
+		return 0; /* none has been called */
 	lua_newtable(L);
 	for (const struct library *lib = lua_touserdata(L, 1); lib; lib = lib->next) {
 		push_key(L, lib);
