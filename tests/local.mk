@@ -583,6 +583,7 @@ EXTRA_DIST += \
 	tests/process/test_placement.py \
 	tests/process/test_groups.py \
 	tests/process/test_many_users.py \
+	tests/process/test_pipelined_waits.py \
 	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \

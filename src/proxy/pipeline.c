@@ -6,6 +6,9 @@
  *
  * It then joins the open group if it can, and waits for their replies otherwise. A group does not
  * help against a retry of a request outside it.
+ *
+ * Every command depends on an earlier blocking one. If more input follows a blocking command, it
+ * opens a trial (session/trial.h), in which the same rule applies.
  */
 #include "pipeline.h"
 
@@ -19,6 +22,7 @@
 #include "routing/group.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
+#include "session/trial.h"
 
 /* A local subscriber finds the publisher's earlier writes because of the batch's horizon. In causal
  * mode a peer's subscribers must find them too. */
@@ -40,7 +44,7 @@ static bool must_wait(const struct client *c, const struct command *cmd, uint32_
 	 * BUSY. */
 	if ((c->flags & CLIENT_IN_SCRIPT) && scripts_busy(c->busy_shards))
 		return true;
-	return blocked_may_wait(cmd, argc, argv) || must_wait_to_publish(c, cmd, argv);
+	return must_wait_to_publish(c, cmd, argv);
 }
 
 /* These use no shard, and change nothing that a retry of an earlier request would see. */
@@ -50,8 +54,7 @@ static bool is_independent(const struct command *cmd)
 	       cmd->id == COMMAND_select;
 }
 
-static bool may_be_member(const struct client *c, const struct command *cmd, uint32_t argc,
-			  const struct arg *argv)
+static bool may_be_member(const struct client *c, const struct command *cmd, uint32_t argc)
 {
 	switch (cmd->id) {
 	case COMMAND_exec:
@@ -63,7 +66,7 @@ static bool may_be_member(const struct client *c, const struct command *cmd, uin
 		return !proxy.may_redirect;
 	default:
 		return cmd->where != RUN_PROXY && cmd->where != RUN_ALL &&
-		       !blocked_may_wait(cmd, argc, argv) && !budget_awaits_release(cmd->flags);
+		       !budget_awaits_release(cmd->flags);
 	}
 }
 
@@ -72,25 +75,40 @@ static bool has_more_input(const struct client *c)
 	return c->in_at + c->parser.consumed < c->in.len;
 }
 
+/* For a blocking command. */
+static bool may_try(struct client *c)
+{
+	/* Blocked commands that are sent again to a new worker come first. */
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (blocked_must_queue(s))
+			return false;
+	}
+	return c->trial.is_open ||
+	       (has_more_input(c) && !blocked_is_suspended(c) && trial_may_open(c));
+}
+
 bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv, uint64_t message_shards, enum grouping *ret)
 {
+	const bool blocks = (cmd->flags & CMD_BLOCKING) && blocked_may_wait(cmd, argc, argv);
 	bool depends = false;
 	if (c->first) {
 		if (must_wait(c, cmd, argc, argv))
 			return false;
-		depends = (group_has(c) && !is_independent(cmd)) ||
-			  ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc)) ||
+		depends = blocks || c->trial.is_open || (group_has(c) && !is_independent(cmd)) ||
+			  ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc, argv)) ||
 			  message_order_must_wait(c, message_shards);
 	}
 	/* Most commands stop here: one of a single shard is never retried. */
-	const bool may_join = (depends || cmd->where != RUN_ONE) &&
-			      may_be_member(c, cmd, argc, argv) && group_accepts(c, cmd);
+	const bool may_join = (depends || blocks || cmd->where != RUN_ONE) &&
+			      (!blocks || may_try(c)) && may_be_member(c, cmd, argc) &&
+			      group_accepts(c, cmd);
 	if (depends && !may_join)
 		return false;
+	c->trial.is_wanted = blocks;
 	if (!may_join)
 		*ret = GROUPING_NONE;
-	else if (depends)
+	else if (depends || blocks)
 		*ret = GROUPING_NEEDED;
 	else
 		*ret = has_more_input(c) ? GROUPING_PIPELINED : GROUPING_SHARED;

@@ -155,6 +155,7 @@ struct pending {
 	bool accepts_stale;  /* its client had sent READONLY */
 	bool is_member;      /* of a group, and not yet sent alone: group.h */
 	bool is_follower;    /* that group has an earlier request of its client */
+	bool is_tentative;   /* a member that is parsed again if its group aborts: trial.h */
 	uint32_t usec;       /* of the slowest part that has answered */
 	uint64_t shard_mask; /* shards that still owe a part */
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */
@@ -174,6 +175,8 @@ struct pending {
 	struct buf line;            /* what the slow log is to show of it, if no shard tells */
 	void *on_done_arg;
 	uint64_t began_ns; /* of a command of this proxy that others answer: pending_block() */
+	size_t input_at;   /* of a member: its client's in_at */
+	uint64_t command_number; /* and total_commands */
 	uint32_t key_count;
 	uint32_t slab_count;
 };
@@ -306,6 +309,12 @@ struct client {
 	enum grouping grouping;
 	uint64_t group_number; /* of the latest group that it has joined */
 	unsigned group_member; /* its latest request there */
+	struct {
+		bool is_wanted;   /* the running command opens one if it becomes a member */
+		bool is_open;     /* it has tentative members, whose bytes stay in `in` */
+		uint16_t skips;   /* blocking commands that go alone before the next trial */
+		uint16_t penalty; /* `skips` after the last failure */
+	} trial;
 	uint32_t request_usec; /* that its latest request has taken */
 	unsigned db;
 	int resp;

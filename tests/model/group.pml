@@ -8,9 +8,11 @@
  * ORDER     Each shard commits the commands that use it in the connection's order.
  * ONCE      No command takes effect twice; all do unless the proxy dies.
  * PREFIX    A command commits only if all earlier ones do, also if the proxy dies.
+ * BLOCKED   Neither a blocking command nor a later one commits before there is data.
  * PROGRESS  All rings are drained.
  *
- * -DDEATH lets the proxy die at any step. Mutants:
+ * -DDEATH lets the proxy die at any step. With -DTRIAL, command 1 blocks until data arrives, and
+ * the members from it on are parsed again after an abort. Mutants:
  *   SEND_BEHIND    a command is sent while its connection's published group is undecided
  *   RETRY_AT_ONCE  a member is sent again without waiting for the member before it
  *   ORPHAN_RUNS    a member is executed although its group was aborted
@@ -18,6 +20,8 @@
  *   RUN_AHEAD      the participant runs members that follow a joint member that has not run
  *   FORGET_TAIL    the coordinator decides without the participant's last members
  *   KEEP_POSITION  an abort does not take the ring position back to the first member
+ *   EMPTY_COMMITS  (TRIAL) a blocking member that finds nothing does not abort its group
+ *   KEEP_FOLLOWERS (TRIAL) the members behind it are parsed again and also sent again
  */
 #ifndef N
 #define N 3
@@ -32,8 +36,8 @@
 mtype = { GROUP, MEMBER, SINGLE, COMMIT, ABORT };
 
 typedef Ring {
-	mtype kind[3 * N];
-	byte what[3 * N];	/* a command; for GROUP, the set of its members */
+	mtype kind[4 * N];
+	byte what[4 * N];	/* a command; for GROUP, the set of its members */
 	byte tail, applied
 }
 
@@ -43,9 +47,22 @@ byte kept[2], work[2];		/* committed, and in the open transaction */
 byte answered, retried;		/* replies that the proxy has not acted on stay in `retried` */
 byte arrived[2], left[2];	/* numbers of groups */
 byte due, served;		/* members below `due` are requested; below `served` they have run */
-mtype verdict[N + 1];		/* by the group's number */
+mtype verdict[N + 2];		/* by the group's number */
 bool is_early[2];		/* the open transaction has a command that overtook another */
 bool is_dead;
+
+#ifdef TRIAL
+#define BLOCKING BIT(1)
+#else
+#define BLOCKING 0
+#endif
+bool has_data;
+#define MAY_RUN(i) (has_data || (BLOCKING & BIT(i)) == 0)
+#ifdef EMPTY_COMMITS
+#define FINDS_DATA true
+#else
+#define FINDS_DATA MAY_RUN(WHAT)
+#endif
 
 inline put(to, k, w) {
 	ring[to].kind[ring[to].tail] = k;
@@ -61,6 +78,7 @@ inline apply(at, nth) {
 
 inline keep(by) {
 	assert(!is_early[by]);
+	assert(has_data || BLOCKING == 0 || work[by] < BLOCKING);
 	kept[by] = kept[by] | work[by];
 	work[by] = 0
 }
@@ -88,14 +106,35 @@ inline run_alone() {
 #else
 #define HAS_TURN(i) (BEFORE(i) & ~answered) == 0
 #endif
-#define RESEND(i) :: d_step { (retried & BIT(i)) && HAS_TURN(i) -> \
+#define RESEND(i) :: d_step { (retried & ~tentative & BIT(i)) && HAS_TURN(i) -> \
 	retried = retried & ~BIT(i); put(RING_OF(i), SINGLE, i) }
 
 proctype proxy() {
 	byte next, open, i;
+	byte tentative, taken;	/* members of the trial; those taken back, whose replies are dropped */
+	bool has_failed;
 
 end:	do
-	:: d_step { next < N && MAY_SEND -> open = open | BIT(next); next++ }
+	:: d_step { next < N && MAY_SEND && taken == 0 && !(has_failed && next == 1) ->
+		open = open | BIT(next);
+		tentative = (open & BLOCKING -> open & ~BEFORE(1) : tentative);
+		next++ }
+#ifdef TRIAL
+	:: d_step { (retried & tentative & BLOCKING) && HAS_TURN(1) && !has_failed ->
+		has_failed = true;
+#ifdef KEEP_FOLLOWERS
+		tentative = BLOCKING;
+#endif
+		taken = tentative;
+		next = 1 }
+	:: d_step { (retried & taken) != 0 ->
+		i = retried & taken;
+		retried = retried & ~i;
+		taken = taken & ~i;
+		tentative = tentative & ~i;
+		i = 0 }
+	:: d_step { has_failed && next == 1 && taken == 0 -> put(RING_OF(1), SINGLE, 1); next++ }
+#endif
 	:: d_step {
 		open != 0 ->
 		put(0, GROUP, open);
@@ -141,24 +180,26 @@ end:	do
 
 inline coordinate() {
 	do
-	:: d_step { arrived[1] == number && HAS_MEMBER && (spread & BIT(WHAT)) == 0 ->
+	:: d_step { arrived[1] == number && HAS_MEMBER && (spread & BIT(WHAT)) == 0 && FINDS_DATA ->
 		apply(0, WHAT); ring[s].applied++ }
 	:: d_step { arrived[1] == number && HAS_MEMBER && (joint & BIT(WHAT)) && due < WHAT ->
 		due = WHAT }
-	:: d_step { arrived[1] == number && HAS_MEMBER && (joint & BIT(WHAT)) && HAS_CAUGHT_UP ->
+	:: d_step { arrived[1] == number && HAS_MEMBER && (joint & BIT(WHAT)) && HAS_CAUGHT_UP &&
+		FINDS_DATA ->
 		apply(0, WHAT); apply(1, WHAT); ring[s].applied++ }
 	/* After the last joint member, the shards run in parallel. */
 	:: d_step { arrived[1] == number && due < N && (members & joint & ~work[0]) == 0 -> due = N }
 	:: d_step { arrived[1] == number && !HAS_MEMBER && IS_PREPARED ->
 		verdict[number] = COMMIT; answered = answered | members }
 	   break
-	:: verdict[number] = ABORT; break /* a stray script, a limit, or a death */
+	:: verdict[number] = ABORT; break /* a stray script, no data, a limit, or a death */
 	od
 }
 
 inline take_part() {
 	do
-	:: d_step { verdict[number] == 0 && HAS_MEMBER && IS_DUE && (spread & BIT(WHAT)) == 0 ->
+	:: d_step { verdict[number] == 0 && HAS_MEMBER && IS_DUE && (spread & BIT(WHAT)) == 0 &&
+		FINDS_DATA ->
 		apply(1, WHAT); ring[s].applied++ }
 	:: d_step { verdict[number] == 0 && served < due && !(HAS_MEMBER && WHAT < due) ->
 		served = due }
@@ -170,7 +211,7 @@ proctype worker(byte s) {
 	byte number, members, first;
 
 end:	do
-	:: d_step { HAS_RECORD && KIND == SINGLE && left[1 - s] >= number ->
+	:: d_step { HAS_RECORD && KIND == SINGLE && left[1 - s] >= number && MAY_RUN(WHAT) ->
 		run_alone(); ring[s].applied++ }
 	:: d_step { HAS_MEMBER ->
 #ifdef ORPHAN_RUNS
@@ -222,6 +263,9 @@ init {
 		}
 		run proxy(); run worker(0); run worker(1)
 	}
+#ifdef TRIAL
+	has_data = true;
+#endif
 	timeout;
 	d_step {
 		assert(ring[0].applied == ring[0].tail && ring[1].applied == ring[1].tail);

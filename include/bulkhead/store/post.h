@@ -31,7 +31,7 @@ static inline size_t post_letter_bytes(const char *at)
 /* A range of stamps. */
 struct post_stamps {
 	uint64_t next, end;
-	bool is_overrun; /* a message has found none left */
+	bool is_overrun; /* a message has found none left, or needs a transaction of its own */
 };
 /* From now on this process takes stamps from the range, which the caller owns. NULL: from the
  * clock. */

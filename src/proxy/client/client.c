@@ -35,6 +35,7 @@
 #include "session/move.h"
 #include "session/pause.h"
 #include "session/session.h"
+#include "session/trial.h"
 #include "stats/stats.h"
 
 /* Arguments under way may take 1/n of the slab. */
@@ -285,11 +286,25 @@ static void count_missing(struct client *c)
 	c->big_missing = missing;
 }
 
+/* Parses only a command that can be parsed again. Any other waits for the end of the trial. */
+static enum resp_result parse_in_trial(struct client *c)
+{
+	if (c->in.data[c->in_at] != '*')
+		return RESP_MORE;
+	enum resp_result r = resp_parse(&c->parser, c->in.data + c->in_at, c->in.len - c->in_at);
+	if (r == RESP_COMMAND)
+		return r;
+	trial_restart_parser(c);
+	return RESP_MORE;
+}
+
 /* Parses and runs one command or step. False: nothing more can be done now. */
 static bool step(struct client *c)
 {
 	enum resp_result r = RESP_COMMAND;
-	if (!c->is_holding)
+	if (!c->is_holding && c->trial.is_open)
+		r = parse_in_trial(c);
+	else if (!c->is_holding)
 		r = resp_parse(&c->parser, c->in.data + c->in_at, c->in.len - c->in_at);
 	if (c->big_missing > 0)
 		count_missing(c);
@@ -350,6 +365,7 @@ void client_process(struct client *c)
 	size_t before = client_owed(c);
 	unsigned steps = 0;
 	dispatch_begin();
+	trial_settle(c);
 	/* A large argument may have been completed outside the buffer: parse even if nothing is in
 	 * it. */
 	while (client_may_run(c) &&
@@ -373,7 +389,9 @@ void client_process(struct client *c)
 		return;
 	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
 		client_wrote(c); /* CLIENT REPLY may have dropped the last one */
-	if (c->is_holding) {
+	if (c->trial.is_open && !(c->flags & (CLIENT_PARKED | CLIENT_PAUSED)))
+		c->flags |= CLIENT_BARRIER;
+	if (c->is_holding || c->trial.is_open) {
 		/* Its arguments point into the buffer, which must not move until it has run. */
 		ev_io_stop(proxy.loop, &c->reader);
 		return;

@@ -148,17 +148,24 @@ static uint64_t pair_hash(const struct client *c, const struct audience *a)
 	return h ^ h >> 29;
 }
 
-struct subscription *subscription_find(const struct client *c, enum channel_kind kind,
-				       const void *name, uint32_t len)
+struct subscription *subscription_find_any(const struct client *c, enum channel_kind kind,
+					   const void *name, uint32_t len)
 {
 	const struct audience *a = audience_find(kind, name, len);
 	struct table_node *node = a ? table_find(&subscriptions, pair_hash(c, a)) : NULL;
 	for (; node; node = table_find_next(node)) {
 		struct subscription *s = list_container(node, struct subscription, node);
 		if (s->client == c && s->audience == a)
-			return s->state == SUBSCRIPTION_LEAVES ? NULL : s;
+			return s;
 	}
 	return NULL;
+}
+
+struct subscription *subscription_find(const struct client *c, enum channel_kind kind,
+				       const void *name, uint32_t len)
+{
+	struct subscription *s = subscription_find_any(c, kind, name, len);
+	return s && s->state != SUBSCRIPTION_LEAVES ? s : NULL;
 }
 
 size_t subscription_bytes_for(uint32_t len, uint64_t shards)

@@ -48,6 +48,7 @@ struct subscription {
 	uint64_t untold;     /* shards that have not been told of the change */
 	uint64_t unanswered; /* shards that have not answered to it */
 	enum subscription_state state;
+	uint32_t confirmed_at; /* when its client has had so many replies that waited: pubsub.c */
 };
 
 /* Shards on which the name is to be known. */
@@ -60,6 +61,9 @@ const struct list *audience_prefixes(void);
 /* NULL: c has none, or it is leaving. */
 struct subscription *subscription_find(const struct client *c, enum channel_kind kind,
 				       const void *name, uint32_t len);
+/* The same, including one that is leaving. */
+struct subscription *subscription_find_any(const struct client *c, enum channel_kind kind,
+					   const void *name, uint32_t len);
 /* A new one, on its way in; c has none. */
 struct subscription *subscription_join(struct client *c, enum channel_kind kind, const void *name,
 				       uint32_t len);

@@ -78,10 +78,14 @@ static void give_copy(const struct subscription *s, const struct message *m, str
 		resp_write_bulk(text, m->channel, m->channel_len);
 		resp_write_bulk(text, m->bytes, m->len);
 	}
-	if (s->state == SUBSCRIPTION_JOINS)
+	if (s->state == SUBSCRIPTION_JOINS) {
 		pubsub_hold(c, text->data, text->len);
-	else
+	} else if (c->first && pubsub_goes_first(s)) {
+		buf_append(output_tail(&c->out), text->data, text->len);
+		client_wrote(c);
+	} else {
 		push_give(c, text, m->shard, m->place);
+	}
 }
 
 static bool is_long(const struct message *m)

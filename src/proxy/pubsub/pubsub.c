@@ -3,9 +3,11 @@
  * The commands are barriers of their connection, so a client has at most one of them under way. Its
  * reply, a confirmation for each name, leaves when all shards concerned have answered: from then on
  * every message that counts the client reaches it. Messages for a subscription that some of its
- * shards know already are held back until then.
+ * shards know already are held back until then. Those for a subscription that ends precede the
+ * reply: a RESP2 client would take them for the replies to its next commands.
  *
- * Pipelined commands of one name join the one under way, as if it had had their arguments too.
+ * Pipelined commands join the one under way, unless they would reverse a change that a shard has
+ * been told of.
  */
 #include "pubsub/pubsub.h"
 
@@ -37,6 +39,7 @@ struct pubsub {
 	/* the command under way */
 	struct pending *reply; /* NULL: there is none */
 	uint32_t changing;     /* subscriptions that it waits for */
+	uint32_t number;       /* counts the commands that have ended */
 	bool is_joined;        /* by later commands */
 	struct buf confirmations, held;
 };
@@ -108,12 +111,66 @@ bool pubsub_refuses(struct client *c, const struct command *cmd)
 	return true;
 }
 
-bool pubsub_may_join(const struct client *c, const struct command *cmd, uint32_t argc)
+static bool is_unconfirmed(const struct subscription *s)
+{
+	const struct pubsub *ps = s->client->pubsub;
+	return ps->reply && s->confirmed_at == ps->number + 1;
+}
+
+bool pubsub_goes_first(const struct subscription *s)
+{
+	const struct client *c = s->client;
+	const struct pubsub *ps = c->pubsub;
+	if (!ps->reply || c->first != ps->reply || c->answering || is_unconfirmed(s))
+		return false;
+	/* Unless it has to, a message does not overtake one that waits behind the reply. */
+	return s->state == SUBSCRIPTION_LEAVES || (ps->held.len == 0 && c->last == ps->reply);
+}
+
+/* A change can be reversed without a reply in between only if no shard has been told of it. */
+static bool conflicts(const struct subscription *s, enum subscription_state change)
+{
+	if (change == SUBSCRIPTION_JOINS)
+		return s->state == SUBSCRIPTION_LEAVES;
+	return is_unconfirmed(s) && s->untold != s->audience->shards;
+}
+
+/* Returns false if the command neither subscribes nor unsubscribes. */
+static bool read_command(const struct command *cmd, enum channel_kind *ret_kind,
+			 enum subscription_state *ret_change)
+{
+	static const uint16_t ids[][2] = {
+		[CHANNEL_EXACT] = { COMMAND_subscribe, COMMAND_unsubscribe },
+		[CHANNEL_PATTERN] = { COMMAND_psubscribe, COMMAND_punsubscribe },
+		[CHANNEL_SHARD] = { COMMAND_ssubscribe, COMMAND_sunsubscribe },
+	};
+	for (unsigned kind = 0; kind < sizeof(ids) / sizeof(ids[0]); kind++) {
+		if (cmd->id != ids[kind][0] && cmd->id != ids[kind][1])
+			continue;
+		*ret_kind = (enum channel_kind)kind;
+		*ret_change = cmd->id == ids[kind][0] ? SUBSCRIPTION_JOINS : SUBSCRIPTION_LEAVES;
+		return true;
+	}
+	return false;
+}
+
+bool pubsub_may_join(const struct client *c, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv)
 {
 	const struct pubsub *ps = c->pubsub;
-	return ps && ps->reply && c->first == ps->reply && c->last == ps->reply &&
-	       cmd->id == ps->reply->command && (cmd->flags & CMD_PUBSUB) && argc > 1 &&
-	       ps->confirmations.len < JOINED_BYTES_MAX;
+	enum channel_kind kind;
+	enum subscription_state change;
+	if (!ps || !ps->reply || c->first != ps->reply || c->last != ps->reply ||
+	    !(command_table[ps->reply->command].flags & CMD_PUBSUB) || argc < 2 ||
+	    ps->confirmations.len >= JOINED_BYTES_MAX || !read_command(cmd, &kind, &change))
+		return false;
+	for (uint32_t i = 1; i < argc; i++) {
+		const struct subscription *s =
+			subscription_find_any(c, kind, argv[i].ptr, argv[i].len);
+		if (s && conflicts(s, change))
+			return false;
+	}
+	return true;
 }
 
 static struct pubsub *state_of(struct client *c)
@@ -201,6 +258,7 @@ static void finish(struct client *c)
 	struct pubsub *ps = c->pubsub;
 	struct pending *p = ps->reply;
 	ps->reply = NULL;
+	ps->number++;
 	ps->changing = 0;
 	ps->is_joined = false;
 	if (pending_wants_reply(p))
@@ -295,6 +353,8 @@ static void reply(struct client *c, enum channel_kind kind, uint64_t shards)
 	if (ps->reply) {
 		ps->reply->shard_mask |= shards;
 		ps->is_joined = true;
+		if (ps->changing == 0)
+			finish(c);
 		return;
 	}
 	if (ps->changing == 0) {
@@ -400,6 +460,7 @@ bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n, cons
 		const struct arg *a = &names[i];
 		if (!subscription_find(c, kind, a->ptr, a->len)) {
 			struct subscription *s = subscription_join(c, kind, a->ptr, a->len);
+			s->confirmed_at = ps->number + 1;
 			add(s);
 			ps->changing++;
 			shards |= s->audience->shards;
@@ -440,6 +501,7 @@ static uint64_t leave(struct client *c, struct subscription *s)
 		subscription_leave(s);
 		return shards;
 	}
+	ps->changing -= s->state == SUBSCRIPTION_JOINS && ps->changing > 0;
 	pubsub_forget(s);
 	subscription_end(s);
 	return 0;

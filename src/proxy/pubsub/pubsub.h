@@ -21,8 +21,11 @@ bool pubsub_subscribe(struct client *c, enum channel_kind kind, uint32_t n,
 /* The opposite; without names: all of the kind. */
 void pubsub_unsubscribe(struct client *c, enum channel_kind kind, uint32_t n,
 			const struct arg *names);
+/* Returns true if a message for s is to be written now, before the reply that its client awaits. */
+bool pubsub_goes_first(const struct subscription *s);
 /* Returns true if the command need not wait for the client's command under way. */
-bool pubsub_may_join(const struct client *c, const struct command *cmd, uint32_t argc);
+bool pubsub_may_join(const struct client *c, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv);
 /* Adds subscriptions that the shards count already, without a reply. Returns false if a name is
  * too long or repeated. */
 bool pubsub_restore(struct client *c, enum channel_kind kind, uint32_t n, const struct arg *names);

@@ -18,6 +18,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "session/pause.h"
+#include "session/trial.h"
 #include "stats/slowlog.h"
 
 /* From the first attempt on: longer than a worker takes to be replaced, shorter than clients
@@ -190,7 +191,8 @@ static bool step_member(struct again *a)
 {
 	struct pending *p = a->pending;
 	const struct command *cmd = &command_table[p->command];
-	if (!is_wanted(p) || (p->is_follower && !p->client)) {
+	if (p->is_tentative ? trial_takes_back(p)
+			    : !is_wanted(p) || (p->is_follower && !p->client)) {
 		list_remove(&a->link);
 		list_init(&a->link);
 		pending_finish(p);
@@ -199,7 +201,7 @@ static bool step_member(struct again *a)
 	if (cmd->flags & CMD_SCRIPT)
 		cmd = &command_table[COMMAND_shard_exec];
 	const bool is_early = p->client && p->client->first != p && !FAULT_BREAKS("group.turn");
-	if (!is_early && !(p->is_follower && pause_holds(cmd)))
+	if (!is_early && !p->is_tentative && !(p->is_follower && pause_holds(cmd)))
 		return send_alone(p);
 	list_remove(&a->link);
 	list_append(&waiting, &a->link);

@@ -16,6 +16,7 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/replicaof.h"
+#include "session/trial.h"
 
 /* A group is full at this much expected work. A request that takes a part of that time gains
  * nothing. */
@@ -58,9 +59,8 @@ static bool are_all_ready(void)
 
 bool group_accepts(const struct client *c, const struct command *cmd)
 {
-	/* Messages and MONITOR lines have their places among the replies of separate requests. */
-	if (proxy.shard_count == 1 || proxy.is_monitored || c->pubsub || c->tracking.options != 0 ||
-	    replicaof_is_read_only(c))
+	/* MONITOR shows a command when it is sent, and a script when it ends. */
+	if (proxy.shard_count == 1 || proxy.is_monitored || replicaof_is_read_only(c))
 		return false;
 	if ((cmd->flags & CMD_ADMIN) || c->request_usec > USEC_MAX / WORTHWHILE_PART)
 		return false;
@@ -118,6 +118,7 @@ void group_add(struct pending *p, uint32_t flags)
 	if (group_has(c))
 		members[c->group_member].is_followed = true;
 	p->is_member = true;
+	trial_note_member(p);
 	p->is_follower = group_has(c);
 	c->group_number = group_number;
 	c->group_member = group.count;
@@ -247,7 +248,8 @@ void group_publish(void)
 		return;
 	group_number++;
 	batch_publish();
-	if (group.count == 1 && again_head(members[0].pending)->shards == group.shards) {
+	if (group.count == 1 && !members[0].pending->is_tentative &&
+	    again_head(members[0].pending)->shards == group.shards) {
 		again_send_alone(members[0].pending);
 	} else if (can_publish()) {
 		send_together();

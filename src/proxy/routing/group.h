@@ -14,8 +14,7 @@ static inline bool group_has(const struct client *c)
 	return c->group_number == group_number;
 }
 
-/* Returns true if c may add a request for `cmd`, which does not wait for data, to the open
- * group. */
+/* Returns true if c may add a request for `cmd` to the open group. */
 bool group_accepts(const struct client *c, const struct command *cmd);
 
 /* Returns true if c's running command is to become a member. It needs `shards`, and

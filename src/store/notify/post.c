@@ -35,6 +35,9 @@ void post_add(struct shard *sh, uint64_t links, uint32_t kind, const void *chann
 				      .bytes = sizeof(head) + channel_len + len,
 				      .stamp = kind < CHANNEL_KINDS ? next_stamp() : 0 };
 	BH_ASSERT(sh->tx.is_open && !sh->tx.is_prepared);
+	/* Proxies tell flushes apart by their sequence number, which a group's members share. */
+	if (given && kind == MESSAGE_FLUSHED)
+		given->is_overrun = true;
 	memory_enforce(sh, 0, MESSAGE_COPIES * (sizeof(letter) + letter.bytes));
 	buf_append(b, &letter, sizeof(letter));
 	buf_append(b, &head, sizeof(head));

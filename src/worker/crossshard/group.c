@@ -119,7 +119,11 @@ static bool run(struct worker *w, const struct request_head *head, struct exec_h
 	struct exec x;
 	if (!serve_open(w, &ahead, g->link, head, g->position, &x) || needs_break(w, &x))
 		return false;
-	x.waiting = NULL;
+	/* A blocking member must neither wait nor pass a client that does. */
+	if (!(x.cmd->flags & CMD_BLOCKING))
+		x.waiting = NULL;
+	else if (waiters_are_ready(w))
+		return false;
 	x.home = home;
 	crashpage_beat(w->crash);
 	serve_mark_open(w, g->link, g->position, &x);
@@ -134,7 +138,8 @@ static bool run(struct worker *w, const struct request_head *head, struct exec_h
 		command_handler(x.cmd->id)(&x);
 	if (is_admitted)
 		exec_track(&x);
-	if (x.is_aborted || x.is_foreign || x.needs_all || !group_goes_on(w, head))
+	if (x.is_aborted || x.is_foreign || x.needs_all || w->waiting.is_waiting ||
+	    !group_goes_on(w, head))
 		return false;
 	if (w->log)
 		log_note_client(w, head->client_id);
