@@ -323,6 +323,7 @@ EXTRA_DIST += \
 	tests/bench/disturbance.py \
 	tests/bench/disturbance_plot.py \
 	tests/bench/failover.py \
+	tests/bench/growth.py \
 	tests/bench/hit_rate.py \
 	tests/bench/job_queue.js \
 	tests/bench/kill_pause.py \
