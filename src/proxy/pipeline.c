@@ -60,7 +60,8 @@ static bool may_be_member(const struct client *c, const struct command *cmd, uin
 	case COMMAND_exec:
 		return transaction_may_be_grouped(c);
 	case COMMAND_watch:
-		return transaction_watch_may_be_grouped(c, argc);
+		/* It changes the connection's state, which a trial cannot take back. */
+		return !c->trial.is_open && transaction_watch_may_be_grouped(c, argc);
 	case COMMAND_dbsize:
 	case COMMAND_randomkey:
 		return !proxy.may_redirect;

@@ -1,12 +1,17 @@
 """Pipelines of blocking commands and subscriptions, and of clients that receive messages, need no reply per command."""
 import itertools
+import os
+import signal
 
 import pytest
 
-from harness import await_event, long_or_short, resp, seeded
+import test_strong_replies as strong
+from harness import await_event, long_or_short, process_state, resp, seeded
 from test_groups import run, start
+from test_isolation import Outage
+from test_log import logged
 from test_pipeline_order import call, connect, pipeline, stopped
-from wire import Push  # pylint: disable=wrong-import-order
+from wire import Connection, Push  # pylint: disable=wrong-import-order
 
 
 def await_blocked(cluster, count=1):
@@ -74,6 +79,15 @@ def test_a_command_behind_a_blocked_one_has_the_rights_of_its_time(make_cluster)
     assert wire.read()[1] == b"1" and "NOPERM" in str(wire.read())
 
 
+def test_a_watch_behind_a_blocked_command_begins_after_it(make_cluster):
+    cluster, (a, b), wire, other = start(make_cluster, shards=2)
+    pipeline(wire, ("BLPOP", a, "0"), ("WATCH", b), ("MULTI",), ("INCR", b), ("EXEC",))
+    await_blocked(cluster)
+    call(other, "INCR", b)
+    call(other, "RPUSH", a, "1")
+    assert [wire.read() for _ in range(5)][-1] == [2]
+
+
 def test_a_blocked_pipeline_survives_a_restart_of_its_proxy(make_cluster):
     cluster, (a, b), wire, other = start(make_cluster, shards=2)
     pipeline(wire, ("BLPOP", a, "0"), ("INCR", b), ("BLPOP", a, "0"), ("INCR", b))
@@ -92,20 +106,44 @@ def test_a_pipeline_does_not_pass_a_blocked_client(make_cluster):
     assert blocked.read()[1] == b"1"
 
 
-def test_random_blocking_pipelines_act_as_on_one_shard(make_cluster):
+def test_a_pipeline_that_has_failed_pops_nothing(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (queue,), wire = cluster.keys_on(0, 1), Connection(0, sock=cluster.connect())
+    client.rpush(queue, "first", "second")
+    pid = cluster.pid("worker", 0)
+    os.kill(pid, signal.SIGSTOP)
+    await_event("the worker has stopped", lambda: process_state(pid) == "T")
+    pipeline(wire, ("BLPOP", queue, "0"), ("BRPOP", queue, "0"))
+    await_event("both are queued", lambda: any(c["cmd"] == "brpop" for c in client.client_list()))
+    outage.begin(0)
+    client.config_set("shard-timeout-ms", 1)
+    assert all("WORKERLOST" in str(wire.read()) for _ in range(2))
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert call(wire, "LRANGE", queue, "0", "-1") == [b"first", b"second"]
+
+
+@pytest.mark.parametrize("mode", ["default", "always", "strong"])
+def test_random_blocking_pipelines_act_as_on_one_shard(make_cluster, make_mesh, mode):
     rng = seeded()
-    cluster, keys, _, _ = start(make_cluster)
-    _, _, reference, _ = start(make_cluster, shards=1)
-    for number in range(long_or_short(1000, 30)):
+    if mode == "strong":
+        _, cluster, _ = strong.start(make_mesh, (2, 1, 3), worker_stall_ms=600000)
+    else:
+        cluster = make_cluster(shards=4, **logged("always") if mode == "always" else {})
+    keys = [cluster.keys_on(shard, 1)[0] for shard in range(cluster.shards)]
+    reference = Connection(0, sock=make_cluster(shards=1).connect())
+    for number in range(long_or_short(1000, 15)):
         commands = []
         for _ in range(rng.randint(2, 30)):
             a, b = rng.sample(keys, 2)
             commands += rng.choices([[("RPUSH", a, str(number), "x")], [("BLPOP", a, "0.001")], [("BRPOP", a, b, "0.001")],
                                      [("BLMOVE", a, b, "LEFT", "RIGHT", "0.001")], [("LRANGE", a, "0", "3")], [("PING",)],
                                      [("BLPOP", a, "never")], [("MULTI",), ("BLPOP", a, "0"), ("EXEC",)], [("GET",)],
-                                     [("SELECT", "0")]], [6, 4, 3, 3, 3, 1, 1, 1, 1, 1])[0]
-        wire = type(reference)(0, sock=cluster.connect())  # a connection that has blocked tries less often
+                                     [("SELECT", "0")], [("WATCH", a)]], [6, 4, 3, 3, 3, 1, 1, 1, 1, 1, 1])[0]
+        wire = Connection(0, sock=cluster.connect())  # a connection that has blocked tries less often
         assert list(map(repr, run(wire, *commands))) == list(map(repr, run(reference, *commands))), commands
+        call(reference, "UNWATCH")
         wire.close()
 
 

@@ -1,5 +1,5 @@
-/* Users in the proxy: a sorted array, brought up to date by one pass over the new text or patch. Who has not
- * changed keeps its place in memory, because clients point there.
+/* Users in the proxy: a sorted array, brought up to date by one pass over the new text or patch.
+ * Who has not changed keeps its place in memory, because clients point there.
  */
 #include "acl/users.h"
 

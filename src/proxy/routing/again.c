@@ -47,7 +47,27 @@ struct again {
 
 static struct list waiting = { &waiting, &waiting };
 
-static const struct pending_ops ops = { .release = again_end };
+static bool is_request_of(const struct request_head *head, uint64_t position, void *pending)
+{
+	(void)position;
+	return head->token == pending_token(pending);
+}
+
+void again_withdraw(struct pending *p, unsigned shard)
+{
+	if (proxy.shards[shard].state != SHARD_UP)
+		request_writer_withdraw(&proxy.shards[shard].writer, is_request_of, p);
+}
+
+/* The next worker must not pop for nobody. */
+static void abandon(struct pending *p)
+{
+	if (p->is_tentative && p->shard_mask != 0 &&
+	    (command_table[p->command].flags & CMD_BLOCKING))
+		again_withdraw(p, (unsigned)__builtin_ctzll(p->shard_mask));
+}
+
+static const struct pending_ops ops = { .release = again_end, .abandon = abandon };
 
 void again_keep(struct pending *p, const struct request_head *head,
 		const struct request_source *args, uint32_t argc)

@@ -29,6 +29,8 @@ void again_now(struct pending *p);
 /* For a member of a group that is not published: sends it at once, or when its turn comes. */
 void again_send_alone(struct pending *p);
 void again_send_in_turn(struct pending *p);
+/* Withdraws p's request if it is queued for that shard, and the shard has no worker. */
+void again_withdraw(struct pending *p, unsigned shard);
 /* The request as it was sent, and its arguments: the caller frees the array, but its bytes are
  * p's. */
 const struct request_head *again_head(const struct pending *p);

@@ -628,12 +628,6 @@ void blocked_unblock_answer(unsigned from, const uint8_t *question, size_t len, 
 	buf_append(out, &n, sizeof(n));
 }
 
-static bool is_request_of(const struct request_head *head, uint64_t position, void *pending)
-{
-	(void)position;
-	return head->token == pending_token(pending);
-}
-
 /* The command of one shard stays until the shard has said what became of it. */
 static void blocked_abandon(struct pending *p)
 {
@@ -641,8 +635,8 @@ static void blocked_abandon(struct pending *p)
 	struct errand *e = b->errands;
 	uncount(b);
 	/* The next worker would run it before it sees the cancellation, and pop for nobody. */
-	if (b->is_of_one && e->state == ERRAND_SENT && proxy.shards[e->shard].state != SHARD_UP)
-		request_writer_withdraw(&proxy.shards[e->shard].writer, is_request_of, p);
+	if (b->is_of_one && e->state == ERRAND_SENT)
+		again_withdraw(p, e->shard);
 	if (!b->is_of_one || b->is_cancelled)
 		return;
 	b->ending = ENDS_BY_TIMEOUT;

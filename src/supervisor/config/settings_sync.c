@@ -88,7 +88,8 @@ static void start_next(struct settings_sync *sync);
 
 /* ---- blobs -------------------------------------------------------------------------------- */
 
-/* A sealed memfd with the settings for one role, and users (after `mark`) or NULL; or a negative errno. */
+/* A sealed memfd with the settings for one role, and users (after `mark`) or NULL; or a negative
+ * errno. */
 static int make_blob(const struct settings *s, unsigned roles, const char *mark,
 		     const struct buf *users)
 {

@@ -1,5 +1,6 @@
 /* Small files in the data directory that tell the next start about the node's state. Each is
- * replaced as a whole or appended to, durably and in the background. Only its newest content matters. */
+ * replaced as a whole or appended to, durably and in the background. Only its newest content
+ * matters. */
 #ifndef BULKHEAD_SUPERVISOR_DISK_STATE_FILE_H
 #define BULKHEAD_SUPERVISOR_DISK_STATE_FILE_H
 
