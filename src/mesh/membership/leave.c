@@ -39,7 +39,9 @@ static void take_goal(struct mesh *m)
 		if (!channel->is_ready || channel->answered_us < leave->read_only_us + DRAIN_US)
 			return;
 	}
-	for (unsigned p = 0; p < BH_PARTITIONS && !FAULT_BREAKS("members.handover"); p++)
+	/* In strong mode the voters have all that is committed, and the rest may become void. */
+	const bool has_own_writes = m->consensus == NULL && !FAULT_BREAKS("members.handover");
+	for (unsigned p = 0; p < BH_PARTITIONS && has_own_writes; p++)
 		stored_set(&leave->goal[p], stored_get(&m->partition[p].applied));
 	leave->has_goal = true;
 	leave->round++;
