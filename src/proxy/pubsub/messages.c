@@ -17,6 +17,7 @@
 #include "pubsub/tracking.h"
 #include "reply/loan.h"
 #include "reply/reply.h"
+#include "routing/shards.h"
 #include "session/session.h"
 
 enum { KEEP_BYTES = 1 << 20 }; /* of the buffers below */
@@ -240,7 +241,7 @@ void messages_take(struct shard_link *l, const struct reply_head *head, const ui
 
 void messages_drained(struct shard_link *l)
 {
-	if (l->reply_position < l->emptied_at)
+	if (!shards_has_read_to(l, l->emptied_at))
 		return;
 	l->is_emptied = false;
 	invalid_all(false); /* subscribers hear of it when the shard knows them again */
@@ -256,6 +257,6 @@ void messages_shard_is_up(struct shard_link *l)
 	l->told_epoch = epoch;
 	audience_forgotten(l->index);
 	l->is_emptied = true;
-	l->emptied_at = l->has_reader ? reply_reader_tail(&l->reader) : 0;
+	l->emptied_at = shards_written_tail(l);
 	messages_drained(l);
 }

@@ -5,7 +5,7 @@
  *      ↑________________|  the worker that had it is replaced
  *
  * Errands of a shard are kept in the order of their arrival, and sent again in it. A shard that
- * comes back has published all that its predecessor had committed: errands that were answered, or
+ * comes back still has the replies that its predecessor had written: errands that were answered, or
  * taken over, by then are known as such when its replies have been taken out up to there. Those
  * that the new worker has found in its ring bear its generation. So nothing is ever sent twice.
  */
@@ -244,7 +244,7 @@ static bool send_command(struct errand *e)
 static bool is_caught_up(unsigned shard)
 {
 	const struct shard_link *l = &proxy.shards[shard];
-	return l->state == SHARD_UP && l->reply_position >= shards[shard].up_tail;
+	return l->state == SHARD_UP && shards_has_read_to(l, shards[shard].up_tail);
 }
 
 static bool send(struct errand *e)
@@ -864,8 +864,7 @@ void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, si
 
 void blocked_shard_up(unsigned shard)
 {
-	struct shard_link *l = &proxy.shards[shard];
-	shards[shard].up_tail = l->has_reader ? reply_reader_tail(&l->reader) : 0;
+	shards[shard].up_tail = shards_written_tail(&proxy.shards[shard]);
 	due |= 1ull << shard;
 }
 

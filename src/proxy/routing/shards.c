@@ -78,6 +78,21 @@ bool shards_has_reader(struct shard_link *l)
 	return l->has_reader;
 }
 
+uint64_t shards_written_tail(const struct shard_link *l)
+{
+	const struct link_position *link =
+		&l->page->link[proxy.slot][proxy.link_generation % BH_RING_GENERATIONS];
+	if (__atomic_load_n(&link->generation, __ATOMIC_ACQUIRE) != proxy.link_generation)
+		return 0;
+	return __atomic_load_n(&link->reply_tail, __ATOMIC_ACQUIRE);
+}
+
+/* The mark may have come from a transaction that was rolled back since. */
+bool shards_has_read_to(const struct shard_link *l, uint64_t mark)
+{
+	return l->reply_position >= mark || l->reply_position >= shards_written_tail(l);
+}
+
 bool shards_is_attached(struct shard_link *l)
 {
 	if (!l->writer.attached)

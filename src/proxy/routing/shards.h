@@ -33,6 +33,10 @@ uint64_t shards_horizon(unsigned shard);
 /* Is the shard available, and yet to finish a cross-shard request, batch or round that has begun?
  * Its key counters may then lag behind what a client has seen on another shard. */
 bool shards_is_behind(unsigned shard);
+/* Returns the end of the shard's replies, including those that it holds for the disk or a majority;
+ * and whether all up to such a mark have been taken. */
+uint64_t shards_written_tail(const struct shard_link *l);
+bool shards_has_read_to(const struct shard_link *l, uint64_t mark);
 /* NULL if new requests may be sent to the shard, else the error to answer. */
 const char *shards_refusal(unsigned shard);
 /* The same for what may wait there for a slow script. */
