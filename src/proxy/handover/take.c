@@ -280,6 +280,7 @@ static void resume_messages(const struct handover_head *head)
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
 		l->told_epoch = head->shard[s].told_epoch;
+		l->is_emptied = false; /* the dataset was new only to this process */
 		l->delivered_stamp = head->shard[s].delivered_stamp;
 		(void)shards_has_reader(l);
 		if (l->state == SHARD_UP)
