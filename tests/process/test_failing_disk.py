@@ -164,6 +164,20 @@ def test_a_worker_with_a_thread_in_disk_wait_is_replaced(freeze, make_cluster, t
     assert node.client().mget(*KEYS, "{b}later") == [*KEYS.values(), "1"]
 
 
+def test_a_pop_that_waits_for_the_disk_is_not_repeated_after_a_restart(disk):
+    node = disk.start(shards=1, appendonly="yes", appendfsync="always", worker_stall_ms=600000, shard_timeout_ms=600000)
+    blocked, writer = node.connect(), node.connect()
+    blocked.sendall(harness.resp("BLPOP", "queue", "0"))
+    await_event("it blocks", lambda: node.client().info("clients")["blocked_clients"] == 1)
+    disk.become(SYNCS_STALL)
+    writer.sendall(harness.resp("RPUSH", "queue", "first", "second"))
+    await_event("it has been executed", lambda: node.client().info("keyspace"))
+    node.await_successor(node.kill("worker", 0)[0])
+    disk.become(GOOD)
+    assert b"first" in harness.receive(blocked, lambda data: data.count(b"\r\n") == 5)
+    assert node.client().lrange("queue", 0, -1) == ["second"]
+
+
 @contextlib.contextmanager
 def traced(pid, path):
     """Records the system calls of the process' main thread, with the path of each descriptor."""
