@@ -241,7 +241,8 @@ def test_keys_without_a_node_are_an_error(make_mesh):
         return all(0 < s["owned_partitions"] < 256 and not s["incoming_partitions"] + s["outgoing_partitions"] for s in both)
     await_event("the peer serves its share", is_divided, every=0.02)
     peer.stop()
-    await_event("the error", lambda: "partitions_unavailable" in [c["condition"] for c in conditions(node)], every=0.02)
+    await_event("the peer is missed", lambda: "peer_down" in [c["condition"] for c in conditions(node)], every=0.02)
+    assert "partitions_unavailable" in [c["condition"] for c in conditions(node)]
     assert node.ctl("health", check=False).returncode == 1
 
 

@@ -261,25 +261,30 @@ void routes_tick(struct mesh *m)
 	mem_free(routes);
 }
 
-/* Counts the nodes that are up and serve the partition, without one. */
-static unsigned count_servers(const struct mesh *m, unsigned p, unsigned except)
+/* Counts the nodes that are up and serve each partition, without one. The routes can still list a
+ * peer whose connection has closed since the last tick. */
+static void count_servers(const struct mesh *m, unsigned except, unsigned ret[BH_PARTITIONS])
 {
 	const struct mesh_routes *routes = &m->routing.routes;
-	unsigned count = 0;
-	for (unsigned i = 0; i < routes->node_count; i++)
-		count += routes->node[i].node_id != except &&
-			 partset_has(&routes->node[i].serves, p);
-	return count;
+	memset(ret, 0, BH_PARTITIONS * sizeof(*ret));
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		const struct route_node *node = &routes->node[i];
+		if (node->node_id == except || (i > 0 && !is_up(m, node->node_id)))
+			continue;
+		PARTSET_EACH (p, &node->serves)
+			ret[p]++;
+	}
 }
 
 unsigned routes_held_only_by(const struct mesh *m, unsigned node_id)
 {
 	const struct placement *pl = &m->ownership.placement;
-	unsigned count = 0;
+	unsigned count = 0, servers[BH_PARTITIONS];
+	count_servers(m, node_id, servers);
 	for (unsigned p = 0; p < BH_PARTITIONS && m->ownership.factor != 0; p++) {
 		bool may_hold = placement_owns(pl, p, ownership_copies(m, p), node_id) ||
 				!placement_has(pl, node_id);
-		count += may_hold && count_servers(m, p, node_id) == 0;
+		count += may_hold && servers[p] == 0;
 	}
 	return count;
 }
@@ -287,15 +292,16 @@ unsigned routes_held_only_by(const struct mesh *m, unsigned node_id)
 void routes_status(const struct mesh *m, struct mesh_placement_status *ret)
 {
 	const struct ownership *h = &m->ownership;
+	unsigned servers[BH_PARTITIONS];
+	count_servers(m, 0, servers);
 	*ret = (struct mesh_placement_status){ .factor = h->factor };
 	for (unsigned p = 0; p < BH_PARTITIONS && h->factor != 0; p++) {
 		bool is_owned = ownership_is_owner(m, p);
-		unsigned servers = count_servers(m, p, 0);
 		ret->owned += is_owned;
 		ret->incoming += is_owned && h->state[p] != COPY_SERVING;
 		ret->outgoing += !is_owned && h->state[p] != COPY_NONE;
 		ret->hot += m->load.extra[p] > 0;
-		ret->under_replicated += servers < min_u64(h->factor, h->placement.count);
-		ret->unavailable += servers == 0;
+		ret->under_replicated += servers[p] < min_u64(h->factor, h->placement.count);
+		ret->unavailable += servers[p] == 0;
 	}
 }
