@@ -269,7 +269,8 @@ static void count_servers(const struct mesh *m, unsigned except, unsigned ret[BH
 	memset(ret, 0, BH_PARTITIONS * sizeof(*ret));
 	for (unsigned i = 0; i < routes->node_count; i++) {
 		const struct route_node *node = &routes->node[i];
-		if (node->node_id == except || (i > 0 && !is_up(m, node->node_id)))
+		if (node->node_id == except ||
+		    (i > 0 && !ownership_is_up(m, link_of_node(m, node->node_id))))
 			continue;
 		PARTSET_EACH (p, &node->serves)
 			ret[p]++;
