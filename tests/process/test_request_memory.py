@@ -260,7 +260,8 @@ def test_long_replies_are_refused_before_they_are_built(make_cluster):
     node.client.flushall()
     await_event("there is room", lambda: answer_of(node.client, "SETRANGE", "{a}long", 28 * MIB, "x") != OOM_NODE)
     node.client.set("{a}short", "xx")
-    assert answer_of(node.client, "DUMP", "{a}long") == OOM_NODE
+    raw = node.cluster.client(decode_responses=False)  # A measurement from before SETRANGE still shows its room.
+    await_event("DUMP is refused", lambda: answer_of(raw, "DUMP", "{a}long") == OOM_NODE, every=0.05)
     assert answer_of(node.client, "LCS", "{a}short", "{a}long") == OOM_NODE
     node.check()
 
