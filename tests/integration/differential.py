@@ -33,6 +33,7 @@ from differential_streams import STREAM_CONTAINERS, STREAM_JUDGES, STRICT_STREAM
 from grammar_script import called
 from wire import Closed, Connection, ReplyError, encode, parse
 
+NO_REPLY = b"no reply: "
 TIMEOUT = 60.0
 ARGUMENTS_FEW = 8  # of longer commands the shrinker leaves out arguments
 
@@ -209,6 +210,8 @@ def in_our_words(words, reply, version):
 
 def same_reply(words, expected, got, version=(7, 0)):
     """Are these two replies, as bytes, both right?"""
+    if expected.startswith(NO_REPLY) or got.startswith(NO_REPLY):
+        return got == expected
     return got in (expected, in_our_words(words, expected, version)) or \
         may_differ(words, parse(expected)[0], parse(got)[0], version)
 
@@ -260,7 +263,7 @@ class Lane:
         try:
             return self.wire.raw()
         except (Closed, socket.timeout) as e:
-            return f"no reply: {type(e).__name__}".encode()
+            return NO_REPLY + type(e).__name__.encode()
 
 
 def run(lanes, commands, batch):

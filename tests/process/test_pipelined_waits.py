@@ -68,6 +68,26 @@ def test_nothing_runs_behind_a_command_that_blocks(make_cluster, follower, is_jo
     assert cluster.client().info("commandstats")["cmdstat_incr"]["calls"] == 3
 
 
+@pytest.mark.parametrize("words", ["BLPOP A B 0", "BRPOP B A 0", "BLMOVE A B LEFT LEFT 0", "BRPOPLPUSH A B 0", "BLMPOP 0 2 A B LEFT",
+                                   "BZPOPMIN A B 0", "BZPOPMAX B A 0", "BZMPOP 0 2 A B MIN", "XREAD BLOCK 0 STREAMS A B $ $",
+                                   "XREADGROUP GROUP g c BLOCK 0 STREAMS A B > >"])
+def test_a_blocking_command_waits_whichever_shard_coordinates(make_cluster, words):
+    cluster, keys, _, other = start(make_cluster, shards=2)
+    feed = {"BZ": ("ZADD", "1", "m"), "XR": ("XADD", "*", "f", "v")}.get(words[:2], ("RPUSH", "m"))
+    for (a, b), first in itertools.product([keys, keys[::-1]], keys):
+        call(other, "FLUSHALL")
+        for key in keys * ("GROUP" in words):
+            call(other, "XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
+        wire = Connection(0, sock=cluster.connect())  # a connection that has blocked tries less often
+        joint = ("SUNIONSTORE", "{" + first + "}1", "{" + a + "}2", "{" + b + "}3")
+        pipeline(wire, joint, [{"A": a, "B": b}.get(word, word) for word in words.split()], ("ECHO", "behind"))
+        assert wire.read() == 0
+        await_blocked(cluster)
+        call(other, feed[0], a, *feed[1:])
+        assert wire.read() is not None and wire.read() == b"behind"
+        wire.close()
+
+
 def test_a_command_behind_a_blocked_one_has_the_rights_of_its_time(make_cluster):
     cluster, (a, b), wire, other = start(make_cluster, shards=2)
     call(other, "ACL", "SETUSER", "worker", "on", "nopass", "~*", "+@all")

@@ -12,8 +12,7 @@ struct cpu_sharing {
 	uint64_t moved_ns, pause_ns;
 };
 
-/* Call as a participant after each transaction, and after each exchange within a group.
- * True: it is worth changing the CPU. */
+/* Call as a participant after each transaction. True: it is worth changing the CPU. */
 bool cpu_sharing_note(struct cpu_sharing *s, bool is_shared, uint64_t now_ns);
 
 /* Moves this thread to another of its CPUs, if there is one. The set of its CPUs stays the same. */

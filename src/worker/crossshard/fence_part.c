@@ -151,6 +151,8 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	};
 	if (msg.is_home)
 		x.home = &home;
+	if (is_group(p))
+		group_notice_waiting(w, head, &x);
 	x.client_id = head->client_id;
 	w->shard.now_ms = msg.now_ms;
 	w->shard.keeps_expired = msg.keeps_expired != 0;
@@ -371,8 +373,6 @@ static enum fence_verdict take_part(struct part *p)
 		if (has_request(p)) {
 			p->op.deadline_ns = FENCE_FOR_EVER;
 			serve_request_of_home(p);
-			if (is_group(p))
-				avoid_coordinators_cpu(p);
 			look_outside(p);
 			continue;
 		}

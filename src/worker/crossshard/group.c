@@ -92,6 +92,20 @@ const struct request_head *group_next(struct worker *w, unsigned end)
 	return g->has_failed ? NULL : head;
 }
 
+/* A blocking member must neither wait nor pass a client that does. */
+static bool may_pass_waiter(struct worker *w, const struct request_head *member)
+{
+	return (command_table[member->command].flags & CMD_BLOCKING) && waiters_are_ready(w);
+}
+
+void group_notice_waiting(struct worker *w, const struct request_head *member, struct exec *x)
+{
+	/* Inside EXEC or a script, a blocking command answers at once. */
+	const bool blocks = (x->cmd->flags & CMD_BLOCKING) && x->cmd->id == member->command;
+	w->waiting.is_waiting = false;
+	x->waiting = blocks ? &w->waiting : NULL;
+}
+
 bool group_goes_on(struct worker *w, const struct request_head *member)
 {
 	const struct post_stamps *stamps = &w->group.stamps;
@@ -99,7 +113,8 @@ bool group_goes_on(struct worker *w, const struct request_head *member)
 	const bool has_woken = (member->flags & REQUEST_IS_FOLLOWED) && waiters_are_ready(w);
 	if (stamps->next > first_stamp_of(&w->group, member->member))
 		last_stamp = stamps->next;
-	w->group.has_failed |= stamps->is_overrun || (has_woken && !FAULT_BREAKS("group.waiters"));
+	w->group.has_failed |= stamps->is_overrun || w->waiting.is_waiting ||
+			       (has_woken && !FAULT_BREAKS("group.waiters"));
 	return !w->group.has_failed;
 }
 
@@ -117,13 +132,10 @@ static bool run(struct worker *w, const struct request_head *head, struct exec_h
 {
 	struct group *g = &w->group;
 	struct exec x;
-	if (!serve_open(w, &ahead, g->link, head, g->position, &x) || needs_break(w, &x))
+	if (!serve_open(w, &ahead, g->link, head, g->position, &x) || needs_break(w, &x) ||
+	    may_pass_waiter(w, head))
 		return false;
-	/* A blocking member must neither wait nor pass a client that does. */
-	if (!(x.cmd->flags & CMD_BLOCKING))
-		x.waiting = NULL;
-	else if (waiters_are_ready(w))
-		return false;
+	group_notice_waiting(w, head, &x);
 	x.home = home;
 	crashpage_beat(w->crash);
 	serve_mark_open(w, g->link, g->position, &x);
@@ -138,8 +150,7 @@ static bool run(struct worker *w, const struct request_head *head, struct exec_h
 		command_handler(x.cmd->id)(&x);
 	if (is_admitted)
 		exec_track(&x);
-	if (x.is_aborted || x.is_foreign || x.needs_all || w->waiting.is_waiting ||
-	    !group_goes_on(w, head))
+	if (x.is_aborted || x.is_foreign || x.needs_all || !group_goes_on(w, head))
 		return false;
 	if (w->log)
 		log_note_client(w, head->client_id);
@@ -155,7 +166,7 @@ void group_run_next(struct worker *w, struct exec_home *home)
 	g->member = head->member;
 	if (head->kind == REQUEST_JOINT && !home) {
 		const struct exec none = { 0 }; /* a participant's part has an empty reply */
-		g->has_failed |= head->home == w->index;
+		g->has_failed |= head->home == w->index || may_pass_waiter(w, head);
 		buf_clear(&w->reply);
 		(void)serve_record(w, g->link, head, g->position, &none, 0);
 	} else if (!run(w, head, home)) {

@@ -24,6 +24,8 @@ struct group_place group_place(const struct group *g);
 bool group_prepare_for(struct worker *w, const struct fence_message *msg,
 		       const struct group_place *place, const struct request_head **ret_head,
 		       uint64_t *ret_position);
+/* Before x, a command of that member: if x would block, the group will fail. */
+void group_notice_waiting(struct worker *w, const struct request_head *member, struct exec *x);
 /* After a command of that member. False: the group has failed. */
 bool group_goes_on(struct worker *w, const struct request_head *member);
 
