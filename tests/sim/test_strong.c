@@ -488,6 +488,27 @@ START_TEST(test_strong_keeps_an_odd_number_of_voters)
 }
 END_TEST
 
+START_TEST(test_strong_a_node_leaves_with_void_writes)
+{
+	prepare(4, false);
+	struct node *const d = &sim.node[3];
+	EACH_NODE (n)
+		n->listed = 7;
+	d->resume_us = 2 * SECOND;
+	sim_start();
+	sim_run(5 * SECOND);
+	network_cut(a, b);
+	network_cut(a, c);
+	const unsigned write = workload_increment(a, 0);
+	sim_run(100 * MS);
+	ck_assert(node_has(d, write));
+	disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+	ck_assert_int_eq(run_command(d, "leave"), MESH_DONE);
+	d->members.is_doomed = true;
+	finish();
+}
+END_TEST
+
 START_TEST(test_strong_recovers_without_the_majority)
 {
 	start(3, false);
@@ -651,6 +672,7 @@ int main(void)
 		TEST_SLOW(test_strong_survives_a_power_failure_of_all),
 		TEST_SLOW(test_strong_withstands_hazards),
 		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
+		TEST_SLOW(test_strong_a_node_leaves_with_void_writes),
 		TEST_SLOW(test_strong_recovers_without_the_majority),
 		TEST_SLOW(test_strong_is_entered_and_left),
 		TEST_SLOW(test_strong_distrusts_the_cut_of_a_restored_node),
