@@ -5,9 +5,35 @@
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
 
-enum { NAME_SHOWN_MAX = 256 };
+enum { NAME_SHOWN_MAX = 256, FOUND_PLACES = 4096 };
 
 static const struct library *library_called;
+
+/* Results of searches, which read all libraries. An edit changes `edits`, and its rollback
+ * `changes`, so the pair never returns. */
+static struct found {
+	const struct shard *sh;
+	uint64_t name_hash, edits, changes;
+	const struct library *library;
+	uint32_t flags;
+} found[FOUND_PLACES];
+
+static const struct library *find(const struct shard *sh, const struct arg *name,
+				  uint32_t *ret_flags)
+{
+	const uint64_t hash = hash_bytes(name->ptr, name->len);
+	const uint64_t changes = scripts_of(sh)->library_changes;
+	struct found *f = &found[hash % FOUND_PLACES];
+	if (!f->library || f->sh != sh || f->name_hash != hash || f->edits != sh->library_edits ||
+	    f->changes != changes) {
+		struct library_function function = { 0 };
+		const struct library *library =
+			libraries_find_function(sh, name->ptr, name->len, &function);
+		*f = (struct found){ sh, hash, sh->library_edits, changes, library, function.flags };
+	}
+	*ret_flags = f->flags;
+	return f->library;
+}
 
 static int push_function(lua_State *L)
 {
@@ -21,12 +47,11 @@ void script_run_fcall(struct exec *x)
 {
 	const struct arg *a = &x->argv[1];
 	char name[NAME_SHOWN_MAX];
-	struct library_function f;
-	uint32_t keys;
+	uint32_t keys, flags;
 	bool is_read_only = (x->cmd->flags & CMD_READONLY) != 0;
-	library_called = libraries_find_function(x->sh, a->ptr, a->len, &f);
+	library_called = find(x->sh, a, &flags);
 	if (!library_called && script_find_again(x))
-		library_called = libraries_find_function(x->sh, a->ptr, a->len, &f);
+		library_called = find(x->sh, a, &flags);
 	if (x->needs_all)
 		return;
 	if (!library_called) {
@@ -34,7 +59,7 @@ void script_run_fcall(struct exec *x)
 		return;
 	}
 	if (!script_read_numkeys(x, "ERR Bad number of keys provided", &keys) ||
-	    !script_prepare(x, f.flags, is_read_only))
+	    !script_prepare(x, flags, is_read_only))
 		return;
 	snprintf(name, sizeof(name), "%.*s", (int)a->len, (const char *)a->ptr);
 	script_run.engine = &function_engine;

@@ -284,6 +284,7 @@ void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint3
 	hash_sha1(library_code(lib), code_len, lib->sha);
 	s->libraries = lib;
 	s->library_changes++;
+	sh->library_edits++;
 	sh->page->changes++;
 	s->library_count++;
 	s->function_count += functions;
@@ -308,6 +309,7 @@ void libraries_remove(struct shard *sh, const struct library *lib)
 	tx_touch(sh, at, sizeof(*at));
 	*at = lib->next;
 	s->library_changes++;
+	sh->library_edits++;
 	sh->page->changes++;
 	s->library_count--;
 	s->function_count -= lib->functions;

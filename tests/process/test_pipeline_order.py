@@ -100,6 +100,7 @@ def test_key_counters_include_the_earlier_write(cluster, keys, command):
 def test_a_blocked_consumer_finds_the_job_after_a_worker_restart(cluster, keys):
     (producer,), (consumer,) = connect(cluster, 1)
     pipeline(consumer, ("BRPOP", keys[1], "0"), ("GET", keys[0]))
+    await_event("the consumer is blocked", lambda: cluster.client().info("clients")["blocked_clients"] == 1)
     pid = cluster.pid("worker", 0)
     os.kill(pid, signal.SIGSTOP)
     await_event("the worker has stopped", lambda: process_state(pid) == "T")

@@ -614,8 +614,8 @@ static const struct planted {
 	uint64_t seed;
 } planted[] = {
 	{ "strong.majority", 4 },
-	{ "strong.grant", 1 },
-	{ "strong.truncate", 4 },
+	{ "strong.grant", 17 },
+	{ "strong.truncate", 44 },
 	{ "strong.forget", 18 },
 }, *bug;
 static uint64_t bug_seed;

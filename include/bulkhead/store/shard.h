@@ -265,6 +265,7 @@ struct shard {
 	bool wants_defrag; /* MEMORY PURGE: run a defragmentation pass */
 	struct arena_rest rest;
 	uint64_t scripts_flushed; /* SCRIPT FLUSHes of this process */
+	uint64_t library_edits;   /* of this process, also those that were rolled back */
 	/* All shards by index, for direct reads. NULL with one shard; the own entry is empty. */
 	const struct arena_view *views;
 	uint64_t rng_state[4];
