@@ -311,6 +311,10 @@ static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 				    "without node %u the voters have no majority; if it is lost "
 				    "for good, see cluster recover",
 				    id);
+	if (!is_forced && m->consensus != NULL && row->state == MEMBER_ACTIVE &&
+	    count_active(m) <= VOTERS_MIN)
+		return command_fail(c, "consistency = strong needs 3 members; add the replacement "
+				       "first, or add --force");
 	if (!is_forced && elapsed_us(m, m->created_us) < PEER_DOWN_US)
 		return MESH_NOT_STARTED; /* too early to tell */
 	if (m->consensus != NULL)

@@ -29,7 +29,9 @@ static const struct library *find(const struct shard *sh, const struct arg *name
 		struct library_function function = { 0 };
 		const struct library *library =
 			libraries_find_function(sh, name->ptr, name->len, &function);
-		*f = (struct found){ sh, hash, sh->library_edits, changes, library, function.flags };
+		*f =
+			(struct found){ sh,      hash,    sh->library_edits,
+					changes, library, function.flags };
 	}
 	*ret_flags = f->flags;
 	return f->library;

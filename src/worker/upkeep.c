@@ -106,7 +106,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	(void)loop;
 	(void)events;
 	struct worker *w = timer->data;
-	w->shard.now_ms = clock_real_ms();
+	shard_set_clock(&w->shard, clock_real_ms());
 	upkeep_look_at_pause(w);
 	w->expire_is_behind = !w->shard.expire_is_off && !w->is_paused;
 	(void)upkeep_make_room(w);
@@ -186,14 +186,14 @@ bool upkeep_idle_step(struct worker *w)
 	if (w->is_paused)
 		w->expire_is_behind = w->evict_is_behind = false;
 	if (w->expire_is_behind) {
-		sh->now_ms = clock_real_ms();
+		shard_set_clock(sh, clock_real_ms());
 		w->expire_is_behind = expire_cycle(sh, (unsigned)w->settings.active_expire_effort,
 						   EXPIRE_STEP_US);
 	}
 	usage_expire(w); /* another shard may have woken this one to evict */
 	usage_update(w);
 	if (w->evict_is_behind || memory_is_over_maxmemory(sh)) {
-		sh->now_ms = clock_real_ms();
+		shard_set_clock(sh, clock_real_ms());
 		(void)upkeep_make_room(w);
 		upkeep_publish_memory(w);
 	}

@@ -6,9 +6,10 @@ import time
 import pytest
 
 import harness
-from harness import await_event
-from test_failover import primary_of
+from harness import await_event, resp
+from test_failover import call, primary_of, try_call
 from test_replicated_functions import await_result, await_version_3, function, library, results
+from test_strong_replies import lines, serving_primary
 
 HOUR = 3600
 SLACK = 300  # seconds: far from an hour, and more than any test takes
@@ -108,6 +109,40 @@ def test_a_clock_that_jumps_and_returns_leaves_no_trace(make_mesh, tmp_path, wri
         wrong.redis.set("after", "v")
     mesh.await_converged()
     assert [node.client().get("session") for node in mesh] == ["v", "v"]
+
+
+@pytest.mark.parametrize("step", [HOUR, -HOUR])
+def test_a_step_on_a_strong_primary_frees_no_lock(make_mesh, tmp_path, step):
+    """The commands run before any node has noticed the step, and a majority gets their writes."""
+    mesh = make_mesh([1, 1, 1], start=False, consistency="strong")
+    clocks = {node: Clock(tmp_path / f"shift{node.node_id}", 0) for node in mesh}
+    for node in mesh:
+        node.environment = clocks[node].environment
+    primary = serving_primary(mesh.start())
+    assert call(primary, "SET", "held", "first", "EX", HOUR // 2) == "OK"
+    link = primary.connect()
+    clocks[primary].set(step)
+    link.sendall(resp("GET", "held") + resp("SET", "held", "second", "NX") + resp("SET", "new", "first", "EX", HOUR // 2))
+    replies = lines(link, 4)
+    assert replies[:1] != ["$-1"] and replies[2:3] != ["+OK"]
+    others = [node for node in mesh if node is not primary]
+    successor = serving_primary(others)
+    assert call(successor, "GET", "held") == "first"
+    if replies[3:] == ["+OK"]:
+        assert 0 <= HOUR // 2 - call(successor, "TTL", "new") < SLACK
+    assert "clock" in successor.ctl("cluster", "status")
+
+
+def test_a_strong_cluster_follows_a_step_of_all_its_clocks(make_mesh, tmp_path):
+    clock = Clock(tmp_path / "shift", 0)
+    mesh = make_mesh([1, 1, 1], consistency="strong", environment=clock.environment)
+    for shift in (HOUR, 0):
+        clock.set(shift)
+
+        def has_followed(node):
+            deadline = try_call(node, "EVAL", "redis.call('SET', KEYS[1], 1, 'EX', 1) return redis.call('EXPIRETIME', KEYS[1])", 1, "key")
+            return isinstance(deadline, int) and abs(deadline - time.time() - shift) < SLACK
+        await_event("expiry times follow the clock", lambda: any(map(has_followed, mesh)), every=0.02)
 
 
 def test_a_library_from_the_future_waits_for_its_time(make_mesh, tmp_path):

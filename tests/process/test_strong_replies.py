@@ -136,6 +136,26 @@ def test_cluster_mode_redirects_to_the_primary(make_mesh):
     await_stale([replica], "1", "GET", "key")
 
 
+def test_a_cluster_client_leaves_a_primary_that_is_cut_off(make_mesh):
+    mesh, primary, replicas = start(make_mesh, (1, 1, 1), relayed=True, cluster_enabled="yes")
+    assert call(primary, "SET", "key", "old") == "OK"
+    listener = send(primary, ["SUBSCRIBE", "channel"])
+    assert lines(listener, 6)[-1] == ":1"
+    mesh.partition([primary], replicas, mode="silent")
+    assert lines(listener, 1) == []
+    assert lines(send(primary, ["SET", "key", "lost"]), 1)[0].startswith("-CLUSTERDOWN")
+
+    def follow_slot_map():
+        with connection(primary.port) as link:
+            (first, last, (_, port, *_), *_), *_ = ask(link, "CLUSTER", "SLOTS")
+        assert (first, last) == (0, 16383)
+        return port != primary.port
+    await_event("it lists all slots under another node", follow_slot_map, every=0.02)
+    assert call(serving_primary(replicas), "GET", "key") == "old"
+    assert call(primary, "ROLE")[0] == primary.client().info("replication")["role"] == "slave"
+    await_event("its status names no primary", lambda: "last primary" in primary.ctl("cluster", "status"), every=0.02)
+
+
 def test_nothing_shows_a_write_that_no_majority_has(make_mesh):
     _, primary, replicas = start(make_mesh, (2, 2, 2), worker_stall_ms=600000, notify_keyspace_events="KA")
     (a, queue), (b, other) = primary.keys_on(0, 2, "a"), primary.keys_on(1, 2, "b")
@@ -166,6 +186,7 @@ def test_nothing_shows_a_write_that_no_majority_has(make_mesh):
         for link in writers:
             assert lines(link, 1)[0].startswith(("-UNCERTAIN", "-NOQUORUM"))
         assert stale(primary, "SCARD", a).startswith("NOQUORUM")
+        assert stale(primary, "EVAL_RO", "return redis.call('SCARD', KEYS[1])", 1, a).startswith("NOQUORUM")
         assert lines(listener, 1) == []
         assert lines(send(primary, ["SUBSCRIBE", "channel"]), 6)[-1] == ":1"
         keys = key_count(primary)

@@ -10,7 +10,7 @@ import redis
 import harness
 from harness import await_event
 from test_failover import ask, connection, primary_of, try_call
-from test_strong_replies import await_stale
+from test_strong_replies import await_stale, lines, send
 
 
 def await_status(nodes, field, expected):
@@ -140,6 +140,28 @@ def test_restarts_and_upgrades_keep_the_data_and_the_votes(make_mesh):
         assert "no vote" not in node.log() and "lacks writes" not in node.log()
 
 
+def test_a_primary_that_is_replaced_during_a_restart_closes_its_clients(make_mesh):
+    mesh = start(make_mesh, relayed=True)
+    primary = primary_of(mesh)
+    others = [node for node in mesh if node is not primary]
+    link = send(primary, ["GET", "key"])
+    assert lines(link, 2)[-1] == "first"
+    mesh.partition([primary], others, mode="silent")
+    await_reply(others, "OK", "SET", "key", "second")
+    await_obstacle(primary, "hears 1 of the 3 voters")
+    primary.ctl("restart", "proxy", "0")
+    mesh.heal()
+    assert lines(link, 1) == []
+
+
+def test_a_voter_without_a_direct_link_is_reported(make_mesh):
+    mesh = start(make_mesh, relayed=True)
+    primary = primary_of(mesh)
+    near, far = (node for node in mesh if node is not primary)
+    mesh.partition([primary, near], [near, far], mode="silent")
+    await_event("health warns", lambda: f"node {far.node_id} is up, but" in primary.ctl("health", check=False).stdout, every=0.05)
+
+
 def test_one_handover_follows_another(make_mesh):
     """The successor has also seen the request that made it the primary."""
     mesh = start(make_mesh)
@@ -201,6 +223,7 @@ def test_recovery_after_losing_the_majority(make_mesh):
     first.crash()
     second.crash()
     await_obstacle(survivor, "hears 1 of the 3 voters")
+    await_event("it needs --force", lambda: "needs 3 members" in survivor.ctl("cluster", "forget", str(first.node_id), check=False).stderr)
     survivor.ctl("cluster", "forget", str(first.node_id), "--force")
     assert "see cluster recover" in survivor.ctl("cluster", "forget", str(second.node_id), "--force", check=False).stderr
     await_event("a dry run works", lambda: survivor.ctl("cluster", "recover", "--dry-run", check=False).returncode == 0)

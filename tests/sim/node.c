@@ -55,7 +55,8 @@ bool worker_is_running(const struct worker *w)
 
 struct harness *worker_enter(struct worker *w)
 {
-	w->h.now_ms = w->h.sh.now_ms = node_wall_ms(w->node);
+	shard_set_clock(&w->h.sh, node_wall_ms(w->node));
+	w->h.now_ms = w->h.sh.now_ms;
 	w->h.db = TRACKED_DB;
 	w->h.sh.fence.has_primary = primaries.fence[w->node->index].has_primary;
 	if (sim.is_strong) {

@@ -26,7 +26,8 @@ struct node_view {
 static inline const struct mesh_routes *node_view_roles(const struct node_view *node)
 {
 	bool has_roles = node->routes != NULL && node->routes->has_primary &&
-			 !settings_is_cluster(node->settings);
+			 (!settings_is_cluster(node->settings) ||
+			  node->settings->consistency == CONSISTENCY_STRONG);
 	return has_roles ? node->routes : NULL;
 }
 

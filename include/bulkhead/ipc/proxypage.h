@@ -147,6 +147,9 @@ struct proxypage {
 	/* The latest order: a count << 32 | enum failover_order << 16 | the successor's id or 0. */
 	_Atomic uint64_t failover_order;
 	_Atomic uint64_t failover_timeout_ms; /* stored before it */
+	/* The proxy's own, for the next one that takes over its connections. */
+	bool was_writer; /* since clients were last disconnected */
+	bool has_led;    /* it has been the primary, not just one of many writers */
 	struct span_ring spans;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");

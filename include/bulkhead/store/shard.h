@@ -176,7 +176,8 @@ struct recording {
 	/* For shard_steady_ms(): the monotonic clock, or NULL; and a time that needs no check. */
 	uint64_t (*mono_ms)(void);
 	uint64_t plausible_ms;
-	bool is_strong; /* consistency = strong: no write is concurrent with another */
+	bool is_strong;          /* consistency = strong: no write is concurrent with another */
+	int64_t ignored_step_ms; /* the wall clock less now_ms: see shard_set_clock() */
 };
 
 /* What requests take besides the arena's blocks; store/memory.h. */
@@ -286,6 +287,21 @@ static inline uint64_t shard_expiry_ms(const struct shard *sh)
 
 /* A member's clock that steps forward by more than this must be confirmed by a peer. */
 enum { CLOCK_STEP_MAX_MS = 2000 };
+
+/* In strong mode, peers would commit what a step of the clock does to a lock before they notice
+ * the step. So there now_ms follows a step of more than this only when a peer confirms it. */
+enum { STRONG_STEP_MAX_MS = 500 };
+
+static inline void shard_set_clock(struct shard *sh, uint64_t wall_ms)
+{
+	sh->now_ms = wall_ms;
+	if (!sh->recording.is_strong || sh->recording.mono_ms == NULL)
+		return;
+	const uint64_t steady_ms = sh->recording.mono_ms() + sh->page->replica.clock_offset_ms;
+	if (wall_ms > steady_ms + STRONG_STEP_MAX_MS || wall_ms + STRONG_STEP_MAX_MS < steady_ms)
+		sh->now_ms = steady_ms;
+	sh->recording.ignored_step_ms = (int64_t)(wall_ms - sh->now_ms);
+}
 
 /* Returns now_ms, but without a step that no peer has confirmed (ADR 94). */
 static inline uint64_t shard_steady_ms(const struct shard *sh)

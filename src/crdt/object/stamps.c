@@ -26,6 +26,7 @@ void replica_watch_clock(struct replica *r, bool is_new_epoch)
 	struct shard *sh = r->sh;
 	sh->recording.mono_ms = r->config.mono_ms;
 	sh->recording.plausible_ms = 0;
+	sh->recording.ignored_step_ms = 0;
 	if (is_new_epoch || sh->page->replica.clock_offset_ms == 0)
 		replica_compare_clock(r, sh->now_ms);
 }
@@ -33,9 +34,14 @@ void replica_watch_clock(struct replica *r, bool is_new_epoch)
 void replica_compare_clock(struct replica *r, uint64_t other_ms)
 {
 	struct shard *sh = r->sh;
-	if (sh->recording.mono_ms == NULL || other_ms + CLOCK_STEP_MAX_MS < sh->now_ms ||
-	    other_ms > sh->now_ms + CLOCK_STEP_MAX_MS)
+	const uint64_t wall_ms = sh->now_ms + (uint64_t)sh->recording.ignored_step_ms;
+	/* `other_ms` may be old, so only a clock that is behind can be judged closely. */
+	const uint64_t behind_ms = r->config.is_strong ? CLOCK_SKEW_MAX_MS : CLOCK_STEP_MAX_MS;
+	if (sh->recording.mono_ms == NULL || other_ms + CLOCK_STEP_MAX_MS < wall_ms ||
+	    other_ms > wall_ms + behind_ms)
 		return;
+	sh->now_ms = wall_ms;
+	sh->recording.ignored_step_ms = 0;
 	sh->page->replica.clock_offset_ms = sh->now_ms - sh->recording.mono_ms();
 	sh->recording.plausible_ms = sh->now_ms + CLOCK_STEP_MAX_MS;
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
+#include "consensus/standing.h"
 #include "membership/members.h"
 #include "placement/ownership.h"
 #include "placement/placement.h"
@@ -119,6 +120,25 @@ static bool was_listed(const struct mesh *m, unsigned p)
 	       (before->primary[p] != ROUTE_NONE || before->placeholder[p] != ROUTE_NONE);
 }
 
+/* In strong mode one node stands in for all partitions: this one while it hears a majority.
+ * Otherwise the majority is among the nodes that do not hear it, and any of them redirects clients.
+ * The one that was heard last is the least likely to be dead. */
+static uint8_t choose_stand_in(const struct mesh *m, const struct mesh_routes *routes)
+{
+	uint8_t chosen = 0;
+	uint64_t latest_ms = 0;
+	for (unsigned i = 1; i < routes->node_count && !routes->has_quorum; i++) {
+		const struct route_node *node = &routes->node[i];
+		const struct peer *peer = members_peer(m, node->node_id);
+		if (peer == NULL || node->endpoint.host[0] == '\0' ||
+		    standing_link(m, node->node_id) != NULL || peer->contact.wall_ms <= latest_ms)
+			continue;
+		chosen = (uint8_t)i;
+		latest_ms = peer->contact.wall_ms;
+	}
+	return chosen;
+}
+
 /* The first owner stands in. If its address is unknown this node does, and answers CLUSTERDOWN. */
 static void choose_placeholders(const struct mesh *m, struct mesh_routes *routes)
 {
@@ -131,7 +151,9 @@ static void choose_placeholders(const struct mesh *m, struct mesh_routes *routes
 		bool is_new = owner != NULL && owner->is_up && !was_listed(m, p) &&
 			      m->ownership.state[p] != COPY_RETURNING;
 		bool has_address = owner != NULL && owner->endpoint.host[0] != '\0';
-		if (!is_new)
+		if (!is_new && m->consensus != NULL)
+			routes->placeholder[p] = choose_stand_in(m, routes);
+		else if (!is_new)
 			routes->placeholder[p] = has_address ? (uint8_t)(owner - routes->node) : 0;
 	}
 }

@@ -28,15 +28,13 @@ static struct {
 	uint64_t awaited_since_ms;
 	uint64_t wal_good_ms; /* when every shard's WAL last took writes */
 	bool awaits_successor;
-	bool is_open;    /* under these routes no command is held or refused */
-	bool was_writer; /* since clients were last disconnected */
-	bool has_led;    /* it has been the primary, not just one of many writers */
+	bool is_open; /* under these routes no command is held or refused */
 	uint64_t balancer_until_ms;
 } state;
 
 const struct mesh_routes *primary_roles(void)
 {
-	if (proxy.gossip == NULL || settings_is_cluster(&proxy.settings))
+	if (proxy.gossip == NULL || (settings_is_cluster(&proxy.settings) && !strong_is_on()))
 		return NULL;
 	const struct mesh_routes *routes = &redirect_topology()->routes;
 	return routes->has_primary ? routes : NULL;
@@ -74,18 +72,20 @@ static const char *no_quorum(struct client *c, const struct command *cmd, uint32
 	(void)argv;
 	if ((c->flags & CLIENT_READS_REPLICAS) && !(cmd->flags & CMD_WRITE))
 		return NULL;
-	return cmd->id == COMMAND_xreadgroup ? ERR_UNCERTAIN : ERR_NO_QUORUM; /* adds a consumer */
+	/* XREADGROUP has added its consumer. */
+	return cmd->id == COMMAND_xreadgroup ? ERR_UNCERTAIN : strong_no_quorum();
 }
 
 /* Under strong consistency a client without a majority gets errors, so it keeps its connection.
  * Those that only listen to a primary would not notice that messages and invalidations are over. */
 static void release_waiting_clients(void)
 {
+	const bool closes_listeners = settings_is_cluster(&proxy.settings) ||
+				      (proxy.page->was_writer && proxy.page->has_led);
 	list_each_safe (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
 		blocked_judge(c, no_quorum);
-		if (state.was_writer && state.has_led &&
-		    (c->pubsub != NULL || (c->flags & CLIENT_TRACKS))) {
+		if (closes_listeners && (c->pubsub != NULL || (c->flags & CLIENT_TRACKS))) {
 			c->flags |= CLIENT_CLOSE_AFTER_REPLY;
 			client_wrote(c);
 		}
@@ -111,12 +111,12 @@ static void review_role(const struct topology *t)
 {
 	const struct route_node *primary = routes_sole_primary(&t->routes);
 	if (!t->routes.has_primary || primary == t->routes.node) {
-		state.was_writer = true;
-		state.has_led = t->routes.has_primary;
-	} else if (state.was_writer &&
+		proxy.page->was_writer = true;
+		proxy.page->has_led = t->routes.has_primary;
+	} else if (proxy.page->was_writer &&
 		   (primary != NULL || (!t->routes.has_quorum && !strong_is_on()))) {
-		state.was_writer = false;
-		if (primary != NULL && state.has_led && proxy.settings.admin_port != 0)
+		proxy.page->was_writer = false;
+		if (primary != NULL && proxy.page->has_led && proxy.settings.admin_port != 0)
 			state.balancer_until_ms = proxy.mono_ms + BALANCER_MS;
 		disconnect_clients();
 	}
@@ -148,7 +148,7 @@ bool primary_step(void)
 	if (proxy.mono_ms >= proxy.page->alive_ms + ALIVE_EVERY_MS)
 		proxy.page->alive_ms = proxy.mono_ms;
 	if (!t->routes.has_primary && !proxy.has_primary) {
-		state.was_writer = true;
+		proxy.page->was_writer = true;
 		return false;
 	}
 	bool has_lease = gossippage_has_lease(proxy.gossip, proxy.mono_ms + GOSSIP_LEASE_MARGIN_MS);
@@ -284,7 +284,7 @@ static bool strong_holds(const struct topology *t, const struct client *c,
 	if ((is_awaited && is_patient(t)) || proxy.mono_ms < state.balancer_until_ms)
 		return true;
 	if (is_awaited || is_primary) {
-		*ret_error = ERR_NO_QUORUM;
+		*ret_error = strong_no_quorum();
 	} else if (!proxy.may_redirect || !redirect_has_slot(c, cmd, argc, argv)) {
 		*ret_error = d.writes ? ERR_READ_ONLY_REPLICA : ERR_REPLICA_READ;
 	}
@@ -321,6 +321,6 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 void primary_note_refusal(struct client *c)
 {
 	if (strong_is_on() && proxy.settings.sentinel_port != 0 &&
-	    !redirect_topology()->routes.has_quorum)
+	    !settings_is_cluster(&proxy.settings) && !redirect_topology()->routes.has_quorum)
 		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
 }

@@ -4,6 +4,8 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/mesh/page.h"
 
+#define NO_MAJORITY "this node cannot reach a majority, command not executed"
+
 enum { BACKLOG_SHARE = 4 }; /* 1/n of a shard's backlog may be uncommitted */
 
 static bool is_congested;
@@ -54,6 +56,13 @@ bool strong_is_congested(void)
 	return is_congested;
 }
 
+/* Cluster clients ask for the slot map again after CLUSTERDOWN, but not after other errors. */
+const char *strong_no_quorum(void)
+{
+	return settings_is_cluster(&proxy.settings) ? "CLUSTERDOWN " NO_MAJORITY
+						    : "NOQUORUM " NO_MAJORITY;
+}
+
 bool strong_covers(const struct command *cmd)
 {
 	switch (cmd->id) {
@@ -79,8 +88,9 @@ const char *strong_reply_error(const struct pending *p, uint16_t flags)
 	if ((flags & REPLY_IS_RETRY) || !strong_covers(cmd) ||
 	    (p->accepts_stale && !(flags & REPLY_IS_UNCOMMITTED)))
 		return NULL;
-	const bool only_reads = !(cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE));
-	return only_reads ? ERR_NO_QUORUM : ERR_UNCERTAIN;
+	const bool only_reads = (cmd->flags & CMD_READONLY) ||
+				!(cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE));
+	return only_reads ? strong_no_quorum() : ERR_UNCERTAIN;
 }
 
 /* The backlog's end is read after the data, so it is at least as late (tests/model/hold.pml). */

@@ -5,7 +5,6 @@
 
 #include "proxy.h"
 
-#define ERR_NO_QUORUM "NOQUORUM this node cannot reach a majority, command not executed"
 #define ERR_UNCERTAIN \
 	"UNCERTAIN no majority has confirmed the command, which may or may not take effect"
 #define ERR_REPLICA_READ \
@@ -15,6 +14,9 @@ static inline bool strong_is_on(void)
 {
 	return proxy.settings.consistency == CONSISTENCY_STRONG;
 }
+
+/* The error for a command that has not run, because there is no majority. */
+const char *strong_no_quorum(void);
 
 /* Returns true if the command's reply depends on replicated data, or it changes some. */
 bool strong_covers(const struct command *cmd);

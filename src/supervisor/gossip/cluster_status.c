@@ -100,14 +100,18 @@ static void text_protocol(const struct mesh_status *mesh, struct buf *out)
 static void text_share(const struct figure_source *v, const struct primary_share *s,
 		       struct buf *out)
 {
+	const struct mesh_primary_status *p = &v->status.mesh.primary;
+	const bool is_former =
+		v->settings->consistency == CONSISTENCY_STRONG && p->heard < p->quorum;
 	char when[AGO_SIZE], part[32] = "";
 
 	if (s->partitions == 0)
 		return;
 	if (s->partitions < BH_PARTITIONS)
 		snprintf(part, sizeof(part), " of %u partitions", s->partitions);
-	buf_printf(out, "primary%s: node %u%s, since %s, epoch %" PRIu64 " (%s)\n", part,
-		   s->node_id, s->node_id == (unsigned)v->settings->node_id ? " (this node)" : "",
+	buf_printf(out, "%sprimary%s: node %u%s, since %s, epoch %" PRIu64 " (%s)\n",
+		   is_former ? "last " : "", part, s->node_id,
+		   s->node_id == (unsigned)v->settings->node_id ? " (this node)" : "",
 		   ago(v, s->since_ms, when), s->epoch, reason_text(s->reason));
 }
 

@@ -100,7 +100,7 @@ uint64_t upkeep_arena_reserve(const struct worker *w)
 
 void serve_look_around(struct worker *w)
 {
-	w->shard.now_ms = clock_real_ms();
+	shard_set_clock(&w->shard, clock_real_ms());
 	upkeep_look_at_pause(w);
 	usage_expire(w);
 }
