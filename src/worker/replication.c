@@ -82,11 +82,12 @@ void replication_start(struct worker *w)
 		.expire_hold_ms = (uint64_t)s->peer_expire_hold * 1000,
 		.host = causal_host(w),
 		.mono_ms = clock_mono_ms,
-		.has_lost_writes = w->replication.has_lost_writes,
+		.has_lost_writes = w->page->has_lost_writes,
 		.is_strong = s->consistency == CONSISTENCY_STRONG,
 	};
 	w->shard.now_ms = clock_real_ms();
 	w->replication.replica = replica_create(&w->shard, &config);
+	w->page->has_lost_writes = false;
 	w->hold.is_on = s->consistency == CONSISTENCY_STRONG;
 	causal_announce(w);
 	if (!(membership & MEMBERSHIP_CONVERTED))

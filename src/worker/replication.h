@@ -17,8 +17,7 @@ struct replication {
 	struct ev_io channel;
 	bool is_connected;
 	struct buf in, out;
-	size_t sent;          /* of `out` */
-	bool has_lost_writes; /* this start has found the WAL damaged */
+	size_t sent; /* of `out` */
 	bool needs_maintenance;
 	uint64_t little_history_ms; /* see memory/history.c */
 };

@@ -397,6 +397,23 @@ static void a_deposed_primary_meets_an_empty_node(void)
 	expect_no_primary();
 }
 
+/* Gossip has staged a cut while the primary's worker was down, and does not know of the loss. */
+static void a_worker_of_the_primary_loses_a_write(void)
+{
+	for (unsigned i = 0; i < 12; i++) {
+		if (i > 0)
+			finish();
+		start(3, false);
+		struct worker *const w = node_worker(a, sim.tag[0].partition);
+		disk_fsync(a);
+		const unsigned write = workload_increment(a, 0);
+		sim_run(i / 2 * 50);
+		for (unsigned k = 0; k < 20 && node_has(a, write); k++)
+			disk_reload(w, LOSE_TAIL, 100 * MS);
+		(void)write_for(4 * SECOND);
+	}
+}
+
 /* c is free to elect, and b has granted a's lease. */
 static void a_grantor_restarts(void)
 {
@@ -438,6 +455,7 @@ static const struct hazard {
 	{ only_a_stale_node_can_lead, "strong.vote" },
 	{ a_voter_forgets, "strong.forget" },
 	{ a_deposed_primary_meets_an_empty_node, "strong.regain" },
+	{ a_worker_of_the_primary_loses_a_write, "strong.staged" },
 	{ a_grantor_restarts, "strong.restart" },
 	{ the_power_fails_before_a_sync, "strong.durable" },
 	{ the_power_fails_before_a_vote_is_saved, "strong.promise" },

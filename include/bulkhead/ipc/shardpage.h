@@ -402,6 +402,8 @@ struct shardpage {
 	struct cut_id cut;
 	uint64_t leads;
 	uint64_t held_tenure; /* in which the unpublished replies were written; 0: as a replica */
+	/* Recovery has found the WAL damaged, and the replica has yet to record that. */
+	_Atomic bool has_lost_writes;
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
 	/* By database. Last, because most of these pages are never touched. */

@@ -161,7 +161,7 @@ static void judge_end(const struct load *ld, const struct wal_end *end)
 		      "restore a backup (see RECOVERY.md), or discard the WAL from there on with "
 		      "--recover=truncate",
 		      dir, w->index, end->number, end->offset, why);
-	w->replication.has_lost_writes = true;
+	w->page->has_lost_writes = true;
 	log_error("%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; later writes "
 		  "are LOST, as recover = truncate allows",
 		  dir, w->index, end->number, end->offset, why);
@@ -351,8 +351,8 @@ static void load_shard(struct worker_log *log)
 		log_error("the crash corrupted the end of the WAL: it ends at LSN %" PRIu64 " "
 			  "instead of %" PRIu64,
 			  end.lsn, (uint64_t)words(log)->end);
+		log->w->page->has_lost_writes = true;
 		go_on_behind(log, &index, &end);
-		log->w->replication.has_lost_writes = true;
 	}
 	wal_index_fini(&index);
 	(void)log_fetch_spare(log);
@@ -466,7 +466,7 @@ static void load_node(struct worker_log *log)
 	refuse_lost(log, &index, &last);
 	if (index.emptied != 0 || index.end.verdict == WAL_DAMAGED || last.verdict == WAL_DAMAGED) {
 		wal_tell_loss(words(log));
-		log->w->replication.has_lost_writes = true;
+		log->w->page->has_lost_writes = true;
 	}
 	log_read_escrow(log, &found, &escrow);
 	uint64_t limit = decide(log, &found);
