@@ -96,6 +96,7 @@ static const int workers_may[] = {
 	SCMP_SYS(poll),
 	SCMP_SYS(ppoll),
 	SCMP_SYS(getcpu),
+	SCMP_SYS(sched_yield),
 	/* the log's files, which the supervisor opens */
 	SCMP_SYS(pread64),
 	SCMP_SYS(pwrite64),

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <poll.h>
+#include <sched.h>
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
@@ -22,6 +23,9 @@ enum {
 	SPIN_SHORT_NS = 2000,
 	SPIN_LONG_NS = 20000, /* about what going to sleep and being woken costs both sides */
 	SPINS_PER_LOOK = 8,   /* at the clock */
+	YIELD_NS = 80000,
+	LOST_CPU_NS = 1000000,
+	PAUSE_FACTOR = 8,
 	TRUST_MAX = 16,
 	TRY_EVERY = 64,
 	SLEEP_MS_MAX = 20, /* a bell that was never rung costs no more than this */
@@ -75,11 +79,33 @@ static bool look_for_a_while(bool (*is_there)(const void *arg), const void *arg)
 	return false;
 }
 
+/* A group may need hundreds of exchanges, so its workers stay runnable: they yield instead of
+ * sleeping. On a busy host a yield can cost a time slice. They then sleep for a while, which limits
+ * the loss to a ninth of the time. */
+static uint64_t yields_paused_until_ns;
+
+static bool yield_for_a_while(bool (*is_there)(const void *arg), const void *arg, uint64_t now_ns)
+{
+	const uint64_t until_ns = now_ns + YIELD_NS;
+	while (!spin(is_there, arg, SPIN_SHORT_NS)) {
+		const uint64_t before_ns = now_ns;
+		if (now_ns >= until_ns)
+			return false;
+		(void)sched_yield();
+		now_ns = clock_mono_ns();
+		if (now_ns - before_ns > LOST_CPU_NS)
+			yields_paused_until_ns = now_ns + PAUSE_FACTOR * (now_ns - before_ns);
+	}
+	return true;
+}
+
 bool fence_wait(struct worker *w, bool (*is_there)(const void *arg), const void *arg,
 		uint64_t deadline_ns)
 {
 	crashpage_beat(w->crash);
-	if (look_for_a_while(is_there, arg))
+	const uint64_t began_ns = w->group.link ? clock_mono_ns() : 0;
+	if (began_ns > yields_paused_until_ns ? yield_for_a_while(is_there, arg, began_ns)
+					      : look_for_a_while(is_there, arg))
 		return true;
 	for (;;) {
 		sleep_word_begin(&w->page->sleep);
