@@ -196,6 +196,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	if (m->consensus != NULL) {
 		if (is_behind)
 			note_torn(m, channel);
+		if (is_reloaded)
+			replace_note_loss(m);
 		m->routing.is_current &= !is_reloaded;
 	} else if (is_reloaded || is_behind) {
 		catch_up_after_loss(m, channel->shard, "was reloaded");

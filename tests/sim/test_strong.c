@@ -259,6 +259,23 @@ START_TEST(test_strong_void_writes_are_replaced)
 }
 END_TEST
 
+START_TEST(test_strong_void_writes_that_return_are_replaced_again)
+{
+	start(3, false);
+	isolate(a);
+	const unsigned write = workload_increment(a, 0);
+	sim_run(3 * SECOND);
+	disk_fsync(a);
+	faults_heal();
+	for (const uint64_t end_us = sim.now_us + 9 * SECOND; node_has(a, write); sim_run(MS))
+		ck_assert_uint_lt(sim.now_us, end_us);
+	for (unsigned i = 0; i < 20 && !node_has(a, write); i++)
+		disk_reload(node_worker(a, sim.tag[0].partition), LOSE_TAIL, 10 * MS);
+	ck_assert(node_has(a, write));
+	finish();
+}
+END_TEST
+
 START_TEST(test_strong_restarts_keep_the_primary)
 {
 	start(3, false);
@@ -342,6 +359,31 @@ START_TEST(test_strong_survives_a_power_failure_of_all)
 		finish();
 		ck_assert_int_eq(strong.loss_epoch == 0, always);
 	}
+}
+END_TEST
+
+static bool has_logged_loss(void)
+{
+	return a->log.len > 0 && strstr(a->log.data, "may be missing") != NULL;
+}
+
+/* The winner dies before it has saved the possible loss, so the others may not forget theirs. */
+START_TEST(test_strong_a_possible_loss_is_reported_by_any_primary)
+{
+	start(3, false);
+	EACH_NODE (n)
+		disk_fsync(n);
+	EACH_NODE (n)
+		disk_power_off(n, LOSE_TAIL, SECOND);
+	for (const uint64_t end_us = sim.now_us + 10 * SECOND; !has_logged_loss(); sim_run(100))
+		ck_assert_uint_lt(sim.now_us, end_us);
+	a->members.due_us = a->members.slow_until_us = sim.now_us + 5 * SECOND;
+	sim_run(SECOND);
+	disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+	sim_run(5 * SECOND);
+	ck_assert_ptr_null(strong_primary());
+	finish();
+	ck_assert_uint_ne(strong.loss_epoch, 0);
 }
 END_TEST
 
@@ -684,10 +726,12 @@ int main(void)
 		TEST_SLOW(test_strong_a_replica_regains_an_idle_partition),
 		TEST_SLOW(test_strong_fails_over_in_time),
 		TEST_SLOW(test_strong_void_writes_are_replaced),
+		TEST_SLOW(test_strong_void_writes_that_return_are_replaced_again),
 		TEST_SLOW(test_strong_restarts_keep_the_primary),
 		TEST_SLOW(test_strong_outlasts_a_clock_that_jumps),
 		TEST_SLOW(test_strong_hands_over),
 		TEST_SLOW(test_strong_survives_a_power_failure_of_all),
+		TEST_SLOW(test_strong_a_possible_loss_is_reported_by_any_primary),
 		TEST_SLOW(test_strong_withstands_hazards),
 		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
 		TEST_SLOW(test_strong_a_node_leaves_with_void_writes),

@@ -99,7 +99,8 @@ static void recover(struct mesh *m, struct peer_link *l)
 	if (ballot_of(m)->recall == RECALL_NOTHING && l->consensus.standing.is_unanimous &&
 	    c->voted_epoch == c->log.epoch)
 		ballot_change(m)->recall = RECALL_PROMISES;
-	if (!has_caught_up_with(m, l))
+	/* The primary's voters say whether writes may have been lost, and must outlive it. */
+	if (!has_caught_up_with(m, l) || ballot_of(m)->voters.epoch < c->log.epoch)
 		return;
 	c->acknowledged = c->log.cut;
 	ballot_change(m)->recall = RECALL_ALL;

@@ -101,6 +101,12 @@ void replace_reset(struct mesh *m)
 	restart_feeding(m);
 }
 
+void replace_note_loss(struct mesh *m)
+{
+	m->consensus->log.replacement = (struct replacement){ 0 };
+	m->causal->pending.needs_reset = true;
+}
+
 /* Sorts the partitions that have data by how they compare with the base. */
 static bool compare(const struct mesh *m, struct wire *in, struct partset *ahead,
 		    struct partset *different)

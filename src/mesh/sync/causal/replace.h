@@ -24,5 +24,7 @@ void replace_begin_round(struct mesh *m);
 void replace_end_round(struct mesh *m, bool has_reached_cut);
 /* The pending items are dropped, and `fed` starts over. */
 void replace_reset(struct mesh *m);
+/* A worker has recovered from files, and may be back at its void writes. */
+void replace_note_loss(struct mesh *m);
 
 #endif
