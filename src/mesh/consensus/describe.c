@@ -95,10 +95,9 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		const struct member *row = members_row(m, v->id[i]);
 		const struct peer_link *l = standing_link(m, v->id[i]);
 		if (l == NULL && v->id[i] != m->self.node_id && reach_is_up(m, v->id[i]))
-			snprintf(
-				text, MESH_ERROR_SIZE,
-				"node %u is up, but votes need a direct link to it in both directions",
-				v->id[i]);
+			snprintf(text, MESH_ERROR_SIZE,
+				 "node %u is up, but votes need a direct link in both directions",
+				 v->id[i]);
 		if (l != NULL && l->consensus.standing.recall != RECALL_ALL)
 			snprintf(text, MESH_ERROR_SIZE,
 				 "node %u has no vote until it has caught up; see its status",

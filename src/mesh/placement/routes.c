@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
-#include "consensus/standing.h"
 #include "membership/members.h"
 #include "placement/ownership.h"
 #include "placement/placement.h"
@@ -120,6 +119,12 @@ static bool was_listed(const struct mesh *m, unsigned p)
 	       (before->primary[p] != ROUTE_NONE || before->placeholder[p] != ROUTE_NONE);
 }
 
+static bool hears_this_node(const struct mesh *m, const struct peer_link *l)
+{
+	return l != NULL && l->primary.echo_us != 0 &&
+	       elapsed_us(m, l->primary.echo_us) < GRANT_TRUSTED_US;
+}
+
 /* In strong mode one node stands in for all partitions: this one while it hears a majority.
  * Otherwise the majority is among the nodes that do not hear it, and any of them redirects clients.
  * The one that was heard last is the least likely to be dead. */
@@ -131,7 +136,7 @@ static uint8_t choose_stand_in(const struct mesh *m, const struct mesh_routes *r
 		const struct route_node *node = &routes->node[i];
 		const struct peer *peer = members_peer(m, node->node_id);
 		if (peer == NULL || node->endpoint.host[0] == '\0' ||
-		    standing_link(m, node->node_id) != NULL || peer->contact.wall_ms <= latest_ms)
+		    hears_this_node(m, peer->link) || peer->contact.wall_ms <= latest_ms)
 			continue;
 		chosen = (uint8_t)i;
 		latest_ms = peer->contact.wall_ms;
