@@ -6,7 +6,7 @@ from harness import environment_seed, long_or_short, step_kill
 
 def test_every_write_command_at_every_nth_instruction():
     seed = environment_seed()
-    # Each instruction costs two context switches and a check of the arena, so the short run takes a sample.
+    # Each check copies the segments and recovers from the copy, so the short run takes a sample.
     done = step_kill("--seed", seed, "--every", long_or_short(1, 200), "--kills", long_or_short(20, 1),
                      *long_or_short(["--long"], ["--kill-every", 4]), seconds=long_or_short(7200, 1200))
     print(done.stdout)
