@@ -1,6 +1,8 @@
 """One publisher's messages arrive in order across shards (PROTOCOLS 3, "Messages")."""
+import itertools
 import random
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -69,6 +71,31 @@ def test_keyspace_events_arrive_in_order(make_cluster, form):
     with stopped(cluster, "proxy", 1):
         run(writer, form, [("SET", key, "value") for key in keys])
     expect(subscribers, keys)
+
+
+@pytest.mark.parametrize("is_declared", [False, True])
+def test_events_of_a_scripts_cross_shard_commands_arrive_in_order(make_cluster, is_declared):
+    cluster = make_cluster(**NODE, notify_keyspace_events="E$")
+    writer, subscribers = subscribe(cluster)
+    script = "redis.call('MSET', ARGV[1], 1, ARGV[2], 1) redis.call('MSET', ARGV[3], 1, ARGV[4], 1)"
+    for keys in itertools.permutations(cluster.keys_on(shard, 1)[0] for shard in range(SHARDS)):
+        call(writer, "EVAL", script, *(("4", *keys) if is_declared else ("0",)), *keys)
+        for wire in subscribers:
+            events = [wire.read()[-1].decode() for _ in keys]
+            assert set(events[:2]) == set(keys[:2])
+
+
+def test_order_holds_through_a_restart_of_the_subscribers_proxy(make_cluster):
+    cluster = make_cluster(**NODE)
+    publisher, subscribers = subscribe(cluster)
+    names, count = names_on_all_shards(cluster, 40), 0
+    with ThreadPoolExecutor() as pool:
+        restarts = pool.submit(lambda: [cluster.ctl("restart", "proxy", "1") for _ in range(3)])
+        while not restarts.done() and count < 20000:
+            call(publisher, "PUBLISH", names[count % len(names)], str(count))
+            count += 1
+    restarts.result()
+    expect(subscribers, [str(i) for i in range(count)])
 
 
 @pytest.mark.parametrize("command", [("SUBSCRIBE", "__keyevent@0__:set"), ("PSUBSCRIBE", "__keyevent@*"),

@@ -325,6 +325,9 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 		break;
 	default:
 		run_by_keys(x, y);
+		/* Its deferred parts have their events before the transaction's next command. */
+		if (x != y && x->home && !y->is_aborted && remote_may_have_events(y))
+			exec_catch_up(y);
 		break;
 	}
 }

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/log.h"
 #include "routing/route.h"
+#include "routing/shards.h"
 
 /* Replies queue behind a held message, so the wait for a stalled shard is limited. */
 enum { MESSAGE_WAIT_MS = 1000 };
@@ -49,8 +50,11 @@ static unsigned ring_index(void)
 	return proxy.link_generation % BH_RING_GENERATIONS;
 }
 
-static bool has_undelivered(const struct shard_link *l)
+static bool has_undelivered(struct shard_link *l)
 {
+	/* The first look attaches. A proxy that has just taken over may not have had it. */
+	if (!l->reader.attached && shards_has_reader(l))
+		(void)reply_reader_tail(&l->reader);
 	return l->reader.attached &&
 	       atomic_load_explicit(&l->page->message_stamp[proxy.slot][ring_index()],
 				    memory_order_acquire) > l->delivered_stamp;
