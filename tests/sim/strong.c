@@ -186,6 +186,9 @@ static void excuse_loss(struct node *n)
 		for (unsigned k = 0; k < history.commands; k++) {
 			if (contains(&commands[k].seen, i))
 				commands[k].state = DROPPED;
+			/* It has waited since an earlier epoch, and comes after the loss. */
+			if (commands[k].node == n && commands[k].missing == i + 1)
+				commands[k].missing = 0;
 		}
 	}
 }

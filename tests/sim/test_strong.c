@@ -590,6 +590,24 @@ START_TEST(test_strong_recovers_without_the_majority)
 }
 END_TEST
 
+START_TEST(test_strong_recovery_gives_all_shards_the_same_libraries)
+{
+	start(3, false);
+	disk_power_off(b, LOSE_TAIL, 60 * SECOND);
+	disk_power_off(c, LOSE_TAIL, 60 * SECOND);
+	disk_fsync(a);
+	workload_library(a, 0, 1);
+	disk_reload(a->worker, LOSE_TAIL, 10 * MS);
+	ck_assert_uint_ne(worker_library(&a->worker[0], 0), worker_library(&a->worker[1], 0));
+	sim_run(3 * SECOND);
+	ck_assert_int_eq(run_command(a, "recover --accept-data-loss"), MESH_DONE);
+	sim_run(SECOND);
+	ck_assert_uint_eq(worker_library(&a->worker[0], 0), worker_library(&a->worker[1], 0));
+	b->members.is_doomed = c->members.is_doomed = true;
+	finish();
+}
+END_TEST
+
 static void restart_all(void)
 {
 	EACH_NODE (n) {
@@ -736,6 +754,7 @@ int main(void)
 		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
 		TEST_SLOW(test_strong_a_node_leaves_with_void_writes),
 		TEST_SLOW(test_strong_recovers_without_the_majority),
+		TEST_SLOW(test_strong_recovery_gives_all_shards_the_same_libraries),
 		TEST_SLOW(test_strong_is_entered_and_left),
 		TEST_SLOW(test_strong_distrusts_the_cut_of_a_restored_node),
 		TEST_SLOW(test_strong_refuses_a_node_with_other_data),

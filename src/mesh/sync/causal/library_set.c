@@ -39,6 +39,11 @@ void library_set_stage(struct mesh *m, struct buf *items)
 	struct library_sets *sets = &m->causal->libraries;
 	const struct cut_log *log = &m->consensus->log;
 	sets->in_round = sets->applied;
+	/* A forced recovery has accepted shards that are at different cuts. */
+	if (log->is_leading && log->accepts_torn && sets->own.len > 0) {
+		wire_put_u8(items, WORKER_LIBRARIES);
+		wire_put_bytes(items, slice_of_buf(&sets->own));
+	}
 	if (log->is_leading || log->round_cut.epoch == 0 || sets->reached_version == sets->applied)
 		return;
 	sets->in_round = sets->reached_version;
