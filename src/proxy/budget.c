@@ -18,6 +18,7 @@ enum {
 	IDLE_TICKS = 10, /* freed memory that nobody has needed for so long is returned */
 	MEASURE_PATIENCE_MS = 2000,  /* no client waits longer for a supervisor that is away */
 	CLIENT_SHARE = 32,           /* of node-memory: unread replies of one client */
+	READ_AHEAD_SHARE = 8,        /* of the free node-memory: input of one suspended client */
 	HEAP_TRIM_BYTES = 16 << 20,  /* that were freed and are idle */
 	SPARE_BYTES_MAX = 256 << 20, /* of slab blocks that keep their memory; of the heap too */
 	ARGUMENT_SMALL = 1 << 20,    /* up to here received even when memory is full */
@@ -208,6 +209,13 @@ uint64_t budget_client_bytes(void)
 	if (room < 0)
 		return 0;
 	return share < (uint64_t)room / 2 ? share : (uint64_t)room / 2;
+}
+
+bool budget_allows_reading_ahead(uint64_t bytes)
+{
+	const int64_t room = room_now(NODE_FULL_PERCENT);
+	return !proxy.is_crowded && room > 0 && bytes < (uint64_t)room / READ_AHEAD_SHARE &&
+	       bytes < proxy.settings.client_query_buffer_limit / 2;
 }
 
 void budget_note_reply(uint64_t bytes)

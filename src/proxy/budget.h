@@ -41,6 +41,8 @@ void budget_spend(uint64_t bytes);
 /* Unread replies that one client's pipeline may go on making; what a single command makes may be
  * more. */
 uint64_t budget_client_bytes(void);
+/* Returns true if a suspended client with so much unprocessed input may be read further. */
+bool budget_allows_reading_ahead(uint64_t bytes);
 /* A shard has answered with so many bytes. */
 void budget_note_reply(uint64_t bytes);
 /* May the shards be asked for so many more bytes in long replies, before memory is measured again?

@@ -294,6 +294,7 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 		proxy_worked(a.out->len);
 	}
 	if (is_answered) {
+		c->last_reply_bytes = a.out->len;
 		client_reply_buf(c, a.out);
 		count_read(c, r, kind->is_access);
 	} else {

@@ -298,8 +298,10 @@ struct client {
 	struct pending *first, *last;
 	struct pending *pushed_last; /* a message among these that no other one may overtake */
 	uint32_t pending_count;
-	size_t pending_bytes;    /* replies that are finished but not at their turn */
-	size_t reply_bytes;      /* what its next reply may be expected to take */
+	size_t pending_bytes; /* replies that are finished but not at their turn */
+	size_t reply_bytes;   /* what its next reply may be expected to take */
+	size_t last_reply_bytes;
+	bool has_sent_all;       /* its input has ended behind commands that are suspended */
 	unsigned waits_for;      /* of the last attempt to run its next command */
 	uint64_t busy_shards;    /* shards that may have something of this connection in flight */
 	uint64_t written_shards; /* it may have written there since its last successful WAITAOF */

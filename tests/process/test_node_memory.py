@@ -2,6 +2,7 @@
 import contextlib
 import os
 import signal
+import socket
 from pathlib import Path
 
 import harness
@@ -462,3 +463,33 @@ def test_shards_share_the_room_between_two_samples(make_cluster):
         os.kill(cluster.process.pid, signal.SIGCONT)
     assert stored[0] > 0.4 * room
     assert sum(stored) < 160 * MIB * 0.9
+
+
+def test_a_client_may_send_its_whole_pipeline_before_it_reads(make_cluster):
+    """The replies exceed what one client may be owed, and the requests what the sockets hold."""
+    cluster = make_cluster(shards=2, proxies=1, node_memory="400mb")
+    key, count = "k" * 400, 60000
+    cluster.client().set(key, "v" * 1000)
+    with cluster.connect() as link:
+        link.sendall(resp("GET", key) * count)
+        link.shutdown(socket.SHUT_WR)
+        assert sum(map(len, iter(lambda: link.recv(MIB), b""))) == count * len(b"$1000\r\n" + 1000 * b"v" + b"\r\n")
+
+
+def test_few_requests_for_long_replies_are_ahead_of_other_clients(make_cluster):
+    cluster = make_cluster(shards=1, proxies=1)
+    reader, other = cluster.connect(), cluster.connect()
+    cluster.client().set("big", "v" * MIB)
+    request, reply = resp("GETRANGE", "big", 0, -1), b"$1048576\r\n" + MIB * b"v" + b"\r\n"
+    reader.sendall(request)
+    harness.receive(reader, lambda data: len(data) == len(reply))
+    worker, parked = cluster.pid("worker", 0), cluster.client().info("bulkhead")["proxy0"]["parked"]
+    os.kill(worker, signal.SIGSTOP)
+    await_event("the worker has stopped", lambda: harness.process_state(worker) == "T")
+    reader.sendall(request * 20)
+    await_event("its pipeline waits", lambda: cluster.client().info("bulkhead")["proxy0"]["parked"] > parked)
+    other.sendall(resp("DEL", "big") + resp("APPEND", "big", "short"))
+    await_event("the write is queued", lambda: any(c["cmd"] == "append" for c in cluster.client().client_list()))
+    os.kill(worker, signal.SIGCONT)
+    expected = 2 * reply + 18 * b"$5\r\nshort\r\n"
+    assert harness.receive(reader, lambda data: len(data) >= len(expected)) == expected

@@ -48,6 +48,9 @@ enum { SPARE_BYTES_MAX = 4 * PROXY_READ_BYTES };
  * be owed to have a command run while the node's memory is full. */
 enum { TURN_OUTPUT_BYTES = 256 << 10, FULL_OUTPUT_BYTES = 64 << 10 };
 
+/* Of the replies that one client's requests in flight are likely to have. */
+enum { IN_FLIGHT_REPLY_BYTES = 2 << 20 };
+
 /* While clients crowd the node: what one may hold and still be read, and the size of a read. */
 enum { CROWDED_CLIENT_BYTES = 16 << 10, CROWDED_READ_BYTES = 4 << 10 };
 
@@ -166,12 +169,19 @@ static bool must_wait_for_memory(const struct client *c)
 	return c->pending_count > 0 || client_memory(c) - unused > CROWDED_CLIENT_BYTES;
 }
 
+/* A shard answers in order, so other clients would wait behind all of them. */
+static bool awaits_long_replies(const struct client *c)
+{
+	return c->last_reply_bytes >= BUDGET_LONG_REPLY && c->pending_count > 1 &&
+	       c->pending_count * c->last_reply_bytes >= IN_FLIGHT_REPLY_BYTES;
+}
+
 /* Have this client's commands made so much, in this turn or with memory full, that others come
  * first? `before` is what it was owed when its turn began. */
 static inline bool must_give_way(const struct client *c, size_t before)
 {
 	size_t owed = client_owed(c);
-	if (must_read_first(c, owed) || must_wait_for_memory(c))
+	if (must_read_first(c, owed) || must_wait_for_memory(c) || awaits_long_replies(c))
 		return true;
 	if (owed <= FULL_OUTPUT_BYTES)
 		return false;
@@ -188,8 +198,10 @@ bool client_turns_step(void)
 		struct client *c = list_container(parked->next, struct client, waiting);
 		list_remove(&c->waiting);
 		list_append(parked, &c->waiting);
-		if (must_give_way(c, client_owed(c)))
+		if (must_give_way(c, client_owed(c))) {
+			client_update_reader(c);
 			continue;
+		}
 		any = true;
 		client_resume(c);
 	}
@@ -373,7 +385,7 @@ void client_process(struct client *c)
 		if (pending_is_crowded(c)) {
 			c->waits_for = WAIT_FOR_REPLIES;
 			client_park(c);
-		} else if (must_give_way(c, before)) {
+		} else if (!c->is_holding && must_give_way(c, before)) {
 			c->waits_for = WAIT_FOR_TURN;
 			client_park(c);
 		} else if (step(c)) {
@@ -468,6 +480,9 @@ static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
 static void end_of_input(struct client *c)
 {
 	ev_io_stop(proxy.loop, &c->reader);
+	c->has_sent_all = (c->flags & CLIENT_PARKED) != 0;
+	if (c->has_sent_all)
+		return; /* it comes here again when its commands have run */
 	if (c->first)
 		client_note_hangup(c);
 	if ((c->flags & CLIENT_WAITING) && !blocked_is_idle(c))

@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/tls/stream.h"
+#include "budget.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
 #include "proxy.h"
@@ -227,6 +228,7 @@ void client_unblock(struct pending *p)
 
 void client_note_reply(struct client *c, size_t bytes)
 {
+	c->last_reply_bytes = bytes;
 	if (bytes >= c->reply_bytes)
 		c->reply_bytes = bytes;
 	else
@@ -241,13 +243,23 @@ bool client_may_run(const struct client *c)
 		  CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING | CLIENT_FROZEN));
 }
 
+/* Many clients read no reply before they have sent their whole pipeline. So one that is suspended
+ * until it reads must be able to go on sending. */
+static bool is_read_ahead(const struct client *c)
+{
+	return (c->flags & CLIENT_PARKED) && c->waits_for == WAIT_FOR_TURN &&
+	       ev_is_active(&c->writer) && !c->has_sent_all && !c->is_holding &&
+	       !c->trial.is_open && budget_allows_reading_ahead(c->in.len - c->in_at);
+}
+
 /* A client that waits for data is read on, or its departure would not be noticed: whatever it has
  * sent stands in front of that. */
 static bool may_read(const struct client *c)
 {
 	const uint32_t busy = CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
 			      CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_FROZEN;
-	return client_may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy));
+	return client_may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy)) ||
+	       ((c->flags & busy) == CLIENT_PARKED && is_read_ahead(c));
 }
 
 void client_waits(struct client *c)
