@@ -122,23 +122,26 @@ def print_table(options: argparse.Namespace, title: str, loads: dict[str, Load])
 
 def print_speed(bench: ModuleType, options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
-        strong, synced, causal = (stack.enter_context(failover.led_by_first(bench, "primary", *settings))[0] for settings in (
-            ["consistency=strong"], ["consistency=strong", "appendfsync=always"], ["consistency=causal"]))
+        strong, synced, plain = (stack.enter_context(failover.led_by_first(bench, "primary", *settings))[0] for settings in (
+            ["consistency=strong"], ["consistency=strong", "appendfsync=always"], []))
         valkey = stack.enter_context(replication.Bench(bench, options).servers("valkey", 2))[0]
         valkey.call("CONFIG", "SET", "auto-aof-rewrite-percentage", "0")
         etcd = Etcd(bench, stack)
-        for server in (strong, synced, causal, valkey):
+        for server in (strong, synced, plain, valkey):
             bench.pipeline_all(server, ([b"SET", b"key:%012d" % i, shapes.VALUE] for i in range(shapes.KEYS)))
+        etcd_put = etcd.load("Put", ETCD_KEY, shapes.VALUE)
+        etcd_put(1, 1, WARMUP_SECONDS)
+        # Reads come first, while both clusters are idle and have the same history.
+        print_table(options, "GET", {
+            "Bulkhead, strong": resp_load(bench, strong, [GET]),
+            "Bulkhead, `writers = primary`": resp_load(bench, plain, [GET]),
+            "etcd": etcd.load("Range", ETCD_KEY)})
         print_table(options, "SET", {
             "Bulkhead, strong": resp_load(bench, strong, [SET]),
             "Valkey 9.1, WAIT 1 after each request": resp_load(bench, valkey, [SET, WAIT]),
             "Valkey 9.1, WAIT 1 after each pipeline": resp_load(bench, valkey, [SET], (WAIT,)),
             "Bulkhead, strong, `appendfsync always`": resp_load(bench, synced, [SET]),
-            "etcd": etcd.load("Put", ETCD_KEY, shapes.VALUE)})
-        print_table(options, "GET", {
-            "Bulkhead, strong": resp_load(bench, strong, [GET]),
-            "Bulkhead, `writers = primary`": resp_load(bench, causal, [GET]),
-            "etcd": etcd.load("Range", ETCD_KEY)})
+            "etcd": etcd_put})
 
 
 class Strong(failover.Bulkhead):
