@@ -10,13 +10,11 @@ import os
 import re
 import resource
 import socket
-import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator
 from types import ModuleType
 from typing import Any
 
-from shapes import PRODUCTS
 
 PIPELINE = 1000
 Words = tuple[Any, ...]
@@ -228,9 +226,7 @@ def measure(bench: ModuleType, server: Any, shape: Callable[[Connect, int], Step
 def run(bench: ModuleType, options: argparse.Namespace) -> None:
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
-    arguments, program = PRODUCTS["redis"]
-    subprocess.run(["scripts/newer-redis", *arguments], check=True, cwd=bench.TOP, stdout=subprocess.DEVNULL)
-    starters = (lambda: bench.bulkhead(options, "everysec"), lambda: bench.redis("everysec", program))
+    starters = (lambda: bench.bulkhead(options, "everysec"), lambda: bench.redis("everysec"))
     print("\n| step | n | Bulkhead: ms at n | at 10 n | Redis: ms at n | at 10 n | ratio at 10 n |\n|---|" + "--:|" * 6)
     for shape, n in SHAPES:
         if not any(re.fullmatch(pattern, shape.__name__) for pattern in options.rows.split(",")):

@@ -1,4 +1,4 @@
-"""Time of `bulkheadctl import` beside Redis' own load of the same RDB file, for scripts/bench."""
+"""Time of `bulkheadctl import` beside Redis 8.8's own load of the same RDB file, for scripts/bench."""
 import argparse
 import functools
 import os
@@ -6,6 +6,8 @@ import subprocess
 import time
 from types import ModuleType
 from typing import Any
+
+import shapes
 
 # Fills keys ARGV[1] to ARGV[2]: strings with a TTL, and small hashes, lists, sets and sorted sets.
 MIXED = """
@@ -29,12 +31,12 @@ def fill_mixed(redis: Any, keys: int) -> None:
         redis.call("EVAL", MIXED, "0", str(first), str(min(first + BATCH, keys) - 1))
 
 
-def reload_redis(redis: Any) -> tuple[float, float]:
+def reload_redis(redis: Any, top: str) -> tuple[float, float]:
     """Returns the wall and CPU seconds of a new process that loads the file."""
     redis.process.kill()
     redis.process.wait()
     begun = time.monotonic()
-    redis.process = subprocess.Popen(redis.args, stdout=redis.log, stderr=redis.log)
+    redis.process = subprocess.Popen(redis.args, stdout=redis.log, stderr=redis.log, cwd=top)
     while redis.process.poll() is None:
         try:
             if redis.call("PING") == "PONG":
@@ -62,14 +64,14 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
     print("\n| file | server | seconds | µs per key | × Redis | CPU seconds |\n|---|---|---|---|---|---|")
     for name, fill, keys in (("strings", fill_strings, 10**6), ("strings", fill_strings, 10**7), ("mixed types", fill_mixed, 10**6)):
         keys = int(keys * options.scale)
-        redis = bench.Server("redis", ["redis-server", "--bind", "127.0.0.1", "--port", "{port}", "--dir", "{dir}",
-                                       "--save", "", "--enable-debug-command", "yes"])
+        redis = bench.Server("redis", [shapes.program_of(bench, "redis"), "--bind", "127.0.0.1", "--port", "{port}",
+                                       "--dir", "{dir}", "--save", "", "--enable-debug-command", "yes"])
         try:
             fill(redis, keys)
             redis.call("SAVE")
             path = os.path.join(redis.dir, "dump.rdb")
             row = functools.partial(print_row, f"{keys:,} keys, {name}, {os.path.getsize(path) / 1e6:.0f} MB", keys)
-            theirs = reload_redis(redis)
+            theirs = reload_redis(redis, bench.TOP)
             row("Redis", theirs, theirs)
             for label, fsync in (("Bulkhead", None), ("Bulkhead with the WAL", "everysec")):
                 row(label, import_file(bench, bench.bulkhead(options, fsync), path, keys), theirs)

@@ -7,6 +7,7 @@ import signal
 import statistics
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Any, NamedTuple
@@ -32,13 +33,20 @@ redis.call('LPUSH', ARGV[1] .. ':wait', id)
 redis.call('ZADD', ARGV[1] .. ':marker', 0, '0')
 redis.call('SET', ARGV[1] .. ':last', id)
 return id"""
+LIBRARY = b"#!lua name=shapes\nredis.register_function('bump', function(keys) return redis.call('INCR', keys[1]) end)"
+TWO_KEYS = b"redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+LARGE, LARGE_KEYS, SORTED_SETS = b"x" * 2_000_000, 20, 1000
 
 
 class Load(NamedTuple):
     title: str
     command: list[bytes]
-    reply: bytes  # a typical one
+    reply: bytes  # a typical one, of the whole request
     keys: int = KEYS
+    followers: tuple[list[bytes], ...] = ()  # further commands of the request
+
+    def encoded(self, bench: ModuleType) -> bytes:
+        return b"".join(map(bench.encode, [self.command, *self.followers]))
 
 
 def bulk(value: bytes) -> bytes:
@@ -54,6 +62,17 @@ LOADS = {
     "get": Load("GET", [b"GET", b"key:" + RANDOM], bulk(VALUE)),
     "set": Load("SET", [b"SET", b"key:" + RANDOM, VALUE], b"+OK\r\n"),
     "bigset": Load("SET of 16 KiB", [b"SET", b"big:" + RANDOM, b"x" * 16384], b"+OK\r\n", 1000),
+    "set100k": Load("SET of 100 kB", [b"SET", b"medium:" + RANDOM, LARGE[:100_000]], b"+OK\r\n", 200),
+    "set2m": Load("SET of 2 MB", [b"SET", b"large:" + RANDOM, LARGE], b"+OK\r\n", LARGE_KEYS),
+    "get2m": Load("GET of 2 MB", [b"GET", b"large:" + RANDOM], bulk(LARGE), LARGE_KEYS),
+    "zrange": Load("ZRANGE of 10", [b"ZRANGE", b"sorted:" + RANDOM, b"0", b"9"], b"*10\r\n" + 10 * bulk(b"member00"), SORTED_SETS),
+    "fcall": Load("FCALL with one key", [b"FCALL", b"bump", b"1", b"counter:" + RANDOM], b":1\r\n"),
+    "twokeys": Load("EVAL with two keys", [b"EVAL", TWO_KEYS, b"2", b"counter:" + RANDOM, b"other:" + RANDOM], b":1\r\n"),
+    "multi": Load("MULTI, INCR, EXPIRE, EXEC", [b"MULTI"], b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n",
+                  followers=([b"INCR", b"limit:" + RANDOM], [b"EXPIRE", b"limit:__same_int__", b"1000"], [b"EXEC"])),
+    # The lists "a" and "b" are in different halves of the slots.
+    "lmove": Load("RPUSH, LMOVE, LPOP and PING on two shards", [b"RPUSH", b"a", VALUE], b":1\r\n" + 2 * bulk(VALUE) + b"+PONG\r\n",
+                  followers=([b"LMOVE", b"a", b"b", b"LEFT", b"RIGHT"], [b"LPOP", b"b"], [b"PING"])),
 }
 
 
@@ -67,11 +86,11 @@ class Row(NamedTuple):
         return f"{self.load}-{self.connections}x{self.pipeline}"
 
 
-ROWS = [Row("eval", 1, 100), Row("eval", 50, 16), Row("undeclared", 50, 1),
-        Row("mget", 1, 1), Row("hget", 1, 1),
-        Row("set", 1, 1), Row("set", 8, 1), Row("set", 1, 100),
-        Row("set", 50, 1), Row("hget", 50, 1), Row("get", 50, 1), Row("bigset", 50, 1),
-        Row("mget", 50, 16), Row("set", 50, 16), Row("hget", 50, 16), Row("get", 50, 16)]
+ROWS = [Row("get", 50, 16), Row("set", 50, 16), Row("hget", 50, 16), Row("mget", 50, 16), Row("eval", 50, 16),
+        Row("get", 50, 1), Row("set", 50, 1), Row("hget", 50, 1), Row("bigset", 50, 1), Row("undeclared", 50, 1),
+        Row("set", 8, 1), Row("zrange", 8, 1), Row("multi", 8, 1), Row("set100k", 8, 1), Row("set2m", 8, 1), Row("get2m", 8, 1),
+        Row("set", 1, 100), Row("eval", 1, 100), Row("fcall", 1, 100), Row("twokeys", 1, 32), Row("lmove", 1, 32),
+        Row("set", 1, 1), Row("hget", 1, 1), Row("mget", 1, 1)]
 
 
 class Result(NamedTuple):
@@ -84,6 +103,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
                         help="of the sweep, or of shapes: " + " ".join(row.name for row in ROWS))
     parser.add_argument("--peers", default=",".join(PEERS), help="of shapes and the sweep (default: %(default)s)")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for shapes and the sweep")
+    parser.add_argument("--wal", action="store_true", help="run shapes and the sweep with the WAL or AOF at everysec")
 
 
 def select_rows(patterns: str) -> list[Row]:
@@ -96,31 +116,44 @@ def select_rows(patterns: str) -> list[Row]:
     return [row for row in ROWS if row.name in names]
 
 
-def start_peer(bench: ModuleType, name: str) -> Any:
-    arguments, program = PRODUCTS[name.removesuffix("-io")]
+def program_of(bench: ModuleType, product: str) -> str:
+    """Installs it if necessary."""
+    arguments, program = PRODUCTS[product]
     subprocess.run(["scripts/newer-redis", *arguments], check=True, cwd=bench.TOP)
-    threads = ["--io-threads", str(min(8, max(2, len(os.sched_getaffinity(0)))))] if name.endswith("-io") else []
-    return bench.Server(PEERS[name], [program, "--bind", "127.0.0.1", "--port", "{port}", "--dir", "{dir}",
-                                      "--save", "", *threads])
+    return program
+
+
+def start_peer(bench: ModuleType, name: str, fsync: str | None = None) -> Any:
+    settings = bench.log_settings(fsync)
+    if name.endswith("-io"):
+        settings["io-threads"] = str(min(8, max(2, len(os.sched_getaffinity(0)))))
+    return bench.Server(PEERS[name], [program_of(bench, name.removesuffix("-io")), "--bind", "127.0.0.1", "--port", "{port}",
+                                      "--dir", "{dir}", "--save", "",
+                                      *(word for setting, value in settings.items() for word in ("--" + setting, value))])
 
 
 def fill(bench: ModuleType, server: Any, rows: list[Row]) -> None:
     """Creates every key that the rows read."""
     fields = [word for i in range(5) for word in (b"field%d" % i, VALUE[:32])]
+    members = [word for i in range(20) for word in (b"%d" % i, b"member%02d" % i)]
     loads = {row.load for row in rows}
-    fills: list[tuple[set[str], Callable[[int], list[bytes]]]] = [
-        ({"get", "mget", "set"}, lambda i: [b"SET", b"key:%012d" % i, VALUE]),
-        ({"hget"}, lambda i: [b"HSET", b"hash:%012d" % i, *fields])]
-    for users, command in fills:
+    fills: list[tuple[set[str], int, Callable[[int], list[bytes]]]] = [
+        ({"get", "mget", "set"}, KEYS, lambda i: [b"SET", b"key:%012d" % i, VALUE]),
+        ({"hget"}, KEYS, lambda i: [b"HSET", b"hash:%012d" % i, *fields]),
+        ({"get2m"}, LARGE_KEYS, lambda i: [b"SET", b"large:%012d" % i, LARGE]),
+        ({"zrange"}, SORTED_SETS, lambda i: [b"ZADD", b"sorted:%012d" % i, *members]),
+        ({"fcall"}, 1, lambda _: [b"FUNCTION", b"LOAD", LIBRARY])]
+    for users, count, command in fills:
         if loads & users:
-            bench.pipeline_all(server, map(command, range(KEYS)))
+            bench.pipeline_all(server, map(command, range(count)))
 
 
 def throughput(bench: ModuleType, port: int, row: Row, seconds: float) -> float:
     load = LOADS[row.load]
+    replies = row.pipeline * (1 + len(load.followers))
     done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), str(port),
-                           *map(str, (row.connections, REQUESTS_MAX, row.pipeline, load.keys))],
-                          input=row.pipeline * bench.encode(load.command), stdout=subprocess.PIPE, check=True)
+                           *map(str, (row.connections, REQUESTS_MAX, replies, load.keys))],
+                          input=row.pipeline * load.encoded(bench), stdout=subprocess.PIPE, check=True)
     batches_per_second, _, _, errors = done.stdout.split()
     if int(errors):
         sys.exit(f"{int(errors)} error replies in {row.name} from port {port}")
@@ -136,7 +169,7 @@ def measure(bench: ModuleType, server: Any, row: Row, seconds: float) -> Result:
 def measure_noop(bench: ModuleType, row: Row, seconds: float) -> float:
     """The throughput of a server that only reads the requests and writes replies of the right size."""
     load = LOADS[row.load]
-    command = [os.path.join(os.path.dirname(bench.CLIENT), "bench_noop"), str(row.pipeline * len(bench.encode(load.command)))]
+    command = [os.path.join(os.path.dirname(bench.CLIENT), "bench_noop"), str(row.pipeline * len(load.encoded(bench)))]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin and process.stdout
         try:
@@ -148,13 +181,19 @@ def measure_noop(bench: ModuleType, row: Row, seconds: float) -> float:
 
 
 @contextlib.contextmanager
-def alone(server: Any, peers: list[Any]) -> Iterator[None]:
-    """Stops the other peers meanwhile: I/O threads go on polling after their load has ended, and take a core."""
+def alone(bench: ModuleType, server: Any, peers: list[Any]) -> Iterator[None]:
+    """Stops the other peers meanwhile: I/O threads go on polling after their load has ended, and take a core.
+
+    Afterwards it waits for the server's rewrite or checkpoint and for the disk, which would slow down the next server."""
     others = [peer.process for peer in peers if peer is not server]
     for process in others:
         process.send_signal(signal.SIGSTOP)
     try:
         yield
+        if server and "aof_enabled:1" in server.call("INFO", "persistence"):
+            while bench.is_busy_saving(server):
+                time.sleep(0.01)
+            os.sync()
     finally:
         for process in others:
             process.send_signal(signal.SIGCONT)
@@ -181,9 +220,10 @@ def start_servers(bench: ModuleType, options: argparse.Namespace, stack: context
     if not set(names) <= set(PEERS):
         sys.exit("--peers: choose from " + ", ".join(PEERS))
     settings = {name: value for name, _, value in (pair.partition("=") for pair in options.set)}
+    fsync = "everysec" if options.wal else None
     servers = []
     for name in [None, *names]:
-        servers.append(start_peer(bench, name) if name else bench.bulkhead(options, settings=settings))
+        servers.append(start_peer(bench, name, fsync) if name else bench.bulkhead(options, fsync, settings=settings))
         stack.callback(servers[-1].stop)
     return servers
 
@@ -198,14 +238,14 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
               "| no-op server | peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 10 + "|")
         for row in rows:
             for server in servers:
-                with alone(server, servers[1:]):
+                with alone(bench, server, servers[1:]):
                     measure(bench, server, row, WARMUP_SECONDS)
             results: dict[str, list[Result]] = {server.name: [] for server in servers}
             noop = []
             for _ in range(options.rounds):
                 for server in servers:
-                    with alone(server, servers[1:]):
+                    with alone(bench, server, servers[1:]):
                         results[server.name].append(measure(bench, server, row, options.seconds or SECONDS))
-                with alone(None, servers[1:]):
+                with alone(bench, None, servers[1:]):
                     noop.append(measure_noop(bench, row, options.seconds or SECONDS))
             print_row(row, results.pop("bulkhead"), results, noop)

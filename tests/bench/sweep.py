@@ -191,14 +191,14 @@ def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, second
     ours, peers = servers[0], servers[1:]
     requests = {}
     for server in servers:
-        with shapes.alone(server, peers):
+        with shapes.alone(bench, server, peers):
             if request := prepare(bench, server, row, seconds):
                 requests[server] = request
     if ours not in requests:
         sys.exit(f"Bulkhead answers {row.name} with errors")
     figures: dict[Any, list[Figures]] = {server: [] for server in requests}
     for _, server in itertools.product(range(rounds), requests):
-        with shapes.alone(server, peers):
+        with shapes.alone(bench, server, peers):
             figures[server].append(send(bench, server, row, requests[server], seconds))
     own = figures.pop(ours)
     if not figures:

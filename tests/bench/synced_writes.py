@@ -4,7 +4,6 @@ import contextlib
 import statistics
 import subprocess
 import sys
-import time
 from types import ModuleType
 from typing import Any, NamedTuple
 
@@ -32,11 +31,9 @@ class Result(NamedTuple):
 
 
 def start_peer(bench: ModuleType, name: str) -> Any:
-    server = shapes.start_peer(bench, name)
+    server = shapes.start_peer(bench, name, "always")
     # Automatic rewrites would fork in the middle of a measurement.
-    server.call("CONFIG", "SET", "auto-aof-rewrite-percentage", "0", "appendfsync", "always", "appendonly", "yes")
-    while "aof_rewrite_in_progress:0" not in server.call("INFO", "persistence"):
-        time.sleep(0.01)
+    server.call("CONFIG", "SET", "auto-aof-rewrite-percentage", "0")
     return server
 
 
