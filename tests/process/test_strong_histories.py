@@ -38,8 +38,11 @@ if harness.IS_LONG:
 
 @pytest.mark.parametrize("rule", RULES)
 def test_a_broken_rule_is_found(tmp_path, fault_programs, rule):
-    """The trial ends at its first violation."""
-    assert trial.run(tmp_path, 3, 20 * [RULES[rule]], programs=fault_programs, environment={"BULKHEAD_BREAK": rule}, consistency="strong")
+    """The trial ends at its first violation. A replica that keeps uncommitted writes may never become consistent, so that bug
+    can also stall the cluster."""
+    violations = trial.run(tmp_path, 3, 20 * [RULES[rule]], programs=fault_programs, environment={"BULKHEAD_BREAK": rule}, consistency="strong")
+    assert violations
+    assert rule == "strong.truncate" or not violations[0].startswith(trial.STALLED)
 
 
 if harness.IS_LONG:

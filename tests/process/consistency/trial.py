@@ -25,6 +25,7 @@ from .nodes import Nodes
 WRITES = 40  # that must be acknowledged during a fault, and after it
 ELECTION_S = 4  # in which the nodes that remain would elect a primary
 COMPARE_S = 60  # in which the copies of an object must become equal
+STALLED = "the cluster has stalled: "  # begins a violation of liveness
 ALARMS = r" panic: |killed by SIG(SEGV|ABRT|BUS|SYS|FPE)|warning: audit"  # in a node's log
 
 
@@ -101,9 +102,14 @@ class Trial:
     def run(self, names, seconds):
         checked = []
         for play, name in self._rounds(names, seconds):
-            play(name)
-            self.nodes.await_settled()
-            self.clients.await_writes(WRITES)
+            try:
+                play(name)
+                self.nodes.await_settled()
+                self.clients.await_writes(WRITES)
+            except AssertionError as error:
+                if not str(error).startswith("not within"):
+                    raise
+                return [f"{STALLED}{error}"]
             retired = self.clients.retired()
             if violations := self.check(retired):
                 return violations
