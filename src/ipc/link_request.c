@@ -39,6 +39,15 @@ void request_writer_init(struct request_writer *w, struct request_segment *seg, 
 	};
 	w->reserved = w->tail;
 	request_writer_refresh(w, 0);
+	w->reusable = w->consumed; /* a predecessor has read all its replies */
+}
+
+/* Call after loading `consumed`: the worker publishes a request's reply before that. */
+static bool has_room_for_replies(const struct request_writer *w)
+{
+	const uint64_t unread = atomic_load_explicit(&w->peer->tail, memory_order_acquire) -
+				atomic_load_explicit(&w->ring->reply_head, memory_order_relaxed);
+	return unread <= reply_ring_bytes_for(w->size) / 2;
 }
 
 /* The value is the worker's. One that lies outside [last value, tail] is not taken: the ring then
@@ -50,13 +59,15 @@ bool request_writer_refresh(struct request_writer *w, uint32_t need)
 	if (!w->attached) {
 		if (atomic_load_explicit(&w->peer->generation, memory_order_acquire) !=
 		    w->generation)
-			return w->size - (w->tail - w->consumed) >= need;
+			return w->size - (w->tail - w->reusable) >= need;
 		w->attached = true;
 	}
 	consumed = atomic_load_explicit(&w->peer->consumed, memory_order_acquire);
 	if (consumed - w->consumed <= w->tail - w->consumed)
 		w->consumed = consumed;
-	return w->size - (w->tail - w->consumed) >= need;
+	if (has_room_for_replies(w))
+		w->reusable = w->consumed;
+	return w->size - (w->tail - w->reusable) >= need;
 }
 
 uint64_t request_body_bytes(const struct request_source *args, uint32_t argc)

@@ -474,7 +474,7 @@ START_TEST(test_hostile_requests)
 		uint64_t first = starts[below(6)] + below(RING / 16) * 16, tail;
 		uint32_t n = 1 + below(6);
 
-		l.writer.tail = l.writer.consumed = l.applied = first;
+		l.writer.tail = l.writer.consumed = l.writer.reusable = l.applied = first;
 		l.writer.attached = true;
 		l.replies->ring[LINK_SLOT][LINK_INDEX].consumed = first;
 		requests_first = requests_count = 0;

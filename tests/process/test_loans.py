@@ -97,3 +97,17 @@ def test_its_proxy_is_killed(make_cluster):
     for s in readers:
         s.close()
     assert cluster.client(decode_responses=False).get(cluster.keys_on(0, 1)[0]) == value_of(0)[:SIZE]
+
+
+def test_requests_do_not_outrun_the_reading_of_replies(make_cluster):
+    """The proxy copies a limited number of bytes per turn, so replies of this size queue up while it sends more requests."""
+    cluster = make_cluster(shards=1, proxies=1, ring_bytes="64kb", appendonly="no")
+    value, count = b"x" * 8000, 1000
+    cluster.client().rpush("list", value)
+    expected = count * (b"$8000\r\n%s\r\n" % value)
+    connections = [cluster.connect() for _ in range(30)]
+    for s in connections:
+        s.sendall(count * resp("LINDEX", "list", 0))
+    for s in connections:
+        s.settimeout(60)
+        assert s.makefile("rb").read(len(expected)) == expected

@@ -248,6 +248,23 @@ START_TEST(test_ring_fills_and_drains)
 }
 END_TEST
 
+START_TEST(test_consumed_space_waits_for_unread_replies)
+{
+	struct request_head head = link_head(NULL, 0);
+
+	link_open(&l, RING, SLAB, 0, 0);
+	while (request_writer_put(&l.writer, &head, NULL))
+		request_writer_publish(&l.writer);
+	reply_ring_publish(l.replies, LINK_SLOT, LINK_INDEX, reply_ring_bytes_for(RING) / 2 + 16);
+	reply_ring_consume(l.replies, LINK_SLOT, LINK_INDEX, RING);
+	ck_assert(!request_writer_fits(&l.writer, 64));
+	ck_assert_uint_eq(l.writer.consumed, RING); /* which limits what can be withdrawn */
+	l.writer.ring->reply_head = 16;
+	ck_assert(request_writer_fits(&l.writer, RING / 4));
+	link_close(&l);
+}
+END_TEST
+
 /* A worker gone wrong must not make the proxy overwrite what it still needs. */
 START_TEST(test_writer_distrusts_consumed)
 {
@@ -355,7 +372,7 @@ static struct request_head *published_record(void)
 	struct request_head head = link_head(hostile_args, 2);
 
 	l.applied = 0;
-	l.writer.tail = l.writer.consumed = 0;
+	l.writer.tail = l.writer.consumed = l.writer.reusable = 0;
 	BH_ASSERT(request_writer_put(&l.writer, &head, hostile_args));
 	request_writer_publish(&l.writer);
 	return (struct request_head *)(void *)l.ring;
@@ -690,6 +707,7 @@ int main(void)
 		TEST(test_no_arguments),
 		TEST(test_body_in_the_slab),
 		TEST(test_ring_fills_and_drains),
+		TEST(test_consumed_space_waits_for_unread_replies),
 		TEST(test_writer_distrusts_consumed),
 		TEST(test_positions_of_another_generation_are_void),
 		TEST(test_misuse_by_the_proxy_panics),

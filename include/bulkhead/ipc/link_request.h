@@ -35,6 +35,7 @@ struct request_writer {
 	uint64_t tail;     /* published or staged */
 	uint64_t reserved; /* tail after the next request_writer_publish() */
 	uint64_t consumed; /* last value seen; read again only when the ring looks full */
+	uint64_t reusable; /* `consumed`, as of when the reply ring last had room for more */
 	uint64_t generation;
 	const struct reply_ring *peer;
 };
@@ -79,7 +80,8 @@ typedef bool (*request_choose_fn)(const struct request_head *head, uint64_t posi
 void request_writer_withdraw(struct request_writer *w, request_choose_fn choose, void *arg);
 
 /* Reads `consumed` again; true if `need` bytes are free now. The slow half of
- * request_writer_fits(). */
+ * request_writer_fits(). Consumed space stays unused while over half of the reply ring is unread,
+ * because the worker must be able to answer all that the request ring holds (ADR 2). */
 bool request_writer_refresh(struct request_writer *w, uint32_t need);
 
 /* Bytes to skip so that a record of `bytes` is contiguous. */
@@ -97,7 +99,7 @@ static inline bool request_writer_leaves(struct request_writer *w, uint32_t byte
 {
 	uint32_t need = request_writer_skip(w, bytes) + bytes + more;
 
-	return w->size - (uint32_t)(w->tail - w->consumed) >= need ||
+	return w->size - (uint32_t)(w->tail - w->reusable) >= need ||
 	       request_writer_refresh(w, need);
 }
 
