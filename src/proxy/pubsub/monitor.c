@@ -155,6 +155,7 @@ static void feed(uint64_t now_us, unsigned db, const char *peer, uint32_t argc,
 		 const struct arg *argv)
 {
 	static struct buf line;
+	crashpage_beat(proxy.crash); /* the lines of one EXEC can take seconds */
 	buf_clear(&line);
 	if (is_wanted(argc, argv)) {
 		monitor_line(&line, now_us, db, peer, argc, argv);
