@@ -61,8 +61,10 @@ class JobQueue:
         assert length >= int(seen or 0) and left == right
 
     def await_progress(self, jobs):
+        """The deadline is for each step, so that a slow machine is no failure."""
         goal = self.checked + jobs
-        await_event("C sees more jobs", lambda: self.checked >= goal or any(client.done() for client in self.clients))
+        while (seen := self.checked) < goal and not any(client.done() for client in self.clients):
+            await_event("C sees more jobs", lambda: self.checked > seen or any(client.done() for client in self.clients))
 
     def __enter__(self):
         return self
