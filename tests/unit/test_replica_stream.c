@@ -58,6 +58,13 @@ static const struct script idempotency_scripts[] = {
 	{ ABC "0 XCFGSET k IDMP-MAXSIZE 5; 1 XCFGSET k IDMP-DURATION 7; sync; "
 	      "* XINFO STREAM k ~ idmp-duration 7 idmp-maxsize 100",
 	  NULL },
+	/* DEL removes only the limits that it has seen. */
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 5; 1 DEL k; sync; * XLEN k = 0; "
+	      "* XINFO STREAM k ~ idmp-maxsize 5",
+	  NULL },
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 5; 1 XCFGSET k IDMP-MAXSIZE 7; 1>2; 1>0; 2 DEL k; sync; "
+	      "* XINFO STREAM k ~ idmp-maxsize 5",
+	  NULL },
 	{ ABC "0 XCFGSET k IDMP-MAXSIZE 1; sync; 0 " ONCE "; 1 XADD k IDMP p 2 * f w; sync; "
 	      "* XINFO STREAM k ~ iids-tracked 1; * XADD k IDMP p 2 * f w; sync; * XLEN k = 5",
 	  NULL },

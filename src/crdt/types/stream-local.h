@@ -8,7 +8,12 @@
 struct digest;
 
 /* Keys in HIDDEN_DERIVED. The numbers are part of files. */
-enum stream_part { STREAM_VERSIONS, STREAM_MARKS, STREAM_RECORDS /* + enum record_table */ };
+enum stream_part {
+	STREAM_VERSIONS,
+	STREAM_MARKS,
+	STREAM_RECORDS, /* + enum record_table */
+	STREAM_LIMITS = 4,
+};
 
 /* An operation is its kind, one byte, and these fields. */
 enum stream_op {
@@ -19,7 +24,7 @@ enum stream_op {
 	OP_GROUP,       /* state of one group */
 	OP_TRIM,        /* lowest id | highest id */
 	OP_RECORD,      /* group | table u8 | raises an event u8 | name | record; since version 3 */
-	OP_IDMP_LIMITS, /* limits, which remove the records; likewise */
+	OP_IDMP_LIMITS, /* head | limits, which remove the records; likewise */
 	OP_IDMP_PUT,    /* idempotency record; likewise */
 };
 
@@ -160,6 +165,7 @@ void stream_idmp_send_limits(struct replicated_stream *s);
 void stream_idmp_send_put(struct replicated_stream *s, const struct effect *e);
 /* Sends what this node has kept to itself before version 3. */
 void stream_idmp_share(struct replicated_stream *s);
+void stream_idmp_drop_limits(struct replicated_stream *s);
 bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op);
 /* Appends nothing if peers need nothing. */
 void stream_idmp_dump(const struct replicated_stream *s, struct buf *out);

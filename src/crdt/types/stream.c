@@ -32,6 +32,7 @@ static void drop_metadata(struct replicated_stream *s)
 {
 	object_drop(s->o, s->derived_db, &s->versions_key);
 	stream_groups_drop(s);
+	stream_idmp_drop_limits(s);
 	object_drop(s->o, s->o->meta_db, s->o->key);
 }
 

@@ -1,7 +1,7 @@
 /* What a stream has besides entries and groups: its existence and its counters.
  *
- * XADD, XDEL and the definition of a group replace their node's head, XSETID replaces all heads it
- * has seen, and DEL removes them. The stream exists while it has a head.
+ * XADD, XDEL, XCFGSET and the definition of a group replace their node's head, XSETID replaces all
+ * heads it has seen, and DEL removes them. The stream exists while it has a head.
  *
  * Invariant: every entry and group causally precedes some head, whose last id is not below the
  * entry's.

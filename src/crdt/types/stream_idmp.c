@@ -1,16 +1,19 @@
 /* Idempotency records and their limits, from version 3 of the peer protocol on (ADR 88).
  *
- * The records are an observed-remove map, and the limits a register; the later dot wins in both.
+ * The records are an observed-remove map, and the limits a multi-value register; the later dot wins
+ * in both. The register's versions are a string under STREAM_LIMITS, encoded as in a state.
  * Each node applies the limits itself, so expiry and eviction are no operations. For the same
  * reason records are not part of the audit's digest. What has no dot stays on its node until
  * version 3 begins.
  *
  *   limits   dot u64 | duration varint | size varint
  *   record   dot u64 | id | producer | idempotent id
- *   state    limits | record …
+ *   versions limits …, by ascending dot
+ *   state    versions, as a byte string | record …
  */
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/stream_idmp.h"
+#include "object/key.h"
 #include "object/nameset.h"
 #include "object/op.h"
 #include "object/scratch.h"
@@ -23,13 +26,14 @@ static void put_limits(struct buf *out, const struct stream_idmp_facts *f)
 	wire_put_varint(out, f->max_size);
 }
 
+/* `seen` is NULL for this node's own bytes. */
 static bool read_limits(struct wire *in, const struct vector *seen, struct stream_idmp_facts *ret)
 {
 	ret->dot = wire_u64(in);
 	ret->duration_s = wire_varint(in);
 	ret->max_size = wire_varint(in);
-	return wire_require(in, stream_idmp_facts_are_valid(ret) &&
-					(ret->dot == 0 || vector_covers(seen, ret->dot)));
+	return wire_require(in, stream_idmp_facts_are_valid(ret) && ret->dot != 0 &&
+					(seen == NULL || vector_covers(seen, ret->dot)));
 }
 
 static void put_record(struct buf *out, const struct stream_idmp_record *r)
@@ -55,6 +59,43 @@ static bool read_record(struct wire *in, const struct vector *seen, struct strea
 	       wire_require(in, ret->dot != 0 && vector_covers(seen, ret->dot));
 }
 
+/* ---- the versions of the limits ---- */
+
+static struct key versions_key(const struct replicated_stream *s)
+{
+	return object_derive_key(s->o, STREAM_LIMITS, replica_buffer(s->o->r));
+}
+
+static struct slice load_versions(const struct replicated_stream *s)
+{
+	const struct key k = versions_key(s);
+	const struct entry *e = keyspace_find(s->o->sh, s->derived_db, &k);
+	struct buf *copy = replica_buffer(s->o->r);
+	char digits[24];
+	uint64_t len;
+	if (e != NULL) {
+		const uint8_t *bytes = entry_string(e, digits, &len);
+		buf_append(copy, bytes, len);
+	}
+	return slice_of_buf(copy);
+}
+
+static void store_versions(struct replicated_stream *s, const struct buf *versions)
+{
+	struct shard *sh = s->o->sh;
+	const struct key k = versions_key(s);
+	if (versions->len == 0)
+		object_drop(s->o, s->derived_db, &k);
+	else
+		(void)mut_string_set(sh, s->derived_db, &k, keyspace_find(sh, s->derived_db, &k),
+				     versions->data, versions->len, TTL_NONE);
+}
+
+void stream_idmp_drop_limits(struct replicated_stream *s)
+{
+	store_versions(s, &(struct buf){ 0 });
+}
+
 /* ---- recording: a local write gets its dot ---- */
 
 void stream_idmp_send_limits(struct replicated_stream *s)
@@ -62,8 +103,15 @@ void stream_idmp_send_limits(struct replicated_stream *s)
 	struct stream_idmp_facts facts = s->data.stream->idmp->facts;
 	facts.dot = s->o->sh->tx.fixed_stamp;
 	mut_idmp_set(&s->data, &facts, false);
+	struct buf *versions = replica_buffer(s->o->r);
+	put_limits(versions, &facts);
+	store_versions(s, versions);
+	const struct stream_head head = stream_heads_next(s);
+	stream_heads_replace(s, &head, NULL, false);
+	stream_heads_store(s);
 	struct buf *op = object_op_begin(s->o);
 	wire_put_u8(op, OP_IDMP_LIMITS);
+	wire_put_stream_head(op, &head);
 	put_limits(op, &facts);
 	object_op_end(s->o);
 }
@@ -155,62 +203,112 @@ static void remove_seen(struct replicated_stream *s, const struct vector *seen,
 	}
 }
 
+/* Reads the next version, or leaves one that sorts last. */
+static void next_version(struct wire *in, const struct vector *seen, struct stream_idmp_facts *ret)
+{
+	const uint64_t previous = ret->dot;
+	if (in->left == 0 || !read_limits(in, seen, ret) || !wire_require(in, ret->dot > previous))
+		ret->dot = UINT64_MAX;
+}
+
+/* Keeps the versions that both sides have, or that the other has not seen, and shows the latest. */
+static bool merge_limits(struct replicated_stream *s, struct slice versions,
+			 const struct sides *sides)
+{
+	const struct slice before = load_versions(s);
+	struct wire our_bytes = wire_of(before), their_bytes = wire_of(versions);
+	struct stream_idmp_facts ours = { 0 }, theirs = { 0 };
+	struct stream_idmp_facts latest = stream_idmp_facts_of(s->o->sh, NULL);
+	struct buf *merged = replica_buffer(s->o->r);
+	next_version(&our_bytes, NULL, &ours);
+	next_version(&their_bytes, sides->theirs, &theirs);
+	while (ours.dot != UINT64_MAX || theirs.dot != UINT64_MAX) {
+		const bool is_ours = ours.dot <= theirs.dot, is_theirs = theirs.dot <= ours.dot;
+		const struct stream_idmp_facts *version = is_ours ? &ours : &theirs;
+		if ((is_ours && is_theirs) ||
+		    !vector_covers(is_ours ? sides->theirs : sides->ours, version->dot)) {
+			put_limits(merged, version);
+			latest = *version;
+		}
+		if (is_ours)
+			next_version(&our_bytes, NULL, &ours);
+		if (is_theirs)
+			next_version(&their_bytes, sides->theirs, &theirs);
+	}
+	if (their_bytes.is_bad)
+		return false;
+	if (!slice_equals(before, slice_of_buf(merged))) {
+		store_versions(s, merged);
+		take_limits(s, &latest, false);
+	}
+	return true;
+}
+
+static bool apply_limits(struct replicated_stream *s, struct op *op)
+{
+	struct stream_idmp_facts limits, version = { 0 };
+	const struct stream_head head = wire_stream_head(&op->payload, op->dot);
+	if (!read_limits(&op->payload, op->seen, &limits))
+		return false;
+	stream_heads_replace(s, &head, op->seen, false);
+	stream_heads_store(s);
+	(void)stream_heads_show(s);
+	remove_seen(s, op->seen, NULL);
+	struct buf *versions = replica_buffer(s->o->r), *later = replica_buffer(s->o->r);
+	for (struct wire in = wire_of(load_versions(s)); in.left > 0;) {
+		if (read_limits(&in, NULL, &version) && !vector_covers(op->seen, version.dot))
+			put_limits(version.dot < limits.dot ? versions : later, &version);
+	}
+	put_limits(versions, &limits);
+	if (later->len > 0)
+		buf_append(versions, later->data, later->len);
+	else
+		take_limits(s, &limits, false);
+	store_versions(s, versions);
+	return true;
+}
+
 bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op)
 {
-	struct stream_idmp_facts limits;
 	struct stream_idmp_record r;
-	if (kind == OP_IDMP_PUT ? !read_record(&op->payload, op->seen, &r)
-				: !read_limits(&op->payload, op->seen, &limits))
+	if (kind == OP_IDMP_LIMITS)
+		return apply_limits(s, op);
+	if (!read_record(&op->payload, op->seen, &r))
 		return false;
-	if (s->data.stream == NULL)
-		return true;
-	if (kind == OP_IDMP_PUT) {
+	if (s->data.stream != NULL)
 		take_record(s, &r);
-		return true;
-	}
-	remove_seen(s, op->seen, NULL);
-	if (limits.dot >= stream_idmp_facts_of(s->o->sh, s->data.stream).dot)
-		take_limits(s, &limits, false);
 	return true;
 }
 
 /* ---- states ---- */
 
+/* Expired records are left out, because nodes remove them at different times. */
 void stream_idmp_dump(const struct replicated_stream *s, struct buf *out)
 {
 	const struct stream *value = s->data.stream;
 	if (value == NULL || value->idmp == NULL)
 		return;
 	const size_t start = out->len;
-	put_limits(out, &value->idmp->facts);
+	const struct slice versions = load_versions(s);
+	wire_put_bytes(out, versions);
 	const size_t limits_end = out->len;
 	for (uint64_t i = 0; i < stream_idmp_count(value); i++) {
 		const struct stream_idmp_record r = stream_idmp_at(value, IDMP_BY_NAME, i);
-		if (r.dot != 0)
+		if (r.dot != 0 && !stream_idmp_has_expired(s->o->sh, value, r.id))
 			put_record(out, &r);
 	}
-	if (out->len == limits_end && value->idmp->facts.dot == 0)
+	if (out->len == limits_end && versions.len == 0)
 		out->len = start;
-}
-
-static void merge_limits(struct replicated_stream *s, const struct stream_idmp_facts *theirs,
-			 const struct sides *sides)
-{
-	const uint64_t ours = stream_idmp_facts_of(s->o->sh, s->data.stream).dot;
-	const bool is_new = theirs->dot != 0 && !vector_covers(sides->ours, theirs->dot);
-	const bool is_replaced = ours != theirs->dot && is_seen(sides->theirs, ours);
-	if (is_replaced || (is_new && theirs->dot > ours))
-		take_limits(s, theirs, false);
 }
 
 bool stream_idmp_merge(struct replicated_stream *s, struct slice state, const struct sides *sides)
 {
-	struct stream_idmp_facts limits = stream_idmp_facts_of(s->o->sh, NULL);
 	struct stream_idmp_record r;
 	struct wire in = wire_of(state);
 	if (s->data.stream == NULL || (state.len == 0 && s->data.stream->idmp == NULL))
 		return true;
-	if (state.len > 0 && !read_limits(&in, sides->theirs, &limits))
+	const struct slice versions = state.len > 0 ? wire_bytes(&in) : (struct slice){ 0 };
+	if (in.is_bad || !merge_limits(s, versions, sides))
 		return false;
 	struct nameset listed = nameset_make(s->o->r);
 	for (struct wire all = in; all.left > 0;) {
@@ -220,7 +318,6 @@ bool stream_idmp_merge(struct replicated_stream *s, struct slice state, const st
 		nameset_add(&listed, (struct slice){ begin, (uint64_t)(all.at - begin) });
 	}
 	nameset_index(&listed);
-	merge_limits(s, &limits, sides);
 	remove_seen(s, sides->theirs, in.left > 0 ? &listed : NULL);
 	while (in.left > 0 && read_record(&in, sides->theirs, &r)) {
 		if (!vector_covers(sides->ours, r.dot))
