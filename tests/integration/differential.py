@@ -175,6 +175,11 @@ def _is_odd_cursor(words, b):
         any(re.fullmatch(rb"\s+[+-]?\d+|-\d{19,}", word) for word in cursor)
 
 
+def _is_stale_errno(words, a, b):
+    """Redis' SORT does not clear errno before strtod(), so after some number out of range it refuses others too."""
+    return words[0].lower() in (b"sort", b"sort_ro") and "can't be converted" in str(a) and isinstance(b, list)
+
+
 def judge_of(words, is_strict):
     words = called(words)
     name = words[0].lower()
@@ -191,7 +196,7 @@ def may_differ(words, a, b, version):
     words = called(words)
     if is_new and differential_new.may_differ(words, a, b):
         return True
-    if _is_odd_cursor(words, b) or _finds_other_keys(words, b):
+    if _is_odd_cursor(words, b) or _finds_other_keys(words, b) or _is_stale_errno(words, a, b):
         return True
     if words[0].lower() in (b"sort", b"sort_ro"):
         return grammar_sort.same_sort(words, a, b)

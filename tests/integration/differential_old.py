@@ -74,11 +74,6 @@ def _is_left_by_hello(words):
     return [word.lower() for word in words[:2]] in ([b"client", b"getname"], [b"acl", b"whoami"])
 
 
-def _is_stale_errno(words, a, b):
-    """SORT does not clear errno before strtod(), so after some number out of range it refuses others too."""
-    return words[0].lower() in (b"sort", b"sort_ro") and "can't be converted" in str(a) and isinstance(b, list)
-
-
 def may_differ(words, a, b):
     """May 7.0 answer a where 7.4 answers b?"""
     if _is_newer_in_script(words, a, b) or _is_newer_refusal(words, a, b):
@@ -86,7 +81,7 @@ def may_differ(words, a, b):
     words = called(words)
     if [word.lower() for word in words[:2]] == [b"command", b"getkeysandflags"]:
         return True  # compared in test_commands_command.py, where the few differences are named
-    if _is_newer_cursor(words, b) or _is_stale_errno(words, a, b) or _is_left_by_hello(words):
+    if _is_newer_cursor(words, b) or _is_left_by_hello(words):
         return True
     return words[0].lower().startswith((b"z", b"bz")) and _same_scores(a, b) or \
         words[0].lower() == b"object" and (a, b) in ENCODINGS

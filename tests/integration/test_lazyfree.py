@@ -28,8 +28,8 @@ ENDS = {"DEL": ("DEL", "big"), "UNLINK": ("UNLINK", "big"), "SET": ("SET", "big"
 
 @pytest.fixture(scope="module", name="shard")
 def one_shard(tmp_path_factory):
-    """Everything is on the one shard, so all clients are neighbours."""
-    made = Node(tmp_path_factory.mktemp("lazyfree"), 1, 2).start()
+    """Everything is on the one shard, so all clients are neighbours. On a busy machine, the long run's COPY can take a minute."""
+    made = Node(tmp_path_factory.mktemp("lazyfree"), 1, 2, worker_stall_ms=600000).start()
     yield made
     made.stop()
 
@@ -48,7 +48,7 @@ class Neighbour:
     """Asks for a small value all the time and notes how long the longest answer took."""
 
     def __init__(self, node, worker):
-        self.wire, self.worker, self.longest, self.count = node.wire(), worker, 0.0, 0
+        self.wire, self.worker, self.longest, self.count = node.wire(timeout=600), worker, 0.0, 0
         self.stop, self.failure = threading.Event(), None
         self.thread = threading.Thread(target=self.work)
         self.thread.start()
@@ -81,7 +81,7 @@ def is_freed(node, wire):
 
 @pytest.mark.parametrize("kind", TYPES)
 def test_neighbours_are_not_held_up(shard, kind):
-    wire, worker = shard.wire(timeout=120), shard.pid("worker", 0)
+    wire, worker = shard.wire(timeout=600), shard.pid("worker", 0)
     fill(wire, kind)
     for name, words in ENDS.items():
         assert wire("COPY", "source", "big", "REPLACE") == 1
