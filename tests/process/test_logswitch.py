@@ -100,6 +100,14 @@ def test_no_to_yes_and_back(make_cluster, mode):
     assert cluster.stop() == 0
 
 
+def is_replaced(cluster, before):
+    """A kill during a start counts as a failure, and many of them add up to a delay of a minute. That is cut short."""
+    now = cluster.slot("worker", before["slot"])
+    if now["state"] == "backoff":
+        cluster.ctl("restart", "worker", str(before["slot"]), check=False)
+    return now["generation"] > before["generation"]
+
+
 @pytest.mark.parametrize("mode", ["always", "everysec"])
 def test_workers_killed_meanwhile(make_cluster, mode):
     """At any moment; every answer stays true, and when the log counts it holds everything."""
@@ -110,10 +118,13 @@ def test_workers_killed_meanwhile(make_cluster, mode):
     whole = 0
     for i in range(long_or_short(60, 6)):
         cluster.client().config_set("appendonly", "yes")
+        killed = []
         for _ in range(rng.randrange(3)):
             time.sleep(rng.random() * 0.05)  # the moment is what is random here
             with contextlib.suppress(AssertionError, ProcessLookupError):  # one is being replaced
-                cluster.kill("worker", rng.randrange(2))
+                killed.append(cluster.kill("worker", rng.randrange(2))[0])
+        for before in killed:
+            await_event("the worker is replaced", lambda slot=before: is_replaced(cluster, slot))
         load.await_progress(20)
         await_log(cluster)
         whole += setting(cluster) == "yes"
