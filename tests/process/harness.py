@@ -28,6 +28,7 @@ from prerequisites import check_ptrace
 TOP = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("BULKHEAD_BIN") or TOP / "src").resolve()
 TOOLS = Path(os.environ.get("BULKHEAD_TOOLS") or TOP / ".build/default/tests/process").resolve()
+POLL_MAX_S = 0.05
 IS_LONG = os.environ.get("BULKHEAD_LONG") == "1"
 SHORT_RUN_SEED = 20261122
 
@@ -59,15 +60,18 @@ def seeded():
 
 
 def await_event(what, condition, seconds=60.0, every=0.004):
-    """The first true value of condition(); fails after `seconds`, naming what never happened."""
-    deadline = time.monotonic() + seconds
+    """The first true value of condition(); fails after `seconds`, naming what never happened.
+
+    A long wait polls less often, because the polls of all tests together take a notable part of the machine."""
+    begin = time.monotonic()
+    deadline = begin + seconds
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
             raise AssertionError(f"not within {seconds:g} s: {what}")
-        time.sleep(every)
+        time.sleep(max(every, min(POLL_MAX_S, (time.monotonic() - begin) / 10)))
 
 
 def _take_ports():
