@@ -877,12 +877,13 @@ START_TEST(test_log_damage_is_noticed)
 		for (unsigned i = 0; i < 8; i++) {
 			const char *why;
 			uint8_t *byte = any_byte(), bit = (uint8_t)(1 << below(8));
-			*byte ^= bit;
+			const uint8_t wrong = *byte ^= bit;
 			if (start_node(&why))
 				stop_well();
 			else
 				refused++;
-			*byte ^= bit;
+			if (*byte == wrong) /* a start may have written the file again */
+				*byte ^= bit;
 		}
 		start_well();
 		end_life(false);
