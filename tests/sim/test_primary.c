@@ -342,6 +342,30 @@ static void cut_off_the_primary(void)
 	finish(1);
 }
 
+/* More late writes than can wait for a cut: the first are merged behind the closed gate, and the
+ * last wait until node 1 has heard that it is no longer the primary. */
+static void return_with_many_late_writes(void)
+{
+	for (unsigned writes = 20; writes < 26; writes++) {
+		sim_init(1, 2);
+		sim.tags = 4;
+		causal_enable(true);
+		sim.pending_bytes = 2048;
+		primary_enable(false);
+		sim_start();
+		sim_run(4 * SECOND);
+		make_primary(a);
+		isolate(a);
+		for (unsigned i = 0; i < writes; i++)
+			(void)workload_increment(a, i % sim.tags);
+		sim_run(2500 * MS);
+		faults_heal();
+		b->blocked_until_us[a->index] = sim.now_us + 200 * MS;
+		sim_run(3 * SECOND);
+		finish(1);
+	}
+}
+
 static void mute_the_primary(void)
 {
 	start_with_a(3);
@@ -601,6 +625,7 @@ static void (*const cases[])(void) = {
 	return_partitions_of_two,
 	kill_the_primary,
 	cut_off_the_primary,
+	return_with_many_late_writes,
 	mute_the_primary,
 	pause_the_primary,
 	elect_a_lagging_node,
@@ -742,6 +767,7 @@ static const struct planted {
 	{ "primary.catch_up", "the new primary is behind", elect_a_lagging_node },
 	{ "primary.loss", "the new primary is behind", reload_a_shard },
 	{ "primary.relay", "the primary has changed", break_one_link },
+	{ "causal.late", "without its cause", return_with_many_late_writes },
 	{ "primary.grace", "the primary has changed", restart_gossip },
 }, *bug;
 

@@ -198,6 +198,12 @@ static bool is_covered_by_cuts(const struct causal *c)
 	return true;
 }
 
+static bool is_merge_postponed(const struct pending *pending)
+{
+	return pending->needs_reset ||
+	       (pending->awaits_late_writes && pending->bytes > 0 && !FAULT_BREAKS("causal.late"));
+}
+
 void gate_step(struct mesh *m)
 {
 	struct causal *c = m->causal;
@@ -210,9 +216,9 @@ void gate_step(struct mesh *m)
 	if (gate->state == MESH_GATE_OPEN)
 		return;
 	/* Open the gate only after every write merged outside a round has been applied and a cut
-	 * covers it. No reset may be due, since the opening round must merge all safe writes. */
+	 * covers it. The opening round must merge all safe writes. */
 	if (!flushes && !gate->is_all_unverified && !gate->has_unanswered_flush &&
-	    !c->pending.needs_reset)
+	    !is_merge_postponed(&c->pending))
 		gate->is_verified = m->consensus != NULL
 					    ? log_can_complete(m)
 					    : is_covered_by_cuts(c) || ask_all_members(m);
