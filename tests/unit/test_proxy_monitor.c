@@ -76,7 +76,8 @@ START_TEST(a_huge_argument_is_cut)
 
 	monitor_line(&out, 0, 0, "a:1", 4, argv);
 	ck_assert_uint_le(out.len, MONITOR_LINE_BYTES + 64);
-	ck_assert_mem_eq(out.data + out.len - 3, "\"\r\n", 3);
+	static const char end[] = "\" \"... (37748743 more bytes, 1 more arguments)\"\r\n";
+	ck_assert_mem_eq(out.data + out.len - strlen(end), end, strlen(end));
 	free(big);
 }
 END_TEST

@@ -43,8 +43,11 @@ void monitor_line(struct buf *out, uint64_t now_us, unsigned db, const char *pee
 			out->len < MONITOR_LINE_BYTES ? (MONITOR_LINE_BYTES - out->len) / 4 : 0;
 		buf_append(out, " ", 1);
 		quote_append(out, argv[i].ptr, argv[i].len < room ? argv[i].len : room);
-		if (argv[i].len > room)
+		if (argv[i].len > room) {
+			buf_printf(out, " \"... (%zu more bytes, %u more arguments)\"",
+				   argv[i].len - room, argc - i - 1);
 			break;
+		}
 	}
 	buf_append(out, "\r\n", 2);
 }
