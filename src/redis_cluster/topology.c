@@ -50,6 +50,20 @@ void topology_update(struct topology *t)
 	derive_sets(t);
 }
 
+void topology_resign(struct topology *t)
+{
+	uint8_t other = 0;
+	for (unsigned i = 1; i < t->routes.node_count; i++) {
+		const struct route_node *node = &t->routes.node[i];
+		if (node->endpoint.host[0] != '\0' && (other == 0 || node->is_up))
+			other = (uint8_t)i;
+	}
+	t->routes.has_quorum = false;
+	memset(t->routes.primary, ROUTE_NONE, sizeof(t->routes.primary));
+	memset(t->routes.placeholder, other, sizeof(t->routes.placeholder));
+	derive_sets(t);
+}
+
 /* ---- addresses ---- */
 
 static bool is_loopback(const char *host)

@@ -136,6 +136,31 @@ def test_cluster_mode_redirects_to_the_primary(make_mesh):
     await_stale([replica], "1", "GET", "key")
 
 
+@pytest.mark.parametrize("cluster", [False, True])
+def test_clients_leave_a_primary_whose_gossip_stalls(make_mesh, cluster):
+    mesh = make_mesh((1, 1, 1), start=False, consistency="strong", worker_stall_ms=600000)
+    for node in mesh:
+        node.settings.update({"cluster_enabled": "yes"} if cluster else {"sentinel_port": harness.free_port()})
+    mesh.start()
+    primary = serving_primary(mesh)
+    replicas = [node for node in mesh if node is not primary]
+    error = "-CLUSTERDOWN" if cluster else "-NOQUORUM"
+    listener, blocked = send(primary, ["SUBSCRIBE", "channel"]), send(primary, ["BLPOP", "queue", "0"])
+    assert lines(listener, 6)[-1] == ":1"
+    await_event("it blocks", lambda: primary.client().info("clients")["blocked_clients"] == 1)
+    with frozen([primary.pid("gossip")]):
+        assert lines(listener, 1) == []
+        assert lines(blocked, 1)[0].startswith(error)
+        writer = send(primary, ["SET", "key", "lost"])
+        assert lines(writer, 1)[0].startswith(error)
+        if cluster:
+            assert {port for _, _, (_, port, *_), *_ in call(primary, "CLUSTER", "SLOTS")} < {node.port for node in replicas}
+        else:
+            assert lines(writer, 1) == []
+        assert call(serving_primary(replicas), "SET", "key", "new") == "OK"
+    await_stale([primary], "new", "GET", "key")
+
+
 def test_a_cluster_client_leaves_a_primary_that_is_cut_off(make_mesh):
     mesh, primary, replicas = start(make_mesh, (1, 1, 1), relayed=True, cluster_enabled="yes")
     assert call(primary, "SET", "key", "old") == "OK"

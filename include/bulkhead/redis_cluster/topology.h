@@ -38,6 +38,9 @@ static inline bool topology_is_stale(const struct topology *t)
 /* Copies the current routes. If they cannot be read now, the copy stays as it is. */
 void topology_update(struct topology *t);
 
+/* Changes the copy to what a primary's routes say once it has lost the majority. */
+void topology_resign(struct topology *t);
+
 /* Returns what this node announces. Without cluster-announce-ip the host comes from `bind`, and is
  * empty if that has a wildcard. */
 struct mesh_endpoint topology_own_endpoint(const struct settings *s);

@@ -153,8 +153,9 @@ bool primary_step(void)
 	}
 	bool has_lease = gossippage_has_lease(proxy.gossip, proxy.mono_ms + GOSSIP_LEASE_MARGIN_MS);
 	const bool awaits = awaits_successor(t);
+	const bool has_changed = strong_is_on() && redirect_watch_gossip();
 	if (proxy.has_primary && t->version == state.version && has_lease == state.has_lease &&
-	    awaits == state.awaits_successor)
+	    awaits == state.awaits_successor && !has_changed)
 		return false;
 	state.awaits_successor = awaits;
 	proxy.has_primary = t->routes.has_primary;

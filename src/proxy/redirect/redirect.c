@@ -29,17 +29,32 @@ void redirect_start(void)
 	topology_init(&topology, &proxy.settings, proxy.gossip, proxy.clock->expects_primary);
 }
 
+static void change_topology(void (*change)(struct topology *))
+{
+	struct partset served = topology.served, copies = topology.copies;
+	change(&topology);
+	served = partset_without(served, &topology.served);
+	copies = partset_without(copies, &topology.copies);
+	partset_join(&lost, &served);
+	partset_join(&lost, &copies);
+}
+
 const struct topology *redirect_topology(void)
 {
-	if (topology_is_stale(&topology)) {
-		struct partset served = topology.served, copies = topology.copies;
-		topology_update(&topology);
-		served = partset_without(served, &topology.served);
-		copies = partset_without(copies, &topology.copies);
-		partset_join(&lost, &served);
-		partset_join(&lost, &copies);
-	}
+	if (topology_is_stale(&topology))
+		change_topology(topology_update);
 	return &topology;
+}
+
+bool redirect_watch_gossip(void)
+{
+	static bool has_resigned;
+	const bool is_silent = !gossippage_is_recent(proxy.gossip, proxy.mono_ms);
+	if (is_silent ? topology.routes.primary[0] != 0 : !has_resigned)
+		return false;
+	has_resigned = is_silent;
+	change_topology(is_silent ? topology_resign : topology_update);
+	return true;
 }
 
 struct caller redirect_caller(const struct client *c)
