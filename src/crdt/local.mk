@@ -115,6 +115,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/types/stream_groups.c \
 	src/crdt/types/stream_heads.c \
 	src/crdt/types/stream_idmp.c \
+	src/crdt/types/stream_limits.c \
 	src/crdt/types/stream_records.c \
 	src/crdt/types/string.c \
 	src/crdt/types/string_cell.c \

@@ -65,9 +65,43 @@ static const struct script idempotency_scripts[] = {
 	{ ABC "0 XCFGSET k IDMP-MAXSIZE 5; 1 XCFGSET k IDMP-MAXSIZE 7; 1>2; 1>0; 2 DEL k; sync; "
 	      "* XINFO STREAM k ~ idmp-maxsize 5",
 	  NULL },
-	{ ABC "0 XCFGSET k IDMP-MAXSIZE 1; sync; 0 " ONCE "; 1 XADD k IDMP p 2 * f w; sync; "
-	      "* XINFO STREAM k ~ iids-tracked 1; * XADD k IDMP p 2 * f w; sync; * XLEN k = 5",
+};
+
+#define NO_IDMP "; sync; * XINFO STREAM k ~ recorded-first-entry-id 4-0 groups"
+#define TRACKS "; sync; * XINFO STREAM k ~ iids-tracked "
+
+/* A stream has the IDMP fields while a write that set or used the limits has not been removed. */
+static const struct script presence_scripts[] = {
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 6; sync; 0 DEL k; 1 XADD k 4 f d" NO_IDMP, NULL },
+	{ ABC "0 XIDMPRECORD k p 1 1; 0 DEL k; 1 XADD k 4 f d" NO_IDMP, NULL },
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 6; sync; 0 DEL k; 1 " ONCE "; sync; "
+	      "* XINFO STREAM k ~ idmp-maxsize 6 pids-tracked 1 iids-tracked 1",
 	  NULL },
+	{ ABC "1 XIDMPRECORD k p 1 1; 0 DEL k; 1>0; 2 XADD k 4 f d; sync; "
+	      "* XINFO STREAM k ~ idmp-maxsize 100",
+	  NULL },
+};
+
+/* Only the node of an XADD evicts, so the order of arrival does not matter. */
+static const struct script eviction_scripts[] = {
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 1; 1 " ONCE "; 1 XADD k IDMP p 2 * f w" TRACKS "2", NULL },
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 1; 0 " ONCE "; 0 XADD k IDMP p 2 * f w; "
+	      "1 XCFGSET k IDMP-MAXSIZE 9" TRACKS "1",
+	  NULL },
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 1; sync; 0 " ONCE "; 1 XADD k IDMP p 2 * f w; "
+	      "1 DEL k" TRACKS "1; * " ONCE "; sync; * XLEN k = 1",
+	  NULL },
+	{ ABC "0 XCFGSET k IDMP-MAXSIZE 1; sync; 0 " ONCE "; 1 XADD k IDMP p 2 * f w" TRACKS "2; "
+	      "* " ONCE "; sync; * XLEN k = 5; 2 XADD k IDMP p 3 * f x" TRACKS "1",
+	  NULL },
+};
+
+/* A record outlives a later one of the same names that was removed without it. */
+static const struct script same_name_scripts[] = {
+	{ "0 " ONCE "; 1 " ONCE "; 1 DEL k" TRACKS "1; * " ONCE "; sync; * XLEN k = 1", NULL },
+	{ "0 " ONCE "; 1 " ONCE "; 1 XCFGSET k IDMP-MAXSIZE 5" TRACKS "1", NULL },
+	{ "0 " ONCE "; 1 " ONCE "; 2 " ONCE "; 2>0; 1>0; 1>2; 2 DEL k" TRACKS "1", NULL },
+	{ "0 " ONCE "; 1 " ONCE "; sync; 2 XCFGSET k IDMP-MAXSIZE 5" TRACKS "0", NULL },
 };
 
 static const struct script version_2_scripts[] = {
@@ -247,6 +281,75 @@ START_TEST(test_idempotency)
 }
 END_TEST
 
+START_TEST(test_idempotency_fields_are_on_all_nodes_or_none)
+{
+	script_check_all(presence_scripts, COUNT_OF(presence_scripts));
+}
+END_TEST
+
+START_TEST(test_idempotency_evictions)
+{
+	script_check_all(eviction_scripts, COUNT_OF(eviction_scripts));
+}
+END_TEST
+
+START_TEST(test_idempotency_records_of_the_same_names)
+{
+	script_check_all(same_name_scripts, COUNT_OF(same_name_scripts));
+}
+END_TEST
+
+START_TEST(test_idempotency_takes_the_defaults_of_its_first_node)
+{
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		net_open(&net, SCRIPT_WRITERS);
+		net.node[0].h.sh.limits.stream_idmp_max_size = 7;
+		script_run(&net,
+			   "0 " ONCE "; sync; * XINFO STREAM k ~ idmp-maxsize 7; "
+			   "1 XADD k IDMP p 2 * f w; sync; * XINFO STREAM k ~ idmp-maxsize 7",
+			   by_state);
+		net_close(&net);
+	}
+}
+END_TEST
+
+/* Node 0 frees a record that has not expired by the limits that win. */
+START_TEST(test_idempotency_expiry_under_limits_that_lose)
+{
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		net_open(&net, SCRIPT_WRITERS);
+		script_run(&net, ABC "0 XCFGSET k IDMP-DURATION 1; 0 " ONCE, by_state);
+		net.now_ms += 2000;
+		script_run(&net, "0 XADD k * f w; 1 XCFGSET k IDMP-DURATION 99" TRACKS "0",
+			   by_state);
+		net_close(&net);
+	}
+}
+END_TEST
+
+/* Few names and small limits, so that records collide and are evicted. */
+START_TEST(test_idempotency_converges)
+{
+	static const char *const racing[] = {
+		"XADD k IDMP p # * f v",
+		"XADD k IDMP p # * f v",
+		"XADD k IDMP p# 1 * f v",
+		"XADD k ^ f v",
+		"XIDMPRECORD k p # ^",
+		"XCFGSET k RESTORE p # ^",
+		"XCFGSET k IDMP-MAXSIZE #",
+		"XCFGSET k IDMP-DURATION 1#",
+		"COPY k {k}2",
+		"RENAME {k}2 k",
+		"DEL k",
+	};
+	struct workload w = workload;
+	w.commands = racing;
+	w.commands_count = COUNT_OF(racing);
+	script_check_convergence(&w);
+}
+END_TEST
+
 START_TEST(test_version_2)
 {
 	struct workload old = workload;
@@ -297,6 +400,20 @@ START_TEST(test_idempotency_from_before_version_3_is_shared)
 			   by_state);
 		net_close(&net);
 	}
+}
+END_TEST
+
+START_TEST(test_default_limits_from_before_version_3_leave_no_fields)
+{
+	net_protocol = PEER_VERSION_OLDEST;
+	net_open(&net, SCRIPT_WRITERS);
+	net_protocol = PEER_VERSION;
+	script_run(&net,
+		   "0 XADD k 4 f d; 0 XCFGSET k IDMP-MAXSIZE 5; 0 XCFGSET k IDMP-MAXSIZE 100; sync",
+		   false);
+	net_set_protocol(&net, 0, PEER_VERSION);
+	script_run(&net, "sync" NO_IDMP, false);
+	net_close(&net);
 }
 END_TEST
 
@@ -437,9 +554,16 @@ int main(void)
 		TEST_SLOW(test_concurrent_groups),
 		TEST_SLOW(test_pending_entries),
 		TEST_SLOW(test_idempotency),
+		TEST_SLOW(test_idempotency_fields_are_on_all_nodes_or_none),
+		TEST_SLOW(test_idempotency_evictions),
+		TEST_SLOW(test_idempotency_records_of_the_same_names),
+		TEST_SLOW(test_idempotency_takes_the_defaults_of_its_first_node),
+		TEST_SLOW(test_idempotency_expiry_under_limits_that_lose),
+		TEST_SLOW(test_idempotency_converges),
 		TEST_SLOW(test_version_2),
 		TEST_SLOW(test_pending_entries_from_before_version_3_are_shared),
 		TEST_SLOW(test_idempotency_from_before_version_3_is_shared),
+		TEST_SLOW(test_default_limits_from_before_version_3_leave_no_fields),
 		TEST_SLOW(test_cost_does_not_grow_with_the_pending_list),
 		TEST_SLOW(test_convergence),
 		TEST_SLOW(test_lone_writer),

@@ -10,6 +10,9 @@
 
 enum { STREAM_IDMP_DURATION_MAX_S = 86400, STREAM_IDMP_SIZE_MAX = 10000 };
 
+/* The dot of the facts in the effect of mut_idmp_drop(). No write has it. */
+#define STREAM_IDMP_GONE UINT64_MAX
+
 /* Orders of records; what follows the first two fields only breaks ties. */
 enum stream_idmp_order {
 	IDMP_BY_NAME,     /* producer, idempotent id */
@@ -20,7 +23,7 @@ enum stream_idmp_order {
 
 struct stream_idmp_facts {
 	uint64_t duration_s, max_size; /* the latter for each producer */
-	uint64_t dot;                  /* of the write that set them; 0: peers are not told */
+	uint64_t dot;                  /* of a write that set them; 0: peers are not told */
 	uint64_t added, duplicates;    /* counters of this node */
 };
 
@@ -66,6 +69,8 @@ void stream_tell_idmp(struct effect_sink *to, const struct effect *base, const s
 
 /* With `clears`, all records go, in constant time, and peers get the new limits. */
 void mut_idmp_set(struct stream_edit *ed, const struct stream_idmp_facts *facts, bool clears);
+/* Leaves the stream as if it had never used IDMP. */
+void mut_idmp_drop(struct stream_edit *ed);
 /* These two change one record and nothing else. The first needs facts, and replaces a record of the
  * same names; the second returns false if there is none. */
 void mut_idmp_put(struct stream_edit *ed, const struct stream_idmp_record *r);

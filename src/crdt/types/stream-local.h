@@ -6,6 +6,7 @@
 #include "object/object.h"
 
 struct digest;
+struct stream_idmp_facts;
 
 /* Keys in HIDDEN_DERIVED. The numbers are part of files. */
 enum stream_part {
@@ -13,6 +14,8 @@ enum stream_part {
 	STREAM_MARKS,
 	STREAM_RECORDS, /* + enum record_table */
 	STREAM_LIMITS = 4,
+	STREAM_LIMITS_USED,
+	STREAM_IDMP_LOSERS,
 };
 
 /* An operation is its kind, one byte, and these fields. */
@@ -25,7 +28,8 @@ enum stream_op {
 	OP_TRIM,        /* lowest id | highest id */
 	OP_RECORD,      /* group | table u8 | raises an event u8 | name | record; since version 3 */
 	OP_IDMP_LIMITS, /* head | limits, which remove the records; likewise */
-	OP_IDMP_PUT,    /* idempotency record; likewise */
+	OP_IDMP_PUT,    /* head | limits | idempotency record; likewise */
+	OP_IDMP_REMOVE, /* producer | idempotent id; likewise */
 };
 
 /* A stream during one call of an object_type function. */
@@ -158,14 +162,33 @@ bool stream_records_merge(const struct group_records *g, const struct slice tabl
 bool stream_records_digest(const struct group_records *g, enum record_table table,
 			   struct digest *d);
 
+/* ---- stream_limits.c; `part` is STREAM_LIMITS or STREAM_LIMITS_USED ---- */
+
+void stream_limits_put(struct buf *out, const struct stream_idmp_facts *f);
+/* `seen` is NULL for this node's own bytes. */
+bool stream_limits_read(struct wire *in, const struct vector *seen, struct stream_idmp_facts *ret);
+/* Returns a copy of the register in a new buffer. */
+struct slice stream_limits_load(const struct replicated_stream *s, enum stream_part part);
+/* Adds a version in place of those that `seen` covers (NULL: all). */
+void stream_limits_write(struct replicated_stream *s, enum stream_part part,
+			 const struct stream_idmp_facts *limits, const struct vector *seen);
+bool stream_limits_merge(struct replicated_stream *s, enum stream_part part, struct slice versions,
+			 const struct sides *sides);
+void stream_limits_drop(struct replicated_stream *s);
+/* Returns true if a client set the limits before version 3, and they have yet to be sent. */
+bool stream_limits_are_unshared(const struct replicated_stream *s);
+/* Gives the value the limits that the registers say, or takes them away. */
+void stream_limits_show(struct replicated_stream *s);
+
 /* ---- stream_idmp.c ---- */
 
-/* A client has set the limits, or added a record. */
+/* A client's write has set the limits, added a record, or removed one. */
 void stream_idmp_send_limits(struct replicated_stream *s);
 void stream_idmp_send_put(struct replicated_stream *s, const struct effect *e);
+void stream_idmp_send_removal(struct replicated_stream *s, const struct effect *e);
 /* Sends what this node has kept to itself before version 3. */
 void stream_idmp_share(struct replicated_stream *s);
-void stream_idmp_drop_limits(struct replicated_stream *s);
+void stream_idmp_drop_metadata(struct replicated_stream *s);
 bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op);
 /* Appends nothing if peers need nothing. */
 void stream_idmp_dump(const struct replicated_stream *s, struct buf *out);

@@ -32,7 +32,7 @@ static void drop_metadata(struct replicated_stream *s)
 {
 	object_drop(s->o, s->derived_db, &s->versions_key);
 	stream_groups_drop(s);
-	stream_idmp_drop_limits(s);
+	stream_idmp_drop_metadata(s);
 	object_drop(s->o, s->o->meta_db, s->o->key);
 }
 
@@ -201,6 +201,8 @@ static void record_idmp(struct replicated_stream *s, const struct effect *e)
 		return;
 	if (e->kind == EFFECT_IDMP_PUT)
 		stream_idmp_send_put(s, e);
+	else if (e->kind == EFFECT_IDMP_REMOVE)
+		stream_idmp_send_removal(s, e);
 	else if (e->count != 0) /* else only its counters have changed */
 		stream_idmp_send_limits(s);
 }
@@ -238,6 +240,7 @@ static void record(struct object *o, const struct effect *e)
 		break;
 	case EFFECT_IDMP_SET:
 	case EFFECT_IDMP_PUT:
+	case EFFECT_IDMP_REMOVE:
 		record_idmp(&s, e);
 		break;
 	default:
@@ -276,7 +279,7 @@ static bool apply(struct object *o, struct op *op)
 	struct replicated_stream s;
 	struct stream_head head = { 0 };
 	unsigned kind = wire_u8(in);
-	if (kind > OP_IDMP_PUT)
+	if (kind > OP_IDMP_REMOVE)
 		return false;
 	open_stream(&s, o);
 	s.seen = op->ours;

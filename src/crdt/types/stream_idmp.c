@@ -1,17 +1,21 @@
-/* Idempotency records and their limits, from version 3 of the peer protocol on (ADR 88).
+/* Idempotency records, from version 3 of the peer protocol on: an observed-remove map (ADR 88).
  *
- * The records are an observed-remove map, and the limits a multi-value register; the later dot wins
- * in both. The register's versions are a string under STREAM_LIMITS, encoded as in a state.
- * Each node applies the limits itself, so expiry and eviction are no operations. For the same
- * reason records are not part of the audit's digest. What has no dot stays on its node until
- * version 3 begins.
+ * Only the node of a client's write evicts records or frees expired ones, and it tells its peers.
+ * A node that applied the limits to what it receives would keep records by their order of arrival.
+ * What has no dot stays on its node until version 3 begins.
  *
- *   limits   dot u64 | duration varint | size varint
- *   record   dot u64 | id | producer | idempotent id
- *   versions limits …, by ascending dot
- *   state    versions, as a byte string | record …
+ * Invariant: of concurrent records with the same names, the one with the highest dot is in the
+ * value. The others are kept, because a node may remove the winner without having seen them. They
+ * are in the hash STREAM_IDMP_LOSERS, under the digests of the names.
+ *
+ *   names    producer | idempotent id
+ *   record   dot u64 | id | names
+ *   losers   struct version …, by ascending dot
+ *   state    the two registers of stream_limits.c, as byte strings | record …
  */
+#include "bulkhead/base/hash.h"
 #include "bulkhead/effect/effect.h"
+#include "bulkhead/store/mutate_hash.h"
 #include "bulkhead/store/stream_idmp.h"
 #include "object/key.h"
 #include "object/nameset.h"
@@ -19,29 +23,17 @@
 #include "object/scratch.h"
 #include "types/stream-local.h"
 
-static void put_limits(struct buf *out, const struct stream_idmp_facts *f)
+static void put_names(struct buf *out, const struct stream_idmp_record *r)
 {
-	wire_put_u64(out, f->dot);
-	wire_put_varint(out, f->duration_s);
-	wire_put_varint(out, f->max_size);
-}
-
-/* `seen` is NULL for this node's own bytes. */
-static bool read_limits(struct wire *in, const struct vector *seen, struct stream_idmp_facts *ret)
-{
-	ret->dot = wire_u64(in);
-	ret->duration_s = wire_varint(in);
-	ret->max_size = wire_varint(in);
-	return wire_require(in, stream_idmp_facts_are_valid(ret) && ret->dot != 0 &&
-					(seen == NULL || vector_covers(seen, ret->dot)));
+	wire_put_bytes(out, (struct slice){ r->producer.bytes, r->producer.len });
+	wire_put_bytes(out, (struct slice){ r->iid.bytes, r->iid.len });
 }
 
 static void put_record(struct buf *out, const struct stream_idmp_record *r)
 {
 	wire_put_u64(out, r->dot);
 	wire_put_stream_id(out, r->id);
-	wire_put_bytes(out, (struct slice){ r->producer.bytes, r->producer.len });
-	wire_put_bytes(out, (struct slice){ r->iid.bytes, r->iid.len });
+	put_names(out, r);
 }
 
 static bool read_name(struct wire *in, struct stream_name *ret)
@@ -51,87 +43,171 @@ static bool read_name(struct wire *in, struct stream_name *ret)
 	return wire_require(in, name.len > 0 && name.len <= EFFECT_BYTES_MAX);
 }
 
+static bool read_names(struct wire *in, struct stream_idmp_record *ret)
+{
+	return read_name(in, &ret->producer) && read_name(in, &ret->iid);
+}
+
 static bool read_record(struct wire *in, const struct vector *seen, struct stream_idmp_record *ret)
 {
 	ret->dot = wire_u64(in);
 	ret->id = wire_stream_id(in);
-	return read_name(in, &ret->producer) && read_name(in, &ret->iid) &&
+	return read_names(in, ret) &&
 	       wire_require(in, ret->dot != 0 && vector_covers(seen, ret->dot));
 }
 
-/* ---- the versions of the limits ---- */
+/* ---- the records with the same names ---- */
 
-static struct key versions_key(const struct replicated_stream *s)
+struct version {
+	uint64_t dot;
+	struct stream_id id;
+};
+
+/* In scratch buffers. */
+struct versions {
+	struct stream_idmp_record names;
+	struct version *at; /* by ascending dot, with room for one more */
+	size_t count;
+};
+
+static struct key losers_key(const struct replicated_stream *s)
 {
-	return object_derive_key(s->o, STREAM_LIMITS, replica_buffer(s->o->r));
+	return object_derive_key(s->o, STREAM_IDMP_LOSERS, replica_buffer(s->o->r));
 }
 
-static struct slice load_versions(const struct replicated_stream *s)
+static void losers_field(const struct stream_idmp_record *r, uint8_t ret[2 * HASH_SHA1_SIZE])
 {
-	const struct key k = versions_key(s);
-	const struct entry *e = keyspace_find(s->o->sh, s->derived_db, &k);
-	struct buf *copy = replica_buffer(s->o->r);
-	char digits[24];
-	uint64_t len;
-	if (e != NULL) {
-		const uint8_t *bytes = entry_string(e, digits, &len);
-		buf_append(copy, bytes, len);
-	}
-	return slice_of_buf(copy);
+	hash_sha1(r->producer.bytes, r->producer.len, ret);
+	hash_sha1(r->iid.bytes, r->iid.len, ret + HASH_SHA1_SIZE);
 }
 
-static void store_versions(struct replicated_stream *s, const struct buf *versions)
+static void drop_losers(struct replicated_stream *s)
+{
+	const struct key k = losers_key(s);
+	object_drop(s->o, s->derived_db, &k);
+}
+
+static void store_losers(struct replicated_stream *s, const struct stream_idmp_record *names,
+			 const struct version *losers, size_t count)
 {
 	struct shard *sh = s->o->sh;
-	const struct key k = versions_key(s);
-	if (versions->len == 0)
-		object_drop(s->o, s->derived_db, &k);
-	else
-		(void)mut_string_set(sh, s->derived_db, &k, keyspace_find(sh, s->derived_db, &k),
-				     versions->data, versions->len, TTL_NONE);
+	const struct key k = losers_key(s);
+	struct entry *hash = keyspace_find(sh, s->derived_db, &k);
+	uint8_t field[2 * HASH_SHA1_SIZE];
+	struct hash_item unused;
+	if (hash == NULL && count == 0)
+		return;
+	losers_field(names, field);
+	if (count > 0)
+		(void)mut_hash_set(sh, s->derived_db, &k, hash, field, sizeof(field), losers,
+				   count * sizeof(*losers), 0, NULL);
+	else if (hash_find(hash, HASH_EVERY, field, sizeof(field), &unused))
+		(void)mut_hash_remove(sh, s->derived_db, &k, hash, field, sizeof(field),
+				      REMOVE_DELETED);
 }
 
-void stream_idmp_drop_limits(struct replicated_stream *s)
+static struct versions load_versions(const struct replicated_stream *s,
+				     const struct stream_idmp_record *names)
 {
-	store_versions(s, &(struct buf){ 0 });
+	const struct key k = losers_key(s);
+	const struct entry *hash = keyspace_find(s->o->sh, s->derived_db, &k);
+	struct buf *all = replica_buffer(s->o->r);
+	struct stream_idmp_record winner;
+	if (hash != NULL) {
+		uint8_t field[2 * HASH_SHA1_SIZE];
+		struct hash_item losers;
+		losers_field(names, field);
+		if (hash_find(hash, HASH_EVERY, field, sizeof(field), &losers))
+			buf_append(all, losers.value, losers.value_len);
+	}
+	if (stream_idmp_find(s->data.stream, names, &winner) && winner.dot != 0)
+		buf_append(all, &(struct version){ winner.dot, winner.id }, sizeof(struct version));
+	buf_reserve(all, sizeof(struct version));
+	return (struct versions){ *names, (struct version *)(void *)all->data,
+				  all->len / sizeof(struct version) };
+}
+
+static struct stream_idmp_record record_at(const struct versions *v, size_t i)
+{
+	return (struct stream_idmp_record){ v->names.producer, v->names.iid, v->at[i].id,
+					    v->at[i].dot };
+}
+
+static void store_versions(struct replicated_stream *s, const struct versions *v)
+{
+	store_losers(s, &v->names, v->at, v->count > 0 ? v->count - 1 : 0);
+	if (v->count == 0) {
+		(void)mut_idmp_remove(&s->data, &v->names);
+		return;
+	}
+	const struct stream_idmp_record winner = record_at(v, v->count - 1);
+	mut_idmp_put(&s->data, &winner);
+}
+
+void stream_idmp_drop_metadata(struct replicated_stream *s)
+{
+	stream_limits_drop(s);
+	drop_losers(s);
 }
 
 /* ---- recording: a local write gets its dot ---- */
 
-void stream_idmp_send_limits(struct replicated_stream *s)
+/* Writes the stream's limits to a register, and begins the operation that does so on the peers. */
+static struct buf *begin_write(struct replicated_stream *s, enum stream_op kind,
+			       enum stream_part part)
 {
-	struct stream_idmp_facts facts = s->data.stream->idmp->facts;
-	facts.dot = s->o->sh->tx.fixed_stamp;
-	mut_idmp_set(&s->data, &facts, false);
-	struct buf *versions = replica_buffer(s->o->r);
-	put_limits(versions, &facts);
-	store_versions(s, versions);
+	struct stream_idmp_facts limits = s->data.stream->idmp->facts;
+	limits.dot = s->o->sh->tx.fixed_stamp;
+	stream_limits_write(s, part, &limits, NULL);
+	stream_limits_show(s);
 	const struct stream_head head = stream_heads_next(s);
 	stream_heads_replace(s, &head, NULL, false);
 	stream_heads_store(s);
 	struct buf *op = object_op_begin(s->o);
-	wire_put_u8(op, OP_IDMP_LIMITS);
+	wire_put_u8(op, kind);
 	wire_put_stream_head(op, &head);
-	put_limits(op, &facts);
+	stream_limits_put(op, &limits);
+	return op;
+}
+
+void stream_idmp_send_limits(struct replicated_stream *s)
+{
+	drop_losers(s);
+	(void)begin_write(s, OP_IDMP_LIMITS, STREAM_LIMITS);
 	object_op_end(s->o);
 }
 
 static void send_record(struct replicated_stream *s, struct stream_idmp_record r)
 {
+	const unsigned buffers = replica_mark(s->o->r);
 	r.dot = s->o->sh->tx.fixed_stamp;
 	mut_idmp_put(&s->data, &r);
-	struct buf *op = object_op_begin(s->o);
-	wire_put_u8(op, OP_IDMP_PUT);
-	put_record(op, &r);
+	store_losers(s, &r, NULL, 0);
+	put_record(begin_write(s, OP_IDMP_PUT, STREAM_LIMITS_USED), &r);
 	object_op_end(s->o);
+	replica_release(s->o->r, buffers);
+}
+
+static struct stream_idmp_record record_of(const struct effect *e)
+{
+	return (struct stream_idmp_record){ .producer = { e->member, (uint32_t)e->member_len },
+					    .iid = { e->value, (uint32_t)e->value_len },
+					    .id = e->id };
 }
 
 void stream_idmp_send_put(struct replicated_stream *s, const struct effect *e)
 {
-	send_record(s,
-		    (struct stream_idmp_record){ .producer = { e->member, (uint32_t)e->member_len },
-						 .iid = { e->value, (uint32_t)e->value_len },
-						 .id = e->id });
+	send_record(s, record_of(e));
+}
+
+void stream_idmp_send_removal(struct replicated_stream *s, const struct effect *e)
+{
+	const struct stream_idmp_record names = record_of(e);
+	store_losers(s, &names, NULL, 0);
+	struct buf *op = object_op_begin(s->o);
+	wire_put_u8(op, OP_IDMP_REMOVE);
+	put_names(op, &names);
+	object_op_end(s->o);
 }
 
 /* New limits remove the records that peers have from this node, so all of them follow. */
@@ -140,10 +216,7 @@ void stream_idmp_share(struct replicated_stream *s)
 	const struct stream *value = s->data.stream;
 	if (value == NULL || value->idmp == NULL)
 		return;
-	const struct stream_idmp_facts *own = &value->idmp->facts;
-	const struct stream_idmp_facts defaults = stream_idmp_facts_of(s->o->sh, NULL);
-	const bool sends_limits = own->dot == 0 && (own->duration_s != defaults.duration_s ||
-						    own->max_size != defaults.max_size);
+	const bool sends_limits = stream_limits_are_unshared(s);
 	if (sends_limits)
 		stream_idmp_send_limits(s);
 	for (uint64_t i = 0; i < stream_idmp_count(value); i++) {
@@ -151,32 +224,70 @@ void stream_idmp_share(struct replicated_stream *s)
 		if (sends_limits || r.dot == 0)
 			send_record(s, r);
 	}
+	if (value->idmp->facts.dot == 0) /* the defaults and no record: nothing to share */
+		mut_idmp_drop(&s->data);
 }
 
 /* ---- merging ---- */
 
-static void take_limits(struct replicated_stream *s, const struct stream_idmp_facts *limits,
-			bool clears)
+/* Leaves the versions that the other side has not seen, or that it lists. `listed` may be NULL. */
+static void filter_versions(struct replicated_stream *s, struct versions *v,
+			    const struct vector *seen, const struct nameset *listed)
 {
+	struct buf *encoded = replica_buffer(s->o->r);
+	size_t kept = 0;
+	for (size_t i = 0; i < v->count; i++) {
+		const struct stream_idmp_record r = record_at(v, i);
+		buf_clear(encoded);
+		if (listed != NULL)
+			put_record(encoded, &r);
+		if (!vector_covers(seen, r.dot) ||
+		    (listed != NULL && nameset_has(listed, slice_of_buf(encoded))))
+			v->at[kept++] = v->at[i];
+	}
+	v->count = kept;
+}
+
+/* Adds a record in place of those with its names that `seen` covers. `seen` may be NULL. */
+static void take_record(struct replicated_stream *s, const struct stream_idmp_record *r,
+			const struct vector *seen)
+{
+	const unsigned buffers = replica_mark(s->o->r);
 	struct stream_idmp_facts facts = stream_idmp_facts_of(s->o->sh, s->data.stream);
-	facts.dot = limits->dot;
-	facts.duration_s = limits->duration_s;
-	facts.max_size = limits->max_size;
-	mut_idmp_set(&s->data, &facts, clears);
+	struct versions v = load_versions(s, r);
+	if (seen != NULL)
+		filter_versions(s, &v, seen, NULL);
+	size_t i = v.count++;
+	for (; i > 0 && v.at[i - 1].dot > r->dot; i--)
+		v.at[i] = v.at[i - 1];
+	v.at[i] = (struct version){ r->dot, r->id };
+	facts.added++;
+	mut_idmp_set(&s->data, &facts, false);
+	store_versions(s, &v);
+	replica_release(s->o->r, buffers);
 }
 
-static void take_record(struct replicated_stream *s, const struct stream_idmp_record *r)
+static void remove_versions(struct replicated_stream *s, const struct stream_idmp_record *names,
+			    const struct vector *seen, const struct nameset *listed)
 {
-	struct stream_idmp_record old;
-	if (stream_idmp_find(s->data.stream, r, &old) && old.dot > r->dot)
-		return;
-	mut_idmp_add(&s->data, r);
-	mut_idmp_expire(&s->data);
+	const unsigned buffers = replica_mark(s->o->r);
+	struct versions v = load_versions(s, names);
+	const size_t before = v.count;
+	filter_versions(s, &v, seen, listed);
+	if (v.count < before)
+		store_versions(s, &v);
+	replica_release(s->o->r, buffers);
 }
 
-static bool is_seen(const struct vector *seen, uint64_t dot)
+static bool has_seen_all(const struct replicated_stream *s, const struct vector *seen)
 {
-	return dot != 0 && vector_covers(seen, dot);
+	const struct key k = losers_key(s);
+	for (uint64_t i = 0; i < stream_idmp_count(s->data.stream); i++) {
+		const uint64_t dot = stream_idmp_at(s->data.stream, IDMP_BY_NAME, i).dot;
+		if (dot == 0 || !vector_covers(seen, dot))
+			return false;
+	}
+	return keyspace_find(s->o->sh, s->derived_db, &k) == NULL;
 }
 
 /* Removes the records that the other side has seen and does not list. `listed` may be NULL. */
@@ -184,120 +295,77 @@ static void remove_seen(struct replicated_stream *s, const struct vector *seen,
 			const struct nameset *listed)
 {
 	const struct stream *value = s->data.stream;
-	struct buf *encoded = replica_buffer(s->o->r);
-	uint64_t count = stream_idmp_count(value), covered = 0;
-	while (listed == NULL && covered < count &&
-	       is_seen(seen, stream_idmp_at(value, IDMP_BY_NAME, covered).dot))
-		covered++;
-	if (count > 0 && covered == count) { /* at once, however many they are */
-		take_limits(s, &value->idmp->facts, true);
+	uint64_t count = stream_idmp_count(value);
+	if (count > 0 && listed == NULL && has_seen_all(s, seen)) {
+		const struct stream_idmp_facts facts = value->idmp->facts;
+		mut_idmp_set(&s->data, &facts, true); /* at once, however many they are */
 		return;
 	}
 	while (count-- > 0) {
 		const struct stream_idmp_record r = stream_idmp_at(value, IDMP_BY_NAME, count);
-		buf_clear(encoded);
-		put_record(encoded, &r);
-		if (is_seen(seen, r.dot) &&
-		    (listed == NULL || !nameset_has(listed, slice_of_buf(encoded))))
-			(void)mut_idmp_remove(&s->data, &r);
+		remove_versions(s, &r, seen, listed);
 	}
 }
 
-/* Reads the next version, or leaves one that sorts last. */
-static void next_version(struct wire *in, const struct vector *seen, struct stream_idmp_facts *ret)
+/* The counterpart of begin_write(). */
+static bool apply_write(struct replicated_stream *s, enum stream_part part, struct op *op)
 {
-	const uint64_t previous = ret->dot;
-	if (in->left == 0 || !read_limits(in, seen, ret) || !wire_require(in, ret->dot > previous))
-		ret->dot = UINT64_MAX;
-}
-
-/* Keeps the versions that both sides have, or that the other has not seen, and shows the latest. */
-static bool merge_limits(struct replicated_stream *s, struct slice versions,
-			 const struct sides *sides)
-{
-	const struct slice before = load_versions(s);
-	struct wire our_bytes = wire_of(before), their_bytes = wire_of(versions);
-	struct stream_idmp_facts ours = { 0 }, theirs = { 0 };
-	struct stream_idmp_facts latest = stream_idmp_facts_of(s->o->sh, NULL);
-	struct buf *merged = replica_buffer(s->o->r);
-	next_version(&our_bytes, NULL, &ours);
-	next_version(&their_bytes, sides->theirs, &theirs);
-	while (ours.dot != UINT64_MAX || theirs.dot != UINT64_MAX) {
-		const bool is_ours = ours.dot <= theirs.dot, is_theirs = theirs.dot <= ours.dot;
-		const struct stream_idmp_facts *version = is_ours ? &ours : &theirs;
-		if ((is_ours && is_theirs) ||
-		    !vector_covers(is_ours ? sides->theirs : sides->ours, version->dot)) {
-			put_limits(merged, version);
-			latest = *version;
-		}
-		if (is_ours)
-			next_version(&our_bytes, NULL, &ours);
-		if (is_theirs)
-			next_version(&their_bytes, sides->theirs, &theirs);
-	}
-	if (their_bytes.is_bad)
-		return false;
-	if (!slice_equals(before, slice_of_buf(merged))) {
-		store_versions(s, merged);
-		take_limits(s, &latest, false);
-	}
-	return true;
-}
-
-static bool apply_limits(struct replicated_stream *s, struct op *op)
-{
-	struct stream_idmp_facts limits, version = { 0 };
+	struct stream_idmp_facts limits;
 	const struct stream_head head = wire_stream_head(&op->payload, op->dot);
-	if (!read_limits(&op->payload, op->seen, &limits))
+	if (!stream_limits_read(&op->payload, op->seen, &limits))
 		return false;
 	stream_heads_replace(s, &head, op->seen, false);
 	stream_heads_store(s);
 	(void)stream_heads_show(s);
-	remove_seen(s, op->seen, NULL);
-	struct buf *versions = replica_buffer(s->o->r), *later = replica_buffer(s->o->r);
-	for (struct wire in = wire_of(load_versions(s)); in.left > 0;) {
-		if (read_limits(&in, NULL, &version) && !vector_covers(op->seen, version.dot))
-			put_limits(version.dot < limits.dot ? versions : later, &version);
-	}
-	put_limits(versions, &limits);
-	if (later->len > 0)
-		buf_append(versions, later->data, later->len);
-	else
-		take_limits(s, &limits, false);
-	store_versions(s, versions);
+	stream_limits_write(s, part, &limits, op->seen);
+	stream_limits_show(s);
 	return true;
 }
 
 bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op)
 {
-	struct stream_idmp_record r;
-	if (kind == OP_IDMP_LIMITS)
-		return apply_limits(s, op);
-	if (!read_record(&op->payload, op->seen, &r))
-		return false;
-	if (s->data.stream != NULL)
-		take_record(s, &r);
+	struct stream_idmp_record r = { 0 };
+	if (kind == OP_IDMP_LIMITS) {
+		if (!apply_write(s, STREAM_LIMITS, op))
+			return false;
+		remove_seen(s, op->seen, NULL);
+	} else if (kind == OP_IDMP_PUT) {
+		if (!apply_write(s, STREAM_LIMITS_USED, op) ||
+		    !read_record(&op->payload, op->seen, &r))
+			return false;
+		take_record(s, &r, op->seen);
+	} else {
+		if (!read_names(&op->payload, &r))
+			return false;
+		remove_versions(s, &r, op->seen, NULL);
+	}
 	return true;
 }
 
 /* ---- states ---- */
 
-/* Expired records are left out, because nodes remove them at different times. */
 void stream_idmp_dump(const struct replicated_stream *s, struct buf *out)
 {
 	const struct stream *value = s->data.stream;
 	if (value == NULL || value->idmp == NULL)
 		return;
+	const struct slice set = stream_limits_load(s, STREAM_LIMITS);
+	const struct slice used = stream_limits_load(s, STREAM_LIMITS_USED);
 	const size_t start = out->len;
-	const struct slice versions = load_versions(s);
-	wire_put_bytes(out, versions);
+	wire_put_bytes(out, set);
+	wire_put_bytes(out, used);
 	const size_t limits_end = out->len;
+	const unsigned buffers = replica_mark(s->o->r);
 	for (uint64_t i = 0; i < stream_idmp_count(value); i++) {
-		const struct stream_idmp_record r = stream_idmp_at(value, IDMP_BY_NAME, i);
-		if (r.dot != 0 && !stream_idmp_has_expired(s->o->sh, value, r.id))
+		const struct stream_idmp_record names = stream_idmp_at(value, IDMP_BY_NAME, i);
+		const struct versions v = load_versions(s, &names);
+		for (size_t j = 0; j < v.count; j++) {
+			const struct stream_idmp_record r = record_at(&v, j);
 			put_record(out, &r);
+		}
+		replica_release(s->o->r, buffers);
 	}
-	if (out->len == limits_end && versions.len == 0)
+	if (out->len == limits_end && set.len == 0 && used.len == 0)
 		out->len = start;
 }
 
@@ -307,8 +375,10 @@ bool stream_idmp_merge(struct replicated_stream *s, struct slice state, const st
 	struct wire in = wire_of(state);
 	if (s->data.stream == NULL || (state.len == 0 && s->data.stream->idmp == NULL))
 		return true;
-	const struct slice versions = state.len > 0 ? wire_bytes(&in) : (struct slice){ 0 };
-	if (in.is_bad || !merge_limits(s, versions, sides))
+	const struct slice set = state.len > 0 ? wire_bytes(&in) : (struct slice){ 0 };
+	const struct slice used = state.len > 0 ? wire_bytes(&in) : (struct slice){ 0 };
+	if (in.is_bad || !stream_limits_merge(s, STREAM_LIMITS, set, sides) ||
+	    !stream_limits_merge(s, STREAM_LIMITS_USED, used, sides))
 		return false;
 	struct nameset listed = nameset_make(s->o->r);
 	for (struct wire all = in; all.left > 0;) {
@@ -319,9 +389,10 @@ bool stream_idmp_merge(struct replicated_stream *s, struct slice state, const st
 	}
 	nameset_index(&listed);
 	remove_seen(s, sides->theirs, in.left > 0 ? &listed : NULL);
+	stream_limits_show(s);
 	while (in.left > 0 && read_record(&in, sides->theirs, &r)) {
 		if (!vector_covers(sides->ours, r.dot))
-			take_record(s, &r);
+			take_record(s, &r, NULL);
 	}
 	return true;
 }

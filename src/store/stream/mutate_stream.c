@@ -269,10 +269,18 @@ void mut_idmp_set(struct stream_edit *ed, const struct stream_idmp_facts *facts,
 	renew(ed);
 	if (clears)
 		stream_idmp_drop(ed->sh, ed->stream);
-	stream_idmp_set(ed->sh, ed->stream, facts);
+	if (!clears || facts->dot != STREAM_IDMP_GONE)
+		stream_idmp_set(ed->sh, ed->stream, facts);
 	struct effect effect = effect_of(ed, EFFECT_IDMP_SET);
 	stream_tell_idmp_facts(&effect, facts, clears);
 	mut_emit(ed->sh, &effect);
+}
+
+void mut_idmp_drop(struct stream_edit *ed)
+{
+	struct stream_idmp_facts facts = stream_idmp_facts_of(ed->sh, NULL);
+	facts.dot = STREAM_IDMP_GONE;
+	mut_idmp_set(ed, &facts, true);
 }
 
 void mut_idmp_put(struct stream_edit *ed, const struct stream_idmp_record *r)
