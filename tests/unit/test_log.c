@@ -882,8 +882,7 @@ START_TEST(test_log_damage_is_noticed)
 				stop_well();
 			else
 				refused++;
-			if (*byte == wrong) /* a start may have written the file again */
-				*byte ^= bit;
+			*byte ^= *byte == wrong ? bit : 0; /* a start may have written it again */
 		}
 		start_well();
 		end_life(false);
