@@ -258,7 +258,7 @@ check-local:
 	@echo "libcheck was not found by configure: no test ran (./scripts/deps --test installs it)" >&2; exit 1
 endif
 
-# Fuzz targets, built by `make fuzz` in a tree configured with --enable-fuzz. libFuzzer brings main().
+# Fuzz targets, built by `make fuzz`. With --enable-fuzz libFuzzer brings main(), and otherwise replay.c does.
 FUZZ_TARGETS = \
 	tests/fuzz/fuzz_link \
 	tests/fuzz/fuzz_peer \
@@ -266,24 +266,27 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz_resp \
 	tests/fuzz/fuzz_restore \
 	tests/fuzz/fuzz_script
-tests_fuzz_fuzz_link_LDADD = $(LDADD) $(FUZZ_LIBS)
-tests_fuzz_fuzz_rdb_LDADD = $(LDADD) $(FUZZ_LIBS)
-tests_fuzz_fuzz_resp_LDADD = $(LDADD) $(FUZZ_LIBS)
-tests_fuzz_fuzz_restore_LDADD = $(LDADD) $(FUZZ_LIBS)
-tests_fuzz_fuzz_script_LDADD = $(SCRIPT_LIBS) $(FUZZ_LIBS)
+tests_fuzz_fuzz_link_LDADD = $(FUZZ_MAIN) $(LDADD)
+tests_fuzz_fuzz_rdb_LDADD = $(FUZZ_MAIN) $(LDADD)
+tests_fuzz_fuzz_resp_LDADD = $(FUZZ_MAIN) $(LDADD)
+tests_fuzz_fuzz_restore_LDADD = $(FUZZ_MAIN) $(LDADD)
+tests_fuzz_fuzz_script_LDADD = $(FUZZ_MAIN) $(SCRIPT_LIBS)
 tests_fuzz_fuzz_script_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 tests_fuzz_fuzz_restore_SOURCES = tests/fuzz/fuzz_restore.c tests/unit/harness.c
 tests_fuzz_fuzz_peer_SOURCES = tests/fuzz/fuzz_peer.c tests/fuzz/peer.h $(REPLICA_NET)
-tests_fuzz_fuzz_peer_LDADD = $(MESH_LIBS) $(FUZZ_LIBS)
+tests_fuzz_fuzz_peer_LDADD = $(FUZZ_MAIN) $(MESH_LIBS)
 tests_fuzz_peer_seeds_SOURCES = tests/fuzz/peer_seeds.c $(REPLICA_NET)
 tests_fuzz_peer_seeds_LDADD = $(CRDT_LIBS)
 EXTRA_PROGRAMS += $(FUZZ_TARGETS) tests/fuzz/peer_seeds
+EXTRA_LIBRARIES = tests/fuzz/libreplay.a
+tests_fuzz_libreplay_a_SOURCES = tests/fuzz/replay.c
+CLEANFILES += tests/fuzz/libreplay.a
 if ENABLE_FUZZ
-fuzz: $(FUZZ_TARGETS)
+FUZZ_MAIN = $(FUZZ_LIBS)
 else
-fuzz:
-	@echo "configure with --enable-fuzz CC=clang, or run: scripts/build fuzz fuzz" >&2; exit 1
+FUZZ_MAIN = tests/fuzz/libreplay.a
 endif
+fuzz: $(FUZZ_TARGETS)
 .PHONY: fuzz
 
 # Micro-benchmarks, for a person to run: `make bench`.
