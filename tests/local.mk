@@ -222,6 +222,7 @@ SIMULATOR = \
 	tests/sim/sim.h \
 	tests/sim/strong.c \
 	tests/sim/strong.h \
+	tests/sim/suite.h \
 	tests/sim/workload.c \
 	tests/model/commands.c $(REPLICA_NET)
 tests_sim_test_absence_SOURCES = tests/sim/test_absence.c $(SIMULATOR)

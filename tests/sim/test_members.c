@@ -5,6 +5,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "moves.h"
+#include "suite.h"
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2],
 			  *const d = &sim.node[3];
@@ -797,5 +798,5 @@ int main(void)
 		TEST_SLOW(test_members_catch_planted_bugs),
 #endif
 	};
-	return RUN_TESTS("members", tests);
+	return run_sim_tests("members", tests, COUNT_OF(tests));
 }

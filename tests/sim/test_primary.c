@@ -11,6 +11,7 @@
 #include "causal.h"
 #include "moves.h"
 #include "primary.h"
+#include "suite.h"
 
 enum { SEEDS = 12, LONG_SEEDS = 3000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
 
@@ -801,5 +802,5 @@ int main(void)
 #endif
 	};
 	mem_keep_freed();
-	return run_tests("primary", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+	return run_sim_tests("primary", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
 }

@@ -11,6 +11,7 @@
 #include "causal.h"
 #include "primary.h"
 #include "strong.h"
+#include "suite.h"
 
 enum { SEEDS = 40, LONG_SEEDS = 10000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
 #if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
@@ -763,5 +764,5 @@ int main(void)
 #endif
 	};
 	mem_keep_freed();
-	return run_tests("strong", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+	return run_sim_tests("strong", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
 }
