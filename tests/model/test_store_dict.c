@@ -157,7 +157,8 @@ static void transaction(unsigned insert_percent)
 
 static void run(uint64_t hash_mask)
 {
-	uint64_t rounds = getenv("ROUNDS") ? strtoull(getenv("ROUNDS"), NULL, 10) : 6000;
+	uint64_t usual = test_is_long() ? 6000 : 2000;
+	uint64_t rounds = getenv("ROUNDS") ? strtoull(getenv("ROUNDS"), NULL, 10) : usual;
 	uint64_t blocks, bytes;
 	unsigned insert_percent = 50;
 	seed = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1;

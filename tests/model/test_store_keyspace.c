@@ -479,7 +479,8 @@ static void background(void)
 
 START_TEST(test_random_operations)
 {
-	uint64_t rounds = getenv("ROUNDS") ? strtoull(getenv("ROUNDS"), NULL, 10) : ROUNDS_DEFAULT;
+	uint64_t usual = test_is_long() ? ROUNDS_DEFAULT : ROUNDS_DEFAULT / 3;
+	uint64_t rounds = getenv("ROUNDS") ? strtoull(getenv("ROUNDS"), NULL, 10) : usual;
 	seed = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1;
 	rng_seed(&rng, seed);
 	for (unsigned i = 0; i < VALUE_MAX; i++)

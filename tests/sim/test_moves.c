@@ -13,7 +13,7 @@ enum { BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
 #if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
 enum { SEEDS = 3, LONG_SEEDS = 1000 };
 #else
-enum { SEEDS = 40, LONG_SEEDS = 10000 };
+enum { SEEDS = 16, LONG_SEEDS = 10000 };
 #endif
 
 static void change_load(void)
