@@ -1,7 +1,8 @@
 /*
  * A worker can die at any instruction. This program proves what is left then.
  *
- *	step_kill [--every N] [--kills N] [--kill-every N] [--seed N] [--long] [--only NAME]
+ *	step_kill [--every N] [--kills N] [--kill-every N] [--case-every N] [--seed N]
+ *		  [--long] [--only NAME]
  *	step_kill --pid PID --steps N [--shard N | --at ADDRESS] [--signal N]
  *
  * First form: every case of step_cases.c runs in a process of its own, one instruction at a time
@@ -10,7 +11,8 @@
  * state before the command or exactly the state after it, and be able to work. One instruction in
  * --every, chosen at random, is looked at; 1 is all of them. Then some processes are really
  * killed, at random instructions, and their successors too, in the middle of the recovery, which
- * the next one must finish. That is done --kills times in one case of --kill-every.
+ * the next one must finish. That is done --kills times in one case of --kill-every. With
+ * --case-every only one case in N runs; the seed decides which.
  *
  * Second form: lets a running process go N instructions further and kills it there, or sends it
  * another signal. With --shard a worker, at the next place from there on where it is in the middle
@@ -345,7 +347,7 @@ static void run_case(const struct step_case *c, uint64_t every, unsigned kills)
 
 struct step_options {
 	unsigned kills;
-	uint64_t every, kill_every, seed, steps;
+	uint64_t every, kill_every, case_every, seed, steps;
 	bool is_long;
 	const char *only;
 	pid_t pid;
@@ -448,12 +450,16 @@ static void parse_options(struct step_options *o, int argc, char **argv)
 		{ "only", 1, NULL, 'o' },       { "pid", 1, NULL, 'p' },
 		{ "steps", 1, NULL, 'n' },      { "shard", 1, NULL, 'h' },
 		{ "at", 1, NULL, 'a' },         { "signal", 1, NULL, 'g' },
-		{ "kill-every", 1, NULL, 'K' }, { NULL, 0, NULL, 0 },
+		{ "kill-every", 1, NULL, 'K' }, { "case-every", 1, NULL, 'c' },
+		{ NULL, 0, NULL, 0 },
 	};
 
-	*o = (struct step_options){
-		.every = 20, .kills = 1, .kill_every = 1, .seed = 1, .signal = SIGKILL
-	};
+	*o = (struct step_options){ .every = 20,
+				    .kills = 1,
+				    .kill_every = 1,
+				    .case_every = 1,
+				    .seed = 1,
+				    .signal = SIGKILL };
 	for (int c; (c = getopt_long(argc, argv, "", names, NULL)) != -1;) {
 		if (c == 'e')
 			o->every = strtoull(optarg, NULL, 10);
@@ -461,6 +467,8 @@ static void parse_options(struct step_options *o, int argc, char **argv)
 			o->kills = (unsigned)atoi(optarg);
 		else if (c == 'K')
 			o->kill_every = strtoull(optarg, NULL, 10);
+		else if (c == 'c')
+			o->case_every = strtoull(optarg, NULL, 10);
 		else if (c == 'S')
 			o->seed = strtoull(optarg, NULL, 10);
 		else if (c == 'l')
@@ -480,13 +488,16 @@ static void parse_options(struct step_options *o, int argc, char **argv)
 		else
 			exit(2);
 	}
-	if (o->every == 0 || o->kill_every == 0)
+	if (o->every == 0 || o->kill_every == 0 || o->case_every == 0)
 		exit(2);
 }
 
 static bool is_wanted(const struct step_case *c, const struct step_options *o)
 {
-	return o->only ? strcmp(c->name, o->only) == 0 : o->is_long || !c->is_long;
+	if (o->only)
+		return strcmp(c->name, o->only) == 0;
+	return (o->is_long || !c->is_long) &&
+	       ((uint64_t)(c - step_cases) + o->seed) % o->case_every == 0;
 }
 
 /*
