@@ -176,7 +176,7 @@ def test_cve_2025_32023_and_2019_10192_10193_crafted_hyperloglogs(node, runs):
                       ("PFMERGE", key, "{t}sound"), ("PFDEBUG", "TODENSE", key), ("PFDEBUG", "GETREG", key)):
             assert wire.error(*words) == "INVALIDOBJ Corrupted HLL object detected", words
         assert wire("GET", key) == before
-        for _ in range(30):
+        for _ in range(30 if IS_LONG else 3):
             wire.any("PFADD", key, *map(str, range(1000)))
     assert wire("PFCOUNT", "{t}sound") == 3
     assert wire("PING") == "PONG"

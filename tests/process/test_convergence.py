@@ -116,7 +116,8 @@ class Workload:
         assert all(acknowledged <= int(n) <= acknowledged + in_doubt for n in sums), f"sums {sums}, not {acknowledged}"
 
 
-@pytest.mark.parametrize("shards", [[1, 2, 4], [1, 2, 3, 1, 2]], ids=["3 nodes", "5 nodes"])
+@pytest.mark.parametrize("shards", harness.long_or_short([[1, 2, 4], [1, 2, 3, 1, 2]], [[1, 2, 4]]),
+                         ids=lambda shards: f"{len(shards)} nodes")
 def test_partitions_and_kills_of_every_role(make_mesh, shards):
     mesh = make_mesh(shards, relayed=True)
     rng = harness.seeded()

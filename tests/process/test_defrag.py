@@ -2,7 +2,7 @@
 import itertools
 
 import pytest
-from harness import await_event
+from harness import await_event, long_or_short
 
 MIB = 1 << 20
 SLOW = {"activedefrag": "no", "active_defrag_cycle_max": 1, "active_defrag_ignore_bytes": 1}
@@ -80,7 +80,7 @@ def test_freed_memory_holds_larger_values(make_cluster):
     assert client.dbsize() == 2800 + 9000
 
 
-@pytest.mark.parametrize("policy", ["allkeys-random", "allkeys-lru"])
+@pytest.mark.parametrize("policy", long_or_short(["allkeys-random", "allkeys-lru"], ["allkeys-lru"]))
 def test_full_cache_accepts_values_of_changing_sizes(make_cluster, policy):
     client = make_cluster(node_memory="96mb", maxmemory_policy=policy, active_defrag_cycle_max=1).client()
     for size in (3000, 6600, 20000):

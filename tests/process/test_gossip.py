@@ -370,7 +370,7 @@ def test_run_cluster_prints_the_ways_to_the_primary(tmp_path):
     assert "primary" in probe and "is the primary, in epoch" in failover
 
 
-@pytest.mark.parametrize("writers", ["any", "primary"])
+@pytest.mark.parametrize("writers", harness.long_or_short(["any", "primary"], ["primary"]))
 def test_a_member_runs_in_128_mib(make_mesh, writers):
     mesh = make_mesh([2, 2], node_memory="128mb", maxmemory="96mb", writers=writers)
     client = (primary_of(mesh) if writers == "primary" else mesh[0]).client()

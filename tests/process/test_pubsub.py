@@ -115,7 +115,7 @@ def subscribe_everywhere(cluster, channels, per_proxy=3):
     return made
 
 
-@pytest.mark.parametrize("size", [0, 5000, 400_000])
+@pytest.mark.parametrize("size", long_or_short([0, 5000, 400_000], [0, 400_000]))
 def test_kill_9_of_workers_while_publishing(make_cluster, size):
     seed = environment_seed()
     rng = random.Random(seed)

@@ -103,7 +103,7 @@ def node(make_cluster):
 # ---- scripts ---------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("shards, policy", [(1, "noeviction"), (2, "allkeys-lru")])
+@pytest.mark.parametrize("shards, policy", harness.long_or_short([(1, "noeviction")], []) + [(2, "allkeys-lru")])
 def test_a_script_that_does_not_fit_is_undone(make_cluster, shards, policy):
     node = Node(make_cluster, policy, shards, appendonly="yes")
     many = "local s = string.rep('x', 1e6) local t = {} for i = 1, 200 do t[i] = s end "

@@ -1,7 +1,7 @@
 """Large values are converted and reach a new node in pieces, also when a process dies meanwhile."""
 import pytest
 
-from harness import await_event
+from harness import await_event, long_or_short
 
 ELEMENTS = 20000
 KEYS = ["{t}string", "{t}list", "{t}set", "{t}hash", "{t}zset", "{t}stream"]
@@ -49,7 +49,7 @@ def test_large_values_are_converted_and_joined(make_mesh):
     assert digests(a) == digests(b) and not set(digests(a)) & set(before)
 
 
-@pytest.mark.parametrize("writers", ["any", "primary"])
+@pytest.mark.parametrize("writers", long_or_short(["any", "primary"], ["primary"]))
 def test_an_adopted_copy_survives_a_crash_and_is_flushed_in_the_background(make_mesh, writers):
     a, b, c = mesh = make_mesh([1, 1, 2], enable_debug_command="yes", peer_backlog_size="256kb", writers=writers)
     source = await_event("a node takes writes", lambda: next((n for n in mesh if n.redis.info("replication")["role"] == "master"), None))

@@ -26,8 +26,9 @@ def test_three_nodes(tmp_path):
     check(tmp_path, 3, ["kill_worker", "stop_node", "fail_power", "replace"])
 
 
-def test_five_nodes(tmp_path):
-    check(tmp_path, 5, ["split", "lose_disk"])
+if harness.IS_LONG:
+    def test_five_nodes(tmp_path):
+        check(tmp_path, 5, ["split", "lose_disk"])
 
 
 # Rules that the fault build can break, and the fault that shows it best.
