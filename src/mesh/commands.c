@@ -175,7 +175,8 @@ static enum mesh_result run_leave(struct mesh *m, const struct mesh_command *c)
 	if (state == MEMBER_ACTIVE && count_receivers(m) == 0)
 		return command_fail(c, "cannot leave: no active member is connected to take over "
 				       "the data");
-	if (state == MEMBER_ACTIVE && is_voter(m) && count_active(m) <= VOTERS_MIN)
+	/* A node that has just joined may be a voter without knowing it. */
+	if (state == MEMBER_ACTIVE && m->consensus != NULL && count_active(m) <= VOTERS_MIN)
 		return command_fail(c,
 				    "cannot leave: consistency = strong needs 3 members; add the "
 				    "replacement first");

@@ -549,6 +549,23 @@ START_TEST(test_strong_keeps_an_odd_number_of_voters)
 }
 END_TEST
 
+/* It is a member before it learns that its id still has a vote. */
+START_TEST(test_strong_a_returned_voter_cannot_leave)
+{
+	start(3, false);
+	ck_assert_int_eq(run_command(a, "forget 3 --force"), MESH_DONE);
+	sim_run(SECOND);
+	disk_power_off(a, LOSE_TAIL, 5 * SECOND);
+	disk_power_off(c, LOSE_DISK, 10 * MS);
+	for (const uint64_t end_us = sim.now_us + 2 * SECOND; sim.now_us < end_us; sim_run(50)) {
+		if (c->mesh != NULL)
+			ck_assert_int_eq(membership_command(c, "leave", 0), MESH_FAILED);
+	}
+	assert_says(sim.answer, "needs 3 members");
+	finish();
+}
+END_TEST
+
 START_TEST(test_strong_a_node_leaves_with_void_writes)
 {
 	prepare(4, false);
@@ -753,6 +770,7 @@ int main(void)
 		TEST_SLOW(test_strong_a_possible_loss_is_reported_by_any_primary),
 		TEST_SLOW(test_strong_withstands_hazards),
 		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
+		TEST_SLOW(test_strong_a_returned_voter_cannot_leave),
 		TEST_SLOW(test_strong_a_node_leaves_with_void_writes),
 		TEST_SLOW(test_strong_recovers_without_the_majority),
 		TEST_SLOW(test_strong_recovery_gives_all_shards_the_same_libraries),
