@@ -138,6 +138,25 @@ def test_scripts_on_several_shards_share_the_room(make_cluster):
     node.check()
 
 
+def test_a_running_script_sees_what_clients_have_sent_since_it_began(make_cluster):
+    """The proxy's claim ends with the next measurement, and the script takes no memory until after that."""
+    cluster = make_cluster(shards=1, proxies=1, node_memory=str(LIMIT), maxmemory="0", busy_reply_threshold="600000")
+    client = cluster.client()
+    script = """
+        local function requests() return tonumber(redis.call('INFO', 'memory'):match('node_memory_requests:(%d+)')) end
+        local function pause() for _ = 1, 2e7 do end end
+        redis.log(redis.LOG_WARNING, 'the script has begun')
+        while requests() < tonumber(ARGV[1]) do pause() end
+        pause() pause()
+        """
+    with staying_below(cluster, LIMIT), cluster.connect() as running, cluster.connect() as sending:
+        running.sendall(resp("EVAL_RO", script + HEAP, 0, 28 * MIB))
+        await_event("the script runs", lambda: "the script has begun" in cluster.log(), every=0.02)
+        sending.sendall(resp("EXISTS", *[KIB_TEXT * 400] * 80)[:-9])
+        assert harness.receive_line(running) == f"-{OOM_NODE}\r\n".encode()
+    assert client.ping()
+
+
 def test_a_full_node_runs_small_scripts(make_cluster):
     node = Node(make_cluster, "noeviction")
     node.client.mset({f"more{i}": KIB_TEXT * 10 for i in range(1000)})

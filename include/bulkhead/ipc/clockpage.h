@@ -46,6 +46,8 @@ struct node_memory {
 	_Atomic uint64_t transient;
 	/* The part of that which long-running requests hold. Their claims include it as well. */
 	_Atomic uint64_t running;
+	/* `used` without arenas, shardpages and the workers' heaps. Stored after `used`. */
+	_Atomic uint64_t outside_shards;
 };
 
 /* Exports of the data as RDB files: one at a time. `saves` is an rdb_number (info/checkpoints.h);

@@ -70,6 +70,7 @@ struct process_memory memory_of_process(pid_t pid)
 
 struct figures {
 	uint64_t arenas, shardpages, replies, requests, pages, page_tables, private;
+	uint64_t of_workers; /* their part of `private` */
 	/* What requests can drive besides data, by shard and for all proxies. */
 	uint64_t of_shard[BH_SHARDS_MAX], of_proxies;
 };
@@ -139,10 +140,12 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		f->pages += segment_bytes(slot->crashpage_fd);
 		uint64_t bytes = slot->pid > 0 ? add_process(f, slot->pid) : 0;
 
-		if (slot->role == ROLE_WORKER)
+		if (slot->role == ROLE_WORKER) {
 			f->of_shard[slot->index] += bytes;
-		else if (slot->role == ROLE_PROXY)
+			f->of_workers += bytes;
+		} else if (slot->role == ROLE_PROXY) {
 			f->of_proxies += bytes;
+		}
 	}
 	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
 		if (c->memory != CHILD_MEMORY_NONE)
@@ -194,6 +197,8 @@ static void publish(struct node_memory *m, const struct figures *f, uint64_t lim
 	atomic_store_explicit(&m->page_tables, f->page_tables, memory_order_relaxed);
 	atomic_store_explicit(&m->private, f->private, memory_order_relaxed);
 	atomic_store_explicit(&m->used, used, memory_order_relaxed);
+	atomic_store_explicit(&m->outside_shards, used - f->arenas - f->shardpages - f->of_workers,
+			      memory_order_release);
 	atomic_store_explicit(&m->sample, sample + 1, memory_order_release);
 }
 

@@ -89,6 +89,8 @@ static uint64_t spare_bytes_max(const struct worker *w, const struct node_memory
 static void apply(struct worker *w, const struct node_memory *m)
 {
 	struct shard *sh = &w->shard;
+	/* First, so that it is never from a later measurement than the room. */
+	uint64_t outside = atomic_load_explicit(&m->outside_shards, memory_order_acquire);
 	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
 	uint64_t returned = claim_returned_bytes(w),
 		 gone = returned < transient ? returned : transient;
@@ -112,7 +114,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 		atomic_load_explicit(&m->limit, memory_order_relaxed) / TABLE_SHARE / w->shards;
 	sh->rest.spare_bytes_max = spare_bytes_max(w, m);
 	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
-	claim_restart(w, own, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0);
+	claim_restart(w, own, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0, outside);
 	if (w->is_tight)
 		sh->wants_trim = true;
 }

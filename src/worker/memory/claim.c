@@ -79,18 +79,17 @@ static uint64_t of_own_arena(const struct worker *w)
 	return excess(own->arena_bytes, used > sampled ? used : sampled);
 }
 
-/* A long request keeps its limits, while the proxies' claims restart with each measurement. */
-static uint64_t of_proxies(struct worker *w)
+/* The growth of proxies and other processes. A long request keeps its limits, while the proxies'
+ * claims restart with each measurement. What they claimed before is in the latest measurement,
+ * which is therefore read after the claims. */
+static uint64_t outside_shards(const struct worker *w)
 {
 	uint64_t bytes = 0, sample = w->clock->memory.sample;
 	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
 		const struct proxypage *page = w->proxypages[slot];
-		bytes += page->claimed_sample >= w->budget_sample ? page->claimed_bytes : 0;
+		bytes += page->claimed_sample >= sample ? page->claimed_bytes : 0;
 	}
-	if (sample != w->budget_sample)
-		return w->claim.proxies_bytes + bytes;
-	w->claim.proxies_bytes = bytes;
-	return bytes;
+	return bytes + excess(w->clock->memory.outside_shards, w->claim.outside_bytes);
 }
 
 static struct worker *worker_of(struct shard *sh)
@@ -114,10 +113,11 @@ static uint64_t publish(struct shard *sh)
 	blob_note_recent(w, sh->account.claimed_bytes + sh->reply_bytes);
 	shard_usage_set(&w->page->claim.bytes, sh->account.claimed_bytes);
 	atomic_thread_fence(memory_order_seq_cst);
-	return of_other_shards(w) + of_proxies(w) + of_own_arena(w);
+	return of_other_shards(w) + outside_shards(w) + of_own_arena(w);
 }
 
-void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes)
+void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
+		   uint64_t outside_bytes)
 {
 	/* A request that has just been loaded is not in the measurement yet. */
 	uint64_t heap_bytes = excess(mem_used(), w->copies.cap + w->body.capacity);
@@ -127,7 +127,7 @@ void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes)
 						    .claim = publish,
 						    .may_abort = may_abort };
 	w->claim.others_arena_bytes = other_arenas_when_measured(w);
-	w->claim.proxies_bytes = 0;
+	w->claim.outside_bytes = outside_bytes;
 	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
 	w->claim.running_bytes = w->clock->memory.running;
 	shard_usage_set(&w->page->claim.bytes, 0);
