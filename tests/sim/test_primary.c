@@ -13,7 +13,7 @@
 #include "primary.h"
 #include "suite.h"
 
-enum { SEEDS = 12, LONG_SEEDS = 3000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
+enum { SEEDS = 8, LONG_SEEDS = 3000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
 

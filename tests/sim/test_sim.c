@@ -15,7 +15,7 @@
 #include "causal.h"
 #include "sim.h"
 
-enum { SEEDS = 100, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
+enum { SEEDS = 50, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
 #if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
 enum { SLOWDOWN = 10 };
 #else

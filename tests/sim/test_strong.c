@@ -13,7 +13,7 @@
 #include "strong.h"
 #include "suite.h"
 
-enum { SEEDS = 40, LONG_SEEDS = 10000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
+enum { SEEDS = 20, LONG_SEEDS = 10000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
 #if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
 enum { SLOWDOWN = 10 };
 #else

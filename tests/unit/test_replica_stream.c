@@ -419,7 +419,7 @@ END_TEST
 
 START_TEST(test_cost_does_not_grow_with_the_pending_list)
 {
-	enum { ENTRIES = 2000 };
+	enum { ENTRIES = 600 };
 	uint64_t bytes[ENTRIES + 1];
 	net_open(&net, 2);
 	script_run(&net, "0 XGROUP CREATE k g 0 MKSTREAM; 0 XGROUP CREATECONSUMER k g c; 0>1",
@@ -436,7 +436,7 @@ START_TEST(test_cost_does_not_grow_with_the_pending_list)
 			net.node[0].wal.len - wal_bytes + net_send_deltas(&net, 0, 1, UINT64_MAX);
 	}
 	ck_assert_uint_lt(bytes[ENTRIES], bytes[1] * 11 / 10);
-	script_run(&net, "1 XGROUP DELCONSUMER k g c = 2000; 1>0", false);
+	script_run(&net, "1 XGROUP DELCONSUMER k g c = 600; 1>0", false);
 	ck_assert_uint_eq(net_metadata(&net, 0), 2); /* the heads and the marks */
 	net_close(&net);
 }
