@@ -32,8 +32,10 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/ptrace.h>
+#include <sys/syscall.h>
 #include <sys/user.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/hash.h"
@@ -153,6 +155,13 @@ static void must_run(enum child_kind kind, const struct step_case *c, struct sta
 
 /* ---- stepping
  * ------------------------------------------------------------------------------------- */
+
+/* Replaces the C library's function. The vDSO repeats its reading after every timer tick, so it
+ * never returns if its instructions are stepped slowly enough. A system call is one step. */
+int clock_gettime(clockid_t id, struct timespec *ts)
+{
+	return (int)syscall(SYS_clock_gettime, id, ts);
+}
 
 /* Stops where only the interesting part lies ahead, and behind it. */
 static _Noreturn void be_traced(const struct step_case *c, bool is_successor)
