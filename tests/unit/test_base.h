@@ -47,24 +47,44 @@ struct test_entry {
 	int limit_s;
 };
 
-/* Runs `tests` as one suite and returns what main() returns. */
-static inline int run_tests(const char *suite_name, const struct test_entry *tests, size_t n)
+/* libcheck's child reports its duration as an int of microseconds, and fails if that overflows. */
+enum { TEST_FORKED_LIMIT_S = INT32_MAX / 1000000 };
+
+/* Runs those of `tests` that belong in a child each, or the others. Returns how many failed. */
+static inline int run_some_tests(const char *suite_name, const struct test_entry *tests, size_t n,
+				 bool are_forked)
 {
 	Suite *suite = suite_create(suite_name);
-	SRunner *runner;
+	SRunner *runner = srunner_create(suite);
+	size_t added = 0;
 	int failed;
 
 	for (size_t i = 0; i < n; i++) {
+		if ((tests[i].limit_s <= TEST_FORKED_LIMIT_S) != are_forked)
+			continue;
 		TCase *tc = tcase_create(tests[i].name);
 
 		tcase_set_timeout(tc, tests[i].limit_s);
 		tcase_add_test(tc, tests[i].test);
 		suite_add_tcase(suite, tc);
+		added++;
 	}
-	runner = srunner_create(suite);
-	srunner_run_all(runner, CK_NORMAL);
+	if (!are_forked)
+		srunner_set_fork_status(runner, CK_NOFORK);
+	if (added > 0)
+		srunner_run_all(runner, CK_NORMAL);
 	failed = srunner_ntests_failed(runner);
 	srunner_free(runner);
+	return failed;
+}
+
+/* Runs `tests` and returns what main() returns. Tests that may take hours run last, in this
+ * process, where only the time limit of the stage ends a hang. */
+static inline int run_tests(const char *suite_name, const struct test_entry *tests, size_t n)
+{
+	int failed = run_some_tests(suite_name, tests, n, true);
+
+	failed += run_some_tests(suite_name, tests, n, false);
 	return failed ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
