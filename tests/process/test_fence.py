@@ -295,6 +295,7 @@ def test_death_at_every_step(make_cluster, fault_programs, point):
 
     def deaths():
         return sum(r["deaths"] for r in cluster.status()["roles"])
-    await_event("workers die of it", lambda: wanderers.failures or deaths() >= long_or_short(20, 4), 120)
+    for before in range(long_or_short(20, 4)):  # some points are rare, so each death has its own deadline
+        await_event("a worker dies of it", lambda before=before: wanderers.failures or deaths() > before, 120)
     wanderers.stop()
     assert all(cluster.shard_info(s)["starts_cold"] == 0 for s in range(SHARDS))
