@@ -2,6 +2,7 @@
 EXTRA_DIST += \
 	scripts/autogen.sh \
 	scripts/bench \
+	scripts/bench-all \
 	scripts/build \
 	scripts/check-calls \
 	scripts/check-layers \
