@@ -317,6 +317,28 @@ def test_failover_and_quorum(make_mesh):
     assert call(old, "INCR", "n") == 102 + 10 * unsent
 
 
+def test_clients_leave_a_primary_whose_gossip_hangs(make_mesh):
+    mesh = make_mesh([1, 1, 1], writers="primary", worker_stall_ms=600000)
+    old = primary_of(mesh)
+    gossip = old.pid("gossip")
+    with connection(old.port) as reader, connection(old.port) as blocked:
+        assert ask(reader, "ROLE")[0] == "master"
+        blocked.send_command("BLPOP", "queue", 0)
+        os.kill(gossip, signal.SIGSTOP)
+        try:
+            new = primary_of([node for node in mesh if node is not old])
+            for link in (reader, blocked):
+                with pytest.raises(redis.ConnectionError):
+                    link.read_response()
+            assert call(old, "ROLE")[0] == "slave"
+            assert call(old, "SET", "k", "lost") == "READONLY" and call(new, "SET", "k", "new") == "OK"
+        finally:
+            os.kill(gossip, signal.SIGCONT)
+    await_event("it follows the new primary", lambda: try_call(old, "GET", "k") == "new")
+    fail_over(new, "--to", old.node_id)
+    assert call(old, "SET", "k", "again") == "OK"
+
+
 def test_health_reports_that_primary_port_cannot_reach_the_primary(make_mesh):
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", start=False)
     for node in mesh:

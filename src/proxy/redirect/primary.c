@@ -142,6 +142,17 @@ static bool awaits_successor(const struct topology *t)
 	return false;
 }
 
+/* Without strong consistency the node keeps its clients for as long as their writes wait, because
+ * gossip may only be restarting. In cluster mode it refuses reads without a lease anyway. */
+static bool is_gossip_silent(void)
+{
+	if (gossippage_is_recent(proxy.gossip, proxy.mono_ms))
+		return false;
+	return strong_is_on() ||
+	       (!settings_is_cluster(&proxy.settings) && !partset_is_empty(&state.awaited) &&
+		proxy.mono_ms - state.awaited_since_ms >= PATIENCE_MS);
+}
+
 bool primary_step(void)
 {
 	const struct topology *t = redirect_topology();
@@ -153,7 +164,7 @@ bool primary_step(void)
 	}
 	bool has_lease = gossippage_has_lease(proxy.gossip, proxy.mono_ms + GOSSIP_LEASE_MARGIN_MS);
 	const bool awaits = awaits_successor(t);
-	const bool has_changed = strong_is_on() && redirect_watch_gossip();
+	const bool has_changed = redirect_watch_gossip(is_gossip_silent());
 	if (proxy.has_primary && t->version == state.version && has_lease == state.has_lease &&
 	    awaits == state.awaits_successor && !has_changed)
 		return false;

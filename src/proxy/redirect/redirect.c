@@ -46,10 +46,9 @@ const struct topology *redirect_topology(void)
 	return &topology;
 }
 
-bool redirect_watch_gossip(void)
+bool redirect_watch_gossip(bool is_silent)
 {
 	static bool has_resigned;
-	const bool is_silent = !gossippage_is_recent(proxy.gossip, proxy.mono_ms);
 	if (is_silent ? topology.routes.primary[0] != 0 : !has_resigned)
 		return false;
 	has_resigned = is_silent;

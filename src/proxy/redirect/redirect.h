@@ -33,9 +33,9 @@ void redirect_cron(void);
 /* Returns the current routes. Without cluster mode they matter only with `has_primary`. */
 const struct topology *redirect_topology(void);
 
-/* Strong mode. Gossip that has stalled cannot say that this node has lost the majority, so the
- * topology assumes it until gossip is back. Returns true if the topology has changed. */
-bool redirect_watch_gossip(void);
+/* Gossip that has stalled cannot say that the sole primary has lost the majority, so the topology
+ * assumes it while gossip is silent. Returns true if the topology has changed. */
+bool redirect_watch_gossip(bool is_silent);
 struct caller redirect_caller(const struct client *c);
 
 #endif
