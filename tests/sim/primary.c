@@ -20,6 +20,18 @@ void primary_before_step(struct node *n)
 	mesh_set_host(n->mesh, host);
 }
 
+/* With a quorum of half the members, each half can have a first election of its own. The second
+ * one is a failover. */
+static bool is_second_first(const struct node *n, unsigned p)
+{
+	const struct mesh_status *status = node_status(n);
+	const unsigned other = primaries.first[p];
+	primaries.first[p] = n->id;
+	if (2 * status->primary.heard <= status->members)
+		partset_add(&primaries.first_by_half, p);
+	return other != 0 && other != n->id && partset_has(&primaries.first_by_half, p);
+}
+
 static void note_rows(const struct node *n)
 {
 	static struct member_table table;
@@ -29,7 +41,8 @@ static void note_rows(const struct node *n)
 		if (row_rank(row) == primaries.rank[n->index][p] || row->instance == 0)
 			continue;
 		primaries.rank[n->index][p] = row_rank(row);
-		if (row->node_id != n->id || row->reason == REASON_FIRST)
+		if (row->node_id != n->id ||
+		    (row->reason == REASON_FIRST && !is_second_first(n, p)))
 			continue;
 		if (!reason_is_handover(row->reason))
 			partset_add(&primaries.failed_over, p);

@@ -19,7 +19,9 @@ struct primaries {
 	struct mesh_host host[NODES_MAX];
 	struct fence fence[NODES_MAX];
 	uint64_t rank[NODES_MAX][BH_PARTITIONS]; /* of the last row seen at each node */
-	struct partset failed_over; /* since all nodes last agreed and had all writes */
+	struct partset failed_over;    /* since all nodes last agreed and had all writes */
+	unsigned first[BH_PARTITIONS]; /* the node that has won the latest first election */
+	struct partset first_by_half;  /* a first election had no majority */
 	uint64_t handovers, failovers, checked_writes;
 };
 

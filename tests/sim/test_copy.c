@@ -183,7 +183,7 @@ END_TEST
 static bool has_dropped(void)
 {
 	static const char text[] = "dropped its old copy";
-	return memmem(b->log.data, b->log.len, text, strlen(text)) != NULL;
+	return b->log.len > 0 && memmem(b->log.data, b->log.len, text, strlen(text)) != NULL;
 }
 
 static bool has_caught_up(void)
