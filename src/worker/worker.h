@@ -208,8 +208,9 @@ struct worker {
 	struct buf rules_text;
 	struct acl_user rules;
 	struct exec_host host;
-	struct worker_log *log; /* NULL: appendonly is off */
-	struct saver *saver;    /* likewise */
+	struct worker_log *log;    /* NULL: appendonly is off */
+	uint64_t freed_long_frame; /* end of the last one whose memory the log has given back */
+	struct saver *saver;       /* likewise */
 	struct replication replication;
 	struct hold hold;
 	struct worker_hooks hooks;

@@ -5,6 +5,7 @@ import os
 import re
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import harness
@@ -155,6 +156,36 @@ def test_a_running_script_sees_what_clients_have_sent_since_it_began(make_cluste
         sending.sendall(resp("EXISTS", *[KIB_TEXT * 400] * 80)[:-9])
         assert harness.receive_line(running) == f"-{OOM_NODE}\r\n".encode()
     assert client.ping()
+
+
+STEPS = """
+    local function take(mib) local t, s = {}, string.rep('x', 104800) for i = 1, mib * 10 do t[i] = s .. i end return t end
+    local function spin(seconds) local begin = os.clock() while os.clock() - begin < seconds do end end
+    """
+
+
+@pytest.mark.parametrize("key", ["{a}", "{b}"])
+def test_a_script_sees_what_an_earlier_one_has_left_behind(make_cluster, key):
+    """Free pages in the arena, and a WAL frame that is not written yet. The second script fits once they are gone."""
+    limit = 200 * MIB
+    cluster = make_cluster(shards=2, proxies=1, node_memory=str(limit), maxmemory="0", appendonly="yes")
+    writes = "for i = 1, 800 do redis.call('RPUSH', KEYS[1], string.rep('x', 52000)) end return redis.call('DEL', KEYS[1])"
+    heap = STEPS + "local t = take(165) spin(0.2) return 1"
+    with staying_below(cluster, limit):
+        client = cluster.client()
+        assert client.eval(writes, 1, "{a}") == 1
+        assert answer_of(client, "EVAL", heap, 1, key) in (1, OOM_NODE)
+    await_event("the memory is free again", lambda: answer_of(client, "EVAL", writes, 1, key) == 1, every=0.2)
+
+
+def test_a_worker_that_has_returned_memory_still_sees_the_claims_of_others(make_cluster):
+    """One script fits at a time. Each worker begins its next one while the last measurement still shows the previous."""
+    limit = 200 * MIB
+    cluster = make_cluster(shards=4, proxies=1, node_memory=str(limit), maxmemory="0", busy_reply_threshold="600000")
+    script = STEPS + "spin(0.1) local t = take(110) spin(0.3) return 1"
+    with staying_below(cluster, limit), ThreadPoolExecutor(12) as pool:
+        keys = [key for shard in range(4) for key in cluster.keys_on(shard, 3)]
+        assert set(pool.map(lambda key: answer_of(cluster.client(), "EVAL_RO", script, 1, key), keys)) <= {1, OOM_NODE}
 
 
 def test_a_full_node_runs_small_scripts(make_cluster):

@@ -92,8 +92,11 @@ static void apply(struct worker *w, const struct node_memory *m)
 	/* First, so that it is never from a later measurement than the room. */
 	uint64_t outside = atomic_load_explicit(&m->outside_shards, memory_order_acquire);
 	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
+	uint64_t private = atomic_load_explicit(&m->private, memory_order_relaxed);
+	/* Of the heap that was returned, the measurement may have seen only a part. */
 	uint64_t returned = claim_returned_bytes(w),
-		 gone = returned < transient ? returned : transient;
+		 seen = private < transient ? private : transient;
+	uint64_t gone = returned < seen ? returned : seen;
 	int64_t tight = room_without(m, NODE_TIGHT_PERCENT, gone);
 	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
 	uint64_t own = arena_held_bytes(sh) - arena_slack_bytes(sh);

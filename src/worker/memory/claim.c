@@ -79,6 +79,29 @@ static uint64_t of_own_arena(const struct worker *w)
 	return excess(own->arena_bytes, used > sampled ? used : sampled);
 }
 
+/* The memory that a shard holds for a committed WAL frame that is too long for its ring. */
+static uint64_t of_long_frame(const struct worker *w, unsigned shard)
+{
+	const struct log_words *log =
+		shard == w->index ? &w->page->log : &w->peers[shard].page->log;
+	const uint64_t end = atomic_load_explicit(&log->long_end, memory_order_acquire);
+	const uint64_t begin = atomic_load_explicit(&log->long_begin, memory_order_acquire);
+	const uint64_t freed = shard == w->index
+				       ? w->freed_long_frame
+				       : atomic_load_explicit(&log->written, memory_order_acquire);
+	return freed >= end ? 0 : excess(end, begin);
+}
+
+/* They outlive their requests' claims. One that the measurement has seen counts twice until it is
+ * written. */
+static uint64_t of_long_frames(const struct worker *w)
+{
+	uint64_t bytes = 0;
+	for (unsigned s = 0; w->log && s < w->shards; s++)
+		bytes += of_long_frame(w, s);
+	return bytes;
+}
+
 /* The growth of proxies and other processes. A long request keeps its limits, while the proxies'
  * claims restart with each measurement. What they claimed before is in the latest measurement,
  * which is therefore read after the claims. */
@@ -113,7 +136,7 @@ static uint64_t publish(struct shard *sh)
 	blob_note_recent(w, sh->account.claimed_bytes + sh->reply_bytes);
 	shard_usage_set(&w->page->claim.bytes, sh->account.claimed_bytes);
 	atomic_thread_fence(memory_order_seq_cst);
-	return of_other_shards(w) + outside_shards(w) + of_own_arena(w);
+	return of_other_shards(w) + outside_shards(w) + of_own_arena(w) + of_long_frames(w);
 }
 
 void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
@@ -129,7 +152,8 @@ void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
 	w->claim.others_arena_bytes = other_arenas_when_measured(w);
 	w->claim.outside_bytes = outside_bytes;
 	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
-	w->claim.running_bytes = w->clock->memory.running;
+	/* What this worker has returned is room again, and covers no claim of another. */
+	w->claim.running_bytes = excess(w->clock->memory.running, claim_returned_bytes(w));
 	shard_usage_set(&w->page->claim.bytes, 0);
 }
 
@@ -167,9 +191,11 @@ void claim_release(struct worker *w)
 	blob_note_recent(w, a->claimed_bytes);
 	divide_room(&w->shard);
 	a->claimed_bytes = 0;
-	usage_publish(w); /* the data that the claim has covered */
-	/* What stays in the heap, watched keys for example, is claimed until it is measured. */
-	shard_usage_set(&w->page->claim.bytes, excess(used, a->heap_bytes));
+	(void)count_arena(w); /* it keeps the pages of what the request has written and deleted */
+	usage_publish(w);     /* the data that the claim has covered */
+	/* What stays in the heap is claimed until it is measured: watched keys for example, and
+	 * freed memory that was not returned. */
+	shard_usage_set(&w->page->claim.bytes, excess(mem_peak(), a->heap_bytes));
 }
 
 static bool is_heap_idle(struct worker *w)

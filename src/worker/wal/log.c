@@ -325,9 +325,9 @@ static void free_long_frame(struct worker_log *log)
 {
 	struct worker *w = log->w;
 	uint64_t end = load(&words(w)->long_end);
-	if (end == log->freed_long || load(&words(w)->written) < end)
+	if (end == w->freed_long_frame || load(&words(w)->written) < end)
 		return;
-	log->freed_long = end;
+	w->freed_long_frame = end;
 	(void)region_punch(w->page, SHARDPAGE_LONG_FRAME_OFFSET, SHARDPAGE_LONG_FRAME_BYTES);
 }
 
