@@ -236,7 +236,8 @@ class Case:
                 client.finish_again(server.port, [o for o in onlookers if o.kind == "monitor"])
             results = [onlooker.result() for onlooker in onlookers]
             is_cut_off = any(o.is_closed and (self.fault.closes or o.kind != "blocked") for o in onlookers)
-            return replies, None if is_cut_off else results
+            refusals = list(client.errors_in(results))
+            return replies, None if is_cut_off or (refusals and all(map(self._is_excused, refusals))) else results
 
     def _disturb(self, is_due, delay):
         is_due.wait()

@@ -42,7 +42,7 @@ FAMILIES = {
     "append": Family(_set, lambda k, e: ["APPEND", k, e[0]], _get, False),
     "setrange": Family(_set, lambda k, e: ["SETRANGE", k, len(e[0]) // 2, e[0]], _get, False),
     "getdel": Family(_set, lambda k, e: ["GETDEL", k], _get, False),
-    "long key": Family(None, lambda k, e: ["INCR", k + e[0]], lambda k, e: ["GET", k + e[0]], False),
+    "long key": Family(None, lambda k, e: ["INCR", k + b"/" + e[0]], lambda k, e: ["GET", k + b"/" + e[0]], False),
     "publish": Family(None, lambda k, e: ["PUBLISH", k[-64:], e[0]], _get, False),
     "mset": Family(None, _mset, _mget, True),
     "msetnx": Family(None, lambda k, e: ["MSETNX", *_mset(k, e)[1:]], _mget, True),

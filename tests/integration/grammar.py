@@ -859,11 +859,13 @@ def has_legal_bit_range(words):
 
 def is_comparable(words):
     """Not so: a list of all commands; a cursor that Redis reads up to a NUL; more random fields than fit memory; a time
-    that is over; a timeout that may never end."""
+    that is over; a timeout that may never end; the greatest ID, which XREADGROUP of Redis takes for >."""
     name = words[0].lower()
     if name == b"command" and len(words) == 1 or name in (b"scan", b"hscan", b"zscan") and b"\x00" in b"".join(words):
         return False
     if name == b"hrandfield" and any(re.fullmatch(rb"-\d{3,}", word) for word in words[2:]):
+        return False
+    if name == b"xreadgroup" and b"18446744073709551615-18446744073709551615" in words:
         return False
     if name == b"sort" and not may_sort(words):
         return False
@@ -881,10 +883,12 @@ def is_comparable(words):
 
 
 def is_comparable_with_7_0(words):
-    """Not so: the keys of a bare command, which it refuses to look for; a count that is refused since 7.2; the id + of
-    XREAD; arguments of BITCOUNT and BITPOS that it does not look at."""
+    """Not so: the keys of a bare command or of ZRANK WITHSCORE, which it refuses to look for; a count that is refused
+    since 7.2; the id + of XREAD; arguments of BITCOUNT and BITPOS that it does not look at."""
     name = words[0].lower()
     if name == b"command" and len(words) == 3 and words[1].lower().startswith(b"getkeys"):
+        return False
+    if name == b"command" and len(words) > 5 and words[2].lower() in (b"zrank", b"zrevrank"):
         return False
     if name in (b"lpos", b"lrem") and b"-9223372036854775808" in words:
         return False

@@ -2,7 +2,7 @@
 that they meet."""
 
 STREAMS = [b"{t}s", b"{t}z", b"{u}s", b"s2"]
-GROUPS = [b"g", b"h", b"", b"group\x00\r\n"]
+GROUPS = [b"g", b"h", b"", b"name\x00\r\n"]
 CONSUMERS = [b"c", b"d", b"e", b""]
 FIELDS = [b"f", b"g", b"temperature", b"", b"17"]
 ODD_IDS = [b"", b"-", b"+", b"$", b">", b"*", b"1-", b"-1", b"1--1", b"a-1", b"1-a", b"+1", b" 1", b"01-01",
