@@ -6,6 +6,7 @@ taken effect entirely or not at all, and so must a transaction or a script.
 """
 import concurrent.futures
 import contextlib
+import math
 import os
 import random
 import re
@@ -24,6 +25,7 @@ from work import Work, normalized
 ASAN_OPTIONS = os.environ.get("ASAN_OPTIONS", "handle_segv=0:abort_on_error=1")
 LUA_STACK = 3900  # elements whose pairs Redis' unpack() takes
 WATCHED_MAX = 20000  # keys; Redis takes quadratic time for them
+ADDRESSES_PER_BYTE = 40  # eight for a value of just over 8 KiB, a copy of it, and the reserve of a request
 TOO_LARGE = "ERR command too large for this server"
 TRANSACTION_ARGUMENTS_MAX = 1_048_574
 EXPECTED_ERRORS = (r"killed by SIGKILL", r"no heartbeat for .*SIGABRT", "the interrupted request fails with WORKERLOST",
@@ -193,11 +195,16 @@ class Case:
         with contextlib.closing(client.connect(server.port, self.db)) as wire:
             return [normalized(*pair) for pair in zip(self.work.checks, client.ask(wire, self.work.checks))]
 
+    def _may_fill_arena(self):
+        gib = self.round.node.settings.get("arena_gib", math.inf)
+        return math.prod(self.work.sizes.values()) * ADDRESSES_PER_BYTE > gib * 2**30
+
     def _is_excused(self, error):
         settings = self.round.node.settings
         error = error.removeprefix("EXECABORT Transaction discarded because of: ")
         return (error.startswith((*self.fault.errors, "EXECABORT Transaction discarded because of previous")) or
                 "node_memory" in settings and re.search("OOM|not enough memory", error) or
+                "see arena-gib" in error and self._may_fill_arena() or
                 "slab_bytes" in settings and error.startswith(TOO_LARGE) or
                 error.startswith("ERR transaction too large") and self.arguments > TRANSACTION_ARGUMENTS_MAX or
                 settings.get("consistency") == "causal" and error.startswith("LOADING") and self.fault_name)
