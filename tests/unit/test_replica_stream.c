@@ -2,6 +2,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/stream.h"
+#include "bulkhead/store/tx.h"
 #include "replica_script.h"
 
 static struct net net;
@@ -194,6 +197,16 @@ static const struct script group_scripts[] = {
 	{ "1 XADD k 1 f a; 0 XADD k 2 f b; 0 XGROUP CREATE k g $; sync; * " READ " = k 1-0 f a",
 	  NULL },
 	{ "0 XGROUP CREATE k g 9 MKSTREAM; sync; 1 XADD k 1 f a; sync; * " READ " = nil", NULL },
+	/* A group moves on when the late entry that it waits for is removed. */
+	{ ABC "1 XADD k 4 f d; 0 XADD k 5 f e; 0 " CONSUME "; sync; 2 XDEL k 1; sync; "
+	      "* XINFO GROUPS k ~ last-delivered-id 3-18446744073709551615; 2 XDEL k 4; sync; "
+	      "* XINFO GROUPS k ~ last-delivered-id 5-0",
+	  NULL },
+	/* A group skips new entries below its position, also if XSETID has made room for them. */
+	{ ABC "0 " CONSUME
+	      "; 0 XDEL k 2 3; 0 XSETID k 9; 0 XGROUP SETID k g $; 0 XSETID k 4; sync; "
+	      "1 XADD k 5 f e; sync; * " READ " = nil",
+	  NULL },
 	/* What either side of a partition has consumed stays consumed. */
 	{ "* XGROUP CREATE k g 0 MKSTREAM; 0 XADD k 2 f b; 1 XADD k 1 f a; 1 XADD k 3 f c; "
 	  "* " CONSUME "; sync; * " READ " = nil; * XINFO GROUPS k ~ lag 0",
@@ -442,6 +455,54 @@ START_TEST(test_cost_does_not_grow_with_the_pending_list)
 }
 END_TEST
 
+/* Swaps the root of the groups of k on both nodes. */
+static void swap_groups(void *roots[2])
+{
+	struct key k;
+	key_init(&k, (const uint8_t *)"k", 1);
+	for (unsigned node = 0; node < 2; node++) {
+		struct shard *sh = &net.node[node].h.sh;
+		struct otree *groups = &stream_of(keyspace_find(sh, 0, &k))->groups;
+		void *root = groups->root;
+		groups->root = roots[node];
+		roots[node] = root;
+		tx_check_reset(sh);
+	}
+}
+
+/* Crashes if a step looks at a group. */
+static void run_without_groups(const char *steps)
+{
+	void *roots[2] = { (void *)8, (void *)8 };
+	swap_groups(roots);
+	script_run(&net, steps, false);
+	swap_groups(roots);
+}
+
+START_TEST(test_appending_and_removing_visit_no_group)
+{
+	net_open(&net, 2);
+	script_run(&net, ABC "0 XGROUP CREATE k h $; 0 XGROUP CREATE k i 2; sync", false);
+	run_without_groups("0 XADD k 4 f d; 0 XADD k MAXLEN 4 5 f e; 0 XDEL k 3; "
+			   "0 XTRIM k MINID 4; 0>1");
+	script_run(&net,
+		   "1 " READ "; 1 XACK k g 4; 1 XGROUP SETID k i $; 1 XGROUP DESTROY k h; sync",
+		   false);
+	run_without_groups("1 XADD k MAXLEN 2 6 f f; 1>0");
+	/* A late entry and a group ahead of the stream end this only for a while. */
+	script_run(&net,
+		   "1 XADD k 7 f g; 0 XADD k 8 f h; 0 " READ "; sync; 0 " READ " = k 7-0 f g; "
+		   "0 XGROUP SETID k i 9; 0 XADD k 10 f j; sync",
+		   false);
+	run_without_groups("0 XADD k MAXLEN 2 11 f k; 0>1");
+	/* After a recovery, the first write visits them. */
+	net_recover(&net, 0, net.node[0].wal.len);
+	script_run(&net, "0 XADD k 12 f l; sync", false);
+	run_without_groups("0 XADD k MAXLEN 2 13 f m; 0>1; * XLEN k = 2");
+	net_close(&net);
+}
+END_TEST
+
 START_TEST(test_convergence)
 {
 	script_check_convergence(&workload);
@@ -565,6 +626,7 @@ int main(void)
 		TEST_SLOW(test_idempotency_from_before_version_3_is_shared),
 		TEST_SLOW(test_default_limits_from_before_version_3_leave_no_fields),
 		TEST_SLOW(test_cost_does_not_grow_with_the_pending_list),
+		TEST_SLOW(test_appending_and_removing_visit_no_group),
 		TEST_SLOW(test_convergence),
 		TEST_SLOW(test_lone_writer),
 		TEST_SLOW(test_damage),

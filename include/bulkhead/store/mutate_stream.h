@@ -74,6 +74,10 @@ void mut_pending_set(struct stream_edit *ed, struct stream_group *g, struct stre
 /* False if it was not pending. */
 bool mut_pending_remove(struct stream_edit *ed, struct stream_group *g, struct stream_id id);
 
+/* Keeps s->quiet_groups up to date. No effect is emitted. */
+void stream_group_set_standing(struct shard *sh, struct stream *s, struct stream_group *g,
+			       enum stream_standing standing);
+
 /* Fills g->deliveries, which is then kept up to date until nothing is pending. So only groups that
  * use CLAIM pay for it. No effect is emitted. */
 void stream_group_index(struct shard *sh, struct stream_group *g);

@@ -54,6 +54,14 @@ enum stream_state {
 	STREAM_SHED,     /* being taken apart */
 };
 
+/* What replication has found out about a group's position (crdt/types/stream_groups.c). It is not
+ * logged, and it is forgotten when the position changes or the stream's last id falls below it. */
+enum stream_standing {
+	STANDING_UNCHECKED,
+	STANDING_QUIET,   /* neither appending nor removing entries can move it */
+	STANDING_WAITING, /* it is one below an entry, and moves on if that is removed */
+};
+
 /* What trees map ids to: nodes by their first id, pending entries. */
 struct stream_item {
 	struct stream_id id;
@@ -76,7 +84,8 @@ struct stream {
 	struct stream_id last; /* largest id ever */
 	uint64_t added;        /* entries ever */
 	struct stream_id max_deleted;
-	uint64_t state;           /* enum stream_state */
+	uint32_t state;           /* enum stream_state */
+	uint32_t quiet_groups;    /* with STANDING_QUIET */
 	struct otree nodes;       /* struct stream_item, of struct stream_node */
 	struct otree groups;      /* struct stream_group * */
 	struct stream_idmp *idmp; /* stream_idmp.h; NULL until it is used */
@@ -86,7 +95,8 @@ struct stream_group {
 	void *head[2];         /* struct value_head */
 	struct stream_id last; /* that was delivered */
 	int64_t entries_read;  /* or STREAM_READ_UNKNOWN */
-	uint64_t state;
+	uint32_t state;
+	uint32_t standing;      /* enum stream_standing */
 	struct otree pending;   /* struct stream_item, of struct stream_pending */
 	struct otree consumers; /* struct stream_consumer * */
 	/* struct stream_delivery: of all pending entries, or empty until stream_group_index(). */

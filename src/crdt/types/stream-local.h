@@ -42,7 +42,7 @@ struct replicated_stream {
 	struct key versions_key, marks_key;
 	/* What the call has done to entries, for the groups to follow. */
 	bool has_added, has_removed;
-	struct stream_id lowest_added;
+	struct stream_id last_before, lowest_added, lowest_removed, highest_removed;
 };
 
 static inline bool stream_id_is_below(struct stream_id a, struct stream_id b)
@@ -207,9 +207,12 @@ void stream_groups_define(struct replicated_stream *s, struct slice name);
 bool stream_groups_acknowledge(struct replicated_stream *s, struct slice name, struct stream_id id);
 bool stream_groups_was_delivered(struct replicated_stream *s, struct slice name,
 				 struct stream_id id);
-/* Moves the group's position to just before the next entry that it has to deliver. */
+/* Moves the group's position to just before the next entry that it has to deliver, and notes its
+ * standing. */
 void stream_groups_settle(struct replicated_stream *s, struct slice name);
-/* Repositions all groups after entries were added by peers, or removed. */
+/* Returns false, in constant time, if no group can have passed an entry that a client adds. */
+bool stream_groups_may_be_ahead(const struct replicated_stream *s);
+/* Repositions the groups after entries were added by peers, or removed. */
 void stream_groups_follow(struct replicated_stream *s);
 void stream_groups_dump_one(struct replicated_stream *s, struct slice name, struct buf *out);
 bool stream_groups_merge_one(struct replicated_stream *s, struct slice name, struct slice state,

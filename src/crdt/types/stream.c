@@ -24,6 +24,8 @@ static void open_stream(struct replicated_stream *s, struct object *o)
 	struct entry *e = object_data(o);
 	mut_stream_open(&s->data, o->sh, o->data_db, o->key,
 			e != NULL && entry_type(e) == TYPE_STREAM ? e : NULL);
+	if (s->data.stream != NULL)
+		s->last_before = s->data.stream->last;
 	stream_heads_load(s);
 	o->event_class = NOTIFY_STREAM;
 }
@@ -106,6 +108,8 @@ static void record_definition(struct replicated_stream *s, struct slice name)
 	stream_groups_open_records(s, name, &records);
 	stream_records_renew(&records);
 	(void)share_records(s, name);
+	if (records.group != NULL)
+		stream_groups_settle(s, name);
 }
 
 static void record_consumer_or_pending(struct replicated_stream *s, const struct effect *e)
@@ -158,10 +162,14 @@ static void record_add(struct replicated_stream *s, const struct effect *e)
 	buf_append(begin_op(s, OP_ADD, &head), e->value, e->value_len);
 	object_op_end(s->o);
 	/* A group that was set beyond the id skips the entry; peers must not deliver it. */
+	if (!stream_groups_may_be_ahead(s))
+		return;
 	const struct stream_group *g;
-	for (uint64_t i = 0; (g = stream_groups_at(s, i)) != NULL; i++) {
+	STREAM_EACH_GROUP (g, s->data.stream) {
 		if (!stream_id_is_below(g->last, e->id))
 			record_progress(s, slice_of_group(g), e->id);
+		else if (g->standing == STANDING_UNCHECKED)
+			stream_groups_settle(s, slice_of_group(g));
 	}
 }
 

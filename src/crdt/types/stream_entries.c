@@ -105,6 +105,9 @@ void stream_entries_record_remove(struct replicated_stream *s, struct stream_id 
 	remove_range(&ed, low, high);
 	if (ed.stream != NULL && ed.stream->length == 0)
 		object_drop(s->o, s->derived_db, &s->versions_key);
+	if (!s->has_removed || stream_id_is_below(low, s->lowest_removed))
+		s->lowest_removed = low;
+	s->highest_removed = stream_id_max(s->highest_removed, high);
 	s->has_removed = true;
 }
 

@@ -16,6 +16,9 @@
  * was delivered here or is covered by a mark, and the next entry is neither. A late entry moves the
  * position back and leaves a local mark, so that XREADGROUP skips what it has already delivered.
  *
+ * A group's standing spares writes a look at its marks. A group is quiet if its position is below
+ * no mark and not above the stream's last id. While all are, only a late entry visits them.
+ *
  *   marks   (generation u64 | id | entries read + 1, varint | vector), sorted by their bytes
  *   state   (name | marks other than local ones), both byte strings, by name
  *
@@ -309,12 +312,23 @@ static int64_t entries_read_at(struct slice marks, struct stream_id position)
 	return STREAM_READ_UNKNOWN;
 }
 
+/* A group that is ahead of the stream stays unchecked, since each new entry concerns it. */
+static void note_standing(struct replicated_stream *s, struct stream_group *g, struct stream_id top)
+{
+	enum stream_standing standing = STANDING_QUIET;
+	if (stream_id_is_below(s->data.stream->last, g->last))
+		standing = STANDING_UNCHECKED;
+	else if (stream_id_is_below(g->last, top))
+		standing = STANDING_WAITING;
+	stream_group_set_standing(s->o->sh, s->data.stream, g, standing);
+}
+
 /* Stores the marks and restores the invariant, given that its first half holds for `from`. Creates
  * the group if needed. */
 static void reposition(struct replicated_stream *s, struct slice name, struct slice marks,
 		       struct stream_id from)
 {
-	const struct stream_group *g = stream_groups_find(s, name);
+	struct stream_group *g = stream_groups_find(s, name);
 	const struct stream_id top = highest_bound(marks), position = advance(s, marks, from, top);
 	struct buf *kept = replica_buffer(s->o->r);
 	struct mark m;
@@ -323,22 +337,30 @@ static void reposition(struct replicated_stream *s, struct slice name, struct sl
 			append(kept, m.encoded);
 	}
 	store_marks(s, name, slice_of_buf(kept));
-	if (stream_id_is_below(top, position))
-		return; /* local deliveries are ahead of all marks */
+	if (stream_id_is_below(top, position)) {
+		note_standing(s, g, top); /* local deliveries are ahead of all marks */
+		return;
+	}
 	/* A pending entry may be a late one that no mark has counted. */
 	bool has_pending = g != NULL && has_local_pending(s, g);
 	int64_t entries_read = has_pending ? STREAM_READ_UNKNOWN : entries_read_at(marks, position);
 	if (g == NULL || stream_id_compare(position, g->last) != 0 ||
 	    entries_read != g->entries_read)
-		(void)mut_group_set(&s->data, stream_name_of(name), position, entries_read);
+		g = mut_group_set(&s->data, stream_name_of(name), position, entries_read);
+	note_standing(s, g, top);
 }
 
 void stream_groups_settle(struct replicated_stream *s, struct slice name)
 {
-	const struct stream_group *g = stream_groups_find(s, name);
+	unsigned buffers = replica_mark(s->o->r);
+	struct stream_group *g = stream_groups_find(s, name);
 	const struct slice marks = slice_of_buf(load_marks(s, name));
-	if (stream_id_is_below(g->last, highest_bound(marks)))
+	const struct stream_id top = highest_bound(marks);
+	if (stream_id_is_below(g->last, top))
 		reposition(s, name, marks, g->last);
+	else
+		note_standing(s, g, top);
+	replica_release(s->o->r, buffers);
 }
 
 /* Makes a local mark for everything up to the group's position. */
@@ -363,17 +385,41 @@ static void rewind_group(struct replicated_stream *s, const struct stream_group 
 	reposition(s, slice_of_group(g), slice_of_buf(marks), position);
 }
 
+static bool are_all_quiet(const struct stream *value)
+{
+	return value == NULL || value->quiet_groups == value->groups.count;
+}
+
+/* While a whole value is recorded, its groups come last and have no marks yet. */
+bool stream_groups_may_be_ahead(const struct replicated_stream *s)
+{
+	return !are_all_quiet(s->data.stream) &&
+	       keyspace_find(s->o->sh, s->derived_db, &s->marks_key) != NULL;
+}
+
+static bool has_lost_next_entry(const struct replicated_stream *s, const struct stream_group *g)
+{
+	struct stream_id next = g->last;
+	return g->standing == STANDING_WAITING && s->has_removed && stream_id_increment(&next) &&
+	       !stream_id_is_below(next, s->lowest_removed) &&
+	       !stream_id_is_below(s->highest_removed, next);
+}
+
 void stream_groups_follow(struct replicated_stream *s)
 {
+	const bool has_late = s->has_added && !stream_id_is_below(s->last_before, s->lowest_added);
+	if (!has_late && are_all_quiet(s->data.stream))
+		return;
 	unsigned buffers = replica_mark(s->o->r);
 	const struct stream_group *g;
-	for (uint64_t i = 0; (g = stream_groups_at(s, i)) != NULL; i++) {
+	STREAM_EACH_GROUP (g, s->data.stream) {
 		if (s->has_added && !stream_id_is_below(g->last, s->lowest_added) &&
-		    !FAULT_BREAKS("stream.delivers_late_entries"))
+		    !FAULT_BREAKS("stream.delivers_late_entries")) {
 			rewind_group(s, g);
-		else if (s->has_removed)
+			replica_release(s->o->r, buffers);
+		} else if (g->standing == STANDING_UNCHECKED || has_lost_next_entry(s, g)) {
 			stream_groups_settle(s, slice_of_group(g));
-		replica_release(s->o->r, buffers);
+		}
 	}
 }
 

@@ -119,11 +119,22 @@ void mut_stream_trim(struct stream_edit *ed, uint64_t count)
 	}
 }
 
+static void uncheck_groups_above(struct stream_edit *ed, struct stream_id id)
+{
+	struct stream_group *g;
+	STREAM_EACH_GROUP (g, ed->stream) {
+		if (stream_id_compare(g->last, id) > 0)
+			stream_group_set_standing(ed->sh, ed->stream, g, STANDING_UNCHECKED);
+	}
+}
+
 void mut_stream_set_id(struct stream_edit *ed, struct stream_id last, struct stream_id max_deleted,
 		       uint64_t added)
 {
 	renew(ed);
 	struct stream *s = ed->stream;
+	if (s->quiet_groups > 0 && stream_id_compare(last, s->last) < 0)
+		uncheck_groups_above(ed, last);
 	tx_touch(ed->sh, &s->last, sizeof(s->last) + sizeof(s->added) + sizeof(s->max_deleted));
 	s->last = last;
 	s->added = added;
@@ -167,6 +178,7 @@ static struct stream_group *set_group(struct stream_edit *ed, struct stream_name
 		tx_touch(ed->sh, &g->last, sizeof(g->last) + sizeof(g->entries_read));
 	g->last = last;
 	g->entries_read = entries_read;
+	stream_group_set_standing(ed->sh, ed->stream, g, STANDING_UNCHECKED);
 	if (is_wanted(ed)) {
 		struct effect effect = group_effect(ed, EFFECT_GROUP_SET, g, NULL);
 		effect.id = last;

@@ -174,9 +174,22 @@ struct stream_group *stream_group_add(struct shard *sh, struct stream *s, struct
 	return g;
 }
 
+void stream_group_set_standing(struct shard *sh, struct stream *s, struct stream_group *g,
+			       enum stream_standing standing)
+{
+	if (g->standing == standing)
+		return;
+	tx_touch(sh, &s->quiet_groups, sizeof(s->quiet_groups));
+	tx_touch(sh, &g->standing, sizeof(g->standing));
+	s->quiet_groups -= g->standing == STANDING_QUIET;
+	s->quiet_groups += standing == STANDING_QUIET;
+	g->standing = standing;
+}
+
 void stream_group_remove(struct shard *sh, struct stream *s, struct stream_group *g)
 {
 	const struct stream_name name = { g->name, g->name_len };
+	stream_group_set_standing(sh, s, g, STANDING_UNCHECKED);
 	bool found = otree_remove(sh, &s->groups, &stream_group_type, &name);
 	BH_ASSERT(found);
 	value_release(sh, TYPE_STREAM << 4 | STREAM_GROUP_ENCODING, g);

@@ -206,7 +206,7 @@ static void emit(struct shard *sh, const struct effect *base, const void *value)
 struct check {
 	struct value_check *c;
 	const char *why;
-	uint64_t live;
+	uint64_t live, quiet_groups;
 	struct stream_id last; /* of the entries so far */
 };
 
@@ -287,7 +287,11 @@ static bool check_node(void *arg_item, void *arg)
 static bool check_group(void *item, void *arg)
 {
 	struct check *k = arg;
-	return stream_group_check(k->c, *(struct stream_group **)item, &k->why);
+	const struct stream_group *g = *(struct stream_group **)item;
+	if (!stream_group_check(k->c, g, &k->why))
+		return false;
+	k->quiet_groups += g->standing == STANDING_QUIET;
+	return true;
 }
 
 static bool check_block(const void *ptr, uint64_t size, void *arg)
@@ -314,7 +318,8 @@ static bool check(struct value_check *c, const void *value, const char **ret_why
 		return false;
 	if (s->state == STREAM_SHED)
 		return true;
-	if (k.live != s->length || stream_id_compare(k.last, s->last) > 0) {
+	if (k.live != s->length || k.quiet_groups != s->quiet_groups ||
+	    stream_id_compare(k.last, s->last) > 0) {
 		*ret_why = "a stream that counts wrongly";
 		return false;
 	}

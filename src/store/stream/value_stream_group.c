@@ -129,6 +129,7 @@ struct stream_group *stream_group_copy(struct shard *sh, const struct stream_gro
 		mem_alloc((from->consumers.count + 1) * sizeof(struct stream_consumer *));
 	uint64_t n = 0, pending = 0;
 	memcpy(to, from, sizeof(*to) + from->name_len);
+	to->standing = STANDING_UNCHECKED;
 	otree_init(&to->pending);
 	otree_init(&to->consumers);
 	otree_init(&to->deliveries);
