@@ -14,7 +14,7 @@ struct prior {
 	bool exists;
 	enum string_use use; /* by its content */
 	uint64_t dot, expire_ms;
-	struct buf value; /* only if it may be a number or is a sparse HyperLogLog */
+	struct buf value; /* only if it may be a number, or hyperloglog_needs_before() */
 };
 
 /* A place in the keys of one hidden table, or of the visible databases. */

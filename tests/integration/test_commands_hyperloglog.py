@@ -71,6 +71,28 @@ def test_merges_give_the_same_bytes(node, peer, sizes):
     same(wires, "GET", "{t}new")
 
 
+def dense(registers):
+    packed = sum(value << 6 * i for i, value in enumerate(registers))
+    return b"HYLL" + b"\x00" * 11 + b"\x80" + packed.to_bytes(12288, "little")
+
+
+def test_dense_merges_keep_every_bit_of_every_register(wire):
+    """Real elements hardly ever set a register's upper bits, or change only the first or the last one."""
+    rng = random.Random(environment_seed())
+    ours = [rng.randrange(51) for _ in range(16384)]
+    wire("SET", "{t}k", dense(ours))
+    for places in (range(16384), [0], [16383], [149, 150], [1, 16382], []):
+        theirs = [0] * 16384
+        for i in places:
+            theirs[i] = 51 if len(places) < 3 else rng.randrange(51)
+        ours = list(map(max, ours, theirs))
+        wire("SET", "{t}l", dense(theirs))
+        count = wire("PFCOUNT", "{t}k", "{t}l")
+        wire("PFMERGE", "{t}k", "{t}l")
+        assert wire("GET", "{t}k")[16:] == dense(ours)[16:]
+        assert wire("PFCOUNT", "{t}k") == count
+
+
 @pytest.mark.parametrize("size", [0, 3, 500, 5000])
 def test_values_go_both_ways(node, peer, size):
     ours, theirs = both(node, peer)

@@ -280,6 +280,23 @@ START_TEST(test_append_traffic_is_linear)
 }
 END_TEST
 
+START_TEST(test_pfmerge_sends_only_raised_registers)
+{
+	net_open(&net, 2);
+	for (unsigned i = 0; i < 500; i++)
+		(void)net_run(&net, 0, "PFADD k a%u b%u c%u d%u", i, i, i, i);
+	run_all(0, "PFDEBUG TODENSE k;PFCOUNT k;PFADD {k}2 1 2 3 4 5 6 7 8");
+	net_sync(&net, false);
+	run_all(0, "PFMERGE k {k}2");
+	run_all(1, "PFADD k concurrent");
+	ck_assert_uint_lt(net_send_deltas(&net, 0, 1, UINT64_MAX), 256);
+	expect_everywhere("PFADD k 1 2 3 4 5 6 7 8", ":0", "merged");
+	net_sync(&net, false);
+	ck_assert_ptr_null(net_difference(&net, 0, 1));
+	net_close(&net);
+}
+END_TEST
+
 START_TEST(test_plain_values_have_no_metadata)
 {
 	net_open(&net, 2);
@@ -383,6 +400,7 @@ int main(void)
 		TEST_SLOW(test_removing_many_remote_counters_is_bounded),
 		TEST(test_lost_writes_return_and_epochs_are_merged),
 		TEST_SLOW(test_append_traffic_is_linear),
+		TEST_SLOW(test_pfmerge_sends_only_raised_registers),
 		TEST(test_plain_values_have_no_metadata),
 		TEST(test_rolled_back_write_does_not_leave),
 		TEST(test_refusals),

@@ -206,10 +206,10 @@ static inline void replicated_intend_bits(struct shard *sh, uint64_t first, uint
 	sh->recording.intent = (struct string_intent){ STRING_BITMAP, first, count };
 }
 
-/* Declares that the next string patch or fill updates a HyperLogLog. */
-static inline void replicated_intend_hll(struct shard *sh)
+/* Declares that the next string patch or fill updates so many bytes of a HyperLogLog. */
+static inline void replicated_intend_hll(struct shard *sh, uint64_t bytes)
 {
-	sh->recording.intent = (struct string_intent){ .use = STRING_HLL };
+	sh->recording.intent = (struct string_intent){ .use = STRING_HLL, .bits = bytes * 8 };
 }
 
 #endif

@@ -161,7 +161,8 @@ enum string_use { STRING_PLAIN, STRING_BITMAP, STRING_HLL, STRING_USE__COUNT };
 
 struct string_intent {
 	enum string_use use;
-	uint64_t first_bit, bits; /* of a bitmap */
+	uint64_t first_bit; /* of a bitmap */
+	uint64_t bits;
 };
 
 /* What the open transaction will send to peers; store/replicated.h. */

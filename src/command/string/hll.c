@@ -122,25 +122,49 @@ struct hll_patch hll_dense_patch(const uint8_t *bytes, unsigned i, uint8_t value
 	};
 }
 
-/* Four registers lie in three bytes. */
-static inline void dense_read4(const uint8_t *p, uint8_t out[4])
+/* Sixteen registers: two words of eight, in one vector register where the processor has any. */
+typedef uint64_t row __attribute__((vector_size(16)));
+enum {
+	ROW_REGISTERS = sizeof(row),
+	ROW_PACKED_BYTES = ROW_REGISTERS * REGISTER_BITS / BYTE_BITS,
+	WORD_PACKED_BYTES = ROW_PACKED_BYTES / 2,
+	WORD_SPARE_BYTES = sizeof(uint64_t) - WORD_PACKED_BYTES,
+};
+
+/* Gives each register a byte, by moving halves apart three times. Loads begin before their
+ * registers, where there is always the header, so that none passes the end of the value. */
+static inline void row_unpack(const uint8_t *p, uint8_t out[ROW_REGISTERS])
 {
-	uint32_t w = p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16;
-	for (unsigned i = 0; i < 4; i++)
-		out[i] = (uint8_t)(w >> i * REGISTER_BITS & REGISTER_MAX);
+	uint64_t low, high;
+	memcpy(&low, p - WORD_SPARE_BYTES, sizeof(low));
+	memcpy(&high, p + WORD_PACKED_BYTES - WORD_SPARE_BYTES, sizeof(high));
+	row w = { low, high };
+	w = (w >> 16 & 0x0000000000ffffff) | (w >> 8 & 0x00ffffff00000000);
+	w = (w & 0x00000fff00000fff) | (w << 4 & 0x0fff00000fff0000);
+	w = (w & 0x003f003f003f003f) | (w << 2 & 0x3f003f003f003f00);
+	memcpy(out, &w, sizeof(w));
 }
+
+/* The inverse. Overwrites WORD_SPARE_BYTES after the row too. */
+static inline void row_pack(const uint8_t registers[ROW_REGISTERS], uint8_t *p)
+{
+	row w;
+	memcpy(&w, registers, sizeof(w));
+	w = (w & 0x003f003f003f003f) | (w >> 2 & 0x0fc00fc00fc00fc0);
+	w = (w & 0x00000fff00000fff) | (w >> 4 & 0x00fff00000fff000);
+	w = (w & 0x0000000000ffffff) | (w >> 8 & 0x0000ffffff000000);
+	const uint64_t low = w[0], high = w[1];
+	memcpy(p, &low, sizeof(low));
+	memcpy(p + WORD_PACKED_BYTES, &high, sizeof(high));
+}
+
+_Static_assert(HLL_DENSE_BYTES + WORD_SPARE_BYTES <= HLL_SPARSE_BYTES_MAX, "room for row_pack()");
 
 void hll_pack(struct hll *h, const uint8_t registers[HLL_REGISTERS])
 {
 	uint8_t *p = h->bytes + HLL_HEADER_BYTES;
-	for (unsigned i = 0; i < HLL_REGISTERS; i += 4, p += 3) {
-		uint32_t w = 0;
-		for (unsigned j = 0; j < 4; j++)
-			w |= (uint32_t)registers[i + j] << j * REGISTER_BITS;
-		p[0] = (uint8_t)w;
-		p[1] = (uint8_t)(w >> 8);
-		p[2] = (uint8_t)(w >> 16);
-	}
+	for (size_t i = 0; i < HLL_REGISTERS; i += ROW_REGISTERS, p += ROW_PACKED_BYTES)
+		row_pack(registers + i, p);
 	h->bytes[ENCODING_AT] = ENCODING_DENSE;
 	h->len = HLL_DENSE_BYTES;
 }
@@ -278,13 +302,12 @@ bool hll_make_dense(struct hll *h)
 
 static void dense_merge(uint8_t registers[HLL_REGISTERS], const uint8_t *p)
 {
-	for (unsigned i = 0; i < HLL_REGISTERS; i += 4, p += 3) {
-		uint8_t four[4];
-		dense_read4(p, four);
-		for (unsigned j = 0; j < 4; j++) {
-			if (four[j] > registers[i + j])
-				registers[i + j] = four[j];
-		}
+	for (size_t i = 0; i < HLL_REGISTERS; i += ROW_REGISTERS, p += ROW_PACKED_BYTES) {
+		uint8_t theirs[ROW_REGISTERS], *ours = registers + i;
+		row_unpack(p, theirs);
+#pragma GCC unroll 1 /* GCC makes one instruction of the loop, unless it unrolls it first */
+		for (size_t j = 0; j < ROW_REGISTERS; j++)
+			ours[j] = theirs[j] > ours[j] ? theirs[j] : ours[j];
 	}
 }
 
@@ -348,20 +371,6 @@ static uint64_t estimate(const uint32_t histogram[HLL_HISTOGRAM])
 	return (uint64_t)llround(alpha * m * m / z);
 }
 
-static void dense_histogram(const uint8_t *p, uint32_t histogram[HLL_HISTOGRAM])
-{
-	/* One for each of four neighbours: they are often equal, and would wait for each other. */
-	uint32_t apart[4][HLL_HISTOGRAM] = { 0 };
-	for (unsigned i = 0; i < HLL_REGISTERS; i += 4, p += 3) {
-		uint8_t four[4];
-		dense_read4(p, four);
-		for (unsigned j = 0; j < 4; j++)
-			apart[j][four[j]]++;
-	}
-	for (unsigned i = 0; i < HLL_HISTOGRAM; i++)
-		histogram[i] = apart[0][i] + apart[1][i] + apart[2][i] + apart[3][i];
-}
-
 static bool sparse_histogram(const uint8_t *bytes, uint64_t len, uint32_t histogram[HLL_HISTOGRAM])
 {
 	struct hll_run run;
@@ -375,29 +384,48 @@ static bool sparse_histogram(const uint8_t *bytes, uint64_t len, uint32_t histog
 	return i == HLL_REGISTERS;
 }
 
+uint64_t hll_count_registers(const uint8_t registers[HLL_REGISTERS])
+{
+	/* One for each of eight neighbours: they are often equal, and would wait for each other. */
+	enum { APART = sizeof(uint64_t) };
+	uint32_t apart[APART][HLL_HISTOGRAM] = { 0 }, histogram[HLL_HISTOGRAM] = { 0 }, zeros = 0;
+	for (size_t i = 0; i < HLL_REGISTERS; i += APART) {
+		uint64_t eight;
+		memcpy(&eight, registers + i, sizeof(eight));
+		if (eight == 0) { /* most of a small set's */
+			zeros += APART;
+			continue;
+		}
+#pragma GCC unroll 8
+		for (size_t j = 0; j < APART; j++)
+			apart[j][registers[i + j]]++;
+	}
+	histogram[0] = zeros;
+	for (size_t j = 0; j < APART; j++) {
+		for (size_t value = 0; value < HLL_HISTOGRAM; value++)
+			histogram[value] += apart[j][value];
+	}
+	return estimate(histogram);
+}
+
+static uint64_t dense_count(const uint8_t *p)
+{
+	uint8_t registers[HLL_REGISTERS];
+	for (size_t i = 0; i < HLL_REGISTERS; i += ROW_REGISTERS, p += ROW_PACKED_BYTES)
+		row_unpack(p, registers + i);
+	return hll_count_registers(registers);
+}
+
 bool hll_count(const uint8_t *bytes, uint64_t len, uint64_t *ret)
 {
 	uint32_t histogram[HLL_HISTOGRAM] = { 0 };
 	if (hll_is_dense(bytes))
-		dense_histogram(bytes + HLL_HEADER_BYTES, histogram);
-	else if (!sparse_histogram(bytes, len, histogram))
+		*ret = dense_count(bytes + HLL_HEADER_BYTES);
+	else if (sparse_histogram(bytes, len, histogram))
+		*ret = estimate(histogram);
+	else
 		return false;
-	*ret = estimate(histogram);
 	return true;
-}
-
-uint64_t hll_count_registers(const uint8_t registers[HLL_REGISTERS])
-{
-	uint32_t histogram[HLL_HISTOGRAM] = { 0 };
-	for (unsigned i = 0; i < HLL_REGISTERS; i += sizeof(uint64_t)) {
-		uint64_t eight;
-		memcpy(&eight, registers + i, sizeof(eight));
-		if (eight == 0) /* most of a small set's, and a chain of increments is slow */
-			histogram[0] += sizeof(eight);
-		for (unsigned k = 0; eight != 0 && k < sizeof(eight); k++)
-			histogram[registers[i + k]]++;
-	}
-	return estimate(histogram);
 }
 
 /* ---- self-test ---- */

@@ -62,14 +62,14 @@ static void fill(uint8_t *bytes, uint64_t len, void *arg)
 
 static void write_whole(struct exec *x, const struct key *k, struct entry *e)
 {
-	replicated_intend_hll(x->sh);
+	replicated_intend_hll(x->sh, work.len);
 	mut_string_fill(x->sh, x->db, k, e, work.len, TTL_KEEP, fill, &work);
 }
 
 static struct entry *write_part(struct exec *x, const struct key *k, struct entry *e,
 				uint64_t offset, const void *bytes, uint64_t len)
 {
-	replicated_intend_hll(x->sh);
+	replicated_intend_hll(x->sh, len);
 	return mut_string_patch(x->sh, x->db, k, e, offset, bytes, len);
 }
 
@@ -84,20 +84,41 @@ static struct entry *make_raw(struct exec *x, const struct key *k, struct entry 
 	return write_part(x, k, e, len, NULL, 0);
 }
 
+enum { COMPARED_AT_ONCE = 128 };
+
+/* Return where the first difference in a range begins; where the last one ends. */
+static uint64_t skip_equal(const uint8_t *a, const uint8_t *b, uint64_t from, uint64_t to)
+{
+	while (to - from >= COMPARED_AT_ONCE && memcmp(a + from, b + from, COMPARED_AT_ONCE) == 0)
+		from += COMPARED_AT_ONCE;
+	while (from < to && a[from] == b[from])
+		from++;
+	return from;
+}
+
+static uint64_t skip_equal_backward(const uint8_t *a, const uint8_t *b, uint64_t from, uint64_t to)
+{
+	while (to - from >= COMPARED_AT_ONCE &&
+	       memcmp(a + to - COMPARED_AT_ONCE, b + to - COMPARED_AT_ONCE, COMPARED_AT_ONCE) == 0)
+		to -= COMPARED_AT_ONCE;
+	while (to > from && a[to - 1] == b[to - 1])
+		to--;
+	return to;
+}
+
 /* Writes `work` over the key's value, as much of it as differs. */
 static void store(struct exec *x, const struct key *k, struct entry *e)
 {
 	char digits[24];
-	uint64_t len = 0, from = 0, to = work.len;
+	uint64_t len = 0;
 	const uint8_t *old = e ? entry_string(e, digits, &len) : NULL;
 	if (len == 0 || work.len < len) {
 		write_whole(x, k, e);
 		return;
 	}
-	while (from < len && old[from] == work.bytes[from])
-		from++;
-	while (to > from && to <= len && old[to - 1] == work.bytes[to - 1])
-		to--;
+	const uint64_t from = skip_equal(old, work.bytes, 0, len);
+	const uint64_t to =
+		work.len > len ? work.len : skip_equal_backward(old, work.bytes, from, len);
 	if (from < to)
 		write_part(x, k, e, from, work.bytes + from, to - from);
 	else

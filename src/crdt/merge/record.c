@@ -162,7 +162,8 @@ static void before(struct shard *sh, const struct entry *e, const void *member, 
 		p->dot = e->stamp;
 		p->expire_ms = entry_expire(e);
 		p->use = hyperloglog_use_of(value);
-		if (value.len <= NUM_LD_MAX || hyperloglog_is_sparse(value))
+		if (value.len <= NUM_LD_MAX ||
+		    hyperloglog_needs_before(value, &sh->recording.intent))
 			buf_append(&p->value, value.ptr, value.len);
 	}
 }

@@ -23,11 +23,6 @@ enum string_use hyperloglog_use_of(struct slice value)
 										     : STRING_PLAIN;
 }
 
-bool hyperloglog_is_sparse(struct slice value)
-{
-	return hyperloglog_use_of(value) == STRING_HLL && !hll_is_dense(value.ptr);
-}
-
 static bool is_intact(struct slice value)
 {
 	uint64_t count;
@@ -82,6 +77,16 @@ void hyperloglog_registers(struct slice value, struct buf *out)
 {
 	static const uint8_t none[HLL_REGISTERS];
 	(void)put_differences(none, value, out);
+}
+
+/* A short write to a dense value sends the registers that it touches. Most of those under a long
+ * one have not changed. */
+bool hyperloglog_needs_before(struct slice value, const struct string_intent *intent)
+{
+	enum { SHORT_BITS = 64 * REGISTER_BITS };
+	return hyperloglog_use_of(value) == STRING_HLL &&
+	       (!hll_is_dense(value.ptr) ||
+		(intent->use == STRING_HLL && intent->bits > SHORT_BITS));
 }
 
 bool hyperloglog_diff(struct slice before, struct slice after, const struct effect *e,

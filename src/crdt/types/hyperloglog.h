@@ -10,12 +10,13 @@
 
 /* Returns STRING_HLL or STRING_PLAIN. */
 enum string_use hyperloglog_use_of(struct slice value);
-bool hyperloglog_is_sparse(struct slice value);
 bool hyperloglog_registers_are_valid(struct slice registers);
 
 /* Appends the registers that are not 0. */
 void hyperloglog_registers(struct slice value, struct buf *out);
-/* Appends the registers that the effect may have raised. `before` is empty if the value was dense.
+/* Returns true if hyperloglog_diff() needs the value as it is before the intended write. */
+bool hyperloglog_needs_before(struct slice value, const struct string_intent *intent);
+/* Appends the registers that the effect may have raised. `before` is empty if it is not needed.
  * Returns false if the value is corrupt. */
 bool hyperloglog_diff(struct slice before, struct slice after, const struct effect *e,
 		      struct buf *out);
