@@ -297,6 +297,28 @@ START_TEST(test_pfmerge_sends_only_raised_registers)
 }
 END_TEST
 
+START_TEST(test_concurrent_pfmerges_of_many_registers)
+{
+	for (unsigned by_state = 0; by_state < 2; by_state++) {
+		net_open(&net, 2);
+		run_all(0, "PFADD k a;PFDEBUG TODENSE k");
+		net_sync(&net, false);
+		for (unsigned i = 0; i < 2000; i++)
+			(void)net_run(&net, i % 2, "PFADD {k}%u a%u b%u c%u d%u", i % 2, i, i, i,
+				      i);
+		run_all(0, "PFMERGE k {k}0;PFCOUNT k");
+		run_all(1, "PFMERGE k {k}1;PFCOUNT k");
+		net_sync(&net, by_state);
+		ck_assert_ptr_null(net_difference(&net, 0, 1));
+		const long count = strtol(net_run(&net, 0, "PFCOUNT k {k}0 {k}1") + 1, NULL, 10);
+		for (unsigned node = 0; node < 2; node++)
+			ck_assert_int_eq(strtol(net_run(&net, node, "PFCOUNT k") + 1, NULL, 10),
+					 count);
+		net_close(&net);
+	}
+}
+END_TEST
+
 START_TEST(test_plain_values_have_no_metadata)
 {
 	net_open(&net, 2);
@@ -401,6 +423,7 @@ int main(void)
 		TEST(test_lost_writes_return_and_epochs_are_merged),
 		TEST_SLOW(test_append_traffic_is_linear),
 		TEST_SLOW(test_pfmerge_sends_only_raised_registers),
+		TEST_SLOW(test_concurrent_pfmerges_of_many_registers),
 		TEST(test_plain_values_have_no_metadata),
 		TEST(test_rolled_back_write_does_not_leave),
 		TEST(test_refusals),

@@ -10,7 +10,9 @@
 #include "types/patch.h"
 #include "types/string_cell.h"
 
-enum { REGISTER_BITS = 6, REGISTER_BYTES = 3, IN_PLACE_MAX = 16 * REGISTER_BYTES };
+enum { REGISTER_BITS = 6, REGISTER_BYTES = 3 };
+/* Up to these lengths, a list raises a dense value without a copy; without unpacking it. */
+enum { IN_PLACE_MAX = 16 * REGISTER_BYTES, ONE_BY_ONE_MAX = 512 * REGISTER_BYTES };
 
 struct hll_register {
 	unsigned index;
@@ -32,28 +34,38 @@ static bool is_intact(struct slice value)
 
 /* ---- lists of registers ---- */
 
+static void encode_register(uint8_t *out, uint64_t index, uint8_t value)
+{
+	out[0] = (uint8_t)index;
+	out[1] = (uint8_t)(index >> 8);
+	out[2] = value;
+}
+
 static void put_register(struct buf *out, uint64_t index, uint8_t value)
 {
-	const uint8_t bytes[REGISTER_BYTES] = { (uint8_t)index, (uint8_t)(index >> 8), value };
+	uint8_t bytes[REGISTER_BYTES];
+	encode_register(bytes, index, value);
 	buf_append(out, bytes, sizeof(bytes));
 }
 
-static struct hll_register get_register(struct wire *in)
+static struct hll_register register_at(struct slice registers, uint64_t at)
 {
-	uint64_t word = wire_word(in, REGISTER_BYTES);
-	return (struct hll_register){ word & 0xffff, (uint8_t)(word >> 16) };
+	const uint8_t *p = registers.ptr + at;
+	return (struct hll_register){ p[0] | (unsigned)p[1] << 8, p[2] };
 }
 
 bool hyperloglog_registers_are_valid(struct slice registers)
 {
-	struct wire in = wire_of(registers);
-	for (unsigned next = 0; in.left > 0;) {
-		struct hll_register reg = get_register(&in);
-		(void)wire_require(&in, reg.index >= next && reg.index < HLL_REGISTERS &&
-						reg.value < 1 << REGISTER_BITS);
+	if (registers.len % REGISTER_BYTES != 0)
+		return false;
+	for (uint64_t at = 0, next = 0; at < registers.len; at += REGISTER_BYTES) {
+		const struct hll_register reg = register_at(registers, at);
+		if (reg.index < next || reg.index >= HLL_REGISTERS ||
+		    reg.value >= 1 << REGISTER_BITS)
+			return false;
 		next = reg.index + 1;
 	}
-	return !in.is_bad;
+	return true;
 }
 
 static bool put_differences(const uint8_t old[HLL_REGISTERS], struct slice value, struct buf *out)
@@ -63,12 +75,16 @@ static bool put_differences(const uint8_t old[HLL_REGISTERS], struct slice value
 	if (hyperloglog_use_of(value) != STRING_HLL || !hll_merge(now, value.ptr, value.len))
 		return false;
 	for (unsigned first = 0; first < HLL_REGISTERS; first += STRIDE) {
+		uint8_t raised[STRIDE * REGISTER_BYTES];
+		size_t len = 0;
 		if (memcmp(old + first, now + first, STRIDE) == 0)
 			continue;
+		/* Without a branch, which the processor could not predict. */
 		for (unsigned i = first; i < first + STRIDE; i++) {
-			if (now[i] > old[i])
-				put_register(out, i, now[i]);
+			encode_register(raised + len, i, now[i]);
+			len += (size_t)(now[i] > old[i]) * REGISTER_BYTES;
 		}
+		buf_append(out, raised, len);
 	}
 	return true;
 }
@@ -120,18 +136,41 @@ static struct hll *copy_of(const struct object *o, struct slice value)
 	return h;
 }
 
-static bool raise_in_copy(const struct object *o, struct hll *h, struct slice registers)
+static bool raise_each(const struct object *o, struct hll *h, struct slice registers)
 {
 	uint32_t sparse_max = o->sh->limits.hll_sparse_bytes;
 	struct hll_cursor cursor = HLL_CURSOR_START;
 	bool is_raised = false;
-	for (struct wire in = wire_of(registers); in.left > 0;) {
-		struct hll_register reg = get_register(&in);
+	for (uint64_t at = 0; at < registers.len; at += REGISTER_BYTES) {
+		const struct hll_register reg = register_at(registers, at);
 		enum hll_result result = hll_raise(h, reg.index, reg.value, sparse_max, &cursor);
 		if (result == HLL_FULL && hll_make_dense(h))
 			result = hll_raise(h, reg.index, reg.value, sparse_max, &cursor);
 		is_raised |= result == HLL_CHANGED;
 	}
+	return is_raised;
+}
+
+/* The value is dense. */
+static bool raise_unpacked(struct hll *h, struct slice registers)
+{
+	uint8_t all[HLL_REGISTERS] = { 0 };
+	bool is_raised = false;
+	(void)hll_merge(all, h->bytes, h->len);
+	for (uint64_t at = 0; at < registers.len; at += REGISTER_BYTES) {
+		const struct hll_register reg = register_at(registers, at);
+		is_raised |= reg.value > all[reg.index];
+		all[reg.index] = reg.value > all[reg.index] ? reg.value : all[reg.index];
+	}
+	hll_pack(h, all);
+	return is_raised;
+}
+
+static bool raise_in_copy(const struct object *o, struct hll *h, struct slice registers)
+{
+	const bool is_raised = hll_is_dense(h->bytes) && registers.len > ONE_BY_ONE_MAX
+				       ? raise_unpacked(h, registers)
+				       : raise_each(o, h, registers);
 	if (is_raised)
 		hll_outdate(h->bytes);
 	return is_raised;
@@ -158,8 +197,8 @@ bool hyperloglog_raise(const struct object *o, const struct place *place, struct
 	if (registers.len == 0 || !is_intact(value))
 		return false;
 	if (hll_is_dense(value.ptr) && registers.len <= IN_PLACE_MAX) {
-		for (struct wire in = wire_of(registers); in.left > 0;)
-			is_raised |= raise_dense(o, place, get_register(&in));
+		for (uint64_t at = 0; at < registers.len; at += REGISTER_BYTES)
+			is_raised |= raise_dense(o, place, register_at(registers, at));
 		return is_raised;
 	}
 	struct hll *h = copy_of(o, value);
