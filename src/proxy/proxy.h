@@ -296,7 +296,8 @@ struct client {
 	size_t in_at;       /* bytes of `in` that are done with */
 	struct output out;
 	struct pending *first, *last;
-	struct pending *pushed_last; /* a message among these that no other one may overtake */
+	struct pending *pushed_last; /* a message among these that PUSH_IN_ORDER may not overtake */
+	uint64_t *push_marks;        /* by enum push_place and shard: reply/pending.c */
 	uint32_t pending_count;
 	size_t pending_bytes; /* replies that are finished but not at their turn */
 	size_t reply_bytes;   /* what its next reply may be expected to take */

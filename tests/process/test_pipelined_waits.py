@@ -264,3 +264,27 @@ def test_a_cache_that_follows_the_connection_is_never_stale(make_cluster):
             other.read()
         follow([("KEYS", ""), ("PING",)])  # all shards have told of their changes
         assert cache == {key: call(other, "GET", key) for key in cache}
+
+
+@pytest.mark.parametrize("kind", ["invalidation", "keyspace event", "message"])
+def test_messages_keep_their_place_in_a_long_pipeline(make_cluster, kind):
+    """One shard runs a thousand commands before the other has answered the first."""
+    cluster, (slow, _), wire, other = start(make_cluster, shards=2, notify_keyspace_events="E$" * (kind == "keyspace event"))
+    keys = cluster.keys_on(1, 1000)
+    call(wire, "HELLO", "3")
+    if kind == "invalidation":
+        run(wire, ("CLIENT", "TRACKING", "ON"), ("MGET", *keys))
+    else:
+        run(wire, *[("SUBSCRIBE", name) for name in (keys if kind == "message" else ["__keyevent@0__:append"])])
+    name = "PUBLISH" if kind == "message" else "APPEND"
+    done = cluster.keys_on(1, 1, "done")[0]
+    with stopped(cluster, "worker", 0):
+        pipeline(wire, ("LRANGE", slow, "0", "0"), *[(name, key, key) for key in keys], ("RPUSH", done, "1"))
+        await_event("shard 1 has run its commands", lambda: call(other, "LPOP", done))
+    assert wire.read() == []
+    for key in keys:
+        first, second = wire.read(), wire.read()
+        if kind == "invalidation":
+            assert (first, second) == (len(key), [b"invalidate", [key.encode()]])
+        else:
+            assert (first[-1], second) == (key.encode(), 1 if kind == "message" else len(key))

@@ -93,6 +93,7 @@ static void destroy(struct client *c)
 	buf_free(&c->in);
 	output_fini(&c->out);
 	mem_free(c->suspended);
+	mem_free(c->push_marks);
 	mem_free(c);
 }
 

@@ -23,7 +23,6 @@ enum {
 	POOL_CHUNKS_MAX = 1 << 18,
 	REPLY_KEEP_BYTES = 4096,
 	REPLY_COPY_BYTES = 16 << 10, /* a longer reply becomes a chunk of its client's output */
-	PUSH_LOOKS = 256,            /* at pendings, for the place of a message */
 };
 
 static struct {
@@ -61,12 +60,17 @@ uint64_t pending_token(const struct pending *p)
 	return (uint64_t)p->generation << 32 | p->index;
 }
 
+static struct pending *at_index(uint32_t index)
+{
+	return &pool.chunks[index / POOL_CHUNK][index % POOL_CHUNK];
+}
+
 struct pending *pending_find(uint64_t token)
 {
 	uint32_t index = (uint32_t)token;
 	if (index / POOL_CHUNK >= pool.chunk_count)
 		return NULL;
-	struct pending *p = &pool.chunks[index / POOL_CHUNK][index % POOL_CHUNK];
+	struct pending *p = at_index(index);
 	return p->generation == token >> 32 && p->parts_left > 0 ? p : NULL;
 }
 
@@ -353,22 +357,35 @@ static bool is_awaited(const struct pending *p, unsigned shard)
 	       command_table[p->command].where != RUN_PROXY;
 }
 
-/* Behind which of c's pendings a message stands; NULL: in front of all. After too many looks it
- * becomes one that comes last, for it may be late, and must not cost much. */
-static struct pending *before_push(const struct client *c, unsigned shard, enum push_place *place)
+/* A shard can be thousands of replies ahead of the others, so each search for the place of its
+ * message continues the last one. A mark is the token of the last pending that was passed. */
+static uint64_t *mark_of(struct client *c, unsigned shard, enum push_place place)
 {
-	struct pending *before = c->pushed_last;
-	struct pending *p = before ? before->next : c->first;
-	unsigned looks = 0;
-	while (*place != PUSH_LAST && p && !is_awaited(p, shard)) {
-		before = p;
-		p = p->next;
-		if (++looks == PUSH_LOOKS)
-			*place = PUSH_LAST;
-	}
-	if (*place == PUSH_LAST)
+	if (!c->push_marks)
+		c->push_marks = mem_calloc(PUSH_LAST * proxy.shard_count, sizeof(*c->push_marks));
+	return &c->push_marks[place * proxy.shard_count + shard];
+}
+
+void pending_forget_marks(struct client *c)
+{
+	if (c && c->push_marks)
+		memset(c->push_marks, 0, PUSH_LAST * proxy.shard_count * sizeof(*c->push_marks));
+}
+
+/* Behind which of c's pendings a message stands; NULL: in front of all. */
+static struct pending *before_push(struct client *c, unsigned shard, enum push_place place)
+{
+	if (place == PUSH_LAST)
 		return c->last;
-	if (p && *place == PUSH_BEHIND_CAUSE)
+	uint64_t *mark = mark_of(c, shard, place);
+	struct pending *before = at_index((uint32_t)*mark);
+	if (before->client != c || pending_token(before) != *mark)
+		before = place == PUSH_IN_ORDER ? c->pushed_last : NULL;
+	struct pending *p = before ? before->next : c->first;
+	for (; p && !is_awaited(p, shard); p = p->next)
+		before = p;
+	*mark = before ? pending_token(before) : 0;
+	if (p && place == PUSH_BEHIND_CAUSE)
 		before = p->next && p->next->is_message ? p->next : p;
 	return before;
 }
@@ -390,7 +407,7 @@ static struct pending *insert_message(struct client *c, struct pending *before)
 
 void pending_push(struct client *c, const struct buf *text, unsigned shard, enum push_place place)
 {
-	struct pending *p = before_push(c, shard, &place);
+	struct pending *p = before_push(c, shard, place);
 	if (!p) {
 		buf_append(output_tail(&c->out), text->data, text->len);
 		client_wrote(c);
@@ -398,8 +415,10 @@ void pending_push(struct client *c, const struct buf *text, unsigned shard, enum
 	}
 	if (!p->is_message)
 		p = insert_message(c, p);
-	if (place == PUSH_LAST)
+	if (place == PUSH_LAST) {
 		c->pushed_last = p;
+		memset(mark_of(c, 0, PUSH_IN_ORDER), 0, proxy.shard_count * sizeof(*c->push_marks));
+	}
 	buf_append(&p->reply, text->data, text->len);
 	count_bytes(p);
 }
@@ -479,6 +498,7 @@ void pending_renew(struct pending *p, unsigned parts)
 	p->parts_total = p->parts_left = (uint16_t)parts;
 	p->wants_again = p->wants_all = p->found_nothing = false;
 	p->generation++;
+	pending_forget_marks(p->client);
 }
 
 /* Most replies: the only part, for a client that wants it, and nothing else hangs on it. */
@@ -539,11 +559,6 @@ void pending_fail(struct pending *p, const char *text)
 	count_bytes(p);
 	p->state = PENDING_DONE;
 	flush(p->client);
-}
-
-static struct pending *at_index(uint32_t index)
-{
-	return &pool.chunks[index / POOL_CHUNK][index % POOL_CHUNK];
 }
 
 static bool waits_for_any(const struct pending *p, uint64_t shards)

@@ -73,6 +73,8 @@ void pending_give_slab(struct pending *p, uint32_t kept);
 uint64_t pending_count(void);
 /* Puts bytes of no request between the replies to c, which has pendings: push.h. */
 void pending_push(struct client *c, const struct buf *text, unsigned shard, enum push_place place);
+/* Call when a shard is sent a request of c that later ones may already follow. c may be NULL. */
+void pending_forget_marks(struct client *c);
 /* Appends the replies behind p, all finished, to `out`, and forgets their pendings. */
 void pending_take_behind(struct pending *p, struct buf *out);
 /* Sends what stands behind c's first pending in front of it, as far as it is finished. */

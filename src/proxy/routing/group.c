@@ -221,6 +221,7 @@ static void stage_member(unsigned index)
 		return;
 	}
 	p->shard_mask = head.shards;
+	pending_forget_marks(p->client);
 	stage(head.home, &head, again_sources(p));
 }
 
