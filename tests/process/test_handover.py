@@ -133,9 +133,13 @@ def test_connection_state(make_cluster, tmp_path, how):
     assert newcomer("CLIENT", "ID") > max(before)
 
 
-def test_multi_and_watch(make_cluster):
+@pytest.mark.parametrize("earlier_watches", [0, 2])
+def test_multi_and_watch(make_cluster, earlier_watches):
     cluster = make_cluster()
     admin, plain, failed, undisturbed, early, late = (wire(cluster) for _ in range(6))
+    for connection in [undisturbed, early, late] * earlier_watches:
+        connection("WATCH", "earlier")
+        connection("UNWATCH")
     undisturbed("WATCH", *cluster.keys_on(0, 1), *cluster.keys_on(1, 1))
     early("WATCH", "early")
     late("WATCH", "late")
@@ -152,6 +156,7 @@ def test_multi_and_watch(make_cluster):
     assert plain("EXEC") == [1, "OK", "OK", 1, 100000]
     assert failed.error("EXEC").startswith("EXECABORT")
     assert (undisturbed("EXEC"), early("EXEC"), late("EXEC")) == ([2], None, None)
+    await_event("the shards have dropped the watches", lambda: b"total_watched_keys:0\r\n" in admin("INFO", "clients"))
 
 
 @both_ways
@@ -365,11 +370,11 @@ def test_a_proxy_that_waits_for_its_start_can_be_restarted(make_cluster):
 
 
 RECORD = 24 + 64 * 16  # where the first struct record_head begins
-FIELDS = RECORD + 176
+FIELDS = RECORD + 184
 DAMAGE = [("header", 0, b"x"), ("socket", RECORD, bytes(8)), ("client id", RECORD + 8, struct.pack("Q", 1 << 40)),
-          ("time", RECORD + 16, b"\xff" * 8), ("watch", RECORD + 56, b"\xff"), ("flags", RECORD + 96, b"\xff" * 4),
-          ("database", RECORD + 108, b"\xff"), ("protocol", RECORD + 112, b"\4"), ("command", RECORD + 120, b"\xff" * 2),
-          ("length", RECORD + 124, b"\xff" * 4), ("name", FIELDS + len("default"), b"\n")]
+          ("time", RECORD + 16, b"\xff" * 8), ("watch", RECORD + 56, b"\xff"), ("flags", RECORD + 104, b"\xff" * 4),
+          ("database", RECORD + 116, b"\xff"), ("protocol", RECORD + 120, b"\4"), ("command", RECORD + 128, b"\xff" * 2),
+          ("length", RECORD + 132, b"\xff" * 4), ("name", FIELDS + len("default"), b"\n")]
 
 
 def test_the_successor_rejects_a_damaged_state(make_gated):

@@ -211,6 +211,7 @@ static struct record_head head_of(const struct client *c)
 		.watched_keys = c->watch.has_failed || c->watch.named > INT32_MAX
 					? INT32_MAX
 					: (uint64_t)c->watch.named,
+		.watch_serial = c->watch.ended,
 		.redirect = c->tracking.redirect,
 		.flags = record_pack_flags(c->flags),
 		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |

@@ -170,6 +170,7 @@ static void restore_features(struct client *c, const struct record_head *head,
 	}
 	tracking_set(c, head->tracking, head->redirect);
 	/* On a new link the shards do not know this watcher, so EXEC returns nil. */
+	c->watch.ended = head->watch_serial;
 	c->watch.shards = head->watched_shards;
 	c->watch.keys = c->watch.named = (int64_t)head->watched_keys;
 	proxy_stats()->watching_clients += c->watch.shards != 0;
