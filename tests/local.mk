@@ -433,6 +433,7 @@ EXTRA_DIST += \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \
+	tests/model/yield.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \
 	tests/model/escrow.pml \
@@ -528,6 +529,7 @@ EXTRA_DIST += \
 	tests/process/test_ctl_options.py \
 	tests/process/test_failing_disk.py \
 	tests/process/test_fdstore.py \
+	tests/process/test_blocked_first.py \
 	tests/process/test_blocking.py \
 	tests/process/test_checkpoint.py \
 	tests/process/test_clock_steps.py \

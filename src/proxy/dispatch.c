@@ -1,7 +1,8 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
  *
  *   known? → arity → DEBUG allowed? → authenticated? → user's rules → quarantined? → loading?
- *     → served here? → enough peers? → paused? → barrier → proxy handler | directly | shards
+ *     → served here? → enough peers? → paused? → blocked clients first → barrier
+ *     → proxy handler | directly | shards
  */
 #include <stdio.h>
 #include <string.h>
@@ -43,6 +44,7 @@
 #include "stats/slowlog.h"
 #include "stats/spans.h"
 #include "stats/stats.h"
+#include "yield.h"
 
 enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
 /* A start from files that takes no longer is a pause to clients, not an error. */
@@ -191,6 +193,7 @@ static void before_command(struct client *c, const struct command *cmd)
 	if (c->flags & CLIENT_CACHING)
 		tracking_next_command(c);
 	c->last_command = cmd;
+	c->yield.since_ns = 0;
 	c->flags &= ~(uint32_t)(CLIENT_REPLY_SKIP_THIS | CLIENT_ONLY_READS);
 	if (c->flags & CLIENT_REPLY_SKIP) {
 		c->flags &= ~(uint32_t)CLIENT_REPLY_SKIP;
@@ -525,6 +528,10 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	}
 	if (is_held(c, cmd, argc, argv))
 		return DISPATCH_HELD;
+	enum dispatch_result r =
+		yield_concerns(cmd) ? yield_admit(c, cmd, argc, argv) : DISPATCH_DONE;
+	if (r != DISPATCH_DONE)
+		return r;
 	int confined = (cmd->flags & CMD_SCRIPT) ? scripts_confined_shard(cmd, argc, argv) : -1;
 	uint64_t message_shards = message_shards_of(c, cmd, argv, confined);
 	enum grouping grouping;
@@ -536,9 +543,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	}
 	bool awaits_release = budget_awaits_release(cmd->flags);
 	c->grouping = grouping;
-	enum dispatch_result r = confined < 0
-					 ? run(c, cmd, argc, argv)
-					 : run_confined(c, cmd, (unsigned)confined, argc, argv);
+	r = confined < 0 ? run(c, cmd, argc, argv)
+			 : run_confined(c, cmd, (unsigned)confined, argc, argv);
 	c->grouping = GROUPING_NONE;
 	if (awaits_release && c->first)
 		c->flags |= CLIENT_FENCED;

@@ -150,6 +150,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/report/info_peers.c \
 	src/proxy/routing/again.c \
 	src/proxy/routing/again.h \
+	src/proxy/routing/awaited.c \
+	src/proxy/routing/awaited.h \
 	src/proxy/routing/batch.c \
 	src/proxy/routing/batch.h \
 	src/proxy/routing/blocked.c \
@@ -214,7 +216,9 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/util/redact.h \
 	src/proxy/util/request_text.h \
 	src/proxy/util/table.c \
-	src/proxy/util/table.h
+	src/proxy/util/table.h \
+	src/proxy/yield.c \
+	src/proxy/yield.h
 src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-proxy

@@ -68,6 +68,7 @@
 #include "reply/pending.h"
 #include "report/figures.h"
 #include "routing/again.h"
+#include "routing/awaited.h"
 #include "routing/blocked.h"
 #include "routing/group.h"
 #include "routing/busy.h"
@@ -77,6 +78,7 @@
 #include "session/move.h"
 #include "session/pause.h"
 #include "session/session.h"
+#include "yield.h"
 
 #define CRON_PERIOD_S 0.1
 
@@ -197,6 +199,7 @@ static void start(void)
 			0;
 	page->peer_waits = 0;
 	page->event_audiences = 0;
+	awaited_start();
 	stats_start();
 	coalesce_start();
 	const struct settings *s = &proxy.settings;
@@ -231,6 +234,11 @@ static void start(void)
 	relay_start();
 }
 
+static bool shards_have_news(void)
+{
+	return shards_have_replies() || yield_next() != NULL;
+}
+
 /* Polls the sockets and the reply rings while the spinner allows. True if it has polled at all,
  * because a callback may then have left work for the next iteration. */
 static bool poll_for_events(void)
@@ -244,7 +252,7 @@ static bool poll_for_events(void)
 	if (limit_ns == 0 || in_flight > (is_syncing ? 0 : POLL_IN_FLIGHT_MAX) ||
 	    coalesce_has_many_clients())
 		return false;
-	while (!shards_have_replies() && list_empty(&proxy.readable) && list_empty(&proxy.woken)) {
+	while (!shards_have_news() && list_empty(&proxy.readable) && list_empty(&proxy.woken)) {
 		uint64_t now_ns = clock_mono_ns();
 		if (!spinner_should_poll(&spinner, goal, limit_ns, now_ns))
 			break;
@@ -267,7 +275,7 @@ static void look_for_events(bool has_work)
 	if (poll_for_events())
 		return;
 	sleep_word_begin(&proxy.page->sleep);
-	ev_run(proxy.loop, shards_have_replies() ? EVRUN_NOWAIT : EVRUN_ONCE);
+	ev_run(proxy.loop, shards_have_news() ? EVRUN_NOWAIT : EVRUN_ONCE);
 	sleep_word_end(&proxy.page->sleep);
 }
 
@@ -289,6 +297,9 @@ static void turn(void)
 	any = again_step() || any;
 	for (uint64_t shards = blocked_step(); shards != 0; shards &= shards - 1)
 		client_resume_parked((unsigned)__builtin_ctzll(shards));
+	awaited_step();
+	for (struct client *c; (c = yield_next()) != NULL;)
+		client_resume(c);
 	transaction_step();
 	migrate_step();
 	export_step();

@@ -75,7 +75,8 @@ enum {
 	WAIT_FOR_EVICTION,
 	WAIT_FOR_REPLIES,
 	WAIT_FOR_MOVE,
-	WAIT_FOR_TURN, /* others come first, and what it is owed is written */
+	WAIT_FOR_BLOCKED, /* clients that are served first: yield.h */
+	WAIT_FOR_TURN,    /* others come first, and what it is owed is written */
 	WAITS
 };
 
@@ -318,6 +319,10 @@ struct client {
 		uint16_t skips;   /* blocking commands that go alone before the next trial */
 		uint16_t penalty; /* `skips` after the last failure */
 	} trial;
+	struct {
+		uint64_t since_ns; /* its next command follows the writes up to then; 0: not set */
+		bool has_pushed;   /* a request in flight may make a blocked client ready */
+	} yield;
 	uint32_t request_usec; /* that its latest request has taken */
 	unsigned db;
 	int resp;

@@ -103,6 +103,16 @@ enum failover_order {
 	ORDER_FAILOVER_ABORT,
 };
 
+enum { AWAITED_COUNTERS = 1 << 15 };
+
+/* The keys of the commands that are blocked on several shards (proxy/routing/awaited.c). */
+struct awaited_keys {
+	_Atomic uint32_t commands;
+	/* Clients wait for a shardpage's told_ns to change: its worker rings the doorbell. */
+	_Atomic bool wants_bell;
+	_Alignas(64) _Atomic uint32_t counters[AWAITED_COUNTERS]; /* a counting Bloom filter */
+};
+
 struct proxypage {
 	uint64_t magic;
 	uint32_t abi;
@@ -151,6 +161,7 @@ struct proxypage {
 	bool was_writer; /* since clients were last disconnected */
 	bool has_led;    /* it has been the primary, not just one of many writers */
 	struct span_ring spans;
+	struct awaited_keys awaited;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

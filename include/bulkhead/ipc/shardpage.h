@@ -347,6 +347,9 @@ static inline void shard_usage_set(_Atomic uint64_t *word, uint64_t value)
 		atomic_store_explicit(word, value, memory_order_release);
 }
 
+/* For so long an element is kept for a proxy that was told of it. */
+#define BH_TOLD_NS 200000000ull
+
 struct shardpage {
 	uint64_t magic;
 	uint32_t abi;
@@ -406,6 +409,9 @@ struct shardpage {
 	_Atomic bool has_lost_writes;
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
+	/* Monotonic time of the oldest write that a client blocked on several shards has been told
+	 * of, and has not come for; 0: none. It counts for BH_TOLD_NS (ADR 105). */
+	_Alignas(64) _Atomic uint64_t told_ns;
 	/* By database. Last, because most of these pages are never touched. */
 	_Alignas(64) uint64_t keys[BH_DBS]; /* [tx] */
 	uint64_t expires[BH_DBS];           /* [tx] */

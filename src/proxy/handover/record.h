@@ -50,7 +50,7 @@ struct record_head {
 	uint64_t id, created_ms, active_ms, total_in, total_out, total_commands;
 	uint64_t watched_shards, watched_keys, redirect, deadline_ms, arrival;
 	uint64_t watch_serial; /* part of the name by which the shards know its watcher */
-	uint32_t flags; /* record_pack_flags() */
+	uint32_t flags;        /* record_pack_flags() */
 	uint32_t marks, tracking, db, resp, replconf;
 	uint32_t last_command; /* BH_COMMANDS_MAX: none */
 	uint32_t len[FIELDS];

@@ -24,6 +24,7 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/again.h"
+#include "routing/awaited.h"
 #include "routing/peer_wait.h"
 #include "routing/route.h"
 #include "routing/saving.h"
@@ -72,6 +73,7 @@ struct blocked {
 	bool is_cancelled; /* of one shard: a cancellation is under way */
 	unsigned count;    /* of errands */
 	struct errand *errands;
+	struct awaited *awaited; /* of several shards, once it has errands */
 	struct saving *saving;   /* of WAITAOF */
 	struct peer_wait *peers; /* of WAIT */
 	struct list peers_link;  /* in `peer_waits` */
@@ -187,7 +189,8 @@ static const struct arg *option_of(uint32_t argc, const struct arg *argv, const 
 	return value;
 }
 
-/* The keys that the command waits for: not the one that it writes. *ret is the caller's. */
+/* The keys that the command waits for. A key that it writes follows them in *ret, which is the
+ * caller's. */
 static int awaited_keys(const struct pending *p, uint32_t argc, const struct arg *argv,
 			struct key_ref **ret)
 {
@@ -674,6 +677,8 @@ static void blocked_end(struct pending *p)
 	uncount(b);
 	for (unsigned i = 0; i < b->count; i++)
 		drop_errand(&b->errands[i]);
+	if (b->awaited)
+		awaited_destroy(b->awaited);
 	if (b->saving)
 		saving_end(b->saving);
 	if (b->saving && --savings == 0)
@@ -777,6 +782,7 @@ static void make_errands(struct blocked *b)
 	for (; mask != 0; mask &= mask - 1)
 		add_errand(b, (unsigned)__builtin_ctzll(mask));
 	link_errands(b);
+	b->awaited = awaited_create(argv, keys, n + gives_to_second_key(b->pending->command));
 	mem_free(keys);
 	mem_free(argv);
 }

@@ -6,7 +6,8 @@
  *   one shard       the shard answers when there is something (worker/blocking/waiters.c). Its
  *                   successor does not know of it and is sent the command again.
  *   several shards  each shard tells when one of its keys may be worth it, and the command is tried
- *                   again over all of them; with nothing to show it goes on waiting.
+ *                   again over all of them; with nothing to show it goes on waiting. Later commands
+ *                   on its keys wait for that attempt (yield.h).
  *
  * A timeout, CLIENT UNBLOCK or the end of the connection sends a cancellation after the command.
  * Only its answer ends the waiting, for the shard may have served it before.

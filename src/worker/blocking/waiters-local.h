@@ -13,6 +13,7 @@ struct awaited {
 	struct awaited *next; /* in its bucket */
 	struct list waits;    /* struct wait.of_key, in the order of arrival */
 	struct list ready;    /* in waiters.ready, if something has happened to it */
+	uint64_t told_ns;     /* of a waiter that has left its turn to the next ones; 0: none has */
 	uint32_t groups;      /* waits of kind AWAIT_GROUP: what is missing wakes them too */
 	bool is_served;       /* just now: it stays, also without waits */
 	uint16_t db;
@@ -41,7 +42,7 @@ struct waiter {
 	uint64_t claim_due_ms; /* as in struct exec_waiting */
 	struct link *link;
 	uint64_t client, token;
-	uint64_t told_ms; /* monotonic */
+	uint64_t told_ns; /* monotonic time of the write that it was told of */
 	const struct command *cmd;
 	struct arg *argv; /* over the bytes behind `waits` */
 	uint32_t argc;
@@ -59,7 +60,7 @@ struct waiters {
 	struct worker *w;
 	uint64_t count, keys, group_keys; /* the last: with groups */
 	struct list ready;                /* struct awaited */
-	struct list told;                 /* struct waiter, the longest ago first */
+	struct list told;                 /* struct waiter, by told_ns */
 	struct list claiming;             /* struct waiter, of XREADGROUP CLAIM */
 	bool is_stuck;                    /* a reply found no room: the next turn goes on */
 	struct awaited *by_key[WAITERS_BUCKETS];
@@ -73,6 +74,8 @@ static inline bool waiter_only_watches(const struct waiter *wt)
 
 void waiters_mark_ready(struct waiters *t, struct awaited *a);
 void waiters_remove(struct waiters *t, struct waiter *wt);
+/* Updates the shardpage's told_ns, and wakes the proxies that wait for that. */
+void waiters_publish_told(struct waiters *t);
 /* Forgets the key, if nobody waits for it any more. */
 void waiters_drop_unused(struct waiters *t, struct awaited *a);
 

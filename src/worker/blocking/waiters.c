@@ -43,6 +43,26 @@ static void publish_count(const struct waiters *t)
 	t->w->page->stats.awaited_group_keys = t->group_keys;
 }
 
+/* The fence pairs with the one in a proxy's sleep_word_begin(): either the proxy sees the new time,
+ * or this worker sees wants_bell. */
+void waiters_publish_told(struct waiters *t)
+{
+	struct worker *w = t->w;
+	const uint64_t before = atomic_load_explicit(&w->page->told_ns, memory_order_relaxed);
+	const uint64_t oldest =
+		list_empty(&t->told) ? 0
+				     : list_container(t->told.next, struct waiter, told)->told_ns;
+	if (oldest == before)
+		return;
+	atomic_store_explicit(&w->page->told_ns, oldest, memory_order_release);
+	atomic_thread_fence(memory_order_seq_cst);
+	for (unsigned slot = 0; before != 0 && slot < w->proxy_count; slot++) {
+		if (atomic_load_explicit(&w->proxypages[slot]->awaited.wants_bell,
+					 memory_order_relaxed))
+			doorbell_ring(&w->proxy_bells[slot]);
+	}
+}
+
 /* ---- what happens to keys ---- */
 
 void waiters_mark_ready(struct waiters *t, struct awaited *a)
@@ -156,8 +176,10 @@ static void leave_key(struct waiters *t, struct wait *wait)
 	if (wait->waiter->kind == AWAIT_GROUP && --a->groups == 0)
 		t->group_keys--;
 	/* What was kept for it is others' now. */
-	if (wait->waiter->state == WAITER_TOLD)
+	if (wait->waiter->state == WAITER_TOLD) {
+		a->told_ns = wait->waiter->told_ns;
 		waiters_mark_ready(t, a);
+	}
 	waiters_drop_unused(t, a);
 }
 
@@ -170,6 +192,9 @@ void waiters_remove(struct waiters *t, struct waiter *wt)
 	list_remove(&wt->claiming);
 	for (uint32_t i = 0; i < wt->wait_count; i++)
 		leave_key(t, &wt->waits[i]);
+	/* If a key is ready, its next waiters take over the time. */
+	if (wt->state == WAITER_TOLD && list_empty(&t->ready))
+		waiters_publish_told(t);
 	mem_free(wt);
 	if (--t->count == 0)
 		effect_tap_detach(&t->w->shard.sink, &t->tap);

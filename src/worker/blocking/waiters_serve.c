@@ -22,9 +22,6 @@
 #include "request/calls.h"
 #include "request/reply.h"
 
-/* For so long an element is kept for a proxy that was told of it. */
-enum { TOLD_MS = 200 };
-
 enum serve_result {
 	SERVE_DONE,
 	SERVE_WAITS,   /* it was not for this one */
@@ -171,11 +168,16 @@ static uint64_t supply(const struct entry *e)
 	return e && entry_type(e) == TYPE_STREAM ? UINT64_MAX : 0;
 }
 
-static void set_told(struct waiters *t, struct waiter *wt)
+/* One that gets its turn from an earlier waiter continues that one's time, so that the commands
+ * that follow the write keep waiting (proxy/yield.c). */
+static void set_told(struct waiters *t, struct waiter *wt, const struct awaited *a)
 {
+	struct list *next = a->told_ns != 0 ? t->told.next : &t->told;
 	wt->state = WAITER_TOLD;
-	wt->told_ms = clock_mono_ms();
-	list_append(&t->told, &wt->told);
+	wt->told_ns = a->told_ns != 0 ? a->told_ns : clock_mono_ns();
+	while (next != &t->told && list_container(next, struct waiter, told)->told_ns < wt->told_ns)
+		next = next->next;
+	list_insert(next->prev, &wt->told);
 }
 
 /* False: there was no room for a reply. */
@@ -197,6 +199,8 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 			continue;
 		if (wt->kind != AWAIT_GROUP && supply(e) <= kept)
 			continue;
+		if (kept > 0 && (wt->cmd->flags & CMD_WRITE) && !waiter_only_watches(wt))
+			break; /* it would take the first element, or all */
 		enum serve_result r = try(w, wt, wait->arg);
 		e = find(w, a);
 		if (r == SERVE_NO_ROOM)
@@ -205,7 +209,7 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 			continue;
 		crashpage_beat(w->crash);
 		if (waiter_only_watches(wt)) {
-			set_told(t, wt);
+			set_told(t, wt, a);
 			kept++;
 		} else {
 			waiters_remove(t, wt);
@@ -228,10 +232,12 @@ void waiters_serve_ready(struct worker *w)
 		w->shard.keeps_expired = shard_is_fenced(&w->shard, a->key.partition);
 		t->is_stuck = !serve_key(t, a);
 		a->is_served = false;
+		a->told_ns = 0;
 		if (t->is_stuck && list_empty(&a->ready))
 			list_insert(&t->ready, &a->ready);
 		waiters_drop_unused(t, a);
 	}
+	waiters_publish_told(t);
 }
 
 bool waiters_are_ready(const struct worker *w)
@@ -253,7 +259,7 @@ static void mark_keys(struct waiters *t, struct waiter *wt)
 void waiters_tick(struct worker *w)
 {
 	struct waiters *t = w->waiters;
-	uint64_t now = clock_mono_ms();
+	uint64_t now_ns = clock_mono_ns();
 	if (!t)
 		return;
 	list_each (it, &t->claiming) {
@@ -263,7 +269,7 @@ void waiters_tick(struct worker *w)
 	}
 	while (!list_empty(&t->told)) {
 		struct waiter *wt = list_container(t->told.next, struct waiter, told);
-		if (now - wt->told_ms < TOLD_MS)
+		if (now_ns - wt->told_ns < BH_TOLD_NS)
 			break;
 		list_remove(&wt->told);
 		wt->state = WAITER_LATE;

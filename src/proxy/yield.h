@@ -1,0 +1,21 @@
+/* Makes a command wait for the clients that are blocked on several shards, and that earlier writes
+ * have made ready (ADR 105). Proxy only; nothing blocks. */
+#ifndef BULKHEAD_PROXY_YIELD_H
+#define BULKHEAD_PROXY_YIELD_H
+
+#include "proxy.h"
+
+/* Returns false if no command of this row can make a blocked client ready, or notice one. */
+static inline bool yield_concerns(const struct command *cmd)
+{
+	return cmd->acl & (ACL_LIST | ACL_SORTEDSET | ACL_GEO | ACL_STREAM | ACL_KEYSPACE |
+			   ACL_SCRIPTING | ACL_TRANSACTION);
+}
+
+/* For such a command. Returns DISPATCH_DONE if it may run now, or else how it has to wait. */
+enum dispatch_result yield_admit(struct client *c, const struct command *cmd, uint32_t argc,
+				 const struct arg *argv);
+/* Returns the next parked client that may be resumed, or NULL. */
+struct client *yield_next(void);
+
+#endif
