@@ -9,6 +9,7 @@
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "receive.h"
 #include "report/client_registry.h"
 #include "routing/blocked.h"
 #include "sentinel/channels.h"
@@ -41,6 +42,12 @@ static void on_close(struct client *c)
 		export_forget(c);
 }
 
+static void take_messages(void)
+{
+	if (receive_replies())
+		invalid_step();
+}
+
 static size_t feature_bytes(const struct client *c)
 {
 	return transaction_bytes(c) + pubsub_bytes(c);
@@ -51,6 +58,7 @@ static const struct client_hooks client_hooks = {
 	.unsubscribe = on_unsubscribe,
 	.close = on_close,
 	.destroy = transaction_close,
+	.take_messages = take_messages,
 	.memory = feature_bytes,
 	.is_subscriber = pubsub_is_on,
 };

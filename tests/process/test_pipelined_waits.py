@@ -288,3 +288,16 @@ def test_messages_keep_their_place_in_a_long_pipeline(make_cluster, kind):
             assert (first, second) == (len(key), [b"invalidate", [key.encode()]])
         else:
             assert (first[-1], second) == (key.encode(), 1 if kind == "message" else len(key))
+
+
+@pytest.mark.parametrize("setup", [("CLIENT", "TRACKING", "ON"), ("CLIENT", "TRACKING", "ON", "BCAST"), ("SUBSCRIBE", "k")])
+def test_an_answered_write_on_another_proxy_is_announced_before_the_next_reply(make_cluster, setup):
+    cluster = make_cluster(shards=2, proxies=2)
+    (reader,), (writer,) = connect(cluster, 1)
+    run(reader, ("HELLO", "3"), setup)
+    for _ in range(20):
+        call(reader, "GET", "k")
+        with stopped(cluster, "proxy", 0):
+            call(writer, "PUBLISH" if setup[0] == "SUBSCRIBE" else "SET", "k", "1")
+            reader.send("PING")
+        assert isinstance(reader.read(), Push) and reader.read() == "PONG"

@@ -509,6 +509,14 @@ static uint64_t incomplete_bytes(const struct client *c, size_t fresh)
 	return kept + big - c->big_missing + arguments * BUDGET_ARGUMENT_BYTES;
 }
 
+/* What the client has just sent may follow the reply to a write on another proxy. It must get that
+ * write's messages first. On a single proxy the reply ring keeps this order. */
+static bool may_miss_messages(const struct client *c)
+{
+	return proxy.page_count > 1 &&
+	       (c->tracking.options != 0 || c->pubsub || (c->flags & CLIENT_IS_TARGET));
+}
+
 static void read_client(struct client *c)
 {
 	ssize_t n = read_some(c);
@@ -544,6 +552,8 @@ static void read_client(struct client *c)
 		refuse_argument(c);
 		client_give_back_bigs(c);
 	}
+	if (may_miss_messages(c))
+		proxy.client_hooks->take_messages();
 	client_process(c);
 }
 

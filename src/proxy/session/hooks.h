@@ -14,6 +14,8 @@ struct client_hooks {
 	void (*close)(struct client *c);
 	/* Frees the features' state, just before the client itself. */
 	void (*destroy)(struct client *c);
+	/* Takes in the messages that the shards have published. It may close any client. */
+	void (*take_messages)(void);
 	/* Returns the bytes that the features hold for the client. */
 	size_t (*memory)(const struct client *c);
 	/* Returns true if the pubsub output limit applies. Called only if c->pubsub is set. */

@@ -58,7 +58,8 @@ static bool tell(struct worker *w, struct link *l, enum reply_kind kind, uint64_
 {
 	struct reply_head head = { .kind = kind, .token = stamp };
 	const struct buf payload = { .data = bytes, .len = len };
-	if (stamp != 0)
+	/* Another proxy must have it by the time the writer has its reply. */
+	if (stamp != 0 || w->proxy_count > 1)
 		w->unpublished |= 1ull << links_number(l);
 	return reply_tell(w, l, &head, &payload);
 }
