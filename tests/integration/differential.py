@@ -160,11 +160,11 @@ JUDGES = {
 
 def _finds_other_keys(words, b):
     """Of a command that is none, COMMAND GETKEYS finds keys by another rule than that by which Redis would run it: XREAD
-    COUNT STREAMS …, or 01 or 1e3 for a number of keys."""
+    COUNT STREAMS …, or 01, 1e3 or 2^32 + 1 for a number of keys."""
     words = [word.lower() for word in words]
     return words[0] == b"command" and words[1:2] in ([b"getkeys"], [b"getkeysandflags"]) and \
         (words[2:3] in ([b"xread"], [b"xreadgroup"]) or any(re.fullmatch(rb"0\d+", word) for word in words[3:]) or
-         str(b).startswith("ERR Invalid arguments") and any(re.match(rb"[ +]\d|\d+\D", word) for word in words[3:5]))
+         str(b).startswith("ERR Invalid arguments") and any(re.match(rb"[ +]\d|\d+\D|-?\d{10}", word) for word in words[3:5]))
 
 
 def _is_odd_cursor(words, b):

@@ -48,7 +48,8 @@ def _is_as_in_7_4(words):
 
 def is_comparable_with_newer(words, is_8):
     """Not so: a wrong password, to which Redis 7.4 and 8 say nothing if it comes behind another command in one packet;
-    a client's name with a NUL, which they take; an index of LSET that they take modulo 2^32; conditions that Redis 8 ignores although they are wrong; HSETEX with a field given twice, of which Redis 8.6 dies; arguments in an order that only Redis 8 takes, and
+    a client's name with a NUL, which they take; an index of LSET that they take modulo 2^32; LINSERT of a long element, for which
+    they convert the list even if the pivot is missing; conditions that Redis 8 ignores although they are wrong; HSETEX with a field given twice, of which Redis 8.6 dies; arguments in an order that only Redis 8 takes, and
     scores that only older ones take."""
     name, rest = words[0].lower(), [word.lower() for word in words[1:]]
     if is_8 and name in (b"hexpire", b"hpexpire", b"hexpireat", b"hpexpireat") and not _is_as_in_7_4(words):
@@ -61,6 +62,8 @@ def is_comparable_with_newer(words, is_8):
         fields = words[rest.index(b"fields") + 3::2]
         return len(set(fields)) == len(fields)
     if name == b"lset" and any(re.fullmatch(rb"-?\d{10,}", word) for word in words[2:3]):
+        return False
+    if name == b"linsert" and any(len(word) >= 4000 for word in words[4:]):
         return False
     if name in (b"set", b"delex") and not _has_plain_condition(name, rest):
         return False
