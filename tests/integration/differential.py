@@ -47,7 +47,7 @@ class Trouble(Exception):
 
     def __init__(self, index, words, expected, got, name):
         super().__init__(f"command {index} {show(words)}: redis {clip(expected)}, {name} {clip(got)}")
-        self.index = index
+        self.index, self.words, self.got = index, words, got
         self.what = words[:2] if words[0] in CONTAINERS else words[:1]
 
 
@@ -271,12 +271,29 @@ class Lane:
             return NO_REPLY + type(e).__name__.encode()
 
 
+def _adds_to_damaged_hyperloglog(trouble, commands):
+    """If the last opcode is cut short, Redis' PFADD reads past the end of the value and changes it."""
+    def mentions(words, names):
+        return any(word.lower() in names and key in words for word in words)
+
+    names = [word.lower() for word in trouble.words[:-1]]
+    if b"pfadd" not in names or not trouble.got.startswith(b"-INVALIDOBJ"):
+        return False
+    key = trouble.words[names.index(b"pfadd") + 1]
+    return any(mentions(words, (b"setrange", b"setbit", b"bitfield")) for words in commands[:trouble.index])
+
+
 def run(lanes, commands, batch):
     """Sends them in batches of `batch`, then compares what is stored; raises Trouble."""
     for lane in lanes:
         lane.begin()
     for at in range(0, len(commands), batch):
-        _run_batch(lanes, commands[at:at + batch], at)
+        try:
+            _run_batch(lanes, commands[at:at + batch], at)
+        except Trouble as trouble:
+            if _adds_to_damaged_hyperloglog(trouble, commands):
+                return  # the values differ from here on
+            raise
     _compare_ends(lanes, commands)
 
 
