@@ -9,7 +9,9 @@ Legitimate differences, all of them decided in same_reply():
 - OBJECT REFCOUNT, OBJECT IDLETIME: Redis shares small integers, so they show other keys' uses.
 - HGETALL, HKEYS, HVALS: the order of fields is nobody's promise. HRANDFIELD: any field is right. HSCAN: like SCAN.
 - OBJECT ENCODING: a hash none of whose fields expires any more is a "listpack" again, and a command with many arguments
-  does not make a collection large that comes out small.
+  does not make a collection large that comes out small. Redis does not count the headers of pushed elements, so its list
+  may pass the limit as a "listpack".
+- CLIENT KILL: takes several IDs, as in Valkey.
 - MEMORY USAGE: layouts differ; both must find the key or not.
 - HELLO: version, id, modules. CLIENT ID.
 - Sets: the order of members is nobody's promise. SPOP, SRANDMEMBER: any members are right. SSCAN: as SCAN.
@@ -110,7 +112,7 @@ LARGER_ENCODINGS = ((b"listpackex", b"listpack"), (b"skiplist", b"listpack"), (b
 
 
 def _same_encoding(a, b):
-    return (a, b) in LARGER_ENCODINGS
+    return (a, b) in LARGER_ENCODINGS or (a, b) == (b"listpack", b"quicklist")
 
 
 def _same_hello(a, b):
@@ -180,6 +182,11 @@ def _is_stale_errno(words, a, b):
     return words[0].lower() in (b"sort", b"sort_ro") and "can't be converted" in str(a) and isinstance(b, list)
 
 
+def _kills_several_ids(words, a, b):
+    return [word.lower() for word in words[:3]] == [b"client", b"kill", b"id"] and len(words) > 4 and \
+        words[4].isdigit() and str(a) == "ERR syntax error" and b == 0
+
+
 def judge_of(words, is_strict):
     words = called(words)
     name = words[0].lower()
@@ -196,7 +203,8 @@ def may_differ(words, a, b, version):
     words = called(words)
     if is_new and differential_new.may_differ(words, a, b):
         return True
-    if _is_odd_cursor(words, b) or _finds_other_keys(words, b) or _is_stale_errno(words, a, b):
+    if _is_odd_cursor(words, b) or _finds_other_keys(words, b) or _is_stale_errno(words, a, b) or \
+            _kills_several_ids(words, a, b):
         return True
     if words[0].lower() in (b"sort", b"sort_ro"):
         return grammar_sort.same_sort(words, a, b)

@@ -11,9 +11,8 @@ REWORDED = [(re.compile(new), ours) for new, ours in (
     (rb"^-ERR unknown command '([^']*)'\r\n$", rb"-ERR unknown command '\1', with args beginning with: \r\n"),
     (rb"for each stream key an ID, '\+', or '\$' must", rb"for each stream key an ID or '$' must"),
 )]
-# A long key leaves less room beside it; a long field that is set to have expired has been there for a moment; a list
-# that is pushed as a whole may be a little longer.
-ENCODINGS = ((b"raw", b"embstr"), (b"hashtable", b"listpack"), (b"hashtable", b"listpackex"), (b"listpack", b"quicklist"))
+# A long key leaves less room beside it; a long field that is set to have expired has been there for a moment.
+ENCODINGS = ((b"raw", b"embstr"), (b"hashtable", b"listpack"), (b"hashtable", b"listpackex"))
 PLACES = (b"geopos", b"georadius", b"georadius_ro", b"georadiusbymember", b"georadiusbymember_ro", b"geosearch")
 
 

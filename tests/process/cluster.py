@@ -170,6 +170,8 @@ def _normalize(call, key, kind, value):
             return "HyperLogLog", call("PFCOUNT", key, key)  # from the registers, not the node's cached estimate
     if kind == b"set":
         return set(value)
+    if kind == b"zset":  # whether a score of -0 keeps its sign depends on the encoding, which is each node's own
+        return [b"0" if i % 2 and word == b"-0" else word for i, word in enumerate(value)]
     if kind == b"hash" and value:
         expiries = call("HPEXPIRETIME", key, "FIELDS", len(value) // 2, *value[::2])
         return dict(zip(value[::2], zip(value[1::2], expiries)))
