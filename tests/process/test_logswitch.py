@@ -275,6 +275,8 @@ def test_the_configuration_file(make_cluster):
     client.config_set("appendonly", "no")
     assert client.config_rewrite() and "appendonly = no" in path.read_text()
     await_event("the old log is put aside", lambda: "wal" not in logs(cluster))
+    # A SAVE just before the switch may be repeated to the RDB file. Switching back would end that with an error.
+    await_event("no save is under way", lambda: not is_rewriting(cluster))
     client.config_set("appendonly", "yes")
     assert client.config_rewrite() and client.save()
     cluster.config = path.read_text()
