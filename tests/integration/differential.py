@@ -11,7 +11,7 @@ Legitimate differences, all of them decided in same_reply():
 - OBJECT ENCODING: a hash none of whose fields expires any more is a "listpack" again, and a command with many arguments
   does not make a collection large that comes out small. Redis does not count the headers of pushed elements, so its list
   may pass the limit as a "listpack".
-- CLIENT KILL: takes several IDs, as in Valkey.
+- CLIENT KILL: takes several IDs, as in Valkey. CLIENT SETINFO: an error names the attribute in lower case.
 - MEMORY USAGE: layouts differ; both must find the key or not.
 - HELLO: version, id, modules. CLIENT ID.
 - Sets: the order of members is nobody's promise. SPOP, SRANDMEMBER: any members are right. SSCAN: as SCAN.
@@ -132,6 +132,10 @@ def _is_refused_here(_, b):
     return isinstance(b, ReplyError) and b.args[0].startswith("INVALIDOBJ")
 
 
+def _same_error_in_any_case(a, b):
+    return _both(a, b, ReplyError) and str(a).lower() == str(b).lower()
+
+
 def _same_help(a, b):
     return _both(a, b, list) and len(a) > 1 and len(b) > 1
 
@@ -149,7 +153,7 @@ JUDGES = {
     b"ttl": _near(60), b"pttl": _near(60000), b"expiretime": _near(60), b"pexpiretime": _near(60000),
     b"keys": _same_members, b"randomkey": _both_found, b"hello": _same_hello, b"dump": _same_dump,
     b"object encoding": _same_encoding, b"object refcount": _both_found, b"object idletime": _both_found,
-    b"memory usage": _both_found, b"pfdebug": _is_refused_here,
+    b"memory usage": _both_found, b"pfdebug": _is_refused_here, b"client setinfo": _same_error_in_any_case,
     b"object help": _same_help, b"scan": _same_form, b"client id": _both_found,
     b"hgetall": _same_pairs, b"hkeys": _same_members, b"hvals": _same_members, b"hrandfield": _same_random,
     b"hscan": _same_form,
