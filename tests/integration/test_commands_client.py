@@ -127,7 +127,7 @@ def test_library_names(node):
     assert wire("CLIENT", "SETINFO", "lib-ver", "1.2.3") == "OK"
     info = fields_of(wire("CLIENT", "INFO").decode())
     assert info["lib-name"] == "redis-py" and info["lib-ver"] == "1.2.3"
-    assert wire.error("CLIENT", "SETINFO", "LIB-NAME", "a b").startswith("ERR lib-name cannot contain")
+    assert wire.error("CLIENT", "SETINFO", "LIB-NAME", "a b").startswith("ERR LIB-NAME cannot contain")
     assert wire.error("CLIENT", "SETINFO", "WHAT", "x") == "ERR Unrecognized option 'WHAT'"
 
 

@@ -80,15 +80,15 @@ void proxy_client_setinfo(struct client *c, uint32_t argc, const struct arg *arg
 			      (const char *)attribute->ptr);
 		return;
 	}
-	const char *name = field == c->lib_name ? "lib-name" : "lib-ver";
+	const char *name = (const char *)attribute->ptr;
 	if (!client_name_is_valid(value)) {
-		client_errorf(c, "ERR %s cannot contain spaces, newlines or special characters.",
-			      name);
+		client_errorf(c, "ERR %.*s cannot contain spaces, newlines or special characters.",
+			      (int)attribute->len, name);
 		return;
 	}
 	if (value->len >= sizeof(c->lib_name)) {
-		client_errorf(c, "ERR %s cannot be longer than %zu bytes", name,
-			      sizeof(c->lib_name) - 1);
+		client_errorf(c, "ERR %.*s cannot be longer than %zu bytes", (int)attribute->len,
+			      name, sizeof(c->lib_name) - 1);
 		return;
 	}
 	memcpy(field, value->ptr, value->len);
