@@ -11,7 +11,7 @@ Legitimate differences, all of them decided in same_reply():
 - OBJECT ENCODING: a hash none of whose fields expires any more is a "listpack" again, and a command with many arguments
   does not make a collection large that comes out small. Redis does not count the headers of pushed elements, so its list
   may pass the limit as a "listpack".
-- CLIENT KILL: takes several IDs, as in Valkey. CLIENT SETINFO: an error names the attribute in lower case.
+- CLIENT KILL: takes several IDs, as in Valkey.
 - MEMORY USAGE: layouts differ; both must find the key or not.
 - HELLO: version, id, modules. CLIENT ID.
 - Sets: the order of members is nobody's promise. SPOP, SRANDMEMBER: any members are right. SSCAN: as SCAN.
@@ -132,10 +132,6 @@ def _is_refused_here(_, b):
     return isinstance(b, ReplyError) and b.args[0].startswith("INVALIDOBJ")
 
 
-def _same_error_in_any_case(a, b):
-    return _both(a, b, ReplyError) and str(a).lower() == str(b).lower()
-
-
 def _same_help(a, b):
     return _both(a, b, list) and len(a) > 1 and len(b) > 1
 
@@ -153,7 +149,7 @@ JUDGES = {
     b"ttl": _near(60), b"pttl": _near(60000), b"expiretime": _near(60), b"pexpiretime": _near(60000),
     b"keys": _same_members, b"randomkey": _both_found, b"hello": _same_hello, b"dump": _same_dump,
     b"object encoding": _same_encoding, b"object refcount": _both_found, b"object idletime": _both_found,
-    b"memory usage": _both_found, b"pfdebug": _is_refused_here, b"client setinfo": _same_error_in_any_case,
+    b"memory usage": _both_found, b"pfdebug": _is_refused_here,
     b"object help": _same_help, b"scan": _same_form, b"client id": _both_found,
     b"hgetall": _same_pairs, b"hkeys": _same_members, b"hvals": _same_members, b"hrandfield": _same_random,
     b"hscan": _same_form,
@@ -283,6 +279,14 @@ class Lane:
             return NO_REPLY + type(e).__name__.encode()
 
 
+class PartialChange(Exception):
+    """All servers have refused a PFADD to a damaged HyperLogLog, but Redis keeps what it had added until then."""
+
+
+def _has_pfadd(words):
+    return any(word.lower() == b"pfadd" for word in words)
+
+
 def _adds_to_damaged_hyperloglog(trouble, commands):
     """If the last opcode is cut short, Redis' PFADD reads past the end of the value and changes it."""
     def mentions(words, names):
@@ -302,9 +306,11 @@ def run(lanes, commands, batch):
     for at in range(0, len(commands), batch):
         try:
             _run_batch(lanes, commands[at:at + batch], at)
+        except PartialChange:
+            return  # the values differ from here on
         except Trouble as trouble:
             if _adds_to_damaged_hyperloglog(trouble, commands):
-                return  # the values differ from here on
+                return  # likewise
             raise
     _compare_ends(lanes, commands)
 
@@ -322,6 +328,8 @@ def _run_batch(lanes, commands, at):
             if not same_reply(words, expected, got[i], version) and \
                     not (is_exec and same_transaction(queue, expected, got[i], version)):
                 raise Trouble(at + i, words, expected, got[i], lane.name)
+        if b"-INVALIDOBJ" in expected and any(_has_pfadd(sent) for sent in [words, *(queue if is_exec else ())]):
+            raise PartialChange
         if expected == b"+QUEUED\r\n":
             queue.append(words)
         elif is_exec or words[0].lower() in (b"multi", b"discard", b"reset"):
