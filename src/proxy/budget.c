@@ -45,6 +45,8 @@ bool budget_is_full(void)
 static struct {
 	uint64_t sample;
 	uint64_t taken_bytes;  /* when it was noticed */
+	uint64_t before_bytes; /* taken when no measurement was last seen under way */
+	uint64_t unsure_bytes; /* taken during the last measurement, which may have missed them */
 	uint64_t others_bytes; /* claimed by other processes, as of this turn */
 	bool is_calm;          /* until it has grown by CLAIM_BYTES_MIN, a step changes nothing */
 } ledger;
@@ -57,9 +59,12 @@ static uint64_t own_growth(void)
 	if (sample != ledger.sample) {
 		ledger.sample = sample;
 		ledger.taken_bytes = taken;
+		ledger.unsure_bytes = taken > ledger.before_bytes ? taken - ledger.before_bytes : 0;
 		ledger.others_bytes = 0;
 		ledger.is_calm = false;
 	}
+	if (atomic_load_explicit(&proxy.clock->memory.begun, memory_order_acquire) == sample)
+		ledger.before_bytes = taken;
 	return taken > ledger.taken_bytes ? taken - ledger.taken_bytes : 0;
 }
 
@@ -141,12 +146,16 @@ uint64_t budget_excess(void)
 	return room < 0 ? (uint64_t)-room : 0;
 }
 
+/* Messages fill the node to the last percent, so what may have been missed counts, at the risk of
+ * counting it twice. */
 bool budget_allows_push(uint64_t bytes, unsigned percent)
 {
-	if (own_growth() + bytes < CLAIM_BYTES_MIN)
+	uint64_t own = own_growth();
+	if (own + ledger.unsure_bytes + bytes < CLAIM_BYTES_MIN)
 		return true;
 	budget_step(); /* one message may go to thousands of clients in this turn */
-	return room_now(percent) >= (int64_t)bytes;
+	int64_t room = room_now(percent);
+	return room >= (int64_t)(bytes + ledger.unsure_bytes);
 }
 
 /* Shards keep subscriptions in their arenas, where they displace keys. */

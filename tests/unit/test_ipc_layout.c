@@ -183,6 +183,7 @@ START_TEST(test_crashpage_and_clockpage)
 	DRAWN_AT(node_memory, used, 0x10);
 	DRAWN_AT(node_memory, arenas, 0x18);
 	DRAWN_AT(node_memory, private, 0x48);
+	DRAWN_AT(node_memory, begun, 0x70);
 	ck_assert_uint_eq(CLOCKPAGE_BYTES, 4096);
 }
 END_TEST

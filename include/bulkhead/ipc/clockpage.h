@@ -48,6 +48,8 @@ struct node_memory {
 	_Atomic uint64_t running;
 	/* `used` without arenas, shardpages and the workers' heaps. Stored after `used`. */
 	_Atomic uint64_t outside_shards;
+	/* `sample` + 1 while a measurement is under way, else `sample`. */
+	_Atomic uint64_t begun;
 };
 
 /* Exports of the data as RDB files: one at a time. `saves` is an rdb_number (info/checkpoints.h);

@@ -302,10 +302,13 @@ static struct figures measure(struct supervisor *sup)
 
 void memory_measure(struct supervisor *sup)
 {
+	struct node_memory *m = &sup->segments.clock_map->memory;
+
+	atomic_store(&m->begun, m->sample + 1);
 	struct figures f = measure(sup);
 
 	publish_transient(sup, &f);
-	publish(&sup->segments.clock_map->memory, &f, sup->settings.node_memory);
+	publish(m, &f, sup->settings.node_memory);
 	judge_progress(sup);
 	report(sup);
 }
