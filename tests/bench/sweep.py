@@ -27,6 +27,7 @@ CONNECTIONS, PIPELINES = (1, 8, 50), (1, 32)
 BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX = 4_000_000, 50_000_000  # of one connection's values, and of all
 DATA_BYTES, NUMBERS_MAX = 64_000_000, 1000  # of values in the server; sets of keys
 SECONDS, WORST_ROWS = 0.1, 25
+PATIENCE_SECONDS = 10  # for the last replies of a measurement
 KEYS = ("A", "B", "C")
 # CRC16 is linear, so the distance between two keys' slots depends only on these prefixes of their hash tags. They put the keys
 # into different quarters of the slots, and A into another half than B and C.
@@ -164,7 +165,8 @@ def send(bench: ModuleType, server: Any, row: Row, request: list[Command], secon
     arguments = (server.port, row.connections, shapes.REQUESTS_MAX, row.pipeline * len(request), row.numbers)
     bytes_before, ns_before = received_bytes(server), cpu_ns(bench, server)
     done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), *map(str, arguments)],
-                          input=row.pipeline * encoded, stdout=subprocess.PIPE, check=True, timeout=120)
+                          input=row.pipeline * encoded, stdout=subprocess.PIPE, check=True,
+                          timeout=seconds + PATIENCE_SECONDS)
     used_ns = cpu_ns(bench, server) - ns_before
     requests = (received_bytes(server) - bytes_before) // len(encoded)
     batches_per_second, _, _, errors = done.stdout.split()
@@ -186,20 +188,32 @@ def prepare(bench: ModuleType, server: Any, row: Row, seconds: float) -> list[Co
     return request
 
 
+@contextlib.contextmanager
+def dropped_if_stalled(server: Any, row: Row, requests: dict[Any, list[Command]]) -> Iterator[None]:
+    """Takes a server that stops answering out of `requests`. Valkey 9.1.0 with I/O threads does that in some pipelines."""
+    try:
+        yield
+    except subprocess.TimeoutExpired:
+        print(f"\n{server.name} stopped answering in `{row.name}`, and is left out of that row.")
+        requests.pop(server, None)
+
+
 def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, seconds: float) -> Result | None:
     """Returns the medians of the rounds; None if no peer has the command."""
     ours, peers = servers[0], servers[1:]
-    requests = {}
+    requests: dict[Any, list[Command]] = {}
     for server in servers:
-        with shapes.alone(bench, server, peers):
+        with shapes.alone(bench, server, peers), dropped_if_stalled(server, row, requests):
             if request := prepare(bench, server, row, seconds):
                 requests[server] = request
-    if ours not in requests:
-        sys.exit(f"Bulkhead answers {row.name} with errors")
     figures: dict[Any, list[Figures]] = {server: [] for server in requests}
-    for _, server in itertools.product(range(rounds), requests):
-        with shapes.alone(bench, server, peers):
-            figures[server].append(send(bench, server, row, requests[server], seconds))
+    for _, server in itertools.product(range(rounds), servers):
+        if server in requests:
+            with shapes.alone(bench, server, peers), dropped_if_stalled(server, row, requests):
+                figures[server].append(send(bench, server, row, requests[server], seconds))
+    if ours not in requests:
+        sys.exit(f"Bulkhead answers {row.name} with errors, or not at all")
+    figures = {server: figures[server] for server in requests}
     own = figures.pop(ours)
     if not figures:
         return None
