@@ -12,6 +12,7 @@ import re
 import statistics
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
@@ -28,6 +29,7 @@ BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX = 4_000_000, 50_000_000  # of one connectio
 DATA_BYTES, NUMBERS_MAX = 64_000_000, 1000  # of values in the server; sets of keys
 SECONDS, WORST_ROWS = 0.1, 25
 PATIENCE_SECONDS = 10  # for the last replies of a measurement
+STOLEN_MAX = 0.05  # of one CPU, by the host of a virtual machine
 KEYS = ("A", "B", "C")
 # CRC16 is linear, so the distance between two keys' slots depends only on these prefixes of their hash tags. They put the keys
 # into different quarters of the slots, and A into another half than B and C.
@@ -222,6 +224,22 @@ def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, second
                   statistics.median(f.cpu_us for f in figures[fastest]), statistics.median(f.cpu_us for f in own))
 
 
+def stolen_seconds(bench: ModuleType) -> float:
+    return int(Path("/proc/stat").read_text().split()[8]) / bench.TICK
+
+
+def measure_undisturbed(bench: ModuleType, servers: list[Any], row: Row, options: argparse.Namespace) -> Result | None:
+    """Repeats a row during which the host gave the CPUs to others. That slows down several processes more than one."""
+    for attempt in range(bench.TRIES):
+        time.sleep(2 * attempt)
+        stolen, began = stolen_seconds(bench), time.monotonic()
+        result = measure(bench, servers, row, options.rounds, options.seconds or SECONDS)
+        if stolen_seconds(bench) - stolen < STOLEN_MAX * (time.monotonic() - began):
+            return result
+    print(f"\nThe host disturbed every measurement of `{row.name}`; the last one counts.")
+    return result
+
+
 def line_of(row: Row, result: Result) -> str:
     name = row.name.replace("|", "\\|")
     return f"| `{name}` | {result.peer} | {result.ratio:.2f} × | {result.peer_cpu_us:.1f} | {result.cpu_us:.1f} |"
@@ -249,7 +267,7 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
         servers = shapes.start_servers(bench, options, stack)
         for i, row in enumerate(rows):
-            result = measure(bench, servers, row, options.rounds, options.seconds or SECONDS)
+            result = measure_undisturbed(bench, servers, row, options)
             print(f"{i + 1}/{len(rows)}", line_of(row, result) if result else f"no peer has {row.name}", file=sys.stderr)
             if result:
                 results[row] = result
