@@ -236,7 +236,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def targets(bench: Any, options: argparse.Namespace, authority: Any, kind: str) -> Iterator[Target]:
     tls = {**authority.settings(), "tls_auth_clients": "no"}
     if kind == "cluster":
-        with bench.replication.Bench(bench, options).cluster(2) as (nodes, _):
+        with bench.replication.Bench(bench, options).cluster(2) as nodes:
             yield Bulkhead(bench, nodes[0], options, authority)
         return
     if kind == "valkey":
@@ -262,7 +262,8 @@ def run(bench: Any, options: argparse.Namespace) -> None:
     in_valkey = [] if options.events else [e for e in EVENTS if e.is_in_valkey]
     if in_valkey:
         subprocess.run(["scripts/newer-redis", "9.1.0", "valkey"], check=True, cwd=bench.TOP)
-    subprocess.run(["scripts/build", "default", "all", "tests/bench/bench_open_loop"], check=True, cwd=bench.TOP)
+    subprocess.run(["scripts/build", "default", "all", "tests/bench/bench_open_loop"], check=True, cwd=bench.TOP,
+                   stdout=sys.stderr)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     results: dict[str, dict[str, tuple[Group, Group]]] = {event.name: {} for event in chosen}
     with tempfile.TemporaryDirectory(prefix="bulkhead-bench-") as directory:
