@@ -131,6 +131,21 @@ START_TEST(test_grows_and_shrinks)
 END_TEST
 
 /* All items in one bucket, whatever its depth: only chains help. */
+START_TEST(test_one_item_that_comes_and_goes_resizes_once)
+{
+	setup();
+	for (uint64_t n = 0; n < 200; n++) {
+		insert(n, n + 1);
+		const struct dict before = *dict;
+		remove_items(n, n + 1);
+		ck_assert_uint_eq(dict->level, before.level);
+		ck_assert_uint_eq(dict->split, before.split);
+		insert(n, n + 1);
+	}
+	teardown();
+}
+END_TEST
+
 START_TEST(test_equal_hashes)
 {
 	enum { N = 100 };
@@ -407,6 +422,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_empty),
 		TEST(test_grows_and_shrinks),
+		TEST(test_one_item_that_comes_and_goes_resizes_once),
 		TEST(test_equal_hashes),
 		TEST(test_zero_tag),
 		TEST(test_replace),

@@ -430,8 +430,8 @@ void dict_remove(struct shard *sh, struct dict *d, uint64_t hash, const void *it
 	chain_remove(sh, d, main, b, slot);
 	touch_word(sh, d, &d->count);
 	d->count--;
-	uint64_t buckets = dict_buckets(d);
-	if (buckets > 1 && d->count < buckets * SHRINK_ITEMS)
+	/* By the load afterwards, or a small table would grow again with its next item. */
+	if (d->count < (dict_buckets(d) - 1) * SHRINK_ITEMS)
 		shrink(sh, d);
 }
 
