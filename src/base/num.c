@@ -12,9 +12,6 @@
 /* Up to here Redis writes doubles that are integers as such: 2^62. */
 #define DOUBLE_INT_MAX 4611686018427387904.0
 
-/* Texts shorter than this are integers below that limit, if they are integers. */
-enum { SMALL_INT_CHARS = 16 };
-
 /* Parses "0" or digits without a leading zero. */
 static bool parse_digits(const char *s, size_t n, uint64_t *out)
 {
@@ -107,16 +104,48 @@ bool num_parse_ld(const char *s, size_t n, long double *out)
 	return true;
 }
 
+/* Returns the double nearest to a / b, neither of which is 0. The quotient has at least 62 bits,
+ * and its last one stands for the remainder, so the conversion rounds as if it were exact. */
+static double divide_exactly(uint64_t a, uint64_t b)
+{
+	const int a_zeros = __builtin_clzll(a), b_zeros = __builtin_clzll(b);
+	const unsigned __int128 dividend = (unsigned __int128)(a << a_zeros) << 62;
+	const uint64_t divisor = b << b_zeros, quotient = (uint64_t)(dividend / divisor);
+	const bool has_remainder = quotient * divisor != (uint64_t)dividend;
+	return ldexp((double)(int64_t)(quotient | has_remainder), b_zeros - a_zeros - 62);
+}
+
+bool num_parse_decimal(const char *s, size_t n, double *out)
+{
+	enum { DIGITS_MAX = 19 };
+	const bool is_negative = n > 0 && s[0] == '-';
+	uint64_t digits = 0, unit = 0; /* the unit is 0 before the point */
+	unsigned count = 0;
+	for (size_t i = is_negative; i < n; i++) {
+		const unsigned char c = (unsigned char)s[i];
+		if (c >= '0' && c <= '9' && count++ < DIGITS_MAX) {
+			digits = digits * 10 + (c - '0');
+			unit *= 10;
+		} else if (c == '.' && unit == 0) {
+			unit = 1;
+		} else {
+			return false;
+		}
+	}
+	if (count == 0)
+		return false;
+	const double v = digits == 0 || unit <= 1 ? (double)digits : divide_exactly(digits, unit);
+	*out = is_negative ? -v : v;
+	return true;
+}
+
 bool num_parse_double(const char *s, size_t n, double *out)
 {
 	char text[NUM_LD_MAX];
 	char *end;
-	int64_t whole;
 
-	if (n < SMALL_INT_CHARS && num_parse_i64(s, n, &whole)) {
-		*out = (double)whole;
+	if (num_parse_decimal(s, n, out))
 		return true;
-	}
 	if (n == 0 || n >= sizeof(text) || isspace((unsigned char)s[0]))
 		return false;
 	memcpy(text, s, n);
@@ -141,13 +170,40 @@ static size_t format_not_finite(char *dst, bool is_nan, bool is_negative)
 	return len;
 }
 
+/* As "%.17Lf", but faster. Returns 0 unless 64 bits hold each side of the point. */
+static size_t format_fixed(char *dst, long double v)
+{
+	const uint64_t unit = 100000000000000000, half = UINT64_C(1) << 63;
+	const long double magnitude = fabsl(v);
+	if (magnitude >= 0x1p62L)
+		return 0;
+	const uint64_t whole = (uint64_t)magnitude;
+	const long double scaled = (magnitude - (long double)whole) * 0x1p64L;
+	const uint64_t fraction = (uint64_t)scaled;
+	if ((long double)fraction != scaled)
+		return 0;
+	const unsigned __int128 exact = (unsigned __int128)fraction * unit;
+	uint64_t decimals = (uint64_t)(exact >> 64);
+	decimals += (uint64_t)exact > half || ((uint64_t)exact == half && decimals % 2 == 1);
+	char *p = dst;
+	if (v < 0)
+		*p++ = '-';
+	p += num_format_i64(p, (int64_t)(whole + decimals / unit));
+	/* The leading 1 keeps the zeros, and becomes the point. */
+	const size_t len = num_format_i64(p, (int64_t)(unit + decimals % unit));
+	*p = '.';
+	return (size_t)(p - dst) + len;
+}
+
 size_t num_format_ld_human(char dst[NUM_LD_MAX], long double v)
 {
 	size_t len;
 
 	if (!isfinite(v))
 		return format_not_finite(dst, isnan(v), v < 0);
-	len = (size_t)snprintf(dst, NUM_LD_MAX, "%.17Lf", v);
+	len = format_fixed(dst, v);
+	if (len == 0)
+		len = (size_t)snprintf(dst, NUM_LD_MAX, "%.17Lf", v);
 	while (dst[len - 1] == '0')
 		len--;
 	if (dst[len - 1] == '.')

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/rand.h"
 #include "test_base.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
@@ -219,6 +220,66 @@ START_TEST(test_doubles)
 }
 END_TEST
 
+static void assert_parsed_as_by_strtod(const char *text)
+{
+	const double expected = strtod(text, NULL);
+	double v;
+	if (!num_parse_decimal(text, strlen(text), &v) || v != expected ||
+	    signbit(v) != signbit(expected))
+		ck_abort_msg("%s", text);
+}
+
+START_TEST(test_decimals_are_rounded_as_by_strtod)
+{
+	static const char *const good[] = { "0",
+					    "-0",
+					    "-0.0",
+					    "1.",
+					    ".5",
+					    "007",
+					    "9999999999999999999",
+					    ".9999999999999999999",
+					    ".0000000000000000001" };
+	static const char *const others[] = { "",      "-",   ".",   "-.",
+					      "+1",    " 1",  "1 ",  "1e3",
+					      "1.2.3", "--1", "inf", "10000000000000000000" };
+	char text[64];
+	struct rng rng;
+	double v;
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
+		assert_parsed_as_by_strtod(good[i]);
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		ck_assert_msg(!num_parse_decimal(others[i], strlen(others[i]), &v), "%s",
+			      others[i]);
+	rng_seed(&rng, 1);
+	for (int round = 0; round < TEST_ROUNDS(1000000); round++) {
+		/* At or near the middle between two doubles, where rounding is hardest. */
+		const uint64_t middle = rng_u64(&rng) >> 10 | 1ull << 53 | 1;
+		snprintf(text, sizeof(text), "%.20Lf", ldexpl(middle, -(int)rng_below(&rng, 70)));
+		text[round % 2 ? 20 : 1 + rng_below(&rng, 20)] = '\0';
+		assert_parsed_as_by_strtod(text);
+	}
+}
+END_TEST
+
+START_TEST(test_long_doubles_are_rounded_as_by_printf)
+{
+	char text[NUM_LD_MAX], expected[NUM_LD_MAX];
+	struct rng rng;
+	rng_seed(&rng, 1);
+	for (int round = 0; round < TEST_ROUNDS(1000000); round++) {
+		const uint64_t bits = round % 16 ? rng_u64(&rng) : UINT64_MAX;
+		long double v = ldexpl(bits >> rng_below(&rng, 64), 2 - (int)rng_below(&rng, 80));
+		v = round % 3 == 0 && v > 1e-10 ? -v : v;
+		snprintf(expected, sizeof(expected), "%.17Lf", v);
+		const size_t len = num_format_ld_human(text, v);
+		const char *rest = expected + len + (expected[len] == '.');
+		if (strncmp(text, expected, len) != 0 || rest[strspn(rest, "0")] != '\0')
+			ck_abort_msg("%s instead of %s", text, expected);
+	}
+}
+END_TEST
+
 START_TEST(test_memory_sizes)
 {
 	static const struct {
@@ -275,6 +336,8 @@ int main(void)
 		TEST(test_long_doubles_that_do_not),
 		TEST(test_long_doubles_for_humans),
 		TEST(test_doubles),
+		TEST(test_decimals_are_rounded_as_by_strtod),
+		TEST(test_long_doubles_are_rounded_as_by_printf),
 		TEST(test_memory_sizes),
 	};
 

@@ -40,6 +40,10 @@ bool num_parse_ld(const char *s, size_t n, long double *out);
 /* The same for a double, as ZADD and its relatives read scores. */
 bool num_parse_double(const char *s, size_t n, double *out);
 
+/* The common case of strtod(), with the same result but faster: an optional '-', then 1 to 19
+ * digits with at most one point. Returns false for any other text. */
+bool num_parse_decimal(const char *s, size_t n, double *out);
+
 /*
  * Writes `v` for humans, as INCRBYFLOAT answers: fixed notation with up to 17 decimals, trailing
  * zeros removed, never "-0"; infinities are "inf" and "-inf", anything else is "nan".

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/mutate_list.h"
 #include "bulkhead/store/set.h"
@@ -149,6 +150,8 @@ static void clip(struct sort *s)
 static bool read_number(const struct text *t, double *ret)
 {
 	char text[NUMBER_TEXT_MAX], *end;
+	if (num_parse_decimal((const char *)t->bytes, t->len, ret))
+		return true;
 	if (t->len >= sizeof(text))
 		return false;
 	memcpy(text, t->bytes, t->len);

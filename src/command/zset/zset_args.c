@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 
 /* Longest text of a score that is looked at; what is longer is no number to Redis either, unless
@@ -24,6 +25,8 @@ static bool read_score(const struct arg *a, bool is_max, struct zset_bound *ret)
 	memcpy(text, a->ptr + is_exclusive, len);
 	text[len] = '\0';
 	*ret = (struct zset_bound){ .is_after = is_max != is_exclusive };
+	if (num_parse_decimal(text, len, &ret->score))
+		return true;
 	ret->score = strtod(text, &end);
 	return *end == '\0' && !isnan(ret->score);
 }
