@@ -64,7 +64,9 @@ static const uint8_t *next_pair(const struct pack *pk, const uint8_t *at)
 static const uint8_t *pack_lower(const struct pack *pk, const struct zset_element *element)
 {
 	char digits[PACK_DIGITS_MAX];
-	for (const uint8_t *at = pack_first(pk); at != NULL; at = next_pair(pk, at)) {
+	uint64_t rank;
+	const uint8_t *at = zset_pack_seek(pk, element->score, &rank);
+	for (; at != NULL; at = next_pair(pk, at)) {
 		const struct zset_element here = zset_pack_element(pk, at, digits);
 		if (zset_compare(&here, element) >= 0)
 			return at;
@@ -172,7 +174,8 @@ static struct zset *tree_of_pack(struct shard *sh, const struct pack *pk, const 
 	dict_init_new(sh, &z->members);
 	for (const uint8_t *at = pack_first(pk); at != NULL; at = next_pair(pk, at)) {
 		const struct zset_element element = zset_pack_element(pk, at, digits);
-		struct zset_member *m = zset_tree_add(sh, z, &element);
+		struct zset_member *m =
+			zset_tree_add(sh, z, &element, hash_bytes(element.bytes, element.len));
 		if (dots != NULL)
 			dot_init(zset_member_slot(m), *dots++);
 	}
@@ -196,6 +199,7 @@ struct found {
 	double score;
 	const uint8_t *at;          /* in a pack */
 	struct zset_member *member; /* in a tree */
+	uint64_t hash;              /* likewise, also if it is not there */
 };
 
 static struct found find(const struct entry *e, const void *bytes, uint64_t len)
@@ -210,7 +214,9 @@ static struct found find(const struct entry *e, const void *bytes, uint64_t len)
 		if (f.is_there)
 			f.score = zset_pack_score(pack_next(pk, f.at));
 	} else {
-		f.member = zset_find_member(entry_value(e), bytes, len);
+		const struct zset *z = entry_value(e);
+		f.hash = hash_bytes(bytes, len);
+		f.member = dict_find(&z->members, &zset_member_type, f.hash, bytes, len);
 		f.is_there = f.member != NULL;
 		if (f.is_there)
 			f.score = f.member->score;
@@ -233,8 +239,9 @@ static void create(struct target *t, const struct zset_element *element)
 	t->e = dots_place_whole(t->sh, t->db, t->k, NULL, &plan, true);
 }
 
-static void *add(struct target *t, const struct zset_element *element)
+static void *add(struct target *t, const struct found *f, const struct zset_element *element)
 {
+	uint64_t hash = f->hash;
 	if (entry_encoding(t->e) == ENCODING_LISTPACK) {
 		struct pack *pk = entry_value(t->e), *before = pk;
 		if (pack_fits(t->sh, pk->count / 2 + 1u, pack_bytes(pk) + element->len,
@@ -244,10 +251,11 @@ static void *add(struct target *t, const struct zset_element *element)
 			return slot;
 		}
 		convert(t);
+		hash = hash_bytes(element->bytes, element->len);
 	} else {
 		mut_renew(t->sh, t->e);
 	}
-	return zset_member_slot(zset_tree_add(t->sh, entry_value(t->e), element));
+	return zset_member_slot(zset_tree_add(t->sh, entry_value(t->e), element, hash));
 }
 
 static void tree_move(struct shard *sh, struct zset *z, struct zset_member *m, double score)
@@ -335,7 +343,7 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 	if (e == NULL) {
 		create(&t, &element);
 	} else {
-		void *slot = *ret == ZSET_ADDED ? add(&t, &element) : update(&t, &f, &element);
+		void *slot = *ret == ZSET_ADDED ? add(&t, &f, &element) : update(&t, &f, &element);
 		if (t.has_dots)
 			dot_store(sh, slot, t.e->stamp);
 	}
@@ -373,12 +381,12 @@ struct entry *mut_zset_build(struct shard *sh, unsigned db, const struct key *k,
 
 /* --- removing ------------------------------------------------------------------------------- */
 
-static void tree_remove(struct shard *sh, struct zset *z, struct zset_member *m)
+static void tree_remove(struct shard *sh, struct zset *z, struct zset_member *m, uint64_t hash)
 {
 	const struct zset_element element = zset_member_element(m);
 	if (!otree_remove(sh, &z->order, &zset_order_type, &element))
 		panic("zset: a member is not in the tree");
-	dict_remove(sh, &z->members, hash_bytes(m->bytes, m->len), m);
+	dict_remove(sh, &z->members, hash, m);
 	arena_free(sh, m);
 }
 
@@ -414,7 +422,7 @@ struct entry *mut_zset_remove(struct shard *sh, unsigned db, const struct key *k
 		pack_remove_pairs(&t, &pk, f.at, 1);
 		set_pack(&t, before, pk);
 	} else {
-		tree_remove(sh, entry_value(e), f.member);
+		tree_remove(sh, entry_value(e), f.member, f.hash);
 		mut_renew(sh, e);
 	}
 	emit(&t, EFFECT_ZSET_REMOVE, &element);
@@ -465,7 +473,7 @@ struct entry *mut_zset_remove_range(struct shard *sh, unsigned db, const struct 
 		struct zset_member *m =
 			((const struct zset_item *)otree_item(&zset_order_type, pos))->member;
 		const struct zset_element element = zset_member_element(m);
-		tree_remove(sh, z, m);
+		tree_remove(sh, z, m, hash_bytes(m->bytes, m->len));
 		emit(&t, EFFECT_ZSET_REMOVE, &element);
 	}
 	return e;

@@ -39,6 +39,8 @@ enum { ZSET_SCORE_TEXT_MAX = 32 };
 size_t zset_score_text(double score, char out[ZSET_SCORE_TEXT_MAX]);
 /* The score of the element at `at`, which holds one. */
 double zset_pack_score(const uint8_t *at);
+/* Returns the first pair whose score is at least `score`, or NULL, and how many precede it. */
+const uint8_t *zset_pack_seek(const struct pack *pk, double score, uint64_t *ret_rank);
 /* The pair at `at`. A number's text is written to `digits`. */
 struct zset_element zset_pack_element(const struct pack *pk, const uint8_t *at,
 				      char digits[PACK_DIGITS_MAX]);
@@ -46,9 +48,9 @@ struct zset_element zset_pack_element(const struct pack *pk, const uint8_t *at,
 struct zset_member *zset_find_member(const struct zset *z, const void *bytes, uint64_t len);
 struct zset_element zset_member_element(const struct zset_member *m);
 
-/* A new member in a new block, put into both tables. */
+/* A new member in a new block, put into both tables. `hash` is hash_bytes() of its name. */
 struct zset_member *zset_tree_add(struct shard *sh, struct zset *z,
-				  const struct zset_element *element);
+				  const struct zset_element *element, uint64_t hash);
 /* A set of n elements, in order, in new blocks. */
 struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n,
 			     bool has_dots);

@@ -103,14 +103,12 @@ size_t zset_score_text(double score, char out[ZSET_SCORE_TEXT_MAX])
 
 double zset_pack_score(const uint8_t *at)
 {
-	char text[ZSET_SCORE_TEXT_MAX + 1];
+	double score = 0;
 	struct pack_value v = pack_get(at);
 	if (v.bytes == NULL)
 		return (double)v.number;
-	size_t len = v.len < ZSET_SCORE_TEXT_MAX ? v.len : ZSET_SCORE_TEXT_MAX;
-	memcpy(text, v.bytes, len);
-	text[len] = '\0';
-	return strtod(text, NULL);
+	(void)num_parse_double((const char *)v.bytes, v.len, &score); /* of zset_score_text() */
+	return score;
 }
 
 struct zset_element zset_pack_element(const struct pack *pk, const uint8_t *at,
@@ -133,7 +131,7 @@ struct zset_member *zset_find_member(const struct zset *z, const void *bytes, ui
 }
 
 static struct zset_member *create_member(struct shard *sh, struct zset *z,
-					 const struct zset_element *element)
+					 const struct zset_element *element, uint64_t hash)
 {
 	struct zset_member *m =
 		arena_alloc(sh, ZSET_MEMBER_HEAD + element->len + dot_bytes(&z->head));
@@ -142,14 +140,14 @@ static struct zset_member *create_member(struct shard *sh, struct zset *z,
 	memcpy(m->bytes, element->bytes, element->len);
 	if (z->head.has_dots)
 		dot_init(zset_member_slot(m), 0);
-	dict_insert(sh, &z->members, &zset_member_type, hash_member(m), m);
+	dict_insert(sh, &z->members, &zset_member_type, hash, m);
 	return m;
 }
 
 struct zset_member *zset_tree_add(struct shard *sh, struct zset *z,
-				  const struct zset_element *element)
+				  const struct zset_element *element, uint64_t hash)
 {
-	const struct zset_item item = { element->score, create_member(sh, z, element) };
+	const struct zset_item item = { element->score, create_member(sh, z, element, hash) };
 	otree_insert(sh, &z->order, &zset_order_type, element, &item);
 	return item.member;
 }
@@ -163,9 +161,11 @@ struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elemen
 	z->head.has_dots = has_dots;
 	otree_init(&z->order);
 	dict_init_new(sh, &z->members);
-	for (uint64_t i = 0; i < n; i++)
-		items[i] =
-			(struct zset_item){ elements[i].score, create_member(sh, z, &elements[i]) };
+	for (uint64_t i = 0; i < n; i++) {
+		const struct zset_element *e = &elements[i];
+		items[i].score = e->score;
+		items[i].member = create_member(sh, z, e, hash_bytes(e->bytes, e->len));
+	}
 	otree_build(sh, &z->order, &zset_order_type, items, n);
 	mem_free(items);
 	return z;
@@ -230,6 +230,36 @@ bool zset_rank(const struct entry *e, const void *member, uint64_t len, uint64_t
 	return true;
 }
 
+/* Parsing a score costs more than stepping over it, so this bisects. New scores are often the
+ * highest, so the last one comes first. */
+const uint8_t *zset_pack_seek(const struct pack *pk, double score, uint64_t *ret_rank)
+{
+	enum { STRIDE_MAX = 16 }; /* steps that go too far are made again */
+	const uint8_t *at = pack_first(pk);
+	uint32_t low = 0, high = pk->count / 2;
+	if (high == 0 || zset_pack_score(pack_last(pk)) < score) {
+		*ret_rank = high;
+		return NULL;
+	}
+	if (zset_pack_score(pack_next(pk, at)) >= score)
+		high = 0;
+	while (low < high) {
+		const uint32_t half = (high - low) / 2;
+		const uint32_t middle = low + (half < STRIDE_MAX ? half : STRIDE_MAX);
+		const uint8_t *probe = at;
+		for (uint32_t i = low; i < middle; i++)
+			probe = next_pair(pk, probe);
+		if (zset_pack_score(pack_next(pk, probe)) < score) {
+			at = next_pair(pk, probe);
+			low = middle + 1;
+		} else {
+			high = middle;
+		}
+	}
+	*ret_rank = low;
+	return at;
+}
+
 uint64_t zset_before(const struct entry *e, const struct zset_bound *bound)
 {
 	const struct pack *pk = pack_of(e);
@@ -238,7 +268,8 @@ uint64_t zset_before(const struct entry *e, const struct zset_bound *bound)
 	if (pk == NULL)
 		return otree_rank(&((const struct zset *)entry_value(e))->order, &bound_type,
 				  bound);
-	for (const uint8_t *at = pack_first(pk); at != NULL; at = next_pair(pk, at), n++) {
+	const uint8_t *at = bound->is_lex ? pack_first(pk) : zset_pack_seek(pk, bound->score, &n);
+	for (; at != NULL; at = next_pair(pk, at), n++) {
 		const struct zset_element element = zset_pack_element(pk, at, digits);
 		if (compare_bound(&element, bound) > 0)
 			break;
