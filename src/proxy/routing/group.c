@@ -84,10 +84,24 @@ bool group_wants(const struct client *c, uint64_t shards, bool may_be_retried)
 	}
 }
 
+/* A group that does not fit into the rings is sent one member at a time. So pipelines pause while
+ * there is still room for the open one. */
+static bool has_ample_room(uint64_t shards)
+{
+	for (; shards != 0; shards &= shards - 1) {
+		struct request_writer *w = &proxy.shards[__builtin_ctzll(shards)].writer;
+		if (!request_writer_leaves(w, 0, w->size / 2))
+			return false;
+	}
+	return true;
+}
+
 /* A joint member is answered by the coordinator too. If that shard stalls, it must not hold up a
  * client that does not use it. */
 bool group_make_way(const struct client *c, uint64_t shards)
 {
+	if (c->first && !has_ample_room(shards))
+		return false;
 	if (!is_joint(shards) || group.joint_end == 0 ||
 	    ((shards | c->busy_shards) >> group.home & 1))
 		return true;

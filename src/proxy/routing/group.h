@@ -22,7 +22,7 @@ bool group_accepts(const struct client *c, const struct command *cmd);
 bool group_wants(const struct client *c, uint64_t shards, bool may_be_retried);
 
 /* Makes the open group one that c can join with a request for `shards`, by publishing it if need
- * be. False: c has members in it, and must wait for them. */
+ * be. False: c must wait for its requests in flight. */
 bool group_make_way(const struct client *c, uint64_t shards);
 /* Adds p, whose request again_keep() has, with `flags` (enum command_flag) for what it runs. */
 void group_add(struct pending *p, uint32_t flags);
