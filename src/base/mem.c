@@ -13,6 +13,8 @@
 
 /* The lengths from which libc maps a block by itself; it accepts no more than the second. */
 enum { MMAP_FROM_MIN = 4 << 20, MMAP_FROM_MAX = 32 << 20 };
+/* malloc() takes blocks up to this length from a per-thread cache; calloc() does not. */
+enum { THREAD_CACHE_BYTES_MAX = 1024 };
 
 static atomic_size_t used_bytes, peak_bytes;
 static atomic_size_t recent_peak_bytes; /* since mem_take_idle_bytes(); at most peak_bytes */
@@ -61,7 +63,9 @@ void *mem_calloc(size_t n, size_t size)
 
 	if (__builtin_mul_overflow(n, size, &total))
 		fatal(EX_OSERR, "out of memory: cannot allocate %zu times %zu bytes", n, size);
-	p = calloc(1, total ? total : 1);
+	if (total <= THREAD_CACHE_BYTES_MAX)
+		return memset(mem_alloc(total), 0, total);
+	p = calloc(1, total);
 	if (!p)
 		out_of_memory(total);
 	count(malloc_usable_size(p), 0);

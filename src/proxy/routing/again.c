@@ -32,7 +32,6 @@ struct again {
 	struct list link; /* in `waiting`, when it could not be sent */
 	struct pending *pending;
 	struct request_head head; /* body_unit is 0 unless that block matches `args` */
-	struct request_source *args;
 	uint32_t argc;
 	/* How many of the pending's first slab blocks `args` may point into. */
 	uint32_t block_count;
@@ -42,7 +41,7 @@ struct again {
 	size_t body_bytes; /* of the short arguments, if they lie in a body in the slab */
 	size_t own_bytes;  /* of arguments in memory of their own */
 	bool *owns;        /* which they are; NULL: none */
-	uint8_t bytes[];   /* of the arguments that are not in the slab */
+	struct request_source args[]; /* followed by the bytes of those that are not in the slab */
 };
 
 static struct list waiting = { &waiting, &waiting };
@@ -76,18 +75,18 @@ void again_keep(struct pending *p, const struct request_head *head,
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += args[i].unit ? 0 : args[i].len;
 	size_t copied_bytes = head->body_unit ? 0 : bytes;
-	struct again *a = mem_calloc(1, sizeof(*a) + copied_bytes);
-	a->kept_bytes = sizeof(*a) + copied_bytes + argc * sizeof(*a->args);
+	const size_t kept_bytes = sizeof(struct again) + argc * sizeof(*args) + copied_bytes;
+	struct again *a = mem_alloc(kept_bytes);
+	*a = (struct again){ .kept_bytes = kept_bytes };
 	a->body_bytes = bytes - copied_bytes;
 	a->block_count = p->slab_count;
 	list_init(&a->link);
 	a->pending = p;
 	a->head = *head;
 	a->argc = argc;
-	a->args = mem_alloc(argc * sizeof(*a->args));
 	a->sent_ms = proxy.mono_ms;
 	a->until_ms = a->sent_ms + PATIENCE_MS;
-	uint8_t *at = a->bytes;
+	uint8_t *at = (uint8_t *)(a->args + argc);
 	if (a->body_bytes > 0)
 		at = (uint8_t *)slab_at(head->body_unit) + argc * sizeof(struct request_arg);
 	for (uint32_t i = 0; i < argc; i++) {
@@ -328,7 +327,6 @@ void again_end(struct pending *p)
 	for (uint32_t i = 0; i < a->argc; i++)
 		disown(a, i);
 	mem_free(a->owns);
-	mem_free(a->args);
 	mem_free(a);
 	p->again = NULL;
 }

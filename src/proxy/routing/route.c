@@ -323,8 +323,6 @@ bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd
 /* ---- several shards ---- */
 
 struct multi {
-	struct draft draft[BH_SHARDS_MAX]; /* by part */
-	int part_of_shard[BH_SHARDS_MAX];  /* -1: not involved */
 	unsigned parts;
 	uint64_t mask;
 	int home;       /* the shard that runs it for all, or NO_HOME */
@@ -335,12 +333,16 @@ struct multi {
 	uint32_t key_count;
 	enum merge_how merge; /* of the replies; MERGE_NONE: as the command's row says */
 	bool may_be_late;     /* nobody waits for an answer, so slow scripts do not matter */
+	/* Large, so only the elements in use are initialized. */
+	struct draft draft[BH_SHARDS_MAX];    /* by part */
+	uint8_t part_of_shard[BH_SHARDS_MAX]; /* for the shards of `mask` */
 };
 
 static void multi_init(struct multi *m, uint32_t flags)
 {
-	*m = (struct multi){ .home = NO_HOME, .flags = flags };
-	memset(m->part_of_shard, -1, sizeof(m->part_of_shard));
+	memset(m, 0, offsetof(struct multi, draft));
+	m->home = NO_HOME;
+	m->flags = flags;
 }
 
 static void multi_free(struct multi *m)
@@ -496,12 +498,12 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 
 static unsigned part_for(struct multi *m, unsigned shard)
 {
-	if (m->part_of_shard[shard] < 0) {
-		m->part_of_shard[shard] = (int)m->parts;
+	if (!(m->mask >> shard & 1)) {
+		m->part_of_shard[shard] = (uint8_t)m->parts;
 		m->draft[m->parts++] = (struct draft){ .shard = shard };
 		m->mask |= 1ull << shard;
 	}
-	return (unsigned)m->part_of_shard[shard];
+	return m->part_of_shard[shard];
 }
 
 /* The same arguments for every shard. */
@@ -634,14 +636,15 @@ bool route_parts_may_be_refused(void)
 static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
 					const struct arg *argv, const struct key_ref *keys, int n)
 {
+	bool may_be_refused = (cmd->flags & CMD_WRITE) && route_parts_may_be_refused();
+	if (may_be_refused || c->grouping == GROUPING_NEEDED)
+		return route_home(c, cmd, argc, argv, keys, n, 0);
 	struct multi m;
 	multi_init(&m, cmd->flags);
 	split_draft(&m, cmd, argc, argv);
-	bool may_be_refused = (cmd->flags & CMD_WRITE) && route_parts_may_be_refused();
-	enum dispatch_result r =
-		may_be_refused || c->grouping == GROUPING_NEEDED || may_exceed_limits(&m, cmd, argc)
-			? route_home(c, cmd, argc, argv, keys, n, 0)
-			: multi_publish(c, cmd, &m, argc, argv);
+	enum dispatch_result r = may_exceed_limits(&m, cmd, argc)
+					 ? route_home(c, cmd, argc, argv, keys, n, 0)
+					 : multi_publish(c, cmd, &m, argc, argv);
 	multi_free(&m);
 	return r;
 }
