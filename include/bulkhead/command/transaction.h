@@ -61,8 +61,8 @@ bool transaction_is_valid(const struct exec *x);
  * also be on that shard. The proxy asks before it publishes any part. */
 bool transaction_part_is_valid(const struct exec *x, unsigned shard, unsigned shards);
 
-/* What kind of command is it: its row's flags, for a shard_exec those of what it runs. Worker; x's
- * arguments are private copies. */
+/* What kind of command is it: its row's flags, for a shard_exec those of what it runs. Worker; its
+ * table is a private copy. */
 uint32_t exec_flags(const struct exec *x);
 /* Scripts may write unless their command says otherwise. */
 bool exec_may_write(const struct exec *x);

@@ -39,18 +39,33 @@
 /* A client sees this only if the slow script ended while its proxy withdrew the request. */
 #define ERR_WITHDRAWN "BUSY Redis is busy running a script."
 
-/* Makes the arguments private copies. */
-static void copy_args(struct worker *w, uint32_t argc, struct arg *argv)
+static void copy_range(struct buf *copies, struct arg *argv, uint32_t count)
 {
+	for (uint32_t i = 0; i < count; i++) {
+		const char *to = copies->data + copies->len;
+		buf_append(copies, argv[i].ptr, argv[i].len);
+		argv[i].ptr = (const uint8_t *)to;
+	}
+}
+
+/* Makes x's arguments, `argv`, private copies. Inside EXEC, each command's own flag decides. */
+static void copy_args(struct worker *w, const struct exec *x, struct arg *argv)
+{
+	struct transaction_head head;
 	uint64_t bytes = 0;
-	for (uint32_t i = 0; i < argc; i++)
+	for (uint32_t i = 0; i < x->argc; i++)
 		bytes += argv[i].len;
 	buf_clear(&w->copies);
 	buf_reserve(&w->copies, bytes + 1); /* never NULL, and it does not move from here on */
-	for (uint32_t i = 0; i < argc; i++) {
-		const char *to = w->copies.data + w->copies.len;
-		buf_append(&w->copies, argv[i].ptr, argv[i].len);
-		argv[i].ptr = (const uint8_t *)to;
+	const bool is_exec = x->cmd->id == COMMAND_shard_exec && x->argc >= TRANSACTION_ARGS;
+	copy_range(&w->copies, argv, is_exec ? TRANSACTION_ARGS : x->argc);
+	if (!is_exec || !transaction_read_head(x, &head) || !transaction_is_valid(x))
+		return; /* an invalid EXEC is rejected by its handler */
+	for (uint32_t i = 0, at = TRANSACTION_ARGS; i < head.count; i++) {
+		const struct transaction_entry e = transaction_entry_at(x, i);
+		if (command_table[e.command].flags & CMD_COPIES_ARGS)
+			copy_range(&w->copies, argv + at, e.argc);
+		at += e.argc;
 	}
 }
 
@@ -98,7 +113,7 @@ static bool load(struct worker *w, struct ahead *ahead, struct link *l,
 	    permission_refusal(&x->may, x->cmd))
 		return false;
 	if (!body->is_private && (x->cmd->flags & CMD_COPIES_ARGS))
-		copy_args(w, x->argc, body->argv);
+		copy_args(w, x, body->argv);
 	return true;
 }
 
