@@ -86,7 +86,7 @@ def random_commands(rng, keys, number):
               ("LRANGE", a, "-2", "-1"), ("LMOVE", a, b, "LEFT", "RIGHT"), ("RENAME", a, b), ("EXISTS", a, b, c),
               ("COPY", a, b, "REPLACE"), ("INCR", a + "n"), ("MGET", a + "n", b + "n"), ("DEL", a),
               ("DBSIZE",), ("PING",), ("PUBLISH", a, value), ("FCALL", "tell", "2", a, b, value, "3"),
-              ("LMPOP", "2", a, b, "LEFT")]
+              ("LMPOP", "2", a, b, "LEFT"), ("SORT", a, "LIMIT", "0", "3", "STORE", b)]
     rare = [[stray(a, b, value)], [("SELECT", str(number % 2))], [("FCALL", "push_all", "2", a, b + "n", value)],
             [("INCR", a)], [("FCALL", "tell", "1", a, value, "300")], [("DEL", a + "n")], [("UNWATCH",)], [("WATCH", c)],
             [("MULTI",), ("NO SUCH COMMAND",), ("EXEC",)]]
@@ -201,6 +201,37 @@ def test_a_transaction_reads_the_keys_of_other_shards_without_round_trips(make_c
     replies = run(wire, ("MULTI",), *[("LRANGE", key, "0", "-1") for key in keys] * 100, ("PING",), ("EXEC",))[-1]
     assert replies[:-1] == [[key.encode()] for key in keys] * 100
     assert cluster.client().info("bulkhead")["cross_shard_round_trips"] < 30
+
+
+def cost_of(wire, *commands):
+    """Returns the replies, the round trips between workers, and the commands that were sent again."""
+    def counters():
+        fields = dict(line.split(b":", 1) for line in call(wire, "INFO", "everything").split() if b":" in line)
+        return int(fields[b"cross_shard_round_trips"]), int(fields[b"commands_sent_again"])
+
+    before = counters()
+    replies = run(wire, *commands)
+    return replies, *(now - then for now, then in zip(counters(), before))
+
+
+def test_the_shard_that_writes_coordinates_a_transaction(make_cluster):
+    _, (a, *others), wire, _ = start(make_cluster)
+    call(wire, "SADD", a, "member")
+    for count, key in enumerate(others, 2):
+        replies, round_trips, _ = cost_of(wire, ("MULTI",), ("SUNIONSTORE", key, a), ("DBSIZE",), ("EXEC",))
+        assert (replies[-1], round_trips) == ([1, count], 0)
+
+
+def test_deferred_commands_share_the_round_trip_of_one_that_fails(make_cluster):
+    _, (a, b, *_), wire, _ = start(make_cluster)
+    script = "redis.call('SET', KEYS[2], 'text') return redis.pcall(ARGV[1], KEYS[2], KEYS[1]).err"
+    for command in "LPUSH", "PFMERGE":
+        def is_cheap(command=command):  # a worker that is kept from running causes a retry
+            (reply,), *cost = cost_of(wire, ("EVAL", script, "2", a, b, command))
+            assert reply.startswith(b"WRONGTYPE") and call(wire, "GETDEL", b) == b"text"
+            return cost == [1, 0]
+
+        await_event("the script takes one round trip", is_cheap)
 
 
 def test_a_script_without_declared_keys_goes_to_the_shard_of_its_key(make_cluster):

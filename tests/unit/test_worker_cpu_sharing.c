@@ -6,30 +6,75 @@
 #include "test_base.h"
 
 #define US 1000ull
+#define MS 1000000ull
 #define SECOND 1000000000ull
 
-/* Moves in a second of transactions, of which every `apart_every`th is on another CPU. */
-static unsigned count_moves(uint64_t gap_ns, unsigned apart_every)
+/* The time between two waits: on the coordinator's CPU, and on the other one. */
+struct host {
+	uint64_t shared_gap_ns, apart_gap_ns;
+};
+
+static struct cpu_sharing sharing;
+static uint64_t now_ns;
+
+static void setup(void)
 {
-	struct cpu_sharing sharing = { 0 };
-	unsigned moves = 0;
-	for (uint64_t n = 1; n * gap_ns <= SECOND; n++)
-		moves += cpu_sharing_note(&sharing, n % apart_every != 0, SECOND + n * gap_ns);
-	return moves;
+	sharing = (struct cpu_sharing){ 0 };
+	now_ns = SECOND;
 }
+
+/* Returns the percentage of the time on the other CPU. The kernel undoes a move after 20 ms. */
+static uint64_t percent_apart(struct host host, uint64_t ns)
+{
+	uint64_t apart_until_ns = 0, apart_ns = 0;
+	for (const uint64_t end_ns = now_ns + ns; now_ns < end_ns;) {
+		if (cpu_sharing_note(&sharing, now_ns >= apart_until_ns, now_ns)) {
+			ck_assert_uint_ge(now_ns, apart_until_ns);
+			apart_until_ns = now_ns + 20 * MS;
+		}
+		const bool is_apart = now_ns < apart_until_ns;
+		apart_ns += is_apart ? host.apart_gap_ns : 0;
+		now_ns += is_apart ? host.apart_gap_ns : host.shared_gap_ns;
+	}
+	return 100 * apart_ns / ns;
+}
+
+static const struct host idle = { 10 * US, 3 * US }, busy = { 10 * US, 3 * MS };
 
 START_TEST(test_only_a_dense_run_on_one_cpu_causes_a_move)
 {
-	ck_assert_uint_eq(count_moves(50 * US, 1), 0);
-	ck_assert_uint_eq(count_moves(50 * US, 10), 0);
-	ck_assert_uint_eq(count_moves(1000 * US, UINT32_MAX), 0);
-	ck_assert_uint_gt(count_moves(50 * US, UINT32_MAX), 0);
+	setup();
+	ck_assert_uint_eq(percent_apart((struct host){ MS, MS }, SECOND), 0);
+	ck_assert_uint_ge(percent_apart(idle, SECOND), 90);
 }
 END_TEST
 
 START_TEST(test_moves_that_do_not_help_become_rare)
 {
-	ck_assert_uint_le(count_moves(10 * US, UINT32_MAX), 40);
+	setup();
+	ck_assert_uint_le(percent_apart(busy, 20 * SECOND), 2);
+	ck_assert_uint_ge(percent_apart(idle, 20 * SECOND), 80);
+}
+END_TEST
+
+START_TEST(test_the_end_of_a_burst_is_no_failed_move)
+{
+	setup();
+	for (int burst = 0; burst < 100; burst++) {
+		ck_assert_uint_ge(percent_apart(idle, 5 * MS), 70);
+		now_ns += 50 * MS;
+	}
+}
+END_TEST
+
+START_TEST(test_a_lost_time_slice_pauses_yielding)
+{
+	setup();
+	cpu_sharing_note_yield(&sharing, now_ns - 50 * US, now_ns);
+	ck_assert(cpu_sharing_may_yield(&sharing, now_ns));
+	cpu_sharing_note_yield(&sharing, now_ns - 3 * MS, now_ns);
+	ck_assert(!cpu_sharing_may_yield(&sharing, now_ns + 20 * MS));
+	ck_assert(cpu_sharing_may_yield(&sharing, now_ns + 30 * MS));
 }
 END_TEST
 
@@ -53,6 +98,8 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_only_a_dense_run_on_one_cpu_causes_a_move),
 		TEST(test_moves_that_do_not_help_become_rare),
+		TEST(test_the_end_of_a_burst_is_no_failed_move),
+		TEST(test_a_lost_time_slice_pauses_yielding),
 		TEST(test_a_move_keeps_the_set_of_cpus),
 	};
 

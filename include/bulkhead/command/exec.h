@@ -29,7 +29,7 @@ struct exec_home {
 	const struct shard *peers; /* by index; only arena, page and index are set */
 	/* Runs a command of another shard's keys there, in a transaction that ends as this one
 	 * does, and appends its reply. Blocks. `as_home`: it may name keys of others too. Call
-	 * exec_catch_up() first, unless is_optimistic is set and `as_home` is not. */
+	 * exec_catch_up() first, unless is_optimistic is set. */
 	enum exec_shipping (*ship)(struct exec *x, unsigned shard, const struct command *cmd,
 				   uint32_t argc, const struct arg *argv, struct buf *reply,
 				   bool as_home);

@@ -62,6 +62,12 @@ enum fence_request {
 	FENCE_RUN_ALL = 4,
 };
 
+enum fence_error {
+	FENCE_NO_ERROR = 0,
+	FENCE_ERROR = 1,
+	FENCE_ERROR_OF_LAST = 2, /* of FENCE_RUN_ALL: the earlier messages have succeeded */
+};
+
 /* What a home asks of one participant; `number` is stored last. */
 struct fence_lane {
 	_Atomic uint64_t number; /* of this operation's requests: 1, 2, … */
@@ -101,10 +107,10 @@ struct fence_words {
 	 * to run for it, each behind a struct fence_order. */
 	_Atomic uint64_t answered;
 	uint64_t reply_bytes, answer_bytes;
-	uint32_t answer_is_error;
+	uint32_t answer_is_error; /* enum fence_error */
 	/* As coordinator: low bits of the key whose request it last began to read; a hint. */
 	_Atomic uint32_t reading;
-	_Alignas(64) _Atomic int cpu; /* as coordinator: where it runs; only a hint */
+	_Alignas(64) _Atomic int cpu; /* where it last waited for another worker; only a hint */
 	_Alignas(64) struct fence_commit {
 		_Atomic uint64_t key;
 		uint64_t shards; /* its participants; only read by its home */

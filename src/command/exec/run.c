@@ -37,7 +37,7 @@ bool command_ship(struct exec *y, unsigned shard, bool as_home)
 		y->is_foreign = true; /* of a proxy that breaks the rules */
 		return true;
 	}
-	if (as_home || !y->home->is_optimistic)
+	if (!y->home->is_optimistic)
 		exec_catch_up(y);
 	if (y->is_aborted)
 		return false;
@@ -291,6 +291,19 @@ static void run_randomkey(struct exec *x, struct exec *y)
 	}
 }
 
+/* The participants are paused, so their counts can be read. */
+static void run_dbsize(struct exec *x, struct exec *y)
+{
+	const struct key_scope *scope = scope_current();
+	uint64_t keys = 0;
+	exec_catch_up(y);
+	if (y->is_aborted)
+		return;
+	for (unsigned s = 0; s < x->shards; s++)
+		keys += scope_count(scope, s == x->sh->index ? x->sh : &x->home->peers[s], y->db);
+	resp_write_int(y->reply, (int64_t)keys);
+}
+
 void command_run(struct exec *x, struct exec *y, unsigned shard)
 {
 	if (x->shards == 1 || (!x->home && !y->in_script)) {
@@ -312,6 +325,8 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 			y->needs_all = true;
 		else if (y->cmd->id == COMMAND_shard_randomkey)
 			run_randomkey(x, y);
+		else if (y->cmd->id == COMMAND_shard_dbsize && participants(x) == all_shards(x))
+			run_dbsize(x, y);
 		else
 			run_everywhere(x, y);
 		break;

@@ -216,7 +216,7 @@ void run_msetex(struct exec *x)
 		expire = TTL_KEEP;
 	else if (o.expiry != EXPIRY_UNSET && !string_expiry(x, o.expiry, o.expiry_arg, &expire))
 		return;
-	for (uint32_t i = 0; i < pairs; i++) {
+	for (uint32_t i = 0; i < pairs && o.condition.kind != CONDITION_NONE; i++) {
 		exec_key(x, 2 + 2 * i, &k);
 		if (!string_condition_holds(x, &o.condition, exec_lookup_write(x, &k))) {
 			resp_write_int(x->reply, 0);

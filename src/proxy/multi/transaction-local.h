@@ -28,10 +28,12 @@ struct transaction {
 	bool only_frees;         /* all of them that write have it */
 	uint64_t channel_shards; /* of its PUBLISH and SPUBLISH commands */
 	uint64_t shards;         /* whose keys they have */
-	uint64_t send_bytes;     /* of memory that sending them will take */
-	uint32_t of_proxy;       /* commands that no shard runs */
-	bool is_spread;          /* a command concerns several shards, or nobody knows */
-	bool is_unbounded;       /* only a shard can tell how much memory a write needs */
+	uint32_t home_votes;     /* see vote_for_home() */
+	unsigned home;
+	uint64_t send_bytes; /* of memory that sending them will take */
+	uint32_t of_proxy;   /* commands that no shard runs */
+	bool is_spread;      /* a command concerns several shards, or nobody knows */
+	bool is_unbounded;   /* only a shard can tell how much memory a write needs */
 	bool is_spoilt;
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */

@@ -145,8 +145,21 @@ bool transaction_takes(const struct command *cmd)
 	}
 }
 
-/* Of a command's keys. */
-static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct arg *argv)
+/* A write on another shard costs the coordinator a round trip. So if one shard runs most of the
+ * writes, it coordinates (Boyer and Moore's majority vote). */
+static void vote_for_home(struct transaction *t, unsigned shard)
+{
+	if (t->home_votes == 0)
+		t->home = shard;
+	if (t->home == shard)
+		t->home_votes++;
+	else
+		t->home_votes--;
+}
+
+/* Of a command's keys. If it writes one, *ret_home is the shard that runs it. */
+static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			  unsigned *ret_home)
 {
 	struct key_ref few[KEYS_ON_STACK], *keys = few;
 	uint64_t shards = 0;
@@ -164,6 +177,9 @@ static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct
 		const struct arg *a = &argv[keys[i].index];
 		shards |= 1ull << route_shard_of(a->ptr, a->len);
 	}
+	if (n > 0 && (cmd->flags & (CMD_WRITE | CMD_SCRIPT)))
+		*ret_home = n == 1 ? (unsigned)__builtin_ctzll(shards)
+				   : command_home(argv, keys, n, proxy.shard_count);
 	if (keys != few)
 		mem_free(keys);
 	return shards | command_unnamed_shards(cmd, argc, argv, proxy.shard_count);
@@ -266,7 +282,8 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 	bytes = (bytes + 7) & ~7ull;
 	t->send_bytes += send_bytes_of(argc, argv);
 	const char *text = refusal(t, cmd, argc, bytes);
-	uint64_t shards = cmd->where == RUN_PROXY ? 0 : shards_of(cmd, argc, argv);
+	unsigned home = NO_SHARD;
+	uint64_t shards = cmd->where == RUN_PROXY ? 0 : shards_of(cmd, argc, argv, &home);
 	if (!text && cmd->where != RUN_PROXY)
 		text = shards_refuse(cmd, shards, bytes);
 	if (text) {
@@ -279,7 +296,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 	if (cmd->id == COMMAND_dbsize || cmd->id == COMMAND_randomkey) {
 		cmd = &command_table[cmd->id == COMMAND_dbsize ? COMMAND_shard_dbsize
 							       : COMMAND_shard_randomkey];
-		shards = shards_of(cmd, argc, argv);
+		shards = shards_of(cmd, argc, argv, &home);
 	}
 	if (cmd->where == RUN_PROXY) {
 		t->of_proxy++;
@@ -291,6 +308,8 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 			shard = (unsigned)__builtin_ctzll(shards);
 		else
 			t->is_spread = true;
+		if (home != NO_SHARD)
+			vote_for_home(t, home);
 		t->is_unbounded |= !bounded_by_arguments(cmd, argc, argv);
 	}
 	if (cmd->where != RUN_PROXY)
@@ -597,6 +616,8 @@ static enum dispatch_result send_whole(struct client *c)
 	if (shards == 0)
 		shards = 1ull << shards_any();
 	unsigned home = (unsigned)__builtin_ctzll(t->shards ? t->shards : shards);
+	if (t->home_votes > 0)
+		home = t->home;
 	enum dispatch_result result =
 		route_transaction(c, flags_of(t), home, shards, r.argc, r.argv);
 	request_free(&r);

@@ -1,35 +1,65 @@
 /* Two workers that answer each other by polling need a CPU each. On one CPU every exchange is a
  * context switch, which halves the throughput. The kernel sees two tasks that take turns and leaves
- * them there, so the participant moves itself. */
+ * them there, so the participant moves itself.
+ *
+ * A CPU that another program occupies is far worse than a shared one. So each move is a trial: if
+ * the exchanges become slower, the pause before the next move doubles. */
 #include "crossshard/cpu_sharing.h"
 
 #include <sched.h>
 
-enum { SHARED_TRANSACTIONS = 16 };
+#define PERIOD_NS 1000000ull
+#define TRIAL_NS 8000000ull
+/* A trial that lasts this long has outlived the load, and shows nothing. */
+#define IDLE_NS 32000000ull
+/* With rarer waits, the workers would sleep between them on any CPU. */
+#define GAP_MAX_NS 125000ull
+#define PAUSE_MIN_NS 8000000ull
+#define PAUSE_MAX_NS 2000000000ull
+/* On a busy host a yield can cost a time slice. The pause limits that to a ninth of the time. */
+#define LOST_CPU_NS 1000000ull
+enum { YIELD_PAUSE_FACTOR = 8 };
 
-/* The transactions must be this dense, or the workers would sleep between them on any CPU. */
-#define WINDOW_NS 2000000ull
-/* While moves do not last, as with more workers than CPUs, the pause between them doubles. */
-#define PAUSE_MIN_NS 1000000ull
-#define PAUSE_MAX_NS 32000000ull
+static void end_trial(struct cpu_sharing *s, uint64_t gap_ns, uint64_t now_ns)
+{
+	const bool has_failed = 2 * gap_ns > 3 * s->gap_before_ns;
+	s->gap_before_ns = 0;
+	if (now_ns - s->since_ns > IDLE_NS)
+		return;
+	s->pause_ns = has_failed ? 2 * s->pause_ns + PAUSE_MIN_NS : s->pause_ns / 4;
+	if (s->pause_ns > PAUSE_MAX_NS)
+		s->pause_ns = PAUSE_MAX_NS;
+	s->moves_paused_until_ns = now_ns + s->pause_ns;
+}
 
 bool cpu_sharing_note(struct cpu_sharing *s, bool is_shared, uint64_t now_ns)
 {
-	if (!is_shared || now_ns - s->since_ns > WINDOW_NS) {
-		s->count = 0;
-		s->since_ns = now_ns;
-	}
-	s->count += is_shared;
-	uint64_t stayed_ns = now_ns - s->moved_ns;
-	if (s->count < SHARED_TRANSACTIONS || stayed_ns < s->pause_ns)
+	const bool is_trial = s->gap_before_ns != 0;
+	s->waits++;
+	s->shared += is_shared;
+	if (now_ns - s->since_ns < (is_trial ? TRIAL_NS : PERIOD_NS))
 		return false;
-	if (stayed_ns > 2 * s->pause_ns + WINDOW_NS)
-		s->pause_ns = PAUSE_MIN_NS;
-	else
-		s->pause_ns = s->pause_ns < PAUSE_MAX_NS / 2 ? 2 * s->pause_ns : PAUSE_MAX_NS;
-	s->moved_ns = now_ns;
-	s->count = 0;
+	const uint64_t gap_ns = (now_ns - s->since_ns) / s->waits;
+	const bool was_shared = is_shared && 2 * s->shared > s->waits;
+	if (is_trial)
+		end_trial(s, gap_ns, now_ns);
+	s->since_ns = now_ns;
+	s->waits = s->shared = 0;
+	if (!was_shared || gap_ns > GAP_MAX_NS || now_ns < s->moves_paused_until_ns)
+		return false;
+	s->gap_before_ns = gap_ns;
 	return true;
+}
+
+bool cpu_sharing_may_yield(const struct cpu_sharing *s, uint64_t now_ns)
+{
+	return now_ns >= s->yields_paused_until_ns;
+}
+
+void cpu_sharing_note_yield(struct cpu_sharing *s, uint64_t before_ns, uint64_t after_ns)
+{
+	if (after_ns - before_ns > LOST_CPU_NS)
+		s->yields_paused_until_ns = after_ns + YIELD_PAUSE_FACTOR * (after_ns - before_ns);
 }
 
 void cpu_leave(int cpu)

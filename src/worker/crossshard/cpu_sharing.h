@@ -1,4 +1,4 @@
-/* Keeps the workers of back-to-back cross-shard transactions on different CPUs (ADR 48). */
+/* Decides when a worker that waits for another changes its CPU or yields it (ADR 106). */
 #ifndef BULKHEAD_WORKER_CROSSSHARD_CPU_SHARING_H
 #define BULKHEAD_WORKER_CROSSSHARD_CPU_SHARING_H
 
@@ -7,13 +7,18 @@
 
 /* All zero at first. */
 struct cpu_sharing {
-	unsigned count;    /* consecutive calls on the coordinator's CPU */
-	uint64_t since_ns; /* the first of them */
-	uint64_t moved_ns, pause_ns;
+	uint64_t since_ns;      /* the start of the current period */
+	unsigned waits, shared; /* in that period: all, and those on the coordinator's CPU */
+	uint64_t gap_before_ns; /* mean time between waits before the move on trial; 0: no trial */
+	uint64_t pause_ns, moves_paused_until_ns, yields_paused_until_ns;
 };
 
-/* Call as a participant after each transaction. True: it is worth changing the CPU. */
+/* Call as a participant before each wait. True: it is worth changing the CPU. */
 bool cpu_sharing_note(struct cpu_sharing *s, bool is_shared, uint64_t now_ns);
+
+/* False: other programs occupy the CPUs, so sleep instead of yielding. */
+bool cpu_sharing_may_yield(const struct cpu_sharing *s, uint64_t now_ns);
+void cpu_sharing_note_yield(struct cpu_sharing *s, uint64_t before_ns, uint64_t after_ns);
 
 /* Moves this thread to another of its CPUs, if there is one. The set of its CPUs stays the same. */
 void cpu_leave(int cpu);

@@ -4,125 +4,20 @@
  * While it waits for other workers a worker reads no ring and no message of the supervisor: it only
  * shows that it lives. All waits but those for a decision have an end.
  */
-#include <errno.h>
-#include <poll.h>
-#include <sched.h>
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
-#include "request/publish.h"
 
 enum {
-	SPIN_SHORT_NS = 2000,
-	SPIN_LONG_NS = 20000, /* about what going to sleep and being woken costs both sides */
-	SPINS_PER_LOOK = 8,   /* at the clock */
-	YIELD_NS = 80000,
-	LOST_CPU_NS = 1000000,
-	PAUSE_FACTOR = 8,
-	TRUST_MAX = 16,
-	TRY_EVERY = 64,
-	SLEEP_MS_MAX = 20, /* a bell that was never rung costs no more than this */
 	OUTBOX_KEEP_BYTES = 1 << 20,
 	STAMPS = 8, /* in a group: for the Pub/Sub messages of a command that is shipped */
 };
-
-static inline void relax(void)
-{
-#if defined(__x86_64__)
-	__builtin_ia32_pause();
-#endif
-}
-
-/* Until the bell rings, or for `ms`. */
-static void sleep_on_bell(struct worker *w, int ms)
-{
-	struct pollfd bell = { .fd = w->own_bell, .events = POLLIN };
-	if (poll(&bell, 1, ms) < 0 && errno != EINTR)
-		panic("poll: %s", strerror(errno));
-}
-
-static bool spin(bool (*is_there)(const void *arg), const void *arg, uint64_t ns)
-{
-	uint64_t until = clock_mono_ns() + ns;
-	do {
-		for (unsigned i = 0; i < SPINS_PER_LOOK; i++) {
-			if (is_there(arg))
-				return true;
-			relax();
-		}
-	} while (clock_mono_ns() < until);
-	return false;
-}
-
-/* Looking before sleeping. An answer takes microseconds if the other worker is on another CPU; if
- * it waits for this one's, or for a third process, looking for longer only keeps it waiting. Which
- * of the two it is, is known by what long looks have brought so far; now and then one is tried. */
-static bool look_for_a_while(bool (*is_there)(const void *arg), const void *arg)
-{
-	static unsigned trust, tries;
-	if (spin(is_there, arg, SPIN_SHORT_NS))
-		return true;
-	if (trust < TRUST_MAX / 2 && ++tries % TRY_EVERY != 0)
-		return false;
-	if (spin(is_there, arg, SPIN_LONG_NS)) {
-		trust += trust < TRUST_MAX;
-		return true;
-	}
-	trust -= trust > 0;
-	return false;
-}
-
-/* A group may need hundreds of exchanges, so its workers stay runnable: they yield instead of
- * sleeping. On a busy host a yield can cost a time slice. They then sleep for a while, which limits
- * the loss to a ninth of the time. */
-static uint64_t yields_paused_until_ns;
-
-static bool yield_for_a_while(bool (*is_there)(const void *arg), const void *arg, uint64_t now_ns)
-{
-	const uint64_t until_ns = now_ns + YIELD_NS;
-	while (!spin(is_there, arg, SPIN_SHORT_NS)) {
-		const uint64_t before_ns = now_ns;
-		if (now_ns >= until_ns)
-			return false;
-		(void)sched_yield();
-		now_ns = clock_mono_ns();
-		if (now_ns - before_ns > LOST_CPU_NS)
-			yields_paused_until_ns = now_ns + PAUSE_FACTOR * (now_ns - before_ns);
-	}
-	return true;
-}
-
-bool fence_wait(struct worker *w, bool (*is_there)(const void *arg), const void *arg,
-		uint64_t deadline_ns)
-{
-	crashpage_beat(w->crash);
-	const uint64_t began_ns = w->group.link ? clock_mono_ns() : 0;
-	if (began_ns > yields_paused_until_ns ? yield_for_a_while(is_there, arg, began_ns)
-					      : look_for_a_while(is_there, arg))
-		return true;
-	for (;;) {
-		sleep_word_begin(&w->page->sleep);
-		bool is_awaited = !is_there(arg);
-		uint64_t now = clock_mono_ns(), left_ms = (deadline_ns - now) / 1000000 + 1;
-		if (is_awaited && now < deadline_ns)
-			sleep_on_bell(w, left_ms < SLEEP_MS_MAX ? (int)left_ms : SLEEP_MS_MAX);
-		sleep_word_end(&w->page->sleep);
-		doorbell_clear(w->own_bell);
-		crashpage_beat(w->crash);
-		if (is_there(arg))
-			return true;
-		serve_ring_for_published(w);
-		if (now >= deadline_ns)
-			return false;
-	}
-}
 
 void fence_note_reading(struct worker *w, uint64_t key)
 {

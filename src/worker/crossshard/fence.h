@@ -4,12 +4,9 @@
 
 #include "worker.h"
 
-/* Waits until `is_there` or until `deadline_ns` (monotonic). */
-bool fence_wait(struct worker *w, bool (*is_there)(const void *arg), const void *arg,
-		uint64_t deadline_ns);
-/* The worker has done with operation `key`; wakes the others, who may wait to hear it. */
 /* Tells the participants that their coordinator has reached the transaction. */
 void fence_note_reading(struct worker *w, uint64_t key);
+/* The worker has done with operation `key`; wakes the others, who may wait to hear it. */
 void fence_leave(struct worker *w, uint64_t key);
 uint8_t *fence_outbox(const struct shardpage *page);
 /* Gives back what is more than a little of the outbox' first `bytes`. */

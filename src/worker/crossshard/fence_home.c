@@ -6,7 +6,6 @@
  * Whatever goes wrong before the decision leaves no trace: the proxy hears REPLY_IS_RETRY and sends
  * the command again, or, if it was the command's own mistake, its error is the reply.
  */
-#include <sched.h>
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
@@ -14,6 +13,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/memory.h"
@@ -23,6 +23,7 @@
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "crossshard/group.h"
+#include "crossshard/wait.h"
 #include "memory/room.h"
 #include "request/blob.h"
 #include "request/links.h"
@@ -93,7 +94,7 @@ static struct fence_commit *start(struct fence_op *op)
 		return NULL; /* a predecessor died in it, and it was aborted */
 	fence_arrive(own, op->key, w->index, op->home);
 	fence_ring(w, op->shards);
-	if (!fence_wait(w, has_looked, op, op->deadline_ns)) {
+	if (!fence_wait(w, op->shards, has_looked, op, op->deadline_ns)) {
 		fence_note_missing(op);
 		return NULL;
 	}
@@ -143,7 +144,7 @@ static bool await(struct lead *ld, unsigned shard)
 	struct worker *w = ld->op.w;
 	struct expected e = { fence_of(w, shard), ld->op.key, ld->asked[shard] };
 	uint64_t deadline = fence_deadline(clock_mono_ns(), FENCE_ANSWER_MS);
-	if (!fence_wait(w, has_answered, &e, deadline)) {
+	if (!fence_wait(w, 1ull << shard, has_answered, &e, deadline)) {
 		log_warn("shard %u has not answered for %d ms; retrying the cross-shard "
 			 "transaction",
 			 shard, FENCE_ANSWER_MS);
@@ -266,8 +267,8 @@ static struct fence_head members_message(const struct worker *w)
 	return (struct fence_head){ { .now_ms = w->shard.now_ms }, group_place(&w->group) };
 }
 
-/* Runs the shard's deferred commands. If one fails, its error is appended to `reply`. */
-static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *reply)
+/* Sends the shard its deferred commands, and waits for the answer. */
+static enum exec_shipping send_late(struct lead *ld, unsigned shard)
 {
 	struct worker *w = ld->op.w;
 	struct buf *b = &put_off[shard];
@@ -287,13 +288,20 @@ static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *
 	enum exec_shipping r = have_run(ld, shard, FENCE_RUN_ALL, bytes);
 	if (ld->late == 0)
 		forget_pending();
+	return r;
+}
+
+/* Runs the shard's deferred commands. If one fails, its error is appended to `reply`. */
+static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *reply)
+{
+	const enum exec_shipping r = send_late(ld, shard);
 	if (r != EXEC_SHIP_ERROR)
 		return r;
 	if (ld->is_optimistic) {
 		ld->is_lost = true;
 		return EXEC_SHIP_LOST;
 	}
-	append_reply_of(w, shard, reply);
+	append_reply_of(ld->op.w, shard, reply);
 	return r;
 }
 
@@ -333,23 +341,36 @@ static bool put_off_command(struct exec *x, unsigned shard, const struct command
 	return true;
 }
 
-/* Runs a command in one round trip with the shard's deferred commands. Returns false if it is too
- * long for that: then only the deferred commands have run, with the result `ret`. */
-static bool ship_with_late(struct exec *x, unsigned shard, const struct command *cmd, uint32_t argc,
-			   const struct arg *argv, struct buf *reply, enum exec_shipping *ret)
-{
-	struct lead *ld = x->home->arg;
-	bool fits = put_off[shard].len + fence_message_bytes(argc, argv) <= PUT_OFF_BYTES_MAX;
-	if (fits)
-		(void)put_off_command(x, shard, cmd, argc, argv);
-	*ret = run_late(ld, shard, reply);
-	x->home->is_behind = ld->late != 0;
-	if (fits && *ret == EXEC_SHIPPED)
-		append_reply_of(ld->op.w, shard, reply);
-	return fits;
-}
-
 /* ---- single commands ---- */
+
+/* Runs the message in one round trip with the shard's deferred commands, if it is short enough.
+ * Deferred commands on the shards `read` run first. Only an optimistic transaction has any here. */
+static enum exec_shipping send_message(struct lead *ld, unsigned shard, const struct buf *message,
+				       uint64_t read)
+{
+	struct worker *w = ld->op.w;
+	struct buf *b = &put_off[shard];
+	const uint64_t own = 1ull << shard;
+	const uint64_t first =
+		b->len + message->len <= PUT_OFF_BYTES_MAX ? read & ~own : read | own;
+	BH_ASSERT(ld->is_optimistic || ld->late == 0);
+	while ((ld->late & first) != 0) {
+		if (run_late(ld, (unsigned)__builtin_ctzll(ld->late & first), NULL) != EXEC_SHIPPED)
+			return EXEC_SHIP_LOST;
+	}
+	if (!(ld->late & own)) {
+		memcpy(fence_outbox(w->page), message->data, message->len);
+		return have_run(ld, shard, FENCE_RUN, message->len);
+	}
+	buf_append(b, &(struct fence_order){ shard, message->len }, sizeof(struct fence_order));
+	buf_append(b, message->data, message->len);
+	ld->behind &= ~own; /* every message names its member */
+	const enum exec_shipping r = send_late(ld, shard);
+	if (r != EXEC_SHIP_ERROR || fence_of(w, shard)->answer_is_error == FENCE_ERROR_OF_LAST)
+		return r;
+	ld->is_lost = true;
+	return EXEC_SHIP_LOST;
+}
 
 static enum exec_shipping ship(struct exec *x, unsigned shard, const struct command *cmd,
 			       uint32_t argc, const struct arg *argv, struct buf *reply,
@@ -363,14 +384,11 @@ static enum exec_shipping ship(struct exec *x, unsigned shard, const struct comm
 	if (bytes > SHARDPAGE_OUTBOX_BYTES || !has_room)
 		return EXEC_SHIP_NO_ROOM;
 	x->home->shipped++;
-	enum exec_shipping result;
-	if ((ld->late >> shard & 1) &&
-	    (ship_with_late(x, shard, cmd, argc, argv, reply, &result) || result != EXEC_SHIPPED))
-		return result;
+	buf_reserve(&message, bytes);
 	fence_write_message(w, &message, x, cmd, argc, argv, as_home);
-	memcpy(fence_outbox(w->page), message.data, message.len);
+	enum exec_shipping result = send_message(ld, shard, &message, as_home ? ld->op.shards : 0);
+	x->home->is_behind = ld->late != 0;
 	buf_free(&message);
-	result = have_run(ld, shard, FENCE_RUN, bytes);
 	if (result == EXEC_SHIP_LOST)
 		return result;
 	const struct fence_words *f = fence_of(w, shard);
@@ -587,14 +605,6 @@ static bool is_home(struct worker *w, const struct exec *x)
 	return is_right;
 }
 
-/* Stored only when it changes, so that it stays in the participants' caches. */
-static void publish_cpu(struct fence_words *own)
-{
-	int cpu = sched_getcpu();
-	if (atomic_load_explicit(&own->cpu, memory_order_relaxed) != cpu)
-		atomic_store_explicit(&own->cpu, cpu, memory_order_relaxed);
-}
-
 static void leave(struct lead *ld)
 {
 	struct worker *w = ld->op.w;
@@ -612,7 +622,6 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 			     "invalid cross-shard transaction for this shard");
 		return;
 	}
-	publish_cpu(&w->page->fence);
 	w->room = upkeep_make_room(w);
 	w->shard.keeps_expired = serve_keeps_expired(w, x);
 	struct fence_commit *slot = start(&ld.op);
@@ -704,7 +713,6 @@ void fence_lead_group(struct worker *w, struct link *l, const struct request_hea
 		link_broken(w, l, "cross-shard transaction names nonexistent shards");
 		return;
 	}
-	publish_cpu(&w->page->fence);
 	w->room = upkeep_make_room(w);
 	struct fence_commit *slot = start(&ld.op);
 	if (slot) {

@@ -1,6 +1,5 @@
 /* Taking part in an operation that another shard runs: holding still, running what its home asks
  * for, and ending as the home decides. */
-#include <sched.h>
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
@@ -11,10 +10,10 @@
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/bell.h"
-#include "crossshard/cpu_sharing.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "crossshard/group.h"
+#include "crossshard/wait.h"
 #include "memory/room.h"
 #include "request/blob.h"
 #include "request/links.h"
@@ -70,18 +69,18 @@ static void tell_answer(struct part *p)
 }
 
 /* The reply, and what others are to run for it. */
-static void write_answer(struct part *p, const struct buf *reply, bool is_error)
+static void write_answer(struct part *p, const struct buf *reply, enum fence_error error)
 {
 	static const char too_long[] = "-ERR a cross-shard reply is too long\r\n";
 	struct worker *w = p->op.w;
 	struct fence_words *own = &w->page->fence;
 	const struct buf refusal = { .data = (char *)(uintptr_t)too_long,
 				     .len = sizeof(too_long) - 1 };
-	if (is_error || reply->len + p->orders.len > SHARDPAGE_OUTBOX_BYTES)
+	if (error != FENCE_NO_ERROR || reply->len + p->orders.len > SHARDPAGE_OUTBOX_BYTES)
 		buf_clear(&p->orders);
 	if (reply->len > SHARDPAGE_OUTBOX_BYTES) {
 		reply = &refusal;
-		is_error = true;
+		error = FENCE_ERROR;
 	}
 	uint8_t *at = fence_outbox(w->page);
 	if (reply->len > 0)
@@ -90,7 +89,7 @@ static void write_answer(struct part *p, const struct buf *reply, bool is_error)
 		memcpy(at + reply->len, p->orders.data, p->orders.len);
 	own->reply_bytes = reply->len;
 	own->answer_bytes = reply->len + p->orders.len;
-	own->answer_is_error = is_error;
+	own->answer_is_error = error;
 	if (own->answer_bytes > p->outbox_bytes)
 		p->outbox_bytes = own->answer_bytes;
 }
@@ -179,7 +178,7 @@ static void run(struct part *p)
 	struct worker *w = p->op.w;
 	uint64_t bytes = home_words(p)->lane[w->index].bytes;
 	bool is_good = run_message(p, fence_outbox(w->peers[p->op.home].page), bytes);
-	write_answer(p, &w->reply, !is_good);
+	write_answer(p, &w->reply, is_good ? FENCE_NO_ERROR : FENCE_ERROR);
 }
 
 static void run_all(struct part *p)
@@ -196,7 +195,8 @@ static void run_all(struct part *p)
 		is_good = o.bytes <= left && run_message(p, at, o.bytes);
 		at += o.bytes;
 	}
-	write_answer(p, &w->reply, !is_good);
+	const enum fence_error error = left == 0 ? FENCE_ERROR_OF_LAST : FENCE_ERROR;
+	write_answer(p, &w->reply, is_good ? FENCE_NO_ERROR : error);
 }
 
 /* ---- the end ---- */
@@ -352,16 +352,6 @@ static bool is_coordinator_reading(const struct part *p)
 	       fence_state_in(f, p->op.key) == FENCE_NONE;
 }
 
-static void avoid_coordinators_cpu(const struct part *p)
-{
-	static struct cpu_sharing sharing;
-	int cpu = sched_getcpu();
-	bool is_shared =
-		cpu >= 0 && cpu == atomic_load_explicit(&home_words(p)->cpu, memory_order_relaxed);
-	if (cpu_sharing_note(&sharing, is_shared, clock_mono_ns()))
-		cpu_leave(cpu);
-}
-
 static enum fence_verdict take_part(struct part *p)
 {
 	unsigned extensions = 0;
@@ -378,7 +368,7 @@ static enum fence_verdict take_part(struct part *p)
 		}
 		if (own_state(p) == FENCE_WITHDRAWN && fence_may_leave(home_words(p), p->op.key))
 			return FENCE_ABORT;
-		if (fence_wait(p->op.w, has_news, p, idle_until_ns(p)))
+		if (fence_wait(p->op.w, 1ull << p->op.home, has_news, p, idle_until_ns(p)))
 			continue;
 		if (clock_mono_ns() < p->op.deadline_ns) {
 			look_outside(p);
@@ -420,6 +410,5 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 		verdict = take_part(&p);
 	end(&p, verdict);
 	buf_free(&p.orders);
-	avoid_coordinators_cpu(&p);
 	serve_look_around(w); /* the home's time counts no more */
 }

@@ -19,6 +19,7 @@
 #include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
+#include "crossshard/wait.h"
 #include "crossshard/order.h"
 
 enum { BLOCKED_SLEEP_NS = 100000 };
@@ -71,7 +72,7 @@ static void withdraw(struct worker *w)
 	struct doubt d = doubt_of(w);
 	fence_set(&w->page->fence, d.key, FENCE_WITHDRAWN);
 	fence_ring(w, UINT64_MAX);
-	(void)fence_wait(w, may_go, &d, FENCE_FOR_EVER);
+	(void)fence_wait(w, 0, may_go, &d, FENCE_FOR_EVER);
 }
 
 bool fence_recover(struct worker *w, bool keeps_arena)
@@ -84,7 +85,7 @@ bool fence_recover(struct worker *w, bool keeps_arena)
 			return false;
 		log_info("waiting for the outcome of a cross-shard transaction that the "
 			 "previous worker prepared");
-		(void)fence_wait(w, has_ended_doubt, &d, FENCE_FOR_EVER);
+		(void)fence_wait(w, 0, has_ended_doubt, &d, FENCE_FOR_EVER);
 		if (!is_decided(&d))
 			withdraw(w);
 		return (keeps_arena || w->log) && fence_verdict(d.home, d.key) == FENCE_COMMIT;
