@@ -71,6 +71,12 @@ static bool may_be_member(const struct client *c, const struct command *cmd, uin
 	}
 }
 
+bool pipeline_asks_only_shard(const struct client *c, const struct command *cmd)
+{
+	return (cmd->id == COMMAND_dbsize || cmd->id == COMMAND_randomkey) && c->first &&
+	       proxy.shard_count == 1 && !proxy.may_redirect;
+}
+
 static bool has_more_input(const struct client *c)
 {
 	return c->in_at + c->parser.consumed < c->in.len;
@@ -97,7 +103,8 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 		if (must_wait(c, cmd, argc, argv))
 			return false;
 		depends = blocks || c->trial.is_open || (group_has(c) && !is_independent(cmd)) ||
-			  ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc, argv)) ||
+			  ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc, argv) &&
+			   !pipeline_asks_only_shard(c, cmd)) ||
 			  message_order_must_wait(c, message_shards);
 	}
 	/* Most commands stop here: one of a single shard is never retried. */

@@ -79,6 +79,15 @@ def test_a_pipeline_is_sent_without_waiting_for_replies(make_cluster, kind):
     assert "WATCH" not in kind or replies[3::4] == [[1], [2], [3]]
 
 
+def test_one_shard_needs_no_group_to_count_and_pick_keys(make_cluster):
+    cluster, _, wire, other = start(make_cluster, shards=1)
+    commands = [("SET", "a", "1"), ("DBSIZE",), ("RANDOMKEY",), ("DEL", "a"), ("DBSIZE",), ("RANDOMKEY",)]
+    with stopped(cluster, "worker", 0):
+        pipeline(wire, *commands, ("SELECT", "1"))
+        await_event("the last command has run", lambda: b" db=1 " in call(other, "CLIENT", "LIST"))
+    assert [wire.read() for _ in commands][1:] == [1, b"a", 1, 0, None]
+
+
 def random_commands(rng, keys, number):
     a, b, c = rng.sample(keys, 3)
     value = str(number)
