@@ -327,6 +327,7 @@ EXTRA_DIST += \
 	tests/bench/disturbance.py \
 	tests/bench/disturbance_plot.py \
 	tests/bench/failover.py \
+	tests/bench/floor.py \
 	tests/bench/growth.py \
 	tests/bench/hit_rate.py \
 	tests/bench/job_queue.js \

@@ -70,7 +70,8 @@ LOADS = {
     "twokeys": Load("EVAL with two keys", [b"EVAL", TWO_KEYS, b"2", b"counter:" + RANDOM, b"other:" + RANDOM], b":1\r\n"),
     "multi": Load("MULTI, INCR, EXPIRE, EXEC", [b"MULTI"], b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n",
                   followers=([b"INCR", b"limit:" + RANDOM], [b"EXPIRE", b"limit:__same_int__", b"1000"], [b"EXEC"])),
-    # The lists "a" and "b" are in different halves of the slots.
+    # The names "a" and "b" are in different halves of the slots.
+    "copy": Load("COPY to another shard", [b"COPY", b"{a}from", b"{b}to", b"REPLACE"], b":1\r\n"),
     "lmove": Load("RPUSH, LMOVE, LPOP and PING on two shards", [b"RPUSH", b"a", VALUE], b":1\r\n" + 2 * bulk(VALUE) + b"+PONG\r\n",
                   followers=([b"LMOVE", b"a", b"b", b"LEFT", b"RIGHT"], [b"LPOP", b"b"], [b"PING"])),
 }
@@ -142,6 +143,7 @@ def fill(bench: ModuleType, server: Any, rows: list[Row]) -> None:
         ({"hget"}, KEYS, lambda i: [b"HSET", b"hash:%012d" % i, *fields]),
         ({"get2m"}, LARGE_KEYS, lambda i: [b"SET", b"large:%012d" % i, LARGE]),
         ({"zrange"}, SORTED_SETS, lambda i: [b"ZADD", b"sorted:%012d" % i, *members]),
+        ({"copy"}, 1, lambda _: [b"SET", b"{a}from", VALUE]),
         ({"fcall"}, 1, lambda _: [b"FUNCTION", b"LOAD", LIBRARY])]
     for users, count, command in fills:
         if loads & users:
@@ -166,10 +168,11 @@ def measure(bench: ModuleType, server: Any, row: Row, seconds: float) -> Result:
     return Result(rps, (server.cpu() - before) / (rps * seconds) * 1e6)
 
 
-def measure_noop(bench: ModuleType, row: Row, seconds: float) -> float:
+def measure_noop(bench: ModuleType, row: Row, seconds: float, exchanges: int | None = None) -> float:
     """The throughput of a server that only reads the requests and writes replies of the right size."""
     load = LOADS[row.load]
     command = [os.path.join(os.path.dirname(bench.CLIENT), "bench_noop"), str(row.pipeline * len(load.encoded(bench)))]
+    command += [] if exchanges is None else [str(exchanges)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin and process.stdout
         try:
