@@ -112,6 +112,7 @@ EXTRA_DIST += \
 	docs/adr/0100-requests-share-a-two-phase-commit.md \
 	docs/adr/0103-user-changes-and-blocking-commands-in-pipelines.md \
 	docs/adr/0105-commands-yield-to-blocked-clients.md \
+	docs/adr/0106-waiting-for-another-worker.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CONSENSUS.md \
