@@ -254,7 +254,7 @@ static struct decimal shortest(double v)
 {
 	enum { DIGITS_SURE = 15, DIGITS_MAX = 17 };
 	char text[NUM_DOUBLE_MAX];
-	if (v >= 1e-11 && v < DOUBLE_INT_MAX)
+	if (v >= 2e-11 && v < DOUBLE_INT_MAX) /* so that 5^decimals fits into 64 bits */
 		return shortest_usual(v);
 	/* What has 15 digits is its own shortest text, but for denormals, which have fewer. */
 	int n = v < DBL_MIN ? 1 : DIGITS_SURE;

@@ -220,6 +220,22 @@ START_TEST(test_doubles)
 }
 END_TEST
 
+START_TEST(test_doubles_near_round_numbers_keep_their_value)
+{
+	char text[NUM_DOUBLE_MAX];
+	for (int n = -3000; n < 3000; n++) {
+		snprintf(text, sizeof(text), "%de%d", 1 + abs(n) % 10, n / 10);
+		double v = nextafter(strtod(text, NULL), 0);
+		for (int step = 0; step < 4; step++) {
+			(void)num_format_double(text, v);
+			if (strtod(text, NULL) != v)
+				ck_abort_msg("%.17g became %s", v, text);
+			v = nextafter(v, INFINITY);
+		}
+	}
+}
+END_TEST
+
 static void assert_parsed_as_by_strtod(const char *text)
 {
 	const double expected = strtod(text, NULL);
@@ -336,6 +352,7 @@ int main(void)
 		TEST(test_long_doubles_that_do_not),
 		TEST(test_long_doubles_for_humans),
 		TEST(test_doubles),
+		TEST(test_doubles_near_round_numbers_keep_their_value),
 		TEST(test_decimals_are_rounded_as_by_strtod),
 		TEST(test_long_doubles_are_rounded_as_by_printf),
 		TEST(test_memory_sizes),
