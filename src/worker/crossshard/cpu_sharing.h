@@ -8,7 +8,7 @@
 /* All zero at first. */
 struct cpu_sharing {
 	uint64_t since_ns;      /* the start of the current period */
-	unsigned waits, shared; /* in that period: all, and those on the coordinator's CPU */
+	unsigned waits, shared; /* in that period: all, and those on another worker's CPU */
 	uint64_t gap_before_ns; /* mean time between waits before the move on trial; 0: no trial */
 	uint64_t pause_ns, moves_paused_until_ns, yields_paused_until_ns;
 };

@@ -144,7 +144,7 @@ static bool await(struct lead *ld, unsigned shard)
 	struct worker *w = ld->op.w;
 	struct expected e = { fence_of(w, shard), ld->op.key, ld->asked[shard] };
 	uint64_t deadline = fence_deadline(clock_mono_ns(), FENCE_ANSWER_MS);
-	if (!fence_wait(w, 1ull << shard, has_answered, &e, deadline)) {
+	if (!fence_wait(w, ld->op.shards, has_answered, &e, deadline)) {
 		log_warn("shard %u has not answered for %d ms; retrying the cross-shard "
 			 "transaction",
 			 shard, FENCE_ANSWER_MS);

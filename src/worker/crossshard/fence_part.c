@@ -368,7 +368,7 @@ static enum fence_verdict take_part(struct part *p)
 		}
 		if (own_state(p) == FENCE_WITHDRAWN && fence_may_leave(home_words(p), p->op.key))
 			return FENCE_ABORT;
-		if (fence_wait(p->op.w, 1ull << p->op.home, has_news, p, idle_until_ns(p)))
+		if (fence_wait(p->op.w, p->op.shards, has_news, p, idle_until_ns(p)))
 			continue;
 		if (clock_mono_ns() < p->op.deadline_ns) {
 			look_outside(p);
