@@ -9,27 +9,34 @@
 #define MS 1000000ull
 #define SECOND 1000000000ull
 
-/* The time between two waits: on the coordinator's CPU, and on the other one. */
 struct host {
+	/* The time between two waits: on the coordinator's CPU, and on the other one. */
 	uint64_t shared_gap_ns, apart_gap_ns;
+	/* If not 0: the waits of a transaction, after which both workers wake up on one CPU. */
+	unsigned waits_per_sleep;
 };
 
 static struct cpu_sharing sharing;
-static uint64_t now_ns;
+static uint64_t now_ns, waits, moves;
 
 static void setup(void)
 {
 	sharing = (struct cpu_sharing){ 0 };
 	now_ns = SECOND;
+	waits = moves = 0;
 }
 
 /* Returns the percentage of the time on the other CPU. The kernel undoes a move after 20 ms. */
 static uint64_t percent_apart(struct host host, uint64_t ns)
 {
 	uint64_t apart_until_ns = 0, apart_ns = 0;
-	for (const uint64_t end_ns = now_ns + ns; now_ns < end_ns;) {
-		if (cpu_sharing_note(&sharing, now_ns >= apart_until_ns, now_ns)) {
+	for (const uint64_t end_ns = now_ns + ns; now_ns < end_ns; waits++) {
+		const unsigned length = host.waits_per_sleep ? host.waits_per_sleep : 2;
+		if (host.waits_per_sleep && waits % length == 0)
+			apart_until_ns = 0;
+		if (cpu_sharing_note(&sharing, waits / length, now_ns >= apart_until_ns, now_ns)) {
 			ck_assert_uint_ge(now_ns, apart_until_ns);
+			moves++;
 			apart_until_ns = now_ns + 20 * MS;
 		}
 		const bool is_apart = now_ns < apart_until_ns;
@@ -39,12 +46,12 @@ static uint64_t percent_apart(struct host host, uint64_t ns)
 	return 100 * apart_ns / ns;
 }
 
-static const struct host idle = { 10 * US, 3 * US }, busy = { 10 * US, 3 * MS };
+static const struct host idle = { 10 * US, 3 * US, 0 }, busy = { 10 * US, 3 * MS, 0 };
 
 START_TEST(test_only_a_dense_run_on_one_cpu_causes_a_move)
 {
 	setup();
-	ck_assert_uint_eq(percent_apart((struct host){ MS, MS }, SECOND), 0);
+	ck_assert_uint_eq(percent_apart((struct host){ MS, MS, 0 }, SECOND), 0);
 	ck_assert_uint_ge(percent_apart(idle, SECOND), 90);
 }
 END_TEST
@@ -54,6 +61,24 @@ START_TEST(test_moves_that_do_not_help_become_rare)
 	setup();
 	ck_assert_uint_le(percent_apart(busy, 20 * SECOND), 2);
 	ck_assert_uint_ge(percent_apart(idle, 20 * SECOND), 80);
+}
+END_TEST
+
+START_TEST(test_a_long_transaction_repeats_the_move)
+{
+	setup();
+	ck_assert_uint_ge(percent_apart((struct host){ 10 * US, 3 * US, 32 }, SECOND), 75);
+	const uint64_t before = moves;
+	(void)percent_apart((struct host){ 10 * US, 3 * MS, 32 }, 20 * SECOND);
+	ck_assert_uint_le(moves - before, 30);
+}
+END_TEST
+
+START_TEST(test_a_short_transaction_does_not)
+{
+	setup();
+	(void)percent_apart((struct host){ 10 * US, 3 * US, 2 }, SECOND);
+	ck_assert_uint_le(moves, SECOND / (8 * MS));
 }
 END_TEST
 
@@ -98,6 +123,8 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_only_a_dense_run_on_one_cpu_causes_a_move),
 		TEST(test_moves_that_do_not_help_become_rare),
+		TEST(test_a_long_transaction_repeats_the_move),
+		TEST(test_a_short_transaction_does_not),
 		TEST(test_the_end_of_a_burst_is_no_failed_move),
 		TEST(test_a_lost_time_slice_pauses_yielding),
 		TEST(test_a_move_keeps_the_set_of_cpus),

@@ -77,9 +77,10 @@ static bool poll_for_a_while(struct worker *w, uint64_t shards, bool (*is_there)
 	uint64_t now_ns = clock_mono_ns();
 	const uint64_t until_ns = now_ns + POLL_NS;
 	bool is_shared = shares_cpu(w, shards);
+	const uint64_t word = fence_ready(&w->page->fence);
 	/* The coordinator stays, or all might move together. */
-	const bool is_participant = fence_state_of(fence_ready(&w->page->fence)) != FENCE_HOME;
-	if (is_participant && cpu_sharing_note(&sharing, is_shared, now_ns)) {
+	if (fence_state_of(word) != FENCE_HOME &&
+	    cpu_sharing_note(&sharing, fence_key_of(word), is_shared, now_ns)) {
 		cpu_leave(sched_getcpu());
 		is_shared = shares_cpu(w, shards);
 	}
