@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Callable, Iterator, NamedTuple, Optional
 
 import disturbance_plot
+import sweep
 
 RATE = 2000  # requests per second and shard
 KEYS = MEMBERS = 1000000
@@ -266,6 +267,7 @@ def run(bench: Any, options: argparse.Namespace) -> None:
                    stdout=sys.stderr)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     results: dict[str, dict[str, tuple[Group, Group]]] = {event.name: {} for event in chosen}
+    stolen: dict[tuple[str, str], float] = {}
     with tempfile.TemporaryDirectory(prefix="bulkhead-bench-") as directory:
         authority = bench.certificates.Authority(directory)
         for kind, name, events in (("single", "Bulkhead", [e for e in chosen if not e.needs_peer]),
@@ -278,12 +280,14 @@ def run(bench: Any, options: argparse.Namespace) -> None:
                     print(f"{name}: {event.name}", file=sys.stderr)
                     if event.prepare:
                         event.prepare(target)
+                    before = sweep.stolen_seconds(bench)
                     results[event.name][name] = target.measure(lambda: event.cause(target))
+                    stolen[event.name, name] = sweep.stolen_seconds(bench) - before
     print("\n| event | server | victim: errors | p99 ms | to baseline | normal after, ms "
-          "| others: errors | p99 ms | to baseline | normal after, ms |\n" + "|---" * 10 + "|")
+          "| others: errors | p99 ms | to baseline | normal after, ms | stolen ms |\n" + "|---" * 11 + "|")
     for event_name, servers in results.items():
         for name, (victim, others) in servers.items():
-            print(f"| {event_name} | {name} | {victim.cells()} | {others.cells()} |")
+            print(f"| {event_name} | {name} | {victim.cells()} | {others.cells()} | {stolen[event_name, name] * 1000:,.0f} |")
     if options.events:
         return
     path = Path(bench.TOP) / ".build/disturbance.svg"
