@@ -552,6 +552,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		c->flags |= CLIENT_FENCED;
 	if (r == DISPATCH_DONE) {
 		c->message_shards |= message_shards & c->busy_shards;
+		pipeline_note_sent(c, cmd);
 		hotkeys_note(c->db, cmd, argc, argv);
 	}
 	if (proxy.is_monitored && r == DISPATCH_DONE && monitor_shows(cmd))

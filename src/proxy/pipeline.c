@@ -40,6 +40,10 @@ static bool must_wait(const struct client *c, const struct command *cmd, uint32_
 		return true;
 	if ((c->flags & CLIENT_FENCED) && !group_has(c))
 		return !changes_may_join(c, cmd, argc, argv);
+	/* A new text reaches the shards at once, ahead of the open group and of any retry. An
+	 * earlier EVALSHA must not find it. */
+	if ((c->flags & CLIENT_NAMES_SCRIPT) && scripts_is_new(cmd, argv))
+		return true;
 	/* As in Redis, commands behind the client's own slow script wait instead of getting
 	 * BUSY. */
 	if ((c->flags & CLIENT_IN_SCRIPT) && scripts_busy(c->busy_shards))
@@ -121,4 +125,11 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 	else
 		*ret = has_more_input(c) ? GROUPING_PIPELINED : GROUPING_SHARED;
 	return true;
+}
+
+void pipeline_note_sent(struct client *c, const struct command *cmd)
+{
+	if (c->first && (cmd->id == COMMAND_evalsha || cmd->id == COMMAND_evalsha_ro ||
+			 cmd->id == COMMAND_script_exists || cmd->id == COMMAND_exec))
+		c->flags |= CLIENT_NAMES_SCRIPT;
 }

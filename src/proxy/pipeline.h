@@ -10,6 +10,9 @@
 bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv, uint64_t message_shards, enum grouping *ret);
 
+/* Call after an admitted command has been sent or answered. */
+void pipeline_note_sent(struct client *c, const struct command *cmd);
+
 /* Returns true if `cmd` needs no barrier, because the node's only shard can answer it in turn. */
 bool pipeline_asks_only_shard(const struct client *c, const struct command *cmd);
 

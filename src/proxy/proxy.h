@@ -229,6 +229,7 @@ enum client_flag {
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
 	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
 	CLIENT_READS_REPLICAS = 1u << 25, /* it has sent READONLY */
+	CLIENT_NAMES_SCRIPT = 1u << 26,   /* an unanswered request may name a script by its SHA-1 */
 	CLIENT_CAPA_REDIRECT = 1u << 27,  /* CLIENT CAPA; only filters look at it */
 	CLIENT_OVERFLOWED = 1u << 28,     /* a message found no memory: it is about to be closed */
 	CLIENT_HUNG_UP = 1u << 29,        /* it will send no more: client_note_hangup() */

@@ -53,6 +53,24 @@ def test_a_script_that_leaves_its_shard_for_the_first_time_keeps_its_place(clust
     assert [wire.read() for _ in range(3)][1:] == [11, 111]
 
 
+@pytest.mark.parametrize("form", ["EVALSHA", "EVALSHA_RO", "EXISTS", "MULTI"])
+@pytest.mark.parametrize("aborts", [False, True], ids=["committed", "aborted"])
+def test_an_earlier_command_does_not_find_the_script_of_a_later_eval(cluster, form, aborts):
+    (wire,), _ = connect(cluster, 1)
+    near, far = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    for number in range(20):
+        text = f"return {number}"
+        sha = hashlib.sha1(text.encode()).hexdigest()
+        asks = {"EXISTS": [("SCRIPT", "EXISTS", sha)],
+                "MULTI": [("MULTI",), ("EVALSHA", sha, "1", near), ("EXEC",)]}.get(form, [(form, sha, "1", near)])
+        opener = f"{COUNT_ARGUMENT} -- {number}"  # opens a group, and aborts it if it leaves its shard
+        pipeline(wire, ("EVAL", opener, "1", near, far if aborts else near), *asks, ("EVAL", text, "1", far),
+                 ("EVALSHA", sha, "1", near))
+        *_, answer, by_text, by_sha = (wire.read() for _ in range(len(asks) + 3))
+        assert answer == [0] if form == "EXISTS" else "NOSCRIPT" in repr(answer)
+        assert by_text == by_sha == number
+
+
 def test_commands_behind_a_slow_script_of_their_connection_are_not_busy(cluster):
     (wire,), (other,) = connect(cluster, 1)
     key = cluster.keys_on(0, 1)[0]

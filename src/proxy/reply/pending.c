@@ -281,7 +281,7 @@ static void flush(struct client *c)
 		leave(c, take_first(c));
 	if (!c->first) {
 		c->busy_shards = c->message_shards = c->last_shards = 0;
-		c->flags &= ~(uint32_t)(CLIENT_FENCED | CLIENT_IN_SCRIPT);
+		c->flags &= ~(uint32_t)(CLIENT_FENCED | CLIENT_IN_SCRIPT | CLIENT_NAMES_SCRIPT);
 		if (c->flags & CLIENT_WAITING) {
 			c->flags &= ~(uint32_t)CLIENT_WAITING;
 			c->flags |= CLIENT_BARRIER;

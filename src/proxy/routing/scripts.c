@@ -190,6 +190,12 @@ static bool is_announced(uint64_t h)
 	return known[h % KNOWN_PLACES] == h;
 }
 
+bool scripts_is_new(const struct command *cmd, const struct arg *argv)
+{
+	return is_eval(cmd) && proxy.shard_count > 1 &&
+	       !is_announced(hash_of(argv[1].ptr, argv[1].len));
+}
+
 bool scripts_announce(const struct command *cmd, const struct arg *text)
 {
 	if (!is_eval(cmd) || proxy.shard_count == 1 || text->len > SCRIPT_BYTES_MAX ||

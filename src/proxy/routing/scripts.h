@@ -31,6 +31,9 @@ int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struc
 /* Changes whenever a shard drops a script. */
 uint64_t scripts_epoch(void);
 
+/* Returns true for an EVAL whose text may be unknown to some shard. The arity must have been
+ * checked. */
+bool scripts_is_new(const struct command *cmd, const struct arg *argv);
 /* Before an EVAL: makes its text known to all shards, if it is not. False: there is no room for
  * that now. */
 bool scripts_announce(const struct command *cmd, const struct arg *text);
