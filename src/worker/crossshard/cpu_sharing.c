@@ -85,11 +85,14 @@ void cpu_sharing_note_yield(struct cpu_sharing *s, uint64_t before_ns, uint64_t 
 
 void cpu_leave(int cpu)
 {
-	cpu_set_t allowed, others;
+	cpu_set_t allowed, others, now;
 	if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0 || CPU_COUNT(&allowed) < 2)
 		return;
 	others = allowed;
 	CPU_CLR(cpu, &others);
-	if (sched_setaffinity(0, sizeof(others), &others) == 0)
+	if (sched_setaffinity(0, sizeof(others), &others) != 0)
+		return;
+	/* The move can take a while. An affinity that somebody else has set meanwhile stays. */
+	if (sched_getaffinity(0, sizeof(now), &now) != 0 || CPU_EQUAL(&now, &others))
 		(void)sched_setaffinity(0, sizeof(allowed), &allowed);
 }
