@@ -1,9 +1,11 @@
 """The system clock is corrected while the server runs (ADR 64)."""
+import contextlib
 import os
 import struct
 import time
 
 import pytest
+import redis
 
 import harness
 from harness import await_event, resp
@@ -107,8 +109,14 @@ def test_a_clock_that_jumps_and_returns_leaves_no_trace(make_mesh, tmp_path, wri
     clocks[wrong].set(0)
     if writers == "any":
         wrong.redis.set("after", "v")
-    mesh.await_converged()
-    assert [node.client().get("session") for node in mesh] == ["v", "v"]
+
+    def sessions():
+        """If the peer took over while the link was refused, the old primary closes its connections on learning that."""
+        with contextlib.suppress(*([redis.ConnectionError] if writers == "primary" else [])):
+            mesh.await_converged()
+            return [node.client().get("session") for node in mesh]
+
+    assert await_event("the nodes have converged", sessions) == ["v", "v"]
 
 
 @pytest.mark.parametrize("step", [HOUR, -HOUR])
