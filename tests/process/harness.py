@@ -66,10 +66,11 @@ def await_event(what, condition, seconds=60.0, every=0.004):
     begin = time.monotonic()
     deadline = begin + seconds
     while True:
+        is_last = time.monotonic() > deadline  # first, because this process can be held up after a poll
         value = condition()
         if value:
             return value
-        if time.monotonic() > deadline:
+        if is_last:
             raise AssertionError(f"not within {seconds:g} s: {what}")
         time.sleep(max(every, min(POLL_MAX_S, (time.monotonic() - begin) / 10)))
 
