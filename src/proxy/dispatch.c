@@ -494,8 +494,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	const struct command *cmd = __builtin_expect(c->user == &loader_user, 0)
 					    ? command_find_original(argc, argv, &unknown_sub)
 					    : command_find(argc, argv, &unknown_sub);
-	/* A command that came back after waiting was prepared the first time. */
-	if (!c->is_holding)
+	if (!c->is_holding) /* one that came back after waiting was prepared the first time */
 		before_command(c, cmd);
 	if (__builtin_expect(c->is_sentinel, 0))
 		return run_as_sentinel(c, cmd, argc, argv);
