@@ -552,6 +552,7 @@ EXTRA_DIST += \
 	tests/process/test_command_numbers.py \
 	tests/process/test_rename.py \
 	tests/process/test_request_memory.py \
+	tests/process/test_script_cache.py \
 	tests/process/test_script_memory.py \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_script_remote.py \

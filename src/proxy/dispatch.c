@@ -36,6 +36,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/used.h"
 #include "sentinel/sentinel.h"
 #include "session/loader.h"
 #include "session/pause.h"
@@ -348,6 +349,7 @@ static enum dispatch_result run_confined(struct client *c, const struct command 
 					 unsigned shard, uint32_t argc, const struct arg *argv)
 {
 	lap_ns = 0;
+	used_note(cmd, &argv[1]);
 	return route_confined(c, cmd, shard, argc, argv);
 }
 

@@ -178,6 +178,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
 	src/proxy/routing/shards.h \
+	src/proxy/routing/used.c \
+	src/proxy/routing/used.h \
 	src/proxy/sentinel/channels.c \
 	src/proxy/sentinel/channels.h \
 	src/proxy/sentinel/events.c \

@@ -132,4 +132,6 @@ void pipeline_note_sent(struct client *c, const struct command *cmd)
 	if (c->first && (cmd->id == COMMAND_evalsha || cmd->id == COMMAND_evalsha_ro ||
 			 cmd->id == COMMAND_script_exists || cmd->id == COMMAND_exec))
 		c->flags |= CLIENT_NAMES_SCRIPT;
+	else if (cmd->id == COMMAND_script_flush)
+		scripts_expect_flush();
 }

@@ -183,6 +183,18 @@ static void run(struct exec *x, const struct compiled *c, uint32_t keys)
 	engine_run(push_script);
 }
 
+/* For a node with one shard. With several, the proxy stores texts and reports their use. */
+static void cache_text(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], const struct arg *text)
+{
+	const struct script_text *t = scripts_find(x->sh, sha);
+	if (t)
+		scripts_use(x->sh, t);
+	else if (memory_allows(x->sh, text->len) &&
+		 arena_has_room_for_block(x->sh, sizeof(struct script_text) + text->len) &&
+		 get_compiled(x, sha, text->ptr, text->len))
+		(void)scripts_put(x->sh, sha, text->ptr, text->len, false);
+}
+
 void script_run_eval(struct exec *x)
 {
 	const struct arg *text = &x->argv[1];
@@ -195,11 +207,8 @@ void script_run_eval(struct exec *x)
 		return;
 	}
 	find_sha(x, text, sha);
-	/* With several shards the proxy has made it known to all. */
-	if (x->shards == 1 && !scripts_find(x->sh, sha) && memory_allows(x->sh, text->len) &&
-	    arena_has_room_for_block(x->sh, sizeof(struct script_text) + text->len) &&
-	    get_compiled(x, sha, text->ptr, text->len))
-		(void)scripts_put(x->sh, sha, text->ptr, text->len, false);
+	if (x->shards == 1)
+		cache_text(x, sha, text);
 	if (!x->is_error)
 		run(x, get_compiled(x, sha, text->ptr, text->len), keys);
 }
@@ -230,6 +239,8 @@ void script_run_evalsha(struct exec *x)
 		t = scripts_find(x->sh, sha);
 	if (x->needs_all)
 		return;
+	if (t && x->shards == 1)
+		scripts_use(x->sh, t);
 	if (!t)
 		exec_error(x, ERR_NO_SCRIPT);
 	else

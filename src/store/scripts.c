@@ -125,6 +125,24 @@ static bool drop_oldest(struct shard *sh, struct scripts *s, uint32_t len)
 	return s->transient != before;
 }
 
+void scripts_use(struct shard *sh, const struct script_text *text)
+{
+	if (text->is_kept || !text->next)
+		return;
+	struct script_text *t = (struct script_text *)(uintptr_t)text;
+	struct scripts *s = touched(sh);
+	unlink_text(sh, s, t);
+	tx_touch(sh, t, sizeof(*t));
+	link_text(sh, s, t);
+}
+
+/* Has the newest text, of `bytes`, completed another part of either limit? */
+static bool has_filled_part(const struct shard *sh, const struct scripts *s, uint64_t bytes)
+{
+	const uint64_t part = sh->table_bytes_max / (SCRIPTS_TRANSIENT_MAX / SCRIPTS_DROP);
+	return s->transient % SCRIPTS_DROP == 0 || (part != 0 && s->text_bytes % part < bytes);
+}
+
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,
 		 uint32_t len, bool is_kept)
 {
@@ -132,6 +150,7 @@ bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void
 	if (t) {
 		if (is_kept && !t->is_kept)
 			keep(sh, t);
+		scripts_use(sh, t);
 		return false;
 	}
 	struct scripts *s = touched(sh);
@@ -145,7 +164,7 @@ bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void
 		link_text(sh, s, t);
 	s->text_bytes += arena_usable(sh, t);
 	dict_insert(sh, &s->texts, &script_dict_type, hash_text(t), t);
-	return is_dropping;
+	return is_dropping || (!is_kept && has_filled_part(sh, s, arena_usable(sh, t)));
 }
 
 static void free_text(void *item, void *arg)

@@ -388,7 +388,7 @@ struct shardpage {
 	struct shard_stats stats;
 	_Alignas(64) struct script_words script;
 	_Alignas(64) struct log_words log;
-	_Atomic uint64_t scripts_epoch; /* changes when a known script is removed */
+	_Atomic uint64_t scripts_epoch; /* changes when a script is removed, or may be soon */
 	/* [tx] not 0: a cold start has lost what the other shards know of scripts and functions */
 	_Atomic uint64_t scripts_lost;
 	/* [tx] bytes that the checkpoint under way was told of; log/checkpoint.h */

@@ -1,8 +1,8 @@
 /* Script texts and libraries of functions. Every shard has all of them in its arena, so that any
  * shard can be home of a script, and so that a new generation of its worker has them at once.
  *
- * Texts that only EVAL brought are dropped, the oldest first, when there are too many; those of
- * SCRIPT LOAD and libraries stay until they are removed.
+ * Texts that only EVAL brought are dropped, the least recently used first, when there are too many;
+ * those of SCRIPT LOAD and libraries stay until they are removed.
  *
  * Worker only. Functions that take a struct shard without const change it, in the open transaction;
  * memory for what they store has been asked for before.
@@ -28,7 +28,7 @@ enum {
 };
 
 struct script_text {
-	struct script_text *prev, *next; /* unless is_kept: by age */
+	struct script_text *prev, *next; /* unless is_kept: by last use */
 	uint8_t sha[HASH_SHA1_SIZE];
 	uint32_t len;
 	bool is_kept; /* SCRIPT LOAD brought it */
@@ -80,9 +80,12 @@ extern const struct dict_type script_dict_type;
 
 /* The text of this hash, or NULL. */
 const struct script_text *scripts_find(const struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE]);
-/* Stores the text, or keeps from now on what is there already. True: old ones were dropped. */
+/* Stores the text, or uses or keeps from now on what is there already. Returns true if proxies must
+ * report their scripts again: old texts were dropped, or another tenth of the room is taken. */
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,
 		 uint32_t len, bool is_kept);
+/* Makes the text the last to be dropped. */
+void scripts_use(struct shard *sh, const struct script_text *text);
 void scripts_flush(struct shard *sh);
 
 /* This shard's share of node-memory for loaded code, which eviction cannot remove: libraries and

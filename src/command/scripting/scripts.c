@@ -86,12 +86,25 @@ void run_shard_script_writes(struct exec *x)
 	resp_write_int(x->reply, !((f.flags | line.flags) & SCRIPT_NO_WRITES));
 }
 
+static void use_script(struct exec *x, const struct arg *name)
+{
+	uint8_t sha[HASH_SHA1_SIZE];
+	const struct script_text *t = script_sha_parse(name, sha) ? scripts_find(x->sh, sha) : NULL;
+	if (t)
+		scripts_use(x->sh, t);
+	resp_write_ok(x->reply);
+}
+
 /* From a proxy, or from the shard that runs SCRIPT LOAD: "keep" or something else, then the
- * text. */
+ * text. Or "used", then a SHA-1. */
 void run_shard_script_put(struct exec *x)
 {
 	const struct arg *text = &x->argv[2];
 	uint8_t sha[HASH_SHA1_SIZE];
+	if (exec_arg_is(&x->argv[1], "used")) {
+		use_script(x, text);
+		return;
+	}
 	if (text->len > SCRIPT_BYTES_MAX) {
 		exec_error(x, ERR_SCRIPT_TOO_LONG);
 		return;

@@ -29,6 +29,7 @@
 #include "routing/guess.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "routing/used.h"
 #include "session/pause.h"
 #include "session/session.h"
 
@@ -163,6 +164,7 @@ static bool store(const struct arg *text, uint64_t h)
 	p->on_done = on_stored;
 	p->on_done_arg = (void *)(uintptr_t)h;
 	known[h % KNOWN_PLACES] = h;
+	used_note_stored();
 	return true;
 }
 
@@ -196,8 +198,14 @@ bool scripts_is_new(const struct command *cmd, const struct arg *argv)
 	       !is_announced(hash_of(argv[1].ptr, argv[1].len));
 }
 
+void scripts_expect_flush(void)
+{
+	memset(known, 0, sizeof(known));
+}
+
 bool scripts_announce(const struct command *cmd, const struct arg *text)
 {
+	used_note(cmd, text);
 	if (!is_eval(cmd) || proxy.shard_count == 1 || text->len > SCRIPT_BYTES_MAX ||
 	    !budget_allows_argument(text->len))
 		return true;

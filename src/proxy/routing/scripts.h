@@ -28,14 +28,17 @@ void scripts_note_reach(const struct pending *p, unsigned reach);
  * Returns -1 for all other commands. The arity must have been checked. */
 int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv);
 
-/* Changes whenever a shard drops a script. */
+/* Changes whenever a shard drops a script, and as texts of EVAL accumulate (scripts_put()). */
 uint64_t scripts_epoch(void);
 
 /* Returns true for an EVAL whose text may be unknown to some shard. The arity must have been
  * checked. */
 bool scripts_is_new(const struct command *cmd, const struct arg *argv);
+/* Call after sending SCRIPT FLUSH. The epoch changes only once a shard has run it, and an EVAL
+ * behind it must store its text again. */
+void scripts_expect_flush(void);
 /* Before an EVAL: makes its text known to all shards, if it is not. False: there is no room for
- * that now. */
+ * that now. Before an EVALSHA: reports the use (used.h). */
 bool scripts_announce(const struct command *cmd, const struct arg *text);
 
 /* May the command write, as far as its line tells? For CLIENT PAUSE. */
