@@ -3,6 +3,7 @@ import hashlib
 
 import pytest
 
+from harness import await_event
 from test_pipeline_order import call, connect, pipeline
 
 COUNT = "return redis.call('INCR', KEYS[1])"
@@ -72,6 +73,21 @@ def test_a_script_in_use_outlasts_large_scripts(make_cluster, shards):
         assert call(user, "EVALSHA", sha(COUNT), "1", key) == i + 2
     assert is_on_every_shard(cluster, other, COUNT, shards)
     assert call(other, "SCRIPT", "EXISTS", sha(texts[0])) == [0]
+
+
+def test_a_script_in_use_stays_while_another_shard_is_busy(make_cluster):
+    cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50)
+    (user, slow), _ = connect(cluster, 2)
+    key, far = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    call(user, "EVAL", COUNT, "1", key)
+    slow.send("EVAL", "while true do end", "1", far)
+    await_event("the script is slow", lambda: call(user, "FUNCTION", "STATS")[1])
+    for batch in range(60):
+        texts = [("EVAL", f"return {batch * 10 + i}", "1", key) for i in range(10)]
+        assert exchange(user, texts + use("EVALSHA", COUNT, key))[-1] == batch + 2
+    call(user, "SCRIPT", "KILL")
+    assert "killed" in str(slow.read())
+    assert is_on_every_shard(cluster, slow, COUNT, 2)
 
 
 @pytest.mark.parametrize("shards", [1, 4])

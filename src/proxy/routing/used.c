@@ -13,7 +13,6 @@
 #include "proxy.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
-#include "routing/shards.h"
 
 enum {
 	REPORTS_MAX = 2 * SCRIPTS_TRANSIENT_MAX, /* per period; further uses are not reported */
@@ -43,7 +42,8 @@ static uint64_t *place_of(uint64_t hash)
 	return &reported.hashes[at];
 }
 
-/* Returns false if a shard cannot take the request now. Nobody waits for the answers. */
+/* Nobody waits for the answers, so the request also queues behind a slow script, as new texts do.
+ * Returns false if a shard cannot take it now. */
 static bool report(const struct arg *sha)
 {
 	const struct command *cmd = &command_table[COMMAND_shard_script_put];
@@ -51,10 +51,6 @@ static bool report(const struct arg *sha)
 	const struct arg argv[] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
 				    { (const uint8_t *)"used", 4 },
 				    { copy, SHA_TEXT } };
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (shards_refusal(s))
-			return false;
-	}
 	memcpy(copy, sha->ptr, SHA_TEXT);
 	return route_for_nobody(cmd, 0, 3, argv) != NULL;
 }
