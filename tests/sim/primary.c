@@ -124,6 +124,13 @@ static bool do_all_agree(const struct node *writer, unsigned p)
 	return true;
 }
 
+/* A transaction that began before a failover is completed after it, once its worker is back. */
+static bool may_write(struct node *n, unsigned tag)
+{
+	return is_unfenced(n, tag) ||
+	       (n->cross.shards != 0 && sim.tag[n->cross.tag].partition == sim.tag[tag].partition);
+}
+
 void primary_check_write(struct node *n, unsigned tag)
 {
 	const unsigned p = sim.tag[tag].partition;
@@ -135,7 +142,7 @@ void primary_check_write(struct node *n, unsigned tag)
 	if (partset_has(&primaries.failed_over, p)) {
 		bool is_sole = true;
 		EACH_NODE (other)
-			is_sole &= other == n || !is_unfenced(other, tag);
+			is_sole &= other == n || !may_write(other, tag);
 		if (write == sim.writes && is_sole && do_all_agree(n, p))
 			partset_remove(&primaries.failed_over, p);
 		return;
