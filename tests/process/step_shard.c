@@ -318,6 +318,8 @@ static uint64_t digest_of_scripts(const struct shard *sh)
 	do
 		cursor = dict_scan(&s->texts, cursor, add_text, &sum);
 	while (cursor != 0);
+	for (const struct script_text *t = s->oldest; t; t = t->next)
+		sum = sum * 31 + hash_bytes(t->sha, sizeof(t->sha));
 	for (const struct library *lib = s->libraries; lib; lib = lib->next)
 		sum = sum * 31 + hash_bytes(lib->data, lib->data_len);
 	return sum;
