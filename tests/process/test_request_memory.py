@@ -262,8 +262,9 @@ def test_a_large_write_of_short_values_costs_a_cache_no_keys(make_cluster, wrapp
     """Short arguments lie in the request's body, which the proxy keeps for a retry and the coordinator copies."""
     node = Node(make_cluster, shards=3, appendonly="yes")
     before = node.client.dbsize()
-    with staying_below(node.cluster, LIMIT), contextlib.suppress(redis.ConnectionError):  # if refused while it arrives
-        assert OOM_NODE in write_in(wrapper, node.client, {f"new{i}": "x" * 1500 for i in range(13000)})
+    writer = node.cluster.client()  # a refusal while the request arrives closes it, perhaps after the reply has been read
+    with staying_below(node.cluster, LIMIT), contextlib.suppress(redis.ConnectionError):
+        assert OOM_NODE in write_in(wrapper, writer, {f"new{i}": "x" * 1500 for i in range(13000)})
     assert node.client.dbsize() == before
     node.check()
 
