@@ -75,6 +75,21 @@ def test_a_script_in_use_outlasts_large_scripts(make_cluster, shards):
     assert call(other, "SCRIPT", "EXISTS", sha(texts[0])) == [0]
 
 
+def test_a_proxy_tracks_the_use_of_a_thousand_scripts(make_cluster):
+    """The calls beyond that limit are more than the proxy's table has places, and must still run."""
+    cluster = make_cluster(shards=2, proxies=2)
+    (user,), (other,) = connect(cluster, 1)
+    key = cluster.keys_on(0, 1)[0]
+    names = exchange(user, [("SCRIPT", "LOAD", f"return {i} -- loaded") for i in range(2500)])
+    calls = [("EVALSHA", name, "1", key) for name in names]
+    call(user, "EVAL", COUNT, "1", key)
+    for batch in range(3):
+        exchange(other, [("EVAL", f"return {batch * 300 + i}", "0") for i in range(300)] + [ALL_SHARDS])
+        replies = exchange(user, calls[:999] + use("EVALSHA", COUNT, key) + calls[999:] + [ALL_SHARDS])
+        assert replies[:-1] == [*range(999), batch + 2, *range(999, 2500)]
+    assert is_on_every_shard(cluster, other, COUNT, 2)
+
+
 def test_a_script_in_use_stays_while_another_shard_is_busy(make_cluster):
     cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50)
     (user, slow), _ = connect(cluster, 2)
