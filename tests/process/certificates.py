@@ -2,6 +2,8 @@
 import collections
 import ssl
 import subprocess
+import tempfile
+import time
 from pathlib import Path
 
 Identity = collections.namedtuple("Identity", "cert key")
@@ -30,9 +32,24 @@ class Authority:
         protection = ("-passout", f"pass:{passphrase}") if passphrase else ("-nodes",)
         request = openssl("req", *key, *protection, "-subj", f"/CN={name}", "-addext", f"subjectAltName={hosts}",
                           *(("-addext", f"extendedKeyUsage={usage}") if usage else ()), "-keyout", made.key)
-        openssl("x509", "-req", "-CA", self.cert, "-CAkey", self.key, "-days", days, "-copy_extensions", "copy",
-                "-out", made.cert, stdin=request)
+        if days < 0:
+            self._sign_expired(request, days, made.cert)
+        else:
+            openssl("x509", "-req", "-CA", self.cert, "-CAkey", self.key, "-days", days, "-copy_extensions", "copy",
+                    "-out", made.cert, stdin=request)
         return made
+
+    def _sign_expired(self, request, days, cert):
+        """Only `openssl ca` takes dates in the past in both OpenSSL 3.0 and 3.5."""
+        start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + n * 86400)) for n in (days - 1, days))
+        with tempfile.TemporaryDirectory() as scratch:
+            config, index, csr = (Path(scratch, name) for name in ("config", "index", "csr"))
+            config.write_text(f"[ca]\ndatabase = {index}\nserial = {scratch}/serial\ncopy_extensions = copy\n"
+                              "policy = names\n[names]\ncommonName = supplied\n")
+            index.touch()
+            csr.write_bytes(request)
+            openssl("ca", "-batch", "-notext", "-config", config, "-name", "ca", "-cert", self.cert, "-keyfile", self.key, "-md", "sha256",
+                    "-rand_serial", "-startdate", start, "-enddate", end, "-outdir", scratch, "-in", csr, "-out", cert)
 
     def settings(self, identity=None):
         cert, key = identity or self.server
