@@ -500,6 +500,7 @@ EXTRA_DIST += \
 	tests/process/tutorial.py \
 	tests/process/monitoring.py \
 	tests/process/power.py \
+	tests/process/plain_client.py \
 	tests/process/prerequisites.py \
 	tests/process/reader_stress.c \
 	tests/process/ring_stress.c \

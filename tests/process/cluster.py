@@ -23,6 +23,7 @@ import time
 import redis
 
 import harness
+import plain_client
 from harness import await_event
 
 SECRET = "4f1c9a7e2b6d8035e1a9c7f3b5d20846"
@@ -188,7 +189,7 @@ READ = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",), 
 def contents(port):
     """{(database, key): Item} as a client sees it. A hash is {field: (value, expiry)}."""
     found = {}
-    connect = functools.partial(redis.Redis, "127.0.0.1", port, socket_timeout=60)
+    connect = functools.partial(plain_client.Redis, "127.0.0.1", port, socket_timeout=60)
     with connect() as client:
         databases = [int(name[2:]) for name in client.info("keyspace")]
     for db in databases:

@@ -23,6 +23,7 @@ import time
 from pathlib import Path
 
 import redis
+import plain_client
 from prerequisites import check_ptrace
 
 TOP = Path(__file__).resolve().parents[2]
@@ -522,7 +523,7 @@ class Cluster:
     def client(self, **options):
         options.setdefault("socket_timeout", 60)
         options.setdefault("decode_responses", True)
-        made = redis.Redis(host="127.0.0.1", port=self.port, **options)
+        made = plain_client.Redis(host="127.0.0.1", port=self.port, **options)
         self._clients.append(made)
         return made
 

@@ -10,9 +10,8 @@ import subprocess
 import textwrap
 from collections import namedtuple
 
-import redis
-
 import harness
+import plain_client
 
 TUTORIAL = harness.TOP / "docs/TUTORIAL.md"  # see tutorial.py
 PAGES = [harness.TOP / "README.md", *sorted(set((harness.TOP / "docs").glob("*.md")) - {TUTORIAL})]
@@ -99,7 +98,7 @@ class Operator:
         assert self.server.wait(60) == 0
 
     def client(self):
-        return redis.Redis("127.0.0.1", self.port, decode_responses=True, socket_timeout=60)
+        return plain_client.Redis("127.0.0.1", self.port, decode_responses=True, socket_timeout=60)
 
     def follow(self, section):
         """Runs the examples of a section in order, and returns their output. `ini` blocks extend the configuration."""

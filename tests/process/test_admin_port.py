@@ -7,6 +7,7 @@ import pytest
 import redis
 
 import harness
+import plain_client
 from harness import await_event
 from monitoring import monitor_pid, parse, request
 
@@ -55,7 +56,7 @@ def test_errors_of_scripts_neither_show_nor_displace_the_servers(make_cluster):
         'errors_total{code="OOM"}': 1, 'errors_total{code="other"}': 300}
     assert "SECRET" not in text + request(node, "/metrics")[1] + request(node, "/page.json")[1]
     errors = client.info("errorstats")
-    assert errors["errorstat_SECRET0X0"] == errors["errorstat_OOM"] == "count=1"
+    assert plain_client.error_count(errors, "SECRET0X0") == plain_client.error_count(errors, "OOM") == 1
 
 
 def test_the_list_of_error_codes_is_complete():

@@ -12,6 +12,7 @@ import threading
 import time
 
 import harness
+import plain_client
 import pytest
 import redis
 from harness import await_event, long_or_short, seeded
@@ -44,7 +45,7 @@ class Market:
             thread.start()
 
     def _run(self, role, rng, index):
-        client = self.cluster.client(retry_on_timeout=False)
+        client = self.cluster.client()
         end = self.is_closed if role == self.produce else self.is_over
         while not end.is_set() and not self.failures:
             try:
@@ -238,7 +239,7 @@ def test_a_stopped_proxy_does_not_keep_elements(make_cluster):
     socks = cluster.connect_to_proxies(2)
     first, boss = socks[0][0], socks[1][0]
     first.sendall(harness.resp("BLPOP", a, b, "0"))
-    client = redis.Redis(host="127.0.0.1", port=cluster.port, decode_responses=True)
+    client = plain_client.Redis(host="127.0.0.1", port=cluster.port, decode_responses=True)
     await_event("it waits", lambda: client.info("clients")["total_waiters"] == 2)
     pid = cluster.pid("proxy", 0)
     socks[1][1].sendall(harness.resp("BLPOP", a, "0"))

@@ -15,6 +15,7 @@ import redis.sentinel
 
 import harness
 import monitoring
+import plain_client
 from certificates import Authority
 from cluster import Mesh
 from harness import await_event, free_port, is_closed, receive, receive_line, resp
@@ -49,7 +50,7 @@ def connect(node, port, host="127.0.0.1", **options):
 
 def ask(node, *words, port="sentinel_port", **options):
     """The reply as it is, or the error's text."""
-    connection = (redis.SSLConnection if "ssl_ca_certs" in options else redis.Connection)(
+    connection = (plain_client.SSLConnection if "ssl_ca_certs" in options else plain_client.Connection)(
         host="127.0.0.1", port=node.settings[port], socket_timeout=60, decode_responses=True, **options)
     try:
         connection.send_command(*words)
@@ -78,7 +79,7 @@ def retry(call):
 
 
 def relayed(node, **options):
-    return redis.Redis("127.0.0.1", node.settings["primary_port"], socket_timeout=60, **options)
+    return plain_client.Redis("127.0.0.1", node.settings["primary_port"], socket_timeout=60, **options)
 
 
 def test_replies_are_those_of_redis_sentinel(make):
@@ -153,7 +154,7 @@ def test_clients_follow_a_handover_and_a_failover(make, tmp_path):
         assert retry(lambda: primary.client().wait(len(nodes) - 1, 0)) == len(nodes) - 1
 
     with haproxy(mesh, tmp_path) as port, connect(first, "sentinel_port") as events:
-        sentinel_client, balanced = sentinel.master_for(NAME), redis.Redis("127.0.0.1", port, socket_timeout=60)
+        sentinel_client, balanced = sentinel.master_for(NAME), plain_client.Redis("127.0.0.1", port, socket_timeout=60)
         relays = {node: relayed(node) for node in mesh}
         check(first, mesh)
         assert retry(lambda: sentinel.slave_for(NAME).info()["role"]) == "slave"

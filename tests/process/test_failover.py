@@ -13,12 +13,13 @@ import pytest
 import redis
 
 import harness
+import plain_client
 from harness import await_event
 
 
 @contextlib.contextmanager
 def connection(port):
-    link = redis.Connection("127.0.0.1", port, socket_timeout=60, decode_responses=True)
+    link = plain_client.Connection("127.0.0.1", port, socket_timeout=60, decode_responses=True)
     try:
         yield link
     finally:

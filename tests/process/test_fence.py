@@ -67,7 +67,7 @@ class Wanderers:
         return [self.cluster.keys_on(shard, number + 1, kind)[number] for shard in range(SHARDS)]
 
     def _run(self, rng, index):
-        client = self.cluster.client(retry_on_timeout=False)
+        client = self.cluster.client()
         actions = [self.move_member, self.move_element, self.rename, self.look_at_members, self.look_at_name,
                    self.store_group, self.pop, self.pay, self.pay_watching, self.pay_by_script, self.pay_undeclared,
                    self.look_at_accounts]

@@ -11,6 +11,7 @@ import pytest
 import redis
 
 import harness
+import plain_client
 import manager
 from cluster import SECRET
 from harness import await_event, receive_line, resp
@@ -340,7 +341,7 @@ def test_run_cluster(tmp_path):
             try:
                 await_event("it is ready", lambda: "Cluster ready" in output.read_text() or script.poll())
                 assert f"redis-cli -p {ports[2]}" in output.read_text()
-                clients = [redis.Redis("127.0.0.1", port, socket_timeout=60) for port in ports[:3]]
+                clients = [plain_client.Redis("127.0.0.1", port, socket_timeout=60) for port in ports[:3]]
                 for client in clients:
                     assert client.incr("visits") and client.wait(2, 0) == 2
                 assert [int(client.get("visits")) for client in clients] == [3 * runs] * 3

@@ -7,6 +7,7 @@ import threading
 import pytest
 
 import test_strong_replies as strong
+import plain_client
 from harness import await_event, long_or_short, seeded
 from power import Disk
 from test_log import kill_everything, logged
@@ -199,7 +200,7 @@ def test_a_rename_does_not_make_the_rest_of_a_transaction_slow(make_cluster):
     assert replies[:900:3] == replies[1:900:3] == replies[901::3] == list(range(1, 301))
     assert replies[902::3] == list(range(301, 601))
     info = cluster.client().info("everything")
-    assert info["cmdstat_incr"]["calls"] == 1200 and info["errorstat_WRONGTYPE"] == "count=600"
+    assert info["cmdstat_incr"]["calls"] == 1200 and plain_client.error_count(info, "WRONGTYPE") == 600
     assert info["cmdstat_lpush"]["failed_calls"] == 600
     assert info["cross_shard_round_trips"] < 20
 

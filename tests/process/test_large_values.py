@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 import redis
+import plain_client
 from harness import await_event, free_port, long_or_short, status_kib
 from prerequisites import unavailable
 
@@ -69,7 +70,7 @@ def master(tmp_path):
                 return client.ping()
             return False
 
-        client = redis.Redis("127.0.0.1", port)
+        client = plain_client.Redis("127.0.0.1", port)
         try:
             await_event("Redis answers", answers)
             yield client

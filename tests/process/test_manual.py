@@ -12,6 +12,7 @@ import redis
 
 import harness
 import manual
+import plain_client
 import s3_store
 import tutorial
 from prerequisites import npm_install
@@ -231,7 +232,7 @@ def start_redis(operator, *options):
     operator.spawn(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--requirepass", "PASSWORD",
                     "--repl-diskless-sync-delay", "0", *options], "Ready to accept")
     operator.placeholders["old-host:6379"] = f"127.0.0.1:{port}"
-    client = redis.Redis("127.0.0.1", port, password="PASSWORD")
+    client = plain_client.Redis("127.0.0.1", port, password="PASSWORD")
     client.mset(DATA)
     return client
 

@@ -66,7 +66,7 @@ class Workload:
         return f"{index}.{next(self.appends)}"
 
     def _run(self, rng, index):
-        client = self.cluster.client(retry_on_timeout=False)
+        client = self.cluster.client()
         while not self.is_over.is_set() and not self.failures:
             action, ops, begin = rng.choice(self.actions), [], time.monotonic()
             try:

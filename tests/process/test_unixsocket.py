@@ -5,14 +5,14 @@ import socket
 import subprocess
 
 import harness
+import plain_client
 import pytest
-import redis
 
 
 @contextlib.contextmanager
 def unix_client(node):
     with contextlib.chdir(node.directory):  # the full path may be too long for a socket address
-        client = redis.Redis(unix_socket_path="redis.sock", socket_timeout=60, decode_responses=True)
+        client = plain_client.Redis(unix_socket_path="redis.sock", socket_timeout=60, decode_responses=True)
         yield client
         client.connection_pool.disconnect()
 

@@ -5,6 +5,7 @@ import resource
 import redis
 
 import cluster
+import plain_client
 from harness import await_event
 
 NAME, PASSWORD = "bulkhead", "applications"
@@ -14,7 +15,7 @@ FOUNDERS = 3
 
 def ask(host, *words, port=PORT):
     """The parsed reply, or None after an error."""
-    client = redis.Redis(host.address, port, password=PASSWORD, socket_timeout=10, decode_responses=True)
+    client = plain_client.Redis(host.address, port, password=PASSWORD, socket_timeout=10, decode_responses=True)
     try:
         return client.execute_command(*words)
     except redis.RedisError:

@@ -1,0 +1,32 @@
+"""redis-py clients that behave alike in every version: they send what the test says, once, and show the server's errors.
+
+By default redis-py 6 repeats a command after a connection error, so a write can run twice; sends CLIENT SETINFO and ignores an
+error in reply, even the refusal of the connection; and removes more codes from the text of errors than redis-py 4.
+Tests of the library itself (its cluster and Sentinel clients, the applications) keep those defaults.
+"""
+import functools
+
+import redis
+from redis.connection import DefaultParser
+
+
+class Parser(DefaultParser):
+    """Errors with other codes, such as OOM and MOVED, become a ResponseError with the whole text."""
+    EXCEPTION_CLASSES = {code: DefaultParser.EXCEPTION_CLASSES[code]
+                         for code in ("ERR", "EXECABORT", "LOADING", "NOAUTH", "NOPERM", "NOSCRIPT", "READONLY")}
+
+
+def _on_connect(connection):
+    connection.lib_name = connection.lib_version = None
+    connection.set_parser(Parser)
+    connection.on_connect()
+
+
+Redis, Connection, SSLConnection = (functools.partial(kind, retry=None, redis_connect_func=_on_connect)
+                                    for kind in (redis.Redis, redis.Connection, redis.SSLConnection))
+
+
+def error_count(info, code):
+    """From the result of info(). redis-py 4 leaves a lone "count=N" unparsed."""
+    value = info[f"errorstat_{code}"]
+    return value["count"] if isinstance(value, dict) else int(value.removeprefix("count="))
