@@ -353,6 +353,19 @@ static enum dispatch_result run_confined(struct client *c, const struct command 
 	return route_confined(c, cmd, shard, argc, argv);
 }
 
+static enum dispatch_result enqueue(struct client *c, const struct command *cmd, uint32_t argc,
+				    const struct arg *argv)
+{
+	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1])) {
+		c->waits_for = WAIT_FOR_REPLIES;
+		return DISPATCH_PARK;
+	}
+	hotkeys_note(c->db, cmd, argc, argv);
+	direct_sample_foreign(c, cmd, argc, argv);
+	transaction_queue(c, cmd, argc, argv);
+	return DISPATCH_DONE;
+}
+
 /* `confined` is the result of scripts_confined_shard(). */
 static uint64_t message_shards_of(struct client *c, const struct command *cmd,
 				  const struct arg *argv, int confined)
@@ -523,12 +536,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		refuse(c, cmd, ERR_NO_REPLICAS);
 		return reject(c, cmd);
 	}
-	if (c->transaction && transaction_takes(cmd)) {
-		hotkeys_note(c->db, cmd, argc, argv);
-		direct_sample_foreign(c, cmd, argc, argv);
-		transaction_queue(c, cmd, argc, argv);
-		return DISPATCH_DONE;
-	}
+	if (c->transaction && transaction_takes(cmd))
+		return enqueue(c, cmd, argc, argv);
 	if (is_held(c, cmd, argc, argv))
 		return DISPATCH_HELD;
 	enum dispatch_result r =

@@ -158,8 +158,6 @@ void script_run_fetch(struct exec *x);
 /* The script or function of x is not here. True: now it may be, for others still knew what this
  * shard had lost. With x->needs_all they have to take part first. */
 bool script_find_again(struct exec *x);
-/* Copies a text that this shard lost in a cold start from a shard that still has it. */
-bool script_borrow(const struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], struct buf *ret);
 void script_run_fcall_ro(struct exec *x);
 void script_run_function_load(struct exec *x);
 void script_run_function_restore(struct exec *x);

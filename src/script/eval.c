@@ -186,12 +186,10 @@ static void run(struct exec *x, const struct compiled *c, uint32_t keys)
 /* For a node with one shard. With several, the proxy stores texts and reports their use. */
 static void cache_text(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], const struct arg *text)
 {
-	const struct script_text *t = scripts_find(x->sh, sha);
-	if (t)
-		scripts_use(x->sh, t);
-	else if (memory_allows(x->sh, text->len) &&
-		 arena_has_room_for_block(x->sh, sizeof(struct script_text) + text->len) &&
-		 get_compiled(x, sha, text->ptr, text->len))
+	if (scripts_find(x->sh, sha) ||
+	    (memory_allows(x->sh, text->len) &&
+	     arena_has_room_for_block(x->sh, sizeof(struct script_text) + text->len) &&
+	     get_compiled(x, sha, text->ptr, text->len)))
 		(void)scripts_put(x->sh, sha, text->ptr, text->len, false);
 }
 
@@ -217,7 +215,7 @@ static bool run_borrowed(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], uint
 {
 	struct buf text;
 	buf_init(&text);
-	bool is_found = script_borrow(x, sha, &text);
+	bool is_found = scripts_borrow(x->sh, x->shards, sha, &text);
 	const struct compiled *c =
 		is_found ? get_compiled(x, sha, (uint8_t *)text.data, (uint32_t)text.len) : NULL;
 	buf_free(&text);

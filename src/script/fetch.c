@@ -10,30 +10,12 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/reader.h"
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
 
 static bool has_lost(const struct shard *sh)
 {
 	return atomic_load_explicit(&sh->page->scripts_lost, memory_order_acquire) != 0;
-}
-
-static void copy_kept(void *item, void *arg)
-{
-	const struct script_text *t = item;
-	if (t->is_kept)
-		(void)scripts_put(arg, t->sha, t->bytes, t->len, true);
-}
-
-static void copy_texts(struct shard *to, const struct scripts *from)
-{
-	uint64_t cursor = 0;
-	for (const struct script_text *t = from->oldest; t; t = t->next)
-		(void)scripts_put(to, t->sha, t->bytes, t->len, false);
-	do
-		cursor = dict_scan(&from->texts, cursor, copy_kept, to);
-	while (cursor != 0);
 }
 
 /* The newest is put last, as it was. */
@@ -72,9 +54,8 @@ static void fetch(struct exec *x)
 		return;
 	}
 	if (from) {
-		scripts_flush(x->sh);
 		libraries_flush(x->sh);
-		copy_texts(x->sh, from);
+		scripts_copy(x->sh, from);
 		copy_libraries(x->sh, from);
 		log_info("reloaded %llu scripts and %llu function libraries",
 			 (unsigned long long)from->texts.count,
@@ -87,18 +68,6 @@ static void fetch(struct exec *x)
 static bool has_all(const struct exec *x)
 {
 	return x->home && (unsigned)__builtin_popcountll(x->home->shards) == x->shards;
-}
-
-bool script_borrow(const struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], struct buf *ret)
-{
-	/* The others may not have reached a SCRIPT FLUSH that this shard has run. */
-	if (!has_lost(x->sh) || x->sh->scripts_flushed != 0)
-		return false;
-	for (unsigned s = 0; s < x->shards; s++) {
-		if (s != x->sh->index && arena_read_script(&x->sh->views[s], sha, ret))
-			return true;
-	}
-	return false;
 }
 
 bool script_find_again(struct exec *x)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/reader.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/zset.h"
@@ -47,27 +48,42 @@ const struct script_text *scripts_find(const struct shard *sh, const uint8_t sha
 
 static void unlink_text(struct shard *sh, struct scripts *s, struct script_text *t)
 {
-	struct script_text **before = t->prev ? &t->prev->next : &s->oldest;
-	struct script_text **after = t->next ? &t->next->prev : &s->newest;
+	struct script_list *list = &s->lists[t->is_called];
+	struct script_text **before = t->prev ? &t->prev->next : &list->oldest;
+	struct script_text **after = t->next ? &t->next->prev : &list->newest;
 	tx_touch(sh, before, sizeof(*before));
 	*before = t->next;
 	tx_touch(sh, after, sizeof(*after));
 	*after = t->prev;
-	s->transient--;
+	list->count--;
+	list->bytes -= arena_usable(sh, t);
 }
 
 static void link_text(struct shard *sh, struct scripts *s, struct script_text *t)
 {
-	t->prev = s->newest;
+	struct script_list *list = &s->lists[t->is_called];
+	t->prev = list->newest;
 	t->next = NULL;
-	if (s->newest) {
-		tx_touch(sh, &s->newest->next, sizeof(s->newest->next));
-		s->newest->next = t;
+	if (list->newest) {
+		tx_touch(sh, &list->newest->next, sizeof(list->newest->next));
+		list->newest->next = t;
 	} else {
-		s->oldest = t;
+		list->oldest = t;
 	}
-	s->newest = t;
-	s->transient++;
+	list->newest = t;
+	list->count++;
+	list->bytes += arena_usable(sh, t);
+}
+
+static void make_newest(struct shard *sh, struct script_text *t, bool is_called)
+{
+	if (t->is_kept || (!t->next && t->is_called == is_called))
+		return;
+	struct scripts *s = touched(sh);
+	unlink_text(sh, s, t);
+	tx_touch(sh, t, sizeof(*t));
+	t->is_called = is_called;
+	link_text(sh, s, t);
 }
 
 static void drop(struct shard *sh, struct scripts *s, struct script_text *t)
@@ -87,12 +103,14 @@ static void keep(struct shard *sh, struct script_text *t)
 	t->is_kept = true;
 }
 
-static uint64_t transient_bytes(const struct shard *sh, const struct scripts *s)
+static uint64_t transient_count(const struct scripts *s)
 {
-	uint64_t bytes = 0;
-	for (const struct script_text *t = s->oldest; t; t = t->next)
-		bytes += arena_usable(sh, t);
-	return bytes;
+	return s->lists[false].count + s->lists[true].count;
+}
+
+static uint64_t transient_bytes(const struct scripts *s)
+{
+	return s->lists[false].bytes + s->lists[true].bytes;
 }
 
 uint64_t scripts_kept_share(const struct shard *sh)
@@ -104,43 +122,41 @@ bool scripts_fit_share(const struct shard *sh, uint64_t bytes)
 {
 	const struct scripts *s = scripts_of(sh);
 	uint64_t all = s->text_bytes + s->library_bytes + bytes, share = scripts_kept_share(sh);
-	return share == 0 || all <= share || all - transient_bytes(sh, s) <= share;
+	return share == 0 || all - transient_bytes(s) <= share;
 }
 
 /* Makes room for a text of `len` bytes that only EVAL brought. Returns true if any was dropped. */
 static bool drop_oldest(struct shard *sh, struct scripts *s, uint32_t len)
 {
-	uint64_t before = s->transient, limit = sh->table_bytes_max;
-	for (unsigned i = 0; before >= SCRIPTS_TRANSIENT_MAX && i < SCRIPTS_DROP; i++)
-		drop(sh, s, s->oldest);
-	if (limit != 0 && s->text_bytes + len > limit) {
-		uint64_t bytes = transient_bytes(sh, s) + len;
-		uint64_t target = bytes > limit ? limit / 2 : bytes;
-		while (s->oldest && bytes > target) {
-			bytes -= arena_usable(sh, s->oldest);
-			drop(sh, s, s->oldest);
-		}
+	const struct script_list *plain = &s->lists[false], *called = &s->lists[true];
+	const uint64_t before = transient_count(s), limit = sh->table_bytes_max;
+	if (plain->count >= SCRIPTS_TRANSIENT_MAX) {
+		for (unsigned i = 0; i < SCRIPTS_DROP; i++)
+			drop(sh, s, plain->oldest);
 	}
-	sh->page->stats.evicted_scripts += before - s->transient;
-	return s->transient != before;
+	if (limit != 0 && transient_bytes(s) + len > limit) {
+		/* The larger list gives way, so that neither displaces the other. */
+		while (transient_count(s) > 0 && transient_bytes(s) + len > limit / 2)
+			drop(sh, s, (called->bytes > plain->bytes ? called : plain)->oldest);
+	}
+	sh->page->stats.evicted_scripts += before - transient_count(s);
+	return transient_count(s) != before;
 }
 
 void scripts_use(struct shard *sh, const struct script_text *text)
 {
-	if (text->is_kept || !text->next)
-		return;
-	struct script_text *t = (struct script_text *)(uintptr_t)text;
-	struct scripts *s = touched(sh);
-	unlink_text(sh, s, t);
-	tx_touch(sh, t, sizeof(*t));
-	link_text(sh, s, t);
+	const struct script_list *called = &scripts_of(sh)->lists[true];
+	make_newest(sh, (struct script_text *)(uintptr_t)text, true);
+	if (called->count > SCRIPTS_TRANSIENT_MAX)
+		make_newest(sh, called->oldest, false);
 }
 
 /* Has the newest text, of `bytes`, completed another part of either limit? */
 static bool has_filled_part(const struct shard *sh, const struct scripts *s, uint64_t bytes)
 {
 	const uint64_t part = sh->table_bytes_max / (SCRIPTS_TRANSIENT_MAX / SCRIPTS_DROP);
-	return s->transient % SCRIPTS_DROP == 0 || (part != 0 && s->text_bytes % part < bytes);
+	return transient_count(s) % SCRIPTS_DROP == 0 ||
+	       (part != 0 && s->text_bytes % part < bytes);
 }
 
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,
@@ -150,7 +166,7 @@ bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void
 	if (t) {
 		if (is_kept && !t->is_kept)
 			keep(sh, t);
-		scripts_use(sh, t);
+		make_newest(sh, t, t->is_called);
 		return false;
 	}
 	struct scripts *s = touched(sh);
@@ -178,9 +194,47 @@ void scripts_flush(struct shard *sh)
 	bool more = s->texts.table != NULL;
 	while (more)
 		(void)dict_shed(sh, &s->texts, free_text, sh, &more);
-	s->oldest = s->newest = NULL;
-	s->transient = s->text_bytes = 0;
+	memset(s->lists, 0, sizeof(s->lists));
+	s->text_bytes = 0;
+	__atomic_store_n(&s->flushes, s->flushes + 1, __ATOMIC_RELEASE);
 	sh->scripts_flushed++;
+}
+
+static void copy_kept(void *item, void *arg)
+{
+	const struct script_text *t = item;
+	if (t->is_kept)
+		(void)scripts_put(arg, t->sha, t->bytes, t->len, true);
+}
+
+void scripts_copy(struct shard *sh, const struct scripts *from)
+{
+	uint64_t cursor = 0;
+	scripts_flush(sh);
+	touched(sh)->flushes = from->flushes;
+	for (const struct script_text *t = from->lists[true].oldest; t; t = t->next) {
+		(void)scripts_put(sh, t->sha, t->bytes, t->len, false);
+		scripts_use(sh, scripts_find(sh, t->sha));
+	}
+	for (const struct script_text *t = from->lists[false].oldest; t; t = t->next)
+		(void)scripts_put(sh, t->sha, t->bytes, t->len, false);
+	do
+		cursor = dict_scan(&from->texts, cursor, copy_kept, sh);
+	while (cursor != 0);
+}
+
+bool scripts_borrow(const struct shard *sh, unsigned shards, const uint8_t sha[HASH_SHA1_SIZE],
+		    struct buf *ret)
+{
+	/* The others may not have reached a SCRIPT FLUSH that this shard has run. After a cold start the count begins anew, and cannot tell. */
+	const uint64_t flushes = scripts_of(sh)->flushes;
+	if (!sh->views || (sh->page->scripts_lost != 0 && flushes != 0))
+		return false;
+	for (unsigned s = 0; s < shards; s++) {
+		if (s != sh->index && arena_read_script(&sh->views[s], sha, flushes, ret))
+			return true;
+	}
+	return false;
 }
 
 /* ---- libraries ---- */

@@ -307,19 +307,21 @@ static void add_text(void *item, void *arg)
 	const struct script_text *t = item;
 	uint64_t *sum = arg;
 
-	*sum += hash_bytes(t->bytes, t->len) + t->is_kept;
+	*sum += hash_bytes(t->bytes, t->len) + t->is_kept + 2u * t->is_called;
 }
 
 static uint64_t digest_of_scripts(const struct shard *sh)
 {
 	const struct scripts *s = scripts_of(sh);
-	uint64_t sum = 1000 * s->transient, cursor = 0;
+	uint64_t sum = 1000 * s->flushes, cursor = 0;
 
 	do
 		cursor = dict_scan(&s->texts, cursor, add_text, &sum);
 	while (cursor != 0);
-	for (const struct script_text *t = s->oldest; t; t = t->next)
-		sum = sum * 31 + hash_bytes(t->sha, sizeof(t->sha));
+	for (unsigned i = 0; i < 2; i++) {
+		for (const struct script_text *t = s->lists[i].oldest; t; t = t->next)
+			sum = sum * 31 + hash_bytes(t->sha, sizeof(t->sha));
+	}
 	for (const struct library *lib = s->libraries; lib; lib = lib->next)
 		sum = sum * 31 + hash_bytes(lib->data, lib->data_len);
 	return sum;

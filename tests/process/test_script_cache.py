@@ -1,10 +1,12 @@
 """Which scripts of EVAL stay cached (ADR 14)."""
 import hashlib
+import signal
 
 import pytest
 
 from harness import await_event
-from test_pipeline_order import call, connect, pipeline
+from test_isolation import Outage
+from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
 
 COUNT = "return redis.call('INCR', KEYS[1])"
 COUNT_SUFFIX = "return redis.call('INCR', KEYS[1] .. ARGV[1])"  # not provably on one shard
@@ -26,6 +28,30 @@ def use(form, text, key):
     if form == "MULTI":
         return [("MULTI",), ("EVALSHA", sha(text), "1", key, ""), ("EXEC",)]
     return [(form, text if form == "EVAL" else sha(text), "1", key, "")]
+
+
+def flood(wire, key, count, padding=""):
+    for first in range(0, count, 20):
+        numbers = list(range(first, first + 20))
+        assert exchange(wire, [("EVAL", f"return {i} --{padding}", "1", key) for i in numbers]) == numbers
+
+
+def occupy(wire, observer, key):
+    wire.send("EVAL", "while true do end", "1", key)
+    await_event("the script is slow", lambda: call(observer, "FUNCTION", "STATS")[1])
+
+
+def release(wire, observer):
+    call(observer, "SCRIPT", "KILL")
+    assert "killed" in str(wire.read())
+
+
+def start_cold(cluster, wire, shard):
+    cluster.expect_errors(r"killed by SIGSEGV", r"COLD START of shard", r"bulkhead-worker\[\d\]")
+    slot, _ = cluster.kill("worker", shard, signal.SIGSEGV)
+    cluster.await_successor(slot)
+    await_event("it has copied the scripts", lambda: "reloaded" in cluster.log())
+    call(wire, *ALL_SHARDS)
 
 
 def is_on_every_shard(cluster, wire, text, shards):
@@ -95,14 +121,116 @@ def test_a_script_in_use_stays_while_another_shard_is_busy(make_cluster):
     (user, slow), _ = connect(cluster, 2)
     key, far = (cluster.keys_on(shard, 1)[0] for shard in range(2))
     call(user, "EVAL", COUNT, "1", key)
-    slow.send("EVAL", "while true do end", "1", far)
-    await_event("the script is slow", lambda: call(user, "FUNCTION", "STATS")[1])
+    occupy(slow, user, far)
     for batch in range(60):
         texts = [("EVAL", f"return {batch * 10 + i}", "1", key) for i in range(10)]
         assert exchange(user, texts + use("EVALSHA", COUNT, key))[-1] == batch + 2
-    call(user, "SCRIPT", "KILL")
-    assert "killed" in str(slow.read())
+    release(slow, user)
     assert is_on_every_shard(cluster, slow, COUNT, 2)
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+@pytest.mark.parametrize("count, padding", [(1200, ""), (80, KIB * 250)], ids=["many", "large"])
+def test_scripts_that_only_eval_runs_displace_none_that_evalsha_has_called(make_cluster, shards, count, padding):
+    """Its caller may be waiting for a shard, and then cannot use it meanwhile."""
+    cluster = make_cluster(shards=shards, proxies=2, node_memory="192mb")
+    (wire,), _ = connect(cluster, 1)
+    key = cluster.keys_on(0, 1)[0]
+    assert "NOSCRIPT" in str(call(wire, "EVALSHA", sha(COUNT), "1", key))  # as most clients begin
+    assert exchange(wire, use("EVAL", COUNT, key) + use("EVALSHA", COUNT, key)) == [1, 2]
+    flood(wire, key, count, padding)
+    assert cluster.client().info("stats")["evicted_scripts"] > count / 2
+    assert is_on_every_shard(cluster, wire, COUNT, shards)
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+def test_called_scripts_are_bounded_and_evicted_by_last_use(make_cluster, shards):
+    cluster = make_cluster(shards=shards, proxies=2)
+    (user,), (other,) = connect(cluster, 1)
+    key = cluster.keys_on(0, 1)[0]
+    call(user, "EVAL", COUNT, "1", key)
+    for batch in range(15):
+        texts = [f"return {batch * 100 + i}" for i in range(100)]
+        exchange(other, [use(form, text, key)[0] for form in ("EVAL", "EVALSHA") for text in texts] + [ALL_SHARDS])
+        assert call(user, "EVALSHA", sha(COUNT), "1", key) == batch + 2
+    assert 950 < cluster.client().info("memory")["number_of_cached_scripts"] <= 1000
+    assert call(other, "SCRIPT", "EXISTS", sha("return 0"), sha("return 700")) == [0, 1]
+
+
+def test_a_call_in_multi_counts_although_its_shard_is_busy(make_cluster):
+    cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50)
+    (user, slow), _ = connect(cluster, 2)
+    key, far = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    call(user, "EVAL", COUNT, "1", far)
+    occupy(slow, user, far)
+    assert "BUSY" in str(exchange(user, use("MULTI", COUNT, far))[1])
+    flood(user, key, 700)
+    release(slow, user)
+    assert is_on_every_shard(cluster, slow, COUNT, 2)
+
+
+# ---- a shard that misses a script ----
+
+
+@pytest.mark.parametrize("is_queued", [False, True], ids=["plain", "MULTI"])
+@pytest.mark.parametrize("timeout_ms", [1, 0], ids=["timed out", "full ring"])
+def test_a_script_is_cached_while_a_shard_is_down(make_cluster, tmp_path, is_queued, timeout_ms):
+    outage = Outage(make_cluster, tmp_path, shards=2, proxies=2, shard_timeout_ms=timeout_ms, ring_bytes=65536, core_dump="no")
+    cluster = outage.cluster
+    (user,), (other,) = connect(cluster, 1)
+    far, key = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    call(user, "SCRIPT", "FLUSH")
+    outage.begin(0)
+    if timeout_ms:
+        assert "LOADING" in str(call(user, "STRLEN", far))
+    else:
+        flood(user, key, 1000)
+    exchange(user, [("MULTI",), *use("EVAL", COUNT, key), ("EXEC",)] if is_queued else use("EVAL", COUNT, key))
+    assert call(user, "EVALSHA", sha(COUNT), "1", key) == 2
+    outage.end(0)
+    await_event("both proxies know", lambda: call(user, *ALL_SHARDS) == call(other, *ALL_SHARDS) == [])
+    assert call(other, "SCRIPT", "EXISTS", sha(COUNT)) == [1]
+    assert call(user, "EVALSHA", sha(COUNT), "1", far) == 1
+    start_cold(cluster, user, 1)  # shard 0 must have a copy of its own by now
+    assert is_on_every_shard(cluster, other, COUNT, 2)
+
+
+def test_a_script_is_cached_while_the_ring_of_a_busy_shard_is_full(make_cluster):
+    cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50, ring_bytes=65536)
+    (user, slow), _ = connect(cluster, 2)
+    key, far = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    occupy(slow, user, far)
+    flood(user, key, 1000)
+    assert exchange(user, use("EVAL", COUNT, key) + use("EVALSHA", COUNT, key)) == [1, 2]
+    release(slow, user)
+    assert is_on_every_shard(cluster, slow, COUNT, 2)
+
+
+def test_an_eval_in_multi_waits_for_room_to_cache_its_script(make_cluster):
+    cluster = make_cluster(shards=2, proxies=2, ring_bytes=65536)
+    (wire,), _ = connect(cluster, 1)
+    key = cluster.keys_on(0, 1)[0]
+    texts = [f"return {i} --{KIB}" for i in range(80)]
+    with stopped(cluster, "worker", 1):
+        pipeline(wire, ("MULTI",), *(("EVAL", text, "1", key) for text in texts), ("EXEC",))
+        await_event("the ring is full", lambda: cluster.client().info("bulkhead")["parked_commands"] > 0, every=0.05)
+    assert [wire.read() for _ in range(len(texts) + 2)][-1] == list(range(len(texts)))
+    assert call(wire, "SCRIPT", "EXISTS", *map(sha, texts)) == [1] * len(texts)
+
+
+@pytest.mark.parametrize("was_cold", [False, True], ids=["warm", "cold"])
+def test_no_script_is_taken_from_a_shard_that_has_yet_to_flush(make_cluster, was_cold):
+    cluster = make_cluster(shards=2, proxies=2, core_dump="no")
+    (wire,), _ = connect(cluster, 1)
+    key = cluster.keys_on(0, 1)[0]
+    exchange(wire, [("SCRIPT", "FLUSH")] * 3)
+    if was_cold:
+        start_cold(cluster, wire, 0)
+    exchange(wire, use("EVAL", COUNT, key) + use("EVALSHA", COUNT, key) + [ALL_SHARDS])
+    with stopped(cluster, "worker", 1):
+        pipeline(wire, ("SCRIPT", "FLUSH"), ("SCRIPT", "EXISTS", sha(COUNT)), *use("EVALSHA", COUNT, key))
+        allow_early_reply(wire)
+    assert [wire.read(), wire.read()] == ["OK", [0]] and "NOSCRIPT" in str(wire.read())
 
 
 @pytest.mark.parametrize("shards", [1, 4])

@@ -111,8 +111,9 @@ bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 bool arena_read_is_empty(const struct arena_view *view, unsigned db, uint64_t tau);
 
 /* Copies the script with this SHA-1. Needs no arena_read_begin(), but may miss a script while the
- * owner is adding or removing others. Any process. */
+ * owner is adding or removing others. Finds nothing until the owner has run SCRIPT FLUSH
+ * `flushes` times. Any process. */
 bool arena_read_script(const struct arena_view *view, const uint8_t sha[HASH_SHA1_SIZE],
-		       struct buf *ret);
+		       uint64_t flushes, struct buf *ret);
 
 #endif

@@ -3,6 +3,8 @@
  *
  * Texts that only EVAL brought are dropped, the least recently used first, when there are too many;
  * those of SCRIPT LOAD and libraries stay until they are removed.
+ * Texts that EVALSHA has called have a list and a limit of their own. Their callers may be waiting
+ * for one shard while the others take any number of new texts.
  *
  * Worker only. Functions that take a struct shard without const change it, in the open transaction;
  * memory for what they store has been asked for before.
@@ -13,12 +15,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "bulkhead/base/buf.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/dict.h"
 #include "bulkhead/store/shard.h"
 
 enum {
-	SCRIPTS_TRANSIENT_MAX = 500, /* texts that only EVAL brought */
+	SCRIPTS_TRANSIENT_MAX = 500, /* texts that only EVAL brought, per list */
 	/* Dropped together, because proxies then have to find out again which texts are known. */
 	SCRIPTS_DROP = 50,
 	SCRIPT_BYTES_MAX = 16 << 20,             /* of one text or library */
@@ -31,8 +34,14 @@ struct script_text {
 	struct script_text *prev, *next; /* unless is_kept: by last use */
 	uint8_t sha[HASH_SHA1_SIZE];
 	uint32_t len;
-	bool is_kept; /* SCRIPT LOAD brought it */
+	bool is_kept;   /* SCRIPT LOAD brought it */
+	bool is_called; /* the index of its list */
 	uint8_t bytes[];
+};
+
+struct script_list {
+	struct script_text *oldest, *newest;
+	uint64_t count, bytes;
 };
 
 /* In a library's `data`, behind name and code: these, each followed by its name and
@@ -66,10 +75,10 @@ struct library_version {
 /* Part of the keyspace's root; all [tx], all 0 at the begin. */
 struct scripts {
 	struct dict texts;
-	struct script_text *oldest, *newest; /* of those that are not kept */
-	uint64_t transient;                  /* how many */
-	uint64_t text_bytes;                 /* of all texts' blocks */
-	struct library *libraries;           /* the newest first */
+	struct script_list lists[2]; /* of those that are not kept */
+	uint64_t flushes;    /* SCRIPT FLUSHes that the texts reflect; comparable between shards */
+	uint64_t text_bytes; /* of all texts' blocks */
+	struct library *libraries; /* the newest first */
 	uint64_t library_count, function_count, library_bytes;
 	uint64_t library_changes; /* ever, with those of versions */
 	struct library_version *versions;
@@ -84,9 +93,15 @@ const struct script_text *scripts_find(const struct shard *sh, const uint8_t sha
  * report their scripts again: old texts were dropped, or another tenth of the room is taken. */
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,
 		 uint32_t len, bool is_kept);
-/* Makes the text the last to be dropped. */
+/* For EVALSHA: makes the text the last to be dropped. */
 void scripts_use(struct shard *sh, const struct script_text *text);
 void scripts_flush(struct shard *sh);
+/* Replaces all texts by those of another shard, which must be paused. */
+void scripts_copy(struct shard *sh, const struct scripts *from);
+/* Copies a text that this shard lacks from one of the `shards` that has it. A shard lacks texts
+ * after a cold start, and those that arrived while it was unavailable. */
+bool scripts_borrow(const struct shard *sh, unsigned shards, const uint8_t sha[HASH_SHA1_SIZE],
+		    struct buf *ret);
 
 /* This shard's share of node-memory for loaded code, which eviction cannot remove: libraries and
  * the texts of SCRIPT LOAD. 0: no limit. */

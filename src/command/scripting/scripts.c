@@ -3,6 +3,8 @@
 
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
 #include "bulkhead/store/scripts.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -38,6 +40,15 @@ bool scripts_are_complete(struct exec *x)
 	return false;
 }
 
+static bool is_cached(const struct exec *x, const uint8_t sha[HASH_SHA1_SIZE])
+{
+	struct buf text;
+	buf_init(&text);
+	bool is_found = scripts_find(x->sh, sha) || scripts_borrow(x->sh, x->shards, sha, &text);
+	buf_free(&text);
+	return is_found;
+}
+
 void run_script_exists(struct exec *x)
 {
 	if (!scripts_are_complete(x))
@@ -45,7 +56,7 @@ void run_script_exists(struct exec *x)
 	resp_write_array_head(x->reply, x->argc - 2);
 	for (uint32_t i = 2; i < x->argc; i++) {
 		uint8_t sha[HASH_SHA1_SIZE];
-		bool is_known = script_sha_parse(&x->argv[i], sha) && scripts_find(x->sh, sha);
+		bool is_known = script_sha_parse(&x->argv[i], sha) && is_cached(x, sha);
 		resp_write_int(x->reply, is_known);
 	}
 }
@@ -86,10 +97,24 @@ void run_shard_script_writes(struct exec *x)
 	resp_write_int(x->reply, !((f.flags | line.flags) & SCRIPT_NO_WRITES));
 }
 
+/* Stores a text that only other shards have, if there is room. */
+static void copy_missing(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE])
+{
+	static struct buf text; /* a transaction that aborts does not return here */
+	if (scripts_borrow(x->sh, x->shards, sha, &text) && memory_allows(x->sh, text.len) &&
+	    arena_has_room_for_block(x->sh, sizeof(struct script_text) + text.len) &&
+	    scripts_put(x->sh, sha, text.data, (uint32_t)text.len, false))
+		scripts_have_changed(x);
+	buf_free(&text);
+}
+
 static void use_script(struct exec *x, const struct arg *name)
 {
 	uint8_t sha[HASH_SHA1_SIZE];
-	const struct script_text *t = script_sha_parse(name, sha) ? scripts_find(x->sh, sha) : NULL;
+	const bool is_sha = script_sha_parse(name, sha);
+	if (is_sha && !scripts_find(x->sh, sha))
+		copy_missing(x, sha);
+	const struct script_text *t = is_sha ? scripts_find(x->sh, sha) : NULL;
 	if (t)
 		scripts_use(x->sh, t);
 	resp_write_ok(x->reply);

@@ -316,9 +316,6 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		add_flags(t, cmd->flags);
 	if (scripts_may_write(cmd, argc, argv))
 		t->flags |= CMD_MAY_REPLICATE;
-	/* Without room now its text is not known to other shards: EVALSHA will tell. */
-	if (cmd->flags & CMD_SCRIPT)
-		(void)scripts_announce(cmd, &argv[1]);
 	append(t, cmd, shard, argc, argv, bytes);
 	if (cmd->id == COMMAND_select)
 		remember_select(t, argv);

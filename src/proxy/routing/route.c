@@ -506,14 +506,15 @@ static unsigned part_for(struct multi *m, unsigned shard)
 	return m->part_of_shard[shard];
 }
 
-/* The same arguments for every shard. */
-static void all_drafts(struct multi *m, uint32_t argc, const struct arg *argv)
+/* The same arguments for each of the shards. */
+static void all_drafts(struct multi *m, uint64_t shards, uint32_t argc, const struct arg *argv)
 {
 	m->args = mem_alloc(argc * sizeof(*m->args));
 	struct draft all = { .args = m->args };
 	for (uint32_t i = 0; i < argc; i++)
 		draft_arg(&all, &argv[i]);
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
+	for (; shards != 0; shards &= shards - 1) {
+		const unsigned s = (unsigned)__builtin_ctzll(shards);
 		struct draft *d = &m->draft[part_for(m, s)];
 		*d = all;
 		d->shard = s;
@@ -527,7 +528,7 @@ static enum dispatch_result route_all(struct client *c, const struct command *cm
 {
 	struct multi m;
 	multi_init(&m, cmd->flags);
-	all_drafts(&m, argc, argv);
+	all_drafts(&m, route_all_shards(), argc, argv);
 	enum dispatch_result r = multi_publish(c, cmd, &m, argc, argv);
 	multi_free(&m);
 	return r;
@@ -677,8 +678,8 @@ static enum dispatch_result route_script(struct client *c, const struct command 
 
 /* An internal command of rows RUN_ALL or RUN_SPLIT, of c or of nobody; NULL: there is no room for
  * it now. */
-static struct pending *send_internal(struct client *c, const struct command *cmd, unsigned db,
-				     uint32_t argc, const struct arg *argv)
+static struct pending *send_internal(struct client *c, const struct command *cmd, uint64_t shards,
+				     unsigned db, uint32_t argc, const struct arg *argv)
 {
 	struct multi m;
 	unsigned waits_for;
@@ -688,7 +689,7 @@ static struct pending *send_internal(struct client *c, const struct command *cmd
 	if (cmd->where == RUN_SPLIT)
 		split_draft(&m, cmd, argc, argv);
 	else
-		all_drafts(&m, argc, argv);
+		all_drafts(&m, shards, argc, argv);
 	batch_publish();
 	if (!multi_refusal(&m) &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&
@@ -717,13 +718,19 @@ static struct pending *send_internal(struct client *c, const struct command *cmd
 bool route_silently(struct client *c, const struct command *cmd, uint32_t argc,
 		    const struct arg *argv)
 {
-	return send_internal(c, cmd, c->db, argc, argv) != NULL;
+	return send_internal(c, cmd, route_all_shards(), c->db, argc, argv) != NULL;
 }
 
 struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_t argc,
 				 const struct arg *argv)
 {
-	return send_internal(NULL, cmd, db, argc, argv);
+	return send_internal(NULL, cmd, route_all_shards(), db, argc, argv);
+}
+
+struct pending *route_to_some(const struct command *cmd, uint64_t shards, uint32_t argc,
+			      const struct arg *argv)
+{
+	return shards != 0 ? send_internal(NULL, cmd, shards, 0, argc, argv) : NULL;
 }
 
 enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,

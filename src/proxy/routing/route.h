@@ -39,6 +39,9 @@ bool route_silently(struct client *c, const struct command *cmd, uint32_t argc,
  * on_done of what it returns, and gets the merged reply. NULL: there is no room for it now. */
 struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_t argc,
 				 const struct arg *argv);
+/* Like route_for_nobody(), for a command of rows RUN_ALL that only these shards run. */
+struct pending *route_to_some(const struct command *cmd, uint64_t shards, uint32_t argc,
+			      const struct arg *argv);
 unsigned route_shard_of(const void *key, size_t len);
 uint64_t route_all_shards(void);
 

@@ -3,7 +3,8 @@
  * All shards shall know the text of every script that was run by EVAL, because EVALSHA may go to
  * any of them. So the first EVAL of a text that this proxy sees is preceded by a request that
  * stores it everywhere; a set of hashes tells which ones were. Shards drop texts; then a number in
- * their pages changes, and the set is emptied.
+ * their pages changes, and the set is emptied. An unavailable shard is skipped, and later copies
+ * the text from another one when it is used (scripts_borrow()).
  *
  * All sets have one place for each hash, so what they hold is bounded, and forgetting costs no
  * more than one request more.
@@ -49,6 +50,8 @@ enum {
 
 static uint64_t known[KNOWN_PLACES]; /* hashes; 0: free */
 static uint64_t epoch;               /* of the shards' scripts, when `known` was begun */
+static uint64_t skipped; /* shards that have missed a text or a report, and are not back yet */
+static uint64_t returns; /* how often such a shard came back */
 
 static struct {
 	uint64_t scripts, functions; /* shards that they occupy */
@@ -132,7 +135,7 @@ void scripts_note_spread(const struct pending *p, const struct arg *key)
 
 uint64_t scripts_epoch(void)
 {
-	uint64_t sum = 0;
+	uint64_t sum = returns;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct shardpage *page = proxy.shards[s].page;
 		sum += atomic_load_explicit(&page->scripts_epoch, memory_order_acquire) +
@@ -148,33 +151,51 @@ static void on_stored(struct pending *p, void *arg)
 		known[h % KNOWN_PLACES] = 0;
 }
 
+static uint64_t shards_without(const char *(*refusal)(unsigned shard))
+{
+	uint64_t shards = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		shards |= (uint64_t)(refusal(s) == NULL) << s;
+	return shards;
+}
+
+/* The rings of other shards may stay full for long. */
+static uint64_t shards_serving(void)
+{
+	return shards_without(shards_refusal) & ~shards_absent();
+}
+
 /* Nobody waits for the answers: whoever asks for the script later comes behind this in each shard's
  * order, and one of them may be busy for long. */
+struct pending *scripts_tell_shards(const char *verb, const struct arg *a)
+{
+	const struct command *cmd = &command_table[COMMAND_shard_script_put];
+	/* What lies in the slab goes away with the command that brought it. */
+	void *copy = slab_unit_of(a->ptr) ? mem_memdup(a->ptr, a->len) : NULL;
+	const struct arg argv[] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
+				    { (const uint8_t *)verb, (uint32_t)strlen(verb) },
+				    { copy ? copy : a->ptr, a->len } };
+	uint64_t shards = shards_without(shards_absence);
+	struct pending *p = route_to_some(cmd, shards, 3, argv);
+	if (!p && shards != shards_serving()) {
+		shards = shards_serving();
+		p = route_to_some(cmd, shards, 3, argv);
+	}
+	mem_free(copy);
+	skipped |= route_all_shards() & ~shards;
+	return p;
+}
+
 static bool store(const struct arg *text, uint64_t h)
 {
-	/* What lies in the slab goes away with the command that brought it. */
-	void *copy = slab_unit_of(text->ptr) ? mem_memdup(text->ptr, text->len) : NULL;
-	const struct arg argv[] = { { (const uint8_t *)"shard_script_put", 16 },
-				    { (const uint8_t *)"eval", 4 },
-				    { copy ? copy : text->ptr, text->len } };
-	struct pending *p = route_for_nobody(&command_table[COMMAND_shard_script_put], 0, 3, argv);
-	mem_free(copy);
+	struct pending *p = scripts_tell_shards("eval", text);
 	if (!p)
 		return false;
 	p->on_done = on_stored;
 	p->on_done_arg = (void *)(uintptr_t)h;
 	known[h % KNOWN_PLACES] = h;
-	used_note_stored();
+	used_note_stored(text);
 	return true;
-}
-
-/* Does no shard refuse? */
-static bool all_take(const char *(*refusal)(unsigned shard))
-{
-	unsigned s = 0;
-	while (s < proxy.shard_count && !refusal(s))
-		s++;
-	return s == proxy.shard_count;
 }
 
 static bool is_eval(const struct command *cmd)
@@ -210,10 +231,7 @@ bool scripts_announce(const struct command *cmd, const struct arg *text)
 	    !budget_allows_argument(text->len))
 		return true;
 	uint64_t h = hash_of(text->ptr, text->len);
-	/* EVAL needs one shard only; the others are told next time, if one is away, or if a slow
-	 * script keeps its ring full. */
-	return is_announced(h) || !all_take(shards_absence) || store(text, h) ||
-	       !all_take(shards_refusal);
+	return is_announced(h) || store(text, h) || shards_without(shards_refusal) == 0;
 }
 
 static uint64_t restoring; /* shards that were sent the request */
@@ -245,10 +263,13 @@ static void restore(unsigned shard)
 
 void scripts_restore(void)
 {
+	const uint64_t back = skipped & shards_serving();
+	returns += back != 0;
+	skipped &= ~back;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct shardpage *page = proxy.shards[s].page;
 		if (atomic_load_explicit(&page->scripts_lost, memory_order_acquire) != 0 &&
-		    !(restoring >> s & 1) && all_take(shards_refusal))
+		    !(restoring >> s & 1) && shards_without(shards_refusal) == route_all_shards())
 			restore(s);
 	}
 }

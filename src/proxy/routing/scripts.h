@@ -28,8 +28,12 @@ void scripts_note_reach(const struct pending *p, unsigned reach);
  * Returns -1 for all other commands. The arity must have been checked. */
 int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv);
 
-/* Changes whenever a shard drops a script, and as texts of EVAL accumulate (scripts_put()). */
+/* Changes whenever a shard drops a script, and as texts of EVAL accumulate (scripts_put()).
+ * It also changes when a shard returns that scripts_tell_shards() has skipped. */
 uint64_t scripts_epoch(void);
+
+/* Sends a shard_script_put to all shards that are available. NULL: there is no room for it now. */
+struct pending *scripts_tell_shards(const char *verb, const struct arg *a);
 
 /* Returns true for an EVAL whose text may be unknown to some shard. The arity must have been
  * checked. */

@@ -9,15 +9,16 @@
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/store/scripts.h"
 #include "proxy.h"
-#include "routing/route.h"
 #include "routing/scripts.h"
 
 enum {
 	REPORTS_MAX = 2 * SCRIPTS_TRANSIENT_MAX, /* per period; further uses are not reported */
 	PLACES = 2048,
 	SHA_TEXT = 2 * HASH_SHA1_SIZE,
+	REMOVED = 1, /* in place of a hash */
 };
 
 /* Open addressing, so that two scripts with the same place do not cause a report per call. */
@@ -28,6 +29,11 @@ static struct {
 } reported;
 
 static uint64_t texts_stored;
+
+static uint64_t hash_of(const void *sha)
+{
+	return hash_xxh3(sha, SHA_TEXT) | 1ull << 63;
+}
 
 static uint64_t *place_of(uint64_t hash)
 {
@@ -42,33 +48,30 @@ static uint64_t *place_of(uint64_t hash)
 	return &reported.hashes[at];
 }
 
-/* Nobody waits for the answers, so the request also queues behind a slow script, as new texts do.
- * Returns false if a shard cannot take it now. */
-static bool report(const struct arg *sha)
-{
-	const struct command *cmd = &command_table[COMMAND_shard_script_put];
-	uint8_t copy[SHA_TEXT]; /* the argument may lie in a slab unit of the client's command */
-	const struct arg argv[] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
-				    { (const uint8_t *)"used", 4 },
-				    { copy, SHA_TEXT } };
-	memcpy(copy, sha->ptr, SHA_TEXT);
-	return route_for_nobody(cmd, 0, 3, argv) != NULL;
-}
-
 void used_note(const struct command *cmd, const struct arg *script)
 {
 	if ((cmd->id != COMMAND_evalsha && cmd->id != COMMAND_evalsha_ro) ||
 	    proxy.shard_count == 1 || script->len != SHA_TEXT)
 		return;
-	const uint64_t hash = hash_xxh3(script->ptr, SHA_TEXT) | 1ull << 63;
+	const uint64_t hash = hash_of(script->ptr);
 	uint64_t *place = place_of(hash);
-	if (*place == 0 && reported.count < REPORTS_MAX && report(script)) {
+	if (*place == 0 && reported.count < REPORTS_MAX && scripts_tell_shards("used", script)) {
 		*place = hash;
 		reported.count++;
 	}
 }
 
-void used_note_stored(void)
+/* A report from before the text has found nothing, so the next use is reported again. */
+void used_note_stored(const struct arg *text)
 {
+	uint8_t sha[HASH_SHA1_SIZE];
+	char name[SHA_TEXT + 1];
 	texts_stored++;
+	if (reported.count == 0)
+		return;
+	hash_sha1(text->ptr, text->len, sha);
+	num_format_hex(name, sha, sizeof(sha));
+	uint64_t *place = place_of(hash_of(name));
+	if (*place != 0)
+		*place = REMOVED;
 }

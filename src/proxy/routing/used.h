@@ -9,6 +9,6 @@
 void used_note(const struct command *cmd, const struct arg *script);
 
 /* Call after sending a text to all shards. */
-void used_note_stored(void);
+void used_note_stored(const struct arg *text);
 
 #endif

@@ -352,17 +352,28 @@ static bool check_library(struct audit *a, const struct library *lib)
 	       fail(a, "a library's functions do not fill it");
 }
 
+static bool is_script_list_whole(const struct audit *a, bool is_called)
+{
+	const struct script_list *list = &scripts_of(a->sh)->lists[is_called];
+	uint64_t count = 0, bytes = 0;
+	for (const struct script_text *t = list->oldest; t; t = t->next) {
+		if (++count > a->transient || t->is_called != is_called)
+			return false;
+		bytes += arena_usable(a->sh, t);
+	}
+	return count == list->count && bytes == list->bytes;
+}
+
 static bool check_scripts(struct audit *a)
 {
 	const struct scripts *s = scripts_of(a->sh);
 	const struct dict_check texts = { claim_table, check_text, a };
 	const char *why = NULL;
-	uint64_t listed = 0, libraries = 0;
+	uint64_t libraries = 0;
 	if (!dict_verify(&s->texts, &script_dict_type, &texts, &why))
 		return fail(a, why);
-	for (const struct script_text *t = s->oldest; t && listed <= a->transient; t = t->next)
-		listed++;
-	if (listed != a->transient || listed != s->transient)
+	if (!is_script_list_whole(a, false) || !is_script_list_whole(a, true) ||
+	    s->lists[false].count + s->lists[true].count != a->transient)
 		return fail(a, "the list of scripts differs from their table");
 	for (const struct library *lib = s->libraries; lib; lib = lib->next, libraries++) {
 		if (!claim(a, lib, sizeof(*lib)) || !check_library(a, lib))

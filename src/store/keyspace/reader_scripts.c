@@ -29,10 +29,12 @@ static enum read_result match_text(const void *item, void *arg)
 }
 
 bool arena_read_script(const struct arena_view *view, const uint8_t sha[HASH_SHA1_SIZE],
-		       struct buf *ret)
+		       uint64_t flushes, struct buf *ret)
 {
 	const struct keyspace_root *root = reader_root(view);
 	struct search search = { view, sha, ret };
-	return root && reader_find(view, &root->scripts.texts, hash_bytes(sha, HASH_SHA1_SIZE),
-				   match_text, &search) == READ_FOUND;
+	if (!root || __atomic_load_n(&root->scripts.flushes, __ATOMIC_ACQUIRE) < flushes)
+		return false;
+	return reader_find(view, &root->scripts.texts, hash_bytes(sha, HASH_SHA1_SIZE), match_text,
+			   &search) == READ_FOUND;
 }
