@@ -96,8 +96,10 @@ def test_errors_are_the_library_s(client):
 
 def test_passwords(start, kind):
     server = start(kind, requirepass="right")
-    with pytest.raises(redis.ResponseError, match="WRONGPASS"):
+    # redis-py 4.3 leaves the code WRONGPASS in the text; 6.1 turns it into an exception class.
+    with pytest.raises(redis.RedisError, match="invalid username-password pair") as refusal:
         server.client(password="wrong").ping()
+    assert refusal.type is redis.AuthenticationError or str(refusal.value).startswith("WRONGPASS ")
     with pytest.raises(redis.AuthenticationError):
         server.client().ping()
     assert server.client(password="right", username="default", client_name="me").ping() is True
@@ -131,7 +133,7 @@ def test_monitor(server):
     client = server.client(decode_responses=True)
     with client.monitor() as monitor:
         client.set("k", "v")
-        command = next(c for c in monitor.listen() if "SET" in c["command"])
+        command = next(c for c in monitor.listen() if c["command"].startswith("SET "))
         assert command["command"] == "SET k v" and command["db"] == 0
         assert command["client_type"] == "tcp"
 
