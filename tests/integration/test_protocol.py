@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import differential_old
-from servers import MIB, await_event, memory_pss_kib
+from servers import MIB, NODES, await_event, memory_pss_kib
 from wire import Connection, encode
 
 NODE_KINDS = ["one_shard", "four_shards"]
@@ -482,7 +482,10 @@ def test_silent_connections_cost_little(node):
     await_event("they are gone", lambda: int(node.info("clients", wire)["connected_clients"]) == 1)
 
 
-def test_an_announced_array_costs_nothing(node):
+@pytest.mark.parametrize("kind", NODES)
+def test_an_announced_array_costs_nothing(start, kind):
+    """On its own node: under ASan, a proxy grows while it releases the buffers of an earlier test's clients."""
+    node = start(kind)
     wire = node.wire()
     before = memory_pss_kib(node)
     sockets = [node.connect() for _ in range(50)]
