@@ -201,7 +201,7 @@ def may_differ(words, a, b, version):
     if is_old and differential_old.may_differ(words, a, b):
         return True
     words = called(words)
-    if is_new and differential_new.may_differ(words, a, b):
+    if is_new and differential_new.may_differ(words, a, b, version):
         return True
     if _is_odd_cursor(words, b) or _finds_other_keys(words, b) or _is_stale_errno(words, a, b) or \
             _kills_several_ids(words, a, b):
