@@ -36,6 +36,13 @@ def seal(body, version=VERSION):
     return payload + struct.pack("<Q", crc64(payload))
 
 
+def version_of(server):
+    """The format version in the payloads of a node, or of Redis 7.0 to 8.0."""
+    if not server.is_redis or server.version < (7, 2):
+        return VERSION
+    return 11 if server.version < (7, 4) else 12
+
+
 def length(n):
     if n < 64:
         return bytes([n])

@@ -64,8 +64,9 @@ set {t}w_1 inf
 sort {t}n by {t}w_*
 set {t}w_1 -Infinity
 sort {t}n by {t}w_*
+# ASC marks the weights that Redis 8 refuses, for REDIS_8_DIFFERENCES in test_replies.py.
 set {t}w_1 " 5"
-sort {t}n by {t}w_*
+sort {t}n by {t}w_* asc
 set {t}w_1 "5 "
 sort {t}n by {t}w_*
 set {t}w_1 +5
@@ -73,7 +74,7 @@ sort {t}n by {t}w_*
 set {t}w_1 ""
 sort {t}n by {t}w_*
 set {t}w_1 0x10
-sort {t}n by {t}w_*
+sort {t}n by {t}w_* asc
 set {t}w_1 "3\x00"
 sort {t}n by {t}w_*
 set {t}w_1 "3\x00x"

@@ -163,6 +163,10 @@ class RedisServer(Talking):
                 return self
         raise AssertionError("redis-server did not start: " + self.log_path.read_text()[-2000:])
 
+    def select(self, by_version):
+        """The members of {first version: set} that apply to this Redis."""
+        return {member for first, members in by_version.items() if self.version >= first for member in members}
+
     def _await_ready(self):
         def is_ready():
             if self.process.poll() is not None:

@@ -66,6 +66,8 @@ def test_list_shows_everybody(server, wires):
 def test_list_has_the_fields_of_redis(node, peer):
     ours = client_list(node.wire())[0]
     theirs = client_list(peer.wire())[0]
+    if peer.version >= (8, 0):
+        del theirs["io-thread"]  # Bulkhead has no I/O threads
     # Newer ones of 7.4 besides: lib-name, lib-ver, tot-net-in, ….
     assert set(theirs) <= set(ours), f"missing: {set(theirs) - set(ours)}"
     info = fields_of(node.wire()("CLIENT", "INFO").decode())

@@ -1,4 +1,4 @@
-"""COMMAND: for every command that Bulkhead has, what it says of it must be what Redis 7.0.15 says, but for
+"""COMMAND: for every command that Bulkhead has, what it says of it must be what Redis 7.0 or 8.0 says, but for
 the differences that are listed here with their reasons."""
 import re
 
@@ -22,6 +22,13 @@ NEWER_ENTRIES = {(name, "tips") for name in (
     "acl|deluser", "acl|save", "acl|setuser", "client|setname", "config|resetstat", "config|rewrite", "latency|reset", "msetnx",
     "randomkey", "scan")}
 NEWER_ENTRIES |= {("cluster|shards", "flags"), ("cluster|slots", "flags"), ("sinterstore", "key specifications")}
+
+# What Redis 8.0 says otherwise than 7.4.
+WITHOUT_DENYOOM_IN_8 = {"hexpire", "hexpireat", "hpexpire", "hpexpireat"}
+NONDETERMINISTIC_IN_8 = {"httl", "hpttl"}
+# Key specifications, by index, that a security fix of Redis 8.2.9 marks incomplete. Debian's 8.0.2 includes the fix,
+# so the version does not tell. test_cve.py checks that ACLs cover the keys that these specifications miss.
+INCOMPLETE_IN_8 = {"georadius": (1, 2), "georadiusbymember": (1, 2), "xread": (0,), "xreadgroup": (0,)}
 
 GROUPS = (b"transactions", b"pubsub", b"string", b"list", b"set", b"hash", b"sorted-set", b"stream", b"bitmap", b"hyperloglog",
           b"geo", b"generic", b"connection", b"server", b"cluster", b"scripting")
@@ -63,12 +70,28 @@ FIELDS = ["name", "arity", "flags", "first key", "last key", "step", "ACL catego
           "key specifications"]
 
 
+def undo_entry_changes_of_8(name, entry):
+    flags, tips, specs = entry[2], entry[7], entry[8]
+    if name in WITHOUT_DENYOOM_IN_8:
+        flags.append(Status("denyoom"))
+    if name in NONDETERMINISTIC_IN_8:
+        tips.remove(b"nondeterministic_output")
+    if name == "hgetex":
+        del specs[0][:2]  # its notes
+    for spec in (specs[i] for i in INCOMPLETE_IN_8.get(name, ())):
+        if spec[0] == b"notes":
+            del spec[:2]
+            spec[1].remove("incomplete")
+
+
 def test_every_known_command_is_described_as_in_redis(tables, peer):
     ours, theirs = tables
     wrong = []
     for name, entry in sorted(ours.items()):
         if name not in theirs:
             continue
+        if peer.version >= (8, 0):
+            undo_entry_changes_of_8(name, theirs[name])
         for i, field in enumerate(FIELDS):
             a, b = entry[i], theirs[name][i]
             if field in ("flags", "ACL categories", "tips"):
@@ -195,6 +218,83 @@ NEWER_DOCS = {
 }
 PROSE = (b"summary", b"complexity", b"replaced_by", b"history")
 
+# Bulkhead describes arguments as Redis 7.0 does. These have another name in 7.2 or 7.4: {commands: {new: old}}.
+RENAMED_ARGUMENTS = {
+    "acl|cat": {"category": "categoryname"},
+    "bitcount bitpos": {"range": "index", "unit": "index_unit", "end-unit-block": "end_index"},
+    "bitfield bitfield_ro": {"get-block": "encoding_offset", "overflow-block": "wrap_sat_fail", "write-operation": "write_operation",
+                             "set-block": "encoding_offset_value", "incrby-block": "encoding_offset_increment"},
+    "client|reply": {"action": "on_off_skip"},
+    "client|unblock": {"unblock-type": "timeout_error"},
+    "cluster|addslotsrange cluster|delslotsrange": {"range": "start-slot_end-slot"},
+    "cluster|meet": {"cluster-bus-port": "cluster_bus_port"},
+    "cluster|reset": {"reset-type": "hard_soft"},
+    "cluster|setslot": {"importing": "node-id", "migrating": "node-id", "node": "node-id"},
+    "config|set": {"data": "parameter_value"},
+    "flushall flushdb function|flush script|flush": {"flush-type": "async"},
+    "geoadd": {"data": "longitude_latitude_member"},
+    "georadius georadius_ro georadiusbymember georadiusbymember_ro":
+        {"count-block": "count", "storekey": "key", "storedistkey": "key"},
+    "hello": {"auth": "username_password"},
+    "hmset hset": {"data": "field_value"},
+    "lcs": {"min-match-len": "len"},
+    "migrate": {"key-selector": "key_or_empty_string", "empty-string": "empty_string", "auth": "password",
+                "auth2": "username_password", "keys": "key"},
+    "mset msetnx": {"data": "key_value"},
+    "shutdown": {"save-selector": "nosave_save"},
+    "sort sort_ro": {"by-pattern": "pattern", "get-pattern": "pattern", "limit": "offset_count"},
+    "xclaim": {"lastid": "id"},
+    "xgroup|create xgroup|setid": {"group": "groupname", "id-selector": "id", "new-id": "new_id", "entriesread": "entries_read"},
+    "xgroup|createconsumer xgroup|delconsumer xgroup|destroy xinfo|consumers": {"group": "groupname", "consumer": "consumername"},
+    "xinfo|stream": {"full-block": "full"},
+    "xsetid": {"entries-added": "entries_added", "max-deleted-id": "max_deleted_entry_id"},
+    "zadd": {"data": "score_member"},
+    "zrange zrangebylex zrangebyscore zrangestore zrevrangebylex zrevrangebyscore": {"limit": "offset_count"},
+}
+OLDER_NAMES = {(command, new.encode()): old.encode() for commands, names in RENAMED_ARGUMENTS.items()
+               for command in commands.split() for new, old in names.items()}
+# Entries of a command's history that Bulkhead lacks, by the version of Redis that first lists them.
+NEWER_HISTORY = {
+    (7, 2): {("acl|log", b"7.2.0")},
+    (7, 4): {("georadius_ro", b"7.0.0"), ("georadiusbymember", b"6.2.0"), ("georadiusbymember_ro", b"6.2.0"),
+             ("georadiusbymember_ro", b"7.0.0")},
+}
+
+
+def undo_argument_changes_of_7_2(name, arguments):
+    for argument in argument_maps(arguments):
+        argument.pop(b"display_text", None)
+        argument[b"name"] = OLDER_NAMES.get((name, argument[b"name"]), argument[b"name"])
+    last = arguments[-1]
+    if name in ("geohash", "geopos", "pfmerge"):
+        last[b"flags"].remove("optional")
+    elif name in ("config|get", "module|loadex", "psubscribe"):  # 7.0 has a block around the one argument
+        inner = {b"name": b"arg" if name == "module|loadex" else last[b"name"], b"type": last[b"type"]}
+        last.update({b"type": b"block", b"arguments": [inner]})
+    elif name in ("georadius", "georadiusbymember"):  # in 7.0, STORE and STOREDIST are not alternatives
+        arguments[-1:] = [{**store, b"flags": last[b"flags"]} for store in last[b"arguments"]]
+    elif name == "migrate":
+        for authentication in arguments[-2][b"arguments"]:
+            authentication[b"flags"] = ["optional"]
+    elif name == "xinfo|stream":  # in 7.0, FULL is the token of the block
+        last[b"token"] = last[b"arguments"].pop(0)[b"token"]
+
+
+def align_newer_docs(ours, theirs, peer):
+    """Removes the known differences between our descriptions and those of a Redis after 7.0."""
+    if peer.version >= (7, 2):
+        for name, doc in theirs.items():
+            if doc.get(b"arguments"):
+                undo_argument_changes_of_7_2(name, doc[b"arguments"])
+        del ours["xread"][b"complexity"]
+    for name, version in peer.select(NEWER_HISTORY):
+        doc = theirs[name]
+        del doc[b"history"][versions(doc).index(version)]
+        if not doc[b"history"]:
+            del doc[b"history"]
+    if peer.version >= (8, 0):
+        del ours["hsetex"][b"arguments"][1]  # Valkey's NX and XX
+
 
 def documented(docs):
     """{name: description} with the subcommands'."""
@@ -227,6 +327,7 @@ def compare_docs(name, ours, theirs):
 def test_docs_are_those_of_redis(node, peer):
     """All but the prose: arguments, versions, flags, and which fields there are in which order."""
     ours, theirs = (documented(one.wire(resp=3)("COMMAND", "DOCS")) for one in (node, peer))
+    align_newer_docs(ours, theirs, peer)
     wrong = []
     for name, doc in sorted(ours.items()):
         if name in theirs:

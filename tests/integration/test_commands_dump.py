@@ -27,10 +27,10 @@ def values():
 VALUES = list(values())
 
 
-def test_dump_is_what_the_format_says(wire):
+def test_dump_is_what_the_format_says(server, wire):
     for value in VALUES:
         wire("SET", "k", value)
-        assert rdb.read_string(wire("DUMP", "k")) == (value, rdb.VERSION)
+        assert rdb.read_string(wire("DUMP", "k")) == (value, rdb.version_of(server))
     assert wire("DUMP", "none") is None
 
 
@@ -54,7 +54,9 @@ def test_small_payloads_are_the_same_bytes(node, peer):
             continue
         ours("SET", "k", value)
         theirs("SET", "k", value)
-        assert ours("DUMP", "k") == theirs("DUMP", "k")
+        body = ours("DUMP", "k")[:-10]
+        assert ours("DUMP", "k") == rdb.seal(body)
+        assert theirs("DUMP", "k") == rdb.seal(body, rdb.version_of(peer))
 
 
 def test_restore_and_its_options(wire):

@@ -38,6 +38,13 @@ WITHOUT_COUNTERPART = {
               "pubsubshard_channels"},
     "cpu": {"used_cpu_sys_main_thread", "used_cpu_user_main_thread"},
 }
+# The same for later fields, by the version of Redis that added them.
+NEWER_WITHOUT_COUNTERPART = {
+    (7, 2): {"listener0", "eventloop_cycles", "eventloop_duration_sum", "eventloop_duration_cmd_sum",
+             "instantaneous_eventloop_cycles_per_sec", "instantaneous_eventloop_duration_usec"},
+    (7, 4): {"allocator_muzzy", "mem_overhead_db_hashtable_rehashing"},
+    (8, 0): {"mem_replica_full_sync_buffer"},
+}
 
 
 def test_info_has_redis_fields(node, peer):
@@ -47,7 +54,7 @@ def test_info_has_redis_fields(node, peer):
     missing = {}
     for section in SECTIONS:
         lacks = set(peer.info(section, theirs)) - set(node.info(section, ours)) - \
-            WITHOUT_COUNTERPART.get(section, set())
+            WITHOUT_COUNTERPART.get(section, set()) - peer.select(NEWER_WITHOUT_COUNTERPART)
         if lacks:
             missing[section] = sorted(lacks)
     assert not missing

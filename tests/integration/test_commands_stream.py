@@ -69,7 +69,12 @@ def test_small_payloads_are_the_same_bytes(node, peer):
         wire("XADD", "s", "1-2", "f", "12")
         wire("XADD", "s", "5-0", "other", "x")
         wire("XGROUP", "CREATE", "s", "g", "1-1")
-    assert ours("DUMP", "s") == theirs("DUMP", "s")
+    body = ours("DUMP", "s")[:-10]
+    assert ours("DUMP", "s") == rdb.seal(body)
+    if peer.version >= (7, 2):  # it writes type 21, which differs from 19 only in its consumers
+        assert body[0] == 19
+        body = bytes([21]) + body[1:]
+    assert theirs("DUMP", "s") == rdb.seal(body, rdb.version_of(peer))
 
 
 def listpack(*elements):

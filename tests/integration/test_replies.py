@@ -2,7 +2,8 @@
 reply of one shard and of four must be redis-server's, byte by byte, in RESP2 and in RESP3.
 
 What is asked stands in reply_cases.py. DIFFERENCES lists what may differ, with the reason; an entry that is
-no longer needed fails the test as well. docs/COMPATIBILITY.md tells the same for users.
+no longer needed fails the test as well. docs/COMPATIBILITY.md tells the same for users. Further lists
+apply to one reference only: Redis 7.0 on Debian 12, or 8.0 on Debian 13.
 """
 import re
 import socket
@@ -10,10 +11,13 @@ import socket
 import pytest
 
 import differential
+import differential_new
 import differential_old
+import rdb
 from differential_streams import STREAM_JUDGES
 from grammar import table_names
 from reply_cases import GROUPS
+from servers import REDIS_SERVER, version_of
 from wire import Closed, Connection, ReplyError, parse
 
 # Commands that must not answer: nothing is read, so an answer would be taken for the next command's.
@@ -74,7 +78,26 @@ def is_nearly(a, b):
 
 def same_keyspace(a, b):
     """avg_ttl is an estimate of the expiry cycle's; subexpiry came with Redis 7.4."""
-    return [re.sub(rb"avg_ttl=\d+|,subexpiry=0", b"", x) for x in (a, b)] == [re.sub(rb"avg_ttl=\d+", b"", a)] * 2
+    a, b = (re.sub(rb"avg_ttl=\d+", b"", x) for x in (a, b))
+    return a in (b, b.replace(b",subexpiry=0", b""))
+
+
+def same_but_vectorset(a, b):
+    return same_keyspace(re.sub(rb"module:name=vectorset,.*\r\n", b"", a), b)
+
+
+def is_only_vectorset(a, b):
+    return [module[b"name"] if isinstance(module, dict) else module[1] for module in a] == [b"vectorset"] and b == []
+
+
+def same_but_footer(a, b):
+    return isinstance(a, bytes) and (a, b) == (rdb.seal(a[:-10], 12), rdb.seal(a[:-10]))
+
+
+def is_refused_by_redis(prefix, ours):
+    def check(a, b):
+        return isinstance(a, ReplyError) and a.args[0].startswith(prefix) and b == ours
+    return check
 
 
 # A line, what is right instead, and why. Lines are whole lines of reply_cases.py, as patterns.
@@ -91,22 +114,11 @@ DIFFERENCES = [
     ("lolwut.*", is_answered, "each server's own picture"),
     ("xinfo stream .*", STREAM_JUDGES[b"xinfo stream"], "times; the layout of memory"),
     ("xinfo consumers .*", STREAM_JUDGES[b"xinfo consumers"], "times; the field inactive of Redis 7.2"),
-    # Newer than 7.0.
-    ("client pause 9223372036854775807", is_error("ERR timeout is out of range"), "so since Redis 7.2"),
-    ("config set maxmemory-samples (0|65)", is_limit, "at most 64 since Redis 7.2"),
-    ("config set maxmemory-samples 65", is_error("ERR CONFIG SET failed"), "at most 64 since Redis 7.2"),
-    (r"debug stringmatch-len a\* .bc", is_number, "newer than 7.0"),
-    (r"bitcount k (0|0 1 2 3|-2 -3 nonsense)", is_error("ERR syntax error"),
-     "since Redis 7.2 arguments are judged whether there is a key or not"),
-    ('h?scan (h )?(-1|"")', is_error("ERR invalid cursor"), "since then a cursor is a number, and not below 0"),
-    ("scan 0 NOVALUES", is_error("ERR NOVALUES option can only be used in HSCAN"), "an option since Redis 7.4"),
-    ("xsetid s 3-3", is_error("ERR The ID specified in XSETID is smaller than current"), "an id could be given twice"),
-    ("command getkeys(andflags)? (x|get|sort)", is_error("ERR Invalid "), "one word is enough since then"),
-    ("acl (list|getuser .*)", same_rules, "rules are shown as they were given"),
     # A product that does not fit 64 bits.
     ("bitfield k get i64 #288230376151711744", is_error("ERR bit offset"), "Redis 7.0 computes on modulo 2^64"),
     # Bulkhead's nature.
     ("module (load|loadex|unload) x", is_error("ERR MODULE command not allowed"), "there are none"),
+    (r"debug stringmatch-len a\* .bc", is_number, "Redis refuses this form"),
     ("script debug yes", is_error("ERR SCRIPT DEBUG is not supported"), "there is no debugger"),
     ("config set port x", is_error("ERR CONFIG SET failed (possibly related to argument 'port') - can't set "
                                    "immutable config"), "listeners are opened once, by the supervisor"),
@@ -126,6 +138,39 @@ UNSTEADY_DIFFERENCES = [
     ("object freq k", is_nearly, "it decays by the minute"),
     ("command list FILTERBY PATTERN .*|acl cat (transaction|scripting)", same_members, "the order says nothing"),
 ]
+
+
+# Where Bulkhead answers as Redis 7.4 does, and 7.0 differs.
+REDIS_7_0_DIFFERENCES = [
+    ("client pause 9223372036854775807", is_error("ERR timeout is out of range"), "so since Redis 7.2"),
+    ("config set maxmemory-samples (0|65)", is_limit, "at most 64 since Redis 7.2"),
+    ("config set maxmemory-samples 65", is_error("ERR CONFIG SET failed"), "at most 64 since Redis 7.2"),
+    ("acl (list|getuser .*)", same_rules, "rules are shown as they were given"),
+    (r"bitcount k (0|0 1 2 3|-2 -3 nonsense)", is_error("ERR syntax error"),
+     "since Redis 7.2 arguments are judged whether there is a key or not"),
+    ('h?scan (h )?(-1|"")', is_error("ERR invalid cursor"), "since then a cursor is a number, and not below 0"),
+    ("scan 0 NOVALUES", is_error("ERR NOVALUES option can only be used in HSCAN"), "an option since Redis 7.4"),
+    ("xsetid s 3-3", is_error("ERR The ID specified in XSETID is smaller than current"), "an id could be given twice"),
+    ("command getkeys(andflags)? (x|get|sort)", is_error("ERR Invalid "), "one word is enough since then"),
+]
+
+
+# Where Redis 8.0 differs from 7.0, and Bulkhead answers as 7.0 does.
+REDIS_8_DIFFERENCES = [
+    ("dump .*", same_but_footer, "format version 12"),
+    ("geopos .*|geo(search|radius) .* withcoord.*", differential_new.same_places, "the shortest text of a coordinate"),
+    ("info modules|info KEYSPACE modules nothing", same_but_vectorset, "a built-in module"),
+    ("module list", is_only_vectorset, "a built-in module"),
+    (r"sort \{t\}n by \{t\}w_\* asc", is_refused_by_redis("ERR One or more scores can't be converted", [b"2", b"3", b"1"]),
+     "a weight may not begin with a blank, nor be hexadecimal"),
+    (r"eval .*acl_check_cmd\('publish'\).*", is_refused_by_redis("ERR Wrong number of args for redis.acl_check_cmd()", [1, 1]),
+     "it checks the arity"),
+]
+
+
+def steady_differences(version):
+    return DIFFERENCES + (REDIS_7_0_DIFFERENCES if version < differential_old.FIRST_WITHOUT else []) + \
+        (REDIS_8_DIFFERENCES if version >= differential_new.FIRST_WITH else [])
 
 
 # ---- asking --------------------------------------------------------------------------------------
@@ -208,17 +253,17 @@ class Side:
         self.change(self.before)
 
 
-def judge(line, theirs, ours, used):
+def judge(line, theirs, ours, used, version):
     """None if the reply is right, else what is wrong with it."""
     words = split_line(line)
-    if ours in (theirs, differential_old.as_newer(words, theirs)):
+    if ours in (theirs, differential.in_our_words(words, theirs, version)):
         return None
     a, b = parse(theirs)[0], parse(ours)[0]
-    for i, (pattern, check, _) in enumerate(DIFFERENCES + UNSTEADY_DIFFERENCES):
+    for i, (pattern, check, _) in enumerate(steady_differences(version) + UNSTEADY_DIFFERENCES):
         if re.fullmatch(pattern, line) and check(a, b):
             used.add(i)
             return None
-    if words[0].lower() in (b"ttl", b"pttl", b"keys") and differential.same_reply(words, theirs, ours):
+    if words[0].lower() in (b"ttl", b"pttl", b"keys") and differential.same_reply(words, theirs, ours, version):
         return None
     return f"{line}\n    redis {differential.clip(theirs)}\n    ours  {differential.clip(ours)}"
 
@@ -237,7 +282,7 @@ def test_replies_are_those_of_redis(node, peer, group):
                 theirs.begin(resp)
                 ours.begin(resp)
                 for line in case:
-                    mistake = judge(line, theirs.ask(line), ours.ask(line), used)
+                    mistake = judge(line, theirs.ask(line), ours.ask(line), used, peer.version)
                     if mistake:
                         wrong.append(f"RESP{resp}: {mistake}")
     finally:
@@ -250,7 +295,7 @@ def test_every_difference_in_the_list_is_one():
     if set(USED) != set(GROUPS):
         pytest.skip("needs all groups")
     used = set().union(*USED.values())
-    assert [DIFFERENCES[i][0] for i in range(len(DIFFERENCES)) if i not in used] == []
+    assert [pattern for i, (pattern, _, _) in enumerate(steady_differences(version_of(REDIS_SERVER))) if i not in used] == []
 
 
 def test_every_command_is_asked():
@@ -281,6 +326,11 @@ MEMORY_STATS_ABSENT = {
     b"startup.allocated", b"lua.caches", b"functions.caches", b"db.0",
     b"allocator-fragmentation.ratio", b"allocator-fragmentation.bytes", b"allocator-rss.ratio",
     b"allocator-rss.bytes", b"rss-overhead.ratio", b"rss-overhead.bytes"}
+# The same for later figures, by the version of Redis that added them.
+NEWER_MEMORY_STATS_ABSENT = {
+    (7, 4): {b"allocator.muzzy", b"db.dict.rehashing.count", b"overhead.db.hashtable.lut", b"overhead.db.hashtable.rehashing"},
+    (8, 0): {b"replica.fullsync.buffer", b"script.VMs"},
+}
 
 
 def test_memory_stats_has_the_figures_of_redis(node, peer):
@@ -288,7 +338,7 @@ def test_memory_stats_has_the_figures_of_redis(node, peer):
     for wire in (ours, theirs):
         wire("SET", "k", "v", "EX", 1000)
     a, b = ours("MEMORY", "STATS"), theirs("MEMORY", "STATS")
-    assert set(b) - set(a) == MEMORY_STATS_ABSENT
+    assert set(b) - set(a) == MEMORY_STATS_ABSENT | peer.select(NEWER_MEMORY_STATS_ABSENT)
     assert {k: type(v) for k, v in a.items() if k in b} == {k: type(v) for k, v in b.items() if k in a}
 
 
