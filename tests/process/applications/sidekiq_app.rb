@@ -1,7 +1,10 @@
 # Loaded by `sidekiq -r`, with the route as the name of its queue: the job, its producer and a counter. See trial.py.
 require 'json'
 
-ROUTE = Sidekiq.options[:queues].first
+# Sidekiq 6 (Debian 12) comes with the gem redis, and Sidekiq 7 (Debian 13) with redis-client instead.
+HAS_REDIS_CLIENT = Sidekiq::VERSION.to_i >= 7
+CLIENT_ERROR = HAS_REDIS_CLIENT ? RedisClient::Error : Redis::BaseError
+ROUTE = (HAS_REDIS_CLIENT ? Sidekiq.default_configuration.queues : Sidekiq.options[:queues]).first
 INTERVAL = Integer(ENV['INTERVAL_MS']) / 1000.0
 HISTORY = File.open(ENV['HISTORY'], 'a')
 
@@ -11,7 +14,7 @@ end
 
 def persist(application)
   yield
-rescue Redis::BaseError, SystemCallError => e
+rescue CLIENT_ERROR, SystemCallError => e
   record(application, 'error', e.message[0, 120])
   sleep 0.1
   retry
@@ -22,7 +25,11 @@ def redis_options
   nodes = JSON.parse(ENV['ROUTES'])[ROUTE].map { |host, port| { host: host, port: port, password: password } }
   return { url: "redis://#{nodes[0][:host]}:#{nodes[0][:port]}", password: password } unless ROUTE == 'sentinel'
 
-  { url: 'redis://bulkhead', sentinels: nodes, role: :master, password: password }
+  { url: 'redis://bulkhead', sentinels: nodes, role: :master, password: password, sentinel_password: password }
+end
+
+def connect(options)
+  HAS_REDIS_CLIENT ? Sidekiq::RedisClientAdapter.new(options).new_client : Redis.new(options)
 end
 
 class Job
@@ -35,8 +42,8 @@ end
 
 # Its client does not resend, so that every attempt is recorded.
 def produce
-  pool = ConnectionPool.new(size: 1) { Redis.new(redis_options.merge(reconnect_attempts: 0)) }
-  client = Sidekiq::Client.new(pool)
+  pool = ConnectionPool.new(size: 1) { connect(redis_options.merge(reconnect_attempts: 0)) }
+  client = HAS_REDIS_CLIENT ? Sidekiq::Client.new(pool: pool) : Sidekiq::Client.new(pool)
   (1..).each do |job|
     break if File.exist?(ENV['STOP'])
 
@@ -52,21 +59,31 @@ def produce
 end
 
 def count
-  redis = Redis.new(redis_options)
+  redis = connect(redis_options)
   loop do
     record('redis-rb', 'counted', persist('redis-rb') { redis.incr("redis-rb-#{ROUTE}") })
     sleep INTERVAL
   end
 end
 
-Redis.silence_deprecations = true
-Redis.sadd_returns_boolean = false
-Thread.abort_on_exception = true
+# An exception in it ends the program. Sidekiq's threads keep their default: in version 7, the scheduler, which these jobs
+# do not need, dies if the store is down at its first request.
+def start_thread
+  Thread.new do
+    Thread.current.abort_on_exception = true
+    yield
+  end
+end
+
+unless HAS_REDIS_CLIENT
+  Redis.silence_deprecations = true
+  Redis.sadd_returns_boolean = false
+end
 Sidekiq.logger.level = Logger::WARN
 Sidekiq.configure_server do |config|
   config.redis = redis_options
   config.on(:startup) do
-    Thread.new { produce }
-    Thread.new { count }
+    start_thread { produce }
+    start_thread { count }
   end
 end
