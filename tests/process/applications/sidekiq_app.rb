@@ -67,7 +67,7 @@ def count
 end
 
 # An exception in it ends the program. Sidekiq's threads keep their default: in version 7, the scheduler, which these jobs
-# do not need, dies if the store is down at its first request.
+# do not need, can die while the store is down.
 def start_thread
   Thread.new do
     Thread.current.abort_on_exception = true
