@@ -66,7 +66,7 @@ static void run(const char *stream, size_t size, size_t piece, bool use_cursor,
 		bool is_unauthenticated, struct outcome *o)
 {
 	struct resp_parser p;
-	char *query = mem_alloc(0);
+	char *query = mem_memdup("", 0);
 	size_t query_len = 0, sent = 0, lent = 0;
 
 	*o = (struct outcome){ .last = RESP_MORE };

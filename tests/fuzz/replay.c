@@ -6,6 +6,7 @@
  * Gives the target each file, then randomly damaged copies of it. The damage depends only on the
  * arguments, so the same command repeats a failure.
  */
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,11 +75,12 @@ int main(int argc, char **argv)
 			return 2;
 		}
 		size_t size = fread(original, 1, sizeof(original), file);
-		if (!feof(file)) {
+		bool is_complete = feof(file);
+		(void)fclose(file);
+		if (!is_complete) {
 			fprintf(stderr, "%s: unreadable, or 1 MiB or more\n", argv[i]);
 			return 2;
 		}
-		(void)fclose(file);
 		fprintf(stderr, "%s\n", argv[i]);
 		rng_seed(&rng, (uint64_t)i);
 		run_copy(original, size, 0);
