@@ -50,6 +50,7 @@ static const char *append_content(int bundle, int fd, size_t *len)
 static const char *append_file(int bundle, int directory, const char *path, size_t *len)
 {
 	/* O_NONBLOCK: opening a FIFO must not hang the supervisor. */
+	/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd() cannot fail */
 	int fd = openat(directory, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 	const char *cause = "not a regular file";
 	struct stat st;

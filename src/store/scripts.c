@@ -226,7 +226,8 @@ void scripts_copy(struct shard *sh, const struct scripts *from)
 bool scripts_borrow(const struct shard *sh, unsigned shards, const uint8_t sha[HASH_SHA1_SIZE],
 		    struct buf *ret)
 {
-	/* The others may not have reached a SCRIPT FLUSH that this shard has run. After a cold start the count begins anew, and cannot tell. */
+	/* The others may not have reached a SCRIPT FLUSH that this shard has run. After a cold
+	 * start the count begins anew, and cannot tell. */
 	const uint64_t flushes = scripts_of(sh)->flushes;
 	if (!sh->views || (sh->page->scripts_lost != 0 && flushes != 0))
 		return false;

@@ -36,7 +36,7 @@ static struct worker {
 	_Alignas(64) _Atomic uint64_t steps;
 	_Alignas(64) _Atomic uint64_t requests;
 	int bell;
-} * workers;
+} *workers;
 static unsigned worker_count;
 
 static void await_count(const _Atomic uint64_t *count, uint64_t wanted)

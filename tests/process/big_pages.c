@@ -40,6 +40,7 @@ long sysconf(int name)
 	if (!real)
 		*(void **)&real = dlsym(RTLD_NEXT, "sysconf");
 	if (name == _SC_PHYS_PAGES)
+		/* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): the test sets the size */
 		return real(name) * real(_SC_PAGESIZE) / (long)page_bytes();
 	return name == _SC_PAGESIZE ? (long)page_bytes() : real(name);
 }

@@ -350,10 +350,7 @@ static bool newer_protocol(struct node *n)
 	return intrude(n, PEER_VERSION + 1, n->cluster_name, NODE_ID_MAX);
 }
 
-#define FAULT(name) \
-	{ \
-#name, name, 0 \
-	}
+#define FAULT(name) { #name, name, 0 }
 static struct fault {
 	const char *name;
 	bool (*inject)(struct node *n);

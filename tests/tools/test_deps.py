@@ -21,8 +21,9 @@ def test_a_cluster_gets_its_interpreter(bare):
     assert result.returncode == 0, result.stdout
 
 
-def test_no_package_names_a_version_of_llvm(bare):
-    """Each Debian release has its own; the unversioned packages follow it."""
+def test_only_the_formatter_names_a_version_of_llvm(bare):
+    """Each Debian release has its own; the unversioned packages follow it. The formatter must be the same in
+    Debian 12 and 13, because its versions disagree on layout."""
     assert bare.run("scripts/deps", "--test").returncode == 0
     names = [name for name in (bare.path / "installed").read_text().split() if "clang" in name]
-    assert "libclang-rt-dev" in names and not any(re.search(r"\d", name) for name in names)
+    assert "libclang-rt-dev" in names and [name for name in names if re.search(r"\d", name)] == ["clang-format-19"]

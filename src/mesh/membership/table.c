@@ -27,7 +27,7 @@
 #define FIRST_LINE "bulkhead-members 1\n"
 
 /* `peers` has at most 2000 bytes. */
-_Static_assert(MEMBER_ROWS_MAX *(54 + MEMBER_ADDRESS_SIZE) + MEMBERSHIP_SEEDS_MAX * 12 + 2000 +
+_Static_assert(MEMBER_ROWS_MAX * (54 + MEMBER_ADDRESS_SIZE) + MEMBERSHIP_SEEDS_MAX * 12 + 2000 +
 			       BH_PARTITIONS * 5 + 700 <=
 		       MEMBERSHIP_TEXT_MAX,
 	       "holds any table");

@@ -96,6 +96,7 @@ static void remember_program(void)
 void upgrade_open(char *const *argv)
 {
 	origin.argv = argv;
+	/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): glibc allocates it */
 	origin.directory = getcwd(NULL, 0);
 	origin.environment = mem_memdup(environ, (count_strings(environ) + 1) * sizeof(*environ));
 	origin.operator_fd = fdstore_take(OPERATOR_NAME);
