@@ -356,6 +356,10 @@ static enum dispatch_result run_confined(struct client *c, const struct command 
 static enum dispatch_result enqueue(struct client *c, const struct command *cmd, uint32_t argc,
 				    const struct arg *argv)
 {
+	if (pipeline_holds_script(c, cmd, argv))
+		return DISPATCH_WAIT;
+	if (cmd->id == COMMAND_script_flush)
+		scripts_expect_flush();
 	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1])) {
 		c->waits_for = WAIT_FOR_REPLIES;
 		return DISPATCH_PARK;

@@ -20,6 +20,7 @@
 #include "redirect/strong.h"
 #include "routing/blocked.h"
 #include "routing/group.h"
+#include "routing/loaded.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "session/trial.h"
@@ -33,6 +34,16 @@ static bool must_wait_to_publish(const struct client *c, const struct command *c
 	       (c->busy_shards & ~(1ull << route_shard_of(argv[1].ptr, argv[1].len))) != 0;
 }
 
+/* A new text reaches some shard ahead of the open group and of any retry, and the others can read
+ * it there. An earlier EVALSHA must not find it. */
+bool pipeline_holds_script(const struct client *c, const struct command *cmd,
+			   const struct arg *argv)
+{
+	if (!(c->flags & CLIENT_NAMES_SCRIPT) || !c->first || proxy.shard_count == 1)
+		return false;
+	return cmd->id == COMMAND_script_load ? !loaded_has(&argv[2]) : scripts_is_new(cmd, argv);
+}
+
 static bool must_wait(const struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {
@@ -40,9 +51,7 @@ static bool must_wait(const struct client *c, const struct command *cmd, uint32_
 		return true;
 	if ((c->flags & CLIENT_FENCED) && !group_has(c))
 		return !changes_may_join(c, cmd, argc, argv);
-	/* A new text reaches the shards at once, ahead of the open group and of any retry. An
-	 * earlier EVALSHA must not find it. */
-	if ((c->flags & CLIENT_NAMES_SCRIPT) && scripts_is_new(cmd, argv))
+	if (pipeline_holds_script(c, cmd, argv))
 		return true;
 	/* As in Redis, commands behind the client's own slow script wait instead of getting
 	 * BUSY. */

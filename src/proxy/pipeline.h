@@ -10,6 +10,11 @@
 bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv, uint64_t message_shards, enum grouping *ret);
 
+/* Returns true if the command brings a script that must wait for c's earlier replies. This applies
+ * in MULTI too. */
+bool pipeline_holds_script(const struct client *c, const struct command *cmd,
+			   const struct arg *argv);
+
 /* Call after an admitted command has been sent or answered. */
 void pipeline_note_sent(struct client *c, const struct command *cmd);
 

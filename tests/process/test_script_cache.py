@@ -195,6 +195,33 @@ def test_a_script_is_cached_while_a_shard_is_down(make_cluster, tmp_path, is_que
     assert is_on_every_shard(cluster, other, COUNT, 2)
 
 
+@pytest.mark.parametrize("shards", [2, 4])
+@pytest.mark.parametrize("is_busy", [False, True], ids=["down", "busy"])
+def test_a_lock_is_released_while_another_shard_is_unavailable(make_cluster, tmp_path, shards, is_busy):
+    """redis-py loads its script at the first release."""
+    outage = Outage(make_cluster, tmp_path, shards=shards, proxies=2, shard_timeout_ms=1, busy_reply_threshold=50)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (user, slow), _ = connect(cluster, 2)
+    far, key = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    if is_busy:
+        occupy(slow, user, far)
+    else:
+        outage.begin(0)
+    with client.lock(key):
+        assert client.exists(key)
+    assert not client.exists(key)
+    assert "Error compiling" in str(call(user, "SCRIPT", "LOAD", "return ("))
+    assert exchange(user, [("SCRIPT", "LOAD", COUNT), *use("EVALSHA", COUNT, key)]) == [sha(COUNT).encode(), 1]
+    if is_busy:
+        release(slow, user)
+    else:
+        outage.end(0)
+    await_event("the proxy knows", lambda: call(user, *ALL_SHARDS) == [])
+    flood(user, key, 600)
+    call(user, *ALL_SHARDS)
+    assert is_on_every_shard(cluster, user, COUNT, shards)
+
+
 def test_a_script_is_cached_while_the_ring_of_a_busy_shard_is_full(make_cluster):
     cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50, ring_bytes=65536)
     (user, slow), _ = connect(cluster, 2)
@@ -242,6 +269,7 @@ def test_an_eval_behind_a_flush_caches_its_script_again(make_cluster, shards, is
     again = [("MULTI",), *use("EVAL", COUNT, key), ("EXEC",)] if is_queued else use("EVAL", COUNT, key)
     for i in range(20):
         call(wire, "EVAL", COUNT, "1", key)
-        replies = exchange(wire, [("SCRIPT", "FLUSH"), *again, *use("EVALSHA", COUNT, key)])
+        flush = [("MULTI",), ("SCRIPT", "FLUSH"), ("EXEC",)] if i % 2 else [("SCRIPT", "FLUSH")]
+        replies = exchange(wire, [*flush, *again, *use("EVALSHA", COUNT, key)])
         assert replies[-1] == 3 * i + 3
     assert is_on_every_shard(cluster, wire, COUNT, shards)

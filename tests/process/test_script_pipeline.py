@@ -1,5 +1,6 @@
 """A connection does not wait for a script that provably stays on its shard, and keeps its order either way (ADR 48)."""
 import hashlib
+import itertools
 import signal
 
 import pytest
@@ -55,20 +56,23 @@ def test_a_script_that_leaves_its_shard_for_the_first_time_keeps_its_place(clust
 
 @pytest.mark.parametrize("form", ["EVALSHA", "EVALSHA_RO", "EXISTS", "MULTI"])
 @pytest.mark.parametrize("aborts", [False, True], ids=["committed", "aborted"])
-def test_an_earlier_command_does_not_find_the_script_of_a_later_eval(cluster, form, aborts):
+def test_an_earlier_command_does_not_find_the_script_of_a_later_one(cluster, form, aborts):
     (wire,), _ = connect(cluster, 1)
-    near, far = (cluster.keys_on(shard, 1)[0] for shard in range(2))
-    for number in range(20):
+    keys = [cluster.keys_on(shard, 1)[0] for shard in range(2)]
+    cases = itertools.product(range(10), (keys, keys[::-1]), ("EVAL", "LOAD"), (False, True))
+    for number, (_, (near, far), later, is_queued) in enumerate(cases):
         text = f"return {number}"
         sha = hashlib.sha1(text.encode()).hexdigest()
         asks = {"EXISTS": [("SCRIPT", "EXISTS", sha)],
                 "MULTI": [("MULTI",), ("EVALSHA", sha, "1", near), ("EXEC",)]}.get(form, [(form, sha, "1", near)])
         opener = f"{COUNT_ARGUMENT} -- {number}"  # opens a group, and aborts it if it leaves its shard
-        pipeline(wire, ("EVAL", opener, "1", near, far if aborts else near), *asks, ("EVAL", text, "1", far),
-                 ("EVALSHA", sha, "1", near))
-        *_, answer, by_text, by_sha = (wire.read() for _ in range(len(asks) + 3))
+        command, reply = (("EVAL", text, "1", far), number) if later == "EVAL" else (("SCRIPT", "LOAD", text), sha.encode())
+        brings = [("MULTI",), command, ("EXEC",)] if is_queued else [command]
+        pipeline(wire, ("EVAL", opener, "1", near, far if aborts else near), *asks, *brings, ("EVALSHA", sha, "1", near))
+        *_, answer = (wire.read() for _ in range(len(asks) + 1))
+        *_, by_text, by_sha = (wire.read() for _ in range(len(brings) + 1))
         assert answer == [0] if form == "EXISTS" else "NOSCRIPT" in repr(answer)
-        assert by_text == by_sha == number
+        assert (by_text, by_sha) == ([reply] if is_queued else reply, number)
 
 
 def test_commands_behind_a_slow_script_of_their_connection_are_not_busy(cluster):

@@ -134,12 +134,20 @@ static void reply_parts(struct exec *y, const struct parts *p, const struct buf 
 	}
 }
 
+/* Shards whose keys x may name. */
+static uint64_t participants(const struct exec *x)
+{
+	return x->home ? x->home->shards : 1ull << x->sh->index;
+}
+
 static void run_everywhere(struct exec *x, struct exec *y)
 {
 	struct buf *reply = y->reply, part = { 0 };
 	struct parts parts = { .sum = 0 };
 	y->reply = &part;
 	for (unsigned shard = 0; shard < x->shards && !y->is_error && !y->is_aborted; shard++) {
+		if (y->cmd->id == COMMAND_shard_script_put && !(participants(x) >> shard & 1))
+			continue; /* it is unavailable, and copies the text when it needs it */
 		buf_clear(&part);
 		if (shard == x->sh->index)
 			run_here(y);
@@ -161,12 +169,6 @@ static void run_everywhere(struct exec *x, struct exec *y)
 static unsigned owner(const struct exec *x, const struct arg *a)
 {
 	return partition_shard(key_slot(a->ptr, a->len) >> 6, x->shards);
-}
-
-/* Shards whose keys x may name. */
-static uint64_t participants(const struct exec *x)
-{
-	return x->home ? x->home->shards : 1ull << x->sh->index;
 }
 
 static uint64_t all_shards(const struct exec *x)

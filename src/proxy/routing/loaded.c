@@ -74,18 +74,23 @@ void loaded_expect(struct client *c, const struct arg *text, uint64_t epoch)
 	p->on_done_arg = s;
 }
 
-bool loaded_answer(struct client *c, const struct arg *text)
+bool loaded_has(const struct arg *text)
 {
 	const struct loaded *s =
 		text->len <= TEXT_BYTES_MAX ? *place_of(text->ptr, text->len) : NULL;
-	if (!s || s->len != text->len || s->epoch != scripts_epoch() ||
-	    (s->len > 0 && memcmp(s->text, text->ptr, s->len) != 0))
+	return s && s->len == text->len && s->epoch == scripts_epoch() &&
+	       (s->len == 0 || memcmp(s->text, text->ptr, s->len) == 0);
+}
+
+bool loaded_answer(struct client *c, const struct arg *text)
+{
+	if (!loaded_has(text))
 		return false;
 	for (unsigned shard = 0; shard < proxy.shard_count; shard++) {
 		if (shards_refusal(shard))
 			return false;
 	}
-	buf_append(client_reply(c), s->reply, REPLY_BYTES);
+	buf_append(client_reply(c), (*place_of(text->ptr, text->len))->reply, REPLY_BYTES);
 	client_reply_end(c);
 	return true;
 }

@@ -4,8 +4,10 @@
 
 #include "proxy.h"
 
-/* Replies to c's SCRIPT LOAD if this proxy has loaded `text` and no script was dropped since.
- * Returns false if the shards must run the command. */
+/* Returns true if this proxy has loaded `text` and no script was dropped since. */
+bool loaded_has(const struct arg *text);
+
+/* Replies to c's SCRIPT LOAD of such a text. Returns false if the shards must run the command. */
 bool loaded_answer(struct client *c, const struct arg *text);
 
 /* Call after routing c's SCRIPT LOAD, with the scripts_epoch() from before it was routed.

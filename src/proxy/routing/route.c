@@ -676,6 +676,17 @@ static enum dispatch_result route_script(struct client *c, const struct command 
 	return route_at_home(c, cmd, cmd->flags, home, shards, argc, argv);
 }
 
+static enum dispatch_result route_home_all(struct client *c, const struct command *cmd,
+					   uint32_t argc, const struct arg *argv)
+{
+	const uint64_t shards =
+		cmd->id == COMMAND_script_load ? scripts_load_shards() : route_all_shards();
+	const unsigned home = (unsigned)__builtin_ctzll(shards);
+	if (shards == 1ull << home)
+		return route_single(c, cmd, cmd->flags, home, argc, argv);
+	return route_at_home(c, cmd, cmd->flags, home, shards, argc, argv);
+}
+
 /* An internal command of rows RUN_ALL or RUN_SPLIT, of c or of nobody; NULL: there is no room for
  * it now. */
 static struct pending *send_internal(struct client *c, const struct command *cmd, uint64_t shards,
@@ -893,9 +904,7 @@ enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t
 			return route_at_home(c, cmd, cmd->flags, 0, route_all_shards(), argc, argv);
 		return route_all(c, cmd, argc, argv);
 	case RUN_HOME_ALL:
-		if (proxy.shard_count == 1)
-			return route_single(c, cmd, cmd->flags, 0, argc, argv);
-		return route_at_home(c, cmd, cmd->flags, 0, route_all_shards(), argc, argv);
+		return route_home_all(c, cmd, argc, argv);
 	default:
 		return route_by_keys(c, cmd, argc, argv);
 	}

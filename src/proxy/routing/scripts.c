@@ -50,8 +50,8 @@ enum {
 
 static uint64_t known[KNOWN_PLACES]; /* hashes; 0: free */
 static uint64_t epoch;               /* of the shards' scripts, when `known` was begun */
-static uint64_t skipped; /* shards that have missed a text or a report, and are not back yet */
-static uint64_t returns; /* how often such a shard came back */
+static uint64_t skipped;   /* shards that have missed a text or a report, and are not back yet */
+static uint64_t own_epoch; /* counts their returns, and the SCRIPT FLUSHes of this proxy */
 
 static struct {
 	uint64_t scripts, functions; /* shards that they occupy */
@@ -135,7 +135,7 @@ void scripts_note_spread(const struct pending *p, const struct arg *key)
 
 uint64_t scripts_epoch(void)
 {
-	uint64_t sum = returns;
+	uint64_t sum = own_epoch;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct shardpage *page = proxy.shards[s].page;
 		sum += atomic_load_explicit(&page->scripts_epoch, memory_order_acquire) +
@@ -186,6 +186,13 @@ struct pending *scripts_tell_shards(const char *verb, const struct arg *a)
 	return p;
 }
 
+uint64_t scripts_load_shards(void)
+{
+	const uint64_t shards = shards_without(shards_refusal);
+	skipped |= route_all_shards() & ~shards;
+	return shards != 0 ? shards : route_all_shards();
+}
+
 static bool store(const struct arg *text, uint64_t h)
 {
 	struct pending *p = scripts_tell_shards("eval", text);
@@ -221,7 +228,7 @@ bool scripts_is_new(const struct command *cmd, const struct arg *argv)
 
 void scripts_expect_flush(void)
 {
-	memset(known, 0, sizeof(known));
+	own_epoch++;
 }
 
 bool scripts_announce(const struct command *cmd, const struct arg *text)
@@ -264,7 +271,7 @@ static void restore(unsigned shard)
 void scripts_restore(void)
 {
 	const uint64_t back = skipped & shards_serving();
-	returns += back != 0;
+	own_epoch += back != 0;
 	skipped &= ~back;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct shardpage *page = proxy.shards[s].page;

@@ -29,17 +29,19 @@ void scripts_note_reach(const struct pending *p, unsigned reach);
 int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv);
 
 /* Changes whenever a shard drops a script, and as texts of EVAL accumulate (scripts_put()).
- * It also changes when a shard returns that scripts_tell_shards() has skipped. */
+ * It also changes when a skipped shard returns, and with scripts_expect_flush(). */
 uint64_t scripts_epoch(void);
 
 /* Sends a shard_script_put to all shards that are available. NULL: there is no room for it now. */
 struct pending *scripts_tell_shards(const char *verb, const struct arg *a);
+/* The shards that are to run a SCRIPT LOAD: those that are available, or all if none is. */
+uint64_t scripts_load_shards(void);
 
 /* Returns true for an EVAL whose text may be unknown to some shard. The arity must have been
  * checked. */
 bool scripts_is_new(const struct command *cmd, const struct arg *argv);
-/* Call after sending SCRIPT FLUSH. The epoch changes only once a shard has run it, and an EVAL
- * behind it must store its text again. */
+/* Call after sending or queueing SCRIPT FLUSH. An EVAL behind it must store its text again, even
+ * before a shard has run the flush. */
 void scripts_expect_flush(void);
 /* Before an EVAL: makes its text known to all shards, if it is not. False: there is no room for
  * that now. Before an EVALSHA: reports the use (used.h). */
