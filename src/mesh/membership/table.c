@@ -67,8 +67,9 @@ static void read_word(struct wire *in, const char *separator, char *ret, size_t 
 	size_t len = 0;
 	while (len < in->left && len < size - 1 && in->at[len] > ' ' && in->at[len] <= '~')
 		len++;
-	memcpy(ret, wire_take(in, len).ptr, len);
-	ret[len] = '\0';
+	const struct slice word = wire_take(in, len);
+	memcpy(ret, word.ptr, word.len);
+	ret[word.len] = '\0';
 	(void)wire_require(in, skip(in, separator));
 }
 
