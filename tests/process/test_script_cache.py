@@ -1,6 +1,8 @@
 """Which scripts of EVAL stay cached (ADR 14)."""
 import hashlib
 import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -220,6 +222,25 @@ def test_a_lock_is_released_while_another_shard_is_unavailable(make_cluster, tmp
     flood(user, key, 600)
     call(user, *ALL_SHARDS)
     assert is_on_every_shard(cluster, user, COUNT, shards)
+
+
+@pytest.mark.parametrize("form", ["EVAL", "EVALSHA", "EXISTS"])
+def test_a_command_without_keys_prefers_an_occupied_shard_to_a_busy_one(make_cluster, form):
+    cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50)
+    (user, slow, other), _ = connect(cluster, 3)
+    far, key = (cluster.keys_on(shard, 1)[0] for shard in range(2))
+    text = "return {1}"
+    command = {"EVAL": ("EVAL", text, "0"), "EVALSHA": ("EVALSHA", sha(text), "0"), "EXISTS": ("SCRIPT", "EXISTS", sha(text))}[form]
+    call(user, "SCRIPT", "LOAD", text)
+    call(user, "SET", key, "x" * 3000)
+    occupy(slow, user, far)
+    with ThreadPoolExecutor() as pool:
+        work = pool.submit(exchange, other, [("LCS", key, key, "LEN")] * 5)
+        while not work.done():
+            assert call(user, *command) == [1]
+            time.sleep(0.01)  # a request counts as long only after a while
+    assert work.result() == [3000] * 5
+    release(slow, user)
 
 
 def test_a_script_is_cached_while_the_ring_of_a_busy_shard_is_full(make_cluster):

@@ -159,12 +159,6 @@ static uint64_t shards_without(const char *(*refusal)(unsigned shard))
 	return shards;
 }
 
-/* The rings of other shards may stay full for long. */
-static uint64_t shards_serving(void)
-{
-	return shards_without(shards_refusal) & ~shards_absent();
-}
-
 /* Nobody waits for the answers: whoever asks for the script later comes behind this in each shard's
  * order, and one of them may be busy for long. */
 struct pending *scripts_tell_shards(const char *verb, const struct arg *a)
@@ -178,7 +172,7 @@ struct pending *scripts_tell_shards(const char *verb, const struct arg *a)
 	uint64_t shards = shards_without(shards_absence);
 	struct pending *p = route_to_some(cmd, shards, 3, argv);
 	if (!p && shards != shards_serving()) {
-		shards = shards_serving();
+		shards = shards_serving(); /* the others' rings may stay full for long */
 		p = route_to_some(cmd, shards, 3, argv);
 	}
 	mem_free(copy);

@@ -193,14 +193,27 @@ static bool is_occupied(const struct shardpage *page)
 		       LONG_TICKS;
 }
 
+static bool is_serving(unsigned shard)
+{
+	return proxy.shards[shard].state == SHARD_UP && !shards_refusal(shard);
+}
+
+uint64_t shards_serving(void)
+{
+	uint64_t shards = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		shards |= (uint64_t)is_serving(s) << s;
+	return shards;
+}
+
 unsigned shards_any(void)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		const struct shard_link *l = &proxy.shards[s];
-		if (l->state == SHARD_UP && !shards_refusal(s) && !is_occupied(l->page))
+		if (is_serving(s) && !is_occupied(proxy.shards[s].page))
 			return s;
 	}
-	const uint64_t up = route_all_shards() & ~shards_absent();
+	const uint64_t serving = shards_serving(),
+		       up = serving != 0 ? serving : route_all_shards() & ~shards_absent();
 	return up != 0 ? (unsigned)__builtin_ctzll(up) : 0;
 }
 

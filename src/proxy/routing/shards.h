@@ -50,6 +50,8 @@ const struct shard_link *shards_loading(void);
 bool shards_are_gated(void);
 /* Returns whether the shards have what the peers had when this node started or joined. */
 enum mesh_catch_up shards_catch_up(void);
+/* The shards that are up and not BUSY. */
+uint64_t shards_serving(void);
 /* Where to run what any shard can: the first one, unless something long occupies it. */
 unsigned shards_any(void);
 
