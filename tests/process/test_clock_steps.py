@@ -11,7 +11,7 @@ import harness
 from harness import await_event, resp
 from test_failover import call, primary_of, try_call
 from test_replicated_functions import await_result, await_version_3, function, library, results
-from test_strong_replies import lines, serving_primary
+from test_strong_replies import serving_primary
 
 HOUR = 3600
 SLACK = 300  # seconds: far from an hour, and more than any test takes
@@ -119,9 +119,9 @@ def test_a_clock_that_jumps_and_returns_leaves_no_trace(make_mesh, tmp_path, wri
     assert await_event("the nodes have converged", sessions) == ["v", "v"]
 
 
-@pytest.mark.parametrize("step", [HOUR, -HOUR])
-def test_a_step_on_a_strong_primary_frees_no_lock(make_mesh, tmp_path, step):
-    """The commands run before any node has noticed the step, and a majority gets their writes."""
+@pytest.mark.parametrize("step, is_late", [(HOUR, False), (-HOUR, False), (HOUR, True)])
+def test_a_step_on_a_strong_primary_frees_no_lock(make_mesh, tmp_path, step, is_late):
+    """If the commands run before any node has noticed the step, a majority gets their writes. Later they get errors."""
     mesh = make_mesh([1, 1, 1], start=False, consistency="strong")
     clocks = {node: Clock(tmp_path / f"shift{node.node_id}", 0) for node in mesh}
     for node in mesh:
@@ -130,13 +130,18 @@ def test_a_step_on_a_strong_primary_frees_no_lock(make_mesh, tmp_path, step):
     assert call(primary, "SET", "held", "first", "EX", HOUR // 2) == "OK"
     link = primary.connect()
     clocks[primary].set(step)
+    if is_late:
+        await_event("a link is refused", lambda: any("synchronize the clocks" in node.log() for node in mesh))
     link.sendall(resp("GET", "held") + resp("SET", "held", "second", "NX") + resp("SET", "new", "first", "EX", HOUR // 2))
-    replies = lines(link, 4)
-    assert replies[:1] != ["$-1"] and replies[2:3] != ["+OK"]
+    replies = []
+    with contextlib.suppress(ConnectionResetError), link.makefile() as stream:
+        while len(replies) < 3 and (line := stream.readline().strip()):
+            replies.append(stream.readline().strip() if line == "$5" else line)
+    assert replies[:1] != ["$-1"] and replies[1:2] != ["+OK"]
     others = [node for node in mesh if node is not primary]
     successor = serving_primary(others)
     assert call(successor, "GET", "held") == "first"
-    if replies[3:] == ["+OK"]:
+    if replies[2:] == ["+OK"]:
         assert 0 <= HOUR // 2 - call(successor, "TTL", "new") < SLACK
     assert "clock" in successor.ctl("cluster", "status")
 
