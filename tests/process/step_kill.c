@@ -337,7 +337,13 @@ static void run_case(const struct step_case *c, uint64_t every, unsigned kills)
 	if (c->outcome == BEFORE_OR_AFTER && before.scripts == after.scripts &&
 	    memcmp(before.content, after.content, sizeof(before.content)) == 0)
 		fail(c, 0, "", "the command changes nothing: the case proves nothing");
-	look_at_steps(c, c->is_long ? every * LONG_FACTOR : every, &before, &after, &tally);
+	/* A sample can miss all instructions between the first change and the commit. */
+	every *= c->is_long ? LONG_FACTOR : 1;
+	do {
+		tally.instructions = 0;
+		look_at_steps(c, every, &before, &after, &tally);
+		every /= 2;
+	} while (every > 0 && c->outcome == BEFORE_OR_AFTER && tally.before == 0);
 	for (unsigned i = 0; i < kills; i++)
 		kill_really(c, &before, &after, &tally);
 	if (c->outcome == BEFORE_OR_AFTER && (tally.before == 0 || tally.after == 0))
