@@ -232,13 +232,13 @@ def test_a_log_that_cannot_be_written_ends_the_checkpoint(make_cluster):
     cluster = make_cluster(shards=1, **logged())
     cluster.expect_errors(r"cannot be written", r"the checkpoint of shard 0 has failed")
     client = cluster.client()
-    for _ in range(30):
-        client.set("k", "v" * 100000)  # the log gets longer than the data
+    key = "k" * 150000
+    client.set(key, 1)
     worker = cluster.pid("worker")
     _, hard = resource.prlimit(worker, resource.RLIMIT_FSIZE)
     await_event("all is written", lambda: client.info("persistence")["aof_buffer_length"] == 0)
-    resource.prlimit(worker, resource.RLIMIT_FSIZE, (1 << 20, hard))
-    client.set("k", 1)
+    resource.prlimit(worker, resource.RLIMIT_FSIZE, (100000, hard))
+    client.delete(key)  # its frame does not fit in a new file either, but the checkpoint does
     with pytest.raises(redis.ResponseError, match="could not be written"):
         client.save()
     with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):

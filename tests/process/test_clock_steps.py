@@ -143,7 +143,7 @@ def test_a_step_on_a_strong_primary_frees_no_lock(make_mesh, tmp_path, step, is_
     assert call(successor, "GET", "held") == "first"
     if replies[2:] == ["+OK"]:
         assert 0 <= HOUR // 2 - call(successor, "TTL", "new") < SLACK
-    assert "clock" in successor.ctl("cluster", "status")
+    await_event("the status names the cause", lambda: "clock" in successor.ctl("cluster", "status"))
 
 
 def test_a_strong_cluster_follows_a_step_of_all_its_clocks(make_mesh, tmp_path):

@@ -231,7 +231,7 @@ def test_shutdown_waits_briefly_for_peers(make_mesh):
         with stopped(a, "gossip"):
             a.redis.set("last", 1)
             a.process.terminate()
-            await_event("gossip is asked to stop", lambda: a.slot("gossip", 0)["state"] == "draining")
+            await_event("the proxy is gone, so gossip is asked to stop", lambda: a.slot("proxy", 0)["state"] == "down")
         assert a.process.wait(60) == 0
     assert "has not acknowledged the last writes" in a.log()
     await_event("the write was sent", lambda: b.redis.get("last") == "1")

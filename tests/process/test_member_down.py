@@ -107,7 +107,7 @@ def test_churn_holds_memory_flat_and_the_member_converges(make_mesh, writers):
     down.start()
     cluster.await_equal(mesh)
     await_event("history is kept again", lambda: first.cluster_status()["history_dropping_shards"] == 0, every=0.05)
-    assert down.cluster_status()["states_merged"] > 0
+    await_event("the merged states are counted", lambda: down.cluster_status()["states_merged"] > 0)
     assert [node.cluster_status()["late_writes"] for node in mesh] == [0, 0, 0]
 
 

@@ -99,7 +99,8 @@ def test_leave_hands_over_and_then_refuses_writes(make_mesh):
     b.crash()
     b.start()
     assert_read_only(b)
-    assert b.redis.get("n") == "5" and "it has left" in b.ctl("cluster", "status")
+    assert b.redis.get("n") == "5"
+    await_event("the status shows it", lambda: "it has left" in b.ctl("cluster", "status"))
     assert "safe to stop" in b.ctl("cluster", "leave")
 
 

@@ -82,7 +82,7 @@ def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
             return len(ports) == 2 and ports
         ports = await_event("client hosts are spread over two replicas", is_spread, every=0.2)
     assert all(node.redis.get(hot) == KEYS[hot].decode() for node in mesh if node.port in ports)
-    assert mesh[1].cluster_status()["hot_partitions"] >= 1
+    await_event("the status shows it", lambda: mesh[1].cluster_status()["hot_partitions"] >= 1)
 
     for node in mesh:
         node.redis.config_set("replication-factor-max", 0)

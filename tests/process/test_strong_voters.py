@@ -96,7 +96,8 @@ def test_a_clean_stop_keeps_the_vote_and_a_copy_does_not(make_mesh, tmp_path):
     b.start()
     c.start()
     await_obstacle(c, "may have lost writes")
-    assert b.cluster_status()["vote"] == "recovering" and "the data directory is a copy" in b.log()
+    await_status([b], "vote", "recovering")
+    assert "the data directory is a copy" in b.log()
     for node in b, c:
         await_event("health warns", lambda: "fewer working voters" in node.ctl("health", check=False).stdout)
     a.start()
@@ -230,7 +231,7 @@ def test_recovery_after_losing_the_majority(make_mesh):
     said = survivor.ctl("cluster", "recover", "--accept-data-loss")
     assert f"node {second.node_id} is forgotten" in said and "acknowledged later are lost" in said
     await_reply([survivor], "first", "GET", "key")
-    assert "possible loss" in survivor.ctl("cluster", "status")
+    await_event("the status shows it", lambda: "possible loss" in survivor.ctl("cluster", "status"))
     for node in (first, second):
         node.lose_disk()
         node.start()
