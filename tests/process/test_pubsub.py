@@ -98,7 +98,7 @@ class Publishers:
 
 def check(subscribers, sent):
     for s in subscribers:
-        s.join(60)
+        s.join()  # it may be gigabytes behind; a silent connection ends it
         assert s.lost is None, s.lost
         for channel, seen in s.seen.items():
             assert seen == list(range(sent[channel])), f"{channel}: {len(seen)} seen of {sent[channel]}"

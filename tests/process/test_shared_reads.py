@@ -1,4 +1,6 @@
 """Every member evicts as if it had seen all reads (ADR 87)."""
+import time
+
 import pytest
 
 from harness import await_event
@@ -75,22 +77,25 @@ def test_reads_of_a_replica_count_also_after_a_failover(make_mesh, policy):
     assert_evicts_cold_keys(primary_of(replicas))
 
 
+def all_count(mesh, node, command):
+    """Returns whether one command raises every node's counter above the highest one.
+
+    That can take several attempts: a hint may be dropped, or overwritten by the history that a new node copies."""
+    def counters():
+        return [member.redis.object("freq", command[1]) for member in mesh]
+    highest = max(counters())
+    node.redis.execute_command(*command)
+    deadline = time.monotonic() + 1
+    while min(counters()) <= highest and time.monotonic() < deadline:
+        time.sleep(0.005)
+    return min(counters()) > highest
+
+
 def test_accesses_on_all_nodes_add_up(make_mesh):
     mesh = make_mesh([1, 2], maxmemory_policy="allkeys-lfu", **EXACT)
     mesh[0].redis.set("k", "v")
     mesh[0].redis.hset("h", "f", "v")
     mesh.await_converged()
-
-    def counters(key):
-        return [node.redis.object("freq", key) for node in mesh]
-    for key, read in ("k", lambda c: c.get("k")), ("h", lambda c: c.hscan("h")):
+    for command in ("GET", "k"), ("HSCAN", "h", 0), ("SET", "k", "w"):
         for node in mesh * 3:
-            read(node.redis)
-            await_event("both have one counter", lambda: len(set(counters(key))) == 1)
-            before = counters(key)[0]
-            read(node.redis)
-            await_event("both count the read", lambda: min(counters(key)) > before)
-    before = min(counters("k"))
-    mesh[0].redis.set("k", "w")
-    assert mesh[0].redis.wait(1, 60000) == 1
-    assert min(counters("k")) > before
+            await_event(f"both count {command[0]} on node {node.node_id}", lambda: all_count(mesh, node, command))

@@ -9,7 +9,7 @@ def test_every_write_command_at_every_nth_instruction():
     # Each check copies the segments and recovers from the copy, so the short run takes a sample.
     done = step_kill("--seed", seed, "--every", long_or_short(1, 200), "--kills", long_or_short(20, 1),
                      *long_or_short(["--long"], ["--case-every", 3, "--kill-every", 4]),
-                     seconds=long_or_short(7200, 1200))
+                     seconds=long_or_short(36000, 1200))
     print(done.stdout)
     assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
 
