@@ -27,7 +27,7 @@ enum {
 	NAMES_BYTES = 256,
 };
 
-enum kind { WRITE, SYNC_BEGINS, SYNC_ENDS, CREATE, RENAME, EXCHANGE, REMOVE };
+enum kind { WRITE, SYNC_BEGINS, SYNC_ENDS, CREATE, RENAME, EXCHANGE, REMOVE, OPEN };
 
 struct record {
 	char mark[8];
@@ -159,6 +159,8 @@ int openat(int dir, const char *name, int flags, ...)
 	va_end(more);
 	if (fd >= 0 && (flags & O_CREAT))
 		note_names(CREATE, dir, inode_of(fd), name, "");
+	else if (fd >= 0 && (flags & O_ACCMODE) != O_RDONLY)
+		note_names(OPEN, dir, inode_of(fd), name, "");
 	return fd;
 }
 

@@ -10,7 +10,7 @@ from harness import TOOLS
 
 MARK = b"\x93disk\xf1\x0e\x7f"
 HEAD = struct.Struct("<IIQQ")
-WRITE, SYNC_BEGINS, SYNC_ENDS, CREATE, RENAME, EXCHANGE, REMOVE = range(7)
+WRITE, SYNC_BEGINS, SYNC_ENDS, CREATE, RENAME, EXCHANGE, REMOVE, OPEN = range(8)
 
 
 class Disk:
@@ -36,6 +36,17 @@ class Disk:
             if len(record) == HEAD.size + size:  # else its process was killed
                 yield kind, inode, at, record[HEAD.size:]
 
+    def _completed_records(self):
+        """A process can be killed between creating a file and recording that. The next one to open it then counts as its creator."""
+        known = {(inode, name.encode()) for inode, names in self.names.items() for name in names}
+        for kind, inode, at, data in self.records():
+            if kind == OPEN and (inode, data[:-1]) not in known and data.count(b"/") == 1:
+                kind = CREATE
+            if kind in (CREATE, RENAME):
+                known.update((inode, name) for name in data.split(b"/"))
+            if kind != OPEN:
+                yield kind, inode, at, data
+
     def _apply(self, inode, change):
         kind, at, data = change
         if kind == WRITE:
@@ -52,7 +63,7 @@ class Disk:
         elif kind == RENAME:
             names[other] = names.pop(one)
         else:
-            del names[one]
+            names.pop(one, None)  # its creator may have been killed before the record
 
     def _lose(self, inode, changes):
         for kind, at, data in changes:
@@ -69,7 +80,7 @@ class Disk:
         directories = {directory.stat().st_ino for directory in self._directories()}
         changes, synced, syncing, made = {}, {}, {}, {}
         numbers = itertools.count(-1, -1)
-        for kind, inode, at, data in self.records():
+        for kind, inode, at, data in self._completed_records():
             inode = made.get(inode, inode)
             if kind == CREATE:  # inodes of removed files are used again
                 made[at] = next(numbers)

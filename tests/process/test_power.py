@@ -5,7 +5,7 @@ import time
 import pytest
 import redis
 from harness import await_event, long_or_short, seeded
-from power import Disk
+from power import MARK, Disk
 from test_log import MODES, Counter, kill_everything, logged
 
 
@@ -41,6 +41,23 @@ def test_power_fails(make_cluster, tmp_path, mode):
     cluster = make_cluster(shards=2, environment=disk.environment, checkpoint_rate="1mb", **logged(mode))
     for _ in range(long_or_short(100, 4)):
         assert not count_until_power_fails(cluster, disk, mode, rng)
+
+
+def test_the_simulated_disk_keeps_a_file_whose_creation_was_not_recorded(make_cluster, tmp_path):
+    disk = Disk(tmp_path / "node0", seeded(), keeps=0)
+    cluster = make_cluster(shards=1, environment=disk.environment, **logged("always"))
+    cluster.client().set("k", "before")
+    kill_everything(cluster)
+    last = max(disk.directory.glob("wal/shard-*/*.log"), key=lambda path: (path.stat().st_size > 0, path.name))
+    empty = last.with_stem(f"{int(last.stem) + 1:012}")
+    empty.touch()
+    disk.trace.write_bytes(MARK.join(record for record in disk.trace.read_bytes().split(MARK) if empty.name.encode() not in record))
+    cluster.start_again()
+    cluster.client().append("k", " and after")
+    kill_everything(cluster)
+    disk.fail()
+    cluster.start_again()
+    assert cluster.client().get("k") == "before and after"
 
 
 def test_a_broken_rule_is_noticed(make_cluster, tmp_path, fault_programs):
