@@ -234,6 +234,9 @@ class Mesh(list):
         for node in self:
             if node.programs == harness.BIN:  # a release may not report it
                 node.await_catch_up()
+        if len(self) in (3, 5, 7) and all(node.settings.get("consistency") == "strong" for node in self):
+            # A node counts as failed until it has the first primary's data, so an earlier fault would be one too many.
+            await_event("all nodes may vote", lambda: all(node.cluster_status()["vote"] == "voter" for node in self), every=0.02)
         return self
 
     def partition(self, *groups, mode="cut"):

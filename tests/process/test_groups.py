@@ -401,7 +401,7 @@ def test_answered_members_survive_a_power_failure(make_cluster, tmp_path):
 
 
 def test_in_strong_mode_members_wait_for_the_majority(make_mesh):
-    _, primary, replicas = strong.start(make_mesh, (2, 1, 3), worker_stall_ms=600000)
+    _, primary, replicas = strong.start(make_mesh, (2, 4, 2), worker_stall_ms=600000)
     assert strong.call(primary, "FUNCTION", "LOAD", LIBRARY) == "groups"
     writer, = writers_of(primary, [Connection(0, timeout=60, sock=primary.connect())])
     for _ in range(long_or_short(200, 3)):

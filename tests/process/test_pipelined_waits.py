@@ -148,7 +148,7 @@ def test_a_pipeline_that_has_failed_pops_nothing(make_cluster, tmp_path):
 def test_random_blocking_pipelines_act_as_on_one_shard(make_cluster, make_mesh, mode):
     rng = seeded()
     if mode == "strong":
-        _, cluster, _ = strong.start(make_mesh, (2, 1, 3), worker_stall_ms=600000)
+        _, cluster, _ = strong.start(make_mesh, (2, 4, 2), worker_stall_ms=600000)
     else:
         cluster = make_cluster(shards=4, **logged("always") if mode == "always" else {})
     keys = [cluster.keys_on(shard, 1)[0] for shard in range(cluster.shards)]

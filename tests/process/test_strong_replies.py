@@ -22,7 +22,7 @@ def serving_primary(mesh):
 
 
 def start(make_mesh, shards=(2, 1, 3), **options):
-    """Returns the nodes, the primary first."""
+    """Returns the mesh, the primary and the replicas. Any node can win the first election."""
     mesh = make_mesh(shards, consistency="strong", enable_debug_command="yes", **options)
     primary = serving_primary(mesh)
     return mesh, primary, [node for node in mesh if node is not primary]
@@ -80,7 +80,7 @@ def frozen_workers(nodes):
 
 
 def test_commands_work_on_the_primary_and_replicas_need_readonly(make_mesh):
-    _, primary, replicas = start(make_mesh, (2, 2, 3))
+    _, primary, replicas = start(make_mesh, (2, 2, 4))
     a, b = primary.keys_on(0, 1, "a") + primary.keys_on(1, 1, "b")
     client = primary.client()
     assert client.randomkey() is None and client.scan() == (0, [])

@@ -32,7 +32,6 @@ def await_reply(nodes, expected, *words):
 def start(make_mesh, shards=(1, 1, 1), **options):
     mesh = make_mesh(shards, consistency="strong", **options)
     await_reply(mesh, "OK", "SET", "key", "first")
-    await_status(mesh, "vote", "voter")
     return mesh
 
 
