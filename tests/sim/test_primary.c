@@ -210,6 +210,70 @@ static void hand_over_beside_a_frozen_member(void)
 	finish(0);
 }
 
+/* Returns the id of the node to which `n` sends the clients of tag 0, or 0. */
+static unsigned route_of(const struct node *n)
+{
+	const struct mesh_routes *routes = mesh_routes(n->mesh);
+	const unsigned index = routes->primary[sim.tag[0].partition];
+	return index != ROUTE_NONE ? routes->node[index].node_id : 0;
+}
+
+/* The successor has all writes, and freezes before its row arrives. It would send clients back. */
+static void hand_over_to_a_frozen_node(bool is_cluster, uint64_t frozen_us)
+{
+	start(3, is_cluster, 0);
+	make_primary(a);
+	sim_run(SECOND);
+	b->resume_us = sim.now_us + frozen_us;
+	ck_assert_int_eq(membership_command(a, "failover --to 2", 0), MESH_PENDING);
+	sim_run(300 * MS);
+	ck_assert_ptr_null(primary_of(0));
+	EACH_NODE (n)
+		ck_assert_uint_eq(route_of(n), a->id);
+	ck_assert_uint_eq(mesh_routes(a->mesh)->handover, HANDOVER_REQUESTED);
+	ck_assert(node_status(a)->primary.can_hand_over); /* a shutdown would wait */
+}
+
+static void redirect_once_the_successor_knows(void)
+{
+	for (unsigned is_cluster = 0; is_cluster < 2; is_cluster++) {
+		hand_over_to_a_frozen_node(is_cluster, 400 * MS);
+		sim_run(150 * MS);
+		EACH_NODE (n)
+			ck_assert_uint_eq(route_of(n), b->id);
+		ck_assert_uint_eq(mesh_routes(a->mesh)->handover, NO_HANDOVER);
+		finish(0);
+	}
+}
+
+static void replace_a_successor_that_never_confirms(void)
+{
+	hand_over_to_a_frozen_node(false, 4 * SECOND);
+	sim_run(2 * SECOND);
+	ck_assert_ptr_eq(primary_of(0), a);
+	ck_assert_uint_eq(mesh_routes(a->mesh)->handover, NO_HANDOVER);
+	(void)write_for(2 * SECOND, 50 * MS);
+	finish(1);
+}
+
+/* A successor can get its rows before the tick at which it updates its placement. */
+static void return_nothing_to_a_leaving_node(void)
+{
+	for (unsigned ms = 0; ms < 100; ms += 25) {
+		start(3, true, 0);
+		const struct mesh_routes before = *mesh_routes(b->mesh);
+		sim_run(ms * MS);
+		ck_assert_int_eq(membership_command(a, "leave", 0), MESH_PENDING);
+		sim_run(SECOND);
+		for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+			const bool has_moved = before.node[before.primary[p]].node_id == a->id;
+			ck_assert_uint_eq(mesh_routes(b->mesh)->epoch[p],
+					  before.epoch[p] + has_moved);
+		}
+		sim_finish();
+	}
+}
+
 /* The preferred successor freezes, or dies, after the last write. */
 static void shut_down_without_b(bool is_frozen)
 {
@@ -644,6 +708,9 @@ static void (*const cases[])(void) = {
 	join_after_running_alone,
 	outrun_a_slow_disk,
 	hand_over_beside_a_frozen_member,
+	redirect_once_the_successor_knows,
+	replace_a_successor_that_never_confirms,
+	return_nothing_to_a_leaving_node,
 	replace_a_frozen_successor,
 	replace_a_dead_successor,
 	wait_for_a_disk_at_shutdown,

@@ -287,7 +287,8 @@ struct mesh_primary_status {
 	uint32_t has_primary;
 	uint32_t quorum, heard; /* members, with this node */
 	uint32_t vacant;        /* partitions without a primary */
-	uint32_t can_hand_over; /* a peer could take some of this node's partitions */
+	uint32_t
+		can_hand_over; /* a peer could take, or is taking, some of this node's partitions */
 	struct primary_share own;
 	struct primary_share sole;      /* of the node that has all partitions, if there is one */
 	char obstacle[MESH_ERROR_SIZE]; /* why some writes are not taken; or empty */

@@ -11,6 +11,7 @@
 #include "membership/members.h"
 #include "placement/ownership.h"
 #include "placement/placement.h"
+#include "primary/rows.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 #include "util/printable.h"
@@ -176,7 +177,7 @@ static void follow_rows(const struct mesh *m, struct mesh_routes *routes)
 	for (unsigned i = 0; i < m->self.shards; i++)
 		routes->arena_epoch[i] = m->channel[i].arena_epoch;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		const struct primary_row *row = &m->members.table.primary[p];
+		const struct primary_row *row = row_for_clients(m, p);
 		const struct route_node *node = find_node(routes, row->node_id);
 		bool is_led = node != NULL && node->is_up && routes->has_quorum &&
 			      !partset_has(&pr->vacant, p);
@@ -200,8 +201,9 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 	for (unsigned i = 0; i < h->placement.count; i++)
 		add_peer(m, routes, h->placement.id[i]);
 	for (unsigned p = 0; p < BH_PARTITIONS && m->primary.is_on; p++) {
-		if (!partset_has(&m->primary.vacant, p) && m->members.table.primary[p].node_id != 0)
-			add_peer(m, routes, m->members.table.primary[p].node_id);
+		const unsigned node_id = row_for_clients(m, p)->node_id;
+		if (!partset_has(&m->primary.vacant, p) && node_id != 0)
+			add_peer(m, routes, node_id);
 	}
 	qsort(routes->node + 1, routes->node_count - 1, sizeof(*routes->node), by_id);
 	if (m->primary.is_on) {

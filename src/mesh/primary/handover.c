@@ -4,7 +4,7 @@
  *   1. The proxies hold new commands and finish those that they have sent.
  *   2. The workers are fenced, and answer a poll.
  *   3. Each successor acknowledges the vectors of that answer.
- *   4. The rows name the successors.
+ *   4. The rows name the successors. Clients wait here until those have announced the rows.
  *
  * Nothing has left the node before step 4, so until then it can choose another successor, and at
  * the deadline it can simply go on as primary. A node that is sick or stopping takes step 4 anyway,
@@ -35,7 +35,9 @@ enum {
 void handover_request(struct mesh *m, const struct handover_request *request)
 {
 	struct handover *h = &m->primary.handover;
-	if (h->request.number != 0 || (request->from != 0 && request->from != m->self.node_id))
+	const unsigned self = m->self.node_id;
+	const bool is_asked = (request->from == 0 || request->from == self) && request->to != self;
+	if (h->request.number != 0 || !is_asked)
 		return;
 	h->request = *request;
 	h->requested_us = m->now.mono_us;
@@ -122,7 +124,8 @@ static unsigned for_placement(const struct mesh *m, unsigned p)
 	unsigned best = better_peer(m, p);
 	if (best == 0 || elapsed_us(m, link_of_node(m, best)->stream->opened_us) < SETTLED_US)
 		return 0;
-	return best;
+	/* The placement still prefers a leaving node until the next tick. */
+	return members_row(m, best)->state == MEMBER_ACTIVE ? best : 0;
 }
 
 static const struct cause {
@@ -342,6 +345,8 @@ enum handover_kind handover_kind(const struct mesh *m)
 	const struct handover *h = &m->primary.handover;
 	if (h->request.number != 0 && !partset_is_empty(&m->primary.named))
 		return HANDOVER_REQUESTED;
+	if (rows_await_successor(m))
+		return h->reason == REASON_COMMAND ? HANDOVER_REQUESTED : HANDOVER_AUTOMATIC;
 	return h->stage != HANDOVER_NONE ? HANDOVER_AUTOMATIC : NO_HANDOVER;
 }
 

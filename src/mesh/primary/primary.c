@@ -130,6 +130,7 @@ static void lead(struct mesh *m)
 		pr->handover.request.number = 0; /* it was meant for the primary */
 	}
 	rows_confirm_fence(m);
+	rows_confirm_successors(m);
 	m->routing.is_current &= pr->handover_kind == handover_kind(m);
 	pr->handover_kind = handover_kind(m);
 	pr->stance.writing = pr->writable;
@@ -218,9 +219,9 @@ void primary_describe(const struct mesh *m, struct mesh_status *ret)
 	s->quorum = quorum_size(m);
 	s->heard = pr->heard;
 	s->vacant = partset_count(&pr->vacant);
-	s->can_hand_over = pr->has_quorum && handover_is_possible(m);
+	s->can_hand_over = pr->has_quorum && (handover_is_possible(m) || rows_await_successor(m));
 	s->own = rows_share(m, m->self.node_id);
-	s->sole = rows_share(m, row_of(m, 0)->node_id);
+	s->sole = rows_share(m, row_for_clients(m, 0)->node_id);
 	if (s->sole.partitions != BH_PARTITIONS)
 		s->sole = (struct primary_share){ 0 };
 	for (unsigned i = 0; i < ret->peer_count; i++)

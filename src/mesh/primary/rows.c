@@ -6,6 +6,7 @@
  */
 #include "primary/rows.h"
 
+#include "primary/quorum.h"
 #include "state/lookup.h"
 
 /* A worker in a long script cannot answer, and must not hold up a failover. A handover has a
@@ -43,18 +44,54 @@ void rows_confirm_fence(struct mesh *m)
 	}
 }
 
+static bool is_unconfirmed(const struct mesh *m, unsigned p)
+{
+	const struct primary_row *row = row_of(m, p);
+	const struct peer_link *successor = link_of_node(m, row->node_id);
+	const unsigned predecessor = m->primary.previous[p].node_id;
+	if (m->consensus != NULL || !reason_is_handover(row->reason))
+		return false;
+	if (predecessor != m->self.node_id &&
+	    !quorum_is_informed_by(m, link_of_node(m, predecessor)))
+		return false;
+	return quorum_is_informed_by(m, successor) && successor->primary.rank[p] < row_rank(row);
+}
+
+void rows_confirm_successors(struct mesh *m)
+{
+	PARTSET_EACH (p, &m->primary.unconfirmed) {
+		if (is_unconfirmed(m, p))
+			continue;
+		partset_remove(&m->primary.unconfirmed, p);
+		m->routing.is_current = false;
+	}
+}
+
+bool rows_await_successor(const struct mesh *m)
+{
+	PARTSET_EACH (p, &m->primary.unconfirmed) {
+		if (m->primary.previous[p].node_id == m->self.node_id)
+			return true;
+	}
+	return false;
+}
+
 void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
 {
 	struct primary *pr = &m->primary;
 	struct partset one = { 0 };
 	partset_add(&one, p);
-	pr->predecessor[p] = row_of(m, p)->node_id;
+	pr->previous[p] = *row_of(m, p);
 	m->members.table.primary[p] = *row;
 	m->members.version += row->epoch != 0;
 	if (row->node_id == m->self.node_id)
 		partset_add(&pr->named, p);
 	else
 		partset_remove(&pr->named, p);
+	if (is_unconfirmed(m, p))
+		partset_add(&pr->unconfirmed, p);
+	else
+		partset_remove(&pr->unconfirmed, p);
 	if (partset_has(&pr->active, p) && !FAULT_BREAKS("primary.step_down"))
 		rows_revoke(m, &one);
 	partset_remove(&pr->active, p);
@@ -85,7 +122,7 @@ struct primary_share rows_share(const struct mesh *m, unsigned node_id)
 {
 	struct primary_share share = { .node_id = node_id };
 	for (unsigned p = 0; p < BH_PARTITIONS && m->primary.is_on && node_id != 0; p++) {
-		const struct primary_row *row = row_of(m, p);
+		const struct primary_row *row = row_for_clients(m, p);
 		if (row->node_id != node_id || partset_has(&m->primary.vacant, p))
 			continue;
 		if (share.partitions++ > 0 && row->since_ms <= share.since_ms)

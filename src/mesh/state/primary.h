@@ -85,14 +85,15 @@ struct primary {
 	uint64_t switching_us; /* since when proxies drain the writes of `writers = any`; or 0 */
 	bool is_spread;        /* each partition has a primary of its own */
 
-	struct partset named;    /* their rows name this node */
-	struct partset active;   /* of those */
-	struct partset writable; /* of those, not fenced for a handover; all while switching */
-	struct partset unfenced; /* no longer writable, but a worker may not know */
-	struct partset vacant;   /* they have no primary, or it has failed */
-	struct partset authored; /* this process has written their rows */
-	struct partset vouched;  /* the predecessor has written their rows, and announced that */
-	uint16_t predecessor[BH_PARTITIONS]; /* the node of the previous row */
+	struct partset named;       /* their rows name this node */
+	struct partset active;      /* of those */
+	struct partset writable;    /* of those, not fenced for a handover; all while switching */
+	struct partset unfenced;    /* no longer writable, but a worker may not know */
+	struct partset vacant;      /* they have no primary, or it has failed */
+	struct partset authored;    /* this process has written their rows */
+	struct partset vouched;     /* the predecessor has written their rows, and announced that */
+	struct partset unconfirmed; /* handed to a peer that has yet to announce their rows */
+	struct primary_row previous[BH_PARTITIONS];
 	uint64_t revoked_us;
 	struct handover handover;
 	enum handover_kind handover_kind; /* as in the routes */
