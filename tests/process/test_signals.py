@@ -48,10 +48,15 @@ def test_a_key_that_expires_while_its_worker_stands_still(make_cluster):
     client, late = cluster.client(), cluster.connect()
     where = cluster.function_address("worker", 0, "budget_look")
     pid = cluster.pid("worker", 0)
-    client.set("k", "v", px=500)
-    step_kill("--pid", pid, "--at", where, "--steps", 0, "--signal", int(signal.SIGSTOP))
+    for ttl in 0.5, 3, 15:  # a longer one if the key expired before the worker stopped
+        began = time.monotonic()
+        client.set("k", "v", px=int(ttl * 1000))
+        step_kill("--pid", pid, "--at", where, "--steps", 0, "--signal", int(signal.SIGSTOP))
+        if time.monotonic() - began < ttl:
+            break
+        os.kill(pid, signal.SIGCONT)
     try:
-        time.sleep(0.6)  # until its time is over
+        time.sleep(ttl + 0.1)  # until its time is over
         late.sendall(harness.resp("STRLEN", "k"))
         await_event("it has been asked", lambda: client.info("bulkhead")["shard0"]["in_flight"] == 1)
     finally:
