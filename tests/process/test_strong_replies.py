@@ -181,6 +181,17 @@ def test_a_cluster_client_leaves_a_primary_that_is_cut_off(make_mesh):
     await_event("its status names no primary", lambda: "last primary" in primary.ctl("cluster", "status"), every=0.02)
 
 
+def test_writes_that_an_abandoned_handover_held_succeed(make_mesh):
+    _, primary, (successor, _) = start(make_mesh, (2, 2, 2), worker_stall_ms=600000)
+    counters = [Counter([primary], "n") for _ in range(3)]
+    await_event("it lists the replica", lambda: f"port={successor.port},state=online" in call(primary, "INFO", "replication"), every=0.02)
+    with frozen([successor.pid("worker", 0)]):
+        counters[0].await_progress()
+        assert call(primary, "FAILOVER", "TO", "127.0.0.1", successor.port, "TIMEOUT", 300) == "OK"
+        await_event("it gives up", lambda: "a handover failed" in primary.log())
+    assert check_counters(counters) == set()
+
+
 def test_nothing_shows_a_write_that_no_majority_has(make_mesh):
     _, primary, replicas = start(make_mesh, (2, 2, 2), worker_stall_ms=600000, notify_keyspace_events="KA")
     (a, queue), (b, other) = primary.keys_on(0, 2, "a"), primary.keys_on(1, 2, "b")

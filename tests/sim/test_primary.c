@@ -249,11 +249,25 @@ static void redirect_once_the_successor_knows(void)
 static void replace_a_successor_that_never_confirms(void)
 {
 	hand_over_to_a_frozen_node(false, 4 * SECOND);
-	sim_run(2 * SECOND);
+	for (unsigned ms = 0; ms < 2000; ms++) {
+		sim_run(MS);
+		ck_assert_uint_ne(route_of(a), b->id);
+		ck_assert_uint_ne(route_of(c), b->id);
+	}
 	ck_assert_ptr_eq(primary_of(0), a);
 	ck_assert_uint_eq(mesh_routes(a->mesh)->handover, NO_HANDOVER);
 	(void)write_for(2 * SECOND, 50 * MS);
 	finish(1);
+}
+
+static void redirect_to_a_successor_that_only_others_hear(void)
+{
+	hand_over_to_a_frozen_node(false, 400 * MS);
+	network_cut(a, b);
+	sim_run(2400 * MS);
+	EACH_NODE (n)
+		ck_assert_uint_eq(route_of(n), b->id);
+	sim_finish();
 }
 
 /* A successor can get its rows before the tick at which it updates its placement. */
@@ -710,6 +724,7 @@ static void (*const cases[])(void) = {
 	hand_over_beside_a_frozen_member,
 	redirect_once_the_successor_knows,
 	replace_a_successor_that_never_confirms,
+	redirect_to_a_successor_that_only_others_hear,
 	return_nothing_to_a_leaving_node,
 	replace_a_frozen_successor,
 	replace_a_dead_successor,

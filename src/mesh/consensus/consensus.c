@@ -92,6 +92,15 @@ static void assess_quorum(struct mesh *m, bool is_granting)
 	pr->stance.has_resigned = has_resigned;
 }
 
+/* After an abandoned handover the workers lead again only from the next cut. A write that reached
+ * them earlier would be answered with UNCERTAIN. */
+static bool is_resuming(const struct mesh *m)
+{
+	const struct consensus *c = m->consensus;
+	return c->role == ROLE_PRIMARY && m->now.mono_us < m->primary.handover.resume_by_us &&
+	       (c->log.led == 0 || c->log.round_leads == 0);
+}
+
 static void tell_routes(struct mesh *m)
 {
 	const struct consensus *c = m->consensus;
@@ -102,7 +111,7 @@ static void tell_routes(struct mesh *m)
 	const bool is_led =
 		c->role == ROLE_PRIMARY || is_interval || (is_granting && c->holder == named);
 	const struct partset vacant = is_led ? (struct partset){ 0 } : partset_all();
-	const bool holds_clients = is_interval && named == m->self.node_id;
+	const bool holds_clients = (is_interval && named == m->self.node_id) || is_resuming(m);
 	assess_quorum(m, is_granting);
 	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
 		if (peer->node_id != 0)

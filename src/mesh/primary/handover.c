@@ -219,6 +219,11 @@ static void end(struct mesh *m, uint64_t pause_us)
 	struct primary *pr = &m->primary;
 	if (pr->handover.reason == REASON_COMMAND)
 		pr->handover.request.number = 0;
+	if (m->consensus != NULL && pr->handover.stage == HANDOVER_FENCED) {
+		pr->holds_clients = m->consensus->is_due = true;
+		pr->handover.resume_by_us = m->now.mono_us + HANDOVER_US;
+		wake_in(m, 0);
+	}
 	pr->handover.stage = HANDOVER_NONE;
 	pr->handover.partitions = (struct partset){ 0 };
 	pr->handover.retry_us = m->now.mono_us + pause_us;

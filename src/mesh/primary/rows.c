@@ -12,6 +12,8 @@
 /* A worker in a long script cannot answer, and must not hold up a failover. A handover has a
  * deadline of its own. */
 enum { FENCE_US = HANDOVER_US };
+/* Longer than a failover after silence. A successor that lasts longer is heard by other members. */
+enum { CONFIRM_US = PEER_DOWN_US + 500 * 1000 };
 
 void rows_revoke(struct mesh *m, const struct partset *partitions)
 {
@@ -44,23 +46,40 @@ void rows_confirm_fence(struct mesh *m)
 	}
 }
 
+/* A restarted gossip process can announce the row before it has routes, but is not ready then. */
+static bool has_confirmed(const struct peer_link *l, unsigned p, const struct primary_row *row)
+{
+	if (l == NULL || !l->primary.has_arrived || l->primary.rank[p] < row_rank(row))
+		return false;
+	return partset_has(&l->primary.stance.ready, p) ||
+	       partset_has(&l->primary.stance.writing, p);
+}
+
 static bool is_unconfirmed(const struct mesh *m, unsigned p)
 {
 	const struct primary_row *row = row_of(m, p);
-	const struct peer_link *successor = link_of_node(m, row->node_id);
 	const unsigned predecessor = m->primary.previous[p].node_id;
-	if (m->consensus != NULL || !reason_is_handover(row->reason))
-		return false;
 	if (predecessor != m->self.node_id &&
 	    !quorum_is_informed_by(m, link_of_node(m, predecessor)))
 		return false;
-	return quorum_is_informed_by(m, successor) && successor->primary.rank[p] < row_rank(row);
+	return !has_confirmed(link_of_node(m, row->node_id), p, row);
+}
+
+static void await_confirmation(struct mesh *m, unsigned p)
+{
+	const struct primary_row *row = row_of(m, p);
+	partset_remove(&m->primary.unconfirmed, p);
+	if (m->consensus != NULL || !reason_is_handover(row->reason) ||
+	    !quorum_is_informed_by(m, link_of_node(m, row->node_id)) || !is_unconfirmed(m, p))
+		return;
+	partset_add(&m->primary.unconfirmed, p);
+	m->primary.handed_us = m->now.mono_us;
 }
 
 void rows_confirm_successors(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->primary.unconfirmed) {
-		if (is_unconfirmed(m, p))
+		if (is_unconfirmed(m, p) && elapsed_us(m, m->primary.handed_us) < CONFIRM_US)
 			continue;
 		partset_remove(&m->primary.unconfirmed, p);
 		m->routing.is_current = false;
@@ -88,10 +107,7 @@ void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
 		partset_add(&pr->named, p);
 	else
 		partset_remove(&pr->named, p);
-	if (is_unconfirmed(m, p))
-		partset_add(&pr->unconfirmed, p);
-	else
-		partset_remove(&pr->unconfirmed, p);
+	await_confirmation(m, p);
 	if (partset_has(&pr->active, p) && !FAULT_BREAKS("primary.step_down"))
 		rows_revoke(m, &one);
 	partset_remove(&pr->active, p);

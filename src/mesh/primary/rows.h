@@ -23,7 +23,7 @@ void rows_store(struct mesh *m, unsigned p, const struct primary_row *row);
 void rows_revoke(struct mesh *m, const struct partset *partitions);
 /* Ends `unfenced` where the workers have answered. */
 void rows_confirm_fence(struct mesh *m);
-/* Ends `unconfirmed` where the successor has announced the row, or either node is not heard. */
+/* Ends `unconfirmed` where the successor has announced the row, or waiting is of no use. */
 void rows_confirm_successors(struct mesh *m);
 /* Returns true while this node is the predecessor in an unconfirmed partition. */
 bool rows_await_successor(const struct mesh *m);

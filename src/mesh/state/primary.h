@@ -68,7 +68,8 @@ struct handover {
 	enum primary_reason reason;
 	unsigned (*choose)(const struct mesh *m, unsigned p); /* the best successor now, or 0 */
 	uint64_t began_us;
-	uint64_t retry_us; /* none begins earlier, unless it is requested */
+	uint64_t retry_us;     /* none begins earlier, unless it is requested */
+	uint64_t resume_by_us; /* strong mode: how long clients may wait for the fence to end */
 	struct handover_request request;
 	uint64_t requested_us;
 };
@@ -93,6 +94,7 @@ struct primary {
 	struct partset authored;    /* this process has written their rows */
 	struct partset vouched;     /* the predecessor has written their rows, and announced that */
 	struct partset unconfirmed; /* handed to a peer that has yet to announce their rows */
+	uint64_t handed_us;         /* when the last of those was added */
 	struct primary_row previous[BH_PARTITIONS];
 	uint64_t revoked_us;
 	struct handover handover;
@@ -106,7 +108,7 @@ struct primary {
 
 	/* Strong mode, where consensus/ also sets the rows, the quorum and the lease. */
 	bool is_eligible;   /* this node could win an election */
-	bool holds_clients; /* it has stepped down, and the next primary is not known yet */
+	bool holds_clients; /* until its successor is known, or its workers lead again */
 
 	const char *sickness; /* NULL: none */
 	uint64_t wal_good_us, shards_good_us;
