@@ -270,6 +270,25 @@ static void redirect_to_a_successor_that_only_others_hear(void)
 	sim_finish();
 }
 
+/* The new process has no routes while it waits for the third node. Its proxies have old ones. */
+static void redirect_once_a_restarted_successor_has_routes(void)
+{
+	for (unsigned run = 0; run < 4; run++) {
+		hand_over_to_a_frozen_node(run % 2, 310 * MS);
+		if (run < 2)
+			c->resume_us = sim.now_us + 500 * MS;
+		else
+			c->delayed_until_us = sim.now_us + SECOND;
+		node_kill_gossip(b, 20 * MS);
+		for (unsigned ms = 0; b->mesh == NULL || mesh_routes(b->mesh) == NULL; ms++) {
+			ck_assert_uint_lt(ms, 3000);
+			ck_assert_uint_ne(route_of(a), b->id);
+			sim_run(MS);
+		}
+		sim_finish();
+	}
+}
+
 /* A successor can get its rows before the tick at which it updates its placement. */
 static void return_nothing_to_a_leaving_node(void)
 {
@@ -725,6 +744,7 @@ static void (*const cases[])(void) = {
 	redirect_once_the_successor_knows,
 	replace_a_successor_that_never_confirms,
 	redirect_to_a_successor_that_only_others_hear,
+	redirect_once_a_restarted_successor_has_routes,
 	return_nothing_to_a_leaving_node,
 	replace_a_frozen_successor,
 	replace_a_dead_successor,

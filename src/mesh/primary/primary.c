@@ -133,6 +133,9 @@ static void lead(struct mesh *m)
 	rows_confirm_successors(m);
 	m->routing.is_current &= pr->handover_kind == handover_kind(m);
 	pr->handover_kind = handover_kind(m);
+	/* Peers would send clients to proxies that still have the previous process's routes. */
+	if (m->routing.version == 0 && m->consensus == NULL)
+		pr->stance.ready = partset_without(pr->stance.ready, &pr->named);
 	pr->stance.writing = pr->writable;
 	partset_join(&pr->stance.writing, &pr->unfenced);
 	pr->stance.is_restarting = pr->host.is_restarting;

@@ -58,7 +58,7 @@ static bool has_confirmed(const struct peer_link *l, unsigned p, const struct pr
 static bool is_unconfirmed(const struct mesh *m, unsigned p)
 {
 	const struct primary_row *row = row_of(m, p);
-	const unsigned predecessor = m->primary.previous[p].node_id;
+	const unsigned predecessor = m->primary.shown[p].node_id;
 	if (predecessor != m->self.node_id &&
 	    !quorum_is_informed_by(m, link_of_node(m, predecessor)))
 		return false;
@@ -67,7 +67,10 @@ static bool is_unconfirmed(const struct mesh *m, unsigned p)
 
 static void await_confirmation(struct mesh *m, unsigned p)
 {
-	const struct primary_row *row = row_of(m, p);
+	const struct primary_row *row = row_of(m, p), *previous = &m->primary.previous[p];
+	if (partset_has(&m->primary.unconfirmed, p) && row->node_id == previous->node_id)
+		return; /* the successor has restarted and taken another epoch */
+	m->primary.shown[p] = *previous;
 	partset_remove(&m->primary.unconfirmed, p);
 	if (m->consensus != NULL || !reason_is_handover(row->reason) ||
 	    !quorum_is_informed_by(m, link_of_node(m, row->node_id)) || !is_unconfirmed(m, p))
@@ -89,7 +92,7 @@ void rows_confirm_successors(struct mesh *m)
 bool rows_await_successor(const struct mesh *m)
 {
 	PARTSET_EACH (p, &m->primary.unconfirmed) {
-		if (m->primary.previous[p].node_id == m->self.node_id)
+		if (m->primary.shown[p].node_id == m->self.node_id)
 			return true;
 	}
 	return false;

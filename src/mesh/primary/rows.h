@@ -12,7 +12,7 @@ static inline const struct primary_row *row_of(const struct mesh *m, unsigned p)
  * clients or send them back, so until then they wait on its predecessor. */
 static inline const struct primary_row *row_for_clients(const struct mesh *m, unsigned p)
 {
-	return partset_has(&m->primary.unconfirmed, p) ? &m->primary.previous[p] : row_of(m, p);
+	return partset_has(&m->primary.unconfirmed, p) ? &m->primary.shown[p] : row_of(m, p);
 }
 
 /* Takes the next epoch of a partition for this node or a connected one. */

@@ -95,6 +95,7 @@ struct primary {
 	struct partset vouched;     /* the predecessor has written their rows, and announced that */
 	struct partset unconfirmed; /* handed to a peer that has yet to announce their rows */
 	uint64_t handed_us;         /* when the last of those was added */
+	struct primary_row shown[BH_PARTITIONS]; /* to clients, while unconfirmed */
 	struct primary_row previous[BH_PARTITIONS];
 	uint64_t revoked_us;
 	struct handover handover;
