@@ -77,6 +77,17 @@ static bool is_reachable(const struct mesh *m, unsigned p)
 		quorum_is_informed_by(m, link_of_node(m, row_of(m, p)->node_id)));
 }
 
+static bool leads_all_it_holds(const struct mesh *m, unsigned node_id)
+{
+	const unsigned led = rows_share(m, node_id).partitions;
+	if (led == 0 || led == BH_PARTITIONS)
+		return led != 0;
+	if (node_id == m->self.node_id)
+		return led == partset_count(&m->ownership.serves);
+	const struct peer_link *l = link_of_node(m, node_id);
+	return l != NULL && led == partset_count(&l->ownership.serves);
+}
+
 /* Takes what no primary within reach can hand over. The quorum is waived until it is back. */
 static void force(struct mesh *m, struct partset *goal)
 {
@@ -114,7 +125,7 @@ static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsi
 		    can_take(m, p, &r))
 			partset_add(&goal, p);
 	}
-	if (partset_is_empty(&goal) && rows_share(m, to).partitions > 0) {
+	if (partset_is_empty(&goal) && leads_all_it_holds(m, to)) {
 		buf_printf(c->out, "node %u is the primary already\n", to);
 		return MESH_DONE;
 	}

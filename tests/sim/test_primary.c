@@ -289,6 +289,22 @@ static void redirect_once_a_restarted_successor_has_routes(void)
 	}
 }
 
+static void refuse_a_successor_that_is_down(void)
+{
+	for (unsigned factor = 0; factor <= 2; factor += 2) {
+		start(3, true, factor);
+		node_kill_gossip(b, 200 * MS);
+		sim_run(50 * MS);
+		ck_assert_int_eq(membership_command(a, "failover --to 2", 0), MESH_FAILED);
+		sim_run(5 * SECOND);
+		ck_assert_int_eq(membership_command(a, "failover --to 2", 0), MESH_PENDING);
+		sim_run(SECOND);
+		EACH_NODE (n)
+			ck_assert_int_eq(membership_command(n, "failover --to 2", 0), MESH_DONE);
+		sim_finish();
+	}
+}
+
 /* A successor can get its rows before the tick at which it updates its placement. */
 static void return_nothing_to_a_leaving_node(void)
 {
@@ -745,6 +761,7 @@ static void (*const cases[])(void) = {
 	replace_a_successor_that_never_confirms,
 	redirect_to_a_successor_that_only_others_hear,
 	redirect_once_a_restarted_successor_has_routes,
+	refuse_a_successor_that_is_down,
 	return_nothing_to_a_leaving_node,
 	replace_a_frozen_successor,
 	replace_a_dead_successor,
