@@ -113,6 +113,7 @@ EXTRA_DIST += \
 	docs/adr/0103-user-changes-and-blocking-commands-in-pipelines.md \
 	docs/adr/0105-commands-yield-to-blocked-clients.md \
 	docs/adr/0106-waiting-for-another-worker.md \
+	docs/adr/0107-workers-suspend-sched-batch.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CONSENSUS.md \

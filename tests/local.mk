@@ -76,7 +76,8 @@ UNIT_TESTS = \
 	tests/unit/test_tls \
 	tests/unit/test_worker_cpu_sharing \
 	tests/unit/test_worker_eviction \
-	tests/unit/test_worker_links
+	tests/unit/test_worker_links \
+	tests/unit/test_worker_scheduling
 
 MODEL_TESTS = \
 	tests/model/test_base_buf \
@@ -157,6 +158,8 @@ tests_unit_test_supervisor_users_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_users_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_worker_cpu_sharing_CPPFLAGS = $(WORKER_CPPFLAGS)
 tests_unit_test_worker_cpu_sharing_LDADD = $(WORKER_LIBS) $(LDADD)
+tests_unit_test_worker_scheduling_CPPFLAGS = $(WORKER_CPPFLAGS)
+tests_unit_test_worker_scheduling_LDADD = $(WORKER_LIBS) $(LDADD)
 tests_unit_test_worker_eviction_CPPFLAGS = $(WORKER_CPPFLAGS)
 tests_unit_test_worker_eviction_LDADD = $(WORKER_LIBS) $(LDADD)
 tests_unit_test_worker_links_CPPFLAGS = $(WORKER_CPPFLAGS)

@@ -25,6 +25,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sched.h>
 #include <seccomp.h>
 #include <stdint.h>
 #include <string.h>
@@ -193,6 +194,9 @@ static const struct limited limited[] = {
 	{ RELAY, SCMP_SYS(shutdown), { { 1, ALL, SHUT_WR } } },     /* no effect on a listener */
 	{ WORKER, SCMP_SYS(sched_getaffinity), { { 0, ALL, 0 } } }, /* only its own */
 	{ WORKER, SCMP_SYS(sched_setaffinity), { { 0, ALL, 0 } } },
+	{ WORKER, SCMP_SYS(sched_getscheduler), { { 0, ALL, 0 } } },
+	{ WORKER, SCMP_SYS(sched_setscheduler), { { 0, ALL, 0 }, { 1, ALL, SCHED_OTHER } } },
+	{ WORKER, SCMP_SYS(sched_setscheduler), { { 0, ALL, 0 }, { 1, ALL, SCHED_BATCH } } },
 	{ BOTH | GOSSIP, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
 	/* libmicrohttpd. Without MSG_FASTOPEN, TCP ignores the address in a message. */
 	{ HTTP, SCMP_SYS(sendmsg), { { 2, MSG_FASTOPEN, 0 } } },

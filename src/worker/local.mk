@@ -93,6 +93,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/serve.h \
 	src/worker/request/steps.c \
 	src/worker/request/steps.h \
+	src/worker/scheduling.c \
+	src/worker/scheduling.h \
 	src/worker/stop.c \
 	src/worker/stop.h \
 	src/worker/successor.c \

@@ -40,6 +40,7 @@
 #include "request/loop.h"
 #include "request/ownership.h"
 #include "request/script.h"
+#include "scheduling.h"
 #include "stop.h"
 #include "successor.h"
 #include "upkeep.h"
@@ -111,6 +112,8 @@ static void start(struct worker *w)
 	start_watching(w);
 	log_prepare(w);
 	saver_prepare(w);
+	if (w->settings.worker_sched_batch)
+		scheduling_prepare();
 	/* Before anything that a proxy has written is looked at. */
 	sandbox_enter(ROLE_WORKER, w->settings.sandbox);
 	log_lock(w);

@@ -18,6 +18,7 @@
 #include "crossshard/order.h"
 #include "memory/room.h"
 #include "request/link_set.h"
+#include "scheduling.h"
 #include "upkeep.h"
 #include "worker.h"
 
@@ -120,6 +121,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	links_tick(w);
 	saver_tick(w);
 	defragger_tick(w);
+	scheduling_tick();
 	w->replication.needs_maintenance = true;
 	return_memory(w);
 	look_at_lost_memory(w);

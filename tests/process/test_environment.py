@@ -65,6 +65,22 @@ def test_journal_lines_have_a_priority_and_no_timestamp(is_journal):
         assert re.match(prefix + "bulkhead-supervisor error: unknown option", ours.recv(4096).decode())
 
 
+def test_a_worker_suspends_sched_batch_while_others_occupy_its_cpu(make_cluster):
+    node = make_cluster(shards=1)
+    client, worker, cpu = node.client(), node.pid("worker", 0), {min(os.sched_getaffinity(0))}
+    os.sched_setaffinity(worker, cpu)
+    others = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(3)]
+    try:
+        for other in others:
+            os.sched_setaffinity(other.pid, cpu)
+        await_event("it has the normal policy", lambda: client.incr("n") and os.sched_getscheduler(worker) == os.SCHED_OTHER)
+    finally:
+        for other in others:
+            other.kill()
+            other.wait()
+    await_event("it has SCHED_BATCH again", lambda: os.sched_getscheduler(worker) == os.SCHED_BATCH)
+
+
 def test_log_file_is_reopened_after_rotation(make_cluster, tmp_path):
     log, archive = tmp_path / "server.log", tmp_path / "archive"
     node = make_cluster(appendonly="yes", logfile=log, archive=archive, archive_interval=1)

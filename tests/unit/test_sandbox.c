@@ -3,6 +3,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -77,6 +78,10 @@ START_TEST(arguments_count)
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_getaffinity, 0, 0, 0), 0);
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setaffinity, 0, 0, 0), 0);
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setaffinity, getppid(), 0, 0), SIGSYS);
+	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setscheduler, 0, SCHED_OTHER, 0), 0);
+	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setscheduler, 0, SCHED_BATCH, 0), 0);
+	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setscheduler, 0, SCHED_FIFO, 0), SIGSYS);
+	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setscheduler, getppid(), 0, 0), SIGSYS);
 }
 END_TEST
 
