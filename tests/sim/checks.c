@@ -37,6 +37,35 @@ static struct worker *worker_for(struct node *n, const struct write *write)
 	return node_worker(n, sim.tag[write->tag].partition);
 }
 
+/* Returns true if the saved table of n has no row for the other node's current incarnation. */
+static bool is_unknown_to(const struct node *n, const struct node *other)
+{
+	static struct member_table table;
+	if (!membership_decode(slice_of_buf(&n->members.on_disk), &table))
+		return false;
+	for (const struct member *row = table.row; row < table.row + table.rows; row++) {
+		if (row->node_id == other->id)
+			return member_is_removed(row) &&
+			       row->removed_ms <= other->members.incarnation;
+	}
+	return true;
+}
+
+/* Nobody waits for a new member once the nodes that knew of it have lost their disks. */
+static bool has_unknown_holder(const struct node *n, unsigned write)
+{
+	EACH_NODE (holder) {
+		if (!node_has(holder, write) || !is_unknown_to(n, holder))
+			continue;
+		EACH_NODE (witness) {
+			if (witness != holder && witness->was_emptied &&
+			    witness->lost_us >= sim.write[write].at_us)
+				return true;
+		}
+	}
+	return false;
+}
+
 static void check_watermarks(struct worker *w, uint64_t received_ms, uint64_t stable_ms)
 {
 	struct node *n = w->node;
@@ -55,7 +84,8 @@ static void check_watermarks(struct worker *w, uint64_t received_ms, uint64_t st
 		struct write *write = &sim.write[w->stable_checked];
 		if (write->stamp_ms >= stable_ms)
 			break;
-		if (worker_for(n, write) == w && !node_has(n, w->stable_checked))
+		if (worker_for(n, write) == w && !node_has(n, w->stable_checked) &&
+		    !has_unknown_holder(n, w->stable_checked))
 			write->settled_without |= 1u << n->index;
 	}
 }

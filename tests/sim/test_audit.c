@@ -96,6 +96,61 @@ START_TEST(test_audit_repairs_every_type)
 }
 END_TEST
 
+/* Node c joins through a alone and copies a write. Then a loses its disk, so nobody waits for c. */
+static void lose_track_of_a_member(uint64_t absence_us)
+{
+	sim_init(1, 3);
+	sim.audit_interval_ms = 1000;
+	sim.has_diverged = true;
+	EACH_NODE (n) {
+		n->listed = 1;
+		n->has_partial_list = true;
+	}
+	c->resume_us = NEVER;
+	sim_start();
+	sim_run(3 * SECOND);
+	(void)run(a, "SET @deleted v");
+	(void)run(a, "INCRBY @count 1");
+	sim_run(SECOND);
+	network_cut(a, b);
+	network_cut(b, c);
+	sim_run(5 * SECOND);
+	(void)run(a, "SET @lost v");
+	c->resume_us = 0;
+	sim_run(3 * SECOND);
+	ck_assert_str_eq(run(c, "EXISTS @lost @deleted"), ":2\r\n");
+
+	network_cut(a, c);
+	disk_power_off(a, LOSE_DISK, SECOND);
+	a->blocked_until_us[b->index] = b->blocked_until_us[a->index] = 0;
+	sim_run(2 * SECOND);
+	(void)run(b, "DEL @deleted");
+	(void)run(a, "INCRBY @count 10");
+	(void)run(b, "INCRBY @count 100");
+	(void)run(c, "INCRBY @count 1000");
+	sim_run(absence_us);
+	ck_assert_uint_eq(node_status(b)->members, 2);
+}
+
+START_TEST(test_audit_reconciles_a_member_that_nobody_remembers)
+{
+	for (uint64_t absence_s = 0; absence_s <= 60; absence_s += 60) {
+		lose_track_of_a_member(absence_s * SECOND);
+		faults_heal();
+		sim_run(10 * SECOND);
+		await_audit();
+		check_convergence();
+		ck_assert_str_eq(run(a, "EXISTS @deleted"), ":0\r\n");
+		ck_assert_str_eq(run(a, "GET @count"), "$4\r\n1111\r\n");
+		ck_assert_str_eq(run(a, "EXISTS @lost"), absence_s == 0 ? ":1\r\n" : ":0\r\n");
+		ck_assert_uint_eq(audit_of(a).divergences, absence_s != 0);
+		if (absence_s != 0)
+			assert_logged(c, "its old value is saved");
+		sim_finish();
+	}
+}
+END_TEST
+
 START_TEST(test_audit_saves_what_it_replaces)
 {
 	start(3);
@@ -356,6 +411,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_audit_repairs_every_type),
+		TEST_SLOW(test_audit_reconciles_a_member_that_nobody_remembers),
 		TEST_SLOW(test_audit_saves_what_it_replaces),
 		TEST_SLOW(test_audit_repairs_a_large_key_by_a_copy),
 		TEST_SLOW(test_audit_copies_over_no_key_without_a_majority),

@@ -131,6 +131,14 @@ START_TEST(test_sim_converges_under_faults)
 }
 END_TEST
 
+/* A node rejoins through one member, which then loses its disk. */
+START_TEST(test_sim_converges_with_a_member_that_nobody_remembers)
+{
+	(void)run_seed(1263670581);
+	ck_assert(sim.node[0].was_emptied && sim.node[2].members.is_doomed);
+}
+END_TEST
+
 START_TEST(test_sim_replays_exactly)
 {
 	uint64_t first = run_seed(1), second = run_seed(2);
@@ -224,6 +232,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		{ "test_sim_converges_under_faults", test_sim_converges_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_sim_converges_with_a_member_that_nobody_remembers),
 		TEST_SLOW(test_sim_replays_exactly),
 		TEST_SLOW(test_sim_eventual_mode_is_not_causal),
 #ifdef BH_FAULT
