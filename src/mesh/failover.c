@@ -80,12 +80,12 @@ static bool is_reachable(const struct mesh *m, unsigned p)
 static bool leads_all_it_holds(const struct mesh *m, unsigned node_id)
 {
 	const unsigned led = rows_share(m, node_id).partitions;
-	if (led == 0 || led == BH_PARTITIONS)
-		return led != 0;
-	if (node_id == m->self.node_id)
-		return led == partset_count(&m->ownership.serves);
+	const bool is_self = node_id == m->self.node_id;
 	const struct peer_link *l = link_of_node(m, node_id);
-	return l != NULL && led == partset_count(&l->ownership.serves);
+	if (led == 0 || (!is_self && !quorum_is_informed_by(m, l)))
+		return false;
+	return led == BH_PARTITIONS ||
+	       led == partset_count(is_self ? &m->ownership.serves : &l->ownership.serves);
 }
 
 /* Takes what no primary within reach can hand over. The quorum is waived until it is back. */

@@ -301,6 +301,9 @@ static void refuse_a_successor_that_is_down(void)
 		sim_run(SECOND);
 		EACH_NODE (n)
 			ck_assert_int_eq(membership_command(n, "failover --to 2", 0), MESH_DONE);
+		node_kill_gossip(b, 200 * MS);
+		sim_run(50 * MS);
+		ck_assert_int_eq(membership_command(a, "failover --to 2", 0), MESH_FAILED);
 		sim_finish();
 	}
 }
