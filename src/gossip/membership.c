@@ -59,6 +59,8 @@ void membership_run_command(struct gossip *g, const struct control_message *msg)
 	     word = strtok_r(NULL, " ", &rest))
 		command.word[command.words++] = word;
 	head.result = mesh_command(g->mesh, &command);
+	if (head.result == MESH_DONE)
+		publish_status(g); /* the operator's next command may read it at once */
 	size_t room = CONTROL_PAYLOAD_MAX - sizeof(head);
 	(void)control_send(PROCFD_CONTROL, g->generation, CONTROL_CLUSTER, &head, sizeof(head),
 			   out.data, out.len < room ? out.len : room, -1);

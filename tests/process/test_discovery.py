@@ -319,6 +319,14 @@ def test_passwords_and_tls(make, tmp_path):
         assert ask(node, "PING", port=port, password="secret", **tls) == "PONG"
 
 
+def test_status_names_the_successor_as_soon_as_a_handover_is_done(make):
+    nodes = make(2)
+    for successor in list(nodes) * 4:
+        await_event("it takes over", lambda: nodes[0].ctl(
+            "cluster", "failover", "--to", str(successor.node_id), check=False).returncode == 0, every=0.1)
+        assert nodes[0].client().info("replication")["primary_node_id"] == successor.node_id
+
+
 def test_under_writers_any(make):
     (node,) = make(1, "admin_port", writers="any")
     assert "writers = any" in ask(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
