@@ -61,10 +61,15 @@ void thread_ready(void)
 	sem_post(&ready);
 }
 
+int thread_batch_policy(void)
+{
+	return sched_getscheduler(0) == SCHED_IDLE ? SCHED_IDLE : SCHED_BATCH;
+}
+
 void thread_run_in_background(void)
 {
 	const struct scheduling wanted = { .size = sizeof(wanted),
-					   .policy = SCHED_BATCH,
+					   .policy = (uint32_t)thread_batch_policy(),
 					   .nice = getpriority(PRIO_PROCESS, 0),
 					   .runtime_ns = BACKGROUND_SLICE_NS };
 

@@ -1,6 +1,9 @@
 /* When a worker suspends SCHED_BATCH, in simulated time. */
 #include "scheduling.h"
 
+#include <sched.h>
+
+#include "bulkhead/base/thread.h"
 #include "test_base.h"
 
 #define MS 1000000ull
@@ -59,6 +62,17 @@ START_TEST(test_rare_waits_add_up)
 }
 END_TEST
 
+START_TEST(test_an_inherited_idle_policy_is_kept)
+{
+	const struct sched_param zero = { 0 };
+	ck_assert_int_eq(thread_batch_policy(), SCHED_BATCH);
+	ck_assert_int_eq(sched_setscheduler(0, SCHED_IDLE, &zero), 0);
+	thread_run_in_background();
+	ck_assert_int_eq(sched_getscheduler(0), SCHED_IDLE);
+	(void)sched_setscheduler(0, SCHED_OTHER, &zero); /* where allowed, to exit sooner */
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -66,6 +80,7 @@ int main(void)
 		TEST(test_attempts_become_rare_on_a_busy_host),
 		TEST(test_a_calm_time_resets_the_pause),
 		TEST(test_rare_waits_add_up),
+		TEST_SLOW(test_an_inherited_idle_policy_is_kept),
 	};
 
 	return RUN_TESTS("worker/scheduling", tests);

@@ -9,6 +9,9 @@ void thread_start(const char *name, void *(*run)(void *), void *arg);
 
 void thread_ready(void);
 
+/* Returns SCHED_BATCH, or SCHED_IDLE if the caller has that: its priority must not rise. */
+int thread_batch_policy(void);
+
 /* Lets event loops that wake up preempt the calling thread, which preempts nobody itself. It keeps
  * its full share of a saturated CPU. Best effort; before the sandbox. */
 void thread_run_in_background(void);

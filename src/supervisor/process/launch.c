@@ -29,6 +29,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/thread.h"
 #include "bulkhead/ipc/procfd.h"
 
 #include "crossshard/proxydeath.h"
@@ -52,7 +53,7 @@ static void set_limits(const struct slot *slot)
 	if (slot->role == ROLE_WORKER && s->worker_sched_batch) {
 		struct sched_param zero = { 0 };
 
-		if (sched_setscheduler(0, SCHED_BATCH, &zero) != 0)
+		if (sched_setscheduler(0, thread_batch_policy(), &zero) != 0)
 			log_warn("cannot set SCHED_BATCH: %m");
 	}
 }
