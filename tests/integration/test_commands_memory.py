@@ -21,6 +21,11 @@ def used(server, wire):
     return int(info["used_memory"]) - int(info["mem_not_counted_for_evict"])
 
 
+def is_within(server, wire, limit):
+    """Redis evicts before it runs INFO, whose own allocations can then exceed the limit every time."""
+    return used(server, wire) <= limit + (1024 if server.is_redis else 0)
+
+
 def dataset(server, wire):
     return int(server.info("memory", wire)["used_memory_dataset"])
 
@@ -57,7 +62,7 @@ def test_evicting_policies(server, policy):
         assert not errors, errors[:3]
         peak = max(peak, used(server, wire))
     assert peak < limit + 2 * MIB
-    await_event("memory is under the limit", lambda: used(server, wire) <= limit)
+    await_event("memory is under the limit", lambda: is_within(server, wire, limit))
     # The next tick may find the last write one too many, and keys go between any two looks.
     await_event("each key is there or counted as evicted",
                 lambda: int(server.info("stats", wire)["evicted_keys"]) + wire("DBSIZE") == 6000)
@@ -190,7 +195,7 @@ def test_a_raised_limit_and_a_new_policy_count_at_once(server):
     assert wire.error("SET", "x", "y") == OOM
     wire("CONFIG", "SET", "maxmemory-policy", "allkeys-random")
     assert await_event("eviction begins", lambda: wire.any("SET", "x", "y") == "OK")
-    await_event("memory is under the limit", lambda: used(server, wire) <= limit)
+    await_event("memory is under the limit", lambda: is_within(server, wire, limit))
 
 
 def test_what_counts_is_what_info_says(node):
