@@ -23,6 +23,7 @@
 enum {
 	OUTSIDE_EVERY_MS = 1000,
 	PROMISE_BYTES_MAX = 16 << 10, /* of undo and of the log: more is not prepared twice */
+	EAGER_PREPARES_MAX = 4,
 };
 
 struct part {
@@ -32,6 +33,7 @@ struct part {
 	uint64_t position;
 	uint64_t look_ns;      /* when to look outside again */
 	uint64_t outbox_bytes; /* of the longest answer */
+	unsigned prepares;     /* how often the transaction was prepared */
 	bool is_open;          /* the transaction */
 	struct buf orders;     /* of the running command: struct fence_order and message, … */
 	/* Where the transaction was when it was prepared. */
@@ -221,6 +223,7 @@ static void write_record(struct part *p)
 static void prepare(struct part *p)
 {
 	struct worker *w = p->op.w;
+	p->prepares++;
 	p->unprepared = tx_save(&w->shard);
 	write_record(p);
 	log_note_part(w, p->head);
@@ -241,9 +244,13 @@ static void reopen(struct part *p)
 	blob_count(w);
 }
 
-static bool is_short(const struct shard *sh)
+/* Preparing processes the whole transaction, so doing it after every command takes quadratic time.
+ * The size limit alone does not prevent that: PUBLISH adds neither undo data nor WAL. */
+static bool may_prepare_eagerly(const struct part *p)
 {
-	return sh->tx.undo_len + sh->journal.frame.len <= PROMISE_BYTES_MAX;
+	const struct shard *sh = &p->op.w->shard;
+	return p->prepares < EAGER_PREPARES_MAX &&
+	       sh->tx.undo_len + sh->journal.frame.len <= PROMISE_BYTES_MAX;
 }
 
 /* False: the home has started, or may have. */
@@ -276,7 +283,8 @@ static void serve_request_of_home(struct part *p)
 		return;
 	}
 	/* It may have been the last command: then the home need not ask for this. */
-	bool may_be_last = is_group(p) ? w->group.member == GROUP_MEMBERS_MAX : is_short(&w->shard);
+	bool may_be_last =
+		is_group(p) ? w->group.member == GROUP_MEMBERS_MAX : may_prepare_eagerly(p);
 	if (kind == FENCE_PREPARE || (kind != FENCE_REOPEN && may_be_last))
 		prepare(p);
 	tell_answer(p);
