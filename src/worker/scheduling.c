@@ -16,8 +16,10 @@
 #define WAIT_PER_SLICE_NS 100000ull
 enum { WAIT_PER_RUN = 3 };
 enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 32000 };
+enum { TICK_OVERDUE_MS = 120 };
 
 static struct batch_policy policy;
+static uint64_t ticked_ms;
 static int schedstat_fd = -1;
 
 bool batch_policy_decide(struct batch_policy *b, const struct schedstat *totals, uint64_t now_ms)
@@ -65,11 +67,18 @@ void scheduling_tick(void)
 {
 	const int current = policy.is_paused ? SCHED_OTHER : SCHED_BATCH;
 	struct schedstat totals;
+	ticked_ms = clock_mono_ms();
 	/* Any other policy is the operator's choice. */
 	if (sched_getscheduler(0) != current || !read_totals(&totals))
 		return;
 	const int wanted =
-		batch_policy_decide(&policy, &totals, clock_mono_ms()) ? SCHED_BATCH : SCHED_OTHER;
+		batch_policy_decide(&policy, &totals, ticked_ms) ? SCHED_BATCH : SCHED_OTHER;
 	if (wanted != current && sched_setscheduler(0, wanted, &(struct sched_param){ 0 }) != 0)
 		log_warn("cannot change the scheduling policy: %m");
+}
+
+void scheduling_tick_if_overdue(void)
+{
+	if (clock_mono_ms() - ticked_ms >= TICK_OVERDUE_MS)
+		scheduling_tick();
 }

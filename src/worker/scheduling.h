@@ -23,5 +23,7 @@ bool batch_policy_decide(struct batch_policy *b, const struct schedstat *totals,
 /* Call before entering the sandbox. */
 void scheduling_prepare(void);
 void scheduling_tick(void);
+/* For a worker that sleeps outside its event loop, where no ticks arrive. */
+void scheduling_tick_if_overdue(void);
 
 #endif

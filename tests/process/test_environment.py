@@ -1,5 +1,6 @@
 """What the server inherits or finds around it: resource limits, the page size, the journal, a rotated log file.
 tests/systemd has the cases that need a real systemd."""
+import contextlib
 import os
 import re
 import resource
@@ -65,20 +66,39 @@ def test_journal_lines_have_a_priority_and_no_timestamp(is_journal):
         assert re.match(prefix + "bulkhead-supervisor error: unknown option", ours.recv(4096).decode())
 
 
-def test_a_worker_suspends_sched_batch_while_others_occupy_its_cpu(make_cluster):
-    node = make_cluster(shards=1)
-    client, worker, cpu = node.client(), node.pid("worker", 0), {min(os.sched_getaffinity(0))}
-    os.sched_setaffinity(worker, cpu)
-    others = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(3)]
+@contextlib.contextmanager
+def on_a_busy_cpu(*workers):
+    # The kernel may divide the CPU among sessions, not among processes.
+    others = [subprocess.Popen(["sh", "-c", "while kill -0 $PPID; do :; done"], start_new_session=True) for _ in range(5)]
     try:
-        for other in others:
-            os.sched_setaffinity(other.pid, cpu)
-        await_event("it has the normal policy", lambda: client.incr("n") and os.sched_getscheduler(worker) == os.SCHED_OTHER)
+        for pid in (*workers, *(other.pid for other in others)):
+            os.sched_setaffinity(pid, {min(os.sched_getaffinity(0))})
+        yield
     finally:
         for other in others:
             other.kill()
             other.wait()
+
+
+def test_a_worker_suspends_sched_batch_while_others_occupy_its_cpu(make_cluster):
+    node = make_cluster(shards=1)
+    client, worker = node.client(), node.pid("worker", 0)
+    with on_a_busy_cpu(worker):
+        await_event("it has the normal policy", lambda: client.incr("n") and os.sched_getscheduler(worker) == os.SCHED_OTHER)
     await_event("it has SCHED_BATCH again", lambda: os.sched_getscheduler(worker) == os.SCHED_BATCH)
+
+
+def test_workers_suspend_sched_batch_during_a_cross_shard_script(make_cluster):
+    node = make_cluster(shards=2, busy_reply_threshold=100)
+    workers = [node.pid("worker", shard) for shard in (0, 1)]
+    endless = "while redis.call('PUBLISH', KEYS[1], '') == redis.call('PUBLISH', KEYS[2], '') do for i = 1, 1e5 do end end"
+    with socket.create_connection(("127.0.0.1", node.port)) as sock:
+        sock.sendall(harness.resp("EVAL", endless, 2, *node.keys_on(0, 1), *node.keys_on(1, 1)))
+        await_event("the script holds the shards", lambda: "has held the shard" in node.log())
+        with on_a_busy_cpu(*workers):
+            for policy in os.SCHED_BATCH, os.SCHED_OTHER:
+                await_event(f"a worker has policy {policy}", lambda: policy in map(os.sched_getscheduler, workers))
+        assert node.client().script_kill()
 
 
 def test_log_file_is_reopened_after_rotation(make_cluster, tmp_path):

@@ -13,6 +13,7 @@
 #include "crossshard/cpu_sharing.h"
 #include "crossshard/fence-local.h"
 #include "request/publish.h"
+#include "scheduling.h"
 
 enum {
 	SPIN_NS = 10000,    /* between two yields */
@@ -103,6 +104,7 @@ bool fence_wait(struct worker *w, uint64_t shards, bool (*is_there)(const void *
 	if (poll_for_a_while(w, shards, is_there, arg))
 		return true;
 	for (;;) {
+		scheduling_tick_if_overdue();
 		sleep_word_begin(&w->page->sleep);
 		bool is_awaited = !is_there(arg);
 		uint64_t now = clock_mono_ns(), left_ms = (deadline_ns - now) / 1000000 + 1;
