@@ -143,6 +143,17 @@ def test_a_participant_prepares_eagerly_only_after_its_first_commands(make_clust
     assert figure(client, "cross_shard_round_trips") == round_trips
 
 
+def test_a_two_phase_transaction_sends_its_short_commands_in_batches(make_cluster):
+    cluster = make_cluster(shards=4)
+    client = cluster.client()
+    pipeline = client.pipeline().sunionstore(*cluster.keys_on(1, 1), cluster.keys_on(2, 1))
+    for key in range(1000):
+        pipeline.delete(key).setex(key, 1000, "a").delete(key).psetex(key, 1000000, key)
+    assert pipeline.execute() == [0] + [0, True, 1, True] * 1000
+    assert figure(client, "cross_shard_round_trips") < 50
+    assert client.mget(range(1000)) == list(map(str, range(1000)))
+
+
 def test_a_two_phase_transaction_sends_its_sets_in_batches(make_cluster):
     cluster = make_cluster(shards=4)
     client = cluster.client()

@@ -28,7 +28,16 @@ void bundle_reset(void)
 
 static bool is_short(const struct command *cmd)
 {
-	return (cmd->flags & CMD_FAST) || cmd->id == COMMAND_set;
+	switch (cmd->id) {
+	/* Redis does not call these fast, but here a large old value is freed in the background. */
+	case COMMAND_del:
+	case COMMAND_psetex:
+	case COMMAND_set:
+	case COMMAND_setex:
+		return true;
+	default:
+		return (cmd->flags & CMD_FAST) != 0;
+	}
 }
 
 /* Fills `table` and `argv` for a shard_exec of the shard's commands from `index` on, whose first
