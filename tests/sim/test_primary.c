@@ -608,6 +608,20 @@ static void reload_a_shard(void)
 	sim_heal_and_finish();
 }
 
+/* The primary loses writes that only a peer's dead shard has, and cannot wait for them. */
+static void resume_beside_a_dead_shard(void)
+{
+	start_with_a(2);
+	(void)write_for(300 * MS, 10 * MS);
+	worker_kill(node_worker(b, sim.tag[0].partition), 20 * SECOND);
+	sim_run(300 * MS);
+	disk_power_off(a, LOSE_TAIL, 10 * MS);
+	sim_run(10 * SECOND);
+	ck_assert_ptr_eq(primary_of(0), a);
+	ck_assert_int_eq(node_status(a)->primary.own.reason, REASON_RESTART);
+	sim_heal_and_finish();
+}
+
 /* The old primary restarts without the row of its handover, and hears only a node that has not
  * seen it either. To resume then must count as a failover. */
 static void forget_a_handover(void)
@@ -772,6 +786,7 @@ static void (*const cases[])(void) = {
 	wait_as_failover_says,
 	relay_a_handover,
 	hand_over_back_and_forth,
+	resume_beside_a_dead_shard,
 };
 
 /* Leases share a link with the writes, which here need five times its bandwidth. */

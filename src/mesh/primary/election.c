@@ -219,11 +219,24 @@ static bool expects_member(const struct mesh *m)
 	return 2 * m->primary.heard <= members_count(m);
 }
 
+static bool is_any_peer_stalled(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		PARTSET_EACH (p, &m->primary.named) {
+			if (report_shard(m->link[i], p)->is_stalled)
+				return true;
+		}
+	}
+	return false;
+}
+
 /* This node may have handed the partition on before its restart, and lost that row. Only a member
- * that it does not hear could know, so to resume without one is a failover. */
+ * that it does not hear could know, so to resume without one is a failover. The same goes for a
+ * peer's stalled shard, which may hold writes that this node has lost. */
 static bool may_resume(struct mesh *m, unsigned p)
 {
-	if (m->primary.heard >= members_count(m) || FAULT_BREAKS("primary.restart")) {
+	if ((m->primary.heard >= members_count(m) && !is_any_peer_stalled(m)) ||
+	    FAULT_BREAKS("primary.restart")) {
 		m->members.table.primary[p].instance = m->self.instance;
 		return true;
 	}
