@@ -4,6 +4,7 @@ EXTRA_DIST += \
 	docs/AUDIT.md \
 	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
+	docs/CAUSAL.md \
 	docs/CHECKPOINTS.md \
 	docs/CHOOSING.md \
 	docs/CLUSTER.md \
@@ -14,6 +15,7 @@ EXTRA_DIST += \
 	docs/DURABILITY.md \
 	docs/FAILOVER.md \
 	docs/GLOSSARY.md \
+	docs/MERGING.md \
 	docs/MIGRATION.md \
 	docs/MONITORING.md \
 	docs/OPERATIONS.md \
@@ -118,6 +120,7 @@ EXTRA_DIST += \
 	docs/disturbance.svg \
 	docs/internals/CONSENSUS.md \
 	docs/internals/MAELSTROM.md \
+	docs/internals/MEMORY.md \
 	docs/internals/PEER-PROTOCOL.md \
 	docs/internals/PROTOCOLS.md \
 	docs/internals/SHM-LAYOUT.md \

@@ -143,7 +143,7 @@ def test_cluster_member(configured, section):
 
 def test_timelines_of_concurrent_writes(make_mesh):
     """The timelines use different keys, so they share one network partition."""
-    page = (harness.TOP / "docs/REPLICATION.md").read_text("utf-8")
+    page = (harness.TOP / "docs/MERGING.md").read_text("utf-8")
     timelines = [re.findall(r"^\| (in sync|apart) \|(.*)\|(.*)\|$", table, re.M)
                  for table in page.split("| nodes | node A | node B |")[1:]]
     assert timelines and all(timelines)

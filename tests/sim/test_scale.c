@@ -1,4 +1,4 @@
-/* Traffic and convergence by cluster size, as the table in docs/CLUSTER.md. Times are simulated,
+/* Traffic and convergence by cluster size, as the table in PEER-PROTOCOL.md. Times are simulated,
  * and bytes are those of the peer protocol, without TLS and TCP.
  *
  *   NODES=n    only that size; by default 5 and 25, and in the long run 100 too
