@@ -614,6 +614,7 @@ EXTRA_DIST += \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \
 	tests/process/test_sandbox.py \
+	tests/process/test_saved_passwords.py \
 	tests/process/test_shutdown.py \
 	tests/process/test_signals.py \
 	tests/process/test_snapshot.py \

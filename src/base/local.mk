@@ -29,6 +29,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/newfile.h \
 	include/bulkhead/base/num.h \
 	include/bulkhead/base/panic.h \
+	include/bulkhead/base/password_note.h \
 	include/bulkhead/base/peers.h \
 	include/bulkhead/base/proctitle.h \
 	include/bulkhead/base/rand.h \

@@ -27,11 +27,15 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/options.h \
 	src/supervisor/config/overrides.c \
 	src/supervisor/config/overrides.h \
+	src/supervisor/config/password.c \
+	src/supervisor/config/password.h \
 	src/supervisor/config/settings_sync.c \
 	src/supervisor/config/settings_sync.h \
 	src/supervisor/config/users.c \
 	src/supervisor/config/users.h \
 	src/supervisor/config/users_change.c \
+	src/supervisor/config/users_save.c \
+	src/supervisor/config/users_save.h \
 	src/supervisor/config/users_text.c \
 	src/supervisor/config/users_text.h \
 	src/supervisor/control/channel.c \

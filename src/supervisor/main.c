@@ -38,8 +38,8 @@
 #include "config/certificates.h"
 #include "config/options.h"
 #include "config/overrides.h"
+#include "config/password.h"
 #include "config/settings_sync.h"
-#include "config/users.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
 #include "datadir.h"
@@ -142,9 +142,8 @@ static void load_settings(struct supervisor *sup)
 		logfile_set_format(sup->settings.log_format == LOG_FORMAT_JSON);
 	buf_append(&sup->given_users, sup->users.data, sup->users.len);
 	sup->given_settings = sup->settings;
-	if (sup->settings.requirepass[0] && !users_require_auth(&sup->users))
-		log_warn("requirepass has no effect: the user default is defined with nopass, so "
-			 "clients need no password");
+	if (password_is_ignored(&sup->users, sup->settings.requirepass))
+		log_warn(PASSWORD_IGNORED);
 	if (sup->settings.node_id != 0 && settings_is_cluster(&sup->settings) &&
 	    sup->settings.writers == WRITERS_AUTO && !settings_prefer_primary(&sup->settings))
 		log_warn(ANY_WRITER_WARNING);

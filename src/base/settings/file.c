@@ -23,6 +23,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/password_note.h"
 
 #define LINE_MAX_BYTES SETTINGS_LINE_MAX
 #define BLANKS " \t\v\f"
@@ -194,6 +195,17 @@ static void configure_inih(void)
 	ini_max_line = LINE_MAX_BYTES; /* 200 by default */
 }
 
+/* Runs after the users are taken, so that their lines keep their numbers. */
+static void take_password_notes(struct settings_parse *p, const char *text, size_t len)
+{
+	struct text_line line;
+
+	for (const char *pos = text + lines_bom_len(text, len); lines_next(&pos, p->end, &line);) {
+		if (password_note_value(&line))
+			buf_printf(p->users, "\n%.*s\n", (int)line.len, line.start);
+	}
+}
+
 static void parse_ini(struct settings_parse *p, const char *text, size_t len)
 {
 	int bad_line;
@@ -208,6 +220,8 @@ static void parse_ini(struct settings_parse *p, const char *text, size_t len)
 	} else if (bad_line < 0) {
 		settings_report(p, "out of memory");
 	}
+	if (p->users && len > 0)
+		take_password_notes(p, text, len);
 }
 
 /* Runs `parse` on a copy of p->s, which replaces it only if there was no error. */

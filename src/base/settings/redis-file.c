@@ -19,6 +19,7 @@
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/password_note.h"
 
 /* Redis saves at these points unless its file has others. */
 #define REDIS_SAVE_POINTS "3600 1 300 100 60 10000"
@@ -307,6 +308,8 @@ static void parse_lines(struct redis_parse *r, const char *text, size_t len)
 		struct settings_words w = { 0 };
 		const char *why;
 
+		if (r->p->users && password_note_value(&line))
+			buf_printf(r->p->users, "%.*s\n", (int)line.len, line.start);
 		if (settings_redis_name(&line, &name) == 0)
 			continue;
 		why = settings_split_words(&line, &w);

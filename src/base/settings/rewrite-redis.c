@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "bulkhead/base/lines.h"
+#include "bulkhead/base/password_note.h"
 
 struct rewrite {
 	const struct settings *s;
@@ -92,6 +93,10 @@ static void put_users(struct rewrite *rw)
 
 	for (const char *pos = rw->users->data;
 	     lines_next(&pos, rw->users->data + rw->users->len, &line);) {
+		if (password_note_value(&line)) {
+			buf_printf(rw->out, "%.*s\n", (int)line.len, line.start);
+			continue;
+		}
 		buf_append_str(rw->out, "user");
 		put_words(rw->out, line.start + skipped, line.len - skipped);
 	}
@@ -104,7 +109,7 @@ static void put_line(struct rewrite *rw, const struct text_line *line)
 	const char *name;
 	size_t len = settings_redis_name(line, &name);
 
-	if (rw->users && is_directive(line, "user")) {
+	if (rw->users && (is_directive(line, "user") || password_note_value(line))) {
 		if (!rw->has_written_users)
 			put_users(rw);
 	} else if (len == 0 || !settings_directive_find(name, len, &d) || d.id < 0 ||

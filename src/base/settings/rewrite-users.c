@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "bulkhead/base/lines.h"
+#include "bulkhead/base/password_note.h"
 
 static bool is_user(const char *line, const char *end)
 {
@@ -32,8 +33,10 @@ static bool put_users(const struct buf *users, struct buf *out)
 
 		if (n + 4 > SETTINGS_LINE_MAX)
 			return false;
-		buf_append_str(out, "user = ");
-		buf_append(out, at + 5, n - 5);
+		if (at[0] == '#')
+			buf_append(out, at, n);
+		else
+			buf_printf(out, "user = %.*s", (int)n - 5, at + 5);
 		at = newline + 1;
 	}
 	return true;
@@ -48,7 +51,7 @@ bool settings_rewrite_users(const struct buf *users, const struct buf *text, str
 
 	buf_append(out, text->data, bom);
 	while (lines_next(&at, end, &line)) {
-		if (!is_user(line.start, line.next)) {
+		if (!is_user(line.start, line.next) && !password_note_value(&line)) {
 			buf_append(out, line.start, (size_t)(line.next - line.start));
 		} else if (!is_written) {
 			if (!put_users(users, out))

@@ -2,12 +2,17 @@
 
 #include <string.h>
 
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/acl.h"
 
+#include "config/config_merge.h"
 #include "config/options.h"
 #include "config/overrides.h"
+#include "config/password.h"
 #include "config/users.h"
+#include "config/users_save.h"
 #include "disk/disk.h"
 
 struct task {
@@ -19,6 +24,8 @@ struct task {
 	/* Copies of the running configuration at first, and then what the files give. */
 	struct settings settings;
 	struct buf users;
+	struct settings given;  /* a copy of sup->given_settings, which CONFIG REWRITE updates */
+	bool has_saved_default; /* CONFIG REWRITE: the ACL file gives the running default user */
 	struct buf error;
 };
 
@@ -34,8 +41,12 @@ static bool load_users(struct task *t)
 
 static bool save_users(struct task *t)
 {
-	const int err = settings_replace_file(t->settings.aclfile, &t->users);
+	struct buf text = { 0 };
 
+	users_save_all(&t->settings, t->given.requirepass, &t->users, &text);
+	const int err = settings_replace_file(t->settings.aclfile, &text);
+
+	buf_free(&text);
 	if (err == 0)
 		return true;
 	buf_append_str(&t->error, "There was an error trying to save the ACLs. Please check the "
@@ -44,43 +55,115 @@ static bool save_users(struct task *t)
 	return false;
 }
 
-/* Returns true if the configuration file and the options define exactly the running users. */
+static void wipe_and_free(struct buf *text)
+{
+	if (text->len > 0)
+		explicit_bzero(text->data, text->len);
+	buf_free(text);
+}
+
+/* Makes t->given what the configuration gives after CONFIG REWRITE. Options and variables override
+ * the file, so their settings stay as they were last loaded: taking a value file's new password
+ * here would hide that edit from the next reload. */
+static void update_given(struct task *t)
+{
+	struct options options = t->options;
+	struct settings outside, next = t->settings;
+	struct buf lines = { 0 }, errors = { 0 };
+
+	options.config_path = NULL;
+	(void)options_read(&options, &outside, &lines, &errors);
+	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		if ((outside.is_given[id] || outside.is_from_environment[id]) &&
+		    config_is_overridden(&t->given, &t->settings, id))
+			config_copy_setting(&next, &t->given, id);
+	}
+	t->given = next;
+	settings_wipe(&next);
+	settings_wipe(&outside);
+	wipe_and_free(&lines);
+	buf_free(&errors);
+}
+
+/* Returns true if the configuration file and the options define exactly the running users, and
+ * have no copy of an earlier requirepass. */
 static bool defines_users(const struct task *t)
 {
 	const char *path = t->options.config_path;
 	struct buf lines = { 0 }, given = { 0 }, errors = { 0 };
 	struct settings scratch;
 	const bool is_same = options_read(&t->options, &scratch, &lines, &errors) &&
-			     users_load(&t->settings, path, &lines, NULL, &given, &errors) &&
-			     users_are_equal(&given, &t->users);
+			     users_load(&t->given, path, &lines, NULL, &given, &errors) &&
+			     users_are_equal(&given, &t->users) &&
+			     !password_is_note_stale(&lines, t->given.requirepass);
 
 	settings_wipe(&scratch);
-	buf_free(&lines);
+	wipe_and_free(&lines);
 	buf_free(&given);
 	buf_free(&errors);
 	return is_same;
 }
 
+/* Writes the default user to the ACL file if a start would otherwise not give it the new
+ * requirepass as its only password. */
+static bool save_password(struct task *t)
+{
+	const char *path = t->settings.aclfile;
+	struct buf old = { 0 }, text = { 0 }, given = { 0 }, wanted = { 0 };
+	int err = 0;
+
+	if (!users_load(&t->given, NULL, &(struct buf){ 0 }, NULL, &given, &t->error)) {
+		buf_free(&given);
+		return false;
+	}
+	users_copy(&wanted, &given);
+	(void)users_set_password(&wanted, t->settings.requirepass);
+	t->has_saved_default = users_have_same_default(&given, &t->users);
+	if (!t->has_saved_default && !users_have_same_default(&given, &wanted)) {
+		err = io_read_file(path, ACL_TEXT_MAX, &old);
+		if (err == 0) {
+			users_save_default(&t->settings, t->given.requirepass, &t->users, &old,
+					   &text);
+			err = settings_replace_file(path, &text);
+		}
+		t->has_saved_default = err == 0;
+	}
+	if (err != 0)
+		buf_printf(&t->error, "the settings are saved, but not the new password in %s: %s",
+			   path, strerror(-err));
+	wipe_and_free(&old);
+	wipe_and_free(&text);
+	buf_free(&given);
+	buf_free(&wanted);
+	return err == 0;
+}
+
 static bool rewrite(struct task *t)
 {
-	const struct buf *users = t->settings.aclfile[0] || defines_users(t) ? NULL : &t->users;
-	struct buf given = { 0 }, errors = { 0 };
+	const bool has_acl_file = t->settings.aclfile[0] != '\0';
+	const bool has_new_password = strcmp(t->given.requirepass, t->settings.requirepass) != 0;
+	struct buf users = { 0 };
 	char reason[SETTINGS_REASON_MAX];
 
-	if (users && t->settings.has_user_options) {
+	update_given(t);
+	const bool saves_users = !has_acl_file && !defines_users(t);
+
+	if (saves_users && t->settings.has_user_options) {
 		buf_append_str(&t->error, "users have changed, and some are defined by --user or "
 					  "--include: move them to an aclfile");
 		return false;
 	}
-	if (!settings_rewrite_file(&t->settings, users, t->options.config_path, reason)) {
+	if (saves_users)
+		users_save_all(&t->settings, t->given.requirepass, &t->users, &users);
+	const bool is_written = settings_rewrite_file(&t->settings, saves_users ? &users : NULL,
+						      t->options.config_path, reason);
+
+	buf_free(&users);
+	if (!is_written) {
 		buf_append_str(&t->error, reason);
 		return false;
 	}
-	/* Read back, because the command line still overrides the file. */
-	(void)options_load(&t->options, &t->settings, &given, &errors);
-	buf_free(&given);
-	buf_free(&errors);
-	return true;
+	return !has_acl_file || !has_new_password || save_password(t);
 }
 
 static bool perform(struct task *t)
@@ -118,9 +201,11 @@ static void note_written(const struct task *t)
 	struct supervisor *sup = t->sup;
 
 	if (t->action == CONFIG_FILES_REWRITE)
-		sup->given_settings = t->settings;
+		sup->given_settings = t->given;
 	if (t->action == CONFIG_FILES_SAVE_USERS || !sup->settings.aclfile[0])
 		users_copy(&sup->given_users, &t->users);
+	else if (t->has_saved_default)
+		(void)users_copy_default(&sup->given_users, &t->users);
 	overrides_save(sup);
 }
 
@@ -148,6 +233,7 @@ static void on_done(struct disk_job *job, int result)
 	if (t->done)
 		t->done(t->sup, result != 0 ? t->error.data : NULL, &t->settings, &t->users);
 	settings_wipe(&t->settings);
+	settings_wipe(&t->given);
 	buf_free(&t->users);
 	buf_free(&t->error);
 	mem_free(t);
@@ -174,6 +260,7 @@ void config_files_run(struct supervisor *sup, enum config_files_action action, c
 	t->done = done;
 	t->options = sup->options;
 	t->settings = sup->settings;
+	t->given = sup->given_settings;
 	users_copy(&t->users, &sup->users);
 	disk_submit(DISK_CONFIG, &t->job);
 }

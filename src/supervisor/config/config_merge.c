@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/panic.h"
 
+#include "config/password.h"
 #include "config/users.h"
 
 const char *config_value(const struct settings *s, enum settings_id id,
@@ -28,28 +29,30 @@ bool config_is_overridden(const struct settings *base, const struct settings *ru
 	       differs(base, running, id);
 }
 
+void config_copy_setting(struct settings *to, const struct settings *from, enum settings_id id)
+{
+	char scratch[SETTINGS_VALUE_MAX], reason[SETTINGS_REASON_MAX];
+
+	if (!settings_set(to, settings_name(id), config_value(from, id, scratch), reason))
+		panic("cannot copy %s: %s", settings_name(id), reason);
+	explicit_bzero(scratch, sizeof(scratch));
+}
+
 static void merge_setting(const struct config_merge *m, enum config_keep keep, enum settings_id id,
 			  struct settings *out, struct buf *warnings)
 {
-	char scratch[SETTINGS_VALUE_MAX], reason[SETTINGS_REASON_MAX];
-	const char *value = config_value(m->running.settings, id, scratch);
-	/* A passphrase is reset together with the path of its key. */
-	bool is_passphrase =
-		id == SETTING_ID_tls_key_file_pass || id == SETTING_ID_tls_client_key_file_pass;
-	bool is_password = id == SETTING_ID_requirepass && !is_passphrase && value[0] != '\0';
+	bool is_password = id == SETTING_ID_requirepass && m->running.settings->requirepass[0];
 	/* A reload must not undo REPLICAOF NO ONE: the old master's data would replace ours. */
 	bool is_role = id == SETTING_ID_replicaof || id == SETTING_ID_masterauth ||
 		       id == SETTING_ID_masteruser;
 	bool is_edited = differs(m->base.settings, m->files.settings, id);
 
 	if (!is_edited && (keep == CONFIG_KEEP_ALL || is_password || is_role)) {
-		if (!settings_set(out, settings_name(id), value, reason))
-			panic("cannot copy %s: %s", settings_name(id), reason);
+		config_copy_setting(out, m->running.settings, id);
 	} else if (differs(m->running.settings, m->files.settings, id)) {
 		buf_printf(warnings, "%s: the configured value replaces the one set at run time\n",
 			   settings_name(id));
 	}
-	explicit_bzero(scratch, sizeof(scratch));
 }
 
 /* What was edited in the files' users. A new requirepass shows as a new password of the default
@@ -86,9 +89,7 @@ static const char *merge_users(const struct config_merge *m, const char *passwor
 	const char *error = NULL;
 
 	users_copy(out, edits.has_new_users ? m->files.users : m->running.users);
-	if (!edits.has_new_users) {
-		needs_password |= strcmp(password, m->running.settings->requirepass) != 0;
-	} else {
+	if (edits.has_new_users) {
 		/* An edit of another user must not unlock the default user. */
 		if (!edits.has_new_default && users_require_auth(m->running.users))
 			error = users_copy_default(out, m->running.users);
@@ -96,7 +97,14 @@ static const char *merge_users(const struct config_merge *m, const char *passwor
 			buf_append_str(warnings, "the configured users have changed and replace "
 						 "those set at run time\n");
 	}
-	return !error && needs_password ? users_set_password(out, password) : error;
+	if (error || needs_password)
+		return error ? error : users_set_password(out, password);
+	/* The configured requirepass replaces the running one, with the effect that it has at a
+	 * start: a line for the default user may override it. */
+	if (password[0] != '\0' && strcmp(password, m->running.settings->requirepass) != 0 &&
+	    users_require_auth(m->files.users))
+		return users_copy_passwords(out, m->files.users);
+	return NULL;
 }
 
 /* Authentication ends only if neither the files nor a kept password ask for it. */
@@ -111,6 +119,36 @@ static const char *guard_auth(const struct config_merge *m, const char *password
 		return users_set_password(users, password);
 	buf_append_str(warnings, USERS_AUTH_OFF "\n");
 	return NULL;
+}
+
+const char *config_check_password(const struct config_merge *m, struct buf *warnings)
+{
+	const char *old = m->base.settings->requirepass, *new = m->files.settings->requirepass;
+	const bool is_edited = strcmp(old, new) != 0;
+
+	if (password_is_ignored(m->files.users, new)) {
+		if (is_edited)
+			return PASSWORD_IGNORED "\n";
+		buf_append_str(warnings, PASSWORD_IGNORED "\n");
+	} else if (is_edited && password_is_valid(m->files.users, old)) {
+		buf_append_str(warnings, "the previous requirepass stays valid, because the user "
+					 "default is defined with it\n");
+	} else if (is_edited && new[0] == '\0' && users_require_auth(m->files.users)) {
+		buf_append_str(warnings, "requirepass was removed; the user default now has the "
+					 "passwords in its line, which may be older\n");
+	}
+	return NULL;
+}
+
+void config_list_changes(const struct config_view *base, const struct config_view *running,
+			 struct buf *names)
+{
+	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		if (config_is_overridden(base->settings, running->settings, id))
+			buf_printf(names, " %s", settings_name(id));
+	}
+	if (!users_are_equal(base->users, running->users))
+		buf_append_str(names, " users");
 }
 
 const char *config_merge(const struct config_merge *m, enum config_keep keep,

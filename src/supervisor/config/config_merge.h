@@ -25,6 +25,16 @@ enum config_keep { CONFIG_KEEP_ALL, CONFIG_KEEP_PASSWORDS };
 const char *config_merge(const struct config_merge *m, enum config_keep keep,
 			 struct settings *settings, struct buf *users, struct buf *warnings);
 
+/* Returns why a reload must be refused: requirepass was edited, and a start would ignore it.
+ * Otherwise returns NULL, and appends a line to `warnings` if a user's line limits its effect. */
+const char *config_check_password(const struct config_merge *m, struct buf *warnings);
+
+/* Appends the name of everything that was changed at run time, each after a space. */
+void config_list_changes(const struct config_view *base, const struct config_view *running,
+			 struct buf *names);
+
+void config_copy_setting(struct settings *to, const struct settings *from, enum settings_id id);
+
 /* True if the setting was changed at run time. */
 bool config_is_overridden(const struct settings *base, const struct settings *running,
 			  enum settings_id id);

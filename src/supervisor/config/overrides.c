@@ -63,15 +63,12 @@ static void wipe_and_free(struct buf *text)
 	buf_free(text);
 }
 
-/* Appends the name of everything that was changed at run time, each after a space. */
 static void list_changes(const struct supervisor *sup, struct buf *names)
 {
-	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (config_is_overridden(&sup->given_settings, &sup->settings, id))
-			buf_printf(names, " %s", settings_name(id));
-	}
-	if (!users_are_equal(&sup->given_users, &sup->users))
-		buf_append_str(names, " users");
+	const struct config_view base = { &sup->given_settings, &sup->given_users };
+	const struct config_view running = { &sup->settings, &sup->users };
+
+	config_list_changes(&base, &running, names);
 }
 
 static void log_changes(const struct supervisor *sup, const char *event)

@@ -509,6 +509,22 @@ static void begin_set(struct settings_sync *sync)
 		propose(sync);
 }
 
+/* Names all that makes the result of a reload differ from that of a restart. */
+static void warn_about_unsaved(struct settings_sync *sync, const struct config_view *files,
+			       const struct buf *users)
+{
+	struct buf names = { 0 };
+
+	config_list_changes(files, &(struct config_view){ &sync->next, users }, &names);
+	if (names.len > 0)
+		buf_printf(
+			&sync->warnings,
+			"run-time changes were kept, but a restart discards them unless they are "
+			"saved:%.*s\n",
+			(int)names.len, names.data);
+	buf_free(&names);
+}
+
 /* sync->next holds the files' settings, and then what a reload makes of them. */
 static const char *merge_reload(struct settings_sync *sync, const struct buf *given)
 {
@@ -523,12 +539,17 @@ static const char *merge_reload(struct settings_sync *sync, const struct buf *gi
 
 	sync->next_given_settings = sync->next;
 	users_copy(&sync->next_given, given);
+	error = config_check_password(&merge, &sync->warnings);
+	if (error)
+		return error;
 	/* Without a configuration file, there is nowhere to save run-time changes. */
 	error = config_merge(&merge,
 			     sup->options.config_path ? CONFIG_KEEP_PASSWORDS : CONFIG_KEEP_ALL,
 			     &sync->next, &users, &sync->warnings);
-	if (!error)
+	if (!error) {
 		users_text_diff(&sup->users, &users, &sync->next_users.patch);
+		warn_about_unsaved(sync, &merge.files, &users);
+	}
 	buf_free(&users);
 	return error;
 }

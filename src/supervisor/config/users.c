@@ -10,8 +10,10 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/password_note.h"
 #include "bulkhead/command/acl.h"
 
+#include "config/password.h"
 #include "config/users_text.h"
 
 #define USER "user "
@@ -257,6 +259,25 @@ static uint32_t split(const char *line, size_t len, struct arg *words)
 	return n;
 }
 
+const char *users_copy_passwords(struct buf *users, const struct buf *from)
+{
+	const struct buf line = default_line(from);
+	struct arg *words = mem_alloc((line.len / 2 + 1) * sizeof(*words));
+	const uint32_t n = split(line.data, line.len - 1, words);
+	const struct arg nopass = { (const uint8_t *)"nopass", 6 };
+	uint32_t kept = 0;
+
+	words[kept++] = (struct arg){ (const uint8_t *)"resetpass", 9 };
+	for (uint32_t i = 2; i < n; i++) {
+		if (words[i].ptr[0] == '#' || acl_compare(&words[i], &nopass) == 0)
+			words[kept++] = words[i];
+	}
+	const char *why = users_set(users, &default_name, kept, words, false);
+
+	mem_free(words);
+	return why;
+}
+
 /* A mistyped password is an invalid rule too, so only rules about permissions are quoted. */
 static void blame_rule(struct load *l, int number, const char *why, uint32_t index,
 		       const struct arg *rule)
@@ -373,6 +394,8 @@ static void take_lines(struct load *l, const struct buf *text, bool is_acl_file)
 		return;
 	}
 	for (int number = 1; lines_next(&at, text->data + text->len, &line); number++) {
+		if (password_note_value(&line))
+			continue;
 		if (!is_acl_file && line.len > 0 && line.start[0] == SETTINGS_ORIGIN_MARK[0])
 			number = take_origin(l, &line) - 1;
 		else
@@ -405,8 +428,7 @@ static void put_all(struct load *l, struct buf *out)
 		buf_printf(l->errors, "%s: %s. ", l->source, TOO_MANY);
 }
 
-/* The user that is there without being asked for. NULL, or why there is no room for it. */
-static const char *add_default(const struct settings *s, struct buf *users)
+const char *users_add_default(struct buf *users, const char *requirepass)
 {
 	static const char *const rights[] = { "on", "~*", "&*", "+@all" };
 	struct arg rules[4];
@@ -417,7 +439,7 @@ static const char *add_default(const struct settings *s, struct buf *users)
 	for (size_t i = 0; i < 4; i++)
 		rules[i] = (struct arg){ (const uint8_t *)rights[i], (uint32_t)strlen(rights[i]) };
 	why = users_set(users, &default_name, 4, rules, false);
-	return why ? why : users_set_password(users, s->requirepass);
+	return why ? why : users_set_password(users, requirepass);
 }
 
 static bool read_acl_file(const char *file, const char *dir, struct buf *text, struct buf *errors)
@@ -442,7 +464,6 @@ bool users_load(const struct settings *s, const char *source, const struct buf *
 			  .opens_channels = s->acl_pubsub_default == ACL_PUBSUB_ALLCHANNELS,
 			  .errors = errors };
 	struct buf text = { 0 };
-	const char *why;
 
 	take_lines(&l, lines, false);
 	if (s->aclfile[0] && (l.count > 0 || errors->len > 0)) {
@@ -458,11 +479,16 @@ bool users_load(const struct settings *s, const char *source, const struct buf *
 	for (size_t i = 0; i < l.count; i++)
 		buf_free(&l.at[i].line);
 	mem_free(l.at);
+	if (errors->len == 0) {
+		const char *why = users_add_default(out, s->requirepass);
+
+		if (!why)
+			why = password_follow(out, s->aclfile[0] ? &text : lines, s->requirepass);
+		if (why)
+			buf_append_str(errors, why);
+	}
 	if (text.len > 0)
 		explicit_bzero(text.data, text.len);
 	buf_free(&text);
-	why = errors->len == 0 ? add_default(s, out) : NULL;
-	if (why)
-		buf_append_str(errors, why);
 	return errors->len == 0;
 }

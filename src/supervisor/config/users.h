@@ -1,5 +1,5 @@
 /* The node's users as text: a line "user NAME RULES" for each (command/acl.h), sorted by name. This
- * is what proxies get, what ACL SAVE writes, and what lines in files are turned into.
+ * is what proxies get, and what lines in files are turned into.
  */
 #ifndef BULKHEAD_SUPERVISOR_CONFIG_USERS_H
 #define BULKHEAD_SUPERVISOR_CONFIG_USERS_H
@@ -23,6 +23,10 @@ const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
 		      const struct arg *rules, bool opens_channels);
 const char *users_set_password(struct buf *users, const char *requirepass);
 const char *users_copy_default(struct buf *users, const struct buf *from);
+/* Gives the default user the passwords that it has in `from`. */
+const char *users_copy_passwords(struct buf *users, const struct buf *from);
+/* Adds the default user with all permissions, unless it is defined. */
+const char *users_add_default(struct buf *users, const char *requirepass);
 
 /* Changes that leave `users` as they are, and are collected in a patch (users_text.h). All other
  * members begin as zero. The caller frees the patch. */

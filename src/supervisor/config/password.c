@@ -1,0 +1,157 @@
+/*
+ * A line that defines the default user overrides requirepass. A saved line would therefore keep a
+ * password valid after requirepass has changed, so it is saved with a note:
+ *
+ *   # default follows requirepass: saved 5e884898, configured 5e884898
+ *
+ * The first fingerprint selects the line's password that came from requirepass. The second is of
+ * the requirepass that a start would have found; it differs after an unsaved CONFIG SET. Once the
+ * configuration has another requirepass, that replaces the saved password.
+ */
+#include "config/password.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/password_note.h"
+#include "bulkhead/command/acl.h"
+
+#include "config/users.h"
+#include "config/users_text.h"
+
+#define NO_PASSWORD "nopass"
+
+enum { DIGITS = 2 * HASH_SHA256_SIZE, FINGERPRINT_DIGITS = 8 };
+
+/* A SHA-256 hash in hexadecimal, the beginning of one, or NO_PASSWORD. */
+struct digest {
+	char text[DIGITS + 1];
+};
+
+struct note {
+	struct digest saved, configured;
+};
+
+static struct arg arg_of(const char *text)
+{
+	return (struct arg){ (const uint8_t *)text, (uint32_t)strlen(text) };
+}
+
+static struct digest digest_of(const char *password)
+{
+	struct digest digest = { NO_PASSWORD };
+	uint8_t hash[HASH_SHA256_SIZE];
+
+	if (password[0]) {
+		hash_sha256(password, strlen(password), hash);
+		acl_write_hash(hash, digest.text);
+	}
+	return digest;
+}
+
+static bool begins_with(const struct digest *digest, const struct digest *prefix)
+{
+	return strncmp(digest->text, prefix->text, strlen(prefix->text)) == 0;
+}
+
+struct match {
+	bool is_found;
+	bool can_log_in; /* with this password or another */
+	struct digest digest;
+};
+
+/* Looks for a password of the default user by the beginning of its digest. */
+static struct match find_password(const struct buf *users, struct digest prefix)
+{
+	const struct arg name = arg_of("default");
+	const struct users_line line = users_text_find(users, &name);
+	struct match m = { .digest = { NO_PASSWORD } };
+	struct acl_user u;
+
+	acl_user_init(&u, false);
+	if (line.is_there &&
+	    !acl_user_parse(&u, users->data + line.rules, line.end - line.rules - 1, false)) {
+		m.can_log_in = u.is_on && (u.has_nopass || u.password_count > 0);
+		m.is_found = u.has_nopass && begins_with(&m.digest, &prefix);
+		for (uint32_t i = 0; i < u.password_count && !m.is_found; i++) {
+			acl_write_hash(u.passwords[i], m.digest.text);
+			m.is_found = begins_with(&m.digest, &prefix);
+		}
+	}
+	acl_user_free(&u);
+	return m;
+}
+
+bool password_is_valid(const struct buf *users, const char *password)
+{
+	const struct match m = find_password(users, digest_of(password));
+
+	return password[0] && m.can_log_in && m.is_found;
+}
+
+bool password_is_ignored(const struct buf *users, const char *requirepass)
+{
+	const struct match m = find_password(users, digest_of(requirepass));
+
+	return requirepass[0] && m.can_log_in && !m.is_found;
+}
+
+void password_put_note(const struct buf *users, const char *running, const char *configured,
+		       struct buf *out)
+{
+	const struct note note = { digest_of(running), digest_of(configured) };
+	const struct match m = find_password(users, note.saved);
+
+	if (m.is_found && (running[0] || m.can_log_in))
+		buf_printf(out, PASSWORD_NOTE " saved %.*s, configured %.*s\n", FINGERPRINT_DIGITS,
+			   note.saved.text, FINGERPRINT_DIGITS, note.configured.text);
+}
+
+static bool find_stale_note(const struct buf *lines, const char *requirepass, struct note *note)
+{
+	const struct digest now = digest_of(requirepass);
+	const char *at = lines->data + lines_bom_len(lines->data, lines->len);
+	struct text_line line;
+
+	while (lines_next(&at, lines->data + lines->len, &line)) {
+		const char *value = password_note_value(&line);
+		char text[64];
+
+		if (!value)
+			continue;
+		snprintf(text, sizeof(text), "%.*s", (int)(line.start + line.len - value), value);
+		if (sscanf(text, " saved %8[^,], configured %8s", note->saved.text,
+			   note->configured.text) == 2)
+			return !begins_with(&now, &note->configured);
+	}
+	return false;
+}
+
+bool password_is_note_stale(const struct buf *lines, const char *requirepass)
+{
+	struct note note;
+
+	return find_stale_note(lines, requirepass, &note);
+}
+
+const char *password_follow(struct buf *users, const struct buf *lines, const char *requirepass)
+{
+	char removal[DIGITS + 2] = "resetpass", addition[DIGITS + 2];
+	struct note note;
+
+	/* Moving the password to the ACL file, by ACL SAVE and removing requirepass, must not open
+	 * the server. */
+	if (!requirepass[0] || !find_stale_note(lines, requirepass, &note))
+		return NULL;
+	const struct match old = find_password(users, note.saved);
+	const struct digest new = digest_of(requirepass);
+
+	if (!old.is_found) /* the line was edited, and has its own password now */
+		return NULL;
+	if (strcmp(old.digest.text, NO_PASSWORD) != 0)
+		snprintf(removal, sizeof(removal), "!%s", old.digest.text);
+	snprintf(addition, sizeof(addition), "#%s", new.text);
+	const struct arg name = arg_of("default"), rules[] = { arg_of(removal), arg_of(addition) };
+
+	return users_set(users, &name, 2, rules, false);
+}
