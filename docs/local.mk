@@ -55,7 +55,6 @@ EXTRA_DIST += \
 	docs/adr/0025-migrate-compares-before-it-removes.md \
 	docs/adr/0026-a-log-begins-behind-checkpoints.md \
 	docs/adr/0027-a-sync-writes-frames-only.md \
-	docs/adr/0028-an-escrow-for-who-stands-still.md \
 	docs/adr/0030-load-redis-files-at-startup.md \
 	docs/adr/0031-run-time-settings-survive-a-crash.md \
 	docs/adr/0032-tls-keys-travel-in-a-validated-bundle.md \
@@ -63,35 +62,24 @@ EXTRA_DIST += \
 	docs/adr/0034-connection-order-across-shards.md \
 	docs/adr/0035-shards-share-maxmemory.md \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
-	docs/adr/0037-saving-without-a-wal.md \
-	docs/adr/0038-a-full-cache-delays-writes.md \
 	docs/adr/0039-proxy-layers.md \
 	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
 	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/adr/0042-a-successor-continues-the-link.md \
 	docs/adr/0043-an-upgrade-executes-the-new-supervisor.md \
-	docs/adr/0044-a-failed-start-exits-and-is-retried.md \
 	docs/adr/0045-metrics-come-from-the-supervisor.md \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0047-follow-and-shadow-a-redis.md \
-	docs/adr/0048-scripts-without-round-trips.md \
 	docs/adr/0049-avoid-wake-ups.md \
 	docs/adr/0050-dict-slots-are-arena-offsets.md \
-	docs/adr/0051-a-shared-sync-waits-for-the-next-group.md \
-	docs/adr/0052-handshakes-and-upgrades-stay-out-of-the-way.md \
 	docs/adr/0053-membership-by-gossip.md \
 	docs/adr/0054-causal-mode-by-cuts-and-rounds.md \
 	docs/adr/0055-audits-compare-keys-that-nobody-wrote.md \
 	docs/adr/0056-every-node-is-a-master.md \
 	docs/adr/0057-placement-by-announcement.md \
 	docs/adr/0058-commands-have-fixed-numbers.md \
-	docs/adr/0060-archive-requests-are-repeatable.md \
-	docs/adr/0062-requests-count-against-node-memory.md \
 	docs/adr/0064-absolute-times-follow-the-system-clock.md \
-	docs/adr/0065-queued-requests-are-withdrawn-for-busy.md \
-	docs/adr/0066-health-is-evaluated-once.md \
 	docs/adr/0067-file-operations-run-on-threads.md \
-	docs/adr/0068-exports-fall-back-to-memory.md \
 	docs/adr/0070-lua-5-3-behaves-like-5-1.md \
 	docs/adr/0071-one-writer-per-partition.md \
 	docs/adr/0073-the-cluster-agrees-on-a-protocol-version.md \
@@ -107,14 +95,8 @@ EXTRA_DIST += \
 	docs/adr/0089-more-databases-on-standalone-nodes.md \
 	docs/adr/0091-compression-belongs-to-the-archive-session.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
-	docs/adr/0094-stamps-follow-a-clock-step-once-confirmed.md \
-	docs/adr/0095-an-old-copy-gives-way.md \
 	docs/adr/0097-raft-over-cuts.md \
 	docs/adr/0098-replies-wait-for-a-committed-cut.md \
-	docs/adr/0100-requests-share-a-two-phase-commit.md \
-	docs/adr/0103-user-changes-and-blocking-commands-in-pipelines.md \
-	docs/adr/0105-commands-yield-to-blocked-clients.md \
-	docs/adr/0106-waiting-for-another-worker.md \
 	docs/adr/0107-workers-suspend-sched-batch.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

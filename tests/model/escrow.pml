@@ -1,5 +1,5 @@
 /*
- * The escrow (include/bulkhead/log/escrow.h, docs/adr/0028).
+ * The escrow (include/bulkhead/log/escrow.h, docs/adr/0018).
  *
  * Three shards go through the operations 1 .. OPS that they take part in; any of them may stand
  * still for ever, anywhere. Operation FENCED has a home: it is committed or not, when all have come

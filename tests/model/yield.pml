@@ -1,5 +1,5 @@
 /*
- * A pop that follows a push waits for the blocked clients (docs/adr/0105).
+ * A pop that follows a push waits for the blocked clients (ADR 16).
  *
  * Two or three clients are blocked on one list. Clients 0 and 2 have keys on other shards too, so the
  * worker only tells their proxy, which then sends the command again, or ends it for another reason.

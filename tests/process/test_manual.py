@@ -366,6 +366,17 @@ def test_links_resolve():
     assert not broken
 
 
+def test_cited_decisions_are_in_the_index():
+    index = set(re.findall(r"^\| \[?(\d+)", (harness.TOP / "docs/adr/README.md").read_text("utf-8"), re.M))
+    cited = {(path.name, number)
+             for folder in ("docs", "include", "src", "tests") for path in (harness.TOP / folder).rglob("*")
+             if path.suffix in (".c", ".def", ".h", ".md", ".pml", ".py")
+             for numbers in re.findall(r"\bADR (\d+(?:(?:,| and) \d+)*)", path.read_text("latin-1"))
+             for number in re.findall(r"\d+", numbers)}
+    assert cited
+    assert not [(name, number) for name, number in cited if number not in index]
+
+
 def test_command_reference_agrees_with_a_member(make_mesh):
     """scripts/lint checks that the page is current. This checks the generator, and its list of refused commands."""
     page = (harness.TOP / "docs/COMMANDS.md").read_text("utf-8")
