@@ -100,12 +100,15 @@ EXTRA_DIST += \
 	docs/adr/0107-workers-suspend-sched-batch.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
+	docs/internals/CODE.md \
 	docs/internals/CONSENSUS.md \
 	docs/internals/MAELSTROM.md \
 	docs/internals/MEMORY.md \
 	docs/internals/PEER-PROTOCOL.md \
+	docs/internals/PERFORMANCE.md \
 	docs/internals/PROTOCOLS.md \
 	docs/internals/SHM-LAYOUT.md \
+	docs/internals/TERMS.md \
 	docs/internals/WAL.md \
 	docs/internals/models.md \
 	docs/man/bulkheadctl.1 \
