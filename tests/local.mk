@@ -200,6 +200,7 @@ MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_primary
 MODEL_TESTS += tests/sim/test_strong
+MODEL_TESTS += tests/sim/test_limits
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_copy
@@ -214,6 +215,8 @@ SIMULATOR = \
 	tests/sim/divergence.c \
 	tests/sim/faults.c \
 	tests/sim/hello.h \
+	tests/sim/liveness.c \
+	tests/sim/memory.c \
 	tests/sim/moves.c \
 	tests/sim/moves.h \
 	tests/sim/membership.c \
@@ -232,6 +235,8 @@ tests_sim_test_absence_SOURCES = tests/sim/test_absence.c $(SIMULATOR)
 tests_sim_test_absence_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_audit_SOURCES = tests/sim/test_audit.c $(SIMULATOR)
 tests_sim_test_audit_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_limits_SOURCES = tests/sim/test_limits.c $(SIMULATOR)
+tests_sim_test_limits_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_members_SOURCES = tests/sim/test_members.c $(SIMULATOR)
 tests_sim_test_members_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_scale_SOURCES = tests/sim/test_scale.c $(SIMULATOR)

@@ -4,7 +4,7 @@
 #include "bulkhead/base/mem.h"
 #include "sim.h"
 
-enum { THROTTLED_US_PER_BYTE = 50 };
+enum { THROTTLED_US_PER_BYTE = 50, TLS_RECORD_BYTES = 16 << 10 };
 
 struct segment {
 	uint64_t at_us, len;
@@ -108,6 +108,22 @@ struct socket *socket_open_raw(struct node *to)
 	return s;
 }
 
+/* The receiver gets each TLS record once its last byte has crossed the link. */
+static uint64_t write_slowly(struct pipe *p, struct slice bytes, uint64_t delay_us)
+{
+	struct wire rest = wire_of(bytes);
+	while (rest.left > 0 && p->bytes.len < sim.pipe_bytes) {
+		uint64_t len = TLS_RECORD_BYTES;
+		lower(&len, rest.left);
+		lower(&len, sim.pipe_bytes - p->bytes.len);
+		if (p->last_us > sim.now_us + delay_us)
+			delay_us = p->last_us - sim.now_us;
+		(void)pipe_write(p, wire_take(&rest, len),
+				 delay_us + len * SECOND / sim.bytes_per_s);
+	}
+	return bytes.len - rest.left;
+}
+
 uint64_t socket_write(struct socket *s, struct slice bytes)
 {
 	if (s->other == NULL)
@@ -119,12 +135,8 @@ uint64_t socket_write(struct socket *s, struct slice bytes)
 	if (s->node != NULL && sim.now_us < s->node->throttled_until_us)
 		delay_us += (p->bytes.len + bytes.len) * THROTTLED_US_PER_BYTE;
 	lower(&delay_us, SECOND);
-	if (sim.bytes_per_s != 0) {
-		if (p->last_us > sim.now_us + delay_us)
-			delay_us = p->last_us - sim.now_us;
-		delay_us += bytes.len * SECOND / sim.bytes_per_s;
-	}
-	uint64_t written = pipe_write(p, bytes, delay_us);
+	uint64_t written = sim.bytes_per_s != 0 ? write_slowly(p, bytes, delay_us)
+						: pipe_write(p, bytes, delay_us);
 	if (written > 0)
 		wake(s->other, p->next_us);
 	return written;

@@ -7,8 +7,6 @@
 #include "strong.h"
 
 #define WALL_START_MS 1800000000000ull
-/* Budgets are in real time; this one is never used up, so runs repeat exactly. */
-#define NO_BUDGET_US (3600 * SECOND)
 enum { MAINTAIN_MS = 500, EXPIRE_HOLD_MS = 3000, COPY_KEEP_MS = 8000 };
 
 uint64_t node_wall_ms(const struct node *n)
@@ -119,7 +117,6 @@ static void start_worker(struct worker *w)
 
 static void serve(struct worker *w)
 {
-	enum refusal pressure = sim.now_us < w->pressure_until_us ? w->pressure : REFUSAL_NONE;
 	pipe_read(&w->requests, &w->input);
 	struct wire in = wire_of(slice_of_buf(&w->input));
 	uint64_t left = in.left;
@@ -127,6 +124,7 @@ static void serve(struct worker *w)
 	for (struct slice message = wire_section(&in); !in.is_bad; message = wire_section(&in)) {
 		check_request(w, message);
 		causal_note_request(w, message);
+		const enum refusal pressure = worker_begin_request(w, message.len);
 		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
 		sim.pieces += message.ptr[0] == WORKER_COPY_PUT;
 		sim.rebase_steps += message.ptr[0] == WORKER_COPY_STEP;
@@ -135,6 +133,7 @@ static void serve(struct worker *w)
 			moves_serve(w, message, pressure);
 		else
 			BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));
+		worker_end_request(w);
 		left = in.left;
 	}
 	buf_consume(&w->input, w->input.len - left);
@@ -171,6 +170,7 @@ static struct mesh_options options_of(const struct node *n)
 					.factor_max = moves.factor_max,
 					.hot_rate = HOT_RATE };
 	options.address = node_address(n->index);
+	options.node_memory = n->memory_bytes;
 	options.audit_interval_ms = sim.audit_interval_ms;
 	options.writers = primaries.writers[n->index];
 	for (unsigned i = 0; i < LISTED_MAX; i++) {

@@ -15,6 +15,8 @@
 #define MS 1000ull
 #define SECOND (1000 * MS)
 #define NEVER UINT64_MAX
+/* Budgets are in real time; this one is never used up, so runs repeat exactly. */
+#define NO_BUDGET_US (3600 * SECOND)
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 enum { NODES_MAX = 100, LISTED_MAX = 7, SHARDS_MAX = 4, TAGS_MAX = 12, WRITES_MAX = 4096 };
@@ -88,8 +90,9 @@ struct node {
 	unsigned protocol_max; /* not 0: it runs an older release */
 	_Atomic uint64_t escrow_key_bound;
 	uint64_t backlog_bytes;
-	uint64_t phase_us; /* of its monotonic clock */
-	int64_t rate_ppm;  /* by which that one is fast */
+	uint64_t memory_bytes; /* node-memory; 0: no limit */
+	uint64_t phase_us;     /* of its monotonic clock */
+	int64_t rate_ppm;      /* by which that one is fast */
 	int64_t skew_ms, drift_ppm, jump_ms;
 	uint64_t frozen_ms; /* not 0: what its clock shows */
 	uint64_t clock_wrong_until_us, clock_safe_us;
@@ -246,6 +249,12 @@ struct harness *worker_enter(struct worker *w);
 /* After transactions. */
 void worker_leave(struct worker *w);
 
+/* ---- memory.c ---- */
+uint64_t node_data_bytes(const struct node *n);
+/* Enclose a request of gossip. The first returns why the worker refuses merges, if it does. */
+enum refusal worker_begin_request(struct worker *w, uint64_t bytes);
+void worker_end_request(struct worker *w);
+
 /* ---- disk.c ---- */
 enum loss { LOSE_NOTHING, LOSE_TAIL, LOSE_WAL, LOSE_DISK };
 void disk_format(struct node *n);
@@ -265,6 +274,11 @@ void workload_init(void);
 /* Runs a command in TRACKED_DB on the tag's shard, with the tag in place of each @ and the number
  * in place of each #. Returns the reply. */
 const char *workload_command(struct node *n, unsigned tag, const char *line, uint64_t number);
+/* Runs COMMAND KEY VALUE on the key's shard, with a value of so many bytes. */
+void workload_value(struct node *n, unsigned tag, const char *command, const char *key,
+		    uint64_t number, uint64_t bytes);
+/* Returns true if the node runs a client's write to the tag now. */
+bool workload_admits(struct node *n, unsigned tag);
 /* Return the write's number. The tag's worker must be running. */
 unsigned workload_increment(struct node *n, unsigned tag);
 unsigned workload_publish(struct node *n, unsigned tag);
@@ -318,6 +332,14 @@ void divergence_plant(struct node *n, unsigned tag, const char *line);
 /* Plants a missing key, an extra key and a wrong value in a healthy cluster, and runs under writes
  * until the audit has repaired them. */
 void check_audit(void);
+
+/* ---- liveness.c ---- */
+/* Ends all faults, and runs until a write to each tag has succeeded. */
+void liveness_check(void);
+/* The same while the largest minority is down, from that node on. */
+void liveness_check_majority(struct node *first);
+/* Prints what keeps each node from serving. */
+void liveness_describe(void);
 
 /* ---- checks.c ---- */
 bool node_has(struct node *n, unsigned write);

@@ -452,14 +452,8 @@ void strong_check_end(void)
 {
 	const bool has_healed = sim_run_until(is_whole, HEAL_LIMIT_US) ||
 				(recover_by_hand() && sim_run_until(is_whole, HEAL_LIMIT_US));
-	EACH_NODE (n) {
-		const struct mesh_status *s = n->mesh != NULL ? node_status(n) : NULL;
-		if (!has_healed && s != NULL)
-			fprintf(stderr, "node %u: %s of %s, cut %" PRIu64 ".%" PRIu64 ", %s: %s\n",
-				n->id, mesh_vote_name(s->consensus.vote), s->consensus.voters,
-				s->consensus.cut.epoch, s->consensus.cut.index,
-				mesh_gate_name(s->gate), s->primary.obstacle);
-	}
+	if (!has_healed)
+		liveness_describe();
 	sim_require(has_healed, "the cluster does not get a primary and all its voters back");
 	for (const uint64_t replies = strong.replies, end_us = sim.now_us + HEAL_LIMIT_US;
 	     strong.replies == replies; sim_run(100 * MS)) {

@@ -866,6 +866,7 @@ static void run_seed(uint64_t seed)
 		check_convergence();
 	sim_run(3 * SECOND);
 	sim_require(sim_run_until(has_all_primaries, 30 * SECOND), "no primary");
+	liveness_check();
 	sim_finish();
 }
 

@@ -77,6 +77,7 @@ static uint64_t run_seed(uint64_t seed)
 	if (seed % 5 == 0 && seed % 3 != 0) /* with the members that it began with */
 		check_audit();
 	check_reclamation();
+	liveness_check();
 	sim_finish();
 	return sim.trace;
 }

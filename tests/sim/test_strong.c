@@ -72,6 +72,8 @@ static void run_seed(uint64_t seed)
 	faults_heal();
 	strong_check_end();
 	check_libraries();
+	liveness_check();
+	liveness_check_majority(&sim.node[below(sim.nodes)]);
 	sim_finish();
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "../model/commands.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
@@ -44,6 +45,26 @@ const char *workload_command(struct node *n, unsigned tag, const char *line, uin
 	if (w->replica != NULL)
 		worker_leave(w);
 	return reply;
+}
+
+void workload_value(struct node *n, unsigned tag, const char *command, const char *key,
+		    uint64_t number, uint64_t bytes)
+{
+	char name[LINE_BYTES];
+	struct key k;
+	harness_fill_in(name, sizeof(name), key, sim.tag[tag].text, number);
+	key_init(&k, name, strlen(name));
+	sim_trace("node %u> %s %s with %llu bytes", n->id, command, name,
+		  (unsigned long long)bytes);
+	uint8_t *value = memset(mem_alloc(bytes), 'a' + (int)below(26), bytes);
+	const struct arg argv[] = { { (const uint8_t *)command, (uint32_t)strlen(command) },
+				    { k.ptr, k.len },
+				    { value, (uint32_t)bytes } };
+	struct worker *w = node_worker(n, k.partition);
+	BH_ASSERT(harness_run(worker_enter(w), COUNT_OF(argv), argv));
+	sim_require(w->h.reply.data[0] != '-', "%s %s is refused", command, name);
+	worker_leave(w);
+	mem_free(value);
 }
 
 static void run_in_tx(struct node *n, unsigned tag, const char *line, uint64_t number)
@@ -265,7 +286,7 @@ static void random_command(struct node *n, unsigned tag)
 	worker_leave(worker_of(n, tag));
 }
 
-static bool admits(struct node *n, unsigned tag)
+bool workload_admits(struct node *n, unsigned tag)
 {
 	if (!node_takes_writes(n) || !worker_is_running(worker_of(n, tag)) ||
 	    !moves_accepts(n, tag) || !primary_accepts(n, tag) || causal_is_gated(n))
@@ -284,7 +305,7 @@ void workload_churn(struct node *n)
 		"ZREM @scores m",      "SET @brief # PX 50", "PEXPIRE @quota 9#0",
 	};
 	unsigned tag = below(RANDOM_TAGS), line = below(COUNT_OF(lines)), number = below(24);
-	if (!admits(n, tag))
+	if (!workload_admits(n, tag))
 		return;
 	sim_trace("node %u> %s with %s and %u", n->id, lines[line], sim.tag[tag].text, number);
 	(void)workload_command(n, tag, lines[line], number);
@@ -294,7 +315,7 @@ void workload_random(struct node *n)
 {
 	unsigned choice = below(20);
 	unsigned tag = below(choice >= 9 ? RANDOM_TAGS : sim.tags), other = below(sim.tags);
-	if (!admits(n, tag))
+	if (!workload_admits(n, tag))
 		return;
 	if (choice == 19 && other % 2 == 0 && (!sim.is_strong || strong_accepts_all(n)))
 		workload_library(n, sim.writes % LIBRARY_NAMES, sim.writes % 2 * (1 + n->index));

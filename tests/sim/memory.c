@@ -1,0 +1,44 @@
+/* node-memory, as worker/memory/budget.c and worker/replication.c apply it to merges. Only the
+ * shards' data counts, including staged copies, and it is measured before each request. */
+#include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/clockpage.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/upkeep.h"
+#include "sim.h"
+
+uint64_t node_data_bytes(const struct node *n)
+{
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < n->shards; i++)
+		bytes += memory_data_bytes(&n->worker[i].h.sh);
+	return bytes;
+}
+
+/* Returns what the other shards leave of that share of node-memory; at least 1. */
+static uint64_t shard_limit(const struct worker *w, unsigned percent)
+{
+	const uint64_t limit = w->node->memory_bytes * percent / 100;
+	const uint64_t others = node_data_bytes(w->node) - memory_data_bytes(&w->h.sh);
+	return limit > others ? limit - others : 1;
+}
+
+enum refusal worker_begin_request(struct worker *w, uint64_t bytes)
+{
+	struct shard *sh = &w->h.sh;
+	if (w->node->memory_bytes != 0) {
+		sh->node_limit = shard_limit(w, NODE_TIGHT_PERCENT);
+		sh->node_ceiling = shard_limit(w, NODE_FULL_PERCENT);
+		if (memory_data_bytes(sh) + bytes > sh->node_limit)
+			(void)lazyfree_step(sh, NO_BUDGET_US);
+		sh->account.heap_bytes = mem_used();
+	}
+	if (sim.now_us < w->pressure_until_us)
+		return w->pressure;
+	return memory_allows(sh, bytes) ? REFUSAL_NONE : REFUSAL_MEMORY;
+}
+
+/* All nodes share one heap, so the ceiling is valid only for one request. */
+void worker_end_request(struct worker *w)
+{
+	w->h.sh.node_ceiling = 0;
+}

@@ -1,0 +1,305 @@
+/* Liveness at the limits: nodes that cannot hold their data twice, writes that are larger than the
+ * backlog or a delta, and slow links. No fault here makes a node forget anything, so a connected
+ * majority has to serve. SEED, ROUNDS and VERBOSE_SIM work as in test_sim.c.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/delta.h"
+#include "../unit/test_child.h"
+#include "causal.h"
+#include "primary.h"
+#include "strong.h"
+#include "suite.h"
+
+enum { SEEDS = 12, LONG_SEEDS = 3000, BURSTS = 12, LONG_LIMIT_S = 4 * 3600 };
+/* Those of a node with 128 MiB, divided by about 64. */
+enum {
+	DATA_BYTES = 1 << 20,
+	ITEM_BYTES = 2000,
+	ITEMS = DATA_BYTES / ITEM_BYTES,
+	BACKLOG_BYTES = 32 << 10,
+	LARGE_BYTES = 40 << 10,
+	SMALL_PIECE_BYTES = 2 << 10,
+};
+enum { DATA_PERCENT = 65 }; /* of tight memory; later writes add up to 10 */
+
+enum mode { ANY, CAUSAL, PRIMARY, STRONG };
+static enum shape { ONE_QUEUE, FEW_PARTITIONS, ALL_PARTITIONS, SHAPES } shape;
+
+static struct node *const a = &sim.node[0];
+
+/* Returns a node that runs a write to the tag now, or NULL. */
+static struct node *writer(unsigned tag)
+{
+	EACH_NODE (n) {
+		if (workload_admits(n, tag))
+			return n;
+	}
+	return NULL;
+}
+
+static struct node *writer_or_any(void)
+{
+	struct node *n = writer(0);
+	return n != NULL ? n : &sim.node[below(sim.nodes)];
+}
+
+static bool takes_all_keys(struct node *n)
+{
+	for (unsigned tag = 0; tag < sim.tags; tag++) {
+		if (!workload_admits(n, tag))
+			return false;
+	}
+	return true;
+}
+
+/* Writing an item again does not make the data larger. */
+static void write_items(unsigned count)
+{
+	for (unsigned i = 0; i < count; i++) {
+		struct node *n = writer_or_any();
+		if (!takes_all_keys(n))
+			return;
+		if (shape == ONE_QUEUE) {
+			workload_value(n, 0, "RPUSH", "@jobs", 0, ITEM_BYTES);
+			(void)workload_command(n, 0, "LTRIM @jobs -# -1", ITEMS);
+		} else {
+			workload_value(n, i % sim.tags, "SET",
+				       shape == FEW_PARTITIONS ? "@item#" : "item#", i, ITEM_BYTES);
+		}
+		if (i % 4 == 3)
+			sim_run(10 * MS);
+	}
+}
+
+static void prepare(uint64_t seed, unsigned nodes, enum mode mode)
+{
+	sim_init(seed, nodes);
+	sim.tags = 6; /* at least one on each shard */
+	sim.favorite = 1 + below(EFFECT_MEMBERSHIP - 1);
+	if (mode == CAUSAL)
+		causal_enable(true);
+	else if (mode == PRIMARY)
+		primary_enable(false);
+	else if (mode == STRONG)
+		strong_enable();
+	sim.consistency_wait_ms = 5000;
+}
+
+static void start_with_data(enum shape wanted)
+{
+	shape = wanted;
+	sim.piece_bytes = SMALL_PIECE_BYTES;
+	EACH_NODE (n)
+		n->backlog_bytes = BACKLOG_BYTES;
+	sim_start();
+	sim_run(4 * SECOND);
+	write_items(ITEMS);
+	check_convergence();
+	ck_assert_uint_gt(node_data_bytes(a), DATA_BYTES);
+}
+
+static void limit_memory(void)
+{
+	EACH_NODE (n) {
+		n->memory_bytes = node_data_bytes(n) * 100 / DATA_PERCENT;
+		sim_trace("node %u uses %" PRIu64 " of %" PRIu64 " bytes", n->id,
+			  node_data_bytes(n), n->memory_bytes);
+		node_configure(n);
+	}
+}
+
+/* With several writers, two full nodes may each lack room for the other's state. They serve, but
+ * converge only once the operator has added memory. */
+static void finish(void)
+{
+	liveness_check();
+	sim.bytes_per_s = 0;
+	if (sim.is_strong) {
+		strong_check_end();
+	} else {
+		EACH_NODE (n) {
+			n->memory_bytes *= 4;
+			node_configure(n);
+		}
+		check_convergence();
+	}
+	sim_finish();
+}
+
+/* ---- events ---- */
+
+static void write_more_than_the_backlog(void)
+{
+	struct node *n = writer(0);
+	if (n != NULL)
+		workload_value(n, 0, "SET", "@oversized", 0, LARGE_BYTES);
+}
+
+static void pause_the_writer_with_a_write_in_flight(void)
+{
+	struct node *n = writer(0);
+	if (n == NULL)
+		return;
+	(void)workload_increment(n, 0);
+	sim_trace("node %u: FAULT pause", n->id);
+	n->resume_us = sim.now_us + 4 * SECOND;
+	EACH_WORKER (w, n)
+		w->resume_us = n->resume_us;
+	sim_run(4 * SECOND);
+}
+
+static void leave_a_replica_behind(void)
+{
+	struct node *late = &sim.node[(writer_or_any()->index + 1) % sim.nodes];
+	sim_trace("node %u: FAULT misses more than the backlog", late->id);
+	node_kill_gossip(late, 60 * SECOND);
+	write_items(ITEMS);
+	late->resume_us = sim.now_us;
+}
+
+static void restart_a_process(void)
+{
+	struct node *n = &sim.node[below(sim.nodes)];
+	sim_trace("node %u: FAULT restart", n->id);
+	if (n->fsyncs_always && one_in(2))
+		disk_power_off(n, LOSE_TAIL, below(2000) * MS);
+	else if (one_in(2))
+		node_kill_gossip(n, below(100) * MS);
+	else
+		worker_kill(&n->worker[below(n->shards)], below(100) * MS);
+}
+
+/* ---- random runs ---- */
+
+static void run_seed(uint64_t seed)
+{
+	static void (*const events[])(void) = { write_more_than_the_backlog,
+						pause_the_writer_with_a_write_in_flight,
+						leave_a_replica_behind, restart_a_process };
+	prepare(seed, seed % 5 == 0 ? 5 : 3, seed % 2 == 1 ? STRONG : seed / 2 % STRONG);
+	const bool fsyncs_always = one_in(3), is_tight = !one_in(4);
+	EACH_NODE (n)
+		n->fsyncs_always = fsyncs_always;
+	start_with_data(below(SHAPES));
+	if (is_tight && !sim.is_strong)
+		limit_memory();
+	sim.latency_us = 100ull << below(7);
+	sim.bytes_per_s = one_in(2) ? 125000ull << below(5) : 0;
+	sim_trace("shape %d, links of %" PRIu64 " bytes/s", shape, sim.bytes_per_s);
+	for (unsigned burst = 0; burst < BURSTS; burst++) {
+		sim_run(below(one_in(2) ? 20 : 1000) * MS);
+		EACH_NODE (n) {
+			workload_random(n);
+			if (sim.is_strong)
+				strong_read(n, TAGS_MAX);
+		}
+		if (one_in(3))
+			events[below(COUNT_OF(events))]();
+	}
+	if (one_in(2))
+		liveness_check_majority(one_in(3) ? &sim.node[below(sim.nodes)] : writer_or_any());
+	finish();
+}
+
+START_TEST(test_limits_a_write_succeeds_after_faults)
+{
+	uint64_t first = 1, count = test_is_long() ? LONG_SEEDS : SEEDS, pieces = 0;
+	if (test_is_long())
+		rand_bytes(&first, sizeof(uint32_t));
+	first = sim_option("SEED", first);
+	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
+	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
+	fflush(stdout);
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		run_seed(seed);
+		pieces += sim.pieces;
+	}
+	ck_assert(count < SEEDS || pieces > 0);
+}
+END_TEST
+
+/* ---- scripted cases ---- */
+
+static void start_strong(enum shape wanted)
+{
+	prepare(1, 3, STRONG);
+	start_with_data(wanted);
+}
+
+START_TEST(test_limits_a_write_larger_than_the_backlog)
+{
+	start_strong(ONE_QUEUE);
+	workload_value(a, 0, "RPUSH", "@jobs", 0, LARGE_BYTES);
+	finish();
+}
+END_TEST
+
+START_TEST(test_limits_two_pauses_of_the_primary)
+{
+	start_strong(ONE_QUEUE);
+	for (unsigned i = 0; i < 2; i++) {
+		pause_the_writer_with_a_write_in_flight();
+		sim_run(5 * SECOND);
+	}
+	finish();
+}
+END_TEST
+
+START_TEST(test_limits_the_primary_dies_while_a_replica_catches_up)
+{
+	for (enum shape each = 0; each < SHAPES; each++) {
+		start_strong(each);
+		leave_a_replica_behind();
+		liveness_check_majority(a);
+		finish();
+	}
+}
+END_TEST
+
+START_TEST(test_limits_the_primary_dies_during_a_write_larger_than_a_delta)
+{
+	prepare(1, 3, STRONG);
+	sim_start();
+	sim_run(4 * SECOND);
+	sim.bytes_per_s = 100 << 20;
+	workload_value(a, 0, "SET", "@huge", 0, DELTA_BYTES_MAX + 1);
+	sim_run(200 * MS);
+	liveness_check_majority(a);
+	finish();
+}
+END_TEST
+
+static void run_with_full_replicas(void)
+{
+	start_strong(ONE_QUEUE);
+	sim.node[1].memory_bytes = sim.node[2].memory_bytes = DATA_BYTES / 2;
+	write_more_than_the_backlog();
+	liveness_check();
+}
+
+START_TEST(test_limits_catches_a_planted_standstill)
+{
+	struct child child = { 0 };
+	child_run(&child, run_with_full_replicas);
+	ck_assert_msg(strstr(child.text, "no write succeeds") != NULL, "%s", child.text);
+}
+END_TEST
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		{ "test_limits_a_write_succeeds_after_faults",
+		  test_limits_a_write_succeeds_after_faults,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_limits_a_write_larger_than_the_backlog),
+		TEST_SLOW(test_limits_two_pauses_of_the_primary),
+		TEST_SLOW(test_limits_the_primary_dies_while_a_replica_catches_up),
+		TEST_SLOW(test_limits_the_primary_dies_during_a_write_larger_than_a_delta),
+		TEST_SLOW(test_limits_catches_a_planted_standstill),
+	};
+	mem_keep_freed();
+	return run_sim_tests("limits", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+}
