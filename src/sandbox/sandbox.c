@@ -10,8 +10,9 @@
  *
  *   fcntl       only reads flags: clearing O_NONBLOCK would make another process block
  *   setsockopt  only the options that accept.c sets: no filter on a listener
- *   sendto      without an address, and no shutdown: a listener turned into a fresh socket by
- *               shutdown(2) could connect with MSG_FASTOPEN
+ *   shutdown    only for writing, which has no effect on a listener
+ *   sendto      without an address: a listener turned into a fresh socket could connect with
+ *               MSG_FASTOPEN
  *   sendmsg     only to the supervisor, for descriptors travel in messages
  *   signals     only to the process itself, which is how a crash goes on to its core dump
  *   mmap        nothing executable
@@ -23,12 +24,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sysexits.h>
@@ -191,7 +194,8 @@ static const struct limited limited[] = {
 	  { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
 	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET }, { 1, ALL, RELAY_SOCKET } } },
 	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET6 }, { 1, ALL, RELAY_SOCKET } } },
-	{ RELAY, SCMP_SYS(shutdown), { { 1, ALL, SHUT_WR } } },     /* no effect on a listener */
+	{ PROXY | RELAY, SCMP_SYS(shutdown), { { 1, ALL, SHUT_WR } } },
+	{ PROXY | RELAY, SCMP_SYS(ioctl), { { 1, ALL, SIOCOUTQ } } },
 	{ WORKER, SCMP_SYS(sched_getaffinity), { { 0, ALL, 0 } } }, /* only its own */
 	{ WORKER, SCMP_SYS(sched_setaffinity), { { 0, ALL, 0 } } },
 	{ WORKER, SCMP_SYS(sched_getscheduler), { { 0, ALL, 0 } } },
