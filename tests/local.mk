@@ -646,6 +646,7 @@ EXTRA_DIST += \
 	tests/tools/test_deps.py \
 	tests/tools/test_layers.py \
 	tests/tools/test_lint.py \
+	tests/tools/test_packaging.py \
 	tests/tools/test_runner.py \
 	tests/tools/test_sweep.py \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \
@@ -667,6 +668,4 @@ EXTRA_DIST += \
 	tests/unit/test_script.h \
 	tests/unit/test_store.h
 
-# The seeds of the fuzz targets, copied through the links of the scripts' mirror.
-dist-hook:
-	cp -RL $(srcdir)/tests/fuzz/corpus $(distdir)/tests/fuzz/
+include tests/fuzz/corpus.mk
