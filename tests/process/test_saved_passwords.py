@@ -8,6 +8,7 @@ from test_overrides import crash, reply
 
 IGNORED = "requirepass has no effect"
 UNSAVED = "a restart discards them"
+RELEASED_DEFAULT = f"on sanitize-payload #{hashlib.sha256(b'first').hexdigest()} ~* &* +@all"
 LAYOUTS = [(syntax, source, users) for syntax, source in [("ini", "line"), ("redis", "line"), ("ini", "secret")]
            for users in ("inline", "aclfile")]
 each_layout = pytest.mark.parametrize("layout", LAYOUTS, ids="-".join)
@@ -149,7 +150,7 @@ def test_an_edit_of_the_saved_line_wins(make_site):
 
 @pytest.mark.parametrize("layout", LAYOUTS[:2], ids="-".join)
 def test_a_line_saved_by_redis_or_a_release_overrides_requirepass(make_site, layout):
-    site = make_site(layout, default=f"on sanitize-payload #{hashlib.sha256(b'first').hexdigest()} ~* &* +@all")
+    site = make_site(layout, default=RELEASED_DEFAULT)
     site.run("CONFIG SET hz 20")
     site.configure("second")
     done = site.reload()
@@ -158,6 +159,14 @@ def test_a_line_saved_by_redis_or_a_release_overrides_requirepass(make_site, lay
         warnings = site.node.log().count(IGNORED)
         event()
         assert site.valid() == {"first"} and site.node.log().count(IGNORED) == warnings + 1
+
+
+@pytest.mark.parametrize("layout", LAYOUTS[:3], ids="-".join)
+def test_a_save_makes_such_a_line_follow_requirepass(make_site, layout):
+    site = make_site(layout, default=RELEASED_DEFAULT)
+    site.run(site.save)
+    site.configure("second")
+    site.assert_always("second")
 
 
 def test_a_reload_names_what_a_restart_would_undo(make_site):

@@ -1,5 +1,6 @@
 #include "config/config_files.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/io.h"
@@ -85,23 +86,26 @@ static void update_given(struct task *t)
 	buf_free(&errors);
 }
 
-/* Returns true if the configuration file and the options define exactly the running users, and
- * have no copy of an earlier requirepass. */
-static bool defines_users(const struct task *t)
+enum saved_users { USERS_DIFFER, USERS_NEED_NOTE, USERS_SAME };
+
+/* Compares the running users with those of the configuration file and the options. */
+static enum saved_users compare_users(const struct task *t)
 {
 	const char *path = t->options.config_path;
 	struct buf lines = { 0 }, given = { 0 }, errors = { 0 };
 	struct settings scratch;
 	const bool is_same = options_read(&t->options, &scratch, &lines, &errors) &&
 			     users_load(&t->given, path, &lines, NULL, &given, &errors) &&
-			     users_are_equal(&given, &t->users) &&
-			     !password_is_note_stale(&lines, t->given.requirepass);
+			     users_are_equal(&given, &t->users);
+	const bool needs_note = password_needs_saving(&t->users, &lines, t->given.requirepass);
 
 	settings_wipe(&scratch);
 	wipe_and_free(&lines);
 	buf_free(&given);
 	buf_free(&errors);
-	return is_same;
+	if (!is_same)
+		return USERS_DIFFER;
+	return needs_note ? USERS_NEED_NOTE : USERS_SAME;
 }
 
 /* Writes the default user to the ACL file if a start would otherwise not give it the new
@@ -138,27 +142,38 @@ static bool save_password(struct task *t)
 	return err == 0;
 }
 
+static bool rewrite_with_users(const struct task *t, char reason[SETTINGS_REASON_MAX])
+{
+	struct buf users = { 0 };
+
+	if (t->settings.has_user_options) {
+		snprintf(reason, SETTINGS_REASON_MAX,
+			 "users have changed, and some are defined by --user or --include: "
+			 "move them to an aclfile");
+		return false;
+	}
+	users_save_all(&t->settings, t->given.requirepass, &t->users, &users);
+	const bool is_written =
+		settings_rewrite_file(&t->settings, &users, t->options.config_path, reason);
+
+	buf_free(&users);
+	return is_written;
+}
+
 static bool rewrite(struct task *t)
 {
 	const bool has_acl_file = t->settings.aclfile[0] != '\0';
 	const bool has_new_password = strcmp(t->given.requirepass, t->settings.requirepass) != 0;
-	struct buf users = { 0 };
 	char reason[SETTINGS_REASON_MAX];
 
 	update_given(t);
-	const bool saves_users = !has_acl_file && !defines_users(t);
+	const enum saved_users saved = has_acl_file ? USERS_SAME : compare_users(t);
+	bool is_written = saved != USERS_SAME && rewrite_with_users(t, reason);
 
-	if (saves_users && t->settings.has_user_options) {
-		buf_append_str(&t->error, "users have changed, and some are defined by --user or "
-					  "--include: move them to an aclfile");
-		return false;
-	}
-	if (saves_users)
-		users_save_all(&t->settings, t->given.requirepass, &t->users, &users);
-	const bool is_written = settings_rewrite_file(&t->settings, saves_users ? &users : NULL,
-						      t->options.config_path, reason);
-
-	buf_free(&users);
+	/* Users from included files cannot be rewritten, which matters only if they have changed. */
+	if (!is_written && saved != USERS_DIFFER)
+		is_written =
+			settings_rewrite_file(&t->settings, NULL, t->options.config_path, reason);
 	if (!is_written) {
 		buf_append_str(&t->error, reason);
 		return false;

@@ -107,9 +107,17 @@ void password_put_note(const struct buf *users, const char *running, const char 
 			   note.saved.text, FINGERPRINT_DIGITS, note.configured.text);
 }
 
-static bool find_stale_note(const struct buf *lines, const char *requirepass, struct note *note)
+static bool is_stale(const struct note *note, const char *requirepass)
 {
 	const struct digest now = digest_of(requirepass);
+
+	return !begins_with(&now, &note->configured);
+}
+
+static bool find_note(const struct buf *lines, struct note *note)
+{
+	if (lines->len == 0)
+		return false;
 	const char *at = lines->data + lines_bom_len(lines->data, lines->len);
 	struct text_line line;
 
@@ -122,16 +130,23 @@ static bool find_stale_note(const struct buf *lines, const char *requirepass, st
 		snprintf(text, sizeof(text), "%.*s", (int)(line.start + line.len - value), value);
 		if (sscanf(text, " saved %8[^,], configured %8s", note->saved.text,
 			   note->configured.text) == 2)
-			return !begins_with(&now, &note->configured);
+			return true;
 	}
 	return false;
 }
 
-bool password_is_note_stale(const struct buf *lines, const char *requirepass)
+bool password_needs_saving(const struct buf *users, const struct buf *lines,
+			   const char *requirepass)
 {
+	const struct arg name = arg_of("default");
+	const struct users_line line = users_text_find(users, &name);
 	struct note note;
 
-	return find_stale_note(lines, requirepass, &note);
+	if (find_note(lines, &note))
+		return is_stale(&note, requirepass);
+	/* Only a save writes the line exactly as ACL LIST shows it. */
+	return lines->len > 0 && find_password(users, digest_of(requirepass)).is_found &&
+	       memmem(lines->data, lines->len, users->data + line.begin, line.end - line.begin - 1);
 }
 
 const char *password_follow(struct buf *users, const struct buf *lines, const char *requirepass)
@@ -141,7 +156,7 @@ const char *password_follow(struct buf *users, const struct buf *lines, const ch
 
 	/* Moving the password to the ACL file, by ACL SAVE and removing requirepass, must not open
 	 * the server. */
-	if (!requirepass[0] || !find_stale_note(lines, requirepass, &note))
+	if (!requirepass[0] || !find_note(lines, &note) || !is_stale(&note, requirepass))
 		return NULL;
 	const struct match old = find_password(users, note.saved);
 	const struct digest new = digest_of(requirepass);

@@ -22,10 +22,11 @@ bool password_is_ignored(const struct buf *users, const char *requirepass);
 void password_put_note(const struct buf *users, const char *running, const char *configured,
 		       struct buf *out);
 
-/* Returns true if `lines` has a note, and requirepass has changed since it was written. */
-bool password_is_note_stale(const struct buf *lines, const char *requirepass);
+/* Returns true if `lines` has a copy of an earlier requirepass, or one that was saved without a note. */
+bool password_needs_saving(const struct buf *users, const struct buf *lines,
+			   const char *requirepass);
 
-/* Replaces the password of a stale note with requirepass. Returns NULL or an error text. */
+/* Replaces the noted password if requirepass has changed since. Returns NULL or an error text. */
 const char *password_follow(struct buf *users, const struct buf *lines, const char *requirepass);
 
 #endif
