@@ -55,6 +55,7 @@ static size_t feature_bytes(const struct client *c)
 
 static const struct client_hooks client_hooks = {
 	.open = on_open,
+	.recall = blocked_recall,
 	.unsubscribe = on_unsubscribe,
 	.close = on_close,
 	.destroy = transaction_close,

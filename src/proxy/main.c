@@ -18,6 +18,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/mem.h"
@@ -75,12 +76,14 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "sentinel/events.h"
+#include "session/ending.h"
 #include "session/move.h"
 #include "session/pause.h"
 #include "session/session.h"
 #include "yield.h"
 
 #define CRON_PERIOD_S 0.1
+#define STOPPING_TURN_S 0.001
 
 /* More requests share the cost of a wake-up, and their workers need the CPU. */
 enum { POLL_IN_FLIGHT_MAX = 128 };
@@ -120,8 +123,9 @@ static void close_idle_clients(void)
 		struct client *c = list_container(it, struct client, all);
 		if (!c->first && !c->is_holding && !pubsub_is_on(c) &&
 		    !(c->flags & (CLIENT_MONITOR | CLIENT_TAKES_RDB)) &&
-		    proxy.mono_ms - c->active_ms > limit_ms)
-			client_close(c);
+		    proxy.mono_ms - c->active_ms > limit_ms &&
+		    proxy.mono_ms - c->written_ms > limit_ms)
+			client_dismiss(c);
 	}
 }
 
@@ -152,6 +156,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	shutdown_cron();
 	pause_cron();
 	client_output_cron();
+	client_ending_cron();
 	shards_cron();
 	busy_cron();
 	direct_flush_samples();
@@ -337,19 +342,49 @@ static void turn(void)
 	proxy.turns++;
 }
 
+static void each_client(void (*visit)(struct client *c))
+{
+	list_each (it, &proxy.clients)
+		visit(list_container(it, struct client, all));
+}
+
+static bool may_wait(uint64_t deadline_ms)
+{
+	return !proxy.is_orphan && clock_mono_ms() < deadline_ms;
+}
+
+/* Runs the commands that have been read, for up to half of the time. Then ends all connections. */
 static void finish_requests(void)
 {
-	blocked_stop();
-	uint64_t deadline = clock_mono_ms() + (uint64_t)proxy.settings.shutdown_deadline_ms / 2;
-	while (pending_count_awaited(shards_absent()) > 0 && !proxy.is_orphan &&
-	       clock_mono_ms() < deadline)
+	const uint64_t time_ms = (uint64_t)proxy.settings.shutdown_deadline_ms / 2;
+	const uint64_t deadline_ms = clock_mono_ms() + time_ms;
+	proxy.is_finishing = true;
+	linger_end_grace();
+	each_client(client_update_reader);
+	do {
+		each_client(blocked_recall);
 		turn();
+	} while (pending_count_awaited(shards_absent()) > 0 && may_wait(deadline_ms - time_ms / 2));
+	each_client(client_end);
 	client_flush_all();
+	while (proxy.client_count + linger_count() + pending_count_awaited(shards_absent()) > 0 &&
+	       may_wait(deadline_ms))
+		turn();
+}
+
+static void on_tick(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
 }
 
 /* Stops accepting, lets what is in flight finish, and closes or hands over the connections. */
 static _Noreturn void stop(void)
 {
+	static struct ev_timer tick; /* keeps a turn from sleeping */
+	ev_timer_init(&tick, on_tick, STOPPING_TURN_S, STOPPING_TURN_S);
+	ev_timer_start(proxy.loop, &tick);
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_STOPPING);
 	accept_stop();
 	shutdown_cron();

@@ -199,7 +199,7 @@ struct user {
 /* ---- clients ---- */
 
 enum client_flag {
-	CLIENT_CLOSE_AFTER_REPLY = 1u << 0, /* no more commands; close when everything is written */
+	CLIENT_CLOSE_AFTER_REPLY = 1u << 0, /* it is ending: session/ending.h */
 	CLIENT_CLOSING = 1u << 1,           /* on the way out; do not touch */
 	CLIENT_MONITOR = 1u << 2,
 	CLIENT_REPLY_OFF = 1u << 3,
@@ -232,7 +232,7 @@ enum client_flag {
 	CLIENT_NAMES_SCRIPT = 1u << 26,   /* an unanswered request may name a script by its SHA-1 */
 	CLIENT_CAPA_REDIRECT = 1u << 27,  /* CLIENT CAPA; only filters look at it */
 	CLIENT_OVERFLOWED = 1u << 28,     /* a message found no memory: it is about to be closed */
-	CLIENT_HUNG_UP = 1u << 29,        /* it will send no more: client_note_hangup() */
+	CLIENT_HUNG_UP = 1u << 29,        /* it does not count: client_uncount() */
 	CLIENT_IN_SCRIPT = 1u << 30,      /* a confined script of its own may be running */
 };
 
@@ -304,7 +304,9 @@ struct client {
 	size_t pending_bytes; /* replies that are finished but not at their turn */
 	size_t reply_bytes;   /* what its next reply may be expected to take */
 	size_t last_reply_bytes;
-	bool has_sent_all;       /* its input has ended behind commands that are suspended */
+	bool has_sent_all;       /* its input has ended */
+	bool is_unreachable;     /* its socket has failed: its input still runs, without replies */
+	bool is_dismissed;       /* client_dismiss() */
 	unsigned waits_for;      /* of the last attempt to run its next command */
 	uint64_t busy_shards;    /* shards that may have something of this connection in flight */
 	uint64_t written_shards; /* it may have written there since its last successful WAITAOF */
@@ -330,7 +332,7 @@ struct client {
 	uint32_t replconf; /* what it has said of itself: sync_commands.c */
 	char name[CLIENT_NAME_MAX], lib_name[64], lib_ver[64];
 	char peer[64], local[64];
-	uint64_t created_ms, active_ms;
+	uint64_t created_ms, active_ms, written_ms, ending_since_ms;
 	uint64_t soft_limit_since_ms;
 	const struct command *last_command;
 	uint64_t total_in, total_out, total_commands;
@@ -412,6 +414,7 @@ struct proxy {
 	bool may_redirect; /* a member of a cluster, in cluster mode */
 	bool has_primary;  /* the cluster has `writers = primary` */
 	bool is_going, is_stopping, is_orphan;
+	bool is_finishing; /* it stops without a successor, and reads no more commands */
 	uint64_t stop_deadline_ms;
 	uint64_t turns;      /* of the loop */
 	uint64_t turn_bytes; /* see proxy_worked() */

@@ -41,11 +41,13 @@ struct tls_session {
 	char withheld;
 	bool is_at_end;
 	bool has_input;
+	bool is_still_readable; /* only sending has failed, and input is left */
 	char cause[CAUSE_MAX];
 };
 
 static void fail(struct tls_session *session, int error, const char *cause)
 {
+	session->is_still_readable = false;
 	if (session->error != 0)
 		return;
 	session->error = error;
@@ -146,8 +148,10 @@ static void note_result(struct tls_session *session, int result)
 /* A remote end that refuses us sends an alert and closes; the alert says more than EPIPE. */
 static void fail_sending(struct tls_session *session, int error)
 {
-	(void)tls_has_ended(session);
+	const bool has_ended = tls_has_ended(session);
+
 	fail(session, error, strerror(error));
+	session->is_still_readable = !has_ended;
 }
 
 /* True when nothing is left to send. */
@@ -256,7 +260,8 @@ ssize_t tls_read(struct tls_session *session, void *bytes, size_t len)
 	size_t total = 0;
 
 	session->receives_left = RECEIVES_MAX;
-	session->has_input = session->error == 0 && !session->is_at_end;
+	session->has_input =
+		(session->error == 0 || session->is_still_readable) && !session->is_at_end;
 	while (session->has_input && total < len) {
 		size_t n;
 
@@ -318,6 +323,29 @@ ssize_t tls_write(struct tls_session *session, const void *bytes, size_t len)
 	}
 	taken = session->is_byte_withheld ? len - 1 : len;
 	return session->error == 0 && taken > 0 ? (ssize_t)taken : no_progress(session);
+}
+
+void tls_seal(struct tls_session *session, struct buf *bytes)
+{
+	struct buf records = { 0 };
+	size_t at = session->is_byte_withheld ? 1 : 0;
+
+	while (session->error == 0) {
+		const size_t left = at < bytes->len ? bytes->len - at : 0;
+		size_t n = 0;
+
+		if (left == 0 || !SSL_write_ex(session->ssl, bytes->data + at,
+					       left < TLS_WRITE_MAX ? left : TLS_WRITE_MAX, &n)) {
+			(void)SSL_shutdown(session->ssl);
+			fail(session, ESHUTDOWN, "the session has ended");
+		}
+		at += n;
+		buf_append(&records, session->unsent.data, session->unsent.len);
+		buf_clear(&session->unsent);
+	}
+	ERR_clear_error();
+	buf_free(bytes);
+	*bytes = records;
 }
 
 const char *tls_error(const struct tls_session *session)

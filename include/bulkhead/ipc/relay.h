@@ -9,6 +9,6 @@
 
 #define RELAY_PROGRAM "bulkhead-relay"
 
-enum { RELAY_PAGE_FD = 3, RELAY_HEARTBEAT_MS = 500, RELAY_STOP_MS = 1000 };
+enum { RELAY_PAGE_FD = 3, RELAY_HEARTBEAT_MS = 500, RELAY_STOP_MS = 5000 };
 
 #endif

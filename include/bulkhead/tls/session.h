@@ -20,6 +20,7 @@ enum { TLS_FIRST_BYTE = 0x16 }; /* of every handshake; no RESP request starts wi
 
 enum tls_status { TLS_DONE, TLS_WANT_READ, TLS_WANT_WRITE, TLS_FAILED };
 
+struct buf;
 struct tls_session;
 
 /* The accepting end. Does no I/O. */
@@ -38,7 +39,7 @@ enum tls_status tls_handshake(struct tls_session *session);
 
 /* Returns the bytes read, 0 at the end of the stream, or -1 with errno: EAGAIN, EPROTO for a TLS
  * failure, or the socket's error. An end without close_notify counts as an ordinary end, so the
- * protocol above must frame its messages. */
+ * protocol above must frame its messages. As on a socket, input outlasts a failed write. */
 ssize_t tls_read(struct tls_session *session, void *bytes, size_t len);
 
 /* True if input is buffered in the session, where poll(2) cannot see it: call tls_read() without
@@ -54,6 +55,10 @@ bool tls_has_ended(struct tls_session *session);
  * continue with the first byte not taken; its address and length may differ. That byte may be
  * encrypted already: if it has changed, the session fails. */
 ssize_t tls_write(struct tls_session *session, const void *bytes, size_t len);
+
+/* Ends the session without I/O. Replaces `bytes`, the output that tls_write() has yet to take, by
+ * all that the socket must still be sent, including close_notify; by nothing after a failure. */
+void tls_seal(struct tls_session *session, struct buf *bytes);
 
 /* Why the session failed, in printable ASCII; "" if it has not. Valid until it is destroyed. */
 const char *tls_error(const struct tls_session *session);

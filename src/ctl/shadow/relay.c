@@ -5,6 +5,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "bulkhead/base/linger.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "shadow/report.h"
@@ -31,7 +32,7 @@ static struct {
 static void destroy(struct session *s)
 {
 	list_remove(&s->node);
-	wire_close(&s->client);
+	linger_close(wire_detach(&s->client), false);
 	wire_close(&s->primary);
 	tap_destroy(s->tap);
 	mem_free(s);

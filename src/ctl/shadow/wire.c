@@ -148,16 +148,22 @@ int wire_connect(struct wire *w, const struct address *to)
 	return err;
 }
 
-void wire_close(struct wire *w)
+int wire_detach(struct wire *w)
 {
-	if (w->fd < 0)
-		return;
+	const int fd = w->fd;
+
 	ev_io_stop(EV_DEFAULT, &w->reader);
 	ev_io_stop(EV_DEFAULT, &w->writer);
-	close(w->fd);
 	w->fd = -1;
 	w->sent = 0;
 	buf_free(&w->out);
+	return fd;
+}
+
+void wire_close(struct wire *w)
+{
+	if (w->fd >= 0)
+		close(wire_detach(w));
 }
 
 void wire_flush(struct wire *w)

@@ -37,6 +37,8 @@ void wire_open(struct wire *w, int fd);
 /* Starts to connect; output can be queued at once. Returns 0 or a negative errno. */
 int wire_connect(struct wire *w, const struct address *to);
 void wire_close(struct wire *w);
+/* Like wire_close() for an open wire, but returns its socket, which becomes the caller's. */
+int wire_detach(struct wire *w);
 
 /* Sends as much of `out` as the socket takes, and the rest later. Runs no callback. */
 void wire_flush(struct wire *w);

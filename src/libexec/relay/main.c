@@ -30,7 +30,7 @@ enum { ACCEPTS_PER_TURN = 64, OTHER_FILES = SETTINGS_ADDRS_MAX + 16 };
 
 static ev_io listeners[SETTINGS_ADDRS_MAX];
 static unsigned listener_count;
-static ev_timer accept_pause, heartbeat;
+static ev_timer accept_pause, heartbeat, deadline;
 
 static void on_heartbeat(struct ev_loop *loop, ev_timer *timer, int events)
 {
@@ -68,7 +68,14 @@ static void on_connection(struct ev_loop *loop, ev_io *io, int events)
 	}
 }
 
-/* The loop ends with its last watcher. */
+static void on_deadline(struct ev_loop *loop, ev_timer *timer, int events)
+{
+	(void)timer;
+	(void)events;
+	ev_break(loop, EVBREAK_ALL);
+}
+
+/* The loop ends with its last watcher, or at the deadline. */
 static void on_term(struct ev_loop *loop, ev_signal *signal, int events)
 {
 	(void)events;
@@ -77,7 +84,10 @@ static void on_term(struct ev_loop *loop, ev_signal *signal, int events)
 	ev_timer_stop(loop, &accept_pause);
 	for (unsigned i = 0; i < listener_count; i++)
 		ev_io_stop(loop, &listeners[i]);
-	tunnels_end(RELAY_STOP_MS);
+	tunnels_end();
+	ev_timer_init(&deadline, on_deadline, RELAY_STOP_MS / 1000.0, 0);
+	ev_timer_start(loop, &deadline);
+	ev_unref(loop);
 }
 
 static void receive_listeners(void)

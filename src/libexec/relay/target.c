@@ -40,6 +40,15 @@ unsigned target_node(void)
 	return primary() != NULL ? primary()->node_id : 0;
 }
 
+bool target_is_up(unsigned node_id)
+{
+	for (unsigned i = 0; i < routes.node_count; i++) {
+		if (routes.node[i].node_id == node_id)
+			return routes.node[i].is_up;
+	}
+	return false;
+}
+
 bool target_refresh(void)
 {
 	static struct mesh_routes next;

@@ -21,6 +21,9 @@ bool target_refresh(void);
 /* Returns the id of the primary, or 0 if there is none. */
 unsigned target_node(void);
 
+/* Returns true if the node is up, as far as this one knows. */
+bool target_is_up(unsigned node_id);
+
 /* Returns the error for every client if the cluster has no primaries at all, and else NULL. */
 const char *target_refusal(void);
 

@@ -5,8 +5,9 @@
  * request unread. A tunnel that has been OPEN never gets another server, because the connection
  * has state there.
  *
- * An ENDING tunnel passes on replies but no requests. Closing it at once could drop the reply to a
- * command that has run, such as the job that a BRPOP has taken.
+ * A tunnel ends as a proxy's connection does (ADR 108). While it is ENDING, it discards requests
+ * and passes on replies, such as the job that a BRPOP has taken, until the server closes. If the
+ * client's socket fails, it discards replies and passes on the requests that have arrived.
  */
 #include "tunnel.h"
 
@@ -18,6 +19,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/linger.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/tls/session.h"
@@ -31,7 +33,10 @@ enum {
 	PATIENCE_MS = 5000,    /* for a connection to a primary; longer than a failover */
 	CONNECT_MS = 2000,     /* for one attempt */
 	RETRY_MS = 50,
-	LAST_REPLIES_MS = 250, /* from a former primary */
+	/* Silence of a server that has been told to end: if its node is down, and if it is up. */
+	DOWN_SILENCE_MS = 250,
+	UP_SILENCE_MS = 5000,
+	REFUSED_MAX = 4, /* sockets that may linger beyond the limit */
 	REFRESH_MS = 10,
 	WARN_EVERY_MS = 10000,
 	KEEPALIVE_PROBES = 3,
@@ -50,7 +55,10 @@ struct tunnel {
 	struct origin origin;
 	ev_timer timer;
 	uint64_t deadline_ms; /* for becoming OPEN */
+	uint64_t progress_ms; /* while ENDING: when a reply last moved */
 	unsigned attempts;
+	unsigned node_id; /* of the server */
+	bool is_client_gone;
 };
 
 static struct {
@@ -76,25 +84,21 @@ static void set_state(struct tunnel *t, enum state state)
 	t->state = state;
 }
 
-/* Unread input would turn the close into a reset, which can overtake the last bytes sent. */
-static void close_socket(int fd)
-{
-	(void)recv(fd, slice, sizeof(slice), MSG_TRUNC);
-	close(fd);
-}
-
-static void side_close(struct side *s)
+/* Returns the socket. */
+static int side_stop(struct side *s)
 {
 	ev_io_stop(EV_DEFAULT, &s->reader);
 	ev_io_stop(EV_DEFAULT, &s->writer);
-	close_socket(s->reader.fd);
+	return s->reader.fd;
 }
 
 static void destroy(struct tunnel *t)
 {
-	if (t->state >= CONNECTING)
-		side_close(&t->server);
-	side_close(&t->client);
+	if (t->is_client_gone)
+		linger_close(side_stop(&t->server), false);
+	else if (t->state >= CONNECTING)
+		close(side_stop(&t->server));
+	linger_close(side_stop(&t->client), true);
 	set_state(t, ENDING);
 	ev_timer_stop(EV_DEFAULT, &t->timer);
 	list_remove(&t->link);
@@ -127,26 +131,67 @@ static void refuse(struct tunnel *t, const char *error)
 
 static void end_requests(struct tunnel *t)
 {
-	ev_io_stop(EV_DEFAULT, &t->client.reader);
+	ev_io_start(EV_DEFAULT, &t->client.reader);
 	ev_io_stop(EV_DEFAULT, &t->server.writer);
 	(void)shutdown(t->server.reader.fd, SHUT_WR);
 	set_state(t, ENDING);
 }
 
-/* Returns false if the source has ended, or either socket has failed. */
-static bool pass_on(struct side *from, struct side *to)
+enum flow { FLOWING, SOURCE_ENDED, TARGET_FAILED };
+
+static enum flow pass_on(struct side *from, struct side *to)
 {
 	const ssize_t len = recv(from->reader.fd, slice, sizeof(slice), MSG_PEEK);
 	if (len <= 0)
-		return len < 0 && errno == EAGAIN;
+		return len < 0 && errno == EAGAIN ? FLOWING : SOURCE_ENDED;
 	const ssize_t sent = send(to->writer.fd, slice, (size_t)len, MSG_NOSIGNAL);
 	if (sent < 0 && errno != EAGAIN)
-		return false;
+		return TARGET_FAILED;
 	if (sent < len) {
 		ev_io_stop(EV_DEFAULT, &from->reader);
 		ev_io_start(EV_DEFAULT, &to->writer);
 	}
-	return sent <= 0 || recv(from->reader.fd, slice, (size_t)sent, MSG_TRUNC) == sent;
+	if (sent > 0 && recv(from->reader.fd, slice, (size_t)sent, MSG_TRUNC) != sent)
+		return SOURCE_ENDED;
+	return FLOWING;
+}
+
+static void read_client(struct tunnel *t)
+{
+	if (t->state == OPEN && pass_on(&t->client, &t->server) != FLOWING)
+		end_requests(t);
+	else if (t->state == ENDING && !linger_discard(t->client.reader.fd))
+		ev_io_stop(EV_DEFAULT, &t->client.reader);
+}
+
+static void read_server(struct tunnel *t)
+{
+	const enum flow flow = t->is_client_gone ? TARGET_FAILED : pass_on(&t->server, &t->client);
+	t->is_client_gone = flow == TARGET_FAILED;
+	if (t->state == ENDING)
+		t->progress_ms = clock_mono_ms();
+	if (flow == SOURCE_ENDED ||
+	    (t->is_client_gone && (t->state == ENDING || !linger_discard(t->server.reader.fd))))
+		destroy(t);
+}
+
+/* Ends an OPEN or ENDING tunnel even if its server or its client does not cooperate. */
+static void end(struct tunnel *t)
+{
+	if (t->state == OPEN)
+		end_requests(t);
+	if (ev_is_active(&t->timer))
+		return;
+	t->progress_ms = clock_mono_ms();
+	start_timer(t, DOWN_SILENCE_MS);
+}
+
+static bool is_overdue(const struct tunnel *t)
+{
+	const uint64_t idle_ms = clock_mono_ms() - t->progress_ms;
+	if (ev_is_active(&t->client.writer))
+		return idle_ms >= LINGER_STALL_MS;
+	return idle_ms >= (target_is_up(t->node_id) ? UP_SILENCE_MS : DOWN_SILENCE_MS);
 }
 
 /* ---- connecting ---- */
@@ -157,7 +202,7 @@ static void retry_later(struct tunnel *t, const char *cause)
 {
 	char error[200];
 	if (t->state == CONNECTING)
-		side_close(&t->server);
+		close(side_stop(&t->server));
 	set_state(t, WAITING);
 	if (clock_mono_ms() < t->deadline_ms) {
 		start_timer(t, RETRY_MS);
@@ -180,6 +225,7 @@ static void attempt(struct tunnel *t)
 		return;
 	}
 	side_open(t, &t->server, fd);
+	t->node_id = target_node();
 	set_state(t, CONNECTING);
 	ev_io_start(EV_DEFAULT, &t->server.writer);
 	start_timer(t, CONNECT_MS);
@@ -201,14 +247,6 @@ static void finish_attempt(struct tunnel *t)
 	ev_io_start(EV_DEFAULT, &t->server.reader);
 }
 
-static void end_within(struct tunnel *t, unsigned ms)
-{
-	if (t->state == OPEN)
-		end_requests(t);
-	if (!ev_is_active(&t->timer))
-		start_timer(t, ms);
-}
-
 /* Frees no tunnel. */
 static void follow_primary(void)
 {
@@ -217,9 +255,9 @@ static void follow_primary(void)
 	list_each (it, &tunnels.all) {
 		struct tunnel *t = list_container(it, struct tunnel, link);
 		if (t->state >= OPEN) {
-			end_within(t, LAST_REPLIES_MS);
+			end(t);
 		} else if (t->state == CONNECTING) {
-			side_close(&t->server);
+			close(side_stop(&t->server));
 			set_state(t, WAITING);
 		}
 		if (t->state == WAITING)
@@ -255,14 +293,12 @@ static void on_readable(struct ev_loop *loop, ev_io *io, int events)
 	struct tunnel *t = io->data;
 	(void)loop;
 	(void)events;
-	if (t->state == NEW) {
+	if (t->state == NEW)
 		read_first_byte(t);
-	} else if (io == &t->client.reader) {
-		if (!pass_on(&t->client, &t->server))
-			end_requests(t);
-	} else if (!pass_on(&t->server, &t->client)) {
-		destroy(t);
-	}
+	else if (io == &t->client.reader)
+		read_client(t);
+	else
+		read_server(t);
 }
 
 static void on_writable(struct ev_loop *loop, ev_io *io, int events)
@@ -270,6 +306,7 @@ static void on_writable(struct ev_loop *loop, ev_io *io, int events)
 	struct tunnel *t = io->data;
 	(void)events;
 	ev_io_stop(loop, io);
+	t->progress_ms = clock_mono_ms();
 	if (t->state == CONNECTING)
 		finish_attempt(t);
 	else
@@ -287,8 +324,10 @@ static void on_timer(struct ev_loop *loop, ev_timer *timer, int events)
 		attempt(t);
 	else if (t->state == CONNECTING)
 		retry_later(t, strerror(ETIMEDOUT));
-	else
+	else if (is_overdue(t))
 		destroy(t);
+	else
+		start_timer(t, RETRY_MS);
 }
 
 static void on_refresh(struct ev_loop *loop, ev_timer *timer, int events)
@@ -326,10 +365,11 @@ void tunnels_init(unsigned limit, int keepalive_s)
 void tunnel_open(int fd, const union address *client)
 {
 	struct origin origin = { .is_local = address_is_loopback(client) };
+	linger_trim(2 * (tunnels.limit - tunnels.count) + REFUSED_MAX);
 	if (tunnels.count >= tunnels.limit)
 		report(fd, false, "ERR max number of clients reached");
 	if (tunnels.count >= tunnels.limit || !address_of_socket(fd, &origin.reached)) {
-		close_socket(fd);
+		linger_close(fd, true);
 		return;
 	}
 	struct tunnel *t = mem_calloc(1, sizeof(*t));
@@ -345,12 +385,13 @@ void tunnel_open(int fd, const union address *client)
 		ev_timer_again(EV_DEFAULT, &tunnels.refresh);
 }
 
-void tunnels_end(unsigned patience_ms)
+void tunnels_end(void)
 {
+	linger_end_grace();
 	list_each_safe (it, &tunnels.all) {
 		struct tunnel *t = list_container(it, struct tunnel, link);
 		if (t->state >= OPEN)
-			end_within(t, patience_ms);
+			end(t);
 		else
 			destroy(t);
 	}

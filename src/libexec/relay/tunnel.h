@@ -10,7 +10,7 @@ void tunnels_init(unsigned limit, int keepalive_s);
 /* Takes over an accepted socket. Beyond the limit the client gets an error. */
 void tunnel_open(int fd, const union address *client);
 
-/* Ends every tunnel within `patience_ms`, and then leaves no watcher active. */
-void tunnels_end(unsigned patience_ms);
+/* Ends every tunnel. No watcher stays active once their replies have been delivered. */
+void tunnels_end(void);
 
 #endif

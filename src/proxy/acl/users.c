@@ -15,6 +15,7 @@
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "routing/blocked.h"
+#include "session/ending.h"
 #include "session/session.h"
 
 enum { NAME_ECHO_MAX = 128 };
@@ -100,9 +101,9 @@ static void disconnect(struct client *c)
 	bool has_asked =
 		(c->flags & CLIENT_BLOCKED) && cmd && (cmd->parent == COMMAND_acl || c->answering);
 	if (has_asked)
-		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+		client_end(c);
 	else
-		client_close(c);
+		client_dismiss(c);
 }
 
 void users_enforce(struct client *c)

@@ -20,6 +20,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/stream.h"
@@ -53,15 +54,17 @@ static uint64_t clients_of_all_proxies(void)
 	return n;
 }
 
-/* Frees the descriptor of a client that has hung up, if that is necessary. */
+/* Frees the descriptors of clients that have hung up and of lingering sockets, as necessary. */
 static bool has_descriptor(void)
 {
 	if (proxy.client_count + client_tls_handshakes() >= clients_max) {
 		hangups_find();
 		(void)client_close_hung_up();
 	}
-	return proxy.client_count < clients_max &&
-	       proxy.client_count + client_tls_handshakes() < clients_max + TURN_AWAY_FDS;
+	const uint64_t used = proxy.client_count + client_tls_handshakes(),
+		       sockets_max = clients_max + TURN_AWAY_FDS;
+	linger_trim((unsigned)MIN(sockets_max - MIN(sockets_max, used + 1), LINGER_SOCKETS_MAX));
+	return proxy.client_count < clients_max && used < sockets_max;
 }
 
 static bool is_below_maxclients(void)
@@ -117,13 +120,13 @@ static bool is_loopback(const struct sockaddr_storage *sa)
 	return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == 127);
 }
 
-/* Says why on a fresh socket and closes it; a client that does not read is not waited for. */
+/* Says why on a fresh socket and closes it. */
 static void turn_away(const struct accepted *connection, const char *text)
 {
 	proxy_stats()->connections_rejected++; /* before anybody hears of it */
 	(void)tls_stream_send(connection->tls, connection->fd, text, strlen(text));
 	tls_session_destroy(connection->tls);
-	close(connection->fd);
+	linger_close(connection->fd, true);
 }
 
 static void set_options(int fd)
@@ -221,6 +224,7 @@ static bool turn_away_with_spare(int listener, bool is_tls)
 	if (fd >= 0) {
 		proxy_stats()->connections_received++;
 		turn_away(&(struct accepted){ .fd = fd }, is_tls ? "" : ERR_FULL);
+		linger_trim(0); /* the spare needs its descriptor back */
 	}
 	open_spare();
 	return has_helped;

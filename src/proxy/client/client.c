@@ -30,6 +30,7 @@
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/shards.h"
+#include "session/ending.h"
 #include "session/hooks.h"
 #include "session/loader.h"
 #include "session/move.h"
@@ -73,7 +74,7 @@ struct client *client_create(const struct accepted *connection)
 	c->is_unix = connection->is_unix;
 	c->is_sentinel = connection->is_sentinel;
 	c->resp = 2;
-	c->created_ms = c->active_ms = proxy.mono_ms;
+	c->created_ms = c->active_ms = c->written_ms = proxy.mono_ms;
 	snprintf(c->peer, sizeof(c->peer), "%s", connection->peer);
 	snprintf(c->local, sizeof(c->local), "%s", connection->local);
 	resp_parser_init(&c->parser, &proxy.limits);
@@ -217,7 +218,7 @@ static void protocol_error(struct client *c)
 	client_reply_end(c);
 	stats_count_error(c->parser.error, strlen(c->parser.error));
 	proxy_stats()->protocol_errors++;
-	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	client_end(c);
 }
 
 /* Runs one complete command. False: it waits and comes again. */
@@ -255,7 +256,7 @@ static bool run_command(struct client *c)
 static void refuse_argument(struct client *c)
 {
 	client_error(c, ERR_OOM_NODE);
-	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	client_end(c);
 	c->in_at = c->in.len;
 }
 
@@ -400,13 +401,12 @@ void client_process(struct client *c)
 		budget_spend(owed - before);
 	if (c->flags & CLIENT_CLOSING)
 		return;
-	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
-		client_wrote(c); /* CLIENT REPLY may have dropped the last one */
 	if (c->trial.is_open && !(c->flags & (CLIENT_PARKED | CLIENT_PAUSED)))
 		c->flags |= CLIENT_BARRIER;
 	if (c->is_holding || c->trial.is_open) {
 		/* Its arguments point into the buffer, which must not move until it has run. */
-		ev_io_stop(proxy.loop, &c->reader);
+		if (!(c->flags & CLIENT_CLOSE_AFTER_REPLY))
+			ev_io_stop(proxy.loop, &c->reader);
 		return;
 	}
 	if (c->in_at > 0 && c->in_at >= c->in.len / 2) { /* so that no byte is moved often */
@@ -475,21 +475,28 @@ static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
 	list_insert(&proxy.readable, &c->readable);
 }
 
-/* The client has said that it will send no more. It may still read, so it gets the replies to what
- * it has sent, as from Redis, up to a command that waits for data. Whether one does may not be
- * known yet: then it is read again, to come here once more (client_waits()). */
+/* The client will send no more. As in Redis, what it has sent runs up to a command that waits for
+ * data. While such input is left, the client is read again later and comes here once more. */
 static void end_of_input(struct client *c)
 {
 	ev_io_stop(proxy.loop, &c->reader);
-	c->has_sent_all = (c->flags & CLIENT_PARKED) != 0;
-	if (c->has_sent_all)
-		return; /* it comes here again when its commands have run */
+	c->has_sent_all = true;
 	if (c->first)
 		client_note_hangup(c);
-	if ((c->flags & CLIENT_WAITING) && !blocked_is_idle(c))
+	if ((c->flags & CLIENT_PARKED) || !list_empty(&c->woken))
 		return;
-	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
-	client_wrote(c); /* the end of the turn closes it if it is owed nothing */
+	if (c->is_unreachable && (c->flags & CLIENT_WAITING) && c->in_at == c->in.len)
+		client_close(c); /* a retry would pop for nobody */
+	else if ((c->flags & CLIENT_WAITING) && !blocked_is_idle(c))
+		blocked_recall(c);
+	else if (client_may_run(c) || (c->flags & CLIENT_WAITING))
+		client_end(c);
+}
+
+static ssize_t discard_some(struct client *c)
+{
+	static char bytes[PROXY_READ_BYTES];
+	return tls_stream_recv(c->tls, c->fd, bytes, sizeof(bytes));
 }
 
 static bool has_sent_too_much(const struct client *c)
@@ -519,20 +526,20 @@ static bool may_miss_messages(const struct client *c)
 
 static void read_client(struct client *c)
 {
-	ssize_t n = read_some(c);
+	const bool is_ending = (c->flags & CLIENT_CLOSE_AFTER_REPLY) != 0;
+	ssize_t n = is_ending ? discard_some(c) : read_some(c);
 	/* The loop may have waited long before it came here; expiry is judged by this clock. */
 	proxy_read_clocks();
 	proxy_worked(n > 0 ? (size_t)n : 0);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
-	if (n < 0) {
-		client_close(c);
-		return;
-	}
-	if (n == 0) {
+	if (n <= 0) {
+		c->is_unreachable |= n < 0;
 		end_of_input(c);
 		return;
 	}
+	if (is_ending)
+		return;
 	struct proxy_stats *st = proxy_stats();
 	st->net_input_bytes += (uint64_t)n;
 	st->reads++;

@@ -8,9 +8,9 @@
 #include <errno.h>
 #include <sys/socket.h>
 #include <sysexits.h>
-#include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -93,7 +93,7 @@ static void disconnect(struct handshake *h, const char *cause)
 		report_failure(h->connection.peer, cause);
 	tls_session_destroy(h->connection.tls);
 	destroy(h);
-	close(fd);
+	linger_close(fd, false); /* an alert may be on its way */
 }
 
 static void admit_plain(struct handshake *h)

@@ -9,7 +9,7 @@
 #include "client/client_write.h"
 #include "dispatch.h"
 #include "proxy.h"
-#include "routing/blocked.h"
+#include "session/ending.h"
 #include "session/hooks.h"
 #include "session/session.h"
 
@@ -50,9 +50,11 @@ static bool over_soft_limit(struct client *c)
 	return proxy.mono_ms - c->soft_limit_since_ms >= (uint64_t)limit->soft_seconds * 1000;
 }
 
+/* The client of a deleted user is owed replies from before. */
 static bool over_unauthenticated_limit(const struct client *c)
 {
-	return !(c->flags & CLIENT_AUTHENTICATED) && client_owed(c) > UNAUTH_OUTPUT_MAX;
+	return !(c->flags & CLIENT_AUTHENTICATED) && !c->is_dismissed &&
+	       client_owed(c) > UNAUTH_OUTPUT_MAX;
 }
 
 static void close_over_limit(struct client *c)
@@ -97,16 +99,25 @@ static size_t slice_bytes(void)
 /* One slice. False: the client has been closed. */
 static bool send_slice(struct client *c, size_t *sent)
 {
-	enum output_result r = output_send(&c->out, c->fd, c->tls, slice_bytes(), sent);
+	enum output_result r = c->is_unreachable
+				       ? OUTPUT_FAILED
+				       : output_send(&c->out, c->fd, c->tls, slice_bytes(), sent);
 	if (r == OUTPUT_LOST)
 		log_warn("client %llu closed in the middle of a reply: its shard lost the rest "
 			 "in a cold start",
 			 (unsigned long long)c->id);
 	if (r != OUTPUT_SENT) {
+		output_fini(&c->out);
+		output_init(&c->out);
+		c->is_unreachable = true;
+		*sent = 0;
+	}
+	if (r == OUTPUT_LOST || (r == OUTPUT_FAILED && (c->flags & CLIENT_TAKES_RDB))) {
 		client_close(c);
 		return false;
 	}
 	if (*sent > 0) {
+		c->written_ms = proxy.mono_ms;
 		c->total_out += *sent;
 		proxy_stats()->net_output_bytes += *sent;
 		proxy_stats()->writes++;
@@ -134,8 +145,7 @@ static void write_out(struct client *c)
 	} while (proxy.is_stopping && sent > 0);
 	if (output_bytes(&c->out) == 0) {
 		client_want_writable(c, false);
-		if ((c->flags & CLIENT_CLOSE_AFTER_REPLY) &&
-		    (!c->first || (blocked_is_idle(c) && !blocked_recall(c))))
+		if ((c->flags & CLIENT_CLOSE_AFTER_REPLY) && !c->first)
 			client_close(c);
 		return;
 	}
@@ -151,6 +161,20 @@ void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events)
 	(void)loop;
 	(void)events;
 	write_out(io->data);
+}
+
+/* A socket becomes writable only when a third of its buffer is free, so a slow reader's progress
+ * shows sooner in an attempt to write. */
+void client_ending_cron(void)
+{
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (!(c->flags & CLIENT_CLOSE_AFTER_REPLY))
+			continue;
+		write_out(c);
+		if (client_is_overdue(c))
+			client_close(c);
+	}
 }
 
 /* ---- holding back ---- */

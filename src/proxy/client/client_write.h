@@ -11,5 +11,7 @@ void client_on_writable(struct ev_loop *loop, struct ev_io *io, int events);
 /* Closes clients that have been over their soft output limit for too long, whether or not there is
  * anything new to write to them. */
 void client_output_cron(void);
+/* Closes ending clients that do not take their replies. */
+void client_ending_cron(void);
 
 #endif

@@ -7,6 +7,7 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 #include "proxy.h"
+#include "session/ending.h"
 #include "session/session.h"
 
 enum { INTERVAL_MIN_MS = 10 };
@@ -27,8 +28,8 @@ static void poll_clients(const uint64_t *ids, size_t n)
 		struct client *c = sockets[i].revents != 0 ? client_find(ids[i]) : NULL;
 
 		if (c && (c->flags & CLIENT_PAUSED))
-			client_close(c); /* as in Redis, its command does not run after the pause */
-		else if (c)
+			client_end(c); /* as in Redis, its command does not run after the pause */
+		if (c)
 			client_note_hangup(c);
 	}
 	mem_free(sockets);

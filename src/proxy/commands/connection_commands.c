@@ -13,6 +13,7 @@
 #include "routing/blocked.h"
 #include "routing/peer_wait.h"
 #include "routing/saving.h"
+#include "session/ending.h"
 
 void proxy_ping(struct client *c, uint32_t argc, const struct arg *argv)
 {
@@ -63,7 +64,7 @@ void proxy_quit(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
-	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	client_end(c);
 	reply_ok(c);
 }
 

@@ -24,6 +24,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "session/ending.h"
 #include "session/session.h"
 
 #define NEEDS_WAL "ERR reloading from disk requires appendonly yes"
@@ -132,7 +133,7 @@ static void end(struct save *s, const char *error, size_t len)
 	if (s->then_shut_down && (error || !shutdown_request(s->shutdown_flags)))
 		resp_write_error(&s->reply->reply, ERR_SHUTDOWN);
 	else if (s->then_shut_down && s->reply->client)
-		client_close(s->reply->client);
+		client_end(s->reply->client);
 	else if (error)
 		resp_write_error_n(&s->reply->reply, error, len);
 	else

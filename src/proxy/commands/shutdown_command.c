@@ -8,6 +8,7 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"
 
@@ -106,7 +107,7 @@ void shutdown_cron(void)
 		else if (w->reply->client && !proxy.is_stopping)
 			continue;
 		else if (w->reply->client)
-			w->reply->client->flags |= CLIENT_CLOSE_AFTER_REPLY;
+			client_end(w->reply->client);
 		list_remove(&w->link);
 		client_unblock(w->reply);
 		mem_free(w);

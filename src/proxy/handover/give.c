@@ -1,7 +1,8 @@
-/* 1. Drain. Connections that cannot be passed on (TLS, SYNC, Sentinel, the loader) are closed
+/* 1. Drain. Connections that cannot be passed on (TLS, SYNC, Sentinel, the loader) are ended
  *    between two requests. All others are served as usual.
  * 2. Freeze. No client starts a command; blocked commands are cancelled and kept as input. The
- *    requests in flight are answered.
+ *    requests in flight are answered. An ended connection is passed on as a bare socket with its
+ *    unsent bytes, so that nobody waits for a slow reader.
  * 3. Send. Nothing is read from the reply rings any more: the successor continues there.
  */
 #include "handover/give.h"
@@ -12,11 +13,13 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/tls/session.h"
 #include "acl/users.h"
 #include "client/client.h"
 #include "client/client_write.h"
@@ -28,6 +31,7 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"
 #include "util/request_text.h"
@@ -37,7 +41,6 @@ enum {
 	ABSENT_SHARD_MS = 500, /* that frozen clients wait for a shard without a worker */
 	SEND_RETRY_US = 200,
 };
-#define TURN_S 0.001
 
 static struct control_handover order;
 static int file = -1;
@@ -57,13 +60,34 @@ static bool can_be_passed(const struct client *c)
 	       c->user != &loader_user;
 }
 
+/* Makes a client that only sends `output`, which it takes over. */
+static void adopt_socket(int fd, struct buf *output)
+{
+	struct client *c = client_create(&(struct accepted){ .fd = fd });
+	c->flags |= CLIENT_AUTHENTICATED; /* for the output limit */
+	output_add(&c->out, chunk_bytes(output));
+	client_end(c);
+}
+
+static void reduce_to_socket(struct client *c)
+{
+	struct buf output = { 0 };
+	(void)output_take(&c->out, &output); /* if a reply is lost, the stream ends there */
+	if (c->tls)
+		tls_seal(c->tls, &output);
+	adopt_socket(client_detach(c), &output);
+}
+
 static void freeze(struct client *c)
 {
 	if (c->flags & CLIENT_FROZEN)
 		return;
 	c->flags |= CLIENT_FROZEN;
 	client_update_reader(c);
-	blocked_suspend(c);
+	if (can_be_passed(c))
+		blocked_suspend(c);
+	else
+		client_end(c);
 }
 
 static bool is_between_requests(const struct client *c)
@@ -82,13 +106,9 @@ static bool drain_step(void)
 			is_done &= !(c->flags & CLIENT_BLOCKED);
 			continue;
 		}
-		is_done = false;
 		if (is_between_requests(c) && !(c->flags & CLIENT_TAKES_RDB))
 			freeze(c);
-		if ((c->flags & CLIENT_FROZEN) && !c->first) {
-			c->flags |= CLIENT_CLOSE_AFTER_REPLY;
-			client_wrote(c);
-		}
+		is_done &= (c->flags & CLIENT_FROZEN) && !c->first;
 	}
 	return is_done;
 }
@@ -111,10 +131,13 @@ static void close_surplus(bool is_late)
 			count++;
 			continue;
 		}
-		if (can_be_passed(c))
-			log_warn("client %llu closed by the restart: %s", (unsigned long long)c->id,
-				 c->first ? "its request did not finish in time"
-					  : "too many connections or buffered bytes to hand over");
+		if (fits && !c->first) {
+			reduce_to_socket(c); /* which joins the end of the list */
+			continue;
+		}
+		log_warn("client %llu closed by the restart: %s", (unsigned long long)c->id,
+			 c->first ? "its request did not finish in time"
+				  : "too many connections or buffered bytes to hand over");
 		client_close(c);
 	}
 }
@@ -136,20 +159,10 @@ static bool has_waited_for_absent_shard(uint64_t frozen_ms)
 	return false;
 }
 
-static void on_tick(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)timer;
-	(void)events;
-}
-
 static void settle(void (*turn)(void))
 {
-	static struct ev_timer tick; /* keeps a turn from sleeping */
 	uint64_t begin_ms = clock_mono_ms();
 	uint64_t drain_ms = order.drain_ms / 2 < DRAIN_MS_MAX ? order.drain_ms / 2 : DRAIN_MS_MAX;
-	ev_timer_init(&tick, on_tick, TURN_S, TURN_S);
-	ev_timer_start(proxy.loop, &tick);
 	while (!drain_step() && clock_mono_ms() - begin_ms < drain_ms && !proxy.is_orphan)
 		turn();
 	uint64_t frozen_ms = clock_mono_ms();
@@ -165,6 +178,8 @@ static void settle(void (*turn)(void))
 	} while (clock_mono_ms() - begin_ms < order.drain_ms && !proxy.is_orphan &&
 		 !has_waited_for_absent_shard(frozen_ms));
 	close_surplus(true);
+	while (linger_count() > 0 && proxy.client_count < order.connections_max)
+		adopt_socket(linger_take(), &(struct buf){ 0 });
 	client_free_closed();
 }
 

@@ -27,6 +27,7 @@
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/shards.h"
+#include "session/ending.h"
 #include "session/session.h"
 
 static struct control_takeover order;
@@ -190,7 +191,7 @@ static void restore_streams(struct client *c, const struct record_head *head, st
 {
 	/* The command would take an element for a client that is gone. */
 	if ((head->marks & MARK_BLOCKED) && client_has_left(c)) {
-		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+		client_end(c);
 		buf_clear(input);
 	}
 	c->in = *input;

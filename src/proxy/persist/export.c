@@ -17,6 +17,7 @@
 #include "report/figures.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"
 
@@ -179,8 +180,7 @@ static void complete(void)
 		return;
 	}
 	end();
-	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
-	client_wrote(c);
+	client_end(c);
 }
 
 void export_step(void)

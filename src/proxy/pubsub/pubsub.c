@@ -26,6 +26,7 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/shards.h"
+#include "session/ending.h"
 #include "stats/stats.h"
 
 enum { NAME_BYTES_MAX = 1 << 20, NAME_SLAB_SHARE = 8 };
@@ -297,7 +298,7 @@ static void report_undone(struct client *c, const char *error)
 	stats_count_error(error, strlen(error));
 	/* During EXEC all messages are held, and one error cannot answer several commands. */
 	if ((c->answering && ps->held.len > 0) || ps->is_joined)
-		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+		client_end(c);
 	c->pending_bytes -= ps->held.len;
 	buf_free(&ps->held);
 	if ((c->tracking.options & TRACKING_BCAST) && ps->count[CHANNEL_PREFIX] == 0)

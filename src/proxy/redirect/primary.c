@@ -11,6 +11,7 @@
 #include "routing/group.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "session/ending.h"
 #include "session/loader.h"
 
 enum {
@@ -85,10 +86,8 @@ static void release_waiting_clients(void)
 	list_each_safe (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
 		blocked_judge(c, no_quorum);
-		if (closes_listeners && (c->pubsub != NULL || (c->flags & CLIENT_TRACKS))) {
-			c->flags |= CLIENT_CLOSE_AFTER_REPLY;
-			client_wrote(c);
-		}
+		if (closes_listeners && (c->pubsub != NULL || (c->flags & CLIENT_TRACKS)))
+			client_end(c);
 	}
 }
 
@@ -102,8 +101,7 @@ static void disconnect_clients(void)
 		struct client *c = list_container(it, struct client, all);
 		if (c->is_sentinel || c->user == &loader_user || (c->flags & CLIENT_TAKES_RDB))
 			continue;
-		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
-		client_wrote(c);
+		client_end(c);
 	}
 }
 
@@ -334,5 +332,5 @@ void primary_note_refusal(struct client *c)
 {
 	if (strong_is_on() && proxy.settings.sentinel_port != 0 &&
 	    !settings_is_cluster(&proxy.settings) && !redirect_topology()->routes.has_quorum)
-		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+		client_end(c);
 }

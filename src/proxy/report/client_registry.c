@@ -9,6 +9,7 @@
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
+#include "session/ending.h"
 #include "session/session.h"
 
 /* Redis' letters; N for a client without any. */
@@ -182,7 +183,7 @@ static bool fits(const struct client_filter *f, const struct client *c)
 		    (f->is_not[p].is_given && meets(c, p, &f->is_not[p], excluded)))
 			return false;
 	}
-	return c->id != f->skip_id;
+	return c->id != f->skip_id && !c->is_dismissed;
 }
 
 void client_list(const struct client_filter *f, struct buf *out)
@@ -205,9 +206,9 @@ uint64_t client_kill(const struct client_filter *f, struct client *self)
 			continue;
 		n++;
 		if (c == self)
-			c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+			client_end(c);
 		else
-			client_close(c);
+			client_dismiss(c);
 	}
 	return n;
 }

@@ -29,6 +29,7 @@
 #include "routing/route.h"
 #include "routing/saving.h"
 #include "routing/shards.h"
+#include "session/ending.h"
 #include "session/session.h"
 #include "stats/stats.h"
 #include "util/request_text.h"
@@ -56,7 +57,14 @@ struct errand {
 	bool is_known; /* by the shard, which keeps a place for it */
 };
 
-enum ending { NOT_ENDING, ENDS_BY_TIMEOUT, ENDS_BY_ERROR, ENDS_BY_DENIAL, ENDS_BY_HANDOVER };
+enum ending {
+	NOT_ENDING,
+	ENDS_BY_TIMEOUT,
+	ENDS_BY_ERROR,
+	ENDS_BY_DENIAL,
+	ENDS_BY_HANDOVER,
+	ENDS_BY_CLOSE,
+};
 
 struct blocked {
 	struct list link; /* in `all`, when it is counted */
@@ -503,10 +511,12 @@ static void finish(struct blocked *b)
 {
 	struct pending *p = b->pending;
 	buf_clear(&p->reply);
-	if (b->ending != ENDS_BY_HANDOVER)
+	if (b->ending != ENDS_BY_HANDOVER && b->ending != ENDS_BY_CLOSE)
 		write_ending(b);
-	else if (p->client)
+	else if (p->client && b->ending == ENDS_BY_HANDOVER)
 		suspend(b, p->client);
+	else if (p->client)
+		client_end(p->client);
 	pending_finish(p);
 }
 
@@ -562,19 +572,24 @@ void blocked_suspend(struct client *c)
 		end_waiting(p->blocked, ENDS_BY_HANDOVER);
 }
 
-bool blocked_recall(struct client *c)
+void blocked_recall(struct client *c)
 {
-	struct blocked *b = blocked_pending(c)->blocked;
-	if (b->is_of_one) {
-		const struct shard_link *l = &proxy.shards[b->errands[0].shard];
-		if (b->errands[0].state == ERRAND_UNSENT || l->state != SHARD_UP ||
-		    l->has_timed_out)
-			return false;
-	} else if (!b->is_trying) {
-		return false;
+	struct pending *p = c->flags & CLIENT_WAITING ? blocked_pending(c) : NULL;
+	if (!p || p->blocked->ending != NOT_ENDING)
+		return;
+	struct blocked *b = p->blocked;
+	const bool is_shard_down = b->is_of_one && b->errands[0].state != ERRAND_UNSENT &&
+				   proxy.shards[b->errands[0].shard].state != SHARD_UP;
+	/* A client that has only half-closed may wait for the next worker's first attempt. */
+	if (is_shard_down &&
+	    (b->is_counted || c->is_unreachable || (c->flags & CLIENT_CLOSE_AFTER_REPLY))) {
+		p->is_silent = true;
+		pending_fail(p, SHARD_TIMED_OUT_IN_FLIGHT);
+		client_end(c);
+		return;
 	}
-	end_waiting(b, ENDS_BY_HANDOVER);
-	return true;
+	uncount(b);
+	end_waiting(b, ENDS_BY_CLOSE);
 }
 
 bool blocked_is_suspended(const struct client *c)
@@ -928,14 +943,4 @@ uint64_t blocked_step(void)
 	if (peer_wait_has_news())
 		finish_peer_waits();
 	return caught_up;
-}
-
-void blocked_stop(void)
-{
-	list_each_safe (it, &all) {
-		struct client *c = list_container(it, struct blocked, link)->pending->client;
-		c->flags |= CLIENT_CLOSE_AFTER_REPLY;
-		if (!blocked_recall(c))
-			client_close(c);
-	}
 }

@@ -65,8 +65,6 @@ void blocked_shard_held(unsigned shard, const char *text);
 /* Once a turn: sends what could not be sent. Returns the shards for which blocked_must_queue()
  * has ended. */
 uint64_t blocked_step(void);
-/* The proxy stops: closes all who wait, after any reply that is on its way. */
-void blocked_stop(void);
 
 /* c waits and its user's rules have changed: a command that they forbid ends with an error. */
 void blocked_judge(struct client *c, refusal_fn refuse);
@@ -76,9 +74,9 @@ void blocked_deny(struct pending *p, const char *error);
 /* Cancels c's blocked command, if any. Unless a shard has served it first, it gets no reply and
  * goes to c->suspended. */
 void blocked_suspend(struct client *c);
-/* c is blocked and about to be closed. Returns true if a shard may have served it already: the
- * command is then cancelled as above, and c must stay open until that has ended. */
-bool blocked_recall(struct client *c);
+/* Keeps c's blocking command, if any, from waiting. It is answered if a shard serves it before the
+ * cancellation. Otherwise it gets no reply, and the connection ends. */
+void blocked_recall(struct client *c);
 /* Returns true if c->suspended describes c's next command. */
 bool blocked_is_suspended(const struct client *c);
 /* If c's next command blocks, it has this deadline instead of its timeout. */

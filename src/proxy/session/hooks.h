@@ -8,6 +8,8 @@
 struct client_hooks {
 	/* Authenticates a new client, before its first read. */
 	void (*open)(struct client *c);
+	/* Cancels the blocked command of an ending client. */
+	void (*recall)(struct client *c);
 	/* Stops messages to a closing client, after its pending replies were abandoned. */
 	void (*unsubscribe)(struct client *c);
 	/* Detaches a closing client from the other features, after its arguments were freed. */

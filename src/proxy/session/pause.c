@@ -14,6 +14,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
 #include "proxy.h"
+#include "session/ending.h"
 #include "session/session.h"
 
 #define TIMER_MAX_S 3600.0
@@ -142,8 +143,8 @@ void pause_cron(void)
 {
 	list_each_safe (it, &held) {
 		struct client *c = list_container(it, struct client, waiting);
-		if (client_has_left(c))
-			client_close(c);
+		if ((c->flags & CLIENT_HUNG_UP) || client_has_left(c))
+			client_end(c);
 	}
 	if (current.mode == PAUSE_NONE && !proxy.clock->shutdown.is_waiting)
 		release_all();

@@ -10,13 +10,13 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/linger.h"
 #include "bulkhead/tls/stream.h"
 #include "budget.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
-#include "reply/reply.h"
 #include "session/hooks.h"
 #include "session/move.h"
 #include "session/pause.h"
@@ -103,10 +103,9 @@ void client_give_back_bigs(struct client *c)
 	c->big_private = c->big_missing = 0;
 }
 
-void client_close(struct client *c)
+int client_detach(struct client *c)
 {
-	if (c->flags & CLIENT_CLOSING)
-		return;
+	const int fd = c->fd;
 	c->flags |= CLIENT_CLOSING;
 	ev_io_stop(proxy.loop, &c->reader);
 	list_remove(&c->readable);
@@ -136,8 +135,37 @@ void client_close(struct client *c)
 	publish_count();
 	tls_session_destroy(c->tls);
 	c->tls = NULL;
-	close(c->fd);
 	c->fd = -1;
+	return fd;
+}
+
+/* Returns true if the client may still be working through its replies. Any other should learn from
+ * its next write that the connection has ended. */
+static bool needs_grace(const struct client *c)
+{
+	return (c->flags & CLIENT_CLOSE_AFTER_REPLY) && !(c->flags & CLIENT_REPLY_OFF) &&
+	       c->parser.error[0] == '\0' && proxy.mono_ms - c->written_ms < LINGER_GRACE_MS;
+}
+
+void client_close(struct client *c)
+{
+	if (c->flags & CLIENT_CLOSING)
+		return;
+	const bool has_grace = needs_grace(c);
+	if (output_bytes(&c->out) == 0)
+		linger_close(client_detach(c), has_grace);
+	else
+		close(client_detach(c));
+}
+
+void client_uncount(struct client *c)
+{
+	if (c->flags & (CLIENT_HUNG_UP | CLIENT_CLOSING))
+		return;
+	c->flags |= CLIENT_HUNG_UP;
+	list_append(&hung_up, &c->hung_up);
+	hung_up_count++;
+	publish_count();
 }
 
 bool client_close_hung_up(void)
@@ -154,10 +182,7 @@ void client_note_hangup(struct client *c)
 		return;
 	if (hung_up_count * proxy.page_count >= (uint64_t)proxy.settings.maxclients)
 		(void)client_close_hung_up();
-	c->flags |= CLIENT_HUNG_UP;
-	list_append(&hung_up, &c->hung_up);
-	hung_up_count++;
-	publish_count();
+	client_uncount(c);
 }
 
 /* Large arguments of the command that is being received. */
@@ -253,19 +278,21 @@ static bool is_read_ahead(const struct client *c)
 }
 
 /* A client that waits for data is read on, or its departure would not be noticed: whatever it has
- * sent stands in front of that. */
+ * sent stands in front of that. So is an ending one, which may not read before it has sent all. */
 static bool may_read(const struct client *c)
 {
-	const uint32_t busy = CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED |
-			      CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_FROZEN;
+	const uint32_t busy = CLIENT_CLOSING | CLIENT_PARKED | CLIENT_BARRIER | CLIENT_BLOCKED |
+			      CLIENT_PAUSED | CLIENT_FROZEN;
+	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
+		return !c->has_sent_all && !(c->flags & CLIENT_CLOSING);
+	if (proxy.is_finishing)
+		return false;
 	return client_may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy)) ||
 	       ((c->flags & busy) == CLIENT_PARKED && is_read_ahead(c));
 }
 
 void client_waits(struct client *c)
 {
-	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
-		client_wrote(c); /* the end of the turn closes it */
 	if (may_read(c))
 		start_reading(c);
 }

@@ -8,8 +8,13 @@
 void client_register(struct client *c);
 /* The client of this proxy, or NULL. */
 struct client *client_find(uint64_t id);
-/* Closes the connection and frees it once no callback uses it: at the end of the turn. */
+/* Closes the connection and frees it once no callback uses it: at the end of the turn. Replies that
+ * have not been written are lost, so use ending.h unless they cannot be kept or completed. */
 void client_close(struct client *c);
+/* Like client_close(), but returns the open socket, which becomes the caller's. */
+int client_detach(struct client *c);
+/* Stops counting the client as connected. */
+void client_uncount(struct client *c);
 /* The client has closed its end while it waits for a reply. It may be gone, or it may still read,
  * so it is served on but no longer counts as connected. The node keeps at most maxclients such
  * connections, so this may close the oldest one. */

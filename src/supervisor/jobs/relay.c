@@ -131,7 +131,7 @@ const char *relay_problem(void)
 bool relay_stop(bool is_urgent)
 {
 	if (relay.kill_ms == 0) {
-		relay.kill_ms = clock_mono_ms() + 2 * RELAY_STOP_MS;
+		relay.kill_ms = clock_mono_ms() + RELAY_STOP_MS + 2 * RELAY_HEARTBEAT_MS;
 		child_signal(&relay.child, SIGTERM);
 	}
 	if (is_urgent || relay.child.pid == 0 || clock_mono_ms() >= relay.kill_ms)

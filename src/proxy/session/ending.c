@@ -1,0 +1,52 @@
+#include "session/ending.h"
+
+#include "bulkhead/base/linger.h"
+#include "reply/reply.h"
+#include "session/hooks.h"
+#include "session/pause.h"
+#include "session/session.h"
+
+/* Short, because operators kill a client that does not read in order to free its buffers. */
+enum { DISMISSED_STALL_MS = 2000 };
+
+void client_end(struct client *c)
+{
+	if (c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING))
+		return;
+	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
+	c->ending_since_ms = proxy.mono_ms;
+	if (c->flags & CLIENT_PAUSED)
+		pause_forget(c);
+	if (c->flags & CLIENT_WAITING)
+		proxy.client_hooks->recall(c);
+	client_update_reader(c);
+	client_wrote(c); /* the end of the turn closes it if it is owed nothing */
+}
+
+/* Returns true if the client would get or do more than the replies of the shards: it receives
+ * messages or a file, the proxy works on its command, or CLIENT PAUSE may hold its retry. */
+static bool has_open_ended_work(const struct client *c)
+{
+	return c->pubsub || c->sentinel_channels || c->answering ||
+	       (c->flags & (CLIENT_MONITOR | CLIENT_TAKES_RDB | CLIENT_BLOCKED)) ||
+	       ((c->flags & CLIENT_FENCED) && pause_current()->mode != PAUSE_NONE);
+}
+
+void client_dismiss(struct client *c)
+{
+	client_end(c);
+	c->is_dismissed = true;
+	if (has_open_ended_work(c) || (!c->first && client_owed(c) == 0))
+		client_close(c);
+	else
+		client_uncount(c);
+}
+
+bool client_is_overdue(const struct client *c)
+{
+	const uint64_t since_ms =
+		c->written_ms > c->ending_since_ms ? c->written_ms : c->ending_since_ms;
+	if (c->is_dismissed)
+		return proxy.mono_ms - since_ms >= DISMISSED_STALL_MS;
+	return output_bytes(&c->out) > 0 && proxy.mono_ms - since_ms >= LINGER_STALL_MS;
+}

@@ -1,0 +1,213 @@
+"""However a connection ends, the commands that were accepted run, and every reply reaches a client that reads on."""
+import contextlib
+import signal
+import socket
+import struct
+
+import pytest
+
+import harness
+from harness import await_event, receive, receive_line, resp
+from test_connection_limits import FULL, STALLED, fixture_make_node, stopped_worker
+from test_discovery import await_primary, connect as connect_to, start
+from test_strong_replies import serving_primary
+
+__all__ = ["fixture_make_node"]
+
+JOB = b"x" * 100_000
+JOB_REPLY = b"$%d\r\n%s\r\n" % (len(JOB), JOB)
+FEW, MANY = 10, 120  # jobs that fit in the server's socket, and that do not
+POP = resp("LPOP", "jobs")
+
+
+def prefetch(consumer, admin, count, then=b""):
+    admin.rpush("jobs", *[JOB] * count)
+    consumer.sendall(POP * count + then)
+    await_event("all jobs have left the queue", lambda: admin.llen("jobs") == 0)
+
+
+def consume(consumer):
+    """Reads to the end and counts the jobs. It goes on sending, which resets a connection that was simply closed."""
+    data = bytearray()
+    with contextlib.suppress(ConnectionResetError), consumer:
+        while True:
+            with contextlib.suppress(OSError):
+                consumer.sendall(POP)
+            if not (more := consumer.recv(1 << 16)):
+                break
+            data += more
+    return data.count(JOB_REPLY)
+
+
+def reset(s):
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    s.close()
+
+
+def await_alone(admin):
+    await_event("the other clients are gone", lambda: len(admin.client_list()) == 1)
+
+
+@pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
+def test_replies_outlast_the_connection(make_node, kind):
+    node, connect = make_node()
+    admin = node.client()
+    causes = {
+        "QUIT": (resp("QUIT"), lambda: None),
+        "protocol error": (b"*1\r\n$x\r\n", lambda: None),
+        "CLIENT KILL": (b"", lambda: admin.client_kill_filter(_type="normal")),
+        "deleted user": (b"", lambda: admin.acl_deluser("worker")),
+        "restart": (b"" if kind == "tls" else resp("QUIT"), lambda: node.ctl("restart", "proxy", "0")),
+        "upgrade": (b"" if kind == "tls" else resp("QUIT"), lambda: node.ctl("upgrade")),
+    }
+    for cause, (last_request, end) in causes.items():
+        for count in FEW, MANY:
+            admin.execute_command("ACL SETUSER worker on nopass ~* +@all")
+            consumer = connect(kind)
+            consumer.sendall(resp("AUTH", "worker", ""))
+            prefetch(consumer, admin, count, last_request)
+            end()
+            assert consume(consumer) == count, cause
+
+
+def test_replies_outlast_the_idle_timeout(make_cluster):
+    node = make_cluster()
+    admin, consumer = node.client(), node.connect()
+    prefetch(consumer, admin, FEW)
+    admin.config_set("timeout", 1)
+    await_alone(admin)
+    assert consume(consumer) == FEW
+
+
+def test_replies_outlast_a_shutdown(make_node):
+    node, connect = make_node(shutdown_deadline_ms=120_000)
+    admin, idle = node.client(), connect("tcp")
+    consumers = [(connect(kind), count) for kind in ("tcp", "unix") for count in (FEW, MANY)]
+    for consumer, count in consumers:
+        prefetch(consumer, admin, count)
+    node.process.send_signal(signal.SIGTERM)
+    with idle:
+        assert harness.is_closed(idle)
+        assert [consume(consumer) for consumer, _ in consumers] == [count for _, count in consumers]
+        assert node.process.wait(30) == 0
+
+
+def test_a_client_that_does_not_read_holds_nothing_for_long(make_cluster):
+    node = make_cluster(shutdown_deadline_ms=2000)
+    admin = node.client()
+    assert admin.ping()
+    before = harness.open_files(node.pid("proxy"))
+    prefetch(node.connect(), admin, MANY)
+    assert admin.client_kill_filter(_type="normal") == 1
+    assert admin.client_kill_filter(_type="normal") == 0 and admin.info("clients")["connected_clients"] == 1
+    await_event("its socket is closed", lambda: harness.open_files(node.pid("proxy")) == before, 30)
+    prefetch(node.connect(), admin, MANY)
+    assert node.stop() == 0
+
+
+@pytest.mark.parametrize("mode", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
+def test_replies_outlast_a_handover(make_mesh, mode):
+    mesh = start(make_mesh([1] * 3, start=False, **mode))
+    primary = serving_primary(mesh)
+    replica = next(node for node in mesh if node is not primary)
+    admin, idle = primary.client(), primary.connect()
+    admin.set("job", JOB)
+    consumers = [(s, count) for count in (FEW, MANY) for s in (primary.connect(), connect_to(replica, "primary_port"))]
+    for consumer, count in consumers:
+        consumer.sendall(resp("GET", "job") * count + resp("INCR", "served"))
+    await_event("all replies are due", lambda: admin.get("served") == "4")
+    await_event("it hands over", lambda: primary.ctl("cluster", "failover", check=False).returncode == 0, every=0.1)
+    assert harness.is_closed(idle)
+    assert serving_primary(mesh).client().blpop("nothing", 0.5) is None  # longer than the relay waits for a dead primary
+    assert [consume(consumer) for consumer, _ in consumers] == [count for _, count in consumers]
+
+
+def test_a_client_may_send_its_whole_pipeline_before_it_reads(make_cluster):
+    node = make_cluster()
+    consumer = node.connect()
+    prefetch(consumer, node.client(), MANY, resp("QUIT") + resp("SET", "late", JOB) * 200)
+    assert consume(consumer) == MANY and not node.client().exists("late")
+
+
+def test_a_refused_client_can_send_its_request_and_read_why(make_node):
+    node, connect = make_node(maxclients=1)
+    assert node.client().ping()
+    for kind in "tcp", "tls", "unix":
+        with connect(kind) as s:
+            s.sendall(resp("SET", "key", JOB * 100))
+            assert receive_line(s) == FULL
+
+
+def test_a_killed_client_gets_the_reply_that_is_in_flight(make_cluster):
+    node = make_cluster()
+    admin, consumer = node.client(), node.connect()
+    admin.rpush(STALLED, "job")
+    with stopped_worker(node):
+        consumer.sendall(resp("LPOP", STALLED))
+        await_event("it is queued", lambda: any(c["cmd"] == "lpop" for c in admin.client_list()))
+        assert admin.client_kill_filter(_type="normal") == 1
+    assert receive(consumer, lambda data: False) == b"$3\r\njob\r\n"
+
+
+# INFO and a script with an undeclared key make later commands wait, so replies fail while input is left.
+PIPELINE = 100 * (resp("SET", "a", 1) + resp("RENAME", "a", "b") + resp("TIME") + resp("INFO", "keyspace") +
+                  resp("EVAL", "return redis.call('RPUSH', 'jobs', redis.call('INCR', KEYS[1]))", 1, "id") +
+                  resp("BLMOVE", "jobs", "done", "LEFT", "RIGHT", 0))
+
+
+def check_pipeline_runs(admin, connect):
+    for leave in socket.socket.close, reset:
+        admin.flushall()
+        producer = connect()
+        if producer.family != socket.AF_UNIX:
+            producer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # or its own kernel drops the end
+        producer.sendall(resp("PING"))
+        assert receive_line(producer) == b"+PONG\r\n"
+        producer.sendall(PIPELINE + resp("BLPOP", "jobs", 0) + resp("SET", "after", 1))
+        leave(producer)
+        await_alone(admin)
+        assert admin.lrange("done", 0, -1) == [str(n + 1) for n in range(100)] and not admin.exists("after")
+
+
+@pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
+def test_commands_outlast_their_sender(make_node, kind):
+    node, connect = make_node(shards=4)
+    check_pipeline_runs(node.client(), lambda: connect(kind))
+
+
+def test_commands_outlast_a_sender_on_primary_port(make_mesh):
+    node = await_primary(start(make_mesh([4], start=False, writers="primary")))
+    check_pipeline_runs(node.redis, lambda: connect_to(node, "primary_port"))
+
+
+@pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
+def test_input_in_the_socket_outlasts_a_failed_write(make_node, kind):
+    node, connect = make_node()
+    admin, producer = node.client(), connect(kind)
+    with stopped_worker(node):
+        producer.sendall(resp("INCR", STALLED) + resp("INFO", "keyspace") + PIPELINE[:1000])
+        await_event("it is suspended", lambda: any(c["cmd"] == "info" for c in admin.client_list()))
+        producer.sendall(PIPELINE[1000:])
+        socket.socket.shutdown(producer, socket.SHUT_WR)
+        await_event("all has arrived", lambda: admin.info("clients")["connected_clients"] == 1)
+        reset(producer)
+    await_alone(admin)
+    assert admin.llen("done") == 100
+
+
+@pytest.mark.parametrize("leave", [socket.socket.close, reset])
+@pytest.mark.parametrize("keys", [[STALLED], [STALLED, "a"]])
+def test_a_pop_takes_no_job_that_came_after_its_client_left(make_cluster, leave, keys):
+    node = make_cluster()
+    admin, consumer, producer = node.client(), node.connect(), node.connect()
+    with stopped_worker(node):
+        consumer.sendall(resp("BRPOP", *keys, 0))
+        await_event("it is queued", lambda: any(c["cmd"] == "brpop" for c in admin.client_list()))
+        leave(consumer)
+        await_event("it has left", lambda: admin.info("clients")["connected_clients"] == 2)
+        producer.sendall(resp("LPUSH", STALLED, "job"))
+        await_event("it is queued", lambda: any(c["cmd"] == "lpush" for c in admin.client_list()))
+    assert receive_line(producer) == b":1\r\n"
+    producer.close()
+    await_alone(admin)
+    assert admin.llen(STALLED) == 1
