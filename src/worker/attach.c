@@ -328,7 +328,8 @@ bool worker_glance_at_control(struct worker *w)
 		unsigned type = control_peek(PROCFD_CONTROL);
 		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
 		bool is_snapshot = type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END;
-		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR;
+		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR ||
+			       type == CONTROL_LOG_FILE || type == CONTROL_LOG_TOLD;
 		if (type == CONTROL_UPGRADING)
 			return true; /* CONTROL_STOP follows */
 		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_CHANNEL) ||
@@ -342,7 +343,8 @@ bool worker_glance_at_control(struct worker *w)
 			replication_connect(w, msg.fd);
 		} else {
 			dispatch(w, &msg);
-			close(msg.fd);
+			if (msg.fd >= 0)
+				close(msg.fd);
 		}
 	}
 }

@@ -176,3 +176,23 @@ def test_scripts_that_end_around_the_threshold(make_cluster):
     refused = [answer for answer in answers if isinstance(answer, redis.ResponseError)]
     assert refused and all(str(error).startswith("BUSY") for error in refused)
     assert int(client.get("{b}n")) == len(answers) - len(refused)
+
+
+def test_a_file_for_a_busy_worker_does_not_hold_up_the_next_proxy(make_cluster):
+    node, client = start(make_cluster, shards=1, appendonly="yes")
+    worker = node.pid("worker", 0)
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        client.bgsave()
+        await_event("the worker asks for a file", lambda: client.info("persistence")["rdb_current_bgsave_time_sec"] >= 0)
+        spent = harness.cpu_seconds(worker)
+        node.connect().sendall(resp("EVAL", FOREVER, 0))
+        await_event("the script runs", lambda: harness.cpu_seconds(worker) > spent + 0.1)
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    await_event("the file is there", (node.directory / "wal/shard-0/checkpoint.new").exists)
+    node.await_successor(node.kill("proxy", 0)[0])
+    await_event("the script is slow", lambda: "a script has been running" in node.log())
+    assert node.client().script_kill()
+    await_event("the checkpoint ends", lambda: not node.client().info("persistence")["rdb_bgsave_in_progress"])
+    assert node.pid("worker", 0) == worker
