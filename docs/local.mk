@@ -99,6 +99,7 @@ EXTRA_DIST += \
 	docs/adr/0098-replies-wait-for-a-committed-cut.md \
 	docs/adr/0107-workers-suspend-sched-batch.md \
 	docs/adr/0108-one-way-to-end-a-connection.md \
+	docs/adr/0109-undo-an-unfinished-conversion.md \
 	docs/adr/0110-saved-passwords-follow-requirepass.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

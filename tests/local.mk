@@ -506,6 +506,7 @@ EXTRA_DIST += \
 	tests/process/test_strong_applications.py \
 	tests/process/test_strong_histories.py \
 	tests/process/tutorial.py \
+	tests/process/mixed_data.py \
 	tests/process/monitoring.py \
 	tests/process/power.py \
 	tests/process/plain_client.py \
@@ -528,6 +529,7 @@ EXTRA_DIST += \
 	tests/process/test_config_files.py \
 	tests/process/test_state_sync.py \
 	tests/process/test_convergence.py \
+	tests/process/test_conversion.py \
 	tests/process/test_core.py \
 	tests/process/test_databases.py \
 	tests/process/test_defrag.py \

@@ -322,6 +322,8 @@ static bool write_whole(struct checkpoint *c, unsigned db, const struct entry *e
 	struct key k = { .partition = (uint8_t)c->partition };
 	if (!is_whole(e, &image))
 		return false;
+	if (replicated_membership(c->sh) == 0)
+		image.dot_count = 0; /* those of a conversion that is being undone */
 	k.ptr = entry_key(e, &k.len);
 	struct effect set = checkpoint_effect(db, &k, e);
 	set.kind = EFFECT_IMAGE_SET;

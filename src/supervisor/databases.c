@@ -1,7 +1,7 @@
 /*
- * Each shard converts its data for replication by itself, and cannot go back. If one of them then
- * found a database that cannot be replicated, the data could open neither with nor without a
- * node-id. So a file marks a directory that may have such databases, and keeps conversion from
+ * Each shard converts its data for replication by itself. If one of them then found a database
+ * that cannot be replicated, undoing the others' work would take a rewrite of all the data.
+ * So a file marks a directory that may have such databases, and keeps conversion from
  * beginning. It is written before a client can use them, and removed once they are seen empty.
  */
 #include "databases.h"

@@ -14,11 +14,13 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "causal_state.h"
+#include "memory/budget.h"
 #include "memory/room.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
 enum {
+	CONVERT_POLL_MS = 10, /* between two reads of the control socket */
 	READ_BYTES = 128 << 10,
 	KEEP_BYTES = 1 << 20, /* of an empty buffer */
 	UNSENT_MAX = 1 << 20, /* no request is handled while more than this waits for gossip */
@@ -28,22 +30,44 @@ enum {
 
 /* ---- start ---- */
 
+static _Noreturn void abandon_conversion(const struct worker *w, const char *why)
+{
+	fatal(EX_CONFIG,
+	      "shard %u: cannot convert the data for replication: %s. No data is lost: remove the "
+	      "cause and start again, or start without node-id",
+	      w->index, why);
+}
+
+/* Returns true if more is left. */
+static bool convert_step(struct worker *w)
+{
+	bool has_more;
+	const enum refusal refusal = replica_convert(w->replication.replica, &has_more);
+	if (refusal != REFUSAL_NONE)
+		abandon_conversion(w, refusal_text(refusal));
+	while (lazyfree_step(&w->shard, 0))
+		crashpage_beat(w->crash);
+	log_turn(w);
+	if (!(replicated_membership(&w->shard) & MEMBERSHIP_CONVERTED) &&
+	    !budget_data_fits(w, w->settings.node_memory))
+		abandon_conversion(w, "with its metadata it does not fit into node-memory");
+	return has_more;
+}
+
 /* Peers must not get converted data that a power failure could take back: a second conversion
  * would give the same list elements new dots, and they would add up. */
 static void convert(struct worker *w)
 {
-	uint64_t begun_ms = clock_mono_ms();
-	for (bool more = true; more;) {
-		enum refusal refusal = replica_convert(w->replication.replica, &more);
-		if (refusal != REFUSAL_NONE)
-			fatal(EX_CONFIG,
-			      "shard %u: cannot convert the data for replication: %s; no data is "
-			      "lost, and bulkheadctl export can read it",
-			      w->index, refusal_text(refusal));
-		while (lazyfree_step(&w->shard, 0))
-			crashpage_beat(w->crash);
-		log_turn(w);
-		crashpage_beat(w->crash);
+	const uint64_t begun_ms = clock_mono_ms(), keys = shardpage_sum(w->page, w->page->keys);
+	if (keys > 0)
+		log_info("shard %u: converting %" PRIu64 " keys for replication", w->index, keys);
+	for (uint64_t polled_ms = begun_ms; convert_step(w);) {
+		if (clock_mono_ms() - polled_ms < CONVERT_POLL_MS)
+			continue;
+		polled_ms = clock_mono_ms();
+		w->hooks.read_control_while_loading(w); /* brings the next WAL file */
+		if (w->is_stopping)
+			w->hooks.stop(w);
 	}
 	if (!(replicated_membership(&w->shard) & MEMBERSHIP_HAD_DATA))
 		return;
@@ -60,7 +84,7 @@ void replication_start(struct worker *w)
 		fatal(EX_CONFIG,
 		      "shard %u: the data belongs to node %u of a cluster, and node-id is not set; "
 		      "set it (peers may be empty), or export the data and import it into a "
-		      "new directory",
+		      "new directory. An unfinished conversion is undone by a stop and a start",
 		      w->index, w->shard.arena->root->member.node_id);
 	if (s->node_id == 0 || w->replication.replica != NULL)
 		return;

@@ -125,7 +125,8 @@ static void check_place(int dir_fd)
 		      strerror(err));
 }
 
-void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards)
+void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards,
+	    void (*prepare)(struct shard *sh))
 {
 	static struct copy copy;
 	uint64_t begun_ms = clock_mono_ms(), keys = 0;
@@ -133,6 +134,8 @@ void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shard
 	int new_dir = log_make_new_dir(dir_fd, shards), err = new_dir < 0 ? new_dir : 0;
 	for (unsigned i = 0; i < shards && err == 0; i++) {
 		load(&copy, sources, n, i, shards);
+		if (prepare != NULL)
+			prepare(&copy.sh);
 		keys += shardpage_sum(copy.sh.page, copy.sh.page->keys);
 		err = write_shard(&copy.sh, shards, new_dir);
 		copy_end(&copy);

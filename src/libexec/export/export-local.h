@@ -9,6 +9,7 @@
  *   output.c   the RDB file, and what stands around it
  *   file.c     the file that it goes to, if that gets a name
  *   divide.c   the same data for another number of shards
+ *   revert.c   the same data without an unfinished conversion for replication
  */
 #ifndef BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
 #define BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
@@ -108,7 +109,15 @@ void file_end(const char *name);
 /* ---- divide.c ---- */
 
 /* Replaces the logs of `n` shards in the server's directory by those of `shards`, which begin with
- * checkpoints of the same data. Whatever ends it leaves the one or the other. */
-void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards);
+ * checkpoints of the same data. Whatever ends it leaves the one or the other. `prepare`, unless
+ * NULL, may change each new shard before it is written. */
+void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards,
+	    void (*prepare)(struct shard *sh));
+
+/* ---- revert.c ---- */
+
+/* Rewrites partly converted data as standalone data, as divide() does, and leaves any other alone.
+ * Returns false if the data is a cluster member's. */
+bool revert_conversion(int dir_fd, const struct source *sources, unsigned n, unsigned shards);
 
 #endif

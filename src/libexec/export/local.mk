@@ -8,6 +8,7 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/file.c \
 	src/libexec/export/main.c \
 	src/libexec/export/output.c \
+	src/libexec/export/revert.c \
 	src/libexec/export/sources.c \
 	src/libexec/export/survey.c
 src_bulkhead_export_LDADD = $(CRDT_LIBS) $(SANDBOX_LIBS)

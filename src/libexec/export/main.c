@@ -12,7 +12,8 @@
  * With --verify it writes nothing, and only shows that the data loads.
  *
  * With --shards it divides the data of a server that is about to start anew (divide.c). The caller
- * has the server's lock.
+ * has the server's lock. With --standalone too, it does so only to undo an unfinished conversion
+ * (revert.c), and exits with 0 if the data is now a standalone node's.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -54,6 +55,7 @@ struct export
 	const char *to; /* name of a file in it; NULL: EXPORT_OUT_FD */
 	bool is_running;
 	bool is_verifying;   /* no RDB file: the data is only loaded and counted */
+	bool is_reverting;   /* --standalone */
 	bool has_lock;       /* the caller: nobody else changes the files */
 	uint64_t new_shards; /* no RDB file, but logs for so many shards; 0: not so */
 	uint64_t snapshots;  /* read the snapshots of this many shards; 0: read the WAL */
@@ -359,6 +361,8 @@ static void parse(struct export *x, int argc, char **argv)
 			x->is_running = true;
 		else if (strcmp(argv[i], "--verify") == 0)
 			x->is_verifying = true;
+		else if (strcmp(argv[i], "--standalone") == 0)
+			x->is_reverting = true;
 		else if (strcmp(argv[i], "--stopped") == 0)
 			x->has_lock = true;
 		else if (k < n && i + 1 < argc &&
@@ -372,12 +376,12 @@ static void parse(struct export *x, int argc, char **argv)
 		else
 			fatal(EX_USAGE, "unknown argument: %s", argv[i]);
 	}
-	if (!x->dir)
+	if (!x->dir || (x->is_reverting && x->new_shards == 0))
 		fatal(EX_USAGE,
 		      "usage: bulkhead-export [--running | --stopped] [--memory BYTES]\n"
 		      "                       [--snapshot SHARDS]\n"
 		      "                       [--flags N] [--lfu-decay MINUTES] DIR [--to NAME]\n"
-		      "       bulkhead-export --stopped --shards N DIR\n"
+		      "       bulkhead-export --stopped --shards N [--standalone] DIR\n"
 		      "       bulkhead-export --verify DIR\n"
 		      "(started by bulkheadd and bulkheadctl)");
 }
@@ -408,8 +412,12 @@ int main(int argc, char **argv)
 		open_snapshots(&x);
 	else
 		open_sources(&x);
-	if (x.new_shards != 0)
-		divide(x.dir_fd, x.sources, x.shards, (unsigned)x.new_shards);
+	const unsigned new_shards = (unsigned)x.new_shards;
+	if (x.is_reverting)
+		return revert_conversion(x.dir_fd, x.sources, x.shards, new_shards) ? EX_OK
+										    : EX_CONFIG;
+	if (new_shards != 0)
+		divide(x.dir_fd, x.sources, x.shards, new_shards, NULL);
 	else if (x.is_verifying)
 		verify(&x);
 	else

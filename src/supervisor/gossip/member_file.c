@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
@@ -124,6 +125,17 @@ void member_file_open(struct supervisor *sup)
 	if (members.error != 0)
 		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->dir,
 		      strerror(-members.error));
+}
+
+bool member_file_exists(const struct supervisor *sup)
+{
+	return faccessat(sup->dir_fd, FILE_NAME, F_OK, 0) == 0;
+}
+
+void member_file_remove(const struct supervisor *sup)
+{
+	if (unlinkat(sup->dir_fd, FILE_NAME, 0) != 0)
+		log_warn("cannot remove %s/" FILE_NAME ", which slows every start: %m", sup->dir);
 }
 
 void member_file_publish(struct supervisor *sup)

@@ -13,6 +13,12 @@
  * made. Does nothing on a standalone node. */
 void member_file_open(struct supervisor *sup);
 
+/* Returns true if the directory was started with a node-id. Blocks on the disk. */
+bool member_file_exists(const struct supervisor *sup);
+
+/* Removes the file from a directory whose data is standalone. Blocks on the disk. */
+void member_file_remove(const struct supervisor *sup);
+
 /* Tells the roles whether the node refuses writes. Needs the clock page. */
 void member_file_publish(struct supervisor *sup);
 

@@ -32,6 +32,7 @@
 #include "bulkhead/log/newer.h"
 
 #include "disk/disk.h"
+#include "gossip/member_file.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
@@ -69,13 +70,17 @@ static void make_all(const struct supervisor *sup, uint32_t shards)
 }
 
 /* Another process does it, because this one parses no data. It takes as long as reading and writing
- * all of that. */
-static void divide_anew(const struct supervisor *sup, uint32_t found)
+ * all of that. `option` is for bulkhead-export, or NULL. Returns true on success. */
+static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const char *option)
 {
 	char shards[16];
-	char *argv[] = { (char *)"bulkhead-export", (char *)"--stopped",
-			 (char *)"--shards",        shards,
-			 (char *)sup->dir,          NULL };
+	char *argv[] = { (char *)"bulkhead-export",
+			 (char *)"--stopped",
+			 (char *)"--shards",
+			 shards,
+			 (char *)sup->dir,
+			 (char *)option,
+			 NULL };
 	const struct helper divider = { .argv = argv,
 					.in = STDIN_FILENO,
 					.out = STDOUT_FILENO,
@@ -85,9 +90,7 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 	siginfo_t info;
 	int err;
 
-	snprintf(shards, sizeof(shards), "%d", sup->settings.shards);
-	log_info("the WAL in %s/%s has %u shards; resharding to %s", sup->dir, LOG_DIR, found,
-		 shards);
+	snprintf(shards, sizeof(shards), "%u", new_shards);
 	err = child_start(sup, &child, &divider);
 	if (err != 0)
 		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-err));
@@ -97,9 +100,18 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 		log_error("bulkhead-export was killed by signal %d; if memory ran out, stop and "
 			  "start the service: a restart keeps the old data in memory meanwhile",
 			  info.si_status);
-	if (info.si_code != CLD_EXITED || info.si_status != 0)
+	return info.si_code == CLD_EXITED && info.si_status == 0;
+}
+
+static void divide_anew(const struct supervisor *sup, uint32_t found)
+{
+	const uint32_t shards = (uint32_t)sup->settings.shards;
+
+	log_info("the WAL in %s/%s has %u shards; resharding to %u", sup->dir, LOG_DIR, found,
+		 shards);
+	if (!rewrite(sup, shards, NULL))
 		fatal(EX_CONFIG,
-		      "cannot reshard to %s shards: fix the error above, or set shards back to %u",
+		      "cannot reshard to %u shards: fix the error above, or set shards back to %u",
 		      shards, found);
 }
 
@@ -142,6 +154,9 @@ void logfiles_open(struct supervisor *sup)
 		make_all(sup, (uint32_t)s->shards);
 		return;
 	}
+	/* Undoes an unfinished conversion. The workers refuse data that stays a member's. */
+	if (s->node_id == 0 && member_file_exists(sup) && rewrite(sup, found, "--standalone"))
+		member_file_remove(sup);
 	if (found == (uint32_t)s->shards)
 		return;
 	if (s->is_auto[SETTING_ID_shards]) {

@@ -152,13 +152,13 @@ void budget_note_release(struct worker *w)
 		w->is_full = false;
 }
 
-void budget_check_load(struct worker *w)
+bool budget_data_fits(struct worker *w, uint64_t limit)
 {
 	static uint64_t checked;
 	const struct node_memory *m = &w->clock->memory;
 	uint64_t data = memory_data_bytes(&w->shard);
-	if (w->go.load_limit == 0 || data / LOAD_STEP_BYTES == checked / LOAD_STEP_BYTES)
-		return;
+	if (limit == 0 || data / LOAD_STEP_BYTES == checked / LOAD_STEP_BYTES)
+		return true;
 	checked = data;
 	/* After a crash the old figure stays, so that other shards do not take this one's room. */
 	if (data > w->page->usage.data_bytes)
@@ -167,7 +167,12 @@ void budget_check_load(struct worker *w)
 			 m->page_tables + m->private;
 	for (unsigned s = 0; s < w->shards; s++)
 		total += s == w->index ? 0 : w->peers[s].page->usage.data_bytes;
-	if (total <= w->go.load_limit / 100 * LOAD_PERCENT)
+	return total <= limit / 100 * LOAD_PERCENT;
+}
+
+void budget_check_load(struct worker *w)
+{
+	if (budget_data_fits(w, w->go.load_limit))
 		return;
 	worker_format(w); /* the memory would outlive this process */
 	shard_usage_set(&w->page->usage.data_bytes, 0);

@@ -14,6 +14,9 @@ void budget_note_release(struct worker *w);
 /* Between the transactions of recovery: fatal(EX_CONFIG) before the data that all shards load
  * reaches the machine's or cgroup's limit. The OOM killer would start the same recovery again. */
 void budget_check_load(struct worker *w);
+/* Returns false if the data of a starting node has grown too large for `limit` bytes; 0 is no
+ * limit. Cheap enough to call after each step. */
+bool budget_data_fits(struct worker *w, uint64_t limit);
 /* Unread big replies of one link from which on its singles wait. */
 uint64_t budget_blob_limit(const struct worker *w);
 

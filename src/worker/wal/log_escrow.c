@@ -93,7 +93,7 @@ void log_redo(struct worker_log *log, const struct escrow *e)
 	w->shard.now_ms = e->head.made_ms;
 	for (; (commands = escrow_next(e, w->index, after, &at, &part)); count++) {
 		redo_part(log, &part, commands);
-		crashpage_beat(w->crash);
+		w->hooks.read_control_while_loading(w);
 	}
 	w->shard.now_ms = now_ms;
 	log_turn(w);

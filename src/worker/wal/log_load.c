@@ -472,6 +472,7 @@ static void load_node(struct worker_log *log)
 	uint64_t limit = decide(log, &found);
 	struct wal_end end = load_files(log, &files, &index, limit, last.lsn);
 	go_on_behind(log, &index, &end);
+	(void)log_fetch_spare(log); /* the writer does not append to a recovered file */
 	log_begin_files(log);
 	complete(log, &escrow);
 	buf_free(&escrow.parts);
