@@ -8,8 +8,10 @@
  * ONE WRITER: a node that may write has the write, and no other may write, unless there was a
  * failover: a node began to lead without hearing every member, and not by a handover to its
  * present gossip process, which the process that wrote the row has announced and whose node the
- * previous row named. After such a handover a node may pass over any peer's agreement; the code does
- * so only for a silent one.
+ * previous row named, while no peer could still use an earlier agreement of the successor. After such
+ * a handover a node may pass over any peer's agreement; the code does so only for a silent one.
+ *
+ * Assumption: an announcement does not arrive after its sender has restarted and agreed to a row.
  *
  * Mutants:
  *   NO_FENCE      the old primary does not wait for its worker
@@ -20,6 +22,7 @@
  *   NO_INSTANCE   it trusts a row from before its restart
  *   RELAYED       it trusts a handover of which only a third node has told it (needs EVENTS=3)
  *   RIVAL         it trusts a handover although it has accepted a rival's row (likewise)
+ *   AGREED        it does so although an earlier primary may still use its agreement (needs EVENTS=4)
  */
 #define N 3
 #ifndef EVENTS
@@ -30,6 +33,7 @@
 #define HEARS(a, b) (!(is_cut && (a) + (b) == 1))
 #define HEARS_ALL(a) (!is_cut || (a) == 2)
 #define VIEW(a, b) view[(a) * N + (b)]
+#define AGREED_ROW(a, b) agreed[(a) * N + (b)]
 #define P1 ((me + 1) % N)
 #define P2 ((me + 2) % N)
 
@@ -46,6 +50,7 @@ byte predecessor[N]; /* if the row names n: the node of its previous row */
 bool is_active[N], is_handing[N], may_write[N];
 byte data[N], polled[N];
 announcement view[N * N];
+byte agreed[N * N]; /* a former row of a that names b, until b announces a later one; or 0 */
 byte written, events;
 bool is_cut, has_failed_over;
 
@@ -83,7 +88,15 @@ inline forget(a, b) {
 	VIEW(a, b).may_write = false
 }
 
+inline unlink(a, b) {
+	forget(a, b); forget(b, a);
+	AGREED_ROW(a, b) = 0; AGREED_ROW(b, a) = 0
+}
+
 inline set_row(n, value, handed) {
+#if !defined(AGREED) && !defined(RIVAL) && !defined(RELAYED)
+	AGREED_ROW(n, row[n] % N) = (row[n] % N != n && HEARS(n, row[n] % N) -> row[n] : 0);
+#endif
 	forget(n, (n + 1) % N);
 	forget(n, (n + 2) % N);
 	predecessor[n] = ((value) % N == n -> row[n] % N : n);
@@ -98,7 +111,7 @@ inline set_row(n, value, handed) {
 #elif defined(RIVAL)
 #define BELIEVES(peer) (row[me] % N == peer)
 #else
-#define BELIEVES(peer) (predecessor[peer] == me)
+#define BELIEVES(peer) (predecessor[peer] == me && AGREED_ROW(peer, N - me - peer) == 0)
 #endif
 
 inline tell(peer) {
@@ -106,6 +119,7 @@ inline tell(peer) {
 	:: row[me] > row[peer] -> set_row(peer, row[me], false)
 	:: else
 	fi;
+	AGREED_ROW(peer, me) = (row[me] > AGREED_ROW(peer, me) -> 0 : AGREED_ROW(peer, me));
 	is_handed[peer] = is_handed[peer] || (row[me] == row[peer] && is_handed[me] && BELIEVES(peer));
 	if
 	:: row[peer] % N == peer ->
@@ -178,11 +192,11 @@ end:	do
 		polled[me] = data[me];
 		void_handover(P1);
 		void_handover(P2);
-		forget(P1, me); forget(P2, me)
+		unlink(P1, me); unlink(P2, me)
 	}
 	:: d_step { me == 0 && !is_cut ->
 		is_cut = true;
-		forget(0, 1); forget(1, 0)
+		unlink(0, 1)
 	}
 	od
 }

@@ -665,6 +665,59 @@ static void relay_a_handover(void)
 	finish(1);
 }
 
+static void set_traffic(struct node *x, struct node *y, uint64_t blocked_until_us)
+{
+	x->blocked_until_us[y->index] = y->blocked_until_us[x->index] = blocked_until_us;
+}
+
+static void restart_without_rows(struct node *n)
+{
+	EACH_NODE (other) {
+		for (unsigned i = other->sockets; i-- > 0;) {
+			if (other->socket[i]->remote == n->index)
+				socket_close(other->socket[i], "reset");
+		}
+	}
+	disk_power_off(n, LOSE_NOTHING, 10 * MS);
+	n->members.slow_until_us = 0;
+}
+
+static bool a_hears_one_peer(void)
+{
+	return a->mesh != NULL && node_status(a)->primary.heard == 2;
+}
+
+/* Node 2 agrees that node 1 resumes, and only then hears of two handovers, the second to itself.
+ * Node 3 loses both rows and agrees too. */
+static void forget_two_handovers(void)
+{
+	start_with_a(3);
+	sim_run(SECOND);
+	a->members.slow_until_us = c->members.slow_until_us = NEVER;
+	a->blocked_until_us[b->index] = c->blocked_until_us[b->index] = NEVER;
+	b->resume_us = sim.now_us + 300 * MS;
+	mesh_begin_failover(a->mesh, c->id, 1000, false);
+	sim_run(250 * MS);
+	ck_assert_ptr_eq(primary_of(0), c);
+	mesh_begin_failover(c->mesh, b->id, 1000, false);
+	network_cut(a, c);
+	sim_run(700 * MS);
+	restart_without_rows(a);
+	set_traffic(a, b, 0);
+	ck_assert(sim_run_until(a_hears_one_peer, 2 * SECOND));
+	sim_run(100 * MS);
+	network_cut(a, b);
+	set_traffic(c, b, 0);
+	sim_run(200 * MS);
+	network_cut(c, b);
+	restart_without_rows(c);
+	set_traffic(a, c, 0);
+	for (unsigned i = 0; i < 150 && primary_of(0) != a; i++)
+		sim_run(10 * MS);
+	ck_assert_ptr_eq(primary_of(0), a);
+	finish(0);
+}
+
 /* ---- the mode ---- */
 
 static void set_writers(struct node *n, enum mesh_writers writers)
@@ -785,6 +838,7 @@ static void (*const cases[])(void) = {
 	wait_for_a_disk_at_shutdown,
 	wait_as_failover_says,
 	relay_a_handover,
+	forget_two_handovers,
 	hand_over_back_and_forth,
 	resume_beside_a_dead_shard,
 };
@@ -901,6 +955,7 @@ static const struct planted {
 	{ "primary.delivery", "concurrent writes without a failover", outrun_a_slow_disk },
 	{ "primary.restart", "concurrent writes without a failover", forget_a_handover },
 	{ "primary.agreement", "concurrent writes without a failover", change_the_mode },
+	{ "primary.agreed", "two primaries", forget_two_handovers },
 	{ "primary.quorum", "two primaries", cut_off_the_primary },
 	{ "primary.step_down", "two primaries", force_beside_a_primary },
 	{ "primary.catch_up", "the new primary is behind", elect_a_lagging_node },

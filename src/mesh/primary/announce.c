@@ -125,7 +125,8 @@ static void read_rows(struct mesh *m, struct peer_link *l, struct wire *in)
 			if (row_rank(&row) > row_rank(row_of(m, p)))
 				rows_store(m, p, &row);
 			if ((reason & IS_AUTHOR) && row_equals(&row, row_of(m, p)) &&
-			    m->primary.previous[p].node_id == l->peer->node_id)
+			    m->primary.previous[p].node_id == l->peer->node_id &&
+			    row.node_id == m->self.node_id && !rows_has_open_agreement(m, p))
 				partset_add(&m->primary.vouched, p);
 		}
 	}

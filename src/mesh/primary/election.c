@@ -7,9 +7,10 @@
  *
  * A row that a handover gave to this process needs no agreement from a silent peer: its predecessor
  * was the only writer, and a rival needs this node's agreement. So a frozen member delays nothing.
- * That holds only once the predecessor's process has announced the row, and if this node's previous
- * row named it. Otherwise this node may have given its agreement already: to a rival, or to a
- * predecessor that has restarted and lost the row.
+ * That holds only once the predecessor's process has announced the row, if this node's previous row
+ * named it, and if each peer that an earlier row named has announced a later one. Otherwise this
+ * node may have given its agreement already: to a rival, or to a former primary that has restarted
+ * and lost its rows.
  *
  * Invariant: an active partition has a row that names this gossip process.
  */

@@ -17,6 +17,7 @@
  */
 #include "primary/handover.h"
 
+#include "bulkhead/base/panic.h"
 #include "placement/ownership.h"
 #include "primary/election.h"
 #include "primary/quorum.h"
@@ -265,6 +266,8 @@ static void complete(struct mesh *m, bool is_safe)
 		if (m->consensus != NULL || !has_successor(m, p))
 			continue;
 		bool is_handover = is_safe && partset_has(&pr->active, p);
+		BH_ASSERT(!is_handover || !partset_has(&pr->writable, p));
+		BH_ASSERT(!is_handover || !partset_has(&pr->unfenced, p));
 		rows_appoint(m, p, h->successor[p], is_handover ? h->reason : REASON_UNFINISHED);
 		count++;
 	}

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "bulkhead/base/panic.h"
 #include "membership/members.h"
 #include "membership/version.h"
 #include "placement/routes.h"
@@ -141,6 +142,26 @@ static void lead(struct mesh *m)
 	pr->stance.is_restarting = pr->host.is_restarting;
 }
 
+/* Runs before the routes and the announcement leave. If gossip panics, the lease stops the workers. */
+static void assert_invariants(const struct mesh *m)
+{
+	const struct primary *pr = &m->primary;
+	const struct partset both = partset_common(pr->writable, &pr->unfenced);
+	BH_ASSERT(partset_is_empty(&both));
+	BH_ASSERT(pr->switching_us != 0 || partset_includes(&pr->active, &pr->writable) ||
+		  FAULT_BREAKS("primary.step_down"));
+	BH_ASSERT(pr->lease_us <= m->now.mono_us + LEASE_US);
+	if (m->consensus != NULL)
+		return; /* the election gives the right to write, whatever rows a peer sends */
+	BH_ASSERT(partset_includes(&pr->named, &pr->active));
+	BH_ASSERT(partset_includes(&pr->named, &pr->handover.partitions));
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct primary_row *row = row_of(m, p);
+		BH_ASSERT(partset_has(&pr->named, p) == (row->node_id == m->self.node_id));
+		BH_ASSERT(!partset_has(&pr->active, p) || row->instance == m->self.instance);
+	}
+}
+
 static bool is_settled(const struct primary *pr)
 {
 	return !pr->is_on ||
@@ -157,8 +178,10 @@ void primary_step(struct mesh *m, bool is_tick)
 		return;
 	pr->is_due = false;
 	apply_mode(m);
-	if (pr->is_on)
+	if (pr->is_on) {
 		lead(m);
+		assert_invariants(m);
+	}
 	announce_update(m);
 	if (m->ownership.is_enabled && !m->routing.is_current)
 		routes_tick(m);

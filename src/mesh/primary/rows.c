@@ -6,6 +6,7 @@
  */
 #include "primary/rows.h"
 
+#include "membership/reach.h"
 #include "primary/quorum.h"
 #include "state/lookup.h"
 
@@ -98,11 +99,25 @@ bool rows_await_successor(const struct mesh *m)
 	return false;
 }
 
+bool rows_has_open_agreement(const struct mesh *m, unsigned p)
+{
+	for (unsigned i = 0; i < m->links && !FAULT_BREAKS("primary.agreed"); i++) {
+		const struct link_primary *theirs = &m->link[i]->primary;
+		if (theirs->agreed[p] != 0 && theirs->rank[p] <= theirs->agreed[p] &&
+		    reach_hears(m, m->link[i]))
+			return true;
+	}
+	return false;
+}
+
 void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
 {
 	struct primary *pr = &m->primary;
 	struct partset one = { 0 };
 	partset_add(&one, p);
+	struct peer_link *former = link_of_node(m, row_of(m, p)->node_id);
+	if (former != NULL)
+		former->primary.agreed[p] = row_rank(row_of(m, p));
 	pr->previous[p] = *row_of(m, p);
 	m->members.table.primary[p] = *row;
 	m->members.version += row->epoch != 0;

@@ -19,6 +19,8 @@ static inline const struct primary_row *row_for_clients(const struct mesh *m, un
 void rows_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_reason reason);
 /* Replaces a row. This node stops leading the partition, even if the row names it. */
 void rows_store(struct mesh *m, unsigned p, const struct primary_row *row);
+/* Returns true if a peer could still lead under an earlier row, with this node's agreement. */
+bool rows_has_open_agreement(const struct mesh *m, unsigned p);
 /* Takes partitions from the workers. They are `unfenced` until the workers have noticed. */
 void rows_revoke(struct mesh *m, const struct partset *partitions);
 /* Ends `unfenced` where the workers have answered. */

@@ -50,9 +50,11 @@ struct link_primary {
 	bool has_arrived;
 	struct stance stance;
 	uint64_t rank[BH_PARTITIONS]; /* of the peer's rows */
-	uint64_t version;             /* of the announcement that was sent */
-	uint64_t stamp;               /* the peer's latest, to be echoed */
-	uint64_t echo_us;             /* the peer has heard this node at this time or later */
+	uint64_t
+		agreed[BH_PARTITIONS]; /* rank of our last replaced row that named the peer, or 0 */
+	uint64_t version;              /* of the announcement that was sent */
+	uint64_t stamp;                /* the peer's latest, to be echoed */
+	uint64_t echo_us;              /* the peer has heard this node at this time or later */
 	bool is_lease_due;
 };
 
