@@ -214,6 +214,8 @@ SIMULATOR = \
 	tests/sim/disk.c \
 	tests/sim/divergence.c \
 	tests/sim/faults.c \
+	tests/sim/file.c \
+	tests/sim/file.h \
 	tests/sim/hello.h \
 	tests/sim/liveness.c \
 	tests/sim/memory.c \
@@ -457,6 +459,7 @@ EXTRA_DIST += \
 	tests/model/bits.pml \
 	tests/model/counter.pml \
 	tests/model/causal.pml \
+	tests/model/rollback.pml \
 	tests/model/round.pml \
 	tests/model/group.pml \
 	tests/model/pipeline.pml \
@@ -628,6 +631,7 @@ EXTRA_DIST += \
 	tests/process/test_switched_links.py \
 	tests/process/test_step_kill.py \
 	tests/process/test_stress.py \
+	tests/process/test_strong_memory.py \
 	tests/process/test_strong_replies.py \
 	tests/process/test_tracking.py \
 	tests/process/test_supervisor.py \

@@ -92,6 +92,7 @@ struct replica {
 	struct source *sources[PARTITION_COPIES_MAX];
 	struct receiver *receivers[BH_PARTITIONS];
 	uint64_t staged_bytes[BH_PARTITIONS]; /* by which each copy has made the data grow */
+	uint64_t copy_source;                 /* of the last WORKER_COPY_SOURCE */
 	bool has_leftovers; /* a partition without a receiver may have staged data */
 	struct {
 		uint64_t position, next;

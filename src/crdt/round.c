@@ -120,7 +120,10 @@ static bool vote(const struct replica *r, struct wire *items, enum refusal press
 			return false;
 		if (!is_merge)
 			continue;
-		enum refusal refusal = pressure != REFUSAL_NONE ? pressure : foresee(r, type, item);
+		enum refusal refusal =
+			type == WORKER_STATE_PUT ? receiver_foresee(r, item, pressure) : pressure;
+		if (refusal == REFUSAL_NONE)
+			refusal = foresee(r, type, item);
 		if (refusal != REFUSAL_NONE) {
 			serve_put_refusal(r, type, item.ptr[0], refusal, out);
 			return false;

@@ -9,6 +9,7 @@
 #include "bulkhead/store/post.h"
 #include "audit/audit.h"
 #include "copy/receiver.h"
+#include "copy/replacement.h"
 #include "copy/source.h"
 #include "cut.h"
 #include "libraries.h"
@@ -129,6 +130,10 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		serve_copy_get(r, in, out);
 	else if (type == WORKER_COPY_END)
 		source_serve_end(r, in);
+	else if (type == WORKER_COPY_SOURCE)
+		receiver_serve_source(r, in);
+	else if (type == WORKER_VACATE)
+		replacement_serve_vacate(r, in);
 	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP ||
 		 type == WORKER_COPY_REPLACE)
 		receiver_serve(r, type, in, pressure, out);
@@ -141,6 +146,7 @@ static void serve_state_put(struct replica *r, struct wire *in, enum refusal pre
 			    struct buf *out)
 {
 	struct slice state = wire_take(in, in->left);
+	pressure = receiver_foresee(r, state, pressure);
 	if (wire_require(in, state.len > 0))
 		serve_put_refusal(r, WORKER_STATE_PUT, state.ptr[0],
 				  pressure != REFUSAL_NONE ? pressure

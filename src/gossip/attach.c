@@ -13,6 +13,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/redis_cluster/topology.h"
+#include "file.h"
 #include "gossip.h"
 
 _Static_assert((int)PEERS_MAX <= MEMBERSHIP_SEEDS_MAX &&
@@ -141,6 +142,7 @@ static void create_mesh(struct gossip *g)
 	config.catch_up =
 		gossippage_catch_up(g->page, g->clock, &g->settings, g->now.mono_us / 1000);
 	g->mesh = mesh_create(&config, &options, g->now);
+	file_attach(g->mesh);
 	host_start(g);
 }
 
@@ -189,6 +191,9 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 		return true;
 	case CONTROL_DIALER:
 		dial_attach(g, msg->fd);
+		return true;
+	case CONTROL_ROLLBACK_FILE:
+		file_open(msg->fd);
 		return true;
 	case CONTROL_MEMBERS:
 		membership_take(g, msg);

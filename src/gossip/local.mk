@@ -5,6 +5,8 @@ src_bulkhead_gossip_SOURCES = \
 	src/gossip/attach.c \
 	src/gossip/connection.c \
 	src/gossip/dial.c \
+	src/gossip/file.c \
+	src/gossip/file.h \
 	src/gossip/gossip.h \
 	src/gossip/host.c \
 	src/gossip/main.c \

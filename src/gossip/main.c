@@ -22,11 +22,12 @@
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
+#include "file.h"
 #include "gossip.h"
 
 enum { HANDSHAKE_BUDGET_NS = 1000 * 1000 }; /* per iteration */
 enum { LOAD_PERIOD_US = 1000 * 1000 };
-enum { POLLED_CONTROL, POLLED_DIALER, POLLED_LISTENERS };
+enum { POLLED_CONTROL, POLLED_DIALER, POLLED_FILE, POLLED_LISTENERS };
 
 static volatile sig_atomic_t is_terminated;
 
@@ -76,6 +77,7 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 	nfds_t count = POLLED_LISTENERS;
 	fds[POLLED_CONTROL] = (struct pollfd){ .fd = PROCFD_CONTROL, .events = POLLIN };
 	fds[POLLED_DIALER] = (struct pollfd){ .fd = g->dialer, .events = POLLIN };
+	fds[POLLED_FILE] = (struct pollfd){ .fd = file_done_fd(), .events = POLLIN };
 	for (unsigned i = 0; i < g->listener_count && g->now.mono_us >= g->accept_after_us; i++)
 		fds[count++] = (struct pollfd){ .fd = g->listeners[i], .events = POLLIN };
 	const nfds_t first_connection = count;
@@ -101,6 +103,8 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 	}
 	if (fds[POLLED_DIALER].revents != 0)
 		dial_read_result(g);
+	if (fds[POLLED_FILE].revents != 0)
+		file_finish_job(g->mesh);
 	if (fds[POLLED_CONTROL].revents != 0)
 		attach_read_control(g);
 }
@@ -147,6 +151,7 @@ static uint64_t step(struct gossip *g)
 	}
 	dial_due_peers(g);
 	membership_save(g);
+	file_start_job(g->mesh);
 	if (mesh_acked_version(g->mesh) != g->acked_version)
 		publish_acks(g);
 	publish_catch_up(g);

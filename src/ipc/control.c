@@ -71,6 +71,7 @@ static const struct control_rule {
 	[CONTROL_HANDED_OVER] = { sizeof(struct control_takeover), false },
 	[CONTROL_TAKEOVER] = { sizeof(struct control_takeover), true },
 	[CONTROL_DIALER] = { 0, true },
+	[CONTROL_ROLLBACK_FILE] = { 0, true },
 	[CONTROL_STDERR] = { 0, true },
 	[CONTROL_HOTKEYS] = { sizeof(struct hotkeys_order), false },
 	[CONTROL_HOTKEYS_REPORT] = { sizeof(struct hotkeys_report), false },

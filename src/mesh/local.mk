@@ -5,6 +5,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/ballot.h \
 	include/bulkhead/mesh/figures.def \
 	include/bulkhead/mesh/figures.h \
+	include/bulkhead/mesh/file.h \
 	include/bulkhead/mesh/mesh.h \
 	include/bulkhead/mesh/page.h \
 	include/bulkhead/mesh/partset.h \
@@ -112,6 +113,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/mesh.h \
 	src/mesh/state/placement.h \
 	src/mesh/state/primary.h \
+	src/mesh/state/rollback.h \
 	src/mesh/state/subscribers.h \
 	src/mesh/status.c \
 	src/mesh/sync/accesses.c \
@@ -130,6 +132,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/pending.h \
 	src/mesh/sync/causal/replace.c \
 	src/mesh/sync/causal/replace.h \
+	src/mesh/sync/causal/room.c \
+	src/mesh/sync/causal/room.h \
 	src/mesh/sync/causal/rounds.c \
 	src/mesh/sync/causal/rounds.h \
 	src/mesh/sync/copy.c \
@@ -146,6 +150,14 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/repair.h \
 	src/mesh/sync/report.c \
 	src/mesh/sync/report.h \
+	src/mesh/sync/rollback/records.c \
+	src/mesh/sync/rollback/records.h \
+	src/mesh/sync/rollback/restore.c \
+	src/mesh/sync/rollback/restore.h \
+	src/mesh/sync/rollback/rollback.c \
+	src/mesh/sync/rollback/rollback.h \
+	src/mesh/sync/rollback/save.c \
+	src/mesh/sync/rollback/save.h \
 	src/mesh/sync/subscribers.c \
 	src/mesh/sync/subscribers.h \
 	src/mesh/sync/transfer.c \

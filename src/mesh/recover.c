@@ -15,6 +15,7 @@
 #include "membership/reach.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
+#include "sync/rollback/rollback.h"
 
 enum {
 	ELECTION_MS = 30000,
@@ -44,6 +45,11 @@ static unsigned find_better(const struct mesh *m)
 	return node_id;
 }
 
+static bool is_torn(const struct mesh *m)
+{
+	return log_is_partial(m) && !rollback_is_possible(m);
+}
+
 static void describe_loss(const struct mesh *m, struct buf *out)
 {
 	const struct cut_id cut = m->consensus->log.cut;
@@ -51,9 +57,11 @@ static void describe_loss(const struct mesh *m, struct buf *out)
 		   "this node has the writes up to cut %" PRIu64 " of epoch %" PRIu64
 		   "; any that were acknowledged later are lost\n",
 		   cut.index, cut.epoch);
-	if (log_is_partial(m))
-		buf_append_str(out, "it was catching up, so some partitions are newer than others, "
-				    "and transactions may be incomplete\n");
+	if (is_torn(m))
+		buf_append_str(
+			out,
+			"it was catching up, so some partitions are newer than others or empty, "
+			"and transactions may be incomplete\n");
 	for (unsigned i = 1; i < m->members.table.rows; i++) {
 		const struct member *row = &m->members.table.row[i];
 		if (!member_is_removed(row) && !survives(m, row->node_id))
@@ -78,7 +86,7 @@ static void take_over(struct mesh *m)
 	}
 	campaign_step_down(m);
 	ballot_change(m)->voters = voters;
-	m->consensus->log.accepts_torn = log_is_partial(m);
+	m->consensus->log.accepts_torn = is_torn(m);
 }
 
 static enum mesh_result watch(const struct mesh *m, const struct mesh_command *c)
@@ -106,7 +114,8 @@ enum mesh_result recover_run(struct mesh *m, const struct mesh_command *c)
 		return command_fail(c, "this is for consistency = strong; see cluster failover");
 	if (!c->is_first)
 		return watch(m, c);
-	if (elapsed_us(m, m->created_us) < PEER_DOWN_US || !m->consensus->log.is_known)
+	if (elapsed_us(m, m->created_us) < PEER_DOWN_US || !m->consensus->log.is_known ||
+	    m->causal->rollback.stage == ROLLBACK_SCANNING)
 		return MESH_NOT_STARTED; /* too early to tell */
 	if (ballot_of(m)->voters.epoch == 0 || member_is_removed(members_self(m)))
 		return command_fail(c, "this node belongs to no cluster that has had a primary");

@@ -24,6 +24,7 @@
 #include "sync/libraries.h"
 #include "sync/repair.h"
 #include "sync/report.h"
+#include "sync/rollback/rollback.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
@@ -54,6 +55,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	for (unsigned p = channel->first; p < channel->end; p++)
 		m->partition[p].repair.room.is_dropping = false;
 	causal_abandon_round(m);
+	rollback_close_channel(m, channel);
 	libraries_close_channel(m, channel);
 	subscribers_close_channel(m, channel);
 }
@@ -285,10 +287,12 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		transfer_on_dump(channel, false, &in);
 		break;
 	case WORKER_PIECE:
-		transfer_on_dump(channel, true, &in);
+		if (!rollback_on_answer(m, WORKER_PIECE, &in))
+			transfer_on_dump(channel, true, &in);
 		break;
 	case WORKER_COPY_STATUS:
-		copy_on_status(m, channel, &in);
+		if (!rollback_on_answer(m, WORKER_COPY_STATUS, &in))
+			copy_on_status(m, channel, &in);
 		break;
 	case WORKER_REFUSED:
 		on_refused(m, channel, &in);

@@ -134,6 +134,11 @@ static const int gossip_may[] = {
 	SCMP_SYS(recvfrom),
 	/* from the supervisor, and connections from the dialer */
 	SCMP_SYS(recvmsg),
+	/* the rollback file, which the supervisor opens */
+	SCMP_SYS(pread64),
+	SCMP_SYS(pwrite64),
+	SCMP_SYS(fdatasync),
+	SCMP_SYS(ftruncate),
 };
 
 static const int exporters_may[] = {

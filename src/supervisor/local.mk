@@ -70,6 +70,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/gossip/gossip.h \
 	src/supervisor/gossip/member_file.c \
 	src/supervisor/gossip/member_file.h \
+	src/supervisor/gossip/rollback_file.c \
+	src/supervisor/gossip/rollback_file.h \
 	src/supervisor/gossip/sole_primary.c \
 	src/supervisor/gossip/sole_primary.h \
 	src/supervisor/health/checkpoint_watch.c \

@@ -44,6 +44,7 @@
 #include "databases.h"
 #include "datadir.h"
 #include "gossip/member_file.h"
+#include "gossip/rollback_file.h"
 #include "hooks.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
@@ -209,6 +210,7 @@ static void create_node(struct supervisor *sup)
 	certificates_open(sup, sup->dir);
 	databases_open(sup);
 	member_file_open(sup);
+	rollback_file_open(sup);
 	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)
 		hold_end();

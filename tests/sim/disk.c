@@ -7,6 +7,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
+#include "file.h"
 #include "primary.h"
 #include "strong.h"
 
@@ -83,6 +84,7 @@ void disk_format(struct node *n)
 
 void disk_close(struct node *n)
 {
+	file_close(n);
 	EACH_WORKER (w, n) {
 		harness_close(&w->h);
 		buf_free(&w->disk.checkpoint);
@@ -199,6 +201,7 @@ void disk_power_off(struct node *n, enum loss loss, uint64_t for_us)
 	primary_note_power_off(n);
 	if (sim.is_strong)
 		strong_note_power_off(n);
+	file_power_off(n, loss);
 	n->members.is_copy |= loss == LOSE_WAL;
 	if (loss == LOSE_DISK)
 		membership_erase(n);

@@ -2,15 +2,27 @@
  * shards' data counts, including staged copies, and it is measured before each request. */
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/clockpage.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/upkeep.h"
 #include "sim.h"
+
+/* A partition keeps its table of hidden databases once it has had a copy. These take 1 MiB on a node
+ * of any size, so they are left out of the scaled-down limits. */
+static uint64_t table_bytes(const struct shard *sh)
+{
+	uint64_t count = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		count += sh->arena->root->replicated[p].hidden != NULL;
+	return count * HIDDEN_SLOTS * sizeof(void *);
+}
 
 uint64_t node_data_bytes(const struct node *n)
 {
 	uint64_t bytes = 0;
 	for (unsigned i = 0; i < n->shards; i++)
-		bytes += memory_data_bytes(&n->worker[i].h.sh);
+		bytes += memory_data_bytes(&n->worker[i].h.sh) - table_bytes(&n->worker[i].h.sh);
 	return bytes;
 }
 
@@ -18,8 +30,8 @@ uint64_t node_data_bytes(const struct node *n)
 static uint64_t shard_limit(const struct worker *w, unsigned percent)
 {
 	const uint64_t limit = w->node->memory_bytes * percent / 100;
-	const uint64_t others = node_data_bytes(w->node) - memory_data_bytes(&w->h.sh);
-	return limit > others ? limit - others : 1;
+	const uint64_t own = memory_data_bytes(&w->h.sh), all = node_data_bytes(w->node);
+	return limit + own > all ? limit + own - all : 1;
 }
 
 enum refusal worker_begin_request(struct worker *w, uint64_t bytes)

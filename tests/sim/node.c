@@ -2,6 +2,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/upkeep.h"
 #include "causal.h"
+#include "file.h"
 #include "moves.h"
 #include "primary.h"
 #include "strong.h"
@@ -226,6 +227,7 @@ static void start_gossip(struct node *n)
 	config.writable = primaries.fence[n->index].writable;
 	primaries.fence[n->index].version = 0;
 	n->mesh = mesh_create(&config, &options, node_time(n));
+	file_attach(n);
 	n->step_us = sim.now_us;
 }
 
@@ -271,6 +273,7 @@ static void run_gossip(struct node *n)
 	if (n->mesh == NULL)
 		start_gossip(n);
 	bool has_event = network_receive(n);
+	has_event |= file_finish_job(n);
 	EACH_WORKER (w, n)
 		has_event |= receive_answers(w);
 	if (has_event || sim.now_us >= n->step_us) {
@@ -287,6 +290,7 @@ static void run_gossip(struct node *n)
 			strong_after_step(n);
 	}
 	membership_step(n);
+	file_start_job(n);
 	network_send(n);
 	EACH_WORKER (w, n)
 		send_requests(w);

@@ -9,6 +9,7 @@
 #include "bulkhead/crdt/delta.h"
 #include "../unit/test_child.h"
 #include "causal.h"
+#include "file.h"
 #include "primary.h"
 #include "strong.h"
 #include "suite.h"
@@ -184,7 +185,7 @@ static void run_seed(uint64_t seed)
 	EACH_NODE (n)
 		n->fsyncs_always = fsyncs_always;
 	start_with_data(below(SHAPES));
-	if (is_tight && !sim.is_strong)
+	if (is_tight)
 		limit_memory();
 	sim.latency_us = 100ull << below(7);
 	sim.bytes_per_s = one_in(2) ? 125000ull << below(5) : 0;
@@ -227,6 +228,7 @@ static void start_strong(enum shape wanted)
 {
 	prepare(1, 3, STRONG);
 	start_with_data(wanted);
+	limit_memory();
 }
 
 START_TEST(test_limits_a_write_larger_than_the_backlog)
@@ -272,6 +274,87 @@ START_TEST(test_limits_the_primary_dies_during_a_write_larger_than_a_delta)
 }
 END_TEST
 
+/* ---- the rollback file ---- */
+
+static bool are_replicas_partial(void)
+{
+	return causal_is_gated(&sim.node[1]) && causal_is_gated(&sim.node[2]);
+}
+
+/* Changes all partitions in one cut, and runs until neither replica has complete data. */
+static void begin_a_large_cut(void)
+{
+	sim.bytes_per_s = 4 << 20;
+	workload_value(a, 0, "SET", "@oversized", 0, LARGE_BYTES);
+	for (unsigned i = 0; i < ITEMS && shape != ONE_QUEUE; i++)
+		workload_value(a, i % sim.tags, "SET", shape == FEW_PARTITIONS ? "@item#" : "item#",
+			       i, ITEM_BYTES);
+	for (unsigned ms = 0; !are_replicas_partial(); ms++) {
+		sim_require(ms < 10000, "the cut is merged beside the old data");
+		sim_run(MS);
+	}
+}
+
+/* The replicas' processes die at random points of saving, merging and restoring. */
+START_TEST(test_limits_the_primary_dies_while_all_replicas_merge_in_place)
+{
+	const uint64_t first = sim_option("FIRST", 0),
+		       count = sim_option("ROUNDS", test_is_long() ? 300 : 6);
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		prepare(seed, 3, STRONG);
+		EACH_NODE (n)
+			n->fsyncs_always = true;
+		start_with_data(seed % SHAPES);
+		limit_memory();
+		begin_a_large_cut();
+		sim_run(below(200) * MS);
+		for (unsigned i = 0; i < 8 && seed >= SHAPES; i++) {
+			restart_a_process();
+			node_kill_gossip(a, 60 * SECOND);
+			sim_run(below(1500) * MS);
+		}
+		a->resume_us = sim.now_us;
+		liveness_check_majority(a);
+		finish();
+	}
+}
+END_TEST
+
+static void begin_a_large_cut_on_full_disks(void)
+{
+	start_strong(ONE_QUEUE);
+	EACH_NODE (n)
+		file_fill_disk(n);
+	begin_a_large_cut();
+}
+
+START_TEST(test_limits_a_replica_that_cannot_save_catches_up)
+{
+	begin_a_large_cut_on_full_disks();
+	finish();
+}
+END_TEST
+
+START_TEST(test_limits_a_corrupt_rollback_file_is_not_served)
+{
+	start_strong(ONE_QUEUE);
+	begin_a_large_cut();
+	sim_run(50 * MS);
+	struct buf *bytes = file_bytes(&sim.node[1]);
+	bytes->data[bytes->len / 2] ^= 1;
+	liveness_check_majority(a);
+	const struct buf *log = &sim.node[1].log;
+	ck_assert_ptr_nonnull(memmem(log->data, log->len, "corrupt", strlen("corrupt")));
+	finish();
+}
+END_TEST
+
+static void lose_the_primary_without_rollback_files(void)
+{
+	begin_a_large_cut_on_full_disks();
+	liveness_check_majority(a);
+}
+
 static void run_with_full_replicas(void)
 {
 	start_strong(ONE_QUEUE);
@@ -283,6 +366,8 @@ static void run_with_full_replicas(void)
 START_TEST(test_limits_catches_a_planted_standstill)
 {
 	struct child child = { 0 };
+	child_run(&child, lose_the_primary_without_rollback_files);
+	ck_assert_msg(strstr(child.text, "no write succeeds") != NULL, "%s", child.text);
 	child_run(&child, run_with_full_replicas);
 	ck_assert_msg(strstr(child.text, "no write succeeds") != NULL, "%s", child.text);
 }
@@ -298,6 +383,11 @@ int main(void)
 		TEST_SLOW(test_limits_two_pauses_of_the_primary),
 		TEST_SLOW(test_limits_the_primary_dies_while_a_replica_catches_up),
 		TEST_SLOW(test_limits_the_primary_dies_during_a_write_larger_than_a_delta),
+		{ "test_limits_the_primary_dies_while_all_replicas_merge_in_place",
+		  test_limits_the_primary_dies_while_all_replicas_merge_in_place,
+		  test_is_long() ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_limits_a_replica_that_cannot_save_catches_up),
+		TEST_SLOW(test_limits_a_corrupt_rollback_file_is_not_served),
 		TEST_SLOW(test_limits_catches_a_planted_standstill),
 	};
 	mem_keep_freed();

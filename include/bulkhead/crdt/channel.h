@@ -128,6 +128,12 @@ enum worker_message {
 	 * worker sends it ahead of a WORKER_CUT, at first and when they have changed. As an item
 	 * of a round, it replaces the shard's libraries. */
 	WORKER_LIBRARIES,
+	/* Strong mode, to the worker: partition u8. Drops its data and vector, but not its staged
+	 * copy. Ignored unless a round has closed the gate. */
+	WORKER_VACATE,
+	/* Strong mode, to the worker: a u64 that stands for where copies come from. If that has
+	 * changed, all staged copies are discarded. */
+	WORKER_COPY_SOURCE,
 };
 
 enum refusal {

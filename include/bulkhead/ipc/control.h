@@ -79,6 +79,7 @@ enum control_type {
 	CONTROL_MEMBERS_SAVED,  /* → gossip: uint64_t version */
 	CONTROL_CLUSTER,        /* ↔ gossip: struct control_cluster, then words or the answer */
 	CONTROL_UPGRADING,      /* → worker: the stop that follows need not sync the WAL */
+	CONTROL_ROLLBACK_FILE,  /* → gossip: fd (mesh/file.h) */
 	CONTROL__COUNT
 };
 

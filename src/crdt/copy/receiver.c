@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/checkpoint.h"
@@ -27,9 +28,10 @@ struct receiver {
 	unsigned partition;
 	enum copy_stage stage;
 	uint64_t id, used_ms;
-	uint64_t offset;  /* of the stream, after `bytes` */
-	struct buf bytes; /* not yet stored */
-	uint32_t crc;     /* of the block before them */
+	uint64_t offset;   /* of the stream, after `bytes` */
+	struct buf bytes;  /* not yet stored */
+	uint32_t crc;      /* of the block before them */
+	struct cut_id cut; /* of the shard, when the last piece arrived */
 	struct vector theirs;
 	struct rebase rebase;
 };
@@ -93,13 +95,29 @@ static enum refusal discard(struct replica *r, unsigned partition)
 	return refusal;
 }
 
+/* In strong mode a complete copy waits for all others of its cut, which can take any time. */
+static bool has_expired(const struct replica *r, const struct receiver *c)
+{
+	if (replaces(r) && c->stage == COPY_READY && !cut_precedes(c->cut, r->sh->page->cut))
+		return false;
+	return r->sh->now_ms > c->used_ms + r->config.copy_keep_ms;
+}
+
+void receiver_serve_source(struct replica *r, struct wire *in)
+{
+	const uint64_t source = wire_u64(in);
+	for (unsigned p = r->first; p < r->end && source != r->copy_source; p++)
+		(void)discard(r, p);
+	r->copy_source = source;
+}
+
 void receiver_maintain(struct replica *r)
 {
 	bool had_leftovers = r->has_leftovers;
 	r->has_leftovers = false;
 	for (unsigned p = r->first; p < r->end; p++) {
 		const struct receiver *c = r->receivers[p];
-		if (c != NULL ? r->sh->now_ms > c->used_ms + r->config.copy_keep_ms : had_leftovers)
+		if (c != NULL ? has_expired(r, c) : had_leftovers)
 			r->has_leftovers |= discard(r, p) != REFUSAL_NONE;
 	}
 }
@@ -207,6 +225,7 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 		return refusal;
 	buf_free(&c->bytes);
 	vector_copy(&c->theirs, &piece->vector);
+	c->cut = r->sh->page->cut;
 	if (!replaces(r))
 		rebase_init(r, &c->rebase, c->partition, &c->theirs);
 	c->stage = replaces(r) || rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
@@ -233,6 +252,7 @@ static enum refusal step(struct replica *r, struct receiver *c)
 static enum refusal adopt(struct replica *r, void *arg)
 {
 	const struct receiver *c = arg;
+	BH_ASSERT(c->stage == COPY_READY && c->bytes.len == 0);
 	if (!merge_add_vector(r, c->partition, &c->theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
@@ -290,6 +310,19 @@ static enum refusal replace(struct replica *r, struct slice state)
 		refusal = REFUSAL_NONE;
 	receiver_cancel(r, partition);
 	return refusal;
+}
+
+/* An adoption frees the old data, so it is the way out of a shortage. */
+enum refusal receiver_foresee(const struct replica *r, struct slice state, enum refusal pressure)
+{
+	struct wire in = wire_of(state);
+	struct vector theirs;
+	const struct receiver *c = r->receivers[wire_u8(&in)];
+	if (!replaces(r) || !wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
+		return pressure;
+	if (c == NULL || c->stage != COPY_READY || c->id != wire_u64(&in))
+		return REFUSAL_GAP;
+	return pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
 }
 
 enum refusal receiver_merge_state(struct replica *r, struct slice state)

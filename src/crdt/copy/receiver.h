@@ -13,4 +13,9 @@ void receiver_cancel(struct replica *r, unsigned partition);
 /* Removes copies that are idle, or that a predecessor has left. */
 void receiver_maintain(struct replica *r);
 
+/* Returns why a state cannot be merged under that pressure, as far as is known without trying. */
+enum refusal receiver_foresee(const struct replica *r, struct slice state, enum refusal pressure);
+/* Handles WORKER_COPY_SOURCE. */
+void receiver_serve_source(struct replica *r, struct wire *in);
+
 #endif

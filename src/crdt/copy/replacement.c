@@ -1,9 +1,11 @@
 #include "copy/replacement.h"
 
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/tracking.h"
 #include "copy/source.h"
 #include "merge/record.h"
+#include "merge/transact.h"
 #include "object/dirty.h"
 #include "replica-local.h"
 
@@ -30,4 +32,21 @@ void replacement_begin(struct replica *r, unsigned partition, const struct vecto
 	if (had_writes)
 		tracking_flushed(r->sh);
 	r->is_reported[partition] = false;
+}
+
+static enum refusal vacate(struct replica *r, void *arg)
+{
+	static const struct vector none;
+	replacement_begin(r, *(const unsigned *)arg, &none);
+	return REFUSAL_NONE;
+}
+
+void replacement_serve_vacate(struct replica *r, struct wire *in)
+{
+	const struct slice fields = { in->at, in->left };
+	unsigned partition = wire_u8(in);
+	if (!wire_require(in, replica_owns(r, partition)) || !r->sh->arena->root->member.is_partial)
+		return;
+	replacement_prepare(r, fields);
+	(void)replica_transact(r, vacate, &partition);
 }

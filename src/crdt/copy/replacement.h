@@ -16,4 +16,7 @@ void replacement_prepare(struct replica *r, struct slice state);
  * In the open transaction. */
 void replacement_begin(struct replica *r, unsigned partition, const struct vector *theirs);
 
+/* Handles WORKER_VACATE. */
+void replacement_serve_vacate(struct replica *r, struct wire *in);
+
 #endif

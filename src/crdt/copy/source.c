@@ -7,6 +7,7 @@
 #include "copy/source.h"
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/log/checkpoint.h"
 #include "object/size.h"
@@ -91,6 +92,7 @@ static void put_head(const struct request *q, uint64_t lsn, bool is_last, struct
 static bool put_piece(struct replica *r, struct source *s, const struct request *q, struct buf *out)
 {
 	const uint64_t piece = r->config.piece_bytes;
+	BH_ASSERT(continues(s, q));
 	if (q->acked - s->begin > s->bytes.len / 2) {
 		buf_consume(&s->bytes, q->acked - s->begin);
 		s->begin = q->acked;

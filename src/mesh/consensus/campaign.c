@@ -234,6 +234,17 @@ static unsigned count_better(const struct mesh *m)
 	return count;
 }
 
+/* A node with partial data returns to its last cut only if that would win (sync/rollback/). */
+static void review_cut(struct mesh *m)
+{
+	struct cut_log *log = &m->consensus->log;
+	if (!standing_is_free(m) || !voters_have(&ballot_of(m)->voters, m->self.node_id) ||
+	    tally(m, would_vote) == LOST)
+		log->electable_us = 0;
+	else if (log->electable_us == 0)
+		log->electable_us = m->now.mono_us;
+}
+
 static void stand(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
@@ -360,5 +371,6 @@ void campaign_step(struct mesh *m)
 		count_votes(m);
 	if (c->role == ROLE_ELECTED && c->log.held != 0)
 		take_office(m);
+	review_cut(m);
 	stand(m);
 }

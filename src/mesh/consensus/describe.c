@@ -8,6 +8,7 @@
 #include "consensus/standing.h"
 #include "membership/members.h"
 #include "membership/reach.h"
+#include "state/causal.h"
 #include "state/lookup.h"
 
 static const char *founding_obstacle(const struct mesh *m)
@@ -71,6 +72,9 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			 "%u of the %u voters that this node hears may have lost writes, so an "
 			 "election needs more of the %" PRIu64,
 			 recovering, pr->heard, v->count);
+	else if (m->causal->rollback.stage == ROLLBACK_RESTORING)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node is loading its last complete data, and can then be elected");
 	else if (is_vacant && find_blocker(m) != 0)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "node %u has the latest writes but cannot lead, because its data is "
@@ -98,6 +102,12 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			snprintf(text, MESH_ERROR_SIZE,
 				 "node %u is up, but votes need a direct link in both directions",
 				 v->id[i]);
+		if (v->id[i] == m->self.node_id ? standing_is_behind(m)
+						: l != NULL && l->consensus.standing.is_behind)
+			snprintf(
+				text, MESH_ERROR_SIZE,
+				"node %u confirms no writes until it has caught up; see its status",
+				v->id[i]);
 		if (l != NULL && l->consensus.standing.recall != RECALL_ALL)
 			snprintf(text, MESH_ERROR_SIZE,
 				 "node %u has no vote until it has caught up; see its status",

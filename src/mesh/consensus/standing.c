@@ -14,7 +14,7 @@
 #include "state/lookup.h"
 #include "sync/causal/log.h"
 
-enum { IS_FREE = 1, CAN_LEAD = 2, IS_UNANIMOUS = 4 };
+enum { IS_FREE = 1, CAN_LEAD = 2, IS_UNANIMOUS = 4, IS_BEHIND = 8 };
 
 struct peer_link *standing_link(const struct mesh *m, unsigned node_id)
 {
@@ -57,6 +57,21 @@ bool standing_can_lead(const struct mesh *m)
 	return standing_is_healthy(m) && standing_stamps_ahead_ms(m) == 0;
 }
 
+bool standing_is_behind(const struct mesh *m)
+{
+	const struct cut_log *log = &m->consensus->log;
+	if (log_is_partial(m))
+		return true;
+	if (log->source == NULL)
+		return false;
+	PARTSET_EACH (p, &log->source->report.behind) {
+		if (partset_has(&m->paused, p) ||
+		    elapsed_us(m, log->source->report.target[p].since_us) > STALL_US)
+			return true;
+	}
+	return !partset_is_empty(&log->replacement.due);
+}
+
 /* ---- sending ---- */
 
 static struct standing own_standing(const struct mesh *m, const struct peer_link *l)
@@ -69,6 +84,7 @@ static struct standing own_standing(const struct mesh *m, const struct peer_link
 		.recall = ballot_recall(m),
 		.is_free = standing_is_free(m),
 		.can_lead = standing_can_lead(m),
+		.is_behind = standing_is_behind(m),
 		.is_unanimous = c->role == ROLE_PRIMARY && c->is_unanimous,
 		.successor = c->successor,
 		.reason = c->reason,
@@ -85,8 +101,8 @@ static struct standing own_standing(const struct mesh *m, const struct peer_link
 
 static void put_standing(struct buf *out, const struct standing *s)
 {
-	const uint64_t flags =
-		s->is_free * IS_FREE | s->can_lead * CAN_LEAD | s->is_unanimous * IS_UNANIMOUS;
+	const uint64_t flags = s->is_free * IS_FREE | s->can_lead * CAN_LEAD |
+			       s->is_unanimous * IS_UNANIMOUS | s->is_behind * IS_BEHIND;
 	const uint64_t fields[] = {
 		s->role,
 		s->epoch,
@@ -189,6 +205,7 @@ static void read_standing(struct wire *in, struct standing *s)
 	const uint64_t flags = wire_varint(in);
 	s->is_free = flags & IS_FREE;
 	s->can_lead = flags & CAN_LEAD;
+	s->is_behind = flags & IS_BEHIND;
 	s->is_unanimous = flags & IS_UNANIMOUS;
 	s->cut = read_cut(in);
 	s->successor = (unsigned)read_up_to(in, NODE_ID_MAX);

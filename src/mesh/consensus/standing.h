@@ -19,4 +19,7 @@ void standing_send(struct mesh *m, struct peer_link *l);
 void standing_on_standing(struct mesh *m, struct peer_link *l, struct wire *in);
 void standing_on_base(struct mesh *m, struct peer_link *l, struct wire *in);
 
+/* Returns true if this node could not confirm a write now, or has lagged for seconds. */
+bool standing_is_behind(const struct mesh *m);
+
 #endif

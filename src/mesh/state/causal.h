@@ -16,6 +16,7 @@
 #define BULKHEAD_MESH_STATE_CAUSAL_H
 
 #include "state/mesh.h"
+#include "state/rollback.h"
 
 #ifdef BH_TINY_SLABS
 enum { PENDING_BYTES_MAX = 8 << 10, CUTS_BYTES_MAX = 4 << 10 };
@@ -66,13 +67,16 @@ struct round {
 struct pending {
 	struct buf items[BH_SHARDS_MAX]; /* as in WORKER_ROUND */
 	uint64_t bytes, limit;
-	struct vectors safe;   /* the union of the cuts that are reached */
-	struct vectors states; /* of pending states that are not within `safe` */
-	uint64_t states_us;    /* when those were last being completed */
-	bool has_news;         /* an item may have become safe */
-	bool is_full;          /* over the limit even after the last round */
+	uint64_t low_limit, high_limit; /* the two values of `limit` */
+	struct partset partitions;      /* includes those with a delta or state among the items */
+	struct vectors safe;            /* the union of the cuts that are reached */
+	struct vectors states;          /* of pending states that are not within `safe` */
+	uint64_t states_us;             /* when those were last being completed */
+	bool has_news;                  /* an item may have become safe */
+	bool is_full;                   /* over the limit even after the last round */
 	bool needs_reset;
 	bool awaits_late_writes; /* sync/late.c */
+	bool awaits_saving;      /* sync/rollback/ */
 };
 
 struct gate {
@@ -102,6 +106,7 @@ struct causal {
 	struct round round;
 	struct pending pending;
 	struct gate gate;
+	struct rollback rollback;
 };
 
 #endif

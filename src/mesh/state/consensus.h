@@ -42,6 +42,7 @@ struct standing {
 	enum recall recall;
 	bool is_free; /* no lease keeps it from voting */
 	bool can_lead;
+	bool is_behind;     /* it cannot confirm writes now */
 	bool is_unanimous;  /* a primary that all voters elected */
 	struct cut_id cut;  /* its latest, if it is free */
 	unsigned successor; /* to which it has just handed over, or 0 */
@@ -90,6 +91,7 @@ struct replacement {
 	bool is_planned; /* for the epoch of the log */
 	bool is_refused; /* the data never belonged to the cluster */
 	struct partset due, pending, sent, in_round;
+	struct partset crowded; /* to be dropped, and then due (room.c) */
 };
 
 struct cut_log {
@@ -114,8 +116,10 @@ struct cut_log {
 	struct buf base; /* the fields of PEER_BASE */
 
 	struct replacement replacement;
-	bool is_torn;      /* the shards are at no one cut, and the gate has yet to close */
-	bool accepts_torn; /* by `cluster recover` */
+	uint64_t copies_source; /* of the last WORKER_COPY_SOURCE */
+	uint64_t electable_us;  /* since when a majority would vote for this cut, or 0 */
+	bool is_torn;           /* the shards are at no one cut, and the gate has yet to close */
+	bool accepts_torn;      /* by `cluster recover` */
 };
 
 struct consensus {

@@ -11,6 +11,7 @@
 #include "sync/copy.h"
 
 #include "bulkhead/crdt/copy.h"
+#include "sync/causal/room.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -164,6 +165,11 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		return;
 	channel->copy_unanswered--;
 	if (!is_current(m, p, attempt))
+		return;
+	const bool is_short =
+		refusal == REFUSAL_MEMORY ||
+		(refusal == REFUSAL_NONE && stage == COPY_RECEIVING && crowded_bytes > 0);
+	if (is_short && !r->is_replacement && room_request(m, p))
 		return;
 	bool is_crowded = stage == COPY_RECEIVING && crowded_bytes > m->node_memory / DROPPED_SHARE;
 	if (r->copy == REPAIR_REPLACES) {

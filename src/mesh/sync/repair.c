@@ -17,6 +17,7 @@
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
+#include "sync/causal/room.h"
 #include "sync/copy.h"
 #include "sync/inbox.h"
 #include "sync/late.h"
@@ -56,8 +57,9 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	struct repair *r = &m->partition[p].repair;
 	finish(m, p);
 	if (m->now.mono_us >= r->retry_us) {
-		bool is_costly =
-			refusal == REFUSAL_TOO_LARGE || (is_state && refusal == REFUSAL_MEMORY);
+		/* In strong mode commits may wait for this, and a copy continues where it was. */
+		bool is_costly = refusal == REFUSAL_TOO_LARGE ||
+				 (is_state && refusal == REFUSAL_MEMORY && m->consensus == NULL);
 		r->backoff_us = min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
 					is_costly ? RETRY_COSTLY_US : RETRY_MAX_US);
 		r->retry_us = m->now.mono_us + r->backoff_us;
@@ -69,6 +71,15 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	partset_add(&m->paused, p);
 	events_log(m, true, "replication into shard %u is paused and will be retried: %s",
 		   m->partition[p].channel->shard, refusal_text(refusal));
+	/* A copy is far dearer than a delta, so a short lack of memory is waited out. */
+	if (refusal == REFUSAL_MEMORY && r->backoff_us >= RETRY_MAX_US)
+		(void)room_request(m, p);
+}
+
+void repair_retry_now(struct mesh *m, unsigned p)
+{
+	m->partition[p].repair.retry_us = m->now.mono_us;
+	m->partition[p].repair.backoff_us = 0;
 }
 
 enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l)
@@ -272,7 +283,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 {
 	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
-	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us ||
+	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us || room_is_awaited(m, p) ||
 	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
 	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US))
 		return;

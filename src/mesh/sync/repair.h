@@ -26,4 +26,7 @@ bool repair_is_catching_up(const struct mesh *m, const struct peer_link *l);
 /* Returns why writes that the peer has are not merged here. */
 enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l);
 
+/* The cause of a pause may be gone. */
+void repair_retry_now(struct mesh *m, unsigned p);
+
 #endif

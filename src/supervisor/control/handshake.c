@@ -21,6 +21,7 @@
 #include "crossshard/proxydeath.h"
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
+#include "gossip/rollback_file.h"
 #include "jobs/snapshots.h"
 #include "process/crashes.h"
 #include "process/handover.h"
@@ -117,6 +118,7 @@ static void grant_gossip(struct slot *slot)
 	settings_sync_greet(slot);
 	segments_send_gossip(slot);
 	member_file_greet(slot);
+	rollback_file_greet(slot);
 	send_go(slot);
 }
 

@@ -9,7 +9,8 @@
  * When neither way makes progress for consistency-wait, the gate is forced open and the writes stay
  * unverified.
  *
- * In strong mode the gate opens only at a cut of the primary, however long that takes.
+ * In strong mode the gate opens only at a cut: one of the primary, or the node's last one after a
+ * rollback (sync/rollback/).
  *
  * Invariant: in state MESH_GATE_OPEN there are no unverified writes. Unless the gate was forced
  * open, writes are merged outside a round only after a round has closed it on all shards.
@@ -21,6 +22,8 @@
 #include "membership/members.h"
 #include "sync/causal/log.h"
 #include "sync/causal/pending.h"
+#include "sync/causal/room.h"
+#include "sync/rollback/rollback.h"
 #include "util/containers.h"
 #include "util/events.h"
 
@@ -158,9 +161,31 @@ static bool is_overtaken(const struct mesh *m)
 	       elapsed_us(m, m->causal->round.begun_us) > SILENCE_US;
 }
 
+/* Strong mode: a worker is short of memory (room.c). */
+static bool needs_room(const struct mesh *m)
+{
+	return m->consensus != NULL &&
+	       (!partset_is_empty(&m->consensus->log.replacement.crowded) ||
+		(m->causal->gate.wants_flush && m->causal->pending.bytes > 0));
+}
+
+/* Returns false, and holds the pending items back, while their partitions are being saved. */
+static bool may_merge_in_place(struct mesh *m)
+{
+	struct pending *pending = &m->causal->pending;
+	if (m->consensus == NULL)
+		return true;
+	struct partset partitions = pending->partitions;
+	partset_join(&partitions, &m->consensus->log.replacement.crowded);
+	pending->awaits_saving = !rollback_permits(m, &partitions);
+	return !pending->awaits_saving;
+}
+
 static bool must_flush(const struct mesh *m)
 {
 	const struct causal *c = m->causal;
+	if (needs_room(m))
+		return !c->pending.needs_reset;
 	if (c->pending.bytes == 0 || c->pending.needs_reset)
 		return false;
 	if (c->pending.bytes > c->pending.limit &&
@@ -172,21 +197,27 @@ static bool must_flush(const struct mesh *m)
 	       (c->gate.state == MESH_GATE_FORCED && !partset_is_empty(&m->paused));
 }
 
-static void flush(struct mesh *m)
+/* Returns false if it has to wait. */
+static bool flush(struct mesh *m)
 {
 	struct gate *gate = &m->causal->gate;
-	if (gate->state == MESH_GATE_OPEN && !partset_is_empty(&m->paused)) {
+	if (gate->state == MESH_GATE_OPEN && !partset_is_empty(&m->paused) && !needs_room(m)) {
 		m->causal->pending.needs_reset = true; /* they might be refused too */
-		return;
+		return false;
 	}
+	if (!may_merge_in_place(m))
+		return false;
 	if (gate->state == MESH_GATE_OPEN)
 		close_gate(m, "more has arrived than it can hold back");
 	if (gate->state == MESH_GATE_CLOSED && !gate->is_closed && !FAULT_BREAKS("causal.gate"))
-		return;
+		return false;
 	pending_flush(m);
+	if (m->consensus != NULL)
+		room_make(m);
 	gate->has_unanswered_flush = true;
 	if (partset_is_empty(&m->paused))
 		gate->progress_us = m->now.mono_us;
+	return true;
 }
 
 static bool is_covered_by_cuts(const struct causal *c)
@@ -209,10 +240,13 @@ void gate_step(struct mesh *m)
 	struct causal *c = m->causal;
 	struct gate *gate = &c->gate;
 	look_for_recoveries(m);
-	bool flushes = must_flush(m);
-	gate->wants_flush = gate->is_verified = false;
-	if (flushes)
-		flush(m);
+	c->pending.awaits_saving = gate->is_verified = false;
+	if (m->consensus != NULL) {
+		rollback_step(m);
+		room_step(m);
+	}
+	const bool flushes = must_flush(m), waits = flushes && !flush(m);
+	gate->wants_flush &= waits && m->consensus != NULL;
 	if (gate->state == MESH_GATE_OPEN)
 		return;
 	/* Open the gate only after every write merged outside a round has been applied and a cut
@@ -224,6 +258,8 @@ void gate_step(struct mesh *m)
 					    : is_covered_by_cuts(c) || ask_all_members(m);
 	if (m->consensus == NULL)
 		time_out(m);
+	else if (gate_closes(m) && pending_is_ready(c))
+		(void)may_merge_in_place(m); /* the next round completes no cut */
 }
 
 bool gate_closes(const struct mesh *m)

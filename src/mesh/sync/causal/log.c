@@ -38,16 +38,23 @@ bool log_is_partial(const struct mesh *m)
 	return is_partial;
 }
 
+bool log_is_overtaken(const struct mesh *m)
+{
+	const struct cut_log *log = &m->consensus->log;
+	return log->committed != 0 &&
+	       cut_precedes(log->cut, (struct cut_id){ log->epoch, log->committed });
+}
+
 static bool is_mergeable(const struct mesh *m)
 {
 	const struct pending *pending = &m->causal->pending;
-	return m->consensus->log.reached != 0 && !pending->needs_reset &&
+	return m->consensus->log.reached != 0 && !pending->needs_reset && !pending->awaits_saving &&
 	       partset_is_empty(&pending->states.used);
 }
 
 bool log_can_complete(const struct mesh *m)
 {
-	if (m->consensus->log.accepts_torn)
+	if (m->consensus->log.accepts_torn || m->causal->rollback.is_restored)
 		return true;
 	for (unsigned p = 0; p < BH_PARTITIONS && is_mergeable(m); p++) {
 		if (!stored_includes(&m->causal->pending.safe.of[p], &m->partition[p].applied))

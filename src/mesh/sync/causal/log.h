@@ -21,4 +21,7 @@ bool log_end_round(struct mesh *m);
 const struct queued_cut *cut_queue_first(const struct cut_queue *q);
 void cut_queue_pop(struct cut_queue *q);
 
+/* Returns true if a majority is known to hold a later cut, so that no election needs this one. */
+bool log_is_overtaken(const struct mesh *m);
+
 #endif

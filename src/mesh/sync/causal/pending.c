@@ -7,6 +7,7 @@
 
 #include "sync/causal/cuts.h"
 #include "sync/causal/gate.h"
+#include "sync/causal/log.h"
 #include "sync/causal/replace.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
@@ -60,6 +61,19 @@ void pending_limit_feeding(struct mesh *m)
 	}
 }
 
+/* Beyond the limit, a replica that the majority needs has to save every partition that it changes.
+ * That can take far longer than merging the writes, so it holds more of them first. Each shard's
+ * share must still fit in a round. */
+void pending_choose_limit(struct mesh *m)
+{
+	struct pending *pending = &m->causal->pending;
+	bool is_high = m->consensus != NULL && m->causal->gate.state == MESH_GATE_OPEN &&
+		       !log_is_overtaken(m);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		is_high &= pending->items[i].len <= PENDING_BYTES_MAX;
+	pending->limit = is_high ? pending->high_limit : pending->low_limit;
+}
+
 bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 {
 	if (m->causal == NULL)
@@ -71,6 +85,10 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 	wire_put_u8(items, type);
 	wire_put_bytes(items, item);
 	pending->bytes += items->len - before;
+	if (items->len > PENDING_BYTES_MAX)
+		pending_choose_limit(m);
+	if (type != WORKER_PUBLISH)
+		partset_add(&pending->partitions, item.ptr[0]);
 	pending->has_news |= type == WORKER_PUBLISH || FAULT_BREAKS("causal.cut");
 	if (type == WORKER_STATE_PUT && !FAULT_BREAKS("causal.state")) {
 		struct vector v;
@@ -89,7 +107,8 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 bool pending_is_ready(const struct causal *c)
 {
 	return c->pending.has_news && c->pending.bytes > 0 && !c->pending.needs_reset &&
-	       !c->pending.awaits_late_writes && partset_is_empty(&c->pending.states.used);
+	       !c->pending.awaits_late_writes && !c->pending.awaits_saving &&
+	       partset_is_empty(&c->pending.states.used);
 }
 
 static bool is_safe(const struct pending *pending, unsigned type, struct slice item)
@@ -120,6 +139,8 @@ uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out)
 	}
 	c->pending.bytes -= taken;
 	items->len = kept;
+	if (c->pending.bytes == 0)
+		c->pending.partitions = (struct partset){ 0 };
 	if (kept == 0 && items->cap > OUTPUT_BYTES_MAX)
 		buf_free(items);
 	return count;
@@ -132,6 +153,7 @@ static void drop_items(struct mesh *m)
 		buf_free(&pending->items[i]);
 	vectors_free(&pending->states);
 	pending->bytes = 0;
+	pending->partitions = (struct partset){ 0 };
 	pending->has_news = pending->is_full = false;
 }
 
@@ -185,7 +207,7 @@ void pending_review_states(struct mesh *m)
 	}
 	if (partset_is_empty(&pending->states.used))
 		return;
-	if (!partset_is_empty(&m->repairing))
+	if (!partset_is_empty(&m->repairing) || pending->awaits_saving)
 		pending->states_us = m->now.mono_us;
 	/* Their source makes no cuts, and they would hold up all other peers' writes. */
 	pending->needs_reset |= elapsed_us(m, pending->states_us) > STALL_US;

@@ -18,6 +18,7 @@ uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out);
 void pending_flush(struct mesh *m);
 /* Forgets all items and cuts; repair fetches the writes again. No merge may be under way. */
 void pending_reset(struct mesh *m);
+void pending_choose_limit(struct mesh *m);
 void pending_review_states(struct mesh *m);
 void pending_limit_feeding(struct mesh *m);
 

@@ -20,6 +20,7 @@
 
 #include "bulkhead/crdt/delta.h"
 #include "sync/causal/log.h"
+#include "sync/report.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -54,6 +55,18 @@ void replace_note_state(struct mesh *m, unsigned p)
 		return;
 	partset_remove(&m->consensus->log.replacement.due, p);
 	partset_add(&m->consensus->log.replacement.pending, p);
+}
+
+/* The cut that was reached has relied on the partition, and an idle primary makes no other. */
+void replace_add(struct mesh *m, unsigned p)
+{
+	struct cut_log *log = &m->consensus->log;
+	partset_add(&log->replacement.due, p);
+	stored_free(&m->partition[p].fed);
+	log->reached = 0;
+	log->source->cuts->ask++;
+	m->is_repair_due = true;
+	wake_in(m, 0);
 }
 
 void replace_note_sent(struct mesh *m)
@@ -150,7 +163,7 @@ void replace_plan(struct mesh *m)
 	if (r->is_planned || r->is_refused || log->source == NULL ||
 	    !log->source->consensus.has_base || !log->is_known || log->led != 0 ||
 	    m->causal->pending.needs_reset || m->causal->gate.has_unanswered_flush ||
-	    !log->source->report.has_arrived)
+	    !log->source->report.has_arrived || m->causal->rollback.stage == ROLLBACK_RESTORING)
 		return;
 	struct wire in = wire_of(slice_of_buf(&log->source->consensus.base));
 	const uint64_t base_epoch = wire_varint(&in);
@@ -164,6 +177,11 @@ void replace_plan(struct mesh *m)
 	r->is_planned = !r->is_refused;
 	if (r->is_refused)
 		events_log(m, true, OWN_DATA_ADVICE);
+	/* Reports list only changes, so they do not show what was dropped or rolled back. */
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (!partset_has(&log->source->report.behind, p))
+			report_restart(m, log->source, p);
+	}
 	const bool is_trusted = m->members.table.ballot.recall != RECALL_NOTHING;
 	if (r->is_refused || (is_trusted && log->cut.epoch == log->epoch) ||
 	    FAULT_BREAKS("strong.truncate"))

@@ -16,6 +16,8 @@ void replace_note_state(struct mesh *m, unsigned p);
 
 /* Between rounds: finds the partitions to replace, once the primary's base has arrived. */
 void replace_plan(struct mesh *m);
+/* Makes a partition due, whose data is being dropped. No item may be pending. */
+void replace_add(struct mesh *m, unsigned p);
 /* Returns true if every state that is needed is at least pending. */
 bool replace_is_fed(const struct mesh *m);
 /* The pending states have gone to the workers. */
@@ -24,7 +26,7 @@ void replace_begin_round(struct mesh *m);
 void replace_end_round(struct mesh *m, bool has_reached_cut);
 /* The pending items are dropped, and `fed` starts over. */
 void replace_reset(struct mesh *m);
-/* A worker has recovered from files, and may be back at its void writes. */
+/* The shards may be back at their void writes, after a recovery from files or a rollback. */
 void replace_note_loss(struct mesh *m);
 
 #endif

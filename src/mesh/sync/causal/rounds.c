@@ -19,10 +19,12 @@
 #include "sync/causal/log.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
+#include "sync/rollback/rollback.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
-enum { PENDING_SHARE = 16 }; /* of node-memory */
+enum { PENDING_SHARE = 16, HIGH_PENDING_SHARE = 32 }; /* of node-memory */
+enum { HIGH_PENDING_BYTES_MAX = 4 * PENDING_BYTES_MAX };
 
 /* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */
 enum { ROUND_MIN_US = 4000, US_PER_LINK = 250, US_PER_ITEM = 64, ROUND_MAX_US = 12000 };
@@ -36,10 +38,14 @@ void causal_create(struct mesh *m, const struct mesh_config *config)
 		return;
 	m->causal = mem_calloc(1, sizeof(*m->causal));
 	m->causal->round.stage = ROUND_ABANDONED;
-	m->causal->pending.needs_reset = true;
-	m->causal->pending.limit = config->pending_bytes
-					   ? config->pending_bytes
-					   : memory_share(m, PENDING_SHARE, PENDING_BYTES_MAX);
+	struct pending *pending = &m->causal->pending;
+	pending->needs_reset = true;
+	pending->low_limit = memory_share(m, PENDING_SHARE, PENDING_BYTES_MAX);
+	pending->high_limit = max_u64(pending->low_limit,
+				      memory_share(m, HIGH_PENDING_SHARE, HIGH_PENDING_BYTES_MAX));
+	if (config->pending_bytes != 0)
+		pending->low_limit = pending->high_limit = config->pending_bytes;
+	pending->limit = pending->low_limit;
 }
 
 void causal_destroy(struct mesh *m)
@@ -49,6 +55,7 @@ void causal_destroy(struct mesh *m)
 		return;
 	pending_reset(m);
 	library_set_free(m);
+	rollback_free(&c->rollback);
 	vectors_free(&c->gate.unverified);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
 		stored_free(&c->round.cut[p]);
@@ -246,6 +253,7 @@ void causal_step(struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++)
 		cuts_step(m, m->link[i]);
 	pending_review_states(m);
+	pending_choose_limit(m);
 	if (c->round.stage == ROUND_ABANDONED && has_settled(m))
 		c->round.stage = ROUND_IDLE;
 	if (c->round.stage == ROUND_IDLE) {

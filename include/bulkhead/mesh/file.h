@@ -1,0 +1,34 @@
+/* The rollback file of strong mode (docs/internals/CONSENSUS.md). The mesh does no I/O, so it asks
+ * its driver for one read or write at a time. The driver may take any time for each, and keeps
+ * calling mesh_step() meanwhile. It leaves the file as it is for the node's next mesh.
+ */
+#ifndef BULKHEAD_MESH_FILE_H
+#define BULKHEAD_MESH_FILE_H
+
+#include "bulkhead/base/buf.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct mesh;
+
+struct mesh_file_job {
+	enum {
+		MESH_FILE_READ,  /* up to bytes.len, which the driver lowers at the file's end */
+		MESH_FILE_WRITE, /* the bytes, after which the file ends */
+		MESH_FILE_SYNC,  /* likewise, and then the whole file is made durable */
+	} kind;
+	uint64_t offset;
+	struct buf bytes;
+};
+
+/* Says that the driver has a file. Before the first step, and only in strong mode. Without a file,
+ * a replica cannot return to its last cut. */
+void mesh_file_attach(struct mesh *m);
+/* Returns the next job once, or NULL. The mesh does not touch it before mesh_file_done(), so
+ * another thread may carry it out. */
+struct mesh_file_job *mesh_file_take(struct mesh *m);
+/* `error` is 0 or an errno. */
+void mesh_file_done(struct mesh *m, int error);
+
+#endif

@@ -1,0 +1,176 @@
+/* Strong mode: keeps a replica's last cut on disk while the next one is merged in place.
+ *
+ * A replica whose data is at no one cut cannot lead. If the primary fails then, it may be the only
+ * voter of the majority that has all committed writes, and no election could succeed. So it saves
+ * each partition before the first change (save.c), and restores them if it turns out to be needed
+ * (restore.c). Once a majority holds a later cut, every election has a better candidate, and the
+ * file is discarded.
+ *
+ * The first record has the cut and all its vectors. The others are pieces (crdt/copy.h). A
+ * partition is unchanged exactly if it still has its vector, so no progress has to be recorded, and
+ * any process may die at any step. The model is tests/model/rollback.pml.
+ *
+ * Invariant: while there is a cut to return to, a partition changes only after its copy is durable.
+ */
+#include "sync/rollback/rollback.h"
+
+#include <inttypes.h>
+
+#include "bulkhead/base/panic.h"
+#include "sync/causal/log.h"
+#include "sync/rollback/records.h"
+#include "sync/rollback/restore.h"
+#include "sync/rollback/save.h"
+#include "util/events.h"
+
+/* A voter with complete data gets this long to win the election instead. */
+enum { RESTORE_AFTER_US = 500 * 1000 };
+
+void mesh_file_attach(struct mesh *m)
+{
+	BH_ASSERT(m->consensus != NULL);
+	m->causal->rollback.stage = ROLLBACK_SCANNING;
+	m->causal->rollback.file.job.kind = MESH_FILE_WRITE; /* nothing has been read */
+}
+
+void rollback_free(struct rollback *r)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		stored_free(&r->vector[p]);
+	buf_free(&r->copy.answer);
+	buf_free(&r->file.job.bytes);
+}
+
+static bool is_busy(const struct rollback *r)
+{
+	return r->file.state != FILE_IDLE || r->copy.awaits_worker;
+}
+
+static void discard(struct mesh *m)
+{
+	struct rollback *r = &m->causal->rollback;
+	if (r->stage == ROLLBACK_RESTORING)
+		restore_end(m);
+	else
+		save_end_copy(m);
+	rollback_free(r);
+	*r = (struct rollback){ .stage = ROLLBACK_NONE };
+	records_clear(&r->file);
+}
+
+/* Serving now matters more than a second fault that may not come. */
+static void give_up(struct mesh *m)
+{
+	struct rollback *r = &m->causal->rollback;
+	events_log(m, true,
+		   "cannot use bulkhead.rollback: %s; if the primary fails before this node has "
+		   "caught up, the cluster may have to wait for it",
+		   r->failure != NULL ? r->failure : strerror(r->file.error));
+	discard(m);
+	r->is_waived = true;
+}
+
+static bool is_obsolete(const struct mesh *m)
+{
+	const struct rollback *r = &m->causal->rollback;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (cut_precedes(r->cut, m->channel[i].cut) ||
+		    cut_precedes(m->channel[i].cut, r->cut))
+			return true;
+	}
+	if (r->cut.epoch == 0 || log_is_overtaken(m))
+		return true;
+	if (log_is_partial(m))
+		return false;
+	const struct partset changed = restore_find_changed(m);
+	return !partset_is_empty(&changed);
+}
+
+bool rollback_is_possible(const struct mesh *m)
+{
+	const struct rollback *r = &m->causal->rollback;
+	if (r->stage < ROLLBACK_SAVING || is_obsolete(m))
+		return false;
+	const struct partset changed = restore_find_changed(m);
+	return partset_includes(&r->saved, &changed);
+}
+
+static bool is_needed_to_lead(const struct mesh *m)
+{
+	const uint64_t since_us = m->consensus->log.electable_us;
+	return since_us != 0 && elapsed_us(m, since_us) >= RESTORE_AFTER_US && log_is_partial(m);
+}
+
+void rollback_step(struct mesh *m)
+{
+	struct rollback *r = &m->causal->rollback;
+	r->is_restored = false;
+	r->is_waived = r->is_waived && !log_is_partial(m);
+	if (r->stage == ROLLBACK_SCANNING && !is_busy(r) && save_scan(r))
+		r->stage = ROLLBACK_SAVING;
+	/* A reset follows the loss of a worker, whose cut is not known before the next round. */
+	if (r->stage < ROLLBACK_SAVING || is_busy(r) || m->causal->pending.needs_reset)
+		return;
+	if (r->failure != NULL || r->file.error != 0) {
+		give_up(m);
+	} else if (is_obsolete(m)) {
+		discard(m);
+	} else if (is_needed_to_lead(m)) {
+		if (r->stage == ROLLBACK_SAVING) {
+			save_end_copy(m);
+			restore_begin(m);
+		}
+		restore_step(m);
+	} else if (r->stage == ROLLBACK_RESTORING) {
+		restore_end(m);
+	}
+}
+
+bool rollback_permits(struct mesh *m, const struct partset *partitions)
+{
+	struct rollback *r = &m->causal->rollback;
+	const struct cut_log *log = &m->consensus->log;
+	if (r->stage == ROLLBACK_NO_FILE || log->cut.epoch == 0 || log_is_overtaken(m) ||
+	    (r->stage == ROLLBACK_NONE && (r->is_waived || log_is_partial(m))))
+		return true;
+	/* A node that could win an election must not spoil that for a primary without a lease. */
+	if (is_busy(r) || r->stage == ROLLBACK_RESTORING || log->electable_us != 0)
+		return false;
+	if (r->stage == ROLLBACK_NONE) {
+		events_log(m, false,
+			   "the next cut does not fit in memory beside cut %" PRIu64
+			   " of epoch %" PRIu64 ": saving the partitions that it changes",
+			   log->cut.index, log->cut.epoch);
+		save_begin(m);
+	}
+	return save_step(m, partitions);
+}
+
+bool rollback_on_answer(struct mesh *m, enum worker_message type, struct wire *in)
+{
+	struct wire fields = *in;
+	if (type == WORKER_PIECE)
+		(void)wire_u64(&fields);
+	const struct slice piece = { fields.at, fields.left };
+	const unsigned p = wire_u8(&fields);
+	if (m->consensus == NULL || wire_varint(&fields) != ROLLBACK_ATTEMPT)
+		return false;
+	struct rollback *r = &m->causal->rollback;
+	(void)wire_take(in, in->left);
+	if (!wire_require(in, r->copy.awaits_worker && p == r->copy.partition &&
+				      (type == WORKER_PIECE) == (r->stage == ROLLBACK_SAVING)))
+		return true;
+	r->copy.awaits_worker = false;
+	if (type == WORKER_PIECE)
+		buf_append(&r->copy.answer, piece.ptr, piece.len);
+	else
+		restore_on_status(m, &fields);
+	return true;
+}
+
+void rollback_close_channel(struct mesh *m, const struct worker_channel *channel)
+{
+	struct rollback_copy *copy = m->consensus != NULL ? &m->causal->rollback.copy : NULL;
+	if (copy != NULL && m->partition[copy->partition].channel == channel)
+		rollback_copy_reset(copy);
+}

@@ -1,0 +1,33 @@
+#include "gossip/rollback_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/panic.h"
+
+#define FILE_NAME "bulkhead.rollback"
+
+static int file = -1;
+
+void rollback_file_open(const struct supervisor *sup)
+{
+	const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
+
+	if (sup->settings.node_id == 0 || sup->settings.consistency != CONSISTENCY_STRONG)
+		return;
+	file = openat(sup->dir_fd, FILE_NAME, flags);
+	if (file >= 0)
+		return;
+	if (errno == ENOENT)
+		file = openat(sup->dir_fd, FILE_NAME, flags | O_CREAT, 0600);
+	if (file < 0 || fsync(sup->dir_fd) != 0)
+		fatal(EX_CANTCREAT, "cannot open %s/" FILE_NAME ": %m", sup->dir);
+}
+
+void rollback_file_greet(struct slot *gossip)
+{
+	if (file >= 0)
+		channel_send(&gossip->channel, CONTROL_ROLLBACK_FILE, NULL, 0, file);
+}

@@ -1,0 +1,12 @@
+/* DIR/bulkhead.rollback (mesh/file.h), opened for the gossip process in strong mode. */
+#ifndef BULKHEAD_SUPERVISOR_GOSSIP_ROLLBACK_FILE_H
+#define BULKHEAD_SUPERVISOR_GOSSIP_ROLLBACK_FILE_H
+
+#include "supervisor.h"
+
+/* At the start, before the event loop. Fatal if the file cannot be created. */
+void rollback_file_open(const struct supervisor *sup);
+/* Hands the file to a new gossip process. */
+void rollback_file_greet(struct slot *gossip);
+
+#endif

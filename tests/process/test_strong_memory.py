@@ -1,0 +1,137 @@
+"""With `consistency = strong`, a connected majority serves although no node can hold its data twice."""
+import os
+import signal
+
+import pytest
+
+import cluster
+from harness import await_event, resp
+from test_failover import primary_of
+from test_strong_voters import await_reply, start
+
+MIB = 1 << 20
+TIGHT = {"node_memory": "128mb", "maxmemory": "96mb"}
+JOBS = 55000
+
+
+class MeteredRelay(cluster.Relay):
+    """Falls silent after 12 MiB, counted from when `recorded` is set."""
+
+    @property
+    def mode(self):
+        return "silent" if self._mode == "open" and len(self.recorded or "") > 12 * MIB else self._mode
+
+    @mode.setter
+    def mode(self, mode):
+        self._mode = mode
+
+
+def fill_queue(mesh, name="jobs"):
+    primary = primary_of(mesh)
+    for first in range(0, JOBS, 500):
+        primary.redis.rpush(name, *(f"{i:01000}" for i in range(first, first + 500)))
+    assert primary.redis.wait(len(mesh) - 1, 60000) == len(mesh) - 1
+    return primary
+
+
+def write_keys(node, count, fill):
+    for first in range(0, count, 100):
+        node.redis.mset({f"key:{i}": fill * 8000 for i in range(first, first + 100)})
+
+
+def await_repaired(nodes):
+    await_reply(nodes, "OK", "SET", "key", "again")
+    await_reply(nodes, len(nodes) - 1, "WAIT", len(nodes) - 1, 1000)
+    await_event("the rollback files are empty",
+                lambda: all((node.directory / "bulkhead.rollback").stat().st_size == 0 for node in nodes))
+
+
+def test_a_write_that_is_larger_than_the_backlog_is_confirmed(make_mesh):
+    mesh = start(make_mesh, (2, 2, 1), **TIGHT)
+    primary = fill_queue(mesh)
+    assert primary.redis.rpush("jobs", "x" * 5 * MIB) == JOBS + 1
+    await_repaired(mesh)
+    primary.crash()
+    await_reply([node for node in mesh if node is not primary], JOBS + 1, "LLEN", "jobs")
+
+
+def test_a_former_primary_replaces_a_queue_that_does_not_fit_twice(make_mesh):
+    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    old = fill_queue(mesh)
+    gossip = old.pid("gossip")
+    with old.connect() as s:
+        os.kill(gossip, signal.SIGSTOP)
+        s.sendall(resp("RPUSH", "jobs", "unconfirmed"))
+        new = primary_of([node for node in mesh if node is not old])
+    new.crash()
+    os.kill(gossip, signal.SIGCONT)
+    survivors = [node for node in mesh if node is not new]
+    await_repaired(survivors)
+    await_reply(survivors, JOBS, "LLEN", "jobs")
+
+
+def test_a_replica_that_the_majority_needs_catches_up(make_mesh):
+    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    primary = primary_of(mesh)
+    late, other = (node for node in mesh if node is not primary)
+    write_keys(primary, 8000, "a")
+    assert primary.redis.wait(2, 60000) == 2
+    late.stop()
+    write_keys(primary, 2000, "b")
+    primary.crash()
+    late.start()
+    await_repaired([late, other])
+    await_reply([late, other], "b" * 8000, "GET", "key:1999")
+
+
+def test_a_replica_frees_a_deleted_queue_before_it_copies_the_next(make_mesh):
+    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    primary = fill_queue(mesh)
+    late, other = (node for node in mesh if node is not primary)
+    late.stop()
+    name = primary.keys_on(1 - primary.shards_of("jobs")[0], 1)[0]
+    primary.redis.delete("jobs")
+    await_event("the queue is freed", lambda: primary.redis.info("memory")["used_memory"] < 10 * MIB)
+    fill_queue([primary, other], name)
+    other.crash()
+    late.start()
+    await_repaired([primary, late])
+    await_reply([primary, late], JOBS, "LLEN", name)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_replicas_return_to_their_last_cut_when_the_primary_dies(make_mesh, restarts):
+    mesh = start(make_mesh, (2, 2, 1), relayed=True, relay=MeteredRelay, **TIGHT)
+    primary = fill_queue(mesh)
+    replicas = [node for node in mesh if node is not primary]
+    links = [[mesh.relays[primary, node], mesh.relays[node, primary]] for node in replicas]
+    for there, back in links:
+        there.recorded = back.recorded = bytearray()
+    with primary.connect() as s:
+        s.sendall(resp("RPUSH", "jobs", "x" * 5 * MIB))
+        await_event("both have dropped the queue and copied a part", lambda: all(there.mode == "silent" for there, _ in links))
+        primary.crash()
+    if restarts:
+        for node in replicas:
+            node.stop()
+        for node in replicas:
+            node.start()
+    await_repaired(replicas)
+    assert any("returning to cut" in node.log() for node in replicas)
+    assert [int(job) for job in primary_of(replicas).redis.lrange("jobs", -5000, -1)] == list(range(JOBS - 5000, JOBS))
+    await_reply(replicas, JOBS, "LLEN", "jobs")
+
+
+def test_every_node_warns_of_a_voter_that_cannot_follow(make_mesh):
+    mesh = start(make_mesh, **TIGHT)
+    primary = primary_of(mesh)
+    small = next(node for node in mesh if node is not primary)
+    small.stop()
+    write_keys(primary, 8000, "a")
+    small.settings.update(node_memory="64mb", maxmemory="32mb")
+    small.launch()
+    warning = f"node {small.node_id} confirms no writes"
+    await_event("the node is out of memory", lambda: "is paused" in small.log())
+    await_event("all nodes warn", lambda: all(warning in node.ctl("health", check=False).stdout for node in mesh), every=0.1)
+    small.redis.config_set("node-memory", "128mb")
+    await_event("no node warns", lambda: not any(warning in node.ctl("health", check=False).stdout for node in mesh), every=0.1)

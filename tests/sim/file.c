@@ -1,0 +1,85 @@
+#include "file.h"
+
+#include <errno.h>
+
+#include "bulkhead/mesh/file.h"
+
+enum { JOB_US = 200, SYNC_US = 4000 };
+
+static struct file {
+	struct buf bytes;
+	size_t durable;
+	bool is_disk_full;
+	struct mesh_file_job *job;
+	uint64_t due_us;
+} files[NODES_MAX];
+
+void file_attach(struct node *n)
+{
+	files[n->index].job = NULL;
+	if (sim.is_strong)
+		mesh_file_attach(n->mesh);
+}
+
+static int carry_out(struct file *f, struct mesh_file_job *job)
+{
+	BH_ASSERT(job->offset <= f->bytes.len);
+	if (job->kind == MESH_FILE_READ) {
+		if (job->bytes.len > f->bytes.len - job->offset)
+			job->bytes.len = f->bytes.len - job->offset;
+		if (job->bytes.len > 0)
+			memcpy(job->bytes.data, f->bytes.data + job->offset, job->bytes.len);
+		return 0;
+	}
+	if (f->is_disk_full && job->bytes.len > 0)
+		return ENOSPC;
+	f->bytes.len = job->offset;
+	if (f->durable > job->offset)
+		f->durable = job->offset;
+	if (job->bytes.len > 0)
+		buf_append(&f->bytes, job->bytes.data, job->bytes.len);
+	if (job->kind == MESH_FILE_SYNC)
+		f->durable = f->bytes.len;
+	return 0;
+}
+
+bool file_finish_job(struct node *n)
+{
+	struct file *f = &files[n->index];
+	if (f->job == NULL || sim.now_us < f->due_us)
+		return false;
+	mesh_file_done(n->mesh, carry_out(f, f->job));
+	f->job = NULL;
+	return true;
+}
+
+void file_start_job(struct node *n)
+{
+	struct file *f = &files[n->index];
+	if (sim.is_strong && f->job == NULL && (f->job = mesh_file_take(n->mesh)) != NULL)
+		f->due_us = sim.now_us + (f->job->kind == MESH_FILE_SYNC ? SYNC_US : JOB_US);
+	if (f->job != NULL)
+		lower(&n->due_us, f->due_us);
+}
+
+void file_power_off(struct node *n, enum loss loss)
+{
+	struct file *f = &files[n->index];
+	f->durable = f->bytes.len = loss == LOSE_DISK ? 0 : (f->durable + f->bytes.len) / 2;
+}
+
+void file_close(struct node *n)
+{
+	buf_free(&files[n->index].bytes);
+	files[n->index] = (struct file){ 0 };
+}
+
+struct buf *file_bytes(struct node *n)
+{
+	return &files[n->index].bytes;
+}
+
+void file_fill_disk(struct node *n)
+{
+	files[n->index].is_disk_full = true;
+}
