@@ -22,12 +22,13 @@ struct lingering {
 	int unacked_bytes;
 	uint64_t progress_ms; /* when that number last changed */
 	bool has_grace;
+	bool is_active; /* the peer has sent more since the half-close */
 };
 
 /* Sockets with and without unacknowledged output; each list has its oldest entry first. */
 static struct list sending = { &sending, &sending }, delivered = { &delivered, &delivered };
 static unsigned count;
-static bool is_grace_over;
+static bool is_exiting;
 static ev_timer poll_timer;
 
 static struct lingering *of_link(struct list *link)
@@ -60,7 +61,7 @@ static void review(struct lingering *l, uint64_t now_ms)
 	if (bytes != l->unacked_bytes || bytes == 0)
 		l->progress_ms = now_ms;
 	l->unacked_bytes = bytes;
-	if (bytes == 0 && l->has_grace && !is_grace_over) {
+	if (bytes == 0 && l->has_grace) {
 		list_remove(&l->link);
 		list_append(&delivered, &l->link);
 	} else if (bytes == 0 || now_ms - l->progress_ms >= LINGER_STALL_MS) {
@@ -71,9 +72,12 @@ static void review(struct lingering *l, uint64_t now_ms)
 static void close_delivered(uint64_t now_ms)
 {
 	list_each_safe (it, &delivered) {
-		if (!is_grace_over && now_ms - of_link(it)->progress_ms < LINGER_GRACE_MS)
+		struct lingering *l = of_link(it);
+		const uint64_t waited_ms = now_ms - l->progress_ms;
+		if (waited_ms < (is_exiting ? LINGER_SILENCE_MS : LINGER_GRACE_MS))
 			return;
-		close(release(of_link(it)));
+		if (!l->is_active || waited_ms >= LINGER_GRACE_MS)
+			close(release(l));
 	}
 }
 
@@ -98,10 +102,12 @@ bool linger_discard(int fd)
 /* After the end of the input nothing causes a reset, so the kernel sends the rest by itself. */
 static void on_input(struct ev_loop *loop, ev_io *io, int events)
 {
+	struct lingering *l = io->data;
 	(void)loop;
 	(void)events;
+	l->is_active = true;
 	if (!linger_discard(io->fd))
-		close(release(io->data));
+		close(release(l));
 }
 
 void linger_close(int fd, bool has_grace)
@@ -153,6 +159,6 @@ int linger_take(void)
 
 void linger_end_grace(void)
 {
-	is_grace_over = true;
+	is_exiting = true;
 	close_delivered(clock_mono_ms());
 }

@@ -14,6 +14,7 @@
 enum {
 	LINGER_STALL_MS = 60000, /* for a peer that takes none of its remaining output */
 	LINGER_GRACE_MS = 5000,  /* for a peer to read what its own kernel holds */
+	LINGER_SILENCE_MS = 250, /* after which an exiting process takes a peer for idle */
 	LINGER_SOCKETS_MAX = 16384,
 };
 
@@ -34,7 +35,8 @@ void linger_trim(unsigned max);
 /* Returns the socket that linger_trim() would close last, which is the caller's again; or -1. */
 int linger_take(void);
 
-/* Grants no grace from now on. For a process that exits once no socket is left. */
+/* From now on, ends the grace of a peer that sends nothing within LINGER_SILENCE_MS. For a process
+ * that exits once no socket is left. */
 void linger_end_grace(void);
 
 #endif
