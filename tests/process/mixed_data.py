@@ -2,6 +2,7 @@
 import plain_client
 
 DATABASES = (0, 5)
+BATCH = 2000
 # Adds about 0.5 MB, a quarter of it to the large values. ARGV[1] numbers the call.
 ROUND = """
 local n, call, far = tonumber(ARGV[1]), redis.call, '4000000000000'
@@ -57,17 +58,16 @@ def fill(node, size):
 
 
 def digests(node):
-    """{(database, key): digest of type, value and expiry}. In batches, so that no shard looks stalled to its peers."""
+    """{(database, key): digest of type, value and expiry}. In batches, so that only the large values hold a shard for long."""
     found = {}
     for db in DATABASES:
         with plain_client.Redis("127.0.0.1", node.port, db=db, socket_timeout=120) as client:
             if node.settings.get("consistency") == "strong":
                 client.execute_command("READONLY")
-            cursor = None
-            while cursor != 0:
-                cursor, keys = client.scan(cursor or 0, count=1000)
-                if keys:
-                    found.update(zip(((db, key) for key in keys), client.execute_command("DEBUG", "DIGEST-VALUE", *keys)))
+            keys = list(set(client.scan_iter(count=10 * BATCH)))  # in an order that keeps all shards busy
+            for first in range(0, len(keys), BATCH):
+                batch = keys[first:first + BATCH]
+                found.update(zip(((db, key) for key in batch), client.execute_command("DEBUG", "DIGEST-VALUE", *batch)))
     return found
 
 
