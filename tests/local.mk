@@ -539,6 +539,7 @@ EXTRA_DIST += \
 	tests/process/test_destructive.py \
 	tests/process/test_discovery.py \
 	tests/process/test_divide.py \
+	tests/process/test_ending.py \
 	tests/process/test_environment.py \
 	tests/process/test_escrow.py \
 	tests/process/test_ctl_options.py \
