@@ -14,6 +14,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/resp/writer.h"
@@ -27,6 +28,7 @@
 #include "redirect/strong.h"
 #include "reply/reply.h"
 #include "routing/batch.h"
+#include "routing/group.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/session.h"
@@ -148,20 +150,21 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
 			   const struct arg *argv)
 {
 	static struct scratch room;
-	if ((cmd->where != RUN_HOME && cmd->where != RUN_SCRIPT) ||
-	    !settings_evict_by_access(&proxy.settings) || (c->flags & CLIENT_NO_TOUCH) ||
-	    proxy.shard_count == 1)
+	const bool is_wanted =
+		cmd->id == COMMAND_mget || ((cmd->where == RUN_HOME || cmd->where == RUN_SCRIPT) &&
+					    settings_evict_by_access(&proxy.settings));
+	if (!is_wanted || (c->flags & CLIENT_NO_TOUCH) || proxy.shard_count == 1)
 		return;
 	struct key_ref *keys = scratch_take(&room, argc * sizeof(*keys));
 	int n = command_keys(cmd, argc, argv, keys, argc);
 	if (n < 2 || (uint32_t)n > argc)
 		return;
-	unsigned home = command_home(argv, keys, n, proxy.shard_count);
+	unsigned home = group_runner(c, command_home(argv, keys, n, proxy.shard_count));
 	for (int i = 0; i < n; i++) {
 		const struct arg *key = &argv[keys[i].index];
 		unsigned s = route_shard_of(key->ptr, key->len);
 		if (s != home && proxy.shards[s].state == SHARD_UP && key->len <= SAMPLE_BYTES)
-			sample(&proxy.shards[s], c->db, key, IDLE_TOLD_S);
+			sample(&proxy.shards[s], c->db, key, 1);
 	}
 }
 
@@ -229,6 +232,9 @@ static bool build_reply(struct read *r, unsigned db, const struct answer_kind *k
 			const struct answer *a)
 {
 	for (unsigned try = 0; try < READ_TRIES && begin_snapshot(r); try++) {
+		/* At an earlier time, a key could look alive whose deadline has removed another. */
+		if (r->count > 1)
+			proxy.now_ms = clock_real_ms();
 		buf_clear(a->out);
 		bool is_built = find_entries(r, db) && kind->write(a);
 		if (is_snapshot_valid(r))

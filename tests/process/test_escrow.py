@@ -70,14 +70,22 @@ class Node:
         self.client = self.cluster.client()
 
     def owe(self):
-        """Shard 1 has not run its half of a transaction, which counts."""
+        """Shard 1 has not run its half of an MSET, which counts."""
         self.client.mset({self.here[0]: 1, self.there[0]: 1})
         self.halt(1)
-        self.send(["MULTI"], ["INCR", self.here[0]], ["INCR", self.there[0]], ["EXEC"])
+        self.send(["MSET", self.here[0], "2", self.there[0], "2"])
         await_event("shard 0 has run its half", lambda: self.client.get(self.here[0]) == "2")
 
     def is_whole(self):
         return self.client.mget(self.here[0], self.there[0]) == ["2", "2"]
+
+    def keeps_a_later_write(self):
+        """A part that ran again would overwrite it."""
+        self.client.set(self.there[0], "later")
+        await_event("it is synced", lambda: self.info("log_unsynced_bytes") == 0)
+        self.lose_power()
+        self.start_again()
+        return self.client.mget(self.here[0], self.there[0]) == ["2", "later"]
 
 
 @pytest.fixture
@@ -96,9 +104,8 @@ def test_the_others_go_on_and_lose_nothing(make_node, mode):
     node.start_again()
     assert node.is_whole() and (mode != "always" or node.client.get(node.here[1]) == "behind it")
     await_event("the escrow is removed", lambda: not node.file.exists())
-    node.lose_power()  # which brings the file back
-    node.start_again()
-    assert node.is_whole()
+    node.client.config_set("appendfsync", "always")
+    assert node.keeps_a_later_write()  # the power failure brings the file back
 
 
 def test_a_part_that_reached_a_peer_is_not_redone(make_mesh):
@@ -111,24 +118,24 @@ def test_a_part_that_reached_a_peer_is_not_redone(make_mesh):
     here, there = origin.keys_on(0, 1)[0], origin.keys_on(1, 1)[0]
     slot, _ = origin.kill("worker", 1, signal.SIGSTOP)
     await_event("it has stopped", lambda: process_state(slot["pid"]) == "T")
-    origin.connect().sendall(resp("MULTI") + resp("INCR", here) + resp("INCR", there) + resp("EXEC"))
+    origin.connect().sendall(resp("MSET", here, 1, there, 1))
     await_event("there is an escrow", lambda: origin.redis.info("persistence")["log_escrow_bytes"])
     os.kill(slot["pid"], signal.SIGCONT)
     await_event("the peer has the late part", lambda: peer.redis.get(there))
     kill_everything(origin)
     disk.fail()
+    peer.redis.delete(there)  # a second write would survive this
     origin.start()
-    assert {key: item.value for (_, key), item in mesh.await_converged().items()} == {here.encode(): b"1", there.encode(): b"1"}
+    assert {key: item.value for (_, key), item in mesh.await_converged().items()} == {here.encode(): b"1"}
 
 
 @pytest.mark.parametrize("rule", ["redo", "kept", "directory", "once"])
 def test_a_broken_rule_is_noticed(make_node, fault_programs, rule):
     node = make_node(programs=fault_programs, environment={"BULKHEAD_BREAK": f"escrow.{rule}"})
     node.owe()
-    for _ in range(2 if rule == "once" else 1):
-        node.lose_power()
-        node.start_again()
-    assert not node.is_whole()
+    node.lose_power()
+    node.start_again()
+    assert not (node.keeps_a_later_write() if rule == "once" else node.is_whole())
 
 
 def test_an_orderly_stop_does_not_wait_for_the_time_to_pass(make_node):
@@ -161,9 +168,7 @@ def test_a_shard_that_comes_back_runs_its_part_once(make_node):
     node.cluster.kill("worker", 1, signal.SIGCONT)
     assert node.is_whole() and node.client.save()
     await_event("the escrow holds nothing any more", lambda: node.info("log_escrow_bytes") == 0)
-    node.lose_power()
-    node.start_again()
-    assert node.is_whole()
+    assert node.keeps_a_later_write()
 
 
 def test_one_of_two_comes_back(make_node):
@@ -173,13 +178,13 @@ def test_one_of_two_comes_back(make_node):
     node.client.mset(dict.fromkeys(keys, 1))
     node.halt(1)
     node.halt(2)
-    node.send(["DEL", *keys])
+    node.send(["MSET", *(word for key in keys for word in (key, "2"))])
     await_event("there is an escrow", lambda: node.info("log_escrow_bytes"))
     node.cluster.kill("worker", 1, signal.SIGCONT)
     node.client.set(node.there[1], "behind it")
     node.lose_power()
     node.start_again()
-    assert node.client.mget(*keys, node.there[1]) == [None, None, None, "behind it"]
+    assert node.client.mget(*keys, node.there[1]) == ["2", "2", "2", "behind it"]
 
 
 def test_who_waits_goes_down_as_well(make_node):
@@ -198,8 +203,8 @@ def test_parts_that_end_workers_at_a_step_do_not_keep_the_node_down(make_node, f
     node = make_node(programs=fault_programs, environment={"BULKHEAD_FAULT": "escrow.redo:1:kill"})
     node.cluster.expect_errors(r"is LOST: workers died repeatedly")
     node.owe()
-    node.send(["DEL", node.here[0], node.there[0]])
-    await_event("shard 0 has run its half", lambda: not node.client.exists(node.here[0]))
+    node.send(["MSET", node.here[0], "3", node.there[0], "3"])
+    await_event("shard 0 has run its half", lambda: node.client.get(node.here[0]) == "3")
     node.lose_power()
     node.start_again()
     assert node.cluster.log().count("is LOST: workers died") >= 2
@@ -212,17 +217,15 @@ def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
     here, there, long = node.here, node.there, "v" * 300000
     node.client.function_load(LIBRARY)
     library = node.client.function_list()[0][1]
-    node.client.mset({here[0]: 0, there[0]: 0, there[1]: "no list"})
+    node.client.mset({here[0]: 0, there[0]: 0, there[1]: "kept"})
     for db in (1, 3):
         node.cluster.client(db=db).set(there[0], db)
     node.halt(1)  # proxies hold back cross-shard requests once the script runs
     for (s,) in node.cluster.connect_to_proxies(1).values():
         s.sendall(resp("EVAL", "redis.call('SET', KEYS[1], 'never') while true do end", "1", there[1]))
     await_event("both rings begin with it", lambda: [c["cmd"] for c in node.client.client_list()].count("eval") == 2)
-    for commands in ([["DEL", here[0], there[0]]], [["MSET", here[2], long, there[2], long]], [["SWAPDB", "1", "2"]],
-                     [["SELECT", "3"], ["FLUSHDB"]], [["FUNCTION", "DELETE", library]],
-                     [["MULTI"], ["SET", there[3], "v", "EX", "1000"], ["GET", there[3]], ["RPUSH", there[1], "fails"],
-                      ["APPEND", there[2], "w"], ["SET", here[3], "last"], ["EXEC"]]):
+    for commands in ([["MSET", here[2], long, there[2], long]], [["SWAPDB", "1", "2"]],
+                     [["SELECT", "3"], ["FLUSHDB"]], [["FUNCTION", "DELETE", library]]):
         before = node.info("aof_current_size")
         node.send(*commands)
         await_event("shard 0 has run its part", lambda: node.info("aof_current_size") > before)
@@ -241,8 +244,7 @@ def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
         node.start_again()
         cluster.before = cluster.census()
     client = cluster.client()
-    assert client.mget(there[:4]) == [None, "no list", long + "w", "v"] and client.get(here[3]) == "after"
-    assert 900 < client.ttl(there[3]) <= 1000
+    assert client.mget(there[:3]) == ["0", "kept", long] and client.get(here[3]) == "after"
     assert [cluster.client(db=db).get(there[0]) for db in (1, 2, 3)] == [None, "1", None]
     with pytest.raises(redis.ResponseError, match="not found"):
         client.fcall("seven", 1, there[0])
@@ -383,8 +385,12 @@ class Pair(threading.Thread):
     def run(self):
         with contextlib.suppress(redis.RedisError):
             while True:
-                self.answered = (self.client.eval(self.SCRIPT, 2, *self.keys) if self.has_home else
-                                 self.client.pipeline().incr(self.keys[0]).incr(self.keys[1]).execute()[0])
+                if self.has_home:
+                    self.answered = self.client.eval(self.SCRIPT, 2, *self.keys)
+                else:
+                    count = int(self.client.get(self.keys[0]) or 0) + 1
+                    self.client.mset(dict.fromkeys(self.keys, count))
+                    self.answered = count
 
 
 def test_at_random(make_node):

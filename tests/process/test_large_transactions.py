@@ -62,15 +62,6 @@ def test_the_request_changes_while_it_is_copied(make_cluster):
         await_event("the subscriber is gone", lambda: client.pubsub_numpat() == 0)
 
 
-def test_a_malformed_part_is_published_nowhere(make_cluster, fault_programs):
-    cluster = make_cluster(programs=fault_programs, environment={"BULKHEAD_BREAK": "exec.part"})
-    cluster.expect_errors("was malformed by the proxy")
-    s = cluster.connect()
-    s.sendall(resp("MULTI") + resp("SET", "a", 1) + resp("SET", "b", 1) + resp("EXEC"))
-    assert b"-EXECABORT" in receive(s, lambda data: data.count(b"\n") == 4)
-    assert cluster.client().dbsize() == 0
-
-
 def test_participants_wait_for_a_coordinator_that_reads_a_large_request(make_cluster, fault_programs):
     """A retry would stop at the second fault point, and never be answered."""
     cluster = make_cluster(programs=fault_programs,

@@ -290,10 +290,9 @@ def test_one_request_may_take_more_than_half_of_the_room(make_cluster):
     assert client.setrange("{a}long", 52 * MIB, "x") and client.set("{a}short", 1)
 
 
-def test_a_split_transaction_writes_everything_and_drops_replies(node):
+def test_a_transaction_whose_replies_do_not_fit_is_undone_on_all_shards(node):
     replies = exec_of(node.client, [("INCR", "{b}n"), *[("GET", "{a}big")] * 200, ("INCR", "{a}n")])
-    assert replies[0] == replies[-1] == 1
-    assert set(replies[1:-1]) == {KIB_TEXT * 1000, OOM_NODE}
+    assert replies == ABORTED and node.client.exists("{a}n", "{b}n") == 0
 
 
 def test_a_transaction_is_refused_while_it_is_queued(node):

@@ -57,9 +57,6 @@ static inline struct transaction_entry transaction_entry_at(const struct exec *x
 /* Returns true if a worker accepts this shard_exec: each command is one that a shard runs, x->may
  * allows it, and its arguments are there. Reads only x's arguments and permissions. */
 bool transaction_is_valid(const struct exec *x);
-/* The same for the part of a split transaction that goes to `shard`, of `shards`: every key must
- * also be on that shard. The proxy asks before it publishes any part. */
-bool transaction_part_is_valid(const struct exec *x, unsigned shard, unsigned shards);
 
 /* What kind of command is it: its row's flags, for a shard_exec those of what it runs. Worker; its
  * table is a private copy. */
@@ -68,9 +65,5 @@ uint32_t exec_flags(const struct exec *x);
 bool exec_may_write(const struct exec *x);
 /* The error that refuses it as a whole. `text` says why. */
 void exec_refuse(struct exec *x, const char *text);
-/* x is one shard's part of a split command and has been aborted; the other parts commit regardless.
- * For EXEC, turns the error into one error per command, so that the client sees exactly which
- * commands took effect. */
-void exec_fail_part(struct exec *x);
 
 #endif

@@ -66,6 +66,7 @@ enum fence_error {
 	FENCE_NO_ERROR = 0,
 	FENCE_ERROR = 1,
 	FENCE_ERROR_OF_LAST = 2, /* of FENCE_RUN_ALL: the earlier messages have succeeded */
+	FENCE_ERROR_LIMIT = 3,   /* of the undo area, the WAL or the arena: the transaction fails */
 };
 
 /* What a home asks of one participant; `number` is stored last. */

@@ -72,9 +72,9 @@ struct request_head {
 	uint16_t flags;     /* enum request_flag */
 	uint32_t body_unit; /* slab unit of the body, 0: the body follows this head */
 	uint32_t body_bytes;
-	uint32_t home; /* with REQUEST_FENCED or REQUEST_JOINT */
-	uint8_t resp;  /* 2 or 3; of no meaning in a SAMPLE */
-	uint8_t pad;
+	uint32_t home;         /* with REQUEST_FENCED or REQUEST_JOINT */
+	uint8_t resp;          /* 2 or 3; of no meaning in a SAMPLE */
+	uint8_t slow_attempts; /* with REQUEST_FENCED: earlier ones that timed out */
 	/* With REQUEST_MEMBER: its index in the group. With REQUEST_GROUP: the index that follows
 	 * the last joint member. */
 	uint16_t member;

@@ -183,7 +183,6 @@ struct recording {
 
 /* What requests take besides the arena's blocks; store/memory.h. */
 struct memory_account {
-	bool is_admitted;       /* nothing is refused: other shards run parts of the same write */
 	uint64_t heap_bytes;    /* mem_used() when node_ceiling was set */
 	uint64_t held_bytes;    /* what the arena held then, without its slack */
 	uint64_t shared_bytes;  /* of the node's room above node_ceiling, which needs a claim */

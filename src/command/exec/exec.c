@@ -226,6 +226,13 @@ static bool expire_foreign(struct exec *x, const struct key *k)
 	return is_done;
 }
 
+/* Returns true if x has another shard remove what it finds expired there. DEL, MGET and the like
+ * do, so that they treat all their keys alike. */
+static bool removes_foreign(const struct exec *x)
+{
+	return x->sh->removes_expired || (x->cmd->where == RUN_SPLIT && !x->sh->keeps_expired);
+}
+
 /* Of another shard. What has expired there is not there, but its own shard will remove it. */
 static struct entry *find_foreign(struct exec *x, const struct key *k)
 {
@@ -238,7 +245,7 @@ static struct entry *find_foreign(struct exec *x, const struct key *k)
 		return NULL;
 	struct entry *e = keyspace_find(&x->home->peers[shard], x->db, k);
 	uint64_t now_ms = shard_expiry_ms(x->sh);
-	if (e && x->sh->removes_expired && has_expired_part(e, now_ms))
+	if (e && has_expired_part(e, now_ms) && removes_foreign(x))
 		e = expire_foreign(x, k) ? keyspace_find(&x->home->peers[shard], x->db, k) : NULL;
 	if (!e || entry_is_expired(e, now_ms))
 		return NULL;

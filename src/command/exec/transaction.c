@@ -11,8 +11,7 @@
  *   everywhere             FLUSHALL and the like: each shard's reply is a part
  *
  * As in Redis a transaction is refused as a whole for want of memory before it begins. If
- * node-memory runs out later, all of it is undone. One part of several cannot be undone, so its
- * writes always run, and only replies that do not fit become errors.
+ * node-memory runs out later, all of it is undone.
  */
 #include "bulkhead/command/transaction.h"
 
@@ -53,20 +52,6 @@ void exec_refuse(struct exec *x, const char *text)
 		exec_errorf(x, NOT_RUN "%s", text);
 	else
 		exec_error(x, text);
-}
-
-void exec_fail_part(struct exec *x)
-{
-	struct transaction_head h;
-	if (x->cmd->id != COMMAND_shard_exec || !transaction_read_head(x, &h))
-		return;
-	struct buf error = *x->reply;
-	buf_init(x->reply);
-	resp_write_array_head(x->reply, h.count);
-	for (uint32_t i = 0; i < h.count; i++)
-		buf_append(x->reply, error.data, error.len);
-	buf_free(&error);
-	x->is_error = false;
 }
 
 /* ---- WATCH ---- */
@@ -113,19 +98,11 @@ static bool is_unchanged(struct exec *x, const struct transaction_head *h)
 
 /* ---- EXEC ---- */
 
-/* Replaces the reply of a part's command y by an error that tells whether y has taken effect. */
-static void drop_reply(struct exec *y)
-{
-	buf_free(y->reply);
-	resp_write_error(y->reply, (y->cmd->flags & CMD_WRITE) ? ERR_REPLY_DROPPED : ERR_OOM_NODE);
-}
-
 /* Appends the reply of the queued command y, or aborts the transaction x. */
 static void add_reply(struct exec *x, struct exec *y)
 {
-	enum { SHORT_BYTES = 128 }; /* dropping such a reply would save nothing */
 	bool fits = memory_allows_reply(x->sh, x->reply, y->reply->len);
-	if (!x->is_part && (!fits || exec_lacked_memory(y))) {
+	if (!fits || exec_lacked_memory(y)) {
 		exec_abort(x, NOT_RUN ERR_OOM_NODE);
 		return;
 	}
@@ -133,16 +110,7 @@ static void add_reply(struct exec *x, struct exec *y)
 		exec_abort(x, NOT_RUN "it could not be completed");
 		return;
 	}
-	if (!fits && y->reply->len > SHORT_BYTES)
-		drop_reply(y);
 	buf_append(x->reply, y->reply->data, y->reply->len);
-}
-
-static void run_queued(struct exec *x, struct exec *y, unsigned shard)
-{
-	x->sh->account.is_admitted = x->is_part && (y->cmd->flags & CMD_WRITE);
-	command_run(x, y, shard);
-	x->sh->account.is_admitted = false;
 }
 
 void run_shard_exec(struct exec *x)
@@ -174,7 +142,7 @@ void run_shard_exec(struct exec *x)
 		uint64_t begin_ns = clock_mono_ns();
 		const bool is_bundled = bundle_run(x, &y, i, h.count, e.shard);
 		if (!is_bundled)
-			run_queued(x, &y, e.shard);
+			command_run(x, &y, e.shard);
 		/* A deferred command that fails must abort EXEC like any other. An optimistic
 		 * transaction is retried then, so the next member of a group need not wait. */
 		if (i + 1 == h.count && !y.is_aborted && !y.needs_all && x->home &&

@@ -1,11 +1,5 @@
-/* Validation of a shard_exec request. The worker runs it because it does not trust the proxy, and
- * the proxy so that it never publishes a part that a worker would reject.
- */
-#include "bulkhead/base/mem.h"
+/* Validation of a shard_exec request, for the worker does not trust the proxy. */
 #include "bulkhead/command/transaction.h"
-#include "bulkhead/store/keyspace.h"
-
-enum { KEYS_ON_STACK = 16 };
 
 static bool is_run_by_shards(const struct command *cmd)
 {
@@ -32,40 +26,4 @@ bool transaction_is_valid(const struct exec *x)
 			return false;
 	}
 	return args == x->argc;
-}
-
-static bool keys_are_on(const struct command *cmd, uint32_t argc, const struct arg *argv,
-			unsigned shard, unsigned shards)
-{
-	struct key_ref few[KEYS_ON_STACK], *keys = few;
-	int n = command_keys(cmd, argc, argv, few, KEYS_ON_STACK);
-	bool are_on = true;
-
-	if (n > KEYS_ON_STACK) {
-		keys = mem_alloc((size_t)n * sizeof(*keys));
-		n = command_keys(cmd, argc, argv, keys, (uint32_t)n);
-	}
-	for (int i = 0; i < n && are_on; i++) {
-		const struct arg *key = &argv[keys[i].index];
-
-		are_on = partition_shard(key_slot(key->ptr, key->len) >> 6, shards) == shard;
-	}
-	if (keys != few)
-		mem_free(keys);
-	return are_on;
-}
-
-bool transaction_part_is_valid(const struct exec *x, unsigned shard, unsigned shards)
-{
-	if (!transaction_is_valid(x))
-		return false;
-	for (uint32_t i = 0, at = TRANSACTION_ARGS; at < x->argc; i++) {
-		struct transaction_entry e = transaction_entry_at(x, i);
-
-		if (e.shard != shard ||
-		    !keys_are_on(&command_table[e.command], e.argc, &x->argv[at], shard, shards))
-			return false;
-		at += e.argc;
-	}
-	return true;
 }

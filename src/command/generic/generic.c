@@ -16,14 +16,14 @@ static bool remove_foreign(struct exec *x, const struct key *k)
 	return exec_ship(x, k, COMMAND_del, 2, argv, NULL);
 }
 
-/* Sends the shard its keys as one DEL, and adds the result to *removed. */
-static bool remove_on(struct exec *x, unsigned shard, struct arg *argv, int64_t *removed)
+/* Sends the shard its keys in one command like x, and adds the result to *count. */
+static bool count_on(struct exec *x, unsigned shard, struct arg *argv, int64_t *count)
 {
 	struct key k, its = { 0 };
 	struct buf reply = { 0 };
 	struct resp_head head;
 	uint32_t argc = 0;
-	argv[argc++] = exec_word("del");
+	argv[argc++] = exec_word(x->cmd->name);
 	for (uint32_t i = 1; i < x->argc; i++) {
 		exec_key(x, i, &k);
 		if (partition_shard(k.partition, x->shards) != shard)
@@ -31,20 +31,20 @@ static bool remove_on(struct exec *x, unsigned shard, struct arg *argv, int64_t 
 		its = k;
 		argv[argc++] = x->argv[i];
 	}
-	bool is_good = argc == 1 || exec_ship(x, &its, COMMAND_del, argc, argv, &reply);
+	bool is_good = argc == 1 || exec_ship(x, &its, x->cmd->id, argc, argv, &reply);
 	if (is_good && argc > 1 && resp_read_head(reply.data, reply.len, &head) == RESP_READ_DONE)
-		*removed += head.value;
+		*count += head.value;
 	buf_free(&reply);
 	return is_good;
 }
 
-static bool remove_by_shard(struct exec *x, int64_t *removed)
+static bool count_by_shard(struct exec *x, int64_t *count)
 {
 	struct arg *argv = mem_alloc(x->argc * sizeof(*argv));
 	uint64_t shards = x->home->shards & ~(1ull << x->sh->index);
 	bool is_good = true;
 	for (; shards != 0 && is_good; shards &= shards - 1)
-		is_good = remove_on(x, (unsigned)__builtin_ctzll(shards), argv, removed);
+		is_good = count_on(x, (unsigned)__builtin_ctzll(shards), argv, count);
 	mem_free(argv);
 	return is_good;
 }
@@ -68,7 +68,7 @@ static void remove_keys(struct exec *x)
 			return;
 		removed++;
 	}
-	if (!is_by_shard || remove_by_shard(x, &removed))
+	if (!is_by_shard || count_by_shard(x, &removed))
 		resp_write_int(x->reply, removed);
 }
 
@@ -102,10 +102,9 @@ void run_touch(struct exec *x)
 		/* The one command that counts as use for a client in NO-TOUCH mode too. */
 		if (exec_is_own(x, &k))
 			found += mut_lookup_read(x->sh, x->db, &k, true) != NULL;
-		else
-			found += exec_peek(x, &k) != NULL;
 	}
-	resp_write_int(x->reply, found);
+	if (!x->home || count_by_shard(x, &found))
+		resp_write_int(x->reply, found);
 }
 
 void run_type(struct exec *x)

@@ -32,8 +32,6 @@ struct transaction {
 	unsigned home;
 	uint64_t send_bytes; /* of memory that sending them will take */
 	uint32_t of_proxy;   /* commands that no shard runs */
-	bool is_spread;      /* a command concerns several shards, or nobody knows */
-	bool is_unbounded;   /* only a shard can tell how much memory a write needs */
 	bool is_spoilt;
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */

@@ -1,15 +1,13 @@
 /* MULTI … EXEC.
  *
  * Commands of keys go to their shard as one request (command/transaction.h). With keys on several,
- * each shard gets its commands, like the parts of an MSET; or, if one needs an answer of another, a
- * home gets all of them and has the others do their part. Those that a proxy runs (PING, SELECT,
+ * a home gets all of them and has the others do their part. Those that a proxy runs (PING, SELECT,
  * CLIENT …) stay here: transaction_reply.c.
  */
 #include "multi/transaction-local.h"
 
 #include <string.h>
 
-#include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
@@ -19,7 +17,6 @@
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "memory/slab.h"
-#include "multi/bounded.h"
 #include "pubsub/message_order.h"
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
@@ -306,11 +303,8 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 			t->channel_shards |= shards;
 		if (is_of_one(cmd, shards))
 			shard = (unsigned)__builtin_ctzll(shards);
-		else
-			t->is_spread = true;
 		if (home != NO_SHARD)
 			vote_for_home(t, home);
-		t->is_unbounded |= !bounded_by_arguments(cmd, argc, argv);
 	}
 	if (cmd->where != RUN_PROXY)
 		add_flags(t, cmd->flags);
@@ -621,55 +615,6 @@ static enum dispatch_result send_whole(struct client *c)
 	return result;
 }
 
-/* May each shard get its commands, and run them in the order of operations over several shards?
- * Then none waits for another. WATCH needs an answer first, and so do commands with keys of
- * several shards. Messages on several shards must be created in order. No part may be one that
- * its shard alone refuses, or has no undo space or memory for. */
-static bool is_splittable(const struct client *c)
-{
-	const struct transaction *t = c->transaction;
-	bool is_of_several = (t->shards & (t->shards - 1)) != 0;
-	return is_of_several && c->grouping != GROUPING_NEEDED && !t->is_spread &&
-	       t->of_proxy == 0 && c->watch.shards == 0 && !t->is_unbounded &&
-	       !route_parts_may_be_refused() &&
-	       (!(t->flags & CMD_DENYOOM) || budget_allows_parts(t->queue.len, t->args)) &&
-	       t->queue.len <= SHARDPAGE_UNDO_BYTES / UNDO_PER_ARGUMENT_BYTE &&
-	       __builtin_popcountll(transaction_message_shards(c)) <= 1;
-}
-
-static enum dispatch_result send_split(struct client *c)
-{
-	struct transaction *t = c->transaction;
-	struct request by_shard[BH_SHARDS_MAX];
-	struct route_part parts[BH_SHARDS_MAX];
-	uint8_t *part_of = mem_alloc(t->count), number[BH_SHARDS_MAX];
-	struct transaction_item it;
-	size_t at = 0, i = 0;
-	unsigned n = 0;
-	for (uint64_t left = t->shards; left != 0; left &= left - 1) {
-		number[__builtin_ctzll(left)] = (uint8_t)n;
-		request_init(&by_shard[n++], t->args);
-	}
-	while (transaction_next(t, &at, &it)) {
-		part_of[i++] = number[it.q.shard];
-		request_add(&by_shard[number[it.q.shard]], &it);
-	}
-	for (uint64_t left = t->shards; left != 0; left &= left - 1) {
-		unsigned shard = (unsigned)__builtin_ctzll(left);
-		struct request *r = &by_shard[number[shard]];
-		request_end(r, c);
-		if (FAULT_BREAKS("exec.part") && (left & (left - 1)) == 0)
-			r->argc--;
-		parts[number[shard]] = (struct route_part){ shard, r->argc, r->argv };
-	}
-	enum dispatch_result result =
-		route_transaction_parts(c, flags_of(t), parts, n, part_of, t->count);
-	for (unsigned k = 0; k < n; k++)
-		request_free(&by_shard[k]);
-	mem_free(part_of);
-	return result;
-}
-
 static void feed_monitors(struct client *c, const struct transaction *t)
 {
 	struct transaction_item it;
@@ -711,7 +656,7 @@ static enum dispatch_result send(struct client *c)
 {
 	struct transaction *t = c->transaction;
 	const struct pending *before = c->last;
-	enum dispatch_result result = is_splittable(c) ? send_split(c) : send_whole(c);
+	enum dispatch_result result = send_whole(c);
 	if (result != DISPATCH_DONE)
 		return result;
 	if (c->last == before || c->last->state == PENDING_DONE) {

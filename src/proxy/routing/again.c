@@ -27,6 +27,8 @@ enum { PATIENCE_MS = 10000 };
 
 /* An attempt that took longer was held up by somebody's script: patience begins anew. */
 enum { HELD_UP_MS = 1000 };
+/* One that took this long has probably met a worker's timeout. */
+enum { SLOW_MS = 100 };
 
 struct again {
 	struct list link; /* in `waiting`, when it could not be sent */
@@ -174,6 +176,8 @@ bool again_begin(struct pending *p)
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;
 	} else {
 		a->head.flags |= REQUEST_IS_RETRY;
+		if (proxy.mono_ms - a->sent_ms >= SLOW_MS && a->head.slow_attempts < UINT8_MAX)
+			a->head.slow_attempts++;
 	}
 	(void)try(a);
 	return true;
@@ -181,6 +185,7 @@ bool again_begin(struct pending *p)
 
 void again_now(struct pending *p)
 {
+	p->again->head.slow_attempts = 0;
 	p->again->until_ms = proxy.mono_ms + PATIENCE_MS;
 	(void)try(p->again);
 }

@@ -154,6 +154,11 @@ void group_add(struct pending *p, uint32_t flags)
 		group_publish();
 }
 
+unsigned group_runner(const struct client *c, unsigned home)
+{
+	return group_has(c) && is_joint(c->last_shards) ? group.home : home;
+}
+
 bool group_is_empty(void)
 {
 	return group.count == 0;

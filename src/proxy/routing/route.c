@@ -7,7 +7,6 @@
  */
 #include <string.h>
 
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
@@ -415,26 +414,6 @@ static void multi_send(const struct multi *m, struct request_head *head, struct 
 	bakery_end(proxy.page);
 }
 
-/* Parts commit independently, so a part that its worker rejects would leave half a transaction.
- * Returns true if each part, read from where its worker will read it, passes the worker's check. */
-static bool parts_are_valid(const struct client *c, const struct multi *m)
-{
-	static struct scratch table;
-	struct exec x = { .may = { .is_authenticated = true, .may_debug = debug_is_allowed(c) } };
-	for (const struct draft *d = m->draft; d < m->draft + m->parts; d++) {
-		struct arg *argv = scratch_take(&table, d->argc * sizeof(*argv));
-		for (uint32_t i = 0; i < d->argc; i++) {
-			const struct request_source *s = &d->args[i];
-			argv[i] = (struct arg){ s->unit ? slab_at(s->unit) : s->data, s->len };
-		}
-		x.argc = d->argc;
-		x.argv = argv;
-		if (!transaction_part_is_valid(&x, d->shard, proxy.shard_count))
-			return false;
-	}
-	return true;
-}
-
 /* Reserves everywhere, then publishes under one key. */
 static enum dispatch_result multi_publish(struct client *c, const struct command *cmd,
 					  struct multi *m, uint32_t argc, const struct arg *argv)
@@ -462,13 +441,6 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 	}
 	if (!draft_secure(c, m->draft, m->parts, &m->blocks, &c->waits_for))
 		return DISPATCH_PARK;
-	if (cmd->id == COMMAND_shard_exec && m->home == NO_HOME && !parts_are_valid(c, m)) {
-		log_error("a transaction of client %llu was malformed by the proxy and is not run",
-			  (unsigned long long)c->id);
-		blocks_give(&m->blocks);
-		refuse(c, cmd, ERR_MALFORMED_REQUEST);
-		return DISPATCH_DONE;
-	}
 	struct pending *p = pending_create(c, cmd, m->parts);
 	struct request_head head = head_for(c, cmd, m->flags, p);
 	c->busy_shards |= m->mask;
@@ -591,7 +563,7 @@ static enum dispatch_result route_at_home(struct client *c, const struct command
 		draft_arg(&m.draft[0], &argv[i]);
 	if (needs_rules(c, flags))
 		draft_rules(&m.draft[0], c);
-	if (cmd->where == RUN_SPLIT)
+	if (cmd->where == RUN_SPLIT || cmd->where == RUN_ALL)
 		m.merge = MERGE_OK; /* the coordinator's reply is complete */
 	enum dispatch_result r = multi_publish(c, cmd, &m, argc, argv);
 	multi_free(&m);
@@ -615,7 +587,7 @@ static enum dispatch_result route_home(struct client *c, const struct command *c
  * that is freed in the transaction, and keeps the arguments well below the WAL's limit. */
 static bool may_exceed_limits(const struct multi *m, const struct command *cmd, uint32_t argc)
 {
-	enum { UNDO_PER_KEY = 128 << 10 };
+	enum { UNDO_PER_KEY = 128 << 10, UNDO_PER_ARGUMENT_BYTE = 4 };
 	for (unsigned i = 0; i < m->parts && (cmd->flags & CMD_WRITE); i++) {
 		const struct draft *d = &m->draft[i];
 		uint64_t undo = (uint64_t)d->argc / (uint32_t)cmd->key_step * UNDO_PER_KEY;
@@ -627,18 +599,34 @@ static bool may_exceed_limits(const struct multi *m, const struct command *cmd, 
 	return (cmd->flags & CMD_DENYOOM) && !budget_allows_parts(argument_bytes(m), argc);
 }
 
-bool route_parts_may_be_refused(void)
+/* Returns true if one shard could refuse its part of a write after another has run its own. */
+static bool parts_may_be_refused(void)
 {
-	return proxy.settings.replication_factor != 0 ||
-	       proxy.settings.consistency == CONSISTENCY_CAUSAL;
+	const struct settings *s = &proxy.settings;
+	if (s->replication_factor != 0) /* the partition may move to another node */
+		return true;
+	if (s->consistency == CONSISTENCY_CAUSAL) /* the shard may have to catch up */
+		return true;
+	if (s->consistency == CONSISTENCY_STRONG) /* all shards change roles at one point */
+		return false;
+	/* The lease may end. The setting changes before the cluster's mode does. */
+	return proxy.has_primary || (s->node_id != 0 && settings_prefer_primary(s));
+}
+
+/* Returns true if the shards cannot run their parts of the command independently (ADR 13). */
+static bool needs_coordinator(const struct command *cmd)
+{
+	if (!(cmd->flags & (CMD_READONLY | CMD_WRITE)) || (cmd->flags & (CMD_INTERNAL | CMD_ADMIN)))
+		return false;
+	/* Any reply but OK shows which keys have expired, so all shards must use one time. */
+	return cmd->merge != MERGE_OK || parts_may_be_refused();
 }
 
 /* Parts commit independently, so a command of which one might fail gets a coordinator instead. */
 static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
 					const struct arg *argv, const struct key_ref *keys, int n)
 {
-	bool may_be_refused = (cmd->flags & CMD_WRITE) && route_parts_may_be_refused();
-	if (may_be_refused || c->grouping == GROUPING_NEEDED)
+	if (needs_coordinator(cmd) || c->grouping == GROUPING_NEEDED)
 		return route_home(c, cmd, argc, argv, keys, n, 0);
 	struct multi m;
 	multi_init(&m, cmd->flags);
@@ -742,34 +730,6 @@ struct pending *route_to_some(const struct command *cmd, uint64_t shards, uint32
 			      const struct arg *argv)
 {
 	return shards != 0 ? send_internal(NULL, cmd, shards, 0, argc, argv) : NULL;
-}
-
-enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,
-					     const struct route_part *parts, unsigned n,
-					     const uint8_t *part_of, uint32_t count)
-{
-	struct multi m;
-	uint32_t args = 0;
-	multi_init(&m, flags);
-	m.merge = MERGE_BY_KEY;
-	m.key_count = count;
-	m.key_part = mem_memdup(part_of, count);
-	for (unsigned i = 0; i < n; i++)
-		args += parts[i].argc;
-	m.args = mem_alloc(args * sizeof(*m.args));
-	struct request_source *at = m.args;
-	for (unsigned i = 0; i < n; i++) {
-		struct draft *d = &m.draft[part_for(&m, parts[i].shard)];
-		d->args = at;
-		d->made_first = TRANSACTION_ARGS;
-		at += parts[i].argc;
-		for (uint32_t k = 0; k < parts[i].argc; k++)
-			draft_arg(d, &parts[i].argv[k]);
-	}
-	enum dispatch_result r = multi_publish(c, &command_table[COMMAND_shard_exec], &m,
-					       parts[0].argc, parts[0].argv);
-	multi_free(&m);
-	return r;
 }
 
 static void resend_single(const struct draft *d, struct request_head *head, struct pending *p)
@@ -900,7 +860,7 @@ enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t
 	case RUN_ALL:
 		if (proxy.shard_count == 1)
 			return route_single(c, cmd, cmd->flags, 0, argc, argv);
-		if (c->grouping != GROUPING_NONE)
+		if (needs_coordinator(cmd) || c->grouping != GROUPING_NONE)
 			return route_at_home(c, cmd, cmd->flags, 0, route_all_shards(), argc, argv);
 		return route_all(c, cmd, argc, argv);
 	case RUN_HOME_ALL:

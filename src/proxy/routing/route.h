@@ -21,16 +21,6 @@ bool route_again(struct pending *p, const struct request_head *first,
  * (enum command_flag) are those of its commands. */
 enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigned home,
 				       uint64_t shards, uint32_t argc, const struct arg *argv);
-/* The same in parts, each for its shard, which needs no other: one operation over several shards.
- * The reply to each has `part_of[i]`'s next element for command i of `count`. */
-struct route_part {
-	unsigned shard;
-	uint32_t argc;
-	const struct arg *argv;
-};
-enum dispatch_result route_transaction_parts(struct client *c, uint32_t flags,
-					     const struct route_part *parts, unsigned n,
-					     const uint8_t *part_of, uint32_t count);
 /* An internal command of rows RUN_ALL in front of c's next one, without a reply; the arguments are
  * copied. False: there is no room for it now. */
 bool route_silently(struct client *c, const struct command *cmd, uint32_t argc,
@@ -44,13 +34,6 @@ struct pending *route_to_some(const struct command *cmd, uint64_t shards, uint32
 			      const struct arg *argv);
 unsigned route_shard_of(const void *key, size_t len);
 uint64_t route_all_shards(void);
-
-/* A bound on the undo data that storing one byte of an argument takes. */
-enum { UNDO_PER_ARGUMENT_BYTE = 4 };
-
-/* Returns true if one shard alone may refuse its part of a split request while it is queued: its
- * partition may move to another node, or it may have to catch up in causal mode. */
-bool route_parts_may_be_refused(void);
 
 /* Like route(), for a script that cannot leave `shard` (scripts_confined_shard()). The client's
  * next command does not wait for it. */

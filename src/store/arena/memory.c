@@ -99,7 +99,7 @@ static bool has_room(struct shard *sh, uint64_t bytes, uint64_t arena_bytes)
 
 static bool allows(struct shard *sh, uint64_t bytes, uint64_t arena_bytes)
 {
-	if (has_room(sh, bytes, arena_bytes) || sh->account.is_admitted)
+	if (has_room(sh, bytes, arena_bytes))
 		return true;
 	uint64_t taken = memory_taken_bytes(sh), granted = sh->account.granted_bytes;
 	return taken <= granted && bytes <= granted - taken;

@@ -8,6 +8,7 @@
 enum {
 	FENCE_WAIT_MS = 100,    /* for everybody to come, before the operation has started */
 	FENCE_ANSWER_MS = 5000, /* for an answer of a participant that has come */
+	FENCE_DOUBLINGS_MAX = 6,
 };
 #define FENCE_FOR_EVER UINT64_MAX
 
@@ -18,6 +19,7 @@ struct fence_op {
 	unsigned home;
 	uint64_t shards; /* all that take part, the home too */
 	uint64_t deadline_ns;
+	unsigned doublings; /* of both timeouts, so that a busy shard cannot starve the request */
 	bool waits_in_full; /* no participant was known to be busy when it began */
 };
 

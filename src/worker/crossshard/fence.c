@@ -86,12 +86,16 @@ bool fence_op_init(struct fence_op *op, struct worker *w, const struct request_h
 		.key = head->order,
 		.home = head->home,
 		.shards = head->shards,
+		.doublings = head->slow_attempts < FENCE_DOUBLINGS_MAX ? head->slow_attempts
+								       : FENCE_DOUBLINGS_MAX,
 	};
 	uint64_t all = w->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << w->shards) - 1;
 	if ((op->shards & ~all) != 0 || op->home >= w->shards)
 		return false;
-	op->waits_in_full = is_worth_waiting(op);
-	op->deadline_ns = fence_deadline(clock_mono_ns(), op->waits_in_full ? FENCE_WAIT_MS : 0);
+	op->waits_in_full = op->doublings > 1 || is_worth_waiting(op);
+	op->deadline_ns =
+		fence_deadline(clock_mono_ns(),
+			       op->waits_in_full ? (unsigned)FENCE_WAIT_MS << op->doublings : 0);
 	return true;
 }
 

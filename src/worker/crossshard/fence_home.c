@@ -18,7 +18,6 @@
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
-#include "causal_state.h"
 #include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
@@ -54,6 +53,8 @@ struct lead {
 	uint64_t outbox_bytes;
 	bool is_optimistic; /* see struct exec_home */
 	bool is_lost; /* a participant is gone, or optimism has failed: the request is retried */
+	/* With is_lost: a participant has exceeded a limit, and this reply replaces the retry. */
+	struct buf limit_error;
 };
 
 /* ---- gathering ---- */
@@ -104,6 +105,10 @@ static struct fence_commit *start(struct fence_op *op)
 	FAULT_POINT("fence.started");
 	if (look(op) != ALL_ARE_READY)
 		return NULL;
+	/* The transaction's one time. A participant may have expired keys until it arrived, so an
+	 * earlier time would show only some of the keys that share a deadline. */
+	serve_look_around(w);
+	w->last_ns = clock_mono_ns();
 	return fence_commit_slot(own, op->home, words_of, w);
 }
 
@@ -143,14 +148,21 @@ static bool await(struct lead *ld, unsigned shard)
 {
 	struct worker *w = ld->op.w;
 	struct expected e = { fence_of(w, shard), ld->op.key, ld->asked[shard] };
-	uint64_t deadline = fence_deadline(clock_mono_ns(), FENCE_ANSWER_MS);
+	const unsigned timeout_ms = (unsigned)FENCE_ANSWER_MS << ld->op.doublings;
+	uint64_t deadline = fence_deadline(clock_mono_ns(), timeout_ms);
 	if (!fence_wait(w, ld->op.shards, has_answered, &e, deadline)) {
-		log_warn("shard %u has not answered for %d ms; retrying the cross-shard "
+		log_warn("shard %u has not answered for %u ms; retrying the cross-shard "
 			 "transaction",
-			 shard, FENCE_ANSWER_MS);
+			 shard, timeout_ms);
 		return false;
 	}
 	return is_there(&e);
+}
+
+/* Appends the reply to the last request that the shard has answered. */
+static void append_reply_of(const struct worker *w, unsigned shard, struct buf *out)
+{
+	buf_append(out, fence_outbox(w->peers[shard].page), fence_of(w, shard)->reply_bytes);
 }
 
 /* The shard runs what lies in this one's outbox. */
@@ -168,13 +180,13 @@ static enum exec_shipping have_run(struct lead *ld, unsigned shard, enum fence_r
 		ld->is_lost = true;
 		return EXEC_SHIP_LOST;
 	}
+	if (f->answer_is_error == FENCE_ERROR_LIMIT) {
+		if (!ld->is_lost)
+			append_reply_of(ld->op.w, shard, &ld->limit_error);
+		ld->is_lost = true;
+		return EXEC_SHIP_LOST;
+	}
 	return f->answer_is_error ? EXEC_SHIP_ERROR : EXEC_SHIPPED;
-}
-
-/* Appends the reply to the last request that the shard has answered. */
-static void append_reply_of(const struct worker *w, unsigned shard, struct buf *out)
-{
-	buf_append(out, fence_outbox(w->peers[shard].page), fence_of(w, shard)->reply_bytes);
 }
 
 /* A message that another shard has left: for this one, or to be passed on. If its command fails,
@@ -483,21 +495,28 @@ static void execute(struct exec *x)
 		command_handler(x->cmd->id)(x);
 }
 
+/* Aborts a write, and returns true, if another node may have become the primary while it ran. */
+static bool has_lost_lease(const struct worker *w, struct exec *x)
+{
+	const bool needs_lease = w->shard.fence.has_primary && (exec_flags(x) & CMD_WRITE);
+	const char *refusal = needs_lease ? ownership_late_refusal() : NULL;
+	if (refusal)
+		exec_abort(x, refusal);
+	return refusal != NULL;
+}
+
 static void attempt(void *arg)
 {
 	struct attempt *a = arg;
 	struct exec *x = a->x;
 	struct worker *w = a->ld->op.w;
-	const char *refusal = causal_refusal(w, x);
-	if (refusal)
-		exec_refuse(x, refusal);
-	else if (!w->checks_ownership || !ownership_refuses(x))
+	if (serve_admits(w, x, a->head))
 		execute(x);
 	exec_track(x);
 	if (!x->is_aborted)
 		exec_catch_up(x);
 	if (x->is_foreign || x->is_aborted || x->needs_all || a->ld->is_lost ||
-	    !prepare_others(a->ld))
+	    !prepare_others(a->ld) || has_lost_lease(w, x))
 		return;
 	x->home = NULL;
 	uint16_t flags = serve_note_waiting(w, x, false);
@@ -573,10 +592,16 @@ static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
 	}
 	tx_rollback(&w->shard);
 	blob_count(w); /* a reply that was put there first is gone */
-	if (x->is_aborted && !x->needs_all && !ld->is_lost)
+	if (ld->limit_error.len > 0) {
+		buf_clear(x->reply);
+		buf_append(x->reply, ld->limit_error.data, ld->limit_error.len);
+		x->is_aborted = x->is_error = true;
 		settle_alone(w, l, head, position, x, 0);
-	else
+	} else if (x->is_aborted && !x->needs_all && !ld->is_lost) {
+		settle_alone(w, l, head, position, x, 0);
+	} else {
 		retry(w, l, head, position, x);
+	}
 }
 
 /* A proxy that lies about the home would have it write where it cannot. */
@@ -584,11 +609,9 @@ static bool is_home(struct worker *w, const struct exec *x)
 {
 	/* These write elsewhere by other shards only. */
 	if (x->cmd->id == COMMAND_shard_exec || x->cmd->where == RUN_SCRIPT ||
-	    x->cmd->where == RUN_HOME_ALL || x->cmd->where == RUN_SCAN)
+	    x->cmd->where == RUN_HOME_ALL || x->cmd->where == RUN_SCAN || x->cmd->where == RUN_ALL)
 		return true;
-	/* A read that was a joint member of a group. */
-	if ((x->cmd->where == RUN_SPLIT || x->cmd->where == RUN_ALL) &&
-	    (x->cmd->flags & CMD_READONLY))
+	if (x->cmd->where == RUN_SPLIT && (x->cmd->flags & CMD_READONLY))
 		return true;
 	struct key_ref few[KEYS_ON_STACK], *keys = few;
 	int n = command_keys(x->cmd, x->argc, x->argv, few, KEYS_ON_STACK);
@@ -611,6 +634,7 @@ static void leave(struct lead *ld)
 	fence_leave(w, ld->op.key);
 	fence_ring(w, ld->op.shards);
 	fence_trim_outbox(w, ld->outbox_bytes);
+	buf_free(&ld->limit_error);
 }
 
 void fence_lead(struct worker *w, struct link *l, const struct request_head *head,
@@ -623,8 +647,10 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 		return;
 	}
 	w->room = upkeep_make_room(w);
-	w->shard.keeps_expired = serve_keeps_expired(w, x);
 	struct fence_commit *slot = start(&ld.op);
+	w->shard.keeps_expired = serve_keeps_expired(w, x);
+	if (is_replica_read(x))
+		w->shard.is_importing = false; /* serve_request() restores it */
 	serve_mark_open(w, l, position, x);
 	if (slot)
 		run(&ld, slot, l, head, position, x);

@@ -17,6 +17,7 @@
 #include "memory/room.h"
 #include "request/blob.h"
 #include "request/links.h"
+#include "request/ownership.h"
 #include "request/steps.h"
 #include "wal/log.h"
 
@@ -35,6 +36,7 @@ struct part {
 	uint64_t outbox_bytes; /* of the longest answer */
 	unsigned prepares;     /* how often the transaction was prepared */
 	bool is_open;          /* the transaction */
+	bool is_over_limit;    /* see FENCE_ERROR_LIMIT */
 	struct buf orders;     /* of the running command: struct fence_order and message, … */
 	/* Where the transaction was when it was prepared. */
 	struct tx_savepoint unprepared;
@@ -91,7 +93,7 @@ static void write_answer(struct part *p, const struct buf *reply, enum fence_err
 		memcpy(at + reply->len, p->orders.data, p->orders.len);
 	own->reply_bytes = reply->len;
 	own->answer_bytes = reply->len + p->orders.len;
-	own->answer_is_error = error;
+	own->answer_is_error = p->is_over_limit ? FENCE_ERROR_LIMIT : error;
 	if (own->answer_bytes > p->outbox_bytes)
 		p->outbox_bytes = own->answer_bytes;
 }
@@ -120,7 +122,7 @@ static void handle(void *arg)
 	command_handler(x->cmd->id)(x);
 	post_deliver(x->sh);
 	if (!tx_can_end(x->sh))
-		exec_abort_short(x, TX_SHORT_OF_UNDO);
+		tx_out_of_room(x->sh, TX_SHORT_OF_UNDO, "no undo space for the commit");
 }
 
 static bool is_group(const struct part *p)
@@ -166,6 +168,8 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	enum tx_shortage shortage = tx_try(&w->shard, handle, &x);
 	if (shortage != TX_SHORT_OF_NOTHING)
 		exec_abort_short(&x, shortage);
+	/* EXEC and scripts recognize a lack of node-memory by its error. */
+	p->is_over_limit |= shortage != TX_SHORT_OF_NOTHING && shortage != TX_SHORT_OF_MEMORY;
 	if (x.is_aborted)
 		tx_rollback_to(&w->shard, &before);
 	w->running = NULL;
@@ -270,8 +274,10 @@ static void serve_request_of_home(struct part *p)
 	reopen(p);
 	/* A predecessor that died after its answer has changed nothing, for what changes something
 	 * is rolled back and the part withdrawn: so this one can promise in its place. */
-	if (!p->is_open)
+	if (!p->is_open) {
+		ownership_refresh(); /* the coordinator's view of the lease must not be newer */
 		tx_begin(&w->shard);
+	}
 	p->is_open = true;
 	buf_clear(&p->orders);
 	if (kind == FENCE_RUN)
@@ -285,7 +291,7 @@ static void serve_request_of_home(struct part *p)
 	/* It may have been the last command: then the home need not ask for this. */
 	bool may_be_last =
 		is_group(p) ? w->group.member == GROUP_MEMBERS_MAX : may_prepare_eagerly(p);
-	if (kind == FENCE_PREPARE || (kind != FENCE_REOPEN && may_be_last))
+	if (kind == FENCE_PREPARE || (kind != FENCE_REOPEN && may_be_last && !p->is_over_limit))
 		prepare(p);
 	tell_answer(p);
 }

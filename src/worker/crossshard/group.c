@@ -253,7 +253,6 @@ void group_end(struct worker *w, bool is_committed)
 	for (unsigned i = 0; is_committed && i < tally_count; i++)
 		serve_count(w, &tallies[i]);
 	w->group = (struct group){ 0 };
-	w->shard.account.is_admitted = false; /* of a command that did not return */
 	post_use_stamps(NULL);
 	serve_forget(w);
 }

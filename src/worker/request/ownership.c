@@ -20,6 +20,7 @@ static bool may_write;            /* likewise */
 /* The version of the routes under which this node, without cluster mode, is the primary of all
  * keys and no partition is fenced; or 0. */
 static uint64_t leading_version;
+static uint64_t refreshed_ms; /* monotonic */
 
 /* Then the node has one role for all partitions, which changes at a round's point, so all shards
  * refuse a cross-shard write or none does. The lease only gates replies (hold.c). */
@@ -90,7 +91,10 @@ static void refresh(uint64_t mono_ms)
 	struct worker *w = worker;
 	if (w->gossip == NULL || w->script.begin_ns != 0 || w->group.link)
 		return;
-	const struct partset now = find_writable(w, mono_ms), all = partset_all();
+	/* A time that was read before the process stalled must not bring a lease back. */
+	if (mono_ms > refreshed_ms)
+		refreshed_ms = mono_ms;
+	const struct partset now = find_writable(w, refreshed_ms), all = partset_all();
 	const bool leads = topology.routes.has_primary && !settings_is_cluster(&w->settings) &&
 			   partset_equals(&now, &all) && routes_are_for_arena(w) &&
 			   partset_equals(&topology.routes.writable, &all);

@@ -122,9 +122,7 @@ static bool load(struct worker *w, struct ahead *ahead, struct link *l,
 bool serve_admits(struct worker *w, struct exec *x, const struct request_head *head)
 {
 	const char *refusal = causal_refusal(w, x);
-	if (w->checks_ownership &&
-	    (head->kind != REQUEST_MULTI || (x->cmd->flags & CMD_READONLY) || w->hold.is_on) &&
-	    ownership_refuses(x))
+	if (w->checks_ownership && ownership_refuses(x))
 		return false;
 	if (!refusal && head->kind == REQUEST_SINGLE)
 		refusal = serve_memory_refusal(w, x, w->room, false);
@@ -341,12 +339,12 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	}
 	if (exec_flags(&x) & CMD_SCRIPT)
 		serve_publish(w, l); /* earlier replies do not wait for a script that never ends */
-	if (is_replica_read(&x))
-		w->shard.is_importing = false;
 	if (head->flags & REQUEST_FENCED) {
 		fence_lead(w, l, head, position, &x);
 		return;
 	}
+	if (is_replica_read(&x))
+		w->shard.is_importing = false;
 	serve_mark_open(w, l, position, &x);
 	w->shard.keeps_expired = serve_keeps_expired(w, &x);
 	w->room = upkeep_make_room(w);
@@ -355,10 +353,7 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);
 	if (shortage != TX_SHORT_OF_NOTHING) {
-		w->shard.account.is_admitted = false; /* of a command that did not return */
 		exec_abort_short(&x, shortage);
-		if (head->kind == REQUEST_MULTI)
-			exec_fail_part(&x);
 		conclude(&a);
 		blob_count(w); /* a reply that was put there first is gone */
 	}

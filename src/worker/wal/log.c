@@ -282,7 +282,9 @@ static void wait_for_writer(struct wal *wal)
 	w->page->stats.log_waits++;
 	hand_over(log); /* the open transaction has no frame yet */
 	log_report(log);
-	if ((log->told_error != 0 || is_hopeless) && w->shard.tx.refuge)
+	/* Other shards may have committed their parts of a split write, so this one has to wait. */
+	const bool may_fail = w->shard.tx.refuge && !(w->running && w->running->is_part);
+	if ((log->told_error != 0 || is_hopeless) && may_fail)
 		tx_out_of_room(&w->shard, TX_SHORT_OF_LOG, "the WAL cannot be written");
 	kick(log);
 	crashpage_beat(w->crash);

@@ -1,0 +1,93 @@
+"""A transaction, script or multi-key command uses one time on all its shards, and fails as a whole (ADR 13)."""
+import os
+import signal
+import time
+
+from harness import await_event
+from test_failover import call as call_node, primary_of
+from test_groups import run
+from test_pipeline_order import call, connect, pipeline, stopped
+
+RENEW = "return {redis.call('EXPIRE', KEYS[1], 600), redis.call('EXPIRE', KEYS[2], 600)}"
+
+
+def requests_on(a, b):
+    """Yields commands, and the last one's reply if both keys have expired."""
+    yield [("MULTI",), ("EXPIRE", a, "600"), ("EXPIRE", b, "600"), ("EXEC",)], [0, 0]
+    yield [("EVAL", RENEW, "2", a, b)], [0, 0]
+    yield [("MGET", *[a, b] * 65)], [None] * 130  # too many for a direct read
+    yield [("EXISTS", *[a, b] * 65)], 0
+    yield [("KEYS", "*")], []
+    for name in "DEL", "UNLINK", "TOUCH":
+        yield [(name, a, b)], 0
+    yield [("MSETNX", a, "1", b, "1")], 1
+
+
+def start(make_cluster):
+    cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes")
+    (wire,), (other,) = connect(cluster, 1)
+    return cluster, [cluster.keys_on(shard, 1)[0] for shard in range(2)], wire, other
+
+
+def test_a_deadline_passes_while_one_shard_is_late(make_cluster):
+    """The delay is too short for a retry, which would read the clock again."""
+    cluster, keys, wire, _ = start(make_cluster)
+    for commands, expected in requests_on(*keys):
+        deadline_ms = int(time.time() * 1000) + 70
+        run(wire, *[("SET", key, "1", "PXAT", str(deadline_ms)) for key in keys])
+        with stopped(cluster, "worker", 1):
+            pipeline(wire, *commands)
+            await_event("the deadline has passed", lambda at=deadline_ms: time.time() * 1000 > at + 1)
+        assert [wire.read() for _ in commands][-1] == expected, commands[0][0]
+
+
+def test_equal_ttls_of_one_exec_end_together(make_cluster):
+    cluster, keys, wire, _ = start(make_cluster)
+    with stopped(cluster, "worker", 1):
+        pipeline(wire, ("MULTI",), *[("SET", key, "1", "EX", "600") for key in keys], ("EXEC",))
+        time.sleep(0.05)  # between the shards' clocks
+    assert len([wire.read() for _ in range(4)][-1]) == 2
+    assert call(wire, "PEXPIRETIME", keys[0]) == call(wire, "PEXPIRETIME", keys[1])
+
+
+def test_a_limit_on_either_shard_fails_the_whole(make_cluster):
+    _, keys, wire, _ = start(make_cluster)
+    script = "redis.call('INCR', KEYS[1]) return {redis.pcall('SPOP', KEYS[2], 1000)}"
+    for counter, long in keys, keys[::-1]:
+        run(wire, ("FLUSHALL",), ("SADD", long, *map(str, range(10000))), ("DEBUG", "UNDO-BYTES", "4000"))
+        small, large = ("INCR", counter), ("SPOP", long, "1000")
+        for commands in ([("MULTI",), small, small, large, ("EXEC",)], [("MULTI",), large, large, small, ("EXEC",)],
+                         [("EVAL", script, "2", counter, long)]):
+            assert "too many elements" in str(run(wire, *commands)[-1])
+            assert run(wire, ("EXISTS", counter), ("SCARD", long)) == [0, 10000]
+        call(wire, "DEBUG", "UNDO-BYTES", "0")
+
+
+def test_a_coordinator_marks_the_keys_of_other_shards_as_used(make_cluster):
+    cluster = make_cluster(shards=2, maxmemory_policy="allkeys-lfu", lfu_log_factor=0, lfu_decay_time=0)
+    client, keys = cluster.client(), cluster.keys_on(0, 1) + cluster.keys_on(1, 1)
+    client.mset(dict.fromkeys(keys, 1))
+    before = client.object("FREQ", keys[0])
+    assert client.touch(*keys) == 2
+    client.mget(*keys, *range(130))
+    assert [client.object("FREQ", key) for key in keys] == [before + 2] * 2
+
+
+def test_a_paused_primary_leaves_no_part_of_an_mset(make_mesh):
+    mesh = make_mesh((2, 2, 2), writers="primary")
+    old = primary_of(list(mesh))
+    keys = old.keys_on(0, 1) + old.keys_on(1, 1)
+    gossip = old.pid("gossip")
+    with old.connect() as s:
+        try:
+            with stopped(old, "worker", 1):
+                s.sendall(f"MSET {keys[0]} old {keys[1]} old\r\n".encode())
+                os.kill(gossip, signal.SIGSTOP)
+                new = primary_of([node for node in mesh if node is not old])
+                assert call_node(new, "MSET", keys[0], "new", keys[1], "new") == "OK"
+            assert not s.recv(100).startswith(b"+OK")
+        finally:
+            os.kill(gossip, signal.SIGCONT)
+    primary_of(list(mesh))
+    mesh.await_converged()
+    assert call_node(new, "MGET", *keys) == ["new", "new"]
