@@ -133,6 +133,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/reply/loan.h \
 	src/proxy/reply/merge.c \
 	src/proxy/reply/merge.h \
+	src/proxy/reply/outage.c \
+	src/proxy/reply/outage.h \
 	src/proxy/reply/output.c \
 	src/proxy/reply/output.h \
 	src/proxy/reply/pending.c \

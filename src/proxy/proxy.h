@@ -306,6 +306,7 @@ struct client {
 	size_t last_reply_bytes;
 	bool has_sent_all;       /* its input has ended */
 	bool is_unreachable;     /* its socket has failed: its input still runs, without replies */
+	bool is_muted;           /* it gets no more replies, and is about to end: reply/outage.h */
 	bool is_dismissed;       /* client_dismiss() */
 	unsigned waits_for;      /* of the last attempt to run its next command */
 	uint64_t busy_shards;    /* shards that may have something of this connection in flight */

@@ -205,7 +205,9 @@ __attribute__((noinline)) static bool is_unconfirmed(struct shard_link *l, struc
 	const bool was_owed = !p->is_waiting;
 	if (p->parts_total == 1)
 		stats_count_error(error, strlen(error));
-	resp_write_error(pending_part_begin(p, l->index), error);
+	/* Not straight into the output, since the connection may end instead (reply/outage.h). */
+	const bool is_whole = p->parts_total == 1 && pending_wants_reply(p);
+	resp_write_error(is_whole ? &p->reply : pending_part_begin(p, l->index), error);
 	end_part(p, l->index, true);
 	if (was_owed)
 		shards_note_reply(l);

@@ -155,7 +155,7 @@ def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
     assert ask(shared, ("INCR", there), ("MSET", there, 7, here, 7), ("INCR", here)) == [NOT_EXECUTED, NOT_EXECUTED, ":2"]
     client.client_unblock(max(int(c["id"]) for c in client.client_list()
                               if c["addr"].endswith(f":{impatient.getsockname()[1]}")))
-    assert replies(impatient, 1) == [MAY_TAKE_EFFECT]
+    assert replies(impatient, 1) == []
     assert client.info("clients")["blocked_clients"] == 1
 
     outage.end(0)
@@ -163,7 +163,7 @@ def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
     assert ask(shared, ("INCR", there), ("EXISTS", renamed), ("RPUSH", queue, "job"), ("RPUSH", empty, "kept")) == \
         [":2", ":0", ":1", ":1"]
     assert replies(waiter, 5)[-1] == "job"
-    assert ask(impatient, ("LLEN", empty)) == [":1"]
+    assert ask(shared, ("LLEN", empty)) == [":1"]
 
 
 def test_a_blocking_command_that_has_failed_pops_nothing(make_cluster, tmp_path):
@@ -176,11 +176,28 @@ def test_a_blocking_command_that_has_failed_pops_nothing(make_cluster, tmp_path)
     consumer.sendall(resp("BLPOP", queue, 0))
     await_event("it is queued", lambda: any(c["cmd"] == "blpop" for c in client.client_list()))
     client.config_set("shard-timeout-ms", 1)
-    assert replies(consumer, 1) == [MAY_TAKE_EFFECT]
+    assert replies(consumer, 1) == [] and harness.is_closed(consumer)
     outage.end(0)
     await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
-    assert ask(consumer, ("LLEN", queue)) == [":1"]
+    assert client.llen(queue) == 1
     assert client.blpop(queue) == (queue, "job")
+
+
+def test_a_transaction_fails_in_ways_that_queue_workers_survive(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    transaction = resp("MULTI") + resp("INCR", there) + resp("EXEC")
+    outage.begin(0)
+    alone, shared = cluster.connect(), cluster.connect()
+    alone.sendall(transaction)
+    shared.sendall(transaction + resp("INCR", here))
+    await_event("both are queued", lambda: {"exec", "incr"} <= {c["cmd"] for c in client.client_list()})
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(alone, 3) == ["+OK", "+QUEUED"] and harness.is_closed(alone)
+    assert replies(shared, 4)[2:] == [MAY_TAKE_EFFECT, ":1"]
+    assert ask(shared, ["MULTI"], ["INCR", there], ["EXEC"], ["INCR", here])[2:] == [NOT_EXECUTED, ":2"]
+    outage.end(0)
 
 
 def test_waitaof_waits_for_an_absent_shard_only_after_writing_to_it(make_cluster, tmp_path):

@@ -138,10 +138,10 @@ def test_a_pipeline_that_has_failed_pops_nothing(make_cluster, tmp_path):
     await_event("both are queued", lambda: any(c["cmd"] == "brpop" for c in client.client_list()))
     outage.begin(0)
     client.config_set("shard-timeout-ms", 1)
-    assert all("WORKERLOST" in str(wire.read()) for _ in range(2))
+    assert "WORKERLOST" in str(wire.read()) and wire.is_closed(60)
     outage.end(0)
     await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
-    assert call(wire, "LRANGE", queue, "0", "-1") == [b"first", b"second"]
+    assert client.lrange(queue, 0, -1) == ["first", "second"]
 
 
 @pytest.mark.parametrize("mode", ["default", "always", "strong"])

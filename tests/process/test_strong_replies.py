@@ -144,21 +144,41 @@ def test_clients_leave_a_primary_whose_gossip_stalls(make_mesh, cluster):
     mesh.start()
     primary = serving_primary(mesh)
     replicas = [node for node in mesh if node is not primary]
-    error = "-CLUSTERDOWN" if cluster else "-NOQUORUM"
+    errors = ["-CLUSTERDOWN"] if cluster else []
     listener, blocked = send(primary, ["SUBSCRIBE", "channel"]), send(primary, ["BLPOP", "queue", "0"])
     assert lines(listener, 6)[-1] == ":1"
     await_event("it blocks", lambda: primary.client().info("clients")["blocked_clients"] == 1)
     with frozen([primary.pid("gossip")]):
         assert lines(listener, 1) == []
-        assert lines(blocked, 1)[0].startswith(error)
+        assert [line.split()[0] for line in lines(blocked, 1)] == errors
         writer = send(primary, ["SET", "key", "lost"])
-        assert lines(writer, 1)[0].startswith(error)
+        assert [line.split()[0] for line in lines(writer, 1)] == errors
         if cluster:
             assert {port for _, _, (_, port, *_), *_ in call(primary, "CLUSTER", "SLOTS")} < {node.port for node in replicas}
-        else:
-            assert lines(writer, 1) == []
         assert call(serving_primary(replicas), "SET", "key", "new") == "OK"
     await_stale([primary], "new", "GET", "key")
+
+
+@pytest.mark.parametrize("port", ["sentinel_port", "primary_port"])
+def test_clients_that_can_find_the_primary_are_closed_instead_of_getting_errors(make_mesh, port):
+    """Celery exits at NOQUORUM and UNCERTAIN. No later reply may take the place of the missing one."""
+    mesh = make_mesh((2, 2, 2), start=False, consistency="strong", worker_stall_ms=600000)
+    for node in mesh:
+        node.settings[port] = harness.free_port()
+    primary = serving_primary(mesh.start())
+
+    def check(*commands):
+        for link in [send(primary, ["PING"], words, ["PING"]) for words in commands]:
+            assert lines(link, 2) == ["+PONG"]
+
+    with frozen_workers([node for node in mesh if node is not primary]):
+        writer = send(primary, ["MULTI"], ["MSET", "a", 1, "b", 1], ["EXEC"], ["PING"])
+        await_event("it has been executed", lambda: key_count(primary) == 2)
+        for _ in "in flight", "refused":
+            check(["GET", "a"], ["INCR", "a"], ["MSET", "a", 1, "b", 1], ["BRPOP", "{a}q", 1], ["BRPOP", "{a}q", "{b}q", 1],
+                  ["EVAL", "return redis.call('GET', KEYS[1])", 1, "a"], ["PUBLISH", "channel", 1], ["DBSIZE"], ["RANDOMKEY"])
+        assert lines(writer, 3) == ["+OK", "+QUEUED"]
+        assert {"errorstat_NOQUORUM", "errorstat_UNCERTAIN"} <= set(primary.client().info("errorstats"))
 
 
 def test_a_cluster_client_leaves_a_primary_that_is_cut_off(make_mesh):

@@ -208,7 +208,8 @@ static void retry_later(struct tunnel *t, const char *cause)
 		start_timer(t, RETRY_MS);
 		return;
 	}
-	snprintf(error, sizeof(error), "MASTERDOWN cannot connect to the primary: %s", cause);
+	/* LOADING is the one error after which all common clients try again. */
+	snprintf(error, sizeof(error), "LOADING cannot connect to the primary: %s", cause);
 	refuse(t, error);
 }
 

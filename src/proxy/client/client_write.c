@@ -229,6 +229,8 @@ void client_flush_all(void)
 				c->flags &= ~(uint32_t)CLIENT_DIRTY;
 			}
 		}
+		if (c->is_muted)
+			client_end(c);
 		if (may_hold(c))
 			hold(c);
 		else

@@ -5,7 +5,7 @@
 #include "multi/transaction.h"
 #include "redirect/redirect.h"
 #include "redirect/strong.h"
-#include "reply/reply.h"
+#include "reply/outage.h"
 #include "routing/again.h"
 #include "routing/blocked.h"
 #include "routing/group.h"
@@ -77,7 +77,7 @@ static const char *no_quorum(struct client *c, const struct command *cmd, uint32
 	return cmd->id == COMMAND_xreadgroup ? ERR_UNCERTAIN : strong_no_quorum();
 }
 
-/* Under strong consistency a client without a majority gets errors, so it keeps its connection.
+/* Under strong consistency a client without a majority gets errors, but see reply/outage.h.
  * Those that only listen to a primary would not notice that messages and invalidations are over. */
 static void release_waiting_clients(void)
 {
@@ -327,10 +327,10 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 		       : replica_holds(t, c, cmd, argc, argv, ret_error);
 }
 
-/* Sentinel clients ask again after READONLY, but would keep a connection that answers NOQUORUM. */
+/* The refusal may wait behind other replies. No later command must run meanwhile. */
 void primary_note_refusal(struct client *c)
 {
-	if (strong_is_on() && proxy.settings.sentinel_port != 0 &&
-	    !settings_is_cluster(&proxy.settings) && !redirect_topology()->routes.has_quorum)
+	if (strong_is_on() && outage_clients_rediscover() &&
+	    !redirect_topology()->routes.has_quorum)
 		client_end(c);
 }

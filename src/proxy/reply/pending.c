@@ -13,6 +13,7 @@
 #include "proxy.h"
 #include "reply/loan.h"
 #include "reply/merge.h"
+#include "reply/outage.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "stats/slowlog.h"
@@ -234,6 +235,12 @@ static void send_reply(struct client *c, struct pending *p)
 {
 	if (p->is_silent)
 		return;
+	client_wrote(c);
+	if (p->reply.len > 0 && p->reply.data[0] == '-')
+		outage_note_error(c, &command_table[p->command], p->reply.data + 1,
+				  p->reply.len - 1);
+	if (c->is_muted)
+		return;
 	if (p->reply.len > REPLY_COPY_BYTES)
 		output_add(&c->out, chunk_bytes(&p->reply));
 	else
@@ -241,7 +248,6 @@ static void send_reply(struct client *c, struct pending *p)
 	if (p->big)
 		output_add(&c->out, p->big);
 	p->big = NULL;
-	client_wrote(c);
 }
 
 /* p is off its client's FIFO. */
@@ -458,7 +464,7 @@ struct buf *pending_part_begin(struct pending *p, unsigned shard)
 		return &part_of(p, shard)->reply;
 	if (p->state != PENDING_OPEN || (!c && !p->on_done))
 		return &dropped;
-	if (!c || c->first != p || p->on_done || p->is_silent)
+	if (!c || c->first != p || p->on_done || p->is_silent || c->is_muted)
 		return &p->reply;
 	client_wrote(c);
 	return output_tail(&c->out);
@@ -511,7 +517,7 @@ static bool is_plain(const struct pending *p)
 bool pending_pass_through(struct pending *p, const void *bytes, size_t n)
 {
 	struct client *c = p->client;
-	if (!is_plain(p) || c->first != p)
+	if (!is_plain(p) || c->first != p || c->is_muted)
 		return false;
 	buf_append(output_tail(&c->out), bytes, n);
 	client_wrote(c);

@@ -9,6 +9,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
 #include "memory/slab.h"
+#include "reply/outage.h"
 #include "reply/pending.h"
 #include "stats/stats.h"
 
@@ -27,7 +28,7 @@ struct buf *client_reply(struct client *c)
 {
 	if (c->capture)
 		return c->capture;
-	if (!c->first && !(c->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_THIS)))
+	if (!c->first && !c->is_muted && !(c->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_THIS)))
 		return output_tail(&c->out);
 	struct pending *p = pending_create(c, NULL, 1);
 	return &p->reply;
@@ -91,6 +92,8 @@ void client_reply_buf(struct client *c, struct buf *reply)
 
 void client_error(struct client *c, const char *text)
 {
+	if (!c->first && !c->capture) /* else it is looked at in its turn */
+		outage_note_error(c, NULL, text, strlen(text));
 	resp_write_error(client_reply(c), text);
 	client_reply_end(c);
 	stats_count_error(text, strlen(text));

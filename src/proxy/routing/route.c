@@ -76,11 +76,11 @@ static void take_over(struct pending *p, struct client *c, struct blocks *t)
 	}
 }
 
-/* An error instead of running the command. */
+/* An error instead of running the command. Clients retry after LOADING, but not after EXECABORT. */
 static void refuse(struct client *c, const struct command *cmd, const char *text)
 {
 	proxy.page->commands[cmd->id].rejected++;
-	if (cmd->id == COMMAND_shard_exec)
+	if (cmd->id == COMMAND_shard_exec && strcmp(text, SHARD_TIMED_OUT) != 0)
 		client_errorf(c, "EXECABORT Transaction discarded because of: %s", text);
 	else
 		client_error(c, text);

@@ -263,9 +263,9 @@ void client_note_reply(struct client *c, size_t bytes)
 
 bool client_may_run(const struct client *c)
 {
-	return !(c->flags &
-		 (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_PARKED | CLIENT_BARRIER |
-		  CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING | CLIENT_FROZEN));
+	return !c->is_muted && !(c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING |
+					     CLIENT_PARKED | CLIENT_BARRIER | CLIENT_BLOCKED |
+					     CLIENT_PAUSED | CLIENT_WAITING | CLIENT_FROZEN));
 }
 
 /* Many clients read no reply before they have sent their whole pipeline. So one that is suspended

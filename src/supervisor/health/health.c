@@ -320,7 +320,7 @@ static void check_primary_port(const struct mesh_status *mesh, struct health *h)
 		if (p->state == MESH_PEER_RELAYED && p->node_id == mesh->primary.sole.node_id)
 			add(h, HEALTH_PRIMARY_UNREACHABLE, p->address,
 			    "only other nodes reach the primary, clients of primary-port get "
-			    "MASTERDOWN");
+			    "LOADING");
 	}
 }
 

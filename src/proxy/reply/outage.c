@@ -1,0 +1,61 @@
+#include "reply/outage.h"
+
+#include <string.h>
+
+#include "bulkhead/base/log.h"
+#include "reply/reply.h"
+
+#define ABORTED "EXECABORT Transaction discarded because of: "
+
+enum { LOG_PERIOD_MS = 10000 };
+
+enum outage { OUTAGE_OF_MAJORITY, OUTAGE_OF_SHARD };
+
+/* A held shard and a command that crashes its worker are missing: reconnecting does not help. */
+static const struct {
+	const char *prefix;
+	enum outage outage;
+} errors[] = {
+	{ "NOQUORUM this node cannot reach a majority", OUTAGE_OF_MAJORITY },
+	{ ABORTED "NOQUORUM", OUTAGE_OF_MAJORITY },
+	{ "UNCERTAIN no majority has confirmed the command", OUTAGE_OF_MAJORITY },
+	{ "TRYAGAIN shard unavailable", OUTAGE_OF_SHARD },
+	{ "WORKERLOST shard unavailable", OUTAGE_OF_SHARD },
+};
+
+bool outage_clients_rediscover(void)
+{
+	const struct settings *s = &proxy.settings;
+	return !settings_is_cluster(s) && (s->sentinel_port != 0 || s->primary_port != 0);
+}
+
+/* The other shards go on serving, so only the commands that take and acknowledge jobs end their
+ * connection, and only if that loses no other reply. Cluster clients know TRYAGAIN. */
+static bool ends_at_shard_outage(const struct client *c, const struct command *cmd)
+{
+	return cmd && ((cmd->flags & CMD_BLOCKING) || cmd->id == COMMAND_shard_exec) && !c->first &&
+	       !settings_is_cluster(&proxy.settings);
+}
+
+static void mute(struct client *c, const char *error)
+{
+	static uint64_t logged_ms;
+	c->is_muted = true;
+	client_wrote(c);
+	if (logged_ms != 0 && proxy.mono_ms - logged_ms < LOG_PERIOD_MS)
+		return;
+	logged_ms = proxy.mono_ms;
+	log_warn("client %llu closed so that it reconnects: %s", (unsigned long long)c->id, error);
+}
+
+void outage_note_error(struct client *c, const struct command *cmd, const char *text, size_t len)
+{
+	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+		const size_t n = strlen(errors[i].prefix);
+		if (len < n || memcmp(text, errors[i].prefix, n) != 0)
+			continue;
+		if (errors[i].outage == OUTAGE_OF_MAJORITY ? outage_clients_rediscover()
+							   : ends_at_shard_outage(c, cmd))
+			mute(c, errors[i].prefix);
+	}
+}
