@@ -85,9 +85,10 @@ class Node:
         return self.cluster.status()["memory"]["used"]
 
     def check(self):
-        """No process came near the limit by itself, the memory is back, and nothing else has suffered."""
+        """No process has exceeded the limit by itself, the memory is back, and nothing else has suffered."""
         for role, pid in self.cluster.pids().items():
-            assert harness.status_kib(pid, "VmHWM") * 1024 < 1.25 * LIMIT, role
+            peak_kib = harness.status_kib(pid, "VmHWM") - harness.status_kib(pid, "RssFile")  # without its code
+            assert peak_kib * 1024 < LIMIT, role
         await_event("the memory is returned", lambda: self.used() < 0.75 * LIMIT, every=0.05)
         await_event("writes work", lambda: answer_of(self.client, "SET", "after", 1) is True)
         assert self.client.info("stats")["evicted_keys"] == 0
@@ -97,7 +98,8 @@ class Node:
 @pytest.fixture
 def node(make_cluster):
     made = Node(make_cluster)
-    yield made
+    with staying_below(made.cluster, LIMIT):
+        yield made
     made.check()
 
 
@@ -383,12 +385,13 @@ def test_an_endless_request_is_refused(node):
             s.sendall(piece)
 
 
-def test_clients_with_many_incomplete_requests_are_closed(make_cluster):
-    node = Node(make_cluster)
+@pytest.mark.parametrize("announced", [0, 100])
+def test_clients_with_many_incomplete_requests_are_closed(node, announced):
+    """Together they send over twice the limit. The fixture bounds the node's peak."""
     data = resp("EXISTS", KIB_TEXT * 900)[:-9]
-    left = {node.cluster.connect(): memoryview(data)[100:] for _ in range(250)}
+    left = {node.cluster.connect(): memoryview(data)[announced:] for _ in range(250)}
     for s in left:
-        s.sendall(data[:100])
+        s.sendall(data[:announced])
     time.sleep(0.5)  # a measurement falls between the announcement of the arguments and their bytes
 
     def is_closing_clients():
@@ -399,7 +402,6 @@ def test_clients_with_many_incomplete_requests_are_closed(make_cluster):
     await_event("clients are closed", is_closing_clients)
     for s in left:
         s.close()
-    node.check()
 
 
 def test_a_monitor_that_does_not_read_is_closed(node):
@@ -426,7 +428,7 @@ def test_a_message_for_many_patterns(node, size, times, count, limit):
     """Long messages are shared. Short ones are copied for each pattern, until the subscriber is closed."""
     node.client.config_set("client-output-buffer-limit", f"pubsub {limit} 0 0")
     patterns, message = ["c" + "*" * (i + 1) for i in range(count)], "x" * size
-    with listener(node, ("PSUBSCRIBE", *patterns), until=b":%d\r\n" % count) as s, staying_below(node.cluster, LIMIT):
+    with listener(node, ("PSUBSCRIBE", *patterns), until=b":%d\r\n" % count) as s:
         pipe = node.client.pipeline()
         for _ in range(times):
             pipe.publish("ch", message)
@@ -457,7 +459,7 @@ def test_a_long_message_for_many_clients(node, requests, until, words):
 def test_the_messages_of_a_script_count(node, call):
     node.client.config_set("notify-keyspace-events", "KEAm")
     script = f"local s = '{{a}}' .. string.rep('x', 100000) for i = 1, 2500 do redis.call({call}) end"
-    with listener(node, ("PSUBSCRIBE", "__key*"), until=b":1\r\n") as s, staying_below(node.cluster, LIMIT):
+    with listener(node, ("PSUBSCRIBE", "__key*"), until=b":1\r\n") as s:
         assert answer_of(node.client, "EVAL", script, 1, "{a}") == OOM_NODE
         s.sendall(resp("PING"))
         assert harness.receive(s, lambda data: data.endswith(b"\r\n\r\n")) == resp("pong", "")
@@ -466,5 +468,5 @@ def test_the_messages_of_a_script_count(node, call):
 def test_the_copies_of_many_small_messages_count(node):
     """They may fit into the worker's heap, but not once more into its arena and the proxy."""
     script = "local s = string.rep('x', 8000) for i = 1, 3800 do redis.call('PUBLISH', '{a}', s) end"
-    with listener(node, ("SUBSCRIBE", "{a}"), until=b":1\r\n"), staying_below(node.cluster, LIMIT):
+    with listener(node, ("SUBSCRIBE", "{a}"), until=b":1\r\n"):
         assert answer_of(node.client, "EVAL", script, 1, "{a}") in (None, OOM_NODE)
