@@ -225,6 +225,7 @@ void dispatch_begin(void)
 	note_since(&gated_ms, shards_are_gated());
 	note_since(&syncing_ms, shards_catch_up() == MESH_SYNCING);
 	scripts_look();
+	yield_look();
 	if (strong_is_on())
 		strong_look();
 }

@@ -17,6 +17,14 @@
 #include "routing/awaited.h"
 #include "routing/blocked.h"
 
+uint32_t yield_categories;
+
+/* Commands of other types notice the element too: SET replaces it, and GET answers WRONGTYPE. */
+void yield_look(void)
+{
+	yield_categories = YIELD_PUSHERS | (awaited_any() ? ACL_READ | ACL_WRITE : 0u);
+}
+
 /* These take nothing from a blocked client, and a producer's pipeline must not wait. */
 static bool takes_nothing(const struct command *cmd)
 {
@@ -37,7 +45,7 @@ static bool may_push(const struct command *cmd)
 {
 	if (cmd->id == COMMAND_exec || (cmd->flags & CMD_SCRIPT))
 		return true;
-	return (cmd->flags & (CMD_WRITE | CMD_FREES)) == CMD_WRITE &&
+	return (cmd->acl & YIELD_PUSHERS) && (cmd->flags & (CMD_WRITE | CMD_FREES)) == CMD_WRITE &&
 	       !(cmd->key_flags & KEY_DELETE);
 }
 
@@ -61,6 +69,8 @@ static bool uses_awaited_key(const struct client *c, const struct command *cmd, 
 	/* A blocked command that a handover has passed on keeps its place. */
 	if (takes_nothing(cmd) || !awaited_any() || blocked_is_suspended(c))
 		return false;
+	if (!c->yield.has_pushed && awaited_are_served(UINT64_MAX))
+		return false; /* there is nothing to wait for, so the keys need no hashing */
 	if (cmd->id == COMMAND_exec && c->transaction)
 		transaction_each(c, check_keys, &is_awaited);
 	else

@@ -5,11 +5,21 @@
 
 #include "proxy.h"
 
+/* The ACL categories of the commands that can make a blocked client ready. */
+enum {
+	YIELD_PUSHERS = ACL_LIST | ACL_SORTEDSET | ACL_GEO | ACL_STREAM | ACL_KEYSPACE |
+			ACL_SCRIPTING | ACL_TRANSACTION
+};
+
+extern uint32_t yield_categories; /* for yield_concerns() */
+
+/* Call after reading a client's input, and before running its commands. */
+void yield_look(void);
+
 /* Returns false if no command of this row can make a blocked client ready, or notice one. */
 static inline bool yield_concerns(const struct command *cmd)
 {
-	return cmd->acl & (ACL_LIST | ACL_SORTEDSET | ACL_GEO | ACL_STREAM | ACL_KEYSPACE |
-			   ACL_SCRIPTING | ACL_TRANSACTION);
+	return cmd->acl & yield_categories;
 }
 
 /* For such a command. Returns DISPATCH_DONE if it may run now, or else how it has to wait. */

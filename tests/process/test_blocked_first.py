@@ -92,6 +92,8 @@ def test_other_ways_to_push_and_to_look(scene):
             (["RPUSH {c} v", "RENAME {c} {a}", "LPOP {a}"], None), (["RPUSH {a} v", "MULTI", "LPOP {a}", "EXEC"], [None]),
             (["RPUSH {a} v", "EVAL return(redis.call('lpop',KEYS[1])) 1 {a}"], None), (["RPUSH {a} v", "BLPOP {a} 0.001"], None),
             (["RPUSH {a} v", "LLEN {a}"], 0), (["RPUSH {a} v", "LPOP {b}"], b"v"), (["RPUSH {a} v", "DEL {a}"], 0),
+            (["RPUSH {a} v", "SET {a} x"], "OK"), (["RPUSH {a} v", "GET {a}"], None), (["RPUSH {a} v", "SADD {a} x"], 1),
+            (["RPUSH {a} v", "MSET {c} x {a} x"], "OK"), (["RPUSH {a} v", "MULTI", "HLEN {a}", "EXEC"], [0]),
             (["RPUSH {a} v", "WATCH {a}", "LLEN {a}", "MULTI", "EXEC"], []), (["RPUSH {a} v", "FLUSHALL"], "OK")]:
         for wire in scene.near[-1], scene.far[-1]:
             assert scene.check(["BLMOVE {a} {b} LEFT LEFT 0"], scene.pipelined(wire, *lines), expected) == [b"v"]
