@@ -379,10 +379,12 @@ def test_subscriptions_of_a_cache_get_a_share(node, command):
 
 def test_an_endless_request_is_refused(node):
     piece = b"$1000\r\n%s\r\n" % KIB_TEXT.encode() * 1000
-    with node.cluster.connect() as s, pytest.raises(ConnectionError):
+    with node.cluster.connect() as s:
         s.sendall(b"*1000000\r\n")
-        for _ in range(300):
-            s.sendall(piece)
+        with contextlib.suppress(ConnectionError):  # the server discards input for a while before it closes
+            for _ in range(300):
+                s.sendall(piece)
+        assert harness.is_closed(s)
 
 
 @pytest.mark.parametrize("announced", [0, 100])
