@@ -2,6 +2,7 @@
 
 #include <stdbool.h>
 
+#include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 
 static struct scratch *long_ones;
@@ -16,6 +17,14 @@ void scratch_grow(struct scratch *s, size_t bytes)
 		return;
 	s->next = long_ones;
 	long_ones = s;
+}
+
+void scratch_shrink(struct buf *b, size_t keep_bytes)
+{
+	if (b->cap <= keep_bytes || b->len > b->cap / 4)
+		return;
+	b->cap = b->len > keep_bytes ? b->len : keep_bytes;
+	b->data = mem_realloc(b->data, b->cap);
 }
 
 void scratch_trim(void)

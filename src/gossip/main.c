@@ -20,6 +20,7 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/version.h"
+#include "bulkhead/mesh/trim.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "file.h"
@@ -126,10 +127,12 @@ static void pass_load(struct gossip *g)
 static void return_memory(struct gossip *g)
 {
 	enum { TRIM_BYTES = 2 << 20, TRIM_PERIOD_US = 1000 * 1000 };
-	if (g->now.mono_us < g->trim_due_us || mem_peak() < mem_used() + TRIM_BYTES)
+	if (g->now.mono_us < g->trim_due_us)
 		return;
 	g->trim_due_us = g->now.mono_us + TRIM_PERIOD_US;
-	mem_trim();
+	mesh_trim(g->mesh);
+	if (mem_peak() >= mem_used() + TRIM_BYTES)
+		mem_trim();
 }
 
 /* Returns when the next step is due. */

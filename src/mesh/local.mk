@@ -12,6 +12,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/primary.h \
 	include/bulkhead/mesh/protocol.h \
 	include/bulkhead/mesh/routes.h \
+	include/bulkhead/mesh/trim.h \
 	include/bulkhead/mesh/table.h \
 	src/mesh/audit/audit.c \
 	src/mesh/audit/audit.h \
@@ -170,6 +171,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/transport/durable.h \
 	src/mesh/transport/flow.c \
 	src/mesh/transport/flow.h \
+	src/mesh/trim.c \
 	src/mesh/util/containers.c \
 	src/mesh/util/containers.h \
 	src/mesh/util/events.c \

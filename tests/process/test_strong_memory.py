@@ -1,11 +1,13 @@
 """With `consistency = strong`, a connected majority serves although no node can hold its data twice."""
+import contextlib
 import os
 import signal
 
 import pytest
+import redis
 
 import cluster
-from harness import await_event, resp
+from harness import await_event, resp, status_kib
 from test_failover import primary_of
 from test_strong_voters import await_reply, start
 
@@ -97,6 +99,35 @@ def test_a_replica_frees_a_deleted_queue_before_it_copies_the_next(make_mesh):
     late.start()
     await_repaired([primary, late])
     await_reply([primary, late], JOBS, "LLEN", name)
+
+
+def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
+    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    primary = primary_of(mesh)
+    late, other = (node for node in mesh if node is not primary)
+    late.stop()
+    await_reply([primary], 1, "RPUSH", "jobs", "x" * 12 * MIB)
+
+    def grow():
+        with contextlib.suppress(redis.ResponseError):  # buffers can fill the node for a moment
+            primary.redis.lpush("jobs", *["v" * 2000] * 100)
+            primary.redis.rpush("jobs", *["v" * 2000] * 10)
+        return primary.redis.info("memory")["used_memory_dataset"] >= 90 * MIB
+    await_event("the primary is nearly full", grow, every=0)
+    other.crash()
+    late.start()
+    await_reply([primary], 1, "WAIT", 1, 1000)
+    await_reply([primary], 1, "DEL", "jobs")
+
+
+def test_gossip_returns_the_buffers_of_large_writes(make_mesh):
+    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    primary = primary_of(mesh)
+    before = [status_kib(node.pid("gossip"), "RssAnon") for node in mesh]
+    for i in range(20):
+        primary.redis.set(f"key:{i}", "v" * 1900000)
+    await_event("each has grown by less than 4 MiB", lambda: all(
+        status_kib(node.pid("gossip"), "RssAnon") < kib + 4096 for node, kib in zip(mesh, before)), every=0.1)
 
 
 @pytest.mark.parametrize("restarts", [False, True])

@@ -8,6 +8,8 @@
 
 #include <stddef.h>
 
+struct buf;
+
 /* Kept for ever; enough for a command with some thousand arguments. */
 #define SCRATCH_KEEP_BYTES ((size_t)64 << 10)
 
@@ -31,5 +33,9 @@ static inline void *scratch_take(struct scratch *s, size_t bytes)
 
 /* Frees what is larger than SCRATCH_KEEP_BYTES. Nobody uses any of it now. */
 void scratch_trim(void);
+
+/* Reduces the capacity of a buffer that uses at most a quarter of it, but not below `keep_bytes`.
+ * The contents stay, and may move. */
+void scratch_shrink(struct buf *b, size_t keep_bytes);
 
 #endif

@@ -10,6 +10,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/checkpoint.h"
@@ -214,6 +215,7 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	}
 	if (s.used > 0)
 		buf_consume(&c->bytes, s.used);
+	scratch_shrink(&c->bytes, 2 * PIECE_BYTES); /* one element can have any size */
 	c->crc = s.crc;
 	c->offset += piece->bytes.len;
 	if (!piece->is_last)

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/log/checkpoint.h"
 #include "object/size.h"
@@ -95,6 +96,7 @@ static bool put_piece(struct replica *r, struct source *s, const struct request 
 	BH_ASSERT(continues(s, q));
 	if (q->acked - s->begin > s->bytes.len / 2) {
 		buf_consume(&s->bytes, q->acked - s->begin);
+		scratch_shrink(&s->bytes, PIECE_GROWTH * PIECE_BYTES);
 		s->begin = q->acked;
 	}
 	const uint64_t at = q->offset - s->begin;
