@@ -8,8 +8,8 @@
 #include "bulkhead/store/upkeep.h"
 #include "sim.h"
 
-/* A partition keeps its table of hidden databases once it has had a copy. These take 1 MiB on a node
- * of any size, so they are left out of the scaled-down limits. */
+/* A partition keeps its table of hidden databases once it has had a copy. These take 1 MiB on a
+ * node of any size, so they are left out of the scaled-down limits. */
 static uint64_t table_bytes(const struct shard *sh)
 {
 	uint64_t count = 0;

@@ -41,7 +41,7 @@ static void close_gate(struct mesh *m, const char *cause)
 		   m->consensus != NULL ? "consistent" : "causally consistent", cause);
 }
 
-void gate_add_unverified(struct mesh *m, unsigned p, const struct vector *v)
+static void add_unverified(struct mesh *m, unsigned p, const struct vector *v)
 {
 	struct gate *gate = &m->causal->gate;
 	if (FAULT_BREAKS("causal.unverified"))
@@ -97,7 +97,7 @@ void gate_note_round(struct mesh *m)
 	for (unsigned p = 0; p < BH_PARTITIONS && gate->is_all_unverified; p++) {
 		const struct vector *v = stored_get(&m->partition[p].applied);
 		if (v->count > 0)
-			gate_add_unverified(m, p, v);
+			add_unverified(m, p, v);
 	}
 	gate->is_all_unverified = false;
 	if (!gate->is_verified)
@@ -211,7 +211,11 @@ static bool flush(struct mesh *m)
 		close_gate(m, "more has arrived than it can hold back");
 	if (gate->state == MESH_GATE_CLOSED && !gate->is_closed && !FAULT_BREAKS("causal.gate"))
 		return false;
-	pending_flush(m);
+	struct vectors writes = { 0 };
+	pending_flush(m, &writes);
+	PARTSET_EACH (p, &writes.used)
+		add_unverified(m, p, stored_get(&writes.of[p]));
+	vectors_free(&writes);
 	if (m->consensus != NULL)
 		room_make(m);
 	gate->has_unanswered_flush = true;

@@ -5,7 +5,6 @@
 #include "state/causal.h"
 
 void causal_describe(const struct mesh *m, struct mesh_status *status);
-void gate_add_unverified(struct mesh *m, unsigned p, const struct vector *v);
 /* Between rounds. */
 void gate_step(struct mesh *m);
 /* Returns true if the next round must close the gate or keep it closed. */

@@ -6,7 +6,6 @@
 #include "sync/causal/pending.h"
 
 #include "sync/causal/cuts.h"
-#include "sync/causal/gate.h"
 #include "sync/causal/log.h"
 #include "sync/causal/replace.h"
 #include "sync/repair.h"
@@ -157,7 +156,7 @@ static void drop_items(struct mesh *m)
 	pending->has_news = pending->is_full = false;
 }
 
-void pending_flush(struct mesh *m)
+void pending_flush(struct mesh *m, struct vectors *writes)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct wire in = wire_of(slice_of_buf(&m->causal->pending.items[i]));
@@ -172,7 +171,7 @@ void pending_flush(struct mesh *m)
 			if (type == WORKER_PUBLISH)
 				continue;
 			writes_of(type, item, &v);
-			gate_add_unverified(m, item.ptr[0], &v);
+			vectors_join(writes, item.ptr[0], &v);
 		}
 	}
 	drop_items(m);

@@ -20,7 +20,6 @@
 
 #include "bulkhead/crdt/delta.h"
 #include "sync/causal/log.h"
-#include "sync/report.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -177,11 +176,6 @@ void replace_plan(struct mesh *m)
 	r->is_planned = !r->is_refused;
 	if (r->is_refused)
 		events_log(m, true, OWN_DATA_ADVICE);
-	/* Reports list only changes, so they do not show what was dropped or rolled back. */
-	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		if (!partset_has(&log->source->report.behind, p))
-			report_restart(m, log->source, p);
-	}
 	const bool is_trusted = m->members.table.ballot.recall != RECALL_NOTHING;
 	if (r->is_refused || (is_trusted && log->cut.epoch == log->epoch) ||
 	    FAULT_BREAKS("strong.truncate"))

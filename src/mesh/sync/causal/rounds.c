@@ -19,6 +19,7 @@
 #include "sync/causal/log.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
+#include "sync/report.h"
 #include "sync/rollback/rollback.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -245,6 +246,19 @@ bool causal_awaits_writes(struct mesh *m)
 	return m->consensus->log.is_leading && m->causal->round.stage == ROUND_IDLE && is_due(m);
 }
 
+static void plan_catching_up(struct mesh *m)
+{
+	const struct cut_log *log = &m->consensus->log;
+	replace_plan(m);
+	if (!log->replacement.is_planned)
+		return;
+	/* Reports list only changes, so they do not show what was dropped or rolled back. */
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (!partset_has(&log->source->report.behind, p))
+			report_restart(m, log->source, p);
+	}
+}
+
 void causal_step(struct mesh *m)
 {
 	struct causal *c = m->causal;
@@ -258,8 +272,8 @@ void causal_step(struct mesh *m)
 		c->round.stage = ROUND_IDLE;
 	if (c->round.stage == ROUND_IDLE) {
 		gate_step(m);
-		if (m->consensus != NULL)
-			replace_plan(m);
+		if (m->consensus != NULL && !m->consensus->log.replacement.is_planned)
+			plan_catching_up(m);
 		if (is_wanted(m) && is_due(m))
 			start(m);
 	}
