@@ -4,6 +4,7 @@ EXTRA_DIST += \
 	scripts/bench \
 	scripts/bench-all \
 	scripts/build \
+	scripts/build-release \
 	scripts/check-calls \
 	scripts/check-layers \
 	scripts/check-style \
@@ -19,12 +20,14 @@ EXTRA_DIST += \
 	scripts/newer-redis \
 	scripts/package \
 	scripts/redis-tcl \
+	scripts/redis-tcl-audit \
 	scripts/run \
 	scripts/run-cluster \
 	scripts/style-exceptions \
 	scripts/test \
 	scripts/test-fresh \
 	scripts/test-long \
+	scripts/test-redis-tcl \
 	scripts/test-systemd
 
 dist-hook: dist-commit

@@ -585,6 +585,7 @@ EXTRA_DIST += \
 	tests/process/test_job_queue.py \
 	tests/process/test_kill.py \
 	tests/process/test_large_values.py \
+	tests/process/test_last_release.py \
 	tests/process/test_compact_limits.py \
 	tests/process/test_limits.py \
 	tests/process/test_log.py \
@@ -643,6 +644,9 @@ EXTRA_DIST += \
 	tests/process/test_unixsocket.py \
 	tests/process/test_upgrade.py \
 	tests/process/tx_kill.c \
+	tests/quick.list \
+	tests/runner/cpu_report.py \
+	tests/runner/selection.py \
 	tests/systemd/agent \
 	tests/systemd/conftest.py \
 	tests/systemd/test_package.py \

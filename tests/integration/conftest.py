@@ -22,8 +22,8 @@ def pytest_configure(config):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Leaves each case one run. If it has several kinds of server, that is on four shards under a sanitizer, or
-    without one if it is marked `unsanitized`."""
+    """Leaves each case one kind of server: four shards, if it has several. Those cases also run under a sanitizer,
+    unless they are marked `unsanitized`."""
     collected = {item.nodeid for item in items}
     for item in items:
         test, _, case = item.nodeid.partition("[")
@@ -34,7 +34,7 @@ def pytest_collection_modifyitems(items):
             return kind in words and f"{test}[{twin}]" in collected
 
         is_for_sanitizer = has_twin("four_shards", "one_shard") and not item.get_closest_marker("unsanitized")
-        if is_for_sanitizer != IS_SANITIZED or has_twin("redis", "four_shards") or has_twin("one_shard", "four_shards"):
+        if (IS_SANITIZED and not is_for_sanitizer) or has_twin("redis", "four_shards") or has_twin("one_shard", "four_shards"):
             item.add_marker("repeated")
 
 

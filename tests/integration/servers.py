@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "process"))
 import harness  # pylint: disable=wrong-import-position
 from wire import Closed, Connection, ReplyError  # pylint: disable=wrong-import-position
 
-REDIS_SERVER = os.environ.get("BULKHEAD_REFERENCE", "/usr/bin/redis-server")
+REDIS_SERVER = os.environ.get("BULKHEAD_REFERENCE", "redis-server")  # prerequisites.py puts Debian's first in PATH
 NEWER_SERVER = harness.TOP / ".build/redis-7.4/bin/redis-server"  # by scripts/newer-redis
 IS_LONG = harness.IS_LONG
 IS_SANITIZED = any(b"__asan_init" in program.read_bytes() for program in harness.BIN.glob("bulkheadd"))

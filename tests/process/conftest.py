@@ -7,6 +7,7 @@ import pytest
 
 import harness
 from cluster import Mesh
+from prerequisites import build_release
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -27,13 +28,22 @@ def fault_programs():
     return Path(os.environ["BULKHEAD_FAULT_BIN"])
 
 
+@pytest.fixture(scope="session")
+def released():
+    """Where the programs of the last release are."""
+    return build_release("last")
+
+
 def pytest_configure(config):
+    config.addinivalue_line("markers", "upgrade: uses released; scripts/test runs it in the stage upgrade")
     config.addinivalue_line("markers", "fault: uses fault_programs; scripts/test runs it in the stage fault_steps")
 
 
 def pytest_itemcollected(item):
     if "fault_programs" in item.fixturenames:
         item.add_marker("fault")
+    elif "released" in item.fixturenames:
+        item.add_marker("upgrade")
 
 
 @pytest.hookimpl(hookwrapper=True)

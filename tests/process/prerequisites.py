@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 
 BUILD = Path(__file__).resolve().parents[2] / ".build"
+UNPACKED = BUILD / "packages"  # by scripts/deps
+os.environ["PATH"] = f"{UNPACKED / 'bin'}:{os.environ.get('PATH', os.defpath)}"
 
 
 def unavailable(reason):
@@ -45,20 +47,13 @@ def conda_install(package):
     return directory / "bin"
 
 
-def build_release(commit):
-    """Builds that commit of the git history in .build/release-COMMIT, once, and returns the directory of its programs."""
-    directory = BUILD / f"release-{commit}"
-    stamp = directory / "built"
-    if not stamp.exists():
-        archive = subprocess.run(["git", "-C", BUILD.parent, "archive", commit], capture_output=True, check=False)
-        if archive.returncode != 0:
-            unavailable(f"the git history lacks the release {commit}")
-        shutil.rmtree(directory, ignore_errors=True)
-        directory.mkdir(parents=True)
-        subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
-        subprocess.run([directory / "scripts/build"], cwd=directory, check=True, timeout=3600)
-        stamp.touch()
-    return directory / "src"
+def build_release(name):
+    """The directory with the programs of a release that scripts/build-release knows."""
+    done = subprocess.run([BUILD.parent / "scripts/build-release", name], capture_output=True, text=True, timeout=3600, check=False)
+    if done.returncode == 77:
+        unavailable(done.stderr.strip().removeprefix("SKIPPED "))
+    assert done.returncode == 0, done.stderr
+    return Path(done.stdout.strip())
 
 
 def _is_ptrace_eperm(errors):

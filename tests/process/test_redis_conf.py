@@ -1,14 +1,13 @@
 """redis.conf and redis-server's options."""
 import contextlib
 import subprocess
-from pathlib import Path
 
 import pytest
 import redis
 from harness import BIN, await_event, resp
-from prerequisites import unavailable
+from prerequisites import UNPACKED, unavailable
 
-STOCK = Path("/etc/redis/redis.conf")
+STOCK = UNPACKED / "redis.conf"
 
 
 def check(*words):

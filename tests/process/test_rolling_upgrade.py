@@ -1,8 +1,6 @@
-"""A cluster of the last release is upgraded node by node. The release has to be built first, so these tests belong to the
-long run, unless BULKHEAD_RELEASED names its programs. In the short run, tests/sim has nodes that act as that release."""
+"""A cluster that speaks peer protocol 2 is upgraded node by node. That release has to be built first, so these tests belong to
+the long run; otherwise tests/sim has nodes that act as it does. test_last_release.py starts from the last release."""
 import functools
-import os
-from pathlib import Path
 
 import pytest
 
@@ -13,14 +11,12 @@ from test_convergence import Workload
 from test_replicated_functions import await_result, await_version_3, function, library
 from test_replicated_queues import add, groups, read_new
 
-RELEASE = "3b2729d"
-GIVEN = os.environ.get("BULKHEAD_RELEASED")
-pytestmark = pytest.mark.skipif(not (harness.IS_LONG or GIVEN), reason="builds the last release")
+pytestmark = pytest.mark.skipif(not harness.IS_LONG, reason="builds the release before the last")
 
 
 @pytest.fixture(scope="module")
 def released():
-    return Path(GIVEN).resolve() if GIVEN else build_release(RELEASE)
+    return build_release("protocol-2")
 
 
 @pytest.fixture

@@ -1,12 +1,47 @@
-"""How scripts/test counts failures and skips."""
+"""What scripts/test runs, in which order, and how it counts failures and skips."""
+import shutil
+from pathlib import Path
+
 import pytest
+
+TOP = Path(__file__).resolve().parents[2]
+QUICK = {"unit", "process_quick", "integration_quick"}
+COMPILERS = {"build_asan", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools"}
+SERVERS = {"process_quick", "process_rest", "integration_quick", "integration_rest", "integration_asan", "fault_steps", "upgrade",
+           "redis_tcl", "extremes"}
 
 
 @pytest.fixture(autouse=True)
 def without_downloads_or_compiler(tree):
-    tree.script("scripts/deps", "true")
+    tree.script("scripts/deps", "echo $1 >>deps")
     tree.script("scripts/newer-redis", "true")
     tree.script("scripts/build", "echo >>builds")  # counts as one test
+    tree.write("tests/quick.list", "")
+    for folder in ("tests/runner", ".ci"):
+        shutil.copytree(TOP / folder, tree.path / folder)
+
+
+@pytest.fixture
+def stubbed(tree):
+    """Each stage is one test, which records the stage in `runs` and exits with the status in the file of that name."""
+    tree.script("bin/timeout", """log=$(readlink /proc/$$/fd/1)
+[ $log != /dev/null ] || exit 0
+stage=$(basename $log .log)
+echo $stage >>runs
+[ ! -e $stage ] || exit $(cat $stage)
+printf 'ok it\\n1 passed, 0 failed, 0 skipped\\n= 1 passed in 1s =\\n'""")
+    for variant in ("default", "asan", "fault"):
+        tree.write(f".build/{variant}/tests/unit/it.trs", ":test-result: PASS\n")
+        tree.write(f".build/{variant}/tests/unit/it.log", "")
+    return tree
+
+
+def run_recorded(tree, *command, **environment):
+    """The summary, and what ran apart from the build."""
+    runs = tree.write("runs", "")
+    result = tree.run(*command, **environment)
+    print(result.stdout)
+    return summary(result), [name for name in runs.read_text().split() if name != "build"]
 
 
 def summary(result):
@@ -16,7 +51,7 @@ def summary(result):
 def test_skips_are_counted_and_explained(tree):
     tree.write("tests/process/test_it.py",
                "import pytest\ndef test_a(): pass\ndef test_b(): pytest.skip('no such device')\n")
-    result = tree.run("scripts/test", "process")
+    result = tree.run("scripts/test", "process_rest")
     assert summary(result) == (0, "2 passed, 0 failed, 1 skipped")
     assert "no such device" in result.stdout
 
@@ -36,7 +71,7 @@ def test_missing_tcl_sources(tree, fetch_status, ci, expected):
 def test_a_stage_that_runs_nothing_fails(tree):
     tree.script("scripts/lint", "true")
     tree.write("tests/process/test_it.py", "import pytest\ndef test_a(): pytest.skip('no')\n")
-    assert summary(tree.run("scripts/test", "lint", "process", "model")) == (1, "1 passed, 3 failed, 1 skipped")
+    assert summary(tree.run("scripts/test", "lint", "process_rest", "model")) == (1, "1 passed, 3 failed, 1 skipped")
 
 
 def test_each_stage_runs_once(tree):
@@ -47,11 +82,105 @@ def test_each_stage_runs_once(tree):
         assert len((tree.path / "runs").read_text()) == runs
 
 
-@pytest.mark.parametrize("stages, builds", [("model", 0), ("integration", 1), ("integration process", 1), ("process build", 1)])
-def test_a_stage_gets_the_build_that_it_needs(tree, stages, builds):
-    tree.write("builds", "")
-    tree.script("tests/model/run-spin", "echo ok it")
-    for folder in ("integration", "process"):
-        tree.write(f"tests/{folder}/test_it.py", "def test_a(): assert open('builds').read()\n")
-    assert tree.run("scripts/test", *stages.split()).returncode == 0
-    assert len((tree.path / "builds").read_text()) == builds
+@pytest.mark.parametrize("stages, expected", [
+    ("model", "model"), ("integration", "build integration_quick integration_rest"), ("process_rest build", "build process_rest"),
+    ("extremes integration_asan", "build build_asan extremes integration_asan")])
+def test_a_stage_gets_the_builds_that_it_needs(stubbed, stages, expected):
+    assert stubbed.run("scripts/test", *stages.split()).returncode == 0
+    assert sorted((stubbed.path / "runs").read_text().split()) == expected.split()
+
+
+@pytest.mark.parametrize("arguments", ["nothing", "--fast", "--full unit"])
+def test_wrong_arguments_run_nothing(stubbed, arguments):
+    (status, _), runs = run_recorded(stubbed, "scripts/test", *arguments.split())
+    assert (status, runs) == (64, [])
+
+
+def test_ci_is_the_quick_tier_and_then_the_rest_of_the_full_run(stubbed):
+    full, full_runs = run_recorded(stubbed, "scripts/test", "--full")
+    ci, ci_runs = run_recorded(stubbed, ".ci/run")
+    assert full == ci == (0, "20 passed, 0 failed, 0 skipped")
+    assert sorted(full_runs) == sorted(ci_runs) == sorted(COMPILERS | SERVERS)
+    assert set(ci_runs[:len(QUICK)]) == QUICK
+    assert (stubbed.path / "deps").read_text().split() == ["--test", "--quick", "--test"]
+
+
+def test_no_server_runs_beside_a_compiler(tree):
+    tree.script("scripts/lint", "sleep 1; echo lint >>runs; echo ok it")  # while the other lane is free
+    tree.script("scripts/test-redis-tcl", "echo redis_tcl >>runs")
+    assert run_recorded(tree, "scripts/test", "redis_tcl", "lint")[1] == ["lint", "redis_tcl"]
+
+
+@pytest.mark.parametrize("failures", [["process_quick"], ["build_fault", "fault_steps"]])
+def test_a_failure_in_either_tier_fails_ci_and_is_repeated(stubbed, failures):
+    for name in failures:
+        stubbed.write(name, "1")
+    assert summary(stubbed.run(".ci/run")) == (1, f"{20 - len(failures)} passed, {len(failures)} failed, 0 skipped")
+    for name in failures:
+        (stubbed.path / name).unlink()
+    assert run_recorded(stubbed, "scripts/test", "--failed")[1] == failures
+    assert run_recorded(stubbed, "scripts/test", "--failed") == ((0, "0 passed, 0 failed, 0 skipped"), [])
+
+
+def test_a_failed_build_ends_the_run(stubbed):
+    stubbed.write("build", "1")
+    assert run_recorded(stubbed, ".ci/run") == ((1, "0 passed, 1 failed, 0 skipped"), [])
+
+
+@pytest.mark.parametrize("ci, status", [("", 0), ("true", 1)])
+def test_a_clone_without_the_last_release(tree, ci, status):
+    result = tree.run("scripts/test", "upgrade", CI=ci)
+    assert result.returncode == status and "git fetch --unshallow" in result.stdout
+
+
+def test_the_list_divides_the_cases_and_only_failed_ones_are_repeated(tree):
+    tree.write("tests/process/test_it.py", """import os, pytest
+@pytest.mark.parametrize("name", "abc")
+def test_it(name):
+    with open("runs", "a") as runs:
+        print(name, file=runs)
+    assert name != os.environ.get("BROKEN")
+def test_it_too():
+    test_it("d")
+""")
+    tree.write("tests/quick.list", "process/*::test_it\n!process/test_it.py::test_it[c]\n")
+    assert run_recorded(tree, "scripts/test", "process_quick", BROKEN="b") == ((1, "2 passed, 1 failed, 0 skipped"), ["a", "b"])
+    assert run_recorded(tree, "scripts/test", "process_rest")[1] == ["c", "d"]
+    assert run_recorded(tree, "scripts/test", "--failed") == ((0, "2 passed, 0 failed, 0 skipped"), ["b"])
+    assert "s CPU  tests/process/test_it.py" in (tree.path / ".build/test-logs/process_quick.log").read_text()
+
+
+def test_an_entry_that_matches_nothing_fails(tree):
+    tree.write("tests/process/test_it.py", "def test_a(): pass\n")
+    tree.write("tests/integration/conftest.py", "")
+    tree.write("tests/quick.list", "process/test_it.py\nprocess/test_it.py::test_b\nprocesses/*\nintegration/*\n")
+    result = tree.run("scripts/test", "process_quick")
+    assert summary(result) == (1, "2 passed, 2 failed, 0 skipped")
+    assert "tests/quick.list:2: matches no test" in result.stdout
+
+
+def test_only_failed_c_programs_are_repeated(tree):
+    tree.write(".build/default/Makefile", """check_PROGRAMS = tests/unit/a tests/unit/b
+check-TESTS: $(TESTS)
+tests/unit/%:
+\techo $* >>../../runs; mkdir -p tests/unit; touch $@.log; echo :test-result: FAIL >$@.trs
+\ttest $* != "$$BROKEN" && echo :test-result: PASS >$@.trs
+""")
+    assert summary(tree.run("scripts/test", "unit", BROKEN="b")) == (1, "1 passed, 1 failed, 0 skipped")
+    assert run_recorded(tree, "scripts/test", "--failed") == ((0, "1 passed, 0 failed, 0 skipped"), ["b"])
+
+
+@pytest.mark.parametrize("name, entry, problem", [
+    ("redis-tcl", "broken", None), ("redis-tcl", "? fixed", None), ("redis-tcl-timed", "fixed", None),
+    ("redis-tcl", "/^(broken|fixed)", "skips a test that passes: fixed"), ("redis-tcl", "? gone", "matches no test"),
+    ("redis-tcl-8", "broken", "matches no test")])
+def test_skip_entries_of_redis_suite_are_audited(tree, name, entry, problem):
+    for path in TOP.glob("tests/*.skip"):
+        tree.write(f"tests/{path.name}", entry if path.stem == name else "")
+    rows = ["ok\ttwice", "ok\ttwice", "skip\tbroken", "skip\tfixed", "ignore\ta block", "ignore\ta block"]
+    tree.write("record", "".join(f"--suite 7\tunit/it\t{row}\n" for row in rows))
+    tree.script("scripts/redis-tcl", 'until [ $1 = --record ]; do shift; done; echo "--suite 7\tunit/it\tok\tfixed" >$2')
+    result = tree.run("scripts/redis-tcl-audit", "record")
+    failed = int(problem is not None)
+    assert summary(result) == (failed, f"1 passed, {failed} failed, 4 skipped")
+    assert not problem or f"tests/{name}.skip:1: {problem}" in result.stdout

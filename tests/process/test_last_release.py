@@ -1,0 +1,98 @@
+"""Upgrades from the programs of the last release, which scripts/build-release builds."""
+import pytest
+
+import harness
+from harness import await_event
+from test_convergence import Workload
+from test_failover import try_call
+from test_rolling_upgrade import await_online
+
+
+def install(link, programs):
+    link.unlink(missing_ok=True)
+    link.symlink_to(programs)
+    return link
+
+
+def make_released(make_mesh, released, tmp_path, **settings):
+    mesh = make_mesh([2, 1, 2], start=False, **settings)
+    for node in mesh:
+        node.programs = install(tmp_path / f"programs{node.node_id}", released)
+    for node in mesh.start():
+        node.await_catch_up()
+    return mesh
+
+
+def upgrade(node, is_in_place):
+    install(node.programs, harness.BIN)
+    if is_in_place:
+        node.ctl("upgrade")
+    else:
+        assert node.stop() == 0
+        node.start()
+    assert (harness.BIN / "bulkheadd").samefile(f"/proc/{node.process.pid}/exe")
+
+
+def upgrade_member(mesh, node):
+    upgrade(node, is_in_place=node is mesh[1])
+    await_online(mesh)
+    node.await_catch_up()
+
+
+def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, released, tmp_path):
+    node = make_cluster(programs=install(tmp_path / "programs", released), appendonly="yes")
+    client = node.client()
+
+    def write(name):
+        for command in ("SET string:{} v EXAT 4000000000", "HSET hash:{} f v", "SADD set:{} m", "ZADD zset:{} 1 m",
+                        "RPUSH list:{} a b", "XADD stream:{} 1 f v"):
+            client.execute_command(*command.format(name).split())
+    write("saved")
+    client.save()
+    write("logged")
+    upgrade(node, is_in_place=True)
+    client = node.client()
+    for name in "saved", "logged":
+        assert client.get(f"string:{name}") == "v" and client.execute_command("EXPIRETIME", f"string:{name}") == 4000000000
+        assert client.hgetall(f"hash:{name}") == {"f": "v"} and client.smembers(f"set:{name}") == {"m"}
+        assert client.zscore(f"zset:{name}", "m") == 1 and client.lrange(f"list:{name}", 0, -1) == ["a", "b"]
+        assert client.xrange(f"stream:{name}") == [("1-0", {"f": "v"})]
+    assert node.stop() == 0
+
+
+@pytest.mark.parametrize("consistency", ["eventual", "causal"])
+def test_all_nodes_take_writes_throughout(make_mesh, released, tmp_path, consistency):
+    mesh = make_released(make_mesh, released, tmp_path, consistency=consistency)
+    with Workload(mesh) as load:
+        for node in mesh:
+            load.await_progress()
+            with load.paused(node):
+                upgrade_member(mesh, node)
+            load.await_progress()
+            for writer in mesh:
+                writer.redis.set(f"from:{writer.node_id}", node.node_id)
+                assert writer.redis.wait(2, 50000) == 2
+                assert {reader.redis.get(f"from:{writer.node_id}") for reader in mesh} == {str(node.node_id)}
+    load.check()
+    assert not any("malformed" in node.log() for node in mesh)
+
+
+@pytest.mark.parametrize("settings", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
+def test_old_and_new_nodes_follow_one_primary(make_mesh, released, tmp_path, settings):
+    mesh = make_released(make_mesh, released, tmp_path, **settings)
+    written = []
+
+    def has_everything(node):
+        return f"db0:keys={len(written)}," in str(try_call(node, "INFO", "keyspace"))
+
+    def write(key):
+        await_event("a primary takes a write", lambda: any(try_call(node, "SET", key, key) == "OK" for node in mesh), every=0.02)
+        written.append(key)
+        await_event("all nodes have it", lambda: all(map(has_everything, mesh)), every=0.02)
+
+    write("before")
+    for node in mesh:
+        upgrade_member(mesh, node)
+        write(f"after {node.node_id}")
+    await_event("all writes are read", lambda: any(try_call(node, "MGET", *written) == written for node in mesh), every=0.02)
+    assert not any("malformed" in node.log() for node in mesh)
