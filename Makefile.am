@@ -30,6 +30,7 @@ EXTRA_DIST = CONTRIBUTING.md LICENSE README.md .clang-format .clang-format-ignor
 include src/base/local.mk
 include src/ipc/local.mk
 include src/sandbox/local.mk
+include src/net/local.mk
 include src/tls/local.mk
 include src/resp/local.mk
 include src/store/local.mk

@@ -1,5 +1,4 @@
-# base: panic, log, memory, buffers, clocks, hashes, numbers, settings. Needs libc, inih and libmd only;
-# a program that uses linger.h adds libev.
+# base: panic, log, memory, buffers, clocks, hashes, numbers, settings. Needs libc, inih and libmd only.
 noinst_LIBRARIES += src/base/libbase.a
 BASE_LIBS = src/base/libbase.a $(INIH_LIBS) $(MD_LIBS) -lm
 src_base_libbase_a_SOURCES = \
@@ -20,7 +19,6 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/io.h \
 	include/bulkhead/base/json.h \
 	include/bulkhead/base/lines.h \
-	include/bulkhead/base/linger.h \
 	include/bulkhead/base/list.h \
 	include/bulkhead/base/log.h \
 	include/bulkhead/base/log_queue.h \
@@ -59,7 +57,6 @@ src_base_libbase_a_SOURCES = \
 	src/base/io.c \
 	src/base/json.c \
 	src/base/lines.c \
-	src/base/linger.c \
 	src/base/log.c \
 	src/base/log_queue.c \
 	src/base/log_stdio.c \

@@ -1,7 +1,7 @@
 # ctl: bulkheadctl.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/ctl/libctl.a
-CTL_LIBS = src/ctl/libctl.a src/metrics/libmetrics.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) \
+CTL_LIBS = src/ctl/libctl.a src/net/libnet.a src/metrics/libmetrics.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) \
 	$(RESP_LIBS) $(IPC_LIBS) $(JANSSON_LIBS) $(ZLIB_LIBS) $(EV_LIBS)
 CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl $(JANSSON_CFLAGS) $(ZLIB_CFLAGS)
 src_ctl_libctl_a_SOURCES = \

@@ -18,7 +18,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
-#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/mem.h"
@@ -30,6 +29,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/startup.h"
 #include "bulkhead/ipc/version.h"
+#include "bulkhead/net/linger.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/tls/context.h"

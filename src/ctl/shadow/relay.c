@@ -5,9 +5,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "bulkhead/base/linger.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/net/linger.h"
 #include "shadow/report.h"
 #include "shadow/tap.h"
 

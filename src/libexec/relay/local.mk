@@ -11,4 +11,4 @@ src_bulkhead_relay_SOURCES = \
 	src/libexec/relay/target.h \
 	src/libexec/relay/tunnel.c \
 	src/libexec/relay/tunnel.h
-src_bulkhead_relay_LDADD = src/mesh/libmesh.a $(STORE_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+src_bulkhead_relay_LDADD = src/net/libnet.a src/mesh/libmesh.a $(STORE_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)

@@ -19,9 +19,9 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/linger.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/net/linger.h"
 #include "bulkhead/tls/session.h"
 
 #include "resolver.h"

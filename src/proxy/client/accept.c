@@ -20,9 +20,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/net/linger.h"
 #include "bulkhead/tls/stream.h"
 #include "acl/users.h"
 #include "client/accept.h"

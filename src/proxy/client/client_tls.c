@@ -10,10 +10,10 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/net/linger.h"
 #include "bulkhead/tls/session.h"
 #include "client/accept.h"
 #include "client/handshaker.h"

@@ -13,11 +13,11 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"
-#include "bulkhead/base/linger.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/procfd.h"
+#include "bulkhead/net/linger.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"
 #include "acl/users.h"

@@ -1,6 +1,6 @@
 #include "session/ending.h"
 
-#include "bulkhead/base/linger.h"
+#include "bulkhead/net/linger.h"
 #include "reply/reply.h"
 #include "session/hooks.h"
 #include "session/pause.h"

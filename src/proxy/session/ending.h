@@ -3,7 +3,7 @@
  *   open ──client_end()──► ending ──all replies written──► lingering ──► closed
  *
  * An ending client starts no command, and its input is discarded. Every command that has started is
- * answered, except in an outage (reply/outage.h). base/linger.h then keeps the socket until the
+ * answered, except in an outage (reply/outage.h). net/linger.h then keeps the socket until the
  * replies have arrived.
  *
  * If the client closes first, it stays open here until all its input has run.

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/linger.h"
+#include "bulkhead/net/linger.h"
 #include "bulkhead/tls/stream.h"
 #include "budget.h"
 #include "memory/bigmem.h"

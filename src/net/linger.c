@@ -1,4 +1,4 @@
-#include "bulkhead/base/linger.h"
+#include "bulkhead/net/linger.h"
 
 #include <errno.h>
 #include <ev.h>

@@ -4,10 +4,10 @@
  * output that the peer has not acknowledged, and the peer's next write fails. So a lingering socket
  * is only half-closed, and its input is discarded.
  *
- * For the thread that runs libev's default loop; the program links libev. No call blocks.
+ * For the thread that runs libev's default loop. No call blocks.
  */
-#ifndef BULKHEAD_BASE_LINGER_H
-#define BULKHEAD_BASE_LINGER_H
+#ifndef BULKHEAD_NET_LINGER_H
+#define BULKHEAD_NET_LINGER_H
 
 #include <stdbool.h>
 
