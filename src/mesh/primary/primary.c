@@ -142,7 +142,7 @@ static void lead(struct mesh *m)
 	pr->stance.is_restarting = pr->host.is_restarting;
 }
 
-/* Runs before the routes and the announcement leave. If gossip panics, the lease stops the workers. */
+/* Runs before the routes and the announcement leave. After a panic, the lease stops the workers. */
 static void assert_invariants(const struct mesh *m)
 {
 	const struct primary *pr = &m->primary;

@@ -170,7 +170,7 @@ static bool rewrite(struct task *t)
 	const enum saved_users saved = has_acl_file ? USERS_SAME : compare_users(t);
 	bool is_written = saved != USERS_SAME && rewrite_with_users(t, reason);
 
-	/* Users from included files cannot be rewritten, which matters only if they have changed. */
+	/* Included users cannot be rewritten, which matters only if they have changed. */
 	if (!is_written && saved != USERS_DIFFER)
 		is_written =
 			settings_rewrite_file(&t->settings, NULL, t->options.config_path, reason);

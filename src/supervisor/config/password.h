@@ -22,7 +22,7 @@ bool password_is_ignored(const struct buf *users, const char *requirepass);
 void password_put_note(const struct buf *users, const char *running, const char *configured,
 		       struct buf *out);
 
-/* Returns true if `lines` has a copy of an earlier requirepass, or one that was saved without a note. */
+/* Returns true if `lines` has a copy of an earlier requirepass, or one saved without a note. */
 bool password_needs_saving(const struct buf *users, const struct buf *lines,
 			   const char *requirepass);
 
