@@ -3,10 +3,15 @@
  * Each write adds one bit to the primary's data, so a copy is its own vector. A vote, an
  * acknowledgement or a grant counts for its receiver however the sender has changed since. Time is
  * reduced to its order: a primary stops counting a grant or a vote before the sender's wait ends.
- * Node 0 begins as the primary of epoch 1, with the voters 0, 1 and 2.
+ * Node 0 begins as the primary of epoch 1. VOTERS, CANDIDATES and MOVABLE are sets of nodes: the first
+ * voters, the nodes that may stand, and those that may be added or removed.
+ *
+ * Assumption: the nodes that have lost their promises, and do not count again yet, are fewer than
+ * half of the voters. Otherwise nobody may remember an election, and its epoch can be used twice.
  *
  * ONE PRIMARY: an epoch has at most one.
- * DURABLE: a commit includes all earlier commits, unless an election has reported a possible loss.
+ * DURABLE: a commit includes all earlier commits, unless at least half of the voters have lost writes
+ * and an election has reported a possible loss.
  * FRESH: a primary that has a lease and has committed a cut has all commits.
  * SAME: a replica that acknowledges a cut has exactly the primary's data.
  *
@@ -21,6 +26,7 @@
  *   REGAIN_EARLY   such a node votes again before a cut is committed without it
  *   CHANGE_EARLY   the voters change again before a majority has the last change
  *   NO_VOTERS      a vote ignores the age of the candidate's voters
+ *   HALF_ERASED    the assumption does not hold
  */
 #ifndef N
 #define N 3
@@ -40,10 +46,20 @@
 #ifndef LEASES
 #define LEASES 1
 #endif
+#ifndef VOTERS
+#define VOTERS 7
+#endif
+#ifndef CANDIDATES
+#define CANDIDATES 31
+#endif
+#ifndef MOVABLE
+#define MOVABLE 31
+#endif
 #define NOBODY N
 #define BIT(n) (1 << (n))
-#define COUNT(set) (((set) & 1) + ((set) >> 1 & 1) + ((set) >> 2 & 1) + ((set) >> 3 & 1))
+#define COUNT(set) (((set) & 1) + ((set) >> 1 & 1) + ((set) >> 2 & 1) + ((set) >> 3 & 1) + ((set) >> 4))
 #define IS_MAJORITY(set, n) (2 * COUNT((set) & voters[n]) > COUNT(voters[n]))
+#define VOICE(n) (BIT(me) & voters[n]) /* answers that cannot matter are not stored, to save states */
 #define INCLUDES(a, b) (((b) & ~(a)) == 0)
 #define PAIR(epoch, number) ((epoch) * 8 + (number))
 #define EPOCH_OF(pair) ((pair) / 8)
@@ -55,7 +71,7 @@
 #define LOST_WRITES 1
 #define LOST_PROMISES 2
 
-byte epoch[N] = 1, memory[N], voters[N] = 7, age[N] = PAIR(1, 0); /* the ballot */
+byte epoch[N] = 1, memory[N], voters[N] = VOTERS, age[N] = PAIR(1, 0); /* the ballot */
 byte data[N], label[N] = PAIR(1, 0);
 byte role[N], holder[N] = NOBODY;
 byte votes[N], whole_votes[N];             /* of a candidate */
@@ -64,6 +80,9 @@ byte acks[N], grants[N], installed[N];     /* of its latest cut, its lease and i
 bool is_active[N], is_committed[N];        /* a cut of its epoch; the latest one */
 byte is_fresh[N];                          /* nodes that restarted before its latest cut */
 byte committed, committed_epoch, led = BIT(1), writes, crashes, changes, forgetful;
+byte crashed, erased;                      /* nodes that ever lost writes; that lack promises */
+byte fewest_voters = COUNT(VOTERS);
+hidden byte i;
 
 #ifdef NO_MAJORITY
 #define IS_HELD(n) true
@@ -114,6 +133,12 @@ byte committed, committed_epoch, led = BIT(1), writes, crashes, changes, forgetf
 #else
 #define IS_SETTLED (IS_MAJORITY(installed[me], me) && is_committed[me])
 #endif
+#ifdef HALF_ERASED
+#define IS_MINORITY(set, count) true
+#else
+#define IS_MINORITY(set, count) (2 * COUNT(set) < (count))
+#endif
+#define MAY_LOSE (!IS_MAJORITY(whole_votes[me], me) && !IS_MAJORITY(~crashed, me))
 
 inline step_down() {
 	role[me] = REPLICA;
@@ -123,8 +148,8 @@ inline step_down() {
 }
 
 inline vote_for(candidate) {
-	votes[candidate] = votes[candidate] | BIT(me);
-	whole_votes[candidate] = whole_votes[candidate] | (MAY_VOTE -> BIT(me) : 0)
+	votes[candidate] = votes[candidate] | VOICE(candidate);
+	whole_votes[candidate] = whole_votes[candidate] | (MAY_VOTE -> VOICE(candidate) : 0)
 }
 
 inline make_cut(position) {
@@ -141,8 +166,9 @@ inline crash(loss) {
 	data[me] = 0; label[me] = (loss == LOST_WRITES -> PAIR(1, 0) : 0);
 	memory[me] = (loss > memory[me] -> loss : memory[me]);
 	forgetful = forgetful | BIT(me);
-	is_fresh[0] = is_fresh[0] & ~BIT(me); is_fresh[1] = is_fresh[1] & ~BIT(me);
-	is_fresh[2] = is_fresh[2] & ~BIT(me)
+	for (i : 0 .. N - 1) { is_fresh[i] = is_fresh[i] & ~BIT(me) }
+	crashed = crashed | BIT(me);
+	erased = erased | (loss == LOST_PROMISES -> BIT(me) : 0)
 }
 
 inline drop_votes(n) {
@@ -153,7 +179,7 @@ inline drop_votes(n) {
 proctype node(byte me) {
 end:	do
 	:: d_step {
-		role[me] != PRIMARY && IS_FREE && (voters[me] & BIT(me)) && epoch[me] < EPOCHS ->
+		role[me] != PRIMARY && IS_FREE && (voters[me] & CANDIDATES & BIT(me)) && epoch[me] < EPOCHS ->
 		step_down(); role[me] = CANDIDATE; epoch[me]++; vote_for(me)
 	}
 	:: d_step {
@@ -161,9 +187,9 @@ end:	do
 		(IS_MAJORITY(whole_votes[me], me) || INCLUDES(votes[me], voters[me])) ->
 		assert(!(led & BIT(epoch[me]))); /* ONE PRIMARY */
 		led = led | BIT(epoch[me]);
-		committed = (IS_MAJORITY(whole_votes[me], me) || crashes < 2 -> committed : committed & data[me]);
+		committed = (MAY_LOSE -> committed & data[me] : committed);
 		step_down(); role[me] = PRIMARY;
-		memory[me] = WHOLE; forgetful = forgetful & ~BIT(me);
+		memory[me] = WHOLE; forgetful = forgetful & ~BIT(me); erased = erased & ~BIT(me);
 		base[me] = data[me]; base_epoch[me] = EPOCH_OF(label[me]);
 		age[me] = PAIR(epoch[me], age[me] % 8);
 		grants[me] = BIT(me); installed[me] = BIT(me);
@@ -176,7 +202,7 @@ end:	do
 	:: d_step { role[me] == PRIMARY && (forgetful & ~is_fresh[me]) -> make_cut(label[me] + 1) }
 	:: d_step {
 		role[me] == PRIMARY && !is_committed[me] && IS_HELD(me) ->
-		is_active[me] = true; is_committed[me] = true;
+		is_active[me] = true; is_committed[me] = true; acks[me] = 0;
 		if
 		:: epoch[me] >= committed_epoch ->
 			assert(INCLUDES(data[me], committed)); /* DURABLE */
@@ -191,7 +217,7 @@ end:	do
 	}
 	:: d_step { crashes < CRASHES -> crash(LOST_WRITES) }
 	:: d_step {
-		crashes < CRASHES ->
+		crashes < CRASHES && IS_MINORITY(erased | BIT(me), fewest_voters) ->
 		crash(LOST_PROMISES); epoch[me] = 0; voters[me] = 0; age[me] = 0
 	}
 #ifdef NO_SYNC
@@ -217,7 +243,8 @@ end:	do
 		step_down(); epoch[me] = epoch[peer];
 		holder[me] = (LEASES -> peer : NOBODY);
 		grants[peer] = grants[peer] | (MAY_ACK && LEASES -> BIT(me) : 0);
-		installed[peer] = installed[peer] | (age[me] == age[peer] -> BIT(me) : 0)
+		installed[peer] = installed[peer] |
+			(MAY_ACK && age[me] == age[peer] && changes < CHANGES -> VOICE(peer) : 0)
 	}
 	:: d_step {
 		role[peer] == PRIMARY && epoch[peer] == epoch[me] ->
@@ -225,17 +252,19 @@ end:	do
 		data[me] = (IS_VOID -> data[peer] : data[me] | data[peer]);
 		label[me] = label[peer];
 		assert(data[me] == data[peer]); /* SAME */
-		acks[peer] = acks[peer] | (MAY_ACK -> BIT(me) : 0)
+		acks[peer] = acks[peer] | (MAY_ACK && !is_committed[peer] -> VOICE(peer) : 0)
 	}
 	:: d_step {
 		memory[me] != WHOLE && role[peer] == PRIMARY && epoch[peer] == epoch[me] &&
 		(is_fresh[peer] & BIT(me)) && label[me] == label[peer] && IS_CONFIRMED ->
-		memory[me] = WHOLE; forgetful = forgetful & ~BIT(me);
-		drop_votes(0); drop_votes(1); drop_votes(2)
+		for (i : 0 .. N - 1) { drop_votes(i) }
+		memory[me] = WHOLE; forgetful = forgetful & ~BIT(me); erased = erased & ~BIT(me)
 	}
 	:: d_step {
-		is_active[me] && changes < CHANGES && IS_SETTLED ->
+		is_active[me] && changes < CHANGES && (MOVABLE & BIT(peer)) && IS_SETTLED &&
+		IS_MINORITY(erased, COUNT(voters[me] ^ BIT(peer))) ->
 		changes++; voters[me] = voters[me] ^ BIT(peer); age[me]++;
+		fewest_voters = (COUNT(voters[me]) < fewest_voters -> COUNT(voters[me]) : fewest_voters);
 		installed[me] = BIT(me);
 		make_cut(label[me] + 1)
 	}
@@ -246,7 +275,7 @@ init {
 	byte a, b;
 	atomic {
 		role[0] = PRIMARY; is_active[0] = true; is_committed[0] = true;
-		acks[0] = 7; installed[0] = 7; grants[0] = 1;
+		installed[0] = VOTERS; grants[0] = 1;
 		for (a : 0 .. N - 1) {
 			run node(a);
 			for (b : 0 .. N - 1) {
