@@ -513,6 +513,7 @@ EXTRA_DIST += \
 	tests/process/monitoring.py \
 	tests/process/power.py \
 	tests/process/plain_client.py \
+	tests/process/prefetching_queue.py \
 	tests/process/prerequisites.py \
 	tests/process/reader_stress.c \
 	tests/process/ring_stress.c \
@@ -612,6 +613,7 @@ EXTRA_DIST += \
 	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
+	tests/process/test_procedures.py \
 	tests/process/test_proxy_death.py \
 	tests/process/test_catch_up.py \
 	tests/process/test_causal.py \
