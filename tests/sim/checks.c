@@ -60,7 +60,7 @@ static bool has_unknown_holder(const struct node *n, unsigned write)
 		EACH_NODE (witness) {
 			if (witness != holder && witness->was_emptied &&
 			    witness->lost_us >= sim.write[write].at_us)
-				return true;
+				return sim_exempt(EXEMPT_UNKNOWN_HOLDER);
 		}
 	}
 	return false;
@@ -248,7 +248,8 @@ static bool may_evade_ban(const struct write *write)
 {
 	EACH_NODE (n) {
 		if (n->was_emptied && n->index != write->origin)
-			return sim.node[write->origin].members.is_doomed;
+			return sim.node[write->origin].members.is_doomed &&
+			       sim_exempt(EXEMPT_EVADED_BAN);
 	}
 	return false;
 }

@@ -29,7 +29,8 @@ static bool is_second_first(const struct node *n, unsigned p)
 	primaries.first[p] = n->id;
 	if (2 * status->primary.heard <= status->members)
 		partset_add(&primaries.first_by_half, p);
-	return other != 0 && other != n->id && partset_has(&primaries.first_by_half, p);
+	return other != 0 && other != n->id && partset_has(&primaries.first_by_half, p) &&
+	       sim_exempt(EXEMPT_SECOND_FIRST_ELECTION);
 }
 
 static void note_rows(const struct node *n)
@@ -128,7 +129,8 @@ static bool do_all_agree(const struct node *writer, unsigned p)
 static bool may_write(struct node *n, unsigned tag)
 {
 	return is_unfenced(n, tag) ||
-	       (n->cross.shards != 0 && sim.tag[n->cross.tag].partition == sim.tag[tag].partition);
+	       (n->cross.shards != 0 && sim.tag[n->cross.tag].partition == sim.tag[tag].partition &&
+		sim_exempt(EXEMPT_UNFINISHED_TRANSACTION));
 }
 
 void primary_check_write(struct node *n, unsigned tag)
@@ -140,10 +142,10 @@ void primary_check_write(struct node *n, unsigned tag)
 	while (write < sim.writes && !lacks(n, tag, write))
 		write++;
 	if (partset_has(&primaries.failed_over, p)) {
-		bool is_sole = true;
+		bool is_over = write == sim.writes && do_all_agree(n, p);
 		EACH_NODE (other)
-			is_sole &= other == n || !may_write(other, tag);
-		if (write == sim.writes && is_sole && do_all_agree(n, p))
+			is_over = is_over && (other == n || !may_write(other, tag));
+		if (is_over)
 			partset_remove(&primaries.failed_over, p);
 		return;
 	}

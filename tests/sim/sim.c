@@ -12,6 +12,46 @@
 struct sim sim;
 static bool checks_invariants = true;
 
+/* An exemption is for a rare combination of faults. One that applies often hides a bug. Each may
+ * apply in that share of the runs, and in a few more, so that a short series passes. */
+enum { EXEMPT_RUNS_SPARE = 3 };
+static struct {
+	const char *name;
+	unsigned percent_max, runs;
+} exemptions[EXEMPT__COUNT] = {
+	[EXEMPT_UNKNOWN_HOLDER] = { "a write of a member that nobody remembers", 1, 0 },
+	[EXEMPT_EVADED_BAN] = { "a write that evades a ban through an empty node", 1, 0 },
+	[EXEMPT_SECOND_FIRST_ELECTION] = { "a first election in each half", 2, 0 },
+	[EXEMPT_UNFINISHED_TRANSACTION] = { "a transaction that ends after a failover", 2, 0 },
+};
+static unsigned runs;
+
+bool sim_exempt(enum exemption exemption)
+{
+	if (!sim.is_exempt[exemption])
+		sim_trace("EXEMPT: %s", exemptions[exemption].name);
+	sim.is_exempt[exemption] = true;
+	return true;
+}
+
+static void count_exemptions(void)
+{
+	runs++;
+	for (unsigned i = 0; i < EXEMPT__COUNT; i++) {
+		exemptions[i].runs += sim.is_exempt[i];
+		sim_require(exemptions[i].runs <=
+				    EXEMPT_RUNS_SPARE + runs * exemptions[i].percent_max / 100,
+			    "too many exemptions: %u of %u runs excuse %s", exemptions[i].runs,
+			    runs, exemptions[i].name);
+	}
+}
+
+void sim_report_exemptions(void)
+{
+	for (unsigned i = 0; i < EXEMPT__COUNT; i++)
+		printf("%10u runs excuse %s\n", exemptions[i].runs, exemptions[i].name);
+}
+
 void sim_init(uint64_t seed, unsigned nodes)
 {
 	/* The undo check of every transaction would take two thirds of the time. */
@@ -49,6 +89,7 @@ void sim_start(void)
 
 void sim_finish(void)
 {
+	count_exemptions();
 	EACH_NODE (n) {
 		node_kill_gossip(n, 0);
 		EACH_WORKER (w, n) {

@@ -140,6 +140,15 @@ struct write {
 	unsigned acked, durable, settled_without, delivered; /* a bit per node */
 };
 
+/* The cases in which a checker excuses what it would otherwise report. */
+enum exemption {
+	EXEMPT_UNKNOWN_HOLDER,
+	EXEMPT_EVADED_BAN,
+	EXEMPT_SECOND_FIRST_ELECTION,
+	EXEMPT_UNFINISHED_TRANSACTION,
+	EXEMPT__COUNT,
+};
+
 struct sim {
 	uint64_t seed, now_us;
 	struct rng rng;
@@ -169,6 +178,7 @@ struct sim {
 	bool cuts_power_after_leave;
 	const char *answer; /* to the last membership_command() */
 	uint64_t audit_interval_ms;
+	bool is_exempt[EXEMPT__COUNT];
 	bool has_diverged; /* on purpose; until then an audit must find nothing */
 };
 
@@ -210,6 +220,11 @@ void sim_run(uint64_t us);
 /* Breaks a rule for the rest of the process (base/fault.h). Unless the expected complaint is a
  * "broken invariant", mesh_check() is off, so that the simulator's own checks have to find it. */
 void sim_plant_bug(const char *rule, const char *complaint);
+/* Notes that the exemption applies in this run, and returns true. sim_finish() fails once it has
+ * applied in too many runs of this process. */
+bool sim_exempt(enum exemption exemption);
+/* Prints in how many runs each has applied. */
+void sim_report_exemptions(void);
 /* After each step of the node's mesh. */
 void sim_check_invariants(const struct node *n);
 /* Returns false if the condition does not come true in time. */

@@ -941,6 +941,7 @@ START_TEST(test_primary_has_no_concurrent_writes)
 	printf("%" PRIu64 " seeds from %" PRIu64 ": %" PRIu64 " handovers, %" PRIu64
 	       " failovers, %" PRIu64 " checked writes\n",
 	       count, first, handovers, failovers, writes);
+	sim_report_exemptions();
 	fflush(stdout);
 	ck_assert(count < SEEDS || (handovers > 0 && failovers > 0 && writes > 0));
 }

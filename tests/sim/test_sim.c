@@ -124,6 +124,7 @@ START_TEST(test_sim_converges_under_faults)
 	       pieces, steps);
 	printf("%10" PRIu64 " completed leaves\n%10" PRIu64 " joins by one seed\n", leaves, joins);
 	printf("%10" PRIu64 " writes after their history was dropped\n", late);
+	sim_report_exemptions();
 	fflush(stdout);
 	if (count >= SEEDS)
 		ck_assert(leaves > 0 && joins > 0 && late > 0 && pieces > 0 && steps > 0);
@@ -137,6 +138,24 @@ START_TEST(test_sim_converges_with_a_member_that_nobody_remembers)
 {
 	(void)run_seed(1263670581);
 	ck_assert(sim.node[0].was_emptied && sim.node[2].members.is_doomed);
+}
+END_TEST
+
+static void excuse_every_run(void)
+{
+	for (uint64_t seed = 1; seed <= 5; seed++) {
+		sim_init(seed, 1);
+		sim_start();
+		(void)sim_exempt(EXEMPT_EVADED_BAN);
+		sim_finish();
+	}
+}
+
+START_TEST(test_sim_limits_exemptions)
+{
+	struct child c = { 0 };
+	child_run(&c, excuse_every_run);
+	ck_assert_msg(strstr(c.text, "too many exemptions") != NULL, "%s", c.text);
 }
 END_TEST
 
@@ -234,6 +253,7 @@ int main(void)
 		{ "test_sim_converges_under_faults", test_sim_converges_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_sim_converges_with_a_member_that_nobody_remembers),
+		TEST_SLOW(test_sim_limits_exemptions),
 		TEST_SLOW(test_sim_replays_exactly),
 		TEST_SLOW(test_sim_eventual_mode_is_not_causal),
 #ifdef BH_FAULT
