@@ -109,8 +109,10 @@ struct socket *socket_open_raw(struct node *to)
 }
 
 /* The receiver gets each TLS record once its last byte has crossed the link. */
-static uint64_t write_slowly(struct pipe *p, struct slice bytes, uint64_t delay_us)
+uint64_t pipe_write_at(struct pipe *p, struct slice bytes, uint64_t delay_us, uint64_t bytes_per_s)
 {
+	if (bytes_per_s == 0)
+		return pipe_write(p, bytes, delay_us);
 	struct wire rest = wire_of(bytes);
 	while (rest.left > 0 && p->bytes.len < sim.pipe_bytes) {
 		uint64_t len = TLS_RECORD_BYTES;
@@ -118,8 +120,7 @@ static uint64_t write_slowly(struct pipe *p, struct slice bytes, uint64_t delay_
 		lower(&len, sim.pipe_bytes - p->bytes.len);
 		if (p->last_us > sim.now_us + delay_us)
 			delay_us = p->last_us - sim.now_us;
-		(void)pipe_write(p, wire_take(&rest, len),
-				 delay_us + len * SECOND / sim.bytes_per_s);
+		(void)pipe_write(p, wire_take(&rest, len), delay_us + len * SECOND / bytes_per_s);
 	}
 	return bytes.len - rest.left;
 }
@@ -135,8 +136,7 @@ uint64_t socket_write(struct socket *s, struct slice bytes)
 	if (s->node != NULL && sim.now_us < s->node->throttled_until_us)
 		delay_us += (p->bytes.len + bytes.len) * THROTTLED_US_PER_BYTE;
 	lower(&delay_us, SECOND);
-	uint64_t written = sim.bytes_per_s != 0 ? write_slowly(p, bytes, delay_us)
-						: pipe_write(p, bytes, delay_us);
+	uint64_t written = pipe_write_at(p, bytes, delay_us, sim.bytes_per_s);
 	if (written > 0)
 		wake(s->other, p->next_us);
 	return written;
@@ -206,9 +206,12 @@ void network_send(struct node *n)
 	}
 	for (unsigned i = n->sockets; i-- > 0;) {
 		struct socket *s = n->socket[i];
-		struct slice out = mesh_output(s->stream);
-		if (out.len > 0)
-			mesh_sent(s->stream, socket_write(s, out));
+		for (struct slice out; (out = mesh_output(s->stream)).len > 0;) {
+			const uint64_t written = socket_write(s, out);
+			mesh_sent(s->stream, written);
+			if (written < out.len)
+				break;
+		}
 		if (mesh_is_finished(s->stream))
 			socket_close(s, NULL);
 		else

@@ -265,7 +265,7 @@ static void send_requests(struct worker *w)
 	struct slice out = mesh_output(w->stream);
 	uint64_t delay_us = sim.now_us < w->slow_until_us ? 20 * MS : 0;
 	if (out.len > 0)
-		mesh_sent(w->stream, pipe_write(&w->requests, out, delay_us));
+		mesh_sent(w->stream, pipe_write_at(&w->requests, out, delay_us, w->bytes_per_s));
 }
 
 static void run_gossip(struct node *n)

@@ -61,6 +61,7 @@ struct worker {
 	uint64_t resume_us; /* dead or stopped until then */
 	uint64_t maintain_us, slow_until_us, pressure_until_us;
 	enum refusal pressure;
+	uint64_t bytes_per_s;    /* of requests that it handles; 0: no limit */
 	uint64_t short_until_us; /* of memory, though it still merges */
 	uint64_t stable_ms;
 	bool has_lost_writes;                      /* its shard alone, since its last start */
@@ -236,6 +237,8 @@ void sim_trace(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* ---- network.c ---- */
 /* Returns how many bytes fitted. */
 uint64_t pipe_write(struct pipe *p, struct slice bytes, uint64_t delay_us);
+/* The same at that rate; 0: no limit. */
+uint64_t pipe_write_at(struct pipe *p, struct slice bytes, uint64_t delay_us, uint64_t bytes_per_s);
 /* Appends what has arrived. */
 void pipe_read(struct pipe *p, struct buf *out);
 void pipe_clear(struct pipe *p);
