@@ -1,5 +1,7 @@
 /* The socket under a mesh stream: TLS to a peer, or a Unix socket to a worker. */
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -56,8 +58,17 @@ bool connection_has_input(const struct connection *c)
 	return c->state == CONNECTION_PEER && mesh_wants_input(c->stream) && tls_has_input(c->tls);
 }
 
+/* Nothing overtakes bytes that the kernel has taken, and it takes megabytes. On a link that suddenly
+ * slows down, a lease would wait for all of them. Bytes in flight do not count. */
+static void limit_unsent_bytes(int fd)
+{
+	const int bytes = 128 << 10;
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}
+
 static void establish(struct gossip *g, struct connection *c)
 {
+	limit_unsent_bytes(c->fd);
 	c->state = CONNECTION_PEER;
 	membership_note_socket(g, c->fd);
 	if (c->stream != NULL)

@@ -9,7 +9,7 @@
  * the calls that would change one for the others are limited as well:
  *
  *   fcntl       only reads flags: clearing O_NONBLOCK would make another process block
- *   setsockopt  only the options that accept.c sets: no filter on a listener
+ *   setsockopt  only the options that connections need: no filter on a listener
  *   shutdown    only for writing, which has no effect on a listener
  *   sendto      without an address: a listener turned into a fresh socket could connect with
  *               MSG_FASTOPEN
@@ -182,6 +182,9 @@ struct limited {
 
 static const struct limited limited[] = {
 	{ PROXY | GOSSIP | HTTP | RELAY, SCMP_SYS(sendto), { { 4, ALL, 0 } } },
+	{ GOSSIP,
+	  SCMP_SYS(setsockopt),
+	  { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NOTSENT_LOWAT } } },
 	{ PROXY | RELAY,
 	  SCMP_SYS(setsockopt),
 	  { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NODELAY } } },
