@@ -171,6 +171,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/transport/durable.h \
 	src/mesh/transport/flow.c \
 	src/mesh/transport/flow.h \
+	src/mesh/transport/lanes.c \
+	src/mesh/transport/lanes.h \
 	src/mesh/trim.c \
 	src/mesh/util/containers.c \
 	src/mesh/util/containers.h \

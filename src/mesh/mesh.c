@@ -38,6 +38,7 @@
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
+#include "transport/lanes.h"
 #include "util/containers.h"
 
 struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,
@@ -51,6 +52,8 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	uint64_t newer = m->members.protocol_max - PEER_VERSION_OLDEST;
 	m->self = (struct identity){ config->node_id, config->shards, config->instance,
 				     newer << PEER_HELLO_VERSION_SHIFT };
+	if (config->protocol_max == 0)
+		m->self.recoveries |= PEER_HELLO_LANES;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
 	m->log = config->log;
@@ -206,7 +209,9 @@ static void write_links(struct mesh *m, bool is_tick)
 			push_send(m, l);
 		if (has_room)
 			transfer_send(m, l);
-		if (l->push.has_more || fifo_len(&l->transfer.chunks) > 0)
+		lanes_flush(l);
+		if (l->push.has_more || fifo_len(&l->transfer.chunks) > 0 ||
+		    fifo_len(&l->lanes.queue) > 0)
 			flow_note_backlog(m, l);
 		bool is_due = is_tick && is_report_due(m, l);
 		if (is_due)
@@ -257,6 +262,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	late_step(m);
 	write_links(m, is_tick);
 	causal_step(m);
+	for (unsigned i = 0; i < m->links; i++)
+		lanes_flush(m->link[i]);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		subscribers_feed(m, &m->channel[i]);
 		shard_view_flush(m, &m->channel[i]);
@@ -288,7 +295,7 @@ bool mesh_wants_input(const struct mesh_stream *s)
 	if (s->is_finished)
 		return false;
 	if (s->link != NULL)
-		return !inbox_is_full(s->link);
+		return s->link->lanes.is_on || !inbox_is_full(s->link);
 	return s->channel != NULL || fifo_len(&s->in) < 2 * PEER_HANDSHAKE_MAX;
 }
 
@@ -310,6 +317,8 @@ void mesh_sent(struct mesh_stream *s, uint64_t bytes)
 	fifo_consume(&s->out, bytes);
 	s->bytes_sent += bytes;
 	s->total_sent += bytes;
+	if (s->link != NULL)
+		lanes_flush(s->link);
 }
 
 bool mesh_is_finished(const struct mesh_stream *s)

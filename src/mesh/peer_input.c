@@ -33,6 +33,7 @@
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
+#include "transport/lanes.h"
 #include "util/containers.h"
 #include "util/printable.h"
 
@@ -123,7 +124,8 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		report_on_report(m, l, in);
 		break;
 	case PEER_BATCH:
-		inbox_on_batch(m, l, in);
+		if (wire_require(in, flow_admits_input(l)))
+			inbox_on_batch(m, l, in);
 		break;
 	case PEER_ACK:
 		ack_on_ack(l, in);
@@ -183,6 +185,19 @@ static void on_message(struct mesh *m, struct mesh_stream *s, struct slice messa
 		handshake_step(m, s);
 }
 
+static void on_fragment(struct mesh *m, struct mesh_stream *s, struct slice fragment)
+{
+	struct wire in = wire_of(fragment);
+	struct buf message;
+	(void)wire_u8(&in);
+	if (lanes_on_fragment(s->link, &in, &message)) {
+		on_message(m, s, slice_of_buf(&message));
+		buf_free(&message);
+	} else if (in.is_bad) {
+		connection_end(m, s, PEER_BYE_FAILED, "malformed or oversized fragment");
+	}
+}
+
 void peer_input_read(struct mesh *m, struct mesh_stream *s)
 {
 	while (!s->is_finished && s->phase >= PHASE_HELLO_SENT) {
@@ -199,7 +214,10 @@ void peer_input_read(struct mesh *m, struct mesh_stream *s)
 		struct slice message = wire_take(&in, len);
 		if (in.is_bad)
 			return;
-		on_message(m, s, message);
+		if (s->link != NULL && len > 0 && message.ptr[0] == PEER_FRAGMENT)
+			on_fragment(m, s, message);
+		else
+			on_message(m, s, message);
 		fifo_consume(&s->in, sizeof(uint32_t) + len);
 	}
 }

@@ -18,6 +18,7 @@
 #include "sync/repair.h"
 #include "sync/subscribers.h"
 #include "transport/flow.h"
+#include "transport/lanes.h"
 #include "util/containers.h"
 
 void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
@@ -33,6 +34,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 			partset_add(&l->report.changed, p);
 	}
 	l->ack.changed = l->report.changed;
+	lanes_open(m, l);
 	flow_open(m, l);
 	push_open(m, l);
 	causal_open_link(m, l);
@@ -66,6 +68,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	causal_close_link(m, l);
 	libraries_close_link(m, l);
 	subscribers_close_link(m, l);
+	lanes_close(l);
 	fifo_free(&l->transfer.chunks);
 	buf_free(&l->transfer.incoming);
 	unsigned i = 0;

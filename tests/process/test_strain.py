@@ -10,6 +10,7 @@ from slow_link import SlowRelay
 from test_clock_steps import HOUR, Clock
 from test_failing_disk import FULL, GOOD
 from test_failover import primary_of
+from test_strong_replies import serving_primary
 
 
 def write(node, megabytes, keys=2000):
@@ -43,6 +44,20 @@ def test_a_link_that_is_too_narrow(make_mesh):
     assert a.redis.wait(1, 50000) == 1
     assert b.redis.get("k1999") == a.redis.get("k1999")
     await_event("the cause is gone", lambda: a.peer(2)["lag_cause"] == "", every=0.05)
+
+
+@pytest.mark.parametrize("mode", [{"consistency": "strong"}, {"writers": "primary"}], ids=["strong", "primary"])
+def test_a_value_that_takes_seconds_to_send_keeps_the_primary(make_mesh, mode):
+    """tests/sim/test_links.c has other loads and modes."""
+    mesh = make_mesh([1, 1, 1], relayed=True, relay=SlowRelay, **mode)
+    primary = serving_primary(mesh)
+    for relay in mesh.relays.values():
+        relay.rate, relay.loss = 250_000, 0
+    logged = len(primary.log())
+    assert primary.redis.set("large", "v" * 1_000_000)
+    assert primary.redis.wait(2, 50000) == 2
+    assert "refusing" not in primary.log()[logged:]
+    assert primary_of(mesh) is primary
 
 
 def test_a_member_with_a_full_disk_is_sent_nothing_twice(make_mesh, tmp_path):

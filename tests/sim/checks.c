@@ -258,7 +258,8 @@ void check_node(struct node *n)
 {
 	long long sum[TAGS_MAX] = { 0 };
 	EACH_WORKER (w, n)
-		sim_require(n->protocol_max == 0 || !replicated_uses_version_3(&w->h.sh),
+		sim_require(n->protocol_max != PEER_VERSION_OLDEST ||
+				    !replicated_uses_version_3(&w->h.sh),
 			    "node %u runs an old release, and got data of version 3", n->id);
 	for (unsigned i = 0; i < sim.writes; i++) {
 		const struct write *write = &sim.write[i];

@@ -21,8 +21,8 @@ static inline void hello_put(struct buf *out, struct hello hello)
 	wire_put_varint(out, strlen(hello.cluster_name));
 	buf_append_str(out, hello.cluster_name);
 	wire_put_varint(out, hello.node_id);
-	wire_put_u64(out, 2);    /* instance */
-	wire_put_varint(out, 0); /* recoveries */
+	wire_put_u64(out, 2);                   /* instance */
+	wire_put_varint(out, PEER_HELLO_LANES); /* recoveries */
 	wire_put_u64(out, hello.wall_ms);
 	wire_put_u8(out, 1);
 	wire_put_u8(out, 0); /* replication factor */

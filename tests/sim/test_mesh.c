@@ -594,6 +594,9 @@ START_TEST(test_mesh_names_bad_messages)
 		{ { 3, 0, 0, 0, PEER_BATCH, PEER_ITEM_DELTA, 5 }, "malformed message of type 6" },
 		{ { 3, 0, 0, 0, PEER_STATE_CHUNK, 0, 0 }, "malformed message of type 12" },
 		{ { 3, 0, 0, 0, 77 }, "malformed message of type 77" },
+		{ { 2, 0, 0, 0, PEER_FRAGMENT, 1 }, "malformed or oversized fragment" },
+		{ { 3, 0, 0, 0, PEER_FRAGMENT, 1, 78 }, "malformed message of type 78" },
+		{ { 3, 0, 0, 0, PEER_FRAGMENT, 1, PEER_FRAGMENT }, "malformed message of type 43" },
 	};
 	start_healthy();
 	socket_close(connect_stranger(PEER_VERSION + 1, NULL, 0), NULL);
@@ -604,6 +607,23 @@ START_TEST(test_mesh_names_bad_messages)
 		sim_run(100 * MS);
 		assert_row(a, "inbound", "down", cases[i].cause);
 	}
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_mesh_drops_a_peer_that_exceeds_its_credit)
+{
+	static const uint8_t empty_batch[] = { 1, 0, 0, 0, PEER_BATCH };
+	struct buf bytes = { 0 };
+	start_healthy();
+	struct socket *s = connect_stranger(PEER_VERSION, NULL, 0);
+	while (bytes.len < 64 << 10)
+		buf_append(&bytes, empty_batch, sizeof(empty_batch));
+	ck_assert_uint_eq(socket_write(s, slice_of_buf(&bytes)), bytes.len);
+	sim_run(100 * MS);
+	assert_row(a, "inbound", "down", "malformed message of type 6");
+	buf_free(&bytes);
+	socket_close(s, NULL);
 	sim_finish();
 }
 END_TEST
@@ -657,6 +677,7 @@ int main(void)
 		TEST_SLOW(test_mesh_refuses_a_clock_far_ahead),
 		TEST_SLOW(test_mesh_merges_standalone_data_only_on_request),
 		TEST_SLOW(test_mesh_names_bad_messages),
+		TEST_SLOW(test_mesh_drops_a_peer_that_exceeds_its_credit),
 		TEST_SLOW(test_mesh_drops_a_peer_that_never_reads),
 	};
 	return RUN_TESTS("mesh", tests);

@@ -85,7 +85,8 @@ struct mesh_config {
 	struct mesh_commit commit;
 	bool prefers_primary;    /* if the cluster is new */
 	struct partset writable; /* by the workers, under the routes that they have now */
-	unsigned protocol_max; /* not 0: for tests, it acts as a release with that newest version */
+	/* Not 0: for tests, it acts as an older release with that newest version and no lanes. */
+	unsigned protocol_max;
 	enum mesh_catch_up catch_up; /* that the previous mesh of a running node had reached */
 	uint64_t pending_bytes;      /* that may wait for a cut in causal mode; 0: the default */
 	const struct shardpage *pages[BH_SHARDS_MAX]; /* only read, including the backlog */
@@ -188,6 +189,7 @@ void mesh_receive(struct mesh_stream *s, struct slice bytes);
 /* Returns the bytes to write. Until they are reported sent they stay the same, but they may move
  * and more may follow. */
 struct slice mesh_output(const struct mesh_stream *s);
+/* May make more output available. */
 void mesh_sent(struct mesh_stream *s, uint64_t bytes);
 /* If true, try once to write the output, then close. For a worker it means a malformed message. */
 bool mesh_is_finished(const struct mesh_stream *s);

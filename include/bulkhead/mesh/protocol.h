@@ -13,6 +13,9 @@
 #define PEER_MAGIC 0x646165686b6c7542ull /* "Bulkhead" */
 /* The sender's recovery count starts at (its newest version - PEER_VERSION_OLDEST) << this. */
 enum { PEER_HELLO_VERSION_SHIFT = 56 };
+/* Added to that count if the sender knows PEER_FRAGMENT and credit. A link uses them if both ends
+ * do, whatever the cluster's version. */
+#define PEER_HELLO_LANES (1ull << (PEER_HELLO_VERSION_SHIFT - 1))
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -101,7 +104,8 @@ enum peer_type {
 	 * does not know the partition's history either. */
 	PEER_ACCESSES_COPY,
 	/* Version 3. How many bytes the sender has read from this connection, as a varint; then a
-	 * u8 that is 1 if its workers are what holds it up. */
+	 * u8 that is 1 if its workers are what holds it up. With lanes, its credit as a varint: a
+	 * message that is not urgent may begin within so many further bytes. */
 	PEER_RECEIVED,
 	/* Version 3 (crdt/copy.h). Partition u8, attempt varint, id u64, offset varint, needs_copy
 	 * u8. Asks for pieces from there on. Without needs_copy the answer may be a whole state. */
@@ -124,6 +128,11 @@ enum peer_type {
 	/* Epoch; the index of the latest cut that the sender holds, or 0; the clock of the latest
 	 * PEER_HEARTBEAT for which it grants a lease, or 0. */
 	PEER_ACCEPTED,
+
+	/* With lanes. is_last u8, then the next bytes of a message, from its type on. Only urgent
+	 * messages come in between: PEER_LEASE, PEER_RECEIVED, PEER_HEARTBEAT, PEER_ACCEPTED and
+	 * PEER_BYE. */
+	PEER_FRAGMENT,
 };
 
 /* Added to the replication factor in PEER_HELLO. Strong mode sets both. */

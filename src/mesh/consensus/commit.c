@@ -17,6 +17,7 @@
 #include "state/lookup.h"
 #include "sync/causal/log.h"
 #include "transport/channel.h"
+#include "transport/lanes.h"
 #include "util/events.h"
 
 /* The committed index travels with the next cut, or alone after this time. */
@@ -112,15 +113,17 @@ static uint64_t granted_by(const struct mesh *m, const struct peer *peer)
 	return peer->consensus.granted_us;
 }
 
-/* A write that is too large for the backlog travels as a state sync. A replica that lacks earlier
- * cuts as well may need any time, and does not count. */
+/* A large write takes time on a slow link, as a delta or as a state sync. A replica that lacks
+ * earlier cuts as well may need any time, and does not count. */
 static uint64_t progress_of(const struct mesh *m, const struct peer *peer)
 {
 	const struct cut_log *log = &m->consensus->log;
 	const uint64_t accepted = accepted_by(m, peer);
 	if (accepted == 0 || accepted < log->committed)
 		return 0;
-	return accepted > log->committed ? m->now.mono_us : peer->link->transfer.stored_us;
+	if (accepted > log->committed)
+		return m->now.mono_us;
+	return max_u64(peer->link->transfer.stored_us, peer->link->flow.progress_us);
 }
 
 static uint64_t could_follow(const struct mesh *m, const struct peer *peer)
@@ -197,7 +200,7 @@ void commit_step(struct mesh *m, bool is_tick)
 	release_replies(m);
 }
 
-static void send_heartbeat(struct mesh *m, struct peer_link *l)
+static void send_heartbeat(struct mesh *m, struct peer_link *l, struct buf *out)
 {
 	const struct consensus *c = m->consensus;
 	struct link_consensus *own = &l->consensus;
@@ -209,10 +212,10 @@ static void send_heartbeat(struct mesh *m, struct peer_link *l)
 		wake_in(m, COMMIT_NOTICE_US - waited_us);
 		return;
 	}
-	size_t begin = peer_begin(link_out(l), PEER_HEARTBEAT);
-	wire_put_varint(link_out(l), own->sent_stamp = c->stamp);
-	wire_put_varint(link_out(l), own->sent_commit = c->log.committed);
-	wire_end_section(link_out(l), begin);
+	size_t begin = peer_begin(out, PEER_HEARTBEAT);
+	wire_put_varint(out, own->sent_stamp = c->stamp);
+	wire_put_varint(out, own->sent_commit = c->log.committed);
+	wire_end_section(out, begin);
 }
 
 void commit_on_accepted(struct mesh *m, struct peer_link *l, struct wire *in)
@@ -250,7 +253,7 @@ static void grant(struct mesh *m, struct peer_link *l)
 	l->consensus.granted_stamp = l->consensus.stamp;
 }
 
-static void send_accepted(struct mesh *m, struct peer_link *l)
+static void send_accepted(struct mesh *m, struct peer_link *l, struct buf *out)
 {
 	struct cut_log *log = &m->consensus->log;
 	struct link_consensus *own = &l->consensus;
@@ -261,19 +264,20 @@ static void send_accepted(struct mesh *m, struct peer_link *l)
 		grant(m, l);
 	else if (index == own->sent_accepted)
 		return;
-	size_t begin = peer_begin(link_out(l), PEER_ACCEPTED);
-	wire_put_varint(link_out(l), log->epoch);
-	wire_put_varint(link_out(l), own->sent_accepted = index);
-	wire_put_varint(link_out(l), own->granted_stamp);
-	wire_end_section(link_out(l), begin);
+	size_t begin = peer_begin(out, PEER_ACCEPTED);
+	wire_put_varint(out, log->epoch);
+	wire_put_varint(out, own->sent_accepted = index);
+	wire_put_varint(out, own->granted_stamp);
+	wire_end_section(out, begin);
 }
 
 void commit_send(struct mesh *m, struct peer_link *l)
 {
-	if (!link_has_room(l, OUTPUT_BYTES_MAX))
+	struct buf *out = lanes_urgent_out(l);
+	if (out == NULL)
 		return;
 	if (sends_writes_to(m, l))
-		send_heartbeat(m, l);
+		send_heartbeat(m, l, out);
 	else if (m->consensus->log.source == l)
-		send_accepted(m, l);
+		send_accepted(m, l, out);
 }

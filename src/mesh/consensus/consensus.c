@@ -14,6 +14,7 @@
 #include "consensus/voters.h"
 #include "membership/reach.h"
 #include "primary/rows.h"
+#include "transport/lanes.h"
 #include "util/events.h"
 
 /* The predecessor may have granted a lease until its last moment: to the node that the ballot
@@ -153,7 +154,13 @@ void consensus_send(struct mesh *m, struct peer_link *l)
 {
 	if (m->consensus == NULL)
 		return;
+	const bool was_leading = sends_writes_to(m, l);
+	const uint64_t unsent_bytes = link_unsent_bytes(l);
 	standing_send(m, l);
+	/* Heartbeats and their answers count under the sender's last standing. A primary's later
+	 * standings repeat its epoch, so only those may be overtaken. */
+	if (link_unsent_bytes(l) > unsent_bytes && !was_leading)
+		lanes_put_barrier(l);
 	commit_send(m, l);
 }
 

@@ -1,17 +1,19 @@
 /* PEER_PRIMARY: all that a node says about primaries, sent whole whenever any of it changes.
  *
  * Invariant: a report precedes each announcement under `writers = primary`, and no echo overtakes
- * one. So a peer that counts this node for its quorum knows its rows, and one that sees it stop
+ * one with new rows. So a peer that counts this node for its quorum knows its rows, and one that sees it stop
  * writing knows its vectors.
  */
 #include "primary/announce.h"
 
+#include "bulkhead/base/hash.h"
 #include "membership/version.h"
 #include "primary/handover.h"
 #include "primary/mode.h"
 #include "primary/quorum.h"
 #include "primary/rows.h"
 #include "sync/report.h"
+#include "transport/lanes.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
 enum { IS_AUTHOR = 128 }; /* added to a row's reason */
@@ -60,30 +62,40 @@ void announce_update(struct mesh *m)
 	if (mode->has_primary) {
 		wire_put_varint(&next, m->ownership.endpoint.sentinel_port);
 		put_stance(&next, s);
+		const size_t rows = next.len;
 		put_rows(m, &next);
+		pr->rows_digest =
+			(hash_xxh3(next.data + rows, next.len - rows) + mode->version) << 1 | 1;
 	}
 	pr->version += !slice_equals(slice_of_buf(&next), slice_of_buf(&pr->announcement));
 	buf_free(&pr->announcement);
 	pr->announcement = next;
 }
 
+static void send_announcement(struct mesh *m, struct peer_link *l)
+{
+	const struct primary *pr = &m->primary;
+	if (pr->is_on)
+		report_send(m, l);
+	size_t begin = peer_begin(link_out(l), PEER_PRIMARY);
+	buf_append(link_out(l), pr->announcement.data, pr->announcement.len);
+	wire_end_section(link_out(l), begin);
+	if (l->primary.rows_digest != pr->rows_digest)
+		lanes_put_barrier(l);
+	l->primary.version = pr->version;
+	l->primary.rows_digest = pr->rows_digest;
+	l->primary.is_lease_due = true;
+}
+
 void announce_send(struct mesh *m, struct peer_link *l, bool is_due)
 {
 	const struct primary *pr = &m->primary;
-	bool has_changed = l->primary.version != pr->version;
-	if (!has_changed && !(pr->is_on && (is_due || l->primary.is_lease_due)))
+	if (!version_is_spoken(m, l, PRIMARY_PROTOCOL))
 		return;
-	if (!version_is_spoken(m, l, PRIMARY_PROTOCOL) || !link_has_room(l, OUTPUT_BYTES_MAX))
-		return;
-	if (has_changed) {
-		if (pr->is_on)
-			report_send(m, l);
-		size_t begin = peer_begin(link_out(l), PEER_PRIMARY);
-		buf_append(link_out(l), pr->announcement.data, pr->announcement.len);
-		wire_end_section(link_out(l), begin);
-		l->primary.version = pr->version;
-	}
-	if (pr->is_on)
+	if (l->primary.version != pr->version && link_has_room(l, OUTPUT_BYTES_MAX))
+		send_announcement(m, l);
+	if (pr->is_on && (is_due || l->primary.is_lease_due) &&
+	    l->primary.rows_digest == pr->rows_digest)
 		quorum_send_lease(m, l);
 }
 

@@ -14,6 +14,7 @@
 #include "membership/reach.h"
 #include "primary/rows.h"
 #include "state/lookup.h"
+#include "transport/lanes.h"
 #include "util/events.h"
 
 enum { RESIGN_US = 1000 * 1000 }; /* without the quorum */
@@ -31,11 +32,14 @@ bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l)
 
 void quorum_send_lease(const struct mesh *m, struct peer_link *l)
 {
-	size_t begin = peer_begin(link_out(l), PEER_LEASE);
-	wire_put_varint(link_out(l), m->now.mono_us);
-	wire_put_varint(link_out(l), l->primary.stamp);
-	wire_end_section(link_out(l), begin);
-	l->primary.is_lease_due = false;
+	struct buf *out = lanes_urgent_out(l);
+	l->primary.is_lease_due = out == NULL;
+	if (out == NULL)
+		return;
+	size_t begin = peer_begin(out, PEER_LEASE);
+	wire_put_varint(out, m->now.mono_us);
+	wire_put_varint(out, l->primary.stamp);
+	wire_end_section(out, begin);
 }
 
 void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)

@@ -200,12 +200,25 @@ struct link_ack {
 
 struct link_flow {
 	bool is_on;
+	bool withholds_credit;           /* in its last confirmation */
 	uint64_t busy_us;                /* when the peer last said that its workers hold it up */
 	uint64_t reported, confirmed;    /* bytes read: by this node, and by the peer */
 	uint64_t delivered, decayed_us;  /* bytes that were confirmed lately */
-	uint64_t round_trip_us;          /* the shortest; 0: not known */
+	uint64_t round_trip_us;          /* the shortest */
 	uint64_t probe, probe_us;        /* the byte that is being timed, or 0 */
 	uint64_t full_since_us, full_us; /* the latest period in which output had to wait */
+	uint64_t backlog_end;            /* the offset after the latest output that had to wait */
+	uint64_t progress_us;            /* when the peer last confirmed some of that */
+	uint64_t credit,
+		granted; /* with lanes, offsets: how far this node may send, and the peer */
+};
+
+struct link_lanes {
+	bool is_on;
+	struct fifo queue;      /* ordinary messages; link_has_room() limits it */
+	uint64_t unsent_bytes;  /* of the first, if it leaves in fragments */
+	uint64_t barrier_bytes; /* of the queue, which no urgent message overtakes */
+	struct buf incoming;    /* the peer's fragments so far */
 };
 
 struct link_durable {
@@ -266,6 +279,7 @@ struct peer_link {
 	struct link_ack ack;
 	struct link_durable durable;
 	struct link_flow flow;
+	struct link_lanes lanes;
 	struct link_repair repair;
 	struct link_transfer transfer;
 	struct link_catch_up catch_up;
@@ -510,14 +524,19 @@ static inline void wake_in(struct mesh *m, uint64_t us)
 	m->deadline_us = min_u64(m->deadline_us, m->now.mono_us + us);
 }
 
-static inline struct buf *link_out(const struct peer_link *l)
+static inline struct buf *link_out(struct peer_link *l)
 {
-	return &l->stream->out.buf;
+	return l->lanes.is_on ? &l->lanes.queue.buf : &l->stream->out.buf;
+}
+
+static inline uint64_t link_unsent_bytes(const struct peer_link *l)
+{
+	return fifo_len(&l->lanes.queue) + fifo_len(&l->stream->out);
 }
 
 static inline bool link_has_room(const struct peer_link *l, uint64_t limit)
 {
-	return fifo_len(&l->stream->out) < limit;
+	return link_unsent_bytes(l) < limit;
 }
 
 static inline bool channel_has_room(const struct worker_channel *channel, uint64_t limit)

@@ -53,6 +53,7 @@ struct link_primary {
 	uint64_t
 		agreed[BH_PARTITIONS]; /* rank of our last replaced row that named the peer, or 0 */
 	uint64_t version;              /* of the announcement that was sent */
+	uint64_t rows_digest;          /* likewise */
 	uint64_t stamp;                /* the peer's latest, to be echoed */
 	uint64_t echo_us;              /* the peer has heard this node at this time or later */
 	bool is_lease_due;
@@ -81,8 +82,9 @@ struct primary {
 	struct mesh_host host;
 	struct stance stance;
 	struct buf announcement;
-	uint64_t version; /* of the announcement */
-	bool is_due;      /* something has changed since the last step */
+	uint64_t version;     /* of the announcement */
+	uint64_t rows_digest; /* of its mode and rows; never 0 */
+	bool is_due;          /* something has changed since the last step */
 
 	bool is_on;            /* the mode has been applied */
 	uint64_t switching_us; /* since when proxies drain the writes of `writers = any`; or 0 */

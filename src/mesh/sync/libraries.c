@@ -107,7 +107,7 @@ static struct library_notice offer_of(const struct known_library *e)
 
 /* ---- peers ---- */
 
-static void put_to_peer(const struct peer_link *l, const struct library_notice *n)
+static void put_to_peer(struct peer_link *l, const struct library_notice *n)
 {
 	size_t begin = peer_begin(link_out(l), PEER_LIBRARY);
 	library_notice_put(link_out(l), n);

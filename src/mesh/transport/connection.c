@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "state/lookup.h"
+#include "transport/lanes.h"
 #include "util/events.h"
 #include "util/printable.h"
 
@@ -83,6 +84,8 @@ void connection_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, c
 	va_start(args, fmt);
 	vsnprintf(cause, sizeof(cause), fmt, args);
 	va_end(args);
+	if (s->link != NULL)
+		lanes_flush(s->link);
 	if (s->phase != PHASE_DIALING) {
 		size_t begin = peer_begin(&s->out.buf, PEER_BYE);
 		wire_put_u8(&s->out.buf, kind);

@@ -7,7 +7,10 @@
  * The window is the sum of the confirmed bytes, decaying over that time. It therefore doubles with
  * each round trip until the link is the limit.
  *
- * Invariant: a link whose peer has read everything has room.
+ * A receiver whose workers are behind must still read leases. On a link with lanes it therefore
+ * keeps reading, and slows the sender down by granting only as much credit as its inbox has room.
+ *
+ * Invariant: a link has room if its peer has read everything and the peer's inbox is not full.
  */
 #include "transport/flow.h"
 
@@ -17,15 +20,21 @@
 enum {
 	CONFIRM_BYTES = 8 << 10,
 	WINDOW_MIN = 4 * CONFIRM_BYTES,
+	CREDIT_MIN = 256 << 10,
 	HINT_BYTES = 64 << 10, /* beyond the window */
 	QUEUE_US = 250 * 1000,
 	ROUND_TRIP_MAX_US = 1000 * 1000,
 	RECENT_US = 2000 * 1000,
 };
 
-static uint64_t queued_total(const struct peer_link *l)
+static uint64_t stream_total(const struct peer_link *l)
 {
 	return l->stream->total_sent + fifo_len(&l->stream->out);
+}
+
+static uint64_t queued_total(const struct peer_link *l)
+{
+	return l->stream->total_sent + link_unsent_bytes(l);
 }
 
 static uint64_t period_us(const struct link_flow *f)
@@ -48,6 +57,10 @@ void flow_open(const struct mesh *m, struct peer_link *l)
 {
 	l->flow.is_on = m->members.protocol_max >= PEER_VERSION_3 &&
 			l->stream->protocol_max >= PEER_VERSION_3;
+	l->flow.credit = l->lanes.is_on ? stream_total(l) + WINDOW_MIN : UINT64_MAX;
+	l->flow.granted = l->lanes.is_on ? l->stream->total_received + WINDOW_MIN : UINT64_MAX;
+	/* The handshake took at least one round trip, and unlike a probe it followed no data. */
+	l->flow.round_trip_us = min_u64(elapsed_us(m, l->stream->opened_us), ROUND_TRIP_MAX_US);
 }
 
 void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in)
@@ -55,8 +68,12 @@ void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in
 	struct link_flow *f = &l->flow;
 	uint64_t total = wire_varint(in);
 	bool is_busy = wire_u8(in) != 0;
-	if (!wire_require(in, total > f->confirmed && total <= l->stream->total_sent))
+	uint64_t credit = l->lanes.is_on ? wire_varint(in) : 0;
+	if (!wire_require(in, total >= f->confirmed && total <= l->stream->total_sent))
 		return;
+	f->credit = max_u64(f->credit, total + credit);
+	if (f->confirmed < f->backlog_end && !is_busy)
+		f->progress_us = m->now.mono_us;
 	decay(m, f);
 	f->delivered += total - f->confirmed;
 	f->confirmed = total;
@@ -65,8 +82,7 @@ void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in
 	l->stream->sent_us = m->now.mono_us;
 	if (f->probe == 0 || total < f->probe)
 		return;
-	uint64_t best_us = f->round_trip_us != 0 ? f->round_trip_us : ROUND_TRIP_MAX_US;
-	f->round_trip_us = min_u64(best_us, elapsed_us(m, f->probe_us) + 1);
+	f->round_trip_us = min_u64(f->round_trip_us, elapsed_us(m, f->probe_us));
 	f->probe = 0;
 }
 
@@ -76,18 +92,34 @@ static bool merges_slowly(const struct mesh *m, const struct peer_link *l)
 	return l->inbox.held_bytes >= l->inbox.limit_bytes / 2 && partset_is_empty(&m->repairing);
 }
 
+/* The inbox may exceed its limit by CREDIT_MIN, so that a nearly full one does not get a trickle. */
+static uint64_t credit_for(const struct link_inbox *inbox)
+{
+	const uint64_t limit = inbox->limit_bytes + inbox->exempt_bytes;
+	if (inbox->held_bytes >= limit)
+		return 0;
+	return max_u64(limit - inbox->held_bytes, CREDIT_MIN);
+}
+
 void flow_confirm(const struct mesh *m, struct peer_link *l)
 {
 	struct link_flow *f = &l->flow;
+	struct fifo *out = &l->stream->out; /* it overtakes even a barrier */
+	const uint64_t total = l->stream->total_received, credit = credit_for(&l->inbox);
+	const bool needs_credit = credit > 0 && f->withholds_credit;
 	decay(m, f);
-	if (!f->is_on || l->stream->total_received < f->reported + CONFIRM_BYTES ||
-	    !link_has_room(l, OUTPUT_BYTES_MAX + PEER_MESSAGE_MAX))
+	if (!f->is_on || (total < f->reported + CONFIRM_BYTES && !needs_credit) ||
+	    fifo_len(out) >= OUTPUT_BYTES_MAX + PEER_MESSAGE_MAX)
 		return;
-	f->reported = l->stream->total_received;
-	size_t begin = peer_begin(link_out(l), PEER_RECEIVED);
-	wire_put_varint(link_out(l), f->reported);
-	wire_put_u8(link_out(l), merges_slowly(m, l));
-	wire_end_section(link_out(l), begin);
+	f->reported = total;
+	f->withholds_credit = l->lanes.is_on && credit == 0;
+	f->granted = max_u64(f->granted, total + credit);
+	size_t begin = peer_begin(&out->buf, PEER_RECEIVED);
+	wire_put_varint(&out->buf, total);
+	wire_put_u8(&out->buf, merges_slowly(m, l));
+	if (l->lanes.is_on)
+		wire_put_varint(&out->buf, credit);
+	wire_end_section(&out->buf, begin);
 }
 
 bool flow_awaits_confirmation(const struct peer_link *l)
@@ -95,18 +127,26 @@ bool flow_awaits_confirmation(const struct peer_link *l)
 	return l->flow.is_on && l->stream->total_sent >= l->flow.confirmed + WINDOW_MIN;
 }
 
-static uint64_t room_beyond(const struct peer_link *l, uint64_t extra)
+bool flow_admits_input(const struct peer_link *l)
 {
-	const struct link_flow *f = &l->flow;
-	uint64_t end = f->confirmed + WINDOW_MIN + f->delivered + extra;
-	if (!link_has_room(l, WINDOW_BYTES))
-		return 0;
-	return f->is_on ? min_u64(end - min_u64(end, queued_total(l)), WINDOW_BYTES) : WINDOW_BYTES;
+	return l->stream->total_received - fifo_len(&l->stream->in) < l->flow.granted;
+}
+
+/* Returns the room after that offset of the output, in a window that is `extra` bytes wider. */
+static uint64_t room_after(const struct link_flow *f, uint64_t offset, uint64_t extra)
+{
+	uint64_t end = min_u64(f->confirmed + WINDOW_MIN + f->delivered, f->credit) + extra;
+	return f->is_on ? min_u64(end - min_u64(end, offset), WINDOW_BYTES) : WINDOW_BYTES;
+}
+
+uint64_t flow_stream_room(const struct peer_link *l)
+{
+	return room_after(&l->flow, stream_total(l), 0);
 }
 
 uint64_t flow_room(const struct peer_link *l)
 {
-	return room_beyond(l, 0);
+	return link_has_room(l, WINDOW_BYTES) ? room_after(&l->flow, queued_total(l), 0) : 0;
 }
 
 void flow_note_backlog(const struct mesh *m, struct peer_link *l)
@@ -117,9 +157,10 @@ void flow_note_backlog(const struct mesh *m, struct peer_link *l)
 	if (elapsed_us(m, f->full_us) > QUEUE_US)
 		f->full_since_us = m->now.mono_us;
 	f->full_us = m->now.mono_us;
+	f->backlog_end = queued_total(l);
 	/* The peer confirms some of the last CONFIRM_BYTES at the latest. */
-	if (f->probe == 0 && queued_total(l) > f->confirmed + CONFIRM_BYTES) {
-		f->probe = queued_total(l) - CONFIRM_BYTES;
+	if (f->probe == 0 && stream_total(l) > f->confirmed + CONFIRM_BYTES) {
+		f->probe = stream_total(l) - CONFIRM_BYTES;
 		f->probe_us = m->now.mono_us;
 	}
 }
@@ -133,7 +174,8 @@ static bool is_saturated(const struct mesh *m, const struct link_flow *f, uint64
 
 bool flow_takes_hints(const struct mesh *m, const struct peer_link *l)
 {
-	return link_has_room(l, WINDOW_BYTES / 2) && room_beyond(l, HINT_BYTES) > 0 &&
+	return link_has_room(l, WINDOW_BYTES / 2) &&
+	       room_after(&l->flow, queued_total(l), HINT_BYTES) > 0 &&
 	       !is_saturated(m, &l->flow, QUEUE_US);
 }
 
