@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "bulkhead/base/panic.h"
 #include "consensus/ballot.h"
 #include "consensus/source.h"
 #include "consensus/standing.h"
@@ -73,6 +74,8 @@ static void pause_campaigns(struct mesh *m)
 
 static void promise(struct mesh *m, uint64_t epoch, unsigned node_id)
 {
+	BH_ASSERT(epoch >= ballot_of(m)->epoch);
+	BH_ASSERT(epoch > ballot_of(m)->epoch || node_id != m->self.node_id);
 	campaign_step_down(m);
 	if (node_id != m->self.node_id)
 		m->consensus->commit.tenure = 0;
@@ -313,6 +316,9 @@ static void take_office(struct mesh *m)
 					 .instance = m->self.instance,
 					 .node_id = (uint16_t)m->self.node_id,
 					 .reason = (uint8_t)c->reason };
+	/* Not log_is_partial(): a worker may close its gate at any moment. */
+	BH_ASSERT(!c->log.is_torn && m->causal->gate.state == MESH_GATE_OPEN);
+	BH_ASSERT(c->saved.epoch == c->log.epoch && c->saved.vote == m->self.node_id);
 	c->role = ROLE_PRIMARY;
 	c->settled_us = c->leased_us = m->now.mono_us;
 	if (ballot_of(m)->recall != RECALL_ALL)

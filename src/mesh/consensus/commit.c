@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "bulkhead/base/panic.h"
 #include "consensus/ballot.h"
 #include "consensus/standing.h"
 #include "primary/rows.h"
@@ -46,6 +47,7 @@ static uint64_t acknowledge(struct mesh *m)
 	struct consensus *c = m->consensus;
 	const bool is_volatile = c->saved.is_volatile && ballot_of(m)->is_volatile;
 	const struct cut_id cut = { c->log.epoch, is_volatile ? c->log.held : c->log.durable };
+	BH_ASSERT(cut.index <= c->log.durable || c->saved.is_volatile);
 	if (cut.index != 0 && cut_precedes(c->acknowledged, cut))
 		c->acknowledged = cut;
 	return cut.index;
@@ -156,6 +158,7 @@ static void renew_lease(struct mesh *m)
 	m->primary.lease_us = is_granted && c->log.committed != 0
 				      ? min_u64(granted_us + GRANT_TRUSTED_US, now_us + LEASE_US)
 				      : 0;
+	BH_ASSERT(m->primary.lease_us < granted_us + GRANT_US);
 	if (is_granted)
 		c->leased_us = now_us;
 	if (m->primary.lease_us != 0 && before_us <= now_us) {
@@ -173,6 +176,7 @@ static void lead(struct mesh *m, bool is_tick)
 		c->stamp = majority_value(m, true, could_follow) ? m->now.mono_us : 0;
 	const uint64_t index = majority_value(m, acknowledge(m), accepted_by);
 	if (index > c->log.committed) {
+		BH_ASSERT(index <= c->log.made);
 		if (c->log.committed == 0)
 			activate(m);
 		c->log.committed = index;
@@ -212,6 +216,7 @@ static void send_heartbeat(struct mesh *m, struct peer_link *l, struct buf *out)
 		wake_in(m, COMMIT_NOTICE_US - waited_us);
 		return;
 	}
+	BH_ASSERT(c->role == ROLE_PRIMARY && own->led_epoch == c->log.epoch);
 	size_t begin = peer_begin(out, PEER_HEARTBEAT);
 	wire_put_varint(out, own->sent_stamp = c->stamp);
 	wire_put_varint(out, own->sent_commit = c->log.committed);

@@ -6,6 +6,7 @@
 #include "consensus/consensus.h"
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
 #include "consensus/ballot.h"
 #include "consensus/campaign.h"
 #include "consensus/commit.h"
@@ -127,6 +128,16 @@ static void tell_routes(struct mesh *m)
 	pr->is_due = true;
 }
 
+/* Runs before the workers or the peers learn the outcome of a step. */
+static void assert_role(const struct mesh *m)
+{
+	const struct consensus *c = m->consensus;
+	const struct cut_log *log = &c->log;
+	BH_ASSERT(log->is_leading == (c->role >= ROLE_ELECTED));
+	BH_ASSERT(log->source == NULL || (c->role == ROLE_REPLICA && log->leads == 0));
+	BH_ASSERT(m->primary.lease_us == 0 || (c->role == ROLE_PRIMARY && log->committed != 0));
+}
+
 void consensus_step(struct mesh *m, bool is_tick)
 {
 	struct consensus *c = m->consensus;
@@ -148,6 +159,7 @@ void consensus_step(struct mesh *m, bool is_tick)
 	c->log.leads = c->role >= ROLE_ELECTED ? c->log.epoch : c->commit.tenure;
 	if (m->primary.handover.stage == HANDOVER_FENCED)
 		c->log.leads = 0;
+	assert_role(m);
 }
 
 void consensus_send(struct mesh *m, struct peer_link *l)

@@ -5,6 +5,7 @@
  */
 #include "consensus/source.h"
 
+#include "bulkhead/base/panic.h"
 #include "state/causal.h"
 #include "sync/inbox.h"
 #include "sync/repair.h"
@@ -67,6 +68,7 @@ void source_follow(struct mesh *m, struct peer_link *l, uint64_t epoch)
 void source_lead(struct mesh *m, uint64_t epoch)
 {
 	struct cut_log *log = &m->consensus->log;
+	BH_ASSERT(log->source == NULL && epoch > log->epoch);
 	enter_epoch(log, epoch);
 	log->is_leading = log->wants_cut = true;
 	wire_put_varint(&log->base, log->cut.epoch);

@@ -7,6 +7,7 @@
  */
 #include "consensus/standing.h"
 
+#include "bulkhead/base/panic.h"
 #include "bulkhead/store/tx.h"
 #include "consensus/ballot.h"
 #include "consensus/source.h"
@@ -139,6 +140,8 @@ static void put_message(struct peer_link *l, enum peer_type type, const struct b
 static void begin_leading(struct mesh *m, struct peer_link *l)
 {
 	const struct cut_log *log = &m->consensus->log;
+	BH_ASSERT(!sends_writes_to(m, l) && l->consensus.sent.len > 0);
+	BH_ASSERT(log->held != 0); /* the first cut completes the base */
 	put_message(l, PEER_BASE, &log->base);
 	l->consensus.led_epoch = log->epoch;
 	l->consensus.accepted = l->consensus.sent_commit = l->consensus.sent_stamp = 0;

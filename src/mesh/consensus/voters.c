@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "bulkhead/base/panic.h"
 #include "consensus/ballot.h"
 #include "consensus/standing.h"
 #include "membership/members.h"
@@ -19,6 +20,7 @@
 
 void voters_add(struct voters *v, unsigned node_id)
 {
+	BH_ASSERT(v->count < VOTERS_ROOM);
 	uint64_t at = v->count++;
 	for (; at > 0 && v->id[at - 1] > node_id; at--)
 		v->id[at] = v->id[at - 1];
@@ -153,6 +155,18 @@ static unsigned choose_change(const struct mesh *m, const struct voters *v)
 	return v->count > wanted && is_active(m, m->self.node_id) ? choose_surplus(m, v) : 0;
 }
 
+static void change_voters(struct mesh *m, struct voters next)
+{
+	struct consensus *c = m->consensus;
+	const struct voters *saved = &c->saved.voters;
+	BH_ASSERT(saved->epoch == c->log.epoch && saved->version == next.version);
+	BH_ASSERT(next.count == saved->count + 1 || next.count + 1 == saved->count);
+	BH_ASSERT(c->voters_index != 0 && c->log.committed >= c->voters_index);
+	next.version++;
+	ballot_change(m)->voters = next;
+	c->voters_index = 0;
+}
+
 void voters_step(struct mesh *m)
 {
 	struct voters next = ballot_of(m)->voters;
@@ -166,9 +180,7 @@ void voters_step(struct mesh *m)
 		voters_remove(&next, node_id);
 	if (!can_commit(m, &next))
 		return;
-	next.version++;
-	ballot_change(m)->voters = next;
-	m->consensus->voters_index = 0;
+	change_voters(m, next);
 	events_log(m, false, "node %u %s; there are %" PRIu64 " voters", node_id,
 		   is_added ? "becomes a voter" : "is no longer a voter", next.count);
 }
