@@ -548,6 +548,8 @@ EXTRA_DIST += \
 	tests/process/test_ctl_options.py \
 	tests/process/test_failing_disk.py \
 	tests/process/test_fdstore.py \
+	tests/process/test_admission.py \
+	tests/process/test_one_instant.py \
 	tests/process/test_blocked_first.py \
 	tests/process/test_blocking.py \
 	tests/process/test_checkpoint.py \

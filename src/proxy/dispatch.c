@@ -31,6 +31,7 @@
 #include "redirect/strong.h"
 #include "reply/reply.h"
 #include "report/hotkeys.h"
+#include "routing/admit.h"
 #include "routing/blocked.h"
 #include "routing/loaded.h"
 #include "routing/route.h"
@@ -39,8 +40,6 @@
 #include "routing/used.h"
 #include "sentinel/sentinel.h"
 #include "session/loader.h"
-#include "session/pause.h"
-#include "session/replicaof.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
 #include "stats/spans.h"
@@ -106,9 +105,6 @@ static const char *dispatch_refusal(struct client *c, const struct command *cmd,
 		error = users_refusal(c, cmd, argc, argv);
 	if (error)
 		return error;
-	if (replicaof_is_read_only(c) &&
-	    ((cmd->flags & CMD_WRITE) || (cmd->id == COMMAND_exec && transaction_has_write(c))))
-		return ERR_READ_ONLY_REPLICA;
 	/* Redis takes a MONITOR client for a kind of replica. */
 	if ((c->flags & CLIENT_MONITOR) &&
 	    (cmd->flags & (CMD_READONLY | CMD_WRITE | CMD_MAY_REPLICATE)))
@@ -381,28 +377,43 @@ static uint64_t message_shards_of(struct client *c, const struct command *cmd,
 				       : message_order_shards(cmd, argv);
 }
 
-static bool is_held(struct client *c, const struct command *cmd, uint32_t argc,
-		    const struct arg *argv)
+struct parsed {
+	const struct client *c;
+	const struct command *cmd;
+	uint32_t argc;
+	const struct arg *argv;
+};
+
+static void each_command(const void *source, admit_visit_fn visit, void *arg)
 {
-	if (cmd->id == COMMAND_exec)
-		return pause_holds(transaction_kind(c));
-	if (pause_holds(cmd))
-		return true;
-	if ((c->flags & CLIENT_ONLY_READS) || !scripts_may_write(cmd, argc, argv) ||
-	    !pause_holds(&command_table[COMMAND_shard_exec]))
-		return false;
-	if (cmd->id != COMMAND_eval)
-		scripts_ask(c, cmd, argv);
-	return true;
+	const struct parsed *p = source;
+	if (p->cmd->id == COMMAND_exec && p->c->transaction && !transaction_is_spoilt(p->c))
+		transaction_each(p->c, visit, arg);
+	else
+		visit(p->cmd, p->argc, p->argv, arg);
 }
 
-static bool may_take_memory(const struct client *c, const struct command *cmd, uint32_t argc,
-			    const struct arg *argv)
+__attribute__((noinline)) static enum admission admit_first(const struct client *c,
+							    const struct command *cmd,
+							    uint32_t argc, const struct arg *argv)
 {
-	if (cmd->id == COMMAND_exec)
-		cmd = transaction_kind(c);
-	return (cmd->flags & (CMD_WRITE | CMD_FREES)) == CMD_WRITE ||
-	       scripts_may_write(cmd, argc, argv);
+	const struct parsed parsed = { c, cmd, argc, argv };
+	struct admit_request r = { cmd->flags, c->user == &loader_user, each_command, &parsed };
+	if (cmd->id == COMMAND_exec && c->transaction)
+		r.flags = transaction_flags(c);
+	else if (!(c->flags & CLIENT_ONLY_READS) && scripts_may_write(cmd, argc, argv))
+		r.flags |= CMD_MAY_REPLICATE;
+	return admit(&r);
+}
+
+/* A script that is called by name goes on if a shard knows that it does not write. */
+static enum dispatch_result hold(struct client *c, const struct command *cmd, uint32_t argc,
+				 const struct arg *argv)
+{
+	if (cmd->id != COMMAND_eval && !(c->flags & CLIENT_ONLY_READS) &&
+	    scripts_may_write(cmd, argc, argv))
+		scripts_ask(c, cmd, argv);
+	return DISPATCH_HELD;
 }
 
 static enum dispatch_result reject(struct client *c, const struct command *cmd)
@@ -410,6 +421,13 @@ static enum dispatch_result reject(struct client *c, const struct command *cmd)
 	proxy.page->commands[cmd->id].rejected++;
 	transaction_spoil(c);
 	return DISPATCH_DONE;
+}
+
+static enum dispatch_result reject_with(struct client *c, const struct command *cmd,
+					const char *error)
+{
+	refuse(c, cmd, error);
+	return reject(c, cmd);
 }
 
 static enum dispatch_result await_data(struct client *c, const struct command *cmd,
@@ -430,8 +448,7 @@ static enum dispatch_result await_peers(struct client *c, const struct command *
 		c->waits_for = 0; /* any shard's list is tried by the cron */
 		return DISPATCH_PARK;
 	}
-	refuse(c, cmd, error);
-	return reject(c, cmd);
+	return reject_with(c, cmd, error);
 }
 
 /* While the node is catching up. Plain clients may use a node in cluster mode, so a short wait
@@ -444,29 +461,6 @@ __attribute__((noinline)) static bool needs_peers(const struct client *c, const 
 	return !proxy.may_redirect ||
 	       redirect_needs_catch_up(cmd, argc, argv,
 				       proxy.mono_ms - syncing_ms >= LOADING_PATIENCE_MS);
-}
-
-/* A script is checked by its worker, which knows whether it writes. */
-static void check_replicas(const struct command *cmd, uint32_t argc, const struct arg *argv,
-			   void *are_missing)
-{
-	if ((cmd->flags & CMD_WRITE) &&
-	    min_replicas_are_missing(proxy.gossip, &proxy.settings, cmd, argc, argv))
-		*(bool *)are_missing = true;
-}
-
-__attribute__((noinline)) static bool lacks_replicas(const struct client *c,
-						     const struct command *cmd, uint32_t argc,
-						     const struct arg *argv)
-{
-	bool are_missing = false;
-	if (c->user == &loader_user)
-		return false;
-	if (cmd->id == COMMAND_exec && c->transaction && !transaction_is_spoilt(c))
-		transaction_each(c, check_replicas, &are_missing);
-	else
-		check_replicas(cmd, argc, argv, &are_missing);
-	return are_missing;
 }
 
 /* Returns false, and *ret, if the command waits for its primary or has been sent away. */
@@ -526,6 +520,10 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	}
 	if (refused(c, cmd, unknown_sub, argc, argv))
 		return reject(c, cmd);
+	const enum admission verdict =
+		admit_is_open() ? ADMIT_RUN : admit_first(c, cmd, argc, argv);
+	if (verdict == ADMIT_READ_ONLY)
+		return reject_with(c, cmd, ERR_READ_ONLY_REPLICA);
 	const struct shard_link *loading = shards_loading();
 	if ((loading || loader_excludes(c, cmd)) && !(cmd->flags & CMD_LOADING))
 		return await_data(c, cmd, loading);
@@ -537,14 +535,12 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	if ((proxy.may_redirect || primary_may_hold()) &&
 	    !runs_here(c, cmd, argc, argv, &elsewhere))
 		return elsewhere;
-	if (proxy.settings.min_replicas_to_write != 0 && lacks_replicas(c, cmd, argc, argv)) {
-		refuse(c, cmd, ERR_NO_REPLICAS);
-		return reject(c, cmd);
-	}
+	if (verdict == ADMIT_NO_REPLICAS)
+		return reject_with(c, cmd, ERR_NO_REPLICAS);
 	if (c->transaction && transaction_takes(cmd))
 		return enqueue(c, cmd, argc, argv);
-	if (is_held(c, cmd, argc, argv))
-		return DISPATCH_HELD;
+	if (verdict == ADMIT_PAUSED)
+		return hold(c, cmd, argc, argv);
 	enum dispatch_result r =
 		yield_concerns(cmd) ? yield_admit(c, cmd, argc, argv) : DISPATCH_DONE;
 	if (r != DISPATCH_DONE)
@@ -554,7 +550,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	enum grouping grouping;
 	if (!pipeline_admits(c, cmd, argc, argv, message_shards, &grouping))
 		return DISPATCH_WAIT;
-	if (budget_awaits_eviction() && may_take_memory(c, cmd, argc, argv)) {
+	if (verdict == ADMIT_EVICTING) {
 		c->waits_for = WAIT_FOR_EVICTION;
 		return DISPATCH_PARK;
 	}

@@ -12,6 +12,7 @@
 #include "receive.h"
 #include "report/client_registry.h"
 #include "routing/blocked.h"
+#include "routing/drain.h"
 #include "sentinel/channels.h"
 #include "session/hooks.h"
 #include "session/pause.h"
@@ -77,7 +78,7 @@ static const struct relay_hooks relay_hooks = {
 		[RELAY_MONITOR_TEXT] = monitor_take_text,
 		[RELAY_MONITOR_TAKEN] = monitor_text_taken,
 		[RELAY_MONITORS] = monitor_answer_recount,
-		[RELAY_PAUSE] = pause_answer,
+		[RELAY_PAUSE] = drain_answer,
 		[RELAY_CLIENT_LIST] = client_list_answer,
 		[RELAY_CLIENT_KILL] = client_kill_answer,
 		[RELAY_CLIENT_FIND] = tracking_find_answer,

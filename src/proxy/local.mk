@@ -88,8 +88,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/memory/bigmem.h \
 	src/proxy/memory/slab.c \
 	src/proxy/memory/slab.h \
-	src/proxy/multi/bounded.c \
-	src/proxy/multi/bounded.h \
 	src/proxy/multi/transaction-local.h \
 	src/proxy/multi/transaction.c \
 	src/proxy/multi/transaction.h \
@@ -150,6 +148,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/report/info.h \
 	src/proxy/report/info_bulkhead.c \
 	src/proxy/report/info_peers.c \
+	src/proxy/routing/admit.c \
+	src/proxy/routing/admit.h \
 	src/proxy/routing/again.c \
 	src/proxy/routing/again.h \
 	src/proxy/routing/awaited.c \
@@ -164,6 +164,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/busy.h \
 	src/proxy/routing/draft.c \
 	src/proxy/routing/draft.h \
+	src/proxy/routing/drain.c \
+	src/proxy/routing/drain.h \
 	src/proxy/routing/group.c \
 	src/proxy/routing/group.h \
 	src/proxy/routing/guess.c \

@@ -270,17 +270,26 @@ def test_earlier_replies_do_not_wait_for_an_endless_script(make_cluster):
     assert wire.read() == 2
 
 
+def await_pause(cluster):
+    """A proxy puts its questions to the others in order, so the second CLIENT LIST follows the pause everywhere."""
+    clients = [Connection(0, timeout=60, sock=sockets[0]) for sockets in cluster.connect_to_proxies(1).values()]
+    await_event("the pause is asked for", lambda: b"cmd=client|pause" in call(clients[0], "CLIENT", "LIST"))
+    for client in clients:
+        call(client, "CLIENT", "LIST")
+
+
 def test_a_pause_holds_the_members_that_are_sent_again(make_cluster):
     cluster, keys, wire, other = start(make_cluster)
     with stopped(cluster, "worker", 0):
         pipeline(wire, push(keys[0], 1), push(keys[1], 1))
         await_event("the group is aborted", lambda: cluster.client().info("bulkhead")["commands_sent_again"] > 0)
-        call(other, "CLIENT", "PAUSE", "60000", "WRITE")
-    assert wire.read() == 1
+        other.send("CLIENT", "PAUSE", "60000", "WRITE")
+        await_pause(cluster)
+    assert other.read() == "OK"
     allow_early_reply(wire)
-    assert call(other, "LLEN", keys[1]) == 0
+    assert call(other, "EXISTS", *keys) == 0
     call(other, "CLIENT", "UNPAUSE")
-    assert wire.read() == 1
+    assert [wire.read(), wire.read()] == [1, 1]
 
 
 def test_maxmemory_refuses_the_rest_of_a_pipeline(make_cluster):

@@ -9,6 +9,7 @@
 #include "reply/reply.h"
 #include "report/client_registry.h"
 #include "routing/blocked.h"
+#include "routing/drain.h"
 #include "session/pause.h"
 
 /* ---- names ---- */
@@ -211,10 +212,8 @@ void proxy_client_unblock(struct client *c, uint32_t argc, const struct arg *arg
 
 static void pause_done(const struct relay_result *r, int resp, struct buf *out)
 {
-	struct pause_order order;
+	(void)r;
 	(void)resp;
-	memcpy(&order, r->question, sizeof(order));
-	pause_apply(&order);
 	resp_write_ok(out);
 }
 
@@ -240,7 +239,8 @@ void proxy_client_pause(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, "ERR timeout is out of range");
 	} else {
 		order.until_ms = (uint64_t)(now_ms + timeout_ms);
-		relay_ask(c, RELAY_PAUSE, &order, sizeof(order), pause_done);
+		relay_ask_until(c, RELAY_PAUSE, &order, sizeof(order), drain_is_complete,
+				pause_done);
 	}
 }
 
@@ -249,5 +249,5 @@ void proxy_client_unpause(struct client *c, uint32_t argc, const struct arg *arg
 	struct pause_order order = { .mode = PAUSE_NONE };
 	(void)argc;
 	(void)argv;
-	relay_ask(c, RELAY_PAUSE, &order, sizeof(order), pause_done);
+	relay_ask_until(c, RELAY_PAUSE, &order, sizeof(order), drain_is_complete, pause_done);
 }

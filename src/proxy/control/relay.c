@@ -34,11 +34,15 @@
 /* Besides the kinds, relay.kind of an answer and of the request for its next chunk. */
 enum { RELAY_ANSWER = 0x100, RELAY_NEXT = 0x200 };
 
+#define REPEAT_S 0.002
+
 struct question {
 	struct list link;
 	uint64_t id;
 	enum relay_kind kind;
 	relay_done_fn done;
+	relay_check_fn is_complete; /* NULL: any answers will do */
+	struct ev_timer timer;      /* until it is repeated */
 	struct pending *pending;
 	uint64_t deadline_ms; /* monotonic */
 	uint32_t awaited;     /* slots */
@@ -68,7 +72,7 @@ static uint64_t last_id;
 static uint32_t present; /* slots that have been heard of and are not silent */
 static struct question *open_question;
 static struct list waiting = { &waiting, &waiting };
-static unsigned waiting_count;
+static unsigned waiting_count; /* with those that are to be repeated */
 static struct outgoing outgoing[BH_PROXIES_MAX];
 static struct list requests = { &requests, &requests };
 static unsigned request_count;
@@ -103,6 +107,28 @@ bool relay_tell(uint32_t slot, enum relay_kind kind, const void *bytes, size_t l
 
 /* ---- asking ---- */
 
+static void on_repeat(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	struct question *q = timer->data;
+	(void)loop;
+	(void)events;
+	list_append(&waiting, &q->link);
+	start_next();
+}
+
+static void repeat_later(struct question *q)
+{
+	for (unsigned i = 0; i < BH_PROXIES_MAX; i++)
+		buf_clear(&q->answers[i]);
+	q->id = ++last_id;
+	q->answered = 0;
+	q->len = q->sent_len = 0;
+	waiting_count++;
+	ev_timer_init(&q->timer, on_repeat, REPEAT_S, 0);
+	q->timer.data = q;
+	ev_timer_start(proxy.loop, &q->timer);
+}
+
 static void finish(struct question *q)
 {
 	struct buf given[BH_PROXIES_MAX];
@@ -115,6 +141,10 @@ static void finish(struct question *q)
 			given[r.answer_count++] = q->answers[i];
 	}
 	present &= ~(q->awaited & ~q->answered);
+	if (q->is_complete && !q->is_complete(&r) && p->client) {
+		repeat_later(q);
+		return;
+	}
 	if (p->client)
 		p->client->flags &= ~(uint32_t)CLIENT_BLOCKED; /* as CLIENT LIST shall show it */
 	q->done(&r, p->resp, &p->reply);
@@ -158,19 +188,13 @@ static void start_next(void)
 	}
 }
 
-void relay_ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
-	       relay_done_fn done)
-{
-	relay_ask_part(c, kind, question, len, len, done);
-}
-
-void relay_ask_part(struct client *c, enum relay_kind kind, const void *question, size_t len,
-		    size_t sent_len, relay_done_fn done)
+static void ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
+		size_t sent_len, relay_check_fn is_complete, relay_done_fn done)
 {
 	BH_ASSERT(sent_len <= len && sent_len <= RELAY_CHUNK_BYTES);
 	bool is_alone = present == 0 && !open_question && list_empty(&waiting);
-	if (is_alone) {
-		struct relay_result r = { .client = c, .question = question, .question_len = len };
+	const struct relay_result r = { .client = c, .question = question, .question_len = len };
+	if (is_alone && (!is_complete || is_complete(&r))) {
 		struct buf *out = client_reply(c);
 		size_t at = out->len;
 		done(&r, c->resp, out);
@@ -178,7 +202,7 @@ void relay_ask_part(struct client *c, enum relay_kind kind, const void *question
 		client_reply_end(c);
 		return;
 	}
-	if (waiting_count == RELAY_QUESTIONS_MAX) {
+	if (waiting_count >= RELAY_QUESTIONS_MAX) {
 		client_error(
 			c, "ERR too many commands are waiting for other proxies, try again later");
 		return;
@@ -188,11 +212,16 @@ void relay_ask_part(struct client *c, enum relay_kind kind, const void *question
 	q->id = ++last_id;
 	q->kind = kind;
 	q->done = done;
+	q->is_complete = is_complete;
 	q->pending = pending_block(c);
 	q->len = len;
 	q->sent_len = sent_len;
 	if (len)
 		memcpy(q->bytes, question, len);
+	if (is_alone) {
+		repeat_later(q);
+		return;
+	}
 	if (open_question || !list_empty(&waiting)) {
 		list_append(&waiting, &q->link);
 		waiting_count++;
@@ -203,6 +232,24 @@ void relay_ask_part(struct client *c, enum relay_kind kind, const void *question
 	 */
 	if (q->awaited == 0)
 		q->deadline_ms = 0;
+}
+
+void relay_ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
+	       relay_done_fn done)
+{
+	ask(c, kind, question, len, len, NULL, done);
+}
+
+void relay_ask_part(struct client *c, enum relay_kind kind, const void *question, size_t len,
+		    size_t sent_len, relay_done_fn done)
+{
+	ask(c, kind, question, len, sent_len, NULL, done);
+}
+
+void relay_ask_until(struct client *c, enum relay_kind kind, const void *question, size_t len,
+		     relay_check_fn is_complete, relay_done_fn done)
+{
+	ask(c, kind, question, len, len, is_complete, done);
 }
 
 static void take_answer(const struct control_relay *head, const uint8_t *bytes, size_t len)
@@ -236,7 +283,7 @@ static void greet(unsigned from)
 	struct question *q = open_question;
 	if (q && ((q->awaited & ~q->answered) >> from & 1)) {
 		buf_clear(&q->answers[from]);
-		(void)send_relay(from, q->id, q->kind, true, q->bytes, q->len);
+		(void)send_relay(from, q->id, q->kind, true, q->bytes, q->sent_len);
 	}
 	buf_free(&outgoing[from].bytes);
 	outgoing[from].id = 0;

@@ -84,6 +84,11 @@ void relay_ask(struct client *c, enum relay_kind kind, const void *question, siz
  * RELAY_CHUNK_BYTES, and `done` gets all of it. */
 void relay_ask_part(struct client *c, enum relay_kind kind, const void *question, size_t len,
 		    size_t sent_len, relay_done_fn done);
+/* Like relay_ask(), but `done` runs only when `is_complete` accepts the answers. Until then the
+ * question is repeated every few milliseconds, without its bytes. */
+typedef bool (*relay_check_fn)(const struct relay_result *r);
+void relay_ask_until(struct client *c, enum relay_kind kind, const void *question, size_t len,
+		     relay_check_fn is_complete, relay_done_fn done);
 
 /* To one slot, or to all others with UINT32_MAX; at most RELAY_CHUNK_BYTES. False: the way is full.
  */

@@ -229,6 +229,11 @@ static uint32_t flags_of(const struct transaction *t)
 	return t->flags | (t->only_frees ? (uint32_t)CMD_FREES : 0);
 }
 
+uint32_t transaction_flags(const struct client *c)
+{
+	return flags_of(c->transaction);
+}
+
 static void remember_select(struct transaction *t, const struct arg *argv)
 {
 	int64_t db;

@@ -27,6 +27,8 @@ typedef void (*transaction_visit_fn)(const struct command *cmd, uint32_t argc,
 				     const struct arg *argv, void *arg);
 /* Calls `visit` for each queued command. The client is in MULTI. */
 void transaction_each(const struct client *c, transaction_visit_fn visit, void *arg);
+/* Returns the flags of the queued commands together (enum command_flag). */
+uint32_t transaction_flags(const struct client *c);
 /* Appends the queued commands, if any, in RESP. */
 void transaction_write_queue(const struct client *c, struct buf *out);
 /* Does this command go to the queue of c, which has one? */

@@ -10,14 +10,17 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/transaction.h"
+#include "bulkhead/redis_cluster/min_replicas.h"
 #include "bulkhead/resp/writer.h"
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "routing/admit.h"
 #include "routing/busy.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
-#include "session/pause.h"
+#include "session/replicaof.h"
 #include "session/trial.h"
 #include "stats/slowlog.h"
 
@@ -35,6 +38,9 @@ struct again {
 	struct pending *pending;
 	struct request_head head; /* body_unit is 0 unless that block matches `args` */
 	uint32_t argc;
+	uint32_t flags; /* of what it runs (enum command_flag) */
+	bool is_of_loader;
+	bool is_paused; /* while in `waiting` */
 	/* How many of the pending's first slab blocks `args` may point into. */
 	uint32_t block_count;
 	uint64_t until_ms; /* monotonic */
@@ -70,7 +76,7 @@ static void abandon(struct pending *p)
 
 static const struct pending_ops ops = { .release = again_end, .abandon = abandon };
 
-void again_keep(struct pending *p, const struct request_head *head,
+void again_keep(struct pending *p, const struct request_head *head, uint32_t flags,
 		const struct request_source *args, uint32_t argc)
 {
 	size_t bytes = 0;
@@ -86,6 +92,8 @@ void again_keep(struct pending *p, const struct request_head *head,
 	a->pending = p;
 	a->head = *head;
 	a->argc = argc;
+	a->flags = flags | ((p->client->flags & CLIENT_ONLY_READS) ? CMD_READONLY : 0u);
+	a->is_of_loader = p->client->user == &loader_user;
 	a->sent_ms = proxy.mono_ms;
 	a->until_ms = a->sent_ms + PATIENCE_MS;
 	uint8_t *at = (uint8_t *)(a->args + argc);
@@ -106,6 +114,52 @@ void again_keep(struct pending *p, const struct request_head *head,
 	p->ops = &ops;
 }
 
+static void each_command(const void *pending, admit_visit_fn visit, void *arg)
+{
+	const struct pending *p = pending;
+	struct transaction_head head;
+	struct exec x = { 0 };
+	struct arg *argv = again_args(p, &x.argc);
+	x.argv = argv;
+	if (p->command == COMMAND_shard_exec && transaction_read_head(&x, &head)) {
+		for (uint32_t i = 0, at = TRANSACTION_ARGS; i < head.count; i++) {
+			const struct transaction_entry e = transaction_entry_at(&x, i);
+			visit(&command_table[e.command], e.argc, argv + at, arg);
+			at += e.argc;
+		}
+	} else {
+		visit(&command_table[p->command], x.argc, argv, arg);
+	}
+	mem_free(argv);
+}
+
+static enum admission admit_retry(const struct again *a)
+{
+	const struct pending *p = a->pending;
+	struct admit_request r = { a->flags, a->is_of_loader, each_command, p };
+	if ((a->flags & (CMD_SCRIPT | CMD_READONLY)) == CMD_SCRIPT) {
+		const struct arg argv[] = { again_arg(p, 0), again_arg(p, 1) };
+		if (scripts_may_write(&command_table[p->command], 2, argv))
+			r.flags |= CMD_MAY_REPLICATE;
+	}
+	return admit(&r);
+}
+
+static bool refuse(struct pending *p, const char *error)
+{
+	resp_write_error(&p->reply, busy_error(p, error));
+	pending_finish(p);
+	return true;
+}
+
+/* The time does not count against the request's patience. */
+static bool hold(struct again *a)
+{
+	a->until_ms = proxy.mono_ms + PATIENCE_MS;
+	list_append(&waiting, &a->link);
+	return false;
+}
+
 /* Sends it, or leaves it waiting, or answers why not. Returns true in the last case. */
 static bool try(struct again *a)
 {
@@ -114,19 +168,31 @@ static bool try(struct again *a)
 	list_remove(&a->link);
 	list_init(&a->link);
 	pending_give_slab(p, a->block_count);
+	const enum admission verdict = admit_is_open() ? ADMIT_RUN : admit_retry(a);
+	a->is_paused = verdict == ADMIT_PAUSED;
+	switch (verdict) {
+	case ADMIT_READ_ONLY:
+		return refuse(p, ERR_READ_ONLY_REPLICA);
+	case ADMIT_NO_REPLICAS:
+		return refuse(p, ERR_NO_REPLICAS);
+	case ADMIT_PAUSED:
+	case ADMIT_EVICTING:
+		return hold(a);
+	case ADMIT_RUN:
+		break;
+	}
+	if (replicaof_refuses_writes() && !a->is_of_loader)
+		a->head.flags |= REQUEST_READ_ONLY; /* the worker refuses a script's writes */
 	/* Only a blocked command waits for a slow script. */
 	scripts_look();
 	const char *busy = scripts_busy(a->head.shards);
-	if (busy && !p->blocked) {
-		resp_write_error(&p->reply, busy_error(p, busy));
-		pending_finish(p);
-		return true;
-	}
+	if (busy && !p->blocked)
+		return refuse(p, busy);
 	if (busy && proxy.mono_ms < a->until_ms) {
 		list_append(&waiting, &a->link);
 		return false;
 	}
-	if (route_again(p, &a->head, a->args, a->argc, &refusal)) {
+	if (route_again(p, &a->head, a->flags, a->args, a->argc, &refusal)) {
 		a->sent_ms = proxy.mono_ms;
 		return false;
 	}
@@ -139,12 +205,13 @@ static bool try(struct again *a)
 	return true;
 }
 
-/* A retry is a normal step of a script, so it does not depend on the connection being open. The
- * exception is a confined script, which later commands may have passed. */
+/* A write that was accepted does not depend on the connection being open. The exceptions are a
+ * blocking command, and a confined script, which later commands may have passed. */
 static bool is_wanted(const struct pending *p)
 {
-	return pending_wants_reply(p) || (p->state == PENDING_OPEN && !p->is_confined &&
-					  (command_table[p->command].flags & CMD_SCRIPT));
+	const bool writes = (p->again->flags & (CMD_WRITE | CMD_MAY_REPLICATE | CMD_SCRIPT)) &&
+			    !(command_table[p->command].flags & CMD_BLOCKING);
+	return pending_wants_reply(p) || (p->state == PENDING_OPEN && !p->is_confined && writes);
 }
 
 bool again_begin(struct pending *p)
@@ -210,11 +277,10 @@ void again_send_in_turn(struct pending *p)
 }
 
 /* Without its group, a follower would still be in the input buffer: it would be dropped with its
- * connection, and held by CLIENT PAUSE. Returns true if it has ended. */
+ * connection. Returns true if it has ended. */
 static bool step_member(struct again *a)
 {
 	struct pending *p = a->pending;
-	const struct command *cmd = &command_table[p->command];
 	if (p->is_tentative ? trial_takes_back(p)
 			    : !is_wanted(p) || (p->is_follower && !p->client)) {
 		list_remove(&a->link);
@@ -222,10 +288,8 @@ static bool step_member(struct again *a)
 		pending_finish(p);
 		return true;
 	}
-	if (cmd->flags & CMD_SCRIPT)
-		cmd = &command_table[COMMAND_shard_exec];
 	const bool is_early = p->client && p->client->first != p && !FAULT_BREAKS("group.turn");
-	if (!is_early && !p->is_tentative && !(p->is_follower && pause_holds(cmd)))
+	if (!is_early && !p->is_tentative)
 		return send_alone(p);
 	list_remove(&a->link);
 	list_append(&waiting, &a->link);
@@ -338,7 +402,14 @@ void again_end(struct pending *p)
 
 bool again_is_idle(void)
 {
-	return list_empty(&waiting);
+	list_each (it, &waiting) {
+		const struct pending *p = list_container(it, struct again, link)->pending;
+		if (p->is_member && p->client)
+			p = p->client->first; /* which it waits for */
+		if (!p->again || !p->again->is_paused)
+			return false;
+	}
+	return true;
 }
 
 /* Once round, with a mark at the end: who still cannot be sent goes behind it. */

@@ -17,11 +17,11 @@ struct arg;
 struct pending;
 
 /* Keeps what p's command needs to be sent again. p must own its slab blocks already, including the
- * body at head->body_unit, if there is one: they stay there. */
-void again_keep(struct pending *p, const struct request_head *head,
+ * body at head->body_unit, if there is one: they stay there. `flags` (enum command_flag) are those of what it runs. */
+void again_keep(struct pending *p, const struct request_head *head, uint32_t flags,
 		const struct request_source *args, uint32_t argc);
 /* All parts have answered and the shard that ran the command has undone it. False: it has been
- * tried for too long, or nobody waits for it and it is not a script. */
+ * tried for too long, or nobody waits for it and it cannot write. */
 bool again_begin(struct pending *p);
 /* The same, now, for a command that has found nothing: a first attempt of its own. p may be
  * answered at once, with an error. */
@@ -49,6 +49,7 @@ void again_leave_slab(struct pending *p);
 size_t again_bytes(const struct pending *p);
 /* p is answered, or its client gone. */
 void again_end(struct pending *p);
+/* Returns true if no retry waits to be sent, except for the end of a pause. */
 bool again_is_idle(void);
 /* Once a turn: sends what had to wait. Returns true if a request has ended, which may be what
  * another one waits for. */

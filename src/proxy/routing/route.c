@@ -155,7 +155,7 @@ static enum dispatch_result route_member(struct client *c, const struct command 
 	p->merge = MERGE_OK; /* the coordinator's reply is complete */
 	p->is_multi_write = (flags & CMD_WRITE) && shards != 1ull << d->shard;
 	take_over(p, c, &t);
-	again_keep(p, &head, d->args, d->argc);
+	again_keep(p, &head, flags, d->args, d->argc);
 	proxy_stats()->commands_processed++;
 	group_add(p, flags);
 	return DISPATCH_DONE;
@@ -232,7 +232,7 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 	take_over(p, c, &t);
 	/* Outside a pipeline, a confined script can still be retried after a cold start. */
 	if (may_wait || (may_spread && (!is_confined || c->first == p)))
-		again_keep(p, &head, d.args, d.argc);
+		again_keep(p, &head, flags, d.args, d.argc);
 	if (may_wait)
 		blocked_begin(p);
 	return DISPATCH_DONE;
@@ -332,6 +332,7 @@ struct multi {
 	uint32_t key_count;
 	enum merge_how merge; /* of the replies; MERGE_NONE: as the command's row says */
 	bool may_be_late;     /* nobody waits for an answer, so slow scripts do not matter */
+	bool is_retry;        /* its arguments are in the measured memory already */
 	/* Large, so only the elements in use are initialized. */
 	struct draft draft[BH_SHARDS_MAX];    /* by part */
 	uint8_t part_of_shard[BH_SHARDS_MAX]; /* for the shards of `mask` */
@@ -364,7 +365,7 @@ static uint64_t argument_bytes(const struct multi *m)
 static const char *multi_refusal(const struct multi *m)
 {
 	const char *refusal = draft_size_refusal(m->draft, m->parts);
-	uint64_t bytes = (m->flags & CMD_DENYOOM) ? argument_bytes(m) : 0;
+	uint64_t bytes = (m->flags & CMD_DENYOOM) && !m->is_retry ? argument_bytes(m) : 0;
 	for (unsigned i = 0; i < m->parts && !refusal; i++) {
 		unsigned shard = m->draft[i].shard;
 		refusal = m->may_be_late ? shards_absence(shard) : shards_refusal(shard);
@@ -459,7 +460,7 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 		proxy.page->extra_parts[cmd->id] += m->parts - 1;
 	} else {
 		head.body_unit = m->draft[0].body_unit;
-		again_keep(p, &head, m->draft[0].args, m->draft[0].argc);
+		again_keep(p, &head, m->flags, m->draft[0].args, m->draft[0].argc);
 		c->flags |= CLIENT_FENCED;
 		if (blocked_may_wait(cmd, argc, argv))
 			blocked_begin(p);
@@ -739,13 +740,15 @@ static void resend_single(const struct draft *d, struct request_head *head, stru
 	put(d, head);
 }
 
-bool route_again(struct pending *p, const struct request_head *first,
+bool route_again(struct pending *p, const struct request_head *first, uint32_t flags,
 		 const struct request_source *args, uint32_t argc, const char **refusal)
 {
 	struct multi m;
 	unsigned waits_for;
 	struct request_head head = *first;
-	home_draft(&m, 0, head.home, head.shards, argc); /* memory was asked for before */
+	/* As at the first attempt, a request for one shard is checked by its worker. */
+	home_draft(&m, head.shards == 1ull << head.home ? 0 : flags, head.home, head.shards, argc);
+	m.is_retry = true;
 	for (uint32_t i = 0; i < argc; i++)
 		draft_arg(&m.draft[0], &(struct arg){ args[i].data, args[i].len });
 	m.draft[0].body_unit = head.body_unit;
@@ -755,8 +758,6 @@ bool route_again(struct pending *p, const struct request_head *first,
 	scripts_look();
 	const char *busy = scripts_busy(m.mask);
 	*refusal = busy ? NULL : multi_refusal(&m);
-	if (p->is_multi_write && proxy.clock->leaving_since_ms != 0)
-		*refusal = ERR_NOT_A_MEMBER;
 	batch_publish();
 	if (!busy && !*refusal &&
 	    !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8) &&

@@ -15,7 +15,7 @@ bool route_head(struct pending *p, unsigned shard, const struct request_head *he
 /* Sends a request again: to one shard, or to several with a home. False: not now, or never, if
  * *refusal says why. Unless it is 0, first->body_unit is a block of p that holds the body for these
  * arguments. */
-bool route_again(struct pending *p, const struct request_head *first,
+bool route_again(struct pending *p, const struct request_head *first, uint32_t flags,
 		 const struct request_source *args, uint32_t argc, const char **refusal);
 /* A shard_exec request (command/transaction.h) whose keys are of `shards`, home included; `flags`
  * (enum command_flag) are those of its commands. */

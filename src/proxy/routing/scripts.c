@@ -253,7 +253,7 @@ static void restore(unsigned shard)
 					     .len = (uint32_t)strlen(cmd->name) };
 	const char *refusal;
 	struct pending *p = pending_create(NULL, cmd, 1);
-	if (!route_again(p, &head, &name, 1, &refusal)) {
+	if (!route_again(p, &head, 0, &name, 1, &refusal)) {
 		pending_finish(p);
 		return;
 	}

@@ -9,7 +9,6 @@
 #include "session/pause.h"
 
 #include <ev.h>
-#include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
@@ -109,9 +108,9 @@ void pause_start(void)
 		pause_apply(&left);
 }
 
-bool pause_holds(const struct command *cmd)
+bool pause_holds(uint32_t flags)
 {
-	bool writes = (cmd->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0;
+	bool writes = (flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0;
 	if (writes && proxy.clock->shutdown.is_waiting)
 		return true;
 	switch ((enum pause_mode)current.mode) {
@@ -148,18 +147,6 @@ void pause_cron(void)
 	}
 	if (current.mode == PAUSE_NONE && !proxy.clock->shutdown.is_waiting)
 		release_all();
-}
-
-void pause_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
-{
-	struct pause_order order;
-	(void)from;
-	(void)out;
-	if (len != sizeof(order))
-		return;
-	memcpy(&order, question, sizeof(order));
-	if (order.mode <= PAUSE_MIGRATE_END)
-		pause_apply(&order);
 }
 
 const struct pause_order *pause_current(void)

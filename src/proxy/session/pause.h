@@ -6,10 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "bulkhead/base/buf.h"
-
 struct client;
-struct command;
 
 enum pause_mode { PAUSE_NONE, PAUSE_WRITE, PAUSE_ALL };
 /* Orders of a MIGRATE: to hold writes, and to end the pause that it has ordered until `until_ms`,
@@ -30,8 +27,8 @@ void pause_start(void);
 /* A second order while the first lasts can only make it longer and stricter, as in Redis. */
 void pause_apply(const struct pause_order *order);
 
-/* Must this command wait? */
-bool pause_holds(const struct command *cmd);
+/* Must a request with these flags (enum command_flag) wait? */
+bool pause_holds(uint32_t flags);
 /* Holds the client, whose command the parser keeps, until the pause is over. */
 void pause_hold(struct client *c);
 /* A held client goes away. */
@@ -40,8 +37,6 @@ void pause_forget(struct client *c);
  * write must not happen long after. */
 void pause_cron(void);
 
-/* Messages; see relay.c. */
-void pause_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
 /* Returns the pause in effect; its mode is PAUSE_NONE if there is none. */
 const struct pause_order *pause_current(void);
 

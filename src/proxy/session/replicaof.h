@@ -4,10 +4,15 @@
 
 #include "session/loader.h"
 
-static inline bool replicaof_is_read_only(const struct client *c)
+static inline bool replicaof_refuses_writes(void)
 {
 	return __builtin_expect(proxy.settings.replicaof[0] != '\0', 0) &&
-	       proxy.settings.replica_read_only && c->user != &loader_user;
+	       proxy.settings.replica_read_only;
+}
+
+static inline bool replicaof_is_read_only(const struct client *c)
+{
+	return replicaof_refuses_writes() && c->user != &loader_user;
 }
 
 #endif
