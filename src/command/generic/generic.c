@@ -49,10 +49,12 @@ static bool count_by_shard(struct exec *x, int64_t *count)
 	return is_good;
 }
 
-/* A coordinator needs a round trip for each foreign key that exists, or one for each shard. */
+/* A coordinator looks up other shards' keys itself and defers their removal. With many keys, a
+ * round trip to each shard costs less. */
 static void remove_keys(struct exec *x)
 {
-	bool is_by_shard = x->home && x->argc > 2 * x->shards + 1;
+	enum { DEFERRED_PER_SHARD = 32 };
+	bool is_by_shard = x->home && x->argc > DEFERRED_PER_SHARD * x->shards;
 	int64_t removed = 0;
 	for (uint32_t i = 1; i < x->argc; i++) {
 		struct key k;
