@@ -191,8 +191,7 @@ def test_input_in_the_socket_outlasts_a_failed_write(make_node, kind):
         socket.socket.shutdown(producer, socket.SHUT_WR)
         await_event("all has arrived", lambda: admin.info("clients")["connected_clients"] == 1)
         reset(producer)
-    await_alone(admin)
-    assert admin.llen("done") == 100
+    await_event("all has run", lambda: admin.llen("done") == 100)
 
 
 @pytest.mark.parametrize("leave", [socket.socket.close, reset])

@@ -175,6 +175,12 @@ static bool meets(const struct client *c, enum client_property property,
 	}
 }
 
+/* Returns true if the client only remains for its requests in flight or its last replies. */
+static bool is_gone(const struct client *c)
+{
+	return c->is_dismissed || (c->is_unreachable && (c->flags & CLIENT_CLOSE_AFTER_REPLY));
+}
+
 static bool fits(const struct client_filter *f, const struct client *c)
 {
 	const uint64_t *excluded = f->ids + f->is[PROPERTY_ID].number;
@@ -183,7 +189,7 @@ static bool fits(const struct client_filter *f, const struct client *c)
 		    (f->is_not[p].is_given && meets(c, p, &f->is_not[p], excluded)))
 			return false;
 	}
-	return c->id != f->skip_id && !c->is_dismissed;
+	return c->id != f->skip_id && !is_gone(c);
 }
 
 void client_list(const struct client_filter *f, struct buf *out)
