@@ -183,20 +183,16 @@ def test_a_blocking_command_that_has_failed_pops_nothing(make_cluster, tmp_path)
     assert client.blpop(queue) == (queue, "job")
 
 
-def test_a_transaction_fails_in_ways_that_queue_workers_survive(make_cluster, tmp_path):
-    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
-    cluster, client = outage.cluster, outage.cluster.client()
-    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
-    transaction = resp("MULTI") + resp("INCR", there) + resp("EXEC")
+def test_a_transaction_that_only_reads_gets_an_error_that_clients_retry(make_cluster, tmp_path):
+    """A Celery worker sends one whenever it connects."""
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=1)
+    (there,), (here,) = outage.cluster.keys_on(0, 1), outage.cluster.keys_on(1, 1)
     outage.begin(0)
-    alone, shared = cluster.connect(), cluster.connect()
-    alone.sendall(transaction)
-    shared.sendall(transaction + resp("INCR", here))
-    await_event("both are queued", lambda: {"exec", "incr"} <= {c["cmd"] for c in client.client_list()})
-    client.config_set("shard-timeout-ms", 1)
-    assert replies(alone, 3) == ["+OK", "+QUEUED"] and harness.is_closed(alone)
-    assert replies(shared, 4)[2:] == [MAY_TAKE_EFFECT, ":1"]
-    assert ask(shared, ["MULTI"], ["INCR", there], ["EXEC"], ["INCR", here])[2:] == [NOT_EXECUTED, ":2"]
+    link = outage.cluster.connect()
+    assert ask(link, ["LLEN", there]) == [NOT_EXECUTED]
+    for other in there, here:
+        assert ask(link, ["MULTI"], ["LLEN", there], ["LLEN", other], ["EXEC"], ["LLEN", here])[3:] == [NOT_EXECUTED, ":0"]
+        assert ask(link, ["MULTI"], ["LLEN", there], ["LPOP", other], ["EXEC"])[3].startswith("-EXECABORT")
     outage.end(0)
 
 

@@ -29,11 +29,11 @@ bool outage_clients_rediscover(void)
 	return !settings_is_cluster(s) && (s->sentinel_port != 0 || s->primary_port != 0);
 }
 
-/* The other shards go on serving, so only the commands that take and acknowledge jobs end their
- * connection, and only if that loses no other reply. Cluster clients know TRYAGAIN. */
+/* The other shards go on serving, so only a command that waits for jobs ends its connection, and
+ * only if that loses no other reply. Cluster clients know TRYAGAIN. */
 static bool ends_at_shard_outage(const struct client *c, const struct command *cmd)
 {
-	return cmd && ((cmd->flags & CMD_BLOCKING) || cmd->id == COMMAND_shard_exec) && !c->first &&
+	return cmd && (cmd->flags & CMD_BLOCKING) && !c->first &&
 	       !settings_is_cluster(&proxy.settings);
 }
 

@@ -76,11 +76,13 @@ static void take_over(struct pending *p, struct client *c, struct blocks *t)
 	}
 }
 
-/* An error instead of running the command. Clients retry after LOADING, but not after EXECABORT. */
-static void refuse(struct client *c, const struct command *cmd, const char *text)
+/* An error instead of running the command. Clients retry after LOADING, but not after EXECABORT.
+ * A transaction that writes keeps EXECABORT: ADR 108. */
+static void refuse(struct client *c, const struct command *cmd, uint32_t flags, const char *text)
 {
+	const bool is_bare = !(flags & CMD_WRITE) && strcmp(text, SHARD_TIMED_OUT) == 0;
 	proxy.page->commands[cmd->id].rejected++;
-	if (cmd->id == COMMAND_shard_exec && strcmp(text, SHARD_TIMED_OUT) != 0)
+	if (cmd->id == COMMAND_shard_exec && !is_bare)
 		client_errorf(c, "EXECABORT Transaction discarded because of: %s", text);
 	else
 		client_error(c, text);
@@ -199,7 +201,7 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 	struct draft d = { .shard = shard, .made_first = made_first(cmd) };
 	const char *refusal = shards_refusal(shard);
 	if (refusal) {
-		refuse(c, cmd, refusal);
+		refuse(c, cmd, flags, refusal);
 		return DISPATCH_DONE;
 	}
 	d.args = scratch_take(&args, (argc + 1) * sizeof(*d.args));
@@ -209,7 +211,7 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 		draft_rules(&d, c);
 	refusal = draft_size_refusal(&d, 1);
 	if (refusal) {
-		refuse(c, cmd, refusal);
+		refuse(c, cmd, flags, refusal);
 		return DISPATCH_DONE;
 	}
 	/* A script or SCAN may reach other shards, and then all of them have to take part. */
@@ -430,7 +432,7 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 	if (is_exhausted && *bakery_limit >= BAKERY_TICKET_MAX)
 		refusal = NO_TICKET;
 	if (refusal) {
-		refuse(c, cmd, refusal);
+		refuse(c, cmd, m->flags, refusal);
 		return DISPATCH_DONE;
 	}
 	for (unsigned i = 0; i < m->parts; i++) {
