@@ -1,12 +1,11 @@
 """BullMQ, Sidekiq, Celery, redlock, a stream group and Sentinel clients on three hosts; see applications/trial.py."""
-import os
 import subprocess
 
 import pytest
 
 import harness
 from applications import hosts, trial
-from applications.history import History
+from applications.history import CAPACITY, History, far_from
 from harness import long_or_short
 from monitoring import program
 from prerequisites import unavailable
@@ -35,7 +34,7 @@ def applications():
 @pytest.mark.parametrize("setup", SETUPS)
 def test_planned_events_cost_nothing(applications, tmp_path, setup):
     routes, settings = SETUPS[setup]
-    history = trial.run(tmp_path, routes, trial.PLANNED, interval_ms=long_or_short(50, 200), **settings)
+    history = trial.run(tmp_path, routes, trial.PLANNED, interval_ms=long_or_short(50, 200), celery_options=["--lossless"], **settings)
     assert not history.violations()
     assert all(application.is_finished() for application in history.values())
 
@@ -51,6 +50,7 @@ def test_two_writers_are_caught(applications, tmp_path):
     ("sent 1, run 1, accepted 1, run 1", {"doubled": ["1"]}),
     ("sent 1, error closed, sent 1, accepted 1, run 1, run 1", {}),
     ("sent 1, sent 1, accepted 1, run 1, run 1, run 1", {"doubled": ["1"]}),
+    ("run, exited", {"emptied": 1, "exits": 1}),
     ("held 1 2, held 2 3", {}),
     ("held 4 5, held 2 3, held 1 6", {"overlaps": [(2, 3), (4, 5)]}),
     ("held 1 4, held 3 2", {}),  # the second lease had ended before its reply came
@@ -60,10 +60,38 @@ def test_checker(tmp_path, events, expected):
     assert History(tmp_path / "history")["a/b"].violations() == expected
 
 
+@pytest.mark.parametrize("program_, lost, is_excused", [
+    ("sidekiq", 11, True), ("sidekiq", 15, False), ("sidekiq", 30, False), ("sidekiq", 5, False), ("bullmq", 11, False)])
+def test_checker_excuses_only_jobs_in_flight(tmp_path, program_, lost, is_excused):
+    runs = [f"run {job}" if job != lost else "error closed" for job in range(1, 31)]
+    events = [f"{event} {job}" for job in range(1, 31) for event in ("sent", "accepted")] + [*runs[:10], "fault", *runs[10:]]
+    (tmp_path / "history").write_text("".join(f"{program_}/b {event}\n" for event in events))
+    assert History(tmp_path / "history").violations_beyond_flight() == ({} if is_excused else {f"{program_}/b": {"lost": [str(lost)]}})
+
+
+@pytest.mark.parametrize("timeout_ms", long_or_short([500, 0], [500]))
+def test_workers_outlast_a_shard_that_stays_down(applications, tmp_path, timeout_ms):
+    history = trial.run(tmp_path, ["port"], ["lose_shards"], interval_ms=100, stalled_ms=6000, drain_s=10, standalone=True,
+                        shards=long_or_short(4, 2), shard_timeout_ms=timeout_ms)
+    if timeout_ms:
+        history["celery/port"].exits = 0  # It exits if an acknowledgement fails, and must not hang instead.
+    assert not history.violations_beyond_flight()
+
+
+def test_a_failover_spares_the_jobs_that_wait(applications, tmp_path):
+    """Replication is asynchronous. So a failover can undo the pushes and pops from a second before the fault until the old primary
+    stops, within 4 s. Each second has ten pushes and at most three pops."""
+    history = trial.run(tmp_path, ["sentinel"], trial.FAULTS, interval_ms=100, stalled_ms=6000, drain_s=10, writers="primary",
+                        min_replicas_to_write=1, min_replicas_max_lag=2)
+    for name, found in history.violations_beyond_flight().items():
+        held = CAPACITY.get(name.split("/")[0], 0)
+        assert not far_from(found.get("lost", []), history[name].tails, 10, 4 * 10), name
+        assert not far_from(found.get("doubled", []), history[name].heads, held + 3, held + 4 * 3), name
+        assert "exits" not in found, name
+
+
 if harness.IS_LONG:
     def test_faults_cost_no_more_than_with_redis(applications, tmp_path):
-        """A queue that is always empty has at most the job in flight to lose, so by itself it would compare luck.
-        With delayed jobs beside it, every fault meets jobs that wait."""
         provide("scripts/newer-redis", "8.8.0")
 
         def costs(name, routes, **options):
@@ -83,7 +111,7 @@ if harness.IS_LONG:
     def test_celerys_defaults_cost_only_the_tasks_that_a_worker_holds(applications, tmp_path):
         """When its connection closes, a worker drops a task that it has just popped, and queues again those that it holds."""
         events = ["sentinel_failover"] * 3 + ["kill"]
-        prefetched = 4 * os.cpu_count()
-        tasks = trial.run(tmp_path, [], events, more_programs=list(trial.celery_programs(["sentinel"], "--defaults")),
+        prefetched = CAPACITY["celery"]
+        tasks = trial.run(tmp_path, [], events, more_programs=list(trial.celery_programs(["sentinel"])),
                           drain_s=20, writers="primary")["celery/sentinel"]
         assert len(tasks.lost()) <= len(events) and len(tasks.doubled()) <= prefetched * len(events)

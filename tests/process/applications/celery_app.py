@@ -1,6 +1,7 @@
 """celery_app.py work ROUTE | produce ROUTE...: a Celery worker, or producers and redis-py counters. See trial.py.
 
-With --defaults before the other arguments, Celery keeps its default settings, except that the producer records each attempt.
+Celery keeps its default settings, except that the producer records each attempt and a worker has two processes on any machine.
+With --lossless before the other arguments, it has the settings with which a closed connection costs no task.
 """
 import itertools
 import json
@@ -12,13 +13,14 @@ import time
 import celery
 import kombu
 import kombu.exceptions
+import kombu.transport.redis
 import redis
 
 ROUTES, PASSWORD = json.loads(os.environ["ROUTES"]), os.environ["PASSWORD"]
 INTERVAL = int(os.environ["INTERVAL_MS"]) / 1000
 HISTORY = os.open(os.environ["HISTORY"], os.O_WRONLY | os.O_APPEND)
 SENTINEL_OPTIONS = {"password": PASSWORD, "socket_timeout": 1}
-HAS_DEFAULTS = sys.argv[1] == "--defaults"
+IS_LOSSLESS = sys.argv[1] == "--lossless"
 
 
 def record(*words):
@@ -40,7 +42,7 @@ def make_celery(route):
     app = celery.Celery(broker=";".join(f"{scheme}://:{PASSWORD}@{host}:{port}" for host, port in ROUTES[route]))
     app.conf.update(task_default_queue=f"celery-{route}", task_publish_retry=False,
                     broker_transport_options={"master_name": "bulkhead", "sentinel_kwargs": SENTINEL_OPTIONS})
-    if not HAS_DEFAULTS:
+    if IS_LOSSLESS:
         app.conf.update(worker_enable_remote_control=False, task_queues=[kombu.Queue(f"celery-{route}", no_ack=True)],
                         broker_connection_max_retries=None)
         app.conf.broker_transport_options.update(ack_emulation=False, priority_steps=[0])
@@ -53,15 +55,31 @@ def connect(route):
     return redis.Redis(*ROUTES[route][0], password=PASSWORD)
 
 
+def detach_failed_channels():
+    """In kombu 5.2, a channel that could not connect stops the worker's polling when it is garbage-collected, with Redis too."""
+    connect_channel = kombu.transport.redis.Channel.__init__
+
+    def connect_or_detach(channel, *args, **options):
+        try:
+            connect_channel(channel, *args, **options)
+        except redis.RedisError:
+            channel.connection = None
+            raise
+    kombu.transport.redis.Channel.__init__ = connect_or_detach
+
+
 def work(route):
+    detach_failed_channels()
     app = make_celery(route)
 
     @app.task(name="job")
     def _(job):
+        if os.path.exists(os.environ["SLOW"]):
+            time.sleep(int(os.environ["SLOW_JOB_MS"]) / 1000)
         record(f"celery/{route}", "run", job)
 
     lean = ["--pool=solo", "--concurrency=1", "--without-heartbeat", "--without-gossip", "--without-mingle"]
-    app.worker_main(["--quiet", "worker", *([] if HAS_DEFAULTS else lean)])
+    app.worker_main(["--quiet", "worker", f"--hostname={route}", *(lean if IS_LOSSLESS else ["--concurrency=2"])])
 
 
 def produce(route):
@@ -96,4 +114,4 @@ def main(role, *routes):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1 + HAS_DEFAULTS:])
+    main(*sys.argv[1 + IS_LOSSLESS:])

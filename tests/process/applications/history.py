@@ -1,17 +1,30 @@
-"""What applications did, and what went wrong in it. The checker knows nothing of the store or of the faults.
+"""What applications did, and what went wrong in it. The checker knows nothing of the store.
 
 Programs append lines of the form `NAME EVENT ARGUMENT...` to one file, each with one write. NAME is `application/route`.
 
     sent JOB         before each attempt to enqueue the job
     accepted JOB     an attempt has succeeded
-    run JOB          a worker has run it
+    run JOB          a worker has run it; without JOB, the job had lost its data
     drained          the producer has stopped, and the queue is empty
     held FROM UNTIL  a client held the lock and its lease was valid, in seconds of CLOCK_MONOTONIC
     counted VALUE    the reply to INCR, on a key that one client uses
+    fault            the trial has just broken the primary
+    exited           a worker process has ended, and is started again
     error TEXT       an error that the application saw; no violation
 """
 import collections
 import dataclasses
+
+# The jobs that an application's two workers hold. Each of Sidekiq's runs one, and then sends a pop whose outcome is uncertain.
+# Celery prefetches four for each, beside the running ones and one being popped.
+CAPACITY = {"bullmq": 2, "stream": 2, "sidekiq": 4, "celery": 11}
+# Sidekiq and Celery remove a job with BRPOP before they run it. BullMQ and Celery repeat one whose end they could not record.
+RISKS = {"bullmq": ["doubled"], "sidekiq": ["lost"], "celery": ["lost", "doubled"]}
+
+
+def far_from(jobs, marks, before, after):
+    """The jobs whose numbers are in no range (mark - before, mark + after]."""
+    return [job for job in jobs if not any(mark - before < int(job) <= mark + after for mark in marks)]
 
 
 @dataclasses.dataclass
@@ -22,6 +35,10 @@ class Application:
     holds: list = dataclasses.field(default_factory=list)
     counts: list = dataclasses.field(default_factory=list)
     errors: collections.Counter = dataclasses.field(default_factory=collections.Counter)
+    heads: list = dataclasses.field(default_factory=list)  # at each fault, the last job that had run
+    tails: list = dataclasses.field(default_factory=list)  # and the last one that had been accepted
+    emptied: int = 0
+    exits: int = 0
     is_drained: bool = False
 
     def record(self, event, argument):
@@ -29,6 +46,8 @@ class Application:
             self.sent[argument] += 1
         elif event == "accepted":
             self.accepted.add(argument)
+        elif event == "run" and not argument:
+            self.emptied += 1
         elif event == "run":
             self.runs[argument] += 1
         elif event == "drained":
@@ -37,6 +56,11 @@ class Application:
             self.holds.append(tuple(map(float, argument.split())))
         elif event == "counted":
             self.counts.append(int(argument))
+        elif event == "fault":
+            self.heads.append(self.head())
+            self.tails.append(self.head() + self.backlog())
+        elif event == "exited":
+            self.exits += 1
         elif event == "error":
             self.errors[argument] += 1
         else:
@@ -45,9 +69,12 @@ class Application:
     def progress(self):
         return len(self.runs) + len(self.holds) + len(self.counts)
 
+    def head(self):
+        return max(map(int, self.runs), default=0)
+
     def backlog(self):
         """How many jobs the workers are behind the producer, if both go by the jobs' numbers."""
-        return max(map(int, self.accepted), default=0) - max(map(int, self.runs), default=0)
+        return max(map(int, self.accepted), default=0) - self.head()
 
     def lost(self):
         """Accepted jobs that have not run. They are lost only once the queue has had time to drain."""
@@ -73,7 +100,7 @@ class Application:
     def violations(self):
         """{kind: instances}, without the kinds that have none."""
         found = {"lost": self.lost(), "doubled": self.doubled(), "overlaps": self.overlaps(),
-                 "regressions": self.regressions()}
+                 "regressions": self.regressions(), "emptied": self.emptied, "exits": self.exits}
         return {kind: instances for kind, instances in found.items() if instances}
 
     def is_finished(self):
@@ -99,16 +126,34 @@ class History(collections.defaultdict):
             self[name].record(event, "".join(argument))
         return self
 
+    def note(self, names, event):
+        with open(self.path, "a", encoding="ascii") as file:
+            file.write("".join(f"{name} {event}\n" for name in names))
+
     def violations(self):
         """{name: {kind: instances}}; empty if all is right."""
         return {name: found for name, application in self.items() if (found := application.violations())}
 
+    def violations_beyond_flight(self):
+        """Like violations(), without what an application risks for the jobs that its workers held at a fault.
+        They take jobs in order, so those are the jobs around the last one that had run."""
+        left = {}
+        for name, found in self.violations().items():
+            program = name.split("/")[0]
+            for kind, instances in found.items():
+                if kind in RISKS.get(program, []):
+                    instances = far_from(instances, self[name].heads, CAPACITY[program], CAPACITY[program])
+                if instances:
+                    left.setdefault(name, {})[kind] = instances
+        return left
+
     def lost_and_doubled(self, route):
-        return sum(len(application.lost()) + len(application.doubled())
+        return sum(len(application.lost()) + len(application.doubled()) + application.emptied
                    for name, application in self.items() if name.endswith("/" + route))
 
     def table(self):
-        row = "{:26} {:>6} {:>5} {:>8} {:>9} {:>12} {:>7}".format
-        return "\n".join([row("", "done", "lost", "doubled", "overlaps", "regressions", "errors"), *(
-            row(name, a.progress(), len(a.lost()), len(a.doubled()), len(a.overlaps()), len(a.regressions()), a.errors.total())
+        row = "{:26} {:>6} {:>5} {:>8} {:>9} {:>12} {:>7} {:>6}".format
+        return "\n".join([row("", "done", "lost", "doubled", "overlaps", "regressions", "errors", "exits"), *(
+            row(name, a.progress(), len(a.lost()), len(a.doubled()), len(a.overlaps()), len(a.regressions()), a.errors.total(),
+                a.exits)
             for name, a in sorted(self.items()))])

@@ -6,7 +6,7 @@ const { Queue, Worker } = require('bullmq');
 const Redis = require('ioredis');
 const Redlock = require('redlock');
 
-const { HISTORY, STOP, PASSWORD: password } = process.env;
+const { HISTORY, STOP, SLOW, PASSWORD: password } = process.env;
 const ROUTES = JSON.parse(process.env.ROUTES);
 const INTERVAL_MS = Number(process.env.INTERVAL_MS), STALLED_MS = Number(process.env.STALLED_MS);
 const RETRY_MS = 100, LEASE_MS = 2000, HOLDS_PER_CLIENT = 10, DELAY_MS = 1000;
@@ -61,6 +61,12 @@ class Application {
 		this.record('drained');
 	}
 
+	async run(job) {
+		if (fs.existsSync(SLOW))
+			await sleep(Number(process.env.SLOW_JOB_MS));
+		this.record('run', job);
+	}
+
 	async count(client) {
 		for (;;) {
 			this.record('counted', await this.persist(() => client.incr(this.key)));
@@ -73,7 +79,7 @@ async function bullmq(app, delay = 0) {
 	const options = { prefix: '{app}' }, name = app.name.replace('/', '-');
 	const queue = new Queue(name, { ...options, connection: app.connect(2, false) }).on('error', app.complain);
 	for (const index of [0, 1])
-		new Worker(name, async (job) => app.record('run', job.data.job), { ...options, connection: app.connect(index),
+		new Worker(name, (job) => app.run(job.data.job), { ...options, connection: app.connect(index),
 			lockDuration: STALLED_MS, stalledInterval: STALLED_MS / 2, runRetryDelay: RETRY_MS }).on('error', app.complain);
 	await app.produce((job) => queue.add('job', { job }, { delay, removeOnComplete: true }),
 		() => queue.getJobCountByTypes('delayed', 'waiting', 'active'));
@@ -86,7 +92,7 @@ async function consume(app, index) {
 	for (;;) {
 		for (const from of ['0', '>']) {
 			for (const [id, fields] of (await app.persist(() => read(from)))?.[0][1] ?? []) {
-				app.record('run', fields[1]);
+				await app.run(fields[1]);
 				await app.persist(() => client.xack(app.key, 'workers', id));
 			}
 		}

@@ -36,6 +36,7 @@ class Job
   include Sidekiq::Worker
 
   def perform(job)
+    sleep Integer(ENV['SLOW_JOB_MS']) / 1000.0 if File.exist?(ENV['SLOW'])
     record('sidekiq', 'run', job)
   end
 end

@@ -1,4 +1,4 @@
-"""The stores under trial. Both offer the same faults, on the member that is the primary."""
+"""The stores under trial. The replicated ones offer the same faults, on the member that is the primary."""
 import contextlib
 import resource
 
@@ -6,7 +6,8 @@ import redis
 
 import cluster
 import plain_client
-from harness import await_event
+from harness import Cluster, await_event
+from test_isolation import Outage
 
 NAME, PASSWORD = "bulkhead", "applications"
 PORT, PRIMARY_PORT, ADMIN_PORT, PEER_PORT, SENTINEL_PORT = 6379, 6380, 9121, 16379, 26379
@@ -67,6 +68,24 @@ class Bulkhead(list):
                        sum(peer["state"] == "online" for peer in state["peers"]) == len(self) - 1
                        for state in states) and len(self.primaries()) == (1 if self.has_primary else len(self))
         return False
+
+
+class Standalone(list):
+    """One server, whose workers can be kept from starting."""
+
+    def __init__(self, directory, network, settings):
+        host = network[0]
+        self.outage = Outage(lambda **options: Cluster(directory / "node", manager=host, bind=host.address, requirepass=PASSWORD,
+                                                       **options), directory, **settings)
+        super().__init__([self.outage.cluster])
+        self[0].host, self[0].port = host, PORT
+        self[0].launch()
+
+    def primaries(self):
+        return self
+
+    def is_settled(self):
+        return ask(self[0].host, "SET", "{app}probe", 1)
 
 
 class RedisMember:

@@ -5,12 +5,14 @@ settings or add a method to Trial. A program gets its routes as arguments, and t
 
     HISTORY      the file for the lines that history.py describes
     STOP         producers stop once this file exists
+    SLOW         while this file exists, a job takes SLOW_JOB_MS, so that the queues fill
     ROUTES       JSON, {route: [[host, port], ...]}; "sentinel" and "cluster" need those clients, and all others a plain one
     PASSWORD     of the store and its Sentinels
     INTERVAL_MS  the pause between two jobs, holds or increments
     STALLED_MS   after which BullMQ gives a job to another worker
 """
 import contextlib
+import itertools
 import json
 import os
 import re
@@ -30,16 +32,18 @@ from .hosts import ISOLATED, Network
 HERE = Path(__file__).resolve().parent
 NODE_MODULES = harness.TOP / ".build/applications/node_modules"
 STEP = 2  # jobs, holds or increments that each application completes between two events
+BACKLOG = 25  # jobs in each queue when a fault begins: more than its workers hold
 FAULT_S = 3  # how long a fault lasts once another member takes writes
+OUTAGE_S = 8  # longer than a command or a connection waits for a primary
 PLANNED = ["rolling_restart", "upgrade", "join", "handover", "leave"]
 FAULTS = ["kill", "fail_disk", "partition"]
 
 
 def celery_programs(routes, *options):
-    """Like programs_for(). A worker exits at READONLY, and relies on a service manager."""
+    """Like programs_for(). A worker exits at any error reply but LOADING, and relies on a service manager."""
     command = [sys.executable, HERE / "celery_app.py", *options]
     for route in routes:
-        yield ["sh", "-c", 'while :; do "$@"; done', "sh", *command, "work", route], []
+        yield ["sh", "-c", f'while :; do "$@"; echo celery/{route} exited >>"$HISTORY"; done', "sh", *command, "work", route], []
     yield [*command, "produce", *routes], [f"{name}/{route}" for name in ("celery", "redis-py") for route in routes]
 
 
@@ -48,7 +52,7 @@ def delayed_programs(routes):
     return [(["node", HERE / "node_apps.js", route, "delayed"], [f"delayed/{route}"]) for route in routes]
 
 
-def programs_for(routes):
+def programs_for(routes, celery_options):
     """(command, the names that it reports) for every application that can use these routes."""
     plain = [route for route in routes if route not in ("cluster", "spread")]
     for route in routes:
@@ -59,7 +63,7 @@ def programs_for(routes):
     for route in plain:
         yield ["sidekiq", "-r", HERE / "sidekiq_app.rb", "-c", "2", "-q", route], [f"sidekiq/{route}", f"redis-rb/{route}"]
     if plain:
-        yield from celery_programs(plain)
+        yield from celery_programs(plain, *celery_options)
 
 
 class Trial:
@@ -67,6 +71,7 @@ class Trial:
         self.directory = directory
         self.network = Network(stores.FOUNDERS + 1)
         self.store = (stores.RedisWithSentinel(directory, self.network, redis_server, settings) if redis_server
+                      else stores.Standalone(directory, self.network, settings) if settings.pop("standalone", False)
                       else stores.Bulkhead(directory, self.network, settings))
         self.history = History(directory / "history")
         self.names, self.processes = [], []
@@ -86,18 +91,19 @@ class Trial:
         await_event("HAProxy has checked the nodes",
                     lambda: (self.directory / "applications.log").read_text().count(" is DOWN") >= len(self.network) - 1)
 
-    def start_applications(self, routes, more_programs, interval_ms, stalled_ms):
+    def start_applications(self, routes, programs, interval_ms, stalled_ms):
         def everywhere(port):
             return [[member.host.address, port] for member in self.store]
         addresses = {"sentinel": everywhere(stores.SENTINEL_PORT), "cluster": everywhere(stores.PORT),
                      "spread": everywhere(stores.PORT), "primary-port": everywhere(stores.PRIMARY_PORT)[:1],
-                     "haproxy": [["127.0.0.1", stores.PORT]]}
+                     "port": everywhere(stores.PORT)[:1], "haproxy": [["127.0.0.1", stores.PORT]]}
         if "haproxy" in routes:
             self._start_haproxy()
         environment = {**os.environ, "HISTORY": str(self.history.path), "STOP": str(self.directory / "stop"),
                        "ROUTES": json.dumps(addresses), "PASSWORD": stores.PASSWORD, "NODE_PATH": str(NODE_MODULES),
-                       "INTERVAL_MS": str(interval_ms), "STALLED_MS": str(stalled_ms)}
-        for command, names in [*programs_for(routes), *more_programs]:
+                       "INTERVAL_MS": str(interval_ms), "STALLED_MS": str(stalled_ms),
+                       "SLOW": str(self.directory / "slow"), "SLOW_JOB_MS": str(8 * interval_ms)}
+        for command, names in programs:
             self._start(command, environment)
             self.names += names
         self.await_progress()
@@ -123,10 +129,12 @@ class Trial:
         return primary
 
     def drain(self, seconds):
-        """Stops the producers. A job that has not run after that time counts as lost."""
+        """Stops the producers. A job that has not run that long after the queues became empty counts as lost."""
         (self.directory / "stop").touch()
+        await_event("the queues are empty", lambda: all(
+            application.is_drained or not application.sent for application in self.history.update_from_file().values()), 120, every=0.05)
         with contextlib.suppress(AssertionError):
-            await_event("the queues are empty", lambda: all(
+            await_event("all jobs have run", lambda: all(
                 application.is_finished() for application in self.history.update_from_file().values()), seconds, every=0.05)
 
     # -- planned events --
@@ -176,18 +184,27 @@ class Trial:
     # -- faults --
 
     @contextlib.contextmanager
+    def _full_queues(self):
+        """Yields their names. The workers go on taking jobs, but slowly."""
+        queues = [name for name in self.names if self.history[name].sent]
+        (self.directory / "slow").touch()
+        await_event("the queues are full", lambda: all(
+            self.history.update_from_file()[name].backlog() >= BACKLOG for name in queues), 120, every=0.05)
+        yield queues
+        (self.directory / "slow").unlink()
+
+    @contextlib.contextmanager
     def _fault(self):
         """The body breaks the primary. It stays broken for a while after another member has taken over."""
-        primary = self.settle()
-        # Any store delivers again what a cut-off primary pops from a backlog, so each fault starts without one.
-        await_event("the workers have caught up", lambda: all(
-            application.backlog() <= 1 for name, application in self.history.update_from_file().items()
-            if not name.startswith("delayed/")), 120, every=0.05)
-        yield primary
-        others = [member for member in self.store if member is not primary]
-        await_event("another member takes writes", lambda: any(
-            stores.ask(member.host, "SET", "{app}probe", 1) for member in others), 120, every=0.1)
-        time.sleep(FAULT_S)
+        self.settle()
+        with self._full_queues() as queues:
+            primary = stores.await_settled(self.store)
+            yield primary
+            self.history.note(queues, "fault")
+            others = [member for member in self.store if member is not primary]
+            await_event("another member takes writes", lambda: any(
+                stores.ask(member.host, "SET", "{app}probe", 1) for member in others), 120, every=0.1)
+            time.sleep(FAULT_S)
 
     def kill(self):
         with self._fault() as primary:
@@ -209,6 +226,25 @@ class Trial:
         self.network.heal()
         self.settle()
 
+    def lose_majority(self):
+        with self._full_queues() as queues:
+            for a, b in itertools.combinations(self.network[:stores.FOUNDERS], 2):
+                self.network.cut(a, b)
+            self.history.note(queues, "fault")
+            time.sleep(OUTAGE_S)
+        self.network.heal()
+        self.settle()
+
+    def lose_shards(self):
+        """For a standalone server: one shard after the other stays down for longer than shard-timeout-ms."""
+        for shard in range(self.store[0].shards):
+            with self._full_queues() as queues:
+                self.store.outage.begin(shard)
+                self.history.note(queues, "fault")
+                time.sleep(FAULT_S)
+            self.store.outage.end(shard)
+            self.settle()
+
     def split_writers(self):
         """For `writers = any`: the first two nodes cannot talk, until the checker has seen what that does."""
         lock, stream = self.history["redlock/spread"], self.history["stream/spread"]
@@ -219,21 +255,23 @@ class Trial:
 
 def main(directory, plan):
     trial = Trial(directory, plan["settings"], plan["redis_server"])
-    trial.start_applications(plan["routes"], plan["more_programs"], plan["interval_ms"], plan["stalled_ms"])
+    trial.start_applications(plan["routes"], plan["programs"], plan["interval_ms"], plan["stalled_ms"])
     for event in plan["events"]:
         began = time.monotonic()
         getattr(trial, event)()
         print(f"{event}: {time.monotonic() - began:.1f} s", flush=True)
-    trial.drain(plan["drain_s"])
+    if plan["drain_s"]:
+        trial.drain(plan["drain_s"])
 
 
 def run(directory, routes, events, *, redis_server=None, more_programs=(), interval_ms=50, stalled_ms=30000, drain_s=90,
-        **settings):
+        celery_options=(), **settings):
     """Without `redis_server`, the path of that program, the store is Bulkhead. `more_programs` is like programs_for()."""
     directory.mkdir(exist_ok=True)
     (directory / "history").touch()
     plan = {"routes": routes, "events": events, "settings": settings, "redis_server": redis_server, "drain_s": drain_s,
-            "more_programs": more_programs, "interval_ms": interval_ms, "stalled_ms": stalled_ms}
+            "programs": [*programs_for(routes, celery_options), *more_programs],
+            "interval_ms": interval_ms, "stalled_ms": stalled_ms}
     done = subprocess.run([*ISOLATED, sys.executable, "-m", __name__, directory, json.dumps(plan, default=str)],
                           cwd=HERE.parent, timeout=1800, check=False)
     history = History(directory / "history")
