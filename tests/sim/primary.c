@@ -125,14 +125,6 @@ static bool do_all_agree(const struct node *writer, unsigned p)
 	return true;
 }
 
-/* A transaction that began before a failover is completed after it, once its worker is back. */
-static bool may_write(struct node *n, unsigned tag)
-{
-	return is_unfenced(n, tag) ||
-	       (n->cross.shards != 0 && sim.tag[n->cross.tag].partition == sim.tag[tag].partition &&
-		sim_exempt(EXEMPT_UNFINISHED_TRANSACTION));
-}
-
 void primary_check_write(struct node *n, unsigned tag)
 {
 	const unsigned p = sim.tag[tag].partition;
@@ -144,7 +136,7 @@ void primary_check_write(struct node *n, unsigned tag)
 	if (partset_has(&primaries.failed_over, p)) {
 		bool is_over = write == sim.writes && do_all_agree(n, p);
 		EACH_NODE (other)
-			is_over = is_over && (other == n || !may_write(other, tag));
+			is_over = is_over && (other == n || !is_unfenced(other, tag));
 		if (is_over)
 			partset_remove(&primaries.failed_over, p);
 		return;

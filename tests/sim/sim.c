@@ -22,7 +22,6 @@ static struct {
 	[EXEMPT_UNKNOWN_HOLDER] = { "a write of a member that nobody remembers", 1, 0 },
 	[EXEMPT_EVADED_BAN] = { "a write that evades a ban through an empty node", 1, 0 },
 	[EXEMPT_SECOND_FIRST_ELECTION] = { "a first election in each half", 2, 0 },
-	[EXEMPT_UNFINISHED_TRANSACTION] = { "a transaction that ends after a failover", 2, 0 },
 };
 static unsigned runs;
 

@@ -153,14 +153,26 @@ static unsigned commit_part(struct node *n, unsigned tag)
 	return commit(write);
 }
 
+/* Under `writers = primary` a cross-shard write is a two-phase commit: it needs both workers, and
+ * both parts run under one check of the lease. */
+static bool has_coordinator(void)
+{
+	return primaries.is_checked && !sim.is_strong;
+}
+
 unsigned workload_begin_cross_shard(struct node *n, unsigned tag, unsigned other, uint64_t gap_us)
 {
+	if (has_coordinator() && !worker_is_running(worker_of(n, other)))
+		return workload_increment(n, tag); /* the client gives up, and writes one key */
 	n->cross.key++;
 	n->cross.shards =
 		1u << worker_of(n, tag)->h.sh.index | 1u << worker_of(n, other)->h.sh.index;
 	n->cross.tag = other;
 	n->cross.due_us = sim.now_us + gap_us;
-	return commit_part(n, tag);
+	const unsigned first = commit_part(n, tag);
+	if (has_coordinator())
+		workload_end_cross_shard(n);
+	return first;
 }
 
 void workload_end_cross_shard(struct node *n)
