@@ -16,6 +16,7 @@ import redis
 import histories
 from harness import await_event, long_or_short, seeded
 from histories import Transaction
+from test_pipeline_order import call, connect, stopped
 
 SHARDS = 4
 CLIENTS = 10
@@ -242,7 +243,7 @@ def test_pipelines_with_kills(make_cluster):
 
 
 # Rules, and what sees best that they are broken.
-RULES = {"order.horizon": ["append", "read_several"], "order.key": COMMANDS, "watch": COMMANDS}
+RULES = {"order.horizon": ["pipeline", "append", "read"], "watch": COMMANDS}
 
 
 @pytest.mark.parametrize("rule", RULES)
@@ -265,6 +266,26 @@ def test_a_broken_rule_is_found(make_cluster, fault_programs, rule):
             print("\n".join(violations[:3]))
             return
     pytest.fail(f"nobody has noticed that {rule} is broken")
+
+
+def are_msets_ordered(cluster):
+    """A stopped shard finds interleaved MSETs in two proxies' rings. Running either ring first tears one."""
+    (first, third), (second, reader) = connect(cluster, 2)
+    x, y = zip(cluster.keys_on(0, 2), cluster.keys_on(1, 2))
+    with stopped(cluster, "worker", 1):
+        for wire, keys, value in (first, x, b"1"), (second, x + y, b"2"), (third, y, b"3"):
+            wire.send("MSET", *(word for key in keys for word in (key, value)))
+            await_event("shard 0 has run its part", lambda k=keys[0], v=value: call(reader, "GET", k) == v)
+    assert [wire.read() for wire in (first, second, third)] == ["OK"] * 3
+    return [call(reader, "GET", key) for key in x + y] == [b"2", b"2", b"3", b"3"]
+
+
+def test_all_shards_run_split_writes_in_one_order(make_cluster):
+    assert are_msets_ordered(make_cluster(shards=2, proxies=2))
+
+
+def test_a_broken_order_of_split_writes_is_found(make_cluster, fault_programs):
+    assert not are_msets_ordered(make_cluster(shards=2, proxies=2, programs=fault_programs, environment={"BULKHEAD_BREAK": "order.key"}))
 
 
 # ---- the checker itself --------------------------------------------------------------------------
