@@ -163,7 +163,7 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
 	for (int i = 0; i < n; i++) {
 		const struct arg *key = &argv[keys[i].index];
 		unsigned s = route_shard_of(key->ptr, key->len);
-		if (s != home && proxy.shards[s].state == SHARD_UP && key->len <= SAMPLE_BYTES)
+		if (s != home && proxy.shards[s].state == SHARD_UP && key->len < REQUEST_INLINE_MAX)
 			sample(&proxy.shards[s], c->db, key, 1);
 	}
 }

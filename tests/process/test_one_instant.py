@@ -69,7 +69,7 @@ def test_a_coordinator_marks_the_keys_of_other_shards_as_used(make_cluster):
     client.mset(dict.fromkeys(keys, 1))
     before = client.object("FREQ", keys[0])
     assert client.touch(*keys) == 2
-    client.mget(*keys, *range(130))
+    client.mget(*keys, *(f"{{{key}}}" + "x" * 3000 for key in keys))  # too long to be read directly, or reported
     assert [client.object("FREQ", key) for key in keys] == [before + 2] * 2
 
 
