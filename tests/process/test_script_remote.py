@@ -124,5 +124,6 @@ def test_a_script_is_retried_after_its_connection_was_reset(cluster, cause):
         await_event("the proxy has sent the script", lambda: b"cmd=eval" in call(same_proxy, "CLIENT", "LIST"))
         wire.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         wire.close()
-        await_event("the proxy has closed the connection", lambda: b"cmd=eval" not in call(same_proxy, "CLIENT", "LIST"))
+        call(same_proxy, "PING")  # the proxy sees the reset, and keeps the client until its commands have run
     await_event("the script has run", lambda: call(same_proxy, "GET", near) == b"1")
+    await_event("the proxy has closed the connection", lambda: b"cmd=eval" not in call(same_proxy, "CLIENT", "LIST"))
