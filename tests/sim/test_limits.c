@@ -320,6 +320,18 @@ START_TEST(test_limits_the_primary_dies_while_all_replicas_merge_in_place)
 }
 END_TEST
 
+START_TEST(test_limits_every_node_says_that_replies_wait)
+{
+	start_strong(ONE_QUEUE);
+	begin_a_large_cut();
+	sim.bytes_per_s = 250000;
+	sim_run(SECOND);
+	EACH_NODE (n)
+		ck_assert_ptr_nonnull(strstr(node_status(n)->primary.obstacle, "replies wait"));
+	finish();
+}
+END_TEST
+
 static void begin_a_large_cut_on_full_disks(void)
 {
 	start_strong(ONE_QUEUE);
@@ -386,6 +398,7 @@ int main(void)
 		{ "test_limits_the_primary_dies_while_all_replicas_merge_in_place",
 		  test_limits_the_primary_dies_while_all_replicas_merge_in_place,
 		  test_is_long() ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_limits_every_node_says_that_replies_wait),
 		TEST_SLOW(test_limits_a_replica_that_cannot_save_catches_up),
 		TEST_SLOW(test_limits_a_corrupt_rollback_file_is_not_served),
 		TEST_SLOW(test_limits_catches_a_planted_standstill),

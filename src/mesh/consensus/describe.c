@@ -32,6 +32,25 @@ static unsigned count_recovering(const struct mesh *m)
 	return count;
 }
 
+static bool is_behind(const struct mesh *m, unsigned node_id)
+{
+	const struct peer_link *l = standing_link(m, node_id);
+	return node_id == m->self.node_id ? standing_is_behind(m)
+					  : l != NULL && l->consensus.standing.is_behind;
+}
+
+/* Returns true if there is no majority without a voter that is behind. Only the primary knows
+ * whether a voter that this node does not hear still confirms writes. */
+static bool awaits_catching_up(const struct mesh *m)
+{
+	const struct voters *v = &ballot_of(m)->voters;
+	const uint64_t up = m->consensus->role == ROLE_PRIMARY ? m->primary.heard : v->count;
+	unsigned behind = 0;
+	for (unsigned i = 0; i < v->count; i++)
+		behind += is_behind(m, v->id[i]);
+	return behind > 0 && up < voters_majority(v) + behind;
+}
+
 /* Returns a voter that cannot lead and has a later cut than all that can, or 0. */
 static unsigned find_blocker(const struct mesh *m)
 {
@@ -90,6 +109,9 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		 elapsed_us(m, m->consensus->settled_us) > STALL_US)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "a majority of the voters is connected, but does not confirm writes");
+	else if (awaits_catching_up(m))
+		snprintf(text, MESH_ERROR_SIZE,
+			 "replies wait until a majority of the voters has caught up");
 }
 
 static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
@@ -102,8 +124,7 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			snprintf(text, MESH_ERROR_SIZE,
 				 "node %u is up, but votes need a direct link in both directions",
 				 v->id[i]);
-		if (v->id[i] == m->self.node_id ? standing_is_behind(m)
-						: l != NULL && l->consensus.standing.is_behind)
+		if (is_behind(m, v->id[i]))
 			snprintf(
 				text, MESH_ERROR_SIZE,
 				"node %u confirms no writes until it has caught up; see its status",
