@@ -101,6 +101,7 @@ EXTRA_DIST += \
 	docs/adr/0108-one-way-to-end-a-connection.md \
 	docs/adr/0109-undo-an-unfinished-conversion.md \
 	docs/adr/0110-saved-passwords-follow-requirepass.md \
+	docs/adr/0114-leases-overtake-data.md \
 	docs/adr/0116-a-replica-keeps-its-last-cut-on-disk.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

@@ -58,8 +58,8 @@ bool connection_has_input(const struct connection *c)
 	return c->state == CONNECTION_PEER && mesh_wants_input(c->stream) && tls_has_input(c->tls);
 }
 
-/* Nothing overtakes bytes that the kernel has taken, and it takes megabytes. On a link that suddenly
- * slows down, a lease would wait for all of them. Bytes in flight do not count. */
+/* Nothing overtakes bytes that the kernel has taken, and it takes megabytes. On a link that
+ * suddenly slows down, a lease would wait for all of them. Bytes in flight do not count. */
 static void limit_unsent_bytes(int fd)
 {
 	const int bytes = 128 << 10;

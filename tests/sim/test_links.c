@@ -1,6 +1,6 @@
 /* Slow links: no load may cost a primary its lease, and messages that overtake data must not break
- * the checks of strong.c and primary.c. SEED, ROUNDS and VERBOSE_SIM work as in test_sim.c, and CASE
- * selects a load.
+ * the checks of strong.c and primary.c. SEED, ROUNDS and VERBOSE_SIM work as in test_sim.c, and
+ * CASE selects a load.
  */
 #include <inttypes.h>
 #include <stdio.h>

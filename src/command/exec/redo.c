@@ -46,7 +46,8 @@ void redo_pack(const struct exec *x, struct buf *out)
 		pack_one(x->cmd, x->db, x->argc, x->argv, out);
 		return;
 	}
-	/* A part of an EXEC is from a proxy of an earlier release, whose ring outlives an upgrade. */
+	/* A part of an EXEC is from a proxy of an earlier release, whose ring outlives an
+	 * upgrade. */
 	if (!transaction_read_head(x, &h))
 		return;
 	for (uint32_t i = 0, at = TRANSACTION_ARGS; i < h.count; i++) {

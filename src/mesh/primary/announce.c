@@ -1,8 +1,8 @@
 /* PEER_PRIMARY: all that a node says about primaries, sent whole whenever any of it changes.
  *
  * Invariant: a report precedes each announcement under `writers = primary`, and no echo overtakes
- * one with new rows. So a peer that counts this node for its quorum knows its rows, and one that sees it stop
- * writing knows its vectors.
+ * one with new rows. So a peer that counts this node for its quorum knows its rows, and one that
+ * sees it stop writing knows its vectors.
  */
 #include "primary/announce.h"
 

@@ -92,7 +92,8 @@ static bool merges_slowly(const struct mesh *m, const struct peer_link *l)
 	return l->inbox.held_bytes >= l->inbox.limit_bytes / 2 && partset_is_empty(&m->repairing);
 }
 
-/* The inbox may exceed its limit by CREDIT_MIN, so that a nearly full one does not get a trickle. */
+/* The inbox may exceed its limit by CREDIT_MIN, so that a nearly full one does not get a
+ * trickle. */
 static uint64_t credit_for(const struct link_inbox *inbox)
 {
 	const uint64_t limit = inbox->limit_bytes + inbox->exempt_bytes;

@@ -19,7 +19,8 @@ typedef void (*admit_visit_fn)(const struct command *cmd, uint32_t argc, const s
 			       void *arg);
 
 struct admit_request {
-	/* Of all its commands (enum command_flag). CMD_MAY_REPLICATE includes scripts that may write. */
+	/* Of all its commands (enum command_flag). CMD_MAY_REPLICATE includes scripts that may
+	 * write. */
 	uint32_t flags;
 	bool is_of_loader;
 	/* Visits its commands: itself, or those of an EXEC. */

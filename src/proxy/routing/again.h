@@ -17,7 +17,8 @@ struct arg;
 struct pending;
 
 /* Keeps what p's command needs to be sent again. p must own its slab blocks already, including the
- * body at head->body_unit, if there is one: they stay there. `flags` (enum command_flag) are those of what it runs. */
+ * body at head->body_unit, if there is one: they stay there. `flags` (enum command_flag) are those
+ * of what it runs. */
 void again_keep(struct pending *p, const struct request_head *head, uint32_t flags,
 		const struct request_source *args, uint32_t argc);
 /* All parts have answered and the shard that ran the command has undone it. False: it has been

@@ -19,11 +19,14 @@ void ownership_start(struct worker *w);
 /* Between transactions: moves the shard's fence to where the routes and the lease put it. */
 void ownership_refresh(void);
 const struct mesh_routes *ownership_routes(void);
-/* With checks_ownership, before each request. Returns true if it has answered TRYAGAIN or READONLY. */
+/* With checks_ownership, before each request. Returns true if it has answered TRYAGAIN or
+ * READONLY. */
 bool ownership_refuses(struct exec *x);
 /* With checks_ownership, before each command of a script. Returns an error, or NULL. */
 const char *ownership_script_refusal(const struct exec *x);
-/* At the end of a group, or of a script or two-phase commit that writes, under `writers = primary`. Returns an error if the node has lost partitions or its lease meanwhile, since another node may have taken writes. */
+/* At the end of a group, or of a script or two-phase commit that writes, under `writers = primary`.
+ * Returns an error if the node has lost partitions or its lease meanwhile, since another node may
+ * have taken writes. */
 const char *ownership_late_refusal(void);
 /* Answers a script's CLUSTER command in cluster mode. Returns false for anything else. */
 bool ownership_answers(struct exec *x);
