@@ -267,7 +267,7 @@ def test_a_death_at_a_step_of_an_operation_with_a_home(make_node, fault_programs
     node.lose_power()
     node.start_again()
     assert node.client.get(other) == "behind it"
-    source, target = node.client.mget(node.here[0], node.there[0])
+    source, target = map(node.client.get, (node.here[0], node.there[0]))  # an MGET could reach the fault point
     assert (source is None, target is not None) == (has_happened and command == "RENAME", has_happened)
 
 

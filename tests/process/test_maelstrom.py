@@ -1,6 +1,7 @@
 """bulkhead-maelstrom under Maelstrom's workloads, on a network that loses, repeats, reorders and partitions."""
 import json
 import random
+import re
 import subprocess
 import time
 
@@ -129,6 +130,9 @@ def use_until_written(network, nodes, first_key):
 
 def cut_off_primaries(network, rounds):
     """In each round the primary is in a minority, until the majority has taken writes. Keys last for up to three rounds."""
+    # A node counts as failed until it has the first primary's data, so an earlier partition would be one fault too many.
+    network.run_until(lambda: all(
+        re.search("and may vote|this node is the primary", (network.directory / f"{node}.log").read_text()) for node in network.nodes))
     for number in range(rounds):
         primary = use_until_written(network, network.nodes, number)
         others = [node for node in network.nodes if node != primary]
