@@ -39,6 +39,7 @@
 #include "routing/shards.h"
 #include "routing/used.h"
 #include "sentinel/sentinel.h"
+#include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
@@ -541,6 +542,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		return enqueue(c, cmd, argc, argv);
 	if (verdict == ADMIT_PAUSED)
 		return hold(c, cmd, argc, argv);
+	if (client_skips(c, cmd))
+		return DISPATCH_DONE;
 	enum dispatch_result r =
 		yield_concerns(cmd) ? yield_admit(c, cmd, argc, argv) : DISPATCH_DONE;
 	if (r != DISPATCH_DONE)

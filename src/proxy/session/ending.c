@@ -50,3 +50,14 @@ bool client_is_overdue(const struct client *c)
 		return proxy.mono_ms - since_ms >= DISMISSED_STALL_MS;
 	return output_bytes(&c->out) > 0 && proxy.mono_ms - since_ms >= LINGER_STALL_MS;
 }
+
+bool client_skips(const struct client *c, const struct command *cmd)
+{
+	if (!c->is_unreachable)
+		return false;
+	if (cmd->id == COMMAND_command || cmd->parent == COMMAND_command || cmd->id == COMMAND_info)
+		return true;
+	/* A script may publish, and a read that blocks keeps the later commands from running. */
+	return (cmd->flags & (CMD_READONLY | CMD_SCRIPT | CMD_BLOCKING)) == CMD_READONLY &&
+	       cmd->id != COMMAND_touch;
+}

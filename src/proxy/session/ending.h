@@ -21,5 +21,8 @@ void client_end(struct client *c);
 void client_dismiss(struct client *c);
 /* Returns true if an ending client has taken no output for so long that it must be closed. */
 bool client_is_overdue(const struct client *c);
+/* Returns true if the reply is all that the command is for, and the client's socket has failed.
+ * No output limit slows such a client down, so its reads could otherwise take minutes. */
+bool client_skips(const struct client *c, const struct command *cmd);
 
 #endif
