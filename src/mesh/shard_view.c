@@ -269,7 +269,7 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 	else
 		repair_pause(m, p, refusal, stored_get(&m->partition[p].fed),
 			     request == WORKER_STATE_PUT);
-	if (!FAULT_BREAKS("mesh.retry"))
+	if (!replace_is_due(m, p) && !FAULT_BREAKS("mesh.retry"))
 		stored_set(&m->partition[p].fed, &v);
 }
 

@@ -119,6 +119,14 @@ START_TEST(test_strong_is_linearizable_under_faults)
 }
 END_TEST
 
+/* A worker refuses deltas of a partition that gossip has since ordered it to drop. */
+START_TEST(test_strong_a_late_refusal_leaves_a_dropped_partition_empty)
+{
+	run_seed(1049);
+	ck_assert_uint_gt(strong.replies, 0);
+}
+END_TEST
+
 /* ---- scripted cases ---- */
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
@@ -760,6 +768,7 @@ int main(void)
 		{ "test_strong_is_linearizable_under_faults",
 		  test_strong_is_linearizable_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_strong_a_late_refusal_leaves_a_dropped_partition_empty),
 		TEST_SLOW(test_strong_a_write_takes_one_round_trip),
 		TEST_SLOW(test_strong_a_replica_regains_an_idle_partition),
 		TEST_SLOW(test_strong_fails_over_in_time),
