@@ -200,6 +200,7 @@ static const struct limited limited[] = {
 	{ PROXY | RELAY,
 	  SCMP_SYS(setsockopt),
 	  { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
+	{ RELAY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_LINGER } } },
 	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET }, { 1, ALL, RELAY_SOCKET } } },
 	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET6 }, { 1, ALL, RELAY_SOCKET } } },
 	{ PROXY | RELAY, SCMP_SYS(shutdown), { { 1, ALL, SHUT_WR } } },

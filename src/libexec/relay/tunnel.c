@@ -194,6 +194,16 @@ static bool is_overdue(const struct tunnel *t)
 	return idle_ms >= (target_is_up(t->node_id) ? UP_SILENCE_MS : DOWN_SILENCE_MS);
 }
 
+/* Resets the server's connection. After a plain close the kernel would go on sending the requests,
+ * and a BRPOP that arrives when a partition has healed would take a job for nobody. */
+static void abandon(struct tunnel *t)
+{
+	const struct linger reset = { .l_onoff = 1 };
+	setsockopt(t->server.reader.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+	t->is_client_gone = false; /* or the server's socket would linger */
+	destroy(t);
+}
+
 /* ---- connecting ---- */
 
 static void side_open(struct tunnel *t, struct side *s, int fd);
@@ -326,7 +336,7 @@ static void on_timer(struct ev_loop *loop, ev_timer *timer, int events)
 	else if (t->state == CONNECTING)
 		retry_later(t, strerror(ETIMEDOUT));
 	else if (is_overdue(t))
-		destroy(t);
+		abandon(t);
 	else
 		start_timer(t, RETRY_MS);
 }
