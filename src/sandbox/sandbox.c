@@ -107,6 +107,8 @@ static const int workers_may[] = {
 	SCMP_SYS(fdatasync),
 	SCMP_SYS(fsync),
 	SCMP_SYS(ftruncate),
+	/* waking the WAL's thread */
+	SCMP_SYS(timerfd_settime),
 	/* interrupting a script */
 	SCMP_SYS(timer_settime),
 };

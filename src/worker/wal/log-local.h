@@ -20,6 +20,8 @@ enum writer_order {
 
 /* Between two attempts to get a file. The supervisor logs each failure. */
 enum { OPEN_RETRY_MS = 1000 };
+/* This much is written without waiting for more, and the main thread is then woken to free it. */
+enum { LARGE_WRITE_BYTES = 1 << 20 };
 
 struct worker_log {
 	struct wal wal;
@@ -29,6 +31,7 @@ struct worker_log {
 	uint64_t last_synced;    /* when the log was settled last */
 	uint64_t napped_at;      /* what was committed at the last nap */
 	uint64_t ended_group_ns; /* the last group_ends_ns for which the writer was woken */
+	uint64_t timer_ns;       /* the last next_write_ns for which write_timer was set */
 	uint64_t last_writer;    /* the client of the last write */
 	uint64_t stopped_ms, watched_ms;
 	uint64_t released;         /* LSN below which the buffer's pages were given back */
@@ -40,6 +43,7 @@ struct worker_log {
 	uint64_t said_ms;             /* when the log told of a start's progress last */
 	uint32_t told_error;
 	struct doorbell writer_bell; /* the main thread's */
+	int write_timer;             /* a timerfd that the main thread sets to wake the writer */
 	/* The last answer to a question that was waited for. */
 	struct control_log answer;
 	int answer_fd;
@@ -63,6 +67,7 @@ struct worker_log {
 	/* From the writer to the main thread. */
 	_Atomic bool wants_next;
 	_Atomic uint64_t group_ends_ns; /* the next sync waits for requests until then; 0: no */
+	_Atomic uint64_t next_write_ns; /* frames that nobody waits for are collected until then */
 	_Atomic bool has_ended;
 
 	/* The writer's own, once it runs. */
@@ -73,6 +78,9 @@ struct worker_log {
 
 /* log_thread.c */
 void *log_writer_main(void *arg);
+/* Makes the writer write the frames that were just handed over, at once or when its interval has
+ * passed. For the main thread. */
+void log_schedule_write(struct worker_log *log);
 
 /* log_files.c: what the supervisor is asked for. */
 /* Waits for the answer: a descriptor, which is the caller's, or a negative errno. *ret may be NULL.

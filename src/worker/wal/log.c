@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/timerfd.h>
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
@@ -70,6 +71,9 @@ void log_prepare(struct worker *w)
 	int bell = doorbell_create();
 	if (bell < 0)
 		fatal(EX_OSERR, "cannot create an eventfd for the WAL: %s", strerror(-bell));
+	log->write_timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
+	if (log->write_timer < 0)
+		fatal(EX_OSERR, "cannot create a timer for the WAL: %m");
 	log->w = w;
 	log->peers = (struct wal_peers){ w->index, w->shards, peer_words, w };
 	log->answer_fd = log->next_fd = -1;
@@ -259,7 +263,7 @@ static void hand_over(struct worker_log *log)
 	if (end == load(&l->committed))
 		return;
 	wal_hand_over(l, end, l->last_key);
-	doorbell_ring(&log->writer_bell);
+	log_schedule_write(log);
 }
 
 /* Has the open transaction waited for so long that it can only be the disk? */
@@ -492,8 +496,10 @@ bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *re
 
 bool log_has_news(struct worker *w)
 {
-	if (!w->log || w->log->fsync != FSYNC_ALWAYS)
+	if (!w->log || w->log->order == WRITER_WAITS)
 		return false;
+	if (w->log->fsync != FSYNC_ALWAYS)
+		return load(&words(w)->synced) != w->log->last_synced;
 	uint64_t before = load(&words(w)->stable);
 	uint32_t error = words(w)->others_error;
 	log_turn(w);

@@ -4,16 +4,21 @@
  *
  * A kill takes it away at any instruction, as the main thread. What it leaves is in order: bytes go
  * to the place that their position says, and `written` and `synced` move after them.
+ *
+ * A wake-up costs more than a short write. So a frame that nobody waits for is written at once only
+ * if the last write is WRITE_INTERVAL_NS old, and otherwise at the end of that interval. The main
+ * thread sets the timer for that, so an interval without frames wakes nobody.
  */
 #include <errno.h>
 #include <poll.h>
+#include <sys/timerfd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/thread.h"
 #include "wal/log-local.h"
 
 enum {
-	GATHER_MS = 2,  /* between two writes, where nobody waits for them */
+	WRITE_INTERVAL_NS = 5000000,
 	RETRY_MS = 100, /* after a failure */
 	SYNC_MS = 1000, /* appendfsync everysec */
 	FILL_BYTES = 256 << 10,
@@ -105,10 +110,40 @@ static void show_job(struct worker_log *log, bool is_running)
 			      memory_order_relaxed);
 }
 
+static uint64_t unwritten_bytes(const struct worker_log *log)
+{
+	return committed(log) - atomic_load_explicit(&words(log)->written, memory_order_relaxed);
+}
+
+/* Returns how long the unwritten frames may still wait, in an interval that ends at `due_ns`. */
+static uint64_t write_delay_ns(const struct worker_log *log, uint64_t due_ns)
+{
+	if (mode(log) == FSYNC_ALWAYS || unwritten_bytes(log) >= LARGE_WRITE_BYTES)
+		return 0;
+	uint64_t now_ns = clock_mono_ns();
+	return due_ns > now_ns ? due_ns - now_ns : 0;
+}
+
+/* The fence makes the frames visible before the clock is read. So a timer that has not expired by
+ * that clock wakes the writer to these frames too. */
+void log_schedule_write(struct worker_log *log)
+{
+	atomic_thread_fence(memory_order_seq_cst);
+	uint64_t due_ns = atomic_load_explicit(&log->next_write_ns, memory_order_relaxed);
+	const struct itimerspec delay = { .it_value.tv_nsec = (long)write_delay_ns(log, due_ns) };
+	if (delay.it_value.tv_nsec != 0 &&
+	    (log->timer_ns == due_ns || timerfd_settime(log->write_timer, 0, &delay, NULL) == 0))
+		log->timer_ns = due_ns;
+	else
+		doorbell_ring(&log->writer_bell);
+}
+
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
-	bool is_short = committed(log) - words(log)->written <= FILL_WRITE_MAX;
+	if (unwritten_bytes(log) != 0)
+		atomic_store(&log->next_write_ns, clock_mono_ns() + WRITE_INTERVAL_NS);
+	bool is_short = unwritten_bytes(log) <= FILL_WRITE_MAX;
 	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS && is_short ? FILL_BYTES : 0;
 	if (wal_write_committed(&log->writer) != 0)
 		return false;
@@ -122,13 +157,12 @@ static bool work(struct worker_log *log)
 	return true;
 }
 
-static bool has_news(const struct worker_log *log)
+static bool has_orders(const struct worker_log *log)
 {
 	bool is_full = log->writer.is_full;
 	if (leaves_file(log) && (!is_full || log->writer.spare.fd >= 0))
 		return true;
-	return committed(log) != atomic_load_explicit(&words(log)->written, memory_order_relaxed) ||
-	       atomic_load_explicit(&log->next_fd, memory_order_relaxed) >= 0 ||
+	return atomic_load_explicit(&log->next_fd, memory_order_relaxed) >= 0 ||
 	       atomic_load_explicit(&log->must_sync, memory_order_relaxed) ||
 	       order(log) == WRITER_ENDS;
 }
@@ -138,6 +172,8 @@ static int idle_ms(const struct worker_log *log)
 {
 	if (order(log) == WRITER_WAITS)
 		return -1;
+	if (unwritten_bytes(log) != 0)
+		return (int)((write_delay_ns(log, log->next_write_ns) + 999999) / 1000000);
 	if ((!is_all_synced(log) && mode(log) == FSYNC_EVERYSEC) || has_unsynced_parts(log)) {
 		uint64_t ms = ms_since_sync(log);
 		return ms < SYNC_MS ? (int)(SYNC_MS - ms) : 0;
@@ -149,9 +185,13 @@ static int idle_ms(const struct worker_log *log)
 
 static void wait_for_bell(const struct worker_log *log, int ms)
 {
-	struct pollfd bell = { .fd = log->writer_bell.fd, .events = POLLIN };
-	(void)poll(&bell, 1, ms);
-	doorbell_clear(log->writer_bell.fd);
+	struct pollfd fds[] = { { .fd = log->writer_bell.fd, .events = POLLIN },
+				{ .fd = log->write_timer, .events = POLLIN } };
+	(void)poll(fds, 2, ms);
+	for (unsigned i = 0; i < 2; i++) {
+		if (fds[i].revents != 0)
+			doorbell_clear(fds[i].fd); /* a timerfd is read like an eventfd */
+	}
 }
 
 static void mark(struct worker_log *log)
@@ -167,12 +207,11 @@ static void mark(struct worker_log *log)
 static void rest(struct worker_log *log)
 {
 	sleep_word_begin(&log->sleep);
-	if (!has_news(log)) {
-		int ms = idle_ms(log);
+	int ms = has_orders(log) ? 0 : idle_ms(log);
+	if (ms != 0)
 		wait_for_bell(log, ms);
-		if (ms > 0 && !has_news(log) && is_all_synced(log))
-			mark(log);
-	}
+	if (ms > 0 && !has_orders(log) && unwritten_bytes(log) == 0 && is_all_synced(log))
+		mark(log);
 	sleep_word_end(&log->sleep);
 }
 
@@ -233,6 +272,26 @@ static void reopen(struct worker_log *log)
 		atomic_store_explicit(error, 0, memory_order_release);
 }
 
+struct progress {
+	uint64_t written, synced_ns, file;
+	uint32_t error;
+};
+
+static struct progress progress(const struct worker_log *log)
+{
+	return (struct progress){ words(log)->written, log->synced_ns, log->writer.file.number,
+				  words(log)->error };
+}
+
+/* Returns false if no more than a short write has happened, which the main thread ignores. */
+static bool concerns_main_thread(const struct worker_log *log, const struct progress *before)
+{
+	const struct progress now = progress(log);
+	return now.synced_ns != before->synced_ns || now.file != before->file ||
+	       now.error != before->error || now.written - before->written >= LARGE_WRITE_BYTES ||
+	       log->writer.spare.fd < 0;
+}
+
 void *log_writer_main(void *arg)
 {
 	struct worker_log *log = arg;
@@ -246,21 +305,22 @@ void *log_writer_main(void *arg)
 	for (;;) {
 		take_next(log);
 		bool is_ending = order(log) == WRITER_ENDS;
-		uint64_t before = words(log)->written, begun_ns = clock_mono_ns();
+		const struct progress before = progress(log);
+		uint64_t begun_ns = clock_mono_ns();
 		bool is_shared = has_group(log);
 		show_job(log, true);
 		bool is_done = work(log);
 		show_job(log, false);
+		atomic_store_explicit(&log->wants_next, log->writer.spare.fd < 0,
+				      memory_order_release);
 		if (is_done && is_shared)
 			await_group(log, clock_mono_ns() - begun_ns);
-		else
+		else if (!is_done || concerns_main_thread(log, &before))
 			tell_main_thread(log);
 		if (is_done && is_ending && is_all_synced(log))
 			break;
 		if (!is_done)
 			wait_for_bell(log, RETRY_MS);
-		else if (mode(log) != FSYNC_ALWAYS && words(log)->written != before)
-			wait_for_bell(log, GATHER_MS);
 		else
 			rest(log);
 	}
